@@ -46,7 +46,7 @@ func sealSpecimen(ts *testscript.TestScript, _ bool, args []string) {
 	picture, err := specimen.Seal("上海市公安局")
 	ts.Check(err)
 	signing, metadata := sealingOf(ts, args, picture)
-	signing.Stamps = []string{specimen.Stamp}
+	signing.Stamps = []string{specimen.StampAnnot}
 	t := fatal{ts}
 	files := ofdtest.Files(specimen.Document(metadata...)).WithSecondPage().Sign(t, signing)
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), files.Zip(t), 0o600))

@@ -132,7 +132,7 @@ func TestLaterSignatures(t *testing.T) {
 			signing := func(by ofdtest.Identity, at trust.Time) ofdtest.SignOptions {
 				s := ofdtest.SignOptions{
 					Value:  sealedValue(w, by.Certificate, by.Key, seal),
-					Stamps: []string{specimen.Stamp},
+					Stamps: []string{specimen.StampAnnot},
 				}
 				s.Value.Time = at
 				return s

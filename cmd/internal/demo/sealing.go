@@ -75,7 +75,7 @@ func (m *member) sealLicence(l licence, serial int) (ofdbuild.Files, error) {
 			"20991231",
 		},
 	)
-	return specimen.Document(metadata...).Seal(seal, signer, licenceIssuer.certificate, now(), specimen.Stamp)
+	return specimen.Document(metadata...).Seal(seal, signer, licenceIssuer.certificate, now(), specimen.StampAnnot)
 }
 
 // sealedDocuments returns a document with an electronic seal, and a copy in which the holder's name

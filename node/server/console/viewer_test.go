@@ -82,7 +82,7 @@ func newGallery(t testing.TB) *gallery {
 	dir := t.TempDir()
 	g.sealOFD = func(files ofdtest.Files) ofdtest.Files {
 		return files.Sign(t, ofdtest.SignOptions{
-			Stamps: []string{specimen.Stamp},
+			Stamps: []string{specimen.StampAnnot},
 			Value:  ofdtest.Value{Form: ofdtest.FormV4, Signer: signer, Seal: seal.Make(t), Time: now},
 		})
 	}

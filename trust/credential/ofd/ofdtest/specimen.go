@@ -8,6 +8,6 @@ func (a *Authority) Specimen(t T, metadata ...string) Files {
 	picture, err := specimen.Seal("示例市行政审批局")
 	requireNoError(t, err)
 	opts := a.signOptions(t, func(s *Seal, _ *Value) { s.Picture = picture })
-	opts.Stamps = []string{specimen.Stamp}
+	opts.Stamps = []string{specimen.StampAnnot}
 	return Files(specimen.Document(metadata...)).Sign(t, opts)
 }

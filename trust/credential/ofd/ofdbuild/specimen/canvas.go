@@ -21,14 +21,14 @@ const (
 
 // A canvas collects the graphic objects of one page (GB/T 33190, 8 to 11).
 type canvas struct {
-	box     string // the page, as an ST_Box
+	pageBox string // the page, as an ST_Box
 	objects strings.Builder
 	lastID  int
 	jpeg    []byte // the page's one image, or nil
 }
 
 func newCanvas(width, height float64) *canvas {
-	return &canvas{box: "0 0 " + formatNumber(width) + " " + formatNumber(height), lastID: imageID}
+	return &canvas{pageBox: "0 0 " + formatNumber(width) + " " + formatNumber(height), lastID: imageID}
 }
 
 // addObject appends an element with the next ID. format continues its start tag.
@@ -50,7 +50,7 @@ func (c *canvas) drawPath(p pen, o outline) {
 	}
 
 	c.addObject("PathObject", `Boundary="%s" %s<ofd:AbbreviatedData>%s</ofd:AbbreviatedData>`,
-		c.box, paint, strings.TrimSpace(string(o)))
+		c.pageBox, paint, strings.TrimSpace(string(o)))
 }
 
 func (c *canvas) drawImage(x, y, width, height float64, jpeg []byte) {
@@ -121,7 +121,7 @@ func (c *canvas) drawText(x, y float64, f font, maxWidth float64, text string) {
 		"TextObject",
 		`Boundary="%s" CTM="%s" Font="%d" Size="%s" Weight="%d" Alpha="%d"><ofd:FillColor Value="%s"/>`+
 			`<ofd:TextCode X="0" Y="0"%s>%s</ofd:TextCode>`,
-		c.box,
+		c.pageBox,
 		matrix,
 		fontID,
 		formatNumber(f.size),
@@ -154,7 +154,7 @@ func (c *canvas) buildFiles(metadata []string) ofdbuild.Files {
 
 	files := ofdbuild.Document(escapedMetadata...)
 	media := ""
-	write := func(name, root, format string, args ...any) {
+	addXMLFile := func(name, root, format string, args ...any) {
 		files = files.WithFile(
 			name,
 			fmt.Appendf(nil, `%s<ofd:%s xmlns:ofd="http://www.ofdspec.org/2016"%s</ofd:%[2]s>`,
@@ -171,23 +171,23 @@ func (c *canvas) buildFiles(metadata []string) ofdbuild.Files {
 		)
 	}
 
-	write(
+	addXMLFile(
 		"Doc_0/Document.xml",
 		"Document",
 		`><ofd:CommonData><ofd:MaxUnitID>%d</ofd:MaxUnitID><ofd:PageArea><ofd:PhysicalBox>%s</ofd:PhysicalBox>`+
 			`</ofd:PageArea><ofd:PublicRes>PublicRes.xml</ofd:PublicRes></ofd:CommonData>`+
 			`<ofd:Pages><ofd:Page ID="%d" BaseLoc="Pages/Page_0/Content.xml"/></ofd:Pages>`,
 		c.lastID,
-		c.box,
+		c.pageBox,
 		pageID,
 	)
-	write(
+	addXMLFile(
 		"Doc_0/PublicRes.xml",
 		"Res",
 		` BaseLoc="Res"><ofd:Fonts><ofd:Font ID="%d" FontName="宋体" FamilyName="宋体"/></ofd:Fonts>%s`,
 		fontID, media,
 	)
-	write(ofdbuild.PageFile, "Page", `><ofd:Content><ofd:Layer ID="%d">%s</ofd:Layer></ofd:Content>`,
+	addXMLFile(ofdbuild.PageFile, "Page", `><ofd:Content><ofd:Layer ID="%d">%s</ofd:Layer></ofd:Content>`,
 		layerID, c.objects.String())
 	return files
 }

@@ -6,7 +6,7 @@
 // Like most real licences, a specimen names the font 宋体 and does not embed it. To seal one:
 //
 //	info.Picture, err = specimen.Seal("示例市行政审批局") // in the ofdbuild.SealInfo of the seal
-//	files, err := specimen.Document(metadata...).Seal(seal, key, certificate, now, specimen.Stamp)
+//	files, err := specimen.Document(metadata...).Seal(seal, key, certificate, now, specimen.StampAnnot)
 //
 // Tests call ofdtest.Authority.Specimen, which does both.
 package specimen
@@ -26,15 +26,15 @@ const (
 	Height = 148
 )
 
-// Stamp is the StampAnnot that puts a seal over the issuer's name.
-const Stamp = `<ofd:StampAnnot ID="1" PageRef="1" Boundary="147 89 40 40"/>`
+// StampAnnot is the XML element that puts a seal over the issuer's name.
+const StampAnnot = `<ofd:StampAnnot ID="1" PageRef="1" Boundary="147 89 40 40"/>`
 
 // maxRows is the number of labelled fields that fit on the page.
 const maxRows = 8
 
-// labels are the printed names of some fields of GB/T 36903. Other fields are printed under their
-// own names.
-var labels = map[string]string{
+// labelsByField are the printed names of some fields of GB/T 36903. Other fields are printed under
+// their own names.
+var labelsByField = map[string]string{
 	"持证主体":      "姓名",
 	"持证主体代码":    "证件号码",
 	"证照有效期起始日期": "有效期自",
@@ -126,22 +126,22 @@ func (c *canvas) drawBackground() {
 // drawFrame draws a band of interwoven waves between two lines, with a square in each corner.
 func (c *canvas) drawFrame() {
 	const (
-		outer   = 5.0
-		band    = 6.0
-		strands = 3
+		outerMargin = 5.0
+		bandWidth   = 6.0
+		strands     = 3
 	)
 	const (
-		inner  = outer + band
-		middle = outer + band/2
+		innerMargin  = outerMargin + bandWidth
+		middleMargin = outerMargin + bandWidth/2
 	)
-	ring := func(margin float64) outline { return rectangle(margin, margin, Width-2*margin, Height-2*margin) }
-	c.drawPath(pen{stroke: mint, width: band}, ring(middle))
-	var waves, squares, dots outline
+	insetRectangle := func(margin float64) outline { return rectangle(margin, margin, Width-2*margin, Height-2*margin) }
+	c.drawPath(pen{stroke: mint, width: bandWidth}, insetRectangle(middleMargin))
+	var waves, squares, stars outline
 	corners := []point{
-		{middle, middle},
-		{Width - middle, middle},
-		{Width - middle, Height - middle},
-		{middle, Height - middle},
+		{middleMargin, middleMargin},
+		{Width - middleMargin, middleMargin},
+		{Width - middleMargin, Height - middleMargin},
+		{middleMargin, Height - middleMargin},
 	}
 	for i, from := range corners {
 		to := corners[(i+1)%len(corners)]
@@ -151,20 +151,20 @@ func (c *canvas) drawFrame() {
 		periods := math.Round(length / 11)
 		for strand := range strands {
 			waves += curve(4*int(periods), func(t float64) point {
-				offset := 0.4 * band * math.Sin(2*math.Pi*(periods*t+float64(strand)/strands))
+				offset := 0.4 * bandWidth * math.Sin(2*math.Pi*(periods*t+float64(strand)/strands))
 				return point{from.x + dx*length*t - dy*offset, from.y + dy*length*t + dx*offset}
 			})
 		}
 
-		squares += rectangle(from.x-band/2, from.y-band/2, band, band)
-		dots += star(from, 4, 2.4, 0.9)
+		squares += rectangle(from.x-bandWidth/2, from.y-bandWidth/2, bandWidth, bandWidth)
+		stars += star(from, 4, 2.4, 0.9)
 	}
 
 	c.drawPath(pen{stroke: green, width: 0.18}, waves)
 	c.drawPath(pen{fill: green}, squares)
-	c.drawPath(pen{fill: mint}, dots)
-	c.drawPath(pen{stroke: green, width: 0.45}, ring(outer)+ring(inner))
-	c.drawPath(pen{stroke: gold, width: 0.25}, ring(inner+1.3))
+	c.drawPath(pen{fill: mint}, stars)
+	c.drawPath(pen{stroke: green, width: 0.45}, insetRectangle(outerMargin)+insetRectangle(innerMargin))
+	c.drawPath(pen{stroke: gold, width: 0.25}, insetRectangle(innerMargin+1.3))
 }
 
 func (c *canvas) drawHeading(title string) {
@@ -183,17 +183,17 @@ func (c *canvas) drawRows(fields [][]string) {
 		right     = 134
 		top       = 53
 	)
-	step := min(12, 70/float64(max(1, len(fields)-1)))
-	var rules outline
+	rowHeight := min(12, 70/float64(max(1, len(fields)-1)))
+	var underlines outline
 	for i, field := range fields {
-		y := top + float64(i)*step
-		c.drawText(left, y, font{size: 4, colour: green}, valueLeft-left-3, cmp.Or(labels[field[0]], field[0]))
+		y := top + float64(i)*rowHeight
+		c.drawText(left, y, font{size: 4, colour: green}, valueLeft-left-3, cmp.Or(labelsByField[field[0]], field[0]))
 		c.drawText(valueLeft, y, font{size: 5, colour: ink}, right-valueLeft, formatDate(field[1]))
-		rules += line(point{valueLeft - 1, y + 2}, point{right, y + 2})
+		underlines += line(point{valueLeft - 1, y + 2}, point{right, y + 2})
 	}
 
-	if rules != "" {
-		c.drawPath(pen{stroke: "160 190 182", width: 0.15}, rules)
+	if underlines != "" {
+		c.drawPath(pen{stroke: "160 190 182", width: 0.15}, underlines)
 	}
 }
 

@@ -53,7 +53,7 @@ func star(centre point, tips int, outer, inner float64) outline {
 func curve(segments int, pointAt func(t float64) point) outline {
 	const epsilon = 1e-5
 	step := 1 / float64(segments)
-	control := func(t, direction float64) point { // a third of a step along the tangent
+	controlPoint := func(t, direction float64) point { // a third of a step along the tangent
 		p := pointAt(t)
 		q := pointAt(t + epsilon)
 		scale := direction * step / 3 / epsilon
@@ -64,7 +64,7 @@ func curve(segments int, pointAt func(t float64) point) outline {
 	o.WriteString("M " + pointAt(0).String())
 	for i := range segments {
 		t := float64(i) * step
-		o.WriteString("B " + control(t, 1).String() + control(t+step, -1).String() + pointAt(t+step).String())
+		o.WriteString("B " + controlPoint(t, 1).String() + controlPoint(t+step, -1).String() + pointAt(t+step).String())
 	}
 
 	return outline(o.String())

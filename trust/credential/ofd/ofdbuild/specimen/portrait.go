@@ -99,12 +99,12 @@ func portraitLayers(seed uint32) []layer {
 // drawPortrait returns a JPEG of 240 by 320 pixels. A name always gets the same face.
 func drawPortrait(name string) []byte {
 	picture := image.NewRGBA(image.Rect(0, 0, 3*pixelsPerUnit, 4*pixelsPerUnit))
-	person := portraitLayers(crc32.ChecksumIEEE([]byte(name)))
+	layers := portraitLayers(crc32.ChecksumIEEE([]byte(name)))
 	for i := range len(picture.Pix) / 4 {
 		x := float64(i%picture.Rect.Dx())/pixelsPerUnit - 1.5
 		y := float64(i/picture.Rect.Dx()) / pixelsPerUnit
 		rgb := [3]float64{0x9d, 0xc0, 0xe4}
-		for _, l := range person {
+		for _, l := range layers {
 			opacity := min(1, 0.5-l.shape(x, y)/(l.blur+1.0/pixelsPerUnit))
 			for k := 0; k < len(rgb) && opacity > 0; k++ {
 				rgb[k] += opacity * (float64(l.colour>>(16-8*k)&0xff) - rgb[k])

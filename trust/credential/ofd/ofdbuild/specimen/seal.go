@@ -10,11 +10,11 @@ import (
 // it. The picture is itself an OFD file, as on electronic invoices, so we do not have to supply a
 // font for its text.
 func Seal(owner string) (ofdbuild.Picture, error) {
-	// The name spans at most arc radians.
+	// The name spans at most maxArc radians.
 	const (
-		side     = 40
-		baseline = 13.2
-		arc      = 3.9
+		side           = 40
+		baselineRadius = 13.2
+		maxArc         = 3.9
 	)
 	c := newCanvas(side, side)
 	centre := point{side / 2, side / 2}
@@ -24,12 +24,12 @@ func Seal(owner string) (ofdbuild.Picture, error) {
 	)
 	c.drawPath(pen{fill: red}, star(centre, 5, 6.2, 2.37))
 	name := []rune(owner)
-	step := min(0.46, arc/float64(max(1, len(name))))
-	f := font{size: min(4.8, baseline*step), colour: red, bold: true}
+	anglePerChar := min(0.46, maxArc/float64(max(1, len(name))))
+	f := font{size: min(4.8, baselineRadius*anglePerChar), colour: red, bold: true}
 	for i, char := range name {
-		f.angle = step * (float64(i) - float64(len(name)-1)/2)
-		foot := polar(centre, baseline, f.angle)
-		start := polar(foot, -f.advance(char)/2, f.angle+math.Pi/2)
+		f.angle = anglePerChar * (float64(i) - float64(len(name)-1)/2)
+		baselinePoint := polar(centre, baselineRadius, f.angle)
+		start := polar(baselinePoint, -f.advance(char)/2, f.angle+math.Pi/2)
 		c.drawText(start.x, start.y, f, side, string(char))
 	}
 
