@@ -31,7 +31,7 @@ type SignOptions struct {
 	SealFile        func(seal []byte) []byte  // returns the content of Seal.esl; nil omits the file
 	RelativeID      string                    // id of the signature that this one builds on
 	ExtraReferences []string                  // additional references to nonexistent paths
-	Stamps          []string                  // StampAnnot elements, such as specimen.Stamp
+	Stamps          []string                  // StampAnnot elements, such as specimen.StampAnnot
 }
 
 // Sign appends a signature to the package.
