@@ -36,7 +36,7 @@ func makePDF(
 	signature := pdfbuild.Signature{
 		SubFilter:     "GM.sm2seal",
 		Time:          opts.Now,
-		ExtraEntries:  pdf.CopyEntry(items),
+		ExtraEntries:  pdf.CopyDictEntry(items),
 		ReservedBytes: len(sealer.Seal) + len(sealer.Certificate) + 256,
 		Sign:          func(signed []byte) ([]byte, error) { return sealer.signPDFBytes(signed, opts.Now) },
 	}
@@ -83,7 +83,7 @@ func sealPDF(doc *pdfdraw.Document, signature pdfbuild.Signature) ([]byte, error
 // signPDFBytes returns the seal signature of a PDF's signed bytes, if it passes the checks that
 // need no anchors.
 func (s Sealer) signPDFBytes(signedBytes []byte, now trust.Time) ([]byte, error) {
-	signedValue, err := ofdbuild.Sign(ofdbuild.EncodeToSign(s.Seal, now, signedBytes, pdf.CopyName), s.Key, s.Certificate)
+	signedValue, err := ofdbuild.Sign(ofdbuild.EncodeToSign(s.Seal, now, signedBytes, pdf.CopyMarker), s.Key, s.Certificate)
 	if err != nil {
 		return nil, err
 	}

@@ -117,7 +117,7 @@ func wholeCopy(c *credential.Credential) bool {
 
 func FuzzPDF(f *testing.F) {
 	file, _ := pdfOf(newSealer(f, 4), document(), order)
-	at := bytes.Index(file, []byte("/"+pdf.CopyName))
+	at := bytes.Index(file, []byte("/"+pdf.CopyMarker))
 	entry := file[at : at+bytes.IndexByte(file[at:], ']')+1]
 	f.Add(bytes.Clone(entry))
 	f.Fuzz(func(t *testing.T, other []byte) {

@@ -62,7 +62,7 @@ func TestCopyWithLaterBytes(t *testing.T) {
 
 // entryOf returns the fields of a PDF copy as they are written.
 func entryOf(file []byte) string {
-	entry := file[bytes.LastIndex(file, []byte("/"+pdf.CopyName)):]
+	entry := file[bytes.LastIndex(file, []byte("/"+pdf.CopyMarker)):]
 	return string(entry[:bytes.IndexByte(entry, ']')+1])
 }
 
@@ -123,14 +123,14 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 		formats []string
 		want    verdict.Finding
 	}{
-		"both marks":           {sealed(entry, pdf.CopyName), []string{"OFD"}, verdict.AnnotatedCopy},
-		"a grant of PDF alone": {sealed(entry, pdf.CopyName), []string{"PDF"}, verdict.FormatNotGranted},
+		"both marks":           {sealed(entry, pdf.CopyMarker), []string{"OFD"}, verdict.AnnotatedCopy},
+		"a grant of PDF alone": {sealed(entry, pdf.CopyMarker), []string{"PDF"}, verdict.FormatNotGranted},
 		"the fields alone":     {sealed(entry, "PDF"), []string{"OFD", "PDF"}, verdict.FileStatusNotStated},
-		"no fields":            {sealed("", pdf.CopyName), []string{"OFD", "PDF"}, verdict.Malformed},
-		"a reference":          {sealed("/HutongCopy 1 0 R", pdf.CopyName), []string{"OFD", "PDF"}, verdict.Malformed},
-		"the fields twice":     {sealed(entry+entry, pdf.CopyName), []string{"OFD", "PDF"}, verdict.Malformed},
+		"no fields":            {sealed("", pdf.CopyMarker), []string{"OFD", "PDF"}, verdict.Malformed},
+		"a reference":          {sealed("/HutongCopy 1 0 R", pdf.CopyMarker), []string{"OFD", "PDF"}, verdict.Malformed},
+		"the fields twice":     {sealed(entry+entry, pdf.CopyMarker), []string{"OFD", "PDF"}, verdict.Malformed},
 		"no original": {
-			sealed(entry[:bytes.LastIndexByte([]byte(entry[:len(entry)-2]), '\n')]+"]", pdf.CopyName),
+			sealed(entry[:bytes.LastIndexByte([]byte(entry[:len(entry)-2]), '\n')]+"]", pdf.CopyMarker),
 			[]string{"OFD"},
 			verdict.Malformed,
 		},

@@ -13,10 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/objects"
 )
 
-// CopyName marks an annotated copy (docs/formats/copy.md). It is the propertyInfo of the copy's
+// CopyMarker marks an annotated copy (docs/formats/copy.md). It is the propertyInfo of the copy's
 // seal signature, and the key of its fields in the signature's dictionary. The signer writes both,
 // so they cannot be smuggled in with a document that is submitted for sealing.
-const CopyName = "HutongCopy"
+const CopyMarker = "HutongCopy"
 
 // maxCopyFields is higher than the number of fields that an OFD file's metadata may have.
 const maxCopyFields = 2048
@@ -24,18 +24,18 @@ const maxCopyFields = 2048
 // utf8BOM starts a text string in UTF-8 (ISO 32000-2, 7.9.2.2).
 const utf8BOM = "\ufeff"
 
-// CopyEntry returns the entry of a signature's dictionary that states these fields.
-func CopyEntry(items []ofd.MetadataItem) string {
+// CopyDictEntry returns the entry of a signature's dictionary that states these fields.
+func CopyDictEntry(items []ofd.MetadataItem) string {
 	var entry strings.Builder
 	for _, item := range items {
 		fmt.Fprintf(&entry, "<%x><%x>\n", utf8BOM+item.Name, utf8BOM+item.Value)
 	}
 
-	return "/" + CopyName + "[" + entry.String() + "]"
+	return "/" + CopyMarker + "[" + entry.String() + "]"
 }
 
-// readCopy sets the claims of cred to those that issuerSig states.
-func (r *reader) readCopy(cred *credential.Credential, issuerSig signature) error {
+// setCopyClaims sets the claims of cred to those that issuerSig states.
+func (r *reader) setCopyClaims(cred *credential.Credential, issuerSig signature) error {
 	if appendedBytes := r.file[issuerSig.end:]; len(appendedBytes) > 0 {
 		if len(bytes.TrimLeft(appendedBytes, whitespace)) == 0 {
 			return trust.Refuse(trust.Malformed, "the PDF was corrupted in transit: white space was appended to it")
@@ -44,7 +44,7 @@ func (r *reader) readCopy(cred *credential.Credential, issuerSig signature) erro
 		// An update can supply another dictionary around the same value.
 		revisionSigs := findSignatures(r.file[:issuerSig.end], r.budget).signatures
 		issuerSig.copyFields = nil
-		if i := slices.IndexFunc(revisionSigs, func(s signature) bool { return s.span == issuerSig.span }); i >= 0 {
+		if i := slices.IndexFunc(revisionSigs, func(s signature) bool { return s.signedSpan == issuerSig.signedSpan }); i >= 0 {
 			issuerSig.copyFields = revisionSigs[i].copyFields
 		}
 	}
@@ -68,7 +68,7 @@ func (r *reader) readCopy(cred *credential.Credential, issuerSig signature) erro
 	return nil
 }
 
-// parseCopyFields reverses CopyEntry. It follows no references.
+// parseCopyFields reverses CopyDictEntry. It follows no references.
 func parseCopyFields(o objects.Object) (items []ofd.MetadataItem, ok bool) {
 	array, _ := o.(objects.Array)
 	if len(array) == 0 || len(array)%2 != 0 || len(array) > 2*maxCopyFields {
@@ -76,9 +76,9 @@ func parseCopyFields(o objects.Object) (items []ofd.MetadataItem, ok bool) {
 	}
 
 	for pair := range slices.Chunk(array, 2) {
-		name, isName := utf8Text(pair[0])
-		value, isValue := utf8Text(pair[1])
-		if !isName || !isValue {
+		name, nameOK := decodeUTF8String(pair[0])
+		value, valueOK := decodeUTF8String(pair[1])
+		if !nameOK || !valueOK {
 			return nil, false
 		}
 
@@ -88,7 +88,7 @@ func parseCopyFields(o objects.Object) (items []ofd.MetadataItem, ok bool) {
 	return items, true
 }
 
-func utf8Text(o objects.Object) (string, bool) {
+func decodeUTF8String(o objects.Object) (string, bool) {
 	s, _ := o.(objects.String)
 	text, hasBOM := strings.CutPrefix(string(s.Value), utf8BOM)
 	return text, hasBOM && utf8.ValidString(text)

@@ -10,17 +10,17 @@ import (
 
 // A signature is a signature dictionary whose byte range leaves out exactly the signature value.
 type signature struct {
-	span
+	signedSpan
 	value       []byte         // /Contents, with its padding
 	signingTime trust.Time     // /M; 0 if absent, unreadable or encrypted
 	copyFields  objects.Object // /HutongCopy as written, or nil
 }
 
-// A walker visits the form fields and page annotations of one revision.
-type walker struct {
+// A signatureWalker visits the form fields and page annotations of one revision.
+type signatureWalker struct {
 	file     *objects.File
 	fileSize int
-	visited  map[visit]bool
+	visited  map[visitKey]bool
 
 	signatures []signature
 	// badRangeCount counts the signatures whose range does not leave out exactly their value, or
@@ -32,15 +32,16 @@ type walker struct {
 	fatalErr      error // why the file must not be judged
 }
 
-// A visit is an object in a role. A widget is both a field and an annotation.
-type visit struct {
+// A visitKey identifies an object in one role. A widget has two roles: it is both a field and an
+// annotation.
+type visitKey struct {
 	objects.Ref
 	role objects.Name
 }
 
 // findSignatures walks the newest revision of file. The caller must check b.
-func findSignatures(file []byte, b *budget.Budget) *walker {
-	w := &walker{fileSize: len(file), visited: map[visit]bool{}}
+func findSignatures(file []byte, b *budget.Budget) *signatureWalker {
+	w := &signatureWalker{fileSize: len(file), visited: map[visitKey]bool{}}
 	if w.file, w.corruptionErr = objects.Open(file, b); w.corruptionErr != nil {
 		return w
 	}
@@ -50,13 +51,13 @@ func findSignatures(file []byte, b *budget.Budget) *walker {
 		w.corruptionErr = trust.Refuse(trust.Malformed, "the PDF has no catalog")
 	}
 
-	w.visitTree(resolveAs[objects.Dict](w, catalog.Get("AcroForm")).Get("Fields"), "Fields", field{}, 0)
-	w.visitTree(objects.Array{catalog.Get("Pages")}, "Pages", field{}, 0)
+	w.visitTree(resolveAs[objects.Dict](w, catalog.Get("AcroForm")).Get("Fields"), "Fields", formField{}, 0)
+	w.visitTree(objects.Array{catalog.Get("Pages")}, "Pages", formField{}, 0)
 	return w
 }
 
 // resolveAs returns o as a T, or the zero T.
-func resolveAs[T int64 | objects.Name | objects.String | objects.Array | objects.Dict](w *walker, o objects.Object) T {
+func resolveAs[T int64 | objects.Name | objects.String | objects.Array | objects.Dict](w *signatureWalker, o objects.Object) T {
 	v, err := objects.As[T](w.file, o)
 	if w.corruptionErr == nil {
 		w.corruptionErr = err
@@ -67,23 +68,23 @@ func resolveAs[T int64 | objects.Name | objects.String | objects.Array | objects
 
 // markVisited records a visit to o in this role, and reports whether it is the first. This breaks
 // cycles.
-func (w *walker) markVisited(o objects.Object, role objects.Name) bool {
+func (w *signatureWalker) markVisited(o objects.Object, role objects.Name) bool {
 	ref, indirect := o.(objects.Ref)
 	if !indirect {
 		return o != nil
 	}
 
-	alreadyVisited := w.visited[visit{ref, role}]
-	w.visited[visit{ref, role}] = true
+	alreadyVisited := w.visited[visitKey{ref, role}]
+	w.visited[visitKey{ref, role}] = true
 	return !alreadyVisited
 }
 
-// A field has the entries that a field or widget inherits (ISO 32000-2, 12.7.4.1).
-type field struct{ kind, value objects.Object }
+// A formField holds the entries that a field or widget inherits (ISO 32000-2, 12.7.4.1).
+type formField struct{ fieldType, value objects.Object }
 
-func (f field) withOverrides(d objects.Dict) field {
-	if kind := d.Get("FT"); kind != nil {
-		f.kind = kind
+func (f formField) withOverrides(d objects.Dict) formField {
+	if fieldType := d.Get("FT"); fieldType != nil {
+		f.fieldType = fieldType
 	}
 
 	if value := d.Get("V"); value != nil {
@@ -94,7 +95,7 @@ func (f field) withOverrides(d objects.Dict) field {
 }
 
 // visitTree visits an array of fields, pages or annotations, and all their descendants.
-func (w *walker) visitTree(nodes objects.Object, role objects.Name, parent field, depth int) {
+func (w *signatureWalker) visitTree(nodes objects.Object, role objects.Name, parent formField, depth int) {
 	if depth > objects.MaxDepth {
 		if w.corruptionErr == nil {
 			w.corruptionErr = trust.Refuse(trust.Malformed, "the pages or fields of the PDF are nested too deeply")
@@ -114,10 +115,10 @@ func (w *walker) visitTree(nodes objects.Object, role objects.Name, parent field
 
 		switch node := resolveAs[objects.Dict](w, o); role {
 		case "Pages":
-			w.visitTree(node.Get("Annots"), "Annots", field{}, depth)
-			w.visitTree(node.Get("Kids"), role, field{}, depth+1)
+			w.visitTree(node.Get("Annots"), "Annots", formField{}, depth)
+			w.visitTree(node.Get("Kids"), role, formField{}, depth+1)
 		case "Annots":
-			w.visitField(field{}.withOverrides(resolveAs[objects.Dict](w, node.Get("Parent"))).withOverrides(node))
+			w.visitField(formField{}.withOverrides(resolveAs[objects.Dict](w, node.Get("Parent"))).withOverrides(node))
 		default:
 			w.visitField(parent.withOverrides(node))
 			w.visitTree(node.Get("Kids"), role, parent.withOverrides(node), depth+1)
@@ -127,8 +128,8 @@ func (w *walker) visitTree(nodes objects.Object, role objects.Name, parent field
 
 // visitField records the signature of a field, if it has one. Filter and SubFilter say nothing
 // about the value, so they are not read.
-func (w *walker) visitField(f field) {
-	if resolveAs[objects.Name](w, f.kind) != "Sig" || !w.markVisited(f.value, "V") {
+func (w *signatureWalker) visitField(f formField) {
+	if resolveAs[objects.Name](w, f.fieldType) != "Sig" || !w.markVisited(f.value, "V") {
 		return
 	}
 
@@ -142,39 +143,39 @@ func (w *walker) visitField(f field) {
 		w.fatalErr = trust.Refuse(trust.Malformed, "a signature dictionary in the PDF has a duplicate key")
 	}
 
-	var numbers [4]int64
-	if byteRange := resolveAs[objects.Array](w, sigDict.Get("ByteRange")); len(byteRange) == len(numbers) {
+	var rangeNumbers [4]int64
+	if byteRange := resolveAs[objects.Array](w, sigDict.Get("ByteRange")); len(byteRange) == len(rangeNumbers) {
 		for i, n := range byteRange {
-			numbers[i] = resolveAs[int64](w, n)
+			rangeNumbers[i] = resolveAs[int64](w, n)
 		}
 	}
 
-	sigSpan, ok := spanOf(numbers)
-	value := resolveAs[objects.String](w, sigDict.Get("Contents"))
+	sigSpan, ok := spanFromByteRange(rangeNumbers)
+	contents := resolveAs[objects.String](w, sigDict.Get("Contents"))
 	switch {
 	case !ok ||
-		!value.Hex ||
-		sigSpan.gapStart != value.Start ||
-		sigSpan.gapEnd != value.End ||
+		!contents.Hex ||
+		sigSpan.gapStart != contents.Start ||
+		sigSpan.gapEnd != contents.End ||
 		(sigSpan.end != w.fileSize && !w.file.EndsRevision(sigSpan.end)):
 		w.badRangeCount++
 	case w.hasSignature(sigSpan):
 	case len(w.signatures) == maxRanges:
 		w.fatalErr = errTooManyRanges
 	case w.isEncrypted(): // its date and its fields are ciphertext
-		w.signatures = append(w.signatures, signature{span: sigSpan, value: value.Value})
+		w.signatures = append(w.signatures, signature{signedSpan: sigSpan, value: contents.Value})
 	default:
 		w.signatures = append(w.signatures, signature{
 			sigSpan,
-			value.Value,
+			contents.Value,
 			parseDate(resolveAs[objects.String](w, sigDict.Get("M")).Value),
-			sigDict.Get(CopyName),
+			sigDict.Get(CopyMarker),
 		})
 	}
 }
 
-func (w *walker) isEncrypted() bool { return w.file != nil && w.file.IsEncrypted() }
+func (w *signatureWalker) isEncrypted() bool { return w.file != nil && w.file.IsEncrypted() }
 
-func (w *walker) hasSignature(s span) bool {
-	return slices.ContainsFunc(w.signatures, func(sig signature) bool { return sig.span == s })
+func (w *signatureWalker) hasSignature(s signedSpan) bool {
+	return slices.ContainsFunc(w.signatures, func(sig signature) bool { return sig.signedSpan == s })
 }

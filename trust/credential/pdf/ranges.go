@@ -25,33 +25,34 @@ var errTooManyRanges = trust.Refuse(
 	maxHashedBytes>>20,
 )
 
-// A span is the byte range [0 gapStart gapEnd end−gapEnd]: all bytes before end, except for those
-// from gapStart to gapEnd.
-type span struct{ gapStart, gapEnd, end int }
+// A signedSpan is the byte range [0 gapStart gapEnd end−gapEnd]: all bytes before end, except for
+// those from gapStart to gapEnd.
+type signedSpan struct{ gapStart, gapEnd, end int }
 
-// spanOf returns the span of the four numbers of a /ByteRange, and whether they have that form.
-func spanOf(n [4]int64) (span, bool) {
+// spanFromByteRange returns the span of the four numbers of a /ByteRange, and whether they have
+// that form.
+func spanFromByteRange(byteRange [4]int64) (signedSpan, bool) {
 	const limit = 1 << 30
-	if n[0] != 0 || n[1] <= 0 || n[2] <= n[1] || n[2] > limit || n[3] <= 0 || n[3] >= limit {
-		return span{}, false
+	if byteRange[0] != 0 || byteRange[1] <= 0 || byteRange[2] <= byteRange[1] || byteRange[2] > limit || byteRange[3] <= 0 || byteRange[3] >= limit {
+		return signedSpan{}, false
 	}
 
-	return span{int(n[1]), int(n[2]), int(n[2] + n[3])}, true
+	return signedSpan{int(byteRange[1]), int(byteRange[2]), int(byteRange[2] + byteRange[3])}, true
 }
 
-func (s span) compare(other span) int {
+func (s signedSpan) compare(other signedSpan) int {
 	return cmp.Or(s.end-other.end, s.gapStart-other.gapStart, s.gapEnd-other.gapEnd)
 }
 
 // signedParts returns the signed bytes. They share memory with file.
-func (s span) signedParts(file []byte) [][]byte {
+func (s signedSpan) signedParts(file []byte) [][]byte {
 	return [][]byte{file[:s.gapStart], file[s.gapEnd:s.end]}
 }
 
-func (s span) size() int { return s.end - (s.gapEnd - s.gapStart) }
+func (s signedSpan) size() int { return s.end - (s.gapEnd - s.gapStart) }
 
 // hasHexDelimiters reports whether the gap begins and ends like a hexadecimal string.
-func (s span) hasHexDelimiters(file []byte) bool {
+func (s signedSpan) hasHexDelimiters(file []byte) bool {
 	return s.gapEnd <= len(file) && file[s.gapStart] == '<' && file[s.gapEnd-1] == '>'
 }
 
@@ -61,22 +62,22 @@ func endsWithEOFMarker(file []byte) bool {
 	return bytes.HasSuffix(bytes.TrimRight(file[max(0, len(file)-1024):], whitespace), []byte("%%EOF"))
 }
 
-// A declaration is text that reads like a /ByteRange entry. It need not belong to a signature.
-type declaration struct {
-	span
+// A rangeDeclaration is text that reads like a /ByteRange entry. It need not belong to a signature.
+type rangeDeclaration struct {
+	signedSpan
 	offset int
 }
 
 // coversItself reports whether file contains the span, and the span contains its own declaration.
 // That holds for a real signature, whatever happens to the bytes that it does not sign.
-func (d declaration) coversItself(file []byte) bool {
+func (d rangeDeclaration) coversItself(file []byte) bool {
 	return d.end <= len(file) && d.offset < d.end && (d.offset < d.gapStart || d.offset >= d.gapEnd)
 }
 
-// findDeclarations searches the raw bytes for declarations. It does not depend on the
+// findRangeDeclarations searches the raw bytes for declarations. It does not depend on the
 // cross-references, which appended bytes can replace or break. If it returns errTooManyRanges, it
 // also returns the declarations found so far.
-func findDeclarations(file []byte, b *budget.Budget) (declarations []declaration, err error) {
+func findRangeDeclarations(file []byte, b *budget.Budget) (declarations []rangeDeclaration, err error) {
 	const key = "/ByteRange"
 	if err := b.Charge(len(file), budget.CostPerScannedPixel); err != nil {
 		return nil, err
@@ -93,12 +94,12 @@ func findDeclarations(file []byte, b *budget.Budget) (declarations []declaration
 			return nil, err
 		}
 
-		if s, ok := spanOf(parseByteRange(file[offset:min(len(file), offset+256)])); ok {
+		if s, ok := spanFromByteRange(parseByteRange(file[offset:min(len(file), offset+256)])); ok {
 			if len(declarations) == maxRanges {
 				return declarations, errTooManyRanges
 			}
 
-			declarations = append(declarations, declaration{s, offset})
+			declarations = append(declarations, rangeDeclaration{s, offset})
 		}
 	}
 }
@@ -123,8 +124,8 @@ func parseByteRange(text []byte) (n [4]int64) {
 // hashSpans computes the digest of each span that has not been hashed yet. It starts with the
 // shortest revisions, so that appended ranges cannot use up the limit before the issuer's range is
 // hashed.
-func (r *reader) hashSpans(spans []span) error {
-	slices.SortFunc(spans, span.compare)
+func (r *reader) hashSpans(spans []signedSpan) error {
+	slices.SortFunc(spans, signedSpan.compare)
 	for _, s := range spans {
 		if _, done := r.digestsBySpan[s]; done {
 			continue
@@ -146,7 +147,7 @@ func (r *reader) hashSpans(spans []span) error {
 
 // hashedRanges returns all ranges that were hashed, shortest revision first.
 func (r *reader) hashedRanges() (ranges []credential.Range) {
-	for _, s := range slices.SortedFunc(maps.Keys(r.digestsBySpan), span.compare) {
+	for _, s := range slices.SortedFunc(maps.Keys(r.digestsBySpan), signedSpan.compare) {
 		ranges = append(ranges, credential.Range{Digest: r.digestsBySpan[s], End: s.end})
 	}
 

@@ -15,20 +15,20 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// MaxFile is the size of the largest PDF, in bytes.
-const MaxFile = 32 << 20
+// MaxFileSize is the size of the largest PDF, in bytes.
+const MaxFileSize = 32 << 20
 
 // A reader is the working state of Read.
 type reader struct {
 	file          []byte
 	budget        *budget.Budget
-	digestsBySpan map[span]trust.Digest
+	digestsBySpan map[signedSpan]trust.Digest
 	hashedBytes   int
 }
 
 // Read parses a PDF as a credential. The issuer's signature is the first one; see
-// credential.Credential.Extend for the later ones. If File.SealedSize is less than File.Size, bytes
-// follow that signature's revision; they are not examined.
+// credential.Credential.WithLastIssuerSignature for the later ones. If File.SealedSize is less than
+// File.Size, bytes follow that signature's revision; they are not examined.
 //
 // All work on the file, including CheckSeals, is charged to b. The error is a budget error, a
 // trust.Refusal, or one of credential.ErrUnsigned, ErrRewritten and ErrEncrypted. But if the file
@@ -36,11 +36,11 @@ type reader struct {
 // File.SignatureErr, so that a revocation can still be found. The credential shares memory with
 // file.
 func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
-	if len(file) > MaxFile {
-		return nil, trust.Refuse(trust.TooLarge, "file size is %d bytes, must be at most %d", len(file), MaxFile)
+	if len(file) > MaxFileSize {
+		return nil, trust.Refuse(trust.TooLarge, "file size is %d bytes, must be at most %d", len(file), MaxFileSize)
 	}
 
-	r := &reader{file: file, budget: b, digestsBySpan: map[span]trust.Digest{}}
+	r := &reader{file: file, budget: b, digestsBySpan: map[signedSpan]trust.Digest{}}
 	cred, err := r.read()
 	if err != nil && len(r.digestsBySpan) > 0 && b.Charge(len(file), budget.CostPerByte) == nil {
 		cred = &credential.Credential{Format: Format, Digest: sm3.Sum(file), File: &credential.File{SignatureErr: err}}
@@ -61,11 +61,11 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 }
 
 func (r *reader) read() (*credential.Credential, error) {
-	declarations, limitErr := findDeclarations(r.file, r.budget)
-	var spans []span
+	declarations, limitErr := findRangeDeclarations(r.file, r.budget)
+	var spans []signedSpan
 	for _, d := range declarations {
 		if d.coversItself(r.file) {
-			spans = append(spans, d.span)
+			spans = append(spans, d.signedSpan)
 		}
 	}
 
@@ -77,46 +77,46 @@ func (r *reader) read() (*credential.Credential, error) {
 		return nil, limitErr
 	}
 
-	w := findSignatures(r.file, r.budget)
+	walker := findSignatures(r.file, r.budget)
 
 	// An update can drop a signature from the form, or break the cross-references.
 	for _, s := range slices.Backward(spans) {
-		if s.end < len(r.file) && s.hasHexDelimiters(r.file) && !w.hasSignature(s) {
-			revision := findSignatures(r.file[:s.end], r.budget)
-			w.signatures = append(w.signatures, slices.DeleteFunc(revision.signatures, func(e signature) bool {
-				return w.hasSignature(e.span)
+		if s.end < len(r.file) && s.hasHexDelimiters(r.file) && !walker.hasSignature(s) {
+			revisionWalker := findSignatures(r.file[:s.end], r.budget)
+			walker.signatures = append(walker.signatures, slices.DeleteFunc(revisionWalker.signatures, func(e signature) bool {
+				return walker.hasSignature(e.signedSpan)
 			})...)
 		}
 	}
 
-	slices.SortFunc(w.signatures, func(a, b signature) int { return a.compare(b.span) })
+	slices.SortFunc(walker.signatures, func(a, b signature) int { return a.compare(b.signedSpan) })
 	spans = spans[:0]
-	for _, s := range w.signatures {
-		spans = append(spans, s.span)
+	for _, s := range walker.signatures {
+		spans = append(spans, s.signedSpan)
 	}
 
 	if err := r.hashSpans(spans); err != nil {
 		return nil, err
 	}
 
-	if w.fatalErr != nil {
-		return nil, w.fatalErr
+	if walker.fatalErr != nil {
+		return nil, walker.fatalErr
 	}
 
-	if len(w.signatures) == 0 {
-		return nil, r.noSignatureError(w, declarations)
+	if len(walker.signatures) == 0 {
+		return nil, r.noSignatureError(walker, declarations)
 	}
 
-	if w.isEncrypted() {
-		dropPadding(w.signatures)
+	if walker.isEncrypted() {
+		dropPadding(walker.signatures)
 	}
 
-	cred, err := r.buildCredential(w.signatures)
-	if _, isCorrupt := err.(*trust.Refusal); isCorrupt && w.isEncrypted() {
+	cred, err := r.buildCredential(walker.signatures)
+	if _, isCorrupt := err.(*trust.Refusal); isCorrupt && walker.isEncrypted() {
 		return nil, credential.ErrEncrypted // the value, or the fields of a copy, may be ciphertext
 	}
 
-	if err != nil || w.badRangeCount == 0 {
+	if err != nil || walker.badRangeCount == 0 {
 		return cred, err
 	}
 
@@ -139,17 +139,17 @@ func dropPadding(signatures []signature) {
 }
 
 // noSignatureError explains why a file has no signature whose range leaves out exactly its value.
-func (r *reader) noSignatureError(w *walker, declarations []declaration) error {
-	exceedsFile := func(d declaration) bool {
+func (r *reader) noSignatureError(walker *signatureWalker, declarations []rangeDeclaration) error {
+	exceedsFile := func(d rangeDeclaration) bool {
 		return d.end > len(r.file) && d.gapStart < len(r.file) && r.file[d.gapStart] == '<'
 	}
-	isMissingLineEnd := func(d declaration) bool {
+	isMissingLineEnd := func(d rangeDeclaration) bool {
 		return exceedsFile(d) && d.hasHexDelimiters(r.file) && d.end-len(r.file) <= len("\r\n")
 	}
 
-	isDisplaced := func(d declaration) bool { return !d.hasHexDelimiters(r.file) || d.end != len(r.file) }
+	isDisplaced := func(d rangeDeclaration) bool { return !d.hasHexDelimiters(r.file) || d.end != len(r.file) }
 	switch {
-	case w.isEncrypted():
+	case walker.isEncrypted():
 		return credential.ErrEncrypted
 	case !endsWithEOFMarker(r.file) && slices.ContainsFunc(declarations, exceedsFile),
 		slices.ContainsFunc(declarations, isMissingLineEnd):
@@ -157,10 +157,10 @@ func (r *reader) noSignatureError(w *walker, declarations []declaration) error {
 			trust.Malformed,
 			"the PDF is truncated: its signature covers more bytes than the file contains",
 		)
-	case w.badRangeCount > 0, w.corruptionErr != nil && slices.ContainsFunc(declarations, isDisplaced):
+	case walker.badRangeCount > 0, walker.corruptionErr != nil && slices.ContainsFunc(declarations, isDisplaced):
 		return credential.ErrRewritten
-	case w.corruptionErr != nil:
-		return w.corruptionErr
+	case walker.corruptionErr != nil:
+		return walker.corruptionErr
 	}
 
 	return credential.ErrUnsigned
@@ -172,7 +172,7 @@ func (r *reader) buildCredential(signatures []signature) (*credential.Credential
 	var signers []*certs.Certificate
 	for i, sig := range signatures {
 		content := eseal.NewContent(r.budget, sig.signedParts(r.file)...)
-		content.SetSM3(r.digestsBySpan[sig.span])
+		content.SetSM3(r.digestsBySpan[sig.signedSpan])
 		parsedSig, err := sealcheck.Read(sig.value, content, sig.signingTime, r.budget)
 		if err == nil {
 			err = parsedSig.CheckUsable()
@@ -190,7 +190,7 @@ func (r *reader) buildCredential(signatures []signature) (*credential.Credential
 
 		doc.signatures = append(doc.signatures, parsedSig)
 		signers = append(signers, parsedSig.Signer)
-		doc.ranges = append(doc.ranges, credential.Range{Digest: r.digestsBySpan[sig.span], End: sig.end})
+		doc.ranges = append(doc.ranges, credential.Range{Digest: r.digestsBySpan[sig.signedSpan], End: sig.end})
 	}
 
 	issuerSig := signatures[0]
@@ -198,11 +198,11 @@ func (r *reader) buildCredential(signatures []signature) (*credential.Credential
 		&credential.Credential{Format: Format, File: new(credential.File), LaterSigners: signers[1:]},
 		0,
 	)
-	if value := doc.signatures[0].ParsedValue.SealSignature; value != nil && value.Property == CopyName {
+	if sealSig := doc.signatures[0].ParsedValue.SealSignature; sealSig != nil && sealSig.Property == CopyMarker {
 		// A copy needs no affirmation. If a later signature could extend it, so could anybody who
 		// submits a file for sealing.
 		cred.LaterSigners = nil
-		if err := r.readCopy(cred, issuerSig); err != nil {
+		if err := r.setCopyClaims(cred, issuerSig); err != nil {
 			return nil, err
 		}
 	}

@@ -165,7 +165,7 @@ func TestReadRejects(t *testing.T) {
 			bytes.Replace(plain.Data, []byte("/Root"), []byte("/Encrypt<<>>/Root"), 1),
 			"encrypted",
 		},
-		"too large": {make([]byte, pdf.MaxFile+1), "must be at most"},
+		"too large": {make([]byte, pdf.MaxFileSize+1), "must be at most"},
 	} {
 		if _, err := read(c.file); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: Read = %v, want %q", name, err, c.says)
@@ -290,7 +290,7 @@ func TestEncrypted(t *testing.T) {
 		Form:     ofdtest.FormV4,
 		Signer:   by,
 		Seal:     ofdtest.Seal{Version: 4, Maker: by}.Make(t),
-		Property: pdf.CopyName,
+		Property: pdf.CopyMarker,
 	}
 	for name, file := range map[string][]byte{
 		"object streams": encrypted(pdfbuild.LayoutStreams, ofdtest.Value{Signer: by}),

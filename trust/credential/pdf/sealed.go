@@ -43,9 +43,9 @@ func (d sealedDocument) WithLaterSignature(c *credential.Credential, i int) *cre
 }
 
 // CheckSeals implements credential.SealedDocument.
-func (d sealedDocument) CheckSeals(t credential.SealTrust) []credential.SealFinding {
-	checkTrust := sealcheck.NewTrustOptions(t)
-	return d.signatures[d.issuerIndex].Verify(checkTrust, true).Findings()
+func (d sealedDocument) CheckSeals(sealTrust credential.SealTrust) []credential.SealFinding {
+	trustOpts := sealcheck.NewTrustOptions(sealTrust)
+	return d.signatures[d.issuerIndex].Verify(trustOpts, true).Findings()
 }
 
 // StampedAt implements credential.SealedDocument.
