@@ -32,35 +32,35 @@ const (
 
 // encodeCFF returns a CID-keyed font in which each shape's position is its CID. That format can
 // represent curves of both kinds, so one writer serves TrueType and OpenType sources.
-func encodeCFF(name string, shapes []shape) []byte {
-	const firstString = 391 // lower string IDs are predefined
-	count := len(shapes)
-	programs := make([][]byte, count)
+func encodeCFF(name string, shapes []glyphShape) []byte {
+	const firstCustomStringID = 391 // lower string IDs are predefined
+	glyphCount := len(shapes)
+	charstrings := make([][]byte, glyphCount)
 	for i, s := range shapes {
-		programs[i] = encodeCharstring(s)
+		charstrings[i] = encodeCharstring(s)
 	}
 
 	charset := []byte{0} // format 0: the CID of each glyph after the first
-	for cid := 1; cid < count; cid++ {
+	for cid := 1; cid < glyphCount; cid++ {
 		charset = binary.BigEndian.AppendUint16(charset, uint16(cid))
 	}
 
-	// format 3: one range, all in dictionary 0
-	fdSelect := binary.BigEndian.AppendUint16([]byte{3, 0, 1, 0, 0, 0}, uint16(count))
-	glyphs := encodeIndex(programs...)
+	// FDSelect format 3: a single range assigns all glyphs to font dictionary 0.
+	fdSelect := binary.BigEndian.AppendUint16([]byte{3, 0, 1, 0, 0, 0}, uint16(glyphCount))
+	charstringIndex := encodeIndex(charstrings...)
 	privateDict := encodeDictEntry(opNominalWidthX, 0)
-	box := bounds(shapes)
+	box := boundingBox(shapes)
 
-	// Every operand has five bytes, so the head's length does not depend on the offsets in it.
-	encodeHead := func(offset int) []byte {
+	// Every operand has five bytes, so the preamble's length does not depend on the offsets in it.
+	encodePreamble := func(offset int) []byte {
 		topDict := slices.Concat(
-			encodeDictEntry(opROS, firstString, firstString+1, 0),
-			encodeDictEntry(opCIDCount, count),
+			encodeDictEntry(opROS, firstCustomStringID, firstCustomStringID+1, 0),
+			encodeDictEntry(opCIDCount, glyphCount),
 			encodeDictEntry(opFontBBox, box[:]...),
 			encodeDictEntry(opCharset, offset+len(privateDict)),
 			encodeDictEntry(opFDSelect, offset+len(privateDict)+len(charset)),
 			encodeDictEntry(opCharStrings, offset+len(privateDict)+len(charset)+len(fdSelect)),
-			encodeDictEntry(opFDArray, offset+len(privateDict)+len(charset)+len(fdSelect)+len(glyphs)),
+			encodeDictEntry(opFDArray, offset+len(privateDict)+len(charset)+len(fdSelect)+len(charstringIndex)),
 		)
 		return slices.Concat(
 			[]byte{1, 0, 4, 4},
@@ -71,14 +71,14 @@ func encodeCFF(name string, shapes []shape) []byte {
 		)
 	}
 
-	headSize := len(encodeHead(0))
+	preambleSize := len(encodePreamble(0))
 	return slices.Concat(
-		encodeHead(headSize),
+		encodePreamble(preambleSize),
 		privateDict,
 		charset,
 		fdSelect,
-		glyphs,
-		encodeIndex(encodeDictEntry(opPrivate, len(privateDict), headSize)),
+		charstringIndex,
+		encodeIndex(encodeDictEntry(opPrivate, len(privateDict), preambleSize)),
 	)
 }
 
@@ -109,7 +109,7 @@ func encodeIndex(items ...[]byte) []byte {
 
 // encodeCharstring returns the Type 2 charstring of s: its width, and then its outline in relative
 // steps with the y axis up.
-func encodeCharstring(s shape) (b []byte) {
+func encodeCharstring(s glyphShape) (b []byte) {
 	appendNumber := func(n int) { b = binary.BigEndian.AppendUint16(append(b, 28), uint16(n)) }
 	var pen fixed.Point26_6
 	appendStep := func(operator byte, points ...fixed.Point26_6) {

@@ -92,13 +92,13 @@ func alignTables(file []byte) []byte {
 	}
 
 	directory := file[readUint32(file[12:]):]
-	end := headerSize + recordSize*int(binary.BigEndian.Uint16(directory[4:]))
-	if end > len(directory) {
+	directorySize := headerSize + recordSize*int(binary.BigEndian.Uint16(directory[4:]))
+	if directorySize > len(directory) {
 		return file
 	}
 
-	out := slices.Clone(directory[:end])
-	for pos := headerSize; pos < end; pos += recordSize {
+	out := slices.Clone(directory[:directorySize])
+	for pos := headerSize; pos < directorySize; pos += recordSize {
 		offset := uint64(readUint32(out[pos+8:]))
 		length := uint64(readUint32(out[pos+12:]))
 		if offset+length > uint64(len(file)) || len(out) > 2*len(file) {
@@ -113,8 +113,8 @@ func alignTables(file []byte) []byte {
 	return out
 }
 
-// A shape is a glyph in glyph units. The y axis points down, as in package sfnt.
-type shape struct {
+// A glyphShape is a glyph in glyph units. The y axis points down, as in package sfnt.
+type glyphShape struct {
 	outline sfnt.Segments
 	advance int
 }
@@ -125,12 +125,12 @@ func (s *Set) HasGlyph(r rune) bool {
 	return found
 }
 
-func (s *Set) findShape(r rune) (shape, bool) {
+func (s *Set) findShape(r rune) (glyphShape, bool) {
 	if unicode.In(r, unicode.Variation_Selector, unicode.Join_Control) ||
 		r == '\u200b' ||
 		r == '\u2060' ||
 		r == '\ufeff' {
-		return shape{}, true // these characters are invisible
+		return glyphShape{}, true // these characters are invisible
 	}
 
 	if s != nil {
@@ -143,11 +143,11 @@ func (s *Set) findShape(r rune) (shape, bool) {
 
 	switch {
 	case r == '\u3000':
-		return shape{advance: unitsPerEm}, true
+		return glyphShape{advance: unitsPerEm}, true
 	case unicode.IsSpace(r):
 		return loadShape(latinFont(), ' ', unitsPerEm)
 	case unicode.Is(unicode.Co, r): // the Latin font's private characters are not the document's
-		return shape{}, false
+		return glyphShape{}, false
 	}
 
 	return loadShape(latinFont(), r, unitsPerEm)
@@ -155,29 +155,29 @@ func (s *Set) findShape(r rune) (shape, bool) {
 
 // loadShape returns the glyph of r, scaled so that one em has size units. Some fonts map characters
 // to empty glyphs; those count as absent.
-func loadShape(face *sfnt.Font, r rune, size fixed.Int26_6) (shape, bool) {
+func loadShape(face *sfnt.Font, r rune, size fixed.Int26_6) (glyphShape, bool) {
 	var b sfnt.Buffer
 	index, err := face.GlyphIndex(&b, r)
 	if err != nil || index == 0 {
-		return shape{}, false
+		return glyphShape{}, false
 	}
 
 	advance, err := face.GlyphAdvance(&b, index, size, font.HintingNone)
 	if err != nil {
-		return shape{}, false
+		return glyphShape{}, false
 	}
 
 	outline, err := face.LoadGlyph(&b, index, size, nil)
 	if err != nil || (len(outline) == 0 && !unicode.IsSpace(r)) {
-		return shape{}, false
+		return glyphShape{}, false
 	}
 
-	return shape{outline, int(advance)}, true
+	return glyphShape{outline, int(advance)}, true
 }
 
 // placeholderShape returns a frame with the hexadecimal digits in two rows. An empty text gives an
 // empty frame.
-func placeholderShape(digits string) shape {
+func placeholderShape(digits string) glyphShape {
 	const (
 		digitSize  = 400
 		pitch      = 250
@@ -211,5 +211,5 @@ func placeholderShape(digits string) shape {
 		}
 	}
 
-	return shape{outline, unitsPerEm}
+	return glyphShape{outline, unitsPerEm}
 }

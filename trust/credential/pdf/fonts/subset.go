@@ -21,24 +21,24 @@ type Glyph struct {
 
 // A Subset collects the glyphs of one PDF. It is not safe for concurrent use.
 type Subset struct {
-	set              *Set
-	codes            map[rune]uint16
-	widenedCodes     map[Glyph]uint16 // by the original's code and the new advance
-	runes            []rune           // by code; code 0 stands for no character
-	shapes           []shape          // by code
-	missingRunes     []rune
-	invisibleMissing map[rune]bool // characters without a glyph that are not yet in missingRunes
+	set                    *Set
+	codesByRune            map[rune]uint16
+	widenedCodes           map[Glyph]uint16 // by the original's code and the new advance
+	runes                  []rune           // by code; code 0 stands for no character
+	shapes                 []glyphShape     // by code
+	missingRunes           []rune
+	unreportedMissingRunes map[rune]bool // characters without a glyph that are not yet in missingRunes
 }
 
 // NewSubset returns an empty Subset.
 func (s *Set) NewSubset() *Subset {
 	return &Subset{
-		set:              s,
-		codes:            map[rune]uint16{},
-		widenedCodes:     map[Glyph]uint16{},
-		invisibleMissing: map[rune]bool{},
-		runes:            []rune{0},
-		shapes:           []shape{placeholderShape("")},
+		set:                    s,
+		codesByRune:            map[rune]uint16{},
+		widenedCodes:           map[Glyph]uint16{},
+		unreportedMissingRunes: map[rune]bool{},
+		runes:                  []rune{0},
+		shapes:                 []glyphShape{placeholderShape("")},
 	}
 }
 
@@ -47,8 +47,8 @@ func (s *Set) NewSubset() *Subset {
 // share an empty box.
 func (s *Subset) AddGlyph(r rune) Glyph {
 	g := s.AddInvisibleGlyph(r)
-	if s.invisibleMissing[r] {
-		delete(s.invisibleMissing, r)
+	if s.unreportedMissingRunes[r] {
+		delete(s.unreportedMissingRunes, r)
 		s.missingRunes = append(s.missingRunes, r)
 	}
 
@@ -58,10 +58,10 @@ func (s *Subset) AddGlyph(r rune) Glyph {
 // AddInvisibleGlyph is like AddGlyph, but for text that is only searched and copied. Nobody sees
 // its boxes, so MissingRunes omits them.
 func (s *Subset) AddInvisibleGlyph(r rune) Glyph {
-	code, ok := s.codes[r]
+	code, ok := s.codesByRune[r]
 	if !ok {
-		code = s.add(r)
-		s.codes[r] = code
+		code = s.allocateCode(r)
+		s.codesByRune[r] = code
 	}
 
 	return Glyph{code, float64(s.shapes[code].advance) / unitsPerEm}
@@ -85,23 +85,23 @@ func (s *Subset) WidenGlyph(g Glyph, advance float64) Glyph {
 
 		code = uint16(len(s.shapes))
 		s.runes = append(s.runes, s.runes[g.Code])
-		s.shapes = append(s.shapes, shape{s.shapes[g.Code].outline, units})
+		s.shapes = append(s.shapes, glyphShape{s.shapes[g.Code].outline, units})
 		s.widenedCodes[Glyph{g.Code, advance}] = code
 	}
 
 	return Glyph{code, advance}
 }
 
-func (s *Subset) add(r rune) uint16 {
+func (s *Subset) allocateCode(r rune) uint16 {
 	if len(s.shapes) == math.MaxUint16 {
-		s.invisibleMissing[r] = true
+		s.unreportedMissingRunes[r] = true
 		return 0
 	}
 
 	glyph, found := s.set.findShape(r)
 	if !found {
 		glyph = placeholderShape(fmt.Sprintf("%04X", r))
-		s.invisibleMissing[r] = true
+		s.unreportedMissingRunes[r] = true
 	}
 
 	s.runes = append(s.runes, r)
@@ -113,9 +113,9 @@ func (s *Subset) add(r rune) uint16 {
 // be part of a name, so do not log them.
 func (s *Subset) MissingRunes() []rune { return slices.Clone(s.missingRunes) }
 
-// Objects returns the font as ObjectCount objects, numbered from firstID. A page's resources refer
-// to object firstID.
-func (s *Subset) Objects(firstID int) pdfbuild.Objects {
+// Objects returns the font as ObjectCount objects, numbered from firstObjectNumber. A page's
+// resources refer to object firstObjectNumber.
+func (s *Subset) Objects(firstObjectNumber int) pdfbuild.Objects {
 	name := s.tag() + "+Hutong"
 	var widths strings.Builder
 	for _, glyph := range s.shapes {
@@ -123,26 +123,26 @@ func (s *Subset) Objects(firstID int) pdfbuild.Objects {
 	}
 
 	return pdfbuild.Objects{
-		firstID: fmt.Sprintf(
+		firstObjectNumber: fmt.Sprintf(
 			"<</Type/Font/Subtype/Type0/BaseFont/%s/Encoding/Identity-H/DescendantFonts[%d 0 R]/ToUnicode %d 0 R>>",
-			name, firstID+1, firstID+4,
+			name, firstObjectNumber+1, firstObjectNumber+4,
 		),
-		firstID + 1: fmt.Sprintf(
+		firstObjectNumber + 1: fmt.Sprintf(
 			"<</Type/Font/Subtype/CIDFontType0/BaseFont/%s/CIDSystemInfo<</Registry(Adobe)/Ordering(Identity)/Supplement 0>>"+
 				"/FontDescriptor %d 0 R/W[0[%s]]>>",
 			name,
-			firstID+2,
+			firstObjectNumber+2,
 			&widths,
 		),
-		firstID + 2: fmt.Sprintf(
+		firstObjectNumber + 2: fmt.Sprintf(
 			"<</Type/FontDescriptor/FontName/%s/Flags 4/FontBBox%v/ItalicAngle 0/Ascent 880/Descent -120/CapHeight 730/StemV 80"+
 				"/FontFile3 %d 0 R>>",
 			name,
-			bounds(s.shapes),
-			firstID+3,
+			boundingBox(s.shapes),
+			firstObjectNumber+3,
 		),
-		firstID + 3: pdfbuild.DeflatedStream("/Subtype/CIDFontType0C", encodeCFF(name, s.shapes)),
-		firstID + 4: pdfbuild.DeflatedStream("", s.toUnicode()),
+		firstObjectNumber + 3: pdfbuild.DeflatedStream("/Subtype/CIDFontType0C", encodeCFF(name, s.shapes)),
+		firstObjectNumber + 4: pdfbuild.DeflatedStream("", s.encodeToUnicodeCMap()),
 	}
 }
 
@@ -157,14 +157,14 @@ func (s *Subset) tag() string {
 	return string(letters[:])
 }
 
-// toUnicode returns the map by which viewers search and copy text (9.10.3).
-func (s *Subset) toUnicode() []byte {
-	const maxBlock = 100 // entries; Adobe Technical Note 5014
+// encodeToUnicodeCMap returns the map by which viewers search and copy text (9.10.3).
+func (s *Subset) encodeToUnicodeCMap() []byte {
+	const maxBlockEntries = 100 // entries; Adobe Technical Note 5014
 	b := []byte("/CIDInit /ProcSet findresource begin\n12 dict begin\nbegincmap\n" +
 		"/CIDSystemInfo << /Registry (Adobe) /Ordering (UCS) /Supplement 0 >> def\n/CMapName /Adobe-Identity-UCS def\n/CMapType 2 def\n" +
 		"1 begincodespacerange\n<0000> <FFFF>\nendcodespacerange\n")
 	code := 0
-	for block := range slices.Chunk(s.runes[1:], maxBlock) {
+	for block := range slices.Chunk(s.runes[1:], maxBlockEntries) {
 		b = fmt.Appendf(b, "%d beginbfchar\n", len(block))
 		for _, r := range block {
 			code++
@@ -177,8 +177,8 @@ func (s *Subset) toUnicode() []byte {
 	return append(b, "endcmap\nCMapName currentdict /CMap defineresource pop\nend\nend\n"...)
 }
 
-// bounds returns the left, lower, right and upper edge of all shapes, with the y axis up.
-func bounds(shapes []shape) (box [4]int) {
+// boundingBox returns the left, lower, right and upper edge of all shapes, with the y axis up.
+func boundingBox(shapes []glyphShape) (box [4]int) {
 	for _, s := range shapes {
 		r := s.outline.Bounds()
 		box = [4]int{
