@@ -181,7 +181,7 @@ func wantReadable(t *testing.T, name string, file []byte) {
 		return
 	}
 
-	for number := range int(must(objects.As[int64](f, f.Trailer().Get("Size")))) {
+	for number := range int(must(objects.ResolveAs[int64](f, f.Trailer().Get("Size")))) {
 		if _, err := f.Resolve(objects.Ref{Number: number}); err != nil {
 			t.Errorf("%s: object %d: %v", name, number, err)
 		}

@@ -40,7 +40,7 @@ func TestConformanceOtherWriters(t *testing.T) {
 				}
 			}
 
-			root, _ := objects.As[objects.Dict](f, f.Trailer().Get("Root"))
+			root, _ := objects.ResolveAs[objects.Dict](f, f.Trailer().Get("Root"))
 			if root.Get("Pages") == nil || !f.EndsRevision(len(data)) {
 				t.Errorf("%s: catalog %v, EndsRevision = %t, want pages and true",
 					path, root, f.EndsRevision(len(data)))

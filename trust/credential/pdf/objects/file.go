@@ -12,14 +12,14 @@ type File struct {
 	headerOffset int // the file's own offsets are relative to this
 	budget       *budget.Budget
 
-	trailer   Dict
-	encrypted bool
-	entries   map[int]xrefEntry // by object number; the newest entry wins
-	sections  map[int]bool      // the offsets in the chain of cross-reference sections, as written
+	trailer        Dict
+	encrypted      bool
+	xrefEntries    map[int]xrefEntry // by object number; the newest entry wins
+	sectionOffsets map[int]bool      // the offsets in the chain of cross-reference sections, as written
 
 	objectCache   map[int]cachedObject  // by object number
 	objectStreams map[int]*objectStream // by object number
-	depth         int                   // the number of objects currently being read
+	loadDepth     int                   // the number of objects currently being read
 
 	entryCount, valueCount, decodedBytes int // totals that count towards the limits
 }
@@ -37,13 +37,13 @@ const headerWindow = 1024
 // and in every later call. To read an earlier revision, open a prefix.
 func Open(data []byte, b *budget.Budget) (*File, error) {
 	f := &File{
-		data:          data,
-		headerOffset:  bytes.Index(data[:min(len(data), headerWindow)], []byte("%PDF-")),
-		budget:        b,
-		entries:       map[int]xrefEntry{},
-		sections:      map[int]bool{},
-		objectCache:   map[int]cachedObject{},
-		objectStreams: map[int]*objectStream{},
+		data:           data,
+		headerOffset:   bytes.Index(data[:min(len(data), headerWindow)], []byte("%PDF-")),
+		budget:         b,
+		xrefEntries:    map[int]xrefEntry{},
+		sectionOffsets: map[int]bool{},
+		objectCache:    map[int]cachedObject{},
+		objectStreams:  map[int]*objectStream{},
 	}
 	if f.headerOffset < 0 {
 		return nil, malformedError("the file has no PDF header")
@@ -60,14 +60,14 @@ func Open(data []byte, b *budget.Budget) (*File, error) {
 
 	var xrefOffset int
 	err := f.scan(data, keywordOffset+len(startxref), func(s *scanner) (err error) {
-		xrefOffset, err = s.readCount()
+		xrefOffset, err = s.readUnsigned()
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	if err := f.readSections(xrefOffset); err != nil {
+	if err := f.readXrefSections(xrefOffset); err != nil {
 		return nil, err
 	}
 
@@ -89,7 +89,7 @@ func (f *File) IsEncrypted() bool { return f.encrypted }
 // at every step, even in a cycle.
 func (f *File) Resolve(o Object) (Object, error) {
 	for range MaxDepth {
-		if err := f.budget.Charge(1, lookupPrice); err != nil {
+		if err := f.budget.Charge(1, lookupCost); err != nil {
 			return nil, err
 		}
 
@@ -107,34 +107,34 @@ func (f *File) Resolve(o Object) (Object, error) {
 	return nil, malformedError("references in the PDF form a cycle")
 }
 
-// lookupPrice is the price of one lookup or one cross-reference entry.
-const lookupPrice = budget.CostPerElement / 4
+// lookupCost is the cost of one lookup or one cross-reference entry.
+const lookupCost = budget.CostPerElement / 4
 
 func (f *File) loadObject(ref Ref) (Object, error) {
-	xref := f.entries[ref.Number]
+	xref := f.xrefEntries[ref.Number]
 	if xref.kind == entryFree || xref.generation != ref.Generation {
 		return nil, nil
 	}
 
-	if r, ok := f.objectCache[ref.Number]; ok {
-		return r.object, r.err
+	if cached, ok := f.objectCache[ref.Number]; ok {
+		return cached.object, cached.err
 	}
 
 	// An object stream's length or filter may be another object, which may claim to be in that stream.
-	if f.depth >= MaxDepth {
+	if f.loadDepth >= MaxDepth {
 		return nil, malformedError("object streams of the PDF depend on each other")
 	}
 
-	f.depth++
-	defer func() { f.depth-- }()
+	f.loadDepth++
+	defer func() { f.loadDepth-- }()
 
-	var r cachedObject
+	var loaded cachedObject
 	if xref.kind == entryCompressed {
-		r.object, r.err = f.readFromObjectStream(xref.location, ref.Number)
+		loaded.object, loaded.err = f.readFromObjectStream(xref.location, ref.Number)
 	} else {
-		r.err = f.scanAt(xref.location, func(s *scanner) (err error) {
+		loaded.err = f.scanAt(xref.location, func(s *scanner) (err error) {
 			var actualRef Ref
-			if actualRef, r.object, err = s.readIndirectObject(); err == nil && actualRef != ref {
+			if actualRef, loaded.object, err = s.readIndirectObject(); err == nil && actualRef != ref {
 				return malformedError("object %d of the PDF is not at offset %d", ref.Number, xref.location)
 			}
 
@@ -142,8 +142,8 @@ func (f *File) loadObject(ref Ref) (Object, error) {
 		})
 	}
 
-	f.objectCache[ref.Number] = r
-	return r.object, r.err
+	f.objectCache[ref.Number] = loaded
+	return loaded.object, loaded.err
 }
 
 // scanAt is like scan, but starts at an offset that is written in the file.

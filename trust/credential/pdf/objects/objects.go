@@ -22,8 +22,8 @@ import (
 // The limits of one file. Real certificates have a few hundred objects, and a few kilobytes in the
 // streams that this package decodes.
 const (
-	MaxEntries      = 1 << 18  // cross-reference entries of all sections together
-	MaxSections     = 512      // cross-reference sections; each update adds one
+	MaxXrefEntries  = 1 << 18  // cross-reference entries of all sections together
+	MaxXrefSections = 512      // cross-reference sections; each update adds one
 	MaxValues       = 1 << 19  // numbers, names, strings and other values in the objects that were read
 	MaxDecodedBytes = 16 << 20 // bytes of all decoded streams together
 	MaxDepth        = 64       // arrays and dictionaries inside each other, or references that lead to references
@@ -80,9 +80,9 @@ type Stream struct {
 // it has seen.
 type Ref struct{ Number, Generation int }
 
-// As resolves o and returns it as a T. It returns the zero T if o is absent or of a different type,
-// and fails as Resolve does.
-func As[T bool | int64 | Name | String | Array | Dict](f *File, o Object) (T, error) {
+// ResolveAs resolves o and returns it as a T. It returns the zero T if o is absent or of a
+// different type, and fails as Resolve does.
+func ResolveAs[T bool | int64 | Name | String | Array | Dict](f *File, o Object) (T, error) {
 	o, err := f.Resolve(o)
 	v, _ := o.(T)
 	return v, err

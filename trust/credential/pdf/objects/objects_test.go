@@ -142,7 +142,7 @@ func TestTheNewestRevisionWins(t *testing.T) {
 			}
 
 			for number, want := range map[int]objects.Name{1: "New", 2: "Kept"} {
-				if got, err := objects.As[objects.Name](f, objects.Ref{Number: number}); got != want {
+				if got, err := objects.ResolveAs[objects.Name](f, objects.Ref{Number: number}); got != want {
 					t.Errorf("layouts %d, %d: object %d = %q, %v, want %q", older, newer, number, got, err, want)
 				}
 			}
@@ -277,7 +277,7 @@ func rejections() map[string]rejection {
 func TestRejects(t *testing.T) {
 	all := rejections()
 	updated := pdfbuild.File{}
-	for range objects.MaxSections + 1 {
+	for range objects.MaxXrefSections + 1 {
 		updated = updated.Update(pdfbuild.Objects{1: "1"})
 	}
 

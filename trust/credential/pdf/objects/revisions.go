@@ -4,7 +4,7 @@ import "bytes"
 
 const (
 	startxref = "startxref"
-	eof       = "%%EOF"
+	eofMarker = "%%EOF"
 	// maxTailBytes bounds the bytes from a revision's "startxref" to its end. Without padding there
 	// are about 25.
 	maxTailBytes = 1024
@@ -25,8 +25,8 @@ func (f *File) EndsRevision(end int) bool {
 	}
 
 	s := scanner{data: tail, pos: keywordOffset + len(startxref)}
-	offset, err := s.readCount()
-	return err == nil && f.sections[offset] && offset < end && string(bytes.Trim(tail[s.pos:], whiteSpace)) == eof
+	offset, err := s.readUnsigned()
+	return err == nil && f.sectionOffsets[offset] && offset < end && string(bytes.Trim(tail[s.pos:], whiteSpace)) == eofMarker
 }
 
 // PreviousRevision returns the longest prefix of data that excludes the last "startxref" and ends
@@ -35,12 +35,12 @@ func (f *File) EndsRevision(end int) bool {
 // content. It scans only the bytes that it drops, so going back through a whole file takes one
 // pass.
 func PreviousRevision(data []byte) []byte {
-	eofOffset := bytes.LastIndex(data[:max(0, bytes.LastIndex(data, []byte(startxref)))], []byte(eof))
+	eofOffset := bytes.LastIndex(data[:max(0, bytes.LastIndex(data, []byte(startxref)))], []byte(eofMarker))
 	if eofOffset < 0 {
 		return nil
 	}
 
-	return data[:skipLineEnd(data, eofOffset+len(eof))]
+	return data[:skipLineEnd(data, eofOffset+len(eofMarker))]
 }
 
 // skipLineEnd returns the offset after the CR, LF or CR LF at data[pos:], or pos if there is none.

@@ -59,8 +59,8 @@ func (s *scanner) skipSpace() {
 	}
 }
 
-// readRegular reads regular characters.
-func (s *scanner) readRegular() []byte {
+// readRegularChars reads regular characters.
+func (s *scanner) readRegularChars() []byte {
 	start := s.pos
 	for s.pos < len(s.data) && charClasses[s.data[s.pos]] == classRegular {
 		s.pos++
@@ -72,7 +72,7 @@ func (s *scanner) readRegular() []byte {
 // readWord reads a keyword or number. It is empty at a delimiter and at the end.
 func (s *scanner) readWord() []byte {
 	s.skipSpace()
-	return s.readRegular()
+	return s.readRegularChars()
 }
 
 // accept reads text if it comes next.
@@ -86,20 +86,20 @@ func (s *scanner) accept(text string) bool {
 	return found
 }
 
-// readDigits reads an integer without a sign, up to maxCount.
-func (s *scanner) readDigits() (int, bool) {
+// tryReadUnsigned reads an integer without a sign, up to maxUnsigned.
+func (s *scanner) tryReadUnsigned() (int, bool) {
 	s.skipSpace()
 	start := s.pos
 	n := int64(0)
-	for ; s.pos < len(s.data) && s.data[s.pos]-'0' <= 9 && n <= maxCount; s.pos++ {
+	for ; s.pos < len(s.data) && s.data[s.pos]-'0' <= 9 && n <= maxUnsigned; s.pos++ {
 		n = n*10 + int64(s.data[s.pos]-'0')
 	}
 
-	return int(n), s.pos > start && n <= maxCount
+	return int(n), s.pos > start && n <= maxUnsigned
 }
 
-func (s *scanner) readCount() (int, error) {
-	n, ok := s.readDigits()
+func (s *scanner) readUnsigned() (int, error) {
+	n, ok := s.tryReadUnsigned()
 	if !ok {
 		return 0, s.syntaxError("a number")
 	}
@@ -107,9 +107,9 @@ func (s *scanner) readCount() (int, error) {
 	return n, nil
 }
 
-func (s *scanner) readPair() (a, b int, err error) {
-	if a, err = s.readCount(); err == nil {
-		b, err = s.readCount()
+func (s *scanner) readUnsignedPair() (a, b int, err error) {
+	if a, err = s.readUnsigned(); err == nil {
+		b, err = s.readUnsigned()
 	}
 
 	return a, b, err
@@ -118,7 +118,7 @@ func (s *scanner) readPair() (a, b int, err error) {
 // readIndirectObject reads "1 0 obj" and the object. It stops at a stream's data, and does not
 // require "endobj".
 func (s *scanner) readIndirectObject() (ref Ref, o Object, err error) {
-	if ref.Number, ref.Generation, err = s.readPair(); err != nil || !s.accept("obj") {
+	if ref.Number, ref.Generation, err = s.readUnsignedPair(); err != nil || !s.accept("obj") {
 		return ref, nil, s.syntaxError("an object")
 	}
 
@@ -132,7 +132,7 @@ func (s *scanner) readIndirectObject() (ref Ref, o Object, err error) {
 
 // chargeValues accounts for n more values.
 func (f *File) chargeValues(n int) error {
-	if f.valueCount = min(f.valueCount+n, maxCount); f.valueCount > MaxValues {
+	if f.valueCount = min(f.valueCount+n, maxUnsigned); f.valueCount > MaxValues {
 		return tooManyError("values", MaxValues)
 	}
 
@@ -161,7 +161,7 @@ func (s *scanner) readValue(depth int) (Object, error) {
 		return s.readString(false)
 	}
 
-	word := s.readRegular()
+	word := s.readRegularChars()
 	switch string(word) {
 	case "null":
 		return nil, nil
@@ -179,7 +179,7 @@ func (s *scanner) readValue(depth int) (Object, error) {
 	}
 
 	numberEnd := s.pos
-	if generation, ok := s.readDigits(); ok && 0 <= n && n <= maxCount && s.accept("R") {
+	if generation, ok := s.tryReadUnsigned(); ok && 0 <= n && n <= maxUnsigned && s.accept("R") {
 		return Ref{int(n), generation}, nil
 	}
 

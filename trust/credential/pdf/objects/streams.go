@@ -17,7 +17,7 @@ type objectStream struct {
 }
 
 // readFromObjectStream reads the object with the given number from an object stream.
-func (f *File) readFromObjectStream(streamNumber, number int) (o Object, err error) {
+func (f *File) readFromObjectStream(streamNumber, objectNumber int) (o Object, err error) {
 	objStream := f.objectStreams[streamNumber]
 	if objStream == nil {
 		objStream = &objectStream{offsets: map[int]int{}}
@@ -29,9 +29,9 @@ func (f *File) readFromObjectStream(streamNumber, number int) (o Object, err err
 		return nil, objStream.err
 	}
 
-	offset, ok := objStream.offsets[number]
+	offset, ok := objStream.offsets[objectNumber]
 	if !ok || offset >= len(objStream.data) {
-		return nil, malformedError("object %d of the PDF is not in object stream %d", number, streamNumber)
+		return nil, malformedError("object %d of the PDF is not in object stream %d", objectNumber, streamNumber)
 	}
 
 	err = f.scan(objStream.data, offset, func(s *scanner) (err error) {
@@ -43,24 +43,24 @@ func (f *File) readFromObjectStream(streamNumber, number int) (o Object, err err
 	return o, err
 }
 
-func (f *File) loadObjectStream(number int, objStream *objectStream) error {
+func (f *File) loadObjectStream(streamNumber int, objStream *objectStream) error {
 	if f.encrypted {
 		return ErrEncrypted
 	}
 
-	o, err := f.loadObject(Ref{Number: number})
+	o, err := f.loadObject(Ref{Number: streamNumber})
 	if err != nil {
 		return err
 	}
 
 	stream, _ := o.(Stream)
-	n, hasN := asCount(stream.Dict.Get("N"))
-	firstOffset, hasFirst := asCount(stream.Dict.Get("First"))
-	if !hasN || !hasFirst {
-		return malformedError("object %d of the PDF is not an object stream", number)
+	objectCount, hasCount := asUnsigned(stream.Dict.Get("N"))
+	firstOffset, hasFirst := asUnsigned(stream.Dict.Get("First"))
+	if !hasCount || !hasFirst {
+		return malformedError("object %d of the PDF is not an object stream", streamNumber)
 	}
 
-	if err := f.chargeValues(n); err != nil {
+	if err := f.chargeValues(objectCount); err != nil {
 		return err
 	}
 
@@ -70,8 +70,8 @@ func (f *File) loadObjectStream(number int, objStream *objectStream) error {
 
 	return f.scan(objStream.data, 0, func(s *scanner) error {
 		s.inObjectStream = true
-		for range n {
-			objectNumber, offset, err := s.readPair()
+		for range objectCount {
+			objectNumber, offset, err := s.readUnsignedPair()
 			if err != nil {
 				return err
 			}
@@ -100,7 +100,7 @@ func (f *File) decodeStream(stream Stream, resolve func(Object) (Object, error))
 		values[i] = o
 	}
 
-	length, ok := asCount(values[0])
+	length, ok := asUnsigned(values[0])
 	if !ok || length > len(f.data)-stream.dataOffset {
 		return nil, malformedError("the stream at offset %d of the PDF has an invalid length", stream.dataOffset)
 	}
@@ -130,15 +130,15 @@ func (f *File) decodeStream(stream Stream, resolve func(Object) (Object, error))
 	return data, nil
 }
 
-// The prices of inflating, in addition to the price of the output.
+// The costs of inflating, in addition to the cost of the output.
 const (
-	inflaterPrice     = 50 * budget.CostPerElement // its window and tables
-	deflatedBytePrice = 20 * budget.CostPerByte    // a dozen bytes can require new Huffman tables and yield nothing
+	inflaterCost     = 50 * budget.CostPerElement // its window and tables
+	deflatedByteCost = 20 * budget.CostPerByte    // a dozen bytes can require new Huffman tables and yield nothing
 )
 
 // inflate decodes zlib data. Like viewers, it ignores the checksum, which some writers omit.
 func (f *File) inflate(data []byte, offset int) ([]byte, error) {
-	if err := f.budget.Charge(1, inflaterPrice+budget.Work(len(data))*deflatedBytePrice); err != nil {
+	if err := f.budget.Charge(1, inflaterCost+budget.Work(len(data))*deflatedByteCost); err != nil {
 		return nil, err
 	}
 
@@ -169,7 +169,7 @@ func (f *File) inflate(data []byte, offset int) ([]byte, error) {
 // others suit these streams.
 func undoPredictor(data []byte, parameters Dict) ([]byte, bool) {
 	parameter := func(key Name, defaultValue int) int {
-		if n, ok := asCount(parameters.Get(key)); ok {
+		if n, ok := asUnsigned(parameters.Get(key)); ok {
 			return n
 		}
 
@@ -177,19 +177,19 @@ func undoPredictor(data []byte, parameters Dict) ([]byte, bool) {
 	}
 
 	const (
-		none     = 1
-		tiff     = 2
-		firstPNG = 10
-		lastPNG  = 15
+		predictorNone     = 1
+		predictorTIFF     = 2
+		firstPNGPredictor = 10
+		lastPNGPredictor  = 15
 	)
-	predictor := parameter("Predictor", none)
+	predictor := parameter("Predictor", predictorNone)
 	columns := parameter("Columns", 1)
 	switch {
-	case predictor == none:
+	case predictor == predictorNone:
 		return data, true
 	case columns == 0 || parameter("Colors", 1) != 1 || parameter("BitsPerComponent", 8) != 8:
 		return nil, false
-	case predictor == tiff:
+	case predictor == predictorTIFF:
 		for i := range data {
 			if i%columns != 0 {
 				data[i] += data[i-1]
@@ -197,51 +197,51 @@ func undoPredictor(data []byte, parameters Dict) ([]byte, bool) {
 		}
 
 		return data, true
-	case predictor < firstPNG || predictor > lastPNG || len(data)%(columns+1) != 0:
+	case predictor < firstPNGPredictor || predictor > lastPNGPredictor || len(data)%(columns+1) != 0:
 		return nil, false
 	}
 
 	out := data[:0] // stays behind the row that is being read, which is one byte longer
 	for ; len(data) > 0; data = data[columns+1:] {
-		method := data[0]
-		if method > 4 {
+		filterType := data[0]
+		if filterType > 4 {
 			return nil, false
 		}
 
-		var left, corner int
+		var left, upperLeft int
 		for _, c := range data[1 : columns+1] {
 			up := 0
 			if len(out) >= columns {
 				up = int(out[len(out)-columns])
 			}
 
-			c += byte(predict(method, left, up, corner))
+			c += byte(predictPNGSample(filterType, left, up, upperLeft))
 			out = append(out, c)
 			left = int(c)
-			corner = up
+			upperLeft = up
 		}
 	}
 
 	return out, true
 }
 
-// predict is PNG's filter with the given number (RFC 2083, 6).
-func predict(method byte, left, up, corner int) int {
-	if method < 4 {
-		return [...]int{0, left, up, (left + up) / 2}[method]
+// predictPNGSample is PNG's filter with the given number (RFC 2083, 6).
+func predictPNGSample(filterType byte, left, up, upperLeft int) int {
+	if filterType < 4 {
+		return [...]int{0, left, up, (left + up) / 2}[filterType]
 	}
 
 	distance := func(to int) int {
-		d := left + up - corner - to
+		d := left + up - upperLeft - to
 		return max(d, -d)
 	}
 
 	switch {
-	case distance(left) <= min(distance(up), distance(corner)):
+	case distance(left) <= min(distance(up), distance(upperLeft)):
 		return left
-	case distance(up) <= distance(corner):
+	case distance(up) <= distance(upperLeft):
 		return up
 	}
 
-	return corner
+	return upperLeft
 }

@@ -9,7 +9,7 @@ import (
 // readName reads a name after its slash (7.3.5). A # without two digits stands for itself, as it
 // did before PDF 1.2.
 func (s *scanner) readName() Name {
-	raw := s.readRegular()
+	raw := s.readRegularChars()
 	if bytes.IndexByte(raw, '#') < 0 {
 		return Name(raw)
 	}

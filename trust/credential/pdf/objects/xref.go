@@ -1,32 +1,32 @@
 package objects
 
-// A xrefEntry says where an object is (7.5.8.3). The zero entry is free.
+// An xrefEntry says where an object is (7.5.8.3). The zero entry is free.
 type xrefEntry struct {
 	kind       int
-	location   int // the offset of a plain object, or the number of a compressed object's stream
+	location   int // the offset of an uncompressed object, or the number of a compressed object's stream
 	generation int
 }
 
 // The kinds of entries, numbered as in cross-reference streams.
 const (
 	entryFree = iota
-	entryPlain
+	entryUncompressed
 	entryCompressed
 )
 
-// readSections follows /Prev from the newest section. A linearized file needs nothing more: its
+// readXrefSections follows /Prev from the newest section. A linearized file needs nothing more: its
 // first section names its last.
-func (f *File) readSections(offset int) error {
+func (f *File) readXrefSections(offset int) error {
 	for {
-		if f.sections[offset] {
+		if f.sectionOffsets[offset] {
 			return malformedError("the cross-references of the PDF form a cycle")
 		}
 
-		if len(f.sections) == MaxSections {
-			return tooManyError("cross-reference sections", MaxSections)
+		if len(f.sectionOffsets) == MaxXrefSections {
+			return tooManyError("cross-reference sections", MaxXrefSections)
 		}
 
-		f.sections[offset] = true
+		f.sectionOffsets[offset] = true
 		var trailer Dict
 		err := f.scanAt(offset, func(s *scanner) (err error) {
 			if s.accept("xref") {
@@ -41,7 +41,7 @@ func (f *File) readSections(offset int) error {
 			return err
 		}
 
-		if len(f.sections) == 1 {
+		if len(f.sectionOffsets) == 1 {
 			f.trailer = trailer
 		}
 
@@ -52,7 +52,7 @@ func (f *File) readSections(offset int) error {
 		}
 
 		var ok bool
-		if offset, ok = asCount(prev); !ok {
+		if offset, ok = asUnsigned(prev); !ok {
 			return malformedError("a /Prev entry in the PDF is not a valid offset")
 		}
 	}
@@ -63,17 +63,17 @@ func (f *File) readSections(offset int) error {
 func (f *File) readXrefTable(s *scanner) (Dict, error) {
 	var freeNumbers []int
 	for !s.accept("trailer") {
-		firstNumber, n, err := s.readPair()
+		firstNumber, entryCount, err := s.readUnsignedPair()
 		if err != nil {
 			return Dict{}, err
 		}
 
-		if err := f.chargeEntries(n); err != nil {
+		if err := f.chargeEntries(entryCount); err != nil {
 			return Dict{}, err
 		}
 
-		for i := range n {
-			offset, generation, err := s.readPair()
+		for i := range entryCount {
+			offset, generation, err := s.readUnsignedPair()
 			if err != nil {
 				return Dict{}, err
 			}
@@ -82,7 +82,7 @@ func (f *File) readXrefTable(s *scanner) (Dict, error) {
 			case kind == "f", kind == "n" && offset == 0: // macOS lists unused numbers at offset 0
 				freeNumbers = append(freeNumbers, firstNumber+i)
 			case kind == "n":
-				f.addEntry(firstNumber+i, xrefEntry{entryPlain, offset, generation})
+				f.addEntry(firstNumber+i, xrefEntry{entryUncompressed, offset, generation})
 			default:
 				return Dict{}, s.syntaxError("n or f")
 			}
@@ -101,7 +101,7 @@ func (f *File) readXrefTable(s *scanner) (Dict, error) {
 
 	// For the sake of old viewers, a hybrid file lists as free the objects that its cross-reference
 	// stream then supplies (7.5.8.4).
-	if streamOffset, ok := asCount(trailer.Get("XRefStm")); ok {
+	if streamOffset, ok := asUnsigned(trailer.Get("XRefStm")); ok {
 		err = f.scanAt(streamOffset, func(s *scanner) error {
 			_, err := f.readXrefStream(s)
 			return err
@@ -125,7 +125,7 @@ func (f *File) readXrefStream(s *scanner) (Dict, error) {
 
 	stream, _ := o.(Stream)
 	dict := stream.Dict
-	widths, ok := asCounts(dict.Get("W"))
+	widths, ok := asUnsignedArray(dict.Get("W"))
 	if dict.Get("Type") != Object(Name("XRef")) || !ok || len(widths) != 3 || max(widths[0], widths[1], widths[2]) > 8 {
 		return Dict{}, s.syntaxError("cross-references")
 	}
@@ -135,7 +135,7 @@ func (f *File) readXrefStream(s *scanner) (Dict, error) {
 		indexObject = Array{int64(0), dict.Get("Size")}
 	}
 
-	index, ok := asCounts(indexObject)
+	index, ok := asUnsignedArray(indexObject)
 	if !ok || len(index)%2 != 0 {
 		return Dict{}, s.syntaxError("an /Index of pairs")
 	}
@@ -148,16 +148,16 @@ func (f *File) readXrefStream(s *scanner) (Dict, error) {
 	rowWidth := widths[0] + widths[1] + widths[2]
 	for ; len(index) > 0; index = index[2:] {
 		firstNumber := index[0]
-		n := index[1]
-		if err := f.chargeEntries(n); err != nil {
+		entryCount := index[1]
+		if err := f.chargeEntries(entryCount); err != nil {
 			return Dict{}, err
 		}
 
-		if n*rowWidth > len(rows) {
+		if entryCount*rowWidth > len(rows) {
 			return Dict{}, s.syntaxError("as many cross-references as /Index says")
 		}
 
-		for i := range n {
+		for i := range entryCount {
 			f.addEntry(firstNumber+i, parseXrefRow(rows, widths))
 			rows = rows[rowWidth:]
 		}
@@ -174,13 +174,13 @@ func parseXrefRow(row []byte, widths []int) xrefEntry {
 			v = v<<8 | uint64(c)
 		}
 
-		fields[i] = int(min(v, maxCount))
+		fields[i] = int(min(v, maxUnsigned))
 		row = row[width:]
 	}
 
 	switch {
-	case widths[0] == 0 || fields[0] == entryPlain:
-		return xrefEntry{entryPlain, fields[1], fields[2]}
+	case widths[0] == 0 || fields[0] == entryUncompressed:
+		return xrefEntry{entryUncompressed, fields[1], fields[2]}
 	case fields[0] == entryCompressed:
 		return xrefEntry{kind: entryCompressed, location: fields[1]}
 	}
@@ -190,35 +190,35 @@ func parseXrefRow(row []byte, widths []int) xrefEntry {
 
 // chargeEntries accounts for n more entries.
 func (f *File) chargeEntries(n int) error {
-	if f.entryCount += n; f.entryCount > MaxEntries {
-		return tooManyError("cross-reference entries", MaxEntries)
+	if f.entryCount += n; f.entryCount > MaxXrefEntries {
+		return tooManyError("cross-reference entries", MaxXrefEntries)
 	}
 
-	return f.budget.Charge(n, lookupPrice)
+	return f.budget.Charge(n, lookupCost)
 }
 
 // addEntry records e unless a newer section has listed the number.
 func (f *File) addEntry(number int, e xrefEntry) {
-	if _, listed := f.entries[number]; !listed {
-		f.entries[number] = e
+	if _, listed := f.xrefEntries[number]; !listed {
+		f.xrefEntries[number] = e
 	}
 }
 
-// maxCount bounds offsets, lengths and object numbers, so that the sum of two fits in an int on
+// maxUnsigned bounds offsets, lengths and object numbers, so that the sum of two fits in an int on
 // every architecture.
-const maxCount = 1<<30 - 1
+const maxUnsigned = 1<<30 - 1
 
-func asCount(o Object) (int, bool) {
+func asUnsigned(o Object) (int, bool) {
 	n, ok := o.(int64)
-	return int(n), ok && 0 <= n && n <= maxCount
+	return int(n), ok && 0 <= n && n <= maxUnsigned
 }
 
-func asCounts(o Object) ([]int, bool) {
+func asUnsignedArray(o Object) ([]int, bool) {
 	array, ok := o.(Array)
-	counts := make([]int, len(array))
+	numbers := make([]int, len(array))
 	for i := 0; ok && i < len(array); i++ {
-		counts[i], ok = asCount(array[i])
+		numbers[i], ok = asUnsigned(array[i])
 	}
 
-	return counts, ok
+	return numbers, ok
 }

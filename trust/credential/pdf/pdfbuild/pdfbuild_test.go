@@ -18,7 +18,7 @@ func digest(signed []byte) ([]byte, error) {
 
 func get[T objects.Dict | objects.Array | objects.String](t *testing.T, f *objects.File, o objects.Object) T {
 	t.Helper()
-	v, err := objects.As[T](f, o)
+	v, err := objects.ResolveAs[T](f, o)
 	if err != nil {
 		t.Fatal(err)
 	}
