@@ -79,7 +79,7 @@ func BenchmarkWithoutNode(b *testing.B) {
 	a := ofdtest.NewAuthority(b, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}
 	value := ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal.Make(b)}
-	scan := pdfbuild.New(pdfbuild.Page{Padding: 1_300_000})
+	scan := pdfbuild.New(pdfbuild.Page{PaddingBytes: 1_300_000})
 	for _, kind := range []string{"usual", "patent"} {
 		file := filepath.Join(b.TempDir(), "scan.pdf")
 		sealed := pdftest.Seal(b, scan, pdftest.SignatureSpec{Value: value, HashWithZ: kind == "patent"})

@@ -35,7 +35,7 @@ func makePDF(
 ) ([]byte, error) {
 	signature := pdfbuild.Signature{
 		SubFilter:     "GM.sm2seal",
-		Time:          opts.Now,
+		SigningTime:   opts.Now,
 		ExtraEntries:  pdf.CopyDictEntry(items),
 		ReservedBytes: len(sealer.Seal) + len(sealer.Certificate) + 256,
 		Sign:          func(signed []byte) ([]byte, error) { return sealer.signPDFBytes(signed, opts.Now) },

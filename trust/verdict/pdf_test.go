@@ -83,7 +83,7 @@ func rangeOf(file []byte) trust.Digest {
 }
 
 func replacedPage() pdfbuild.Objects {
-	return pdfbuild.Objects{pdfbuild.ContentObject: pdfbuild.Content("another text")}
+	return pdfbuild.Objects{pdfbuild.ContentObject: pdfbuild.ContentStream("another text")}
 }
 
 // A pdfChange returns the file to show in place of f, which the police signed.
@@ -96,7 +96,7 @@ func appended(text string) pdfChange {
 }
 
 func updated(objects pdfbuild.Objects) pdfChange {
-	return func(_ *world, f pdfbuild.File) []byte { return f.Update(objects).Data }
+	return func(_ *world, f pdfbuild.File) []byte { return f.AppendRevision(objects).Data }
 }
 
 func signedAgain(by func() pdftest.SignatureSpec, with pdfbuild.Objects) pdfChange {

@@ -51,7 +51,7 @@ func TestCopyWithLaterBytes(t *testing.T) {
 
 	w := newWorld(t)
 	w.pdfWorld()
-	attached := pdftest.Document().Update(pdfbuild.Objects{40: "<<>>stream\n" + string(c.copy) + "endstream"})
+	attached := pdftest.Document().AppendRevision(pdfbuild.Objects{40: "<<>>stream\n" + string(c.copy) + "endstream"})
 	if v := w.shown().
 		verdictOn(pdftest.Seal(t, attached, byPolice()).Data); !v.HasFinding(
 		verdict.FileStatusNotStated,

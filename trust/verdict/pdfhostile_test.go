@@ -94,7 +94,7 @@ func TestHostilePDFs(t *testing.T) {
 			"untouched": {good.Data, ""},
 			"a broken stream of no concern": {
 				seal(
-					blank.Update(pdfbuild.Objects{
+					blank.AppendRevision(pdfbuild.Objects{
 						pdfbuild.PictureObject: pdfbuild.Stream("/Filter/FlateDecode", "broken"),
 					}),
 					pdfbuild.Signature{},
@@ -126,7 +126,7 @@ func TestHostilePDFs(t *testing.T) {
 			}), verdict.FileRewritten},
 			"a range without the trailer": {withRange(func(r *[4]int) { r[3] -= 20 }), verdict.FileRewritten},
 			"only text like a signature": {
-				blank.Update(pdfbuild.Objects{
+				blank.AppendRevision(pdfbuild.Objects{
 					pdfbuild.ContentObject: pdfbuild.Stream("", "/ByteRange[0 9 11 5]/Contents<>"),
 				}).Data,
 				verdict.Unsigned,
@@ -143,11 +143,11 @@ func TestHostilePDFs(t *testing.T) {
 		}
 
 		for name, update := range map[string]pdfbuild.Objects{
-			"page":       {pdfbuild.ContentObject: pdfbuild.Content("别的证书")},
+			"page":       {pdfbuild.ContentObject: pdfbuild.ContentStream("别的证书")},
 			"font":       {pdfbuild.FontObject: "<</Type/Font/Subtype/Type1/BaseFont/Symbol>>"},
 			"annotation": {blank.NextObjectNumber() + 1: "<</Type/Annot/Subtype/FreeText/Rect[0 0 595 842]/Contents(other)>>"},
 		} {
-			all["another "+name] = hostile{good.Update(update).Data, verdict.ChangedAfterSealing}
+			all["another "+name] = hostile{good.AppendRevision(update).Data, verdict.ChangedAfterSealing}
 			for who, by := range map[string]ofdtest.Identity{
 				"a stranger":     {Certificate: holderOf(keys().foreignLeaf), Key: keys().leafKey},
 				"another issuer": {Certificate: holderOf(keys().harbour), Key: keys().harbourKey},

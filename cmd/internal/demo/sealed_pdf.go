@@ -24,8 +24,8 @@ func (s *story) playSealedPDF(ctx context.Context) error {
 	var signedRange []byte
 	file, err := pdfbuild.New(pdfbuild.Page{Lines: []string{home.typeName + "（演示）", serial, holderName}}).Seal(
 		pdfbuild.Signature{
-			SubFilter: "GM.sm2seal",
-			Time:      now(),
+			SubFilter:   "GM.sm2seal",
+			SigningTime: now(),
 			Sign: func(signed []byte) ([]byte, error) {
 				signedRange = signed
 				return home.signPDF(signed)
@@ -85,12 +85,12 @@ func (s *story) playSealedPDF(ctx context.Context) error {
 	}{
 		{
 			phrase.New("PDF, number altered"),
-			bytes.Replace(file.Data, []byte(pdfbuild.HexText(serial)), []byte(pdfbuild.HexText("第 0002 号")), 1),
+			bytes.Replace(file.Data, []byte(pdfbuild.HexUTF16(serial)), []byte(pdfbuild.HexUTF16("第 0002 号")), 1),
 			outcome{"invalid", "signature-invalid"},
 		},
 		{
 			phrase.New("PDF, page replaced"),
-			file.Update(pdfbuild.Objects{pdfbuild.ContentObject: pdfbuild.Content("别的证书")}).Data,
+			file.AppendRevision(pdfbuild.Objects{pdfbuild.ContentObject: pdfbuild.ContentStream("别的证书")}).Data,
 			outcome{"indeterminate", "changed-after-sealing"},
 		},
 		{

@@ -48,7 +48,7 @@ func TestReadOthers(t *testing.T) {
 		t.Errorf("Read of an unsigned OFD = %v, want %v", err, credential.ErrUnsigned)
 	}
 
-	attached := pdftest.Document().Update(pdfbuild.Objects{
+	attached := pdftest.Document().AppendRevision(pdfbuild.Objects{
 		30: pdfbuild.Stream("/Type/EmbeddedFile", archive(t, "a.txt", "x")),
 	})
 	if _, err := Read(string(attached.Data), nil); !errors.Is(err, credential.ErrUnsigned) {

@@ -115,7 +115,7 @@ func TestReadRejects(t *testing.T) {
 	}{
 		"no signature": {plain.Data, unsigned},
 		"text that looks like a range": {
-			plain.Update(objects{30: "(/ByteRange[0 10 20 30]/Contents<00>)"}).Data,
+			plain.AppendRevision(objects{30: "(/ByteRange[0 10 20 30]/Contents<00>)"}).Data,
 			unsigned,
 		},
 		"a signature that nothing names": {
@@ -355,7 +355,7 @@ func FuzzRead(f *testing.F) {
 	for _, layout := range []pdfbuild.Layout{pdfbuild.LayoutTable, pdfbuild.LayoutStreams} {
 		one := seal(pdfbuild.New(pdfbuild.Page{Layout: layout}), pdfbuild.Signature{AnnotationOnly: true})
 		f.Add(one.Data)
-		f.Add(seal(one, pdfbuild.Signature{}).Update(objects{field: "null"}).Data)
+		f.Add(seal(one, pdfbuild.Signature{}).AppendRevision(objects{field: "null"}).Data)
 	}
 
 	f.Fuzz(func(t *testing.T, file []byte) {

@@ -11,7 +11,7 @@ import (
 // page. A reader that looks for the signatures walks the tree once for each revision.
 func PDF(revisions, nodes int) []byte {
 	f := pdfbuild.New(pdfbuild.Page{Layout: pdfbuild.LayoutStreams})
-	f = f.Update(pdfbuild.Objects{pdfbuild.PagesObject: "<</Kids[" + strings.Repeat("<</A 0>>", nodes) + "]>>"})
+	f = f.AppendRevision(pdfbuild.Objects{pdfbuild.PagesObject: "<</Kids[" + strings.Repeat("<</A 0>>", nodes) + "]>>"})
 	for range revisions {
 		// Seal cannot fail here.
 		f, _ = f.Seal(pdfbuild.Signature{

@@ -20,7 +20,7 @@ const (
 // one pass of SM3. The fixture has no subject key, so no file has a status.
 func (s *sealer) pdfMaker(withZ bool) func(*trusttest.Authority) *document {
 	return func(a *trusttest.Authority) *document {
-		unsealedPDF := pdfbuild.New(pdfbuild.Page{Lines: []string{a.Code}, Padding: pdfScanBytes})
+		unsealedPDF := pdfbuild.New(pdfbuild.Page{Lines: []string{a.Code}, PaddingBytes: pdfScanBytes})
 		signing := pdftest.SignatureSpec{
 			Value:     s.signatureValues[a],
 			HashWithZ: withZ,

@@ -37,7 +37,7 @@ func (s *syncRun) measureFileLoad(ctx context.Context) error {
 	table.WriteString("licence,file,status,expires\n")
 	for i := range s.Files {
 		path := filepath.Join(archiveDir, fmt.Sprint(i, ".pdf"))
-		page := pdfbuild.Page{Lines: []string{fmt.Sprint(i)}, Padding: 1_300_000}
+		page := pdfbuild.Page{Lines: []string{fmt.Sprint(i)}, PaddingBytes: 1_300_000}
 		err := os.WriteFile(path, pdftest.Seal(panicOnFatal{}, pdfbuild.New(page), signing).Data, 0o600)
 		if err != nil {
 			return err

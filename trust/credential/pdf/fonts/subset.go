@@ -168,7 +168,7 @@ func (s *Subset) encodeToUnicodeCMap() []byte {
 		b = fmt.Appendf(b, "%d beginbfchar\n", len(block))
 		for _, r := range block {
 			code++
-			b = fmt.Appendf(b, "<%04X> <%s>\n", code, pdfbuild.HexText(string(r)))
+			b = fmt.Appendf(b, "<%04X> <%s>\n", code, pdfbuild.HexUTF16(string(r)))
 		}
 
 		b = append(b, "endbfchar\n"...)

@@ -40,7 +40,7 @@ func pageOf(u *fonts.Subset, text []rune) []byte {
 		len(text)*size, 2*size,
 	)
 	objects[4] = pdfbuild.Stream("", content.String())
-	return pdfbuild.File{}.Update(objects).Data
+	return pdfbuild.File{}.AppendRevision(objects).Data
 }
 
 func run(t *testing.T, program string, args ...string) []byte {

@@ -25,7 +25,7 @@ func with(texts ...string) string {
 		all[i+1] = text
 	}
 
-	return string(pdfbuild.File{}.Update(all).Data)
+	return string(pdfbuild.File{}.AppendRevision(all).Data)
 }
 
 // read returns one object of a file.
@@ -132,9 +132,9 @@ func TestRepeatedKeys(t *testing.T) {
 func TestTheNewestRevisionWins(t *testing.T) {
 	for _, older := range layouts {
 		for _, newer := range layouts {
-			first := pdfbuild.File{Layout: older}.Update(pdfbuild.Objects{1: "/Old", 2: "/Kept"})
+			first := pdfbuild.File{Layout: older}.AppendRevision(pdfbuild.Objects{1: "/Old", 2: "/Kept"})
 			first.Layout = newer
-			second := first.Update(pdfbuild.Objects{1: "/New"})
+			second := first.AppendRevision(pdfbuild.Objects{1: "/New"})
 			data := append(slices.Clone(second.Data), "appended"...)
 			f, err := objects.Open(data, nil)
 			if err != nil {
@@ -278,7 +278,7 @@ func TestRejects(t *testing.T) {
 	all := rejections()
 	updated := pdfbuild.File{}
 	for range objects.MaxXrefSections + 1 {
-		updated = updated.Update(pdfbuild.Objects{1: "1"})
+		updated = updated.AppendRevision(pdfbuild.Objects{1: "1"})
 	}
 
 	all["many updates"] = rejection{string(updated.Data), "sections"}
@@ -315,7 +315,7 @@ func TestWorkIsCharged(t *testing.T) {
 		}
 	}
 
-	scan := pdfbuild.New(pdfbuild.Page{Padding: 10 * size})
+	scan := pdfbuild.New(pdfbuild.Page{PaddingBytes: 10 * size})
 	if _, err := read(string(scan.Data), pdfbuild.PictureObject, budget.New(size*budget.CostPerByte/10, nil)); err != nil {
 		t.Errorf("reading a picture's dictionary = %v, want its data to cost nothing", err)
 	}

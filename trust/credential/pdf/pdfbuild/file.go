@@ -32,7 +32,7 @@ type File struct {
 	Data   []byte
 	Layout Layout // used for future revisions
 
-	size, xrefOffset          int    // the newest revision's /Size and startxref
+	objectCount, xrefOffset   int    // the newest revision's /Size and startxref
 	annotationRefs, fieldRefs string // references to the objects that Seal has added
 }
 
@@ -40,17 +40,17 @@ type File struct {
 type Objects map[int]string
 
 // Stream returns the text of a stream object with additional dictionary entries.
-func Stream(entries, data string) string {
-	return fmt.Sprintf("<<%s/Length %d>>\nstream\n%s\nendstream", entries, len(data), data)
+func Stream(dictEntries, data string) string {
+	return fmt.Sprintf("<<%s/Length %d>>\nstream\n%s\nendstream", dictEntries, len(data), data)
 }
 
 // DeflatedStream is Stream with compressed data.
-func DeflatedStream(entries string, data []byte) string {
-	return Stream(entries+"/Filter/FlateDecode", deflate(data))
+func DeflatedStream(dictEntries string, data []byte) string {
+	return Stream(dictEntries+"/Filter/FlateDecode", deflate(data))
 }
 
 // NextObjectNumber returns the first object number that is not in use.
-func (f File) NextObjectNumber() int { return max(f.size, 1) }
+func (f File) NextObjectNumber() int { return max(f.objectCount, 1) }
 
 // An xrefEntry is a row of a cross-reference stream: a kind and two numbers (7.5.8.3).
 type xrefEntry struct{ kind, location, index int }
@@ -62,8 +62,8 @@ const (
 	entryCompressed
 )
 
-// Update returns the file with one more revision, which adds or replaces the objects.
-func (f File) Update(objects Objects) File {
+// AppendRevision returns the file with one more revision, which adds or replaces the objects.
+func (f File) AppendRevision(objects Objects) File {
 	out := bytes.NewBuffer(slices.Clip(f.Data))
 	xrefs := map[int]xrefEntry{}
 	trailerLinks := fmt.Sprintf("/Prev %d", f.xrefOffset)
@@ -79,33 +79,33 @@ func (f File) Update(objects Objects) File {
 	}
 
 	allocateNumber := func() int {
-		f.size = f.NextObjectNumber() + 1
-		return f.size - 1
+		f.objectCount = f.NextObjectNumber() + 1
+		return f.objectCount - 1
 	}
 
-	var toPack []int
+	var compressedNumbers []int
 	for _, number := range slices.Sorted(maps.Keys(objects)) {
-		f.size = max(f.size, number+1)
+		f.objectCount = max(f.objectCount, number+1)
 
 		// A signature's value must appear directly in the file, not in an object stream.
 		text := objects[number]
 		if f.Layout == LayoutTable || strings.HasSuffix(text, "endstream") || strings.Contains(text, "/ByteRange") {
 			writeObject(number, text)
 		} else {
-			toPack = append(toPack, number)
+			compressedNumbers = append(compressedNumbers, number)
 		}
 	}
 
 	compressedXrefs := map[int]xrefEntry{}
-	if len(toPack) > 0 {
-		container := allocateNumber()
-		writeObject(container, objectStream(objects, toPack))
-		for i, number := range toPack {
-			compressedXrefs[number] = xrefEntry{entryCompressed, container, i}
+	if len(compressedNumbers) > 0 {
+		streamNumber := allocateNumber()
+		writeObject(streamNumber, objectStream(objects, compressedNumbers))
+		for i, number := range compressedNumbers {
+			compressedXrefs[number] = xrefEntry{entryCompressed, streamNumber, i}
 		}
 	}
 
-	trailer := func() string { return fmt.Sprintf("/Size %d/Root 1 0 R%s", f.size, trailerLinks) }
+	trailer := func() string { return fmt.Sprintf("/Size %d/Root 1 0 R%s", f.objectCount, trailerLinks) }
 	if f.Layout == LayoutStreams {
 		number := allocateNumber()
 		f.xrefOffset = out.Len()
@@ -116,7 +116,7 @@ func (f File) Update(objects Objects) File {
 		if len(compressedXrefs) > 0 {
 			number := allocateNumber()
 			trailerLinks += fmt.Sprintf("/XRefStm %d", out.Len())
-			writeObject(number, xrefStream(compressedXrefs, fmt.Sprintf("/Size %d", f.size)))
+			writeObject(number, xrefStream(compressedXrefs, fmt.Sprintf("/Size %d", f.objectCount)))
 		}
 
 		f.xrefOffset = out.Len()
@@ -155,7 +155,7 @@ func xrefTable(xrefs map[int]xrefEntry) string {
 	return table.String()
 }
 
-func xrefStream(xrefs map[int]xrefEntry, entries string) string {
+func xrefStream(xrefs map[int]xrefEntry, dictEntries string) string {
 	const predictorUp = 2 // the PNG predictor that subtracts the row above
 	var index, rows []byte
 	var prevRow [7]byte
@@ -177,7 +177,7 @@ func xrefStream(xrefs map[int]xrefEntry, entries string) string {
 
 	return Stream(
 		fmt.Sprintf("/Type/XRef%s/W[1 4 2]/Index[%s]/Filter/FlateDecode/DecodeParms<</Predictor 12/Columns 7>>",
-			entries, index),
+			dictEntries, index),
 		deflate(rows),
 	)
 }

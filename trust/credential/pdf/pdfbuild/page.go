@@ -19,8 +19,8 @@ const (
 )
 
 // HanFont is a font for Chinese text that viewers supply (ISO 32000-1, 9.7.5.2). Its strings are in
-// UTF-16. Its glyphs are described by object n, which must be HanGlyphs, and object n+1, which must
-// be HanDescriptor.
+// UTF-16. Its glyphs are described by object n, which must be HanCIDFont, and object n+1, which
+// must be HanDescriptor.
 func HanFont(n int) string {
 	return fmt.Sprintf(
 		"<</Type/Font/Subtype/Type0/BaseFont/STSong-Light/Encoding/UniGB-UTF16-H/DescendantFonts[%d 0 R]>>",
@@ -28,8 +28,8 @@ func HanFont(n int) string {
 	)
 }
 
-// HanGlyphs is object n of HanFont.
-func HanGlyphs(n int) string {
+// HanCIDFont is object n of HanFont.
+func HanCIDFont(n int) string {
 	return fmt.Sprintf("<</Type/Font/Subtype/CIDFontType0/BaseFont/STSong-Light/FontDescriptor %d 0 R"+
 		"/CIDSystemInfo<</Registry(Adobe)/Ordering(GB1)/Supplement 4>>>>", n+1)
 }
@@ -39,45 +39,45 @@ const HanDescriptor = "<</Type/FontDescriptor/FontName/STSong-Light/Flags 6/Font
 
 // A Page describes a document of one A4 page.
 type Page struct {
-	Lines   []string
-	Padding int // size in bytes of a hidden picture of noise, which makes the file as large as a scan
-	Layout  Layout
+	Lines        []string
+	PaddingBytes int // size in bytes of a hidden picture of noise, which makes the file as large as a scan
+	Layout       Layout
 }
 
 // New returns an unsigned document. The same Page gives the same bytes.
 func New(p Page) File {
-	noise := make([]byte, max(p.Padding, 1))
+	noise := make([]byte, max(p.PaddingBytes, 1))
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // cannot fail
-	const glyphsObject = AppearanceObject + 1
-	return File{Layout: p.Layout}.Update(Objects{
+	const cidFontObject = AppearanceObject + 1
+	return File{Layout: p.Layout}.AppendRevision(Objects{
 		CatalogObject: catalogDict(""),
 		PagesObject:   fmt.Sprintf("<</Type/Pages/Count 1/Kids[%d 0 R]>>", PageObject),
 		PageObject:    pageDict(""),
-		ContentObject: Content(p.Lines...),
-		FontObject:    HanFont(glyphsObject),
+		ContentObject: ContentStream(p.Lines...),
+		FontObject:    HanFont(cidFontObject),
 		PictureObject: Stream(
 			fmt.Sprintf("/Subtype/Image/Width %d/Height 1/ColorSpace/DeviceGray/BitsPerComponent 8", len(noise)),
 			string(noise),
 		),
-		AppearanceObject: Stream("/Subtype/Form/BBox[0 0 80 80]", "1 0 0 RG 3 w 4 4 72 72 re S"),
-		glyphsObject:     HanGlyphs(glyphsObject),
-		glyphsObject + 1: HanDescriptor,
+		AppearanceObject:  Stream("/Subtype/Form/BBox[0 0 80 80]", "1 0 0 RG 3 w 4 4 72 72 re S"),
+		cidFontObject:     HanCIDFont(cidFontObject),
+		cidFontObject + 1: HanDescriptor,
 	})
 }
 
-// Content returns a ContentObject that shows the lines. It is not compressed, so a test can find
-// and change HexText(line).
-func Content(lines ...string) string {
+// ContentStream returns a ContentObject that shows the lines. It is not compressed, so a test can
+// find and change HexUTF16(line).
+func ContentStream(lines ...string) string {
 	var text strings.Builder
 	for _, line := range lines {
-		fmt.Fprintf(&text, "<%s> '\n", HexText(line))
+		fmt.Fprintf(&text, "<%s> '\n", HexUTF16(line))
 	}
 
 	return Stream("", "BT /F 16 Tf 28 TL 72 770 Td\n"+text.String()+"ET")
 }
 
-// HexText returns the hexadecimal digits with which Content writes s.
-func HexText(s string) string {
+// HexUTF16 returns the hexadecimal digits with which ContentStream writes s.
+func HexUTF16(s string) string {
 	var digits []byte
 	for _, unit := range utf16.Encode([]rune(s)) {
 		digits = fmt.Appendf(digits, "%04X", unit)

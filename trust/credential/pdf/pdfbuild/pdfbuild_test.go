@@ -28,13 +28,13 @@ func get[T objects.Dict | objects.Array | objects.String](t *testing.T, f *objec
 
 func TestEachSealFramesItsRevision(t *testing.T) {
 	for _, layout := range []pdfbuild.Layout{pdfbuild.LayoutTable, pdfbuild.LayoutStreams, pdfbuild.LayoutHybrid} {
-		file := pdfbuild.New(pdfbuild.Page{Lines: []string{"专利证书"}, Padding: 1000, Layout: layout})
+		file := pdfbuild.New(pdfbuild.Page{Lines: []string{"专利证书"}, PaddingBytes: 1000, Layout: layout})
 		var ends []int
 		for _, annotation := range []bool{true, false} {
 			var err error
 			file, err = file.Seal(pdfbuild.Signature{
 				AnnotationOnly: annotation,
-				Time:           1_700_000_000,
+				SigningTime:    1_700_000_000,
 				ReservedBytes:  32,
 				Sign:           digest,
 			})

@@ -23,7 +23,7 @@ type Signature struct {
 	// patent office does.
 	AnnotationOnly    bool
 	Filter, SubFilter string     // default: Adobe.PPKLite and adbe.pkcs7.detached
-	Time              trust.Time // /M; omitted if zero
+	SigningTime       trust.Time // /M; omitted if zero
 	ExtraEntries      string     // added to the dictionary before /ByteRange
 
 	// ExtraObjects are added to the same revision. They may replace the objects that Seal writes.
@@ -60,8 +60,8 @@ func (f File) Seal(sig Signature) (File, error) {
 // sig.AnnotationOnly has no effect. Sign fails in the same cases as Seal.
 func (f File) Sign(objects Objects, sigObject int, sig Signature) (File, error) {
 	objects = maps.Clone(objects)
-	if sig.Time != 0 {
-		sig.ExtraEntries += time.Unix(int64(sig.Time), 0).
+	if sig.SigningTime != 0 {
+		sig.ExtraEntries += time.Unix(int64(sig.SigningTime), 0).
 			In(time.FixedZone("", 8*60*60)).
 			Format("/M(D:20060102150405") +
 			"+08'00')"
@@ -79,17 +79,17 @@ func (f File) Sign(objects Objects, sigObject int, sig Signature) (File, error) 
 	)
 	maps.Copy(objects, sig.ExtraObjects)
 
-	f = f.Update(objects)
+	f = f.AppendRevision(objects)
 	placeholderStart := bytes.LastIndex(f.Data, []byte(placeholder)) // an earlier picture may contain the same bytes
 	valueStart := placeholderStart + len(placeholder)
 	valueEnd := valueStart + len("<>") + 2*reservedBytes
-	r := [4]int{0, valueStart, valueEnd, len(f.Data) - valueEnd}
+	byteRange := [4]int{0, valueStart, valueEnd, len(f.Data) - valueEnd}
 	if sig.OverrideRange != nil {
-		r = sig.OverrideRange(r)
+		byteRange = sig.OverrideRange(byteRange)
 	}
 
-	copy(f.Data[placeholderStart+len("/ByteRange"):], fmt.Sprint(r))
-	signature, err := sig.Sign(slices.Concat(f.Data[r[0]:r[0]+r[1]], f.Data[r[2]:r[2]+r[3]]))
+	copy(f.Data[placeholderStart+len("/ByteRange"):], fmt.Sprint(byteRange))
+	signature, err := sig.Sign(slices.Concat(f.Data[byteRange[0]:byteRange[0]+byteRange[1]], f.Data[byteRange[2]:byteRange[2]+byteRange[3]]))
 	if err != nil {
 		return File{}, fmt.Errorf("signing the PDF: %w", err)
 	}

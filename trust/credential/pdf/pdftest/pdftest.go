@@ -51,7 +51,7 @@ func (s SignatureSpec) Make(t ofdtest.T, signedBytes []byte) []byte {
 func Seal(t ofdtest.T, f pdfbuild.File, s SignatureSpec) pdfbuild.File {
 	t.Helper()
 	s.Placement.Sign = func(signedBytes []byte) ([]byte, error) { return s.Make(t, signedBytes), nil }
-	s.Placement.Time = cmp.Or(s.Placement.Time, s.Value.Time, ofdtest.SignedAt)
+	s.Placement.SigningTime = cmp.Or(s.Placement.SigningTime, s.Value.Time, ofdtest.SignedAt)
 	s.Placement.ReservedBytes = cmp.Or(s.Placement.ReservedBytes, len(s.Make(t, []byte{0}))+64)
 	f, err := f.Seal(s.Placement)
 	if err != nil {
@@ -81,7 +81,7 @@ func ReplaceSignature(file []byte, makeValue func(signedBytes []byte) []byte) []
 
 // Alter returns file with a different number on its page.
 func Alter(file []byte) []byte {
-	return bytes.Replace(file, []byte(pdfbuild.HexText(DocumentText)), []byte(pdfbuild.HexText("示例证书 0002")), 1)
+	return bytes.Replace(file, []byte(pdfbuild.HexUTF16(DocumentText)), []byte(pdfbuild.HexUTF16("示例证书 0002")), 1)
 }
 
 // Rewrite returns file with everything after its first line moved, as if a tool had saved it again.
