@@ -32,21 +32,21 @@ const pointsPerMM = 72 / 25.4
 
 // A Document collects pages. It is not safe for concurrent use.
 type Document struct {
-	font           *fonts.Subset
-	pages          []*Page
-	objects        pdfbuild.Objects
-	nextObject     int                 // the first free object number
-	imageObjects   map[*draw.Image]int // object numbers; 0 if the image is unreadable
-	graphicsStates []string            // as PDF dictionaries
+	font                 *fonts.Subset
+	pages                []*Page
+	objects              pdfbuild.Objects
+	nextObjectNumber     int                 // the first free object number
+	objectNumbersByImage map[*draw.Image]int // 0 if the image is unreadable
+	graphicsStates       []string            // as PDF dictionaries
 }
 
 // New returns a document without pages. fontSet may be nil.
 func New(fontSet *fonts.Set) *Document {
 	return &Document{
-		font:         fontSet.NewSubset(),
-		objects:      pdfbuild.Objects{},
-		nextObject:   fontObject + fonts.ObjectCount,
-		imageObjects: map[*draw.Image]int{},
+		font:                 fontSet.NewSubset(),
+		objects:              pdfbuild.Objects{},
+		nextObjectNumber:     fontObject + fonts.ObjectCount,
+		objectNumbersByImage: map[*draw.Image]int{},
 	}
 }
 
@@ -68,8 +68,8 @@ func (d *Document) AddPage(width, height float64) *Page {
 
 // ReserveObjectNumber returns an object number for the caller's use.
 func (d *Document) ReserveObjectNumber() int {
-	d.nextObject++
-	return d.nextObject - 1
+	d.nextObjectNumber++
+	return d.nextObjectNumber - 1
 }
 
 func (d *Document) addObject(object string) int {
@@ -115,7 +115,7 @@ func (d *Document) Finish(catalogEntries, lastPageEntries string) pdfbuild.Objec
 		)
 	}
 
-	for _, number := range slices.Sorted(maps.Values(d.imageObjects)) {
+	for _, number := range slices.Sorted(maps.Values(d.objectNumbersByImage)) {
 		if number != 0 {
 			fmt.Fprintf(&images, "/P%d %[1]d 0 R", number)
 		}

@@ -203,14 +203,14 @@ func (p *Page) drawGlyph(fontGlyph fonts.Glyph, g draw.Glyph, mode int, italic b
 	fmt.Fprintf(&p.content, "%d Tr<%04x>Tj\n", mode, fontGlyph.Code)
 }
 
-// WriteText writes one line in black. size is the size of an em, and y is the baseline.
-func (p *Page) WriteText(x, y, size float64, line string) {
-	p.WriteLine(draw.Matrix{size, 0, 0, size, x, y}, draw.Color{A: 1}, line)
+// WriteText writes one line in black. fontSize is the size of an em, and y is the baseline.
+func (p *Page) WriteText(x, y, fontSize float64, line string) {
+	p.WriteTransformedText(draw.Matrix{fontSize, 0, 0, fontSize, x, y}, draw.Color{A: 1}, line)
 }
 
-// WriteLine writes one line of text. m maps text coordinates to the page. In text coordinates, an
-// em is 1, the line starts at the origin, and y points down.
-func (p *Page) WriteLine(m draw.Matrix, color draw.Color, line string) {
+// WriteTransformedText writes one line of text. m maps text coordinates to the page. In text
+// coordinates, an em is 1, the line starts at the origin, and y points down.
+func (p *Page) WriteTransformedText(m draw.Matrix, color draw.Color, line string) {
 	p.writeOp("q")
 	p.setPaint(draw.Paint{Fill: color})
 	p.writeOp("BT /F 1 Tf")

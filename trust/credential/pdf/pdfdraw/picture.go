@@ -17,13 +17,13 @@ import (
 
 // drawPicture draws picture, and reports whether its image is readable.
 func (p *Page) drawPicture(picture *draw.Picture, b *budget.Budget) bool {
-	number, ok := p.doc.imageObjects[picture.Image]
+	objectNumber, ok := p.doc.objectNumbersByImage[picture.Image]
 	if !ok {
-		number = p.doc.addImage(picture.Image, b)
-		p.doc.imageObjects[picture.Image] = number
+		objectNumber = p.doc.addImage(picture.Image, b)
+		p.doc.objectNumbersByImage[picture.Image] = objectNumber
 	}
 
-	if number == 0 {
+	if objectNumber == 0 {
 		return false
 	}
 
@@ -34,7 +34,7 @@ func (p *Page) drawPicture(picture *draw.Picture, b *budget.Budget) bool {
 	// PDF puts an image's first row at the top of a square whose y axis points up.
 	imageMatrix := draw.Matrix{1, 0, 0, -1, 0, 1}.Then(picture.Matrix)
 	p.writeOp("cm", imageMatrix[:]...)
-	fmt.Fprintf(&p.content, "/P%d Do\n", number)
+	fmt.Fprintf(&p.content, "/P%d Do\n", objectNumber)
 	return true
 }
 
