@@ -23,12 +23,12 @@ func newThresholdedImage(g grayImage) *thresholdedImage {
 		sum := 0
 		count := 0
 		for y := top; y < min(top+8, g.height); y += 2 {
-			part := g.row(y)[left:min(left+8, g.width)]
-			for _, shade := range part {
+			blockRow := g.row(y)[left:min(left+8, g.width)]
+			for _, shade := range blockRow {
 				sum += int(shade)
 			}
 
-			count += len(part)
+			count += len(blockRow)
 		}
 
 		means[i] = float32(sum) / float32(count)
@@ -62,8 +62,8 @@ func (c corner) distanceTo(p point) float64 {
 	return math.Abs(real(c.centre-p)) + math.Abs(imag(c.centre-p))
 }
 
-// covers reports whether p is close enough to count as the same corner.
-func (c corner) covers(p point) bool { return c.distanceTo(p) < 3*c.moduleSize }
+// isNear reports whether p is close enough to count as the same corner.
+func (c corner) isNear(p point) bool { return c.distanceTo(p) < 3*c.moduleSize }
 
 // runLengths holds the lengths of five consecutive runs of pixels along a line: dark, light, dark,
 // light, dark.
@@ -77,13 +77,13 @@ func (r *runLengths) matchesCorner() bool {
 	total := r.total()
 
 	// The tolerance is half a module plus 0.7 pixels.
-	isNear := func(n, modules int) bool { return max(14*n-2*modules*total, 2*modules*total-14*n) <= total+10 }
+	spansModules := func(n, modules int) bool { return max(14*n-2*modules*total, 2*modules*total-14*n) <= total+10 }
 	return total >= 7 &&
 		r[2] > max(r[0], r[4]) &&
-		isNear(r[0]+r[1], 2) &&
-		isNear(r[1]+r[2], 4) &&
-		isNear(r[2]+r[3], 4) &&
-		isNear(r[3]+r[4], 2)
+		spansModules(r[0]+r[1], 2) &&
+		spansModules(r[1]+r[2], 4) &&
+		spansModules(r[2]+r[3], 4) &&
+		spansModules(r[3]+r[4], 2)
 }
 
 // maxCorners limits the search for corners in one view. A sheet of 600 codes has fewer.
@@ -157,19 +157,19 @@ func (t *thresholdedImage) confirmCorner(x, y, width int, charge chargeFunc) (co
 // steps each way. It returns the offset of the corner's centre and the corner's length, both in
 // steps.
 func (t *thresholdedImage) crossCheck(x, y, dx, dy, maxSteps int) (offset float64, length int, ok bool) {
-	backRuns, ok := t.measureRings(x, y, -dx, -dy, maxSteps)
+	backRuns, ok := t.measureRuns(x, y, -dx, -dy, maxSteps)
 	if !ok {
 		return 0, 0, false
 	}
 
-	forwardRuns, ok := t.measureRings(x+dx, y+dy, dx, dy, maxSteps-1)
+	forwardRuns, ok := t.measureRuns(x+dx, y+dy, dx, dy, maxSteps-1)
 	r := runLengths{backRuns[2], backRuns[1], backRuns[0] + forwardRuns[0], forwardRuns[1], forwardRuns[2]}
 	return float64(2*(forwardRuns[0]-backRuns[0])+forwardRuns[1]-backRuns[1])/4 + 1, r.total(), ok && r.matchesCorner()
 }
 
-// measureRings measures a dark, a light and a dark run from x, y outward. The image's border may
-// end the last one.
-func (t *thresholdedImage) measureRings(x, y, dx, dy, maxSteps int) (lengths [3]int, ok bool) {
+// measureRuns measures a dark, a light and a dark run from x, y outward. The image's border may end
+// the last one.
+func (t *thresholdedImage) measureRuns(x, y, dx, dy, maxSteps int) (lengths [3]int, ok bool) {
 	run := 0
 	for range maxSteps + 1 {
 		if x < 0 || y < 0 || x >= t.width || y >= t.height {
@@ -193,7 +193,7 @@ func (t *thresholdedImage) measureRings(x, y, dx, dy, maxSteps int) (lengths [3]
 // mergeCorner averages c into the corner that covers it, or else appends it.
 func mergeCorner(corners []corner, c corner) []corner {
 	for i, existing := range corners {
-		if existing.covers(c.centre) {
+		if existing.isNear(c.centre) {
 			share := float64(c.score) / float64(existing.score+c.score)
 			corners[i] = corner{
 				existing.centre + (c.centre-existing.centre)*complex(share, 0),

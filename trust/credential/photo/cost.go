@@ -8,8 +8,9 @@ const (
 	scanCost    = 4 * budget.CostPerScannedPixel // per pixel: its threshold, and the runs of every second row
 	stepCost    = 2 * budget.CostPerScannedPixel // per pixel on a line across a candidate corner
 	compareCost = 2 * budget.CostPerScannedPixel // per comparison of two corners' positions
-	legCost     = 1_500                          // per pair of corners: the pitches of both
-	// per three corners with similar legs: their angle, and their share of the sorting
+	legCost     = 1_500                          // per pair of corners: measuring the module pitch of each
+	// joinCost is charged for each three corners with similar legs. It covers their angle and their
+	// share of the sorting.
 	joinCost    = 200
 	rectifyCost = 200 // per module: its 16 pixels, and their edges
 	driftCost   = 250 // per module: the phases of both axes
@@ -17,8 +18,8 @@ const (
 	decodeCost  = 50  // per module: error correction and parsing
 )
 
-// maxSpareWork limits the work on frames that are probably not codes.
-const maxSpareWork = budget.Second / 4
+// maxSpeculativeWork limits the work on frames that are probably not codes.
+const maxSpeculativeWork = budget.Second / 4
 
 // A chargeFunc charges for n operations in advance. If it returns false, the caller must skip them.
 type chargeFunc func(n int, unitCost budget.Work) bool
@@ -26,7 +27,7 @@ type chargeFunc func(n int, unitCost budget.Work) bool
 // charge is the default chargeFunc. It skips work that the budget cannot pay for, so that a
 // cluttered photo yields "no code" and the user retakes it. Once a wanted code has been found, it
 // exhausts the budget instead, because the skipped work might have revealed a second code.
-func (s *search) charge(n int, unitCost budget.Work) bool {
+func (s *codeSearch) charge(n int, unitCost budget.Work) bool {
 	if len(s.wantedTexts) == 0 && s.budget.Remaining() < budget.Work(n)*unitCost {
 		return false
 	}
@@ -34,21 +35,21 @@ func (s *search) charge(n int, unitCost budget.Work) bool {
 	return s.budget.Charge(n, unitCost) == nil
 }
 
-// chargerFor returns the chargeFunc for a frame with the given penalty. A doubtful frame, and any
-// frame after the first wanted code, also uses up spare work. That way, a patterned tablecloth
-// neither delays the result nor exhausts the budget.
-func (s *search) chargerFor(penalty float64) chargeFunc {
+// chargeFuncForPenalty returns the chargeFunc for a frame with the given penalty. A doubtful frame,
+// and any frame after the first wanted code, also counts against the limit on speculative work.
+// That way, a patterned tablecloth neither delays the result nor exhausts the budget.
+func (s *codeSearch) chargeFuncForPenalty(penalty float64) chargeFunc {
 	if penalty <= maxCrediblePenalty && len(s.wantedTexts) == 0 {
 		return s.charge
 	}
 
 	return func(n int, unitCost budget.Work) bool {
 		cost := budget.Work(n) * unitCost
-		if cost > s.spareWork {
+		if cost > s.speculativeWorkLeft {
 			return false
 		}
 
-		s.spareWork -= cost
+		s.speculativeWorkLeft -= cost
 		return s.charge(n, unitCost)
 	}
 }

@@ -25,9 +25,9 @@ func TestCanceled(t *testing.T) {
 		}
 	}
 
-	s := newSearch(1<<20, nil, budget.New(budget.Second, ended))
-	s.scanSizes(toGray(code(t, text, 4)))
-	if _, err := s.result(); len(s.wantedTexts) > 0 || !errors.Is(err, budget.ErrCanceled) {
+	s := newCodeSearch(1<<20, nil, budget.New(budget.Second, ended))
+	s.scanAllScales(toGray(code(t, text, 4)))
+	if _, err := s.selectText(); len(s.wantedTexts) > 0 || !errors.Is(err, budget.ErrCanceled) {
 		t.Errorf("search = %q, %v, want %v", s.wantedTexts, err, budget.ErrCanceled)
 	}
 }

@@ -130,7 +130,7 @@ func (s *segmentReader) readAll() string {
 		}
 	}
 
-	s.flush()
+	s.flushPendingBytes()
 	return string(s.text)
 }
 
@@ -143,7 +143,7 @@ func (s *segmentReader) readSegment(mode *decoder.Mode) (err error) {
 		_, err = s.bits.ReadBits(16) // the position and the parity
 		return err
 	case decoder.Mode_ECI:
-		s.flush()
+		s.flushPendingBytes()
 		s.eci, err = decoder.DecodedBitStreamParser_parseECIValue(s.bits)
 		return err
 	case decoder.Mode_HANZI: // GB/T 18284
@@ -168,10 +168,10 @@ func (s *segmentReader) readSegment(mode *decoder.Mode) (err error) {
 			s.hasFNC1,
 		)
 	case decoder.Mode_HANZI:
-		s.flush()
+		s.flushPendingBytes()
 		s.text, err = decoder.DecodedBitStreamParser_decodeHanziSegment(s.bits, s.text, count)
 	case decoder.Mode_KANJI:
-		s.flush()
+		s.flushPendingBytes()
 		s.text, err = decoder.DecodedBitStreamParser_decodeKanjiSegment(s.bits, s.text, count)
 	default:
 		for ; count > 0 && err == nil; count-- {
@@ -184,7 +184,7 @@ func (s *segmentReader) readSegment(mode *decoder.Mode) (err error) {
 	return err
 }
 
-func (s *segmentReader) flush() {
+func (s *segmentReader) flushPendingBytes() {
 	text, ok := decodeCharset(s.eci, s.pendingBytes)
 	if !ok { // keep the bytes, as a scanner does
 		text = string(s.pendingBytes)

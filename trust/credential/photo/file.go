@@ -56,15 +56,15 @@ func inspectImage(data []byte) (imageFile, error) {
 		return imageFile{}, unreadableImageError(err)
 	}
 
-	limit := MaxPixels
+	maxPixels := MaxPixels
 	if isCameraJPEG(data, config) {
-		limit = MaxCameraPixels
+		maxPixels = MaxCameraPixels
 	}
 
-	if config.Width < 1 || config.Height < 1 || config.Width > limit/config.Height {
+	if config.Width < 1 || config.Height < 1 || config.Width > maxPixels/config.Height {
 		return imageFile{}, trust.Refuse(trust.TooLarge,
 			"the image has %d × %d pixels, must have at most %d in total; scale it down",
-			config.Width, config.Height, limit)
+			config.Width, config.Height, maxPixels)
 	}
 
 	f.width = config.Width
@@ -76,23 +76,23 @@ func inspectImage(data []byte) (imageFile, error) {
 // takes 3 bytes of memory per pixel, or 8 if a later segment switches it to RGB. A progressive file
 // takes 15.
 func isCameraJPEG(data []byte, config image.Config) bool {
-	components := map[color.Model]byte{color.GrayModel: 1, color.YCbCrModel: 3}
-	if MediaType(data) != JPEG || components[config.ColorModel] == 0 {
+	componentsByModel := map[color.Model]byte{color.GrayModel: 1, color.YCbCrModel: 3}
+	if MediaType(data) != JPEG || componentsByModel[config.ColorModel] == 0 {
 		return false
 	}
 
 	// image/jpeg does not report whether a file is progressive, so search for the frame header that
 	// a progressive file of this size must have (ITU-T T.81, B.2.2).
-	header := []byte{0xff, 0xc2, 0, 8 + 3*components[config.ColorModel], 8}
-	header = binary.BigEndian.AppendUint16(header, uint16(config.Height))
-	header = binary.BigEndian.AppendUint16(header, uint16(config.Width))
-	return !bytes.Contains(data, header)
+	progressiveHeader := []byte{0xff, 0xc2, 0, 8 + 3*componentsByModel[config.ColorModel], 8}
+	progressiveHeader = binary.BigEndian.AppendUint16(progressiveHeader, uint16(config.Height))
+	progressiveHeader = binary.BigEndian.AppendUint16(progressiveHeader, uint16(config.Width))
+	return !bytes.Contains(data, progressiveHeader)
 }
 
 // CanDecode reports whether data is a complete JPEG or PNG of at most maxPixels that can be decoded
 // within b. It checks the size in the header before it allocates any pixels.
 func CanDecode(data []byte, maxPixels int, b *budget.Budget) bool {
-	if kind := MediaType(data); kind != JPEG && kind != PNG {
+	if mediaType := MediaType(data); mediaType != JPEG && mediaType != PNG {
 		return false
 	}
 

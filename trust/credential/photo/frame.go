@@ -27,10 +27,10 @@ func (f frame) scaled(factor float64) frame {
 // A leg is the line between the centres of two corners. The zero value means that the corners
 // cannot belong to the same code.
 type leg struct {
-	modules   float64    // the distance divided by the geometric mean of the two corners' pitches
-	weight    float64    // the square root of the ratio of the two pitches
-	logVector complex128 // the real part is the logarithm of the length, the imaginary part the angle
-	isBlocked bool       // a third corner lies in between
+	lengthInModules float64    // the distance divided by the geometric mean of the two corners' pitches
+	weight          float64    // the square root of the ratio of the two pitches
+	logVector       complex128 // the real part is the logarithm of the length, the imaginary part the angle
+	isBlocked       bool       // a third corner lies in between
 }
 
 // findFrames returns the frames that the corners can form, the best first.
@@ -42,9 +42,9 @@ func (t *thresholdedImage) findFrames(corners []corner, charge chargeFunc) (fram
 	for i, legs := range t.measureLegs(corners) {
 		for j, rightLeg := range legs {
 			for k, downLeg := range legs {
-				short := min(rightLeg.modules, downLeg.modules)
-				long := max(rightLeg.modules, downLeg.modules)
-				if short < 11 || long > min(185, 1.25*short) { // codes have legs of 14 to 170 modules
+				shorterLength := min(rightLeg.lengthInModules, downLeg.lengthInModules)
+				longerLength := max(rightLeg.lengthInModules, downLeg.lengthInModules)
+				if shorterLength < 11 || longerLength > min(185, 1.25*shorterLength) { // codes have legs of 14 to 170 modules
 					continue
 				}
 
@@ -72,10 +72,10 @@ func newFrame(corners [3]corner, rightLeg, downLeg leg) (frame, bool) {
 		return frame{}, false
 	}
 
-	imbalance := math.Abs(math.Log(rightLeg.modules / downLeg.modules))
+	imbalance := math.Abs(math.Log(rightLeg.lengthInModules / downLeg.lengthInModules))
 	perspective := math.Abs(math.Log(rightLeg.weight)) + math.Abs(math.Log(downLeg.weight))
 	faintness := 1 / float64(min(corners[0].score, corners[1].score, corners[2].score))
-	penalty := 3*imbalance + (skew+stretch)/3 + perspective + faintness + rightLeg.modules/500
+	penalty := 3*imbalance + (skew+stretch)/3 + perspective + faintness + rightLeg.lengthInModules/500
 	if rightLeg.isBlocked || downLeg.isBlocked {
 		penalty++
 	}
@@ -83,7 +83,7 @@ func newFrame(corners [3]corner, rightLeg, downLeg leg) (frame, bool) {
 	return frame{
 		corners,
 		[2]float64{rightLeg.weight, downLeg.weight},
-		(rightLeg.modules+downLeg.modules)/2 + 7,
+		(rightLeg.lengthInModules+downLeg.lengthInModules)/2 + 7,
 		penalty,
 	}, true
 }
@@ -107,10 +107,10 @@ func (t *thresholdedImage) measureLegs(corners []corner) [][]leg {
 			pitchA := t.modulePitch(a, direction)
 			pitchB := t.modulePitch(b, direction)
 			if pitchA > 0 && pitchB > 0 {
-				modules := distance / math.Sqrt(pitchA*pitchB)
-				isBlocked := slices.ContainsFunc(t.corners, func(c corner) bool { return c.blocks(a, b, direction) })
-				legs[i][j] = leg{modules, math.Sqrt(pitchA / pitchB), cmplx.Log(line), isBlocked}
-				legs[j][i] = leg{modules, math.Sqrt(pitchB / pitchA), cmplx.Log(-line), isBlocked}
+				lengthInModules := distance / math.Sqrt(pitchA*pitchB)
+				isBlocked := slices.ContainsFunc(t.corners, func(c corner) bool { return c.liesBetween(a, b, direction) })
+				legs[i][j] = leg{lengthInModules, math.Sqrt(pitchA / pitchB), cmplx.Log(line), isBlocked}
+				legs[j][i] = leg{lengthInModules, math.Sqrt(pitchB / pitchA), cmplx.Log(-line), isBlocked}
 			}
 		}
 	}
@@ -118,9 +118,9 @@ func (t *thresholdedImage) measureLegs(corners []corner) [][]leg {
 	return legs
 }
 
-// blocks reports whether c lies between a and b, and is nearly as clear as they are. On a sheet of
-// codes, a and b then belong to different codes. direction is the unit vector from a to b.
-func (c corner) blocks(a, b corner, direction point) bool {
+// liesBetween reports whether c lies between a and b, and is nearly as clear as they are. On a
+// sheet of codes, a and b then belong to different codes. direction is the unit vector from a to b.
+func (c corner) liesBetween(a, b corner, direction point) bool {
 	fromA := (c.centre - a.centre) * cmplx.Conj(direction)
 	fromB := (c.centre - b.centre) * cmplx.Conj(direction)
 	isBetween := real(fromA) > 7*c.moduleSize && real(fromB) < -7*c.moduleSize && math.Abs(imag(fromA)) < 2*c.moduleSize
@@ -169,16 +169,16 @@ func (t *thresholdedImage) sumRingEdges(c corner, direction point) (sum float64)
 // The layout of a rectified image.
 const (
 	pixelsPerModule = 4
-	margin          = 5 // modules around the code
+	marginModules   = 5 // modules around the code
 )
 
 // rectify returns an image of the code as seen from the front, assuming that it has size modules on
 // each side.
 func (f frame) rectify(src grayImage, size int) grayImage {
-	side := (size + 2*margin) * pixelsPerModule
+	side := (size + 2*marginModules) * pixelsPerModule
 	coords := make([]float64, side) // 0 at the centre of the first corner, 1 at the centre of the next
 	for i := range coords {
-		coords[i] = ((float64(i)+0.5)/pixelsPerModule - margin - 3.5) / float64(size-7)
+		coords[i] = ((float64(i)+0.5)/pixelsPerModule - marginModules - 3.5) / float64(size-7)
 	}
 
 	dst := newGrayImage(side, side)

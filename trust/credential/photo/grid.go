@@ -12,14 +12,14 @@ import (
 // The grid's tables have one cell for each module of the rectified image, including the margin, in
 // row-major order.
 type grid struct {
-	image      grayImage
-	size       int     // assumed number of modules along a side of the code
-	tableWidth int     // in cells
-	waves      [2]wave // along x and along y
+	image          grayImage
+	modulesPerSide int             // the assumed size of the code
+	tableWidth     int             // in cells
+	waves          [2]gradientWave // along x and along y
 }
 
-// A wave is the part of the squared gradient that has the period of one module.
-type wave struct {
+// A gradientWave is the part of the squared gradient that has the period of one module.
+type gradientWave struct {
 	cos, sin []float32 // for each cell
 	energy   float64   // the sum of the squared gradient
 }
@@ -28,7 +28,7 @@ type wave struct {
 type drift [2][]float32
 
 func newGrid(img grayImage, size int) *grid {
-	g := &grid{image: img, size: size, tableWidth: size + 2*margin}
+	g := &grid{image: img, modulesPerSide: size, tableWidth: size + 2*marginModules}
 	sums := make([][2][pixelsPerModule]int32, g.tableWidth*g.tableWidth) // by axis, and by the position within the cell
 	for y := 1; y < img.height; y++ {
 		row := img.row(y)
@@ -44,7 +44,7 @@ func newGrid(img grayImage, size int) *grid {
 	}
 
 	for axis := range g.waves {
-		w := wave{cos: make([]float32, len(sums)), sin: make([]float32, len(sums)), energy: 1}
+		w := gradientWave{cos: make([]float32, len(sums)), sin: make([]float32, len(sums)), energy: 1}
 		for i := range sums {
 			s := &sums[i][axis]
 			w.cos[i] = float32(s[0] - s[2])
@@ -81,7 +81,7 @@ func (g *grid) estimateDrift(radius int) (d drift, periodicity float64) {
 }
 
 // cellIndex returns the index of a module in the tables.
-func (g *grid) cellIndex(x, y int) int { return (margin+y)*g.tableWidth + margin + x }
+func (g *grid) cellIndex(x, y int) int { return (marginModules+y)*g.tableWidth + marginModules + x }
 
 // unwrapPhases adds whole modules to the phases, so that they are continuous. It starts in the top
 // left corner. Cells with a weak signal come last, so that glare or a stain cannot mislead the
@@ -120,7 +120,7 @@ func (g *grid) unwrapPhases(phases, strengths []float32) {
 // measureSize returns the number of modules along a side of the code. If the assumed size is wrong,
 // the drift that accumulates between the corners equals the error.
 func (g *grid) measureSize(d drift) float64 {
-	return float64(g.size) - float64(d[0][g.cellIndex(g.size-4, 3)]+d[1][g.cellIndex(3, g.size-4)])/2
+	return float64(g.modulesPerSide) - float64(d[0][g.cellIndex(g.modulesPerSide-4, 3)]+d[1][g.cellIndex(3, g.modulesPerSide-4)])/2
 }
 
 // zeroDrift returns the drift of flat paper.
@@ -132,12 +132,12 @@ func (g *grid) zeroDrift() drift {
 // sampleModules returns the shade of each module and of a border one module wide, in (size+2)²
 // cells.
 func (g *grid) sampleModules(d drift) []float32 {
-	shades := make([]float32, 0, (g.size+2)*(g.size+2))
+	shades := make([]float32, 0, (g.modulesPerSide+2)*(g.modulesPerSide+2))
 	clamp := func(position float64) int { return min(max(int(position), 0), g.tableWidth-1) }
-	for row := range g.size + 2 {
-		for column := range g.size + 2 {
-			u := float64(column+margin) - 0.5
-			v := float64(row+margin) - 0.5
+	for row := range g.modulesPerSide + 2 {
+		for column := range g.modulesPerSide + 2 {
+			u := float64(column+marginModules) - 0.5
+			v := float64(row+marginModules) - 0.5
 			x, y := u, v
 			for range 2 { // use the drift at the module's actual position
 				cell := clamp(y)*g.tableWidth + clamp(x)

@@ -67,7 +67,7 @@ func TestSeveralCodes(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		img  image.Image
-		want string // "" for ErrMultipleCodes
+		want string // "" for ErrMultipleQRCodes
 	}{
 		{"a shop's code alone", code(t, shop, 4), shop},
 		{"two shops' codes", canvas(500, 250, codes{{0, 0}: code(t, shop, 4), {250, 0}: code(t, shop+"2", 4)}), ""},

@@ -63,11 +63,11 @@ func (g *grayImage) interpolate(x, y float64) byte {
 // boxMean averages a row-major table of width columns over squares of 2·radius+1 cells. The squares
 // are clipped at the borders.
 func boxMean(table []float32, width, radius int) []float32 {
-	return meanOfRows(meanOfRows(table, width, radius), len(table)/width, radius)
+	return transposedRowMeans(transposedRowMeans(table, width, radius), len(table)/width, radius)
 }
 
-// meanOfRows averages along each row, and returns the result transposed.
-func meanOfRows(table []float32, width, radius int) []float32 {
+// transposedRowMeans averages along each row, and returns the result transposed.
+func transposedRowMeans(table []float32, width, radius int) []float32 {
 	means := make([]float32, len(table))
 	height := len(table) / width
 	for y := range height {

@@ -11,27 +11,30 @@ const (
 
 	// Smoothing radii, in modules. The small radius follows bent paper, and the large one bridges
 	// blurred and damaged areas.
-	smallRadius = 2
-	largeRadius = 6
+	smallSmoothingRadius = 2
+	largeSmoothingRadius = 6
 )
 
-// nearestSize returns the nearest number of modules that a code can have along a side: 21, 25, … 177.
-func nearestSize(modules float64) int { return min(max(4*int(math.Round((modules-17)/4))+17, 21), 177) }
+// nearestValidSize returns the nearest number of modules that a code can have along a side: 21, 25,
+// … 177.
+func nearestValidSize(modules float64) int {
+	return min(max(4*int(math.Round((modules-17)/4))+17, 21), 177)
+}
 
 // readCode returns the text of the code in the frame, or "". It tries the estimated size, then the
 // size measured on the grid, then the size second nearest to the estimate.
 func (f frame) readCode(src grayImage, charge chargeFunc) string {
-	sizes := []int{nearestSize(f.estimatedSize)}
+	sizes := []int{nearestValidSize(f.estimatedSize)}
 	for i := 0; i < min(len(sizes), maxSizesPerFrame); i++ {
 		size := sizes[i]
-		cellCount := (size + 2*margin) * (size + 2*margin)
+		cellCount := (size + 2*marginModules) * (size + 2*marginModules)
 		if !charge(cellCount, rectifyCost+driftCost) {
 			break
 		}
 
 		g := newGrid(f.rectify(src, size), size)
-		d, periodicity := g.estimateDrift(smallRadius)
-		measuredSize := nearestSize(g.measureSize(d))
+		d, periodicity := g.estimateDrift(smallSmoothingRadius)
+		measuredSize := nearestValidSize(g.measureSize(d))
 		if measuredSize == size {
 			if text := g.readModules(d, charge); text != "" {
 				return text
@@ -39,7 +42,7 @@ func (f frame) readCode(src grayImage, charge chargeFunc) string {
 		}
 
 		if (periodicity > minPeriodicity || i == 0) && charge(cellCount, driftCost) {
-			d, _ = g.estimateDrift(largeRadius)
+			d, _ = g.estimateDrift(largeSmoothingRadius)
 			for _, d := range []drift{d, g.zeroDrift()} {
 				if text := g.readModules(d, charge); text != "" {
 					return text
@@ -48,7 +51,7 @@ func (f frame) readCode(src grayImage, charge chargeFunc) string {
 		}
 
 		sizeDiff := f.estimatedSize - float64(size)
-		for _, nextSize := range []int{measuredSize, nearestSize(f.estimatedSize + sizeDiff + math.Copysign(2, sizeDiff))} {
+		for _, nextSize := range []int{measuredSize, nearestValidSize(f.estimatedSize + sizeDiff + math.Copysign(2, sizeDiff))} {
 			if periodicity > minPeriodicity && !slices.Contains(sizes, nextSize) {
 				sizes = append(sizes, nextSize)
 			}
@@ -61,7 +64,7 @@ func (f frame) readCode(src grayImage, charge chargeFunc) string {
 // readModules samples the modules with drift d and returns their text, or "". It compares each
 // module with the mean of the surrounding 9 × 9 modules, so the lighting does not matter.
 func (g *grid) readModules(d drift, charge chargeFunc) string {
-	width := g.size + 2
+	width := g.modulesPerSide + 2
 	if !charge(width*width, sampleCost) {
 		return ""
 	}
@@ -75,8 +78,8 @@ func (g *grid) readModules(d drift, charge chargeFunc) string {
 			return shades[i]+
 				sharpening*(shades[i]-(shades[i-1]+shades[i+1]+shades[i-width]+shades[i+width])/4) < means[i]
 		}
-		if hasTimingPattern(g.size, isDark) && charge(g.size*g.size, decodeCost) {
-			if text := decodeModules(g.size, isDark); text != "" {
+		if hasTimingPattern(g.modulesPerSide, isDark) && charge(g.modulesPerSide*g.modulesPerSide, decodeCost) {
+			if text := decodeModules(g.modulesPerSide, isDark); text != "" {
 				return text
 			}
 		}

@@ -368,7 +368,7 @@ func FuzzScan(f *testing.F) {
 		g := grayImage{pixels: shades, width: int(width), height: len(shades) / int(width)}
 		g.pixels = g.pixels[:g.width*g.height]
 		if g.height > 0 {
-			newSearch(len(g.pixels), nil, budget.New(budget.Second, nil)).scanSizes(g)
+			newCodeSearch(len(g.pixels), nil, budget.New(budget.Second, nil)).scanAllScales(g)
 		}
 	})
 }
