@@ -60,5 +60,5 @@ func encodePrintoutQRCode(claims *credential.Credential, sealer Sealer) (*qr.Cod
 		return nil, nil
 	}
 
-	return qrcode.Symbol(text)
+	return qrcode.EncodeSymbol(text)
 }

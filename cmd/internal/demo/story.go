@@ -186,14 +186,14 @@ func (s *story) playRejections(ctx context.Context) error {
 // forgeExpiry extends the expiry date in a code. Only the signature reveals the change.
 func forgeExpiry(text string, expiry trust.Time) (string, error) {
 	const prefix = qrcode.FormatHT1 + ":"
-	message, err := qrcode.Unpack(prefix, text)
+	message, err := qrcode.DecodeBytes(prefix, text)
 	if err != nil {
 		return "", fmt.Errorf("forging a code: %w", err)
 	}
 
 	// RFC 8949, 3.1
 	encodeCBOR := func(t trust.Time) []byte { return binary.BigEndian.AppendUint32([]byte{0x1a}, uint32(t)) }
-	return qrcode.Pack(prefix, bytes.Replace(message, encodeCBOR(expiry), encodeCBOR(expiry.Add(year)), 1)), nil
+	return qrcode.EncodeBytes(prefix, bytes.Replace(message, encodeCBOR(expiry), encodeCBOR(expiry.Add(year)), 1)), nil
 }
 
 // changeStatus pushes a status change and waits for the expected verdict in every other province.

@@ -73,8 +73,8 @@ func base45CharacterError(s string, pos int) error {
 	return stageErrorf(StageBase45, "byte %#02x at character %d is not in the alphabet", s[pos], pos)
 }
 
-// appendBase45 appends the base45 text of data.
-func appendBase45(dst, data []byte) []byte {
+// appendBase45Encoded appends the base45 text of data.
+func appendBase45Encoded(dst, data []byte) []byte {
 	for ; len(data) >= 2; data = data[2:] {
 		value := uint(data[0])<<8 | uint(data[1])
 		dst = append(dst, base45Alphabet[value%45], base45Alphabet[value/45%45], base45Alphabet[value/(45*45)])

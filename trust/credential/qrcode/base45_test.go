@@ -26,7 +26,7 @@ func TestBase45KnownAnswers(t *testing.T) {
 			t.Errorf("decoding %q = %q, %v, want %q", test.text, got, err, test.data)
 		}
 
-		if got := appendBase45(nil, []byte(test.data)); string(got) != test.text {
+		if got := appendBase45Encoded(nil, []byte(test.data)); string(got) != test.text {
 			t.Errorf("encoding %q = %q, want %q", test.data, got, test.text)
 		}
 
@@ -69,7 +69,7 @@ func FuzzBase45(f *testing.F) {
 		}
 
 		// One byte string has one text.
-		if got := appendBase45(nil, data); string(got) != text {
+		if got := appendBase45Encoded(nil, data); string(got) != text {
 			t.Errorf("encoding(decoding(%q)) = %q, want the same", text, got)
 		}
 

@@ -53,40 +53,40 @@ func (r *cborReader) readHead(major byte, itemName string) uint64 {
 		return 0
 	}
 
-	info := initialByte & 0x1F
-	if info < 24 {
+	additionalInfo := initialByte & 0x1F
+	if additionalInfo < 24 {
 		r.pos++
-		return uint64(info)
+		return uint64(additionalInfo)
 	}
 
-	if info > 27 {
-		r.failf("%s has invalid additional information %d (reserved, or indefinite length)", itemName, info)
+	if additionalInfo > 27 {
+		r.failf("%s has invalid additional information %d (reserved, or indefinite length)", itemName, additionalInfo)
 		return 0
 	}
 
-	size := 1 << (info - 24) // bytes of argument: 1, 2, 4, 8
-	if len(r.data)-r.pos-1 < size {
+	argumentSize := 1 << (additionalInfo - 24) // bytes of argument: 1, 2, 4, 8
+	if len(r.data)-r.pos-1 < argumentSize {
 		r.failf("%s is truncated", itemName)
 		return 0
 	}
 
 	var value uint64
-	for _, b := range r.data[r.pos+1 : r.pos+1+size] {
+	for _, b := range r.data[r.pos+1 : r.pos+1+argumentSize] {
 		value = value<<8 | uint64(b)
 	}
 
 	// The head must be minimal: the argument must not fit the next smaller size.
-	if (size == 1 && value < 24) || (size > 1 && value>>(size*4) == 0) {
+	if (argumentSize == 1 && value < 24) || (argumentSize > 1 && value>>(argumentSize*4) == 0) {
 		r.failf("%s is not encoded in the shortest form", itemName)
 		return 0
 	}
 
-	r.pos += 1 + size
+	r.pos += 1 + argumentSize
 	return value
 }
 
-// nextIs reports whether the next item has the major type.
-func (r *cborReader) nextIs(major byte) bool {
+// nextHasMajorType reports whether the next item has the major type.
+func (r *cborReader) nextHasMajorType(major byte) bool {
 	return r.problem == "" && r.pos < len(r.data) && r.data[r.pos]>>5 == major
 }
 
@@ -166,8 +166,8 @@ func (r *cborReader) expectEnd(itemName string) {
 	}
 }
 
-// appendHead appends the shortest head of a major type and argument.
-func appendHead(dst []byte, major byte, n int) []byte {
+// appendCBORHead appends the shortest head of a major type and argument.
+func appendCBORHead(dst []byte, major byte, n int) []byte {
 	major <<= 5
 	switch {
 	case n < 24:

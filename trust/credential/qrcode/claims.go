@@ -74,11 +74,11 @@ func (c *Claims) findProblem() string {
 	}
 
 	for i, claim := range c.Fields {
-		if !isFieldText(claim.Name, MaxFieldNameLen) {
+		if !isDisplayableText(claim.Name, MaxFieldNameLen) {
 			return fmt.Sprintf("the name of field %d must be 1 to %d bytes of plain text", i, MaxFieldNameLen)
 		}
 
-		if !isFieldText(claim.Value, MaxFieldValueLen) {
+		if !isDisplayableText(claim.Value, MaxFieldValueLen) {
 			return fmt.Sprintf("the value of field %d must be 1 to %d bytes of plain text", i, MaxFieldValueLen)
 		}
 
@@ -115,9 +115,9 @@ func (c *Claims) findTimeProblem() string {
 	return ""
 }
 
-// isFieldText reports whether s is safe to display: UTF-8 without control characters, line or
+// isDisplayableText reports whether s is safe to display: UTF-8 without control characters, line or
 // paragraph separators, or bidirectional controls.
-func isFieldText(s string, maxLen int) bool {
+func isDisplayableText(s string, maxLen int) bool {
 	for _, c := range s {
 		if c < 0x80 {
 			if c < ' ' || c == 0x7F {
@@ -159,13 +159,14 @@ func isAnchorID(s string) bool {
 	return len(s) >= 1 && len(s) <= MaxAnchorLen
 }
 
-// isVisibleASCII reports whether s consists of 1 to limit printable ASCII characters other than space.
-func isVisibleASCII(s string, limit int) bool {
+// isVisibleASCII reports whether s consists of 1 to maxLen printable ASCII characters other than
+// space.
+func isVisibleASCII(s string, maxLen int) bool {
 	for _, c := range []byte(s) {
 		if c <= ' ' || c > '~' {
 			return false
 		}
 	}
 
-	return len(s) >= 1 && len(s) <= limit
+	return len(s) >= 1 && len(s) <= maxLen
 }

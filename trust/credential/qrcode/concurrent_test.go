@@ -18,7 +18,7 @@ func TestDecodeKeepsNothingShared(t *testing.T) {
 		encode(t, presentation(), key, []byte{0x30, 1}, []byte{0x30, 2}),
 		qrcodetest.Pack(sign1Of(t, goodHeader(), header{}, goodClaims())),
 		"HT1:" +
-			qrcodetest.Base45(appendStored(
+			qrcodetest.Base45(appendZlibStored(
 				nil,
 				sign1Of(t, with(goodHeader(), 4, []byte("otherkid")), header{}, goodClaims()),
 			)),

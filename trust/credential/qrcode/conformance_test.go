@@ -123,7 +123,7 @@ func (c *layersCase) observe(t *testing.T, file string) map[string]bool {
 // numbers and byte strings.
 func readSign1(cose []byte) (protected, payload, signature []byte, fault string) {
 	r := cborReader{data: cose}
-	for r.nextIs(majorTag) {
+	for r.nextHasMajorType(majorTag) {
 		r.readHead(majorTag, "a tag")
 	}
 
@@ -131,9 +131,9 @@ func readSign1(cose []byte) (protected, payload, signature []byte, fault string)
 	protected = r.readBytes(0, MaxInflatedSize, "the protected header")
 	for range 2 * r.readCount(majorMap, 0, 8, "the unprotected header") {
 		switch {
-		case r.nextIs(majorUint):
+		case r.nextHasMajorType(majorUint):
 			r.readHead(majorUint, "a label")
-		case r.nextIs(majorNegInt):
+		case r.nextHasMajorType(majorNegInt):
 			r.readHead(majorNegInt, "a value")
 		default:
 			r.readBytes(0, MaxInflatedSize, "a value")

@@ -50,43 +50,43 @@ type (
 	}
 )
 
-// EncodeCopy returns the code for the printouts of the copy c, which must have Signer, Original,
+// EncodeCopy returns the code for the printouts of the copy cred, which must have Signer, Original,
 // one cause, and the makers of both seals. key is the private key of Signer. The code includes the
-// entries of c.Fields that HT1 can hold. EncodeCopy fails if the text would exceed MaxPrintableLen,
-// or if Decode would reject it.
-func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error) {
+// entries of cred.Fields that HT1 can hold. EncodeCopy fails if the text would exceed
+// MaxPrintableLen, or if Decode would reject it.
+func EncodeCopy(cred *credential.Credential, key *sm2sig.PrivateKey) (string, error) {
 	claims := copyClaims{
-		Type:              c.Type,
-		Authority:         c.Authority,
-		Identifier:        c.Identifier,
-		NotBefore:         int64(max(0, c.NotBefore)),
-		ExpiresAt:         int64(c.ExpiresAt),
-		Cause:             c.CopyCauses[0],
+		Type:              cred.Type,
+		Authority:         cred.Authority,
+		Identifier:        cred.Identifier,
+		NotBefore:         int64(max(0, cred.NotBefore)),
+		ExpiresAt:         int64(cred.ExpiresAt),
+		Cause:             cred.CopyCauses[0],
 		Fields:            [][2]string{},
-		Seal:              sealClaim(c.Seals),
-		OriginalIssuedAt:  int64(c.Original.IssuedAt),
-		OriginalStampedAt: int64(c.Original.StampedAt),
-		Issuance:          c.Original.Issuance[:],
-		Signer:            c.Original.Signer.Raw,
-		OriginalSeal:      sealClaim(c.Original.Seals),
+		Seal:              sealClaim(cred.Seals),
+		OriginalIssuedAt:  int64(cred.Original.IssuedAt),
+		OriginalStampedAt: int64(cred.Original.StampedAt),
+		Issuance:          cred.Original.Issuance[:],
+		Signer:            cred.Original.Signer.Raw,
+		OriginalSeal:      sealClaim(cred.Original.Seals),
 	}
-	for _, claim := range c.Fields {
+	for _, claim := range cred.Fields {
 		if isValidCopyField(claim) && len(claims.Fields) < MaxFields {
 			claims.Fields = append(claims.Fields, [2]string{claim.Name, claim.Value})
 		}
 	}
 
 	return signAndEncode(
-		copyPayload{int64(c.CopyExpiresAt), int64(c.IssuedAt), claims},
+		copyPayload{int64(cred.CopyExpiresAt), int64(cred.IssuedAt), claims},
 		key,
-		[][]byte{c.Signer.Raw},
-		appendDeflated,
+		[][]byte{cred.Signer.Raw},
+		appendZlibDeflated,
 	)
 }
 
 func isValidCopyField(c credential.Claim) bool {
-	return isFieldText(c.Name, MaxFieldNameLen) &&
-		isFieldText(c.Value, MaxFieldValueLen) &&
+	return isDisplayableText(c.Name, MaxFieldNameLen) &&
+		isDisplayableText(c.Value, MaxFieldValueLen) &&
 		fields.Lookup(c.Name) != fields.Identifier
 }
 
@@ -104,9 +104,9 @@ func sealClaim(seals []credential.Seal) []any {
 	return []any{seals[0].Subject[:]}
 }
 
-// appendDeflated appends data as a compressed zlib stream. Compression pays off here, because a
+// appendZlibDeflated appends data as a compressed zlib stream. Compression pays off here, because a
 // copy and its original often have the same signer and seal.
-func appendDeflated(dst, data []byte) []byte {
+func appendZlibDeflated(dst, data []byte) []byte {
 	out := bytes.NewBuffer(dst)
 	w, _ := zlib.NewWriterLevel(out, zlib.BestCompression) // the level is valid
 	_, _ = w.Write(data)                                   // a Buffer cannot fail
@@ -153,7 +153,8 @@ func readCopyClaims(cred *credential.Credential, payload []byte) string {
 		{Name: "ZZBFJGDM", Value: cred.Authority},
 		{Name: "ZZBS", Value: cred.Identifier},
 	})
-	// otherwise, revocations by the authority named in the identifier would not apply to the code
+	// The type and the authority must agree with the identifier. Otherwise, revocations by the
+	// authority named in the identifier would not apply to the code.
 	if metadata.HasFatalDefect() {
 		return "the type or the authority contradicts the identifier"
 	}
@@ -169,7 +170,7 @@ func findCopyProblem(c *credential.Credential) string {
 	switch {
 	case identifier.Check(identifier.VerbatimPrefix+c.Identifier) != nil:
 		return "the identifier is malformed"
-	case !isFieldText(c.Type+c.Authority+c.CopyCauses[0], MaxTypeLen+MaxAuthorityLen+maxCauseLen):
+	case !isDisplayableText(c.Type+c.Authority+c.CopyCauses[0], MaxTypeLen+MaxAuthorityLen+maxCauseLen):
 		return "the type, the authority or the cause is not plain text"
 	case slices.ContainsFunc(c.Fields, func(f credential.Claim) bool { return !isValidCopyField(f) }):
 		return "a field is not plain text, or is a second identifier"

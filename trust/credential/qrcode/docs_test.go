@@ -127,7 +127,7 @@ func TestDocumentedLimits(t *testing.T) {
 		fmt.Sprintf("%d bytes of text", MaxTextSize), fmt.Sprintf("%d bytes decompressed", MaxInflatedSize),
 		fmt.Sprintf("%d characters", MaxPrintableLen), fmt.Sprintf("1 to %d bytes of DER", MaxCertificateSize),
 		fmt.Sprintf("at most %d pairs", MaxFields), fmt.Sprintf("%d hours", int(MaxPresentationLifetime.Hours())),
-		TypeHT1, fmt.Sprint(AlgorithmSM2),
+		MediaTypeHT1, fmt.Sprint(AlgorithmSM2),
 	} {
 		if !strings.Contains(string(document), want) {
 			t.Errorf("%s does not say %q", documentPath, want)

@@ -62,7 +62,7 @@ func Encode(c Claims, key *sm2sig.PrivateKey, chain [][]byte) (string, error) {
 		return "", fmt.Errorf("encoding an HT1 code: %s", problem)
 	}
 
-	return signAndEncode(c.payload(), key, chain, appendStored)
+	return signAndEncode(c.payload(), key, chain, appendZlibStored)
 }
 
 // signAndEncode signs a payload and returns its QR text. appendZlib appends the zlib stream of its
@@ -83,7 +83,7 @@ func signAndEncode(
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
 
-	message, _, _ := appendSigStructure(nil, protected, TypeHT1, payload)
+	message, _, _ := appendSigStructure(nil, protected, MediaTypeHT1, payload)
 	signature, err := key.SignRaw(message)
 	if err != nil {
 		return "", fmt.Errorf("signing an HT1 code: %w", err)
@@ -101,7 +101,7 @@ func signAndEncode(
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
 
-	text, err := encodeText(FormatHT1, appendZlib(nil, cose))
+	text, err := encodeQRText(FormatHT1, appendZlib(nil, cose))
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
@@ -114,9 +114,9 @@ func signAndEncode(
 	return text, nil
 }
 
-// encodeText returns the QR text of a zlib stream.
-func encodeText(format string, compressed []byte) (string, error) {
-	text := appendBase45([]byte(format+":"), compressed)
+// encodeQRText returns the QR text of a zlib stream.
+func encodeQRText(format string, compressed []byte) (string, error) {
+	text := appendBase45Encoded([]byte(format+":"), compressed)
 	if len(text) > MaxPrintableLen {
 		return "", fmt.Errorf("the text has %d characters, but a QR code holds at most %d", len(text), MaxPrintableLen)
 	}
@@ -140,7 +140,7 @@ func encodeProtectedHeader(key *sm2sig.PrivateKey, chain [][]byte) ([]byte, erro
 	}
 
 	id := key.Public().ID()
-	header := ht1ProtectedHeader{Algorithm: AlgorithmSM2, KID: id[:KIDSize], Type: TypeHT1}
+	header := ht1ProtectedHeader{Algorithm: AlgorithmSM2, KID: id[:KIDSize], Type: MediaTypeHT1}
 	switch len(chain) {
 	case 0:
 	case 1:

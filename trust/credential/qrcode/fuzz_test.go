@@ -32,7 +32,7 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 
-		c, err := Decode("HT1:" + string(appendBase45(nil, appendStored(nil, cose))))
+		c, err := Decode("HT1:" + string(appendBase45Encoded(nil, appendZlibStored(nil, cose))))
 		if err != nil {
 			var refusal *Error
 			if !errors.As(err, &refusal) {

@@ -9,9 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// TypeHT1 is both the protected typ and the external_aad of an HT1 code. It prevents confusion
+// MediaTypeHT1 is both the protected typ and the external_aad of an HT1 code. It prevents confusion
 // between credentials and other COSE messages with the same algorithm, such as status batches.
-const TypeHT1 = "application/vnd.hutong.qr+cwt"
+const MediaTypeHT1 = "application/vnd.hutong.qr+cwt"
 
 // AlgorithmSM2 is the private COSE algorithm number of SM2-with-SM3 with a raw r ‖ s of 64 bytes.
 const AlgorithmSM2 = -70001
@@ -60,7 +60,7 @@ func readHT1(cose []byte) (*credential.Credential, error) {
 	}
 
 	// One allocation holds message and signature; all slices of the result point into it.
-	buf, headerOffset, headerLen := appendSigStructure(make([]byte, 0, len(cose)+64), protected, TypeHT1, payload)
+	buf, headerOffset, headerLen := appendSigStructure(make([]byte, 0, len(cose)+64), protected, MediaTypeHT1, payload)
 	message := buf[:len(buf):len(buf)]
 	buf = append(buf, signature...)
 	cred := &credential.Credential{
@@ -90,15 +90,15 @@ func readHT1(cose []byte) (*credential.Credential, error) {
 // 4.4). The protected header is out[headerOffset:headerOffset+headerLen], and the payload is at the
 // end of out.
 func appendSigStructure(dst, protected []byte, aad string, payload []byte) (out []byte, headerOffset, headerLen int) {
-	dst = appendHead(dst, majorArray, 4)
-	dst = appendHead(dst, majorText, len("Signature1"))
+	dst = appendCBORHead(dst, majorArray, 4)
+	dst = appendCBORHead(dst, majorText, len("Signature1"))
 	dst = append(dst, "Signature1"...)
-	dst = appendHead(dst, majorBytes, len(protected))
+	dst = appendCBORHead(dst, majorBytes, len(protected))
 	headerOffset = len(dst)
 	dst = append(dst, protected...)
-	dst = appendHead(dst, majorBytes, len(aad))
+	dst = appendCBORHead(dst, majorBytes, len(aad))
 	dst = append(dst, aad...)
-	dst = appendHead(dst, majorBytes, len(payload))
+	dst = appendCBORHead(dst, majorBytes, len(payload))
 	return append(dst, payload...), headerOffset, len(protected)
 }
 
@@ -118,8 +118,8 @@ func readProtectedHeader(cred *credential.Credential, header []byte) string {
 		MaxInflatedSize,
 		"typ",
 	); r.problem == "" &&
-		string(header[start:end]) != TypeHT1 {
-		r.failf("wrong typ, expected %s", TypeHT1)
+		string(header[start:end]) != MediaTypeHT1 {
+		r.failf("wrong typ, expected %s", MediaTypeHT1)
 	}
 
 	if labelCount == 4 {
@@ -133,7 +133,7 @@ func readProtectedHeader(cred *credential.Credential, header []byte) string {
 
 // readChain reads an x5chain (RFC 9360): one certificate as a byte string, several as an array of them.
 func readChain(r *cborReader) [][]byte {
-	if r.nextIs(majorBytes) {
+	if r.nextHasMajorType(majorBytes) {
 		return [][]byte{r.readBytes(1, MaxCertificateSize, "the x5chain certificate")}
 	}
 

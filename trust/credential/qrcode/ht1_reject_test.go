@@ -21,7 +21,7 @@ type (
 )
 
 func goodHeader() header {
-	return header{1: AlgorithmSM2, 4: []byte("12345678"), 16: TypeHT1}
+	return header{1: AlgorithmSM2, 4: []byte("12345678"), 16: MediaTypeHT1}
 }
 
 func goodOwn() own {
@@ -106,12 +106,12 @@ func TestHT1HeaderRejected(t *testing.T) {
 		"kid as text":          with(good, 4, "12345678"),
 		"no typ":               with(good, 16, nil),
 		"typ of status batch":  with(good, 16, "application/vnd.hutong.status-batch+cbor"),
-		"typ in other case":    with(good, 16, strings.ToUpper(TypeHT1)),
+		"typ in other case":    with(good, 16, strings.ToUpper(MediaTypeHT1)),
 		"typ as number":        with(good, 16, 61),
 		"crit":                 with(good, 2, []any{16}),
 		"content type":         with(good, 3, 61),
 		"unknown label":        with(good, 99, 1),
-		"unknown text label":   header{1: AlgorithmSM2, 4: []byte("12345678"), 16: TypeHT1, "x": 1},
+		"unknown text label":   header{1: AlgorithmSM2, 4: []byte("12345678"), 16: MediaTypeHT1, "x": 1},
 		"x5chain empty":        with(good, 33, []byte{}),
 		"x5chain none":         with(good, 33, [][]byte{}),
 		"x5chain array of one": with(good, 33, [][]byte{{1}}),

@@ -33,7 +33,7 @@ func TestHT1EveryBitCounts(t *testing.T) {
 		text func([]byte) string
 	}{
 		"COSE":             {cose, func(b []byte) string { return qrcodetest.Pack(b) }},
-		"COSE, not packed": {cose, func(b []byte) string { return "HT1:" + qrcodetest.Base45(appendStored(nil, b)) }},
+		"COSE, not packed": {cose, func(b []byte) string { return "HT1:" + qrcodetest.Base45(appendZlibStored(nil, b)) }},
 		"zlib":             {packed, func(b []byte) string { return "HT1:" + qrcodetest.Base45(b) }},
 	} {
 		if !passes(layer.text(layer.data), public) {

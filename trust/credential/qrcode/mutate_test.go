@@ -51,8 +51,8 @@ func TestHT1OtherContextFails(t *testing.T) {
 	}
 
 	for aad, want := range map[string]bool{
-		TypeHT1: true,
-		"":      false,
+		MediaTypeHT1: true,
+		"":           false,
 		"application/vnd.hutong.status-batch+cbor": false,
 	} {
 		message, _, _ := appendSigStructure(nil, protectedOf(t, key), aad, payload)

@@ -10,7 +10,7 @@ import (
 // module. It uses error correction level M (15%), or L (7%) if the text is too long for M. It
 // rejects text without a format prefix and text that would need byte mode.
 func RenderPNG(text string) ([]byte, error) {
-	code, err := Symbol(text)
+	code, err := EncodeSymbol(text)
 	if err != nil {
 		return nil, err
 	}
@@ -18,8 +18,8 @@ func RenderPNG(text string) ([]byte, error) {
 	return code.PNG(), nil
 }
 
-// Symbol returns the modules that PNG draws, without the quiet zone.
-func Symbol(text string) (*qr.Code, error) {
+// EncodeSymbol returns the modules that RenderPNG draws, without the quiet zone.
+func EncodeSymbol(text string) (*qr.Code, error) {
 	if len(text) > MaxPrintableLen {
 		return nil, fmt.Errorf(
 			"drawing a QR code: the text has %d characters, must have at most %d",

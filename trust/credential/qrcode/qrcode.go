@@ -23,7 +23,7 @@ const (
 	// MaxInflatedSize is the maximum size of the COSE_Sign1. Decompression stops at this limit.
 	MaxInflatedSize = 16 << 10
 	// MaxPrintableLen is the alphanumeric capacity of the largest QR code (version 40-L). Encode
-	// and PNG reject longer texts.
+	// and RenderPNG reject longer texts.
 	MaxPrintableLen = 4296
 )
 
@@ -47,15 +47,15 @@ func Decode(text string) (*credential.Credential, error) {
 		return nil, stageErrorf(StagePrefix, "unsupported prefix %q, expected %s:", text[:4], FormatHT1)
 	}
 
-	buf := inflaterPool.Get().(*inflater)
-	defer inflaterPool.Put(buf)
+	decompressor := inflaterPool.Get().(*inflater)
+	defer inflaterPool.Put(decompressor)
 
 	var err error
-	if buf.compressed, err = appendBase45Decoded(buf.compressed[:0], text[4:]); err != nil {
+	if decompressor.compressed, err = appendBase45Decoded(decompressor.compressed[:0], text[4:]); err != nil {
 		return nil, err
 	}
 
-	cose, err := buf.inflate()
+	cose, err := decompressor.inflate()
 	if err != nil {
 		return nil, err
 	}

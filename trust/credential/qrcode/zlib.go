@@ -24,7 +24,7 @@ var inflaterPool = sync.Pool{New: func() any {
 // inflate decompresses r.compressed, which must be exactly one zlib stream. The result aliases r's
 // buffers.
 func (r *inflater) inflate() ([]byte, error) {
-	if len(r.compressed) >= zlibHeaderSize && r.compressed[1]&presetDictionary != 0 {
+	if len(r.compressed) >= zlibHeaderSize && r.compressed[1]&presetDictionaryFlag != 0 {
 		// compress/zlib would accept a stream that names the empty dictionary.
 		return nil, stageErrorf(StageCompression, "the zlib stream requires a preset dictionary")
 	}
@@ -91,14 +91,14 @@ func (r *inflater) resetReader() (err error) {
 }
 
 const (
-	zlibHeaderSize   = 2
-	storedHeadSize   = 5 // one byte of flags, LEN, NLEN
-	zlibTrailerSize  = 4 // Adler-32, big-endian
-	storedOverhead   = zlibHeaderSize + storedHeadSize + zlibTrailerSize
-	deflate32K       = 0x78 // the first header byte: deflate with a window of 32 KiB
-	presetDictionary = 0x20 // FDICT in the second header byte
-	storedFinal      = 0x01 // the last block, stored, padding zero
-	storedTypeMask   = 0x07
+	zlibHeaderSize        = 2
+	storedBlockHeaderSize = 5 // one byte of flags, LEN, NLEN
+	zlibTrailerSize       = 4 // Adler-32, big-endian
+	storedStreamOverhead  = zlibHeaderSize + storedBlockHeaderSize + zlibTrailerSize
+	deflate32K            = 0x78 // the first header byte: deflate with a window of 32 KiB
+	presetDictionaryFlag  = 0x20 // FDICT in the second header byte
+	finalStoredBlockFlags = 0x01 // the last block, stored, padding zero
+	blockFlagsMask        = 0x07
 )
 
 // readStoredBlock is the fast path for a stream of one stored block. Encode writes this form,
@@ -106,7 +106,7 @@ const (
 // padding bits to be zero, so no bit of such a code can change unnoticed. For other streams it
 // returns false and no error.
 func readStoredBlock(compressed []byte) (data []byte, ok bool, err error) {
-	if len(compressed) < storedOverhead || compressed[2]&storedTypeMask != storedFinal {
+	if len(compressed) < storedStreamOverhead || compressed[2]&blockFlagsMask != finalStoredBlockFlags {
 		return nil, false, nil
 	}
 
@@ -116,9 +116,9 @@ func readStoredBlock(compressed []byte) (data []byte, ok bool, err error) {
 	}
 
 	size := int(binary.LittleEndian.Uint16(compressed[3:]))
-	data = compressed[zlibHeaderSize+storedHeadSize : len(compressed)-zlibTrailerSize]
+	data = compressed[zlibHeaderSize+storedBlockHeaderSize : len(compressed)-zlibTrailerSize]
 	switch {
-	case compressed[2] != storedFinal:
+	case compressed[2] != finalStoredBlockFlags:
 		return nil, false, stageErrorf(
 			StageCompression,
 			"a stored block has padding %#02x, expected zero",
@@ -142,10 +142,10 @@ func readStoredBlock(compressed []byte) (data []byte, ok bool, err error) {
 	return data, true, nil
 }
 
-// appendStored appends data as a zlib stream of one stored block. data has at most MaxInflatedSize
-// bytes.
-func appendStored(dst, data []byte) []byte {
-	dst = append(dst, deflate32K, 0x01, storedFinal)
+// appendZlibStored appends data as a zlib stream of one stored block. data has at most
+// MaxInflatedSize bytes.
+func appendZlibStored(dst, data []byte) []byte {
+	dst = append(dst, deflate32K, 0x01, finalStoredBlockFlags)
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(len(data)))
 	dst = binary.LittleEndian.AppendUint16(dst, ^uint16(len(data)))
 	dst = append(dst, data...)

@@ -103,7 +103,7 @@ func TestInflateLimit(t *testing.T) {
 		ok   bool
 	}{{0, true}, {1, true}, {MaxInflatedSize - 1, true}, {MaxInflatedSize, true}, {MaxInflatedSize + 1, false}, {65535, false}} {
 		data := bytes.Repeat([]byte{7}, test.size)
-		for name, packed := range map[string][]byte{"stored": appendStored(nil, data), "deflated": deflated(t, data)} {
+		for name, packed := range map[string][]byte{"stored": appendZlibStored(nil, data), "deflated": deflated(t, data)} {
 			got, err := (&inflater{compressed: packed}).inflate()
 			if (err == nil) != test.ok || (test.ok && !bytes.Equal(got, data)) {
 				t.Errorf("inflating %d bytes, %s = %d bytes, %v, want ok = %v", test.size, name, len(got), err, test.ok)
@@ -130,7 +130,7 @@ func deflated(t testing.TB, data []byte) []byte {
 
 func TestInflateRejected(t *testing.T) {
 	data := []byte(strings.Repeat("a credential, a credential, ", 20))
-	stored := appendStored(nil, data)
+	stored := appendZlibStored(nil, data)
 	small := deflated(t, data)
 	change := func(packed []byte, at int, to byte) []byte {
 		packed = bytes.Clone(packed)
@@ -170,7 +170,7 @@ func TestScratchReuse(t *testing.T) {
 	good := deflated(t, data)
 	r := &inflater{}
 	for i, packed := range [][]byte{
-		nil, good[:1], good, good[:len(good)-3], good, {0x78, 0x9C, 0xFF}, good, appendStored(nil, data),
+		nil, good[:1], good, good[:len(good)-3], good, {0x78, 0x9C, 0xFF}, good, appendZlibStored(nil, data),
 	} {
 		r.compressed = append(r.compressed[:0], packed...)
 		got, err := r.inflate()

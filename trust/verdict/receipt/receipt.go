@@ -169,7 +169,7 @@ func provinceEntry(nationalList *national.List, province trust.Province) nationa
 }
 
 // QRText returns an envelope as the text of a QR code.
-func QRText(envelope []byte) string { return qrcode.Pack(formats.ReceiptPrefix, envelope) }
+func QRText(envelope []byte) string { return qrcode.EncodeBytes(formats.ReceiptPrefix, envelope) }
 
 // PNG draws an envelope as a QR code.
 func PNG(envelope []byte) ([]byte, error) { return qrcode.RenderPNG(QRText(envelope)) }
@@ -207,7 +207,7 @@ func extractEnvelope(data []byte, work *budget.Budget) (envelope []byte, _ error
 		return []byte(text), nil
 	}
 
-	if envelope, err = qrcode.Unpack(formats.ReceiptPrefix, string(text)); err != nil {
+	if envelope, err = qrcode.DecodeBytes(formats.ReceiptPrefix, string(text)); err != nil {
 		return nil, trust.Refuse(trust.Malformed, "receipt: %v", err)
 	}
 
