@@ -298,6 +298,6 @@ func passesSteps(sig *sealcheck.Signature, steps ...sealcheck.Step) bool {
 		return false
 	}
 
-	return sig.Outcome() != sealcheck.Failed && !sig.HasCode(sealcheck.CodeZoneUnclear) &&
+	return sig.Outcome() != sealcheck.Failed && !sig.HasCode(sealcheck.CodeTimeZoneUnclear) &&
 		sig.Signer.InForce(sig.SigningTime)
 }

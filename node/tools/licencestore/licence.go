@@ -99,7 +99,7 @@ func hasIntactSeals(file []byte) bool {
 		return false
 	}
 
-	report, err := p.Verify(sealcheck.TrustOptions{Now: now(), Skew: 300})
+	report, err := p.Verify(sealcheck.TrustOptions{Now: now(), MaxClockSkew: 300})
 	if err != nil {
 		return false
 	}

@@ -156,7 +156,7 @@ func TestConformanceOFDFiles(t *testing.T) {
 			if err == nil {
 				checkStreamed(t, data, p)
 				r, err = p.Verify(
-					sealcheck.TrustOptions{Now: longAfter, KeyStatus: ofdtest.AcceptWhileInForce, Signers: pinned},
+					sealcheck.TrustOptions{Now: longAfter, JudgeKey: ofdtest.AcceptWhileInForce, CandidateSigners: pinned},
 				)
 			}
 
@@ -259,7 +259,7 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 		t.Errorf("signature %s: another signer", got.ID)
 	}
 
-	if !got.HasCode(sealcheck.CodeCheckMethod) { // otherwise the references were not compared
+	if !got.HasCode(sealcheck.CodeCheckMethodUnsupported) { // otherwise the references were not compared
 		compareReferences(t, got, want)
 	}
 
@@ -270,7 +270,7 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 	step(sealcheck.StepSealTime, want.InSealWindow)
 	if want.Seal != nil {
 		compareSeal(t, got.Seal, want.Seal)
-		is("maker's signature", !got.HasCode(sealcheck.CodeMakerInvalid), want.Seal.Valid)
+		is("maker's signature", !got.HasCode(sealcheck.CodeMakerSignatureInvalid), want.Seal.Valid)
 	}
 
 	pinned := want.Signer.PEM != "" && (want.Seal == nil || want.Seal.Maker.PEM != "")

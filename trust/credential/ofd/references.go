@@ -36,7 +36,7 @@ func (s *signatureState) recordReferenceResults() {
 		s.Record(
 			sealcheck.StepReferences,
 			sealcheck.Unknown,
-			sealcheck.CodeCheckMethod,
+			sealcheck.CodeCheckMethodUnsupported,
 			"check method "+quoteTruncated(s.xml.info.checkMethod)+", expected SM3",
 		)
 		return
@@ -55,7 +55,7 @@ func (s *signatureState) recordReferenceResults() {
 
 // hasComparedDigests reports whether the reference digests were compared.
 func (s *signatureState) hasComparedDigests() bool {
-	return s.isReadable && !s.HasCode(sealcheck.CodeCheckMethod)
+	return s.isReadable && !s.HasCode(sealcheck.CodeCheckMethodUnsupported)
 }
 
 // checkReferences classifies digest mismatches. A later signature changes the signature list and
@@ -90,7 +90,7 @@ func (s *signatureState) checkReferences(later *laterSignatures, signatureListFi
 		s.Record(
 			sealcheck.StepReferences,
 			sealcheck.Unknown,
-			sealcheck.CodeAppended,
+			sealcheck.CodeAppendedAfterSigning,
 			"a later signature changed the list of signatures or the entry file, which this signature covers",
 		)
 	default:
@@ -145,7 +145,7 @@ func (s *signatureState) checkCoverage(later *laterSignatures, isUndisplayed fun
 		s.Record(
 			sealcheck.StepCoverage,
 			sealcheck.Unknown,
-			sealcheck.CodeAppended,
+			sealcheck.CodeAppendedAfterSigning,
 			fmt.Sprintf("%d files were added with later signatures", len(s.UncoveredFiles)),
 		)
 	default:

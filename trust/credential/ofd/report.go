@@ -35,7 +35,7 @@ func (r *Report) sealcheckSignatures() []*sealcheck.Signature {
 func (s *Signature) wasOnlyAppendedTo() bool {
 	return s.Outcome() == sealcheck.Unknown &&
 		!slices.ContainsFunc(s.Checks, func(c sealcheck.Check) bool {
-			return c.Outcome != sealcheck.Passed && c.Code != sealcheck.CodeAppended
+			return c.Outcome != sealcheck.Passed && c.Code != sealcheck.CodeAppendedAfterSigning
 		})
 }
 

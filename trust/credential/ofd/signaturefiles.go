@@ -66,7 +66,7 @@ func (p *Package) loadSignedValue(parsedFiles *signatureFileCache, file string) 
 	v := new(signedValue)
 	parsedFiles.valueByPath[file] = v
 	data, _ := p.File(file)
-	v.Value, v.err = sealcheck.Parse(data, p.budget, sharedCache.findCertificate)
+	v.Value, v.err = sealcheck.ParseValue(data, p.budget, sharedCache.findCertificate)
 	return v
 }
 

@@ -136,7 +136,7 @@ func (s *signatureState) checkSealFile() {
 		s.Record(
 			sealcheck.StepSealFile,
 			sealcheck.Passed,
-			sealcheck.CodeSealMissing,
+			sealcheck.CodeSealFileMissing,
 			"the seal file is missing from the package; the embedded seal is used",
 		)
 		return
@@ -147,7 +147,7 @@ func (s *signatureState) checkSealFile() {
 		s.Record(
 			sealcheck.StepSealFile,
 			sealcheck.Failed,
-			sealcheck.CodeSealDiffers,
+			sealcheck.CodeSealFileDiffers,
 			"the seal file differs from the embedded seal",
 		)
 		return

@@ -46,10 +46,10 @@ func trusting(a *ofdtest.Authority) sealcheck.TrustOptions {
 	}
 
 	return sealcheck.TrustOptions{
-		Now:       ofdtest.Now,
-		Skew:      60,
-		KeyStatus: underCA,
-		Signers:   []*certs.Certificate{a.Signer.Certificate},
+		Now:              ofdtest.Now,
+		MaxClockSkew:     60,
+		JudgeKey:         underCA,
+		CandidateSigners: []*certs.Certificate{a.Signer.Certificate},
 	}
 }
 
@@ -275,7 +275,7 @@ func TestFlow(t *testing.T) {
 	// standing gives one key of the document a standing, if it is asked about the right time.
 	standing := func(of ofdtest.Identity, at trust.Time, is credential.KeyStatus) func(*sealcheck.TrustOptions) {
 		return func(tr *sealcheck.TrustOptions) {
-			tr.KeyStatus = func(k credential.KeyUse) (credential.KeyStatus, string) {
+			tr.JudgeKey = func(k credential.KeyUse) (credential.KeyStatus, string) {
 				if k.Certificate.Digest() == of.Certificate.Digest() && k.UsedAt == at {
 					return is, ""
 				}
@@ -368,14 +368,14 @@ func TestFlow(t *testing.T) {
 			s:    ofdtest.SignOptions{Value: v4, CheckMethod: "SHA-256"},
 			step: sealcheck.StepReferences,
 			want: sealcheck.Unknown,
-			code: sealcheck.CodeCheckMethod,
+			code: sealcheck.CodeCheckMethodUnsupported,
 		},
 		{
 			name: "MD5 check method",
 			s:    ofdtest.SignOptions{Value: v4, CheckMethod: "MD5"},
 			step: sealcheck.StepReferences,
 			want: sealcheck.Unknown,
-			code: sealcheck.CodeCheckMethod,
+			code: sealcheck.CodeCheckMethodUnsupported,
 		},
 		{
 			name: "other data hash",
@@ -396,7 +396,7 @@ func TestFlow(t *testing.T) {
 			s:    with(func(v *ofdtest.Value) { v.Algorithm = stdasn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 11} }),
 			step: sealcheck.StepSignature,
 			want: sealcheck.Unknown,
-			code: sealcheck.CodeAlgorithm,
+			code: sealcheck.CodeAlgorithmUnsupported,
 		},
 		{
 			name: "another key signed",
@@ -439,7 +439,7 @@ func TestFlow(t *testing.T) {
 		{
 			name:  "nobody judges keys",
 			s:     with(nothing),
-			trust: func(tr *sealcheck.TrustOptions) { tr.KeyStatus = nil },
+			trust: func(tr *sealcheck.TrustOptions) { tr.JudgeKey = nil },
 			step:  sealcheck.StepSigner,
 			want:  sealcheck.Unknown,
 			code:  sealcheck.CodeKeyUndecided,
@@ -449,7 +449,7 @@ func TestFlow(t *testing.T) {
 			s:    seal(ofdtest.Seal{Forge: true}),
 			step: sealcheck.StepSealMaker,
 			want: sealcheck.Failed,
-			code: sealcheck.CodeMakerInvalid,
+			code: sealcheck.CodeMakerSignatureInvalid,
 		},
 		{
 			name: "seal dated before its maker",
@@ -476,7 +476,7 @@ func TestFlow(t *testing.T) {
 			s:    seal(ofdtest.Seal{NotBefore: ofdtest.SignedAt + credential.TimeZoneSkew}),
 			step: sealcheck.StepSealTime,
 			want: sealcheck.Unknown,
-			code: sealcheck.CodeZoneUnclear,
+			code: sealcheck.CodeTimeZoneUnclear,
 		},
 		{
 			name: "seal ended since",
@@ -511,7 +511,7 @@ func TestFlow(t *testing.T) {
 			s:    ofdtest.SignOptions{Value: v4, SealFile: func(s []byte) []byte { return s[1:] }},
 			step: sealcheck.StepSealFile,
 			want: sealcheck.Failed,
-			code: sealcheck.CodeSealDiffers,
+			code: sealcheck.CodeSealFileDiffers,
 		},
 		{
 			name: "bare by nobody known",
@@ -688,7 +688,7 @@ func TestSeveralSignatures(t *testing.T) {
 
 	r, got := outcomes(ofdtest.Document().Sign(t, all).Sign(t, s))
 	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Unknown, sealcheck.Passed}) ||
-		!r.Signatures[0].HasCode(sealcheck.CodeAppended) {
+		!r.Signatures[0].HasCode(sealcheck.CodeAppendedAfterSigning) {
 		t.Errorf("the first over the list of signatures: %v %v, want unknown as appended, passed",
 			got, r.Signatures[0].Checks)
 	}
@@ -706,7 +706,7 @@ func TestSeveralSignatures(t *testing.T) {
 
 	r, got = outcomes(ofdtest.Document().Sign(t, s).WithFile("Doc_0/Annots/a.xml", []byte("<a/>")).Sign(t, s))
 	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Unknown, sealcheck.Passed}) ||
-		!r.Signatures[0].HasCode(sealcheck.CodeAppended) {
+		!r.Signatures[0].HasCode(sealcheck.CodeAppendedAfterSigning) {
 		t.Errorf("a file added between: %v, want unknown as appended, passed", got)
 	}
 

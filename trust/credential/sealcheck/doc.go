@@ -5,7 +5,7 @@
 // The format's package finds each signature value and the bytes that it signs. Read turns such a
 // pair into a Signature and does the checks that need no trusted key. Signature.Verify does the
 // rest. It does not decide itself whether a key could sign, but asks the caller through
-// TrustOptions.KeyStatus. The format then adds what only it knows, such as which parts of the
+// TrustOptions.JudgeKey. The format then adds what only it knows, such as which parts of the
 // document a signature covers. Credential, Seals, Findings, AdditionalSignatureFinding and Parties
 // translate the result for package verdict.
 //

@@ -29,13 +29,13 @@ func Parties(
 			continue
 		}
 
-		addParty := func(part credential.Role, c *certs.Certificate) {
-			isMaker := part == credential.RoleSealMaker
+		addParty := func(role credential.Role, cert *certs.Certificate) {
+			isMaker := role == credential.RoleSealMaker
 			parties = append(parties, credential.Party{
-				Role:                part,
-				Certificate:         c,
+				Role:                role,
+				Certificate:         cert,
 				IsCovered:           isMaker && sig == issuerSig,
-				MadeSealAfterExpiry: isMaker && sig.Seal.CreatedAt > c.NotAfter,
+				MadeSealAfterExpiry: isMaker && sig.Seal.CreatedAt > cert.NotAfter,
 			})
 		}
 
@@ -65,9 +65,9 @@ func (s *Signature) IsIntact() bool {
 	return !slices.ContainsFunc(s.Checks, func(c Check) bool {
 		switch c.Step {
 		case StepContent, StepReferences:
-			return c.Outcome != Passed && c.Code != CodeAppended
+			return c.Outcome != Passed && c.Code != CodeAppendedAfterSigning
 		case StepSealMaker:
-			return c.Code == CodeCertificate || c.Code == CodeMakerInvalid || c.Code == CodeAlgorithm
+			return c.Code == CodeCertificateMalformed || c.Code == CodeMakerSignatureInvalid || c.Code == CodeAlgorithmUnsupported
 		case StepSealSigner, StepSealFile:
 			return c.Outcome == Failed
 		}

@@ -22,7 +22,7 @@ func Read(paddedValue []byte, content *eseal.Content, documentTime trust.Time, b
 		return nil, err
 	}
 
-	v, err := Parse(data, b, nil)
+	v, err := ParseValue(data, b, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -41,9 +41,9 @@ type Value struct {
 	Signer *Certificate // nil if absent or malformed
 	Maker  *Certificate // the seal's maker; nil if absent or malformed
 
-	otherCerts []*Certificate // the readable certificates other than the signer's
-	certErr    error          // why a candidate for the signer's certificate is malformed
-	budget     *budget.Budget
+	otherCerts    []*Certificate // the readable certificates other than the signer's
+	signerCertErr error          // why a candidate for the signer's certificate is malformed
+	budget        *budget.Budget
 }
 
 // A Certificate is a parsed certificate with all defects to report. It is immutable.
@@ -61,10 +61,10 @@ func newCertificate(c *certs.Certificate) *Certificate {
 	return &Certificate{c, defects}
 }
 
-// Parse is the first half of Read, for formats in which one value may serve several signatures.
-// data has no padding. lookupCached, if not nil, returns the parsed form of a DER certificate or
-// nil.
-func Parse(data []byte, b *budget.Budget, lookupCached func(der []byte) *Certificate) (*Value, error) {
+// ParseValue is the first half of Read, for formats in which one value may serve several
+// signatures. data has no padding. lookupCached, if not nil, returns the parsed form of a DER
+// certificate or nil.
+func ParseValue(data []byte, b *budget.Budget, lookupCached func(der []byte) *Certificate) (*Value, error) {
 	if err := b.Charge(len(data), budget.CostPerByte); err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func Parse(data []byte, b *budget.Budget, lookupCached func(der []byte) *Certifi
 	switch {
 	case value.SealSignature != nil:
 		embeddedCerts = [][]byte{value.SealSignature.Signer}
-		// checkSeal reports a missing maker
+		// The error is ignored here, because checkSeal reports a missing maker.
 		value.Maker, _ = value.parseCertificate(value.SealSignature.Seal.Maker, lookupCached)
 	case value.Message != nil:
 		embeddedCerts = value.Message.Certificates
@@ -88,7 +88,7 @@ func Parse(data []byte, b *budget.Budget, lookupCached func(der []byte) *Certifi
 	for _, der := range embeddedCerts {
 		switch c, err := value.parseCertificate(der, lookupCached); {
 		case err != nil:
-			value.certErr = err
+			value.signerCertErr = err
 		case value.Signer == nil && (value.Message == nil || value.Message.IsSigner(c.Certificate)):
 			value.Signer = c
 		default:
@@ -119,8 +119,8 @@ func (v *Value) parseCertificate(der []byte, lookupCached func([]byte) *Certific
 	return newCertificate(c), nil
 }
 
-// SignatureOver is the second half of Read. It performs steps a and e. The findings mean nothing if
-// the budget is exhausted afterwards.
+// SignatureOver is the second half of Read. It performs steps a and e of GM/T 0031-2014, 6.2.3. The
+// findings mean nothing if the budget is exhausted afterwards.
 func (v *Value) SignatureOver(content *eseal.Content, documentTime trust.Time) Signature {
 	sig := Signature{Form: "bare", ParsedValue: v, signedData: v.SignedData(content)}
 	sig.Message = sig.signedData.Message
@@ -137,7 +137,7 @@ func (v *Value) SignatureOver(content *eseal.Content, documentTime trust.Time) S
 	sig.RecordPass(StepStructure)
 	switch {
 	case v.SealSignature != nil:
-		sig.readSeal(v.SealSignature)
+		sig.setSeal(v.SealSignature)
 	case v.Message != nil:
 		sig.Form = "message"
 		sig.setSigningTime(v.Message.SigningTime)
@@ -151,7 +151,7 @@ func (v *Value) SignatureOver(content *eseal.Content, documentTime trust.Time) S
 	case nil:
 		sig.RecordPass(StepContent)
 	case eseal.ErrAlgorithm:
-		sig.Record(StepContent, Unknown, CodeAlgorithm, err.Error())
+		sig.Record(StepContent, Unknown, CodeAlgorithmUnsupported, err.Error())
 	default:
 		sig.Record(StepContent, Failed, CodeContentDiffers, err.Error())
 	}
@@ -159,7 +159,7 @@ func (v *Value) SignatureOver(content *eseal.Content, documentTime trust.Time) S
 	return sig
 }
 
-func (s *Signature) readSeal(sealSig *eseal.Signature) {
+func (s *Signature) setSeal(sealSig *eseal.Signature) {
 	s.Form = fmt.Sprintf("v%d", sealSig.Version)
 	s.Seal = sealSig.Seal
 	s.setSigningTime(sealSig.SigningTime)

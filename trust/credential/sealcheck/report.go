@@ -49,40 +49,40 @@ type Code string
 
 // Finding codes.
 const (
-	CodeMalformed        Code = "malformed"
-	CodeUnsupported      Code = "unsupported"
-	CodeSignatureInvalid Code = "signature-invalid"
-	CodeAlgorithm        Code = "algorithm-unsupported"
-	// no embedded certificate, and none of TrustOptions.Signers matches
+	CodeMalformed            Code = "malformed"
+	CodeUnsupported          Code = "unsupported"
+	CodeSignatureInvalid     Code = "signature-invalid"
+	CodeAlgorithmUnsupported Code = "algorithm-unsupported"
+	// The signature has no embedded certificate, and none of TrustOptions.CandidateSigners matches.
 	CodeSignerUnknown Code = "signer-unknown"
-	// a certificate cannot be read
-	CodeCertificate Code = "certificate-malformed"
+	// A certificate cannot be read.
+	CodeCertificateMalformed Code = "certificate-malformed"
 	// For this code and the next three, see credential.KeyStatus.
-	CodeKeyUnusual           Code = "key-unusual"
-	CodeKeyUndecided         Code = "key-undecided"
-	CodeKeyLapsed            Code = "key-lapsed"
-	CodeKeyBarred            Code = "key-barred"
-	CodeTimeAbsent           Code = "time-absent"
-	CodeTimeFuture           Code = "time-future"
-	CodeContentDiffers       Code = "content-differs"
-	CodeCheckMethod          Code = "check-method-unsupported"
-	CodeNoReferences         Code = "no-references"
-	CodeReferenceMissing     Code = "reference-missing"
-	CodeAltered              Code = "altered"
-	CodeAppended             Code = "appended-after-signing"
-	CodePartiallyCovered     Code = "partially-covered"
-	CodeMakerInvalid         Code = "maker-signature-invalid"
-	CodeSealNotInForce       Code = "seal-not-in-force"
-	CodeZoneUnclear          Code = "time-zone-unclear" // the seal was not in force, by at most credential.TimeZoneSkew
-	CodeSealExpiredSince     Code = "seal-expired-since"
-	CodeSignerNotListed      Code = "signer-not-in-seal"
-	CodeSignerListUnreadable Code = "signer-list-unreadable"
-	CodeSealDiffers          Code = "seal-file-differs"
-	CodeSealMissing          Code = "seal-file-missing"
-	CodeStamped              Code = "stamped"
-	CodeStampNotCounted      Code = "stamp-not-counted" // malformed, or from an untrusted authority
-	CodeStampInvalid         Code = "stamp-invalid"     // wrong imprint or invalid signature
-	CodeBaseNotGood          Code = "base-not-good"
+	CodeKeyUnusual             Code = "key-unusual"
+	CodeKeyUndecided           Code = "key-undecided"
+	CodeKeyLapsed              Code = "key-lapsed"
+	CodeKeyBarred              Code = "key-barred"
+	CodeTimeAbsent             Code = "time-absent"
+	CodeTimeFuture             Code = "time-future"
+	CodeContentDiffers         Code = "content-differs"
+	CodeCheckMethodUnsupported Code = "check-method-unsupported"
+	CodeNoReferences           Code = "no-references"
+	CodeReferenceMissing       Code = "reference-missing"
+	CodeAltered                Code = "altered"
+	CodeAppendedAfterSigning   Code = "appended-after-signing"
+	CodePartiallyCovered       Code = "partially-covered"
+	CodeMakerSignatureInvalid  Code = "maker-signature-invalid"
+	CodeSealNotInForce         Code = "seal-not-in-force"
+	CodeTimeZoneUnclear        Code = "time-zone-unclear" // the seal was not in force, by at most credential.TimeZoneSkew
+	CodeSealExpiredSince       Code = "seal-expired-since"
+	CodeSignerNotListed        Code = "signer-not-in-seal"
+	CodeSignerListUnreadable   Code = "signer-list-unreadable"
+	CodeSealFileDiffers        Code = "seal-file-differs"
+	CodeSealFileMissing        Code = "seal-file-missing"
+	CodeStamped                Code = "stamped"
+	CodeStampNotCounted        Code = "stamp-not-counted" // malformed, or from an untrusted authority
+	CodeStampInvalid           Code = "stamp-invalid"     // wrong imprint or invalid signature
+	CodeBaseNotGood            Code = "base-not-good"
 )
 
 // A Check is a finding about a step. If a step has several, the worst applies. A passed check may

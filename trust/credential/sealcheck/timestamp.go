@@ -27,7 +27,7 @@ func (s *Signature) checkTimestamp(opts *TrustOptions) {
 		return
 	}
 
-	if s.SigningTime > stampedAt+opts.Skew+signingTimeTolerance {
+	if s.SigningTime > stampedAt+opts.MaxClockSkew+signingTimeTolerance {
 		s.RecordDefect("the claimed signing time is after the timestamp")
 	}
 
@@ -48,23 +48,23 @@ func (t *TrustOptions) verifyTimestamp(token, stampedData []byte) (stampedAt tru
 	switch {
 	case err != nil:
 		return 0, CodeStampNotCounted, err.Error()
-	case stamp.Time > t.Now+t.Skew:
+	case stamp.Time > t.Now+t.MaxClockSkew:
 		return 0, CodeStampNotCounted, fmt.Sprintf("the timestamp is in the future: stamped %s, now %s",
 			stamp.Time, t.Now)
 	case t.FindTimestamper == nil:
 		return 0, CodeStampNotCounted, "no timestamping authority was provided"
 	}
 
-	authority := t.FindTimestamper(stamp.Time, stamp.IsSigner)
-	if authority == nil {
+	timestamper := t.FindTimestamper(stamp.Time, stamp.IsSigner)
+	if timestamper == nil {
 		return 0, CodeStampNotCounted, fmt.Sprintf(
 			"the timestamp's signer was not a trusted timestamping authority at %s",
 			stamp.Time,
 		)
 	}
 
-	switch err := stamp.Verify(authority); {
-	case err == eseal.ErrAlgorithm, !t.acceptsKey(authority):
+	switch err := stamp.Verify(timestamper); {
+	case err == eseal.ErrAlgorithm, !t.acceptsKeyAlgorithm(timestamper):
 		return 0, CodeStampNotCounted, eseal.ErrAlgorithm.Error()
 	case err != nil:
 		return 0, CodeStampInvalid, err.Error()

@@ -11,16 +11,16 @@ import (
 
 // TrustOptions is the trusted input of a verification. Everything in the document is untrusted.
 type TrustOptions struct {
-	Now  trust.Time
-	Skew trust.Time // how many seconds a signing time may be ahead of Now
+	Now          trust.Time
+	MaxClockSkew trust.Time // how many seconds a signing time may be ahead of Now
 
-	// Signers are candidates for signatures without an embedded certificate. Only the first 128 are
-	// tried.
-	Signers []*certs.Certificate
+	// CandidateSigners are candidates for signatures without an embedded certificate. Only the
+	// first 128 are tried.
+	CandidateSigners []*certs.Certificate
 
-	// KeyStatus and FindTimestamper come from credential.SealTrust. This package does not judge
-	// keys itself.
-	KeyStatus       func(credential.KeyUse) (credential.KeyStatus, string)
+	// JudgeKey and FindTimestamper come from credential.SealTrust. This package does not judge keys
+	// itself.
+	JudgeKey        func(credential.KeyUse) (credential.KeyStatus, string)
 	FindTimestamper func(stampedAt trust.Time, match func(*certs.Certificate) bool) *certs.Certificate
 
 	AllowRSA bool // signers and timestamping authorities may use certs.RS256
@@ -31,20 +31,21 @@ type TrustOptions struct {
 	budget *budget.Budget // the document's budget
 }
 
-// acceptsKey reports whether signatures under the key of c may count.
-func (t *TrustOptions) acceptsKey(c *certs.Certificate) bool {
+// acceptsKeyAlgorithm reports whether signatures under the key of c may count.
+func (t *TrustOptions) acceptsKeyAlgorithm(c *certs.Certificate) bool {
 	return t.AllowRSA || c.CanVerify(certs.SM2)
 }
 
-const maxSigners = 128
+const maxCandidateSigners = 128
 
-// checkSigner performs steps c and d.
+// checkSigner performs steps c and d of GM/T 0031-2014, 6.2.3: it checks the signing time and the
+// signer's key.
 func (t *TrustOptions) checkSigner(s *Signature) {
 	switch {
 	case s.SigningTime == 0:
 		s.Record(StepTime, Unknown, CodeTimeAbsent, "neither the signature nor the document states a time")
 		return
-	case s.SigningTime > t.Now+t.Skew:
+	case s.SigningTime > t.Now+t.MaxClockSkew:
 		s.Record(
 			StepTime,
 			Failed,
@@ -76,8 +77,8 @@ func (t *TrustOptions) checkKey(s *Signature, step Step, use credential.KeyUse) 
 	status := credential.KeyUndecided
 	detail := "no trust list was provided"
 	use.StampedAt = s.StampedAt
-	if t.KeyStatus != nil {
-		status, detail = t.KeyStatus(use)
+	if t.JudgeKey != nil {
+		status, detail = t.JudgeKey(use)
 	}
 
 	s.Record(step, checksByKeyStatus[status].Outcome, checksByKeyStatus[status].Code, detail)

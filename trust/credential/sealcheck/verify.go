@@ -40,7 +40,7 @@ func (s *Signature) verify(opts *TrustOptions, valueVerified bool) {
 			return
 		}
 
-		s.checkValue(opts)
+		s.checkValueAndSigner(opts)
 	}
 
 	if s.Seal != nil {
@@ -48,13 +48,14 @@ func (s *Signature) verify(opts *TrustOptions, valueVerified bool) {
 	}
 }
 
-// checkValue performs steps b to d. Nothing is held against a signer whose algorithm is not accepted.
-func (s *Signature) checkValue(opts *TrustOptions) {
+// checkValueAndSigner performs steps b to d. Nothing is held against a signer whose algorithm is
+// not accepted.
+func (s *Signature) checkValueAndSigner(opts *TrustOptions) {
 	switch err := s.signedData.Verify(s.Signer); {
 	case err == eseal.ErrSignature:
 		s.Record(StepSignature, Failed, CodeSignatureInvalid, err.Error())
-	case err != nil || !opts.acceptsKey(s.Signer):
-		s.Record(StepSignature, Unknown, CodeAlgorithm, eseal.ErrAlgorithm.Error())
+	case err != nil || !opts.acceptsKeyAlgorithm(s.Signer):
+		s.Record(StepSignature, Unknown, CodeAlgorithmUnsupported, eseal.ErrAlgorithm.Error())
 		return
 	default:
 		s.RecordPass(StepSignature)
@@ -63,15 +64,16 @@ func (s *Signature) checkValue(opts *TrustOptions) {
 	opts.checkSigner(s)
 }
 
-// findSigner searches opts.Signers for the signer of a signature without an embedded certificate.
+// findSigner searches opts.CandidateSigners for the signer of a signature without an embedded
+// certificate.
 func (s *Signature) findSigner(opts *TrustOptions) {
-	if s.ParsedValue.certErr != nil {
-		s.Record(StepSigner, Failed, CodeCertificate, "the signer's certificate cannot be read")
+	if s.ParsedValue.signerCertErr != nil {
+		s.Record(StepSigner, Failed, CodeCertificateMalformed, "the signer's certificate cannot be read")
 		return
 	}
 
-	for i, candidate := range opts.Signers {
-		if i == maxSigners {
+	for i, candidate := range opts.CandidateSigners {
+		if i == maxCandidateSigners {
 			break
 		}
 
@@ -97,7 +99,7 @@ func (s *Signature) findSigner(opts *TrustOptions) {
 	)
 }
 
-// checkSeal performs step f and 6.2.2 c.
+// checkSeal performs step f of GM/T 0031-2014, 6.2.3, and step c of 6.2.2.
 func (s *Signature) checkSeal(opts *TrustOptions) {
 	maker := s.ParsedValue.Maker
 	if opts.budget.ChargeSignature(2*len(s.Seal.Raw)) != nil { // hashed for the cache key and again for the signature
@@ -105,7 +107,7 @@ func (s *Signature) checkSeal(opts *TrustOptions) {
 	}
 
 	if maker == nil {
-		s.Record(StepSealMaker, Failed, CodeCertificate, "the certificate of the seal's maker cannot be read")
+		s.Record(StepSealMaker, Failed, CodeCertificateMalformed, "the certificate of the seal's maker cannot be read")
 	} else {
 		var err error
 		opts.SignatureCache.VerifySeal(sha256.Sum256(s.Seal.Raw), maker.Certificate, func() bool {
@@ -117,9 +119,9 @@ func (s *Signature) checkSeal(opts *TrustOptions) {
 		case nil:
 			s.RecordPass(StepSealMaker)
 		case eseal.ErrAlgorithm:
-			s.Record(StepSealMaker, Unknown, CodeAlgorithm, err.Error())
+			s.Record(StepSealMaker, Unknown, CodeAlgorithmUnsupported, err.Error())
 		default:
-			s.Record(StepSealMaker, Failed, CodeMakerInvalid, "the seal's own signature does not verify")
+			s.Record(StepSealMaker, Failed, CodeMakerSignatureInvalid, "the seal's own signature does not verify")
 		}
 
 		opts.checkKey(s, StepSealMaker, credential.KeyUse{
@@ -137,7 +139,7 @@ func (s *Signature) checkSeal(opts *TrustOptions) {
 		code := CodeSealNotInForce
 		if credential.WithinTimeZoneSkew(signedAt, s.Seal.NotBefore, s.Seal.NotAfter) {
 			outcome = Unknown
-			code = CodeZoneUnclear
+			code = CodeTimeZoneUnclear
 		}
 
 		s.Record(

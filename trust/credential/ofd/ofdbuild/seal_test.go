@@ -38,7 +38,7 @@ func TestSealedDocumentVerifies(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		r, err := p.Verify(sealcheck.TrustOptions{Now: ofdtest.Now, KeyStatus: ofdtest.AcceptWhileInForce})
+		r, err := p.Verify(sealcheck.TrustOptions{Now: ofdtest.Now, JudgeKey: ofdtest.AcceptWhileInForce})
 		if err != nil || r.Outcome() != want || len(r.Signatures[0].Defects) > 0 {
 			t.Errorf("Verify = %+v, %v, want %v without defects", r, err, want)
 		}

@@ -60,7 +60,7 @@ func TestSpecimenVerifiesAndKeepsMarkupAsText(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r, err := p.Verify(sealcheck.TrustOptions{Now: ofdtest.Now, KeyStatus: ofdtest.AcceptWhileInForce})
+	r, err := p.Verify(sealcheck.TrustOptions{Now: ofdtest.Now, JudgeKey: ofdtest.AcceptWhileInForce})
 	if err != nil || r.Outcome() != sealcheck.Passed || len(r.Signatures[0].Defects) > 0 {
 		t.Fatalf("Verify = %+v, %v, want passed without defects", r, err)
 	}
