@@ -54,7 +54,7 @@ func (l *Log) IsMissingDeltaCRL(
 		return latestEvent(statuslog.ServedSubject(completeCRL.Subject, crladdress.PointOf(address))) != nil
 	}
 
-	groups := cert.CRLAlternatives()
+	groups := cert.CRLAddressGroups()
 	isMissing = len(groups) > 1 &&
 		slices.ContainsFunc(
 			groups,

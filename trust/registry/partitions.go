@@ -195,7 +195,7 @@ func (l *listCache) partitionOfListedCert(c *certs.Certificate) (partition *CRLP
 
 	term := list.BySerial(c)
 	for a := range l.trustList.Select(term).Anchors() {
-		if !a.Certificate.SameSerial(c) {
+		if !a.Certificate.SameIssuerAndSerial(c) {
 			continue
 		}
 

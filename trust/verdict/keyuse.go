@@ -147,7 +147,7 @@ func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 	isWrongUsage := errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)
 	switch {
 	case err == nil:
-	case isWrongUsage && toleratesUsage && path[0].CheckCanSignAsListed() == nil:
+	case isWrongUsage && toleratesUsage && path[0].CheckCanSignIgnoringUsage() == nil:
 		v.report(CertificateUsageUnusual, err.Error())
 	default:
 		v.report(CertificateMayNotSign, err.Error())

@@ -170,7 +170,7 @@ func (j *judgement) findRoot(origin *claimedOrigin, carriedCerts []*certs.Certif
 		return cert.SignatureError() == certs.ErrAlgorithm && cert.Issuer() != cert.Subject()
 	}
 
-	origin.hasBrokenChain = pool.TopCertificate(origin.leaf) == nil &&
+	origin.hasBrokenChain = pool.UntrustedChainTop(origin.leaf) == nil &&
 		slices.ContainsFunc(carriedCerts, namesKnownCA) &&
 		!slices.ContainsFunc(carriedCerts, hasUncheckedSignature)
 }

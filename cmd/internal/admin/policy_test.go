@@ -117,7 +117,7 @@ func samples() (all []sample) {
 		)),
 	)
 	add("tlcp-sign", "", must(key.Sign(make([]byte, 32))))
-	add("tlcp-sign credential", "", must(certs.MakeRequest(rand.Reader, "a", key)))
+	add("tlcp-sign credential", "", must(certs.MakeCSR(rand.Reader, "a", key)))
 	add(
 		"tlcp-sign",
 		"",

@@ -66,7 +66,7 @@ func (r *Roots) findChain(cred *credential.Credential, input verdict.Input) *Cha
 	pool := certs.NewPool(r.roots, intermediates)
 	path, err := pool.FindPath(cred.Signer, certs.PathOptions{}, input.Budget)
 	if err != nil {
-		if top := pool.TopCertificate(cred.Signer); top != nil {
+		if top := pool.UntrustedChainTop(cred.Signer); top != nil {
 			return &Chain{MissingIssuer: printableName(top.IssuerText)}
 		}
 

@@ -25,7 +25,7 @@ type Request struct{ SignKey, EncryptKey *sm2sig.PublicKey }
 
 // MakeRequest returns the content of a request's file.
 func MakeRequest(name string, signKey *sm2sig.PrivateKey, encryptKey *sm2sig.PublicKey) ([]byte, error) {
-	der, err := certs.MakeRequest(rand.Reader, name, signKey)
+	der, err := certs.MakeCSR(rand.Reader, name, signKey)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func ParseRequest(text []byte) (r Request, err error) {
 		return r, errors.New("expected a certificate request and a public key, as written by `hutong keys request`")
 	}
 
-	if r.SignKey, err = certs.KeyFromRequest(requestBlock.Bytes); err != nil {
+	if r.SignKey, err = certs.KeyFromCSR(requestBlock.Bytes); err != nil {
 		return Request{}, err
 	}
 

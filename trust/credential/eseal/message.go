@@ -227,7 +227,7 @@ func (m *Message) IsSigner(cert *certs.Certificate) bool {
 	}
 
 	return bytes.Equal(messageSerial, certSerial) &&
-		(bytes.Equal(m.Issuer, cert.RawIssuer) || certs.SameName(m.Issuer, cert.RawIssuer))
+		(bytes.Equal(m.Issuer, cert.RawIssuer) || certs.SameNameIgnoringOrder(m.Issuer, cert.RawIssuer))
 }
 
 // MatchesSignerExactly reports whether the issuer name and serial number in the message, if any,

@@ -19,17 +19,17 @@ const maxCacheEntries = 2048
 //
 // The zero value is ready to use, and a nil cache stores nothing. It is safe for concurrent use.
 type SignatureCache struct {
-	mu          sync.Mutex
-	entries     map[cacheKey]bool
-	order       []cacheKey // insertion order; a ring buffer once full
-	oldestIndex int        // index of the oldest entry in order
+	mu             sync.Mutex
+	entries        map[cacheKey]bool
+	insertionOrder []cacheKey // a ring buffer once full
+	oldestIndex    int        // index of the oldest entry in insertionOrder
 }
 
 // A cacheKey identifies a signed object and the key that signed it.
 type cacheKey struct {
-	kind   signedKind
-	digest [32]byte // covers message and signature
-	key    trust.KeyID
+	kind        signedKind
+	digest      [32]byte // covers message and signature
+	signerKeyID trust.KeyID
 }
 
 // A signedKind separates certificates from seals in the cache.
@@ -83,12 +83,12 @@ func (s *SignatureCache) add(key cacheKey) {
 	}
 
 	s.entries[key] = true
-	if len(s.order) < maxCacheEntries {
-		s.order = append(s.order, key)
+	if len(s.insertionOrder) < maxCacheEntries {
+		s.insertionOrder = append(s.insertionOrder, key)
 		return
 	}
 
-	delete(s.entries, s.order[s.oldestIndex])
-	s.order[s.oldestIndex] = key
+	delete(s.entries, s.insertionOrder[s.oldestIndex])
+	s.insertionOrder[s.oldestIndex] = key
 	s.oldestIndex = (s.oldestIndex + 1) % maxCacheEntries
 }

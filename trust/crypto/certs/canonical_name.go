@@ -23,22 +23,22 @@ const emptyName Name = "\x30\x00"
 
 // CanonicalName returns the canonical form of a DER name. It returns a malformed name unchanged.
 func CanonicalName(raw []byte) Name {
-	parts, ok := canonicalRDNs(raw, decodeAndFold)
+	rdns, ok := canonicalRDNs(raw, decodeAndFold)
 	if !ok {
 		return Name(raw)
 	}
 
-	return Name(der.Sequence(parts...))
+	return Name(der.Sequence(rdns...))
 }
 
-// SameName reports whether two DER names have the same RDNs in any order, even if one uses GB 18030.
-// It is for structures that re-encode a name. Certificates are compared by Name.
-func SameName(a, b []byte) bool {
-	rdnsA, ok := canonicalRDNs(a, decodeWithFallback)
-	rdnsB, ok2 := canonicalRDNs(b, decodeWithFallback)
+// SameNameIgnoringOrder reports whether two DER names have the same RDNs in any order, even if one
+// uses GB 18030. It is for structures that re-encode a name. Certificates are compared by Name.
+func SameNameIgnoringOrder(a, b []byte) bool {
+	rdnsA, okA := canonicalRDNs(a, decodeWithGB18030Fallback)
+	rdnsB, okB := canonicalRDNs(b, decodeWithGB18030Fallback)
 	slices.SortFunc(rdnsA, bytes.Compare)
 	slices.SortFunc(rdnsB, bytes.Compare)
-	return ok && ok2 && len(rdnsA) > 0 && slices.EqualFunc(rdnsA, rdnsB, bytes.Equal)
+	return okA && okB && len(rdnsA) > 0 && slices.EqualFunc(rdnsA, rdnsB, bytes.Equal)
 }
 
 // canonicalRDNs returns the re-encoded relative distinguished names in order. It skips empty ones,
@@ -114,14 +114,14 @@ const (
 // A stringDecoder converts an attribute value to UTF-8. It reports false if it cannot.
 type stringDecoder func(tag asn1.Tag, value []byte) (text []byte, ok bool)
 
-// decodeAndFold is the stringDecoder for names in certificates and CRLAddresses.
+// decodeAndFold is the stringDecoder for names in certificates and CRLs.
 func decodeAndFold(tag asn1.Tag, value []byte) (text []byte, ok bool) {
 	text, ok = decodeString(tag, value)
 	return foldCaseAndSpace(text), ok
 }
 
-// decodeWithFallback is like decodeString, but falls back to GB 18030.
-func decodeWithFallback(tag asn1.Tag, value []byte) (text []byte, ok bool) {
+// decodeWithGB18030Fallback is like decodeString, but falls back to GB 18030.
+func decodeWithGB18030Fallback(tag asn1.Tag, value []byte) (text []byte, ok bool) {
 	if text, ok = decodeString(tag, value); ok || !slices.Contains(stringTypes, tag) || tag == bmpString {
 		return text, ok
 	}

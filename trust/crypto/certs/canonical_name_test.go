@@ -105,7 +105,7 @@ func FuzzNameOf(f *testing.F) {
 			t.Errorf("CanonicalName of %d bytes has %d", len(der), len(name))
 		}
 
-		if certs.SameName(der, der) && bytes.Equal(der, []byte{0x30, 0}) {
+		if certs.SameNameIgnoringOrder(der, der) && bytes.Equal(der, []byte{0x30, 0}) {
 			t.Error("the empty name is somebody's")
 		}
 	})

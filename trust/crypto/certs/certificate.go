@@ -66,18 +66,18 @@ type Certificate struct {
 	// content.
 	Defects []string
 
-	additionalCodes []string // see codeExtensions
+	additionalOrgCodes []string // see additionalOrgCodeOIDs
 
 	envelope
-	key               publicKey
-	orgCode           string
-	unhandledCritical []string // critical extensions that this package does not understand
-	crlPoints         []byte   // the value of cRLDistributionPoints
-	deltaPoints       []byte   // the value of freshestCRL
-	digest            trust.Digest
-	keyID             trust.KeyID
-	issuer            Name
-	subject           Name
+	key                      publicKey
+	orgCode                  string
+	unhandledCriticalOIDs    []string // critical extensions that this package does not understand
+	rawCRLDistributionPoints []byte   // the value of cRLDistributionPoints
+	rawFreshestCRL           []byte   // the value of freshestCRL
+	digest                   trust.Digest
+	keyID                    trust.KeyID
+	issuer                   Name
+	subject                  Name
 }
 
 // Digest returns the SM3 of the certificate's DER.
@@ -100,9 +100,9 @@ func (c *Certificate) Subject() Name { return c.subject }
 // Issuer returns the canonical issuer name.
 func (c *Certificate) Issuer() Name { return c.issuer }
 
-// SameSerial reports whether both certificates have the same issuer and serial number, which is how
-// a revocation identifies a certificate.
-func (c *Certificate) SameSerial(other *Certificate) bool {
+// SameIssuerAndSerial reports whether both certificates have the same issuer and serial number,
+// which is how a revocation identifies a certificate.
+func (c *Certificate) SameIssuerAndSerial(other *Certificate) bool {
 	return c.issuer == other.issuer && bytes.Equal(c.SerialDER, other.SerialDER)
 }
 
@@ -145,8 +145,8 @@ func (c *Certificate) Verify(alg Algorithm, message, signature []byte) bool {
 }
 
 func (c *Certificate) checkCriticalExtensions() error {
-	if len(c.unhandledCritical) > 0 {
-		return fmt.Errorf("%w: %s", ErrCriticalExtension, strings.Join(c.unhandledCritical, ", "))
+	if len(c.unhandledCriticalOIDs) > 0 {
+		return fmt.Errorf("%w: %s", ErrCriticalExtension, strings.Join(c.unhandledCriticalOIDs, ", "))
 	}
 
 	return nil
@@ -155,7 +155,7 @@ func (c *Certificate) checkCriticalExtensions() error {
 // InForce reports whether t is within the validity period, including both ends.
 func (c *Certificate) InForce(t trust.Time) bool { return c.NotBefore <= t && t <= c.NotAfter }
 
-func (c *Certificate) computeDigests() {
+func (c *Certificate) setDerivedFields() {
 	c.digest = sm3.Sum(c.Raw)
 	c.keyID = trust.KeyID(sm3.Sum(c.RawSPKI))
 	c.issuer = CanonicalName(c.RawIssuer)

@@ -51,10 +51,10 @@ type CRL struct {
 	Defects []string
 
 	envelope
-	entries       cryptobyte.String        // content of revokedCertificates
-	mergedEntries map[string]*RevokedEntry // merged entries for duplicate serial numbers, by SerialDER
-	contentDigest trust.Digest
-	issuer        Name
+	encodedEntries cryptobyte.String        // content of revokedCertificates
+	mergedEntries  map[string]*RevokedEntry // merged entries for duplicate serial numbers, by SerialDER
+	contentDigest  trust.Digest
+	issuer         Name
 }
 
 // Issuer returns the canonical issuer name.
@@ -67,9 +67,9 @@ func (c *CRL) ContentDigest() trust.Digest { return c.contentDigest }
 // ParseCRL parses a DER CRL. The error is a *trust.Refusal: TooLarge before parsing, or Malformed
 // with the name of the field.
 //
-// It accepts complete, partitioned and delta CRLAddresses for a CA's own certificates. It rejects
-// indirect CRLAddresses and unknown critical extensions. nextUpdate is required. The CRL number is
-// optional, because some CAs omit it. Duplicate entries are merged into the most severe one.
+// It accepts complete, partitioned and delta CRLs for a CA's own certificates. It rejects indirect
+// CRLs and unknown critical extensions. nextUpdate is required. The CRL number is optional, because
+// some CAs omit it. Duplicate entries are merged into the most severe one.
 //
 // The CRL retains der, which the caller must not modify. Parsing temporarily needs eight more bytes
 // per entry.
@@ -87,7 +87,7 @@ func ParseCRL(der []byte) (*CRL, error) {
 }
 
 func parseCRL(der []byte) (*CRL, error) {
-	if err := checkLength(der); err != nil {
+	if err := checkDeclaredLength(der); err != nil {
 		return nil, err
 	}
 
@@ -100,8 +100,8 @@ func parseCRL(der []byte) (*CRL, error) {
 	return c, nil
 }
 
-// checkLength gives specific errors for truncated CRLAddresses and for trailing bytes.
-func checkLength(der []byte) error {
+// checkDeclaredLength gives specific errors for truncated CRLs and for trailing bytes.
+func checkDeclaredLength(der []byte) error {
 	if len(der) < 2 || der[0] != 0x30 {
 		return errors.New("expected a SEQUENCE at the start")
 	}
@@ -109,12 +109,12 @@ func checkLength(der []byte) error {
 	headerLen := 2
 	length := int(der[1])
 	if length >= 0x80 {
-		octets := length - 0x80
-		if octets == 0 || octets > 4 || len(der) < 2+octets {
+		lengthOctetCount := length - 0x80
+		if lengthOctetCount == 0 || lengthOctetCount > 4 || len(der) < 2+lengthOctetCount {
 			return errors.New("expected a SEQUENCE of definite length at the start")
 		}
 
-		headerLen = 2 + octets
+		headerLen = 2 + lengthOctetCount
 		length = 0
 		for _, b := range der[2:headerLen] {
 			length = length<<8 | int(b)
@@ -160,11 +160,11 @@ func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error)
 	}
 
 	if tbs.PeekASN1Tag(asn1.SEQUENCE) {
-		if !tbs.ReadASN1(&c.entries, asn1.SEQUENCE) {
+		if !tbs.ReadASN1(&c.encodedEntries, asn1.SEQUENCE) {
 			return nil, errors.New("malformed revokedCertificates")
 		}
 
-		if c.entries.Empty() {
+		if c.encodedEntries.Empty() {
 			c.Defects = append(c.Defects, "revokedCertificates is present but empty")
 		}
 	}
@@ -182,7 +182,7 @@ func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error)
 		c.Defects = append(c.Defects, fmt.Sprintf("unreadable issuer name: %v", err))
 	}
 
-	return alg, c.checkEntries()
+	return alg, c.validateAndMergeEntries()
 }
 
 func (c *CRL) readTimes(tbs *cryptobyte.String) (err error) {
@@ -206,12 +206,12 @@ func (c *CRL) readTimes(tbs *cryptobyte.String) (err error) {
 	return nil
 }
 
-// ErrNotCRLSigner is returned when the CRL issuer may not sign CRLAddresses. An issuer with
-// keyUsage needs cRLSign, and one without must be a CA. Some CAs sign CRLAddresses with a separate
-// key that has a non-CA certificate.
+// ErrNotCRLSigner is returned when the CRL issuer may not sign CRLs. An issuer with keyUsage needs
+// cRLSign, and one without must be a CA. Some CAs sign CRLs with a separate key that has a non-CA
+// certificate.
 var ErrNotCRLSigner = errors.New("the CRL issuer may not sign CRLs")
 
-// CheckSignatureFrom checks that ca is the CRL's named issuer, may sign CRLAddresses, and made the
+// CheckSignatureFrom checks that ca is the CRL's named issuer, may sign CRLs, and made the
 // signature. It does not check time or revocation. The errors are ErrIssuerName, ErrNotCRLSigner,
 // ErrCriticalExtension, ErrAlgorithm and ErrSignature.
 func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
@@ -231,7 +231,7 @@ func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
 		return err
 	}
 
-	if c.signatureAlg.verify(ca.key, c.rawTBS, c.signature) {
+	if c.signatureScheme.verify(ca.key, c.rawTBS, c.signature) {
 		return nil
 	}
 

@@ -65,7 +65,7 @@ type RevokedEntry struct {
 func (c *CRL) Entries() iter.Seq[RevokedEntry] {
 	return func(yield func(RevokedEntry) bool) {
 		yieldedSerials := map[string]bool{}
-		for e := range c.rawEntries() {
+		for e := range c.unmergedEntries() {
 			if merged := c.mergedEntries[string(e.SerialDER)]; merged != nil {
 				if yieldedSerials[string(e.SerialDER)] {
 					continue
@@ -82,12 +82,12 @@ func (c *CRL) Entries() iter.Seq[RevokedEntry] {
 	}
 }
 
-// rawEntries iterates over the entries without merging duplicates.
-func (c *CRL) rawEntries() iter.Seq[RevokedEntry] {
+// unmergedEntries iterates over the entries without merging duplicates.
+func (c *CRL) unmergedEntries() iter.Seq[RevokedEntry] {
 	return func(yield func(RevokedEntry) bool) {
-		rest := c.entries
+		rest := c.encodedEntries
 		for !rest.Empty() {
-			e, _, err := readEntry(&rest)
+			e, _, err := readRevokedEntry(&rest)
 			if err != nil || !yield(e) { // cannot fail: ParseCRL checked every entry
 				return
 			}
@@ -110,15 +110,15 @@ var entryDefectTexts = []string{
 	"unknown reason code, read as unspecified", "removeFromCRL in a complete CRL",
 }
 
-// checkEntries validates and counts the entries and merges duplicates.
-func (c *CRL) checkEntries() error {
+// validateAndMergeEntries validates and counts the entries and merges duplicates.
+func (c *CRL) validateAndMergeEntries() error {
 	seed := maphash.MakeSeed()
 	var serialHashes []uint64
 	defectCounts := make([]int, len(entryDefectTexts))
 	postdatedCount := 0
-	rest := c.entries
+	rest := c.encodedEntries
 	for !rest.Empty() {
-		entry, defects, err := readEntry(&rest)
+		entry, defects, err := readRevokedEntry(&rest)
 		if err != nil {
 			return fmt.Errorf("entry %d: %w", len(serialHashes), err)
 		}
@@ -198,7 +198,7 @@ func (c *CRL) mergeDuplicates(seed maphash.Seed, serialHashes []uint64) error {
 
 	entriesBySerial := map[string]*RevokedEntry{}
 	c.mergedEntries = map[string]*RevokedEntry{}
-	for entry := range c.rawEntries() {
+	for entry := range c.unmergedEntries() {
 		if !collidingHashes[maphash.Bytes(seed, entry.SerialDER)] {
 			continue
 		}
@@ -252,7 +252,7 @@ func (r Reason) Severity() int {
 	return 4
 }
 
-func readEntry(rest *cryptobyte.String) (e RevokedEntry, defects entryDefects, err error) {
+func readRevokedEntry(rest *cryptobyte.String) (e RevokedEntry, defects entryDefects, err error) {
 	var entry, serial cryptobyte.String
 	if !rest.ReadASN1(&entry, asn1.SEQUENCE) || !entry.ReadASN1Element(&serial, asn1.INTEGER) {
 		return e, 0, errors.New("malformed serial number")
@@ -287,8 +287,8 @@ func readEntry(rest *cryptobyte.String) (e RevokedEntry, defects entryDefects, e
 	return e, defects, err
 }
 
-func (e *RevokedEntry) readExtension(id string, critical bool, value cryptobyte.String) error {
-	switch id {
+func (e *RevokedEntry) readExtension(oid string, critical bool, value cryptobyte.String) error {
+	switch oid {
 	case oidReasonCode:
 		var code int
 		if !value.ReadASN1Enum(&code) || !value.Empty() || code < 0 || code > 0xff {
@@ -305,7 +305,7 @@ func (e *RevokedEntry) readExtension(id string, critical bool, value cryptobyte.
 		return errors.New("unexpected certificateIssuer, which only an indirect CRL has")
 	default:
 		if critical {
-			return fmt.Errorf("unsupported critical extension %s", id)
+			return fmt.Errorf("unsupported critical extension %s", oid)
 		}
 	}
 

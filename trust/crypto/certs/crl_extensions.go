@@ -12,16 +12,16 @@ import (
 
 // Recognized CRL and entry extensions (RFC 5280, sections 5.2 and 5.3).
 const (
-	oidIssuerAltName     = "2.5.29.18"
-	oidCRLNumber         = "2.5.29.20"
-	oidReasonCode        = "2.5.29.21"
-	oidInvalidityDate    = "2.5.29.24"
-	oidDeltaCRL          = "2.5.29.27"
-	oidDistributionPoint = "2.5.29.28"
-	oidCertificateIssuer = "2.5.29.29"
-	oidFreshestCRL       = "2.5.29.46"
-	maxCRLNumberSize     = 20 // bytes, RFC 5280, 5.2.3
-	maxEntryExtensions   = 16
+	oidIssuerAltName            = "2.5.29.18"
+	oidCRLNumber                = "2.5.29.20"
+	oidReasonCode               = "2.5.29.21"
+	oidInvalidityDate           = "2.5.29.24"
+	oidDeltaCRL                 = "2.5.29.27"
+	oidIssuingDistributionPoint = "2.5.29.28"
+	oidCertificateIssuer        = "2.5.29.29"
+	oidFreshestCRL              = "2.5.29.46"
+	maxCRLNumberSize            = 20 // bytes, RFC 5280, 5.2.3
+	maxEntryExtensions          = 16
 )
 
 // readExtensions reads crlExtensions from the part of tbs after the entries.
@@ -64,12 +64,12 @@ func readCRLNumber(value cryptobyte.String, digits *string) error {
 	return nil
 }
 
-func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) error {
-	switch id {
+func (c *CRL) readExtension(oid string, critical bool, value cryptobyte.String) error {
+	switch oid {
 	case oidDeltaCRL:
 		c.IsDelta = true
 		return readCRLNumber(value, &c.BaseNumber)
-	case oidDistributionPoint:
+	case oidIssuingDistributionPoint:
 		return c.readIssuingDistributionPoint(value)
 	case oidCRLNumber:
 		return readCRLNumber(value, &c.Number)
@@ -88,7 +88,7 @@ func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) e
 	case oidIssuerAltName:
 	default:
 		if critical {
-			return fmt.Errorf("unsupported critical extension %s", id)
+			return fmt.Errorf("unsupported critical extension %s", oid)
 		}
 	}
 
@@ -97,7 +97,7 @@ func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) e
 
 // readIssuingDistributionPoint reads issuingDistributionPoint (RFC 5280, 5.2.5). It accepts
 // partitions by distribution point, certificate type or reason. It rejects indirect and
-// attribute-certificate CRLAddresses, whose serial numbers do not identify this CA's certificates.
+// attribute-certificate CRLs, whose serial numbers do not identify this CA's certificates.
 func (c *CRL) readIssuingDistributionPoint(value cryptobyte.String) error {
 	c.RawPartition = bytes.Clone(value)
 	var point cryptobyte.String
@@ -119,8 +119,8 @@ func (c *CRL) readIssuingDistributionPoint(value cryptobyte.String) error {
 
 		switch isTrue := present && !bytes.Equal(content, []byte{0}); {
 		case present && tag == 0:
-			var names pointNames
-			names.read(content, c.RawIssuer)
+			var names distributionPointNames
+			names.readPointName(content, c.RawIssuer)
 			c.Scope.HasPointName = true
 			c.Scope.Points = names.points()
 		case isTrue && tag == 1:

@@ -1,4 +1,4 @@
-// Package certs parses X.509 certificates and CRLAddresses, verifies their signatures, and builds
+// Package certs parses X.509 certificates and CRLs, verifies their signatures, and builds
 // certification paths. It also creates both for tools and tests. In this package, "issuer" means a
 // certificate issuer or a CRL issuer, not an authority that issues credentials.
 //

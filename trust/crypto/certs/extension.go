@@ -13,19 +13,19 @@ import (
 
 // Recognized extensions.
 const (
-	oidSubjectKeyID        = "2.5.29.14"
-	oidKeyUsage            = "2.5.29.15"
-	oidSubjectAltName      = "2.5.29.17"
-	oidNameConstraints     = "2.5.29.30" // always treated as critical
-	oidBasicConstraints    = "2.5.29.19"
-	oidCRLPoints           = "2.5.29.31"
-	oidCertPolicies        = "2.5.29.32"
-	oidAuthorityKeyID      = "2.5.29.35"
-	oidExtendedKeyUsage    = "2.5.29.37"
-	oidOrganizationCode    = "1.2.156.10260.4.1.4"
-	maxOrganizationCodeLen = 64
-	maxExtensions          = 64
-	maxExtendedKeyUsages   = 32
+	oidSubjectKeyID          = "2.5.29.14"
+	oidKeyUsage              = "2.5.29.15"
+	oidSubjectAltName        = "2.5.29.17"
+	oidNameConstraints       = "2.5.29.30" // always treated as critical
+	oidBasicConstraints      = "2.5.29.19"
+	oidCRLDistributionPoints = "2.5.29.31"
+	oidCertPolicies          = "2.5.29.32"
+	oidAuthorityKeyID        = "2.5.29.35"
+	oidExtendedKeyUsage      = "2.5.29.37"
+	oidOrganizationCode      = "1.2.156.10260.4.1.4"
+	maxOrganizationCodeLen   = 64
+	maxExtensions            = 64
+	maxExtendedKeyUsages     = 32
 )
 
 // harmlessCriticalOIDs lists extensions that need no extra handling when critical. This package
@@ -72,25 +72,25 @@ func forEachExtension(
 			return fmt.Errorf("malformed extension %v", oid)
 		}
 
-		id := oid.String()
-		if slices.Contains(seenOIDs, id) {
-			return fmt.Errorf("extension %s appears twice", id)
+		dottedOID := oid.String()
+		if slices.Contains(seenOIDs, dottedOID) {
+			return fmt.Errorf("extension %s appears twice", dottedOID)
 		}
 
-		if seenOIDs = append(seenOIDs, id); len(seenOIDs) > limit {
+		if seenOIDs = append(seenOIDs, dottedOID); len(seenOIDs) > limit {
 			return fmt.Errorf("too many extensions: the limit is %d", limit)
 		}
 
-		if err := read(id, critical, value); err != nil {
-			return fmt.Errorf("reading extension %s: %w", id, err)
+		if err := read(dottedOID, critical, value); err != nil {
+			return fmt.Errorf("reading extension %s: %w", dottedOID, err)
 		}
 	}
 
 	return nil
 }
 
-func (c *Certificate) readExtension(id string, critical bool, value cryptobyte.String) error {
-	switch id {
+func (c *Certificate) readExtension(oid string, critical bool, value cryptobyte.String) error {
+	switch oid {
 	case oidBasicConstraints:
 		return c.readBasicConstraints(value)
 	case oidKeyUsage:
@@ -111,10 +111,10 @@ func (c *Certificate) readExtension(id string, critical bool, value cryptobyte.S
 		}
 
 		c.AuthorityKeyID = keyID
-	case oidCRLPoints:
-		c.crlPoints = value
+	case oidCRLDistributionPoints:
+		c.rawCRLDistributionPoints = value
 	case oidFreshestCRL:
-		c.deltaPoints = value
+		c.rawFreshestCRL = value
 	case oidExtendedKeyUsage:
 		c.readExtendedKeyUsage(value)
 	case oidOrganizationCode:
@@ -124,9 +124,9 @@ func (c *Certificate) readExtension(id string, critical bool, value cryptobyte.S
 		}
 	}
 
-	c.readAdditionalCode(id, value)
-	if (critical && !harmlessCriticalOIDs[id]) || id == oidNameConstraints {
-		c.unhandledCritical = append(c.unhandledCritical, id)
+	c.readAdditionalOrgCode(oid, value)
+	if (critical && !harmlessCriticalOIDs[oid]) || oid == oidNameConstraints {
+		c.unhandledCriticalOIDs = append(c.unhandledCriticalOIDs, oid)
 	}
 
 	return nil

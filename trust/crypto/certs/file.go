@@ -50,11 +50,11 @@ func ParseFile(data []byte) ([]*Certificate, error) {
 	}
 
 	content, form := detectFileForm(data)
-	switch bundle := findBundle(content, form); {
+	switch pkcs7 := findPKCS7(content, form); {
 	case form == formUnknown:
 		return nil, errors.New("parsing a certificate file: unknown format, expected PEM, DER or base64-encoded DER")
-	case bundle != nil:
-		return parseBundle(bundle)
+	case pkcs7 != nil:
+		return parsePKCS7Certificates(pkcs7)
 	case form == formPEM:
 		return ParsePEM(content)
 	}

@@ -37,7 +37,7 @@ func (c *Certificate) checkPathRules(opts PathOptions) error {
 		return err
 	}
 
-	return c.checkUse(opts.Use)
+	return c.checkExtendedKeyUsage(opts.Use)
 }
 
 // checkCanIssue checks the rules for an issuer. casBelow is the number of CAs that count against
@@ -89,5 +89,5 @@ func (c *Certificate) CheckSignatureFrom(parent *Certificate) error {
 // nor extensions, so it is not enough to establish trust. It distinguishes a forgery from a CA
 // certificate with the wrong extensions.
 func (c *Certificate) VerifiesUnder(parent *Certificate) bool {
-	return c.signatureAlg.verify(parent.key, c.rawTBS, c.signature)
+	return c.signatureScheme.verify(parent.key, c.rawTBS, c.signature)
 }

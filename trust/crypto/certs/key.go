@@ -51,7 +51,7 @@ func (a Algorithm) Family() Algorithm {
 type publicKey struct {
 	id  trust.KeyID // see canonicalID
 	sm2 *sm2sig.PublicKey
-	ec  *ecdsa.PublicKey // a NIST curve; it verifies only certificates and CRLAddresses
+	ec  *ecdsa.PublicKey // a NIST curve; it verifies only certificates and CRLs
 	rsa *rsa.PublicKey
 
 	rsaBits int // set even if the RSA key is unusable

@@ -58,7 +58,7 @@ type Template struct {
 	PathLen int // maximum number of CAs between this CA and an end entity; negative for no limit
 
 	ExtendedKeyUsage []string // dotted OIDs, such as Timestamping; nil omits the extension
-	KeyUsage         KeyUsage // zero means signing or, for a CA, signing certificates and CRLAddresses
+	KeyUsage         KeyUsage // zero means signing or, for a CA, signing certificates and CRLs
 	Hosts            []string // DNS names and IP addresses, as alternative names
 	CRLAddresses     []string // URIs of the distribution point
 
@@ -110,14 +110,14 @@ func createCertificate(
 	rand io.Reader,
 	template, parent *smx509.Certificate,
 	publicKey *sm2sig.PublicKey,
-	key *sm2sig.PrivateKey,
+	signingKey *sm2sig.PrivateKey,
 ) ([]byte, error) {
-	spki, err := smx509.ParsePKIXPublicKey(publicKey.Bytes())
+	subjectPublicKey, err := smx509.ParsePKIXPublicKey(publicKey.Bytes())
 	if err != nil {
 		return nil, fmt.Errorf("making a certificate: %w", err)
 	}
 
-	der, err := smx509.CreateCertificate(rand, template, parent, spki, key.CryptoSigner())
+	der, err := smx509.CreateCertificate(rand, template, parent, subjectPublicKey, signingKey.CryptoSigner())
 	if err != nil {
 		return nil, fmt.Errorf("making a certificate: %w", err)
 	}

@@ -22,8 +22,8 @@ type CRLTemplate struct {
 	ExtraExtensions        []pkix.Extension // appended to the key identifier and number; the OIDs must be valid
 }
 
-// MakeCRL creates a signed CRL for tools and tests. It does not validate t, so it can create
-// CRLAddresses that ParseCRL rejects.
+// MakeCRL creates a signed CRL for tools and tests. It does not validate t, so it can create CRLs
+// that ParseCRL rejects.
 func MakeCRL(t CRLTemplate, issuer *Certificate, key *sm2sig.PrivateKey) ([]byte, error) {
 	if issuer.key.sm2 == nil || !issuer.key.sm2.Equal(key.Public()) {
 		return nil, errors.New("making a CRL: the signing key does not match the CA's certificate")

@@ -20,7 +20,7 @@ import (
 const (
 	maxNameTextBytes = 512 // for the whole text
 	maxValueRunes    = 128 // for one value
-	maxNameParts     = 32  // number of RDNs
+	maxRDNs          = 32  // in one name
 )
 
 var attributeNames = map[string]string{
@@ -47,13 +47,13 @@ func NameText(raw []byte) string {
 // formatName formats a name for display in RFC 4514 order. It replaces unprintable characters and
 // skips empty RDNs.
 func formatName(raw []byte) (string, error) {
-	parts, err := nameParts(raw)
+	rdns, err := formatRDNs(raw)
 	if err != nil {
 		return "", err
 	}
 
-	slices.Reverse(parts)
-	text := strings.Join(parts, ",")
+	slices.Reverse(rdns)
+	text := strings.Join(rdns, ",")
 	for len(text) > maxNameTextBytes {
 		_, size := utf8.DecodeLastRuneInString(text)
 		text = text[:len(text)-size]
@@ -62,15 +62,15 @@ func formatName(raw []byte) (string, error) {
 	return text, nil
 }
 
-// nameParts returns the text of each RDN in encoded order.
-func nameParts(raw []byte) ([]string, error) {
+// formatRDNs returns the text of each RDN in encoded order.
+func formatRDNs(raw []byte) ([]string, error) {
 	var list cryptobyte.String
 	input := cryptobyte.String(raw)
 	if !input.ReadASN1(&list, asn1.SEQUENCE) {
 		return nil, errors.New("expected a SEQUENCE")
 	}
 
-	var parts []string
+	var rdns []string
 	for !list.Empty() {
 		var set cryptobyte.String
 		if !list.ReadASN1(&set, asn1.SET) {
@@ -87,12 +87,12 @@ func nameParts(raw []byte) ([]string, error) {
 			values = append(values, attributeText(oid, tag, value))
 		}
 
-		if len(values) > 0 && len(parts) < maxNameParts {
-			parts = append(parts, strings.Join(values, "+"))
+		if len(values) > 0 && len(rdns) < maxRDNs {
+			rdns = append(rdns, strings.Join(values, "+"))
 		}
 	}
 
-	return parts, nil
+	return rdns, nil
 }
 
 // readAttribute reads one AttributeTypeAndValue.

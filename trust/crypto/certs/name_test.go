@@ -31,12 +31,12 @@ func TestSameName(t *testing.T) {
 		{"no string", sequence(part(6, 4, "CN"), unit), false},
 		{"no name", []byte{1}, false},
 	} {
-		if got := certs.SameName(name, c.other); got != c.want || certs.SameName(c.other, name) != c.want {
+		if got := certs.SameNameIgnoringOrder(name, c.other); got != c.want || certs.SameNameIgnoringOrder(c.other, name) != c.want {
 			t.Errorf("SameName(%s) = %v, want %v", c.what, got, c.want)
 		}
 	}
 
-	if empty := slices.Clone(sequence()); certs.SameName(empty, empty) {
+	if empty := slices.Clone(sequence()); certs.SameNameIgnoringOrder(empty, empty) {
 		t.Error("two empty names are the same, want them to name nobody")
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 )
 
-// codeExtensions are the additional extensions in which CAs write the unified social credit code:
-// the registration and tax numbers of GM/T 0015, the three older extensions that preceded that
-// standard, and Guangdong CA's own.
-var codeExtensions = []string{
+// additionalOrgCodeOIDs are the additional extensions in which CAs write the unified social credit
+// code: the registration and tax numbers of GM/T 0015, the three older extensions that preceded
+// that standard, and Guangdong CA's own.
+var additionalOrgCodeOIDs = []string{
 	"1.2.156.10260.4.1.3",
 	"1.2.156.10260.4.1.5",
 	"1.2.86.11.7.3",
@@ -21,15 +21,15 @@ var codeExtensions = []string{
 	"1.2.86.11.7.7550243.1",
 }
 
-// readAdditionalCode stores the value of one of the codeExtensions. It ignores a malformed value,
-// because no verdict depends on it.
-func (c *Certificate) readAdditionalCode(id string, value cryptobyte.String) {
-	if !slices.Contains(codeExtensions, id) {
+// readAdditionalOrgCode stores the value of one of the additionalOrgCodeOIDs. It ignores a
+// malformed value, because no verdict depends on it.
+func (c *Certificate) readAdditionalOrgCode(oid string, value cryptobyte.String) {
+	if !slices.Contains(additionalOrgCodeOIDs, oid) {
 		return
 	}
 
 	if code, ok := parseOrganizationCode(value); ok {
-		c.additionalCodes = append(c.additionalCodes, code)
+		c.additionalOrgCodes = append(c.additionalOrgCodes, code)
 	}
 }
 
@@ -42,7 +42,7 @@ func (c *Certificate) CandidateOwnerCodes() (inExtensions, inName []string) {
 		return (r < '0' || r > '9') && (r < 'A' || r > 'Z')
 	})
 
-	return append(strings.Fields(c.orgCode), c.additionalCodes...), inName
+	return append(strings.Fields(c.orgCode), c.additionalOrgCodes...), inName
 }
 
 // CommonName returns the subject's last common name, or "". It may be a serial number, so use
@@ -77,9 +77,9 @@ func (c *Certificate) DisplayName() string { return cmp.Or(c.OwnerName(), c.Subj
 
 // subjectValues returns the subject's values of an attribute as printable text, the last one first.
 func (c *Certificate) subjectValues(attribute string) (values []string) {
-	parts, _ := nameParts(c.RawSubject) // Parse has read the name
-	for _, part := range slices.Backward(parts) {
-		if value, ok := strings.CutPrefix(part, attribute+"="); ok {
+	rdns, _ := formatRDNs(c.RawSubject) // Parse has read the name
+	for _, rdn := range slices.Backward(rdns) {
+		if value, ok := strings.CutPrefix(rdn, attribute+"="); ok {
 			values = append(values, strings.ReplaceAll(value, `\`, ""))
 		}
 	}

@@ -39,7 +39,7 @@ func Parse(der []byte) (*Certificate, error) {
 		return nil, fmt.Errorf("parsing a certificate: %w", err)
 	}
 
-	c.computeDigests()
+	c.setDerivedFields()
 	return c, nil
 }
 
@@ -92,12 +92,12 @@ func parseCertificate(der []byte) (*Certificate, error) {
 		return nil, err
 	}
 
-	if _, form := sm2sig.Normalize(c.signature); c.signatureAlg.keyType == digests.SM2 && form != sm2sig.FormDER {
+	if _, form := sm2sig.Normalize(c.signature); c.signatureScheme.keyType == digests.SM2 && form != sm2sig.FormDER {
 		c.Defects = append(c.Defects, "signature is not in DER")
 	}
 
 	var keyDefects []string
-	c.key, keyDefects = parseKey(c.RawSPKI)
+	c.key, keyDefects = parseKeyLeniently(c.RawSPKI)
 	c.key.id = c.key.canonicalID(c.RawSPKI)
 	c.Defects = append(c.Defects, keyDefects...)
 	if c.KeyUsage&signingUsages != 0 && c.KeyUsage&encryptingUsages != 0 {

@@ -45,15 +45,15 @@ type PathOptions struct {
 // still exist. A nil b is unlimited. For any input, the pool verifies each signature at most once,
 // and a search visits each issuer at most MaxPathLength times.
 func (p *Pool) FindPath(c *Certificate, opts PathOptions, b *budget.Budget) ([]*Certificate, error) {
-	s := pathSearch{pool: p, options: opts, minCAsBelow: make(map[*issuer]int), lastErr: ErrIssuerName}
-	level, root := s.initialSteps(c)
+	s := pathSearch{pool: p, options: opts, minCAsBelow: make(map[*issuerGroup]int), lastErr: ErrIssuerName}
+	frontier, root := s.initialSteps(c)
 	if root != nil {
 		return root.path(1), nil
 	}
 
-	for length := 2; length <= MaxPathLength && len(level) > 0; length++ {
-		var nextLevel []*pathStep
-		for _, child := range level {
+	for length := 2; length <= MaxPathLength && len(frontier) > 0; length++ {
+		var nextFrontier []*pathStep
+		for _, child := range frontier {
 			issuer, err := s.issuerOf(child.certificate, c, b)
 			if err != nil {
 				return nil, fmt.Errorf("looking for a path: %w", err)
@@ -64,17 +64,17 @@ func (p *Pool) FindPath(c *Certificate, opts PathOptions, b *budget.Budget) ([]*
 				return root.path(length), nil
 			}
 
-			nextLevel = append(nextLevel, parents...)
+			nextFrontier = append(nextFrontier, parents...)
 		}
 
-		level = nextLevel
+		frontier = nextFrontier
 	}
 
 	return nil, fmt.Errorf("%w: %w", ErrNoPath, s.lastErr)
 }
 
 // issuerOf is Pool.issuerOf for a search that started at leaf.
-func (s *pathSearch) issuerOf(c, leaf *Certificate, b *budget.Budget) (*issuer, error) {
+func (s *pathSearch) issuerOf(c, leaf *Certificate, b *budget.Budget) (*issuerGroup, error) {
 	if ca := s.options.SignedBy; ca != nil && c == leaf {
 		return s.pool.issuers[issuerID{c.issuer, ca.key.id}], nil
 	}
@@ -111,7 +111,7 @@ type pathSearch struct {
 	options PathOptions
 	// minCAsBelow records the lowest number of CAs below each visited issuer. A later visit has a
 	// longer path, so it only helps if it has fewer CAs. This also prevents cycles.
-	minCAsBelow map[*issuer]int
+	minCAsBelow map[*issuerGroup]int
 	lastErr     error // why the most advanced attempt failed
 }
 
@@ -134,9 +134,9 @@ func (s *pathStep) path(length int) []*Certificate {
 }
 
 // extendPath extends a path by each usable certificate of an issuer. It stops at the first root.
-func (s *pathSearch) extendPath(child *pathStep, issuer *issuer) (parents []*pathStep, root *pathStep) {
+func (s *pathSearch) extendPath(child *pathStep, issuer *issuerGroup) (parents []*pathStep, root *pathStep) {
 	if issuer == nil {
-		if child.child == nil && len(s.pool.byName[child.certificate.issuer]) > 0 {
+		if child.child == nil && len(s.pool.issuersByName[child.certificate.issuer]) > 0 {
 			s.lastErr = child.certificate.SignatureError()
 		}
 

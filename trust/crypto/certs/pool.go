@@ -16,22 +16,22 @@ import (
 //
 // A Pool is safe for concurrent use only after Freeze.
 type Pool struct {
-	roots        map[trust.Digest]bool
-	issuers      map[issuerID]*issuer
-	byName       map[Name][]*issuer
-	byKeyID      map[string]*issuer           // by name and subject key identifier; tried first
-	signerByCert map[trust.Digest]trust.KeyID // the key that signed each certificate; zero if it is not in the pool
-	cache        *SignatureCache
-	frozen       bool
+	roots            map[trust.Digest]bool
+	issuers          map[issuerID]*issuerGroup
+	issuersByName    map[Name][]*issuerGroup
+	issuersByKeyHint map[string]*issuerGroup      // by name and subject key identifier; tried first
+	signerByCert     map[trust.Digest]trust.KeyID // the key that signed each certificate; zero if it is not in the pool
+	cache            *SignatureCache
+	frozen           bool
 }
 
 type issuerID struct {
-	name Name
-	key  trust.KeyID
+	name  Name
+	keyID trust.KeyID
 }
 
-// An issuer groups the certificates with the same name and key.
-type issuer struct {
+// An issuerGroup holds the certificates that have the same name and key.
+type issuerGroup struct {
 	issuerID
 	certificates []*Certificate // without duplicates, roots first
 }
@@ -42,15 +42,15 @@ func NewPool(roots, intermediates []*Certificate) *Pool {
 	return (*SignatureCache)(nil).NewPool(roots, intermediates)
 }
 
-// NewPool is like NewPool, but the pool uses s to avoid repeated verification.
+// NewPool is like the function NewPool, but the pool uses s to avoid repeated verification.
 func (s *SignatureCache) NewPool(roots, intermediates []*Certificate) *Pool {
 	p := &Pool{
-		roots:        make(map[trust.Digest]bool, len(roots)),
-		issuers:      make(map[issuerID]*issuer),
-		byName:       make(map[Name][]*issuer),
-		byKeyID:      make(map[string]*issuer),
-		signerByCert: make(map[trust.Digest]trust.KeyID),
-		cache:        s,
+		roots:            make(map[trust.Digest]bool, len(roots)),
+		issuers:          make(map[issuerID]*issuerGroup),
+		issuersByName:    make(map[Name][]*issuerGroup),
+		issuersByKeyHint: make(map[string]*issuerGroup),
+		signerByCert:     make(map[trust.Digest]trust.KeyID),
+		cache:            s,
 	}
 	seen := make(map[trust.Digest]bool, len(roots)+len(intermediates))
 	for i, c := range slices.Concat(roots, intermediates) {
@@ -72,14 +72,14 @@ func (p *Pool) add(c *Certificate) {
 	id := issuerID{c.subject, c.key.id}
 	group := p.issuers[id]
 	if group == nil {
-		group = &issuer{issuerID: id}
+		group = &issuerGroup{issuerID: id}
 		p.issuers[id] = group
-		p.byName[id.name] = append(p.byName[id.name], group)
+		p.issuersByName[id.name] = append(p.issuersByName[id.name], group)
 	}
 
 	group.certificates = append(group.certificates, c)
-	if hint := string(id.name) + string(c.SubjectKeyID); len(c.SubjectKeyID) > 0 && p.byKeyID[hint] == nil {
-		p.byKeyID[hint] = group
+	if hint := string(id.name) + string(c.SubjectKeyID); len(c.SubjectKeyID) > 0 && p.issuersByKeyHint[hint] == nil {
+		p.issuersByKeyHint[hint] = group
 	}
 }
 
@@ -93,16 +93,16 @@ func (p *Pool) Renewals(ca *Certificate) []*Certificate {
 	return nil
 }
 
-// TopCertificate follows the signatures that FindPath has verified, upwards from c. It returns the
-// last certificate of that chain if the pool has no issuer of the required name, or if the
+// UntrustedChainTop follows the signatures that FindPath has verified, upwards from c. It returns
+// the last certificate of that chain if the pool has no issuer of the required name, or if the
 // certificate is self-signed and not a root. It returns nil if the chain ends for any other reason.
-func (p *Pool) TopCertificate(c *Certificate) *Certificate {
+func (p *Pool) UntrustedChainTop(c *Certificate) *Certificate {
 	for range MaxPathLength {
 		parent := p.issuers[issuerID{c.issuer, p.signerByCert[c.digest]}]
 		switch {
 		case p.roots[c.digest]:
 			return nil
-		case len(p.byName[c.issuer]) == 0, parent != nil && parent.certificates[0].digest == c.digest:
+		case len(p.issuersByName[c.issuer]) == 0, parent != nil && parent.certificates[0].digest == c.digest:
 			return c
 		case parent == nil:
 			return nil
@@ -114,27 +114,27 @@ func (p *Pool) TopCertificate(c *Certificate) *Certificate {
 	return nil
 }
 
-// A Link records which key signed a certificate. It never becomes stale.
-type Link struct {
+// An IssuerLink records which key signed a certificate. It never becomes stale.
+type IssuerLink struct {
 	Certificate trust.Digest
 	Issuer      trust.KeyID
 }
 
 // Links returns all verified and added links, sorted by certificate digest.
-func (p *Pool) Links() []Link {
-	links := make([]Link, 0, len(p.signerByCert))
-	for certificate, key := range p.signerByCert {
-		if key != (trust.KeyID{}) {
-			links = append(links, Link{certificate, key})
+func (p *Pool) Links() []IssuerLink {
+	links := make([]IssuerLink, 0, len(p.signerByCert))
+	for certDigest, issuerKeyID := range p.signerByCert {
+		if issuerKeyID != (trust.KeyID{}) {
+			links = append(links, IssuerLink{certDigest, issuerKeyID})
 		}
 	}
 
-	slices.SortFunc(links, func(a, b Link) int { return bytes.Compare(a.Certificate[:], b.Certificate[:]) })
+	slices.SortFunc(links, func(a, b IssuerLink) int { return bytes.Compare(a.Certificate[:], b.Certificate[:]) })
 	return links
 }
 
 // AddLinks adds links without verifying them. They must come from a trusted source.
-func (p *Pool) AddLinks(links []Link) {
+func (p *Pool) AddLinks(links []IssuerLink) {
 	for _, l := range links {
 		p.signerByCert[l.Certificate] = l.Issuer
 	}
@@ -143,21 +143,22 @@ func (p *Pool) AddLinks(links []Link) {
 // Freeze stops all verification. Later searches use only the existing links and consume no budget.
 func (p *Pool) Freeze() { p.frozen = true }
 
-// issuerOf returns the issuer in the pool that signed c, or nil. It charges budget.Element for each
-// candidate and budget.Signature for each verification. It returns only errors from b.
-func (p *Pool) issuerOf(c *Certificate, b *budget.Budget) (*issuer, error) {
-	if key, ok := p.signerByCert[c.digest]; ok || p.frozen {
-		return p.issuers[issuerID{c.issuer, key}], nil
+// issuerOf returns the issuer in the pool that signed c, or nil. It charges budget.CostPerElement
+// for each candidate and budget.CostPerSignature for each verification. It returns only errors from
+// b.
+func (p *Pool) issuerOf(c *Certificate, b *budget.Budget) (*issuerGroup, error) {
+	if issuerKeyID, ok := p.signerByCert[c.digest]; ok || p.frozen {
+		return p.issuers[issuerID{c.issuer, issuerKeyID}], nil
 	}
 
-	hintedIssuer := p.byKeyID[string(c.issuer)+string(c.AuthorityKeyID)]
+	hintedIssuer := p.issuersByKeyHint[string(c.issuer)+string(c.AuthorityKeyID)]
 	if hintedIssuer != nil {
 		if signed, err := p.isSignedBy(c, hintedIssuer, b); signed || err != nil {
 			return hintedIssuer, err
 		}
 	}
 
-	for _, candidate := range p.byName[c.issuer] {
+	for _, candidate := range p.issuersByName[c.issuer] {
 		if candidate == hintedIssuer {
 			continue
 		}
@@ -171,13 +172,13 @@ func (p *Pool) issuerOf(c *Certificate, b *budget.Budget) (*issuer, error) {
 	return nil, nil
 }
 
-func (p *Pool) isSignedBy(c *Certificate, candidate *issuer, b *budget.Budget) (bool, error) {
+func (p *Pool) isSignedBy(c *Certificate, candidate *issuerGroup, b *budget.Budget) (bool, error) {
 	if err := b.Charge(1, budget.CostPerElement); err != nil {
 		return false, err
 	}
 
 	ca := candidate.certificates[0]
-	if !c.signatureAlg.matchesKey(ca.key) {
+	if !c.signatureScheme.matchesKey(ca.key) {
 		return false, nil
 	}
 
@@ -187,7 +188,7 @@ func (p *Pool) isSignedBy(c *Certificate, candidate *issuer, b *budget.Budget) (
 		return err == nil && c.VerifiesUnder(ca)
 	})
 	if isSigned {
-		p.signerByCert[c.digest] = candidate.key
+		p.signerByCert[c.digest] = candidate.keyID
 	}
 
 	return isSigned, err

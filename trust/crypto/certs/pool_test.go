@@ -123,7 +123,7 @@ func TestLinks(t *testing.T) {
 	}
 
 	links := first.Links()
-	if len(links) != 2 || !slices.Contains(links, certs.Link{Certificate: leaf.Digest(), Issuer: sub.KeyID()}) {
+	if len(links) != 2 || !slices.Contains(links, certs.IssuerLink{Certificate: leaf.Digest(), Issuer: sub.KeyID()}) {
 		t.Errorf("Links = %v, want those of the leaf and its CA", links)
 	}
 

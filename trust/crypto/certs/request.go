@@ -11,11 +11,11 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-const maxRequestSize = 16 << 10 // bytes
+const maxCSRSize = 16 << 10 // bytes
 
-// MakeRequest creates a certificate request (PKCS #10) for key, with the same subject that a
-// Template would produce for commonName.
-func MakeRequest(rand io.Reader, commonName string, key *sm2sig.PrivateKey) ([]byte, error) {
+// MakeCSR creates a certificate request (PKCS #10) for key, with the same subject that a Template
+// would produce for commonName.
+func MakeCSR(rand io.Reader, commonName string, key *sm2sig.PrivateKey) ([]byte, error) {
 	t := &smx509.CertificateRequest{
 		Subject:            pkix.Name{CommonName: TruncateName(commonName), Country: []string{"CN"}},
 		SignatureAlgorithm: smx509.SM2WithSM3,
@@ -28,10 +28,10 @@ func MakeRequest(rand io.Reader, commonName string, key *sm2sig.PrivateKey) ([]b
 	return der, nil
 }
 
-// KeyFromRequest returns the SM2 key of a certificate request, if that key has signed it. It
-// ignores the subject and the attributes, which the issuer decides.
-func KeyFromRequest(der []byte) (*sm2sig.PublicKey, error) {
-	if len(der) > maxRequestSize {
+// KeyFromCSR returns the SM2 key of a certificate request, if that key has signed it. It ignores
+// the subject and the attributes, which the issuer decides.
+func KeyFromCSR(der []byte) (*sm2sig.PublicKey, error) {
+	if len(der) > maxCSRSize {
 		return nil, errors.New("the certificate request is too large")
 	}
 

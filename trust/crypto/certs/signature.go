@@ -21,9 +21,9 @@ import (
 // An envelope is the outer structure of a certificate or CRL: the signed bytes and the issuer's
 // signature.
 type envelope struct {
-	rawTBS       []byte
-	signatureAlg signatureScheme
-	signature    []byte
+	rawTBS          []byte
+	signatureScheme signatureScheme
+	signature       []byte
 }
 
 // parse reads the envelope. It calls parseTBS with the signed part, which is called tbsName in
@@ -56,14 +56,14 @@ func (e *envelope) parse(
 		return errors.New("the signed and unsigned signature algorithms do not match")
 	}
 
-	e.signatureAlg = parseScheme(innerAlg)
+	e.signatureScheme = parseScheme(innerAlg)
 	return nil
 }
 
 // SignatureError returns the error for a signature that no key has verified: ErrAlgorithm if it
 // cannot be checked, or else ErrSignature.
 func (e *envelope) SignatureError() error {
-	if e.signatureAlg.keyType == digests.NoKey {
+	if e.signatureScheme.keyType == digests.NoKey {
 		return ErrAlgorithm
 	}
 

@@ -33,20 +33,20 @@ const (
 	oidSM2Signature = "1.2.156.10197.1.301.1"
 )
 
-var curves = map[string]elliptic.Curve{
+var curvesByOID = map[string]elliptic.Curve{
 	"1.2.840.10045.3.1.7": elliptic.P256(),
 	"1.3.132.0.34":        elliptic.P384(),
 	"1.3.132.0.35":        elliptic.P521(),
 }
 
-// parseKey parses a SubjectPublicKeyInfo. An unusable key is only a defect, so the certificate can
-// still be displayed and identified.
-func parseKey(spki []byte) (key publicKey, defects []string) {
+// parseKeyLeniently parses a SubjectPublicKeyInfo. An unusable key is only a defect, so the
+// certificate can still be displayed and identified.
+func parseKeyLeniently(spki []byte) (key publicKey, defects []string) {
 	if sm2Key, err := sm2sig.ParsePublicKey(spki); err == nil { // fast path: a canonical SM2 key
 		return publicKey{sm2: sm2Key}, nil
 	}
 
-	key, defect, err := readKey(spki)
+	key, defect, err := readSPKI(spki)
 	if err != nil {
 		return publicKey{rsaBits: key.rsaBits}, []string{fmt.Sprintf("unusable public key: %v", err)}
 	}
@@ -58,43 +58,43 @@ func parseKey(spki []byte) (key publicKey, defects []string) {
 	return key, defects
 }
 
-func readKey(spki cryptobyte.String) (key publicKey, defect string, err error) {
-	var content, identifier cryptobyte.String
+func readSPKI(spki cryptobyte.String) (key publicKey, defect string, err error) {
+	var content, algorithmIdentifier cryptobyte.String
 	var algorithm, curve stdasn1.ObjectIdentifier
-	var data []byte
+	var keyBytes []byte
 	if !spki.ReadASN1(&content, asn1.SEQUENCE) ||
 		!spki.Empty() ||
-		!content.ReadASN1(&identifier, asn1.SEQUENCE) ||
-		!identifier.ReadASN1ObjectIdentifier(&algorithm) ||
-		!content.ReadASN1BitStringAsBytes(&data) ||
+		!content.ReadASN1(&algorithmIdentifier, asn1.SEQUENCE) ||
+		!algorithmIdentifier.ReadASN1ObjectIdentifier(&algorithm) ||
+		!content.ReadASN1BitStringAsBytes(&keyBytes) ||
 		!content.Empty() {
 		return key, "", errors.New("malformed SubjectPublicKeyInfo")
 	}
 
-	parameters := identifier
-	hasNamedCurve := identifier.ReadASN1ObjectIdentifier(&curve) && identifier.Empty()
-	switch id := algorithm.String(); {
-	case id == oidRSA && string(parameters) == string(stdasn1.NullBytes):
-		key.rsa, key.rsaBits, err = readRSA(data)
-	case id == oidEC && hasNamedCurve && curve.String() == oidSM2Curve:
+	parameters := algorithmIdentifier
+	hasNamedCurve := algorithmIdentifier.ReadASN1ObjectIdentifier(&curve) && algorithmIdentifier.Empty()
+	switch algorithmOID := algorithm.String(); {
+	case algorithmOID == oidRSA && string(parameters) == string(stdasn1.NullBytes):
+		key.rsa, key.rsaBits, err = readRSAKey(keyBytes)
+	case algorithmOID == oidEC && hasNamedCurve && curve.String() == oidSM2Curve:
 		defect = "non-canonical encoding of the public key"
-		key.sm2, err = sm2sig.FromPoint(data)
-	case id == oidEC && hasNamedCurve && curve.String() == oidSM2Signature:
+		key.sm2, err = sm2sig.FromPoint(keyBytes)
+	case algorithmOID == oidEC && hasNamedCurve && curve.String() == oidSM2Signature:
 		defect = "public key names the SM2 signature as its curve"
-		key.sm2, err = sm2sig.FromPoint(data)
-	case id == oidEC && hasNamedCurve && curves[curve.String()] != nil:
-		key.ec, err = ecdsa.ParseUncompressedPublicKey(curves[curve.String()], data)
-	case id == oidSM2Curve, id == oidSM2Signature: // instead of id-ecPublicKey with a curve parameter
+		key.sm2, err = sm2sig.FromPoint(keyBytes)
+	case algorithmOID == oidEC && hasNamedCurve && curvesByOID[curve.String()] != nil:
+		key.ec, err = ecdsa.ParseUncompressedPublicKey(curvesByOID[curve.String()], keyBytes)
+	case algorithmOID == oidSM2Curve, algorithmOID == oidSM2Signature: // instead of id-ecPublicKey with a curve parameter
 		defect = "public key names the SM2 curve as its algorithm"
-		key.sm2, err = sm2sig.FromPoint(data)
+		key.sm2, err = sm2sig.FromPoint(keyBytes)
 	default:
-		err = fmt.Errorf("algorithm %s or its parameters are not supported", id)
+		err = fmt.Errorf("algorithm %s or its parameters are not supported", algorithmOID)
 	}
 
 	return key, defect, err
 }
 
-func readRSA(der cryptobyte.String) (_ *rsa.PublicKey, bits int, _ error) {
+func readRSAKey(der cryptobyte.String) (_ *rsa.PublicKey, bits int, _ error) {
 	var content cryptobyte.String
 	n := new(big.Int)
 	e := 0

@@ -65,16 +65,16 @@ func (c *Certificate) CheckCanSign(u Use) error {
 		return ErrKeyUsage
 	}
 
-	if err := c.checkUse(u); err != nil {
+	if err := c.checkExtendedKeyUsage(u); err != nil {
 		return err
 	}
 
 	return c.checkCriticalExtensions()
 }
 
-// CheckCanSignAsListed is like CheckCanSign, but ignores key usage and extended key usage. It is
-// for a certificate whose role a trust list decides.
-func (c *Certificate) CheckCanSignAsListed() error {
+// CheckCanSignIgnoringUsage is like CheckCanSign, but ignores key usage and extended key usage. It
+// is for a certificate whose role a trust list decides.
+func (c *Certificate) CheckCanSignIgnoringUsage() error {
 	if err := c.CheckCanSign(AnyUse); !errors.Is(err, ErrKeyUsage) {
 		return err
 	}
@@ -82,9 +82,9 @@ func (c *Certificate) CheckCanSignAsListed() error {
 	return c.checkCriticalExtensions()
 }
 
-// checkUse applies to every certificate in a path, so a CA's extended key usage restricts the
-// certificates below it.
-func (c *Certificate) checkUse(u Use) error {
+// checkExtendedKeyUsage applies to every certificate in a path, so a CA's extended key usage
+// restricts the certificates below it.
+func (c *Certificate) checkExtendedKeyUsage(u Use) error {
 	if u == AnyUse || !c.ExtendedKeyUsagePresent || slices.Contains(c.ExtendedKeyUsage, oidAnyPurpose) {
 		return nil
 	}

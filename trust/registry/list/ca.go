@@ -34,7 +34,7 @@ func (a *Anchor) checkCA() error {
 // explainPathError explains why no certificate path from c was found. If a certificate is missing,
 // the explanation names it.
 func explainPathError(pool *certs.Pool, c *certs.Certificate, err error) string {
-	topCert := pool.TopCertificate(c)
+	topCert := pool.UntrustedChainTop(c)
 	switch {
 	case !errors.Is(err, certs.ErrNoPath) || topCert == nil:
 		return err.Error()

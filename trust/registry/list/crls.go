@@ -54,7 +54,7 @@ func (a *Anchor) crlPoints(c *certs.Certificate) []crladdress.Point {
 		return []crladdress.Point{crladdress.PointOf(a.CRLs[0])}
 	}
 
-	for _, certAddress := range slices.Concat(c.CRLAlternatives()...) {
+	for _, certAddress := range slices.Concat(c.CRLAddressGroups()...) {
 		base, err := crladdress.Parse(certAddress)
 		for _, address := range a.CRLs {
 			entry, _ := crladdress.Parse(address)

@@ -131,7 +131,7 @@ func FuzzFindings(f *testing.F) {
 		h := list.NewIndexed(reading(d.Raw), d.Summary(), &found, roots)
 		for a := range h.SelectByFlags(math.MaxUint16).Union(
 			h.Select(list.ByID("leaf")),
-		).Union(h.SelectUnderCA(root().SameSerial)).ExpiringBetween(0, math.MaxInt64) {
+		).Union(h.SelectUnderCA(root().SameIssuerAndSerial)).ExpiringBetween(0, math.MaxInt64) {
 			a.PathAt(&national.Document{}, start+2000*day, true)
 		}
 

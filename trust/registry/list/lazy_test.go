@@ -220,9 +220,9 @@ func (c comparison) certificates() {
 		)
 		c.finds(
 			"BySerial or Below",
-			h.Select(list.BySerial(x)).Union(h.SelectUnderCA(x.SameSerial)),
+			h.Select(list.BySerial(x)).Union(h.SelectUnderCA(x.SameIssuerAndSerial)),
 			func(a *list.AcceptedAnchor) bool {
-				return slices.ContainsFunc(a.Path, x.SameSerial)
+				return slices.ContainsFunc(a.Path, x.SameIssuerAndSerial)
 			},
 		)
 
@@ -274,7 +274,7 @@ func (c comparison) partitionOf(all []*registry.CRLPartition, x *certs.Certifica
 		})
 	}
 
-	listed := idsWhere(c.e.Anchors, func(a *list.AcceptedAnchor) bool { return a.Certificate.SameSerial(x) })
+	listed := idsWhere(c.e.Anchors, func(a *list.AcceptedAnchor) bool { return a.Certificate.SameIssuerAndSerial(x) })
 	if len(listed) > 0 {
 		for _, id := range listed {
 			p := first(func(p *registry.CRLPartition) bool { return slices.Contains(idsWhere(p.Anchors, nil), id) })

@@ -24,7 +24,7 @@ func (e *Evaluated) buildPool() {
 // trusts their existing chains and verifies nothing, so evaluated and restored lists behave alike.
 func newPathPool(roots []*certs.Certificate, chains [][]*certs.Certificate) *certs.Pool {
 	var cas []*certs.Certificate
-	var links []certs.Link
+	var links []certs.IssuerLink
 	seen := make(map[trust.Digest]bool)
 	renewalCounts := make(map[trust.KeyID]int)
 	for _, chain := range chains {
@@ -35,7 +35,7 @@ func newPathPool(roots []*certs.Certificate, chains [][]*certs.Certificate) *cer
 
 			seen[ca.Digest()] = true
 			if i+1 < len(chain) {
-				links = append(links, certs.Link{Certificate: ca.Digest(), Issuer: chain[i+1].CanonicalKeyID()})
+				links = append(links, certs.IssuerLink{Certificate: ca.Digest(), Issuer: chain[i+1].CanonicalKeyID()})
 			}
 
 			if renewalCounts[ca.CanonicalKeyID()] < maxRenewals {

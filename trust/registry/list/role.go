@@ -59,7 +59,7 @@ func (a *AcceptedAnchor) checkRole(role Role) error {
 	}
 
 	if role == RoleSealMaker {
-		return cert.CheckCanSignAsListed() // a verdict only notes an unusual key usage or an expiry
+		return cert.CheckCanSignIgnoringUsage() // a verdict only notes an unusual key usage or an expiry
 	}
 
 	err := cert.CheckCanSign(use)

@@ -104,7 +104,7 @@ func (a *Authority) WriteCSR() error {
 		return err
 	}
 
-	der, err := certs.MakeRequest(rand.Reader, a.Name, key)
+	der, err := certs.MakeCSR(rand.Reader, a.Name, key)
 	if err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func pointsExtension(points [][]byte) (value []byte) {
 
 func TestCRLAddresses(t *testing.T) {
 	for i, c := range pointCases {
-		got := (&Certificate{RawIssuer: country, crlPoints: pointsExtension(c.points)}).CRLAddresses()
+		got := (&Certificate{RawIssuer: country, rawCRLDistributionPoints: pointsExtension(c.points)}).CRLAddresses()
 		if !slices.Equal(got, c.want) {
 			t.Errorf("case %d: CRLAddresses() = %q, want %q", i, got, c.want)
 		}
@@ -65,7 +65,7 @@ func FuzzCRLPoints(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, value []byte) {
-		if got := (&Certificate{RawIssuer: country, crlPoints: value}).CRLPoints(); len(got) > 2*maxPointNames {
+		if got := (&Certificate{RawIssuer: country, rawCRLDistributionPoints: value}).CRLPoints(); len(got) > 2*maxPointNames {
 			t.Errorf("CRLPoints() has %d points", len(got))
 		}
 	})

@@ -16,10 +16,10 @@ import (
 // have up to four.
 const maxPointNames = 16
 
-// pointNames are the names of distribution points (RFC 5280, 4.2.1.13).
-type pointNames struct {
+// distributionPointNames are the names of distribution points (RFC 5280, 4.2.1.13).
+type distributionPointNames struct {
 	uris, dirNames []string
-	groupEnds      []int // for each point with URIs, the index in uris at which its URIs end
+	uriGroupEnds   []int // for each point with URIs, the index in uris at which its URIs end
 }
 
 // CRLAddresses returns the distinct URIs of cRLDistributionPoints and then of freshestCRL (RFC
@@ -31,8 +31,8 @@ type pointNames struct {
 // has the address of that entry instead.
 func (c *Certificate) CRLAddresses() (addresses []string) {
 	for _, uri := range append(
-		readDistributionPoints(c.crlPoints, c.RawIssuer).uris,
-		readDistributionPoints(c.deltaPoints, c.RawIssuer).uris...,
+		readDistributionPoints(c.rawCRLDistributionPoints, c.RawIssuer).uris,
+		readDistributionPoints(c.rawFreshestCRL, c.RawIssuer).uris...,
 	) {
 		if !slices.Contains(addresses, uri) {
 			addresses = append(addresses, uri)
@@ -45,16 +45,16 @@ func (c *Certificate) CRLAddresses() (addresses []string) {
 // CRLPoints returns the distribution points that cRLDistributionPoints names, by URI or by
 // directoryName.
 func (c *Certificate) CRLPoints() []crladdress.Point {
-	return readDistributionPoints(c.crlPoints, c.RawIssuer).points()
+	return readDistributionPoints(c.rawCRLDistributionPoints, c.RawIssuer).points()
 }
 
-// CRLAlternatives returns the addresses of cRLDistributionPoints, grouped by DistributionPoint. The
-// addresses in a group serve the same CRL (RFC 5280, 4.2.1.13). Another group may serve a copy of
-// that CRL, or its delta CRL.
-func (c *Certificate) CRLAlternatives() (groups [][]string) {
-	names := readDistributionPoints(c.crlPoints, c.RawIssuer)
+// CRLAddressGroups returns the addresses of cRLDistributionPoints, grouped by DistributionPoint.
+// The addresses in a group serve the same CRL (RFC 5280, 4.2.1.13). Another group may serve a copy
+// of that CRL, or its delta CRL.
+func (c *Certificate) CRLAddressGroups() (groups [][]string) {
+	names := readDistributionPoints(c.rawCRLDistributionPoints, c.RawIssuer)
 	start := 0
-	for _, end := range names.groupEnds {
+	for _, end := range names.uriGroupEnds {
 		groups = append(groups, names.uris[start:end:end])
 		start = end
 	}
@@ -63,14 +63,16 @@ func (c *Certificate) CRLAlternatives() (groups [][]string) {
 }
 
 // HasCRLPoints reports whether c has the extension cRLDistributionPoints or freshestCRL.
-func (c *Certificate) HasCRLPoints() bool { return len(c.crlPoints) > 0 || c.HasFreshestCRL() }
+func (c *Certificate) HasCRLPoints() bool {
+	return len(c.rawCRLDistributionPoints) > 0 || c.HasFreshestCRL()
+}
 
 // HasFreshestCRL reports whether c has the extension freshestCRL.
-func (c *Certificate) HasFreshestCRL() bool { return len(c.deltaPoints) > 0 }
+func (c *Certificate) HasFreshestCRL() bool { return len(c.rawFreshestCRL) > 0 }
 
 // readDistributionPoints reads the value of cRLDistributionPoints or freshestCRL up to the first
 // malformed part.
-func readDistributionPoints(value cryptobyte.String, issuer []byte) (names pointNames) {
+func readDistributionPoints(value cryptobyte.String, issuer []byte) (names distributionPointNames) {
 	var list, point, name cryptobyte.String
 	if !value.ReadASN1(&list, asn1.SEQUENCE) {
 		return names
@@ -80,9 +82,9 @@ func readDistributionPoints(value cryptobyte.String, issuer []byte) (names point
 		// Accept only points that have neither reasons nor cRLIssuer.
 		if point.ReadASN1(&name, asn1.Tag(0).Constructed().ContextSpecific()) && point.Empty() {
 			prevCount := len(names.uris)
-			names.read(name, issuer)
+			names.readPointName(name, issuer)
 			if len(names.uris) > prevCount {
-				names.groupEnds = append(names.groupEnds, len(names.uris))
+				names.uriGroupEnds = append(names.uriGroupEnds, len(names.uris))
 			}
 		}
 	}
@@ -108,25 +110,25 @@ func resolveLDAPEntry(uri string, dirNames []string) string {
 	return uri
 }
 
-// read adds the names of a DistributionPointName. issuer is the DER of the name to which a relative
-// name is appended.
-func (n *pointNames) read(choice cryptobyte.String, issuer cryptobyte.String) {
+// readPointName adds the names of a DistributionPointName. issuer is the DER of the name to which a
+// relative name is appended.
+func (n *distributionPointNames) readPointName(choice cryptobyte.String, issuer cryptobyte.String) {
 	var names, name cryptobyte.String
 	var tag asn1.Tag
 	if !choice.ReadAnyASN1(&names, &tag) {
 		return
 	}
 
-	// nameRelativeToCRLIssuer
+	// The choice [1] is nameRelativeToCRLIssuer.
 	if tag == asn1.Tag(1).Constructed().ContextSpecific() && issuer.ReadASN1(&name, asn1.SEQUENCE) {
-		n.addDN(der.Sequence(name, der.Set(names)))
+		n.addDirName(der.Sequence(name, der.Set(names)))
 		return
 	}
 
 	for names.ReadAnyASN1(&name, &tag) {
 		switch tag {
 		case asn1.Tag(4).Constructed().ContextSpecific():
-			n.addDN(name)
+			n.addDirName(name)
 		case asn1.Tag(6).ContextSpecific():
 			if uri, ok := charset.Decode(name); ok && len(n.uris) < maxPointNames {
 				n.uris = append(n.uris, uri)
@@ -135,14 +137,14 @@ func (n *pointNames) read(choice cryptobyte.String, issuer cryptobyte.String) {
 	}
 }
 
-func (n *pointNames) addDN(raw []byte) {
-	if parts, err := nameParts(raw); err == nil && len(parts) > 0 && len(n.dirNames) < maxPointNames {
-		slices.Reverse(parts)
-		n.dirNames = append(n.dirNames, strings.Join(parts, ","))
+func (n *distributionPointNames) addDirName(raw []byte) {
+	if rdns, err := formatRDNs(raw); err == nil && len(rdns) > 0 && len(n.dirNames) < maxPointNames {
+		slices.Reverse(rdns)
+		n.dirNames = append(n.dirNames, strings.Join(rdns, ","))
 	}
 }
 
-func (n pointNames) points() (points []crladdress.Point) {
+func (n distributionPointNames) points() (points []crladdress.Point) {
 	for _, uri := range n.uris {
 		points = append(points, crladdress.PointOf(uri))
 	}

@@ -11,20 +11,20 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 )
 
-// maxBundleCerts is the maximum number of certificates in a PKCS #7 bundle.
-const maxBundleCerts = 256
+// maxPKCS7Certs is the maximum number of certificates in a PKCS #7 bundle.
+const maxPKCS7Certs = 256
 
-// signedDataTypes are the encoded content types of signed data: 1.2.840.113549.1.7.2, and
+// signedDataOIDs are the encoded content types of signed data: 1.2.840.113549.1.7.2, and
 // 1.2.156.10197.6.1.4.2.2 of GB/T 35275.
-var signedDataTypes = []string{
+var signedDataOIDs = []string{
 	"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02",
 	"\x06\x0a\x2a\x81\x1c\xcf\x55\x06\x01\x04\x02\x02",
 }
 
-var errInvalidBundle = errors.New("parsing a PKCS #7 bundle: the bundle is malformed or has no certificate")
+var errInvalidPKCS7 = errors.New("parsing a PKCS #7 bundle: the bundle is malformed or has no certificate")
 
-// findBundle returns the PKCS #7 message in content, as in a .p7b file, or nil if there is none.
-func findBundle(content []byte, form fileForm) []byte {
+// findPKCS7 returns the PKCS #7 message in content, as in a .p7b file, or nil if there is none.
+func findPKCS7(content []byte, form fileForm) []byte {
 	if form == formPEM {
 		if block, _ := pem.Decode(content); block != nil && (block.Type == "PKCS7" || block.Type == "CMS") {
 			return block.Bytes
@@ -33,7 +33,7 @@ func findBundle(content []byte, form fileForm) []byte {
 		return nil
 	}
 
-	if slices.ContainsFunc(signedDataTypes, func(oid string) bool {
+	if slices.ContainsFunc(signedDataOIDs, func(oid string) bool {
 		return bytes.Contains(content[:min(len(content), 32)], []byte(oid))
 	}) {
 		return content
@@ -42,9 +42,9 @@ func findBundle(content []byte, form fileForm) []byte {
 	return nil
 }
 
-// parseBundle returns the certificates of a SignedData (RFC 2315, 9.1), and ignores the rest. A
-// bundle has no order, so end entities come first, as in a PEM chain.
-func parseBundle(input cryptobyte.String) ([]*Certificate, error) {
+// parsePKCS7Certificates returns the certificates of a SignedData (RFC 2315, 9.1), and ignores the
+// rest. A bundle has no order, so end entities come first, as in a PEM chain.
+func parsePKCS7Certificates(input cryptobyte.String) ([]*Certificate, error) {
 	explicitTag := asn1.Tag(0).Constructed().ContextSpecific()
 	hasCerts := enterBER(&input, asn1.SEQUENCE) &&
 		input.SkipASN1(asn1.OBJECT_IDENTIFIER) &&
@@ -57,8 +57,8 @@ func parseBundle(input cryptobyte.String) ([]*Certificate, error) {
 	var endEntities, cas []*Certificate
 	for hasCerts && !input.Empty() && !bytes.HasPrefix(input, endOfContents) {
 		var der cryptobyte.String
-		if !input.ReadASN1Element(&der, asn1.SEQUENCE) || len(endEntities)+len(cas) == maxBundleCerts {
-			return nil, errInvalidBundle
+		if !input.ReadASN1Element(&der, asn1.SEQUENCE) || len(endEntities)+len(cas) == maxPKCS7Certs {
+			return nil, errInvalidPKCS7
 		}
 
 		c, err := Parse(der)
@@ -73,7 +73,7 @@ func parseBundle(input cryptobyte.String) ([]*Certificate, error) {
 	}
 
 	if len(endEntities)+len(cas) == 0 {
-		return nil, errInvalidBundle
+		return nil, errInvalidPKCS7
 	}
 
 	return append(endEntities, cas...), nil
