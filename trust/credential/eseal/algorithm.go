@@ -30,13 +30,13 @@ const oidRSAPSS = "1.2.840.113549.1.1.10"
 func (d *SignedData) acceptedAlgorithm() certs.Algorithm {
 	declared := digests.LookupOID(d.signatureOID)
 	if d.signatureOID == "" || d.signatureOID == oidSM2WithSM3Typo { // a bare signature names no algorithm
-		declared.Key = digests.SM2
+		declared.KeyType = digests.SM2
 	}
 
 	switch {
-	case declared.Key == digests.SM2 && cmp.Or(d.digestAlgorithm, digests.SM3) == digests.SM3:
+	case declared.KeyType == digests.SM2 && cmp.Or(d.digestAlgorithm, digests.SM3) == digests.SM3:
 		return certs.SM2
-	case declared.Key == digests.RSA && cmp.Or(declared.Digest, d.digestAlgorithm) == d.digestAlgorithm:
+	case declared.KeyType == digests.RSA && cmp.Or(declared.Digest, d.digestAlgorithm) == d.digestAlgorithm:
 		return certs.RSAWithDigest(d.digestAlgorithm)
 	}
 

@@ -84,7 +84,7 @@ func (k publicKey) verify(alg Algorithm, message, signature []byte) bool {
 		return k.sm2.VerifyRaw(message, signature)
 	case alg.Family() == RS256 && k.rsa != nil:
 		digest := rsaDigests[alg]
-		return rsa.VerifyPKCS1v15(k.rsa, digest.SHA2(), digest.Sum(message), signature) == nil
+		return rsa.VerifyPKCS1v15(k.rsa, digest.SHA2Hash(), digest.Sum(message), signature) == nil
 	}
 
 	return false

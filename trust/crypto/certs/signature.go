@@ -96,8 +96,8 @@ func parseScheme(alg cryptobyte.String) signatureScheme {
 		return signatureScheme{}
 	}
 
-	if info := digests.LookupOID(oid.String()); info.Key != digests.NoKey && info.Digest.IsAccepted() {
-		return signatureScheme{keyType: info.Key, hash: info.Digest.SHA2()}
+	if info := digests.LookupOID(oid.String()); info.KeyType != digests.NoKey && info.Digest.IsAccepted() {
+		return signatureScheme{keyType: info.KeyType, hash: info.Digest.SHA2Hash()}
 	}
 
 	return signatureScheme{}

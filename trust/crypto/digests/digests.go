@@ -45,11 +45,11 @@ const (
 	RSA
 )
 
-// An Info describes what an algorithm name stands for. A digest algorithm has no Key, and an OID
-// that names only a key type has no Digest.
+// An Info describes what an algorithm name stands for. A digest algorithm has no KeyType, and an
+// OID that names only a key type has no Digest.
 type Info struct {
-	Key    KeyType
-	Digest Algorithm
+	KeyType KeyType
+	Digest  Algorithm
 }
 
 // infoByName is keyed by OIDs, and by words in the form to which LookupName normalizes them.
@@ -101,8 +101,8 @@ var separatorRemover = strings.NewReplacer("-", "", "_", "", " ", "")
 // letter case, or a URI of XML Signature. Some signers name a signature algorithm where they mean
 // its digest.
 func LookupName(text string) Algorithm {
-	if m, ok := infoByName[text]; ok {
-		return m.Digest
+	if info, ok := infoByName[text]; ok {
+		return info.Digest
 	}
 
 	text = strings.TrimPrefix(strings.ToLower(strings.TrimSpace(text)), "urn:oid:")
@@ -113,8 +113,8 @@ func LookupName(text string) Algorithm {
 	return infoByName[separatorRemover.Replace(text)].Digest
 }
 
-// SHA2 returns the crypto.Hash of an accepted SHA-2 algorithm, and 0 for any other algorithm.
-func (a Algorithm) SHA2() crypto.Hash {
+// SHA2Hash returns the crypto.Hash of an accepted SHA-2 algorithm, and 0 for any other algorithm.
+func (a Algorithm) SHA2Hash() crypto.Hash {
 	switch a {
 	case SHA256:
 		return crypto.SHA256
@@ -132,8 +132,8 @@ func (a Algorithm) Size() int {
 	switch {
 	case a == SM3:
 		return 32
-	case a.SHA2() != 0:
-		return a.SHA2().Size()
+	case a.SHA2Hash() != 0:
+		return a.SHA2Hash().Size()
 	}
 
 	return 0
@@ -148,8 +148,8 @@ func (a Algorithm) Sum(parts ...[]byte) []byte {
 	switch {
 	case a == SM3:
 		h = sm3.New()
-	case a.SHA2() != 0:
-		h = a.SHA2().New()
+	case a.SHA2Hash() != 0:
+		h = a.SHA2Hash().New()
 	default:
 		return nil
 	}

@@ -39,7 +39,7 @@ func (v Value) rsaMessage(t T, content []byte) []byte {
 	}
 
 	digestAlgorithm := digests.LookupOID(v.DigestAlgorithm.String()).Digest
-	signature, err := rsa.SignPKCS1v15(nil, v.Signer.RSAKey, digestAlgorithm.SHA2(), digestAlgorithm.Sum(content))
+	signature, err := rsa.SignPKCS1v15(nil, v.Signer.RSAKey, digestAlgorithm.SHA2Hash(), digestAlgorithm.Sum(content))
 	requireNoError(t, err)
 	cert := v.Signer.Certificate
 	algorithm := der.Sequence(der.OID(v.DigestAlgorithm...))
