@@ -39,10 +39,10 @@ func CheckSM2() bool {
 
 // CheckSM3 hashes the example of GB/T 32905, and a longer message whose digest is from OpenSSL.
 func CheckSM3() bool {
-	short := sm3.Sum([]byte("abc"))
-	long := sm3.Sum(bytes.Repeat([]byte("a"), 1000))
-	return hex.EncodeToString(short[:]) == "66c7f0f462eeedd9d1f2d46bdc10e4e24167c4875cf2f7a2297da02b8f4ba8e0" &&
-		hex.EncodeToString(long[:]) == "f4bedca973227d45c5b822551d2e762d4cfb0e9af70b241452545727b5fb046f"
+	shortDigest := sm3.Sum([]byte("abc"))
+	longDigest := sm3.Sum(bytes.Repeat([]byte("a"), 1000))
+	return hex.EncodeToString(shortDigest[:]) == "66c7f0f462eeedd9d1f2d46bdc10e4e24167c4875cf2f7a2297da02b8f4ba8e0" &&
+		hex.EncodeToString(longDigest[:]) == "f4bedca973227d45c5b822551d2e762d4cfb0e9af70b241452545727b5fb046f"
 }
 
 // CheckSM4 decrypts the example of RFC 8998, appendix A.1.
