@@ -96,7 +96,7 @@ func samples() (all []sample) {
 		"operator",
 		"",
 		must(query.NewCipher("440000", key).EncryptAnswer(&query.Answer{Outcome: query.NotFound}, &query.Message{
-			Raw: make([]byte, sm2sig.RawSize),
+			Raw: make([]byte, sm2sig.RawSignatureSize),
 		}, &l)),
 	)
 

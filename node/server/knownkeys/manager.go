@@ -219,22 +219,22 @@ func (m *Manager) RegisterMetrics(r prometheus.Registerer) error {
 		registerGauge(
 			"hutong_known_keys",
 			"Keys of anchors, heads and status signers that are in memory, and so eligible for a table.",
-			func(s sm2sig.TablesStats) float64 { return float64(s.KnownKeys) },
+			func(s sm2sig.TablesStats) float64 { return float64(s.KnownKeyCount) },
 		),
 		registerGauge("hutong_known_key_tables", "Keys that have a table.", func(s sm2sig.TablesStats) float64 {
-			return float64(s.Tables)
+			return float64(s.TableCount)
 		}),
 		registerGauge(
 			"hutong_known_key_table_bytes",
 			"Memory used by the tables in bytes.",
 			func(s sm2sig.TablesStats) float64 {
-				return float64(s.Bytes)
+				return float64(s.UsedBytes)
 			},
 		),
 		registerGauge(
 			"hutong_known_key_table_budget_bytes",
 			"Memory limit of the tables in bytes.",
-			func(s sm2sig.TablesStats) float64 { return float64(s.Budget) },
+			func(s sm2sig.TablesStats) float64 { return float64(s.BudgetBytes) },
 		),
 		r.Register(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hutong_known_key_misses_total",

@@ -151,11 +151,11 @@ func TestManagerFollowsTheLists(t *testing.T) {
 			synctest.Wait()
 			got := k.Stats()
 			want := sm2sig.TablesStats{
-				KnownKeys: known,
-				Tables:    tables,
-				Bytes:     int64(tables) * sm2sig.TableSize,
-				Budget:    3 * sm2sig.TableSize,
-				Misses:    got.Misses,
+				KnownKeyCount: known,
+				TableCount:    tables,
+				UsedBytes:     int64(tables) * sm2sig.TableSize,
+				BudgetBytes:   3 * sm2sig.TableSize,
+				Misses:        got.Misses,
 			}
 			if got != want {
 				t.Errorf("%s: Stats = %+v, want %+v", what, got, want)
@@ -251,7 +251,7 @@ func TestSwitch(t *testing.T) {
 				use(t, l, fmt.Sprint("a", i), key, 64)
 			}
 
-			if got := k.Stats(); int64(got.Tables) != c.tables || got.Bytes != c.tables*sm2sig.TableSize {
+			if got := k.Stats(); int64(got.TableCount) != c.tables || got.UsedBytes != c.tables*sm2sig.TableSize {
 				t.Errorf("with room for %d: %+v, want %d tables", c.budget, got, c.tables)
 			}
 		}

@@ -55,7 +55,7 @@ func (k passphraseKey) Wrap(secret []byte) ([]byte, error) { return k.cipher.Enc
 func (k passphraseKey) Unwrap(wrapped []byte) ([]byte, error) {
 	secret, err := k.cipher.Decrypt(wrapped, nil)
 	if err != nil {
-		return nil, sm2sig.ErrPassphrase
+		return nil, sm2sig.ErrWrongPassphrase
 	}
 
 	return secret, nil

@@ -234,7 +234,7 @@ func TestDirectoryAndSocket(t *testing.T) {
 		t.Error("Create replaced the master keys")
 	}
 
-	want(t, "the old passphrase", errOf(keyserver.Open(cfg)), sm2sig.ErrPassphrase)
+	want(t, "the old passphrase", errOf(keyserver.Open(cfg)), sm2sig.ErrWrongPassphrase)
 	cfg.Passphrase = []byte("new")
 	want(t, "an old key", keyservertest.Serve(t, cfg).Client.Check(file), nil)
 

@@ -55,7 +55,7 @@ func (r *reader) readTimestamp() []byte {
 // is longer than that.
 func (r *reader) readSignatureValue(field string) []byte {
 	bits := r.readBitString(field)
-	size := sm2sig.RawSize
+	size := sm2sig.RawSignatureSize
 	if len(bits) > size {
 		size = declaredSize(bits)
 	}

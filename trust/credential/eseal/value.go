@@ -32,7 +32,7 @@ func ParseValue(data []byte) (*Value, error) {
 	r := open(data, "signed value")
 	v := new(Value)
 	switch {
-	case r.err != nil && len(data) == sm2sig.RawSize:
+	case r.err != nil && len(data) == sm2sig.RawSignatureSize:
 		return &Value{BareSignature: data}, nil
 	case isBareRSA(data):
 		return nil, credential.ErrBareRSA

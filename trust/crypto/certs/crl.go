@@ -235,7 +235,7 @@ func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
 		return nil
 	}
 
-	if rs, _ := sm2sig.Normalize(c.signature); ca.key.sm2.SignedWithoutID(c.rawTBS, rs) {
+	if rs, _ := sm2sig.Normalize(c.signature); ca.key.sm2.VerifiesWithEmptyUserID(c.rawTBS, rs) {
 		return fmt.Errorf(
 			"%w: the CA signed with an empty user ID and must use 1234567812345678 (OpenSSL: -sigopt distid:1234567812345678)",
 			ErrSignature,

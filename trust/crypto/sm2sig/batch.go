@@ -24,25 +24,25 @@ func VerifyBatch(signatures []SignedMessage, results []bool) {
 	_ = results[:len(signatures)]
 	for len(signatures) > 0 {
 		n := min(len(signatures), batchSize)
-		verifyBatch(signatures[:n], results)
+		verifyChunk(signatures[:n], results)
 		signatures = signatures[n:]
 		results = results[n:]
 	}
 }
 
-func verifyBatch(signatures []SignedMessage, results []bool) {
+func verifyChunk(signatures []SignedMessage, results []bool) {
 	var checks [batchSize]fixedbase.Check
-	var indexes [batchSize]int // index of each check in signatures
+	var signatureIndexes [batchSize]int // index of each check in signatures
 	checkCount := 0
 	for i := range signatures {
 		s := &signatures[i]
 		results[i] = false
-		if s.Key == nil || s.Key.point == nil || len(s.Signature) != RawSize {
+		if s.Key == nil || s.Key.point == nil || len(s.Signature) != RawSignatureSize {
 			continue
 		}
 
 		e := sm3.Sum(s.Key.za[:], s.Message)
-		table := s.Key.table()
+		table := s.Key.useTable()
 		if table == nil {
 			results[i] = s.Key.verifyRawWithLibrary(e, s.Signature)
 			continue
@@ -50,7 +50,7 @@ func verifyBatch(signatures []SignedMessage, results []bool) {
 
 		if sig, ok := fixedbase.ParseRaw(s.Signature); ok {
 			checks[checkCount] = fixedbase.Check{Table: table, Digest: e, Signature: sig}
-			indexes[checkCount] = i
+			signatureIndexes[checkCount] = i
 			checkCount++
 		}
 	}
@@ -58,12 +58,12 @@ func verifyBatch(signatures []SignedMessage, results []bool) {
 	var outcomes [batchSize]fixedbase.Outcome
 	fixedbase.VerifyBatch(checks[:checkCount], outcomes[:checkCount])
 	for j, outcome := range outcomes[:checkCount] {
-		s := &signatures[indexes[j]]
+		s := &signatures[signatureIndexes[j]]
 		switch outcome {
 		case fixedbase.Valid:
-			results[indexes[j]] = true
+			results[signatureIndexes[j]] = true
 		case fixedbase.Undecided:
-			results[indexes[j]] = s.Key.verifyRawWithLibrary(trust.Digest(checks[j].Digest), s.Signature)
+			results[signatureIndexes[j]] = s.Key.verifyRawWithLibrary(trust.Digest(checks[j].Digest), s.Signature)
 		}
 	}
 }

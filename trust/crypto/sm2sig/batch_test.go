@@ -28,7 +28,7 @@ func TestVerifyBatch(t *testing.T) {
 		switch i % 11 {
 		case 1:
 			s.Signature = bytes.Clone(rs)
-			s.Signature[i%RawSize] ^= 4
+			s.Signature[i%RawSignatureSize] ^= 4
 		case 2:
 			s.Message = append(message, 0)
 		case 3:
@@ -38,7 +38,7 @@ func TestVerifyBatch(t *testing.T) {
 		case 5:
 			s.Signature = RawToDER(rs)
 		case 6:
-			s.Signature = make([]byte, RawSize)
+			s.Signature = make([]byte, RawSignatureSize)
 		case 7:
 			s.Key = nil
 		case 8:
@@ -114,7 +114,7 @@ func TestProvokedInBatch(t *testing.T) {
 		}
 	}
 
-	if s := tables.Stats(); s.Tables != 2 || s.Misses != 0 {
+	if s := tables.Stats(); s.TableCount != 2 || s.Misses != 0 {
 		t.Errorf("Stats = %+v, want 2 tables and nothing missed", s)
 	}
 }

@@ -78,8 +78,8 @@ func TestConformanceSM2(t *testing.T) {
 		tables.SetKeys(slices.Collect(maps.Values(known)))
 		tables.build()
 		verify := func(k *PublicKey, e trust.Digest, der []byte) bool {
-			good := k.verifyHash(e, der)
-			if with := known[k].verifyHash(e, der); with != good {
+			good := k.verifyDigest(e, der)
+			if with := known[k].verifyDigest(e, der); with != good {
 				t.Errorf("%s: e = %s, %x: verified with a table = %v, without %v", path, e, der, with, good)
 			}
 

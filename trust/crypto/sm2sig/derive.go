@@ -10,5 +10,5 @@ func (k *PrivateKey) DeriveKey(purpose string) ([32]byte, error) {
 		return k.remote.DeriveKey(purpose)
 	}
 
-	return sm3.HMAC(k.key.D.FillBytes(make([]byte, 32)), []byte(purpose)), nil
+	return sm3.HMAC(k.localKey.D.FillBytes(make([]byte, 32)), []byte(purpose)), nil
 }

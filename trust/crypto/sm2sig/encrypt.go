@@ -19,7 +19,7 @@ const (
 )
 
 // CiphertextOverhead is the number of bytes that Encrypt adds to a message.
-const CiphertextOverhead = pointSize + 32
+const CiphertextOverhead = uncompressedPointSize + 32
 
 // ErrDecryption is returned when a ciphertext is malformed, altered or encrypted for a different
 // key.
@@ -65,7 +65,7 @@ func (k *PrivateKey) Decrypt(ciphertext []byte, order CiphertextOrder) ([]byte, 
 		layout = sm2.C1C2C3
 	}
 
-	message, err := k.key.Decrypt(nil, ciphertext, sm2.NewPlainDecrypterOpts(layout))
+	message, err := k.localKey.Decrypt(nil, ciphertext, sm2.NewPlainDecrypterOpts(layout))
 	if err != nil {
 		return nil, ErrDecryption
 	}

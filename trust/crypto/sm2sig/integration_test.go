@@ -131,7 +131,7 @@ func TestBouncyCastle(t *testing.T) {
 	}
 
 	for name, passphrase := range map[string][]byte{"sha256.pem": passphrase, "default.pem": []byte("secret")} {
-		if got, err := DecryptPEM(read(name), passphrase); err != nil || !got.key.Equal(k.key) {
+		if got, err := DecryptPEM(read(name), passphrase); err != nil || !got.localKey.Equal(k.localKey) {
 			t.Errorf("DecryptPEM(BouncyCastle's %s) = %v, %v, want %v", name, got, err, k)
 		}
 	}

@@ -24,12 +24,12 @@ func Normalize(value []byte) (rs []byte, form Form) {
 	input := cryptobyte.String(value)
 	isSequence := input.ReadASN1(&content, asn1.SEQUENCE) && input.Empty() && content.ReadASN1(&r, asn1.INTEGER) &&
 		content.ReadASN1(&s, asn1.INTEGER) && content.Empty()
-	rs = make([]byte, RawSize)
-	fits := isSequence && leftPad(rs[:RawSize/2], r) && leftPad(rs[RawSize/2:], s)
+	rs = make([]byte, RawSignatureSize)
+	fits := isSequence && leftPad(rs[:RawSignatureSize/2], r) && leftPad(rs[RawSignatureSize/2:], s)
 	switch {
-	case fits && isShortest(r) && isShortest(s):
+	case fits && isMinimalPositiveInteger(r) && isMinimalPositiveInteger(s):
 		return rs, FormDER
-	case len(value) == RawSize:
+	case len(value) == RawSignatureSize:
 		return value, FormRaw
 	case fits:
 		return rs, FormLoose
@@ -38,8 +38,8 @@ func Normalize(value []byte) (rs []byte, form Form) {
 	return nil, FormNone
 }
 
-// isShortest reports whether n is the content of a positive INTEGER in DER.
-func isShortest(n []byte) bool {
+// isMinimalPositiveInteger reports whether n is the content of a positive INTEGER in DER.
+func isMinimalPositiveInteger(n []byte) bool {
 	return len(n) > 0 && n[0] < 0x80 && (len(n) == 1 || n[0] != 0 || n[1] >= 0x80)
 }
 

@@ -62,10 +62,10 @@ func TestNormalize(t *testing.T) {
 
 func FuzzNormalize(f *testing.F) {
 	f.Add([]byte{0x30, 6, 2, 1, 1, 2, 1, 2})
-	f.Add(make([]byte, RawSize))
+	f.Add(make([]byte, RawSignatureSize))
 	f.Fuzz(func(t *testing.T, value []byte) {
 		rs, form := Normalize(value)
-		if (form == FormNone) != (rs == nil) || (rs != nil && len(rs) != RawSize) {
+		if (form == FormNone) != (rs == nil) || (rs != nil && len(rs) != RawSignatureSize) {
 			t.Errorf("Normalize(%x) = %x, %v", value, rs, form)
 		}
 	})

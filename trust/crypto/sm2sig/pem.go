@@ -13,9 +13,9 @@ import (
 	"github.com/emmansun/gmsm/pkcs8"
 )
 
-// ErrPassphrase is returned when decryption fails. CBC is unauthenticated, so a wrong passphrase
-// looks the same as a corrupt file.
-var ErrPassphrase = errors.New("wrong passphrase or corrupt file")
+// ErrWrongPassphrase is returned when decryption fails. CBC is unauthenticated, so a wrong
+// passphrase looks the same as a corrupt file.
+var ErrWrongPassphrase = errors.New("wrong passphrase or corrupt file")
 
 // ErrNotEncrypted is returned for an unencrypted private key.
 var ErrNotEncrypted = errors.New("private key is not encrypted; encrypt it with `openssl pkcs8 -topk8 -iter 100000`")
@@ -28,8 +28,8 @@ const (
 	DefaultPBKDF2Rounds = 100_000
 	saltSize            = 16
 
-	// maxRounds limits the key derivation to about one second. OpenSSL's default is 2,048.
-	maxRounds = 2_000_000
+	// maxPBKDF2Rounds limits the key derivation to about one second. OpenSSL's default is 2,048.
+	maxPBKDF2Rounds = 2_000_000
 	// maxPEMSize is generous: a key has about 400 bytes.
 	maxPEMSize = 16 << 10
 )
@@ -76,19 +76,19 @@ type encryptedKeyInfo struct {
 // EncryptPEM returns k as PEM-encoded PKCS#8, using PBES2 with PBKDF2-HMAC-SHA256 and AES-256-CBC.
 // OpenSSL and BouncyCastle can read it; see EncryptPEMForGmSSL. The passphrase must not be empty.
 func (k *PrivateKey) EncryptPEM(passphrase []byte) ([]byte, error) {
-	return k.EncryptPEMRounds(passphrase, DefaultPBKDF2Rounds)
+	return k.EncryptPEMWithRounds(passphrase, DefaultPBKDF2Rounds)
 }
 
-// EncryptPEMRounds is EncryptPEM with a different number of rounds, for tests and random
+// EncryptPEMWithRounds is EncryptPEM with a different number of rounds, for tests and random
 // passphrases.
-func (k *PrivateKey) EncryptPEMRounds(passphrase []byte, rounds int) ([]byte, error) {
-	if err := k.checkExport(passphrase); err != nil {
+func (k *PrivateKey) EncryptPEMWithRounds(passphrase []byte, rounds int) ([]byte, error) {
+	if err := k.checkExportable(passphrase); err != nil {
 		return nil, err
 	}
 
 	// OpenSSL 3.0 does not support HMAC-SM3 here, and BouncyCastle 1.72 does not support SM4.
 	encrypter := pkcs.NewPBESEncrypter(pkcs.AES256CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, saltSize, rounds))
-	der, err := pkcs8.MarshalPrivateKey(k.key, passphrase, encrypter)
+	der, err := pkcs8.MarshalPrivateKey(k.localKey, passphrase, encrypter)
 	if err != nil {
 		return nil, fmt.Errorf("encrypting a private key: %w", err)
 	}
@@ -96,8 +96,8 @@ func (k *PrivateKey) EncryptPEMRounds(passphrase []byte, rounds int) ([]byte, er
 	return pem.EncodeToMemory(&pem.Block{Type: encryptedPEMType, Bytes: der}), nil
 }
 
-func (k *PrivateKey) checkExport(passphrase []byte) error {
-	if k == nil || k.key == nil {
+func (k *PrivateKey) checkExportable(passphrase []byte) error {
+	if k == nil || k.localKey == nil {
 		return errors.New("encrypting a private key: no key was set")
 	}
 
@@ -110,7 +110,7 @@ func (k *PrivateKey) checkExport(passphrase []byte) error {
 
 // DecryptPEM parses one PEM block from this package, OpenSSL, BouncyCastle or GmSSL: PBES2 with at
 // most two million PBKDF2 rounds. It returns ErrNotEncrypted for an unencrypted key, and
-// ErrPassphrase if decryption fails or the passphrase is empty.
+// ErrWrongPassphrase if decryption fails or the passphrase is empty.
 func DecryptPEM(data, passphrase []byte) (*PrivateKey, error) {
 	if len(data) > maxPEMSize {
 		return nil, fmt.Errorf("reading a private key: size is %d bytes, must be at most %d", len(data), maxPEMSize)
@@ -139,12 +139,12 @@ func DecryptPEM(data, passphrase []byte) (*PrivateKey, error) {
 		)
 	}
 
-	if err := checkEncryption(block.Bytes); err != nil {
+	if err := checkEncryptionParams(block.Bytes); err != nil {
 		return nil, fmt.Errorf("reading a private key: %w", err)
 	}
 
 	if len(passphrase) == 0 { // the library would parse the block as an unencrypted key
-		return nil, fmt.Errorf("reading a private key: %w", ErrPassphrase)
+		return nil, fmt.Errorf("reading a private key: %w", ErrWrongPassphrase)
 	}
 
 	key, err := pkcs8.ParsePKCS8PrivateKeySM2(block.Bytes, passphrase)
@@ -153,17 +153,17 @@ func DecryptPEM(data, passphrase []byte) (*PrivateKey, error) {
 	}
 
 	if err != nil { // hide the library's error, which distinguishes bad padding from a bad key
-		return nil, fmt.Errorf("reading a private key: %w", ErrPassphrase)
+		return nil, fmt.Errorf("reading a private key: %w", ErrWrongPassphrase)
 	}
 
 	return newPrivateKey(key)
 }
 
-// checkEncryption validates the algorithm and round count before the key derivation runs.
-func checkEncryption(der []byte) error {
+// checkEncryptionParams validates the algorithm and round count before the key derivation runs.
+func checkEncryptionParams(der []byte) error {
 	var info encryptedKeyInfo
 	if rest, err := asn1.Unmarshal(der, &info); err != nil || len(rest) != 0 {
-		return ErrPassphrase
+		return ErrWrongPassphrase
 	}
 
 	var scheme pkcs.PBES2Params
@@ -172,7 +172,7 @@ func checkEncryption(der []byte) error {
 	}
 
 	if _, err := asn1.Unmarshal(info.Algorithm.Parameters.FullBytes, &scheme); err != nil {
-		return ErrPassphrase
+		return ErrWrongPassphrase
 	}
 
 	if !scheme.KeyDerivationFunc.Algorithm.Equal(oidPBKDF2) {
@@ -183,17 +183,17 @@ func checkEncryption(der []byte) error {
 		)
 	}
 
-	var derivation pbkdf2Params
-	if _, err := asn1.Unmarshal(scheme.KeyDerivationFunc.Parameters.FullBytes, &derivation); err != nil {
-		return ErrPassphrase
+	var kdfParams pbkdf2Params
+	if _, err := asn1.Unmarshal(scheme.KeyDerivationFunc.Parameters.FullBytes, &kdfParams); err != nil {
+		return ErrWrongPassphrase
 	}
 
-	if derivation.Rounds < 1 || derivation.Rounds > maxRounds {
-		return fmt.Errorf("PBKDF2 round count is %d, must be 1 to %d", derivation.Rounds, maxRounds)
+	if kdfParams.Rounds < 1 || kdfParams.Rounds > maxPBKDF2Rounds {
+		return fmt.Errorf("PBKDF2 round count is %d, must be 1 to %d", kdfParams.Rounds, maxPBKDF2Rounds)
 	}
 
 	// Without these checks, an unknown algorithm would be reported as a wrong passphrase.
-	if prf := derivation.PRF.Algorithm; prf != nil && !slices.ContainsFunc(knownPRFs, prf.Equal) {
+	if prf := kdfParams.PRF.Algorithm; prf != nil && !slices.ContainsFunc(knownPRFs, prf.Equal) {
 		return fmt.Errorf("the key file uses the unsupported algorithm %s", prf)
 	}
 
@@ -206,7 +206,7 @@ func checkEncryption(der []byte) error {
 	var iv []byte
 	_, err := asn1.Unmarshal(cipher.Parameters.FullBytes, &iv)
 	if err != nil || len(iv) != blockSize || len(info.Data) == 0 || len(info.Data)%blockSize != 0 {
-		return ErrPassphrase // the library assumes whole blocks
+		return ErrWrongPassphrase // the library assumes whole blocks
 	}
 
 	return nil

@@ -20,7 +20,7 @@ var (
 // with PBKDF2-HMAC-SM3 and SM4-CBC. The salt and the rounds are those of EncryptPEM. DecryptPEM can
 // read the result; OpenSSL 3.0 and BouncyCastle 1.72 cannot.
 func (k *PrivateKey) EncryptPEMForGmSSL(passphrase []byte) ([]byte, error) {
-	if err := k.checkExport(passphrase); err != nil {
+	if err := k.checkExportable(passphrase); err != nil {
 		return nil, err
 	}
 
@@ -61,7 +61,7 @@ func (k *PrivateKey) keyInfoWithCurve() ([]byte, error) {
 		Scalar  []byte
 		Curve   asn1.ObjectIdentifier `asn1:"explicit,tag:0"`
 		Point   asn1.BitString        `asn1:"explicit,tag:1"`
-	}{1, k.key.D.FillBytes(make([]byte, 32)), oidSM2Curve, asn1.BitString{Bytes: point, BitLength: 8 * len(point)}})
+	}{1, k.localKey.D.FillBytes(make([]byte, 32)), oidSM2Curve, asn1.BitString{Bytes: point, BitLength: 8 * len(point)}})
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func TestKeyFileByGmSSLsRules(t *testing.T) {
 	plain := succeed(hex.DecodeString(fmt.Sprintf(
 		"308193"+"020100"+"3013"+"06072a8648ce3d0201"+curve+
 			"0479"+"3077"+"020101"+"0420%064x"+"a00a"+curve+"a144"+"034200%x"+"0a0a0a0a0a0a0a0a0a0a",
-		k.key.D,
+		k.localKey.D,
 		spki[len(spki)-65:],
 	)))
 	encrypt := func(rounds int, salt, iv []byte) []byte {
@@ -75,7 +75,7 @@ func TestKeyFileByGmSSLsRules(t *testing.T) {
 	}
 
 	got, err := DecryptPEM(pemOf(encryptedPEMType, encrypt(65536, salt, iv)), passphrase)
-	if err != nil || !got.key.Equal(k.key) {
+	if err != nil || !got.localKey.Equal(k.localKey) {
 		t.Errorf("DecryptPEM(a file as `gmssl sm2keygen` writes it) = %v, %v, want %v", got, err, k)
 	}
 }

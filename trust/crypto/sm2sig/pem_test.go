@@ -33,7 +33,7 @@ func TestPEMRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if !got.key.Equal(k.key) || !got.Public().Equal(k.Public()) {
+	if !got.localKey.Equal(k.localKey) || !got.Public().Equal(k.Public()) {
 		t.Errorf("DecryptPEM(EncryptPEM) = %v, want %v", got, k)
 	}
 
@@ -54,7 +54,7 @@ func TestDecryptPEMRejects(t *testing.T) {
 	}
 
 	block, _ := pem.Decode(good)
-	clear, err := pkcs8.MarshalPrivateKey(k.key, nil, nil)
+	clear, err := pkcs8.MarshalPrivateKey(k.localKey, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,46 +85,46 @@ func TestDecryptPEMRejects(t *testing.T) {
 		want       error  // is in the chain
 		text       string // or in the text
 	}{
-		{"wrong passphrase", good, []byte("correct horse"), ErrPassphrase, ""},
-		{"no passphrase", good, nil, ErrPassphrase, ""},
-		{"cut", pemOf(encryptedPEMType, block.Bytes[:len(block.Bytes)-1]), passphrase, ErrPassphrase, ""},
+		{"wrong passphrase", good, []byte("correct horse"), ErrWrongPassphrase, ""},
+		{"no passphrase", good, nil, ErrWrongPassphrase, ""},
+		{"cut", pemOf(encryptedPEMType, block.Bytes[:len(block.Bytes)-1]), passphrase, ErrWrongPassphrase, ""},
 		{
 			"byte after the end",
 			pemOf(encryptedPEMType, append(bytes.Clone(block.Bytes), 0)),
 			passphrase,
-			ErrPassphrase,
+			ErrWrongPassphrase,
 			"",
 		},
-		{"bad padding", pemOf(encryptedPEMType, badPadding), passphrase, ErrPassphrase, ""},
+		{"bad padding", pemOf(encryptedPEMType, badPadding), passphrase, ErrWrongPassphrase, ""},
 		{"in the clear", pemOf("PRIVATE KEY", clear), passphrase, ErrNotEncrypted, ""},
 		{"in the clear, without passphrase", pemOf("PRIVATE KEY", clear), nil, ErrNotEncrypted, ""},
 		{"SEC 1", pemOf("EC PRIVATE KEY", clear), passphrase, ErrNotEncrypted, ""},
-		{"in the clear under the encrypted type", pemOf(encryptedPEMType, clear), nil, ErrPassphrase, ""},
+		{"in the clear under the encrypted type", pemOf(encryptedPEMType, clear), nil, ErrWrongPassphrase, ""},
 		{
 			"in the clear under the encrypted type, with passphrase",
 			pemOf(encryptedPEMType, clear),
 			passphrase,
-			ErrPassphrase,
+			ErrWrongPassphrase,
 			"",
 		},
 		{"public key", pemOf("PUBLIC KEY", k.Public().Bytes()), passphrase, nil, `type "PUBLIC KEY"`},
 		{"P-256 inside", encrypted(p256, fast), passphrase, nil, "not an SM2 key"},
 		{
 			"too many rounds",
-			encrypted(k.key, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, maxRounds+1)),
+			encrypted(k.localKey, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, maxPBKDF2Rounds+1)),
 			passphrase,
 			nil,
 			"round count is 2000001",
 		},
-		{"scrypt", encrypted(k.key, pkcs.NewScryptOpts(16, 2, 1, 1)), passphrase, nil, "expected PBKDF2"},
+		{"scrypt", encrypted(k.localKey, pkcs.NewScryptOpts(16, 2, 1, 1)), passphrase, nil, "expected PBKDF2"},
 		{
 			"HMAC-SHA-512/256",
-			encrypted(k.key, pkcs.NewPBKDF2Opts(pkcs.SHA512_256, 16, 1)),
+			encrypted(k.localKey, pkcs.NewPBKDF2Opts(pkcs.SHA512_256, 16, 1)),
 			passphrase,
 			nil,
 			"unsupported algorithm 1.2.840.113549.2.13",
 		},
-		{"half a block", pemOf(encryptedPEMType, halfBlock), passphrase, ErrPassphrase, ""},
+		{"half a block", pemOf(encryptedPEMType, halfBlock), passphrase, ErrWrongPassphrase, ""},
 		{"two blocks", append(bytes.Clone(good), good...), passphrase, nil, "no trailing data"},
 		{"text after", append(bytes.Clone(good), "more"...), passphrase, nil, "no trailing data"},
 		{"no PEM", block.Bytes, passphrase, nil, "no PEM block"},
@@ -154,7 +154,7 @@ func pemOf(kind string, der []byte) []byte {
 func FuzzDecryptPEM(f *testing.F) {
 	k := fixedKey(f, sampleD)
 	der, err := pkcs8.MarshalPrivateKey(
-		k.key,
+		k.localKey,
 		passphrase,
 		pkcs.NewPBESEncrypter(pkcs.SM4CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, 1)),
 	)

@@ -15,9 +15,9 @@ import (
 // shows only the public key ID, and only the EncryptPEM methods and Scalar export it. The zero
 // value cannot sign. Each use of a key from NewRemote may take seconds or fail with ErrUnavailable.
 type PrivateKey struct {
-	key    *sm2.PrivateKey
-	remote Remote // set in place of key
-	public *PublicKey
+	localKey *sm2.PrivateKey
+	remote   Remote // set in place of localKey
+	public   *PublicKey
 }
 
 // Generate generates a key with randomness from random, or from crypto/rand if random is nil.
@@ -40,7 +40,7 @@ func newPrivateKey(key *sm2.PrivateKey) (*PrivateKey, error) {
 		return nil, err
 	}
 
-	return &PrivateKey{key: key, public: public}, nil
+	return &PrivateKey{localKey: key, public: public}, nil
 }
 
 // Public returns the public key.
@@ -53,12 +53,12 @@ func (k *PrivateKey) Sign(message []byte) ([]byte, error) {
 		return k.signRemote(message)
 	}
 
-	if k == nil || k.key == nil {
+	if k == nil || k.localKey == nil {
 		return nil, errors.New("signing: no key was set")
 	}
 
 	// Without this option, the library treats message as a digest and truncates it.
-	der, err := k.key.Sign(rand.Reader, message, sm2.NewSM2SignerOption(true, nil))
+	der, err := k.localKey.Sign(rand.Reader, message, sm2.NewSM2SignerOption(true, nil))
 	if err != nil {
 		return nil, fmt.Errorf("signing with key %s: %w", k.public.ID().Short(), err)
 	}

@@ -48,8 +48,8 @@ func TestPrivateKeyIsNeverShown(t *testing.T) {
 		t.Errorf("MarshalText = %s, want an error", text)
 	}
 
-	secrets := []string{sampleD, k.key.D.String(), k.key.D.Text(8), k.key.D.Text(2)}
-	for _, word := range k.key.D.Bits() { // %v prints the words of a big.Int
+	secrets := []string{sampleD, k.localKey.D.String(), k.localKey.D.Text(8), k.localKey.D.Text(2)}
+	for _, word := range k.localKey.D.Bits() { // %v prints the words of a big.Int
 		secrets = append(secrets, fmt.Sprint(uint(word)), fmt.Sprintf("%x", uint(word)))
 	}
 

@@ -29,9 +29,9 @@ import (
 )
 
 // SPKISize is the length in bytes of the SubjectPublicKeyInfo DER of every SM2 key.
-const SPKISize = len(spkiPrefix) + pointSize
+const SPKISize = len(spkiPrefix) + uncompressedPointSize
 
-const pointSize = 65 // 0x04, x, y
+const uncompressedPointSize = 65 // 0x04, x, y
 
 // spkiPrefix is all of a canonical SubjectPublicKeyInfo up to the point: id-ecPublicKey
 // 1.2.840.10045.2.1 with curve sm2p256v1 1.2.156.10197.1.301, then a BIT STRING of 66 bytes with no
@@ -59,7 +59,7 @@ type PublicKey struct {
 	id    trust.KeyID
 	za    trust.Digest // SM3 of user id, curve and point: the start of every hash under this key
 
-	tableEntry atomic.Pointer[knownKey] // set by Tables.SetKeys; affects only speed
+	tableEntry atomic.Pointer[tableEntry] // set by Tables.SetKeys; affects only speed
 }
 
 // ParsePublicKey parses a canonical DER SubjectPublicKeyInfo. It rejects compressed points, other

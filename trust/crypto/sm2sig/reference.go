@@ -10,9 +10,9 @@ func ReferenceVerify(k *PublicKey, message, der []byte) bool {
 
 // RawToDER converts a raw signature to DER. It returns nil if rs has the wrong length.
 func RawToDER(rs []byte) []byte {
-	if len(rs) != RawSize {
+	if len(rs) != RawSignatureSize {
 		return nil
 	}
 
-	return appendDER(make([]byte, 0, maxDERSize), (*[RawSize]byte)(rs))
+	return appendDER(make([]byte, 0, maxDERSize), (*[RawSignatureSize]byte)(rs))
 }

@@ -44,20 +44,20 @@ func (k *PrivateKey) signRemote(message []byte) ([]byte, error) {
 		return nil, fmt.Errorf("signing with key %s: %w", k.public.ID().Short(), err)
 	}
 
-	return appendDER(nil, (*[RawSize]byte)(rs)), nil
+	return appendDER(nil, (*[RawSignatureSize]byte)(rs)), nil
 }
 
 func (k *PrivateKey) decryptRemote(ciphertext []byte, order CiphertextOrder) ([]byte, error) {
-	size := len(ciphertext) - CiphertextOverhead
+	plaintextSize := len(ciphertext) - CiphertextOverhead
 	if order == C1C2C3 {
-		c2 := ciphertext[pointSize : pointSize+size]
-		c3 := ciphertext[pointSize+size:]
-		ciphertext = append(append(ciphertext[:pointSize:pointSize], c3...), c2...)
+		c2 := ciphertext[uncompressedPointSize : uncompressedPointSize+plaintextSize]
+		c3 := ciphertext[uncompressedPointSize+plaintextSize:]
+		ciphertext = append(append(ciphertext[:uncompressedPointSize:uncompressedPointSize], c3...), c2...)
 	}
 
 	message, err := k.remote.Decrypt(ciphertext)
-	if err == nil && len(message) != size {
-		return nil, fmt.Errorf("%w: it returned %d bytes of plaintext, expected %d", ErrUnavailable, len(message), size)
+	if err == nil && len(message) != plaintextSize {
+		return nil, fmt.Errorf("%w: it returned %d bytes of plaintext, expected %d", ErrUnavailable, len(message), plaintextSize)
 	}
 
 	return message, err
@@ -66,11 +66,11 @@ func (k *PrivateKey) decryptRemote(ciphertext []byte, order CiphertextOrder) ([]
 // Scalar returns the secret as 32 big-endian bytes, so that a key server can wrap it. It fails for
 // a remote key.
 func (k *PrivateKey) Scalar() ([]byte, error) {
-	if k == nil || k.key == nil {
+	if k == nil || k.localKey == nil {
 		return nil, errors.New("exporting a private key: the key is not held by this process")
 	}
 
-	return k.key.D.FillBytes(make([]byte, 32)), nil
+	return k.localKey.D.FillBytes(make([]byte, 32)), nil
 }
 
 // FromScalar reverses Scalar. The number must be in [1, n−2].
@@ -83,5 +83,5 @@ func FromScalar(scalar []byte) (*PrivateKey, error) {
 	return newPrivateKey(key)
 }
 
-// Digest returns e = SM3(ZA ‖ message), the value that a device signs (GB/T 32918.2, 6.1).
-func (k *PublicKey) Digest(message []byte) trust.Digest { return sm3.Sum(k.za[:], message) }
+// MessageDigest returns e = SM3(ZA ‖ message), the value that a device signs (GB/T 32918.2, 6.1).
+func (k *PublicKey) MessageDigest(message []byte) trust.Digest { return sm3.Sum(k.za[:], message) }

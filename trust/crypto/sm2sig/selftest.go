@@ -23,8 +23,9 @@ const (
 		"b1b6aa29df212fd8763182bc0d421ca1bb9038fd1f7f42d4840b69c485bbc1aa"
 )
 
-// selfTestRounds is the number of random signatures in the self-test. It spans more than one batch.
-const selfTestRounds = batchSize + 8
+// selfTestSignatureCount is the number of random signatures in the self-test. It spans more than
+// one batch.
+const selfTestSignatureCount = batchSize + 8
 
 // selfTest checks single and batch verification against the standard's sample and the library. It
 // takes about 10 ms, plus 10 ms to build the table of G.
@@ -62,13 +63,13 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 		return fmt.Errorf("running the self-test: %w: %w", ErrSelfTest, err)
 	}
 
-	for range selfTestRounds {
+	for range selfTestSignatureCount {
 		if _, err := rand.Read(e[:]); err != nil {
 			return fmt.Errorf("running the self-test: %w", err)
 		}
 
 		// Without options the library signs e as a digest. Only the self-test may do this.
-		der, err := key.key.Sign(rand.Reader, e[:], nil)
+		der, err := key.localKey.Sign(rand.Reader, e[:], nil)
 		if err != nil {
 			return fmt.Errorf("running the self-test: %w", err)
 		}

@@ -26,43 +26,43 @@ const missThreshold = 64
 //
 // Tables is safe for concurrent use and starts no goroutine.
 type Tables struct {
-	clock atomic.Int64  // logical clock: counts misses
-	wake  chan struct{} // signals that BuildNext may have work
+	missClock atomic.Int64  // logical clock: counts misses
+	wakeCh    chan struct{} // signals that BuildNext may have work
 
 	mu            sync.Mutex // held for at most one pass over the keys
 	budgetBytes   int64
 	usedBytes     int64 // including tables being built
-	keysByID      map[trust.KeyID]*knownKey
-	orderedKeys   []*knownKey // in acceptance order
-	buildQueue    []*knownKey // for BuildNext
-	keysWithTable []*knownKey
+	keysByID      map[trust.KeyID]*tableEntry
+	orderedKeys   []*tableEntry // in acceptance order
+	buildQueue    []*tableEntry // for BuildNext
+	keysWithTable []*tableEntry
 }
 
-// A knownKey is shared by all PublicKey values for the same point.
-type knownKey struct {
+// A tableEntry is shared by all PublicKey values for the same point.
+type tableEntry struct {
 	tables *Tables
 	point  [fixedbase.PointSize]byte
 	table  atomic.Pointer[fixedbase.Table]
 
-	lastUseTick   atomic.Int64 // clock at the last use of the table
-	misses        atomic.Int64 // verifications without a table since it last competed for one
-	firstMissTick atomic.Int64 // clock at the first of those misses
+	lastUseTick   atomic.Int64 // missClock at the last use of the table
+	missCount     atomic.Int64 // verifications without a table since it last competed for one
+	firstMissTick atomic.Int64 // missClock at the first of those misses
 
 	isBuilding, isRemoved bool // guarded by tables.mu
 }
 
-// NewTables returns an empty Tables limited to budget bytes. A budget of 0 disables tables.
+// NewTables returns an empty Tables limited to budgetBytes. A budget of 0 disables tables.
 // NewTables first runs a self-test against the library. If that fails, tables must not be used with
 // this machine or build.
-func NewTables(budget int64) (*Tables, error) {
+func NewTables(budgetBytes int64) (*Tables, error) {
 	if err := selfTest(fixedbase.NewTable); err != nil {
 		return nil, err
 	}
 
 	return &Tables{
-		budgetBytes: max(budget, 0),
-		keysByID:    make(map[trust.KeyID]*knownKey),
-		wake:        make(chan struct{}, 1),
+		budgetBytes: max(budgetBytes, 0),
+		keysByID:    make(map[trust.KeyID]*tableEntry),
+		wakeCh:      make(chan struct{}, 1),
 	}, nil
 }
 
@@ -85,7 +85,7 @@ func (t *Tables) SetKeysLazy(keys []*PublicKey) {
 
 func (t *Tables) replaceKeys(keys []*PublicKey) {
 	oldKeys := t.keysByID
-	t.keysByID = make(map[trust.KeyID]*knownKey, len(keys))
+	t.keysByID = make(map[trust.KeyID]*tableEntry, len(keys))
 	t.orderedKeys = nil
 	for _, k := range keys {
 		if k == nil || k.point == nil {
@@ -95,7 +95,7 @@ func (t *Tables) replaceKeys(keys []*PublicKey) {
 		entry := t.keysByID[k.id]
 		if entry == nil {
 			if entry = oldKeys[k.id]; entry == nil {
-				entry = &knownKey{tables: t}
+				entry = &tableEntry{tables: t}
 				copy(entry.point[:], k.spki[len(spkiPrefix)+1:])
 			}
 
@@ -117,12 +117,12 @@ func (t *Tables) replaceKeys(keys []*PublicKey) {
 // SetBudget changes the memory budget in bytes. A budget of 0 disables tables. Excess tables are
 // dropped immediately, least recently used first. Running verifications finish with their current
 // table.
-func (t *Tables) SetBudget(budget int64) {
+func (t *Tables) SetBudget(budgetBytes int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	grew := budget > t.budgetBytes
-	t.budgetBytes = max(budget, 0)
+	grew := budgetBytes > t.budgetBytes
+	t.budgetBytes = max(budgetBytes, 0)
 	for t.usedBytes > t.budgetBytes && len(t.keysWithTable) > 0 {
 		t.dropTable(t.leastRecentlyUsed())
 	}
@@ -141,15 +141,15 @@ func (t *Tables) enqueueAll() {
 		}
 	}
 
-	t.wakeUp()
+	t.signalWork()
 }
 
 // WorkAvailable returns a channel that signals when BuildNext may have work.
-func (t *Tables) WorkAvailable() <-chan struct{} { return t.wake }
+func (t *Tables) WorkAvailable() <-chan struct{} { return t.wakeCh }
 
 // BuildNext builds the table of the next queued key. It returns false if no queued key fits the budget.
 func (t *Tables) BuildNext() bool {
-	key := t.dequeue()
+	key := t.reserveNextBuild()
 	if key == nil {
 		return false
 	}
@@ -167,14 +167,15 @@ func (t *Tables) BuildNext() bool {
 		return true
 	}
 
-	key.lastUseTick.Store(t.clock.Load())
+	key.lastUseTick.Store(t.missClock.Load())
 	key.table.Store(table)
 	t.keysWithTable = append(t.keysWithTable, key)
 	return true
 }
 
-// dequeue dequeues a key and reserves memory for its table.
-func (t *Tables) dequeue() *knownKey {
+// reserveNextBuild takes the next eligible key from the build queue and reserves memory for its
+// table.
+func (t *Tables) reserveNextBuild() *tableEntry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -196,8 +197,8 @@ func (t *Tables) dequeue() *knownKey {
 
 // makeRoom reports whether key's table fits the budget. It may evict a table that was unused during
 // key's misses.
-func (t *Tables) makeRoom(key *knownKey) bool {
-	canEvict := key.misses.Swap(0) >= missThreshold
+func (t *Tables) makeRoom(key *tableEntry) bool {
+	canEvict := key.missCount.Swap(0) >= missThreshold
 	if t.usedBytes+TableSize <= t.budgetBytes {
 		return true
 	}
@@ -217,15 +218,15 @@ func (t *Tables) makeRoom(key *knownKey) bool {
 
 // leastRecentlyUsed returns the key whose table has been unused the longest. At least one key must
 // have a table.
-func (t *Tables) leastRecentlyUsed() *knownKey {
+func (t *Tables) leastRecentlyUsed() *tableEntry {
 	return slices.MinFunc(
 		t.keysWithTable,
-		func(a, b *knownKey) int { return int(a.lastUseTick.Load() - b.lastUseTick.Load()) },
+		func(a, b *tableEntry) int { return int(a.lastUseTick.Load() - b.lastUseTick.Load()) },
 	)
 }
 
 // dropTable drops key's table, if it has one.
-func (t *Tables) dropTable(key *knownKey) {
+func (t *Tables) dropTable(key *tableEntry) {
 	i := slices.Index(t.keysWithTable, key)
 	if i < 0 {
 		return
@@ -233,60 +234,60 @@ func (t *Tables) dropTable(key *knownKey) {
 
 	t.keysWithTable = slices.Delete(t.keysWithTable, i, i+1)
 	t.usedBytes -= TableSize
-	key.misses.Store(0)
+	key.missCount.Store(0)
 	key.table.Store(nil)
 }
 
-func (t *Tables) wakeUp() {
+func (t *Tables) signalWork() {
 	select {
-	case t.wake <- struct{}{}:
+	case t.wakeCh <- struct{}{}:
 	default: // already signalled
 	}
 }
 
 // useTable records a use of the key and returns its table, or nil on a miss.
-func (k *knownKey) useTable() *fixedbase.Table {
-	if table := k.table.Load(); table != nil {
+func (e *tableEntry) useTable() *fixedbase.Table {
+	if table := e.table.Load(); table != nil {
 		// The clock advances only on misses, so this write is rare and uncontended.
-		if now := k.tables.clock.Load(); k.lastUseTick.Load() != now {
-			k.lastUseTick.Store(now)
+		if now := e.tables.missClock.Load(); e.lastUseTick.Load() != now {
+			e.lastUseTick.Store(now)
 		}
 
 		return table
 	}
 
-	now := k.tables.clock.Add(1)
-	switch k.misses.Add(1) {
+	now := e.tables.missClock.Add(1)
+	switch e.missCount.Add(1) {
 	case 1:
-		k.firstMissTick.Store(now)
+		e.firstMissTick.Store(now)
 	case missThreshold:
-		k.tables.enqueue(k)
+		e.tables.enqueueBuild(e)
 	}
 
 	return nil
 }
 
-// enqueue lets key compete for a table.
-func (t *Tables) enqueue(key *knownKey) {
+// enqueueBuild lets key compete for a table.
+func (t *Tables) enqueueBuild(key *tableEntry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	if key.isRemoved || key.isBuilding || t.budgetBytes < TableSize {
-		key.misses.Store(0)
+		key.missCount.Store(0)
 		return
 	}
 
 	t.buildQueue = append(t.buildQueue, key)
-	t.wakeUp()
+	t.signalWork()
 }
 
 // TablesStats describes the state of Tables.
 type TablesStats struct {
-	KnownKeys int
-	Tables    int    // keys with a table
-	Bytes     int64  // including tables being built
-	Budget    int64  // in bytes; 0 if disabled
-	Misses    uint64 // verifications under known keys that had no table
+	KnownKeyCount int
+	TableCount    int    // keys with a table
+	UsedBytes     int64  // including tables being built
+	BudgetBytes   int64  // in bytes; 0 if disabled
+	Misses        uint64 // verifications under known keys that had no table
 }
 
 // Stats returns the current statistics.
@@ -294,10 +295,10 @@ func (t *Tables) Stats() TablesStats {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return TablesStats{
-		KnownKeys: len(t.keysByID),
-		Tables:    len(t.keysWithTable),
-		Bytes:     t.usedBytes,
-		Budget:    t.budgetBytes,
-		Misses:    uint64(t.clock.Load()),
+		KnownKeyCount: len(t.keysByID),
+		TableCount:    len(t.keysWithTable),
+		UsedBytes:     t.usedBytes,
+		BudgetBytes:   t.budgetBytes,
+		Misses:        uint64(t.missClock.Load()),
 	}
 }

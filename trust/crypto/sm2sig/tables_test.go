@@ -104,13 +104,13 @@ func TestAccept(t *testing.T) {
 	}
 
 	got := tables.Stats()
-	want := (TablesStats{KnownKeys: 3, Tables: 3, Bytes: 3 * TableSize, Budget: 3*TableSize + 1})
+	want := (TablesStats{KnownKeyCount: 3, TableCount: 3, UsedBytes: 3 * TableSize, BudgetBytes: 3*TableSize + 1})
 	if got != want {
 		t.Errorf("Stats = %+v, want %+v", got, want)
 	}
 
 	tables.SetKeys(nil)
-	if got := tables.Stats(); got.KnownKeys != 0 || got.Tables != 0 || got.Bytes != 0 || tabled(keys) != "----" {
+	if got := tables.Stats(); got.KnownKeyCount != 0 || got.TableCount != 0 || got.UsedBytes != 0 || tabled(keys) != "----" {
 		t.Errorf("after all keys went: %+v, %s", got, tabled(keys))
 	}
 
@@ -134,7 +134,7 @@ func TestKeyRemovedDuringBuild(t *testing.T) {
 	} {
 		tables := newTables(t, 2*TableSize)
 		tables.SetKeys(keys)
-		n := tables.dequeue()
+		n := tables.reserveNextBuild()
 		change(tables)
 		tables.mu.Lock() // as BuildNext does after building
 		n.isBuilding = false
@@ -144,7 +144,7 @@ func TestKeyRemovedDuringBuild(t *testing.T) {
 
 		tables.usedBytes -= TableSize
 		tables.mu.Unlock()
-		if got := tables.Stats(); got.Bytes != 0 || tabled(keys) != "-" {
+		if got := tables.Stats(); got.UsedBytes != 0 || tabled(keys) != "-" {
 			t.Errorf("%s: %+v, %s", name, got, tabled(keys))
 		}
 	}
@@ -153,7 +153,7 @@ func TestKeyRemovedDuringBuild(t *testing.T) {
 func TestBudget(t *testing.T) {
 	keys := publicKeys(t, 6)
 	message := []byte("m")
-	rs := make([]byte, RawSize)
+	rs := make([]byte, RawSignatureSize)
 	rs[31] = 1
 	rs[63] = 1
 	use := func(times int, keys ...*PublicKey) {
@@ -193,7 +193,7 @@ func TestBudget(t *testing.T) {
 		}
 	}
 
-	if got := tables.Stats(); got.Tables != 3 || got.Bytes != 3*TableSize || got.Misses == 0 {
+	if got := tables.Stats(); got.TableCount != 3 || got.UsedBytes != 3*TableSize || got.Misses == 0 {
 		t.Errorf("Stats = %+v, want 3 tables and some missed", got)
 	}
 
@@ -220,7 +220,7 @@ func TestBudget(t *testing.T) {
 	}
 
 	tables.SetBudget(-1)
-	if got := tables.Stats(); got.Budget != 0 || got.Bytes != 0 {
+	if got := tables.Stats(); got.BudgetBytes != 0 || got.UsedBytes != 0 {
 		t.Errorf("Stats with a negative budget = %+v, want none", got)
 	}
 }
@@ -244,14 +244,14 @@ func TestEvictedKeyCompetesAgain(t *testing.T) {
 	tables := newTables(t, TableSize)
 	tables.SetKeys(keys)
 	tables.build()
-	rs := bytes.Repeat([]byte{1}, RawSize)
+	rs := bytes.Repeat([]byte{1}, RawSignatureSize)
 	for round := range 4 {
 		k := keys[(round+1)%2]
 		for range missThreshold {
 			k.VerifyRaw([]byte("m"), rs)
 		}
 
-		if n := tables.build(); n != 1 || k.table() == nil {
+		if n := tables.build(); n != 1 || k.useTable() == nil {
 			t.Fatalf("round %d: built %d tables, for %s, want one for the key in use", round, n, tabled(keys))
 		}
 	}
@@ -276,7 +276,7 @@ func TestManyKeys(t *testing.T) {
 		t.Errorf("built %d tables, want 4", n)
 	}
 
-	if got := tables.Stats(); got.KnownKeys != len(many) || got.Bytes != 4*TableSize {
+	if got := tables.Stats(); got.KnownKeyCount != len(many) || got.UsedBytes != 4*TableSize {
 		t.Errorf("Stats = %+v, want %d keys and 4 tables", got, len(many))
 	}
 }
@@ -287,7 +287,7 @@ func TestKeyOffTheCurve(t *testing.T) {
 	tables := newTables(t, TableSize)
 	tables.SetKeys([]*PublicKey{k})
 	tables.build()
-	if tabled([]*PublicKey{k}) != "-" || tables.Stats().Bytes != 0 {
+	if tabled([]*PublicKey{k}) != "-" || tables.Stats().UsedBytes != 0 {
 		t.Errorf("a key off the curve has a table: %+v", tables.Stats())
 	}
 }

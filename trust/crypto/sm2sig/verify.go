@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// RawSize is the length in bytes of a raw signature: r and s, 32 bytes each, big-endian.
-const RawSize = 64
+// RawSignatureSize is the length in bytes of a raw signature: r and s, 32 bytes each, big-endian.
+const RawSignatureSize = 64
 
 // maxDERSize is the length of the longest signature in DER: both integers with a leading zero byte.
 const maxDERSize = 72
@@ -22,12 +22,12 @@ func (k *PublicKey) Verify(message, der []byte) bool {
 	}
 
 	// ZA was precomputed when the key was parsed.
-	return k.verifyHash(sm3.Sum(k.za[:], message), der)
+	return k.verifyDigest(sm3.Sum(k.za[:], message), der)
 }
 
-// verifyHash checks der against e = SM3(ZA ‖ M).
-func (k *PublicKey) verifyHash(e trust.Digest, der []byte) bool {
-	if table := k.table(); table != nil {
+// verifyDigest checks der against e = SM3(ZA ‖ M).
+func (k *PublicKey) verifyDigest(e trust.Digest, der []byte) bool {
+	if table := k.useTable(); table != nil {
 		sig, ok := fixedbase.ParseDER(der)
 		if !ok {
 			return false
@@ -47,16 +47,16 @@ func (k *PublicKey) VerifyRaw(message, rs []byte) bool { return k.VerifyRawParts
 
 // VerifyRawParts is VerifyRaw for the message prefix ‖ rest. It avoids copying a long message.
 func (k *PublicKey) VerifyRawParts(prefix, rest, rs []byte) bool {
-	if k == nil || k.point == nil || len(rs) != RawSize {
+	if k == nil || k.point == nil || len(rs) != RawSignatureSize {
 		return false
 	}
 
-	return k.verifyRawHash(sm3.Sum(k.za[:], prefix, rest), rs)
+	return k.verifyRawDigest(sm3.Sum(k.za[:], prefix, rest), rs)
 }
 
-// verifyRawHash checks the 64 bytes rs against e = SM3(ZA ‖ M).
-func (k *PublicKey) verifyRawHash(e trust.Digest, rs []byte) bool {
-	if table := k.table(); table != nil {
+// verifyRawDigest checks the 64 bytes rs against e = SM3(ZA ‖ M).
+func (k *PublicKey) verifyRawDigest(e trust.Digest, rs []byte) bool {
+	if table := k.useTable(); table != nil {
 		sig, ok := fixedbase.ParseRaw(rs)
 		if !ok {
 			return false
@@ -70,26 +70,27 @@ func (k *PublicKey) verifyRawHash(e trust.Digest, rs []byte) bool {
 	return k.verifyRawWithLibrary(e, rs)
 }
 
-// SignedWithoutID reports whether rs is valid under the empty user ID, which OpenSSL before 4.0 uses
-// unless distid is set. Such signatures are never accepted. Use this only to explain a failure.
-func (k *PublicKey) SignedWithoutID(message, rs []byte) bool {
-	if k == nil || k.point == nil || len(rs) != RawSize {
+// VerifiesWithEmptyUserID reports whether rs is valid under the empty user ID, which OpenSSL before
+// 4.0 uses unless distid is set. Such signatures are never accepted. Use this only to explain a
+// failure.
+func (k *PublicKey) VerifiesWithEmptyUserID(message, rs []byte) bool {
+	if k == nil || k.point == nil || len(rs) != RawSignatureSize {
 		return false
 	}
 
-	curve := zaPrefix[len(zaPrefix)-4*32:]
-	za := sm3.Sum([]byte{0, 0}, curve, k.spki[len(spkiPrefix)+1:])
+	curveParams := zaPrefix[len(zaPrefix)-4*32:]
+	za := sm3.Sum([]byte{0, 0}, curveParams, k.spki[len(spkiPrefix)+1:])
 	return k.verifyRawWithLibrary(sm3.Sum(za[:], message), rs)
 }
 
 // verifyRawWithLibrary verifies the 64 bytes rs against e using the library.
 func (k *PublicKey) verifyRawWithLibrary(e trust.Digest, rs []byte) bool {
 	var buf [maxDERSize]byte
-	return sm2.VerifyASN1(k.point, e[:], appendDER(buf[:0], (*[RawSize]byte)(rs)))
+	return sm2.VerifyASN1(k.point, e[:], appendDER(buf[:0], (*[RawSignatureSize]byte)(rs)))
 }
 
-// table returns k's table, or nil.
-func (k *PublicKey) table() *fixedbase.Table {
+// useTable records a use of k and returns its table, or nil if it has none.
+func (k *PublicKey) useTable() *fixedbase.Table {
 	if entry := k.tableEntry.Load(); entry != nil {
 		return entry.useTable()
 	}
@@ -99,10 +100,10 @@ func (k *PublicKey) table() *fixedbase.Table {
 
 // appendDER appends the DER of a raw signature. A zero integer is encoded as one zero byte and
 // later fails the range check.
-func appendDER(dst []byte, rs *[RawSize]byte) []byte {
+func appendDER(dst []byte, rs *[RawSignatureSize]byte) []byte {
 	start := len(dst)
 	dst = append(dst, 0x30, 0)
-	for _, n := range [][]byte{rs[:RawSize/2], rs[RawSize/2:]} {
+	for _, n := range [][]byte{rs[:RawSignatureSize/2], rs[RawSignatureSize/2:]} {
 		for len(n) > 1 && n[0] == 0 {
 			n = n[1:]
 		}

@@ -62,7 +62,7 @@ func bothWays(t testing.TB, k *PublicKey) []*PublicKey {
 	with := again(t, k)
 	tables := newTables(t, TableSize)
 	tables.SetKeys([]*PublicKey{with})
-	if tables.build() != 1 || with.table() == nil {
+	if tables.build() != 1 || with.useTable() == nil {
 		t.Fatal("no table was built")
 	}
 
@@ -229,7 +229,7 @@ func TestConcurrentUse(t *testing.T) {
 func FuzzVerify(f *testing.F) {
 	k := fixedKey(f, sampleD).Public()
 	rs := unhex(f, sampleR+sampleS)
-	der := appendDER(nil, (*[RawSize]byte)(rs))
+	der := appendDER(nil, (*[RawSignatureSize]byte)(rs))
 	f.Add([]byte(sampleMessage), der)
 	f.Add([]byte(sampleMessage), rs)
 	f.Add([]byte("another"), der)

@@ -142,9 +142,9 @@ func decodeSigned(raw []byte) (*SignedBatch, error) {
 	case len(headers.KeyID) != trust.HashSize:
 		return nil, trust.Refuse(trust.Malformed, "status batch key ID is %d bytes, must be %d",
 			len(headers.KeyID), trust.HashSize)
-	case len(message.Signature) != sm2sig.RawSize:
+	case len(message.Signature) != sm2sig.RawSignatureSize:
 		return nil, trust.Refuse(trust.Malformed, "status batch signature is %d bytes, must be %d",
-			len(message.Signature), sm2sig.RawSize)
+			len(message.Signature), sm2sig.RawSignatureSize)
 	}
 
 	batch, err := decodeBatch(message.Payload)

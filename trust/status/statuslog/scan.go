@@ -33,7 +33,7 @@ func scanSigned(raw []byte) *SignedBatch {
 	headers.require(headers.expect(majorMap|3).expect(1).readInt() == Algorithm)
 	batch.KeyID = headers.expect(4).readHash()
 	headers.require(string(headers.expect(16).readBytes(majorText)) == PayloadType)
-	if !c.done() || !headers.done() || len(batch.signature) != sm2sig.RawSize {
+	if !c.done() || !headers.done() || len(batch.signature) != sm2sig.RawSignatureSize {
 		return nil
 	}
 

@@ -154,7 +154,7 @@ func (f *fixture) warmUpKeyTables(ctx context.Context) error {
 	next := 0
 	return nodetest.WaitUntil(ctx, "the key tables are built", func() (bool, error) {
 		stats := f.KnownKeys.Stats()
-		if int64(stats.Tables) >= min(int64(len(f.Issuers)), stats.Budget/sm2sig.TableSize) {
+		if int64(stats.TableCount) >= min(int64(len(f.Issuers)), stats.BudgetBytes/sm2sig.TableSize) {
 			return true, nil
 		}
 
@@ -178,10 +178,10 @@ func (r *GrowthReport) measureIssuers(ctx context.Context, fix *fixture, duratio
 		return err
 	}
 
-	row := &IssuersRow{Issuers: len(fix.Issuers), VerdictCost: cost[0], Tables: fix.KnownKeys.Stats().Tables}
+	row := &IssuersRow{Issuers: len(fix.Issuers), VerdictCost: cost[0], Tables: fix.KnownKeys.Stats().TableCount}
 	r.Figures.Issuers = append(r.Figures.Issuers, row)
 	if row.Tables < row.Issuers {
-		fix.KnownKeys.SetBudget(int64(fix.KnownKeys.Stats().KnownKeys) * sm2sig.TableSize)
+		fix.KnownKeys.SetBudget(int64(fix.KnownKeys.Stats().KnownKeyCount) * sm2sig.TableSize)
 		if cost, err = fix.measureCosts(ctx, duration, newPerCoreWorkload(fix.validCodes, fix.verifyCode)); err == nil {
 			row.AllTables = &cost[0]
 		}

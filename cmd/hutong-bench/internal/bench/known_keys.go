@@ -68,9 +68,9 @@ func (k *knownKeySignatures) newBatchWorkload() *workload {
 // checkTables returns an error if any verification ran without a table, which invalidates the
 // measurement.
 func (k *knownKeySignatures) checkTables() error {
-	if s := k.tables.Stats(); s.Misses > 0 || s.Tables != knownIssuers+1 {
+	if s := k.tables.Stats(); s.Misses > 0 || s.TableCount != knownIssuers+1 {
 		return fmt.Errorf("measuring known keys: %d of %d keys have tables, and %d verifications ran without a table",
-			s.Tables, s.KnownKeys, s.Misses)
+			s.TableCount, s.KnownKeyCount, s.Misses)
 	}
 
 	return nil

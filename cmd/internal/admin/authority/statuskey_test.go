@@ -43,7 +43,7 @@ func TestNewStatusKeySignsOutbox(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := wrong.Push(revocation(2, now), now, c.sendPresent); !errors.Is(err, sm2sig.ErrPassphrase) {
+	if _, err := wrong.Push(revocation(2, now), now, c.sendPresent); !errors.Is(err, sm2sig.ErrWrongPassphrase) {
 		t.Errorf("Push with a wrong passphrase = %v, want ErrPassphrase", err)
 	}
 

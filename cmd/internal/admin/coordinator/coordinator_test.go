@@ -342,7 +342,7 @@ func TestSignRefuses(t *testing.T) {
 		t.Errorf("Sign(root key) = %v, want %s", err, trust.UnknownKey)
 	}
 
-	if _, err := c.Sign(c.KeyFile(0), keyfile.WithPassphrase("wrong"), now, 30); !errors.Is(err, sm2sig.ErrPassphrase) {
+	if _, err := c.Sign(c.KeyFile(0), keyfile.WithPassphrase("wrong"), now, 30); !errors.Is(err, sm2sig.ErrWrongPassphrase) {
 		t.Errorf("Sign(wrong passphrase) = %v, want ErrPassphrase", err)
 	}
 

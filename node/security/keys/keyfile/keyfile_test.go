@@ -35,7 +35,7 @@ func TestSM2RoundTrip(t *testing.T) {
 		t.Errorf("LoadSM2 = key %s, want %s", again.Public().ID(), key.Public().ID())
 	}
 
-	if _, err := LoadSM2(path, WithPassphrase("other")); !errors.Is(err, sm2sig.ErrPassphrase) {
+	if _, err := LoadSM2(path, WithPassphrase("other")); !errors.Is(err, sm2sig.ErrWrongPassphrase) {
 		t.Errorf("LoadSM2 with a wrong passphrase = %v, want ErrPassphrase", err)
 	}
 }

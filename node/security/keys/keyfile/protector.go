@@ -46,7 +46,7 @@ func (p Protector) Generate(role keyclient.Role, path string) (key *sm2sig.Priva
 			key, err = p.KeyServer.Open(file)
 		}
 	} else if key, err = sm2sig.Generate(nil); err == nil {
-		file, err = key.EncryptPEMRounds(p.Passphrase, p.kdfRounds())
+		file, err = key.EncryptPEMWithRounds(p.Passphrase, p.kdfRounds())
 	}
 
 	return key, file, err
@@ -74,7 +74,7 @@ func (p Protector) protectSM2(path string, role keyclient.Role, key *sm2sig.Priv
 		return p.KeyServer.Import(role, inventoryLabel(path), key)
 	}
 
-	return key.EncryptPEMRounds(p.Passphrase, p.kdfRounds())
+	return key.EncryptPEMWithRounds(p.Passphrase, p.kdfRounds())
 }
 
 func (p Protector) openSM2(file []byte) (*sm2sig.PrivateKey, error) {

@@ -116,7 +116,7 @@ func (p Protector) decryptSecret(file []byte) ([]byte, error) {
 		}
 	}
 
-	return nil, sm2sig.ErrPassphrase
+	return nil, sm2sig.ErrWrongPassphrase
 }
 
 // encryptedKeyInfo is an EncryptedPrivateKeyInfo (RFC 5958).

@@ -90,7 +90,7 @@ func classifyEncryptedMessage(message []byte) string {
 		return ""
 	}
 
-	if _, err := query.ReadMessage(slices.Concat(message, make([]byte, sm2sig.RawSize))); err != nil {
+	if _, err := query.ReadMessage(slices.Concat(message, make([]byte, sm2sig.RawSignatureSize))); err != nil {
 		return ""
 	}
 

@@ -99,7 +99,7 @@ func (d *Device) PublicKey(index uint32, forEncryption bool) (key *sm2sig.Public
 // under public.
 func (d *Device) Sign(index uint32, public *sm2sig.PublicKey, message []byte) ([]byte, error) {
 	var signature []byte
-	e := public.Digest(message)
+	e := public.MessageDigest(message)
 	err := d.withSession(index, func(s *session) (err error) {
 		if signature, err = s.call(
 			newRequest(OpSign, index, e[:]),
