@@ -31,7 +31,7 @@ func VerifyBatch(signatures []SignedMessage, results []bool) {
 }
 
 func verifyChunk(signatures []SignedMessage, results []bool) {
-	var checks [batchSize]fixedbase.Check
+	var checks [batchSize]fixedbase.BatchItem
 	var signatureIndexes [batchSize]int // index of each check in signatures
 	checkCount := 0
 	for i := range signatures {
@@ -49,7 +49,7 @@ func verifyChunk(signatures []SignedMessage, results []bool) {
 		}
 
 		if sig, ok := fixedbase.ParseRaw(s.Signature); ok {
-			checks[checkCount] = fixedbase.Check{Table: table, Digest: e, Signature: sig}
+			checks[checkCount] = fixedbase.BatchItem{Table: table, Digest: e, Signature: sig}
 			signatureIndexes[checkCount] = i
 			checkCount++
 		}

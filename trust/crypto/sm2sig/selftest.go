@@ -30,18 +30,18 @@ const selfTestSignatureCount = batchSize + 8
 // selfTest checks single and batch verification against the standard's sample and the library. It
 // takes about 10 ms, plus 10 ms to build the table of G.
 func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error)) error {
-	var checks []fixedbase.Check
+	var checks []fixedbase.BatchItem
 	var want []fixedbase.Outcome
 
 	// addChecks adds one check with e unchanged, and one with a bit of e flipped.
 	addChecks := func(table *fixedbase.Table, e [32]byte, sig fixedbase.Signature) {
-		checks = append(checks, fixedbase.Check{Table: table, Digest: e, Signature: sig})
+		checks = append(checks, fixedbase.BatchItem{Table: table, Digest: e, Signature: sig})
 		e[len(checks)%len(e)] ^= 1 << (len(checks) % 8)
-		checks = append(checks, fixedbase.Check{Table: table, Digest: e, Signature: sig})
+		checks = append(checks, fixedbase.BatchItem{Table: table, Digest: e, Signature: sig})
 		want = append(want, fixedbase.Valid, fixedbase.Invalid)
 	}
 
-	table, err := newTable(mustDecodeHex(samplePoint), fixedbase.KeyWindow)
+	table, err := newTable(mustDecodeHex(samplePoint), fixedbase.KeyWindowBits)
 	if err != nil {
 		return fmt.Errorf("running the self-test: %w: %w", ErrSelfTest, err)
 	}
@@ -59,7 +59,7 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 		return fmt.Errorf("running the self-test: %w", err)
 	}
 
-	if table, err = newTable(key.public.Point()[1:], fixedbase.KeyWindow); err != nil {
+	if table, err = newTable(key.public.Point()[1:], fixedbase.KeyWindowBits); err != nil {
 		return fmt.Errorf("running the self-test: %w: %w", ErrSelfTest, err)
 	}
 

@@ -154,7 +154,7 @@ func (t *Tables) BuildNext() bool {
 		return false
 	}
 
-	table, err := fixedbase.NewTable(key.point[:], fixedbase.KeyWindow)
+	table, err := fixedbase.NewTable(key.point[:], fixedbase.KeyWindowBits)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 

@@ -62,7 +62,7 @@ func again(t testing.TB, k *PublicKey) *PublicKey {
 }
 
 func TestTableSize(t *testing.T) {
-	table, err := fixedbase.NewTable(mustDecodeHex(samplePoint), fixedbase.KeyWindow)
+	table, err := fixedbase.NewTable(mustDecodeHex(samplePoint), fixedbase.KeyWindowBits)
 	if err != nil {
 		t.Fatal(err)
 	}

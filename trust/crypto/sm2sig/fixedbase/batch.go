@@ -2,8 +2,8 @@ package fixedbase
 
 import "sync"
 
-// A Check is one signature of a batch, under the key of Table.
-type Check struct {
+// A BatchItem is one signature of a batch, under the key of Table.
+type BatchItem struct {
 	Table     *Table
 	Digest    [32]byte // e = SM3(ZA ‖ M)
 	Signature Signature
@@ -16,7 +16,7 @@ const batchSize = 64
 // VerifyBatch sets each outcome to the result of Verify or to Undecided, at about two thirds of the
 // cost. No signature can affect the outcome of another. outcomes must be as long as checks.
 // VerifyBatch needs about half a megabyte for any number of checks.
-func VerifyBatch(checks []Check, outcomes []Outcome) {
+func VerifyBatch(checks []BatchItem, outcomes []Outcome) {
 	_ = outcomes[:len(checks)]
 	b := batchPool.Get().(*batch)
 	defer batchPool.Put(b)
@@ -34,42 +34,42 @@ var batchPool = sync.Pool{New: func() any { return new(batch) }}
 // A batch adds up the points of each of its signatures as a tree of affine additions: at each level
 // all pairs of all signatures share one inversion.
 type batch struct {
-	points         []affine // the points of all terms, concatenated
-	terms          []term
+	points         []affinePoint // the points of all sums, concatenated
+	sums           []pointSum
 	dx             []element // the divisor of each pair at the current level
 	prefixProducts []element // of dx
 }
 
-// A term tracks the points of one signature that remain to be added.
-type term struct {
+// A pointSum tracks the points of one signature that remain to be added.
+type pointSum struct {
 	equation
 	start, count int  // its range in batch.points
 	isUndecided  bool // the addition formula did not apply, so its points are meaningless
 }
 
-func (b *batch) verify(gTable *Table, checks []Check, outcomes []Outcome) {
+func (b *batch) verify(gTable *Table, checks []BatchItem, outcomes []Outcome) {
 	b.points = b.points[:0]
-	b.terms = b.terms[:0]
+	b.sums = b.sums[:0]
 	for i := range checks {
 		c := &checks[i]
-		t := term{start: len(b.points)}
+		sum := pointSum{start: len(b.points)}
 		var ok bool
-		if t.equation, ok = newEquation(&c.Digest, &c.Signature); ok {
-			b.points = c.Table.appendPoints(gTable.appendPoints(b.points, &c.Signature.s), &t.t)
-			t.count = len(b.points) - t.start
+		if sum.equation, ok = newEquation(&c.Digest, &c.Signature); ok {
+			b.points = c.Table.appendPoints(gTable.appendPoints(b.points, &c.Signature.s), &sum.t)
+			sum.count = len(b.points) - sum.start
 		}
 
-		b.terms = append(b.terms, t)
+		b.sums = append(b.sums, sum)
 	}
 
 	for b.addPairs() {
 	}
 
-	for i := range b.terms {
-		switch t := &b.terms[i]; {
-		case t.isUndecided:
+	for i := range b.sums {
+		switch sum := &b.sums[i]; {
+		case sum.isUndecided:
 			outcomes[i] = Undecided
-		case t.count == 1 && t.matches(&b.points[t.start].x, &one):
+		case sum.count == 1 && sum.matches(&b.points[sum.start].x, &one):
 			outcomes[i] = Valid
 		default:
 			outcomes[i] = Invalid
@@ -77,20 +77,20 @@ func (b *batch) verify(gTable *Table, checks []Check, outcomes []Outcome) {
 	}
 }
 
-// addPairs adds the points of each term in pairs and reports whether there was a pair.
+// addPairs adds the points of each sum in pairs and reports whether there was a pair.
 func (b *batch) addPairs() bool {
 	b.dx = b.dx[:0]
 	b.prefixProducts = b.prefixProducts[:0]
 	product := one
-	for i := range b.terms {
-		t := &b.terms[i]
-		for points := b.points[t.start : t.start+t.count]; len(points) > 1; points = points[2:] {
+	for i := range b.sums {
+		sum := &b.sums[i]
+		for points := b.points[sum.start : sum.start+sum.count]; len(points) > 1; points = points[2:] {
 			var dx element
 			sub(&dx, &points[1].x, &points[0].x)
 			if dx.isZero() {
-				// The points are equal or opposite. Mark this term undecided and use 1 as the
-				// divisor, so the product stays invertible and the other terms are unaffected.
-				t.isUndecided = true
+				// The points are equal or opposite. Mark this sum undecided and use 1 as the
+				// divisor, so the product stays invertible and the other sums are unaffected.
+				sum.isUndecided = true
 				dx = one
 			}
 
@@ -108,28 +108,28 @@ func (b *batch) addPairs() bool {
 
 	// In this backward loop, product is the inverse of the product of the divisors up to the
 	// current pair.
-	pair := len(b.dx)
-	for i := len(b.terms) - 1; i >= 0; i-- {
-		t := &b.terms[i]
-		points := b.points[t.start : t.start+t.count]
+	pairIndex := len(b.dx)
+	for i := len(b.sums) - 1; i >= 0; i-- {
+		sum := &b.sums[i]
+		points := b.points[sum.start : sum.start+sum.count]
 		for j := len(points)/2 - 1; j >= 0; j-- {
-			pair--
+			pairIndex--
 			var inverse element
-			mul(&inverse, &product, &b.prefixProducts[pair])
-			mul(&product, &product, &b.dx[pair])
+			mul(&inverse, &product, &b.prefixProducts[pairIndex])
+			mul(&product, &product, &b.dx[pairIndex])
 			addAffine(&points[2*j], &points[2*j], &points[2*j+1], &inverse)
 		}
 	}
 
-	for i := range b.terms {
-		b.terms[i].compact(b.points)
+	for i := range b.sums {
+		b.sums[i].compact(b.points)
 	}
 
 	return true
 }
 
-// compact moves the sums and any unpaired point to the front.
-func (t *term) compact(points []affine) {
+// compact moves the sums of the pairs and any unpaired point to the front.
+func (t *pointSum) compact(points []affinePoint) {
 	points = points[t.start : t.start+t.count]
 	t.count = (t.count + 1) / 2
 	for j := 1; j < t.count; j++ {
@@ -138,7 +138,7 @@ func (t *term) compact(points []affine) {
 }
 
 // addAffine sets z = p + q, given 1/(x of q − x of p). z may be p.
-func addAffine(z, p, q *affine, inverse *element) {
+func addAffine(z, p, q *affinePoint, inverse *element) {
 	var slope, x, y element
 	sub(&slope, &q.y, &p.y)
 	mul(&slope, &slope, inverse)

@@ -20,31 +20,31 @@ const (
 )
 
 var (
-	one    = element{1, 0xffffffff, 0, 0x100000000}                      // 2^256 mod p
-	rr     = element{0x200000003, 0x2ffffffff, 0x100000001, 0x400000002} // 2^512 mod p
-	curveB = element{0x90d230632bc0dd42, 0x71cf379ae9b537ab, 0x527981505ea51c3c, 0x240fe188ba20e2c8}
+	one                = element{1, 0xffffffff, 0, 0x100000000}                      // 2^256 mod p
+	montgomeryRSquared = element{0x200000003, 0x2ffffffff, 0x100000001, 0x400000002} // 2^512 mod p
+	curveB             = element{0x90d230632bc0dd42, 0x71cf379ae9b537ab, 0x527981505ea51c3c, 0x240fe188ba20e2c8}
 )
 
-// fromWords returns the element of an integer below p.
-func fromWords(w *[4]uint64) (z element) {
+// elementFromLimbs returns the element of an integer below p.
+func elementFromLimbs(w *[4]uint64) (z element) {
 	x := element(*w)
-	mul(&z, &x, &rr)
+	mul(&z, &x, &montgomeryRSquared)
 	return z
 }
 
-// fromBytes converts 32 big-endian bytes to an element. It returns false if their value is not
-// below p.
-func fromBytes(in []byte) (z element, ok bool) {
-	w := wordsFromBytes(in)
+// elementFromBytes converts 32 big-endian bytes to an element. It returns false if their value is
+// not below p.
+func elementFromBytes(in []byte) (z element, ok bool) {
+	w := limbsFromBytes(in)
 	if !less(&w, &[4]uint64{p0, p1, p2, p3}) {
 		return z, false
 	}
 
-	return fromWords(&w), true
+	return elementFromLimbs(&w), true
 }
 
-// wordsFromBytes converts 32 big-endian bytes to limbs.
-func wordsFromBytes(in []byte) [4]uint64 {
+// limbsFromBytes converts 32 big-endian bytes to limbs.
+func limbsFromBytes(in []byte) [4]uint64 {
 	return [4]uint64{
 		binary.BigEndian.Uint64(in[24:32]), binary.BigEndian.Uint64(in[16:24]),
 		binary.BigEndian.Uint64(in[8:16]), binary.BigEndian.Uint64(in[0:8]),

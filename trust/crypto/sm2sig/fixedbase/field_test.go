@@ -28,7 +28,7 @@ func number(hexadecimal string) *big.Int {
 	return n
 }
 
-func words(n *big.Int) [4]uint64 { return wordsFromBytes(n.FillBytes(make([]byte, 32))) }
+func words(n *big.Int) [4]uint64 { return limbsFromBytes(n.FillBytes(make([]byte, 32))) }
 
 func integerOf(w [4]uint64) *big.Int {
 	n := new(big.Int)
@@ -106,7 +106,7 @@ func TestConstants(t *testing.T) {
 	for name, c := range map[string]struct{ got, want *big.Int }{
 		"p":       {integerOf([4]uint64{p0, p1, p2, p3}), bigP},
 		"one":     {integerOf(one), mod(new(big.Int).Set(montgomery), bigP)},
-		"rr":      {integerOf(rr), mod(new(big.Int).Mul(montgomery, montgomery), bigP)},
+		"rr":      {integerOf(montgomeryRSquared), mod(new(big.Int).Mul(montgomery, montgomery), bigP)},
 		"b":       {valueOf(&curveB), bigB},
 		"x of G":  {valueOf(&generator.x), bigG[0]},
 		"y of G":  {valueOf(&generator.y), bigG[1]},
@@ -210,7 +210,7 @@ func TestInverse(t *testing.T) {
 
 func TestFromBytes(t *testing.T) {
 	for _, n := range edges(bigP) {
-		if z, ok := fromBytes(n.FillBytes(make([]byte, 32))); !ok || valueOf(&z).Cmp(n) != 0 {
+		if z, ok := elementFromBytes(n.FillBytes(make([]byte, 32))); !ok || valueOf(&z).Cmp(n) != 0 {
 			t.Errorf("fromBytes(%x) = %x, %v, want the same, true", n, valueOf(&z), ok)
 		}
 	}
@@ -225,7 +225,7 @@ func TestFromBytes(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, ok := fromBytes(raw); ok {
+		if _, ok := elementFromBytes(raw); ok {
 			t.Errorf("fromBytes(%s) = true, want false: not below p", in)
 		}
 	}

@@ -26,7 +26,7 @@ var fuzzKeys = []string{
 	"d7c1b4a59f8e3d2c1b0a99887766554433221100ffeeddccbbaa998877665544",
 }
 
-var fuzzWindows = []int{KeyWindow, 4}
+var fuzzWindows = []int{KeyWindowBits, 4}
 
 // Kinds of fuzz input.
 const (

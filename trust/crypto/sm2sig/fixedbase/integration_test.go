@@ -41,7 +41,7 @@ func checkTable(t *testing.T, table *Table, p bigPoint) {
 
 func TestEveryEntry(t *testing.T) {
 	key := bigMultiple(number("3945208f7b2144b13f36e38ac6d39f95889393692860b51a42fb81ef4df7c5b8"), &bigG)
-	for w := minWindow; w <= KeyWindow; w++ {
+	for w := minWindow; w <= KeyWindowBits; w++ {
 		table, err := NewTable(pointBytes(key), w)
 		if err != nil {
 			t.Fatal(err)
@@ -98,7 +98,7 @@ func TestXAboveOrder(t *testing.T) {
 			difference := bigSum(point, bigNegative(bigMultiple(s, &bigG)))
 			p := bigMultiple(new(big.Int).ModInverse(u, bigN), difference)
 			k := &known{point: pointBytes(p)}
-			for _, w := range []int{5, KeyWindow} {
+			for _, w := range []int{5, KeyWindowBits} {
 				table, err := NewTable(k.point, w)
 				if err != nil {
 					t.Fatal(err)

@@ -99,7 +99,7 @@ type outcomeCounts struct{ valid, invalid, undecided, batchUndecided int }
 
 // agree compares one signature with the library, using each of the key's tables and a batch whose
 // valid neighbours must be unaffected. It returns the library's result.
-func (n *outcomeCounts) agree(t testing.TB, k *known, e [32]byte, der []byte, neighbour Check) bool {
+func (n *outcomeCounts) agree(t testing.TB, k *known, e [32]byte, der []byte, neighbour BatchItem) bool {
 	t.Helper()
 	want := k.library(t, e, der)
 	sig, ok := ParseDER(der)
@@ -118,7 +118,7 @@ func (n *outcomeCounts) agree(t testing.TB, k *known, e [32]byte, der []byte, ne
 		n.invalid++
 	}
 
-	checks := []Check{neighbour}
+	checks := []BatchItem{neighbour}
 	for _, table := range k.tables {
 		switch got := table.Verify(&e, &sig); {
 		case got == Undecided:
@@ -128,7 +128,7 @@ func (n *outcomeCounts) agree(t testing.TB, k *known, e [32]byte, der []byte, ne
 				e, der, k.point, table.window, got, want)
 		}
 
-		checks = append(checks, Check{table, e, sig}, neighbour)
+		checks = append(checks, BatchItem{table, e, sig}, neighbour)
 	}
 
 	outcomes := make([]Outcome, len(checks))
@@ -151,16 +151,16 @@ func (n *outcomeCounts) agree(t testing.TB, k *known, e [32]byte, der []byte, ne
 }
 
 // goodCheck is a valid signature that collides with nothing.
-func goodCheck(t testing.TB) Check {
+func goodCheck(t testing.TB) BatchItem {
 	t.Helper()
-	k := newKnown(t, number("128b2fa8bd433c6c068c8d803dff79792a519a55171b1b650c23661d15897263"), KeyWindow)
+	k := newKnown(t, number("128b2fa8bd433c6c068c8d803dff79792a519a55171b1b650c23661d15897263"), KeyWindowBits)
 	s := number("0b1d5e7c3a984f26d8c1b7a6e5f4039281706f5e4d3c2b1a0998877665544332")
 	e, r, _ := k.made(t, s, number("5566778899aabbccddeeff00112233445566778899aabbccddeeff0011223344"))
 	sig, ok := ParseDER(derOf(r, s))
-	if c := (Check{k.tables[0], e, sig}); ok && k.tables[0].Verify(&e, &sig) == Valid {
+	if c := (BatchItem{k.tables[0], e, sig}); ok && k.tables[0].Verify(&e, &sig) == Valid {
 		return c
 	}
 
 	t.Fatal("the signature that others are compared with is not valid")
-	return Check{}
+	return BatchItem{}
 }

@@ -223,7 +223,7 @@ func sqrTimes(z, x *element, n int) {
 func inv(z, x *element) {
 	var x2, x4, x8, x16, x30, x31, x32, r, t element
 	sqrMul := func(dst, src *element, n int, factor *element) {
-		// appends the n-bit exponent of factor to the exponent of src
+		// Append the n-bit exponent of factor to the exponent of src.
 		sqrTimes(&t, src, n)
 		mul(dst, &t, factor)
 	}

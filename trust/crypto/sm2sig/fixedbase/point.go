@@ -1,16 +1,16 @@
 package fixedbase
 
-// An affine is a point of the curve that is not the point at infinity.
-type affine struct{ x, y element }
+// An affinePoint is a point of the curve that is not the point at infinity.
+type affinePoint struct{ x, y element }
 
 // generator is G of GB/T 32918.5.
-var generator = affine{
+var generator = affinePoint{
 	x: element{0x61328990f418029e, 0x3e7981eddca6c050, 0xd6a1ed99ac24c3c3, 0x91167a5ee1c13b05},
 	y: element{0xc1354e593c2d0ddd, 0xc1f5e5788d3295fa, 0x8d4cfb066e2a48f8, 0x63cd65d481d735bd},
 }
 
 // isOnCurve reports whether y² = x³ − 3x + b, b being curveB.
-func (p *affine) isOnCurve() bool {
+func (p *affinePoint) isOnCurve() bool {
 	var lhs, rhs, t element
 	sqr(&lhs, &p.y)
 	sqr(&rhs, &p.x)
@@ -22,14 +22,14 @@ func (p *affine) isOnCurve() bool {
 	return lhs == rhs
 }
 
-// An xyzz is a finite point with x = X/ZZ, y = Y/ZZZ and ZZ³ = ZZZ². ZZ and ZZZ are never zero.
-type xyzz struct{ x, y, zz, zzz element }
+// A xyzzPoint is a finite point with x = X/ZZ, y = Y/ZZZ and ZZ³ = ZZZ². ZZ and ZZZ are never zero.
+type xyzzPoint struct{ x, y, zz, zzz element }
 
-func (s *xyzz) set(p *affine) { *s = xyzz{p.x, p.y, one, one} }
+func (s *xyzzPoint) set(p *affinePoint) { *s = xyzzPoint{p.x, p.y, one, one} }
 
 // double sets s = 2s (EFD dbl-2008-s-1 for a = −3). The order n is odd, so no point has y = 0 and
 // 2s is finite.
-func (s *xyzz) double() {
+func (s *xyzzPoint) double() {
 	var u, v, w, m, q, t element
 	add(&u, &s.y, &s.y)
 	sqr(&v, &u)
@@ -54,7 +54,7 @@ func (s *xyzz) double() {
 
 // add sets s = s + (x, y) (EFD madd-2008-s: 8 multiplications, 2 squarings). The formula does not
 // apply to points with the same x coordinate. For those, add returns false and leaves s unchanged.
-func (s *xyzz) add(x, y *element) bool {
+func (s *xyzzPoint) add(x, y *element) bool {
 	var h, r, hh, hhh, q, t element
 	mul(&h, x, &s.zz)
 	sub(&h, &h, &s.x)
@@ -81,7 +81,7 @@ func (s *xyzz) add(x, y *element) bool {
 }
 
 // toAffine converts each src[i] to dst[i], using a single inversion for all points.
-func toAffine(dst []affine, src []xyzz) {
+func toAffine(dst []affinePoint, src []xyzzPoint) {
 	// prefixProducts[i] is the product of the ZZZ values before i. After the inversion, product is
 	// the inverse of the product of all of them.
 	prefixProducts := make([]element, len(src))

@@ -18,14 +18,14 @@ func (x *scalar) isZero() bool { return x[0]|x[1]|x[2]|x[3] == 0 }
 // scalarFromBytes converts 32 big-endian bytes to a scalar. It returns false if their value is not
 // below n.
 func scalarFromBytes(in []byte) (scalar, bool) {
-	w := wordsFromBytes(in)
+	w := limbsFromBytes(in)
 	return w, less(&w, (*[4]uint64)(&order))
 }
 
 // reduceModOrder returns the value of 32 big-endian bytes mod n. Since 2^256 < 2n, one subtraction
 // is enough.
 func reduceModOrder(in []byte) scalar {
-	x := scalar(wordsFromBytes(in))
+	x := scalar(limbsFromBytes(in))
 	if !less((*[4]uint64)(&x), (*[4]uint64)(&order)) {
 		subWithBorrow(&x, &x, &order)
 	}
@@ -51,8 +51,8 @@ func subWithBorrow(z, x, y *scalar) (borrow uint64) {
 	return borrow
 }
 
-// addMod returns x + y mod n. The sum is below 2n < 2^257.
-func addMod(x, y *scalar) (z scalar) {
+// addModOrder returns x + y mod n. The sum is below 2n < 2^257.
+func addModOrder(x, y *scalar) (z scalar) {
 	if c := addWithCarry(&z, x, y); c != 0 || !less((*[4]uint64)(&z), (*[4]uint64)(&order)) {
 		subWithBorrow(&z, &z, &order)
 	}
@@ -60,8 +60,8 @@ func addMod(x, y *scalar) (z scalar) {
 	return z
 }
 
-// subMod returns x − y mod n.
-func subMod(x, y *scalar) (z scalar) {
+// subModOrder returns x − y mod n.
+func subModOrder(x, y *scalar) (z scalar) {
 	if subWithBorrow(&z, x, y) != 0 {
 		addWithCarry(&z, &z, &order)
 	}
@@ -80,13 +80,13 @@ const (
 // digitCount returns the number of w-bit digits in a scalar.
 func digitCount(w int) int { return (256 + w - 1) / w }
 
-// recode writes k as Σ d[i]·2^(w·i) mod n into d[:digitCount(w)], with digits between −2^(w−1) and
-// 2^(w−1).
+// recodeSignedDigits writes k as Σ d[i]·2^(w·i) mod n into d[:digitCount(w)], with digits between
+// −2^(w−1) and 2^(w−1).
 //
 // It recodes k or −k, whichever is at most (n−1)/2 < 2^255. A digit above 2^(w−1) is reduced by 2^w
 // and carries one. The last digit has at most w−1 of the 255 bits, so it is at most 2^(w−1) after a
 // carry and never carries itself.
-func recode(d *[maxDigits]int16, k *scalar, w int) {
+func recodeSignedDigits(d *[maxDigits]int16, k *scalar, w int) {
 	v := *k
 	sign := int16(1)
 	if less((*[4]uint64)(&halfOrder), (*[4]uint64)(&v)) {

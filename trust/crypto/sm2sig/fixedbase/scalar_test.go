@@ -14,8 +14,8 @@ func checkScalar(t *testing.T, x, y *big.Int) {
 		got  scalar
 		want *big.Int
 	}{
-		{"addMod", addMod(&a, &b), mod(new(big.Int).Add(x, y), bigN)},
-		{"subMod", subMod(&a, &b), mod(new(big.Int).Sub(x, y), bigN)},
+		{"addMod", addModOrder(&a, &b), mod(new(big.Int).Add(x, y), bigN)},
+		{"subMod", subModOrder(&a, &b), mod(new(big.Int).Sub(x, y), bigN)},
 	} {
 		if integerOf(c.got).Cmp(c.want) != 0 {
 			t.Fatalf("%s of %x and %x = %x, want %x", c.name, x, y, integerOf(c.got), c.want)
@@ -64,7 +64,7 @@ func checkDigits(t *testing.T, k *big.Int, w int) {
 	t.Helper()
 	var d [maxDigits]int16
 	s := scalar(words(k))
-	recode(&d, &s, w)
+	recodeSignedDigits(&d, &s, w)
 	total := new(big.Int)
 	for i := digitCount(w) - 1; i >= 0; i-- {
 		if v := int(d[i]); v > 1<<(w-1) || v < -(1<<(w-1)) {

@@ -9,22 +9,23 @@ import (
 // PointSize is the length in bytes of a point: x and y, 32 bytes each, big-endian.
 const PointSize = 64
 
-// KeyWindow is the width in bits of a key's windows: 32 windows of 128 points, 256 KiB.
-const KeyWindow = 8
+// KeyWindowBits is the width in bits of a key's windows: 32 windows of 128 points, 256 KiB.
+const KeyWindowBits = 8
 
-// generatorWindow is the window width of the single table for G, which serves every verification.
-const generatorWindow = 12
+// generatorWindowBits is the window width of the single table for G, which serves every
+// verification.
+const generatorWindowBits = 12
 
 // A Table holds multiples of one point P: in row i, j·2^(window·i)·P for each j from 1 to
 // 2^(window−1). It does not change and is safe for concurrent use.
 type Table struct {
 	window       int
 	pointsPerRow int
-	points       []affine
+	points       []affinePoint
 }
 
 // NewTable computes the table of a public key for a window width of 2 to 15 bits. It takes about 3
-// ms at KeyWindow. It fails if the point is not on the curve.
+// ms at KeyWindowBits. It fails if the point is not on the curve.
 func NewTable(point []byte, window int) (*Table, error) {
 	if window < minWindow || window > maxWindow {
 		return nil, fmt.Errorf("building a key's table: window width is %d bits, must be %d to %d",
@@ -35,9 +36,9 @@ func NewTable(point []byte, window int) (*Table, error) {
 		return nil, fmt.Errorf("building a key's table: point size is %d bytes, must be %d", len(point), PointSize)
 	}
 
-	x, okX := fromBytes(point[:32])
-	y, okY := fromBytes(point[32:])
-	p := affine{x, y}
+	x, okX := elementFromBytes(point[:32])
+	y, okY := elementFromBytes(point[32:])
+	p := affinePoint{x, y}
 	if !okX || !okY || !p.isOnCurve() {
 		return nil, errors.New("building a key's table: the point is not on the curve")
 	}
@@ -46,15 +47,15 @@ func NewTable(point []byte, window int) (*Table, error) {
 }
 
 // generatorTable is the table of G, made when it is first needed.
-var generatorTable = sync.OnceValue(func() *Table { return newTable(&generator, generatorWindow) })
+var generatorTable = sync.OnceValue(func() *Table { return newTable(&generator, generatorWindowBits) })
 
-func newTable(p *affine, window int) *Table {
+func newTable(p *affinePoint, window int) *Table {
 	rowCount := digitCount(window)
 	t := &Table{window: window, pointsPerRow: 1 << (window - 1)}
-	t.points = make([]affine, rowCount*t.pointsPerRow)
+	t.points = make([]affinePoint, rowCount*t.pointsPerRow)
 
-	rowStarts := make([]xyzz, rowCount)
-	var s xyzz
+	rowStarts := make([]xyzzPoint, rowCount)
+	var s xyzzPoint
 	s.set(p)
 	for i := range rowStarts {
 		rowStarts[i] = s
@@ -63,10 +64,10 @@ func newTable(p *affine, window int) *Table {
 		}
 	}
 
-	bases := make([]affine, rowCount)
+	bases := make([]affinePoint, rowCount)
 	toAffine(bases, rowStarts)
 
-	row := make([]xyzz, t.pointsPerRow)
+	row := make([]xyzzPoint, t.pointsPerRow)
 	for i := range bases {
 		s.set(&bases[i])
 		row[0] = s
@@ -85,15 +86,15 @@ func newTable(p *affine, window int) *Table {
 }
 
 // appendPoints appends the table entries whose sum is k·P, one for each non-zero digit.
-func (t *Table) appendPoints(points []affine, k *scalar) []affine {
+func (t *Table) appendPoints(points []affinePoint, k *scalar) []affinePoint {
 	var digits [maxDigits]int16
-	recode(&digits, k, t.window)
-	for i, base := 0, 0; base < len(t.points); i, base = i+1, base+t.pointsPerRow {
+	recodeSignedDigits(&digits, k, t.window)
+	for i, rowStart := 0, 0; rowStart < len(t.points); i, rowStart = i+1, rowStart+t.pointsPerRow {
 		switch d := int(digits[i]); {
 		case d > 0:
-			points = append(points, t.points[base+d-1])
+			points = append(points, t.points[rowStart+d-1])
 		case d < 0:
-			p := t.points[base-d-1]
+			p := t.points[rowStart-d-1]
 			neg(&p.y, &p.y)
 			points = append(points, p)
 		}

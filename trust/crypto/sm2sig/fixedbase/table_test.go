@@ -47,7 +47,7 @@ func pointBytes(p bigPoint) []byte {
 	return append(p[0].FillBytes(make([]byte, 32)), p[1].FillBytes(make([]byte, 32))...)
 }
 
-func (p *affine) big() bigPoint { return &[2]*big.Int{valueOf(&p.x), valueOf(&p.y)} }
+func (p *affinePoint) big() bigPoint { return &[2]*big.Int{valueOf(&p.x), valueOf(&p.y)} }
 
 func same(p, q bigPoint) bool {
 	return p != nil && q != nil && p[0].Cmp(q[0]) == 0 && p[1].Cmp(q[1]) == 0
@@ -84,12 +84,12 @@ func TestNewTableRejects(t *testing.T) {
 // false and change nothing.
 func TestAdd(t *testing.T) {
 	const most = 20
-	points := []affine{} // ±1 to ±most times G
+	points := []affinePoint{} // ±1 to ±most times G
 	var sum bigPoint
 	for range most {
 		sum = bigSum(sum, &bigG)
 		for _, p := range []bigPoint{sum, bigNegative(sum)} {
-			points = append(points, affine{elementOf(p[0]), elementOf(p[1])})
+			points = append(points, affinePoint{elementOf(p[0]), elementOf(p[1])})
 		}
 	}
 
@@ -97,7 +97,7 @@ func TestAdd(t *testing.T) {
 		for j := range points {
 			p := &points[i]
 			q := &points[j]
-			var s xyzz
+			var s xyzzPoint
 			s.set(p)
 			if i%3 == 1 { // another representation of the same point: z = 2
 				four := elementOf(big.NewInt(4))
@@ -134,8 +134,8 @@ func TestAdd(t *testing.T) {
 	}
 }
 
-func (s *xyzz) affine() *affine {
-	out := make([]affine, 1)
-	toAffine(out, []xyzz{*s})
+func (s *xyzzPoint) affine() *affinePoint {
+	out := make([]affinePoint, 1)
+	toAffine(out, []xyzzPoint{*s})
 	return &out[0]
 }

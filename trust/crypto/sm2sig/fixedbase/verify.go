@@ -23,13 +23,13 @@ func (t *Table) verify(gTable *Table, e *[32]byte, sig *Signature) Outcome {
 	}
 
 	// Fetch all points before the first addition, so that the cache misses overlap.
-	var buf [64]affine
+	var buf [64]affinePoint
 	points := t.appendPoints(gTable.appendPoints(buf[:0], &sig.s), &eq.t)
 	if len(points) == 0 {
 		return Undecided
 	}
 
-	var total xyzz
+	var total xyzzPoint
 	total.set(&points[0])
 	for i := range points[1:] {
 		if p := &points[1+i]; !total.add(&p.x, &p.y) {
@@ -50,30 +50,30 @@ type equation struct{ t, x scalar }
 
 // newEquation returns false if r or s is zero or r + s = n.
 func newEquation(e *[32]byte, sig *Signature) (eq equation, ok bool) {
-	eq.t = addMod(&sig.r, &sig.s)
+	eq.t = addModOrder(&sig.r, &sig.s)
 	digest := reduceModOrder(e[:])
-	eq.x = subMod(&sig.r, &digest)
+	eq.x = subModOrder(&sig.r, &digest)
 	return eq, !sig.r.isZero() && !sig.s.isZero() && !eq.t.isZero()
 }
 
 // matches checks the x coordinate X/ZZ without dividing.
-func (c *equation) matches(x, zz *element) bool {
-	if equalsAffineX(&c.x, x, zz) {
+func (eq *equation) matches(x, zz *element) bool {
+	if equalsAffineX(&eq.x, x, zz) {
 		return true
 	}
 
-	if !less((*[4]uint64)(&c.x), (*[4]uint64)(&primeMinusOrder)) {
+	if !less((*[4]uint64)(&eq.x), (*[4]uint64)(&primeMinusOrder)) {
 		return false
 	}
 
 	var xPlusOrder scalar
-	addWithCarry(&xPlusOrder, &c.x, &order)
+	addWithCarry(&xPlusOrder, &eq.x, &order)
 	return equalsAffineX(&xPlusOrder, x, zz)
 }
 
 // equalsAffineX reports whether c·ZZ = X, for c below p.
 func equalsAffineX(c *scalar, x, zz *element) bool {
-	m := fromWords((*[4]uint64)(c))
+	m := elementFromLimbs((*[4]uint64)(c))
 	mul(&m, &m, zz)
 	return m == *x
 }

@@ -72,7 +72,7 @@ func TestAgainstLibrary(t *testing.T) {
 
 // TestEdgesOfTheOrder puts r and s at the edges of the order and of the encoding.
 func TestEdgesOfTheOrder(t *testing.T) {
-	k := newKnown(t, number(sampleD), 4, KeyWindow)
+	k := newKnown(t, number(sampleD), 4, KeyWindowBits)
 	neighbour := goodCheck(t)
 	var n outcomeCounts
 	values := []*big.Int{}
@@ -142,7 +142,7 @@ func TestProvoked(t *testing.T) {
 
 // TestInfinity: a sum that is the point at infinity is never valid, whatever the digest.
 func TestInfinity(t *testing.T) {
-	k := newKnown(t, number(sampleD), 4, KeyWindow)
+	k := newKnown(t, number(sampleD), 4, KeyWindowBits)
 	neighbour := goodCheck(t)
 	var n outcomeCounts
 	for range 50 {
@@ -169,7 +169,7 @@ func TestZeroSignature(t *testing.T) {
 	}
 
 	outcomes := make([]Outcome, 1)
-	VerifyBatch([]Check{{Table: k.tables[0], Digest: e}}, outcomes)
+	VerifyBatch([]BatchItem{{Table: k.tables[0], Digest: e}}, outcomes)
 	if outcomes[0] != Invalid {
 		t.Errorf("VerifyBatch(no signature) = %d, want invalid", outcomes[0])
 	}
@@ -246,10 +246,10 @@ func TestParse(t *testing.T) {
 // BenchmarkVerify measures single signatures and batches of 64, without hashing. It varies the
 // signatures for realistic CPU cache use.
 func BenchmarkVerify(b *testing.B) {
-	k := newKnown(b, number(sampleD), KeyWindow)
-	checks := make([]Check, 8*batchSize)
+	k := newKnown(b, number(sampleD), KeyWindowBits)
+	checks := make([]BatchItem, 8*batchSize)
 	for i := range checks {
-		checks[i] = Check{
+		checks[i] = BatchItem{
 			k.tables[0],
 			digest(below(bigN)),
 			Signature{scalar(words(below(bigN))), scalar(words(below(bigN)))},
@@ -285,7 +285,7 @@ func BenchmarkVerify(b *testing.B) {
 func BenchmarkNewTable(b *testing.B) {
 	point := pointBytes(&bigG)
 	for b.Loop() {
-		if _, err := NewTable(point, KeyWindow); err != nil {
+		if _, err := NewTable(point, KeyWindowBits); err != nil {
 			b.Fatal(err)
 		}
 	}
