@@ -21,7 +21,7 @@ const (
 )
 
 // ErrDecryption is returned when a ciphertext is truncated or altered, or was encrypted with a
-// different key or context.
+// different key or different associated data.
 var ErrDecryption = errors.New("the SM4-GCM ciphertext is altered or was encrypted with a different key")
 
 // A Cipher encrypts under one key. It is safe for concurrent use. Nonces are random, so a key may
@@ -43,20 +43,21 @@ func New(key [KeySize]byte) *Cipher {
 	return &Cipher{gcm}
 }
 
-// Encrypt returns nonce ‖ ciphertext ‖ tag. It authenticates context but does not include it.
-func (c *Cipher) Encrypt(plaintext, context []byte) []byte {
+// Encrypt returns nonce ‖ ciphertext ‖ tag. It authenticates associatedData but does not include
+// it.
+func (c *Cipher) Encrypt(plaintext, associatedData []byte) []byte {
 	nonce := make([]byte, nonceSize, len(plaintext)+Overhead)
 	_, _ = rand.Read(nonce) // never fails
-	return c.gcm.Seal(nonce, nonce, plaintext, context)
+	return c.gcm.Seal(nonce, nonce, plaintext, associatedData)
 }
 
 // Decrypt reverses Encrypt. Its only error is ErrDecryption.
-func (c *Cipher) Decrypt(ciphertext, context []byte) ([]byte, error) {
+func (c *Cipher) Decrypt(ciphertext, associatedData []byte) ([]byte, error) {
 	if len(ciphertext) < Overhead {
 		return nil, ErrDecryption
 	}
 
-	plaintext, err := c.gcm.Open(nil, ciphertext[:nonceSize], ciphertext[nonceSize:], context)
+	plaintext, err := c.gcm.Open(nil, ciphertext[:nonceSize], ciphertext[nonceSize:], associatedData)
 	if err != nil {
 		return nil, ErrDecryption
 	}
