@@ -83,7 +83,7 @@ func (d Database) openPlaintext(f vfs.File, path string) (*io.SectionReader, err
 		return nil, err
 	}
 
-	if len(data) <= atrest.HeaderSize && atrest.IsUnfinished(data) {
+	if len(data) <= atrest.HeaderSize && atrest.IsUnfinishedFile(data) {
 		data = nil
 	} else {
 		data, err = d.Keys.DecryptJournal(data, d.encryptionPurpose(path))

@@ -75,7 +75,7 @@ func (d Database) visitPath(path string, f func(path string, header []byte) erro
 // knows whether the file matters.
 func (d Database) CheckKeys(dir string) error {
 	return d.walkHeaders(dir, func(path string, header []byte) error {
-		if err := d.Keys.CheckHeader(header); IsKeyMismatch(err) && !atrest.IsUnfinished(header) {
+		if err := d.Keys.CheckHeader(header); IsKeyMismatch(err) && !atrest.IsUnfinishedFile(header) {
 			return ExplainError(path, err)
 		}
 
@@ -100,7 +100,7 @@ func (c KeyCounts) Add(header []byte) {
 func (d Database) CountByKey(dir string) (KeyCounts, error) {
 	counts := KeyCounts{}
 	return counts, d.walkHeaders(dir, func(_ string, header []byte) error {
-		if !atrest.IsUnfinished(header) {
+		if !atrest.IsUnfinishedFile(header) {
 			counts.Add(header)
 		}
 
@@ -125,7 +125,7 @@ func (d Database) Encrypt(dir string, fromPlain bool) error {
 	return d.walkHeaders(dir, func(path string, header []byte) error {
 		id, _ := atrest.KeyIDFromHeader(header)
 		switch err := d.Keys.CheckHeader(header); {
-		case atrest.IsUnfinished(header), err == nil && id == d.Keys.CurrentKeyID():
+		case atrest.IsUnfinishedFile(header), err == nil && id == d.Keys.CurrentKeyID():
 			return nil
 		case err == nil:
 			return d.rewriteFile(d.FS(), path)

@@ -44,7 +44,7 @@ func wantRefused(t *testing.T, what any, k *Keys, file []byte, want error) {
 
 func TestRoundTrip(t *testing.T) {
 	k := newKeys()
-	sizes := []int{chunkSize - 1, chunkSize, chunkSize + 1, 16 * chunkSize, 40*chunkSize + 7}
+	sizes := []int{maxFramePlaintext - 1, maxFramePlaintext, maxFramePlaintext + 1, 16 * maxFramePlaintext, 40*maxFramePlaintext + 7}
 	for n := range 300 {
 		sizes = append(sizes, n)
 	}
@@ -77,7 +77,7 @@ func TestRoundTrip(t *testing.T) {
 
 func TestTampering(t *testing.T) {
 	k := newKeys()
-	plain := random(2*chunkSize + 5)
+	plain := random(2*maxFramePlaintext + 5)
 	small := k.Encrypt(plain[:100], "p")
 	for i := range small {
 		bad := bytes.Clone(small)
@@ -93,8 +93,8 @@ func TestTampering(t *testing.T) {
 	other := k.Encrypt(plain, "p")
 	const (
 		a = HeaderSize
-		b = HeaderSize + frameSize
-		c = HeaderSize + 2*frameSize
+		b = HeaderSize + fullFrameSize
+		c = HeaderSize + 2*fullFrameSize
 	)
 	changed := bytes.Clone(file[a : b-crcSize])
 	changed[9] ^= 1

@@ -14,10 +14,10 @@ const (
 	tagSize    = 16
 	crcSize    = 4
 	markerSize = lengthSize + tagSize + crcSize
-	// chunkSize is the maximum amount of plaintext in a frame. It equals Pebble's block size, so a
-	// lookup decrypts two frames.
-	chunkSize = 4096
-	frameSize = chunkSize + markerSize
+	// maxFramePlaintext is the maximum amount of plaintext in a frame. It equals Pebble's block
+	// size, so a lookup decrypts two frames.
+	maxFramePlaintext = 4096
+	fullFrameSize     = maxFramePlaintext + markerSize
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -48,7 +48,7 @@ func firstFrame(b []byte) []byte {
 	}
 
 	n := int(binary.BigEndian.Uint16(b)) + markerSize
-	if n > min(len(b), frameSize) || !hasValidCRC(b[:n]) {
+	if n > min(len(b), fullFrameSize) || !hasValidCRC(b[:n]) {
 		return nil
 	}
 

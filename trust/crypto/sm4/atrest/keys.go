@@ -34,17 +34,17 @@
 //
 // Each frame is:
 //
-//	     2  n, at most 4096; a frame with n = 0 is a sync frame
+//	     2  n, at most 4096; a frame with n = 0 is a marker
 //	n + 16  ciphertext and tag, without associated data; the 12-byte nonce is the frame's offset from the start of the header
 //	     4  CRC-32C of the frame's earlier bytes, with which a reader without the key detects accidents
 //
-// A stream has frames of 4096 bytes, at most one shorter frame, and a sync frame. A moved frame has
-// the wrong nonce, a frame of another file has the wrong key, and a truncated stream is missing its
-// sync frame.
+// A stream has frames of 4096 bytes, at most one shorter frame, and a marker. A moved frame has the
+// wrong nonce, a frame of another file has the wrong key, and a truncated stream is missing its
+// marker.
 //
-// A journal has frames of any length. The writer syncs the header first, and appends a sync frame
-// after each sync. If a sync frame with a valid CRC follows a bad frame, the journal was altered.
-// Otherwise it ends before the bad frame, as after a crash.
+// A journal has frames of any length. The writer syncs the header first, and appends a marker after
+// each sync. If a marker with a valid CRC follows a bad frame, the journal was altered. Otherwise
+// it ends before the bad frame, as after a crash.
 package atrest
 
 import (
@@ -141,9 +141,9 @@ func KeyIDFromHeader(data []byte) (string, error) {
 	return "", ErrNotEncrypted
 }
 
-// IsUnfinished reports whether data is what a crash can leave of a new file: zeros, or a part of a
-// header.
-func IsUnfinished(data []byte) bool {
+// IsUnfinishedFile reports whether data is what a crash can leave of a new file: zeros, or a part
+// of a header.
+func IsUnfinishedFile(data []byte) bool {
 	return len(bytes.TrimLeft(data, "\x00")) == 0 ||
 		(len(data) < HeaderSize && bytes.HasPrefix([]byte(magic), data[:min(len(data), keyIDOffset)]))
 }
@@ -206,8 +206,8 @@ func (k *Keys) newHeader(purpose string) (fileKey, []byte) {
 	return key, appendCRC(append(header, key.gcm.Seal(nil, frameNonce(0), nil, header)...), 0)
 }
 
-// openHeader authenticates the header at the start of data.
-func (k *Keys) openHeader(data []byte, purpose string) (fileKey, error) {
+// authenticateHeader authenticates the header at the start of data.
+func (k *Keys) authenticateHeader(data []byte, purpose string) (fileKey, error) {
 	s, err := k.findSecret(data)
 	if err != nil {
 		return fileKey{}, err

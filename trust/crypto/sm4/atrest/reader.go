@@ -13,14 +13,14 @@ type frameReader struct {
 }
 
 func readHeader(r io.Reader) (*frameReader, []byte, error) {
-	f := &frameReader{bufio.NewReaderSize(r, writeSize), int64(HeaderSize)}
+	f := &frameReader{bufio.NewReaderSize(r, ioBufferSize), int64(HeaderSize)}
 	header, err := io.ReadAll(io.LimitReader(f.r, f.offset))
 	return f, header, err
 }
 
 // nextFrame returns a frame that is valid until the next call. It rejects data after a marker.
 func (f *frameReader) nextFrame() ([]byte, error) {
-	b, err := f.r.Peek(frameSize)
+	b, err := f.r.Peek(fullFrameSize)
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
@@ -38,13 +38,13 @@ func (f *frameReader) nextFrame() ([]byte, error) {
 // VerifyChecksums checks without a key that a stream is complete and has no accidental corruption.
 // It cannot detect a forgery.
 func VerifyChecksums(r io.Reader) error {
-	f, header, err := readHeader(r)
+	frames, header, err := readHeader(r)
 	if err == nil {
 		_, err = KeyIDFromHeader(header)
 	}
 
 	for frame := []byte(nil); err == nil && len(frame) != markerSize; {
-		frame, err = f.nextFrame()
+		frame, err = frames.nextFrame()
 	}
 
 	return err
@@ -53,17 +53,17 @@ func VerifyChecksums(r io.Reader) error {
 // NewReader decrypts a stream in constant memory. The stream is complete only when Read returns
 // io.EOF. Errors are those of r, or wrap ErrMissingKey, ErrNotEncrypted or ErrAltered.
 func (k *Keys) NewReader(r io.Reader, purpose string) (io.Reader, error) {
-	f, header, err := readHeader(r)
+	frames, header, err := readHeader(r)
 	if err != nil {
 		return nil, err
 	}
 
-	key, err := k.openHeader(header, purpose)
+	key, err := k.authenticateHeader(header, purpose)
 	if err != nil {
 		return nil, err
 	}
 
-	return &decryptingReader{frameReader: f, key: key}, nil
+	return &decryptingReader{frameReader: frames, key: key}, nil
 }
 
 type decryptingReader struct {
@@ -128,7 +128,7 @@ func (k *Keys) Decrypt(ciphertext []byte, purpose string) ([]byte, error) {
 // DecryptJournal decrypts a journal in place. A crash may tear whatever follows the last marker, so
 // the journal ends at a bad frame there. A bad frame before a marker is ErrAltered.
 func (k *Keys) DecryptJournal(data []byte, purpose string) ([]byte, error) {
-	key, err := k.openHeader(data, purpose)
+	key, err := k.authenticateHeader(data, purpose)
 	if err != nil {
 		return nil, err
 	}

@@ -5,14 +5,16 @@ import (
 	"sync"
 )
 
-// PlaintextSize returns the size of the plaintext in a stream of size bytes.
-func PlaintextSize(size int64) int64 {
-	body := max(0, size-int64(HeaderSize)-markerSize)
-	return body/frameSize*chunkSize + max(0, body%frameSize-markerSize)
+// PlaintextSize returns the size of the plaintext in a stream of streamSize bytes.
+func PlaintextSize(streamSize int64) int64 {
+	bodySize := max(0, streamSize-int64(HeaderSize)-markerSize)
+	return bodySize/fullFrameSize*maxFramePlaintext + max(0, bodySize%fullFrameSize-markerSize)
 }
 
 // FrameOffset returns the offset in a stream of the frame that contains the given plaintext offset.
-func FrameOffset(offset int64) int64 { return int64(HeaderSize) + offset/chunkSize*frameSize }
+func FrameOffset(plaintextOffset int64) int64 {
+	return int64(HeaderSize) + plaintextOffset/maxFramePlaintext*fullFrameSize
+}
 
 // NewReaderAt returns a reader that decrypts a stream of size bytes at any offset. It authenticates
 // the header and the size immediately, and each frame when it is read. ReadAt is safe for
@@ -24,7 +26,7 @@ func (k *Keys) NewReaderAt(r io.ReaderAt, size int64, purpose string) (*io.Secti
 	}
 
 	readerAt := &decryptingReaderAt{src: r, markerOffset: size - markerSize}
-	if readerAt.key, err = k.openHeader(b, purpose); err != nil {
+	if readerAt.key, err = k.authenticateHeader(b, purpose); err != nil {
 		return nil, err
 	}
 
@@ -45,7 +47,7 @@ type decryptingReaderAt struct {
 	markerOffset int64
 }
 
-type frameBuffer [16 * frameSize]byte
+type frameBuffer [16 * fullFrameSize]byte
 
 var frameBufferPool = sync.Pool{New: func() any { return new(frameBuffer) }}
 
@@ -69,12 +71,12 @@ func (a *decryptingReaderAt) ReadAt(b []byte, offset int64) (total int, err erro
 
 	var pendingFrames []byte
 	frameOffset := FrameOffset(offset)
-	skip := int(offset % chunkSize)
+	skipBytes := int(offset % maxFramePlaintext)
 	for total < len(b) {
 		if len(pendingFrames) == 0 {
-			frameCount := int64(skip+len(b)-total+chunkSize-1) / chunkSize
+			frameCount := int64(skipBytes+len(b)-total+maxFramePlaintext-1) / maxFramePlaintext
 			if pendingFrames, err = a.readFull(
-				buf[:min(frameCount*frameSize, int64(len(buf)), a.markerOffset-frameOffset)],
+				buf[:min(frameCount*fullFrameSize, int64(len(buf)), a.markerOffset-frameOffset)],
 				frameOffset,
 			); err != nil {
 				return total, err
@@ -83,14 +85,14 @@ func (a *decryptingReaderAt) ReadAt(b []byte, offset int64) (total int, err erro
 
 		frame := firstFrame(pendingFrames)
 		plaintext, err := a.key.decryptFrame(frame, frameOffset)
-		if err != nil || len(frame) != min(frameSize, len(pendingFrames)) {
+		if err != nil || len(frame) != min(fullFrameSize, len(pendingFrames)) {
 			return total, alteredError(frameOffset)
 		}
 
-		total += copy(b[total:], plaintext[skip:])
+		total += copy(b[total:], plaintext[skipBytes:])
 		pendingFrames = pendingFrames[len(frame):]
-		frameOffset += frameSize
-		skip = 0
+		frameOffset += fullFrameSize
+		skipBytes = 0
 	}
 
 	return total, nil

@@ -7,17 +7,17 @@ import (
 	"slices"
 )
 
-// writeSize is how many bytes a Writer collects for one write.
-const writeSize = 64 << 10
+// ioBufferSize is how many bytes a Writer collects for one write.
+const ioBufferSize = 64 << 10
 
 // A Writer encrypts one file. The first error is sticky. It is not safe for concurrent use.
 type Writer struct {
-	w             io.Writer
-	key           fileKey
-	partialChunk  []byte // plaintext of less than a frame
-	pendingFrames []byte // frames that w has not received
-	bytesWritten  int64
-	err           error
+	w                io.Writer
+	key              fileKey
+	pendingPlaintext []byte // too little to fill a frame
+	pendingFrames    []byte // frames that w has not received
+	bytesWritten     int64
+	err              error
 }
 
 // NewWriter starts a file. Its reader must name the same purpose. Write and Close make a stream,
@@ -31,15 +31,15 @@ func (k *Keys) NewWriter(w io.Writer, purpose string) *Writer {
 // Write implements io.Writer.
 func (w *Writer) Write(b []byte) (total int, _ error) {
 	for total < len(b) && w.err == nil {
-		part := b[total:min(len(b), total+chunkSize-len(w.partialChunk))]
+		part := b[total:min(len(b), total+maxFramePlaintext-len(w.pendingPlaintext))]
 		total += len(part)
-		if len(part) == chunkSize {
+		if len(part) == maxFramePlaintext {
 			w.appendFrame(part)
-		} else if w.partialChunk = append(w.partialChunk, part...); len(w.partialChunk) == chunkSize {
+		} else if w.pendingPlaintext = append(w.pendingPlaintext, part...); len(w.pendingPlaintext) == maxFramePlaintext {
 			w.endFrame()
 		}
 
-		if len(w.pendingFrames) >= writeSize {
+		if len(w.pendingFrames) >= ioBufferSize {
 			w.writePending()
 		}
 	}
@@ -56,9 +56,9 @@ func (w *Writer) appendFrame(plaintext []byte) {
 }
 
 func (w *Writer) endFrame() {
-	if len(w.partialChunk) > 0 {
-		w.appendFrame(w.partialChunk)
-		w.partialChunk = w.partialChunk[:0]
+	if len(w.pendingPlaintext) > 0 {
+		w.appendFrame(w.pendingPlaintext)
+		w.pendingPlaintext = w.pendingPlaintext[:0]
 	}
 }
 
@@ -98,7 +98,7 @@ func (k *Keys) Encrypt(plaintext []byte, purpose string) []byte {
 		return plaintext
 	}
 
-	out := bytes.NewBuffer(make([]byte, 0, HeaderSize+len(plaintext)+(len(plaintext)/chunkSize+2)*markerSize))
+	out := bytes.NewBuffer(make([]byte, 0, HeaderSize+len(plaintext)+(len(plaintext)/maxFramePlaintext+2)*markerSize))
 	w := k.NewWriter(out, purpose)
 	_, _ = w.Write(plaintext) // a Buffer never fails
 	_ = w.Close()
