@@ -3,7 +3,7 @@ package draw
 // readCFFGlyphs returns the number of glyphs in a CFF font and, if it is CID-keyed, the glyph of
 // each CID. Package sfnt provides neither. The format is in Adobe's Technical Note 5176. Bytes
 // beyond the end read as nothing, so a broken font gives wrong numbers, which sfnt refuses.
-func readCFFGlyphs(data []byte) (count int, glyphByCID map[int]int) {
+func readCFFGlyphs(data []byte) (glyphCount int, glyphByCID map[int]int) {
 	readInt := func(offset, size int) (v int) {
 		for i := offset; i < offset+min(size, 4) && i >= 0 && i < len(data); i++ {
 			v = v<<8 | int(data[i])
@@ -12,20 +12,20 @@ func readCFFGlyphs(data []byte) (count int, glyphByCID map[int]int) {
 		return v
 	}
 
-	indexData := func(offset int) (start, end int) { // returns the range of the data of all entries in an INDEX
-		count := readInt(offset, 2)
+	indexDataRange := func(offset int) (start, end int) { // returns the range of the data of all entries in an INDEX
+		entryCount := readInt(offset, 2)
 		offsetSize := readInt(offset+2, 1)
-		start = offset + 3 + (count+1)*offsetSize
+		start = offset + 3 + (entryCount+1)*offsetSize
 		return start, start - 1 + readInt(start-offsetSize, offsetSize)
 	}
 
-	_, namesEnd := indexData(int(data[2]))
-	pos, end := indexData(namesEnd)
+	_, namesEnd := indexDataRange(int(data[2]))
+	pos, end := indexDataRange(namesEnd)
 	charsetOffset := 0
 	for operand := 0; pos < min(end, len(data)); pos++ {
 		switch c := readInt(pos, 1); {
 		case c == 17: // CharStrings
-			count = readInt(operand, 2)
+			glyphCount = readInt(operand, 2)
 		case c == 15: // charset
 			charsetOffset = operand
 		case c == 12:
@@ -49,11 +49,11 @@ func readCFFGlyphs(data []byte) (count int, glyphByCID map[int]int) {
 	}
 
 	charsetFormat := readInt(charsetOffset, 1) // also the size of a range's length
-	for glyph, pos := 1, charsetOffset+1; glyphByCID != nil && glyph < count; pos += 2 + charsetFormat {
-		for i := 0; i <= readInt(pos+2, charsetFormat) && glyph < count; i, glyph = i+1, glyph+1 {
+	for glyph, pos := 1, charsetOffset+1; glyphByCID != nil && glyph < glyphCount; pos += 2 + charsetFormat {
+		for i := 0; i <= readInt(pos+2, charsetFormat) && glyph < glyphCount; i, glyph = i+1, glyph+1 {
 			glyphByCID[readInt(pos, 2)+i] = glyph
 		}
 	}
 
-	return count, glyphByCID
+	return glyphCount, glyphByCID
 }

@@ -19,19 +19,19 @@ var ErrNotJudged = errors.New("no verdict has found a listed issuer's signature 
 
 // A Document is the signed part of an OFD file. It is not safe for concurrent use.
 type Document struct {
-	files  *ofd.View
-	budget *budget.Budget
-	root   *node
-	pages  []*node
-	stamps []*stamp
+	view     *ofd.View
+	budget   *budget.Budget
+	root     *xmlNode
+	pageRefs []*xmlNode
+	stamps   []*stamp
 
-	sharedResources resources         // available to all pages
-	xmlTrees        map[string]*node  // by path; nil if unreadable
-	fonts           map[string]*font  // by path; nil if unreadable
-	images          map[string]*Image // by path; nil if unreadable
+	sharedResources resources           // available to all pages
+	xmlTrees        map[string]*xmlNode // by path; nil if unreadable
+	fonts           map[string]*font    // by path; nil if unreadable
+	images          map[string]*Image   // by path; nil if unreadable
 }
 
-type resources map[resourceID]*node
+type resources map[resourceID]*xmlNode
 
 // A resourceID names a resource or template by its element's name and its ID.
 type resourceID struct{ kind, id string }
@@ -103,32 +103,32 @@ func sealsPassed(v *verdict.Verdict) (issuerSealsOK, otherSealsOK bool) {
 }
 
 func openSigned(c *credential.Credential, b *budget.Budget) (*Document, error) {
-	files, err := ofd.SignedView(c)
+	view, err := ofd.SignedView(c)
 	if err != nil {
 		return nil, err
 	}
 
-	return newDocument(files, b)
+	return newDocument(view, b)
 }
 
-func newDocument(files *ofd.View, b *budget.Budget) (*Document, error) {
+func newDocument(view *ofd.View, b *budget.Budget) (*Document, error) {
 	doc := &Document{
-		files:           files,
+		view:            view,
 		budget:          b,
 		sharedResources: resources{},
-		xmlTrees:        map[string]*node{},
+		xmlTrees:        map[string]*xmlNode{},
 		fonts:           map[string]*font{},
 		images:          map[string]*Image{},
 	}
-	for _, s := range files.Stamps {
+	for _, s := range view.Stamps {
 		doc.stamps = append(
 			doc.stamps,
 			&stamp{Stamp: s, annotations: parseXML("", s.XML, b).findAll("SignedInfo", "StampAnnot")},
 		)
 	}
 
-	doc.root = doc.loadXML(&node{}, files.Root)
-	doc.pages = doc.root.findAll("Pages", "Page")
+	doc.root = doc.loadXML(&xmlNode{}, view.Root)
+	doc.pageRefs = doc.root.findAll("Pages", "Page")
 	for _, n := range doc.root.findAll("CommonData", "*") {
 		switch n.name {
 		case "PublicRes", "DocumentRes":
@@ -142,7 +142,7 @@ func newDocument(files *ofd.View, b *budget.Budget) (*Document, error) {
 		return nil, err
 	}
 
-	if len(doc.pages) == 0 {
+	if len(doc.pageRefs) == 0 {
 		return nil, trust.Refuse(trust.Malformed, "the root of the document is unreadable or names no page")
 	}
 
@@ -150,16 +150,16 @@ func newDocument(files *ofd.View, b *budget.Budget) (*Document, error) {
 }
 
 // PageCount returns the number of pages, which is at least 1.
-func (d *Document) PageCount() int { return len(d.pages) }
+func (d *Document) PageCount() int { return len(d.pageRefs) }
 
 // loadXML returns the root element of the XML file that ref names, or nil. ref is resolved against
 // the file that contains referrer.
-func (d *Document) loadXML(referrer *node, ref string) *node {
+func (d *Document) loadXML(referrer *xmlNode, ref string) *xmlNode {
 	if referrer == nil || d.budget.Charge(1, budget.CostPerLookup) != nil {
 		return nil
 	}
 
-	file, data := d.files.File(referrer.file, ref)
+	file, data := d.view.File(referrer.file, ref)
 	if _, seen := d.xmlTrees[file]; !seen && file != "" {
 		d.xmlTrees[file] = parseXML(file, data, d.budget)
 	}
@@ -169,14 +169,14 @@ func (d *Document) loadXML(referrer *node, ref string) *node {
 
 // addResources reads a list of resources. A missing list is not an error until an object needs one
 // of its entries.
-func (d *Document) addResources(dst resources, ref *node) {
+func (d *Document) addResources(dst resources, ref *xmlNode) {
 	for _, n := range d.chargeNode(d.loadXML(ref, ref.trimmedText())).findAll("*", "*") {
 		dst[resourceID{n.name, n.attr("ID")}] = n
 	}
 }
 
 // chargeNode charges for reading n once more. It returns nil if the budget is spent.
-func (d *Document) chargeNode(n *node) *node {
+func (d *Document) chargeNode(n *xmlNode) *xmlNode {
 	if n == nil || d.budget.Charge(n.size, 2*budget.CostPerByte) != nil {
 		return nil
 	}
@@ -186,17 +186,17 @@ func (d *Document) chargeNode(n *node) *node {
 
 // resourceFile returns the file that a child of a resource names, or "" and nil. Depending on the
 // vendor, the path is relative to the resource list's BaseLoc or to the list itself.
-func (d *Document) resourceFile(ref *node) (file string, data []byte) {
+func (d *Document) resourceFile(ref *xmlNode) (file string, data []byte) {
 	if ref == nil {
 		return "", nil
 	}
 
 	base := d.xmlTrees[ref.file].attr("BaseLoc")
 	if !strings.HasPrefix(ref.trimmedText(), "/") && d.budget.Charge(len(base), budget.CostPerByte) == nil {
-		if file, data = d.files.File(ref.file, path.Join(base, ref.trimmedText())); file != "" {
+		if file, data = d.view.File(ref.file, path.Join(base, ref.trimmedText())); file != "" {
 			return file, data
 		}
 	}
 
-	return d.files.File(ref.file, ref.trimmedText())
+	return d.view.File(ref.file, ref.trimmedText())
 }

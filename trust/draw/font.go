@@ -18,18 +18,18 @@ var bigEndian = binary.BigEndian
 
 // Limits on one glyph. A Chinese glyph has about a hundred segments in a few hundred bytes.
 const (
-	maxGlyphSegments = 8192
-	maxTrueTypeRead  = 16 << 10  // in bytes; two bytes can produce 256 points
-	maxCFFRead       = 512 << 10 // bytes; the rest of a routine is read again after each call
+	maxGlyphSegments     = 8192
+	maxTrueTypeReadBytes = 16 << 10  // two bytes can produce 256 points
+	maxCFFReadBytes      = 512 << 10 // the rest of a routine is read again after each call
 )
 
 // A meteredReader reads a font file and charges the budget for each read. The parts of a glyph can
 // refer to each other, so that a few bytes take hours to load. Package sfnt does not limit this,
 // but it reads each part again on every use.
 type meteredReader struct {
-	data                     *bytes.Reader
-	budget                   *budget.Budget
-	bytesPerGlyph, bytesLeft int
+	data                        *bytes.Reader
+	budget                      *budget.Budget
+	maxBytesPerGlyph, bytesLeft int
 }
 
 func (m *meteredReader) ReadAt(p []byte, offset int64) (int, error) {
@@ -48,37 +48,37 @@ func (m *meteredReader) ReadAt(p []byte, offset int64) (int, error) {
 // A font is an embedded font.
 type font struct {
 	*sfnt.Font
-	buffer     sfnt.Buffer
-	file       *meteredReader
-	glyphByCID map[int]int // for a CID-keyed CFF font, where a file's glyph numbers are CIDs
-	metrics    []byte      // the full entries of hmtx
-	outlines   map[sfnt.GlyphIndex]Path
+	buffer      sfnt.Buffer
+	reader      *meteredReader
+	glyphByCID  map[int]int // for a CID-keyed CFF font, where a file's glyph numbers are CIDs
+	hmtxEntries []byte      // the full entries of hmtx
+	outlines    map[sfnt.GlyphIndex]Path
 }
 
-// lookupGlyph returns the glyph with the given number in the file or, if number is negative, the
-// glyph for char. It returns 0 if there is none.
-func (f *font) lookupGlyph(number int, char rune) sfnt.GlyphIndex {
+// lookupGlyph returns the font's index of the glyph that the OFD file calls declaredGlyphID or, if
+// that ID is negative, of the glyph for char. It returns 0 if there is none.
+func (f *font) lookupGlyph(declaredGlyphID int, char rune) sfnt.GlyphIndex {
 	switch {
-	case f == nil || number > 0xffff:
+	case f == nil || declaredGlyphID > 0xffff:
 		return 0
-	case number < 0:
-		f.file.bytesLeft = f.file.bytesPerGlyph
+	case declaredGlyphID < 0:
+		f.reader.bytesLeft = f.reader.maxBytesPerGlyph
 		index, _ := f.GlyphIndex(&f.buffer, char)
 		return index
 	case f.glyphByCID != nil:
-		return sfnt.GlyphIndex(f.glyphByCID[number])
+		return sfnt.GlyphIndex(f.glyphByCID[declaredGlyphID])
 	}
 
-	return sfnt.GlyphIndex(number)
+	return sfnt.GlyphIndex(declaredGlyphID)
 }
 
 // advance returns the width of a glyph in ems, or 0 if the font does not say.
 func (f *font) advance(index sfnt.GlyphIndex) float64 {
-	if len(f.metrics) < 4 {
+	if len(f.hmtxEntries) < 4 {
 		return 0
 	}
 
-	return float64(bigEndian.Uint16(f.metrics[min(4*int(index), len(f.metrics)&^3-4):])) / float64(f.UnitsPerEm())
+	return float64(bigEndian.Uint16(f.hmtxEntries[min(4*int(index), len(f.hmtxEntries)&^3-4):])) / float64(f.UnitsPerEm())
 }
 
 // outline returns a glyph in ems. It is nil for glyph 0, which stands for a missing character, and
@@ -92,14 +92,14 @@ func (f *font) outline(index sfnt.GlyphIndex) (p Path) {
 		return cachedOutline
 	}
 
-	f.file.bytesLeft = f.file.bytesPerGlyph
+	f.reader.bytesLeft = f.reader.maxBytesPerGlyph
 	unitsPerEm := float64(f.UnitsPerEm())
 	segments, err := f.LoadGlyph(&f.buffer, index, fixed.Int26_6(unitsPerEm), nil)
-	if err != nil && f.file.bytesLeft < 0 { // LoadGlyph may have produced a million points before it was stopped
-		_ = f.file.budget.Charge(1, budget.Second/10) // Page returns the budget's error
+	if err != nil && f.reader.bytesLeft < 0 { // LoadGlyph may have produced a million points before it was stopped
+		_ = f.reader.budget.Charge(1, budget.Second/10) // RenderPage returns the budget's error
 	}
 
-	if f.file.budget.Charge(len(segments), budget.CostPerElement/2) != nil || len(segments) > maxGlyphSegments {
+	if f.reader.budget.Charge(len(segments), budget.CostPerElement/2) != nil || len(segments) > maxGlyphSegments {
 		segments = nil
 	}
 
@@ -138,11 +138,11 @@ func readFont(data []byte, b *budget.Budget) *font {
 		return nil
 	}
 
-	f := &font{file: &meteredReader{budget: b, bytesPerGlyph: maxTrueTypeRead}, outlines: map[sfnt.GlyphIndex]Path{}}
-	tables := readTables(data)
+	f := &font{reader: &meteredReader{budget: b, maxBytesPerGlyph: maxTrueTypeReadBytes}, outlines: map[sfnt.GlyphIndex]Path{}}
+	tables := readSFNTTables(data)
 	if data[0] == 1 { // the version of CFF
-		var count int
-		count, f.glyphByCID = readCFFGlyphs(data)
+		var glyphCount int
+		glyphCount, f.glyphByCID = readCFFGlyphs(data)
 		if b.Charge(len(f.glyphByCID), 5*budget.CostPerByte) != nil {
 			return nil
 		}
@@ -150,7 +150,7 @@ func readFont(data []byte, b *budget.Budget) *font {
 		tables = map[string][]byte{
 			"CFF ": data,
 			"head": newFontTable(54, map[int]int{18: 1000}),
-			"maxp": newFontTable(6, map[int]int{2: 0x5000, 4: count}),
+			"maxp": newFontTable(6, map[int]int{2: 0x5000, 4: glyphCount}),
 		}
 	}
 
@@ -159,13 +159,13 @@ func readFont(data []byte, b *budget.Budget) *font {
 	}
 
 	if tables["CFF "] != nil {
-		f.file.bytesPerGlyph = maxCFFRead
+		f.reader.maxBytesPerGlyph = maxCFFReadBytes
 	}
 
 	hhea := tables["hhea"]
 	hmtx := tables["hmtx"]
 	if len(hhea) >= 36 {
-		f.metrics = hmtx[:min(len(hmtx), 4*int(bigEndian.Uint16(hhea[34:])))]
+		f.hmtxEntries = hmtx[:min(len(hmtx), 4*int(bigEndian.Uint16(hhea[34:])))]
 	}
 
 	tables["hhea"] = newFontTable(36, map[int]int{34: 1})
@@ -178,9 +178,9 @@ func readFont(data []byte, b *budget.Budget) *font {
 	for _, cmap := range [][]byte{tables["cmap"], emptyCmap} {
 		tables["cmap"] = cmap
 		var err error
-		f.file.data = bytes.NewReader(joinTables(tables))
-		f.file.bytesLeft = math.MaxInt
-		if f.Font, err = sfnt.ParseReaderAt(f.file); err == nil {
+		f.reader.data = bytes.NewReader(encodeSFNT(tables))
+		f.reader.bytesLeft = math.MaxInt
+		if f.Font, err = sfnt.ParseReaderAt(f.reader); err == nil {
 			return f
 		}
 	}
@@ -188,8 +188,8 @@ func readFont(data []byte, b *budget.Budget) *font {
 	return nil
 }
 
-// readTables returns the tables of an SFNT file that drawing needs.
-func readTables(data []byte) map[string][]byte {
+// readSFNTTables returns the tables of an SFNT file that drawing needs.
+func readSFNTTables(data []byte) map[string][]byte {
 	tables := map[string][]byte{}
 	for i, entry := 0, data[12:]; i < int(bigEndian.Uint16(data[4:])) && len(entry) >= 16; i, entry = i+1, entry[16:] {
 		tag := string(entry[:4])
@@ -204,8 +204,8 @@ func readTables(data []byte) map[string][]byte {
 	return tables
 }
 
-// joinTables reverses readTables.
-func joinTables(tables map[string][]byte) []byte {
+// encodeSFNT reverses readSFNTTables.
+func encodeSFNT(tables map[string][]byte) []byte {
 	file := newFontTable(12+16*len(tables), map[int]int{0: 1, 4: len(tables)})
 	if tables["CFF "] != nil {
 		copy(file, "OTTO")

@@ -17,7 +17,7 @@ func rotation(radians float64) Matrix {
 	return Matrix{cos, sin, -sin, cos, 0, 0}
 }
 
-func readMatrix(s string, fallback Matrix) Matrix {
+func parseMatrix(s string, fallback Matrix) Matrix {
 	if v := parseNumbers(s, 6); len(v) == 6 {
 		return Matrix(v)
 	}
@@ -46,7 +46,7 @@ func (m Matrix) Then(n Matrix) (product Matrix) {
 // A box is an ST_Box: x, y, width and height.
 type box [4]float64
 
-func readBox(s string) (b box) {
+func parseBox(s string) (b box) {
 	copy(b[:], parseNumbers(s, 4))
 	return b
 }

@@ -76,7 +76,7 @@ func encodePNG(img image.Image) *Image {
 	return &Image{"png", out.Bytes(), img.Bounds().Dx(), img.Bounds().Dy()}
 }
 
-func (r *pageRenderer) drawImageObject(n *node, state drawState) []Element {
+func (r *pageRenderer) drawImageObject(n *xmlNode, state drawState) []Element {
 	if n.attr("ImageMask") != "" || n.find("Border") != nil {
 		r.recordOmission(omissionImageEffect)
 	}

@@ -10,7 +10,7 @@ import (
 // readJBIG2 decodes the one form seen in real files (ITU-T T.88): a page that is a single
 // arithmetic generic region with template 0. It returns nil for anything else.
 func readJBIG2(data []byte, b *budget.Budget) image.Image {
-	// offsets of the two segment headers
+	// These are the offsets of the two segment headers.
 	const (
 		pageOffset   = 13
 		regionOffset = 13 + 11 + 19
@@ -25,42 +25,42 @@ func readJBIG2(data []byte, b *budget.Budget) image.Image {
 	region := data[regionOffset+11:]
 	width := int64(bigEndian.Uint32(region))
 	height := int64(bigEndian.Uint32(region[4:]))
-	size := int64(bigEndian.Uint32(data[regionOffset+7:]))
+	regionSize := int64(bigEndian.Uint32(data[regionOffset+7:]))
 	if !bytes.Equal(region[:8], data[pageOffset+11:][:8]) ||
 		region[17]&^8 != 0 ||
-		size < 26 ||
-		size > int64(len(region)) ||
+		regionSize < 26 ||
+		regionSize > int64(len(region)) ||
 		width > 4096 ||
 		height > 4096 ||
-		len(region) > int(size)+1+2*11 ||
+		len(region) > int(regionSize)+1+2*11 ||
 		b.Charge(int(width*height), 5*budget.CostPerDecodedPixel) != nil {
 		// Only the end-of-page and end-of-file segments may follow.
 		return nil
 	}
 
-	atPixel := func(i int) [2]int { return [2]int{int(int8(region[18+2*i])), int(int8(region[19+2*i]))} }
+	adaptivePixel := func(i int) [2]int { return [2]int{int(int8(region[18+2*i])), int(int8(region[19+2*i]))} }
 	template := [16][2]int{
-		atPixel(
+		adaptivePixel(
 			3,
 		),
 		{-1, -2},
 		{0, -2},
 		{1, -2},
-		atPixel(2),
-		atPixel(1),
+		adaptivePixel(2),
+		adaptivePixel(1),
 		{-2, -1},
 		{-1, -1},
 		{0, -1},
 		{1, -1},
 		{2, -1},
-		atPixel(0),
+		adaptivePixel(0),
 		{-4, 0},
 		{-3, 0},
 		{-2, 0},
 		{-1, 0},
 	}
 	img := image.NewGray(image.Rect(0, 0, int(width), int(height)))
-	decoder := newMQDecoder(region[26:size])
+	decoder := newMQDecoder(region[26:regionSize])
 	repeatRow := 0
 	for y := range int(height) {
 		if region[17] == 8 {
@@ -89,7 +89,7 @@ func readJBIG2(data []byte, b *budget.Budget) image.Image {
 	return img
 }
 
-// A mqDecoder is the MQ decoder of T.88, annex E.
+// An mqDecoder is the MQ decoder of T.88, annex E.
 type mqDecoder struct {
 	data             []byte
 	a, c             uint32

@@ -10,20 +10,20 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 )
 
-// A node is an XML element. Its methods accept nil.
-type node struct {
+// An xmlNode is an XML element. Its methods accept nil.
+type xmlNode struct {
 	name, text string
 	file       string // path in the package
 	attrs      []xml.Attr
-	children   []*node
+	children   []*xmlNode
 	size       int // approximate size in bytes, including descendants; charged on each use
 }
 
 // parseXML returns the root element of a file, or nil.
-func parseXML(file string, data []byte, b *budget.Budget) *node {
-	stack := []*node{{}}
+func parseXML(file string, data []byte, b *budget.Budget) *xmlNode {
+	stack := []*xmlNode{{}}
 	err := ofd.ScanPage(data, b, func(name string, attrs []xml.Attr) {
-		n := &node{name: name, file: file, attrs: attrs, size: 16}
+		n := &xmlNode{name: name, file: file, attrs: attrs, size: 16}
 		for _, a := range attrs {
 			n.size += 16 + len(a.Value)
 		}
@@ -45,7 +45,7 @@ func parseXML(file string, data []byte, b *budget.Budget) *node {
 	return stack[0].children[0]
 }
 
-func (n *node) attr(name string) string {
+func (n *xmlNode) attr(name string) string {
 	if n == nil {
 		return ""
 	}
@@ -60,7 +60,7 @@ func (n *node) attr(name string) string {
 }
 
 // boolAttr returns an attribute of type xs:boolean.
-func (n *node) boolAttr(name string, fallback bool) bool {
+func (n *xmlNode) boolAttr(name string, fallback bool) bool {
 	if v, err := strconv.ParseBool(n.attr(name)); err == nil {
 		return v
 	}
@@ -69,13 +69,13 @@ func (n *node) boolAttr(name string, fallback bool) bool {
 }
 
 // findAll returns the descendants along a path of names; "*" is any name.
-func (n *node) findAll(names ...string) (matches []*node) {
+func (n *xmlNode) findAll(names ...string) (matches []*xmlNode) {
 	if n == nil {
 		return nil
 	}
 
 	if len(names) == 0 {
-		return []*node{n}
+		return []*xmlNode{n}
 	}
 
 	for _, child := range n.children {
@@ -88,7 +88,7 @@ func (n *node) findAll(names ...string) (matches []*node) {
 }
 
 // find returns the first result of findAll, or nil.
-func (n *node) find(names ...string) *node {
+func (n *xmlNode) find(names ...string) *xmlNode {
 	if matches := n.findAll(names...); len(matches) > 0 {
 		return matches[0]
 	}
@@ -96,7 +96,7 @@ func (n *node) find(names ...string) *node {
 	return nil
 }
 
-func (n *node) trimmedText() string {
+func (n *xmlNode) trimmedText() string {
 	if n == nil {
 		return ""
 	}
@@ -105,7 +105,7 @@ func (n *node) trimmedText() string {
 }
 
 // firstAttr returns an attribute of the first node that has it.
-func firstAttr(name string, chain ...*node) string {
+func firstAttr(name string, chain ...*xmlNode) string {
 	for _, n := range chain {
 		if v := n.attr(name); v != "" {
 			return v
@@ -159,6 +159,6 @@ func parseNumbers(s string, limit int) (list []float64) {
 }
 
 // opacity returns the attribute Alpha, from 0 to 1.
-func (n *node) opacity() float64 { return clampUnit(parseNumber(n.attr("Alpha"), 255) / 255) }
+func (n *xmlNode) opacity() float64 { return clampUnit(parseNumber(n.attr("Alpha"), 255) / 255) }
 
 func clampUnit(v float64) float64 { return min(1, max(0, v)) }

@@ -7,11 +7,11 @@ import (
 
 // A drawState is the state that an object inherits from the objects that enclose it.
 type drawState struct {
-	matrix    Matrix  // maps the object's coordinates to the page
-	alpha     float64 // from 0 to 1
-	params    []*node // drawing parameters, nearest first
-	depth     int
-	inPattern bool // the object is in a pattern cell, which may extend beyond the page
+	matrix     Matrix     // maps the object's coordinates to the page
+	alpha      float64    // from 0 to 1
+	drawParams []*xmlNode // nearest first
+	depth      int
+	inPattern  bool // the object is in a pattern cell, which may extend beyond the page
 }
 
 func (s drawState) withTransform(m Matrix) drawState {
@@ -19,8 +19,8 @@ func (s drawState) withTransform(m Matrix) drawState {
 	return s
 }
 
-// paramChain returns the chain of drawing parameters that n names, nearest first.
-func (r *pageRenderer) paramChain(n *node) (chain []*node) {
+// drawParamChain returns the chain of drawing parameters that n names, nearest first.
+func (r *pageRenderer) drawParamChain(n *xmlNode) (chain []*xmlNode) {
 	for id := n.attr("DrawParam"); id != "" && len(chain) < maxNesting; {
 		p := r.resource("DrawParam", id)
 		if p == nil {
@@ -36,7 +36,7 @@ func (r *pageRenderer) paramChain(n *node) (chain []*node) {
 
 // drawBlock draws the objects of a layer, page block, appearance, composite object or cell. The
 // caller has charged for reading it.
-func (r *pageRenderer) drawBlock(block *node, state drawState) (elements []Element) {
+func (r *pageRenderer) drawBlock(block *xmlNode, state drawState) (elements []Element) {
 	state.depth++
 	if state.depth > maxNesting {
 		r.isTooDeep = true
@@ -58,12 +58,12 @@ func (r *pageRenderer) drawBlock(block *node, state drawState) (elements []Eleme
 }
 
 // drawObject draws a graphic unit (GB/T 33190, 8.5).
-func (r *pageRenderer) drawObject(n *node, parentState drawState) (elements []Element) {
-	boundary := readBox(n.attr("Boundary"))
+func (r *pageRenderer) drawObject(n *xmlNode, parentState drawState) (elements []Element) {
+	boundary := parseBox(n.attr("Boundary"))
 	originState := parentState.withTransform(boundary.originMatrix())
 	originState.alpha *= n.opacity()
-	originState.params = slices.Concat(r.paramChain(n), parentState.params)
-	state := originState.withTransform(readMatrix(n.attr("CTM"), identity))
+	originState.drawParams = slices.Concat(r.drawParamChain(n), parentState.drawParams)
+	state := originState.withTransform(parseMatrix(n.attr("CTM"), identity))
 	switch n.name {
 	case "PathObject":
 		elements = r.drawShape(n, state)
@@ -72,7 +72,7 @@ func (r *pageRenderer) drawObject(n *node, parentState drawState) (elements []El
 	case "ImageObject":
 		elements = r.drawImageObject(
 			n,
-			originState.withTransform(readMatrix(n.attr("CTM"), scaling(boundary[2], boundary[3]))),
+			originState.withTransform(parseMatrix(n.attr("CTM"), scaling(boundary[2], boundary[3]))),
 		)
 	case "CompositeObject":
 		content := r.resource("CompositeGraphicUnit", n.attr("ResourceID")).find("Content")
@@ -140,7 +140,7 @@ func (r *pageRenderer) clipToBoundary(elements []Element, boundary box, m Matrix
 func scaleFactor(m Matrix) float64 { return max(1e-9, math.Hypot(m[0], m[1]), math.Hypot(m[2], m[3])) }
 
 // applyClips limits elements to the intersection of clips. Each clip is the union of its areas.
-func (r *pageRenderer) applyClips(elements []Element, clips []*node, m Matrix) []Element {
+func (r *pageRenderer) applyClips(elements []Element, clips []*xmlNode, m Matrix) []Element {
 	if len(clips) > maxNesting {
 		r.isTooDeep = true
 	}
@@ -157,10 +157,10 @@ func (r *pageRenderer) applyClips(elements []Element, clips []*node, m Matrix) [
 				r.recordOmission(omissionTextClip)
 			}
 
-			areaMatrix := readMatrix(
+			areaMatrix := parseMatrix(
 				pathNode.attr("CTM"),
 				identity,
-			).Then(readBox(pathNode.attr("Boundary")).originMatrix()).Then(readMatrix(area.attr("CTM"), identity))
+			).Then(parseBox(pathNode.attr("Boundary")).originMatrix()).Then(parseMatrix(area.attr("CTM"), identity))
 			group.Clip = append(group.Clip, r.readPath(pathNode).Transform(areaMatrix.Then(m))...)
 			group.EvenOdd = pathNode.attr("Rule") == "Even-Odd"
 		}
@@ -173,7 +173,7 @@ func (r *pageRenderer) applyClips(elements []Element, clips []*node, m Matrix) [
 	return elements
 }
 
-func (r *pageRenderer) drawShape(n *node, state drawState) (elements []Element) {
+func (r *pageRenderer) drawShape(n *xmlNode, state drawState) (elements []Element) {
 	shape := &Shape{Matrix: state.matrix, Path: r.readPath(n)}
 	if len(shape.Path) == 0 {
 		return nil
@@ -182,10 +182,10 @@ func (r *pageRenderer) drawShape(n *node, state drawState) (elements []Element) 
 	style := r.resolveStyle(n, state)
 	shape.Paint = style.basePaint()
 	if n.boolAttr("Stroke", true) {
-		shape.Paint.Stroke = r.solidColor(style.child("StrokeColor"), black, state)
+		shape.Paint.Stroke = r.solidColor(style.findChild("StrokeColor"), black, state)
 	}
 
-	fill := style.child("FillColor")
+	fill := style.findChild("FillColor")
 	if n.boolAttr("Fill", false) {
 		if elements = r.drawShading(fill, shape.Path.extent(identity), state); elements == nil {
 			shape.Paint.Fill = r.solidColor(fill, Color{}, state)

@@ -16,7 +16,7 @@ const (
 	maxElements   = 30_000   // objects, clips and glyphs
 	maxSegments   = 300_000  // summed over all paths and glyphs
 	maxNesting    = 16       // depth of blocks, composite objects and patterns; also limits an object's clips
-	maxSide       = 5000     // millimetres
+	maxPageSideMM = 5000
 )
 
 // A pageRenderer holds the state of drawing one page.
@@ -27,7 +27,7 @@ type pageRenderer struct {
 }
 
 // resource returns the resource or template with this ID, or nil.
-func (r *pageRenderer) resource(kind, id string) *node {
+func (r *pageRenderer) resource(kind, id string) *xmlNode {
 	return r.chargeNode(cmp.Or(r.pageResources[resourceID{kind, id}], r.sharedResources[resourceID{kind, id}]))
 }
 
@@ -63,12 +63,12 @@ func (r *pageRenderer) chargeSegments(n int) bool {
 	return !r.isTooLarge() && r.budget.Charge(n, budget.CostPerElement) == nil
 }
 
-// RenderPage draws page n, counted from 1. The error is a budget error or a trust.Refusal: TooLarge
-// beyond the limits of a page, Malformed if there is no such page or it has no size, and Incomplete
-// if its file is missing, unsigned or unreadable.
-func (d *Document) RenderPage(n int) (*Page, error) {
-	if n < 1 || n > len(d.pages) {
-		return nil, trust.Refuse(trust.Malformed, "invalid page number %d, must be 1 to %d", n, len(d.pages))
+// RenderPage draws the page with the given number, counted from 1. The error is a budget error or a
+// trust.Refusal: TooLarge beyond the limits of a page, Malformed if there is no such page or it has
+// no size, and Incomplete if its file is missing, unsigned or unreadable.
+func (d *Document) RenderPage(pageNumber int) (*Page, error) {
+	if pageNumber < 1 || pageNumber > len(d.pageRefs) {
+		return nil, trust.Refuse(trust.Malformed, "invalid page number %d, must be 1 to %d", pageNumber, len(d.pageRefs))
 	}
 
 	renderer := &pageRenderer{
@@ -76,8 +76,8 @@ func (d *Document) RenderPage(n int) (*Page, error) {
 		&pageTotals{omissions: map[Omission]bool{}, seenImages: map[*Image]bool{}},
 		resources{},
 	}
-	entry := d.pages[n-1]
-	content, area, err := renderer.loadPage(entry)
+	pageRef := d.pageRefs[pageNumber-1]
+	content, area, err := renderer.loadPage(pageRef)
 	if err != nil {
 		if budgetErr := d.budget.Err(); budgetErr != nil {
 			return nil, budgetErr
@@ -87,7 +87,7 @@ func (d *Document) RenderPage(n int) (*Page, error) {
 	}
 
 	renderer.pageBounds = extent{0, 0, area[2], area[3]}
-	elements := renderer.drawPage(entry, content, drawState{matrix: translation(-area[0], -area[1]), alpha: 1})
+	elements := renderer.drawPage(pageRef, content, drawState{matrix: translation(-area[0], -area[1]), alpha: 1})
 	if err := d.budget.Err(); err != nil {
 		return nil, err
 	}
@@ -96,15 +96,15 @@ func (d *Document) RenderPage(n int) (*Page, error) {
 		return nil, trust.Refuse(
 			trust.TooLarge,
 			"page %d has more than %d elements, %d segments, %d pixels, %d bytes of images or %d levels of nesting",
-			n, maxElements, maxSegments, MaxPixels, maxImageBytes, maxNesting,
+			pageNumber, maxElements, maxSegments, MaxPixels, maxImageBytes, maxNesting,
 		)
 	}
 
-	if d.files.IsPartial {
+	if d.view.IsPartial {
 		renderer.recordOmission(omissionUnsignedPart)
 	}
 
-	if d.files.HasLaterSignatures {
+	if d.view.HasLaterSignatures {
 		renderer.recordOmission(omissionLaterSignature)
 	}
 
@@ -116,27 +116,27 @@ func (d *Document) RenderPage(n int) (*Page, error) {
 }
 
 // loadPage returns the content and the physical box of the page that an entry of the root names.
-func (r *pageRenderer) loadPage(entry *node) (content *node, area box, err error) {
-	if content = r.chargeNode(r.loadXML(entry, entry.attr("BaseLoc"))); content == nil {
+func (r *pageRenderer) loadPage(pageRef *xmlNode) (content *xmlNode, area box, err error) {
+	if content = r.chargeNode(r.loadXML(pageRef, pageRef.attr("BaseLoc"))); content == nil {
 		return nil, area, trust.Refuse(trust.Incomplete, "the page is missing, unsigned or unreadable")
 	}
 
-	if area = readBox(content.find("Area", "PhysicalBox").trimmedText()); area.isEmpty() {
-		area = readBox(r.chargeNode(r.root).find("CommonData", "PageArea", "PhysicalBox").trimmedText())
+	if area = parseBox(content.find("Area", "PhysicalBox").trimmedText()); area.isEmpty() {
+		area = parseBox(r.chargeNode(r.root).find("CommonData", "PageArea", "PhysicalBox").trimmedText())
 	}
 
-	if min(area[2], area[3]) < 1 || max(area[2], area[3]) > maxSide {
+	if min(area[2], area[3]) < 1 || max(area[2], area[3]) > maxPageSideMM {
 		return nil, area, trust.Refuse(
 			trust.Malformed,
 			"the page's width and height must be between 1 and %d mm",
-			maxSide,
+			maxPageSideMM,
 		)
 	}
 
 	return content, area, nil
 }
 
-func (r *pageRenderer) drawPage(entry, content *node, state drawState) []Element {
+func (r *pageRenderer) drawPage(pageRef, content *xmlNode, state drawState) []Element {
 	for _, ref := range content.findAll("PageRes") {
 		r.addResources(r.pageResources, ref)
 	}
@@ -146,12 +146,12 @@ func (r *pageRenderer) drawPage(entry, content *node, state drawState) []Element
 		r.drawLayers(content, state),
 		r.drawTemplates(content, true, state),
 	)
-	return slices.Concat(elements, r.drawAnnotations(entry.attr("ID"), state), r.drawSeals(entry.attr("ID"), state))
+	return slices.Concat(elements, r.drawAnnotations(pageRef.attr("ID"), state), r.drawSeals(pageRef.attr("ID"), state))
 }
 
 // drawTemplates draws the templates behind the page's own layers or, if foreground is set, those in
 // front of them. A template cannot use another template (GB/T 33190, 7.7).
-func (r *pageRenderer) drawTemplates(page *node, foreground bool, state drawState) (elements []Element) {
+func (r *pageRenderer) drawTemplates(page *xmlNode, foreground bool, state drawState) (elements []Element) {
 	for _, templateRef := range page.findAll("Template") {
 		template := r.resource("TemplatePage", templateRef.attr("TemplateID"))
 		if (firstAttr("ZOrder", templateRef, template) == "Foreground") != foreground || !r.chargeElement() {
@@ -175,12 +175,12 @@ func (r *pageRenderer) drawTemplates(page *node, foreground bool, state drawStat
 
 var layerRanks = map[string]int{"Background": -1, "Foreground": 1}
 
-func (r *pageRenderer) drawLayers(page *node, state drawState) (elements []Element) {
+func (r *pageRenderer) drawLayers(page *xmlNode, state drawState) (elements []Element) {
 	layers := page.findAll("Content", "Layer")
 	for rank := -1; rank <= 1; rank++ {
 		for _, l := range layers {
 			if layerRanks[l.attr("Type")] == rank && r.chargeElement() {
-				state.params = r.paramChain(l)
+				state.drawParams = r.drawParamChain(l)
 				elements = append(elements, r.drawBlock(l, state)...)
 			}
 		}
@@ -191,28 +191,28 @@ func (r *pageRenderer) drawLayers(page *node, state drawState) (elements []Eleme
 
 func (r *pageRenderer) drawAnnotations(pageID string, state drawState) (elements []Element) {
 	ref := r.chargeNode(r.root).find("Annotations")
-	index := r.chargeNode(r.loadXML(ref, ref.trimmedText()))
-	if index == nil && ref.trimmedText() != "" {
+	annotationIndex := r.chargeNode(r.loadXML(ref, ref.trimmedText()))
+	if annotationIndex == nil && ref.trimmedText() != "" {
 		r.recordOmission(omissionMissingPart)
 	}
 
-	for _, p := range index.findAll("Page") {
-		if p.attr("PageID") != pageID || !r.chargeElement() {
+	for _, pageEntry := range annotationIndex.findAll("Page") {
+		if pageEntry.attr("PageID") != pageID || !r.chargeElement() {
 			continue
 		}
 
-		list := r.chargeNode(r.loadXML(p, p.find("FileLoc").trimmedText()))
-		if list == nil {
+		pageAnnotations := r.chargeNode(r.loadXML(pageEntry, pageEntry.find("FileLoc").trimmedText()))
+		if pageAnnotations == nil {
 			r.recordOmission(omissionMissingPart)
 		}
 
-		for _, a := range list.findAll("Annot") {
-			if appearance := a.find("Appearance"); appearance != nil && a.boolAttr("Visible", true) {
+		for _, annot := range pageAnnotations.findAll("Annot") {
+			if appearance := annot.find("Appearance"); appearance != nil && annot.boolAttr("Visible", true) {
 				elements = append(
 					elements,
 					r.drawBlock(
 						appearance,
-						state.withTransform(readBox(appearance.attr("Boundary")).originMatrix()),
+						state.withTransform(parseBox(appearance.attr("Boundary")).originMatrix()),
 					)...)
 			}
 		}

@@ -7,19 +7,19 @@ import (
 
 var black = Color{A: 1}
 
-// A style is an object and its drawing parameters, nearest first.
-type style []*node
+// A styleChain is an object and its drawing parameters, nearest first.
+type styleChain []*xmlNode
 
-func (r *pageRenderer) resolveStyle(n *node, state drawState) style {
-	s := style{n}
-	for _, p := range state.params {
+func (r *pageRenderer) resolveStyle(n *xmlNode, state drawState) styleChain {
+	s := styleChain{n}
+	for _, p := range state.drawParams {
 		s = append(s, r.chargeNode(p))
 	}
 
 	return s
 }
 
-func (s style) child(name string) *node {
+func (s styleChain) findChild(name string) *xmlNode {
 	for _, n := range s {
 		if c := n.find(name); c != nil {
 			return c
@@ -30,7 +30,7 @@ func (s style) child(name string) *node {
 }
 
 // basePaint returns a Paint without colours. The defaults are those of GB/T 33190, 8.2.
-func (s style) basePaint() Paint {
+func (s styleChain) basePaint() Paint {
 	p := Paint{
 		EvenOdd:     s[0].attr("Rule") == "Even-Odd",
 		StrokeWidth: max(0, parseNumber(firstAttr("LineWidth", s...), 0.353)),
@@ -51,7 +51,7 @@ func (s style) basePaint() Paint {
 
 // solidColor returns a single colour for a CT_Color, which may be nil. For a gradient, it returns
 // the colour at the midpoint.
-func (r *pageRenderer) solidColor(colorNode *node, fallback Color, state drawState) Color {
+func (r *pageRenderer) solidColor(colorNode *xmlNode, fallback Color, state drawState) Color {
 	color := fallback
 	if colorNode != nil {
 		color = r.readColor(colorNode, fallback)
@@ -71,11 +71,11 @@ func (r *pageRenderer) solidColor(colorNode *node, fallback Color, state drawSta
 
 // readColor reads the value of a CT_Color, or its entry in a palette. The number of components
 // tells grey, RGB and CMYK apart.
-func (r *pageRenderer) readColor(colorNode *node, fallback Color) Color {
+func (r *pageRenderer) readColor(colorNode *xmlNode, fallback Color) Color {
 	value := colorNode.attr("Value")
-	space := r.resource("ColorSpace", colorNode.attr("ColorSpace"))
+	colorSpace := r.resource("ColorSpace", colorNode.attr("ColorSpace"))
 	if index := colorNode.attr("Index"); value == "" && index != "" {
-		palette := space.findAll("Palette", "CV")
+		palette := colorSpace.findAll("Palette", "CV")
 		i := int(parseNumber(index, -1))
 		if i >= 0 && i < len(palette) {
 			value = palette[i].trimmedText()
@@ -83,7 +83,7 @@ func (r *pageRenderer) readColor(colorNode *node, fallback Color) Color {
 	}
 
 	v := parseNumbers(value, 4)
-	maxComponent := math.Exp2(min(16, max(1, parseNumber(space.attr("BitsPerComponent"), 8)))) - 1
+	maxComponent := math.Exp2(min(16, max(1, parseNumber(colorSpace.attr("BitsPerComponent"), 8)))) - 1
 	for i := range v {
 		v[i] = clampUnit(v[i] / maxComponent)
 	}

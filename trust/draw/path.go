@@ -66,24 +66,24 @@ func (p Path) currentPoint() (x, y float64) {
 	return 0, 0
 }
 
-func (p Path) appendQuadratic(v []float64) Path {
+func (p Path) appendQuadratic(operands []float64) Path {
 	x, y := p.currentPoint()
 	return append(p, Segment{
 		Curve,
-		[]float64{(x + 2*v[0]) / 3, (y + 2*v[1]) / 3, (v[2] + 2*v[0]) / 3, (v[3] + 2*v[1]) / 3, v[2], v[3]},
+		[]float64{(x + 2*operands[0]) / 3, (y + 2*operands[1]) / 3, (operands[2] + 2*operands[0]) / 3, (operands[3] + 2*operands[1]) / 3, operands[2], operands[3]},
 	})
 }
 
-// appendArc appends an elliptic arc as four curves. v holds the radii, the tilt, the "large" and
-// "clockwise" flags, and the end point.
-func (p Path) appendArc(v []float64) Path {
+// appendArc appends an elliptic arc as four curves. operands holds the radii, the tilt, the "large"
+// and "clockwise" flags, and the end point.
+func (p Path) appendArc(operands []float64) Path {
 	x, y := p.currentPoint()
-	rx := math.Abs(v[0])
-	ry := math.Abs(v[1])
-	tilt := v[2] * math.Pi / 180
-	dx, dy := rotation(-tilt).Apply((x-v[5])/2, (y-v[6])/2)
+	rx := math.Abs(operands[0])
+	ry := math.Abs(operands[1])
+	tilt := operands[2] * math.Pi / 180
+	dx, dy := rotation(-tilt).Apply((x-operands[5])/2, (y-operands[6])/2)
 	if rx < 1e-9 || ry < 1e-9 || math.Hypot(dx, dy) < 1e-9 {
-		return append(p, Segment{Line, v[5:]})
+		return append(p, Segment{Line, operands[5:]})
 	}
 
 	radiusScale := max(1, math.Hypot(dx/rx, dy/ry))
@@ -91,7 +91,7 @@ func (p Path) appendArc(v []float64) Path {
 	ry = ry * radiusScale
 	dx, dy = dx/rx, dy/ry // half the chord, on the unit circle
 	k := math.Sqrt(max(0, 1/(dx*dx+dy*dy)-1))
-	if (v[3] != 0) == (v[4] != 0) {
+	if (operands[3] != 0) == (operands[4] != 0) {
 		k = -k
 	}
 
@@ -99,7 +99,7 @@ func (p Path) appendArc(v []float64) Path {
 	cy := -k * dx
 	startAngle := math.Atan2(dy-cy, dx-cx)
 	sweep := math.Mod(math.Atan2(-dy-cy, -dx-cx)-startAngle+4*math.Pi, 2*math.Pi)
-	if v[4] == 0 {
+	if operands[4] == 0 {
 		sweep -= 2 * math.Pi
 	}
 
@@ -108,7 +108,7 @@ func (p Path) appendArc(v []float64) Path {
 		cy,
 	).Then(scaling(rx, ry)).
 		Then(rotation(tilt)).
-		Then(translation((x+v[5])/2, (y+v[6])/2))
+		Then(translation((x+operands[5])/2, (y+operands[6])/2))
 	t := 4. / 3 * math.Tan(sweep/16)
 	sin, cos := math.Sincos(sweep / 4)
 	quarter := Path{{Curve, []float64{1, t, cos + t*sin, sin - t*cos, cos, sin}}}
@@ -156,7 +156,7 @@ func pathCommands(data string) iter.Seq2[string, []float64] {
 }
 
 // readPath reads the outline of a path object. It returns nil once the page is too large.
-func (r *pageRenderer) readPath(n *node) (p Path) {
+func (r *pageRenderer) readPath(n *xmlNode) (p Path) {
 	for op, operands := range pathCommands(n.find("AbbreviatedData").trimmedText()) {
 		prevLen := len(p)
 		if op != "M" && op != "S" && op != "" && (prevLen == 0 || p[prevLen-1].Op == Close) {

@@ -8,7 +8,7 @@ import (
 // signature did not pass the checks.
 type stamp struct {
 	ofd.Stamp
-	annotations []*node // StampAnnot elements
+	annotations []*xmlNode // StampAnnot elements
 
 	isLoaded bool // Picture has been decoded into image or document, if it is readable
 	image    *Image
@@ -29,14 +29,14 @@ func (r *pageRenderer) drawSeals(pageID string, state drawState) (elements []Ele
 				break
 			}
 
-			boundary := readBox(annot.attr("Boundary"))
+			boundary := parseBox(annot.attr("Boundary"))
 			originMatrix := boundary.originMatrix().Then(state.matrix)
 			seal := &Group{
 				IsSeal:   true,
 				Multiply: true,
 				Elements: r.drawSealPicture(s, sealMatrix(annot, boundary).Then(originMatrix)),
 			}
-			if clip := readBox(annot.attr("Clip")); !clip.isEmpty() { // a seal across the edges of several pages
+			if clip := parseBox(annot.attr("Clip")); !clip.isEmpty() { // a seal across the edges of several pages
 				seal.Clip = clip.path().Transform(originMatrix)
 			}
 
@@ -55,8 +55,8 @@ func (r *pageRenderer) drawSeals(pageID string, state drawState) (elements []Ele
 // sealMatrix maps the unit square to a seal's boundary. GB/T 33190 does not define a CTM for a
 // StampAnnot. A CTM that enlarges is read like an image's CTM, which includes the size. Any other
 // CTM rotates or moves the seal at its normal size.
-func sealMatrix(annot *node, boundary box) Matrix {
-	ctm := readMatrix(annot.attr("CTM"), identity)
+func sealMatrix(annot *xmlNode, boundary box) Matrix {
+	ctm := parseMatrix(annot.attr("CTM"), identity)
 	if scaleFactor(ctm) > 2 {
 		return ctm
 	}
@@ -84,14 +84,14 @@ func (r *pageRenderer) drawSealPicture(s *stamp, m Matrix) []Element {
 	}
 
 	sealRenderer := &pageRenderer{s.document, r.pageTotals, resources{}}
-	entry := s.document.pages[0]
-	content, area, err := sealRenderer.loadPage(entry)
+	pageRef := s.document.pageRefs[0]
+	content, area, err := sealRenderer.loadPage(pageRef)
 	if err != nil {
 		return nil
 	}
 
 	state := drawState{matrix: translation(-area[0], -area[1]).Then(scaling(1/area[2], 1/area[3])).Then(m), alpha: 1}
 	return []Element{
-		&Group{Clip: area.path().Transform(state.matrix), Elements: sealRenderer.drawPage(entry, content, state)},
+		&Group{Clip: area.path().Transform(state.matrix), Elements: sealRenderer.drawPage(pageRef, content, state)},
 	}
 }

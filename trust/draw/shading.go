@@ -19,7 +19,7 @@ type colorStop struct {
 type colorStops []colorStop
 
 // readColorStops returns the colours of a gradient, or nil if it has none.
-func (r *pageRenderer) readColorStops(gradient *node) (stops colorStops) {
+func (r *pageRenderer) readColorStops(gradient *xmlNode) (stops colorStops) {
 	segments := gradient.findAll("Segment")
 	for i, s := range segments {
 		defaultPosition := float64(i) / float64(max(1, len(segments)-1))
@@ -55,7 +55,7 @@ func lerp(a, b, k float64) float64 { return a + (b-a)*k }
 // drawShading returns elements that paint bounds with the gradient or pattern of a CT_Color (GB/T
 // 33190, 8.3). The caller clips them. It returns nil for a solid colour and for anything that it
 // cannot draw.
-func (r *pageRenderer) drawShading(colorNode *node, bounds extent, state drawState) []Element {
+func (r *pageRenderer) drawShading(colorNode *xmlNode, bounds extent, state drawState) []Element {
 	if r.elementCount > maxElements/2 || r.segmentCount > maxSegments/2 { // reserve the rest for the page's content
 		return nil
 	}
@@ -66,13 +66,13 @@ func (r *pageRenderer) drawShading(colorNode *node, bounds extent, state drawSta
 	}
 
 	gradient := colorNode.find("*")
-	colors := r.readColorStops(gradient)
-	if colors == nil {
+	stops := r.readColorStops(gradient)
+	if stops == nil {
 		return nil
 	}
 
-	start := readBox(gradient.attr("StartPoint"))
-	end := readBox(gradient.attr("EndPoint"))
+	start := parseBox(gradient.attr("StartPoint"))
+	end := parseBox(gradient.attr("EndPoint"))
 	var bandPath func(t0, t1 float64) Path
 	switch gradient.name {
 	case "AxialShd":
@@ -98,32 +98,32 @@ func (r *pageRenderer) drawShading(colorNode *node, bounds extent, state drawSta
 	bandCount := int(
 		min(maxBands, max(4, 2*maxDistance(box{bounds.left, bounds.top}, bounds)*scaleFactor(state.matrix))),
 	)
-	return r.drawBands(bandPath, colors, bandCount, int(parseNumber(gradient.attr("Extend"), 0)), state)
+	return r.drawBands(bandPath, stops, bandCount, int(parseNumber(gradient.attr("Extend"), 0)), state)
 }
 
-// drawBands paints a gradient as bands of solid colour. Bit 0 of extend continues it before its
-// start, and bit 1 beyond its end.
+// drawBands paints a gradient as bands of solid colour. Bit 0 of extendFlags continues it before
+// its start, and bit 1 beyond its end.
 func (r *pageRenderer) drawBands(
 	bandPath func(t0, t1 float64) Path,
-	colors colorStops,
-	count, extend int,
+	stops colorStops,
+	bandCount, extendFlags int,
 	state drawState,
 ) (elements []Element) {
 	var edges []float64
-	for i := 0; i <= count; i++ {
-		edges = append(edges, float64(i)/float64(count))
+	for i := 0; i <= bandCount; i++ {
+		edges = append(edges, float64(i)/float64(bandCount))
 	}
 
-	if extend&1 != 0 {
+	if extendFlags&1 != 0 {
 		edges = slices.Insert(edges, 0, math.Inf(-1))
 	}
 
-	if extend&2 != 0 {
+	if extendFlags&2 != 0 {
 		edges = append(edges, math.Inf(1))
 	}
 
 	for i := 0; i+1 < len(edges) && r.chargeElement(); i++ {
-		color := colors.colorAt((edges[i] + edges[i+1]) / 2)
+		color := stops.colorAt((edges[i] + edges[i+1]) / 2)
 		end := edges[i+1]
 		if color.A *= state.alpha; color.A == 1 { // the next band covers the overlap; without it, viewers show seams
 			end = edges[min(i+2, len(edges)-1)]
@@ -192,7 +192,7 @@ func radialBands(start, end box, bounds extent) func(t0, t1 float64) Path {
 }
 
 // drawPattern repeats a cell over bounds. It returns nil if that takes too many cells.
-func (r *pageRenderer) drawPattern(pattern *node, bounds extent, state drawState) (elements []Element) {
+func (r *pageRenderer) drawPattern(pattern *xmlNode, bounds extent, state drawState) (elements []Element) {
 	cell := box{0, 0, parseNumber(pattern.attr("Width"), 0), parseNumber(pattern.attr("Height"), 0)}
 	stepX := max(cell[2], parseNumber(pattern.attr("XStep"), 0))
 	stepY := max(cell[3], parseNumber(pattern.attr("YStep"), 0))
@@ -207,7 +207,7 @@ func (r *pageRenderer) drawPattern(pattern *node, bounds extent, state drawState
 		state.matrix = identity
 	}
 
-	state = state.withTransform(readMatrix(pattern.attr("CTM"), identity))
+	state = state.withTransform(parseMatrix(pattern.attr("CTM"), identity))
 	pageToPattern, ok := state.matrix.inverse()
 	if cell.isEmpty() || !ok {
 		return nil
@@ -226,7 +226,7 @@ func (r *pageRenderer) drawPattern(pattern *node, bounds extent, state drawState
 		r.recordOmission(omissionColor)
 	}
 
-	state.params = nil
+	state.drawParams = nil
 	state.inPattern = true
 	for i := 0; i < int(columns*rows) && r.chargeElement(); i++ {
 		cellState := state.withTransform(

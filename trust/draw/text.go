@@ -21,7 +21,7 @@ var familyKeywords = [...][]string{
 	Arial:    {"arial", "helvetica", "calibri", "tahoma"},
 }
 
-func familyOf(font *node) FontFamily {
+func familyOf(font *xmlNode) FontFamily {
 	name := strings.ToLower(font.attr("FontName") + " " + font.attr("FamilyName"))
 	return FontFamily(max(0, slices.IndexFunc(familyKeywords[:], func(words []string) bool {
 		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(name, w) })
@@ -50,25 +50,25 @@ func needsPlaceholder(char rune) bool {
 
 // A textCell is one position of a text.
 type textCell struct {
-	chars       []rune
-	glyphNumber int // as given in the file, or −1
+	chars           []rune
+	declaredGlyphID int // as given in the OFD file, or −1
 }
 
 // A typesetter turns one text object into a Text (GB/T 33190, 11).
 type typesetter struct {
 	*pageRenderer
-	run           *Text
-	font          *font         // nil unless it is embedded and readable
-	glyphMatrix   Matrix        // applied to each glyph before it is positioned
-	advanceMatrix Matrix        // turns a width in ems into the step to the next glyph
-	transforms    map[int]*node // the CGTransform elements, by the position of their first character
+	textRun       *Text
+	font          *font            // nil unless it is embedded and readable
+	glyphMatrix   Matrix           // applied to each glyph before it is positioned
+	advanceMatrix Matrix           // turns a width in ems into the step to the next glyph
+	cgTransforms  map[int]*xmlNode // the CGTransform elements, by the position of their first character
 }
 
-func (r *pageRenderer) drawText(n *node, state drawState) []Element {
+func (r *pageRenderer) drawText(n *xmlNode, state drawState) []Element {
 	fontNode := r.resource("Font", n.attr("Font"))
 	style := r.resolveStyle(n, state)
-	size := parseNumber(n.attr("Size"), 0)
-	run := &Text{
+	fontSize := parseNumber(n.attr("Size"), 0)
+	textRun := &Text{
 		Matrix: state.matrix,
 		Paint:  style.basePaint(),
 		Family: familyOf(fontNode),
@@ -76,42 +76,42 @@ func (r *pageRenderer) drawText(n *node, state drawState) []Element {
 		Italic: n.boolAttr("Italic", false),
 	}
 	if n.boolAttr("Fill", true) {
-		run.Paint.Fill = r.solidColor(style.child("FillColor"), black, state)
+		textRun.Paint.Fill = r.solidColor(style.findChild("FillColor"), black, state)
 	}
 
 	if n.boolAttr("Stroke", false) {
-		run.Paint.Stroke = r.solidColor(style.child("StrokeColor"), black, state)
+		textRun.Paint.Stroke = r.solidColor(style.findChild("StrokeColor"), black, state)
 	}
 
-	direction := func(name string) Matrix { return rotation(parseNumber(n.attr(name), 0) * math.Pi / 180) }
-	emMatrix := scaling(size*parseNumber(n.attr("HScale"), 1), size)
+	rotationFromAttr := func(name string) Matrix { return rotation(parseNumber(n.attr(name), 0) * math.Pi / 180) }
+	emMatrix := scaling(fontSize*parseNumber(n.attr("HScale"), 1), fontSize)
 	t := &typesetter{
 		r,
-		run,
+		textRun,
 		r.loadEmbeddedFont(fontNode),
-		emMatrix.Then(direction("CharDirection")),
-		emMatrix.Then(direction("ReadDirection")),
-		map[int]*node{},
+		emMatrix.Then(rotationFromAttr("CharDirection")),
+		emMatrix.Then(rotationFromAttr("ReadDirection")),
+		map[int]*xmlNode{},
 	}
 	t.layOutGlyphs(t.readTextCodes(n))
-	if len(run.Glyphs) == 0 {
+	if len(textRun.Glyphs) == 0 {
 		return nil
 	}
 
-	if size <= 0 || emMatrix[0] == 0 {
+	if fontSize <= 0 || emMatrix[0] == 0 {
 		r.recordOmission(omissionMisplaced)
 		return nil
 	}
 
-	if !r.pageBounds.contains(run.extent()) && !state.inPattern {
+	if !r.pageBounds.contains(textRun.extent()) && !state.inPattern {
 		r.recordOmission(omissionMisplaced)
 	}
 
-	return []Element{run}
+	return []Element{textRun}
 }
 
 // loadEmbeddedFont returns the font file of a font resource, or nil.
-func (r *pageRenderer) loadEmbeddedFont(fontNode *node) *font {
+func (r *pageRenderer) loadEmbeddedFont(fontNode *xmlNode) *font {
 	ref := fontNode.find("FontFile")
 	if ref.trimmedText() == "" {
 		return nil
@@ -131,19 +131,19 @@ func (r *pageRenderer) loadEmbeddedFont(fontNode *node) *font {
 
 // A textCode is a TextCode element with its characters.
 type textCode struct {
-	*node
+	*xmlNode
 	chars []rune
 }
 
-// readTextCodes returns the TextCode elements of an object and fills t.transforms. Some writers
+// readTextCodes returns the TextCode elements of an object and fills t.cgTransforms. Some writers
 // count CodePosition from the start of the object, and others from the TextCode that follows. A
 // position that lies before that TextCode indicates the second convention.
-func (t *typesetter) readTextCodes(n *node) (codes []textCode) {
-	var pendingTransforms []*node
-	position := func(transform *node) int { return int(parseNumber(transform.attr("CodePosition"), 0)) }
-	flush := func(offset int) {
+func (t *typesetter) readTextCodes(n *xmlNode) (codes []textCode) {
+	var pendingTransforms []*xmlNode
+	codePositionOf := func(transform *xmlNode) int { return int(parseNumber(transform.attr("CodePosition"), 0)) }
+	storePendingTransforms := func(offset int) {
 		for _, transform := range pendingTransforms {
-			t.transforms[offset+position(transform)] = transform
+			t.cgTransforms[offset+codePositionOf(transform)] = transform
 		}
 
 		pendingTransforms = nil
@@ -159,27 +159,27 @@ func (t *typesetter) readTextCodes(n *node) (codes []textCode) {
 			continue
 		}
 
-		if len(pendingTransforms) > 0 && position(pendingTransforms[0]) < charCount {
-			flush(charCount)
+		if len(pendingTransforms) > 0 && codePositionOf(pendingTransforms[0]) < charCount {
+			storePendingTransforms(charCount)
 		}
 
-		flush(0)
+		storePendingTransforms(0)
 		chars := []rune(ofd.DecodeText(child.text))
 		codes = append(codes, textCode{child, chars})
 		charCount += len(chars)
 	}
 
-	flush(0)
+	storePendingTransforms(0)
 	return codes
 }
 
 // layOutGlyphs places the glyphs. A TextCode without X or Y inherits it from the previous TextCode.
 func (t *typesetter) layOutGlyphs(codes []textCode) {
 	var startX, startY float64
-	position := 0
+	charOffset := 0
 	for _, code := range codes {
-		cells := t.splitIntoCells(code.chars, position)
-		position += len(code.chars)
+		cells := t.splitIntoCells(code.chars, charOffset)
+		charOffset += len(code.chars)
 		startX = parseNumber(code.attr("X"), startX)
 		startY = parseNumber(code.attr("Y"), startY)
 		dx := parseNumbers(code.attr("DeltaX"), len(cells))
@@ -212,29 +212,29 @@ func deltaAt(steps []float64, i int, isAlongLine bool) float64 {
 	return steps[min(i, len(steps)-1)]
 }
 
-// splitIntoCells pairs characters with the glyph numbers that the file gives them. position is the
-// number of the object's characters that precede chars.
-func (t *typesetter) splitIntoCells(chars []rune, position int) (cells []textCell) {
+// splitIntoCells pairs characters with the glyph IDs that the OFD file declares for them.
+// charOffset is the number of the object's characters that precede chars.
+func (t *typesetter) splitIntoCells(chars []rune, charOffset int) (cells []textCell) {
 	for len(chars) > 0 && len(cells) <= maxElements {
-		transform := t.transforms[position]
-		count := min(len(chars), max(1, int(parseNumber(transform.attr("CodeCount"), 1))))
-		glyphs := parseNumbers(transform.find("Glyphs").trimmedText(), min(maxElements, 4*count))
-		if t.font == nil || len(glyphs) == 0 { // glyph numbers are meaningless unless the font is embedded
-			glyphs = []float64{-1}
-			count = 1
+		transform := t.cgTransforms[charOffset]
+		charCount := min(len(chars), max(1, int(parseNumber(transform.attr("CodeCount"), 1))))
+		glyphIDs := parseNumbers(transform.find("Glyphs").trimmedText(), min(maxElements, 4*charCount))
+		if t.font == nil || len(glyphIDs) == 0 { // glyph IDs are meaningless unless the font is embedded
+			glyphIDs = []float64{-1}
+			charCount = 1
 		}
 
-		for i, glyph := range glyphs {
-			cellChars := chars[min(i, count):min(i+1, count)]
-			if i == len(glyphs)-1 {
-				cellChars = chars[min(i, count):count]
+		for i, glyphID := range glyphIDs {
+			cellChars := chars[min(i, charCount):min(i+1, charCount)]
+			if i == len(glyphIDs)-1 {
+				cellChars = chars[min(i, charCount):charCount]
 			}
 
-			cells = append(cells, textCell{cellChars, int(glyph)})
+			cells = append(cells, textCell{cellChars, int(glyphID)})
 		}
 
-		chars = chars[count:]
-		position += count
+		chars = chars[charCount:]
+		charOffset += charCount
 	}
 
 	return cells
@@ -249,15 +249,15 @@ func (t *typesetter) addCell(cell textCell, matrix Matrix, hasDeltas bool) (widt
 		firstChar = cell.chars[0]
 	}
 
-	index := t.font.lookupGlyph(cell.glyphNumber, firstChar)
-	if outline := t.font.outline(index); outline != nil {
-		if t.run.Italic {
+	fontGlyphIndex := t.font.lookupGlyph(cell.declaredGlyphID, firstChar)
+	if outline := t.font.outline(fontGlyphIndex); outline != nil {
+		if t.textRun.Italic {
 			matrix = Matrix{1, 0, -0.2, 1, 0, 0}.Then(matrix)
 		}
 
-		width = cmp.Or(t.font.advance(index), t.run.Family.charWidth(firstChar))
-		t.run.Glyphs = append(
-			t.run.Glyphs,
+		width = cmp.Or(t.font.advance(fontGlyphIndex), t.textRun.Family.charWidth(firstChar))
+		t.textRun.Glyphs = append(
+			t.textRun.Glyphs,
 			Glyph{Chars: string(cell.chars), Matrix: matrix, Outline: outline, Width: width},
 		)
 		t.chargeSegments(len(outline))
@@ -272,17 +272,17 @@ func (t *typesetter) addCell(cell textCell, matrix Matrix, hasDeltas bool) (widt
 		if needsPlaceholder(char) {
 			t.recordOmission(omissionPrivateChar)
 			t.chargeSegments(maxPlaceholderSegments)
-		} else if cell.glyphNumber >= 0 && !unicode.IsSpace(char) {
+		} else if cell.declaredGlyphID >= 0 && !unicode.IsSpace(char) {
 			t.recordOmission(omissionFont)
 		}
 
-		g := Glyph{Chars: string(char), Matrix: translation(width, 0).Then(matrix), Width: t.run.Family.charWidth(char)}
+		g := Glyph{Chars: string(char), Matrix: translation(width, 0).Then(matrix), Width: t.textRun.Family.charWidth(char)}
 		width += g.Width
-		if hasDeltas && t.run.Family > Courier { // the steps are those of a proportional font
+		if hasDeltas && t.textRun.Family > Courier { // the steps are those of a proportional font
 			g.Width = 1
 		}
 
-		t.run.Glyphs = append(t.run.Glyphs, g)
+		t.textRun.Glyphs = append(t.textRun.Glyphs, g)
 	}
 
 	return width
