@@ -37,14 +37,14 @@ func skipToVersion(data []byte) []byte {
 	}
 
 	major := data[0] >> 5
-	info := data[0] & 31
+	additionalInfo := data[0] & 31
 	headSize := 1
-	if info >= 24 {
-		headSize += 1 << (info - 24) // the count follows in 1, 2, 4 or 8 bytes
+	if additionalInfo >= 24 {
+		headSize += 1 << (additionalInfo - 24) // the count follows in 1, 2, 4 or 8 bytes
 	}
 
 	switch {
-	case info == 0 || info > 27 || headSize >= len(data):
+	case additionalInfo == 0 || additionalInfo > 27 || headSize >= len(data):
 		return nil
 	case major == majorArray:
 		return data[headSize:]
