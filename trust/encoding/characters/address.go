@@ -27,11 +27,11 @@ func IsHTTPSURL(s string) bool {
 		end = len(rest)
 	}
 
-	return isAuthority(rest[:end]) && isPathAndQuery(rest[end:])
+	return isHostPort(rest[:end]) && isPathAndQuery(rest[end:])
 }
 
-// isAuthority accepts HOST or HOST:PORT.
-func isAuthority(s string) bool {
+// isHostPort accepts HOST or HOST:PORT.
+func isHostPort(s string) bool {
 	if inner, ok := strings.CutPrefix(s, "["); ok {
 		address, port, closed := strings.Cut(inner, "]")
 		return closed && isIPv6(address) && (port == "" || (port[0] == ':' && isNumberUpTo(port[1:], maxPort)))
