@@ -68,7 +68,7 @@ func (d *draft) parseFile(path string) *etree.Element {
 			return r, nil // the decoder rejects invalid UTF-8
 		}
 
-		return charset.NewReader(label, r)
+		return charset.NewXMLReader(label, r)
 	}
 
 	if doc.ReadFromBytes(data) != nil {

@@ -90,7 +90,7 @@ func scanXMLWithTextLimit(
 	}
 
 	decoder := xml.NewDecoder(bytes.NewReader(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))))
-	decoder.CharsetReader = charset.NewReader
+	decoder.CharsetReader = charset.NewXMLReader
 	var openElements []element
 	var elementPath []byte // the path of the innermost open element
 	elementCount := 0

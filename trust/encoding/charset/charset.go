@@ -48,7 +48,7 @@ func Lookup(label string) (e Encoding, ok bool) {
 // Decode returns the text of b. ok is false if b is not in this encoding.
 func (e Encoding) Decode(b []byte) (text string, ok bool) {
 	if e != UTF8 {
-		return decodeGB(b, e == GBK)
+		return decodeGB18030(b, e == GBK)
 	}
 
 	if !utf8.Valid(b) {
@@ -113,9 +113,9 @@ var errXMLEncoding = errors.New("the encoding is unknown, wrong, or declared twi
 // A decodedReader reads the rest of an XML file, already converted to UTF-8.
 type decodedReader struct{ *strings.Reader }
 
-// NewReader is a CharsetReader for encoding/xml. It reads all of input at once, so the caller must
-// bound its size.
-func NewReader(label string, input io.Reader) (io.Reader, error) {
+// NewXMLReader is a CharsetReader for encoding/xml. It reads all of input at once, so the caller
+// must bound its size.
+func NewXMLReader(label string, input io.Reader) (io.Reader, error) {
 	e, isKnown := Lookup(label)
 	if _, alreadyDecoded := input.(decodedReader); alreadyDecoded || !isKnown {
 		return nil, errXMLEncoding

@@ -94,7 +94,7 @@ func TestReader(t *testing.T) {
 		{"GBK", `<?xml version="1.0" encoding="GBK"?><a>a</a>`, ""},
 	} {
 		d := xml.NewDecoder(strings.NewReader(`<?xml version="1.0" encoding="` + c.label + `"?>` + c.rest))
-		d.CharsetReader = charset.NewReader
+		d.CharsetReader = charset.NewXMLReader
 		var got string
 		if err := d.Decode(&got); got != c.want || (err == nil) != (c.want != "") {
 			t.Errorf("%+q in %s reads %q, %v, want %q", c.rest, c.label, got, err, c.want)

@@ -109,7 +109,7 @@ func applyCorrections(table []uint16) {
 	for _, area := range userDefinedAreas {
 		for lead := area[0]; lead <= area[1]; lead++ {
 			for trail := area[2]; trail <= area[3]; trail++ {
-				if n, size := codeNumber([]byte{byte(lead), byte(trail)}); size > 0 {
+				if n, size := parseCodeNumber([]byte{byte(lead), byte(trail)}); size > 0 {
 					table[n] = nextPrivateUse
 					nextPrivateUse++
 				}
@@ -118,16 +118,16 @@ func applyCorrections(table []uint16) {
 	}
 
 	for _, run := range corrections {
-		n, _ := codeNumber([]byte(run.firstCode))
+		n, _ := parseCodeNumber([]byte(run.firstCode))
 		for i := range run.count {
 			table[n+i] = run.firstRune + uint16(i)
 		}
 	}
 }
 
-// codeNumber returns the number and the length of the code at the start of b. size is 0 if there is
-// no code of two or four bytes.
-func codeNumber(b []byte) (n, size int) {
+// parseCodeNumber returns the number and the length of the code at the start of b. size is 0 if
+// there is no code of two or four bytes.
+func parseCodeNumber(b []byte) (n, size int) {
 	isLead := func(i int) bool { return i < len(b) && 0x81 <= b[i] && b[i] <= 0xfe }
 	isDigit := func(i int) bool { return i < len(b) && '0' <= b[i] && b[i] <= '9' }
 	switch {
@@ -143,10 +143,10 @@ func codeNumber(b []byte) (n, size int) {
 	return 0, 0
 }
 
-func decodeGB(b []byte, allowEuro bool) (text string, ok bool) {
+func decodeGB18030(b []byte, allowEuro bool) (text string, ok bool) {
 	out := make([]byte, 0, len(b))
 	for len(b) > 0 {
-		n, size := codeNumber(b)
+		n, size := parseCodeNumber(b)
 		var r rune
 		switch {
 		case b[0] < utf8.RuneSelf:
