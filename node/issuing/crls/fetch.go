@@ -49,7 +49,7 @@ func (f *fetcher) fetch(ctx context.Context, address crladdress.Address) ([]fetc
 	}
 
 	crls, err := f.fetchWithTimeout(ctx, address, f.fetchHTTP)
-	if err == nil || !address.LDAP {
+	if err == nil || !address.IsLDAP {
 		return crls, err
 	}
 

@@ -191,7 +191,7 @@ func (s *scheduler) claimDueJobs() map[string][]*job {
 	jobsByServer := map[string][]*job{}
 	now := time.Now()
 	for _, j := range s.jobs {
-		server := j.address.Host
+		server := j.address.HostPort
 		claimedEarlier := s.busyServers[server] && jobsByServer[server] == nil
 		if claimedEarlier {
 			continue

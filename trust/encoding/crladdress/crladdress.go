@@ -24,10 +24,10 @@ const MaxBytes = 512
 // An Address says where a CRL is. At least one of URL and LDAP is set. With both, the server may
 // speak either protocol.
 type Address struct {
-	Host string // HOST:PORT in lower case, with the scheme's default port if the address has none
-	URL  string // for an HTTP request, escaped as RFC 3986 requires
-	LDAP bool
-	DN   string // the LDAP entry (RFC 4514), in UTF-8; empty for the root of the directory
+	HostPort string // HOST:PORT in lower case, with the scheme's default port if the address has none
+	URL      string // for an HTTP request, escaped as RFC 3986 requires
+	IsLDAP   bool
+	DN       string // the LDAP entry (RFC 4514), in UTF-8; empty for the root of the directory
 }
 
 var defaultPorts = map[string]string{"ldap": "389", "http": "80", "https": "443"}
@@ -48,33 +48,33 @@ func Parse(s string) (Address, error) {
 		return Address{}, errors.New("the address must start with ldap://, http:// or https://")
 	}
 
-	end := strings.IndexAny(rest+"/", "/?")
-	host := toLowerASCII(rest[:end])
-	rest = strings.TrimPrefix(rest[end:], "/")
+	hostEnd := strings.IndexAny(rest+"/", "/?")
+	host := toLowerASCII(rest[:hostEnd])
+	rest = strings.TrimPrefix(rest[hostEnd:], "/")
 	if !characters.IsHTTPSURL("https://" + host) {
 		return Address{}, errors.New(
 			"the address must have a host name or an IP address, an optional port and no user name",
 		)
 	}
 
-	addr := Address{Host: host}
+	addr := Address{HostPort: host}
 	if strings.LastIndexByte(host, ':') <= strings.LastIndexByte(host, ']') {
-		addr.Host += ":" + defaultPorts[scheme]
+		addr.HostPort += ":" + defaultPorts[scheme]
 	}
 
 	path, _, _ := strings.Cut(rest, "?")
 	dn, ok := charset.Decode(unescape(path, '%'))
-	_, unprintable := characters.FindUnprintable(dn)
+	_, hasUnprintable := characters.FindUnprintable(dn)
 	rdns := splitDN(dn)
-	isDN := ok && !unprintable && rdns != nil
+	isDN := ok && !hasUnprintable && rdns != nil
 	if scheme != "ldap" {
-		addr.URL = scheme + "://" + host + "/" + escape(rest)
+		addr.URL = scheme + "://" + host + "/" + percentEncode(rest)
 		isDN = isDN && scheme == "http" && len(rdns) > 1
 	} else if !isDN && path != "" {
 		return Address{}, errors.New("expected the name of an LDAP entry after the host, such as cn=crl1,o=CA,c=CN")
 	}
 
-	if addr.LDAP = isDN || scheme == "ldap"; addr.LDAP {
+	if addr.IsLDAP = isDN || scheme == "ldap"; addr.IsLDAP {
 		addr.DN = dn
 	}
 
@@ -97,7 +97,7 @@ func (a Address) Point() Point {
 
 	_, rest, _ := strings.Cut(a.URL, "://")
 	_, rest, _ = strings.Cut(rest, "/")
-	return Point("//" + a.Host + "/" + string(unescape(rest, '%')))
+	return Point("//" + a.HostPort + "/" + string(unescape(rest, '%')))
 }
 
 // PointOf returns the distribution point of a URI. A URI that Parse refuses is its own point.
@@ -121,13 +121,13 @@ func PointOfDN(dn string) Point {
 // DescendantAddress returns the address of the entry dn on a's server. It reports false unless a is
 // an LDAP address of an entry above dn.
 func (a Address) DescendantAddress(dn string) (string, bool) {
-	base := splitDN(a.DN)
-	entry := splitDN(dn)
-	if a.URL != "" || len(entry) <= len(base) || !slices.Equal(base, entry[len(entry)-len(base):]) {
+	baseRDNs := splitDN(a.DN)
+	entryRDNs := splitDN(dn)
+	if a.URL != "" || len(entryRDNs) <= len(baseRDNs) || !slices.Equal(baseRDNs, entryRDNs[len(entryRDNs)-len(baseRDNs):]) {
 		return "", false
 	}
 
-	return "ldap://" + a.Host + "/" + strings.NewReplacer("%", "%25", "?", "%3F").Replace(dn), true
+	return "ldap://" + a.HostPort + "/" + strings.NewReplacer("%", "%25", "?", "%3F").Replace(dn), true
 }
 
 // splitDN returns the parts of a distinguished name as type=value: unescaped, in lower case, with
@@ -205,12 +205,13 @@ func parseHexByte(s string) (byte, bool) {
 	return byte(n), err == nil && len(s) >= 2
 }
 
-// escape percent-encodes the bytes that a path and a query must not contain. It keeps existing escapes.
-func escape(s string) string {
+// percentEncode percent-encodes the bytes that a path and a query must not contain. It keeps
+// existing escapes.
+func percentEncode(s string) string {
 	var b strings.Builder
 	for i := range len(s) {
-		_, escaped := parseHexByte(s[i+1:])
-		if (s[i] == '%' && escaped) || strings.IndexByte(characters.Alphanumeric+"/?:@!$&'()*+,;=-._~", s[i]) >= 0 {
+		_, hexFollows := parseHexByte(s[i+1:])
+		if (s[i] == '%' && hexFollows) || strings.IndexByte(characters.Alphanumeric+"/?:@!$&'()*+,;=-._~", s[i]) >= 0 {
 			b.WriteByte(s[i])
 		} else {
 			fmt.Fprintf(&b, "%%%02X", s[i])

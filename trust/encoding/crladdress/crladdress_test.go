@@ -10,29 +10,29 @@ import (
 
 var accepted = map[string]crladdress.Address{
 	"ldap://ldap.ca.example:2389/cn=crl1603,ou=crl16,ou=crl,c=cn?certificateRevocationList,*?base?cn=crl1603": {
-		Host: "ldap.ca.example:2389",
-		LDAP: true,
-		DN:   "cn=crl1603,ou=crl16,ou=crl,c=cn",
+		HostPort: "ldap.ca.example:2389",
+		IsLDAP:   true,
+		DN:       "cn=crl1603,ou=crl16,ou=crl,c=cn",
 	},
 	"ldap://192.0.2.1/CN=crl 7, O=某省 数字认证,C=CN?certificateRevocationList;binary": {
-		Host: "192.0.2.1:389",
-		LDAP: true,
-		DN:   "CN=crl 7, O=某省 数字认证,C=CN",
+		HostPort: "192.0.2.1:389",
+		IsLDAP:   true,
+		DN:       "CN=crl 7, O=某省 数字认证,C=CN",
 	},
-	"ldap://[2001:db8::1]/o=%D6%D0%B9%FA%20CA,c=cn": {Host: "[2001:db8::1]:389", LDAP: true, DN: "o=中国 CA,c=cn"},
-	"Ldap://CA.example:3890/c=cn":                   {Host: "ca.example:3890", LDAP: true, DN: "c=cn"},
-	"ldap://ca.example":                             {Host: "ca.example:389", LDAP: true},
+	"ldap://[2001:db8::1]/o=%D6%D0%B9%FA%20CA,c=cn": {HostPort: "[2001:db8::1]:389", IsLDAP: true, DN: "o=中国 CA,c=cn"},
+	"Ldap://CA.example:3890/c=cn":                   {HostPort: "ca.example:3890", IsLDAP: true, DN: "c=cn"},
+	"ldap://ca.example":                             {HostPort: "ca.example:389", IsLDAP: true},
 	"http://ca.example:2389/cn=crl1,c=cn?certificateRevocationList,*?base?cn=crl1": {
-		Host: "ca.example:2389",
-		URL:  "http://ca.example:2389/cn=crl1,c=cn?certificateRevocationList,*?base?cn=crl1",
-		LDAP: true,
-		DN:   "cn=crl1,c=cn",
+		HostPort: "ca.example:2389",
+		URL:      "http://ca.example:2389/cn=crl1,c=cn?certificateRevocationList,*?base?cn=crl1",
+		IsLDAP:   true,
+		DN:       "cn=crl1,c=cn",
 	},
 	"HTTP://ca.example/SM2 CA/证%20100%.crl ": {
-		Host: "ca.example:80",
-		URL:  "http://ca.example/SM2%20CA/%E8%AF%81%20100%25.crl",
+		HostPort: "ca.example:80",
+		URL:      "http://ca.example/SM2%20CA/%E8%AF%81%20100%25.crl",
 	},
-	"https://ca.example?id=1": {Host: "ca.example:443", URL: "https://ca.example/?id=1"},
+	"https://ca.example?id=1": {HostPort: "ca.example:443", URL: "https://ca.example/?id=1"},
 }
 
 func TestParse(t *testing.T) {
@@ -109,11 +109,11 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 
-		if a.Point() == "" || (a.URL == "" && !a.LDAP) {
+		if a.Point() == "" || (a.URL == "" && !a.IsLDAP) {
 			t.Errorf("Parse(%q) = %+v, which names nothing", text, a)
 		}
 
-		if u, err := url.Parse(a.URL); a.URL != "" && (err != nil || !strings.HasPrefix(a.Host, u.Host)) {
+		if u, err := url.Parse(a.URL); a.URL != "" && (err != nil || !strings.HasPrefix(a.HostPort, u.Host)) {
 			t.Errorf("Parse(%q) = %+v, but net/url reads %v, %v", text, a, u, err)
 		}
 	})

@@ -147,7 +147,7 @@ func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Impo
 
 		for _, text := range r.Anchor.CRLs {
 			address, _ := crladdress.Parse(text) // the plan has checked it
-			hosts[address.Host]++
+			hosts[address.HostPort]++
 		}
 
 		if r.Anchor.HasRole(list.RoleIssuer) && r.Anchor.StatusCoverage.Interval == 0 {
