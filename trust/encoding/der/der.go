@@ -27,10 +27,10 @@ func Element(tag asn1.Tag, parts ...[]byte) []byte {
 	var length [8]byte
 	out := append(make([]byte, 0, 2+len(length)+size), byte(tag), byte(size))
 	if size >= 0x80 {
-		octets := (bits.Len(uint(size)) + 7) / 8
+		lengthOctetCount := (bits.Len(uint(size)) + 7) / 8
 		binary.BigEndian.PutUint64(length[:], uint64(size))
-		out[1] = 0x80 | byte(octets)
-		out = append(out, length[len(length)-octets:]...)
+		out[1] = 0x80 | byte(lengthOctetCount)
+		out = append(out, length[len(length)-lengthOctetCount:]...)
 	}
 
 	for _, part := range parts {
