@@ -23,8 +23,8 @@ import (
 // MaxSignatures bounds the signatures in an envelope, and so the cost of verifying it.
 const MaxSignatures = 64
 
-// maxPayloadType is the length in bytes of the longest payload type.
-const maxPayloadType = 255
+// maxPayloadTypeBytes is the length in bytes of the longest payload type.
+const maxPayloadTypeBytes = 255
 
 // A Signature is one key's signature of the pre-authentication encoding.
 type Signature struct {
@@ -80,8 +80,8 @@ func (e *Envelope) Marshal() ([]byte, error) {
 
 func (e *Envelope) validate() error {
 	switch {
-	case e.PayloadType == "" || len(e.PayloadType) > maxPayloadType:
-		return fmt.Errorf("payloadType: size is %d bytes, must be 1 to %d", len(e.PayloadType), maxPayloadType)
+	case e.PayloadType == "" || len(e.PayloadType) > maxPayloadTypeBytes:
+		return fmt.Errorf("payloadType: size is %d bytes, must be 1 to %d", len(e.PayloadType), maxPayloadTypeBytes)
 	case len(e.Payload) == 0:
 		return fmt.Errorf("payload: must not be empty")
 	case len(e.Signatures) > MaxSignatures:
