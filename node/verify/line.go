@@ -29,7 +29,7 @@ func parseLine(text []byte, defaults verdict.Request) (req verdict.Request, id s
 	}
 
 	var buf [8]strictjson.Member
-	fields, err := strictjson.ReadFlat(text, buf[:0])
+	fields, err := strictjson.ReadFlatObject(text, buf[:0])
 	if err != nil {
 		return verdict.Request{}, id, route.Malformed("", err)
 	}

@@ -79,7 +79,7 @@ func Read(raw []byte) (*Signed, error) {
 
 func readPayload(payload []byte) (*Document, error) {
 	doc := new(Document)
-	switch err := strictjson.UnmarshalVersion(format.Name, payload, Version, doc); {
+	switch err := strictjson.UnmarshalVersioned(format.Name, payload, Version, doc); {
 	case err != nil:
 		return nil, err
 	case len(doc.Access) > MaxEntries:

@@ -129,7 +129,7 @@ func readMasterFile(path string) (*masterFile, error) {
 	data, err := io.ReadAll(io.LimitReader(file, 16<<10))
 	f := new(masterFile)
 	if err == nil {
-		err = strictjson.UnmarshalVersion(masterFileName, data, 1, f)
+		err = strictjson.UnmarshalVersioned(masterFileName, data, 1, f)
 	}
 
 	if err != nil {

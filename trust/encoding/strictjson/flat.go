@@ -7,10 +7,10 @@ import (
 
 var errNotObject = errors.New("reading JSON: expected an object")
 
-// ReadFlat parses an object like ReadValue and appends its fields to dst. It is ten times faster
-// for objects that contain only unescaped strings, integers and booleans. Other input falls back to
-// ReadValue, so the results are identical. Any value but an object is an error.
-func ReadFlat(data []byte, dst []Member) ([]Member, error) {
+// ReadFlatObject parses an object like ReadValue and appends its fields to dst. It is ten times
+// faster for objects that contain only unescaped strings, integers and booleans. Other input falls
+// back to ReadValue, so the results are identical. Any value but an object is an error.
+func ReadFlatObject(data []byte, dst []Member) ([]Member, error) {
 	text := string(data) // shared by all names and strings
 	if members, ok := readPlainObject(text, dst); ok {
 		return members, nil

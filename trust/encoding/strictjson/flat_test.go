@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// ReadFlat and ReadValue agree on every input.
+// ReadFlatObject and ReadValue agree on every input.
 func FuzzReadFlat(f *testing.F) {
 	for _, text := range []string{
 		`{"id":7,"credential":"HT1:ABC $%*+-./:","disclose":true}`,
@@ -47,7 +47,7 @@ func FuzzReadFlat(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, text []byte) {
 		before := []Member{{Name: "a"}}
-		got, err := ReadFlat(text, before)
+		got, err := ReadFlatObject(text, before)
 		v, want := ReadValue(text)
 		if (err == nil) != (want == nil && v.Kind == Object) {
 			t.Fatalf("ReadFlat(%q) = %v, ReadValue = %v %q", text, err, want, v.Kind)

@@ -19,7 +19,7 @@ func TestManyMembers(t *testing.T) {
 			t.Errorf("%d members: read plainly = %v", n, plain)
 		}
 
-		if members, err := ReadFlat([]byte(text), nil); err != nil || len(members) != n {
+		if members, err := ReadFlatObject([]byte(text), nil); err != nil || len(members) != n {
 			t.Errorf("%d members: ReadFlat = %d, %v", n, len(members), err)
 		}
 	}

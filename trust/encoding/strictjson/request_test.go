@@ -20,8 +20,8 @@ func TestOnlyRequestsTakeLocalTimes(t *testing.T) {
 
 	for name, err := range map[string]error{
 		"Unmarshal":        strictjson.Unmarshal(text, &got),
-		"UnmarshalVersion": strictjson.UnmarshalVersion("list", text, 1, &got),
-		"UnmarshalCore":    strictjson.UnmarshalCore("list", text, 1, &got),
+		"UnmarshalVersion": strictjson.UnmarshalVersioned("list", text, 1, &got),
+		"UnmarshalCore":    strictjson.UnmarshalCoreFormat("list", text, 1, &got),
 	} {
 		if err == nil {
 			t.Errorf("%s(%s) succeeds, want an error", name, text)

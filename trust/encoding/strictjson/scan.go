@@ -18,7 +18,7 @@ type scanner struct {
 
 	isResponse   bool // the rules of UnmarshalResponse apply
 	isRequest    bool // the rules of UnmarshalRequest apply
-	isCoreFormat bool // the rules of UnmarshalCore apply
+	isCoreFormat bool // the rules of UnmarshalCoreFormat apply
 }
 
 // A pathStep is a field name or, if index ≥ 0, an array index.

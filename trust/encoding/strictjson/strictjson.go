@@ -53,7 +53,7 @@ func unmarshal(s scanner, v any) error {
 	}
 
 	value := reflect.New(target.Type().Elem()).Elem()
-	err := s.decodeValue(planOf(value.Type()), value)
+	err := s.decodeValue(typeInfoOf(value.Type()), value)
 	if err == nil {
 		err = s.expectEnd()
 	}
@@ -101,7 +101,7 @@ func Marshal(v any) ([]byte, error) {
 		return []byte("null"), nil
 	}
 
-	data, err := appendValue(nil, planOf(reflect.TypeOf(v)), reflect.ValueOf(v))
+	data, err := appendValue(nil, typeInfoOf(reflect.TypeOf(v)), reflect.ValueOf(v))
 	if err != nil {
 		return nil, fmt.Errorf("writing JSON of %T: %w", v, err)
 	}

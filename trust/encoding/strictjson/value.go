@@ -109,14 +109,14 @@ func (s *scanner) readMembers(v *Value) error {
 			}
 		}
 
-		found := seen[m.Name]
+		isDuplicate := seen[m.Name]
 		if seen == nil {
-			_, found = v.Member(m.Name)
+			_, isDuplicate = v.Member(m.Name)
 		} else {
 			seen[m.Name] = true
 		}
 
-		if found {
+		if isDuplicate {
 			return s.errorf("duplicate field")
 		}
 

@@ -6,25 +6,25 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// UnmarshalVersion is Unmarshal for an object whose member readFormatVersion must equal version. It
+// UnmarshalVersioned is Unmarshal for an object whose member "formatVersion" must equal version. It
 // reads that member first, so an object of a later version is recognized whatever else it contains.
 // docName names the data in errors, such as "trust list". Refusals: UnsupportedVersion, Malformed.
-func UnmarshalVersion(docName string, data []byte, version uint64, v any) error {
-	return unmarshalVersion(docName, scanner{text: data}, version, v)
+func UnmarshalVersioned(docName string, data []byte, version uint64, v any) error {
+	return unmarshalVersioned(docName, scanner{text: data}, version, v)
 }
 
-// UnmarshalCore is UnmarshalVersion with the additional rules J2 and J3 of docs/spec.md: an
+// UnmarshalCoreFormat is UnmarshalVersioned with the additional rules J2 and J3 of docs/spec.md: an
 // optional member that is present is not empty, false or zero, a trust.Time is after 1970, and a
 // trust.Digest is not zero. Go would take such values for absent, and another reader might not. An
 // optional member that may be zero needs a pointer.
-func UnmarshalCore(docName string, data []byte, version uint64, v any) error {
-	return unmarshalVersion(docName, scanner{text: data, isCoreFormat: true}, version, v)
+func UnmarshalCoreFormat(docName string, data []byte, version uint64, v any) error {
+	return unmarshalVersioned(docName, scanner{text: data, isCoreFormat: true}, version, v)
 }
 
-func unmarshalVersion(docName string, s scanner, version uint64, v any) error {
+func unmarshalVersioned(docName string, s scanner, supportedVersion uint64, v any) error {
 	foundVersion, versionErr := readFormatVersion(s.text)
 	if versionErr == nil {
-		if err := trust.CheckVersion(docName, foundVersion, version); err != nil {
+		if err := trust.CheckVersion(docName, foundVersion, supportedVersion); err != nil {
 			return err
 		}
 	}

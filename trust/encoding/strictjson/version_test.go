@@ -25,7 +25,7 @@ func FuzzUnmarshalVersion(f *testing.F) {
 		`[2]`:                                                                 trust.Malformed,
 	} {
 		var got trust.RefusalCode
-		if r, ok := trust.AsRefusal(strictjson.UnmarshalVersion("x", []byte(text), 1, new(document))); ok {
+		if r, ok := trust.AsRefusal(strictjson.UnmarshalVersioned("x", []byte(text), 1, new(document))); ok {
 			got = r.Code
 		}
 
@@ -38,7 +38,7 @@ func FuzzUnmarshalVersion(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var got, want document
-		err := strictjson.UnmarshalVersion("x", data, 1, &got)
+		err := strictjson.UnmarshalVersioned("x", data, 1, &got)
 		plain := strictjson.Unmarshal(data, &want)
 		if (err == nil) != (plain == nil && want.Version == 1) {
 			t.Errorf("UnmarshalVersion(%q) = %v, but Unmarshal gives version %d, %v", data, err, want.Version, plain)

@@ -63,7 +63,7 @@ func Read(raw []byte) (*File, error) {
 	}
 
 	f := new(File)
-	if err := strictjson.UnmarshalCore("evidence file", raw, FormatVersion, f); err != nil {
+	if err := strictjson.UnmarshalCoreFormat("evidence file", raw, FormatVersion, f); err != nil {
 		return nil, err
 	}
 

@@ -52,7 +52,7 @@ func ReadPayload(payload []byte) (*Head, error) {
 
 	probe.Record(probe.StepParse, payload)
 	h := new(Head)
-	if err := strictjson.UnmarshalCore(envelopeFormat.Name, payload, FormatVersion, h); err != nil {
+	if err := strictjson.UnmarshalCoreFormat(envelopeFormat.Name, payload, FormatVersion, h); err != nil {
 		return nil, err
 	}
 

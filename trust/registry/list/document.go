@@ -36,7 +36,7 @@ func Read(raw []byte) (*Document, error) {
 
 func readPayload(payload []byte) (*List, error) {
 	l := new(List)
-	if err := strictjson.UnmarshalCore(envelopeFormat.Name, payload, FormatVersion, l); err != nil {
+	if err := strictjson.UnmarshalCoreFormat(envelopeFormat.Name, payload, FormatVersion, l); err != nil {
 		return nil, err
 	}
 

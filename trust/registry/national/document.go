@@ -71,7 +71,7 @@ func ReadTrusted(raw []byte) (*Document, error) {
 
 func readPayload(payload []byte) (*Document, error) {
 	doc := new(Document)
-	if err := strictjson.UnmarshalCore(envelopeFormat.Name, payload, FormatVersion, &doc.List); err != nil {
+	if err := strictjson.UnmarshalCoreFormat(envelopeFormat.Name, payload, FormatVersion, &doc.List); err != nil {
 		return nil, err
 	}
 

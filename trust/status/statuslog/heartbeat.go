@@ -120,7 +120,7 @@ func ReadHeartbeat(raw []byte) (*SignedHeartbeat, error) {
 
 func readHeartbeatPayload(payload []byte) (*Heartbeat, error) {
 	s := new(Heartbeat)
-	if err := strictjson.UnmarshalVersion(heartbeatFormat.Name, payload, HeartbeatVersion, s); err != nil {
+	if err := strictjson.UnmarshalVersioned(heartbeatFormat.Name, payload, HeartbeatVersion, s); err != nil {
 		return nil, err
 	}
 

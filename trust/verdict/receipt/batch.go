@@ -50,7 +50,7 @@ func ReadBatch(data []byte) (*BatchDocument, error) {
 	}
 
 	d := &BatchDocument{envelope: envelope}
-	if err := strictjson.UnmarshalVersion(batchFormat.Name, envelope.Payload, FormatVersion, &d.Batch); err != nil {
+	if err := strictjson.UnmarshalVersioned(batchFormat.Name, envelope.Payload, FormatVersion, &d.Batch); err != nil {
 		return nil, err
 	}
 

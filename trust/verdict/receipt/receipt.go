@@ -221,7 +221,7 @@ func parse(data []byte) (*Document, error) {
 	}
 
 	doc := &Document{envelope: envelope}
-	if err := strictjson.UnmarshalVersion(
+	if err := strictjson.UnmarshalVersioned(
 		receiptFormat.Name,
 		envelope.Payload,
 		FormatVersion,

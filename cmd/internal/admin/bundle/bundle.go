@@ -147,7 +147,7 @@ func ReadManifest(raw []byte) (*Manifest, error) {
 	manifest := new(Manifest)
 	envelope, err := dsse.Parse(raw, maxManifestBytes)
 	if err == nil {
-		err = strictjson.UnmarshalVersion(ManifestFile, envelope.Payload, 1, manifest)
+		err = strictjson.UnmarshalVersioned(ManifestFile, envelope.Payload, 1, manifest)
 	}
 
 	if trust.IsUnsupportedVersion(err) {

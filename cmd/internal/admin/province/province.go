@@ -107,7 +107,7 @@ func IsKeyDir(dir string) bool { return keydir.Exists(filepath.Join(dir, stateFi
 func Load(dir string) (*Province, error) {
 	p := &Province{Enrollment: &Enrollment{dir: dir}}
 	decode := func(text []byte) (any, error) {
-		return nil, strictjson.UnmarshalVersion("key directory", text, 1, &p.State)
+		return nil, strictjson.UnmarshalVersioned("key directory", text, 1, &p.State)
 	}
 
 	if _, err := keydir.ParseFile(filepath.Join(dir, stateFile), decode); err != nil {

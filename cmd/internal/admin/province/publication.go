@@ -87,7 +87,7 @@ func ReadPublication(path string) (*Publication, error) {
 	}
 
 	var file publicationFile
-	if err = strictjson.UnmarshalVersion(path, text, 1, &file); trust.IsUnsupportedVersion(err) {
+	if err = strictjson.UnmarshalVersioned(path, text, 1, &file); trust.IsUnsupportedVersion(err) {
 		return nil, err
 	}
 

@@ -61,7 +61,7 @@ func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2
 			envelope.PayloadType, payloadType)
 	}
 
-	if err := strictjson.UnmarshalVersion("request", envelope.Payload, RequestVersion, request); err != nil {
+	if err := strictjson.UnmarshalVersioned("request", envelope.Payload, RequestVersion, request); err != nil {
 		return trust.Digest{}, err
 	}
 

@@ -16,19 +16,19 @@ import (
 
 var errInvalidUTF8 = errors.New("a string is not valid UTF-8")
 
-// appendValue appends v, whose plan is p.
-func appendValue(dst []byte, p *typePlan, v reflect.Value) ([]byte, error) {
-	switch p.shape {
+// appendValue appends v, whose type is described by info.
+func appendValue(dst []byte, info *typeInfo, v reflect.Value) ([]byte, error) {
+	switch info.shape {
 	case shapePointer, shapeAny:
 		if v.IsNil() {
 			return append(dst, "null"...), nil
 		}
 
-		if p.shape == shapeAny {
-			return appendValue(dst, planOf(v.Elem().Type()), v.Elem())
+		if info.shape == shapeAny {
+			return appendValue(dst, typeInfoOf(v.Elem().Type()), v.Elem())
 		}
 
-		return appendValue(dst, p.element, v.Elem())
+		return appendValue(dst, info.element, v.Elem())
 	case shapeString:
 		return appendValidString(dst, v.String())
 	case shapeText:
@@ -51,12 +51,12 @@ func appendValue(dst []byte, p *typePlan, v reflect.Value) ([]byte, error) {
 		return strconv.AppendUint(dst, v.Uint(), 10), nil
 	case shapeFloat:
 		return appendFloat(dst, v.Float())
-	case shapeObject:
-		return appendObject(dst, p, v)
+	case shapeStruct:
+		return appendStruct(dst, info, v)
 	case shapeMap:
-		return appendMap(dst, p, v)
-	case shapeList, shapeArray:
-		return appendList(dst, p, v)
+		return appendMap(dst, info, v)
+	case shapeSlice, shapeArray:
+		return appendList(dst, info, v)
 	}
 
 	return dst, fmt.Errorf("%s has no JSON encoding", v.Type())
@@ -119,13 +119,13 @@ func appendFloat(dst []byte, f float64) ([]byte, error) {
 	return strconv.AppendFloat(dst, f, format, -1, 64), nil
 }
 
-func appendObject(dst []byte, p *typePlan, v reflect.Value) (_ []byte, err error) {
+func appendStruct(dst []byte, info *typeInfo, v reflect.Value) (_ []byte, err error) {
 	dst = append(dst, '{')
 	objectStart := len(dst)
-	for i := range p.members {
-		m := &p.members[i]
-		field := v.FieldByIndex(m.index)
-		if m.omitZero && isZero(m.plan, field) {
+	for i := range info.fields {
+		sf := &info.fields[i]
+		field := v.FieldByIndex(sf.index)
+		if sf.omitZero && isZero(sf.info, field) {
 			continue
 		}
 
@@ -135,14 +135,14 @@ func appendObject(dst []byte, p *typePlan, v reflect.Value) (_ []byte, err error
 		}
 
 		dst = append(dst, '"')
-		dst = append(dst, m.name...)
+		dst = append(dst, sf.name...)
 		dst = append(dst, '"', ':')
 		valueStart := len(dst)
-		if dst, err = appendValue(dst, m.plan, field); err != nil {
-			return dst, fmt.Errorf("%s: %w", m.name, err)
+		if dst, err = appendValue(dst, sf.info, field); err != nil {
+			return dst, fmt.Errorf("%s: %w", sf.name, err)
 		}
 
-		if m.omitEmpty && isEmptyJSON(dst[valueStart:]) {
+		if sf.omitEmpty && isEmptyJSON(dst[valueStart:]) {
 			dst = dst[:memberStart]
 		}
 	}
@@ -150,8 +150,8 @@ func appendObject(dst []byte, p *typePlan, v reflect.Value) (_ []byte, err error
 	return append(dst, '}'), nil
 }
 
-func isZero(p *typePlan, v reflect.Value) bool {
-	if p.hasIsZeroMethod && (v.Kind() != reflect.Pointer || !v.IsNil()) {
+func isZero(info *typeInfo, v reflect.Value) bool {
+	if info.hasIsZeroMethod && (v.Kind() != reflect.Pointer || !v.IsNil()) {
 		return v.Interface().(zeroer).IsZero()
 	}
 
@@ -168,7 +168,7 @@ func isEmptyJSON(b []byte) bool {
 }
 
 // appendMap writes the entries sorted by name.
-func appendMap(dst []byte, p *typePlan, v reflect.Value) (_ []byte, err error) {
+func appendMap(dst []byte, info *typeInfo, v reflect.Value) (_ []byte, err error) {
 	type entry struct {
 		name  string
 		value reflect.Value
@@ -178,7 +178,7 @@ func appendMap(dst []byte, p *typePlan, v reflect.Value) (_ []byte, err error) {
 		key := iter.Key()
 		value := iter.Value()
 		name := key.String()
-		if p.key.shape == shapeText {
+		if info.key.shape == shapeText {
 			text, err := pointerTo(key).(encoding.TextMarshaler).MarshalText()
 			if err != nil {
 				return dst, err
@@ -201,7 +201,7 @@ func appendMap(dst []byte, p *typePlan, v reflect.Value) (_ []byte, err error) {
 			return dst, err
 		}
 
-		if dst, err = appendValue(append(dst, ':'), p.element, e.value); err != nil {
+		if dst, err = appendValue(append(dst, ':'), info.element, e.value); err != nil {
 			return dst, fmt.Errorf("%.60q: %w", e.name, err)
 		}
 	}
@@ -209,14 +209,14 @@ func appendMap(dst []byte, p *typePlan, v reflect.Value) (_ []byte, err error) {
 	return append(dst, '}'), nil
 }
 
-func appendList(dst []byte, p *typePlan, v reflect.Value) (_ []byte, err error) {
+func appendList(dst []byte, info *typeInfo, v reflect.Value) (_ []byte, err error) {
 	dst = append(dst, '[')
 	for i := range v.Len() {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
 
-		if dst, err = appendValue(dst, p.element, v.Index(i)); err != nil {
+		if dst, err = appendValue(dst, info.element, v.Index(i)); err != nil {
 			return dst, fmt.Errorf("[%d]: %w", i, err)
 		}
 	}

@@ -19,17 +19,17 @@ const (
 	shapeInt // a number, signed in Go
 	shapeUint
 	shapeFloat
-	shapeObject // a struct
+	shapeStruct
 	shapeMap
-	shapeList    // a slice
+	shapeSlice
 	shapeArray   // a list of fixed length
 	shapeRaw     // any value with MarshalJSON or UnmarshalJSON
 	shapePointer // the target's shape; nil is null
 	shapeAny     // the dynamic value's shape; write only
 )
 
-// shapeKinds maps a shape to the kind of JSON value that it accepts, or to 0.
-var shapeKinds = [shapeAny + 1]Kind{
+// kindsByShape maps a shape to the kind of JSON value that it accepts, or to 0.
+var kindsByShape = [shapeAny + 1]Kind{
 	shapeString:  String,
 	shapeText:    String,
 	shapeBytes:   String,
@@ -37,9 +37,9 @@ var shapeKinds = [shapeAny + 1]Kind{
 	shapeInt:     Number,
 	shapeUint:    Number,
 	shapeFloat:   Number,
-	shapeObject:  Object,
+	shapeStruct:  Object,
 	shapeMap:     Object,
-	shapeList:    Array,
+	shapeSlice:   Array,
 	shapeArray:   Array,
 }
 
@@ -48,29 +48,29 @@ func (s shape) String() string {
 	switch {
 	case s == shapeBytes:
 		return "a base64 string"
-	case shapeKinds[s] == 0:
+	case kindsByShape[s] == 0:
 		return "a different kind of value"
 	}
 
-	return shapeKinds[s].String()
+	return kindsByShape[s].String()
 }
 
-// A typePlan describes how to encode and decode one Go type. It is built once and is then
+// A typeInfo describes how to encode and decode one Go type. It is built once and is then
 // read-only.
-type typePlan struct {
-	shape             shape
-	members           []structField // of an object, in the order of the fields
-	memberIndexByName map[string]int
-	key               *typePlan // of a map: shapeString or shapeText
-	element           *typePlan // of a map, list, array or pointer
-	hasIsZeroMethod   bool
+type typeInfo struct {
+	shape            shape
+	fields           []structField // of a struct, in the order of declaration
+	fieldIndexByName map[string]int
+	key              *typeInfo // of a map: shapeString or shapeText
+	element          *typeInfo // of a map, slice, array or pointer
+	hasIsZeroMethod  bool
 }
 
 // A structField is a field of a struct or of an untagged embedded struct.
 type structField struct {
 	name      string
 	index     []int // for reflect.Value.FieldByIndex
-	plan      *typePlan
+	info      *typeInfo
 	omitZero  bool // left out when it is zero
 	omitEmpty bool // left out when its JSON is null, "", {} or []
 }
@@ -89,88 +89,88 @@ var (
 	zeroerType          = reflect.TypeFor[zeroer]()
 )
 
-var planCache = struct {
+var typeInfoCache = struct {
 	sync.RWMutex
-	byType map[reflect.Type]*typePlan
-}{byType: map[reflect.Type]*typePlan{}}
+	byType map[reflect.Type]*typeInfo
+}{byType: map[reflect.Type]*typeInfo{}}
 
-func planOf(t reflect.Type) *typePlan {
-	planCache.RLock()
-	p := planCache.byType[t]
-	planCache.RUnlock()
-	if p != nil {
-		return p
+func typeInfoOf(t reflect.Type) *typeInfo {
+	typeInfoCache.RLock()
+	info := typeInfoCache.byType[t]
+	typeInfoCache.RUnlock()
+	if info != nil {
+		return info
 	}
 
-	planCache.Lock()
-	defer planCache.Unlock()
+	typeInfoCache.Lock()
+	defer typeInfoCache.Unlock()
 
-	return makePlanLocked(t)
+	return buildTypeInfoLocked(t)
 }
 
-// makePlanLocked returns the plan of t, and builds it if necessary. The caller must hold the write
-// lock, which hides incomplete plans. Types may be recursive.
-func makePlanLocked(t reflect.Type) *typePlan {
-	if p := planCache.byType[t]; p != nil {
-		return p
+// buildTypeInfoLocked returns the typeInfo of t, and builds it if necessary. The caller must hold
+// the write lock, which hides incomplete entries. Types may be recursive.
+func buildTypeInfoLocked(t reflect.Type) *typeInfo {
+	if info := typeInfoCache.byType[t]; info != nil {
+		return info
 	}
 
-	p := &typePlan{hasIsZeroMethod: t.Implements(zeroerType)}
-	planCache.byType[t] = p
-	pointer := reflect.PointerTo(t)
+	info := &typeInfo{hasIsZeroMethod: t.Implements(zeroerType)}
+	typeInfoCache.byType[t] = info
+	pointerType := reflect.PointerTo(t)
 	switch {
 	case t.Kind() == reflect.Pointer:
-		p.shape = shapePointer
-		p.element = makePlanLocked(t.Elem())
+		info.shape = shapePointer
+		info.element = buildTypeInfoLocked(t.Elem())
 	case t.Kind() == reflect.Interface:
-		p.shape = shapeAny
-	case pointer.Implements(jsonUnmarshalerType), pointer.Implements(jsonMarshalerType):
-		p.shape = shapeRaw
-	case pointer.Implements(textUnmarshalerType), pointer.Implements(textMarshalerType):
-		p.shape = shapeText
+		info.shape = shapeAny
+	case pointerType.Implements(jsonUnmarshalerType), pointerType.Implements(jsonMarshalerType):
+		info.shape = shapeRaw
+	case pointerType.Implements(textUnmarshalerType), pointerType.Implements(textMarshalerType):
+		info.shape = shapeText
 	default:
-		p.initFromKind(t)
+		info.initFromKind(t)
 	}
 
-	return p
+	return info
 }
 
-func (p *typePlan) initFromKind(t reflect.Type) {
+func (ti *typeInfo) initFromKind(t reflect.Type) {
 	switch t.Kind() {
 	case reflect.String:
-		p.shape = shapeString
+		ti.shape = shapeString
 	case reflect.Bool:
-		p.shape = shapeBoolean
+		ti.shape = shapeBoolean
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		p.shape = shapeInt
+		ti.shape = shapeInt
 	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		p.shape = shapeUint
+		ti.shape = shapeUint
 	case reflect.Float32, reflect.Float64:
-		p.shape = shapeFloat
+		ti.shape = shapeFloat
 	case reflect.Map:
-		p.shape = shapeMap
-		p.key = makePlanLocked(t.Key())
-		p.element = makePlanLocked(t.Elem())
+		ti.shape = shapeMap
+		ti.key = buildTypeInfoLocked(t.Key())
+		ti.element = buildTypeInfoLocked(t.Elem())
 	case reflect.Slice, reflect.Array:
-		p.element = makePlanLocked(t.Elem())
+		ti.element = buildTypeInfoLocked(t.Elem())
 		switch {
 		case t.Elem().Kind() == reflect.Uint8:
-			p.shape = shapeBytes
+			ti.shape = shapeBytes
 		case t.Kind() == reflect.Array:
-			p.shape = shapeArray
+			ti.shape = shapeArray
 		default:
-			p.shape = shapeList
+			ti.shape = shapeSlice
 		}
 	case reflect.Struct:
-		p.shape = shapeObject
-		p.memberIndexByName = map[string]int{}
-		p.addFields(t, nil)
+		ti.shape = shapeStruct
+		ti.fieldIndexByName = map[string]int{}
+		ti.addFields(t, nil)
 	}
 }
 
 // addFields adds the fields of t, which is at the index path parentIndex. It flattens untagged
 // embedded structs.
-func (p *typePlan) addFields(t reflect.Type, parentIndex []int) {
+func (ti *typeInfo) addFields(t reflect.Type, parentIndex []int) {
 	for field := range t.Fields() {
 		tag := field.Tag.Get("json")
 		name, options, _ := strings.Cut(tag, ",")
@@ -180,7 +180,7 @@ func (p *typePlan) addFields(t reflect.Type, parentIndex []int) {
 
 		index := append(parentIndex[:len(parentIndex):len(parentIndex)], field.Index...)
 		if field.Anonymous && name == "" && field.Type.Kind() == reflect.Struct {
-			p.addFields(field.Type, index)
+			ti.addFields(field.Type, index)
 			continue
 		}
 
@@ -192,13 +192,13 @@ func (p *typePlan) addFields(t reflect.Type, parentIndex []int) {
 			name = field.Name
 		}
 
-		m := structField{name: name, index: index, plan: makePlanLocked(field.Type)}
+		sf := structField{name: name, index: index, info: buildTypeInfoLocked(field.Type)}
 		for option := range strings.SplitSeq(options, ",") {
-			m.omitZero = m.omitZero || option == "omitzero"
-			m.omitEmpty = m.omitEmpty || option == "omitempty"
+			sf.omitZero = sf.omitZero || option == "omitzero"
+			sf.omitEmpty = sf.omitEmpty || option == "omitempty"
 		}
 
-		p.memberIndexByName[name] = len(p.members)
-		p.members = append(p.members, m)
+		ti.fieldIndexByName[name] = len(ti.fields)
+		ti.fields = append(ti.fields, sf)
 	}
 }

@@ -11,14 +11,14 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// decodeValue decodes the next value into v according to p.
-func (s *scanner) decodeValue(p *typePlan, v reflect.Value) error {
-	for p.shape == shapePointer {
+// decodeValue decodes the next value into v according to info.
+func (s *scanner) decodeValue(info *typeInfo, v reflect.Value) error {
+	for info.shape == shapePointer {
 		if v.IsNil() {
 			v.Set(reflect.New(v.Type().Elem()))
 		}
 
-		p = p.element
+		info = info.element
 		v = v.Elem()
 	}
 
@@ -31,33 +31,33 @@ func (s *scanner) decodeValue(p *typePlan, v reflect.Value) error {
 		return s.errorf("must not be null")
 	}
 
-	if p.shape == shapeRaw {
-		return s.readRaw(v)
+	if info.shape == shapeRaw {
+		return s.decodeRaw(v)
 	}
 
-	if shapeKinds[p.shape] != kind {
-		return s.errorf("got %s, expected %s", kind, p.shape)
+	if kindsByShape[info.shape] != kind {
+		return s.errorf("got %s, expected %s", kind, info.shape)
 	}
 
-	switch p.shape {
+	switch info.shape {
 	case shapeString, shapeText, shapeBytes:
-		return s.readString(p.shape, v)
+		return s.decodeString(info.shape, v)
 	case shapeBoolean:
 		literal, err := s.scanLiteral()
 		v.SetBool(literal == "true")
 		return err
-	case shapeObject:
-		return s.readObject(p, v)
+	case shapeStruct:
+		return s.decodeStruct(info, v)
 	case shapeMap:
-		return s.readMap(p, v)
-	case shapeList, shapeArray:
-		return s.readList(p, v)
+		return s.decodeMap(info, v)
+	case shapeSlice, shapeArray:
+		return s.decodeList(info, v)
 	}
 
-	return s.readNumber(p.shape, v)
+	return s.decodeNumber(info.shape, v)
 }
 
-func (s *scanner) readString(targetShape shape, v reflect.Value) error {
+func (s *scanner) decodeString(targetShape shape, v reflect.Value) error {
 	content, err := s.scanString()
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (s *scanner) readString(targetShape shape, v reflect.Value) error {
 		}
 
 		if t, isTime := unmarshaler.(*trust.Time); isTime && s.isRequest {
-			return s.readRequestTime(content, t)
+			return s.decodeRequestTime(content, t)
 		}
 
 		if err := unmarshaler.UnmarshalText(content); err != nil {
@@ -81,16 +81,16 @@ func (s *scanner) readString(targetShape shape, v reflect.Value) error {
 		}
 
 		if s.isCoreFormat {
-			return s.checkCoreForm(unmarshaler)
+			return s.checkCoreFormatValue(unmarshaler)
 		}
 	case shapeBytes:
-		return s.readBytes(content, v)
+		return s.decodeBytes(content, v)
 	}
 
 	return nil
 }
 
-func (s *scanner) readRequestTime(content []byte, t *trust.Time) (err error) {
+func (s *scanner) decodeRequestTime(content []byte, t *trust.Time) (err error) {
 	*t, err = trust.ParseRFC3339(string(content))
 	if err != nil {
 		return s.errorf("%w", err)
@@ -99,8 +99,8 @@ func (s *scanner) readRequestTime(content []byte, t *trust.Time) (err error) {
 	return nil
 }
 
-// checkCoreForm rejects the times and digests that the core formats exclude.
-func (s *scanner) checkCoreForm(value any) error {
+// checkCoreFormatValue rejects the times and digests that the core formats exclude.
+func (s *scanner) checkCoreFormatValue(value any) error {
 	if t, ok := value.(*trust.Time); ok && *t <= 0 {
 		return s.errorf("time %s must be after 1970", t)
 	}
@@ -116,8 +116,9 @@ func isEmpty(v reflect.Value) bool {
 	return v.IsZero() || ((v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0)
 }
 
-// readBytes accepts only canonical base64. Other decoders skip line breaks or ignore the unused bits.
-func (s *scanner) readBytes(content []byte, v reflect.Value) error {
+// decodeBytes accepts only canonical base64. Other decoders skip line breaks or ignore the unused
+// bits.
+func (s *scanner) decodeBytes(content []byte, v reflect.Value) error {
 	if bytes.ContainsAny(content, "\r\n") {
 		return s.errorf("unexpected line break inside base64")
 	}
@@ -159,7 +160,7 @@ func (s *scanner) scanInteger() (uint64, error) {
 	return n, nil
 }
 
-func (s *scanner) readNumber(targetShape shape, v reflect.Value) error {
+func (s *scanner) decodeNumber(targetShape shape, v reflect.Value) error {
 	n, err := s.scanInteger()
 	if err != nil {
 		return err
@@ -188,10 +189,10 @@ type UnknownFieldError struct {
 	Name string // of the member, without its path
 }
 
-func (s *scanner) readObject(p *typePlan, v reflect.Value) error {
-	seen := make([]bool, len(p.members))
+func (s *scanner) decodeStruct(info *typeInfo, v reflect.Value) error {
+	seen := make([]bool, len(info.fields))
 	err := s.forEachMember(func(name []byte) error {
-		i, isKnown := p.memberIndexByName[string(name)]
+		i, isKnown := info.fieldIndexByName[string(name)]
 		switch {
 		case !isKnown && s.isResponse:
 			return s.skipValue()
@@ -202,10 +203,10 @@ func (s *scanner) readObject(p *typePlan, v reflect.Value) error {
 		}
 
 		seen[i] = true
-		m := &p.members[i]
-		field := v.FieldByIndex(m.index)
-		err := s.decodeValue(m.plan, field)
-		if err == nil && s.isCoreFormat && (m.omitZero || m.omitEmpty) && isEmpty(field) {
+		sf := &info.fields[i]
+		field := v.FieldByIndex(sf.index)
+		err := s.decodeValue(sf.info, field)
+		if err == nil && s.isCoreFormat && (sf.omitZero || sf.omitEmpty) && isEmpty(field) {
 			return s.errorf("must not be empty; omit the field instead")
 		}
 
@@ -215,9 +216,9 @@ func (s *scanner) readObject(p *typePlan, v reflect.Value) error {
 		return err
 	}
 
-	for i := range p.members {
-		if m := &p.members[i]; !m.omitZero && !m.omitEmpty && !seen[i] {
-			s.path = append(s.path, pathStep{[]byte(m.name), -1})
+	for i := range info.fields {
+		if sf := &info.fields[i]; !sf.omitZero && !sf.omitEmpty && !seen[i] {
+			s.path = append(s.path, pathStep{[]byte(sf.name), -1})
 			return s.errorf("missing")
 		}
 	}
@@ -225,11 +226,11 @@ func (s *scanner) readObject(p *typePlan, v reflect.Value) error {
 	return nil
 }
 
-func (s *scanner) readMap(p *typePlan, v reflect.Value) error {
+func (s *scanner) decodeMap(info *typeInfo, v reflect.Value) error {
 	v.Set(reflect.MakeMap(v.Type()))
 	return s.forEachMember(func(name []byte) error {
 		key := reflect.New(v.Type().Key()).Elem()
-		if p.key.shape == shapeText {
+		if info.key.shape == shapeText {
 			if err := key.Addr().Interface().(encoding.TextUnmarshaler).UnmarshalText(name); err != nil {
 				return s.errorf("%w", err)
 			}
@@ -242,7 +243,7 @@ func (s *scanner) readMap(p *typePlan, v reflect.Value) error {
 		}
 
 		element := reflect.New(v.Type().Elem()).Elem()
-		if err := s.decodeValue(p.element, element); err != nil {
+		if err := s.decodeValue(info.element, element); err != nil {
 			return err
 		}
 
@@ -251,39 +252,39 @@ func (s *scanner) readMap(p *typePlan, v reflect.Value) error {
 	})
 }
 
-func (s *scanner) readList(p *typePlan, v reflect.Value) error {
-	n := 0
+func (s *scanner) decodeList(info *typeInfo, v reflect.Value) error {
+	itemCount := 0
 	err := s.forEachItem(func(i int) error {
-		n = i + 1
-		if p.shape == shapeArray && n > v.Len() {
+		itemCount = i + 1
+		if info.shape == shapeArray && itemCount > v.Len() {
 			return s.errorf("too many items, expected %d", v.Len())
 		}
 
-		if p.shape == shapeList {
-			if n > v.Cap() {
+		if info.shape == shapeSlice {
+			if itemCount > v.Cap() {
 				v.Grow(1)
 			}
 
-			v.SetLen(n)
+			v.SetLen(itemCount)
 		}
 
-		return s.decodeValue(p.element, v.Index(i))
+		return s.decodeValue(info.element, v.Index(i))
 	})
 
 	switch {
 	case err != nil:
 		return err
-	case p.shape == shapeArray && n < v.Len():
-		return s.errorf("got %d items, expected %d", n, v.Len())
-	case p.shape == shapeList && n == 0:
+	case info.shape == shapeArray && itemCount < v.Len():
+		return s.errorf("got %d items, expected %d", itemCount, v.Len())
+	case info.shape == shapeSlice && itemCount == 0:
 		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
 	}
 
 	return nil
 }
 
-// readRaw checks the type-independent rules and passes the raw value to its UnmarshalJSON.
-func (s *scanner) readRaw(v reflect.Value) error {
+// decodeRaw checks the type-independent rules and passes the raw value to its UnmarshalJSON.
+func (s *scanner) decodeRaw(v reflect.Value) error {
 	start := s.pos
 	if err := s.skipValue(); err != nil {
 		return err
