@@ -7,13 +7,13 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// Holders returns the holders that a licence's fields state. For a shared title, each field is a
-// list. The list of numbers determines how many holders there are, because an organisation's name
+// SplitHolders returns the holders that a licence's fields state. For a shared title, each field is
+// a list. The list of numbers determines how many holders there are, because an organisation's name
 // may contain a comma. Names that cannot be paired with the numbers are left out.
-func Holders(fields query.Holder) (holders []query.Holder) {
+func SplitHolders(fields query.Holder) (holders []query.Holder) {
 	holderNames := splitList(fields.Name)
 	numbers := splitList(fields.Number)
-	types := splitList(fields.NumberType)
+	numberTypes := splitList(fields.NumberType)
 	if len(numbers) < 2 {
 		return []query.Holder{fields}
 	}
@@ -24,8 +24,8 @@ func Holders(fields query.Holder) (holders []query.Holder) {
 			h.Name = strings.TrimSpace(holderNames[i])
 		}
 
-		if len(types) > 0 {
-			h.NumberType = strings.TrimSpace(types[min(i, len(types)-1)])
+		if len(numberTypes) > 0 {
+			h.NumberType = strings.TrimSpace(numberTypes[min(i, len(numberTypes)-1)])
 		}
 
 		holders = append(holders, h)
@@ -50,7 +50,7 @@ func MatchHolder(statedHolder query.Holder, holders []query.Holder) query.Match 
 	for _, holder := range holders {
 		holder.NumberType = strings.TrimSpace(holder.NumberType)
 		if (statedHolder.NumberType != "" && holder.NumberType != "" && statedHolder.NumberType != holder.NumberType) ||
-			areDifferentDocuments(statedHolder, holder) {
+			isNumberKeyCollision(statedHolder, holder) {
 			continue
 		}
 
@@ -60,7 +60,7 @@ func MatchHolder(statedHolder query.Holder, holders []query.Holder) query.Match 
 		}
 
 		if Clean(statedHolder.Name) != "" {
-			match = match.And(compareName(statedHolder.Name, holder))
+			match = match.And(compareWithHolderName(statedHolder.Name, holder))
 		}
 
 		if match == query.Same {
@@ -73,22 +73,23 @@ func MatchHolder(statedHolder query.Holder, holders []query.Holder) query.Match 
 	return best
 }
 
-// compareName compares statedName with the holder's stored name and, if that name is a list, with
-// each of its items. If the holder has a number, an item may be part of an organisation's name or a
-// co-owner with a different number, so matching an item gives at best CannotTell.
-func compareName(statedName string, holder query.Holder) query.Match {
+// compareWithHolderName compares statedName with the holder's stored name and, if that name is a
+// list, with each of its items. If the holder has a number, an item may be part of an
+// organisation's name or a co-owner with a different number, so matching an item gives at best
+// CannotTell.
+func compareWithHolderName(statedName string, holder query.Holder) query.Match {
 	fullMatch := Compare(statedName, holder.Name)
 	items := splitList(holder.Name)
-	anyItemIs := func(m query.Match) bool {
+	anyItemComparesAs := func(m query.Match) bool {
 		return slices.ContainsFunc(items, func(item string) bool { return Compare(statedName, item) == m })
 	}
 
 	switch {
 	case fullMatch == query.Same || len(items) < 2:
 		return fullMatch
-	case holder.Number == "" && anyItemIs(query.Same):
+	case holder.Number == "" && anyItemComparesAs(query.Same):
 		return query.Same
-	case anyItemIs(query.Same) || anyItemIs(query.CannotTell):
+	case anyItemComparesAs(query.Same) || anyItemComparesAs(query.CannotTell):
 		return query.CannotTell
 	}
 

@@ -43,7 +43,7 @@ func TestHeldBy(t *testing.T) {
 		"a company with a comma":    {fields{"A Co., Ltd", "9"}, fields{"A Co., Ltd", "9"}, query.Same},
 		"a part of its name":        {fields{"Ltd"}, fields{"A Co., Ltd", "9"}, query.CannotTell},
 	} {
-		if got := names.MatchHolder(holder(c.stated), names.Holders(holder(c.stored))); got != c.want {
+		if got := names.MatchHolder(holder(c.stated), names.SplitHolders(holder(c.stored))); got != c.want {
 			t.Errorf("%s: MatchHolder(%q, %q) = %s, want %s", what, c.stated, c.stored, got, c.want)
 		}
 	}

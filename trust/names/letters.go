@@ -18,8 +18,8 @@ const (
 )
 
 const (
-	lostCharacterSigns = "?\ufffd\u25a1\u3013" // question mark, replacement character, white square, geta mark
-	dots               = ".\u00b7\u0387\u1427\u16eb\u2022\u2024\u2027\u2219\u22c5\u25aa\u25cf\u2981\u2e31\u2e33\u30fb\ua78f\ufe52\uff65"
+	lostCharacterMarks = "?\ufffd\u25a1\u3013" // question mark, replacement character, white square, geta mark
+	dotVariants        = ".\u00b7\u0387\u1427\u16eb\u2022\u2024\u2027\u2219\u22c5\u25aa\u25cf\u2981\u2e31\u2e33\u30fb\ua78f\ufe52\uff65"
 )
 
 // runeRanges is a list of inclusive ranges of code points.
@@ -103,9 +103,9 @@ func splitLetters(name string) (letters []letter) {
 	for len(runes) > 0 {
 		n := 1
 		switch {
-		case strings.ContainsRune(lostCharacterSigns, runes[0]):
+		case strings.ContainsRune(lostCharacterMarks, runes[0]):
 			letters = append(letters, lostLetter)
-		case strings.ContainsRune(dots, runes[0]):
+		case strings.ContainsRune(dotVariants, runes[0]):
 			letters = append(letters, dotLetter)
 		default:
 			for n < len(runes) && accents.contains(runes[n]) {

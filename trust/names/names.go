@@ -29,14 +29,14 @@ import (
 // characters. The order of the arguments matters: a mark in the stated name stands only for a rare
 // character, so that it cannot be used as a wildcard.
 func Compare(statedName, storedName string) query.Match {
-	a := splitLetters(statedName)
-	b := splitLetters(storedName)
+	statedLetters := splitLetters(statedName)
+	storedLetters := splitLetters(storedName)
 	switch {
-	case isPlaceholder(a) || isPlaceholder(b) || IsMasked(storedName):
+	case isPlaceholder(statedLetters) || isPlaceholder(storedLetters) || IsMasked(storedName):
 		return query.CannotTell
-	case slices.Equal(a, b) && !slices.Contains(a, lostLetter):
+	case slices.Equal(statedLetters, storedLetters) && !slices.Contains(statedLetters, lostLetter):
 		return query.Same
-	case max(len(a), len(b)) <= query.MaxTextChars && mayBeSame(a, b):
+	case max(len(statedLetters), len(storedLetters)) <= query.MaxTextChars && mayBeSame(statedLetters, storedLetters):
 		return query.CannotTell
 	}
 
@@ -111,22 +111,22 @@ func mayBeSame(statedName, storedName []letter) bool {
 	}
 
 	prefixesMatch[0][0] = true
-	for i, a := range statedName {
-		for j, b := range storedName {
+	for i, statedLetter := range statedName {
+		for j, storedLetter := range storedName {
 			if !prefixesMatch[i][j] {
 				continue
 			}
 
-			if a == b || (a.isUnknown() && b.isRare()) || (b.isUnknown() && !a.isASCII()) {
+			if statedLetter == storedLetter || (statedLetter.isUnknown() && storedLetter.isRare()) || (storedLetter.isUnknown() && !statedLetter.isASCII()) {
 				prefixesMatch[i+1][j+1] = true
 			}
 
 			for _, markCount := range []int{2, 4} { // one mark per UTF-16 code unit, or one per byte
-				if b.mayBeOutsideBMP() && hasLostPrefix(statedName[i:], markCount) {
+				if storedLetter.mayBeOutsideBMP() && startsWithLostMarks(statedName[i:], markCount) {
 					prefixesMatch[i+markCount][j+1] = true
 				}
 
-				if a.mayBeOutsideBMP() && hasLostPrefix(storedName[j:], markCount) {
+				if statedLetter.mayBeOutsideBMP() && startsWithLostMarks(storedName[j:], markCount) {
 					prefixesMatch[i+1][j+markCount] = true
 				}
 			}
@@ -136,7 +136,7 @@ func mayBeSame(statedName, storedName []letter) bool {
 	return prefixesMatch[len(statedName)][len(storedName)]
 }
 
-func hasLostPrefix(name []letter, markCount int) bool {
+func startsWithLostMarks(name []letter, markCount int) bool {
 	return len(name) >= markCount &&
 		!slices.ContainsFunc(name[:markCount], func(l letter) bool { return l != lostLetter })
 }

@@ -139,7 +139,7 @@ func TestSpellings(t *testing.T) {
 		{Number: "110105********002X"}:   nil,
 	} {
 		var got []string
-		for _, form := range names.Spellings(h) {
+		for _, form := range names.HolderSpellings(h) {
 			got = append(got, strings.TrimSuffix(form.Number+"/"+form.NumberType, "/"))
 		}
 

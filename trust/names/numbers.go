@@ -13,16 +13,16 @@ const CitizenNumberType = "111"
 
 // Lengths of numbers, in characters.
 const (
-	citizenLength      = 18 // GB 11643-1999; also residence permits, and permanent residents' cards since 2023
-	oldCitizenLength   = 15 // GB 11643-1989: without the century and the check character
-	taiwanPermitLength = 8  // the travel permit of Taiwan's residents
+	citizenNumberLength    = 18 // GB 11643-1999; also residence permits, and permanent residents' cards since 2023
+	oldCitizenNumberLength = 15 // GB 11643-1989: without the century and the check character
+	taiwanPermitLength     = 8  // the travel permit of Taiwan's residents
 )
 
 // NumberKey returns a string that is equal for all spellings of a holder's number. It is in
 // upper-case ASCII without spaces, and an old identity number is expanded to 18 characters.
 func NumberKey(number string) string {
 	number = strings.Map(foldRune, number)
-	if len(number) == oldCitizenLength {
+	if len(number) == oldCitizenNumberLength {
 		for _, checkChar := range "0123456789X" {
 			if longForm := number[:6] + "19" + number[6:] + string(checkChar); isCitizenNumber(longForm) {
 				return longForm
@@ -36,7 +36,7 @@ func NumberKey(number string) string {
 // IsPartialNumber reports whether a part of a number is masked or lost. Such a number matches many
 // people.
 func IsPartialNumber(number string) bool {
-	return IsMasked(number) || strings.ContainsAny(strings.Map(foldRune, number), lostCharacterSigns)
+	return IsMasked(number) || strings.ContainsAny(strings.Map(foldRune, number), lostCharacterMarks)
 }
 
 // CompareNumbers is like Compare. A number has no rare characters, so only an empty or partial
@@ -52,29 +52,29 @@ func CompareNumbers(statedNumber, storedNumber string) query.Match {
 	return query.Different
 }
 
-// areDifferentDocuments reports whether two numbers with the same key belong to different
-// documents. This happens when NumberKey treats one of them as an old identity number, but a number
-// type says otherwise. Shops, for example, have 15-digit registration numbers.
-func areDifferentDocuments(a, b query.Holder) bool {
-	return !(mayBeCitizen(a) && mayBeCitizen(b)) && NumberKey(a.Number) == NumberKey(b.Number) &&
+// isNumberKeyCollision reports whether two numbers with the same key belong to different documents.
+// This happens when NumberKey treats one of them as an old identity number, but a number type says
+// otherwise. Shops, for example, have 15-digit registration numbers.
+func isNumberKeyCollision(a, b query.Holder) bool {
+	return !(mayHaveCitizenNumber(a) && mayHaveCitizenNumber(b)) && NumberKey(a.Number) == NumberKey(b.Number) &&
 		strings.Map(foldRune, a.Number) != strings.Map(foldRune, b.Number)
 }
 
-func mayBeCitizen(h query.Holder) bool {
+func mayHaveCitizenNumber(h query.Holder) bool {
 	return h.NumberType == "" || h.NumberType == CitizenNumberType
 }
 
-// Spellings returns up to three forms in which a store that compares bytes may keep the holder,
-// most likely first. An identity number that was converted to the other length gets
+// HolderSpellings returns up to three forms in which a store that compares bytes may keep the
+// holder, most likely first. An identity number that was converted to the other length gets
 // CitizenNumberType. A partial number yields no forms, because it would match other people.
-func Spellings(holder query.Holder) (spellings []query.Holder) {
+func HolderSpellings(holder query.Holder) (spellings []query.Holder) {
 	if IsPartialNumber(holder.Number) {
 		return nil
 	}
 
 	statedNumber := strings.Map(foldRune, holder.Number)
 	numbers := []string{statedNumber}
-	if longForm := NumberKey(holder.Number); mayBeCitizen(holder) && isCitizenNumber(longForm) {
+	if longForm := NumberKey(holder.Number); mayHaveCitizenNumber(holder) && isCitizenNumber(longForm) {
 		numbers = []string{longForm}
 		if longForm[6:8] == "19" {
 			numbers = append(numbers, longForm[:6]+longForm[8:17])
@@ -82,12 +82,12 @@ func Spellings(holder query.Holder) (spellings []query.Holder) {
 	}
 
 	for _, number := range numbers {
-		form := query.Holder{Name: holder.Name, Number: number, NumberType: holder.NumberType}
+		spelling := query.Holder{Name: holder.Name, Number: number, NumberType: holder.NumberType}
 		if number != statedNumber {
-			form.NumberType = CitizenNumberType
+			spelling.NumberType = CitizenNumberType
 		}
 
-		spellings = append(spellings, form)
+		spellings = append(spellings, spelling)
 	}
 
 	if statedNumber != holder.Number {
@@ -117,12 +117,12 @@ func HasInvalidNumber(holder query.Holder) bool {
 	}
 
 	return (holder.NumberType == CitizenNumberType && len(number) != taiwanPermitLength) ||
-		(holder.NumberType == "" && len(number) == citizenLength)
+		(holder.NumberType == "" && len(number) == citizenNumberLength)
 }
 
 // isCitizenNumber reports whether number has a valid check character and date of birth. It ignores
 // the region, because the numbers of foreigners' cards start with 9.
 func isCitizenNumber(number string) bool {
-	c := identifier.CheckCitizenNumber(number)
-	return c.ChecksumOK && c.DateOK
+	checks := identifier.CheckCitizenNumber(number)
+	return checks.ChecksumOK && checks.DateOK
 }

@@ -115,5 +115,5 @@ func signedHolders(claims []credential.Claim) []query.Holder {
 		number = cmp.Or(number, personNumber)
 	}
 
-	return names.Holders(query.Holder{Name: name, Number: number, NumberType: numberType})
+	return names.SplitHolders(query.Holder{Name: name, Number: number, NumberType: numberType})
 }

@@ -58,7 +58,7 @@ func (in *inquiry) findInStore(
 	}
 
 	initialCount := len(in.credentials)
-	for i, form := range names.Spellings(holder) {
+	for i, form := range names.HolderSpellings(holder) {
 		formResults, err := find(ctx, s, credentialType, form)
 		switch r, isRefusal := errors.AsType[*refusal](err); {
 		case err == nil, r == errNotFound:

@@ -138,5 +138,5 @@ func (in *inquiry) compareHolder(ctx context.Context, cred loggedCredential, can
 // holdersIn returns the holders named in fields, which come from a store that was searched by
 // number and number type.
 func holdersIn(fields map[string]string) []query.Holder {
-	return names.Holders(query.Holder{Name: fields[fieldHolderName], Number: fields[fieldHolderNumber]})
+	return names.SplitHolders(query.Holder{Name: fields[fieldHolderName], Number: fields[fieldHolderNumber]})
 }

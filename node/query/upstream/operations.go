@@ -220,7 +220,7 @@ func matchFields(claimedFields, storedFields map[string]string) query.Match {
 		byLongName[dialect.LongName(name)] = value
 	}
 
-	return dialect.Match(query.Holder{}, byLongName, names.Holders(dialect.HolderIn(storedFields)), storedFields)
+	return dialect.Match(query.Holder{}, byLongName, names.SplitHolders(dialect.HolderIn(storedFields)), storedFields)
 }
 
 func (s *Store) fetchCopy(ctx context.Context, q *query.Query) query.Answer {

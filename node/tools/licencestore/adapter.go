@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-func (l *Licence) holders() []query.Holder { return names.Holders(dialect.HolderIn(l.Fields)) }
+func (l *Licence) holders() []query.Holder { return names.SplitHolders(dialect.HolderIn(l.Fields)) }
 
 func (l *Licence) toAdapterLicence() adapter.Licence {
 	name, _ := identifier.ParseName(l.Identifier()) // Add has checked it
