@@ -59,7 +59,7 @@ func (d *Directory) RunCleanup(ctx context.Context, log *slog.Logger) error {
 type neededFiles struct {
 	parts map[string][]statuslog.Node // with the children of each subtree
 	// subtrees that have not arrived, so that any file within them may be needed
-	missingSubtrees []delta.Name
+	missingSubtrees []delta.FileName
 }
 
 // filesNeededBy returns the files that a base needs. base may be nil. It reads only the subtrees
@@ -75,13 +75,13 @@ func filesNeededBy(
 		return n
 	}
 
-	n.parts[base.Name()] = nil
+	n.parts[base.FileName()] = nil
 	documents := slices.Concat(base.National.Lists, base.National.ConflictingLists)
 	for i := range base.Provinces {
 		p := &base.Provinces[i]
-		documents = append(documents, p.Documents()...)
+		documents = append(documents, p.DocumentDigests()...)
 		if _, edge, err := p.ParseHead(); err == nil {
-			n.addSubtrees(ctx, src, delta.Name{Kind: delta.KindSubtree, Province: p.Code}, edge, knownChildren)
+			n.addSubtrees(ctx, src, delta.FileName{Kind: delta.KindSubtree, Province: p.Code}, edge, knownChildren)
 		}
 	}
 
@@ -95,7 +95,7 @@ func filesNeededBy(
 func (n *neededFiles) addSubtrees(
 	ctx context.Context,
 	src Source,
-	name delta.Name,
+	name delta.FileName,
 	nodes []statuslog.Node,
 	knownChildren map[string][]statuslog.Node,
 ) {
@@ -124,7 +124,7 @@ func (n *neededFiles) contains(name string) bool {
 	}
 
 	parsedName, _ := delta.ParseName(name) // only valid names are listed
-	return slices.ContainsFunc(n.missingSubtrees, func(gap delta.Name) bool {
+	return slices.ContainsFunc(n.missingSubtrees, func(gap delta.FileName) bool {
 		return parsedName.Province == gap.Province && gap.Node.Start() <= parsedName.Node.Start() &&
 			subtreeEnd(parsedName.Node) <= subtreeEnd(gap.Node)
 	})

@@ -169,7 +169,7 @@ func readRegularFile(path string, limit int) ([]byte, error) {
 
 // parseContentName parses fileName after removing any copy prefix. ok is false for the pointer and
 // for names that do not belong to the format.
-func parseContentName(fileName string) (n delta.Name, ok bool) {
+func parseContentName(fileName string) (n delta.FileName, ok bool) {
 	if rest, isCopy := strings.CutPrefix(fileName, copyPrefix); isCopy {
 		number, name, _ := strings.Cut(rest, "-")
 		fileName = name
@@ -265,7 +265,7 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 	}
 
 	// The base has gone, for example because the memory stick was swapped.
-	if d.base != nil && d.copiesByContentName[d.base.Name()] == nil {
+	if d.base != nil && d.copiesByContentName[d.base.FileName()] == nil {
 		d.base = nil
 		for _, f := range d.files {
 			f.isPending = strings.HasSuffix(f.contentName, ".base")

@@ -69,15 +69,15 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 
 // A subtree that has not arrived may need any file within it, and no other.
 func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
-	subtree := func(province trust.Province, level uint, index uint64) delta.Name {
-		n := delta.Name{Kind: delta.KindSubtree, Province: province}
+	subtree := func(province trust.Province, level uint, index uint64) delta.FileName {
+		n := delta.FileName{Kind: delta.KindSubtree, Province: province}
 		n.Node.Level = level
 		n.Node.Index = index
 		return n
 	}
 
-	n := neededFiles{missingSubtrees: []delta.Name{subtree("310000", 4, 1)}}
-	for name, want := range map[delta.Name]bool{
+	n := neededFiles{missingSubtrees: []delta.FileName{subtree("310000", 4, 1)}}
+	for name, want := range map[delta.FileName]bool{
 		subtree("310000", 4, 1):    true,
 		subtree("310000", 0, 16):   true,
 		subtree("310000", 0, 31):   true,

@@ -95,7 +95,7 @@ func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 	}
 }
 
-func (s *httpSource) get(ctx context.Context, name delta.Name) (raw []byte, status int, err error) {
+func (s *httpSource) get(ctx context.Context, name delta.FileName) (raw []byte, status int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
@@ -169,7 +169,7 @@ func (p *Publisher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // SetResponseHeaders sets the headers for a response that carries a file of size bytes.
-func SetResponseHeaders(h http.Header, name delta.Name, size int) {
+func SetResponseHeaders(h http.Header, name delta.FileName, size int) {
 	h.Set("Content-Type", MediaType)
 	h.Set("Content-Length", strconv.Itoa(size))
 	h.Set("Cache-Control", "max-age=31536000, immutable")

@@ -260,6 +260,6 @@ func (r *remoteLog) subtreeRoots(ctx context.Context) statuslog.NodeLookup {
 			return s.Hash, err
 		}
 
-		return s.file.Root(s.Node, level, index), nil
+		return s.file.RootAt(s.Node, level, index), nil
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // buildPart returns the file of a part. It checks the file against its name, because the registry
 // may change meanwhile.
-func buildPart(store Store, editions []*edition, name delta.Name) ([]byte, error) {
+func buildPart(store Store, editions []*edition, name delta.FileName) ([]byte, error) {
 	if name.Kind == delta.KindSubtree {
 		return buildSubtree(store, name)
 	}
@@ -69,7 +69,7 @@ func (s *registryState) readDocument(store Store, digest trust.Digest) ([]byte, 
 
 // buildSubtree returns the file of a subtree. It depends only on the leaves, so all publishers
 // produce the same file.
-func buildSubtree(store Store, name delta.Name) ([]byte, error) {
+func buildSubtree(store Store, name delta.FileName) ([]byte, error) {
 	node := name.Node
 	file := new(delta.Subtree)
 	root, err := store.SubtreeRoot(name.Province, node.Level, node.Index)
@@ -82,8 +82,8 @@ func buildSubtree(store Store, name delta.Name) ([]byte, error) {
 	}
 
 	var leaves [][]byte
-	if node.Level <= delta.MaxRunLevel {
-		if leaves, err = store.Leaves(name.Province, node.Start(), subtreeEnd(node), delta.MaxRunBytes); err != nil {
+	if node.Level <= delta.MaxLeafFileLevel {
+		if leaves, err = store.Leaves(name.Province, node.Start(), subtreeEnd(node), delta.MaxSubtreeLeafBytes); err != nil {
 			return nil, err
 		}
 
@@ -95,7 +95,7 @@ func buildSubtree(store Store, name delta.Name) ([]byte, error) {
 	if uint64(len(leaves)) == 1<<node.Level {
 		file.Leaves = leaves
 	} else {
-		level := (node.Level - 1) / delta.MaxStride * delta.MaxStride
+		level := (node.Level - 1) / delta.MaxLevelsPerFile * delta.MaxLevelsPerFile
 		if level == 0 {
 			level = uint(bits.Len(uint(len(leaves))) - 1)
 		}
@@ -109,7 +109,7 @@ func buildSubtree(store Store, name delta.Name) ([]byte, error) {
 		}
 	}
 
-	if file.Root(node, node.Level, node.Index) != node.Hash {
+	if file.RootAt(node, node.Level, node.Index) != node.Hash {
 		return nil, ErrMissing
 	}
 

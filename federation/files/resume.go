@@ -15,13 +15,13 @@ import (
 
 // maxRootsFileBytes exceeds the size of any subtree's file that has roots, which take 34 bytes
 // each.
-const maxRootsFileBytes = 64 << delta.MaxStride
+const maxRootsFileBytes = 64 << delta.MaxLevelsPerFile
 
 // canDeferCheck reports whether Run may assume, without reading it, that a part in the directory is
 // a file of leaves.
 func (w *Writer) canDeferCheck(part string) bool {
 	n, err := delta.ParseName(part)
-	mayHaveLeaves := err == nil && n.Kind == delta.KindSubtree && n.Node.Level <= delta.MaxRunLevel
+	mayHaveLeaves := err == nil && n.Kind == delta.KindSubtree && n.Node.Level <= delta.MaxLeafFileLevel
 	if !w.isContinuous || !mayHaveLeaves {
 		return false
 	}

@@ -194,7 +194,7 @@ func describeProvince(store Store, current, prev *registry.Province, prevEntry *
 	}
 
 	if prevEntry != nil && entry.head.Digest == prevEntry.head.Digest &&
-		slices.Equal(entry.Documents(), prevEntry.Documents()) {
+		slices.Equal(entry.DocumentDigests(), prevEntry.DocumentDigests()) {
 		return prevEntry, nil
 	}
 
@@ -286,7 +286,7 @@ func (s *registryState) changeKindSince(prev *registryState) (kind changeKind) {
 		case old == nil ||
 			old.head.Log != e.head.Log ||
 			old.head.Epoch != e.head.Epoch ||
-			!slices.Equal(old.Documents(), e.Documents()):
+			!slices.Equal(old.DocumentDigests(), e.DocumentDigests()):
 			return changeUrgent
 		default:
 			kind = changeHeadsOnly
@@ -318,7 +318,7 @@ func (s *registryState) deltaSince(
 			deltaEntry.FirstNewLeaf = min(prevEntry.head.Log.Size, log.Size)
 		}
 
-		if count := log.Size - deltaEntry.FirstNewLeaf; count > 0 && count <= delta.MaxElements {
+		if count := log.Size - deltaEntry.FirstNewLeaf; count > 0 && count <= delta.MaxArrayElements {
 			// After an error the followers fetch subtrees.
 			leaves, _ := store.Leaves(entry.Code, deltaEntry.FirstNewLeaf, log.Size, remainingBytes)
 			if size := delta.Leaves(leaves).TotalBytes(); uint64(len(leaves)) == count && size <= remainingBytes {

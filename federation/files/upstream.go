@@ -196,7 +196,7 @@ func (u *upstream) addOffers(manifest *delta.Manifest) error {
 			if len(u.offers) == national.MaxProvinces {
 				return fmt.Errorf(
 					"reading %s: the source offers more than %d provinces",
-					manifest.Name(),
+					manifest.FileName(),
 					national.MaxProvinces,
 				)
 			}

@@ -26,7 +26,7 @@ func TestUpstreamOfAnotherFormatVersion(t *testing.T) {
 	} {
 		base := delta.Manifest{Version: version, Number: 1, IsBase: true}
 		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, base.Name()), base.Marshal(), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, base.FileName()), base.Marshal(), 0o600); err != nil {
 			t.Fatal(err)
 		}
 
@@ -38,7 +38,7 @@ func TestUpstreamOfAnotherFormatVersion(t *testing.T) {
 			}
 		}
 
-		_, err := fetchManifest(t.Context(), sourceOfOneFile(base.Marshal()), base.Name())
+		_, err := fetchManifest(t.Context(), sourceOfOneFile(base.Marshal()), base.FileName())
 		if err == nil || errors.Is(err, errCorrupt) || !strings.Contains(err.Error(), want) {
 			t.Errorf("fetchManifest(version %d) = %v, want %q and no damage", version, err, want)
 		}

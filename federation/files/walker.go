@@ -42,7 +42,7 @@ func (w *Walker) WalkParts(
 	}
 
 	for i := range manifest.Provinces {
-		documents = append(documents, manifest.Provinces[i].Documents()...)
+		documents = append(documents, manifest.Provinces[i].DocumentDigests()...)
 	}
 
 	for _, digest := range documents {

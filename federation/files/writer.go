@@ -48,7 +48,7 @@ type Writer struct {
 	isContinuous bool // Run was called; WriteOnce has no later chance to check a file
 
 	// lastBase is the base that was written most recently.
-	lastBase delta.Name
+	lastBase delta.FileName
 	// nextDelta is the number of the next delta to write, or 0 to wait for a base.
 	nextDelta uint64
 	// sentFiles holds the base, its parts and the parts of later deltas. A gate may have moved the
@@ -151,7 +151,7 @@ func (w *Writer) writeBase(ctx context.Context, now time.Time) error {
 		return err
 	}
 
-	base := delta.Name{Kind: delta.KindBase, Series: pointer.Series, Number: pointer.BaseNumber}
+	base := delta.FileName{Kind: delta.KindBase, Series: pointer.Series, Number: pointer.BaseNumber}
 	if base != w.lastBase {
 		if err := os.MkdirAll(w.cfg.Dir, 0o755); err != nil {
 			return err

@@ -252,7 +252,7 @@ func TestForgedBaseDoesNotLast(t *testing.T) {
 				forged.Series = delta.Series{1}
 			}
 
-			b.check(os.WriteFile(filepath.Join(b.in, forged.Name()), forged.Marshal(), 0o600))
+			b.check(os.WriteFile(filepath.Join(b.in, forged.FileName()), forged.Marshal(), 0o600))
 			b.start(b.writer(0).Run)
 			b.gate(filestest.GateConfig{})
 			b.start(b.follower(files.NewDirectory(b.in)).Run)

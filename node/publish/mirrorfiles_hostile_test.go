@@ -302,7 +302,7 @@ func TestAForgedBaseDoesNotHoldTheFollower(t *testing.T) {
 		)
 		base.Number = 1 << 50
 		pointer.BaseNumber = 1 << 50
-		dir.files.Store(base.Name(), base.Marshal())
+		dir.files.Store(base.FileName(), base.Marshal())
 		dir.files.Store(delta.PointerName, pointer.Marshal())
 		m.follow(dir)
 		w.revoke(w.a, "a")

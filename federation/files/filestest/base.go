@@ -79,7 +79,7 @@ func (b *Base) addSubtree(province Province, n statuslog.Node) trust.Digest {
 		}
 	}
 
-	n.Hash = file.Root(n, n.Level, n.Index)
+	n.Hash = file.RootAt(n, n.Level, n.Index)
 	b.parts[delta.SubtreeName(province.Head.Province, n)] = file.Marshal()
 	return n.Hash
 }
@@ -105,5 +105,5 @@ func (b *Base) Write(dir string) error {
 		}
 	}
 
-	return os.WriteFile(filepath.Join(dir, b.Manifest.Name()), b.Manifest.Marshal(), 0o644)
+	return os.WriteFile(filepath.Join(dir, b.Manifest.FileName()), b.Manifest.Marshal(), 0o644)
 }

@@ -174,7 +174,7 @@ func (h *handler) handleFile(c *route.Call) error {
 	return nil
 }
 
-func (h *handler) sendFile(c *route.Call, name delta.Name, raw []byte) {
+func (h *handler) sendFile(c *route.Call, name delta.FileName, raw []byte) {
 	files.SetResponseHeaders(c.W.Header(), name, len(raw))
 	if !h.isListedFollower(c.R) { // a shared cache must not serve a response that required a token
 		c.W.Header().Set("Cache-Control", "private, "+c.W.Header().Get("Cache-Control"))

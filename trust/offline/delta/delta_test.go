@@ -54,12 +54,12 @@ func samples() map[string][]byte {
 	node := statuslog.Node{Level: 2, Hash: root}
 	inner := &delta.Subtree{Leaves: four}
 	return map[string][]byte{
-		delta.PointerName: (&delta.Pointer{Series: series, BaseNumber: 7}).Marshal(),
-		manifest().Name(): manifest().Marshal(),
+		delta.PointerName:                           (&delta.Pointer{Series: series, BaseNumber: 7}).Marshal(),
+		manifest().FileName():                       manifest().Marshal(),
 		delta.DocumentName(sm3.Sum([]byte("text"))): delta.MarshalDocument([]byte("text")),
 		delta.SubtreeName("310000", node):           inner.Marshal(),
 		delta.SubtreeName("820000", node): (&delta.Subtree{
-			Roots: delta.Digests{inner.Root(node, 1, 0), inner.Root(node, 1, 1)},
+			Roots: delta.Digests{inner.RootAt(node, 1, 0), inner.RootAt(node, 1, 1)},
 		}).Marshal(),
 	}
 }
@@ -215,7 +215,7 @@ var truncated = []statuslog.Entry{{
 }}
 
 func TestTruncatedEventsRoundTrip(t *testing.T) {
-	documents := delta.MarshalTruncatedEvents(slices.Repeat(truncated, delta.MaxElements+1))
+	documents := delta.MarshalTruncatedEvents(slices.Repeat(truncated, delta.MaxArrayElements+1))
 	if got, err := delta.ReadTruncatedEvents(documents[1]); err != nil || !reflect.DeepEqual(got, truncated) {
 		t.Errorf("ReadTruncatedEvents() = %v, %v; want %v", got, err, truncated)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// MaxElements bounds every array in a file.
-const MaxElements = 1 << 12
+// MaxArrayElements bounds every array in a file.
+const MaxArrayElements = 1 << 12
 
 var (
 	encMode = must(
@@ -24,7 +24,7 @@ var (
 		IndefLength:      cbor.IndefLengthForbidden,
 		TagsMd:           cbor.TagsForbidden,
 		MaxNestedLevels:  4,
-		MaxArrayElements: MaxElements,
+		MaxArrayElements: MaxArrayElements,
 	}.DecMode())
 )
 
@@ -62,16 +62,16 @@ func decodeWithChecksum(fileKind string, raw []byte, maxBytes int, v any) error 
 		return trust.Refuse(trust.TooLarge, "size is %d bytes, must be at most %d", len(raw), maxBytes)
 	}
 
-	end := len(raw) - trust.HashSize
-	if end < 0 || sm3.Sum(raw[:end]) != trust.Digest(raw[end:]) {
+	checksumOffset := len(raw) - trust.HashSize
+	if checksumOffset < 0 || sm3.Sum(raw[:checksumOffset]) != trust.Digest(raw[checksumOffset:]) {
 		return trust.Refuse(trust.DigestMismatch, "checksum mismatch: the file is truncated or corrupt")
 	}
 
-	if err := cborversion.Check(fileKind, raw[:end], FormatVersion); err != nil {
+	if err := cborversion.Check(fileKind, raw[:checksumOffset], FormatVersion); err != nil {
 		return err
 	}
 
-	return decode(raw[:end], v)
+	return decode(raw[:checksumOffset], v)
 }
 
 // Digests are encoded as one byte string, so that they never take more memory than the file.

@@ -102,8 +102,8 @@ type Province struct {
 	TruncatedDocuments Digests // for ReadTruncatedEvents
 }
 
-// Name returns the name of the manifest's file.
-func (m *Manifest) Name() string {
+// FileName returns the name of the manifest's file.
+func (m *Manifest) FileName() string {
 	if m.IsBase {
 		return BaseName(m.Series, m.Number)
 	}
@@ -133,8 +133,8 @@ func ReadManifest(raw []byte) (*Manifest, error) {
 // ReadNamedManifest is ReadManifest for a file that must have the given name.
 func ReadNamedManifest(name string, raw []byte) (*Manifest, error) {
 	m, err := ReadManifest(raw)
-	if err == nil && m.Name() != name {
-		return nil, trust.Refuse(trust.DigestMismatch, "file name mismatch: the content belongs to %s", m.Name())
+	if err == nil && m.FileName() != name {
+		return nil, trust.Refuse(trust.DigestMismatch, "file name mismatch: the content belongs to %s", m.FileName())
 	}
 
 	return m, err
@@ -213,8 +213,8 @@ func (p *Province) validate(isBase bool) error {
 	return nil
 }
 
-// Documents returns the digests of all documents that p names.
-func (p *Province) Documents() Digests {
+// DocumentDigests returns the digests of all documents that p names.
+func (p *Province) DocumentDigests() Digests {
 	return slices.Concat(Digests{p.TrustList}, p.EquivocationProof, p.TruncatedDocuments)
 }
 
@@ -226,12 +226,12 @@ func (p *Province) ParseHead() (headDoc *head.Document, edge []statuslog.Node, e
 		return nil, nil, err
 	}
 
-	size := headDoc.Log.Size
-	edge = EdgeOf(size)
+	logSize := headDoc.Log.Size
+	edge = EdgeOf(logSize)
 	if headDoc.Province != p.Code ||
 		len(edge) != len(p.Edge) ||
-		p.FirstNewLeaf > size ||
-		(len(p.Leaves) > 0 && p.FirstNewLeaf+uint64(len(p.Leaves)) != size) {
+		p.FirstNewLeaf > logSize ||
+		(len(p.Leaves) > 0 && p.FirstNewLeaf+uint64(len(p.Leaves)) != logSize) {
 		return nil, nil, trust.Refuse(trust.Malformed, "the entry of %s does not match its head", p.Code)
 	}
 

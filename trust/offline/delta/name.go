@@ -43,8 +43,8 @@ const (
 // PointerName is the name of the pointer.
 const PointerName = "latest"
 
-// A Name is a parsed file name. Only the fields that apply to its kind are set.
-type Name struct {
+// A FileName is a parsed file name. Only the fields that apply to its kind are set.
+type FileName struct {
 	Kind Kind
 
 	Series Series // of a base or a delta
@@ -71,7 +71,7 @@ func SubtreeName(province trust.Province, node statuslog.Node) string {
 }
 
 // String returns the file name.
-func (n Name) String() string {
+func (n FileName) String() string {
 	switch n.Kind {
 	case KindBase:
 		return BaseName(n.Series, n.Number)
@@ -87,14 +87,14 @@ func (n Name) String() string {
 }
 
 // MaxBytes returns the maximum size of the file in bytes.
-func (n Name) MaxBytes() int {
+func (n FileName) MaxBytes() int {
 	switch n.Kind {
 	case KindBase, KindDelta:
 		return MaxManifestBytes
 	case KindDocument:
 		return MaxDocumentBytes + 1<<16 // gzip adds a little to data that it cannot compress
 	case KindSubtree:
-		return MaxRunBytes + 1<<16
+		return MaxSubtreeLeafBytes + 1<<16
 	default:
 		return maxPointerBytes
 	}
@@ -102,7 +102,7 @@ func (n Name) MaxBytes() int {
 
 // ParseName parses a file name. Each file has exactly one valid name, which contains no slash and
 // is safe as a path. Refusal: Malformed.
-func ParseName(name string) (Name, error) {
+func ParseName(name string) (FileName, error) {
 	stem, extension, _ := strings.Cut(name, ".")
 	fields := strings.SplitN(stem, "-", 5)
 	parseNumber := func(i int) uint64 {
@@ -110,7 +110,7 @@ func ParseName(name string) (Name, error) {
 		return v
 	}
 
-	parsedName := Name{Kind: KindPointer}
+	parsedName := FileName{Kind: KindPointer}
 	switch { // if a field does not parse, the round-trip check below fails
 	case len(fields) == 2 && (extension == "base" || extension == "delta"):
 		parsedName.Kind = KindDelta
@@ -135,7 +135,7 @@ func ParseName(name string) (Name, error) {
 	}
 
 	if parsedName.String() != name {
-		return Name{}, trust.Refuse(trust.Malformed, "invalid file name %.40q", name)
+		return FileName{}, trust.Refuse(trust.Malformed, "invalid file name %.40q", name)
 	}
 
 	return parsedName, nil

@@ -15,10 +15,10 @@ import (
 
 // Limits of parts.
 const (
-	MaxDocumentBytes = list.MaxBytes // after decompression
-	MaxRunBytes      = 2 << 20       // total size of the leaves in a subtree file
-	MaxRunLevel      = 12            // highest level of a subtree whose file holds leaves
-	MaxStride        = 4             // maximum number of levels between a subtree and its children
+	MaxDocumentBytes    = list.MaxBytes // after decompression
+	MaxSubtreeLeafBytes = 2 << 20       // total size of the leaves in a subtree file
+	MaxLeafFileLevel    = 12            // highest level of a subtree whose file holds leaves
+	MaxLevelsPerFile    = 4             // maximum number of levels between a subtree and its children
 )
 
 // MarshalDocument compresses a document into the contents of its file.
@@ -62,7 +62,7 @@ func (s *Subtree) Marshal() []byte { return must(encMode.Marshal(s)) }
 // ReadSubtree parses the file of node and checks it against node's root. Refusals: TooLarge,
 // Malformed, DigestMismatch.
 func ReadSubtree(node statuslog.Node, raw []byte) (*Subtree, error) {
-	if limit := (Name{Kind: KindSubtree}).MaxBytes(); len(raw) > limit {
+	if limit := (FileName{Kind: KindSubtree}).MaxBytes(); len(raw) > limit {
 		return nil, trust.Refuse(trust.TooLarge, "size is %d bytes, must be at most %d", len(raw), limit)
 	}
 
@@ -73,12 +73,12 @@ func ReadSubtree(node statuslog.Node, raw []byte) (*Subtree, error) {
 
 	switch rootCount := uint64(len(subtree.Roots)); {
 	case rootCount == 0 && uint64(len(subtree.Leaves)) == 1<<node.Level:
-	case len(subtree.Leaves) > 0 || rootCount < 2 || rootCount > 1<<min(MaxStride, node.Level) || bits.OnesCount64(rootCount) != 1:
+	case len(subtree.Leaves) > 0 || rootCount < 2 || rootCount > 1<<min(MaxLevelsPerFile, node.Level) || bits.OnesCount64(rootCount) != 1:
 		return nil, trust.Refuse(trust.Malformed, "invalid subtree: level %d cannot have %d leaves and %d roots",
 			node.Level, len(subtree.Leaves), rootCount)
 	}
 
-	if subtree.Root(node, node.Level, node.Index) != node.Hash {
+	if subtree.RootAt(node, node.Level, node.Index) != node.Hash {
 		return nil, trust.Refuse(trust.DigestMismatch, "subtree root mismatch")
 	}
 
@@ -104,12 +104,12 @@ func (s *Subtree) LowestLevel(n statuslog.Node) uint {
 	return n.Level - uint(bits.TrailingZeros(uint(len(s.Roots))))
 }
 
-// Root returns the root of the subtree within n at the given level and index. The level must be at
-// least LowestLevel.
-func (s *Subtree) Root(n statuslog.Node, level uint, index uint64) trust.Digest {
+// RootAt returns the root of the subtree within n at the given level and index. The level must be
+// at least LowestLevel.
+func (s *Subtree) RootAt(n statuslog.Node, level uint, index uint64) trust.Digest {
 	switch lowest := s.LowestLevel(n); {
 	case level > lowest:
-		return statuslog.NodeHash(s.Root(n, level-1, 2*index), s.Root(n, level-1, 2*index+1))
+		return statuslog.NodeHash(s.RootAt(n, level-1, 2*index), s.RootAt(n, level-1, 2*index+1))
 	case len(s.Roots) > 0:
 		return s.Roots[index-n.Start()>>lowest]
 	default:
@@ -135,7 +135,7 @@ type truncatedEvent struct {
 // MarshalTruncatedEvents returns the documents that list the events which new epochs removed from a
 // log.
 func MarshalTruncatedEvents(events []statuslog.Entry) (documents [][]byte) {
-	for chunk := range slices.Chunk(events, MaxElements) {
+	for chunk := range slices.Chunk(events, MaxArrayElements) {
 		records := make([]truncatedEvent, len(chunk))
 		for i, event := range chunk {
 			records[i] = truncatedEvent{

@@ -171,7 +171,7 @@ func (c *country) signHead(i int) error {
 	deltaManifest.National = nil
 	deltaManifest.Provinces = []delta.Province{entry}
 	write := func(m *delta.Manifest) error {
-		return os.WriteFile(filepath.Join(c.inboxDir, m.Name()), m.Marshal(), 0o600)
+		return os.WriteFile(filepath.Join(c.inboxDir, m.FileName()), m.Marshal(), 0o600)
 	}
 
 	if err := write(&deltaManifest); err != nil {
