@@ -21,7 +21,7 @@ const compressByteCost budget.Work = 30
 // corrupt, or the disk is full, the list is compressed again.
 type cachedList struct {
 	listDigest trust.Digest
-	ref        pack.Ref
+	ref        pack.PartRef
 }
 
 // listPart returns the part of a stored trust list. After state.ErrBusy, the next request continues.

@@ -10,7 +10,7 @@ import (
 
 // A part is a part of a pack whose bytes are produced only if the client does not have them.
 type part struct {
-	ref     pack.Ref
+	ref     pack.PartRef
 	content func() ([]byte, error)
 }
 
@@ -38,7 +38,7 @@ func newPartCollector(clientDigests []trust.Digest) *partCollector {
 
 // offer returns the Ref of candidate, and adds candidate if the client does not have it and there
 // is room.
-func (p *partCollector) offer(candidate part) pack.Ref {
+func (p *partCollector) offer(candidate part) pack.PartRef {
 	if !p.knownDigests[candidate.ref.Digest] && p.size < pack.TargetResponseBytes && p.err == nil {
 		var content []byte
 		content, p.err = candidate.content()

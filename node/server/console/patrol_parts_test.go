@@ -42,7 +42,7 @@ func (l *patrolLink) modify(r *http.Response) error {
 
 	var parts [][]byte
 	l.mu.Lock()
-	if i := slices.IndexFunc(pinned, func(ref pack.Ref) bool { return arrived[ref.Digest] != nil }); i >= 0 {
+	if i := slices.IndexFunc(pinned, func(ref pack.PartRef) bool { return arrived[ref.Digest] != nil }); i >= 0 {
 		parts = [][]byte{arrived[pinned[i].Digest]}
 		l.sent = append(l.sent, pinned[i].Digest.String())
 	}

@@ -25,9 +25,9 @@ const (
 	ClockWrong ClockDoubt = "wrong"
 	// ClockSetBack means that the clock has previously shown a later time.
 	ClockSetBack ClockDoubt = "set-back"
-	// ClockBeyond means that the clock is past the pack's grace period: either the pack is too old,
-	// or the clock jumped ahead.
-	ClockBeyond ClockDoubt = "beyond"
+	// ClockBeyondGrace means that the clock is past the pack's grace period: either the pack is too
+	// old, or the clock jumped ahead.
+	ClockBeyondGrace ClockDoubt = "beyond"
 )
 
 // clockDoubt returns the reason to distrust the clock, or "" if the clock is plausible.
@@ -35,10 +35,10 @@ func (p *Pack) clockDoubt(clock Clock) ClockDoubt {
 	policy := p.nationalList.Policy
 	issuedAt := p.manifest.IssuedAt
 	skew := trust.Time(policy.Skew)
-	lifetime := policy.Clocks.MaxHeadAge + policy.Clocks.Grace
+	maxPackAge := policy.Clocks.MaxHeadAge + policy.Clocks.Grace
 	for province := range p.provinces {
 		clocks := p.View().Provinces[province].Entry.EffectiveClocks(policy)
-		lifetime = max(lifetime, clocks.MaxHeadAge+clocks.Grace)
+		maxPackAge = max(maxPackAge, clocks.MaxHeadAge+clocks.Grace)
 	}
 
 	switch {
@@ -46,8 +46,8 @@ func (p *Pack) clockDoubt(clock Clock) ClockDoubt {
 		return ClockWrong
 	case clock.Now+skew < max(clock.HighWaterMark, issuedAt):
 		return ClockSetBack
-	case clock.Now > issuedAt+trust.Time(lifetime):
-		return ClockBeyond
+	case clock.Now > issuedAt+trust.Time(maxPackAge):
+		return ClockBeyondGrace
 	}
 
 	return ""

@@ -37,12 +37,12 @@ func MarshalListPart(raw []byte) ([]byte, error) {
 		return nil, err
 	}
 
-	l := binaryList{Payload: envelope.Payload}
+	binaryEnvelope := binaryList{Payload: envelope.Payload}
 	for _, s := range envelope.Signatures {
-		l.Signatures = append(l.Signatures, binarySignature{KeyID: s.KeyID, Sig: s.Sig})
+		binaryEnvelope.Signatures = append(binaryEnvelope.Signatures, binarySignature{KeyID: s.KeyID, Sig: s.Sig})
 	}
 
-	rawCBOR, err := encode(l)
+	rawCBOR, err := encode(binaryEnvelope)
 	if err != nil {
 		return nil, err
 	}
@@ -92,44 +92,44 @@ type listIndex struct {
 // indexName returns the name under which an index is stored: a digest of everything that the index
 // depends on. A node cannot plant an index, because the only part with this digest is the input of
 // this hash.
-func indexName(part Ref, entry *national.Province, nationalList *national.Document) trust.Digest {
-	inputDigest := list.InputDigest(entry, nationalList.Roots)
+func indexName(listRef PartRef, nationalEntry *national.Province, nationalList *national.Document) trust.Digest {
+	inputDigest := list.InputDigest(nationalEntry, nationalList.Roots)
 	return sm3.Sum(
 		[]byte("index"),
 		[]byte{list.FindingsVersion},
-		part.Digest[:],
+		listRef.Digest[:],
 		inputDigest[:],
-		binary.BigEndian.AppendUint64(nil, entry.Epoch),
+		binary.BigEndian.AppendUint64(nil, nationalEntry.Epoch),
 	)
 }
 
 // loadOrBuildIndex returns the index of a list part. If the stored index is missing or corrupt, it
 // verifies the list and stores a new index.
-func (p *Pack) loadOrBuildIndex(part Ref, entry *national.Province) (*listIndex, error) {
-	name := indexName(part, entry, p.nationalList)
+func (p *Pack) loadOrBuildIndex(listRef PartRef, nationalEntry *national.Province) (*listIndex, error) {
+	name := indexName(listRef, nationalEntry, p.nationalList)
 	rawIndex, err := p.store.Get(name)
 	if index := readIndex(rawIndex); err == nil && index != nil && index.Name == name {
 		return index, nil
 	}
 
-	raw, err := loadPart(p.store, part, readListPart)
+	rawList, err := loadPart(p.store, listRef, readListPart)
 	if err != nil {
 		return nil, err
 	}
 
-	trustList, err := list.Read(raw)
+	trustList, err := list.Read(rawList)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := trustList.CheckSigned(entry); err != nil {
+	if err := trustList.CheckSigned(nationalEntry); err != nil {
 		return nil, err
 	}
 
 	index := &listIndex{
 		Name:     name,
 		Summary:  *trustList.Summary(),
-		Findings: list.ComputeFindingsLazily(trustList, entry, p.nationalList.Roots),
+		Findings: list.ComputeFindingsLazily(trustList, nationalEntry, p.nationalList.Roots),
 	}
 	if rawIndex, err = encode(index); err != nil {
 		return nil, err
@@ -141,10 +141,10 @@ func (p *Pack) loadOrBuildIndex(part Ref, entry *national.Province) (*listIndex,
 // readIndex parses a stored index. It returns nil unless the index is intact.
 func readIndex(raw []byte) *listIndex {
 	index := new(listIndex)
-	end := len(raw) - crc32.Size
-	if end < 0 ||
-		binary.BigEndian.Uint32(raw[end:]) != crc32.ChecksumIEEE(raw[:end]) ||
-		decode(raw[:end], index) != nil {
+	checksumOffset := len(raw) - crc32.Size
+	if checksumOffset < 0 ||
+		binary.BigEndian.Uint32(raw[checksumOffset:]) != crc32.ChecksumIEEE(raw[:checksumOffset]) ||
+		decode(raw[:checksumOffset], index) != nil {
 		return nil
 	}
 
@@ -155,5 +155,5 @@ func readIndex(raw []byte) *listIndex {
 // needed.
 func (p *Pack) lazyTrustList(state *provinceState) *list.Indexed {
 	source := list.Source{Read: func() ([]byte, error) { return loadPart(p.store, state.TrustList, readListPart) }}
-	return list.NewIndexed(source, &state.index.Summary, &state.index.Findings, p.nationalList.Roots)
+	return list.NewIndexed(source, &state.listIndex.Summary, &state.listIndex.Findings, p.nationalList.Roots)
 }

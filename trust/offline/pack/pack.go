@@ -45,7 +45,7 @@ type Manifest struct {
 	Version       int
 	Signer        trust.Province // signs with one of its head keys
 	IssuedAt      trust.Time
-	NationalLists []Ref      // envelopes of consecutive national lists; the last is in force
+	NationalLists []PartRef  // envelopes of consecutive national lists; the last is in force
 	IsContested   bool       // the signer holds a fork that contests the last national list
 	Provinces     []Province // in ascending order of Code
 }
@@ -54,23 +54,23 @@ type Manifest struct {
 type Province struct {
 	_              struct{} `cbor:",toarray"`
 	Code           trust.Province
-	Head           []byte   // the envelope
-	TrustList      Ref      // see MarshalListPart
-	HasEquivocated bool     // the signer has proof that the province contradicted itself
-	Authorities    []string // those whose credentials the sets cover; empty means all
-	SubjectCount   uint64   // in all sets; only for display
-	Layers         []Ref    // each a Layer, oldest first
+	Head           []byte    // the envelope
+	TrustList      PartRef   // see MarshalListPart
+	HasEquivocated bool      // the signer has proof that the province contradicted itself
+	Authorities    []string  // those whose credentials the sets cover; empty means all
+	SubjectCount   uint64    // in all sets; only for display
+	Layers         []PartRef // each a Layer, oldest first
 }
 
-// Parts returns the parts that m pins, each once.
-func (m *Manifest) Parts() []Ref {
+// PartRefs returns a reference to each part that m pins, without duplicates.
+func (m *Manifest) PartRefs() []PartRef {
 	refs := slices.Clone(m.NationalLists)
 	for _, p := range m.Provinces {
 		refs = append(append(refs, p.TrustList), p.Layers...)
 	}
 
 	seen := map[trust.Digest]bool{}
-	return slices.DeleteFunc(refs, func(r Ref) bool {
+	return slices.DeleteFunc(refs, func(r PartRef) bool {
 		isDuplicate := seen[r.Digest]
 		seen[r.Digest] = true
 		return isDuplicate
@@ -89,7 +89,7 @@ func (m *Manifest) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	}
 
 	if base64.StdEncoding.EncodedLen(len(payload)) > MaxManifestBytes-maxEnvelopeOverhead ||
-		slices.ContainsFunc(m.Parts(), func(r Ref) bool { return r.Size > MaxPartBytes }) {
+		slices.ContainsFunc(m.PartRefs(), func(r PartRef) bool { return r.Size > MaxPartBytes }) {
 		return nil, trust.Refuse(
 			trust.TooLarge,
 			"offline pack: the manifest or a part is too large; choose fewer provinces or authorities",

@@ -83,7 +83,7 @@ func (f *fixture) verified() *pack.Pack { return trusttest.Must(f.verify()) }
 // answer returns the manifest with all its parts.
 func (f *fixture) answer() []byte {
 	var parts [][]byte
-	for _, ref := range f.Parts() {
+	for _, ref := range f.PartRefs() {
 		parts = append(parts, f.parts[ref.Digest])
 	}
 
@@ -157,7 +157,7 @@ func TestClocks(t *testing.T) {
 		{"a year ahead", pack.Clock{Now: now + year, ReceivedAt: now + year}, pack.ClockWrong, "expired"},
 		{"a year behind", pack.Clock{Now: now - year, ReceivedAt: now - year}, pack.ClockWrong, "expired"},
 		{"a year behind, a year later", pack.Clock{Now: now, ReceivedAt: now - year}, pack.ClockWrong, "expired"},
-		{"jumps a year ahead", pack.Clock{Now: now + year, ReceivedAt: now}, pack.ClockBeyond, "expired"},
+		{"jumps a year ahead", pack.Clock{Now: now + year, ReceivedAt: now}, pack.ClockBeyondGrace, "expired"},
 		{"jumps a year back", pack.Clock{Now: now - year, ReceivedAt: now}, pack.ClockSetBack, "expired"},
 		{
 			"set back to the download",

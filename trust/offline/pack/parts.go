@@ -7,17 +7,17 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// A Ref pins a part.
-type Ref struct {
+// A PartRef pins a part.
+type PartRef struct {
 	_      struct{}     `cbor:",toarray"`
 	Digest trust.Digest `json:"digest"` // SM3 of its bytes
 	Size   uint64       `json:"size"`   // in bytes
 }
 
-// RefOf returns the Ref of a part.
-func RefOf(part []byte) Ref { return Ref{Digest: sm3.Sum(part), Size: uint64(len(part))} }
+// RefOf returns the PartRef of a part.
+func RefOf(part []byte) PartRef { return PartRef{Digest: sm3.Sum(part), Size: uint64(len(part))} }
 
-func digestsOf(refs []Ref) (digests []trust.Digest) {
+func digestsOf(refs []PartRef) (digests []trust.Digest) {
 	for _, ref := range refs {
 		digests = append(digests, ref.Digest)
 	}
@@ -51,7 +51,7 @@ func (e *PartError) Unwrap() error { return e.Err }
 
 // loadPart reads a part, checks it against ref, and parses it. Errors: a *PartError, DigestMismatch
 // (a wrong size), and those of parse.
-func loadPart[T any](store Store, ref Ref, parse func([]byte) (T, error)) (content T, _ error) {
+func loadPart[T any](store Store, ref PartRef, parse func([]byte) (T, error)) (content T, _ error) {
 	raw, err := store.Get(ref.Digest)
 	switch {
 	case err != nil:
@@ -98,7 +98,7 @@ func MarshalResponse(signedManifest []byte, parts [][]byte) ([]byte, error) {
 //
 // Refusals: TooLarge, Malformed (also for a truncated response), DigestMismatch (the manifest does
 // not pin a part).
-func ReadResponse(raw []byte) (signedManifest []byte, refs []Ref, parts Parts, _ error) {
+func ReadResponse(raw []byte) (signedManifest []byte, refs []PartRef, parts Parts, _ error) {
 	var resp response
 	if err := checkSize(raw, maxResponseBytes); err != nil {
 		return nil, nil, nil, err
@@ -113,7 +113,7 @@ func ReadResponse(raw []byte) (signedManifest []byte, refs []Ref, parts Parts, _
 		return nil, nil, nil, err
 	}
 
-	refs = manifest.Parts()
+	refs = manifest.PartRefs()
 	receivedParts := Parts{}
 	for _, part := range resp.Parts {
 		receivedParts.Add(part)
@@ -132,8 +132,8 @@ func ReadResponse(raw []byte) (signedManifest []byte, refs []Ref, parts Parts, _
 // Parts holds parts by their digests.
 type Parts map[trust.Digest][]byte
 
-// Add stores a part and returns its Ref.
-func (p Parts) Add(part []byte) Ref {
+// Add stores a part and returns its PartRef.
+func (p Parts) Add(part []byte) PartRef {
 	ref := RefOf(part)
 	p[ref.Digest] = part
 	return ref

@@ -71,7 +71,7 @@ func TestOnlyNeededPartsAreRead(t *testing.T) {
 func TestBadPartsGiveNoVerdict(t *testing.T) {
 	f := newFixture()
 	elsewhere := f.withSecondProvince()
-	for _, ref := range []pack.Ref{f.part.TrustList, f.part.Layers[0]} {
+	for _, ref := range []pack.PartRef{f.part.TrustList, f.part.Layers[0]} {
 		good := f.parts[ref.Digest]
 		for want, bad := range map[trust.RefusalCode][]byte{
 			trust.Incomplete:     nil,
@@ -106,8 +106,8 @@ func TestBadPartsGiveNoVerdict(t *testing.T) {
 func TestManifestCannotBlameAnIntactPart(t *testing.T) {
 	f := newFixture()
 	f.verified()
-	for _, ref := range []pack.Ref{{Digest: f.NationalLists[0].Digest, Size: 1}, f.part.TrustList} {
-		f.NationalLists = []pack.Ref{ref}
+	for _, ref := range []pack.PartRef{{Digest: f.NationalLists[0].Digest, Size: 1}, f.part.TrustList} {
+		f.NationalLists = []pack.PartRef{ref}
 		_, err := pack.Verify(f.signed(), packtest.Store(f.parts))
 		if _, blamed := errors.AsType[*pack.PartError](err); err == nil || blamed {
 			t.Errorf("Verify() = %v, want a refusal that names no part", err)
@@ -159,7 +159,7 @@ func TestDownload(t *testing.T) {
 	requests := 0
 	oneAtATime := func(have []trust.Digest) ([]byte, error) {
 		requests++
-		for _, ref := range f.Parts() {
+		for _, ref := range f.PartRefs() {
 			if !slices.Contains(have, ref.Digest) {
 				return pack.MarshalResponse(f.signed(), [][]byte{f.parts[ref.Digest]})
 			}

@@ -109,21 +109,21 @@ func (s statusReader) Events(
 		return nil, verdict.ErrNotKnownOffline
 	}
 
-	for len(state.layers) < len(state.Layers) {
-		l, err := loadPart(s.store, state.Layers[len(state.layers)], readLayer)
+	for len(state.loadedLayers) < len(state.Layers) {
+		layer, err := loadPart(s.store, state.Layers[len(state.loadedLayers)], readLayer)
 		if err != nil {
 			s.partErr = err
 			return nil, err
 		}
 
-		state.layers = append(state.layers, l)
+		state.loadedLayers = append(state.loadedLayers, layer)
 	}
 
 	if kind == statuslog.KindCRL {
-		return latestCRLEvent(state.layers, authority, subject), nil
+		return latestCRLEvent(state.loadedLayers, authority, subject), nil
 	}
 
-	if mayContain(state.layers, setKey{authority, kind}, subject) {
+	if mayContain(state.loadedLayers, setKey{authority, kind}, subject) {
 		return nil, verdict.ErrMaybeRevoked
 	}
 

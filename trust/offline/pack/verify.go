@@ -16,11 +16,11 @@ import (
 // reads a trust list or a layer when a credential first needs it, and checks that part against the
 // manifest at that point. It is safe for concurrent use.
 type Pack struct {
-	manifest        Manifest
-	store           Store
-	nationalList    *national.Document
-	nationalDigests []trust.Digest
-	provinces       map[trust.Province]*provinceState
+	manifest            Manifest
+	store               Store
+	nationalList        *national.Document
+	nationalListDigests []trust.Digest
+	provinces           map[trust.Province]*provinceState
 
 	view atomic.Pointer[registry.View]
 
@@ -31,10 +31,10 @@ type Pack struct {
 // A provinceState holds the verified head of a province and those of its parts that have been read.
 type provinceState struct {
 	*Province
-	head  *head.Document
-	index *listIndex
+	head      *head.Document
+	listIndex *listIndex
 
-	layers []parsedLayer // guarded by Pack.judgeMu; nil until a judgement needs them
+	loadedLayers []parsedLayer // guarded by Pack.judgeMu; nil until a judgement needs them
 }
 
 // Verify checks a signed manifest that has just arrived, with its lists and heads. For each trust
@@ -86,12 +86,12 @@ func open(signedManifest []byte, store Store, readNational func([]byte) (*nation
 	}
 
 	for i, p := range manifest.Provinces {
-		entry, isListed := pack.nationalList.Province(p.Code)
+		nationalEntry, isListed := pack.nationalList.Province(p.Code)
 		if !isListed || (i > 0 && p.Code <= manifest.Provinces[i-1].Code) {
 			return nil, trust.Refuse(trust.Malformed, "offline pack: province %.20q is unknown or out of order", p.Code)
 		}
 
-		if err := pack.addProvince(&manifest.Provinces[i], entry); err != nil {
+		if err := pack.addProvince(&manifest.Provinces[i], nationalEntry); err != nil {
 			return nil, fmt.Errorf("checking %s: %w", p.Code, err)
 		}
 	}
@@ -100,7 +100,7 @@ func open(signedManifest []byte, store Store, readNational func([]byte) (*nation
 	return pack, nil
 }
 
-func (p *Pack) addNationalList(ref Ref, readNational func([]byte) (*national.Document, error)) error {
+func (p *Pack) addNationalList(ref PartRef, readNational func([]byte) (*national.Document, error)) error {
 	nationalList, err := loadPart(p.store, ref, readNational)
 	if err != nil {
 		return err
@@ -113,21 +113,21 @@ func (p *Pack) addNationalList(ref Ref, readNational func([]byte) (*national.Doc
 	}
 
 	p.nationalList = nationalList
-	p.nationalDigests = append(p.nationalDigests, nationalList.Digest)
+	p.nationalListDigests = append(p.nationalListDigests, nationalList.Digest)
 	return err
 }
 
-func (p *Pack) addProvince(province *Province, entry *national.Province) error {
+func (p *Pack) addProvince(province *Province, nationalEntry *national.Province) error {
 	headDoc, err := head.Read(province.Head)
 	if err != nil {
 		return err
 	}
 
-	if err := CheckHead(headDoc, entry, p.nationalList.Policy, p.manifest.IssuedAt); err != nil {
+	if err := CheckHead(headDoc, nationalEntry, p.nationalList.Policy, p.manifest.IssuedAt); err != nil {
 		return err
 	}
 
-	index, err := p.loadOrBuildIndex(province.TrustList, entry)
+	index, err := p.loadOrBuildIndex(province.TrustList, nationalEntry)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (p *Pack) addProvince(province *Province, entry *national.Province) error {
 			index.Summary.Digest.Short(), headDoc.TrustList.Digest.Short())
 	}
 
-	p.provinces[province.Code] = &provinceState{Province: province, head: headDoc, index: index}
+	p.provinces[province.Code] = &provinceState{Province: province, head: headDoc, listIndex: index}
 	return nil
 }
 
@@ -188,17 +188,17 @@ func (p *Pack) View() *registry.View { return p.view.Load() }
 // NamesInUse returns the names of the pack's parts and indexes. The store may delete all other
 // entries.
 func (p *Pack) NamesInUse() []trust.Digest {
-	names := digestsOf(p.manifest.Parts())
+	names := digestsOf(p.manifest.PartRefs())
 	for _, province := range p.manifest.Provinces {
-		names = append(names, p.provinces[province.Code].index.Name)
+		names = append(names, p.provinces[province.Code].listIndex.Name)
 	}
 
 	return names
 }
 
-// HasNationalList reports whether n is in the pack's chain of national lists.
-func (p *Pack) HasNationalList(n *national.Document) bool {
-	return slices.Contains(p.nationalDigests, n.Digest)
+// HasNationalList reports whether nationalList is in the pack's chain of national lists.
+func (p *Pack) HasNationalList(nationalList *national.Document) bool {
+	return slices.Contains(p.nationalListDigests, nationalList.Digest)
 }
 
 // CheckFollows checks that p may replace prev. Refusals: NotPinned (a different federation or

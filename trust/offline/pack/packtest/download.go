@@ -47,7 +47,7 @@ func Download(
 		prevCount := len(parts)
 		maps.Copy(parts, receivedParts)
 		if len(parts) > prevCount &&
-			slices.ContainsFunc(refs, func(r pack.Ref) bool { return parts[r.Digest] == nil }) {
+			slices.ContainsFunc(refs, func(r pack.PartRef) bool { return parts[r.Digest] == nil }) {
 			continue
 		}
 
