@@ -15,7 +15,7 @@ import (
 
 func encryptedQuery(from, home trust.Province) *query.Message {
 	key := trusttest.NewKey()
-	q := &query.Query{ID: query.NewID(), Time: 1, From: from, Home: home, Operation: query.Status}
+	q := &query.Query{ID: query.NewID(), Time: 1, From: from, Home: home, Operation: query.OpStatus}
 	return trusttest.Must(query.NewCipher(from, key).EncryptQuery(q, &list.List{
 		Province:      home,
 		EncryptionKey: key.Public(),

@@ -76,12 +76,12 @@ type Answer struct {
 	// active, not-yet-valid, suspended, expired, revoked or unknown
 	Status string `json:"status,omitzero"`
 	// same, different, not-found or cannot-tell
-	Match   query.Match         `json:"match,omitzero"`
-	Found   []query.Found       `json:"found,omitempty"`
-	Fields  map[string]string   `json:"fields,omitempty"`
-	Format  string              `json:"format,omitzero"`
-	File    []byte              `json:"file,omitempty"`
-	Consent *query.ConsentState `json:"consent,omitzero"`
+	Match   query.Match          `json:"match,omitzero"`
+	Found   []query.SearchResult `json:"found,omitempty"`
+	Fields  map[string]string    `json:"fields,omitempty"`
+	Format  string               `json:"format,omitzero"`
+	File    []byte               `json:"file,omitempty"`
+	Consent *query.ConsentState  `json:"consent,omitzero"`
 }
 
 // A HolderCodeRequest states the query that the holder has confirmed.

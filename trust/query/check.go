@@ -15,14 +15,14 @@ import (
 
 // Limits of queries and answers.
 const (
-	MaxPurposeChars       = 200 // as for useCause in CertShare
-	MaxAuthorityNameChars = 64
-	MaxTextChars          = 256      // of a name, number, code or identifier
-	MaxFields             = 256      // entries of Wanted and of a query's Fields
-	MaxBodyBytes          = 16 << 10 // of a query's Body
-	MaxFileBytes          = 8 << 20
-	maxCodeBytes          = 64 // of Reason and Status
-	idDigits              = 32
+	MaxPurposeChars        = 200 // as for useCause in CertShare
+	MaxAuthorityNameChars  = 64
+	MaxTextChars           = 256      // of a name, number, code or identifier
+	MaxFields              = 256      // entries of Wanted and of a query's Fields
+	MaxBodyBytes           = 16 << 10 // of a query's Body
+	MaxFileBytes           = 8 << 20
+	maxReasonOrStatusBytes = 64 // of Reason and Status
+	idDigits               = 32
 )
 
 // NewID returns a random query ID.
@@ -48,7 +48,7 @@ func (q *Query) Check() error {
 		return err
 	}
 
-	operations := []Operation{Search, Info, Compare, Copy, Status, Identity, Consent, Objection, Code}
+	operations := []Operation{OpSearch, OpInfo, OpCompare, OpCopy, OpStatus, OpIdentity, OpConsent, OpObjection, OpCode}
 	if err := checkField(slices.Contains(operations, q.Operation), "operation", "a known value"); err != nil {
 		return err
 	}
@@ -104,8 +104,8 @@ func (q *Query) checkRequestedData() error {
 		return err
 	}
 
-	fieldsFit := len(q.Wanted) <= MaxFields && len(q.Fields) <= MaxFields
-	if err := checkField(fieldsFit, "wanted, fields", "at most 256 entries"); err != nil {
+	isFieldCountValid := len(q.Wanted) <= MaxFields && len(q.Fields) <= MaxFields
+	if err := checkField(isFieldCountValid, "wanted, fields", "at most 256 entries"); err != nil {
 		return err
 	}
 
@@ -138,8 +138,8 @@ func (h Holder) Check() error {
 
 // Check validates the form of a, like Query.Check.
 func (a *Answer) Check() error {
-	isCode := func(s string) bool {
-		return s == "" || characters.ConsistsOf(s, characters.Digits+characters.Lower+"-", maxCodeBytes)
+	isValidReasonOrStatus := func(s string) bool {
+		return s == "" || characters.ConsistsOf(s, characters.Digits+characters.Lower+"-", maxReasonOrStatusBytes)
 	}
 
 	outcomes := []Outcome{Answered, NotFound, NotAllowed, NotProvided, Malformed, Limited, TryLater}
@@ -153,7 +153,7 @@ func (a *Answer) Check() error {
 	}
 
 	if err := checkField(
-		isCode(a.Reason) && isCode(a.Status),
+		isValidReasonOrStatus(a.Reason) && isValidReasonOrStatus(a.Status),
 		"reason, status",
 		"at most 64 characters from [a-z0-9-]",
 	); err != nil {

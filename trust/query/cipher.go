@@ -65,7 +65,7 @@ func NewCipher(
 // HasListedKeys reports whether c holds both the encryption key and an open operator key from its
 // province's trust list.
 func (c *Cipher) HasListedKeys(localList *list.List) bool {
-	return c.signingKey != nil && findOperatorKey(localList, c.signingKey.Public().ID()) != nil &&
+	return c.signingKey != nil && findOpenOperatorKey(localList, c.signingKey.Public().ID()) != nil &&
 		localList.EncryptionKey != nil && c.findDecryptionKey(localList.EncryptionKey.ID()) != nil
 }
 
@@ -131,7 +131,7 @@ func (c *Cipher) encryptAndSign(content any, queryDigest trust.Digest, recipient
 		return nil, trust.Refuse(trust.Malformed, "cannot encode the content as JSON") // err may quote the content
 	}
 
-	plaintext = append(plaintext, bytes.Repeat([]byte{' '}, paddingBlock-len(plaintext)%paddingBlock)...)
+	plaintext = append(plaintext, bytes.Repeat([]byte{' '}, paddingBlockSize-len(plaintext)%paddingBlockSize)...)
 	key, err := c.nextSendingKey(recipientList)
 	if err != nil {
 		return nil, err

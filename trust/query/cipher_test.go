@@ -42,7 +42,7 @@ func sample() *Query {
 		Time:      1800000000,
 		From:      "310000",
 		Home:      "820000",
-		Operation: Identity,
+		Operation: OpIdentity,
 		Purpose:   "示例事项",
 		Holder:    Holder{Name: "示例\ue863", Number: "990000199001010017"},
 		Body:      []byte(`{"a":1}`),
@@ -224,7 +224,7 @@ func BenchmarkExchange(b *testing.B) {
 func TestAnswerWithTooManyValues(t *testing.T) {
 	m := encrypted(sample())
 	reply := trusttest.Must(home.EncryptAnswer(
-		&Answer{Outcome: Answered, Found: make([]Found, maxCommas/2)},
+		&Answer{Outcome: Answered, Found: make([]SearchResult, maxCommas/2)},
 		m,
 		requester.list,
 	))

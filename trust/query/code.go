@@ -10,29 +10,30 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// MaxShownLicences is the maximum number of licences in the answer to a Code query.
+// MaxShownLicences is the maximum number of licences in the answer to an OpCode query.
 const MaxShownLicences = 32
 
-// The holder's photo is carried in Shown.Fields as a base64-encoded JPEG or PNG. An answer contains
-// at most one photo.
+// The holder's photo is carried in DisclosedLicence.Fields as a base64-encoded JPEG or PNG. An
+// answer contains at most one photo.
 const (
 	PhotoField     = "holderPhoto"
 	MaxPhotoBytes  = 32 << 10 // of the file
 	MaxPhotoPixels = 1 << 20  // width × height; the photo of an identity card has 358 × 441
 )
 
-// A CodeRequest is the Body of a Code query. A live code is a bearer secret: it must never be
+// A CodeRequest is the Body of an OpCode query. A live code is a bearer secret: it must never be
 // logged, stored or sent twice.
 type CodeRequest struct {
 	Code     []byte `json:"code"`              // as scanned
 	Pattern  string `json:"pattern"`           // the pattern's ID in the home province's trust list
-	Disclose bool   `json:"disclose,omitzero"` // also asks for the fields that the requester's right to Info allows
+	Disclose bool   `json:"disclose,omitzero"` // also asks for the fields that the requester's right to info queries allows
 }
 
-// ToQuery returns a copy of q with the operation Code and r as its body.
+// ToQuery returns a copy of q with the operation OpCode and r as its body.
 func (r CodeRequest) ToQuery(q Query) Query {
-	q.Operation = Code
-	// fails only for a Pattern that is not UTF-8; the home province refuses an empty body
+	q.Operation = OpCode
+	// Marshal fails only for a Pattern that is not UTF-8. The home province then refuses the empty
+	// body.
 	q.Body, _ = strictjson.Marshal(r)
 	return q
 }
@@ -43,15 +44,15 @@ const (
 	ReasonCodeSpent = "code-spent"
 )
 
-// A CodeAnswer is the Body of the answer to a Code query. It contains licences only if the answer's
-// Match is empty or Same.
+// A CodeAnswer is the Body of the answer to an OpCode query. It contains licences only if the
+// answer's Match is empty or Same.
 type CodeAnswer struct {
-	Licences []Shown `json:"licences,omitempty"`
+	Licences []DisclosedLicence `json:"licences,omitempty"`
 }
 
-// A Shown is what a home province discloses about one licence that a code stands for. It is
-// personal data.
-type Shown struct {
+// A DisclosedLicence is what a home province discloses about one licence that a code stands for. It
+// is personal data.
+type DisclosedLicence struct {
 	Type     string `json:"type"` // GB/T 36902
 	TypeName string `json:"typeName,omitempty"`
 	// set by the requester's node from the national catalogue
@@ -72,13 +73,13 @@ type Shown struct {
 	PhotoOmitted bool `json:"photoOmitted,omitzero"`
 	// present only together with HolderCode
 	Identifier string `json:"identifier,omitempty"`
-	// authorises one Info or Copy query with the same purpose
+	// authorises one info or copy query with the same purpose
 	HolderCode string `json:"holderCode,omitempty"`
 }
 
-// ShownLicences returns the licences in the answer to a Code query, or none if the outcome is not
-// Answered. The error is a Malformed refusal without personal data.
-func (a *Answer) ShownLicences() ([]Shown, error) {
+// ShownLicences returns the licences in the answer to an OpCode query, or none if the outcome is
+// not Answered. The error is a Malformed refusal without personal data.
+func (a *Answer) ShownLicences() ([]DisclosedLicence, error) {
 	if a.Outcome != Answered {
 		return nil, nil
 	}
@@ -88,9 +89,9 @@ func (a *Answer) ShownLicences() ([]Shown, error) {
 		return nil, trust.BadField("body", "expected the licences that the code stands for")
 	}
 
-	n := len(body.Licences)
+	licenceCount := len(body.Licences)
 	err := checkField(
-		n <= MaxShownLicences && (n > 0) == (a.Match == "" || a.Match == Same),
+		licenceCount <= MaxShownLicences && (licenceCount > 0) == (a.Match == "" || a.Match == Same),
 		"licences",
 		"1 to 32 entries, or none if the holder does not match",
 	)
@@ -110,38 +111,38 @@ func (a *Answer) ShownLicences() ([]Shown, error) {
 // typeCodeLength is the length of a type code (GB/T 36902).
 const typeCodeLength = 21
 
-func (s *Shown) validate() error {
-	isType := len(s.Type) == typeCodeLength &&
-		characters.ConsistsOf(s.Type, characters.Digits+characters.Upper, typeCodeLength)
-	if err := checkField(isType, "type", "a type code"); err != nil {
+func (l *DisclosedLicence) validate() error {
+	isValidType := len(l.Type) == typeCodeLength &&
+		characters.ConsistsOf(l.Type, characters.Digits+characters.Upper, typeCodeLength)
+	if err := checkField(isValidType, "type", "a type code"); err != nil {
 		return err
 	}
 
-	_, usccErr := identifier.ParseUSCC(s.Authority)
-	_, hasHome := identifier.HomeProvince(s.Authority)
-	isOtherCode := hasHome && characters.ConsistsOf(s.Authority, characters.Digits+characters.Upper, MaxTextChars)
-	if err := checkField(usccErr == nil || isOtherCode, "authority", "a code"); err != nil {
+	_, usccErr := identifier.ParseUSCC(l.Authority)
+	_, hasHomeProvince := identifier.HomeProvince(l.Authority)
+	isRegionBasedCode := hasHomeProvince && characters.ConsistsOf(l.Authority, characters.Digits+characters.Upper, MaxTextChars)
+	if err := checkField(usccErr == nil || isRegionBasedCode, "authority", "a code"); err != nil {
 		return err
 	}
 
-	isStatus := characters.ConsistsOf(s.Status, characters.Lower+"-", maxCodeBytes)
-	if err := checkField(isStatus, "status", "at most 64 characters from [a-z-]"); err != nil {
+	isValidStatus := characters.ConsistsOf(l.Status, characters.Lower+"-", maxReasonOrStatusBytes)
+	if err := checkField(isValidStatus, "status", "at most 64 characters from [a-z-]"); err != nil {
 		return err
 	}
 
-	isReason := s.Reason == "" || characters.ConsistsOf(s.Reason, characters.Lower+"-", maxCodeBytes)
-	if err := checkField(isReason, "reason", "at most 64 characters from [a-z-]"); err != nil {
+	isValidReason := l.Reason == "" || characters.ConsistsOf(l.Reason, characters.Lower+"-", maxReasonOrStatusBytes)
+	if err := checkField(isValidReason, "reason", "at most 64 characters from [a-z-]"); err != nil {
 		return err
 	}
 
-	err := checkText("licences", MaxTextChars, s.TypeName, s.AuthorityName, s.Holder, s.Identifier, s.HolderCode)
+	err := checkText("licences", MaxTextChars, l.TypeName, l.AuthorityName, l.Holder, l.Identifier, l.HolderCode)
 	if err != nil {
 		return err
 	}
 
-	if err := checkField(len(s.Fields) <= MaxFields, "fields", "at most 256 entries"); err != nil {
+	if err := checkField(len(l.Fields) <= MaxFields, "fields", "at most 256 entries"); err != nil {
 		return err
 	}
 
-	return checkText("fields", MaxTextChars, slices.Collect(maps.Keys(s.Fields))...)
+	return checkText("fields", MaxTextChars, slices.Collect(maps.Keys(l.Fields))...)
 }

@@ -2,11 +2,11 @@ package query
 
 import "github.com/hutong-project/hutong/trust"
 
-// A ConsentRequest is the Body of a Consent query. If ID is set, it polls the state of an earlier
-// request. Otherwise it requests the holder's confirmation for the query's Identifier.
+// A ConsentRequest is the Body of an OpConsent query. If ID is set, it polls the state of an
+// earlier request. Otherwise it requests the holder's confirmation for the query's Identifier.
 type ConsentRequest struct {
 	ID        string    `json:"id,omitempty"`
-	Operation Operation `json:"operation,omitempty"` // Info or Copy; empty means either
+	Operation Operation `json:"operation,omitempty"` // info or copy; empty means either
 }
 
 // The states of a consent.
@@ -17,7 +17,7 @@ const (
 	ConsentExpired = "expired"
 )
 
-// A ConsentState is the Body of the answer to a Consent query.
+// A ConsentState is the Body of the answer to an OpConsent query.
 type ConsentState struct {
 	ID      string         `json:"id"`
 	State   string         `json:"state"`

@@ -19,8 +19,8 @@ const (
 const (
 	magic         = "hutong/query/1" // distinguishes these signatures from all others made with an operator key
 	signatureSize = 64
-	// paddingBlock hides the length of names, and whether an answer is "same" or "different".
-	paddingBlock = 1024
+	// paddingBlockSize hides the length of names, and whether an answer is "same" or "different".
+	paddingBlockSize = 1024
 )
 
 // A wrappedKey is an SM4 key, encrypted with SM2.
@@ -51,7 +51,7 @@ type Message struct {
 func ReadMessage(raw []byte) (*Message, error) {
 	msg := &Message{Raw: raw}
 	paddedSize := len(raw) - headerSize - sm4.Overhead - signatureSize
-	if paddedSize <= 0 || paddedSize%paddingBlock != 0 {
+	if paddedSize <= 0 || paddedSize%paddingBlockSize != 0 {
 		return nil, trust.Refuse(trust.Malformed, "invalid size for an encrypted message: %d bytes", len(raw))
 	}
 
@@ -94,7 +94,7 @@ func (m *Message) checkSigned(senderList *list.List) error {
 		return trust.Refuse(trust.ForeignProvince, "the message is from %s, expected %s", m.Sender, senderList.Province)
 	}
 
-	key := findOperatorKey(senderList, m.header.SignerKeyID)
+	key := findOpenOperatorKey(senderList, m.header.SignerKeyID)
 	if key == nil {
 		return trust.Refuse(
 			trust.UnknownKey,
@@ -111,10 +111,10 @@ func (m *Message) checkSigned(senderList *list.List) error {
 	return nil
 }
 
-// findOperatorKey returns the open operator key with the given ID, or nil. It skips closed keys,
-// because a province closes a key when it is stolen.
-func findOperatorKey(l *list.List, id trust.KeyID) *sm2sig.PublicKey {
-	for _, k := range l.OperatorStatusKeys {
+// findOpenOperatorKey returns the open operator key with the given ID, or nil. It skips closed
+// keys, because a province closes a key when it is stolen.
+func findOpenOperatorKey(trustList *list.List, id trust.KeyID) *sm2sig.PublicKey {
+	for _, k := range trustList.OperatorStatusKeys {
 		if k.Until == nil && k.Key.ID() == id {
 			return k.Key
 		}

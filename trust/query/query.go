@@ -23,15 +23,15 @@ type Operation string
 
 // The operations. The first four correspond to query, queryinfo, verifyinfo and downloadfile of GB/T 36906.
 const (
-	Search    Operation = "search"    // lists a holder's credentials of one type
-	Info      Operation = "info"      // returns fields of a credential
-	Compare   Operation = "compare"   // compares the requester's fields with the store's
-	Copy      Operation = "copy"      // returns an annotated copy (加注件)
-	Status    Operation = "status"    // returns only the status
-	Identity  Operation = "identity"  // compares a name with a holder's number
-	Consent   Operation = "consent"   // requests the holder's confirmation, or polls for it
-	Objection Operation = "objection" // files an objection, or reads its state
-	Code      Operation = "code"      // resolves a province's own code
+	OpSearch    Operation = "search"    // lists a holder's credentials of one type
+	OpInfo      Operation = "info"      // returns fields of a credential
+	OpCompare   Operation = "compare"   // compares the requester's fields with the store's
+	OpCopy      Operation = "copy"      // returns an annotated copy (加注件)
+	OpStatus    Operation = "status"    // returns only the status
+	OpIdentity  Operation = "identity"  // compares a name with a holder's number
+	OpConsent   Operation = "consent"   // requests the holder's confirmation, or polls for it
+	OpObjection Operation = "objection" // files an objection, or reads its state
+	OpCode      Operation = "code"      // resolves a province's own code
 )
 
 // A Query contains personal data. It must never be logged or stored.
@@ -42,7 +42,7 @@ type Query struct {
 	Home          trust.Province    `json:"home"`
 	Operation     Operation         `json:"operation"`
 	Authority     identifier.USCC   `json:"authority,omitempty"`     // the requester, as authenticated by From
-	AuthorityName string            `json:"authorityName,omitempty"` // Copy: the requester's name, as From knows it
+	AuthorityName string            `json:"authorityName,omitempty"` // for copy: the requester's name, as From knows it
 	Purpose       string            `json:"purpose,omitempty"`
 	Clerk         string            `json:"clerk,omitempty"` // the requester's reference to its clerk
 	Matter        Matter            `json:"matter,omitzero"`
@@ -51,11 +51,11 @@ type Query struct {
 	Identifier    string            `json:"identifier,omitempty"` // GB/T 36904, or a local identifier.Name
 	Type          string            `json:"type,omitempty"`       // GB/T 36902
 	Holder        Holder            `json:"holder,omitzero"`
-	Wanted        []string          `json:"wanted,omitempty"` // Info: long names of GB/T 36903; empty means all
-	Fields        map[string]string `json:"fields,omitempty"` // Compare
-	Format        string            `json:"format,omitempty"` // Copy: "ofd" or "pdf"
-	Until         trust.Time        `json:"until,omitempty"`  // Copy: the requested expiry
-	Body          json.RawMessage   `json:"body,omitzero"`    // Consent, Objection and Code
+	Wanted        []string          `json:"wanted,omitempty"` // for info: long names of GB/T 36903; empty means all
+	Fields        map[string]string `json:"fields,omitempty"` // for compare
+	Format        string            `json:"format,omitempty"` // for copy: "ofd" or "pdf"
+	Until         trust.Time        `json:"until,omitempty"`  // for copy: the requested expiry
+	Body          json.RawMessage   `json:"body,omitzero"`    // for consent, objection and code
 }
 
 // A Matter is the administrative service (政务服务事项) for which an office sends a query.
@@ -87,7 +87,7 @@ const (
 	TryLater    Outcome = "try-later"
 )
 
-// A Match is the result of Compare, Identity and Code.
+// A Match is the result of the operations compare, identity and code.
 type Match string
 
 // The results of a comparison.
@@ -114,15 +114,15 @@ type Answer struct {
 	Reason  string            `json:"reason,omitempty"` // a fixed code that explains the outcome
 	Status  string            `json:"status,omitempty"` // active, not-yet-valid, suspended, expired, revoked or unknown
 	Match   Match             `json:"match,omitempty"`
-	Found   []Found           `json:"found,omitempty"`
+	Found   []SearchResult    `json:"found,omitempty"`
 	Fields  map[string]string `json:"fields,omitempty"`
 	Format  string            `json:"format,omitempty"`
 	File    []byte            `json:"file,omitempty"`
 	Body    json.RawMessage   `json:"body,omitzero"`
 }
 
-// Found is one result of Search.
-type Found struct {
+// SearchResult is one result of a search.
+type SearchResult struct {
 	Identifier string `json:"identifier"`
 	// set if the licence has a local number; also used as Identifier if the licence has no other
 	// identifier

@@ -16,7 +16,7 @@ func showing(match query.Match, statuses ...string) query.Answer {
 	var body query.CodeAnswer
 	for _, status := range statuses {
 		status, reason, _ := strings.Cut(status, " ")
-		body.Licences = append(body.Licences, query.Shown{
+		body.Licences = append(body.Licences, query.DisclosedLicence{
 			Type:      "11100000000013127D001",
 			Authority: "440100",
 			Status:    status,

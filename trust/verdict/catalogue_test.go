@@ -111,12 +111,12 @@ func TestTheCatalogueNamesWhatAHomeShows(t *testing.T) {
 		NameEN:    "Identity card",
 		DefinedBy: "公安部",
 	})
-	shown := func(code, name string) query.Shown {
-		return query.Shown{Type: code, TypeName: name, TypeNameEN: "Passport", Authority: "440100", Status: "active"}
+	shown := func(code, name string) query.DisclosedLicence {
+		return query.DisclosedLicence{Type: code, TypeName: name, TypeNameEN: "Passport", Authority: "440100", Status: "active"}
 	}
 
 	body := query.CodeAnswer{
-		Licences: []query.Shown{shown(listed, "护照"), shown(local, "居民身份证"), shown(local, "借书证")},
+		Licences: []query.DisclosedLicence{shown(listed, "护照"), shown(local, "居民身份证"), shown(local, "借书证")},
 	}
 	view := w.view()
 	v := verdict.JudgeHomeAnswer(

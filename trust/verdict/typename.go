@@ -78,7 +78,7 @@ func (v *Verdict) setTypeNameFromCatalogue(types national.Catalogue) {
 
 // setLicenceTypeNames applies the rules of setTypeNameFromFields and setTypeNameFromCatalogue to
 // the licences in a home province's response.
-func setLicenceTypeNames(nationalList *national.Document, licences []query.Shown) {
+func setLicenceTypeNames(nationalList *national.Document, licences []query.DisclosedLicence) {
 	for i := range licences {
 		l := &licences[i]
 		t, found := nationalList.TypeCatalogue().Find(l.Type)

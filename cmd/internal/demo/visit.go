@@ -44,7 +44,7 @@ func (s *story) playVisit(ctx context.Context) error {
 	t.checkIdentity(ctx, phrase.New("identity check"), holderName, query.Same)
 	t.checkIdentity(ctx, phrase.New("with a different name"), impostorName, query.Different)
 
-	q := api.Query{Operation: query.Copy, Identifier: v.revokedDeedID, Purpose: visitPurpose}
+	q := api.Query{Operation: query.OpCopy, Identifier: v.revokedDeedID, Purpose: visitPurpose}
 	t.sendQuery(ctx, phrase.New("copy without consent"), q, outcome{"not-allowed", "code-needed"})
 	copiesByFormat := map[string]issuedCredential{}
 	formats := []string{"ofd", "pdf"}
@@ -162,7 +162,7 @@ func (s *visitStory) sendQuery(ctx context.Context, step phrase.Text, q api.Quer
 		return outcomeOf(answer), err
 	})
 
-	if q.Operation == query.Copy {
+	if q.Operation == query.OpCopy {
 		s.copyQueryIDs = append(s.copyQueryIDs, answer.ID)
 	}
 
@@ -173,7 +173,7 @@ func (s *visitStory) sendQuery(ctx context.Context, step phrase.Text, q api.Quer
 // returns the holder's code.
 func (s *visitStory) obtainConsent(ctx context.Context) (code string) {
 	v := &s.visit
-	q := api.Query{Operation: query.Consent, Province: v.home.Code, Identifier: v.revokedDeedID, Purpose: visitPurpose}
+	q := api.Query{Operation: query.OpConsent, Province: v.home.Code, Identifier: v.revokedDeedID, Purpose: visitPurpose}
 	firstAnswer := s.sendQuery(ctx, phrase.New("ask the holder"), q, outcome{query.ConsentPending, ""})
 	if firstAnswer.Consent == nil {
 		return ""
@@ -237,7 +237,7 @@ func (s *visitStory) checkUsageRecords(ctx context.Context) error {
 // to obtain it.
 func (s *story) saveCopy(ctx context.Context, format string) error {
 	v := &s.visit
-	q := api.Query{Operation: query.Copy, Identifier: v.validDeedID, Purpose: "办理居住登记", Format: format}
+	q := api.Query{Operation: query.OpCopy, Identifier: v.validDeedID, Purpose: "办理居住登记", Format: format}
 	answer, err := v.destination.counterClient(ctx).
 		Query(v.destination.authority.withSigner(ctx), v.destination.authority.token, q)
 	if err != nil {

@@ -153,7 +153,7 @@ func (c *city) tokenOpensNothing(t *testing.T) {
 }
 
 func (c *city) query() api.Query {
-	return api.Query{Operation: query.Status, Province: province, Identifier: c.id, Purpose: purpose}
+	return api.Query{Operation: query.OpStatus, Province: province, Identifier: c.id, Purpose: purpose}
 }
 
 func (c *city) liveCode() verdict.Request {

@@ -122,7 +122,7 @@ func (s *Service) checkCredentialExists(ctx context.Context, r *record) query.An
 		Time:       s.cfg.Now(),
 		From:       r.filingProvince,
 		Home:       s.cfg.LocalProvince,
-		Operation:  query.Status,
+		Operation:  query.OpStatus,
 		Authority:  identifier.USCC(r.filer),
 		Identifier: r.Filing.Claim.Identifier,
 	})
@@ -187,7 +187,7 @@ func (s *Service) sendFiling(ctx context.Context, r *record) (zero progress, _ q
 
 	answer := s.cfg.SendQuery(ctx, query.Query{
 		Home:      r.Home,
-		Operation: query.Objection,
+		Operation: query.OpObjection,
 		Authority: identifier.USCC(r.filer),
 		Body:      body,
 	})

@@ -38,7 +38,7 @@ type Permission struct {
 	CopyDays   int             // the maximum lifetime of a copy, from 1 to 90 days; default 30
 }
 
-func needsCode(op query.Operation) bool { return op == "" || op == query.Info || op == query.Copy }
+func needsCode(op query.Operation) bool { return op == "" || op == query.OpInfo || op == query.OpCopy }
 
 func (h *Home) checkPermission(p *Permission) error {
 	q := query.Query{
@@ -46,7 +46,7 @@ func (h *Home) checkPermission(p *Permission) error {
 		Time:       h.cfg.Now(),
 		From:       p.Province,
 		Home:       h.cfg.LocalProvince,
-		Operation:  query.Copy,
+		Operation:  query.OpCopy,
 		Authority:  p.Authority,
 		Purpose:    p.Purpose,
 		Identifier: p.Identifier,

@@ -51,7 +51,7 @@ func TestBothNodesCheckCopies(t *testing.T) {
 		"good":            copyOf(police, f.id),
 		"forged":          copyOf(forger, f.id),
 		"another licence": copyOf(police, f.other),
-		"another query":   func(query.Query) []byte { return copyOf(police, f.id)(f.query(query.Copy)) },
+		"another query":   func(query.Query) []byte { return copyOf(police, f.id)(f.query(query.OpCopy)) },
 		"the original":    func(query.Query) []byte { return original(police, f.id) },
 		"nothing":         func(query.Query) []byte { return nil },
 	} {
@@ -67,7 +67,7 @@ func TestBothNodesCheckCopies(t *testing.T) {
 		}
 
 		for side, node := range map[string]Answerer{"home": f.home, "sender": NewSender(asking, nil, f.store)} {
-			a := node.Ask(t.Context(), f.query(query.Copy))
+			a := node.Ask(t.Context(), f.query(query.OpCopy))
 			if summary(a) != want || a.Format != format || (a.File != nil) != (name == "good") {
 				t.Errorf("%s, %s: %s with %d bytes of %q, want %s %q",
 					name, side, summary(a), len(a.File), a.Format, want, format)
@@ -94,7 +94,7 @@ func TestFilesInMemoryAreBounded(t *testing.T) {
 
 		var requesters sync.WaitGroup
 		for range 2 * maxConcurrentCopies {
-			requesters.Go(func() { f.home.Ask(t.Context(), f.query(query.Copy)) })
+			requesters.Go(func() { f.home.Ask(t.Context(), f.query(query.OpCopy)) })
 		}
 
 		synctest.Wait()
@@ -126,7 +126,7 @@ func TestTheNodeNamesTheReceiver(t *testing.T) {
 			return query.Answer{Outcome: query.NotFound}
 		}
 
-		q := f.query(query.Copy)
+		q := f.query(query.OpCopy)
 		q.Authority = identifier.USCC(code)
 		q.AuthorityName = "chosen by the requester"
 		NewSender(cfg, f.store, nil).Ask(t.Context(), q)

@@ -22,9 +22,9 @@ var paperFields = []string{"certificateIssuedDate", "certificateEffectiveDate", 
 
 // disclose returns what the requester may learn about a licence. For a licence that is not in
 // force, it returns neither fields nor a holder's code.
-func (q *codeQuery) disclose(cred loggedCredential) query.Shown {
+func (q *codeQuery) disclose(cred loggedCredential) query.DisclosedLicence {
 	allFields := cred.record.AllFields()
-	licence := query.Shown{
+	licence := query.DisclosedLicence{
 		Type:          cred.Type,
 		Authority:     cred.Issuer,
 		AuthorityName: allFields[fieldIssuerName],
@@ -55,7 +55,7 @@ func (q *codeQuery) disclose(cred loggedCredential) query.Shown {
 		return licence
 	}
 
-	discloseAll := q.request.Disclose && q.authorizeByLaw(cred.Type, query.Info)
+	discloseAll := q.request.Disclose && q.authorizeByLaw(cred.Type, query.OpInfo)
 	disclosePaperFields := !q.isLive && !q.releasePolicy.MatchOnly
 	licence.Fields = maps.Clone(allFields)
 	maps.DeleteFunc(licence.Fields, func(name, _ string) bool {
@@ -76,7 +76,7 @@ func (q *codeQuery) disclose(cred loggedCredential) query.Shown {
 			Authority:  q.query.Authority,
 			Purpose:    q.query.Purpose,
 		}
-		if !slices.Contains(allowedOps, string(query.Info)) || !slices.Contains(allowedOps, string(query.Copy)) {
+		if !slices.Contains(allowedOps, string(query.OpInfo)) || !slices.Contains(allowedOps, string(query.OpCopy)) {
 			p.Operation = query.Operation(allowedOps[0])
 		}
 

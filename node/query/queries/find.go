@@ -20,7 +20,7 @@ func (in *inquiry) findByHolder(
 	ctx context.Context,
 	credentialType string,
 	holder query.Holder,
-) (results []query.Found, err error) {
+) (results []query.SearchResult, err error) {
 	emptyErr := errNoStore
 	for _, s := range in.home.storesOf(credentialType) {
 		storeResults, err := in.findInStore(ctx, s, credentialType, holder)
@@ -51,7 +51,7 @@ func (in *inquiry) findInStore(
 	s *limitedStore,
 	credentialType string,
 	holder query.Holder,
-) (results []query.Found, withheldErr error) {
+) (results []query.SearchResult, withheldErr error) {
 	find := in.findInDialect
 	if s.Adapter != nil {
 		find = in.findInAdapter
@@ -71,7 +71,7 @@ func (in *inquiry) findInStore(
 		}
 
 		// The identity card that is in force has the newest number.
-		if results = append(results, formResults...); len(results) > 0 && in.query.Operation == query.Identity {
+		if results = append(results, formResults...); len(results) > 0 && in.query.Operation == query.OpIdentity {
 			break
 		}
 	}
@@ -89,8 +89,8 @@ func (in *inquiry) findInDialect(
 	s *limitedStore,
 	credentialType string,
 	holder query.Holder,
-) (results []query.Found, _ error) {
-	a, err := in.askDialect(ctx, s, query.Query{Operation: query.Search, Type: credentialType, Holder: holder})
+) (results []query.SearchResult, _ error) {
+	a, err := in.askDialect(ctx, s, query.Query{Operation: query.OpSearch, Type: credentialType, Holder: holder})
 	if len(a.Found) == 0 && query.IsNotInForce(a.Status) {
 		return nil, errNotInForce
 	}
@@ -120,7 +120,7 @@ func (in *inquiry) findInAdapter(
 	s *limitedStore,
 	credentialType string,
 	holder query.Holder,
-) (results []query.Found, _ error) {
+) (results []query.SearchResult, _ error) {
 	licences, err := in.askAdapter(ctx, s, adapter.FindRequest{Type: credentialType, Holder: holder})
 	for _, licence := range licences {
 		if !names.IsSearchHit(holder.Name, licence.HeldBy(holder)) || in.hasCredential(licence.Names()[0]) {
@@ -135,7 +135,7 @@ func (in *inquiry) findInAdapter(
 		in.credentials = append(in.credentials, c)
 		results = append(
 			results,
-			query.Found{Identifier: c.Text(), LocalName: licence.LocalName(), Name: licence.Fields[dialect.FieldTitle]},
+			query.SearchResult{Identifier: c.Text(), LocalName: licence.LocalName(), Name: licence.Fields[dialect.FieldTitle]},
 		)
 	}
 

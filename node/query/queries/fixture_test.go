@@ -137,7 +137,7 @@ func (f *fixture) honest(q query.Query) query.Answer {
 		Outcome: query.Answered,
 		Status:  active,
 		Match:   query.Same,
-		Found:   []query.Found{{Identifier: f.id}},
+		Found:   []query.SearchResult{{Identifier: f.id}},
 		Fields:  map[string]string{fieldIdentifier: f.id, fieldHolderName: name, fieldHolderNumber: number},
 	}
 	for field, value := range q.Fields {
@@ -193,8 +193,8 @@ func (f *fixture) want(q query.Query, want string) query.Answer {
 	if summary(a) != want ||
 		a.ID != q.ID ||
 		a.Check() != nil ||
-		(a.Fields != nil && q.Operation != query.Info) ||
-		(a.Found != nil && q.Operation != query.Search) {
+		(a.Fields != nil && q.Operation != query.OpInfo) ||
+		(a.Found != nil && q.Operation != query.OpSearch) {
 		f.Errorf("Ask(%s) = %s with %v and %v, want %s", q.Operation, summary(a), a.Fields, a.Found, want)
 	}
 

@@ -68,13 +68,13 @@ func (g *guessLimiter) quotas(
 		"identifier": q.Identifier,
 	}
 	switch q.Operation {
-	case query.Consent:
+	case query.OpConsent:
 		group = "consents"
-	case query.Code:
+	case query.OpCode:
 		group = "codes"
-	case query.Status:
+	case query.OpStatus:
 		targetsByKind = nil
-	case query.Search: // Most people do not hold most types, so only trying many numbers for one name is suspicious.
+	case query.OpSearch: // Most people do not hold most types, so only trying many numbers for one name is suspicious.
 		group = "searches " + string(q.Authority)
 		targetsByKind = map[string]string{q.Type: name}
 	case namedSearch: // Trying many names for one number is suspicious too.
@@ -96,10 +96,10 @@ func (g *guessLimiter) quotas(
 
 	personKeys = slices.Collect(maps.Keys(limits))
 	perRequester := cmp.Or(g.cfg.Settings().MissesPerRequester, defaultMissesPerRequester)
-	if q.Operation != query.Search && q.Operation != namedSearch {
+	if q.Operation != query.OpSearch && q.Operation != namedSearch {
 		limits[counterKey("requester", requester)] = perRequester
 		limits[counterKey("province", "")] = perRequester * requestersPerProvince
-		if q.Operation == query.Code {
+		if q.Operation == query.OpCode {
 			failureKeys = []state.NoteKey{
 				counterKey("requester's failures", requester),
 				counterKey("province's failures", ""),
@@ -129,7 +129,7 @@ func (g *guessLimiter) run(
 	var missedKeys []state.NoteKey
 	switch r, isRefusal := errors.AsType[*refusal](err); {
 	case r == errNotFound,
-		err == nil && (q.Operation == query.Consent || (answer.Match != "" && answer.Match != query.Same)):
+		err == nil && (q.Operation == query.OpConsent || (answer.Match != "" && answer.Match != query.Same)):
 		missedKeys = keys
 	case isRefusal && r.outcome == query.NotProvided && !slices.Contains(notConfiguredErrs, r):
 		// GB/T 36906 has no code for "different", so stores invent one. Only the per-person

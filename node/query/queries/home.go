@@ -76,11 +76,11 @@ func (h *Home) dispatch(ctx context.Context, q query.Query) (query.Answer, error
 	switch {
 	case q.Home != h.cfg.LocalProvince:
 		return query.Answer{}, errWrongHome
-	case q.Operation == query.Objection && h.cfg.Objections != nil:
+	case q.Operation == query.OpObjection && h.cfg.Objections != nil:
 		return h.cfg.Objections.Ask(ctx, q), nil
-	case q.Operation == query.Objection, h.cfg.UsageRecorder == nil:
+	case q.Operation == query.OpObjection, h.cfg.UsageRecorder == nil:
 		return query.Answer{}, errNotOffered
-	case q.Operation == query.Consent:
+	case q.Operation == query.OpConsent:
 		return h.answerConsent(ctx, &q)
 	}
 
@@ -112,17 +112,17 @@ func (in *inquiry) answer(ctx context.Context) (query.Answer, error) {
 
 	run := in.answerStatus
 	switch in.query.Operation {
-	case query.Code:
+	case query.OpCode:
 		return in.answerCode(ctx)
-	case query.Info:
+	case query.OpInfo:
 		return in.runIfAuthorized(ctx, in.answerInfo)
-	case query.Copy:
+	case query.OpCopy:
 		return in.runIfAuthorized(ctx, in.answerCopy)
-	case query.Search:
+	case query.OpSearch:
 		run = in.answerSearch
-	case query.Compare:
+	case query.OpCompare:
 		run = in.answerCompare
-	case query.Identity:
+	case query.OpIdentity:
 		run = in.answerIdentity
 		if in.cfg.Settings().IdentityType == "" {
 			return query.Answer{}, errNotOffered

@@ -35,7 +35,7 @@ func TestHolderCode(t *testing.T) {
 		},
 		"another province":  {func(_ *fixture, q *query.Query) { q.From = "330000" }, "code-wrong"},
 		"another licence":   {func(f *fixture, q *query.Query) { q.Identifier = f.other }, "code-wrong"},
-		"another operation": {func(_ *fixture, q *query.Query) { q.Operation = query.Copy }, "code-wrong"},
+		"another operation": {func(_ *fixture, q *query.Query) { q.Operation = query.OpCopy }, "code-wrong"},
 		"extended":          {func(_ *fixture, q *query.Query) { q.HolderCode = "Z" + q.HolderCode[1:] }, "code-wrong"},
 		"600 s old": {func(f *fixture, _ *query.Query) {
 			f.now += 600
@@ -61,11 +61,11 @@ func TestHolderCode(t *testing.T) {
 			}
 		}, "code-used"},
 		"twice, with a slow clock after the sweep": {func(f *fixture, q *query.Query) {
-			code := trusttest.Must(f.home.verifyCode(q, query.Info))
+			code := trusttest.Must(f.home.verifyCode(q, query.OpInfo))
 			f.want(*q, "answered active")
 			f.now += 700
 			f.view.Provinces[guangdong].Head.Issued = f.now // stale data would answer nothing and spend no code
-			f.home.Ask(f.Context(), f.withCode(query.Info))
+			f.home.Ask(f.Context(), f.withCode(query.OpInfo))
 			if trusttest.Must(f.cfg.readNote(code.noteKey)) != nil {
 				f.Error("the expired note remains")
 			}
@@ -80,7 +80,7 @@ func TestHolderCode(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			f := newFixture(t)
-			q := f.withCode(query.Info)
+			q := f.withCode(query.OpInfo)
 			c.change(f, &q)
 			f.want(q, c.want)
 		})
@@ -97,9 +97,9 @@ func TestRights(t *testing.T) {
 		{Province: "310000", Authority: "*", Operations: info, Types: []string{"11990000000000001G002"}},
 	}
 	f.restart()
-	q := f.query(query.Info)
+	q := f.query(query.OpInfo)
 	f.want(q, "code-needed")
-	f.want(f.query(query.Search), "right-needed")
+	f.want(f.query(query.OpSearch), "right-needed")
 
 	f.cfg.Settings().Rights = []config.Right{{
 		Province:   "310000",
@@ -112,7 +112,7 @@ func TestRights(t *testing.T) {
 		t.Errorf("Fields = %v, want only the name", a.Fields)
 	}
 
-	f.want(f.query(query.Search), "answered")
+	f.want(f.query(query.OpSearch), "answered")
 	for i, want := range []RecordedQuery{{q.ID, "info", "not-allowed", basisNone}, {q.ID, "info", "answered", basisLaw}} {
 		if got, _ := RecordedQueryOf(&f.uses[i]); got != want || f.uses[i].Subject != f.key.Subject(f.id) {
 			t.Errorf("record %d = %+v, want %+v", i, f.uses[i], want)
@@ -135,36 +135,36 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 		change           func(*query.Answer)
 		want             string
 	}{
-		{query.Status, 0, unchanged, "answered active"},
-		{query.Status, 0, only(query.NotFound), "not-found"},
-		{query.Status, 0, only(query.Answered), "answered unknown"},
-		{query.Status, statuslog.StatusRevoked, only(query.TryLater), "answered revoked"},
-		{query.Status, statuslog.StatusValid, func(a *query.Answer) { a.Status = revoked }, "answered unknown"},
-		{query.Compare, statuslog.StatusSuspended, unchanged, "same suspended"},
-		{query.Compare, statuslog.StatusRevoked, only(query.NotFound), "cannot-tell revoked"},
-		{query.Compare, 0, only(query.Answered), "bad-store-answer"},
-		{query.Info, statuslog.StatusRevoked, unchanged, "answered revoked"},
-		{query.Info, 0, func(a *query.Answer) { a.Fields[fieldIdentifier] = f.other }, "bad-store-answer"},
-		{query.Info, 0, only(query.Answered), "bad-store-answer"},
-		{query.Info, 0, only(""), "bad-store-answer"},
-		{query.Info, statuslog.StatusValid, func(a *query.Answer) { a.Status = revoked }, "status-unclear"},
-		{query.Info, statuslog.StatusTransferred, unchanged, "status-unclear"},
-		{query.Info, statuslog.StatusTransferred, func(a *query.Answer) { a.Status = revoked }, "answered revoked"},
-		{query.Identity, statuslog.StatusValid, func(a *query.Answer) { a.Status = revoked }, "cannot-tell"},
-		{query.Identity, 0, func(a *query.Answer) {
+		{query.OpStatus, 0, unchanged, "answered active"},
+		{query.OpStatus, 0, only(query.NotFound), "not-found"},
+		{query.OpStatus, 0, only(query.Answered), "answered unknown"},
+		{query.OpStatus, statuslog.StatusRevoked, only(query.TryLater), "answered revoked"},
+		{query.OpStatus, statuslog.StatusValid, func(a *query.Answer) { a.Status = revoked }, "answered unknown"},
+		{query.OpCompare, statuslog.StatusSuspended, unchanged, "same suspended"},
+		{query.OpCompare, statuslog.StatusRevoked, only(query.NotFound), "cannot-tell revoked"},
+		{query.OpCompare, 0, only(query.Answered), "bad-store-answer"},
+		{query.OpInfo, statuslog.StatusRevoked, unchanged, "answered revoked"},
+		{query.OpInfo, 0, func(a *query.Answer) { a.Fields[fieldIdentifier] = f.other }, "bad-store-answer"},
+		{query.OpInfo, 0, only(query.Answered), "bad-store-answer"},
+		{query.OpInfo, 0, only(""), "bad-store-answer"},
+		{query.OpInfo, statuslog.StatusValid, func(a *query.Answer) { a.Status = revoked }, "status-unclear"},
+		{query.OpInfo, statuslog.StatusTransferred, unchanged, "status-unclear"},
+		{query.OpInfo, statuslog.StatusTransferred, func(a *query.Answer) { a.Status = revoked }, "answered revoked"},
+		{query.OpIdentity, statuslog.StatusValid, func(a *query.Answer) { a.Status = revoked }, "cannot-tell"},
+		{query.OpIdentity, 0, func(a *query.Answer) {
 			a.Found = nil
 			a.Status = revoked
 		}, "cannot-tell"},
-		{query.Identity, 0, func(a *query.Answer) { a.Fields[fieldHolderNumber] = "99**" }, "cannot-tell"},
-		{query.Copy, statuslog.StatusRevoked, unchanged, "not-in-force"},
-		{query.Copy, statuslog.StatusTransferred, unchanged, "status-unclear"},
-		{query.Identity, 0, unchanged, "same"},
-		{query.Identity, 0, func(a *query.Answer) { a.Fields[fieldHolderName] = "示例乙" }, "different"},
-		{query.Identity, 0, func(a *query.Answer) { a.Fields[fieldHolderName] = "示**" }, "cannot-tell"},
-		{query.Identity, 0, func(a *query.Answer) { a.Fields[fieldHolderNumber] = "1" }, "bad-store-answer"},
-		{query.Identity, statuslog.StatusRevoked, unchanged, "cannot-tell"},
-		{query.Identity, 0, only(query.NotFound), "not-found"},
-		{query.Identity, 0, only(query.TryLater), "try-later"},
+		{query.OpIdentity, 0, func(a *query.Answer) { a.Fields[fieldHolderNumber] = "99**" }, "cannot-tell"},
+		{query.OpCopy, statuslog.StatusRevoked, unchanged, "not-in-force"},
+		{query.OpCopy, statuslog.StatusTransferred, unchanged, "status-unclear"},
+		{query.OpIdentity, 0, unchanged, "same"},
+		{query.OpIdentity, 0, func(a *query.Answer) { a.Fields[fieldHolderName] = "示例乙" }, "different"},
+		{query.OpIdentity, 0, func(a *query.Answer) { a.Fields[fieldHolderName] = "示**" }, "cannot-tell"},
+		{query.OpIdentity, 0, func(a *query.Answer) { a.Fields[fieldHolderNumber] = "1" }, "bad-store-answer"},
+		{query.OpIdentity, statuslog.StatusRevoked, unchanged, "cannot-tell"},
+		{query.OpIdentity, 0, only(query.NotFound), "not-found"},
+		{query.OpIdentity, 0, only(query.TryLater), "try-later"},
 	} {
 		f.loggedCredential = c.loggedCredential
 		f.store = func(q query.Query) query.Answer {
@@ -184,7 +184,7 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 	// the head is stale
 	f.store = f.honest
 	f.now += trusttest.Day
-	f.want(f.query(query.Status), "answered unknown")
+	f.want(f.query(query.OpStatus), "answered unknown")
 }
 
 func TestTenThousandGuesses(t *testing.T) {
@@ -193,7 +193,7 @@ func TestTenThousandGuesses(t *testing.T) {
 	var answered atomic.Int64
 	var group sync.WaitGroup
 	guess := func(requester int) {
-		q := f.query([]query.Operation{query.Identity, query.Compare}[requester%2])
+		q := f.query([]query.Operation{query.OpIdentity, query.OpCompare}[requester%2])
 		q.Authority = identifier.USCC(trusttest.AuthorityCode(shanghai, requester))
 		q.Holder.Name = name + strings.Repeat(" ", requester)
 		for i := range 200 {
@@ -216,10 +216,10 @@ func TestTenThousandGuesses(t *testing.T) {
 	}
 
 	f.restart()
-	disguised := f.query(query.Compare)
+	disguised := f.query(query.OpCompare)
 	disguised.Fields = map[string]string{fieldHolderName: "示例乙", "CZZT": name}
 	f.want(disguised, "two-values")
-	q := f.query(query.Identity)
+	q := f.query(query.OpIdentity)
 	f.want(q, "too-many-guesses")
 	q.From = "330000"
 	for range 2 * defaultMissesPerPerson {
@@ -227,7 +227,7 @@ func TestTenThousandGuesses(t *testing.T) {
 	}
 
 	f.now += guessWindowSeconds
-	if a := f.home.Ask(t.Context(), f.query(query.Compare)); a.Match != query.Same {
+	if a := f.home.Ask(t.Context(), f.query(query.OpCompare)); a.Match != query.Same {
 		t.Errorf("Ask() in the next hour = %s, want same", summary(a))
 	}
 }
@@ -241,20 +241,20 @@ func TestMissesOfOneRequester(t *testing.T) {
 		f.cfg.Settings().MissesPerRequester = 3
 		f.raftErr = raftErr
 		f.restart()
-		q := f.query(query.Identity)
+		q := f.query(query.OpIdentity)
 		for _, guess := range []string{"1", "2", "3"} {
 			q.Holder = query.Holder{Name: guess, Number: guess}
 			f.want(q, want[0])
 		}
 
-		f.want(f.query(query.Identity), want[1])
+		f.want(f.query(query.OpIdentity), want[1])
 	}
 }
 
 func TestConsent(t *testing.T) {
 	f := newFixture(t)
 	ctx := t.Context()
-	q := f.query(query.Consent)
+	q := f.query(query.OpConsent)
 	send := func(r query.ConsentRequest, want string) (s query.ConsentState) {
 		t.Helper()
 		q.Body = trusttest.Must(strictjson.Marshal(r))
@@ -299,7 +299,7 @@ func TestConsent(t *testing.T) {
 
 	send(no, query.ConsentRefused)
 	for _, want := range []string{"answered active", "code-used"} {
-		info := f.query(query.Info)
+		info := f.query(query.OpInfo)
 		info.HolderCode = send(yes, query.ConsentGranted).Grants[0].HolderCode
 		f.want(info, want)
 	}
@@ -327,7 +327,7 @@ func TestSenderFindsOneHome(t *testing.T) {
 		unlisted: "home-unknown",
 		"1.2":    "bad-identifier",
 	} {
-		q := query.Query{Operation: query.Compare, Authority: hall, Fields: map[string]string{fieldIdentifier: id}}
+		q := query.Query{Operation: query.OpCompare, Authority: hall, Fields: map[string]string{fieldIdentifier: id}}
 		if got := summary(requester.Ask(t.Context(), q)); got != want {
 			t.Errorf("Ask(%q) = %s, want %s", id, got, want)
 		}
@@ -352,7 +352,7 @@ func TestUnlistedIssuerHasADestination(t *testing.T) {
 		cfg := f.cfg
 		cfg.LocalProvince = c.own
 		f.id = trusttest.Must(identifier.NewLicence(cardType, c.issuer, "1", 1)).Text()
-		q := query.Query{Operation: query.Status, Authority: hall, Identifier: f.id}
+		q := query.Query{Operation: query.OpStatus, Authority: hall, Identifier: f.id}
 		if got := summary(NewSender(cfg, f.home, f.home).Ask(t.Context(), q)); got != c.want {
 			t.Errorf("Ask(issuer %s) at %s = %s, want %s", c.issuer, c.own, got, c.want)
 		}
@@ -364,7 +364,7 @@ func FuzzCodeAndConsent(z *testing.F) {
 	z.Add(strings.Repeat("A", 32), []byte(`{"id":"`+strings.Repeat("f", 40)+`"}`))
 	z.Add("A=======", []byte(`{"operation":"info"}`))
 	z.Fuzz(func(t *testing.T, code string, body []byte) {
-		for _, op := range []query.Operation{query.Info, query.Consent} {
+		for _, op := range []query.Operation{query.OpInfo, query.OpConsent} {
 			q := f.query(op)
 			q.HolderCode = code
 			q.Body = body
@@ -384,7 +384,7 @@ func TestBothNodesCheckACopy(t *testing.T) {
 		return query.Answer{Outcome: query.Answered, File: []byte("<html>")}
 	}
 
-	q := f.withCode(query.Copy)
+	q := f.withCode(query.OpCopy)
 	q.Until = f.now + 365*trusttest.Day
 	f.want(q, "bad-copy")
 	if until != f.now+defaultCopyDays*trusttest.Day {
@@ -409,9 +409,9 @@ func (f *fixture) makePoliceOverdue() {
 func TestOverduePossibleIssuer(t *testing.T) {
 	f := newFixture(t)
 	f.id = trusttest.Must(identifier.NewLicence(cardType, "440100", "1", 1)).Text()
-	f.want(f.query(query.Status), "answered active")
+	f.want(f.query(query.OpStatus), "answered active")
 	f.makePoliceOverdue()
-	f.want(f.query(query.Status), "answered unknown")
+	f.want(f.query(query.OpStatus), "answered unknown")
 }
 
 // The national list may refuse an authority's anchors. Its heartbeat interval stays in the trust
@@ -436,7 +436,7 @@ func TestOverdueRefusedAuthority(t *testing.T) {
 	}
 
 	f.makePoliceOverdue()
-	f.want(f.query(query.Status), "answered unknown")
+	f.want(f.query(query.OpStatus), "answered unknown")
 }
 
 // A node that may have missed a revocation gives no status and no field. Old clients take fields
@@ -457,9 +457,9 @@ func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 	} {
 		f := newFixture(t)
 		c.change(f)
-		status := f.home.Ask(t.Context(), f.query(query.Status))
-		info := f.home.Ask(t.Context(), f.withCode(query.Info))
-		sealed := f.home.Ask(t.Context(), f.withCode(query.Copy))
+		status := f.home.Ask(t.Context(), f.query(query.OpStatus))
+		info := f.home.Ask(t.Context(), f.withCode(query.OpInfo))
+		sealed := f.home.Ask(t.Context(), f.withCode(query.OpCopy))
 		if sealed.Outcome != c.info || sealed.Reason != info.Reason {
 			t.Errorf("%s: copy = %s, want %s", name, summary(sealed), summary(info))
 		}

@@ -37,11 +37,11 @@ func TestQueryHasOneMeaning(t *testing.T) {
 		{func(q *query.Query) { q.Type = "11990000000000001G002" }, "different"},
 		{func(q *query.Query) { q.Fields = map[string]string{"CZZT": name + " "} }, "same active"},
 		{func(q *query.Query) {
-			q.Operation = query.Consent
+			q.Operation = query.OpConsent
 			q.Body = []byte(`{"scanned":"of an accomplice"}`)
 		}, "bad-form"},
 	} {
-		q := f.query(query.Compare)
+		q := f.query(query.OpCompare)
 		c.change(&q)
 		f.want(q, c.want)
 	}
@@ -54,11 +54,11 @@ func TestEveryRevealedMissCounts(t *testing.T) {
 		store store
 		want  string
 	}{
-		"search by right": {query.Search, (*fixture).honest, "not-found"},
-		"the store's own code": {query.Compare, func(*fixture, query.Query) query.Answer {
+		"search by right": {query.OpSearch, (*fixture).honest, "not-found"},
+		"the store's own code": {query.OpCompare, func(*fixture, query.Query) query.Answer {
 			return query.Answer{Outcome: query.NotProvided, Reason: "store-refused"}
 		}, "store-refused"},
-		"the second credential fails": {query.Compare, func(f *fixture, q query.Query) query.Answer {
+		"the second credential fails": {query.OpCompare, func(f *fixture, q query.Query) query.Answer {
 			if q.Identifier == f.other {
 				return query.Answer{Outcome: query.TryLater}
 			}
@@ -66,7 +66,7 @@ func TestEveryRevealedMissCounts(t *testing.T) {
 			return query.Answer{
 				Outcome: query.Answered,
 				Match:   query.Different,
-				Found:   []query.Found{{Identifier: f.id}, {Identifier: f.other}},
+				Found:   []query.SearchResult{{Identifier: f.id}, {Identifier: f.other}},
 			}
 		}, "cannot-tell"},
 	} {
@@ -91,19 +91,19 @@ func TestEveryRevealedMissCounts(t *testing.T) {
 func TestEndedCredentialHidesNoOther(t *testing.T) {
 	f := newFixture(t)
 	f.allowSearch()
-	found := []query.Found{{Identifier: f.other}, {Identifier: f.id}}
+	found := []query.SearchResult{{Identifier: f.other}, {Identifier: f.id}}
 	f.store = func(q query.Query) query.Answer {
-		if q.Operation == query.Search {
+		if q.Operation == query.OpSearch {
 			return query.Answer{Outcome: query.Answered, Found: found}
 		}
 
 		return f.honest(q) // denies f.other
 	}
 
-	f.want(f.query(query.Identity), "same")
+	f.want(f.query(query.OpIdentity), "same")
 
 	f.loggedCredential, found[0], found[1] = statuslog.StatusRevoked, found[1], found[0]
-	if a := f.want(f.query(query.Search), "cannot-tell"); len(a.Found) != 2 || a.Found[0].Identifier != f.other {
+	if a := f.want(f.query(query.OpSearch), "cannot-tell"); len(a.Found) != 2 || a.Found[0].Identifier != f.other {
 		t.Errorf("Found = %v, want the revoked credential last", a.Found)
 	}
 }
@@ -116,13 +116,13 @@ func TestOnlyAnIssuerRevokes(t *testing.T) {
 	} {
 		f.id = trusttest.Must(identifier.NewLicence(credentialType, "440100", "A1", 1)).Text()
 		f.loggedCredential = statuslog.StatusRevoked
-		f.want(f.query(query.Status), want)
+		f.want(f.query(query.OpStatus), want)
 	}
 }
 
 func TestOnlyTheHomeAnswers(t *testing.T) {
 	f := newFixture(t)
-	q := f.query(query.Status)
+	q := f.query(query.OpStatus)
 	f.cfg.LocalProvince = shanghai
 	q.Home = "330000"
 	if got := summary(NewSender(f.cfg, nil, f.store).Ask(t.Context(), q)); got != "wrong-home" {

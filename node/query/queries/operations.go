@@ -27,7 +27,7 @@ func (in *inquiry) answerStatus(ctx context.Context) (query.Answer, error) {
 		return query.Answer{Outcome: query.Answered, Status: c.Status}, nil
 	}
 
-	a, err := in.askStore(ctx, c, query.Query{Operation: query.Status})
+	a, err := in.askStore(ctx, c, query.Query{Operation: query.OpStatus})
 	if err == nil {
 		c, err = in.lookupWithFields(ctx, c, a.Fields)
 	}
@@ -55,7 +55,7 @@ func (in *inquiry) lookupWithFields(
 // fetchFields returns all fields of a credential, after checking that they belong to that
 // credential.
 func (in *inquiry) fetchFields(ctx context.Context, cred loggedCredential) (query.Answer, error) {
-	answer, err := in.askStore(ctx, cred, query.Query{Operation: query.Info})
+	answer, err := in.askStore(ctx, cred, query.Query{Operation: query.OpInfo})
 	if err == nil {
 		if cred, err = in.lookupWithFields(ctx, cred, answer.Fields); err != nil {
 			return query.Answer{}, err
@@ -121,14 +121,14 @@ func (in *inquiry) answerCopy(ctx context.Context) (answer query.Answer, err err
 	if answer, err = in.askStore(
 		ctx,
 		cred,
-		query.Query{Operation: query.Copy, Format: q.Format, Until: q.Until},
+		query.Query{Operation: query.OpCopy, Format: q.Format, Until: q.Until},
 	); err != nil {
 		return answer, err
 	}
 
 	answer = query.Answer{Outcome: query.Answered, Format: q.Format, File: answer.File}
 	if in.requestedName.LocalNumber() != "" {
-		answer.Found = []query.Found{{Identifier: cred.Text()}}
+		answer.Found = []query.SearchResult{{Identifier: cred.Text()}}
 	}
 
 	return answer, in.home.copyChecker.check(ctx, withResolvedIdentifier(*q, &answer), answer.File)
@@ -141,7 +141,7 @@ func (in *inquiry) answerCompare(ctx context.Context) (query.Answer, error) {
 		}
 
 		answer, err := in.askStore(ctx, cred, query.Query{
-			Operation: query.Compare,
+			Operation: query.OpCompare,
 			Type:      cred.Type,
 			Holder:    in.query.Holder,
 			Fields:    in.query.Fields,
@@ -246,7 +246,7 @@ func explainMiss(q *query.Query, a query.Answer, err error) (query.Answer, error
 	switch isMiss := errors.Is(err, errNotFound) || a.Match == query.NoRecord; {
 	case (isMiss || a.Match == query.Different) && names.HasInvalidNumber(q.Holder):
 		return query.Answer{}, errBadNumber
-	case isMiss && q.Operation == query.Search && names.IsAmbiguous(q.Holder.Name):
+	case isMiss && q.Operation == query.OpSearch && names.IsAmbiguous(q.Holder.Name):
 		return query.Answer{}, errNameUnclear
 	}
 

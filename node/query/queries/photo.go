@@ -16,7 +16,7 @@ const maxPhotoWork = budget.Second / 4
 // per answer. If the first photo is too large or unreadable, it is removed too and its licence is
 // marked. Both ends call limitPhotos, because the home province does not rely on its resolver, and
 // the requester does not rely on the home province.
-func limitPhotos(licences []query.Shown) {
+func limitPhotos(licences []query.DisclosedLicence) {
 	sawPhoto := false
 	for i := range licences {
 		licence := &licences[i]

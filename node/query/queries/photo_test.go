@@ -64,8 +64,8 @@ func TestBothEndsCheckThePhoto(t *testing.T) {
 		l.Fields[query.PhotoField] = c.given
 		d.show(l)
 
-		unchecked := query.Shown{Type: l.Type, Authority: l.Authority, Status: active, Fields: l.Fields}
-		body := trusttest.Must(strictjson.Marshal(query.CodeAnswer{Licences: []query.Shown{unchecked}}))
+		unchecked := query.DisclosedLicence{Type: l.Type, Authority: l.Authority, Status: active, Fields: l.Fields}
+		body := trusttest.Must(strictjson.Marshal(query.CodeAnswer{Licences: []query.DisclosedLicence{unchecked}}))
 		careless := answerFunc(func(query.Query) query.Answer {
 			return query.Answer{Outcome: query.Answered, Body: body}
 		})
@@ -114,7 +114,7 @@ func TestThePhotoIsReleasedLikeAField(t *testing.T) {
 	wantPhotos("by default", "answered active:示**", 0)
 
 	d.kept = []adapter.Licence{card}
-	info := d.home.Ask(t.Context(), d.query(query.Info))
+	info := d.home.Ask(t.Context(), d.query(query.OpInfo))
 	if len(info.Fields) == 0 || info.Fields[query.PhotoField] != "" {
 		t.Errorf("info = %s with %v, want fields without the photo", summary(info), info.Fields)
 	}

@@ -57,7 +57,7 @@ func (s *Sender) sendCode(ctx context.Context, q query.Query) (query.Answer, err
 	if err != nil ||
 		slices.ContainsFunc(
 			licences,
-			func(l query.Shown) bool { return !isAuthoritative(v, q.Home, l.Type, l.Authority) },
+			func(l query.DisclosedLicence) bool { return !isAuthoritative(v, q.Home, l.Type, l.Authority) },
 		) {
 		s.cfg.Logger.Warn("refused the home province's answer to a code query", "home", q.Home)
 		return query.Answer{}, errHomeOverreaches
@@ -102,7 +102,7 @@ func (in *inquiry) answerCode(ctx context.Context) (query.Answer, error) {
 
 	// Misses are not counted per person, because one office could then lock a name out for
 	// everyone. A printed code is long-lived, however, so its holder does need such a counter.
-	limiterQuery := query.Query{Operation: query.Code, From: in.query.From, Authority: in.query.Authority}
+	limiterQuery := query.Query{Operation: query.OpCode, From: in.query.From, Authority: in.query.Authority}
 	if !cq.isLive {
 		limiterQuery.Holder.Number = string(in.query.Authority) + string(request.Code)
 	}
@@ -127,7 +127,7 @@ func (in *inquiry) answerCode(ctx context.Context) (query.Answer, error) {
 // canReveal reports whether the requester may learn that the code shows a licence of this type.
 func (q *codeQuery) canReveal(credentialType string) bool {
 	return q.canCheck(credentialType) ||
-		q.authorizeByLaw(credentialType, query.Status) ||
+		q.authorizeByLaw(credentialType, query.OpStatus) ||
 		q.isOpenType(q.releasePolicy.Types, credentialType)
 }
 

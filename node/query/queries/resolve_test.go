@@ -142,7 +142,7 @@ func (d *codeFixture) about(code string) query.Query {
 
 // wantShown checks the reason, match or outcome of the answer, and the status and masked name of
 // each licence.
-func (d *codeFixture) wantShown(what string, q query.Query, want string) []query.Shown {
+func (d *codeFixture) wantShown(what string, q query.Query, want string) []query.DisclosedLicence {
 	d.Helper()
 	a := d.home.Ask(d.Context(), q)
 	got := summary(a)
@@ -326,7 +326,7 @@ func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 		d.show(d.local(c.credentialType, c.authority))
 		d.wantShown(fmt.Sprint(c), d.about(liveCode), want)
 		body := trusttest.Must(strictjson.Marshal(query.CodeAnswer{
-			Licences: []query.Shown{{Type: c.credentialType, Authority: c.authority, Status: active}},
+			Licences: []query.DisclosedLicence{{Type: c.credentialType, Authority: c.authority, Status: active}},
 		}))
 		dishonest := answerFunc(func(query.Query) query.Answer {
 			return query.Answer{Outcome: query.Answered, Body: body}
@@ -410,12 +410,12 @@ func TestClosedTypesStayClosed(t *testing.T) {
 
 func TestReleasesOfACode(t *testing.T) {
 	d := newCodeFixture(t)
-	release := func(code string, disclose bool) query.Shown {
+	release := func(code string, disclose bool) query.DisclosedLicence {
 		t.Helper()
 		q := d.about(code)
 		q.Body = bytes.Replace(q.Body, []byte("{"), fmt.Appendf(nil, `{"disclose":%t,`, disclose), 1)
 		d.restart()
-		return append(d.wantShown(code, q, "answered active:示**"), query.Shown{})[0]
+		return append(d.wantShown(code, q, "answered active:示**"), query.DisclosedLicence{})[0]
 	}
 
 	got := fmt.Sprint(release(printedCode, true).Fields)
@@ -440,7 +440,7 @@ func TestReleasesOfACode(t *testing.T) {
 	for _, c := range []struct {
 		op   query.Operation
 		want string
-	}{{query.Copy, "code-wrong"}, {query.Info, "answered active"}, {query.Info, "code-used"}} {
+	}{{query.OpCopy, "code-wrong"}, {query.OpInfo, "answered active"}, {query.OpInfo, "code-used"}} {
 		q := d.query(c.op)
 		q.Identifier = l.Identifier
 		q.HolderCode = l.HolderCode
@@ -478,7 +478,7 @@ func TestTenThousandGuessedCodes(t *testing.T) {
 	d.kept = []adapter.Licence{d.card()}
 	q := guess(0)
 	d.wantShown("a right guess", q, "too-many-guesses")
-	d.want(d.query(query.Status), "answered active")
+	d.want(d.query(query.OpStatus), "answered active")
 	q.Authority = identifier.USCC(trusttest.AuthorityCode(shanghai, 8))
 	d.wantShown("another office", q, "same active:示**")
 
@@ -530,7 +530,7 @@ func TestTheStoreDecidesOnALicenceWithoutAnIdentifier(t *testing.T) {
 		l.Fields["certificateExpiringDate"] = c.end
 		d.kept = []adapter.Licence{l}
 		d.revoked = l.LocalName() // no reader looks there
-		d.want(d.fixture.about(query.Status, l.LocalName()), "answered "+c.want)
+		d.want(d.fixture.about(query.OpStatus, l.LocalName()), "answered "+c.want)
 	}
 }
 

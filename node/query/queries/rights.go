@@ -16,17 +16,17 @@ func (in *inquiry) checkRight() error {
 	q := &in.query
 	var allowed bool
 	switch {
-	case q.Operation == query.Search:
-		allowed = in.authorizeByLaw(q.Type, query.Search)
-	case q.Operation == query.Identity:
-		allowed = in.authorizeByLaw(in.cfg.Settings().IdentityType, query.Identity)
+	case q.Operation == query.OpSearch:
+		allowed = in.authorizeByLaw(q.Type, query.OpSearch)
+	case q.Operation == query.OpIdentity:
+		allowed = in.authorizeByLaw(in.cfg.Settings().IdentityType, query.OpIdentity)
 	case q.Identifier == "": // a comparison by holder reveals who holds the type
-		allowed = in.canCheck(q.Type) && in.authorizeByLaw(q.Type, query.Search)
+		allowed = in.canCheck(q.Type) && in.authorizeByLaw(q.Type, query.OpSearch)
 	case in.canCheck(in.requestedName.Type),
-		q.Operation == query.Status && q.From == in.cfg.LocalProvince && q.Authority == HolderPlatform:
+		q.Operation == query.OpStatus && q.From == in.cfg.LocalProvince && q.Authority == HolderPlatform:
 		return nil
 	case q.HolderCode != "": // The holder's code allows a more revealing query, and stays unspent for that query.
-		_, err := in.home.verifyCode(q, query.Info, query.Copy)
+		_, err := in.home.verifyCode(q, query.OpInfo, query.OpCopy)
 		if err == nil {
 			in.legalBasis = basisCode
 		}
@@ -44,7 +44,7 @@ func (in *inquiry) checkRight() error {
 // canCheck reports whether the requester may query the status of, or compare, credentials of a
 // type. The right to a more revealing operation implies this right.
 func (in *inquiry) canCheck(credentialType string) bool {
-	return in.authorizeByLaw(credentialType, in.query.Operation, query.Compare, query.Info, query.Copy) ||
+	return in.authorizeByLaw(credentialType, in.query.Operation, query.OpCompare, query.OpInfo, query.OpCopy) ||
 		in.isOpenType(in.cfg.Settings().OpenTypes, credentialType)
 }
 
@@ -63,7 +63,7 @@ func (in *inquiry) isClosedType(credentialType string) bool {
 // an identity check, which by its nature concerns a single type.
 func (in *inquiry) authorizeByLaw(credentialType string, operations ...query.Operation) bool {
 	isRequested := func(op string) bool { return slices.Contains(operations, query.Operation(op)) }
-	coveredByWildcard := slices.Contains(operations, query.Identity) || !in.isClosedType(credentialType)
+	coveredByWildcard := slices.Contains(operations, query.OpIdentity) || !in.isClosedType(credentialType)
 	for _, r := range in.cfg.Settings().Rights {
 		if (r.Province == "*" || r.Province == string(in.query.From)) &&
 			(r.Authority == "*" || r.Authority == string(in.query.Authority)) &&

@@ -12,13 +12,13 @@ import (
 
 func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 	f := newFixture(t)
-	byHolder := f.query(query.Compare)
+	byHolder := f.query(query.OpCompare)
 	byHolder.Identifier = ""
 	queries := map[string]query.Query{
-		"status":    f.query(query.Status),
-		"compare":   f.query(query.Compare),
+		"status":    f.query(query.OpStatus),
+		"compare":   f.query(query.OpCompare),
 		"by-holder": byHolder,
-		"identity":  f.query(query.Identity),
+		"identity":  f.query(query.OpIdentity),
 	}
 	for granted, want := range map[string]string{
 		"":               "",
@@ -61,9 +61,9 @@ func TestTheHolderOpensAClosedType(t *testing.T) {
 	f := newFixture(t)
 	*f.cfg.Settings() = config.Services{}
 	f.restart()
-	info := f.withCode(query.Info)
+	info := f.withCode(query.OpInfo)
 	status := info
-	status.Operation = query.Status
+	status.Operation = query.OpStatus
 	f.want(status, "answered active")
 	f.want(info, "answered active")
 	f.want(status, "code-used")
@@ -88,7 +88,7 @@ func (f *fixture) mark(credentialType string, sensitive, opened bool) {
 
 func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 	f := newFixture(t)
-	operations := []query.Operation{query.Status, query.Compare, query.Search, query.Info, query.Copy, query.Identity}
+	operations := []query.Operation{query.OpStatus, query.OpCompare, query.OpSearch, query.OpInfo, query.OpCopy, query.OpIdentity}
 	const all = "status compare search info copy identity"
 	toAll := rightTo(strings.Fields(all)...)
 	named := rightTo(strings.Fields(all)...)
@@ -111,7 +111,7 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 			for _, op := range operations {
 				q := f.query(op)
 				asked := false
-				if op == query.Search {
+				if op == query.OpSearch {
 					q.Identifier = ""
 					q.Fields = nil
 				}
@@ -140,5 +140,5 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 	*f.cfg.Settings() = config.Services{}
 	f.restart()
 	f.mark(cardType, true, false)
-	f.want(f.withCode(query.Info), "answered active")
+	f.want(f.withCode(query.OpInfo), "answered active")
 }

@@ -154,7 +154,7 @@ func (h *handler) handleQuery(c *route.Call) (err error) {
 		return err
 	}
 
-	if req.Operation == query.Consent {
+	if req.Operation == query.OpConsent {
 		if q.Body, err = strictjson.Marshal(req.Consent); err != nil {
 			return err
 		}
@@ -185,7 +185,7 @@ func parseHolder(prefix string, h api.Holder) (query.Holder, error) {
 // assume that the member had been compared.
 func checkMembers(req *api.Query) error {
 	isOp := func(operations ...query.Operation) bool { return slices.Contains(operations, req.Operation) }
-	if !isOp(query.Status, query.Compare, query.Search, query.Info, query.Copy, query.Consent) {
+	if !isOp(query.OpStatus, query.OpCompare, query.OpSearch, query.OpInfo, query.OpCopy, query.OpConsent) {
 		return trust.BadField("operation", "must be status, compare, search, info, copy or consent")
 	}
 
@@ -194,14 +194,14 @@ func checkMembers(req *api.Query) error {
 		name      string
 		isIgnored bool
 	}{
-		{"identifier, localNumber", req.Identifier+req.LocalNumber != "" && isOp(query.Search)},
+		{"identifier, localNumber", req.Identifier+req.LocalNumber != "" && isOp(query.OpSearch)},
 		{"issuer", req.Issuer != "" && req.LocalNumber == ""},
-		{"type", req.Type != "" && parsedName.Type != "" && req.Type != parsedName.Type && !isOp(query.Compare)},
-		{"holder", req.Holder != api.Holder{} && !isOp(query.Compare, query.Search)},
-		{"fields", len(req.Fields) > 0 && !isOp(query.Compare)},
-		{"wanted", len(req.Wanted) > 0 && !isOp(query.Info)},
-		{"format, until", (req.Format != "" || !req.Until.IsZero()) && !isOp(query.Copy)},
-		{"consent", req.Consent != query.ConsentRequest{} && !isOp(query.Consent)},
+		{"type", req.Type != "" && parsedName.Type != "" && req.Type != parsedName.Type && !isOp(query.OpCompare)},
+		{"holder", req.Holder != api.Holder{} && !isOp(query.OpCompare, query.OpSearch)},
+		{"fields", len(req.Fields) > 0 && !isOp(query.OpCompare)},
+		{"wanted", len(req.Wanted) > 0 && !isOp(query.OpInfo)},
+		{"format, until", (req.Format != "" || !req.Until.IsZero()) && !isOp(query.OpCopy)},
+		{"consent", req.Consent != query.ConsentRequest{} && !isOp(query.OpConsent)},
 	} {
 		if member.isIgnored {
 			return trust.BadField(member.name, "cannot be used with this operation or identifier")
@@ -228,7 +228,7 @@ func (h *handler) handleIdentityCheck(c *route.Call) error {
 	}
 
 	return h.sendAndRespond(c, query.Query{
-		Operation: query.Identity,
+		Operation: query.OpIdentity,
 		Home:      req.Province,
 		Purpose:   req.Purpose,
 		Clerk:     req.Clerk,
@@ -242,7 +242,7 @@ func (h *handler) sendAndRespond(c *route.Call, q query.Query) error {
 	q.Authority = identifier.USCC(c.Principal.Requester())
 	answer := WithAudit(c.Audit, q, func() query.Answer { return h.sender.Ask(c.R.Context(), q) })
 	var consent *query.ConsentState
-	if q.Operation == query.Consent && answer.Outcome == query.Answered {
+	if q.Operation == query.OpConsent && answer.Outcome == query.Answered {
 		if consent = new(query.ConsentState); strictjson.Unmarshal(answer.Body, consent) != nil {
 			answer = query.Answer{ID: answer.ID, Outcome: query.NotProvided}
 			consent = nil

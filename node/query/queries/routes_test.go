@@ -15,18 +15,18 @@ func TestAnIgnoredMemberIsRefused(t *testing.T) {
 		q  api.Query
 		ok bool
 	}{
-		{api.Query{Operation: query.Status, Identifier: f.id, Type: cardType}, true},
-		{api.Query{Operation: query.Status, LocalNumber: "1", Type: cardType, Issuer: f.police.Code}, true},
-		{api.Query{Operation: query.Compare, Identifier: f.id, Type: "other", Holder: holder, Fields: fields}, true},
-		{api.Query{Operation: query.Status, Identifier: f.id, Type: "other"}, false},
-		{api.Query{Operation: query.Status, Identifier: f.id, Holder: holder}, false},
-		{api.Query{Operation: query.Status, Identifier: f.id, Until: f.now}, false},
-		{api.Query{Operation: query.Info, Identifier: f.id, Fields: fields}, false},
-		{api.Query{Operation: query.Info, Identifier: f.id, Issuer: f.police.Code}, false},
-		{api.Query{Operation: query.Copy, Identifier: f.id, Wanted: []string{fieldHolderName}}, false},
-		{api.Query{Operation: query.Copy, Identifier: f.id, Consent: query.ConsentRequest{ID: "1"}}, false},
-		{api.Query{Operation: query.Search, Identifier: f.id, Type: cardType, Holder: holder}, false},
-		{api.Query{Operation: query.Code}, false},
+		{api.Query{Operation: query.OpStatus, Identifier: f.id, Type: cardType}, true},
+		{api.Query{Operation: query.OpStatus, LocalNumber: "1", Type: cardType, Issuer: f.police.Code}, true},
+		{api.Query{Operation: query.OpCompare, Identifier: f.id, Type: "other", Holder: holder, Fields: fields}, true},
+		{api.Query{Operation: query.OpStatus, Identifier: f.id, Type: "other"}, false},
+		{api.Query{Operation: query.OpStatus, Identifier: f.id, Holder: holder}, false},
+		{api.Query{Operation: query.OpStatus, Identifier: f.id, Until: f.now}, false},
+		{api.Query{Operation: query.OpInfo, Identifier: f.id, Fields: fields}, false},
+		{api.Query{Operation: query.OpInfo, Identifier: f.id, Issuer: f.police.Code}, false},
+		{api.Query{Operation: query.OpCopy, Identifier: f.id, Wanted: []string{fieldHolderName}}, false},
+		{api.Query{Operation: query.OpCopy, Identifier: f.id, Consent: query.ConsentRequest{ID: "1"}}, false},
+		{api.Query{Operation: query.OpSearch, Identifier: f.id, Type: cardType, Holder: holder}, false},
+		{api.Query{Operation: query.OpCode}, false},
 	} {
 		if err := checkMembers(&c.q); (err == nil) != c.ok {
 			t.Errorf("query %d (%s): checkMembers = %v, want accepted: %v", i, c.q.Operation, err, c.ok)

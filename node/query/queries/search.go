@@ -32,7 +32,7 @@ func (in *inquiry) answerSearch(ctx context.Context) (answer query.Answer, err e
 		return query.Answer{}, err
 	}
 
-	var notInForce []query.Found // listed last, because some clients read only the first result
+	var notInForce []query.SearchResult // listed last, because some clients read only the first result
 	for i, f := range results {
 		if in.credentials[i].isNotInForce() {
 			notInForce = append(notInForce, f)
@@ -48,7 +48,7 @@ func (in *inquiry) answerSearch(ctx context.Context) (answer query.Answer, err e
 
 // findByName searches a store that requires the holder's name. A "not found" from that store may
 // mean that the name is wrong, so misses are limited per number.
-func (in *inquiry) findByName(ctx context.Context) (results []query.Found, _ error) {
+func (in *inquiry) findByName(ctx context.Context) (results []query.SearchResult, _ error) {
 	guess := query.Query{Operation: namedSearch, From: in.query.From, Type: in.query.Type, Holder: in.query.Holder}
 	_, err := in.home.guessLimiter.run(ctx, &guess, func(ctx context.Context) (_ query.Answer, err error) {
 		results, err = in.findByHolder(ctx, in.query.Type, in.query.Holder)
@@ -64,11 +64,11 @@ func (in *inquiry) findByName(ctx context.Context) (results []query.Found, _ err
 // comparisons apply.
 func (in *inquiry) filterByName(
 	ctx context.Context,
-	candidates []query.Found,
-) (results []query.Found, match query.Match, _ error) {
+	candidates []query.SearchResult,
+) (results []query.SearchResult, match query.Match, _ error) {
 	var matchingCreds []loggedCredential
 	guess := query.Query{
-		Operation: query.Compare,
+		Operation: query.OpCompare,
 		From:      in.query.From,
 		Authority: in.query.Authority,
 		Holder:    in.query.Holder,

@@ -29,7 +29,7 @@ func searchFor(t *testing.T, holders, numbers string) *fixture {
 
 func (f *fixture) search(name, want string) {
 	f.Helper()
-	q := f.query(query.Search)
+	q := f.query(query.OpSearch)
 	q.Holder.Name = name
 	if a := f.want(q, want); (len(a.Found) == 1) != (a.Outcome == query.Answered) {
 		f.Errorf("a search for %+q is %s with %d hits", name, want, len(a.Found))
@@ -63,7 +63,7 @@ func TestSearchesShareTheLimitOnGuesses(t *testing.T) {
 	}
 
 	f.search(name, "too-many-guesses")
-	f.want(f.query(query.Identity), "too-many-guesses")
+	f.want(f.query(query.OpIdentity), "too-many-guesses")
 
 	f = searchFor(t, "示**", number)
 	for i := range defaultMissesPerPerson + 1 {
@@ -74,7 +74,7 @@ func TestSearchesShareTheLimitOnGuesses(t *testing.T) {
 func TestSearchInAStoreThatDemandsTheName(t *testing.T) {
 	f := searchFor(t, name, number)
 	f.store = func(q query.Query) query.Answer {
-		if q.Operation == query.Search && q.Holder.Name == "" {
+		if q.Operation == query.OpSearch && q.Holder.Name == "" {
 			return query.Answer{Outcome: query.Malformed}
 		}
 
@@ -89,7 +89,7 @@ func TestGuessesAreLimitedInAStoreThatComparesTheName(t *testing.T) {
 	f := searchFor(t, name, number)
 	f.store = func(q query.Query) query.Answer {
 		switch {
-		case q.Operation != query.Search || q.Holder.Name == name:
+		case q.Operation != query.OpSearch || q.Holder.Name == name:
 			return f.honest(q)
 		case q.Holder.Name == "":
 			return query.Answer{Outcome: query.Malformed}

@@ -47,7 +47,7 @@ func (s *Sender) Ask(ctx context.Context, q query.Query) query.Answer {
 	q.Time = s.cfg.Now()
 	q.From = s.cfg.LocalProvince
 	q.AuthorityName = ""
-	if q.Operation == query.Copy {
+	if q.Operation == query.OpCopy {
 		q.AuthorityName = s.requesterName(string(q.Authority))
 	}
 
@@ -104,7 +104,7 @@ func (s *Sender) send(ctx context.Context, q query.Query) (answer query.Answer, 
 		return answer, err
 	}
 
-	if q.Operation == query.Code {
+	if q.Operation == query.OpCode {
 		return s.sendCode(ctx, q)
 	}
 
@@ -112,7 +112,7 @@ func (s *Sender) send(ctx context.Context, q query.Query) (answer query.Answer, 
 		return answer, errWrongHome
 	}
 
-	if answer = s.remote.Ask(ctx, q); q.Operation == query.Copy && answer.Outcome == query.Answered {
+	if answer = s.remote.Ask(ctx, q); q.Operation == query.OpCopy && answer.Outcome == query.Answered {
 		answer.Format = q.Format // the format that is checked, whatever the home province claims
 		return answer, s.copyChecker.check(ctx, withResolvedIdentifier(q, &answer), answer.File)
 	}
@@ -126,7 +126,7 @@ func (s *Sender) send(ctx context.Context, q query.Query) (answer query.Answer, 
 // input field. The home province would read the code and write it into a usage record.
 func containsStrayCode(v *registry.View, q query.Query) bool {
 	q.ID = ""
-	if q.Operation == query.Code {
+	if q.Operation == query.OpCode {
 		q.Body = nil
 	}
 
@@ -214,11 +214,11 @@ func Normalize(q *query.Query) error {
 	q.Holder.Number = names.Clean(q.Holder.Number)
 	q.Identifier = identifier.Canonical(q.Identifier)
 	switch q.Operation {
-	case query.Copy:
+	case query.OpCopy:
 		q.Format = cmp.Or(q.Format, "ofd")
-	case query.Search, query.Identity, query.Code:
+	case query.OpSearch, query.OpIdentity, query.OpCode:
 		q.Identifier = ""
-	case query.Compare:
+	case query.OpCompare:
 		return mergeFields(q)
 	}
 
@@ -277,15 +277,15 @@ func checkQuery(q *query.Query) error {
 	isComplete := q.Identifier != ""
 	hasNameAndNumber := hasNumber && names.Key(q.Holder.Name) != ""
 	switch q.Operation {
-	case query.Objection:
+	case query.OpObjection:
 		return nil
-	case query.Consent, query.Code:
+	case query.OpConsent, query.OpCode:
 		isComplete = len(q.Body) > 0
-	case query.Search:
+	case query.OpSearch:
 		isComplete = q.Type != "" && hasNumber
-	case query.Identity:
+	case query.OpIdentity:
 		isComplete = hasNameAndNumber
-	case query.Compare:
+	case query.OpCompare:
 		isComplete = isComplete || (hasNameAndNumber && q.Type != "")
 	}
 
@@ -295,10 +295,10 @@ func checkQuery(q *query.Query) error {
 	case len(q.Authority) > statuslog.MaxAuthorityBytes:
 		return errBadForm
 	case q.Purpose == "" &&
-		(q.Operation == query.Info ||
-			q.Operation == query.Copy ||
-			q.Operation == query.Identity ||
-			q.Operation == query.Code):
+		(q.Operation == query.OpInfo ||
+			q.Operation == query.OpCopy ||
+			q.Operation == query.OpIdentity ||
+			q.Operation == query.OpCode):
 		// The usage record must state the purpose.
 		return errPurposeNeeded
 	}

@@ -11,8 +11,8 @@ import (
 func TestQueriesGetOneSpellingOfTheIdentifier(t *testing.T) {
 	const rootless = "11100000000013338W011.11430000006122244L.20230000403.001.U"
 	for _, q := range []query.Query{
-		{Operation: query.Status, Identifier: strings.ToLower(rootless)},
-		{Operation: query.Compare, Identifier: rootless, Fields: map[string]string{"ZZBS": strings.ToLower(rootless)}},
+		{Operation: query.OpStatus, Identifier: strings.ToLower(rootless)},
+		{Operation: query.OpCompare, Identifier: rootless, Fields: map[string]string{"ZZBS": strings.ToLower(rootless)}},
 	} {
 		if err := Normalize(&q); err != nil || q.Identifier != identifier.RootOID+"."+rootless {
 			t.Errorf("normalize(%s) = %q, %v, want the whole identifier in upper case", q.Operation, q.Identifier, err)
@@ -43,18 +43,18 @@ func TestSpellingsOfAPerson(t *testing.T) {
 		f := newFixture(t)
 		f.withLibrary().licences[0].Holders = []query.Holder{{Name: c.storedName, Number: c.storedNumber}}
 		for op, want := range map[query.Operation]string{
-			query.Identity: c.match,
-			query.Compare:  c.match,
-			query.Search:   c.search,
+			query.OpIdentity: c.match,
+			query.OpCompare:  c.match,
+			query.OpSearch:   c.search,
 		} {
 			q := f.query(op)
 			q.Identifier = ""
 			q.Holder = query.Holder{Name: c.name, Number: c.number}
-			if op == query.Compare && want == "same" {
+			if op == query.OpCompare && want == "same" {
 				want += " active"
 			}
 
-			if a := f.want(q, want); op == query.Search && a.Outcome == query.Answered && len(a.Found) != 1 {
+			if a := f.want(q, want); op == query.OpSearch && a.Outcome == query.Answered && len(a.Found) != 1 {
 				t.Errorf("%+q finds %d licences, want 1", c.name, len(a.Found))
 			}
 		}
@@ -72,10 +72,10 @@ func TestSearchJoinsOldAndNewNumbers(t *testing.T) {
 				return query.Answer{Outcome: old}
 			}
 
-			return query.Answer{Outcome: old, Found: []query.Found{{Identifier: f.other}}}
+			return query.Answer{Outcome: old, Found: []query.SearchResult{{Identifier: f.other}}}
 		}
 
-		if a := f.home.Ask(t.Context(), f.query(query.Search)); len(a.Found) != want {
+		if a := f.home.Ask(t.Context(), f.query(query.OpSearch)); len(a.Found) != want {
 			t.Errorf("with %s for the old number: %s, %d licences, want %d", old, summary(a), len(a.Found), want)
 		}
 	}
@@ -84,7 +84,7 @@ func TestSearchJoinsOldAndNewNumbers(t *testing.T) {
 func TestSpellingsShareTheLimit(t *testing.T) {
 	f := newFixture(t)
 	f.withLibrary().licences[0].Holders[0].Name = rareName
-	q := f.query(query.Identity)
+	q := f.query(query.OpIdentity)
 	for i := range defaultMissesPerPerson {
 		q.Holder = query.Holder{
 			Name:   "刘" + string(rune(0xe000+i)),
@@ -100,7 +100,7 @@ func TestSpellingsShareTheLimit(t *testing.T) {
 func TestPrivateCodesShareTheLimitOfAName(t *testing.T) {
 	f := newFixture(t)
 	f.withLibrary()
-	q := f.query(query.Identity)
+	q := f.query(query.OpIdentity)
 	for i := range defaultMissesPerPerson {
 		q.Holder = query.Holder{Name: "刘" + string(rune(0xe000+i)), Number: "E" + strings.Repeat("1", i)}
 		f.want(q, "not-found")
@@ -116,14 +116,14 @@ func TestOldNumberIsAskedAsACitizens(t *testing.T) {
 	f.allowSearch()
 	f.store = func(q query.Query) query.Answer {
 		if q.Holder.Number == oldNumber && q.Holder.NumberType == "" {
-			return query.Answer{Outcome: query.Answered, Found: []query.Found{{Identifier: f.other}}}
+			return query.Answer{Outcome: query.Answered, Found: []query.SearchResult{{Identifier: f.other}}}
 		}
 
 		return query.Answer{Outcome: query.NotFound}
 	}
 
 	for stated, want := range map[string]string{number: "not-found", oldNumber: "answered"} {
-		q := f.query(query.Search)
+		q := f.query(query.OpSearch)
 		q.Holder = query.Holder{Number: stated}
 		f.want(q, want)
 	}

@@ -252,11 +252,11 @@ func (in *inquiry) askStore(
 
 	answer = query.Answer{Outcome: query.Answered, Status: record.Status}
 	switch q.Operation {
-	case query.Info:
+	case query.OpInfo:
 		answer.Fields = record.AllFields()
-	case query.Compare:
+	case query.OpCompare:
 		answer.Match = record.Compare(q.Holder, q.Fields)
-	case query.Copy:
+	case query.OpCopy:
 		if query.IsNotInForce(record.Status) {
 			return query.Answer{}, errNotInForce
 		} else if record.Identifier == "" { // no requester could check the copy
@@ -332,7 +332,7 @@ func (in *inquiry) lookupResolvedLicence(
 	switch ownerStore := in.home.storeOf(licence.Type, licence.Authority); {
 	case ownerStore == nil || ownerStore == resolver:
 	case ownerStore.Adapter == nil && licence.Identifier != "":
-		a, err := in.askDialect(ctx, ownerStore, query.Query{Operation: query.Status, Identifier: licence.Names()[0]})
+		a, err := in.askDialect(ctx, ownerStore, query.Query{Operation: query.OpStatus, Identifier: licence.Names()[0]})
 		if r, ok := errors.AsType[*refusal](err); ok && r.outcome == query.TryLater {
 			return loggedCredential{}, err
 		}

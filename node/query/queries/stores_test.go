@@ -135,20 +135,20 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 			local,
 			identifier.LocalName(cardType, "", " "+strings.ToLower(localNumber)),
 		} {
-			f.want(f.about(query.Status, asked), "answered "+status)
-			f.want(f.about(query.Info, asked), "answered "+status)
-			f.want(f.about(query.Compare, asked), "same "+status)
+			f.want(f.about(query.OpStatus, asked), "answered "+status)
+			f.want(f.about(query.OpInfo, asked), "answered "+status)
+			f.want(f.about(query.OpCompare, asked), "same "+status)
 			if status == revoked {
-				f.want(f.about(query.Copy, asked), "not-in-force")
+				f.want(f.about(query.OpCopy, asked), "not-in-force")
 			}
 		}
 
-		byHolder := f.query(query.Compare)
+		byHolder := f.query(query.OpCompare)
 		byHolder.Identifier = ""
 		f.want(byHolder, "same "+status)
-		f.want(f.about(query.Status, identifier.LocalName(titleType, f.police.Code, localNumber)), "answered active")
+		f.want(f.about(query.OpStatus, identifier.LocalName(titleType, f.police.Code, localNumber)), "answered active")
 
-		in := inquiry{home: f.home, cfg: &f.home.cfg, query: f.query(query.Status)}
+		in := inquiry{home: f.home, cfg: &f.home.cfg, query: f.query(query.OpStatus)}
 		_, err := in.resolveCode(t.Context(), "app", []byte("code"))
 		if err != nil || in.credentials[0].MergeStoreStatus(active) != status {
 			t.Errorf("a code shows %+v, %v, want the status %s", in.credentials, err, status)
@@ -170,9 +170,9 @@ func TestFieldsOfADialectBearOnEveryAnswer(t *testing.T) {
 			return a
 		}
 
-		f.want(f.about(query.Status, f.id), "answered "+status)
-		f.want(f.about(query.Info, f.id), "answered "+status)
-		f.want(f.about(query.Compare, f.id), "same "+status)
+		f.want(f.about(query.OpStatus, f.id), "answered "+status)
+		f.want(f.about(query.OpInfo, f.id), "answered "+status)
+		f.want(f.about(query.OpCompare, f.id), "same "+status)
 	}
 }
 
@@ -192,7 +192,7 @@ func TestAnAdapterMustNameTheLicenceFully(t *testing.T) {
 		s.licences = s.licences[:1]
 		s.careless = true
 		spoil(&s.licences[0])
-		if got := summary(f.home.Ask(t.Context(), f.about(query.Status, f.id))); got != "bad-store-answer" {
+		if got := summary(f.home.Ask(t.Context(), f.about(query.OpStatus, f.id))); got != "bad-store-answer" {
 			t.Errorf("with %s, status = %s, want bad-store-answer", what, got)
 		}
 	}
@@ -202,7 +202,7 @@ func TestAnAdapterMustNameTheLicenceFully(t *testing.T) {
 	// compares numbers, as SQL may
 	s.licences = s.licences[:1]
 	s.careless = true
-	f.want(f.about(query.Status, identifier.LocalName(cardType, f.police.Code, "00"+localNumber)), "bad-store-answer")
+	f.want(f.about(query.OpStatus, identifier.LocalName(cardType, f.police.Code, "00"+localNumber)), "bad-store-answer")
 }
 
 func TestHoldersOfAnAdaptersLicence(t *testing.T) {
@@ -223,13 +223,13 @@ func TestHoldersOfAnAdaptersLicence(t *testing.T) {
 		{card, query.Holder{Name: "示例丙", Number: number}, "cannot-tell"},
 		{card, query.Holder{Name: "示**", Number: number}, "cannot-tell"},
 	} {
-		q := f.about(query.Compare, c.licence)
+		q := f.about(query.OpCompare, c.licence)
 		q.Holder = c.holder
 		f.want(q, c.want)
 	}
 
-	f.want(f.query(query.Identity), "cannot-tell")
-	search := f.query(query.Search)
+	f.want(f.query(query.OpIdentity), "cannot-tell")
+	search := f.query(query.OpSearch)
 	search.Type = titleType
 	if a := f.want(search, "answered"); len(a.Found) != 1 || a.Found[0].Identifier != title {
 		t.Errorf("the second owner's search finds %v, want the title", a.Found)
@@ -250,14 +250,14 @@ func TestRefusedQueriesLockNobodyOut(t *testing.T) {
 	s.before = func(adapter.FindRequest) { t.Error("the store was asked for an office without a right") }
 	for range 2 * defaultMissesPerPerson {
 		for _, issuer := range []string{"", f.police.Code} {
-			junk := f.about(query.Compare, identifier.LocalName(cardType, issuer, "JUNK"))
+			junk := f.about(query.OpCompare, identifier.LocalName(cardType, issuer, "JUNK"))
 			junk.Authority = "OTHER"
 			f.want(junk, "right-needed")
 		}
 	}
 
 	s.before = nil
-	f.want(f.about(query.Compare, f.id), "same active")
+	f.want(f.about(query.OpCompare, f.id), "same active")
 }
 
 func TestStoresAreChosenByTypeAndAuthority(t *testing.T) {
@@ -281,23 +281,23 @@ func TestStoresAreChosenByTypeAndAuthority(t *testing.T) {
 		c.first.LocalNumbers = true
 		f.cfg.Stores = []Store{{Settings: c.first, Adapter: s}, dialect}
 		f.restart()
-		f.want(f.about(query.Status, f.id), c.byID)
-		f.want(f.about(query.Status, local), c.byLocalNumber)
-		if a := f.want(f.query(query.Search), "answered"); len(a.Found) != 1 {
+		f.want(f.about(query.OpStatus, f.id), c.byID)
+		f.want(f.about(query.OpStatus, local), c.byLocalNumber)
+		if a := f.want(f.query(query.OpSearch), "answered"); len(a.Found) != 1 {
 			t.Errorf("search finds %v, want the licence once", a.Found)
 		}
 	}
 
 	f.cfg.Stores = nil
 	f.restart()
-	f.want(f.about(query.Status, f.id), "no-store")
+	f.want(f.about(query.OpStatus, f.id), "no-store")
 }
 
 func TestMatterAndCaseReachTheStoreAndTheRecord(t *testing.T) {
 	f := newFixture(t)
 	var got adapter.Usage
 	f.withLibrary().before = func(r adapter.FindRequest) { got = r.Usage }
-	q := f.query(query.Status)
+	q := f.query(query.OpStatus)
 	q.Matter = query.Matter{Code: "M1", Name: "示例"}
 	q.Case = strings.Repeat("号", 100)
 	f.want(q, "answered active")
@@ -330,11 +330,11 @@ func TestOneProvinceCannotTakeAllCallsOfAStore(t *testing.T) {
 		}
 
 		for range 100 {
-			group.Go(func() { f.home.Ask(t.Context(), f.query(query.Status)) })
+			group.Go(func() { f.home.Ask(t.Context(), f.query(query.OpStatus)) })
 		}
 
 		synctest.Wait()
-		other := f.query(query.Status)
+		other := f.query(query.OpStatus)
 		other.From = "330000"
 		if a := f.home.Ask(t.Context(), other); summary(a) != "answered active" || open.Load() != 14 {
 			t.Errorf("beside %d hanging calls another province gets %s, want 14 and an answer", open.Load(), summary(a))
@@ -361,7 +361,7 @@ func TestABusyOfficeKeepsAllItsQueriesOpen(t *testing.T) {
 			}
 
 			for range 512 {
-				group.Go(func() { f.home.Ask(t.Context(), f.query(query.Status)) })
+				group.Go(func() { f.home.Ask(t.Context(), f.query(query.OpStatus)) })
 				synctest.Wait()
 			}
 

@@ -68,7 +68,7 @@ func wrapInCertData(run operation) operation {
 }
 
 func readInfoQuery(x *exchange) query.Query {
-	q := x.readQuery(query.Info)
+	q := x.readQuery(query.OpInfo)
 	x.require("useCause", q.Purpose != "")
 	return q
 }
@@ -109,7 +109,7 @@ func handleLinksByHolder(x *exchange) (any, error) {
 func listByHolder(x *exchange, q query.Query, newItem func(id string, a query.Answer) (any, error)) (any, error) {
 	search := q
 	number := x.takeText("certNo")
-	search.Operation = query.Search
+	search.Operation = query.OpSearch
 	search.HolderCode = ""
 	search.Type = x.takeRequired("certTypeCode")
 	search.Holder = query.Holder{Number: x.takeRequired("holderCode"), NumberType: x.takeRequired("holderTypeCode")}
@@ -123,7 +123,7 @@ func listByHolder(x *exchange, q query.Query, newItem func(id string, a query.An
 	}
 
 	if number != "" {
-		q.Operation = query.Info
+		q.Operation = query.OpInfo
 	}
 
 	var items []any

@@ -46,7 +46,7 @@ var codeRefusals = map[verdict.Finding]*refusal{
 func (e *exchange) resolveCode(
 	q query.Query,
 	code string,
-) (v *verdict.Verdict, activeLicences []query.Shown, err error) {
+) (v *verdict.Verdict, activeLicences []query.DisclosedLicence, err error) {
 	request := e.withRequirements(verdict.Request{
 		Credential: code,
 		Disclose:   true,
@@ -75,7 +75,7 @@ func (e *exchange) resolveCode(
 	}
 
 	if v.Home != nil {
-		activeLicences = slices.DeleteFunc(slices.Clone(v.Home.Licences), func(l query.Shown) bool {
+		activeLicences = slices.DeleteFunc(slices.Clone(v.Home.Licences), func(l query.DisclosedLicence) bool {
 			return l.Status != "active"
 		})
 	}
@@ -167,7 +167,7 @@ func handleInfoByQRCode(x *exchange) (any, error) {
 // handleSignInByQRCode identifies the person who shows a live code. The kiosk signs that person in,
 // so the request is refused if there is any doubt.
 func handleSignInByQRCode(x *exchange) (any, error) {
-	q := x.readQuery(query.Code)
+	q := x.readQuery(query.OpCode)
 	q.Type = identityCardType
 	v, cards, err := x.resolveCode(q, x.takeRequired("qrcode"))
 	if err != nil {
@@ -176,7 +176,7 @@ func handleSignInByQRCode(x *exchange) (any, error) {
 
 	name := cards[0].Fields[dialect.FieldHolderName]
 	number := cards[0].Fields[dialect.FieldHolderNumber]
-	hasDifferentHolder := func(l query.Shown) bool {
+	hasDifferentHolder := func(l query.DisclosedLicence) bool {
 		return names.CompareNumbers(number, l.Fields[dialect.FieldHolderNumber]) != query.Same
 	}
 

@@ -21,7 +21,7 @@ const liveCodeTrxPrefix = "shown"
 // If the scanned text contains an identifier, it asks the home province to have the holder confirm
 // on their phone. The trxId contains everything that any node needs to continue.
 func handleBeginConsent(x *exchange) (any, error) {
-	q := x.readQuery(query.Consent)
+	q := x.readQuery(query.OpConsent)
 	code := x.takeRequired("qrcode")
 	types := x.reader.Texts(x.take("certCodes"))
 	x.require("certCodes", len(types) > 0)
@@ -41,7 +41,7 @@ func handleBeginConsent(x *exchange) (any, error) {
 		q.Home, _ = x.cfg.HomeOf(q.Identifier) // the Sender reports the failure
 	}
 
-	s, err := sendConsentQuery(x, q, query.ConsentRequest{Operation: query.Info})
+	s, err := sendConsentQuery(x, q, query.ConsentRequest{Operation: query.OpInfo})
 	return dialect.Object{"trxId": string(q.Home) + "-" + s.ID}, err
 }
 
@@ -121,7 +121,7 @@ func pollConsent(x *exchange) (trust.Province, query.ConsentState, error) {
 
 	s, err := sendConsentQuery(
 		x,
-		query.Query{Operation: query.Consent, Home: trust.Province(home)},
+		query.Query{Operation: query.OpConsent, Home: trust.Province(home)},
 		query.ConsentRequest{ID: id},
 	)
 	return trust.Province(home), s, err
@@ -141,7 +141,7 @@ func handleConsentStatus(x *exchange) (any, error) {
 // handleInfoByConsent spends the holder's codes for one type. The purpose is the one that the
 // holder confirmed.
 func handleInfoByConsent(x *exchange) (any, error) {
-	q := x.readQuery(query.Info)
+	q := x.readQuery(query.OpInfo)
 	credentialType := x.takeRequired("certTypeCode")
 	home, consentState, err := pollConsent(x)
 	if err != nil {

@@ -208,7 +208,7 @@ func (e *exchange) readQuery(op query.Operation) query.Query {
 		Case:       e.takeText("businessCode"),
 		Purpose:    cmp.Or(e.reader.Cause(e.take("certificateCopyCause")), e.reader.Cause(e.take("useCause"))),
 	}
-	if op == query.Copy || op == query.Consent || op == query.Code {
+	if op == query.OpCopy || op == query.OpConsent || op == query.OpCode {
 		q.Purpose = e.purposeOrDefault(q)
 	}
 

@@ -51,7 +51,7 @@ func (f *fixture) Ask(_ context.Context, q query.Query) query.Answer {
 		Status:  "active",
 		Match:   query.Same,
 		File:    []byte("copy"),
-		Found:   []query.Found{{Identifier: testID, Name: "示例证"}},
+		Found:   []query.SearchResult{{Identifier: testID, Name: "示例证"}},
 		Fields: map[string]string{
 			dialect.FieldIdentifier: testID,
 			dialect.FieldTitle:      "示例证",

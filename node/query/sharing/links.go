@@ -41,7 +41,7 @@ type ticket struct {
 
 func toStatusQuery(q query.Query) query.Query {
 	return query.Query{
-		Operation:  query.Status,
+		Operation:  query.OpStatus,
 		Home:       q.Home,
 		Identifier: q.Identifier,
 		Purpose:    q.Purpose,
@@ -143,7 +143,7 @@ func (e *exchange) redeemLink(id string) (query.Query, error) {
 	}
 
 	return query.Query{
-		Operation:  query.Copy,
+		Operation:  query.OpCopy,
 		Home:       trust.Province(t.Home),
 		Identifier: t.Identifier,
 		Purpose:    t.Purpose,

@@ -26,7 +26,7 @@ var nationalOperations = map[string]operationEntry{
 func handleSearch(x *exchange) (any, error) {
 	x.refuseBlankHolder(x.data)
 
-	q := x.readQuery(query.Search)
+	q := x.readQuery(query.OpSearch)
 	q.Holder = query.Holder{
 		Name:       x.takeText("certificateHolder"),
 		Number:     x.takeRequired(dialect.FieldHolderNumber),
@@ -56,7 +56,7 @@ func handleSearch(x *exchange) (any, error) {
 
 // handleQueryInfo returns the fields under the names by which the client asked for them.
 func handleQueryInfo(x *exchange) (any, error) {
-	q := x.readQuery(query.Info)
+	q := x.readQuery(query.OpInfo)
 	q.Purpose = x.purposeOrDefault(q) // GB/T 36906 has no member for it here
 	q.Identifier = x.takeRequired(dialect.FieldIdentifier)
 	names := x.reader.Texts(x.take("metadataRange"))
@@ -87,7 +87,7 @@ func handleQueryInfo(x *exchange) (any, error) {
 // readCopyQuery reads all members of a file request except the identifier. expiryMember is the name
 // of the member that holds the copy's expiry.
 func readCopyQuery(x *exchange, expiryMember string) query.Query {
-	q := x.readQuery(query.Copy)
+	q := x.readQuery(query.OpCopy)
 	q.Until = x.reader.Expiry(x.take(expiryMember))
 	q.Format = cmp.Or(strings.ToLower(x.takeText("fileType")), "ofd")
 	if q.Format != "ofd" && q.Format != "pdf" {

@@ -163,7 +163,7 @@ func TestLinks(t *testing.T) {
 		}
 
 		want := query.Query{
-			Operation:  query.Copy,
+			Operation:  query.OpCopy,
 			Authority:  "HALL",
 			Identifier: testID,
 			HolderCode: "K",
@@ -205,7 +205,7 @@ func (first twoLicences) Ask(_ context.Context, q query.Query) query.Answer {
 
 	return query.Answer{
 		Outcome: query.Answered,
-		Found:   []query.Found{{Identifier: "OLD"}, {Identifier: "NEW"}},
+		Found:   []query.SearchResult{{Identifier: "OLD"}, {Identifier: "NEW"}},
 		Fields:  map[string]string{"id": q.Identifier},
 	}
 }

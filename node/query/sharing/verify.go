@@ -22,7 +22,7 @@ func resultObject(code dialect.Code) dialect.Object {
 // compareFields compares the fields in the given member with those in the store. The result is 0
 // only if the data matches and the licence is known to be in force.
 func compareFields(x *exchange, member, credentialType string) (any, error) {
-	q := x.readQuery(query.Compare)
+	q := x.readQuery(query.OpCompare)
 	statedFields := x.reader.Object(x.take(member))
 	x.refuseBlankHolder(statedFields)
 

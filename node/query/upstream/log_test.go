@@ -29,7 +29,7 @@ func TestLogHasTheCauseButNotTheStoresText(t *testing.T) {
 
 		var log strings.Builder
 		s.Log = slog.New(slog.NewTextHandler(&log, nil))
-		s.Ask(t.Context(), newQuery(query.Status))
+		s.Ask(t.Context(), newQuery(query.OpStatus))
 		if got := log.String(); !strings.Contains(got, want) || strings.Contains(got, "secret") {
 			t.Errorf("%q is logged as %q, want %q", response, got, want)
 		}

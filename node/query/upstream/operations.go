@@ -25,15 +25,15 @@ func (s *Store) Ask(ctx context.Context, q query.Query) (answer query.Answer) {
 	defer cancel()
 
 	switch q.Operation {
-	case query.Search:
+	case query.OpSearch:
 		answer = s.search(ctx, &q)
-	case query.Info:
+	case query.OpInfo:
 		answer = s.fetchInfo(ctx, &q)
-	case query.Status:
+	case query.OpStatus:
 		answer = s.fetchStatus(ctx, &q)
-	case query.Compare:
+	case query.OpCompare:
 		answer = s.compare(ctx, &q)
-	case query.Copy:
+	case query.OpCopy:
 		answer = s.fetchCopy(ctx, &q)
 	default:
 		answer.Outcome = query.NotProvided

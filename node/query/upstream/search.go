@@ -68,7 +68,7 @@ func (s *Store) decodeSearchResults(r *dialect.Reader, data any, holder query.Ho
 			) {
 			answer.Found = append(
 				answer.Found,
-				query.Found{Identifier: fields[dialect.FieldIdentifier], Name: fields[dialect.FieldTitle]},
+				query.SearchResult{Identifier: fields[dialect.FieldIdentifier], Name: fields[dialect.FieldTitle]},
 			)
 		}
 	}

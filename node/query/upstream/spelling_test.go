@@ -44,7 +44,7 @@ func TestStoreThatComparesBytes(t *testing.T) {
 			Sender:       byteStore(c.stored),
 			Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true },
 		}).ServeHTTP)
-		q := newQuery(query.Compare)
+		q := newQuery(query.OpCompare)
 		q.Holder.Name = c.stated
 		q.Fields[dialect.FieldHolderName] = c.stated
 		if got := summary(s.Ask(t.Context(), q)); got != c.want {
@@ -65,7 +65,7 @@ func TestCharsetOfAStore(t *testing.T) {
 		})
 
 		s.cfg.Charset = c.setting
-		if got := s.Ask(t.Context(), newQuery(query.Info)).Fields[dialect.FieldHolderName]; got != c.want {
+		if got := s.Ask(t.Context(), newQuery(query.OpInfo)).Fields[dialect.FieldHolderName]; got != c.want {
 			t.Errorf("header %q, setting %q: the name is %q, want %q", c.header, c.setting, got, c.want)
 		}
 	}

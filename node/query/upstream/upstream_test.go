@@ -73,7 +73,7 @@ func (status oneLicence) Ask(_ context.Context, q query.Query) query.Answer {
 		Outcome: query.Answered,
 		Status:  string(status),
 		Match:   query.Same,
-		Found:   []query.Found{{Identifier: "ID"}},
+		Found:   []query.SearchResult{{Identifier: "ID"}},
 		Fields:  map[string]string{dialect.FieldIdentifier: "ID", dialect.FieldHolderName: "甲"},
 		File:    []byte(q.Format + " " + q.Until.String()),
 	}
@@ -90,14 +90,14 @@ func TestRoundTrip(t *testing.T) {
 			}).ServeHTTP)
 			s.decryptionKey = key
 			want := map[query.Operation]string{
-				query.Status: "answered " + status,
-				query.Info:   "answered " + status,
-				query.Copy:   "not-allowed not-in-force " + status,
+				query.OpStatus: "answered " + status,
+				query.OpInfo:   "answered " + status,
+				query.OpCopy:   "not-allowed not-in-force " + status,
 			}
 			if status == "active" {
-				want[query.Search] = "answered"
-				want[query.Compare] = "answered same active"
-				want[query.Copy] = "answered pdf 2027-01-15T08:00:00Z"
+				want[query.OpSearch] = "answered"
+				want[query.OpCompare] = "answered same active"
+				want[query.OpCopy] = "answered pdf 2027-01-15T08:00:00Z"
 			}
 
 			for op := range want {
@@ -127,39 +127,39 @@ func TestOddAndHostileStores(t *testing.T) {
 		status     int
 		body, want string
 	}{
-		{"gbt36906", query.Info, 200, "<html>", bad},
-		{"gbt36906", query.Info, 200, "", later},
-		{"gbt36906", query.Info, 502, "<html>", later},
-		{"gbt36906", query.Info, 404, "", denied},
-		{"gbt36906", query.Info, 307, "", denied},
-		{"gbt36906", query.Info, 200, `{"head":{"status":"1","message":"3"}}`, "not-found"},
-		{"gbt36906", query.Info, 200, `{"head":{"status":"1","message":"2"}}`, later},
-		{"gbt36906", query.Info, 200, `{"head":{"status":"1","message":"未获得授权"}}`, denied},
-		{"gbt36906", query.Info, 200, good(`{"certificateData":{"ZZBS":"OTHER"}}`), bad},
+		{"gbt36906", query.OpInfo, 200, "<html>", bad},
+		{"gbt36906", query.OpInfo, 200, "", later},
+		{"gbt36906", query.OpInfo, 502, "<html>", later},
+		{"gbt36906", query.OpInfo, 404, "", denied},
+		{"gbt36906", query.OpInfo, 307, "", denied},
+		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"3"}}`, "not-found"},
+		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"2"}}`, later},
+		{"gbt36906", query.OpInfo, 200, `{"head":{"status":"1","message":"未获得授权"}}`, denied},
+		{"gbt36906", query.OpInfo, 200, good(`{"certificateData":{"ZZBS":"OTHER"}}`), bad},
 		{
 			"gbt36906",
-			query.Info,
+			query.OpInfo,
 			200,
 			good(`{"certificateData":{"ZZBS":"ID","ZZBFRQ":1801324800000}}`),
 			"answered 2027-01-31",
 		},
-		{"gbt36906", query.Compare, 200, `{"data":{"result":"0"}}`, bad},
-		{"gbt36906", query.Compare, 200, good(`{}`), bad},
-		{"gbt36906", query.Compare, 200, good(`{"result":6}`), "answered different"},
-		{"gbt36906", query.Compare, 200, good(`{"result":0}`) + strings.Repeat(" ", maxResponseBytes), bad},
-		{"gbt36906", query.Search, 200, good(`null`), bad},
-		{"gbt36906", query.Search, 200, good(`[]`), "not-found"},
-		{"gbt36906", query.Search, 200, good(`{"ZZBS":"ID"}`), "answered"},
-		{"gbt36906", query.Copy, 200, good(`{"certificateIdentifier":"OTHER","content":"AAAA"}`), bad},
-		{"gbt36906", query.Copy, 200, good(`{"content":"https://elsewhere.example"}`), bad},
-		{"certshare", query.Info, 200, `{"head":{"status":11}}`, denied},
-		{"certshare", query.Info, 200, good(`{"certData":"04AB"}`), bad},
-		{"certshare", query.Search, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"997"}]}`), bad},
-		{"certshare", query.Search, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"77^99"}]}`), "answered"},
-		{"certshare", query.Search, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"77"}]}`), bad},
-		{"certshare", query.Compare, 200, good(`{"certData":{"zzbs":"ID","xm":"甲"}}`), "answered same active"},
-		{"certshare", query.Compare, 200, good(`{"certData":{"zzbs":"ID","xm":"乙"}}`), "answered different active"},
-		{"certshare", query.Compare, 200, good(`{"certData":{"zzbs":"ID"}}`), "answered cannot-tell active"},
+		{"gbt36906", query.OpCompare, 200, `{"data":{"result":"0"}}`, bad},
+		{"gbt36906", query.OpCompare, 200, good(`{}`), bad},
+		{"gbt36906", query.OpCompare, 200, good(`{"result":6}`), "answered different"},
+		{"gbt36906", query.OpCompare, 200, good(`{"result":0}`) + strings.Repeat(" ", maxResponseBytes), bad},
+		{"gbt36906", query.OpSearch, 200, good(`null`), bad},
+		{"gbt36906", query.OpSearch, 200, good(`[]`), "not-found"},
+		{"gbt36906", query.OpSearch, 200, good(`{"ZZBS":"ID"}`), "answered"},
+		{"gbt36906", query.OpCopy, 200, good(`{"certificateIdentifier":"OTHER","content":"AAAA"}`), bad},
+		{"gbt36906", query.OpCopy, 200, good(`{"content":"https://elsewhere.example"}`), bad},
+		{"certshare", query.OpInfo, 200, `{"head":{"status":11}}`, denied},
+		{"certshare", query.OpInfo, 200, good(`{"certData":"04AB"}`), bad},
+		{"certshare", query.OpSearch, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"997"}]}`), bad},
+		{"certshare", query.OpSearch, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"77^99"}]}`), "answered"},
+		{"certshare", query.OpSearch, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"77"}]}`), bad},
+		{"certshare", query.OpCompare, 200, good(`{"certData":{"zzbs":"ID","xm":"甲"}}`), "answered same active"},
+		{"certshare", query.OpCompare, 200, good(`{"certData":{"zzbs":"ID","xm":"乙"}}`), "answered different active"},
+		{"certshare", query.OpCompare, 200, good(`{"certData":{"zzbs":"ID"}}`), "answered cannot-tell active"},
 	} {
 		s := open(t, c.dialect, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Location", "/elsewhere")
@@ -180,7 +180,7 @@ func TestHangingStore(t *testing.T) {
 		<-t.Context().Done()
 	})
 
-	if a := s.Ask(ctx, newQuery(query.Info)); a.Outcome != query.TryLater {
+	if a := s.Ask(ctx, newQuery(query.OpInfo)); a.Outcome != query.TryLater {
 		t.Errorf("got %+v", a)
 	}
 }

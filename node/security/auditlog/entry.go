@@ -66,7 +66,7 @@ func Item(kind, value string) string {
 // IsChange reports whether q may store a consent request or an objection. Other queries are
 // lookups.
 func IsChange(q *query.Query) bool {
-	return q.Operation == query.Consent || q.Operation == query.Objection
+	return q.Operation == query.OpConsent || q.Operation == query.OpObjection
 }
 
 // NoteQuery adds the credential or person that q concerns, and its purpose. q must be normalized;

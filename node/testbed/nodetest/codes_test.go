@@ -78,7 +78,7 @@ func (s *scanning) everyEndpoint() {
 		s.Fatal("the verdict lacks the holder's photo")
 	}
 
-	s.ask(api.Query{Operation: query.Info, Identifier: l.Identifier, HolderCode: l.HolderCode}, query.Answered)
+	s.ask(api.Query{Operation: query.OpInfo, Identifier: l.Identifier, HolderCode: l.HolderCode}, query.Answered)
 	s.want(token, q, "indeterminate home code-used")
 	s.want(
 		token,
@@ -125,7 +125,7 @@ func (s *scanning) blankHolders() {
 		{Holder: api.Holder{Name: new(name), Number: new("\u3000")}},
 		{Fields: map[string]string{"CZZT": " "}},
 	} {
-		blank.Operation = query.Compare
+		blank.Operation = query.OpCompare
 		blank.Identifier = s.id
 		wantRefused(s.counter.Client.Query(s.ctx, token, blank))
 	}

@@ -195,11 +195,11 @@ func (v visit) http(n *nodetest.Node, method, path, token, body string) []byte {
 }
 
 func (v visit) copyWithConsent(id string) (copied api.Answer, code string) {
-	q := api.Query{Operation: query.Consent, Identifier: id}
+	q := api.Query{Operation: query.OpConsent, Identifier: id}
 	q.Consent.ID = v.ask(q, query.Answered).Consent.ID
 	v.must(v.home.Client.DecideConsent(v.ctx, v.store.HoldersToken, q.Consent.ID, api.ConsentDecision{Granted: true}))
 	q = api.Query{
-		Operation:  query.Copy,
+		Operation:  query.OpCopy,
 		Identifier: id,
 		HolderCode: v.ask(q, query.Answered).Consent.Grants[0].HolderCode,
 	}
@@ -214,8 +214,8 @@ func (v visit) otherServices(id string) {
 		return must(v.home.Client.HolderCode(v.ctx, v.store.HoldersToken, r)).HolderCode
 	}
 
-	v.ask(api.Query{Operation: query.Info, Identifier: id, HolderCode: code()}, query.Answered)
-	v.ask(api.Query{Operation: query.Compare, Identifier: id, Holder: api.Holder{Name: new(name)}}, query.Answered)
+	v.ask(api.Query{Operation: query.OpInfo, Identifier: id, HolderCode: code()}, query.Answered)
+	v.ask(api.Query{Operation: query.OpCompare, Identifier: id, Holder: api.Holder{Name: new(name)}}, query.Answered)
 	for want, h := range map[query.Match][2]string{
 		query.Same:      {name, number},
 		query.Different: {clerk, number},

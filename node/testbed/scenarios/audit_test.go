@@ -123,11 +123,11 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	}
 
 	trusttest.Must(abroad.Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{
-		Operation:  query.Status,
+		Operation:  query.OpStatus,
 		Identifier: id,
 	}))
 	keyServer.Stop()
-	trusttest.Must(n.Client.Query(ctx, token, api.Query{Operation: query.Consent, Identifier: id, Purpose: "示例事项"}))
+	trusttest.Must(n.Client.Query(ctx, token, api.Query{Operation: query.OpConsent, Identifier: id, Purpose: "示例事项"}))
 	trusttest.Must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{
 		Province: home,
 		Name:     name,

@@ -147,7 +147,7 @@ func TestOneAuthorityOwnsAnIdentifier(t *testing.T) {
 			1,
 		)).Text()
 		trusttest.Must(w.push(w.b, "unlisted", api.Event{Identifier: id, Status: "revoked"}))
-		query := api.Query{Operation: query.Status, Identifier: id, Province: home}
+		query := api.Query{Operation: query.OpStatus, Identifier: id, Province: home}
 		a := trusttest.Must(w.n.Client.Query(w.ctx, w.f.Requesters[home].Token, query))
 		if a.Status == "revoked" || a.Status == "active" {
 			t.Errorf("the status of an identifier that either authority may have issued = %q, want none", a.Status)

@@ -142,7 +142,7 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 		trusttest.Must(0, err)
 		for _, n := range nodes {
 			trusttest.Must(0, f.WaitForLists(ctx, n))
-			q := api.Query{Operation: query.Info, Province: home, Identifier: id}
+			q := api.Query{Operation: query.OpInfo, Province: home, Identifier: id}
 			if a, err := n.Client.Query(ctx, f.Requesters[home].Token, q); a.Reason != "purpose-needed" {
 				t.Errorf("without a purpose the answer is %+v, %v, want purpose-needed", a, err)
 			}

@@ -62,12 +62,12 @@ func TestServicesInACluster(t *testing.T) {
 			}
 		}
 
-		q := api.Query{Operation: query.Consent, Identifier: id, Purpose: person.Purpose}
+		q := api.Query{Operation: query.OpConsent, Identifier: id, Purpose: person.Purpose}
 		want(summary(nodes[0].Client.Query(ctx, hall, q)), "answered")
 		q.Consent.ID = trusttest.Must(nodes[1].Client.Consents(ctx, s.HoldersToken, "")).Consents[0].ID
 		check(nodes[2].Client.DecideConsent(ctx, s.HoldersToken, q.Consent.ID, api.ConsentDecision{Granted: true}))
 		q.HolderCode = trusttest.Must(nodes[0].Client.Query(ctx, hall, q)).Consent.Grants[0].HolderCode
-		q.Operation = query.Copy
+		q.Operation = query.OpCopy
 		q.Consent = query.ConsentRequest{}
 		results := make([]string, len(nodes))
 		var group sync.WaitGroup

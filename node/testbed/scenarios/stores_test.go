@@ -105,7 +105,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		front.Adapter = store
 
 		q := api.Query{
-			Operation:   query.Copy,
+			Operation:   query.OpCopy,
 			Province:    home,
 			Type:        nodetest.LicenceType,
 			LocalNumber: front.number,
@@ -134,7 +134,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 			Events:    []api.Event{{Identifier: id, Status: "revoked"}},
 		})
 		check(err)
-		q.Operation = query.Status
+		q.Operation = query.OpStatus
 		until("the number finds the revoked licence", func(a api.Answer) bool { return a.Status == "revoked" })
 		for _, name := range []string{id, local} {
 			page, err := own.Client.Uses(ctx, s.HoldersToken, api.UsesRequest{Identifier: name})
@@ -213,7 +213,7 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 		id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, f.Stores[home].Authority.Code, "1", 1)).Text()
 		answered := func(purpose string) (bool, error) {
 			a, err := f.Nodes()[1].Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{
-				Operation:  query.Info,
+				Operation:  query.OpInfo,
 				Identifier: id,
 				Purpose:    purpose,
 			})

@@ -52,7 +52,7 @@ func (h queryHandler) Find(_ context.Context, r adapter.FindRequest) (adapter.Fi
 // Copy implements adapter.Adapter.
 func (h queryHandler) Copy(ctx context.Context, r adapter.CopyRequest) (adapter.CopyResponse, error) {
 	a := h.Ask(ctx, query.Query{
-		Operation:  query.Copy,
+		Operation:  query.OpCopy,
 		Identifier: r.Identifier,
 		Purpose:    r.Cause,
 		Format:     r.Format,

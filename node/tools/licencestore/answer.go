@@ -25,7 +25,7 @@ type queryHandler struct {
 func (h queryHandler) Ask(_ context.Context, q query.Query) query.Answer {
 	answer, err := h.answerQuery(&q)
 	switch {
-	case errors.Is(err, ErrNotFound) && q.Operation == query.Compare:
+	case errors.Is(err, ErrNotFound) && q.Operation == query.OpCompare:
 		answer.Match = query.NoRecord
 	case errors.Is(err, ErrNotFound):
 		answer.Outcome = query.NotFound
@@ -40,7 +40,7 @@ func (h queryHandler) Ask(_ context.Context, q query.Query) query.Answer {
 }
 
 func (h queryHandler) answerQuery(q *query.Query) (answer query.Answer, err error) {
-	supportedOps := []query.Operation{query.Search, query.Status, query.Info, query.Compare, query.Copy}
+	supportedOps := []query.Operation{query.OpSearch, query.OpStatus, query.OpInfo, query.OpCompare, query.OpCopy}
 	if !slices.Contains(supportedOps, q.Operation) {
 		return query.Answer{Outcome: query.NotProvided}, nil
 	}
@@ -55,7 +55,7 @@ func (h queryHandler) answerQuery(q *query.Query) (answer query.Answer, err erro
 	}
 
 	switch firstLicence := licences[0]; q.Operation {
-	case query.Search:
+	case query.OpSearch:
 		for _, l := range licences {
 			if names.IsSearchHit(q.Holder.Name, l.compare(q)) {
 				answer.Found = append(answer.Found, l.Summary())
@@ -65,15 +65,15 @@ func (h queryHandler) answerQuery(q *query.Query) (answer query.Answer, err erro
 		if answer.Found == nil {
 			err = ErrNotFound
 		}
-	case query.Status:
+	case query.OpStatus:
 		answer.Status = firstLicence.status()
-	case query.Info:
+	case query.OpInfo:
 		answer.Status = firstLicence.status()
 		answer.Fields = firstLicence.Fields
 		maps.DeleteFunc(answer.Fields, func(name, _ string) bool {
 			return len(q.Wanted) > 0 && !slices.Contains(q.Wanted, name)
 		})
-	case query.Compare:
+	case query.OpCompare:
 		answer.Match = firstLicence.compare(q)
 		for _, l := range licences {
 			if l.compare(q) == query.Same && answer.Status != "active" {
@@ -81,7 +81,7 @@ func (h queryHandler) answerQuery(q *query.Query) (answer query.Answer, err erro
 				answer.Status = l.status()
 			}
 		}
-	case query.Copy:
+	case query.OpCopy:
 		return h.makeCopy(firstLicence, q)
 	}
 

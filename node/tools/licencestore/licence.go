@@ -31,8 +31,8 @@ type Licence struct {
 func (l *Licence) Identifier() string { return l.Fields[dialect.FieldIdentifier] }
 
 // Summary returns the identifier and the title.
-func (l *Licence) Summary() query.Found {
-	return query.Found{Identifier: l.Identifier(), Name: l.Fields[dialect.FieldTitle]}
+func (l *Licence) Summary() query.SearchResult {
+	return query.SearchResult{Identifier: l.Identifier(), Name: l.Fields[dialect.FieldTitle]}
 }
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }

@@ -122,53 +122,53 @@ func TestBothDialects(t *testing.T) {
 		}{
 			{
 				query.Query{
-					Operation: query.Search,
+					Operation: query.OpSearch,
 					Holder:    query.Holder{Number: strings.ToLower(number), NumberType: "111"},
 				},
 				"answered",
 			},
-			{query.Query{Operation: query.Search, Holder: query.Holder{Number: "9", NumberType: "111"}}, "not-found"},
+			{query.Query{Operation: query.OpSearch, Holder: query.Holder{Number: "9", NumberType: "111"}}, "not-found"},
 			{
 				query.Query{
-					Operation: query.Search,
+					Operation: query.OpSearch,
 					Holder:    query.Holder{Name: "示例\u200b甲", Number: "11010519491231002Ｘ"},
 				},
 				"answered",
 			},
 			{
 				query.Query{
-					Operation:  query.Compare,
+					Operation:  query.OpCompare,
 					Identifier: id(4),
 					Fields:     fields{"CZZT": "示例 甲", "CZZTDM": "11010519491231002X"},
 				},
 				"same active",
 			},
-			{query.Query{Operation: query.Search, Holder: query.Holder{Number: "990000********001X"}}, "not-found"},
+			{query.Query{Operation: query.OpSearch, Holder: query.Holder{Number: "990000********001X"}}, "not-found"},
 			{
 				query.Query{
-					Operation: query.Search,
+					Operation: query.OpSearch,
 					Holder:    query.Holder{Number: "330106600101234", NumberType: "099"},
 				},
 				"answered",
 			},
 			{
-				query.Query{Operation: query.Search, Holder: query.Holder{Number: names.NumberKey("330106600101234")}},
+				query.Query{Operation: query.OpSearch, Holder: query.Holder{Number: names.NumberKey("330106600101234")}},
 				"not-found",
 			},
 			{
 				query.Query{
-					Operation: query.Search,
+					Operation: query.OpSearch,
 					Holder:    query.Holder{Number: "990000900101001", NumberType: "099"},
 				},
 				"not-found",
 			},
-			{query.Query{Operation: query.Status, Identifier: id(1)}, "answered active"},
-			{query.Query{Operation: query.Status, Identifier: id(2)}, "answered expired"},
-			{query.Query{Operation: query.Status, Identifier: id(3)}, "try-later"},
-			{query.Query{Operation: query.Info, Identifier: id(9)}, "not-found"},
+			{query.Query{Operation: query.OpStatus, Identifier: id(1)}, "answered active"},
+			{query.Query{Operation: query.OpStatus, Identifier: id(2)}, "answered expired"},
+			{query.Query{Operation: query.OpStatus, Identifier: id(3)}, "try-later"},
+			{query.Query{Operation: query.OpInfo, Identifier: id(9)}, "not-found"},
 			{
 				query.Query{
-					Operation:  query.Compare,
+					Operation:  query.OpCompare,
 					Identifier: id(1),
 					Fields:     fields{"certificateExpiringDate": "2099-12-31"},
 				},
@@ -176,15 +176,15 @@ func TestBothDialects(t *testing.T) {
 			},
 			{
 				query.Query{
-					Operation:  query.Compare,
+					Operation:  query.OpCompare,
 					Identifier: id(1),
 					Fields:     fields{"certificateHolderName": "示例乙"},
 				},
 				"different",
 			},
-			{query.Query{Operation: query.Compare, Identifier: id(1), Fields: fields{"colour": "red"}}, "cannot-tell"},
-			{query.Query{Operation: query.Copy, Identifier: id(1), Format: "ofd"}, "answered"},
-			{query.Query{Operation: query.Copy, Identifier: id(1), Format: "pdf"}, "answered"},
+			{query.Query{Operation: query.OpCompare, Identifier: id(1), Fields: fields{"colour": "red"}}, "cannot-tell"},
+			{query.Query{Operation: query.OpCopy, Identifier: id(1), Format: "ofd"}, "answered"},
+			{query.Query{Operation: query.OpCopy, Identifier: id(1), Format: "pdf"}, "answered"},
 		} {
 			q := c.q
 			q.ID = query.NewID()
@@ -272,7 +272,7 @@ func TestChangesSurviveARestart(t *testing.T) {
 
 	a := (queryHandler{s, discard}).Ask(
 		t.Context(),
-		query.Query{Operation: query.Copy, Identifier: id(1), Purpose: "事"},
+		query.Query{Operation: query.OpCopy, Identifier: id(1), Purpose: "事"},
 	)
 	if a.Outcome != query.NotProvided {
 		t.Errorf("a copy without the issuer's key = %s, want not-provided", a.Outcome)

@@ -140,7 +140,7 @@ func TestReceiptOfAHomeAnswer(t *testing.T) {
 	got := receipt.New("330000", "node-1", &verdict.Verdict{Home: &verdict.HomeAnswer{
 		Query:    "q1",
 		Province: "310000",
-		Licences: []query.Shown{
+		Licences: []query.DisclosedLicence{
 			{Type: "a", Status: query.StatusActive},
 			{Type: "b", Status: query.StatusRevoked},
 			{Type: "c", Status: query.StatusActive},

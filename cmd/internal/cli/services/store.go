@@ -196,7 +196,7 @@ func newStoreAddCommand() *cobra.Command {
 	)
 	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, files []string) error {
 		cli.PrintDir(c, c.Flag("dir").Value.String())
-		var addedLicences []query.Found
+		var addedLicences []query.SearchResult
 		for _, name := range files {
 			var licence *licencestore.Licence
 			content, err := keydir.Read(name)
@@ -218,12 +218,12 @@ func newStoreAddCommand() *cobra.Command {
 func newStoreListCommand() *cobra.Command {
 	c := cli.Command("list", cobra.NoArgs, "Print the identifier and title of every licence")
 	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, _ []string) error {
-		licences := []query.Found{}
+		licences := []query.SearchResult{}
 		if err := s.ForEach(func(l *licencestore.Licence) { licences = append(licences, l.Summary()) }); err != nil {
 			return err
 		}
 
-		slices.SortFunc(licences, func(a, b query.Found) int { return strings.Compare(a.Identifier, b.Identifier) })
+		slices.SortFunc(licences, func(a, b query.SearchResult) int { return strings.Compare(a.Identifier, b.Identifier) })
 		return emitLicences(c, licences)
 	})
 }
@@ -274,8 +274,8 @@ digits. Anyone who has it can use it once, within 5 minutes.`
 	})
 }
 
-func emitLicences(c *cobra.Command, licences []query.Found) error {
-	return cli.Emit(c, map[string][]query.Found{"licences": licences}, func(w i18n.Printer) {
+func emitLicences(c *cobra.Command, licences []query.SearchResult) error {
+	return cli.Emit(c, map[string][]query.SearchResult{"licences": licences}, func(w i18n.Printer) {
 		for _, l := range licences {
 			w.Printf("%s  %q\n", l.Identifier, l.Name)
 		}

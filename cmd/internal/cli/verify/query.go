@@ -33,12 +33,12 @@ type operation struct {
 }
 
 var operations = []operation{
-	{query.Status, 1, nil, []string{"holder-code", "type", "issuer"}},
-	{query.Compare, 1, []string{"field"}, []string{"holder-code", "type", "issuer"}},
-	{query.Info, 1, nil, []string{"holder-code", "type", "issuer", "wanted"}},
-	{query.Copy, 1, []string{"out", "purpose"}, []string{"holder-code", "type", "issuer", "format", "until"}},
-	{query.Search, 0, []string{"province", "type", "name", "number"}, nil},
-	{query.Identity, 0, []string{"province", "name", "number", "purpose"}, nil},
+	{query.OpStatus, 1, nil, []string{"holder-code", "type", "issuer"}},
+	{query.OpCompare, 1, []string{"field"}, []string{"holder-code", "type", "issuer"}},
+	{query.OpInfo, 1, nil, []string{"holder-code", "type", "issuer", "wanted"}},
+	{query.OpCopy, 1, []string{"out", "purpose"}, []string{"holder-code", "type", "issuer", "format", "until"}},
+	{query.OpSearch, 0, []string{"province", "type", "name", "number"}, nil},
+	{query.OpIdentity, 0, []string{"province", "name", "number", "purpose"}, nil},
 }
 
 // operationFlags are the flags that only some operations take.
@@ -175,7 +175,7 @@ func holderFlagParser(target **string) func(string) error {
 // sendQuery sends req. If the response contains a copy, sendQuery writes the copy to outFile
 // instead of returning it.
 func sendQuery(ctx context.Context, n *client.Client, token string, req api.Query, outFile string) (api.Answer, error) {
-	if req.Operation == query.Identity {
+	if req.Operation == query.OpIdentity {
 		return n.CheckIdentity(ctx, token, api.IdentityCheck{
 			Province: req.Province,
 			Name:     names.CleanOptional(req.Holder.Name),
@@ -186,7 +186,7 @@ func sendQuery(ctx context.Context, n *client.Client, token string, req api.Quer
 		})
 	}
 
-	if req.Operation != query.Copy {
+	if req.Operation != query.OpCopy {
 		req.Format = "" // the flag's default
 		return n.Query(ctx, token, req)
 	}
