@@ -53,7 +53,7 @@ func describeRegistry(store Store, prev *registryState, now trust.Time) (*regist
 		return nil, errors.New("no national list has been accepted")
 	}
 
-	if err := view.CheckState(); err != nil {
+	if err := view.CheckCanVouch(); err != nil {
 		return nil, err
 	}
 

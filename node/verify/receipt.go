@@ -60,7 +60,7 @@ func (h *Handler) signReceipt(r *http.Request, v *verdict.Verdict) (text string,
 		return "", nil, errNoReceiptKey
 	}
 
-	if err := view.CheckState(); err != nil {
+	if err := view.CheckCanVouch(); err != nil {
 		return "", nil, err
 	}
 

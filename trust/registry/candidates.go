@@ -18,7 +18,7 @@ type AnchorSearch struct {
 	Credential  *credential.Credential
 	IssuerNames []certs.Name // of the certificates that the credential carries
 
-	Leaf        *certs.Certificate // if not nil, only the CAs that may cover it are searched
+	SignerCert  *certs.Certificate // if not nil, only the CAs that may cover it are searched
 	Authorities []string           // if not empty, only their anchors are searched
 }
 
@@ -32,12 +32,12 @@ func (s AnchorSearch) WithAuthorities(authorities ...string) AnchorSearch {
 // CandidateProvinces returns the provinces whose anchors may have issued c: the province that c
 // names, or else all provinces in ascending order. It skips provinces without a usable trust list.
 func (v *View) CandidateProvinces(c *credential.Credential) (provinces []*Province) {
-	codes := v.provinceCodes
+	provinceCodes := v.provinceCodes
 	if c.Province != "" {
-		codes = []trust.Province{c.Province}
+		provinceCodes = []trust.Province{c.Province}
 	}
 
-	for _, code := range codes {
+	for _, code := range provinceCodes {
 		if p := v.Provinces[code]; p.HasUsableList() {
 			provinces = append(provinces, p)
 		}
@@ -46,9 +46,9 @@ func (v *View) CandidateProvinces(c *credential.Credential) (provinces []*Provin
 	return provinces
 }
 
-// Candidates yields the anchors of p that search describes, first those that may have signed
+// CandidateAnchors yields the anchors of p that search describes, first those that may have signed
 // directly. The caller must still verify the signature.
-func (p *Province) Candidates(search AnchorSearch) iter.Seq[*list.AcceptedAnchor] {
+func (p *Province) CandidateAnchors(search AnchorSearch) iter.Seq[*list.AcceptedAnchor] {
 	cred := search.Credential
 	return func(yield func(*list.AcceptedAnchor) bool) {
 		for a := range p.selectDirectSigners(search).Anchors() {
@@ -58,9 +58,9 @@ func (p *Province) Candidates(search AnchorSearch) iter.Seq[*list.AcceptedAnchor
 		}
 
 		for a := range p.selectCoveringCAs(search).Anchors() {
-			isIssuer := allowsAnchor(cred, a) && !MayHaveSigned(a, cred) &&
+			isCertIssuer := allowsAnchor(cred, a) && !MayHaveSigned(a, cred) &&
 				slices.Contains(search.IssuerNames, a.Certificate.Subject())
-			if isIssuer && !yield(a) {
+			if isCertIssuer && !yield(a) {
 				return
 			}
 		}
@@ -85,11 +85,11 @@ func (p *Province) MayShareSigner(s AnchorSearch) bool {
 	return anchorCount > 1
 }
 
-// CountCandidates returns how many anchors Candidates would parse. It uses only the index, so that
-// no credential or province can make a verifier parse a whole list. The count includes anchors
-// whose hint merely has the same index term. In a surveyed list, a count above limit may be an
-// overestimate.
-func (p *Province) CountCandidates(s AnchorSearch, limit int) int {
+// CountCandidateAnchors returns how many anchors CandidateAnchors would parse. It uses only the
+// index, so that no credential or province can make a verifier parse a whole list. The count
+// includes anchors whose hint merely has the same index term. In a surveyed list, a count above
+// limit may be an overestimate.
+func (p *Province) CountCandidateAnchors(s AnchorSearch, limit int) int {
 	return p.selectCoveringCAs(s).Union(p.selectDirectSigners(s)).Count(limit)
 }
 
@@ -159,8 +159,8 @@ func (p *Province) selectCoveringCAs(search AnchorSearch) list.Selection {
 	}
 
 	cas = cas.WithFlags(list.FlagCoveringCA)
-	if search.Leaf != nil {
-		return cas.WithTerms(list.CoveringTerms(search.Leaf)...)
+	if search.SignerCert != nil {
+		return cas.WithTerms(list.CoveringTerms(search.SignerCert)...)
 	}
 
 	return cas
@@ -211,8 +211,8 @@ func MayHaveSigned(anchor *list.AcceptedAnchor, c *credential.Credential) bool {
 // MatchesKeyHint reports whether signer matches all bytes of c's key hint. A credential without a
 // hint matches any signer.
 func MatchesKeyHint(c *credential.Credential, signer *certs.Certificate) bool {
-	key := signer.KeyID()
-	return len(c.KID) == 0 || (len(c.KID) >= list.HintSize && bytes.HasPrefix(key[:], c.KID))
+	keyID := signer.KeyID()
+	return len(c.KID) == 0 || (len(c.KID) >= list.HintSize && bytes.HasPrefix(keyID[:], c.KID))
 }
 
 // HasAuthority reports whether an anchor of p's trust list has this authority. An anchor with the

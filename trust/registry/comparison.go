@@ -23,13 +23,13 @@ func (v *View) CompareNationalList(p *Province) (uint64, ListComparison) {
 		return 0, ListUnknown
 	}
 
-	switch ref := p.Head.NationalList; {
-	case ref.Sequence < v.National.Sequence:
-		return ref.Sequence, ListOlder
-	case ref.Sequence > v.National.Sequence:
-		return ref.Sequence, ListNewer
-	case ref.Digest != v.National.Digest:
-		return ref.Sequence, ListRival
+	switch listRef := p.Head.NationalList; {
+	case listRef.Sequence < v.National.Sequence:
+		return listRef.Sequence, ListOlder
+	case listRef.Sequence > v.National.Sequence:
+		return listRef.Sequence, ListNewer
+	case listRef.Digest != v.National.Digest:
+		return listRef.Sequence, ListRival
 	}
 
 	return v.National.Sequence, ListSame

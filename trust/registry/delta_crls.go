@@ -17,13 +17,13 @@ func (l *Log) LatestDeltaCRL(completeCRL *statuslog.Entry) (*statuslog.Entry, er
 
 // IsMissingDeltaCRL reports whether the CA may have revoked cert by the time asOf in a delta CRL
 // that is missing from the log (RFC 5280, 5.2.4). completeCRL is the result of CRLOf and must not
-// be nil. Both verdicts and the standings of CRLSubjects follow this rule.
+// be nil. Both verdicts and the standings of CRLs follow this rule.
 //
 // Nothing is missing if the log has a delta CRL that is not overdue. Otherwise, a delta CRL is
-// missing if cert or the complete CRL names one, or if the CA was still issuing delta CRLSubjects
-// at the time of the complete CRL. Some CAs name their delta CRL as an additional distribution
-// point of cert, and only fetching it distinguishes it from a copy of the complete CRL. If there
-// are several points, each must therefore have served a complete CRL at least once.
+// missing if cert or the complete CRL names one, or if the CA was still issuing delta CRLs at the
+// time of the complete CRL. Some CAs name their delta CRL as an additional distribution point of
+// cert, and only fetching it distinguishes it from a copy of the complete CRL. If there are several
+// points, each must therefore have served a complete CRL at least once.
 func (l *Log) IsMissingDeltaCRL(
 	cert *certs.Certificate,
 	completeCRL *statuslog.Entry,
@@ -38,15 +38,15 @@ func (l *Log) IsMissingDeltaCRL(
 		return e
 	}
 
-	delta := latestEvent(statuslog.DeltaSubject(completeCRL.Subject))
-	if asOf < completeCRL.Effective || (delta != nil && asOf <= delta.Expires) {
+	deltaCRL := latestEvent(statuslog.DeltaSubject(completeCRL.Subject))
+	if asOf < completeCRL.Effective || (deltaCRL != nil && asOf <= deltaCRL.Expires) {
 		return false, err
 	}
 
 	deltaNamedEvent := latestEvent(statuslog.NamesDeltaSubject(completeCRL.Subject))
 	if cert.HasFreshestCRL() ||
 		(deltaNamedEvent != nil && deltaNamedEvent.Effective >= completeCRL.Effective) ||
-		(delta != nil && delta.Expires >= completeCRL.Effective) {
+		(deltaCRL != nil && deltaCRL.Expires >= completeCRL.Effective) {
 		return true, err
 	}
 
@@ -54,10 +54,10 @@ func (l *Log) IsMissingDeltaCRL(
 		return latestEvent(statuslog.ServedSubject(completeCRL.Subject, crladdress.PointOf(address))) != nil
 	}
 
-	groups := cert.CRLAddressGroups()
-	isMissing = len(groups) > 1 &&
+	addressGroups := cert.CRLAddressGroups()
+	isMissing = len(addressGroups) > 1 &&
 		slices.ContainsFunc(
-			groups,
+			addressGroups,
 			func(group []string) bool { return !slices.ContainsFunc(group, hasServedCompleteCRL) },
 		)
 	return isMissing, err

@@ -38,20 +38,20 @@ type EvidencePart uint8
 
 // The parts of the evidence.
 const (
-	PartNone         EvidencePart = iota // nothing is old
-	PartNationalList                     // the national list, by its nextUpdate
-	PartNationalFork                     // two national lists with the same number
-	PartNationalHead                     // this province's head, or many heads, name a newer national list
-	PartListKeys                         // the keys that signed the trust list, which are no longer listed
-	PartTrustList                        // the trust list, by its nextUpdate
-	PartHead                             // the head, by its age
-	PartEquivocation                     // the province contradicted itself
-	PartFormat                           // the rules in force, which this node does not know
-	PartSplit                            // the cluster's state, on which its nodes disagree
-	PartCatchingUp                       // the cluster's state, which this node has not reached since its start
-	PartRecovering                       // data that the cluster may have lost
-	PartDiverged                         // the log, which is not the one that the national list names
-	PartEpoch                            // the head, which belongs to an earlier epoch
+	PartNone              EvidencePart = iota // nothing is old
+	PartNationalList                          // the national list, by its nextUpdate
+	PartNationalFork                          // two national lists with the same number
+	PartNewerNationalList                     // this province's head, or many heads, name a newer national list
+	PartListKeys                              // the keys that signed the trust list, which are no longer listed
+	PartTrustList                             // the trust list, by its nextUpdate
+	PartHead                                  // the head, by its age
+	PartEquivocation                          // the province contradicted itself
+	PartFormat                                // the rules in force, which this node does not know
+	PartClusterSplit                          // the cluster's state, on which its nodes disagree
+	PartCatchingUp                            // the cluster's state, which this node has not reached since its start
+	PartRecovering                            // data that the cluster may have lost
+	PartDiverged                              // the log, which is not the one that the national list names
+	PartEpoch                                 // the head, which belongs to an earlier epoch
 )
 
 // String returns the part's name.
@@ -61,7 +61,7 @@ func (p EvidencePart) String() string {
 		return "national list"
 	case PartNationalFork:
 		return "contested national list"
-	case PartNationalHead:
+	case PartNewerNationalList:
 		return "newer national list seen"
 	case PartListKeys:
 		return "trust list, signed by keys that are no longer listed"
@@ -75,7 +75,7 @@ func (p EvidencePart) String() string {
 		return "equivocation"
 	case PartFormat:
 		return "format version that this node does not read"
-	case PartSplit:
+	case PartClusterSplit:
 		return "the nodes of the cluster disagree"
 	case PartCatchingUp:
 		return "the node has not caught up with its cluster"
@@ -118,7 +118,7 @@ func (v *View) NationalAge(now trust.Time) Age {
 	}
 
 	if v.newerNationalExists {
-		age.takeWorse(Age{Freshness: Stale, Part: PartNationalHead})
+		age.takeWorse(Age{Freshness: Stale, Part: PartNewerNationalList})
 	}
 
 	return age
@@ -144,13 +144,13 @@ func (v *View) Age(province trust.Province, now trust.Time) Age {
 		return age
 	}
 
-	if part := v.missingDataCause(state); part != PartNone {
-		return Age{Freshness: Unavailable, Part: part}
+	if cause := v.missingDataCause(state); cause != PartNone {
+		return Age{Freshness: Unavailable, Part: cause}
 	}
 
 	age.takeWorse(state.dataAge(v.National.List.Policy, now))
-	if state.Head != nil && state.namesNewerList(state.Head, v.National) {
-		age.takeWorse(Age{Freshness: Stale, Part: PartNationalHead})
+	if state.Head != nil && state.votesForNewerNationalList(state.Head, v.National) {
+		age.takeWorse(Age{Freshness: Stale, Part: PartNewerNationalList})
 	}
 
 	return age

@@ -111,7 +111,7 @@ func (v *View) heartbeatStateAt(p *Province, i int) HeartbeatState {
 	asOf := v.LatestCommandTime
 	if p.LocalHeartbeats != nil { // the local list and log may be ahead of the head
 		state.HeartbeatTimes = p.LocalHeartbeats[i].HeartbeatTimes
-	} else if times := p.HeadHeartbeats(); times != nil {
+	} else if times := p.HeartbeatsInHead(); times != nil {
 		state.HeartbeatTimes = times[i]
 		asOf = p.Head.Issued
 	}
@@ -120,9 +120,9 @@ func (v *View) heartbeatStateAt(p *Province, i int) HeartbeatState {
 	return state
 }
 
-// HeadHeartbeats returns the issuer heartbeats in p's head, one for each heartbeat interval of p's
-// trust list. It returns nil if the head has none that match that list.
-func (p *Province) HeadHeartbeats() []head.HeartbeatTimes {
+// HeartbeatsInHead returns the issuer heartbeats in p's head, one for each heartbeat interval of
+// p's trust list. It returns nil if the head has none that match that list.
+func (p *Province) HeartbeatsInHead() []head.HeartbeatTimes {
 	if p.Head == nil ||
 		p.List == nil ||
 		p.Head.TrustList.Digest != p.List.Digest ||
@@ -148,10 +148,10 @@ func (l *Log) HeartbeatsCover(heartbeat HeartbeatState, asOf trust.Time) bool {
 
 // OverdueAuthorities returns the codes of the overdue authorities in ascending order. For their
 // credentials neither the absence of an event nor the status valid rules out a revocation.
-func (l *Log) OverdueAuthorities() (codes []string) {
+func (l *Log) OverdueAuthorities() (authorities []string) {
 	for _, heartbeat := range l.view.OverdueHeartbeats(l.Province) {
-		codes = append(codes, heartbeat.Authority)
+		authorities = append(authorities, heartbeat.Authority)
 	}
 
-	return codes
+	return authorities
 }

@@ -10,9 +10,9 @@ import (
 // A ListedKey is what one trust list says about a public key, under any certificate, role or
 // authority. It is read-only.
 type ListedKey struct {
-	Certificates         []ListedCertificate  // of the anchors that count
-	RejectedCertificates []*certs.Certificate // of the anchors that nodes reject, without duplicates
-	CompromisedAnchors   []*list.Anchor       // the entries with CompromisedSince, including those that nodes reject
+	Certificates        []ListedCertificate  // of the anchors that count
+	RefusedCertificates []*certs.Certificate // of the anchors that nodes reject, without duplicates
+	CompromisedAnchors  []*list.Anchor       // the entries with CompromisedSince, including those that nodes reject
 }
 
 // A ListedCertificate is a certificate with the authorities that list it.
@@ -28,20 +28,20 @@ func (p *Province) ListedKey(cert *certs.Certificate) (key ListedKey) {
 		return key
 	}
 
-	signingKeyID := cert.CanonicalKeyID()
+	canonicalKeyID := cert.CanonicalKeyID()
 	encodedKeyID := cert.KeyID()
 	if cachedKey, ok := p.cache.listedKeys.Load(encodedKeyID); ok {
 		return cachedKey.(ListedKey)
 	}
 
-	selection := p.List.Select(list.ByKey(signingKeyID[:]))
+	selection := p.List.Select(list.ByKey(canonicalKeyID[:]))
 	entryCount := 0
-	if encodedKeyID != signingKeyID {
+	if encodedKeyID != canonicalKeyID {
 		selection = selection.Union(p.List.Select(list.ByKey(encodedKeyID[:])))
 	}
 
 	addIfSameKey := func(a *list.Anchor, anchorCert *certs.Certificate) bool {
-		if anchorCert == nil || anchorCert.CanonicalKeyID() != signingKeyID {
+		if anchorCert == nil || anchorCert.CanonicalKeyID() != canonicalKeyID {
 			return false
 		}
 
@@ -53,10 +53,10 @@ func (p *Province) ListedKey(cert *certs.Certificate) (key ListedKey) {
 		return true
 	}
 
-	for r := range selection.RefusedAnchors() {
-		isDuplicate := func(c *certs.Certificate) bool { return c.Digest() == r.Certificate.Digest() }
-		if addIfSameKey(r.Entry, r.Certificate) && !slices.ContainsFunc(key.RejectedCertificates, isDuplicate) {
-			key.RejectedCertificates = append(key.RejectedCertificates, r.Certificate)
+	for refusedAnchor := range selection.RefusedAnchors() {
+		isDuplicate := func(c *certs.Certificate) bool { return c.Digest() == refusedAnchor.Certificate.Digest() }
+		if addIfSameKey(refusedAnchor.Entry, refusedAnchor.Certificate) && !slices.ContainsFunc(key.RefusedCertificates, isDuplicate) {
+			key.RefusedCertificates = append(key.RefusedCertificates, refusedAnchor.Certificate)
 		}
 	}
 

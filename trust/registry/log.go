@@ -55,25 +55,25 @@ func (v *View) CheckLogComplete(province trust.Province, now trust.Time) error {
 		return err
 	}
 
-	part := v.missingDataCause(p)
-	if part == PartNone && (!p.IsLocal || p.List == nil) { // a cluster needs no head to know its own log
+	cause := v.missingDataCause(p)
+	if cause == PartNone && (!p.IsLocal || p.List == nil) { // a cluster needs no head to know its own log
 		if age := p.dataAge(v.National.Policy, now); age.Freshness == Unavailable {
-			part = age.Part
+			cause = age.Part
 		}
 	}
 
-	if part != PartNone {
-		return trust.Refuse(trust.NotReady, "this node does not have the complete status log of %s: %s", province, part)
+	if cause != PartNone {
+		return trust.Refuse(trust.NotReady, "this node does not have the complete status log of %s: %s", province, cause)
 	}
 
 	return nil
 }
 
-// CheckState returns nil if the node may sign or export what v shows. Refusal: NotReady, with the
-// reason.
-func (v *View) CheckState() error {
-	if part := v.missingDataCause(nil); part != PartNone {
-		return trust.Refuse(trust.NotReady, "this node cannot vouch for its registry: %s", part)
+// CheckCanVouch returns nil if the node may sign or export what v shows. Refusal: NotReady, with
+// the reason.
+func (v *View) CheckCanVouch() error {
+	if cause := v.missingDataCause(nil); cause != PartNone {
+		return trust.Refuse(trust.NotReady, "this node cannot vouch for its registry: %s", cause)
 	}
 
 	return nil
@@ -83,7 +83,7 @@ func (v *View) CheckState() error {
 // newer list may have dropped the key as stolen, or suspended the province. Refusal: NotReady, with
 // the reason.
 func (v *View) CheckNationalListFresh(now trust.Time) error {
-	if err := v.CheckState(); err != nil {
+	if err := v.CheckCanVouch(); err != nil {
 		return err
 	}
 
@@ -101,7 +101,7 @@ func (v *View) missingDataCause(province *Province) EvidencePart {
 	case v.UnsupportedFormatVersion() > 0:
 		return PartFormat
 	case v.SplitReason != "":
-		return PartSplit
+		return PartClusterSplit
 	case v.IsCatchingUp:
 		return PartCatchingUp
 	case v.Recovery != nil && !v.isRefetched(province):

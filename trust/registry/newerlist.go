@@ -31,7 +31,7 @@ func (v *View) NewerNationalSequence(heads []*head.Document) uint64 {
 	witnessesByList := map[head.NationalRef]map[trust.Province]bool{}
 	for _, h := range heads {
 		p := v.Provinces[h.Province]
-		if p == nil || !p.namesNewerList(h, v.National) || h.Province == v.LocalProvince {
+		if p == nil || !p.votesForNewerNationalList(h, v.National) || h.Province == v.LocalProvince {
 			continue
 		}
 
@@ -52,11 +52,11 @@ func (v *View) NewerNationalSequence(heads []*head.Document) uint64 {
 	return newestSequence
 }
 
-// namesNewerList reports whether h names a newer national list and p is entitled to vote on whether
-// that list exists.
-func (p *Province) namesNewerList(h *head.Document, inForce *national.Document) bool {
+// votesForNewerNationalList reports whether h names a newer national list and p is entitled to vote
+// on whether that list exists.
+func (p *Province) votesForNewerNationalList(h *head.Document, nationalList *national.Document) bool {
 	return p.Equivocation == nil &&
 		p.Entry != nil &&
 		p.Entry.Status == national.Admitted &&
-		h.NationalList.Sequence > inForce.Sequence
+		h.NationalList.Sequence > nationalList.Sequence
 }

@@ -19,7 +19,7 @@ type CRLPartition struct {
 	Anchors          []*list.AcceptedAnchor // at least one
 	Addresses        []string               // the addresses that its anchors name, without duplicates
 	ForeignAddresses []string               // those of Addresses that appear to belong to a different CRL partition
-	CRLSubjects      []trust.Subject        // status subjects of its CRLSubjects, one for each listed key of the CA
+	CRLSubjects      []trust.Subject        // status subjects of its CRLs, one for each listed key of the CA
 
 	points []crladdress.Point
 }
@@ -29,7 +29,7 @@ type CRLPartition struct {
 func (c *CRLPartition) Covers(crl *certs.CRL) bool {
 	points := slices.Clip(c.points)
 	if crl.IsDelta {
-		for _, address := range c.Certificate().CRLAddresses() {
+		for _, address := range c.RepresentativeCertificate().CRLAddresses() {
 			points = append(points, crladdress.PointOf(address))
 		}
 	}
@@ -41,9 +41,9 @@ func (c *CRLPartition) Covers(crl *certs.CRL) bool {
 		)
 }
 
-// Certificate returns a certificate that represents all anchors of c. They name the same points,
-// but only some may name a delta CRL.
-func (c *CRLPartition) Certificate() *certs.Certificate {
+// RepresentativeCertificate returns a certificate that represents all anchors of c. They name the
+// same points, but only some may name a delta CRL.
+func (c *CRLPartition) RepresentativeCertificate() *certs.Certificate {
 	return c.Anchors[max(0, slices.IndexFunc(c.Anchors, func(a *list.AcceptedAnchor) bool {
 		return a.Certificate.HasFreshestCRL()
 	}))].Certificate
@@ -136,9 +136,9 @@ func markForeignAddresses(partitions []*CRLPartition) {
 	for _, p := range partitions {
 		for _, address := range p.Addresses {
 			point := crladdress.PointOf(address)
-			bothAreEntries := point.IsDirectoryEntry() &&
+			bothAreDirectoryEntries := point.IsDirectoryEntry() &&
 				slices.ContainsFunc(p.points, crladdress.Point.IsDirectoryEntry)
-			if !slices.Contains(p.points, point) && (bothAreEntries || claimedPoints[partitionID{p.CA, point}]) {
+			if !slices.Contains(p.points, point) && (bothAreDirectoryEntries || claimedPoints[partitionID{p.CA, point}]) {
 				p.ForeignAddresses = append(p.ForeignAddresses, address)
 			}
 		}
@@ -153,7 +153,7 @@ func (p *Province) CRLPartitions() []*CRLPartition {
 		return nil
 	}
 
-	return p.cache.partitions().partitions
+	return p.cache.allPartitions().partitions
 }
 
 // CRLPartitionOf returns the CRL partition that covers cert, with only CA, Point and CRLSubjects,
@@ -185,8 +185,8 @@ type issuerSerial struct {
 }
 
 // partitionOfListedCert reports whether any anchor has the certificate c, and returns the CRL
-// partition of the first such anchor that names CRLSubjects, or nil. A platform's certificate can
-// have thousands of anchors, so the result is cached for a certificate that has several.
+// partition of the first such anchor that names CRLs, or nil. A platform's certificate can have
+// thousands of anchors, so the result is cached for a certificate that has several.
 func (l *listCache) partitionOfListedCert(c *certs.Certificate) (partition *CRLPartition, isListed bool) {
 	key := issuerSerial{c.Issuer(), string(c.SerialDER)}
 	if cachedPartition, ok := l.partitionsBySerial.Load(key); ok {
@@ -231,16 +231,16 @@ func (l *listCache) findPartitionAtPoint(target partitionID) (id partitionID, fo
 	return id, found
 }
 
-// buildPointTable returns the results of findPartitionAtPoint for all points.
-func (l *listCache) buildPointTable() map[partitionID]partitionID {
+// buildPartitionsByPoint returns the results of findPartitionAtPoint for all points.
+func (l *listCache) buildPartitionsByPoint() map[partitionID]partitionID {
 	var ids []partitionID
-	points := map[partitionID][]crladdress.Point{}
+	pointsByPartition := map[partitionID][]crladdress.Point{}
 	hasAddress := map[[2]partitionID]bool{}
 	for a := range l.trustList.SelectByFlags(list.FlagHasCRLs).Anchors() {
 		id := partitionIDOf(a)
-		if points[id] == nil {
+		if pointsByPartition[id] == nil {
 			ids = append(ids, id)
-			points[id] = a.CRLPoints()
+			pointsByPartition[id] = a.CRLPoints()
 		}
 
 		for _, address := range a.CRLs {
@@ -251,7 +251,7 @@ func (l *listCache) buildPointTable() map[partitionID]partitionID {
 	table := map[partitionID]partitionID{}
 	for _, id := range ids {
 		table[id] = id
-		for _, point := range points[id] {
+		for _, point := range pointsByPartition[id] {
 			pointID := partitionID{id.ca, point}
 			if _, exists := table[pointID]; !exists && hasAddress[[2]partitionID{id, pointID}] {
 				table[pointID] = id
@@ -276,7 +276,7 @@ func (l *Log) CRLOf(p *CRLPartition, ca certs.Name) (event *statuslog.Entry, err
 }
 
 // NewestCRL returns the newest crl event of several series, or nil. A CA has a series for each key,
-// and any of them counts, because many CAs sign all CRLSubjects with the new key after a rotation.
+// and any of them counts, because many CAs sign all CRLs with the new key after a rotation.
 func (l *Log) NewestCRL(series []trust.Subject) (newestEvent *statuslog.Entry, err error) {
 	for _, s := range series {
 		entries, err := l.Events(statuslog.CRLAuthority, statuslog.KindCRL, s)

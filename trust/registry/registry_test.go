@@ -187,7 +187,7 @@ func TestAge(t *testing.T) {
 			"newer national list named",
 			func(_ *registry.View, p *registry.Province) { p.Head.NationalList.Sequence = 4 },
 			registry.Stale,
-			registry.PartNationalHead,
+			registry.PartNewerNationalList,
 		},
 		{"newer national list named by a suspended province", func(_ *registry.View, p *registry.Province) {
 			p.Head.NationalList.Sequence = 4
@@ -415,7 +415,7 @@ func candidates(v *registry.View, c *credential.Credential) (found []*list.Accep
 			}
 		}
 
-		found = slices.AppendSeq(found, p.Candidates(s))
+		found = slices.AppendSeq(found, p.CandidateAnchors(s))
 	}
 
 	return found

@@ -30,7 +30,7 @@ type View struct {
 	// AppliedIndex is the index of the last applied command.
 	AppliedIndex uint64
 	// MaxFormatVersion is the newest format version that this node implements. Zero means
-	// national.NewestFormat.
+	// national.NewestFormatVersion.
 	MaxFormatVersion int
 
 	// Recovery is set while the cluster may be missing data that it published. The cluster then
@@ -62,16 +62,17 @@ type Fork struct {
 	Signers  []trust.KeyID // the keys that signed the conflicting list and were in force when it arrived
 }
 
-// Contests reports whether the signers of the conflicting list could also sign the successor of n.
-func (f Fork) Contests(n *national.Document) bool {
+// Contests reports whether the signers of the conflicting list could also sign the successor of
+// nationalList.
+func (f Fork) Contests(nationalList *national.Document) bool {
 	signerCount := 0
-	for _, k := range n.Keys {
+	for _, k := range nationalList.Keys {
 		if slices.Contains(f.Signers, k.Key.ID()) {
 			signerCount++
 		}
 	}
 
-	return signerCount >= n.Threshold
+	return signerCount >= nationalList.Threshold
 }
 
 // A Province is the stored state of one province. It is read-only once it is part of a View. To
@@ -302,8 +303,8 @@ type SubjectKeys interface {
 type StatusReader interface {
 	// Events returns the counting and void events about a subject in log order, up to the size that
 	// the View's head pins. An empty authority selects all authorities. A history that is too long
-	// is replaced by a statuslog.OverflowEntries. After an error the status is unknown. It is safe
-	// for concurrent use. For the kind crl, it returns only the last event.
+	// is replaced by the result of statuslog.OverflowEntries. After an error the status is unknown.
+	// It is safe for concurrent use. For the kind crl, it returns only the last event.
 	Events(
 		province trust.Province,
 		authority string,

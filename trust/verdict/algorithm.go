@@ -35,7 +35,7 @@ func (j *judgement) judgeForbiddenAlgorithm() *Verdict {
 			search.Authorities = j.chooseAuthorities(p, search)
 		}
 
-		for a := range p.Candidates(search) {
+		for a := range p.CandidateAnchors(search) {
 			unlisted.judgeUnusedAnchor(a.Province, &a.Anchor)
 		}
 	}

@@ -48,11 +48,11 @@ func likelySigner(view *registry.View, c *credential.Credential) *certs.Certific
 
 	for _, p := range view.CandidateProvinces(c) {
 		search := registry.AnchorSearch{Credential: c}
-		if p.MayShareSigner(search) || p.CountCandidates(search, maxCandidates) > maxCandidates {
+		if p.MayShareSigner(search) || p.CountCandidateAnchors(search, maxCandidates) > maxCandidates {
 			continue // Judge does not try all of them either
 		}
 
-		for a := range p.Candidates(search) {
+		for a := range p.CandidateAnchors(search) {
 			if a.Certificate.SM2Key() != nil {
 				return a.Certificate
 			}

@@ -64,7 +64,7 @@ func staleFinding(part registry.EvidencePart) Finding {
 		return StaleNationalList
 	case registry.PartNationalFork:
 		return NationalListContested
-	case registry.PartNationalHead:
+	case registry.PartNewerNationalList:
 		return NationalListBehind
 	case registry.PartTrustList:
 		return StaleTrustList

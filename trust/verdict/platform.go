@@ -26,7 +26,7 @@ func (j *judgement) chooseAuthorities(p *registry.Province, search registry.Anch
 	// Any authority can log any subject, but only one that lists the signer has a say.
 	filterBySigner := func(authorities ...string) []string {
 		return slices.DeleteFunc(authorities, func(authority string) bool {
-			return p.CountCandidates(search.WithAuthorities(authority), 0) == 0
+			return p.CountCandidateAnchors(search.WithAuthorities(authority), 0) == 0
 		})
 	}
 
@@ -99,13 +99,13 @@ func (j *judgement) authoritiesWithEvents(p *registry.Province, names ...logName
 // authorities if it can, so that the verdict does not present one as the issuer. It returns nil if
 // all must be tried.
 func (j *judgement) chooseRepresentatives(p *registry.Province, search registry.AnchorSearch) (authorities []string) {
-	if p.CountCandidates(search, maxUninvolvedAnchors) <= maxUninvolvedAnchors {
+	if p.CountCandidateAnchors(search, maxUninvolvedAnchors) <= maxUninvolvedAnchors {
 		return nil
 	}
 
 	statesOtherAuthority := j.statesAuthority(p)
 	examinedCount := 0
-	for a := range p.Candidates(search) {
+	for a := range p.CandidateAnchors(search) {
 		statusAtIssue, _, _ := a.StatusAt(j.issuedAt)
 		couldIssue := statusAtIssue == list.Granted && a.Status == list.Granted && j.canIssue(a)
 		if (statesOtherAuthority || couldIssue) && !slices.Contains(authorities, a.Authority) {

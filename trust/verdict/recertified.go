@@ -99,7 +99,7 @@ func (j *judgement) judgeCAKey(v *Verdict, use *keyUse, key registry.ListedKey, 
 		judgeOther(listedCert.Certificate)
 	}
 
-	for _, c := range key.RejectedCertificates {
+	for _, c := range key.RefusedCertificates {
 		judgeOther(c)
 	}
 }

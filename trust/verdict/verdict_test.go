@@ -292,7 +292,7 @@ func BenchmarkJudge(b *testing.B) {
 // BenchmarkSignatureAlone is the lower bound for BenchmarkJudge.
 func BenchmarkSignatureAlone(b *testing.B) {
 	w := newWorld(b)
-	a := slices.Collect(w.view().CandidateProvinces(w.c)[0].Candidates(registry.AnchorSearch{Credential: w.c}))[0]
+	a := slices.Collect(w.view().CandidateProvinces(w.c)[0].CandidateAnchors(registry.AnchorSearch{Credential: w.c}))[0]
 	for b.Loop() {
 		if !a.Certificate.Verify("SM2", w.c.Message, w.c.Signature) {
 			b.Fatal("does not verify")

@@ -179,7 +179,7 @@ func (s *signer) nextHeadDue(tx *state.ReadTx, province *registry.Province) (*sm
 // for the next regular head.
 func untilOverdueChanges(province *registry.Province, now time.Time) time.Duration {
 	wait := time.Duration(math.MaxInt64)
-	publishedHeartbeats := province.HeadHeartbeats()
+	publishedHeartbeats := province.HeartbeatsInHead()
 	if len(publishedHeartbeats) != len(province.LocalHeartbeats) {
 		return wait
 	}

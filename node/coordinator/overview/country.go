@@ -149,7 +149,7 @@ func (c Config) findLocalProblem(view *registry.View, now trust.Time) (item api.
 		Command: "hutong doctor --config FILE",
 	}
 	reason := c.Node.UnreliableReason(view)
-	if err := view.CheckState(); reason == "" && err != nil {
+	if err := view.CheckCanVouch(); reason == "" && err != nil {
 		reason = err.Error()
 	}
 

@@ -112,7 +112,7 @@ func describePartition(partition *registry.CRLPartition, results map[targetID]fe
 		state.Anchors = append(state.Anchors, a.ID)
 	}
 
-	advertisedAddresses := partition.Certificate().CRLAddresses()
+	advertisedAddresses := partition.RepresentativeCertificate().CRLAddresses()
 	for _, address := range partition.Addresses {
 		r, wasTried := results[targetIDOf(partition, address)]
 		state.Addresses = append(state.Addresses, api.CRLAddress{
@@ -153,7 +153,7 @@ func describeDelta(
 		state.DeltaNextUpdate = delta.Expires
 	}
 
-	return log.IsMissingDeltaCRL(partition.Certificate(), completeCRL, log.Now)
+	return log.IsMissingDeltaCRL(partition.RepresentativeCertificate(), completeCRL, log.Now)
 }
 
 // partitionHealth applies the same rule as verdicts: a certificate needs a first CRL, but no newer

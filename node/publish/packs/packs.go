@@ -177,11 +177,11 @@ func (m *Maker) signingKey(view *registry.View) (*sm2sig.PrivateKey, error) {
 		return nil, err
 	}
 
-	if err := view.CheckState(); err != nil {
+	if err := view.CheckCanVouch(); err != nil {
 		return nil, err
 	}
 
-	if part := view.NationalAge(m.now(view)).Part; part == registry.PartNationalHead {
+	if part := view.NationalAge(m.now(view)).Part; part == registry.PartNewerNationalList {
 		return nil, trust.Refuse(trust.NotReady, "this node cannot vouch for its registry: %s", part)
 	}
 

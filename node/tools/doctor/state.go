@@ -337,7 +337,7 @@ func (r *Report) addStaleData(p *api.ProvinceState) {
 	switch oldestIs := func(part registry.EvidencePart) bool { return p.Oldest == part.String() }; {
 	case oldestIs(registry.PartNationalList):
 		return // it affects all provinces, and its deadline is reported once
-	case oldestIs(registry.PartNationalHead):
+	case oldestIs(registry.PartNewerNationalList):
 		remedy = advicePublishNationalList
 	case oldestIs(registry.PartNationalFork):
 		remedy = advice{

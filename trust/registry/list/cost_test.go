@@ -92,8 +92,8 @@ func TestCountCoversWhatASearchParses(t *testing.T) {
 	})
 
 	for name, c := range map[string]*crowd{"behind a collision": behindCollision, "as CAs": asCAs} {
-		counted := c.CountCandidates(search, 128)
-		_ = slices.Collect(c.Candidates(search))
+		counted := c.CountCandidateAnchors(search, 128)
+		_ = slices.Collect(c.CandidateAnchors(search))
 		if c.parsed > counted {
 			t.Errorf("the key is listed %s: %d anchors were parsed, but %d counted", name, c.parsed, counted)
 		}

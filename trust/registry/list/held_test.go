@@ -43,11 +43,11 @@ func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
 
 	registry.NewView(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
 	unknown := &credential.Credential{KID: []byte("12345678")}
-	_ = slices.Collect(p.Candidates(registry.AnchorSearch{Credential: unknown, IssuerNames: []certs.Name{"nobody"}}))
+	_ = slices.Collect(p.CandidateAnchors(registry.AnchorSearch{Credential: unknown, IssuerNames: []certs.Name{"nobody"}}))
 	p.FindRefusedAnchor(unknown, nil)
 	p.CAs("nobody")
 	p.HasAuthority("nobody")
-	n := p.CountCandidates(registry.AnchorSearch{Credential: &credential.Credential{}}, 1)
+	n := p.CountCandidateAnchors(registry.AnchorSearch{Credential: &credential.Credential{}}, 1)
 	if n < 2 || p.List.WithoutAnchors().SupplyPoints == nil || reads > 0 {
 		t.Errorf("%d candidates, and the list was read %d times; want several, and never", n, reads)
 	}

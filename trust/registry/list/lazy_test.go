@@ -205,7 +205,7 @@ func (c comparison) texts() {
 			return a.IssuesCodes(name)
 		})
 
-		c.same("ByCodes", first != nil, registry.GrantsCodes(c.doc.List.Anchors, name))
+		c.same("ByCodes", first != nil, registry.MayIssueTypeAsCode(c.doc.List.Anchors, name))
 	}
 }
 
@@ -256,14 +256,14 @@ func (c comparison) candidates(carried *certs.Certificate, cred *credential.Cred
 	})...)
 
 	search := registry.AnchorSearch{Credential: cred, IssuerNames: []certs.Name{carried.Issuer()}}
-	c.same("Candidates", idsWhere(slices.Collect(c.p.Candidates(search)), nil), want)
+	c.same("Candidates", idsWhere(slices.Collect(c.p.CandidateAnchors(search)), nil), want)
 	if len(cred.KID) == list.HintSize+1 { // it fits no key, but the index knows only its start
-		c.same("CountCandidates is not too low", c.p.CountCandidates(search, 128) >= len(want), true)
+		c.same("CountCandidates is not too low", c.p.CountCandidateAnchors(search, 128) >= len(want), true)
 		return
 	}
 
-	c.same("CountCandidates", c.p.CountCandidates(search, 128), len(want))
-	c.same("more than one candidate", c.p.CountCandidates(search, 1) > 1, len(want) > 1)
+	c.same("CountCandidates", c.p.CountCandidateAnchors(search, 128), len(want))
+	c.same("more than one candidate", c.p.CountCandidateAnchors(search, 1) > 1, len(want) > 1)
 }
 
 // partitionOf is the rule of CRLPartitionOf as a walk over all anchors and partitions.

@@ -109,7 +109,7 @@ func (in *CheckedCRL) RecordServingAddress(address string, log Log) error {
 
 	entry, _ := crladdress.Parse(address) // reading the trust list has validated it
 	points := []crladdress.Point{entry.Point()}
-	for _, certAddress := range in.partition.Certificate().CRLAddresses() {
+	for _, certAddress := range in.partition.RepresentativeCertificate().CRLAddresses() {
 		base, err := crladdress.Parse(certAddress)
 		if err != nil {
 			continue

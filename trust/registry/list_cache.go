@@ -21,26 +21,26 @@ type listCache struct {
 	partitionsBySerial sync.Map // *CRLPartition (possibly nil), by the issuerSerial of a listed certificate
 
 	casByName         func() map[certs.Name]sameNameCAs
-	partitions        func() partitionSet
+	allPartitions     func() partitionSet
 	partitionsByPoint func() map[partitionID]partitionID
 }
 
 func newListCache(trustList *list.Indexed) *listCache {
 	cache := &listCache{trustList: trustList}
 	cache.casByName = sync.OnceValue(cache.groupCAsByName)
-	cache.partitions = sync.OnceValue(cache.buildPartitions)
-	cache.partitionsByPoint = sync.OnceValue(cache.buildPointTable)
+	cache.allPartitions = sync.OnceValue(cache.buildPartitions)
+	cache.partitionsByPoint = sync.OnceValue(cache.buildPartitionsByPoint)
 	return cache
 }
 
 // sameNameCAs holds the keys of the CAs that share a name.
 type sameNameCAs struct {
 	certificates []*certs.Certificate // one per key
-	crlSubjects  []trust.Subject      // the status subjects of their CRLSubjects
+	crlSubjects  []trust.Subject      // the status subjects of their CRLs
 }
 
-// maxKeysPerCA limits the keys per CA whose CRLSubjects are indexed. Real CAs have one, or two
-// after a key change.
+// maxKeysPerCA limits the keys per CA whose CRLs are indexed. Real CAs have one, or two after a key
+// change.
 const maxKeysPerCA = 32
 
 // groupCAsByName groups the list's CAs by name. It includes the CAs of refused anchors, because a
@@ -73,8 +73,8 @@ func (p *Province) CAs(name certs.Name) []*certs.Certificate {
 	return p.cache.lookupCAs(name).certificates
 }
 
-// CRLSubjects returns the status subjects of the CRLSubjects of the CA with this name, one for each
-// of its keys. The caller must not change them.
+// CRLSubjects returns the status subjects of the CRLs of the CA with this name, one for each of its
+// keys. The caller must not change them.
 func (p *Province) CRLSubjects(ca certs.Name) []trust.Subject {
 	return p.cache.lookupCAs(ca).crlSubjects
 }
