@@ -153,7 +153,7 @@ func TestStrangerStoresNothing(t *testing.T) {
 	n := newNode(t)
 	stranger := trusttest.Must(sm2sig.Generate(nil))
 	d := n.SignSuccessor(n.inForce, nil)
-	forged := trusttest.Must(draft.Format.Parse(trusttest.Must(d.Sign(stranger))))
+	forged := trusttest.Must(draft.EnvelopeFormat.Parse(trusttest.Must(d.Sign(stranger))))
 	forged.Signatures[0].KeyID = n.NationalKeys[0].Public().ID().String()
 	for name, c := range map[string]struct {
 		raw  []byte

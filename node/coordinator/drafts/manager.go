@@ -152,7 +152,7 @@ func (m *Manager) Post(ctx context.Context, raw []byte) error {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 
-	envelope, err := draft.Format.Parse(raw)
+	envelope, err := draft.EnvelopeFormat.Parse(raw)
 	if err != nil {
 		return err
 	}
@@ -227,7 +227,7 @@ func (m *Manager) storeSignature(snap *snapshot, doc *national.Document, key *sm
 
 	// Any list replaces the slot's content if that content is corrupt, or does not follow the list
 	// that has since taken effect.
-	if e, err := draft.Format.Parse(storedEnvelope); err == nil {
+	if e, err := draft.EnvelopeFormat.Parse(storedEnvelope); err == nil {
 		if storedDoc, err := snap.verifyDraft(e, key); err == nil && draft.Compare(storedDoc, doc) > 0 {
 			return nil
 		}

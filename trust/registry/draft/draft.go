@@ -22,8 +22,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Format is the envelope of a draft, which is that of a national list.
-var Format = dsse.Format{Name: "national list", PayloadType: national.PayloadType, MaxBytes: national.MaxBytes}
+// EnvelopeFormat is the envelope of a draft, which is that of a national list.
+var EnvelopeFormat = dsse.Format{Name: "national list", PayloadType: national.PayloadType, MaxBytes: national.MaxBytes}
 
 // A Draft is a national list that would follow Predecessor if it had enough signatures. It must not
 // be modified.
@@ -33,14 +33,14 @@ type Draft struct {
 	SignedBy, NotSignedBy []trust.KeyID      // together, the keys of both lists, starting with those of Predecessor
 }
 
-// Collect returns the drafts that follow inForce, and then the drafts that follow one of those.
+// Collect returns the drafts that follow listInForce, and then the drafts that follow one of those.
 // Among drafts with the same number, emergency drafts come first, and later drafts come before
 // earlier ones. Collect merges envelopes with the same payload. It omits any envelope that is
 // malformed, breaks the rules of succession, or is not signed by any key of its predecessor.
-func Collect(inForce *national.Document, envelopes [][]byte) []*Draft {
+func Collect(listInForce *national.Document, envelopes [][]byte) []*Draft {
 	copiesByDigest := map[trust.Digest][]*dsse.Envelope{}
 	for _, raw := range envelopes {
-		if e, err := Format.Parse(raw); err == nil {
+		if e, err := EnvelopeFormat.Parse(raw); err == nil {
 			copiesByDigest[e.Digest()] = append(copiesByDigest[e.Digest()], e)
 		}
 	}
@@ -62,12 +62,12 @@ func Collect(inForce *national.Document, envelopes [][]byte) []*Draft {
 		return drafts
 	}
 
-	drafts := draftsAfter(inForce)
+	drafts := draftsAfter(listInForce)
 	for _, d := range slices.Clone(drafts) {
 		drafts = append(drafts, draftsAfter(d.Document)...)
 	}
 
-	rank := func(d *Draft) int {
+	emergencyRank := func(d *Draft) int {
 		if d.IsEmergency() {
 			return 0
 		}
@@ -78,7 +78,7 @@ func Collect(inForce *national.Document, envelopes [][]byte) []*Draft {
 	slices.SortFunc(drafts, func(a, b *Draft) int {
 		return cmp.Or(
 			cmp.Compare(a.Sequence, b.Sequence),
-			cmp.Compare(rank(a), rank(b)),
+			cmp.Compare(emergencyRank(a), emergencyRank(b)),
 			Compare(b.Document, a.Document),
 		)
 	})
@@ -95,17 +95,17 @@ func readList(e *dsse.Envelope) (*national.Document, error) {
 	return national.ReadTrusted(raw)
 }
 
-// mergeSignatures returns d as a draft with the valid signatures from all its copies, or nil if d
-// is not a valid draft to follow predecessor.
-func mergeSignatures(predecessor, d *national.Document, copies []*dsse.Envelope) *Draft {
-	if d.CheckFollowsTrusted(predecessor) != nil {
+// mergeSignatures returns draftList as a draft with the valid signatures from all its copies, or
+// nil if draftList is not a valid draft to follow predecessor.
+func mergeSignatures(predecessor, draftList *national.Document, copies []*dsse.Envelope) *Draft {
+	if draftList.CheckFollowsTrusted(predecessor) != nil {
 		return nil
 	}
 
 	draft := &Draft{Predecessor: predecessor}
 	envelope := dsse.New(national.PayloadType, copies[0].Payload)
 	message := dsse.PAE(envelope.PayloadType, envelope.Payload)
-	for _, k := range slices.Concat(predecessor.Keys, d.Keys) {
+	for _, k := range slices.Concat(predecessor.Keys, draftList.Keys) {
 		id := k.Key.ID()
 		if slices.Contains(draft.SignedBy, id) || slices.Contains(draft.NotSignedBy, id) {
 			continue
@@ -202,9 +202,9 @@ func (d *Draft) EmergencyProvinces() (provinces []trust.Province) {
 			return nil
 		}
 
-		changed := !reflect.DeepEqual(entry.Compromised, prevEntry.Compromised)
+		isAffected := !reflect.DeepEqual(entry.Compromised, prevEntry.Compromised)
 		entry.Compromised = prevEntry.Compromised
-		if changed && entry.RetiredHeadKeys == nil { // a compromise drops them
+		if isAffected && entry.RetiredHeadKeys == nil { // a compromise drops them
 			entry.RetiredHeadKeys = prevEntry.RetiredHeadKeys
 		}
 
@@ -214,10 +214,10 @@ func (d *Draft) EmergencyProvinces() (provinces []trust.Province) {
 			entry.Since = prevEntry.Since
 			entry.Reason = prevEntry.Reason
 			entry.History = prevEntry.History
-			changed = true
+			isAffected = true
 		}
 
-		if changed {
+		if isAffected {
 			provinces = append(provinces, entry.Code)
 		}
 	}

@@ -19,13 +19,13 @@ func Compare(a, b *national.Document) int {
 // Only then can signers prevent a fork by signing only one list per number.
 func QuorumsOverlap(l *national.List) bool { return 2*l.Threshold > len(l.Keys) }
 
-// CannotComplete reports whether d, which follows predecessor, can never be completed, because so
-// many keys are lost or have signed later rivals that the remaining keys cannot reach the
-// threshold. This holds only if no signer goes back to an earlier list.
-func CannotComplete(d, predecessor *national.Document, drafts []*Draft, lostKeys []trust.KeyID) bool {
+// CannotComplete reports whether draftList, which follows predecessor, can never be completed,
+// because so many keys are lost or have signed later rivals that the remaining keys cannot reach
+// the threshold. This holds only if no signer goes back to an earlier list.
+func CannotComplete(draftList, predecessor *national.Document, drafts []*Draft, lostKeys []trust.KeyID) bool {
 	unavailableKeys := slices.Clone(lostKeys)
 	for _, rival := range drafts {
-		if rival.Previous == d.Previous && Compare(rival.Document, d) > 0 {
+		if rival.Previous == draftList.Previous && Compare(rival.Document, draftList) > 0 {
 			unavailableKeys = append(unavailableKeys, rival.SignedBy...)
 		}
 	}

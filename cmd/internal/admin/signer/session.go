@@ -313,7 +313,7 @@ func (s *Session) Plan(doc *national.Document) (plan []Step, err error) {
 
 // stripSignatures returns doc without its signatures, which nobody has verified.
 func stripSignatures(doc *national.Document) (*national.Document, error) {
-	envelope, err := draft.Format.Parse(doc.Raw)
+	envelope, err := draft.EnvelopeFormat.Parse(doc.Raw)
 	if err != nil {
 		return nil, err
 	}
