@@ -135,7 +135,7 @@ func (p *Proof) Verify(nationalList *national.Document) (description string, err
 		return p.verifyNationalLists(nationalList)
 	}
 
-	entry, ok := nationalList.Province(p.Province)
+	nationalEntry, ok := nationalList.Province(p.Province)
 	if !ok {
 		return "", trust.Refuse(
 			trust.UnknownProvince,
@@ -151,7 +151,7 @@ func (p *Proof) Verify(nationalList *national.Document) (description string, err
 			return "", err
 		}
 
-		if err := heads[i].CheckSigned(entry); err != nil {
+		if err := heads[i].CheckSigned(nationalEntry); err != nil {
 			return "", err
 		}
 	}
