@@ -37,28 +37,28 @@ const MaxHeadsPerSecond = 10
 // end with lastHead; a compromised epoch has only its pinned head).
 func (d *Document) CheckFollows(
 	prev *Document,
-	entry *national.Province,
+	nationalEntry *national.Province,
 	now trust.Time,
 	policy national.Policy,
 ) error {
 	probe.Record(probe.StepSuccession, d.envelope.Payload)
 	switch {
-	case d.Province != entry.Code:
-		return trust.Refuse(trust.ForeignProvince, "the head belongs to %s, expected %s", d.Province, entry.Code)
-	case d.Epoch != entry.Epoch:
+	case d.Province != nationalEntry.Code:
+		return trust.Refuse(trust.ForeignProvince, "the head belongs to %s, expected %s", d.Province, nationalEntry.Code)
+	case d.Epoch != nationalEntry.Epoch:
 		return trust.Refuse(
 			trust.WrongEpoch,
 			"the head of %s is in epoch %d, expected epoch %d",
 			d.Province,
 			d.Epoch,
-			entry.Epoch,
+			nationalEntry.Epoch,
 		)
 	case d.Issued > now+trust.Time(policy.Skew):
 		return trust.Refuse(trust.FromFuture, "head %d of %s is dated in the future: %s is more than %d s after %s",
 			d.Sequence, d.Province, d.Issued, policy.Skew, now)
 	}
 
-	if err := d.checkLastHead(entry); err != nil {
+	if err := d.checkLastHead(nationalEntry); err != nil {
 		return err
 	}
 
@@ -80,11 +80,11 @@ func (d *Document) CheckFollows(
 		return d.checkFollowsInEpoch(prev)
 	}
 
-	if err := d.checkLogState(entry.LogState); err != nil {
+	if err := d.checkLogContinuesFrom(nationalEntry.LogState); err != nil {
 		return err
 	}
 
-	return d.checkSequenceRate(0, entry.JoinedAt())
+	return d.checkSequenceRate(0, nationalEntry.JoinedAt())
 }
 
 // checkFollowsInEpoch compares d with a head of the same epoch. It looks for a contradiction first:
@@ -131,8 +131,8 @@ func (d *Document) checkFollowsInEpoch(prev *Document) error {
 // Signed times have no fractions and two honest heads may share a second, so a partial second
 // counts as a whole one.
 func (d *Document) checkSequenceRate(prevSequence uint64, startTime trust.Time) error {
-	seconds := uint64(max(0, d.Issued-startTime)) + 1
-	if increase := d.Sequence - prevSequence; increase > MaxHeadsPerSecond*seconds {
+	elapsedSeconds := uint64(max(0, d.Issued-startTime)) + 1
+	if increase := d.Sequence - prevSequence; increase > MaxHeadsPerSecond*elapsedSeconds {
 		return trust.Refuse(
 			trust.FastForward,
 			"the sequence increases too fast: head %d of %s is %d above %d, but the limit is %d in %d s",
@@ -140,31 +140,31 @@ func (d *Document) checkSequenceRate(prevSequence uint64, startTime trust.Time) 
 			d.Province,
 			increase,
 			prevSequence,
-			MaxHeadsPerSecond*seconds,
-			seconds,
+			MaxHeadsPerSecond*elapsedSeconds,
+			elapsedSeconds,
 		)
 	}
 
 	return nil
 }
 
-// checkLogState checks that an epoch's log continues the state in the national list.
-func (d *Document) checkLogState(start *national.LogState) error {
+// checkLogContinuesFrom checks that an epoch's log continues the state in the national list.
+func (d *Document) checkLogContinuesFrom(epochStart *national.LogState) error {
 	switch {
-	case start == nil:
+	case epochStart == nil:
 		return nil
-	case d.Log.Size < start.Size:
+	case d.Log.Size < epochStart.Size:
 		return trust.Refuse(
 			trust.Rollback,
 			"log of %s: size is %d, must be at least %d, its size at the start of epoch %d",
 			d.Province,
 			d.Log.Size,
-			start.Size,
+			epochStart.Size,
 			d.Epoch,
 		)
-	case d.Log.Size == start.Size && d.Log.Root != start.Root:
+	case d.Log.Size == epochStart.Size && d.Log.Root != epochStart.Root:
 		return trust.Refuse(trust.RootMismatch, "log of %s: root is %s at the start of epoch %d, expected %s",
-			d.Province, d.Log.Root.Short(), d.Epoch, start.Root.Short())
+			d.Province, d.Log.Root.Short(), d.Epoch, epochStart.Root.Short())
 	}
 
 	return nil
@@ -183,10 +183,10 @@ func (d *Document) CompromiseEntry() national.Compromise {
 // province still has its keys, and could go on signing, so its heads end with the one that the list
 // names. After a theft of its keys, only the pinned head is accepted. Even a head with a lower
 // number could come from the attacker.
-func (d *Document) checkLastHead(entry *national.Province) error {
-	lastHead := entry.LastHead
-	switch compromise := entry.Compromised; {
-	case entry.InCompromisedEpoch() && d.CompromiseEntry() != *compromise:
+func (d *Document) checkLastHead(nationalEntry *national.Province) error {
+	lastHead := nationalEntry.LastHead
+	switch compromise := nationalEntry.Compromised; {
+	case nationalEntry.InCompromisedEpoch() && d.CompromiseEntry() != *compromise:
 		return trust.Refuse(
 			trust.WrongSuccession,
 			"cannot accept head %d of %s: the province is compromised, so only head %d (%s) counts",
@@ -195,7 +195,7 @@ func (d *Document) checkLastHead(entry *national.Province) error {
 			compromise.Head.Sequence,
 			compromise.Head.Digest.Short(),
 		)
-	case entry.InCompromisedEpoch():
+	case nationalEntry.InCompromisedEpoch():
 		return nil
 	case lastHead == nil || d.Sequence < lastHead.Sequence:
 		return nil

@@ -22,75 +22,75 @@ import (
 // Only Document.Verify creates a Verified, and it has no serialized form, so no other node can
 // claim that a check was done.
 type Verified struct {
-	doc    *Document
-	signer trust.KeyID
+	doc         *Document
+	signerKeyID trust.KeyID
 
-	// The inputs with which VerifyFollows succeeded. entry is nil before that.
-	prev  *Document
-	entry *national.Province
+	// These are the inputs with which VerifyFollows succeeded. nationalEntry is nil before that.
+	prevHead      *Document
+	nationalEntry *national.Province
 }
 
 // Document returns the head.
 func (v *Verified) Document() *Document { return v.doc }
 
-// Verify checks that one of the head keys in entry signed d. It ignores the epoch, so it also works
-// for heads kept as evidence. prevResult is the result of an earlier call, or nil. If it belongs to
-// d and its key is still listed, the signature is not verified again.
+// Verify checks that one of the head keys in nationalEntry signed d. It ignores the epoch, so it
+// also works for heads kept as evidence. prevResult is the result of an earlier call, or nil. If it
+// belongs to d and its key is still listed, the signature is not verified again.
 //
 // Refusals: ForeignProvince, UnknownKey (no signature names a listed key), BadSignature.
-func (d *Document) Verify(entry *national.Province, prevResult *Verified) (*Verified, error) {
-	if d.Province != entry.Code {
-		return nil, trust.Refuse(trust.ForeignProvince, "the head belongs to %s, expected %s", d.Province, entry.Code)
+func (d *Document) Verify(nationalEntry *national.Province, prevResult *Verified) (*Verified, error) {
+	if d.Province != nationalEntry.Code {
+		return nil, trust.Refuse(trust.ForeignProvince, "the head belongs to %s, expected %s", d.Province, nationalEntry.Code)
 	}
 
 	if prevResult != nil &&
 		prevResult.doc == d &&
-		slices.ContainsFunc(entry.HeadKeys, func(k national.Key) bool { return k.Key.ID() == prevResult.signer }) {
+		slices.ContainsFunc(nationalEntry.HeadKeys, func(k national.Key) bool { return k.Key.ID() == prevResult.signerKeyID }) {
 		return prevResult, nil
 	}
 
 	probe.Record(probe.StepSignature, d.envelope.Payload)
-	signers, err := d.envelope.Verify(PayloadType, national.PublicKeys(entry.HeadKeys), 1)
+	signers, err := d.envelope.Verify(PayloadType, national.PublicKeys(nationalEntry.HeadKeys), 1)
 	if errors.As(err, new(*dsse.ThresholdError)) {
-		return nil, d.signatureRefusal(entry)
+		return nil, d.signatureRefusal(nationalEntry)
 	}
 
 	if err != nil {
 		return nil, fmt.Errorf("verifying head %d of %s: %w", d.Sequence, d.Province, err)
 	}
 
-	return &Verified{doc: d, signer: signers[0]}, nil
+	return &Verified{doc: d, signerKeyID: signers[0]}, nil
 }
 
 // CheckSigned is Verify for callers that do not pass the result on.
-func (d *Document) CheckSigned(entry *national.Province) error {
-	_, err := d.Verify(entry, nil)
+func (d *Document) CheckSigned(nationalEntry *national.Province) error {
+	_, err := d.Verify(nationalEntry, nil)
 	return err
 }
 
 // VerifyFollows runs Document.CheckFollows, unless v has already passed it with the same prev and
-// entry. policy must come from the same national list as entry. On failure VerifyFollows returns v
-// with the refusal.
+// nationalEntry. policy must come from the same national list as nationalEntry. On failure
+// VerifyFollows returns v with the refusal.
 func (v *Verified) VerifyFollows(
 	prev *Document,
-	entry *national.Province,
+	nationalEntry *national.Province,
 	now trust.Time,
 	policy national.Policy,
 ) (*Verified, error) {
-	if v.prev == prev && v.entry == entry {
+	if v.prevHead == prev && v.nationalEntry == nationalEntry {
 		return v, nil
 	}
 
-	if err := v.doc.CheckFollows(prev, entry, now, policy); err != nil {
+	if err := v.doc.CheckFollows(prev, nationalEntry, now, policy); err != nil {
 		return v, err
 	}
 
-	return &Verified{doc: v.doc, signer: v.signer, prev: prev, entry: entry}, nil
+	return &Verified{doc: v.doc, signerKeyID: v.signerKeyID, prevHead: prev, nationalEntry: nationalEntry}, nil
 }
 
-func (d *Document) signatureRefusal(entry *national.Province) error {
+func (d *Document) signatureRefusal(nationalEntry *national.Province) error {
 	for _, s := range d.envelope.Signatures {
-		for _, k := range entry.HeadKeys {
+		for _, k := range nationalEntry.HeadKeys {
 			if s.KeyID == k.Key.ID().String() {
 				return trust.Refuse(trust.BadSignature, "head %d of %s: the signature of key %s is invalid",
 					d.Sequence, d.Province, k.Key.ID().Short())
