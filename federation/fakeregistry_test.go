@@ -100,7 +100,7 @@ func (r *fakeRegistry) setView(
 
 		p.Entry = entry
 		p.IsLocal = entry.Code == r.own
-		p.ListKeysRevoked = p.List != nil && p.List.LoadAll().CheckKeys(entry) != nil
+		p.ListKeysRevoked = p.List != nil && p.List.LoadAll().CheckSignersListed(entry) != nil
 		next[entry.Code] = p
 		if r.trees[entry.Code] == nil {
 			r.trees[entry.Code] = statuslog.NewTree()

@@ -49,7 +49,7 @@ func (m *Machine) publishList(b *store.Batch, cmd *PublishList) error {
 		return trust.Refuse(trust.WrongSuccession, "%s", cmd.Metadata.OmittedFromPrevious)
 	}
 
-	if err := summary.CheckTime(cmd.Now, m.national.list.Policy.Skew); err != nil {
+	if err := summary.CheckNotFromFuture(cmd.Now, m.national.list.Policy.Skew); err != nil {
 		return err
 	}
 

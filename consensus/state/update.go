@@ -75,7 +75,7 @@ func (m *Machine) acceptUpdate(b *store.Batch, cmd *AcceptUpdate) error {
 		return err
 	}
 
-	if err := summary.CheckTime(cmd.Now, m.national.list.Policy.Skew); err != nil {
+	if err := summary.CheckNotFromFuture(cmd.Now, m.national.list.Policy.Skew); err != nil {
 		return err
 	}
 

@@ -71,14 +71,14 @@ func (p *Province) CandidateAnchors(search AnchorSearch) iter.Seq[*list.Accepted
 // p may have that key or be its CA. It takes logarithmic time.
 func (p *Province) MayShareSigner(s AnchorSearch) bool {
 	c := s.Credential
-	if c.Anchor != "" || len(c.KID) < list.HintSize {
+	if c.Anchor != "" || len(c.KID) < list.KeyHintSize {
 		return false
 	}
 
-	anchorCount := p.List.TermFrequency(list.ByKey(c.KID))
+	anchorCount := p.List.CountWithTerm(list.ByKey(c.KID))
 	if p.List.HasAnyFlag(list.FlagCoveringCA) {
 		for _, name := range s.IssuerNames {
-			anchorCount += p.List.TermFrequency(list.ByName(name))
+			anchorCount += p.List.CountWithTerm(list.BySubjectName(name))
 		}
 	}
 
@@ -90,7 +90,7 @@ func (p *Province) MayShareSigner(s AnchorSearch) bool {
 // includes anchors whose hint merely has the same index term. In a surveyed list, a count above
 // limit may be an overestimate.
 func (p *Province) CountCandidateAnchors(s AnchorSearch, limit int) int {
-	return p.selectCoveringCAs(s).Union(p.selectDirectSigners(s)).Count(limit)
+	return p.selectCoveringCAs(s).Union(p.selectDirectSigners(s)).CountAccepted(limit)
 }
 
 // allowsAnchor reports whether c names either this anchor or no anchor at all.
@@ -105,7 +105,7 @@ func (p *Province) selectByHint(c *credential.Credential) list.Selection {
 		return p.List.Select(list.ByID(c.Anchor))
 	case len(c.KID) == 0:
 		return p.List.SelectByFlags(list.FlagDirectSigner)
-	case len(c.KID) >= list.HintSize:
+	case len(c.KID) >= list.KeyHintSize:
 		return p.List.Select(list.ByKey(c.KID))
 	}
 
@@ -120,7 +120,7 @@ func (p *Province) selectDirectSigners(s AnchorSearch) list.Selection {
 	}
 
 	selection := p.selectByAuthorities(s.Authorities).WithFlags(list.FlagDirectSigner)
-	if len(c.KID) >= list.HintSize {
+	if len(c.KID) >= list.KeyHintSize {
 		return selection.WithTerms(list.ByKey(c.KID))
 	}
 
@@ -144,7 +144,7 @@ func (p *Province) selectCoveringCAs(search AnchorSearch) list.Selection {
 
 	terms := make([]list.Term, len(search.IssuerNames))
 	for i, name := range search.IssuerNames {
-		terms[i] = list.ByName(name)
+		terms[i] = list.BySubjectName(name)
 	}
 
 	// Thousands of authorities may list one CA, so start from the smaller set.
@@ -187,7 +187,7 @@ func (p *Province) CoveringAnchors(cert *certs.Certificate, role list.Role) list
 	certTerm := list.ByCertificate(cert.Digest())
 	cas := p.List.Select(list.CoveringTerms(cert)...).WithFlags(list.FlagCoveringCA)
 	selection := p.List.Select(certTerm).Union(cas).WithFlags(role.Flag())
-	if p.List.TermFrequency(certTerm) > 0 {
+	if p.List.CountWithTerm(certTerm) > 0 {
 		p.cache.coveringAnchors.Store(key, selection)
 	}
 
@@ -212,7 +212,7 @@ func MayHaveSigned(anchor *list.AcceptedAnchor, c *credential.Credential) bool {
 // hint matches any signer.
 func MatchesKeyHint(c *credential.Credential, signer *certs.Certificate) bool {
 	keyID := signer.KeyID()
-	return len(c.KID) == 0 || (len(c.KID) >= list.HintSize && bytes.HasPrefix(keyID[:], c.KID))
+	return len(c.KID) == 0 || (len(c.KID) >= list.KeyHintSize && bytes.HasPrefix(keyID[:], c.KID))
 }
 
 // HasAuthority reports whether an anchor of p's trust list has this authority. An anchor with the

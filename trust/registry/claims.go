@@ -35,7 +35,7 @@ func (v *View) HomeProvinces(authority string) (homes []trust.Province) {
 func (p *Province) AnchorsKnownAs(text string) iter.Seq[*list.AcceptedAnchor] {
 	selection := p.List.Select(
 		list.ByAuthority(text),
-		list.ByText(text),
+		list.ByAlias(text),
 	).WithFlags(list.RoleIssuer.Flag() | list.RoleCopyMaker.Flag())
 	return func(yield func(*list.AcceptedAnchor) bool) {
 		for a := range selection.Anchors() {

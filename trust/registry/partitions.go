@@ -206,7 +206,7 @@ func (l *listCache) partitionOfListedCert(c *certs.Certificate) (partition *CRLP
 		}
 	}
 
-	if isListed && l.trustList.TermFrequency(term) > 1 && l.trustList.CorruptionErr() == nil {
+	if isListed && l.trustList.CountWithTerm(term) > 1 && l.trustList.CorruptionErr() == nil {
 		l.partitionsBySerial.Store(key, partition)
 	}
 
@@ -224,7 +224,7 @@ func (l *listCache) findPartitionAtPoint(target partitionID) (id partitionID, fo
 		return target, true
 	}
 
-	if firstAnchor != nil || l.trustList.Select(list.ByCRLAddress(target.ca, target.point)).Count(0) > 0 {
+	if firstAnchor != nil || l.trustList.Select(list.ByCRLAddress(target.ca, target.point)).CountAccepted(0) > 0 {
 		id, found = l.partitionsByPoint()[target]
 	}
 

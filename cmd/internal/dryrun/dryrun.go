@@ -55,7 +55,7 @@ func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
 	var inForce *simulation
 
 	// As on a node, a trust list is in force only while its signers are in the national list.
-	if cfg.ListInForce != nil && cfg.ListInForce.CheckKeys(entry) == nil {
+	if cfg.ListInForce != nil && cfg.ListInForce.CheckSignersListed(entry) == nil {
 		inForce = newSimulation(cfg.NationalList, cfg.ListInForce, cfg.Now)
 	}
 

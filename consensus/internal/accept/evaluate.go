@@ -42,7 +42,7 @@ func (e *evaluator) evaluate(
 
 	key := findingsKey{doc.Digest, list.InputDigest(entry, nationalList.Roots)}
 	if findings, ok := e.cache[key]; ok {
-		findings.ListKeysRevoked = doc.CheckKeys(entry) != nil // copies of one list differ in their signatures
+		findings.ListKeysRevoked = doc.CheckSignersListed(entry) != nil // copies of one list differ in their signatures
 		return findings, nil
 	}
 

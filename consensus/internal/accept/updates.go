@@ -258,7 +258,7 @@ func (a *Verifier) verifyList(
 	return &pinnedList{
 			Digest:       listDoc.Digest,
 			receivedList: listDoc,
-		}, listDoc.CheckTime(
+		}, listDoc.CheckNotFromFuture(
 			a.cfg.Now(),
 			tx.View.National.Policy.Skew,
 		)

@@ -61,11 +61,11 @@ func (a *Anchor) validate() error {
 		return err
 	}
 
-	if err := a.checkStatusSigner(); err != nil {
+	if err := a.checkStatusReporting(); err != nil {
 		return err
 	}
 
-	return a.checkCA()
+	return a.checkCARole()
 }
 
 func checkRoles(path string, roles []Role) error {
@@ -73,7 +73,7 @@ func checkRoles(path string, roles []Role) error {
 		return trust.BadField(path, "is empty")
 	}
 
-	// these roles cannot be combined with any other
+	// The roles copyMaker and ca cannot be combined with any other role.
 	if len(roles) == 1 && (roles[0] == RoleCopyMaker || roles[0] == RoleCA) {
 		return nil
 	}
@@ -155,7 +155,7 @@ func (a *Anchor) checkStatus() error {
 	return nil
 }
 
-func (a *Anchor) checkStatusSigner() error {
+func (a *Anchor) checkStatusReporting() error {
 	if a.StatusSigner != SignerSelf && a.StatusSigner != SignerOperator {
 		return trust.BadField(a.fieldPath()+".statusSigner", "unknown value %.20q, expected %s or %s",
 			a.StatusSigner, SignerSelf, SignerOperator)

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// checkCA rejects any grant to an anchor with RoleCA.
-func (a *Anchor) checkCA() error {
+// checkCARole rejects any grant to an anchor with RoleCA.
+func (a *Anchor) checkCARole() error {
 	grantCount := len(a.Subjects) + len(a.CredentialTypes) + len(a.Formats) + len(a.StatusKeys)
 	switch {
 	case !a.HasRole(RoleCA):
@@ -86,6 +86,6 @@ func (a *AcceptedAnchor) revocationRefusal(nationalList *national.Document, now 
 		Detail:      refusal.Detail,
 		Certificate: a.Certificate,
 		Entry:       &a.Anchor,
-		CAReplaced:  !hasOtherRevocation && len(a.findCompromised(nationalList, path)) == 0,
+		CAReplaced:  !hasOtherRevocation && len(a.findCompromisedCerts(nationalList, path)) == 0,
 	}
 }

@@ -67,9 +67,9 @@ func (l *List) validate() error {
 		return trust.BadField("anchors", "has %d entries, must have at most %d", len(l.Anchors), MaxAnchors)
 	}
 
-	keyPaths := make(map[trust.KeyID]string)
+	fieldPathsByKey := make(map[trust.KeyID]string)
 	crlAddresses := map[string]bool{}
-	if err := checkStatusKeys("operatorStatusKeys", l.OperatorStatusKeys, keyPaths); err != nil {
+	if err := checkStatusKeys("operatorStatusKeys", l.OperatorStatusKeys, fieldPathsByKey); err != nil {
 		return err
 	}
 
@@ -87,7 +87,7 @@ func (l *List) validate() error {
 			return err
 		}
 
-		if err := checkStatusKeys(anchor.fieldPath()+".statusKeys", anchor.StatusKeys, keyPaths); err != nil {
+		if err := checkStatusKeys(anchor.fieldPath()+".statusKeys", anchor.StatusKeys, fieldPathsByKey); err != nil {
 			return err
 		}
 
@@ -96,8 +96,8 @@ func (l *List) validate() error {
 		}
 	}
 
-	if k := l.EncryptionKey; k != nil && keyPaths[k.ID()] != "" {
-		return trust.InconsistentField("encryptionKey", "also appears in %s", keyPaths[k.ID()])
+	if k := l.EncryptionKey; k != nil && fieldPathsByKey[k.ID()] != "" {
+		return trust.InconsistentField("encryptionKey", "also appears in %s", fieldPathsByKey[k.ID()])
 	}
 
 	return l.checkHeartbeatIntervals()
@@ -152,7 +152,7 @@ func checkSupplyPoints(points []string) error {
 
 // checkStatusKeys checks spans and rejects duplicates: a key listed twice could sign for two
 // authorities.
-func checkStatusKeys(path string, keys []StatusKey, keyPaths map[trust.KeyID]string) error {
+func checkStatusKeys(path string, keys []StatusKey, fieldPathsByKey map[trust.KeyID]string) error {
 	if len(keys) > MaxStatusKeys {
 		return trust.BadField(path, "has %d keys, must have at most %d", len(keys), MaxStatusKeys)
 	}
@@ -167,12 +167,12 @@ func checkStatusKeys(path string, keys []StatusKey, keyPaths map[trust.KeyID]str
 			)
 		}
 
-		if otherPath, ok := keyPaths[k.Key.ID()]; ok {
+		if otherPath, ok := fieldPathsByKey[k.Key.ID()]; ok {
 			return trust.InconsistentField(fmt.Sprintf("%s[%d]", path, i), "key %s also appears in %s",
 				k.Key.ID().Short(), otherPath)
 		}
 
-		keyPaths[k.Key.ID()] = path
+		fieldPathsByKey[k.Key.ID()] = path
 	}
 
 	return nil

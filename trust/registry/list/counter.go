@@ -55,8 +55,8 @@ func (c CounterFields) Check() error {
 	}
 
 	return checkSet(path, lowerNames, MaxCounterFields, func(name string) bool {
-		_, unprintable := characters.FindUnprintable(name)
-		return name != "" && len(name) <= maxFieldNameBytes && !characters.HasSurroundingSpace(name) && !unprintable
+		_, hasUnprintable := characters.FindUnprintable(name)
+		return name != "" && len(name) <= maxFieldNameBytes && !characters.HasSurroundingSpace(name) && !hasUnprintable
 	})
 }
 

@@ -55,11 +55,11 @@ func (a *Anchor) crlPoints(c *certs.Certificate) []crladdress.Point {
 	}
 
 	for _, certAddress := range slices.Concat(c.CRLAddressGroups()...) {
-		base, err := crladdress.Parse(certAddress)
+		baseAddress, err := crladdress.Parse(certAddress)
 		for _, address := range a.CRLs {
-			entry, _ := crladdress.Parse(address)
-			if _, isBelow := base.DescendantAddress(entry.DN); err == nil && isBelow {
-				return []crladdress.Point{entry.Point()}
+			parsedAddress, _ := crladdress.Parse(address)
+			if _, isBelow := baseAddress.DescendantAddress(parsedAddress.DN); err == nil && isBelow {
+				return []crladdress.Point{parsedAddress.Point()}
 			}
 		}
 	}

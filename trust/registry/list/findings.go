@@ -42,11 +42,11 @@ var (
 )
 
 // ComputeFindings evaluates a list and returns its findings. See Evaluate for the cost.
-func ComputeFindings(d *Document, entry *national.Province, roots []*certs.Certificate) Findings {
-	return Evaluate(d, entry, roots).buildFindings(entry)
+func ComputeFindings(d *Document, nationalEntry *national.Province, roots []*certs.Certificate) Findings {
+	return Evaluate(d, nationalEntry, roots).buildFindings(nationalEntry)
 }
 
-func (e *Evaluated) buildFindings(entry *national.Province) Findings {
+func (e *Evaluated) buildFindings(nationalEntry *national.Province) Findings {
 	header := e.List
 	header.Anchors = nil
 	headerJSON, err := strictjson.Marshal(&header)
@@ -59,21 +59,21 @@ func (e *Evaluated) buildFindings(entry *national.Province) Findings {
 		panic(fmt.Sprintf("list: indexing a list: %v", err)) // Read has parsed it
 	}
 
-	o, certificates := e.buildOutcomes()
+	anchorOutcomes, certificates := e.buildOutcomes()
 	return Findings{
 		Version:         FindingsVersion,
-		InputDigest:     InputDigest(entry, e.roots),
-		ListKeysRevoked: e.CheckKeys(entry) != nil,
+		InputDigest:     InputDigest(nationalEntry, e.roots),
+		ListKeysRevoked: e.CheckSignersListed(nationalEntry) != nil,
 		AcceptedCount:   uint64(len(e.Anchors)),
 		RefusedCount:    uint64(len(e.RefusedAnchors)),
-		// Without spare capacity.
-		Outcomes: bytes.Clone(appendIndex(o.encode(), &e.List, certificates, spans, headerJSON)),
+		// Cloning drops the spare capacity.
+		Outcomes: bytes.Clone(appendIndex(anchorOutcomes.encode(), &e.List, certificates, spans, headerJSON)),
 	}
 }
 
 // rawIndex returns the tail of Outcomes that holds the index.
 func (f *Findings) rawIndex() []byte {
-	// nil after an error, which is reported on first use
+	// After an error the index is nil. The error is reported when the findings are first used.
 	index, _ := decoder.UnmarshalFirst(f.Outcomes, new(cbor.RawMessage))
 	return index
 }
@@ -96,7 +96,7 @@ func (f Findings) WithIndexOf(prev *Findings) Findings {
 
 // InputDigest returns a digest of the parts of a national list on which a province's findings
 // depend. The findings stay valid as long as the digest is unchanged.
-func InputDigest(entry *national.Province, roots []*certs.Certificate) trust.Digest {
+func InputDigest(nationalEntry *national.Province, roots []*certs.Certificate) trust.Digest {
 	inputs := struct {
 		Code        trust.Province
 		Keys        []trust.KeyID
@@ -105,8 +105,8 @@ func InputDigest(entry *national.Province, roots []*certs.Certificate) trust.Dig
 		Types       []string
 		Authorities []string
 		Roots       []trust.Digest
-	}{entry.Code, nil, entry.ListThreshold, entry.Algorithms, entry.Types, entry.Authorities, nil}
-	for _, k := range entry.ListKeys {
+	}{nationalEntry.Code, nil, nationalEntry.ListThreshold, nationalEntry.Algorithms, nationalEntry.Types, nationalEntry.Authorities, nil}
+	for _, k := range nationalEntry.ListKeys {
 		inputs.Keys = append(inputs.Keys, k.Key.ID())
 	}
 

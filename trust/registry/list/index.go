@@ -24,7 +24,7 @@ type index struct {
 // An indexRow holds what the index records about one anchor.
 type indexRow struct {
 	strictjson.Span            // of its JSON in the payload
-	flags           Flags      // as in a chained list
+	flags           Flags      // as if the anchor had been accepted
 	listedAt        trust.Time // the start of its first status
 	notAfter        trust.Time // of its certificate
 }
@@ -67,12 +67,12 @@ func appendIndex(
 	seenCodeTypes := map[string]bool{}
 	for i, c := range certificates {
 		a := &l.Anchors[i]
-		r := indexRow{Span: spans[i], flags: a.indexFlags(c, l), listedAt: a.GrantedSince()}
+		row := indexRow{Span: spans[i], flags: a.indexFlags(c, l), listedAt: a.GrantedSince()}
 		if c != nil {
-			r.notAfter = c.NotAfter
+			row.notAfter = c.NotAfter
 		}
 
-		b = r.appendTo(b)
+		b = row.appendTo(b)
 		for _, t := range a.indexTerms(c, seenCodeTypes) {
 			terms = append(terms, t|Term(i))
 		}

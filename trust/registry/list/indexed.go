@@ -23,7 +23,7 @@ type Indexed struct {
 	source        Source
 	roots         []*certs.Certificate
 	corruptionErr atomic.Pointer[error]
-	keyWatcher    atomic.Pointer[chan<- struct{}]
+	keysLoadedCh  atomic.Pointer[chan<- struct{}]
 
 	// Each part is loaded on first use.
 	tableOnce, casOnce, headerOnce sync.Once
@@ -32,17 +32,17 @@ type Indexed struct {
 	header                         atomic.Pointer[List]
 	payloadReader                  func() (io.ReaderAt, error)
 
-	mu         sync.Mutex // held while the whole list is loaded
-	fullList   weak.Pointer[Evaluated]
-	pinnedList *Evaluated // set by Evaluated.ToIndexed
+	mu           sync.Mutex // held while the whole list is loaded
+	fullList     weak.Pointer[Evaluated]
+	residentList *Evaluated // set by Evaluated.ToIndexed
 
 	reportCache
 }
 
 // A Source says where an Indexed finds its list.
 type Source struct {
-	// Read returns the envelope. It is called when the first anchor is needed, and by Raw and
-	// Evaluated.
+	// Read returns the envelope. It is called when the first anchor is needed, and by ReadRaw and
+	// LoadAll.
 	Read func() ([]byte, error)
 	// StorePayload stores the payload, from which anchors are parsed. If it is nil, the payload
 	// stays in memory as it is.
@@ -67,24 +67,24 @@ func NewIndexed(source Source, summary *Summary, findings *Findings, roots []*ce
 
 // ToIndexed returns e as an Indexed whose anchors all stay in memory.
 func (e *Evaluated) ToIndexed() *Indexed {
-	o, certificates := e.buildOutcomes()
+	anchorOutcomes, certificates := e.buildOutcomes()
 	findings := Findings{
 		Version:       FindingsVersion,
 		AcceptedCount: uint64(len(e.Anchors)),
 		RefusedCount:  uint64(len(e.RefusedAnchors)),
 	}
-	findings.Outcomes = appendIndex(o.encode(), &e.List, certificates, make([]strictjson.Span, len(certificates)), nil)
+	findings.Outcomes = appendIndex(anchorOutcomes.encode(), &e.List, certificates, make([]strictjson.Span, len(certificates)), nil)
 	indexedList := NewIndexed(
 		Source{Read: func() ([]byte, error) { return e.Raw, nil }},
 		e.Summary(),
 		&findings,
 		e.roots,
 	)
-	indexedList.pinnedList = e
+	indexedList.residentList = e
 	indexedList.headerOnce.Do(func() { indexedList.header.Store(&e.List) })
 	if t := indexedList.loadTable(); t != nil {
-		for pos, item := range e.parsedAnchors() {
-			t.slots[pos].Store(item)
+		for pos, anchor := range e.parsedAnchors() {
+			t.slots[pos].Store(anchor)
 		}
 
 		indexedList.casOnce.Do(func() {
@@ -140,7 +140,7 @@ func (h *Indexed) MayHaveCA(name certs.Name) bool {
 		return false
 	}
 
-	_, found := slices.BinarySearch(t.CANames, ByName(name))
+	_, found := slices.BinarySearch(t.CANames, BySubjectName(name))
 	return found
 }
 
@@ -148,8 +148,8 @@ func (h *Indexed) MayHaveCA(name certs.Name) bool {
 // cached only while a caller refers to it, so nothing that runs for each request or in a loop may
 // call this. If loading fails, the result has no anchors (see CorruptionErr).
 func (h *Indexed) LoadAll() *Evaluated {
-	if h.pinnedList != nil {
-		return h.pinnedList
+	if h.residentList != nil {
+		return h.residentList
 	}
 
 	h.mu.Lock()
@@ -157,7 +157,7 @@ func (h *Indexed) LoadAll() *Evaluated {
 
 	fullList := h.fullList.Value()
 	if fullList == nil {
-		fullList = h.restoreAll()
+		fullList = h.rebuildEvaluated()
 		h.fullList = weak.Make(fullList)
 	}
 
@@ -170,16 +170,16 @@ func (h *Indexed) LoadAll() *Evaluated {
 	return fullList
 }
 
-func (h *Indexed) restoreAll() *Evaluated {
-	t := h.loadTable()
-	if t == nil {
+func (h *Indexed) rebuildEvaluated() *Evaluated {
+	table := h.loadTable()
+	if table == nil {
 		return nil
 	}
 
 	doc, err := Read(h.ReadRaw())
-	if err == nil && (doc.Digest != h.Digest || len(doc.List.Anchors) != len(t.ByAnchor)) {
+	if err == nil && (doc.Digest != h.Digest || len(doc.List.Anchors) != len(table.ByAnchor)) {
 		err = fmt.Errorf("the list has digest %s and %d anchors, expected %s and %d",
-			doc.Digest.Short(), len(doc.List.Anchors), h.Digest.Short(), len(t.ByAnchor))
+			doc.Digest.Short(), len(doc.List.Anchors), h.Digest.Short(), len(table.ByAnchor))
 	}
 
 	h.recordLoadErr(err)
@@ -187,16 +187,16 @@ func (h *Indexed) restoreAll() *Evaluated {
 		return nil
 	}
 
-	e := &Evaluated{Document: doc, roots: h.roots}
+	evaluatedList := &Evaluated{Document: doc, roots: h.roots}
 	for pos := range doc.List.Anchors {
-		if item := h.restoreAnchor(uint32(pos), &doc.List.Anchors[pos]); item.acceptedAnchor != nil {
-			e.Anchors = append(e.Anchors, item.acceptedAnchor)
-		} else if item.refusedAnchor != nil {
-			e.RefusedAnchors = append(e.RefusedAnchors, *item.refusedAnchor)
+		if anchor := h.rebuildAnchor(uint32(pos), &doc.List.Anchors[pos]); anchor.acceptedAnchor != nil {
+			evaluatedList.Anchors = append(evaluatedList.Anchors, anchor.acceptedAnchor)
+		} else if anchor.refusedAnchor != nil {
+			evaluatedList.RefusedAnchors = append(evaluatedList.RefusedAnchors, *anchor.refusedAnchor)
 		}
 	}
 
-	return e
+	return evaluatedList
 }
 
 // ReadRaw reads the envelope as transmitted, and does not keep it. It returns nil if that fails.
@@ -249,12 +249,12 @@ func (h *Indexed) LoadedKeys() (keys []*sm2sig.PublicKey) {
 	}
 
 	for pos := range h.decodedTable.slots {
-		if item := h.decodedTable.slots[pos].Load(); item != nil {
-			if item.acceptedAnchor != nil {
-				keys = append(keys, item.acceptedAnchor.Certificate.SM2Key())
+		if anchor := h.decodedTable.slots[pos].Load(); anchor != nil {
+			if anchor.acceptedAnchor != nil {
+				keys = append(keys, anchor.acceptedAnchor.Certificate.SM2Key())
 			}
 
-			for _, k := range item.entry.StatusKeys {
+			for _, k := range anchor.entry.StatusKeys {
 				keys = append(keys, k.Key)
 			}
 		}
@@ -265,10 +265,10 @@ func (h *Indexed) LoadedKeys() (keys []*sm2sig.PublicKey) {
 
 // WatchKeys arranges for a non-blocking send on ch whenever LoadedKeys may have grown. It replaces
 // any channel registered earlier.
-func (h *Indexed) WatchKeys(ch chan<- struct{}) { h.keyWatcher.Store(&ch) }
+func (h *Indexed) WatchKeys(ch chan<- struct{}) { h.keysLoadedCh.Store(&ch) }
 
 func (h *Indexed) notifyKeyWatcher() {
-	if ch := h.keyWatcher.Load(); ch != nil {
+	if ch := h.keysLoadedCh.Load(); ch != nil {
 		select {
 		case *ch <- struct{}{}:
 		default: // already notified

@@ -19,19 +19,19 @@ type Issuer struct {
 // of 43 bits, are treated as one. Anchors whose verification ComputeFindingsLazily has deferred are
 // omitted. h may be nil.
 func (h *Indexed) Issuers() []Issuer {
-	t := h.loadTable()
-	if t == nil {
+	table := h.loadTable()
+	if table == nil {
 		return nil
 	}
 
 	const kindShift = 64 - kindBits
-	issuers := make([]Issuer, 0, len(t.ByAnchor))
-	kind := ByAuthority("") >> kindShift
-	for i := 0; i < len(t.terms)/termSize && t.termAt(i)>>kindShift <= kind; i++ {
-		term := t.termAt(i) &^ positionMask
-		pos := uint32(t.termAt(i) & positionMask)
-		flags := t.flags[pos]
-		if term>>kindShift != kind || t.ByAnchor[pos] < 0 || flags&flagRoleIssuer == 0 ||
+	issuers := make([]Issuer, 0, len(table.ByAnchor))
+	authorityKind := ByAuthority("") >> kindShift
+	for i := 0; i < len(table.terms)/termSize && table.termAt(i)>>kindShift <= authorityKind; i++ {
+		term := table.termAt(i) &^ positionMask
+		pos := uint32(table.termAt(i) & positionMask)
+		flags := table.flags[pos]
+		if term>>kindShift != authorityKind || table.ByAnchor[pos] < 0 || flags&flagRoleIssuer == 0 ||
 			flags&FlagExpiryMonitored == 0 {
 			continue
 		}
@@ -42,8 +42,8 @@ func (h *Indexed) Issuers() []Issuer {
 
 		issuer := &issuers[len(issuers)-1]
 		if expiresAt := min(
-			t.rowAt(pos).notAfter,
-			t.Chains[t.ByAnchor[pos]].ExpiresAt,
+			table.rowAt(pos).notAfter,
+			table.Chains[table.ByAnchor[pos]].ExpiresAt,
 		); issuer.AnchorCount == 0 ||
 			expiresAt > issuer.ExpiresAt {
 			issuer.ExpiresAt = expiresAt
@@ -65,7 +65,7 @@ func (h *Indexed) LastExpiringAnchor(issuer Issuer) *Anchor {
 		return nil
 	}
 
-	a, err := h.readEntry(t, issuer.lastExpiringPos)
+	a, err := h.readAnchorEntry(t, issuer.lastExpiringPos)
 	h.recordLoadErr(err)
 	return a
 }

@@ -13,16 +13,16 @@ import (
 // ComputeFindingsLazily is like ComputeFindings, but for a verifier without a cluster. It verifies
 // only the CAs and one end entity under each of their keys. An Indexed verifies the other anchors
 // on first use, with the same results as Evaluate. AcceptedCount includes those unverified anchors.
-func ComputeFindingsLazily(d *Document, entry *national.Province, roots []*certs.Certificate) Findings {
-	return evaluate(d, entry, roots, budget.New(maxEvaluationWork, nil), true).buildFindings(entry)
+func ComputeFindingsLazily(d *Document, nationalEntry *national.Province, roots []*certs.Certificate) Findings {
+	return evaluate(d, nationalEntry, roots, budget.New(maxEvaluationWork, nil), true).buildFindings(nationalEntry)
 }
 
 // NewLazyIndexed returns d as an Indexed whose anchors are verified on first use (see
 // ComputeFindingsLazily). It keeps d.Raw and nothing else of d.
-func NewLazyIndexed(d *Document, entry *national.Province, roots []*certs.Certificate) *Indexed {
-	f := ComputeFindingsLazily(d, entry, roots)
+func NewLazyIndexed(d *Document, nationalEntry *national.Province, roots []*certs.Certificate) *Indexed {
+	findings := ComputeFindingsLazily(d, nationalEntry, roots)
 	raw := d.Raw
-	return NewIndexed(Source{Read: func() ([]byte, error) { return raw, nil }}, d.Summary(), &f, roots)
+	return NewIndexed(Source{Read: func() ([]byte, error) { return raw, nil }}, d.Summary(), &findings, roots)
 }
 
 // A deferralTracker decides which signature checks can be deferred. The check of an end entity can
@@ -36,7 +36,7 @@ type deferralTracker struct {
 
 // newDeferralTracker returns a tracker for one list. The tracker defers nothing if the work budget
 // might not suffice for all signatures, because each check would then affect the later anchors.
-func newDeferralTracker(certificates, roots, intermediates []*certs.Certificate, work *budget.Budget) deferralTracker {
+func newDeferralTracker(certificates, roots, intermediates []*certs.Certificate, workBudget *budget.Budget) deferralTracker {
 	tracker := deferralTracker{map[certs.Name]map[trust.KeyID]bool{}, roots}
 	cas := slices.Concat(roots, intermediates)
 	for _, ca := range cas {
@@ -54,7 +54,7 @@ func newDeferralTracker(certificates, roots, intermediates []*certs.Certificate,
 		}
 	}
 
-	if worstCaseWork >= work.Remaining() {
+	if worstCaseWork >= workBudget.Remaining() {
 		return deferralTracker{}
 	}
 
@@ -89,8 +89,8 @@ func (t deferralTracker) canDefer(c *certs.Certificate) bool {
 // verifyDeferred verifies the signature that ComputeFindingsLazily deferred. It returns the CAs
 // above c.
 func (t *findingsTable) verifyDeferred(c *certs.Certificate, cas *caSet) ([]*certs.Certificate, error) {
-	for _, n := range t.IssuingChains {
-		if chain := cas.chains[n]; chain[0].Subject() == c.Issuer() && c.VerifiesUnder(chain[0]) {
+	for _, chainIndex := range t.IssuingChains {
+		if chain := cas.chains[chainIndex]; chain[0].Subject() == c.Issuer() && c.VerifiesUnder(chain[0]) {
 			return chain, nil
 		}
 	}

@@ -91,7 +91,7 @@ func (c comparison) finds(what string, s list.Selection, wanted func(*list.Accep
 // exactly checks that a selection has no others.
 func (c comparison) exactly(what string, s list.Selection, wanted func(*list.AcceptedAnchor) bool) {
 	c.same(what, idsWhere(slices.Collect(s.Anchors()), nil), idsWhere(c.e.Anchors, wanted))
-	c.same("the number of "+what, s.Count(math.MaxInt), len(idsWhere(c.e.Anchors, wanted)))
+	c.same("the number of "+what, s.CountAccepted(math.MaxInt), len(idsWhere(c.e.Anchors, wanted)))
 }
 
 func digests(all []*certs.Certificate) (short []string) {
@@ -257,7 +257,7 @@ func (c comparison) candidates(carried *certs.Certificate, cred *credential.Cred
 
 	search := registry.AnchorSearch{Credential: cred, IssuerNames: []certs.Name{carried.Issuer()}}
 	c.same("Candidates", idsWhere(slices.Collect(c.p.CandidateAnchors(search)), nil), want)
-	if len(cred.KID) == list.HintSize+1 { // it fits no key, but the index knows only its start
+	if len(cred.KID) == list.KeyHintSize+1 { // it fits no key, but the index knows only its start
 		c.same("CountCandidates is not too low", c.p.CountCandidateAnchors(search, 128) >= len(want), true)
 		return
 	}

@@ -62,28 +62,28 @@ func (f *Findings) decodeTable() (*findingsTable, error) {
 		return nil, errors.New(err.Error()) // stored data, so not a refusal of anybody's input
 	}
 
-	t := new(findingsTable)
-	rawIndex, err := decoder.UnmarshalFirst(f.Outcomes, &t.outcomes)
+	table := new(findingsTable)
+	rawIndex, err := decoder.UnmarshalFirst(f.Outcomes, &table.outcomes)
 	if err == nil {
-		t.index, err = readIndex(rawIndex, len(t.ByAnchor))
+		table.index, err = readIndex(rawIndex, len(table.ByAnchor))
 	}
 
 	if err == nil {
-		err = t.validate()
+		err = table.validate()
 	}
 
 	if err != nil {
 		return nil, fmt.Errorf("reading the findings: %w", err)
 	}
 
-	t.flags = make([]Flags, len(t.ByAnchor))
-	t.slots = make([]atomic.Pointer[parsedAnchor], len(t.ByAnchor))
-	for pos := range t.flags {
-		t.flags[pos] = t.rowAt(uint32(pos)).flags
-		t.flagUnion |= t.flags[pos]
+	table.flags = make([]Flags, len(table.ByAnchor))
+	table.slots = make([]atomic.Pointer[parsedAnchor], len(table.ByAnchor))
+	for pos := range table.flags {
+		table.flags[pos] = table.rowAt(uint32(pos)).flags
+		table.flagUnion |= table.flags[pos]
 	}
 
-	return t, nil
+	return table, nil
 }
 
 // loadPayload reads the envelope, checks that it holds the list that the findings describe, and
@@ -110,17 +110,17 @@ func (h *Indexed) loadPayload() (io.ReaderAt, error) {
 	return bytes.NewReader(envelope.Payload), nil
 }
 
-// readEntry parses the JSON of one anchor.
-func (h *Indexed) readEntry(t *findingsTable, pos uint32) (*Anchor, error) {
+// readAnchorEntry parses the JSON of one anchor.
+func (h *Indexed) readAnchorEntry(t *findingsTable, pos uint32) (*Anchor, error) {
 	payload, err := h.payloadReader()
 	if err != nil {
 		return nil, err
 	}
 
-	r := t.rowAt(pos)
-	anchorJSON := make([]byte, r.End-r.Start)
+	row := t.rowAt(pos)
+	anchorJSON := make([]byte, row.End-row.Start)
 	a := new(Anchor)
-	if n, err := payload.ReadAt(anchorJSON, int64(r.Start)); n < len(anchorJSON) {
+	if n, err := payload.ReadAt(anchorJSON, int64(row.Start)); n < len(anchorJSON) {
 		return nil, fmt.Errorf("reading anchor %d: %w", pos, err)
 	}
 
@@ -136,7 +136,7 @@ func (h *Indexed) loadCAs() *caSet {
 	if t := h.loadTable(); t != nil {
 		h.casOnce.Do(func() {
 			cas, err := t.resolveCAs(h.roots, func(pos uint32) (*certs.Certificate, error) {
-				a, err := h.readEntry(t, pos)
+				a, err := h.readAnchorEntry(t, pos)
 				if err != nil {
 					return nil, err
 				}
@@ -201,38 +201,38 @@ func (o *outcomes) resolveCAs(
 // have returned a table.
 func (h *Indexed) anchorAt(pos uint32) *parsedAnchor {
 	slot := &h.decodedTable.slots[pos]
-	if item := slot.Load(); item != nil {
-		if !item.wasUsed.Load() {
-			item.wasUsed.Store(true)
+	if anchor := slot.Load(); anchor != nil {
+		if !anchor.wasUsed.Load() {
+			anchor.wasUsed.Store(true)
 		}
 
-		return item
+		return anchor
 	}
 
-	item := h.parseAnchor(pos)
-	if item.entry != nil && slot.CompareAndSwap(nil, item) {
-		r := h.decodedTable.rowAt(pos)
-		h.source.Cache.add(cacheEntry{weak.Make(h), pos, estimateParsedSize(r.End - r.Start)})
+	anchor := h.parseAnchor(pos)
+	if anchor.entry != nil && slot.CompareAndSwap(nil, anchor) {
+		row := h.decodedTable.rowAt(pos)
+		h.source.Cache.add(cacheEntry{weak.Make(h), pos, estimateParsedSize(row.End - row.Start)})
 		h.notifyKeyWatcher()
 	}
 
-	return item
+	return anchor
 }
 
 // parseAnchor loads an anchor without the cache.
 func (h *Indexed) parseAnchor(pos uint32) *parsedAnchor {
-	a, err := h.readEntry(h.decodedTable, pos)
+	a, err := h.readAnchorEntry(h.decodedTable, pos)
 	h.recordLoadErr(err)
 	if err != nil {
 		return new(parsedAnchor)
 	}
 
-	return h.restoreAnchor(pos, a)
+	return h.rebuildAnchor(pos, a)
 }
 
-// restoreAnchor rebuilds the result of Evaluate for one anchor.
-func (h *Indexed) restoreAnchor(pos uint32, entry *Anchor) *parsedAnchor {
-	t := h.decodedTable
+// rebuildAnchor rebuilds the result of Evaluate for one anchor.
+func (h *Indexed) rebuildAnchor(pos uint32, entry *Anchor) *parsedAnchor {
+	table := h.decodedTable
 	cas := h.loadCAs()
 	cert, parseErr := certs.Parse(entry.Certificate)
 	refuse := func(code trust.RefusalCode, detail string) *parsedAnchor {
@@ -243,18 +243,18 @@ func (h *Indexed) restoreAnchor(pos uint32, entry *Anchor) *parsedAnchor {
 	}
 
 	var chain []*certs.Certificate
-	switch outcome := t.ByAnchor[pos]; {
+	switch outcome := table.ByAnchor[pos]; {
 	case cas.pool == nil: // the list is corrupt
 		return new(parsedAnchor)
 	case outcome == outcomeRefused:
-		refusal := t.refusalAt(pos)
+		refusal := table.refusalAt(pos)
 		return refuse(refusal.Code, refusal.Detail)
 	case parseErr != nil:
 		h.recordLoadErr(parseErr)
 		return new(parsedAnchor)
 	case outcome == outcomeUnverified:
 		var err error
-		if chain, err = t.verifyDeferred(cert, cas); err != nil {
+		if chain, err = table.verifyDeferred(cert, cas); err != nil {
 			return refuse(trust.NotChained, err.Error())
 		}
 	default:

@@ -21,7 +21,7 @@ type outcomes struct {
 	Chains        []caChain        // distinct, in order of appearance
 	IssuingChains []int32          // indexes of the Chains above end entities
 	RefusedCAs    []uint32         // the distinct CA certificates of refused anchors
-	CANames       []Term           // ByName of the certificates in Chains and RefusedCAs, ascending
+	CANames       []Term           // BySubjectName of the certificates in Chains and RefusedCAs, ascending
 }
 
 // The outcomes of anchors without a chain.
@@ -62,33 +62,33 @@ func (a *AcceptedAnchor) pathCAs() []*certs.Certificate {
 
 // parsedAnchors returns the anchors in list order.
 func (e *Evaluated) parsedAnchors() []*parsedAnchor {
-	items := make([]*parsedAnchor, len(e.List.Anchors))
+	anchors := make([]*parsedAnchor, len(e.List.Anchors))
 	acceptedAnchors := e.Anchors
 	refusedAnchors := e.RefusedAnchors
-	for pos := range items {
-		items[pos] = &parsedAnchor{entry: &e.List.Anchors[pos]}
-		if len(refusedAnchors) > 0 && refusedAnchors[0].Entry == items[pos].entry {
-			items[pos].refusedAnchor = &refusedAnchors[0]
+	for pos := range anchors {
+		anchors[pos] = &parsedAnchor{entry: &e.List.Anchors[pos]}
+		if len(refusedAnchors) > 0 && refusedAnchors[0].Entry == anchors[pos].entry {
+			anchors[pos].refusedAnchor = &refusedAnchors[0]
 			refusedAnchors = refusedAnchors[1:]
 		} else if len(acceptedAnchors) > 0 {
-			items[pos].acceptedAnchor = acceptedAnchors[0]
+			anchors[pos].acceptedAnchor = acceptedAnchors[0]
 			acceptedAnchors = acceptedAnchors[1:]
 		}
 	}
 
-	return items
+	return anchors
 }
 
 // buildOutcomes returns the outcomes of e and the certificate of each anchor, which is nil if it
 // cannot be parsed.
 func (e *Evaluated) buildOutcomes() (*outcomes, []*certs.Certificate) {
-	items := e.parsedAnchors()
-	certificates := make([]*certs.Certificate, len(items))
-	for pos, item := range items {
-		if item.acceptedAnchor != nil {
-			certificates[pos] = item.acceptedAnchor.Certificate
-		} else if item.refusedAnchor != nil {
-			certificates[pos] = item.refusedAnchor.Certificate
+	anchors := e.parsedAnchors()
+	certificates := make([]*certs.Certificate, len(anchors))
+	for pos, anchor := range anchors {
+		if anchor.acceptedAnchor != nil {
+			certificates[pos] = anchor.acceptedAnchor.Certificate
+		} else if anchor.refusedAnchor != nil {
+			certificates[pos] = anchor.refusedAnchor.Certificate
 		}
 	}
 
@@ -103,11 +103,11 @@ func (e *Evaluated) buildOutcomes() (*outcomes, []*certs.Certificate) {
 		}
 	}
 
-	for _, item := range items {
-		if item.acceptedAnchor != nil {
-			recorder.recordAccepted(item.acceptedAnchor)
+	for _, anchor := range anchors {
+		if anchor.acceptedAnchor != nil {
+			recorder.recordAccepted(anchor.acceptedAnchor)
 		} else {
-			recorder.recordRefused(cmp.Or(item.refusedAnchor, new(RefusedAnchor)))
+			recorder.recordRefused(cmp.Or(anchor.refusedAnchor, new(RefusedAnchor)))
 		}
 	}
 
@@ -143,20 +143,20 @@ func (r *outcomeRecorder) recordAccepted(anchor *AcceptedAnchor) {
 	}
 
 	chain := caChain{ExpiresAt: math.MaxInt64}
-	key := []byte(nil)
+	chainKey := []byte(nil)
 	for _, ca := range anchor.pathCAs() {
 		chain.Certificates = append(chain.Certificates, r.certNumbers[ca.Digest()])
 		chain.ExpiresAt = min(chain.ExpiresAt, ca.NotAfter)
-		key = byteOrder.AppendUint32(key, r.certNumbers[ca.Digest()])
+		chainKey = byteOrder.AppendUint32(chainKey, r.certNumbers[ca.Digest()])
 	}
 
-	chainIndex, ok := r.chainIndexes[string(key)]
+	chainIndex, ok := r.chainIndexes[string(chainKey)]
 	if !ok {
 		chainIndex = int32(len(r.Chains))
-		r.chainIndexes[string(key)] = chainIndex
+		r.chainIndexes[string(chainKey)] = chainIndex
 		r.Chains = append(r.Chains, chain)
 		for _, ca := range anchor.pathCAs() {
-			r.CANames = append(r.CANames, ByName(ca.Subject()))
+			r.CANames = append(r.CANames, BySubjectName(ca.Subject()))
 		}
 	}
 
@@ -178,7 +178,7 @@ func (r *outcomeRecorder) recordRefused(a *RefusedAnchor) {
 	r.ByAnchor = append(r.ByAnchor, outcomeRefused)
 	if c := a.Certificate; c != nil && c.IsCA {
 		r.RefusedCAs = append(r.RefusedCAs, r.certNumbers[c.Digest()])
-		r.CANames = append(r.CANames, ByName(c.Subject()))
+		r.CANames = append(r.CANames, BySubjectName(c.Subject()))
 	}
 }
 

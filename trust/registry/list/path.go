@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func (e *Evaluated) buildPool() {
+func (e *Evaluated) buildPathPool() {
 	chains := make([][]*certs.Certificate, len(e.Anchors))
 	for i, a := range e.Anchors {
 		chains[i] = a.pathCAs()
@@ -116,12 +116,12 @@ func (a *AcceptedAnchor) PathAt(
 	asIssuer bool,
 ) []*certs.Certificate {
 	return a.BestPath(asIssuer, func(ca *certs.Certificate) Rank {
-		switch r, isRevoked := nationalList.Revocation(ca); {
+		switch revocation, isRevoked := nationalList.Revocation(ca); {
 		case signedAt > ca.NotAfter:
 			return RankExpired
-		case isRevoked && signedAt < r.Since && !r.Reason.MayBeCompromise():
+		case isRevoked && signedAt < revocation.Since && !revocation.Reason.MayBeCompromise():
 			return RankRevokedLater
-		case isRevoked && r.MayBeReplacement():
+		case isRevoked && revocation.MayBeReplacement():
 			return RankUndecided
 		case isRevoked:
 			return RankRevoked
@@ -141,16 +141,16 @@ func (a *AcceptedAnchor) CheckNotRevoked(
 	path []*certs.Certificate,
 	signedAt trust.Time,
 ) error {
-	return nationalList.CheckNotRevoked(append(a.findCompromised(nationalList, path), path...), signedAt)
+	return nationalList.CheckNotRevoked(append(a.findCompromisedCerts(nationalList, path), path...), signedAt)
 }
 
-// findCompromised returns the certificates of path, and their Renewals, whose key n reports as
-// compromised.
-func (a *AcceptedAnchor) findCompromised(n *national.Document, path []*certs.Certificate) []*certs.Certificate {
+// findCompromisedCerts returns the certificates of path, and their Renewals, whose key nationalList
+// reports as compromised.
+func (a *AcceptedAnchor) findCompromisedCerts(nationalList *national.Document, path []*certs.Certificate) []*certs.Certificate {
 	var compromisedCerts []*certs.Certificate
 	for _, pathCert := range path {
 		for _, c := range a.Renewals(pathCert) {
-			if r, revoked := n.Revocation(c); revoked && r.ReportsCompromise() {
+			if r, revoked := nationalList.Revocation(c); revoked && r.ReportsCompromise() {
 				compromisedCerts = append(compromisedCerts, c)
 			}
 		}

@@ -15,14 +15,14 @@ import (
 // A reportCache caches the reports about a list that operators request repeatedly. It holds no
 // certificates.
 type reportCache struct {
-	refusalsOnce sync.Once
-	refusals     []RefusedAnchor
-	corrections  atomic.Pointer[correctionCache]
+	refusalsOnce     sync.Once
+	refusals         []RefusedAnchor
+	anchorsToCorrect atomic.Pointer[anchorsToCorrectCache]
 }
 
-// A correctionCache is the result of AnchorsToCorrect under one national list in one hour. Time
-// matters only when a CA's renewal becomes valid or expires.
-type correctionCache struct {
+// An anchorsToCorrectCache is the result of AnchorsToCorrect under one national list in one hour.
+// Time matters only when a CA's renewal becomes valid or expires.
+type anchorsToCorrectCache struct {
 	nationalDigest trust.Digest
 	hour           trust.Time
 	anchors        []RefusedAnchor
@@ -41,12 +41,12 @@ func (h *Indexed) walkAnchors(mayMatch func(outcome int32) bool, visit func(*par
 			continue
 		}
 
-		item := t.slots[pos].Load()
-		if item == nil {
-			item = h.parseAnchor(uint32(pos))
+		anchor := t.slots[pos].Load()
+		if anchor == nil {
+			anchor = h.parseAnchor(uint32(pos))
 		}
 
-		visit(item)
+		visit(anchor)
 	}
 }
 
@@ -54,9 +54,9 @@ func (h *Indexed) walkAnchors(mayMatch func(outcome int32) bool, visit func(*par
 // cached and must not be modified.
 func (h *Indexed) Refusals() []RefusedAnchor {
 	h.refusalsOnce.Do(func() {
-		h.walkAnchors(func(n int32) bool { return n < 0 }, func(x *parsedAnchor) {
-			if x.refusedAnchor != nil {
-				h.refusals = append(h.refusals, x.refusedAnchor.summary())
+		h.walkAnchors(func(outcome int32) bool { return outcome < 0 }, func(anchor *parsedAnchor) {
+			if anchor.refusedAnchor != nil {
+				h.refusals = append(h.refusals, anchor.refusedAnchor.summary())
 			}
 		})
 	})
@@ -74,7 +74,7 @@ func (h *Indexed) AnchorsToCorrect(nationalList *national.Document, now trust.Ti
 	}
 
 	hour := now / 3600
-	if cache := h.corrections.Load(); cache != nil && cache.nationalDigest == nationalList.Digest &&
+	if cache := h.anchorsToCorrect.Load(); cache != nil && cache.nationalDigest == nationalList.Digest &&
 		cache.hour == hour {
 		return cache.anchors
 	}
@@ -82,13 +82,13 @@ func (h *Indexed) AnchorsToCorrect(nationalList *national.Document, now trust.Ti
 	var anchors, revokedAnchors []RefusedAnchor
 	h.walkAnchors(
 		func(outcome int32) bool { return outcome < 0 || len(nationalList.RevokedCertificates) > 0 },
-		func(item *parsedAnchor) {
+		func(anchor *parsedAnchor) {
 			switch {
-			case item.entry == nil || item.entry.Status == Withdrawn:
-			case item.refusedAnchor != nil:
-				anchors = append(anchors, item.refusedAnchor.summary())
-			case item.acceptedAnchor != nil:
-				if r := item.acceptedAnchor.revocationRefusal(nationalList, now); r != nil {
+			case anchor.entry == nil || anchor.entry.Status == Withdrawn:
+			case anchor.refusedAnchor != nil:
+				anchors = append(anchors, anchor.refusedAnchor.summary())
+			case anchor.acceptedAnchor != nil:
+				if r := anchor.acceptedAnchor.revocationRefusal(nationalList, now); r != nil {
 					revokedAnchors = append(revokedAnchors, r.summary())
 				}
 			}
@@ -96,7 +96,7 @@ func (h *Indexed) AnchorsToCorrect(nationalList *national.Document, now trust.Ti
 	)
 
 	anchors = append(anchors, revokedAnchors...)
-	h.corrections.Store(&correctionCache{nationalList.Digest, hour, anchors})
+	h.anchorsToCorrect.Store(&anchorsToCorrectCache{nationalList.Digest, hour, anchors})
 	return anchors
 }
 

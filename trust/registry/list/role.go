@@ -29,16 +29,16 @@ func (a *AcceptedAnchor) CheckRoles() error {
 
 func (a *AcceptedAnchor) checkRole(role Role) error {
 	cert := a.Certificate
-	use := certs.SignDocuments
+	signingUse := certs.SignDocuments
 	switch {
 	case role == RoleCA:
 		return nil
 	case role == RoleTimestamp && cert.IsCA:
 		return errors.New("it is a CA certificate")
 	case role == RoleTimestamp:
-		use = certs.SignTimestamps
+		signingUse = certs.SignTimestamps
 	case cert.IsCA && len(a.Subjects) > 0: // the CA does not sign credentials itself
-		return certs.CheckPath(a.Path, certs.PathOptions{Use: use})
+		return certs.CheckPath(a.Path, certs.PathOptions{Use: signingUse})
 	case !a.Covers(cert):
 		return errors.New("it is a CA certificate, and the anchor names no subject")
 	}
@@ -62,9 +62,9 @@ func (a *AcceptedAnchor) checkRole(role Role) error {
 		return cert.CheckCanSignIgnoringUsage() // a verdict only notes an unusual key usage or an expiry
 	}
 
-	err := cert.CheckCanSign(use)
+	err := cert.CheckCanSign(signingUse)
 	if err == nil {
-		err = certs.CheckPath(a.Path, certs.PathOptions{Use: use})
+		err = certs.CheckPath(a.Path, certs.PathOptions{Use: signingUse})
 	}
 
 	if role == RoleIssuer &&

@@ -34,9 +34,9 @@ func (h *Indexed) Select(terms ...Term) Selection {
 	return s
 }
 
-// TermFrequency returns how many anchors have a term, whether they count or not, in logarithmic
+// CountWithTerm returns how many anchors have a term, whether they count or not, in logarithmic
 // time. h may be nil.
-func (h *Indexed) TermFrequency(term Term) int {
+func (h *Indexed) CountWithTerm(term Term) int {
 	t := h.loadTable()
 	if t == nil {
 		return 0
@@ -121,10 +121,10 @@ func (s Selection) Union(other Selection) Selection {
 	return Selection{s.trustList, slices.Compact(positions)}
 }
 
-// Count returns the number of accepted anchors in s. It loads only the anchors whose signature
-// check ComputeFindingsLazily has deferred, and only until the count exceeds limit. It assumes that
-// the remaining unverified anchors are accepted.
-func (s Selection) Count(limit int) int {
+// CountAccepted returns the number of accepted anchors in s. It loads only the anchors whose
+// signature check ComputeFindingsLazily has deferred, and only until the count exceeds limit. It
+// assumes that the remaining unverified anchors are accepted.
+func (s Selection) CountAccepted(limit int) int {
 	t := s.trustList.loadTable()
 	acceptedCount := 0
 	unverifiedCount := 0
@@ -147,7 +147,7 @@ func (s Selection) Count(limit int) int {
 func (s Selection) Anchors() iter.Seq[*AcceptedAnchor] {
 	return iterateAnchors(
 		s,
-		func(n int32) bool { return n != outcomeRefused },
+		func(outcome int32) bool { return outcome != outcomeRefused },
 		func(x *parsedAnchor) *AcceptedAnchor { return x.acceptedAnchor },
 	)
 }
@@ -156,7 +156,7 @@ func (s Selection) Anchors() iter.Seq[*AcceptedAnchor] {
 func (s Selection) RefusedAnchors() iter.Seq[*RefusedAnchor] {
 	return iterateAnchors(
 		s,
-		func(n int32) bool { return n < 0 },
+		func(outcome int32) bool { return outcome < 0 },
 		func(x *parsedAnchor) *RefusedAnchor { return x.refusedAnchor },
 	)
 }

@@ -42,16 +42,16 @@ func (l *List) Signers() *Signers {
 			continue
 		}
 
-		n, ok := indexByAuthority[anchor.Authority]
+		index, ok := indexByAuthority[anchor.Authority]
 		if !ok {
-			n = len(signers.Authorities)
-			indexByAuthority[anchor.Authority] = n
+			index = len(signers.Authorities)
+			indexByAuthority[anchor.Authority] = index
 			signers.Authorities = append(signers.Authorities, AuthoritySigners{Code: anchor.Authority})
 		}
 
-		signers.Authorities[n].OperatorMaySign = signers.Authorities[n].OperatorMaySign ||
+		signers.Authorities[index].OperatorMaySign = signers.Authorities[index].OperatorMaySign ||
 			anchor.StatusSigner == SignerOperator
-		signers.Authorities[n].Keys = appendKeySpans(signers.Authorities[n].Keys, anchor.StatusKeys)
+		signers.Authorities[index].Keys = appendKeySpans(signers.Authorities[index].Keys, anchor.StatusKeys)
 	}
 
 	return signers

@@ -10,33 +10,34 @@ import (
 
 // CheckSigned verifies that a threshold of the province's list keys signed d in the current epoch.
 // Refusals: ForeignProvince, WrongEpoch, ThresholdMissed.
-func (d *Document) CheckSigned(entry *national.Province) error {
-	if d.Province != entry.Code {
-		return trust.Refuse(trust.ForeignProvince, "the trust list belongs to %s, expected %s", d.Province, entry.Code)
+func (d *Document) CheckSigned(nationalEntry *national.Province) error {
+	if d.Province != nationalEntry.Code {
+		return trust.Refuse(trust.ForeignProvince, "the trust list belongs to %s, expected %s", d.Province, nationalEntry.Code)
 	}
 
-	if d.Epoch != entry.Epoch {
+	if d.Epoch != nationalEntry.Epoch {
 		return trust.Refuse(
 			trust.WrongEpoch,
 			"the trust list of %s is in epoch %d, expected epoch %d",
 			d.Province,
 			d.Epoch,
-			entry.Epoch,
+			nationalEntry.Epoch,
 		)
 	}
 
-	return d.CheckKeys(entry)
+	return d.CheckSignersListed(nationalEntry)
 }
 
-// CheckKeys returns a ThresholdMissed refusal if too few signers of an accepted list are still
-// listed. It ignores the epoch, because the previous epoch's list applies until a new one arrives.
-func (d *Document) CheckKeys(entry *national.Province) error {
+// CheckSignersListed returns a ThresholdMissed refusal if too few signers of an accepted list are
+// still listed. It ignores the epoch, because the previous epoch's list applies until a new one
+// arrives.
+func (d *Document) CheckSignersListed(nationalEntry *national.Province) error {
 	return national.CheckThreshold(
 		d.envelope,
 		PayloadType,
-		entry.ListKeys,
-		entry.ListThreshold,
-		"the list keys of "+string(entry.Code),
+		nationalEntry.ListKeys,
+		nationalEntry.ListThreshold,
+		"the list keys of "+string(nationalEntry.Code),
 	)
 }
 
@@ -60,9 +61,11 @@ func (d *Document) CheckFollows(prev *Document) error {
 	return d.Summary().CheckFollows(prev.Summary())
 }
 
-// CheckTime returns a FromFuture refusal if d was issued more than skew seconds after now. A list
-// past its nextUpdate is stale but accepted.
-func (d *Document) CheckTime(now trust.Time, skew int) error { return d.Summary().CheckTime(now, skew) }
+// CheckNotFromFuture returns a FromFuture refusal if d was issued more than skew seconds after now.
+// A list past its nextUpdate is stale but accepted.
+func (d *Document) CheckNotFromFuture(now trust.Time, skew int) error {
+	return d.Summary().CheckNotFromFuture(now, skew)
+}
 
 // CheckKeepsHistory protects a province from dropping history by mistake when it publishes d after
 // prev. The refusal is WrongSuccession.
@@ -91,21 +94,21 @@ func (d *Document) CheckKeepsHistory(prev *Document) error {
 	}
 
 	for i := range prev.Anchors {
-		old := &prev.Anchors[i]
-		a, ok := anchorsByID[old.ID]
+		oldAnchor := &prev.Anchors[i]
+		newAnchor, ok := anchorsByID[oldAnchor.ID]
 		if !ok {
-			return trust.Refuse(trust.WrongSuccession, "%s was removed; withdraw the anchor instead", old.fieldPath())
+			return trust.Refuse(trust.WrongSuccession, "%s was removed; withdraw the anchor instead", oldAnchor.fieldPath())
 		}
 
-		if err := a.validateUpdate(old); err != nil {
+		if err := newAnchor.validateUpdate(oldAnchor); err != nil {
 			return err
 		}
 
-		if old.StatusSigner == SignerOperator && !operatorSignsFor[old.Authority] {
+		if oldAnchor.StatusSigner == SignerOperator && !operatorSignsFor[oldAnchor.Authority] {
 			return trust.Refuse(
 				trust.WrongSuccession,
 				"%s: its authority must keep an anchor with statusSigner operator, or the operator's batches for it would stop counting",
-				old.fieldPath(),
+				oldAnchor.fieldPath(),
 			)
 		}
 	}

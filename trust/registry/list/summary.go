@@ -104,8 +104,8 @@ func (s *Summary) CheckFollows(prev *Summary) error {
 	return nil
 }
 
-// CheckTime is equivalent to Document.CheckTime.
-func (s *Summary) CheckTime(now trust.Time, skew int) error {
+// CheckNotFromFuture is equivalent to Document.CheckNotFromFuture.
+func (s *Summary) CheckNotFromFuture(now trust.Time, skew int) error {
 	if s.Issued > now+trust.Time(skew) {
 		return trust.Refuse(
 			trust.FromFuture,

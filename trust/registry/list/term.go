@@ -21,8 +21,8 @@ const (
 	positionMask = 1<<positionBits - 1
 )
 
-// HintSize is the indexed length of a key hint in bytes: the shortest hint of any format.
-const HintSize = 8
+// KeyHintSize is the indexed length of a key hint in bytes: the shortest hint of any format.
+const KeyHintSize = 8
 
 // newTerm hashes parts with FNV-1a. Nothing depends on the strength of the hash.
 func newTerm[T ~string | ~[]byte](kind uint64, parts ...T) Term {
@@ -43,22 +43,22 @@ func ByID(id string) Term { return newTerm(0, id) }
 // ByAuthority finds the anchors of an authority.
 func ByAuthority(code string) Term { return newTerm(1, code) }
 
-// ByKey finds the anchors whose certificate has a KeyID that starts with the same HintSize bytes as
-// hint, which must have at least HintSize bytes.
-func ByKey(hint []byte) Term { return newTerm(2, hint[:HintSize]) }
+// ByKey finds the anchors whose certificate has a KeyID that starts with the same KeyHintSize bytes
+// as hint, which must have at least KeyHintSize bytes.
+func ByKey(hint []byte) Term { return newTerm(2, hint[:KeyHintSize]) }
 
 // ByCertificate finds the anchors whose certificate has this Digest.
 func ByCertificate(digest trust.Digest) Term { return newTerm(3, digest[:]) }
 
-// ByName finds the anchors whose certificate has this subject.
-func ByName(subject certs.Name) Term { return newTerm(4, subject) }
+// BySubjectName finds the anchors whose certificate has this subject.
+func BySubjectName(subject certs.Name) Term { return newTerm(4, subject) }
 
 // BySerial finds the anchors whose certificate has the issuer and serial number of c.
 func BySerial(c *certs.Certificate) Term { return newTerm(5, string(c.Issuer()), string(c.SerialDER)) }
 
-// ByText finds the anchors that have text as their name, as one of their subjects, or as the
+// ByAlias finds the anchors that have text as their name, as one of their subjects, or as the
 // organisation code or hexadecimal SubjectDigest of their certificate.
-func ByText(text string) Term { return newTerm(6, text) }
+func ByAlias(text string) Term { return newTerm(6, text) }
 
 // ByType finds the anchors that name a credential type.
 func ByType(credentialType string) Term { return newTerm(7, credentialType) }
@@ -78,7 +78,7 @@ func ByCRLAddress(ca certs.Name, point crladdress.Point) Term {
 
 // CoveringTerms returns the terms that find the anchors for which Covers(c) may hold.
 func CoveringTerms(c *certs.Certificate) []Term {
-	return []Term{ByCertificate(c.Digest()), ByText(c.OrganizationCode()), ByText(c.SubjectDigest().String())}
+	return []Term{ByCertificate(c.Digest()), ByAlias(c.OrganizationCode()), ByAlias(c.SubjectDigest().String())}
 }
 
 // IssuesCodes reports whether the anchor may issue a credential type as HT1, the format with a handle.
@@ -103,11 +103,11 @@ func (a *Anchor) indexTerms(cert *certs.Certificate, seenCodeTypes map[string]bo
 		return terms
 	}
 
-	key := cert.KeyID()
-	terms = append(terms, ByKey(key[:]), ByName(cert.Subject()), BySerial(cert))
+	keyID := cert.KeyID()
+	terms = append(terms, ByKey(keyID[:]), BySubjectName(cert.Subject()), BySerial(cert))
 	for _, text := range slices.Concat(a.Subjects, []string{a.Name, cert.OrganizationCode(), cert.SubjectDigest().String()}) {
 		if text != "" {
-			terms = append(terms, ByText(text))
+			terms = append(terms, ByAlias(text))
 		}
 	}
 

@@ -26,7 +26,7 @@ type List struct {
 	NextUpdate trust.Time     `json:"nextUpdate"`
 	// Previous is the digest of the preceding list. It is absent in the first list of an epoch.
 	Previous trust.Digest `json:"previous,omitzero"`
-	// in ascending order of ID
+	// Anchors is in ascending order of ID.
 	Anchors            []Anchor     `json:"anchors"`
 	OperatorStatusKeys []StatusKey  `json:"operatorStatusKeys"`
 	SubjectKeyDigest   trust.Digest `json:"subjectKeyDigest,omitzero"` // SM3 of the province's subject key
@@ -129,9 +129,10 @@ type Anchor struct {
 	Name      string `json:"name"`      // display name
 	Authority string `json:"authority"` // 统一社会信用代码
 	Roles     []Role `json:"roles"`
-	// DER; CA or end entity
+	// Certificate is a CA or end-entity certificate in DER.
 	Certificate []byte `json:"certificate"`
-	// CA only: organization codes or hex SM3 of subject names; empty covers nobody
+	// Subjects lists whom a CA covers, by organization code or by the hexadecimal SM3 of the
+	// subject name. Only a CA may have subjects, and a CA without any covers nobody.
 	Subjects         []string   `json:"subjects"`
 	CredentialTypes  []string   `json:"credentialTypes"`
 	Formats          []string   `json:"formats"` // "HT1", "OFD", …
@@ -144,8 +145,8 @@ type Anchor struct {
 	StatusKeys       []StatusKey `json:"statusKeys"`
 	StatusSigner     SignerKind  `json:"statusSigner"`
 	StatusCoverage   Coverage    `json:"statusCoverage"`
-	// addresses from which the province fetches the CRLs of the certificate's CA
+	// CRLs holds the addresses from which the province fetches the CRLs of the certificate's CA.
 	CRLs []string `json:"crls,omitempty"`
-	// past statuses, oldest first
+	// History holds the past statuses, oldest first.
 	History []Period `json:"history"`
 }

@@ -117,7 +117,7 @@ func (p *Province) checkListStaysValid(change KeyChange, request *Request) error
 		return nil
 	}
 
-	err := p.TrustList.LastPublished().CheckKeys(&national.Province{
+	err := p.TrustList.LastPublished().CheckSignersListed(&national.Province{
 		Code:          p.Code,
 		ListKeys:      request.ListKeys,
 		ListThreshold: request.ListThreshold,
