@@ -14,7 +14,7 @@ import (
 // whichever node leads. It catches up after an upgrade.
 func TestOutdatedNodeWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const next = national.NewestFormat + 1
+		const next = national.NewestFormatVersion + 1
 		reads := map[string]int{"n1": next, "n2": next, "n3": next - 1}
 		c := startCluster(t, 3, func(cfg *Config) { cfg.MaxFormatVersion = reads[cfg.NodeID] })
 		c.begin()

@@ -112,7 +112,7 @@ func TestContradictionsAreKept(t *testing.T) {
 
 func TestNothingIsAcceptedUnderAnUnknownFormat(t *testing.T) {
 	w := newWorld(t)
-	w.NextNational(func(l *national.List) { l.Policy.FormatVersion = national.NewestFormat + 1 })
+	w.NextNational(func(l *national.List) { l.Policy.FormatVersion = national.NewestFormatVersion + 1 })
 	r := w.open()
 	w.wantRefusal("a head", r.AcceptUpdate(t.Context(), w.revoke("a")), trust.NotReady)
 	w.wantRefusal("the log", r.View().CheckLogComplete(code, start), trust.NotReady)

@@ -62,7 +62,7 @@ func (e *exchanger) localSummary(view *registry.View) wire.Summary {
 
 func summarizeView(view *registry.View) wire.Summary {
 	summary := wire.Summary{
-		Reads:      uint64(cmp.Or(view.MaxFormatVersion, national.NewestFormat)),
+		Reads:      uint64(cmp.Or(view.MaxFormatVersion, national.NewestFormatVersion)),
 		Recovering: view.Recovery != nil,
 	}
 	if view.National != nil {

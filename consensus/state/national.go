@@ -159,7 +159,7 @@ func checkNationalList(prev, next *national.Document, cmd *AcceptNational) error
 		)
 	}
 
-	return next.CheckTime(cmd.Now, next.Policy.Skew)
+	return next.CheckNotFromFuture(cmd.Now, next.Policy.Skew)
 }
 
 // affectedTrustLists returns the trust lists that nationalList affects, with their new findings. It

@@ -243,7 +243,7 @@ func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 // forgery or reject a genuine credential.
 func (v *View) UnsupportedFormatVersion() int {
 	if v == nil || v.National == nil ||
-		v.National.Policy.FormatVersion <= cmp.Or(v.MaxFormatVersion, national.NewestFormat) {
+		v.National.Policy.FormatVersion <= cmp.Or(v.MaxFormatVersion, national.NewestFormatVersion) {
 		return 0
 	}
 

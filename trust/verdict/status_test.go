@@ -699,7 +699,7 @@ var freshnessRows = []row{
 	}, verdict.Indeterminate, codes{verdict.PastGrace}},
 	{
 		"rules in force that this program does not know",
-		func(w *world) { w.national.Policy.FormatVersion = national.NewestFormat + 1 },
+		func(w *world) { w.national.Policy.FormatVersion = national.NewestFormatVersion + 1 },
 		verdict.Indeterminate,
 		codes{verdict.FormatNotRead},
 	},

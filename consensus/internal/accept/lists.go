@@ -88,11 +88,11 @@ func (a *Verifier) checkSuccessor(prev, doc *national.Document) (err error) {
 		return err
 	}
 
-	if err := doc.CheckTime(a.cfg.Now(), doc.Policy.Skew); err != nil {
+	if err := doc.CheckNotFromFuture(a.cfg.Now(), doc.Policy.Skew); err != nil {
 		return err
 	}
 
-	return doc.CheckProofs()
+	return doc.CheckKeyProofs()
 }
 
 // provesFork reports whether doc proves a fork that the cluster must store. Retired keys can sign
@@ -122,7 +122,7 @@ func provesFork(tx *state.ReadTx, doc *national.Document) (bool, error) {
 		return false, state.ForkRefusal(fork)
 	}
 
-	return true, doc.CheckProofs()
+	return true, doc.CheckKeyProofs()
 }
 
 func isSameNationalList(raw []byte, doc *national.Document) bool {

@@ -118,7 +118,7 @@ func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
 		switch {
 		case entry.Index <= f.machine.AppliedIndex():
 			continue
-		case f.machine.FormatVersion() > cmp.Or(f.replica.cfg.MaxFormatVersion, national.NewestFormat):
+		case f.machine.FormatVersion() > cmp.Or(f.replica.cfg.MaxFormatVersion, national.NewestFormatVersion):
 			// The entry stays in the log until the node is upgraded; see CheckFormatSupported.
 			replies[i] = state.ErrNoLeader
 			continue

@@ -117,7 +117,7 @@ func (m *member) examineBuild(view *registry.View) {
 	case maxFormatVersion == 0:
 	case maxFormatVersion < view.National.Policy.FormatVersion:
 		m.addFinding(problemUnfitBuild, 0, 0)
-	case maxFormatVersion < cmp.Or(view.MaxFormatVersion, national.NewestFormat):
+	case maxFormatVersion < cmp.Or(view.MaxFormatVersion, national.NewestFormatVersion):
 		m.addFinding(problemOldBuild, 0, 0)
 	}
 }

@@ -153,7 +153,7 @@ func (l *Link) sendReport(ctx context.Context) (grant api.MirrorGrant, err error
 	view := l.cfg.Registry.View()
 	report := api.MirrorReport{
 		Release:       release.Version,
-		FormatVersion: uint64(cmp.Or(view.MaxFormatVersion, national.NewestFormat)),
+		FormatVersion: uint64(cmp.Or(view.MaxFormatVersion, national.NewestFormatVersion)),
 		Heads:         tracker.Heads(view),
 		Settings:      l.cfg.Settings.Current().Stamp,
 	}

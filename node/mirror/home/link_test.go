@@ -241,7 +241,7 @@ func (c *city) lag(t *testing.T) {
 		return len(m) == 2 &&
 			m[0].Health == api.MirrorCurrent &&
 			m[0].Release == release.Version &&
-			m[0].FormatVersion == national.NewestFormat &&
+			m[0].FormatVersion == national.NewestFormatVersion &&
 			m[1].Health == api.MirrorNeverReported, err
 	}))
 

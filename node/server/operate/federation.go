@@ -34,7 +34,7 @@ func (h *Handler) handleFederation(c *route.Call) error {
 	syncStates := h.syncStates()
 	state := api.FederationState{
 		Province:      h.Province,
-		FormatVersion: cmp.Or(view.MaxFormatVersion, national.NewestFormat),
+		FormatVersion: cmp.Or(view.MaxFormatVersion, national.NewestFormatVersion),
 		National:      nationalState(view, now),
 		Contested:     view.IsContested,
 		Provinces:     []api.FederationProvince{},
@@ -123,7 +123,7 @@ func (h *Handler) FormatVersions(v *registry.View) map[trust.Province]uint64 {
 func (h *Handler) formatVersion(v *registry.View, p *registry.Province, peers []api.PeerState) uint64 {
 	lowest := uint64(0)
 	if p.IsLocal {
-		lowest = uint64(cmp.Or(v.MaxFormatVersion, national.NewestFormat))
+		lowest = uint64(cmp.Or(v.MaxFormatVersion, national.NewestFormatVersion))
 		if h.cfg.Mirrors != nil {
 			for _, m := range h.cfg.Mirrors() {
 				lowest = min(lowest, cmp.Or(m.FormatVersion, lowest))

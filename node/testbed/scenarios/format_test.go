@@ -34,7 +34,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 			}
 		}
 
-		const next = national.NewestFormat + 1
+		const next = national.NewestFormatVersion + 1
 		restart(p.here, next)
 		token := issue(t, p.police, p.police.Claims())
 		judged := func(n *nodetest.Node, want verdict.Result, code verdict.Finding) func() (bool, error) {

@@ -34,8 +34,8 @@ func NewAPI(urls []string, caPEM string) *API {
 	return a
 }
 
-// PEM returns the CAs as a PEM text.
-func (a *API) PEM() string {
+// CAsAsPEM returns the CAs as a PEM text.
+func (a *API) CAsAsPEM() string {
 	var text bytes.Buffer
 	for _, der := range a.CAs {
 		text.Write(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))

@@ -28,9 +28,9 @@ func (p *Province) checkAuthorities() error {
 			sampleCode += strings.Repeat("0", creditCodeLength-len(prefix))
 		}
 
-		_, hasHome := identifier.HomeProvince(sampleCode)
+		_, hasHomeProvince := identifier.HomeProvince(sampleCode)
 		switch {
-		case !hasHome || strings.Trim(prefix, characters.Digits+characters.Upper) != "":
+		case !hasHomeProvince || strings.Trim(prefix, characters.Digits+characters.Upper) != "":
 			return trust.BadField(
 				path,
 				"invalid pattern %.40q: must be an authority code, or at least its first %d characters followed by *",
@@ -52,8 +52,8 @@ const creditCodeLength = 18
 // MayListAuthority reports whether the province may list an issuer with this authority code. It may
 // if the code belongs to the province, belongs to no GB/T 2260 province, or matches Authorities.
 func (p *Province) MayListAuthority(authority string) bool {
-	home, hasHome := identifier.HomeProvince(authority)
-	return !hasHome || home == p.Code || p.HasAuthorityGrant(authority)
+	homeProvince, hasHome := identifier.HomeProvince(authority)
+	return !hasHome || homeProvince == p.Code || p.HasAuthorityGrant(authority)
 }
 
 // HasAuthorityGrant reports whether the code matches Authorities. The province is then the

@@ -104,17 +104,17 @@ func (c Catalogue) Resolve(text string) (string, error) {
 	}
 
 	var exactMatches, partialMatches []string
-	code := ""
-	key := nameKey(text)
+	matchedCode := ""
+	wantedName := normaliseName(text)
 	for _, t := range c {
-		zh := nameKey(t.NameZH)
-		en := nameKey(t.NameEN)
+		nameZH := normaliseName(t.NameZH)
+		nameEN := normaliseName(t.NameEN)
 		switch {
-		case key == "":
-		case zh == key || en == key:
-			code = t.Code
+		case wantedName == "":
+		case nameZH == wantedName || nameEN == wantedName:
+			matchedCode = t.Code
 			exactMatches = append(exactMatches, c.Label(t.Code))
-		case strings.Contains(zh, key) || strings.Contains(en, key):
+		case strings.Contains(nameZH, wantedName) || strings.Contains(nameEN, wantedName):
 			partialMatches = append(partialMatches, c.Label(t.Code))
 		}
 	}
@@ -122,7 +122,7 @@ func (c Catalogue) Resolve(text string) (string, error) {
 	const maxSuggestions = 5
 	switch {
 	case len(exactMatches) == 1:
-		return code, nil
+		return matchedCode, nil
 	case len(exactMatches) > 1:
 		return "", fmt.Errorf("several credential types are named %.80q; specify the code of one: %s",
 			text, strings.Join(exactMatches[:min(len(exactMatches), maxSuggestions)], ", "))
@@ -195,28 +195,29 @@ func (d *Document) NameCollision(code, name string) (otherType CredentialType, c
 		return otherType, false
 	}
 
-	key := nameKey(name)
-	i, ok := d.typeIndexByName[key]
-	if !ok || key == nameKey(declaredType.NameZH) || key == nameKey(declaredType.NameEN) {
+	normalisedName := normaliseName(name)
+	i, ok := d.typeIndexByName[normalisedName]
+	if !ok || normalisedName == normaliseName(declaredType.NameZH) || normalisedName == normaliseName(declaredType.NameEN) {
 		return otherType, false
 	}
 
 	return d.Catalogue[i], true
 }
 
-// indexNames maps the nameKey of each name to the position of an entry with that name.
+// indexNames maps each normalised name (see normaliseName) to the position of an entry with that
+// name.
 func (c Catalogue) indexNames() map[string]int {
 	positions := make(map[string]int, 2*len(c))
 	for i, t := range c {
-		positions[nameKey(t.NameZH)] = i
-		positions[nameKey(t.NameEN)] = i
+		positions[normaliseName(t.NameZH)] = i
+		positions[normaliseName(t.NameEN)] = i
 	}
 
 	delete(positions, "")
 	return positions
 }
 
-func nameKey(name string) string {
+func normaliseName(name string) string {
 	return strings.TrimPrefix(strings.Map(func(r rune) rune {
 		switch {
 		case r == ' ' || r == '\u3000' || !characters.IsPrintable(r):
@@ -272,9 +273,9 @@ func (t CredentialType) describe() phrase.Text {
 	return phrase.Join(parts...)
 }
 
-// catalogueDangers describes the changes that clerks in all provinces notice: a type closes,
-// reopens, is renamed or loses its name.
-func catalogueDangers(old, new Catalogue) (lines []phrase.Text) {
+// dangerousCatalogueChanges describes the changes that clerks in all provinces notice: a type
+// closes, reopens, is renamed or loses its name.
+func dangerousCatalogueChanges(old, new Catalogue) (lines []phrase.Text) {
 	var nowSensitive, noLongerSensitive, renamedTypes, removedTypes []string
 	for _, t := range new {
 		if oldType, _ := old.Find(t.Code); t.Sensitive && !oldType.Sensitive {

@@ -37,7 +37,7 @@ func DefaultPolicy() Policy {
 	return Policy{
 		Clocks:        Clocks{HeadInterval: 30, MaxHeadAge: 300, Grace: 86400},
 		Skew:          60,
-		FormatVersion: NewestFormat,
+		FormatVersion: NewestFormatVersion,
 	}
 }
 
@@ -114,8 +114,8 @@ func (l *List) checkHeader() error {
 }
 
 func (p Policy) validate() error {
-	if p.FormatVersion < 1 || p.FormatVersion > maxFormatVersion {
-		return trust.BadField("policy.formatVersion", "is %d, must be 1 to %d", p.FormatVersion, maxFormatVersion)
+	if p.FormatVersion < 1 || p.FormatVersion > formatVersionLimit {
+		return trust.BadField("policy.formatVersion", "is %d, must be 1 to %d", p.FormatVersion, formatVersionLimit)
 	}
 
 	if p.Skew < 1 || p.Skew > maxSkew {
@@ -194,14 +194,14 @@ func (l *List) parseRoots() ([]*certs.Certificate, error) {
 
 // checkKeys checks the thresholds and that each key appears only once in the list.
 func (l *List) checkKeys() error {
-	keyPaths := make(map[trust.KeyID]string)
+	fieldPathsByKey := make(map[trust.KeyID]string)
 	checkUnique := func(path string, i int, key *sm2sig.PublicKey) error {
 		keyPath := fmt.Sprintf("%s[%d]", path, i)
-		if otherPath, ok := keyPaths[key.ID()]; ok {
+		if otherPath, ok := fieldPathsByKey[key.ID()]; ok {
 			return trust.InconsistentField(keyPath, "key %s also appears in %s", key.ID().Short(), otherPath)
 		}
 
-		keyPaths[key.ID()] = keyPath
+		fieldPathsByKey[key.ID()] = keyPath
 		return nil
 	}
 
@@ -249,8 +249,8 @@ func (l *List) checkKeys() error {
 	return nil
 }
 
-// checkProofs verifies each key's proof for its role and province.
-func (l *List) checkProofs() error {
+// checkKeyProofs verifies each key's proof for its role and province.
+func (l *List) checkKeyProofs() error {
 	return l.forEachKeyGroup(func(path string, keys []Key, _ int, role Role, province trust.Province) error {
 		for i, k := range keys {
 			if !k.HasValidProof(role, province) {

@@ -84,7 +84,7 @@ func TestListsThatArePermitted(t *testing.T) {
 		}},
 		// An old node must be able to learn that a newer version is in force.
 		{"a format version that no program knows yet", func(l *national.List) {
-			l.Policy.FormatVersion = national.NewestFormat + 1
+			l.Policy.FormatVersion = national.NewestFormatVersion + 1
 		}},
 		{"the longest name", func(l *national.List) { l.Operator = strings.Repeat("国", national.MaxTextRunes) }},
 	} {

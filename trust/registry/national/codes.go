@@ -8,9 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// OverlappingMembers returns the other members that have a code start which overlaps start (see
-// pattern.Overlap). Entries of OutsideCodes are reported as pattern.Ministries.
-func (l *List) OverlappingMembers(member trust.Province, start string) (members []trust.Province) {
+// MembersWithOverlappingStart returns the other members that have a code start which overlaps start
+// (see pattern.StartsOverlap). Entries of OutsideCodes are reported as pattern.Ministries.
+func (l *List) MembersWithOverlappingStart(member trust.Province, start string) (members []trust.Province) {
 	if slices.ContainsFunc(l.OutsideCodes, func(o pattern.OutsideCode) bool {
 		return pattern.Overlap(o.Pattern.Start, start)
 	}) {
@@ -27,11 +27,11 @@ func (l *List) OverlappingMembers(member trust.Province, start string) (members 
 	return slices.DeleteFunc(slices.Compact(members), func(province trust.Province) bool { return province == member })
 }
 
-// codeDangers describes the changes that send live codes somewhere else: a new grant that can
-// attract them, and the removal of a claim that kept them from another member.
-func codeDangers(old, new *Document) (lines []phrase.Text) {
+// dangerousCodeChanges describes the changes that send live codes somewhere else: a new grant that
+// can attract them, and the removal of a claim that kept them from another member.
+func dangerousCodeChanges(old, new *Document) (lines []phrase.Text) {
 	reportDroppedClaim := func(member trust.Province, start string) {
-		for _, otherMember := range new.OverlappingMembers(member, start) {
+		for _, otherMember := range new.MembersWithOverlappingStart(member, start) {
 			lines = append(
 				lines,
 				phrase.New("DANGEROUS: %s no longer claims %s, so %s may receive them",
@@ -63,7 +63,7 @@ func codeDangers(old, new *Document) (lines []phrase.Text) {
 				)
 			}
 
-			for _, otherMember := range new.OverlappingMembers(entry.Code, grant.Start) {
+			for _, otherMember := range new.MembersWithOverlappingStart(entry.Code, grant.Start) {
 				lines = append(
 					lines,
 					phrase.New(

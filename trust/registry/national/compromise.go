@@ -53,9 +53,9 @@ func (p *Province) checkCompromise() error {
 // older, but never to a later one. The next epoch must begin with the pinned log, which keeps the
 // attacker's leaves out, and must replace all list keys and head keys, because any of them may be
 // the attacker's. It must not retire them either, or the attacker's receipts would be confirmed.
-func (p *Province) checkCompromiseFollows(old *Province) error {
-	oldPin := old.Compromised
-	newPin := p.Compromised
+func (p *Province) checkCompromiseFollows(oldEntry *Province) error {
+	oldCompromise := oldEntry.Compromised
+	newCompromise := p.Compromised
 	isStillListed := func(stolenKey Key) bool {
 		return slices.ContainsFunc(slices.Concat(p.ListKeys, p.HeadKeys), func(k Key) bool {
 			return k.Key.Equal(stolenKey.Key)
@@ -64,30 +64,30 @@ func (p *Province) checkCompromiseFollows(old *Province) error {
 	}
 
 	switch {
-	case !equalOptional(oldPin, newPin) && (!p.InCompromisedEpoch() || p.Epoch != old.Epoch):
+	case !equalOptional(oldCompromise, newCompromise) && (!p.InCompromisedEpoch() || p.Epoch != oldEntry.Epoch):
 		return trust.Refuse(
 			trust.WrongSuccession,
 			"%s: the compromised field may only be changed to a head of epoch %d, and not together with a change of epoch",
 			p.fieldPath(),
-			old.Epoch,
+			oldEntry.Epoch,
 		)
-	case !old.InCompromisedEpoch():
+	case !oldEntry.InCompromisedEpoch():
 		return nil
-	case *newPin != *oldPin && newPin.Head.Sequence >= oldPin.Head.Sequence:
+	case *newCompromise != *oldCompromise && newCompromise.Head.Sequence >= oldCompromise.Head.Sequence:
 		return trust.Refuse(
 			trust.WrongSuccession,
 			"%s: the last head that counts is %d; only an earlier one may replace it",
-			p.fieldPath(), oldPin.Head.Sequence,
+			p.fieldPath(), oldCompromise.Head.Sequence,
 		)
-	case p.Epoch == old.Epoch:
+	case p.Epoch == oldEntry.Epoch:
 		return nil
-	case !equalOptional(p.LogState, &oldPin.Log):
+	case !equalOptional(p.LogState, &oldCompromise.Log):
 		return trust.Refuse(
 			trust.WrongSuccession,
 			"%s: the epoch after a compromise must begin with the pinned log: %s",
-			p.fieldPath(), logLine(&oldPin.Log),
+			p.fieldPath(), logStateLine(&oldCompromise.Log),
 		)
-	case slices.ContainsFunc(slices.Concat(old.ListKeys, old.HeadKeys), isStillListed):
+	case slices.ContainsFunc(slices.Concat(oldEntry.ListKeys, oldEntry.HeadKeys), isStillListed):
 		return trust.Refuse(
 			trust.WrongSuccession,
 			"%s: the epoch after a compromise must replace all list keys and head keys",

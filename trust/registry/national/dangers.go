@@ -18,7 +18,7 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 		old = &Document{}
 	}
 
-	lines = append(catalogueDangers(old.Catalogue, new.Catalogue), codeDangers(old, new)...)
+	lines = append(dangerousCatalogueChanges(old.Catalogue, new.Catalogue), dangerousCodeChanges(old, new)...)
 	for _, crl := range old.RevokedCertificates {
 		for _, oldEntry := range crl.Entries {
 			if newEntry, ok := new.revocations[certs.CanonicalName(crl.Issuer)][oldEntry.Serial]; !ok ||

@@ -168,7 +168,7 @@ func (b *diffBuilder) diffProvince(old, new *Province) {
 	b.diffKeys("CA key for its nodes", []Key{{Key: old.CAKey}}, []Key{{Key: new.CAKey}})
 	b.diffValue("CA certificate", fingerprint(old.CACertificate), fingerprint(new.CACertificate))
 	b.diffValue("epoch", old.Epoch, new.Epoch)
-	b.diffValue("log state", logLine(old.LogState), logLine(new.LogState))
+	b.diffValue("log state", logStateLine(old.LogState), logStateLine(new.LogState))
 	b.diffPeers(old.Peers, new.Peers)
 	b.add(phrase.DiffSets("HTTP API", old.API.diffLines(), new.API.diffLines())...)
 	b.diffValue("algorithms", strings.Join(old.Algorithms, " "), strings.Join(new.Algorithms, " "))
@@ -250,7 +250,7 @@ func compromiseLine(c *Compromise) phrase.Text {
 		c.Head.Sequence, c.Head.Epoch, c.Head.Digest, c.TrustList, c.Log.Size)
 }
 
-func logLine(s *LogState) phrase.Text {
+func logStateLine(s *LogState) phrase.Text {
 	if s == nil {
 		return phrase.Text{}
 	}

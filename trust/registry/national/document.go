@@ -24,7 +24,7 @@ type Document struct {
 	Roots  []*certs.Certificate // List.Roots, parsed, in the same order
 
 	envelope        *dsse.Envelope
-	provinces       map[trust.Province]*Province
+	provincesByCode map[trust.Province]*Province
 	revocations     revocationIndex
 	typeIndexByName map[string]int // see Catalogue.indexNames
 }
@@ -38,17 +38,17 @@ func Read(raw []byte) (*Document, error) {
 		return nil, err
 	}
 
-	if err := d.CheckProofs(); err != nil {
+	if err := d.CheckKeyProofs(); err != nil {
 		return nil, err
 	}
 
 	return d, nil
 }
 
-// CheckProofs verifies the key proofs of a list from ReadTrusted. The largest list has thousands,
-// which take about a second. The refusal is BadSignature.
-func (d *Document) CheckProofs() error {
-	if err := d.checkProofs(); err != nil {
+// CheckKeyProofs verifies the key proofs of a list from ReadTrusted. The largest list has
+// thousands, which take about a second. The refusal is BadSignature.
+func (d *Document) CheckKeyProofs() error {
+	if err := d.checkKeyProofs(); err != nil {
 		return wrapCheckErr(err, d)
 	}
 
@@ -56,7 +56,7 @@ func (d *Document) CheckProofs() error {
 }
 
 // ReadTrusted is Read without verifying the key proofs. Unless a trusted party has verified them,
-// call CheckProofs after checking the signatures.
+// call CheckKeyProofs after checking the signatures.
 func ReadTrusted(raw []byte) (*Document, error) {
 	d, envelope, err := dsse.Read(envelopeFormat, raw, readPayload)
 	if err != nil {
@@ -83,9 +83,9 @@ func readPayload(payload []byte) (*Document, error) {
 	doc.Roots = roots
 	doc.revocations = indexRevocations(doc.RevokedCertificates)
 	doc.typeIndexByName = doc.Catalogue.indexNames()
-	doc.provinces = make(map[trust.Province]*Province, len(doc.Provinces))
+	doc.provincesByCode = make(map[trust.Province]*Province, len(doc.Provinces))
 	for i := range doc.Provinces {
-		doc.provinces[doc.Provinces[i].Code] = &doc.Provinces[i]
+		doc.provincesByCode[doc.Provinces[i].Code] = &doc.Provinces[i]
 	}
 
 	return doc, nil
@@ -104,7 +104,7 @@ func (l *List) Payload() ([]byte, error) {
 			return nil, err
 		}
 
-		return d, d.CheckProofs()
+		return d, d.CheckKeyProofs()
 	})
 }
 
@@ -121,7 +121,7 @@ func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 
 // Province returns the entry of the given province, in constant time.
 func (d *Document) Province(code trust.Province) (*Province, bool) {
-	p, ok := d.provinces[code]
+	p, ok := d.provincesByCode[code]
 	return p, ok
 }
 

@@ -12,9 +12,9 @@ import (
 const keyProofPrefix = "hutong/key-proof/v1"
 
 // KeyProofMessage returns the message that binds a key to a role and a province:
-// "hutong/key-proof/v1" 0x00 role 0x00 code. The code is empty for RoleNational.
-func KeyProofMessage(role Role, code trust.Province) []byte {
-	return []byte(keyProofPrefix + "\x00" + string(role) + "\x00" + string(code))
+// "hutong/key-proof/v1" 0x00 role 0x00 code. The province code is empty for RoleNational.
+func KeyProofMessage(role Role, province trust.Province) []byte {
+	return []byte(keyProofPrefix + "\x00" + string(role) + "\x00" + string(province))
 }
 
 // NewKey returns the public half of privateKey with its proof. province must be empty for

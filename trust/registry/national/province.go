@@ -172,8 +172,8 @@ func (p *Province) checkEpoch() error {
 }
 
 // checkGrants validates the entry's permissions.
-func (p *Province) checkGrants(l *List) error {
-	if len(l.Roots) == 0 {
+func (p *Province) checkGrants(nationalList *List) error {
+	if len(nationalList.Roots) == 0 {
 		return trust.InconsistentField(
 			p.fieldPath(),
 			"its anchors must chain to a root, but the national list has no roots",
@@ -184,13 +184,13 @@ func (p *Province) checkGrants(l *List) error {
 		return trust.BadField(p.fieldPath()+".algorithms", "is empty")
 	}
 
-	for i, a := range p.Algorithms {
-		if a != string(certs.SM2) && a != string(certs.RS256) {
-			return trust.BadField(p.fieldPath()+".algorithms", "unknown algorithm %.20q, expected SM2 or RS256", a)
+	for i, algorithm := range p.Algorithms {
+		if algorithm != string(certs.SM2) && algorithm != string(certs.RS256) {
+			return trust.BadField(p.fieldPath()+".algorithms", "unknown algorithm %.20q, expected SM2 or RS256", algorithm)
 		}
 
-		if slices.Contains(p.Algorithms[:i], a) {
-			return trust.BadField(p.fieldPath()+".algorithms", "%s appears twice", a)
+		if slices.Contains(p.Algorithms[:i], algorithm) {
+			return trust.BadField(p.fieldPath()+".algorithms", "%s appears twice", algorithm)
 		}
 	}
 

@@ -41,7 +41,7 @@ func (d *Document) CheckFollows(prev *Document) error {
 		return err
 	}
 
-	return d.checkContent(prev)
+	return d.checkContentFollows(prev)
 }
 
 // CheckSignedAsSuccessor verifies that a threshold of prev's keys and a threshold of d's own keys
@@ -70,7 +70,7 @@ func (d *Document) CheckFollowsTrusted(prev *Document) error {
 		return err
 	}
 
-	return d.checkContent(prev)
+	return d.checkContentFollows(prev)
 }
 
 func (d *Document) checkSequence(prev *Document) error {
@@ -96,7 +96,7 @@ func (d *Document) checkSequence(prev *Document) error {
 	return nil
 }
 
-func (d *Document) checkContent(prev *Document) error {
+func (d *Document) checkContentFollows(prev *Document) error {
 	switch {
 	case d.Sequence == prev.Sequence:
 		return trust.Refuse(
@@ -119,17 +119,17 @@ func (d *Document) checkContent(prev *Document) error {
 	}
 
 	for i := range prev.Provinces {
-		old := &prev.Provinces[i]
-		entry, ok := d.Province(old.Code)
+		oldEntry := &prev.Provinces[i]
+		newEntry, ok := d.Province(oldEntry.Code)
 		if !ok {
 			return trust.Refuse(
 				trust.WrongSuccession,
 				"%s was removed from national list %d; withdraw the province instead",
-				old.Code, d.Sequence,
+				oldEntry.Code, d.Sequence,
 			)
 		}
 
-		if err := entry.checkFollows(old); err != nil {
+		if err := newEntry.checkFollows(oldEntry); err != nil {
 			return err
 		}
 	}
@@ -138,25 +138,25 @@ func (d *Document) checkContent(prev *Document) error {
 }
 
 // checkFollows verifies that an entry preserves its history.
-func (p *Province) checkFollows(old *Province) error {
-	oldPeriods := old.statusPeriods()
+func (p *Province) checkFollows(oldEntry *Province) error {
+	oldPeriods := oldEntry.statusPeriods()
 	newPeriods := p.statusPeriods()
 	switch {
-	case old.Status == Withdrawn && p.Status != Withdrawn:
+	case oldEntry.Status == Withdrawn && p.Status != Withdrawn:
 		return trust.Refuse(trust.WrongSuccession, "%s was withdrawn and cannot become %s; a withdrawal is permanent",
 			p.fieldPath(), p.Status)
 	case len(newPeriods) < len(oldPeriods) || !slices.Equal(newPeriods[:len(oldPeriods)], oldPeriods):
 		return trust.Refuse(trust.WrongSuccession, "%s: history must keep all earlier statuses, including %s since %s",
-			p.fieldPath(), old.Status, old.Since)
-	case p.Epoch < old.Epoch:
-		return trust.Refuse(trust.Rollback, "%s: epoch is %d, must be at least %d", p.fieldPath(), p.Epoch, old.Epoch)
-	case p.Epoch == old.Epoch && !equalOptional(p.LogState, old.LogState):
+			p.fieldPath(), oldEntry.Status, oldEntry.Since)
+	case p.Epoch < oldEntry.Epoch:
+		return trust.Refuse(trust.Rollback, "%s: epoch is %d, must be at least %d", p.fieldPath(), p.Epoch, oldEntry.Epoch)
+	case p.Epoch == oldEntry.Epoch && !equalOptional(p.LogState, oldEntry.LogState):
 		return trust.Refuse(trust.WrongSuccession, "%s: logState cannot change within epoch %d", p.fieldPath(), p.Epoch)
-	case old.LastHead != nil && !equalOptional(p.LastHead, old.LastHead):
+	case oldEntry.LastHead != nil && !equalOptional(p.LastHead, oldEntry.LastHead):
 		return trust.Refuse(trust.WrongSuccession, "%s: lastHead cannot change after the withdrawal", p.fieldPath())
 	}
 
-	return p.checkCompromiseFollows(old)
+	return p.checkCompromiseFollows(oldEntry)
 }
 
 func equalOptional[T comparable](a, b *T) bool {
@@ -167,9 +167,9 @@ func equalOptional[T comparable](a, b *T) bool {
 	return *a == *b
 }
 
-// CheckTime returns a FromFuture refusal if d was issued more than skew seconds after now. A list
-// past its nextUpdate is stale but accepted.
-func (d *Document) CheckTime(now trust.Time, skew int) error {
+// CheckNotFromFuture returns a FromFuture refusal if d was issued more than skew seconds after now.
+// A list past its nextUpdate is stale but accepted.
+func (d *Document) CheckNotFromFuture(now trust.Time, skew int) error {
 	if d.Issued > now+trust.Time(skew) {
 		return trust.Refuse(trust.FromFuture, "national list %d is dated in the future: %s is more than %d s after %s",
 			d.Sequence, d.Issued, skew, now)

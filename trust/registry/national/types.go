@@ -21,25 +21,27 @@ type List struct {
 	Version  int        `json:"formatVersion"` // FormatVersion
 	Sequence uint64     `json:"sequence"`      // starts at 1 and increases by exactly 1
 	Issued   trust.Time `json:"issued"`
-	// the time after which the list is stale
+	// NextUpdate is the time after which the list is stale.
 	NextUpdate trust.Time `json:"nextUpdate"`
-	// digest of the preceding list's payload; absent in list 1
+	// Previous is the digest of the preceding list's payload. It is absent in list 1.
 	Previous trust.Digest `json:"previous,omitzero"`
-	// display name of the publisher
+	// Operator is the display name of the publisher.
 	Operator string `json:"operator"`
-	// the coordinator's keys, role RoleNational
+	// Keys are the coordinator's keys, with the role RoleNational.
 	Keys []Key `json:"keys"`
-	// how many of Keys must sign
+	// Threshold is how many of Keys must sign.
 	Threshold int `json:"threshold"`
-	// DER of the root CAs, and of single signers, which certify nobody
+	// Roots holds the DER certificates of the root CAs, and of single signers, which certify
+	// nobody.
 	Roots [][]byte `json:"roots"`
-	// in ascending order of Code
+	// Provinces is in ascending order of Code.
 	Provinces []Province `json:"provinces"`
 	Policy    Policy     `json:"policy"`
 
 	RevokedCertificates []RootCRL `json:"revokedCertificates,omitempty"` // what the roots have revoked
 
-	// codes of ministries that have not joined, in ascending order of id
+	// OutsideCodes describes the codes of ministries that have not joined, in ascending order of
+	// id.
 	OutsideCodes []pattern.OutsideCode `json:"outsideCodes,omitempty"`
 
 	Catalogue Catalogue `json:"catalogue,omitempty"` // the names of credential types
@@ -95,32 +97,34 @@ type Province struct {
 	Status Status         `json:"status"`
 	Since  trust.Time     `json:"since"`
 	Reason string         `json:"reason,omitzero"`
-	// past statuses, oldest first
+	// History holds the past statuses, oldest first.
 	History []Period `json:"history"`
-	// present exactly when withdrawn
+	// LastHead is present if and only if the province is withdrawn.
 	LastHead *HeadRef `json:"lastHead,omitzero"`
-	// the latest compromise of its keys; retained in later epochs
+	// Compromised records the latest compromise of the province's keys. It is retained in later
+	// epochs.
 	Compromised *Compromise `json:"compromised,omitzero"`
-	// role RoleList
+	// ListKeys have the role RoleList.
 	ListKeys      []Key `json:"listKeys"`
 	ListThreshold int   `json:"listThreshold"`
-	// role RoleHead
+	// HeadKeys have the role RoleHead.
 	HeadKeys []Key `json:"headKeys"`
-	// for receipts only; nil if there are none
+	// RetiredHeadKeys are used only to confirm receipts. The field is nil if there are none.
 	RetiredHeadKeys []RetiredKey `json:"retiredHeadKeys,omitzero"`
-	// only increases; a new epoch resets all numbers of the province
+	// Epoch only increases. A new epoch resets all numbers of the province.
 	Epoch uint64 `json:"epoch"`
-	// the state of the log at the start of the epoch
+	// LogState is the state of the log at the start of the epoch.
 	LogState *LogState `json:"logState,omitzero"`
-	// entry peers
+	// Peers are the province's entry peers.
 	Peers []Peer `json:"peers"`
-	// SM2; RS256 for sealed documents
+	// Algorithms may contain SM2 and, for sealed documents, RS256.
 	Algorithms []string `json:"algorithms"`
-	// patterns of credential types: exact, or a prefix ending in *
+	// Types holds patterns of credential types. Each is an exact type, or a prefix ending in *.
 	Types []string `json:"types"`
-	// outside issuers that it may list: exact codes, or prefixes ending in *
+	// Authorities are the outside issuers that the province may list. Each is an exact code, or a
+	// prefix ending in *.
 	Authorities []string `json:"authorities,omitzero"`
-	// overrides the clocks in the policy
+	// Clocks overrides the clocks in the policy.
 	Clocks *Clocks `json:"clocks,omitzero"`
 	// CAKey certifies the TLCP key pairs of the province's nodes, and nothing else. It is used if
 	// the coordinator has no root under which to certify that key.
@@ -164,13 +168,13 @@ type Clocks struct {
 type Policy struct {
 	Clocks        Clocks `json:"clocks"`
 	Skew          int    `json:"skew"`          // how many seconds in the future a signed time may be; default 60
-	FormatVersion int    `json:"formatVersion"` // version of the rules for all signed formats; see NewestFormat
+	FormatVersion int    `json:"formatVersion"` // version of the rules for all signed formats; see NewestFormatVersion
 }
 
-// NewestFormat is the highest policy.formatVersion that this program implements. It implements all
-// lower ones too. The rules of a version never change. New rules need a higher number, which the
-// national list activates for all provinces at once (docs/spec.md).
-const NewestFormat = 1
+// NewestFormatVersion is the highest policy.formatVersion that this program implements. It
+// implements all lower ones too. The rules of a version never change. New rules need a higher
+// number, which the national list activates for all provinces at once (docs/spec.md).
+const NewestFormatVersion = 1
 
-// maxFormatVersion bounds policy.formatVersion to catch typing errors.
-const maxFormatVersion = 1000
+// formatVersionLimit bounds policy.formatVersion to catch typing errors.
+const formatVersionLimit = 1000

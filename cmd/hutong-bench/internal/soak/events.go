@@ -24,7 +24,7 @@ const (
 
 // nextFormat is the format version that the soak puts in force. It has the rules of the newest real
 // version.
-const nextFormat = national.NewestFormat + 1
+const nextFormat = national.NewestFormatVersion + 1
 
 // A fault is a node that is dead or frozen.
 type fault struct {

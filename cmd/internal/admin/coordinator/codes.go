@@ -29,7 +29,7 @@ func (c *Coordinator) GrantCodePrefix(
 	}
 
 	draftList := national.List{Provinces: c.Draft.Provinces, OutsideCodes: c.Draft.OutsideCodes}
-	if conflicts := draftList.OverlappingMembers(
+	if conflicts := draftList.MembersWithOverlappingStart(
 		province,
 		grant.Start,
 	); len(conflicts) > 0 && grant.Start != "" &&

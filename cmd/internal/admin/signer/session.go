@@ -169,7 +169,7 @@ func (s *Session) refreshWaitingLists() {
 		envelopes = append(envelopes, e.Raw)
 	}
 
-	isFromFuture := func(d *national.Document) bool { return d.CheckTime(s.now, s.ListInForce.Policy.Skew) != nil }
+	isFromFuture := func(d *national.Document) bool { return d.CheckNotFromFuture(s.now, s.ListInForce.Policy.Skew) != nil }
 	s.WaitingLists = slices.DeleteFunc(draft.Collect(s.ListInForce, envelopes), func(d *draft.Draft) bool {
 		return isFromFuture(d.Document)
 	})
@@ -300,7 +300,7 @@ func (s *Session) Plan(doc *national.Document) (plan []Step, err error) {
 		return nil, err
 	}
 
-	if err := errors.Join(doc.CheckFollowsTrusted(prev), doc.CheckTime(s.now, prev.Policy.Skew)); err != nil {
+	if err := errors.Join(doc.CheckFollowsTrusted(prev), doc.CheckNotFromFuture(s.now, prev.Policy.Skew)); err != nil {
 		return nil, err
 	}
 
@@ -308,7 +308,7 @@ func (s *Session) Plan(doc *national.Document) (plan []Step, err error) {
 		return nil, err
 	}
 
-	return append(plan, Step{prev, doc}), doc.CheckProofs()
+	return append(plan, Step{prev, doc}), doc.CheckKeyProofs()
 }
 
 // stripSignatures returns doc without its signatures, which nobody has verified.

@@ -264,7 +264,7 @@ func (w *workspace) chooseNode(members []national.Province) error {
 			continue
 		}
 
-		profiles = append(profiles, &profile.Profile{Name: string(m.Code), Nodes: m.API.URLs, CA: m.API.PEM()})
+		profiles = append(profiles, &profile.Profile{Name: string(m.Code), Nodes: m.API.URLs, CA: m.API.CAsAsPEM()})
 		if m.Status == national.Admitted && m.Code != w.excludedProvince &&
 			(oldestMember == nil || m.JoinedAt() < oldestMember.JoinedAt()) {
 			oldestMember = &members[i]
