@@ -38,7 +38,7 @@ type ScannedCode struct {
 // JudgeReadError gives the reason.
 func ExtractScannedCode(view *registry.View, err error, r Request) (ScannedCode, bool) {
 	code, recognition := recognizeCode(view, err)
-	home, ok := recognition.Home(trust.Province(r.Province), r.Pattern)
+	home, ok := recognition.SelectHome(trust.Province(r.Province), r.Pattern)
 	if !ok || !home.MaySend || view.UnsupportedFormatVersion() > 0 {
 		return ScannedCode{}, false
 	}
@@ -93,7 +93,7 @@ func judgeRecognizedCode(view *registry.View, err error, input Input) *Verdict {
 	}
 
 	finding := CodeAmbiguous
-	if home, ok := recognition.Home(trust.Province(input.Province), input.Pattern); ok {
+	if home, ok := recognition.SelectHome(trust.Province(input.Province), input.Pattern); ok {
 		finding = unsentCodeFinding(home)
 		recognition.Candidates = []pattern.Candidate{home}
 

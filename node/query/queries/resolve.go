@@ -23,7 +23,7 @@ func parseCodeRequest(v *registry.View, q *query.Query) (r query.CodeRequest, _ 
 		return r, pattern.Pattern{}, errBadForm
 	}
 
-	home, ok := v.CodePatterns().Recognize(string(r.Code)).Home(q.Home, r.Pattern)
+	home, ok := v.CodePatterns().Recognize(string(r.Code)).SelectHome(q.Home, r.Pattern)
 	if !ok || !home.MaySend || home.Province != q.Home || home.Pattern.ID != r.Pattern {
 		return r, pattern.Pattern{}, errPatternMismatch
 	}

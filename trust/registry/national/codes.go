@@ -12,14 +12,14 @@ import (
 // (see pattern.StartsOverlap). Entries of OutsideCodes are reported as pattern.Ministries.
 func (l *List) MembersWithOverlappingStart(member trust.Province, start string) (members []trust.Province) {
 	if slices.ContainsFunc(l.OutsideCodes, func(o pattern.OutsideCode) bool {
-		return pattern.Overlap(o.Pattern.Start, start)
+		return pattern.StartsOverlap(o.Pattern.Start, start)
 	}) {
 		members = append(members, pattern.Ministries)
 	}
 
 	for i := range l.Provinces {
 		p := &l.Provinces[i]
-		if slices.ContainsFunc(p.CodeStarts, func(g pattern.Grant) bool { return pattern.Overlap(g.Start, start) }) {
+		if slices.ContainsFunc(p.CodeStarts, func(g pattern.Grant) bool { return pattern.StartsOverlap(g.Start, start) }) {
 			members = append(members, p.Code)
 		}
 	}

@@ -101,7 +101,7 @@ func (p Pattern) Check(path string) error {
 	switch {
 	case !slices.Contains(Alphabets, p.Alphabet):
 		return trust.BadField(path+".alphabet", "unknown value %.20q, expected one of %v", p.Alphabet, Alphabets)
-	case p.Alphabet == Bytes && !isDistinctive(p.Start):
+	case p.Alphabet == Bytes && !isDistinctiveStart(p.Start):
 		return trust.InconsistentField(
 			path+".alphabet",
 			"%s requires a start that contains a character other than a digit",
@@ -140,21 +140,21 @@ const minStartBytes = 4
 // match a longer host name that belongs to somebody else. The refusal does not repeat the start, in
 // case a whole code was given for it.
 func checkStart(path, start string) error {
-	scheme, rest, isAddress := strings.Cut(start, "://")
+	scheme, rest, isURL := strings.Cut(start, "://")
 	host, _, hasSlash := strings.Cut(rest, "/")
-	switch lower := foldKeyboardInput(start); {
+	switch foldedStart := foldKeyboardInput(start); {
 	case len(start) > MaxStartBytes || !ASCII.containsAll(start):
 		return trust.BadField(path, "must be at most %d visible ASCII characters", MaxStartBytes)
-	case !isDistinctive(start):
+	case !isDistinctiveStart(start):
 	case len(start) < minStartBytes:
 		return trust.BadField(path, "must consist only of digits or have at least %d characters", minStartBytes)
-	case strings.Contains(lower, "ht1:"), strings.ContainsAny(start[:1], `{["`):
+	case strings.Contains(foldedStart, "ht1:"), strings.ContainsAny(start[:1], `{["`):
 		return trust.BadField(
 			path,
 			"must not look like the start of a signed credential or of JSON, because those are never read as this kind of code",
 		)
-	case !isAddress && (strings.HasPrefix("https://", lower) || strings.HasPrefix("http://", lower)),
-		isAddress && !(hasSlash && characters.ConsistsOf(scheme, characters.Lower, MaxStartBytes) &&
+	case !isURL && (strings.HasPrefix("https://", foldedStart) || strings.HasPrefix("http://", foldedStart)),
+		isURL && !(hasSlash && characters.ConsistsOf(scheme, characters.Lower, MaxStartBytes) &&
 			characters.ConsistsOf(host, characters.Digits+characters.Lower+".-:", MaxStartBytes)):
 		return trust.BadField(
 			path,
@@ -165,6 +165,6 @@ func checkStart(path, start string) error {
 	return nil
 }
 
-// isDistinctive reports whether start alone identifies a text as a code. A start that consists only
-// of digits does not, because any bare number can begin with those digits.
-func isDistinctive(start string) bool { return !Digits.containsAll(start) }
+// isDistinctiveStart reports whether start alone identifies a text as a code. A start that consists
+// only of digits does not, because any bare number can begin with those digits.
+func isDistinctiveStart(start string) bool { return !Digits.containsAll(start) }

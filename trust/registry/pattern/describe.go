@@ -6,15 +6,15 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// Overlap reports whether two starts compete for the same codes: they are equal, or one is a prefix
-// of the other. A distinctive start does not compete with the empty one, which never gets its
-// codes.
-func Overlap(a, b string) bool {
+// StartsOverlap reports whether two starts compete for the same codes: they are equal, or one is a
+// prefix of the other. A distinctive start does not compete with the empty one, which never gets
+// its codes.
+func StartsOverlap(a, b string) bool {
 	if len(a) > len(b) {
 		a, b = b, a
 	}
 
-	return strings.HasPrefix(b, a) && (a != "" || !isDistinctive(b))
+	return strings.HasPrefix(b, a) && (a != "" || !isDistinctiveStart(b))
 }
 
 // DescribeStart returns a phrase for the codes that begin with start.

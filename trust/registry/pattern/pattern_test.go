@@ -119,12 +119,12 @@ func FuzzRecognize(f *testing.F) {
 	f.Fuzz(func(t *testing.T, before, after string) {
 		for _, text := range []string{before + app.Start + "123456" + after, before + after} {
 			found := rivals.Recognize(text)
-			home, ok := found.Home("330000", "")
+			home, ok := found.SelectHome("330000", "")
 			if ok && home.MaySend && (strings.Contains(text, app.Start) || home.Pattern.ID != "any") {
 				t.Errorf("%q goes to %+v", text, home)
 			}
 
-			home, ok = found.Home("", "")
+			home, ok = found.SelectHome("", "")
 			if ok && home.MaySend && (!home.Pattern.Matches(text) || strings.Count(text, app.Start) > 1) {
 				t.Errorf("%q goes to %+v, but is not one such code", text, home)
 			}

@@ -39,13 +39,13 @@ type Recognition struct {
 	IsConcatenated bool        // the text is two scans run together, or a code after other text
 }
 
-// Home returns the code's home: the only candidate that remains after filtering by the province and
-// patternID that the clerk chose, either of which may be empty. The code may be sent only if ok and
-// home.MaySend are both true.
+// SelectHome returns the code's home: the only candidate that remains after filtering by the
+// province and patternID that the clerk chose, either of which may be empty. The code may be sent
+// only if ok and home.MaySend are both true.
 //
 // A code without a distinctive start is a member's only if the clerk names that member. A payment
 // code or a citizen's number that is scanned by mistake can have the same shape.
-func (r Recognition) Home(province trust.Province, patternID string) (home Candidate, ok bool) {
+func (r Recognition) SelectHome(province trust.Province, patternID string) (home Candidate, ok bool) {
 	for _, c := range r.Candidates {
 		if (province == "" || c.Province == province) && (patternID == "" || c.Pattern.ID == patternID) {
 			if ok {
@@ -57,7 +57,7 @@ func (r Recognition) Home(province trust.Province, patternID string) (home Candi
 		}
 	}
 
-	if province == "" && home.App == "" && !isDistinctive(home.Pattern.Start) {
+	if province == "" && home.App == "" && !isDistinctiveStart(home.Pattern.Start) {
 		return Candidate{}, false
 	}
 
@@ -83,36 +83,36 @@ func (s Set) Recognize(code string) Recognition {
 		return Recognition{}
 	}
 
-	var r Recognition
+	var recognition Recognition
 	for _, c := range claims {
 		if c.Pattern.Start == start && c.matches(code) {
-			r.addCandidate(c.Candidate)
+			recognition.addCandidate(c.Candidate)
 		}
 	}
 
-	hasMatch := len(r.Candidates) > 0
+	hasMatch := len(recognition.Candidates) > 0
 	for _, c := range claims {
 		if c.Pattern.Start == start && !c.isPattern && (!hasMatch || c.allowsAnyShape) {
-			r.addCandidate(c.Candidate)
+			recognition.addCandidate(c.Candidate)
 		}
 	}
 
-	if !isDistinctive(start) {
-		r.addOwnersOfHalves(claims, code)
+	if !isDistinctiveStart(start) {
+		recognition.addOwnersOfHalves(claims, code)
 	}
 
-	r.preferPrinted(claims, code)
-	candidates := r.Candidates
-	r.Candidates = nil
+	recognition.preferPrinted(claims, code)
+	candidates := recognition.Candidates
+	recognition.Candidates = nil
 	for _, c := range candidates { // one printed pattern may have replaced several patterns, leaving duplicates
-		r.addCandidate(c)
+		recognition.addCandidate(c)
 	}
 
-	slices.SortStableFunc(r.Candidates, func(a, b Candidate) int {
+	slices.SortStableFunc(recognition.Candidates, func(a, b Candidate) int {
 		return strings.Compare(string(a.Province), string(b.Province))
 	})
 
-	return r
+	return recognition
 }
 
 // A claim is a granted pattern, an OutsideCode or a grant.
@@ -171,13 +171,13 @@ func (s Set) claims() []claim {
 // that begins with it; any other start needs a matching pattern. An address can be claimed only by
 // an address, so that a look-alike host belongs to no member.
 func longestStart(claims []claim, code string) (start string, isClaimed bool) {
-	isAddress := hasAddress(code)
+	isURL := containsURL(code)
 	for _, c := range claims {
-		s := c.Pattern.Start
-		if (!isClaimed || len(s) > len(start)) &&
-			strings.HasPrefix(code, s) &&
-			(isDistinctive(s) || (!isAddress && c.matches(code))) {
-			start = s
+		claimedStart := c.Pattern.Start
+		if (!isClaimed || len(claimedStart) > len(start)) &&
+			strings.HasPrefix(code, claimedStart) &&
+			(isDistinctiveStart(claimedStart) || (!isURL && c.matches(code))) {
+			start = claimedStart
 			isClaimed = true
 		}
 	}
@@ -189,21 +189,21 @@ func longestStart(claims []claim, code string) (start string, isClaimed bool) {
 // belong, or whether code is the same code repeated.
 func isConcatenated(claims []claim, code, start string) bool {
 	rest := foldKeyboardInput(code)
-	half := code[:len(code)/2]
+	firstHalf := code[:len(code)/2]
 	switch {
-	case isDistinctive(start):
+	case isDistinctiveStart(start):
 		if rest = rest[len(start):]; strings.Contains(rest, "http://") || strings.Contains(rest, "https://") {
 			return true
 		}
-	case strings.HasPrefix(rest, "http") && hasAddress(code):
+	case strings.HasPrefix(rest, "http") && containsURL(code):
 		// This is an unknown address, or a known one that the keyboard has altered.
 		return false
 	}
 
 	return slices.ContainsFunc(claims, func(c claim) bool {
-		s := c.Pattern.Start
+		claimedStart := c.Pattern.Start
 		return c.Pattern.Kind == Live &&
-			((isDistinctive(s) && strings.Contains(rest, foldKeyboardInput(s))) || (c.matches(half) && code[len(half):] == half))
+			((isDistinctiveStart(claimedStart) && strings.Contains(rest, foldKeyboardInput(claimedStart))) || (c.matches(firstHalf) && code[len(firstHalf):] == firstHalf))
 	})
 }
 
@@ -233,9 +233,9 @@ func (r *Recognition) addOwnersOfHalves(claims []claim, code string) {
 		return owners
 	}
 
-	for n := MinCodeBytes; n <= min(MaxBareCodeBytes, len(code)-MinCodeBytes); n++ {
-		if firstOwners := ownersOf(code[:n]); len(firstOwners) > 0 {
-			if secondOwners := ownersOf(code[n:]); len(secondOwners) > 0 {
+	for splitIndex := MinCodeBytes; splitIndex <= min(MaxBareCodeBytes, len(code)-MinCodeBytes); splitIndex++ {
+		if firstOwners := ownersOf(code[:splitIndex]); len(firstOwners) > 0 {
+			if secondOwners := ownersOf(code[splitIndex:]); len(secondOwners) > 0 {
 				for _, c := range append(firstOwners, secondOwners...) {
 					r.addCandidate(c)
 				}
@@ -249,7 +249,7 @@ func (r *Recognition) addOwnersOfHalves(claims []claim, code string) {
 // member's pattern needs a distinctive start for that: bare shapes coincide by chance.
 func (r *Recognition) preferPrinted(claims []claim, code string) {
 	for _, c := range claims {
-		if c.Pattern.Kind != Printed || !c.matches(code) || (c.Pattern.Start == "" && hasAddress(code)) {
+		if c.Pattern.Kind != Printed || !c.matches(code) || (c.Pattern.Start == "" && containsURL(code)) {
 			continue
 		}
 
@@ -258,7 +258,7 @@ func (r *Recognition) preferPrinted(claims []claim, code string) {
 			case candidate.Pattern.Kind == Printed:
 			case candidate.Province == c.Province && candidate.MaySend && c.MaySend:
 				candidate.Pattern = c.Pattern
-			case candidate.Province == c.Province || isDistinctive(c.Pattern.Start):
+			case candidate.Province == c.Province || isDistinctiveStart(c.Pattern.Start):
 				candidate.Pattern.Kind = Printed
 			}
 		}
@@ -271,7 +271,7 @@ func (r *Recognition) preferPrinted(claims []claim, code string) {
 func (s Set) ContainsLiveCode(text string) bool {
 	text = foldKeyboardInput(text)
 	containsStart := func(start string, kind Kind) bool {
-		return kind == Live && isDistinctive(start) && strings.Contains(text, foldKeyboardInput(start))
+		return kind == Live && isDistinctiveStart(start) && strings.Contains(text, foldKeyboardInput(start))
 	}
 
 	for _, m := range s.Members {
@@ -295,7 +295,7 @@ func (s Set) IsLiveNumber(text string) bool {
 		slices.ContainsFunc(s.claims(), func(c claim) bool { return c.Pattern.Kind == Live && c.matches(text) })
 }
 
-func hasAddress(text string) bool { return strings.Contains(foldKeyboardInput(text), "://") }
+func containsURL(text string) bool { return strings.Contains(foldKeyboardInput(text), "://") }
 
 // foldKeyboardInput undoes what Caps Lock and Chinese input methods do to the keys that a scanner
 // types. Its result is used only to refuse a text.
