@@ -37,7 +37,7 @@ func PrintPreview(w i18n.Printer, preview *signing.Preview) {
 		}
 
 		dangerousCount += section.DangerousCount
-		isShortened = isShortened || section.Shortened
+		isShortened = isShortened || section.IsShortened
 	}
 
 	for _, line := range preview.Warnings {

@@ -22,7 +22,7 @@ const (
 
 // A candidate is a change that an entry keeps if it has room.
 type candidate struct {
-	*review.Item
+	*review.RowItem
 	rowIndex int
 	class    int // 0: dangerous, 1: routine, 2: detail
 	rank     int // the number of earlier changes with the same row, class and danger
@@ -41,7 +41,7 @@ func rankChanges(rows []review.Row) (candidates []candidate) {
 		countsByKind := map[kind]int{}
 		for i, item := range row.Items {
 			k := kind{item.Danger.Format, item.Detail}
-			c := candidate{Item: &row.Items[i], rowIndex: rowIndex, rank: countsByKind[k]}
+			c := candidate{RowItem: &row.Items[i], rowIndex: rowIndex, rank: countsByKind[k]}
 			countsByKind[k]++
 
 			if item.Detail {
@@ -79,7 +79,7 @@ func toAPIRows(rows []review.Row, catalogue national.Catalogue) ([]api.ChangeRow
 			size += jsonSize(row)
 		}
 
-		change := toListChange(c.Item, catalogue)
+		change := toListChange(c.RowItem, catalogue)
 		size += jsonSize(change)
 		if c.Detail {
 			row.Details = append(row.Details, change)
@@ -125,7 +125,7 @@ func typeName(catalogue national.Catalogue, code string) api.Sentence {
 	return api.Sentence{ZH: sanitiseLine(cmp.Or(t.NameZH, code)), EN: sanitiseLine(cmp.Or(t.NameEN, t.NameZH, code))}
 }
 
-func toListChange(item *review.Item, catalogue national.Catalogue) api.ListChange {
+func toListChange(item *review.RowItem, catalogue national.Catalogue) api.ListChange {
 	zh := item.Text
 	en := item.Text
 	if !item.Detail { // details keep the codes

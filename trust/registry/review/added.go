@@ -43,14 +43,14 @@ func indexAnchors(anchors []list.Anchor) anchorIndex {
 	return index
 }
 
-// addAnchor records a new anchor and its risks. A grant that starts in the past is not a risk in
-// itself, because it covers existing licences.
-func (d *Difference) addAnchor(anchor *list.Anchor, oldIndex anchorIndex) {
-	prevCount := len(d.changes)
+// recordNewAnchor records a new anchor and its risks. A grant that starts in the past is not a risk
+// in itself, because it covers existing licences.
+func (d *Difference) recordNewAnchor(anchor *list.Anchor, oldIndex anchorIndex) {
+	prevChangeCount := len(d.changes)
 	// The review warns that nodes reject an anchor with an unreadable certificate.
 	cert, _ := certs.Parse(anchor.Certificate)
 	if cert != nil {
-		// a CA is listed for the authority that relies on it
+		// A CA is exempt, because it is listed for the authority that relies on it.
 		if owner := OwnerOf(cert); !cert.IsCA && owner.Code != "" && !owner.MatchesAuthority(anchor.Authority) {
 			d.recordChange(
 				riskAuthorityMismatch,
@@ -71,23 +71,23 @@ func (d *Difference) addAnchor(anchor *list.Anchor, oldIndex anchorIndex) {
 	}
 
 	if siblings := oldIndex.byAuthority[anchor.Authority]; len(siblings) > 0 {
-		d.compareSiblings(anchor, siblings)
+		d.compareWithSameAuthority(anchor, siblings)
 	}
 
-	d.addedAnchors = append(d.addedAnchors, addedAnchor{anchor, cert, len(d.changes) > prevCount})
+	d.addedAnchors = append(d.addedAnchors, addedAnchor{anchor, cert, len(d.changes) > prevChangeCount})
 }
 
-// compareSiblings records what a new anchor changes for an authority that already has anchors.
-// Statuses belong to the authority, so the status keys of any of its anchors count for the
+// compareWithSameAuthority records what a new anchor changes for an authority that already has
+// anchors. Statuses belong to the authority, so the status keys of any of its anchors count for the
 // credentials of all of them.
-func (d *Difference) compareSiblings(anchor *list.Anchor, siblings []*list.Anchor) {
+func (d *Difference) compareWithSameAuthority(anchor *list.Anchor, siblings []*list.Anchor) {
 	d.recordChange(
 		riskStatusSigner,
 		anchor.ID,
 		phrase.DiffSets("status key", nil, describeStatusKeys(anchor.StatusKeys))...)
 	isOperatorSigned := func(a *list.Anchor) bool { return a.StatusSigner == list.SignerOperator }
 	if isOperatorSigned(anchor) && !slices.ContainsFunc(siblings, isOperatorSigned) {
-		d.recordChange(riskStatusSigner, anchor.ID, signerChange(list.SignerSelf, list.SignerOperator))
+		d.recordChange(riskStatusSigner, anchor.ID, describeSignerChange(list.SignerSelf, list.SignerOperator))
 	}
 
 	if !anchor.MayIssueAny() {
@@ -109,8 +109,8 @@ func (d *Difference) compareSiblings(anchor *list.Anchor, siblings []*list.Ancho
 
 // describe returns a full description of the anchor.
 func (a addedAnchor) describe() []phrase.Text {
-	terms := phrase.Join(slices.Concat(a.grantLines(), a.statusLines(), a.keyAndAddressLines())...)
-	headline := phrase.New("+ anchor %s: %s (%s), %s", a.ID, a.Name, a.Authority, terms)
+	details := phrase.Join(slices.Concat(a.grantLines(), a.statusLines(), a.keyAndAddressLines())...)
+	headline := phrase.New("+ anchor %s: %s (%s), %s", a.ID, a.Name, a.Authority, details)
 
 	return append([]phrase.Text{headline}, a.certificateLines()...)
 }

@@ -19,49 +19,49 @@ func AnchorChanges(old, new *list.Anchor) []phrase.Text {
 }
 
 func (d *Difference) compareAnchor(old, new *list.Anchor) {
-	id := new.ID
+	anchorID := new.ID
 	if !bytes.Equal(old.Certificate, new.Certificate) {
 		d.recordChange(
-			riskIdentity,
-			id,
+			riskAnchorIdentity,
+			anchorID,
 			phrase.New("certificate: %s → %s", sm3.Sum(old.Certificate), sm3.Sum(new.Certificate)),
 		)
 	}
 
 	if old.Authority != new.Authority {
-		d.recordChange(riskIdentity, id, phrase.New("authority: %s → %s", old.Authority, new.Authority))
+		d.recordChange(riskAnchorIdentity, anchorID, phrase.New("authority: %s → %s", old.Authority, new.Authority))
 	}
 
 	if !slices.Equal(old.Roles, new.Roles) {
-		d.recordChange(riskIdentity, id, phrase.New("roles: %s → %s", rolesText(old), rolesText(new)))
+		d.recordChange(riskAnchorIdentity, anchorID, phrase.New("roles: %s → %s", rolesText(old), rolesText(new)))
 	}
 
 	if old.Name != new.Name {
-		d.recordChange(riskNone, id, phrase.New("name: %s → %s", old.Name, new.Name))
+		d.recordChange(riskNone, anchorID, phrase.New("name: %s → %s", old.Name, new.Name))
 	}
 
 	d.compareStatuses(old, new)
-	d.compareSet(id, "type", riskNone, old.CredentialTypes, new.CredentialTypes)
-	d.compareSet(id, "format", riskNone, old.Formats, new.Formats)
-	d.compareSet(id, "subject", riskCASubjects, old.Subjects, new.Subjects)
+	d.compareSet(anchorID, "type", riskNone, old.CredentialTypes, new.CredentialTypes)
+	d.compareSet(anchorID, "format", riskNone, old.Formats, new.Formats)
+	d.compareSet(anchorID, "subject", riskCASubjects, old.Subjects, new.Subjects)
 	if old.StatusSigner != new.StatusSigner {
-		d.recordChange(riskStatusSigner, id, signerChange(old.StatusSigner, new.StatusSigner))
+		d.recordChange(riskStatusSigner, anchorID, describeSignerChange(old.StatusSigner, new.StatusSigner))
 	}
 
 	d.recordChange(
 		riskStatusSigner,
-		id,
+		anchorID,
 		phrase.DiffSets("status key", describeStatusKeys(old.StatusKeys), describeStatusKeys(new.StatusKeys))...)
-	d.compareCoverage(id, old.StatusCoverage, new.StatusCoverage)
-	d.recordChange(riskCRL, id, phrase.DiffSets("CRL address", subtract(old.CRLs, new.CRLs), nil)...)
-	if added := subtract(new.CRLs, old.CRLs); len(added) > 0 {
-		c, _ := certs.Parse(new.Certificate) // nodes reject an anchor with an unreadable certificate
-		foreignAddresses := d.recordForeignCRLs(id, c, added)
-		d.recordTechnicalChange(riskNone, id, phrase.DiffSets("CRL address", nil, subtract(added, foreignAddresses))...)
+	d.compareCoverage(anchorID, old.StatusCoverage, new.StatusCoverage)
+	d.recordChange(riskCRL, anchorID, phrase.DiffSets("CRL address", subtract(old.CRLs, new.CRLs), nil)...)
+	if addedAddresses := subtract(new.CRLs, old.CRLs); len(addedAddresses) > 0 {
+		cert, _ := certs.Parse(new.Certificate) // nodes reject an anchor with an unreadable certificate
+		foreignAddresses := d.recordForeignCRLs(anchorID, cert, addedAddresses)
+		d.recordTechnicalChange(riskNone, anchorID, phrase.DiffSets("CRL address", nil, subtract(addedAddresses, foreignAddresses))...)
 	}
 }
 
-func signerChange(old, new list.SignerKind) phrase.Text {
+func describeSignerChange(old, new list.SignerKind) phrase.Text {
 	return phrase.New("status signer: %s → %s", signerName(old), signerName(new))
 }
 
@@ -75,12 +75,12 @@ func signerName(kind list.SignerKind) phrase.Text {
 
 // compareSet records the members that a grant gains, with the risk gainRisk, and those that it
 // loses.
-func (d *Difference) compareSet(id, name string, gainRisk risk, old, new []string) {
-	d.recordChange(gainRisk, id, phrase.DiffSets(name, nil, subtract(new, old))...)
+func (d *Difference) compareSet(anchorID, name string, gainRisk risk, old, new []string) {
+	d.recordChange(gainRisk, anchorID, phrase.DiffSets(name, nil, subtract(new, old))...)
 	for _, line := range phrase.DiffSets(name, subtract(old, new), nil) {
 		d.recordChange(
 			riskInvalidation,
-			id,
+			anchorID,
 			phrase.New(
 				"%s: such credentials that it has already issued become invalid everywhere; to stop only new credentials, suspend or withdraw the anchor instead",
 				line,
@@ -91,12 +91,12 @@ func (d *Difference) compareSet(id, name string, gainRisk risk, old, new []strin
 
 // subtract returns the values that are not in toRemove.
 func subtract(values, toRemove []string) []string {
-	drop := make(map[string]bool, len(toRemove))
+	isRemoved := make(map[string]bool, len(toRemove))
 	for _, s := range toRemove {
-		drop[s] = true
+		isRemoved[s] = true
 	}
 
-	return slices.DeleteFunc(slices.Clone(values), func(s string) bool { return drop[s] })
+	return slices.DeleteFunc(slices.Clone(values), func(s string) bool { return isRemoved[s] })
 }
 
 // periodsOf returns all statuses of an anchor, oldest first.
@@ -111,32 +111,32 @@ func periodText(p list.Period) phrase.Text {
 // compareStatuses records the changes to every status period, because one list may add several, and
 // to the record of a compromise.
 func (d *Difference) compareStatuses(old, new *list.Anchor) {
-	id := new.ID
+	anchorID := new.ID
 	oldPeriods := periodsOf(old)
 	newPeriods := periodsOf(new)
 	for i := range max(len(oldPeriods), len(newPeriods)) {
 		switch {
 		case i >= len(newPeriods):
-			d.recordChange(riskDates, id, phrase.New("loses the period %s", periodText(oldPeriods[i])))
+			d.recordChange(riskDates, anchorID, phrase.New("loses the period %s", periodText(oldPeriods[i])))
 		case i >= len(oldPeriods):
-			r := riskInvalidation
+			statusRisk := riskInvalidation
 			if newPeriods[i].Status == list.Granted {
-				r = riskRegrant
+				statusRisk = riskRegrant
 			}
 
 			d.recordChange(
-				r,
-				id,
+				statusRisk,
+				anchorID,
 				phrase.New("status: %s → %s", phrase.Word(newPeriods[i-1].Status), periodText(newPeriods[i])),
 			)
 		case oldPeriods[i].Status != newPeriods[i].Status || oldPeriods[i].Since != newPeriods[i].Since:
 			d.recordChange(
 				riskDates,
-				id,
+				anchorID,
 				phrase.New("status: %s → %s", periodText(oldPeriods[i]), periodText(newPeriods[i])),
 			)
 		case oldPeriods[i].Reason != newPeriods[i].Reason:
-			d.recordChange(riskNone, id, phrase.New("reason: %s → %s", oldPeriods[i].Reason, newPeriods[i].Reason))
+			d.recordChange(riskNone, anchorID, phrase.New("reason: %s → %s", oldPeriods[i].Reason, newPeriods[i].Reason))
 		}
 	}
 
@@ -145,7 +145,7 @@ func (d *Difference) compareStatuses(old, new *list.Anchor) {
 			newText = phrase.New("%s; previously: %s", newText, oldText)
 		}
 
-		d.recordChange(riskCompromise, id, newText)
+		d.recordChange(riskCompromise, anchorID, newText)
 	}
 }
 
@@ -157,11 +157,11 @@ func compromiseText(a *list.Anchor) phrase.Text {
 	return phrase.New("key compromised since %s, last trusted log position %d", a.CompromisedSince, *a.LastTrustedIndex)
 }
 
-func (d *Difference) compareCoverage(id string, old, new list.Coverage) {
+func (d *Difference) compareCoverage(anchorID string, old, new list.Coverage) {
 	if old.Kind != new.Kind || old.Since != new.Since {
 		d.recordChange(
 			riskCoverage,
-			id,
+			anchorID,
 			phrase.New("status coverage: %s → %s", explainCoverage(old), explainCoverage(new)),
 		)
 	}
@@ -170,11 +170,11 @@ func (d *Difference) compareCoverage(id string, old, new list.Coverage) {
 		if isWeakerInterval(old, new) {
 			d.recordChange(
 				riskCoverage,
-				id,
+				anchorID,
 				phrase.New("%s; previously: %s", describeIntervalChange(new.Interval), intervalText(old)),
 			)
 		} else {
-			d.recordChange(riskNone, id, describeIntervalChange(new.Interval))
+			d.recordChange(riskNone, anchorID, describeIntervalChange(new.Interval))
 		}
 	}
 }
@@ -210,19 +210,19 @@ func intervalText(c list.Coverage) phrase.Text {
 	return phrase.New("an issuer heartbeat every %d s", c.Interval)
 }
 
-// recordForeignCRLs records and returns the addresses that c does not name. c may be nil.
+// recordForeignCRLs records and returns the addresses that cert does not name. cert may be nil.
 func (d *Difference) recordForeignCRLs(
-	id string,
-	c *certs.Certificate,
+	anchorID string,
+	cert *certs.Certificate,
 	addresses []string,
 ) (foreignAddresses []string) {
 	foreignAddresses = addresses
-	if c != nil {
-		foreignAddresses = subtract(addresses, c.CRLAddresses())
+	if cert != nil {
+		foreignAddresses = subtract(addresses, cert.CRLAddresses())
 	}
 
 	for _, address := range foreignAddresses {
-		d.recordChange(riskCRL, id, phrase.New("+ CRL address %s, which its certificate does not name", address))
+		d.recordChange(riskCRL, anchorID, phrase.New("+ CRL address %s, which its certificate does not name", address))
 	}
 
 	return foreignAddresses

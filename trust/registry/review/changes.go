@@ -14,7 +14,7 @@ import (
 type risk int
 
 const (
-	riskIdentity risk = iota
+	riskAnchorIdentity risk = iota
 	riskAuthorityMismatch
 	riskCASubjects
 	riskRegrant
@@ -28,7 +28,7 @@ const (
 	riskTimestamp
 	riskLiveCode
 	riskEpoch
-	riskKeys
+	riskProvinceKeys
 	riskCompleteTypes
 	riskCounterFields
 	riskOpenedTypes
@@ -38,7 +38,7 @@ const (
 
 // riskHeadings tell the signer why a change is dangerous.
 var riskHeadings = [riskNone]phrase.Text{
-	riskIdentity:              phrase.New("An anchor is removed or its identity changes"),
+	riskAnchorIdentity:        phrase.New("An anchor is removed or its identity changes"),
 	riskAuthorityMismatch:     phrase.New("A certificate and its anchor name different authorities"),
 	riskCASubjects:            phrase.New("A CA can issue certificates that sign for these subjects"),
 	riskRegrant:               phrase.New("A suspended, withdrawn or compromised key is granted again"),
@@ -53,8 +53,8 @@ var riskHeadings = [riskNone]phrase.Text{
 	riskLiveCode: phrase.New(
 		"Showing such a code can make a credential valid, so it must never be printed",
 	),
-	riskEpoch: phrase.New("A new epoch can introduce different list keys and drop logged statuses"),
-	riskKeys:  phrase.New("A key of the province changes"),
+	riskEpoch:        phrase.New("A new epoch can introduce different list keys and drop logged statuses"),
+	riskProvinceKeys: phrase.New("A key of the province changes"),
 	riskCompleteTypes: phrase.New(
 		"Genuine credentials from issuers that are missing from this list become invalid",
 	),
@@ -124,13 +124,13 @@ func Compare(old, new *list.List) *Difference {
 		if oldIndex.byID[a.ID] != nil {
 			diff.compareAnchor(oldIndex.byID[a.ID], a)
 		} else {
-			diff.addAnchor(a, oldIndex)
+			diff.recordNewAnchor(a, oldIndex)
 		}
 	}
 
 	for _, a := range old.Anchors {
 		if !inNewList[a.ID] {
-			diff.recordChange(riskIdentity, a.ID, phrase.New("is removed, which no node will accept"))
+			diff.recordChange(riskAnchorIdentity, a.ID, phrase.New("is removed, which no node will accept"))
 		}
 	}
 
@@ -146,17 +146,17 @@ func Compare(old, new *list.List) *Difference {
 	oldLimit := old.ApprovalAbove
 	newLimit := new.ApprovalAbove
 	if oldLimit != 0 && (newLimit == 0 || newLimit > oldLimit) {
-		diff.recordChange(riskFewerApprovals, "", phrase.New("%s; the limit was %d", ApprovalRule(newLimit), oldLimit))
+		diff.recordChange(riskFewerApprovals, "", phrase.New("%s; the limit was %d", DescribeApprovalRule(newLimit), oldLimit))
 	} else if newLimit != oldLimit {
-		diff.recordChange(riskNone, "", ApprovalRule(newLimit))
+		diff.recordChange(riskNone, "", DescribeApprovalRule(newLimit))
 	}
 
-	peerLines := func(l *list.List) (ids []string) {
+	peerLines := func(l *list.List) (lines []string) {
 		for _, p := range l.Peers {
-			ids = append(ids, p.ID+" "+strings.Join(p.Addrs, " "))
+			lines = append(lines, p.ID+" "+strings.Join(p.Addrs, " "))
 		}
 
-		return ids
+		return lines
 	}
 
 	diff.recordTechnicalChange(riskNone, "", phrase.DiffSets("supply point", old.SupplyPoints, new.SupplyPoints)...)
@@ -193,7 +193,7 @@ func (d *Difference) compareCompleteTypes(old, new *list.List) {
 // so they carry no risk.
 func (d *Difference) compareKeys(old, new *list.List) {
 	operatorKeyRisk := riskStatusSigner
-	otherKeyRisk := riskKeys
+	otherKeyRisk := riskProvinceKeys
 	if old.Number == 0 {
 		operatorKeyRisk = riskNone
 		otherKeyRisk = riskNone
@@ -230,8 +230,8 @@ func (d *Difference) compareKeys(old, new *list.List) {
 	d.recordTechnicalChange(otherKeyRisk, "", lines...)
 }
 
-// ApprovalRule describes a value of list.List.ApprovalAbove.
-func ApprovalRule(dailyLimit uint32) phrase.Text {
+// DescribeApprovalRule describes a value of list.List.ApprovalAbove.
+func DescribeApprovalRule(dailyLimit uint32) phrase.Text {
 	if dailyLimit == 0 {
 		return phrase.New("no status change needs a second officer")
 	}

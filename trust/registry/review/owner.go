@@ -30,7 +30,7 @@ func OwnerOf(c *certs.Certificate) Owner {
 	}
 
 	for _, code := range nameCodes {
-		// one citizen number in 31 passes as a credit code
+		// One citizen number in 31 also passes as a credit code.
 		if IsCreditCode(code) && !identifier.CheckCitizenNumber(code).OK() {
 			return Owner{Code: code}
 		}

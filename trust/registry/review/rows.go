@@ -9,14 +9,14 @@ import (
 
 // A Row is what a trust list changes for one authority, or for the whole province.
 type Row struct {
-	Authority string   // its code; empty for the whole province
-	Name      string   // as in the earlier list, if that has the authority
-	Types     []string // the credential type codes of its anchors, ascending
-	Items     []Item   // the most dangerous first
+	Authority string    // its code; empty for the whole province
+	Name      string    // as in the earlier list, if that has the authority
+	Types     []string  // the credential type codes of its anchors, ascending
+	Items     []RowItem // the most dangerous first
 }
 
-// An Item is one change in a Row.
-type Item struct {
+// A RowItem is one change in a Row.
+type RowItem struct {
 	Anchor string      // ID; empty for the whole province
 	Text   phrase.Text // without the anchor's ID
 	Danger phrase.Text // why it is dangerous; zero if it is not
@@ -24,7 +24,7 @@ type Item struct {
 }
 
 // IsDangerous reports whether Summarize counts the change as dangerous.
-func (i Item) IsDangerous() bool { return i.Danger.Format != "" }
+func (i RowItem) IsDangerous() bool { return i.Danger.Format != "" }
 
 // Rows returns the changes that Compare finds, grouped by authority. The rows are in the order of
 // their worst changes, except that a danger to the whole province comes first.
@@ -33,7 +33,7 @@ func Rows(old, new *list.List) []Row {
 	newIndex := indexAnchors(new.Anchors)
 	diff := Compare(old, new)
 
-	var items []Item
+	var items []RowItem
 	for _, c := range diff.changes {
 		items = append(items, c.toItem())
 	}
@@ -46,11 +46,11 @@ func Rows(old, new *list.List) []Row {
 	}
 
 	for _, a := range diff.addedAnchors {
-		isKnown := len(oldIndex.byAuthority[a.Authority]) > 0
-		items = append(items, a.toItems(rowsByAuthority[a.Authority].Name, isKnown)...)
+		isKnownAuthority := len(oldIndex.byAuthority[a.Authority]) > 0
+		items = append(items, a.toItems(rowsByAuthority[a.Authority].Name, isKnownAuthority)...)
 	}
 
-	authorityOf := func(i Item) string {
+	authorityOf := func(i RowItem) string {
 		for _, index := range []anchorIndex{newIndex, oldIndex} {
 			if a := index.byID[i.Anchor]; a != nil {
 				return a.Authority
@@ -92,12 +92,12 @@ func emptyRow(oldAnchors, anchors []*list.Anchor) Row {
 	return Row{Authority: namingAnchor.Authority, Name: namingAnchor.Name, Types: slices.Compact(types)}
 }
 
-func (c change) toItem() Item {
+func (c change) toItem() RowItem {
 	if c.risk != riskNone {
-		return Item{Anchor: c.anchorID, Text: c.description, Danger: riskHeadings[c.risk]}
+		return RowItem{Anchor: c.anchorID, Text: c.description, Danger: riskHeadings[c.risk]}
 	}
 
-	return Item{Anchor: c.anchorID, Text: c.description, Detail: c.isTechnical}
+	return RowItem{Anchor: c.anchorID, Text: c.description, Detail: c.isTechnical}
 }
 
 var roleNames = map[list.Role]phrase.Text{
@@ -108,9 +108,9 @@ var roleNames = map[list.Role]phrase.Text{
 	list.RoleTimestamp: phrase.New("a timestamping authority"),
 }
 
-// toItems describes a new anchor for the row named rowName. isKnown says whether the earlier list
-// had its authority.
-func (a addedAnchor) toItems(rowName string, isKnown bool) (items []Item) {
+// toItems describes a new anchor for the row named rowName. isKnownAuthority says whether the
+// earlier list had its authority.
+func (a addedAnchor) toItems(rowName string, isKnownAuthority bool) (items []RowItem) {
 	var roles []phrase.Text
 	for _, role := range a.Roles {
 		roles = append(roles, roleNames[role])
@@ -122,7 +122,7 @@ func (a addedAnchor) toItems(rowName string, isKnown bool) (items []Item) {
 	}
 
 	mainLines := []phrase.Text{headline}
-	if isKnown { // the row's types do not tell which of them this anchor has
+	if isKnownAuthority { // the row's types do not tell which of them this anchor has
 		mainLines = append(mainLines, phrase.DiffSets("type", nil, a.CredentialTypes)...)
 	}
 
@@ -134,11 +134,11 @@ func (a addedAnchor) toItems(rowName string, isKnown bool) (items []Item) {
 	}
 
 	for _, text := range mainLines {
-		items = append(items, Item{Anchor: a.ID, Text: text})
+		items = append(items, RowItem{Anchor: a.ID, Text: text})
 	}
 
 	for _, text := range details {
-		items = append(items, Item{Anchor: a.ID, Text: text, Detail: true})
+		items = append(items, RowItem{Anchor: a.ID, Text: text, Detail: true})
 	}
 
 	return items

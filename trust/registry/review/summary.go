@@ -23,7 +23,7 @@ type Section struct {
 	Heading        phrase.Text
 	Lines          []phrase.Text
 	DangerousCount int  // zero in a section of routine changes
-	Shortened      bool // some changes are only counted; never true of dangerous changes
+	IsShortened    bool // some changes are only counted; never true of dangerous changes
 }
 
 // Summarize returns the sections that a signer must read. They include every dangerous change with
@@ -129,7 +129,7 @@ func summarizeRoutine(changes []change, maxLines int) Section {
 	section := Section{Heading: phrase.New("Other changes"), Lines: mergeChanges(changes, maxShownAnchors)}
 	if len(section.Lines) > maxLines {
 		section.Lines = nil
-		for _, group := range groupBy(changes, kindOf) {
+		for _, group := range groupBy(changes, changeWording) {
 			line := group[0].text()
 			if len(group) > 1 {
 				line = phrase.New("%d changes such as: %s", len(group), line)
@@ -139,29 +139,29 @@ func summarizeRoutine(changes []change, maxLines int) Section {
 		}
 	}
 
-	section.Shortened = len(section.Lines) < len(changes)
+	section.IsShortened = len(section.Lines) < len(changes)
 	return section
 }
 
-// kindOf returns the fixed wording of a change, without its data.
-func kindOf(c change) string {
-	kind := c.description.Format
+// changeWording returns the fixed wording of a change, without its data.
+func changeWording(c change) string {
+	wording := c.description.Format
 	for _, arg := range c.description.Args {
 		if word, ok := arg.(phrase.Text); ok {
-			kind += word.Format
+			wording += word.Format
 		}
 	}
 
-	return kind
+	return wording
 }
 
 // summarizeAdded groups new anchors by their roles.
 func summarizeAdded(additions []addedAnchor) Section {
 	section := Section{
-		Heading:   phrase.New("New anchors: %d", len(additions)),
-		Shortened: len(additions) > maxShownAnchors,
+		Heading:     phrase.New("New anchors: %d", len(additions)),
+		IsShortened: len(additions) > maxShownAnchors,
 	}
-	if !section.Shortened {
+	if !section.IsShortened {
 		for _, a := range additions {
 			section.Lines = append(section.Lines, a.describe()...)
 		}
@@ -180,20 +180,20 @@ func summarizeAdded(additions []addedAnchor) Section {
 // have each CA and each kind of terms.
 func describeGroup(group []addedAnchor) []phrase.Text {
 	var ids []string
-	var starts, expiries []trust.Time
+	var grantStartTimes, expiryTimes []trust.Time
 	var traits []phrase.Text
 	authorities := map[string]bool{}
 	types := map[string]bool{}
 	for _, a := range group {
 		ids = append(ids, a.ID)
-		starts = append(starts, periodsOf(a.Anchor)[0].Since)
+		grantStartTimes = append(grantStartTimes, periodsOf(a.Anchor)[0].Since)
 		authorities[a.Authority] = true
 		for _, t := range a.CredentialTypes {
 			types[t] = true
 		}
 
 		if a.certificate != nil {
-			expiries = append(expiries, a.certificate.NotAfter)
+			expiryTimes = append(expiryTimes, a.certificate.NotAfter)
 		}
 
 		traits = append(traits, a.traits()...)
@@ -208,20 +208,20 @@ func describeGroup(group []addedAnchor) []phrase.Text {
 
 	lines := []phrase.Text{
 		heading,
-		phrase.New("  grants start %s; certificates expire %s", formatDateRange(starts), formatDateRange(expiries)),
+		phrase.New("  grants start %s; certificates expire %s", formatDateRange(grantStartTimes), formatDateRange(expiryTimes)),
 	}
 	if len(types) == 0 {
 		return lines
 	}
 
 	for _, traitsOfKind := range groupBy(traits, func(t phrase.Text) string { return t.Format }) {
-		values := groupBy(traitsOfKind, phrase.Text.String)
-		slices.SortStableFunc(values, func(a, b []phrase.Text) int { return cmp.Compare(len(b), len(a)) })
-		for _, equalTraits := range values[:min(len(values), maxShownValues)] {
+		traitsByValue := groupBy(traitsOfKind, phrase.Text.String)
+		slices.SortStableFunc(traitsByValue, func(a, b []phrase.Text) int { return cmp.Compare(len(b), len(a)) })
+		for _, equalTraits := range traitsByValue[:min(len(traitsByValue), maxShownValues)] {
 			lines = append(lines, phrase.New("  %d: %s", len(equalTraits), equalTraits[0]))
 		}
 
-		if rest := values[min(len(values), maxShownValues):]; len(rest) > 0 {
+		if rest := traitsByValue[min(len(traitsByValue), maxShownValues):]; len(rest) > 0 {
 			lines = append(lines, phrase.New("  %d: other values", len(slices.Concat(rest...))))
 		}
 	}

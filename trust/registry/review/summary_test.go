@@ -297,8 +297,8 @@ func TestDangerousChanges(t *testing.T) {
 			"all issuers of the type t",
 		},
 		"a new epoch":      {func(l *list.List) { l.Epoch++ }, riskEpoch, "epoch 1 follows"},
-		"a province's key": {func(l *list.List) { l.EncryptionKey = summaryKeys()[4] }, riskKeys, "encryption key"},
-		"a removal":        {func(l *list.List) { l.Anchors = l.Anchors[1:] }, riskIdentity, "anchor a is removed"},
+		"a province's key": {func(l *list.List) { l.EncryptionKey = summaryKeys()[4] }, riskProvinceKeys, "encryption key"},
+		"a removal":        {func(l *list.List) { l.Anchors = l.Anchors[1:] }, riskAnchorIdentity, "anchor a is removed"},
 		"a higher limit":   {func(l *list.List) { l.ApprovalAbove = 51 }, riskFewerApprovals, "was 50"},
 		"a lower limit":    {func(l *list.List) { l.ApprovalAbove = 49 }, riskNone, "49"},
 		"a shorter interval": {
@@ -366,7 +366,7 @@ func TestOneRowForEachAuthority(t *testing.T) {
 	}
 
 	row := rows[1]
-	showsName := slices.ContainsFunc(row.Items, func(i Item) bool {
+	showsName := slices.ContainsFunc(row.Items, func(i RowItem) bool {
 		return !i.Detail && strings.Contains(i.Text.String(), "公安部")
 	})
 	if row.Name != "某局" || !slices.Equal(row.Types, []string{"t", "u"}) || !showsName {

@@ -35,22 +35,22 @@ func (d *Difference) compareCounterFields(old, new *list.List) {
 func (d *Difference) compareCodePatterns(old, new []pattern.Pattern) {
 	hasLivePattern := slices.ContainsFunc(new, func(p pattern.Pattern) bool { return p.Kind == pattern.Live })
 	for _, p := range new {
-		if r := riskNone; !slices.Contains(old, p) {
+		if patternRisk := riskNone; !slices.Contains(old, p) {
 			if p.Kind == pattern.Live {
-				r = riskLiveCode
+				patternRisk = riskLiveCode
 			}
 
-			d.recordChange(r, "", phrase.DiffSets("code pattern", nil, []phrase.Text{p.Describe()})...)
+			d.recordChange(patternRisk, "", phrase.DiffSets("code pattern", nil, []phrase.Text{p.Describe()})...)
 		}
 	}
 
 	for _, p := range old {
-		if r := riskNone; !slices.Contains(new, p) {
+		if patternRisk := riskNone; !slices.Contains(new, p) {
 			if p.Kind == pattern.Printed && hasLivePattern {
-				r = riskLiveCode
+				patternRisk = riskLiveCode
 			}
 
-			d.recordChange(r, "", phrase.DiffSets("code pattern", []phrase.Text{p.Describe()}, nil)...)
+			d.recordChange(patternRisk, "", phrase.DiffSets("code pattern", []phrase.Text{p.Describe()}, nil)...)
 		}
 	}
 }

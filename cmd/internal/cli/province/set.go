@@ -204,7 +204,7 @@ func (s *setter) setSecondOfficer() error {
 		return err
 	}
 
-	return s.emitRules(map[string]uint32{"approvalAbove": s.approvalAbove}, review.ApprovalRule(s.approvalAbove))
+	return s.emitRules(map[string]uint32{"approvalAbove": s.approvalAbove}, review.DescribeApprovalRule(s.approvalAbove))
 }
 
 func (s *setter) setCompleteTypes() error {

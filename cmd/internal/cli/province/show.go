@@ -229,7 +229,7 @@ func (o *showOutput) printProfiles(w i18n.Printer) {
 
 func (o *showOutput) printRules(w i18n.Printer, p *province.Province) {
 	w.Printf("Rules in the draft:\n")
-	rules := []phrase.Text{review.ApprovalRule(o.ApprovalAbove)}
+	rules := []phrase.Text{review.DescribeApprovalRule(o.ApprovalAbove)}
 	for _, t := range o.CompleteTypes {
 		rules = append(rules, describeCompleteRule(p, t, true))
 	}
