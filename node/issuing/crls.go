@@ -70,8 +70,8 @@ func (h *Handler) handleImportCRL(c *route.Call) error {
 		New:        plan.NewCount,
 		Changed:    plan.ChangedCount,
 		Lifted:     plan.LiftedCount,
-		Kept:       plan.KeptCount,
-		Complete:   plan.Complete,
+		Kept:       plan.KeptWorseCount,
+		Complete:   plan.IsComplete,
 		Receipts:   []api.Receipt{},
 	}
 	for _, r := range receipts {

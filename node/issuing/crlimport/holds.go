@@ -23,7 +23,7 @@ type HoldCache struct {
 }
 
 // Certificates implements revocation.Log. It omits certificates that were never on hold or in doubt.
-func (l *Log) Certificates(f func(s trust.Subject, entries []statuslog.Entry) error) error {
+func (l *Log) ForEachCertificate(f func(s trust.Subject, entries []statuslog.Entry) error) error {
 	if err := l.holds.update(l); err != nil {
 		return err
 	}

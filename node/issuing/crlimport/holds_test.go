@@ -36,7 +36,7 @@ func TestHoldsReadOnlyNewLeaves(t *testing.T) {
 		defer tx.Close()
 
 		var got []byte
-		err := trusttest.Must(Open(tx, holds, now)).Certificates(func(s trust.Subject, _ []statuslog.Entry) error {
+		err := trusttest.Must(Open(tx, holds, now)).ForEachCertificate(func(s trust.Subject, _ []statuslog.Entry) error {
 			got = append(got, s[0])
 			return nil
 		})

@@ -155,7 +155,7 @@ func (s *scheduler) importCRL(ctx context.Context, use addressUse, crl *certs.CR
 				return err
 			}
 
-			complete = plan.Complete
+			complete = plan.IsComplete
 			if len(plan.Events) > 0 {
 				s.host.Log.Info("imported a fetched CRL",
 					"issuer", crl.IssuerText, "number", crl.Number, "events", len(plan.Events), "complete", complete)

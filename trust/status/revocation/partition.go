@@ -102,26 +102,26 @@ func CheckFetched(
 // RecordServingAddress adds an event to the import of a fetched CRL, which records once that
 // address serves complete CRLs (see registry.Log.IsMissingDeltaCRL). It records the same for any
 // LDAP base above address that the certificates name.
-func (in *CheckedCRL) RecordServingAddress(address string, log Log) error {
-	if in.CRL.IsDelta {
+func (c *CheckedCRL) RecordServingAddress(address string, log Log) error {
+	if c.CRL.IsDelta {
 		return nil
 	}
 
-	entry, _ := crladdress.Parse(address) // reading the trust list has validated it
-	points := []crladdress.Point{entry.Point()}
-	for _, certAddress := range in.partition.RepresentativeCertificate().CRLAddresses() {
-		base, err := crladdress.Parse(certAddress)
+	parsedAddress, _ := crladdress.Parse(address) // reading the trust list has validated it
+	points := []crladdress.Point{parsedAddress.Point()}
+	for _, certAddress := range c.partition.RepresentativeCertificate().CRLAddresses() {
+		baseAddress, err := crladdress.Parse(certAddress)
 		if err != nil {
 			continue
 		}
 
-		if _, isBelow := base.DescendantAddress(entry.DN); isBelow && !slices.Contains(points, base.Point()) {
-			points = append(points, base.Point())
+		if _, isBelow := baseAddress.DescendantAddress(parsedAddress.DN); isBelow && !slices.Contains(points, baseAddress.Point()) {
+			points = append(points, baseAddress.Point())
 		}
 	}
 
 	for _, point := range points {
-		if err := in.addMarkerEvent(log, statuslog.ServedSubject(in.series, point), 0); err != nil {
+		if err := c.addMarkerEvent(log, statuslog.ServedSubject(c.seriesSubject, point), 0); err != nil {
 			return err
 		}
 	}
@@ -132,12 +132,12 @@ func (in *CheckedCRL) RecordServingAddress(address string, log Log) error {
 // checkRevokedStillListed detects an unnamed CRL from a different partition: such a CRL omits an
 // anchor that this series has revoked. A CA must keep the entry until the certificate expires (RFC
 // 5280, 3.3).
-func (in *CheckedCRL) checkRevokedStillListed(log Log) error {
-	if in.AlreadyImported || in.CRL.Scope.HasPointName || in.CRL.IsDelta {
+func (c *CheckedCRL) checkRevokedStillListed(log Log) error {
+	if c.AlreadyImported || c.CRL.Scope.HasPointName || c.CRL.IsDelta {
 		return nil
 	}
 
-	for _, anchor := range in.partition.Anchors {
+	for _, anchor := range c.partition.Anchors {
 		cert := anchor.Certificate
 		entries, err := log.Events(
 			statuslog.CRLAuthority,
@@ -148,10 +148,10 @@ func (in *CheckedCRL) checkRevokedStillListed(log Log) error {
 			return err
 		}
 
-		loggedState := statuslog.Fold(entries, in.evaluationTime)
-		revokedBySeries := loggedState.Final && in.supersedes(loggedState.Entry)
-		mustBeListed := revokedBySeries && in.CRL.ThisUpdate <= cert.NotAfter
-		if mustBeListed && !listsCertificate(in.CRL, cert) {
+		loggedState := statuslog.Fold(entries, c.evaluationTime)
+		revokedBySeries := loggedState.Final && c.supersedes(loggedState.Entry)
+		mustBeListed := revokedBySeries && c.CRL.ThisUpdate <= cert.NotAfter
+		if mustBeListed && !listsCertificate(c.CRL, cert) {
 			return trust.Refuse(
 				trust.Contradiction,
 				"wrong CRL partition: the CRL does not list the revoked certificate of anchor %s",
@@ -173,22 +173,22 @@ func listsCertificate(crl *certs.CRL, c *certs.Certificate) bool {
 	return false
 }
 
-// covers reports whether the CRL is known to be complete for the certificate with subject s.
-func (in *CheckedCRL) covers(s trust.Subject) bool {
-	hasSubject := func(c *certs.Certificate) bool {
-		return statuslog.CertificateSubject(in.CRL.Issuer(), c.SerialDER) == s
+// covers reports whether the CRL is known to be complete for the certificate with subject subject.
+func (c *CheckedCRL) covers(subject trust.Subject) bool {
+	hasSubject := func(cert *certs.Certificate) bool {
+		return statuslog.CertificateSubject(c.CRL.Issuer(), cert.SerialDER) == subject
 	}
 
-	if in.partition != nil {
+	if c.partition != nil {
 		return slices.ContainsFunc(
-			in.partition.Anchors,
+			c.partition.Anchors,
 			func(a *list.AcceptedAnchor) bool { return hasSubject(a.Certificate) },
 		)
 	}
 
-	return in.CRL.RawPartition == nil &&
+	return c.CRL.RawPartition == nil &&
 		slices.ContainsFunc(
-			in.anchors,
+			c.anchors,
 			func(a *list.AcceptedAnchor) bool { return slices.ContainsFunc(a.Path, hasSubject) },
 		)
 }
@@ -196,14 +196,14 @@ func (in *CheckedCRL) covers(s trust.Subject) bool {
 // inheritsHold reports whether the CRL's partition takes over an earlier hold on one of its anchors
 // from a series that is not fetched. Otherwise, adding an anchor's first CRL address would make the
 // hold last forever.
-func (in *CheckedCRL) inheritsHold(hold *statuslog.Entry) bool {
-	if in.partition == nil || hold.Recorded >= in.CRL.ThisUpdate || !in.covers(hold.Subject) {
+func (c *CheckedCRL) inheritsHold(hold *statuslog.Entry) bool {
+	if c.partition == nil || hold.Recorded >= c.CRL.ThisUpdate || !c.covers(hold.Subject) {
 		return false
 	}
 
-	placedHold := func(series trust.Subject) bool { return strings.HasPrefix(hold.Reason, tagOf(series)) }
-	for _, partition := range in.listedPartitions {
-		if slices.ContainsFunc(partition.CRLSubjects, placedHold) {
+	hasPlacedHold := func(series trust.Subject) bool { return strings.HasPrefix(hold.Reason, seriesTagOf(series)) }
+	for _, partition := range c.listedPartitions {
+		if slices.ContainsFunc(partition.CRLSubjects, hasPlacedHold) {
 			return false
 		}
 	}

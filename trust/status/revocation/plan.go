@@ -12,14 +12,14 @@ import (
 // A Plan lists the events that are still needed to import a CRL.
 type Plan struct {
 	Events []statuslog.Event
-	// Complete is true if Events finish the import. The last event is then the crl event, unless
+	// IsComplete is true if Events finish the import. The last event is then the crl event, unless
 	// the log already has it.
-	Complete bool
+	IsComplete bool
 
-	NewCount     int // certificates newly revoked or put on hold
-	ChangedCount int // certificates with an earlier date, a hold that became final, or a compromise
-	LiftedCount  int // holds and doubts that were lifted
-	KeptCount    int // certificates that keep a worse status from the log
+	NewCount       int // certificates newly revoked or put on hold
+	ChangedCount   int // certificates with an earlier date, a hold that became final, or a compromise
+	LiftedCount    int // holds and doubts that were lifted
+	KeptWorseCount int // certificates that keep a worse status from the log
 }
 
 // errPlanFull stops the search when a plan reaches its limit.
@@ -31,27 +31,27 @@ var errPlanFull = errors.New("the plan is full")
 //
 // A delta CRL only adds entries. A removeFromCRL entry in a delta has to wait for the next complete
 // CRL, which lifts the hold by omitting it.
-func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
+func (c *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 	plan := &Plan{}
 	stillListed := make(map[trust.Subject]bool) // certificates on hold or in doubt that the CRL still lists
-	for crlEntry := range in.CRL.Entries() {
+	for crlEntry := range c.CRL.Entries() {
 		// A newer complete CRL has decided whether such a hold still applies.
-		isOutdatedHold := crlEntry.Reason == certs.CertificateHold && in.isOutdatedDelta
-		if in.CRL.IsDelta && (crlEntry.Reason == certs.RemoveFromCRL || isOutdatedHold) {
+		isOutdatedHold := crlEntry.Reason == certs.CertificateHold && c.isOutdatedDelta
+		if c.CRL.IsDelta && (crlEntry.Reason == certs.RemoveFromCRL || isOutdatedHold) {
 			continue
 		}
 
-		subject := statuslog.CertificateSubject(in.CRL.Issuer(), crlEntry.SerialDER)
+		subject := statuslog.CertificateSubject(c.CRL.Issuer(), crlEntry.SerialDER)
 		entries, err := log.Events(statuslog.CRLAuthority, statuslog.KindCertificate, subject)
 		if err != nil {
 			return nil, err
 		}
 
-		if in.canLift(subject, entries) {
+		if c.canLift(subject, entries) {
 			stillListed[subject] = true
 		}
 
-		event, change := in.compareWithLog(in.eventFor(subject, &crlEntry), entries)
+		event, change := c.compareWithLog(c.eventFor(subject, &crlEntry), entries)
 		needsEvent := change != changeNone && change != changeKeptWorse
 		if needsEvent && len(plan.Events) >= limit {
 			return plan, nil
@@ -60,8 +60,8 @@ func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 		plan.add(event, change)
 	}
 
-	if !in.CRL.IsDelta {
-		err := in.liftOmitted(plan, log, stillListed, limit)
+	if !c.CRL.IsDelta {
+		err := c.liftOmittedHolds(plan, log, stillListed, limit)
 		switch {
 		case errors.Is(err, errPlanFull):
 			return plan, nil
@@ -70,51 +70,51 @@ func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 		}
 	}
 
-	closingCount := min(limit-len(plan.Events), len(in.closingEvents))
-	plan.Events = append(plan.Events, in.closingEvents[:closingCount]...)
-	plan.Complete = closingCount == len(in.closingEvents)
+	closingCount := min(limit-len(plan.Events), len(c.closingEvents))
+	plan.Events = append(plan.Events, c.closingEvents[:closingCount]...)
+	plan.IsComplete = closingCount == len(c.closingEvents)
 	return plan, nil
 }
 
-// liftOmitted adds the events that lift the holds and doubts that the CRL no longer lists. It
+// liftOmittedHolds adds the events that lift the holds and doubts that the CRL no longer lists. It
 // returns errPlanFull if the events exceed limit.
-func (in *CheckedCRL) liftOmitted(p *Plan, log Log, stillListed map[trust.Subject]bool, limit int) error {
-	return log.Certificates(func(s trust.Subject, entries []statuslog.Entry) error {
-		if stillListed[s] || !in.canLift(s, entries) {
+func (c *CheckedCRL) liftOmittedHolds(plan *Plan, log Log, stillListed map[trust.Subject]bool, limit int) error {
+	return log.ForEachCertificate(func(s trust.Subject, entries []statuslog.Entry) error {
+		if stillListed[s] || !c.canLift(s, entries) {
 			return nil
 		}
 
-		if len(p.Events) >= limit {
+		if len(plan.Events) >= limit {
 			return errPlanFull
 		}
 
-		p.add(in.liftEvent(s), changeLifted)
+		plan.add(c.newLiftEvent(s), changeLifted)
 		return nil
 	})
 }
 
 // eventFor converts a CRL entry to an event.
-func (in *CheckedCRL) eventFor(subject trust.Subject, e *certs.RevokedEntry) statuslog.Event {
-	if e.Reason == certs.RemoveFromCRL {
-		return in.liftEvent(subject)
+func (c *CheckedCRL) eventFor(subject trust.Subject, crlEntry *certs.RevokedEntry) statuslog.Event {
+	if crlEntry.Reason == certs.RemoveFromCRL {
+		return c.newLiftEvent(subject)
 	}
 
 	return statuslog.Event{
 		Kind:             statuslog.KindCertificate,
 		Subject:          subject,
-		Status:           StatusOf(e.Reason),
-		Effective:        in.effectiveTime(e),
-		SourceStatusCode: e.Reason.String(),
-		Reason:           in.reasonText(),
+		Status:           StatusOf(crlEntry.Reason),
+		Effective:        c.effectiveTime(crlEntry),
+		SourceStatusCode: crlEntry.Reason.String(),
+		Reason:           c.reasonText(),
 	}
 }
 
 // effectiveTime returns the earliest of the revocation date, the invalidity date and the CRL's
 // thisUpdate.
-func (in *CheckedCRL) effectiveTime(e *certs.RevokedEntry) trust.Time {
-	effectiveAt := min(e.RevokedAt, in.CRL.ThisUpdate)
-	if !e.InvalidityDate.IsZero() {
-		effectiveAt = min(effectiveAt, e.InvalidityDate)
+func (c *CheckedCRL) effectiveTime(crlEntry *certs.RevokedEntry) trust.Time {
+	effectiveAt := min(crlEntry.RevokedAt, c.CRL.ThisUpdate)
+	if !crlEntry.InvalidityDate.IsZero() {
+		effectiveAt = min(effectiveAt, crlEntry.InvalidityDate)
 	}
 
 	if effectiveAt.IsZero() { // zero means "absent" in an event
@@ -124,14 +124,14 @@ func (in *CheckedCRL) effectiveTime(e *certs.RevokedEntry) trust.Time {
 	return effectiveAt
 }
 
-func (in *CheckedCRL) liftEvent(subject trust.Subject) statuslog.Event {
+func (c *CheckedCRL) newLiftEvent(subject trust.Subject) statuslog.Event {
 	return statuslog.Event{
 		Kind:             statuslog.KindCertificate,
 		Subject:          subject,
 		Status:           statuslog.StatusValid,
-		Effective:        in.CRL.ThisUpdate,
+		Effective:        c.CRL.ThisUpdate,
 		SourceStatusCode: certs.RemoveFromCRL.String(),
-		Reason:           in.seriesTag,
+		Reason:           c.seriesTag,
 	}
 }
 
@@ -199,7 +199,7 @@ func (p *Plan) add(event statuslog.Event, c change) {
 	case changeNone:
 		return
 	case changeKeptWorse:
-		p.KeptCount++
+		p.KeptWorseCount++
 		return
 	case changeAdded:
 		p.NewCount++
@@ -214,11 +214,11 @@ func (p *Plan) add(event statuslog.Event, c change) {
 
 // compareWithLog returns the event to append and its effect. A final status never improves: the
 // earlier date wins, and 吊销 overrides all others.
-func (in *CheckedCRL) compareWithLog(event statuslog.Event, entries []statuslog.Entry) (statuslog.Event, change) {
-	loggedState := statuslog.Fold(entries, in.evaluationTime)
+func (c *CheckedCRL) compareWithLog(event statuslog.Event, entries []statuslog.Entry) (statuslog.Event, change) {
+	loggedState := statuslog.Fold(entries, c.evaluationTime)
 	switch {
 	case event.Status == statuslog.StatusValid:
-		if in.isOnHold(entries) {
+		if c.isOnHold(entries) {
 			return event, changeLifted
 		}
 
@@ -269,25 +269,25 @@ func (in *CheckedCRL) compareWithLog(event statuslog.Event, entries []statuslog.
 
 // isOnHold reports whether a CRL of this series put the certificate on hold, or the series inherits
 // the hold.
-func (in *CheckedCRL) isOnHold(entries []statuslog.Entry) bool {
-	loggedState := statuslog.Fold(entries, in.evaluationTime)
+func (c *CheckedCRL) isOnHold(entries []statuslog.Entry) bool {
+	loggedState := statuslog.Fold(entries, c.evaluationTime)
 	return loggedState.Status == statuslog.StatusSuspended &&
-		(in.supersedes(loggedState.Entry) || in.inheritsHold(loggedState.Entry))
+		(c.supersedes(loggedState.Entry) || c.inheritsHold(loggedState.Entry))
 }
 
 // canLift reports whether the CRL would make the certificate valid by omitting it. That is so if
 // the certificate is on hold, or is in doubt and covered by this CRL. An attacker with the
 // operator's key can choose the tag, so a CRL also settles doubts about the listed certificates
 // that it covers, under any tag.
-func (in *CheckedCRL) canLift(subject trust.Subject, entries []statuslog.Entry) bool {
-	loggedState := statuslog.Fold(entries, in.evaluationTime)
+func (c *CheckedCRL) canLift(subject trust.Subject, entries []statuslog.Entry) bool {
+	loggedState := statuslog.Fold(entries, c.evaluationTime)
 	if loggedState.Status != statuslog.StatusInDoubt {
-		return in.isOnHold(entries)
+		return c.isOnHold(entries)
 	}
 
-	if max(loggedState.Since, loggedState.Entry.Recorded) >= in.CRL.ThisUpdate {
+	if max(loggedState.Since, loggedState.Entry.Recorded) >= c.CRL.ThisUpdate {
 		return false // the CRL is too old to know of the void event
 	}
 
-	return in.supersedes(loggedState.Entry) || in.covers(subject)
+	return c.supersedes(loggedState.Entry) || c.covers(subject)
 }

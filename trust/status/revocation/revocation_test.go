@@ -64,7 +64,7 @@ func (m *memory) Events(authority string, _ statuslog.Kind, s trust.Subject) ([]
 	}), m.broken
 }
 
-func (m *memory) Certificates(f func(trust.Subject, []statuslog.Entry) error) error {
+func (m *memory) ForEachCertificate(f func(trust.Subject, []statuslog.Entry) error) error {
 	for _, s := range m.order {
 		if e, _ := m.Events(statuslog.CRLAuthority, 0, s); len(e) > 0 && e[0].Kind == statuslog.KindCertificate {
 			if err := f(s, e); err != nil {
@@ -170,7 +170,7 @@ func (w *world) take(c *certs.CRL, page int) (total revocation.Plan) {
 			w.t.Fatal(err)
 		}
 
-		if (len(p.Events) > page && !p.Complete) || len(p.Events) > page+1 {
+		if (len(p.Events) > page && !p.IsComplete) || len(p.Events) > page+1 {
 			w.t.Fatalf("plan of %d events, want at most %d", len(p.Events), page)
 		}
 
@@ -178,9 +178,9 @@ func (w *world) take(c *certs.CRL, page int) (total revocation.Plan) {
 		total.NewCount += p.NewCount
 		total.ChangedCount += p.ChangedCount
 		total.LiftedCount += p.LiftedCount
-		total.KeptCount = p.KeptCount
+		total.KeptWorseCount = p.KeptWorseCount
 		total.Events = append(total.Events, p.Events...)
-		if p.Complete {
+		if p.IsComplete {
 			return total
 		}
 	}
@@ -214,7 +214,7 @@ func TestImport(t *testing.T) {
 		late,
 	))
 	p := w.take(first, 100)
-	if len(p.Events) != 6 || p.NewCount != 5 || p.ChangedCount+p.LiftedCount+p.KeptCount != 0 {
+	if len(p.Events) != 6 || p.NewCount != 5 || p.ChangedCount+p.LiftedCount+p.KeptWorseCount != 0 {
 		t.Errorf("first: %d events, %+v, want 5 new and the crl event", len(p.Events), p)
 	}
 
@@ -252,7 +252,7 @@ func TestImport(t *testing.T) {
 		entry(4, certs.Superseded, now-60*hour),
 	))
 	p = w.take(second, 100)
-	if len(p.Events) != 4 || p.NewCount != 0 || p.ChangedCount != 2 || p.LiftedCount != 1 || p.KeptCount != 1 {
+	if len(p.Events) != 4 || p.NewCount != 0 || p.ChangedCount != 2 || p.LiftedCount != 1 || p.KeptWorseCount != 1 {
 		t.Errorf("second: %d events, %+v, want 2 changed, 1 lifted, 1 kept and the crl event", len(p.Events), p)
 	}
 
