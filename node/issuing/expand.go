@@ -34,7 +34,7 @@ func mayImplyEvents(e api.Event) bool {
 		return false
 	}
 
-	return e.Subject != nil || e.Corrects != nil || statement.Version(e.Identifier) > 1
+	return e.Subject != nil || e.Corrects != nil || statement.LicenceVersion(e.Identifier) > 1
 }
 
 // authorityLog implements statement.Log for one authority.
@@ -114,7 +114,7 @@ func (l authorityLog) expandChange(change *statusChange) (err error) {
 	}
 
 	// A request does not say which ranges belong to one file, so they are judged together.
-	change.copyWarnings = statement.CopyWarnings(ranges, statements[0].Status)
+	change.copyWarnings = statement.OtherCopiesWarnings(ranges, statements[0].Status)
 
 	if len(statements) == 1 {
 		if err := statement.CheckCurrentVersion(statements[0], l); err != nil {

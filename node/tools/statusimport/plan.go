@@ -57,7 +57,7 @@ func (p *Planner) previewRows(ctx context.Context, rows []*Row) error {
 		request := api.Events{Authority: p.Authority}
 		for i, size := 0, 0; i < len(pendingRows) && size < maxPreviewEvents; i++ {
 			request.Events = append(request.Events, pendingRows[i].toAPIEvent())
-			size += max(statement.Version(pendingRows[i].Identifier), 1)
+			size += max(statement.LicenceVersion(pendingRows[i].Identifier), 1)
 		}
 
 		previews, err := client.WhileBusy(ctx, func() ([]api.EventPreview, error) {

@@ -67,10 +67,10 @@ func CheckRangesKnown(ranges []Range) error {
 	return nil
 }
 
-// CopyWarnings returns a warning, in English, if an adverse status for the file with these ranges
-// does not affect other copies of its licence. A superseded file gets no warning, because that
-// status is meant for one copy only.
-func CopyWarnings(ranges []Range, status statuslog.Status) []string {
+// OtherCopiesWarnings returns a warning, in English, if an adverse status for the file with these
+// ranges does not affect other copies of its licence. A superseded file gets no warning, because
+// that status is meant for one copy only.
+func OtherCopiesWarnings(ranges []Range, status statuslog.Status) []string {
 	switch {
 	case len(ranges) == 0 || !isAdverse(status) || status == statuslog.StatusSuperseded:
 		return nil

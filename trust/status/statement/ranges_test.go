@@ -58,7 +58,7 @@ func TestCopyWarnings(t *testing.T) {
 		"reinstated":     {&statement.Terms{}, statuslog.StatusValid, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := statement.CopyWarnings([]statement.Range{{}, {AffirmedTerms: c.terms}}, c.status)
+			got := statement.OtherCopiesWarnings([]statement.Range{{}, {AffirmedTerms: c.terms}}, c.status)
 			if !slices.Equal(got, c.want) {
 				t.Errorf("CopyWarnings() = %q, want %q", got, c.want)
 			}

@@ -8,14 +8,14 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// MaxLookBack is how many lower versions a reader examines for a version without events. See rule
-// V11 of docs/spec.md.
-const MaxLookBack = 8
+// MaxLookBackVersions is how many lower versions a reader examines for a version without events.
+// See rule V11 of docs/spec.md.
+const MaxLookBackVersions = 8
 
 // LowerVersions returns the identifiers of the versions below name's version, highest first.
-func LowerVersions(name string) []string { return lowerVersions(name, Version(name)) }
+func LowerVersions(name string) []string { return lowerVersions(name, LicenceVersion(name)) }
 
-// RecentLowerVersions is like LowerVersions, but returns at most MaxLookBack versions.
+// RecentLowerVersions is like LowerVersions, but returns at most MaxLookBackVersions versions.
 func RecentLowerVersions(name string) []string {
 	// Every verdict on a licence without events calls this function, and most are about first
 	// versions.
@@ -23,7 +23,7 @@ func RecentLowerVersions(name string) []string {
 		return nil
 	}
 
-	return lowerVersions(name, MaxLookBack)
+	return lowerVersions(name, MaxLookBackVersions)
 }
 
 func lowerVersions(name string, limit int) (identifiers []string) {
@@ -38,10 +38,11 @@ func lowerVersions(name string, limit int) (identifiers []string) {
 }
 
 // SupersededVersions returns the identifiers that a status for name supersedes, highest first.
-// start is when that version takes effect, or zero. A version that is not active or has not started
-// leaves the lower versions in force. Any other adverse status applies to the whole licence.
-func SupersededVersions(name string, status statuslog.Status, start, now trust.Time) []string {
-	if status == statuslog.StatusNotActive || (status == statuslog.StatusValid && start > now) {
+// startsAt is when that version takes effect, or zero. A version that is not active or has not
+// started leaves the lower versions in force. Any other adverse status applies to the whole
+// licence.
+func SupersededVersions(name string, status statuslog.Status, startsAt, now trust.Time) []string {
+	if status == statuslog.StatusNotActive || (status == statuslog.StatusValid && startsAt > now) {
 		return nil
 	}
 
@@ -51,7 +52,7 @@ func SupersededVersions(name string, status statuslog.Status, start, now trust.T
 // A LookupFunc returns the state of an identifier according to one authority.
 type LookupFunc func(name string) (statuslog.State, error)
 
-func lookupIn(log Log) LookupFunc {
+func newLookupFunc(log Log) LookupFunc {
 	return func(name string) (statuslog.State, error) {
 		_, state, err := log.Lookup(name)
 		return state, err
@@ -88,7 +89,7 @@ func FindDoubtSource(name string, lookup LookupFunc) (VersionState, error) {
 			break
 		}
 
-		return VersionState{Version(lowerName), state}, nil
+		return VersionState{LicenceVersion(lowerName), state}, nil
 	}
 
 	return VersionState{}, nil
@@ -105,12 +106,12 @@ func ReplacesLowerVersions(s statuslog.State) bool {
 func findReplacement(name string, lookup LookupFunc) (highest VersionState, _ error) {
 	licence, _, _ := identifier.ParseLicence(identifier.Canonical(name))
 	for version := licence.Version + 1; ; version++ {
-		next, err := identifier.NewLicence(licence.Type, licence.Issuer, licence.Serial, version)
+		nextLicence, err := identifier.NewLicence(licence.Type, licence.Issuer, licence.Serial, version)
 		if err != nil {
 			break // name is not a 证照标识, or the standard has no such version
 		}
 
-		state, err := lookup(next.Text())
+		state, err := lookup(nextLicence.Text())
 		if err != nil {
 			return VersionState{}, err
 		}
@@ -137,12 +138,12 @@ func CheckCurrentVersion(stmt Statement, log Log) error {
 	}
 
 	if stmt.LinkedLicence != nil {
-		licence, err := log.State(*stmt.LinkedLicence)
+		licenceState, err := log.State(*stmt.LinkedLicence)
 		if err != nil {
 			return err
 		}
 
-		if licence.Status != statuslog.StatusSuperseded {
+		if licenceState.Status != statuslog.StatusSuperseded {
 			return nil
 		}
 
@@ -152,19 +153,19 @@ func CheckCurrentVersion(stmt Statement, log Log) error {
 		)
 	}
 
-	current, err := findReplacement(stmt.Identifier, lookupIn(log))
+	replacement, err := findReplacement(stmt.Identifier, newLookupFunc(log))
 	if err != nil {
 		return err
 	}
 
-	if current.Version == 0 || current.Final {
+	if replacement.Version == 0 || replacement.Final {
 		return nil // no higher version would stay in force
 	}
 
 	return trust.Refuse(
 		trust.Contradiction,
 		"version %d has replaced this version and would keep its status; specify the file or the 证照标识 of the newer version",
-		current.Version,
+		replacement.Version,
 	)
 }
 
@@ -176,8 +177,8 @@ func StaysSuperseded(e statuslog.Event, name string, lookup LookupFunc) (bool, e
 		return false, nil
 	}
 
-	current, err := findReplacement(name, lookup)
-	if err != nil || current.Version == 0 {
+	replacement, err := findReplacement(name, lookup)
+	if err != nil || replacement.Version == 0 {
 		return false, err
 	}
 
@@ -188,6 +189,6 @@ func StaysSuperseded(e statuslog.Event, name string, lookup LookupFunc) (bool, e
 
 	// A version that was issued by mistake is undone by giving it a final status, and then
 	// correcting the event that superseded this version.
-	undoesReplacement := current.Final && state.Status == statuslog.StatusSuperseded && state.Entry.Ref == *e.Corrects
+	undoesReplacement := replacement.Final && state.Status == statuslog.StatusSuperseded && state.Entry.Ref == *e.Corrects
 	return !undoesReplacement, nil
 }

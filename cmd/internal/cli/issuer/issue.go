@@ -112,7 +112,7 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 
 		s := &sender{dir: *dir, authority: issuingAuthority, keysUnlocked: true, notices: cli.Stderr(c)}
 		shouldDeriveHandle := id != "" && handle == ""
-		shouldSupersede := statement.Version(id) > 1 && *address != ""
+		shouldSupersede := statement.LicenceVersion(id) > 1 && *address != ""
 		if shouldDeriveHandle || shouldSupersede || register {
 			if s.node, s.token, err = dial(*address, *tokenFile); err != nil {
 				return fmt.Errorf("using an identifier or --register requires a node: %w", err)
@@ -158,7 +158,7 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 
 		issuance.Identifier = id // the code need not show it
 		issuance.IssuedEarlier = false
-		if statement.Version(id) > 1 && !shouldSupersede {
+		if statement.LicenceVersion(id) > 1 && !shouldSupersede {
 			s.notices.Printf("WARNING: without a node, the lower versions of the licence are not superseded\n")
 		} else if err := s.supersedeLowerVersions(c.Context(), issuance); err != nil {
 			return fmt.Errorf("superseding the lower versions: %w", err)

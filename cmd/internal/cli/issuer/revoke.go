@@ -202,7 +202,7 @@ func (ch *statusChange) planEvents(ctx context.Context, t *target) (err error) {
 	}
 
 	t.statedEvent = ch.event
-	t.notes = statement.CopyWarnings(t.ranges, ch.event.Status)
+	t.notes = statement.OtherCopiesWarnings(t.ranges, ch.event.Status)
 	t.events, err = ch.expandStatements(ctx, statements...)
 	return err
 }

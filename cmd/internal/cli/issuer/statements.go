@@ -134,7 +134,7 @@ func stateOf(statuses []api.AuthorityStatus) statuslog.State {
 // supersedeLowerVersions sends the events that the issuance of a credential implies, if there are
 // any.
 func (s *sender) supersedeLowerVersions(ctx context.Context, issuance statement.Statement) error {
-	if statement.Version(issuance.Identifier) <= 1 {
+	if statement.LicenceVersion(issuance.Identifier) <= 1 {
 		return nil
 	}
 
