@@ -150,7 +150,7 @@ func (f *fetcher) proveFork(ctx context.Context, cand *candidate) error {
 func (f *fetcher) storedLog(doc *head.Document) statuslog.LogSide {
 	return statuslog.LogSide{
 		Log: doc.Log,
-		Leaf: func(index uint64) (statuslog.Inclusion, error) {
+		FetchLeaf: func(index uint64) (statuslog.Inclusion, error) {
 			subtree, err := f.registry.Subtree(doc.Province, doc.Log.Size, 0, index, wire.MaxLeavesBytes)
 			if err != nil {
 				return statuslog.Inclusion{}, err
@@ -169,7 +169,7 @@ func (f *fetcher) storedLog(doc *head.Document) statuslog.LogSide {
 func (f *fetcher) remoteLog(ctx context.Context, source peer.ID, doc *head.Document) statuslog.LogSide {
 	return statuslog.LogSide{
 		Log: doc.Log,
-		Leaf: func(index uint64) (statuslog.Inclusion, error) {
+		FetchLeaf: func(index uint64) (statuslog.Inclusion, error) {
 			request := &wire.LogRequest{Province: doc.Province, Size: doc.Log.Size, Index: index}
 			var response wire.LogResponse
 			if err := f.net.Request(ctx, source, wire.LogProtocol, request, &response); err != nil {

@@ -104,15 +104,15 @@ func (p *province) checkBatch(signedBatch *statuslog.SignedBatch, now trust.Time
 		return err
 	}
 
-	if err := signedBatch.CheckTime(now, skew); err != nil {
+	if err := signedBatch.CheckNotFromFuture(now, skew); err != nil {
 		return err
 	}
 
-	if err := signedBatch.CheckPosition(position); err != nil {
+	if err := signedBatch.CheckCorrectsOnlyEarlier(position); err != nil {
 		return err
 	}
 
-	if want := counter.NextNumber(signedBatch.Authority); signedBatch.Number != want {
+	if want := counter.NextBatchNumber(signedBatch.Authority); signedBatch.Number != want {
 		return &BatchNumberError{Authority: signedBatch.Authority, Got: signedBatch.Number, Expected: want}
 	}
 

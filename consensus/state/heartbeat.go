@@ -293,7 +293,7 @@ func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
 	}
 
 	i, hasInterval := p.list.HeartbeatIndex(heartbeat.Authority)
-	lastBatch := counter.NextNumber(heartbeat.Authority) - 1
+	lastBatch := counter.NextBatchNumber(heartbeat.Authority) - 1
 	switch {
 	case !hasInterval:
 		return 0, trust.Refuse(

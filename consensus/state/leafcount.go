@@ -46,14 +46,14 @@ func (c *leafCount) judgeNext(metadata *leafMetadata) (reason statuslog.IgnoreRe
 	}
 
 	if metadata.Verified {
-		_, reason = counter.Next(metadata.toLeafMeta())
+		_, reason = counter.CountLeaf(metadata.toLeafMeta())
 		return reason, nil
 	}
 
 	// An unverified leaf does not consume a batch number. A reason that concerns the leaf's key
 	// takes precedence, because such a reason makes the events void, whereas an invalid signature
 	// does not (L10).
-	_, reason = counter.Key(metadata.toLeafMeta())
+	_, reason = counter.KeyAtPosition(metadata.toLeafMeta())
 	if reason == statuslog.NotIgnored {
 		reason = statuslog.NotVerified
 	}
@@ -217,7 +217,7 @@ func CountLeaves(
 func (c *leafCount) lastNumbers() map[string]uint64 {
 	numbers := c.initialNumbers
 	if c.counter != nil {
-		numbers = c.counter.LastNumbers()
+		numbers = c.counter.LastBatchNumbers()
 	}
 
 	if len(numbers) == 0 {

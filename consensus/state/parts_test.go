@@ -199,7 +199,7 @@ func TestLongHistoryIsNotRead(t *testing.T) {
 			if err != nil ||
 				len(got) != 2 ||
 				statuslog.HistoryLength(got) <= statuslog.MaxHistory ||
-				!statuslog.Fold(got, later).Final {
+				!statuslog.Fold(got, later).IsFinal {
 				t.Errorf("Events(%q) = %d events, %v, want an overflow that ends with the revocation",
 					authority, len(got), err)
 			}

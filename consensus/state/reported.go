@@ -191,7 +191,7 @@ func (tx *ReadTx) TruncatedEvents(code trust.Province, logSize uint64) (events [
 			}
 
 			inLogAgain := slices.ContainsFunc(loggedEntries, func(l statuslog.Entry) bool {
-				return l.Ref.Position < endPosition && (l.Repeats(&entry) || l.Restates(&entry))
+				return l.Ref.Position < endPosition && (l.IsDuplicateOf(&entry) || l.RestatesTermsOf(&entry))
 			})
 			if inLogAgain {
 				return nil

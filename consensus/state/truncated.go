@@ -233,7 +233,7 @@ func mergeTruncated(
 
 	entries := slices.Clip(loggedEntries)
 	for _, voidEntry := range rows {
-		if !slices.ContainsFunc(loggedEntries, func(e statuslog.Entry) bool { return e.Repeats(&voidEntry) }) {
+		if !slices.ContainsFunc(loggedEntries, func(e statuslog.Entry) bool { return e.IsDuplicateOf(&voidEntry) }) {
 			entries = append(entries, voidEntry)
 		}
 	}

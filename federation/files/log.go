@@ -163,7 +163,7 @@ func (j *job) proveFork(ctx context.Context, remote *remoteLog, storedState *reg
 	log := storedState.Head.Log
 	localSide := statuslog.LogSide{
 		Log: log,
-		Leaf: func(index uint64) (none statuslog.Inclusion, _ error) {
+		FetchLeaf: func(index uint64) (none statuslog.Inclusion, _ error) {
 			s, err := j.cfg.Registry.Subtree(j.province, log.Size, 0, index, statuslog.MaxLeafBytes)
 			if err != nil || s == nil {
 				return none, errors.Join(fmt.Errorf("reading leaf %d", index), err)
@@ -175,7 +175,7 @@ func (j *job) proveFork(ctx context.Context, remote *remoteLog, storedState *reg
 
 	remoteSide := statuslog.LogSide{
 		Log: j.head.Log,
-		Leaf: func(index uint64) (none statuslog.Inclusion, _ error) {
+		FetchLeaf: func(index uint64) (none statuslog.Inclusion, _ error) {
 			leaves, err := remote.leavesFrom(ctx, index)
 			if err != nil {
 				return none, err

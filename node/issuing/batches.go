@@ -112,7 +112,7 @@ func (h *Handler) findOverruledEvents(
 		}
 
 		end := sort.Search(len(entries), func(n int) bool { return entries[n].Ref.Position > receipt.Position })
-		if statuslog.Fold(entries[:end], cmp.Or(event.Effective, receipt.RecordedAt)).Final {
+		if statuslog.Fold(entries[:end], cmp.Or(event.Effective, receipt.RecordedAt)).IsFinal {
 			indexes = append(indexes, i)
 		}
 	}

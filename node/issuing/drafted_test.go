@@ -105,7 +105,7 @@ func describeDraft(events []api.Event, err error) string {
 
 func rangeWith(status statuslog.Status) statement.Range {
 	return statement.Range{
-		FileState: statuslog.State{Status: status, Final: status.IsFinal(), Entry: new(statuslog.Entry)},
+		FileState: statuslog.State{Status: status, IsFinal: status.IsFinal(), Entry: new(statuslog.Entry)},
 	}
 }
 

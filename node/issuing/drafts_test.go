@@ -43,7 +43,7 @@ func TestReadDraftQuery(t *testing.T) {
 func TestDecidingEventOfAFile(t *testing.T) {
 	with := func(status statuslog.Status) statement.Range {
 		entry := &statuslog.Entry{Event: statuslog.Event{Status: status}}
-		return statement.Range{FileState: statuslog.State{Status: status, Final: status.IsFinal(), Entry: entry}}
+		return statement.Range{FileState: statuslog.State{Status: status, IsFinal: status.IsFinal(), Entry: entry}}
 	}
 
 	valid := with(statuslog.StatusValid)

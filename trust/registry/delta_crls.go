@@ -12,7 +12,7 @@ import (
 // LatestDeltaCRL returns the event of the latest delta CRL in the same series as completeCRL, or
 // nil.
 func (l *Log) LatestDeltaCRL(completeCRL *statuslog.Entry) (*statuslog.Entry, error) {
-	return l.NewestCRL([]trust.Subject{statuslog.DeltaSubject(completeCRL.Subject)})
+	return l.NewestCRL([]trust.Subject{statuslog.DeltaCRLSubject(completeCRL.Subject)})
 }
 
 // IsMissingDeltaCRL reports whether the CA may have revoked cert by the time asOf in a delta CRL
@@ -38,12 +38,12 @@ func (l *Log) IsMissingDeltaCRL(
 		return e
 	}
 
-	deltaCRL := latestEvent(statuslog.DeltaSubject(completeCRL.Subject))
+	deltaCRL := latestEvent(statuslog.DeltaCRLSubject(completeCRL.Subject))
 	if asOf < completeCRL.Effective || (deltaCRL != nil && asOf <= deltaCRL.Expires) {
 		return false, err
 	}
 
-	deltaNamedEvent := latestEvent(statuslog.NamesDeltaSubject(completeCRL.Subject))
+	deltaNamedEvent := latestEvent(statuslog.FreshestCRLMarkerSubject(completeCRL.Subject))
 	if cert.HasFreshestCRL() ||
 		(deltaNamedEvent != nil && deltaNamedEvent.Effective >= completeCRL.Effective) ||
 		(deltaCRL != nil && deltaCRL.Expires >= completeCRL.Effective) {
@@ -51,7 +51,7 @@ func (l *Log) IsMissingDeltaCRL(
 	}
 
 	hasServedCompleteCRL := func(address string) bool {
-		return latestEvent(statuslog.ServedSubject(completeCRL.Subject, crladdress.PointOf(address))) != nil
+		return latestEvent(statuslog.ServingPointMarkerSubject(completeCRL.Subject, crladdress.PointOf(address))) != nil
 	}
 
 	addressGroups := cert.CRLAddressGroups()

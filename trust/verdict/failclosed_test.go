@@ -21,7 +21,7 @@ import (
 var failClosedRows = []row{
 	{"the delta CRLs are unreadable", func(w *world) {
 		deltaUntil(now)(w)
-		w.breakLog(shanghai, statuslog.KindCRL, statuslog.DeltaSubject(statuslog.CRLSubject(keys().root, nil)))
+		w.breakLog(shanghai, statuslog.KindCRL, statuslog.DeltaCRLSubject(statuslog.CRLSubject(keys().root, nil)))
 	}, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
 	{"the status of a lower version is unreadable", func(w *world) {
 		w.lists[shanghai].SubjectKeyDigest = one.Digest()

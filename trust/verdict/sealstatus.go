@@ -136,7 +136,7 @@ func (j *judgement) sealState(entries []statuslog.Entry, now, statedAt, stampedA
 	uncorrectedEntries := statuslog.UncorrectedEntries(entries, now)
 	state := j.signingState(uncorrectedEntries, now)
 	tooLongToFold := statuslog.HistoryLength(entries) > statuslog.MaxHistory // rule L12
-	endedBeforeUse := state.Final && state.Since <= stampedAt
+	endedBeforeUse := state.IsFinal && state.Since <= stampedAt
 	if tooLongToFold || endedBeforeUse {
 		return state
 	}
@@ -145,7 +145,7 @@ func (j *judgement) sealState(entries []statuslog.Entry, now, statedAt, stampedA
 		if stateAtUse := statuslog.Fold(
 			uncorrectedEntries,
 			usedAt,
-		); stateAtUse.Final ||
+		); stateAtUse.IsFinal ||
 			stateAtUse.Status == statuslog.StatusSuspended {
 			return stateAtUse
 		}

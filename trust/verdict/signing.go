@@ -75,7 +75,7 @@ func (j *judgement) signingState(entries []statuslog.Entry, now trust.Time) stat
 	state := statuslog.Fold(entries, j.validAt)
 	currentState := statuslog.Fold(entries, now)
 	isInForce := state.Status == 0 || state.Status == statuslog.StatusValid
-	compromiseApplies := currentState.Status == statuslog.StatusRevoked && (isInForce || state.Final)
+	compromiseApplies := currentState.Status == statuslog.StatusRevoked && (isInForce || state.IsFinal)
 	doubtApplies := currentState.Status == statuslog.StatusInDoubt && isInForce
 	if compromiseApplies || doubtApplies {
 		return currentState

@@ -255,7 +255,7 @@ func deltaUntil(nextUpdate trust.Time) func(*world) {
 		w.crl(keys().root, now+day-3600)
 		w.say(shanghai, statuslog.CRLAuthority, 0, statuslog.Event{
 			Kind:      statuslog.KindCRL,
-			Subject:   statuslog.DeltaSubject(statuslog.CRLSubject(keys().root, nil)),
+			Subject:   statuslog.DeltaCRLSubject(statuslog.CRLSubject(keys().root, nil)),
 			Status:    statuslog.StatusValid,
 			Effective: nextUpdate - 60,
 			Expires:   nextUpdate,

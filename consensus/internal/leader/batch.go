@@ -30,12 +30,12 @@ func VerifyBatch(
 		return zero, trust.Refuse(trust.NotReady, "%s has not published a trust list", view.LocalProvince)
 	}
 
-	if err := batch.CheckTime(now, time.Duration(view.National.Policy.Skew)*time.Second); err != nil {
+	if err := batch.CheckNotFromFuture(now, time.Duration(view.National.Policy.Skew)*time.Second); err != nil {
 		return zero, err
 	}
 
 	// The state machine omits this check, because replicas running earlier builds would diverge.
-	if err := batch.CheckNew(); err != nil {
+	if err := batch.CheckNewDates(); err != nil {
 		return zero, err
 	}
 

@@ -51,8 +51,8 @@ func newKeyChange(old, next *list.Signers) keyChange {
 
 // closesLeaf reports whether only the old list lets the leaf's key sign at its position.
 func (c keyChange) closesLeaf(m statuslog.LeafMeta) bool {
-	_, oldResult := c.oldCounter.Key(m)
-	_, newResult := c.newCounter.Key(m)
+	_, oldResult := c.oldCounter.KeyAtPosition(m)
+	_, newResult := c.newCounter.KeyAtPosition(m)
 
 	return oldResult == statuslog.NotIgnored && newResult != statuslog.NotIgnored
 }

@@ -144,7 +144,7 @@ func (b *pageBuilder) readTruncated(skip uint64) (passedCount uint64, err error)
 		passedCount++
 		b.work++
 		newState, err := b.stateAfter(e, statuslog.EventRef{Position: math.MaxUint64})
-		if doubtEntry := newState.DoubtEntry(); doubtEntry != nil && doubtEntry.Repeats(e) {
+		if doubtEntry := newState.DoubtEntry(); doubtEntry != nil && doubtEntry.IsDuplicateOf(e) {
 			e.Ref = statuslog.EventRef{}
 			b.addChange(e, newState)
 		}

@@ -133,7 +133,7 @@ func (s *Service) ensureSuperseded(ctx context.Context, r *record, d api.Decisio
 		currentState.Status == statuslog.StatusSuperseded &&
 		slices.Contains(statement.LowerVersions(d.Successor), identifier.Canonical(id)):
 		return nil // a statement about the successor has already superseded the credential
-	case currentState.Final:
+	case currentState.IsFinal:
 		return trust.Refuse(
 			state.Conflict,
 			"the credential is already %s and does not have this successor",

@@ -330,7 +330,7 @@ func TestStatusSigners(t *testing.T) {
 			Position:  test.position,
 		}
 		counter := statuslog.NewCounter(l)
-		got, _ := counter.Key(m)
+		got, _ := counter.KeyAtPosition(m)
 		err := counter.CheckSigner(m)
 		if codeOf(err) != test.want ||
 			(err == nil) != got.Equal(key(test.n).Public()) ||

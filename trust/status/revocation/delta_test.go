@@ -100,7 +100,7 @@ func TestDeltasHaveTheirOwnOrder(t *testing.T) {
 	older.BaseNumber = big.NewInt(1)
 	newer.BaseNumber = big.NewInt(1)
 	events := w.take(w.make(newer), 1).Events
-	if len(events) != 1 || events[0].Subject != statuslog.DeltaSubject(statuslog.CRLSubject(w.ca, nil)) {
+	if len(events) != 1 || events[0].Subject != statuslog.DeltaCRLSubject(statuslog.CRLSubject(w.ca, nil)) {
 		t.Errorf("events of a delta CRL = %+v, want one that does not count as a complete CRL", events)
 	}
 

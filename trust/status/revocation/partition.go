@@ -121,7 +121,7 @@ func (c *CheckedCRL) RecordServingAddress(address string, log Log) error {
 	}
 
 	for _, point := range points {
-		if err := c.addMarkerEvent(log, statuslog.ServedSubject(c.seriesSubject, point), 0); err != nil {
+		if err := c.addMarkerEvent(log, statuslog.ServingPointMarkerSubject(c.seriesSubject, point), 0); err != nil {
 			return err
 		}
 	}
@@ -149,7 +149,7 @@ func (c *CheckedCRL) checkRevokedStillListed(log Log) error {
 		}
 
 		loggedState := statuslog.Fold(entries, c.evaluationTime)
-		revokedBySeries := loggedState.Final && c.supersedes(loggedState.Entry)
+		revokedBySeries := loggedState.IsFinal && c.supersedes(loggedState.Entry)
 		mustBeListed := revokedBySeries && c.CRL.ThisUpdate <= cert.NotAfter
 		if mustBeListed && !listsCertificate(c.CRL, cert) {
 			return trust.Refuse(

@@ -225,14 +225,14 @@ func (c *CheckedCRL) compareWithLog(event statuslog.Event, entries []statuslog.E
 		return event, changeNone
 	case event.Status == statuslog.StatusSuspended:
 		switch {
-		case loggedState.Final:
+		case loggedState.IsFinal:
 			return event, changeKeptWorse
 		case loggedState.Status == statuslog.StatusSuspended:
 			return event, changeNone
 		}
 
 		return event, changeAdded
-	case !loggedState.Final:
+	case !loggedState.IsFinal:
 		if loggedState.Status == statuslog.StatusSuspended {
 			return event, changeUpdated
 		}

@@ -494,7 +494,7 @@ func TestPagedAndInterruptedImports(t *testing.T) {
 							seed, n, i, a.Status, a.Since, b.Status, b.Since)
 					}
 
-					if a.Final != final[i] || (!final[i] && held[i] != (a.Status == statuslog.StatusSuspended)) {
+					if a.IsFinal != final[i] || (!final[i] && held[i] != (a.Status == statuslog.StatusSuspended)) {
 						t.Fatalf("seed %d, CRL %d, certificate %d: %s, want final %v or held %v",
 							seed, n, i, a.Status, final[i], held[i])
 					}

@@ -134,7 +134,7 @@ func play(t *testing.T, story string) (statuses string, told []string) {
 		}
 
 		b := statuslog.Batch{Province: "430000", Authority: issuer, Number: l.batches, Time: now, Events: events}
-		if err := errors.Join(b.Check(), b.CheckNew()); err != nil {
+		if err := errors.Join(b.Check(), b.CheckNewDates()); err != nil {
 			t.Errorf("%s: the batch of %s: %v", story, request, err)
 		}
 

@@ -158,7 +158,7 @@ func CheckCurrentVersion(stmt Statement, log Log) error {
 		return err
 	}
 
-	if replacement.Version == 0 || replacement.Final {
+	if replacement.Version == 0 || replacement.IsFinal {
 		return nil // no higher version would stay in force
 	}
 
@@ -189,6 +189,6 @@ func StaysSuperseded(e statuslog.Event, name string, lookup LookupFunc) (bool, e
 
 	// A version that was issued by mistake is undone by giving it a final status, and then
 	// correcting the event that superseded this version.
-	undoesReplacement := replacement.Final && state.Status == statuslog.StatusSuperseded && state.Entry.Ref == *e.Corrects
+	undoesReplacement := replacement.IsFinal && state.Status == statuslog.StatusSuperseded && state.Entry.Ref == *e.Corrects
 	return !undoesReplacement, nil
 }

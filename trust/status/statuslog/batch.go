@@ -15,8 +15,9 @@ import (
 // sign1Tag is the CBOR tag of COSE_Sign1 (RFC 9052, section 2).
 const sign1Tag = 18
 
-// sign1 is a COSE_Sign1. The unprotected map must be empty, because the signature does not cover it.
-type sign1 struct {
+// coseSign1 is a COSE_Sign1. The unprotected map must be empty, because the signature does not
+// cover it.
+type coseSign1 struct {
 	_           struct{} `cbor:",toarray"`
 	Protected   []byte
 	Unprotected struct{}
@@ -36,9 +37,9 @@ type protectedHeaders struct {
 func signedPrefix(protected, payload []byte) []byte {
 	b := append(make([]byte, 0, 160), majorArray|4, majorText|10)
 	b = append(b, "Signature1"...)
-	b = append(appendHead(b, majorBytes, uint64(len(protected))), protected...)
-	b = append(appendHead(b, majorBytes, uint64(len(PayloadType))), PayloadType...)
-	return appendHead(b, majorBytes, uint64(len(payload)))
+	b = append(appendCBORHeader(b, majorBytes, uint64(len(protected))), protected...)
+	b = append(appendCBORHeader(b, majorBytes, uint64(len(PayloadType))), PayloadType...)
+	return appendCBORHeader(b, majorBytes, uint64(len(payload)))
 }
 
 // Sign validates b like ReadBatch and returns its signed form. Each call gives a different
@@ -52,15 +53,15 @@ func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 		return nil, fmt.Errorf("signing a status batch: %w", err)
 	}
 
-	id := key.Public().ID()
-	protected := encode(&protectedHeaders{Algorithm: Algorithm, KeyID: id[:], Type: PayloadType})
+	keyID := key.Public().ID()
+	protected := encode(&protectedHeaders{Algorithm: Algorithm, KeyID: keyID[:], Type: PayloadType})
 	payload := encodeBatch(b)
 	signature, err := key.SignRaw(append(signedPrefix(protected, payload), payload...))
 	if err != nil {
 		return nil, fmt.Errorf("signing a status batch: %w", err)
 	}
 
-	raw := encode(&sign1{Protected: protected, Payload: payload, Signature: signature})
+	raw := encode(&coseSign1{Protected: protected, Payload: payload, Signature: signature})
 	if len(raw) > MaxBatchBytes {
 		return nil, fmt.Errorf("signing a status batch: %w", trust.Refuse(
 			trust.TooLarge,
@@ -94,9 +95,9 @@ func ReadBatch(raw []byte) (*SignedBatch, error) {
 	}
 
 	probe.Record(probe.StepParse, raw)
-	batch := scanSigned(raw)
+	batch := scanSignedBatch(raw)
 	if batch == nil {
-		if _, err := decodeSigned(raw); err != nil { // only the general reader can say what is wrong
+		if _, err := decodeSignedBatch(raw); err != nil { // only the general reader can say what is wrong
 			return nil, err
 		}
 
@@ -111,10 +112,10 @@ func ReadBatch(raw []byte) (*SignedBatch, error) {
 	return batch, nil
 }
 
-// decodeSigned is the general reader. It is slower than scanSigned, but reports what is wrong with
-// the input.
-func decodeSigned(raw []byte) (*SignedBatch, error) {
-	var message sign1
+// decodeSignedBatch is the general reader. It is slower than scanSignedBatch, but reports what is
+// wrong with the input.
+func decodeSignedBatch(raw []byte) (*SignedBatch, error) {
+	var message coseSign1
 	if err := decode(raw, &message, "a status batch"); err != nil {
 		return nil, err
 	}

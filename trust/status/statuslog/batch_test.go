@@ -447,7 +447,7 @@ func signUnder(t testing.TB, protected, payload []byte, key *sm2sig.PrivateKey) 
 		t.Fatal(err)
 	}
 
-	return encode(&sign1{Protected: protected, Payload: payload, Signature: signature})
+	return encode(&coseSign1{Protected: protected, Payload: payload, Signature: signature})
 }
 
 func TestBatchTooLarge(t *testing.T) {
@@ -658,16 +658,16 @@ func TestCheckTime(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			b := &Batch{Time: tt.time, Events: []Event{{Effective: monday}, {Effective: tt.effective}}}
-			checkRefusal(t, "CheckTime", b.CheckTime(monday, time.Minute), tt.want, "")
+			checkRefusal(t, "CheckTime", b.CheckNotFromFuture(monday, time.Minute), tt.want, "")
 		})
 	}
 }
 
 func TestCheckPosition(t *testing.T) {
 	b := &Batch{Events: []Event{{}, {Corrects: &EventRef{Position: 9}}}}
-	if err := b.CheckPosition(10); err != nil {
+	if err := b.CheckCorrectsOnlyEarlier(10); err != nil {
 		t.Errorf("CheckPosition(10) of a correction of 9 = %v, want no error", err)
 	}
 
-	checkRefusal(t, "CheckPosition(9) of a correction of 9", b.CheckPosition(9), trust.Malformed, "event 1")
+	checkRefusal(t, "CheckPosition(9) of a correction of 9", b.CheckCorrectsOnlyEarlier(9), trust.Malformed, "event 1")
 }

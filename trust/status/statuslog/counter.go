@@ -21,7 +21,7 @@ const (
 	OperatorNotAllowed IgnoreReason = "operator-not-allowed" // no anchor of the authority lets the operator sign
 	NoOperatorKey      IgnoreReason = "no-operator-key"      // no operator status key has this id
 	OutsideSpan        IgnoreReason = "outside-span"         // the key is listed, but none of its spans contains the position
-	NotVerified        IgnoreReason = "not-verified"         // the signature is invalid; the caller of Next detects this
+	NotVerified        IgnoreReason = "not-verified"         // the signature is invalid; the caller of CountLeaf detects this
 	NumberNotAbove     IgnoreReason = "number-not-above"     // at or below the number of the last leaf that counted
 )
 
@@ -50,10 +50,10 @@ func (s *SignedBatch) Meta(position uint64) LeafMeta {
 // A Counter decides which leaves of a log count under one trust list (rules L3 and L4). It depends
 // on nothing else and is not safe for concurrent use.
 type Counter struct {
-	province        trust.Province
-	keys            map[signerID]listedKey
-	operatorAllowed map[string]bool // by authority: whether the operator may sign for it
-	lastNumbers     map[string]uint64
+	province         trust.Province
+	keys             map[signerID]listedKey
+	operatorAllowed  map[string]bool // by authority: whether the operator may sign for it
+	lastBatchNumbers map[string]uint64
 }
 
 // signerID identifies a key of an authority, or of the operator if authority is empty.
@@ -67,19 +67,19 @@ type listedKey struct {
 	spans []list.KeySpan
 }
 
-// ResumeCounter returns a counter that knows only key IDs, so Key and SignerKey return nil keys. It
-// resumes from lastNumbers, the result of LastNumbers under the same trust list. Under a different
-// list, pass nil and count from the first leaf.
-func ResumeCounter(signers *list.Signers, lastNumbers map[string]uint64) *Counter {
+// ResumeCounter returns a counter that knows only key IDs, so KeyAtPosition and SignerKey return
+// nil keys. It resumes from lastBatchNumbers, the result of LastBatchNumbers under the same trust
+// list. Under a different list, pass nil and count from the first leaf.
+func ResumeCounter(signers *list.Signers, lastBatchNumbers map[string]uint64) *Counter {
 	c := &Counter{
-		province:        signers.Province,
-		keys:            map[signerID]listedKey{},
-		operatorAllowed: map[string]bool{},
-		lastNumbers:     map[string]uint64{},
+		province:         signers.Province,
+		keys:             map[signerID]listedKey{},
+		operatorAllowed:  map[string]bool{},
+		lastBatchNumbers: map[string]uint64{},
 	}
 	c.operatorAllowed[DisputeAuthority] = true
 	c.operatorAllowed[CRLAuthority] = true
-	maps.Copy(c.lastNumbers, lastNumbers)
+	maps.Copy(c.lastBatchNumbers, lastBatchNumbers)
 	for _, a := range signers.Authorities {
 		c.operatorAllowed[a.Code] = a.OperatorMaySign
 		for _, k := range a.Keys {
@@ -94,18 +94,19 @@ func ResumeCounter(signers *list.Signers, lastNumbers map[string]uint64) *Counte
 	return c
 }
 
-// NewCounter returns a counter positioned before the first leaf. Later changes to l do not affect it.
-func NewCounter(l *list.List) *Counter {
-	c := ResumeCounter(&list.Signers{Province: l.Province}, nil)
-	for i := range l.Anchors {
-		a := &l.Anchors[i]
+// NewCounter returns a counter positioned before the first leaf. Later changes to trustList do not
+// affect it.
+func NewCounter(trustList *list.List) *Counter {
+	c := ResumeCounter(&list.Signers{Province: trustList.Province}, nil)
+	for i := range trustList.Anchors {
+		a := &trustList.Anchors[i]
 		c.operatorAllowed[a.Authority] = c.operatorAllowed[a.Authority] || a.StatusSigner == list.SignerOperator
 		for _, k := range a.StatusKeys {
 			c.addKey(a.Authority, k)
 		}
 	}
 
-	for _, k := range l.OperatorStatusKeys {
+	for _, k := range trustList.OperatorStatusKeys {
 		c.addKey("", k)
 	}
 
@@ -130,16 +131,16 @@ func (c *Counter) addSpan(authority string, key *sm2sig.PublicKey, span list.Key
 	c.keys[signer] = listedKey{key: key, spans: append(existingKey.spans, span)}
 }
 
-// Key returns the key that must have signed the leaf, or the reason why there is none. It ignores
-// numbers and does not change c.
-func (c *Counter) Key(m LeafMeta) (*sm2sig.PublicKey, IgnoreReason) {
-	signerKey, reason := c.lookupKey(m)
+// KeyAtPosition returns the key that must have signed the leaf, or the reason why there is none. It
+// ignores numbers and does not change c.
+func (c *Counter) KeyAtPosition(leaf LeafMeta) (*sm2sig.PublicKey, IgnoreReason) {
+	signerKey, reason := c.lookupKey(leaf)
 	if reason != NotIgnored {
 		return nil, reason
 	}
 
 	for _, s := range signerKey.spans {
-		if s.From <= m.Position && (s.Until == nil || m.Position < *s.Until) {
+		if s.From <= leaf.Position && (s.Until == nil || leaf.Position < *s.Until) {
 			return signerKey.key, NotIgnored
 		}
 	}
@@ -147,10 +148,10 @@ func (c *Counter) Key(m LeafMeta) (*sm2sig.PublicKey, IgnoreReason) {
 	return nil, OutsideSpan
 }
 
-// CheckSigner is like Key but returns a refusal: ForeignProvince, UnknownAuthority or UnknownKey.
-// The error also wraps list.ErrOutsideSpan if the key is listed for other positions.
+// CheckSigner is like KeyAtPosition but returns a refusal: ForeignProvince, UnknownAuthority or
+// UnknownKey. The error also wraps list.ErrOutsideSpan if the key is listed for other positions.
 func (c *Counter) CheckSigner(leaf LeafMeta) error {
-	switch _, reason := c.Key(leaf); reason {
+	switch _, reason := c.KeyAtPosition(leaf); reason {
 	case NotIgnored:
 		return nil
 	case UnknownAuthority:
@@ -179,8 +180,8 @@ func (c *Counter) CheckSigner(leaf LeafMeta) error {
 
 // SignerKey returns the key that the trust list has for the leaf's signer at any position, or nil.
 // Keys are never removed from lists, so nil means that no honest cluster has accepted the leaf.
-func (c *Counter) SignerKey(m LeafMeta) *sm2sig.PublicKey {
-	signerKey, _ := c.lookupKey(m)
+func (c *Counter) SignerKey(leaf LeafMeta) *sm2sig.PublicKey {
+	signerKey, _ := c.lookupKey(leaf)
 	return signerKey.key
 }
 
@@ -214,28 +215,28 @@ func (c *Counter) lookupKey(leaf LeafMeta) (listedKey, IgnoreReason) {
 	return signerKey, NotIgnored
 }
 
-// Next reports whether the next leaf counts, and if not, why. Pass each leaf once, in log order,
-// and only if its signature has been verified under the key that Key returns.
-func (c *Counter) Next(m LeafMeta) (counts bool, reason IgnoreReason) {
-	if _, reason := c.Key(m); reason != NotIgnored {
+// CountLeaf reports whether the next leaf counts, and if not, why. Pass each leaf once, in log
+// order, and only if its signature has been verified under the key that KeyAtPosition returns.
+func (c *Counter) CountLeaf(leaf LeafMeta) (counts bool, reason IgnoreReason) {
+	if _, reason := c.KeyAtPosition(leaf); reason != NotIgnored {
 		return false, reason
 	}
 
-	lastNumber := c.lastNumbers[m.Authority]
-	if m.Number <= lastNumber {
+	lastNumber := c.lastBatchNumbers[leaf.Authority]
+	if leaf.Number <= lastNumber {
 		return false, NumberNotAbove
 	}
 
-	c.lastNumbers[m.Authority] = m.Number
+	c.lastBatchNumbers[leaf.Authority] = leaf.Number
 	return true, NotIgnored
 }
 
-// LastNumbers returns the number of each authority's last counting leaf. Together with the list,
-// this is the whole state of a counter.
-func (c *Counter) LastNumbers() map[string]uint64 { return maps.Clone(c.lastNumbers) }
+// LastBatchNumbers returns the number of each authority's last counting leaf. Together with the
+// list, this is the whole state of a counter.
+func (c *Counter) LastBatchNumbers() map[string]uint64 { return maps.Clone(c.lastBatchNumbers) }
 
-// NextNumber returns the number that the authority's next batch should have.
-func (c *Counter) NextNumber(authority string) uint64 { return c.lastNumbers[authority] + 1 }
+// NextBatchNumber returns the number that the authority's next batch should have.
+func (c *Counter) NextBatchNumber(authority string) uint64 { return c.lastBatchNumbers[authority] + 1 }
 
 // CanOperatorSign reports whether the operator may sign for an authority.
 func (c *Counter) CanOperatorSign(authority string) bool { return c.operatorAllowed[authority] }

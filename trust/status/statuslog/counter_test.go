@@ -87,17 +87,17 @@ func TestCounterKeysAndSpans(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			m := LeafMeta{tt.position, tt.province, tt.author, 1, tt.key.ID(), tt.operator}
 			c := NewCounter(l)
-			key, why := c.Key(m)
+			key, why := c.KeyAtPosition(m)
 			if why != tt.want || (key != nil) != (why == NotIgnored) || (key != nil && !key.Equal(tt.key)) {
 				t.Errorf("Key = %v, %q, want %q", key, why, tt.want)
 			}
 
-			counts, why := c.Next(m)
+			counts, why := c.CountLeaf(m)
 			if counts != (tt.want == NotIgnored) || why != tt.want {
 				t.Errorf("Next = %v, %q, want %q", counts, why, tt.want)
 			}
 
-			if last := c.LastNumbers(); (len(last) == 1) != counts {
+			if last := c.LastBatchNumbers(); (len(last) == 1) != counts {
 				t.Errorf("LastNumbers() = %v after a leaf that counts: %v", last, counts)
 			}
 		})
@@ -146,19 +146,19 @@ func TestCounterNumbers(t *testing.T) {
 			var got []IgnoreReason
 			for i, m := range leaves {
 				if i == stop {
-					c = ResumeCounter(l.Signers(), c.LastNumbers())
+					c = ResumeCounter(l.Signers(), c.LastBatchNumbers())
 				}
 
-				_, why := c.Next(m)
+				_, why := c.CountLeaf(m)
 				got = append(got, why)
 			}
 
-			if !slices.Equal(got, want) || !maps.Equal(c.LastNumbers(), wantLast) {
-				t.Errorf("resumed at %d: %v, last %v, want %v, %v", stop, got, c.LastNumbers(), want, wantLast)
+			if !slices.Equal(got, want) || !maps.Equal(c.LastBatchNumbers(), wantLast) {
+				t.Errorf("resumed at %d: %v, last %v, want %v, %v", stop, got, c.LastBatchNumbers(), want, wantLast)
 			}
 
-			if c.NextNumber("A") != 11 || c.NextNumber("C") != 1 {
-				t.Errorf("NextNumber(A), NextNumber(C) = %d, %d, want 11, 1", c.NextNumber("A"), c.NextNumber("C"))
+			if c.NextBatchNumber("A") != 11 || c.NextBatchNumber("C") != 1 {
+				t.Errorf("NextNumber(A), NextNumber(C) = %d, %d, want 11, 1", c.NextBatchNumber("A"), c.NextBatchNumber("C"))
 			}
 		})
 	}
@@ -183,7 +183,7 @@ func TestClosingASpanUndoesAThief(t *testing.T) {
 		c := NewCounter(l)
 		var s []IgnoreReason
 		for _, m := range leaves {
-			_, why := c.Next(m)
+			_, why := c.CountLeaf(m)
 			s = append(s, why)
 		}
 
@@ -210,8 +210,8 @@ func TestCounterKeepsNothingThatChanges(t *testing.T) {
 	c := ResumeCounter(l.Signers(), last)
 	last["A"] = 0
 	*l.Anchors[0].StatusKeys[0].Until = 0
-	c.LastNumbers()["A"] = 0
-	if counts, why := c.Next(LeafMeta{5, "310000", "A", 3, key.ID(), false}); counts || why != NumberNotAbove {
+	c.LastBatchNumbers()["A"] = 0
+	if counts, why := c.CountLeaf(LeafMeta{5, "310000", "A", 3, key.ID(), false}); counts || why != NumberNotAbove {
 		t.Errorf("Next(3 after 3) = %v, %q, want %q", counts, why, NumberNotAbove)
 	}
 }

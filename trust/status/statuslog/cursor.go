@@ -22,25 +22,25 @@ const (
 	cborTrue  = 0xf5
 )
 
-// A cursor reads deterministic CBOR (RFC 8949, section 4.2.1) without copying it. A failure is
+// A cborCursor reads deterministic CBOR (RFC 8949, section 4.2.1) without copying it. A failure is
 // sticky and makes all results meaningless.
-type cursor struct {
+type cborCursor struct {
 	input  []byte
 	pos    int
 	failed bool
 }
 
-func (c *cursor) require(ok bool) {
+func (c *cborCursor) require(ok bool) {
 	if !ok {
 		c.failed = true
 	}
 }
 
-// done reports whether the cursor has read all of its input without a failure.
-func (c *cursor) done() bool { return !c.failed && c.pos == len(c.input) }
+// isFullyRead reports whether the cursor has read all of its input without a failure.
+func (c *cborCursor) isFullyRead() bool { return !c.failed && c.pos == len(c.input) }
 
 // accept consumes the next byte if it is b.
-func (c *cursor) accept(b byte) bool {
+func (c *cborCursor) accept(b byte) bool {
 	if c.pos == len(c.input) || c.input[c.pos] != b {
 		return false
 	}
@@ -50,14 +50,14 @@ func (c *cursor) accept(b byte) bool {
 }
 
 // expect consumes the byte b. Map keys below 24 are single bytes.
-func (c *cursor) expect(b byte) *cursor {
+func (c *cborCursor) expect(b byte) *cborCursor {
 	c.require(c.accept(b))
 	return c
 }
 
-// readArgument reads the head of a data item. The argument must have its shortest form and be at
+// readArgument reads the header of a data item. The argument must have its shortest form and be at
 // most limit.
-func (c *cursor) readArgument(major byte, limit uint64) uint64 {
+func (c *cborCursor) readArgument(major byte, limit uint64) uint64 {
 	var n, minValue uint64
 	size := 0
 	if b := c.input[c.pos:]; len(b) > 0 {
@@ -93,9 +93,9 @@ func (c *cursor) readArgument(major byte, limit uint64) uint64 {
 	return n
 }
 
-func (c *cursor) readUint() uint64 { return c.readArgument(majorUnsigned, math.MaxUint64) }
+func (c *cborCursor) readUint() uint64 { return c.readArgument(majorUnsigned, math.MaxUint64) }
 
-func (c *cursor) readInt() int64 {
+func (c *cborCursor) readInt() int64 {
 	if c.pos < len(c.input) && c.input[c.pos] >= majorNegative {
 		return -1 - int64(c.readArgument(majorNegative, math.MaxInt64))
 	}
@@ -104,7 +104,7 @@ func (c *cursor) readInt() int64 {
 }
 
 // readBytes returns the content of a byte string or text string, as a subslice of the input.
-func (c *cursor) readBytes(major byte) []byte {
+func (c *cborCursor) readBytes(major byte) []byte {
 	n := int(c.readArgument(major, uint64(len(c.input))))
 	if n > len(c.input)-c.pos {
 		c.failed = true
@@ -115,19 +115,19 @@ func (c *cursor) readBytes(major byte) []byte {
 	return c.input[c.pos-n : c.pos : c.pos]
 }
 
-// readText reads a non-empty text string. It allocates only if the text differs from hint.
-func (c *cursor) readText(hint string) string {
+// readText reads a non-empty text string. It allocates only if the text differs from reusableText.
+func (c *cborCursor) readText(reusableText string) string {
 	b := c.readBytes(majorText)
 	c.require(len(b) > 0)
-	if string(b) == hint {
-		return hint
+	if string(b) == reusableText {
+		return reusableText
 	}
 
 	c.require(utf8.Valid(b))
 	return string(b)
 }
 
-func (c *cursor) readHash() (h [trust.HashSize]byte) {
+func (c *cborCursor) readHash() (h [trust.HashSize]byte) {
 	b := c.readBytes(majorBytes)
 	if len(b) != len(h) {
 		c.failed = true
@@ -137,8 +137,8 @@ func (c *cursor) readHash() (h [trust.HashSize]byte) {
 	return [trust.HashSize]byte(b)
 }
 
-// appendHead appends the shortest head of a data item.
-func appendHead(b []byte, major byte, n uint64) []byte {
+// appendCBORHeader appends the shortest header of a data item.
+func appendCBORHeader(b []byte, major byte, n uint64) []byte {
 	switch {
 	case n < 24:
 		return append(b, major|byte(n))

@@ -12,8 +12,8 @@ const DisputeAuthority = " disputes"
 
 // DisputeEvent returns an event that flags a credential as disputed or removes the flag. The signer
 // sets its effective time.
-func DisputeEvent(credential trust.Subject, disputed bool) Event {
-	if disputed {
+func DisputeEvent(credential trust.Subject, isDisputed bool) Event {
+	if isDisputed {
 		return Event{Kind: KindDispute, Subject: credential, Status: StatusDisputed}
 	}
 

@@ -17,8 +17,8 @@ type State struct {
 	Status Status
 	// Since is the effective time of the deciding event.
 	Since trust.Time
-	// Final is true if only a correction can reverse the status.
-	Final bool
+	// IsFinal is true if only a correction can reverse the status.
+	IsFinal bool
 	// HasMultipleFinal is true if the subject has more than one final event, so that one correction
 	// does not reverse the status.
 	HasMultipleFinal bool
@@ -63,15 +63,15 @@ func Fold(entries []Entry, asOf trust.Time) State {
 		currentEntry     *Entry // the event that decides if none is final (rule L8)
 		lastRevocation   *Entry // of a certificate or a seal (rule L7)
 		expiryEntry      *Entry // the event that sets the expiry date (rule L9)
-		lastLink         *Entry // the last affirmation that names a licence
+		lastLicenceLink  *Entry // the last affirmation that names a licence
 		successor        *Link
 		hasMultipleFinal bool
 	)
 
-	isReversed := correctedIndexes(entries, asOf)
+	isCorrected := correctedIndexes(entries, asOf)
 	for i := range entries {
 		e := &entries[i]
-		if e.Effective > asOf || e.Void || isReversed[i] {
+		if e.Effective > asOf || e.Void || isCorrected[i] {
 			continue // rules L5, L10 and L6
 		}
 
@@ -80,7 +80,7 @@ func Fold(entries []Entry, asOf trust.Time) State {
 		}
 
 		if e.Licence != nil {
-			lastLink = e
+			lastLicenceLink = e
 		}
 
 		switch {
@@ -115,10 +115,10 @@ func Fold(entries []Entry, asOf trust.Time) State {
 		HasMultipleFinal: hasMultipleFinal,
 		ExpiryEntry:      expiryEntry,
 		Successor:        successor,
-		VoidLinkEntry:    findVoidLink(entries, lastLink, currentEntry),
+		VoidLinkEntry:    findVoidLink(entries, lastLicenceLink, currentEntry),
 	}
-	if lastLink != nil {
-		state.Licence = lastLink.Licence
+	if lastLicenceLink != nil {
+		state.Licence = lastLicenceLink.Licence
 	}
 
 	if expiryEntry != nil && expiryEntry.Expires != NoExpiry {
@@ -128,7 +128,7 @@ func Fold(entries []Entry, asOf trust.Time) State {
 	decidingEntry := currentEntry
 	if finalEntry != nil {
 		decidingEntry = finalEntry
-		state.Final = true
+		state.IsFinal = true
 		state.Expires = finalEntry.Expires
 	}
 
@@ -147,10 +147,10 @@ func Fold(entries []Entry, asOf trust.Time) State {
 
 	// Void events matter only where the subject could otherwise pass (rule L10).
 	if state.Status == 0 || state.Status == StatusValid {
-		if void := findUnsettled(entries, decidingEntry, asOf); void != nil {
+		if voidEntry := findUnsettledVoid(entries, decidingEntry, asOf); voidEntry != nil {
 			state.Status = StatusInDoubt
-			state.Since = void.Effective
-			state.Entry = void
+			state.Since = voidEntry.Effective
+			state.Entry = voidEntry
 		} else {
 			state.VoidExpiryEntry = findVoidExpiry(entries, expiryEntry, state.Expires, asOf)
 		}
@@ -194,9 +194,9 @@ func (s State) DoubtEntry() *Entry {
 	return nil
 }
 
-// findVoidLink computes State.VoidLinkEntry. lastLink has the link that counts, and currentEntry
-// has the status. Either may be nil.
-func findVoidLink(entries []Entry, lastLink, currentEntry *Entry) *Entry {
+// findVoidLink computes State.VoidLinkEntry. lastLicenceLink has the link that counts, and
+// currentEntry has the status. Either may be nil.
+func findVoidLink(entries []Entry, lastLicenceLink, currentEntry *Entry) *Entry {
 	if currentEntry == nil {
 		return nil // a file that is not affirmed is not valid anyway
 	}
@@ -207,7 +207,7 @@ func findVoidLink(entries []Entry, lastLink, currentEntry *Entry) *Entry {
 			continue
 		}
 
-		isSettled := lastLink != nil && (lastLink.matchesLink(e) || lastLink.isRecordedAfter(e))
+		isSettled := lastLicenceLink != nil && (lastLicenceLink.matchesLink(e) || lastLicenceLink.isRecordedAfter(e))
 		if !isSettled {
 			return e
 		}
@@ -240,9 +240,9 @@ func findVoidExpiry(entries []Entry, expiryEntry *Entry, expiresAt, asOf trust.T
 	return earliestEntry
 }
 
-// findUnsettled returns the first adverse void entry that is effective at asOf and that validEntry
-// does not settle. validEntry may be nil.
-func findUnsettled(entries []Entry, validEntry *Entry, asOf trust.Time) *Entry {
+// findUnsettledVoid returns the first adverse void entry that is effective at asOf and that
+// validEntry does not settle. validEntry may be nil.
+func findUnsettledVoid(entries []Entry, validEntry *Entry, asOf trust.Time) *Entry {
 	for i := range entries {
 		e := &entries[i]
 		if !e.Void || e.Status == StatusValid || e.Effective > asOf {
@@ -260,14 +260,14 @@ func findUnsettled(entries []Entry, validEntry *Entry, asOf trust.Time) *Entry {
 // UncorrectedEntries returns the entries that no correction has reversed by asOf. Folded at an
 // earlier time, they give the status as it should have been. The result may be entries itself.
 func UncorrectedEntries(entries []Entry, asOf trust.Time) []Entry {
-	isReversed := correctedIndexes(entries, asOf)
-	if isReversed == nil {
+	isCorrected := correctedIndexes(entries, asOf)
+	if isCorrected == nil {
 		return entries
 	}
 
 	var result []Entry
 	for i := range entries {
-		if !isReversed[i] {
+		if !isCorrected[i] {
 			result = append(result, entries[i])
 		}
 	}
@@ -286,25 +286,25 @@ func correctedIndexes(entries []Entry, asOf trust.Time) map[int]bool {
 			continue
 		}
 
-		j, _ := slices.BinarySearchFunc(entries[:i], *correction.Corrects, func(e Entry, ref EventRef) int {
+		targetIndex, _ := slices.BinarySearchFunc(entries[:i], *correction.Corrects, func(e Entry, ref EventRef) int {
 			return e.Ref.Compare(ref)
 		})
 
-		for j < i && entries[j].Void { // a leaf that an epoch truncated may share its position with one that counts
-			j++
+		for targetIndex < i && entries[targetIndex].Void { // a leaf that an epoch truncated may share its position with one that counts
+			targetIndex++
 		}
 
-		if j == i || entries[j].Ref != *correction.Corrects {
+		if targetIndex == i || entries[targetIndex].Ref != *correction.Corrects {
 			continue
 		}
 
-		if e := &entries[j]; e.Authority == correction.Authority && e.Kind == correction.Kind &&
+		if e := &entries[targetIndex]; e.Authority == correction.Authority && e.Kind == correction.Kind &&
 			e.Subject == correction.Subject {
 			if indexes == nil {
 				indexes = map[int]bool{}
 			}
 
-			indexes[j] = true
+			indexes[targetIndex] = true
 		}
 	}
 

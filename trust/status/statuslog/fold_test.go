@@ -166,9 +166,9 @@ func TestFold(t *testing.T) {
 			entries := story(tt.events...)
 			for _, want := range tt.want {
 				got := Fold(entries, want.day*day)
-				if got.Status != want.status || got.Since != want.since*day || got.Final != want.status.IsFinal() {
+				if got.Status != want.status || got.Since != want.since*day || got.IsFinal != want.status.IsFinal() {
 					t.Errorf("Fold(day %d) = %v since day %d, final %v, want %v since day %d",
-						want.day, got.Status, got.Since/day, got.Final, want.status, want.since)
+						want.day, got.Status, got.Since/day, got.IsFinal, want.status, want.since)
 				}
 
 				if (got.Entry == nil) != (got.Status == 0) || (got.Entry != nil && got.Entry.Status != got.Status) {
@@ -189,7 +189,7 @@ func TestOnlyTheSameAuthorityCorrects(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			entries := story(ev(StatusRevoked, 5), ev(StatusValid, 6, 1))
 			change(&entries[1])
-			if got := Fold(entries, 9*day); got.Status != StatusRevoked || !got.Final {
+			if got := Fold(entries, 9*day); got.Status != StatusRevoked || !got.IsFinal {
 				t.Errorf("%s corrects: Fold = %v, want revoked", name, got.Status)
 			}
 		})
@@ -328,8 +328,8 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 			}
 		}
 
-		if got.Final != final || got.Status.IsFinal() != final {
-			t.Fatalf("Fold(%+v, day %d) = %v, final %v, want final %v", events, at/day, got.Status, got.Final, final)
+		if got.IsFinal != final || got.Status.IsFinal() != final {
+			t.Fatalf("Fold(%+v, day %d) = %v, final %v, want final %v", events, at/day, got.Status, got.IsFinal, final)
 		}
 
 		if got.Status == StatusValid {

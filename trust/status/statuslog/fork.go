@@ -17,13 +17,13 @@ const MaxPathLength = 53
 // A LogSide is one of two logs that are compared.
 type LogSide struct {
 	Log national.LogState
-	// Leaf returns a leaf and its path in the whole tree. Its results are untrusted.
-	Leaf func(index uint64) (Inclusion, error)
+	// FetchLeaf returns a leaf and its path in the whole tree. Its results are untrusted.
+	FetchLeaf func(index uint64) (Inclusion, error)
 }
 
 // verifiedLeaf returns the verified leaf at index and the root of the leaves before it.
 func (s *LogSide) verifiedLeaf(index uint64) (leaf Inclusion, prefixRoot trust.Digest, err error) {
-	if leaf, err = s.Leaf(index); err != nil {
+	if leaf, err = s.FetchLeaf(index); err != nil {
 		return leaf, prefixRoot, err
 	}
 

@@ -42,8 +42,8 @@ func TestFindFork(t *testing.T) {
 			asked := 0
 			left := statuslogtest.NewSide(t, a)
 			right := statuslogtest.NewSide(t, b)
-			leaf := right.Leaf
-			right.Leaf = func(index uint64) (statuslog.Inclusion, error) {
+			leaf := right.FetchLeaf
+			right.FetchLeaf = func(index uint64) (statuslog.Inclusion, error) {
 				asked++
 				return leaf(index)
 			}
@@ -72,7 +72,7 @@ func TestFindForkOfALiar(t *testing.T) {
 		leaf func(index uint64) (statuslog.Inclusion, error)
 		want trust.RefusalCode
 	}{
-		"leaves of another log": {statuslogtest.NewSide(t, leavesOf(9, "b")).Leaf, trust.RootMismatch},
+		"leaves of another log": {statuslogtest.NewSide(t, leavesOf(9, "b")).FetchLeaf, trust.RootMismatch},
 		"no path": {
 			func(uint64) (statuslog.Inclusion, error) { return statuslog.Inclusion{Leaf: []byte{1}}, nil },
 			trust.Malformed,
@@ -83,7 +83,7 @@ func TestFindForkOfALiar(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fork, err := statuslog.FindFork(honest, statuslog.LogSide{Log: honest.Log, Leaf: test.leaf})
+			fork, err := statuslog.FindFork(honest, statuslog.LogSide{Log: honest.Log, FetchLeaf: test.leaf})
 			if fork != nil || codeOf(err) != test.want {
 				t.Errorf("FindFork() = %v, %v, want %q", fork, err, test.want)
 			}

@@ -43,7 +43,7 @@ func FuzzReadBatch(f *testing.F) {
 		}
 
 		protected := encode(&protectedHeaders{Algorithm: Algorithm, KeyID: b.KeyID[:], Type: PayloadType})
-		again := encode(&sign1{Protected: protected, Payload: encodeBatch(&b.Batch), Signature: b.signature})
+		again := encode(&coseSign1{Protected: protected, Payload: encodeBatch(&b.Batch), Signature: b.signature})
 		if !bytes.Equal(again, raw) {
 			t.Fatalf("ReadBatch(%x) writes back %x", raw, again)
 		}

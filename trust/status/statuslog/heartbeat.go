@@ -110,29 +110,29 @@ type SignedHeartbeat struct {
 // ReadHeartbeat parses an enveloped issuer heartbeat. Refusals: TooLarge, UnsupportedVersion,
 // Malformed.
 func ReadHeartbeat(raw []byte) (*SignedHeartbeat, error) {
-	s, envelope, err := dsse.Read(heartbeatFormat, raw, readHeartbeatPayload)
+	heartbeat, envelope, err := dsse.Read(heartbeatFormat, raw, readHeartbeatPayload)
 	if err != nil {
 		return nil, err
 	}
 
-	return &SignedHeartbeat{*s, envelope}, nil
+	return &SignedHeartbeat{*heartbeat, envelope}, nil
 }
 
 func readHeartbeatPayload(payload []byte) (*Heartbeat, error) {
-	s := new(Heartbeat)
-	if err := strictjson.UnmarshalVersioned(heartbeatFormat.Name, payload, HeartbeatVersion, s); err != nil {
+	heartbeat := new(Heartbeat)
+	if err := strictjson.UnmarshalVersioned(heartbeatFormat.Name, payload, HeartbeatVersion, heartbeat); err != nil {
 		return nil, err
 	}
 
-	return s, s.Check()
+	return heartbeat, heartbeat.Check()
 }
 
 // VerifyUnder returns the status key of the authority that signed s. It ignores the key's span; a
 // Counter checks that. Refusal: BadSignature.
-func (s *SignedHeartbeat) VerifyUnder(l *list.List) (trust.KeyID, error) {
+func (s *SignedHeartbeat) VerifyUnder(trustList *list.List) (trust.KeyID, error) {
 	var keys []*sm2sig.PublicKey
-	for i := range l.Anchors {
-		if a := &l.Anchors[i]; a.Authority == s.Authority {
+	for i := range trustList.Anchors {
+		if a := &trustList.Anchors[i]; a.Authority == s.Authority {
 			for _, k := range a.StatusKeys {
 				keys = append(keys, k.Key)
 			}

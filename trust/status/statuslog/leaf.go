@@ -18,18 +18,18 @@ func (l Leaf) Marshal() []byte {
 	return encode(&wireLeaf{Position: l.Position, Recorded: int64(l.Recorded), Signed: l.RawBatch})
 }
 
-// ReadLeaf parses a leaf, but not the batch in it. Signed is a subslice of b, not a copy. Every
+// ReadLeaf parses a leaf, but not the batch in it. RawBatch is a subslice of b, not a copy. Every
 // error is a refusal.
 func ReadLeaf(b []byte) (Leaf, error) {
 	if len(b) > MaxLeafBytes {
 		return Leaf{}, trust.Refuse(trust.TooLarge, "leaf size is %d bytes, must be at most %d", len(b), MaxLeafBytes)
 	}
 
-	c := cursor{input: b}
+	c := cborCursor{input: b}
 	c.expect(majorArray | 3)
 	wire := wireLeaf{Position: c.readUint(), Recorded: c.readInt(), Signed: c.readBytes(majorBytes)}
 	switch {
-	case !c.done():
+	case !c.isFullyRead():
 		return Leaf{}, trust.Refuse(
 			trust.Malformed,
 			"invalid status log leaf: expected [position, recorded, batch] in the deterministic encoding",

@@ -26,7 +26,7 @@ func OverflowEntries(authority string, kind Kind, subject trust.Subject, firstRe
 			Subject:          subject,
 			Status:           StatusOther,
 			Effective:        MinEffectiveTime,
-			SourceStatusCode: overflowCode,
+			SourceStatusCode: overflowStatusCode,
 		},
 	}}
 	if lastEntry != nil && (lastEntry.Status.IsFinal() || kind == KindDispute) {
@@ -36,11 +36,11 @@ func OverflowEntries(authority string, kind Kind, subject trust.Subject, firstRe
 	return entries
 }
 
-const overflowCode = "too-many-events"
+const overflowStatusCode = "too-many-events"
 
 // isOverflowMarker reports whether e is the first entry that OverflowEntries returns.
 func (e *Entry) isOverflowMarker() bool {
-	return e.Recorded == MinEffectiveTime && e.SourceStatusCode == overflowCode
+	return e.Recorded == MinEffectiveTime && e.SourceStatusCode == overflowStatusCode
 }
 
 // HistoryLength returns the number of events that one authority's entries stand for. It is above

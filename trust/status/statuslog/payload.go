@@ -61,13 +61,13 @@ var (
 		MaxMapPairs:       16,
 		ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
 		UTF8:              cbor.UTF8RejectInvalid,
-	}.DecModeWithTags(signTags)
-	encMode, _ = cbor.CoreDetEncOptions().EncModeWithTags(signTags)
+	}.DecModeWithTags(coseTags)
+	encMode, _ = cbor.CoreDetEncOptions().EncModeWithTags(coseTags)
 
-	signTags = func() cbor.TagSet {
+	coseTags = func() cbor.TagSet {
 		tags := cbor.NewTagSet()
 		required := cbor.TagOptions{DecTag: cbor.DecTagRequired, EncTag: cbor.EncTagRequired}
-		if err := tags.Add(required, reflect.TypeFor[sign1](), sign1Tag); err != nil {
+		if err := tags.Add(required, reflect.TypeFor[coseSign1](), sign1Tag); err != nil {
 			panic(err)
 		}
 
@@ -166,10 +166,10 @@ func decodeBatch(payload []byte) (Batch, error) {
 	return b, b.Check()
 }
 
-func (w *wireEvent) decodeInto(e *Event, i int) error {
+func (w *wireEvent) decodeInto(e *Event, eventIndex int) error {
 	if len(w.Subject) != trust.HashSize {
 		return trust.Refuse(trust.Malformed, "the subject of event %d is %d bytes, must be %d",
-			i, len(w.Subject), trust.HashSize)
+			eventIndex, len(w.Subject), trust.HashSize)
 	}
 
 	*e = Event{
@@ -189,11 +189,11 @@ func (w *wireEvent) decodeInto(e *Event, i int) error {
 		e.Licence = new(trust.Subject(w.Licence))
 	} else if w.Licence != nil {
 		return trust.Refuse(trust.Malformed, "the licence of event %d is %d bytes, must be %d",
-			i, len(w.Licence), trust.HashSize)
+			eventIndex, len(w.Licence), trust.HashSize)
 	}
 
 	var err error
-	e.Successor, err = w.Successor.toLink(i)
+	e.Successor, err = w.Successor.toLink(eventIndex)
 	return err
 }
 
@@ -205,14 +205,14 @@ func newWireLink(l *Link) *wireLink {
 	return &wireLink{Province: string(l.Province), Subject: l.Subject[:]}
 }
 
-func (l *wireLink) toLink(i int) (*Link, error) {
+func (l *wireLink) toLink(eventIndex int) (*Link, error) {
 	if l == nil {
 		return nil, nil
 	}
 
 	if len(l.Subject) != trust.HashSize {
 		return nil, trust.Refuse(trust.Malformed, "the subject in the link of event %d is %d bytes, must be %d",
-			i, len(l.Subject), trust.HashSize)
+			eventIndex, len(l.Subject), trust.HashSize)
 	}
 
 	return &Link{Province: trust.Province(l.Province), Subject: trust.Subject(l.Subject)}, nil

@@ -19,26 +19,26 @@ const (
 	MaxEventBytes = 512
 )
 
-// scanSigned checks the form, encoding and sizes of a signed batch, but not the rules of
+// scanSignedBatch checks the form, encoding and sizes of a signed batch, but not the rules of
 // Batch.Check. It returns nil on failure.
-func scanSigned(raw []byte) *SignedBatch {
+func scanSignedBatch(raw []byte) *SignedBatch {
 	batch := &SignedBatch{Raw: raw}
-	c := cursor{input: raw}
+	c := cborCursor{input: raw}
 	batch.protected = c.expect(majorTag | sign1Tag).expect(majorArray | 4).readBytes(majorBytes)
 	batch.payload = c.expect(majorMap).readBytes(majorBytes)
-	payload := cursor{input: raw[:c.pos], pos: c.pos - len(batch.payload)}
+	payloadCursor := cborCursor{input: raw[:c.pos], pos: c.pos - len(batch.payload)}
 	batch.signature = c.readBytes(majorBytes)
 
-	headers := cursor{input: batch.protected}
-	headers.require(headers.expect(majorMap|3).expect(1).readInt() == Algorithm)
-	batch.KeyID = headers.expect(4).readHash()
-	headers.require(string(headers.expect(16).readBytes(majorText)) == PayloadType)
-	if !c.done() || !headers.done() || len(batch.signature) != sm2sig.RawSignatureSize {
+	headerCursor := cborCursor{input: batch.protected}
+	headerCursor.require(headerCursor.expect(majorMap|3).expect(1).readInt() == Algorithm)
+	batch.KeyID = headerCursor.expect(4).readHash()
+	headerCursor.require(string(headerCursor.expect(16).readBytes(majorText)) == PayloadType)
+	if !c.isFullyRead() || !headerCursor.isFullyRead() || len(batch.signature) != sm2sig.RawSignatureSize {
 		return nil
 	}
 
-	batch.eventOffsets = payload.readBatch(&batch.Batch)
-	if !payload.done() {
+	batch.eventOffsets = payloadCursor.readBatch(&batch.Batch)
+	if !payloadCursor.isFullyRead() {
 		return nil
 	}
 
@@ -47,7 +47,7 @@ func scanSigned(raw []byte) *SignedBatch {
 
 // readBatch reads a payload. It returns the offset of each event, followed by the end of the last
 // event.
-func (c *cursor) readBatch(b *Batch) (offsets []uint32) {
+func (c *cborCursor) readBatch(b *Batch) (offsets []uint32) {
 	hasExtensions := c.accept(majorMap | 8)
 	if !hasExtensions {
 		c.expect(majorMap | 7)
@@ -64,15 +64,15 @@ func (c *cursor) readBatch(b *Batch) (offsets []uint32) {
 	}
 
 	// The size of the input bounds the allocation, whatever length the array claims.
-	n := c.expect(7).readArgument(majorArray, uint64(min(MaxEvents, len(c.input)/minEventBytes)))
-	b.Events = make([]Event, n)
-	offsets = make([]uint32, n+1)
+	eventCount := c.expect(7).readArgument(majorArray, uint64(min(MaxEvents, len(c.input)/minEventBytes)))
+	b.Events = make([]Event, eventCount)
+	offsets = make([]uint32, eventCount+1)
 	for i := 0; i < len(b.Events) && !c.failed; i++ {
 		offsets[i] = uint32(c.pos)
 		c.readEvent(&b.Events[i], &b.Events[max(0, i-1)])
 	}
 
-	offsets[n] = uint32(c.pos)
+	offsets[eventCount] = uint32(c.pos)
 	if hasExtensions {
 		b.Extensions = c.expect(8).readExtensions()
 	}
@@ -82,7 +82,7 @@ func (c *cursor) readBatch(b *Batch) (offsets []uint32) {
 
 // readExtensions reads a map that is not empty. The deterministic encoding orders the names by
 // their encoded bytes, so shorter ones come first.
-func (c *cursor) readExtensions() trust.Extensions {
+func (c *cborCursor) readExtensions() trust.Extensions {
 	n := c.readArgument(majorMap, trust.MaxExtensions)
 	c.require(n > 0)
 	extensions := make(trust.Extensions, n)
@@ -100,7 +100,7 @@ func (c *cursor) readExtensions() trust.Extensions {
 
 // readEvent reads an event into e, which must be zero. Strings that equal those in previous share
 // their memory.
-func (c *cursor) readEvent(e, previous *Event) {
+func (c *cborCursor) readEvent(e, previous *Event) {
 	fieldCount := c.readArgument(majorMap, 10)
 	c.require(fieldCount >= 4)
 	e.Kind = Kind(c.expect(1).readArgument(majorUnsigned, math.MaxUint8))
@@ -134,7 +134,7 @@ func (c *cursor) readEvent(e, previous *Event) {
 	}
 }
 
-func (c *cursor) readLink() *Link {
+func (c *cborCursor) readLink() *Link {
 	c.expect(majorArray | 2)
 	return &Link{Province: trust.Province(c.readText("")), Subject: c.readHash()}
 }
@@ -148,7 +148,7 @@ func (s *SignedBatch) EventSpan(i int) (start, end int) {
 // encoding, so b must be part of a batch that ReadBatch has accepted. The event does not refer to
 // b. The error is Malformed.
 func ReadEvent(b []byte) (e Event, size int, err error) {
-	c := cursor{input: b}
+	c := cborCursor{input: b}
 	c.readEvent(&e, &e)
 	if c.failed {
 		return Event{}, 0, trust.Refuse(

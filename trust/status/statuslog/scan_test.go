@@ -21,7 +21,7 @@ func toBeSigned(protected, payload []byte) []byte {
 // enveloped returns payload with valid headers and a signature of zeros.
 func enveloped(payload []byte) []byte {
 	protected := encode(&protectedHeaders{Algorithm: Algorithm, KeyID: make([]byte, trust.HashSize), Type: PayloadType})
-	return encode(&sign1{Protected: protected, Payload: payload, Signature: make([]byte, 64)})
+	return encode(&coseSign1{Protected: protected, Payload: payload, Signature: make([]byte, 64)})
 }
 
 // edgeBatches returns valid batches with the smallest event, the largest event, each size of
@@ -70,7 +70,7 @@ func readersAgree(t *testing.T, raw []byte) bool {
 	}
 
 	got, err := ReadBatch(raw)
-	want, wantErr := decodeSigned(raw)
+	want, wantErr := decodeSignedBatch(raw)
 	if fmt.Sprint(err) != fmt.Sprint(wantErr) {
 		t.Fatalf("ReadBatch(%x) = %v, the general reader says %v", raw, err, wantErr)
 	}
@@ -218,7 +218,7 @@ func BenchmarkReaders(b *testing.B) {
 	raw := enveloped(encodeBatch(batchOf(1000)))
 	b.Run("general", func(b *testing.B) {
 		for b.Loop() {
-			_, _ = decodeSigned(raw)
+			_, _ = decodeSignedBatch(raw)
 			sm3.Sum(raw)
 		}
 	})

@@ -51,8 +51,8 @@ func (k Kind) HasFileSubject() bool { return k == KindFile || k == KindAffirmati
 
 // String returns the kind's name in JSON.
 func (k Kind) String() string {
-	if w := kindNames[k]; w != "" {
-		return w
+	if name := kindNames[k]; name != "" {
+		return name
 	}
 
 	return fmt.Sprintf("kind %d", uint8(k))
@@ -153,14 +153,14 @@ var statusSpellings = []struct {
 var statusBySpelling, namesByStatus = func() (map[string]Status, map[Status][2]string) {
 	statuses := map[string]Status{}
 	names := map[Status][2]string{}
-	for _, w := range statusSpellings {
-		for _, spelling := range append([]string{w.english, w.chinese, w.certState}, w.aliases...) {
+	for _, row := range statusSpellings {
+		for _, spelling := range append([]string{row.english, row.chinese, row.certState}, row.aliases...) {
 			if spelling != "" {
-				statuses[spelling] = w.status
+				statuses[spelling] = row.status
 			}
 		}
 
-		names[w.status] = [2]string{w.english, w.chinese}
+		names[row.status] = [2]string{row.english, row.chinese}
 	}
 
 	return statuses, names
@@ -190,8 +190,8 @@ func (s Status) isDerived() bool {
 
 // String returns the English name, as in JSON, or "none" for the zero Status.
 func (s Status) String() string {
-	if w, ok := namesByStatus[s]; ok {
-		return w[0]
+	if names, ok := namesByStatus[s]; ok {
+		return names[0]
 	}
 
 	if s == 0 {
@@ -203,8 +203,8 @@ func (s Status) String() string {
 
 // Chinese returns the Chinese name, or "无" for the zero Status.
 func (s Status) Chinese() string {
-	if w, ok := namesByStatus[s]; ok {
-		return w[1]
+	if names, ok := namesByStatus[s]; ok {
+		return names[1]
 	}
 
 	if s == 0 {

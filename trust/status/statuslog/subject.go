@@ -55,10 +55,10 @@ func CertificateSubject(issuer certs.Name, serialDER []byte) trust.Subject {
 }
 
 // CRLSubject returns the subject of the series of CRLs that are signed with the key of ca. For
-// partitioned CRLs, part is their issuingDistributionPoint as a whole DER element.
-func CRLSubject(ca *certs.Certificate, part []byte) trust.Subject {
-	key := ca.CanonicalKeyID()
-	return trust.Subject(sm3.Sum([]byte(crlPrefix), []byte(ca.Subject()), key[:], part))
+// partitioned CRLs, rawPartition is their issuingDistributionPoint as a whole DER element.
+func CRLSubject(ca *certs.Certificate, rawPartition []byte) trust.Subject {
+	keyID := ca.CanonicalKeyID()
+	return trust.Subject(sm3.Sum([]byte(crlPrefix), []byte(ca.Subject()), keyID[:], rawPartition))
 }
 
 // CRLPartitionSubject returns the subject of the series of CRLs that are signed with the key of ca
@@ -67,19 +67,20 @@ func CRLPartitionSubject(ca *certs.Certificate, point crladdress.Point) trust.Su
 	return CRLSubject(ca, append([]byte{0}, point...)) // no DER element starts with 00
 }
 
-// DeltaSubject returns the subject of the delta CRLs that belong to a series of complete CRLs.
-func DeltaSubject(series trust.Subject) trust.Subject {
+// DeltaCRLSubject returns the subject of the delta CRLs that belong to a series of complete CRLs.
+func DeltaCRLSubject(series trust.Subject) trust.Subject {
 	return deriveSeriesSubject(series, "delta", "")
 }
 
-// NamesDeltaSubject returns the subject of those complete CRLs of a series that name a delta CRL.
-func NamesDeltaSubject(series trust.Subject) trust.Subject {
+// FreshestCRLMarkerSubject returns the subject of those complete CRLs of a series that name a delta
+// CRL.
+func FreshestCRLMarkerSubject(series trust.Subject) trust.Subject {
 	return deriveSeriesSubject(series, "named", "")
 }
 
-// ServedSubject returns the subject of the first complete CRL of a series that was fetched from a
-// distribution point.
-func ServedSubject(series trust.Subject, point crladdress.Point) trust.Subject {
+// ServingPointMarkerSubject returns the subject of the first complete CRL of a series that was
+// fetched from a distribution point.
+func ServingPointMarkerSubject(series trust.Subject, point crladdress.Point) trust.Subject {
 	return deriveSeriesSubject(series, "point", point)
 }
 

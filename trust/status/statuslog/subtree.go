@@ -42,10 +42,10 @@ func (s *Subtree) End() uint64 { return (s.Index + 1) << s.Level }
 // Verify checks that the log with the given size and root contains the leaves. It returns the tree
 // of the Start() earlier leaves, as derived from the path. Refusals: Malformed (outside the log, or
 // a wrong number of leaves or hashes) and RootMismatch.
-func (s *Subtree) Verify(size uint64, root trust.Digest) (prefixTree *Tree, err error) {
-	if !containsSubtree(size, s.Level, s.Index) {
+func (s *Subtree) Verify(logSize uint64, root trust.Digest) (prefixTree *Tree, err error) {
+	if !containsSubtree(logSize, s.Level, s.Index) {
 		return nil, trust.Refuse(trust.Malformed, "subtree %d of level %d is out of range for a log of %d leaves",
-			s.Index, s.Level, size)
+			s.Index, s.Level, logSize)
 	}
 
 	if want := uint64(1) << s.Level; uint64(len(s.Leaves)) != want {
@@ -53,16 +53,16 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (prefixTree *Tree, err 
 			s.Level, len(s.Leaves), want)
 	}
 
-	steps := pathSteps(s.Level, s.Index, size)
+	steps := pathSteps(s.Level, s.Index, logSize)
 	if len(s.Path) != len(steps) {
 		return nil, trust.Refuse(
 			trust.Malformed,
 			"inclusion path has %d hashes, but subtree %d of level %d in a log of %d leaves requires %d",
-			len(s.Path), s.Index, s.Level, size, len(steps),
+			len(s.Path), s.Index, s.Level, logSize, len(steps),
 		)
 	}
 
-	hash := perfectRoot(s.Leaves)
+	hash := perfectSubtreeRoot(s.Leaves)
 	var leftSiblings [][]byte // the edge of prefixTree, from right to left
 	for i, step := range steps {
 		if step.isRight {
@@ -76,7 +76,7 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (prefixTree *Tree, err 
 
 	if hash != root {
 		return nil, trust.Refuse(trust.RootMismatch, "leaves %d to %d of %d hash to root %s, expected %s",
-			s.Start(), s.End(), size, hash.Short(), root.Short())
+			s.Start(), s.End(), logSize, hash.Short(), root.Short())
 	}
 
 	slices.Reverse(leftSiblings)
@@ -175,20 +175,20 @@ func (nodes NodeLookup) Tree(start, end uint64) (*Tree, error) {
 	return &Tree{edge: edge}, nil
 }
 
-// perfectRoot returns the root over leaves whose number is a power of two.
-func perfectRoot(leaves [][]byte) trust.Digest {
-	level := make([]trust.Digest, len(leaves))
+// perfectSubtreeRoot returns the root over leaves whose number is a power of two.
+func perfectSubtreeRoot(leaves [][]byte) trust.Digest {
+	hashes := make([]trust.Digest, len(leaves))
 	for i, leaf := range leaves {
-		level[i] = LeafHash(leaf)
+		hashes[i] = LeafHash(leaf)
 	}
 
-	for len(level) > 1 {
-		for i := range len(level) / 2 {
-			level[i] = NodeHash(level[2*i], level[2*i+1])
+	for len(hashes) > 1 {
+		for i := range len(hashes) / 2 {
+			hashes[i] = NodeHash(hashes[2*i], hashes[2*i+1])
 		}
 
-		level = level[:len(level)/2]
+		hashes = hashes[:len(hashes)/2]
 	}
 
-	return level[0]
+	return hashes[0]
 }

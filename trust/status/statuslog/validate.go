@@ -120,54 +120,54 @@ func hasDistinctSubjects(events []Event) bool {
 	return true
 }
 
-// validate validates the event with index i (rules B1 and B2).
-func (e *Event) validate(homeProvince trust.Province, i int) error {
+// validate validates the event at eventIndex in its batch (rules B1 and B2).
+func (e *Event) validate(homeProvince trust.Province, eventIndex int) error {
 	switch {
 	case !e.Kind.IsKnown():
-		return trust.Refuse(trust.Malformed, "unknown kind %d in event %d", e.Kind, i)
+		return trust.Refuse(trust.Malformed, "unknown kind %d in event %d", e.Kind, eventIndex)
 	case !e.Status.IsKnown():
-		return trust.Refuse(trust.Malformed, "unknown status %d in event %d", e.Status, i)
+		return trust.Refuse(trust.Malformed, "unknown status %d in event %d", e.Status, eventIndex)
 	case e.Subject.IsZero():
-		return trust.Refuse(trust.Malformed, "the subject of event %d must not be all zeros", i)
+		return trust.Refuse(trust.Malformed, "the subject of event %d must not be all zeros", eventIndex)
 	case e.Effective.IsZero() || e.Effective < minTime || e.Effective > maxTime:
 		return trust.Refuse(
 			trust.Malformed,
 			"invalid effective time %d in event %d: must be a non-zero time in the years 1 to 9999",
-			int64(e.Effective), i,
+			int64(e.Effective), eventIndex,
 		)
 	case e.Expires < minTime || e.Expires > maxTime:
 		return trust.Refuse(trust.Malformed, "invalid expires value %d in event %d: must be in the years 1 to 9999",
-			int64(e.Expires), i)
+			int64(e.Expires), eventIndex)
 	case e.Reason != "" && !isPlainText(e.Reason, MaxReasonBytes):
 		return trust.Refuse(
 			trust.Malformed,
 			"invalid reason in event %d: must be at most %d bytes of UTF-8 without control or direction characters",
-			i, MaxReasonBytes,
+			eventIndex, MaxReasonBytes,
 		)
 	case e.SourceStatusCode != "" && !isPlainText(e.SourceStatusCode, MaxSourceStatusCodeBytes):
 		return trust.Refuse(
 			trust.Malformed,
 			"invalid source status code in event %d: must be at most %d bytes of UTF-8 without control or direction characters",
-			i,
+			eventIndex,
 			MaxSourceStatusCodeBytes,
 		)
 	}
 
 	if e.Kind == KindCRL {
-		return e.checkCRL(i)
+		return e.checkCRL(eventIndex)
 	}
 
 	onlyAffirms := e.Kind == KindIssuance || e.Kind == KindAffirmation
 	if onlyAffirms && (e.Status != StatusValid || e.Corrects != nil) {
 		return trust.Refuse(trust.Malformed, "event %d of kind %s must have status valid and no link or correction",
-			i, e.Kind)
+			eventIndex, e.Kind)
 	}
 
 	if e.Kind == KindFile && !e.Expires.IsZero() {
 		return trust.Refuse(
 			trust.Malformed,
 			"event %d of kind file must not set expires; the expiry date belongs in the affirmation",
-			i,
+			eventIndex,
 		)
 	}
 
@@ -175,21 +175,21 @@ func (e *Event) validate(homeProvince trust.Province, i int) error {
 		return trust.Refuse(
 			trust.Malformed,
 			"invalid licence in event %d of kind %s: only an affirmation may name a licence, and its subject must not be zero",
-			i,
+			eventIndex,
 			e.Kind,
 		)
 	}
 
-	return e.checkLinks(homeProvince, i)
+	return e.checkLinks(homeProvince, eventIndex)
 }
 
 // checkLinks validates the event's successor and correction.
-func (e *Event) checkLinks(homeProvince trust.Province, i int) error {
+func (e *Event) checkLinks(homeProvince trust.Province, eventIndex int) error {
 	if e.Successor != nil && e.Status != StatusTransferred && e.Status != StatusSuperseded {
 		return trust.Refuse(
 			trust.Malformed,
 			"event %d has status %s, but an event with a successor must have status transferred or superseded",
-			i,
+			eventIndex,
 			e.Status,
 		)
 	}
@@ -198,11 +198,11 @@ func (e *Event) checkLinks(homeProvince trust.Province, i int) error {
 		switch {
 		case !link.Province.Valid():
 			return trust.Refuse(trust.Malformed, "invalid link in event %d: %.20q is not a province code",
-				i, string(link.Province))
+				eventIndex, string(link.Province))
 		case link.Subject.IsZero():
-			return trust.Refuse(trust.Malformed, "invalid link in event %d: the subject is all zeros", i)
+			return trust.Refuse(trust.Malformed, "invalid link in event %d: the subject is all zeros", eventIndex)
 		case link.Province == homeProvince && link.Subject == e.Subject:
-			return trust.Refuse(trust.Malformed, "invalid link in event %d: it points to the event's own subject", i)
+			return trust.Refuse(trust.Malformed, "invalid link in event %d: it points to the event's own subject", eventIndex)
 		}
 	}
 
@@ -210,7 +210,7 @@ func (e *Event) checkLinks(homeProvince trust.Province, i int) error {
 		return trust.Refuse(
 			trust.Malformed,
 			"event %d corrects position %d index %d, which is out of range for any log",
-			i,
+			eventIndex,
 			c.Position,
 			c.Index,
 		)
@@ -220,39 +220,39 @@ func (e *Event) checkLinks(homeProvince trust.Province, i int) error {
 }
 
 // checkCRL validates an event of kind crl, which only records that a CRL was imported.
-func (e *Event) checkCRL(i int) error {
+func (e *Event) checkCRL(eventIndex int) error {
 	switch {
 	case e.Status != StatusValid:
 		return trust.Refuse(
 			trust.Malformed,
 			"event %d of kind crl has status %s, but must have status valid",
-			i,
+			eventIndex,
 			e.Status,
 		)
 	case e.Expires.IsZero():
 		return trust.Refuse(
 			trust.Malformed,
 			"event %d of kind crl must set expires to the time of the CRL's next update",
-			i,
+			eventIndex,
 		)
 	case e.Successor != nil || e.Licence != nil || e.Corrects != nil:
-		return trust.Refuse(trust.Malformed, "event %d of kind crl must not have a link or a correction", i)
+		return trust.Refuse(trust.Malformed, "event %d of kind crl must not have a link or a correction", eventIndex)
 	}
 
 	if strings.Trim(e.SourceStatusCode, "0123456789") != "" {
 		return trust.Refuse(
 			trust.Malformed,
 			"invalid source status code in event %d of kind crl: must be the CRL's number in decimal digits",
-			i,
+			eventIndex,
 		)
 	}
 
 	return nil
 }
 
-// CheckTime returns FromFuture if the batch's time or an effective time is more than skew after
-// now. It applies only to new batches.
-func (b *Batch) CheckTime(now trust.Time, skew time.Duration) error {
+// CheckNotFromFuture returns FromFuture if the batch's time or an effective time is more than skew
+// after now. It applies only to new batches.
+func (b *Batch) CheckNotFromFuture(now trust.Time, skew time.Duration) error {
 	limit := now.Add(skew)
 	if b.Time > limit {
 		return trust.Refuse(trust.FromFuture, "status batch time %s is later than %s, must be at most %s ahead",
@@ -275,11 +275,11 @@ func (b *Batch) CheckTime(now trust.Time, skew time.Duration) error {
 	return nil
 }
 
-// CheckNew applies Event.CheckNew to all events of a new batch. Logged batches are exempt: they
-// must stay readable, because heads have pinned them.
-func (b *Batch) CheckNew() error {
+// CheckNewDates applies Event.CheckNewDates to all events of a new batch. Logged batches are
+// exempt: they must stay readable, because heads have pinned them.
+func (b *Batch) CheckNewDates() error {
 	for i := range b.Events {
-		if reason := b.Events[i].rejectionReason(); reason != "" {
+		if reason := b.Events[i].dateProblem(); reason != "" {
 			return trust.Refuse(trust.Malformed, "event %d: %s", i, reason)
 		}
 	}
@@ -287,11 +287,11 @@ func (b *Batch) CheckNew() error {
 	return nil
 }
 
-// CheckNew rejects the placeholders that databases use for "no date" (0001-01-01, 1900-01-01,
+// CheckNewDates rejects the placeholders that databases use for "no date" (0001-01-01, 1900-01-01,
 // 1970-01-01 in any zone). As an expiry date, a placeholder would make the credential expire before
 // the event. As an effective time, it would let an older reinstatement lift a suspension.
-func (e *Event) CheckNew() error {
-	if reason := e.rejectionReason(); reason != "" {
+func (e *Event) CheckNewDates() error {
+	if reason := e.dateProblem(); reason != "" {
 		return trust.Refuse(trust.Malformed, "%s", reason)
 	}
 
@@ -302,7 +302,7 @@ func (e *Event) CheckNew() error {
 // credential.
 const MinEffectiveTime trust.Time = 86400
 
-func (e *Event) rejectionReason() string {
+func (e *Event) dateProblem() string {
 	// Certificates are left out, because CAs may use any revocation date.
 	datedByAuthority := e.Kind == KindCredential || e.Kind == KindSeal || e.Kind.HasFileSubject()
 	switch {
@@ -315,8 +315,9 @@ func (e *Event) rejectionReason() string {
 	return ""
 }
 
-// CheckPosition checks that a batch to be appended at position corrects only earlier events.
-func (b *Batch) CheckPosition(position uint64) error {
+// CheckCorrectsOnlyEarlier checks that a batch to be appended at position corrects only earlier
+// events.
+func (b *Batch) CheckCorrectsOnlyEarlier(position uint64) error {
 	for i := range b.Events {
 		if c := b.Events[i].Corrects; c != nil && c.Position >= position {
 			return trust.Refuse(

@@ -41,13 +41,13 @@ func (r IgnoreReason) VoidsEntries() bool {
 // position of a truncated leaf. A void expiry date is settled only by another expiry date. An
 // earlier event settles nothing, whatever its effective time, because the void event may have
 // corrected it.
-func (e *Entry) Settles(void *Entry) bool {
-	isVoidExpiry := void.Status == StatusValid
+func (e *Entry) Settles(voidEntry *Entry) bool {
+	isVoidExpiry := voidEntry.Status == StatusValid
 	if isVoidExpiry && !e.statesExpiry() {
 		return false
 	}
 
-	return e.isRecordedAfter(void) && e.Effective >= void.Effective
+	return e.isRecordedAfter(voidEntry) && e.Effective >= voidEntry.Effective
 }
 
 func (e *Entry) isRecordedAfter(other *Entry) bool {
@@ -59,8 +59,8 @@ func (e *Entry) matchesLink(other *Entry) bool {
 	return other.Licence == nil || (e.Licence != nil && *e.Licence == *other.Licence)
 }
 
-// Repeats reports whether e records the same event as other, at any position.
-func (e *Entry) Repeats(other *Entry) bool {
+// IsDuplicateOf reports whether e records the same event as other, at any position.
+func (e *Entry) IsDuplicateOf(other *Entry) bool {
 	return e.Authority == other.Authority &&
 		e.Number == other.Number &&
 		e.Kind == other.Kind &&
@@ -71,9 +71,9 @@ func (e *Entry) Repeats(other *Entry) bool {
 		e.matchesLink(other)
 }
 
-// Restates reports whether e follows the valid entry other and has the same expiry date and link.
-// If so, other raises no doubt that e would not also raise.
-func (e *Entry) Restates(other *Entry) bool {
+// RestatesTermsOf reports whether e follows the valid entry other and has the same expiry date and
+// link. If so, other raises no doubt that e would not also raise.
+func (e *Entry) RestatesTermsOf(other *Entry) bool {
 	if e.Status != StatusValid || other.Status != StatusValid {
 		return false
 	}

@@ -52,8 +52,8 @@ func TestVoidEntriesLeaveADoubt(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := Fold(test.entries, 100); got.Status != test.want || got.Final != test.want.IsFinal() {
-				t.Errorf("Fold() = %s, final %v; want %s", got.Status, got.Final, test.want)
+			if got := Fold(test.entries, 100); got.Status != test.want || got.IsFinal != test.want.IsFinal() {
+				t.Errorf("Fold() = %s, final %v; want %s", got.Status, got.IsFinal, test.want)
 			}
 		})
 	}
@@ -96,7 +96,7 @@ func TestRestates(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			e := Entry{Recorded: 20, Event: void.Event}
 			change(&e)
-			if e.Restates(&void) != (name == "the same") {
+			if e.RestatesTermsOf(&void) != (name == "the same") {
 				t.Errorf("Restates() = %t", name != "the same")
 			}
 		})

@@ -78,7 +78,7 @@ func FuzzReadSealList(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		seals, _ := ReadSealList(data)
 		for _, s := range seals {
-			if s.Err == nil && (!s.Event.Status.IsFinal() || s.Event.CheckNew() != nil) {
+			if s.Err == nil && (!s.Event.Status.IsFinal() || s.Event.CheckNewDates() != nil) {
 				t.Errorf("row %d = %+v, want a final event", s.Row, s.Event)
 			}
 		}

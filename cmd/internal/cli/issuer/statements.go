@@ -128,7 +128,7 @@ func stateOf(statuses []api.AuthorityStatus) statuslog.State {
 		Ref:   statuslog.EventRef(st.Position),
 		Event: statuslog.Event{Status: st.Status, SourceStatusCode: st.SourceStatusCode},
 	}
-	return statuslog.State{Status: st.Status, Since: st.Since, Final: st.Status.IsFinal(), Entry: decidingEntry}
+	return statuslog.State{Status: st.Status, Since: st.Since, IsFinal: st.Status.IsFinal(), Entry: decidingEntry}
 }
 
 // supersedeLowerVersions sends the events that the issuance of a credential implies, if there are

@@ -26,7 +26,7 @@ func NewSide(t testing.TB, leaves [][]byte) statuslog.LogSide {
 
 	return statuslog.LogSide{
 		Log: national.LogState{Size: tree.Size(), Root: tree.Root()},
-		Leaf: func(index uint64) (statuslog.Inclusion, error) {
+		FetchLeaf: func(index uint64) (statuslog.Inclusion, error) {
 			path, err := statuslog.SubtreePath(
 				0,
 				index,
