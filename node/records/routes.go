@@ -138,7 +138,7 @@ func recordToAPI(record *wire.UsageRecord) api.Use {
 			continue
 		}
 
-		zh, en, _ := verdict.Message(verdict.Code(code))
+		zh, en, _ := verdict.CodeMessages(verdict.Code(code))
 		apiRecord.Reasons = append(apiRecord.Reasons, api.UseReason{Code: code, ZH: zh, EN: en})
 	}
 

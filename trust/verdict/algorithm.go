@@ -35,8 +35,8 @@ func (j *judgement) judgeForbiddenAlgorithm() *Verdict {
 			search.Authorities = j.chooseAuthorities(p, search)
 		}
 
-		for a := range p.CandidateAnchors(search) {
-			unlisted.judgeUnusedAnchor(a.Province, &a.Anchor)
+		for anchor := range p.CandidateAnchors(search) {
+			unlisted.judgeUnusedAnchor(anchor.Province, &anchor.Anchor)
 		}
 	}
 
@@ -58,4 +58,4 @@ func (j *judgement) usesUngrantedRSA(provinces ...trust.Province) bool {
 		})
 }
 
-const rsaDetail = "RSA is accepted only where the national list allows it"
+const ungrantedRSADetail = "RSA is accepted only where the national list allows it"

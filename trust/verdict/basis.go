@@ -103,9 +103,9 @@ func JudgeHomeAnswer(view *registry.View, input Input, home HomeAnswer, q *query
 
 // statedFieldNames returns the names of the fields with which q describes a licence.
 func statedFieldNames(q *query.Query) (names []string) {
-	for _, m := range [][2]string{{"name", q.Holder.Name}, {"number", q.Holder.Number}, {"type", q.Type}} {
-		if strings.TrimSpace(m[1]) != "" {
-			names = append(names, m[0])
+	for _, nameAndValue := range [][2]string{{"name", q.Holder.Name}, {"number", q.Holder.Number}, {"type", q.Type}} {
+		if strings.TrimSpace(nameAndValue[1]) != "" {
+			names = append(names, nameAndValue[0])
 		}
 	}
 
@@ -139,10 +139,10 @@ func (v *Verdict) judgeHomeLicences() {
 		// The home province may say why a status is unknown. Any other finding could change the
 		// result.
 		for _, l := range licences {
-			r := reasonsByFinding[Finding(l.Reason)]
-			explainsDoubt := r.Outcome == Unknown && (r.Step == StepDates || r.Step == StepStatus)
+			reason := reasonsByFinding[Finding(l.Reason)]
+			explainsDoubt := reason.Outcome == Unknown && (reason.Step == StepDates || reason.Step == StepStatus)
 			if explainsDoubt {
-				v.reportOnce(r.Finding, "")
+				v.reportOnce(reason.Finding, "")
 			} else {
 				v.reportOnce(CredentialStatusOther, "")
 			}

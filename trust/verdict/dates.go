@@ -18,15 +18,15 @@ func (j *judgement) judgeDates(v *Verdict) {
 
 	v.markPassed(StepDates)
 	j.judgeIssueTime(v)
-	switch c := j.cred; {
+	switch cred := j.cred; {
 	case v.HasFinding(Expired): // the findings below would imply that the licence itself has not expired
-	case c.IsPresentation && !c.ExpiresAt.IsZero() && j.validAt > c.ExpiresAt:
-		v.report(CodeEnded, fmt.Sprintf("valid until %s, requested time %s", c.ExpiresAt, j.validAt))
-	case !c.CopyExpiresAt.IsZero() && j.validAt > c.CopyExpiresAt:
-		v.report(CopyEnded, fmt.Sprintf("valid until %s, requested time %s", c.CopyExpiresAt, j.validAt))
-	case c.IsCopy():
+	case cred.IsPresentation && !cred.ExpiresAt.IsZero() && j.validAt > cred.ExpiresAt:
+		v.report(CodeEnded, fmt.Sprintf("valid until %s, requested time %s", cred.ExpiresAt, j.validAt))
+	case !cred.CopyExpiresAt.IsZero() && j.validAt > cred.CopyExpiresAt:
+		v.report(CopyEnded, fmt.Sprintf("valid until %s, requested time %s", cred.CopyExpiresAt, j.validAt))
+	case cred.IsCopy():
 		v.report(AnnotatedCopy, "")
-		if c.IsPrintout {
+		if cred.IsPrintout {
 			v.report(PrintedCopy, "")
 		}
 	}

@@ -65,7 +65,7 @@ func codeTables(pick func(zh, en string) string) string {
 				titles[outcome], pick("| 代码 | 含义 | 怎么办 |", "| code | meaning | what to do |"))
 		}
 
-		zh, en, _ := verdict.Message(r.Code)
+		zh, en, _ := verdict.CodeMessages(r.Code)
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", r.Code, pick(zh, en), pick(r.Advice.ZH, r.Advice.EN))
 	}
 

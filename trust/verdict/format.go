@@ -11,7 +11,7 @@ import (
 const MaxPresentationLifetime = 24 * time.Hour
 
 // judgeFormat is step 6. It checks the lifetime of a presentation code and the seals of a document.
-func (j *judgement) judgeFormat(v *Verdict, s *signer) {
+func (j *judgement) judgeFormat(v *Verdict, issuer *signer) {
 	if j.cred.IsPresentation {
 		v.markPassed(StepFormat)
 
@@ -27,8 +27,8 @@ func (j *judgement) judgeFormat(v *Verdict, s *signer) {
 	}
 
 	if j.cred.SealedDocument != nil {
-		j.judgeSeals(v, s)
+		j.judgeSeals(v, issuer)
 	} else {
-		j.judgeNamedMakers(v, s)
+		j.judgeNamedSealMakers(v, issuer)
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
 
-// preferHome selects among the signers of a credential that names no province. Any province can
-// list another province's public certificate, so the authority's home province takes precedence. If
-// the home province's trust list could not be searched, the result is undecided, because no
-// province may change how another province's authority is judged. skippedProvinces lists the
-// provinces that had too many candidates.
-func (s *signerSearch) preferHome(
+// preferHomeProvince selects among the signers of a credential that names no province. Any province
+// can list another province's public certificate, so the authority's home province takes
+// precedence. If the home province's trust list could not be searched, the result is undecided,
+// because no province may change how another province's authority is judged. skippedProvinces lists
+// the provinces that had too many candidates.
+func (s *signerSearch) preferHomeProvince(
 	signers []signer,
 	skippedProvinces map[trust.Province]bool,
 ) ([]signer, Finding, string) {
@@ -24,7 +24,7 @@ func (s *signerSearch) preferHome(
 
 	var homeSigners []signer
 	for _, match := range signers {
-		if slices.Contains(s.homesOf(&match), match.anchor.Province) {
+		if slices.Contains(s.homeProvincesOf(&match), match.anchor.Province) {
 			homeSigners = append(homeSigners, match)
 		}
 	}
@@ -34,7 +34,7 @@ func (s *signerSearch) preferHome(
 	}
 
 	for _, match := range signers {
-		homes := s.homesOf(&match)
+		homes := s.homeProvincesOf(&match)
 		if len(homes) == 0 && len(skippedProvinces) > 0 { // any skipped province may be the authority's home
 			return nil, TooManyCandidates, "in the province of the authority " + quoteUntrusted(match.anchor.Authority)
 		}
@@ -56,20 +56,20 @@ func (s *signerSearch) preferHome(
 	return signers, "", ""
 }
 
-// hasOneHome reports whether the province of match is the only one whose anchors can decide the
-// verdict.
-func (s *signerSearch) hasOneHome(match *signer) bool {
-	return s.cred.Province != "" || slices.Equal(s.homesOf(match), []trust.Province{match.anchor.Province})
+// isInSoleHomeProvince reports whether the province of match is the only one whose anchors can
+// decide the verdict.
+func (s *signerSearch) isInSoleHomeProvince(match *signer) bool {
+	return s.cred.Province != "" || slices.Equal(s.homeProvincesOf(match), []trust.Province{match.anchor.Province})
 }
 
-// homesOf returns the homes of the credential's authority, or else of the certificate's owner, or
-// else of the anchor's authority. The result is empty if the home is unknown.
-func (s *signerSearch) homesOf(match *signer) []trust.Province {
+// homeProvincesOf returns the homes of the credential's authority, or else of the certificate's
+// owner, or else of the anchor's authority. The result is empty if the home is unknown.
+func (s *signerSearch) homeProvincesOf(match *signer) []trust.Province {
 	if _, hasHome := identifier.HomeProvince(s.cred.Authority); hasHome {
 		return s.view.HomeProvinces(s.cred.Authority)
 	}
 
-	for _, authority := range [...]string{match.ownerCode(), match.anchor.Authority} {
+	for _, authority := range [...]string{match.certificateOwnerCode(), match.anchor.Authority} {
 		if _, hasHome := identifier.HomeProvince(authority); hasHome {
 			return s.view.HomeProvinces(authority)
 		}
@@ -78,11 +78,11 @@ func (s *signerSearch) homesOf(match *signer) []trust.Province {
 	return nil
 }
 
-// ownerCode returns the credit code in the signing certificate, or "". A central body may sign
-// under a company's code, as the patent office does, so the authority that the national list grants
-// to the province replaces such a code.
-func (s *signer) ownerCode() string {
-	code := creditCode(s.path[0])
+// certificateOwnerCode returns the credit code in the signing certificate, or "". A central body
+// may sign under a company's code, as the patent office does, so the authority that the national
+// list grants to the province replaces such a code.
+func (s *signer) certificateOwnerCode() string {
+	code := ownerCreditCode(s.path[0])
 	// In GB 32100, the prefix 9 denotes the register of companies.
 	if strings.HasPrefix(code, "9") && s.province.Entry.HasAuthorityGrant(s.anchor.Authority) {
 		return s.anchor.Authority

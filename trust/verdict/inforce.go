@@ -45,9 +45,9 @@ type AuthorityData struct {
 // events, but the events that it has are genuine.
 func (j *judgement) judgeLicence(v *Verdict, p *registry.Province, lic *licence) {
 	j.judgePeriod(v, lic)
-	names := lic.logNames(p, j.input.SubjectKeys)
-	if len(names.primarySubjects) > 0 {
-		v.Subject = names.primarySubjects[0]
+	lookups := lic.statusLookups(p, j.input.SubjectKeys)
+	if len(lookups.primarySubjects) > 0 {
+		v.Subject = lookups.primarySubjects[0]
 	}
 
 	v.markPassed(StepStatus)
@@ -61,14 +61,14 @@ func (j *judgement) judgeLicence(v *Verdict, p *registry.Province, lic *licence)
 	}
 
 	j.judgeHeartbeat(v, &log, log.HeartbeatState(lic.authority))
-	hasStatus, err := j.judgeStatuses(v, &log, lic, &names)
+	hasStatus, err := j.judgeStatuses(v, &log, lic, &lookups)
 	if err != nil {
 		v.report(statusErrorFinding(err), "")
 		return
 	}
 
 	// A dispute must not change the result, even if its events are unreadable.
-	v.DisputedSince, _ = log.DisputedSince(names.primarySubjects, j.validAt)
+	v.DisputedSince, _ = log.DisputedSince(lookups.primarySubjects, j.validAt)
 
 	// The remaining checks decide whether the log would show an adverse status (rule V12).
 	if j.validAt > log.Now+j.skew {
@@ -79,16 +79,16 @@ func (j *judgement) judgeLicence(v *Verdict, p *registry.Province, lic *licence)
 		v.report(HistoryNotHeld, fmt.Sprintf("requested time %s, history starts at %s", j.validAt, p.Log.HistoryFrom))
 	}
 
-	if names.missingKeyCount > 0 && j.input.Offline {
+	if lookups.missingKeyCount > 0 && j.input.Offline {
 		v.report(NotKnownOffline, "looking up the status requires a subject key, which only nodes have")
-	} else if names.missingKeyCount > 0 { // whatever the coverage, the log may have a revocation under that key
+	} else if lookups.missingKeyCount > 0 { // whatever the coverage, the log may have a revocation under that key
 		v.report(
 			SubjectKeyMissing,
-			fmt.Sprintf("%d subject keys of %s are not available here", names.missingKeyCount, p.Code),
+			fmt.Sprintf("%d subject keys of %s are not available here", lookups.missingKeyCount, p.Code),
 		)
 	}
 
-	if names.hasHandleMismatch {
+	if lookups.hasHandleMismatch {
 		v.report(HandleMismatch, "")
 	}
 
@@ -97,7 +97,7 @@ func (j *judgement) judgeLicence(v *Verdict, p *registry.Province, lic *licence)
 	}
 
 	if !hasStatus {
-		j.judgeCoverage(v, p, lic, &names)
+		j.judgeCoverage(v, p, lic, &lookups)
 	}
 }
 
@@ -179,11 +179,11 @@ func (j *judgement) judgeStatuses(
 	v *Verdict,
 	log *registry.Log,
 	lic *licence,
-	names *licenceNames,
+	lookups *licenceLookups,
 ) (hasStatus bool, _ error) {
-	primaryName := logName{kind: names.kind, subjects: names.primarySubjects}
-	for i, name := range append([]logName{primaryName}, names.rangeNames...) {
-		state, err := j.stateOf(log, lic, name)
+	primaryLookup := statusLookup{kind: lookups.kind, subjects: lookups.primarySubjects}
+	for i, lookup := range append([]statusLookup{primaryLookup}, lookups.rangeLookups...) {
+		state, err := j.lookUpState(log, lic, lookup)
 		if err != nil {
 			return false, err
 		}
@@ -211,7 +211,7 @@ func (j *judgement) judgeStatuses(
 			}
 		}
 
-		j.judgeState(v, log, lic, state)
+		j.judgeLoggedState(v, log, lic, state)
 	}
 
 	return hasStatus, nil
@@ -219,10 +219,10 @@ func (j *judgement) judgeStatuses(
 
 // judgeLowerVersions judges a licence without events by the lower versions of its identifier,
 // because a replacement must not end a penalty (rule V11).
-func (j *judgement) judgeLowerVersions(v *Verdict, log *registry.Log, l *licence) error {
-	lowerState, err := statement.FindDoubtSource(l.identifier, func(id string) (statuslog.State, error) {
+func (j *judgement) judgeLowerVersions(v *Verdict, log *registry.Log, lic *licence) error {
+	lowerState, err := statement.FindDoubtSource(lic.identifier, func(id string) (statuslog.State, error) {
 		subjects, _ := log.Province.Subjects(j.input.SubjectKeys, id) // judgeLicence reports missing keys
-		return j.stateOf(log, l, logName{kind: statuslog.KindCredential, subjects: subjects})
+		return j.lookUpState(log, lic, statusLookup{kind: statuslog.KindCredential, subjects: subjects})
 	})
 	if lowerState.Version > 0 {
 		v.report(VersionNotStated, describeLowerVersion(lowerState))
@@ -246,15 +246,15 @@ func describeLowerVersion(lower statement.VersionState) string {
 	}
 }
 
-// stateOf returns the state under one name, as far as it is certain to be the authority's statement
-// about this licence.
-func (j *judgement) stateOf(log *registry.Log, lic *licence, n logName) (statuslog.State, error) {
+// lookUpState returns the state under one name, as far as it is certain to be the authority's
+// statement about this licence.
+func (j *judgement) lookUpState(log *registry.Log, lic *licence, lookup statusLookup) (statuslog.State, error) {
 	authority := lic.authority
 	if lic.isAuthorityUnlisted {
 		authority = "" // some identifiers have a region code in place of the issuer
 	}
 
-	entries, err := log.Events(authority, n.kind, n.subjects...)
+	entries, err := log.Events(authority, lookup.kind, lookup.subjects...)
 	if err != nil || len(entries) == 0 {
 		return statuslog.State{}, err
 	}
@@ -314,8 +314,8 @@ var findingsByStatus = map[statuslog.Status]Finding{
 	statuslog.StatusNotActive:   CredentialNotActive,
 }
 
-// judgeState judges a status that the authority has stated, by the table of rule V11.
-func (j *judgement) judgeState(v *Verdict, log *registry.Log, lic *licence, state statuslog.State) {
+// judgeLoggedState judges a status that the authority has stated, by the table of rule V11.
+func (j *judgement) judgeLoggedState(v *Verdict, log *registry.Log, lic *licence, state statuslog.State) {
 	finding := cmp.Or(findingsByStatus[state.Status], CredentialStatusOther)
 	switch {
 	case state.Status == statuslog.StatusValid || state.Status == statuslog.StatusExpired:
@@ -350,7 +350,7 @@ func (j *judgement) judgeState(v *Verdict, log *registry.Log, lic *licence, stat
 // judgeCoverage judges a licence without events. A province declares coverage from a date only if
 // the log includes all earlier revocations, so from that date the absence of events means valid.
 // That never holds for a bare file: an authority seals letters too, and they are in no table.
-func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, lic *licence, names *licenceNames) {
+func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, lic *licence, lookups *licenceLookups) {
 	switch coverage := lic.coverage; {
 	case lic.file != nil:
 		v.report(FileStatusNotStated, "")
@@ -358,9 +358,9 @@ func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, lic *licence
 		v.report(StatusNotPublished, "")
 	case coverage.Kind != list.CoverageLog || j.validAt < coverage.Since:
 		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", coverage.Since, j.validAt))
-	case lic.identifier != "" && len(p.List.SubjectKeyDigests()) == 0 && names.missingKeyCount == 0:
+	case lic.identifier != "" && len(p.List.SubjectKeyDigests()) == 0 && lookups.missingKeyCount == 0:
 		v.report(SubjectKeyMissing, fmt.Sprintf("the trust list of %s names no subject key", p.Code))
-	case lic.identifier == "" && len(names.primarySubjects) == 0:
+	case lic.identifier == "" && len(lookups.primarySubjects) == 0:
 		v.report(StatusSubjectMissing, "")
 	}
 }

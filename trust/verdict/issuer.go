@@ -19,26 +19,26 @@ import (
 // If a timestamp proves a later time than the stated time, the anchor must be granted at both
 // times. A timestamp is only an upper bound, and must not validate a credential that was issued
 // before the grant or during a suspension.
-func (j *judgement) judgeSigner(v *Verdict, s *signer) {
+func (j *judgement) judgeSigner(v *Verdict, issuer *signer) {
 	// A file without a signing time may have been sealed just now. A request about the past must not
 	// move its signature to a time before the key expired or was revoked.
 	if j.isIssueTimeAssumed && j.cred.SealedDocument != nil && j.validAt < j.input.Now {
 		presentJudgement := *j
 		presentJudgement.validAt = j.input.Now
 		presentJudgement.issuedAt = j.input.Now
-		presentJudgement.judgeSignerAtIssue(v, s)
+		presentJudgement.judgeSignerAtIssue(v, issuer)
 
 		pastVerdict := newVerdict(j.input)
-		j.judgeSignerAtIssue(pastVerdict, s)
-		v.addFindings(pastVerdict.Reasons, "at the requested time: %s")
+		j.judgeSignerAtIssue(pastVerdict, issuer)
+		v.mergeProblems(pastVerdict.Reasons, "at the requested time: %s")
 		return
 	}
 
-	j.judgeSignerAtIssue(v, s)
+	j.judgeSignerAtIssue(v, issuer)
 }
 
 // judgeSignerAtIssue is like judgeSigner, for a signature that was made at j.issuedAt.
-func (j *judgement) judgeSignerAtIssue(v *Verdict, s *signer) {
+func (j *judgement) judgeSignerAtIssue(v *Verdict, issuer *signer) {
 	v.markPassed(StepChain)
 	v.markPassed(StepStanding)
 	if j.isIssueTimeAssumed {
@@ -46,28 +46,28 @@ func (j *judgement) judgeSignerAtIssue(v *Verdict, s *signer) {
 	}
 
 	use := keyUse{
-		signingContext:  j.issuerContext(s),
-		role:            list.RoleIssuer,
-		path:            s.path,
-		carriedCount:    s.carriedCount,
-		authorities:     []string{s.anchor.Authority},
-		grantRequiredAt: j.issuedAt,
+		signingContext:   j.issuerContext(issuer),
+		role:             list.RoleIssuer,
+		path:             issuer.path,
+		carriedCertCount: issuer.carriedCertCount,
+		authorities:      []string{issuer.anchor.Authority},
+		grantRequiredAt:  j.issuedAt,
 	}
 	if j.isTimestamped && j.cred.IssuedAt < j.issuedAt {
 		use.statedIssueTime = j.cred.IssuedAt
 	}
 
-	j.judgeKeyUseUnder(v, s.anchor, &use)
-	j.judgeProvinceStanding(v, s.province.Entry, j.issuedAt)
-	if status, _, _ := s.province.Entry.StatusAt(
+	j.judgeKeyUseUnder(v, issuer.anchor, &use)
+	j.judgeProvinceStanding(v, issuer.province.Entry, j.issuedAt)
+	if status, _, _ := issuer.province.Entry.StatusAt(
 		use.statedIssueTime,
 	); status == national.Suspended ||
 		status == national.Withdrawn {
-		j.judgeProvinceStanding(v, s.province.Entry, use.statedIssueTime)
+		j.judgeProvinceStanding(v, issuer.province.Entry, use.statedIssueTime)
 	}
 
-	j.judgeGrant(v, s)
-	j.judgeSealStatuses(v, s, use.signingContext)
+	j.judgeGrant(v, issuer)
+	j.judgeSealStatuses(v, issuer, use.signingContext)
 }
 
 // judgeProvinceStanding applies the suspension or withdrawal of a province to all its anchors. For
@@ -106,8 +106,8 @@ func describeStatusChange(changedAt, issuedAt trust.Time) string {
 
 // judgeGrant is step 5: role, credential type, format, algorithm, and the authority that the
 // credential names (rule V9).
-func (j *judgement) judgeGrant(v *Verdict, s *signer) {
-	anchor := s.anchor
+func (j *judgement) judgeGrant(v *Verdict, issuer *signer) {
+	anchor := issuer.anchor
 	v.markPassed(StepGrant)
 	switch {
 	case !j.hasRequiredRole(anchor):
@@ -118,8 +118,8 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 
 	// The enrolment may just be incomplete, unless the authority's home has listed all issuers.
 	isGrantMissing := v.HasFinding(RoleNotGranted) || v.HasFinding(TypeNotGranted)
-	if isGrantMissing && j.hasListedAllIssuers(s.province) &&
-		slices.Contains(j.homesOf(anchor.Authority), anchor.Province) {
+	if isGrantMissing && j.hasListedAllIssuers(issuer.province) &&
+		slices.Contains(j.homeProvincesOf(anchor.Authority), anchor.Province) {
 		v.reportInStep(
 			StepGrant,
 			IssuerRuledOut,
@@ -133,13 +133,13 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	}
 
 	// The anchor's own key was checked when its list was evaluated, but a carried certificate was not.
-	if !s.province.Entry.MayUseAlgorithm(certs.Algorithm(j.cred.Algorithm)) {
+	if !issuer.province.Entry.MayUseAlgorithm(certs.Algorithm(j.cred.Algorithm)) {
 		v.reportInStep(StepGrant, AlgorithmNotAccepted, "algorithm "+quoteUntrusted(j.cred.Algorithm))
 	}
 
 	if j.cred.Authority != "" && j.cred.Authority != anchor.Authority {
 		finding := AuthorityNonStandard
-		if j.namesOtherAuthority(*s) {
+		if j.namesOtherAuthority(*issuer) {
 			finding = AuthorityMismatch
 		}
 
@@ -147,8 +147,8 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 		return
 	}
 
-	hasBothNames := j.cred.Handle != nil && j.cred.Identifier != ""
-	if hasBothNames && s.province.NamesOtherAuthority(j.cred.Identifier, anchor.Authority) {
+	hasHandleAndIdentifier := j.cred.Handle != nil && j.cred.Identifier != ""
+	if hasHandleAndIdentifier && issuer.province.NamesOtherAuthority(j.cred.Identifier, anchor.Authority) {
 		// That authority's revocations would miss the credential.
 		v.report(AuthorityMismatch, "the credential's identifier names a different authority")
 	}
@@ -156,12 +156,12 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 
 // namesOtherAuthority reports whether the credential states an authority other than the anchor's.
 func (j *judgement) namesOtherAuthority(s signer) bool {
-	return j.cred.Authority != s.anchor.Authority && j.statesAuthority(s.province)
+	return j.cred.Authority != s.anchor.Authority && j.namesRecognisedAuthority(s.province)
 }
 
-// statesAuthority reports whether the credential's authority is well-formed or in p's list. Any
-// other code is a typo or an old form, which real credentials have.
-func (j *judgement) statesAuthority(p *registry.Province) bool {
+// namesRecognisedAuthority reports whether the credential's authority is well-formed or in p's
+// list. Any other code is a typo or an old form, which real credentials have.
+func (j *judgement) namesRecognisedAuthority(p *registry.Province) bool {
 	if j.cred.Authority == "" {
 		return false
 	}
@@ -172,10 +172,10 @@ func (j *judgement) statesAuthority(p *registry.Province) bool {
 
 const listedForOthersDetail = "the signer is listed only for other authorities"
 
-// isListedForOthers reports whether s belongs to a different authority, and so says nothing about
-// the credential. A platform's certificate signs for many authorities, and some may be missing from
-// the trust list. Only a credential that names the anchor contradicts itself.
-func (j *judgement) isListedForOthers(s signer) bool {
+// isListedForOtherAuthority reports whether s belongs to a different authority, and so says nothing
+// about the credential. A platform's certificate signs for many authorities, and some may be
+// missing from the trust list. Only a credential that names the anchor contradicts itself.
+func (j *judgement) isListedForOtherAuthority(s signer) bool {
 	return j.cred.Anchor == "" && j.namesOtherAuthority(s)
 }
 
@@ -187,15 +187,15 @@ func (j *judgement) judgeIssueTime(v *Verdict) {
 	}
 
 	finding := NotYetValid
-	if j.hasZonedTimes() && secondsAhead <= credential.TimeZoneSkew {
+	if j.mayHaveWrongTimeZone() && secondsAhead <= credential.TimeZoneSkew {
 		finding = TimeZoneUnclear
 	}
 
 	v.reportOnce(finding, fmt.Sprintf("valid from %s, requested time %s", j.cred.IssuedAt, j.validAt))
 }
 
-// hasZonedTimes reports whether the times of signing come from a sealed document, whose software
-// may mislabel the time zone. A code has Unix times.
-func (j *judgement) hasZonedTimes() bool {
+// mayHaveWrongTimeZone reports whether the times of signing come from a sealed document, whose
+// software may mislabel the time zone. A code has Unix times.
+func (j *judgement) mayHaveWrongTimeZone() bool {
 	return !j.isIssueTimeAssumed && (j.cred.SealedDocument != nil || j.isJudgingOriginal)
 }

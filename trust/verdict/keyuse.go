@@ -18,11 +18,11 @@ import (
 // path under which it was made.
 type keyUse struct {
 	signingContext
-	role         list.Role
-	anchor       *list.Anchor         // the anchor under which the key signed; nil if no anchor covers the key
-	path         []*certs.Certificate // from the signing certificate to a national root, or as far as it is known
-	carriedCount int                  // the number of certificates in path below the anchor's certificate
-	startsAtCA   bool                 // the signer is unknown, so path starts at the CA that certifies it
+	role             list.Role
+	anchor           *list.Anchor         // the anchor under which the key signed; nil if no anchor covers the key
+	path             []*certs.Certificate // from the signing certificate to a national root, or as far as it is known
+	carriedCertCount int                  // the number of certificates in path below the anchor's certificate
+	startsAtCA       bool                 // the signer is unknown, so path starts at the CA that certifies it
 	// The authorities whose events about the certificates count, in addition to the CRLs.
 	authorities []string
 
@@ -33,8 +33,10 @@ type keyUse struct {
 // isCA reports whether certificate i of the path acts as a CA, and not as the signer.
 func (u *keyUse) isCA(i int) bool { return i > 0 || u.startsAtCA }
 
-// isListedMaker reports whether the trust list contains the seal maker's certificate itself.
-func (u *keyUse) isListedMaker() bool { return u.role == list.RoleSealMaker && u.carriedCount == 0 }
+// isListedSealMaker reports whether the trust list contains the seal maker's certificate itself.
+func (u *keyUse) isListedSealMaker() bool {
+	return u.role == list.RoleSealMaker && u.carriedCertCount == 0
+}
 
 // requiredUsage returns the use that the certificates of the path must allow.
 func (u *keyUse) requiredUsage() certs.Use {
@@ -72,19 +74,19 @@ func (j *judgement) judgeKeyUse(v *Verdict, use *keyUse) {
 		j.judgeAnchorStanding(v, use)
 	}
 
-	keys := make([]registry.ListedKey, 0, certs.MaxPathLength)
+	listedKeys := make([]registry.ListedKey, 0, certs.MaxPathLength)
 	for _, c := range use.path {
-		keys = append(keys, use.province.ListedKey(c))
+		listedKeys = append(listedKeys, use.province.ListedKey(c))
 	}
 
 	if len(use.path) > 0 {
 		j.judgePath(v, use)
-		j.judgeCompromiseElsewhere(v, use)
+		j.judgeCompromiseInOtherProvinces(v, use)
 	}
 
-	j.judgeCompromise(v, use, keys)
+	j.judgeCompromise(v, use, listedKeys)
 	for i, c := range use.path {
-		isRootAboveAnchor := i == len(use.path)-1 && i > use.carriedCount
+		isRootAboveAnchor := i == len(use.path)-1 && i > use.carriedCertCount
 		if isRootAboveAnchor {
 			break // rule V13: the national list governs its roots
 		}
@@ -95,29 +97,29 @@ func (j *judgement) judgeKeyUse(v *Verdict, use *keyUse) {
 		}
 	}
 
-	for i, key := range keys {
+	for i, key := range listedKeys {
 		if use.isCA(i) {
 			j.judgeCAKey(v, use, key, i)
 		} else {
-			j.judgeSameKey(v, use, key)
+			j.judgeOtherListingsOfKey(v, use, key)
 		}
 	}
 }
 
-// judgeCertificate applies the statements about c as certificate i of the path (rule V13).
-func (j *judgement) judgeCertificate(v *Verdict, use *keyUse, c *certs.Certificate, i int) {
-	for entries, state := range j.certificateStates(v, use, c) {
+// judgeCertificate applies the statements about cert, which is at pathIndex in the path (rule V13).
+func (j *judgement) judgeCertificate(v *Verdict, use *keyUse, cert *certs.Certificate, pathIndex int) {
+	for entries, state := range j.certificateStates(v, use, cert) {
 		findings := certificateFindings
-		if use.isCA(i) && mayBeReplaced(entries, state) {
+		if use.isCA(pathIndex) && mayBeReplaced(entries, state) {
 			findings.revokedBefore = CAReplaced
 			findings.retiredBefore = CAReplaced
 		}
 
-		j.judgeSigning(
+		j.judgeStatusAtSigning(
 			v,
 			&use.signingContext,
 			&findings,
-			fmt.Sprintf("certificate %d of the path", i+1),
+			fmt.Sprintf("certificate %d of the path", pathIndex+1),
 			entries,
 			state,
 		)
@@ -134,8 +136,8 @@ func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 	path := use.path
 	usage := use.requiredUsage()
 	isSingleSigner := len(path) == 1 && !path[0].IsCA
-	toleratesUsage := use.isListedMaker() || (isSingleSigner && usage == certs.SignDocuments)
-	if use.isListedMaker() {
+	toleratesUsage := use.isListedSealMaker() || (isSingleSigner && usage == certs.SignDocuments)
+	if use.isListedSealMaker() {
 		path = path[:1]
 	}
 
@@ -154,23 +156,23 @@ func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 	}
 
 	for i, c := range path {
-		j.judgeValidity(v, use, c, i)
+		j.judgeValidityPeriod(v, use, c, i)
 	}
 }
 
-// judgeValidity checks the validity period of cert as certificate i of the path. A root often
-// certifies a CA's key years after the CA began to operate, so a CA certificate that was not yet
-// valid is only a note.
-func (j *judgement) judgeValidity(v *Verdict, use *keyUse, cert *certs.Certificate, i int) {
+// judgeValidityPeriod checks the validity period of cert, which is at pathIndex in the path. A root
+// often certifies a CA's key years after the CA began to operate, so a CA certificate that was not
+// yet valid is only a note.
+func (j *judgement) judgeValidityPeriod(v *Verdict, use *keyUse, cert *certs.Certificate, pathIndex int) {
 	finding := CertificateNotInForce
 	switch {
 	case cert.InForce(use.signedAt):
 		return
-	case use.isCA(i) && use.signedAt <= cert.NotAfter:
+	case use.isCA(pathIndex) && use.signedAt <= cert.NotAfter:
 		finding = CACertifiedLater
-	case use.isListedMaker() && use.signedAt > cert.NotAfter:
+	case use.isListedSealMaker() && use.signedAt > cert.NotAfter:
 		finding = CertificateUsageUnusual
-	case j.hasZonedTimes() && credential.WithinTimeZoneSkew(use.signedAt, cert.NotBefore, cert.NotAfter):
+	case j.mayHaveWrongTimeZone() && credential.WithinTimeZoneSkew(use.signedAt, cert.NotBefore, cert.NotAfter):
 		finding = TimeZoneUnclear
 	}
 
@@ -182,7 +184,7 @@ func (j *judgement) judgeValidity(v *Verdict, use *keyUse, cert *certs.Certifica
 		finding,
 		fmt.Sprintf(
 			"certificate %d of the path is valid from %s to %s, but was used at %s",
-			i+1,
+			pathIndex+1,
 			cert.NotBefore,
 			cert.NotAfter,
 			use.signedAt,
@@ -192,7 +194,7 @@ func (j *judgement) judgeValidity(v *Verdict, use *keyUse, cert *certs.Certifica
 
 // judgeAnchorStanding checks the status of the anchor in its trust list (rule V6).
 func (j *judgement) judgeAnchorStanding(v *Verdict, use *keyUse) {
-	if requireGrant(v, use.anchor, use.grantRequiredAt) {
+	if judgeGrantedAt(v, use.anchor, use.grantRequiredAt) {
 		switch currentStatus, changedAt, _ := use.anchor.StatusAt(j.input.Now); currentStatus {
 		case list.Withdrawn:
 			v.report(AnchorWithdrawnLater, describeStatusChange(changedAt, use.grantRequiredAt))
@@ -202,13 +204,13 @@ func (j *judgement) judgeAnchorStanding(v *Verdict, use *keyUse) {
 	}
 
 	if use.statedIssueTime != 0 {
-		requireGrant(v, use.anchor, use.statedIssueTime)
+		judgeGrantedAt(v, use.anchor, use.statedIssueTime)
 	}
 }
 
-// requireGrant reports whether the anchor was granted at usedAt, and adds a finding to v if it was
-// not.
-func requireGrant(v *Verdict, anchor *list.Anchor, usedAt trust.Time) bool {
+// judgeGrantedAt reports whether the anchor was granted at usedAt, and adds a finding to v if it
+// was not.
+func judgeGrantedAt(v *Verdict, anchor *list.Anchor, usedAt trust.Time) bool {
 	switch status, changedAt, _ := anchor.StatusAt(usedAt); status {
 	case list.Granted:
 		return true
@@ -232,16 +234,16 @@ func requireGrant(v *Verdict, anchor *list.Anchor, usedAt trust.Time) bool {
 // proof of its age, or an issuance that was recorded before the compromise, at or before the last
 // trusted position.
 //
-// keys holds what the trust list says about the key of each certificate of the path.
-func (j *judgement) judgeCompromise(v *Verdict, use *keyUse, keys []registry.ListedKey) {
+// listedKeys holds what the trust list says about the key of each certificate of the path.
+func (j *judgement) judgeCompromise(v *Verdict, use *keyUse, listedKeys []registry.ListedKey) {
 	var compromisedAnchors []*list.Anchor
 	if use.anchor != nil && !use.anchor.CompromisedSince.IsZero() {
 		compromisedAnchors = append(compromisedAnchors, use.anchor)
 	}
 
-	for i, key := range keys {
+	for i, key := range listedKeys {
 		for _, a := range key.CompromisedAnchors {
-			if i <= use.carriedCount || isAmongSubjects(use.path[0], a.Subjects) {
+			if i <= use.carriedCertCount || isAmongSubjects(use.path[0], a.Subjects) {
 				compromisedAnchors = append(compromisedAnchors, a)
 			}
 		}
@@ -281,14 +283,14 @@ func (j *judgement) judgeCompromise(v *Verdict, use *keyUse, keys []registry.Lis
 	)
 }
 
-// judgeCompromiseElsewhere applies compromises of the signer's key that other provinces report. One
-// platform may serve several provinces, and an attacker with its key would choose a province that
-// has reported nothing. Any province can list a public key, so such a report leaves the verdict
-// undecided. An offline pack omits most trust lists, and has a set of their compromised keys
-// instead.
-func (j *judgement) judgeCompromiseElsewhere(v *Verdict, use *keyUse) {
+// judgeCompromiseInOtherProvinces applies compromises of the signer's key that other provinces
+// report. One platform may serve several provinces, and an attacker with its key would choose a
+// province that has reported nothing. Any province can list a public key, so such a report leaves
+// the verdict undecided. An offline pack omits most trust lists, and has a set of their compromised
+// keys instead.
+func (j *judgement) judgeCompromiseInOtherProvinces(v *Verdict, use *keyUse) {
 	if j.input.Offline {
-		// reports a finding if the key is in the set
+		// This call reports a finding if the key is in the set.
 		j.readCertificateState(v, use, trust.Subject(use.path[0].CanonicalKeyID()), CompromisedKeysAuthority)
 	}
 
@@ -300,7 +302,7 @@ func (j *judgement) judgeCompromiseElsewhere(v *Verdict, use *keyUse) {
 
 		for _, a := range p.ListedKey(use.path[0]).CompromisedAnchors {
 			revokedState := statuslog.State{Status: statuslog.StatusRevoked, Since: a.CompromisedSince}
-			j.judgeSigning(
+			j.judgeStatusAtSigning(
 				v,
 				&use.signingContext,
 				&sameKeyFindings,
@@ -318,18 +320,18 @@ func isAmongSubjects(c *certs.Certificate, subjects []string) bool {
 		(slices.Contains(subjects, c.OrganizationCode()) || slices.Contains(subjects, c.SubjectDigest().String()))
 }
 
-// judgeSameKey looks for signs of compromise among the key's other certificates, and among the
-// events of the other authorities that list the key. Otherwise an attacker would choose the
-// certificate or authority that has reported nothing. A revocation does not necessarily mean a
+// judgeOtherListingsOfKey looks for signs of compromise among the key's other certificates, and
+// among the events of the other authorities that list the key. Otherwise an attacker would choose
+// the certificate or authority that has reported nothing. A revocation does not necessarily mean a
 // compromise, so it leaves the verdict undecided, unless the authority named in the signing
 // certificate has revoked that certificate itself.
-func (j *judgement) judgeSameKey(v *Verdict, use *keyUse, key registry.ListedKey) {
+func (j *judgement) judgeOtherListingsOfKey(v *Verdict, use *keyUse, key registry.ListedKey) {
 	for _, cert := range key.Certificates {
 		isSigningCertificate := cert.Digest() == use.path[0].Digest()
 		if !isSigningCertificate {
 			for entries, state := range j.certificateStates(v, use, cert.Certificate) {
 				if suggestsCompromise(state.Status) {
-					j.judgeSigning(
+					j.judgeStatusAtSigning(
 						v,
 						&use.signingContext,
 						&sameKeyFindings,
@@ -341,7 +343,7 @@ func (j *judgement) judgeSameKey(v *Verdict, use *keyUse, key registry.ListedKey
 			}
 		}
 
-		for _, authority := range otherAuthorities(use, cert) {
+		for _, authority := range otherAuthoritiesWithEvents(use, cert) {
 			findings := &sameKeyFindings
 			if isSigningCertificate && authority == cert.OrganizationCode() {
 				findings = &certificateFindings
@@ -354,7 +356,7 @@ func (j *judgement) judgeSameKey(v *Verdict, use *keyUse, key registry.ListedKey
 				authority,
 			)
 			if suggestsCompromise(state.Status) {
-				j.judgeSigning(v, &use.signingContext, findings, "the key, according to "+authority, entries, state)
+				j.judgeStatusAtSigning(v, &use.signingContext, findings, "the key, according to "+authority, entries, state)
 			}
 		}
 	}
@@ -366,15 +368,15 @@ func suggestsCompromise(s statuslog.Status) bool {
 	return s == statuslog.StatusRevoked || (s != 0 && s != statuslog.StatusValid && !s.IsFinal())
 }
 
-// judgeCRL checks the presence and the age of the CRL for certificate i of the path. A listed CRL
-// must have arrived, and each subsequent CRL must arrive in time. A certificate needs no CRL after
-// its expiry, and the data of a withdrawn province does not age (rule V14).
-func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
-	cert := use.path[i]
+// judgeCRL checks the presence and the age of the CRL for the certificate at pathIndex. A listed
+// CRL must have arrived, and each subsequent CRL must arrive in time. A certificate needs no CRL
+// after its expiry, and the data of a withdrawn province does not age (rule V14).
+func (j *judgement) judgeCRL(v *Verdict, use *keyUse, pathIndex int) {
+	cert := use.path[pathIndex]
 	province := use.province
 	var partition *registry.CRLPartition
 	var latestCRL *statuslog.Entry
-	if i+1 < len(use.path) { // the lists do not contain the CA of a single signer
+	if pathIndex+1 < len(use.path) { // the lists do not contain the CA of a single signer
 		var err error
 		partition = province.CRLPartitionOf(cert)
 		if latestCRL, err = use.log.CRLOf(partition, cert.Issuer()); err != nil {
@@ -385,7 +387,7 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 
 	switch neededAt := min(j.validAt, cert.NotAfter); {
 	case latestCRL == nil && partition != nil:
-		v.report(CRLNotLoaded, fmt.Sprintf("certificate %d of the path: no CRL has been received from its CA", i+1))
+		v.report(CRLNotLoaded, fmt.Sprintf("certificate %d of the path: no CRL has been received from its CA", pathIndex+1))
 	case len(use.path) == 1 && !cert.IsCA:
 		// No operator can have this CRL fetched, so a warning would be permanent.
 		if cert.HasCRLPoints() {
@@ -394,7 +396,7 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 
 	case latestCRL == nil:
 		// The national list contains the revocations of the CAs directly below a root.
-		isCABelowRoot := i > 0 && i+2 >= len(use.path)
+		isCABelowRoot := pathIndex > 0 && pathIndex+2 >= len(use.path)
 		if !isCABelowRoot && cert.HasCRLPoints() {
 			v.reportOnce(CRLNotChecked, "")
 		}
@@ -410,19 +412,19 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 			finding,
 			fmt.Sprintf(
 				"certificate %d of the path: the latest CRL from its CA was valid until %s",
-				i+1,
+				pathIndex+1,
 				latestCRL.Expires,
 			),
 		)
 	default:
-		if missesDelta, err := use.log.IsMissingDeltaCRL(cert, latestCRL, neededAt); err != nil {
+		if isMissingDelta, err := use.log.IsMissingDeltaCRL(cert, latestCRL, neededAt); err != nil {
 			v.reportOnce(StatusUnavailable, "")
-		} else if missesDelta {
+		} else if isMissingDelta {
 			v.reportOnce(
 				CRLNotChecked,
 				fmt.Sprintf(
 					"certificate %d of the path: a delta CRL or an additional distribution point is not fetched, so revocations since %s may be missing",
-					i+1,
+					pathIndex+1,
 					latestCRL.Effective,
 				),
 			)

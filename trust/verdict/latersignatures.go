@@ -13,9 +13,9 @@ import (
 // This file implements the rule for the later signatures of a sealed file, OFD or PDF
 // (docs/formats/signed-values.md).
 
-// coverageFindings lists the findings against one of the issuer's signatures that a later signature
-// removes by covering more of the file.
-var coverageFindings = []Finding{ContentNotCovered, ContentAppended, OtherSignatureOpen}
+// uncoveredContentFindings lists the findings against one of the issuer's signatures that a later
+// signature removes by covering more of the file.
+var uncoveredContentFindings = []Finding{ContentNotCovered, ContentAppended, OtherSignatureOpen}
 
 // judgeSignatures returns cred as covered by its issuer's last signature, and the verdict on that
 // revision.
@@ -53,20 +53,20 @@ func judgeSignatures(
 	}
 
 	j := judgement{view: view, statusReader: statusReader, input: input, validAt: input.validAt()}
-	firstWithStatement := verdictIfStated(cred, firstVerdict)
+	firstStatedVerdict := verdictIfStated(cred, firstVerdict)
 	lastRevision := cred
 	lastVerdict := firstVerdict
 	ignoredCount := len(cred.LaterSigners)
 	var problems []string
-	cred.WithLastIssuerSignature(func(next *credential.Credential) bool {
-		if next.Signer.KeyID() != cred.Signer.KeyID() && !j.shareAuthority(cred, next) {
+	cred.WithLastIssuerSignature(func(nextRevision *credential.Credential) bool {
+		if nextRevision.Signer.KeyID() != cred.Signer.KeyID() && !j.shareAuthority(cred, nextRevision) {
 			return false
 		}
 
-		v := judgeOneSignature(view, statusReader, next, input)
-		mayBeOtherIssuer := firstWithStatement != nil && !sameSoleIssuer(firstWithStatement, v)
-		firstWithStatement = cmp.Or(firstWithStatement, verdictIfStated(next, v))
-		if newReasons := v.objectionsNotIn(rejudgeForRange(next, *lastRevision, lastVerdict)); len(newReasons) > 0 {
+		v := judgeOneSignature(view, statusReader, nextRevision, input)
+		mayBeOtherIssuer := firstStatedVerdict != nil && !sameSoleIssuer(firstStatedVerdict, v)
+		firstStatedVerdict = cmp.Or(firstStatedVerdict, verdictIfStated(nextRevision, v))
+		if newReasons := v.problemsNotIn(rejudgeForRange(nextRevision, *lastRevision, lastVerdict)); len(newReasons) > 0 {
 			problems = append(problems, string(newReasons[0].Finding))
 			return false
 		}
@@ -75,16 +75,16 @@ func judgeSignatures(
 			return false
 		}
 
-		lastRevision = next
+		lastRevision = nextRevision
 		lastVerdict = v
 		ignoredCount--
 		return true
 	})
 
-	lastVerdict.addFindings(
+	lastVerdict.mergeProblems(
 		rejudgeForRange(lastRevision, *cred, firstVerdict).Reasons,
 		"the first signature: %s",
-		coverageFindings...)
+		uncoveredContentFindings...)
 	if ignoredCount > 0 {
 		detail := fmt.Sprintf("%d of %d later signatures", ignoredCount, len(cred.LaterSigners))
 		if len(problems) > 0 {
@@ -113,7 +113,7 @@ func sameSoleIssuer(a, b *Verdict) bool {
 // key has stated something about it. Otherwise it returns nil.
 func verdictIfStated(c *credential.Credential, v *Verdict) *Verdict {
 	keyIsListed := v.Issuer != nil || v.HasFinding(IssuersDisagree)
-	if c.IsFileWithoutIdentifier() && keyIsListed && !hasNoStatement(v) {
+	if c.IsFileWithoutIdentifier() && keyIsListed && !hasNoFileStatus(v) {
 		return v
 	}
 
@@ -129,7 +129,7 @@ func (j *judgement) findListedSigners(c *credential.Credential, extraSigners []s
 	signerJudgement.initTimes()
 
 	search := signerJudgement.newSignerSearch(c)
-	search.isAttested = true
+	search.assumeSignatureValid = true
 	search.chooseAuthorities = func(p *registry.Province, candidates registry.AnchorSearch) []string {
 		authorities := signerJudgement.chooseAuthorities(p, candidates)
 		if len(authorities) == 0 {
@@ -143,7 +143,7 @@ func (j *judgement) findListedSigners(c *credential.Credential, extraSigners []s
 		return authorities
 	}
 
-	signers, _, _ := search.run()
+	signers, _, _ := search.findSigners()
 	return signers
 }
 
@@ -158,17 +158,16 @@ func (j *judgement) shareAuthority(a, b *credential.Credential) bool {
 	)
 }
 
-// objectionsNotIn returns the reasons of v that did not pass and whose findings other does not
-// have.
-func (v *Verdict) objectionsNotIn(other *Verdict) []Reason {
+// problemsNotIn returns the reasons of v that did not pass and whose findings other does not have.
+func (v *Verdict) problemsNotIn(other *Verdict) []Reason {
 	return slices.DeleteFunc(slices.Clone(v.Reasons), func(r Reason) bool {
 		return r.Outcome == Passed || other.HasFinding(r.Finding)
 	})
 }
 
-// addFindings reports the findings in reasons that did not pass, unless v already has them or they
-// are listed in except. format must contain one %s, for the detail.
-func (v *Verdict) addFindings(reasons []Reason, format string, except ...Finding) {
+// mergeProblems reports the findings in reasons that did not pass, unless v already has them or
+// they are listed in except. format must contain one %s, for the detail.
+func (v *Verdict) mergeProblems(reasons []Reason, format string, except ...Finding) {
 	for _, r := range reasons {
 		if r.Outcome != Passed && !v.HasFinding(r.Finding) && !slices.Contains(except, r.Finding) {
 			v.reportInStep(r.Step, r.Finding, fmt.Sprintf(format, r.Detail))

@@ -29,18 +29,18 @@ type licence struct {
 
 // licenceOf returns the licence that a credential shows, assuming that anchor has issued it.
 func licenceOf(cred *credential.Credential, anchor *list.Anchor) *licence {
-	start, expires := cred.Period()
+	startsAt, expiresAt := cred.Period()
 	lic := &licence{
 		credentialType: cred.Type,
 		authority:      anchor.Authority,
 		coverage:       anchor.StatusCoverage,
 		handle:         cred.Handle,
 		identifier:     cred.Identifier,
-		startsAt:       start,
+		startsAt:       startsAt,
 		fields:         cred.Fields,
 	}
 	if !cred.IsPresentation { // a presentation code's expiry applies to the code, not to the licence
-		lic.expiresAt = expires
+		lic.expiresAt = expiresAt
 	}
 
 	if cred.IsFileWithoutIdentifier() {
@@ -50,43 +50,45 @@ func licenceOf(cred *credential.Credential, anchor *list.Anchor) *licence {
 	return lic
 }
 
-// A logName is one way in which an authority may have named a licence in the status log.
-type logName struct {
+// A statusLookup holds the kind and subjects of one name under which an authority may have recorded
+// a licence in the status log.
+type statusLookup struct {
 	kind     statuslog.Kind
 	subjects []trust.Subject // one for each available subject key
 }
 
-// licenceNames are all names of a licence. Rule V11 of docs/spec.md lists them.
-type licenceNames struct {
+// licenceLookups holds the lookups for all names of a licence. Rule V11 of docs/spec.md lists the
+// names.
+type licenceLookups struct {
 	kind statuslog.Kind // the kind of the events under primarySubjects
 	// primarySubjects are the subjects of the licence's identifier and handle, or of the range that
 	// a bare file's affirmation names.
 	primarySubjects []trust.Subject
-	rangeNames      []logName // the signed ranges of a bare file
+	rangeLookups    []statusLookup // the signed ranges of a bare file
 
 	missingKeyCount   int  // the province's subject keys that are needed but unavailable
 	hasHandleMismatch bool // the handle does not belong to the identifier, so an event under one name misses the other
 }
 
-func (l *licence) logNames(p *registry.Province, keys registry.SubjectKeys) licenceNames {
-	names := licenceNames{kind: statuslog.KindCredential}
+func (l *licence) statusLookups(p *registry.Province, keys registry.SubjectKeys) licenceLookups {
+	lookups := licenceLookups{kind: statuslog.KindCredential}
 	if l.file != nil {
-		names.kind = statuslog.KindAffirmation
-		names.primarySubjects, names.missingKeyCount = p.FileSubjects(keys, l.file.IssuerRangeDigest)
+		lookups.kind = statuslog.KindAffirmation
+		lookups.primarySubjects, lookups.missingKeyCount = p.FileSubjects(keys, l.file.IssuerRangeDigest)
 		for _, r := range slices.Backward(l.file.Ranges) { // a file can be truncated to an earlier revision
 			subjects, _ := p.FileSubjects(keys, r.Digest)
-			names.rangeNames = append(names.rangeNames, logName{kind: statuslog.KindFile, subjects: subjects})
+			lookups.rangeLookups = append(lookups.rangeLookups, statusLookup{kind: statuslog.KindFile, subjects: subjects})
 		}
 	} else if l.identifier != "" {
-		names.primarySubjects, names.missingKeyCount = p.Subjects(keys, l.identifier)
+		lookups.primarySubjects, lookups.missingKeyCount = p.Subjects(keys, l.identifier)
 	}
 
 	if len(l.handle) == statuslog.HandleSize {
-		if subject := statuslog.HandleSubject(l.handle); !slices.Contains(names.primarySubjects, subject) {
-			names.hasHandleMismatch = len(names.primarySubjects) > 0 && names.missingKeyCount == 0
-			names.primarySubjects = append(names.primarySubjects, subject)
+		if subject := statuslog.HandleSubject(l.handle); !slices.Contains(lookups.primarySubjects, subject) {
+			lookups.hasHandleMismatch = len(lookups.primarySubjects) > 0 && lookups.missingKeyCount == 0
+			lookups.primarySubjects = append(lookups.primarySubjects, subject)
 		}
 	}
 
-	return names
+	return lookups
 }

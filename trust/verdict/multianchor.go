@@ -17,14 +17,14 @@ import (
 // signature may remove the findings under the first.
 func (j *judgement) judgeUnderSigners(signers, allSigners []signer) *Verdict {
 	signers = j.preferGranted(signers)
-	verdicts := judgeUnderEach(signers, j.judgeUnderSigner)
+	verdicts := judgeUnderEachSigner(signers, j.judgeUnderSigner)
 	if j.cred.IsFileWithoutIdentifier() { // a bare file names no authority, so every authority's statement about it counts
 		otherSigners := slices.DeleteFunc(slices.Clone(allSigners), func(s signer) bool {
 			return !s.anchor.HasRole(list.RoleIssuer) || slices.ContainsFunc(signers, s.sameAuthority)
 		})
 
-		otherVerdicts := slices.DeleteFunc(judgeUnderEach(otherSigners, j.judgeUnderSigner), hasNoStatement)
-		verdicts = dropUnstated(append(verdicts, otherVerdicts...))
+		otherVerdicts := slices.DeleteFunc(judgeUnderEachSigner(otherSigners, j.judgeUnderSigner), hasNoFileStatus)
+		verdicts = dropVerdictsWithoutFileStatus(append(verdicts, otherVerdicts...))
 	}
 
 	firstVerdict := verdicts[0]
@@ -47,15 +47,15 @@ func (j *judgement) judgeUnderSigners(signers, allSigners []signer) *Verdict {
 		v.Evidence.NationalList = firstVerdict.Evidence.NationalList
 		v.markPassed(StepStructure)
 		v.report(IssuersDisagree, summary.String())
-		if hasNoStatement(firstVerdict) {
-			v.report(FileStatusNotStated, "") // for judgeSignatures; retractGenuineFinding removes it
+		if hasNoFileStatus(firstVerdict) {
+			v.report(FileStatusNotStated, "") // for judgeSignatures; retractFileStatusNotStated removes it
 		}
 
 		return v.conclude()
 	}
 
 	for _, v := range verdicts[1:] {
-		firstVerdict.addFindings(v.Reasons, "under another anchor with the same key: %s", FileStatusNotStated)
+		firstVerdict.mergeProblems(v.Reasons, "under another anchor with the same key: %s", FileStatusNotStated)
 	}
 
 	if !hasSingleIssuer {
@@ -95,49 +95,51 @@ func (j *judgement) preferGranted(signers []signer) (grantedSigners []signer) {
 		return grantedSigners
 	}
 
-	if relevantSigners := slices.DeleteFunc(slices.Clone(signers), j.isListedForOthers); len(relevantSigners) > 0 {
+	if relevantSigners := slices.DeleteFunc(slices.Clone(signers), j.isListedForOtherAuthority); len(relevantSigners) > 0 {
 		return relevantSigners
 	}
 
 	return signers
 }
 
-// hasNoStatement reports whether the authority of a verdict on a bare file has neither affirmed the
-// file nor stated a status against it.
-func hasNoStatement(v *Verdict) bool { return v.HasFinding(FileStatusNotStated) }
+// hasNoFileStatus reports whether the authority of a verdict on a bare file has neither affirmed
+// the file nor stated a status against it.
+func hasNoFileStatus(v *Verdict) bool { return v.HasFinding(FileStatusNotStated) }
 
-// dropUnstated drops the verdicts of the authorities that have stated nothing about a bare file,
-// provided that some authority has made a statement. A revoked certificate may be known in only one
-// province. A verdict with an additional finding is therefore never dropped in favour of another
-// province's verdict that is valid, or that a later signature could make valid by covering more.
-// Such a verdict is placed last.
-func dropUnstated(verdicts []*Verdict) []*Verdict {
-	result := slices.DeleteFunc(slices.Clone(verdicts), hasNoStatement)
-	if len(result) == 0 {
+// dropVerdictsWithoutFileStatus drops the verdicts of the authorities that have stated nothing
+// about a bare file, provided that some authority has made a statement. A revoked certificate may
+// be known in only one province. A verdict with an additional finding is therefore never dropped in
+// favour of another province's verdict that is valid, or that a later signature could make valid by
+// covering more. Such a verdict is placed last.
+func dropVerdictsWithoutFileStatus(verdicts []*Verdict) []*Verdict {
+	keptVerdicts := slices.DeleteFunc(slices.Clone(verdicts), hasNoFileStatus)
+	if len(keptVerdicts) == 0 {
 		return verdicts
 	}
 
-	firstVerdict := result[0]
-	rulesOutValid := func(r Reason) bool { return r.Outcome != Passed && !slices.Contains(coverageFindings, r.Finding) }
+	firstVerdict := keptVerdicts[0]
+	rulesOutValid := func(r Reason) bool {
+		return r.Outcome != Passed && !slices.Contains(uncoveredContentFindings, r.Finding)
+	}
 	if slices.ContainsFunc(firstVerdict.Reasons, rulesOutValid) {
-		return result
+		return keptVerdicts
 	}
 
-	isObjection := func(r Reason) bool { return r.Finding != FileStatusNotStated }
+	isOtherProblem := func(r Reason) bool { return r.Finding != FileStatusNotStated }
 	for _, v := range verdicts {
-		hasObjection := slices.ContainsFunc(v.objectionsNotIn(firstVerdict), isObjection)
-		if hasNoStatement(v) && hasObjection && v.Issuer.Province != firstVerdict.Issuer.Province {
-			result = append(result, v)
+		hasOtherProblem := slices.ContainsFunc(v.problemsNotIn(firstVerdict), isOtherProblem)
+		if hasNoFileStatus(v) && hasOtherProblem && v.Issuer.Province != firstVerdict.Issuer.Province {
+			keptVerdicts = append(keptVerdicts, v)
 		}
 	}
 
-	return result
+	return keptVerdicts
 }
 
-// judgeUnderEach returns the verdicts under the signers, except those that are overridden by the
-// verdict under another certificate for the same key. Otherwise a signature would fail under the
-// certificate that was not in force.
-func judgeUnderEach(signers []signer, judge func(*signer) *Verdict) (result []*Verdict) {
+// judgeUnderEachSigner returns the verdicts under the signers, except those that are overridden by
+// the verdict under another certificate for the same key. Otherwise a signature would fail under
+// the certificate that was not in force.
+func judgeUnderEachSigner(signers []signer, judge func(*signer) *Verdict) (result []*Verdict) {
 	verdicts := make([]*Verdict, len(signers))
 	for i := range signers {
 		verdicts[i] = judge(&signers[i])
@@ -163,7 +165,7 @@ func judgeUnderEach(signers []signer, judge func(*signer) *Verdict) (result []*V
 func isOverriddenBy(s *signer, v *Verdict, otherSigner *signer, otherVerdict *Verdict) bool {
 	cert := s.anchor.Certificate
 	otherCert := otherSigner.anchor.Certificate
-	bothListed := s.carriedCount == 0 && otherSigner.carriedCount == 0
+	bothListed := s.carriedCertCount == 0 && otherSigner.carriedCertCount == 0
 	isRenewal := bothListed && s.sameAuthority(*otherSigner) && cert.CanonicalKeyID() == otherCert.CanonicalKeyID() &&
 		cert.NotAfter != otherCert.NotAfter
 	if !isRenewal || s.anchor.Status == list.Suspended || !coversIssueTime(otherVerdict) {
@@ -176,7 +178,7 @@ func isOverriddenBy(s *signer, v *Verdict, otherSigner *signer, otherVerdict *Ve
 
 	// s has the newer certificate. Using the older certificate must not hide an adverse status of
 	// the newer one.
-	hasWorseStatus := v.Outcome(StepStatus).worseThan(otherVerdict.Outcome(StepStatus))
+	hasWorseStatus := v.Outcome(StepStatus).isWorseThan(otherVerdict.Outcome(StepStatus))
 	return !coversIssueTime(v) && !hasWorseStatus
 }
 

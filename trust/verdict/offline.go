@@ -4,7 +4,7 @@ import "errors"
 
 // CompromisedKeysAuthority names the set in an offline pack that holds the keys reported as
 // compromised by provinces outside the pack. The set has the kind certificate, and its subjects are
-// the certificates' SigningKey values. The leading space keeps the name out of trust lists.
+// the certificates' CanonicalKeyID values. The leading space keeps the name out of trust lists.
 const CompromisedKeysAuthority = " thefts"
 
 // Errors of a registry.StatusReader that has compact sets instead of status logs.

@@ -13,10 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A Claimed describes the issuer that a credential claims to have, when no trust list covers its
-// signer. It is unauthenticated: the signer chose the texts. They have at most 64 printable
+// A ClaimedIssuer describes the issuer that a credential claims to have, when no trust list covers
+// its signer. It is unauthenticated: the signer chose the texts. They have at most 64 printable
 // characters and may name a person, so they must not be logged.
-type Claimed struct {
+type ClaimedIssuer struct {
 	Signed bool `json:"signed"` // the signature verifies under the carried certificate
 	// ChainsToRoot reports that a CA under a national root issued the certificate. Such CAs also
 	// certify companies and persons.
@@ -31,16 +31,16 @@ type Claimed struct {
 
 // A claimedOrigin describes where a credential claims to come from, when no anchor covers it.
 type claimedOrigin struct {
-	leaf           *certs.Certificate   // the carried certificate; nil if absent or unreadable
+	signerCert     *certs.Certificate   // the carried certificate; nil if absent or unreadable
 	parseErr       error                // from parsing the carried certificates
-	signatureErr   error                // from verifying the signature under leaf; nil if leaf is nil
-	path           []*certs.Certificate // from leaf to a national root, or leaf alone
+	signatureErr   error                // from verifying the signature under signerCert; nil if signerCert is nil
+	path           []*certs.Certificate // from signerCert to a national root, or signerCert alone
 	chainsToRoot   bool                 // path leads to a national root
 	hasBrokenChain bool                 // path names a root or a listed CA, which did not or may not certify the path
 
-	// leafCreditCode is the unified social credit code in leaf, or "".
-	leafCreditCode string
-	// authorityCodes are the authorities named by the credential, its identifier and leaf.
+	// signerCreditCode is the unified social credit code in signerCert, or "".
+	signerCreditCode string
+	// authorityCodes are the authorities named by the credential, its identifier and signerCert.
 	authorityCodes []string
 	// namesProvince is true if the credential or one of authorityCodes names a province, which need
 	// not have joined.
@@ -51,9 +51,9 @@ type claimedOrigin struct {
 	// issuerProvinces are the homeProvinces that are authoritative for authorityCodes[0], the
 	// authority in whose name the credential was issued.
 	issuerProvinces []trust.Province
-	// anchors are the anchor that the credential names, and the anchors that have one of
+	// claimedAnchors are the anchor that the credential names, and the anchors that have one of
 	// authorityCodes in that code's home province.
-	anchors []*list.AcceptedAnchor
+	claimedAnchors []*list.AcceptedAnchor
 	// issuerAnchors are the anchors in whose name the credential was issued: the named anchor, and
 	// the anchors of authorityCodes[0].
 	issuerAnchors []*list.AcceptedAnchor
@@ -63,27 +63,27 @@ func (j *judgement) readClaimedOrigin() claimedOrigin {
 	chain := parseCarriedChain(j.cred.Chain, j.cred.Signer)
 	origin := claimedOrigin{parseErr: chain.parseErr}
 	if len(chain.certificates) > 0 {
-		origin.leaf = chain.certificates[0]
-		origin.leafCreditCode = creditCode(chain.certificates[0])
+		origin.signerCert = chain.certificates[0]
+		origin.signerCreditCode = ownerCreditCode(chain.certificates[0])
 		search := signerSearch{view: j.view, cred: j.cred, budget: j.input.Budget}
-		origin.signatureErr = search.verifyUnder(origin.leaf)
-		j.findRoot(&origin, chain.certificates)
+		origin.signatureErr = search.verifyUnder(origin.signerCert)
+		j.findPathToRoot(&origin, chain.certificates)
 	}
 
 	licence, _, _ := identifier.ParseLicence(identifier.Canonical(j.cred.Identifier))
-	for _, code := range []string{j.cred.Authority, licence.Issuer, origin.leafCreditCode} {
+	for _, code := range []string{j.cred.Authority, licence.Issuer, origin.signerCreditCode} {
 		if code != "" && !slices.Contains(origin.authorityCodes, code) {
 			origin.authorityCodes = append(origin.authorityCodes, code)
 		}
 	}
 
-	j.findHomes(&origin)
+	j.findHomeProvinces(&origin)
 	return origin
 }
 
-// findHomes adds to origin the provinces and anchors that the credential and the authority codes
-// point to.
-func (j *judgement) findHomes(origin *claimedOrigin) {
+// findHomeProvinces adds to origin the provinces and anchors that the credential and the authority
+// codes point to.
+func (j *judgement) findHomeProvinces(origin *claimedOrigin) {
 	origin.namesProvince = j.cred.Province != ""
 	if p := listedProvince(j.view, j.cred.Province); p != nil {
 		origin.homeProvinces = []trust.Province{p.Code}
@@ -92,13 +92,13 @@ func (j *judgement) findHomes(origin *claimedOrigin) {
 		}
 
 		if a := p.Anchor(j.cred.Anchor); a != nil && p.HasUsableList() {
-			origin.anchors = append(origin.anchors, a)
+			origin.claimedAnchors = append(origin.claimedAnchors, a)
 			origin.issuerAnchors = append(origin.issuerAnchors, a)
 		}
 	}
 
 	for i, code := range origin.authorityCodes {
-		homes := j.homesOf(code)
+		homes := j.homeProvincesOf(code)
 		_, hasHome := identifier.HomeProvince(code)
 		origin.namesProvince = origin.namesProvince || hasHome
 
@@ -108,20 +108,21 @@ func (j *judgement) findHomes(origin *claimedOrigin) {
 			}
 
 			if p := listedProvince(j.view, home); p.HasUsableList() {
-				origin.anchors = slices.AppendSeq(origin.anchors, p.AnchorsKnownAs(code))
+				origin.claimedAnchors = slices.AppendSeq(origin.claimedAnchors, p.AnchorsKnownAs(code))
 			}
 		}
 
 		if i == 0 {
 			origin.issuerProvinces = homes
-			origin.issuerAnchors = slices.Clone(origin.anchors)
+			origin.issuerAnchors = slices.Clone(origin.claimedAnchors)
 		}
 	}
 }
 
-// homesOf returns the provinces that are authoritative for an authority of the credential. If the
-// authority's code belongs to no province, its home is the province that the credential names.
-func (j *judgement) homesOf(authority string) []trust.Province {
+// homeProvincesOf returns the provinces that are authoritative for an authority of the credential.
+// If the authority's code belongs to no province, its home is the province that the credential
+// names.
+func (j *judgement) homeProvincesOf(authority string) []trust.Province {
 	if _, hasHome := identifier.HomeProvince(authority); !hasHome && listedProvince(j.view, j.cred.Province) != nil {
 		return []trust.Province{j.cred.Province}
 	}
@@ -129,28 +130,28 @@ func (j *judgement) homesOf(authority string) []trust.Province {
 	return j.view.HomeProvinces(authority)
 }
 
-// findRoot looks for a path from the carried certificates to a national root, including paths
+// findPathToRoot looks for a path from the carried certificates to a national root, including paths
 // through the CAs that any province lists.
-func (j *judgement) findRoot(origin *claimedOrigin, carriedCerts []*certs.Certificate) {
+func (j *judgement) findPathToRoot(origin *claimedOrigin, carriedCerts []*certs.Certificate) {
 	poolCerts := slices.Clone(carriedCerts)
 	seenIssuers := map[certs.Name]bool{}
 	for i := 0; i < len(poolCerts) && len(seenIssuers) < maxCandidates; i++ {
-		name := poolCerts[i].Issuer()
-		if seenIssuers[name] {
+		issuerName := poolCerts[i].Issuer()
+		if seenIssuers[issuerName] {
 			continue
 		}
 
-		seenIssuers[name] = true
+		seenIssuers[issuerName] = true
 		for _, province := range j.view.ProvinceCodes() {
 			if p := j.view.Provinces[province]; p.HasUsableList() {
-				poolCerts = append(poolCerts, p.CAs(name)...)
+				poolCerts = append(poolCerts, p.CAs(issuerName)...)
 			}
 		}
 	}
 
 	pool := certs.NewPool(j.view.National.Roots, poolCerts[1:])
-	path, _ := pool.FindPath(origin.leaf, certs.PathOptions{}, j.input.Budget)
-	isSingleSigner := len(path) == 1 && !origin.leaf.IsCA // rule C3
+	path, _ := pool.FindPath(origin.signerCert, certs.PathOptions{}, j.input.Budget)
+	isSingleSigner := len(path) == 1 && !origin.signerCert.IsCA // rule C3
 	if len(path) > 1 || isSingleSigner {
 		origin.chainsToRoot = true
 		origin.path = path
@@ -170,29 +171,29 @@ func (j *judgement) findRoot(origin *claimedOrigin, carriedCerts []*certs.Certif
 		return cert.SignatureError() == certs.ErrAlgorithm && cert.Issuer() != cert.Subject()
 	}
 
-	origin.hasBrokenChain = pool.UntrustedChainTop(origin.leaf) == nil &&
+	origin.hasBrokenChain = pool.UntrustedChainTop(origin.signerCert) == nil &&
 		slices.ContainsFunc(carriedCerts, namesKnownCA) &&
 		!slices.ContainsFunc(carriedCerts, hasUncheckedSignature)
 }
 
-// creditCode returns the unified social credit code of a certificate's owner, or "".
-func creditCode(c *certs.Certificate) string {
+// ownerCreditCode returns the unified social credit code of a certificate's owner, or "".
+func ownerCreditCode(c *certs.Certificate) string {
 	for _, code := range slices.Concat(c.CandidateOwnerCodes()) {
 		// Outside its own extension, a code needs both check characters: a citizen number may pass
 		// one check by chance.
-		u, err := identifier.ParseUSCC(code)
-		if err == nil && (code == c.OrganizationCode() || u.OrganizationCodeOK()) {
-			return string(u)
+		uscc, err := identifier.ParseUSCC(code)
+		if err == nil && (code == c.OrganizationCode() || uscc.OrganizationCodeOK()) {
+			return string(uscc)
 		}
 	}
 
 	return ""
 }
 
-// belongsTo reports whether the carried certificate has the same owner as the anchor's certificate,
-// or an owner that the anchor covers.
-func (c *claimedOrigin) belongsTo(anchor *list.AcceptedAnchor) bool {
-	if anchor.Covers(c.leaf) || c.leafCreditCode == anchor.Authority {
+// hasSameOwnerAs reports whether the carried certificate has the same owner as the anchor's
+// certificate, or an owner that the anchor covers.
+func (c *claimedOrigin) hasSameOwnerAs(anchor *list.AcceptedAnchor) bool {
+	if anchor.Covers(c.signerCert) || c.signerCreditCode == anchor.Authority {
 		return true
 	}
 
@@ -200,13 +201,13 @@ func (c *claimedOrigin) belongsTo(anchor *list.AcceptedAnchor) bool {
 		return false
 	}
 
-	sameName := anchor.Certificate.Subject() == c.leaf.Subject()
-	return sameName || (c.leafCreditCode != "" && c.leafCreditCode == creditCode(anchor.Certificate))
+	sameName := anchor.Certificate.Subject() == c.signerCert.Subject()
+	return sameName || (c.signerCreditCode != "" && c.signerCreditCode == ownerCreditCode(anchor.Certificate))
 }
 
 // authoritiesIn returns the claimed authorities that a province lists.
 func (c *claimedOrigin) authoritiesIn(province trust.Province) (authorities []string) {
-	for _, a := range c.anchors {
+	for _, a := range c.claimedAnchors {
 		if a.Province == province && !slices.Contains(authorities, a.Authority) {
 			authorities = append(authorities, a.Authority)
 		}
@@ -215,11 +216,11 @@ func (c *claimedOrigin) authoritiesIn(province trust.Province) (authorities []st
 	return authorities
 }
 
-func (c *claimedOrigin) toClaimed(cred *credential.Credential) *Claimed {
-	claimed := &Claimed{Authority: sanitizeText(cmp.Or(cred.Authority, c.leafCreditCode)), ChainsToRoot: c.chainsToRoot}
-	if c.leaf != nil {
-		claimed.Name = sanitizeText(c.leaf.DisplayName())
-		claimed.CertifiedBy = sanitizeText(c.leaf.IssuerText)
+func (c *claimedOrigin) toClaimed(cred *credential.Credential) *ClaimedIssuer {
+	claimed := &ClaimedIssuer{Authority: sanitizeText(cmp.Or(cred.Authority, c.signerCreditCode)), ChainsToRoot: c.chainsToRoot}
+	if c.signerCert != nil {
+		claimed.Name = sanitizeText(c.signerCert.DisplayName())
+		claimed.CertifiedBy = sanitizeText(c.signerCert.IssuerText)
 		claimed.Signed = c.signatureErr == nil
 	}
 

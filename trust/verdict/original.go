@@ -18,13 +18,13 @@ const originalFormat = "OFD"
 // hasRequiredRole reports whether the anchor's role lets it sign the credential. A copy maker's
 // copy must expire, and must lead to the status and the issuer of its original.
 func (j *judgement) hasRequiredRole(anchor *list.AcceptedAnchor) bool {
-	c := j.cred
+	cred := j.cred
 	if !anchor.HasRole(list.RoleCopyMaker) {
 		return anchor.HasRole(list.RoleIssuer)
 	}
 
-	leadsToOriginal := c.Original != nil && c.Identifier != ""
-	expiresInTime := !c.CopyExpiresAt.IsZero() && c.CopyExpiresAt <= j.issuedAt+maxCopyLifetime
+	leadsToOriginal := cred.Original != nil && cred.Identifier != ""
+	expiresInTime := !cred.CopyExpiresAt.IsZero() && cred.CopyExpiresAt <= j.issuedAt+maxCopyLifetime
 	return !j.isJudgingOriginal && leadsToOriginal && expiresInTime
 }
 
@@ -52,27 +52,27 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 		return
 	}
 
-	cred := *j.cred
+	originalCred := *j.cred
 	keyID := original.Signer.KeyID()
-	cred.Province = sealer.anchor.Province
-	cred.IssuedAt = original.IssuedAt
-	cred.Seals = original.Seals
-	cred.Signer = original.Signer
-	cred.Chain = [][]byte{original.Signer.Raw}
-	cred.KID = keyID[:]
+	originalCred.Province = sealer.anchor.Province
+	originalCred.IssuedAt = original.IssuedAt
+	originalCred.Seals = original.Seals
+	originalCred.Signer = original.Signer
+	originalCred.Chain = [][]byte{original.Signer.Raw}
+	originalCred.KID = keyID[:]
 
 	originalJudgement := *j
-	originalJudgement.cred = &cred
+	originalJudgement.cred = &originalCred
 	originalJudgement.isTimestamped = false
 	originalJudgement.isJudgingOriginal = true
 
-	search := originalJudgement.newSignerSearch(&cred)
-	search.isAttested = true
-	signers, finding, detail := search.run()
+	search := originalJudgement.newSignerSearch(&originalCred)
+	search.assumeSignatureValid = true
+	signers, finding, detail := search.findSigners()
 
 	// Each filter sets the finding that is reported if it leaves no signer.
 	if len(signers) > 0 {
-		signers = slices.DeleteFunc(signers, originalJudgement.isListedForOthers)
+		signers = slices.DeleteFunc(signers, originalJudgement.isListedForOtherAuthority)
 		finding = IssuerNotEnrolled
 		detail = listedForOthersDetail
 	}
@@ -92,8 +92,8 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	signers = originalJudgement.preferGranted(signers)
 	for _, issuedAt := range slices.Compact([]trust.Time{original.IssuedAt, cmp.Or(original.StampedAt, original.IssuedAt)}) {
 		originalJudgement.issuedAt = issuedAt
-		for _, originalVerdict := range judgeUnderEach(signers, originalJudgement.judgeOriginalSigner) {
-			v.addFindings(originalVerdict.Reasons, "the original's signature: %s")
+		for _, originalVerdict := range judgeUnderEachSigner(signers, originalJudgement.judgeOriginalSigner) {
+			v.mergeProblems(originalVerdict.Reasons, "the original's signature: %s")
 		}
 	}
 
@@ -105,6 +105,6 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 func (j *judgement) judgeOriginalSigner(s *signer) *Verdict {
 	v := newVerdict(j.input)
 	j.judgeSigner(v, s)
-	j.judgeNamedMakers(v, s)
+	j.judgeNamedSealMakers(v, s)
 	return v
 }

@@ -17,27 +17,27 @@ import (
 // authorities. This file finds their anchors in the issuer's province, and translates the findings
 // of judgeKeyUse.
 
-// partyStatus returns the best status of a maker or a co-signer under the anchors that cover it.
+// partyKeyStatus returns the best status of a maker or a co-signer under the anchors that cover it.
 //
 // The anchor needs its grant at the time of issue, because a seal is often older than the list. The
 // issuer's signature covers the party's signature, and so proves that the latter existed at the
 // time of issue.
-func (j *judgement) partyStatus(
+func (j *judgement) partyKeyStatus(
 	issuer *signer,
 	party credential.KeyUse,
 ) (bestStatus credential.KeyStatus, detail string) {
 	cert := party.Certificate
 	role := list.RoleIssuer
-	use := j.issuerContext(issuer)
-	use.signedAt = party.UsedAt
-	use.isUndated = false
-	use.provenAt = min(j.issuedAt, cmp.Or(party.StampedAt, j.issuedAt))
+	signingCtx := j.issuerContext(issuer)
+	signingCtx.signedAt = party.UsedAt
+	signingCtx.isUndated = false
+	signingCtx.provenAt = min(j.issuedAt, cmp.Or(party.StampedAt, j.issuedAt))
 	if party.Role == credential.RoleSealMaker {
 		role = list.RoleSealMaker
 
 		// Real seals carry the date of an order or of an earlier certificate.
 		if party.UsedAt < cert.NotBefore && cert.NotBefore <= j.issuedAt {
-			use.signedAt = cert.NotBefore
+			signingCtx.signedAt = cert.NotBefore
 		}
 	}
 
@@ -53,14 +53,14 @@ func (j *judgement) partyStatus(
 			}
 
 			partySigner.path = slices.Concat([]*certs.Certificate{cert}, anchor.Path)
-			partySigner.carriedCount = 1
+			partySigner.carriedCertCount = 1
 		}
 
-		if status, statusDetail := j.partyStatusUnder(
+		if status, statusDetail := j.partyKeyStatusUnder(
 			partySigner,
 			issuer,
 			role,
-			use,
+			signingCtx,
 			j.issuedAt,
 		); !isCovered ||
 			status < bestStatus {
@@ -83,22 +83,22 @@ func (j *judgement) partyStatus(
 func (j *judgement) findTimestamper(
 	issuer *signer,
 	stampedAt trust.Time,
-	isNamed func(*certs.Certificate) bool,
+	isNamedByTimestamp func(*certs.Certificate) bool,
 ) *certs.Certificate {
-	use := j.newSigningContext(issuer.province)
-	use.signedAt = stampedAt
-	use.isUndated = false
+	signingCtx := j.newSigningContext(issuer.province)
+	signingCtx.signedAt = stampedAt
+	signingCtx.isUndated = false
 	for a := range issuer.province.List.SelectByFlags(list.RoleTimestamp.Flag()).Anchors() {
-		if !use.isLogOpen || a.Certificate.IsCA || !isNamed(a.Certificate) {
+		if !signingCtx.isLogOpen || a.Certificate.IsCA || !isNamedByTimestamp(a.Certificate) {
 			continue
 		}
 
-		s := &signer{anchor: a, province: issuer.province, path: a.Path}
-		if status, _ := j.partyStatusUnder(
-			s,
+		timestamper := &signer{anchor: a, province: issuer.province, path: a.Path}
+		if status, _ := j.partyKeyStatusUnder(
+			timestamper,
 			issuer,
 			list.RoleTimestamp,
-			use,
+			signingCtx,
 			stampedAt,
 		); status == credential.KeyGood {
 			return a.Certificate
@@ -108,22 +108,22 @@ func (j *judgement) findTimestamper(
 	return nil
 }
 
-// partyStatusUnder returns the status for the worst finding of judgeKeyUse about party. The events
-// of both the party's authority and the issuer's authority count.
-func (j *judgement) partyStatusUnder(
+// partyKeyStatusUnder returns the status for the worst finding of judgeKeyUse about party. The
+// events of both the party's authority and the issuer's authority count.
+func (j *judgement) partyKeyStatusUnder(
 	party, issuer *signer,
 	role list.Role,
-	use signingContext,
+	signingCtx signingContext,
 	grantRequiredAt trust.Time,
 ) (worstStatus credential.KeyStatus, detail string) {
 	v := newVerdict(j.input)
 	j.judgeKeyUseUnder(v, party.anchor, &keyUse{
-		signingContext:  use,
-		role:            role,
-		path:            party.path,
-		carriedCount:    party.carriedCount,
-		authorities:     slices.Compact([]string{party.anchor.Authority, issuer.anchor.Authority}),
-		grantRequiredAt: grantRequiredAt,
+		signingContext:   signingCtx,
+		role:             role,
+		path:             party.path,
+		carriedCertCount: party.carriedCertCount,
+		authorities:      slices.Compact([]string{party.anchor.Authority, issuer.anchor.Authority}),
+		grantRequiredAt:  grantRequiredAt,
 	})
 	for _, r := range v.Reasons {
 		status := credential.KeyGood

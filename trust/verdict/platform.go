@@ -36,50 +36,50 @@ func (j *judgement) chooseAuthorities(p *registry.Province, search registry.Anch
 			return chosenAuthorities
 		}
 
-		if j.statesAuthority(p) {
-			return j.chooseRepresentatives(p, search)
+		if j.namesRecognisedAuthority(p) {
+			return j.chooseSampleAuthorities(p, search)
 		}
 
 		// A status under the credential's identifier does not show who issued it: another authority
 		// may use the same text. An issuance names the content.
-		affirmers, err := j.authoritiesWithEvents(p, j.issuanceName())
+		affirmingAuthorities, err := j.authoritiesWithEvents(p, j.issuanceLookup())
 		if err != nil {
 			return nil
 		}
 
-		chosenAuthorities = filterBySigner(affirmers...)
+		chosenAuthorities = filterBySigner(affirmingAuthorities...)
 		if len(chosenAuthorities) == 0 {
 			return nil
 		}
 	}
 
-	names := licenceOf(j.cred, new(list.Anchor)).logNames(p, j.input.SubjectKeys)
-	authors, err := j.authoritiesWithEvents(
+	lookups := licenceOf(j.cred, new(list.Anchor)).statusLookups(p, j.input.SubjectKeys)
+	authoritiesWithStatus, err := j.authoritiesWithEvents(
 		p,
-		append(names.rangeNames, logName{kind: names.kind, subjects: names.primarySubjects})...)
+		append(lookups.rangeLookups, statusLookup{kind: lookups.kind, subjects: lookups.primarySubjects})...)
 	if err != nil {
 		return nil // any authority may have revoked it
 	}
 
-	chosenAuthorities = append(chosenAuthorities, filterBySigner(authors...)...)
+	chosenAuthorities = append(chosenAuthorities, filterBySigner(authoritiesWithStatus...)...)
 	if len(chosenAuthorities) == 0 {
-		return j.chooseRepresentatives(p, search)
+		return j.chooseSampleAuthorities(p, search)
 	}
 
 	return chosenAuthorities
 }
 
-// authoritiesWithEvents returns the authorities of p that have an event, even a void one, under any
-// of the names.
-func (j *judgement) authoritiesWithEvents(p *registry.Province, names ...logName) ([]string, error) {
+// authoritiesWithEvents returns the authorities of p that have an event, even a void one, for any
+// of the lookups.
+func (j *judgement) authoritiesWithEvents(p *registry.Province, lookups ...statusLookup) ([]string, error) {
 	log, err := j.openLog(p.Code)
 	if err != nil {
 		return nil, err
 	}
 
 	var authorities []string
-	for _, n := range names {
-		entries, err := log.Events("", n.kind, n.subjects...)
+	for _, lookup := range lookups {
+		entries, err := log.Events("", lookup.kind, lookup.subjects...)
 		if err != nil {
 			return nil, err
 		}
@@ -93,17 +93,17 @@ func (j *judgement) authoritiesWithEvents(p *registry.Province, names ...logName
 	return slices.Compact(authorities), nil
 }
 
-// chooseRepresentatives chooses among authorities when the credential cannot be valid under any of
-// them, because it states a different authority or is a bare file that none has affirmed. Any
+// chooseSampleAuthorities chooses among authorities when the credential cannot be valid under any
+// of them, because it states a different authority or is a bare file that none has affirmed. Any
 // anchor in good standing then shows what is known about the key. The function returns two
 // authorities if it can, so that the verdict does not present one as the issuer. It returns nil if
 // all must be tried.
-func (j *judgement) chooseRepresentatives(p *registry.Province, search registry.AnchorSearch) (authorities []string) {
+func (j *judgement) chooseSampleAuthorities(p *registry.Province, search registry.AnchorSearch) (authorities []string) {
 	if p.CountCandidateAnchors(search, maxUninvolvedAnchors) <= maxUninvolvedAnchors {
 		return nil
 	}
 
-	statesOtherAuthority := j.statesAuthority(p)
+	statesOtherAuthority := j.namesRecognisedAuthority(p)
 	examinedCount := 0
 	for a := range p.CandidateAnchors(search) {
 		statusAtIssue, _, _ := a.StatusAt(j.issuedAt)

@@ -62,10 +62,10 @@ func (d *codeDefinition) addDefaultFinding(step Step) Finding {
 // Reason returns the reason that reports f, without a detail.
 func (f Finding) Reason() Reason { return reasonsByFinding[f] }
 
-// Message returns the Chinese and English messages of a code, and whether the code exists. The
+// CodeMessages returns the Chinese and English messages of a code, and whether the code exists. The
 // messages are for receipts and records, which keep only codes; a Reason has the more exact
 // messages of its finding.
-func Message(code Code) (zh, en string, ok bool) {
+func CodeMessages(code Code) (zh, en string, ok bool) {
 	d, ok := definitionsByCode[code]
 	if !ok {
 		return "", "", false

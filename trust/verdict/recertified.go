@@ -20,11 +20,11 @@ import (
 func (j *judgement) judgeKeyUseUnder(v *Verdict, anchor *list.AcceptedAnchor, use *keyUse) {
 	use.anchor = &anchor.Anchor
 	bestPath := anchor.BestPath(
-		use.isCA(use.carriedCount),
+		use.isCA(use.carriedCertCount),
 		func(ca *certs.Certificate) list.Rank { return j.rankCA(use, ca) },
 	)
-	if !slices.Equal(bestPath, use.path[use.carriedCount:]) {
-		use.path = slices.Concat(use.path[:use.carriedCount], bestPath)
+	if !slices.Equal(bestPath, use.path[use.carriedCertCount:]) {
+		use.path = slices.Concat(use.path[:use.carriedCertCount], bestPath)
 	}
 
 	j.judgeKeyUse(v, use)
@@ -32,11 +32,11 @@ func (j *judgement) judgeKeyUseUnder(v *Verdict, anchor *list.AcceptedAnchor, us
 
 // rankCA ranks a CA certificate by the worst finding that it would cause in the path of use.
 func (j *judgement) rankCA(use *keyUse, ca *certs.Certificate) list.Rank {
-	const position = 1 // the rules are the same at every position above the signer
+	const pathIndex = 1 // the rules are the same at every position above the signer
 
 	trialVerdict := newVerdict(j.input)
-	if !use.isListedMaker() {
-		j.judgeValidity(trialVerdict, use, ca, position)
+	if !use.isListedSealMaker() {
+		j.judgeValidityPeriod(trialVerdict, use, ca, pathIndex)
 		if certs.CheckPath([]*certs.Certificate{ca}, certs.PathOptions{Use: use.requiredUsage()}) != nil {
 			trialVerdict.report(CertificateMayNotSign, "")
 		}
@@ -46,7 +46,7 @@ func (j *judgement) rankCA(use *keyUse, ca *certs.Certificate) list.Rank {
 		return root.Digest() == ca.Digest()
 	})
 	if !isRoot {
-		j.judgeCertificate(trialVerdict, use, ca, position)
+		j.judgeCertificate(trialVerdict, use, ca, pathIndex)
 	}
 
 	worstRank := list.RankInForce
@@ -82,7 +82,7 @@ func mayBeReplaced(entries []statuslog.Entry, state statuslog.State) bool {
 // judgeCAKey applies a compromise of the key of CA i that was reported under a certificate outside
 // the path. The certificates of rejected anchors count too, so that removing a root hides nothing.
 func (j *judgement) judgeCAKey(v *Verdict, use *keyUse, key registry.ListedKey, i int) {
-	judgeOther := func(c *certs.Certificate) {
+	judgeOtherCert := func(c *certs.Certificate) {
 		if c.Digest() == use.path[i].Digest() {
 			return
 		}
@@ -90,16 +90,16 @@ func (j *judgement) judgeCAKey(v *Verdict, use *keyUse, key registry.ListedKey, 
 		for entries, state := range j.certificateStates(v, use, c) {
 			if revocation.MayBeCompromised(entries, state) {
 				label := fmt.Sprintf("the key of certificate %d of the path", i+1)
-				j.judgeSigning(v, &use.signingContext, &certificateFindings, label, entries, state)
+				j.judgeStatusAtSigning(v, &use.signingContext, &certificateFindings, label, entries, state)
 			}
 		}
 	}
 
 	for _, listedCert := range key.Certificates {
-		judgeOther(listedCert.Certificate)
+		judgeOtherCert(listedCert.Certificate)
 	}
 
 	for _, c := range key.RefusedCertificates {
-		judgeOther(c)
+		judgeOtherCert(c)
 	}
 }

@@ -60,9 +60,9 @@ func recognizeCode(
 	for _, code := range codes {
 		r := view.CodePatterns().Recognize(code.Text())
 		isClaimed := len(r.Candidates) > 0
-		isSecond := isClaimed && len(recognition.Candidates) > 0
+		isSecondClaimedCode := isClaimed && len(recognition.Candidates) > 0
 		switch {
-		case r.IsConcatenated || isSecond:
+		case r.IsConcatenated || isSecondClaimedCode:
 			return credential.ForeignCodeError{}, pattern.Recognition{}
 		case isClaimed:
 			claimedCode = code

@@ -17,9 +17,9 @@ import (
 type StoreRecord struct {
 	Name   identifier.Name   // its 证照标识, or else its local name with the issuer
 	Fields map[string]string // the fields that the store returned, by name; may be nil
-	// Unlinked reports that Name is a local name, and that the licence may have a 证照标识 which
-	// the store does not report.
-	Unlinked bool
+	// MayHaveUnknownID reports that Name is a local name, and that the licence may have a 证照标识
+	// which the store does not report.
+	MayHaveUnknownID bool
 }
 
 // A RecordStatus is the status of a StoreRecord before the licence store's own status is taken into
@@ -98,7 +98,7 @@ func licenceOfRecord(p *registry.Province, record StoreRecord) *licence {
 	}
 
 	// An unknown identifier can hide a status only if some authority can log one.
-	if record.Unlinked {
+	if record.MayHaveUnknownID {
 		issuesType := func(a *list.AcceptedAnchor) bool { return a.IssuesType(lic.credentialType) }
 		lic.mayHaveUnknownID = !lic.isAuthorityUnlisted ||
 			list.FindFirst(p.List.Select(list.ByType(lic.credentialType)).Anchors(), issuesType) != nil

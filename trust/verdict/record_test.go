@@ -126,8 +126,8 @@ func TestStatusOfARecord(t *testing.T) {
 
 			view := w.view()
 			record := verdict.StoreRecord{
-				Name:     must(identifier.ParseName(identifierOf(r.issuer))),
-				Unlinked: r.unlinked,
+				Name:             must(identifier.ParseName(identifierOf(r.issuer))),
+				MayHaveUnknownID: r.unlinked,
 			}
 			got, err := verdict.JudgeRecord(view, &w.log, view.Provinces[shanghai], record, w.q)
 			if err != nil || got.Status != r.want {

@@ -43,9 +43,9 @@ func (v *Verdict) judgeRequirements(cred *credential.Credential, req Request) {
 
 	holder := req.Holder()
 	var holders []query.Holder
-	var signedType, province string
+	var signedType, issuerProvince string
 	if v.isIntact() {
-		province = string(v.Issuer.Province)
+		issuerProvince = string(v.Issuer.Province)
 		if !cred.IsFileWithoutIdentifier() { // anybody may have written the metadata of a file that was handed in for sealing
 			holders = signedHolders(cred.Fields)
 			signedType = cred.Type
@@ -65,8 +65,8 @@ func (v *Verdict) judgeRequirements(cred *credential.Credential, req Request) {
 		v.reportRequirement("holder", holder.Name+holder.Number+holder.NumberType, holderMatch)
 	}
 
-	v.reportRequirement("type", req.Type, compareCode(req.Type, signedType))
-	v.reportRequirement("province", req.Province, compareCode(req.Province, province))
+	v.reportRequirement("type", req.Type, compareWithSigned(req.Type, signedType))
+	v.reportRequirement("province", req.Province, compareWithSigned(req.Province, issuerProvince))
 	v.reportRequirement("pattern", req.Pattern, query.Different) // only a province's own code has a pattern
 	v.conclude()
 }
@@ -81,11 +81,11 @@ func (v *Verdict) reportRequirement(parameter, requiredValue string, match query
 	}
 }
 
-func compareCode(requiredCode, signedCode string) query.Match {
-	switch signedCode {
+func compareWithSigned(requiredValue, signedValue string) query.Match {
+	switch signedValue {
 	case "":
 		return query.CannotTell
-	case strings.TrimSpace(requiredCode):
+	case strings.TrimSpace(requiredValue):
 		return query.Same
 	}
 

@@ -49,12 +49,12 @@ func (j *judgement) certificateStates(
 	cert *certs.Certificate,
 ) iter.Seq2[[]statuslog.Entry, statuslog.State] {
 	return func(yield func([]statuslog.Entry, statuslog.State) bool) {
-		r, isListed := j.view.National.Revocation(cert)
-		if isListed && (r.Since <= j.validAt || r.Reason.MayBeCompromise()) {
+		nationalRevocation, isListed := j.view.National.Revocation(cert)
+		if isListed && (nationalRevocation.Since <= j.validAt || nationalRevocation.Reason.MayBeCompromise()) {
 			// The entry comes from a root's CRL, so it is judged as the event that an import would log.
-			event := statuslog.Event{Status: revocation.StatusOf(r.Reason), SourceStatusCode: r.Reason.String()}
+			event := statuslog.Event{Status: revocation.StatusOf(nationalRevocation.Reason), SourceStatusCode: nationalRevocation.Reason.String()}
 			entries := []statuslog.Entry{{Authority: statuslog.CRLAuthority, Event: event}}
-			if !yield(entries, statuslog.State{Status: event.Status, Since: r.Since}) {
+			if !yield(entries, statuslog.State{Status: event.Status, Since: nationalRevocation.Since}) {
 				return
 			}
 		}
@@ -95,13 +95,13 @@ func (j *judgement) readCertificateState(
 		return nil, statuslog.State{}
 	}
 
-	return entries, j.signingState(entries, use.log.Now)
+	return entries, j.foldSignerState(entries, use.log.Now)
 }
 
-// otherAuthorities returns the authorities, other than use.authorities, that list cert and may have
-// events about it. There may be thousands, so a single lookup filters out the authorities without
-// events. An offline pack does not support that lookup.
-func otherAuthorities(use *keyUse, cert registry.ListedCertificate) (authorities []string) {
+// otherAuthoritiesWithEvents returns the authorities, other than use.authorities, that list cert
+// and may have events about it. There may be thousands, so a single lookup filters out the
+// authorities without events. An offline pack does not support that lookup.
+func otherAuthoritiesWithEvents(use *keyUse, cert registry.ListedCertificate) (authorities []string) {
 	hasNoOtherAuthority := len(cert.Authorities) == 1 && slices.Contains(use.authorities, cert.Authorities[0])
 	if !use.isLogOpen || hasNoOtherAuthority {
 		return nil

@@ -7,18 +7,18 @@ import (
 )
 
 // judgeSeals is step 6 for a sealed document.
-func (j *judgement) judgeSeals(v *Verdict, s *signer) {
+func (j *judgement) judgeSeals(v *Verdict, issuer *signer) {
 	v.markPassed(StepFormat)
-	for _, f := range j.cred.SealedDocument.CheckSeals(j.sealTrust(s)) {
+	for _, f := range j.cred.SealedDocument.CheckSeals(j.sealTrust(issuer)) {
 		v.report(Finding(f.Code), f.Detail)
 	}
 }
 
-// judgeNamedMakers judges the makers of seals that a copy only names: the seal of its original, and
-// the seal of a printout.
-func (j *judgement) judgeNamedMakers(v *Verdict, s *signer) {
+// judgeNamedSealMakers judges the makers of seals that a copy only names: the seal of its original,
+// and the seal of a printout.
+func (j *judgement) judgeNamedSealMakers(v *Verdict, issuer *signer) {
 	for _, seal := range j.cred.Seals {
-		status, detail := j.partyStatus(s, credential.KeyUse{
+		status, detail := j.partyKeyStatus(issuer, credential.KeyUse{
 			Role:        credential.RoleSealMaker,
 			Certificate: seal.Maker,
 			UsedAt:      seal.CreatedAt,
@@ -29,14 +29,14 @@ func (j *judgement) judgeNamedMakers(v *Verdict, s *signer) {
 	}
 }
 
-// withTimestamp returns the judgement to use for s. A trusted timestamp replaces the stated time of
-// issue in steps 3 to 6.
-func (j *judgement) withTimestamp(s *signer) *judgement {
+// withTimestamp returns the judgement to use for issuer. A trusted timestamp replaces the stated
+// time of issue in steps 3 to 6.
+func (j *judgement) withTimestamp(issuer *signer) *judgement {
 	if j.cred.SealedDocument == nil {
 		return j
 	}
 
-	stampedAt := j.cred.SealedDocument.StampedAt(func() credential.SealTrust { return j.sealTrust(s) })
+	stampedAt := j.cred.SealedDocument.StampedAt(func() credential.SealTrust { return j.sealTrust(issuer) })
 	if stampedAt == 0 {
 		return j
 	}
@@ -50,15 +50,15 @@ func (j *judgement) withTimestamp(s *signer) *judgement {
 
 // sealTrust lets the checks of a document ask about the other keys in it. The anchors of the
 // issuer's province decide.
-func (j *judgement) sealTrust(s *signer) credential.SealTrust {
+func (j *judgement) sealTrust(issuer *signer) credential.SealTrust {
 	return credential.SealTrust{
 		Now:            j.input.Now,
 		MaxClockSkew:   j.skew,
-		SignatureCache: s.province.SignatureCache(),
-		AllowRSA:       s.province.Entry.MayUseAlgorithm(certs.RS256),
-		JudgeKey:       func(k credential.KeyUse) (credential.KeyStatus, string) { return j.partyStatus(s, k) },
+		SignatureCache: issuer.province.SignatureCache(),
+		AllowRSA:       issuer.province.Entry.MayUseAlgorithm(certs.RS256),
+		JudgeKey:       func(k credential.KeyUse) (credential.KeyStatus, string) { return j.partyKeyStatus(issuer, k) },
 		FindTimestamper: func(stampedAt trust.Time, isNamed func(*certs.Certificate) bool) *certs.Certificate {
-			return j.findTimestamper(s, stampedAt, isNamed)
+			return j.findTimestamper(issuer, stampedAt, isNamed)
 		},
 	}
 }

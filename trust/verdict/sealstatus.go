@@ -27,30 +27,30 @@ var sealFindings = signingFindings{
 
 // judgeSealStatuses checks the status of each seal of the document. Each authority's events are
 // folded separately, so no authority can lift a status that another has set.
-func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, issuerUse signingContext) {
-	if !issuerUse.isLogOpen {
+func (j *judgement) judgeSealStatuses(v *Verdict, issuer *signer, issuerCtx signingContext) {
+	if !issuerCtx.isLogOpen {
 		return
 	}
 
 	for i := range j.cred.Seals {
 		seal := &j.cred.Seals[i]
-		for _, authority := range j.sealAuthorities(s, seal) {
+		for _, authority := range j.sealAuthorities(issuer, seal) {
 			// The authority's report of a lost seal may be missing from the log.
-			if authority != s.anchor.Authority && issuerUse.log.HeartbeatState(authority).Overdue {
+			if authority != issuer.anchor.Authority && issuerCtx.log.HeartbeatState(authority).Overdue {
 				v.report(
 					SealStatusOther,
 					fmt.Sprintf("seal %d: the heartbeat of the authority %s is overdue", i+1, authority),
 				)
 			}
 
-			entries, err := issuerUse.log.Events(authority, statuslog.KindSeal, seal.Subject)
+			entries, err := issuerCtx.log.Events(authority, statuslog.KindSeal, seal.Subject)
 			if err != nil {
 				v.reportOnce(statusErrorFinding(err), "")
 			} else if len(entries) > 0 {
-				use := j.sealContext(s, seal, issuerUse)
-				state := j.sealState(entries, issuerUse.log.Now, seal.SealedAt, use.signedAt)
+				sealCtx := j.sealContext(issuer, seal, issuerCtx)
+				state := j.sealState(entries, issuerCtx.log.Now, seal.SealedAt, sealCtx.signedAt)
 				label := fmt.Sprintf("seal %d, according to %s", i+1, authority)
-				j.judgeSigning(v, &use, &sealFindings, label, entries, state)
+				j.judgeStatusAtSigning(v, &sealCtx, &sealFindings, label, entries, state)
 			}
 		}
 	}
@@ -59,11 +59,11 @@ func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, issuerUse signingCo
 // sealAuthorities returns the authorities whose events about a seal count: the issuer's, the seal
 // maker's and, for an additional seal, its signer's. A signer chooses the time of issue, so the
 // current anchors count as well as those of that time.
-func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
-	authorities := []string{s.anchor.Authority}
+func (j *judgement) sealAuthorities(issuer *signer, seal *credential.Seal) []string {
+	authorities := []string{issuer.anchor.Authority}
 	addOwner := func(c *certs.Certificate, role list.Role) {
 		for _, t := range [...]trust.Time{j.issuedAt, j.input.Now} {
-			if owner := certificateOwner(s.province, c, role, t); owner != "" && !slices.Contains(authorities, owner) {
+			if owner := certificateOwner(issuer.province, c, role, t); owner != "" && !slices.Contains(authorities, owner) {
 				authorities = append(authorities, owner)
 			}
 		}
@@ -112,20 +112,20 @@ func certificateOwner(p *registry.Province, cert *certs.Certificate, role list.R
 
 // sealContext returns the context in which a seal was used. Any proof of the age of the issuer's
 // signature also proves the age of an additional seal.
-func (j *judgement) sealContext(s *signer, seal *credential.Seal, use signingContext) signingContext {
+func (j *judgement) sealContext(issuer *signer, seal *credential.Seal, signingCtx signingContext) signingContext {
 	additionalSeal := seal.Additional
 	if additionalSeal == nil {
-		return use
+		return signingCtx
 	}
 
-	use.signedAt = seal.SealedAt
-	use.isUndated = false
-	if stampedAt := additionalSeal.StampedAt(func() credential.SealTrust { return j.sealTrust(s) }); stampedAt != 0 {
-		use.signedAt = stampedAt
-		use.provenAt = stampedAt
+	signingCtx.signedAt = seal.SealedAt
+	signingCtx.isUndated = false
+	if stampedAt := additionalSeal.StampedAt(func() credential.SealTrust { return j.sealTrust(issuer) }); stampedAt != 0 {
+		signingCtx.signedAt = stampedAt
+		signingCtx.provenAt = stampedAt
 	}
 
-	return use
+	return signingCtx
 }
 
 // sealState returns the state by which to judge the use of a seal. A seal must have been in force
@@ -134,7 +134,7 @@ func (j *judgement) sealContext(s *signer, seal *credential.Seal, use signingCon
 // and the timestamp count.
 func (j *judgement) sealState(entries []statuslog.Entry, now, statedAt, stampedAt trust.Time) statuslog.State {
 	uncorrectedEntries := statuslog.UncorrectedEntries(entries, now)
-	state := j.signingState(uncorrectedEntries, now)
+	state := j.foldSignerState(uncorrectedEntries, now)
 	tooLongToFold := statuslog.HistoryLength(entries) > statuslog.MaxHistory // rule L12
 	endedBeforeUse := state.IsFinal && state.Since <= stampedAt
 	if tooLongToFold || endedBeforeUse {

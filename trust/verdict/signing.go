@@ -60,18 +60,18 @@ func (j *judgement) newSigningContext(p *registry.Province) signingContext {
 
 // issuerContext returns the context of the issuer's own signature.
 func (j *judgement) issuerContext(s *signer) signingContext {
-	use := j.newSigningContext(s.province)
-	use.issuingAuthority = s.anchor.Authority
+	signingCtx := j.newSigningContext(s.province)
+	signingCtx.issuingAuthority = s.anchor.Authority
 	if j.isTimestamped {
-		use.provenAt = j.issuedAt
+		signingCtx.provenAt = j.issuedAt
 	}
 
-	return use
+	return signingCtx
 }
 
-// signingState folds one authority's events about a certificate or a seal at the requested time. An
-// attacker can backdate signatures, so a compromise and a doubt apply to any requested time.
-func (j *judgement) signingState(entries []statuslog.Entry, now trust.Time) statuslog.State {
+// foldSignerState folds one authority's events about a certificate or a seal at the requested time.
+// An attacker can backdate signatures, so a compromise and a doubt apply to any requested time.
+func (j *judgement) foldSignerState(entries []statuslog.Entry, now trust.Time) statuslog.State {
 	state := statuslog.Fold(entries, j.validAt)
 	currentState := statuslog.Fold(entries, now)
 	isInForce := state.Status == 0 || state.Status == statuslog.StatusValid
@@ -84,11 +84,11 @@ func (j *judgement) signingState(entries []statuslog.Entry, now trust.Time) stat
 	return state
 }
 
-// judgeSigning judges one use of a certificate or seal, given its entries and their state. label
-// names the certificate or seal in the detail.
-func (j *judgement) judgeSigning(
+// judgeStatusAtSigning judges one use of a certificate or seal, given its entries and their state.
+// label names the certificate or seal in the detail.
+func (j *judgement) judgeStatusAtSigning(
 	v *Verdict,
-	use *signingContext,
+	signingCtx *signingContext,
 	findings *signingFindings,
 	label string,
 	entries []statuslog.Entry,
@@ -103,11 +103,11 @@ func (j *judgement) judgeSigning(
 		switch {
 		case proven == unproven: // no proof would change the finding
 			v.report(unproven, detail)
-		case use.existedBefore(state.Since):
+		case signingCtx.existedBefore(state.Since):
 			v.report(proven, detail+"; a timestamp proves that the signature is older")
-		case j.hasLoggedIssuance(use, func(e statuslog.Entry) bool { return e.Recorded < state.Since }):
+		case j.hasLoggedIssuance(signingCtx, func(e statuslog.Entry) bool { return e.Recorded < state.Since }):
 			v.report(proven, detail+"; the log has an earlier issuance of this content")
-		case revocation.IsRevokedWithoutReason(entries) && j.hasLoggedIssuance(use, func(statuslog.Entry) bool { return true }):
+		case revocation.IsRevokedWithoutReason(entries) && j.hasLoggedIssuance(signingCtx, func(statuslog.Entry) bool { return true }):
 			// CAs list replaced certificates without a reason, and the authority learns of it only
 			// afterwards.
 			v.report(proven, detail+"; the CA gives no reason, and the authority has affirmed this content")
@@ -116,13 +116,13 @@ func (j *judgement) judgeSigning(
 		}
 	}
 
-	beganAfterSigning := !use.isUndated && !use.signedAt.IsZero() && use.signedAt < state.Since
+	beganAfterSigning := !signingCtx.isUndated && !signingCtx.signedAt.IsZero() && signingCtx.signedAt < state.Since
 	isSuspended := state.Status == statuslog.StatusSuspended
 	isRevoked := state.Status == statuslog.StatusRevoked
 	switch {
 	case state.Status == statuslog.StatusInDoubt:
 		v.report(StatusInDoubt, detail)
-	case isSuspended && use.isLogOpen && j.isPastGrace(use.province):
+	case isSuspended && signingCtx.isLogOpen && j.isPastGrace(signingCtx.province):
 		v.report(findings.suspendedPastGrace, detail)
 	case !isSuspended && !state.Status.IsFinal():
 		v.report(findings.otherStatus, detail)
@@ -134,7 +134,7 @@ func (j *judgement) judgeSigning(
 		v.report(findings.retiredBefore, detail)
 	case statuslog.HistoryLength(entries) > statuslog.MaxHistory: // the unread events may include an earlier compromise
 		v.report(findings.otherStatus, detail)
-	case hasHiddenDoubt(entries, use.signedAt):
+	case hasUnsettledVoidEntry(entries, signingCtx.signedAt):
 		v.report(StatusInDoubt, detail)
 	case isSuspended:
 		reportByProof(findings.suspendedLaterProven, findings.suspendedLaterUnproven)
@@ -149,13 +149,13 @@ func (j *judgement) judgeSigning(
 // entry that satisfies isEarlyEnough. The entry is an issuance, or the affirmation of a bare file.
 // Events about a handle or an identifier prove nothing, because an attacker can sign other content
 // under those names. An unreadable log proves nothing either.
-func (j *judgement) hasLoggedIssuance(use *signingContext, isEarlyEnough func(statuslog.Entry) bool) bool {
-	if !use.isLogOpen || use.issuingAuthority == "" {
+func (j *judgement) hasLoggedIssuance(signingCtx *signingContext, isEarlyEnough func(statuslog.Entry) bool) bool {
+	if !signingCtx.isLogOpen || signingCtx.issuingAuthority == "" {
 		return false
 	}
 
-	hasProof := func(n logName) bool {
-		entries, err := use.log.Events(use.issuingAuthority, n.kind, n.subjects...)
+	hasProof := func(lookup statusLookup) bool {
+		entries, err := signingCtx.log.Events(signingCtx.issuingAuthority, lookup.kind, lookup.subjects...)
 		return err == nil && slices.ContainsFunc(entries, func(e statuslog.Entry) bool {
 			// The marker from statuslog.OverflowEntries has made-up dates, but its status is not
 			// valid.
@@ -164,42 +164,43 @@ func (j *judgement) hasLoggedIssuance(use *signingContext, isEarlyEnough func(st
 	}
 
 	if j.cred.IsFileWithoutIdentifier() && !j.isJudgingOriginal {
-		subjects, _ := use.province.FileSubjects(j.input.SubjectKeys, j.cred.File.IssuerRangeDigest)
-		if hasProof(logName{kind: statuslog.KindAffirmation, subjects: subjects}) {
+		subjects, _ := signingCtx.province.FileSubjects(j.input.SubjectKeys, j.cred.File.IssuerRangeDigest)
+		if hasProof(statusLookup{kind: statuslog.KindAffirmation, subjects: subjects}) {
 			return true
 		}
 	}
 
-	return hasProof(j.issuanceName())
+	return hasProof(j.issuanceLookup())
 }
 
-// issuanceName returns the name under which an authority logs that it has issued the signed content.
-func (j *judgement) issuanceName() logName {
+// issuanceLookup returns the lookup for the name under which an authority logs that it has issued
+// the signed content.
+func (j *judgement) issuanceLookup() statusLookup {
 	subject := statuslog.IssuanceSubject(j.cred.Message, j.cred.Signature)
 	if j.isJudgingOriginal {
 		subject = j.cred.Original.Issuance
 	}
 
-	return logName{kind: statuslog.KindIssuance, subjects: []trust.Subject{subject}}
+	return statusLookup{kind: statuslog.KindIssuance, subjects: []trust.Subject{subject}}
 }
 
-// hasHiddenDoubt reports whether a void entry would affect a signature made at signedAt, and the
-// authority has neither denied nor repeated that entry. Fold reports no doubt when there is an
+// hasUnsettledVoidEntry reports whether a void entry would affect a signature made at signedAt, and
+// the authority has neither denied nor repeated that entry. Fold reports no doubt when there is an
 // adverse status, but that status may not affect the signature.
-func hasHiddenDoubt(entries []statuslog.Entry, signedAt trust.Time) bool {
-	return slices.ContainsFunc(entries, func(void statuslog.Entry) bool {
-		affectsSigning := void.Status == statuslog.StatusRevoked || void.Effective <= signedAt
-		if !void.Void || !affectsSigning {
+func hasUnsettledVoidEntry(entries []statuslog.Entry, signedAt trust.Time) bool {
+	return slices.ContainsFunc(entries, func(entry statuslog.Entry) bool {
+		affectsSigning := entry.Status == statuslog.StatusRevoked || entry.Effective <= signedAt
+		if !entry.Void || !affectsSigning {
 			return false
 		}
 
-		deniesOrRepeats := func(e statuslog.Entry) bool {
-			if e.Void {
+		deniesOrRepeats := func(other statuslog.Entry) bool {
+			if other.Void {
 				return false
 			}
 
-			denies := e.Status == statuslog.StatusValid && e.Settles(&void)
-			repeats := e.Status == void.Status && e.Effective <= void.Effective
+			denies := other.Status == statuslog.StatusValid && other.Settles(&entry)
+			repeats := other.Status == entry.Status && other.Effective <= entry.Effective
 			return denies || repeats
 		}
 

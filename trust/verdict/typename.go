@@ -42,13 +42,13 @@ func mayShowTitle(title string, claims []credential.Claim) bool {
 // setTypeNameFromFields sets the type's name if a listed issuer has signed the fields. An issuer of
 // one type cannot give its credentials the name of another. It must run after steps 3, 5 and 6.
 func (v *Verdict) setTypeNameFromFields(nationalList *national.Document, claims []credential.Claim) {
-	if v.Outcome(StepChain) != Passed || v.Outcome(StepFormat).worseThan(Passed) {
+	if v.Outcome(StepChain) != Passed || v.Outcome(StepFormat).isWorseThan(Passed) {
 		return
 	}
 
-	c := v.Credential
+	summary := v.Credential
 	name := TypeName(claims)
-	if otherType, collides := nationalList.NameCollision(c.Type, name); collides && v.Outcome(StepGrant) == Passed {
+	if otherType, collides := nationalList.NameCollision(summary.Type, name); collides && v.Outcome(StepGrant) == Passed {
 		v.report(
 			TypeNameMismatch,
 			"the credential has the name of "+typeLabel(
@@ -56,20 +56,20 @@ func (v *Verdict) setTypeNameFromFields(nationalList *national.Document, claims 
 				otherType.Code,
 			)+", and the type "+typeLabel(
 				nationalList,
-				c.Type,
+				summary.Type,
 			),
 		)
 		return
 	}
 
-	c.TypeName = name
+	summary.TypeName = name
 }
 
 // setTypeNameFromCatalogue sets the names of a type that the catalogue has. They replace the name
 // from the signed fields.
-func (v *Verdict) setTypeNameFromCatalogue(types national.Catalogue) {
+func (v *Verdict) setTypeNameFromCatalogue(catalogue national.Catalogue) {
 	if c := v.Credential; c != nil {
-		if t, found := types.Find(c.Type); found {
+		if t, found := catalogue.Find(c.Type); found {
 			c.TypeName = t.NameZH
 			c.TypeNameEN = t.NameEN
 		}

@@ -411,7 +411,7 @@ func TestClaimed(t *testing.T) {
 	}
 
 	w.codeOfNewKey(shanghai, unenrolled)
-	if c := w.judge().Claimed; *c != (verdict.Claimed{Authority: unenrolled}) {
+	if c := w.judge().Claimed; *c != (verdict.ClaimedIssuer{Authority: unenrolled}) {
 		t.Errorf("claimed = %+v, want only the authority", c)
 	}
 }

@@ -17,7 +17,7 @@ import (
 // instead, because the input may be valid in that version. A province's own code is recognised and
 // yields Indeterminate.
 func JudgeReadError(view *registry.View, err error, input Input) *Verdict {
-	if v := judgeFormatSupport(view, input); v != nil {
+	if v := judgeFormatVersion(view, input); v != nil {
 		return v
 	}
 
@@ -26,7 +26,7 @@ func JudgeReadError(view *registry.View, err error, input Input) *Verdict {
 	}
 
 	v := newVerdict(input)
-	finding, detail := structureFinding(err)
+	finding, detail := readErrorFinding(err)
 	if reasonsByFinding[finding].Step != StepStructure {
 		v.markPassed(StepStructure)
 	}
@@ -35,7 +35,7 @@ func JudgeReadError(view *registry.View, err error, input Input) *Verdict {
 	return v.conclude()
 }
 
-func structureFinding(err error) (finding Finding, detail string) {
+func readErrorFinding(err error) (finding Finding, detail string) {
 	if errors.Is(err, budget.ErrExhausted) { // overrides any finding made before the budget ran out
 		return TooCostly, err.Error()
 	}
@@ -96,9 +96,9 @@ func structureFinding(err error) (finding Finding, detail string) {
 	return ReadingFailed, ""
 }
 
-// judgeFormatSupport returns the verdict of a node that does not support the format version in
+// judgeFormatVersion returns the verdict of a node that does not support the format version in
 // force, or nil if it does.
-func judgeFormatSupport(view *registry.View, input Input) *Verdict {
+func judgeFormatVersion(view *registry.View, input Input) *Verdict {
 	version := view.UnsupportedFormatVersion()
 	if version == 0 {
 		return nil

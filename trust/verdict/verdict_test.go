@@ -255,7 +255,7 @@ func TestCodes(t *testing.T) {
 	enSeen := map[string]bool{}
 	for _, reason := range all {
 		code := reason.Code
-		zh, en, ok := verdict.Message(code)
+		zh, en, ok := verdict.CodeMessages(code)
 		switch {
 		case !ok || zh == "" || en == "":
 			t.Errorf("Message(%s) = %q, %q, %v, want both", code, zh, en, ok)
@@ -273,7 +273,7 @@ func TestCodes(t *testing.T) {
 		t.Errorf("AllReasons() has %d findings with %d messages, want each once", len(all), len(zhSeen))
 	}
 
-	if _, _, ok := verdict.Message("nobody"); ok {
+	if _, _, ok := verdict.CodeMessages("nobody"); ok {
 		t.Error("Message of an unknown code is there")
 	}
 }

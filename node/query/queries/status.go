@@ -38,8 +38,8 @@ func (in *inquiry) addCredential(ctx context.Context, id string) error {
 func (in *inquiry) lookupRecord(ctx context.Context, l *adapter.Licence) (loggedCredential, error) {
 	s := in.home.storeOf(l.Type, l.Authority)
 	r := verdict.StoreRecord{
-		Fields:   l.Fields,
-		Unlinked: l.Identifier == "" && (s == nil || !s.Settings.AllIdentifiers),
+		Fields:           l.Fields,
+		MayHaveUnknownID: l.Identifier == "" && (s == nil || !s.Settings.AllIdentifiers),
 	}
 	c, err := in.lookupStatus(ctx, r, l.Names()...)
 	c.record = l

@@ -118,7 +118,7 @@ func formatRemarks(v *verdict.Verdict) (text string) {
 
 // claimedRemark describes the claimed signer. It strips punctuation that would let the signer's
 // name pose as another remark or as the bracketed result.
-func claimedRemark(c *verdict.Claimed, advice verdict.Advice) string {
+func claimedRemark(c *verdict.ClaimedIssuer, advice verdict.Advice) string {
 	name := strings.Map(func(r rune) rune {
 		if strings.ContainsRune("[]；;“”", r) {
 			return -1

@@ -93,7 +93,7 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	p.WaitText(".verdict.open .why", "上海市的数据")
 	restore()
 	withHeartbeat.Issuer = nil
-	withHeartbeat.Claimed = &verdict.Claimed{Name: counterMarkup, Signed: true}
+	withHeartbeat.Claimed = &verdict.ClaimedIssuer{Name: counterMarkup, Signed: true}
 	withHeartbeat.Reasons = []verdict.Reason{verdict.IssuerNotEnrolled.Reason()}
 	restore = p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(withHeartbeat))))
 	counterPaste(p, c.valid+"\r\n")

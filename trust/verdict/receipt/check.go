@@ -198,7 +198,7 @@ func (r parsedReceipt) attachTo(f Finding) Finding {
 	f.Batch = r.batch
 	if r.receipt != nil {
 		for _, code := range r.receipt.Reasons {
-			if zh, en, ok := verdict.Message(code); ok {
+			if zh, en, ok := verdict.CodeMessages(code); ok {
 				f.Reasons = append(f.Reasons, PastReason{code, zh, en})
 			}
 		}
