@@ -30,7 +30,7 @@ func TestPage(t *testing.T) {
 	}
 
 	for body, want := range map[string]bool{code: true, unlisted: false, "no credential": false} {
-		var shown disclosure.Showing
+		var shown disclosure.Rendering
 		response := f.Send(post("/pages/1", body))
 		apitest.ReadJSON(t, response, &shown)
 		v := shown.Verdict
@@ -73,7 +73,7 @@ func TestPagesComeWithAReceiptIfTheNodeCanSign(t *testing.T) {
 		{"?receipt=true", nil, false},
 	} {
 		*f.VerifyHandler.Parts().Keys = r.keys
-		var shown disclosure.Showing
+		var shown disclosure.Rendering
 		apitest.ReadJSON(t, f.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.VerifyPath + "/pages/1" + r.query,

@@ -164,7 +164,7 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 	file := ofdtest.Files(specimen.Document("ZZBS", licenceID)).WithSecondPage().Sign(t, signing).Zip(t)
 
 	// show leaves so much work for drawing, unless that is 0, and returns how much was used.
-	show := func(t *testing.T, number, maxBytes int, work budget.Work) ([]disclosure.ShownPage, budget.Work) {
+	show := func(t *testing.T, number, maxBytes int, work budget.Work) ([]disclosure.RenderedPage, budget.Work) {
 		w := w.forSubtest(t)
 		b := budget.New(verdict.MaxWork, nil)
 		w.c = must(formats.Read(string(file), nil))
@@ -191,7 +191,7 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 		name             string
 		number, maxBytes int
 		work             budget.Work
-		want             []disclosure.ShownPage
+		want             []disclosure.RenderedPage
 	}{
 		{"both fit", 1, size, 0, both},
 		{"one byte is missing", 1, size - 1, 0, first},
@@ -223,7 +223,7 @@ func TestOnlyTheSignedRevisionOfAPDFIsShown(t *testing.T) {
 			w.pdfWorld()
 			w.c = must(formats.Read(string(r.file), nil))
 			w.q.Disclose = true
-			s := append(disclosure.Show(w.judge(), 1, 0).Pages, disclosure.ShownPage{})[0]
+			s := append(disclosure.Show(w.judge(), 1, 0).Pages, disclosure.RenderedPage{})[0]
 			if !bytes.Equal(s.PDF, r.want) || s.PDFBytes != len(r.want) || len(s.Omitted) != r.omitted {
 				t.Errorf("%d bytes and the omissions %v, want %d bytes and %d",
 					len(s.PDF), s.Omitted, len(r.want), r.omitted)

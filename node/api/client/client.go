@@ -181,9 +181,9 @@ func (c *Client) ShowPage(
 	token string,
 	req verdict.Request,
 	pageNumber int,
-) (*disclosure.Showing, error) {
+) (*disclosure.Rendering, error) {
 	r := newVerifyRequest("/v1/verify/pages/"+strconv.Itoa(pageNumber), token, req)
-	out, err := callVerify(ctx, c, r, req, func(s *disclosure.Showing) quality { return verdictQuality(s.Verdict) })
+	out, err := callVerify(ctx, c, r, req, func(s *disclosure.Rendering) quality { return verdictQuality(s.Verdict) })
 	for i, page := range out.Pages {
 		// a node does not send a bare PDF back
 		if page.PDF == nil && page.PDFBytes > 0 && page.PDFBytes <= len(req.Credential) {

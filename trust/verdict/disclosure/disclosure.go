@@ -17,24 +17,24 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A Showing is a verdict with pages of the credential. It is personal data. Its JSON form is part
+// A Rendering is a verdict with pages of the credential. It is personal data. Its JSON form is part
 // of the HTTP API.
 //
 // It has no pages if the verdict disclosed nothing, or if the credential is a code, which has
 // fields and no page.
-type Showing struct {
+type Rendering struct {
 	// the verdict, whose credential.fields and credential.tags hold the signed fields
 	Verdict *verdict.Verdict `json:"verdict"`
 	// the number of pages in the file; a PDF counts as one page; absent if the file cannot be
 	// opened
 	PageCount int `json:"pageCount,omitzero"`
 	// consecutive pages, starting with the requested page
-	Pages []ShownPage `json:"pages,omitzero"`
+	Pages []RenderedPage `json:"pages,omitzero"`
 	// added on request, if the node can sign
 	Receipt *SignedReceipt `json:"receipt,omitzero"`
 }
 
-// A SignedReceipt is a node's receipt for the verdict of a Showing.
+// A SignedReceipt is a node's receipt for the verdict of a Rendering.
 type SignedReceipt struct {
 	Province trust.Province `json:"province"` // the province of the node that signed
 	Node     string         `json:"node"`
@@ -42,9 +42,9 @@ type SignedReceipt struct {
 	PNG      []byte         `json:"png"`      // the envelope as a QR code
 }
 
-// A ShownPage is one page of an OFD file, or a whole PDF. If it cannot be drawn, it has only Number
-// and Omitted.
-type ShownPage struct {
+// A RenderedPage is one page of an OFD file, or a whole PDF. If it cannot be drawn, it has only
+// Number and Omitted.
+type RenderedPage struct {
 	// the page number, starting at 1
 	Number int `json:"number"`
 	// the rendered page of an OFD file
@@ -59,7 +59,7 @@ type ShownPage struct {
 }
 
 // Size returns the number of bytes of p in JSON, approximately.
-func (p ShownPage) Size() int {
+func (p RenderedPage) Size() int {
 	size := len(p.SVG) + base64.StdEncoding.EncodedLen(len(p.PDF))
 	for _, o := range p.Omitted {
 		size += len(o.Code) + len(o.ZH) + len(o.EN)
@@ -92,8 +92,8 @@ var (
 // within a total Size of maxBytes. v must come directly from verdict.Judge. Drawing spends the
 // verdict's remaining budget and never changes the verdict: a page that cannot be drawn is reported
 // as an omission.
-func Show(v *verdict.Verdict, firstPage, maxBytes int) *Showing {
-	showing := &Showing{Verdict: v}
+func Show(v *verdict.Verdict, firstPage, maxBytes int) *Rendering {
+	showing := &Rendering{Verdict: v}
 	file := v.Document()
 	if file == nil {
 		return showing
@@ -101,29 +101,29 @@ func Show(v *verdict.Verdict, firstPage, maxBytes int) *Showing {
 
 	pageCount, renderPage, err := openPages(v, file)
 	if err != nil {
-		showing.Pages = []ShownPage{placeholderPage(firstPage, err)}
+		showing.Pages = []RenderedPage{placeholderPage(firstPage, err)}
 		return showing
 	}
 
 	showing.PageCount = pageCount
 	if firstPage < 1 || firstPage > pageCount {
-		showing.Pages = []ShownPage{{Number: firstPage, Omitted: []draw.Omission{omissionNoSuchPage}}}
+		showing.Pages = []RenderedPage{{Number: firstPage, Omitted: []draw.Omission{omissionNoSuchPage}}}
 		return showing
 	}
 
-	size := 0
-	for n := firstPage; n <= pageCount && size <= maxBytes; n++ {
-		page, err := renderPage(n)
+	totalBytes := 0
+	for pageNumber := firstPage; pageNumber <= pageCount && totalBytes <= maxBytes; pageNumber++ {
+		page, err := renderPage(pageNumber)
 		if err != nil {
-			page = placeholderPage(n, err)
+			page = placeholderPage(pageNumber, err)
 		}
 
-		size += page.Size()
+		totalBytes += page.Size()
 
 		// If earlier pages have spent the budget, a separate call may still be able to draw this
 		// page.
-		isExtraPage := n > firstPage
-		if isExtraPage && (size > maxBytes || file.Budget.Err() != nil) {
+		isExtraPage := pageNumber > firstPage
+		if isExtraPage && (totalBytes > maxBytes || file.Budget.Err() != nil) {
 			break
 		}
 
@@ -137,14 +137,14 @@ func Show(v *verdict.Verdict, firstPage, maxBytes int) *Showing {
 func openPages(
 	v *verdict.Verdict,
 	file *verdict.Document,
-) (pageCount int, renderPage func(int) (ShownPage, error), _ error) {
+) (pageCount int, renderPage func(int) (RenderedPage, error), _ error) {
 	if file.Format == pdf.Format {
-		pdfPage := ShownPage{Number: 1, PDF: file.File.Revision, PDFBytes: len(file.File.Revision)}
+		pdfPage := RenderedPage{Number: 1, PDF: file.File.Revision, PDFBytes: len(file.File.Revision)}
 		if file.File.IsPartiallySigned {
 			pdfPage.Omitted = []draw.Omission{omissionLaterChanges}
 		}
 
-		return 1, func(int) (ShownPage, error) { return pdfPage, nil }, nil
+		return 1, func(int) (RenderedPage, error) { return pdfPage, nil }, nil
 	}
 
 	document, err := draw.Open(file.Credential, v, file.Budget)
@@ -152,23 +152,23 @@ func openPages(
 		return 0, nil, err
 	}
 
-	return document.PageCount(), func(number int) (ShownPage, error) {
+	return document.PageCount(), func(number int) (RenderedPage, error) {
 		page, err := document.RenderPage(number)
 		if err != nil {
-			return ShownPage{}, err
+			return RenderedPage{}, err
 		}
 
-		return ShownPage{Number: number, SVG: string(page.SVG()), Omitted: page.Omissions}, nil
+		return RenderedPage{Number: number, SVG: string(page.SVG()), Omitted: page.Omissions}, nil
 	}, nil
 }
 
 // placeholderPage returns the page that stands for an error from drawing.
-func placeholderPage(number int, err error) ShownPage {
+func placeholderPage(number int, err error) RenderedPage {
 	if errors.Is(err, budget.ErrExhausted) || isTooLarge(err) {
-		return ShownPage{Number: number, Omitted: []draw.Omission{omissionTooCostly}}
+		return RenderedPage{Number: number, Omitted: []draw.Omission{omissionTooCostly}}
 	}
 
-	return ShownPage{Number: number, Omitted: []draw.Omission{omissionNotDrawn}}
+	return RenderedPage{Number: number, Omitted: []draw.Omission{omissionNotDrawn}}
 }
 
 func isTooLarge(err error) bool {

@@ -127,7 +127,7 @@ func (flags *verifyFlags) openFolderSource(c *cobra.Command) (verdictSource, fun
 			return newVerification(v), records.err()
 		}
 
-		return &verification{Showing: disclosure.Show(v, page, 0)}, records.err()
+		return &verification{Rendering: disclosure.Show(v, page, 0)}, records.err()
 	}, func() { _ = mirrorData.Close() }, nil // nothing was written
 }
 

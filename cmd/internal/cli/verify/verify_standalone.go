@@ -99,11 +99,11 @@ func newStandaloneSource(roots *inspection.Roots) verdictSource {
 			roots,
 		)
 
-		showing := &disclosure.Showing{Verdict: v}
+		showing := &disclosure.Rendering{Verdict: v}
 		if page > 0 {
 			showing = disclosure.Show(v, page, 0)
 		}
 
-		return &verification{Showing: showing, inspection: report, isLocal: true}, nil
+		return &verification{Rendering: showing, inspection: report, isLocal: true}, nil
 	}
 }
