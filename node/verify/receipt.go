@@ -78,7 +78,7 @@ func (h *Handler) signReceipt(r *http.Request, v *verdict.Verdict) (text string,
 
 	defer h.fileQueue.Release()
 
-	png, err = receipt.PNG(envelope)
+	png, err = receipt.RenderPNG(envelope)
 	return string(envelope), png, err
 }
 

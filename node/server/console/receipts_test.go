@@ -66,7 +66,7 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	genuine := []byte(signed.Envelope)
 	dir := t.TempDir()
 	if paper == nil {
-		paper = trusttest.Must(receipt.PNG(genuine))
+		paper = trusttest.Must(receipt.RenderPNG(genuine))
 	}
 
 	for _, kind := range []string{"application/json", "text/plain"} {

@@ -33,7 +33,7 @@ type Batch struct {
 func (b Batch) Sign(nationalList *national.List, keys []*sm2sig.PrivateKey) ([]byte, error) {
 	b.Version = FormatVersion
 	b.NationalList = nationalList.Sequence
-	return sign(batchFormat, b, signingKeys(nationalList, b.Province), keys)
+	return sign(batchFormat, b, allowedSigningKeys(nationalList, b.Province), keys)
 }
 
 // A BatchDocument is a parsed batch receipt. Its content is unproven until Verify succeeds.

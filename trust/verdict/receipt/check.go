@@ -93,8 +93,8 @@ func (f Finding) withDetail(err error) Finding {
 //     the key was dropped, or nationalList is out of date.
 //   - NotRead: the input is not a receipt, or has a later format version, in which case Detail
 //     names both versions.
-func Check(data []byte, nationalList *national.List, work *budget.Budget) Finding {
-	parsed, err := parseAnyReceipt(data, work)
+func Check(data []byte, nationalList *national.List, workBudget *budget.Budget) Finding {
+	parsed, err := parseAnyReceipt(data, workBudget)
 	if refusal, ok := trust.AsRefusal(err); ok && refusal.Code == trust.UnsupportedVersion {
 		return findingNewerVersion.withDetail(err)
 	} else if err != nil {
@@ -169,14 +169,14 @@ type parsedReceipt struct {
 	verify  func(*national.List) error
 }
 
-func parseAnyReceipt(data []byte, work *budget.Budget) (parsedReceipt, error) {
-	envelope, err := extractEnvelope(data, work)
+func parseAnyReceipt(data []byte, workBudget *budget.Budget) (parsedReceipt, error) {
+	rawEnvelope, err := extractEnvelope(data, workBudget)
 	if err != nil {
 		return parsedReceipt{}, err
 	}
 
-	if e, err := dsse.Parse(envelope, len(envelope)); err == nil && e.PayloadType == BatchPayloadType {
-		d, err := ReadBatch(envelope)
+	if e, err := dsse.Parse(rawEnvelope, len(rawEnvelope)); err == nil && e.PayloadType == BatchPayloadType {
+		d, err := ReadBatch(rawEnvelope)
 		if err != nil {
 			return parsedReceipt{}, err
 		}
@@ -184,7 +184,7 @@ func parseAnyReceipt(data []byte, work *budget.Budget) (parsedReceipt, error) {
 		return parsedReceipt{batch: &d.Batch, verify: d.Verify}, nil
 	}
 
-	d, err := parse(envelope)
+	d, err := parse(rawEnvelope)
 	if err != nil {
 		return parsedReceipt{}, err
 	}

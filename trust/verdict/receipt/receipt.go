@@ -70,9 +70,9 @@ type Home struct {
 	Types    map[string][]string `json:"types,omitzero"` // the type codes of the credentials, by their status
 }
 
-func newHome(a *verdict.HomeAnswer) *Home {
-	h := &Home{Query: a.Query, Pattern: a.Pattern, Compared: a.Compared, Match: a.Match}
-	for _, l := range a.Licences {
+func newHome(answer *verdict.HomeAnswer) *Home {
+	h := &Home{Query: answer.Query, Pattern: answer.Pattern, Compared: answer.Compared, Match: answer.Match}
+	for _, l := range answer.Licences {
 		if h.Types == nil {
 			h.Types = map[string][]string{}
 		}
@@ -128,11 +128,11 @@ func (r Receipt) Sign(nationalList *national.List, keys []*sm2sig.PrivateKey) ([
 		r.Evidence.NationalList = nationalList.Sequence
 	}
 
-	return sign(receiptFormat, r, signingKeys(nationalList, r.Province), keys)
+	return sign(receiptFormat, r, allowedSigningKeys(nationalList, r.Province), keys)
 }
 
 // sign signs content with the first of keys that is allowed.
-func sign(f dsse.Format, content any, allowedKeys []national.Key, keys []*sm2sig.PrivateKey) ([]byte, error) {
+func sign(format dsse.Format, content any, allowedKeys []national.Key, keys []*sm2sig.PrivateKey) ([]byte, error) {
 	payload, err := strictjson.Marshal(content)
 	if err != nil {
 		return nil, err
@@ -140,15 +140,15 @@ func sign(f dsse.Format, content any, allowedKeys []national.Key, keys []*sm2sig
 
 	for _, key := range keys {
 		if slices.ContainsFunc(allowedKeys, func(k national.Key) bool { return k.Key.ID() == key.Public().ID() }) {
-			return f.Sign(payload, key)
+			return format.Sign(payload, key)
 		}
 	}
 
 	return nil, ErrNoHeadKey
 }
 
-// signingKeys returns the keys that may sign a province's receipts.
-func signingKeys(nationalList *national.List, province trust.Province) []national.Key {
+// allowedSigningKeys returns the keys that may sign a province's receipts.
+func allowedSigningKeys(nationalList *national.List, province trust.Province) []national.Key {
 	if p := provinceEntry(nationalList, province); p.Status == national.Admitted {
 		return p.HeadKeys
 	}
@@ -171,8 +171,8 @@ func provinceEntry(nationalList *national.List, province trust.Province) nationa
 // QRText returns an envelope as the text of a QR code.
 func QRText(envelope []byte) string { return qrcode.EncodeBytes(formats.ReceiptPrefix, envelope) }
 
-// PNG draws an envelope as a QR code.
-func PNG(envelope []byte) ([]byte, error) { return qrcode.RenderPNG(QRText(envelope)) }
+// RenderPNG draws an envelope as a QR code.
+func RenderPNG(envelope []byte) ([]byte, error) { return qrcode.RenderPNG(QRText(envelope)) }
 
 // A Document is a parsed receipt. Its content is unproven until Verify succeeds.
 type Document struct {
@@ -180,10 +180,10 @@ type Document struct {
 	envelope *dsse.Envelope
 }
 
-// Read parses an envelope, its Code as a scanner types it, or an image of that code. Reading an
-// image is charged to work. Refusals: TooLarge, UnsupportedVersion, Malformed.
-func Read(data []byte, work *budget.Budget) (*Document, error) {
-	envelope, err := extractEnvelope(data, work)
+// Read parses an envelope, its QRText as a scanner types it, or an image of that QR code. Reading
+// an image is charged to workBudget. Refusals: TooLarge, UnsupportedVersion, Malformed.
+func Read(data []byte, workBudget *budget.Budget) (*Document, error) {
+	envelope, err := extractEnvelope(data, workBudget)
 	if err != nil {
 		return nil, err
 	}
@@ -193,15 +193,15 @@ func Read(data []byte, work *budget.Budget) (*Document, error) {
 
 // extractEnvelope returns the envelope in data. It uses the credential reader, so that both readers
 // agree on what is a receipt.
-func extractEnvelope(data []byte, work *budget.Budget) (envelope []byte, _ error) {
-	_, err := formats.Read(string(data), work)
-	text, ok := errors.AsType[credential.ReceiptError](err)
+func extractEnvelope(data []byte, workBudget *budget.Budget) (envelope []byte, _ error) {
+	_, err := formats.Read(string(data), workBudget)
+	text, isReceipt := errors.AsType[credential.ReceiptError](err)
 	switch {
 	case errors.Is(err, credential.ErrNoQRCode),
 		errors.Is(err, credential.ErrMultipleQRCodes),
 		errors.Is(err, budget.ErrExhausted):
 		return nil, trust.Refuse(trust.Malformed, "receipt: %v", err)
-	case !ok:
+	case !isReceipt:
 		return nil, trust.Refuse(trust.Malformed, "this is not a receipt")
 	case !strings.HasPrefix(string(text), formats.ReceiptPrefix):
 		return []byte(text), nil
@@ -234,8 +234,8 @@ func parse(data []byte) (*Document, error) {
 		return nil, err
 	}
 
-	results := []verdict.Result{verdict.Valid, verdict.Invalid, verdict.Indeterminate, verdict.NotRead}
-	if !slices.Contains(results, doc.Result) {
+	knownResults := []verdict.Result{verdict.Valid, verdict.Invalid, verdict.Indeterminate, verdict.NotRead}
+	if !slices.Contains(knownResults, doc.Result) {
 		return nil, trust.BadField("result", "unknown value")
 	}
 

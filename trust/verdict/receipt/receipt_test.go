@@ -57,7 +57,7 @@ func TestRoundTrip(t *testing.T) {
 
 	for name, data := range map[string][]byte{
 		"file":    f.raw,
-		"picture": trusttest.Must(receipt.PNG(f.raw)),
+		"picture": trusttest.Must(receipt.RenderPNG(f.raw)),
 	} {
 		t.Run(name, func(t *testing.T) {
 			d, err := receipt.Read(data, budget.New(verdict.MaxWork, nil))
