@@ -39,7 +39,7 @@ func authorizeDecision(r *Registry, token string, req state.DecideProposal) erro
 
 // authorizeRegistration asks the named node whether the data directory is its own.
 func authorizeRegistration(r *Registry, _ string, req members.RegisterRequest) error {
-	return r.peers.ConfirmIncarnation(req.ID, req.Incarnation)
+	return r.network.ConfirmIncarnation(req.ID, req.Incarnation)
 }
 
 func (r *Registry) checkToken(token, authority string) error {

@@ -10,7 +10,7 @@ import (
 
 // A Cluster lists and changes the members, from any node. It is safe for concurrent use.
 type Cluster struct {
-	*members.Monitor // provides HasMember, Members, UnhealthyMembers, OtherMembers and Versions
+	*members.Monitor // provides HasMember, Members, UnhealthyMembers, OtherMembers and ClusterVersions
 
 	registry *Registry
 }
@@ -22,7 +22,7 @@ func (c *Cluster) AddJoinToken(ctx context.Context, digest trust.Digest, expires
 
 // Join adds a non-voter. It is safe to retry if the response was lost. It rejects an unknown,
 // expired or used token, and an id or address that belongs or belonged to another node.
-func (c *Cluster) Join(ctx context.Context, token trust.Digest, member NewMember) error {
+func (c *Cluster) Join(ctx context.Context, token trust.Digest, member JoiningMember) error {
 	return c.registry.write(ctx, members.JoinRequest{Token: token, Member: member})
 }
 
@@ -53,9 +53,9 @@ func (c *Cluster) TransferLeader(ctx context.Context, id string) error {
 	return c.registry.write(ctx, members.TransferRequest{ID: id})
 }
 
-// GiveUp lets the current recovery finish without a response from the given province. Published
-// changes that only that province has are then lost. Refusals: UnknownProvince, ForeignProvince (if
-// it is the local province), state.Conflict (if the cluster is not recovering).
+// GiveUpOnProvince lets the current recovery finish without a response from the given province.
+// Published changes that only that province has are then lost. Refusals: UnknownProvince,
+// ForeignProvince (if it is the local province), state.Conflict (if the cluster is not recovering).
 func (c *Cluster) GiveUp(ctx context.Context, province trust.Province) error {
 	return c.registry.write(ctx, members.GiveUpRequest{Province: province})
 }
@@ -67,8 +67,8 @@ func (c *Cluster) AcknowledgeLoss(ctx context.Context, finishedAt trust.Time, op
 	return c.registry.write(ctx, state.AcknowledgeLoss{FinishedAt: finishedAt, AcknowledgedBy: operator})
 }
 
-// FinalizeUpgrade raises the cluster version to Versions.Target. Older builds cannot run in the
-// cluster afterwards. It is safe to retry.
+// FinalizeUpgrade raises the cluster version to ClusterVersions.Target. Older builds cannot run in
+// the cluster afterwards. It is safe to retry.
 func (c *Cluster) FinalizeUpgrade(ctx context.Context) error {
 	return c.registry.write(ctx, members.FinalizeRequest{})
 }

@@ -43,7 +43,7 @@ func audited(t *testing.T, n int) *cluster {
 		}
 	}
 
-	if err := m.PublishList(t.Context(), p.NextList(nil).Raw); err != nil {
+	if err := m.PublishTrustList(t.Context(), p.NextList(nil).Raw); err != nil {
 		t.Fatal(err)
 	}
 
@@ -73,8 +73,8 @@ func TestAuditOfASoundState(t *testing.T) {
 			// a national list by two of its keys and of the chain's, four trust lists, three heads,
 			// the batches
 			const least = 7 + ownBatches + 1
-			passes := m.watcher.auditor.PassCount()
-			signatures := m.watcher.auditor.SignatureCount()
+			passes := m.healthWatcher.auditor.PassCount()
+			signatures := m.healthWatcher.auditor.SignatureCount()
 			if passes < 3 || signatures < least*passes {
 				t.Errorf("%s made %d passes over %d signatures, want 3 of at least %d", m.id, passes, signatures, least)
 			}
@@ -96,15 +96,15 @@ func TestAuditAcrossEpochs(t *testing.T) {
 			l.Previous = trust.Digest{}
 		})
 
-		if err := m.PublishList(t.Context(), next.Raw); err != nil {
+		if err := m.PublishTrustList(t.Context(), next.Raw); err != nil {
 			t.Fatal(err)
 		}
 
-		passes := m.watcher.auditor.PassCount()
+		passes := m.healthWatcher.auditor.PassCount()
 		time.Sleep(5 * time.Minute)
-		if err := m.replica.Supervisor().Failure(); err != nil || m.watcher.auditor.PassCount() < passes+3 {
+		if err := m.replica.Supervisor().Failure(); err != nil || m.healthWatcher.auditor.PassCount() < passes+3 {
 			t.Errorf("after %d more passes the node stopped for %v, want 3 and no stop",
-				m.watcher.auditor.PassCount()-passes, err)
+				m.healthWatcher.auditor.PassCount()-passes, err)
 		}
 	})
 }
@@ -260,12 +260,12 @@ func TestAuditResumesAfterARestart(t *testing.T) {
 			}
 		}
 
-		c.eventually("some of the audit", func() bool { return m.watcher.auditor.SignatureCount() > 250 })
+		c.eventually("some of the audit", func() bool { return m.healthWatcher.auditor.SignatureCount() > 250 })
 		c.stop(m)
 		c.start(m)
 		c.leader()
-		c.eventually("the rest of the audit", func() bool { return m.watcher.auditor.PassCount() > 0 })
-		if got := m.watcher.auditor.SignatureCount(); got > batches-100 {
+		c.eventually("the rest of the audit", func() bool { return m.healthWatcher.auditor.PassCount() > 0 })
+		if got := m.healthWatcher.auditor.SignatureCount(); got > batches-100 {
 			t.Errorf("after a restart the pass verified %d signatures, want only the rest of %d", got, batches)
 		}
 	})

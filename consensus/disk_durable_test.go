@@ -132,8 +132,8 @@ func (l *diskRun) work(ctx context.Context, r *Registry, batches uint64) {
 	p := l.world.Provinces[own]
 	list := p.NextList(nil).Raw
 	steps := []func(context.Context) error{
-		func(ctx context.Context) error { return r.AcceptNational(ctx, l.world.RawNationalLists()) },
-		func(ctx context.Context) error { return r.PublishList(ctx, list) },
+		func(ctx context.Context) error { return r.AcceptNationalLists(ctx, l.world.RawNationalLists()) },
+		func(ctx context.Context) error { return r.PublishTrustList(ctx, list) },
 	}
 	for number := uint64(1); number <= batches; number++ {
 		signed := p.SignBatch(number, consensustest.Revocation(fmt.Sprint(number)))

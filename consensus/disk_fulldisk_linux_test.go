@@ -133,14 +133,14 @@ func fillDisk(dir string) {
 	ctx := context.Background()
 
 	// the parent ends this in time
-	for err = r.AcceptNational(ctx, w.RawNationalLists()); errors.Is(err, ErrNoLeader); err = r.AcceptNational(ctx, w.RawNationalLists()) {
+	for err = r.AcceptNationalLists(ctx, w.RawNationalLists()); errors.Is(err, ErrNoLeader); err = r.AcceptNationalLists(ctx, w.RawNationalLists()) {
 	}
 
 	if err != nil {
 		die(err)
 	}
 
-	if err := r.PublishList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
+	if err := r.PublishTrustList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
 		die(err)
 	}
 

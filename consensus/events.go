@@ -13,8 +13,8 @@ import (
 )
 
 // AppendBatch appends an authority's signed batch to this province's log. It is idempotent: the
-// same bytes give the same receipt. Refusals: those of statuslog.ReadBatch, Batch.CheckNew and
-// SignedBatch.VerifyUnder, NotReady, ForeignProvince, FromFuture, and *NumberError.
+// same bytes give the same receipt. Refusals: those of statuslog.ReadBatch, Batch.CheckNewDates and
+// SignedBatch.VerifyUnder, NotReady, ForeignProvince, FromFuture, and *BatchNumberError.
 func (r *Registry) AppendBatch(ctx context.Context, raw []byte) (Receipt, error) {
 	batch, err := statuslog.ReadBatch(raw)
 	if err != nil {
@@ -70,9 +70,9 @@ func (r *Registry) AppendEventsOnce(
 }
 
 // AppendEventsNumbered is like AppendEvents, but appends only if number, which must not be 0, is
-// the authority's next batch number. Otherwise it returns a *NumberError. As a result, a writer
-// that based its decision on an outdated log changes nothing, and a retried call never logs the
-// events twice.
+// the authority's next batch number. Otherwise it returns a *BatchNumberError. As a result, a
+// writer that based its decision on an outdated log changes nothing, and a retried call never logs
+// the events twice.
 func (r *Registry) AppendEventsNumbered(
 	ctx context.Context,
 	authority string,

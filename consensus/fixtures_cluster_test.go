@@ -358,11 +358,11 @@ func (c *cluster) checkHeads() int {
 func (c *cluster) begin() {
 	c.t.Helper()
 	m := c.leader()
-	if err := m.AcceptNational(c.t.Context(), c.world.RawNationalLists()); err != nil {
+	if err := m.AcceptNationalLists(c.t.Context(), c.world.RawNationalLists()); err != nil {
 		c.t.Fatal(err)
 	}
 
-	if err := m.PublishList(c.t.Context(), c.world.Provinces[own].NextList(nil).Raw); err != nil {
+	if err := m.PublishTrustList(c.t.Context(), c.world.Provinces[own].NextList(nil).Raw); err != nil {
 		c.t.Fatal(err)
 	}
 }

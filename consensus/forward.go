@@ -15,17 +15,17 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// callForward is the kind of call that carries an envelope.
+// callForward is the kind of call that carries a forwardRequest.
 const callForward = "forward"
 
 // This does not compile unless a call can carry the largest command and its framing.
 const _ uint = transport.MaxRequestBytes - (state.MaxCommandBytes + 1<<10)
 
-// pollInterval is how often a request looks for a leader.
-const pollInterval = 10 * time.Millisecond
+// leaderPollInterval is how often a request looks for a leader.
+const leaderPollInterval = 10 * time.Millisecond
 
-// An envelope carries one request to the leader.
-type envelope struct {
+// A forwardRequest carries one request to the leader.
+type forwardRequest struct {
 	_           struct{} `cbor:",toarray"`
 	SpecNumber  uint8    // identifies the request's entry in requestSpecs
 	Body        []byte
@@ -50,12 +50,12 @@ type forwardResponse struct {
 // Codes for errors other than refusals. The request may have taken effect despite an error only if
 // the code is errCodeUnknownOutcome.
 const (
-	errCodeNone           = 0
-	errCodeNoLeader       = 1
-	errCodeBusy           = 2
-	errCodeUnknownOutcome = 3
-	errCodeOther          = 4
-	errCodeCounting       = 5
+	errCodeNone            = 0
+	errCodeNoLeader        = 1
+	errCodeBusy            = 2
+	errCodeUnknownOutcome  = 3
+	errCodeOther           = 4
+	errCodeCountInProgress = 5
 )
 
 // submit has the leader execute req and waits until this node has applied it too, so that the
@@ -90,7 +90,7 @@ func (r *Registry) submit(ctx context.Context, req any) (state.Reply, error) {
 		}
 
 		canRetry := errors.Is(err, state.ErrNoLeader) || (isOutcomeUnknown && spec.isIdempotent(req))
-		if !canRetry || time.Now().After(deadline) || !r.replica.Supervisor().Sleep(ctx, pollInterval) {
+		if !canRetry || time.Now().After(deadline) || !r.replica.Supervisor().Sleep(ctx, leaderPollInterval) {
 			return reply, lastErr
 		}
 	}
@@ -132,8 +132,8 @@ func (r *Registry) submitOnce(ctx context.Context, spec *requestSpec, req any) (
 		return state.Reply{}, state.ErrNoLeader
 	}
 
-	if w, ok := asStatusWrite(req); ok {
-		release, err := r.forwardLimiter.Acquire(ctx, w)
+	if statusWrite, ok := asStatusWrite(req); ok {
+		release, err := r.forwardLimiter.Acquire(ctx, statusWrite)
 		if err != nil {
 			return state.Reply{}, err
 		}
@@ -168,7 +168,7 @@ func (r *Registry) catchUp(ctx context.Context) bool {
 		}
 
 		cancel()
-		if err == nil || !r.replica.Supervisor().Sleep(ctx, pollInterval) {
+		if err == nil || !r.replica.Supervisor().Sleep(ctx, leaderPollInterval) {
 			return err == nil
 		}
 	}
@@ -188,7 +188,7 @@ func forwardToLeader(
 	}
 
 	token, _ := ctx.Value(accessTokenKey{}).(string)
-	resp, err := transport.Invoke[forwardResponse](ctx, link, leaderID, callForward, envelope{
+	resp, err := transport.Invoke[forwardResponse](ctx, link, leaderID, callForward, forwardRequest{
 		SpecNumber:  spec.number,
 		Body:        body,
 		AccessToken: token,
@@ -205,7 +205,7 @@ func forwardToLeader(
 		err = fmt.Errorf("%w: %s says: %s", state.ErrNoLeader, leaderID, resp.ErrText)
 	case resp.ErrCode == errCodeBusy:
 		err = fmt.Errorf("%w: %s says: %s", state.ErrBusy, leaderID, resp.ErrText)
-	case resp.ErrCode == errCodeCounting:
+	case resp.ErrCode == errCodeCountInProgress:
 		err = state.ErrCountInProgress
 	case resp.ErrCode == errCodeOther:
 		err = fmt.Errorf("forwarding a write to %s: %s", leaderID, resp.ErrText)
@@ -218,18 +218,18 @@ func forwardToLeader(
 
 // handleForward authorizes and executes a forwarded request. Both steps use the same requestSpec
 // and see the same decoded value.
-func (r *Registry) handleForward(ctx context.Context, _ string, env envelope) (forwardResponse, error) {
-	spec, err := specByNumber(env.SpecNumber)
+func (r *Registry) handleForward(ctx context.Context, _ string, forwardReq forwardRequest) (forwardResponse, error) {
+	spec, err := specByNumber(forwardReq.SpecNumber)
 	if err != nil {
 		return forwardResponse{}, err
 	}
 
-	req, err := spec.decode(env.Body)
+	req, err := spec.decode(forwardReq.Body)
 	if err != nil {
 		return forwardResponse{}, trust.Refuse(trust.Malformed, "invalid %q call: %v", callForward, err)
 	}
 
-	if err := spec.authorize(r, env.AccessToken, req); err != nil {
+	if err := spec.authorize(r, forwardReq.AccessToken, req); err != nil {
 		return forwardResponse{}, err
 	}
 
@@ -256,7 +256,7 @@ func newForwardResponse(reply state.Reply, err error) (forwardResponse, error) {
 	case errors.Is(err, state.ErrNoLeader), errors.Is(err, state.ErrClosed), errors.Is(err, state.ErrStopped):
 		return forwardResponse{ErrCode: errCodeNoLeader, ErrText: err.Error()}, nil
 	case errors.Is(err, state.ErrCountInProgress):
-		return forwardResponse{ErrCode: errCodeCounting, ErrText: err.Error()}, nil
+		return forwardResponse{ErrCode: errCodeCountInProgress, ErrText: err.Error()}, nil
 	case errors.Is(err, state.ErrBusy):
 		return forwardResponse{ErrCode: errCodeBusy, ErrText: err.Error()}, nil
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	reserveInterval       = time.Minute      // how often a released reserve is restored, space permitting
+	diskReserveInterval   = time.Minute      // how often a released reserve is restored, space permitting
 	problemReportDuration = 30 * time.Second // how long a slow operation or a background error is reported
 )
 
@@ -25,35 +25,35 @@ const remedyInvalidState = "this node must not serve requests: keep its director
 
 // Health is the condition of a node. An empty string means that there is no problem.
 type Health struct {
-	DiskProblem     string        // why the disk is in doubt
-	ClockProblem    string        // why the clock is in doubt; the node then signs nothing
-	IsolationReason string        // why the node does not participate in its cluster
-	Objections      string        // objections of other members, even if a majority accepts the node
-	CanaryLatency   time.Duration // duration of the last or the pending test write
-	ReservedBytes   int64         // bytes of disk space in reserve
-	StoreProblems   store.Problems
+	DiskProblem      string        // why the disk is in doubt
+	ClockProblem     string        // why the clock is in doubt; the node then signs nothing
+	IsolationReason  string        // why the node does not participate in its cluster
+	ExclusionReasons string        // why other members exclude this node, even if a majority accepts it
+	CanaryLatency    time.Duration // duration of the last or the pending test write
+	ReservedBytes    int64         // bytes of disk space in reserve
+	StoreProblems    store.Problems
 
 	IncomingSnapshot *replica.SnapshotProgress // the snapshot that is being received, or nil
 }
 
-// A watcher watches a node's disk and audits its stored signatures in the background. It is safe
-// for concurrent use.
-type watcher struct {
+// A healthWatcher watches a node's disk and audits its stored signatures in the background. It is
+// safe for concurrent use.
+type healthWatcher struct {
 	cfg           Config
 	replica       *replica.Replica
-	peers         *members.Peers
+	network       *members.Peers
 	clocks        *leader.Clocks
 	canary        *disk.Canary
 	auditor       *audit.Auditor
 	reservedBytes atomic.Int64
 }
 
-// startWatcher watches a node until it is closed. A signature that does not verify stops the node:
-// the entry may be forged or corrupt.
-func startWatcher(r *Registry) *watcher {
+// startHealthWatcher watches a node until it is closed. A signature that does not verify stops the
+// node: the entry may be forged or corrupt.
+func startHealthWatcher(r *Registry) *healthWatcher {
 	cfg := r.cfg
 	rep := r.replica
-	w := &watcher{cfg: cfg, replica: rep, peers: r.peers, clocks: r.leader.Clocks}
+	w := &healthWatcher{cfg: cfg, replica: rep, network: r.network, clocks: r.leader.Clocks}
 	w.canary = disk.NewCanary(
 		disk.CanaryConfig{FS: cfg.Disk(), Dir: cfg.Dir, Interval: cfg.CanaryInterval, Timeout: cfg.DiskTimeout},
 	)
@@ -77,7 +77,7 @@ func startWatcher(r *Registry) *watcher {
 	})
 
 	if cfg.FS == nil {
-		supervisor.Go(w.maintainReserve)
+		supervisor.Go(w.maintainDiskReserve)
 	}
 
 	if cfg.AuditRate >= 0 {
@@ -97,8 +97,9 @@ func startWatcher(r *Registry) *watcher {
 	return w
 }
 
-// maintainReserve periodically restores the disk reserve. A missing reserve does not stop the node.
-func (w *watcher) maintainReserve() error {
+// maintainDiskReserve periodically restores the disk reserve. A missing reserve does not stop the
+// node.
+func (w *healthWatcher) maintainDiskReserve() error {
 	for hasWarned := false; ; {
 		size, err := disk.EnsureReserve(w.cfg.Dir, w.cfg.ReserveBytes)
 		w.reservedBytes.Store(size)
@@ -107,17 +108,17 @@ func (w *watcher) maintainReserve() error {
 		}
 
 		hasWarned = size < w.cfg.ReserveBytes
-		if !w.replica.Supervisor().Sleep(context.Background(), reserveInterval) {
+		if !w.replica.Supervisor().Sleep(context.Background(), diskReserveInterval) {
 			return nil
 		}
 	}
 }
 
 // health returns the node's condition without accessing the disk.
-func (w *watcher) health() Health {
+func (w *healthWatcher) health() Health {
 	health := Health{
 		DiskProblem:      w.canary.Warning(),
-		Objections:       w.peers.Objections(),
+		ExclusionReasons: w.network.Objections(),
 		CanaryLatency:    w.canary.Latency(),
 		ClockProblem:     cmp.Or(w.clocks.Contradiction(), w.clocks.PeerSkewProblem(w.replica.Source().View())),
 		ReservedBytes:    w.reservedBytes.Load(),
@@ -125,12 +126,12 @@ func (w *watcher) health() Health {
 		IncomingSnapshot: w.replica.Snapshots().Progress(),
 	}
 	switch {
-	case w.peers.IsParticipating():
-	case health.Objections != "":
-		health.IsolationReason = "other nodes exclude this node, and it is not accepted by a majority of the cluster: " + health.Objections
+	case w.network.IsParticipating():
+	case health.ExclusionReasons != "":
+		health.IsolationReason = "other nodes exclude this node, and it is not accepted by a majority of the cluster: " + health.ExclusionReasons
 	default:
 		health.IsolationReason = "this node has not been admitted to its cluster yet"
-		if unreachable := w.peers.UnreachableMembers(); len(unreachable) > 0 {
+		if unreachable := w.network.UnreachableMembers(); len(unreachable) > 0 {
 			health.IsolationReason = "this node has not been admitted to its cluster yet: " + unreachable[0].Description
 		}
 	}

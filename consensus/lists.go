@@ -7,17 +7,19 @@ import (
 	"github.com/hutong-project/hutong/consensus/internal/accept"
 )
 
-// AcceptNational appends national lists, given in ascending order, and skips those already stored.
-// A cluster's first list must be the pinned one. Refusals are those of package national; lists that
-// precede a refused one may remain accepted. A fully signed list that contradicts the stored chain
-// is rejected as Equivocation, and stored as the proof of a fork. The call is idempotent.
-func (r *Registry) AcceptNational(ctx context.Context, chain [][]byte) error {
-	_, err := r.PublishNational(ctx, chain)
+// AcceptNationalLists appends national lists, given in ascending order, and skips those already
+// stored. A cluster's first list must be the pinned one. Refusals are those of package national;
+// lists that precede a refused one may remain accepted. A fully signed list that contradicts the
+// stored chain is rejected as Equivocation, and stored as the proof of a fork. The call is
+// idempotent.
+func (r *Registry) AcceptNationalLists(ctx context.Context, chain [][]byte) error {
+	_, err := r.PublishNationalLists(ctx, chain)
 	return err
 }
 
-// PublishNational is like AcceptNational and also returns a Raft index at which the lists are in force.
-func (r *Registry) PublishNational(ctx context.Context, chain [][]byte) (index uint64, err error) {
+// PublishNationalLists is like AcceptNationalLists and also returns a Raft index at which the lists
+// are in force.
+func (r *Registry) PublishNationalLists(ctx context.Context, chain [][]byte) (index uint64, err error) {
 	for _, req := range accept.SplitChain(chain) {
 		reply, err := r.submit(ctx, req)
 		if err != nil {
@@ -30,16 +32,16 @@ func (r *Registry) PublishNational(ctx context.Context, chain [][]byte) (index u
 	return index, nil
 }
 
-// PublishList puts a trust list of this province in force. It is idempotent. Refusals: those of package
-// list, ForeignProvince and NotReady. After ErrCounting, call it again.
-func (r *Registry) PublishList(ctx context.Context, raw []byte) error {
-	_, err := r.PublishListWithIndex(ctx, raw)
+// PublishTrustList puts a trust list of this province in force. It is idempotent. Refusals: those
+// of package list, ForeignProvince and NotReady. After ErrCountInProgress, call it again.
+func (r *Registry) PublishTrustList(ctx context.Context, raw []byte) error {
+	_, err := r.PublishTrustListWithIndex(ctx, raw)
 	return err
 }
 
-// PublishListWithIndex is like PublishList and also returns a Raft index at which the list is in
-// force.
-func (r *Registry) PublishListWithIndex(ctx context.Context, raw []byte) (index uint64, err error) {
+// PublishTrustListWithIndex is like PublishTrustList and also returns a Raft index at which the
+// list is in force.
+func (r *Registry) PublishTrustListWithIndex(ctx context.Context, raw []byte) (index uint64, err error) {
 	reply, err := r.submit(ctx, accept.ListRequest{Raw: raw})
 	if err != nil {
 		return 0, fmt.Errorf("publishing a trust list: %w", err)

@@ -144,11 +144,11 @@ func (w *tcpCluster) until(what string, done func() bool) {
 func (w *tcpCluster) begin() {
 	w.t.Helper()
 	w.until("the national list is accepted", func() bool {
-		return w.leader().AcceptNational(w.ctx, w.world.RawNationalLists()) == nil
+		return w.leader().AcceptNationalLists(w.ctx, w.world.RawNationalLists()) == nil
 	})
 
 	list := w.world.Provinces[own].NextList(nil).Raw
-	w.until("the trust list is published", func() bool { return w.leader().PublishList(w.ctx, list) == nil })
+	w.until("the trust list is published", func() bool { return w.leader().PublishTrustList(w.ctx, list) == nil })
 }
 
 // append appends a batch.
@@ -303,7 +303,7 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 		return w.leader().Cluster().AddJoinToken(ctx, trust.Digest{1}, w.leader().cfg.Now().Add(time.Hour)) == nil
 	})
 
-	joins := NewMember{ID: m.ID, Address: m.Address}
+	joins := JoiningMember{ID: m.ID, Address: m.Address}
 	w.until("n4 is let in", func() bool { return w.leader().Cluster().Join(ctx, trust.Digest{1}, joins) == nil })
 	w.until("n4 is registered and caught up", func() bool { return w.nodes["n4"].CaughtUp() })
 	got := records(w.leader()).Registrations()["n4"].Incarnation
@@ -428,11 +428,11 @@ func TestNoCallsBeforeRaftRuns(t *testing.T) {
 	w.start("n1", "n2")
 	one := w.nodes["n1"]
 	two := w.nodes["n2"]
-	w.until("both take part", func() bool { return one.peers.IsParticipating() && two.peers.IsParticipating() })
+	w.until("both take part", func() bool { return one.network.IsParticipating() && two.network.IsParticipating() })
 	w.stop("n1")
 	starting := consensustest.Must(newRegistry(one.cfg))
-	consensustest.Must(starting.peers.Listen())
-	_, err := two.peers.Connect("n1", time.Minute)
+	consensustest.Must(starting.network.Listen())
+	_, err := two.network.Connect("n1", time.Minute)
 	starting.Close()
 	w.start("n1")
 	if err == nil || !strings.Contains(err.Error(), "is still starting") {
@@ -440,7 +440,7 @@ func TestNoCallsBeforeRaftRuns(t *testing.T) {
 	}
 
 	w.until("calls are welcome", func() bool {
-		conn, err := two.peers.Connect("n1", time.Minute)
+		conn, err := two.network.Connect("n1", time.Minute)
 		if err == nil {
 			conn.Close()
 		}

@@ -28,10 +28,10 @@ func (c *cluster) token(m *node, b byte, d time.Duration) trust.Digest {
 }
 
 // newcomer returns a node that is to join and has never run.
-func (c *cluster) newcomer(id string) (*node, NewMember) {
+func (c *cluster) newcomer(id string) (*node, JoiningMember) {
 	m := &node{id: id, fs: vfs.NewCrashableMem(), logs: raft.NewInmemStore()}
 	m.members = append(slices.Clone(c.nodes[0].members), Member{ID: id, Address: id + ":1"})
-	return m, NewMember{ID: id, Address: id + ":1"}
+	return m, JoiningMember{ID: id, Address: id + ":1"}
 }
 
 // joining starts a newcomer, which never bootstraps.
@@ -134,7 +134,7 @@ func TestJoinPromoteRemove(t *testing.T) {
 		wantCode(
 			t,
 			"Join(with a token that nobody made)",
-			next.Cluster().Join(t.Context(), trust.Digest{99}, NewMember{ID: "n8", Address: "n8:1"}),
+			next.Cluster().Join(t.Context(), trust.Digest{99}, JoiningMember{ID: "n8", Address: "n8:1"}),
 			trust.BadToken,
 		)
 		if after := next.View().AppliedIndex; after != before {
@@ -144,10 +144,10 @@ func TestJoinPromoteRemove(t *testing.T) {
 		wantCode(
 			t,
 			"Join(the id of a removed node)",
-			next.Cluster().Join(t.Context(), c.token(next, 2, time.Hour), NewMember{ID: old.id, Address: "n9:1"}),
+			next.Cluster().Join(t.Context(), c.token(next, 2, time.Hour), JoiningMember{ID: old.id, Address: "n9:1"}),
 			trust.MemberExists,
 		)
-		for _, s := range next.peers.Servers() {
+		for _, s := range next.network.Servers() {
 			if string(s.ID) == old.id {
 				t.Error("a removed node is still let in")
 			}
@@ -199,11 +199,11 @@ func TestJoinRefuses(t *testing.T) {
 		again.Address = "another:1"
 		wantCode(t, "Join(used token, another address)", leader.Cluster().Join(ctx, once, again), trust.MemberExists)
 		good := c.token(leader, 3, time.Hour)
-		for name, spoil := range map[string]func(*NewMember){
-			"id of a joined node":     func(m *NewMember) { m.ID = "n4" },
-			"id of a founding node":   func(m *NewMember) { m.ID = "n2" },
-			"address of another node": func(m *NewMember) { m.Address = n4.Address },
-			"everything of a node":    func(m *NewMember) { *m = n4 },
+		for name, spoil := range map[string]func(*JoiningMember){
+			"id of a joined node":     func(m *JoiningMember) { m.ID = "n4" },
+			"id of a founding node":   func(m *JoiningMember) { m.ID = "n2" },
+			"address of another node": func(m *JoiningMember) { m.Address = n4.Address },
+			"everything of a node":    func(m *JoiningMember) { *m = n4 },
 		} {
 			m := n5
 			spoil(&m)
@@ -213,7 +213,7 @@ func TestJoinRefuses(t *testing.T) {
 			}
 		}
 
-		for name, m := range map[string]NewMember{
+		for name, m := range map[string]JoiningMember{
 			"no id":              {Address: "a:1"},
 			"an id with a slash": {ID: "a/b", Address: "a:1"},
 			"no port":            {ID: "n5", Address: "a"},

@@ -126,7 +126,7 @@ func TestOneMemberStopsNoNode(t *testing.T) {
 		l.answer.Store(&handshakeResult{Answer: says, Text: "you must go"})
 		for _, id := range []string{"n1", "n2"} {
 			w.until(id+" was told to go", func() bool {
-				return strings.Contains(w.nodes[id].Health().Objections, "n3 says: you must go")
+				return strings.Contains(w.nodes[id].Health().ExclusionReasons, "n3 says: you must go")
 			})
 		}
 

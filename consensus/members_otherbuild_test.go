@@ -123,7 +123,7 @@ func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
 
 		d := startClusterIn(t, c.world, 3, func(cfg *Config) { cfg.Federation = world })
 		m := d.leader()
-		if err := m.AcceptNational(t.Context(), c.world.RawNationalLists()); err != nil {
+		if err := m.AcceptNationalLists(t.Context(), c.world.RawNationalLists()); err != nil {
 			t.Fatal(err)
 		}
 

@@ -20,20 +20,20 @@ func TestOutdatedNodeWaits(t *testing.T) {
 		c.begin()
 		old := c.nodes[2]
 		raise := c.world.NextNational(func(l *national.List) { l.Policy.FormatVersion = next })
-		if err := c.leader().AcceptNational(t.Context(), [][]byte{raise.Raw}); err != nil && c.leader() != old {
+		if err := c.leader().AcceptNationalLists(t.Context(), [][]byte{raise.Raw}); err != nil && c.leader() != old {
 			t.Fatal(err)
 		}
 
 		c.eventually("the list on the old node", func() bool { return old.View().UnsupportedFormatVersion() == next })
 		at := old.View().AppliedIndex
-		err := old.PublishList(t.Context(), c.world.Provinces[own].NextList(nil).Raw)
+		err := old.PublishTrustList(t.Context(), c.world.Provinces[own].NextList(nil).Raw)
 		if codeOf(err) != trust.NotReady {
 			t.Errorf("PublishList() on an outdated node = %v, want %s", err, trust.NotReady)
 		}
 
 		c.eventually("a leader that takes writes", func() bool { return c.leader() != old })
 		newer := c.leader()
-		if err := newer.PublishList(t.Context(), c.world.Provinces[own].NextList(nil).Raw); err != nil {
+		if err := newer.PublishTrustList(t.Context(), c.world.Provinces[own].NextList(nil).Raw); err != nil {
 			t.Fatalf("PublishList() beside an outdated node = %v", err)
 		}
 

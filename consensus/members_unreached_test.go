@@ -39,11 +39,11 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 		case <-limit:
 			t.Fatalf(
 				"after a minute UnreachableMembers() = %+v, want n2 and n3 with address and reason",
-				r.peers.UnreachableMembers(),
+				r.network.UnreachableMembers(),
 			)
 		}
 
-		silent := r.peers.UnreachableMembers()
+		silent := r.network.UnreachableMembers()
 		named = len(silent) == 2
 		for i, m := range cfg.Members[1:] {
 			named = named &&

@@ -16,9 +16,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// metrics lists the metrics of the registry; docs/reference/metrics.md describes them. Names that
-// end in _total are counters.
-var metrics = []struct{ name, label, help string }{
+// metricDefinitions lists the metrics of the registry; docs/reference/metrics.md describes them.
+// Names that end in _total are counters.
+var metricDefinitions = []struct{ name, labels, help string }{
 	{"raft_leader", "", "1 while this node leads its cluster."},
 	{"raft_term", "", "Current Raft term."},
 	{"raft_last_index", "", "The last entry in this node's Raft log."},
@@ -105,37 +105,37 @@ type collector struct {
 // newCollector returns the metrics of r, which are sampled at each scrape.
 func newCollector(r *Registry) collector {
 	c := collector{r, map[string]*prometheus.Desc{}}
-	for _, m := range metrics {
-		c.descs[m.name] = prometheus.NewDesc("hutong_"+m.name, m.help, strings.Fields(m.label), nil)
+	for _, m := range metricDefinitions {
+		c.descs[m.name] = prometheus.NewDesc("hutong_"+m.name, m.help, strings.Fields(m.labels), nil)
 	}
 
 	return c
 }
 
 // Describe implements prometheus.Collector.
-func (c collector) Describe(out chan<- *prometheus.Desc) {
+func (c collector) Describe(descCh chan<- *prometheus.Desc) {
 	for _, d := range c.descs {
-		out <- d
+		descCh <- d
 	}
 }
 
 type emitFunc func(name string, value float64, labels ...string)
 
 // Collect implements prometheus.Collector.
-func (c collector) Collect(out chan<- prometheus.Metric) {
+func (c collector) Collect(metricCh chan<- prometheus.Metric) {
 	emit := func(name string, value float64, labels ...string) {
 		kind := prometheus.GaugeValue
 		if strings.HasSuffix(name, "_total") {
 			kind = prometheus.CounterValue
 		}
 
-		out <- prometheus.MustNewConstMetric(c.descs[name], kind, value, labels...)
+		metricCh <- prometheus.MustNewConstMetric(c.descs[name], kind, value, labels...)
 	}
 
-	w := c.registry.watcher
+	w := c.registry.healthWatcher
 	w.collectRaft(emit)
 	w.collectDisk(emit)
-	collectBacklog(emit, c.registry.backlog.Status())
+	collectBacklog(emit, c.registry.backlogLimiter.Status())
 	view := w.replica.Source().View()
 	emit("national_forks", float64(len(view.Forks)))
 	emit("national_contested", boolToFloat(view.IsContested))
@@ -161,13 +161,13 @@ func collectAdmissionStatus(emit emitFunc, view *registry.View, province *regist
 	}
 
 	emit("province_admitted", boolToFloat(entry.Status == national.Admitted), string(province.Code))
-	if headListSequence, _ := view.CompareNationalList(
+	if headNationalSequence, _ := view.CompareNationalList(
 		province,
-	); headListSequence > 0 &&
+	); headNationalSequence > 0 &&
 		entry.Status == national.Admitted {
 		emit(
 			"national_list_lag",
-			float64(view.National.Sequence-min(headListSequence, view.National.Sequence)),
+			float64(view.National.Sequence-min(headNationalSequence, view.National.Sequence)),
 			string(province.Code),
 		)
 	}
@@ -202,7 +202,7 @@ func boolToFloat(b bool) float64 {
 	return 0
 }
 
-func (w *watcher) collectRaft(emit emitFunc) {
+func (w *healthWatcher) collectRaft(emit emitFunc) {
 	rep := w.replica
 	emit("raft_leader", boolToFloat(rep.IsLeader()))
 	emit("raft_term", float64(rep.Raft().CurrentTerm()))
@@ -235,12 +235,12 @@ func (w *watcher) collectRaft(emit emitFunc) {
 	}
 }
 
-func (w *watcher) collectDisk(emit emitFunc) {
+func (w *healthWatcher) collectDisk(emit emitFunc) {
 	health := w.health()
-	size := w.replica.Store().Usage()
-	emit("state_disk_bytes", float64(size.DiskBytes))
-	emit("state_l0_files", float64(size.L0Files))
-	emit("state_compaction_debt_bytes", float64(size.CompactionDebt))
+	storeUsage := w.replica.Store().Usage()
+	emit("state_disk_bytes", float64(storeUsage.DiskBytes))
+	emit("state_l0_files", float64(storeUsage.L0Files))
+	emit("state_compaction_debt_bytes", float64(storeUsage.CompactionDebt))
 	emit("state_background_errors_total", float64(health.StoreProblems.BackgroundErrors))
 	emit("state_slow_disk_total", float64(health.StoreProblems.SlowOperations))
 	emit("state_write_stalls_total", float64(health.StoreProblems.WriteStalls))

@@ -25,7 +25,7 @@ func Open(cfg Config) (*Registry, error) {
 
 	r, err := newRegistry(cfg)
 	if err == nil {
-		if err = start(r); err == nil {
+		if err = startRegistry(r); err == nil {
 			return r, nil
 		}
 
@@ -56,7 +56,7 @@ func newRegistry(cfg Config) (*Registry, error) {
 	transport.Handle(rep.Endpoint().Handlers(), callForward, r.handleForward)
 
 	// Parts that work on every node.
-	r.peers = members.OpenPeers(rep, members.PeersConfig{
+	r.network = members.OpenPeers(rep, members.PeersConfig{
 		Config:  cfg,
 		DataDir: dir,
 		Register: func(ctx context.Context, req members.RegisterRequest) error {
@@ -64,29 +64,29 @@ func newRegistry(cfg Config) (*Registry, error) {
 		},
 	})
 
-	r.cluster = &Cluster{Monitor: members.NewMonitor(cfg, rep, r.peers), registry: r}
+	r.cluster = &Cluster{Monitor: members.NewMonitor(cfg, rep, r.network), registry: r}
 
 	// Parts that work on the leader.
-	r.backlog = backlog.New(r.peerProgress)
-	r.leader = leader.New(cfg, rep, r.backlog)
-	r.manager = members.NewManager(cfg, rep, r.leader.Proposer, r.cluster.Monitor)
+	r.backlogLimiter = backlog.New(r.peerProgress)
+	r.leader = leader.New(cfg, rep, r.backlogLimiter)
+	r.memberManager = members.NewManager(cfg, rep, r.leader.Proposer, r.cluster.Monitor)
 	r.verifier = accept.New(accept.Config{
 		Pin:           cfg.Pin,
 		Now:           cfg.Now,
 		Source:        r.Source,
 		Proposer:      r.leader.Proposer,
 		LocalProvince: cfg.LocalProvince,
-		Backlog:       r.backlog,
+		Backlog:       r.backlogLimiter,
 		RecoverIfLost: r.leader.Recoverer.RecoverIfLost,
 	})
 
-	stopServing := repair.ServeState(rep, cfg.Logger)
-	r.close = sync.OnceValue(func() error {
+	stopServingState := repair.ServeState(rep, cfg.Logger)
+	r.closeOnce = sync.OnceValue(func() error {
 		rep.Supervisor().Drain(cfg.Timeout())
 		rep.StepDown()
 		return rep.Close(func() {
-			r.peers.Disconnect()
-			stopServing()
+			r.network.Disconnect()
+			stopServingState()
 		})
 	})
 
@@ -103,9 +103,9 @@ func (r *Registry) peerProgress() (p backlog.Progress) {
 	return p
 }
 
-// start opens the port, and starts Raft and the background tasks that every node runs.
-func start(r *Registry) error {
-	raftTransport, err := r.peers.Listen()
+// startRegistry opens the port, and starts Raft and the background tasks that every node runs.
+func startRegistry(r *Registry) error {
+	raftTransport, err := r.network.Listen()
 	if err != nil {
 		return err
 	}
@@ -114,14 +114,14 @@ func start(r *Registry) error {
 		return err
 	}
 
-	if err := r.peers.ApplyConfiguredAddresses(); err != nil {
+	if err := r.network.ApplyConfiguredAddresses(); err != nil {
 		return err
 	}
 
-	r.watcher = startWatcher(r)
+	r.healthWatcher = startHealthWatcher(r)
 	supervisor := r.replica.Supervisor()
 	ctx := r.replica.Supervisor().Context()
-	supervisor.Go(func() error { return r.peers.Run(ctx) })
+	supervisor.Go(func() error { return r.network.Run(ctx) })
 	supervisor.Go(func() error { return r.leader.Clocks.Run(ctx) })
 	supervisor.Go(func() error { return r.replica.Agreement().Run(ctx) })
 	return nil

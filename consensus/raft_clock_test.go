@@ -199,7 +199,7 @@ func TestClusterBehindKeepsItsNewestTime(t *testing.T) {
 		c.begin()
 		c.world.Admit("510000")
 		c.world.NextNational(nil)
-		if err := c.leader().AcceptNational(t.Context(), c.world.RawNationalLists()); err != nil {
+		if err := c.leader().AcceptNationalLists(t.Context(), c.world.RawNationalLists()); err != nil {
 			t.Fatal(err)
 		}
 

@@ -100,7 +100,7 @@ func (s *splitCluster) lastShown() (last uint64) {
 func (s *splitCluster) part() {
 	s.t.Helper()
 	second := s.world.Provinces[own].NextList(nil)
-	if err := s.leader().PublishList(s.t.Context(), second.Raw); err != nil && !errors.Is(err, ErrStopped) {
+	if err := s.leader().PublishTrustList(s.t.Context(), second.Raw); err != nil && !errors.Is(err, ErrStopped) {
 		if _, refused := trust.AsRefusal(err); !refused {
 			s.t.Fatalf("PublishList() = %v, want the leader's own decision", err)
 		}

@@ -73,12 +73,12 @@ func TestThreeNodesOverTCP(t *testing.T) {
 	}
 
 	leader := leaderOf(t, ctx, nodes)
-	if err := insist(ctx, func() error { return nodes[leader].AcceptNational(ctx, w.RawNationalLists()) }); err != nil {
+	if err := insist(ctx, func() error { return nodes[leader].AcceptNationalLists(ctx, w.RawNationalLists()) }); err != nil {
 		t.Fatal(err)
 	}
 
 	list := w.Provinces[own].NextList(nil).Raw
-	if err := insist(ctx, func() error { return nodes[leader].PublishList(ctx, list) }); err != nil {
+	if err := insist(ctx, func() error { return nodes[leader].PublishTrustList(ctx, list) }); err != nil {
 		t.Fatal(err)
 	}
 
@@ -219,7 +219,7 @@ func TestThreeNodesOverTLS(t *testing.T) {
 	}
 
 	leader := leaderOf(t, ctx, nodes)
-	if err := insist(ctx, func() error { return nodes[leader].AcceptNational(ctx, w.RawNationalLists()) }); err != nil {
+	if err := insist(ctx, func() error { return nodes[leader].AcceptNationalLists(ctx, w.RawNationalLists()) }); err != nil {
 		t.Fatal(err)
 	}
 

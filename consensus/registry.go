@@ -21,25 +21,25 @@ import (
 
 // Types of the subpackages that appear in the methods of Registry.
 type (
-	Config      = replica.Config         // the configuration of a node
-	Member      = replica.Member         // a configured member
-	Autopilot   = replica.Autopilot      // thresholds for health and promotion
-	Federation  = replica.Federation     // the clusters of other provinces
-	HeadReport  = replica.HeadReport     // the heads that a peer in one of those clusters has
-	NewMember   = members.NewMember      // a node that wants to join
-	Versions    = members.Versions       // the progress of an upgrade
-	NodeVersion = members.NodeVersion    // the newest cluster version that a member supports
-	StopError   = replica.StopError      // why a node stopped permanently or could not start
-	NodeHealth  = members.NodeHealth     // the leader's view of a member
-	ReadTx      = state.ReadTx           // a View with its events
-	Receipt     = state.Receipt          // the position of a status batch in the log
-	NumberError = state.BatchNumberError // a status batch has an unexpected number
+	Config           = replica.Config         // the configuration of a node
+	Member           = replica.Member         // a configured member
+	AutopilotConfig  = replica.Autopilot      // thresholds for health and promotion
+	Federation       = replica.Federation     // the clusters of other provinces
+	HeadReport       = replica.HeadReport     // the heads that a peer in one of those clusters has
+	JoiningMember    = members.NewMember      // a node that wants to join
+	ClusterVersions  = members.Versions       // the progress of an upgrade
+	NodeVersion      = members.NodeVersion    // the newest cluster version that a member supports
+	StopError        = replica.StopError      // why a node stopped permanently or could not start
+	NodeHealth       = members.NodeHealth     // the leader's view of a member
+	ReadTx           = state.ReadTx           // a View with its events
+	Receipt          = state.Receipt          // the position of a status batch in the log
+	BatchNumberError = state.BatchNumberError // a status batch has an unexpected number
 )
 
 // These limits are documented in the subpackages that define them.
 const (
 	MaxIdempotencyKeyBytes = state.MaxIdempotencyKeyBytes
-	MaxTokenLifetime       = members.MaxTokenLifetime
+	MaxJoinTokenLifetime   = members.MaxTokenLifetime
 )
 
 // The codes of a StopError, with which the process exits. docs/operate/runbook.md explains them.
@@ -58,13 +58,13 @@ const (
 
 // Errors other than refusals. Packages state and datadir say when each is returned.
 var (
-	ErrNoLeader       = state.ErrNoLeader
-	ErrUnknownOutcome = state.ErrUnknownOutcome
-	ErrBusy           = state.ErrBusy
-	ErrCounting       = state.ErrCountInProgress
-	ErrClosed         = state.ErrClosed
-	ErrStopped        = state.ErrStopped
-	ErrWrongDir       = datadir.ErrWrongDir
+	ErrNoLeader        = state.ErrNoLeader
+	ErrUnknownOutcome  = state.ErrUnknownOutcome
+	ErrBusy            = state.ErrBusy
+	ErrCountInProgress = state.ErrCountInProgress
+	ErrClosed          = state.ErrClosed
+	ErrStopped         = state.ErrStopped
+	ErrWrongDir        = datadir.ErrWrongDir
 )
 
 // A Registry is one node of the cluster. It is safe for concurrent use.
@@ -73,15 +73,15 @@ type Registry struct {
 
 	cfg            Config
 	replica        *replica.Replica
-	peers          *members.Peers
+	network        *members.Peers
 	verifier       *accept.Verifier
-	backlog        *backlog.Limiter
+	backlogLimiter *backlog.Limiter
 	forwardLimiter *backlog.ForwardLimiter
 	cluster        *Cluster
 	leader         *leader.Leader
-	manager        *members.Manager
-	watcher        *watcher
-	close          func() error
+	memberManager  *members.Manager
+	healthWatcher  *healthWatcher
+	closeOnce      func() error
 }
 
 // Run performs the leader's duties whenever this node is elected. It returns nil when ctx is done
@@ -96,13 +96,13 @@ func (r *Registry) Run(ctx context.Context) error {
 		}
 	})
 
-	return r.leader.Run(ctx, r.manager)
+	return r.leader.Run(ctx, r.memberManager)
 }
 
 // Close transfers leadership, disconnects and closes the data directory, within a few election
 // timeouts. Open read transactions stay valid until they are closed. Subsequent calls wait for the
 // first and return its result.
-func (r *Registry) Close() error { return r.close() }
+func (r *Registry) Close() error { return r.closeOnce() }
 
 // StepDown transfers leadership if this node has it, and waits for at most about two election
 // timeouts. The node may be elected again.
@@ -164,7 +164,7 @@ func (r *Registry) UnhealthyMembers(ctx context.Context) []NodeHealth {
 }
 
 // Health returns the node's condition without accessing the disk.
-func (r *Registry) Health() Health { return r.watcher.health() }
+func (r *Registry) Health() Health { return r.healthWatcher.health() }
 
 // ClockInDoubt reports whether the voters contradict this node's clock. Verdicts must then not
 // depend on it.
@@ -172,7 +172,7 @@ func (r *Registry) ClockInDoubt() bool { return r.leader.Clocks.Contradiction() 
 
 // NotifyPeerProgress tells the registry that the result of Config.PeerProgress may have increased.
 // It may block while a call to that function is in progress.
-func (r *Registry) NotifyPeerProgress() { r.backlog.NotifyProgress() }
+func (r *Registry) NotifyPeerProgress() { r.backlogLimiter.NotifyProgress() }
 
 // Collector returns the registry's Prometheus metrics, which docs/reference/metrics.md lists.
 func (r *Registry) Collector() prometheus.Collector { return newCollector(r) }

@@ -28,7 +28,7 @@ func BenchmarkReceive(b *testing.B) {
 		r := oneOnDisk(b, w)
 		ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 		b.Cleanup(cancel)
-		if err := r.AcceptNational(ctx, w.RawNationalLists()); err != nil {
+		if err := r.AcceptNationalLists(ctx, w.RawNationalLists()); err != nil {
 			b.Fatal(err)
 		}
 
@@ -53,7 +53,7 @@ func BenchmarkReceive(b *testing.B) {
 			b.StopTimer()
 			w, r, ctx := alone(b)
 			p := w.Provinces[own]
-			if err := r.PublishList(ctx, p.NextList(manyAuthorities).Raw); err != nil {
+			if err := r.PublishTrustList(ctx, p.NextList(manyAuthorities).Raw); err != nil {
 				b.Fatal(err)
 			}
 

@@ -26,11 +26,11 @@ func BenchmarkAppend(b *testing.B) {
 			defer cancel()
 
 			m := nodes[leaderOf(b, ctx, nodes)]
-			if err := m.AcceptNational(ctx, w.RawNationalLists()); err != nil {
+			if err := m.AcceptNationalLists(ctx, w.RawNationalLists()); err != nil {
 				b.Fatal(err)
 			}
 
-			if err := m.PublishList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
+			if err := m.PublishTrustList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
 				b.Fatal(err)
 			}
 
@@ -66,11 +66,11 @@ func BenchmarkAbsentSubject(b *testing.B) {
 	nodes := started.nodes
 	ctx := b.Context()
 	m := nodes[leaderOf(b, ctx, nodes)]
-	if err := m.AcceptNational(ctx, w.RawNationalLists()); err != nil {
+	if err := m.AcceptNationalLists(ctx, w.RawNationalLists()); err != nil {
 		b.Fatal(err)
 	}
 
-	if err := m.PublishList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
+	if err := m.PublishTrustList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
 		b.Fatal(err)
 	}
 
@@ -111,11 +111,11 @@ func BenchmarkPublish(b *testing.B) {
 	}
 
 	m := nodes[leaderOf(b, b.Context(), nodes)]
-	if err := m.AcceptNational(b.Context(), w.RawNationalLists()); err != nil {
+	if err := m.AcceptNationalLists(b.Context(), w.RawNationalLists()); err != nil {
 		b.Fatal(err)
 	}
 
-	if err := m.PublishList(b.Context(), w.Provinces[own].NextList(nil).Raw); err != nil {
+	if err := m.PublishTrustList(b.Context(), w.Provinces[own].NextList(nil).Raw); err != nil {
 		b.Fatal(err)
 	}
 

@@ -55,11 +55,11 @@ func singles(b *testing.B, write func(ctx context.Context, m *Registry, writer, 
 	defer cancel()
 
 	m := nodes[leaderOf(b, ctx, nodes)]
-	if err := m.AcceptNational(ctx, w.RawNationalLists()); err != nil {
+	if err := m.AcceptNationalLists(ctx, w.RawNationalLists()); err != nil {
 		b.Fatal(err)
 	}
 
-	if err := m.PublishList(ctx, w.Provinces[trust.Province(own)].NextList(manyAuthorities).Raw); err != nil {
+	if err := m.PublishTrustList(ctx, w.Provinces[trust.Province(own)].NextList(manyAuthorities).Raw); err != nil {
 		b.Fatal(err)
 	}
 

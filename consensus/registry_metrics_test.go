@@ -24,11 +24,11 @@ func TestMetrics(t *testing.T) {
 	defer r.Close()
 
 	waitLeader(t, t.Context(), r)
-	if err := r.AcceptNational(t.Context(), w.RawNationalLists()); err != nil {
+	if err := r.AcceptNationalLists(t.Context(), w.RawNationalLists()); err != nil {
 		t.Fatal(err)
 	}
 
-	if err := r.PublishList(t.Context(), w.Provinces[own].NextList(nil).Raw); err != nil {
+	if err := r.PublishTrustList(t.Context(), w.Provinces[own].NextList(nil).Raw); err != nil {
 		t.Fatal(err)
 	}
 

@@ -75,11 +75,11 @@ func TestRealDiskAndPort(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		waitLeader(t, ctx, r)
 		if round == 0 {
-			if err := r.AcceptNational(ctx, w.RawNationalLists()); err != nil {
+			if err := r.AcceptNationalLists(ctx, w.RawNationalLists()); err != nil {
 				t.Fatal(err)
 			}
 
-			if err := r.PublishList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
+			if err := r.PublishTrustList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -23,49 +23,49 @@ import (
 //   - what the leader runs.
 var requestSpecs = []requestSpec{
 	// Signed documents. Their handlers verify the signatures.
-	newSpec[accept.NationalRequest](1, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AcceptNational)),
-	newSpec[accept.ListRequest](2, allowAnyMember, idempotent, onVerifier((*accept.Verifier).PublishList)),
-	newSpec[accept.BatchRequest](3, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AppendBatch)),
-	newSpec[accept.UpdateRequest](5, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AcceptUpdate)),
-	newSpec[accept.StageRequest](6, allowAnyMember, idempotent, onVerifier((*accept.Verifier).StageLeaves)),
-	newSpec[evidence.Proof](8, allowAnyMember, idempotent, onVerifier((*accept.Verifier).AcceptProof)),
+	newSpec[accept.NationalRequest](1, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AcceptNational)),
+	newSpec[accept.ListRequest](2, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).PublishList)),
+	newSpec[accept.BatchRequest](3, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AppendBatch)),
+	newSpec[accept.UpdateRequest](5, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AcceptUpdate)),
+	newSpec[accept.StageRequest](6, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).StageLeaves)),
+	newSpec[evidence.Proof](8, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AcceptProof)),
 	newSpec[accept.HeartbeatRequest](
 		15,
 		allowAnyMember,
 		idempotent,
-		onVerifier((*accept.Verifier).RecordSignedHeartbeat),
+		verifierHandler((*accept.Verifier).RecordSignedHeartbeat),
 	),
 
 	// Unsigned requests on behalf of an authority.
-	newSpec[leader.EventsRequest](20, authorizeEvents, idempotentWithKey, signEvents),
-	newSpec[state.OpenProposal](22, authorizeProposal, idempotent, onVerifier((*accept.Verifier).OpenProposal)),
-	newSpec[state.DecideProposal](23, authorizeDecision, idempotent, onVerifier((*accept.Verifier).DecideProposal)),
-	newSpec[statuslog.Heartbeat](25, authorizeHeartbeat, idempotent, onVerifier((*accept.Verifier).RecordHeartbeat)),
+	newSpec[leader.EventsRequest](20, authorizeEvents, idempotentWithKey, signAndAppendEvents),
+	newSpec[state.OpenProposal](22, authorizeProposal, idempotent, verifierHandler((*accept.Verifier).OpenProposal)),
+	newSpec[state.DecideProposal](23, authorizeDecision, idempotent, verifierHandler((*accept.Verifier).DecideProposal)),
+	newSpec[statuslog.Heartbeat](25, authorizeHeartbeat, idempotent, verifierHandler((*accept.Verifier).RecordHeartbeat)),
 
 	// These are triggered by queries from other provinces, so there is no access token. A retried
-	// CountNotes counts twice, which is tolerated.
-	newSpec[state.ClaimNote](30, allowAnyMember, idempotent, onVerifier((*accept.Verifier).ClaimNote)),
-	newSpec[state.CountNotes](31, allowAnyMember, idempotent, onVerifier((*accept.Verifier).CountNotes)),
-	newSpec[state.PutObjection](32, allowAnyMember, idempotent, onVerifier((*accept.Verifier).PutObjection)),
+	// IncrementCounters counts twice, which is tolerated.
+	newSpec[state.ClaimNote](30, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).ClaimNote)),
+	newSpec[state.CountNotes](31, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).CountNotes)),
+	newSpec[state.PutObjection](32, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).PutObjection)),
 
 	// The sending node has verified the document or the operator's token, and every node verifies a
 	// document again before it uses it.
-	newSpec[state.PutSettings](35, allowAnyMember, idempotent, onVerifier((*accept.Verifier).PutSettings)),
+	newSpec[state.PutSettings](35, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).PutSettings)),
 
 	// Changes to the cluster. The handler of Join checks its join token.
-	newSpec[members.JoinRequest](40, allowAnyMember, notIdempotent, onManager((*members.Manager).Join)),
-	newSpec[members.PromoteRequest](41, requireOperator, notIdempotent, onManager((*members.Manager).Promote)),
-	newSpec[members.DemoteRequest](42, requireOperator, notIdempotent, onManager((*members.Manager).Demote)),
-	newSpec[members.RemoveRequest](43, requireOperator, notIdempotent, onManager((*members.Manager).Remove)),
-	newSpec[members.TransferRequest](44, requireOperator, notIdempotent, onManager((*members.Manager).Transfer)),
-	newSpec[members.AddTokenRequest](45, requireOperator, notIdempotent, onManager((*members.Manager).AddToken)),
-	newSpec[members.MoveRequest](46, requireOperator, notIdempotent, onManager((*members.Manager).Move)),
-	newSpec[members.FinalizeRequest](47, requireOperator, notIdempotent, onManager((*members.Manager).Finalize)),
-	newSpec[members.GiveUpRequest](48, requireOperator, notIdempotent, onManager((*members.Manager).GiveUp)),
-	newSpec[state.AcknowledgeLoss](49, requireOperator, idempotent, onManager((*members.Manager).AcknowledgeLoss)),
+	newSpec[members.JoinRequest](40, allowAnyMember, notIdempotent, managerHandler((*members.Manager).Join)),
+	newSpec[members.PromoteRequest](41, requireOperator, notIdempotent, managerHandler((*members.Manager).Promote)),
+	newSpec[members.DemoteRequest](42, requireOperator, notIdempotent, managerHandler((*members.Manager).Demote)),
+	newSpec[members.RemoveRequest](43, requireOperator, notIdempotent, managerHandler((*members.Manager).Remove)),
+	newSpec[members.TransferRequest](44, requireOperator, notIdempotent, managerHandler((*members.Manager).Transfer)),
+	newSpec[members.AddTokenRequest](45, requireOperator, notIdempotent, managerHandler((*members.Manager).AddToken)),
+	newSpec[members.MoveRequest](46, requireOperator, notIdempotent, managerHandler((*members.Manager).Move)),
+	newSpec[members.FinalizeRequest](47, requireOperator, notIdempotent, managerHandler((*members.Manager).Finalize)),
+	newSpec[members.GiveUpRequest](48, requireOperator, notIdempotent, managerHandler((*members.Manager).GiveUp)),
+	newSpec[state.AcknowledgeLoss](49, requireOperator, idempotent, managerHandler((*members.Manager).AcknowledgeLoss)),
 
 	// Requests that nodes send on their own behalf.
-	newSpec[members.RegisterRequest](60, authorizeRegistration, idempotent, registerDirectory),
+	newSpec[members.RegisterRequest](60, authorizeRegistration, idempotent, registerDataDir),
 	newSpec[commitIndexRequest](61, allowAnyMember, idempotent, readCommitIndex),
 }
 
@@ -76,13 +76,14 @@ type requestSpec struct {
 	decode       func(raw []byte) (any, error)
 	authorize    authorizer[any]
 	isIdempotent func(any) bool
-	execute      handler[any]
+	execute      requestHandler[any]
 }
 
-// A handler executes a request on the leader. It may return a refusal as a reply or as an error.
-type handler[Q any] func(ctx context.Context, r *Registry, req Q) (state.Reply, error)
+// A requestHandler executes a request on the leader. It may return a refusal as a reply or as an
+// error.
+type requestHandler[Q any] func(ctx context.Context, r *Registry, req Q) (state.Reply, error)
 
-func newSpec[Q any](number uint8, authorize authorizer[Q], isIdempotent func(Q) bool, execute handler[Q]) requestSpec {
+func newSpec[Q any](number uint8, authorize authorizer[Q], isIdempotent func(Q) bool, execute requestHandler[Q]) requestSpec {
 	return requestSpec{
 		number:   number,
 		bodyType: reflect.TypeFor[Q](),
@@ -126,10 +127,10 @@ func idempotent[Q any](Q) bool                        { return true }
 func notIdempotent[Q any](Q) bool                     { return false }
 func idempotentWithKey(req leader.EventsRequest) bool { return req.IdempotencyKey != "" }
 
-// onVerifier returns a handler that runs a method of the verifier. The handler first checks the
-// leader's clock, because signed times are judged by that clock. A node sees the result once it has
-// applied the reply's index.
-func onVerifier[Q any](method func(*accept.Verifier, context.Context, Q) (state.Reply, error)) handler[Q] {
+// verifierHandler returns a handler that runs a method of the verifier. The handler first checks
+// the leader's clock, because signed times are judged by that clock. A node sees the result once it
+// has applied the reply's index.
+func verifierHandler[Q any](method func(*accept.Verifier, context.Context, Q) (state.Reply, error)) requestHandler[Q] {
 	return func(ctx context.Context, r *Registry, req Q) (state.Reply, error) {
 		if err := r.leader.Clocks.Check(ctx); err != nil {
 			return state.ReplyFromRefusal(err)
@@ -149,19 +150,19 @@ func onVerifier[Q any](method func(*accept.Verifier, context.Context, Q) (state.
 	}
 }
 
-// onManager returns a handler that runs a membership change.
-func onManager[Q any](method func(*members.Manager, context.Context, Q) error) handler[Q] {
+// managerHandler returns a handler that runs a membership change.
+func managerHandler[Q any](method func(*members.Manager, context.Context, Q) error) requestHandler[Q] {
 	return func(ctx context.Context, r *Registry, req Q) (state.Reply, error) {
-		return state.ReplyFromRefusal(method(r.manager, ctx, req))
+		return state.ReplyFromRefusal(method(r.memberManager, ctx, req))
 	}
 }
 
-func signEvents(ctx context.Context, r *Registry, req leader.EventsRequest) (state.Reply, error) {
+func signAndAppendEvents(ctx context.Context, r *Registry, req leader.EventsRequest) (state.Reply, error) {
 	return r.leader.Operator.Append(ctx, req)
 }
 
-func registerDirectory(ctx context.Context, r *Registry, req members.RegisterRequest) (state.Reply, error) {
-	return state.Reply{}, r.manager.Register(ctx, req)
+func registerDataDir(ctx context.Context, r *Registry, req members.RegisterRequest) (state.Reply, error) {
+	return state.Reply{}, r.memberManager.Register(ctx, req)
 }
 
 // commitIndexRequest asks for an index at or above every write that has been acknowledged so far.

@@ -119,7 +119,7 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 		publish := func(change func(*national.List)) {
 			time.Sleep(time.Second)
 			c.world.NextNational(change)
-			if err := c.leader().AcceptNational(t.Context(), c.world.RawNationalLists()); err != nil {
+			if err := c.leader().AcceptNationalLists(t.Context(), c.world.RawNationalLists()); err != nil {
 				t.Fatal(err)
 			}
 		}

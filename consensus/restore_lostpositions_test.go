@@ -52,7 +52,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 
 				world.serve(d)
 				m := d.leader()
-				if err := m.AcceptNational(t.Context(), c.world.RawNationalLists()); err != nil {
+				if err := m.AcceptNationalLists(t.Context(), c.world.RawNationalLists()); err != nil {
 					t.Fatal(err)
 				}
 
@@ -114,7 +114,7 @@ func (c *cluster) publishIn(epoch uint64) {
 		l.Previous = trust.Digest{}
 	})
 
-	if err := c.leader().PublishList(c.t.Context(), l.Raw); err != nil {
+	if err := c.leader().PublishTrustList(c.t.Context(), l.Raw); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -140,7 +140,7 @@ func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 			d := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = world })
 			world.serve(d)
 			m := d.leader()
-			if err := m.AcceptNational(t.Context(), c.world.RawNationalLists()); err != nil {
+			if err := m.AcceptNationalLists(t.Context(), c.world.RawNationalLists()); err != nil {
 				t.Fatal(err)
 			}
 

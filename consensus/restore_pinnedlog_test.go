@@ -109,7 +109,7 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 
 				d.awaitRecovery()
 				d.stop(d.follower())
-				if err := m.PublishList(t.Context(), first.Raw); err != nil {
+				if err := m.PublishTrustList(t.Context(), first.Raw); err != nil {
 					t.Fatal(err)
 				}
 

@@ -97,7 +97,7 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 		return w.leader().Cluster().AddJoinToken(w.ctx, trust.Digest{1}, w.leader().cfg.Now().Add(time.Hour)) == nil
 	})
 
-	joins := NewMember{ID: m.ID, Address: m.Address}
+	joins := JoiningMember{ID: m.ID, Address: m.Address}
 	w.until("n4 is let in", func() bool { return w.leader().Cluster().Join(w.ctx, trust.Digest{1}, joins) == nil })
 	w.start("n4")
 	w.until("n4 holds all batches", func() bool { return w.nodes["n4"].CaughtUp() && w.logSize("n4") == 4 })

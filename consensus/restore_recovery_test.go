@@ -335,7 +335,7 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 		_, events := d.leader().AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{
 			consensustest.Revocation("refused"),
 		})
-		list := d.leader().PublishList(t.Context(), own.NextList(nil).Raw)
+		list := d.leader().PublishTrustList(t.Context(), own.NextList(nil).Raw)
 		for what, err := range map[string]error{"AppendBatch": batch, "AppendEvents": events, "PublishList": list} {
 			r, ok := trust.AsRefusal(err)
 			if !ok || r.Code != trust.NotReady || !strings.Contains(r.Detail, "recovering") {
@@ -475,7 +475,7 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		d.newEpoch(consensustest.LocalProvince, firstLog)
 		d.awaitRecovery()
 		own := c.world.Provinces[consensustest.LocalProvince]
-		err := m.PublishList(t.Context(), own.NextList(func(l *list.List) {
+		err := m.PublishTrustList(t.Context(), own.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1
 			l.Previous = trust.Digest{}

@@ -71,7 +71,7 @@ func TestAnotherFederationIsRefused(t *testing.T) {
 	r := must(standalone.Open(w.cfg))
 	defer r.Close()
 
-	w.wantRefusal("its national list", r.AcceptNational(t.Context(), w.RawNationalLists()), trust.NotPinned)
+	w.wantRefusal("its national list", r.AcceptNationalLists(t.Context(), w.RawNationalLists()), trust.NotPinned)
 	w.wantRefusal("its head", r.AcceptUpdate(t.Context(), w.revoke()), trust.NotReady)
 }
 
@@ -98,7 +98,7 @@ func TestContradictionsAreKept(t *testing.T) {
 			rival := w.ConflictingNational(func(l *national.List) { l.NextUpdate++ })
 			w.wantRefusal(
 				"a rival national list",
-				r.AcceptNational(t.Context(), [][]byte{rival.Raw}),
+				r.AcceptNationalLists(t.Context(), [][]byte{rival.Raw}),
 				trust.Equivocation,
 			)
 			w.check(r.Close())

@@ -90,7 +90,7 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 	exits := make(chan int, 8)
 	w.cfg.Exit = func(code int) { exits <- code }
 	r := must(standalone.Open(w.cfg)) // never closed, like the database of a process that exits
-	w.check(r.AcceptNational(t.Context(), w.RawNationalLists()))
+	w.check(r.AcceptNationalLists(t.Context(), w.RawNationalLists()))
 	broken.Store(true)
 	go func() { t.Errorf("AcceptUpdate() returned %v", r.AcceptUpdate(t.Context(), w.revoke("a"))) }()
 	var stop *replica.StopError
@@ -199,7 +199,7 @@ func TestMistypedPinIsCorrected(t *testing.T) {
 	r := must(standalone.Open(mistyped))
 	w.wantRefusal(
 		"the national lists under a mistyped pin",
-		r.AcceptNational(t.Context(), w.RawNationalLists()),
+		r.AcceptNationalLists(t.Context(), w.RawNationalLists()),
 		trust.NotPinned,
 	)
 	if _, err := standalone.Open(w.cfg); !errors.Is(err, datadir.ErrWrongDir) {

@@ -46,7 +46,7 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 	})
 
 	next := w.revoke("again")
-	w.check(witness.AcceptNational(ctx, w.RawNationalLists()))
+	w.check(witness.AcceptNationalLists(ctx, w.RawNationalLists()))
 	w.check(witness.AcceptUpdate(ctx, next))
 	honest, _ := truncatedOf(witness)
 
@@ -109,7 +109,7 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 		l.Previous = trust.Digest{}
 	})
 
-	w.check(r.AcceptNational(ctx, w.RawNationalLists()))
+	w.check(r.AcceptNationalLists(ctx, w.RawNationalLists()))
 	w.check(r.AcceptUpdate(ctx, w.revoke()))
 	ends := make([]statuslog.Entry, state.MaxReportedEvents-1)
 	for i := range ends {

@@ -54,7 +54,7 @@ func (w *world) open() *standalone.Registry {
 	r, err := standalone.Open(w.cfg)
 	w.check(err)
 	w.t.Cleanup(func() { r.Close() })
-	w.check(r.AcceptNational(w.t.Context(), w.RawNationalLists()))
+	w.check(r.AcceptNationalLists(w.t.Context(), w.RawNationalLists()))
 	return r
 }
 

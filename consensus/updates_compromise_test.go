@@ -200,7 +200,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 					t.Context(),
 					p.SignBatch(2, lifted("a"), suspended("later"), lifted("later")),
 				))
-				consensustest.Must(m.PublishListWithIndex(t.Context(), p.NextList(thiefsAnchor).Raw))
+				consensustest.Must(m.PublishTrustListWithIndex(t.Context(), p.NextList(thiefsAnchor).Raw))
 				c.published()
 
 				marked := c.compromised(last)
@@ -208,7 +208,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 					c.mustAccept(marked)
 					_, err := m.AppendBatch(t.Context(), p.SignBatch(2, lifted("a")))
 					wantCode(t, "a batch in the compromised epoch", err, trust.NotReady)
-					wantCode(t, "the thief's list again", m.PublishList(t.Context(), p.Lists[1].Raw), trust.NotReady)
+					wantCode(t, "the thief's list again", m.PublishTrustList(t.Context(), p.Lists[1].Raw), trust.NotReady)
 					time.Sleep(time.Minute)
 					checkPinned(t, m, last)
 				}
@@ -228,7 +228,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 
 				c.mustAccept(c.world.NextNational(nil))
 				c.checkEqual()
-				consensustest.Must(m.PublishListWithIndex(t.Context(), first.Raw))
+				consensustest.Must(m.PublishTrustListWithIndex(t.Context(), first.Raw))
 				checkStatus(t, m, own, "a", statuslog.StatusSuspended)
 				checkStatus(t, m, own, "later", statuslog.StatusInDoubt)
 				if receipt := c.push(2, "b"); receipt.Position != 2 {
@@ -260,7 +260,7 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 
 		_, err := m.AppendBatch(t.Context(), p.SignBatch(2, consensustest.Revocation("b")))
 		wantCode(t, "AppendBatch()", err, trust.WrongSuccession)
-		wantCode(t, "PublishList()", m.PublishList(t.Context(), p.NextList(nil).Raw), trust.WrongSuccession)
+		wantCode(t, "PublishList()", m.PublishTrustList(t.Context(), p.NextList(nil).Raw), trust.WrongSuccession)
 	})
 }
 

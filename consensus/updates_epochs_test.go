@@ -26,7 +26,7 @@ func (c *cluster) newEpoch(code trust.Province, state national.LogState) {
 		}
 	})
 
-	if err := c.leader().AcceptNational(c.t.Context(), c.world.RawNationalLists()); err != nil {
+	if err := c.leader().AcceptNationalLists(c.t.Context(), c.world.RawNationalLists()); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -66,7 +66,7 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 		checkEvents(t, m, own, consensustest.Revocation("1"), 1)
 		checkEvents(t, m, own, consensustest.Revocation("2"), 1)
 		old := m.View().Provinces[own].Head
-		err = m.PublishList(t.Context(), p.NextList(func(l *list.List) {
+		err = m.PublishTrustList(t.Context(), p.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1
 			l.Previous = trust.Digest{}
@@ -127,7 +127,7 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 
 		before := logOf(c.published(), own)
 		c.newEpoch(own, national.LogState{Size: 1, Root: trust.Digest{9}})
-		err := m.PublishList(t.Context(), p.NextList(func(l *list.List) {
+		err := m.PublishTrustList(t.Context(), p.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1
 			l.Previous = trust.Digest{}
@@ -164,7 +164,7 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 			t.Error("Diverged after an epoch that names the own log = true, want false")
 		}
 
-		err = m.PublishList(t.Context(), p.NextList(func(l *list.List) {
+		err = m.PublishTrustList(t.Context(), p.NextList(func(l *list.List) {
 			l.Epoch = 3
 			l.Number = 1
 			l.Previous = trust.Digest{}

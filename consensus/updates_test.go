@@ -379,7 +379,7 @@ func TestEquivocationIsKept(t *testing.T) {
 			}
 		})
 
-		if err := m.AcceptNational(t.Context(), c.world.RawNationalLists()); err != nil {
+		if err := m.AcceptNationalLists(t.Context(), c.world.RawNationalLists()); err != nil {
 			t.Fatal(err)
 		}
 
@@ -413,7 +413,7 @@ func TestWritesAreRefused(t *testing.T) {
 		}
 
 		foreignList := c.world.NextNational(func(l *national.List) {})
-		if err := m.AcceptNational(t.Context(), [][]byte{foreignList.Raw}); codeOf(err) != trust.NotPinned {
+		if err := m.AcceptNationalLists(t.Context(), [][]byte{foreignList.Raw}); codeOf(err) != trust.NotPinned {
 			t.Errorf("AcceptNational(not the pinned one) = %v, want %s", err, trust.NotPinned)
 		}
 
@@ -478,7 +478,7 @@ func TestWritesAreRefused(t *testing.T) {
 			}
 		}
 
-		var number *NumberError
+		var number *BatchNumberError
 		_, err := m.AppendBatch(t.Context(), batch(p.StatusKey(), func(b *statuslog.Batch) { b.Number = 7 }))
 		if !errors.As(err, &number) || number.Expected != 1 {
 			t.Errorf("AppendBatch(number 7) = %v, want a NumberError that expects 1", err)
@@ -489,12 +489,12 @@ func TestWritesAreRefused(t *testing.T) {
 			t.Errorf("AppendEvents(an authority that signs itself) = %v, want %s", err, trust.UnknownKey)
 		}
 
-		err = m.PublishList(t.Context(), c.world.Provinces[foreign].NextList(nil).Raw)
+		err = m.PublishTrustList(t.Context(), c.world.Provinces[foreign].NextList(nil).Raw)
 		if codeOf(err) != trust.ForeignProvince {
 			t.Errorf("PublishList(of another province) = %v, want %s", err, trust.ForeignProvince)
 		}
 
-		if err := m.PublishList(t.Context(), p.Lists[0].Raw); err != nil {
+		if err := m.PublishTrustList(t.Context(), p.Lists[0].Raw); err != nil {
 			t.Errorf("PublishList(the one in force) = %v, want no error", err)
 		}
 
@@ -502,7 +502,7 @@ func TestWritesAreRefused(t *testing.T) {
 		l.Number = 2
 		l.Previous = p.Lists[0].Digest
 		l.Anchors = l.Anchors[:1]
-		err = m.PublishList(t.Context(), consensustest.Must(l.Sign(p.ListKey())))
+		err = m.PublishTrustList(t.Context(), consensustest.Must(l.Sign(p.ListKey())))
 		if codeOf(err) != trust.WrongSuccession {
 			t.Errorf("PublishList(without an anchor that was there) = %v, want %s", err, trust.WrongSuccession)
 		}
@@ -522,11 +522,11 @@ func TestOlderListIsRefused(t *testing.T) {
 		c.begin()
 		m := c.leader()
 		p := c.world.Provinces[own]
-		if err := m.PublishList(t.Context(), p.NextList(nil).Raw); err != nil {
+		if err := m.PublishTrustList(t.Context(), p.NextList(nil).Raw); err != nil {
 			t.Fatal(err)
 		}
 
-		if err := m.PublishList(t.Context(), p.Lists[0].Raw); codeOf(err) != trust.Rollback {
+		if err := m.PublishTrustList(t.Context(), p.Lists[0].Raw); codeOf(err) != trust.Rollback {
 			t.Errorf("PublishList(the list before) = %v, want %s", err, trust.Rollback)
 		}
 

@@ -16,7 +16,7 @@ import (
 )
 
 // checkDoubts checks that every way to read the foreign log finds exactly these credentials in
-// doubt. CountDoubts also finds one void link.
+// doubt. CountSubjectsInDoubt also finds one void link.
 func checkDoubts(t *testing.T, m *node, handles ...string) {
 	t.Helper()
 	d := m.ReadTx()

@@ -120,7 +120,7 @@ func (r *vectorReader) offer(in *vector.Input) error {
 	ctx := r.t.Context()
 	switch {
 	case in.NationalList != nil:
-		return r.AcceptNational(ctx, [][]byte{in.Document()})
+		return r.AcceptNationalLists(ctx, [][]byte{in.Document()})
 	case in.Head != nil:
 		u := registry.Update{Province: in.Province, Head: in.Document(), List: in.TrustList, Leaves: in.Leaves}
 		if p := r.View().Provinces[in.Province]; p != nil {

@@ -67,7 +67,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			},
 			{
 				"a node that joins without a join token",
-				members.JoinRequest{Member: NewMember{ID: "n9", Address: "n9:1"}},
+				members.JoinRequest{Member: JoiningMember{ID: "n9", Address: "n9:1"}},
 				"",
 				trust.BadToken,
 			},
@@ -107,7 +107,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		numberOf := func(q any) uint8 { return consensustest.Must(specFor(q)).number }
 		rawHeartbeat := consensustest.Must(transport.Marshal(heartbeat))
 		command := consensustest.Must(state.Encode(&state.AppendBatches{Now: now(), Batches: [][]byte{forged}}))
-		for name, e := range map[string]envelope{
+		for name, e := range map[string]forwardRequest{
 			"an issuer heartbeat disguised as a join": {SpecNumber: numberOf(members.JoinRequest{}), Body: rawHeartbeat},
 			"an issuer heartbeat disguised as a registration": {
 				SpecNumber: numberOf(members.RegisterRequest{}),

@@ -79,7 +79,7 @@ func TestConfirmationReachesTheLimiter(t *testing.T) {
 		confirmed.Store(1)
 		m.NotifyPeerProgress()
 		time.Sleep(200 * time.Millisecond)
-		if m.backlog.ConfirmationDelay() == 0 {
+		if m.backlogLimiter.ConfirmationDelay() == 0 {
 			t.Error("ConfirmationDelay() = 0, want the delay of the confirmed write")
 		}
 	})
@@ -142,7 +142,7 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 			}
 		}
 
-		passes("a trust list", m.PublishList(t.Context(), c.world.Provinces[own].NextList(nil).Raw))
+		passes("a trust list", m.PublishTrustList(t.Context(), c.world.Provinces[own].NextList(nil).Raw))
 		_, err := m.AppendEvents(t.Context(), consensustest.Labour, events[:1])
 		passes("a small revocation", err)
 

@@ -25,7 +25,7 @@ func TestLongCountOfOwnLog(t *testing.T) {
 		c.begin()
 		p := c.world.Provinces[own]
 		old := p.NextList(nil)
-		consensustest.Must(c.leader().PublishListWithIndex(t.Context(), old.Raw))
+		consensustest.Must(c.leader().PublishTrustListWithIndex(t.Context(), old.Raw))
 
 		number := uint64(0)
 		revoke := func() {
@@ -41,8 +41,8 @@ func TestLongCountOfOwnLog(t *testing.T) {
 		next := p.NextList(nil)
 		wantCounting := func() {
 			t.Helper()
-			if err := c.follower().PublishList(t.Context(), next.Raw); !errors.Is(err, ErrCounting) {
-				t.Fatalf("PublishList() = %v, want %v", err, ErrCounting)
+			if err := c.follower().PublishTrustList(t.Context(), next.Raw); !errors.Is(err, ErrCountInProgress) {
+				t.Fatalf("PublishList() = %v, want %v", err, ErrCountInProgress)
 			}
 
 			if got := c.leader().View().Provinces[own].List.Number; got != old.Number {
@@ -61,12 +61,12 @@ func TestLongCountOfOwnLog(t *testing.T) {
 		for range 4 {
 			revoke()
 			wantCounting()
-			if err := c.leader().PublishList(t.Context(), p.Lists[0].Raw); codeOf(err) != trust.Rollback {
+			if err := c.leader().PublishTrustList(t.Context(), p.Lists[0].Raw); codeOf(err) != trust.Rollback {
 				t.Fatalf("PublishList(an old list) = %v, want %s", err, trust.Rollback)
 			}
 		}
 
-		consensustest.Must(c.follower().PublishListWithIndex(t.Context(), next.Raw))
+		consensustest.Must(c.follower().PublishTrustListWithIndex(t.Context(), next.Raw))
 		c.checkEqual()
 	})
 }

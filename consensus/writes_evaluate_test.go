@@ -21,7 +21,7 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 			l.Anchors[1].CredentialTypes = []string{"another"}
 		})
 
-		if err := f.PublishList(t.Context(), next.Raw); err != nil {
+		if err := f.PublishTrustList(t.Context(), next.Raw); err != nil {
 			t.Fatal(err)
 		}
 
@@ -37,7 +37,7 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 		stranger := next.List
 		stranger.Number++
 		stranger.Previous = next.Digest
-		err := f.PublishList(t.Context(), consensustest.Must(stranger.Sign(consensustest.Key("a stranger"))))
+		err := f.PublishTrustList(t.Context(), consensustest.Must(stranger.Sign(consensustest.Key("a stranger"))))
 		if codeOf(err) != trust.ThresholdMissed {
 			t.Errorf("PublishList(a list that nobody listed signed) = %v, want %s", err, trust.ThresholdMissed)
 		}
@@ -56,7 +56,7 @@ func TestNationalListBringsFindings(t *testing.T) {
 		accept := func(change func(*national.List)) {
 			t.Helper()
 			next := c.world.NextNational(change)
-			if err := m.AcceptNational(t.Context(), [][]byte{next.Raw}); err != nil {
+			if err := m.AcceptNationalLists(t.Context(), [][]byte{next.Raw}); err != nil {
 				t.Fatal(err)
 			}
 

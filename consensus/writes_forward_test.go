@@ -36,7 +36,7 @@ func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
 func FuzzForwarded(f *testing.F) {
 	for _, s := range sampleRequests {
 		row := consensustest.Must(specFor(s.q))
-		f.Add(consensustest.Must(transport.Marshal(envelope{
+		f.Add(consensustest.Must(transport.Marshal(forwardRequest{
 			SpecNumber: row.number,
 			Body:       consensustest.Must(transport.Marshal(s.q)),
 		})))

@@ -20,7 +20,7 @@ func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 		c.begin()
 		o := office{t, c.follower().Registry}
 		province := c.world.Provinces[own]
-		o.want("publishing the interval", o.PublishList(t.Context(), province.NextList(func(l *list.List) {
+		o.want("publishing the interval", o.PublishTrustList(t.Context(), province.NextList(func(l *list.List) {
 			for i := range l.Anchors {
 				if l.Anchors[i].Authority == consensustest.Police {
 					l.Anchors[i].StatusCoverage.Interval = interval

@@ -57,7 +57,7 @@ func TestDroppedListKeys(t *testing.T) {
 			}
 		})
 
-		if err := c.leader().AcceptNational(t.Context(), c.world.RawNationalLists()); err != nil {
+		if err := c.leader().AcceptNationalLists(t.Context(), c.world.RawNationalLists()); err != nil {
 			t.Fatal(err)
 		}
 
@@ -138,7 +138,7 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 		m := c.leader()
 		accept := func() {
 			t.Helper()
-			if err := m.AcceptNational(t.Context(), c.world.RawNationalLists()); err != nil {
+			if err := m.AcceptNationalLists(t.Context(), c.world.RawNationalLists()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -150,7 +150,7 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if err := m.PublishList(t.Context(), c.world.Provinces[own].Lists[0].Raw); err != nil {
+		if err := m.PublishTrustList(t.Context(), c.world.Provinces[own].Lists[0].Raw); err != nil {
 			t.Fatal(err)
 		}
 
@@ -179,7 +179,7 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if err := m.PublishList(t.Context(), complete[own].Raw); err != nil {
+		if err := m.PublishTrustList(t.Context(), complete[own].Raw); err != nil {
 			t.Fatal(err)
 		}
 

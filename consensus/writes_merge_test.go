@@ -36,7 +36,7 @@ func TestBatchesAreMerged(t *testing.T) {
 		c.begin()
 		m := c.leader()
 		p := c.world.Provinces[own]
-		if err := m.PublishList(t.Context(), p.NextList(manyAuthorities).Raw); err != nil {
+		if err := m.PublishTrustList(t.Context(), p.NextList(manyAuthorities).Raw); err != nil {
 			t.Fatal(err)
 		}
 
@@ -59,7 +59,7 @@ func TestBatchesAreMerged(t *testing.T) {
 				mu.Lock()
 				defer mu.Unlock()
 
-				var wrong *NumberError
+				var wrong *BatchNumberError
 				switch {
 				case number == 2:
 					if !errors.As(err, &wrong) || wrong.Expected != 1 || wrong.Authority != authorityOf(i) {
@@ -183,7 +183,7 @@ func TestQueueIsBounded(t *testing.T) {
 		c.begin()
 		m := c.leader()
 		p := c.world.Provinces[own]
-		if err := m.PublishList(t.Context(), p.NextList(manyAuthorities).Raw); err != nil {
+		if err := m.PublishTrustList(t.Context(), p.NextList(manyAuthorities).Raw); err != nil {
 			t.Fatal(err)
 		}
 

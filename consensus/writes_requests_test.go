@@ -101,7 +101,7 @@ func closedRegistry(cfg Config) *Registry {
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	core := replica.New(cfg)
 	core.Supervisor().Drain(time.Second)
-	r := &Registry{cfg: cfg, replica: core, Source: core.Source(), peers: &members.Peers{}}
+	r := &Registry{cfg: cfg, replica: core, Source: core.Source(), network: &members.Peers{}}
 	transport.Handle(core.Endpoint().Handlers(), callForward, r.handleForward)
 	return r
 }
@@ -169,14 +169,14 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 	withoutTokens := closedRegistry(cfg)
 	permitTestTokens(&cfg)
 	r := closedRegistry(cfg)
-	r.peers = members.OpenPeers(r.replica, members.PeersConfig{
+	r.network = members.OpenPeers(r.replica, members.PeersConfig{
 		Config:  r.cfg,
 		DataDir: consensustest.Must(replica.ClaimDataDir(r.cfg)),
 	})
-	consensustest.Must(r.peers.Listen()) // without a port no data directory is checked
-	defer r.peers.Disconnect()
+	consensustest.Must(r.network.Listen()) // without a port no data directory is checked
+	defer r.network.Disconnect()
 
-	withoutTokens.peers = r.peers
+	withoutTokens.network = r.network
 
 	accepts := func(r *Registry, token string, q any) bool {
 		_, err := forwardOnce(WithAccessToken(t.Context(), token), directLink{r}, "n1", q)

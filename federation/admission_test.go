@@ -30,7 +30,7 @@ func TestAdmission(t *testing.T) {
 	day := must(peer.IDFromPublicKey(identityOf("day").GetPublic()))
 	reg := w.at[sh].reg
 	second := w.publishNational(suspend(gd))
-	if err := reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
+	if err := reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -159,7 +159,7 @@ func TestNationalListComesFromAnySource(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		second := w.publishNational(func(*national.List) {})
-		if err := w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
+		if err := w.at[sh].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
 			t.Fatal(err)
 		}
 

@@ -205,7 +205,7 @@ func (r *fakeRegistry) Leaves(p trust.Province, from, to uint64, maxBytes int) (
 	return wire.TruncateItems(held[from:min(to, uint64(len(held)))], maxBytes), nil
 }
 
-func (r *fakeRegistry) AcceptNational(_ context.Context, chain [][]byte) error {
+func (r *fakeRegistry) AcceptNationalLists(_ context.Context, chain [][]byte) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 

@@ -33,7 +33,7 @@ func forked(w *world) (honest, other [][]byte) {
 
 func (w *world) acceptNational(at trust.Province, chain [][]byte) {
 	w.t.Helper()
-	if err := w.at[at].reg.AcceptNational(w.t.Context(), chain); err != nil {
+	if err := w.at[at].reg.AcceptNationalLists(w.t.Context(), chain); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -64,7 +64,7 @@ func TestForkOfTheNationalListIsPassedOn(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		honest, other := forked(w)
 		w.acceptNational(sh, honest)
-		if err := w.at[sh].reg.AcceptNational(t.Context(), other); refusalCode(err) != trust.Equivocation {
+		if err := w.at[sh].reg.AcceptNationalLists(t.Context(), other); refusalCode(err) != trust.Equivocation {
 			t.Fatalf("AcceptNational(other branch) = %v, want %s", err, trust.Equivocation)
 		}
 

@@ -176,7 +176,7 @@ func TestSilentPeerIsHedged(t *testing.T) {
 		})
 
 		for _, code := range w.order {
-			if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
+			if err := w.at[code].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
 				t.Fatal(err)
 			}
 

@@ -127,7 +127,7 @@ func runHostileRow(t *testing.T, row hostileRow) {
 		w.linkAll()
 		second := w.publishNational(func(*national.List) {})
 		for _, code := range w.order {
-			if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
+			if err := w.at[code].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
 				t.Fatal(err)
 			}
 		}

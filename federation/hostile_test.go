@@ -156,11 +156,11 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 		conns := func(at trust.Province) []network.Conn { return w.at[at].host.Network().ConnsToPeer(w.at[gd].id) }
 		earlier := append(conns(sh), conns(zj)...)
 		second := w.publishNational(suspend(gd))
-		if err := w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
+		if err := w.at[sh].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
 			t.Fatal(err)
 		}
 
-		if err := w.at[zj].reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
+		if err := w.at[zj].reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
 			t.Fatal(err)
 		}
 

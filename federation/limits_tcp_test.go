@@ -47,7 +47,7 @@ func (w *world) listAddresses(at ...trust.Province) {
 	})
 
 	for _, code := range at {
-		if err := w.at[code].reg.AcceptNational(w.t.Context(), [][]byte{raw}); err != nil {
+		if err := w.at[code].reg.AcceptNationalLists(w.t.Context(), [][]byte{raw}); err != nil {
 			w.t.Fatal(err)
 		}
 	}

@@ -158,7 +158,7 @@ func TestSuspensionSparesOtherEntryPeers(t *testing.T) {
 		}
 	})
 
-	if err := w.at[sh].reg.AcceptNational(t.Context(), [][]byte{next}); err != nil {
+	if err := w.at[sh].reg.AcceptNationalLists(t.Context(), [][]byte{next}); err != nil {
 		t.Fatal(err)
 	}
 

@@ -157,7 +157,7 @@ func (f *fetcher) requestNational(ctx context.Context, source peer.ID, request w
 }
 
 func (f *fetcher) acceptNational(ctx context.Context, source peer.ID, lists [][]byte) error {
-	err := f.registry.AcceptNational(ctx, lists)
+	err := f.registry.AcceptNationalLists(ctx, lists)
 	if code := refusalCode(err); code != "" && code != trust.Equivocation { // a fork is the coordinator's fault
 		province, _ := f.net.AdmittedSet().ProvinceOf(source)
 		f.reporter.countRefusal(province, err)

@@ -241,5 +241,5 @@ func (o *offerer) acceptPinned(ctx context.Context, raw []byte) (sequence uint64
 		return 0, err
 	}
 
-	return list.Sequence, o.registry.AcceptNational(ctx, [][]byte{raw})
+	return list.Sequence, o.registry.AcceptNationalLists(ctx, [][]byte{raw})
 }

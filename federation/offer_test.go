@@ -17,7 +17,7 @@ import (
 // accept signs the next national list and gives it to one province.
 func (w *world) accept(at trust.Province, change func(*national.List)) {
 	w.t.Helper()
-	if err := w.at[at].reg.AcceptNational(w.t.Context(), [][]byte{w.publishNational(change)}); err != nil {
+	if err := w.at[at].reg.AcceptNationalLists(w.t.Context(), [][]byte{w.publishNational(change)}); err != nil {
 		w.t.Fatal(err)
 	}
 }

@@ -48,7 +48,7 @@ type Writer interface {
 	// AcceptNational accepts consecutive national lists and skips those that are already stored. A
 	// list that contradicts a stored list is kept as the proof of a fork, and refused as
 	// Equivocation.
-	AcceptNational(ctx context.Context, chain [][]byte) error
+	AcceptNationalLists(ctx context.Context, chain [][]byte) error
 	// AcceptUpdate accepts a head with the pinned data that the view is missing. The update's
 	// leaves continue the staged ones. A head of the local province is accepted only during
 	// recovery; such a head without data starts a recovery.

@@ -32,7 +32,7 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 			next := "next list key"
 			publish := func(raw []byte) {
 				for _, code := range []trust.Province{sh, zj, gd} {
-					if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{raw}); err != nil {
+					if err := w.at[code].reg.AcceptNationalLists(t.Context(), [][]byte{raw}); err != nil {
 						t.Fatal(err)
 					}
 				}

@@ -139,7 +139,7 @@ func TestNationalListTravelsFirst(t *testing.T) {
 		})
 
 		third := w.publishNational(func(*national.List) {})
-		if err := w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second, third}); err != nil {
+		if err := w.at[sh].reg.AcceptNationalLists(t.Context(), [][]byte{second, third}); err != nil {
 			t.Fatal(err)
 		}
 
@@ -166,8 +166,8 @@ func TestRivalNationalListIsShown(t *testing.T) {
 		w.NationalLists = w.NationalLists[:1]
 		rival := w.publishNational(func(l *national.List) { l.Operator = "another" })
 		err := errors.Join(
-			w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second}),
-			w.at[zj].reg.AcceptNational(t.Context(), [][]byte{rival}),
+			w.at[sh].reg.AcceptNationalLists(t.Context(), [][]byte{second}),
+			w.at[zj].reg.AcceptNationalLists(t.Context(), [][]byte{rival}),
 		)
 		if err != nil {
 			t.Fatal(err)
@@ -394,7 +394,7 @@ func TestAwaitPublished(t *testing.T) {
 			l.Provinces[0].LogState = &national.LogState{Root: statuslog.NewTree().Root()}
 		})
 
-		if err := w.at[sh].reg.AcceptNational(t.Context(), w.RawNationalLists()[1:]); err != nil {
+		if err := w.at[sh].reg.AcceptNationalLists(t.Context(), w.RawNationalLists()[1:]); err != nil {
 			t.Fatal(err)
 		}
 

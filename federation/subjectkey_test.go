@@ -133,7 +133,7 @@ func TestSubjectKeyOfSuspended(t *testing.T) {
 		}
 
 		w.publishNational(suspend(zj))
-		if err := w.at[sh].reg.AcceptNational(t.Context(), w.RawNationalLists()); err != nil {
+		if err := w.at[sh].reg.AcceptNationalLists(t.Context(), w.RawNationalLists()); err != nil {
 			t.Fatal(err)
 		}
 

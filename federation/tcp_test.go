@@ -66,7 +66,7 @@ func TestOverTCP(t *testing.T) {
 
 	accept := func(raw []byte) {
 		for _, code := range w.order {
-			if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{raw}); err != nil {
+			if err := w.at[code].reg.AcceptNationalLists(t.Context(), [][]byte{raw}); err != nil {
 				t.Fatal(err)
 			}
 		}

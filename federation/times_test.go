@@ -65,7 +65,7 @@ func TestFortyDaysAway(t *testing.T) {
 				})
 
 				for _, code := range []trust.Province{sh, zj} {
-					if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{raw}); err != nil {
+					if err := w.at[code].reg.AcceptNationalLists(t.Context(), [][]byte{raw}); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -225,7 +225,7 @@ func TestRefreshStorm(t *testing.T) {
 		for _, code := range provinces {
 			reg := w.at[code].reg
 			if code == provinces[0] {
-				if err := reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
+				if err := reg.AcceptNationalLists(t.Context(), [][]byte{second}); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -79,7 +79,7 @@ func registryConfig(cfg *config.Config, keys feature.Keys, fedRef *federationRef
 		ReserveBytes:     cfg.Disk.ReserveBytes(),
 		CacheBytes:       int64(cfg.Disk.CacheMiB) << 20,
 		AuditCPUShare:    cfg.Disk.AuditCPUShare,
-		Autopilot: consensus.Autopilot{
+		Autopilot: consensus.AutopilotConfig{
 			Disabled:             cfg.Cluster.Autopilot.Off,
 			LastContactThreshold: time.Duration(cfg.Cluster.Autopilot.LastContactThreshold),
 			MaxTrailingLogs:      cfg.Cluster.Autopilot.MaxTrailingEntries,

@@ -19,7 +19,7 @@ import (
 
 // AcceptNational appends national lists, given in ascending order. The first list must be the
 // pinned one.
-func (r *Registry) AcceptNational(ctx context.Context, chain [][]byte) error {
+func (r *Registry) AcceptNationalLists(ctx context.Context, chain [][]byte) error {
 	for _, req := range accept.SplitChain(chain) {
 		if _, err := r.verifier.AcceptNational(ctx, req); err != nil {
 			return fmt.Errorf("accepting a national list: %w", err)

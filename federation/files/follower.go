@@ -26,7 +26,7 @@ type Registry interface {
 	NationalChain(firstSequence uint64, maxBytes int) ([][]byte, error)
 	Subtree(province trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
 
-	AcceptNational(ctx context.Context, chain [][]byte) error
+	AcceptNationalLists(ctx context.Context, chain [][]byte) error
 	AcceptUpdate(ctx context.Context, update registry.Update) error
 	StageLeaves(ctx context.Context, update registry.Update) error
 	AcceptProof(ctx context.Context, proof evidence.Proof) error

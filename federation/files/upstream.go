@@ -302,7 +302,7 @@ func (u *upstream) acceptNationalList(ctx context.Context, digest trust.Digest) 
 		return err
 	}
 
-	return u.cfg.Registry.AcceptNational(ctx, [][]byte{raw})
+	return u.cfg.Registry.AcceptNationalLists(ctx, [][]byte{raw})
 }
 
 // firstMissingList returns the index of the first list in chain that the registry is missing. If

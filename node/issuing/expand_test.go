@@ -214,7 +214,7 @@ func TestImpliedEvents(t *testing.T) {
 
 	t.Run("a second officer across a rotation", func(t *testing.T) {
 		last := k.Registry.View().Provinces[sample.Code].List
-		err := k.Registry.PublishList(t.Context(), k.TrustList(last.Number+1, last.Digest, func(l *list.List) {
+		err := k.Registry.PublishTrustList(t.Context(), k.TrustList(last.Number+1, last.Digest, func(l *list.List) {
 			l.SubjectKeyDigest = k.two.Digest()
 			l.EarlierSubjectKeys = []trust.Digest{k.one.Digest()}
 			l.ApprovalAbove = 100

@@ -57,7 +57,7 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	li := trusttest.Must(access.AddToken(file, "li", w.OperatedIssuer.Code))
 	wang := trusttest.Must(access.AddToken(file, "wang", w.OperatedIssuer.Code))
 	last := w.Registry.View().Provinces[sample.Code].List
-	err := w.Registry.PublishList(t.Context(), w.TrustList(last.Number+1, last.Digest, func(l *list.List) {
+	err := w.Registry.PublishTrustList(t.Context(), w.TrustList(last.Number+1, last.Digest, func(l *list.List) {
 		l.ApprovalAbove = 1
 	}))
 	if err != nil {

@@ -32,7 +32,7 @@ func TestWaitPublished(t *testing.T) {
 	})
 
 	_, handle := apitest.Issue(t, w.SigningIssuer)
-	var number *consensus.NumberError // tests share the authority
+	var number *consensus.BatchNumberError // tests share the authority
 	_, err := w.Registry.AppendBatch(t.Context(), w.SigningIssuer.SignBatch(1<<40, apitest.RevocationEvents(handle)...))
 	if !errors.As(err, &number) {
 		t.Fatalf("AppendBatch(far ahead) = %v, want the number expected", err)

@@ -83,7 +83,7 @@ func (k *keyed) name(keys ...*statuslog.SubjectKey) {
 		}
 	})
 
-	if err := k.Registry.PublishList(k.t.Context(), raw); err != nil {
+	if err := k.Registry.PublishTrustList(k.t.Context(), raw); err != nil {
 		k.t.Fatal(err)
 	}
 

@@ -175,7 +175,7 @@ func TestTheLogGrowsWhileAway(t *testing.T) {
 		present := w.site()
 		interrupted := w.site()
 		w.check(month.once(w.origin.publisher))
-		w.check(interrupted.AcceptNational(t.Context(), w.RawNationalLists()))
+		w.check(interrupted.AcceptNationalLists(t.Context(), w.RawNationalLists()))
 		w.check(interrupted.StageLeaves(t.Context(), w.a.sign()))
 		for _, handle := range []string{"x", "y", "z"} {
 			lifted := consensustest.Revocation(handle)

@@ -42,7 +42,7 @@ func newBorder(t *testing.T) *border {
 	b.province.NextList(nil)
 	b.outer = b.open()
 	b.inner = b.open()
-	b.check(b.outer.AcceptNational(t.Context(), b.world.RawNationalLists()))
+	b.check(b.outer.AcceptNationalLists(t.Context(), b.world.RawNationalLists()))
 	b.revoke(21)
 	b.publisher = files.NewPublisher(
 		files.PublisherConfig{Registry: mirrorfiles.NewStore(b.outer.Source), Clock: b.now},

@@ -135,7 +135,7 @@ func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
 		}
 
 		w.NextNational(nil)
-		w.check(w.origin.AcceptNational(t.Context(), w.RawNationalLists()))
+		w.check(w.origin.AcceptNationalLists(t.Context(), w.RawNationalLists()))
 		for _, code := range codes {
 			p := &province{w: w, Province: w.Provinces[code]}
 			p.NextList(nil)
@@ -207,7 +207,7 @@ func TestAnotherFederationIsRefused(t *testing.T) {
 		other.NextNational(nil)
 		other.a.NextList(nil)
 		other.origin = other.site()
-		w.check(other.origin.AcceptNational(t.Context(), other.RawNationalLists()))
+		w.check(other.origin.AcceptNationalLists(t.Context(), other.RawNationalLists()))
 		other.revoke(other.a)
 
 		m := w.site()
@@ -273,7 +273,7 @@ func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 		w.nextEntry(w.a, func(*national.Province) {})
 		rival := w.ConflictingNational(func(l *national.List) { l.NextUpdate++ })
 		w.check(
-			twin.AcceptNational(
+			twin.AcceptNationalLists(
 				t.Context(),
 				[][]byte{w.NationalLists[0].Raw, rival.Raw, w.SignSuccessor(rival, nil).Raw},
 			),

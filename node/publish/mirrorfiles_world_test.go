@@ -56,7 +56,7 @@ func inWorld(t *testing.T, test func(*testing.T, *world)) {
 		w.a = &province{w: w, Province: w.Provinces[consensustest.LocalProvince]}
 		w.b = &province{w: w, Province: w.Provinces[consensustest.ForeignProvince]}
 		w.origin = w.site()
-		w.check(w.origin.AcceptNational(t.Context(), w.RawNationalLists()))
+		w.check(w.origin.AcceptNationalLists(t.Context(), w.RawNationalLists()))
 		for _, p := range []*province{w.a, w.b} {
 			p.NextList(nil)
 			w.revoke(p, "first")
@@ -164,7 +164,7 @@ func (w *world) nextEntry(p *province, change func(*national.Province)) {
 		change(&l.Provinces[slices.IndexFunc(l.Provinces, func(e national.Province) bool { return e.Code == p.Code })])
 	})
 
-	w.check(w.origin.AcceptNational(w.t.Context(), w.RawNationalLists()))
+	w.check(w.origin.AcceptNationalLists(w.t.Context(), w.RawNationalLists()))
 }
 
 // A site is a registry with its publisher.

@@ -51,7 +51,7 @@ func TestProvince(t *testing.T) {
 	}
 
 	raw := p.NextNational()
-	if err := p.Registry.AcceptNational(ctx, [][]byte{raw}); err != nil {
+	if err := p.Registry.AcceptNationalLists(ctx, [][]byte{raw}); err != nil {
 		t.Errorf("AcceptNational(next) = %v, want nil", err)
 	}
 }

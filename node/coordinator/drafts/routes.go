@@ -20,7 +20,7 @@ func (m *Manager) Feature() feature.Feature {
 		Open: func(h *feature.Host) error {
 			return m.Open(Config{
 				Dir:         filepath.Join(h.Config.DataDir, "drafts"),
-				AcceptLists: h.Registry.AcceptNational,
+				AcceptLists: h.Registry.AcceptNationalLists,
 				Log:         h.Log.With("part", "drafts"),
 				ListInForce: func() *national.Document { return h.Source.View().National },
 			})

@@ -23,7 +23,7 @@ import (
 type Registry interface {
 	View() *registry.View
 	Linearize(context.Context) error
-	AcceptNational(ctx context.Context, chain [][]byte) error
+	AcceptNationalLists(ctx context.Context, chain [][]byte) error
 	AcceptUpdate(context.Context, registry.Update) error
 	StageLeaves(context.Context, registry.Update) error
 }
@@ -126,7 +126,7 @@ func acceptCopy(ctx context.Context, r Registry, piece *api.MirrorCopy) error {
 	}
 
 	if len(piece.NationalList) > 0 {
-		return r.AcceptNational(ctx, [][]byte{piece.NationalList})
+		return r.AcceptNationalLists(ctx, [][]byte{piece.NationalList})
 	}
 
 	_, localProvince, err := view.Member(view.LocalProvince)

@@ -16,8 +16,8 @@ import (
 // Publisher accepts signed lists. A nil error means that the list is durable in the cluster, at the
 // returned Raft index.
 type Publisher interface {
-	PublishNational(ctx context.Context, chain [][]byte) (index uint64, err error)
-	PublishListWithIndex(ctx context.Context, raw []byte) (index uint64, err error)
+	PublishNationalLists(ctx context.Context, chain [][]byte) (index uint64, err error)
+	PublishTrustListWithIndex(ctx context.Context, raw []byte) (index uint64, err error)
 }
 
 func (h *Handler) handleGetNationalList(c *route.Call) error {
@@ -164,7 +164,7 @@ func (h *Handler) handlePublishNationalList(c *route.Call) error {
 		return err
 	}
 
-	index, err := h.publisher.PublishNational(ctx, [][]byte{raw})
+	index, err := h.publisher.PublishNationalLists(ctx, [][]byte{raw})
 	if err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ func (h *Handler) handlePublishTrustList(c *route.Call) error {
 		return err
 	}
 
-	index, err := h.publisher.PublishListWithIndex(ctx, raw)
+	index, err := h.publisher.PublishTrustListWithIndex(ctx, raw)
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,7 @@ func openCountry(b *testing.B) *country {
 	pin := w.NextNational(nil).Digest
 	c.registry = trusttest.Must(standalone.Open(standalone.Config{Dir: b.TempDir(), Pin: pin, Clock: clock}))
 	b.Cleanup(func() { c.registry.Close() })
-	if err := c.registry.AcceptNational(b.Context(), w.RawNationalLists()); err != nil {
+	if err := c.registry.AcceptNationalLists(b.Context(), w.RawNationalLists()); err != nil {
 		b.Fatal(err)
 	}
 

@@ -86,7 +86,7 @@ func (w *world) write(f func() error) {
 func (w *world) nextNational(change func(*national.List)) {
 	w.national.NextNational(change)
 	chain := w.national.RawNationalLists()
-	w.write(func() error { return w.AcceptNational(w.t.Context(), chain) })
+	w.write(func() error { return w.AcceptNationalLists(w.t.Context(), chain) })
 }
 
 // publish gives the registry the newest trust list and leaves.

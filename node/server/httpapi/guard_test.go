@@ -105,9 +105,9 @@ func TestPanic(t *testing.T) {
 // writes is a StatusLog and Publisher that always returns err.
 type writes struct{ err error }
 
-func (w writes) PublishNational(context.Context, [][]byte) (uint64, error) { return 0, w.err }
+func (w writes) PublishNationalLists(context.Context, [][]byte) (uint64, error) { return 0, w.err }
 
-func (w writes) PublishListWithIndex(context.Context, []byte) (uint64, error) { return 0, w.err }
+func (w writes) PublishTrustListWithIndex(context.Context, []byte) (uint64, error) { return 0, w.err }
 
 func (w writes) AppendParsedBatch(context.Context, *statuslog.SignedBatch) (consensus.Receipt, error) {
 	return consensus.Receipt{}, w.err
@@ -139,7 +139,7 @@ func TestErrors(t *testing.T) {
 		{consensus.ErrStopped, 503, "stopping", 0, false},
 		{consensus.ErrUnknownOutcome, 503, "unknown-outcome", 0, false},
 		{context.DeadlineExceeded, 503, "unknown-outcome", 0, false},
-		{&consensus.NumberError{Expected: 7}, 409, "wrong-number", 7, false},
+		{&consensus.BatchNumberError{Expected: 7}, 409, "wrong-number", 7, false},
 		{trust.Refuse(trust.NotReady, "no list"), 503, "not-ready", 0, false},
 		{trust.Refuse(trust.BadSignature, "no"), 403, "bad-signature", 0, false},
 		{trust.Refuse(trust.Rollback, "no"), 409, "rollback", 0, false},

@@ -40,7 +40,7 @@ func (c *cluster) AddJoinToken(_ context.Context, d trust.Digest, expires trust.
 	return c.note("token")
 }
 
-func (c *cluster) Join(_ context.Context, d trust.Digest, m consensus.NewMember) error {
+func (c *cluster) Join(_ context.Context, d trust.Digest, m consensus.JoiningMember) error {
 	c.digest = d
 	return c.note("join", m.ID, m.Address)
 }
@@ -63,8 +63,8 @@ func (c *cluster) Remove(_ context.Context, id string, force, loseRecords bool) 
 
 func (c *cluster) TransferLeader(_ context.Context, id string) error { return c.note("transfer", id) }
 
-func (c *cluster) Versions(context.Context) (consensus.Versions, error) {
-	return consensus.Versions{InForce: 1, Nodes: []consensus.NodeVersion{{ID: "n1", Newest: 1}}}, c.err
+func (c *cluster) Versions(context.Context) (consensus.ClusterVersions, error) {
+	return consensus.ClusterVersions{InForce: 1, Nodes: []consensus.NodeVersion{{ID: "n1", Newest: 1}}}, c.err
 }
 
 func (c *cluster) GiveUp(context.Context, trust.Province) error { return c.note("give-up") }

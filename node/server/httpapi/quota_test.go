@@ -149,9 +149,9 @@ type busyCluster struct {
 	err error
 }
 
-func (c busyCluster) AddJoinToken(context.Context, trust.Digest, trust.Time) error  { return c.err }
-func (c busyCluster) Join(context.Context, trust.Digest, consensus.NewMember) error { return c.err }
-func (c busyCluster) Promote(context.Context, string, bool) error                   { return c.err }
-func (c busyCluster) Demote(context.Context, string, bool) error                    { return c.err }
-func (c busyCluster) Remove(context.Context, string, bool, bool) error              { return c.err }
-func (c busyCluster) TransferLeader(context.Context, string) error                  { return c.err }
+func (c busyCluster) AddJoinToken(context.Context, trust.Digest, trust.Time) error      { return c.err }
+func (c busyCluster) Join(context.Context, trust.Digest, consensus.JoiningMember) error { return c.err }
+func (c busyCluster) Promote(context.Context, string, bool) error                       { return c.err }
+func (c busyCluster) Demote(context.Context, string, bool) error                        { return c.err }
+func (c busyCluster) Remove(context.Context, string, bool, bool) error                  { return c.err }
+func (c busyCluster) TransferLeader(context.Context, string) error                      { return c.err }

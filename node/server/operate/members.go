@@ -18,13 +18,13 @@ import (
 type Members interface {
 	Nodes(ctx context.Context) ([]api.ClusterNode, error)
 	AddJoinToken(ctx context.Context, digest trust.Digest, expiresAt trust.Time) error
-	Join(ctx context.Context, token trust.Digest, m consensus.NewMember) error
+	Join(ctx context.Context, token trust.Digest, m consensus.JoiningMember) error
 	Promote(ctx context.Context, id string, force bool) error
 	Demote(ctx context.Context, id string, force bool) error
 	Remove(ctx context.Context, id string, force, loseRecords bool) error
 	TransferLeader(ctx context.Context, id string) error
 	Move(ctx context.Context, id, address string) error
-	Versions(ctx context.Context) (consensus.Versions, error)
+	Versions(ctx context.Context) (consensus.ClusterVersions, error)
 	FinalizeUpgrade(ctx context.Context) error
 	GiveUp(ctx context.Context, province trust.Province) error
 	AcknowledgeLoss(ctx context.Context, finishedAt trust.Time, acknowledgedBy string) error
@@ -164,7 +164,7 @@ func (h *Handler) handleCreateJoinToken(c *route.Call) error {
 		return err
 	}
 
-	if limit := int64(consensus.MaxTokenLifetime / time.Second); request.Seconds < 1 || request.Seconds > limit {
+	if limit := int64(consensus.MaxJoinTokenLifetime / time.Second); request.Seconds < 1 || request.Seconds > limit {
 		return trust.Refuse(trust.Malformed, "seconds: must be between 1 and %d", limit)
 	}
 
@@ -196,7 +196,7 @@ func (h *Handler) handleJoin(c *route.Call) error {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	if err := h.cfg.Members.Join(ctx, sm3.Sum([]byte(token)), consensus.NewMember(request)); err != nil {
+	if err := h.cfg.Members.Join(ctx, sm3.Sum([]byte(token)), consensus.JoiningMember(request)); err != nil {
 		return err
 	}
 

@@ -125,8 +125,8 @@ func (h *Handler) writeDetails(ctx context.Context, w io.Writer, view *registry.
 	}
 
 	if h.cfg.Health != nil {
-		if health := h.cfg.Health.Health(); health.Objections != "" && health.IsolationReason == "" {
-			fmt.Fprintf(w, "[i] excluded by another node, but a majority disagrees: %s\n", health.Objections)
+		if health := h.cfg.Health.Health(); health.ExclusionReasons != "" && health.IsolationReason == "" {
+			fmt.Fprintf(w, "[i] excluded by another node, but a majority disagrees: %s\n", health.ExclusionReasons)
 		}
 	}
 

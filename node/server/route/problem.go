@@ -112,7 +112,7 @@ var errorTable = []struct {
 	{consensus.ErrUnknownOutcome, errUnknownOutcome},
 	{consensus.ErrNoLeader, Unavailable("no-leader", "The cluster has no leader; try again")},
 	{consensus.ErrBusy, Unavailable("busy", "Too many requests are in progress; try again")},
-	{consensus.ErrCounting, Unavailable("counting", "The status log is being counted; send the trust list again")},
+	{consensus.ErrCountInProgress, Unavailable("counting", "The status log is being counted; send the trust list again")},
 	{consensus.ErrClosed, Unavailable("stopping", "The node is stopping")},
 	{consensus.ErrStopped, Unavailable("stopping", "The node has stopped itself")},
 	{sm2sig.ErrUnavailable, Unavailable("not-ready", "The key server is unavailable; try again")},
@@ -145,7 +145,7 @@ var errorTable = []struct {
 
 // ProblemOf returns the response for err. An unexpected error becomes a plain 500.
 func ProblemOf(err error) (p api.Problem, unexpected bool) {
-	if numberErr, ok := errors.AsType[*consensus.NumberError](err); ok {
+	if numberErr, ok := errors.AsType[*consensus.BatchNumberError](err); ok {
 		p = NewProblem(http.StatusConflict, string(trust.WrongNumber), "Unexpected batch number", err.Error()).Problem
 		p.Expected = numberErr.Expected
 		return p, false

@@ -170,12 +170,14 @@ func (p *fakeProvinces) AcceptUpdate(_ context.Context, u registry.Update) error
 	return nil
 }
 
-func (*fakeProvinces) Changed() <-chan struct{}                       { return nil }
-func (*fakeProvinces) IsLeader() bool                                 { return false }
-func (*fakeProvinces) NotifyPeerProgress()                            {}
-func (*fakeProvinces) Linearize(context.Context) error                { return nil }
-func (*fakeProvinces) RivalEnvelope(trust.Digest) ([]byte, error)     { return nil, nil }
-func (*fakeProvinces) AcceptNational(context.Context, [][]byte) error { return errors.ErrUnsupported }
+func (*fakeProvinces) Changed() <-chan struct{}                   { return nil }
+func (*fakeProvinces) IsLeader() bool                             { return false }
+func (*fakeProvinces) NotifyPeerProgress()                        {}
+func (*fakeProvinces) Linearize(context.Context) error            { return nil }
+func (*fakeProvinces) RivalEnvelope(trust.Digest) ([]byte, error) { return nil, nil }
+func (*fakeProvinces) AcceptNationalLists(context.Context, [][]byte) error {
+	return errors.ErrUnsupported
+}
 func (*fakeProvinces) StageLeaves(context.Context, registry.Update) error {
 	return errors.ErrUnsupported
 }

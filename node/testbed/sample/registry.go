@@ -45,7 +45,7 @@ func StartRegistry(
 	}
 
 	stop = RunInBackground(r.Run, r.Close)
-	if err := retryNoLeader(ctx, func() error { return r.AcceptNational(ctx, w.RawNationalLists()) }); err != nil {
+	if err := retryNoLeader(ctx, func() error { return r.AcceptNationalLists(ctx, w.RawNationalLists()) }); err != nil {
 		return nil, nil, errors.Join(err, stop())
 	}
 

@@ -132,7 +132,7 @@ func (p *Province) Publish(ctx context.Context, change func(*list.List)) error {
 }
 
 func (p *Province) publishList(ctx context.Context, envelope []byte) error {
-	if err := retryNoLeader(ctx, func() error { return p.Registry.PublishList(ctx, envelope) }); err != nil {
+	if err := retryNoLeader(ctx, func() error { return p.Registry.PublishTrustList(ctx, envelope) }); err != nil {
 		return err
 	}
 

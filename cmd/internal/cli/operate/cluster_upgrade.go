@@ -54,7 +54,7 @@ func printVersions(w i18n.Printer, v api.Versions) {
 
 // upgradeTarget applies the cluster's own rule, consensus.Versions.Target, to a response.
 func upgradeTarget(v api.Versions) (uint64, error) {
-	versions := consensus.Versions{InForce: v.InForce}
+	versions := consensus.ClusterVersions{InForce: v.InForce}
 	for _, n := range v.Nodes {
 		versions.Nodes = append(versions.Nodes, consensus.NodeVersion(n))
 	}

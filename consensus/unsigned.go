@@ -6,14 +6,14 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
-// ClaimNote stores a note, unless the note has expired or already has a different value. The call
-// is idempotent. It needs no access token, because it is triggered by queries from other provinces.
-// Refusals: Malformed, NotReady, state.Conflict.
+// ClaimTTLKey stores a short-lived value, unless its key has expired or already has a different
+// value. The call is idempotent. It needs no access token, because it is triggered by queries from
+// other provinces. Refusals: Malformed, NotReady, state.Conflict.
 func (r *Registry) ClaimNote(ctx context.Context, key state.NoteKey, value []byte) error {
 	return r.write(ctx, state.ClaimNote{Key: key, Value: value})
 }
 
-// CountNotes adds one to each counter. A change of leader can make it count twice. Refusals:
+// IncrementCounters adds one to each counter. A change of leader can make it count twice. Refusals:
 // Malformed, NotReady.
 func (r *Registry) CountNotes(ctx context.Context, keys []state.NoteKey) error {
 	return r.write(ctx, state.CountNotes{Keys: keys})
