@@ -141,7 +141,7 @@ func (r *Registry) Linearize(ctx context.Context) error {
 }
 
 // WriteBackup writes a backup of the applied state; see backup.Write.
-func (r *Registry) WriteBackup(w io.Writer, records *backup.Records) (backup.Label, error) {
+func (r *Registry) WriteBackup(w io.Writer, records *backup.UsageRecords) (backup.Label, error) {
 	if err := r.replica.Supervisor().CheckRunning(); err != nil {
 		return backup.Label{}, err
 	}

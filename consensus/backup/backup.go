@@ -62,8 +62,8 @@ import (
 // label.
 const backupMagic = "HUTONGBACKUP\x00\x00\x00\x02"
 
-// Version is the version of the format that is written and read.
-const Version = 2
+// FormatVersion is the version of the format that is written and read.
+const FormatVersion = 2
 
 const maxLabelBytes = 4 << 10
 
@@ -83,13 +83,13 @@ type Label struct {
 	StorageKey string `json:"storageKey,omitzero"` // the key that encrypts the archive; empty if unencrypted
 
 	Records        bool   `json:"records,omitzero"`        // whether the backup contains usage records
-	RecordsMissing string `json:"recordsMissing,omitzero"` // see Records.MissingNodes
+	RecordsMissing string `json:"recordsMissing,omitzero"` // see Records.MissingNodeIDs
 }
 
 // Write writes a backup of db, and returns label with Cluster, Index and Term filled in. It uses
 // bounded memory and does not block writes. Obsolete files of the state stay on disk until it
 // returns. The backup is encrypted if db is. records may be nil.
-func Write(w io.Writer, db *store.Store, label Label, records *Records, log *slog.Logger) (Label, error) {
+func Write(w io.Writer, db *store.Store, label Label, records *UsageRecords, log *slog.Logger) (Label, error) {
 	checkpoint, err := db.Checkpoint()
 	if err != nil {
 		return Label{}, err
@@ -111,7 +111,7 @@ func Write(w io.Writer, db *store.Store, label Label, records *Records, log *slo
 
 	if records != nil {
 		label.Records = true
-		label.RecordsMissing = records.MissingNodes
+		label.RecordsMissing = records.MissingNodeIDs
 	}
 
 	rawLabel, err := label.encode()
@@ -182,13 +182,13 @@ func Open(r io.Reader, keys *atrest.Keys, allowPlain bool) (Label, io.Reader, er
 }
 
 func (l Label) encode() ([]byte, error) {
-	text, err := strictjson.Marshal(l)
+	labelJSON, err := strictjson.Marshal(l)
 	if err != nil {
 		return nil, err
 	}
 
-	b := binary.BigEndian.AppendUint32([]byte(backupMagic), uint32(len(text)))
-	b = append(b, text...)
+	b := binary.BigEndian.AppendUint32([]byte(backupMagic), uint32(len(labelJSON)))
+	b = append(b, labelJSON...)
 	sum := sm3.Sum(b)
 	return append(b, sum[:]...), nil
 }
@@ -206,7 +206,7 @@ func ReadLabel(r io.Reader) (label Label, err error) {
 	}
 
 	version := binary.BigEndian.Uint32(header[versionOffset:])
-	if err := trust.CheckVersion("backup", uint64(version), Version); err != nil {
+	if err := trust.CheckVersion("backup", uint64(version), FormatVersion); err != nil {
 		return label, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
 
@@ -215,16 +215,16 @@ func ReadLabel(r io.Reader) (label Label, err error) {
 		return label, fmt.Errorf("%w: label size is %d bytes, must be at most %d", ErrInvalid, labelSize, maxLabelBytes)
 	}
 
-	rest := make([]byte, int(labelSize)+trust.HashSize)
-	if _, err := io.ReadFull(r, rest); err != nil {
+	labelAndDigest := make([]byte, int(labelSize)+trust.HashSize)
+	if _, err := io.ReadFull(r, labelAndDigest); err != nil {
 		return label, fmt.Errorf("%w: reading the label: %v", ErrInvalid, err)
 	}
 
-	if sum := sm3.Sum(header, rest[:labelSize]); string(sum[:]) != string(rest[labelSize:]) {
+	if sum := sm3.Sum(header, labelAndDigest[:labelSize]); string(sum[:]) != string(labelAndDigest[labelSize:]) {
 		return label, fmt.Errorf("%w: label digest mismatch", ErrInvalid)
 	}
 
-	if err := strictjson.Unmarshal(rest[:labelSize], &label); err != nil {
+	if err := strictjson.Unmarshal(labelAndDigest[:labelSize], &label); err != nil {
 		return label, fmt.Errorf("%w: reading the label: %v", ErrInvalid, err)
 	}
 
@@ -266,13 +266,13 @@ func Verify(r io.Reader) (Label, error) {
 // Inspect verifies a backup, unpacks it into the empty directory dir and returns its View. The
 // caller removes dir. The error wraps ErrInvalid if the file is at fault. keys may be nil; they
 // also encrypt the files in dir.
-func Inspect(r io.Reader, disk vfs.FS, dir string, keys *atrest.Keys) (Label, *registry.View, error) {
+func Inspect(r io.Reader, fsys vfs.FS, dir string, keys *atrest.Keys) (Label, *registry.View, error) {
 	label, r, err := Open(r, keys, false)
 	if err != nil {
 		return label, nil, err
 	}
 
-	db, err := Unpack(r, label, store.Config{FS: disk, Dir: dir, Keys: keys})
+	db, err := Unpack(r, label, store.Config{FS: fsys, Dir: dir, Keys: keys})
 	if err != nil {
 		return label, nil, err
 	}

@@ -106,8 +106,8 @@ func TestRecordsInABackup(t *testing.T) {
 		defer s.Close()
 
 		var out bytes.Buffer
-		trusttest.Must(Write(&out, s, Label{Province: "310000", Made: 1_800_000_000}, &Records{
-			MissingNodes: "n2",
+		trusttest.Must(Write(&out, s, Label{Province: "310000", Made: 1_800_000_000}, &UsageRecords{
+			MissingNodeIDs: "n2",
 			Write: func(w io.Writer) error {
 				_, err := w.Write(records)
 				return err

@@ -13,19 +13,19 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// Records are the usage records in a backup. This package does not interpret them. Their size is
-// not known in advance, so they are stored in chunks. Each chunk is its length (4 bytes) followed
-// by its data. After the last chunk come a zero length (4 bytes) and the SM3 of all the data (32
-// bytes). If the label names a storage key, the data is an encrypted stream whose purpose contains
-// the label.
-type Records struct {
-	MissingNodes string // the ids of the nodes whose records are not included, separated by commas
-	Write        func(io.Writer) error
+// UsageRecords are the usage records in a backup. This package does not interpret them. Their size
+// is not known in advance, so they are stored in chunks. Each chunk is its length (4 bytes)
+// followed by its data. After the last chunk come a zero length (4 bytes) and the SM3 of all the
+// data (32 bytes). If the label names a storage key, the data is an encrypted stream whose purpose
+// contains the label.
+type UsageRecords struct {
+	MissingNodeIDs string // the ids of the nodes whose records are not included, separated by commas
+	Write          func(io.Writer) error
 }
 
 func recordsPurpose(rawLabel []byte) string { return "backup-records/" + string(rawLabel) }
 
-func (r *Records) writeTo(w io.Writer, keys *atrest.Keys, rawLabel []byte) (err error) {
+func (r *UsageRecords) writeTo(w io.Writer, keys *atrest.Keys, rawLabel []byte) (err error) {
 	hasher := sm3.New()
 	chunks := bufio.NewWriterSize(io.MultiWriter(hasher, chunkWriter{w}), 1<<16)
 	if keys == nil {

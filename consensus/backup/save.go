@@ -12,45 +12,45 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// Save stores the output of write as a backup file and returns its label and size. It syncs and
-// verifies a temporary file before linking it to path, so a file at path is always complete. On
+// Save stores the output of writeBackup as a backup file and returns its label and size. It syncs
+// and verifies a temporary file before linking it to path, so a file at path is always complete. On
 // success the file is durable; if the last step fails, it may exist anyway. Save never overwrites:
 // the error wraps fs.ErrExist if path exists.
 //
-// If progress is not nil, it is called during verification with the number of bytes read so far.
+// If onProgress is not nil, it is called during verification with the number of bytes read so far.
 func Save(
-	disk vfs.FS,
+	fsys vfs.FS,
 	path string,
-	write func(io.Writer) (int64, error),
-	progress func(read, total uint64),
+	writeBackup func(io.Writer) (int64, error),
+	onProgress func(read, total uint64),
 ) (label Label, size int64, err error) {
 	fail := func(err error) (Label, int64, error) { return label, size, fmt.Errorf("saving a backup: %w", err) }
-	if _, err := disk.Stat(path); err == nil {
+	if _, err := fsys.Stat(path); err == nil {
 		return fail(fmt.Errorf("%w: %s; specify a new file", fs.ErrExist, path))
 	}
 
 	tempPath := path + "." + rand.Text()
-	f, err := disk.Create(tempPath, vfs.WriteCategoryUnspecified)
+	f, err := fsys.Create(tempPath, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return fail(err)
 	}
 
-	size, err = write(f)
+	size, err = writeBackup(f)
 	if err == nil {
 		err = f.Sync()
 	}
 
 	if err = errors.Join(err, f.Close()); err == nil {
-		label, err = verifyFile(disk, tempPath, uint64(size), progress)
+		label, err = verifyFile(fsys, tempPath, uint64(size), onProgress)
 	}
 
 	if err == nil {
-		err = disk.Link(tempPath, path)
+		err = fsys.Link(tempPath, path)
 	}
 
-	err = errors.Join(err, disk.Remove(tempPath))
+	err = errors.Join(err, fsys.Remove(tempPath))
 	if err == nil {
-		err = store.SyncDir(disk, store.ParentDir(disk, path))
+		err = store.SyncDir(fsys, store.ParentDir(fsys, path))
 	}
 
 	if err != nil {
@@ -60,29 +60,29 @@ func Save(
 	return label, size, nil
 }
 
-func verifyFile(disk vfs.FS, path string, size uint64, progress func(read, total uint64)) (Label, error) {
-	f, err := disk.Open(path)
+func verifyFile(fsys vfs.FS, path string, size uint64, onProgress func(read, total uint64)) (Label, error) {
+	f, err := fsys.Open(path)
 	if err != nil {
 		return Label{}, err
 	}
 	defer f.Close()
 
-	return Verify(&progressReader{src: f, totalBytes: size, progress: progress})
+	return Verify(&progressReader{src: f, totalBytes: size, onProgress: onProgress})
 }
 
-// A progressReader reports how many bytes have been read, unless progress is nil.
+// A progressReader reports how many bytes have been read, unless onProgress is nil.
 type progressReader struct {
 	src                   io.Reader
 	bytesRead, totalBytes uint64
-	progress              func(read, total uint64)
+	onProgress            func(read, total uint64)
 }
 
 func (r *progressReader) Read(b []byte) (int, error) {
 	n, err := r.src.Read(b)
 	r.bytesRead += uint64(n)
 
-	if r.progress != nil {
-		r.progress(r.bytesRead, r.totalBytes)
+	if r.onProgress != nil {
+		r.onProgress(r.bytesRead, r.totalBytes)
 	}
 
 	return n, err

@@ -34,7 +34,7 @@ func (m *Manager) serveQueries(_ context.Context, cursor []byte) (p queryPage, e
 // separately. A member that is down must not prevent the registry from being backed up, so it is
 // only listed as missing. A member that fails partway through fails the backup, because the
 // backup's label has already declared it complete.
-func (m *Manager) Backup(ctx context.Context) *backup.Records {
+func (m *Manager) Backup(ctx context.Context) *backup.UsageRecords {
 	if m.cfg.Database != nil {
 		return nil
 	}
@@ -51,8 +51,8 @@ func (m *Manager) Backup(ctx context.Context) *backup.Records {
 		m.cfg.Logger.Warn("the backup is missing the query records of some nodes", "nodes", missingNodes)
 	}
 
-	return &backup.Records{
-		MissingNodes: strings.Join(missingNodes, ", "),
+	return &backup.UsageRecords{
+		MissingNodeIDs: strings.Join(missingNodes, ", "),
 		Write: func(w io.Writer) error {
 			for _, id := range ids {
 				if err := m.exportQueryRecords(ctx, id, cbor.NewEncoder(w)); err != nil {

@@ -338,8 +338,8 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 		c.stop("c")
 		var file bytes.Buffer
 		part := c.at("a").Backup(t.Context())
-		if err := part.Write(&file); err != nil || part.MissingNodes != "c" {
-			t.Fatalf("the backup lacks %q, %v, want c", part.MissingNodes, err)
+		if err := part.Write(&file); err != nil || part.MissingNodeIDs != "c" {
+			t.Fatalf("the backup lacks %q, %v, want c", part.MissingNodeIDs, err)
 		}
 
 		cfg := Config{Dir: "records", LocalProvince: sh, Logger: discard, FS: vfs.NewMem()}

@@ -76,7 +76,7 @@ func keyIDs(keys *feature.Keys) (ids []trust.Digest) {
 // UsageRecords gives access to the usage records; see records.Manager.
 type UsageRecords interface {
 	HandOver(ctx context.Context, id string, loseRecords bool, remove func() error) error
-	Backup(ctx context.Context) *backup.Records
+	Backup(ctx context.Context) *backup.UsageRecords
 }
 
 // membership implements Members.

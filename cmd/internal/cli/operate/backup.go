@@ -167,7 +167,7 @@ func inspectBackup(path string, keys *atrest.Keys, report func(done, total uint6
 		return out, fmt.Errorf("inspecting %s: %w", path, err)
 	}
 
-	out = inspectOutput{File: path, FormatVersion: backup.Version, Label: label, Provinces: inspectProvinces(view)}
+	out = inspectOutput{File: path, FormatVersion: backup.FormatVersion, Label: label, Provinces: inspectProvinces(view)}
 	if view.National != nil {
 		out.National = view.National.Sequence
 	}

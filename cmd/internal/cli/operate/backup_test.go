@@ -30,7 +30,7 @@ func TestIncompleteBackupIsWrittenAndReported(t *testing.T) {
 
 	for missing, want := range map[string]int{"": cli.ExitDone, "node-2": cli.ExitIndeterminate} {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			records := &backup.Records{MissingNodes: missing, Write: func(io.Writer) error { return nil }}
+			records := &backup.UsageRecords{MissingNodeIDs: missing, Write: func(io.Writer) error { return nil }}
 			trusttest.Must(backup.Write(w, s, backup.Label{Province: "310000", Made: 1_800_000_000}, records, log))
 		}))
 
