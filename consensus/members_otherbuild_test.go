@@ -59,11 +59,11 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 		}
 
 		_, err = repair.Restore(cfg, bytes.NewReader(backupOf(t, m)), repair.RestoreOptions{Force: true})
-		if !errors.Is(err, datadir.ErrFormat) {
+		if !errors.Is(err, datadir.ErrUnsupportedFormat) {
 			t.Errorf("Restore(over format 3) = %v, want ErrFormat", err)
 		}
 
-		if _, err := datadir.ReadIdentity(cfg.FS, cfg.Dir); !errors.Is(err, datadir.ErrFormat) {
+		if _, err := datadir.ReadIdentity(cfg.FS, cfg.Dir); !errors.Is(err, datadir.ErrUnsupportedFormat) {
 			t.Errorf("ReadIdentity() after the restore = %v, want the directory in place", err)
 		}
 	})

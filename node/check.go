@@ -97,7 +97,7 @@ func checkDataDir(cfg *config.Config) error {
 		return err
 	}
 
-	return datadir.Check(
+	return datadir.CheckClaimable(
 		cfg.DataDir,
 		registryConfig(cfg, feature.Keys{}, &federationRef{}, slog.New(slog.DiscardHandler)).Identity(),
 	)

@@ -31,8 +31,8 @@ import (
 
 const (
 	identityFile = "identity.json"
-	// format of the whole directory; a change within a major release raises Identity.Version
-	// instead
+	// identityFormat is the format of the whole directory. A change within a major release raises
+	// Identity.Version instead.
 	identityFormat   = 2
 	maxIdentityBytes = 4 << 10
 )
@@ -48,8 +48,9 @@ const (
 // ErrWrongDir is returned for a data directory that is not this node's.
 var ErrWrongDir = errors.New("the data directory cannot be used")
 
-// ErrFormat is returned for a data directory in a different format. It wraps ErrWrongDir.
-var ErrFormat = fmt.Errorf("%w", ErrWrongDir)
+// ErrUnsupportedFormat is returned for a data directory in a different format. It wraps
+// ErrWrongDir.
+var ErrUnsupportedFormat = fmt.Errorf("%w", ErrWrongDir)
 
 // An Identity ties a data directory to one node. It is written before any other file, and is
 // updated when the node starts Raft, meets the other founders and is admitted.
@@ -84,7 +85,7 @@ type Identity struct {
 
 // A Dir is this node's data directory. It is safe for concurrent use.
 type Dir struct {
-	disk vfs.FS
+	fsys vfs.FS
 	path string
 
 	updateMu sync.Mutex
@@ -93,41 +94,41 @@ type Dir struct {
 
 // Claim opens the directory at path, which must match want. It initializes an empty or missing
 // directory.
-func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
-	if err := store.MakeDir(disk, path); err != nil {
+func Claim(fsys vfs.FS, path string, want Identity) (*Dir, error) {
+	if err := store.MakeDir(fsys, path); err != nil {
 		return nil, fmt.Errorf("creating the data directory: %w", err)
 	}
 
-	if disk == store.DiskFS {
+	if fsys == store.DiskFS {
 		if err := checkPrivate(path); err != nil {
 			return nil, err
 		}
 	}
 
-	dir, err := open(disk, path, want)
+	dir, err := open(fsys, path, want)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return dir, err
 	}
 
-	if err := checkUnused(disk, path); err != nil {
+	if err := checkUnused(fsys, path); err != nil {
 		return nil, err
 	}
 
 	want.Format = identityFormat
 	want.Version = 0
 	rand.Read(want.Incarnation[:])
-	dir = &Dir{disk: disk, path: path}
+	dir = &Dir{fsys: fsys, path: path}
 	if err := dir.writeIdentity(want); err != nil {
 		return nil, err
 	}
 
-	return dir, store.SyncDir(disk, store.ParentDir(disk, path)) // the directory itself must survive a crash
+	return dir, store.SyncDir(fsys, store.ParentDir(fsys, path)) // the directory itself must survive a crash
 }
 
 // checkUnused checks that a directory without an identity can be initialized as a node's data
 // directory.
-func checkUnused(disk vfs.FS, path string) error {
-	names, err := disk.List(path)
+func checkUnused(fsys vfs.FS, path string) error {
+	names, err := fsys.List(path)
 	if err != nil {
 		return fmt.Errorf("listing the data directory: %w", err)
 	}
@@ -144,15 +145,15 @@ func checkUnused(disk vfs.FS, path string) error {
 		)
 	}
 
-	return checkNotInterrupted(path, disk)
+	return checkNoInterruptedRepair(path, fsys)
 }
 
 // Load opens an existing directory, which must match want. The error wraps fs.ErrNotExist if it has
 // no identity.
-func Load(disk vfs.FS, path string, want Identity) (*Dir, error) {
-	d, err := open(disk, path, want)
+func Load(fsys vfs.FS, path string, want Identity) (*Dir, error) {
+	d, err := open(fsys, path, want)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err := checkNotInterrupted(path, disk); err != nil {
+		if err := checkNoInterruptedRepair(path, fsys); err != nil {
 			return nil, err
 		}
 	}
@@ -160,14 +161,15 @@ func Load(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	return d, err
 }
 
-// ReadIdentity returns the identity of any node's directory. The error wraps ErrFormat if the
-// directory has a different format, and state.ErrNeedsNewerRelease if it needs a later build.
-func ReadIdentity(disk vfs.FS, path string) (Identity, error) {
-	return readIdentity(disk, path, state.MaxClusterVersion)
+// ReadIdentity returns the identity of any node's directory. The error wraps ErrUnsupportedFormat
+// if the directory has a different format, and state.ErrNeedsNewerRelease if it needs a later
+// build.
+func ReadIdentity(fsys vfs.FS, path string) (Identity, error) {
+	return readIdentity(fsys, path, state.MaxClusterVersion)
 }
 
-func readIdentity(disk vfs.FS, path string, maxVersion uint64) (identity Identity, _ error) {
-	raw, err := store.ReadFile(disk, disk.PathJoin(path, identityFile), maxIdentityBytes)
+func readIdentity(fsys vfs.FS, path string, maxClusterVersion uint64) (identity Identity, _ error) {
+	raw, err := store.ReadFile(fsys, fsys.PathJoin(path, identityFile), maxIdentityBytes)
 	if err != nil {
 		return identity, fmt.Errorf("reading the identity of the data directory: %w", err)
 	}
@@ -177,10 +179,10 @@ func readIdentity(disk vfs.FS, path string, maxVersion uint64) (identity Identit
 	versions := struct{ Format, ClusterVersion uint64 }{Format: identityFormat}
 	if json.Unmarshal(raw, &versions) == nil {
 		if err := trust.CheckVersion(path, versions.Format, identityFormat); err != nil {
-			return identity, fmt.Errorf("%w: %v", ErrFormat, err)
+			return identity, fmt.Errorf("%w: %v", ErrUnsupportedFormat, err)
 		}
 
-		if err := state.CheckClusterVersion(versions.ClusterVersion, maxVersion); err != nil {
+		if err := state.CheckClusterVersion(versions.ClusterVersion, maxClusterVersion); err != nil {
 			return identity, fmt.Errorf("%s: %w", path, err)
 		}
 	}
@@ -195,8 +197,8 @@ func readIdentity(disk vfs.FS, path string, maxVersion uint64) (identity Identit
 	return identity, nil
 }
 
-func open(disk vfs.FS, path string, want Identity) (*Dir, error) {
-	identity, err := readIdentity(disk, path, want.Version)
+func open(fsys vfs.FS, path string, want Identity) (*Dir, error) {
+	identity, err := readIdentity(fsys, path, want.Version)
 	if err != nil {
 		return nil, err
 	}
@@ -205,19 +207,19 @@ func open(disk vfs.FS, path string, want Identity) (*Dir, error) {
 		return nil, err
 	}
 
-	d := &Dir{disk: disk, path: path}
+	d := &Dir{fsys: fsys, path: path}
 	d.identity.Store(&identity)
 	return d, nil
 }
 
-// checkNotInterrupted fails if a restore or a recovery was interrupted. The data is then in a
+// checkNoInterruptedRepair fails if a restore or a recovery was interrupted. The data is then in a
 // sibling directory.
-func checkNotInterrupted(dir string, disk vfs.FS) error {
+func checkNoInterruptedRepair(dir string, fsys vfs.FS) error {
 	for _, op := range []struct{ description, workSuffix, originalSuffix string }{
 		{"restore into", RestoringSuffix, BeforeRestoreSuffix},
 		{"recovery of", RecoveringSuffix, BeforeRecoverSuffix},
 	} {
-		if _, err := disk.Stat(dir + op.workSuffix); errors.Is(err, fs.ErrNotExist) {
+		if _, err := fsys.Stat(dir + op.workSuffix); errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
 			return fmt.Errorf("checking for an interrupted %s %s: %w", op.description, dir, err)
@@ -263,14 +265,14 @@ func (d *Dir) UpdateIdentity(f func(*Identity)) error {
 	d.updateMu.Lock()
 	defer d.updateMu.Unlock()
 
-	next := d.Identity()
-	f(&next)
-	return d.writeIdentity(next)
+	newIdentity := d.Identity()
+	f(&newIdentity)
+	return d.writeIdentity(newIdentity)
 }
 
-// RaiseVersion durably records a cluster version, so that older builds reject the directory before
-// they open any other file.
-func (d *Dir) RaiseVersion(version uint64) error {
+// RaiseClusterVersion durably records a cluster version, so that older builds reject the directory
+// before they open any other file.
+func (d *Dir) RaiseClusterVersion(version uint64) error {
 	if version <= max(1, d.Identity().Version) {
 		return nil
 	}
@@ -284,7 +286,7 @@ func (d *Dir) writeIdentity(id Identity) error {
 		return fmt.Errorf("writing the identity of the data directory: %w", err)
 	}
 
-	if err := store.WriteFile(d.disk, d.path, identityFile, append(raw, '\n')); err != nil {
+	if err := store.WriteFile(d.fsys, d.path, identityFile, append(raw, '\n')); err != nil {
 		return err
 	}
 
@@ -294,10 +296,10 @@ func (d *Dir) writeIdentity(id Identity) error {
 
 // ReadFile returns the content of a file that WriteFile wrote, up to limit bytes.
 func (d *Dir) ReadFile(name string, limit int64) ([]byte, error) {
-	return store.ReadChecksummed(d.disk, d.disk.PathJoin(d.path, name), limit)
+	return store.ReadChecksummed(d.fsys, d.fsys.PathJoin(d.path, name), limit)
 }
 
 // WriteFile replaces a file in the directory and adds a checksum.
 func (d *Dir) WriteFile(name string, content []byte) error {
-	return store.WriteChecksummed(d.disk, d.path, name, content)
+	return store.WriteChecksummed(d.fsys, d.path, name, content)
 }

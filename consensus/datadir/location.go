@@ -81,11 +81,11 @@ func relocationAdvice(baseDir string) string {
 	)
 }
 
-// Check returns the error that Claim would return for the directory at path on the machine's disk,
-// and writes nothing.
-func Check(path string, want Identity) error {
+// CheckClaimable returns the error that Claim would return for the directory at path on the
+// machine's disk, and writes nothing.
+func CheckClaimable(path string, want Identity) error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return checkNotInterrupted(path, store.DiskFS)
+		return checkNoInterruptedRepair(path, store.DiskFS)
 	}
 
 	if err := checkPrivate(path); err != nil {

@@ -19,10 +19,10 @@ func isMountPoint(dir string) bool {
 	}
 
 	// A bind mount within one file system can be detected only in Linux's mount table.
-	if table, err := os.ReadFile("/proc/self/mountinfo"); err == nil {
-		escaped := strings.NewReplacer(`\`, `\134`, " ", `\040`, "\t", `\011`, "\n", `\012`).Replace(dir)
-		for line := range strings.Lines(string(table)) {
-			if fields := strings.Split(line, " "); len(fields) > 4 && fields[4] == escaped {
+	if mountTable, err := os.ReadFile("/proc/self/mountinfo"); err == nil {
+		escapedDir := strings.NewReplacer(`\`, `\134`, " ", `\040`, "\t", `\011`, "\n", `\012`).Replace(dir)
+		for line := range strings.Lines(string(mountTable)) {
+			if fields := strings.Split(line, " "); len(fields) > 4 && fields[4] == escapedDir {
 				return true
 			}
 		}

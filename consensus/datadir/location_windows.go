@@ -11,12 +11,12 @@ func isMountPoint(dir string) bool { return filepath.Dir(dir) == dir }
 
 // isWritable attempts a write, because the file mode does not reflect the access control list.
 func isWritable(dir string) bool {
-	probe, err := os.MkdirTemp(dir, ".hutong-")
+	probeDir, err := os.MkdirTemp(dir, ".hutong-")
 	if err != nil {
 		return !os.IsPermission(err)
 	}
 
-	_ = os.Remove(probe) // an empty directory does no harm
+	_ = os.Remove(probeDir) // an empty directory does no harm
 	return true
 }
 

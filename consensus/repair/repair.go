@@ -97,7 +97,7 @@ func markVersion(cfg replica.Config, dir *datadir.Dir, s *store.Store) error {
 		return err
 	}
 
-	return errors.Join(dir.RaiseVersion(version), state.CheckClusterVersion(version, cfg.NewestVersion()))
+	return errors.Join(dir.RaiseClusterVersion(version), state.CheckClusterVersion(version, cfg.NewestVersion()))
 }
 
 // CompactLog releases the free space in the Raft log. It returns the errors of raftlog.Compact, a

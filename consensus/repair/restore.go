@@ -398,7 +398,7 @@ func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []str
 	dir, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity())
 	// Even Force does not replace a directory in a different format, because the restored node
 	// would take over its usage records.
-	if err != nil && (!o.Force || errors.Is(err, datadir.ErrFormat)) {
+	if err != nil && (!o.Force || errors.Is(err, datadir.ErrUnsupportedFormat)) {
 		return err
 	}
 

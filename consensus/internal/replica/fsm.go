@@ -58,7 +58,7 @@ func (f *FSM) load() error {
 // its outdated state.
 func (f *FSM) markVersion(version uint64) error {
 	if f.replica.dir != nil {
-		if err := f.replica.dir.RaiseVersion(version); err != nil {
+		if err := f.replica.dir.RaiseClusterVersion(version); err != nil {
 			return err
 		}
 	}
