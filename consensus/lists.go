@@ -20,7 +20,7 @@ func (r *Registry) AcceptNationalLists(ctx context.Context, chain [][]byte) erro
 // PublishNationalLists is like AcceptNationalLists and also returns a Raft index at which the lists
 // are in force.
 func (r *Registry) PublishNationalLists(ctx context.Context, chain [][]byte) (index uint64, err error) {
-	for _, req := range accept.SplitChain(chain) {
+	for _, req := range accept.SplitNationalChain(chain) {
 		reply, err := r.submit(ctx, req)
 		if err != nil {
 			return 0, fmt.Errorf("accepting a national list: %w", err)
@@ -42,7 +42,7 @@ func (r *Registry) PublishTrustList(ctx context.Context, raw []byte) error {
 // PublishTrustListWithIndex is like PublishTrustList and also returns a Raft index at which the
 // list is in force.
 func (r *Registry) PublishTrustListWithIndex(ctx context.Context, raw []byte) (index uint64, err error) {
-	reply, err := r.submit(ctx, accept.ListRequest{Raw: raw})
+	reply, err := r.submit(ctx, accept.TrustListRequest{Raw: raw})
 	if err != nil {
 		return 0, fmt.Errorf("publishing a trust list: %w", err)
 	}

@@ -71,13 +71,13 @@ func newRegistry(cfg Config) (*Registry, error) {
 	r.leader = leader.New(cfg, rep, r.backlogLimiter)
 	r.memberManager = members.NewManager(cfg, rep, r.leader.Proposer, r.cluster.Monitor)
 	r.verifier = accept.New(accept.Config{
-		Pin:           cfg.Pin,
-		Now:           cfg.Now,
-		Source:        r.Source,
-		Proposer:      r.leader.Proposer,
-		LocalProvince: cfg.LocalProvince,
-		Backlog:       r.backlogLimiter,
-		RecoverIfLost: r.leader.Recoverer.RecoverIfLost,
+		Pin:               cfg.Pin,
+		Now:               cfg.Now,
+		Source:            r.Source,
+		Proposer:          r.leader.Proposer,
+		LocalProvince:     cfg.LocalProvince,
+		BacklogLimiter:    r.backlogLimiter,
+		RecoverIfHeadLost: r.leader.Recoverer.RecoverIfLost,
 	})
 
 	stopServingState := repair.ServeState(rep, cfg.Logger)

@@ -186,7 +186,7 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 		}
 
 		var news any
-		if news, err = d.verifier(c.Pin).VerifyNational(context.Background(), tx, docs); err == nil && news == nil {
+		if news, err = d.verifier(c.Pin).VerifyNationalLists(context.Background(), tx, docs); err == nil && news == nil {
 			return reply, true
 		}
 
@@ -221,7 +221,7 @@ func (d *driver) newList(tx *ReadTx, raw []byte) (verified []uint64, n *state.Li
 		return nil, nil, err
 	}
 
-	_, verified, err = d.verifier(d.world.NationalLists[0].Digest).BasisOf(tx, p, doc)
+	_, verified, err = d.verifier(d.world.NationalLists[0].Digest).ReverifyStoredLeaves(tx, p, doc)
 	if err == nil {
 		n, err = d.verifier(d.world.NationalLists[0].Digest).EvaluateNewList(context.Background(), tx, p, doc, verified)
 	}

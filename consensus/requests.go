@@ -23,11 +23,11 @@ import (
 //   - what the leader runs.
 var requestSpecs = []requestSpec{
 	// Signed documents. Their handlers verify the signatures.
-	newSpec[accept.NationalRequest](1, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AcceptNational)),
-	newSpec[accept.ListRequest](2, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).PublishList)),
+	newSpec[accept.NationalListsRequest](1, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AcceptNationalLists)),
+	newSpec[accept.TrustListRequest](2, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).PublishTrustList)),
 	newSpec[accept.BatchRequest](3, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AppendBatch)),
 	newSpec[accept.UpdateRequest](5, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AcceptUpdate)),
-	newSpec[accept.StageRequest](6, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).StageLeaves)),
+	newSpec[accept.StageLeavesRequest](6, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).StageLeaves)),
 	newSpec[evidence.Proof](8, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AcceptProof)),
 	newSpec[accept.HeartbeatRequest](
 		15,
@@ -44,8 +44,8 @@ var requestSpecs = []requestSpec{
 
 	// These are triggered by queries from other provinces, so there is no access token. A retried
 	// IncrementCounters counts twice, which is tolerated.
-	newSpec[state.ClaimNote](30, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).ClaimNote)),
-	newSpec[state.CountNotes](31, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).CountNotes)),
+	newSpec[state.ClaimNote](30, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).ClaimTTLKey)),
+	newSpec[state.CountNotes](31, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).IncrementCounters)),
 	newSpec[state.PutObjection](32, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).PutObjection)),
 
 	// The sending node has verified the document or the operator's token, and every node verifies a

@@ -39,7 +39,7 @@ func (r *Registry) AcceptUpdate(ctx context.Context, u registry.Update) error {
 // Leaves of the local province's MissingLog need neither head nor list. They join the log as soon
 // as they reach the pinned root.
 func (r *Registry) StageLeaves(ctx context.Context, u registry.Update) error {
-	if _, err := r.submit(ctx, accept.StageRequest(accept.NewUpdateRequest(u))); err != nil {
+	if _, err := r.submit(ctx, accept.StageLeavesRequest(accept.NewUpdateRequest(u))); err != nil {
 		return fmt.Errorf("staging leaves of %s: %w", u.Province, err)
 	}
 

@@ -18,9 +18,9 @@ import (
 // A thief of the head key can fill a log with unsigned or repeated leaves, so a quota limits them.
 // Leaves that an authority signed are accepted even if they no longer have an effect.
 func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
-	kept := accept.UnauthenticatedBurst
-	accept.UnauthenticatedBurst = 20 << 10
-	defer func() { accept.UnauthenticatedBurst = kept }()
+	kept := accept.UnauthenticatedQuotaBytes
+	accept.UnauthenticatedQuotaBytes = 20 << 10
+	defer func() { accept.UnauthenticatedQuotaBytes = kept }()
 
 	const many = 200 // leaves, of about 300 bytes
 	batch := func(p *consensustest.Province, key string, i int) []byte {

@@ -316,7 +316,7 @@ func (m *model) apply(from *modelState, body any) (*modelState, error) {
 // verify runs the leader's verification.
 func (m *model) verify(d *ReadTx, what delivery) (any, error) {
 	if what.national != nil {
-		return m.verifier.VerifyNational(m.t.Context(), d, what.national)
+		return m.verifier.VerifyNationalLists(m.t.Context(), d, what.national)
 	}
 
 	return m.verifier.VerifyUpdate(m.t.Context(), d, what.update, what.head, what.list)

@@ -61,11 +61,11 @@ var sampleRequests = []struct {
 	tokens     []string
 	idempotent bool
 }{
-	{accept.NationalRequest{}, allTokens, true},
-	{accept.ListRequest{}, allTokens, true},
+	{accept.NationalListsRequest{}, allTokens, true},
+	{accept.TrustListRequest{}, allTokens, true},
 	{accept.BatchRequest{}, allTokens, true},
 	{accept.UpdateRequest{}, allTokens, true},
-	{accept.StageRequest{}, allTokens, true},
+	{accept.StageLeavesRequest{}, allTokens, true},
 	{evidence.Proof{}, allTokens, true},
 	{accept.HeartbeatRequest{}, allTokens, true},
 	{statuslog.Heartbeat{Authority: "police"}, policeTokens, true},

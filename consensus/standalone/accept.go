@@ -20,8 +20,8 @@ import (
 // AcceptNational appends national lists, given in ascending order. The first list must be the
 // pinned one.
 func (r *Registry) AcceptNationalLists(ctx context.Context, chain [][]byte) error {
-	for _, req := range accept.SplitChain(chain) {
-		if _, err := r.verifier.AcceptNational(ctx, req); err != nil {
+	for _, req := range accept.SplitNationalChain(chain) {
+		if _, err := r.verifier.AcceptNationalLists(ctx, req); err != nil {
 			return fmt.Errorf("accepting a national list: %w", err)
 		}
 	}
@@ -44,7 +44,7 @@ func (r *Registry) AcceptUpdate(ctx context.Context, u registry.Update) error {
 // StageLeaves stores leaves ahead of an update that is too large for one call. A crash may lose the
 // last of them.
 func (r *Registry) StageLeaves(ctx context.Context, u registry.Update) error {
-	if _, err := r.verifier.StageLeaves(ctx, accept.StageRequest(accept.NewUpdateRequest(u))); err != nil {
+	if _, err := r.verifier.StageLeaves(ctx, accept.StageLeavesRequest(accept.NewUpdateRequest(u))); err != nil {
 		return fmt.Errorf("staging leaves of %s: %w", u.Province, err)
 	}
 

@@ -25,7 +25,7 @@ type proposer struct{ registry *Registry }
 
 // Write implements accept.Proposer. It verifies without a lock, so a large trust list does not
 // delay the heads of other provinces.
-func (p proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
+func (p proposer) VerifyAndCommit(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
 	for range maxAttempts {
 		if err := context.Cause(p.registry.runningCtx); err != nil {
 			return state.Reply{}, err
@@ -57,7 +57,7 @@ func (p proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, er
 
 // Commit implements accept.Proposer.
 func (p proposer) Commit(ctx context.Context, command any) (state.Reply, error) {
-	return p.Write(ctx, func(*state.ReadTx) (any, error) { return command, nil })
+	return p.VerifyAndCommit(ctx, func(*state.ReadTx) (any, error) { return command, nil })
 }
 
 func (r *Registry) apply(command any) (state.Reply, error) {

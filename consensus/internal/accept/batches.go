@@ -11,7 +11,7 @@ import (
 )
 
 // AppendBatch waits for room in the backlog, verifies a batch and proposes it.
-func (a *Verifier) AppendBatch(ctx context.Context, req BatchRequest) (_ state.Reply, err error) {
+func (v *Verifier) AppendBatch(ctx context.Context, req BatchRequest) (_ state.Reply, err error) {
 	batch := req.parsedBatch
 	if batch == nil { // forwarded by another node
 		if batch, err = statuslog.ReadBatch(req.Raw); err != nil {
@@ -28,15 +28,15 @@ func (a *Verifier) AppendBatch(ctx context.Context, req BatchRequest) (_ state.R
 	}
 
 	verify := func(tx *state.ReadTx) (any, error) {
-		verifiedBatch, err := leader.VerifyBatch(tx.View, batch, a.cfg.Now())
+		verifiedBatch, err := leader.VerifyBatch(tx.View, batch, v.cfg.Now())
 		if err != nil {
 			return nil, err
 		}
 
-		return &state.AppendBatches{Now: a.cfg.Now(), Batches: [][]byte{verifiedBatch.Raw()}}, nil
+		return &state.AppendBatches{Now: v.cfg.Now(), Batches: [][]byte{verifiedBatch.Raw()}}, nil
 	}
 
-	return a.cfg.Backlog.Do(ctx, backlog.NewSignedWrite(batch), func(ctx context.Context) (state.Reply, error) {
-		return a.cfg.Proposer.Write(ctx, verify)
+	return v.cfg.BacklogLimiter.Do(ctx, backlog.NewSignedWrite(batch), func(ctx context.Context) (state.Reply, error) {
+		return v.cfg.Proposer.VerifyAndCommit(ctx, verify)
 	})
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// evaluator evaluates one trust list at a time, to leave the other cores free. It caches the
+// listEvaluator evaluates one trust list at a time, to leave the other cores free. It caches the
 // findings, because several nodes forward the same list and commands are retried.
-type evaluator struct {
+type listEvaluator struct {
 	sem        chan struct{}                 // full while a list is being evaluated
 	cache      map[findingsKey]list.Findings // guarded by sem
 	cacheOrder []findingsKey                 // keys of cache, oldest first
@@ -27,7 +27,7 @@ type findingsKey struct{ listDigest, inputDigest trust.Digest }
 const maxCachedFindings = 64
 
 // evaluate returns the findings for a trust list under a national list.
-func (e *evaluator) evaluate(
+func (e *listEvaluator) evaluate(
 	ctx context.Context,
 	doc *list.Document,
 	entry *national.Province,
@@ -61,43 +61,43 @@ func (e *evaluator) evaluate(
 // verifiedIndexes holds the indexes of the stored leaves that verify under the list's new keys. A
 // hostile list can take seconds here, but does not delay other writes. After
 // state.ErrCountInProgress, repeating the call resumes the work.
-func (a *Verifier) EvaluateNewList(
+func (v *Verifier) EvaluateNewList(
 	ctx context.Context,
 	tx *state.ReadTx,
 	province *registry.Province,
 	doc *list.Document,
 	verifiedIndexes []uint64,
 ) (*state.ListMetadata, error) {
-	findings, err := a.evaluator.evaluate(ctx, doc, province.Entry, tx.View.National)
+	findings, err := v.listEvaluator.evaluate(ctx, doc, province.Entry, tx.View.National)
 	if err != nil {
 		return nil, err
 	}
 
-	newList := &state.ListMetadata{Facts: *state.NewListFacts(doc, findings)}
+	metadata := &state.ListMetadata{Facts: *state.NewListFacts(doc, findings)}
 	if province.List != nil {
-		newList.PreviousDigest = province.List.Digest
-		if newList.PreviousDigest == doc.Digest {
-			return newList, nil
+		metadata.PreviousDigest = province.List.Digest
+		if metadata.PreviousDigest == doc.Digest {
+			return metadata, nil
 		}
 
-		if err := recordOmissions(tx, province, doc, newList); err != nil {
+		if err := recordOmissions(tx, province, doc, metadata); err != nil {
 			return nil, err
 		}
 
 		// The state machine refuses a list that does not follow the stored one. Anybody can replay
 		// such a list, and counting under it would discard the progress made for the real
 		// successor.
-		isSuccessor := newList.Facts.Summary.CheckFollows(&province.List.Summary) == nil
+		isSuccessor := metadata.Facts.Summary.CheckFollows(&province.List.Summary) == nil
 		if !isSuccessor {
-			return newList, nil
+			return metadata, nil
 		}
 	}
 
-	progress, _ := a.countProgress.LoadOrStore(province.Code, new(state.CountProgress))
-	newList.LeafCount, err = progress.(*state.CountProgress).Count(
+	progress, _ := v.countProgressByProvince.LoadOrStore(province.Code, new(state.CountProgress))
+	metadata.LeafCount, err = progress.(*state.CountProgress).Count(
 		tx.Store(),
 		province,
-		&newList.Facts,
+		&metadata.Facts,
 		verifiedIndexes,
 	)
 	if err != nil {
@@ -105,7 +105,7 @@ func (a *Verifier) EvaluateNewList(
 	}
 
 	// counting the leaves in the state machine would block all writes
-	if newList.LeafCount == nil && province.Log.Size > 0 && !province.IsLocal {
+	if metadata.LeafCount == nil && province.Log.Size > 0 && !province.IsLocal {
 		return nil, trust.Refuse(
 			trust.TooCostly,
 			"too many leaves of the log of %s would not count under its trust list %d",
@@ -113,7 +113,7 @@ func (a *Verifier) EvaluateNewList(
 		)
 	}
 
-	return newList, nil
+	return metadata, nil
 }
 
 // RetryWhileCounting retries a request that carries a trust list until the log is counted under
@@ -127,13 +127,13 @@ func RetryWhileCounting(ctx context.Context, attempt func() (state.Reply, error)
 	}
 }
 
-// recordOmissions records in newList what doc omits from the list in force, and from the last list
+// recordOmissions records in metadata what doc omits from the list in force, and from the last list
 // that omitted nothing.
 func recordOmissions(
 	tx *state.ReadTx,
 	province *registry.Province,
 	doc *list.Document,
-	newList *state.ListMetadata,
+	metadata *state.ListMetadata,
 ) error {
 	storedList, err := list.Read(province.List.ReadRaw())
 	if err != nil {
@@ -144,8 +144,8 @@ func recordOmissions(
 		return fmt.Errorf("reading the trust list of %s: %v", province.Code, err)
 	}
 
-	if refusal, hasShrunk := trust.AsRefusal(doc.CheckKeepsHistory(storedList)); hasShrunk {
-		newList.OmittedFromPrevious = refusal.Detail
+	if refusal, hasOmissions := trust.AsRefusal(doc.CheckKeepsHistory(storedList)); hasOmissions {
+		metadata.OmittedFromPrevious = refusal.Detail
 	}
 
 	lastCompleteList := storedList
@@ -160,22 +160,22 @@ func recordOmissions(
 		}
 	}
 
-	if refusal, hasShrunk := trust.AsRefusal(doc.CheckKeepsHistory(lastCompleteList)); hasShrunk {
-		newList.OmittedFromComplete = fmt.Sprintf(
+	if refusal, hasOmissions := trust.AsRefusal(doc.CheckKeepsHistory(lastCompleteList)); hasOmissions {
+		metadata.OmittedFromComplete = fmt.Sprintf(
 			"trust list %d against %d: %s",
 			doc.Number,
 			lastCompleteList.Number,
 			refusal.Detail,
 		)
-		newList.LastCompleteList = lastCompleteList.Digest
-		newList.SubjectKeyDropped = doc.CheckKeepsSubjectKeys(&lastCompleteList.List) != nil
+		metadata.LastCompleteList = lastCompleteList.Digest
+		metadata.SubjectKeyDropped = doc.CheckKeepsSubjectKeys(&lastCompleteList.List) != nil
 	}
 
 	return nil
 }
 
 // reevaluateLists re-evaluates the trust lists that nationalList affects or puts back in force.
-func (a *Verifier) reevaluateLists(
+func (v *Verifier) reevaluateLists(
 	ctx context.Context,
 	tx *state.ReadTx,
 	nationalList *national.Document,
@@ -204,7 +204,7 @@ func (a *Verifier) reevaluateLists(
 			continue
 		}
 
-		findings, err := a.evaluator.evaluate(ctx, doc, entry, nationalList)
+		findings, err := v.listEvaluator.evaluate(ctx, doc, entry, nationalList)
 		if err != nil {
 			return nil, err
 		}

@@ -12,8 +12,8 @@ import (
 )
 
 // AcceptProof verifies a proof of equivocation and proposes it, unless a proof is already stored.
-func (a *Verifier) AcceptProof(ctx context.Context, proof evidence.Proof) (state.Reply, error) {
-	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
+func (v *Verifier) AcceptProof(ctx context.Context, proof evidence.Proof) (state.Reply, error) {
+	return v.cfg.Proposer.VerifyAndCommit(ctx, func(tx *state.ReadTx) (any, error) {
 		entry, province, err := tx.View.Member(proof.Province)
 		if err != nil {
 			return nil, err
@@ -23,7 +23,7 @@ func (a *Verifier) AcceptProof(ctx context.Context, proof evidence.Proof) (state
 			return nil, err
 		}
 
-		return state.NewRecordProof(a.cfg.Now(), state.BasisOf(tx.View), &proof), nil
+		return state.NewRecordProof(v.cfg.Now(), state.BasisOf(tx.View), &proof), nil
 	})
 }
 

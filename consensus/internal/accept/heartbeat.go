@@ -15,29 +15,29 @@ type HeartbeatRequest struct {
 }
 
 // RecordSignedHeartbeat verifies an issuer heartbeat and proposes it.
-func (a *Verifier) RecordSignedHeartbeat(ctx context.Context, req HeartbeatRequest) (state.Reply, error) {
+func (v *Verifier) RecordSignedHeartbeat(ctx context.Context, req HeartbeatRequest) (state.Reply, error) {
 	heartbeat, err := statuslog.ReadHeartbeat(req.Raw)
 	if err != nil {
 		return state.Reply{}, err
 	}
 
-	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
-		local := tx.View.Provinces[a.cfg.LocalProvince]
+	return v.cfg.Proposer.VerifyAndCommit(ctx, func(tx *state.ReadTx) (any, error) {
+		local := tx.View.Provinces[v.cfg.LocalProvince]
 		if local == nil || local.List == nil {
-			return nil, trust.Refuse(trust.NotReady, "%s has not published a trust list", a.cfg.LocalProvince)
+			return nil, trust.Refuse(trust.NotReady, "%s has not published a trust list", v.cfg.LocalProvince)
 		}
 
-		key, err := heartbeat.VerifyUnder(local.List.ForAuthority(heartbeat.Authority))
-		return &state.RecordHeartbeat{Now: a.cfg.Now(), Heartbeat: heartbeat.Heartbeat, KeyID: key}, err
+		keyID, err := heartbeat.VerifyUnder(local.List.ForAuthority(heartbeat.Authority))
+		return &state.RecordHeartbeat{Now: v.cfg.Now(), Heartbeat: heartbeat.Heartbeat, KeyID: keyID}, err
 	})
 }
 
 // RecordHeartbeat proposes an issuer heartbeat that is authenticated only by the authority's access
 // token.
-func (a *Verifier) RecordHeartbeat(ctx context.Context, heartbeat statuslog.Heartbeat) (state.Reply, error) {
+func (v *Verifier) RecordHeartbeat(ctx context.Context, heartbeat statuslog.Heartbeat) (state.Reply, error) {
 	if err := heartbeat.Check(); err != nil {
 		return state.Reply{}, err
 	}
 
-	return a.cfg.Proposer.Commit(ctx, &state.RecordHeartbeat{Now: a.cfg.Now(), Heartbeat: heartbeat})
+	return v.cfg.Proposer.Commit(ctx, &state.RecordHeartbeat{Now: v.cfg.Now(), Heartbeat: heartbeat})
 }

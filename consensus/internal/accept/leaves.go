@@ -25,7 +25,7 @@ type checkedLeaf struct {
 // malformed leaf causes a refusal. headDoc is nil for leaves that the national list pins, to which
 // no quota applies. A key's span is not checked here: a leaf outside the span does not count
 // either, but its events stay void in a new epoch.
-func (a *Verifier) verifyLeaves(
+func (v *Verifier) verifyLeaves(
 	tx *state.ReadTx,
 	province *registry.Province,
 	headDoc *head.Document,
@@ -37,7 +37,7 @@ func (a *Verifier) verifyLeaves(
 		return nil, nil
 	}
 
-	checkedLeaves, err := checkLeaves(trustList.signers(), leaves)
+	checkedLeaves, err := checkLeaves(trustList.counterLookup(), leaves)
 	if err == nil && trustList.storedList != nil {
 		err = trustList.storedList.CorruptionErr() // an unreadable key must not cause a revocation to be ignored
 	}
@@ -47,7 +47,7 @@ func (a *Verifier) verifyLeaves(
 	}
 
 	if headDoc != nil {
-		if err := a.checkQuota(tx, province, headDoc, checkedLeaves); err != nil {
+		if err := v.checkQuota(tx, province, headDoc, checkedLeaves); err != nil {
 			return nil, err
 		}
 	}
@@ -70,13 +70,13 @@ type pinnedList struct {
 	receivedList *list.Document
 }
 
-// A signerLookup returns a counter that knows at least the status keys of an authority and of the
+// A counterLookup returns a counter that knows at least the status keys of an authority and of the
 // operator. The counter is only queried, and the lookup may be called concurrently.
-type signerLookup func(authority string) *statuslog.Counter
+type counterLookup func(authority string) *statuslog.Counter
 
-// signers returns a lookup for the list's keys. For a stored list, the lookup loads only the
+// counterLookup returns a lookup for the list's keys. For a stored list, the lookup loads only the
 // anchors of the authorities that it is asked about.
-func (l *pinnedList) signers() signerLookup {
+func (l *pinnedList) counterLookup() counterLookup {
 	if l.receivedList != nil {
 		counter := statuslog.NewCounter(&l.receivedList.List)
 		return func(string) *statuslog.Counter { return counter }
@@ -94,8 +94,8 @@ func (l *pinnedList) signers() signerLookup {
 	}
 }
 
-// allSigners loads the whole list.
-func (l *pinnedList) allSigners() (*statuslog.Counter, error) {
+// fullCounter returns a counter that knows all of the list's status keys. It loads the whole list.
+func (l *pinnedList) fullCounter() (*statuslog.Counter, error) {
 	if l.receivedList != nil {
 		return statuslog.NewCounter(&l.receivedList.List), nil
 	}
@@ -108,22 +108,22 @@ const leavesPerWorker = 8
 
 // checkLeaves reads leaves and verifies their signatures, on all cores if there are many. The error
 // is that of the first malformed leaf.
-func checkLeaves(signers signerLookup, leaves [][]byte) ([]checkedLeaf, error) {
+func checkLeaves(counterFor counterLookup, leaves [][]byte) ([]checkedLeaf, error) {
 	results := make([]checkedLeaf, len(leaves))
 	workerCount := min(runtime.GOMAXPROCS(0), 1+len(leaves)/leavesPerWorker)
 	errs := make([]error, workerCount)
-	check := func(worker int) {
+	checkWorkerShare := func(worker int) {
 		for i := worker * len(leaves) / workerCount; i < (worker+1)*len(leaves)/workerCount && errs[worker] == nil; i++ {
-			results[i], errs[worker] = checkLeaf(signers, leaves[i])
+			results[i], errs[worker] = checkLeaf(counterFor, leaves[i])
 		}
 	}
 
 	var wg sync.WaitGroup
 	for worker := 1; worker < workerCount; worker++ {
-		wg.Go(func() { check(worker) })
+		wg.Go(func() { checkWorkerShare(worker) })
 	}
 
-	check(0)
+	checkWorkerShare(0)
 	wg.Wait()
 	for _, err := range errs {
 		if err != nil {
@@ -134,7 +134,7 @@ func checkLeaves(signers signerLookup, leaves [][]byte) ([]checkedLeaf, error) {
 	return results, nil
 }
 
-func checkLeaf(signers signerLookup, raw []byte) (zero checkedLeaf, _ error) {
+func checkLeaf(counterFor counterLookup, raw []byte) (zero checkedLeaf, _ error) {
 	leaf, err := statuslog.ReadLeaf(raw)
 	if err != nil {
 		return zero, err
@@ -145,7 +145,7 @@ func checkLeaf(signers signerLookup, raw []byte) (zero checkedLeaf, _ error) {
 		return zero, err
 	}
 
-	key := signers(batch.Authority).SignerKey(batch.Meta(leaf.Position))
+	key := counterFor(batch.Authority).SignerKey(batch.Meta(leaf.Position))
 	return checkedLeaf{
 		position:          leaf.Position,
 		batchDigest:       batch.Digest,

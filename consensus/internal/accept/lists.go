@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// AcceptNational verifies a chain of national lists and proposes the new ones.
-func (a *Verifier) AcceptNational(ctx context.Context, req NationalRequest) (state.Reply, error) {
+// AcceptNationalLists verifies a chain of national lists and proposes the new ones.
+func (v *Verifier) AcceptNationalLists(ctx context.Context, req NationalListsRequest) (state.Reply, error) {
 	if len(req.Chain) == 0 {
 		return state.Reply{}, trust.Refuse(trust.Malformed, "the request is empty")
 	}
@@ -27,17 +27,17 @@ func (a *Verifier) AcceptNational(ctx context.Context, req NationalRequest) (sta
 		}
 	}
 
-	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) { return a.VerifyNational(ctx, tx, docs) })
+	return v.cfg.Proposer.VerifyAndCommit(ctx, func(tx *state.ReadTx) (any, error) { return v.VerifyNationalLists(ctx, tx, docs) })
 }
 
-// VerifyNational returns the command that accepts the new lists of a chain or records a fork, or
-// nil if no list is new. It verifies the key proofs of a list only after its signatures, because
+// VerifyNationalLists returns the command that accepts the new lists of a chain or records a fork,
+// or nil if no list is new. It verifies the key proofs of a list only after its signatures, because
 // anybody can send a list.
-func (a *Verifier) VerifyNational(ctx context.Context, tx *state.ReadTx, docs []*national.Document) (any, error) {
-	command := &state.AcceptNational{Now: a.cfg.Now(), Pin: a.cfg.Pin}
-	prev := tx.View.National
-	if prev != nil {
-		command.PreviousDigest = prev.Digest
+func (v *Verifier) VerifyNationalLists(ctx context.Context, tx *state.ReadTx, docs []*national.Document) (any, error) {
+	command := &state.AcceptNational{Now: v.cfg.Now(), Pin: v.cfg.Pin}
+	latestList := tx.View.National
+	if latestList != nil {
+		command.PreviousDigest = latestList.Digest
 	}
 
 	for _, doc := range docs {
@@ -59,11 +59,11 @@ func (a *Verifier) VerifyNational(ctx context.Context, tx *state.ReadTx, docs []
 			}
 		}
 
-		if err := a.checkSuccessor(prev, doc); err != nil {
+		if err := v.checkSuccessor(latestList, doc); err != nil {
 			return nil, err
 		}
 
-		prev = doc
+		latestList = doc
 		command.Envelopes = append(command.Envelopes, doc.Raw)
 	}
 
@@ -72,14 +72,14 @@ func (a *Verifier) VerifyNational(ctx context.Context, tx *state.ReadTx, docs []
 	}
 
 	var err error
-	command.Findings, err = a.reevaluateLists(ctx, tx, prev)
+	command.Findings, err = v.reevaluateLists(ctx, tx, latestList)
 	return command, err
 }
 
 // checkSuccessor verifies doc as the successor of prev, or as the first list if prev is nil.
-func (a *Verifier) checkSuccessor(prev, doc *national.Document) (err error) {
+func (v *Verifier) checkSuccessor(prev, doc *national.Document) (err error) {
 	if prev == nil {
-		err = doc.CheckPinned(a.cfg.Pin)
+		err = doc.CheckPinned(v.cfg.Pin)
 	} else {
 		err = doc.CheckFollows(prev)
 	}
@@ -88,7 +88,7 @@ func (a *Verifier) checkSuccessor(prev, doc *national.Document) (err error) {
 		return err
 	}
 
-	if err := doc.CheckNotFromFuture(a.cfg.Now(), doc.Policy.Skew); err != nil {
+	if err := doc.CheckNotFromFuture(v.cfg.Now(), doc.Policy.Skew); err != nil {
 		return err
 	}
 
@@ -130,14 +130,14 @@ func isSameNationalList(raw []byte, doc *national.Document) bool {
 	return err == nil && storedList.Digest == doc.Digest
 }
 
-// PublishList verifies and evaluates a trust list and proposes it.
-func (a *Verifier) PublishList(ctx context.Context, req ListRequest) (state.Reply, error) {
+// PublishTrustList verifies and evaluates a trust list and proposes it.
+func (v *Verifier) PublishTrustList(ctx context.Context, req TrustListRequest) (state.Reply, error) {
 	doc, err := list.Read(req.Raw)
 	if err != nil {
 		return state.Reply{}, err
 	}
 
-	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
+	return v.cfg.Proposer.VerifyAndCommit(ctx, func(tx *state.ReadTx) (any, error) {
 		entry, province, err := tx.View.Member(doc.Province)
 		if err != nil {
 			return nil, err
@@ -147,7 +147,7 @@ func (a *Verifier) PublishList(ctx context.Context, req ListRequest) (state.Repl
 			return nil, trust.Refuse(
 				trust.ForeignProvince,
 				"the trust lists of %s must be published on its own cluster; this cluster belongs to %s",
-				doc.Province, a.cfg.LocalProvince,
+				doc.Province, v.cfg.LocalProvince,
 			)
 		}
 
@@ -155,24 +155,24 @@ func (a *Verifier) PublishList(ctx context.Context, req ListRequest) (state.Repl
 			return nil, err
 		}
 
-		basis, verifiedIndexes, err := a.BasisOf(tx, province, doc)
+		basis, verifiedIndexes, err := v.ReverifyStoredLeaves(tx, province, doc)
 		if err != nil {
 			return nil, err
 		}
 
-		command := &state.PublishList{Now: a.cfg.Now(), Basis: basis, Raw: state.CompressList(req.Raw)}
-		if command.Metadata, err = a.EvaluateNewList(ctx, tx, province, doc, verifiedIndexes); err != nil {
+		command := &state.PublishList{Now: v.cfg.Now(), Basis: basis, Raw: state.CompressList(req.Raw)}
+		if command.Metadata, err = v.EvaluateNewList(ctx, tx, province, doc, verifiedIndexes); err != nil {
 			return nil, err
 		}
 
-		command.VerifiedIndexes, err = a.markExcessLeaves(ctx, province, verifiedIndexes)
+		command.VerifiedIndexes, err = v.markExcessLeavesVerified(ctx, province, verifiedIndexes)
 		return command, err
 	})
 }
 
-// BasisOf returns the basis of a verification, and the indexes of stored leaves that newList makes
-// verifiable.
-func (a *Verifier) BasisOf(
+// ReverifyStoredLeaves returns the basis of a verification, and the indexes of stored leaves that
+// newList makes verifiable.
+func (v *Verifier) ReverifyStoredLeaves(
 	tx *state.ReadTx,
 	province *registry.Province,
 	newList *list.Document,
@@ -182,19 +182,19 @@ func (a *Verifier) BasisOf(
 		return basis, nil, nil
 	}
 
-	indexes, err := state.NewlyVerifiableLeaves(tx.Store(), province, &newList.List, &a.badLeaves)
+	indexes, err := state.NewlyVerifiableLeaves(tx.Store(), province, &newList.List, &v.badLeaves)
 	return basis, indexes, err
 }
 
-// markExcessLeaves proposes MarkLeaves commands until the remaining indexes fit into the command
-// that carries the list. It returns the remaining indexes.
-func (a *Verifier) markExcessLeaves(
+// markExcessLeavesVerified proposes MarkLeavesVerified commands until the remaining indexes fit
+// into the command that carries the list. It returns the remaining indexes.
+func (v *Verifier) markExcessLeavesVerified(
 	ctx context.Context,
 	province *registry.Province,
 	verifiedIndexes []uint64,
 ) ([]uint64, error) {
 	for len(verifiedIndexes) > state.MaxVerifiedLeaves {
-		_, err := a.cfg.Proposer.Commit(ctx, &state.MarkLeaves{
+		_, err := v.cfg.Proposer.Commit(ctx, &state.MarkLeaves{
 			Province:        province.Code,
 			VerifiedIndexes: verifiedIndexes[:state.MaxVerifiedLeaves],
 		})

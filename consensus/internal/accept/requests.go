@@ -10,8 +10,8 @@ import (
 // The requests that a Verifier executes. All their exported fields are untrusted. The other fields
 // are not sent to another node.
 
-// NationalRequest asks to accept national lists.
-type NationalRequest struct {
+// NationalListsRequest asks to accept national lists.
+type NationalListsRequest struct {
 	_     struct{} `cbor:",toarray"`
 	Chain [][]byte // in ascending order
 }
@@ -20,17 +20,17 @@ type NationalRequest struct {
 // commands.
 const targetCommandBytes = 3 << 20
 
-// SplitChain divides a chain of national lists into requests that each fit one command.
-func SplitChain(chain [][]byte) (requests []NationalRequest) {
+// SplitNationalChain divides a chain of national lists into requests that each fit one command.
+func SplitNationalChain(chain [][]byte) (requests []NationalListsRequest) {
 	for _, chunk := range splitBySize(chain, targetCommandBytes) {
-		requests = append(requests, NationalRequest{Chain: chunk})
+		requests = append(requests, NationalListsRequest{Chain: chunk})
 	}
 
 	return requests
 }
 
-// ListRequest asks to put a trust list of the local province in force.
-type ListRequest struct {
+// TrustListRequest asks to put a trust list of the local province in force.
+type TrustListRequest struct {
 	_   struct{} `cbor:",toarray"`
 	Raw []byte
 }
@@ -88,5 +88,5 @@ func (u UpdateRequest) toUpdate() registry.Update {
 	}
 }
 
-// StageRequest asks to stage the leaves of an update without accepting its head.
-type StageRequest UpdateRequest
+// StageLeavesRequest asks to stage the leaves of an update without accepting its head.
+type StageLeavesRequest UpdateRequest

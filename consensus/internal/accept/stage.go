@@ -12,44 +12,44 @@ import (
 
 // StageLeaves verifies the head, the trust list and the leaves of an update, and proposes the
 // leaves. No head is needed for leaves of the local log that the national list pins.
-func (a *Verifier) StageLeaves(ctx context.Context, req StageRequest) (state.Reply, error) {
+func (v *Verifier) StageLeaves(ctx context.Context, req StageLeavesRequest) (state.Reply, error) {
 	if len(req.Head) > 0 {
-		return state.Reply{}, a.withUpdate(ctx, UpdateRequest(req), nil, a.stageLeaves)
+		return state.Reply{}, v.withParsedUpdate(ctx, UpdateRequest(req), nil, v.stageLeaves)
 	}
 
-	unlock, err := a.LockProvince(ctx, req.Province)
+	unlock, err := v.LockProvince(ctx, req.Province)
 	if err != nil {
 		return state.Reply{}, err
 	}
 	defer unlock()
 
-	return state.Reply{}, a.stageLeaves(ctx, &parsedUpdate{Update: UpdateRequest(req).toUpdate()})
+	return state.Reply{}, v.stageLeaves(ctx, &parsedUpdate{Update: UpdateRequest(req).toUpdate()})
 }
 
-func (a *Verifier) stageLeaves(ctx context.Context, update *parsedUpdate) error {
+func (v *Verifier) stageLeaves(ctx context.Context, update *parsedUpdate) error {
 	if len(update.Leaves) == 0 {
-		return a.dropStagedLeaves(ctx, update)
+		return v.dropStagedLeaves(ctx, update)
 	}
 
-	return a.stageChunks(ctx, update, update.FirstLeafIndex, splitBySize(update.Leaves, maxStageBytes))
+	return v.stageChunks(ctx, update, update.FirstLeafIndex, splitBySize(update.Leaves, maxStageBytes))
 }
 
 // dropStagedLeaves drops a province's staged leaves in several commands, so that other writes can
 // interleave.
-func (a *Verifier) dropStagedLeaves(ctx context.Context, update *parsedUpdate) error {
+func (v *Verifier) dropStagedLeaves(ctx context.Context, update *parsedUpdate) error {
 	for {
-		reply, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
-			return a.verifyStage(tx, update, update.FirstLeafIndex, nil)
+		reply, err := v.cfg.Proposer.VerifyAndCommit(ctx, func(tx *state.ReadTx) (any, error) {
+			return v.verifyChunk(tx, update, update.FirstLeafIndex, nil)
 		})
 		if err == nil {
-			err = a.cfg.Source.WaitApplied(ctx, reply.Index)
+			err = v.cfg.Source.WaitApplied(ctx, reply.Index)
 		}
 
 		if err != nil {
 			return err
 		}
 
-		tx := a.cfg.Source.ReadTx()
+		tx := v.cfg.Source.ReadTx()
 		tx.Close()
 		if p := tx.View.Provinces[update.Province]; p == nil || p.StagedLog.Size == 0 {
 			return nil
@@ -68,13 +68,13 @@ const (
 
 // stageChunks proposes the chunks of leaves in order, starting at firstIndex. It verifies the next
 // chunk while the previous one is being applied.
-func (a *Verifier) stageChunks(ctx context.Context, update *parsedUpdate, firstIndex uint64, chunks [][][]byte) error {
+func (v *Verifier) stageChunks(ctx context.Context, update *parsedUpdate, firstIndex uint64, chunks [][][]byte) error {
 	type verifyResult struct {
 		command any
 		err     error
 	}
 	verifyCtx, cancel := context.WithCancel(ctx)
-	results := make(chan verifyResult, 1)
+	resultCh := make(chan verifyResult, 1)
 	var wg sync.WaitGroup
 
 	// The goroutine owns update and nextIndex.
@@ -82,12 +82,12 @@ func (a *Verifier) stageChunks(ctx context.Context, update *parsedUpdate, firstI
 	nextIndex := firstIndex
 	wg.Go(func() {
 		for _, chunk := range chunks {
-			tx := a.cfg.Source.ReadTx()
-			command, err := a.verifyStage(tx, update, nextIndex, chunk)
+			tx := v.cfg.Source.ReadTx()
+			command, err := v.verifyChunk(tx, update, nextIndex, chunk)
 			nextIndex += uint64(len(chunk))
 			tx.Close()
 			select {
-			case results <- verifyResult{command, err}:
+			case resultCh <- verifyResult{command, err}:
 			case <-verifyCtx.Done():
 				return
 			}
@@ -99,18 +99,18 @@ func (a *Verifier) stageChunks(ctx context.Context, update *parsedUpdate, firstI
 
 	for _, chunk := range chunks {
 		isFirstAttempt := true
-		_, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
+		_, err := v.cfg.Proposer.VerifyAndCommit(ctx, func(tx *state.ReadTx) (any, error) {
 			if isFirstAttempt {
 				isFirstAttempt = false
 				select {
-				case v := <-results:
-					return v.command, v.err
+				case result := <-resultCh:
+					return result.command, result.err
 				case <-ctx.Done():
 					return nil, ctx.Err()
 				}
 			}
 
-			return a.verifyStage(tx, &retryUpdate, firstIndex, chunk)
+			return v.verifyChunk(tx, &retryUpdate, firstIndex, chunk)
 		})
 		if err != nil {
 			return err
@@ -122,24 +122,24 @@ func (a *Verifier) stageChunks(ctx context.Context, update *parsedUpdate, firstI
 	return nil
 }
 
-func (a *Verifier) verifyStage(
+func (v *Verifier) verifyChunk(
 	tx *state.ReadTx,
 	update *parsedUpdate,
 	firstIndex uint64,
 	leaves [][]byte,
 ) (any, error) {
-	province, trustList, err := a.verifyPin(tx, update, firstIndex+uint64(len(leaves)))
+	province, trustList, err := v.verifyPinningDocument(tx, update, firstIndex+uint64(len(leaves)))
 	if err != nil {
 		return nil, err
 	}
 
-	unverifiedIndexes, err := a.verifyLeaves(tx, province, update.head, trustList, firstIndex, leaves)
+	unverifiedIndexes, err := v.verifyLeaves(tx, province, update.head, trustList, firstIndex, leaves)
 	if err != nil {
 		return nil, err
 	}
 
 	return &state.StageLeaves{
-		Now:               a.cfg.Now(),
+		Now:               v.cfg.Now(),
 		Province:          update.Province,
 		ListDigest:        trustList.Digest,
 		FirstIndex:        firstIndex,
@@ -148,21 +148,21 @@ func (a *Verifier) verifyStage(
 	}, nil
 }
 
-// verifyPin verifies the document that pins the first size leaves: the head of update or, if there
-// is none, the national list. It returns the trust list under which to verify the leaves. Without a
-// head this is the stored trust list, if any; leaves that fail under it are later verified under
-// the first list of the epoch.
-func (a *Verifier) verifyPin(
+// verifyPinningDocument verifies the document that pins the first logSize leaves: the head of
+// update or, if there is none, the national list. It returns the trust list under which to verify
+// the leaves. Without a head this is the stored trust list, if any; leaves that fail under it are
+// later verified under the first list of the epoch.
+func (v *Verifier) verifyPinningDocument(
 	tx *state.ReadTx,
 	update *parsedUpdate,
-	size uint64,
+	logSize uint64,
 ) (*registry.Province, *pinnedList, error) {
 	if update.head == nil {
 		_, province, err := tx.View.Member(update.Province)
 		switch {
 		case err != nil:
 			return nil, nil, err
-		case province.MissingLog == nil || size > province.MissingLog.Size:
+		case province.MissingLog == nil || logSize > province.MissingLog.Size:
 			return nil, nil, trust.Refuse(
 				trust.Malformed,
 				"the leaves of %s were sent without a head, and the national list does not pin them as missing",
@@ -175,16 +175,16 @@ func (a *Verifier) verifyPin(
 		return province, &pinnedList{Digest: province.List.Digest, storedList: province.List}, nil
 	}
 
-	province, contradiction, err := a.verifyHead(tx, update)
+	province, equivocationCommand, err := v.verifyHead(tx, update)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	if contradiction != nil {
+	if equivocationCommand != nil {
 		return nil, nil, trust.Refuse(trust.Equivocation, "the head contradicts the accepted head")
 	}
 
-	trustList, err := a.verifyList(tx, province, update.head, update.list)
+	trustList, err := v.verifyPinnedList(tx, province, update.head, update.list)
 	return province, trustList, err
 }
 

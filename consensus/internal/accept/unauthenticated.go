@@ -17,15 +17,15 @@ import (
 // signature of a listed key, or replay a logged batch. A quota limits unauthenticated leaves. It
 // does not apply to other leaves that do not count, such as those signed with a stolen status key.
 
-// UnauthenticatedBurst is the quota of unauthenticated leaves per province, in bytes. It tolerates
-// a faulty cluster but cannot fill a disk. Tests change it.
-var UnauthenticatedBurst int64 = 64 << 20
+// UnauthenticatedQuotaBytes is the quota of unauthenticated leaves per province, in bytes. It
+// tolerates a faulty cluster but cannot fill a disk. Tests change it.
+var UnauthenticatedQuotaBytes int64 = 64 << 20
 
 const (
-	// unauthenticatedRate is the rate at which the quota refills, in bytes per second.
-	unauthenticatedRate = 1 << 10
-	// replaySamples is the minimum number of leaves per chunk that are checked for replay.
-	replaySamples = 16
+	// quotaRefillRate is the rate at which the quota refills, in bytes per second.
+	quotaRefillRate = 1 << 10
+	// minReplaySamples is the minimum number of leaves per chunk that are checked for replay.
+	minReplaySamples = 16
 )
 
 // unauthenticatedQuota tracks each province's usage, in this node's memory only. The zero value is
@@ -46,8 +46,8 @@ func (q *unauthenticatedQuota) charge(province trust.Province, bytes int64, now 
 	defer q.mu.Unlock()
 
 	usage := q.usageByProvince[province]
-	usage.bytes = max(0, usage.bytes-unauthenticatedRate*max(0, int64(now-usage.updatedAt)))
-	if usage.bytes+bytes > UnauthenticatedBurst {
+	usage.bytes = max(0, usage.bytes-quotaRefillRate*max(0, int64(now-usage.updatedAt)))
+	if usage.bytes+bytes > UnauthenticatedQuotaBytes {
 		return trust.Refuse(
 			trust.UnauthenticatedLeaves,
 			"the log of %s has been extended with unsigned or replayed batches: its head key may be compromised",
@@ -66,7 +66,7 @@ func (q *unauthenticatedQuota) charge(province trust.Province, bytes int64, now 
 // checkQuota charges the quota for the unauthenticated leaves among those that headDoc pins. It
 // applies only if a head of the same epoch is already stored: earlier epochs may have had different
 // keys, and a joining cluster must accept the log as the other clusters have it.
-func (a *Verifier) checkQuota(
+func (v *Verifier) checkQuota(
 	tx *state.ReadTx,
 	province *registry.Province,
 	headDoc *head.Document,
@@ -85,19 +85,19 @@ func (a *Verifier) checkQuota(
 		return nil
 	}
 
-	return a.quota.charge(province.Code, bytes, a.cfg.Now())
+	return v.unauthenticatedQuota.charge(province.Code, bytes, v.cfg.Now())
 }
 
 // unauthenticatedBytes returns the size of the unauthenticated leaves. It extrapolates replays from
 // evenly spaced samples.
 func unauthenticatedBytes(db store.Reader, province trust.Province, leaves []checkedLeaf) (bytes int64, err error) {
-	step := max(1, len(leaves)/replaySamples)
-	nextSample := rand.IntN(step)
+	sampleInterval := max(1, len(leaves)/minReplaySamples)
+	nextSample := rand.IntN(sampleInterval)
 	seenBatches := make(map[trust.Digest]bool, len(leaves))
 	for i, leaf := range leaves {
 		isSample := i == nextSample
 		if isSample {
-			nextSample += step
+			nextSample += sampleInterval
 		}
 
 		switch {
@@ -110,7 +110,7 @@ func unauthenticatedBytes(db store.Reader, province trust.Province, leaves []che
 			}
 
 			if isStored && position != leaf.position {
-				bytes += int64(step * leaf.size)
+				bytes += int64(sampleInterval * leaf.size)
 			}
 		}
 

@@ -13,10 +13,10 @@ const (
 	foreign trust.Province = "310000"
 )
 
-// The quota refills at unauthenticatedRate.
+// The quota refills at quotaRefillRate.
 func TestUnauthenticatedQuota(t *testing.T) {
 	var b unauthenticatedQuota
-	if err := b.charge(foreign, UnauthenticatedBurst, 1000); err != nil {
+	if err := b.charge(foreign, UnauthenticatedQuotaBytes, 1000); err != nil {
 		t.Fatal(err)
 	}
 
@@ -28,8 +28,8 @@ func TestUnauthenticatedQuota(t *testing.T) {
 	}{
 		{foreign, 1, 1000, trust.UnauthenticatedLeaves},
 		{own, 1, 1000, ""},
-		{foreign, 10*unauthenticatedRate + 1, 1010, trust.UnauthenticatedLeaves},
-		{foreign, 10 * unauthenticatedRate, 1010, ""},
+		{foreign, 10*quotaRefillRate + 1, 1010, trust.UnauthenticatedLeaves},
+		{foreign, 10 * quotaRefillRate, 1010, ""},
 		{foreign, 1, 1009, trust.UnauthenticatedLeaves}, // a clock that went back
 	} {
 		if got := codeOf(b.charge(test.code, test.bytes, test.at)); got != test.want {

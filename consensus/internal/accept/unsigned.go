@@ -12,62 +12,62 @@ import (
 // The requests in this file are commands without a signature. The leader checks their form and sets
 // their time. The state machine decides the rest.
 
-// ClaimNote proposes to store a note.
-func (a *Verifier) ClaimNote(ctx context.Context, c state.ClaimNote) (state.Reply, error) {
+// ClaimTTLKey proposes to store a short-lived value.
+func (v *Verifier) ClaimTTLKey(ctx context.Context, c state.ClaimNote) (state.Reply, error) {
 	if err := checkEncoding(c, 2*state.MaxNoteBytes); err != nil {
 		return state.Reply{}, err
 	}
 
-	c.Now = a.cfg.Now()
-	return a.cfg.Proposer.Commit(ctx, &c)
+	c.Now = v.cfg.Now()
+	return v.cfg.Proposer.Commit(ctx, &c)
 }
 
-// CountNotes proposes to increment counters.
-func (a *Verifier) CountNotes(ctx context.Context, c state.CountNotes) (state.Reply, error) {
+// IncrementCounters proposes to increment counters.
+func (v *Verifier) IncrementCounters(ctx context.Context, c state.CountNotes) (state.Reply, error) {
 	if err := checkEncoding(c, 2*state.MaxNoteBytes); err != nil {
 		return state.Reply{}, err
 	}
 
-	c.Now = a.cfg.Now()
-	return a.cfg.Proposer.Commit(ctx, &c)
+	c.Now = v.cfg.Now()
+	return v.cfg.Proposer.Commit(ctx, &c)
 }
 
 // PutObjection proposes to store or delete an objection.
-func (a *Verifier) PutObjection(ctx context.Context, c state.PutObjection) (state.Reply, error) {
+func (v *Verifier) PutObjection(ctx context.Context, c state.PutObjection) (state.Reply, error) {
 	if err := checkEncoding(c, 2*state.MaxObjectionBytes); err != nil {
 		return state.Reply{}, err
 	}
 
-	return a.cfg.Proposer.Commit(ctx, &c)
+	return v.cfg.Proposer.Commit(ctx, &c)
 }
 
 // PutSettings proposes to store province settings and removals.
-func (a *Verifier) PutSettings(ctx context.Context, c state.PutSettings) (state.Reply, error) {
+func (v *Verifier) PutSettings(ctx context.Context, c state.PutSettings) (state.Reply, error) {
 	if err := checkEncoding(c, math.MaxInt); err != nil { // Propose bounds every command
 		return state.Reply{}, err
 	}
 
-	return a.cfg.Proposer.Commit(ctx, &c)
+	return v.cfg.Proposer.Commit(ctx, &c)
 }
 
 // OpenProposal proposes to store events for a second officer.
-func (a *Verifier) OpenProposal(ctx context.Context, c state.OpenProposal) (state.Reply, error) {
+func (v *Verifier) OpenProposal(ctx context.Context, c state.OpenProposal) (state.Reply, error) {
 	if err := checkProposal(c, c.Authority); err != nil {
 		return state.Reply{}, err
 	}
 
-	c.Now = a.cfg.Now()
-	return a.cfg.Proposer.Commit(ctx, &c)
+	c.Now = v.cfg.Now()
+	return v.cfg.Proposer.Commit(ctx, &c)
 }
 
 // DecideProposal proposes an officer's decision.
-func (a *Verifier) DecideProposal(ctx context.Context, c state.DecideProposal) (state.Reply, error) {
+func (v *Verifier) DecideProposal(ctx context.Context, c state.DecideProposal) (state.Reply, error) {
 	if err := checkProposal(c, c.Authority); err != nil {
 		return state.Reply{}, err
 	}
 
-	c.Now = a.cfg.Now()
-	return a.cfg.Proposer.Commit(ctx, &c)
+	c.Now = v.cfg.Now()
+	return v.cfg.Proposer.Commit(ctx, &c)
 }
 
 func checkProposal[C any](c C, authority string) error {

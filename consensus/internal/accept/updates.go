@@ -19,20 +19,20 @@ import (
 //
 // A head of the local province that the cluster does not have shows that the cluster has lost data,
 // so such a head first starts a recovery.
-func (a *Verifier) AcceptUpdate(ctx context.Context, req UpdateRequest) (state.Reply, error) {
-	return state.Reply{}, a.withUpdate(ctx, req, a.cfg.RecoverIfLost, a.acceptUpdate)
+func (v *Verifier) AcceptUpdate(ctx context.Context, req UpdateRequest) (state.Reply, error) {
+	return state.Reply{}, v.withParsedUpdate(ctx, req, v.cfg.RecoverIfHeadLost, v.acceptUpdate)
 }
 
-// withUpdate parses an update and calls process. It calls onHead, which may be nil, before it
+// withParsedUpdate parses an update and calls process. It calls onHead, which may be nil, before it
 // parses the trust list. Updates of one province run one at a time, because otherwise their staged
 // leaves would mix.
-func (a *Verifier) withUpdate(
+func (v *Verifier) withParsedUpdate(
 	ctx context.Context,
 	req UpdateRequest,
 	onHead func(context.Context, *head.Document) error,
 	process func(context.Context, *parsedUpdate) error,
 ) error {
-	unlock, err := a.LockProvince(ctx, req.Province)
+	unlock, err := v.LockProvince(ctx, req.Province)
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func (a *Verifier) withUpdate(
 	return process(ctx, update)
 }
 
-// A parsedUpdate is an update on its way through the leader's checks. Verified accumulates the
+// A parsedUpdate is an update on its way through the leader's checks. VerifiedHead accumulates the
 // results for its head.
 type parsedUpdate struct {
 	registry.Update
@@ -64,24 +64,24 @@ type parsedUpdate struct {
 	list *list.Document // nil if the update has no list
 }
 
-func (a *Verifier) acceptUpdate(ctx context.Context, update *parsedUpdate) error {
-	if err := a.stageExcessLeaves(ctx, update); err != nil {
+func (v *Verifier) acceptUpdate(ctx context.Context, update *parsedUpdate) error {
+	if err := v.stageExcessLeaves(ctx, update); err != nil {
 		return err
 	}
 
-	_, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) { return a.verifyUpdate(ctx, tx, update) })
+	_, err := v.cfg.Proposer.VerifyAndCommit(ctx, func(tx *state.ReadTx) (any, error) { return v.verifyUpdate(ctx, tx, update) })
 	if err != nil {
 		return err
 	}
 
-	return a.checkNoEquivocation(update.head)
+	return v.checkNoEquivocation(update.head)
 }
 
 // checkNoEquivocation returns the refusal for a head whose contradiction has just been recorded.
 // The command that recorded it has succeeded, but the sender must not be told that its head was
 // accepted.
-func (a *Verifier) checkNoEquivocation(h *head.Document) error {
-	tx := a.cfg.Source.ReadTx()
+func (v *Verifier) checkNoEquivocation(h *head.Document) error {
+	tx := v.cfg.Source.ReadTx()
 	defer tx.Close()
 
 	p := tx.View.Provinces[h.Province]
@@ -94,14 +94,14 @@ func (a *Verifier) checkNoEquivocation(h *head.Document) error {
 
 // VerifyUpdate returns the command that accepts update or records a contradiction, or nil if update
 // has already been accepted. headDoc and listDoc are parsed from update.
-func (a *Verifier) VerifyUpdate(
+func (v *Verifier) VerifyUpdate(
 	ctx context.Context,
 	tx *state.ReadTx,
 	update registry.Update,
 	headDoc *head.Document,
 	listDoc *list.Document,
 ) (any, error) {
-	return a.verifyUpdate(ctx, tx, &parsedUpdate{update, headDoc, listDoc})
+	return v.verifyUpdate(ctx, tx, &parsedUpdate{update, headDoc, listDoc})
 }
 
 // verifyUpdate returns the command for update, or nil if its head is already stored. It checks the
@@ -112,23 +112,23 @@ func (a *Verifier) VerifyUpdate(
 // A leaf whose signature fails does not by itself reject the head: the province's log contains it,
 // and refusing it would also block every later revocation. It is stored as unverified and does not
 // count. checkQuota bounds how much unverified data a province may publish.
-func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *parsedUpdate) (any, error) {
+func (v *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *parsedUpdate) (any, error) {
 	headDoc := update.head
 	listDoc := update.list
-	province, contradiction, err := a.verifyHead(tx, update)
+	province, equivocationCommand, err := v.verifyHead(tx, update)
 	if err != nil {
 		return nil, err
 	}
 
-	if contradiction != nil {
-		return contradiction, nil
+	if equivocationCommand != nil {
+		return equivocationCommand, nil
 	}
 
 	if province.Head != nil && province.Head.Digest == headDoc.Digest {
 		return nil, nil
 	}
 
-	trustList, err := a.verifyList(tx, province, headDoc, listDoc)
+	trustList, err := v.verifyPinnedList(tx, province, headDoc, listDoc)
 	if err != nil {
 		return nil, err
 	}
@@ -138,41 +138,41 @@ func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *p
 		return nil, err
 	}
 
-	basis, verifiedIndexes, err := a.BasisOf(tx, province, listDoc)
+	basis, verifiedIndexes, err := v.ReverifyStoredLeaves(tx, province, listDoc)
 	if err != nil {
 		return nil, err
 	}
 
 	basis.LogSize = tail.firstIndex
-	stagedIndexes, err := tail.newlyVerifiable(tx, trustList, &a.badLeaves)
+	verifiedStagedIndexes, err := tail.verifiableStagedIndexes(tx, trustList, &v.badLeaves)
 	if err != nil {
 		return nil, err
 	}
 
-	verifiedIndexes = append(verifiedIndexes, stagedIndexes...)
+	verifiedIndexes = append(verifiedIndexes, verifiedStagedIndexes...)
 	command := &state.AcceptUpdate{
-		Now:        a.cfg.Now(),
+		Now:        v.cfg.Now(),
 		Basis:      basis,
 		Province:   update.Province,
 		Head:       update.Head,
 		FirstIndex: tail.firstIndex,
 		Leaves:     tail.leaves,
-		StagedList: tail.log.StagedList,
+		StagedList: tail.storedLog.StagedList,
 	}
 	if listDoc != nil {
 		command.List = state.CompressList(update.List)
-		if command.Metadata, err = a.EvaluateNewList(ctx, tx, province, listDoc, verifiedIndexes); err != nil {
+		if command.Metadata, err = v.EvaluateNewList(ctx, tx, province, listDoc, verifiedIndexes); err != nil {
 			return nil, err
 		}
 	}
 
 	// A long count takes several attempts, and only the last one may charge the quota.
-	command.UnverifiedIndexes, err = a.verifyLeaves(tx, province, headDoc, trustList, tail.firstIndex, tail.leaves)
+	command.UnverifiedIndexes, err = v.verifyLeaves(tx, province, headDoc, trustList, tail.firstIndex, tail.leaves)
 	if err != nil {
 		return nil, err
 	}
 
-	command.VerifiedIndexes, err = a.markExcessLeaves(ctx, province, verifiedIndexes)
+	command.VerifiedIndexes, err = v.markExcessLeavesVerified(ctx, province, verifiedIndexes)
 	return command, err
 }
 
@@ -180,7 +180,7 @@ func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *p
 // accepted head. A validly signed head that contradicts the accepted one proves equivocation, and
 // that proof must outlive this leader. In that case verifyHead returns the command that stores both
 // heads instead of an error, and checkNoEquivocation refuses the update afterwards.
-func (a *Verifier) verifyHead(
+func (v *Verifier) verifyHead(
 	tx *state.ReadTx,
 	update *parsedUpdate,
 ) (*registry.Province, *state.RecordEquivocation, error) {
@@ -202,7 +202,7 @@ func (a *Verifier) verifyHead(
 		return nil, nil, err
 	}
 
-	now := a.cfg.Now()
+	now := v.cfg.Now()
 	update.VerifiedHead, err = update.VerifiedHead.VerifyFollows(province.Head, entry, now, tx.View.National.Policy)
 	if err == nil {
 		return province, nil, nil
@@ -223,9 +223,9 @@ func (a *Verifier) verifyHead(
 	return province, nil, err
 }
 
-// verifyList returns the list that the head pins. It verifies listDoc, or uses the stored list if
-// listDoc is nil.
-func (a *Verifier) verifyList(
+// verifyPinnedList returns the list that the head pins. It verifies listDoc, or uses the stored
+// list if listDoc is nil.
+func (v *Verifier) verifyPinnedList(
 	tx *state.ReadTx,
 	province *registry.Province,
 	headDoc *head.Document,
@@ -259,14 +259,14 @@ func (a *Verifier) verifyList(
 			Digest:       listDoc.Digest,
 			receivedList: listDoc,
 		}, listDoc.CheckNotFromFuture(
-			a.cfg.Now(),
+			v.cfg.Now(),
 			tx.View.National.Policy.Skew,
 		)
 }
 
 // A logTail is the part of an update that is not stored yet.
 type logTail struct {
-	log        state.StoredLog
+	storedLog  state.StoredLog
 	firstIndex uint64 // number of pinned leaves that are stored or staged
 	leaves     [][]byte
 	// mustDropStaged is set if the staged leaves belong to a different log and must be dropped
@@ -276,59 +276,60 @@ type logTail struct {
 
 // newLogTail returns the new leaves of an update and checks that they lead to the pinned root.
 func newLogTail(tx *state.ReadTx, update registry.Update, headDoc *head.Document) (*logTail, error) {
-	log, _, err := state.LoadLog(tx.Store(), update.Province)
+	storedLog, _, err := state.LoadLog(tx.Store(), update.Province)
 	if err != nil {
 		return nil, fmt.Errorf("reading the log of %s: %w", update.Province, err)
 	}
 
-	base := log.Tree
-	if log.StagedTree != nil {
-		base = log.StagedTree
-		if size := headDoc.Log.Size; size < base.Size() && size >= log.Tree.Size() {
-			if base, err = log.TreeAt(tx.Store(), size); err != nil {
+	baseTree := storedLog.Tree
+	if storedLog.StagedTree != nil {
+		baseTree = storedLog.StagedTree
+		if size := headDoc.Log.Size; size < baseTree.Size() && size >= storedLog.Tree.Size() {
+			if baseTree, err = storedLog.TreeAt(tx.Store(), size); err != nil {
 				return nil, fmt.Errorf("reading the log of %s: %w", update.Province, err)
 			}
 		}
 	}
 
-	if update.FirstLeafIndex > base.Size() {
+	if update.FirstLeafIndex > baseTree.Size() {
 		return nil, trust.Refuse(
 			trust.Incomplete,
 			"missing leaves: the update of %s starts at leaf %d, but the log is stored only up to %d",
 			update.Province,
 			update.FirstLeafIndex,
-			base.Size(),
+			baseTree.Size(),
 		)
 	}
 
-	tail := &logTail{log: log, firstIndex: base.Size(), leaves: leavesAfter(update, base)}
-	_, err = base.Extend(tail.leaves, headDoc.Log.Size, headDoc.Log.Root)
-	if err != nil && log.StagedTree != nil && update.FirstLeafIndex <= log.Tree.Size() {
-		tail.firstIndex = log.Tree.Size()
-		tail.leaves = leavesAfter(update, log.Tree)
+	tail := &logTail{storedLog: storedLog, firstIndex: baseTree.Size(), leaves: leavesAfter(update, baseTree)}
+	_, err = baseTree.Extend(tail.leaves, headDoc.Log.Size, headDoc.Log.Root)
+	if err != nil && storedLog.StagedTree != nil && update.FirstLeafIndex <= storedLog.Tree.Size() {
+		tail.firstIndex = storedLog.Tree.Size()
+		tail.leaves = leavesAfter(update, storedLog.Tree)
 		tail.mustDropStaged = true
-		_, err = log.Tree.Extend(tail.leaves, headDoc.Log.Size, headDoc.Log.Root)
+		_, err = storedLog.Tree.Extend(tail.leaves, headDoc.Log.Size, headDoc.Log.Root)
 	}
 
 	return tail, err
 }
 
-// newlyVerifiable returns the indexes of staged leaves that verify only under the pinned list.
-func (t *logTail) newlyVerifiable(
+// verifiableStagedIndexes returns the indexes of staged leaves that verify only under the pinned
+// list.
+func (t *logTail) verifiableStagedIndexes(
 	tx *state.ReadTx,
 	trustList *pinnedList,
 	badLeaves *state.BadLeafCache,
 ) ([]uint64, error) {
-	if t.log.StagedTree == nil || t.mustDropStaged || t.log.StagedList == trustList.Digest {
+	if t.storedLog.StagedTree == nil || t.mustDropStaged || t.storedLog.StagedList == trustList.Digest {
 		return nil, nil
 	}
 
-	signers, err := trustList.allSigners()
+	counter, err := trustList.fullCounter()
 	if err != nil {
 		return nil, err
 	}
 
-	return t.log.VerifiableStagedLeaves(tx.Store(), signers, t.firstIndex, badLeaves)
+	return t.storedLog.VerifiableStagedLeaves(tx.Store(), counter, t.firstIndex, badLeaves)
 }
 
 // leavesAfter returns the leaves of u that tree does not contain.
@@ -338,8 +339,8 @@ func leavesAfter(u registry.Update, tree *statuslog.Tree) [][]byte {
 
 // stageExcessLeaves reduces update to the size of one command. It drops staged leaves of a
 // different log and stages all but the last chunk of leaves.
-func (a *Verifier) stageExcessLeaves(ctx context.Context, update *parsedUpdate) error {
-	tx := a.cfg.Source.ReadTx()
+func (v *Verifier) stageExcessLeaves(ctx context.Context, update *parsedUpdate) error {
+	tx := v.cfg.Source.ReadTx()
 	if p := tx.View.Provinces[update.Province]; p != nil && p.StagedLog.Size == 0 &&
 		len(splitBySize(update.Leaves, maxStageBytes)) <= 1 {
 		tx.Close()
@@ -353,7 +354,7 @@ func (a *Verifier) stageExcessLeaves(ctx context.Context, update *parsedUpdate) 
 	}
 
 	if tail.mustDropStaged {
-		if err := a.dropStagedLeaves(ctx, update); err != nil {
+		if err := v.dropStagedLeaves(ctx, update); err != nil {
 			return err
 		}
 	}
@@ -365,13 +366,13 @@ func (a *Verifier) stageExcessLeaves(ctx context.Context, update *parsedUpdate) 
 
 	update.Leaves = chunks[len(chunks)-1]
 	update.FirstLeafIndex = tail.firstIndex + uint64(len(tail.leaves)-len(update.Leaves))
-	return a.stageChunks(ctx, update, tail.firstIndex, chunks[:len(chunks)-1])
+	return v.stageChunks(ctx, update, tail.firstIndex, chunks[:len(chunks)-1])
 }
 
 // LockProvince blocks the acceptance of a province's updates until unlock is called. It returns
 // state.ErrBusy if ctx is done first.
-func (a *Verifier) LockProvince(ctx context.Context, province trust.Province) (unlock func(), err error) {
-	value, _ := a.updateLocks.LoadOrStore(province, make(chan struct{}, 1))
+func (v *Verifier) LockProvince(ctx context.Context, province trust.Province) (unlock func(), err error) {
+	value, _ := v.updateLocks.LoadOrStore(province, make(chan struct{}, 1))
 	sem := value.(chan struct{})
 	select {
 	case sem <- struct{}{}:

@@ -6,8 +6,8 @@
 // Signatures and certificate paths are expensive to verify, and the state machine applies one
 // command at a time on every node. So the leader verifies them once, before it proposes, and apply
 // only compares and stores. The state may change in between. A command therefore names what it was
-// verified against (state.Basis); if that no longer holds, it has no effect and is verified again.
-// Package state/audit later repeats the verification on each node.
+// verified against (state.VerificationBasis); if that no longer holds, it has no effect and is
+// verified again. Package state/audit later repeats the verification on each node.
 //
 // Each request in requests.go has one method of Verifier. It reuses checks made in its own process
 // (see head.Verified), but never those of a node that forwarded the request. A mirror, which has no
@@ -27,10 +27,10 @@ import (
 
 // A Proposer submits commands to the state machine. It must be safe for concurrent use.
 type Proposer interface {
-	// Write calls verify with the newest read transaction and submits the command that verify
-	// returns; a nil command means that there is nothing to do. Write calls verify again if the
-	// state changed in between. A refusal is returned as an error.
-	Write(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error)
+	// VerifyAndCommit calls verify with the newest read transaction and submits the command that
+	// verify returns; a nil command means that there is nothing to do. VerifyAndCommit calls verify
+	// again if the state changed in between. A refusal is returned as an error.
+	VerifyAndCommit(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error)
 	// Commit submits a command. It returns an error unless the command took effect.
 	Commit(ctx context.Context, command any) (state.Reply, error)
 }
@@ -44,27 +44,27 @@ type Config struct {
 
 	// The remaining fields are set only in a province's cluster.
 	LocalProvince trust.Province
-	// Backlog admits the batches of authorities.
-	Backlog *backlog.Limiter
-	// RecoverIfLost starts a recovery if the cluster signed the head and has since lost it.
-	RecoverIfLost func(context.Context, *head.Document) error
+	// BacklogLimiter admits the batches of authorities.
+	BacklogLimiter *backlog.Limiter
+	// RecoverIfHeadLost starts a recovery if the cluster signed the head and has since lost it.
+	RecoverIfHeadLost func(context.Context, *head.Document) error
 }
 
 // A Verifier verifies input and proposes it. It runs on the leader and is safe for concurrent use.
 type Verifier struct {
 	cfg Config
 
-	updateLocks   sync.Map // province → chan struct{}, which is full while an update is being accepted
-	countProgress sync.Map // province → *state.CountProgress
-	evaluator     evaluator
-	quota         unauthenticatedQuota
-	badLeaves     state.BadLeafCache
+	updateLocks             sync.Map // province → chan struct{}, which is full while an update is being accepted
+	countProgressByProvince sync.Map // province → *state.CountProgress
+	listEvaluator           listEvaluator
+	unauthenticatedQuota    unauthenticatedQuota
+	badLeaves               state.BadLeafCache
 }
 
 // New returns a verifier.
 func New(cfg Config) *Verifier {
 	return &Verifier{
-		cfg:       cfg,
-		evaluator: evaluator{sem: make(chan struct{}, 1), cache: map[findingsKey]list.Findings{}},
+		cfg:           cfg,
+		listEvaluator: listEvaluator{sem: make(chan struct{}, 1), cache: map[findingsKey]list.Findings{}},
 	}
 }

@@ -63,7 +63,7 @@ func (p *Proposer) Ready() bool { return p.ready.Load() }
 // Write calls verify with the newest read transaction and proposes the command that it returns; nil
 // means that there is nothing to do. Write calls verify again if the state changed in between. It also
 // does so once if verify fails on a new leader, which may not have applied all committed entries yet.
-func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
+func (p *Proposer) VerifyAndCommit(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
 	caughtUp := p.Ready()
 	for range maxAttempts {
 		if err := p.replica.Supervisor().CheckRunning(); err != nil {
