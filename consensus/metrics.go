@@ -258,7 +258,7 @@ func (w *healthWatcher) collectDisk(emit emitFunc) {
 
 func collectBacklog(emit emitFunc, s backlog.Status) {
 	emit("backlog_bytes", float64(s.Bytes))
-	emit("backlog_limit_bytes", float64(s.Limit))
+	emit("backlog_limit_bytes", float64(s.LimitBytes))
 	emit("backlog_age_seconds", s.Age.Seconds())
 	emit("backlog_drain_seconds", s.DrainTime.Seconds())
 	emit("backlog_waiting_writes", float64(s.WaitingCount))

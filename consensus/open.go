@@ -97,7 +97,7 @@ func newRegistry(cfg Config) (*Registry, error) {
 func (r *Registry) peerProgress() (p backlog.Progress) {
 	if local := r.View().Provinces[r.cfg.LocalProvince]; local != nil && r.cfg.PeerProgress != nil {
 		p.Epoch = local.Entry.Epoch
-		p.Size, p.ProvinceCount = r.cfg.PeerProgress(p.Epoch)
+		p.ConfirmedLogSize, p.ProvinceCount = r.cfg.PeerProgress(p.Epoch)
 	}
 
 	return p

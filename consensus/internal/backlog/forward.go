@@ -21,12 +21,12 @@ const (
 type ForwardLimiter struct {
 	sharedSlots, firstWriteSlots, urgentSlots chan struct{}
 
-	mu             sync.Mutex
-	writeCounts    map[writeSource]int // writes that are waiting or have been forwarded
-	waitingBatches []*Write            // signed batches only
+	mu                 sync.Mutex
+	writeCountsByClass map[writeClass]int // writes that are waiting or have been forwarded
+	waitingBatches     []*Write           // signed batches only
 }
 
-type writeSource struct {
+type writeClass struct {
 	authority string
 	rank      int
 }
@@ -34,29 +34,29 @@ type writeSource struct {
 // NewForwardLimiter returns a ForwardLimiter.
 func NewForwardLimiter() *ForwardLimiter {
 	return &ForwardLimiter{
-		sharedSlots:     make(chan struct{}, sharedSlotCount),
-		firstWriteSlots: make(chan struct{}, firstWriteSlotCount),
-		urgentSlots:     make(chan struct{}, urgentSlotCount),
-		writeCounts:     map[writeSource]int{},
+		sharedSlots:        make(chan struct{}, sharedSlotCount),
+		firstWriteSlots:    make(chan struct{}, firstWriteSlotCount),
+		urgentSlots:        make(chan struct{}, urgentSlotCount),
+		writeCountsByClass: map[writeClass]int{},
 	}
 }
 
 // Acquire waits until w may be forwarded. The caller must call release once it has the response. If
 // no slot becomes free in time, Acquire returns state.ErrBusy.
 func (l *ForwardLimiter) Acquire(ctx context.Context, w Write) (release func(), err error) {
-	source := writeSource{w.authority, w.rank()}
-	isFirst := l.addCount(source, 1) == 1
-	isNext := l.enqueue(&w)
-	slots := l.acquireSlot(ctx, isFirst && isNext, source.rank == rankSmallRevocation && isNext)
+	class := writeClass{w.authority, w.rank()}
+	isOnlyWriteInClass := l.adjustWriteCount(class, 1) == 1
+	isNextInOrder := l.enqueue(&w)
+	slotPool := l.acquireSlot(ctx, isOnlyWriteInClass && isNextInOrder, class.rank == rankSmallRevocation && isNextInOrder)
 	l.dequeue(&w)
-	if slots == nil {
-		l.addCount(source, -1)
-		return nil, errBacklog
+	if slotPool == nil {
+		l.adjustWriteCount(class, -1)
+		return nil, errBacklogFull
 	}
 
 	return func() {
-		<-slots
-		l.addCount(source, -1)
+		<-slotPool
+		l.adjustWriteCount(class, -1)
 	}, nil
 }
 
@@ -85,7 +85,7 @@ func (l *ForwardLimiter) acquireSlot(ctx context.Context, isFirst, isUrgent bool
 		return firstWriteSlots
 	case urgentSlots <- struct{}{}:
 		return urgentSlots
-	case <-time.After(maxWait):
+	case <-time.After(maxAdmissionWait):
 	case <-ctx.Done():
 	}
 
@@ -95,7 +95,7 @@ func (l *ForwardLimiter) acquireSlot(ctx context.Context, isFirst, isUrgent bool
 // enqueue records a write that is about to wait. It returns false if a lower-numbered batch of the
 // same authority is waiting. The write must not overtake that batch, or the leader would refuse its
 // number.
-func (l *ForwardLimiter) enqueue(w *Write) (isNext bool) {
+func (l *ForwardLimiter) enqueue(w *Write) (isNextInOrder bool) {
 	if w.batchNumber == 0 {
 		return true
 	}
@@ -115,14 +115,14 @@ func (l *ForwardLimiter) dequeue(w *Write) {
 	l.waitingBatches = slices.DeleteFunc(l.waitingBatches, func(o *Write) bool { return o == w })
 }
 
-// addCount adds delta to the number of writes from source and returns the new total.
-func (l *ForwardLimiter) addCount(source writeSource, delta int) int {
+// adjustWriteCount adds delta to the number of writes in class and returns the new total.
+func (l *ForwardLimiter) adjustWriteCount(class writeClass, delta int) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if l.writeCounts[source] += delta; l.writeCounts[source] == 0 {
-		delete(l.writeCounts, source)
+	if l.writeCountsByClass[class] += delta; l.writeCountsByClass[class] == 0 {
+		delete(l.writeCountsByClass, class)
 	}
 
-	return l.writeCounts[source]
+	return l.writeCountsByClass[class]
 }

@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	// maxWait is how long a write waits for admission.
-	maxWait = 3 * time.Second
+	// maxAdmissionWait is how long a write waits for admission.
+	maxAdmissionWait = 3 * time.Second
 	// maxWaitingWrites and maxWaitingBytes bound the waiting writes of each rank. The bounds are
 	// doubled for an authority's first waiting write.
 	maxWaitingWrites = 256
@@ -38,17 +38,18 @@ const (
 	idlePollInterval = time.Second
 )
 
-var errBacklog = fmt.Errorf("%w: earlier status changes have not yet reached the other nodes and provinces",
+var errBacklogFull = fmt.Errorf("%w: earlier status changes have not yet reached the other nodes and provinces",
 	state.ErrBusy)
 
 // A Limiter admits writes to the local status log. It is safe for concurrent use.
 type Limiter struct {
 	readProgress func() Progress
 
-	mu       sync.Mutex
-	window   window
-	fairness fairness
-	// writes that had to wait, in order of arrival; an admitted one remains until it is logged
+	mu        sync.Mutex
+	window    window
+	scheduler fairScheduler
+	// queue holds the writes that had to wait, in order of arrival. An admitted write remains until
+	// it is logged.
 	queue        []*pendingWrite
 	refusedCount uint64
 
@@ -62,7 +63,7 @@ type Limiter struct {
 type pendingWrite struct {
 	Write
 	admittedAt time.Time     // zero while the write is waiting
-	ready      chan struct{} // closed on admission
+	admittedCh chan struct{} // closed on admission
 }
 
 // follows reports whether this write has a higher batch number than other, from the same authority.
@@ -70,10 +71,10 @@ func (w *pendingWrite) follows(other *pendingWrite) bool {
 	return other.batchNumber > 0 && other.batchNumber < w.batchNumber && other.authority == w.authority
 }
 
-// New returns a Limiter. progress must not block.
-func New(progress func() Progress) *Limiter {
+// New returns a Limiter. readProgress must not block.
+func New(readProgress func() Progress) *Limiter {
 	return &Limiter{
-		readProgress: progress,
+		readProgress: readProgress,
 		window:       window{smallWriteCounts: map[string]int{}, unconfirmedPositions: map[logPosition]bool{}},
 	}
 }
@@ -90,11 +91,11 @@ func (l *Limiter) Do(
 		return reply, fmt.Errorf("%w: %v", state.ErrBusy, err)
 	}
 
-	pending := &pendingWrite{Write: w, ready: make(chan struct{})}
+	pending := &pendingWrite{Write: w, admittedCh: make(chan struct{})}
 	if l.admitOrEnqueue(pending) {
 		select {
-		case <-pending.ready:
-		case <-time.After(maxWait):
+		case <-pending.admittedCh:
+		case <-time.After(maxAdmissionWait):
 		case <-ctx.Done():
 		}
 	}
@@ -102,7 +103,7 @@ func (l *Limiter) Do(
 	defer func() { l.finishWrite(pending, reply.Receipts) }()
 
 	select {
-	case <-pending.ready:
+	case <-pending.admittedCh:
 		deadline, _ := ctx.Deadline()
 		ctx, cancel := context.WithDeadline(
 			context.WithoutCancel(ctx),
@@ -112,7 +113,7 @@ func (l *Limiter) Do(
 
 		return commit(ctx)
 	default:
-		return reply, errBacklog
+		return reply, errBacklogFull
 	}
 }
 
@@ -122,7 +123,7 @@ func (l *Limiter) admitOrEnqueue(pending *pendingWrite) (queued bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	l.poll()
+	l.pollProgress()
 	if l.tryAdmit(pending) { // waiting writes do not fit, or they would have been admitted
 		return false
 	}
@@ -157,8 +158,8 @@ func (l *Limiter) tryAdmit(pending *pendingWrite) bool {
 	l.window.adjustTotals(pending.Write, 1)
 	l.window.committingBytes += pending.bytes
 	pending.admittedAt = time.Now()
-	l.fairness.recordAdmission(pending.Write)
-	close(pending.ready)
+	l.scheduler.recordAdmission(pending.Write)
+	close(pending.admittedCh)
 	return true
 }
 
@@ -172,7 +173,7 @@ func (l *Limiter) finishWrite(pending *pendingWrite, receipts []state.Receipt) {
 	win := &l.window
 	if pending.admittedAt.IsZero() {
 		l.refusedCount++
-		l.fairness.recordRefusal(pending.Write)
+		l.scheduler.recordRefusal(pending.Write)
 	} else {
 		win.committingBytes -= pending.bytes
 		if len(receipts) == 0 ||
@@ -196,7 +197,7 @@ func (l *Limiter) finishWrite(pending *pendingWrite, receipts []state.Receipt) {
 func (l *Limiter) admitWaiting() {
 	isIneligible := func(w *pendingWrite) bool { return !w.admittedAt.IsZero() || !l.window.canAdmit(w.Write) }
 	candidates := slices.DeleteFunc(slices.Clone(l.queue), isIneligible)
-	l.fairness.sort(candidates)
+	l.scheduler.sort(candidates)
 	for _, pending := range candidates {
 		if isIneligible(pending) {
 			continue
@@ -224,8 +225,8 @@ func (l *Limiter) NotifyProgress() {
 	l.schedulePoll()
 }
 
-// poll reads the confirmations unless it has just done so. The caller holds mu.
-func (l *Limiter) poll() {
+// pollProgress reads the confirmations unless it has just done so. The caller holds mu.
+func (l *Limiter) pollProgress() {
 	if now := time.Now(); now.Sub(l.polledAt) >= pollInterval/2 {
 		l.polledAt = now
 		l.hasNewConfirmation = false
@@ -260,7 +261,7 @@ func (l *Limiter) onPollTimer() {
 	defer l.mu.Unlock()
 
 	l.nextPollAt = time.Time{}
-	l.poll()
+	l.pollProgress()
 	l.schedulePoll()
 }
 
@@ -270,7 +271,7 @@ func (l *Limiter) ConfirmationDelay() (longest time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	for _, d := range l.window.deliveries {
+	for _, d := range l.window.confirmations {
 		if time.Since(d.confirmedAt) < targetDelay {
 			longest = max(longest, d.delay)
 		}
@@ -281,10 +282,10 @@ func (l *Limiter) ConfirmationDelay() (longest time.Duration) {
 
 // Status describes the backlog.
 type Status struct {
-	Bytes, Limit int           // bytes admitted but unconfirmed, and their limit (0 if there are no other provinces)
-	WaitingCount int           // writes that are waiting for admission
-	RefusedCount uint64        // writes refused since startup
-	Age          time.Duration // age of the oldest unconfirmed write
+	Bytes, LimitBytes int           // bytes admitted but unconfirmed, and their limit (0 if there are no other provinces)
+	WaitingCount      int           // writes that are waiting for admission
+	RefusedCount      uint64        // writes refused since startup
+	Age               time.Duration // age of the oldest unconfirmed write
 	// DrainTime estimates how long it will take until the admitted and waiting writes are
 	// confirmed. If there has been no recent confirmation, it equals Age.
 	DrainTime time.Duration
@@ -295,14 +296,14 @@ func (l *Limiter) Status() Status {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	l.poll()
+	l.pollProgress()
 	win := &l.window
-	status := Status{Bytes: win.bytes, RefusedCount: l.refusedCount, Age: win.oldestAge()}
+	status := Status{Bytes: win.unconfirmedBytes, RefusedCount: l.refusedCount, Age: win.oldestAge()}
 	if win.progress.ProvinceCount > 0 {
-		status.Limit = win.limit()
+		status.LimitBytes = win.limitBytes()
 	}
 
-	remainingBytes := win.bytes
+	remainingBytes := win.unconfirmedBytes
 	for _, pending := range l.queue {
 		if pending.admittedAt.IsZero() {
 			status.WaitingCount++
@@ -310,8 +311,8 @@ func (l *Limiter) Status() Status {
 		}
 	}
 
-	if win.deliveredBytes > 0 {
-		status.DrainTime = time.Duration(float64(targetDelay) * float64(remainingBytes) / float64(win.deliveredBytes))
+	if win.confirmedBytes > 0 {
+		status.DrainTime = time.Duration(float64(targetDelay) * float64(remainingBytes) / float64(win.confirmedBytes))
 	}
 
 	status.DrainTime = cmp.Or(status.DrainTime, status.Age)

@@ -102,7 +102,7 @@ func TestOrder(t *testing.T) {
 
 func TestFullWindowOpens(t *testing.T) {
 	for name, open := range map[string]func(*fixture){
-		"confirmed":    func(f *fixture) { f.locked(func() { f.p.Size = uint64(len(f.log)) }) },
+		"confirmed":    func(f *fixture) { f.locked(func() { f.p.ConfirmedLogSize = uint64(len(f.log)) }) },
 		"disconnected": func(f *fixture) { f.locked(func() { f.p.ProvinceCount = 0 }) },
 		"new epoch":    func(f *fixture) { f.locked(func() { f.p.Epoch++ }) },
 		"expired":      func(*fixture) { time.Sleep(unconfirmedTTL) },
@@ -137,11 +137,11 @@ func TestFullWindowOpens(t *testing.T) {
 
 func TestOnlyNewLeavesCount(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
-		f.p.Size = 1
+		f.p.ConfirmedLogSize = 1
 		f.write(bulk) // as if repeated
 		f.Do(t.Context(), bulk, func(context.Context) (state.Reply, error) { return state.Reply{}, state.ErrNoLeader })
 		time.Sleep(time.Second)
-		if s := f.Status(); s != (Status{Limit: sharedBytes / 32}) {
+		if s := f.Status(); s != (Status{LimitBytes: totalBacklogBytes / 32}) {
 			t.Errorf("status = %+v, want no backlog and the least limit", s)
 		}
 	})
@@ -154,7 +154,7 @@ func TestQuietUntilConfirmed(t *testing.T) {
 		f.write(bulk)
 		time.Sleep(quiet)
 		f.locked(func() {
-			f.p.Size = 1
+			f.p.ConfirmedLogSize = 1
 			if f.polls != 3 {
 				t.Errorf("%d polls in %v, want one for the write and two more", f.polls, quiet)
 			}
@@ -200,7 +200,7 @@ func TestPollRate(t *testing.T) {
 func TestConfirmationBeforeTheReceipt(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		f.Do(t.Context(), bulk, func(context.Context) (state.Reply, error) {
-			f.locked(func() { f.p.Size = 1 })
+			f.locked(func() { f.p.ConfirmedLogSize = 1 })
 			f.NotifyProgress()
 			return state.Reply{Receipts: []state.Receipt{{}}}, nil
 		})
@@ -255,7 +255,7 @@ func TestTwiceTheCapacity(t *testing.T) {
 			go func() {
 				for done, size := 0, 0; t.Context().Err() == nil; done = size {
 					f.locked(func() {
-						f.p.Size = uint64(done)
+						f.p.ConfirmedLogSize = uint64(done)
 						size = len(f.log)
 					})
 
@@ -331,7 +331,7 @@ func TestGreedyAuthority(t *testing.T) {
 				t.Errorf("%s: the other authority got %v, want nil", c.name, err)
 			}
 
-			time.Sleep(maxWait)
+			time.Sleep(maxAdmissionWait)
 		})
 	}
 }
@@ -377,7 +377,7 @@ func TestLimitReturnsAfterLateConfirmation(t *testing.T) {
 		before := f.Status()
 		f.write(bulk)
 		time.Sleep(2 * targetDelay)
-		f.locked(func() { f.p.Size = 1 })
+		f.locked(func() { f.p.ConfirmedLogSize = 1 })
 		time.Sleep(2 * targetDelay)
 		if s := f.Status(); s != before {
 			t.Errorf("status = %+v, want %+v as before", s, before)

@@ -10,9 +10,9 @@ const (
 	// for the previous head and then for its own, so twice this delay plus the spacing of heads
 	// must fit into 10 s.
 	targetDelay = 3 * time.Second
-	// sharedBytes is the total backlog from all other provinces that a province is assumed to cope
-	// with. A sender's share of it is that sender's initial window.
-	sharedBytes = 256 << 10
+	// totalBacklogBytes is the total backlog from all other provinces that a province is assumed to
+	// cope with. A sender's share of it is that sender's initial window.
+	totalBacklogBytes = 256 << 10
 	// unconfirmedTTL is how long an unconfirmed write counts towards the backlog. Other provinces
 	// can therefore slow the local province down, but never stop it.
 	unconfirmedTTL = 30 * time.Second
@@ -23,14 +23,14 @@ const (
 
 // Progress is the part of the local log that the other provinces have confirmed.
 type Progress struct {
-	Epoch         uint64
-	Size          uint64 // number of confirmed leaves
-	ProvinceCount int    // participating provinces; if 0, confirmations do not limit writes
+	Epoch            uint64
+	ConfirmedLogSize uint64 // number of confirmed leaves
+	ProvinceCount    int    // participating provinces; if 0, confirmations do not limit writes
 }
 
 // A logPosition identifies a logged write by its first event.
 type logPosition struct {
-	leaf       uint64
+	leafIndex  uint64
 	firstEvent uint32
 }
 
@@ -41,8 +41,8 @@ type unconfirmedWrite struct {
 	admittedAt time.Time
 }
 
-// A delivery summarizes the writes that one poll found to be confirmed.
-type delivery struct {
+// A confirmation summarizes the writes that one poll found to be confirmed.
+type confirmation struct {
 	confirmedAt time.Time
 	bytes       int
 	delay       time.Duration // delay of the oldest write
@@ -53,44 +53,47 @@ type window struct {
 	progress             Progress
 	unconfirmedWrites    []unconfirmedWrite
 	unconfirmedPositions map[logPosition]bool
-	deliveries           []delivery // deliveries within the last targetDelay
-	deliveredBytes       int        // total size of deliveries
-	// The last delivery took longer than targetDelay, and the window has not been idle since.
+	confirmations        []confirmation // within the last targetDelay
+	confirmedBytes       int            // total size of confirmations
+	// isLate reports that the last confirmation took longer than targetDelay, and that the window
+	// has not been idle since.
 	isLate bool
 
-	bytes            int            // admitted and unconfirmed
-	committingBytes  int            // the part of bytes that is not yet logged
-	urgentBytes      int            // the part of bytes that is in small revocations
+	unconfirmedBytes int            // admitted and unconfirmed
+	committingBytes  int            // the part of unconfirmedBytes that is not yet logged
+	urgentBytes      int            // the part of unconfirmedBytes that is in small revocations
 	smallWriteCounts map[string]int // number of unconfirmed small writes by authority
 }
 
-func (w *window) shareBytes() int { return sharedBytes / max(1, w.progress.ProvinceCount) }
+func (w *window) provinceShareBytes() int {
+	return totalBacklogBytes / max(1, w.progress.ProvinceCount)
+}
 
-// limit returns the backlog size at which large writes must wait. Late confirmations show that the
-// assumed share is too large.
-func (w *window) limit() int {
+// limitBytes returns the backlog size at which large writes must wait. Late confirmations show that
+// the assumed share is too large.
+func (w *window) limitBytes() int {
 	if w.isLate {
-		return max(1, w.deliveredBytes)
+		return max(1, w.confirmedBytes)
 	}
 
-	return max(w.shareBytes(), w.deliveredBytes)
+	return max(w.provinceShareBytes(), w.confirmedBytes)
 }
 
 // canAdmit reports whether write may be admitted. The last write may exceed a limit, so that no
 // batch is too large to pass.
 func (w *window) canAdmit(write Write) bool {
-	if (write.isSmall && (w.smallWriteCounts[write.authority] == 0 || w.bytes < w.shareBytes())) ||
-		(write.rank() == rankSmallRevocation && w.urgentBytes < w.shareBytes()) {
+	if (write.isSmall && (w.smallWriteCounts[write.authority] == 0 || w.unconfirmedBytes < w.provinceShareBytes())) ||
+		(write.rank() == rankSmallRevocation && w.urgentBytes < w.provinceShareBytes()) {
 		return true
 	}
 
 	return w.committingBytes < maxCommittingBytes &&
-		(w.progress.ProvinceCount == 0 || (w.bytes < w.limit() && w.oldestAge() < targetDelay))
+		(w.progress.ProvinceCount == 0 || (w.unconfirmedBytes < w.limitBytes() && w.oldestAge() < targetDelay))
 }
 
 // adjustTotals adds write to the totals if sign is 1, and subtracts it if sign is -1.
 func (w *window) adjustTotals(write Write, sign int) {
-	w.bytes += sign * write.bytes
+	w.unconfirmedBytes += sign * write.bytes
 	if write.rank() == rankSmallRevocation {
 		w.urgentBytes += sign * write.bytes
 	}
@@ -106,7 +109,7 @@ func (w *window) adjustTotals(write Write, sign int) {
 // write does not: it costs the receivers nothing, and would widen the window beyond what they can
 // accept.
 func (w *window) track(write unconfirmedWrite) bool {
-	if w.progress.ProvinceCount == 0 || write.leaf < w.progress.Size || w.unconfirmedPositions[write.logPosition] {
+	if w.progress.ProvinceCount == 0 || write.leafIndex < w.progress.ConfirmedLogSize || w.unconfirmedPositions[write.logPosition] {
 		return false
 	}
 
@@ -120,16 +123,16 @@ func (w *window) track(write unconfirmedWrite) bool {
 func (w *window) advance(progress Progress, now time.Time) {
 	mustReset := progress.ProvinceCount == 0 || progress.Epoch != w.progress.Epoch
 	w.progress = progress
-	newDelivery := delivery{confirmedAt: now}
+	newConfirmation := confirmation{confirmedAt: now}
 	w.unconfirmedWrites = slices.DeleteFunc(w.unconfirmedWrites, func(write unconfirmedWrite) bool {
 		if age := now.Sub(write.admittedAt); !mustReset && age < unconfirmedTTL {
-			if write.leaf >= progress.Size {
+			if write.leafIndex >= progress.ConfirmedLogSize {
 				return false
 			}
 
 			// A late confirmation proves a lower rate.
-			newDelivery.bytes += int(float64(write.bytes) * targetDelay.Seconds() / max(age, targetDelay).Seconds())
-			newDelivery.delay = max(newDelivery.delay, age)
+			newConfirmation.bytes += int(float64(write.bytes) * targetDelay.Seconds() / max(age, targetDelay).Seconds())
+			newConfirmation.delay = max(newConfirmation.delay, age)
 		}
 
 		w.adjustTotals(write.Write, -1)
@@ -137,17 +140,17 @@ func (w *window) advance(progress Progress, now time.Time) {
 		return true
 	})
 
-	if newDelivery.bytes > 0 {
-		w.deliveries = append(w.deliveries, newDelivery)
-		w.deliveredBytes += newDelivery.bytes
-		w.isLate = newDelivery.delay > targetDelay
+	if newConfirmation.bytes > 0 {
+		w.confirmations = append(w.confirmations, newConfirmation)
+		w.confirmedBytes += newConfirmation.bytes
+		w.isLate = newConfirmation.delay > targetDelay
 	}
 
-	for len(w.deliveries) > 0 && now.Sub(w.deliveries[0].confirmedAt) >= targetDelay {
-		w.deliveries, w.deliveredBytes = w.deliveries[1:], w.deliveredBytes-w.deliveries[0].bytes
+	for len(w.confirmations) > 0 && now.Sub(w.confirmations[0].confirmedAt) >= targetDelay {
+		w.confirmations, w.confirmedBytes = w.confirmations[1:], w.confirmedBytes-w.confirmations[0].bytes
 	}
 
-	if w.bytes == 0 && len(w.deliveries) == 0 {
+	if w.unconfirmedBytes == 0 && len(w.confirmations) == 0 {
 		w.isLate = false
 	}
 }

@@ -42,7 +42,7 @@ func NewUnsignedWrite(authority string, events []statuslog.Event) Write {
 	return w
 }
 
-// The ranks of writes. See fairness.sort for their order.
+// The ranks of writes. See fairScheduler.sort for their order.
 const (
 	rankSmallRevocation = iota
 	rankBulkRevocation
