@@ -229,7 +229,7 @@ func (rem *remains) check(t *testing.T, what string, world *consensustest.World)
 
 func (rem *remains) checkOpened(t *testing.T, what string, l *diskRun, r *Registry) {
 	deadline := time.Now().Add(time.Minute)
-	for !r.leader.Proposer.Ready() {
+	for !r.leader.Proposer.IsReady() {
 		if time.Now().After(deadline) {
 			t.Fatalf("%s: no leader within a minute: %v", what, r.replica.Supervisor().Failure())
 		}

@@ -42,7 +42,7 @@ type healthWatcher struct {
 	cfg           Config
 	replica       *replica.Replica
 	network       *members.Peers
-	clocks        *leader.Clocks
+	clocks        *leader.ClockMonitor
 	canary        *disk.Canary
 	auditor       *audit.Auditor
 	reservedBytes atomic.Int64
@@ -53,7 +53,7 @@ type healthWatcher struct {
 func startHealthWatcher(r *Registry) *healthWatcher {
 	cfg := r.cfg
 	rep := r.replica
-	w := &healthWatcher{cfg: cfg, replica: rep, network: r.network, clocks: r.leader.Clocks}
+	w := &healthWatcher{cfg: cfg, replica: rep, network: r.network, clocks: r.leader.ClockMonitor}
 	w.canary = disk.NewCanary(
 		disk.CanaryConfig{FS: cfg.Disk(), Dir: cfg.Dir, Interval: cfg.CanaryInterval, Timeout: cfg.DiskTimeout},
 	)
@@ -120,7 +120,7 @@ func (w *healthWatcher) health() Health {
 		DiskProblem:      w.canary.Warning(),
 		ExclusionReasons: w.network.Objections(),
 		CanaryLatency:    w.canary.Latency(),
-		ClockProblem:     cmp.Or(w.clocks.Contradiction(), w.clocks.PeerSkewProblem(w.replica.Source().View())),
+		ClockProblem:     cmp.Or(w.clocks.DoubtReason(), w.clocks.PeerSkewProblem(w.replica.Source().View())),
 		ReservedBytes:    w.reservedBytes.Load(),
 		StoreProblems:    w.replica.Store().Problems(),
 		IncomingSnapshot: w.replica.Snapshots().Progress(),

@@ -77,7 +77,7 @@ func newRegistry(cfg Config) (*Registry, error) {
 		Proposer:          r.leader.Proposer,
 		LocalProvince:     cfg.LocalProvince,
 		BacklogLimiter:    r.backlogLimiter,
-		RecoverIfHeadLost: r.leader.Recoverer.RecoverIfLost,
+		RecoverIfHeadLost: r.leader.Recoverer.RecoverIfHeadLost,
 	})
 
 	stopServingState := repair.ServeState(rep, cfg.Logger)
@@ -122,7 +122,7 @@ func startRegistry(r *Registry) error {
 	supervisor := r.replica.Supervisor()
 	ctx := r.replica.Supervisor().Context()
 	supervisor.Go(func() error { return r.network.Run(ctx) })
-	supervisor.Go(func() error { return r.leader.Clocks.Run(ctx) })
+	supervisor.Go(func() error { return r.leader.ClockMonitor.Run(ctx) })
 	supervisor.Go(func() error { return r.replica.Agreement().Run(ctx) })
 	return nil
 }

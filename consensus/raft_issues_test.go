@@ -106,7 +106,7 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		c.eventually("n1 to lead", func() bool { return paused.leader.Proposer.Ready() })
+		c.eventually("n1 to lead", func() bool { return paused.leader.Proposer.IsReady() })
 		c.published()
 		c.settle()
 		c.disconnect(paused)

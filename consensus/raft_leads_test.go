@@ -70,13 +70,13 @@ func TestLeaderTriesAgain(t *testing.T) {
 
 				m.run()
 				c.eventually("failures to lead", func() bool { return log.count("the leader loop ended early") == tries })
-				if m.leader.Proposer.Ready() {
+				if m.leader.Proposer.IsReady() {
 					t.Error("the leader settled without a barrier")
 				}
 
 				allowed.Store(true)
 				begin := time.Now()
-				c.eventually("a leader that leads", func() bool { return m.leader.Proposer.Ready() })
+				c.eventually("a leader that leads", func() bool { return m.leader.Proposer.IsReady() })
 				if took := time.Since(begin); took > leader.RetryInterval+100*time.Millisecond {
 					t.Errorf("it led %s after it could, want within %s", took, leader.RetryInterval)
 				}

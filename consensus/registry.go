@@ -168,7 +168,7 @@ func (r *Registry) Health() Health { return r.healthWatcher.health() }
 
 // ClockInDoubt reports whether the voters contradict this node's clock. Verdicts must then not
 // depend on it.
-func (r *Registry) ClockInDoubt() bool { return r.leader.Clocks.Contradiction() != "" }
+func (r *Registry) ClockInDoubt() bool { return r.leader.ClockMonitor.DoubtReason() != "" }
 
 // NotifyPeerProgress tells the registry that the result of Config.PeerProgress may have increased.
 // It may block while a call to that function is in progress.

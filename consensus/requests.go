@@ -132,7 +132,7 @@ func idempotentWithKey(req leader.EventsRequest) bool { return req.IdempotencyKe
 // has applied the reply's index.
 func verifierHandler[Q any](method func(*accept.Verifier, context.Context, Q) (state.Reply, error)) requestHandler[Q] {
 	return func(ctx context.Context, r *Registry, req Q) (state.Reply, error) {
-		if err := r.leader.Clocks.Check(ctx); err != nil {
+		if err := r.leader.ClockMonitor.CheckLeaderClock(ctx); err != nil {
 			return state.ReplyFromRefusal(err)
 		}
 
@@ -158,7 +158,7 @@ func managerHandler[Q any](method func(*members.Manager, context.Context, Q) err
 }
 
 func signAndAppendEvents(ctx context.Context, r *Registry, req leader.EventsRequest) (state.Reply, error) {
-	return r.leader.Operator.Append(ctx, req)
+	return r.leader.EventSigner.Append(ctx, req)
 }
 
 func registerDataDir(ctx context.Context, r *Registry, req members.RegisterRequest) (state.Reply, error) {

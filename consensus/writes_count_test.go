@@ -56,7 +56,7 @@ func TestLongCountOfOwnLog(t *testing.T) {
 		c.start(lost)
 
 		// Until then, a new leader verifies a request twice, and the count would end a request earlier.
-		c.eventually("the leader to catch up", func() bool { return c.leader().leader.Proposer.Ready() })
+		c.eventually("the leader to catch up", func() bool { return c.leader().leader.Proposer.IsReady() })
 
 		for range 4 {
 			revoke()

@@ -133,7 +133,7 @@ func TestEveryRequestHasARow(t *testing.T) {
 	}
 
 	delete(unseen, reflect.TypeFor[commitIndexRequest]()) // its handler is in this package
-	for _, part := range []any{&accept.Verifier{}, &members.Manager{}, &leader.Operator{}} {
+	for _, part := range []any{&accept.Verifier{}, &members.Manager{}, &leader.EventSigner{}} {
 		for m := range reflect.TypeOf(part).Methods() {
 			if m.Type.NumIn() != 3 || m.Type.In(2).Kind() != reflect.Struct {
 				continue

@@ -15,7 +15,7 @@ func VerifyBatch(
 	batch *statuslog.SignedBatch,
 	now trust.Time,
 ) (zero statuslog.VerifiedBatch, err error) {
-	local := view.Provinces[view.LocalProvince]
+	localProvince := view.Provinces[view.LocalProvince]
 	switch {
 	case batch.Province != view.LocalProvince:
 		return zero, trust.Refuse(
@@ -26,7 +26,7 @@ func VerifyBatch(
 		)
 	case view.National == nil:
 		return zero, trust.Refuse(trust.NotReady, "no national list has been accepted")
-	case local == nil || local.List == nil:
+	case localProvince == nil || localProvince.List == nil:
 		return zero, trust.Refuse(trust.NotReady, "%s has not published a trust list", view.LocalProvince)
 	}
 
@@ -39,5 +39,5 @@ func VerifyBatch(
 		return zero, err
 	}
 
-	return batch.VerifyUnder(local.List.ForAuthority(batch.Authority))
+	return batch.VerifyUnder(localProvince.List.ForAuthority(batch.Authority))
 }

@@ -19,10 +19,10 @@ const (
 	maxClockJump = 5 * time.Second
 )
 
-// clockSamples stores readings of the other members' clocks. The zero value is ready to use.
-type clockSamples struct {
-	mu       sync.Mutex
-	readings map[string]clockReading // by member id
+// clockReadings stores readings of the other members' clocks. The zero value is ready to use.
+type clockReadings struct {
+	mu         sync.Mutex
+	byMemberID map[string]clockReading
 }
 
 // A clockReading is a member's time at an instant of this node's monotonic clock. A jump of this
@@ -35,15 +35,15 @@ type clockReading struct {
 
 // record stores a member's time that was read between sentAt and receivedAt. The error is at most
 // half of that interval.
-func (s *clockSamples) record(id string, remoteTime, localTime, sentAt, receivedAt time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (r *clockReadings) record(id string, remoteTime, localTime, sentAt, receivedAt time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 
-	if s.readings == nil {
-		s.readings = map[string]clockReading{}
+	if r.byMemberID == nil {
+		r.byMemberID = map[string]clockReading{}
 	}
 
-	s.readings[id] = clockReading{
+	r.byMemberID[id] = clockReading{
 		remoteTime: remoteTime,
 		localTime:  localTime,
 		readAt:     sentAt.Add(receivedAt.Sub(sentAt) / 2),
@@ -52,18 +52,18 @@ func (s *clockSamples) record(id string, remoteTime, localTime, sentAt, received
 
 // offsets returns how far the members' clocks are ahead of now, this node's time. It omits invalid
 // readings. The offset of selfID is 0.
-func (s *clockSamples) offsets(selfID string, members []string, now time.Time) map[string]time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (r *clockReadings) offsets(selfID string, memberIDs []string, now time.Time) map[string]time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 
 	offsets := map[string]time.Duration{}
-	for _, id := range members {
+	for _, id := range memberIDs {
 		if id == selfID {
 			offsets[id] = 0
 			continue
 		}
 
-		reading, ok := s.readings[id]
+		reading, ok := r.byMemberID[id]
 		elapsed := time.Since(reading.readAt)
 		if jump := now.Round(0).
 			Sub(reading.localTime.Round(0)) -
@@ -83,15 +83,16 @@ type clockComparison struct {
 	voterCount int                      // including those that did not respond
 	tolerance  time.Duration            // the largest difference between agreeing clocks
 
-	// How far this node's clock is behind the median of the other provinces, if known.
+	// peerOffset is how far this node's clock is behind the median of the other provinces, if that
+	// is known.
 	peerOffset    time.Duration
 	hasPeerOffset bool
 }
 
-// winner returns a voter whose clock agrees with a majority of all voters, or "". Without such a
-// majority, or with a single voter, the other provinces decide. It prefers this node, to avoid
-// needless leadership transfers.
-func (c *clockComparison) winner() string {
+// trustedVoterID returns a voter whose clock agrees with a majority of all voters, or "". Without
+// such a majority, or with a single voter, the other provinces decide. It prefers this node, to
+// avoid needless leadership transfers.
+func (c *clockComparison) trustedVoterID() string {
 	ids := slices.SortedFunc(maps.Keys(c.offsets), func(a, b string) int {
 		return cmp.Or(c.countAgreeing(b)-c.countAgreeing(a), cmp.Compare(a, b))
 	})

@@ -44,7 +44,7 @@ func TestWhoseClockIsUsed(t *testing.T) {
 			peerOffset:    c.behind,
 			hasPeerOffset: c.known,
 		}
-		if got := q.winner(); got != c.want {
+		if got := q.trustedVoterID(); got != c.want {
 			t.Errorf("%s: answer() = %q, want %q", c.name, got, c.want)
 		}
 	}
@@ -53,7 +53,7 @@ func TestWhoseClockIsUsed(t *testing.T) {
 // A reading expires after a while, and when this node's clock jumps.
 func TestOffsets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var k clockSamples
+		var k clockReadings
 		asked := time.Now()
 		time.Sleep(2 * time.Second)
 		k.record("b", asked.Add(time.Second+time.Hour), time.Now(), asked, time.Now()) // an hour ahead of this one

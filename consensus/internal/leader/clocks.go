@@ -18,10 +18,10 @@ import (
 const (
 	callClock = "clock"
 
-	// maxIdle is how long the registry may have been idle before a leader also checks its clock
-	// against other provinces. All machines of a province may boot with the same wrong clock, such
-	// as a clock set to local time.
-	maxIdle = 5 * time.Minute
+	// maxIdleDuration is how long the registry may have been idle before a leader also checks its
+	// clock against other provinces. All machines of a province may boot with the same wrong clock,
+	// such as a clock set to local time.
+	maxIdleDuration = 5 * time.Minute
 	// minPeerProvinces is how many other provinces must exist for that check.
 	minPeerProvinces = 2
 	// peerClockWait is how long after startup a leader waits for the time of other provinces.
@@ -33,26 +33,26 @@ type clockResponse struct {
 	UnixMilli int64
 }
 
-// Clocks compares this node's clock with those of the members and of other provinces, so that one
-// wrong clock affects only its own node. It is safe for concurrent use.
-type Clocks struct {
+// ClockMonitor compares this node's clock with those of the members and of other provinces, so that
+// one wrong clock affects only its own node. It is safe for concurrent use.
+type ClockMonitor struct {
 	cfg       replica.Config
 	replica   *replica.Replica
 	startedAt time.Time
-	samples   clockSamples
+	readings  clockReadings
 
-	judgeMu       sync.Mutex             // serializes updates of contradiction
-	contradiction atomic.Pointer[string] // why the voters contradict this clock, or nil
+	judgeMu     sync.Mutex             // serializes updates of doubtReason
+	doubtReason atomic.Pointer[string] // why the voters contradict this clock, or nil
 
 	pollMu     sync.Mutex // held while the members are polled
 	polledAt   time.Time  // start of the last poll
 	transferMu sync.Mutex // held during a leadership transfer
 
-	futureDetectedAt time.Time // when isStateInFuture began to wait for other provinces
+	futureStateDetectedAt time.Time // when isStateInFuture began to wait for other provinces
 }
 
-// newClocks returns the Clocks of a node that has just started, and registers its call.
-func newClocks(cfg replica.Config, rep *replica.Replica) *Clocks {
+// newClockMonitor returns the ClockMonitor of a node that has just started, and registers its call.
+func newClockMonitor(cfg replica.Config, rep *replica.Replica) *ClockMonitor {
 	transport.Handle(
 		rep.Endpoint().Handlers(),
 		callClock,
@@ -61,13 +61,13 @@ func newClocks(cfg replica.Config, rep *replica.Replica) *Clocks {
 		},
 	)
 
-	return &Clocks{cfg: cfg, replica: rep, startedAt: time.Now()}
+	return &ClockMonitor{cfg: cfg, replica: rep, startedAt: time.Now()}
 }
 
 // PeerSkewProblem returns why this node must not sign, or "". Every province rejects signed times
 // beyond the policy's skew, so a clock that is off by half of it would soon make the province's
 // heads stale.
-func (c *Clocks) PeerSkewProblem(view *registry.View) string {
+func (c *ClockMonitor) PeerSkewProblem(view *registry.View) string {
 	if view.National == nil {
 		return ""
 	}
@@ -89,7 +89,7 @@ func (c *Clocks) PeerSkewProblem(view *registry.View) string {
 	)
 }
 
-func (c *Clocks) peerOffset() (offset time.Duration, ok bool) {
+func (c *ClockMonitor) peerOffset() (offset time.Duration, ok bool) {
 	if c.cfg.PeerClockOffset == nil {
 		return 0, false
 	}
@@ -108,16 +108,16 @@ func clockTolerance(v *registry.View) time.Duration {
 	return time.Duration(skew) * time.Second / 2
 }
 
-// Check returns nil if this node, the leader, may write its time to the log. If another member has
-// the right clock, Check makes it the leader and the error wraps state.ErrNoLeader. If the right
-// clock is unknown, the error is a refusal.
-func (c *Clocks) Check(ctx context.Context) error {
+// CheckLeaderClock returns nil if this node, the leader, may write its time to the log. If another
+// member has the right clock, CheckLeaderClock makes it the leader and the error wraps
+// state.ErrNoLeader. If the right clock is unknown, the error is a refusal.
+func (c *ClockMonitor) CheckLeaderClock(ctx context.Context) error {
 	view := c.replica.Source().View()
 	startedAt := time.Now()
-	comparison, winner := c.compare(view)
-	if winner != c.cfg.NodeID {
+	comparison, trustedVoterID := c.compare(view)
+	if trustedVoterID != c.cfg.NodeID {
 		c.pollIfStale(ctx, startedAt)
-		comparison, winner = c.compare(view)
+		comparison, trustedVoterID = c.compare(view)
 	}
 
 	switch {
@@ -127,17 +127,17 @@ func (c *Clocks) Check(ctx context.Context) error {
 			"this cluster's clocks are %s ahead of the median of the other provinces' clocks; a write made now could not be published until that much time has passed",
 			comparison.peerOffset.Abs().Round(time.Second),
 		)
-	case winner == c.cfg.NodeID && !comparison.hasPeerOffset && c.shouldAwaitPeers(view):
+	case trustedVoterID == c.cfg.NodeID && !comparison.hasPeerOffset && c.shouldAwaitPeers(view):
 		return fmt.Errorf(
 			"%w yet: after a long idle period, this node must first compare its clock with those of other provinces",
 			state.ErrNoLeader,
 		)
-	case winner == c.cfg.NodeID:
+	case trustedVoterID == c.cfg.NodeID:
 		return nil
-	case winner != "":
-		c.transferLeadership(ctx, winner, comparison.offsets[winner])
+	case trustedVoterID != "":
+		c.transferLeadership(ctx, trustedVoterID, comparison.offsets[trustedVoterID])
 		return fmt.Errorf("%w: the former leader's clock differs by %s from that of %s, which agrees with the majority",
-			state.ErrNoLeader, comparison.offsets[winner].Abs().Round(time.Second), winner)
+			state.ErrNoLeader, comparison.offsets[trustedVoterID].Abs().Round(time.Second), trustedVoterID)
 	case 2*len(comparison.offsets) <= comparison.voterCount:
 		return fmt.Errorf(
 			"%w: only %d of %d nodes have reported their time",
@@ -156,8 +156,8 @@ func (c *Clocks) Check(ctx context.Context) error {
 }
 
 // checkTimestamp rejects a command if the clock has jumped since the command got its time, because
-// Check covers only the current time. The error makes the write start over.
-func (c *Clocks) checkTimestamp(command any) error {
+// CheckLeaderClock covers only the current time. The error makes the write start over.
+func (c *ClockMonitor) checkTimestamp(command any) error {
 	timestamp := state.CommandTime(command)
 	if timestamp == 0 {
 		return nil
@@ -174,26 +174,27 @@ func (c *Clocks) checkTimestamp(command any) error {
 	return nil
 }
 
-// compare returns the current comparison of the clocks and its winner.
-func (c *Clocks) compare(view *registry.View) (comparison clockComparison, winner string) {
+// compare returns the current comparison of the clocks and the voter whose clock is trusted, if
+// any.
+func (c *ClockMonitor) compare(view *registry.View) (comparison clockComparison, trustedVoterID string) {
 	voters := c.replica.Voters()
 	comparison = clockComparison{
 		selfID:     c.cfg.NodeID,
 		voterCount: len(voters),
 		tolerance:  clockTolerance(view),
-		offsets:    c.samples.offsets(c.cfg.NodeID, voters, c.cfg.Clock()),
+		offsets:    c.readings.offsets(c.cfg.NodeID, voters, c.cfg.Clock()),
 	}
 	comparison.peerOffset, comparison.hasPeerOffset = c.peerOffset()
-	return comparison, comparison.winner()
+	return comparison, comparison.trustedVoterID()
 }
 
 // shouldAwaitPeers reports whether the registry has been idle for a long time and the time of other
 // provinces may still arrive.
-func (c *Clocks) shouldAwaitPeers(v *registry.View) bool {
+func (c *ClockMonitor) shouldAwaitPeers(v *registry.View) bool {
 	if c.cfg.PeerClockOffset == nil ||
 		v.LatestCommandTime == 0 ||
 		v.OtherProvinceCount() < minPeerProvinces ||
-		c.cfg.Now() < v.LatestCommandTime+trust.Time(maxIdle/time.Second) {
+		c.cfg.Now() < v.LatestCommandTime+trust.Time(maxIdleDuration/time.Second) {
 		return false
 	}
 
@@ -201,7 +202,7 @@ func (c *Clocks) shouldAwaitPeers(v *registry.View) bool {
 }
 
 // pollIfStale polls the clocks of the other members, unless a poll has started after since.
-func (c *Clocks) pollIfStale(ctx context.Context, since time.Time) {
+func (c *ClockMonitor) pollIfStale(ctx context.Context, since time.Time) {
 	c.pollMu.Lock()
 	defer c.pollMu.Unlock()
 
@@ -210,12 +211,12 @@ func (c *Clocks) pollIfStale(ctx context.Context, since time.Time) {
 	}
 
 	c.polledAt = time.Now()
-	c.poll(ctx)
+	c.pollMembers(ctx)
 }
 
-// poll samples the clocks of all other members. It evaluates each response at once, so a dead
-// member does not delay the result.
-func (c *Clocks) poll(ctx context.Context) {
+// pollMembers samples the clocks of all other members. It evaluates each response at once, so a
+// dead member does not delay the result.
+func (c *ClockMonitor) pollMembers(ctx context.Context) {
 	transport.Poll(
 		ctx,
 		replica.Without(replica.ServerIDs(c.replica.Servers()), c.cfg.NodeID),
@@ -225,7 +226,7 @@ func (c *Clocks) poll(ctx context.Context) {
 			localTime := c.cfg.Clock()
 			resp, err := transport.Invoke[clockResponse](ctx, c.replica.Endpoint(), id, callClock, transport.Empty{})
 			if err == nil {
-				c.samples.record(id, time.UnixMilli(resp.UnixMilli), localTime, sentAt, time.Now())
+				c.readings.record(id, time.UnixMilli(resp.UnixMilli), localTime, sentAt, time.Now())
 				c.judgeClock()
 			}
 
@@ -235,7 +236,7 @@ func (c *Clocks) poll(ctx context.Context) {
 }
 
 // transferLeadership hands leadership to a member whose clock is correct.
-func (c *Clocks) transferLeadership(ctx context.Context, targetID string, offset time.Duration) {
+func (c *ClockMonitor) transferLeadership(ctx context.Context, targetID string, offset time.Duration) {
 	if !c.transferMu.TryLock() {
 		return
 	}
@@ -254,20 +255,20 @@ func (c *Clocks) transferLeadership(ctx context.Context, targetID string, offset
 // cluster whose clocks are all behind sees the same symptom, and a reset would let it accept
 // expired credentials. The other provinces are therefore first given peerClockWait to contradict
 // this node's clock. Only the leader's loop may call this method.
-func (c *Clocks) isStateInFuture(ctx context.Context, view *registry.View) (isInFuture, mayReset bool) {
+func (c *ClockMonitor) isStateInFuture(ctx context.Context, view *registry.View) (isInFuture, mayReset bool) {
 	if view.LatestCommandTime <= c.cfg.Now()+2*trust.Time(clockTolerance(view)/time.Second) {
-		c.futureDetectedAt = time.Time{}
+		c.futureStateDetectedAt = time.Time{}
 		return false, false
 	}
 
-	if c.futureDetectedAt.IsZero() {
-		c.futureDetectedAt = time.Now()
+	if c.futureStateDetectedAt.IsZero() {
+		c.futureStateDetectedAt = time.Now()
 	}
 
 	if c.cfg.PeerClockOffset != nil && view.OtherProvinceCount() >= minPeerProvinces &&
-		time.Since(c.futureDetectedAt) < peerClockWait {
+		time.Since(c.futureStateDetectedAt) < peerClockWait {
 		return true, false
 	}
 
-	return true, c.PeerSkewProblem(view) == "" && c.Check(ctx) == nil
+	return true, c.PeerSkewProblem(view) == "" && c.CheckLeaderClock(ctx) == nil
 }

@@ -5,52 +5,52 @@ import (
 	"time"
 )
 
-// watchInterval is how often a node checks for a jump of its clock, and how often it polls while
-// its clock is unconfirmed.
-const watchInterval = 500 * time.Millisecond
+// clockWatchInterval is how often a node checks for a jump of its clock, and how often it polls
+// while its clock is unconfirmed.
+const clockWatchInterval = 500 * time.Millisecond
 
 // Run compares this node's clock with the voters' until ctx is done: at startup, before the samples
 // expire, and after the clock has jumped.
-func (c *Clocks) Run(ctx context.Context) error {
+func (c *ClockMonitor) Run(ctx context.Context) error {
 	var polledAt time.Time
 	for {
 		if !c.judgeClock() || time.Since(polledAt) >= ClockReadingLifetime/2 { // a jump invalidates all samples
 			polledAt = time.Now()
-			c.poll(ctx)
+			c.pollMembers(ctx)
 		}
 
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(watchInterval):
+		case <-time.After(clockWatchInterval):
 		}
 	}
 }
 
-// Contradiction returns how the voters contradict this node's clock, or "". It is cheap enough to
+// DoubtReason returns how the voters contradict this node's clock, or "". It is cheap enough to
 // call for every verdict.
-func (c *Clocks) Contradiction() string {
-	if reason := c.contradiction.Load(); reason != nil {
+func (c *ClockMonitor) DoubtReason() string {
+	if reason := c.doubtReason.Load(); reason != nil {
 		return *reason
 	}
 
 	return ""
 }
 
-// judgeClock updates the contradiction and reports whether the clock is confirmed. Without enough
-// samples the last result is kept, so a network partition neither raises nor clears a doubt.
-func (c *Clocks) judgeClock() (isConfirmed bool) {
+// judgeClock updates doubtReason and reports whether the clock is confirmed. Without enough samples
+// the last result is kept, so a network partition neither raises nor clears a doubt.
+func (c *ClockMonitor) judgeClock() (isConfirmed bool) {
 	c.judgeMu.Lock()
 	defer c.judgeMu.Unlock()
 
 	comparison, _ := c.compare(c.replica.Source().View())
 	isConfirmed, isContradicted := comparison.judgeLocalClock()
 	switch {
-	case isConfirmed && c.contradiction.Swap(nil) != nil:
+	case isConfirmed && c.doubtReason.Swap(nil) != nil:
 		c.cfg.Logger.Info("this node's clock agrees with the cluster again")
 	case isContradicted:
 		reason := "this node's clock differs from those of its cluster; correct it. Offsets from this clock: " + comparison.formatOffsets()
-		if c.contradiction.Swap(&reason) == nil {
+		if c.doubtReason.Swap(&reason) == nil {
 			c.cfg.Logger.Error("verdicts are indeterminate", "why", reason)
 		}
 	}
@@ -77,7 +77,7 @@ func (c *clockComparison) judgeLocalClock() (isConfirmed, isContradicted bool) {
 
 	// decided by the other provinces, whose offsets may predate a jump, so trust them only after a
 	// poll
-	if c.winner() == c.selfID {
+	if c.trustedVoterID() == c.selfID {
 		return 2*len(c.offsets) > c.voterCount, false
 	}
 

@@ -10,16 +10,16 @@ import (
 // change of leader, and let a cluster without any working key server still accept the batches that
 // authorities sign.
 const (
-	handoverDelay    = 3
-	handoverInterval = 60
+	handoverDelayFactor    = 3
+	handoverIntervalFactor = 60
 )
 
-// maybeHandOver transfers leadership if the key server has been unavailable for too long. It tries
-// the voters in round-robin order, because Raft's own choice could alternate between two nodes that
-// cannot sign.
-func (l *loop) maybeHandOver(ctx context.Context, keyServerDowntime time.Duration) {
-	if t := l.cfg.ElectionTimeout; keyServerDowntime < handoverDelay*t ||
-		time.Since(l.lastHandoverAt) < handoverInterval*t {
+// maybeHandOverLeadership transfers leadership if the key server has been unavailable for too long.
+// It tries the voters in round-robin order, because Raft's own choice could alternate between two
+// nodes that cannot sign.
+func (l *leaderLoop) maybeHandOverLeadership(ctx context.Context, keyServerDowntime time.Duration) {
+	if electionTimeout := l.cfg.ElectionTimeout; keyServerDowntime < handoverDelayFactor*electionTimeout ||
+		time.Since(l.lastHandoverAt) < handoverIntervalFactor*electionTimeout {
 		return
 	}
 
@@ -28,7 +28,7 @@ func (l *loop) maybeHandOver(ctx context.Context, keyServerDowntime time.Duratio
 	selfIndex := slices.Index(voters, l.cfg.NodeID)
 	for i := 1; i < len(voters); i++ {
 		candidate := voters[(selfIndex+i)%len(voters)]
-		if !l.members.IsElectable(ctx, candidate) {
+		if !l.memberManager.IsElectable(ctx, candidate) {
 			l.cfg.Logger.Warn(
 				"not handing over leadership to a node that cannot connect to a majority",
 				"to",

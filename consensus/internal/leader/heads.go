@@ -31,49 +31,49 @@ const (
 	idleWait = time.Minute
 )
 
-// A signer issues the heads of the local province. The cluster commits the payload, and then the
-// leader signs it. It is not safe for concurrent use.
-type signer struct {
+// A headSigner issues the heads of the local province. The cluster commits the payload, and then
+// the leader signs it. It is not safe for concurrent use.
+type headSigner struct {
 	*Leader
-	attempts    sync.WaitGroup
-	attemptDone chan struct{}
+	attemptsWG    sync.WaitGroup
+	attemptDoneCh chan struct{}
 
-	lastAttemptAt    time.Time
-	spacing          time.Duration
-	spacingBackoff   backoff.BackOff // without jitter, because only the leader signs
-	loggedObstacle   string
-	loggedFailure    string
-	result           chan error // result of the attempt in progress; nil if there is none
-	unavailableSince time.Time  // when the key server began to fail every attempt, or zero
+	lastAttemptAt      time.Time
+	headSpacing        time.Duration
+	spacingBackoff     backoff.BackOff // without jitter, because only the leader signs
+	loggedObstacle     string
+	loggedFailure      string
+	attemptResultCh    chan error // result of the attempt in progress; nil if there is none
+	keyServerDownSince time.Time  // when the key server began to fail every attempt, or zero
 }
 
-// newSigner returns a signer for one period of leadership.
-func newSigner(l *Leader) *signer {
+// newHeadSigner returns a signer for one period of leadership.
+func newHeadSigner(l *Leader) *headSigner {
 	spacingBackoff := &backoff.ExponentialBackOff{
 		InitialInterval: minHeadSpacing,
 		MaxInterval:     MaxHeadSpacing,
 		Multiplier:      2,
 	}
-	return &signer{
+	return &headSigner{
 		Leader:         l,
-		attemptDone:    make(chan struct{}, 1),
-		spacing:        minHeadSpacing,
+		attemptDoneCh:  make(chan struct{}, 1),
+		headSpacing:    minHeadSpacing,
 		spacingBackoff: spacingBackoff,
 	}
 }
 
 // attemptEnded returns a channel that is signalled when an attempt ends.
-func (s *signer) attemptEnded() <-chan struct{} { return s.attemptDone }
+func (s *headSigner) attemptEnded() <-chan struct{} { return s.attemptDoneCh }
 
-// collectResult processes the result of an attempt that has ended. The next call to signIfDue needs
-// a read transaction that was opened after this call. collectResult returns how long the key server
-// has been unavailable, or 0.
-func (s *signer) collectResult() (downtime time.Duration) {
+// collectAttemptResult processes the result of an attempt that has ended. The next call to
+// signIfDue needs a read transaction that was opened after this call. collectAttemptResult returns
+// how long the key server has been unavailable, or 0.
+func (s *headSigner) collectAttemptResult() (keyServerDowntime time.Duration) {
 	select {
-	case err := <-s.result:
+	case err := <-s.attemptResultCh:
 		s.finishAttempt(err)
-		if !s.unavailableSince.IsZero() {
-			return time.Since(s.unavailableSince)
+		if !s.keyServerDownSince.IsZero() {
+			return time.Since(s.keyServerDownSince)
 		}
 	default:
 	}
@@ -81,16 +81,16 @@ func (s *signer) collectResult() (downtime time.Duration) {
 	return 0
 }
 
-// wait waits for the attempt in progress.
-func (s *signer) wait() { s.attempts.Wait() }
+// waitForAttempt waits for the attempt in progress.
+func (s *headSigner) waitForAttempt() { s.attemptsWG.Wait() }
 
 // finishAttempt ends an attempt. It logs a failure unless it repeats the previous one.
-func (s *signer) finishAttempt(err error) {
-	s.result = nil
+func (s *headSigner) finishAttempt(err error) {
+	s.attemptResultCh = nil
 	if !errors.Is(err, sm2sig.ErrUnavailable) {
-		s.unavailableSince = time.Time{}
-	} else if s.unavailableSince.IsZero() {
-		s.unavailableSince = s.lastAttemptAt
+		s.keyServerDownSince = time.Time{}
+	} else if s.keyServerDownSince.IsZero() {
+		s.keyServerDownSince = s.lastAttemptAt
 	}
 
 	if err == nil {
@@ -107,25 +107,25 @@ func (s *signer) finishAttempt(err error) {
 // signIfDue starts an attempt if a head is due, and returns how long to wait until the next head is
 // due, provided that nothing changes. It does not wait for the attempt, so a slow key does not
 // block the leader's loop.
-func (s *signer) signIfDue(ctx context.Context, tx *state.ReadTx) time.Duration {
-	local := tx.View.Provinces[s.cfg.LocalProvince]
-	if local == nil || s.result != nil {
+func (s *headSigner) signIfDue(ctx context.Context, tx *state.ReadTx) time.Duration {
+	localProvince := tx.View.Provinces[s.cfg.LocalProvince]
+	if localProvince == nil || s.attemptResultCh != nil {
 		return idleWait
 	}
 
-	key, dueIn := s.nextHeadDue(tx, local)
+	key, dueIn := s.nextHeadDue(tx, localProvince)
 	if key == nil || dueIn > 0 {
 		return min(idleWait, dueIn)
 	}
 
-	wait := s.spacing
+	wait := s.headSpacing
 	s.recordAttempt(time.Now())
-	result := make(chan error, 1)
-	s.result = result
-	s.attempts.Go(func() {
-		result <- s.signHead(ctx, key)
+	resultCh := make(chan error, 1)
+	s.attemptResultCh = resultCh
+	s.attemptsWG.Go(func() {
+		resultCh <- s.signHead(ctx, key)
 		select {
-		case s.attemptDone <- struct{}{}:
+		case s.attemptDoneCh <- struct{}{}:
 		default:
 		}
 	})
@@ -134,18 +134,18 @@ func (s *signer) signIfDue(ctx context.Context, tx *state.ReadTx) time.Duration 
 }
 
 // recordAttempt records an attempt and adjusts the spacing.
-func (s *signer) recordAttempt(now time.Time) {
-	if now.Sub(s.lastAttemptAt) >= 2*s.spacing {
+func (s *headSigner) recordAttempt(now time.Time) {
+	if now.Sub(s.lastAttemptAt) >= 2*s.headSpacing {
 		s.spacingBackoff.Reset()
 	}
 
 	s.lastAttemptAt = now
-	s.spacing = s.spacingBackoff.NextBackOff()
+	s.headSpacing = s.spacingBackoff.NextBackOff()
 }
 
 // nextHeadDue returns the key for the province's next head and the time until it is due. The key is
 // nil if no head may be signed.
-func (s *signer) nextHeadDue(tx *state.ReadTx, province *registry.Province) (*sm2sig.PrivateKey, time.Duration) {
+func (s *headSigner) nextHeadDue(tx *state.ReadTx, province *registry.Province) (*sm2sig.PrivateKey, time.Duration) {
 	key := s.headKey(province.Entry)
 	obstacle := signingObstacle(province, key)
 	if obstacle != "" && obstacle != s.loggedObstacle {
@@ -159,7 +159,7 @@ func (s *signer) nextHeadDue(tx *state.ReadTx, province *registry.Province) (*sm
 
 	// The spacing is also at least half the time that the other provinces recently took to confirm
 	// a write.
-	minWait := max(s.spacing, min(s.backlog.ConfirmationDelay()/2, overloadHeadSpacing)) - time.Since(s.lastAttemptAt)
+	minWait := max(s.headSpacing, min(s.backlogLimiter.ConfirmationDelay()/2, overloadHeadSpacing)) - time.Since(s.lastAttemptAt)
 	// checked first, because the read below visits every earlier payload in the memtable
 	if isHeadOutdated(tx.View, province) {
 		return key, minWait
@@ -169,15 +169,15 @@ func (s *signer) nextHeadDue(tx *state.ReadTx, province *registry.Province) (*sm
 		return key, minWait
 	}
 
-	interval := time.Duration(province.Entry.EffectiveClocks(tx.View.National.Policy).HeadInterval) * time.Second
-	age := s.cfg.Clock().Sub(province.Head.Issued.Std())
-	return key, max(minWait, min(interval-age, untilOverdueChanges(province, s.cfg.Clock())))
+	headInterval := time.Duration(province.Entry.EffectiveClocks(tx.View.National.Policy).HeadInterval) * time.Second
+	headAge := s.cfg.Clock().Sub(province.Head.Issued.Std())
+	return key, max(minWait, min(headInterval-headAge, timeUntilOverdueStatusChanges(province, s.cfg.Clock())))
 }
 
-// untilOverdueChanges returns how long the province's head remains accurate about which authorities
-// are overdue, assuming that no issuer heartbeat arrives. Heartbeats that do not change this wait
-// for the next regular head.
-func untilOverdueChanges(province *registry.Province, now time.Time) time.Duration {
+// timeUntilOverdueStatusChanges returns how long the province's head remains accurate about which
+// authorities are overdue, assuming that no issuer heartbeat arrives. Heartbeats that do not change
+// this wait for the next regular head.
+func timeUntilOverdueStatusChanges(province *registry.Province, now time.Time) time.Duration {
 	wait := time.Duration(math.MaxInt64)
 	publishedHeartbeats := province.HeartbeatsInHead()
 	if len(publishedHeartbeats) != len(province.LocalHeartbeats) {
@@ -225,7 +225,7 @@ func isHeadOutdated(v *registry.View, p *registry.Province) bool {
 }
 
 // headKey returns the key of this node that the province's national entry lists, or nil.
-func (s *signer) headKey(entry *national.Province) *sm2sig.PrivateKey {
+func (s *headSigner) headKey(entry *national.Province) *sm2sig.PrivateKey {
 	for _, listedKey := range entry.HeadKeys {
 		for _, key := range s.cfg.HeadKeys {
 			if key.Public().Equal(listedKey.Key) {
@@ -237,7 +237,7 @@ func (s *signer) headKey(entry *national.Province) *sm2sig.PrivateKey {
 	return nil
 }
 
-func (s *signer) pendingPayload(tx *state.ReadTx) ([]byte, error) {
+func (s *headSigner) pendingPayload(tx *state.ReadTx) ([]byte, error) {
 	db, err := tx.Database()
 	if err != nil {
 		return nil, err
@@ -247,7 +247,7 @@ func (s *signer) pendingPayload(tx *state.ReadTx) ([]byte, error) {
 }
 
 // signHead commits the next payload unless one is pending, signs it and commits the signature.
-func (s *signer) signHead(ctx context.Context, key *sm2sig.PrivateKey) error {
+func (s *headSigner) signHead(ctx context.Context, key *sm2sig.PrivateKey) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
 
@@ -272,16 +272,16 @@ func (s *signer) signHead(ctx context.Context, key *sm2sig.PrivateKey) error {
 		return nil
 	})
 
-	raw, err := head.SignPayload(payload, key)
+	signedHead, err := head.SignPayload(payload, key)
 	if err != nil {
 		return err
 	}
 
-	return s.proposeSignedHead(ctx, raw)
+	return s.proposeSignedHead(ctx, signedHead)
 }
 
 // commitPayload commits the next payload and returns it with the index of its entry.
-func (s *signer) commitPayload(ctx context.Context) (payload []byte, index uint64, err error) {
+func (s *headSigner) commitPayload(ctx context.Context) (payload []byte, index uint64, err error) {
 	reply, err := s.Proposer.Commit(ctx, &state.PrepareHead{Now: s.cfg.Now()})
 	if err != nil {
 		return nil, 0, err
@@ -299,7 +299,7 @@ func (s *signer) commitPayload(ctx context.Context) (payload []byte, index uint6
 }
 
 // proposeSignedHead verifies the signed head, like everything that enters the log, and proposes it.
-func (s *signer) proposeSignedHead(ctx context.Context, raw []byte) error {
+func (s *headSigner) proposeSignedHead(ctx context.Context, raw []byte) error {
 	headDoc, err := head.Read(raw)
 	if err != nil {
 		return err

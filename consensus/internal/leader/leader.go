@@ -17,47 +17,47 @@ const RetryInterval = time.Second
 // A Leader holds the components that are active while this node is the leader. Its fields do not
 // change after New, and are safe for concurrent use.
 type Leader struct {
-	Clocks    *Clocks
-	Proposer  *Proposer
-	Operator  *Operator
-	Recoverer *Recoverer
+	ClockMonitor *ClockMonitor
+	Proposer     *Proposer
+	EventSigner  *EventSigner
+	Recoverer    *Recoverer
 
 	// Barrier waits until the entries of earlier leaders are applied. Tests replace it before Run.
 	Barrier func(context.Context) error
 
-	cfg     replica.Config
-	replica *replica.Replica
-	backlog *backlog.Limiter
+	cfg            replica.Config
+	replica        *replica.Replica
+	backlogLimiter *backlog.Limiter
 }
 
 // New connects the parts and registers their calls. It starts nothing.
 func New(cfg replica.Config, rep *replica.Replica, limiter *backlog.Limiter) *Leader {
-	clocks := newClocks(cfg, rep)
-	proposer := newProposer(cfg, rep, clocks)
+	clockMonitor := newClockMonitor(cfg, rep)
+	proposer := newProposer(cfg, rep, clockMonitor)
 	return &Leader{
-		Clocks:    clocks,
-		Proposer:  proposer,
-		Operator:  newOperator(cfg, proposer, limiter),
-		Recoverer: NewRecoverer(cfg, rep.Source(), proposer),
-		Barrier:   rep.Barrier,
-		cfg:       cfg,
-		replica:   rep,
-		backlog:   limiter,
+		ClockMonitor:   clockMonitor,
+		Proposer:       proposer,
+		EventSigner:    newEventSigner(cfg, proposer, limiter),
+		Recoverer:      NewRecoverer(cfg, rep.Source(), proposer),
+		Barrier:        rep.Barrier,
+		cfg:            cfg,
+		replica:        rep,
+		backlogLimiter: limiter,
 	}
 }
 
-// Members is what the leader's loop needs of the membership.
-type Members interface {
+// MemberManager is what the leader's loop needs of the membership.
+type MemberManager interface {
 	// RunAutopilot promotes stable members until ctx is done.
 	RunAutopilot(ctx context.Context)
 	// IsElectable reports whether a voter could win an election now.
 	IsElectable(ctx context.Context, id string) bool
 }
 
-// A loop is the state of one call of Run.
-type loop struct {
+// A leaderLoop is the state of one call of Run.
+type leaderLoop struct {
 	*Leader
-	members        Members
+	memberManager  MemberManager
 	isClockInDoubt bool      // if true, the problem has already been logged
 	lastHandoverAt time.Time // time of the last attempt
 }
@@ -65,11 +65,11 @@ type loop struct {
 // Run performs the leader's duties whenever this node is elected: it waits for the entries of
 // earlier leaders, recovers, signs heads and runs autopilot. It returns nil when ctx is done or the
 // node is closed, and the reason when the node stops.
-func (l *Leader) Run(ctx context.Context, m Members) error {
-	return (&loop{Leader: l, members: m}).run(ctx)
+func (l *Leader) Run(ctx context.Context, m MemberManager) error {
+	return (&leaderLoop{Leader: l, memberManager: m}).run(ctx)
 }
 
-func (l *loop) run(ctx context.Context) error {
+func (l *leaderLoop) run(ctx context.Context) error {
 	for {
 		select {
 		case isLeader := <-l.replica.Raft().LeaderCh():
@@ -93,7 +93,7 @@ func (l *loop) run(ctx context.Context) error {
 }
 
 // lead performs the leader's duties. It returns nil when this node loses leadership or shuts down.
-func (l *loop) lead(ctx context.Context) error {
+func (l *leaderLoop) lead(ctx context.Context) error {
 	defer l.Proposer.setReady(false)
 
 	var wg sync.WaitGroup
@@ -102,9 +102,9 @@ func (l *loop) lead(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	startAutopilot := sync.OnceFunc(func() { wg.Go(func() { l.members.RunAutopilot(ctx) }) })
-	signer := newSigner(l.Leader)
-	defer signer.wait()
+	startAutopilot := sync.OnceFunc(func() { wg.Go(func() { l.memberManager.RunAutopilot(ctx) }) })
+	signer := newHeadSigner(l.Leader)
+	defer signer.waitForAttempt()
 
 	for l.replica.IsLeader() && ctx.Err() == nil && l.replica.Supervisor().CheckRunning() == nil {
 		if err := replica.CheckFormatSupported(l.replica.Source().View()); err != nil {
@@ -117,22 +117,22 @@ func (l *loop) lead(ctx context.Context) error {
 			break
 		}
 
-		if !l.Proposer.Ready() {
-			signer.wait()
+		if !l.Proposer.IsReady() {
+			signer.waitForAttempt()
 			if err := l.Barrier(ctx); err != nil {
 				return fmt.Errorf("waiting for the entries of earlier leaders: %w", err)
 			}
 
 			l.Proposer.setReady(true)
-			l.Recoverer.checkPeers(ctx) // before anything is signed
+			l.Recoverer.checkPeersForLostHeads(ctx) // before anything is signed
 		}
 
 		startAutopilot()
-		l.maybeHandOver(ctx, signer.collectResult())
-		changed := l.replica.Source().Changed()
-		wait := l.step(ctx, signer)
+		l.maybeHandOverLeadership(ctx, signer.collectAttemptResult())
+		changedCh := l.replica.Source().Changed()
+		wait := l.runDueTasks(ctx, signer)
 		select {
-		case <-changed:
+		case <-changedCh:
 		case <-signer.attemptEnded():
 		case <-time.After(wait):
 		case <-l.replica.Raft().LeaderCh(): // leadership may have been lost and regained
@@ -146,22 +146,22 @@ func (l *loop) lead(ctx context.Context) error {
 	return nil
 }
 
-// step does the work that is due and returns the time until the next step, provided that the state
-// does not change.
-func (l *loop) step(ctx context.Context, signer *signer) time.Duration {
+// runDueTasks does the work that is due and returns the time until more work is due, provided that
+// the state does not change.
+func (l *leaderLoop) runDueTasks(ctx context.Context, signer *headSigner) time.Duration {
 	tx := l.replica.Source().ReadTx()
 	defer tx.Close()
 
 	if tx.View.Recovery != nil {
-		signer.wait()
-		return l.Recoverer.step(ctx, tx)
+		signer.waitForAttempt()
+		return l.Recoverer.runRound(ctx, tx)
 	}
 
 	if tx.View.National == nil {
 		return time.Minute
 	}
 
-	clockProblem := l.Clocks.PeerSkewProblem(tx.View)
+	clockProblem := l.ClockMonitor.PeerSkewProblem(tx.View)
 	if clockProblem != "" && !l.isClockInDoubt {
 		l.cfg.Logger.Error("cannot sign heads", "why", clockProblem)
 	}
@@ -170,12 +170,12 @@ func (l *loop) step(ctx context.Context, signer *signer) time.Duration {
 		return RetryInterval
 	}
 
-	if isInFuture, mayReset := l.Clocks.isStateInFuture(ctx, tx.View); isInFuture {
+	if isInFuture, mayReset := l.ClockMonitor.isStateInFuture(ctx, tx.View); isInFuture {
 		if !mayReset {
 			return RetryInterval
 		}
 
-		signer.wait()
+		signer.waitForAttempt()
 		now := l.cfg.Now()
 		_, err := l.Proposer.Commit(ctx, &state.ResetTime{Now: now})
 		l.cfg.Logger.Warn("the registry's time was in the future and has been reset",

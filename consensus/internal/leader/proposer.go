@@ -22,30 +22,30 @@ const (
 	maxEntryBytes = 1<<20 + 64<<10
 	// flushTimeout is how long a merged entry may take before its callers get state.ErrUnknownOutcome.
 	flushTimeout = 10 * time.Second
-	// batchesInFlight is the number of entries of signed batches in flight: one is written while
-	// followers acknowledge the other.
-	batchesInFlight = 2
+	// maxBatchEntriesInFlight is the number of entries of signed batches in flight: one is written
+	// while followers acknowledge the other.
+	maxBatchEntriesInFlight = 2
 )
 
 // A Proposer proposes commands. It is safe for concurrent use.
 type Proposer struct {
-	replica *replica.Replica
-	clocks  *Clocks
-	timeout time.Duration // time limit for a merged entry
+	replica            *replica.Replica
+	clockMonitor       *ClockMonitor
+	mergedEntryTimeout time.Duration
 
 	ready         atomic.Bool
-	largeWriteSem *semaphore.Weighted // held while a command is proposed in pieces
+	largeWriteSem *semaphore.Weighted // held while a command is proposed in fragments
 	queue         mergeQueue
-	updates       updateBatcher
+	updateBatcher updateBatcher
 }
 
 // newProposer returns the Proposer of a replica.
-func newProposer(cfg replica.Config, rep *replica.Replica, clocks *Clocks) *Proposer {
+func newProposer(cfg replica.Config, rep *replica.Replica, clockMonitor *ClockMonitor) *Proposer {
 	return &Proposer{
-		replica:       rep,
-		clocks:        clocks,
-		timeout:       max(cfg.Timeout(), flushTimeout),
-		largeWriteSem: semaphore.NewWeighted(1),
+		replica:            rep,
+		clockMonitor:       clockMonitor,
+		mergedEntryTimeout: max(cfg.Timeout(), flushTimeout),
+		largeWriteSem:      semaphore.NewWeighted(1),
 		queue: mergeQueue{
 			supervisor: rep.Supervisor(),
 			maxQueued:  cfg.MaxQueued,
@@ -57,14 +57,15 @@ func newProposer(cfg replica.Config, rep *replica.Replica, clocks *Clocks) *Prop
 // setReady records whether this node is the leader and has applied all entries of earlier leaders.
 func (p *Proposer) setReady(ready bool) { p.ready.Store(ready) }
 
-// Ready returns the last value given to setReady.
-func (p *Proposer) Ready() bool { return p.ready.Load() }
+// IsReady returns the last value given to setReady.
+func (p *Proposer) IsReady() bool { return p.ready.Load() }
 
-// Write calls verify with the newest read transaction and proposes the command that it returns; nil
-// means that there is nothing to do. Write calls verify again if the state changed in between. It also
-// does so once if verify fails on a new leader, which may not have applied all committed entries yet.
+// VerifyAndCommit calls verify with the newest read transaction and proposes the command that it
+// returns; nil means that there is nothing to do. VerifyAndCommit calls verify again if the state
+// changed in between. It also does so once if verify fails on a new leader, which may not have
+// applied all committed entries yet.
 func (p *Proposer) VerifyAndCommit(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
-	caughtUp := p.Ready()
+	caughtUp := p.IsReady()
 	for range maxAttempts {
 		if err := p.replica.Supervisor().CheckRunning(); err != nil {
 			return state.Reply{}, err
@@ -112,18 +113,18 @@ func (p *Proposer) proposeGrouped(ctx context.Context, command any) (state.Reply
 	case *state.AppendBatches:
 		group := mergeGroup{
 			name:        "batches",
-			maxInFlight: batchesInFlight,
+			maxInFlight: maxBatchEntriesInFlight,
 			maxItems:    state.MaxBatches,
 			maxBytes:    maxMergedBytes,
 			flush:       p.flushBatches,
 		}
-		return p.queue.submit(ctx, group, &queuedWrite{batch: c, itemCount: 1, size: len(c.Batches[0])})
+		return p.queue.submit(ctx, group, &queuedWrite{appendCommand: c, itemCount: 1, size: len(c.Batches[0])})
 	case *state.AcceptUpdate:
-		if err := p.updates.wait(ctx); err != nil {
+		if err := p.updateBatcher.waitForRelease(ctx); err != nil {
 			return state.Reply{}, err
 		}
 
-		defer p.updates.recordDuration(time.Now())
+		defer p.updateBatcher.recordDuration(time.Now())
 	}
 
 	return p.Propose(ctx, command)
@@ -135,8 +136,8 @@ func (p *Proposer) flushBatches(writes []*queuedWrite) {
 	for len(writes) > 0 {
 		var command state.AppendBatches
 		for _, w := range writes {
-			command.Now = max(command.Now, w.batch.Now)
-			command.Batches = append(command.Batches, w.batch.Batches[0])
+			command.Now = max(command.Now, w.appendCommand.Now)
+			command.Batches = append(command.Batches, w.appendCommand.Batches[0])
 		}
 
 		reply, err := p.proposeMerged(&command)
@@ -169,7 +170,7 @@ func (p *Proposer) proposeMerged(command any) (state.Reply, error) {
 		return state.Reply{}, err
 	}
 
-	ctx, cancel := context.WithTimeout(context.Background(), p.timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), p.mergedEntryTimeout)
 	defer cancel()
 
 	return p.Propose(ctx, command)
@@ -190,51 +191,51 @@ func (p *Proposer) Commit(ctx context.Context, command any) (state.Reply, error)
 }
 
 // Propose appends a command to the Raft log and returns the reply of the state machine. Commands
-// carry the leader's time, so Propose fails unless Clocks accepts its clock.
+// carry the leader's time, so Propose fails unless ClockMonitor accepts its clock.
 func (p *Proposer) Propose(ctx context.Context, command any) (state.Reply, error) {
 	data, err := state.Encode(command)
 	if err != nil {
 		return state.Reply{}, err
 	}
 
-	if split := p.replica.Agreement().SplitReason(); split != "" {
-		return state.Reply{}, trust.Refuse(trust.NotReady, "the nodes of the cluster disagree: %s", split)
+	if splitReason := p.replica.Agreement().SplitReason(); splitReason != "" {
+		return state.Reply{}, trust.Refuse(trust.NotReady, "the nodes of the cluster disagree: %s", splitReason)
 	}
 
-	if err := p.clocks.Check(ctx); err != nil {
+	if err := p.clockMonitor.CheckLeaderClock(ctx); err != nil {
 		return state.Reply{}, err
 	}
 
-	if err := p.clocks.checkTimestamp(command); err != nil {
+	if err := p.clockMonitor.checkTimestamp(command); err != nil {
 		return state.Reply{}, err
 	}
 
 	if len(data) > maxEntryBytes {
-		return p.proposePieces(ctx, data)
+		return p.proposeFragments(ctx, data)
 	}
 
 	return p.replica.Apply(ctx, data)
 }
 
-// proposePieces splits a large command, so that it does not delay other writes and Raft heartbeats
-// on a slow link.
-func (p *Proposer) proposePieces(ctx context.Context, command []byte) (reply state.Reply, err error) {
+// proposeFragments splits a large command, so that it does not delay other writes and Raft
+// heartbeats on a slow link.
+func (p *Proposer) proposeFragments(ctx context.Context, command []byte) (reply state.Reply, err error) {
 	if err := p.largeWriteSem.Acquire(ctx, 1); err != nil {
 		return reply, fmt.Errorf("%w: another large write is in progress: %v", state.ErrBusy, err)
 	}
 
 	defer p.largeWriteSem.Release(1)
 
-	for _, piece := range state.SplitCommand(command) {
-		entry, err := state.Encode(piece)
+	for _, fragment := range state.SplitCommand(command) {
+		entry, err := state.Encode(fragment)
 		if err != nil {
 			return state.Reply{}, err
 		}
 
 		reply, err = p.replica.Apply(ctx, entry)
-		if piece.Index+1 < piece.Count && errors.Is(err, state.ErrUnknownOutcome) { // only the last piece has an effect
+		if fragment.Index+1 < fragment.Count && errors.Is(err, state.ErrUnknownOutcome) { // only the last fragment has an effect
 			err = fmt.Errorf("%w: piece %d of %d of a large write: %v",
-				state.ErrNoLeader, piece.Index+1, piece.Count, err)
+				state.ErrNoLeader, fragment.Index+1, fragment.Count, err)
 		}
 
 		if err != nil || reply.Outcome != state.Applied {

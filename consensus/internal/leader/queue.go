@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// maxQueuedBytes bounds the writes in the queue, in addition to Config.MaxQueued.
+	// maxQueuedBytes bounds the writes in the queue, in addition to Config.MaxQueuedWrites.
 	maxQueuedBytes = 64 << 20
 	// maxMergedBytes bounds one merged entry, so that a small write does not wait for the disk
 	// write of a large one.
@@ -45,9 +45,9 @@ type mergeGroup struct {
 
 // A queuedWrite is one caller's signed batch, or its events with their idempotency key.
 type queuedWrite struct {
-	batch           *state.AppendBatches
+	appendCommand   *state.AppendBatches
 	events          []statuslog.Event
-	key             string
+	idempotencyKey  string
 	itemCount, size int
 
 	done  chan struct{} // closed when reply and err are set
@@ -65,8 +65,8 @@ func finishWrites(writes []*queuedWrite, reply state.Reply, err error) {
 
 // submit queues w and waits for its outcome. It fails immediately with state.ErrBusy if the queue
 // is full.
-func (q *mergeQueue) submit(ctx context.Context, spec mergeGroup, w *queuedWrite) (state.Reply, error) {
-	group, err := q.enqueue(spec, w)
+func (q *mergeQueue) submit(ctx context.Context, groupTemplate mergeGroup, w *queuedWrite) (state.Reply, error) {
+	group, err := q.enqueue(groupTemplate, w)
 	if err != nil {
 		return state.Reply{}, err
 	}
@@ -91,9 +91,9 @@ func (q *mergeQueue) submit(ctx context.Context, spec mergeGroup, w *queuedWrite
 	return state.Reply{}, fmt.Errorf("%w: still queued behind other writes: %v", state.ErrBusy, ctx.Err())
 }
 
-// enqueue appends w to the merge group that spec names, and starts a flushing goroutine if the
-// group has fewer than maxInFlight.
-func (q *mergeQueue) enqueue(spec mergeGroup, w *queuedWrite) (*mergeGroup, error) {
+// enqueue appends w to the merge group that groupTemplate names, and starts a flushing goroutine if
+// the group has fewer than maxInFlight.
+func (q *mergeQueue) enqueue(groupTemplate mergeGroup, w *queuedWrite) (*mergeGroup, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
@@ -101,7 +101,7 @@ func (q *mergeQueue) enqueue(spec mergeGroup, w *queuedWrite) (*mergeGroup, erro
 		return nil, fmt.Errorf("%w: %d writes are waiting", state.ErrBusy, q.queuedCount)
 	}
 
-	group := cmp.Or(q.groups[spec.name], &spec)
+	group := cmp.Or(q.groups[groupTemplate.name], &groupTemplate)
 	if group.flusherCount < group.maxInFlight {
 		done, err := q.supervisor.BeginTask()
 		if err != nil {

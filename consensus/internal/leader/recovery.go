@@ -18,9 +18,10 @@ import (
 const (
 	// peerCheckTimeout is how long a new leader waits for the connected peers.
 	peerCheckTimeout = time.Second
-	// queryTimeout bounds one round of queries, and roundInterval is the pause between two rounds.
-	queryTimeout  = 5 * time.Second
-	roundInterval = time.Second
+	// headRequestTimeout bounds one round of requests for heads, and recoveryRoundInterval is the
+	// pause between two rounds.
+	headRequestTimeout    = 5 * time.Second
+	recoveryRoundInterval = time.Second
 )
 
 // A Recoverer drives the recovery of a cluster that may have lost data which it published;
@@ -31,25 +32,25 @@ const (
 //
 // It is safe for concurrent use.
 type Recoverer struct {
-	cfg      replica.Config
-	source   *state.Source
-	proposer *Proposer
+	cfg         replica.Config
+	stateSource *state.Source
+	proposer    *Proposer
 
-	// Owned by step.
-	progress   recoveryProgress
-	progressAt time.Time
+	// Owned by runRound.
+	lastProgress   recoveryProgress
+	lastProgressAt time.Time
 }
 
 // NewRecoverer returns a Recoverer. Evaluate needs no Proposer.
-func NewRecoverer(cfg replica.Config, source *state.Source, p *Proposer) *Recoverer {
-	return &Recoverer{cfg: cfg, source: source, proposer: p}
+func NewRecoverer(cfg replica.Config, stateSource *state.Source, p *Proposer) *Recoverer {
+	return &Recoverer{cfg: cfg, stateSource: stateSource, proposer: p}
 }
 
-// checkPeers starts a recovery if a connected peer has a head of this province that is missing from
-// the state. Every new leader calls it before it signs, because a cluster can be rolled back
-// without a restore, for example from snapshots of its virtual machines. It is a best effort: it
-// waits only briefly, so that unreachable provinces do not delay a failover.
-func (r *Recoverer) checkPeers(ctx context.Context) {
+// checkPeersForLostHeads starts a recovery if a connected peer has a head of this province that is
+// missing from the state. Every new leader calls it before it signs, because a cluster can be
+// rolled back without a restore, for example from snapshots of its virtual machines. It is a best
+// effort: it waits only briefly, so that unreachable provinces do not delay a failover.
+func (r *Recoverer) checkPeersForLostHeads(ctx context.Context) {
 	if r.cfg.Federation == nil {
 		return
 	}
@@ -64,17 +65,17 @@ func (r *Recoverer) checkPeers(ctx context.Context) {
 				continue // the federation records the sender
 			}
 
-			if err := r.RecoverIfLost(context.WithoutCancel(ctx), h); err != nil {
+			if err := r.RecoverIfHeadLost(context.WithoutCancel(ctx), h); err != nil {
 				r.cfg.Logger.Warn("checking a peer's heads of this province", "peer_of", report.Province, "error", err)
 			}
 		}
 	}
 }
 
-// RecoverIfLost starts a recovery if the cluster signed headDoc but no longer has it. It ignores
-// all other heads.
-func (r *Recoverer) RecoverIfLost(ctx context.Context, headDoc *head.Document) error {
-	tx := r.source.ReadTx()
+// RecoverIfHeadLost starts a recovery if the cluster signed headDoc but no longer has it. It
+// ignores all other heads.
+func (r *Recoverer) RecoverIfHeadLost(ctx context.Context, headDoc *head.Document) error {
+	tx := r.stateSource.ReadTx()
 	defer tx.Close()
 
 	if tx.View.Recovery != nil || tx.View.National == nil || !r.isLostHead(tx.View, headDoc) {
@@ -134,24 +135,24 @@ func (r *Recoverer) isLostHead(view *registry.View, headDoc *head.Document) bool
 	return headDoc.CheckFollows(province.Head, entry, r.cfg.Now(), view.National.Policy) == nil
 }
 
-// step performs one round of a recovery and returns the time until the next. It asks the other
+// runRound performs one round of a recovery and returns the time until the next. It asks the other
 // provinces for their heads. If nothing remains to be fetched or awaited, it commits
 // FinishRecovery. Otherwise it commits a description of what it is waiting for whenever that
 // changes, so that an operator can read it at any node.
-func (r *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
+func (r *Recoverer) runRound(ctx context.Context, tx *state.ReadTx) time.Duration {
 	recovery := *tx.View.Recovery
 	if tx.View.National == nil {
-		return roundInterval // an operator has to publish the national list
+		return recoveryRoundInterval // an operator has to publish the national list
 	}
 
-	var responses []replica.HeadReport
+	var headReports []replica.HeadReport
 	if r.cfg.Federation != nil {
-		queryCtx, cancel := context.WithTimeout(ctx, queryTimeout)
-		responses = r.cfg.Federation.QueryHeads(queryCtx, false)
+		requestCtx, cancel := context.WithTimeout(ctx, headRequestTimeout)
+		headReports = r.cfg.Federation.QueryHeads(requestCtx, false)
 		cancel()
 	}
 
-	findings := r.Evaluate(tx.View, responses)
+	findings := r.Evaluate(tx.View, headReports)
 	mirrors, waitReason := r.awaitedMirrors(tx.View)
 	findings.Problem = cmp.Or(findings.Problem, waitReason)
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout())
@@ -161,29 +162,29 @@ func (r *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 	switch {
 	case recovery.NeedsNewEpoch:
 	case findings.Problem == "" && !hasUnpublishedLeaves(tx.View):
-		finish := &state.FinishRecovery{
+		finishCommand := &state.FinishRecovery{
 			Now:          r.cfg.Now(),
 			Basis:        state.BasisOf(tx.View),
 			HighestHeads: findings.HighestHeads,
 			Mirrors:      mirrors,
 		}
-		if _, err = r.proposer.Commit(ctx, finish); err == nil {
+		if _, err = r.proposer.Commit(ctx, finishCommand); err == nil {
 			r.cfg.Logger.Info(
 				"this cluster has recovered",
 				"responses",
-				len(responses),
+				len(headReports),
 				"highest_heads",
 				len(findings.HighestHeads),
 				"without",
 				recovery.SkippedProvinces,
 			)
 		}
-	case findings.Problem != recovery.Problem || findings.Stuck || hasUnpublishedLeaves(tx.View):
+	case findings.Problem != recovery.Problem || findings.NeedsNewEpoch || hasUnpublishedLeaves(tx.View):
 		_, err = r.proposer.Commit(ctx, &state.StartRecovery{
 			Now:     r.cfg.Now(),
 			Basis:   state.BasisOf(tx.View),
 			Problem: findings.Problem,
-			Stuck:   findings.Stuck,
+			Stuck:   findings.NeedsNewEpoch,
 		})
 		r.cfg.Logger.Warn(
 			"this cluster is recovering",
@@ -192,7 +193,7 @@ func (r *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 			"waits_for",
 			findings.Problem,
 			"stuck",
-			findings.Stuck,
+			findings.NeedsNewEpoch,
 		)
 	}
 
@@ -200,7 +201,7 @@ func (r *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 		r.cfg.Logger.Warn("a round of recovery failed", "error", err)
 	}
 
-	return roundInterval
+	return recoveryRoundInterval
 }
 
 // hasUnpublishedLeaves reports whether leaves after the last local head, or after the start of the
@@ -220,23 +221,23 @@ func hasUnpublishedLeaves(v *registry.View) bool {
 
 // RecoveryFindings summarize the responses of one round.
 type RecoveryFindings struct {
-	HighestHeads [][]byte // the highest head presented for each province
-	Problem      string   // what blocks the recovery, or ""
-	Stuck        bool
+	HighestHeads  [][]byte // the highest head presented for each province
+	Problem       string   // what blocks the recovery, or ""
+	NeedsNewEpoch bool
 }
 
 // Evaluate decides from one round of responses whether the recovery may finish. It may not finish
 // while a newer national list, a local head or the pinned log has yet to be fetched, or while a
 // province has not responded. If two validly signed local heads contradict each other, the province
-// has already equivocated, and the result is Stuck.
+// has already equivocated, and the result has NeedsNewEpoch set.
 //
-// The responses are untrusted. A head that cannot be verified delays the recovery no more than its
+// The reports are untrusted. A head that cannot be verified delays the recovery no more than its
 // sender could by not responding, and an operator can end either delay by giving up on the sender.
-func (r *Recoverer) Evaluate(view *registry.View, responses []replica.HeadReport) (findings RecoveryFindings) {
-	if number := NewerNationalSequence(view, responses); number > 0 {
+func (r *Recoverer) Evaluate(view *registry.View, headReports []replica.HeadReport) (findings RecoveryFindings) {
+	if newerSequence := NewerNationalSequence(view, headReports); newerSequence > 0 {
 		findings.Problem = fmt.Sprintf(
 			"heads refer to national list %d, but this cluster has list %d: the newer list is being fetched because it may have started a new epoch; if no peer has it, an operator must publish it",
-			number,
+			newerSequence,
 			view.National.Sequence,
 		)
 		return findings
@@ -246,7 +247,7 @@ func (r *Recoverer) Evaluate(view *registry.View, responses []replica.HeadReport
 	highestHeads := map[trust.Province]*head.Document{}
 	droppedKeyProblem := ""
 	truncationProblem := ""
-	for _, report := range responses {
+	for _, report := range headReports {
 		hasResponded[report.Province] = hasResponded[report.Province] || !report.IsLagging
 		for _, raw := range report.Heads {
 			headDoc, err := head.Read(raw)
@@ -256,7 +257,7 @@ func (r *Recoverer) Evaluate(view *registry.View, responses []replica.HeadReport
 
 			if reason, hasConflict := r.findConflict(view, headDoc, highestHeads[headDoc.Province]); hasConflict {
 				findings.Problem = "two heads of the local province conflict, which only a new epoch in the national list can resolve: " + reason
-				findings.Stuck = true
+				findings.NeedsNewEpoch = true
 				return findings
 			}
 
@@ -367,9 +368,9 @@ func pinsTruncatedLeaves(v *registry.View, h *head.Document) bool {
 // NewerNationalSequence returns the number of a newer national list that must exist, or 0. It must
 // exist if a head of this cluster names it, or heads of enough other provinces do. Under an older
 // list the cluster would not recognize its own latest heads.
-func NewerNationalSequence(view *registry.View, responses []replica.HeadReport) uint64 {
+func NewerNationalSequence(view *registry.View, headReports []replica.HeadReport) uint64 {
 	var signedHeads []*head.Document
-	for _, report := range responses {
+	for _, report := range headReports {
 		for _, raw := range report.Heads {
 			headDoc, err := head.Read(raw)
 			if err != nil || headDoc.NationalList.Sequence <= view.National.Sequence {

@@ -27,16 +27,16 @@ func (r *Recoverer) describeAwaitedProvinces(
 	highestHeads map[trust.Province]*head.Document,
 ) string {
 	lastHeadTime := ""
-	listAtLastHead := (*national.Document)(nil)
+	nationalListAtLastHead := (*national.Document)(nil)
 	if local := view.Provinces[view.LocalProvince]; local != nil && local.Head != nil {
 		lastHeadTime = local.Head.Issued.String()
-		listAtLastHead = r.nationalList(view, local.Head.NationalList.Sequence)
+		nationalListAtLastHead = r.nationalList(view, local.Head.NationalList.Sequence)
 	}
 
-	var missingProvinces []string
+	var awaitedProvinces []string
 	for _, code := range view.ProvinceCodes() {
 		p := view.Provinces[code]
-		if p.IsLocal || p.Entry == nil || !wasAdmittedSince(p.Entry, listAtLastHead) ||
+		if p.IsLocal || p.Entry == nil || !wasAdmittedSince(p.Entry, nationalListAtLastHead) ||
 			slices.Contains(view.Recovery.SkippedProvinces, code) {
 			continue
 		}
@@ -45,22 +45,22 @@ func (r *Recoverer) describeAwaitedProvinces(
 		// this cluster has that list.
 		h := cmp.Or(highestHeads[code], p.Head)
 		if !hasResponded[code] || (h != nil && h.NationalList.Sequence > view.National.Sequence) {
-			missingProvinces = append(missingProvinces, string(code))
+			awaitedProvinces = append(awaitedProvinces, string(code))
 		}
 	}
 
 	switch {
-	case missingProvinces != nil && lastHeadTime == "":
+	case awaitedProvinces != nil && lastHeadTime == "":
 		return fmt.Sprintf(
 			"waiting for %s: any published change may exist only there. If a province cannot respond, "+
 				"run `hutong cluster give-up CODE` to accept the loss",
-			strings.Join(missingProvinces, ", "),
+			strings.Join(awaitedProvinces, ", "),
 		)
-	case missingProvinces != nil:
+	case awaitedProvinces != nil:
 		return fmt.Sprintf(
 			"waiting for %s: changes that were published since %s may exist only there. If a province cannot respond, "+
 				"run `hutong cluster give-up CODE` to accept their loss",
-			strings.Join(missingProvinces, ", "),
+			strings.Join(awaitedProvinces, ", "),
 			lastHeadTime,
 		)
 	case view.OtherProvinceCount() == 0 &&
@@ -101,12 +101,12 @@ func (r *Recoverer) awaitedMirrors(view *registry.View) (names []string, waitRea
 		progress.headDigest = local.Head.Digest
 	}
 
-	if progress != r.progress {
-		r.progress = progress
-		r.progressAt = time.Now()
+	if progress != r.lastProgress {
+		r.lastProgress = progress
+		r.lastProgressAt = time.Now()
 	}
 
-	if names = r.cfg.AwaitedMirrors(view); len(names) > 0 && time.Since(r.progressAt) < mirrorTimeout {
+	if names = r.cfg.AwaitedMirrors(view); len(names) > 0 && time.Since(r.lastProgressAt) < mirrorTimeout {
 		waitReason = fmt.Sprintf("waiting up to %s for the mirrors %s, which may have the latest changes",
 			mirrorTimeout, strings.Join(names, ", "))
 	}
@@ -121,7 +121,7 @@ func (r *Recoverer) nationalList(view *registry.View, sequence uint64) *national
 		return view.National
 	}
 
-	chain, err := r.source.NationalChain(sequence, 1)
+	chain, err := r.stateSource.NationalChain(sequence, 1)
 	if err != nil || len(chain) == 0 {
 		return nil
 	}

@@ -9,39 +9,39 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
-// updateGap is the shortest interval between two groups of foreign heads. With 34 busy provinces a
-// head arrives every few milliseconds, and each one alone would cost an fsync on every node, a
-// write to the state and a new view.
-const updateGap = 100 * time.Millisecond
+// minGroupInterval is the shortest interval between two groups of foreign heads. With 34 busy
+// provinces a head arrives every few milliseconds, and each one alone would cost an fsync on every
+// node, a write to the state and a new view.
+const minGroupInterval = 100 * time.Millisecond
 
-// maxUpdateGap bounds the interval on a busy node.
-const maxUpdateGap = 500 * time.Millisecond
+// maxGroupInterval bounds the interval on a busy node.
+const maxGroupInterval = 500 * time.Millisecond
 
 // An updateBatcher releases foreign heads in groups, which Raft writes with one fsync and applies
 // in one batch. The first head after a pause passes immediately. If accepting a head takes longer
-// than updateGap, the next group collects heads for that same duration. The zero value is ready to
-// use.
+// than minGroupInterval, the next group collects heads for that same duration. The zero value is
+// ready to use.
 type updateBatcher struct {
-	mu           sync.Mutex
-	releaseAt    time.Time     // release time of the latest group, which may still be waiting
-	lastDuration time.Duration // how long the latest head took to accept
+	mu                 sync.Mutex
+	releaseAt          time.Time     // release time of the latest group, which may still be waiting
+	lastAcceptDuration time.Duration // how long the latest head took to accept
 }
 
 // recordDuration records how long it has taken, since start, to accept a head.
 func (b *updateBatcher) recordDuration(start time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.lastDuration = time.Since(start)
+	b.lastAcceptDuration = time.Since(start)
 }
 
-func (b *updateBatcher) wait(ctx context.Context) error {
+func (b *updateBatcher) waitForRelease(ctx context.Context) error {
 	b.mu.Lock()
 	now := time.Now()
-	gap := min(max(b.lastDuration, updateGap), maxUpdateGap)
-	if elapsed := now.Sub(b.releaseAt); elapsed >= gap {
+	interval := min(max(b.lastAcceptDuration, minGroupInterval), maxGroupInterval)
+	if elapsed := now.Sub(b.releaseAt); elapsed >= interval {
 		b.releaseAt = now
 	} else if elapsed >= 0 {
-		b.releaseAt = b.releaseAt.Add(gap)
+		b.releaseAt = b.releaseAt.Add(interval)
 	}
 
 	delay := b.releaseAt.Sub(now)

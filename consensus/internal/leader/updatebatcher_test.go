@@ -20,7 +20,7 @@ func TestUpdateBatcher(t *testing.T) {
 		arrive := func(n int, ctx context.Context) {
 			for range n {
 				go func() {
-					if c.wait(ctx) == nil {
+					if c.waitForRelease(ctx) == nil {
 						went <- time.Since(start)
 					} else {
 						went <- -1
@@ -46,36 +46,36 @@ func TestUpdateBatcher(t *testing.T) {
 
 		arrive(1, t.Context())
 		expect(0, 1) // immediately after a pause
-		time.Sleep(updateGap / 4)
+		time.Sleep(minGroupInterval / 4)
 		arrive(2, t.Context())
-		time.Sleep(updateGap / 4)
+		time.Sleep(minGroupInterval / 4)
 		arrive(1, t.Context())
-		expect(updateGap, 3)
+		expect(minGroupInterval, 3)
 		arrive(1, t.Context())
-		expect(2*updateGap, 1)
-		time.Sleep(2 * updateGap)
+		expect(2*minGroupInterval, 1)
+		time.Sleep(2 * minGroupInterval)
 		arrive(1, t.Context())
-		expect(4*updateGap, 1)
+		expect(4*minGroupInterval, 1)
 
 		cancellable, cancel := context.WithCancel(t.Context())
 		arrive(1, cancellable)
 		cancel()
 		expect(-1, 1)
-		if err := c.wait(cancellable); !errors.Is(err, state.ErrBusy) {
+		if err := c.waitForRelease(cancellable); !errors.Is(err, state.ErrBusy) {
 			t.Errorf("wait with an ended context = %v, want ErrBusy", err)
 		}
 
-		time.Sleep(2 * updateGap)
+		time.Sleep(2 * minGroupInterval)
 		arrive(1, t.Context())
-		expect(6*updateGap, 1)
+		expect(6*minGroupInterval, 1)
 
-		c.recordDuration(time.Now().Add(-3 * updateGap)) // slow acceptances make larger groups
+		c.recordDuration(time.Now().Add(-3 * minGroupInterval)) // slow acceptances make larger groups
 		arrive(1, t.Context())
-		time.Sleep(2 * updateGap)
+		time.Sleep(2 * minGroupInterval)
 		arrive(1, t.Context())
-		expect(9*updateGap, 2)
+		expect(9*minGroupInterval, 2)
 		c.recordDuration(time.Now().Add(-time.Hour))
 		arrive(1, t.Context())
-		expect(9*updateGap+maxUpdateGap, 1)
+		expect(9*minGroupInterval+maxGroupInterval, 1)
 	})
 }

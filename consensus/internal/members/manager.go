@@ -143,7 +143,7 @@ func (m *Manager) checkJoin(ctx context.Context, req JoinRequest) error {
 	}
 
 	err := m.replica.VerifyLeader(ctx)
-	if err == nil && !m.proposer.Ready() { // the previous leader may have issued the token
+	if err == nil && !m.proposer.IsReady() { // the previous leader may have issued the token
 		err = m.replica.Barrier(ctx)
 	}
 

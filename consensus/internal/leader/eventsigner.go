@@ -18,41 +18,43 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// maxCachedNumbers bounds the cache of batch numbers.
-const maxCachedNumbers = 4096
+// maxCachedBatchNumbers bounds the cache of batch numbers.
+const maxCachedBatchNumbers = 4096
 
-// An Operator signs status events with the operator key for authorities that cannot sign. It is
+// An EventSigner signs status events with the operator key for authorities that cannot sign. It is
 // safe for concurrent use.
-type Operator struct {
-	cfg      replica.Config
-	proposer *Proposer
-	backlog  *backlog.Limiter
+type EventSigner struct {
+	cfg            replica.Config
+	proposer       *Proposer
+	backlogLimiter *backlog.Limiter
 
 	mu sync.Mutex
-	// last batch number by authority; a miss costs one refusal, which names the right number
-	lastNumbers map[string]uint64
+	// lastBatchNumbers caches each authority's last batch number. A miss costs one refusal, which
+	// names the right number.
+	lastBatchNumbers map[string]uint64
 }
 
-// newOperator returns an Operator that waits for limiter and proposes its batches through proposer.
-func newOperator(cfg replica.Config, proposer *Proposer, limiter *backlog.Limiter) *Operator {
-	return &Operator{cfg: cfg, proposer: proposer, backlog: limiter, lastNumbers: map[string]uint64{}}
+// newEventSigner returns an EventSigner that waits for limiter and proposes its batches through
+// proposer.
+func newEventSigner(cfg replica.Config, proposer *Proposer, limiter *backlog.Limiter) *EventSigner {
+	return &EventSigner{cfg: cfg, proposer: proposer, backlogLimiter: limiter, lastBatchNumbers: map[string]uint64{}}
 }
 
-func (o *Operator) nextNumber(authority string) uint64 {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.lastNumbers[authority] + 1
+func (s *EventSigner) nextBatchNumber(authority string) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lastBatchNumbers[authority] + 1
 }
 
-func (o *Operator) recordNumber(authority string, number uint64) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+func (s *EventSigner) recordBatchNumber(authority string, number uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 
-	if len(o.lastNumbers) >= maxCachedNumbers {
-		clear(o.lastNumbers)
+	if len(s.lastBatchNumbers) >= maxCachedBatchNumbers {
+		clear(s.lastBatchNumbers)
 	}
 
-	o.lastNumbers[authority] = number
+	s.lastBatchNumbers[authority] = number
 }
 
 // EventsRequest asks the leader to sign events with the operator key.
@@ -66,23 +68,23 @@ type EventsRequest struct {
 
 // Append signs and appends events under an optional idempotency key. Concurrent calls for one
 // authority share a batch with one number and one signature. Refusals are returned in the reply.
-func (o *Operator) Append(ctx context.Context, req EventsRequest) (state.Reply, error) {
+func (s *EventSigner) Append(ctx context.Context, req EventsRequest) (state.Reply, error) {
 	authority := req.Authority
-	key := req.IdempotencyKey
+	idempotencyKey := req.IdempotencyKey
 	events := req.Events
 	if len(events) == 0 {
 		return state.ReplyFromRefusal(trust.Refuse(trust.Malformed, "the request must contain at least one event"))
 	}
 
-	if o.cfg.OperatorKey == nil {
+	if s.cfg.OperatorKey == nil {
 		return state.ReplyFromRefusal(trust.Refuse(trust.NotReady, "the leader has no operator key"))
 	}
 
-	if clockProblem := o.proposer.clocks.PeerSkewProblem(o.proposer.replica.Source().View()); clockProblem != "" {
+	if clockProblem := s.proposer.clockMonitor.PeerSkewProblem(s.proposer.replica.Source().View()); clockProblem != "" {
 		return state.ReplyFromRefusal(trust.Refuse(trust.NotReady, "%s", clockProblem))
 	}
 
-	w := &queuedWrite{events: events, key: key, itemCount: len(events)}
+	w := &queuedWrite{events: events, idempotencyKey: idempotencyKey, itemCount: len(events)}
 	for _, e := range events {
 		w.size += 128 + len(e.Reason) + len(e.SourceStatusCode)
 	}
@@ -92,18 +94,18 @@ func (o *Operator) Append(ctx context.Context, req EventsRequest) (state.Reply, 
 		maxInFlight: 1,
 		maxItems:    statuslog.MaxEvents,
 		maxBytes:    maxMergedBytes / 2,
-		flush:       func(writes []*queuedWrite) { o.flush(authority, groupIntoParts(writes)) },
+		flush:       func(writes []*queuedWrite) { s.flush(authority, groupIntoParts(writes)) },
 	}
 	if req.Number != 0 {
 		group.name = fmt.Sprint(group.name, " ", req.Number)
-		group.flush = func(writes []*queuedWrite) { o.flushNumbered(authority, groupIntoParts(writes), req.Number) }
+		group.flush = func(writes []*queuedWrite) { s.flushNumbered(authority, groupIntoParts(writes), req.Number) }
 	}
 
-	return o.backlog.Do(
+	return s.backlogLimiter.Do(
 		ctx,
 		backlog.NewUnsignedWrite(authority, events),
 		func(ctx context.Context) (state.Reply, error) {
-			return o.proposer.queue.submit(ctx, group, w)
+			return s.proposer.queue.submit(ctx, group, w)
 		},
 	)
 }
@@ -124,16 +126,16 @@ var keyReusedReply = state.Reply{
 // groupIntoParts returns one part for each write. Writes with the same key share a part, or are
 // rejected if their events differ.
 func groupIntoParts(writes []*queuedWrite) (parts []*batchPart) {
-	byKey := map[string]*batchPart{}
+	partsByKey := map[string]*batchPart{}
 	for _, w := range writes {
-		part := &batchPart{state.BatchPart{IdempotencyKey: w.key, EventCount: uint32(len(w.events))}, []*queuedWrite{w}}
-		if w.key != "" {
+		part := &batchPart{state.BatchPart{IdempotencyKey: w.idempotencyKey, EventCount: uint32(len(w.events))}, []*queuedWrite{w}}
+		if w.idempotencyKey != "" {
 			part.RequestDigest = eventsDigest(w.events)
 		}
 
-		switch existingPart := byKey[w.key]; {
-		case w.key == "" || existingPart == nil:
-			byKey[w.key] = part
+		switch existingPart := partsByKey[w.idempotencyKey]; {
+		case w.idempotencyKey == "" || existingPart == nil:
+			partsByKey[w.idempotencyKey] = part
 			parts = append(parts, part)
 		case existingPart.RequestDigest == part.RequestDigest:
 			existingPart.writes = append(existingPart.writes, w)
@@ -157,31 +159,31 @@ func eventsDigest(events []statuslog.Event) trust.Digest {
 
 // flush appends the parts as one batch. If the batch is rejected, it tries each part alone, so that
 // a bad event affects only its sender.
-func (o *Operator) flush(authority string, parts []*batchPart) {
-	number := o.nextNumber(authority)
+func (s *EventSigner) flush(authority string, parts []*batchPart) {
+	batchNumber := s.nextBatchNumber(authority)
 	for range maxAttempts {
-		parts = slices.DeleteFunc(parts, func(p *batchPart) bool { return o.finishIfDuplicate(authority, p) })
+		parts = slices.DeleteFunc(parts, func(p *batchPart) bool { return s.finishIfDuplicate(authority, p) })
 		if len(parts) == 0 {
 			return
 		}
 
-		reply, err := o.appendNumbered(authority, parts, number)
+		reply, err := s.appendNumbered(authority, parts, batchNumber)
 		switch {
 		case err != nil:
 			failParts(parts, reply, err)
 		case reply.Outcome == state.WrongNumber:
-			number = reply.ExpectedNumber
+			batchNumber = reply.ExpectedNumber
 			continue
 		case reply.Outcome == state.Stale: // an entry of an earlier leader used one of the keys
 			continue
 		case reply.Err() != nil && len(parts) > 1:
 			for _, p := range parts {
-				o.flush(authority, []*batchPart{p})
+				s.flush(authority, []*batchPart{p})
 			}
 		case len(reply.Receipts) != len(parts):
 			failParts(parts, reply, nil)
 		default:
-			o.recordNumber(authority, number)
+			s.recordBatchNumber(authority, batchNumber)
 			for i, p := range parts {
 				finishWrites(p.writes, replyForWrite(reply, i), nil)
 			}
@@ -199,15 +201,15 @@ func (o *Operator) flush(authority string, parts []*batchPart) {
 
 // flushNumbered tries each part on its own as the batch with the given number, so at most one part
 // succeeds.
-func (o *Operator) flushNumbered(authority string, parts []*batchPart, number uint64) {
+func (s *EventSigner) flushNumbered(authority string, parts []*batchPart, number uint64) {
 	for _, p := range parts {
-		reply, err := o.appendNumbered(authority, []*batchPart{p}, number)
+		reply, err := s.appendNumbered(authority, []*batchPart{p}, number)
 		if err != nil || len(reply.Receipts) != 1 {
 			failParts([]*batchPart{p}, reply, err)
 			continue
 		}
 
-		o.recordNumber(authority, number)
+		s.recordBatchNumber(authority, number)
 		finishWrites(p.writes, replyForWrite(reply, 0), nil)
 	}
 }
@@ -221,32 +223,32 @@ func failParts(parts []*batchPart, reply state.Reply, err error) {
 
 // finishIfDuplicate finishes part and returns true if its key was used before. This node may be
 // missing the last entries of an earlier leader, so the state machine checks the key again.
-func (o *Operator) finishIfDuplicate(authority string, part *batchPart) bool {
+func (s *EventSigner) finishIfDuplicate(authority string, part *batchPart) bool {
 	if part.IdempotencyKey == "" {
 		return false
 	}
 
-	tx := o.proposer.replica.Source().ReadTx()
+	tx := s.proposer.replica.Source().ReadTx()
 	defer tx.Close()
 
-	var prior *state.PriorResult
+	var priorResult *state.PriorResult
 	db, err := tx.Database()
-	if local := tx.View.Provinces[o.cfg.LocalProvince]; err == nil && local != nil {
-		prior, err = state.LoadPriorResult(db, local, authority, part.IdempotencyKey)
+	if local := tx.View.Provinces[s.cfg.LocalProvince]; err == nil && local != nil {
+		priorResult, err = state.LoadPriorResult(db, local, authority, part.IdempotencyKey)
 	}
 
 	switch {
 	case err != nil:
 		finishWrites(part.writes, state.Reply{}, err)
-	case prior == nil:
+	case priorResult == nil:
 		return false
-	case prior.RequestDigest != part.RequestDigest:
+	case priorResult.RequestDigest != part.RequestDigest:
 		finishWrites(part.writes, keyReusedReply, nil)
 	default:
-		prior.Receipt.RaftIndex = tx.View.AppliedIndex
+		priorResult.Receipt.RaftIndex = tx.View.AppliedIndex
 		finishWrites(
 			part.writes,
-			state.Reply{Index: tx.View.AppliedIndex, Receipts: []state.Receipt{prior.Receipt}},
+			state.Reply{Index: tx.View.AppliedIndex, Receipts: []state.Receipt{priorResult.Receipt}},
 			nil,
 		)
 	}
@@ -255,10 +257,10 @@ func (o *Operator) finishIfDuplicate(authority string, part *batchPart) bool {
 }
 
 // appendNumbered signs the parts as the authority's batch with the given number and proposes it.
-func (o *Operator) appendNumbered(authority string, parts []*batchPart, number uint64) (_ state.Reply, err error) {
-	command := &state.AppendEvents{Now: o.cfg.Now()}
+func (s *EventSigner) appendNumbered(authority string, parts []*batchPart, number uint64) (_ state.Reply, err error) {
+	command := &state.AppendEvents{Now: s.cfg.Now()}
 	batch := statuslog.Batch{
-		Province:  o.cfg.LocalProvince,
+		Province:  s.cfg.LocalProvince,
 		Authority: authority,
 		Number:    number,
 		Time:      command.Now,
@@ -272,7 +274,7 @@ func (o *Operator) appendNumbered(authority string, parts []*batchPart, number u
 		}
 	}
 
-	if command.SignedBatch, err = batch.Sign(o.cfg.OperatorKey); errors.Is(err, sm2sig.ErrUnavailable) {
+	if command.SignedBatch, err = batch.Sign(s.cfg.OperatorKey); errors.Is(err, sm2sig.ErrUnavailable) {
 		// This must not be a refusal, or flush would retry each part individually.
 		return state.Reply{}, fmt.Errorf("%w: %v", state.ErrBusy, sm2sig.ErrUnavailable)
 	} else if err != nil {
@@ -284,9 +286,9 @@ func (o *Operator) appendNumbered(authority string, parts []*batchPart, number u
 		return state.ReplyFromRefusal(err)
 	}
 
-	if _, err := VerifyBatch(o.proposer.replica.Source().View(), signedBatch, o.cfg.Now()); err != nil {
+	if _, err := VerifyBatch(s.proposer.replica.Source().View(), signedBatch, s.cfg.Now()); err != nil {
 		return state.ReplyFromRefusal(err)
 	}
 
-	return o.proposer.proposeMerged(command)
+	return s.proposer.proposeMerged(command)
 }
