@@ -38,7 +38,7 @@ func authorizeDecision(r *Registry, token string, req state.DecideProposal) erro
 }
 
 // authorizeRegistration asks the named node whether the data directory is its own.
-func authorizeRegistration(r *Registry, _ string, req members.RegisterRequest) error {
+func authorizeRegistration(r *Registry, _ string, req members.RegisterDataDirRequest) error {
 	return r.network.ConfirmIncarnation(req.ID, req.Incarnation)
 }
 

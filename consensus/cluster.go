@@ -17,7 +17,7 @@ type Cluster struct {
 
 // AddJoinToken lets one node join with the token that has this digest, until the token expires.
 func (c *Cluster) AddJoinToken(ctx context.Context, digest trust.Digest, expiresAt trust.Time) error {
-	return c.registry.write(ctx, members.AddTokenRequest{Token: digest, ExpiresAt: expiresAt})
+	return c.registry.write(ctx, members.AddJoinTokenRequest{Token: digest, ExpiresAt: expiresAt})
 }
 
 // Join adds a non-voter. It is safe to retry if the response was lost. It rejects an unknown,
@@ -50,7 +50,7 @@ func (c *Cluster) Move(ctx context.Context, id, address string) error {
 
 // TransferLeader makes the node id the leader. An empty id selects the most up-to-date voter.
 func (c *Cluster) TransferLeader(ctx context.Context, id string) error {
-	return c.registry.write(ctx, members.TransferRequest{ID: id})
+	return c.registry.write(ctx, members.TransferLeadershipRequest{ID: id})
 }
 
 // GiveUpOnProvince lets the current recovery finish without a response from the given province.
@@ -70,5 +70,5 @@ func (c *Cluster) AcknowledgeLoss(ctx context.Context, finishedAt trust.Time, op
 // FinalizeUpgrade raises the cluster version to ClusterVersions.Target. Older builds cannot run in
 // the cluster afterwards. It is safe to retry.
 func (c *Cluster) FinalizeUpgrade(ctx context.Context) error {
-	return c.registry.write(ctx, members.FinalizeRequest{})
+	return c.registry.write(ctx, members.FinalizeUpgradeRequest{})
 }

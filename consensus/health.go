@@ -41,7 +41,7 @@ type Health struct {
 type healthWatcher struct {
 	cfg           Config
 	replica       *replica.Replica
-	network       *members.Peers
+	network       *members.Network
 	clocks        *leader.ClockMonitor
 	canary        *disk.Canary
 	auditor       *audit.Auditor
@@ -118,7 +118,7 @@ func (w *healthWatcher) maintainDiskReserve() error {
 func (w *healthWatcher) health() Health {
 	health := Health{
 		DiskProblem:      w.canary.Warning(),
-		ExclusionReasons: w.network.Objections(),
+		ExclusionReasons: w.network.ExclusionReasons(),
 		CanaryLatency:    w.canary.Latency(),
 		ClockProblem:     cmp.Or(w.clocks.DoubtReason(), w.clocks.PeerSkewProblem(w.replica.Source().View())),
 		ReservedBytes:    w.reservedBytes.Load(),

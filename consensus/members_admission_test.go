@@ -471,14 +471,14 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 			continue
 		}
 
-		wrong := members.RegisterRequest{ID: id, Incarnation: state.Incarnation{1}}
+		wrong := members.RegisterDataDirRequest{ID: id, Incarnation: state.Incarnation{1}}
 		_, err := forwardOnce(w.ctx, liar.replica.Endpoint(), leader.cfg.NodeID, wrong)
 		if codeOf(err) != trust.Contradiction {
 			t.Errorf("the leader was told of another directory of %s: %v, want %s", id, err, trust.Contradiction)
 		}
 
 		err = insist(w.ctx, func() error {
-			return liar.write(w.ctx, members.RegisterRequest{ID: id, Incarnation: identity(r).Incarnation})
+			return liar.write(w.ctx, members.RegisterDataDirRequest{ID: id, Incarnation: identity(r).Incarnation})
 		})
 		if err != nil {
 			t.Errorf("the leader was told of the directory of %s: %v, want no error", id, err)

@@ -359,7 +359,9 @@ func TestDirectorySurvives(t *testing.T) {
 	})
 }
 
-func records(r *Registry) members.Records { return members.NewRecords(r.Source, r.cfg.Logger) }
+func records(r *Registry) members.RecordReader {
+	return members.NewRecordReader(r.Source, r.cfg.Logger)
+}
 
 func registered(r *Registry, id string) bool {
 	return !records(r).Registrations()[id].Incarnation.IsZero()

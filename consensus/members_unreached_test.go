@@ -49,7 +49,7 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 			named = named &&
 				strings.HasPrefix(silent[i].Description, m.ID+" at "+m.Address+": ") &&
 				strings.Contains(silent[i].Description, "refused") &&
-				silent[i].Remedy == members.RemedyDown
+				silent[i].Remedy == members.RemedyNodesDown
 		}
 	}
 

@@ -56,10 +56,10 @@ func newRegistry(cfg Config) (*Registry, error) {
 	transport.Handle(rep.Endpoint().Handlers(), callForward, r.handleForward)
 
 	// Parts that work on every node.
-	r.network = members.OpenPeers(rep, members.PeersConfig{
+	r.network = members.OpenNetwork(rep, members.NetworkConfig{
 		Config:  cfg,
 		DataDir: dir,
-		Register: func(ctx context.Context, req members.RegisterRequest) error {
+		RegisterDataDir: func(ctx context.Context, req members.RegisterDataDirRequest) error {
 			return r.write(ctx, req)
 		},
 	})

@@ -21,25 +21,25 @@ import (
 
 // Types of the subpackages that appear in the methods of Registry.
 type (
-	Config           = replica.Config         // the configuration of a node
-	Member           = replica.Member         // a configured member
-	AutopilotConfig  = replica.Autopilot      // thresholds for health and promotion
-	Federation       = replica.Federation     // the clusters of other provinces
-	HeadReport       = replica.HeadReport     // the heads that a peer in one of those clusters has
-	JoiningMember    = members.NewMember      // a node that wants to join
-	ClusterVersions  = members.Versions       // the progress of an upgrade
-	NodeVersion      = members.NodeVersion    // the newest cluster version that a member supports
-	StopError        = replica.StopError      // why a node stopped permanently or could not start
-	NodeHealth       = members.NodeHealth     // the leader's view of a member
-	ReadTx           = state.ReadTx           // a View with its events
-	Receipt          = state.Receipt          // the position of a status batch in the log
-	BatchNumberError = state.BatchNumberError // a status batch has an unexpected number
+	Config           = replica.Config          // the configuration of a node
+	Member           = replica.Member          // a configured member
+	AutopilotConfig  = replica.Autopilot       // thresholds for health and promotion
+	Federation       = replica.Federation      // the clusters of other provinces
+	HeadReport       = replica.HeadReport      // the heads that a peer in one of those clusters has
+	JoiningMember    = members.JoiningMember   // a node that wants to join
+	ClusterVersions  = members.ClusterVersions // the progress of an upgrade
+	NodeVersion      = members.NodeVersion     // the newest cluster version that a member supports
+	StopError        = replica.StopError       // why a node stopped permanently or could not start
+	NodeHealth       = members.NodeHealth      // the leader's view of a member
+	ReadTx           = state.ReadTx            // a View with its events
+	Receipt          = state.Receipt           // the position of a status batch in the log
+	BatchNumberError = state.BatchNumberError  // a status batch has an unexpected number
 )
 
 // These limits are documented in the subpackages that define them.
 const (
 	MaxIdempotencyKeyBytes = state.MaxIdempotencyKeyBytes
-	MaxJoinTokenLifetime   = members.MaxTokenLifetime
+	MaxJoinTokenLifetime   = members.MaxJoinTokenLifetime
 )
 
 // The codes of a StopError, with which the process exits. docs/operate/runbook.md explains them.
@@ -73,7 +73,7 @@ type Registry struct {
 
 	cfg            Config
 	replica        *replica.Replica
-	network        *members.Peers
+	network        *members.Network
 	verifier       *accept.Verifier
 	backlogLimiter *backlog.Limiter
 	forwardLimiter *backlog.ForwardLimiter

@@ -57,15 +57,15 @@ var requestSpecs = []requestSpec{
 	newSpec[members.PromoteRequest](41, requireOperator, notIdempotent, managerHandler((*members.Manager).Promote)),
 	newSpec[members.DemoteRequest](42, requireOperator, notIdempotent, managerHandler((*members.Manager).Demote)),
 	newSpec[members.RemoveRequest](43, requireOperator, notIdempotent, managerHandler((*members.Manager).Remove)),
-	newSpec[members.TransferRequest](44, requireOperator, notIdempotent, managerHandler((*members.Manager).Transfer)),
-	newSpec[members.AddTokenRequest](45, requireOperator, notIdempotent, managerHandler((*members.Manager).AddToken)),
+	newSpec[members.TransferLeadershipRequest](44, requireOperator, notIdempotent, managerHandler((*members.Manager).TransferLeadership)),
+	newSpec[members.AddJoinTokenRequest](45, requireOperator, notIdempotent, managerHandler((*members.Manager).AddJoinToken)),
 	newSpec[members.MoveRequest](46, requireOperator, notIdempotent, managerHandler((*members.Manager).Move)),
-	newSpec[members.FinalizeRequest](47, requireOperator, notIdempotent, managerHandler((*members.Manager).Finalize)),
-	newSpec[members.GiveUpRequest](48, requireOperator, notIdempotent, managerHandler((*members.Manager).GiveUp)),
+	newSpec[members.FinalizeUpgradeRequest](47, requireOperator, notIdempotent, managerHandler((*members.Manager).FinalizeUpgrade)),
+	newSpec[members.GiveUpRequest](48, requireOperator, notIdempotent, managerHandler((*members.Manager).GiveUpOnProvince)),
 	newSpec[state.AcknowledgeLoss](49, requireOperator, idempotent, managerHandler((*members.Manager).AcknowledgeLoss)),
 
 	// Requests that nodes send on their own behalf.
-	newSpec[members.RegisterRequest](60, authorizeRegistration, idempotent, registerDataDir),
+	newSpec[members.RegisterDataDirRequest](60, authorizeRegistration, idempotent, registerDataDir),
 	newSpec[commitIndexRequest](61, allowAnyMember, idempotent, readCommitIndex),
 }
 
@@ -161,7 +161,7 @@ func signAndAppendEvents(ctx context.Context, r *Registry, req leader.EventsRequ
 	return r.leader.EventSigner.Append(ctx, req)
 }
 
-func registerDataDir(ctx context.Context, r *Registry, req members.RegisterRequest) (state.Reply, error) {
+func registerDataDir(ctx context.Context, r *Registry, req members.RegisterDataDirRequest) (state.Reply, error) {
 	return state.Reply{}, r.memberManager.Register(ctx, req)
 }
 

@@ -57,7 +57,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 				trust.BadToken,
 			},
 			{"an issuer heartbeat without a token", heartbeat, "", trust.BadToken},
-			{"a join token", members.AddTokenRequest{Token: trust.Digest{1}, ExpiresAt: now() + 60}, "", trust.BadToken},
+			{"a join token", members.AddJoinTokenRequest{Token: trust.Digest{1}, ExpiresAt: now() + 60}, "", trust.BadToken},
 			{"the removal of a node", removal, "", trust.BadToken},
 			{
 				"the removal of a node, with an authority's token",
@@ -110,7 +110,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		for name, e := range map[string]forwardRequest{
 			"an issuer heartbeat disguised as a join": {SpecNumber: numberOf(members.JoinRequest{}), Body: rawHeartbeat},
 			"an issuer heartbeat disguised as a registration": {
-				SpecNumber: numberOf(members.RegisterRequest{}),
+				SpecNumber: numberOf(members.RegisterDataDirRequest{}),
 				Body:       rawHeartbeat,
 			},
 			"a ready-made command": {SpecNumber: numberOf(accept.BatchRequest{}), Body: command},

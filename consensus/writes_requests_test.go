@@ -85,13 +85,13 @@ var sampleRequests = []struct {
 	{members.PromoteRequest{}, []string{operatorToken}, false},
 	{members.DemoteRequest{}, []string{operatorToken}, false},
 	{members.RemoveRequest{}, []string{operatorToken}, false},
-	{members.TransferRequest{}, []string{operatorToken}, false},
-	{members.AddTokenRequest{}, []string{operatorToken}, false},
+	{members.TransferLeadershipRequest{}, []string{operatorToken}, false},
+	{members.AddJoinTokenRequest{}, []string{operatorToken}, false},
 	{members.MoveRequest{}, []string{operatorToken}, false},
-	{members.FinalizeRequest{}, []string{operatorToken}, false},
+	{members.FinalizeUpgradeRequest{}, []string{operatorToken}, false},
 	{state.AcknowledgeLoss{}, []string{operatorToken}, true},
 	{members.GiveUpRequest{}, []string{operatorToken}, false},
-	{members.RegisterRequest{ID: "n9"}, nil, true}, // no such node confirms it; see TestDirectoryIsConfirmedByItsNode
+	{members.RegisterDataDirRequest{ID: "n9"}, nil, true}, // no such node confirms it; see TestDirectoryIsConfirmedByItsNode
 	{commitIndexRequest{}, allTokens, true},
 }
 
@@ -101,7 +101,7 @@ func closedRegistry(cfg Config) *Registry {
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	core := replica.New(cfg)
 	core.Supervisor().Drain(time.Second)
-	r := &Registry{cfg: cfg, replica: core, Source: core.Source(), network: &members.Peers{}}
+	r := &Registry{cfg: cfg, replica: core, Source: core.Source(), network: &members.Network{}}
 	transport.Handle(core.Endpoint().Handlers(), callForward, r.handleForward)
 	return r
 }
@@ -169,7 +169,7 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 	withoutTokens := closedRegistry(cfg)
 	permitTestTokens(&cfg)
 	r := closedRegistry(cfg)
-	r.network = members.OpenPeers(r.replica, members.PeersConfig{
+	r.network = members.OpenNetwork(r.replica, members.NetworkConfig{
 		Config:  r.cfg,
 		DataDir: consensustest.Must(replica.ClaimDataDir(r.cfg)),
 	})

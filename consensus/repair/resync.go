@@ -71,7 +71,7 @@ func Resync(
 
 		defer ServeState(rep, cfg.Logger)() // a port sends only the kinds of calls that are registered
 
-		peers := members.OpenPeers(rep, members.PeersConfig{Config: cfg, DataDir: dir, OfflineServers: servers})
+		peers := members.OpenNetwork(rep, members.NetworkConfig{Config: cfg, DataDir: dir, OfflineServers: servers})
 		if _, err := peers.Listen(); err != nil {
 			return err
 		}

@@ -35,12 +35,13 @@ type addressBook struct {
 }
 
 type storedAddresses struct {
-	Configured map[string]string `json:"configured"` // by id, at the last start
-	Moved      map[string]move   `json:"moved"`      // by id
+	Configured map[string]string        `json:"configured"` // by id, at the last start
+	Moved      map[string]addressChange `json:"moved"`      // by id
 }
 
-// A move applies while Raft's configuration has the node at From.
-type move struct {
+// An addressChange is the move of a member. It applies while Raft's configuration has the node at
+// From.
+type addressChange struct {
 	From raft.ServerAddress `json:"from"`
 	To   raft.ServerAddress `json:"to"`
 }
@@ -67,46 +68,46 @@ func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
 	a.contents = contents
 }
 
-// detectMoves compares the configuration with that of the last start and returns the new moves by
-// id.
-func (a *addressBook) detectMoves(
+// detectAddressChanges compares the configuration with that of the last start and returns the new
+// moves by id.
+func (a *addressBook) detectAddressChanges(
 	dir *datadir.Dir,
 	configServers, raftServers []raft.Server,
-) (newMoves map[string]move, err error) {
+) (newMoves map[string]addressChange, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	next := storedAddresses{Configured: map[string]string{}, Moved: map[string]move{}}
-	newMoves = map[string]move{}
+	newContents := storedAddresses{Configured: map[string]string{}, Moved: map[string]addressChange{}}
+	newMoves = map[string]addressChange{}
 	for _, s := range configServers {
-		next.Configured[string(s.ID)] = string(s.Address)
+		newContents.Configured[string(s.ID)] = string(s.Address)
 	}
 
 	for _, server := range raftServers {
 		id := string(server.ID)
-		newAddress := next.Configured[id]
+		newAddress := newContents.Configured[id]
 		oldAddress := a.contents.Configured[id]
 		if m, ok := a.contents.Moved[id]; ok && m.From == server.Address {
-			next.Moved[id] = m
+			newContents.Moved[id] = m
 		}
 
 		// On the first start nothing counts as changed. On later starts, a member that was missing
 		// from the last configuration counts as changed.
 		if newAddress != "" && newAddress != oldAddress && a.contents.Configured != nil {
-			delete(next.Moved, id)
+			delete(newContents.Moved, id)
 			if newAddress != string(server.Address) {
-				next.Moved[id] = move{server.Address, raft.ServerAddress(newAddress)}
-				newMoves[id] = next.Moved[id]
+				newContents.Moved[id] = addressChange{server.Address, raft.ServerAddress(newAddress)}
+				newMoves[id] = newContents.Moved[id]
 			}
 		}
 	}
 
-	if maps.Equal(next.Configured, a.contents.Configured) && maps.Equal(next.Moved, a.contents.Moved) {
+	if maps.Equal(newContents.Configured, a.contents.Configured) && maps.Equal(newContents.Moved, a.contents.Moved) {
 		return newMoves, nil
 	}
 
-	a.contents = next
-	return newMoves, next.write(dir)
+	a.contents = newContents
+	return newMoves, newContents.write(dir)
 }
 
 func (a storedAddresses) write(dir *datadir.Dir) error {
@@ -163,8 +164,8 @@ func (a *addressBook) mayBeAt(server raft.Server, addr raft.ServerAddress) bool 
 	return ok && (addr == m.From || addr == m.To)
 }
 
-// recordSeen records the address of an authenticated member.
-func (a *addressBook) recordSeen(id string, addr raft.ServerAddress) {
+// recordSeenAddress records the address of an authenticated member.
+func (a *addressBook) recordSeenAddress(id string, addr raft.ServerAddress) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if m, ok := a.contents.Moved[id]; ok && (addr == m.From || addr == m.To) {
@@ -199,10 +200,10 @@ func (a *addressBook) flush(dir *datadir.Dir) error {
 
 // ApplyConfiguredAddresses applies the addresses that changed in the configuration since the last
 // start. Raft must be running.
-func (p *Peers) ApplyConfiguredAddresses() error {
-	moves, err := p.addresses.detectMoves(p.cfg.DataDir, p.cfg.Servers(), p.raftServers())
+func (n *Network) ApplyConfiguredAddresses() error {
+	moves, err := n.addressBook.detectAddressChanges(n.cfg.DataDir, n.cfg.Servers(), n.raftServers())
 	for id, m := range moves {
-		p.cfg.Logger.Warn(
+		n.cfg.Logger.Warn(
 			"the configuration gives a member a new address, which applies until the cluster agrees on one",
 			"member", id,
 			"was", string(m.From),
@@ -213,24 +214,24 @@ func (p *Peers) ApplyConfiguredAddresses() error {
 	return err
 }
 
-// commitMoves commits the new address of each member that has been seen at that address. It runs on
-// the leader.
-func (p *Peers) commitMoves(ctx context.Context) {
-	for _, server := range p.raftServers() {
-		addr := p.addresses.resolve(server)
+// commitAddressChanges commits the new address of each member that has been seen at that address.
+// It runs on the leader.
+func (n *Network) commitAddressChanges(ctx context.Context) {
+	for _, server := range n.raftServers() {
+		addr := n.addressBook.resolve(server)
 		if addr == server.Address ||
-			(string(server.ID) != p.cfg.NodeID && !p.addresses.wasSeenAt(string(server.ID), addr)) {
+			(string(server.ID) != n.cfg.NodeID && !n.addressBook.wasSeenAt(string(server.ID), addr)) {
 			continue
 		}
 
 		server.Address = addr
-		if err := p.replica.SetServer(ctx, server); err != nil {
-			p.cfg.Logger.Warn("the cluster has not agreed on a member's new address yet",
+		if err := n.replica.SetServer(ctx, server); err != nil {
+			n.cfg.Logger.Warn("the cluster has not agreed on a member's new address yet",
 				"member", string(server.ID), "address", string(addr), "error", err)
 			return
 		}
 
-		p.cfg.Logger.Info(
+		n.cfg.Logger.Info(
 			"the cluster agreed on a member's new address",
 			"member",
 			string(server.ID),

@@ -40,7 +40,7 @@ func TestAddressesOfTheConfiguration(t *testing.T) {
 			var book addressBook
 			book.load(dir, slog.New(slog.DiscardHandler))
 			server := raft.Server{ID: "n1", Address: raft.ServerAddress(s.agreed)}
-			moved, err := book.detectMoves(
+			moved, err := book.detectAddressChanges(
 				dir,
 				[]raft.Server{{ID: "n1", Address: raft.ServerAddress(s.configured)}},
 				[]raft.Server{server},
@@ -65,10 +65,10 @@ func TestWhereAMemberIsMet(t *testing.T) {
 		to    = "10.0.0.2:7101"
 		other = "10.0.0.3:7101"
 	)
-	book := addressBook{contents: storedAddresses{Moved: map[string]move{"n1": {From: from, To: to}}}}
+	book := addressBook{contents: storedAddresses{Moved: map[string]addressChange{"n1": {From: from, To: to}}}}
 	server := raft.Server{ID: "n1", Address: from}
 	for i, step := range []struct{ met, want raft.ServerAddress }{{"", to}, {from, from}, {other, from}, {to, to}} {
-		book.recordSeen("n1", step.met)
+		book.recordSeenAddress("n1", step.met)
 		if got := book.resolve(server); got != step.want {
 			t.Errorf("step %d: met at %q, n1 is looked for at %s, want %s", i, step.met, got, step.want)
 		}
@@ -90,13 +90,13 @@ func TestStoppedNodeKnowsWhoMoved(t *testing.T) {
 	const from, to = "10.0.0.1:7101", "10.0.0.2:7101"
 	dir := consensustest.Must(datadir.Claim(vfs.NewMem(), "data", datadir.Identity{}))
 	member := func(at raft.ServerAddress) []raft.Server { return []raft.Server{{ID: "n2", Address: at}} }
-	open := func(configured raft.ServerAddress) *Peers {
+	open := func(configured raft.ServerAddress) *Network {
 		cfg := replica.Config{
 			NodeID:  "n1",
 			Members: []replica.Member{{ID: "n2", Address: string(configured)}},
 			Logger:  slog.New(slog.DiscardHandler),
 		}
-		return OpenPeers(replica.New(cfg), PeersConfig{Config: cfg, OfflineServers: member(from), DataDir: dir})
+		return OpenNetwork(replica.New(cfg), NetworkConfig{Config: cfg, OfflineServers: member(from), DataDir: dir})
 	}
 
 	for _, configured := range []raft.ServerAddress{from, to} {

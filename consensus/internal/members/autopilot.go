@@ -28,7 +28,7 @@ func (m *Manager) RunAutopilot(ctx context.Context) {
 			ctx:         ctx,
 			lastReports: map[string]timedReport{},
 		},
-		autopilot.WithPromoter(&promoter{isDisabled: m.cfg.Autopilot.Disabled, registrations: m.records.Registrations}),
+		autopilot.WithPromoter(&promoter{isDisabled: m.cfg.Autopilot.Disabled, registrations: m.memberRecords.Registrations}),
 		autopilot.WithReconcileInterval(min(autopilot.DefaultReconcileInterval, m.cfg.Autopilot.StabilizationTime)),
 		autopilot.WithLogger(transport.NewRaftLogger(m.cfg.Logger)),
 	)
@@ -38,9 +38,9 @@ func (m *Manager) RunAutopilot(ctx context.Context) {
 	m.monitor.autopilotState.Store(nil)
 }
 
-// IsElectable reports whether a voter could win an election now; see Peers.isElectable.
+// IsElectable reports whether a voter could win an election now; see Network.isElectable.
 func (m *Manager) IsElectable(ctx context.Context, id string) bool {
-	return m.monitor.peers.isElectable(ctx, id)
+	return m.monitor.network.isElectable(ctx, id)
 }
 
 // autopilotDelegate implements autopilot.ApplicationIntegration for one period of leadership.

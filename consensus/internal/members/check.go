@@ -16,60 +16,60 @@ import (
 )
 
 const (
-	// checkTimeout bounds one handshake of a membership check.
-	checkTimeout = 2 * time.Second
-	// minBackoff is the initial pause between the membership checks of a node that is not
-	// participating. The pause doubles up to checkTimeout.
-	minBackoff = 200 * time.Millisecond
+	// membershipCheckTimeout bounds one handshake of a membership check.
+	membershipCheckTimeout = 2 * time.Second
+	// minCheckBackoff is the initial pause between the membership checks of a node that is not
+	// participating. The pause doubles up to membershipCheckTimeout.
+	minCheckBackoff = 200 * time.Millisecond
 )
 
 // Run gets this node admitted and then checks periodically that the others still accept it, until
 // ctx is done. It returns a StopError if the node is excluded. Raft must be running.
-func (p *Peers) Run(ctx context.Context) error {
-	if p.port == nil {
+func (n *Network) Run(ctx context.Context) error {
+	if n.port == nil {
 		return nil
 	}
 
-	otherIDs := replica.Without(replica.ServerIDs(p.cfg.Servers()), p.cfg.NodeID)
+	otherIDs := replica.Without(replica.ServerIDs(n.cfg.Servers()), n.cfg.NodeID)
 	if removedIDs := slices.DeleteFunc(
 		otherIDs,
-		func(id string) bool { return !p.records.IsRemoved(id) },
+		func(id string) bool { return !n.memberRecords.IsRemoved(id) },
 	); len(
 		removedIDs,
 	) > 0 {
-		p.cfg.Logger.Warn(
+		n.cfg.Logger.Warn(
 			"the configuration names nodes that were removed from the cluster; they are ignored",
 			"members", strings.Join(removedIDs, ", "),
 			"remedy", "run `hutong province pack` to write a bundle with the current members, and install it",
 		)
 	}
 
-	p.replica.Supervisor().Go(func() error { return p.logUnreachable(ctx) })
-	p.replica.Supervisor().Go(func() error { return p.stayConnected(ctx) })
-	checkBackoff := backoff.ExponentialBackOff{InitialInterval: minBackoff, MaxInterval: checkTimeout, Multiplier: 2}
+	n.replica.Supervisor().Go(func() error { return n.logUnreachable(ctx) })
+	n.replica.Supervisor().Go(func() error { return n.keepVoterConnectionsOpen(ctx) })
+	checkBackoff := backoff.ExponentialBackOff{InitialInterval: minCheckBackoff, MaxInterval: membershipCheckTimeout, Multiplier: 2}
 	for loggedFounders := ""; ; {
-		pendingFounders, err := p.checkMembership(ctx)
+		pendingFounders, err := n.checkMembership(ctx)
 		if err != nil {
 			return err
 		}
 
-		if err := p.addresses.flush(p.cfg.DataDir); err != nil {
-			p.cfg.Logger.Warn("cannot remove a member's previous address from the disk", "error", err)
+		if err := n.addressBook.flush(n.cfg.DataDir); err != nil {
+			n.cfg.Logger.Warn("cannot remove a member's previous address from the disk", "error", err)
 		}
 
-		if text := strings.Join(pendingFounders, ", "); text != loggedFounders && !p.cfg.DataDir.Identity().Admitted {
-			p.cfg.Logger.Info("this node is waiting to be admitted", "has_not_met", text)
-			loggedFounders = text
+		if pendingList := strings.Join(pendingFounders, ", "); pendingList != loggedFounders && !n.cfg.DataDir.Identity().Admitted {
+			n.cfg.Logger.Info("this node is waiting to be admitted", "has_not_met", pendingList)
+			loggedFounders = pendingList
 		}
 
-		pause := p.cfg.MembershipCheckInterval
-		if !p.IsParticipating() {
+		pause := n.cfg.MembershipCheckInterval
+		if !n.IsParticipating() {
 			pause = min(pause, checkBackoff.NextBackOff())
 		}
 
 		select {
 		case <-time.After(pause):
-		case <-p.wake:
+		case <-n.founderRecordedCh:
 			checkBackoff.Reset()
 		case <-ctx.Done():
 			return nil
@@ -79,10 +79,10 @@ func (p *Peers) Run(ctx context.Context) error {
 
 // checkMembership performs a handshake with every other member and acts on the results. It returns
 // the founders that have not yet recorded this node.
-func (p *Peers) checkMembership(ctx context.Context) (pendingFounders []string, err error) {
-	selfID := p.cfg.NodeID
-	servers := p.Servers()
-	if p.records.IsRemoved(selfID) {
+func (n *Network) checkMembership(ctx context.Context) (pendingFounders []string, err error) {
+	selfID := n.cfg.NodeID
+	servers := n.Servers()
+	if n.memberRecords.IsRemoved(selfID) {
 		return nil, newExclusionError(replica.ExitRemoved, "%s was removed from the cluster", selfID)
 	}
 
@@ -91,39 +91,39 @@ func (p *Peers) checkMembership(ctx context.Context) (pendingFounders []string, 
 		replica.Without(replica.ServerIDs(servers), selfID),
 		func(_ context.Context, id string) (handshakeResult, error) {
 			s, _ := replica.FindServer(servers, id)
-			_, _, res, err := p.dial(s.Address, purposeCheck, checkTimeout)
+			_, _, res, err := n.dialAndHandshake(s.Address, purposeCheck, membershipCheckTimeout)
 			if err != nil {
-				p.cfg.Logger.Debug("membership check failed", "member", id, "error", err)
+				n.cfg.Logger.Debug("membership check failed", "member", id, "error", err)
 			}
 
 			return res, err
 		},
 	)
 
-	if err := p.checkExclusion(results); err != nil {
+	if err := n.checkExclusion(results); err != nil {
 		return nil, err
 	}
 
-	pendingFounders = slices.DeleteFunc(p.founders(), func(id string) bool {
-		return id == selfID || results[id].Status == statusRecorded
+	pendingFounders = slices.DeleteFunc(n.founderIDs(), func(id string) bool {
+		return id == selfID || results[id].Status == statusRecordedByFounder
 	})
 
 	isRegistered := slices.ContainsFunc(servers, func(s raft.Server) bool {
-		return results[string(s.ID)].Status == statusRegistered
+		return results[string(s.ID)].Status == statusRegisteredInCluster
 	})
 
-	switch identity := p.cfg.DataDir.Identity(); {
-	case p.replica.Supervisor().CheckRunning() != nil:
-	case identity.Admitted && p.replica.IsLeader():
-		p.registerFounders(ctx, identity)
-		p.commitMoves(ctx)
+	switch identity := n.cfg.DataDir.Identity(); {
+	case n.replica.Supervisor().CheckRunning() != nil:
+	case identity.Admitted && n.replica.IsLeader():
+		n.registerFounders(ctx, identity)
+		n.commitAddressChanges(ctx)
 	case !identity.Admitted && (isRegistered || (identity.Founding && len(pendingFounders) == 0)):
-		if err := p.cfg.DataDir.UpdateIdentity(func(id *datadir.Identity) { id.Admitted = true }); err != nil {
-			p.replica.Supervisor().ExitOnDiskFailure(err)
+		if err := n.cfg.DataDir.UpdateIdentity(func(id *datadir.Identity) { id.Admitted = true }); err != nil {
+			n.replica.Supervisor().ExitOnDiskFailure(err)
 			return nil, err
 		}
 
-		p.cfg.Logger.Info("this node was admitted", "registered", isRegistered)
+		n.cfg.Logger.Info("this node was admitted", "registered", isRegistered)
 	}
 
 	return pendingFounders, nil
@@ -131,24 +131,24 @@ func (p *Peers) checkMembership(ctx context.Context) (pendingFounders []string, 
 
 // registerFounders commits the leader's own data directory and those that it has recorded for the
 // other founders.
-func (p *Peers) registerFounders(ctx context.Context, identity datadir.Identity) {
-	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timeout())
+func (n *Network) registerFounders(ctx context.Context, identity datadir.Identity) {
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.Timeout())
 	defer cancel()
 
-	registrations := p.records.Registrations()
-	for _, id := range p.founders() {
+	registrations := n.memberRecords.Registrations()
+	for _, id := range n.founderIDs() {
 		incarnation := identity.Met[id]
 		if id == identity.Node {
 			incarnation = identity.Incarnation
 		}
 
-		if incarnation.IsZero() || !registrations[id].Incarnation.IsZero() || p.records.IsRemoved(id) {
+		if incarnation.IsZero() || !registrations[id].Incarnation.IsZero() || n.memberRecords.IsRemoved(id) {
 			continue
 		}
 
-		err := p.cfg.Register(ctx, RegisterRequest{ID: id, Incarnation: incarnation})
-		if err != nil && p.replica.Supervisor().CheckRunning() == nil {
-			p.cfg.Logger.Warn("cannot register the data directory of a node", "member", id, "error", err)
+		err := n.cfg.RegisterDataDir(ctx, RegisterDataDirRequest{ID: id, Incarnation: incarnation})
+		if err != nil && n.replica.Supervisor().CheckRunning() == nil {
+			n.cfg.Logger.Warn("cannot register the data directory of a node", "member", id, "error", err)
 		}
 	}
 }

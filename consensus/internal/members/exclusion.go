@@ -16,15 +16,15 @@ import (
 // itself) accepts it, the node is isolated: it keeps running, but does not vote, lead or receive
 // entries.
 
-// exitCodes maps each status that excludes a node to its exit code.
-var exitCodes = map[handshakeStatus]int{
+// exitCodesByStatus maps each status that excludes a node to its exit code.
+var exitCodesByStatus = map[handshakeStatus]int{
 	statusRemoved:      replica.ExitRemoved,
 	statusDuplicate:    replica.ExitDuplicate,
 	statusWrongAddress: replica.ExitDuplicate,
 	statusWiped:        replica.ExitWiped,
 }
 
-var remedies = map[int]string{
+var remediesByExitCode = map[int]string{
 	replica.ExitWiped: "a node that lost its data has forgotten its vote and must not rejoin under its old id: remove it " +
 		"(`hutong province node remove`) and add a new node (`hutong province node add`); after a restore, stop every " +
 		"node that still has its old data",
@@ -36,22 +36,22 @@ var remedies = map[int]string{
 }
 
 func newExclusionError(exitCode int, format string, args ...any) error {
-	return &replica.StopError{Code: exitCode, Err: fmt.Errorf(format, args...), Remedy: remedies[exitCode]}
+	return &replica.StopError{Code: exitCode, Err: fmt.Errorf(format, args...), Remedy: remediesByExitCode[exitCode]}
 }
 
 // errIsolated is returned for the traffic of a node that is isolated.
 var errIsolated = errors.New("this node is not participating in its cluster")
 
-// countVotes evaluates the results of a membership check. It returns the exit code on which a
-// majority of the voters agrees, or else whether the node is isolated. Members that are unreachable
-// or undecided abstain.
-func countVotes(selfID string, voters []string, results map[string]handshakeResult) (exitCode int, isIsolated bool) {
+// countExclusionVotes evaluates the results of a membership check. It returns the exit code on
+// which a majority of the voters agrees, or else whether the node is isolated. Members that are
+// unreachable or undecided abstain.
+func countExclusionVotes(selfID string, voters []string, results map[string]handshakeResult) (exitCode int, isIsolated bool) {
 	acceptCount := 0
 	votesByExitCode := map[int]int{}
 	for _, id := range voters {
 		if res, ok := results[id]; id == selfID || (ok && res.Status.isAccepted()) {
 			acceptCount++
-		} else if code := exitCodes[res.Status]; code != 0 {
+		} else if code := exitCodesByStatus[res.Status]; code != 0 {
 			votesByExitCode[code]++
 			if votesByExitCode[code] >= replica.Majority(voters) {
 				return code, false
@@ -62,59 +62,59 @@ func countVotes(selfID string, voters []string, results map[string]handshakeResu
 	return 0, len(votesByExitCode) > 0 && acceptCount < replica.Majority(voters)
 }
 
-type objections struct {
-	text       string
+type exclusionState struct {
+	reasons    string
 	isIsolated bool
 }
 
-// checkExclusion records the objections of a membership check. It returns a StopError if this node
-// must stop.
-func (p *Peers) checkExclusion(results map[string]handshakeResult) error {
+// checkExclusion records why members excluded this node in a membership check. It returns a
+// StopError if this node must stop.
+func (n *Network) checkExclusion(results map[string]handshakeResult) error {
 	var reasons []string
 	for _, id := range slices.Sorted(maps.Keys(results)) {
-		if exitCodes[results[id].Status] != 0 {
+		if exitCodesByStatus[results[id].Status] != 0 {
 			reasons = append(reasons, fmt.Sprintf("%s says: %s", id, results[id].Text))
 		}
 	}
 
-	text := strings.Join(reasons, "; ")
-	voters := replica.Voters(p.raftServers())
+	reasonsText := strings.Join(reasons, "; ")
+	voters := replica.Voters(n.raftServers())
 	if len(voters) == 0 { // no leader has contacted this node yet
-		voters = replica.ServerIDs(p.cfg.Servers())
+		voters = replica.ServerIDs(n.cfg.Servers())
 	}
 
-	exitCode, isIsolated := countVotes(p.cfg.NodeID, voters, results)
-	if exitCode == replica.ExitWiped && p.cfg.DataDir.Identity().Admitted {
+	exitCode, isIsolated := countExclusionVotes(n.cfg.NodeID, voters, results)
+	if exitCode == replica.ExitWiped && n.cfg.DataDir.Identity().Admitted {
 		// This directory was admitted, so the other nodes must come from an earlier cluster with
 		// the same identity.
 		isIsolated = true
 	} else if exitCode != 0 {
-		return newExclusionError(exitCode, "a majority of the %d voters excludes this node: %s", len(voters), text)
+		return newExclusionError(exitCode, "a majority of the %d voters excludes this node: %s", len(voters), reasonsText)
 	}
 
-	switch current := (objections{text, isIsolated}); {
-	case *p.objections.Swap(&current) == current:
+	switch newState := (exclusionState{reasonsText, isIsolated}); {
+	case *n.exclusion.Swap(&newState) == newState:
 	case isIsolated:
-		p.cfg.Logger.Error(
+		n.cfg.Logger.Error(
 			"this node is not participating in its cluster: other nodes exclude it, and no majority accepts it",
-			"objections", text,
+			"objections", reasonsText,
 		)
-	case text != "":
-		p.cfg.Logger.Warn("another node excludes this node although a majority accepts it; check the other node",
-			"objections", text)
+	case reasonsText != "":
+		n.cfg.Logger.Warn("another node excludes this node although a majority accepts it; check the other node",
+			"objections", reasonsText)
 	default:
-		p.cfg.Logger.Info("this node is no longer excluded by any other node")
+		n.cfg.Logger.Info("this node is no longer excluded by any other node")
 	}
 
 	return nil
 }
 
-// Objections returns the reasons for which members exclude this node, even if a majority accepts
-// it, or "".
-func (p *Peers) Objections() string { return p.objections.Load().text }
+// ExclusionReasons returns the reasons for which members exclude this node, even if a majority
+// accepts it, or "".
+func (n *Network) ExclusionReasons() string { return n.exclusion.Load().reasons }
 
 // IsParticipating reports whether this node may exchange Raft traffic and calls. Without handshakes
 // it always may.
-func (p *Peers) IsParticipating() bool {
-	return p.port == nil || (p.cfg.DataDir.Identity().Admitted && !p.objections.Load().isIsolated)
+func (n *Network) IsParticipating() bool {
+	return n.port == nil || (n.cfg.DataDir.Identity().Admitted && !n.exclusion.Load().isIsolated)
 }

@@ -50,12 +50,12 @@ func TestCountVotes(t *testing.T) {
 			}
 		}
 
-		if stop, apart := countVotes("n1", voters, answers); stop != test.stop || apart != test.apart {
+		if stop, apart := countExclusionVotes("n1", voters, answers); stop != test.stop || apart != test.apart {
 			t.Errorf("%s: countVotes() = %d, %v, want %d, %v", test.name, stop, apart, test.stop, test.apart)
 		}
 
 		answers["n9"] = handshakeResult{Status: no} // non-voters are ignored
-		if stop, apart := countVotes("n1", voters, answers); stop != test.stop || apart != test.apart {
+		if stop, apart := countExclusionVotes("n1", voters, answers); stop != test.stop || apart != test.apart {
 			t.Errorf("%s, and a node without a vote excludes: countVotes() = %d, %v, want %d, %v",
 				test.name, stop, apart, test.stop, test.apart)
 		}

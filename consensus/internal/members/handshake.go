@@ -40,19 +40,19 @@ const (
 type handshakeStatus uint8
 
 const (
-	statusAccepted     handshakeStatus = 0
-	statusRetryLater   handshakeStatus = 1
-	statusUnknown      handshakeStatus = 2 // not a member, or a different protocol version
-	statusRemoved      handshakeStatus = 3
-	statusWiped        handshakeStatus = 4 // the cluster knows a different data directory under this id
-	statusDuplicate    handshakeStatus = 5 // two processes run under this id
-	statusWrongAddress handshakeStatus = 6 // the cluster knows this id at a different address
-	statusRecorded     handshakeStatus = 7 // accepted; the listener, a founder, has stored this directory
-	statusRegistered   handshakeStatus = 8 // accepted; the cluster has committed this directory
+	statusAccepted            handshakeStatus = 0
+	statusRetryLater          handshakeStatus = 1
+	statusUnknownNode         handshakeStatus = 2 // not a member, or a different protocol version
+	statusRemoved             handshakeStatus = 3
+	statusWiped               handshakeStatus = 4 // the cluster knows a different data directory under this id
+	statusDuplicate           handshakeStatus = 5 // two processes run under this id
+	statusWrongAddress        handshakeStatus = 6 // the cluster knows this id at a different address
+	statusRecordedByFounder   handshakeStatus = 7 // accepted; the listener, a founder, has stored this directory
+	statusRegisteredInCluster handshakeStatus = 8 // accepted; the cluster has committed this directory
 )
 
 func (s handshakeStatus) isAccepted() bool {
-	return s == statusAccepted || s == statusRecorded || s == statusRegistered
+	return s == statusAccepted || s == statusRecordedByFounder || s == statusRegisteredInCluster
 }
 
 // A processID is a random id of one run of the program.
@@ -72,8 +72,8 @@ type hello struct {
 	IsFounding  bool
 	IsAdmitted  bool
 	Nonce       [16]byte
-	// index of the dialer's latest Raft configuration if it lists the dialer at Address, otherwise
-	// 0
+	// ConfigIndex is the index of the dialer's latest Raft configuration if that lists the dialer
+	// at Address, and otherwise 0.
 	ConfigIndex uint64
 	Origin      trust.Digest // see datadir.Identity
 }
@@ -86,7 +86,7 @@ type helloReply struct {
 	Echo, Nonce [16]byte
 }
 
-type confirmation struct {
+type helloAck struct {
 	_    struct{} `cbor:",toarray"`
 	Echo [16]byte
 }
@@ -97,7 +97,7 @@ type handshakeResult struct {
 	Text   string
 }
 
-func resultf(s handshakeStatus, format string, args ...any) handshakeResult {
+func handshakeResultf(s handshakeStatus, format string, args ...any) handshakeResult {
 	return handshakeResult{Status: s, Text: fmt.Sprintf(format, args...)}
 }
 
@@ -177,21 +177,21 @@ func readHello(r io.Reader) (msg hello, err error) {
 }
 
 // Connect opens a connection for calls to the member id.
-func (p *Peers) Connect(id string, timeout time.Duration) (net.Conn, error) {
-	addr, err := transport.MembersFunc(p.Servers).ServerAddr(raft.ServerID(id))
+func (n *Network) Connect(id string, timeout time.Duration) (net.Conn, error) {
+	addr, err := transport.MembersFunc(n.Servers).ServerAddr(raft.ServerID(id))
 	if err != nil {
 		return nil, err
 	}
 
-	return p.connect(addr, purposeCall, timeout)
+	return n.connect(addr, purposeCall, timeout)
 }
 
-func (p *Peers) connect(addr raft.ServerAddress, purpose connPurpose, timeout time.Duration) (net.Conn, error) {
-	if !p.IsParticipating() {
+func (n *Network) connect(addr raft.ServerAddress, purpose connPurpose, timeout time.Duration) (net.Conn, error) {
+	if !n.IsParticipating() {
 		return nil, errIsolated
 	}
 
-	conn, _, res, err := p.dial(addr, purpose, timeout)
+	conn, _, res, err := n.dialAndHandshake(addr, purpose, timeout)
 	if err != nil {
 		return nil, err
 	}
@@ -201,24 +201,24 @@ func (p *Peers) connect(addr raft.ServerAddress, purpose connPurpose, timeout ti
 		return nil, fmt.Errorf("connecting to %s: %s", addr, res.Text)
 	}
 
-	return &outboundConn{conn, p}, nil
+	return &outboundConn{conn, n}, nil
 }
 
-// dial performs the handshake with the member at an address. For purposeCheck it closes the
-// connection afterwards.
-func (p *Peers) dial(
+// dialAndHandshake performs the handshake with the member at an address. For purposeCheck it closes
+// the connection afterwards.
+func (n *Network) dialAndHandshake(
 	addr raft.ServerAddress,
 	purpose connPurpose,
 	timeout time.Duration,
 ) (_ net.Conn, remote helloReply, res handshakeResult, err error) {
-	wantID, err := transport.MembersFunc(p.Servers).IDByAddress(addr)
+	wantID, err := transport.MembersFunc(n.Servers).IDByAddress(addr)
 	if err != nil {
 		return nil, remote, res, err
 	}
 
-	defer func() { p.handshakeErrors.record(addr, res, err) }()
+	defer func() { n.handshakeErrors.record(addr, res, err) }()
 
-	conn, err := p.port.Dial(addr, timeout)
+	conn, err := n.port.Dial(addr, timeout)
 	if err != nil {
 		return nil, remote, res, err
 	}
@@ -230,12 +230,12 @@ func (p *Peers) dial(
 	}()
 
 	conn.SetDeadline(time.Now().Add(timeout))
-	local := p.newHello(purpose)
-	startSighting := p.processes.latestSighting()
-	err = roundTrip(conn, local, &remote)
-	switch knownIncarnation := p.incarnationOf(wantID); {
+	localHello := n.newHello(purpose)
+	startSequence := n.processTracker.currentSequence()
+	err = roundTrip(conn, localHello, &remote)
+	switch knownIncarnation := n.incarnationOf(wantID); {
 	case err != nil:
-	case remote.ID != wantID || remote.Echo != local.Nonce:
+	case remote.ID != wantID || remote.Echo != localHello.Nonce:
 		err = fmt.Errorf("%w: found %.100q at %s", transport.ErrWrongPeer, remote.ID, addr)
 	case !knownIncarnation.IsZero() && knownIncarnation != remote.Incarnation:
 		err = fmt.Errorf(
@@ -243,22 +243,22 @@ func (p *Peers) dial(
 			transport.ErrWrongPeer,
 		)
 	default:
-		err = roundTrip(conn, confirmation{Echo: remote.Nonce}, &res)
+		err = roundTrip(conn, helloAck{Echo: remote.Nonce}, &res)
 	}
 
 	if err != nil {
 		return nil, remote, res, fmt.Errorf("handshake with %s: %w", wantID, err)
 	}
 
-	p.processes.observe(wantID, remote.Process, startSighting)
-	p.addresses.recordSeen(wantID, addr)
+	n.processTracker.observeAndDetectDuplicate(wantID, remote.Process, startSequence)
+	n.addressBook.recordSeenAddress(wantID, addr)
 	return conn, remote, res, conn.SetDeadline(time.Time{})
 }
 
-// accept performs the listener's side of the handshake. If no traffic follows, it returns io.EOF,
-// which Raft treats as a clean close.
-func (p *Peers) accept(conn net.Conn) (hello, error) {
-	defer p.pendingConns.remove(conn)
+// acceptHandshake performs the listener's side of the handshake. If no traffic follows, it returns
+// io.EOF, which Raft treats as a clean close.
+func (n *Network) acceptHandshake(conn net.Conn) (hello, error) {
+	defer n.pendingConns.remove(conn)
 
 	conn.SetDeadline(time.Now().Add(transport.StepTimeout))
 	remote, err := readHello(conn)
@@ -270,28 +270,28 @@ func (p *Peers) accept(conn net.Conn) (hello, error) {
 		return remote, fmt.Errorf("%w: %.100q claims to be %.100q", transport.ErrWrongPeer, c.PeerID(), remote.ID)
 	}
 
-	local := helloReply{
-		ID:          p.cfg.NodeID,
-		Incarnation: p.cfg.DataDir.Identity().Incarnation,
-		Process:     p.processID,
+	reply := helloReply{
+		ID:          n.cfg.NodeID,
+		Incarnation: n.cfg.DataDir.Identity().Incarnation,
+		Process:     n.processID,
 		Echo:        remote.Nonce,
 		Nonce:       newNonce(),
 	}
-	startSighting := p.processes.latestSighting()
-	var c confirmation
-	if err := roundTrip(conn, local, &c); err != nil {
+	startSequence := n.processTracker.currentSequence()
+	var ack helloAck
+	if err := roundTrip(conn, reply, &ack); err != nil {
 		return remote, err
 	}
 
-	if c.Echo != local.Nonce {
+	if ack.Echo != reply.Nonce {
 		return remote, fmt.Errorf("%w: the peer did not echo the nonce", transport.ErrWrongPeer)
 	}
 
-	res := p.evaluateHello(remote, startSighting)
+	res := n.evaluateHello(remote, startSequence)
 	if res.Status.isAccepted() {
-		p.replica.RecordContact(remote.ID)
+		n.replica.RecordContact(remote.ID)
 	} else if res.Status != statusRetryLater {
-		p.cfg.Logger.Warn("a node was rejected", "member", remote.ID, "why", res.Text)
+		n.cfg.Logger.Warn("a node was rejected", "member", remote.ID, "why", res.Text)
 	}
 
 	err = sendFrame(conn, res)
@@ -310,12 +310,12 @@ func (p *Peers) accept(conn net.Conn) (hello, error) {
 // participates.
 type streamLayer struct {
 	raft.StreamLayer
-	peers *Peers
+	network *Network
 }
 
 // Dial implements raft.StreamLayer.
 func (s streamLayer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return s.peers.connect(addr, purposeRaft, timeout)
+	return s.network.connect(addr, purposeRaft, timeout)
 }
 
 // Accept implements raft.StreamLayer. The handshake happens on the first Read, so that it does not
@@ -326,18 +326,18 @@ func (s streamLayer) Accept() (net.Conn, error) {
 		return nil, err
 	}
 
-	s.peers.pendingConns.add(conn)
-	return &inboundConn{Conn: conn, peers: s.peers}, nil
+	s.network.pendingConns.add(conn)
+	return &inboundConn{Conn: conn, network: s.network}, nil
 }
 
 type outboundConn struct {
 	net.Conn
-	peers *Peers
+	network *Network
 }
 
 // Write implements net.Conn.
 func (c *outboundConn) Write(b []byte) (int, error) {
-	if !c.peers.IsParticipating() {
+	if !c.network.IsParticipating() {
 		return 0, errIsolated
 	}
 
@@ -347,7 +347,7 @@ func (c *outboundConn) Write(b []byte) (int, error) {
 // inboundConn is a connection from another node. One goroutine uses it and reads before it writes.
 type inboundConn struct {
 	net.Conn
-	peers   *Peers
+	network *Network
 	purpose connPurpose // 0 before the handshake
 }
 
@@ -357,20 +357,20 @@ func (c *inboundConn) Close() error {
 		return nil
 	}
 
-	c.peers.pendingConns.remove(c.Conn)
+	c.network.pendingConns.remove(c.Conn)
 	return c.Conn.Close()
 }
 
 // Read performs the handshake first. It returns io.EOF if the connection is not for Raft.
 func (c *inboundConn) Read(b []byte) (int, error) {
 	if c.purpose == 0 {
-		remote, err := c.peers.accept(c.Conn)
+		remote, err := c.network.acceptHandshake(c.Conn)
 		if err != nil {
 			return 0, err
 		}
 
 		if c.purpose = remote.Purpose; c.purpose == purposeCall {
-			if err := c.peers.callPort.ServeConn(c.Conn, remote.ID); err != nil {
+			if err := c.network.callPort.ServeConn(c.Conn, remote.ID); err != nil {
 				return 0, err
 			}
 
@@ -379,7 +379,7 @@ func (c *inboundConn) Read(b []byte) (int, error) {
 	}
 
 	n, err := c.Conn.Read(b)
-	if err == nil && !c.peers.IsParticipating() { // checked afterwards, because the read may block for a long time
+	if err == nil && !c.network.IsParticipating() { // checked afterwards, because the read may block for a long time
 		return 0, io.EOF
 	}
 

@@ -26,17 +26,17 @@ var nodeIDPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 // A Manager executes membership changes on the leader, one at a time. It is safe for concurrent use.
 type Manager struct {
-	cfg       replica.Config
-	replica   *replica.Replica
-	records   Records
-	proposer  *leader.Proposer
-	monitor   *Monitor
-	changeSem *semaphore.Weighted
+	cfg           replica.Config
+	replica       *replica.Replica
+	memberRecords RecordReader
+	proposer      *leader.Proposer
+	monitor       *Monitor
+	changeSem     *semaphore.Weighted
 }
 
 // NewManager returns the Manager of a replica.
 func NewManager(cfg replica.Config, rep *replica.Replica, proposer *leader.Proposer, monitor *Monitor) *Manager {
-	return &Manager{cfg, rep, NewRecords(rep.Source(), cfg.Logger), proposer, monitor, semaphore.NewWeighted(1)}
+	return &Manager{cfg, rep, NewRecordReader(rep.Source(), cfg.Logger), proposer, monitor, semaphore.NewWeighted(1)}
 }
 
 // Join checks the join token and adds a non-voter.
@@ -45,37 +45,37 @@ func (m *Manager) Join(ctx context.Context, req JoinRequest) error {
 		return err
 	}
 
-	return m.runChange(ctx, func() error { return m.join(ctx, req.Token, req.Member) })
+	return m.runMembershipChange(ctx, func() error { return m.join(ctx, req.Token, req.Member) })
 }
 
 // Promote makes a node a voter.
 func (m *Manager) Promote(ctx context.Context, req PromoteRequest) error {
-	return m.runChange(ctx, func() error { return m.promote(ctx, req.ID, req.Force) })
+	return m.runMembershipChange(ctx, func() error { return m.promote(ctx, req.ID, req.Force) })
 }
 
 // Demote makes a node a non-voter.
 func (m *Manager) Demote(ctx context.Context, req DemoteRequest) error {
-	return m.runChange(ctx, func() error { return m.demote(ctx, req.ID, req.Force) })
+	return m.runMembershipChange(ctx, func() error { return m.demote(ctx, req.ID, req.Force) })
 }
 
 // Remove removes a node and retires its id.
 func (m *Manager) Remove(ctx context.Context, req RemoveRequest) error {
-	return m.runChange(ctx, func() error { return m.remove(ctx, req.ID, req.Force) })
+	return m.runMembershipChange(ctx, func() error { return m.remove(ctx, req.ID, req.Force) })
 }
 
-// Transfer transfers leadership.
-func (m *Manager) Transfer(ctx context.Context, req TransferRequest) error {
-	return m.runChange(ctx, func() error { return m.replica.TransferLeadership(ctx, req.ID) })
+// TransferLeadership transfers leadership.
+func (m *Manager) TransferLeadership(ctx context.Context, req TransferLeadershipRequest) error {
+	return m.runMembershipChange(ctx, func() error { return m.replica.TransferLeadership(ctx, req.ID) })
 }
 
 // Move changes a node's address.
 func (m *Manager) Move(ctx context.Context, req MoveRequest) error {
-	return m.runChange(ctx, func() error { return m.move(ctx, req.ID, req.Address) })
+	return m.runMembershipChange(ctx, func() error { return m.move(ctx, req.ID, req.Address) })
 }
 
-// Finalize raises the cluster version to the newest that all members support.
-func (m *Manager) Finalize(ctx context.Context, _ FinalizeRequest) error {
-	return m.runChange(ctx, func() error { return m.finalize(ctx) })
+// FinalizeUpgrade raises the cluster version to the newest that all members support.
+func (m *Manager) FinalizeUpgrade(ctx context.Context, _ FinalizeUpgradeRequest) error {
+	return m.runMembershipChange(ctx, func() error { return m.finalizeUpgrade(ctx) })
 }
 
 // AcknowledgeLoss records that a person has read the report of a recovery.
@@ -84,18 +84,18 @@ func (m *Manager) AcknowledgeLoss(ctx context.Context, req state.AcknowledgeLoss
 	return m.commit(ctx, &req)
 }
 
-// GiveUp lets the current recovery finish without a province.
-func (m *Manager) GiveUp(ctx context.Context, req GiveUpRequest) error {
-	return m.runChange(ctx, func() error { return m.commit(ctx, &state.GiveUp{Province: req.Province}) })
+// GiveUpOnProvince lets the current recovery finish without a province.
+func (m *Manager) GiveUpOnProvince(ctx context.Context, req GiveUpRequest) error {
+	return m.runMembershipChange(ctx, func() error { return m.commit(ctx, &state.GiveUp{Province: req.Province}) })
 }
 
-// AddToken stores the digest of a join token.
-func (m *Manager) AddToken(ctx context.Context, req AddTokenRequest) error {
-	return m.runChange(ctx, func() error {
+// AddJoinToken stores the digest of a join token.
+func (m *Manager) AddJoinToken(ctx context.Context, req AddJoinTokenRequest) error {
+	return m.runMembershipChange(ctx, func() error {
 		now := m.cfg.Now()
-		if req.ExpiresAt <= now || req.ExpiresAt > now.Add(MaxTokenLifetime) {
+		if req.ExpiresAt <= now || req.ExpiresAt > now.Add(MaxJoinTokenLifetime) {
 			return trust.Refuse(trust.Malformed, "invalid join token expiry %s: must be at most %s from now",
-				req.ExpiresAt, MaxTokenLifetime)
+				req.ExpiresAt, MaxJoinTokenLifetime)
 		}
 
 		return m.commit(ctx, &state.AddToken{Now: now, TokenDigest: req.Token, ExpiresAt: req.ExpiresAt})
@@ -103,13 +103,13 @@ func (m *Manager) AddToken(ctx context.Context, req AddTokenRequest) error {
 }
 
 // Register records the data directory of a member. It does not wait for other changes.
-func (m *Manager) Register(ctx context.Context, req RegisterRequest) error {
+func (m *Manager) Register(ctx context.Context, req RegisterDataDirRequest) error {
 	return m.commit(ctx, &state.Register{Now: m.cfg.Now(), ID: req.ID, Incarnation: req.Incarnation})
 }
 
-// runChange calls f when no other change is in progress and a majority has confirmed that this node
-// leads.
-func (m *Manager) runChange(ctx context.Context, f func() error) error {
+// runMembershipChange calls f when no other change is in progress and a majority has confirmed that
+// this node leads.
+func (m *Manager) runMembershipChange(ctx context.Context, f func() error) error {
 	if err := m.changeSem.Acquire(ctx, 1); err != nil {
 		return fmt.Errorf("%w: another membership change is in progress: %v", state.ErrBusy, err)
 	}
@@ -181,9 +181,9 @@ func (m *Manager) checkAddress(address string) error {
 	return nil
 }
 
-func (m *Manager) join(ctx context.Context, token trust.Digest, member NewMember) error {
+func (m *Manager) join(ctx context.Context, tokenDigest trust.Digest, member JoiningMember) error {
 	record := state.Member{ID: member.ID, Address: member.Address}
-	isRetry := m.records.Members()[member.ID] == record // the state machine checks that the token is the same
+	isRetry := m.memberRecords.Members()[member.ID] == record // the state machine checks that the token is the same
 	server := raft.Server{
 		ID:       raft.ServerID(member.ID),
 		Address:  raft.ServerAddress(member.Address),
@@ -209,7 +209,7 @@ func (m *Manager) join(ctx context.Context, token trust.Digest, member NewMember
 		)
 	}
 
-	err := m.commit(ctx, &state.Enroll{Now: m.cfg.Now(), TokenDigest: token, Member: record, IsReader: member.ReadOnly})
+	err := m.commit(ctx, &state.Enroll{Now: m.cfg.Now(), TokenDigest: tokenDigest, Member: record, IsReader: member.ReadOnly})
 	if err != nil {
 		return err
 	}
@@ -249,14 +249,14 @@ func (m *Manager) promote(ctx context.Context, id string, force bool) error {
 
 	if !force {
 		localIndex := m.replica.Source().View().AppliedIndex
-		remote, isReachable := m.monitor.fetchReports(ctx, []string{id})[id]
+		report, isReachable := m.monitor.fetchReports(ctx, []string{id})[id]
 		if !isReachable {
 			return trust.Refuse(trust.Behind, "%s is not responding: is it running?", id)
 		}
 
-		if remote.AppliedIndex+replica.MaxPromotionLag < localIndex {
+		if report.AppliedIndex+replica.MaxPromotionLag < localIndex {
 			return trust.Refuse(trust.Behind, "%s has applied only %d of %d entries; try again later",
-				id, remote.AppliedIndex, localIndex)
+				id, report.AppliedIndex, localIndex)
 		}
 	}
 
@@ -276,7 +276,7 @@ func (m *Manager) autoPromote(ctx context.Context, id string) error {
 
 	defer m.changeSem.Release(1)
 
-	if m.records.Registrations()[id].IsReader {
+	if m.memberRecords.Registrations()[id].IsReader {
 		return fmt.Errorf("%s is read-only", id)
 	}
 
@@ -290,7 +290,7 @@ func (m *Manager) demote(ctx context.Context, id string, force bool) error {
 		return err
 	}
 
-	if err := m.releaseVoter(ctx, id, force); err != nil {
+	if err := m.prepareVoterRemoval(ctx, id, force); err != nil {
 		return err
 	}
 
@@ -302,7 +302,7 @@ func (m *Manager) demote(ctx context.Context, id string, force bool) error {
 }
 
 func (m *Manager) setReadOnly(ctx context.Context, id string, readOnly bool) error {
-	if m.records.Registrations()[id].IsReader == readOnly {
+	if m.memberRecords.Registrations()[id].IsReader == readOnly {
 		return nil
 	}
 
@@ -314,12 +314,12 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 	server, err := m.replica.Server(id)
 	if err != nil {
 		// If a leader failed between the two steps of a removal, the second one is still to be done.
-		if record, hasRecord := m.records.Members()[id]; record.Removed || (!hasRecord && configuredAddress == "") {
+		if record, hasRecord := m.memberRecords.Members()[id]; record.Removed || (!hasRecord && configuredAddress == "") {
 			return err
 		}
 	} else {
 		if server.Suffrage == raft.Voter {
-			if err := m.releaseVoter(ctx, id, force); err != nil {
+			if err := m.prepareVoterRemoval(ctx, id, force); err != nil {
 				return err
 			}
 		}
@@ -336,10 +336,10 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 	return m.commit(ctx, &state.Retire{Now: m.cfg.Now(), ID: id, Address: configuredAddress})
 }
 
-// releaseVoter returns nil if the cluster can do without the vote of id. If id is this node, it
-// transfers leadership and returns state.ErrNoLeader, so that the request is retried on the next
+// prepareVoterRemoval returns nil if the cluster can do without the vote of id. If id is this node,
+// it transfers leadership and returns state.ErrNoLeader, so that the request is retried on the next
 // leader.
-func (m *Manager) releaseVoter(ctx context.Context, id string, force bool) error {
+func (m *Manager) prepareVoterRemoval(ctx context.Context, id string, force bool) error {
 	otherVoters := replica.Without(m.replica.Voters(), id)
 	reachableCount := len(m.monitor.fetchReports(ctx, otherVoters))
 	quorum := replica.Majority(otherVoters)

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	callReport = "report" // the progress of the called node
-	callHealth = "health" // the leader's view of the members' health
+	callProgressReport = "report" // the progress of the called node
+	callHealth         = "health" // the leader's view of the members' health
 
 	neverContacted = 365 * 24 * time.Hour // the LastContact of a node that has never had a leader
 )
@@ -54,17 +54,17 @@ type Info struct {
 type Monitor struct {
 	cfg            replica.Config
 	replica        *replica.Replica
-	peers          *Peers
-	records        Records
+	network        *Network
+	memberRecords  RecordReader
 	autopilotState atomic.Pointer[autopilot.State]
 }
 
 // NewMonitor returns a Monitor and registers its calls.
-func NewMonitor(cfg replica.Config, rep *replica.Replica, peers *Peers) *Monitor {
-	m := &Monitor{cfg: cfg, replica: rep, peers: peers, records: NewRecords(rep.Source(), cfg.Logger)}
+func NewMonitor(cfg replica.Config, rep *replica.Replica, network *Network) *Monitor {
+	m := &Monitor{cfg: cfg, replica: rep, network: network, memberRecords: NewRecordReader(rep.Source(), cfg.Logger)}
 	transport.Handle(
 		rep.Endpoint().Handlers(),
-		callReport,
+		callProgressReport,
 		func(context.Context, string, transport.Empty) (progressReport, error) {
 			return m.localReport(), rep.Supervisor().CheckRunning()
 		},
@@ -84,13 +84,13 @@ func NewMonitor(cfg replica.Config, rep *replica.Replica, peers *Peers) *Monitor
 }
 
 func (m *Monitor) localReport() progressReport {
-	node := m.replica.Raft()
+	raftNode := m.replica.Raft()
 	report := progressReport{
 		AppliedIndex: m.replica.Source().View().AppliedIndex,
-		LastIndex:    node.LastIndex(),
+		LastIndex:    raftNode.LastIndex(),
 		LastContact:  neverContacted,
 	}
-	stats := node.Stats()
+	stats := raftNode.Stats()
 
 	// Right after a snapshot is installed, the log has no entry that is newer than the snapshot.
 	for _, name := range [...]string{"last_log_term", "last_snapshot_term"} {
@@ -98,9 +98,9 @@ func (m *Monitor) localReport() progressReport {
 		report.LastTerm = max(report.LastTerm, term)
 	}
 
-	if node.State() == raft.Leader {
+	if raftNode.State() == raft.Leader {
 		report.LastContact = 0
-	} else if lastContact := node.LastContact(); !lastContact.IsZero() {
+	} else if lastContact := raftNode.LastContact(); !lastContact.IsZero() {
 		report.LastContact = time.Since(lastContact)
 	}
 
@@ -114,7 +114,7 @@ func (m *Monitor) fetchReports(ctx context.Context, ids []string) map[string]pro
 			return m.localReport(), nil
 		}
 
-		return transport.Invoke[progressReport](ctx, m.replica.Endpoint(), id, callReport, transport.Empty{})
+		return transport.Invoke[progressReport](ctx, m.replica.Endpoint(), id, callProgressReport, transport.Empty{})
 	})
 }
 
@@ -157,13 +157,13 @@ func (m *Monitor) fetchHealth(ctx context.Context) []NodeHealth {
 
 // Members polls the members in Raft's latest configuration and returns them sorted by id.
 func (m *Monitor) Members(ctx context.Context) (members []Info) {
-	leader, _, _ := m.replica.Leader()
+	leaderID, _, _ := m.replica.Leader()
 	servers := m.replica.Servers()
 	healthCh := make(chan []NodeHealth, 1)
 	go func() { healthCh <- m.fetchHealth(ctx) }()
 	reports := m.fetchReports(ctx, replica.ServerIDs(servers))
 	health := <-healthCh
-	registrations := m.records.Registrations()
+	registrations := m.memberRecords.Registrations()
 	for _, server := range servers {
 		id := string(server.ID)
 		report, reachable := reports[id]
@@ -171,7 +171,7 @@ func (m *Monitor) Members(ctx context.Context) (members []Info) {
 			ID:           id,
 			Address:      string(server.Address),
 			Voter:        server.Suffrage == raft.Voter,
-			Leader:       id == leader,
+			Leader:       id == leaderID,
 			Reachable:    reachable,
 			AppliedIndex: report.AppliedIndex,
 			ReadOnly:     registrations[id].IsReader,
@@ -190,12 +190,12 @@ func (m *Monitor) Members(ctx context.Context) (members []Info) {
 // UnhealthyMembers returns the members that the leader considers down or far behind, sorted by id.
 // Without a leader it returns the members that appear to be down, with a zero StableSince.
 func (m *Monitor) UnhealthyMembers(ctx context.Context) (nodes []NodeHealth) {
-	if leader, _, _ := m.replica.Leader(); leader != "" {
+	if leaderID, _, _ := m.replica.Leader(); leaderID != "" {
 		return slices.DeleteFunc(m.fetchHealth(ctx), func(h NodeHealth) bool { return h.Healthy })
 	}
 
-	for _, u := range m.peers.UnreachableMembers() {
-		if u.Remedy == RemedyDown {
+	for _, u := range m.network.UnreachableMembers() {
+		if u.Remedy == RemedyNodesDown {
 			nodes = append(nodes, NodeHealth{ID: u.ID})
 		}
 	}
@@ -213,7 +213,7 @@ func (m *Monitor) HasMember(id string) bool {
 func (m *Monitor) OtherMembers() (link transport.Link, ids []string) {
 	for _, s := range m.replica.Servers() {
 		id := string(s.ID)
-		if id != m.cfg.NodeID && (s.Suffrage == raft.Voter || !m.records.Registrations()[id].Incarnation.IsZero()) {
+		if id != m.cfg.NodeID && (s.Suffrage == raft.Voter || !m.memberRecords.Registrations()[id].Incarnation.IsZero()) {
 			ids = append(ids, id)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 
 // Bounds on connections that have not completed the handshake.
 const (
-	maxPending           = 2048
-	maxPendingPerAddress = 512
+	maxPendingConns      = 2048
+	maxPendingConnsPerIP = 512
 )
 
 // pendingConns bounds unauthenticated connections, because a node stops when it has no file
@@ -51,8 +51,8 @@ func (c *pendingConns) insert(pending pendingConn) (evictedConn net.Conn) {
 	}
 
 	switch {
-	case sameIPCount >= maxPendingPerAddress:
-	case len(c.conns) >= maxPending:
+	case sameIPCount >= maxPendingConnsPerIP:
+	case len(c.conns) >= maxPendingConns:
 		evictIndex = 0
 	default:
 		c.conns = append(c.conns, pending)

@@ -21,7 +21,7 @@ func TestSilentClientsAreBounded(t *testing.T) {
 	port := consensustest.Must(transport.Listen(transport.Config{BindAddr: address}))
 	defer port.Close()
 
-	g := streamLayer{port, &Peers{}}
+	g := streamLayer{port, &Network{}}
 	connect := func(from string) net.Conn {
 		t.Helper()
 		d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
@@ -34,12 +34,12 @@ func TestSilentClientsAreBounded(t *testing.T) {
 
 	node := connect("127.0.0.1")
 	var strangers []net.Conn
-	for range maxPendingPerAddress + 1 {
+	for range maxPendingConnsPerIP + 1 {
 		strangers = append(strangers, connect("127.0.0.2"))
 	}
 
-	if open := len(g.peers.pendingConns.conns); open != maxPendingPerAddress+1 {
-		t.Errorf("connections that wait for a greeting = %d, want %d", open, maxPendingPerAddress+1)
+	if open := len(g.network.pendingConns.conns); open != maxPendingConnsPerIP+1 {
+		t.Errorf("connections that wait for a greeting = %d, want %d", open, maxPendingConnsPerIP+1)
 	}
 
 	if _, err := strangers[0].Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
@@ -57,11 +57,11 @@ func TestSilentClientsAreBounded(t *testing.T) {
 // The total is bounded too. Authenticated and closed connections free their slots.
 func TestPendingConnsAreBounded(t *testing.T) {
 	var u pendingConns
-	conns := make([]*net.TCPConn, maxPending)
+	conns := make([]*net.TCPConn, maxPendingConns)
 	for i := range conns {
 		conns[i] = &net.TCPConn{}
 		if out := u.insert(pendingConn{conns[i], string(rune('a' + i%8))}); out != nil {
-			t.Fatalf("connection %d of %d took another one's place", i, maxPending)
+			t.Fatalf("connection %d of %d took another one's place", i, maxPendingConns)
 		}
 	}
 

@@ -27,11 +27,11 @@ func TestProcesses(t *testing.T) {
 		var p processTracker
 		got := -1
 		for i, run := range test.seen {
-			if p.observe("n1", run, p.latestSighting()) && got < 0 {
+			if p.observeAndDetectDuplicate("n1", run, p.currentSequence()) && got < 0 {
 				got = i
 			}
 
-			if p.observe("n2", processID{9}, p.latestSighting()) {
+			if p.observeAndDetectDuplicate("n2", processID{9}, p.currentSequence()) {
 				t.Errorf("%s: n2, which runs once, is one of two", test.name)
 			}
 		}
@@ -43,11 +43,11 @@ func TestProcesses(t *testing.T) {
 
 	var p processTracker
 	for i := range 1000 {
-		p.observe("n1", processID{byte(i), byte(i >> 8)}, p.latestSighting())
+		p.observeAndDetectDuplicate("n1", processID{byte(i), byte(i >> 8)}, p.currentSequence())
 	}
 
-	if got := len(p.runs["n1"]); got > maxProcesses {
-		t.Errorf("remembers %d runs, want at most %d", got, maxProcesses)
+	if got := len(p.runsByNodeID["n1"]); got > maxRunsPerNode {
+		t.Errorf("remembers %d runs, want at most %d", got, maxRunsPerNode)
 	}
 }
 
@@ -56,10 +56,10 @@ func TestStalledHandshakesAreNoDuplicate(t *testing.T) {
 	var p processTracker
 	old := processID{1}
 	restarted := processID{2}
-	p.observe("n1", old, p.latestSighting())
-	frozen := p.latestSighting()
+	p.observeAndDetectDuplicate("n1", old, p.currentSequence())
+	frozen := p.currentSequence()
 	for i := range 3 {
-		if p.observe("n1", restarted, p.latestSighting()) || p.observe("n1", old, frozen) {
+		if p.observeAndDetectDuplicate("n1", restarted, p.currentSequence()) || p.observeAndDetectDuplicate("n1", old, frozen) {
 			t.Fatalf("observe() = true after %d stalled handshakes, want false", i)
 		}
 	}

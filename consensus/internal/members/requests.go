@@ -7,11 +7,11 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// MaxTokenLifetime bounds the validity of a join token.
-const MaxTokenLifetime = 24 * time.Hour
+// MaxJoinTokenLifetime bounds the validity of a join token.
+const MaxJoinTokenLifetime = 24 * time.Hour
 
-// A NewMember is a node that wants to join.
-type NewMember struct {
+// A JoiningMember is a node that wants to join.
+type JoiningMember struct {
 	ID       string
 	Address  string // host:port of its Raft port
 	ReadOnly bool   // autopilot does not promote it
@@ -23,7 +23,7 @@ type NewMember struct {
 type JoinRequest struct {
 	_      struct{}     `cbor:",toarray"`
 	Token  trust.Digest // digest of a join token
-	Member NewMember
+	Member JoiningMember
 }
 
 // PromoteRequest asks to make a node a voter.
@@ -47,14 +47,14 @@ type RemoveRequest struct {
 	Force bool
 }
 
-// TransferRequest asks to make a node the leader.
-type TransferRequest struct {
+// TransferLeadershipRequest asks to make a node the leader.
+type TransferLeadershipRequest struct {
 	_  struct{} `cbor:",toarray"`
 	ID string   // if empty, the most up-to-date voter is chosen
 }
 
-// AddTokenRequest asks to accept a join token.
-type AddTokenRequest struct {
+// AddJoinTokenRequest asks to accept a join token.
+type AddJoinTokenRequest struct {
 	_         struct{} `cbor:",toarray"`
 	Token     trust.Digest
 	ExpiresAt trust.Time
@@ -67,8 +67,8 @@ type MoveRequest struct {
 	Address string
 }
 
-// FinalizeRequest asks to raise the cluster version.
-type FinalizeRequest struct {
+// FinalizeUpgradeRequest asks to raise the cluster version.
+type FinalizeUpgradeRequest struct {
 	_ struct{} `cbor:",toarray"`
 }
 
@@ -78,8 +78,8 @@ type GiveUpRequest struct {
 	Province trust.Province
 }
 
-// RegisterRequest asks to record the data directory with which a node wants to participate.
-type RegisterRequest struct {
+// RegisterDataDirRequest asks to record the data directory with which a node wants to participate.
+type RegisterDataDirRequest struct {
 	_           struct{} `cbor:",toarray"`
 	ID          string
 	Incarnation state.Incarnation

@@ -24,11 +24,11 @@ const (
 	noLeaderWarningInterval = time.Minute
 )
 
-// Remedies for unreachable nodes. RemedyDown is for nodes that appear to be down.
+// Remedies for unreachable nodes. RemedyNodesDown is for nodes that appear to be down.
 const (
-	RemedyDown = "start them, and check that no firewall blocks them; if they have new addresses, run `hutong province node move` for each, " +
+	RemedyNodesDown = "start them, and check that no firewall blocks them; if they have new addresses, run `hutong province node move` for each, " +
 		"and install all bundles"
-	remedyExpired = "a certificate of the cluster has expired, or a clock is wrong: issue new certificates with `hutong province key rotate certificates` and install " +
+	remedyExpiredCertificate = "a certificate of the cluster has expired, or a clock is wrong: issue new certificates with `hutong province key rotate certificates` and install " +
 		"each node's bundle; no restart is needed"
 	remedyKeyServer      = "run `hutong doctor` on each node and start whichever key server is down; do not restart the nodes"
 	remedyMixedProtocols = "restart the remaining nodes with cluster listed in tlcp.connections"
@@ -36,8 +36,9 @@ const (
 		"cannot rejoin: add a new one with `hutong province node add`"
 )
 
-// errRefused is recorded for a node that responds but does not recognize this node as a member.
-var errRefused = errors.New("the member rejects this node")
+// errRefusedByMember is recorded for a node that responds but does not recognize this node as a
+// member.
+var errRefusedByMember = errors.New("the member rejects this node")
 
 // handshakeErrors stores the error of the last handshake with each address.
 type handshakeErrors struct {
@@ -46,8 +47,8 @@ type handshakeErrors struct {
 }
 
 func (e *handshakeErrors) record(addr raft.ServerAddress, res handshakeResult, err error) {
-	if err == nil && res.Status == statusUnknown {
-		err = fmt.Errorf("%w: %s", errRefused, res.Text)
+	if err == nil && res.Status == statusUnknownNode {
+		err = fmt.Errorf("%w: %s", errRefusedByMember, res.Text)
 	}
 
 	e.mu.Lock()
@@ -72,14 +73,14 @@ type UnreachableMember struct {
 }
 
 // UnreachableMembers returns the members whose last handshake failed, sorted by id.
-func (p *Peers) UnreachableMembers() []UnreachableMember {
-	isCertExpired := p.isCertificateExpired()
-	p.handshakeErrors.mu.Lock()
-	defer p.handshakeErrors.mu.Unlock()
+func (n *Network) UnreachableMembers() []UnreachableMember {
+	isCertExpired := n.isCertificateExpired()
+	n.handshakeErrors.mu.Lock()
+	defer n.handshakeErrors.mu.Unlock()
 
 	var members []UnreachableMember
-	for _, s := range p.Servers() {
-		if err := p.handshakeErrors.byAddress[s.Address]; err != nil && string(s.ID) != p.cfg.NodeID {
+	for _, s := range n.Servers() {
+		if err := n.handshakeErrors.byAddress[s.Address]; err != nil && string(s.ID) != n.cfg.NodeID {
 			members = append(members, UnreachableMember{
 				string(s.ID),
 				remedyFor(err, isCertExpired),
@@ -99,7 +100,7 @@ func remedyFor(err error, isCertExpired bool) string {
 	var opErr *net.OpError
 
 	// A "remote error" is a TLS alert.
-	isRefused := errors.Is(err, errRefused) ||
+	isRefused := errors.Is(err, errRefusedByMember) ||
 		errors.Is(err, transport.ErrRejected) ||
 		(errors.As(err, &opErr) && opErr.Op == "remote error")
 	// TLCP's response to TLS; crypto/tls returns it in an unexported type.
@@ -112,25 +113,25 @@ func remedyFor(err error, isCertExpired bool) string {
 		return remedyMixedProtocols
 	case errors.As(err, &certErr) && certErr.Reason == x509.Expired, errors.Is(err, transport.ErrExpired),
 		isRefused && isCertExpired:
-		return remedyExpired
+		return remedyExpiredCertificate
 	case isRefused:
 		return remedyRefused
 	}
 
-	return RemedyDown
+	return RemedyNodesDown
 }
 
 // isCertificateExpired reports whether this node's certificate has expired.
-func (p *Peers) isCertificateExpired() bool {
-	if p.cfg.TLCP != nil {
-		return time.Now().After(p.cfg.TLCP.ExpiresAt())
+func (n *Network) isCertificateExpired() bool {
+	if n.cfg.TLCP != nil {
+		return time.Now().After(n.cfg.TLCP.ExpiresAt())
 	}
 
-	if p.cfg.TLS == nil {
+	if n.cfg.TLS == nil {
 		return false
 	}
 
-	tlsCert, _, err := p.cfg.TLS.Current()
+	tlsCert, _, err := n.cfg.TLS.Current()
 	if err != nil {
 		return false // each connection logs this error
 	}
@@ -141,25 +142,25 @@ func (p *Peers) isCertificateExpired() bool {
 
 // logUnreachable logs the unreachable members while the cluster has no leader. It returns nil when
 // ctx is done.
-func (p *Peers) logUnreachable(ctx context.Context) error {
-	for pause := noLeaderWarningDelay; p.replica.Supervisor().Sleep(ctx, pause); {
+func (n *Network) logUnreachable(ctx context.Context) error {
+	for pause := noLeaderWarningDelay; n.replica.Supervisor().Sleep(ctx, pause); {
 		pause = noLeaderWarningDelay
-		if leader, _, _ := p.replica.Leader(); leader != "" {
+		if leaderID, _, _ := n.replica.Leader(); leaderID != "" {
 			continue
 		}
 
-		var descriptions, advice []string
-		for _, m := range p.UnreachableMembers() {
+		var descriptions, remedies []string
+		for _, m := range n.UnreachableMembers() {
 			descriptions = append(descriptions, m.Description)
-			if !slices.Contains(advice, m.Remedy) {
-				advice = append(advice, m.Remedy)
+			if !slices.Contains(remedies, m.Remedy) {
+				remedies = append(remedies, m.Remedy)
 			}
 		}
 
 		if len(descriptions) > 0 {
 			pause = noLeaderWarningInterval
-			p.cfg.Logger.Warn("the cluster has no leader, and some of its nodes are unreachable",
-				"unreached", strings.Join(descriptions, "; "), "remedy", strings.Join(advice, "; "))
+			n.cfg.Logger.Warn("the cluster has no leader, and some of its nodes are unreachable",
+				"unreached", strings.Join(descriptions, "; "), "remedy", strings.Join(remedies, "; "))
 		}
 	}
 

@@ -26,8 +26,8 @@ func TestRemedyFitsTheReason(t *testing.T) {
 		own, theirs *consensustest.Credentials
 		want        string
 	}{
-		{"the other's certificate ended", ca.Issue(n1, nil), ca.Issue(n2, expired), remedyExpired},
-		{"the own certificate ended", ca.Issue(n1, expired), ca.Issue(n2, nil), remedyExpired},
+		{"the other's certificate ended", ca.Issue(n1, nil), ca.Issue(n2, expired), remedyExpiredCertificate},
+		{"the own certificate ended", ca.Issue(n1, expired), ca.Issue(n2, nil), remedyExpiredCertificate},
 		{"left out", ca.Issue(n1, nil), ca.Issue(n2, nil), remedyRefused},
 	} {
 		members := []raft.Server{
@@ -35,7 +35,7 @@ func TestRemedyFitsTheReason(t *testing.T) {
 			{ID: "n2", Address: raft.ServerAddress(freeports.Address())},
 		}
 		err := talk(t, members, test.own, test.theirs)
-		n := &Peers{cfg: PeersConfig{Config: replica.Config{TLS: test.own}}}
+		n := &Network{cfg: NetworkConfig{Config: replica.Config{TLS: test.own}}}
 		if got := remedyFor(err, n.isCertificateExpired()); got != test.want {
 			t.Errorf("%s: remedyFor(%v) = %q, want %q", test.name, err, got, test.want)
 		}

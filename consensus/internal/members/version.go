@@ -14,8 +14,8 @@ import (
 // callVersion asks for the newest cluster version that the called node supports.
 const callVersion = "version"
 
-// Versions describes the progress of an upgrade.
-type Versions struct {
+// ClusterVersions describes the progress of an upgrade.
+type ClusterVersions struct {
 	InForce uint64        `json:"inForce"` // the cluster version that the responding node has applied
 	Nodes   []NodeVersion `json:"nodes"`
 }
@@ -28,7 +28,7 @@ type NodeVersion struct {
 
 // Target returns the newest version that any member supports. It returns a Behind refusal unless
 // all members respond and support it.
-func (v Versions) Target() (version uint64, err error) {
+func (v ClusterVersions) Target() (version uint64, err error) {
 	oldestNode := NodeVersion{Newest: math.MaxUint64}
 	for _, n := range v.Nodes {
 		version = max(version, n.Newest)
@@ -49,7 +49,7 @@ func (v Versions) Target() (version uint64, err error) {
 }
 
 // Versions polls all members, including non-voters.
-func (m *Monitor) Versions(ctx context.Context) (versions Versions, err error) {
+func (m *Monitor) Versions(ctx context.Context) (versions ClusterVersions, err error) {
 	ids := replica.ServerIDs(m.replica.Servers())
 	slices.Sort(ids)
 	versionsByID := transport.Poll(ctx, ids, func(ctx context.Context, id string) (uint64, error) {
@@ -75,8 +75,9 @@ func (m *Monitor) Versions(ctx context.Context) (versions Versions, err error) {
 	return versions, err
 }
 
-// finalize runs under the membership change lock, so no node joins between the poll and the commit.
-func (m *Manager) finalize(ctx context.Context) error {
+// finalizeUpgrade runs under the membership change lock, so no node joins between the poll and the
+// commit.
+func (m *Manager) finalizeUpgrade(ctx context.Context) error {
 	versions, err := m.monitor.Versions(ctx)
 	if err != nil {
 		return err
