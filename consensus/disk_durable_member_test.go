@@ -96,7 +96,7 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 
 		cfg.SnapshotThreshold = 32
 		cfg.SnapshotInterval = time.Second
-		cfg.TrailingLogs = 2 * replica.MaxInFlight
+		cfg.TrailingLogs = 2 * replica.MaxWritesInFlight
 		if kind == "truncate log" {
 			cfg.TrailingLogs = 16
 		}

@@ -93,7 +93,7 @@ func decided(t *rapid.T, log []*raft.Log) (entries []consensustest.RecordedEntry
 			IsCommand: l.Type == raft.LogCommand,
 			Data:      l.Data,
 		}
-		digest := consensustest.Must(r.core.Agreement().DigestAt(l.Index)).Digest
+		digest := consensustest.Must(r.core.DivergenceDetector().DigestAt(l.Index)).Digest
 		copy(e.Digest[:], digest[:])
 		entries = append(entries, e)
 	}

@@ -55,12 +55,12 @@ func startHealthWatcher(r *Registry) *healthWatcher {
 	rep := r.replica
 	w := &healthWatcher{cfg: cfg, replica: rep, network: r.network, clocks: r.leader.ClockMonitor}
 	w.canary = disk.NewCanary(
-		disk.CanaryConfig{FS: cfg.Disk(), Dir: cfg.Dir, Interval: cfg.CanaryInterval, Timeout: cfg.DiskTimeout},
+		disk.CanaryConfig{FS: cfg.FileSystem(), Dir: cfg.Dir, Interval: cfg.CanaryInterval, Timeout: cfg.DiskTimeout},
 	)
 	w.auditor = audit.New(audit.Config{
 		OpenView:      rep.Store().View,
 		Pin:           cfg.Pin,
-		FS:            cfg.Disk(),
+		FS:            cfg.FileSystem(),
 		Dir:           cfg.Dir,
 		SignatureRate: max(cfg.AuditRate, 1),
 		MaxDutyCycle:  cfg.AuditCPUShare,
@@ -120,7 +120,7 @@ func (w *healthWatcher) health() Health {
 		DiskProblem:      w.canary.Warning(),
 		ExclusionReasons: w.network.ExclusionReasons(),
 		CanaryLatency:    w.canary.Latency(),
-		ClockProblem:     cmp.Or(w.clocks.DoubtReason(), w.clocks.PeerSkewProblem(w.replica.Source().View())),
+		ClockProblem:     cmp.Or(w.clocks.DoubtReason(), w.clocks.PeerSkewProblem(w.replica.StateSource().View())),
 		ReservedBytes:    w.reservedBytes.Load(),
 		StoreProblems:    w.replica.Store().Problems(),
 		IncomingSnapshot: w.replica.Snapshots().Progress(),

@@ -73,7 +73,7 @@ func newTCPCluster(t *testing.T, ids ...string) *tcpCluster {
 func (w *tcpCluster) configure(m Member, members []Member) {
 	cfg := onDisk(w.t, w.world, filepath.Join(w.t.TempDir(), "node"))
 	cfg.NodeID = m.ID
-	cfg.Bind = m.Address
+	cfg.BindAddr = m.Address
 	cfg.Members = members
 	cfg.OperatorKey = w.world.Provinces[own].OperatorKey()
 	cfg.HeartbeatTimeout = 150 * time.Millisecond
@@ -360,7 +360,7 @@ func TestCopiedDirectoryStops(t *testing.T) {
 
 	w.start("n3")
 	m := Member{ID: "n3", Address: freeports.Address()}
-	copied.Bind = m.Address
+	copied.BindAddr = m.Address
 	copied.Members = []Member{copied.Members[0], copied.Members[1], m}
 	r, err := Open(copied)
 	if err != nil {
@@ -397,7 +397,7 @@ func TestDuplicatesAtOneAddressStop(t *testing.T) {
 	}
 
 	m := Member{ID: "n3", Address: freeports.Address()}
-	copied.Bind = m.Address
+	copied.BindAddr = m.Address
 	w.start("n3")
 	r, err := Open(copied)
 	if err != nil {
@@ -451,7 +451,7 @@ func TestNoCallsBeforeRaftRuns(t *testing.T) {
 
 // identity returns the identity on the node's disk.
 func identity(r *Registry) datadir.Identity {
-	return consensustest.Must(datadir.Load(r.cfg.Disk(), r.cfg.Dir, r.cfg.Identity())).Identity()
+	return consensustest.Must(datadir.Load(r.cfg.FileSystem(), r.cfg.Dir, r.cfg.Identity())).Identity()
 }
 
 // A data directory is registered only if its node confirms it. Otherwise one member could lock out
@@ -495,14 +495,14 @@ func TestNewerNodeIsRejected(t *testing.T) {
 	cfg.Logger = slog.New(log)
 	w.configs["n1"] = cfg
 	w.start("n1")
-	conn := consensustest.Must(net.Dial("tcp", cfg.Bind))
+	conn := consensustest.Must(net.Dial("tcp", cfg.BindAddr))
 	defer conn.Close()
 
 	conn.SetDeadline(time.Now().Add(time.Minute))
 
 	nonce := [16]byte{7}
 	hello := []any{
-		3, 2, cfg.ClusterID(), "n2", cfg.Address("n2"), state.Incarnation{9}, [16]byte{8}, true, false, nonce,
+		3, 2, cfg.ClusterID(), "n2", cfg.MemberAddress("n2"), state.Incarnation{9}, [16]byte{8}, true, false, nonce,
 	}
 	var reply [5]any
 	err := cmp.Or(sendFrame(conn, hello), readFrame(conn, &reply))

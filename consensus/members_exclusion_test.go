@@ -108,7 +108,7 @@ func TestOneMemberStopsNoNode(t *testing.T) {
 		w := newTCPCluster(t, "n1", "n2", "n3")
 		l := &liar{id: "n3"}
 		l.answer.Store(&handshakeResult{Answer: answerNoted})
-		l.serve(t, w.configs["n3"].Bind)
+		l.serve(t, w.configs["n3"].BindAddr)
 
 		// n1 and n2 have already noted the third founder.
 		noted := state.Incarnation{9}

@@ -22,7 +22,7 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 		{ID: "n3", Address: freeports.Address()},
 	}
 	cfg.NodeID = "n1"
-	cfg.Bind = cfg.Members[0].Address
+	cfg.BindAddr = cfg.Members[0].Address
 	r, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -69,7 +69,7 @@ func TestRunningNodeIsNotMissing(t *testing.T) {
 	for _, m := range members[:2] {
 		cfg := onDisk(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
 		cfg.NodeID = m.ID
-		cfg.Bind = m.Address
+		cfg.BindAddr = m.Address
 		cfg.Members = members
 		r, err := Open(cfg)
 		if err != nil {

@@ -136,7 +136,7 @@ func (c collector) Collect(metricCh chan<- prometheus.Metric) {
 	w.collectRaft(emit)
 	w.collectDisk(emit)
 	collectBacklog(emit, c.registry.backlogLimiter.Status())
-	view := w.replica.Source().View()
+	view := w.replica.StateSource().View()
 	emit("national_forks", float64(len(view.Forks)))
 	emit("national_contested", boolToFloat(view.IsContested))
 	for _, p := range view.Provinces {
@@ -208,7 +208,7 @@ func (w *healthWatcher) collectRaft(emit emitFunc) {
 	emit("raft_term", float64(rep.Raft().CurrentTerm()))
 	emit("raft_last_index", float64(rep.Raft().LastIndex()))
 	emit("raft_commit_index", float64(rep.Raft().CommitIndex()))
-	emit("raft_applied_index", float64(w.replica.Source().View().AppliedIndex))
+	emit("raft_applied_index", float64(w.replica.StateSource().View().AppliedIndex))
 	lastContact := rep.Raft().LastContact()
 	if rep.IsLeader() {
 		emit("raft_last_contact_seconds", 0)
@@ -225,11 +225,11 @@ func (w *healthWatcher) collectRaft(emit emitFunc) {
 	emit("snapshot_received_bytes", float64(incoming.ReceivedBytes))
 	emit("snapshot_expected_bytes", float64(incoming.ExpectedBytes))
 	emit("snapshots_installed_total", float64(installCount))
-	emit("writes_in_flight", float64(rep.InFlight()))
-	emit("cluster_split", boolToFloat(w.replica.Agreement().SplitReason() != ""))
+	emit("writes_in_flight", float64(rep.WritesInFlight()))
+	emit("cluster_split", boolToFloat(w.replica.DivergenceDetector().SplitReason() != ""))
 	if file := w.replica.Log().File(); file != nil {
 		emit("raft_log_free_bytes", float64(file.FreeBytes()))
-		if info, err := os.Stat(replica.LogFile(w.cfg.Dir)); err == nil {
+		if info, err := os.Stat(replica.LogPath(w.cfg.Dir)); err == nil {
 			emit("raft_log_file_bytes", float64(info.Size()))
 		}
 	}

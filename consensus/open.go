@@ -52,7 +52,7 @@ func newRegistry(cfg Config) (*Registry, error) {
 		return nil, err
 	}
 
-	r := &Registry{cfg: cfg, replica: rep, Source: rep.Source(), forwardLimiter: backlog.NewForwardLimiter()}
+	r := &Registry{cfg: cfg, replica: rep, Source: rep.StateSource(), forwardLimiter: backlog.NewForwardLimiter()}
 	transport.Handle(rep.Endpoint().Handlers(), callForward, r.handleForward)
 
 	// Parts that work on every node.
@@ -123,6 +123,6 @@ func startRegistry(r *Registry) error {
 	ctx := r.replica.Supervisor().Context()
 	supervisor.Go(func() error { return r.network.Run(ctx) })
 	supervisor.Go(func() error { return r.leader.ClockMonitor.Run(ctx) })
-	supervisor.Go(func() error { return r.replica.Agreement().Run(ctx) })
+	supervisor.Go(func() error { return r.replica.DivergenceDetector().Run(ctx) })
 	return nil
 }

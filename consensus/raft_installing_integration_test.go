@@ -89,7 +89,7 @@ type crashing struct {
 	node atomic.Pointer[node] // nil: none
 	at   int
 
-	snapshots *replica.Snapshots // of node; the other nodes read it while that one stops
+	snapshots *replica.SnapshotStore // of node; the other nodes read it while that one stops
 
 	mu   sync.Mutex
 	seen int

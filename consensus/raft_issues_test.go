@@ -27,15 +27,15 @@ func TestRaft697DivergentTail(t *testing.T) {
 		c.disconnect(old)
 		before, _ := old.logs.LastIndex()
 		ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
-		for range 2 * replica.MaxInFlight { // twice the limit
+		for range 2 * replica.MaxWritesInFlight { // twice the limit
 			go old.leader.Proposer.Propose(ctx, &state.PrepareHead{Now: now()})
 		}
 
 		time.Sleep(500 * time.Millisecond)
 		cancel()
 		tail, _ := old.logs.LastIndex()
-		if n := tail - before; n < replica.MaxInFlight/2 || n > replica.MaxInFlight*3/2 {
-			t.Fatalf("the tail of the deposed leader has %d entries, want about %d", n, replica.MaxInFlight)
+		if n := tail - before; n < replica.MaxWritesInFlight/2 || n > replica.MaxWritesInFlight*3/2 {
+			t.Fatalf("the tail of the deposed leader has %d entries, want about %d", n, replica.MaxWritesInFlight)
 		}
 
 		p := c.world.Provinces[own]

@@ -68,7 +68,7 @@ func TestOneWayPartitions(t *testing.T) {
 			w := startNetwork(t, 3, func(cfg *Config) {
 				cfg.SnapshotThreshold = 64
 				cfg.SnapshotInterval = time.Second
-				cfg.TrailingLogs = 2 * replica.MaxInFlight
+				cfg.TrailingLogs = 2 * replica.MaxWritesInFlight
 			})
 
 			w.c.begin()

@@ -37,7 +37,7 @@ func startSplit(t *testing.T, nodes int, reasons map[string]trust.RefusalCode) *
 	s := &splitCluster{reasons: reasons, shown: map[string]*head.Document{}}
 	s.cluster = startCluster(t, nodes, func(cfg *Config) {
 		reason := reasons[cfg.NodeID]
-		cfg.RejectCommand = func(command any) error {
+		cfg.CommandFilter = func(command any) error {
 			c, publishes := command.(*state.PublishList)
 			if !publishes || reason == "" || consensustest.Must(state.ReadList(c.Raw)).Number < 2 {
 				return nil
@@ -248,7 +248,7 @@ func TestResync(t *testing.T) {
 				s.part()
 				s.eventually("the minority to stop", func() bool { return len(s.stopped()) == 1 })
 				n := s.nodes[0]
-				stood := n.replica.Source().View().AppliedIndex
+				stood := n.replica.StateSource().View().AppliedIndex
 				s.stop(n)
 				for _, other := range s.nodes[1:] {
 					if !forgotten {

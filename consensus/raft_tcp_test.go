@@ -147,7 +147,7 @@ func threeOverTCP(t testing.TB, w *consensustest.World) (map[string]Config, *run
 	for _, m := range members {
 		cfg := onDisk(t, w, filepath.Join(t.TempDir(), "node"))
 		cfg.NodeID = m.ID
-		cfg.Bind = m.Address
+		cfg.BindAddr = m.Address
 		cfg.Members = members
 		cfg.OperatorKey = w.Provinces[own].OperatorKey()
 		cfg.HeartbeatTimeout = 150 * time.Millisecond
@@ -201,7 +201,7 @@ func TestThreeNodesOverTLS(t *testing.T) {
 	for _, m := range members {
 		cfg := onDisk(t, w, filepath.Join(t.TempDir(), "node"))
 		cfg.NodeID = m.ID
-		cfg.Bind = m.Address
+		cfg.BindAddr = m.Address
 		cfg.Members = members
 		cfg.HeartbeatTimeout = 150 * time.Millisecond
 		cfg.TLS = ca.Issue(transport.NodeURI(own, m.ID), nil)

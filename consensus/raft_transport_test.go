@@ -71,8 +71,8 @@ func closeBesideMutePeer(cut, tls bool) func(*testing.T) {
 		cfg.FS = vfs.NewMem()
 		cfg.LogStore = raft.NewInmemStore()
 		cfg.Network = mute
-		cfg.Bind = mute.Addr().String()
-		cfg.Members = []Member{{ID: cfg.NodeID, Address: cfg.Bind}, {ID: "mute", Address: "127.0.0.1:2"}}
+		cfg.BindAddr = mute.Addr().String()
+		cfg.Members = []Member{{ID: cfg.NodeID, Address: cfg.BindAddr}, {ID: "mute", Address: "127.0.0.1:2"}}
 		if tls {
 			cfg.TLS = consensustest.NewCA().Issue(transport.NodeURI(cfg.LocalProvince, cfg.NodeID), nil)
 		}

@@ -23,7 +23,7 @@ import (
 type (
 	Config           = replica.Config          // the configuration of a node
 	Member           = replica.Member          // a configured member
-	AutopilotConfig  = replica.Autopilot       // thresholds for health and promotion
+	AutopilotConfig  = replica.AutopilotConfig // thresholds for health and promotion
 	Federation       = replica.Federation      // the clusters of other provinces
 	HeadReport       = replica.HeadReport      // the heads that a peer in one of those clusters has
 	JoiningMember    = members.JoiningMember   // a node that wants to join

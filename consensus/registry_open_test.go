@@ -45,7 +45,7 @@ func alone(w *consensustest.World, dir string) (Config, error) {
 	return Config{
 		Dir:              dir,
 		NodeID:           "n1",
-		Bind:             address,
+		BindAddr:         address,
 		Members:          []Member{{ID: "n1", Address: address}},
 		Bootstrap:        true,
 		StorageKeys:      storageKeys(),
@@ -170,10 +170,10 @@ func TestOpenRefuses(t *testing.T) {
 	}
 
 	taken := onDisk(t, w, filepath.Join(t.TempDir(), "other"))
-	taken.Bind = good.Bind
+	taken.BindAddr = good.BindAddr
 	taken.Members = good.Members
-	if _, err := Open(taken); err == nil || !strings.Contains(err.Error(), good.Bind) {
-		t.Errorf("Open(a port in use) = %v, want an error that names %s", err, good.Bind)
+	if _, err := Open(taken); err == nil || !strings.Contains(err.Error(), good.BindAddr) {
+		t.Errorf("Open(a port in use) = %v, want an error that names %s", err, good.BindAddr)
 	}
 
 	if err := r.Close(); err != nil {
@@ -185,7 +185,7 @@ func TestOpenRefuses(t *testing.T) {
 		"another pin":      func(c *Config) { c.Pin = trust.Digest{1} },
 		"another node": func(c *Config) {
 			c.NodeID = "n2"
-			c.Members = []Member{{ID: "n2", Address: c.Bind}}
+			c.Members = []Member{{ID: "n2", Address: c.BindAddr}}
 		},
 		"another cluster": func(c *Config) { c.Members = append(c.Members, Member{ID: "n9", Address: "127.0.0.1:1"}) },
 		"strange files": func(c *Config) {

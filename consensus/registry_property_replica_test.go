@@ -45,7 +45,7 @@ func openReplica(t *rapid.T, fs *vfs.MemFS) *bareReplica {
 		t.Fatalf("opening a replica: %v", err)
 	}
 
-	return &bareReplica{t, fs, r, r.Source()}
+	return &bareReplica{t, fs, r, r.StateSource()}
 }
 
 // reopened closes the replica and opens its directory again.
@@ -120,7 +120,7 @@ func (r *bareReplica) restore(archive []byte) {
 	}
 }
 
-func (r *bareReplica) applied() uint64 { return r.core.Source().View().AppliedIndex }
+func (r *bareReplica) applied() uint64 { return r.core.StateSource().View().AppliedIndex }
 
 func (r *bareReplica) stateDigest() trust.Digest {
 	v, err := r.core.Store().View()

@@ -174,7 +174,7 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 // complete evaluates the lists in a command like a leader. It returns the reply if that already
 // decides the outcome.
 func (d *driver) complete(body any) (reply state.Reply, decided bool) {
-	tx := d.a.core.Source().ReadTx()
+	tx := d.a.core.StateSource().ReadTx()
 	defer tx.Close()
 
 	var err error
@@ -412,6 +412,6 @@ func (d *driver) verifier(pin trust.Digest) *accept.Verifier {
 		LocalProvince: own,
 		Pin:           pin,
 		Now:           func() trust.Time { return d.clock },
-		Source:        d.a.core.Source(),
+		Source:        d.a.core.StateSource(),
 	})
 }

@@ -176,7 +176,7 @@ type commitIndexRequest struct {
 // that does reach the state machine.
 func readCommitIndex(ctx context.Context, r *Registry, _ commitIndexRequest) (reply state.Reply, err error) {
 	if reply.Index, err = r.replica.CommitIndex(ctx); err == nil {
-		reply.Index, err = r.replica.Log().LastApplicable(reply.Index, r.View().AppliedIndex)
+		reply.Index, err = r.replica.Log().LastApplicableIndex(reply.Index, r.View().AppliedIndex)
 	}
 
 	return reply, err

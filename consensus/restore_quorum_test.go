@@ -213,7 +213,7 @@ func TestInterruptedRecovery(t *testing.T) {
 
 	cut() // again: the first cut is undone
 	alone := cfg
-	alone.Members = []Member{{ID: cfg.NodeID, Address: cfg.Address(cfg.NodeID)}}
+	alone.Members = []Member{{ID: cfg.NodeID, Address: cfg.MemberAddress(cfg.NodeID)}}
 	alone.Bootstrap = true
 	if r, err := Open(alone); !errors.Is(err, ErrWrongDir) {
 		if err == nil {

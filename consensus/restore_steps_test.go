@@ -138,7 +138,7 @@ func stateLeft(t *testing.T, what string, c *cluster, m *node, disk *vfs.MemFS) 
 	defer core.Close(nil)
 
 	err = core.OpenState()
-	v := core.Source().View()
+	v := core.StateSource().View()
 	if err != nil {
 		t.Errorf("%s: the state: %v", what, err)
 		return "broken"

@@ -347,7 +347,7 @@ func TestRecoveryBesideAPinnedHead(t *testing.T) {
 		v.Recovery = &registry.Recovery{}
 		found := leader.NewRecoverer(
 			Config{Clock: time.Now},
-			c.leader().replica.Source(),
+			c.leader().replica.StateSource(),
 			nil,
 		).Evaluate(&v, []HeadReport{{Province: foreign, Heads: [][]byte{pin.Raw}}})
 		if found.Problem != "" {

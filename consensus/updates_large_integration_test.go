@@ -24,7 +24,7 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 		var mu sync.Mutex
 		var marked []int
 		c := startCluster(t, 1, func(cfg *Config) {
-			cfg.RejectCommand = func(command any) error {
+			cfg.CommandFilter = func(command any) error {
 				mu.Lock()
 				defer mu.Unlock()
 

@@ -62,7 +62,7 @@ func newModel(t *testing.T) *model {
 		LocalProvince: own,
 		Pin:           w.NationalLists[0].Digest,
 		Now:           func() trust.Time { return clock },
-		Source:        replica.New(Config{LocalProvince: own}).Source(),
+		Source:        replica.New(Config{LocalProvince: own}).StateSource(),
 	})
 	p := w.Provinces[foreign]
 	update := func(name string, h []byte, l *list.Document, size uint64, honest bool) {

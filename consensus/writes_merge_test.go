@@ -177,7 +177,7 @@ func TestQueueIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
 			cfg.HeartbeatTimeout = 20 * time.Second
-			cfg.MaxQueued = 10
+			cfg.MaxQueuedWrites = 10
 		})
 
 		c.begin()

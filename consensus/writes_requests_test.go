@@ -101,7 +101,7 @@ func closedRegistry(cfg Config) *Registry {
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	core := replica.New(cfg)
 	core.Supervisor().Drain(time.Second)
-	r := &Registry{cfg: cfg, replica: core, Source: core.Source(), network: &members.Network{}}
+	r := &Registry{cfg: cfg, replica: core, Source: core.StateSource(), network: &members.Network{}}
 	transport.Handle(core.Endpoint().Handlers(), callForward, r.handleForward)
 	return r
 }
@@ -164,7 +164,7 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 		NodeID:        "n1",
 		LocalProvince: own,
 		Pin:           trust.Digest{1},
-		Bind:          "127.0.0.1:0",
+		BindAddr:      "127.0.0.1:0",
 	}
 	withoutTokens := closedRegistry(cfg)
 	permitTestTokens(&cfg)

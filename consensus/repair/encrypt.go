@@ -13,11 +13,11 @@ import (
 // WhileStopped calls f and keeps the node from starting meanwhile. It returns ErrRunning if the
 // node is running.
 func WhileStopped(cfg replica.Config, f func() error) error {
-	if _, err := datadir.Load(cfg.Disk(), cfg.Dir, cfg.Identity()); err != nil {
+	if _, err := datadir.Load(cfg.FileSystem(), cfg.Dir, cfg.Identity()); err != nil {
 		return err
 	}
 
-	lock, err := store.Lock(cfg.Disk(), cfg.StoreConfig().Dir)
+	lock, err := store.Lock(cfg.FileSystem(), cfg.StoreConfig().Dir)
 	if isInUse(err) {
 		return ErrRunning
 	}
@@ -32,7 +32,7 @@ func WhileStopped(cfg replica.Config, f func() error) error {
 // EncryptLog rewrites the Raft log under the current storage key, and drops the pages with the old
 // entries. Call it from within WhileStopped.
 func EncryptLog(cfg replica.Config, allowPlain bool) error {
-	file, err := raftlog.Open(replica.LogFile(cfg.Dir))
+	file, err := raftlog.Open(replica.LogPath(cfg.Dir))
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func EncryptLog(cfg replica.Config, allowPlain bool) error {
 		raftlog.EncryptedLog{Log: file, Keys: cfg.StorageKeys}.Encrypt(allowPlain),
 		file.Close(),
 	); err == nil {
-		_, err = raftlog.Compact(replica.LogFile(cfg.Dir))
+		_, err = raftlog.Compact(replica.LogPath(cfg.Dir))
 	}
 
 	return err
@@ -49,7 +49,7 @@ func EncryptLog(cfg replica.Config, allowPlain bool) error {
 
 // VerifyLog authenticates and counts the entries of the Raft log. Call it from within WhileStopped.
 func VerifyLog(cfg replica.Config) (cryptfs.KeyCounts, error) {
-	file, err := raftlog.Open(replica.LogFile(cfg.Dir))
+	file, err := raftlog.Open(replica.LogPath(cfg.Dir))
 	if err != nil {
 		return nil, err
 	}

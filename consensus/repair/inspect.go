@@ -60,7 +60,7 @@ func inspect(cfg replica.Config, f func([]raft.Server) error) (Inspection, error
 	var logs *raftlog.Log
 	meta, err := readState(cfg, replica.ReadSnapshotMeta)
 	if err == nil {
-		logs, err = raftlog.Open(replica.LogFile(cfg.Dir))
+		logs, err = raftlog.Open(replica.LogPath(cfg.Dir))
 	}
 
 	if isInUse(err) {

@@ -49,7 +49,7 @@ func Recover(ctx context.Context, cfg replica.Config, opts RecoverOptions) (Insp
 		return Inspection{}, err
 	}
 
-	if err := undoInterruptedRecovery(cfg.Disk(), cfg.Dir); err != nil {
+	if err := undoInterruptedRecovery(cfg.FileSystem(), cfg.Dir); err != nil {
 		return Inspection{}, fmt.Errorf("undoing an interrupted recovery: %w", err)
 	}
 
@@ -62,7 +62,7 @@ func Recover(ctx context.Context, cfg replica.Config, opts RecoverOptions) (Insp
 			return err
 		}
 
-		fsys := cfg.Disk()
+		fsys := cfg.FileSystem()
 		originalDir := cfg.Dir + datadir.BeforeRecoverSuffix
 		copyCfg := cfg
 		if _, err := fsys.Stat(originalDir); err == nil {
@@ -118,9 +118,9 @@ func replaceDir(fsys vfs.FS, src, dst string) error {
 // checkLostIDs requires LostIDs to name exactly the other members, which shows that the operator
 // knows them.
 func (o RecoverOptions) checkLostIDs(selfID string, ids []string) error {
-	otherIDs := replica.Without(ids, selfID)
-	unknownIDs := replica.Without(o.LostIDs, ids...)
-	undeclaredIDs := replica.Without(otherIDs, o.LostIDs...)
+	otherIDs := replica.WithoutIDs(ids, selfID)
+	unknownIDs := replica.WithoutIDs(o.LostIDs, ids...)
+	undeclaredIDs := replica.WithoutIDs(otherIDs, o.LostIDs...)
 	switch {
 	case !slices.Contains(ids, selfID):
 		return fmt.Errorf("%w: %s is not in the latest configuration of its own log; it was removed or never admitted",
@@ -181,11 +181,11 @@ func checkOthersStopped(ctx context.Context, selfID string, servers []raft.Serve
 // recoverCopy creates cfg.Dir from srcDir: it replays the log, replaces Raft's configuration and
 // audits the state.
 func recoverCopy(ctx context.Context, srcDir string, cfg replica.Config, opts RecoverOptions) error {
-	if err := cfg.Disk().RemoveAll(cfg.Dir); err != nil {
+	if err := cfg.FileSystem().RemoveAll(cfg.Dir); err != nil {
 		return err
 	}
 
-	err := store.CopyDir(cfg.Disk(), srcDir, cfg.Dir, func(name string) bool { return name == disk.ReserveFile })
+	err := store.CopyDir(cfg.FileSystem(), srcDir, cfg.Dir, func(name string) bool { return name == disk.ReserveFile })
 	if err != nil {
 		return err
 	}
@@ -240,7 +240,7 @@ func (o RecoverOptions) markRecovering(
 	singleNodeConfig raft.Configuration,
 ) error {
 	batch := rep.Store().NewBatch()
-	replica.SetMembers(batch, rep.Source().View().AppliedIndex, raft.EncodeConfiguration(singleNodeConfig))
+	replica.StoreRaftConfiguration(batch, rep.StateSource().View().AppliedIndex, raft.EncodeConfiguration(singleNodeConfig))
 	err := rep.Supervisor().Failure()
 	if err == nil {
 		err = state.MarkSoleSurvivor(batch, cfg.NodeID, o.LostIDs)
@@ -253,7 +253,7 @@ func (o RecoverOptions) markRecovering(
 
 	reason := fmt.Sprintf("its cluster permanently lost %s and was recovered from this node alone",
 		strings.Join(o.LostIDs, ", "))
-	if err := state.MarkRecovering(batch, rep.Source().View(), cfg.Now(), reason, o.NoOtherProvince); err != nil {
+	if err := state.MarkRecovering(batch, rep.StateSource().View(), cfg.Now(), reason, o.NoOtherProvince); err != nil {
 		batch.Discard()
 		return err
 	}
@@ -309,7 +309,7 @@ func trialRun(ctx context.Context, cfg replica.Config, offlineTransport raft.Tra
 		}
 
 		err := rep.Barrier(ctx)
-		if err == nil && rep.Source().View().Recovery == nil {
+		if err == nil && rep.StateSource().View().Recovery == nil {
 			err = errors.New("the state is not marked as recovering")
 		}
 

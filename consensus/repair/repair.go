@@ -47,7 +47,7 @@ func isInUse(err error) bool {
 
 // loadDir opens an existing data directory.
 func loadDir(cfg replica.Config) (*datadir.Dir, error) {
-	dir, err := datadir.Load(cfg.Disk(), cfg.Dir, cfg.Identity())
+	dir, err := datadir.Load(cfg.FileSystem(), cfg.Dir, cfg.Identity())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %s does not contain a node's data", ErrRecoverRefused, cfg.Dir)
 	}
@@ -97,7 +97,7 @@ func markVersion(cfg replica.Config, dir *datadir.Dir, s *store.Store) error {
 		return err
 	}
 
-	return errors.Join(dir.RaiseClusterVersion(version), state.CheckClusterVersion(version, cfg.NewestVersion()))
+	return errors.Join(dir.RaiseClusterVersion(version), state.CheckClusterVersion(version, cfg.NewestClusterVersion()))
 }
 
 // CompactLog releases the free space in the Raft log. It returns the errors of raftlog.Compact, a
@@ -110,7 +110,7 @@ func CompactLog(dir string) (sizes raftlog.CompactResult, err error) {
 
 	lock, err := store.Lock(store.DiskFS, filepath.Join(dir, "state"))
 	if err == nil {
-		sizes, err = raftlog.Compact(replica.LogFile(dir))
+		sizes, err = raftlog.Compact(replica.LogPath(dir))
 		err = errors.Join(err, lock.Close())
 	}
 

@@ -67,7 +67,7 @@ func Restore(cfg replica.Config, file io.Reader, opts RestoreOptions) (label bac
 		return label, err
 	}
 
-	fsys := cfg.Disk()
+	fsys := cfg.FileSystem()
 	newCfg := cfg
 	newCfg.Dir += datadir.RestoringSuffix
 	unlock, err := lockForRestore(fsys, cfg.Dir)
@@ -151,11 +151,11 @@ func (o RestoreOptions) checkLabel(cfg replica.Config, label backup.Label) error
 // term. The state is that log's snapshot, so no member bootstraps and no majority can start without
 // the state.
 func (o RestoreOptions) buildDataDir(cfg replica.Config, file io.Reader, label backup.Label) error {
-	if err := cfg.Disk().RemoveAll(cfg.Dir); err != nil {
+	if err := cfg.FileSystem().RemoveAll(cfg.Dir); err != nil {
 		return err
 	}
 
-	dir, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity())
+	dir, err := datadir.Claim(cfg.FileSystem(), cfg.Dir, cfg.Identity())
 	if err != nil {
 		return err
 	}
@@ -248,7 +248,7 @@ func (o RestoreOptions) markRecovering(cfg replica.Config, db *store.Store, labe
 	}
 
 	batch := db.NewBatch()
-	replica.SetMembers(batch, label.Index, raft.EncodeConfiguration(newConfig))
+	replica.StoreRaftConfiguration(batch, label.Index, raft.EncodeConfiguration(newConfig))
 	err = state.MarkRecovering(
 		batch,
 		view,
@@ -288,7 +288,7 @@ func (o RestoreOptions) markRecovering(cfg replica.Config, db *store.Store, labe
 func (o RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) error {
 	const remedy = "specify all nodes of the restored cluster, using the same list on each node: --members ID=HOST:PORT,…"
 	self, err := replica.FindServer(servers, cfg.NodeID)
-	configuredAddress := cfg.Address(cfg.NodeID)
+	configuredAddress := cfg.MemberAddress(cfg.NodeID)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: the restored cluster has the nodes %s, and %s is not among them; %s",
@@ -314,7 +314,7 @@ func (o RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) err
 // its nodes have the same origin.
 func (o RestoreOptions) checkOmittedVoters(selfID string, oldServers, newServers []raft.Server) error {
 	voters := replica.Voters(oldServers)
-	if omittedIDs := replica.Without(
+	if omittedIDs := replica.WithoutIDs(
 		voters,
 		replica.ServerIDs(newServers)...); 2*len(omittedIDs) >= len(voters) &&
 		!o.Force {
@@ -371,7 +371,7 @@ func replaceMembers(
 		return newConfig, nil, fmt.Errorf("%w: at least one member must be a voter", ErrRestoreRefused)
 	}
 
-	return newConfig, replica.Without(
+	return newConfig, replica.WithoutIDs(
 		replica.ServerIDs(oldConfig.Servers),
 		replica.ServerIDs(newConfig.Servers)...), nil
 }
@@ -395,7 +395,7 @@ func checkNotRemoved(v store.Reader, ids []string) error {
 // checkExistingDir checks that the directory of newCfg may replace the directory of cfg, which
 // contains the given file names.
 func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []string) error {
-	dir, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity())
+	dir, err := datadir.Claim(cfg.FileSystem(), cfg.Dir, cfg.Identity())
 	// Even Force does not replace a directory in a different format, because the restored node
 	// would take over its usage records.
 	if err != nil && (!o.Force || errors.Is(err, datadir.ErrUnsupportedFormat)) {
@@ -404,7 +404,7 @@ func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []str
 
 	if err == nil && !dir.Identity().Origin.IsZero() && !dir.Identity().Admitted {
 		originalDir := cfg.Dir + datadir.BeforeRestoreSuffix // holds the last data that this node really had
-		if _, err := cfg.Disk().Stat(originalDir); err == nil {
+		if _, err := cfg.FileSystem().Stat(originalDir); err == nil {
 			return fmt.Errorf(
 				"%w: %s has already been restored, and another restore would delete %s; move that directory away first",
 				ErrRestoreRefused,

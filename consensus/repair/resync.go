@@ -79,7 +79,7 @@ func Resync(
 		defer peers.Disconnect()
 
 		if sourceID == "" {
-			if result.From, err = findMajority(ctx, rep.Agreement(), cfg.NodeID, replica.Voters(servers)); err != nil {
+			if result.From, err = findMajority(ctx, rep.DivergenceDetector(), cfg.NodeID, replica.Voters(servers)); err != nil {
 				return err
 			}
 		} else if sourceID == cfg.NodeID || !slices.Contains(replica.ServerIDs(peers.Servers()), sourceID) {
@@ -109,7 +109,7 @@ func Resync(
 // findMajority returns a member of the majority, or "" if this node agrees with the majority.
 // Members that are far ahead no longer have a digest of this node's last entry. In that case the
 // latest entry that they have in common decides.
-func findMajority(ctx context.Context, agreement *replica.Agreement, selfID string, voters []string) (string, error) {
+func findMajority(ctx context.Context, agreement *replica.DivergenceDetector, selfID string, voters []string) (string, error) {
 	local, err := agreement.DigestAt(replica.LatestIndex)
 	if err != nil {
 		return "", err
@@ -135,12 +135,12 @@ func findMajority(ctx context.Context, agreement *replica.Agreement, selfID stri
 			votersByDigest[local] = append(votersByDigest[local], selfID)
 		}
 
-		if len(votersByDigest[local]) >= replica.Majority(voters) {
+		if len(votersByDigest[local]) >= replica.QuorumSize(voters) {
 			return "", nil
 		}
 
 		for _, ids := range votersByDigest {
-			if len(ids) >= replica.Majority(voters) {
+			if len(ids) >= replica.QuorumSize(voters) {
 				return slices.Min(ids), nil
 			}
 		}

@@ -112,7 +112,7 @@ func clockTolerance(v *registry.View) time.Duration {
 // member has the right clock, CheckLeaderClock makes it the leader and the error wraps
 // state.ErrNoLeader. If the right clock is unknown, the error is a refusal.
 func (c *ClockMonitor) CheckLeaderClock(ctx context.Context) error {
-	view := c.replica.Source().View()
+	view := c.replica.StateSource().View()
 	startedAt := time.Now()
 	comparison, trustedVoterID := c.compare(view)
 	if trustedVoterID != c.cfg.NodeID {
@@ -166,7 +166,7 @@ func (c *ClockMonitor) checkTimestamp(command any) error {
 	if age := time.Duration(
 		c.cfg.Now()-timestamp,
 	) * time.Second; age.Abs() > clockTolerance(
-		c.replica.Source().View(),
+		c.replica.StateSource().View(),
 	) {
 		return fmt.Errorf("%w: the leader's clock jumped by %s during the write", state.ErrNoLeader, age)
 	}
@@ -219,7 +219,7 @@ func (c *ClockMonitor) pollIfStale(ctx context.Context, since time.Time) {
 func (c *ClockMonitor) pollMembers(ctx context.Context) {
 	transport.Poll(
 		ctx,
-		replica.Without(replica.ServerIDs(c.replica.Servers()), c.cfg.NodeID),
+		replica.WithoutIDs(replica.ServerIDs(c.replica.Servers()), c.cfg.NodeID),
 		func(ctx context.Context, id string) (clockResponse, error) {
 			// Read the local clock first, so that a jump during the call invalidates the sample.
 			sentAt := time.Now()

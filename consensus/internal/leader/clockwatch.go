@@ -43,7 +43,7 @@ func (c *ClockMonitor) judgeClock() (isConfirmed bool) {
 	c.judgeMu.Lock()
 	defer c.judgeMu.Unlock()
 
-	comparison, _ := c.compare(c.replica.Source().View())
+	comparison, _ := c.compare(c.replica.StateSource().View())
 	isConfirmed, isContradicted := comparison.judgeLocalClock()
 	switch {
 	case isConfirmed && c.doubtReason.Swap(nil) != nil:

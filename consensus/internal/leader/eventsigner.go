@@ -80,7 +80,7 @@ func (s *EventSigner) Append(ctx context.Context, req EventsRequest) (state.Repl
 		return state.ReplyFromRefusal(trust.Refuse(trust.NotReady, "the leader has no operator key"))
 	}
 
-	if clockProblem := s.proposer.clockMonitor.PeerSkewProblem(s.proposer.replica.Source().View()); clockProblem != "" {
+	if clockProblem := s.proposer.clockMonitor.PeerSkewProblem(s.proposer.replica.StateSource().View()); clockProblem != "" {
 		return state.ReplyFromRefusal(trust.Refuse(trust.NotReady, "%s", clockProblem))
 	}
 
@@ -228,7 +228,7 @@ func (s *EventSigner) finishIfDuplicate(authority string, part *batchPart) bool 
 		return false
 	}
 
-	tx := s.proposer.replica.Source().ReadTx()
+	tx := s.proposer.replica.StateSource().ReadTx()
 	defer tx.Close()
 
 	var priorResult *state.PriorResult
@@ -286,7 +286,7 @@ func (s *EventSigner) appendNumbered(authority string, parts []*batchPart, numbe
 		return state.ReplyFromRefusal(err)
 	}
 
-	if _, err := VerifyBatch(s.proposer.replica.Source().View(), signedBatch, s.cfg.Now()); err != nil {
+	if _, err := VerifyBatch(s.proposer.replica.StateSource().View(), signedBatch, s.cfg.Now()); err != nil {
 		return state.ReplyFromRefusal(err)
 	}
 

@@ -251,7 +251,7 @@ func (s *headSigner) signHead(ctx context.Context, key *sm2sig.PrivateKey) error
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
 
-	tx := s.replica.Source().ReadTx()
+	tx := s.replica.StateSource().ReadTx()
 	payload, err := s.pendingPayload(tx)
 	payloadIndex := tx.View.AppliedIndex
 	tx.Close()
@@ -268,7 +268,7 @@ func (s *headSigner) signHead(ctx context.Context, key *sm2sig.PrivateKey) error
 	// The entry with the signature tells the followers that the payload is committed, so their
 	// responses add no latency.
 	s.replica.Supervisor().Go(func() error {
-		s.replica.Agreement().Compare(context.WithoutCancel(ctx), payloadIndex)
+		s.replica.DivergenceDetector().CompareDigests(context.WithoutCancel(ctx), payloadIndex)
 		return nil
 	})
 
@@ -287,11 +287,11 @@ func (s *headSigner) commitPayload(ctx context.Context) (payload []byte, index u
 		return nil, 0, err
 	}
 
-	if err := s.replica.Source().WaitApplied(ctx, reply.Index); err != nil {
+	if err := s.replica.StateSource().WaitApplied(ctx, reply.Index); err != nil {
 		return nil, 0, err
 	}
 
-	tx := s.replica.Source().ReadTx()
+	tx := s.replica.StateSource().ReadTx()
 	defer tx.Close()
 
 	payload, err = s.pendingPayload(tx)
@@ -305,7 +305,7 @@ func (s *headSigner) proposeSignedHead(ctx context.Context, raw []byte) error {
 		return err
 	}
 
-	view := s.replica.Source().View()
+	view := s.replica.StateSource().View()
 	entry, _, err := view.Member(s.cfg.LocalProvince)
 	if err != nil {
 		return err

@@ -38,7 +38,7 @@ func New(cfg replica.Config, rep *replica.Replica, limiter *backlog.Limiter) *Le
 		ClockMonitor:   clockMonitor,
 		Proposer:       proposer,
 		EventSigner:    newEventSigner(cfg, proposer, limiter),
-		Recoverer:      NewRecoverer(cfg, rep.Source(), proposer),
+		Recoverer:      NewRecoverer(cfg, rep.StateSource(), proposer),
 		Barrier:        rep.Barrier,
 		cfg:            cfg,
 		replica:        rep,
@@ -107,7 +107,7 @@ func (l *leaderLoop) lead(ctx context.Context) error {
 	defer signer.waitForAttempt()
 
 	for l.replica.IsLeader() && ctx.Err() == nil && l.replica.Supervisor().CheckRunning() == nil {
-		if err := replica.CheckFormatSupported(l.replica.Source().View()); err != nil {
+		if err := replica.CheckFormatSupported(l.replica.StateSource().View()); err != nil {
 			l.cfg.Logger.Error("this node is the leader of its cluster but cannot accept writes", "error", err)
 			// wait first, because the other nodes may be outdated too
 			for l.replica.IsLeaderAfter(ctx, 10*l.cfg.ElectionTimeout) {
@@ -129,7 +129,7 @@ func (l *leaderLoop) lead(ctx context.Context) error {
 
 		startAutopilot()
 		l.maybeHandOverLeadership(ctx, signer.collectAttemptResult())
-		changedCh := l.replica.Source().Changed()
+		changedCh := l.replica.StateSource().Changed()
 		wait := l.runDueTasks(ctx, signer)
 		select {
 		case <-changedCh:
@@ -149,7 +149,7 @@ func (l *leaderLoop) lead(ctx context.Context) error {
 // runDueTasks does the work that is due and returns the time until more work is due, provided that
 // the state does not change.
 func (l *leaderLoop) runDueTasks(ctx context.Context, signer *headSigner) time.Duration {
-	tx := l.replica.Source().ReadTx()
+	tx := l.replica.StateSource().ReadTx()
 	defer tx.Close()
 
 	if tx.View.Recovery != nil {

@@ -48,7 +48,7 @@ func newProposer(cfg replica.Config, rep *replica.Replica, clockMonitor *ClockMo
 		largeWriteSem:      semaphore.NewWeighted(1),
 		queue: mergeQueue{
 			supervisor: rep.Supervisor(),
-			maxQueued:  cfg.MaxQueued,
+			maxQueued:  cfg.MaxQueuedWrites,
 			groups:     map[string]*mergeGroup{},
 		},
 	}
@@ -71,7 +71,7 @@ func (p *Proposer) VerifyAndCommit(ctx context.Context, verify func(*state.ReadT
 			return state.Reply{}, err
 		}
 
-		tx := p.replica.Source().ReadTx()
+		tx := p.replica.StateSource().ReadTx()
 		command, err := verify(tx)
 		tx.Close()
 		if err != nil && !caughtUp {
@@ -99,7 +99,7 @@ func (p *Proposer) VerifyAndCommit(ctx context.Context, verify func(*state.ReadT
 			return reply, reply.Err()
 		}
 
-		if err := p.replica.Source().WaitApplied(ctx, reply.Index); err != nil {
+		if err := p.replica.StateSource().WaitApplied(ctx, reply.Index); err != nil {
 			return reply, fmt.Errorf("%w: waiting for entry %d: %v", state.ErrBusy, reply.Index, err)
 		}
 	}
@@ -198,7 +198,7 @@ func (p *Proposer) Propose(ctx context.Context, command any) (state.Reply, error
 		return state.Reply{}, err
 	}
 
-	if splitReason := p.replica.Agreement().SplitReason(); splitReason != "" {
+	if splitReason := p.replica.DivergenceDetector().SplitReason(); splitReason != "" {
 		return state.Reply{}, trust.Refuse(trust.NotReady, "the nodes of the cluster disagree: %s", splitReason)
 	}
 

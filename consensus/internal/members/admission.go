@@ -31,7 +31,7 @@ func (n *Network) newHello(purpose connPurpose) hello {
 		Purpose:     purpose,
 		Cluster:     identity.Cluster,
 		ID:          identity.Node,
-		Address:     n.cfg.Address(identity.Node),
+		Address:     n.cfg.MemberAddress(identity.Node),
 		Incarnation: identity.Incarnation,
 		Process:     n.processID,
 		IsFounding:  identity.Founding,

@@ -25,7 +25,7 @@ func TestPromoter(t *testing.T) {
 	}
 
 	conf := (&autopilotDelegate{
-		cfg: replica.Config{Autopilot: replica.Autopilot{StabilizationTime: 10 * time.Second}},
+		cfg: replica.Config{Autopilot: replica.AutopilotConfig{StabilizationTime: 10 * time.Second}},
 	}).AutopilotConfig()
 	if conf.CleanupDeadServers {
 		t.Error("dead nodes are removed by themselves, want never")

@@ -30,7 +30,7 @@ func (n *Network) Run(ctx context.Context) error {
 		return nil
 	}
 
-	otherIDs := replica.Without(replica.ServerIDs(n.cfg.Servers()), n.cfg.NodeID)
+	otherIDs := replica.WithoutIDs(replica.ServerIDs(n.cfg.Servers()), n.cfg.NodeID)
 	if removedIDs := slices.DeleteFunc(
 		otherIDs,
 		func(id string) bool { return !n.memberRecords.IsRemoved(id) },
@@ -88,7 +88,7 @@ func (n *Network) checkMembership(ctx context.Context) (pendingFounders []string
 
 	results := transport.Poll(
 		ctx,
-		replica.Without(replica.ServerIDs(servers), selfID),
+		replica.WithoutIDs(replica.ServerIDs(servers), selfID),
 		func(_ context.Context, id string) (handshakeResult, error) {
 			s, _ := replica.FindServer(servers, id)
 			_, _, res, err := n.dialAndHandshake(s.Address, purposeCheck, membershipCheckTimeout)

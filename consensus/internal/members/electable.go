@@ -31,7 +31,7 @@ func (n *Network) canReachMajority(ctx context.Context) bool {
 	servers := n.Servers()
 	responses := transport.Poll(
 		ctx,
-		replica.Without(voters, n.cfg.NodeID),
+		replica.WithoutIDs(voters, n.cfg.NodeID),
 		func(_ context.Context, id string) (handshakeResult, error) {
 			s, _ := replica.FindServer(servers, id)
 			_, _, res, err := n.dialAndHandshake(s.Address, purposeCheck, membershipCheckTimeout)
@@ -49,7 +49,7 @@ func (n *Network) keepVoterConnectionsOpen(ctx context.Context) error {
 		if n.replica.IsLeader() {
 			transport.Poll(
 				ctx,
-				replica.Without(n.replica.Voters(), n.cfg.NodeID),
+				replica.WithoutIDs(n.replica.Voters(), n.cfg.NodeID),
 				func(ctx context.Context, id string) (bool, error) {
 					return transport.Invoke[bool](ctx, n.replica.Endpoint(), id, callElectable, false)
 				},

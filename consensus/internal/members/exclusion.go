@@ -53,13 +53,13 @@ func countExclusionVotes(selfID string, voters []string, results map[string]hand
 			acceptCount++
 		} else if code := exitCodesByStatus[res.Status]; code != 0 {
 			votesByExitCode[code]++
-			if votesByExitCode[code] >= replica.Majority(voters) {
+			if votesByExitCode[code] >= replica.QuorumSize(voters) {
 				return code, false
 			}
 		}
 	}
 
-	return 0, len(votesByExitCode) > 0 && acceptCount < replica.Majority(voters)
+	return 0, len(votesByExitCode) > 0 && acceptCount < replica.QuorumSize(voters)
 }
 
 type exclusionState struct {

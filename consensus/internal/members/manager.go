@@ -36,7 +36,7 @@ type Manager struct {
 
 // NewManager returns the Manager of a replica.
 func NewManager(cfg replica.Config, rep *replica.Replica, proposer *leader.Proposer, monitor *Monitor) *Manager {
-	return &Manager{cfg, rep, NewRecordReader(rep.Source(), cfg.Logger), proposer, monitor, semaphore.NewWeighted(1)}
+	return &Manager{cfg, rep, NewRecordReader(rep.StateSource(), cfg.Logger), proposer, monitor, semaphore.NewWeighted(1)}
 }
 
 // Join checks the join token and adds a non-voter.
@@ -151,7 +151,7 @@ func (m *Manager) checkJoin(ctx context.Context, req JoinRequest) error {
 		return err
 	}
 
-	tx := m.replica.Source().ReadTx()
+	tx := m.replica.StateSource().ReadTx()
 	defer tx.Close()
 
 	db, err := tx.Database()
@@ -248,7 +248,7 @@ func (m *Manager) promote(ctx context.Context, id string, force bool) error {
 	}
 
 	if !force {
-		localIndex := m.replica.Source().View().AppliedIndex
+		localIndex := m.replica.StateSource().View().AppliedIndex
 		report, isReachable := m.monitor.fetchReports(ctx, []string{id})[id]
 		if !isReachable {
 			return trust.Refuse(trust.Behind, "%s is not responding: is it running?", id)
@@ -310,7 +310,7 @@ func (m *Manager) setReadOnly(ctx context.Context, id string, readOnly bool) err
 }
 
 func (m *Manager) remove(ctx context.Context, id string, force bool) error {
-	configuredAddress := m.cfg.Address(id) // a founding member has no record yet
+	configuredAddress := m.cfg.MemberAddress(id) // a founding member has no record yet
 	server, err := m.replica.Server(id)
 	if err != nil {
 		// If a leader failed between the two steps of a removal, the second one is still to be done.
@@ -340,9 +340,9 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 // it transfers leadership and returns state.ErrNoLeader, so that the request is retried on the next
 // leader.
 func (m *Manager) prepareVoterRemoval(ctx context.Context, id string, force bool) error {
-	otherVoters := replica.Without(m.replica.Voters(), id)
+	otherVoters := replica.WithoutIDs(m.replica.Voters(), id)
 	reachableCount := len(m.monitor.fetchReports(ctx, otherVoters))
-	quorum := replica.Majority(otherVoters)
+	quorum := replica.QuorumSize(otherVoters)
 	switch {
 	case len(otherVoters) == 0:
 		return trust.Refuse(trust.NoQuorum, "%s is the last voter", id)

@@ -61,7 +61,7 @@ type Monitor struct {
 
 // NewMonitor returns a Monitor and registers its calls.
 func NewMonitor(cfg replica.Config, rep *replica.Replica, network *Network) *Monitor {
-	m := &Monitor{cfg: cfg, replica: rep, network: network, memberRecords: NewRecordReader(rep.Source(), cfg.Logger)}
+	m := &Monitor{cfg: cfg, replica: rep, network: network, memberRecords: NewRecordReader(rep.StateSource(), cfg.Logger)}
 	transport.Handle(
 		rep.Endpoint().Handlers(),
 		callProgressReport,
@@ -78,7 +78,7 @@ func NewMonitor(cfg replica.Config, rep *replica.Replica, network *Network) *Mon
 	transport.Handle(
 		rep.Endpoint().Handlers(),
 		callVersion,
-		func(context.Context, string, transport.Empty) (uint64, error) { return cfg.NewestVersion(), nil },
+		func(context.Context, string, transport.Empty) (uint64, error) { return cfg.NewestClusterVersion(), nil },
 	)
 	return m
 }
@@ -86,7 +86,7 @@ func NewMonitor(cfg replica.Config, rep *replica.Replica, network *Network) *Mon
 func (m *Monitor) localReport() progressReport {
 	raftNode := m.replica.Raft()
 	report := progressReport{
-		AppliedIndex: m.replica.Source().View().AppliedIndex,
+		AppliedIndex: m.replica.StateSource().View().AppliedIndex,
 		LastIndex:    raftNode.LastIndex(),
 		LastContact:  neverContacted,
 	}

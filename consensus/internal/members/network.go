@@ -51,7 +51,7 @@ func OpenNetwork(rep *replica.Replica, cfg NetworkConfig) *Network {
 	network := &Network{
 		cfg:               cfg,
 		replica:           rep,
-		memberRecords:     NewRecordReader(rep.Source(), cfg.Logger),
+		memberRecords:     NewRecordReader(rep.StateSource(), cfg.Logger),
 		processID:         newNonce(),
 		founderRecordedCh: make(chan struct{}, 1),
 	}
@@ -76,8 +76,8 @@ func (n *Network) Listen() (_ raft.Transport, err error) {
 	}
 
 	n.port, err = transport.Listen(transport.Config{
-		BindAddr:      cfg.Bind,
-		AdvertiseAddr: cfg.Advertise,
+		BindAddr:      cfg.BindAddr,
+		AdvertiseAddr: cfg.AdvertiseAddr,
 		LocalProvince: cfg.LocalProvince,
 		Credentials:   cfg.TLS,
 		Channel:       cfg.TLCP,

@@ -54,7 +54,7 @@ func (m *Monitor) Versions(ctx context.Context) (versions ClusterVersions, err e
 	slices.Sort(ids)
 	versionsByID := transport.Poll(ctx, ids, func(ctx context.Context, id string) (uint64, error) {
 		if id == m.cfg.NodeID {
-			return m.cfg.NewestVersion(), nil
+			return m.cfg.NewestClusterVersion(), nil
 		}
 
 		return transport.Invoke[uint64](ctx, m.replica.Endpoint(), id, callVersion, transport.Empty{})
@@ -64,7 +64,7 @@ func (m *Monitor) Versions(ctx context.Context) (versions ClusterVersions, err e
 		versions.Nodes = append(versions.Nodes, NodeVersion{id, versionsByID[id]})
 	}
 
-	tx := m.replica.Source().ReadTx()
+	tx := m.replica.StateSource().ReadTx()
 	defer tx.Close()
 
 	db, err := tx.Database()

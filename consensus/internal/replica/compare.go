@@ -17,8 +17,8 @@ import (
 const LatestIndex = ^uint64(0)
 
 const (
-	callDecided        = "decided"
-	applyWait          = time.Second            // how long a called node waits to apply the requested entry
+	callStateDigest    = "decided"
+	applyWaitTimeout   = time.Second            // how long a called node waits to apply the requested entry
 	minCompareInterval = 200 * time.Millisecond // between comparisons while a head is withheld
 )
 
@@ -29,27 +29,27 @@ type digestRequest struct {
 	Digest state.Digest
 }
 
-func (a *Agreement) handleDigestRequest(
+func (dd *DivergenceDetector) handleDigestRequest(
 	ctx context.Context,
 	callerID string,
 	req digestRequest,
 ) (state.EntryDigest, error) {
-	ctx, cancel := context.WithTimeout(ctx, applyWait)
+	ctx, cancel := context.WithTimeout(ctx, applyWaitTimeout)
 	defer cancel()
 
-	_ = a.replica.source.WaitApplied(ctx, req.Index)
-	local, err := a.DigestAt(req.Index)
-	if err == nil && local.Index == req.Index && local.Digest == req.Digest {
-		a.recordMatch(callerID, req.Index)
+	_ = dd.replica.stateSource.WaitApplied(ctx, req.Index)
+	localDigest, err := dd.DigestAt(req.Index)
+	if err == nil && localDigest.Index == req.Index && localDigest.Digest == req.Digest {
+		dd.recordMatch(callerID, req.Index)
 	}
 
-	return local, err
+	return localDigest, err
 }
 
 // DigestAt returns this node's digest at an entry, or at its last applied entry if that is earlier.
 // The result's Index is 0 if the digest is no longer stored.
-func (a *Agreement) DigestAt(index uint64) (state.EntryDigest, error) {
-	tx := a.replica.source.ReadTx()
+func (dd *DivergenceDetector) DigestAt(index uint64) (state.EntryDigest, error) {
+	tx := dd.replica.stateSource.ReadTx()
 	defer tx.Close()
 
 	db, err := tx.Database()
@@ -61,21 +61,21 @@ func (a *Agreement) DigestAt(index uint64) (state.EntryDigest, error) {
 	return local, err
 }
 
-// Run compares digests every Config.CompareInterval, and sooner while a head is withheld. It
+// Run compares digests every Config.DigestCompareInterval, and sooner while a head is withheld. It
 // returns nil when ctx is done.
-func (a *Agreement) Run(ctx context.Context) error {
+func (dd *DivergenceDetector) Run(ctx context.Context) error {
 	var comparedAt time.Time
 	for {
-		changed := a.replica.source.Changed()
-		interval := a.replica.cfg.CompareInterval
-		if a.isWithholdingHead() {
+		changedCh := dd.replica.stateSource.Changed()
+		interval := dd.replica.cfg.DigestCompareInterval
+		if dd.isWithholdingHead() {
 			interval = min(interval, minCompareInterval)
 		}
 
 		select {
-		case <-changed:
+		case <-changedCh:
 		case <-time.After(interval - min(interval, time.Since(comparedAt))):
-			a.Compare(ctx, LatestIndex)
+			dd.CompareDigests(ctx, LatestIndex)
 			comparedAt = time.Now()
 		case <-ctx.Done():
 			return nil
@@ -83,50 +83,50 @@ func (a *Agreement) Run(ctx context.Context) error {
 	}
 }
 
-// Compare asks the other voters for their digests at an entry and acts on the responses.
-func (a *Agreement) Compare(ctx context.Context, index uint64) {
-	voters := a.replica.Voters()
-	a.update(func() { a.voters = voters })
-	local, err := a.DigestAt(index)
-	if err != nil || local.Index == 0 {
+// CompareDigests asks the other voters for their digests at an entry and acts on the responses.
+func (dd *DivergenceDetector) CompareDigests(ctx context.Context, index uint64) {
+	voters := dd.replica.Voters()
+	dd.update(func() { dd.voters = voters })
+	localDigest, err := dd.DigestAt(index)
+	if err != nil || localDigest.Index == 0 {
 		return
 	}
 
 	matchCount := 0
-	firstMismatch := LatestIndex
-	for _, remote := range a.PollDigests(ctx, voters, local) {
-		switch expected, err := a.DigestAt(remote.Index); {
+	firstMismatchIndex := LatestIndex
+	for _, remote := range dd.PollDigests(ctx, voters, localDigest) {
+		switch expected, err := dd.DigestAt(remote.Index); {
 		case err != nil || expected.Index != remote.Index:
 		case expected.Digest != remote.Digest:
-			firstMismatch = min(firstMismatch, remote.Index)
+			firstMismatchIndex = min(firstMismatchIndex, remote.Index)
 		default:
 			matchCount++
 		}
 	}
 
-	if slices.Contains(voters, a.replica.cfg.NodeID) {
+	if slices.Contains(voters, dd.replica.cfg.NodeID) {
 		matchCount++
 	}
 
-	if firstMismatch != LatestIndex {
-		a.resolveMismatch(ctx, voters, firstMismatch)
-	} else if matchCount >= Majority(voters) {
-		a.setSplitReason("")
+	if firstMismatchIndex != LatestIndex {
+		dd.resolveMismatch(ctx, voters, firstMismatchIndex)
+	} else if matchCount >= QuorumSize(voters) {
+		dd.setSplitReason("")
 	}
 }
 
 // PollDigests returns the digests of the other voters at or before local.Index. It omits voters
 // that do not respond or have no such digest.
-func (a *Agreement) PollDigests(
+func (dd *DivergenceDetector) PollDigests(
 	ctx context.Context,
 	voters []string,
 	local state.EntryDigest,
 ) map[string]state.EntryDigest {
 	return transport.Poll(
 		ctx,
-		Without(voters, a.replica.cfg.NodeID),
+		WithoutIDs(voters, dd.replica.cfg.NodeID),
 		func(ctx context.Context, id string) (state.EntryDigest, error) {
-			remote, err := transport.Invoke[state.EntryDigest](ctx, a.replica.endpoint, id, callDecided, digestRequest{
+			remote, err := transport.Invoke[state.EntryDigest](ctx, dd.replica.endpoint, id, callStateDigest, digestRequest{
 				Index:  local.Index,
 				Digest: local.Digest,
 			})
@@ -136,13 +136,13 @@ func (a *Agreement) PollDigests(
 			case remote.Index == 0 || remote.Index > local.Index:
 				err = fmt.Errorf("the member has no digest for entry %d", local.Index)
 			case remote.Index < local.Index:
-				expected, err = a.DigestAt(remote.Index)
+				expected, err = dd.DigestAt(remote.Index)
 			}
 
 			if err != nil {
-				a.replica.cfg.Logger.Debug("comparing digests", "member", id, "error", err)
+				dd.replica.cfg.Logger.Debug("comparing digests", "member", id, "error", err)
 			} else if expected.Index == remote.Index && expected.Digest == remote.Digest {
-				a.recordMatch(id, remote.Index) // immediately, because a head may be waiting
+				dd.recordMatch(id, remote.Index) // immediately, because a head may be waiting
 			}
 
 			return remote, err
@@ -152,20 +152,20 @@ func (a *Agreement) PollDigests(
 
 // resolveMismatch groups the voters by their digests at an entry. This node continues if it is in
 // the majority and stops if it is not. Without a majority it waits for an operator.
-func (a *Agreement) resolveMismatch(ctx context.Context, voters []string, index uint64) {
-	local, err := a.DigestAt(index)
-	if err != nil || local.Index != index {
+func (dd *DivergenceDetector) resolveMismatch(ctx context.Context, voters []string, index uint64) {
+	localDigest, err := dd.DigestAt(index)
+	if err != nil || localDigest.Index != index {
 		return
 	}
 
-	digests := a.PollDigests(ctx, voters, local)
-	digests[a.replica.cfg.NodeID] = local
+	digests := dd.PollDigests(ctx, voters, localDigest)
+	digests[dd.replica.cfg.NodeID] = localDigest
 	votersByDigest := map[state.Digest][]string{}
 	dissenterID := ""
 	for _, id := range slices.Sorted(slices.Values(voters)) {
 		if d := digests[id]; d.Index == index {
 			votersByDigest[d.Digest] = append(votersByDigest[d.Digest], id)
-			if d.Digest != local.Digest {
+			if d.Digest != localDigest.Digest {
 				dissenterID = cmp.Or(dissenterID, id)
 			}
 		}
@@ -179,35 +179,35 @@ func (a *Agreement) resolveMismatch(ctx context.Context, voters []string, index 
 		return cmp.Or(len(y)-len(x), slices.Compare(x, y))
 	})
 
-	var sides []string
+	var groupDescriptions []string
 	for _, ids := range groupsBySize {
-		sides = append(sides, strings.Join(ids, ", "))
+		groupDescriptions = append(groupDescriptions, strings.Join(ids, ", "))
 	}
 
 	switch largestGroup := groupsBySize[0]; {
-	case len(votersByDigest[local.Digest]) >= Majority(voters):
-		a.setSplitReason("")
-		a.replica.cfg.Logger.Error("nodes diverged from the majority and must stop",
-			"sides", strings.Join(sides, " | "), "entry", index)
-	case len(largestGroup) >= Majority(voters):
-		a.replica.stopDiverged(fmt.Sprintf(
+	case len(votersByDigest[localDigest.Digest]) >= QuorumSize(voters):
+		dd.setSplitReason("")
+		dd.replica.cfg.Logger.Error("nodes diverged from the majority and must stop",
+			"sides", strings.Join(groupDescriptions, " | "), "entry", index)
+	case len(largestGroup) >= QuorumSize(voters):
+		dd.replica.stopDiverged(fmt.Sprintf(
 			"%d of %d voters (%s) disagree with %s, %s",
 			len(
 				largestGroup,
 			),
 			len(voters),
-			sides[0],
-			a.replica.cfg.NodeID,
-			a.describeFirstDifference(ctx, largestGroup[0], local),
+			groupDescriptions[0],
+			dd.replica.cfg.NodeID,
+			dd.describeFirstDifference(ctx, largestGroup[0], localDigest),
 		))
-	case a.SplitReason() == "":
-		a.setSplitReason(fmt.Sprintf(
+	case dd.SplitReason() == "":
+		dd.setSplitReason(fmt.Sprintf(
 			"no majority of the %d voters agrees (%s), %s; an operator must choose: %s",
 			len(
 				voters,
 			),
-			strings.Join(sides, " | "),
-			a.describeFirstDifference(ctx, dissenterID, local),
+			strings.Join(groupDescriptions, " | "),
+			dd.describeFirstDifference(ctx, dissenterID, localDigest),
 			remedyDiverged,
 		))
 	}
@@ -215,19 +215,19 @@ func (a *Agreement) resolveMismatch(ctx context.Context, voters []string, index 
 
 // describeFirstDifference bisects the stored digests, up to a known mismatch, and describes the
 // first entry at which this node and the member id differ.
-func (a *Agreement) describeFirstDifference(ctx context.Context, id string, mismatch state.EntryDigest) string {
+func (dd *DivergenceDetector) describeFirstDifference(ctx context.Context, id string, mismatch state.EntryDigest) string {
 	isExact := mismatch.Index < state.RetainedDigests // otherwise a match must be found first
 	for low := uint64(0); low+1 < mismatch.Index; {
 		middle := low + (mismatch.Index-low)/2
 		var remote state.EntryDigest
-		local, err := a.DigestAt(middle)
+		local, err := dd.DigestAt(middle)
 		if err == nil && local.Index > low {
 			ctx, cancel := context.WithTimeout(ctx, transport.PollTimeout)
 			remote, err = transport.Invoke[state.EntryDigest](
 				ctx,
-				a.replica.endpoint,
+				dd.replica.endpoint,
 				id,
-				callDecided,
+				callStateDigest,
 				digestRequest{Index: local.Index},
 			)
 			cancel()

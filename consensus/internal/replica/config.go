@@ -34,8 +34,9 @@ type LogStore interface {
 	raft.StableStore
 }
 
-// Autopilot defines when a node is healthy and whether healthy nodes are promoted automatically.
-type Autopilot struct {
+// AutopilotConfig defines when a node is healthy and whether healthy nodes are promoted
+// automatically.
+type AutopilotConfig struct {
 	Disabled             bool          // only `hutong cluster role ID voter` promotes; health is still tracked
 	LastContactThreshold time.Duration // 10 s; how long a healthy node may be without contact with the leader
 	MaxTrailingLogs      uint64        // 1000; how many entries a healthy node may lag
@@ -46,10 +47,10 @@ type Autopilot struct {
 //
 // A zero duration or count selects the default, which is given at the start of the field's comment.
 type Config struct {
-	Dir       string // the data directory; created if missing
-	NodeID    string // one of Members
-	Bind      string // host:port to listen on
-	Advertise string // host:port at which the others reach this node; defaults to Bind
+	Dir           string // the data directory; created if missing
+	NodeID        string // one of Members
+	BindAddr      string // host:port to listen on
+	AdvertiseAddr string // host:port at which the others reach this node; defaults to BindAddr
 
 	// Members lists the cluster's nodes, including this one, as of when the configuration was
 	// written. After the bootstrap the registry defines the membership, and Members only supplies
@@ -114,13 +115,14 @@ type Config struct {
 	ElectionTimeout   time.Duration // HeartbeatTimeout
 	SnapshotInterval  time.Duration // 2 min; how often Raft checks whether to take a snapshot
 	SnapshotThreshold uint64        // 8192; entries between two snapshots
-	// 10240; entries kept after a snapshot for lagging followers, if they fit MaxLogBytes
+	// TrailingLogs (10240) is the number of entries kept after a snapshot for lagging followers, if
+	// they fit MaxLogBytes.
 	TrailingLogs            uint64
 	MaxLogBytes             int64         // 64 MiB; bytes of applied entries that the Raft log keeps
-	MaxQueued               int           // 4096; writes that may wait for Raft; additional writes fail with ErrBusy
-	CompareInterval         time.Duration // 5 s; how often the node compares its state digest with the others
+	MaxQueuedWrites         int           // 4096; writes that may wait for Raft; additional writes fail with ErrBusy
+	DigestCompareInterval   time.Duration // 5 s; how often the node compares its state digest with the others
 	MembershipCheckInterval time.Duration // 10 s; how often the node checks that the others still accept it
-	Autopilot               Autopilot
+	Autopilot               AutopilotConfig
 
 	DiskTimeout    time.Duration // 5 s; how long the disk may hang or fail before the process exits
 	CanaryInterval time.Duration // 1 s; interval between test writes
@@ -129,7 +131,8 @@ type Config struct {
 
 	CompactionDelay time.Duration // delay between opening the state and starting its compactions; 0 for none
 
-	// 500; stored signatures verified per second in the background; negative disables the audit
+	// AuditRate (500) is the number of stored signatures verified per second in the background. A
+	// negative value disables the audit.
 	AuditRate     int
 	AuditInterval time.Duration // 6 h; pause between two complete audits
 	AuditCPUShare float64       // 0.03; share of one core for the audit, at which 10 million events take a few hours
@@ -142,7 +145,7 @@ type Config struct {
 	Transport         raft.Transport
 	Link              transport.Link // used with Transport; if nil, writes on a follower return ErrNoLeader
 	LogStore          LogStore
-	RejectCommand     func(command any) error // rejects commands that other nodes accept, as a faulty build would
+	CommandFilter     func(command any) error // rejects commands that other nodes accept, as a faulty build would
 }
 
 // CheckAndSetDefaults sets the defaults and validates c. It reports all problems at once.
@@ -190,7 +193,7 @@ func (c Config) CheckNetwork() error {
 	}
 
 	var problems []error
-	if _, _, err := net.SplitHostPort(c.Bind); err != nil {
+	if _, _, err := net.SplitHostPort(c.BindAddr); err != nil {
 		problems = append(problems, fmt.Errorf("reading Bind: %w", err))
 	}
 
@@ -216,18 +219,18 @@ func (c *Config) setDefaults() {
 		c.Exit = os.Exit
 	}
 
-	setDefault(&c.Advertise, c.Bind)
+	setDefault(&c.AdvertiseAddr, c.BindAddr)
 	setDefault(&c.HeartbeatTimeout, time.Second)
 	setDefault(&c.ElectionTimeout, c.HeartbeatTimeout)
 	setDefault(&c.SnapshotInterval, 2*time.Minute)
 	setDefault(&c.SnapshotThreshold, 8192)
 	setDefault(&c.TrailingLogs, 10240)
 	setDefault(&c.MaxLogBytes, 64<<20)
-	setDefault(&c.MaxQueued, 4096)
+	setDefault(&c.MaxQueuedWrites, 4096)
 	setDefault(&c.DiskTimeout, 5*time.Second)
 	setDefault(&c.CanaryInterval, time.Second)
 	setDefault(&c.MembershipCheckInterval, 10*time.Second)
-	setDefault(&c.CompareInterval, 5*time.Second)
+	setDefault(&c.DigestCompareInterval, 5*time.Second)
 	setDefault(&c.Autopilot.LastContactThreshold, 10*time.Second)
 	setDefault(&c.Autopilot.MaxTrailingLogs, MaxPromotionLag)
 	setDefault(&c.Autopilot.StabilizationTime, 10*time.Second)
@@ -246,12 +249,14 @@ func (c Config) Identity() datadir.Identity {
 		Pin:      c.Pin,
 		Node:     c.NodeID,
 		Founding: c.Bootstrap,
-		Version:  c.NewestVersion(),
+		Version:  c.NewestClusterVersion(),
 	}
 }
 
-// NewestVersion returns the newest cluster version that this node supports.
-func (c Config) NewestVersion() uint64 { return cmp.Or(c.MaxClusterVersion, state.MaxClusterVersion) }
+// NewestClusterVersion returns the newest cluster version that this node supports.
+func (c Config) NewestClusterVersion() uint64 {
+	return cmp.Or(c.MaxClusterVersion, state.MaxClusterVersion)
+}
 
 // ClusterID identifies the cluster by values that never change: LocalProvince, Pin, and either
 // ClusterNonce or, if that is zero, the ids of the members.
@@ -266,8 +271,8 @@ func (c Config) ClusterID() trust.Digest {
 	return sm3.Sum(parts...)
 }
 
-// Disk returns the file system of Dir.
-func (c Config) Disk() vfs.FS { return cmp.Or(c.FS, store.DiskFS) }
+// FileSystem returns the file system of Dir.
+func (c Config) FileSystem() vfs.FS { return cmp.Or(c.FS, store.DiskFS) }
 
 // Now returns the time for a command.
 func (c Config) Now() trust.Time { return trust.TimeOf(c.Clock()) }
@@ -278,8 +283,8 @@ func (c Config) Timeout() time.Duration { return 4 * c.ElectionTimeout }
 // StoreConfig returns the configuration of the state's database.
 func (c Config) StoreConfig() store.Config {
 	return store.Config{
-		FS:              c.Disk(),
-		Dir:             c.Disk().PathJoin(c.Dir, "state"),
+		FS:              c.FileSystem(),
+		Dir:             c.FileSystem().PathJoin(c.Dir, "state"),
 		Cluster:         c.ClusterID(),
 		Logger:          c.Logger,
 		CacheSize:       c.CacheBytes,
@@ -309,11 +314,11 @@ func (c Config) RaftConfig() *raft.Config {
 // Federation gives access to the clusters of other provinces, which store what this cluster has
 // published.
 type Federation interface {
-	// QueryHeads asks peers of other provinces for their heads and returns the responses that
+	// RequestHeads asks peers of other provinces for their heads and returns the responses that
 	// arrive before ctx is done. It asks the connected peers and, unless connectedOnly is true, a
 	// peer of every other province. It also fetches missing data in the background and passes it to
 	// AcceptUpdate or StageLeaves.
-	QueryHeads(ctx context.Context, connectedOnly bool) []HeadReport
+	RequestHeads(ctx context.Context, connectedOnly bool) []HeadReport
 }
 
 // A HeadReport is the response of one peer.

@@ -7,10 +7,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// absentPollInterval is how often a delayingTransport checks whether an absent member is back.
+// absentPollInterval is how often an errorDelayingTransport checks whether an absent member is
+// back.
 const absentPollInterval = 10 * time.Millisecond
 
-// A delayingTransport delays the error of a replication request while the member's heartbeats fail too.
+// An errorDelayingTransport delays the error of a replication request while the member's heartbeats
+// fail too.
 //
 // Raft sleeps longer after each such error, up to 10 s, and nothing ends that sleep. A member that
 // returns would get no entries meanwhile, and could not replace another member that fails. A single
@@ -18,24 +20,24 @@ const absentPollInterval = 10 * time.Millisecond
 //
 // The transport delays nothing for the rest of a term in which a leadership transfer began. Raft
 // refuses all writes until the waiting goroutine has accepted the transfer's request.
-type delayingTransport struct {
+type errorDelayingTransport struct {
 	fullTransport
 	replica *Replica
 }
 
 // AppendEntries implements raft.Transport.
-func (t delayingTransport) AppendEntries(
+func (t errorDelayingTransport) AppendEntries(
 	id raft.ServerID,
 	target raft.ServerAddress,
 	req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse,
 ) error {
-	heartbeat := isHeartbeat(req)
+	isHeartbeatRequest := isHeartbeat(req)
 	err := t.fullTransport.AppendEntries(id, target, req, resp)
 	switch {
-	case heartbeat && err == nil:
+	case isHeartbeatRequest && err == nil:
 		t.replica.absentMembers.Delete(string(id))
-	case heartbeat:
+	case isHeartbeatRequest:
 		t.replica.absentMembers.Store(string(id), true)
 	case err != nil:
 		for t.shouldWait(string(id), req.Term) && t.replica.supervisor.Sleep(context.Background(), absentPollInterval) {
@@ -47,7 +49,7 @@ func (t delayingTransport) AppendEntries(
 
 // shouldWait reports whether this node is still the leader in term and the member id is still
 // absent.
-func (t delayingTransport) shouldWait(id string, term uint64) bool {
+func (t errorDelayingTransport) shouldWait(id string, term uint64) bool {
 	node := t.replica.Raft()
 	if _, isAbsent := t.replica.absentMembers.Load(
 		id,

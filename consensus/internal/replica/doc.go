@@ -5,9 +5,9 @@
 //
 // Raft assumes that disks keep what was synced and that apply is deterministic. The package checks
 // both, because a node that violates either could call a revoked credential valid. A Supervisor
-// stops the node when the disk fails. An Agreement compares a digest of the state with the other
-// nodes, and stops the node if it differs from a majority. The package also has the leader's side
-// of linearizable reads (Replica.CommitIndex), the node's Config and the exit codes.
+// stops the node when the disk fails. A DivergenceDetector compares a digest of the state with the
+// other nodes, and stops the node if it differs from a majority. The package also has the leader's
+// side of linearizable reads (Replica.CommitIndex), the node's Config and the exit codes.
 //
 // It does not decide what is proposed (package leader) or who is a member (package members).
 package replica

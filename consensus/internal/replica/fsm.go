@@ -17,8 +17,8 @@ import (
 
 // FSM is the registry as Raft's state machine. One goroutine calls its methods.
 type FSM struct {
-	replica   *Replica   // its dir field is nil during a replay
-	retention *retention // nil without Raft
+	replica   *Replica      // its dataDir field is nil during a replay
+	retention *logRetention // nil without Raft
 
 	machine *state.Machine
 	view    *registry.View // as last published
@@ -36,7 +36,7 @@ func (f *FSM) load() error {
 
 	version, err := state.ClusterVersion(db)
 	if err == nil {
-		err = f.markVersion(version)
+		err = f.recordClusterVersion(version)
 	}
 
 	if err != nil {
@@ -47,23 +47,23 @@ func (f *FSM) load() error {
 		return err
 	}
 
-	f.machine.SetCommandFilter(f.replica.cfg.RejectCommand)
-	f.replica.agreement.resetMatches()
+	f.machine.SetCommandFilter(f.replica.cfg.CommandFilter)
+	f.replica.divergenceDetector.resetMatches()
 	f.publish()
 	return nil
 }
 
-// markVersion marks the data directory with a cluster version, before anything is written under it.
-// It fails if this build is too old. The mark then keeps that build from starting again and serving
-// its outdated state.
-func (f *FSM) markVersion(version uint64) error {
-	if f.replica.dir != nil {
-		if err := f.replica.dir.RaiseClusterVersion(version); err != nil {
+// recordClusterVersion marks the data directory with a cluster version, before anything is written
+// under it. It fails if this build is too old. The mark then keeps that build from starting again
+// and serving its outdated state.
+func (f *FSM) recordClusterVersion(version uint64) error {
+	if f.replica.dataDir != nil {
+		if err := f.replica.dataDir.RaiseClusterVersion(version); err != nil {
 			return err
 		}
 	}
 
-	return state.CheckClusterVersion(version, f.replica.cfg.NewestVersion())
+	return state.CheckClusterVersion(version, f.replica.cfg.NewestClusterVersion())
 }
 
 // fail stops the node.
@@ -123,14 +123,14 @@ func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
 			replies[i] = state.ErrNoLeader
 			continue
 		case entry.Type == raft.LogConfiguration:
-			SetMembers(batch, entry.Index, entry.Data)
+			StoreRaftConfiguration(batch, entry.Index, entry.Data)
 			err = f.machine.Skip(batch, entry.Index, entry.Term, entry.Data)
 		default:
 			replies[i], err = f.machine.Apply(batch, entry.Index, entry.Term, entry.Data)
 		}
 
 		if err == nil {
-			err = f.markVersion(f.machine.ClusterVersion())
+			err = f.recordClusterVersion(f.machine.ClusterVersion())
 		}
 
 		if err != nil {

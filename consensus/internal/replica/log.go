@@ -40,8 +40,8 @@ func LogBounds(s raft.LogStore) (first, last uint64, err error) {
 	return first, last, err
 }
 
-// LogFile returns the path of the Raft log in a data directory.
-func LogFile(dir string) string { return filepath.Join(dir, "raft", "log.db") }
+// LogPath returns the path of the Raft log in a data directory.
+func LogPath(dir string) string { return filepath.Join(dir, "raft", "log.db") }
 
 // A Log is a node's Raft log with its term and vote.
 type Log struct {
@@ -56,12 +56,12 @@ func OpenLog(cfg Config) (*Log, error) {
 		return &Log{LogStore: cfg.LogStore, cfg: cfg}, nil
 	}
 
-	dir := filepath.Dir(LogFile(cfg.Dir))
+	dir := filepath.Dir(LogPath(cfg.Dir))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the directory of the Raft log: %w", err)
 	}
 
-	file, err := raftlog.Open(LogFile(cfg.Dir))
+	file, err := raftlog.Open(LogPath(cfg.Dir))
 	if err != nil {
 		return nil, fmt.Errorf("opening the Raft log: %w", err)
 	}
@@ -109,9 +109,9 @@ func (l *Log) RaiseTerm(term uint64) error {
 	return l.SetUint64(keyCurrentTerm, term)
 }
 
-// LastApplicable returns the last entry up to index that reaches the state machine. Raft's internal
-// entries never do, so waiting for one of them would block.
-func (l *Log) LastApplicable(index, appliedIndex uint64) (uint64, error) {
+// LastApplicableIndex returns the last entry up to index that reaches the state machine. Raft's
+// internal entries never do, so waiting for one of them would block.
+func (l *Log) LastApplicableIndex(index, appliedIndex uint64) (uint64, error) {
 	for ; index > appliedIndex; index-- {
 		var entry raft.Log
 		switch err := l.GetLog(index, &entry); {
@@ -130,7 +130,7 @@ func (l *Log) LastApplicable(index, appliedIndex uint64) (uint64, error) {
 // checkAgainstState verifies that the log's term is not below the state's and that the log has
 // every entry that the state is missing. Otherwise the log or the state was lost, corrupted or
 // rolled back, and the node has forgotten its promises.
-func (l *Log) checkAgainstState(db *store.Store, hasRun bool, guardedStore *guardedLog) error {
+func (l *Log) checkAgainstState(db *store.Store, hasRun bool, wrappedLog *failStopLog) error {
 	appliedIndex, appliedTerm, err := db.LastApplied()
 	if err != nil {
 		return err
@@ -149,12 +149,12 @@ func (l *Log) checkAgainstState(db *store.Store, hasRun bool, guardedStore *guar
 		return fmt.Errorf("%w: %s has lost its Raft log; %s", datadir.ErrWrongDir, l.cfg.Dir, remedyCorrupt)
 	case term < appliedTerm:
 		return disk.NewCorruptionError(
-			LogFile(l.cfg.Dir),
+			LogPath(l.cfg.Dir),
 			fmt.Errorf("the Raft log is at term %d, but the state has an entry of term %d", term, appliedTerm),
 		)
 	}
 
-	if lastIndex, err = l.dropUnconfirmed(appliedIndex, appliedTerm, lastIndex); err != nil {
+	if lastIndex, err = l.clearIfInconsistent(appliedIndex, appliedTerm, lastIndex); err != nil {
 		return err
 	}
 
@@ -172,16 +172,16 @@ func (l *Log) checkAgainstState(db *store.Store, hasRun bool, guardedStore *guar
 	// would never truncate its log.
 	if keepCount := l.cfg.TrailingLogs; firstIndex > 0 && lastIndex > keepCount &&
 		lastIndex-firstIndex >= keepCount+l.cfg.SnapshotThreshold {
-		return guardedStore.DeleteRange(firstIndex, min(appliedIndex, lastIndex-keepCount))
+		return wrappedLog.DeleteRange(firstIndex, min(appliedIndex, lastIndex-keepCount))
 	}
 
 	return nil
 }
 
-// dropUnconfirmed empties a log that ends before the applied index or has a different term at that
-// index, and returns the new last index. It does the work of onSnapshotInstalled after a crash or a
-// resync.
-func (l *Log) dropUnconfirmed(appliedIndex, term, lastIndex uint64) (uint64, error) {
+// clearIfInconsistent empties a log that ends before the applied index or has a different term at
+// that index, and returns the new last index. It does the work of onSnapshotInstalled after a crash
+// or a resync.
+func (l *Log) clearIfInconsistent(appliedIndex, appliedTerm, lastIndex uint64) (uint64, error) {
 	if appliedIndex == 0 || lastIndex == 0 {
 		return lastIndex, nil
 	}
@@ -189,7 +189,7 @@ func (l *Log) dropUnconfirmed(appliedIndex, term, lastIndex uint64) (uint64, err
 	if lastIndex >= appliedIndex {
 		var entry raft.Log
 		err := l.GetLog(appliedIndex, &entry)
-		if errors.Is(err, raft.ErrLogNotFound) || (err == nil && entry.Term == term) {
+		if errors.Is(err, raft.ErrLogNotFound) || (err == nil && entry.Term == appliedTerm) {
 			return lastIndex, nil
 		}
 
@@ -215,7 +215,7 @@ func bootstrap(
 ) error {
 	exists, err := raft.HasExistingState(logs, logs, snapshots)
 	if err == nil && exists && !hasRun {
-		if exists, err = hasMembers(logs, snapshots); err == nil && !exists {
+		if exists, err = isBootstrapped(logs, snapshots); err == nil && !exists {
 			err = logs.SetUint64(keyCurrentTerm, 0)
 		}
 	}
@@ -233,8 +233,8 @@ func bootstrap(
 	return nil
 }
 
-// hasMembers reports whether Raft has stored more than the initial term.
-func hasMembers(logs LogStore, snapshots raft.SnapshotStore) (bool, error) {
+// isBootstrapped reports whether Raft has stored more than the initial term.
+func isBootstrapped(logs LogStore, snapshots raft.SnapshotStore) (bool, error) {
 	snapshotMetas, err := snapshots.List()
 	if err != nil {
 		return false, err
@@ -258,15 +258,16 @@ func hasMembers(logs LogStore, snapshots raft.SnapshotStore) (bool, error) {
 	return len(snapshotMetas) > 0 || lastIndex > 0 || voteTerm > 0 || term != 1, nil
 }
 
-// A guardedLog exits the process when the Raft log cannot be read or written. Raft itself would
+// A failStopLog exits the process when the Raft log cannot be read or written. Raft itself would
 // panic, or step down and continue with unknown content on the disk.
-type guardedLog struct {
+type failStopLog struct {
 	LogStore
 	onFailure    func(error)
 	durableIndex func() uint64 // the last index that is durable in the state
-	pins         *pinSet
+	pins         *logPinSet
 
-	// index and term of a snapshot that replaced the log; nil after the next write
+	// snapshotEntry has the index and term of a snapshot that replaced the log. It is nil after the
+	// next write.
 	snapshotEntry atomic.Pointer[raft.Log]
 }
 
@@ -277,91 +278,93 @@ type guardedLog struct {
 // If uncommitted entries follow, Raft looks for the snapshot's term in the log, and would otherwise
 // ask for snapshots forever (hashicorp/raft#697). GetLog supplies the term until the leader has
 // overwritten them.
-func (g *guardedLog) onSnapshotInstalled(index, term uint64) error {
+func (f *failStopLog) onSnapshotInstalled(index, term uint64) error {
 	var entry raft.Log
-	if err := g.GetLog(index, &entry); err == nil && entry.Term == term {
+	if err := f.GetLog(index, &entry); err == nil && entry.Term == term {
 		return nil
 	}
 
-	first, last, err := LogBounds(g)
+	first, last, err := LogBounds(f)
 	if err != nil || first == 0 {
-		return g.checkWrite(err)
+		return f.failOnWriteError(err)
 	}
 
 	if last > index {
-		g.snapshotEntry.Store(&raft.Log{Index: index, Term: term, Type: raft.LogNoop})
+		f.snapshotEntry.Store(&raft.Log{Index: index, Term: term, Type: raft.LogNoop})
 	}
 
 	if first > index {
 		return nil
 	}
 
-	return g.checkWrite(g.LogStore.DeleteRange(first, min(index, last)))
+	return f.failOnWriteError(f.LogStore.DeleteRange(first, min(index, last)))
 }
 
-func (g *guardedLog) checkWrite(err error) error {
+func (f *failStopLog) failOnWriteError(err error) error {
 	if err != nil {
 		err = fmt.Errorf("writing the Raft log: %w", err)
-		g.onFailure(err)
+		f.onFailure(err)
 	}
 
 	return err
 }
 
 // GetLog implements raft.LogStore. A missing entry is not a failure.
-func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
-	if entry := g.snapshotEntry.Load(); entry != nil && entry.Index == index {
+func (f *failStopLog) GetLog(index uint64, l *raft.Log) error {
+	if entry := f.snapshotEntry.Load(); entry != nil && entry.Index == index {
 		*l = *entry
 		return nil
 	}
 
-	err := g.LogStore.GetLog(index, l)
+	err := f.LogStore.GetLog(index, l)
 	if err == nil {
-		g.pins.advance(l, g.LogStore)
+		f.pins.advance(l, f.LogStore)
 	} else if !errors.Is(err, raft.ErrLogNotFound) {
 		err = fmt.Errorf("reading the Raft log: %w", err)
-		g.onFailure(err)
+		f.onFailure(err)
 	}
 
 	return err
 }
 
 // StoreLog implements raft.LogStore.
-func (g *guardedLog) StoreLog(l *raft.Log) error {
-	g.snapshotEntry.Store(nil)
-	return g.checkWrite(g.LogStore.StoreLog(l))
+func (f *failStopLog) StoreLog(l *raft.Log) error {
+	f.snapshotEntry.Store(nil)
+	return f.failOnWriteError(f.LogStore.StoreLog(l))
 }
 
 // StoreLogs implements raft.LogStore.
-func (g *guardedLog) StoreLogs(l []*raft.Log) error {
-	g.snapshotEntry.Store(nil)
-	return g.checkWrite(g.LogStore.StoreLogs(l))
+func (f *failStopLog) StoreLogs(l []*raft.Log) error {
+	f.snapshotEntry.Store(nil)
+	return f.failOnWriteError(f.LogStore.StoreLogs(l))
 }
 
 // DeleteRange implements raft.LogStore. It removes a prefix only as far as the state is durable,
 // because Raft's snapshot index also counts internal entries that never reach the state. Pinned
 // entries remain. A suffix that a new leader overwrites is removed in full.
-func (g *guardedLog) DeleteRange(low, high uint64) error {
-	lastIndex, err := g.LogStore.LastIndex()
+func (f *failStopLog) DeleteRange(low, high uint64) error {
+	lastIndex, err := f.LogStore.LastIndex()
 	if err != nil {
-		return g.checkWrite(err)
+		return f.failOnWriteError(err)
 	}
 
 	if high < lastIndex {
-		high = g.pins.lastDeletable(min(high, g.durableIndex()))
+		high = f.pins.lastDeletableIndex(min(high, f.durableIndex()))
 	}
 
 	if low > high || low == 0 { // 0 is the first index of an empty log
 		return nil
 	}
 
-	return g.checkWrite(g.LogStore.DeleteRange(low, high))
+	return f.failOnWriteError(f.LogStore.DeleteRange(low, high))
 }
 
 // Set implements raft.StableStore.
-func (g *guardedLog) Set(key, value []byte) error { return g.checkWrite(g.LogStore.Set(key, value)) }
+func (f *failStopLog) Set(key, value []byte) error {
+	return f.failOnWriteError(f.LogStore.Set(key, value))
+}
 
 // SetUint64 implements raft.StableStore.
-func (g *guardedLog) SetUint64(key []byte, value uint64) error {
-	return g.checkWrite(g.LogStore.SetUint64(key, value))
+func (f *failStopLog) SetUint64(key []byte, value uint64) error {
+	return f.failOnWriteError(f.LogStore.SetUint64(key, value))
 }

@@ -21,7 +21,7 @@ func TestFoundingAgainNeedsAnUntouchedLog(t *testing.T) {
 			}
 		}
 
-		if has, err := hasMembers(logs, raft.NewInmemSnapshotStore()); !has || err != nil {
+		if has, err := isBootstrapped(logs, raft.NewInmemSnapshotStore()); !has || err != nil {
 			t.Errorf("hasMembers(%s) = %v, %v, want true", what, has, err)
 		}
 	}
@@ -33,7 +33,7 @@ func TestCommitIndexIsBounded(t *testing.T) {
 	from.Connect(address, to)
 	for entries, want := range []uint64{10, 11, 12, 12} {
 		q := &raft.AppendEntriesRequest{PrevLogEntry: 10, LeaderCommitIndex: 12, Entries: make([]*raft.Log, entries)}
-		go boundedTransport{from}.AppendEntries("", address, q, new(raft.AppendEntriesResponse))
+		go commitClampingTransport{from}.AppendEntries("", address, q, new(raft.AppendEntriesResponse))
 		rpc := <-to.Consumer()
 		if got := rpc.Command.(*raft.AppendEntriesRequest).LeaderCommitIndex; got != want {
 			t.Errorf("commit index with %d entries after 10 = %d, want %d", entries, got, want)
@@ -63,7 +63,7 @@ func TestStartDropsUnconfirmedEntries(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		_, err = l.dropUnconfirmed(c.applied, c.term, 5)
+		_, err = l.clearIfInconsistent(c.applied, c.term, 5)
 		if first, last, _ := LogBounds(l); err != nil || first != c.first || last != c.last {
 			t.Errorf("%s: entries %d to %d remain, %v, want %d to %d", name, first, last, err, c.first, c.last)
 		}

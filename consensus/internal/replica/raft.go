@@ -15,8 +15,8 @@ import (
 // The methods in this file wrap Raft with operations that honor a context and return the errors of
 // package state. Only Raft, Servers, Voters and StepDown may be called before Start.
 
-// MaxInFlight bounds the writes that Raft has not completed.
-const MaxInFlight = 256
+// MaxWritesInFlight bounds the writes that Raft has not completed.
+const MaxWritesInFlight = 256
 
 // Raft returns the library's node, or nil before Start. Use Await to wait for its futures.
 func (r *Replica) Raft() *raft.Raft { return r.raftNode.Load() }
@@ -73,15 +73,15 @@ func (r *Replica) await(ctx context.Context, start func(*raft.Raft) raft.Future,
 	}
 
 	future := start(r.Raft())
-	result := make(chan error, 1)
+	errCh := make(chan error, 1)
 	go func() {
 		defer done()
-		result <- future.Error()
+		errCh <- future.Error()
 		onComplete()
 	}()
 
 	select {
-	case err = <-result:
+	case err = <-errCh:
 	case <-ctx.Done():
 		err = ctx.Err()
 	case <-r.supervisor.stopNotify():
@@ -102,7 +102,7 @@ func (r *Replica) await(ctx context.Context, start func(*raft.Raft) raft.Future,
 
 // Apply appends one entry to the leader's log and returns the reply of the state machine.
 func (r *Replica) Apply(ctx context.Context, entry []byte) (state.Reply, error) {
-	if err := r.acquireSlot(ctx); err != nil {
+	if err := r.acquireWriteSlot(ctx); err != nil {
 		return state.Reply{}, err
 	}
 
@@ -129,24 +129,24 @@ func (r *Replica) Apply(ctx context.Context, entry []byte) (state.Reply, error) 
 	)
 }
 
-// acquireSlot waits until another write may be in flight. It fails immediately if too many writes
-// are already waiting.
-func (r *Replica) acquireSlot(ctx context.Context) error {
-	defer r.queuedCount.Add(-1)
-	if r.queuedCount.Add(1) > int64(r.cfg.MaxQueued) {
-		return fmt.Errorf("%w: %d writes are waiting", state.ErrBusy, r.cfg.MaxQueued)
+// acquireWriteSlot waits until another write may be in flight. It fails immediately if too many
+// writes are already waiting.
+func (r *Replica) acquireWriteSlot(ctx context.Context) error {
+	defer r.queuedWriteCount.Add(-1)
+	if r.queuedWriteCount.Add(1) > int64(r.cfg.MaxQueuedWrites) {
+		return fmt.Errorf("%w: %d writes are waiting", state.ErrBusy, r.cfg.MaxQueuedWrites)
 	}
 
 	select {
 	case r.writeSlots <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("%w: %d writes are in flight: %v", state.ErrBusy, MaxInFlight, ctx.Err())
+		return fmt.Errorf("%w: %d writes are in flight: %v", state.ErrBusy, MaxWritesInFlight, ctx.Err())
 	}
 }
 
-// InFlight returns the number of writes that Raft has not completed.
-func (r *Replica) InFlight() int { return len(r.writeSlots) }
+// WritesInFlight returns the number of writes that Raft has not completed.
+func (r *Replica) WritesInFlight() int { return len(r.writeSlots) }
 
 // Barrier waits until the leader has applied all earlier entries. Errors wrap state.ErrNoLeader.
 func (r *Replica) Barrier(ctx context.Context) error {
@@ -210,7 +210,7 @@ func (r *Replica) TransferLeadership(ctx context.Context, id string) error {
 	case r.cfg.NodeID:
 		return nil
 	case "":
-		return r.Await(ctx, func(*raft.Raft) raft.Future { return r.beginTransfer().LeadershipTransfer() })
+		return r.Await(ctx, func(*raft.Raft) raft.Future { return r.beginLeadershipTransfer().LeadershipTransfer() })
 	}
 
 	s, err := r.Server(id)
@@ -223,12 +223,12 @@ func (r *Replica) TransferLeadership(ctx context.Context, id string) error {
 	}
 
 	return r.Await(ctx, func(*raft.Raft) raft.Future {
-		return r.beginTransfer().LeadershipTransferToServer(s.ID, s.Address)
+		return r.beginLeadershipTransfer().LeadershipTransferToServer(s.ID, s.Address)
 	})
 }
 
-// beginTransfer must precede each leadership transfer.
-func (r *Replica) beginTransfer() *raft.Raft {
+// beginLeadershipTransfer must precede each leadership transfer.
+func (r *Replica) beginLeadershipTransfer() *raft.Raft {
 	r.transferTerm.Store(r.Raft().CurrentTerm())
 	return r.Raft()
 }
@@ -240,7 +240,7 @@ func (r *Replica) StepDown() {
 		return
 	}
 
-	if err := r.beginTransfer().LeadershipTransfer().Error(); err != nil {
+	if err := r.beginLeadershipTransfer().LeadershipTransfer().Error(); err != nil {
 		r.cfg.Logger.Info("leadership was not transferred", "error", err)
 	}
 }

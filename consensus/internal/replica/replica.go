@@ -25,30 +25,30 @@ const remedyDiverged = "install the version of hutong that the other nodes run, 
 // A Replica is one node's copy of the registry, with the Raft that keeps it current. Call New, Open,
 // Start and Close in this order from one goroutine. The other methods are safe for concurrent use.
 type Replica struct {
-	cfg        Config
-	supervisor *Supervisor
-	endpoint   *transport.Endpoint
-	source     *state.Source
-	publisher  *state.Publisher
-	agreement  *Agreement
+	cfg                Config
+	supervisor         *Supervisor
+	endpoint           *transport.Endpoint
+	stateSource        *state.Source
+	publisher          *state.Publisher
+	divergenceDetector *DivergenceDetector
 
 	// Set by Open.
-	dir       *datadir.Dir
+	dataDir   *datadir.Dir
 	store     *store.Store
 	log       *Log
-	snapshots *Snapshots
+	snapshots *SnapshotStore
 	fsm       *FSM
 
-	raftNode    atomic.Pointer[raft.Raft] // set by Start
-	writeSlots  chan struct{}             // one element for each write in flight
-	queuedCount atomic.Int64              // writes that wait for a slot
-	readyTerm   atomic.Uint64             // the last term in which this node, as leader, applied an entry of that term
+	raftNode         atomic.Pointer[raft.Raft] // set by Start
+	writeSlots       chan struct{}             // one element for each write in flight
+	queuedWriteCount atomic.Int64              // writes that wait for a slot
+	readyTerm        atomic.Uint64             // the last term in which this node, as leader, applied an entry of that term
 
 	// For VerifyLeader.
-	verifyCount        atomic.Uint64 // number of calls so far
+	verifyLeaderCount  atomic.Uint64 // number of calls so far
 	acceptedHeartbeats sync.Map      // member id → heartbeatStamp
 
-	// For delayingTransport.
+	// For errorDelayingTransport.
 	absentMembers sync.Map      // the ids of the members whose last heartbeat failed
 	transferTerm  atomic.Uint64 // the last term in which a leadership transfer began
 }
@@ -59,17 +59,17 @@ func New(cfg Config) *Replica {
 	r := &Replica{
 		cfg:        cfg,
 		endpoint:   transport.NewEndpoint(cfg.CallHandlers, cfg.Link),
-		writeSlots: make(chan struct{}, MaxInFlight),
+		writeSlots: make(chan struct{}, MaxWritesInFlight),
 	}
 	r.supervisor = newSupervisor(r)
-	r.agreement = newAgreement(r)
-	r.source, r.publisher = state.NewSource(cfg.LocalProvince, r.agreement.deriveViews)
+	r.divergenceDetector = newDivergenceDetector(r)
+	r.stateSource, r.publisher = state.NewSource(cfg.LocalProvince, r.divergenceDetector.deriveViews)
 	return r
 }
 
 // stopDiverged stops the node and marks its data directory, so that it cannot restart before a resync.
 func (r *Replica) stopDiverged(reason string) {
-	if err := r.dir.UpdateIdentity(func(id *datadir.Identity) { id.Diverged = reason }); err != nil {
+	if err := r.dataDir.UpdateIdentity(func(id *datadir.Identity) { id.Diverged = reason }); err != nil {
 		r.supervisor.ExitOnDiskFailure(err)
 	}
 
@@ -83,7 +83,7 @@ func newDivergedError(reason string) error {
 // ClaimDataDir opens or creates the data directory of a node that is about to run. It returns a
 // StopError if the node has diverged.
 func ClaimDataDir(cfg Config) (*datadir.Dir, error) {
-	dir, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity())
+	dir, err := datadir.Claim(cfg.FileSystem(), cfg.Dir, cfg.Identity())
 	if err == nil && dir.Identity().Diverged != "" {
 		return nil, newDivergedError(dir.Identity().Diverged)
 	}
@@ -93,7 +93,7 @@ func ClaimDataDir(cfg Config) (*datadir.Dir, error) {
 
 // Open opens the state and the Raft log in dir. The caller must call Close even after an error.
 func (r *Replica) Open(dir *datadir.Dir) (err error) {
-	r.dir = dir
+	r.dataDir = dir
 	if err := r.openStore(); err != nil { // this also locks the directory
 		return err
 	}
@@ -137,7 +137,7 @@ func (r *Replica) openStore() (err error) {
 		return fmt.Errorf("%w (is another process using the directory?)", err)
 	}
 
-	r.snapshots = &Snapshots{store: r.store, supervisor: r.supervisor, log: r.cfg.Logger, clock: r.cfg.Clock}
+	r.snapshots = &SnapshotStore{store: r.store, supervisor: r.supervisor, log: r.cfg.Logger, clock: r.cfg.Clock}
 	r.fsm = &FSM{replica: r}
 	return nil
 }
@@ -145,11 +145,11 @@ func (r *Replica) openStore() (err error) {
 // CheckLog verifies that the Raft log continues the state, and removes entries that are obsolete.
 // It must precede Start.
 func (r *Replica) CheckLog() error {
-	return r.log.checkAgainstState(r.store, r.dir.Identity().Begun, r.newGuardedLog())
+	return r.log.checkAgainstState(r.store, r.dataDir.Identity().Begun, r.newFailStopLog())
 }
 
-func (r *Replica) newGuardedLog() *guardedLog {
-	return &guardedLog{
+func (r *Replica) newFailStopLog() *failStopLog {
+	return &failStopLog{
 		LogStore:     r.log,
 		onFailure:    r.supervisor.exitOnLogFailure,
 		durableIndex: r.store.DurableIndex,
@@ -160,31 +160,31 @@ func (r *Replica) newGuardedLog() *guardedLog {
 // Start bootstraps the cluster if the configuration asks for it and the directory is new, and
 // starts Raft.
 func (r *Replica) Start(raftTransport raft.Transport) error {
-	trans, ok := raftTransport.(fullTransport)
+	baseTransport, ok := raftTransport.(fullTransport)
 	if !ok {
 		return fmt.Errorf("starting Raft: %T does not implement RequestPreVote or Close", raftTransport)
 	}
 
-	log := r.newGuardedLog()
+	log := r.newFailStopLog()
 	if r.cfg.Bootstrap {
-		if err := bootstrap(r.cfg, r.dir.Identity().Begun, log, r.snapshots, raftTransport); err != nil {
+		if err := bootstrap(r.cfg, r.dataDir.Identity().Begun, log, r.snapshots, raftTransport); err != nil {
 			return err
 		}
 	}
 
 	term, err := readUint64(log, keyCurrentTerm)
 	if err == nil && term > 0 {
-		err = r.dir.UpdateIdentity(func(id *datadir.Identity) { id.Begun = true })
+		err = r.dataDir.UpdateIdentity(func(id *datadir.Identity) { id.Begun = true })
 	}
 
 	if err != nil {
 		return err
 	}
 
-	r.fsm.retention = &retention{log: log, maxBytes: r.cfg.MaxLogBytes, syncState: r.snapshots.syncState}
-	trans = stampingTransport{trans, r}
-	node, err := raft.NewRaft(r.cfg.RaftConfig(), r.fsm, log, log, r.snapshots, delayingTransport{
-		boundedTransport{serialTransport{trans}},
+	r.fsm.retention = &logRetention{log: log, maxBytes: r.cfg.MaxLogBytes, syncState: r.snapshots.syncState}
+	baseTransport = stampingTransport{baseTransport, r}
+	node, err := raft.NewRaft(r.cfg.RaftConfig(), r.fsm, log, log, r.snapshots, errorDelayingTransport{
+		commitClampingTransport{serialTransport{baseTransport}},
 		r,
 	})
 	if err != nil {
@@ -219,7 +219,7 @@ func (r *Replica) Close(disconnect func()) (err error) {
 	}
 
 	if r.store != nil {
-		r.snapshots.replacePending(nil)
+		r.snapshots.replacePendingTransfer(nil)
 		err = errors.Join(err, r.store.Close())
 	}
 
@@ -243,7 +243,7 @@ func CheckFormatSupported(v *registry.View) error {
 	return nil
 }
 
-// NotifyChanged wakes the goroutines that wait on Source.Changed.
+// NotifyChanged wakes the goroutines that wait on StateSource.Changed.
 func (r *Replica) NotifyChanged() { r.publisher.NotifyChanged() }
 
 // Supervisor returns the node's supervisor.
@@ -252,11 +252,12 @@ func (r *Replica) Supervisor() *Supervisor { return r.supervisor }
 // Endpoint returns the endpoint for calls to and from other members.
 func (r *Replica) Endpoint() *transport.Endpoint { return r.endpoint }
 
-// Source returns the source of read transactions on the applied state.
-func (r *Replica) Source() *state.Source { return r.source }
+// StateSource returns the source of read transactions on the applied state.
+func (r *Replica) StateSource() *state.Source { return r.stateSource }
 
-// Agreement returns the comparison of this state with those of the other members. The caller runs it.
-func (r *Replica) Agreement() *Agreement { return r.agreement }
+// DivergenceDetector returns the detector that compares this state with those of the other members.
+// The caller runs it.
+func (r *Replica) DivergenceDetector() *DivergenceDetector { return r.divergenceDetector }
 
 // Store returns the database of the state.
 func (r *Replica) Store() *store.Store { return r.store }
@@ -265,7 +266,7 @@ func (r *Replica) Store() *store.Store { return r.store }
 func (r *Replica) Log() *Log { return r.log }
 
 // Snapshots returns Raft's snapshot store.
-func (r *Replica) Snapshots() *Snapshots { return r.snapshots }
+func (r *Replica) Snapshots() *SnapshotStore { return r.snapshots }
 
 // FSM returns Raft's state machine.
 func (r *Replica) FSM() *FSM { return r.fsm }

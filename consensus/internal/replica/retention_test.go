@@ -30,12 +30,12 @@ func TestLogFileStaysSmall(t *testing.T) {
 	defer file.Close()
 
 	var last, durable uint64
-	var r *retention
-	log := &guardedLog{
+	var r *logRetention
+	log := &failStopLog{
 		LogStore:     file,
 		onFailure:    func(err error) { t.Error(err) },
 		durableIndex: func() uint64 { return durable },
-		pins:         new(pinSet),
+		pins:         new(logPinSet),
 	}
 	write := func() error {
 		var logs []*raft.Log
@@ -49,7 +49,7 @@ func TestLogFileStaysSmall(t *testing.T) {
 
 	for i := range 8 * retentionSteps {
 		if i%20 == 0 {
-			r = &retention{
+			r = &logRetention{
 				log:      log,
 				maxBytes: limit,
 				syncState: func() error {
@@ -98,12 +98,12 @@ func TestPins(t *testing.T) {
 		"a failed transfer":    {sent: 1, closed: true, want: last},
 		"too far behind":       {sent: 1, gained: minPinBudget, want: last},
 		"installed":            {sent: 2, closed: true, want: snapshot - 1},
-		"catching up":          {sent: 2, closed: true, read: 500, want: 499 - pinMargin},
-		"caught up":            {sent: 2, closed: true, read: last, want: last - 1 - pinMargin},
+		"catching up":          {sent: 2, closed: true, read: 500, want: 499 - pinMarginEntries},
+		"caught up":            {sent: 2, closed: true, read: last, want: last - 1 - pinMarginEntries},
 		"the receiver stopped": {sent: 2, closed: true, read: 500, wait: 2 * pinIdleTimeout, want: last},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var s pinSet
+			var s logPinSet
 			archive := s.add(&raft.SnapshotMeta{Index: snapshot, Size: 2}, io.NopCloser(strings.NewReader("ab")))
 			_, _ = io.CopyN(io.Discard, archive, c.sent)
 			if c.closed {
@@ -116,7 +116,7 @@ func TestPins(t *testing.T) {
 			}
 
 			time.Sleep(c.wait)
-			if got := s.lastDeletable(last); got != c.want {
+			if got := s.lastDeletableIndex(last); got != c.want {
 				t.Errorf("lastDeletable(%s) = %d, want %d", name, got, c.want)
 			}
 		})

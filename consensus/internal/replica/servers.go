@@ -38,8 +38,8 @@ func (c Config) Founders() []raft.Server {
 	return c.Servers()
 }
 
-// Address returns the configured address of a member, or "".
-func (c Config) Address(id string) string {
+// MemberAddress returns the configured address of a member, or "".
+func (c Config) MemberAddress(id string) string {
 	s, _ := FindServer(c.Servers(), id)
 	return string(s.Address)
 }
@@ -71,10 +71,10 @@ func Voters(servers []raft.Server) []string {
 	)
 }
 
-// Without returns a copy of ids without the ids in omit.
-func Without(ids []string, omit ...string) []string {
+// WithoutIDs returns a copy of ids without the ids in omit.
+func WithoutIDs(ids []string, omit ...string) []string {
 	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(omit, id) })
 }
 
-// Majority returns the smallest number of voters that is more than half.
-func Majority(voters []string) int { return len(voters)/2 + 1 }
+// QuorumSize returns the smallest number of voters that is more than half.
+func QuorumSize(voters []string) int { return len(voters)/2 + 1 }

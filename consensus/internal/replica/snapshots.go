@@ -14,38 +14,39 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// Snapshots is Raft's snapshot store. It keeps no copies: the state is durable and records its
+// SnapshotStore is Raft's snapshot store. It keeps no copies: the state is durable and records its
 // applied index, so it is the only snapshot. Taking a snapshot syncs the state, sending one streams
 // an archive, and receiving one builds a second database. Copies would cost a gigabyte for ten
-// million events, and could disagree with the state. Snapshots is safe for concurrent use.
-type Snapshots struct {
+// million events, and could disagree with the state. SnapshotStore is safe for concurrent use.
+type SnapshotStore struct {
 	store      *store.Store
 	supervisor *Supervisor
 	log        *slog.Logger
 	clock      func() time.Time
 
-	pins         pinSet
-	pending      atomic.Pointer[snapshotTransfer] // nil if no snapshot is being received
-	installCount atomic.Uint64
-	syncedAt     atomic.Pointer[time.Time]
+	pins            logPinSet
+	pendingTransfer atomic.Pointer[snapshotTransfer] // nil if no snapshot is being received
+	installCount    atomic.Uint64
+	syncedAt        atomic.Pointer[time.Time]
 }
 
 // stateSnapshotID is the id under which the state is listed.
 const stateSnapshotID = "state"
 
-// membersKey stores the last Raft configuration that was applied.
-var membersKey = store.MetaKey("members")
+// raftConfigurationKey stores the last Raft configuration that was applied.
+var raftConfigurationKey = store.MetaKey("members")
 
-// SetMembers stores a configuration in Raft's encoding with the index of its entry.
-func SetMembers(b *store.Batch, index uint64, configuration []byte) {
-	b.Set(membersKey, append(binary.BigEndian.AppendUint64(nil, index), configuration...))
+// StoreRaftConfiguration stores a configuration in Raft's encoding with the index of its entry.
+func StoreRaftConfiguration(b *store.Batch, index uint64, configuration []byte) {
+	b.Set(raftConfigurationKey, append(binary.BigEndian.AppendUint64(nil, index), configuration...))
 }
 
-// newSnapshotMeta describes the state as a snapshot. members is the value that SetMembers stored.
-func newSnapshotMeta(index, term, size uint64, members []byte) (_ *raft.SnapshotMeta, err error) {
-	if len(members) <= 8 {
+// newSnapshotMeta describes the state as a snapshot. storedConfiguration is the value that
+// StoreRaftConfiguration stored.
+func newSnapshotMeta(index, term, size uint64, storedConfiguration []byte) (_ *raft.SnapshotMeta, err error) {
+	if len(storedConfiguration) <= 8 {
 		return nil, fmt.Errorf("reading the cluster members from the state: record is %d bytes, must be more than 8",
-			len(members))
+			len(storedConfiguration))
 	}
 
 	defer func() {
@@ -59,8 +60,8 @@ func newSnapshotMeta(index, term, size uint64, members []byte) (_ *raft.Snapshot
 		Index:              index,
 		Term:               term,
 		Size:               int64(size),
-		Configuration:      raft.DecodeConfiguration(members[8:]),
-		ConfigurationIndex: binary.BigEndian.Uint64(members),
+		Configuration:      raft.DecodeConfiguration(storedConfiguration[8:]),
+		ConfigurationIndex: binary.BigEndian.Uint64(storedConfiguration),
 	}, nil
 }
 
@@ -78,16 +79,16 @@ func ReadSnapshotMeta(s *store.Store) (*raft.SnapshotMeta, error) {
 		return nil, err
 	}
 
-	members, err := view.Load(membersKey)
+	storedConfiguration, err := view.Load(raftConfigurationKey)
 	if err != nil {
 		return nil, err
 	}
 
-	return newSnapshotMeta(index, term, 0, members)
+	return newSnapshotMeta(index, term, 0, storedConfiguration)
 }
 
 // List returns the current state as the only snapshot, or nothing before the first entry.
-func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
+func (s *SnapshotStore) List() ([]*raft.SnapshotMeta, error) {
 	meta, err := ReadSnapshotMeta(s.store)
 	if meta == nil {
 		return nil, err
@@ -98,9 +99,9 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 
 // Open returns an archive of the current state, which may be newer than the one listed. For the id
 // of a received snapshot it returns a value for FSM.Restore.
-func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if id != stateSnapshotID {
-		t := s.pending.Load()
+		t := s.pendingTransfer.Load()
 		if t == nil || t.meta.ID != id {
 			return nil, nil, fmt.Errorf("opening snapshot %s: not found", id)
 		}
@@ -109,13 +110,13 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return &meta, receivedSnapshot{io.NopCloser(strings.NewReader("")), t.archive}, nil
 	}
 
-	checkpoint, err := s.store.Checkpoint(membersKey)
+	checkpoint, err := s.store.Checkpoint(raftConfigurationKey)
 	if err != nil {
 		return nil, nil, s.supervisor.ExitIfDiskError(err)
 	}
 
 	header := checkpoint.Header()
-	meta, err := newSnapshotMeta(header.Index, header.Term, header.Size, checkpoint.Load(membersKey))
+	meta, err := newSnapshotMeta(header.Index, header.Term, header.Size, checkpoint.Load(raftConfigurationKey))
 	if err != nil {
 		checkpoint.Remove()
 		return nil, nil, err
@@ -134,7 +135,7 @@ type receivedSnapshot struct {
 
 // Create begins a snapshot. Raft writes the leader's archive to the sink, or nothing for a local
 // snapshot.
-func (s *Snapshots) Create(
+func (s *SnapshotStore) Create(
 	version raft.SnapshotVersion,
 	index, term uint64,
 	configuration raft.Configuration,
@@ -162,12 +163,12 @@ func (s *Snapshots) Create(
 
 // Stats returns how many snapshots have been installed since startup, and when a snapshot last made
 // the state durable, or nil if none has.
-func (s *Snapshots) Stats() (installCount uint64, syncedAt *time.Time) {
+func (s *SnapshotStore) Stats() (installCount uint64, syncedAt *time.Time) {
 	return s.installCount.Load(), s.syncedAt.Load()
 }
 
 // syncState makes the state durable.
-func (s *Snapshots) syncState() error {
+func (s *SnapshotStore) syncState() error {
 	err := s.store.Sync()
 	if err == nil {
 		s.markSynced()
@@ -176,10 +177,10 @@ func (s *Snapshots) syncState() error {
 	return err
 }
 
-func (s *Snapshots) markSynced() { s.syncedAt.Store(new(s.clock())) }
+func (s *SnapshotStore) markSynced() { s.syncedAt.Store(new(s.clock())) }
 
 // localSnapshot is a snapshot of this node's own state.
-type localSnapshot struct{ snapshots *Snapshots }
+type localSnapshot struct{ snapshots *SnapshotStore }
 
 // Persist makes the state durable at least up to the snapshot's index, because Raft truncates its
 // log next.

@@ -19,8 +19,8 @@ type SnapshotProgress struct {
 	StartedAt     time.Time
 }
 
-// A snapshotTransfer is a snapshot that is being received. Snapshots.pending points to an immutable
-// copy.
+// A snapshotTransfer is a snapshot that is being received. SnapshotStore.pendingTransfer points to
+// an immutable copy.
 type snapshotTransfer struct {
 	meta      raft.SnapshotMeta
 	archive   *store.IncomingArchive // nil until the first write
@@ -34,37 +34,37 @@ func (t snapshotTransfer) withPhase(phase string) *snapshotTransfer {
 }
 
 // Progress returns the progress of the snapshot that is being received, or nil.
-func (s *Snapshots) Progress() *SnapshotProgress {
-	t := s.pending.Load()
+func (s *SnapshotStore) Progress() *SnapshotProgress {
+	t := s.pendingTransfer.Load()
 	if t == nil {
 		return nil
 	}
 
-	received, expected := t.archive.Progress()
+	receivedBytes, expectedBytes := t.archive.Progress()
 	return &SnapshotProgress{
 		Phase:         t.phase,
-		ReceivedBytes: received,
-		ExpectedBytes: expected,
+		ReceivedBytes: receivedBytes,
+		ExpectedBytes: expectedBytes,
 		Index:         t.meta.Index,
 		StartedAt:     t.startedAt,
 	}
 }
 
-// replacePending makes t the pending transfer and discards any previous transfer that Raft never
-// restored.
-func (s *Snapshots) replacePending(t *snapshotTransfer) {
-	if old := s.pending.Swap(t); old != nil {
+// replacePendingTransfer makes t the pending transfer and discards any previous transfer that Raft
+// never restored.
+func (s *SnapshotStore) replacePendingTransfer(t *snapshotTransfer) {
+	if old := s.pendingTransfer.Swap(t); old != nil {
 		old.archive.Discard()
 	}
 }
 
 // install switches the store to a verified snapshot.
-func (s *Snapshots) install(archive *store.IncomingArchive) error {
+func (s *SnapshotStore) install(archive *store.IncomingArchive) error {
 	if err := s.store.Install(archive); err != nil {
 		return err
 	}
 
-	s.pending.Store(nil)
+	s.pendingTransfer.Store(nil)
 	s.installCount.Add(1)
 	s.markSynced()
 	return nil
@@ -77,7 +77,7 @@ const progressLogInterval = 5 * time.Second
 // A snapshotSink is a snapshot that Raft writes from one goroutine.
 type snapshotSink struct {
 	snapshotTransfer
-	snapshots *Snapshots
+	snapshots *SnapshotStore
 	loggedAt  time.Time
 }
 
@@ -90,7 +90,7 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 		s.archive = s.snapshots.store.ReceiveArchive()
 		s.startedAt = time.Now()
 		s.loggedAt = time.Now()
-		s.snapshots.replacePending(s.withPhase("receiving"))
+		s.snapshots.replacePendingTransfer(s.withPhase("receiving"))
 		s.snapshots.log.Info(
 			"receiving a snapshot: the leader's log no longer has the entries that this node is missing",
 			"entry",
@@ -114,7 +114,7 @@ func (s *snapshotSink) Close() error {
 		return nil
 	}
 
-	s.snapshots.pending.Store(s.withPhase("verifying"))
+	s.snapshots.pendingTransfer.Store(s.withPhase("verifying"))
 	header, err := s.archive.Finish()
 	if err == nil && (header.Index != s.meta.Index || header.Term != s.meta.Term) {
 		s.archive.Discard()
@@ -123,12 +123,12 @@ func (s *snapshotSink) Close() error {
 	}
 
 	if err != nil {
-		s.snapshots.pending.Store(nil)
+		s.snapshots.pendingTransfer.Store(nil)
 		s.archive = nil
 		return s.snapshots.supervisor.ExitIfDiskError(fmt.Errorf("verifying a snapshot: %w", err))
 	}
 
-	s.snapshots.pending.Store(s.withPhase("installing"))
+	s.snapshots.pendingTransfer.Store(s.withPhase("installing"))
 	s.snapshots.log.Info("received and verified a snapshot", "entry", header.Index, "bytes", header.Size)
 	return nil
 }
@@ -136,7 +136,7 @@ func (s *snapshotSink) Close() error {
 // Cancel discards the archive.
 func (s *snapshotSink) Cancel() error {
 	if s.archive != nil {
-		s.snapshots.replacePending(nil)
+		s.snapshots.replacePendingTransfer(nil)
 		s.archive = nil
 	}
 

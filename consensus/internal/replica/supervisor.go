@@ -15,11 +15,11 @@ import (
 // node's goroutines at shutdown and exits the process when the disk fails. It is safe for
 // concurrent use.
 type Supervisor struct {
-	replica                   *Replica
-	openCtx, runningCtx       context.Context // see ContextUntilClosed and Context
-	cancelOpen, cancelRunning context.CancelFunc
-	exitOnce                  sync.Once
-	isExitDisabled            atomic.Bool
+	replica                          *Replica
+	untilClosedCtx, runningCtx       context.Context // see ContextUntilClosed and Context
+	cancelUntilClosed, cancelRunning context.CancelFunc
+	exitOnce                         sync.Once
+	isExitDisabled                   atomic.Bool
 
 	mu         sync.Mutex
 	failureErr error         // set once
@@ -32,8 +32,8 @@ type Supervisor struct {
 // newSupervisor returns the Supervisor of a running node.
 func newSupervisor(replica *Replica) *Supervisor {
 	s := &Supervisor{replica: replica, stopCh: make(chan struct{})}
-	s.openCtx, s.cancelOpen = context.WithCancel(context.Background())
-	s.runningCtx, s.cancelRunning = context.WithCancel(s.openCtx)
+	s.untilClosedCtx, s.cancelUntilClosed = context.WithCancel(context.Background())
+	s.runningCtx, s.cancelRunning = context.WithCancel(s.untilClosedCtx)
 	return s
 }
 
@@ -41,7 +41,7 @@ func newSupervisor(replica *Replica) *Supervisor {
 func (s *Supervisor) Context() context.Context { return s.runningCtx }
 
 // ContextUntilClosed returns a context that is canceled by Drain only.
-func (s *Supervisor) ContextUntilClosed() context.Context { return s.openCtx }
+func (s *Supervisor) ContextUntilClosed() context.Context { return s.untilClosedCtx }
 
 // stopNotify returns a channel that fail closes.
 func (s *Supervisor) stopNotify() <-chan struct{} { return s.stopCh }
@@ -51,7 +51,7 @@ func (s *Supervisor) CheckRunning() error {
 	switch {
 	case s.runningCtx.Err() == nil:
 		return nil
-	case s.openCtx.Err() != nil:
+	case s.untilClosedCtx.Err() != nil:
 		return state.ErrClosed
 	}
 
@@ -76,7 +76,7 @@ func (s *Supervisor) BeginTask() (done func(), err error) {
 	s.tasksMu.RLock()
 	defer s.tasksMu.RUnlock()
 
-	if s.openCtx.Err() != nil {
+	if s.untilClosedCtx.Err() != nil {
 		return nil, state.ErrClosed
 	}
 
@@ -102,7 +102,7 @@ func (s *Supervisor) Go(f func() error) {
 // its quorum. The timeout covers a stalled state machine.
 func (s *Supervisor) Drain(timeout time.Duration) {
 	s.tasksMu.Lock()
-	s.cancelOpen()
+	s.cancelUntilClosed()
 	s.tasksMu.Unlock()
 	s.replica.publisher.Stop(state.ErrClosed)
 	select {

@@ -7,12 +7,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// verifyPause limits the rate of heartbeats while only non-voters respond.
-const verifyPause = time.Millisecond
+// verifyLeaderPause limits the rate of heartbeats while only non-voters respond.
+const verifyLeaderPause = time.Millisecond
 
 // A heartbeatStamp records when a heartbeat was sent: in which term, and after how many calls to
 // VerifyLeader.
-type heartbeatStamp struct{ term, verifyCount uint64 }
+type heartbeatStamp struct{ term, verifyLeaderCount uint64 }
 
 // A stampingTransport records the last heartbeat that each member has accepted.
 type stampingTransport struct {
@@ -27,7 +27,7 @@ func (t stampingTransport) AppendEntries(
 	req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse,
 ) error {
-	stamp := heartbeatStamp{req.Term, t.replica.verifyCount.Load()}
+	stamp := heartbeatStamp{req.Term, t.replica.verifyLeaderCount.Load()}
 	err := t.fullTransport.AppendEntries(id, target, req, resp)
 	if err == nil && resp.Success && isHeartbeat(req) {
 		t.replica.acceptedHeartbeats.Store(string(id), stamp)
@@ -52,7 +52,7 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 // current number with each Raft heartbeat before sending it, and the library's method is repeated
 // until a majority has accepted one with this call's number or a later one.
 func (r *Replica) VerifyLeader(ctx context.Context) error {
-	callNumber := r.verifyCount.Add(1)
+	callNumber := r.verifyLeaderCount.Add(1)
 	for attempt := 0; ; attempt++ {
 		err := r.Await(ctx, (*raft.Raft).VerifyLeader)
 		if err != nil || r.hasQuorumSince(heartbeatStamp{r.Raft().CurrentTerm(), callNumber}) {
@@ -60,7 +60,7 @@ func (r *Replica) VerifyLeader(ctx context.Context) error {
 		}
 
 		if attempt > 0 {
-			r.supervisor.Sleep(ctx, verifyPause) // if the sleep ends early, the next Await reports why
+			r.supervisor.Sleep(ctx, verifyLeaderPause) // if the sleep ends early, the next Await reports why
 		}
 	}
 }
@@ -73,10 +73,10 @@ func (r *Replica) hasQuorumSince(minStamp heartbeatStamp) bool {
 	for _, id := range voters {
 		value, _ := r.acceptedHeartbeats.Load(id)
 		if stamp, _ := value.(heartbeatStamp); id == r.cfg.NodeID ||
-			(stamp.term == minStamp.term && stamp.verifyCount >= minStamp.verifyCount) {
+			(stamp.term == minStamp.term && stamp.verifyLeaderCount >= minStamp.verifyLeaderCount) {
 			votes++
 		}
 	}
 
-	return votes >= Majority(voters)
+	return votes >= QuorumSize(voters)
 }

@@ -21,7 +21,7 @@ func RegistryConfig(dir string, w *trusttest.World) consensus.Config {
 	return consensus.Config{
 		Dir:              dir,
 		NodeID:           "sample",
-		Bind:             address,
+		BindAddr:         address,
 		Bootstrap:        true,
 		Members:          []consensus.Member{{ID: "sample", Address: address}},
 		LocalProvince:    Code,

@@ -99,7 +99,7 @@ func openStoppedRegistry(configFile string) (*consensus.Registry, error) {
 	registryCfg := consensus.Config{
 		Dir:              cfg.DataDir,
 		NodeID:           cfg.Node,
-		Bind:             cfg.Self().Address,
+		BindAddr:         cfg.Self().Address,
 		LocalProvince:    cfg.ProvinceCode(),
 		Pin:              cfg.NationalPinDigest(),
 		ClusterNonce:     cfg.ClusterID(),

@@ -21,11 +21,11 @@ type fullTransport interface {
 	raft.WithClose
 }
 
-// A boundedTransport applies clampCommitIndex to all requests.
-type boundedTransport struct{ fullTransport }
+// A commitClampingTransport applies clampCommitIndex to all requests.
+type commitClampingTransport struct{ fullTransport }
 
 // AppendEntries implements raft.Transport.
-func (t boundedTransport) AppendEntries(
+func (t commitClampingTransport) AppendEntries(
 	id raft.ServerID,
 	target raft.ServerAddress,
 	req *raft.AppendEntriesRequest,
@@ -35,18 +35,18 @@ func (t boundedTransport) AppendEntries(
 }
 
 // AppendEntriesPipeline implements raft.Transport.
-func (t boundedTransport) AppendEntriesPipeline(
+func (t commitClampingTransport) AppendEntriesPipeline(
 	id raft.ServerID,
 	target raft.ServerAddress,
 ) (raft.AppendPipeline, error) {
 	p, err := t.fullTransport.AppendEntriesPipeline(id, target)
-	return boundedPipeline{p}, err
+	return commitClampingPipeline{p}, err
 }
 
-type boundedPipeline struct{ raft.AppendPipeline }
+type commitClampingPipeline struct{ raft.AppendPipeline }
 
 // AppendEntries implements raft.AppendPipeline.
-func (p boundedPipeline) AppendEntries(
+func (p commitClampingPipeline) AppendEntries(
 	req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse,
 ) (raft.AppendFuture, error) {
