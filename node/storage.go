@@ -150,7 +150,7 @@ func modifyAndVerifyStorage(cfg *config.Config, modify func(consensus.Config) er
 	}
 
 	stateDB, recordsDB := databasesOf(cfg, registryCfg.StorageKeys)
-	err = repair.WhileStopped(registryCfg, func() error {
+	err = repair.WithNodeLocked(registryCfg, func() error {
 		if err := modify(registryCfg); err != nil {
 			return err
 		}

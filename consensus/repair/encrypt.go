@@ -10,16 +10,16 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 )
 
-// WhileStopped calls f and keeps the node from starting meanwhile. It returns ErrRunning if the
-// node is running.
-func WhileStopped(cfg replica.Config, f func() error) error {
+// WithNodeLocked calls f and keeps the node from starting meanwhile. It returns ErrNodeRunning if
+// the node is running.
+func WithNodeLocked(cfg replica.Config, f func() error) error {
 	if _, err := datadir.Load(cfg.FileSystem(), cfg.Dir, cfg.Identity()); err != nil {
 		return err
 	}
 
 	lock, err := store.Lock(cfg.FileSystem(), cfg.StoreConfig().Dir)
 	if isInUse(err) {
-		return ErrRunning
+		return ErrNodeRunning
 	}
 
 	if err != nil {
@@ -30,7 +30,7 @@ func WhileStopped(cfg replica.Config, f func() error) error {
 }
 
 // EncryptLog rewrites the Raft log under the current storage key, and drops the pages with the old
-// entries. Call it from within WhileStopped.
+// entries. Call it from within WithNodeLocked.
 func EncryptLog(cfg replica.Config, allowPlain bool) error {
 	file, err := raftlog.Open(replica.LogPath(cfg.Dir))
 	if err != nil {
@@ -47,7 +47,8 @@ func EncryptLog(cfg replica.Config, allowPlain bool) error {
 	return err
 }
 
-// VerifyLog authenticates and counts the entries of the Raft log. Call it from within WhileStopped.
+// VerifyLog authenticates and counts the entries of the Raft log. Call it from within
+// WithNodeLocked.
 func VerifyLog(cfg replica.Config) (cryptfs.KeyCounts, error) {
 	file, err := raftlog.Open(replica.LogPath(cfg.Dir))
 	if err != nil {

@@ -44,7 +44,7 @@ func Inspect(cfg replica.Config) (Inspection, error) {
 // until f returns.
 func inspect(cfg replica.Config, f func([]raft.Server) error) (Inspection, error) {
 	inspection := Inspection{Node: cfg.NodeID, DataDir: cfg.Dir, Members: []InspectedMember{}}
-	dir, err := loadDir(cfg)
+	dir, err := loadDataDir(cfg)
 	if err != nil {
 		return inspection, err
 	}
@@ -57,10 +57,10 @@ func inspect(cfg replica.Config, f func([]raft.Server) error) (Inspection, error
 		)
 	}
 
-	var logs *raftlog.Log
+	var raftLog *raftlog.Log
 	meta, err := readState(cfg, replica.ReadSnapshotMeta)
 	if err == nil {
-		logs, err = raftlog.Open(replica.LogPath(cfg.Dir))
+		raftLog, err = raftlog.Open(replica.LogPath(cfg.Dir))
 	}
 
 	if isInUse(err) {
@@ -71,9 +71,9 @@ func inspect(cfg replica.Config, f func([]raft.Server) error) (Inspection, error
 		return inspection, fmt.Errorf("opening %s: %w", cfg.Dir, err)
 	}
 
-	defer logs.Close()
+	defer raftLog.Close()
 
-	servers, err := inspection.load(raftlog.EncryptedLog{Log: logs, Keys: cfg.StorageKeys}, meta)
+	servers, err := inspection.load(raftlog.EncryptedLog{Log: raftLog, Keys: cfg.StorageKeys}, meta)
 	if err != nil {
 		return inspection, fmt.Errorf("reading the Raft log of %s: %w", cfg.Dir, err)
 	}

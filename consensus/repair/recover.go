@@ -230,7 +230,7 @@ func recoverCopy(ctx context.Context, srcDir string, cfg replica.Config, opts Re
 		return err
 	}
 
-	return trialRun(ctx, cfg, offlineTransport)
+	return checkRecoveredNodeStarts(ctx, cfg, offlineTransport)
 }
 
 // markRecovering removes the lost members from the state and marks it as recovering.
@@ -279,9 +279,9 @@ func (f recoveryFSM) Snapshot() (raft.FSMSnapshot, error) {
 	return f.FSM.Snapshot()
 }
 
-// trialRun starts the recovered node without a network. The node must become the leader and be
-// recovering.
-func trialRun(ctx context.Context, cfg replica.Config, offlineTransport raft.Transport) error {
+// checkRecoveredNodeStarts starts the recovered node without a network. The node must become the
+// leader and be recovering.
+func checkRecoveredNodeStarts(ctx context.Context, cfg replica.Config, offlineTransport raft.Transport) error {
 	if _, err := replica.ClaimDataDir(cfg); err != nil {
 		return err
 	}

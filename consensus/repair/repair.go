@@ -27,8 +27,8 @@ import (
 )
 
 var (
-	// ErrRunning is returned by CompactLog and WhileStopped when the node is running.
-	ErrRunning = errors.New("the node is running; stop it first")
+	// ErrNodeRunning is returned by CompactLog and WithNodeLocked when the node is running.
+	ErrNodeRunning = errors.New("the node is running; stop it first")
 	// ErrRestoreRefused is returned when an intact backup is rejected.
 	ErrRestoreRefused = errors.New("cannot restore the backup")
 	// ErrRecoverRefused is returned when a recovery is rejected. The data directory is unchanged.
@@ -45,8 +45,8 @@ func isInUse(err error) bool {
 			strings.Contains(err.Error(), "lock held"))
 }
 
-// loadDir opens an existing data directory.
-func loadDir(cfg replica.Config) (*datadir.Dir, error) {
+// loadDataDir opens an existing data directory.
+func loadDataDir(cfg replica.Config) (*datadir.Dir, error) {
 	dir, err := datadir.Load(cfg.FileSystem(), cfg.Dir, cfg.Identity())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %s does not contain a node's data", ErrRecoverRefused, cfg.Dir)
@@ -57,7 +57,7 @@ func loadDir(cfg replica.Config) (*datadir.Dir, error) {
 
 // withReplica opens the replica in an existing data directory, calls f, and closes it.
 func withReplica(cfg replica.Config, f func(*replica.Replica, *datadir.Dir) error) error {
-	dir, err := loadDir(cfg)
+	dir, err := loadDataDir(cfg)
 	if err != nil {
 		return err
 	}
@@ -83,9 +83,9 @@ func readState[T any](cfg replica.Config, f func(*store.Store) (T, error)) (v T,
 	return v, errors.Join(err, s.Close())
 }
 
-// markVersion records the cluster version of a newly installed state in its data directory. It
-// fails if this build is too old for the state.
-func markVersion(cfg replica.Config, dir *datadir.Dir, s *store.Store) error {
+// recordClusterVersion records the cluster version of a newly installed state in its data
+// directory. It fails if this build is too old for the state.
+func recordClusterVersion(cfg replica.Config, dir *datadir.Dir, s *store.Store) error {
 	v, err := s.View()
 	if err != nil {
 		return err
@@ -101,8 +101,8 @@ func markVersion(cfg replica.Config, dir *datadir.Dir, s *store.Store) error {
 }
 
 // CompactLog releases the free space in the Raft log. It returns the errors of raftlog.Compact, a
-// StopError for a corrupt log, or ErrRunning. It returns datadir.ErrWrongDir for a directory in a
-// different format, whose log would appear corrupt.
+// StopError for a corrupt log, or ErrNodeRunning. It returns datadir.ErrWrongDir for a directory in
+// a different format, whose log would appear corrupt.
 func CompactLog(dir string) (sizes raftlog.CompactResult, err error) {
 	if _, err := datadir.ReadIdentity(store.DiskFS, dir); err != nil {
 		return sizes, err
@@ -115,7 +115,7 @@ func CompactLog(dir string) (sizes raftlog.CompactResult, err error) {
 	}
 
 	if isInUse(err) {
-		return sizes, fmt.Errorf("compacting the Raft log in %s: %w", dir, ErrRunning)
+		return sizes, fmt.Errorf("compacting the Raft log in %s: %w", dir, ErrNodeRunning)
 	}
 
 	return sizes, replica.WithRemedy(err)

@@ -30,9 +30,9 @@ type RestoreOptions struct {
 	Force bool
 	// NoOtherProvince declares that no other province holds any of this province's data.
 	NoOtherProvince bool
-	// FromPlain accepts an unencrypted backup, which is not authenticated, even though the node has
-	// storage keys.
-	FromPlain bool
+	// AllowPlain accepts an unencrypted backup, which is not authenticated, even though the node
+	// has storage keys.
+	AllowPlain bool
 
 	// Members are the nodes of the restored cluster and must be the same on each of them. An empty
 	// address or an empty list defaults to the backup. The configuration is not used for this,
@@ -59,7 +59,7 @@ func Restore(cfg replica.Config, file io.Reader, opts RestoreOptions) (label bac
 		return label, err
 	}
 
-	if label, file, err = backup.Open(file, cfg.StorageKeys, opts.FromPlain); err != nil {
+	if label, file, err = backup.Open(file, cfg.StorageKeys, opts.AllowPlain); err != nil {
 		return label, err
 	}
 
@@ -166,7 +166,7 @@ func (o RestoreOptions) buildDataDir(cfg replica.Config, file io.Reader, label b
 	}
 
 	var origin trust.Digest
-	if err = markVersion(cfg, dir, db); err == nil {
+	if err = recordClusterVersion(cfg, dir, db); err == nil {
 		err = o.markRecovering(cfg, db, label)
 	}
 
@@ -232,7 +232,7 @@ func (o RestoreOptions) markRecovering(cfg replica.Config, db *store.Store, labe
 		return err
 	}
 
-	if err := o.checkSelf(cfg, newConfig.Servers); err != nil {
+	if err := o.checkLocalNodeListed(cfg, newConfig.Servers); err != nil {
 		return err
 	}
 
@@ -284,8 +284,8 @@ func (o RestoreOptions) markRecovering(cfg replica.Config, db *store.Store, labe
 	return db.Sync()
 }
 
-// checkSelf requires this node to be among servers, at its configured address.
-func (o RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) error {
+// checkLocalNodeListed requires this node to be among servers, at its configured address.
+func (o RestoreOptions) checkLocalNodeListed(cfg replica.Config, servers []raft.Server) error {
 	const remedy = "specify all nodes of the restored cluster, using the same list on each node: --members ID=HOST:PORT,…"
 	self, err := replica.FindServer(servers, cfg.NodeID)
 	configuredAddress := cfg.MemberAddress(cfg.NodeID)
@@ -439,8 +439,8 @@ func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []str
 		return err
 	}
 
-	if rollback := describeRollback(currentView, restoredView); rollback != "" && !o.Force {
-		return fmt.Errorf("%w: %s; use --force to restore it anyway", ErrRestoreRefused, rollback)
+	if rollbackDescription := describeRollback(currentView, restoredView); rollbackDescription != "" && !o.Force {
+		return fmt.Errorf("%w: %s; use --force to restore it anyway", ErrRestoreRefused, rollbackDescription)
 	}
 
 	return nil
@@ -456,26 +456,26 @@ func describeRollback(current, next *registry.View) string {
 	}
 
 	for _, code := range current.ProvinceCodes() {
-		oldState := current.Provinces[code]
-		newState := cmp.Or(next.Provinces[code], &registry.Province{})
+		oldProvince := current.Provinces[code]
+		newProvince := cmp.Or(next.Provinces[code], &registry.Province{})
 		switch {
-		case oldState.Head != nil &&
-			(newState.Head == nil ||
-				newState.Head.Epoch < oldState.Head.Epoch ||
-				(newState.Head.Epoch == oldState.Head.Epoch && newState.Head.Sequence < oldState.Head.Sequence)):
+		case oldProvince.Head != nil &&
+			(newProvince.Head == nil ||
+				newProvince.Head.Epoch < oldProvince.Head.Epoch ||
+				(newProvince.Head.Epoch == oldProvince.Head.Epoch && newProvince.Head.Sequence < oldProvince.Head.Sequence)):
 			return fmt.Sprintf("the backup would roll the head of %s back to before number %d of epoch %d",
-				code, oldState.Head.Sequence, oldState.Head.Epoch)
-		case oldState.List != nil && (newState.List == nil || (newState.List.Epoch == oldState.List.Epoch && newState.List.Number < oldState.List.Number)):
+				code, oldProvince.Head.Sequence, oldProvince.Head.Epoch)
+		case oldProvince.List != nil && (newProvince.List == nil || (newProvince.List.Epoch == oldProvince.List.Epoch && newProvince.List.Number < oldProvince.List.Number)):
 			return fmt.Sprintf(
 				"the backup would roll the trust list of %s back to before version %d",
 				code,
-				oldState.List.Number,
+				oldProvince.List.Number,
 			)
-		case oldState.IsLocal && newState.Log.Size < oldState.Log.Size:
+		case oldProvince.IsLocal && newProvince.Log.Size < oldProvince.Log.Size:
 			return fmt.Sprintf(
 				"the backup would drop leaves from the log of %s, starting at leaf %d",
 				code,
-				newState.Log.Size,
+				newProvince.Log.Size,
 			)
 		}
 	}

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	callState        = "state"     // the next piece of the called node's state
-	statePieceBytes  = 512 << 10   // bytes per call; a shorter piece is the last
-	stateIdleTimeout = time.Minute // how long an unfinished transfer is kept
+	callStateChunk      = "state"     // the next chunk of the called node's state
+	stateChunkBytes     = 512 << 10   // bytes per call; a shorter chunk is the last
+	transferIdleTimeout = time.Minute // how long an unfinished transfer is kept
 )
 
 type stateRequest struct {
@@ -79,7 +79,7 @@ func Resync(
 		defer peers.Disconnect()
 
 		if sourceID == "" {
-			if result.From, err = findMajority(ctx, rep.DivergenceDetector(), cfg.NodeID, replica.Voters(servers)); err != nil {
+			if result.From, err = findMajorityMember(ctx, rep.DivergenceDetector(), cfg.NodeID, replica.Voters(servers)); err != nil {
 				return err
 			}
 		} else if sourceID == cfg.NodeID || !slices.Contains(replica.ServerIDs(peers.Servers()), sourceID) {
@@ -92,7 +92,7 @@ func Resync(
 			}
 		}
 
-		if err := markVersion(cfg, dir, rep.Store()); err != nil {
+		if err := recordClusterVersion(cfg, dir, rep.Store()); err != nil {
 			return err
 		}
 
@@ -106,36 +106,36 @@ func Resync(
 	return result, err
 }
 
-// findMajority returns a member of the majority, or "" if this node agrees with the majority.
+// findMajorityMember returns a member of the majority, or "" if this node agrees with the majority.
 // Members that are far ahead no longer have a digest of this node's last entry. In that case the
 // latest entry that they have in common decides.
-func findMajority(ctx context.Context, agreement *replica.DivergenceDetector, selfID string, voters []string) (string, error) {
-	local, err := agreement.DigestAt(replica.LatestIndex)
+func findMajorityMember(ctx context.Context, detector *replica.DivergenceDetector, selfID string, voters []string) (string, error) {
+	localDigest, err := detector.DigestAt(replica.LatestIndex)
 	if err != nil {
 		return "", err
 	}
 
-	var responses map[string]state.EntryDigest
-	for _, commonIndex := range []uint64{local.Index, replica.LatestIndex} {
-		responses = agreement.PollDigests(ctx, voters, state.EntryDigest{Index: commonIndex})
-		for _, r := range responses {
+	var digestsByID map[string]state.EntryDigest
+	for _, commonIndex := range []uint64{localDigest.Index, replica.LatestIndex} {
+		digestsByID = detector.PollDigests(ctx, voters, state.EntryDigest{Index: commonIndex})
+		for _, r := range digestsByID {
 			commonIndex = min(commonIndex, r.Index)
 		}
 
-		if local, err = agreement.DigestAt(commonIndex); err != nil {
+		if localDigest, err = detector.DigestAt(commonIndex); err != nil {
 			return "", err
 		}
 
 		votersByDigest := map[state.EntryDigest][]string{}
-		for id, r := range agreement.PollDigests(ctx, voters, state.EntryDigest{Index: commonIndex}) {
+		for id, r := range detector.PollDigests(ctx, voters, state.EntryDigest{Index: commonIndex}) {
 			votersByDigest[r] = append(votersByDigest[r], id)
 		}
 
 		if slices.Contains(voters, selfID) {
-			votersByDigest[local] = append(votersByDigest[local], selfID)
+			votersByDigest[localDigest] = append(votersByDigest[localDigest], selfID)
 		}
 
-		if len(votersByDigest[local]) >= replica.QuorumSize(voters) {
+		if len(votersByDigest[localDigest]) >= replica.QuorumSize(voters) {
 			return "", nil
 		}
 
@@ -148,7 +148,7 @@ func findMajority(ctx context.Context, agreement *replica.DivergenceDetector, se
 
 	return "", fmt.Errorf(
 		"%w: %d of %d voters responded, and no majority agrees; use --from to choose the node whose state is correct",
-		ErrResyncRefused, len(responses), len(voters),
+		ErrResyncRefused, len(digestsByID), len(voters),
 	)
 }
 
@@ -156,12 +156,12 @@ func findMajority(ctx context.Context, agreement *replica.DivergenceDetector, se
 // the state.
 func fetchState(ctx context.Context, rep *replica.Replica, sourceID string, progress func(done, total uint64)) error {
 	archive := rep.Store().ReceiveArchive()
-	for offset, hasMore := uint64(0), true; hasMore; offset += statePieceBytes {
+	for offset, hasMore := uint64(0), true; hasMore; offset += stateChunkBytes {
 		resp, err := transport.Invoke[stateResponse](
 			ctx,
 			rep.Endpoint(),
 			sourceID,
-			callState,
+			callStateChunk,
 			stateRequest{Offset: offset},
 		)
 		if err == nil {
@@ -177,7 +177,7 @@ func fetchState(ctx context.Context, rep *replica.Replica, sourceID string, prog
 			progress(archive.Progress())
 		}
 
-		hasMore = len(resp.Piece) == statePieceBytes
+		hasMore = len(resp.Piece) == stateChunkBytes
 	}
 
 	header, err := archive.Finish()
@@ -211,8 +211,8 @@ func fetchState(ctx context.Context, rep *replica.Replica, sourceID string, prog
 // unfinished transfer.
 func ServeState(rep *replica.Replica, log *slog.Logger) (stop func()) {
 	s := &stateSender{store: rep.Store(), supervisor: rep.Supervisor(), log: log}
-	transport.Handle(rep.Endpoint().Handlers(), callState, s.handleStateRequest)
-	return s.release
+	transport.Handle(rep.Endpoint().Handlers(), callStateChunk, s.handleStateRequest)
+	return s.endTransfer
 }
 
 type stateSender struct {
@@ -232,7 +232,7 @@ func (s *stateSender) handleStateRequest(_ context.Context, callerID string, req
 	defer s.mu.Unlock()
 
 	if req.Offset == 0 {
-		s.releaseLocked()
+		s.endTransferLocked()
 		checkpoint, err := s.store.Checkpoint()
 		if err != nil {
 			return stateResponse{}, s.supervisor.ExitIfDiskError(err)
@@ -243,7 +243,7 @@ func (s *stateSender) handleStateRequest(_ context.Context, callerID string, req
 		s.receiverID = callerID
 		s.offset = 0
 		s.archive = checkpoint.Reader()
-		s.idleTimer = time.AfterFunc(stateIdleTimeout, s.release)
+		s.idleTimer = time.AfterFunc(transferIdleTimeout, s.endTransfer)
 	}
 
 	if s.archive == nil || s.receiverID != callerID || s.offset != req.Offset {
@@ -255,25 +255,25 @@ func (s *stateSender) handleStateRequest(_ context.Context, callerID string, req
 		)
 	}
 
-	s.idleTimer.Reset(stateIdleTimeout)
-	piece := make([]byte, statePieceBytes)
-	n, err := io.ReadFull(s.archive, piece)
+	s.idleTimer.Reset(transferIdleTimeout)
+	chunk := make([]byte, stateChunkBytes)
+	n, err := io.ReadFull(s.archive, chunk)
 	s.offset += uint64(n)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		s.releaseLocked()
+		s.endTransferLocked()
 		err = nil
 	}
 
-	return stateResponse{Piece: piece[:n]}, err
+	return stateResponse{Piece: chunk[:n]}, err
 }
 
-func (s *stateSender) release() {
+func (s *stateSender) endTransfer() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.releaseLocked()
+	s.endTransferLocked()
 }
 
-func (s *stateSender) releaseLocked() {
+func (s *stateSender) endTransferLocked() {
 	if s.archive != nil {
 		s.idleTimer.Stop()
 		_ = s.archive.Close()

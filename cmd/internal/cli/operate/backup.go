@@ -233,7 +233,7 @@ published data from the other provinces.`
 		false,
 		"declare that no other province has this province's data, and do not ask them for it",
 	)
-	c.Flags().BoolVar(&opts.FromPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
+	c.Flags().BoolVar(&opts.AllowPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
 	listFile := c.Flags().
 		String("national", "", "file with the signed national list that names this node, if the node has a new id")
 
