@@ -55,5 +55,5 @@ func BenchmarkAccept(b *testing.B) {
 
 	b.ReportMetric(float64(n)/b.Elapsed().Seconds(), "events/s")
 	b.ReportMetric(slowest.Seconds(), "slowest-read-s")
-	b.ReportMetric(float64(r.Health().Size.DiskBytes>>20), "disk-MiB")
+	b.ReportMetric(float64(r.Health().StoreUsage.DiskBytes>>20), "disk-MiB")
 }

@@ -52,7 +52,7 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 
 	w.cfg.FS = vfs.NewMem()
 	late := w.open()
-	w.check(late.ImportTruncated(ctx, code, honest))
+	w.check(late.ImportTruncatedEvents(ctx, code, honest))
 	w.check(late.AcceptUpdate(ctx, next))
 	w.check(late.Close())
 	late = w.open()
@@ -66,7 +66,7 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 			harmless := invented("innocent") // another upstream names the same position
 			harmless.Status = statuslog.StatusValid
 			harmless.Expires = statuslog.NoExpiry - 1
-			w.check(r.ImportTruncated(ctx, code, []statuslog.Entry{invented("again"), invented("innocent"), harmless}))
+			w.check(r.ImportTruncatedEvents(ctx, code, []statuslog.Entry{invented("again"), invented("innocent"), harmless}))
 			wantStatus(t, r, "again", statuslog.StatusRevoked)
 			wantStatus(t, r, "innocent", statuslog.StatusInDoubt)
 			if _, after := truncatedOf(r); after == before {
@@ -77,14 +77,14 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 				wantStatus(t, r, "lost", statuslog.StatusInDoubt)
 			}
 
-			w.check(r.ImportTruncated(ctx, code, honest))
+			w.check(r.ImportTruncatedEvents(ctx, code, honest))
 			wantStatus(t, r, "innocent", 0)
 			if got, _ := truncatedOf(r); !slices.Equal(got, honest) {
 				t.Errorf("TruncatedEvents() = %+v, want %+v", got, honest)
 			}
 
 			applied := r.View().AppliedIndex
-			w.check(r.ImportTruncated(ctx, code, honest))
+			w.check(r.ImportTruncatedEvents(ctx, code, honest))
 			if r.View().AppliedIndex != applied {
 				t.Error("an unchanged report is written again")
 			}
@@ -128,7 +128,7 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 		}
 	}
 
-	w.check(r.ImportTruncated(ctx, code, ends))
+	w.check(r.ImportTruncatedEvents(ctx, code, ends))
 	before := r.View().Provinces[code].Log.Size
 	w.check(r.AcceptUpdate(ctx, w.revoke("lost")))
 	tx := r.ReadTx()
@@ -168,17 +168,17 @@ func TestMalformedTruncatedEvents(t *testing.T) {
 	} {
 		e := invented("a")
 		change(&e)
-		w.wantRefusal(name, r.ImportTruncated(t.Context(), code, []statuslog.Entry{e}), trust.Malformed)
+		w.wantRefusal(name, r.ImportTruncatedEvents(t.Context(), code, []statuslog.Entry{e}), trust.Malformed)
 	}
 
 	w.wantRefusal(
 		"too many",
-		r.ImportTruncated(t.Context(), code, make([]statuslog.Entry, state.MaxReportedEvents+1)),
+		r.ImportTruncatedEvents(t.Context(), code, make([]statuslog.Entry, state.MaxReportedEvents+1)),
 		trust.TooLarge,
 	)
 	w.wantRefusal(
 		"another province",
-		r.ImportTruncated(t.Context(), "110000", []statuslog.Entry{invented("a")}),
+		r.ImportTruncatedEvents(t.Context(), "110000", []statuslog.Entry{invented("a")}),
 		trust.UnknownProvince,
 	)
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Except for ImportTruncated, these methods have the same contracts and refusals as their
+// Except for ImportTruncatedEvents, these methods have the same contracts and refusals as their
 // counterparts in consensus.Registry. Each may also return ErrDiskFull, or NotReady once the
 // national list requires a format version that this build cannot read.
 
-// AcceptNational appends national lists, given in ascending order. The first list must be the
+// AcceptNationalLists appends national lists, given in ascending order. The first list must be the
 // pinned one.
 func (r *Registry) AcceptNationalLists(ctx context.Context, chain [][]byte) error {
 	for _, req := range accept.SplitNationalChain(chain) {
@@ -60,20 +60,20 @@ func (r *Registry) AcceptProof(ctx context.Context, proof evidence.Proof) error 
 	return nil
 }
 
-// ImportTruncated replaces the events that an upstream reports as truncated from a province's log:
-// see state.ReadTx.TruncatedEvents. They can only leave a status in doubt. Events that this
+// ImportTruncatedEvents replaces the events that an upstream reports as truncated from a province's
+// log: see state.ReadTx.TruncatedEvents. They can only leave a status in doubt. Events that this
 // registry has truncated itself are kept. Call this method before the upstream's head is accepted,
 // and with nil if the upstream reports none. It writes nothing if the set is unchanged. Refusals:
 // those of state.NewTruncationReport, NotReady and UnknownProvince.
-func (r *Registry) ImportTruncated(ctx context.Context, province trust.Province, events []statuslog.Entry) error {
-	if err := r.importTruncated(ctx, province, events); err != nil {
+func (r *Registry) ImportTruncatedEvents(ctx context.Context, province trust.Province, events []statuslog.Entry) error {
+	if err := r.importTruncatedEvents(ctx, province, events); err != nil {
 		return fmt.Errorf("importing the truncated events of %s: %w", province, err)
 	}
 
 	return nil
 }
 
-func (r *Registry) importTruncated(ctx context.Context, province trust.Province, events []statuslog.Entry) error {
+func (r *Registry) importTruncatedEvents(ctx context.Context, province trust.Province, events []statuslog.Entry) error {
 	report, err := state.NewTruncationReport(province, events)
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func (r *Registry) importTruncated(ctx context.Context, province trust.Province,
 		return err
 	}
 
-	reply, err := r.write((*store.Batch).CommitDurably, func(b *store.Batch, index uint64) (state.Reply, error) {
+	reply, err := r.writeEntry((*store.Batch).CommitDurably, func(b *store.Batch, index uint64) (state.Reply, error) {
 		return r.machine.ApplyTruncationReport(b, index, fixedTerm, report)
 	})
 	if err != nil {

@@ -20,19 +20,19 @@ import (
 var ErrDiskFull = disk.ErrFull
 
 // Pebble cannot continue after a write has failed, so writes stop while there is still space for
-// its flushes and compactions. These need minHeadroom plus the size of the database, up to a total
-// of maxHeadroom.
+// its flushes and compactions. These need minHeadroomBytes plus the size of the database, up to a
+// total of maxHeadroomBytes.
 const (
-	minHeadroom = 32 << 20
-	maxHeadroom = 256 << 20
+	minHeadroomBytes = 32 << 20
+	maxHeadroomBytes = 256 << 20
 )
 
 // checksumInterval is how often Run records the checksum of the database's manifest.
 const checksumInterval = time.Minute
 
-// remedies says what the operator of a mirror should do, by exit code. A mirror has nothing that it
-// cannot fetch again.
-var remedies = map[int]string{
+// remediesByExitCode says what the operator of a mirror should do, by exit code. A mirror has
+// nothing that it cannot fetch again.
+var remediesByExitCode = map[int]string{
 	replica.ExitDiskFull:        "free up disk space and restart the mirror; until there is enough space, it answers from the data that it already has",
 	replica.ExitCorruptState:    "check the disk (dmesg, smartctl), delete the directory `registry` in the mirror's folder and restart the mirror; it will fetch everything again",
 	replica.ExitStorage:         "check the disk (dmesg, smartctl) and restart the mirror",
@@ -44,12 +44,12 @@ var remedies = map[int]string{
 type Health struct {
 	DiskProblem   string // why the registry cannot store data at present; empty if it can
 	StoreProblems store.Problems
-	Size          store.Usage
+	StoreUsage    store.Usage
 }
 
 // Health returns the registry's condition without accessing the disk.
 func (r *Registry) Health() Health {
-	h := Health{StoreProblems: r.store.Load().Problems(), Size: r.store.Load().Usage()}
+	h := Health{StoreProblems: r.store.Load().Problems(), StoreUsage: r.store.Load().Usage()}
 	if r.isDiskFull.Load() {
 		h.DiskProblem = "the disk is nearly full, so the mirror is not storing new data"
 	}
@@ -132,9 +132,9 @@ func (r *Registry) freeBytes() uint64 {
 // caller holds mu.
 func (r *Registry) checkFreeSpace() error {
 	freeBytes := r.freeBytes()
-	requiredBytes := uint64(maxHeadroom)
+	requiredBytes := uint64(maxHeadroomBytes)
 	if freeBytes < requiredBytes {
-		requiredBytes = min(requiredBytes, minHeadroom+r.store.Load().Usage().DiskBytes)
+		requiredBytes = min(requiredBytes, minHeadroomBytes+r.store.Load().Usage().DiskBytes)
 	}
 
 	if freeBytes >= requiredBytes {
@@ -158,11 +158,11 @@ func (r *Registry) checkFreeSpace() error {
 	return fmt.Errorf("%w: free space is %d MiB, must be at least %d", ErrDiskFull, freeBytes>>20, requiredBytes>>20)
 }
 
-// withRemedy is replica.WithRemedy with the advice for a mirror.
-func withRemedy(err error) error {
+// withMirrorRemedy is replica.WithRemedy with the advice for a mirror.
+func withMirrorRemedy(err error) error {
 	err = replica.WithRemedy(err)
 	if stopErr, ok := err.(*replica.StopError); ok {
-		stopErr.Remedy = remedies[stopErr.Code]
+		stopErr.Remedy = remediesByExitCode[stopErr.Code]
 	}
 
 	return err
@@ -170,11 +170,11 @@ func withRemedy(err error) error {
 
 // toStopError returns the StopError for any failure.
 func toStopError(err error) *replica.StopError {
-	if stopErr, ok := withRemedy(err).(*replica.StopError); ok {
+	if stopErr, ok := withMirrorRemedy(err).(*replica.StopError); ok {
 		return stopErr
 	}
 
-	return &replica.StopError{Code: replica.ExitStorage, Err: err, Remedy: remedies[replica.ExitStorage]}
+	return &replica.StopError{Code: replica.ExitStorage, Err: err, Remedy: remediesByExitCode[replica.ExitStorage]}
 }
 
 // stop permanently ends writes and read transactions, because a state that cannot be trusted must

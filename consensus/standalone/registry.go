@@ -27,7 +27,7 @@ type Registry struct {
 
 	runningCtx context.Context // canceled with state.ErrClosed, or with the reason why the registry stopped
 	cancel     context.CancelCauseFunc
-	close      func() error
+	closeOnce  func() error
 
 	store      atomic.Pointer[store.Store] // replaced only under mu
 	isDiskFull atomic.Bool                 // the last write found too little free space
@@ -63,7 +63,7 @@ func Open(cfg Config) (*Registry, error) {
 	r.mu.Unlock()
 	if err != nil {
 		r.Close()
-		return nil, fmt.Errorf("opening the mirror's registry: %w", withRemedy(err))
+		return nil, fmt.Errorf("opening the mirror's registry: %w", withMirrorRemedy(err))
 	}
 
 	return r, nil
@@ -80,7 +80,7 @@ func OpenReadOnly(dir string, cfg Config) (*Registry, error) {
 	r := newRegistry(cfg)
 	if err := r.openReadOnly(); err != nil {
 		r.Close()
-		return nil, fmt.Errorf("reading the mirror's folder %s: %w", dir, withRemedy(err))
+		return nil, fmt.Errorf("reading the mirror's folder %s: %w", dir, withMirrorRemedy(err))
 	}
 
 	return r, nil
@@ -93,8 +93,8 @@ func newRegistry(cfg Config) *Registry {
 	r.runningCtx, r.cancel = context.WithCancelCause(context.Background())
 	r.Source, r.publisher = state.NewSource("", r.deriveViews)
 	r.publisher.MarkCaughtUp() // there is no log that could be ahead of the state
-	r.verifier = accept.New(accept.Config{Pin: cfg.Pin, Now: cfg.now, Source: r.Source, Proposer: proposer{r}})
-	r.close = sync.OnceValue(r.shutDown)
+	r.verifier = accept.New(accept.Config{Pin: cfg.Pin, Now: cfg.now, Source: r.Source, Proposer: directProposer{r}})
+	r.closeOnce = sync.OnceValue(r.shutDown)
 	return r
 }
 
@@ -103,21 +103,21 @@ func (r *Registry) openReadOnly() error {
 		return err
 	}
 
-	want := r.cfg.identity()
-	if want.Pin.IsZero() {
+	wantIdentity := r.cfg.identity()
+	if wantIdentity.Pin.IsZero() {
 		identity, err := datadir.ReadIdentity(r.cfg.FS, r.cfg.dataDir())
 		if err != nil {
 			return err
 		}
 
-		want.Pin = identity.Pin
+		wantIdentity.Pin = identity.Pin
 	}
 
-	if _, err := datadir.Load(r.cfg.FS, r.cfg.dataDir(), want); err != nil {
+	if _, err := datadir.Load(r.cfg.FS, r.cfg.dataDir(), wantIdentity); err != nil {
 		return err
 	}
 
-	return r.load(store.OpenReadOnly(r.cfg.storeConfig()))
+	return r.adoptStore(store.OpenReadOnly(r.cfg.storeConfig()))
 }
 
 func (r *Registry) open() error {
@@ -126,18 +126,18 @@ func (r *Registry) open() error {
 	}
 
 	if _, err := datadir.Claim(r.cfg.FS, r.cfg.dataDir(), r.cfg.identity()); err != nil {
-		if errors.Is(err, datadir.ErrWrongDir) && r.tryCorrectPin() {
+		if errors.Is(err, datadir.ErrWrongDir) && r.tryOpenWithNewPin() {
 			return nil
 		}
 
 		return err
 	}
 
-	if free := r.freeBytes(); free < maxHeadroom { // opening for writes may need much of that space
+	if free := r.freeBytes(); free < maxHeadroomBytes { // opening for writes may need much of that space
 		r.mode = modeAwaitingSpace
 		storeCfg := r.cfg.storeConfig()
 		storeCfg.OnCorruption = r.exitOnDiskFailureAsync
-		if err := r.load(store.OpenReadOnly(storeCfg)); err == nil && r.checkFreeSpace() != nil {
+		if err := r.adoptStore(store.OpenReadOnly(storeCfg)); err == nil && r.checkFreeSpace() != nil {
 			return nil
 		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -147,10 +147,10 @@ func (r *Registry) open() error {
 	return r.openWritable()
 }
 
-// tryCorrectPin opens a registry that was created with a different pin and has not accepted
+// tryOpenWithNewPin opens a registry that was created with a different pin and has not accepted
 // anything yet, for example because the digest was mistyped, and gives it the new pin. It reports
 // whether it did so.
-func (r *Registry) tryCorrectPin() bool {
+func (r *Registry) tryOpenWithNewPin() bool {
 	storedIdentity, err := datadir.ReadIdentity(r.cfg.FS, r.cfg.dataDir())
 	if err != nil {
 		return false
@@ -180,7 +180,7 @@ func (r *Registry) openWritable() error {
 		}
 	}
 
-	if err := r.load(store.Open(storeCfg)); err != nil {
+	if err := r.adoptStore(store.Open(storeCfg)); err != nil {
 		return err
 	}
 
@@ -188,9 +188,9 @@ func (r *Registry) openWritable() error {
 	return nil
 }
 
-// load takes the result of opening a database. It replaces the previous database and publishes the
-// state.
-func (r *Registry) load(s *store.Store, err error) error {
+// adoptStore takes the result of opening a database. It replaces the previous database and
+// publishes the state.
+func (r *Registry) adoptStore(s *store.Store, err error) error {
 	if err != nil {
 		return err
 	}
@@ -253,7 +253,7 @@ func newestHeadTime(v *registry.View) (issuedAt trust.Time) {
 
 // Close waits for a write in progress and closes the database. Open read transactions stay valid
 // until they are closed. Subsequent calls return the result of the first.
-func (r *Registry) Close() error { return r.close() }
+func (r *Registry) Close() error { return r.closeOnce() }
 
 func (r *Registry) shutDown() error {
 	r.cancel(state.ErrClosed)

@@ -20,12 +20,12 @@ const (
 	fixedTerm = 1
 )
 
-// A proposer applies commands at once. It implements accept.Proposer.
-type proposer struct{ registry *Registry }
+// A directProposer applies commands at once. It implements accept.Proposer.
+type directProposer struct{ registry *Registry }
 
-// Write implements accept.Proposer. It verifies without a lock, so a large trust list does not
-// delay the heads of other provinces.
-func (p proposer) VerifyAndCommit(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
+// VerifyAndCommit implements accept.Proposer. It verifies without a lock, so a large trust list
+// does not delay the heads of other provinces.
+func (p directProposer) VerifyAndCommit(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
 	for range maxAttempts {
 		if err := context.Cause(p.registry.runningCtx); err != nil {
 			return state.Reply{}, err
@@ -56,7 +56,7 @@ func (p proposer) VerifyAndCommit(ctx context.Context, verify func(*state.ReadTx
 }
 
 // Commit implements accept.Proposer.
-func (p proposer) Commit(ctx context.Context, command any) (state.Reply, error) {
+func (p directProposer) Commit(ctx context.Context, command any) (state.Reply, error) {
 	return p.VerifyAndCommit(ctx, func(*state.ReadTx) (any, error) { return command, nil })
 }
 
@@ -72,17 +72,17 @@ func (r *Registry) apply(command any) (state.Reply, error) {
 		commit = (*store.Batch).Commit
 	}
 
-	return r.write(commit, func(b *store.Batch, index uint64) (state.Reply, error) {
+	return r.writeEntry(commit, func(b *store.Batch, index uint64) (state.Reply, error) {
 		return r.machine.Apply(b, index, fixedTerm, data)
 	})
 }
 
-// write creates the next entry: change fills a batch, commit stores it, and only then do readers
-// see it. An error from either function stops the registry, because the state machine no longer
-// matches the database.
-func (r *Registry) write(
+// writeEntry creates the next entry: fillBatch fills a batch, commit stores it, and only then do
+// readers see it. An error from either function stops the registry, because the state machine no
+// longer matches the database.
+func (r *Registry) writeEntry(
 	commit func(*store.Batch) error,
-	change func(b *store.Batch, index uint64) (state.Reply, error),
+	fillBatch func(b *store.Batch, index uint64) (state.Reply, error),
 ) (state.Reply, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -92,7 +92,7 @@ func (r *Registry) write(
 	}
 
 	b := r.store.Load().NewBatch()
-	reply, err := change(b, r.machine.AppliedIndex()+1)
+	reply, err := fillBatch(b, r.machine.AppliedIndex()+1)
 	if err != nil {
 		b.Discard()
 	} else if err = commit(b); err == nil {

@@ -16,7 +16,7 @@ import (
 type TruncationImporter interface {
 	// ImportTruncated replaces the reported events of a province. If there are too many events, it
 	// refuses them as TooLarge.
-	ImportTruncated(ctx context.Context, province trust.Province, events []statuslog.Entry) error
+	ImportTruncatedEvents(ctx context.Context, province trust.Province, events []statuslog.Entry) error
 	// TruncatedEvents is the same as Store.TruncatedEvents.
 	TruncatedEvents(province trust.Province, logSize uint64) ([]statuslog.Entry, error)
 }
@@ -163,7 +163,7 @@ func (j *job) importUnion(
 			return err
 		}
 
-		err = importer.ImportTruncated(ctx, j.province, events)
+		err = importer.ImportTruncatedEvents(ctx, j.province, events)
 		if refusalCode(err) != trust.TooLarge || includedReports[0].size <= reports[j.upstream].size {
 			return err
 		}

@@ -22,7 +22,7 @@ type roomForTen struct {
 	events []statuslog.Entry
 }
 
-func (r *roomForTen) ImportTruncated(_ context.Context, _ trust.Province, events []statuslog.Entry) error {
+func (r *roomForTen) ImportTruncatedEvents(_ context.Context, _ trust.Province, events []statuslog.Entry) error {
 	if len(events) > 10 {
 		return trust.Refuse(trust.TooLarge, "too many")
 	}
