@@ -114,10 +114,10 @@ func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.R
 	now := consensustest.StartTime
 	nationalList := w.NationalLists[0]
 	return keptLog(t, name,
-		&state.AcceptNational{Now: now, Pin: nationalList.Digest, Envelopes: w.RawNationalLists()},
-		&state.PublishList{
+		&state.AcceptNationalLists{Now: now, Pin: nationalList.Digest, Envelopes: w.RawNationalLists()},
+		&state.PublishTrustList{
 			Now:   now,
-			Basis: state.Basis{NationalDigest: nationalList.Digest},
+			Basis: state.VerificationBasis{NationalDigest: nationalList.Digest},
 			Raw:   consensustest.Must(envelope.Marshal()),
 		},
 	)
@@ -145,7 +145,7 @@ func settingsLog(t *testing.T) consensustest.RecordedLog {
 func keptLog(t *testing.T, name string, bodies ...any) consensustest.RecordedLog {
 	var log []*raft.Log
 	for _, body := range bodies {
-		log = append(log, &raft.Log{Index: uint64(len(log) + 1), Term: 1, Data: consensustest.Must(state.Encode(body))})
+		log = append(log, &raft.Log{Index: uint64(len(log) + 1), Term: 1, Data: consensustest.Must(state.EncodeCommand(body))})
 	}
 
 	kept := consensustest.RecordedLog{Name: name}

@@ -305,7 +305,7 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 
 	joins := JoiningMember{ID: m.ID, Address: m.Address}
 	w.until("n4 is let in", func() bool { return w.leader().Cluster().Join(ctx, trust.Digest{1}, joins) == nil })
-	w.until("n4 is registered and caught up", func() bool { return w.nodes["n4"].CaughtUp() })
+	w.until("n4 is registered and caught up", func() bool { return w.nodes["n4"].HasCaughtUp() })
 	got := records(w.leader()).Registrations()["n4"].Incarnation
 	want := identity(w.nodes["n4"]).Incarnation
 	if got != want {

@@ -360,7 +360,7 @@ func TestDirectorySurvives(t *testing.T) {
 }
 
 func records(r *Registry) members.RecordReader {
-	return members.NewRecordReader(r.Source, r.cfg.Logger)
+	return members.NewRecordReader(r.ViewSource, r.cfg.Logger)
 }
 
 func registered(r *Registry, id string) bool {

@@ -134,7 +134,7 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 			c.stop(old)
 			if _, err := leader.leader.Proposer.Commit(
 				t.Context(),
-				&state.RaiseVersion{Version: nextVersion},
+				&state.RaiseClusterVersion{Version: nextVersion},
 			); err != nil {
 				t.Fatal(err)
 			}

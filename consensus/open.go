@@ -52,7 +52,7 @@ func newRegistry(cfg Config) (*Registry, error) {
 		return nil, err
 	}
 
-	r := &Registry{cfg: cfg, replica: rep, Source: rep.StateSource(), forwardLimiter: backlog.NewForwardLimiter()}
+	r := &Registry{cfg: cfg, replica: rep, ViewSource: rep.StateSource(), forwardLimiter: backlog.NewForwardLimiter()}
 	transport.Handle(rep.Endpoint().Handlers(), callForward, r.handleForward)
 
 	// Parts that work on every node.
@@ -73,7 +73,7 @@ func newRegistry(cfg Config) (*Registry, error) {
 	r.verifier = accept.New(accept.Config{
 		Pin:               cfg.Pin,
 		Now:               cfg.Now,
-		Source:            r.Source,
+		Source:            r.ViewSource,
 		Proposer:          r.leader.Proposer,
 		LocalProvince:     cfg.LocalProvince,
 		BacklogLimiter:    r.backlogLimiter,

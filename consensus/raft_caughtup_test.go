@@ -14,7 +14,7 @@ func TestCaughtUp(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
 		for _, m := range c.nodes {
-			c.eventually(m.id+" to have caught up", m.CaughtUp)
+			c.eventually(m.id+" to have caught up", m.HasCaughtUp)
 		}
 
 		m := c.follower()
@@ -28,12 +28,12 @@ func TestCaughtUp(t *testing.T) {
 		c.start(m)
 		c.disconnect(m)
 		time.Sleep(time.Minute)
-		if m.CaughtUp() {
+		if m.HasCaughtUp() {
 			t.Errorf("CaughtUp() = true without a leader, with %d applied", m.View().AppliedIndex)
 		}
 
 		c.join(m)
-		c.eventually("it to have caught up", m.CaughtUp)
+		c.eventually("it to have caught up", m.HasCaughtUp)
 		if got := m.View().AppliedIndex; got < receipt.RaftIndex {
 			t.Errorf("CaughtUp() = true with %d applied, want at least %d", got, receipt.RaftIndex)
 		}

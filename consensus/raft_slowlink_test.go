@@ -188,7 +188,7 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 			size    = 1 << 20
 		)
 		for range entries {
-			_, err := leader.leader.Proposer.Propose(t.Context(), &state.Piece{
+			_, err := leader.leader.Proposer.Propose(t.Context(), &state.CommandFragment{
 				Count: 2,
 				Data:  bytes.Repeat([]byte{7}, size),
 			})

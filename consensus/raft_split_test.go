@@ -38,7 +38,7 @@ func startSplit(t *testing.T, nodes int, reasons map[string]trust.RefusalCode) *
 	s.cluster = startCluster(t, nodes, func(cfg *Config) {
 		reason := reasons[cfg.NodeID]
 		cfg.CommandFilter = func(command any) error {
-			c, publishes := command.(*state.PublishList)
+			c, publishes := command.(*state.PublishTrustList)
 			if !publishes || reason == "" || consensustest.Must(state.ReadList(c.Raw)).Number < 2 {
 				return nil
 			}

@@ -69,7 +69,7 @@ var (
 
 // A Registry is one node of the cluster. It is safe for concurrent use.
 type Registry struct {
-	*state.Source // reads the applied state
+	*state.ViewSource // reads the applied state
 
 	cfg            Config
 	replica        *replica.Replica

@@ -248,7 +248,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		c.begin()
 		m := c.leader()
 		before := m.View().AppliedIndex
-		command := consensustest.Must(state.Encode(&state.PrepareHead{Now: now()}))
+		command := consensustest.Must(state.EncodeCommand(&state.PrepareHead{Now: now()}))
 		command[1]++ // the version
 		_, err := m.replica.Apply(t.Context(), command)
 		if !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, ErrStopped) {
@@ -319,36 +319,36 @@ func FuzzCommand(f *testing.F) {
 	for _, body := range []any{
 		&state.PrepareHead{Now: 1},
 		&state.AppendBatches{Now: 2, Batches: [][]byte{{1}}},
-		&state.AcceptNational{Envelopes: [][]byte{{1}, nil}},
+		&state.AcceptNationalLists{Envelopes: [][]byte{{1}, nil}},
 		&state.StageLeaves{Province: foreign, UnverifiedIndexes: []uint64{1}},
-		&state.PublishList{Raw: []byte("x")},
+		&state.PublishTrustList{Raw: []byte("x")},
 		&state.SignHead{Raw: []byte("y")},
 		&state.AcceptUpdate{},
 		&state.RecordEquivocation{},
-		&state.AddToken{Now: 1},
-		&state.Enroll{Member: state.Member{ID: "n4"}},
-		&state.Retire{ID: "n4"},
-		&state.Relocate{ID: "n4"},
-		&state.RaiseVersion{Version: 1},
+		&state.AddJoinToken{Now: 1},
+		&state.EnrollMember{Member: state.Member{ID: "n4"}},
+		&state.RemoveMember{ID: "n4"},
+		&state.MoveMember{ID: "n4"},
+		&state.RaiseClusterVersion{Version: 1},
 		&state.OpenProposal{Officer: state.Officer{Name: "a"}},
 		&state.DecideProposal{},
 		&state.RecordHeartbeat{Now: 1},
 	} {
-		f.Add(consensustest.Must(state.Encode(body)))
+		f.Add(consensustest.Must(state.EncodeCommand(body)))
 	}
 
 	f.Fuzz(func(t *testing.T, b []byte) {
-		body, err := state.Decode(b)
+		body, err := state.DecodeCommand(b)
 		if err != nil {
 			return
 		}
 
-		again, err := state.Encode(body)
+		again, err := state.EncodeCommand(body)
 		if err != nil {
 			t.Fatalf("Encode(Decode(%x)) = %v", b, err)
 		}
 
-		if back, err := state.Decode(again); err != nil || !bytes.Equal(consensustest.Must(state.Encode(back)), again) {
+		if back, err := state.DecodeCommand(again); err != nil || !bytes.Equal(consensustest.Must(state.EncodeCommand(back)), again) {
 			t.Errorf("Decode(Encode(x)) differs for %x: %v", b, err)
 		}
 	})

@@ -20,7 +20,7 @@ import (
 
 // acceptNational proposes the next list, a known one, a rival, or one whose predecessor is missing.
 func (d *driver) acceptNational(t *rapid.T) {
-	c := &state.AcceptNational{
+	c := &state.AcceptNationalLists{
 		Now:       d.tick(t, 0),
 		Pin:       d.world.NationalLists[0].Digest,
 		Envelopes: d.world.RawNationalLists(),
@@ -131,7 +131,7 @@ func (d *driver) publishList(t *rapid.T) {
 		t.Fatal("belief and view differ")
 	}
 
-	c := &state.PublishList{Now: d.tick(t, 0), Basis: d.basis(p.Code)}
+	c := &state.PublishTrustList{Now: d.tick(t, 0), Basis: d.basis(p.Code)}
 	kind := rapid.SampledFrom([]string{"next", "next", "next", "old", "foreign", "basis", "size"}).Draw(t, "list")
 	want := applied
 	var l *list.Document

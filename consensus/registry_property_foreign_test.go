@@ -174,7 +174,7 @@ func (d *driver) stagedUnder() trust.Digest {
 		d.t.Fatal(err)
 	}
 
-	return log.StagedList
+	return log.StagedListDigest
 }
 
 // stageLeaves stages unpinned leaves, or pieces that do not fit.

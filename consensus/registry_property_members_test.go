@@ -21,7 +21,7 @@ const week = 7 * 24 * 3600
 
 func (d *driver) addToken(t *rapid.T) {
 	now := d.tick(t, 0)
-	c := &state.AddToken{Now: now, TokenDigest: trust.Digest{byte(rapid.IntRange(1, 4).Draw(t, "token"))}}
+	c := &state.AddJoinToken{Now: now, TokenDigest: trust.Digest{byte(rapid.IntRange(1, 4).Draw(t, "token"))}}
 	c.ExpiresAt = now + trust.Time(rapid.IntRange(-50, 600).Draw(t, "expires"))
 	d.forgetTokens(now)
 	d.propose(c, applied)
@@ -40,7 +40,7 @@ func (d *driver) forgetTokens(now trust.Time) {
 }
 
 func (d *driver) enroll(t *rapid.T) {
-	c := &state.Enroll{Now: d.tick(t, 0), TokenDigest: trust.Digest{byte(rapid.IntRange(1, 5).Draw(t, "token"))}}
+	c := &state.EnrollMember{Now: d.tick(t, 0), TokenDigest: trust.Digest{byte(rapid.IntRange(1, 5).Draw(t, "token"))}}
 	n := rapid.IntRange(1, 8).Draw(t, "member")
 	c.Member = state.Member{
 		ID:      fmt.Sprint("n", n),
@@ -55,7 +55,7 @@ func (d *driver) enroll(t *rapid.T) {
 	if rapid.IntRange(0, 2).Draw(t, "fresh") == 0 { // a token of its own, as it should be
 		c.TokenDigest = trust.Digest{1, byte(len(d.members))}
 		d.forgetTokens(c.Now)
-		d.propose(&state.AddToken{Now: c.Now, TokenDigest: c.TokenDigest, ExpiresAt: c.Now + 10}, applied)
+		d.propose(&state.AddJoinToken{Now: c.Now, TokenDigest: c.TokenDigest, ExpiresAt: c.Now + 10}, applied)
 		if d.tokens[c.TokenDigest] == nil {
 			d.tokens[c.TokenDigest] = &tokenModel{expires: c.Now + 10}
 		}
@@ -105,7 +105,7 @@ func (d *driver) retire(t *rapid.T) {
 
 	m.Removed = true
 	d.members[id] = m
-	d.propose(&state.Retire{Now: d.tick(t, 0), ID: id}, applied)
+	d.propose(&state.RemoveMember{Now: d.tick(t, 0), ID: id}, applied)
 	d.checkMembers(t)
 }
 

@@ -28,7 +28,7 @@ type bareReplica struct {
 	t    *rapid.T
 	fs   *vfs.MemFS
 	core *replica.Replica
-	*state.Source
+	*state.ViewSource
 }
 
 func openReplica(t *rapid.T, fs *vfs.MemFS) *bareReplica {

@@ -109,9 +109,9 @@ func newDriver(t *rapid.T, seen map[string]int) *driver {
 
 func (d *driver) view() *registry.View { return d.now_.view }
 
-func (d *driver) basis(code trust.Province) state.Basis {
+func (d *driver) basis(code trust.Province) state.VerificationBasis {
 	v := d.view()
-	return state.Basis{NationalDigest: v.National.Digest, LogSize: v.Provinces[code].Log.Size}
+	return state.VerificationBasis{NationalDigest: v.National.Digest, LogSize: v.Provinces[code].Log.Size}
 }
 
 // tick lets some time pass, at least so many seconds, and now and then more than a week.
@@ -137,7 +137,7 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 	}
 
 	d.index += 1 + uint64(len(d.log)+1)%3/2 // some of Raft's own entries lie between
-	data, err := state.Encode(body)
+	data, err := state.EncodeCommand(body)
 	if err != nil {
 		d.t.Fatalf("Encode(%T) = %v", body, err)
 	}
@@ -179,7 +179,7 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 
 	var err error
 	switch c := body.(type) {
-	case *state.AcceptNational:
+	case *state.AcceptNationalLists:
 		var docs []*national.Document
 		for _, raw := range c.Envelopes {
 			docs = append(docs, consensustest.Must(national.Read(raw)))
@@ -191,9 +191,9 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 		}
 
 		if err == nil {
-			*c = *news.(*state.AcceptNational)
+			*c = *news.(*state.AcceptNationalLists)
 		}
-	case *state.PublishList:
+	case *state.PublishTrustList:
 		c.VerifiedIndexes, c.Metadata, err = d.newList(tx, c.Raw)
 		c.Raw = state.CompressList(c.Raw)
 	case *state.AcceptUpdate:
@@ -349,9 +349,9 @@ func TestRandomCommands(t *testing.T) {
 	}
 
 	for _, body := range []any{
-		&state.AcceptNational{}, &state.PublishList{}, &state.AppendBatches{}, &state.PrepareHead{},
+		&state.AcceptNationalLists{}, &state.PublishTrustList{}, &state.AppendBatches{}, &state.PrepareHead{},
 		&state.SignHead{}, &state.AcceptUpdate{}, &state.StageLeaves{}, &state.RecordEquivocation{},
-		&state.StartRecovery{}, &state.FinishRecovery{}, &state.AddToken{}, &state.Enroll{}, &state.Retire{},
+		&state.StartRecovery{}, &state.FinishRecovery{}, &state.AddJoinToken{}, &state.EnrollMember{}, &state.RemoveMember{},
 	} {
 		if seen[fmt.Sprintf("%T true", body)] == 0 {
 			t.Errorf("of %d commands no %T was applied: the test shows nothing of it", total, body)
@@ -393,14 +393,14 @@ func (d *driver) actions() map[string]func(*rapid.T) {
 // start prepares a state in which most commands have an effect.
 func (d *driver) start(t *rapid.T) {
 	d.propose(
-		&state.AcceptNational{
+		&state.AcceptNationalLists{
 			Now:       d.tick(t, 0),
 			Pin:       d.world.NationalLists[0].Digest,
 			Envelopes: d.world.RawNationalLists(),
 		},
 		applied,
 	)
-	d.propose(&state.PublishList{
+	d.propose(&state.PublishTrustList{
 		Now:   d.tick(t, 0),
 		Basis: d.basis(own),
 		Raw:   d.world.Provinces[own].NextList(nil).Raw,

@@ -44,8 +44,8 @@ var requestSpecs = []requestSpec{
 
 	// These are triggered by queries from other provinces, so there is no access token. A retried
 	// IncrementCounters counts twice, which is tolerated.
-	newSpec[state.ClaimNote](30, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).ClaimTTLKey)),
-	newSpec[state.CountNotes](31, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).IncrementCounters)),
+	newSpec[state.ClaimTTLKey](30, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).ClaimTTLKey)),
+	newSpec[state.IncrementCounters](31, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).IncrementCounters)),
 	newSpec[state.PutObjection](32, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).PutObjection)),
 
 	// The sending node has verified the document or the operator's token, and every node verifies a

@@ -100,7 +100,7 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 	joins := JoiningMember{ID: m.ID, Address: m.Address}
 	w.until("n4 is let in", func() bool { return w.leader().Cluster().Join(w.ctx, trust.Digest{1}, joins) == nil })
 	w.start("n4")
-	w.until("n4 holds all batches", func() bool { return w.nodes["n4"].CaughtUp() && w.logSize("n4") == 4 })
+	w.until("n4 holds all batches", func() bool { return w.nodes["n4"].HasCaughtUp() && w.logSize("n4") == 4 })
 	w.until("n4 has a vote", func() bool { return w.leader().Cluster().Promote(w.ctx, "n4", false) == nil })
 }
 

@@ -18,10 +18,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-func truncatedOf(r *standalone.Registry) ([]statuslog.Entry, state.TruncatedVersion) {
+func truncatedOf(r *standalone.Registry) ([]statuslog.Entry, state.TruncatedEventsVersion) {
 	d := r.ReadTx()
 	defer d.Close()
-	return must(d.TruncatedEvents(code, math.MaxUint64)), must(d.TruncatedVersion(code))
+	return must(d.TruncatedEvents(code, math.MaxUint64)), must(d.TruncatedEventsVersion(code))
 }
 
 func invented(handle string) statuslog.Entry {

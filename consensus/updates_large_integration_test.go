@@ -29,7 +29,7 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 				defer mu.Unlock()
 
 				switch x := command.(type) {
-				case *state.MarkLeaves:
+				case *state.MarkLeavesVerified:
 					marked = append(marked, len(x.VerifiedIndexes))
 				case *state.AcceptUpdate:
 					marked = append(marked, len(x.VerifiedIndexes))

@@ -279,7 +279,7 @@ func (m *model) apply(from *modelState, body any) (*modelState, error) {
 	s, machine := m.open(from.held)
 	defer s.Close()
 
-	command, err := state.Encode(body)
+	command, err := state.EncodeCommand(body)
 	if err != nil {
 		m.t.Fatal(err)
 	}

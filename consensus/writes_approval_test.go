@@ -96,7 +96,7 @@ func (o office) wantStage(id trust.Digest, want state.ProposalStatus) {
 	d := o.ReadTx()
 	defer d.Close()
 
-	if p, _, err := state.LoadProposal(d.Store(), consensustest.Labour, id); err != nil || p.Status != want {
+	if p, _, err := state.LoadProposal(d.StoreReader(), consensustest.Labour, id); err != nil || p.Status != want {
 		o.Fatalf("LoadProposal() = %+v, %v, want %s", p, err, want)
 	}
 }

@@ -87,7 +87,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 				"token of " + consensustest.Labour,
 				trust.Malformed,
 			},
-			{"an oversized note", state.ClaimNote{Value: make([]byte, 2*state.MaxNoteBytes)}, "", trust.Malformed},
+			{"an oversized note", state.ClaimTTLKey{Value: make([]byte, 2*state.MaxTTLValueBytes)}, "", trust.Malformed},
 		} {
 			reply, err := forwardOnce(
 				WithAccessToken(t.Context(), test.token),
@@ -106,7 +106,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 
 		numberOf := func(q any) uint8 { return consensustest.Must(specFor(q)).number }
 		rawHeartbeat := consensustest.Must(transport.Marshal(heartbeat))
-		command := consensustest.Must(state.Encode(&state.AppendBatches{Now: now(), Batches: [][]byte{forged}}))
+		command := consensustest.Must(state.EncodeCommand(&state.AppendBatches{Now: now(), Batches: [][]byte{forged}}))
 		for name, e := range map[string]forwardRequest{
 			"an issuer heartbeat disguised as a join": {SpecNumber: numberOf(members.JoinRequest{}), Body: rawHeartbeat},
 			"an issuer heartbeat disguised as a registration": {

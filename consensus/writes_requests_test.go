@@ -77,8 +77,8 @@ var sampleRequests = []struct {
 	{state.OpenProposal{}, nil, true},
 	{state.DecideProposal{Authority: "police", Officer: officerOfToken(bobToken)}, []string{bobToken}, true},
 	{state.DecideProposal{}, nil, true},
-	{state.ClaimNote{}, allTokens, true},
-	{state.CountNotes{}, allTokens, true},
+	{state.ClaimTTLKey{}, allTokens, true},
+	{state.IncrementCounters{}, allTokens, true},
 	{state.PutObjection{}, allTokens, true},
 	{state.PutSettings{}, allTokens, true},
 	{members.JoinRequest{}, allTokens, false}, // TestLeaderTrustsNoForwardingNode covers its join token
@@ -101,7 +101,7 @@ func closedRegistry(cfg Config) *Registry {
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	core := replica.New(cfg)
 	core.Supervisor().Drain(time.Second)
-	r := &Registry{cfg: cfg, replica: core, Source: core.StateSource(), network: &members.Network{}}
+	r := &Registry{cfg: cfg, replica: core, ViewSource: core.StateSource(), network: &members.Network{}}
 	transport.Handle(core.Endpoint().Handlers(), callForward, r.handleForward)
 	return r
 }

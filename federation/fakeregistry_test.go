@@ -183,7 +183,7 @@ func (r *fakeRegistry) NationalChain(from uint64, maxBytes int) ([][]byte, error
 	return wire.TruncateItems(r.chain[from-1:], max(maxBytes, len(r.chain[from-1]))), nil
 }
 
-func (r *fakeRegistry) RivalEnvelope(digest trust.Digest) ([]byte, error) {
+func (r *fakeRegistry) ConflictingListEnvelope(digest trust.Digest) ([]byte, error) {
 	return r.ListEnvelope("", digest)
 }
 

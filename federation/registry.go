@@ -30,7 +30,7 @@ type Store interface {
 	// but at least one.
 	NationalChain(firstSequence uint64, maxBytes int) ([][]byte, error)
 	// RivalEnvelope returns the envelope of the national list that one of View.Forks names.
-	RivalEnvelope(digest trust.Digest) ([]byte, error)
+	ConflictingListEnvelope(digest trust.Digest) ([]byte, error)
 	// ListEnvelope returns the envelope of p's trust list with that digest.
 	ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error)
 	// Leaves returns a prefix of the leaves [from, to) of p's log, up to maxBytes but at least one.

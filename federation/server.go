@@ -27,7 +27,7 @@ func (s *server) handleNational(
 	req *wire.NationalRequest,
 ) (wire.Message, error) {
 	if !req.Rival.IsZero() {
-		raw, err := s.registry.RivalEnvelope(req.Rival)
+		raw, err := s.registry.ConflictingListEnvelope(req.Rival)
 		if raw == nil {
 			return &wire.NationalResponse{}, err
 		}

@@ -60,7 +60,7 @@ func (d *directoryFollower) run(ctx context.Context) error {
 
 		wasRecovering := reg.View().Recovery != nil
 		err = feature.RunAll(ctx, follower.Run, func(ctx context.Context) error {
-			return reg.Wait(ctx, func(v *registry.View) bool { return (v.Recovery != nil) != wasRecovering })
+			return reg.WaitUntil(ctx, func(v *registry.View) bool { return (v.Recovery != nil) != wasRecovering })
 		})
 		if err != nil {
 			<-ctx.Done() // the node or its registry is stopping, and the registry reports why

@@ -269,7 +269,7 @@ func (o RestoreOptions) markRecovering(cfg replica.Config, db *store.Store, labe
 	}
 
 	if err == nil {
-		err = state.MarkRemoved(batch, droppedIDs)
+		err = state.MarkMembersRemoved(batch, droppedIDs)
 	}
 
 	if err != nil {

@@ -86,7 +86,7 @@ func (r *Registry) importTruncatedEvents(ctx context.Context, province trust.Pro
 	defer unlock()
 
 	tx := r.ReadTx()
-	isStored, err := report.IsStored(tx.Store())
+	isStored, err := report.IsStored(tx.StoreReader())
 	tx.Close()
 	if isStored || err != nil {
 		return err

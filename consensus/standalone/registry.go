@@ -19,7 +19,7 @@ import (
 
 // A Registry is the verified state of a mirror. It is safe for concurrent use.
 type Registry struct {
-	*state.Source // reads the durable state
+	*state.ViewSource // reads the durable state
 
 	cfg       Config
 	publisher *state.Publisher
@@ -91,9 +91,9 @@ func newRegistry(cfg Config) *Registry {
 	cfg.setDefaults()
 	r := &Registry{cfg: cfg}
 	r.runningCtx, r.cancel = context.WithCancelCause(context.Background())
-	r.Source, r.publisher = state.NewSource("", r.deriveViews)
+	r.ViewSource, r.publisher = state.NewSource("", r.deriveViews)
 	r.publisher.MarkCaughtUp() // there is no log that could be ahead of the state
-	r.verifier = accept.New(accept.Config{Pin: cfg.Pin, Now: cfg.now, Source: r.Source, Proposer: directProposer{r}})
+	r.verifier = accept.New(accept.Config{Pin: cfg.Pin, Now: cfg.now, Source: r.ViewSource, Proposer: directProposer{r}})
 	r.closeOnce = sync.OnceValue(r.shutDown)
 	return r
 }

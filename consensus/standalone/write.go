@@ -61,14 +61,14 @@ func (p directProposer) Commit(ctx context.Context, command any) (state.Reply, e
 }
 
 func (r *Registry) apply(command any) (state.Reply, error) {
-	data, err := state.Encode(command)
+	data, err := state.EncodeCommand(command)
 	if err != nil {
 		return state.Reply{}, err
 	}
 
 	commit := (*store.Batch).CommitDurably
 	switch command.(type) {
-	case *state.StageLeaves, *state.MarkLeaves: // no verdict depends on them before the next durable commit
+	case *state.StageLeaves, *state.MarkLeavesVerified: // no verdict depends on them before the next durable commit
 		commit = (*store.Batch).Commit
 	}
 

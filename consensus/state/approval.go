@@ -43,33 +43,34 @@ func isVoidFinal(e statuslog.Entry) bool { return e.Void && e.Status.IsFinal() }
 // changesAffirmation reports whether e gives an affirmed file a different expiry date or a
 // different licence. Either change could make an expired or revoked file valid.
 func changesAffirmation(e statuslog.Event, history []statuslog.Entry) bool {
-	current := statuslog.Fold(history, math.MaxInt64)
-	if current.Entry == nil || current.DoubtEntry() != nil {
+	currentStatus := statuslog.Fold(history, math.MaxInt64)
+	if currentStatus.Entry == nil || currentStatus.DoubtEntry() != nil {
 		return true // e may replace a void expiry date or link
 	}
 
-	sameExpiry := cmp.Or(e.Expires, statuslog.NoExpiry) == cmp.Or(current.Expires, statuslog.NoExpiry)
-	sameLicence := e.Licence == nil || (current.Licence != nil && *e.Licence == *current.Licence)
+	sameExpiry := cmp.Or(e.Expires, statuslog.NoExpiry) == cmp.Or(currentStatus.Expires, statuslog.NoExpiry)
+	sameLicence := e.Licence == nil || (currentStatus.Licence != nil && *e.Licence == *currentStatus.Licence)
 	return !sameExpiry || !sameLicence
 }
 
-// A dayCount counts the events that one authority recorded on one day without a second officer.
-type dayCount struct {
+// A dailyEventCount counts the events that one authority recorded on one day without a second
+// officer.
+type dailyEventCount struct {
 	_          struct{}   `cbor:",toarray"`
-	Day        trust.Time // see dayOf
+	Day        trust.Time // see beijingDay
 	EventCount int
 }
 
-// dayOf returns the number of the day on which t falls in Beijing.
-func dayOf(t trust.Time) trust.Time { return (t + 8*3600) / (24 * 3600) }
+// beijingDay returns the number of the day on which t falls in Beijing.
+func beijingDay(t trust.Time) trust.Time { return (t + 8*3600) / (24 * 3600) }
 
-func unapprovedKey(authority string) []byte { return store.MetaKey("unapproved/" + authority) }
+func unapprovedCountKey(authority string) []byte { return store.MetaKey("unapproved/" + authority) }
 
-// UnapprovedCount returns the number of events that an authority recorded without a second officer
-// on the Beijing calendar day that contains now.
-func UnapprovedCount(r store.Reader, authority string, now trust.Time) (int, error) {
-	var count dayCount
-	if _, err := loadOptional(r, unapprovedKey(authority), &count); err != nil || count.Day != dayOf(now) {
+// UnapprovedEventCount returns the number of events that an authority recorded without a second
+// officer on the Beijing calendar day that contains now.
+func UnapprovedEventCount(r store.Reader, authority string, now trust.Time) (int, error) {
+	var count dailyEventCount
+	if _, err := loadOptional(r, unapprovedCountKey(authority), &count); err != nil || count.Day != beijingDay(now) {
 		return 0, err
 	}
 
@@ -100,7 +101,7 @@ func (p *province) checkApproval(
 			continue
 		}
 
-		if err := p.checkApproved(b, signedBatch, proposal, events); err != nil {
+		if err := p.checkMatchesApprovedProposal(b, signedBatch, proposal, events); err != nil {
 			return nil, err
 		}
 
@@ -110,20 +111,20 @@ func (p *province) checkApproval(
 		}, nil
 	}
 
-	return p.checkUnapproved(b, signedBatch, now)
+	return p.checkBatchWithoutProposal(b, signedBatch, now)
 }
 
-// checkUnapproved is checkApproval for a batch without a proposal. No event may need approval, and
-// the authority must stay within its daily limit.
-func (p *province) checkUnapproved(
+// checkBatchWithoutProposal is checkApproval for a batch without a proposal. No event may need
+// approval, and the authority must stay within its daily limit.
+func (p *province) checkBatchWithoutProposal(
 	b *store.Batch,
 	signedBatch *statuslog.SignedBatch,
 	now trust.Time,
 ) (onAppended func(Receipt), _ error) {
-	limit := int(p.list.ApprovalAbove) // 0: the province requires no second officer
+	dailyLimit := int(p.list.ApprovalAbove) // 0: the province requires no second officer
 
 	// Reserved names, such as statuslog.DisputeAuthority, have no officers.
-	if limit == 0 || strings.HasPrefix(signedBatch.Authority, " ") {
+	if dailyLimit == 0 || strings.HasPrefix(signedBatch.Authority, " ") {
 		return func(Receipt) {}, nil
 	}
 
@@ -134,30 +135,30 @@ func (p *province) checkUnapproved(
 		return nil, err
 	}
 
-	previousCount, err := UnapprovedCount(b, signedBatch.Authority, now)
+	previousCount, err := UnapprovedEventCount(b, signedBatch.Authority, now)
 	if err != nil {
 		return nil, err
 	}
 
-	count := dayCount{Day: dayOf(now), EventCount: previousCount + len(changes)}
-	if count.EventCount > limit {
+	count := dailyEventCount{Day: beijingDay(now), EventCount: previousCount + len(changes)}
+	if count.EventCount > dailyLimit {
 		return nil, trust.Refuse(
 			ApprovalRequired,
 			"more than %d changes a day require a second officer's approval, and today's count is already %d; propose the change in the console",
-			limit,
+			dailyLimit,
 			previousCount,
 		)
 	}
 
-	return func(Receipt) { b.Set(unapprovedKey(signedBatch.Authority), encode(count)) }, nil
+	return func(Receipt) { b.Set(unapprovedCountKey(signedBatch.Authority), encode(count)) }, nil
 }
 
 // checkNoneNeedsApproval returns a refusal if any of the events needs approval.
 func (p *province) checkNoneNeedsApproval(b *store.Batch, authority string, events []statuslog.Event) (err error) {
-	mayHaveVoid := len(p.log.leafCount.ignoredLeaves) > 0 || p.log.truncatedCount > 0
+	mayHaveVoidEntries := len(p.log.counting.ignoredLeaves) > 0 || p.log.truncatedEventCount > 0
 	for _, e := range events {
 		var history []statuslog.Entry
-		if mayHaveVoid || e.Kind == statuslog.KindAffirmation {
+		if mayHaveVoidEntries || e.Kind == statuslog.KindAffirmation {
 			if history, err = p.priorEntries(b, authority, e); err != nil {
 				return err
 			}
@@ -191,11 +192,11 @@ func (p *province) priorEntries(b *store.Batch, authority string, event statuslo
 		return nil, err
 	}
 
-	ignoredLeaves := p.log.leafCount.ignoredLeaves
+	ignoredLeaves := p.log.counting.ignoredLeaves
 	isHidden := func(position uint64) bool {
 		return ignoredLeaves.Contains(position) && !ignoredLeaves.Reason(position).VoidsEntries()
 	}
-	examinedKeys := 0
+	examinedKeyCount := 0
 	lower, upper := store.AuthorityEventRange(p.code, uint8(event.Kind), event.Subject, authority)
 	err = b.Scan(lower, upper, func(key, _ []byte) error {
 		entry, found, err := readEvent(b, p.code, key, isHidden)
@@ -209,8 +210,8 @@ func (p *province) priorEntries(b *store.Batch, authority string, event statuslo
 			entries = append(entries, entry)
 		}
 
-		examinedKeys++
-		if examinedKeys > maxExaminedKeys { // a valid event cannot decide a history this long
+		examinedKeyCount++
+		if examinedKeyCount > maxExaminedKeys { // a valid event cannot decide a history this long
 			return errStopScan
 		}
 
@@ -224,9 +225,9 @@ func (p *province) priorEntries(b *store.Batch, authority string, event statuslo
 	return entries, nil
 }
 
-// checkApproved checks that signedBatch has exactly the events of an approved proposal. It closes
-// the proposal as outdated if a subject has changed.
-func (p *province) checkApproved(
+// checkMatchesApprovedProposal checks that signedBatch has exactly the events of an approved
+// proposal. It closes the proposal as outdated if a subject has changed.
+func (p *province) checkMatchesApprovedProposal(
 	b *store.Batch,
 	signedBatch *statuslog.SignedBatch,
 	proposal *Proposal,
@@ -265,7 +266,7 @@ func (p *province) historyDigest(b *store.Batch, authority string, events []stat
 	for _, e := range events {
 		lower, upper := store.AuthorityEventRange(p.code, uint8(e.Kind), e.Subject, authority)
 		err := b.ScanBack(lower, upper, func(key, _ []byte) error {
-			lastEntry, ok, err := readEvent(b, p.code, key, p.log.leafCount.ignoredLeaves.Contains)
+			lastEntry, ok, err := readEvent(b, p.code, key, p.log.counting.ignoredLeaves.Contains)
 			if !ok || lastEntry.Subject != e.Subject || lastEntry.Authority != authority {
 				return err
 			}

@@ -15,8 +15,9 @@ type StoredLog struct {
 	Epoch      uint64 // a different epoch may have different leaves at the same indexes
 	Tree       *statuslog.Tree
 	StagedTree *statuslog.Tree // Tree plus the staged leaves, or nil if none are staged
-	// The trust list under which the staged leaves were verified, or zero if there were several.
-	StagedList trust.Digest
+	// StagedListDigest identifies the trust list under which the staged leaves were verified. It is
+	// zero if there were several.
+	StagedListDigest trust.Digest
 
 	db logStore
 }
@@ -28,7 +29,7 @@ func LoadLog(v store.Reader, province trust.Province) (l StoredLog, ok bool, err
 		return StoredLog{Tree: statuslog.NewTree()}, false, asFatal(err)
 	}
 
-	l = StoredLog{Epoch: r.Epoch, StagedList: r.StagedList, db: logStore{province}}
+	l = StoredLog{Epoch: r.Epoch, StagedListDigest: r.StagedList, db: logStore{province}}
 	l.Tree, l.StagedTree, err = r.decodeTrees()
 	return l, err == nil, asFatal(err)
 }
@@ -97,14 +98,14 @@ func CheckStoredLeaf(
 	return signedBatch, metadata.Verified, err
 }
 
-// CheckStoredNode compares a computed tree node with the stored one. It returns nil for levels that
-// are not stored.
-func CheckStoredNode(v store.Reader, province trust.Province, want statuslog.Node) error {
+// CheckStoredTreeNode compares a computed tree node with the stored one. It returns nil for levels
+// that are not stored.
+func CheckStoredTreeNode(v store.Reader, province trust.Province, want statuslog.Node) error {
 	if want.Level < minStoredLevel {
 		return nil
 	}
 
-	storedHash, err := logStore{province}.nodeReader(v)(want.Level, want.Index)
+	storedHash, err := logStore{province}.treeNodeReader(v)(want.Level, want.Index)
 	if err == nil && storedHash != want.Hash {
 		err = fmt.Errorf(
 			"hash mismatch: the stored hash is %s, but the leaves hash to %s",

@@ -11,7 +11,7 @@ import (
 // appendBatches appends the batches in order and stops at the first refusal. Earlier batches stay
 // appended.
 func (m *Machine) appendBatches(b *store.Batch, cmd *AppendBatches) error {
-	p, err := m.appendableProvince()
+	p, err := m.writableLocalProvince()
 	if err != nil {
 		return err
 	}
@@ -22,7 +22,7 @@ func (m *Machine) appendBatches(b *store.Batch, cmd *AppendBatches) error {
 			return err
 		}
 
-		receipt, err := p.appendBatch(b, signedBatch, cmd.Now, m.national.maxSkew())
+		receipt, err := p.appendBatch(b, signedBatch, cmd.Now, m.nationalChain.maxSkew())
 		if err != nil {
 			return err
 		}
@@ -33,8 +33,8 @@ func (m *Machine) appendBatches(b *store.Batch, cmd *AppendBatches) error {
 	return nil
 }
 
-// appendableProvince returns this cluster's province if its log accepts batches.
-func (m *Machine) appendableProvince() (*province, error) {
+// writableLocalProvince returns this cluster's province if its log accepts batches.
+func (m *Machine) writableLocalProvince() (*province, error) {
 	p, err := m.listedProvince(m.localProvince)
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (p *province) appendBatch(
 		return Receipt{}, err
 	}
 
-	return p.log.append(b, signedBatch, p.log.nextPosition(), max(now, p.lastIssuedAt()), true)
+	return p.log.append(b, signedBatch, p.log.nextPosition(), max(now, p.lastSignedOrPendingHeadTime()), true)
 }
 
 // checkBatch checks that the batch would count at the next position. The batch number is checked
@@ -95,7 +95,7 @@ func (p *province) checkBatch(signedBatch *statuslog.SignedBatch, now trust.Time
 		)
 	}
 
-	counter, err := p.log.leafCount.ensureCounter()
+	counter, err := p.log.counting.ensureCounter()
 	if err != nil {
 		return err
 	}
@@ -121,17 +121,17 @@ func (p *province) checkBatch(signedBatch *statuslog.SignedBatch, now trust.Time
 
 // checkCRLs rejects a batch that imports an older CRL than the last one of its series, so the last
 // event is always the newest.
-func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
+func (p *province) checkCRLs(b *store.Batch, signedBatch *statuslog.SignedBatch) error {
 	latestBySeries := map[trust.Subject]*statuslog.Event{}
-	for i := range s.Events {
-		next := &s.Events[i]
+	for i := range signedBatch.Events {
+		next := &signedBatch.Events[i]
 		if next.Kind != statuslog.KindCRL {
 			continue
 		}
 
 		prev, ok := latestBySeries[next.Subject]
 		if !ok {
-			loggedEntries, err := lastCRL(b, p.code, next.Subject, p.log.leafCount.ignoredLeaves.Contains)
+			loggedEntries, err := lastCRLEvent(b, p.code, next.Subject, p.log.counting.ignoredLeaves.Contains)
 			if err != nil {
 				return err
 			}
@@ -159,9 +159,9 @@ type reverseReader interface {
 	ScanBack(lower, upper []byte, f func(key, value []byte) error) error
 }
 
-// lastCRL returns the last event about a series of CRLs whose position is not hidden, if there is
-// one. It does not read earlier events.
-func lastCRL(
+// lastCRLEvent returns the last event about a series of CRLs whose position is not hidden, if there
+// is one. It does not read earlier events.
+func lastCRLEvent(
 	r reverseReader,
 	province trust.Province,
 	subject trust.Subject,

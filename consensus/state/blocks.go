@@ -17,7 +17,7 @@ const blockSize = 16 << 10
 // are compressed separately, so that one anchor can be read without the others.
 type compressedBlocks [][]byte
 
-func newBlocks(payload []byte) io.ReaderAt {
+func newCompressedBlocks(payload []byte) io.ReaderAt {
 	var blocks compressedBlocks
 	buffer := make([]byte, s2.MaxEncodedLen(blockSize))
 	for block := range slices.Chunk(payload, blockSize) {

@@ -15,7 +15,7 @@ func TestBlocksReadLikeThePayload(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			payload := make([]byte, size)
 			rand.Read(payload[:blockSize+5])
-			kept := newBlocks(payload)
+			kept := newCompressedBlocks(payload)
 			for _, from := range []int{0, blockSize - 1, blockSize, size - 1, size, size + 1} {
 				for _, length := range []int{1, 2, blockSize, size} {
 					got := make([]byte, length)

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A restart, a truncation and a new trust list all need the leaf count of a log that may have
+// A restart, a truncation and a new trust list all need the counting state of a log that may have
 // hundreds of millions of leaves. They resume at the newest checkpoint that a count from the first
 // leaf would reproduce. So the result does not depend on which checkpoints a node has.
 
@@ -20,11 +20,11 @@ import (
 // leaves takes about 15 ms. Only tests change it.
 var checkpointInterval uint64 = 1 << 14
 
-// A countCheckpoint is the leaf count of a prefix of the log under a trust list.
+// A countCheckpoint is the counting state of a prefix of the log under a trust list.
 type countCheckpoint struct {
 	_          struct{} `cbor:",toarray"`
 	ListDigest trust.Digest
-	LeafCount  LeafCountRecord
+	LeafCount  CountingRecord
 }
 
 // decodeCheckpoint returns nil unless raw is an intact checkpoint followed by its SHA-256.
@@ -42,18 +42,18 @@ func decodeCheckpoint(raw []byte) *countCheckpoint {
 	return checkpoint
 }
 
-// A checkpointKey locates the checkpoint that covers size leaves.
-type checkpointKey struct {
+// A checkpointRef locates the checkpoint that covers size leaves.
+type checkpointRef struct {
 	key  []byte
 	size uint64
 }
 
 // listCheckpoints lists the stored checkpoints, newest first.
-func (s logStore) listCheckpoints(r store.Reader) (keys []checkpointKey, err error) {
+func (s logStore) listCheckpoints(r store.Reader) (keys []checkpointRef, err error) {
 	lower, upper := store.LeafCountRange(s.province)
 	err = r.Scan(lower, upper, func(key, _ []byte) error {
 		size := binary.BigEndian.Uint64(key[len(key)-8:])
-		keys = append(keys, checkpointKey{bytes.Clone(key), size})
+		keys = append(keys, checkpointRef{bytes.Clone(key), size})
 		return nil
 	})
 
@@ -61,20 +61,20 @@ func (s logStore) listCheckpoints(r store.Reader) (keys []checkpointKey, err err
 	return keys, err
 }
 
-// saveCheckpoint stores the leaf count, which must cover exactly the leaves of tree.
+// saveCheckpoint stores the counting state, which must cover exactly the leaves of tree.
 func (l *statusLog) saveCheckpoint(b *store.Batch, tree *statuslog.Tree) error {
-	if l.leafCount.facts == nil || tree.Size() < checkpointInterval {
+	if l.counting.facts == nil || tree.Size() < checkpointInterval {
 		return nil
 	}
 
-	count := l.leafCount.toRecord(tree.Size(), tree.Root())
-	if count == nil {
+	record := l.counting.toRecord(tree.Size(), tree.Root())
+	if record == nil {
 		return nil
 	}
 
-	value := encode(countCheckpoint{ListDigest: l.leafCount.facts.Summary.Digest, LeafCount: *count})
+	value := encode(countCheckpoint{ListDigest: l.counting.facts.Summary.Digest, LeafCount: *record})
 	sum := sha256.Sum256(value)
-	b.Set(store.LeafCountKey(l.province, count.Size), append(value, sum[:]...))
+	b.Set(store.LeafCountKey(l.province, record.Size), append(value, sum[:]...))
 	return l.pruneCheckpoints(b)
 }
 
@@ -93,13 +93,13 @@ func (l *statusLog) pruneCheckpoints(b *store.Batch) error {
 		checkpoints = checkpoints[1:]
 	}
 
-	lastKept := 0
+	lastKeptIndex := 0
 	for i := 1; i+1 < len(checkpoints); i++ {
-		gap := checkpoints[lastKept].size - checkpoints[i+1].size
-		if gap <= max(checkpointInterval, size-checkpoints[lastKept].size) {
+		gap := checkpoints[lastKeptIndex].size - checkpoints[i+1].size
+		if gap <= max(checkpointInterval, size-checkpoints[lastKeptIndex].size) {
 			b.Delete(checkpoints[i].key)
 		} else {
-			lastKept = i
+			lastKeptIndex = i
 		}
 	}
 
@@ -142,7 +142,7 @@ func (s logStore) newestCheckpoint(
 }
 
 // coversPrefix reports whether c was counted over a prefix of the first size leaves.
-func (s logStore) coversPrefix(r store.Reader, c *LeafCountRecord, size uint64) (bool, error) {
+func (s logStore) coversPrefix(r store.Reader, c *CountingRecord, size uint64) (bool, error) {
 	if c.Size > size {
 		return false, nil
 	}
@@ -162,25 +162,25 @@ type countResumer struct {
 	firstDifferenceByList map[trust.Digest]uint64 // caches the results of firstDifference
 }
 
-// resume returns the leaf count of the newest reusable checkpoint, and how many leaves it covers.
-// It prefers inProgress, which may be nil, to the stored checkpoints.
-func (r *countResumer) resume(inProgress *countCheckpoint) (_ leafCount, coveredLeaves uint64, err error) {
-	checkpoint := inProgress
+// resume returns the counting state of the newest reusable checkpoint, and how many leaves it
+// covers. It prefers progressCheckpoint, which may be nil, to the stored checkpoints.
+func (r *countResumer) resume(progressCheckpoint *countCheckpoint) (_ countingState, coveredLeaves uint64, err error) {
+	checkpoint := progressCheckpoint
 	canContinue := false
 	if checkpoint != nil && checkpoint.ListDigest == r.facts.Summary.Digest {
 		if canContinue, err = r.canReuse(checkpoint); err != nil {
-			return leafCount{}, 0, err
+			return countingState{}, 0, err
 		}
 	}
 
 	if !canContinue {
 		if checkpoint, err = r.db.newestCheckpoint(r.reader, r.logSize, r.canReuse); err != nil {
-			return leafCount{}, 0, err
+			return countingState{}, 0, err
 		}
 	}
 
-	count, err := checkpoint.LeafCount.toLeafCount(r.facts)
-	return count, checkpoint.LeafCount.Size, err
+	counting, err := checkpoint.LeafCount.toLeafCount(r.facts)
+	return counting, checkpoint.LeafCount.Size, err
 }
 
 // canReuse reports whether counting the checkpoint's leaves under the new trust list would
@@ -190,27 +190,27 @@ func (r *countResumer) canReuse(checkpoint *countCheckpoint) (bool, error) {
 		return false, err
 	}
 
-	difference, err := r.firstDifference(checkpoint.ListDigest)
+	differencePosition, err := r.firstDifference(checkpoint.ListDigest)
 	if err != nil {
 		return false, err
 	}
 
-	if difference != NoDifference { // the checkpoint must end before the two lists differ
+	if differencePosition != NoSignerDifference { // the checkpoint must end before the two lists differ
 		var lastLeaf leafMetadata
 		err := loadRequired(r.reader, r.db.metadataKey(checkpoint.LeafCount.Size-1), &lastLeaf)
-		if err != nil || lastLeaf.Position >= difference {
+		if err != nil || lastLeaf.Position >= differencePosition {
 			return false, err
 		}
 	}
 
-	return r.hasSameReasons(&checkpoint.LeafCount)
+	return r.hasSameIgnoreReasons(&checkpoint.LeafCount)
 }
 
-// firstDifference returns the FirstDifference between a stored trust list and the list under which
-// the log is being counted.
+// firstDifference returns the FirstSignerDifference between a stored trust list and the list under
+// which the log is being counted.
 func (r *countResumer) firstDifference(listDigest trust.Digest) (uint64, error) {
 	if listDigest == r.facts.Summary.Digest {
-		return NoDifference, nil
+		return NoSignerDifference, nil
 	}
 
 	if position, ok := r.firstDifferenceByList[listDigest]; ok {
@@ -230,23 +230,23 @@ func (r *countResumer) firstDifference(listDigest trust.Digest) (uint64, error) 
 	return r.firstDifferenceByList[listDigest], err
 }
 
-// hasSameReasons reports whether the ignored leaves of record, which all precede the first
+// hasSameIgnoreReasons reports whether the ignored leaves of record, which all precede the first
 // difference, are still ignored for the same reasons. The reason changes if a list adds the leaf's
 // key or authority.
-func (r *countResumer) hasSameReasons(record *LeafCountRecord) (bool, error) {
+func (r *countResumer) hasSameIgnoreReasons(record *CountingRecord) (bool, error) {
 	ignoredLeaves, err := record.decodeIgnoredLeaves()
 	if err != nil {
 		return false, err
 	}
 
-	count := leafCount{facts: r.facts}
+	counting := countingState{facts: r.facts}
 	err = r.db.eachMetadataAt(
 		r.reader,
-		positionsToRecheck(ignoredLeaves, NoDifference),
+		positionsToRecheck(ignoredLeaves, NoSignerDifference),
 		record.Size,
 		func(index uint64, metadata *leafMetadata) error {
 			metadata.Verified = metadata.Verified || r.newlyVerified[index]
-			reason, err := count.judgeNext(metadata)
+			reason, err := counting.judgeNext(metadata)
 			if err == nil && reason != ignoredLeaves.Reason(metadata.Position) {
 				return errStopScan
 			}

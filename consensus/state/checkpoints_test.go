@@ -89,7 +89,7 @@ func (l *countedLog) nextList(change func(*list.List, *list.Anchor)) *list.Docum
 }
 
 func (l *countedLog) held() *registry.Province {
-	p := &registry.Province{Code: l.code, List: l.list.Indexed, IgnoredLeaves: l.log.leafCount.ignoredLeaves}
+	p := &registry.Province{Code: l.code, List: l.list.Indexed, IgnoredLeaves: l.log.counting.ignoredLeaves}
 	p.Log.Size = l.log.tree.Size()
 	return p
 }
@@ -110,11 +110,11 @@ func (l *countedLog) publish(d *list.Document, verified []uint64) {
 // check compares the leaf count with a full scan.
 func (l *countedLog) check(what string) {
 	l.t.Helper()
-	full := leafCount{facts: l.log.leafCount.facts}
+	full := countingState{facts: l.log.counting.facts}
 	state := l.log.state()
-	l.must(full.addStored(l.b, l.log.db(), 0, state.Size))
+	l.must(full.addStoredLeaves(l.b, l.log.db(), 0, state.Size))
 
-	got := l.log.leafCount.toRecord(state.Size, state.Root)
+	got := l.log.counting.toRecord(state.Size, state.Root)
 	want := full.toRecord(state.Size, state.Root)
 	if !bytes.Equal(encode(got), encode(want)) {
 		l.t.Fatalf("%s: resumed count = %+v, want %+v", what, got, want)
@@ -193,7 +193,7 @@ func TestResumedCountEqualsFullScan(t *testing.T) {
 			case 2: // a restart with a damaged checkpoint
 				all := consensustest.Must(l.log.db().listCheckpoints(l.b))
 				l.b.Set(all[random.IntN(len(all))].key, []byte("damaged"))
-				l.must(l.log.loadCount(l.b))
+				l.must(l.log.loadCountingState(l.b))
 			default:
 				l.publish(l.randomList(random), []uint64{random.Uint64N(size)})
 			}
@@ -226,7 +226,7 @@ func TestRoutineCountsReadFewValues(t *testing.T) {
 		)
 	}
 
-	restart := func() { l.must(l.log.loadCount(l.reading)) }
+	restart := func() { l.must(l.log.loadCountingState(l.reading)) }
 
 	l.grow(2000)
 	few("the search for late keys after a rollback", func() {
@@ -300,7 +300,7 @@ func TestCheckpointOfAnotherLogIsIgnored(t *testing.T) {
 	consensustest.Must(l.log.append(l.b, &l.batch, l.log.nextPosition(), later+1, false))
 	l.b.Set(newest.key, stale)
 
-	l.must(l.log.loadCount(l.b))
+	l.must(l.log.loadCountingState(l.b))
 	l.check("after a restart")
 }
 

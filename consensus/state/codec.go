@@ -43,8 +43,8 @@ type commandEnvelope struct {
 	Body    cbor.RawMessage
 }
 
-// Encode encodes a pointer to a command.
-func Encode(body any) ([]byte, error) {
+// EncodeCommand encodes a pointer to a command.
+func EncodeCommand(body any) ([]byte, error) {
 	def := definitionOf(body)
 	if def == nil {
 		return nil, fmt.Errorf("encoding a command: %T is not a command", body)
@@ -64,9 +64,9 @@ func Encode(body any) ([]byte, error) {
 	return b, nil
 }
 
-// Decode returns a pointer to the decoded command. The error wraps ErrUnknownCommand for an unknown
-// version or kind.
-func Decode(b []byte) (any, error) {
+// DecodeCommand returns a pointer to the decoded command. The error wraps ErrUnknownCommand for an
+// unknown version or kind.
+func DecodeCommand(b []byte) (any, error) {
 	if len(b) > MaxCommandBytes {
 		return nil, fmt.Errorf("reading a command: size is %d bytes, must be at most %d", len(b), MaxCommandBytes)
 	}

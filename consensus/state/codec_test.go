@@ -12,7 +12,7 @@ import (
 
 // The encoding of a command is part of the Raft log. Changing it requires a new version.
 func TestCommandBytes(t *testing.T) {
-	got, err := Encode(&PrepareHead{Now: 946684800})
+	got, err := EncodeCommand(&PrepareHead{Now: 946684800})
 	want := "830104811a386d4380"
 	if err != nil || fmt.Sprintf("%x", got) != want {
 		t.Errorf("Encode(PrepareHead) = %x, %v, want %s", got, err, want)
@@ -20,7 +20,7 @@ func TestCommandBytes(t *testing.T) {
 }
 
 func TestDecodeRefuses(t *testing.T) {
-	good, err := Encode(&PrepareHead{Now: 1})
+	good, err := EncodeCommand(&PrepareHead{Now: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,14 +41,14 @@ func TestDecodeRefuses(t *testing.T) {
 		"too large":     {make([]byte, MaxCommandBytes+1), false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			body, err := Decode(tc.b)
+			body, err := DecodeCommand(tc.b)
 			if err == nil || errors.Is(err, ErrUnknownCommand) != tc.unknown {
 				t.Errorf("Decode(%s) = %v, %v, want an error, ErrUnknownCommand: %v", name, body, err, tc.unknown)
 			}
 		})
 	}
 
-	if _, err := Encode("text"); err == nil {
+	if _, err := EncodeCommand("text"); err == nil {
 		t.Errorf("Encode(a string) = nil, want an error")
 	}
 }
@@ -101,14 +101,14 @@ func FuzzReply(f *testing.F) {
 // registry.
 func TestCommandTable(t *testing.T) {
 	p := newPair(t)
-	for i := range commands {
-		def := &commands[i]
+	for i := range commandDefinitions {
+		def := &commandDefinitions[i]
 		body := reflect.New(def.bodyType.Elem()).Interface()
 		if def.kind.definition() != def || definitionOf(body) != def {
 			t.Errorf("command %d, a %T, shares its number or type with another", def.kind, body)
 		}
 
-		if piece, ok := body.(*Piece); ok {
+		if piece, ok := body.(*CommandFragment); ok {
 			piece.Count = 2
 		}
 

@@ -15,8 +15,8 @@ const CommandVersion = 1
 
 // Limits of a command. A trust list must fit into one command; leaves can be split.
 const (
-	MaxCommandBytes = 24 << 20 // a list of 16 MiB and its metadata
-	MaxBatches      = 256      // in one command
+	MaxCommandBytes      = 24 << 20 // a list of 16 MiB and its metadata
+	MaxBatchesPerCommand = 256
 )
 
 // ErrUnknownCommand is returned for a command of an unknown version or kind. The node must stop,
@@ -25,8 +25,9 @@ var ErrUnknownCommand = errors.New(
 	"unknown command: this node runs an older version than the node that wrote the command",
 )
 
-// AcceptNational extends the chain of national lists. A cluster's first list must have the digest Pin.
-type AcceptNational struct {
+// AcceptNationalLists extends the chain of national lists. A cluster's first list must have the
+// digest Pin.
+type AcceptNationalLists struct {
 	_              struct{} `cbor:",toarray"`
 	Now            trust.Time
 	Pin            trust.Digest
@@ -43,23 +44,27 @@ type UpdatedFindings struct {
 	Findings   list.Findings
 }
 
-// Basis identifies the state against which the leader verified signatures.
-type Basis struct {
+// VerificationBasis identifies the state against which the leader verified signatures.
+type VerificationBasis struct {
 	_              struct{}     `cbor:",toarray"`
 	NationalDigest trust.Digest // the national list that named the keys
 	LogSize        uint64       // including staged leaves, at the time when the unverified leaves were rechecked
 }
 
-// BasisOf returns the basis of a verification against v, which must have a national list.
-func BasisOf(v *registry.View) Basis { return Basis{NationalDigest: v.National.Digest} }
+// VerificationBasisOf returns the basis of a verification against v, which must have a national
+// list.
+func VerificationBasisOf(v *registry.View) VerificationBasis {
+	return VerificationBasis{NationalDigest: v.National.Digest}
+}
 
-// PublishList replaces the trust list of the local province.
-type PublishList struct {
+// PublishTrustList replaces the trust list of the local province.
+type PublishTrustList struct {
 	_     struct{} `cbor:",toarray"`
 	Now   trust.Time
-	Basis Basis
+	Basis VerificationBasis
 	Raw   []byte // the envelope; see CompressList
-	// indexes below Basis.LogSize whose signatures verify under keys that are new in the list
+	// VerifiedIndexes identifies the leaves below Basis.LogSize whose signatures verify under keys
+	// that are new in the list.
 	VerifiedIndexes []uint64
 	Metadata        *ListMetadata // set by the leader
 }
@@ -80,12 +85,12 @@ type PrepareHead struct {
 // SignHead supplies the signed envelope of the pending head.
 type SignHead struct {
 	_     struct{} `cbor:",toarray"`
-	Basis Basis
+	Basis VerificationBasis
 	Raw   []byte
 }
 
 // NewSignHead returns the command for a head that was verified under basis.
-func NewSignHead(basis Basis, h *head.Verified) *SignHead {
+func NewSignHead(basis VerificationBasis, h *head.Verified) *SignHead {
 	return &SignHead{Basis: basis, Raw: h.Document().Raw}
 }
 
@@ -94,10 +99,10 @@ func NewSignHead(basis Basis, h *head.Verified) *SignHead {
 type AcceptUpdate struct {
 	_          struct{} `cbor:",toarray"`
 	Now        trust.Time
-	Basis      Basis
+	Basis      VerificationBasis
 	Province   trust.Province
 	Head       []byte
-	List       []byte // like PublishList.Raw; nil selects the stored list
+	List       []byte // like PublishTrustList.Raw; nil selects the stored list
 	FirstIndex uint64 // index of the first leaf
 	Leaves     [][]byte
 	// UnverifiedIndexes identifies the Leaves whose key is not listed or whose signature is
@@ -125,9 +130,9 @@ type StageLeaves struct {
 	UnverifiedIndexes []uint64
 }
 
-// MarkLeaves marks stored leaves as verified under the keys of an upcoming trust list. They do not
-// count until that list is in force.
-type MarkLeaves struct {
+// MarkLeavesVerified marks stored leaves as verified under the keys of an upcoming trust list. They
+// do not count until that list is in force.
+type MarkLeavesVerified struct {
 	_               struct{} `cbor:",toarray"`
 	Province        trust.Province
 	VerifiedIndexes []uint64 // indexes in the log, staged leaves included; at most MaxVerifiedLeaves
@@ -141,7 +146,7 @@ const MaxVerifiedLeaves = 4096
 type RecordEquivocation struct {
 	_            struct{} `cbor:",toarray"`
 	Now          trust.Time
-	Basis        Basis
+	Basis        VerificationBasis
 	Province     trust.Province
 	HeadA, HeadB []byte
 }
@@ -151,14 +156,14 @@ type RecordEquivocation struct {
 type RecordProof struct {
 	_            struct{} `cbor:",toarray"`
 	Now          trust.Time
-	Basis        Basis
+	Basis        VerificationBasis
 	Province     trust.Province
 	HeadA, HeadB []byte
 	Fork         *forkRecord // nil if the heads alone contradict each other
 }
 
 // NewRecordProof returns the command for a proof that was verified under basis.
-func NewRecordProof(now trust.Time, basis Basis, p *evidence.Proof) *RecordProof {
+func NewRecordProof(now trust.Time, basis VerificationBasis, p *evidence.Proof) *RecordProof {
 	return &RecordProof{
 		Now:      now,
 		Basis:    basis,
@@ -174,7 +179,7 @@ func NewRecordProof(now trust.Time, basis Basis, p *evidence.Proof) *RecordProof
 type StartRecovery struct {
 	_       struct{} `cbor:",toarray"`
 	Now     trust.Time
-	Basis   Basis
+	Basis   VerificationBasis
 	Head    []byte // a validly signed head, or nil
 	Problem string // why recovery has not finished
 	Stuck   bool   // recovery needs a new epoch
@@ -192,7 +197,7 @@ type GiveUp struct {
 type FinishRecovery struct {
 	_     struct{} `cbor:",toarray"`
 	Now   trust.Time
-	Basis Basis
+	Basis VerificationBasis
 	// HighestHeads are the highest verified heads that peers have. The local province's head must
 	// already be accepted. The heads of other provinces become minimum heads.
 	HighestHeads [][]byte

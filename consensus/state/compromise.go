@@ -18,12 +18,12 @@ import (
 
 const secondsPerHour = 3600
 
-// rememberHead keeps the heads that the coordinator can choose from: the first one with each trust
+// savePastHead keeps the heads that the coordinator can choose from: the first one with each trust
 // list, and for each hour the last one that changed the log. Call it before newHead replaces
 // p.head.
-func rememberHead(b *store.Batch, p *province, newHead *head.Document) {
+func savePastHead(b *store.Batch, p *province, newHead *head.Document) {
 	switch {
-	case p.entry.InCompromisedEpoch(): // the pinned head must not replace an earlier one
+	case p.nationalEntry.InCompromisedEpoch(): // the pinned head must not replace an earlier one
 	case p.head == nil || p.head.TrustList != newHead.TrustList:
 		b.Set(store.PastHeadKey(p.code, newHead.Epoch, newHead.TrustList.Number, 0), newHead.Raw)
 	case p.head.Log != newHead.Log:
@@ -60,10 +60,10 @@ func PastHeads(r store.Reader, province trust.Province, epoch uint64, skip, limi
 	return heads, nil
 }
 
-// NextListHead looks for the trust list that this cluster had after the list with the given epoch
-// and number. next is the first head with that later list, or nil. prev is the last remembered head
-// with the given list, or nil. Epoch 0 precedes all lists.
-func NextListHead(
+// HeadsAroundListChange looks for the trust list that this cluster had after the list with the
+// given epoch and number. next is the first head with that later list, or nil. prev is the last
+// remembered head with the given list, or nil. Epoch 0 precedes all lists.
+func HeadsAroundListChange(
 	r store.Reader,
 	province trust.Province,
 	epoch, number uint64,
@@ -108,7 +108,7 @@ func (m *Machine) rollBackCompromised(b *store.Batch, nationalList *national.Doc
 			continue
 		}
 
-		oldEntry, _ := m.national.list.Province(p.code)
+		oldEntry, _ := m.nationalChain.list.Province(p.code)
 		samePin := oldEntry != nil && oldEntry.Compromised != nil && *oldEntry.Compromised == *entry.Compromised
 		if samePin {
 			continue
@@ -125,12 +125,12 @@ func (m *Machine) rollBackCompromised(b *store.Batch, nationalList *national.Doc
 // rollBack drops everything that compromise does not pin (rule H9 of docs/spec.md). The proof of an
 // equivocation stays among the past evidence.
 func rollBack(b *store.Batch, p *province, compromise *national.Compromise) error {
-	if err := dropUnaccepted(b, p); err != nil {
+	if err := dropPendingData(b, p); err != nil {
 		return err
 	}
 
-	p.log.leafCount.facts = nil // no list lets the removed leaves count
-	if err := truncateToPin(b, p, compromise.Log); err != nil {
+	p.log.counting.facts = nil // no list lets the removed leaves count
+	if err := truncateToPinnedLog(b, p, compromise.Log); err != nil {
 		return err
 	}
 
@@ -143,11 +143,11 @@ func rollBack(b *store.Batch, p *province, compromise *national.Compromise) erro
 	}
 
 	if p.list != nil && p.list.Digest == compromise.TrustList {
-		p.log.leafCount.facts = p.list.facts
+		p.log.counting.facts = p.list.facts
 	} else {
 		p.list = nil
 		p.omissions = ""
-		p.lastCompleteList = trust.Digest{}
+		p.lastCompleteListDigest = trust.Digest{}
 		p.subjectKeyDropped = false
 		b.Delete(store.FactsKey(p.code))
 	}
@@ -155,10 +155,10 @@ func rollBack(b *store.Batch, p *province, compromise *national.Compromise) erro
 	return p.log.recount(b)
 }
 
-// truncateToPin is like rewind, for a log whose leaves beyond target may come from an attacker.
-// Unlike rewindLocal, it does not save such leaves of the local log as unpublished, because the
-// next epoch would append them.
-func truncateToPin(b *store.Batch, p *province, target national.LogState) error {
+// truncateToPinnedLog is like rewind, for a log whose leaves beyond target may come from an
+// attacker. Unlike rewindLocal, it does not save such leaves of the local log as unpublished,
+// because the next epoch would append them.
+func truncateToPinnedLog(b *store.Batch, p *province, target national.LogState) error {
 	log := &p.log
 	if !p.isLocal {
 		return log.rewind(b, target)
@@ -176,12 +176,12 @@ func truncateToPin(b *store.Batch, p *province, target national.LogState) error 
 	}
 
 	b.DeleteRange(store.UnpublishedRange(log.province))
-	hadState, err := log.hasPrefix(b, target)
+	hasTargetPrefix, err := log.hasPrefix(b, target)
 	if err != nil {
 		return err
 	}
 
-	if hadState {
+	if hasTargetPrefix {
 		return log.rewind(b, target)
 	}
 
@@ -214,21 +214,21 @@ func loadPinnedList(r store.Reader, entry *national.Province) (*storedList, erro
 	return newStoredList(raw, NewListFacts(d, list.Findings{}), nil), nil
 }
 
-// restorePinned counts the log under the pinned list after a rollback, and restores the pinned head
-// if the cluster remembers it.
-func restorePinned(b *store.Batch, p *province) error {
-	if p.entry == nil || !p.entry.InCompromisedEpoch() || p.list == nil {
+// restorePinnedHead counts the log under the pinned list after a rollback, and restores the pinned
+// head if the cluster remembers it.
+func restorePinnedHead(b *store.Batch, p *province) error {
+	if p.nationalEntry == nil || !p.nationalEntry.InCompromisedEpoch() || p.list == nil {
 		return nil
 	}
 
-	if !p.log.leafCount.usesList(p.list.Digest) {
-		p.log.leafCount.facts = p.list.facts
+	if !p.log.counting.usesList(p.list.Digest) {
+		p.log.counting.facts = p.list.facts
 		if err := p.log.recount(b); err != nil {
 			return err
 		}
 	}
 
-	if p.head != nil || p.log.state() != p.entry.Compromised.Log {
+	if p.head != nil || p.log.state() != p.nationalEntry.Compromised.Log {
 		return nil
 	}
 
@@ -243,7 +243,7 @@ func restorePinned(b *store.Batch, p *province) error {
 			return asFatal(err)
 		}
 
-		if pastHead.CompromiseEntry() == *p.entry.Compromised {
+		if pastHead.CompromiseEntry() == *p.nationalEntry.Compromised {
 			p.head = pastHead
 			b.Set(store.HeadKey(p.code), raw)
 		}

@@ -49,14 +49,14 @@ func TestApplyChecksCommands(t *testing.T) {
 		return &OpenProposal{Now: later, Officer: Officer{Name: officer}, IdempotencyKey: key, Events: events}
 	}
 	enroll := func(token byte, id, address string) any {
-		return &Enroll{Now: later, TokenDigest: trust.Digest{token}, Member: Member{ID: id, Address: address}}
+		return &EnrollMember{Now: later, TokenDigest: trust.Digest{token}, Member: Member{ID: id, Address: address}}
 	}
 	otherEpoch := &ListMetadata{Facts: ListFacts{Summary: *foreignList.Summary()}}
 	otherEpoch.Facts.Summary.Province = own.Code
 	otherEpoch.Facts.Summary.Epoch = 2
 
 	r.run([]commandStep{
-		{"too many batches", &AppendBatches{Batches: make([][]byte, MaxBatches+1)}, trust.TooLarge},
+		{"too many batches", &AppendBatches{Batches: make([][]byte, MaxBatchesPerCommand+1)}, trust.TooLarge},
 		{"empty request", divided(BatchPart{}, BatchPart{EventCount: 1}), trust.Malformed},
 		{"requests exceed the batch", divided(BatchPart{EventCount: 2}), trust.Malformed},
 		{
@@ -64,7 +64,7 @@ func TestApplyChecksCommands(t *testing.T) {
 			divided(BatchPart{IdempotencyKey: "k", EventCount: 1}, BatchPart{IdempotencyKey: "k", EventCount: 1}),
 			trust.Malformed,
 		},
-		{"list of another epoch", &PublishList{Basis: r.basis(), Metadata: otherEpoch}, trust.WrongEpoch},
+		{"list of another epoch", &PublishTrustList{Basis: r.basis(), Metadata: otherEpoch}, trust.WrongEpoch},
 		{"own leaves from outside", &StageLeaves{Province: own.Code}, trust.ForeignProvince},
 		{"proof before any head", &RecordProof{Basis: r.basis(), Province: foreign.Code}, trust.Incomplete},
 		{
@@ -72,25 +72,25 @@ func TestApplyChecksCommands(t *testing.T) {
 			&AcceptUpdate{Now: later, Basis: r.basis(), Province: foreign.Code, Head: foreignHead},
 			trust.Incomplete,
 		},
-		{"mark within the log", &MarkLeaves{Province: own.Code, VerifiedIndexes: []uint64{0}}, ""},
-		{"mark beyond the log", &MarkLeaves{Province: own.Code, VerifiedIndexes: []uint64{1}}, trust.Malformed},
+		{"mark within the log", &MarkLeavesVerified{Province: own.Code, VerifiedIndexes: []uint64{0}}, ""},
+		{"mark beyond the log", &MarkLeavesVerified{Province: own.Code, VerifiedIndexes: []uint64{1}}, trust.Malformed},
 		{
 			"too many marks",
-			&MarkLeaves{Province: own.Code, VerifiedIndexes: make([]uint64, MaxVerifiedLeaves+1)},
+			&MarkLeavesVerified{Province: own.Code, VerifiedIndexes: make([]uint64, MaxVerifiedLeaves+1)},
 			trust.Malformed,
 		},
-		{"too many counters", &CountNotes{Keys: make([]NoteKey, maxCounters+1)}, trust.Malformed},
+		{"too many counters", &IncrementCounters{Keys: make([]TTLKey, maxCountersPerCommand+1)}, trust.Malformed},
 		{"proposal without an officer", proposal("", "1"), trust.Malformed},
 		{"proposal", proposal("li", "1"), ""},
 		{"same proposal", proposal("li", "1"), ""},
 		{"rival proposal", proposal("li", "2"), Conflict},
-		{"data directory", &Register{ID: "a", Incarnation: Incarnation{1}}, ""},
-		{"another data directory", &Register{ID: "a", Incarnation: Incarnation{2}}, trust.MemberExists},
-		{"join token", &AddToken{Now: later, TokenDigest: trust.Digest{1}, ExpiresAt: later + 60}, ""},
-		{"another join token", &AddToken{Now: later, TokenDigest: trust.Digest{2}, ExpiresAt: later + 60}, ""},
+		{"data directory", &RegisterDataDir{ID: "a", Incarnation: Incarnation{1}}, ""},
+		{"another data directory", &RegisterDataDir{ID: "a", Incarnation: Incarnation{2}}, trust.MemberExists},
+		{"join token", &AddJoinToken{Now: later, TokenDigest: trust.Digest{1}, ExpiresAt: later + 60}, ""},
+		{"another join token", &AddJoinToken{Now: later, TokenDigest: trust.Digest{2}, ExpiresAt: later + 60}, ""},
 		{"member", enroll(1, "b", "10.0.0.2:7101"), ""},
 		{"member at the same address", enroll(2, "c", "10.0.0.2:7101"), trust.MemberExists},
-		{"the first moves", &Relocate{Now: later, ID: "b", Address: "10.0.0.3:7101"}, ""},
+		{"the first moves", &MoveMember{Now: later, ID: "b", Address: "10.0.0.3:7101"}, ""},
 		{"so its address is free", enroll(2, "c", "10.0.0.2:7101"), ""},
 		{"head signed twice", &SignHead{Basis: r.basis(), Raw: r.own().Head.Raw}, ""},
 		{"no head pending", &SignHead{Basis: r.basis(), Raw: foreignHead}, trust.NotReady},
@@ -113,7 +113,7 @@ func TestFirstNationalListMustBePinned(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			reply, err := ReplyFromRefusal(
-				checkNationalList(nil, d, &AcceptNational{Now: consensustest.StartTime, Pin: c.pin}),
+				checkNationalList(nil, d, &AcceptNationalLists{Now: consensustest.StartTime, Pin: c.pin}),
 			)
 			if err != nil || reply.Code != c.want {
 				t.Errorf("checkNationalList(pin %s) = %q, %v, want %q", c.pin.Short(), reply.Code, err, c.want)
@@ -128,7 +128,7 @@ func TestListThatWasComparedWithAnotherIsStale(t *testing.T) {
 	entry, _ := r.world.National().Province(consensustest.LocalProvince)
 	facts := &ListMetadata{Facts: *EvaluateList(next, entry, r.world.National().Roots), PreviousDigest: trust.Digest{1}}
 
-	if got := r.try(&PublishList{Now: later, Basis: r.basis(), Raw: next.Raw, Metadata: facts}); got.Outcome != Stale {
+	if got := r.try(&PublishTrustList{Now: later, Basis: r.basis(), Raw: next.Raw, Metadata: facts}); got.Outcome != Stale {
 		t.Errorf("Apply() = %+v, want a stale outcome", got)
 	}
 }
@@ -202,15 +202,15 @@ func TestVoidFinalStatusNeedsApproval(t *testing.T) {
 
 func TestLastPieceAppliesTheCommand(t *testing.T) {
 	r := newReplicas(t, 1, 0)
-	split := func(number uint64) []*Piece {
-		document := SettingsDocument{Number: number, Raw: make([]byte, PieceBytes)}
-		return SplitCommand(consensustest.Must(Encode(&PutSettings{Document: document})))
+	split := func(number uint64) []*CommandFragment {
+		document := SettingsDocument{Number: number, Raw: make([]byte, FragmentBytes)}
+		return SplitCommand(consensustest.Must(EncodeCommand(&PutSettings{Document: document})))
 	}
 	first := split(1)
 	second := split(2)
 
 	for i, step := range []struct {
-		piece  *Piece
+		piece  *CommandFragment
 		want   Outcome
 		stored uint64
 	}{
@@ -262,7 +262,7 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 			h.Log.Size = tree.Size()
 			h.Log.Root = tree.Root()
 			got, err := log.prepareExtension(b, &AcceptUpdate{Leaves: pinned}, h, 0)
-			if err != nil || len(got.newLeaves) != len(pinned) || log.staged != nil {
+			if err != nil || len(got.newLeaves) != len(pinned) || log.stagedTree != nil {
 				t.Errorf("prepareExtension() = %+v, %v, want the head's leaves in place of the staged ones", got, err)
 			}
 		})
@@ -337,7 +337,7 @@ func TestClusterVersionIsNeverLowered(t *testing.T) {
 	defer b.Discard()
 
 	for _, step := range []struct{ to, want uint64 }{{0, 1}, {3, 3}, {2, 3}} {
-		consensustest.Must(0, m.raiseVersion(b, &RaiseVersion{Version: step.to}))
+		consensustest.Must(0, m.raiseClusterVersion(b, &RaiseClusterVersion{Version: step.to}))
 		stored := consensustest.Must(ClusterVersion(b))
 		if got := m.ClusterVersion(); got != step.want || stored != step.want {
 			t.Errorf("the version after raising it to %d = %d, stored %d, want %d", step.to, got, stored, step.want)

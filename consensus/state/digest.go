@@ -16,9 +16,9 @@ const (
 	// digestVersion is the version of the canonical form. It may change only with the cluster
 	// version, so all nodes switch together.
 	digestVersion = 1
-	// RetainedDigests is the number of recent entries whose digests are kept. It exceeds the Raft
-	// log that is retained for a lagging node.
-	RetainedDigests = 1 << 15
+	// RetainedDigestCount is the number of recent entries whose digests are kept. It exceeds the
+	// Raft log that is retained for a lagging node.
+	RetainedDigestCount = 1 << 15
 )
 
 // An EntryDigest records the digest after one entry of the Raft log.
@@ -32,8 +32,8 @@ type EntryDigest struct {
 // DigestAt returns the last digest at or before index. ok is false if it is no longer kept. All
 // nodes that applied index return the same entry.
 func DigestAt(r store.Reader, index uint64) (d EntryDigest, ok bool, err error) {
-	for i := index; i > 0 && index-i < RetainedDigests; i-- {
-		found, err := loadOptional(r, store.EntryDigestKey(i%RetainedDigests), &d)
+	for i := index; i > 0 && index-i < RetainedDigestCount; i-- {
+		found, err := loadOptional(r, store.EntryDigestKey(i%RetainedDigestCount), &d)
 		if err != nil {
 			return d, false, fmt.Errorf("reading the digest of entry %d: %w", i, err)
 		}
@@ -46,21 +46,21 @@ func DigestAt(r store.Reader, index uint64) (d EntryDigest, ok bool, err error) 
 	return EntryDigest{}, false, nil
 }
 
-// A coverage describes how the digest covers a table of the database.
-type coverage uint8
+// A digestCoverage describes how the digest covers a table of the database.
+type digestCoverage uint8
 
 const (
-	notCovered        coverage = iota
-	coveredBySummary           // through the summary of the state, with every entry
-	coveredByMembers           // likewise, through the summary of nodes and join tokens
-	coveredByCommand           // through the command and its outcome
-	coveredByDecision          // through a note in the entry's digest
+	notCovered        digestCoverage = iota
+	coveredBySummary                 // through the summary of the state, with every entry
+	coveredByMembers                 // likewise, through the summary of nodes and join tokens
+	coveredByCommand                 // through the command and its outcome
+	coveredByDecision                // through digestChain.extraDecisions
 )
 
 // coverageByTable lists the tables by the first byte of their keys (see
 // consensus/storage/store/keys.go). A write to an unlisted table stops the node, so the first test
 // of a new command reveals missing coverage.
-var coverageByTable = [256]coverage{
+var coverageByTable = [256]digestCoverage{
 	'm': coveredBySummary,
 	'n': coveredBySummary,
 	'r': coveredBySummary,
@@ -84,10 +84,10 @@ var coverageByTable = [256]coverage{
 	'c': coveredByMembers,
 	't': coveredByMembers,
 	'y': coveredByMembers,
-	'N': coveredByCommand, // notes
+	'N': coveredByCommand, // short-lived values and counters
 	'O': coveredByCommand, // objections
 	'S': coveredByCommand, // province settings
-	'j': coveredByCommand, // pieces of a command that has no effect yet
+	'j': coveredByCommand, // fragments of a command that has no effect yet
 	'u': coveredByCommand, // leaves that are saved as unpublished
 	'C': coveredByCommand, // events that a new epoch removed
 	'A': coveredByCommand,
@@ -150,12 +150,12 @@ func (c *digestChain) append(
 	c.buffer = buf
 	c.extraDecisions = c.extraDecisions[:0]
 	c.lastDigest = entry.Digest
-	b.Set(store.EntryDigestKey(entry.Index%RetainedDigests), encode(entry))
+	b.Set(store.EntryDigestKey(entry.Index%RetainedDigestCount), encode(entry))
 	return nil
 }
 
 // Digest returns the digest of all decisions up to AppliedIndex.
-func (m *Machine) Digest() Digest { return m.digests.lastDigest }
+func (m *Machine) Digest() Digest { return m.digestChain.lastDigest }
 
 // appendSummary appends and resets the digests of the events that this entry stored. It then
 // appends the state of the whole registry.
@@ -167,13 +167,13 @@ func (m *Machine) appendSummary(buf canonicalBuf) canonicalBuf {
 		}
 	}
 
-	buf = buf.time(m.latestTime).flag(m.national.isContested()).flag(m.national.list != nil)
-	for _, f := range m.national.forks {
+	buf = buf.time(m.latestTime).flag(m.nationalChain.isContested()).flag(m.nationalChain.list != nil)
+	for _, f := range m.nationalChain.forks {
 		buf = buf.digest(f.Rival)
 	}
 
-	if m.national.list != nil {
-		buf = buf.digest(m.national.list.Digest)
+	if m.nationalChain.list != nil {
+		buf = buf.digest(m.nationalChain.list.Digest)
 	}
 
 	if status := m.recovery.status; status == nil {
@@ -185,7 +185,7 @@ func (m *Machine) appendSummary(buf canonicalBuf) canonicalBuf {
 		}
 	}
 
-	buf = buf.digest(m.digests.membersDigest).number(uint64(len(m.sortedProvinces)))
+	buf = buf.digest(m.digestChain.membersDigest).number(uint64(len(m.sortedProvinces)))
 	for _, p := range m.sortedProvinces {
 		buf = buf.digest(p.digest)
 	}
@@ -206,31 +206,31 @@ func (p *province) appendSummary(buf canonicalBuf) canonicalBuf {
 		p.findingsDigest.sum = canonicalBuf(nil).findings(p.list).sum()
 	}
 
-	buf = buf.text(string(p.code)).flag(p.entry != nil).number(p.epoch).number(p.log.reservedEnd).flag(p.log.diverged)
-	buf = buf.log(p.log.tree, p.log.end).digest(p.log.leafCount.ignoredDigest)
-	buf = buf.log(p.log.staged, p.log.stagedEnd).digest(p.log.stagedList)
-	buf = buf.digest(p.findingsDigest.sum).flag(p.omissions != "").flag(p.subjectKeyDropped).digest(p.lastCompleteList)
+	buf = buf.text(string(p.code)).flag(p.nationalEntry != nil).number(p.epoch).number(p.log.reservedEndPosition).flag(p.log.diverged)
+	buf = buf.log(p.log.tree, p.log.end).digest(p.log.counting.ignoredDigest)
+	buf = buf.log(p.log.stagedTree, p.log.stagedEnd).digest(p.log.stagedListDigest)
+	buf = buf.digest(p.findingsDigest.sum).flag(p.omissions != "").flag(p.subjectKeyDropped).digest(p.lastCompleteListDigest)
 	buf = buf.digest(sha256.Sum256(p.pendingHead))
 
-	var documents [5]trust.Digest // zero for a document that is absent
+	var documentDigests [5]trust.Digest // zero for a document that is absent
 	if p.list != nil {
-		documents[0] = p.list.Digest
+		documentDigests[0] = p.list.Digest
 	}
 
 	if p.head != nil {
-		documents[1] = p.head.Digest
+		documentDigests[1] = p.head.Digest
 	}
 
 	if p.minHead != nil {
-		documents[2] = p.minHead.Digest
+		documentDigests[2] = p.minHead.Digest
 	}
 
-	if p.evidence != nil {
-		documents[3] = p.evidence.A.Digest
-		documents[4] = p.evidence.B.Digest
+	if p.equivocation != nil {
+		documentDigests[3] = p.equivocation.A.Digest
+		documentDigests[4] = p.equivocation.B.Digest
 	}
 
-	for _, d := range documents {
+	for _, d := range documentDigests {
 		buf = buf.digest(d)
 	}
 

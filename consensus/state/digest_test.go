@@ -30,29 +30,29 @@ func TestSummaryHasEveryField(t *testing.T) {
 
 	changes := map[string]func(p *province){
 		"code":        func(p *province) { p.code = "330000" },
-		"entry":       func(p *province) { p.entry = &national.Province{} },
+		"entry":       func(p *province) { p.nationalEntry = &national.Province{} },
 		"epoch":       func(p *province) { p.epoch++ },
 		"tree":        func(p *province) { p.log.tree = longer() },
 		"end":         func(p *province) { p.log.end.RecordedAt++ },
-		"staged":      func(p *province) { p.log.staged.Append([]byte{2}) },
+		"staged":      func(p *province) { p.log.stagedTree.Append([]byte{2}) },
 		"stagedEnd":   func(p *province) { p.log.stagedEnd.Position++ },
-		"stagedList":  func(p *province) { p.log.stagedList = digest },
+		"stagedList":  func(p *province) { p.log.stagedListDigest = digest },
 		"diverged":    func(p *province) { p.log.diverged = true },
-		"reservedEnd": func(p *province) { p.log.reservedEnd++ },
+		"reservedEnd": func(p *province) { p.log.reservedEndPosition++ },
 		"list": func(p *province) {
 			p.list = newStoredList(nil, &ListFacts{Summary: list.Summary{Digest: digest}}, nil)
 		},
 		"omissions":         func(p *province) { p.omissions = "an anchor" },
 		"subjectKeyDropped": func(p *province) { p.subjectKeyDropped = true },
-		"lastCompleteList":  func(p *province) { p.lastCompleteList = digest },
+		"lastCompleteList":  func(p *province) { p.lastCompleteListDigest = digest },
 		"head":              func(p *province) { p.head = &head.Document{Digest: digest} },
 		"minHead":           func(p *province) { p.minHead = &head.Document{Digest: digest} },
 		"pendingHead":       func(p *province) { p.pendingHead = []byte{1} },
 		"evidence": func(p *province) {
-			p.evidence = &registry.Evidence{A: &head.Document{Digest: digest}, B: &head.Document{}}
+			p.equivocation = &registry.Evidence{A: &head.Document{Digest: digest}, B: &head.Document{}}
 		},
-		"ignoredDigest": func(p *province) { p.log.leafCount.ignoredDigest = Digest{7} },
-		"leafCount":     func(p *province) { p.log.leafCount.ignoredDigest = Digest{7} },
+		"ignoredDigest": func(p *province) { p.log.counting.ignoredDigest = Digest{7} },
+		"leafCount":     func(p *province) { p.log.counting.ignoredDigest = Digest{7} },
 	}
 
 	other := map[string]string{
@@ -75,13 +75,13 @@ func TestSummaryHasEveryField(t *testing.T) {
 	}
 	before := func() *province {
 		p := newProvince("310000")
-		p.log.staged = longer()
+		p.log.stagedTree = longer()
 		return p
 	}
 
 	plain := before().appendSummary(nil).sum()
 	var fields []reflect.StructField
-	for _, part := range []any{province{}, statusLog{}, leafCount{}} {
+	for _, part := range []any{province{}, statusLog{}, countingState{}} {
 		fields = append(fields, reflect.VisibleFields(reflect.TypeOf(part))...)
 	}
 
@@ -145,7 +145,7 @@ func (p *pair) apply(body any) (same bool) {
 	for i, m := range p.nodes {
 		b := p.stores[i].NewBatch()
 		var err error
-		if p.reply, err = m.Apply(b, p.index, 1, consensustest.Must(Encode(body))); err != nil {
+		if p.reply, err = m.Apply(b, p.index, 1, consensustest.Must(EncodeCommand(body))); err != nil {
 			p.t.Fatal(err)
 		}
 
@@ -162,22 +162,22 @@ func (p *pair) apply(body any) (same bool) {
 func TestDigestTellsDecisionsApart(t *testing.T) {
 	w := consensustest.NewWorld()
 	p := newPair(t)
-	basis := Basis{NationalDigest: w.NationalLists[0].Digest}
+	basis := VerificationBasis{NationalDigest: w.NationalLists[0].Digest}
 	if !p.apply(
-		&AcceptNational{Now: consensustest.StartTime, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()},
+		&AcceptNationalLists{Now: consensustest.StartTime, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()},
 	) {
 		t.Fatal("two nodes decided alike and have different digests")
 	}
 
 	p.nodes[1].SetCommandFilter(func(command any) error {
-		if _, publishes := command.(*PublishList); publishes {
+		if _, publishes := command.(*PublishTrustList); publishes {
 			return trust.Refuse(trust.Malformed, "a character that this build does not know")
 		}
 
 		return nil
 	})
 
-	if p.apply(&PublishList{
+	if p.apply(&PublishTrustList{
 		Now:   consensustest.StartTime,
 		Basis: basis,
 		Raw:   w.Provinces[consensustest.LocalProvince].NextList(nil).Raw,
@@ -219,7 +219,7 @@ func TestDigestCoversTables(t *testing.T) {
 	defer b.Discard()
 
 	b.Set([]byte("X a new table"), nil)
-	if err := p.nodes[0].Skip(b, 1, 1, nil); err == nil || !strings.Contains(err.Error(), "does not cover") {
+	if err := p.nodes[0].ApplyNonCommand(b, 1, 1, nil); err == nil || !strings.Contains(err.Error(), "does not cover") {
 		t.Errorf("after an entry that wrote to a table that is not covered: %v, want an error", err)
 	}
 }
@@ -242,10 +242,10 @@ func TestMinimumHeadSurvivesRestart(t *testing.T) {
 		p.load(i)
 	}
 
-	basis := Basis{NationalDigest: w.NationalLists[0].Digest}
+	basis := VerificationBasis{NationalDigest: w.NationalLists[0].Digest}
 	foreign := w.Provinces[consensustest.ForeignProvince]
 	foreign.NextList(nil)
-	p.apply(&AcceptNational{Now: consensustest.StartTime, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()})
+	p.apply(&AcceptNationalLists{Now: consensustest.StartTime, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()})
 	p.apply(&FinishRecovery{
 		Now:          consensustest.StartTime,
 		Basis:        basis,

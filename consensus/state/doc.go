@@ -12,9 +12,9 @@
 // checks everything that depends on the state: that heads and lists succeed the stored ones, the
 // numbers of batches, the positions for which keys are valid, digests, Merkle roots and times.
 //
-// A Source offers the applied state as read transactions. A ReadTx is an immutable snapshot of a
-// registry.View with its events, lists and leaves. It keeps old database files on disk until it is
-// closed.
+// A ViewSource offers the applied state as read transactions. A ReadTx is an immutable snapshot of
+// a registry.View with its events, lists and leaves. It keeps old database files on disk until it
+// is closed.
 //
 // The package does not run Raft or use the network. Package store owns the files.
 package state

@@ -9,10 +9,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// InDoubt reports whether voidEntry is the entry that leaves its subject in doubt, either now or
-// after the expiry date that it states. There is one such entry for each authority and subject in
-// doubt.
-func InDoubt(v *store.View, p *registry.Province, voidEntry *statuslog.Entry) (bool, error) {
+// CausesDoubt reports whether voidEntry is the entry that leaves its subject in doubt, either now
+// or after the expiry date that it states. There is one such entry for each authority and subject
+// in doubt.
+func CausesDoubt(v *store.View, p *registry.Province, voidEntry *statuslog.Entry) (bool, error) {
 	entries, err := Events(v, p, voidEntry.Authority, voidEntry.Kind, voidEntry.Subject)
 	if err != nil {
 		return false, err
@@ -22,11 +22,11 @@ func InDoubt(v *store.View, p *registry.Province, voidEntry *statuslog.Entry) (b
 	return cause != nil && cause.Ref == voidEntry.Ref && cause.Recorded == voidEntry.Recorded, nil
 }
 
-// CountDoubts returns the number of p's subjects whose status is in doubt. It looks up every void
-// event, so it may take seconds. It polls checkCancelled and stops at the first error.
-func CountDoubts(v *store.View, p *registry.Province, checkCancelled func() error) (n int, err error) {
+// CountSubjectsInDoubt returns the number of p's subjects whose status is in doubt. It looks up
+// every void event, so it may take seconds. It polls checkCancelled and stops at the first error.
+func CountSubjectsInDoubt(v *store.View, p *registry.Province, checkCancelled func() error) (n int, err error) {
 	countIfInDoubt := func(voidEntry *statuslog.Entry) error {
-		inDoubt, err := InDoubt(v, p, voidEntry)
+		inDoubt, err := CausesDoubt(v, p, voidEntry)
 		if inDoubt {
 			n++
 		}

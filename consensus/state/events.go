@@ -35,7 +35,7 @@ func Events(
 	}
 
 	if kind == statuslog.KindCRL {
-		return lastCRL(v, p.Code, subject, func(position uint64) bool {
+		return lastCRLEvent(v, p.Code, subject, func(position uint64) bool {
 			return isLeafHidden(p, position) || p.IgnoredLeaves.Contains(position)
 		})
 	}
@@ -45,7 +45,7 @@ func Events(
 		return nil, err
 	}
 
-	return mergeTruncated(v, p, authority, kind, subject, entries)
+	return mergeTruncatedEvents(v, p, authority, kind, subject, entries)
 }
 
 // loggedEvents is like Events but omits truncated events.
@@ -90,9 +90,9 @@ type historyCollector struct {
 	entries   []statuslog.Entry
 
 	// The history that is being read.
-	prefix                   []byte
-	startIndex, examinedKeys int // startIndex is the history's first index in entries
-	nonVoidCount             int
+	prefix                       []byte
+	startIndex, examinedKeyCount int // startIndex is the history's first index in entries
+	nonVoidCount                 int
 }
 
 // add reads the event of a key. It returns errStopScan if the history is too long.
@@ -100,11 +100,11 @@ func (h *historyCollector) add(key, _ []byte) error {
 	if prefix := store.HistoryPrefix(key); !bytes.Equal(prefix, h.prefix) {
 		h.prefix = bytes.Clone(prefix)
 		h.startIndex = len(h.entries)
-		h.examinedKeys = 0
+		h.examinedKeyCount = 0
 		h.nonVoidCount = 0
 	}
 
-	e, found, err := h.read(key)
+	e, found, err := h.readMatchingEvent(key)
 	if err != nil {
 		return err
 	}
@@ -117,17 +117,17 @@ func (h *historyCollector) add(key, _ []byte) error {
 		h.nonVoidCount++
 	}
 
-	h.examinedKeys++
-	if h.examinedKeys > maxExaminedKeys || h.nonVoidCount > statuslog.MaxHistory { // rule L12 of docs/spec.md
+	h.examinedKeyCount++
+	if h.examinedKeyCount > maxExaminedKeys || h.nonVoidCount > statuslog.MaxHistory { // rule L12 of docs/spec.md
 		return errStopScan
 	}
 
 	return nil
 }
 
-// read returns the event of a key, and whether it belongs in the result. Other subjects and
-// authorities can have keys with the same prefix.
-func (h *historyCollector) read(key []byte) (e statuslog.Entry, found bool, err error) {
+// readMatchingEvent returns the event of a key, and whether it belongs in the result. Other
+// subjects and authorities can have keys with the same prefix.
+func (h *historyCollector) readMatchingEvent(key []byte) (e statuslog.Entry, found bool, err error) {
 	e, found, err = visibleEvent(h.view, h.province, key)
 	if err != nil || !found {
 		return e, false, err
@@ -142,9 +142,9 @@ func (h *historyCollector) read(key []byte) (e statuslog.Entry, found bool, err 
 // L12).
 func (h *historyCollector) replaceWithOverflow() error {
 	var lastEntry *statuslog.Entry
-	h.examinedKeys = 0
+	h.examinedKeyCount = 0
 	err := h.view.ScanBack(h.prefix, store.PrefixEnd(h.prefix), func(key, _ []byte) error {
-		e, found, err := h.read(key)
+		e, found, err := h.readMatchingEvent(key)
 		if err != nil {
 			return err
 		}
@@ -153,8 +153,8 @@ func (h *historyCollector) replaceWithOverflow() error {
 			lastEntry = &e
 		}
 
-		h.examinedKeys++
-		if lastEntry != nil || h.examinedKeys > maxExaminedKeys {
+		h.examinedKeyCount++
+		if lastEntry != nil || h.examinedKeyCount > maxExaminedKeys {
 			return errStopScan
 		}
 
@@ -213,10 +213,10 @@ func eachEventKey(
 	}
 
 	slices.Sort(sortKeys)
-	keys := store.NewEventKeyBuilder(province, signedBatch.Authority, position)
+	keyBuilder := store.NewEventKeyBuilder(province, signedBatch.Authority, position)
 	key := make([]byte, 0, 40)
 	for _, sortKey := range sortKeys {
 		i := int(sortKey & 0xffff)
-		f(i, keys.AppendKey(key, uint8(signedBatch.Events[i].Kind), signedBatch.Events[i].Subject, uint32(i)))
+		f(i, keyBuilder.AppendKey(key, uint8(signedBatch.Events[i].Kind), signedBatch.Events[i].Subject, uint32(i)))
 	}
 }

@@ -93,9 +93,9 @@ func (p *province) storeProof(b *store.Batch, proof *proofRecord) error {
 		return err
 	case equivocation.A.Province != p.code:
 		return trust.Refuse(trust.Malformed, "the two heads do not prove that %s contradicted itself", p.code)
-	case equivocation.A.Epoch != p.entry.Epoch:
+	case equivocation.A.Epoch != p.nationalEntry.Epoch:
 		return trust.Refuse(trust.WrongEpoch, "the heads belong to epoch %d of %s, but the current epoch is %d",
-			equivocation.A.Epoch, p.code, p.entry.Epoch)
+			equivocation.A.Epoch, p.code, p.nationalEntry.Epoch)
 	}
 
 	p.setEvidence(b, equivocation)
@@ -105,11 +105,11 @@ func (p *province) storeProof(b *store.Batch, proof *proofRecord) error {
 // setEvidence stores the first proof of an epoch twice: as the current evidence, and permanently
 // under the epoch's key.
 func (p *province) setEvidence(b *store.Batch, e *registry.Evidence) {
-	if p.evidence != nil {
+	if p.equivocation != nil {
 		return
 	}
 
-	p.evidence = e
+	p.equivocation = e
 	p.dirty = true
 	encoded := encode(proofRecord{HeadA: e.A.Raw, HeadB: e.B.Raw, Fork: newForkRecord(e.Fork)})
 	b.Set(store.EvidenceKey(p.code), encoded)

@@ -37,10 +37,10 @@ type ListMetadata struct {
 	// OmittedFromPrevious describes what the new list omits from the list in force, if anything. A
 	// local list must omit nothing.
 	OmittedFromPrevious string
-	OmittedFromComplete string           // describes what the new list omits from LastCompleteList
-	LastCompleteList    trust.Digest     // the last list that omitted nothing; zero if Shrunk is empty
-	SubjectKeyDropped   bool             // the new list omits a subject key of LastCompleteList
-	LeafCount           *LeafCountRecord // under the new list; if nil, apply counts the log
+	OmittedFromComplete string          // describes what the new list omits from LastCompleteList
+	LastCompleteList    trust.Digest    // the last list that omitted nothing; zero if OmittedFromComplete is empty
+	SubjectKeyDropped   bool            // the new list omits a subject key of LastCompleteList
+	LeafCount           *CountingRecord // under the new list; if nil, apply counts the log
 }
 
 // storedList is a trust list in force, with its facts.
@@ -51,7 +51,7 @@ type storedList struct {
 }
 
 func newStoredList(compressed []byte, f *ListFacts, roots []*certs.Certificate) *storedList {
-	source := list.Source{Read: func() ([]byte, error) { return DecompressList(compressed) }, StorePayload: newBlocks}
+	source := list.Source{Read: func() ([]byte, error) { return DecompressList(compressed) }, StorePayload: newCompressedBlocks}
 	return &storedList{list.NewIndexed(source, &f.Summary, &f.Findings, roots), f, compressed}
 }
 

@@ -36,7 +36,7 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 		t.Helper()
 		index++
 		b := s.NewBatch()
-		reply, err := m.Apply(b, index, 1, consensustest.Must(Encode(body)))
+		reply, err := m.Apply(b, index, 1, consensustest.Must(EncodeCommand(body)))
 		if err != nil || reply.Outcome != want {
 			t.Fatalf("applying a %T = %+v, %v, want outcome %d", body, reply, err, want)
 		}
@@ -51,13 +51,13 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	unsigned := func(d *national.Document) [][]byte { return [][]byte{consensustest.Must(d.List.Sign())} }
 
 	first := w.National()
-	apply(&AcceptNational{Now: consensustest.StartTime, Pin: first.Digest, Envelopes: unsigned(first)}, Applied)
+	apply(&AcceptNationalLists{Now: consensustest.StartTime, Pin: first.Digest, Envelopes: unsigned(first)}, Applied)
 	doc := w.Provinces[own].NextList(nil)
 	entry, _ := first.Province(own)
 	facts := EvaluateList(doc, entry, first.Roots)
-	publish := &PublishList{
+	publish := &PublishTrustList{
 		Now:      consensustest.StartTime,
-		Basis:    Basis{NationalDigest: first.Digest},
+		Basis:    VerificationBasis{NationalDigest: first.Digest},
 		Raw:      []byte("this is no list"),
 		Metadata: &ListMetadata{Facts: *facts},
 	}
@@ -76,7 +76,7 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 
 	next := w.NextNational(func(l *national.List) { l.Operator = "another name" })
 	after := apply(
-		&AcceptNational{Now: consensustest.StartTime, Envelopes: unsigned(next), PreviousDigest: first.Digest},
+		&AcceptNationalLists{Now: consensustest.StartTime, Envelopes: unsigned(next), PreviousDigest: first.Digest},
 		Applied,
 	)
 	if after.Provinces[own].List != held {
@@ -91,7 +91,7 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 		}
 	})
 
-	change := &AcceptNational{Now: consensustest.StartTime, Envelopes: unsigned(last), PreviousDigest: next.Digest}
+	change := &AcceptNationalLists{Now: consensustest.StartTime, Envelopes: unsigned(last), PreviousDigest: next.Digest}
 	if v := apply(change, Stale); v.National.Digest != next.Digest {
 		t.Error("a national list that changes what is known of a trust list was accepted without the new findings")
 	}

@@ -19,10 +19,10 @@ func LoadNationalList(r store.Reader, sequence uint64) (*national.Document, erro
 }
 
 // FindFork returns the fork if candidate contradicts a list of the stored chain, which ends with
-// inForce, and nil otherwise. The caller checks that candidate is fully signed.
-func FindFork(r store.Reader, inForce, candidate *national.Document) (fork *registry.Fork, err error) {
-	chainList := inForce
-	if inForce != nil && candidate.Sequence < inForce.Sequence {
+// currentList, and nil otherwise. The caller checks that candidate is fully signed.
+func FindFork(r store.Reader, currentList, candidate *national.Document) (fork *registry.Fork, err error) {
+	chainList := currentList
+	if currentList != nil && candidate.Sequence < currentList.Sequence {
 		if chainList, err = LoadNationalList(r, candidate.Sequence); err != nil {
 			return nil, err
 		}
@@ -32,11 +32,11 @@ func FindFork(r store.Reader, inForce, candidate *national.Document) (fork *regi
 		return nil, nil
 	}
 
-	signers, err := candidate.SignersAmong(inForce.Keys, len(inForce.Keys))
+	signers, err := candidate.SignersAmong(currentList.Keys, len(currentList.Keys))
 	return &registry.Fork{Sequence: chainList.Sequence, Rival: candidate.Digest, Signers: signers}, err
 }
 
-// ForkRefusal returns the Equivocation refusal for the rival of a fork.
+// ForkRefusal returns the Equivocation refusal for the conflicting list of a fork.
 func ForkRefusal(f *registry.Fork) error {
 	return trust.Refuse(
 		trust.Equivocation,
@@ -46,16 +46,18 @@ func ForkRefusal(f *registry.Fork) error {
 	)
 }
 
-// recordFork permanently stores a fork and its rival list, and returns the refusal for the rival.
-func (n *nationalChain) recordFork(b *store.Batch, f *registry.Fork, rival *national.Document) error {
-	// A known rival is stored again if it has more signers, which may contest the list in force.
+// recordFork permanently stores a fork and its conflicting list, and returns the refusal for that
+// list.
+func (n *nationalChain) recordFork(b *store.Batch, f *registry.Fork, conflictingList *national.Document) error {
+	// A known conflicting list is stored again if it has more signers, which may contest the list
+	// in force.
 	isKnown := slices.ContainsFunc(n.forks, func(o registry.Fork) bool {
 		return o.Rival == f.Rival && len(o.Signers) >= len(f.Signers)
 	})
 	if !isKnown {
 		n.forks = append(n.forks, *f)
 		b.Set(forksKey, encode(n.forks))
-		b.Set(store.RivalKey(f.Rival), rival.Raw)
+		b.Set(store.RivalKey(f.Rival), conflictingList.Raw)
 	}
 
 	return ForkRefusal(f)

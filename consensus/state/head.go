@@ -23,14 +23,14 @@ func (m *Machine) prepareHead(b *store.Batch, cmd *PrepareHead) error {
 	nextHead := head.Head{
 		Version:      head.FormatVersion,
 		Province:     m.localProvince,
-		Epoch:        p.entry.Epoch,
+		Epoch:        p.nationalEntry.Epoch,
 		Sequence:     1,
-		Issued:       max(cmd.Now, p.log.end.RecordedAt, p.lastPublishedAt()),
+		Issued:       max(cmd.Now, p.log.end.RecordedAt, p.lastSignedHeadTime()),
 		TrustList:    head.ListRef{Number: p.list.Number, Digest: p.list.Digest},
 		Log:          p.log.state(),
-		NationalList: head.NationalRef{Sequence: m.national.list.Sequence, Digest: m.national.list.Digest},
+		NationalList: head.NationalRef{Sequence: m.nationalChain.list.Sequence, Digest: m.nationalChain.list.Digest},
 	}
-	if p.head != nil && p.head.Epoch == p.entry.Epoch {
+	if p.head != nil && p.head.Epoch == p.nationalEntry.Epoch {
 		nextHead.Sequence = p.head.Sequence + 1
 	}
 
@@ -41,7 +41,7 @@ func (m *Machine) prepareHead(b *store.Batch, cmd *PrepareHead) error {
 	}
 
 	p.pendingHead = payload
-	p.pendingEntryIndex = m.entryIndex
+	p.pendingHeadRaftIndex = m.entryIndex
 	b.Set(store.PendingHeadKey(p.code), payload)
 	p.dirty = true
 	return nil
@@ -50,14 +50,14 @@ func (m *Machine) prepareHead(b *store.Batch, cmd *PrepareHead) error {
 // checkCanPrepareHead returns NotReady if the province cannot have a new head now.
 func (p *province) checkCanPrepareHead() error {
 	switch {
-	case p.entry.Status == national.Withdrawn:
+	case p.nationalEntry.Status == national.Withdrawn:
 		return trust.Refuse(trust.NotReady, "%s is withdrawn", p.code)
-	case p.entry.InCompromisedEpoch():
+	case p.nationalEntry.InCompromisedEpoch():
 		return p.checkWritable()
 	case p.list == nil:
 		return trust.Refuse(trust.NotReady, "%s has not published a trust list", p.code)
-	case p.list.Epoch != p.entry.Epoch:
-		return trust.Refuse(trust.NotReady, "%s has not published a trust list in epoch %d", p.code, p.entry.Epoch)
+	case p.list.Epoch != p.nationalEntry.Epoch:
+		return trust.Refuse(trust.NotReady, "%s has not published a trust list in epoch %d", p.code, p.nationalEntry.Epoch)
 	case p.log.diverged:
 		return trust.Refuse(
 			trust.NotReady,
@@ -72,7 +72,7 @@ func (p *province) checkCanPrepareHead() error {
 	return nil
 }
 
-func (m *Machine) signHead(b *store.Batch, cmd *SignHead) error {
+func (m *Machine) acceptSignedHead(b *store.Batch, cmd *SignHead) error {
 	p, err := m.listedProvince(m.localProvince)
 	if err != nil {
 		return err
@@ -98,13 +98,13 @@ func (m *Machine) signHead(b *store.Batch, cmd *SignHead) error {
 
 	p.setHead(b, signedHead)
 	p.pendingHead = nil
-	p.headEntryIndex = p.pendingEntryIndex
+	p.headRaftIndex = p.pendingHeadRaftIndex
 	b.Delete(store.PendingHeadKey(p.code))
 	return nil
 }
 
 func (p *province) setHead(b *store.Batch, d *head.Document) {
-	rememberHead(b, p, d)
+	savePastHead(b, p, d)
 	p.head = d
 	p.dirty = true
 	b.Set(store.HeadKey(p.code), d.Raw)
@@ -119,12 +119,12 @@ func PendingHead(v store.Reader, province trust.Province) ([]byte, error) {
 // with. If fewer are stored, it returns the number of stored leaves.
 func (p *province) pinnedLogSize() uint64 {
 	switch {
-	case p.entry != nil && p.entry.InCompromisedEpoch(): // the log ends at the pinned head, which may not be stored
+	case p.nationalEntry != nil && p.nationalEntry.InCompromisedEpoch(): // the log ends at the pinned head, which may not be stored
 		return p.log.tree.Size()
 	case p.head != nil && p.head.Epoch == p.epoch:
 		return p.head.Log.Size
-	case p.entry != nil && p.entry.LogState != nil:
-		return min(p.entry.LogState.Size, p.log.tree.Size())
+	case p.nationalEntry != nil && p.nationalEntry.LogState != nil:
+		return min(p.nationalEntry.LogState.Size, p.log.tree.Size())
 	case p.head != nil:
 		return p.head.Log.Size
 	}
@@ -132,10 +132,10 @@ func (p *province) pinnedLogSize() uint64 {
 	return 0
 }
 
-// lastPublishedAt returns the time of the epoch's last signed head. It ignores a pending head and
-// heads of earlier epochs, because those already pin the leaves that are appended again. A head of
-// an earlier epoch may also be dated in the future.
-func (p *province) lastPublishedAt() (issuedAt trust.Time) {
+// lastSignedHeadTime returns the time of the epoch's last signed head. It ignores a pending head
+// and heads of earlier epochs, because those already pin the leaves that are appended again. A head
+// of an earlier epoch may also be dated in the future.
+func (p *province) lastSignedHeadTime() (issuedAt trust.Time) {
 	if p.head != nil && p.head.Epoch == p.epoch {
 		issuedAt = p.head.Issued
 	}
@@ -143,8 +143,9 @@ func (p *province) lastPublishedAt() (issuedAt trust.Time) {
 	return issuedAt
 }
 
-// dropPendingHead drops the pending head if the recovered head h has the same or a higher sequence.
-func (p *province) dropPendingHead(b *store.Batch, h *head.Document) error {
+// dropSupersededPendingHead drops the pending head if the recovered head h has the same or a higher
+// sequence.
+func (p *province) dropSupersededPendingHead(b *store.Batch, h *head.Document) error {
 	if p.pendingHead == nil {
 		return nil
 	}
@@ -162,10 +163,10 @@ func (p *province) dropPendingHead(b *store.Batch, h *head.Document) error {
 	return nil
 }
 
-// lastIssuedAt returns the time of the epoch's last signed or pending head. A new leaf must not
-// predate it.
-func (p *province) lastIssuedAt() trust.Time {
-	t := p.lastPublishedAt()
+// lastSignedOrPendingHeadTime returns the time of the epoch's last signed or pending head. A new
+// leaf must not predate it.
+func (p *province) lastSignedOrPendingHeadTime() trust.Time {
+	t := p.lastSignedHeadTime()
 	if p.pendingHead != nil {
 		if h, err := head.ReadPayload(p.pendingHead); err == nil {
 			t = max(t, h.Issued)
@@ -182,5 +183,5 @@ func (p *province) earliestLeafTime() trust.Time {
 		return 0
 	}
 
-	return p.lastPublishedAt()
+	return p.lastSignedHeadTime()
 }

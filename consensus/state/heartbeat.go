@@ -28,11 +28,11 @@ type RecordHeartbeat struct {
 // heartbeatState holds the issuer heartbeats of the local province's authorities. The digest of
 // decisions covers them through the heads.
 type heartbeatState struct {
-	facts         *ListFacts // of the trust list that authorities belongs to, or nil
-	ignoredDigest Digest     // leafCount.ignoredDigest under that list
-	// authorities has one element for each heartbeat interval. Views share the slice, so it is
+	facts         *ListFacts // of the trust list that perAuthority belongs to, or nil
+	ignoredDigest Digest     // countingState.ignoredDigest under that list
+	// perAuthority has one element for each heartbeat interval. Views share the slice, so it is
 	// never modified.
-	authorities        []registry.LocalHeartbeats
+	perAuthority       []registry.LocalHeartbeats
 	mayHaveLostBatches bool // the current entry may have removed batches from the log
 }
 
@@ -84,9 +84,9 @@ func putHeartbeats(b *store.Batch, authority string, heartbeats registry.LocalHe
 	b.Set(heartbeatKey(authority), encode(record))
 }
 
-// setSources replaces an authority's sources, and derives the authority's times from those of the
-// sources.
-func setSources(heartbeats *registry.LocalHeartbeats, sources []registry.HeartbeatSource) {
+// setHeartbeatSources replaces an authority's sources, and derives the authority's times from those
+// of the sources.
+func setHeartbeatSources(heartbeats *registry.LocalHeartbeats, sources []registry.HeartbeatSource) {
 	heartbeats.Sources = sources
 	heartbeats.LatestAt = 0
 	for i, s := range sources {
@@ -98,16 +98,17 @@ func setSources(heartbeats *registry.LocalHeartbeats, sources []registry.Heartbe
 	}
 }
 
-// resetTimes applies reset to the times of an authority and of each of its sources. The sources are
-// kept, so the authority is overdue until every source whose time was reset has reported again.
-func resetTimes(heartbeats *registry.LocalHeartbeats, reset func(*head.HeartbeatTimes)) {
+// resetHeartbeatTimes applies reset to the times of an authority and of each of its sources. The
+// sources are kept, so the authority is overdue until every source whose time was reset has
+// reported again.
+func resetHeartbeatTimes(heartbeats *registry.LocalHeartbeats, reset func(*head.HeartbeatTimes)) {
 	sources := slices.Clone(heartbeats.Sources)
 	for i := range sources {
 		reset(&sources[i].HeartbeatTimes)
 	}
 
 	reset(&heartbeats.HeartbeatTimes)
-	setSources(heartbeats, sources)
+	setHeartbeatSources(heartbeats, sources)
 }
 
 func (s *heartbeatState) intervals() []list.HeartbeatInterval {
@@ -127,51 +128,51 @@ func (p *province) listFacts() *ListFacts {
 }
 
 func (p *province) loadHeartbeats(r store.Reader) error {
-	p.heartbeats = heartbeatState{facts: p.listFacts(), ignoredDigest: p.log.leafCount.ignoredDigest}
+	p.heartbeats = heartbeatState{facts: p.listFacts(), ignoredDigest: p.log.counting.ignoredDigest}
 	for _, interval := range p.heartbeats.intervals() {
 		var record heartbeatRecord
 		if err := loadRequired(r, heartbeatKey(interval.Authority), &record); err != nil {
 			return fmt.Errorf("reading the issuer heartbeats of %s: %w", interval.Authority, err)
 		}
 
-		p.heartbeats.authorities = append(p.heartbeats.authorities, record.toHeartbeats())
+		p.heartbeats.perAuthority = append(p.heartbeats.perAuthority, record.toHeartbeats())
 	}
 
 	return nil
 }
 
 func (m *Machine) recordHeartbeat(b *store.Batch, cmd *RecordHeartbeat) error {
-	p, err := m.appendableProvince()
+	p, err := m.writableLocalProvince()
 	if err != nil {
 		return err
 	}
 
 	heartbeat := &cmd.Heartbeat
-	i, err := p.checkHeartbeat(cmd)
+	authorityIndex, err := p.checkHeartbeat(cmd)
 	if err != nil {
 		return err
 	}
 
-	if heartbeat.Time > cmd.Now.Add(m.national.maxSkew()) {
+	if heartbeat.Time > cmd.Now.Add(m.nationalChain.maxSkew()) {
 		return trust.Refuse(
 			trust.FromFuture,
 			"the issuer heartbeat's time %s is too far ahead of %s, must be at most %s ahead",
 			heartbeat.Time,
 			cmd.Now,
-			m.national.maxSkew(),
+			m.nationalChain.maxSkew(),
 		)
 	}
 
-	heartbeats := p.heartbeats.authorities[i]
+	heartbeats := p.heartbeats.perAuthority[authorityIndex]
 	sources, err := cmd.applyTo(b, slices.Clone(heartbeats.Sources))
 	if err != nil || slices.Equal(sources, heartbeats.Sources) {
 		return err
 	}
 
-	setSources(&heartbeats, sources)
+	setHeartbeatSources(&heartbeats, sources)
 	putHeartbeats(b, heartbeat.Authority, heartbeats)
-	p.heartbeats.authorities = slices.Clone(p.heartbeats.authorities)
-	p.heartbeats.authorities[i] = heartbeats
+	p.heartbeats.perAuthority = slices.Clone(p.heartbeats.perAuthority)
+	p.heartbeats.perAuthority[authorityIndex] = heartbeats
 	p.viewStale = true
 	return nil
 }
@@ -268,7 +269,7 @@ func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
 		)
 	}
 
-	counter, err := p.log.leafCount.ensureCounter()
+	counter, err := p.log.counting.ensureCounter()
 	if err != nil {
 		return 0, err
 	}
@@ -293,7 +294,7 @@ func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
 	}
 
 	i, hasInterval := p.list.HeartbeatIndex(heartbeat.Authority)
-	lastBatch := counter.NextBatchNumber(heartbeat.Authority) - 1
+	lastBatchNumber := counter.NextBatchNumber(heartbeat.Authority) - 1
 	switch {
 	case !hasInterval:
 		return 0, trust.Refuse(
@@ -301,16 +302,16 @@ func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
 			"the trust list has no heartbeat interval for the authority %.40q",
 			heartbeat.Authority,
 		)
-	case heartbeat.Generation != p.heartbeats.authorities[i].Generation:
+	case heartbeat.Generation != p.heartbeats.perAuthority[i].Generation:
 		return 0, trust.Refuse(
 			Conflict,
 			"the log may have lost some of the authority's changes; read the profile again and compare the entire source with the log",
 		)
-	case heartbeat.Batch > lastBatch:
+	case heartbeat.Batch > lastBatchNumber:
 		return 0, trust.Refuse(
 			Conflict,
 			"the issuer heartbeat refers to batch %d, but the authority's last batch in the log is %d",
-			heartbeat.Batch, lastBatch,
+			heartbeat.Batch, lastBatchNumber,
 		)
 	}
 
@@ -321,31 +322,31 @@ func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
 // If the log may have lost changes of an authority, that authority's heartbeats stop counting and a
 // new generation starts.
 func (p *province) reconcileHeartbeats(b *store.Batch, now trust.Time) error {
-	old := p.heartbeats
+	oldState := p.heartbeats
 	p.heartbeats = heartbeatState{
 		facts:         p.listFacts(),
-		ignoredDigest: p.log.leafCount.ignoredDigest,
-		authorities:   old.authorities,
+		ignoredDigest: p.log.counting.ignoredDigest,
+		perAuthority:  oldState.perAuthority,
 	}
-	if !old.mayHaveLostBatches && old.facts == p.heartbeats.facts {
+	if !oldState.mayHaveLostBatches && oldState.facts == p.heartbeats.facts {
 		return nil
 	}
 
 	var signersChanged map[string]bool // the authorities whose batches may have stopped counting
-	countChanged := old.ignoredDigest != p.heartbeats.ignoredDigest
-	if countChanged && len(old.authorities) > 0 && p.list != nil {
+	ignoredLeavesChanged := oldState.ignoredDigest != p.heartbeats.ignoredDigest
+	if ignoredLeavesChanged && len(oldState.perAuthority) > 0 && p.list != nil {
 		var err error
-		if signersChanged, err = changedSigners(old.facts, p.heartbeats.facts); err != nil {
+		if signersChanged, err = authoritiesWithChangedSigners(oldState.facts, p.heartbeats.facts); err != nil {
 			return err
 		}
 	}
 
 	oldByAuthority := map[string]registry.LocalHeartbeats{}
-	for i, interval := range old.intervals() {
-		oldByAuthority[interval.Authority] = old.authorities[i]
+	for i, interval := range oldState.intervals() {
+		oldByAuthority[interval.Authority] = oldState.perAuthority[i]
 	}
 
-	p.heartbeats.authorities = nil
+	p.heartbeats.perAuthority = nil
 	p.viewStale = true
 	for _, interval := range p.heartbeats.intervals() {
 		heartbeats, hadInterval := oldByAuthority[interval.Authority]
@@ -357,12 +358,12 @@ func (p *province) reconcileHeartbeats(b *store.Batch, now trust.Time) error {
 			}
 
 			heartbeats = record.toHeartbeats()
-			resetTimes(&heartbeats, func(t *head.HeartbeatTimes) { *t = head.HeartbeatTimes{} })
+			resetHeartbeatTimes(&heartbeats, func(t *head.HeartbeatTimes) { *t = head.HeartbeatTimes{} })
 		}
 
-		mayHaveLostChanges := !hadInterval || old.mayHaveLostBatches || signersChanged[interval.Authority]
+		mayHaveLostChanges := !hadInterval || oldState.mayHaveLostBatches || signersChanged[interval.Authority]
 		if mayHaveLostChanges {
-			resetTimes(&heartbeats, func(t *head.HeartbeatTimes) { t.LatestAt = 0 })
+			resetHeartbeatTimes(&heartbeats, func(t *head.HeartbeatTimes) { t.LatestAt = 0 })
 
 			// A restored cluster has lost its latest generation numbers, but the current time
 			// exceeds them.
@@ -370,20 +371,20 @@ func (p *province) reconcileHeartbeats(b *store.Batch, now trust.Time) error {
 		}
 
 		putHeartbeats(b, interval.Authority, heartbeats)
-		p.heartbeats.authorities = append(p.heartbeats.authorities, heartbeats)
+		p.heartbeats.perAuthority = append(p.heartbeats.perAuthority, heartbeats)
 	}
 
 	return nil
 }
 
-// resetHeartbeatsAfter clears the future times that a wrong clock has left behind. They would hide
+// clearFutureHeartbeats clears the future times that a wrong clock has left behind. They would hide
 // that a heartbeat is overdue.
-func (p *province) resetHeartbeatsAfter(b *store.Batch, now trust.Time) {
-	p.heartbeats.authorities = slices.Clone(p.heartbeats.authorities)
+func (p *province) clearFutureHeartbeats(b *store.Batch, now trust.Time) {
+	p.heartbeats.perAuthority = slices.Clone(p.heartbeats.perAuthority)
 	p.viewStale = true
 	for i, interval := range p.heartbeats.intervals() {
-		heartbeats := &p.heartbeats.authorities[i]
-		resetTimes(heartbeats, func(t *head.HeartbeatTimes) {
+		heartbeats := &p.heartbeats.perAuthority[i]
+		resetHeartbeatTimes(heartbeats, func(t *head.HeartbeatTimes) {
 			if t.LatestAt > now {
 				t.LatestAt = 0
 			}
@@ -397,9 +398,9 @@ func (p *province) resetHeartbeatsAfter(b *store.Batch, now trust.Time) {
 	}
 }
 
-// changedSigners returns those authorities with a heartbeat interval whose batches may count
-// differently under two trust lists.
-func changedSigners(old, next *ListFacts) (map[string]bool, error) {
+// authoritiesWithChangedSigners returns those authorities with a heartbeat interval whose batches
+// may count differently under two trust lists.
+func authoritiesWithChangedSigners(old, next *ListFacts) (map[string]bool, error) {
 	oldKeys, err := keysByAuthority(old)
 	if err != nil {
 		return nil, err
@@ -441,7 +442,7 @@ func keysByAuthority(f *ListFacts) (map[string][]byte, error) {
 // encodeHeartbeats returns the field Heartbeats of the province's next head.
 func (p *province) encodeHeartbeats(issuedAt trust.Time) []byte {
 	times := make([]head.HeartbeatTimes, len(p.list.HeartbeatIntervals))
-	for i, s := range p.heartbeats.authorities {
+	for i, s := range p.heartbeats.perAuthority {
 		times[i] = s.HeartbeatTimes
 	}
 

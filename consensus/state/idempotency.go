@@ -13,9 +13,9 @@ import (
 const (
 	// MaxIdempotencyKeyBytes bounds an idempotency key.
 	MaxIdempotencyKeyBytes = 64
-	// keyLifetime is the minimum lifetime of a key in seconds, unless the authority exceeds
-	// maxKeysPerAuthority.
-	keyLifetime = 24 * 3600
+	// idempotencyKeyLifetime is the minimum lifetime of a key in seconds, unless the authority
+	// exceeds maxKeysPerAuthority.
+	idempotencyKeyLifetime = 24 * 3600
 	// maxKeysPerAuthority bounds the keys of one authority, at about 160 bytes each. The oldest are
 	// evicted first.
 	maxKeysPerAuthority = 1 << 20
@@ -41,25 +41,25 @@ type BatchPart struct {
 	EventCount     uint32
 }
 
-// keyRecord records the request that used a key.
-type keyRecord struct {
+// idempotencyRecord records the request that used a key.
+type idempotencyRecord struct {
 	_             struct{} `cbor:",toarray"`
-	Serial        uint64   // of the keyGroup that lists the key
+	Serial        uint64   // of the idempotencyKeyGroup that lists the key
 	RequestDigest trust.Digest
 	BatchDigest   trust.Digest
 	FirstEvent    uint32 // index in the batch of the request's first event
 	EventCount    uint32
 }
 
-// A keyGroup holds the idempotency keys of one batch, which expire together.
-type keyGroup struct {
+// An idempotencyKeyGroup holds the idempotency keys of one batch, which expire together.
+type idempotencyKeyGroup struct {
 	_      struct{} `cbor:",toarray"`
 	UsedAt trust.Time
 	Keys   []trust.Digest
 }
 
-// A keyQueue holds the range [OldestSerial, NextSerial) of an authority's key groups.
-type keyQueue struct {
+// An idempotencyKeyQueue holds the range [OldestSerial, NextSerial) of an authority's key groups.
+type idempotencyKeyQueue struct {
 	_                        struct{} `cbor:",toarray"`
 	OldestSerial, NextSerial uint64
 	KeyCount                 uint64 // in all of these groups
@@ -68,7 +68,7 @@ type keyQueue struct {
 // A PriorResult is the result of an earlier request with the same key.
 type PriorResult struct {
 	RequestDigest trust.Digest
-	Receipt       Receipt // without Index
+	Receipt       Receipt // without RaftIndex
 }
 
 // LoadPriorResult returns the result for an authority's key. It returns nil if the key is unused or
@@ -83,8 +83,8 @@ func loadPriorResult(
 	ignoredLeaves registry.IgnoredLeaves,
 	authority, key string,
 ) (*PriorResult, error) {
-	var record keyRecord
-	found, err := loadOptional(r, store.IdempotencyRecordKey(keyDigest(authority, key)), &record)
+	var record idempotencyRecord
+	found, err := loadOptional(r, store.IdempotencyRecordKey(idempotencyKeyDigest(authority, key)), &record)
 	if err != nil || !found {
 		return nil, err
 	}
@@ -99,15 +99,15 @@ func loadPriorResult(
 	return &PriorResult{RequestDigest: record.RequestDigest, Receipt: receipt}, nil
 }
 
-// keyDigest is unambiguous because an authority's code contains no zero byte.
-func keyDigest(authority, key string) trust.Digest {
+// idempotencyKeyDigest is unambiguous because an authority's code contains no zero byte.
+func idempotencyKeyDigest(authority, key string) trust.Digest {
 	return sm3.Sum([]byte(authority), []byte{0}, []byte(key))
 }
 
 // appendEvents appends the batch and produces one receipt per part. It returns errStale if one of
 // the keys was used meanwhile.
 func (m *Machine) appendEvents(b *store.Batch, cmd *AppendEvents) error {
-	p, err := m.appendableProvince()
+	p, err := m.writableLocalProvince()
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (m *Machine) appendEvents(b *store.Batch, cmd *AppendEvents) error {
 		return err
 	}
 
-	if err := checkParts(b, &p.log, signedBatch, cmd.Parts); err != nil {
+	if err := checkBatchParts(b, &p.log, signedBatch, cmd.Parts); err != nil {
 		return err
 	}
 
@@ -126,7 +126,7 @@ func (m *Machine) appendEvents(b *store.Batch, cmd *AppendEvents) error {
 		return err
 	}
 
-	receipt, err := p.appendBatch(b, signedBatch, cmd.Now, m.national.maxSkew())
+	receipt, err := p.appendBatch(b, signedBatch, cmd.Now, m.nationalChain.maxSkew())
 	if err != nil {
 		return err
 	}
@@ -138,16 +138,16 @@ func (m *Machine) appendEvents(b *store.Batch, cmd *AppendEvents) error {
 		receipt.FirstEvent += part.EventCount
 	}
 
-	keyCount, err := keyRetention{maxKeysPerAuthority, m.latestTime}.recordKeys(b, signedBatch, cmd.Parts)
+	keyCount, err := idempotencyKeyRetention{maxKeysPerAuthority, m.latestTime}.recordKeys(b, signedBatch, cmd.Parts)
 	if err != nil {
 		return err
 	}
 
-	m.digests.extraDecisions = m.digests.extraDecisions.text(signedBatch.Authority).number(keyCount)
+	m.digestChain.extraDecisions = m.digestChain.extraDecisions.text(signedBatch.Authority).number(keyCount)
 	return nil
 }
 
-func checkParts(b *store.Batch, log *statusLog, signedBatch *statuslog.SignedBatch, parts []BatchPart) error {
+func checkBatchParts(b *store.Batch, log *statusLog, signedBatch *statuslog.SignedBatch, parts []BatchPart) error {
 	totalEvents := uint64(0)
 	seenKeys := map[string]bool{}
 	for _, part := range parts {
@@ -168,7 +168,7 @@ func checkParts(b *store.Batch, log *statusLog, signedBatch *statuslog.SignedBat
 		priorResult, err := loadPriorResult(
 			b,
 			log.db(),
-			log.leafCount.ignoredLeaves,
+			log.counting.ignoredLeaves,
 			signedBatch.Authority,
 			part.IdempotencyKey,
 		)
@@ -189,31 +189,31 @@ func checkParts(b *store.Batch, log *statusLog, signedBatch *statuslog.SignedBat
 	return nil
 }
 
-// keyRetention records idempotency keys and expires them.
-type keyRetention struct {
-	limit uint64     // keys per authority
-	now   trust.Time // the registry's clock
+// idempotencyKeyRetention records idempotency keys and expires them.
+type idempotencyKeyRetention struct {
+	maxKeys uint64     // per authority
+	now     trust.Time // the registry's clock
 }
 
 // recordKeys stores the keys of an appended batch, expires old ones, and returns how many of the
 // authority's keys are still stored.
-func (k keyRetention) recordKeys(
+func (k idempotencyKeyRetention) recordKeys(
 	b *store.Batch,
 	signedBatch *statuslog.SignedBatch,
 	parts []BatchPart,
 ) (keyCount uint64, err error) {
 	authorityDigest := sm3.Sum([]byte(signedBatch.Authority))
-	var queue keyQueue
+	var queue idempotencyKeyQueue
 	if _, err := loadOptional(b, store.KeyQueueKey(authorityDigest), &queue); err != nil {
 		return 0, err
 	}
 
-	group := keyGroup{UsedAt: k.now}
+	group := idempotencyKeyGroup{UsedAt: k.now}
 	firstEvent := uint32(0)
 	for _, part := range parts {
 		if part.IdempotencyKey != "" {
-			digest := keyDigest(signedBatch.Authority, part.IdempotencyKey)
-			b.Set(store.IdempotencyRecordKey(digest), encode(keyRecord{
+			digest := idempotencyKeyDigest(signedBatch.Authority, part.IdempotencyKey)
+			b.Set(store.IdempotencyRecordKey(digest), encode(idempotencyRecord{
 				Serial:        queue.NextSerial,
 				RequestDigest: part.RequestDigest,
 				BatchDigest:   signedBatch.Digest,
@@ -243,23 +243,23 @@ func (k keyRetention) recordKeys(
 	return queue.KeyCount, nil
 }
 
-func (k keyRetention) expireKeys(b *store.Batch, authority trust.Digest, queue *keyQueue) error {
+func (k idempotencyKeyRetention) expireKeys(b *store.Batch, authorityDigest trust.Digest, queue *idempotencyKeyQueue) error {
 	for expiredCount := 0; queue.OldestSerial < queue.NextSerial; {
-		groupKey := store.KeyQueueEntryKey(authority, queue.OldestSerial)
-		var oldestGroup keyGroup
+		groupKey := store.KeyQueueEntryKey(authorityDigest, queue.OldestSerial)
+		var oldestGroup idempotencyKeyGroup
 		if err := loadRequired(b, groupKey, &oldestGroup); err != nil {
 			return err
 		}
 
-		if queue.KeyCount <= k.limit { // above the limit, keys are evicted whatever their age
-			if expiredCount == maxExpiredPerEntry || oldestGroup.UsedAt+keyLifetime >= k.now {
+		if queue.KeyCount <= k.maxKeys { // above the limit, keys are evicted whatever their age
+			if expiredCount == maxExpiredPerEntry || oldestGroup.UsedAt+idempotencyKeyLifetime >= k.now {
 				return nil
 			}
 
 			expiredCount++
 		}
 
-		if err := deleteKeyRecords(b, queue.OldestSerial, oldestGroup.Keys); err != nil {
+		if err := deleteIdempotencyRecords(b, queue.OldestSerial, oldestGroup.Keys); err != nil {
 			return err
 		}
 
@@ -271,11 +271,11 @@ func (k keyRetention) expireKeys(b *store.Batch, authority trust.Digest, queue *
 	return nil
 }
 
-// deleteKeyRecords deletes keys unless they were used again, which is possible after the log has
-// lost their batch.
-func deleteKeyRecords(b *store.Batch, serial uint64, keys []trust.Digest) error {
+// deleteIdempotencyRecords deletes keys unless they were used again, which is possible after the
+// log has lost their batch.
+func deleteIdempotencyRecords(b *store.Batch, serial uint64, keys []trust.Digest) error {
 	for _, d := range keys {
-		var record keyRecord
+		var record idempotencyRecord
 		found, err := loadOptional(b, store.IdempotencyRecordKey(d), &record)
 		if err != nil {
 			return err

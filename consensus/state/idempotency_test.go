@@ -21,14 +21,14 @@ func TestKeysAreBounded(t *testing.T) {
 	}
 	defer s.Close()
 
-	m := keyRetention{limit: 10, now: 1000}
+	m := idempotencyKeyRetention{maxKeys: 10, now: 1000}
 	used := func(authority, key string) (found bool) {
 		t.Helper()
 		b := s.NewBatch()
 		defer b.Discard()
 
-		var u keyRecord
-		if found, err = loadOptional(b, store.IdempotencyRecordKey(keyDigest(authority, key)), &u); err != nil {
+		var u idempotencyRecord
+		if found, err = loadOptional(b, store.IdempotencyRecordKey(idempotencyKeyDigest(authority, key)), &u); err != nil {
 			t.Fatal(err)
 		}
 
@@ -98,7 +98,7 @@ func TestKeysAreBounded(t *testing.T) {
 		t.Errorf("keys of B are gone, want them kept")
 	}
 
-	m.now += keyLifetime + 1
+	m.now += idempotencyKeyLifetime + 1
 	write("B", 0) // a batch without keys also triggers expiry
 	if rows('k') != 0 || rows('o') != 2 {
 		t.Errorf("%d keys in %d rows a day later, want none in two", rows('k'), rows('o'))

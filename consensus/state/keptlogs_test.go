@@ -57,7 +57,7 @@ func applyKept(t *testing.T, l *consensustest.RecordedLog) {
 		if e.IsCommand {
 			_, err = m.Apply(b, e.Index, e.Term, e.Data)
 		} else {
-			err = m.Skip(b, e.Index, e.Term, e.Data)
+			err = m.ApplyNonCommand(b, e.Index, e.Term, e.Data)
 		}
 
 		if err != nil {
@@ -69,7 +69,7 @@ func applyKept(t *testing.T, l *consensustest.RecordedLog) {
 		}
 
 		if got := m.Digest(); !bytes.Equal(got[:len(e.Digest)], e.Digest[:]) {
-			kind, _ := Decode(e.Data)
+			kind, _ := DecodeCommand(e.Data)
 			t.Errorf("%s: this build decides otherwise about entry %d, a %T", l.Name, e.Index, kind)
 			return
 		}

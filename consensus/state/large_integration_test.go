@@ -88,7 +88,7 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 				}
 
 				r.all[1].reload() // the remainder must be on disk
-				done = r.all[0].provinces[p.Code].log.staged == nil
+				done = r.all[0].provinces[p.Code].log.stagedTree == nil
 				if want := map[bool]Outcome{true: Applied, false: Stale}[done || !c.accepts]; reply.Outcome != want {
 					t.Fatalf("command %d = %+v, want outcome %d", commands, reply, want)
 				}
@@ -112,7 +112,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 	p := r.world.Provinces[code]
 	for held := m.View().Provinces[code].Log.Size; held < checkpointInterval+100; {
 		var batches [][]byte
-		for range MaxBatches {
+		for range MaxBatchesPerCommand {
 			held++
 			batches = append(batches, p.SignBatch(held, consensustest.Revocation(fmt.Sprint(held))))
 		}

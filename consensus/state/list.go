@@ -6,7 +6,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-func (m *Machine) publishList(b *store.Batch, cmd *PublishList) error {
+func (m *Machine) publishTrustList(b *store.Batch, cmd *PublishTrustList) error {
 	if cmd.Metadata == nil {
 		return errStale // a leader always evaluates a list before proposing it
 	}
@@ -17,13 +17,13 @@ func (m *Machine) publishList(b *store.Batch, cmd *PublishList) error {
 		return err
 	}
 
-	if summary.Epoch != p.entry.Epoch {
+	if summary.Epoch != p.nationalEntry.Epoch {
 		return trust.Refuse(trust.WrongEpoch, "the trust list of %s belongs to epoch %d, expected epoch %d",
-			summary.Province, summary.Epoch, p.entry.Epoch)
+			summary.Province, summary.Epoch, p.nationalEntry.Epoch)
 	}
 
 	if p.list != nil && p.list.Digest == summary.Digest {
-		p.replaceEnvelope(b, cmd.Raw, cmd.Metadata, m.national.list.Roots)
+		p.replaceEnvelope(b, cmd.Raw, cmd.Metadata, m.nationalChain.list.Roots)
 		return nil
 	}
 
@@ -35,7 +35,7 @@ func (m *Machine) publishList(b *store.Batch, cmd *PublishList) error {
 		return err
 	}
 
-	if err := cmd.Metadata.checkCurrent(b, p); err != nil {
+	if err := cmd.Metadata.checkNotStale(b, p); err != nil {
 		return err
 	}
 
@@ -49,16 +49,16 @@ func (m *Machine) publishList(b *store.Batch, cmd *PublishList) error {
 		return trust.Refuse(trust.WrongSuccession, "%s", cmd.Metadata.OmittedFromPrevious)
 	}
 
-	if err := summary.CheckNotFromFuture(cmd.Now, m.national.list.Policy.Skew); err != nil {
+	if err := summary.CheckNotFromFuture(cmd.Now, m.nationalChain.list.Policy.Skew); err != nil {
 		return err
 	}
 
-	size := p.log.tree.Size()
-	if count := cmd.Metadata.LeafCount; count != nil {
-		size = count.Size // later leaves were verified on arrival
+	logSize := p.log.tree.Size()
+	if record := cmd.Metadata.LeafCount; record != nil {
+		logSize = record.Size // later leaves were verified on arrival
 	}
 
-	if err := checkVerifiedIndexes(cmd.Basis, size, cmd.VerifiedIndexes); err != nil {
+	if err := checkVerifiedIndexes(cmd.Basis, logSize, cmd.VerifiedIndexes); err != nil {
 		return err
 	}
 
@@ -66,12 +66,12 @@ func (m *Machine) publishList(b *store.Batch, cmd *PublishList) error {
 		return err
 	}
 
-	return p.setList(b, cmd.Raw, cmd.Metadata, m.national.list.Roots)
+	return p.setList(b, cmd.Raw, cmd.Metadata, m.nationalChain.list.Roots)
 }
 
-// checkCurrent returns errStale if the metadata was computed against a different list in force or a
-// different log.
-func (m *ListMetadata) checkCurrent(r store.Reader, p *province) error {
+// checkNotStale returns errStale if the metadata was computed against a different list in force or
+// a different log.
+func (m *ListMetadata) checkNotStale(r store.Reader, p *province) error {
 	var currentDigest trust.Digest
 	if p.list != nil {
 		currentDigest = p.list.Digest
@@ -81,20 +81,20 @@ func (m *ListMetadata) checkCurrent(r store.Reader, p *province) error {
 		return errStale
 	}
 
-	return p.log.checkCountRecord(r, m.LeafCount)
+	return p.log.checkCountingRecord(r, m.LeafCount)
 }
 
 // setList puts a checked list in force. Omitting an anchor or key changes verdicts about the past,
 // so the province is reported as shrunk until a later list restores it.
 func (p *province) setList(b *store.Batch, raw []byte, metadata *ListMetadata, roots []*certs.Certificate) error {
 	p.omissions = metadata.OmittedFromComplete
-	p.lastCompleteList = metadata.LastCompleteList
+	p.lastCompleteListDigest = metadata.LastCompleteList
 	p.subjectKeyDropped = metadata.SubjectKeyDropped
 	p.list = newStoredList(raw, &metadata.Facts, roots)
 	p.list.put(b)
-	p.log.leafCount.facts = &metadata.Facts
+	p.log.counting.facts = &metadata.Facts
 	p.dirty = true
-	if err := p.log.restoreCount(b, metadata.LeafCount); err != nil {
+	if err := p.log.restoreCountingState(b, metadata.LeafCount); err != nil {
 		return err
 	}
 

@@ -10,17 +10,17 @@ import (
 // A statusLog is the in-memory state of one province's log. It knows nothing of heads, epochs or
 // the national list.
 type statusLog struct {
-	province       trust.Province
-	tree           *statuslog.Tree
-	end            logEnd
-	reservedEnd    uint64 // positions below it are never assigned again; end may be higher
-	diverged       bool   // the national list names a state that the local log does not have; see also missingLog
-	leafCount      leafCount
-	truncatedCount uint64 // number of events in the table of truncated events
+	province            trust.Province
+	tree                *statuslog.Tree
+	end                 logEnd
+	reservedEndPosition uint64 // positions below it are never assigned again; end may be higher
+	diverged            bool   // the national list names a state that the local log does not have; see also missingPinnedLog
+	counting            countingState
+	truncatedEventCount uint64 // number of events in the table of truncated events
 
-	staged     *statuslog.Tree // tree plus the leaves that no accepted head pins yet, or nil if there are none
-	stagedEnd  logEnd
-	stagedList trust.Digest // the trust list under which the staged leaves were verified, or zero if there were several
+	stagedTree       *statuslog.Tree // tree plus the leaves that no accepted head pins yet, or nil if there are none
+	stagedEnd        logEnd
+	stagedListDigest trust.Digest // the trust list under which the staged leaves were verified, or zero if there were several
 
 	dirty        bool   // changed by the current entry
 	eventsDigest Digest // of the events that the current entry has stored, or zero
@@ -43,7 +43,7 @@ func (l *statusLog) state() national.LogState {
 	return national.LogState{Size: l.tree.Size(), Root: l.tree.Root()}
 }
 
-func (l *statusLog) nextPosition() uint64 { return max(l.end.Position, l.reservedEnd) }
+func (l *statusLog) nextPosition() uint64 { return max(l.end.Position, l.reservedEndPosition) }
 
 // A parsedLeaf is a parsed leaf that is about to be stored.
 type parsedLeaf struct {
@@ -60,11 +60,11 @@ func (l *statusLog) putLeaf(b *store.Batch, leaf *parsedLeaf, verified bool) {
 	StoreLeaf(l.province, leaf.Leaf, leaf.raw, signedBatch, b.Set)
 	b.Set(l.db().metadataKey(leaf.index), EncodeLeafMetadata(signedBatch, leaf.Position, verified))
 	b.Set(store.BatchKey(l.province, signedBatch.Digest), encode(leaf.Position))
-	keys := store.NewEventKeyBuilder(l.province, signedBatch.Authority, leaf.Position)
+	keyBuilder := store.NewEventKeyBuilder(l.province, signedBatch.Authority, leaf.Position)
 	key := []byte(nil)
 	for i := range signedBatch.Events {
 		e := &signedBatch.Events[i]
-		key = keys.AppendKey(key[:0], uint8(e.Kind), e.Subject, uint32(i))
+		key = keyBuilder.AppendKey(key[:0], uint8(e.Kind), e.Subject, uint32(i))
 		b.SetUnindexed(key)
 	}
 
@@ -96,10 +96,10 @@ func (l *statusLog) append(
 	index := l.tree.Size()
 	raw := leaf.Marshal()
 	l.putLeaf(b, &parsedLeaf{leaf, index, raw, signedBatch}, verified)
-	l.tree.AppendWithVisitor(raw, l.db().nodeWriter(b))
+	l.tree.AppendWithVisitor(raw, l.db().treeNodeWriter(b))
 	l.end = endAfter(leaf)
 	metadata := newLeafMetadata(signedBatch, leaf.Position, verified)
-	err := l.leafCount.add(&metadata)
+	err := l.counting.addLeaf(&metadata)
 	if err == nil && l.tree.Size()%checkpointInterval == 0 {
 		err = l.saveCheckpoint(b, l.tree)
 	}
@@ -115,7 +115,7 @@ func (l *statusLog) truncate(b *store.Batch, size uint64) (err error) {
 		}
 	}
 
-	l.db().dropNodes(b, size, l.tree.Size())
+	l.db().dropTreeNodes(b, size, l.tree.Size())
 	if l.tree, l.end, err = l.db().loadPrefix(b, size); err != nil {
 		return err
 	}
@@ -131,9 +131,9 @@ func (l *statusLog) clear(b *store.Batch) {
 
 	l.tree = statuslog.NewTree()
 	l.end = logEnd{}
-	l.staged = nil
+	l.stagedTree = nil
 	l.stagedEnd = logEnd{}
-	l.stagedList = trust.Digest{}
+	l.stagedListDigest = trust.Digest{}
 	l.dirty = true
 }
 
@@ -155,17 +155,17 @@ func (l *statusLog) rewindLocal(b *store.Batch, target national.LogState) error 
 		return err
 	}
 
-	hadState, err := l.hasPrefix(b, target)
+	hasTargetPrefix, err := l.hasPrefix(b, target)
 	if err != nil {
 		return err
 	}
 
-	l.diverged = !hadState
+	l.diverged = !hasTargetPrefix
 	if l.diverged {
 		return nil
 	}
 
-	return l.saveUnpublished(b, target.Size)
+	return l.moveToUnpublished(b, target.Size)
 }
 
 // rewind truncates the log to the state that the coordinator named. A log that never had that state
@@ -177,12 +177,12 @@ func (l *statusLog) rewind(b *store.Batch, target national.LogState) error {
 		return nil
 	}
 
-	hadState, err := l.hasPrefix(b, target)
+	hasTargetPrefix, err := l.hasPrefix(b, target)
 	if err != nil {
 		return err
 	}
 
-	if hadState {
+	if hasTargetPrefix {
 		if err := saveTruncatedEvents(b, l, target.Size); err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 // not happen twice, and keeps a report until a person has read it. docs/operate/backup.md declares
 // what a restore does to each kind of state.
 
-var lossKey = store.MetaKey("loss")
+var lossReportKey = store.MetaKey("loss")
 
 // AcknowledgeLoss records that a person has read the report of the recovery that ended at
 // FinishedAt. Repeating it has no effect.
@@ -73,45 +73,45 @@ func extentOf(p *registry.Province) (extent registry.Extent) {
 	return extent
 }
 
-// localView returns the local province as it appears in a View, or nil.
-func (m *Machine) localView() *registry.Province {
-	if p := m.provinces[m.localProvince]; p != nil && p.entry != nil {
+// localProvinceView returns the local province as it appears in a View, or nil.
+func (m *Machine) localProvinceView() *registry.Province {
+	if p := m.provinces[m.localProvince]; p != nil && p.nationalEntry != nil {
 		return p.buildView(nil)
 	}
 
 	return nil
 }
 
-// reportLoss stores the report of the recovery that ends now. If nobody has read the previous
+// storeLossReport stores the report of the recovery that ends now. If nobody has read the previous
 // report, the new report also covers that report's period.
-func (m *Machine) reportLoss(b *store.Batch, mirrors []string) {
+func (m *Machine) storeLossReport(b *store.Batch, mirrors []string) {
 	status := m.recovery.status
 	loss := registry.Loss{
 		Why:      status.Reason,
 		Since:    status.StartedAt,
 		Finished: m.latestTime,
 		From:     status.InitialExtent,
-		To:       extentOf(m.localView()),
+		To:       extentOf(m.localProvinceView()),
 		Without:  status.SkippedProvinces,
 		Mirrors:  mirrors,
 	}
 	loss.UnpublishedSince = cmp.Or(loss.To.Issued, loss.Since)
-	if old := m.recovery.loss; old != nil && old.Acknowledged.IsZero() {
-		loss.Since = min(loss.Since, old.Since)
-		loss.UnpublishedSince = min(loss.UnpublishedSince, old.UnpublishedSince)
-		loss.Mirrors = slices.Compact(slices.Sorted(slices.Values(slices.Concat(mirrors, old.Mirrors))))
+	if previousReport := m.recovery.lossReport; previousReport != nil && previousReport.Acknowledged.IsZero() {
+		loss.Since = min(loss.Since, previousReport.Since)
+		loss.UnpublishedSince = min(loss.UnpublishedSince, previousReport.UnpublishedSince)
+		loss.Mirrors = slices.Compact(slices.Sorted(slices.Values(slices.Concat(mirrors, previousReport.Mirrors))))
 	}
 
-	m.recovery.setLoss(b, loss)
+	m.recovery.setLossReport(b, loss)
 }
 
-func (r *recoveryState) setLoss(b *store.Batch, l registry.Loss) {
-	r.loss = &l
-	b.Set(lossKey, encode(l))
+func (r *recoveryState) setLossReport(b *store.Batch, l registry.Loss) {
+	r.lossReport = &l
+	b.Set(lossReportKey, encode(l))
 }
 
 func acknowledgeLoss(m *Machine, b *store.Batch, cmd *AcknowledgeLoss) error {
-	switch loss := m.recovery.loss; {
+	switch loss := m.recovery.lossReport; {
 	case cmd.AcknowledgedBy == "" || len(cmd.AcknowledgedBy) > 256:
 		return trust.Refuse(trust.Malformed, "an acknowledgement must include a name of at most 256 bytes")
 	case loss == nil || loss.Finished != cmd.FinishedAt:
@@ -120,7 +120,7 @@ func acknowledgeLoss(m *Machine, b *store.Batch, cmd *AcknowledgeLoss) error {
 		updatedLoss := *loss
 		updatedLoss.Acknowledged = cmd.Now
 		updatedLoss.By = cmd.AcknowledgedBy
-		m.recovery.setLoss(b, updatedLoss)
+		m.recovery.setLossReport(b, updatedLoss)
 	}
 
 	return nil

@@ -41,7 +41,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 	const start = consensustest.StartTime
 	w := consensustest.NewWorld()
 	p := newPair(t)
-	basis := Basis{NationalDigest: w.NationalLists[0].Digest}
+	basis := VerificationBasis{NationalDigest: w.NationalLists[0].Digest}
 	proposal := &OpenProposal{Now: start, Authority: "A", Officer: Officer{Name: "li"}, Events: []statuslog.Event{{}}}
 	recoverAt := func(since, now trust.Time) {
 		for i, s := range p.stores {
@@ -71,7 +71,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 		}
 	}
 
-	p.apply(&AcceptNational{Now: start, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()})
+	p.apply(&AcceptNationalLists{Now: start, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()})
 	recoverAt(start-100, start+10)
 
 	want(&DecideProposal{
@@ -81,15 +81,15 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 		ID:        proposal.ID(),
 		Status:    ProposalApproved,
 	}, Conflict)
-	for space := SpaceSpentCodes; space < numNoteSpaces; space++ {
-		want(&ClaimNote{
+	for space := NamespaceSpentCodes; space < numTTLNamespaces; space++ {
+		want(&ClaimTTLKey{
 			Now:   start + 11,
-			Key:   NoteKey{Space: space, ExpiresAt: start + 10 + NoteLifetime},
+			Key:   TTLKey{Space: space, ExpiresAt: start + 10 + StandardTTL},
 			Value: []byte{1},
 		}, Conflict)
-		want(&ClaimNote{
+		want(&ClaimTTLKey{
 			Now:   start + 11,
-			Key:   NoteKey{Space: space, ExpiresAt: start + 11 + NoteLifetime},
+			Key:   TTLKey{Space: space, ExpiresAt: start + 11 + StandardTTL},
 			Value: []byte{1},
 		}, "")
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	clockKey = store.MetaKey("clock")
+	latestTimeKey = store.MetaKey("clock")
 
 	// errStale means that the state has changed since the leader verified the command.
 	errStale = errors.New("the state has changed since the command was verified")
@@ -27,11 +27,11 @@ type Machine struct {
 	clusterVersion uint64
 	latestTime     trust.Time // the latest time that any command carried
 
-	national        nationalChain
+	nationalChain   nationalChain
 	recovery        recoveryState
 	provinces       map[trust.Province]*province // never shrinks
 	sortedProvinces []*province                  // sorted by code: writes must not depend on map order
-	digests         digestChain
+	digestChain     digestChain
 
 	entryIndex uint64    // index of the current entry
 	receipts   []Receipt // of the current entry
@@ -52,16 +52,16 @@ func Load(localProvince trust.Province, v *store.View) (*Machine, error) {
 		return nil, fmt.Errorf("loading the registry: %w", err)
 	}
 
-	clock, err := v.Load(clockKey)
+	rawTime, err := v.Load(latestTimeKey)
 	if err != nil {
 		return nil, fmt.Errorf("loading the registry: %w", err)
 	}
 
-	if len(clock) == 8 {
-		m.latestTime = trust.Time(binary.BigEndian.Uint64(clock))
+	if len(rawTime) == 8 {
+		m.latestTime = trust.Time(binary.BigEndian.Uint64(rawTime))
 	}
 
-	if err := m.national.load(v); err != nil {
+	if err := m.nationalChain.load(v); err != nil {
 		return nil, fmt.Errorf("loading the national list: %w", err)
 	}
 
@@ -72,9 +72,9 @@ func Load(localProvince trust.Province, v *store.View) (*Machine, error) {
 	lower, upper := store.ProvinceRange()
 	err = scanRecords(v, lower, upper, func(key []byte, r *provinceRecord) error {
 		p := m.addProvince(store.ProvinceOf(key))
-		p.headEntryIndex = m.appliedIndex
-		p.pendingEntryIndex = m.appliedIndex
-		if err := p.load(v, r, m.national.list); err != nil {
+		p.headRaftIndex = m.appliedIndex
+		p.pendingHeadRaftIndex = m.appliedIndex
+		if err := p.load(v, r, m.nationalChain.list); err != nil {
 			return fmt.Errorf("loading province %s: %w", p.code, err)
 		}
 
@@ -84,8 +84,8 @@ func Load(localProvince trust.Province, v *store.View) (*Machine, error) {
 			}
 		}
 
-		if m.national.list != nil {
-			p.setEntry(m.national.list)
+		if m.nationalChain.list != nil {
+			p.setNationalEntry(m.nationalChain.list)
 		}
 
 		p.updateDigest()
@@ -95,7 +95,7 @@ func Load(localProvince trust.Province, v *store.View) (*Machine, error) {
 		return nil, fmt.Errorf("loading the provinces: %w", err)
 	}
 
-	if err := m.digests.load(v, m.appliedIndex); err != nil {
+	if err := m.digestChain.load(v, m.appliedIndex); err != nil {
 		return nil, fmt.Errorf("loading the digest of decisions: %w", err)
 	}
 
@@ -109,11 +109,11 @@ func (m *Machine) SetCommandFilter(filter func(command any) error) { m.commandFi
 // FormatVersion returns the format version for the next entry: that of the national list in force,
 // or 1 without a list.
 func (m *Machine) FormatVersion() int {
-	if m.national.list == nil {
+	if m.nationalChain.list == nil {
 		return 1
 	}
 
-	return m.national.list.Policy.FormatVersion
+	return m.nationalChain.list.Policy.FormatVersion
 }
 
 // AppliedIndex returns the index of the last entry that was applied.
@@ -126,7 +126,7 @@ func (m *Machine) Apply(b *store.Batch, index, term uint64, data []byte) (Reply,
 		return Reply{}, fmt.Errorf("cannot apply entry %d after entry %d", index, m.appliedIndex)
 	}
 
-	body, err := Decode(data)
+	body, err := DecodeCommand(data)
 	if err != nil {
 		return Reply{}, fmt.Errorf("applying entry %d: %w", index, err)
 	}
@@ -151,8 +151,8 @@ func (m *Machine) Apply(b *store.Batch, index, term uint64, data []byte) (Reply,
 	return reply, nil
 }
 
-// Skip records an entry that is not a command. An error means that the node must stop.
-func (m *Machine) Skip(b *store.Batch, index, term uint64, data []byte) error {
+// ApplyNonCommand records an entry that is not a command. An error means that the node must stop.
+func (m *Machine) ApplyNonCommand(b *store.Batch, index, term uint64, data []byte) error {
 	return m.finishEntry(b, index, term, 0, data, &Reply{})
 }
 
@@ -170,7 +170,7 @@ func (m *Machine) finishEntry(b *store.Batch, index, term uint64, kind CommandKi
 		}
 	}
 
-	if err := m.digests.append(b, EntryDigest{Index: index, Kind: kind}, data, reply, m.appendSummary); err != nil {
+	if err := m.digestChain.append(b, EntryDigest{Index: index, Kind: kind}, data, reply, m.appendSummary); err != nil {
 		return fmt.Errorf("computing the digest of entry %d: %w", index, err)
 	}
 
@@ -188,8 +188,8 @@ func (m *Machine) apply(b *store.Batch, body any) error {
 		}
 	}
 
-	if piece, ok := body.(*Piece); ok {
-		assembledCommand, err := addPiece(b, piece)
+	if fragment, ok := body.(*CommandFragment); ok {
+		assembledCommand, err := addFragment(b, fragment)
 		if err != nil || assembledCommand == nil {
 			return err
 		}
@@ -215,14 +215,14 @@ func (m *Machine) apply(b *store.Batch, body any) error {
 func (m *Machine) setTime(b *store.Batch, t trust.Time) {
 	if t != m.latestTime {
 		m.latestTime = t
-		b.Set(clockKey, binary.BigEndian.AppendUint64(nil, uint64(t)))
+		b.Set(latestTimeKey, binary.BigEndian.AppendUint64(nil, uint64(t)))
 	}
 }
 
 func (m *Machine) resetTime(b *store.Batch, c *ResetTime) error {
 	m.setTime(b, min(m.latestTime, c.Now))
 	if p := m.provinces[m.localProvince]; p != nil {
-		p.resetHeartbeatsAfter(b, m.latestTime)
+		p.clearFutureHeartbeats(b, m.latestTime)
 	}
 
 	return nil
@@ -230,13 +230,13 @@ func (m *Machine) resetTime(b *store.Batch, c *ResetTime) error {
 
 // listedProvince returns a province that is in the national list.
 func (m *Machine) listedProvince(code trust.Province) (*province, error) {
-	if m.national.list == nil {
+	if m.nationalChain.list == nil {
 		return nil, trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 
 	p := m.provinces[code]
-	if p == nil || p.entry == nil {
-		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", code, m.national.list.Sequence)
+	if p == nil || p.nationalEntry == nil {
+		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", code, m.nationalChain.list.Sequence)
 	}
 
 	return p, nil

@@ -11,8 +11,8 @@ import (
 // Limits of join tokens.
 const (
 	maxJoinTokens = 64
-	// tokenRetention is how long an expired token is still recognized, in seconds.
-	tokenRetention = 7 * 24 * 3600
+	// joinTokenRetention is how long an expired token is still recognized, in seconds.
+	joinTokenRetention = 7 * 24 * 3600
 )
 
 // A Member is a node that joined a running cluster or was removed. Founding nodes have no record;
@@ -39,16 +39,16 @@ type joinToken struct {
 	UsedBy    *Member // nil if the token is unused
 }
 
-// AddToken adds a token with which one node may join.
-type AddToken struct {
+// AddJoinToken adds a token with which one node may join.
+type AddJoinToken struct {
 	_           struct{} `cbor:",toarray"`
 	Now         trust.Time
 	TokenDigest trust.Digest
 	ExpiresAt   trust.Time
 }
 
-// Enroll uses a token and records the node that joins with it.
-type Enroll struct {
+// EnrollMember uses a token and records the node that joins with it.
+type EnrollMember struct {
 	_           struct{} `cbor:",toarray"`
 	Now         trust.Time
 	TokenDigest trust.Digest
@@ -56,8 +56,9 @@ type Enroll struct {
 	IsReader    bool // the node stays a non-voter
 }
 
-// Retire records that a node was removed. The addresses are used only if the node has no record yet.
-type Retire struct {
+// RemoveMember records that a node was removed. The addresses are used only if the node has no
+// record yet.
+type RemoveMember struct {
 	_       struct{} `cbor:",toarray"`
 	Now     trust.Time
 	ID      string
@@ -66,8 +67,8 @@ type Retire struct {
 	P2P     string
 }
 
-// Relocate records the new address of a node that joined. It has no effect for a founding node.
-type Relocate struct {
+// MoveMember records the new address of a node that joined. It has no effect for a founding node.
+type MoveMember struct {
 	_       struct{} `cbor:",toarray"`
 	Now     trust.Time
 	ID      string
@@ -81,20 +82,20 @@ func Members(r store.Reader) ([]Member, error) {
 	return loadAll[Member](r, lower, upper)
 }
 
-// A roster changes the records of nodes and join tokens, which exist only in the database.
-type roster struct {
+// A memberStore changes the records of nodes and join tokens, which exist only in the database.
+type memberStore struct {
 	batch *store.Batch
 	now   trust.Time // the registry's clock
 }
 
-func (r roster) addToken(cmd *AddToken) error {
-	usableCount, err := r.pruneTokens()
+func (s memberStore) addJoinToken(cmd *AddJoinToken) error {
+	usableCount, err := s.pruneTokens()
 	if err != nil {
 		return err
 	}
 
 	// The command may be a retry, and a node may have used the token since.
-	if raw, err := r.batch.Load(store.TokenKey(cmd.TokenDigest)); err != nil || raw != nil {
+	if raw, err := s.batch.Load(store.TokenKey(cmd.TokenDigest)); err != nil || raw != nil {
 		return err
 	}
 
@@ -107,18 +108,18 @@ func (r roster) addToken(cmd *AddToken) error {
 		)
 	}
 
-	r.batch.Set(store.TokenKey(cmd.TokenDigest), encode(joinToken{ExpiresAt: cmd.ExpiresAt}))
+	s.batch.Set(store.TokenKey(cmd.TokenDigest), encode(joinToken{ExpiresAt: cmd.ExpiresAt}))
 	return nil
 }
 
 // pruneTokens deletes tokens that expired long ago, and returns the number of usable ones.
-func (r roster) pruneTokens() (usableCount int, err error) {
+func (s memberStore) pruneTokens() (usableCount int, err error) {
 	var expiredKeys [][]byte
 	lower, upper := store.TokenRange()
-	err = scanRecords(r.batch, lower, upper, func(key []byte, t *joinToken) error {
-		if t.ExpiresAt+tokenRetention < r.now {
+	err = scanRecords(s.batch, lower, upper, func(key []byte, t *joinToken) error {
+		if t.ExpiresAt+joinTokenRetention < s.now {
 			expiredKeys = append(expiredKeys, append([]byte{}, key...))
-		} else if t.ExpiresAt >= r.now && t.UsedBy == nil {
+		} else if t.ExpiresAt >= s.now && t.UsedBy == nil {
 			usableCount++
 		}
 
@@ -126,16 +127,16 @@ func (r roster) pruneTokens() (usableCount int, err error) {
 	})
 
 	for _, key := range expiredKeys {
-		r.batch.Delete(key)
+		s.batch.Delete(key)
 	}
 
 	return usableCount, err
 }
 
-func (r roster) enroll(cmd *Enroll) error {
+func (s memberStore) enroll(cmd *EnrollMember) error {
 	key := store.TokenKey(cmd.TokenDigest)
 	var token joinToken
-	found, err := loadOptional(r.batch, key, &token)
+	found, err := loadOptional(s.batch, key, &token)
 	if err != nil {
 		return err
 	}
@@ -144,7 +145,7 @@ func (r roster) enroll(cmd *Enroll) error {
 		return trust.Refuse(trust.BadToken, "the join token was not issued by this cluster")
 	}
 
-	members, err := Members(r.batch)
+	members, err := Members(s.batch)
 	if err != nil {
 		return err
 	}
@@ -161,7 +162,7 @@ func (r roster) enroll(cmd *Enroll) error {
 		)
 	}
 
-	if token.ExpiresAt < r.now {
+	if token.ExpiresAt < s.now {
 		return trust.Refuse(trust.BadToken, "the join token expired at %s", token.ExpiresAt)
 	}
 
@@ -179,31 +180,31 @@ func (r roster) enroll(cmd *Enroll) error {
 	}
 
 	token.UsedBy = &cmd.Member
-	r.batch.Set(key, encode(token))
-	r.batch.Set(store.MemberKey(cmd.Member.ID), encode(cmd.Member))
-	saveRegistration(r.batch, Registration{ID: cmd.Member.ID, IsReader: cmd.IsReader})
+	s.batch.Set(key, encode(token))
+	s.batch.Set(store.MemberKey(cmd.Member.ID), encode(cmd.Member))
+	saveRegistration(s.batch, Registration{ID: cmd.Member.ID, IsReader: cmd.IsReader})
 	return nil
 }
 
-func (r roster) relocate(c *Relocate) error {
+func (s memberStore) move(c *MoveMember) error {
 	var m Member
-	if found, err := loadOptional(r.batch, store.MemberKey(c.ID), &m); err != nil || !found {
+	if found, err := loadOptional(s.batch, store.MemberKey(c.ID), &m); err != nil || !found {
 		return err
 	}
 
 	m.Address = c.Address
 	m.P2P = cmp.Or(c.P2P, m.P2P)
-	r.batch.Set(store.MemberKey(c.ID), encode(m))
+	s.batch.Set(store.MemberKey(c.ID), encode(m))
 	return nil
 }
 
-func (r roster) retire(c *Retire) error {
+func (s memberStore) markRemoved(c *RemoveMember) error {
 	m := Member{ID: c.ID, Address: c.Address, Peer: c.Peer, P2P: c.P2P}
-	if _, err := loadOptional(r.batch, store.MemberKey(c.ID), &m); err != nil {
+	if _, err := loadOptional(s.batch, store.MemberKey(c.ID), &m); err != nil {
 		return err
 	}
 
 	m.Removed = true
-	r.batch.Set(store.MemberKey(c.ID), encode(m))
+	s.batch.Set(store.MemberKey(c.ID), encode(m))
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-var nationalKey = store.MetaKey("national") // sequence of the list in force
+var nationalSequenceKey = store.MetaKey("national") // sequence of the list in force
 
 // A nationalChain is the state of the chain of national lists.
 type nationalChain struct {
@@ -22,7 +22,7 @@ type nationalChain struct {
 
 func (n *nationalChain) load(v *store.View) (err error) {
 	var sequence uint64
-	if found, err := loadOptional(v, nationalKey, &sequence); err != nil || !found {
+	if found, err := loadOptional(v, nationalSequenceKey, &sequence); err != nil || !found {
 		return err
 	}
 
@@ -40,12 +40,12 @@ func (n *nationalChain) load(v *store.View) (err error) {
 
 func (n *nationalChain) append(b *store.Batch, d *national.Document) {
 	b.Set(store.NationalKey(d.Sequence), d.Raw)
-	b.Set(nationalKey, encode(d.Sequence))
+	b.Set(nationalSequenceKey, encode(d.Sequence))
 	n.list = d
 }
 
 // checkBasis returns errStale unless basis names the national list in force.
-func (n *nationalChain) checkBasis(basis Basis) error {
+func (n *nationalChain) checkBasis(basis VerificationBasis) error {
 	if n.list == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
@@ -70,14 +70,14 @@ func (n *nationalChain) maxSkew() time.Duration {
 	return time.Duration(n.list.Policy.Skew) * time.Second
 }
 
-// acceptNational accepts all lists of the command or none. The leader has verified them and
+// acceptNationalLists accepts all lists of the command or none. The leader has verified them and
 // evaluated the affected trust lists.
-func (m *Machine) acceptNational(b *store.Batch, cmd *AcceptNational) error {
+func (m *Machine) acceptNationalLists(b *store.Batch, cmd *AcceptNationalLists) error {
 	if len(cmd.Envelopes) == 0 {
 		return nil
 	}
 
-	if cmd.PreviousDigest != m.national.digest() {
+	if cmd.PreviousDigest != m.nationalChain.digest() {
 		return errStale
 	}
 
@@ -89,16 +89,16 @@ func (m *Machine) acceptNational(b *store.Batch, cmd *AcceptNational) error {
 		}
 	}
 
-	fork, err := FindFork(b, m.national.list, docs[0])
+	fork, err := FindFork(b, m.nationalChain.list, docs[0])
 	if err != nil {
 		return err
 	}
 
 	if fork != nil { // rule N11 of docs/spec.md
-		return m.national.recordFork(b, fork, docs[0])
+		return m.nationalChain.recordFork(b, fork, docs[0])
 	}
 
-	latestList := m.national.list
+	latestList := m.nationalChain.list
 	for _, d := range docs {
 		if err := checkNationalList(latestList, d, cmd); err != nil {
 			return err
@@ -117,23 +117,23 @@ func (m *Machine) acceptNational(b *store.Batch, cmd *AcceptNational) error {
 			return err
 		}
 
-		m.national.append(b, d)
+		m.nationalChain.append(b, d)
 		if err := m.reconcileProvinces(b); err != nil {
 			return err
 		}
 	}
 
 	for _, p := range m.sortedProvinces {
-		p.setEntry(latestList)
+		p.setNationalEntry(latestList)
 
 		// A list that a rollback has dropped stays dropped. In a compromised epoch, trustList is
 		// the pinned list.
-		if trustList := trustLists[p.code]; trustList != nil && (p.list != nil || p.entry.InCompromisedEpoch()) {
+		if trustList := trustLists[p.code]; trustList != nil && (p.list != nil || p.nationalEntry.InCompromisedEpoch()) {
 			p.list = trustList
 			trustList.putFacts(b)
 		}
 
-		if err := restorePinned(b, p); err != nil {
+		if err := restorePinnedHead(b, p); err != nil {
 			return err
 		}
 	}
@@ -143,7 +143,7 @@ func (m *Machine) acceptNational(b *store.Batch, cmd *AcceptNational) error {
 
 // checkNationalList checks that next follows prev or, if prev is nil, that next is the pinned list
 // (rule N5 of docs/spec.md). It also checks that next is not dated in the future (N10).
-func checkNationalList(prev, next *national.Document, cmd *AcceptNational) error {
+func checkNationalList(prev, next *national.Document, cmd *AcceptNationalLists) error {
 	switch {
 	case prev != nil:
 		if err := next.CheckFollowsTrusted(prev); err != nil {
@@ -208,8 +208,8 @@ func affectedTrustLists(
 
 // reconcileProvinces adds the provinces and starts the epochs that are new in the national list.
 func (m *Machine) reconcileProvinces(b *store.Batch) error {
-	for i := range m.national.list.Provinces {
-		entry := &m.national.list.Provinces[i]
+	for i := range m.nationalChain.list.Provinces {
+		entry := &m.nationalChain.list.Provinces[i]
 		p := m.provinces[entry.Code]
 		if p == nil {
 			p = m.addProvince(entry.Code)
@@ -227,9 +227,9 @@ func (m *Machine) reconcileProvinces(b *store.Batch) error {
 	return nil
 }
 
-// setEntry links the province to its entry in the national list n.
-func (p *province) setEntry(n *national.Document) {
-	p.entry, _ = n.Province(p.code)
+// setNationalEntry links the province to its entry in the national list n.
+func (p *province) setNationalEntry(n *national.Document) {
+	p.nationalEntry, _ = n.Province(p.code)
 	p.dirty = true
 }
 
@@ -239,7 +239,7 @@ func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Provin
 	p.epoch = entry.Epoch
 	p.heartbeats.mayHaveLostBatches = true
 	if status := m.recovery.status; status != nil && p.isLocal && status.NeedsNewEpoch {
-		// The recovery has waited for this epoch, and continues without Stuck and Problem.
+		// The recovery has waited for this epoch, and continues without NeedsNewEpoch and Problem.
 		m.recovery.setStatus(b, registry.Recovery{
 			StartedAt:        status.StartedAt,
 			Reason:           status.Reason,
@@ -249,7 +249,7 @@ func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Provin
 		})
 	}
 
-	if err := dropUnaccepted(b, p); err != nil {
+	if err := dropPendingData(b, p); err != nil {
 		return err
 	}
 
@@ -285,13 +285,13 @@ func (m *Machine) restartLocalLog(b *store.Batch, p *province, start national.Lo
 
 	// A leaf that kept a future time from a wrong clock would date the new epoch's heads in the
 	// future too.
-	return p.log.appendUnpublished(b, p.lastPublishedAt(), m.latestTime)
+	return p.log.appendUnpublished(b, p.lastSignedHeadTime(), m.latestTime)
 }
 
-// dropUnaccepted drops the pending head, the current evidence and the staged leaves.
-func dropUnaccepted(b *store.Batch, p *province) error {
+// dropPendingData drops the pending head, the current evidence and the staged leaves.
+func dropPendingData(b *store.Batch, p *province) error {
 	p.pendingHead = nil
-	p.evidence = nil
+	p.equivocation = nil
 	p.dirty = true
 	b.Delete(store.PendingHeadKey(p.code))
 	b.Delete(store.EvidenceKey(p.code))

@@ -14,7 +14,7 @@ const MaxObjectionBytes = 32 << 10
 // objections.
 const QuotaUsed trust.RefusalCode = "quota-used"
 
-var objectionWritesKey = store.MetaKey("objection-writes")
+var objectionWriteCountKey = store.MetaKey("objection-writes")
 
 // An Objection is one revision of an objection. Its value is opaque to the registry.
 type Objection struct {
@@ -46,14 +46,14 @@ type PutObjection struct {
 
 func putObjection(_ *Machine, b *store.Batch, cmd *PutObjection) error {
 	objection := cmd.Objection
-	current, err := LoadObjection(b, objection.ID)
+	storedObjection, err := LoadObjection(b, objection.ID)
 	if err != nil {
 		return err
 	}
 
 	hasFiler := objection.FilerProvince.Valid() && objection.Filer != "" && len(objection.Filer) <= 64
-	changesFiler := current.Revision > 0 &&
-		(objection.FilerProvince != current.FilerProvince || objection.Filer != current.Filer)
+	changesFiler := storedObjection.Revision > 0 &&
+		(objection.FilerProvince != storedObjection.FilerProvince || objection.Filer != storedObjection.Filer)
 	switch {
 	case !hasFiler || len(objection.Value) > MaxObjectionBytes:
 		return trust.Refuse(
@@ -61,13 +61,13 @@ func putObjection(_ *Machine, b *store.Batch, cmd *PutObjection) error {
 			"an objection must have a province, a filer and a size of at most %d bytes",
 			MaxObjectionBytes,
 		)
-	case bytes.Equal(current.Value, objection.Value):
+	case bytes.Equal(storedObjection.Value, objection.Value):
 		return nil
-	case objection.Revision != current.Revision+1 || changesFiler:
+	case objection.Revision != storedObjection.Revision+1 || changesFiler:
 		return trust.Refuse(Conflict, "the objection has changed; read it again")
 	}
 
-	if err := updateObjectionCounts(b, cmd, objection.quotaCost()-current.quotaCost()); err != nil {
+	if err := updateObjectionCounts(b, cmd, objection.quotaCost()-storedObjection.quotaCost()); err != nil {
 		return err
 	}
 
@@ -78,7 +78,7 @@ func putObjection(_ *Machine, b *store.Batch, cmd *PutObjection) error {
 	}
 
 	writeCount, err := ObjectionWriteCount(b)
-	b.Set(objectionWritesKey, encode(writeCount+1))
+	b.Set(objectionWriteCountKey, encode(writeCount+1))
 	return err
 }
 
@@ -121,7 +121,7 @@ func LoadObjection(r store.Reader, id trust.Digest) (o Objection, err error) {
 
 // ObjectionWriteCount returns a number that rises with every change of an objection.
 func ObjectionWriteCount(r store.Reader) (n uint64, err error) {
-	_, err = loadOptional(r, objectionWritesKey, &n)
+	_, err = loadOptional(r, objectionWriteCountKey, &n)
 	return n, err
 }
 

@@ -16,15 +16,15 @@ import (
 // cluster therefore recovers: it stages leaves without a head, and they join the log when they
 // reach the root that the coordinator signed.
 
-// missingLog returns the pinned state of the local log if the log is shorter, or else nil.
-func (p *province) missingLog() *national.LogState {
-	if !p.log.diverged || p.entry == nil {
+// missingPinnedLog returns the pinned state of the local log if the log is shorter, or else nil.
+func (p *province) missingPinnedLog() *national.LogState {
+	if !p.log.diverged || p.nationalEntry == nil {
 		return nil
 	}
 
-	pinnedState := p.entry.LogState
-	if p.entry.InCompromisedEpoch() {
-		pinnedState = &p.entry.Compromised.Log
+	pinnedState := p.nationalEntry.LogState
+	if p.nationalEntry.InCompromisedEpoch() {
+		pinnedState = &p.nationalEntry.Compromised.Log
 	}
 
 	if pinnedState == nil || pinnedState.Size <= p.log.tree.Size() {
@@ -54,30 +54,30 @@ func (p *province) prepareLogForEpoch(b *store.Batch, target national.LogState) 
 		}
 	}
 
-	if reached, err := log.hasPrefix(b, target); err != nil || reached {
+	if hasTargetPrefix, err := log.hasPrefix(b, target); err != nil || hasTargetPrefix {
 		return err
 	}
 
-	return log.saveUnpublished(b, publishedSize)
+	return log.moveToUnpublished(b, publishedSize)
 }
 
 // recoverMissingLog starts a recovery if the local log is shorter than the pinned one. So a cluster
 // with a missing log is always recovering.
 func (m *Machine) recoverMissingLog(b *store.Batch, now trust.Time) error {
 	p := m.provinces[m.localProvince]
-	if p == nil || p.missingLog() == nil || m.recovery.isActive() {
+	if p == nil || p.missingPinnedLog() == nil || m.recovery.isActive() {
 		return nil
 	}
 
 	p.log.skipLostPositions(m.latestTime)
 	reason := fmt.Sprintf("the national list pins %d leaves of %s, and this cluster has lost some of them",
-		p.missingLog().Size, p.code)
-	return m.recovery.begin(b, registry.Recovery{StartedAt: now, Reason: reason}, m.localView())
+		p.missingPinnedLog().Size, p.code)
+	return m.recovery.begin(b, registry.Recovery{StartedAt: now, Reason: reason}, m.localProvinceView())
 }
 
 // promoteStaged moves the staged leaves up to target into the log, if they hash to its root.
 func (l *statusLog) promoteStaged(b *store.Batch, target national.LogState) error {
-	if l.staged == nil || l.staged.Size() < target.Size {
+	if l.stagedTree == nil || l.stagedTree.Size() < target.Size {
 		return nil
 	}
 
@@ -87,6 +87,6 @@ func (l *statusLog) promoteStaged(b *store.Batch, target national.LogState) erro
 	}
 
 	oldSize := l.tree.Size()
-	l.extend(b, &logExtension{tree: tree, end: end, keepsStaged: l.staged.Size() > target.Size}, nil)
-	return l.countFrom(b, oldSize)
+	l.extend(b, &logExtension{tree: tree, end: end, keepsStaged: l.stagedTree.Size() > target.Size}, nil)
+	return l.countLeavesFrom(b, oldSize)
 }

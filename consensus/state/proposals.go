@@ -14,11 +14,11 @@ const (
 	// MaxProposals bounds the proposals of one authority. A new proposal evicts the oldest that is
 	// no longer open.
 	MaxProposals = 256
-	// pendingLifetime is how many seconds a proposal waits for a decision.
-	pendingLifetime = 7 * 24 * 3600
-	// approvedLifetime is the number of seconds during which an approved proposal may be appended.
-	// Its idempotency key lives longer, so the proposal is appended only once.
-	approvedLifetime = keyLifetime / 2
+	// pendingProposalLifetime is how many seconds a proposal waits for a decision.
+	pendingProposalLifetime = 7 * 24 * 3600
+	// approvedProposalLifetime is the number of seconds during which an approved proposal may be
+	// appended. Its idempotency key lives longer, so the proposal is appended only once.
+	approvedProposalLifetime = idempotencyKeyLifetime / 2
 )
 
 // Refusals of proposals.
@@ -81,8 +81,8 @@ type Proposal struct {
 
 // StatusAt returns the status at a time.
 func (p *Proposal) StatusAt(now trust.Time) ProposalStatus {
-	decisionOverdue := p.Status == ProposalPending && now > p.ProposedAt+pendingLifetime
-	appendOverdue := p.Status == ProposalApproved && now > p.DecidedAt+approvedLifetime
+	decisionOverdue := p.Status == ProposalPending && now > p.ProposedAt+pendingProposalLifetime
+	appendOverdue := p.Status == ProposalApproved && now > p.DecidedAt+approvedProposalLifetime
 	if decisionOverdue || appendOverdue {
 		return ProposalExpired
 	}
@@ -128,7 +128,7 @@ type DecideProposal struct {
 }
 
 func openProposal(m *Machine, b *store.Batch, cmd *OpenProposal) error {
-	p, err := m.appendableProvince()
+	p, err := m.writableLocalProvince()
 	if err != nil {
 		return err
 	}

@@ -53,11 +53,11 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 
 	want("opening one too many", storeProposal(b, proposal(MaxProposals), trust.Digest{}), trust.TooLarge)
 	want("recording without approval", decide(0, ProposalRecorded, 1), Conflict)
-	want("approving too late", decide(0, ProposalApproved, 2+pendingLifetime), Conflict)
+	want("approving too late", decide(0, ProposalApproved, 2+pendingProposalLifetime), Conflict)
 	want("approving", decide(1, ProposalApproved, 1), "")
 	want("rejecting after approval", decide(1, ProposalRejected, 1), Conflict)
 	want("resuming", decide(1, ProposalApproved, 2), "")
-	want("resuming when the key may be gone", decide(1, ProposalApproved, keyLifetime), Conflict)
+	want("resuming when the key may be gone", decide(1, ProposalApproved, idempotencyKeyLifetime), Conflict)
 	want("rejecting", decide(2, ProposalRejected, 1), "")
 	want("approving after rejection", decide(2, ProposalApproved, 1), Conflict)
 	want("opening in its place", storeProposal(b, proposal(MaxProposals), trust.Digest{}), "")

@@ -40,25 +40,25 @@ func (r *provinceRecord) decodeTrees() (tree, stagedTree *statuslog.Tree, err er
 // A province is the in-memory state of one province: its trust list, heads and log. Views share the
 // values behind its pointers, so these are replaced and never modified.
 type province struct {
-	code       trust.Province
-	entry      *national.Province // nil if the province is no longer in the national list
-	isLocal    bool
-	epoch      uint64
-	log        statusLog
-	heartbeats heartbeatState // used only in the local province
+	code          trust.Province
+	nationalEntry *national.Province // nil if the province is no longer in the national list
+	isLocal       bool
+	epoch         uint64
+	log           statusLog
+	heartbeats    heartbeatState // used only in the local province
 
-	list              *storedList  // the list in force, or nil if there is none yet
-	subjectKeyDropped bool         // list omits a subject key of lastCompleteList
-	omissions         string       // describes the entries of an earlier list that list omits, if any
-	lastCompleteList  trust.Digest // that earlier list
+	list                   *storedList  // the list in force, or nil if there is none yet
+	subjectKeyDropped      bool         // list omits a subject key of lastCompleteListDigest
+	omissions              string       // describes the entries of an earlier list that list omits, if any
+	lastCompleteListDigest trust.Digest // that earlier list
 
-	head        *head.Document
-	minHead     *head.Document // lower heads are rejected; may be nil
-	pendingHead []byte         // payload of the agreed head that awaits its signature; may be nil
-	evidence    *registry.Evidence
+	head         *head.Document
+	minHead      *head.Document // lower heads are rejected; may be nil
+	pendingHead  []byte         // payload of the agreed head that awaits its signature; may be nil
+	equivocation *registry.Evidence
 	// The Raft entries that created the payloads of head and pendingHead. After a restart, both are
 	// the last applied entry.
-	headEntryIndex, pendingEntryIndex uint64
+	headRaftIndex, pendingHeadRaftIndex uint64
 
 	dirty          bool   // changed by the current entry; Machine.finishEntry then saves the record and updates digest
 	viewStale      bool   // changed since the last view
@@ -73,12 +73,12 @@ func newProvince(code trust.Province) *province {
 // checkWritable rejects a change to the local province that no head can ever publish. A suspended
 // province may write: other provinces fetch its changes after the readmission.
 func (p *province) checkWritable() error {
-	if p.entry.Status == national.Withdrawn {
+	if p.nationalEntry.Status == national.Withdrawn {
 		return trust.Refuse(trust.WrongSuccession, "%s is withdrawn, so no other province would accept a change",
 			p.code)
 	}
 
-	if p.entry.InCompromisedEpoch() {
+	if p.nationalEntry.InCompromisedEpoch() {
 		return trust.Refuse(
 			trust.NotReady,
 			"epoch %d of %s is compromised; changes cannot be made until the next epoch",
@@ -95,17 +95,17 @@ func (p *province) save(b *store.Batch) {
 	record := provinceRecord{
 		Epoch:             p.epoch,
 		Omissions:         p.omissions,
-		LastCompleteList:  p.lastCompleteList,
+		LastCompleteList:  p.lastCompleteListDigest,
 		SubjectKeyDropped: p.subjectKeyDropped,
 		End:               log.end,
 		StagedEnd:         log.stagedEnd,
-		StagedList:        log.stagedList,
+		StagedList:        log.stagedListDigest,
 		Diverged:          log.diverged,
-		ReservedEnd:       log.reservedEnd,
+		ReservedEnd:       log.reservedEndPosition,
 	}
 	record.Tree, _ = log.tree.MarshalBinary() // never fails
-	if log.staged != nil {
-		record.StagedTree, _ = log.staged.MarshalBinary()
+	if log.stagedTree != nil {
+		record.StagedTree, _ = log.stagedTree.MarshalBinary()
 	}
 
 	if p.list != nil {
@@ -120,21 +120,21 @@ func (p *province) save(b *store.Batch) {
 func (p *province) load(v *store.View, record *provinceRecord, nationalList *national.Document) (err error) {
 	p.epoch = record.Epoch
 	p.omissions = record.Omissions
-	p.lastCompleteList = record.LastCompleteList
+	p.lastCompleteListDigest = record.LastCompleteList
 	p.subjectKeyDropped = record.SubjectKeyDropped
 	p.log = statusLog{
-		province:    p.code,
-		end:         record.End,
-		stagedEnd:   record.StagedEnd,
-		stagedList:  record.StagedList,
-		diverged:    record.Diverged,
-		reservedEnd: record.ReservedEnd,
+		province:            p.code,
+		end:                 record.End,
+		stagedEnd:           record.StagedEnd,
+		stagedListDigest:    record.StagedList,
+		diverged:            record.Diverged,
+		reservedEndPosition: record.ReservedEnd,
 	}
-	if p.log.tree, p.log.staged, err = record.decodeTrees(); err != nil {
+	if p.log.tree, p.log.stagedTree, err = record.decodeTrees(); err != nil {
 		return err
 	}
 
-	if p.log.truncatedCount, err = countTruncated(v, p.code); err != nil {
+	if p.log.truncatedEventCount, err = countTruncatedEvents(v, p.code); err != nil {
 		return err
 	}
 
@@ -148,7 +148,7 @@ func (p *province) load(v *store.View, record *provinceRecord, nationalList *nat
 		return err
 	}
 
-	return p.log.loadCount(v)
+	return p.log.loadCountingState(v)
 }
 
 // loadList loads the list with its stored facts and does not evaluate it again.
@@ -169,7 +169,7 @@ func (p *province) loadList(v *store.View, digest trust.Digest, nationalList *na
 	}
 
 	p.list = newStoredList(raw, facts, nationalList.Roots)
-	p.log.leafCount.facts = facts
+	p.log.counting.facts = facts
 	return nil
 }
 
@@ -191,6 +191,6 @@ func (p *province) loadHeads(v *store.View) (err error) {
 		return err
 	}
 
-	p.evidence, err = proof.toEvidence()
+	p.equivocation, err = proof.toEvidence()
 	return err
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // A Publisher updates a source. It is safe for concurrent use, but only one goroutine may call Publish.
-type Publisher struct{ source *Source }
+type Publisher struct{ source *ViewSource }
 
 // NotifyChanged closes the channel that Changed returned.
 func (p *Publisher) NotifyChanged() {
@@ -17,8 +17,8 @@ func (p *Publisher) NotifyChanged() {
 
 // notifyLocked is like NotifyChanged, for a caller that holds the source's mutex.
 func (p *Publisher) notifyLocked() {
-	close(p.source.changed)
-	p.source.changed = make(chan struct{})
+	close(p.source.changedCh)
+	p.source.changedCh = make(chan struct{})
 }
 
 // Publish makes appliedView and storeView the newest snapshot, and takes ownership of storeView. It
@@ -39,10 +39,10 @@ func (p *Publisher) Publish(appliedView *registry.View, storeView *store.View) e
 	return old.release()
 }
 
-// With manyAnchors anchors or more, the compressed trust lists make up most of an idle node's heap,
-// which should not grow to twice their size.
+// With manyAnchorsThreshold anchors or more, the compressed trust lists make up most of an idle
+// node's heap, which should not grow to twice their size.
 const (
-	manyAnchors          = 20_000
+	manyAnchorsThreshold = 20_000
 	manyAnchorsGCPercent = 40
 )
 
@@ -54,7 +54,7 @@ func tuneGC(v *registry.View) {
 		}
 	}
 
-	if anchorCount >= manyAnchors {
+	if anchorCount >= manyAnchorsThreshold {
 		store.LowerGCPercent(manyAnchorsGCPercent)
 	}
 }
@@ -72,7 +72,7 @@ func (p *Publisher) RefreshViews() {
 // MarkCaughtUp records that the newest snapshot includes everything that the cluster had committed
 // when this node started.
 func (p *Publisher) MarkCaughtUp() {
-	if p.source.CaughtUp() {
+	if p.source.HasCaughtUp() {
 		return
 	}
 
@@ -92,7 +92,7 @@ func (p *Publisher) Stop(err error) {
 	defer p.source.mu.Unlock()
 	if p.source.stopErr == nil {
 		p.source.stopErr = err
-		close(p.source.stopped)
+		close(p.source.stoppedCh)
 	}
 }
 

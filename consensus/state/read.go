@@ -32,14 +32,14 @@ func loadRequired(r store.Reader, key []byte, v any) error {
 	return err
 }
 
-// loadDocument parses the value of key with read. It returns nil if the key is absent.
-func loadDocument[D any](r store.Reader, key []byte, read func([]byte) (*D, error)) (*D, error) {
+// loadDocument parses the value of key with parse. It returns nil if the key is absent.
+func loadDocument[D any](r store.Reader, key []byte, parse func([]byte) (*D, error)) (*D, error) {
 	raw, err := r.Load(key)
 	if err != nil || raw == nil {
 		return nil, err
 	}
 
-	d, err := read(raw)
+	d, err := parse(raw)
 	return d, asFatal(err)
 }
 

@@ -17,9 +17,9 @@ import (
 // reference to the newest one.
 type snapshot struct {
 	appliedView   *registry.View
-	localView     *registry.View // derived from appliedView; see NewSource. Guarded by Source.mu
+	localView     *registry.View // derived from appliedView; see NewSource. Guarded by ViewSource.mu
 	publishedView *registry.View // like localView
-	store         *store.View
+	storeView     *store.View
 	refCount      atomic.Int64
 
 	// Cache of events about certificates and CRLs. Verdicts look up the same few again and again,
@@ -33,7 +33,7 @@ func newSnapshot(appliedView *registry.View, v *store.View) *snapshot {
 		appliedView:      appliedView,
 		localView:        appliedView,
 		publishedView:    appliedView,
-		store:            v,
+		storeView:        v,
 		certificateCache: map[certificateCacheKey][]statuslog.Entry{},
 	}
 	s.refCount.Store(1)
@@ -55,7 +55,7 @@ func (s *snapshot) release() error {
 		return nil
 	}
 
-	return s.store.Close()
+	return s.storeView.Close()
 }
 
 // A ReadTx is a snapshot of the registry. It is safe for concurrent use. Keep it for one request;
@@ -115,7 +115,7 @@ func (tx *ReadTx) Events(
 		return nil, nil
 	}
 
-	v, err := tx.Database()
+	v, err := tx.StoreView()
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +141,7 @@ func (tx *ReadTx) EachSubject(
 		return nil
 	}
 
-	return EachSubject(tx.Store(), province, kind, start, f)
+	return EachSubject(tx.StoreReader(), province, kind, start, f)
 }
 
 func (s *snapshot) certificateEvents(
@@ -174,18 +174,19 @@ func (s *snapshot) certificateEvents(
 	return entries, nil
 }
 
-// Database returns the read transaction's view of the database.
-func (tx *ReadTx) Database() (*store.View, error) {
+// StoreView returns the read transaction's view of the database.
+func (tx *ReadTx) StoreView() (*store.View, error) {
 	if tx.snapshot == nil || tx.closed.Load() {
 		return nil, ErrClosed
 	}
 
-	return tx.snapshot.store, nil
+	return tx.snapshot.storeView, nil
 }
 
-// Store is Database for callers that only load and scan. After Close, each read fails with ErrClosed.
-func (tx *ReadTx) Store() store.Reader {
-	if v, err := tx.Database(); err == nil {
+// StoreReader is StoreView for callers that only load and scan. After Close, each read fails with
+// ErrClosed.
+func (tx *ReadTx) StoreReader() store.Reader {
+	if v, err := tx.StoreView(); err == nil {
 		return v
 	}
 
@@ -202,7 +203,7 @@ func (closedStore) Scan(_, _ []byte, _ func(key, value []byte) error) error { re
 // forks of the national list.
 func (tx *ReadTx) Evidence() (*evidence.File, error) {
 	file := &evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{}}
-	v, err := tx.Database()
+	v, err := tx.StoreView()
 	if err != nil {
 		return nil, err
 	}

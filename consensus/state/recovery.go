@@ -46,21 +46,21 @@ type recoveryRecord struct {
 }
 
 // MarkRecovering marks a restored database as recovering. It writes to the database directly,
-// before Raft starts, so that the cluster never runs without the flag. noPeers is the operator's
-// statement that no other province has its data, so the recovery need not wait for any. v is a view
-// of the restored database.
-func MarkRecovering(b *store.Batch, v *registry.View, startedAt trust.Time, reason string, noPeers bool) error {
+// before Raft starts, so that the cluster never runs without the flag. noOtherProvince is the
+// operator's statement that no other province has its data, so the recovery need not wait for any.
+// v is a view of the restored database.
+func MarkRecovering(b *store.Batch, v *registry.View, startedAt trust.Time, reason string, noOtherProvince bool) error {
 	return new(recoveryState).begin(
 		b,
-		registry.Recovery{StartedAt: startedAt, Reason: reason, NoOtherProvince: noPeers},
+		registry.Recovery{StartedAt: startedAt, Reason: reason, NoOtherProvince: noOtherProvince},
 		v.Provinces[v.LocalProvince],
 	)
 }
 
 // recoveryState tracks whether the cluster is recovering.
 type recoveryState struct {
-	status *registry.Recovery // nil if not recovering. Views share it, so it is never modified
-	loss   *registry.Loss     // likewise
+	status     *registry.Recovery // nil if not recovering. Views share it, so it is never modified
+	lossReport *registry.Loss     // likewise
 }
 
 func (r *recoveryState) load(v *store.View) error {
@@ -83,13 +83,13 @@ func (r *recoveryState) load(v *store.View) error {
 	}
 
 	var loss registry.Loss
-	found, err = loadOptional(v, lossKey, &loss)
+	found, err = loadOptional(v, lossReportKey, &loss)
 	if err != nil {
 		return err
 	}
 
 	if found {
-		r.loss = &loss
+		r.lossReport = &loss
 	}
 
 	return nil
@@ -191,8 +191,8 @@ func (m *Machine) startRecovery(b *store.Batch, cmd *StartRecovery) error {
 		m.recovery.setStatus(b, status)
 	}
 
-	if p := m.provinces[m.localProvince]; p != nil && p.entry != nil {
-		return p.log.saveUnpublished(b, p.pinnedLogSize())
+	if p := m.provinces[m.localProvince]; p != nil && p.nationalEntry != nil {
+		return p.log.moveToUnpublished(b, p.pinnedLogSize())
 	}
 
 	return nil
@@ -202,7 +202,7 @@ func (m *Machine) startRecovery(b *store.Batch, cmd *StartRecovery) error {
 // signature the leader has verified. It repeats the leader's comparison with the stored head,
 // because that head may have advanced between the leader's check and this entry.
 func (m *Machine) recoverIfHeadLost(b *store.Batch, cmd *StartRecovery) error {
-	if err := m.national.checkBasis(cmd.Basis); err != nil {
+	if err := m.nationalChain.checkBasis(cmd.Basis); err != nil {
 		return err
 	}
 
@@ -216,17 +216,17 @@ func (m *Machine) recoverIfHeadLost(b *store.Batch, cmd *StartRecovery) error {
 		return err
 	}
 
-	if peerHead.Epoch != p.entry.Epoch {
+	if peerHead.Epoch != p.nationalEntry.Epoch {
 		return trust.Refuse(
 			trust.WrongEpoch,
 			"the head of %s belongs to epoch %d, expected epoch %d",
 			peerHead.Province,
 			peerHead.Epoch,
-			p.entry.Epoch,
+			p.nationalEntry.Epoch,
 		)
 	}
 
-	if hasReached(p.head, peerHead) {
+	if hasReachedHead(p.head, peerHead) {
 		if _, conflict := head.Contradicts(p.head, peerHead); !conflict {
 			return nil // stored meanwhile, or superseded
 		}
@@ -239,18 +239,18 @@ func (m *Machine) recoverIfHeadLost(b *store.Batch, cmd *StartRecovery) error {
 			peerHead.Sequence,
 			peerHead.Province,
 		),
-	}, m.localView())
+	}, m.localProvinceView())
 }
 
-// hasReached reports whether current, which may be nil, has the epoch of target and at least its
-// sequence number.
-func hasReached(current, target *head.Document) bool {
+// hasReachedHead reports whether current, which may be nil, has the epoch of target and at least
+// its sequence number.
+func hasReachedHead(current, target *head.Document) bool {
 	return current != nil && current.Epoch == target.Epoch && current.Sequence >= target.Sequence
 }
 
-// giveUp records that the recovery no longer waits for a province. Only an operator can decide
-// that, because the province may hold the only copy of a published revocation.
-func giveUp(m *Machine, b *store.Batch, cmd *GiveUp) error {
+// giveUpOnProvince records that the recovery no longer waits for a province. Only an operator can
+// decide that, because the province may hold the only copy of a published revocation.
+func giveUpOnProvince(m *Machine, b *store.Batch, cmd *GiveUp) error {
 	if _, err := m.listedProvince(cmd.Province); err != nil && cmd.Province != m.localProvince {
 		return err
 	}
@@ -280,7 +280,7 @@ func (m *Machine) finishRecovery(b *store.Batch, cmd *FinishRecovery) error {
 		return nil
 	}
 
-	if err := m.national.checkBasis(cmd.Basis); err != nil {
+	if err := m.nationalChain.checkBasis(cmd.Basis); err != nil {
 		return err
 	}
 
@@ -288,7 +288,7 @@ func (m *Machine) finishRecovery(b *store.Batch, cmd *FinishRecovery) error {
 		return trust.Refuse(trust.NotReady, "%s", m.recovery.status.Problem)
 	}
 
-	if p := m.provinces[m.localProvince]; p != nil && p.missingLog() != nil {
+	if p := m.provinces[m.localProvince]; p != nil && p.missingPinnedLog() != nil {
 		return trust.Refuse(trust.NotReady, "the log of %s that the national list pins has not been recovered", p.code)
 	}
 
@@ -308,18 +308,18 @@ func (m *Machine) finishRecovery(b *store.Batch, cmd *FinishRecovery) error {
 		}
 	}
 
-	if p := m.provinces[m.localProvince]; p != nil && p.entry != nil {
+	if p := m.provinces[m.localProvince]; p != nil && p.nationalEntry != nil {
 		p.heartbeats.mayHaveLostBatches = true
 		if err := p.log.dropAllStaged(b); err != nil { // a source may have stopped halfway
 			return err
 		}
 
-		if err := p.log.appendUnpublished(b, p.lastPublishedAt(), math.MaxInt64); err != nil {
+		if err := p.log.appendUnpublished(b, p.lastSignedHeadTime(), math.MaxInt64); err != nil {
 			return err
 		}
 	}
 
-	m.reportLoss(b, cmd.Mirrors)
+	m.storeLossReport(b, cmd.Mirrors)
 	m.recovery.status = nil
 	b.Delete(recoveryKey)
 	return nil
@@ -330,11 +330,11 @@ func (m *Machine) finishRecovery(b *store.Batch, cmd *FinishRecovery) error {
 // used for verdicts until its head has reached it. For the local province h must already be stored,
 // and the recovery cannot finish otherwise.
 func (p *province) raiseMinHead(b *store.Batch, h *head.Document) error {
-	if h.Epoch != p.entry.Epoch || p.entry.InCompromisedEpoch() {
+	if h.Epoch != p.nationalEntry.Epoch || p.nationalEntry.InCompromisedEpoch() {
 		return nil
 	}
 
-	isStored := hasReached(p.head, h)
+	isStored := hasReachedHead(p.head, h)
 	if p.isLocal {
 		if _, conflict := contradicts(p.head, h); !isStored || conflict {
 			return trust.Refuse(trust.NotReady, "head %d of %s has not been recovered", h.Sequence, h.Province)
@@ -343,7 +343,7 @@ func (p *province) raiseMinHead(b *store.Batch, h *head.Document) error {
 		return nil
 	}
 
-	if isStored || hasReached(p.minHead, h) {
+	if isStored || hasReachedHead(p.minHead, h) {
 		return nil
 	}
 

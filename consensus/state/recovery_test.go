@@ -153,8 +153,8 @@ func TestProofMustConcernTheProvinceAndItsEpoch(t *testing.T) {
 func TestMayPrepareHead(t *testing.T) {
 	held := newReplicas(t, 1, 0).all[0].provinces[consensustest.LocalProvince]
 	compromise := func(p *province) {
-		p.entry.Compromised = new(national.Compromise)
-		p.entry.Compromised.Head.Epoch = p.entry.Epoch
+		p.nationalEntry.Compromised = new(national.Compromise)
+		p.nationalEntry.Compromised.Head.Epoch = p.nationalEntry.Epoch
 	}
 
 	for _, test := range []struct {
@@ -163,13 +163,13 @@ func TestMayPrepareHead(t *testing.T) {
 		want   trust.RefusalCode
 	}{
 		{"unchanged", func(*province) {}, ""},
-		{"withdrawn", func(p *province) { p.entry.Status = national.Withdrawn }, trust.NotReady},
+		{"withdrawn", func(p *province) { p.nationalEntry.Status = national.Withdrawn }, trust.NotReady},
 		{"compromised", compromise, trust.NotReady},
 		{"no trust list", func(p *province) { p.list = nil }, trust.NotReady},
-		{"a trust list of an earlier epoch", func(p *province) { p.entry.Epoch++ }, trust.NotReady},
+		{"a trust list of an earlier epoch", func(p *province) { p.nationalEntry.Epoch++ }, trust.NotReady},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			p := &province{code: held.code, entry: new(*held.entry), list: held.list}
+			p := &province{code: held.code, nationalEntry: new(*held.nationalEntry), list: held.list}
 			test.change(p)
 			if reply, err := ReplyFromRefusal(p.checkCanPrepareHead()); err != nil || reply.Code != test.want {
 				t.Errorf("checkCanPrepareHead() = %q, %v, want %q", reply.Code, err, test.want)
@@ -185,9 +185,9 @@ func TestRecoveryWaitsForThePinnedLog(t *testing.T) {
 	p.log.diverged = true
 	finish := &FinishRecovery{Now: later, Basis: r.basis()}
 	pin := func(log national.LogState) {
-		p.entry = new(*p.entry)
-		p.entry.Compromised = &national.Compromise{Log: log}
-		p.entry.Compromised.Head.Epoch = p.entry.Epoch
+		p.nationalEntry = new(*p.nationalEntry)
+		p.nationalEntry.Compromised = &national.Compromise{Log: log}
+		p.nationalEntry.Compromised.Head.Epoch = p.nationalEntry.Epoch
 	}
 
 	pin(national.LogState{Size: p.head.Log.Size + 1, Root: trust.Digest{1}})

@@ -36,17 +36,17 @@ type Registration struct {
 	IsReader    bool        // the node stays a non-voter
 }
 
-// Register records a node's data directory. Another directory with the same node id is then
+// RegisterDataDir records a node's data directory. Another directory with the same node id is then
 // rejected, because it would lack the node's votes.
-type Register struct {
+type RegisterDataDir struct {
 	_           struct{} `cbor:",toarray"`
 	Now         trust.Time
 	ID          string
 	Incarnation Incarnation
 }
 
-// SetReader records whether a node stays a non-voter.
-type SetReader struct {
+// SetReadOnly records whether a node stays a non-voter.
+type SetReadOnly struct {
 	_        struct{} `cbor:",toarray"`
 	Now      trust.Time
 	ID       string
@@ -67,8 +67,8 @@ func loadRegistration(b *store.Batch, id string) (Registration, error) {
 
 func saveRegistration(b *store.Batch, r Registration) { b.Set(store.RegistrationKey(r.ID), encode(r)) }
 
-func (r roster) register(c *Register) error {
-	registration, err := loadRegistration(r.batch, c.ID)
+func (s memberStore) registerDataDir(c *RegisterDataDir) error {
+	registration, err := loadRegistration(s.batch, c.ID)
 	if err != nil {
 		return err
 	}
@@ -78,18 +78,18 @@ func (r roster) register(c *Register) error {
 	}
 
 	registration.Incarnation = c.Incarnation
-	saveRegistration(r.batch, registration)
+	saveRegistration(s.batch, registration)
 	return nil
 }
 
-func (r roster) setReader(c *SetReader) error {
-	registration, err := loadRegistration(r.batch, c.ID)
+func (s memberStore) setReadOnly(c *SetReadOnly) error {
+	registration, err := loadRegistration(s.batch, c.ID)
 	if err != nil {
 		return err
 	}
 
 	registration.IsReader = c.IsReader
-	saveRegistration(r.batch, registration)
+	saveRegistration(s.batch, registration)
 	return nil
 }
 
@@ -105,19 +105,19 @@ func ClearIncarnations(b *store.Batch) error {
 	return err
 }
 
-// MarkSoleSurvivor is like MarkRemoved and also makes the remaining node id a voter.
+// MarkSoleSurvivor is like MarkMembersRemoved and also makes the remaining node id a voter.
 func MarkSoleSurvivor(b *store.Batch, id string, removedIDs []string) error {
-	if err := (roster{batch: b}).setReader(&SetReader{ID: id}); err != nil {
+	if err := (memberStore{batch: b}).setReadOnly(&SetReadOnly{ID: id}); err != nil {
 		return err
 	}
 
-	return MarkRemoved(b, removedIDs)
+	return MarkMembersRemoved(b, removedIDs)
 }
 
-// MarkRemoved marks nodes as removed in a restored database, before its cluster starts.
-func MarkRemoved(b *store.Batch, removedIDs []string) error {
+// MarkMembersRemoved marks nodes as removed in a restored database, before its cluster starts.
+func MarkMembersRemoved(b *store.Batch, removedIDs []string) error {
 	for _, id := range removedIDs {
-		if err := (roster{batch: b}).retire(&Retire{ID: id}); err != nil {
+		if err := (memberStore{batch: b}).markRemoved(&RemoveMember{ID: id}); err != nil {
 			return err
 		}
 	}

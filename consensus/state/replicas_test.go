@@ -68,7 +68,7 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 
 	p := r.world.Provinces[consensustest.LocalProvince]
 	r.apply(
-		&AcceptNational{
+		&AcceptNationalLists{
 			Now:       consensustest.StartTime,
 			Pin:       r.basis().NationalDigest,
 			Envelopes: r.world.RawNationalLists(),
@@ -90,7 +90,9 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 	return r
 }
 
-func (r *replicas) basis() Basis { return Basis{NationalDigest: r.world.NationalLists[0].Digest} }
+func (r *replicas) basis() VerificationBasis {
+	return VerificationBasis{NationalDigest: r.world.NationalLists[0].Digest}
+}
 
 func (r *replicas) publish(change func(*list.List), now trust.Time) {
 	r.t.Helper()
@@ -105,7 +107,7 @@ func (r *replicas) publish(change func(*list.List), now trust.Time) {
 		facts.PreviousDigest = held.List.Digest
 	}
 
-	r.apply(&PublishList{Now: now, Basis: basis, Raw: doc.Raw, Metadata: facts})
+	r.apply(&PublishTrustList{Now: now, Basis: basis, Raw: doc.Raw, Metadata: facts})
 }
 
 func (r *replicas) issueHead(now trust.Time) {
@@ -130,7 +132,7 @@ func (r *replicas) try(body any) (reply Reply) {
 	for i, m := range r.all {
 		b := m.store.NewBatch()
 		var err error
-		if reply, err = m.Apply(b, r.index, 1, consensustest.Must(Encode(body))); err != nil {
+		if reply, err = m.Apply(b, r.index, 1, consensustest.Must(EncodeCommand(body))); err != nil {
 			r.t.Fatal(err)
 		}
 

@@ -27,8 +27,9 @@ const (
 	maxReportBytes      = 48 << 20 // in total
 )
 
-// reportedKey is the key of the digest of a province's reported rows. It is absent if there are none.
-func reportedKey(province trust.Province) []byte {
+// reportDigestKey is the key of the digest of a province's reported rows. It is absent if there are
+// none.
+func reportDigestKey(province trust.Province) []byte {
 	return store.MetaKey("reported/" + string(province))
 }
 
@@ -82,7 +83,7 @@ func NewTruncationReport(province trust.Province, events []statuslog.Entry) (*Tr
 // isValidTruncatedRow reports whether a row can be decoded and holds an event that can be void and
 // is valid in a batch.
 func isValidTruncatedRow(province trust.Province, row []byte) bool {
-	var record truncatedEvent
+	var record truncatedRow
 	if decode(row, &record) != nil || record.Authority == "" {
 		return false
 	}
@@ -100,7 +101,7 @@ func isValidTruncatedRow(province trust.Province, row []byte) bool {
 
 // IsStored reports whether the database has exactly this report.
 func (r *TruncationReport) IsStored(v store.Reader) (bool, error) {
-	storedDigest, err := v.Load(reportedKey(r.province))
+	storedDigest, err := v.Load(reportDigestKey(r.province))
 	return bytes.Equal(storedDigest, r.digest), err
 }
 
@@ -140,13 +141,13 @@ func (m *Machine) replaceReportedEvents(b *store.Batch, report *TruncationReport
 		b.Set(store.ReportedTruncatedKey(key, uint32(i)), value)
 	}
 
-	b.Delete(reportedKey(report.province))
+	b.Delete(reportDigestKey(report.province))
 	if report.digest != nil {
-		b.Set(reportedKey(report.province), report.digest)
+		b.Set(reportDigestKey(report.province), report.digest)
 	}
 
 	p.log.dirty = true
-	p.log.truncatedCount, err = countTruncated(b, report.province)
+	p.log.truncatedEventCount, err = countTruncatedEvents(b, report.province)
 	return err
 }
 
@@ -158,7 +159,7 @@ func (m *Machine) replaceReportedEvents(b *store.Batch, report *TruncationReport
 // MaxReportedEvents remain, the error is a TooLarge refusal. A partial result is never returned,
 // because a mirror would not treat the rest as in doubt.
 func (tx *ReadTx) TruncatedEvents(code trust.Province, logSize uint64) (events []statuslog.Entry, err error) {
-	v, err := tx.Database()
+	v, err := tx.StoreView()
 	if err != nil {
 		return nil, err
 	}
@@ -175,8 +176,8 @@ func (tx *ReadTx) TruncatedEvents(code trust.Province, logSize uint64) (events [
 	}
 
 	lower, upper := store.AllTruncatedRange(code)
-	var prevRow truncatedEvent
-	err = scanRecords(v, lower, upper, func(_ []byte, row *truncatedEvent) error {
+	var prevRow truncatedRow
+	err = scanRecords(v, lower, upper, func(_ []byte, row *truncatedRow) error {
 		row.Operator = false
 		if row.Settled || *row == prevRow { // a reported row follows the local row for the same event
 			return nil
@@ -225,25 +226,25 @@ func positionAfter(r store.Reader, p *registry.Province, size uint64) (uint64, e
 	return next.Position, err
 }
 
-// A TruncatedVersion is a comparable value that changes whenever the result of TruncatedEvents may
-// have changed, unless the only cause is that the log has grown.
-type TruncatedVersion struct {
+// A TruncatedEventsVersion is a comparable value that changes whenever the result of
+// TruncatedEvents may have changed, unless the only cause is that the log has grown.
+type TruncatedEventsVersion struct {
 	rowCount, nationalSequence uint64
 	reportDigest               string
 }
 
 // ReportDigest returns a digest of the events that an upstream has reported. It is empty if there
 // are none, as on every node.
-func (v TruncatedVersion) ReportDigest() []byte { return []byte(v.reportDigest) }
+func (v TruncatedEventsVersion) ReportDigest() []byte { return []byte(v.reportDigest) }
 
-// TruncatedVersion returns the version of a province's truncated events, without reading them. It
-// is zero if there never were any.
-func (tx *ReadTx) TruncatedVersion(code trust.Province) (TruncatedVersion, error) {
+// TruncatedEventsVersion returns the version of a province's truncated events, without reading
+// them. It is zero if there never were any.
+func (tx *ReadTx) TruncatedEventsVersion(code trust.Province) (TruncatedEventsVersion, error) {
 	province := tx.View.Provinces[code]
 	if province == nil || province.TruncatedEventCount == 0 {
-		return TruncatedVersion{}, nil
+		return TruncatedEventsVersion{}, nil
 	}
 
-	reportDigest, err := tx.Store().Load(reportedKey(code))
-	return TruncatedVersion{province.TruncatedEventCount, tx.View.National.Sequence, string(reportDigest)}, err
+	reportDigest, err := tx.StoreReader().Load(reportDigestKey(code))
+	return TruncatedEventsVersion{province.TruncatedEventCount, tx.View.National.Sequence, string(reportDigest)}, err
 }

@@ -22,7 +22,7 @@ func TestTruncatedEventsOmitRepetitionsAfterAGap(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	log.truncatedCount = MaxReportedEvents // only a long result omits repetitions
+	log.truncatedEventCount = MaxReportedEvents // only a long result omits repetitions
 	log.skipLostPositions(later)
 	another := r.world.Provinces[log.province].SignBatch(3, consensustest.Revocation("another"))
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed, another}})

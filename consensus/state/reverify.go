@@ -20,14 +20,14 @@ func NewlyVerifiableLeaves(
 	badLeaves *BadLeafCache,
 ) (indexes []uint64, err error) {
 	db := logStore{p.Code}
-	positions, countedSize, err := db.possiblyUnverified(v, p, trustList)
+	positions, countedSize, err := db.possiblyUnverifiedPositions(v, p, trustList)
 	if err != nil {
 		return nil, err
 	}
 
 	counter := statuslog.NewCounter(trustList)
 	err = db.eachMetadataAt(v, positions, countedSize, func(index uint64, metadata *leafMetadata) error {
-		isValid, err := badLeaves.verify(v, p.Code, metadata, counter)
+		isValid, err := badLeaves.reverifyLeaf(v, p.Code, metadata, counter)
 		if isValid {
 			indexes = append(indexes, index)
 		}
@@ -38,23 +38,23 @@ func NewlyVerifiableLeaves(
 		return nil, err
 	}
 
-	rest, err := db.verifiableLeaves(v, counter, countedSize, p.Log.Size, badLeaves)
-	return append(indexes, rest...), err
+	laterIndexes, err := db.verifiableLeaves(v, counter, countedSize, p.Log.Size, badLeaves)
+	return append(indexes, laterIndexes...), err
 }
 
-// possiblyUnverified returns the positions that NewlyVerifiableLeaves must read among the first
-// countedSize leaves of p. A leaf that has counted under any list is already verified.
-func (db logStore) possiblyUnverified(
+// possiblyUnverifiedPositions returns the positions that NewlyVerifiableLeaves must read among the
+// first countedSize leaves of p. A leaf that has counted under any list is already verified.
+func (db logStore) possiblyUnverifiedPositions(
 	v store.Reader,
 	p *registry.Province,
 	trustList *list.List,
 ) (positions []uint64, countedSize uint64, err error) {
 	if p.List != nil {
-		difference, err := db.firstDifferenceFrom(v, p.List.Digest, trustList.Signers())
-		return positionsToRecheck(p.IgnoredLeaves, difference), p.Log.Size, err
+		differencePosition, err := db.firstDifferenceFrom(v, p.List.Digest, trustList.Signers())
+		return positionsToRecheck(p.IgnoredLeaves, differencePosition), p.Log.Size, err
 	}
 
-	// A rollback has dropped the list and its leaf count.
+	// A rollback has dropped the list and its counting state.
 	checkpoint, err := db.newestCheckpoint(v, p.Log.Size, func(k *countCheckpoint) (bool, error) {
 		return db.coversPrefix(v, &k.LeafCount, p.Log.Size)
 	})
@@ -83,7 +83,7 @@ func (db logStore) verifiableLeaves(
 	badLeaves *BadLeafCache,
 ) (indexes []uint64, err error) {
 	err = db.eachMetadata(v, from, to, func(index uint64, metadata *leafMetadata) error {
-		isValid, err := badLeaves.verify(v, db.province, metadata, counter)
+		isValid, err := badLeaves.reverifyLeaf(v, db.province, metadata, counter)
 		if isValid {
 			indexes = append(indexes, index)
 		}
@@ -98,16 +98,17 @@ func (db logStore) verifiableLeaves(
 // trust lists, but each leaf is verified only once. The zero value is ready to use and safe for
 // concurrent use.
 type BadLeafCache struct {
-	mu              sync.Mutex
-	digests         map[Digest]struct{} // SHA-256 of each leaf; the leaf includes its key ID
-	signatureChecks int
+	mu                  sync.Mutex
+	digests             map[Digest]struct{} // SHA-256 of each leaf; the leaf includes its key ID
+	signatureCheckCount int
 }
 
 // maxBadLeaves is the size at which the cache is cleared.
 const maxBadLeaves = 1 << 19
 
-// verify reports whether a leaf that is marked as unverified verifies under the keys of counter.
-func (b *BadLeafCache) verify(
+// reverifyLeaf reports whether a leaf that is marked as unverified verifies under the keys of
+// counter.
+func (b *BadLeafCache) reverifyLeaf(
 	v store.Reader,
 	province trust.Province,
 	metadata *leafMetadata,
@@ -140,7 +141,7 @@ func (b *BadLeafCache) verify(
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	b.signatureChecks++
+	b.signatureCheckCount++
 
 	// Only a failure under the key that the leaf names holds under every trust list.
 	if isValid || signedBatch.KeyID != key.ID() {
@@ -155,22 +156,22 @@ func (b *BadLeafCache) verify(
 	return false, nil
 }
 
-func (m *Machine) markLeaves(b *store.Batch, cmd *MarkLeaves) error {
+func (m *Machine) markLeavesVerified(b *store.Batch, cmd *MarkLeavesVerified) error {
 	p := m.provinces[cmd.Province]
 	if p == nil {
 		return errStale
 	}
 
-	stagedTree, _ := p.log.stagedTree()
-	if err := checkIndexes(cmd.VerifiedIndexes, max(p.log.tree.Size(), stagedTree.Size())); err != nil {
+	stagedTree, _ := p.log.treeWithStaged()
+	if err := checkLeafIndexes(cmd.VerifiedIndexes, max(p.log.tree.Size(), stagedTree.Size())); err != nil {
 		return err
 	}
 
 	return p.log.setVerified(b, cmd.VerifiedIndexes)
 }
 
-// checkIndexes rejects more than MaxVerifiedLeaves indexes, and indexes beyond the log.
-func checkIndexes(indexes []uint64, size uint64) error {
+// checkLeafIndexes rejects more than MaxVerifiedLeaves indexes, and indexes beyond the log.
+func checkLeafIndexes(indexes []uint64, size uint64) error {
 	if len(indexes) > MaxVerifiedLeaves {
 		return trust.Refuse(trust.Malformed, "the command marks %d leaves as verified, must be at most %d",
 			len(indexes), MaxVerifiedLeaves)
@@ -203,10 +204,10 @@ func (l *statusLog) setVerified(b *store.Batch, indexes []uint64) error {
 
 // checkVerifiedIndexes returns errStale unless the leader searched exactly the first size leaves
 // for newly verifiable ones.
-func checkVerifiedIndexes(basis Basis, size uint64, indexes []uint64) error {
+func checkVerifiedIndexes(basis VerificationBasis, size uint64, indexes []uint64) error {
 	if basis.LogSize != size {
 		return errStale
 	}
 
-	return checkIndexes(indexes, basis.LogSize)
+	return checkLeafIndexes(indexes, basis.LogSize)
 }

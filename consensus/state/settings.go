@@ -25,8 +25,8 @@ const (
 )
 
 var (
-	settingsKey       = store.SettingsKey("")
-	settingsWritesKey = store.SettingsKey("writes")
+	settingsKey           = store.SettingsKey("")
+	settingsWriteCountKey = store.SettingsKey("writes")
 )
 
 // A SettingsDocument is the newest document of one signer.
@@ -57,7 +57,8 @@ type Settings struct {
 	_         struct{}           `cbor:",toarray"`
 	Documents []SettingsDocument // the one that was written last comes first
 	Removals  []Removal          // see MergeRemovals
-	// The date of a restored backup, until a node has supplied what the backup may lack.
+	// RestoredBackupTime is the date of a restored backup, until a node has supplied what the
+	// backup may be missing.
 	RestoredBackupTime trust.Time
 }
 
@@ -127,7 +128,7 @@ func updateSettings(b *store.Batch, update func(*Settings)) error {
 
 	update(&settings)
 	b.Set(settingsKey, encode(settings))
-	b.Set(settingsWritesKey, encode(writeCount+1))
+	b.Set(settingsWriteCountKey, encode(writeCount+1))
 	return nil
 }
 
@@ -164,6 +165,6 @@ func LoadSettings(r store.Reader) (s Settings, err error) {
 // SettingsWriteCount returns a number that rises with every write of the province settings. It is
 // much cheaper than LoadSettings.
 func SettingsWriteCount(r store.Reader) (n uint64, err error) {
-	_, err = loadOptional(r, settingsWritesKey, &n)
+	_, err = loadOptional(r, settingsWriteCountKey, &n)
 	return n, err
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// NoDifference is above every position.
-const NoDifference = math.MaxUint64
+// NoSignerDifference is above every position.
+const NoSignerDifference = math.MaxUint64
 
-// FirstDifference returns the first position at which next treats a signer of old differently, or
-// NoDifference. Signers that old lacks are left out: none of their leaves counts under old, so the
-// caller finds them among the ignored leaves.
-func FirstDifference(old, next *list.Signers) uint64 {
+// FirstSignerDifference returns the first position at which next treats a signer of old
+// differently, or NoSignerDifference. Signers that old lacks are left out: none of their leaves
+// counts under old, so the caller finds them among the ignored leaves.
+func FirstSignerDifference(old, next *list.Signers) uint64 {
 	if old.Province != next.Province {
 		return 0
 	}
@@ -41,9 +41,9 @@ func FirstDifference(old, next *list.Signers) uint64 {
 	return position
 }
 
-// firstKeyDifference is FirstDifference for the keys of one authority or of the operator.
+// firstKeyDifference is FirstSignerDifference for the keys of one authority or of the operator.
 func firstKeyDifference(old, next []list.KeySpan) uint64 {
-	position := uint64(NoDifference)
+	position := uint64(NoSignerDifference)
 	nextByKey := boundariesByKey(next)
 	remainingByKey := boundariesByKey(old)
 	for _, span := range old {
@@ -98,11 +98,11 @@ func (b spanBoundaries) firstDifference(other spanBoundaries) uint64 {
 		}
 	}
 
-	return NoDifference
+	return NoSignerDifference
 }
 
-// firstDifferenceFrom is FirstDifference between a stored trust list and next. It returns 0 if that
-// list is not stored.
+// firstDifferenceFrom is FirstSignerDifference between a stored trust list and next. It returns 0
+// if that list is not stored.
 func (s logStore) firstDifferenceFrom(r store.Reader, listDigest trust.Digest, next *list.Signers) (uint64, error) {
 	facts, err := LoadListFacts(r, s.province)
 	if err != nil {
@@ -115,7 +115,7 @@ func (s logStore) firstDifferenceFrom(r store.Reader, listDigest trust.Digest, n
 			return 0, err
 		}
 
-		return FirstDifference(old, next), nil
+		return FirstSignerDifference(old, next), nil
 	}
 
 	d, err := loadDocument(r, store.ListKey(s.province, listDigest), ReadList)
@@ -123,7 +123,7 @@ func (s logStore) firstDifferenceFrom(r store.Reader, listDigest trust.Digest, n
 		return 0, err
 	}
 
-	return FirstDifference(d.Signers(), next), nil
+	return FirstSignerDifference(d.Signers(), next), nil
 }
 
 func (f *ListFacts) decodeSigners() (*list.Signers, error) {

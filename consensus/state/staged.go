@@ -7,13 +7,13 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// stagedTree returns the tree and the end of the log including staged leaves.
-func (l *statusLog) stagedTree() (*statuslog.Tree, logEnd) {
-	if l.staged == nil {
+// treeWithStaged returns the tree and the end of the log including staged leaves.
+func (l *statusLog) treeWithStaged() (*statuslog.Tree, logEnd) {
+	if l.stagedTree == nil {
 		return l.tree, l.end
 	}
 
-	return l.staged, l.stagedEnd
+	return l.stagedTree, l.stagedEnd
 }
 
 // stageLeaves stores leaves beyond the log's size, where readers ignore them. They remain until a
@@ -25,11 +25,11 @@ func (m *Machine) stageLeaves(b *store.Batch, cmd *StageLeaves) error {
 		return err
 	}
 
-	if err := p.log.stage(b, cmd, p.earliestLeafTime(), cmd.Now.Add(m.national.maxSkew())); err != nil {
+	if err := p.log.stage(b, cmd, p.earliestLeafTime(), cmd.Now.Add(m.nationalChain.maxSkew())); err != nil {
 		return err
 	}
 
-	if pinnedState := p.missingLog(); pinnedState != nil {
+	if pinnedState := p.missingPinnedLog(); pinnedState != nil {
 		return p.log.promoteStaged(b, *pinnedState)
 	}
 
@@ -39,45 +39,45 @@ func (m *Machine) stageLeaves(b *store.Batch, cmd *StageLeaves) error {
 // stage stores the leaves of cmd, which must be recorded between notBefore and notAfter.
 func (l *statusLog) stage(b *store.Batch, cmd *StageLeaves, notBefore, notAfter trust.Time) error {
 	if len(cmd.Leaves) == 0 {
-		_, err := l.dropStaged(b) // the leader repeats the command until none is left
+		_, err := l.dropSomeStaged(b) // the leader repeats the command until none is left
 		return err
 	}
 
-	base, end := l.stagedTree()
-	if cmd.FirstIndex > base.Size() {
+	baseTree, end := l.treeWithStaged()
+	if cmd.FirstIndex > baseTree.Size() {
 		return trust.Refuse(trust.Incomplete, "the leaves of %s start at index %d, but the stored log ends at %d",
-			l.province, cmd.FirstIndex, base.Size())
+			l.province, cmd.FirstIndex, baseTree.Size())
 	}
 
-	overlap := min(uint64(len(cmd.Leaves)), base.Size()-cmd.FirstIndex)
-	if err := l.db().checkLeavesMatch(b, cmd.FirstIndex, cmd.Leaves[:overlap]); err != nil {
+	overlapCount := min(uint64(len(cmd.Leaves)), baseTree.Size()-cmd.FirstIndex)
+	if err := l.db().checkLeavesMatch(b, cmd.FirstIndex, cmd.Leaves[:overlapCount]); err != nil {
 		return err
 	}
 
-	rawLeaves := cmd.Leaves[overlap:]
+	rawLeaves := cmd.Leaves[overlapCount:]
 	if len(rawLeaves) == 0 {
 		return nil
 	}
 
-	leaves, end, err := l.parseLeaves(rawLeaves, base.Size(), end, notBefore, notAfter)
+	leaves, end, err := l.parseLeaves(rawLeaves, baseTree.Size(), end, notBefore, notAfter)
 	if err != nil {
 		return err
 	}
 
 	l.putLeaves(b, leaves, cmd.UnverifiedIndexes)
-	extendedTree := base.Clone()
+	extendedTree := baseTree.Clone()
 	for _, raw := range rawLeaves {
-		extendedTree.AppendWithVisitor(raw, l.db().nodeWriter(b))
+		extendedTree.AppendWithVisitor(raw, l.db().treeNodeWriter(b))
 	}
 
 	switch {
-	case l.staged == nil:
-		l.stagedList = cmd.ListDigest
-	case l.stagedList != cmd.ListDigest:
-		l.stagedList = trust.Digest{}
+	case l.stagedTree == nil:
+		l.stagedListDigest = cmd.ListDigest
+	case l.stagedListDigest != cmd.ListDigest:
+		l.stagedListDigest = trust.Digest{}
 	}
 
-	l.staged = extendedTree
+	l.stagedTree = extendedTree
 	l.stagedEnd = end
 	return nil
 }
@@ -120,7 +120,7 @@ func (l *statusLog) extensionWithinStaged(b *store.Batch, h *head.Document) (*lo
 
 	restStaysStaged := nextLeaf.Recorded >= h.Issued
 	if !restStaysStaged { // a leaf must not predate a head that does not include it (rule L1 of docs/spec.md)
-		if err := l.trimStagedOrStale(b, h.Log.Size); err != nil {
+		if err := l.requireStagedTrimmed(b, h.Log.Size); err != nil {
 			return nil, err
 		}
 	}
@@ -128,24 +128,24 @@ func (l *statusLog) extensionWithinStaged(b *store.Batch, h *head.Document) (*lo
 	return &logExtension{baseSize: h.Log.Size, tree: tree, end: end, keepsStaged: restStaysStaged}, nil
 }
 
-// dropStaged is trimStaged for all staged leaves.
-func (l *statusLog) dropStaged(b *store.Batch) (done bool, err error) {
+// dropSomeStaged is trimStaged for all staged leaves.
+func (l *statusLog) dropSomeStaged(b *store.Batch) (done bool, err error) {
 	return l.trimStaged(b, l.tree.Size())
 }
 
-// dropAllStaged is dropStaged without a bound on the work.
+// dropAllStaged is dropSomeStaged without a bound on the work.
 func (l *statusLog) dropAllStaged(b *store.Batch) error {
 	for {
-		done, err := l.dropStaged(b)
+		done, err := l.dropSomeStaged(b)
 		if err != nil || done {
 			return err
 		}
 	}
 }
 
-// trimStagedOrStale is trimStaged for a command that needs the leaves gone. It returns errStale
+// requireStagedTrimmed is trimStaged for a command that needs the leaves gone. It returns errStale
 // while some remain. The deletions are kept, so the next attempt continues them.
-func (l *statusLog) trimStagedOrStale(b *store.Batch, size uint64) error {
+func (l *statusLog) requireStagedTrimmed(b *store.Batch, size uint64) error {
 	done, err := l.trimStaged(b, size)
 	if err != nil {
 		return err
@@ -165,11 +165,11 @@ const maxTrimmedKeys = 4096
 // stops after maxTrimmedKeys keys, because another province controls the amount and could otherwise
 // stall all writes.
 func (l *statusLog) trimStaged(b *store.Batch, size uint64) (done bool, err error) {
-	if l.staged == nil || l.staged.Size() <= size {
+	if l.stagedTree == nil || l.stagedTree.Size() <= size {
 		return true, nil
 	}
 
-	oldSize := l.staged.Size()
+	oldSize := l.stagedTree.Size()
 	newSize := oldSize
 	for keyCount := 0; newSize > size && keyCount < maxTrimmedKeys; newSize-- {
 		n, err := l.db().dropLeaf(b, newSize-1)
@@ -180,15 +180,15 @@ func (l *statusLog) trimStaged(b *store.Batch, size uint64) (done bool, err erro
 		keyCount += n
 	}
 
-	l.db().dropNodes(b, newSize, oldSize)
+	l.db().dropTreeNodes(b, newSize, oldSize)
 	l.dirty = true
 	if newSize == l.tree.Size() {
-		l.staged = nil
+		l.stagedTree = nil
 		l.stagedEnd = logEnd{}
-		l.stagedList = trust.Digest{}
+		l.stagedListDigest = trust.Digest{}
 		return true, nil
 	}
 
-	l.staged, l.stagedEnd, err = l.db().loadPrefix(b, newSize)
+	l.stagedTree, l.stagedEnd, err = l.db().loadPrefix(b, newSize)
 	return newSize == size, err
 }

@@ -40,8 +40,8 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 		}
 	}
 
-	if bad.signatureChecks != len(p.Leaves) {
-		t.Errorf("%d signatures were looked at, want %d", bad.signatureChecks, len(p.Leaves))
+	if bad.signatureCheckCount != len(p.Leaves) {
+		t.Errorf("%d signatures were looked at, want %d", bad.signatureCheckCount, len(p.Leaves))
 	}
 }
 

@@ -22,13 +22,13 @@ func EachSubject(
 	start trust.Subject,
 	f func(s trust.Subject, entries []statuslog.Entry) error,
 ) error {
-	pendingTruncated, err := truncatedSubjects(v, p, kind)
+	pendingSubjects, err := truncatedSubjects(v, p, kind)
 	if err != nil {
 		return err
 	}
 
-	visit := func(subject trust.Subject, loggedEntries []statuslog.Entry) error {
-		entries, err := mergeTruncated(v, p, "", kind, subject, loggedEntries)
+	emitSubject := func(subject trust.Subject, loggedEntries []statuslog.Entry) error {
+		entries, err := mergeTruncatedEvents(v, p, "", kind, subject, loggedEntries)
 		if err != nil || len(entries) == 0 || bytes.Compare(subject[:], start[:]) < 0 {
 			return err
 		}
@@ -40,22 +40,22 @@ func EachSubject(
 	err = eachEventGroup(v, p.Code, kind, start, func(keys [][]byte) error {
 		return readEventGroup(v, p, keys, func(entries []statuslog.Entry) error {
 			subject := entries[0].Subject
-			for ; len(pendingTruncated) > 0 && bytes.Compare(pendingTruncated[0][:], subject[:]) <= 0; pendingTruncated = pendingTruncated[1:] {
-				if pendingTruncated[0] == subject {
+			for ; len(pendingSubjects) > 0 && bytes.Compare(pendingSubjects[0][:], subject[:]) <= 0; pendingSubjects = pendingSubjects[1:] {
+				if pendingSubjects[0] == subject {
 					continue
 				}
 
-				if err := visit(pendingTruncated[0], nil); err != nil {
+				if err := emitSubject(pendingSubjects[0], nil); err != nil {
 					return err
 				}
 			}
 
-			return visit(subject, entries)
+			return emitSubject(subject, entries)
 		})
 	})
 
-	for ; err == nil && len(pendingTruncated) > 0; pendingTruncated = pendingTruncated[1:] {
-		err = visit(pendingTruncated[0], nil)
+	for ; err == nil && len(pendingSubjects) > 0; pendingSubjects = pendingSubjects[1:] {
+		err = emitSubject(pendingSubjects[0], nil)
 	}
 
 	if err != nil {
@@ -65,7 +65,7 @@ func EachSubject(
 	return nil
 }
 
-// eachEventGroup calls f with the keys of the events that have the same store.EventGroup.
+// eachEventGroup calls f with the keys of the events that have the same store.SubjectPrefixOf.
 func eachEventGroup(
 	v store.Reader,
 	province trust.Province,

@@ -12,8 +12,8 @@ import (
 // four leaves, which saves two keys per leaf.
 const minStoredLevel = 3
 
-// nodeWriter returns a function that stores the roots of completed perfect subtrees.
-func (s logStore) nodeWriter(b *store.Batch) func(statuslog.Node) {
+// treeNodeWriter returns a function that stores the roots of completed perfect subtrees.
+func (s logStore) treeNodeWriter(b *store.Batch) func(statuslog.Node) {
 	return func(n statuslog.Node) {
 		if n.Level >= minStoredLevel {
 			b.Set(store.TreeNodeKey(s.province, n.Level, n.Index), n.Hash[:])
@@ -21,8 +21,8 @@ func (s logStore) nodeWriter(b *store.Batch) func(statuslog.Node) {
 	}
 }
 
-// dropNodes deletes the tree nodes above the leaves at [from, to), which must be the last ones.
-func (s logStore) dropNodes(b *store.Batch, from, to uint64) {
+// dropTreeNodes deletes the tree nodes above the leaves at [from, to), which must be the last ones.
+func (s logStore) dropTreeNodes(b *store.Batch, from, to uint64) {
 	for level := uint(minStoredLevel); to>>level > 0; level++ {
 		for index := from >> level; index < to>>level; index++ {
 			b.Delete(store.TreeNodeKey(s.province, level, index))
@@ -30,8 +30,8 @@ func (s logStore) dropNodes(b *store.Batch, from, to uint64) {
 	}
 }
 
-// nodeReader returns a reader for the roots of perfect subtrees.
-func (s logStore) nodeReader(r store.Reader) statuslog.NodeLookup {
+// treeNodeReader returns a reader for the roots of perfect subtrees.
+func (s logStore) treeNodeReader(r store.Reader) statuslog.NodeLookup {
 	return func(level uint, index uint64) (trust.Digest, error) {
 		if level < minStoredLevel {
 			tree := statuslog.NewTree()
@@ -62,7 +62,7 @@ func (s logStore) nodeReader(r store.Reader) statuslog.NodeLookup {
 
 // loadTree returns the tree of the first size leaves, which must be stored.
 func (s logStore) loadTree(r store.Reader, size uint64) (*statuslog.Tree, error) {
-	return s.nodeReader(r).Tree(0, size)
+	return s.treeNodeReader(r).Tree(0, size)
 }
 
 // readSubtree returns the subtree at (level, index) with its path in the tree of the first size
@@ -92,7 +92,7 @@ func readSubtree(
 		subtree.Level,
 		subtree.Index,
 		size,
-		logStore{province}.nodeReader(v),
+		logStore{province}.treeNodeReader(v),
 	); err != nil {
 		return nil, fmt.Errorf(
 			"reading the path of leaves %d to %d of %s: %w",

@@ -8,43 +8,43 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// commands gives each command's type, number, checks and effect. Apply runs the checks in order,
-// then the effect, which may still reject the command. The numbers are stored in the Raft log and
-// must never be reused.
-var commands = []commandDefinition{
-	define[AcceptNational](1, nil, (*Machine).acceptNational),
-	define[PublishList](2, preconditions{checkBasis}, (*Machine).publishList),
+// commandDefinitions gives each command's type, number, checks and effect. Apply runs the checks in
+// order, then the effect, which may still reject the command. The numbers are stored in the Raft
+// log and must never be reused.
+var commandDefinitions = []commandDefinition{
+	define[AcceptNationalLists](1, nil, (*Machine).acceptNationalLists),
+	define[PublishTrustList](2, preconditions{checkBasis}, (*Machine).publishTrustList),
 	define[AppendBatches](3, preconditions{checkBatchCount, checkNotRecovering}, (*Machine).appendBatches),
 	define[PrepareHead](4, preconditions{checkNotRecovering}, (*Machine).prepareHead),
-	define[SignHead](5, preconditions{checkNotRecovering, checkBasis}, (*Machine).signHead),
+	define[SignHead](5, preconditions{checkNotRecovering, checkBasis}, (*Machine).acceptSignedHead),
 	define[AcceptUpdate](6, preconditions{checkBasis}, (*Machine).acceptUpdate),
 	define[StageLeaves](7, nil, (*Machine).stageLeaves),
 	define[RecordEquivocation](
 		8,
 		preconditions{checkBasis},
-		onProvince((*Machine).listedProvince, (*province).recordEquivocation),
+		withProvince((*Machine).listedProvince, (*province).recordEquivocation),
 	),
 	define[AppendEvents](9, preconditions{checkNotRecovering}, (*Machine).appendEvents),
-	define[RecordProof](10, preconditions{checkBasis}, onProvince((*Machine).requireForeign, (*province).recordProof)),
-	define[Piece](14, nil, nil), // Machine.apply assembles the command and applies that
-	define[MarkLeaves](15, nil, (*Machine).markLeaves),
+	define[RecordProof](10, preconditions{checkBasis}, withProvince((*Machine).requireForeign, (*province).recordProof)),
+	define[CommandFragment](14, nil, nil), // Machine.apply assembles the command and applies that
+	define[MarkLeavesVerified](15, nil, (*Machine).markLeavesVerified),
 	define[StartRecovery](16, nil, (*Machine).startRecovery),
 	define[FinishRecovery](17, nil, (*Machine).finishRecovery),
-	define[GiveUp](20, nil, giveUp),
+	define[GiveUp](20, nil, giveUpOnProvince),
 	define[AcknowledgeLoss](21, preconditions{checkNotRecovering}, acknowledgeLoss),
-	define[AddToken](24, nil, onRoster(roster.addToken)),
-	define[Enroll](25, nil, onRoster(roster.enroll)),
-	define[Retire](26, nil, onRoster(roster.retire)),
-	define[Register](27, preconditions{checkNotRemoved}, onRoster(roster.register)),
-	define[SetReader](28, preconditions{checkNotRemoved}, onRoster(roster.setReader)),
+	define[AddJoinToken](24, nil, withMemberStore(memberStore.addJoinToken)),
+	define[EnrollMember](25, nil, withMemberStore(memberStore.enroll)),
+	define[RemoveMember](26, nil, withMemberStore(memberStore.markRemoved)),
+	define[RegisterDataDir](27, preconditions{checkNotRemoved}, withMemberStore(memberStore.registerDataDir)),
+	define[SetReadOnly](28, preconditions{checkNotRemoved}, withMemberStore(memberStore.setReadOnly)),
 	define[ResetTime](29, nil, (*Machine).resetTime),
-	define[Relocate](30, preconditions{checkNotRemoved}, onRoster(roster.relocate)),
-	define[RaiseVersion](31, nil, (*Machine).raiseVersion),
+	define[MoveMember](30, preconditions{checkNotRemoved}, withMemberStore(memberStore.move)),
+	define[RaiseClusterVersion](31, nil, (*Machine).raiseClusterVersion),
 	define[OpenProposal](40, preconditions{checkNotRecovering}, openProposal),
 	define[DecideProposal](41, preconditions{checkNotRecovering}, decideProposal),
 	define[RecordHeartbeat](45, preconditions{checkNotRecovering}, (*Machine).recordHeartbeat),
-	define[ClaimNote](50, preconditions{checkNotRecovering}, claimNote),
-	define[CountNotes](51, preconditions{checkNotRecovering}, countNotes),
+	define[ClaimTTLKey](50, preconditions{checkNotRecovering}, claimTTLKey),
+	define[IncrementCounters](51, preconditions{checkNotRecovering}, incrementCounters),
 	define[PutObjection](55, preconditions{checkNotRecovering}, putObjection),
 	define[PutSettings](60, nil, putSettings),
 }
@@ -68,13 +68,14 @@ func define[C any](kind CommandKind, checks preconditions, apply applyFunc[C]) c
 	}}
 }
 
-// onProvince applies a command to the province in its Province field, if find accepts that province.
-func onProvince[C any](
-	find func(*Machine, trust.Province) (*province, error),
+// withProvince applies a command to the province in its Province field, if findProvince accepts
+// that province.
+func withProvince[C any](
+	findProvince func(*Machine, trust.Province) (*province, error),
 	apply func(*province, *store.Batch, *C) error,
 ) applyFunc[C] {
 	return func(m *Machine, b *store.Batch, c *C) error {
-		p, err := find(m, commandField[trust.Province](c, "Province"))
+		p, err := findProvince(m, commandField[trust.Province](c, "Province"))
 		if err != nil {
 			return err
 		}
@@ -83,19 +84,19 @@ func onProvince[C any](
 	}
 }
 
-func onRoster[C any](apply func(roster, *C) error) applyFunc[C] {
-	return func(m *Machine, b *store.Batch, c *C) error { return apply(roster{b, m.latestTime}, c) }
+func withMemberStore[C any](apply func(memberStore, *C) error) applyFunc[C] {
+	return func(m *Machine, b *store.Batch, c *C) error { return apply(memberStore{b, m.latestTime}, c) }
 }
 
 func checkBasis(m *Machine, _ store.Reader, body any) error {
-	return m.national.checkBasis(commandField[Basis](body, "Basis"))
+	return m.nationalChain.checkBasis(commandField[VerificationBasis](body, "Basis"))
 }
 
 func checkNotRecovering(m *Machine, _ store.Reader, _ any) error { return m.recovery.checkInactive() }
 
 func checkBatchCount(_ *Machine, _ store.Reader, body any) error {
-	if n := len(body.(*AppendBatches).Batches); n > MaxBatches {
-		return trust.Refuse(trust.TooLarge, "the command has %d batches, must have at most %d", n, MaxBatches)
+	if n := len(body.(*AppendBatches).Batches); n > MaxBatchesPerCommand {
+		return trust.Refuse(trust.TooLarge, "the command has %d batches, must have at most %d", n, MaxBatchesPerCommand)
 	}
 
 	return nil
@@ -126,10 +127,10 @@ func CommandTime(body any) trust.Time { return commandField[trust.Time](body, "N
 // definitionOf returns nil unless body points to a command.
 func definitionOf(body any) *commandDefinition {
 	if i := slices.IndexFunc(
-		commands,
+		commandDefinitions,
 		func(d commandDefinition) bool { return d.bodyType == reflect.TypeOf(body) },
 	); i >= 0 {
-		return &commands[i]
+		return &commandDefinitions[i]
 	}
 
 	return nil
@@ -140,8 +141,8 @@ type CommandKind uint64
 
 // definition returns nil for an unknown number.
 func (k CommandKind) definition() *commandDefinition {
-	if i := slices.IndexFunc(commands, func(d commandDefinition) bool { return d.kind == k }); i >= 0 {
-		return &commands[i]
+	if i := slices.IndexFunc(commandDefinitions, func(d commandDefinition) bool { return d.kind == k }); i >= 0 {
+		return &commandDefinitions[i]
 	}
 
 	return nil

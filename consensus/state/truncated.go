@@ -14,8 +14,8 @@ import (
 // links stay in a table of their own, and readers get them as void entries. A cluster never deletes
 // rows, so the feed can page through them by number.
 
-// truncatedEvent is a row of the table of truncated events.
-type truncatedEvent struct {
+// truncatedRow is a row of the table of truncated events.
+type truncatedRow struct {
 	_           struct{} `cbor:",toarray"`
 	Position    uint64
 	Index       uint32
@@ -32,25 +32,25 @@ type truncatedEvent struct {
 	Settled     bool          // by an event that the log no longer has
 }
 
-func (e *truncatedEvent) toEntry() statuslog.Entry {
+func (r *truncatedRow) toEntry() statuslog.Entry {
 	var licence *trust.Subject
-	if !e.Licence.IsZero() {
-		licence = new(e.Licence)
+	if !r.Licence.IsZero() {
+		licence = new(r.Licence)
 	}
 
 	return statuslog.Entry{
-		Ref:       statuslog.EventRef{Position: e.Position, Index: e.Index},
-		Authority: e.Authority,
-		Recorded:  e.RecordedAt,
-		Number:    e.Number,
-		Operator:  e.Operator,
+		Ref:       statuslog.EventRef{Position: r.Position, Index: r.Index},
+		Authority: r.Authority,
+		Recorded:  r.RecordedAt,
+		Number:    r.Number,
+		Operator:  r.Operator,
 		Void:      true,
 		Event: statuslog.Event{
-			Kind:      statuslog.Kind(e.Kind),
-			Subject:   e.Subject,
-			Status:    statuslog.Status(e.Status),
-			Effective: e.EffectiveAt,
-			Expires:   e.ExpiresAt,
+			Kind:      statuslog.Kind(r.Kind),
+			Subject:   r.Subject,
+			Status:    statuslog.Status(r.Status),
+			Effective: r.EffectiveAt,
+			Expires:   r.ExpiresAt,
 			Licence:   licence,
 		},
 	}
@@ -63,7 +63,7 @@ func encodeTruncatedRow(province trust.Province, entry *statuslog.Entry, settled
 		expiresAt = entry.Expires
 	}
 
-	return store.TruncatedKey(lower, entry.Ref.Position, entry.Ref.Index, entry.Recorded), encode(truncatedEvent{
+	return store.TruncatedKey(lower, entry.Ref.Position, entry.Ref.Index, entry.Recorded), encode(truncatedRow{
 		Position:    entry.Ref.Position,
 		Index:       entry.Ref.Index,
 		RecordedAt:  entry.Recorded,
@@ -90,7 +90,7 @@ func loadTruncatedEntries(
 	subject trust.Subject,
 ) (entries []statuslog.Entry, err error) {
 	lower, upper := store.TruncatedRange(province, uint8(kind), subject, authority)
-	err = scanRecords(r, lower, upper, func(_ []byte, row *truncatedEvent) error {
+	err = scanRecords(r, lower, upper, func(_ []byte, row *truncatedRow) error {
 		if !row.Settled {
 			entries = append(entries, row.toEntry())
 		}
@@ -101,7 +101,7 @@ func loadTruncatedEntries(
 	return entries, err
 }
 
-func countTruncated(r store.Reader, province trust.Province) (n uint64, err error) {
+func countTruncatedEvents(r store.Reader, province trust.Province) (n uint64, err error) {
 	lower, upper := store.AllTruncatedRange(province)
 	err = r.Scan(lower, upper, func(_, _ []byte) error {
 		n++
@@ -120,7 +120,7 @@ func saveTruncatedEvents(b *store.Batch, log *statusLog, fromIndex uint64) (err 
 		authority string
 		kind      statuslog.Kind
 		subject   trust.Subject
-		counts    bool // so that an attacker's void events cannot crowd out the authority's events
+		isCounted bool // so that an attacker's void events cannot crowd out the authority's events
 	}
 	historyLengths := map[historyKey]int{}
 	for index := fromIndex; index < log.tree.Size(); index++ {
@@ -139,18 +139,18 @@ func saveTruncatedEvents(b *store.Batch, log *statusLog, fromIndex uint64) (err 
 		}
 
 		// After a compromise, no later event that lifts a status counts.
-		counts := log.leafCount.facts != nil && !log.leafCount.ignoredLeaves.Contains(leaf.Position)
+		isCounted := log.counting.facts != nil && !log.counting.ignoredLeaves.Contains(leaf.Position)
 		for _, entry := range signedBatch.Entries(leaf.Position, leaf.Recorded) {
-			key := historyKey{entry.Authority, entry.Kind, entry.Subject, counts}
-			length := historyLengths[key]
-			representsRest := length == statuslog.MaxHistory && entry.IsAdverse()
-			if length >= statuslog.MaxHistory && !representsRest {
+			key := historyKey{entry.Authority, entry.Kind, entry.Subject, isCounted}
+			historyLength := historyLengths[key]
+			representsOverflow := historyLength == statuslog.MaxHistory && entry.IsAdverse()
+			if historyLength >= statuslog.MaxHistory && !representsOverflow {
 				continue
 			}
 
 			historyLengths[key]++
 			maySettle := entry.Status == statuslog.StatusValid || entry.Corrects != nil
-			if counts && maySettle {
+			if isCounted && maySettle {
 				if err := markSettled(b, log.province, &entry); err != nil {
 					return err
 				}
@@ -162,7 +162,7 @@ func saveTruncatedEvents(b *store.Batch, log *statusLog, fromIndex uint64) (err 
 		}
 	}
 
-	log.truncatedCount, err = countTruncated(b, log.province)
+	log.truncatedEventCount, err = countTruncatedEvents(b, log.province)
 	return err
 }
 
@@ -192,7 +192,7 @@ func saveRecentEvents(b *store.Batch, log *statusLog) error {
 // seen itself.
 func markSettled(b *store.Batch, province trust.Province, e *statuslog.Entry) error {
 	lower, upper := store.TruncatedRange(province, uint8(e.Kind), e.Subject, e.Authority)
-	return scanRecords(b, lower, upper, func(key []byte, row *truncatedEvent) error {
+	return scanRecords(b, lower, upper, func(key []byte, row *truncatedRow) error {
 		if row.Settled || store.IsReportedTruncated(key) {
 			return nil
 		}
@@ -212,9 +212,9 @@ func markSettled(b *store.Batch, province trust.Province, e *statuslog.Entry) er
 	})
 }
 
-// mergeTruncated adds an authority's truncated events about a subject to its entries from the log,
-// unless the log has them again. An empty authority selects all. The result is in log order.
-func mergeTruncated(
+// mergeTruncatedEvents adds an authority's truncated events about a subject to its entries from the
+// log, unless the log has them again. An empty authority selects all. The result is in log order.
+func mergeTruncatedEvents(
 	r store.Reader,
 	p *registry.Province,
 	authority string,
@@ -226,13 +226,13 @@ func mergeTruncated(
 		return loggedEntries, nil
 	}
 
-	rows, err := loadTruncatedEntries(r, p.Code, authority, kind, subject)
-	if err != nil || len(rows) == 0 {
+	truncatedEntries, err := loadTruncatedEntries(r, p.Code, authority, kind, subject)
+	if err != nil || len(truncatedEntries) == 0 {
 		return loggedEntries, err
 	}
 
 	entries := slices.Clip(loggedEntries)
-	for _, voidEntry := range rows {
+	for _, voidEntry := range truncatedEntries {
 		if !slices.ContainsFunc(loggedEntries, func(e statuslog.Entry) bool { return e.IsDuplicateOf(&voidEntry) }) {
 			entries = append(entries, voidEntry)
 		}
@@ -261,7 +261,7 @@ func truncatedSubjects(
 
 // EachTruncatedEvent calls f with each event that new epochs removed from p's log, except the first
 // skip events, until f returns an error. The order is fixed within an epoch. Many of the events may
-// be settled; use InDoubt to find out.
+// be settled; use CausesDoubt to find out.
 func EachTruncatedEvent(r store.Reader, p *registry.Province, skip uint64, f func(e *statuslog.Entry) error) error {
 	if skip >= p.TruncatedEventCount {
 		return nil
@@ -274,7 +274,7 @@ func EachTruncatedEvent(r store.Reader, p *registry.Province, skip uint64, f fun
 			return nil
 		}
 
-		var row truncatedEvent
+		var row truncatedRow
 		if err := decode(value, &row); err != nil {
 			return err
 		}

@@ -14,10 +14,10 @@ type unpublishedLeaf struct {
 	Verified bool
 }
 
-// saveUnpublished removes the leaves starting at fromIndex, and saves them for appendUnpublished.
+// moveToUnpublished removes the leaves starting at fromIndex, and saves them for appendUnpublished.
 // Their batches were acknowledged and must not be lost. But they cannot stay, because the log that
 // other provinces hold may have different leaves at those indexes.
-func (l *statusLog) saveUnpublished(b *store.Batch, fromIndex uint64) error {
+func (l *statusLog) moveToUnpublished(b *store.Batch, fromIndex uint64) error {
 	if fromIndex >= l.tree.Size() {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (l *statusLog) saveUnpublished(b *store.Batch, fromIndex uint64) error {
 // reservePositions prevents reuse of the positions in the log and of those that were saved as
 // unpublished.
 func (l *statusLog) reservePositions(b *store.Batch) error {
-	l.reservedEnd = max(l.reservedEnd, l.end.Position)
+	l.reservedEndPosition = max(l.reservedEndPosition, l.end.Position)
 	lower, upper := store.UnpublishedRange(l.province)
 	return scanRecords(b, lower, upper, func(_ []byte, savedLeaf *unpublishedLeaf) error {
 		leaf, _, err := parseLeaf(savedLeaf.Raw)
@@ -53,7 +53,7 @@ func (l *statusLog) reservePositions(b *store.Batch) error {
 			return asFatal(err)
 		}
 
-		l.reservedEnd = max(l.reservedEnd, leaf.Position+1)
+		l.reservedEndPosition = max(l.reservedEndPosition, leaf.Position+1)
 		return nil
 	})
 }
@@ -67,7 +67,7 @@ const positionsPerSecond = 1 << 20
 func (l *statusLog) skipLostPositions(now trust.Time) {
 	const maxSeconds = statuslog.MaxNumber / positionsPerSecond
 	seconds := min(uint64(max(now, 0))+1, maxSeconds)
-	l.reservedEnd = max(l.reservedEnd, seconds*positionsPerSecond)
+	l.reservedEndPosition = max(l.reservedEndPosition, seconds*positionsPerSecond)
 }
 
 // appendUnpublished appends the leaves that were saved as unpublished, in their old order, unless

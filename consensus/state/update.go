@@ -40,7 +40,7 @@ func (m *Machine) acceptUpdate(b *store.Batch, cmd *AcceptUpdate) error {
 		return err
 	}
 
-	if err := newHead.CheckFollows(p.head, p.entry, cmd.Now, m.national.list.Policy); err != nil {
+	if err := newHead.CheckFollows(p.head, p.nationalEntry, cmd.Now, m.nationalChain.list.Policy); err != nil {
 		if reason, conflict := contradicts(p.head, newHead); conflict && !p.isLocal { // rule E1 of docs/spec.md
 			p.setEvidence(b, &registry.Evidence{A: p.head, B: newHead, Reason: reason})
 		}
@@ -48,9 +48,9 @@ func (m *Machine) acceptUpdate(b *store.Batch, cmd *AcceptUpdate) error {
 		return err
 	}
 
-	if p.evidence != nil {
+	if p.equivocation != nil {
 		return trust.Refuse(trust.Equivocation, "%s contradicted itself in epoch %d; a new epoch is needed: %s",
-			p.code, p.epoch, p.evidence.Reason)
+			p.code, p.epoch, p.equivocation.Reason)
 	}
 
 	if p.head != nil && p.head.Digest == newHead.Digest {
@@ -63,7 +63,7 @@ func (m *Machine) acceptUpdate(b *store.Batch, cmd *AcceptUpdate) error {
 
 	var attachedList *list.Summary
 	if cmd.List != nil {
-		if err := cmd.Metadata.checkCurrent(b, p); err != nil {
+		if err := cmd.Metadata.checkNotStale(b, p); err != nil {
 			return err
 		}
 
@@ -75,7 +75,7 @@ func (m *Machine) acceptUpdate(b *store.Batch, cmd *AcceptUpdate) error {
 		return err
 	}
 
-	if err := summary.CheckNotFromFuture(cmd.Now, m.national.list.Policy.Skew); err != nil {
+	if err := summary.CheckNotFromFuture(cmd.Now, m.nationalChain.list.Policy.Skew); err != nil {
 		return err
 	}
 
@@ -88,11 +88,11 @@ func (m *Machine) acceptUpdate(b *store.Batch, cmd *AcceptUpdate) error {
 		return err
 	}
 
-	if p.log.staged != nil && cmd.StagedList != p.log.stagedList {
+	if p.log.stagedTree != nil && cmd.StagedList != p.log.stagedListDigest {
 		return errStale
 	}
 
-	return p.applyUpdate(b, cmd, newHead, extension, m.national.list.Roots)
+	return p.applyUpdate(b, cmd, newHead, extension, m.nationalChain.list.Roots)
 }
 
 // applyUpdate puts a checked update in force.
@@ -110,7 +110,7 @@ func (p *province) applyUpdate(
 	oldSize := p.log.tree.Size()
 	p.log.extend(b, extension, cmd.UnverifiedIndexes)
 	p.setHead(b, newHead)
-	if err := p.dropPendingHead(b, newHead); err != nil {
+	if err := p.dropSupersededPendingHead(b, newHead); err != nil {
 		return err
 	}
 
@@ -123,7 +123,7 @@ func (p *province) applyUpdate(
 		p.replaceEnvelope(b, cmd.List, cmd.Metadata, roots)
 	}
 
-	return p.log.countFrom(b, oldSize)
+	return p.log.countLeavesFrom(b, oldSize)
 }
 
 // resolvePinnedList returns the list that the head pins: attachedList, or the stored list if
@@ -169,7 +169,7 @@ type logExtension struct {
 	tree        *statuslog.Tree
 	end         logEnd
 	newLeaves   []parsedLeaf
-	nodes       []statuslog.Node
+	treeNodes   []statuslog.Node
 	keepsStaged bool // leaves staged beyond tree remain staged
 }
 
@@ -183,59 +183,59 @@ func (l *statusLog) prepareExtension(
 	h *head.Document,
 	notBefore trust.Time,
 ) (*logExtension, error) {
-	base, end := l.stagedTree()
-	if l.staged != nil && h.Log.Size < l.staged.Size() {
+	baseTree, end := l.treeWithStaged()
+	if l.stagedTree != nil && h.Log.Size < l.stagedTree.Size() {
 		if extension, err := l.extensionWithinStaged(b, h); extension != nil || err != nil {
 			return extension, err
 		}
 	}
 
-	if l.staged != nil && !l.stagedMayLeadTo(h) {
-		if err := l.trimStagedOrStale(b, l.tree.Size()); err != nil {
+	if l.stagedTree != nil && !l.stagedMayLeadTo(h) {
+		if err := l.requireStagedTrimmed(b, l.tree.Size()); err != nil {
 			return nil, err
 		}
 
-		base = l.tree
+		baseTree = l.tree
 		end = l.end
 	}
 
-	if cmd.FirstIndex > base.Size() {
+	if cmd.FirstIndex > baseTree.Size() {
 		return nil, trust.Refuse(trust.Incomplete, "the leaves of %s start at index %d, but the stored log ends at %d",
-			l.province, cmd.FirstIndex, base.Size())
+			l.province, cmd.FirstIndex, baseTree.Size())
 	}
 
-	rawLeaves := cmd.Leaves[min(uint64(len(cmd.Leaves)), base.Size()-cmd.FirstIndex):]
-	leaves, end, err := l.parseLeaves(rawLeaves, base.Size(), end, notBefore, h.Issued)
+	rawLeaves := cmd.Leaves[min(uint64(len(cmd.Leaves)), baseTree.Size()-cmd.FirstIndex):]
+	leaves, end, err := l.parseLeaves(rawLeaves, baseTree.Size(), end, notBefore, h.Issued)
 	if err != nil {
 		return nil, err
 	}
 
 	// Rule H8 of docs/spec.md. If the root differs, the staged leaves may be the wrong ones.
-	var nodes []statuslog.Node
-	tree, err := base.ExtendWithVisitor(
+	var treeNodes []statuslog.Node
+	tree, err := baseTree.ExtendWithVisitor(
 		rawLeaves,
 		h.Log.Size,
 		h.Log.Root,
-		func(n statuslog.Node) { nodes = append(nodes, n) },
+		func(n statuslog.Node) { treeNodes = append(treeNodes, n) },
 	)
 	if err != nil {
-		if _, dropErr := l.dropStaged(b); dropErr != nil {
+		if _, dropErr := l.dropSomeStaged(b); dropErr != nil {
 			return nil, dropErr
 		}
 
 		return nil, err
 	}
 
-	return &logExtension{baseSize: base.Size(), tree: tree, end: end, newLeaves: leaves, nodes: nodes}, nil
+	return &logExtension{baseSize: baseTree.Size(), tree: tree, end: end, newLeaves: leaves, treeNodes: treeNodes}, nil
 }
 
 // stagedMayLeadTo reports whether the log that h pins may contain all staged leaves. At least one
 // leaf must be staged.
 func (l *statusLog) stagedMayLeadTo(h *head.Document) bool {
-	tooMany := l.staged.Size() > h.Log.Size
-	rootDiffers := l.staged.Size() == h.Log.Size && l.staged.Root() != h.Log.Root
-	afterHead := l.stagedEnd.RecordedAt > h.Issued
-	return !tooMany && !rootDiffers && !afterHead
+	hasTooManyLeaves := l.stagedTree.Size() > h.Log.Size
+	rootDiffers := l.stagedTree.Size() == h.Log.Size && l.stagedTree.Root() != h.Log.Root
+	isRecordedAfterHead := l.stagedEnd.RecordedAt > h.Issued
+	return !hasTooManyLeaves && !rootDiffers && !isRecordedAfterHead
 }
 
 // parseLeaves parses leaves that start at firstIndex and follow end. Positions must increase but
@@ -292,16 +292,16 @@ func (l *statusLog) parseLeaves(
 // extend stores a checked extension. The caller counts the new leaves.
 func (l *statusLog) extend(b *store.Batch, extension *logExtension, unverifiedIndexes []uint64) {
 	l.putLeaves(b, extension.newLeaves, unverifiedIndexes)
-	for _, n := range extension.nodes {
-		l.db().nodeWriter(b)(n)
+	for _, n := range extension.treeNodes {
+		l.db().treeNodeWriter(b)(n)
 	}
 
 	l.tree = extension.tree
 	l.end = extension.end
 	l.diverged = false // a recovered log is the one that peers have
 	if !extension.keepsStaged {
-		l.staged = nil
+		l.stagedTree = nil
 		l.stagedEnd = logEnd{}
-		l.stagedList = trust.Digest{}
+		l.stagedListDigest = trust.Digest{}
 	}
 }

@@ -19,20 +19,20 @@ const MaxClusterVersion = 1
 // ErrNeedsNewerRelease is returned for data that only a later build supports.
 var ErrNeedsNewerRelease = errors.New("the data needs a newer release of hutong")
 
-var versionKey = store.MetaKey("version")
+var clusterVersionKey = store.MetaKey("version")
 
-// RaiseVersion puts a cluster version in force from the next entry on. It never lowers the version.
-// Its encoding and its key must stay the same in all releases, so that an old node can tell why it
-// must stop.
-type RaiseVersion struct {
+// RaiseClusterVersion puts a cluster version in force from the next entry on. It never lowers the
+// version. Its encoding and its key must stay the same in all releases, so that an old node can
+// tell why it must stop.
+type RaiseClusterVersion struct {
 	_       struct{} `cbor:",toarray"`
 	Version uint64
 }
 
-func (m *Machine) raiseVersion(b *store.Batch, c *RaiseVersion) error {
+func (m *Machine) raiseClusterVersion(b *store.Batch, c *RaiseClusterVersion) error {
 	if c.Version > m.clusterVersion {
 		m.clusterVersion = c.Version
-		b.Set(versionKey, encode(c.Version))
+		b.Set(clusterVersionKey, encode(c.Version))
 	}
 
 	return nil
@@ -44,7 +44,7 @@ func (m *Machine) ClusterVersion() uint64 { return m.clusterVersion }
 // ClusterVersion returns the cluster version of a stored state. Every cluster starts with 1.
 func ClusterVersion(r store.Reader) (uint64, error) {
 	version := uint64(1)
-	_, err := loadOptional(r, versionKey, &version)
+	_, err := loadOptional(r, clusterVersionKey, &version)
 	return version, err
 }
 

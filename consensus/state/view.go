@@ -11,13 +11,13 @@ import (
 func (m *Machine) View() *registry.View {
 	view := registry.View{
 		LocalProvince:     m.localProvince,
-		National:          m.national.list,
+		National:          m.nationalChain.list,
 		LatestCommandTime: m.latestTime,
 		AppliedIndex:      m.appliedIndex,
 		Recovery:          m.recovery.status,
-		LossReport:        m.recovery.loss,
-		Forks:             m.national.forks,
-		IsContested:       m.national.isContested(),
+		LossReport:        m.recovery.lossReport,
+		Forks:             m.nationalChain.forks,
+		IsContested:       m.nationalChain.isContested(),
 		Provinces:         map[trust.Province]*registry.Province{},
 	}
 	if m.lastView != nil {
@@ -25,7 +25,7 @@ func (m *Machine) View() *registry.View {
 	}
 
 	for _, p := range m.sortedProvinces {
-		if p.entry == nil {
+		if p.nationalEntry == nil {
 			delete(view.Provinces, p.code)
 			continue
 		}
@@ -52,7 +52,7 @@ func (p *province) buildView(prev *registry.Province) *registry.Province {
 
 	logState := p.log.state()
 	view.Code = p.code
-	view.Entry = p.entry
+	view.Entry = p.nationalEntry
 	view.Head = p.head
 	view.List = nil
 	view.ListKeysRevoked = false
@@ -62,26 +62,26 @@ func (p *province) buildView(prev *registry.Province) *registry.Province {
 	}
 
 	view.IsLocal = p.isLocal
-	view.LocalHeartbeats = p.heartbeats.authorities
+	view.LocalHeartbeats = p.heartbeats.perAuthority
 	view.LastBatchNumbers = nil
 	if p.isLocal {
-		view.LastBatchNumbers = p.log.leafCount.lastNumbers()
+		view.LastBatchNumbers = p.log.counting.lastBatchNumbers()
 	}
 
 	view.Log = registry.LogInfo{Size: logState.Size, Root: logState.Root, NextPosition: p.log.nextPosition()}
 	view.StagedLog = registry.LogInfo{}
-	if p.log.staged != nil {
-		view.StagedLog = registry.LogInfo{Size: p.log.staged.Size(), Root: p.log.staged.Root()}
+	if p.log.stagedTree != nil {
+		view.StagedLog = registry.LogInfo{Size: p.log.stagedTree.Size(), Root: p.log.stagedTree.Root()}
 	}
 
-	view.Equivocation = p.evidence
-	view.IgnoredLeaves = p.log.leafCount.ignoredLeaves
-	view.TruncatedEventCount = p.log.truncatedCount
-	view.MissingLog = p.missingLog()
+	view.Equivocation = p.equivocation
+	view.IgnoredLeaves = p.log.counting.ignoredLeaves
+	view.TruncatedEventCount = p.log.truncatedEventCount
+	view.MissingLog = p.missingPinnedLog()
 	view.HasDiverged = p.log.diverged && view.MissingLog == nil
 	view.DroppedEntries = p.omissions
 	view.SubjectKeyDropped = p.subjectKeyDropped
-	view.HeadRaftIndex = p.headEntryIndex
-	view.BelowMinHead = p.minHead != nil && p.minHead.Epoch == p.epoch && !hasReached(p.head, p.minHead)
+	view.HeadRaftIndex = p.headRaftIndex
+	view.BelowMinHead = p.minHead != nil && p.minHead.Epoch == p.epoch && !hasReachedHead(p.head, p.minHead)
 	return &view
 }

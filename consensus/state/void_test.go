@@ -48,7 +48,7 @@ func TestEventsOfAClosedKey(t *testing.T) {
 
 	// The plain valid is not void, and a file without an affirmation has no state to doubt.
 	v, p := r.read()
-	if got, err := CountDoubts(v, p, func() error { return nil }); err != nil || got != 2 {
+	if got, err := CountSubjectsInDoubt(v, p, func() error { return nil }); err != nil || got != 2 {
 		t.Errorf("CountDoubts() = %d, %v, want 2", got, err)
 	}
 
@@ -136,7 +136,7 @@ func TestOneEventStandsForTheRestOfATruncatedHistory(t *testing.T) {
 	l.batch = *consensustest.Must(statuslog.ReadBatch(l.world.Provinces[l.code].SignBatch(2, events...)))
 	l.grow(1)
 	l.must(saveTruncatedEvents(l.b, &l.log, from))
-	if got, want := l.log.truncatedCount, uint64(statuslog.MaxHistory+1); got != want {
+	if got, want := l.log.truncatedEventCount, uint64(statuslog.MaxHistory+1); got != want {
 		t.Errorf("saveTruncatedEvents(%d revocations of one subject) kept %d, want %d", len(events), got, want)
 	}
 }

@@ -47,7 +47,7 @@ func (s *registryState) readDocument(store Store, digest trust.Digest) ([]byte, 
 	}
 
 	if i := slices.Index(s.national.ConflictingLists, digest); i >= 0 {
-		return store.RivalEnvelope(s.national.rivalForks[i].Rival)
+		return store.ConflictingListEnvelope(s.national.rivalForks[i].Rival)
 	}
 
 	for _, e := range s.provinces {

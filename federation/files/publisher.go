@@ -53,7 +53,7 @@ type Store interface {
 	// Changed returns a channel that is closed at the next change of View.
 	Changed() <-chan struct{}
 	NationalChain(firstSequence uint64, maxBytes int) ([][]byte, error)
-	RivalEnvelope(digest trust.Digest) ([]byte, error)
+	ConflictingListEnvelope(digest trust.Digest) ([]byte, error)
 	ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error)
 	Leaves(province trust.Province, from, to uint64, maxBytes int) ([][]byte, error)
 	// SubtreeRoot returns the root of the leaves from index·2^level to the next such index.

@@ -133,7 +133,7 @@ func describeChain(store Store, view *registry.View, prev *nationalChain) (*nati
 	}
 
 	for _, fork := range chain.rivalForks {
-		raw, err := store.RivalEnvelope(fork.Rival)
+		raw, err := store.ConflictingListEnvelope(fork.Rival)
 		if err != nil {
 			return nil, err
 		}

@@ -188,7 +188,7 @@ func (l authorityLog) resolveFile(
 // expandBatch reads the log as it was before that attempt.
 func (l authorityLog) expandBatch(change *statusChange) error {
 	if change.idempotencyKey != "" {
-		prior, err := state.LoadPriorResult(l.log.ReadTx.Store(), l.log.Province, l.authority, change.idempotencyKey)
+		prior, err := state.LoadPriorResult(l.log.ReadTx.StoreReader(), l.log.Province, l.authority, change.idempotencyKey)
 		if err != nil {
 			return err
 		}
@@ -204,7 +204,7 @@ func (l authorityLog) expandBatch(change *statusChange) error {
 // expandProposal is like expandBatch, but for a proposal, whose ID depends on its key and its
 // events.
 func (l authorityLog) expandProposal(change *statusChange) error {
-	proposals, err := state.Proposals(l.log.ReadTx.Store(), l.authority)
+	proposals, err := state.Proposals(l.log.ReadTx.StoreReader(), l.authority)
 	if err != nil {
 		return err
 	}

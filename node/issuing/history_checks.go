@@ -45,12 +45,12 @@ func (h *Handler) checkAppendable(
 		return nil
 	}
 
-	if _, found, err := state.BatchPosition(log.ReadTx.Store(), h.Province, batchDigest); err != nil || found {
+	if _, found, err := state.BatchPosition(log.ReadTx.StoreReader(), h.Province, batchDigest); err != nil || found {
 		return err
 	}
 
 	if prior, err := state.LoadPriorResult(
-		log.ReadTx.Store(),
+		log.ReadTx.StoreReader(),
 		log.Province,
 		authority,
 		idempotencyKey,

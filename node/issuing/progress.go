@@ -57,7 +57,7 @@ func (h *Handler) handleProgress(c *route.Call) error {
 		return notFoundErr
 	}
 
-	index, leaf, err := state.LeafAtPosition(tx.Store(), localProvince, position)
+	index, leaf, err := state.LeafAtPosition(tx.StoreReader(), localProvince, position)
 	if err != nil {
 		return err
 	} else if leaf == nil {

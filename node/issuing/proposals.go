@@ -91,7 +91,7 @@ func (h *Handler) handleListProposals(c *route.Call) error {
 	}
 	defer tx.Close()
 
-	proposals, err := state.Proposals(tx.Store(), c.Principal.Authority)
+	proposals, err := state.Proposals(tx.StoreReader(), c.Principal.Authority)
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (h *Handler) loadProposal(c *route.Call, id trust.Digest) (*state.Proposal,
 	}
 	defer tx.Close()
 
-	p, events, err := state.LoadProposal(tx.Store(), c.Principal.Authority, id)
+	p, events, err := state.LoadProposal(tx.StoreReader(), c.Principal.Authority, id)
 	if err == nil && p == nil {
 		err = route.NotFound("This authority has no such proposal")
 	}

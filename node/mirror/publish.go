@@ -40,7 +40,7 @@ func (m *Mirror) publishOnce(ctx context.Context) error {
 func (m *Mirror) withPublishWriter(ctx context.Context, write func(*files.Writer, context.Context) error) error {
 	log := m.server.Log.With("part", "directory")
 	publisher := files.NewPublisher(files.PublisherConfig{
-		Registry: mirrorfiles.NewStore(m.registry.Source),
+		Registry: mirrorfiles.NewStore(m.registry.ViewSource),
 		Clock:    m.server.Clock,
 		Logger:   log,
 	})

@@ -45,7 +45,7 @@ func newBorder(t *testing.T) *border {
 	b.check(b.outer.AcceptNationalLists(t.Context(), b.world.RawNationalLists()))
 	b.revoke(21)
 	b.publisher = files.NewPublisher(
-		files.PublisherConfig{Registry: mirrorfiles.NewStore(b.outer.Source), Clock: b.now},
+		files.PublisherConfig{Registry: mirrorfiles.NewStore(b.outer.ViewSource), Clock: b.now},
 	)
 	b.start(b.publisher.Run)
 	return b
@@ -135,7 +135,7 @@ func (b *border) agree(within time.Duration) {
 	defer cancel()
 
 	want := b.outer.View().Provinces[b.province.Code].Head
-	err := b.inner.Wait(ctx, func(v *registry.View) bool {
+	err := b.inner.WaitUntil(ctx, func(v *registry.View) bool {
 		p := v.Provinces[b.province.Code]
 		return p != nil && p.Head != nil && p.Head.Digest == want.Digest
 	})

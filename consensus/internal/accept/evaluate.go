@@ -95,7 +95,7 @@ func (v *Verifier) EvaluateNewList(
 
 	progress, _ := v.countProgressByProvince.LoadOrStore(province.Code, new(state.CountProgress))
 	metadata.LeafCount, err = progress.(*state.CountProgress).Count(
-		tx.Store(),
+		tx.StoreReader(),
 		province,
 		&metadata.Facts,
 		verifiedIndexes,
@@ -150,7 +150,7 @@ func recordOmissions(
 
 	lastCompleteList := storedList
 	if province.DroppedEntries != "" {
-		raw, err := state.LastCompleteList(tx.Store(), province.Code)
+		raw, err := state.LastCompleteList(tx.StoreReader(), province.Code)
 		if err != nil {
 			return err
 		}
@@ -187,7 +187,7 @@ func (v *Verifier) reevaluateLists(
 		switch {
 		case !isListed:
 		case entry.InCompromisedEpoch():
-			if doc, err = state.PinnedList(tx.Store(), entry); err != nil {
+			if doc, err = state.PinnedList(tx.StoreReader(), entry); err != nil {
 				return nil, err
 			}
 		case storedList != nil && storedList.InputDigest != list.InputDigest(entry, nationalList.Roots):

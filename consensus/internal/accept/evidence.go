@@ -23,7 +23,7 @@ func (v *Verifier) AcceptProof(ctx context.Context, proof evidence.Proof) (state
 			return nil, err
 		}
 
-		return state.NewRecordProof(v.cfg.Now(), state.BasisOf(tx.View), &proof), nil
+		return state.NewRecordProof(v.cfg.Now(), state.VerificationBasisOf(tx.View), &proof), nil
 	})
 }
 

@@ -34,14 +34,14 @@ func (v *Verifier) AcceptNationalLists(ctx context.Context, req NationalListsReq
 // or nil if no list is new. It verifies the key proofs of a list only after its signatures, because
 // anybody can send a list.
 func (v *Verifier) VerifyNationalLists(ctx context.Context, tx *state.ReadTx, docs []*national.Document) (any, error) {
-	command := &state.AcceptNational{Now: v.cfg.Now(), Pin: v.cfg.Pin}
+	command := &state.AcceptNationalLists{Now: v.cfg.Now(), Pin: v.cfg.Pin}
 	latestList := tx.View.National
 	if latestList != nil {
 		command.PreviousDigest = latestList.Digest
 	}
 
 	for _, doc := range docs {
-		storedRaw, err := tx.Store().Load(store.NationalKey(doc.Sequence))
+		storedRaw, err := tx.StoreReader().Load(store.NationalKey(doc.Sequence))
 		if err != nil {
 			return nil, fmt.Errorf("reading national list %d: %w", doc.Sequence, err)
 		}
@@ -99,14 +99,14 @@ func (v *Verifier) checkSuccessor(prev, doc *national.Document) (err error) {
 // any number of conflicting lists, so an additional fork at the same sequence number is refused
 // without being stored, unless it is the first fork that contests the list in force.
 func provesFork(tx *state.ReadTx, doc *national.Document) (bool, error) {
-	fork, err := state.FindFork(tx.Store(), tx.View.National, doc)
+	fork, err := state.FindFork(tx.StoreReader(), tx.View.National, doc)
 	if err != nil || fork == nil {
 		return false, err
 	}
 
-	predecessor, err := state.LoadNationalList(tx.Store(), doc.Sequence-1)
+	predecessor, err := state.LoadNationalList(tx.StoreReader(), doc.Sequence-1)
 	if err == nil && predecessor == nil { // the fork is at the cluster's first list
-		predecessor, err = state.LoadNationalList(tx.Store(), doc.Sequence)
+		predecessor, err = state.LoadNationalList(tx.StoreReader(), doc.Sequence)
 	}
 
 	if err != nil {
@@ -160,7 +160,7 @@ func (v *Verifier) PublishTrustList(ctx context.Context, req TrustListRequest) (
 			return nil, err
 		}
 
-		command := &state.PublishList{Now: v.cfg.Now(), Basis: basis, Raw: state.CompressList(req.Raw)}
+		command := &state.PublishTrustList{Now: v.cfg.Now(), Basis: basis, Raw: state.CompressList(req.Raw)}
 		if command.Metadata, err = v.EvaluateNewList(ctx, tx, province, doc, verifiedIndexes); err != nil {
 			return nil, err
 		}
@@ -176,13 +176,13 @@ func (v *Verifier) ReverifyStoredLeaves(
 	tx *state.ReadTx,
 	province *registry.Province,
 	newList *list.Document,
-) (state.Basis, []uint64, error) {
-	basis := state.Basis{NationalDigest: tx.View.National.Digest, LogSize: province.Log.Size}
+) (state.VerificationBasis, []uint64, error) {
+	basis := state.VerificationBasis{NationalDigest: tx.View.National.Digest, LogSize: province.Log.Size}
 	if newList == nil || (province.List != nil && province.List.Digest == newList.Digest) {
 		return basis, nil, nil
 	}
 
-	indexes, err := state.NewlyVerifiableLeaves(tx.Store(), province, &newList.List, &v.badLeaves)
+	indexes, err := state.NewlyVerifiableLeaves(tx.StoreReader(), province, &newList.List, &v.badLeaves)
 	return basis, indexes, err
 }
 
@@ -194,7 +194,7 @@ func (v *Verifier) markExcessLeavesVerified(
 	verifiedIndexes []uint64,
 ) ([]uint64, error) {
 	for len(verifiedIndexes) > state.MaxVerifiedLeaves {
-		_, err := v.cfg.Proposer.Commit(ctx, &state.MarkLeaves{
+		_, err := v.cfg.Proposer.Commit(ctx, &state.MarkLeavesVerified{
 			Province:        province.Code,
 			VerifiedIndexes: verifiedIndexes[:state.MaxVerifiedLeaves],
 		})

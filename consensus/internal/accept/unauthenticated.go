@@ -76,7 +76,7 @@ func (v *Verifier) checkQuota(
 		return nil
 	}
 
-	bytes, err := unauthenticatedBytes(tx.Store(), province.Code, leaves)
+	bytes, err := unauthenticatedBytes(tx.StoreReader(), province.Code, leaves)
 	if err != nil {
 		return fmt.Errorf("looking for replayed batches in the log of %s: %w", province.Code, err)
 	}

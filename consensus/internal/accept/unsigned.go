@@ -13,8 +13,8 @@ import (
 // their time. The state machine decides the rest.
 
 // ClaimTTLKey proposes to store a short-lived value.
-func (v *Verifier) ClaimTTLKey(ctx context.Context, c state.ClaimNote) (state.Reply, error) {
-	if err := checkEncoding(c, 2*state.MaxNoteBytes); err != nil {
+func (v *Verifier) ClaimTTLKey(ctx context.Context, c state.ClaimTTLKey) (state.Reply, error) {
+	if err := checkEncoding(c, 2*state.MaxTTLValueBytes); err != nil {
 		return state.Reply{}, err
 	}
 
@@ -23,8 +23,8 @@ func (v *Verifier) ClaimTTLKey(ctx context.Context, c state.ClaimNote) (state.Re
 }
 
 // IncrementCounters proposes to increment counters.
-func (v *Verifier) IncrementCounters(ctx context.Context, c state.CountNotes) (state.Reply, error) {
-	if err := checkEncoding(c, 2*state.MaxNoteBytes); err != nil {
+func (v *Verifier) IncrementCounters(ctx context.Context, c state.IncrementCounters) (state.Reply, error) {
+	if err := checkEncoding(c, 2*state.MaxTTLValueBytes); err != nil {
 		return state.Reply{}, err
 	}
 

@@ -157,7 +157,7 @@ func (v *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *p
 		Head:       update.Head,
 		FirstIndex: tail.firstIndex,
 		Leaves:     tail.leaves,
-		StagedList: tail.storedLog.StagedList,
+		StagedList: tail.storedLog.StagedListDigest,
 	}
 	if listDoc != nil {
 		command.List = state.CompressList(update.List)
@@ -212,7 +212,7 @@ func (v *Verifier) verifyHead(
 		if _, contradicts := head.Contradicts(province.Head, headDoc); contradicts {
 			return province, &state.RecordEquivocation{
 				Now:      now,
-				Basis:    state.BasisOf(tx.View),
+				Basis:    state.VerificationBasisOf(tx.View),
 				Province: update.Province,
 				HeadA:    province.Head.Raw,
 				HeadB:    update.Head,
@@ -276,7 +276,7 @@ type logTail struct {
 
 // newLogTail returns the new leaves of an update and checks that they lead to the pinned root.
 func newLogTail(tx *state.ReadTx, update registry.Update, headDoc *head.Document) (*logTail, error) {
-	storedLog, _, err := state.LoadLog(tx.Store(), update.Province)
+	storedLog, _, err := state.LoadLog(tx.StoreReader(), update.Province)
 	if err != nil {
 		return nil, fmt.Errorf("reading the log of %s: %w", update.Province, err)
 	}
@@ -285,7 +285,7 @@ func newLogTail(tx *state.ReadTx, update registry.Update, headDoc *head.Document
 	if storedLog.StagedTree != nil {
 		baseTree = storedLog.StagedTree
 		if size := headDoc.Log.Size; size < baseTree.Size() && size >= storedLog.Tree.Size() {
-			if baseTree, err = storedLog.TreeAt(tx.Store(), size); err != nil {
+			if baseTree, err = storedLog.TreeAt(tx.StoreReader(), size); err != nil {
 				return nil, fmt.Errorf("reading the log of %s: %w", update.Province, err)
 			}
 		}
@@ -320,7 +320,7 @@ func (t *logTail) verifiableStagedIndexes(
 	trustList *pinnedList,
 	badLeaves *state.BadLeafCache,
 ) ([]uint64, error) {
-	if t.storedLog.StagedTree == nil || t.mustDropStaged || t.storedLog.StagedList == trustList.Digest {
+	if t.storedLog.StagedTree == nil || t.mustDropStaged || t.storedLog.StagedListDigest == trustList.Digest {
 		return nil, nil
 	}
 
@@ -329,7 +329,7 @@ func (t *logTail) verifiableStagedIndexes(
 		return nil, err
 	}
 
-	return t.storedLog.VerifiableStagedLeaves(tx.Store(), counter, t.firstIndex, badLeaves)
+	return t.storedLog.VerifiableStagedLeaves(tx.StoreReader(), counter, t.firstIndex, badLeaves)
 }
 
 // leavesAfter returns the leaves of u that tree does not contain.

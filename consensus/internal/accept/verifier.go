@@ -39,7 +39,7 @@ type Proposer interface {
 type Config struct {
 	Pin      trust.Digest // digest of the first national list
 	Now      func() trust.Time
-	Source   *state.Source
+	Source   *state.ViewSource
 	Proposer Proposer
 
 	// The remaining fields are set only in a province's cluster.

@@ -232,7 +232,7 @@ func (s *EventSigner) finishIfDuplicate(authority string, part *batchPart) bool 
 	defer tx.Close()
 
 	var priorResult *state.PriorResult
-	db, err := tx.Database()
+	db, err := tx.StoreView()
 	if local := tx.View.Provinces[s.cfg.LocalProvince]; err == nil && local != nil {
 		priorResult, err = state.LoadPriorResult(db, local, authority, part.IdempotencyKey)
 	}

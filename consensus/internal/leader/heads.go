@@ -238,7 +238,7 @@ func (s *headSigner) headKey(entry *national.Province) *sm2sig.PrivateKey {
 }
 
 func (s *headSigner) pendingPayload(tx *state.ReadTx) ([]byte, error) {
-	db, err := tx.Database()
+	db, err := tx.StoreView()
 	if err != nil {
 		return nil, err
 	}
@@ -316,6 +316,6 @@ func (s *headSigner) proposeSignedHead(ctx context.Context, raw []byte) error {
 		return err
 	}
 
-	_, err = s.Proposer.Commit(ctx, state.NewSignHead(state.BasisOf(view), verifiedHead))
+	_, err = s.Proposer.Commit(ctx, state.NewSignHead(state.VerificationBasisOf(view), verifiedHead))
 	return err
 }

@@ -114,7 +114,7 @@ func (p *Proposer) proposeGrouped(ctx context.Context, command any) (state.Reply
 		group := mergeGroup{
 			name:        "batches",
 			maxInFlight: maxBatchEntriesInFlight,
-			maxItems:    state.MaxBatches,
+			maxItems:    state.MaxBatchesPerCommand,
 			maxBytes:    maxMergedBytes,
 			flush:       p.flushBatches,
 		}
@@ -193,7 +193,7 @@ func (p *Proposer) Commit(ctx context.Context, command any) (state.Reply, error)
 // Propose appends a command to the Raft log and returns the reply of the state machine. Commands
 // carry the leader's time, so Propose fails unless ClockMonitor accepts its clock.
 func (p *Proposer) Propose(ctx context.Context, command any) (state.Reply, error) {
-	data, err := state.Encode(command)
+	data, err := state.EncodeCommand(command)
 	if err != nil {
 		return state.Reply{}, err
 	}
@@ -227,7 +227,7 @@ func (p *Proposer) proposeFragments(ctx context.Context, command []byte) (reply 
 	defer p.largeWriteSem.Release(1)
 
 	for _, fragment := range state.SplitCommand(command) {
-		entry, err := state.Encode(fragment)
+		entry, err := state.EncodeCommand(fragment)
 		if err != nil {
 			return state.Reply{}, err
 		}

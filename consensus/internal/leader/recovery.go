@@ -33,7 +33,7 @@ const (
 // It is safe for concurrent use.
 type Recoverer struct {
 	cfg         replica.Config
-	stateSource *state.Source
+	stateSource *state.ViewSource
 	proposer    *Proposer
 
 	// Owned by runRound.
@@ -42,7 +42,7 @@ type Recoverer struct {
 }
 
 // NewRecoverer returns a Recoverer. Evaluate needs no Proposer.
-func NewRecoverer(cfg replica.Config, stateSource *state.Source, p *Proposer) *Recoverer {
+func NewRecoverer(cfg replica.Config, stateSource *state.ViewSource, p *Proposer) *Recoverer {
 	return &Recoverer{cfg: cfg, stateSource: stateSource, proposer: p}
 }
 
@@ -87,7 +87,7 @@ func (r *Recoverer) RecoverIfHeadLost(ctx context.Context, headDoc *head.Documen
 
 	_, err := r.proposer.Commit(
 		ctx,
-		&state.StartRecovery{Now: r.cfg.Now(), Basis: state.BasisOf(tx.View), Head: headDoc.Raw},
+		&state.StartRecovery{Now: r.cfg.Now(), Basis: state.VerificationBasisOf(tx.View), Head: headDoc.Raw},
 	)
 	if err != nil {
 		return fmt.Errorf(
@@ -164,7 +164,7 @@ func (r *Recoverer) runRound(ctx context.Context, tx *state.ReadTx) time.Duratio
 	case findings.Problem == "" && !hasUnpublishedLeaves(tx.View):
 		finishCommand := &state.FinishRecovery{
 			Now:          r.cfg.Now(),
-			Basis:        state.BasisOf(tx.View),
+			Basis:        state.VerificationBasisOf(tx.View),
 			HighestHeads: findings.HighestHeads,
 			Mirrors:      mirrors,
 		}
@@ -182,7 +182,7 @@ func (r *Recoverer) runRound(ctx context.Context, tx *state.ReadTx) time.Duratio
 	case findings.Problem != recovery.Problem || findings.NeedsNewEpoch || hasUnpublishedLeaves(tx.View):
 		_, err = r.proposer.Commit(ctx, &state.StartRecovery{
 			Now:     r.cfg.Now(),
-			Basis:   state.BasisOf(tx.View),
+			Basis:   state.VerificationBasisOf(tx.View),
 			Problem: findings.Problem,
 			Stuck:   findings.NeedsNewEpoch,
 		})

@@ -98,13 +98,13 @@ func (m *Manager) AddJoinToken(ctx context.Context, req AddJoinTokenRequest) err
 				req.ExpiresAt, MaxJoinTokenLifetime)
 		}
 
-		return m.commit(ctx, &state.AddToken{Now: now, TokenDigest: req.Token, ExpiresAt: req.ExpiresAt})
+		return m.commit(ctx, &state.AddJoinToken{Now: now, TokenDigest: req.Token, ExpiresAt: req.ExpiresAt})
 	})
 }
 
 // Register records the data directory of a member. It does not wait for other changes.
 func (m *Manager) Register(ctx context.Context, req RegisterDataDirRequest) error {
-	return m.commit(ctx, &state.Register{Now: m.cfg.Now(), ID: req.ID, Incarnation: req.Incarnation})
+	return m.commit(ctx, &state.RegisterDataDir{Now: m.cfg.Now(), ID: req.ID, Incarnation: req.Incarnation})
 }
 
 // runMembershipChange calls f when no other change is in progress and a majority has confirmed that
@@ -154,7 +154,7 @@ func (m *Manager) checkJoin(ctx context.Context, req JoinRequest) error {
 	tx := m.replica.StateSource().ReadTx()
 	defer tx.Close()
 
-	db, err := tx.Database()
+	db, err := tx.StoreView()
 	if err != nil {
 		return err
 	}
@@ -209,7 +209,7 @@ func (m *Manager) join(ctx context.Context, tokenDigest trust.Digest, member Joi
 		)
 	}
 
-	err := m.commit(ctx, &state.Enroll{Now: m.cfg.Now(), TokenDigest: tokenDigest, Member: record, IsReader: member.ReadOnly})
+	err := m.commit(ctx, &state.EnrollMember{Now: m.cfg.Now(), TokenDigest: tokenDigest, Member: record, IsReader: member.ReadOnly})
 	if err != nil {
 		return err
 	}
@@ -234,7 +234,7 @@ func (m *Manager) move(ctx context.Context, id, address string) error {
 		}
 	}
 
-	if err := m.commit(ctx, &state.Relocate{Now: m.cfg.Now(), ID: id, Address: address}); err != nil {
+	if err := m.commit(ctx, &state.MoveMember{Now: m.cfg.Now(), ID: id, Address: address}); err != nil {
 		return err
 	}
 
@@ -306,7 +306,7 @@ func (m *Manager) setReadOnly(ctx context.Context, id string, readOnly bool) err
 		return nil
 	}
 
-	return m.commit(ctx, &state.SetReader{Now: m.cfg.Now(), ID: id, IsReader: readOnly})
+	return m.commit(ctx, &state.SetReadOnly{Now: m.cfg.Now(), ID: id, IsReader: readOnly})
 }
 
 func (m *Manager) remove(ctx context.Context, id string, force bool) error {
@@ -333,7 +333,7 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 		}
 	}
 
-	return m.commit(ctx, &state.Retire{Now: m.cfg.Now(), ID: id, Address: configuredAddress})
+	return m.commit(ctx, &state.RemoveMember{Now: m.cfg.Now(), ID: id, Address: configuredAddress})
 }
 
 // prepareVoterRemoval returns nil if the cluster can do without the vote of id. If id is this node,

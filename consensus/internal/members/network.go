@@ -152,13 +152,13 @@ func (n *Network) founderIDs() []string {
 // RecordReader reads the state's records about members. Its methods return empty results after the
 // registry is closed.
 type RecordReader struct {
-	stateSource *state.Source
+	stateSource *state.ViewSource
 	log         *slog.Logger
 }
 
 // NewRecordReader returns a RecordReader that reads the latest state of stateSource and logs
 // errors.
-func NewRecordReader(stateSource *state.Source, log *slog.Logger) RecordReader {
+func NewRecordReader(stateSource *state.ViewSource, log *slog.Logger) RecordReader {
 	return RecordReader{stateSource, log}
 }
 
@@ -179,7 +179,7 @@ func loadByID[T any](r RecordReader, load func(store.Reader) ([]T, error), idOf 
 	tx := r.stateSource.ReadTx()
 	defer tx.Close()
 
-	db, err := tx.Database()
+	db, err := tx.StoreView()
 	if err != nil {
 		return nil
 	}

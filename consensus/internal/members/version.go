@@ -67,7 +67,7 @@ func (m *Monitor) Versions(ctx context.Context) (versions ClusterVersions, err e
 	tx := m.replica.StateSource().ReadTx()
 	defer tx.Close()
 
-	db, err := tx.Database()
+	db, err := tx.StoreView()
 	if err == nil {
 		versions.InForce, err = state.ClusterVersion(db)
 	}
@@ -88,5 +88,5 @@ func (m *Manager) finalizeUpgrade(ctx context.Context) error {
 		return err
 	}
 
-	return m.commit(ctx, &state.RaiseVersion{Version: target})
+	return m.commit(ctx, &state.RaiseClusterVersion{Version: target})
 }

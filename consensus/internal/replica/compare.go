@@ -52,7 +52,7 @@ func (dd *DivergenceDetector) DigestAt(index uint64) (state.EntryDigest, error) 
 	tx := dd.replica.stateSource.ReadTx()
 	defer tx.Close()
 
-	db, err := tx.Database()
+	db, err := tx.StoreView()
 	if err != nil {
 		return state.EntryDigest{}, err
 	}
@@ -216,7 +216,7 @@ func (dd *DivergenceDetector) resolveMismatch(ctx context.Context, voters []stri
 // describeFirstDifference bisects the stored digests, up to a known mismatch, and describes the
 // first entry at which this node and the member id differ.
 func (dd *DivergenceDetector) describeFirstDifference(ctx context.Context, id string, mismatch state.EntryDigest) string {
-	isExact := mismatch.Index < state.RetainedDigests // otherwise a match must be found first
+	isExact := mismatch.Index < state.RetainedDigestCount // otherwise a match must be found first
 	for low := uint64(0); low+1 < mismatch.Index; {
 		middle := low + (mismatch.Index-low)/2
 		var remote state.EntryDigest

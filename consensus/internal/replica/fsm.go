@@ -124,7 +124,7 @@ func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
 			continue
 		case entry.Type == raft.LogConfiguration:
 			StoreRaftConfiguration(batch, entry.Index, entry.Data)
-			err = f.machine.Skip(batch, entry.Index, entry.Term, entry.Data)
+			err = f.machine.ApplyNonCommand(batch, entry.Index, entry.Term, entry.Data)
 		default:
 			replies[i], err = f.machine.Apply(batch, entry.Index, entry.Term, entry.Data)
 		}

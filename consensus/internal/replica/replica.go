@@ -28,7 +28,7 @@ type Replica struct {
 	cfg                Config
 	supervisor         *Supervisor
 	endpoint           *transport.Endpoint
-	stateSource        *state.Source
+	stateSource        *state.ViewSource
 	publisher          *state.Publisher
 	divergenceDetector *DivergenceDetector
 
@@ -253,7 +253,7 @@ func (r *Replica) Supervisor() *Supervisor { return r.supervisor }
 func (r *Replica) Endpoint() *transport.Endpoint { return r.endpoint }
 
 // StateSource returns the source of read transactions on the applied state.
-func (r *Replica) StateSource() *state.Source { return r.stateSource }
+func (r *Replica) StateSource() *state.ViewSource { return r.stateSource }
 
 // DivergenceDetector returns the detector that compares this state with those of the other members.
 // The caller runs it.

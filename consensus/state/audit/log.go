@@ -148,14 +148,14 @@ func (a *Auditor) appendLeaf(v *store.View, province trust.Province, raw []byte)
 	var completedNodes []statuslog.Node
 	a.progress.tree.AppendWithVisitor(raw, func(n statuslog.Node) { completedNodes = append(completedNodes, n) })
 	for _, n := range completedNodes {
-		if state.CheckStoredNode(v, province, n) == nil {
+		if state.CheckStoredTreeNode(v, province, n) == nil {
 			continue
 		}
 
 		rebuiltTree, err := buildTree(v, province, n.Start(), n.Start()+1<<n.Level)
 		if err == nil {
 			n.Hash = rebuiltTree.Root()
-			err = state.CheckStoredNode(v, province, n)
+			err = state.CheckStoredTreeNode(v, province, n)
 		}
 
 		if err != nil {

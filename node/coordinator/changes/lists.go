@@ -59,7 +59,7 @@ func (e *examination) examineNextList(ctx context.Context) error {
 		return nil
 	}
 
-	prevHead, listHead, err := state.NextListHead(e.db, e.member.Code, e.Epoch, e.List)
+	prevHead, listHead, err := state.HeadsAroundListChange(e.db, e.member.Code, e.Epoch, e.List)
 	if err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (e *examination) countClosedLeaves(
 	ctx context.Context,
 	change keyChange,
 ) (n int, firstLeaf statuslog.LeafMeta, _ error) {
-	if change.firstChangedPosition == state.NoDifference {
+	if change.firstChangedPosition == state.NoSignerDifference {
 		return 0, firstLeaf, nil
 	}
 

@@ -45,7 +45,7 @@ func newKeyChange(old, next *list.Signers) keyChange {
 	return keyChange{
 		oldCounter:           statuslog.ResumeCounter(old, nil),
 		newCounter:           statuslog.ResumeCounter(next, nil),
-		firstChangedPosition: state.FirstDifference(old, next),
+		firstChangedPosition: state.FirstSignerDifference(old, next),
 	}
 }
 

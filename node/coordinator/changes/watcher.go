@@ -48,7 +48,7 @@ const (
 // A Watcher examines the members' trust lists and status logs. The zero value is ready for Feature.
 // It is safe for concurrent use.
 type Watcher struct {
-	source *state.Source
+	source *state.ViewSource
 	dir    string
 	clock  func() time.Time
 	log    *slog.Logger
@@ -180,7 +180,7 @@ func (w *Watcher) examineNext(ctx context.Context, province trust.Province, pace
 		return false
 	}
 
-	exam := examination{view: tx.View, db: tx.Store(), member: member, memberRecord: oldRecord.clone(), now: w.now()}
+	exam := examination{view: tx.View, db: tx.StoreReader(), member: member, memberRecord: oldRecord.clone(), now: w.now()}
 	err := errors.Join(exam.examineNextList(ctx), exam.examineNextLeaves())
 	exam.trackBacklog(pace)
 	if err == nil && (exam.hasNewEntries || start.Sub(pace.savedAt) > saveInterval) {

@@ -83,7 +83,7 @@ func (h *HoldCache) isExtendedBy(log *Log) (bool, error) {
 		return false, nil
 	}
 
-	return state.LogExtends(log.tx.Store(), newState, oldState.Log)
+	return state.LogExtends(log.tx.StoreReader(), newState, oldState.Log)
 }
 
 // rebuild refills the cache from all events about certificates.
@@ -101,7 +101,7 @@ func (h *HoldCache) rebuild(l *Log) error {
 func (h *HoldCache) addLeaves(l *Log, startIndex uint64) error {
 	p := l.Province
 	return state.EachLeafMeta(
-		l.tx.Store(),
+		l.tx.StoreReader(),
 		p,
 		startIndex,
 		p.Log.Size,
@@ -110,7 +110,7 @@ func (h *HoldCache) addLeaves(l *Log, startIndex uint64) error {
 				return nil
 			}
 
-			raw, err := state.RawLeaf(l.tx.Store(), p.Code, i)
+			raw, err := state.RawLeaf(l.tx.StoreReader(), p.Code, i)
 			if err != nil {
 				return err
 			}

@@ -286,7 +286,7 @@ func (s storedLog) segmentRoot(segment uint64) (trust.Digest, error) {
 
 func (s storedLog) eachAuthority(start, end uint64, f func(index uint64, authority string) error) error {
 	return state.EachLeafMeta(
-		s.tx.Store(),
+		s.tx.StoreReader(),
 		s.province,
 		start,
 		end,

@@ -55,7 +55,7 @@ func OpenLog(ctx context.Context, tx *state.ReadTx, province trust.Province, now
 		subjectKeyCount:    len(log.Province.List.SubjectKeyDigests()),
 		leaves:             storedLog{tx, log.Province, &log},
 	}
-	version, err := tx.TruncatedVersion(province)
+	version, err := tx.TruncatedEventsVersion(province)
 	if digest := version.ReportDigest(); len(digest) >= 8 {
 		l.reportedDigest = binary.BigEndian.Uint64(digest) | 1
 	}
@@ -70,7 +70,7 @@ type storedLog struct {
 }
 
 func (s storedLog) leaf(index uint64) (*statuslog.Leaf, error) {
-	raw, err := state.Leaves(s.tx.Store(), s.province.Code, index, index+1, statuslog.MaxLeafBytes)
+	raw, err := state.Leaves(s.tx.StoreReader(), s.province.Code, index, index+1, statuslog.MaxLeafBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func (s storedLog) leaf(index uint64) (*statuslog.Leaf, error) {
 }
 
 func (s storedLog) find(position uint64) (uint64, *statuslog.Leaf, error) {
-	return state.LeafAtPosition(s.tx.Store(), s.province, position)
+	return state.LeafAtPosition(s.tx.StoreReader(), s.province, position)
 }
 
 func (s storedLog) events(key historyKey) ([]statuslog.Entry, error) {
@@ -92,5 +92,5 @@ func (s storedLog) events(key historyKey) ([]statuslog.Entry, error) {
 }
 
 func (s storedLog) eachTruncated(skip uint64, f func(*statuslog.Entry) error) error {
-	return state.EachTruncatedEvent(s.tx.Store(), s.province, skip, f)
+	return state.EachTruncatedEvent(s.tx.StoreReader(), s.province, skip, f)
 }

@@ -95,7 +95,7 @@ func (h *Handler) writeTrustListByDigest(c *route.Call, province trust.Province,
 	raw, release, err := h.listCopies.acquire(province, digest, func() ([]byte, error) {
 		tx := h.Source.ReadTx()
 		defer tx.Close()
-		return state.ListEnvelope(tx.Store(), province, digest)
+		return state.ListEnvelope(tx.StoreReader(), province, digest)
 	})
 
 	defer release()
@@ -133,7 +133,7 @@ func (h *Handler) handleHistory(c *route.Call) error {
 		return err
 	}
 
-	heads, err := state.PastHeads(tx.Store(), province, entry.Epoch, int(skip), historyPageSize)
+	heads, err := state.PastHeads(tx.StoreReader(), province, entry.Epoch, int(skip), historyPageSize)
 	if err != nil {
 		return err
 	}

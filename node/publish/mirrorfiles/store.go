@@ -8,9 +8,9 @@ import (
 )
 
 // NewStore adapts the registry of a node or a mirror for use by a publisher.
-func NewStore(source *state.Source) files.Store { return store{source} }
+func NewStore(source *state.ViewSource) files.Store { return store{source} }
 
-type store struct{ *state.Source }
+type store struct{ *state.ViewSource }
 
 func (s store) View() *registry.View {
 	tx := s.ReadTx()
@@ -21,5 +21,5 @@ func (s store) View() *registry.View {
 func (s store) TruncatedVersion(province trust.Province) (any, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
-	return tx.TruncatedVersion(province)
+	return tx.TruncatedEventsVersion(province)
 }

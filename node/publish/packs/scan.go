@@ -49,7 +49,7 @@ type scan struct {
 	ignoredLeaves    registry.IgnoredLeaves
 	listDigest       trust.Digest // of the published trust list
 	issuers          map[string]*issuer
-	truncatedVersion state.TruncatedVersion
+	truncatedVersion state.TruncatedEventsVersion
 	truncatedKeys    []historyKey
 
 	// The remaining work.
@@ -104,13 +104,13 @@ func (s *scanStep) advance() error {
 		return err
 	}
 
-	return state.EachBatchFrom(s.tx.Store(), s.appliedState, s.nextLeafIndex, s.processBatch)
+	return state.EachBatchFrom(s.tx.StoreReader(), s.appliedState, s.nextLeafIndex, s.processBatch)
 }
 
 // syncLog goes back to the first leaf that has begun or ceased to count. If a new epoch or a
 // restore has removed leaves, their subjects are no longer known, and the scan starts again.
 func (s *scanStep) syncLog() error {
-	extends, err := state.LogExtends(s.tx.Store(), s.appliedState, s.log)
+	extends, err := state.LogExtends(s.tx.StoreReader(), s.appliedState, s.log)
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (s *scanStep) syncLog() error {
 	}
 
 	if position := firstDifference(s.ignoredLeaves, s.appliedState.IgnoredLeaves); position < s.log.NextPosition {
-		index, _, err := state.LeafAtPosition(s.tx.Store(), s.appliedState, position)
+		index, _, err := state.LeafAtPosition(s.tx.StoreReader(), s.appliedState, position)
 		if err != nil {
 			return err
 		}
@@ -195,13 +195,13 @@ func (s *scanStep) issuesCodes(authority string) (bool, error) {
 // syncTruncated queues the subjects that have or had truncated events, because there may be no leaf
 // that names them.
 func (s *scanStep) syncTruncated() error {
-	version, err := s.tx.TruncatedVersion(s.appliedState.Code)
+	version, err := s.tx.TruncatedEventsVersion(s.appliedState.Code)
 	if err != nil || version == s.truncatedVersion {
 		return err
 	}
 
 	var keys []historyKey
-	err = state.EachTruncatedEvent(s.tx.Store(), s.appliedState, 0, func(e *statuslog.Entry) error {
+	err = state.EachTruncatedEvent(s.tx.StoreReader(), s.appliedState, 0, func(e *statuslog.Entry) error {
 		if !slices.Contains(pack.SetKinds, e.Kind) {
 			return nil
 		}
@@ -269,7 +269,7 @@ func (s *scanStep) processBatch(batch *statuslog.SignedBatch) error {
 }
 
 func (s *scanStep) drainLookupQueue() error {
-	database, err := s.tx.Database()
+	database, err := s.tx.StoreView()
 	if err != nil {
 		return err
 	}

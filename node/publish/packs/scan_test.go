@@ -99,7 +99,7 @@ func TestAProvinceThatDroppedASubjectKeyIsOmitted(t *testing.T) {
 		m := New(Config{Source: p.Registry, Clock: time.Now, Dir: t.TempDir()})
 		m.partCollector = newPartCollector(nil)
 		packed := trusttest.Must(m.packProvince(
-			state.NewReadTx(registry.NewView(view), r.Store().(*store.View)),
+			state.NewReadTx(registry.NewView(view), r.StoreReader().(*store.View)),
 			sample.Code,
 			nil,
 		))

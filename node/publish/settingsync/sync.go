@@ -216,7 +216,7 @@ func (s *Service) runProposeLoop(ctx context.Context) error {
 			s.log.Error("cannot save the province settings; a restart would lose them", "error", err)
 		}
 
-		return s.host.Source.CaughtUp() && s.proposeMissing(ctx) == nil
+		return s.host.Source.HasCaughtUp() && s.proposeMissing(ctx) == nil
 	})
 }
 

@@ -183,7 +183,7 @@ func (p *province) Leader() (string, string, bool)                        { retu
 func (p *province) ReadNotes(read func(store.Reader) error) error         { return read(p.batch) }
 
 func (p *province) PutObjection(_ context.Context, put *state.PutObjection) error {
-	data := trusttest.Must(state.Encode(put))
+	data := trusttest.Must(state.EncodeCommand(put))
 	p.commands = append(p.commands, data...)
 	var reply state.Reply
 	for range 2 { // a change of leader can repeat a command

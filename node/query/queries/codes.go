@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	codeLifetime    = state.NoteLifetime
+	codeLifetime    = state.StandardTTL
 	defaultCopyDays = 30
 	maxCopyDays     = 90
 
@@ -99,7 +99,7 @@ func (h *Home) codeMAC(header []byte, p *Permission) []byte {
 
 // A verifiedCode is a holder's code that has been verified against a query.
 type verifiedCode struct {
-	noteKey  state.NoteKey
+	noteKey  state.TTLKey
 	copyDays int
 }
 
@@ -130,7 +130,7 @@ func (h *Home) verifyCode(q *query.Query, operations ...query.Operation) (code v
 	}
 
 	code = verifiedCode{
-		h.cfg.noteKey(state.SpaceSpentCodes, trust.Time(binary.BigEndian.Uint32(raw)), "spent", string(raw)),
+		h.cfg.noteKey(state.NamespaceSpentCodes, trust.Time(binary.BigEndian.Uint32(raw)), "spent", string(raw)),
 		int(raw[4]),
 	}
 	if h.cfg.Now() > code.noteKey.ExpiresAt {

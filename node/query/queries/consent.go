@@ -20,13 +20,13 @@ const ConsentPageSize = 256
 
 // parseConsentID parses a consent ID, which consists of the expiry and the name of a note in
 // hexadecimal.
-func parseConsentID(space state.NoteSpace, id string) (state.NoteKey, bool) {
+func parseConsentID(space state.TTLNamespace, id string) (state.TTLKey, bool) {
 	raw, err := hex.DecodeString(id)
 	if err != nil || len(raw) != 4+16 {
-		return state.NoteKey{Space: space}, false
+		return state.TTLKey{Space: space}, false
 	}
 
-	return state.NoteKey{
+	return state.TTLKey{
 		Space:     space,
 		ExpiresAt: trust.Time(binary.BigEndian.Uint32(raw)),
 		Name:      [16]byte(raw[4:]),
@@ -50,7 +50,7 @@ func (h *Home) answerConsent(ctx context.Context, q *query.Query) (a query.Answe
 
 	q.Holder = query.Holder{} // the per-identifier limit keeps the holder's phone from being flooded
 	return h.guessLimiter.run(ctx, q, func(ctx context.Context) (query.Answer, error) {
-		key := state.NoteKey{Space: state.SpaceConsentRequests, ExpiresAt: h.cfg.Now() + codeLifetime, Name: randomID()}
+		key := state.TTLKey{Space: state.NamespaceConsentRequests, ExpiresAt: h.cfg.Now() + codeLifetime, Name: randomID()}
 		pending := api.PendingConsent{
 			ID:         fmt.Sprintf("%08x%x", uint32(key.ExpiresAt), key.Name),
 			Expires:    key.ExpiresAt,
@@ -76,7 +76,7 @@ func consentAnswer(s query.ConsentState) (query.Answer, error) {
 // pollConsent returns the state of a consent request. Once consent is granted, every poll returns
 // the same codes.
 func (h *Home) pollConsent(ctx context.Context, q *query.Query, id string) (query.Answer, error) {
-	key, ok := parseConsentID(state.SpaceConsentRequests, id)
+	key, ok := parseConsentID(state.NamespaceConsentRequests, id)
 	consentState := query.ConsentState{ID: id, State: query.ConsentExpired, Expires: key.ExpiresAt}
 	if ok && h.cfg.Now() > key.ExpiresAt {
 		return consentAnswer(consentState)
@@ -118,13 +118,13 @@ func permissionFor(p *api.PendingConsent, d *api.ConsentDecision) *Permission {
 // PendingConsents returns up to ConsentPageSize undecided requests, oldest first. afterID is the
 // last ID of the previous page, or empty for the first page.
 func (h *Home) PendingConsents(ctx context.Context, afterID string) ([]api.PendingConsent, error) {
-	startKey, ok := parseConsentID(state.SpaceConsentRequests, afterID)
+	startKey, ok := parseConsentID(state.NamespaceConsentRequests, afterID)
 	if !ok && afterID != "" {
 		return nil, trust.BadField("after", "must be the ID of a consent request")
 	}
 
 	if now := h.cfg.Now(); startKey.ExpiresAt < now {
-		startKey = state.NoteKey{Space: state.SpaceConsentRequests, ExpiresAt: now}
+		startKey = state.TTLKey{Space: state.NamespaceConsentRequests, ExpiresAt: now}
 	}
 
 	if err := h.cfg.RaftState.Linearize(ctx); err != nil {
@@ -133,11 +133,11 @@ func (h *Home) PendingConsents(ctx context.Context, afterID string) ([]api.Pendi
 
 	requests := []api.PendingConsent{}
 	err := h.cfg.RaftState.ReadNotes(func(r store.Reader) (readErr error) {
-		err := state.EachNoteAfter(r, startKey, func(encrypted []byte) bool {
+		err := state.EachTTLValueAfter(r, startKey, func(encrypted []byte) bool {
 			if p := decryptNote[api.PendingConsent](h, startKey, encrypted); p != nil {
 				var decision []byte
-				key, _ := parseConsentID(state.SpaceConsentDecisions, p.ID)
-				if decision, readErr = state.LoadNote(r, key); decision == nil {
+				key, _ := parseConsentID(state.NamespaceConsentDecisions, p.ID)
+				if decision, readErr = state.LoadTTLValue(r, key); decision == nil {
 					requests = append(requests, *p)
 				}
 			}
@@ -157,7 +157,7 @@ func (h *Home) PendingConsents(ctx context.Context, afterID string) ([]api.Pendi
 // DecideConsent stores the holder's decision. The first decision wins, and repeating it has no
 // effect. The possible refusals are Malformed and state.Conflict.
 func (h *Home) DecideConsent(ctx context.Context, id string, decision api.ConsentDecision) error {
-	key, _ := parseConsentID(state.SpaceConsentDecisions, id)
+	key, _ := parseConsentID(state.NamespaceConsentDecisions, id)
 	request, storedDecision, err := h.loadConsent(ctx, key)
 	if err != nil {
 		return err
@@ -184,31 +184,31 @@ func (h *Home) DecideConsent(ctx context.Context, id string, decision api.Consen
 }
 
 // loadConsent returns a request and its decision. Either may be nil.
-func (h *Home) loadConsent(ctx context.Context, key state.NoteKey) (*api.PendingConsent, *api.ConsentDecision, error) {
+func (h *Home) loadConsent(ctx context.Context, key state.TTLKey) (*api.PendingConsent, *api.ConsentDecision, error) {
 	if err := h.cfg.RaftState.Linearize(ctx); err != nil {
 		return nil, nil, err
 	}
 
-	key.Space = state.SpaceConsentRequests
+	key.Space = state.NamespaceConsentRequests
 	request, err := h.cfg.readNote(key)
 	if err != nil {
 		return nil, nil, err
 	}
 
 	p := decryptNote[api.PendingConsent](h, key, request)
-	key.Space = state.SpaceConsentDecisions
+	key.Space = state.NamespaceConsentDecisions
 	decision, err := h.cfg.readNote(key)
 	return p, decryptNote[api.ConsentDecision](h, key, decision), err
 }
 
-func (h *Home) saveEncrypted(ctx context.Context, key state.NoteKey, v any) error {
+func (h *Home) saveEncrypted(ctx context.Context, key state.TTLKey, v any) error {
 	plaintext, err := strictjson.Marshal(v)
 	if err != nil {
 		return err
 	}
 
 	ciphertext := h.noteCipher.Encrypt(plaintext, []byte{byte(key.Space)})
-	if len(ciphertext) > state.MaxNoteBytes {
+	if len(ciphertext) > state.MaxTTLValueBytes {
 		return errBadForm
 	}
 
@@ -217,7 +217,7 @@ func (h *Home) saveEncrypted(ctx context.Context, key state.NoteKey, v any) erro
 
 // decryptNote decrypts and decodes a note. It returns nil if the note is absent or was encrypted
 // before the key changed.
-func decryptNote[T any](h *Home, key state.NoteKey, ciphertext []byte) *T {
+func decryptNote[T any](h *Home, key state.TTLKey, ciphertext []byte) *T {
 	v := new(T)
 	plaintext, err := h.noteCipher.Decrypt(ciphertext, []byte{byte(key.Space)})
 	if err != nil || strictjson.Unmarshal(plaintext, v) != nil {

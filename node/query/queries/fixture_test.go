@@ -231,12 +231,12 @@ func (f *fixture) StoreQuery(uses []wire.UsageRecord) (int, error) {
 	return len(uses), f.recordsErr
 }
 
-func (f *fixture) ClaimNote(_ context.Context, key state.NoteKey, value []byte) error {
-	return f.apply(&state.ClaimNote{Now: f.now, Key: key, Value: value})
+func (f *fixture) ClaimNote(_ context.Context, key state.TTLKey, value []byte) error {
+	return f.apply(&state.ClaimTTLKey{Now: f.now, Key: key, Value: value})
 }
 
-func (f *fixture) CountNotes(_ context.Context, keys []state.NoteKey) error {
-	return f.apply(&state.CountNotes{Now: f.now, Keys: keys})
+func (f *fixture) CountNotes(_ context.Context, keys []state.TTLKey) error {
+	return f.apply(&state.IncrementCounters{Now: f.now, Keys: keys})
 }
 
 func (f *fixture) apply(command any) error {
@@ -247,7 +247,7 @@ func (f *fixture) apply(command any) error {
 		return f.raftErr
 	}
 
-	data := trusttest.Must(state.Encode(command))
+	data := trusttest.Must(state.EncodeCommand(command))
 	f.commands = append(f.commands, data...)
 	reply := trusttest.Must(f.machine.Apply(f.batch, f.machine.AppliedIndex()+1, 1, data))
 	return reply.Err()

@@ -49,8 +49,8 @@ type guessLimiter struct {
 
 	mu        sync.Mutex
 	windowEnd trust.Time
-	inFlight  map[state.NoteKey]int // running attempts, and misses that the Raft state failed to count
-	hits      map[state.NoteKey]int // kept only for counters that are not per person
+	inFlight  map[state.TTLKey]int // running attempts, and misses that the Raft state failed to count
+	hits      map[state.TTLKey]int // kept only for counters that are not per person
 }
 
 // quotas returns the limit of each counter that q affects. It also returns the keys of the
@@ -59,7 +59,7 @@ type guessLimiter struct {
 func (g *guessLimiter) quotas(
 	q *query.Query,
 	windowEnd trust.Time,
-) (limits map[state.NoteKey]int, personKeys, failureKeys []state.NoteKey) {
+) (limits map[state.TTLKey]int, personKeys, failureKeys []state.TTLKey) {
 	name := names.Key(q.Holder.Name) // all spellings of a person share the counters
 	group := "misses"
 	targetsByKind := map[string]string{
@@ -82,11 +82,11 @@ func (g *guessLimiter) quotas(
 		targetsByKind = map[string]string{q.Type: targetsByKind["number"]}
 	}
 
-	counterKey := func(kind, value string) state.NoteKey {
-		return g.cfg.noteKey(state.SpaceCounters, windowEnd, group, string(q.From), kind, value)
+	counterKey := func(kind, value string) state.TTLKey {
+		return g.cfg.noteKey(state.NamespaceCounters, windowEnd, group, string(q.From), kind, value)
 	}
 
-	limits = map[state.NoteKey]int{}
+	limits = map[state.TTLKey]int{}
 	requester := names.NumberKey(string(q.Authority))
 	for kind, value := range targetsByKind {
 		if value != "" {
@@ -100,7 +100,7 @@ func (g *guessLimiter) quotas(
 		limits[counterKey("requester", requester)] = perRequester
 		limits[counterKey("province", "")] = perRequester * requestersPerProvince
 		if q.Operation == query.OpCode {
-			failureKeys = []state.NoteKey{
+			failureKeys = []state.TTLKey{
 				counterKey("requester's failures", requester),
 				counterKey("province's failures", ""),
 			}
@@ -126,7 +126,7 @@ func (g *guessLimiter) run(
 		answer, err = attempt(ctx)
 	}
 
-	var missedKeys []state.NoteKey
+	var missedKeys []state.TTLKey
 	switch r, isRefusal := errors.AsType[*refusal](err); {
 	case r == errNotFound,
 		err == nil && (q.Operation == query.OpConsent || (answer.Match != "" && answer.Match != query.Same)):
@@ -152,7 +152,7 @@ func (g *guessLimiter) run(
 	return answer, err
 }
 
-func (g *guessLimiter) checkQuotas(quotas, inFlight map[state.NoteKey]int) error {
+func (g *guessLimiter) checkQuotas(quotas, inFlight map[state.TTLKey]int) error {
 	return g.cfg.RaftState.ReadNotes(func(r store.Reader) (busyErr error) {
 		for key, limit := range quotas {
 			switch misses, err := state.LoadCounter(r, key); {
@@ -170,17 +170,17 @@ func (g *guessLimiter) checkQuotas(quotas, inFlight map[state.NoteKey]int) error
 }
 
 // reserve adds an in-flight attempt to each counter and returns the previous counts.
-func (g *guessLimiter) reserve(keys []state.NoteKey, windowEnd trust.Time) map[state.NoteKey]int {
+func (g *guessLimiter) reserve(keys []state.TTLKey, windowEnd trust.Time) map[state.TTLKey]int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
 	if g.windowEnd != windowEnd {
 		g.windowEnd = windowEnd
-		g.hits = map[state.NoteKey]int{}
-		maps.DeleteFunc(g.inFlight, func(key state.NoteKey, _ int) bool { return key.ExpiresAt < windowEnd })
+		g.hits = map[state.TTLKey]int{}
+		maps.DeleteFunc(g.inFlight, func(key state.TTLKey, _ int) bool { return key.ExpiresAt < windowEnd })
 	}
 
-	prevCounts := make(map[state.NoteKey]int, len(keys))
+	prevCounts := make(map[state.TTLKey]int, len(keys))
 	for _, key := range keys {
 		prevCounts[key] = g.inFlight[key]
 		if g.hits[key] >= trustedMinHits {
@@ -193,7 +193,7 @@ func (g *guessLimiter) reserve(keys []state.NoteKey, windowEnd trust.Time) map[s
 	return prevCounts
 }
 
-func (g *guessLimiter) release(keys, personKeys []state.NoteKey, isHit bool) {
+func (g *guessLimiter) release(keys, personKeys []state.TTLKey, isHit bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, key := range keys {

@@ -34,7 +34,7 @@ func NewHome(cfg Config) *Home {
 	key := cfg.keyedDigest("note-encryption")
 	return &Home{
 		cfg:          cfg,
-		guessLimiter: guessLimiter{cfg: &cfg, inFlight: map[state.NoteKey]int{}},
+		guessLimiter: guessLimiter{cfg: &cfg, inFlight: map[state.TTLKey]int{}},
 		copyChecker:  newCopyChecker(&cfg),
 		noteCipher:   sm4.New([16]byte(key[:])),
 		copySlots:    semaphore.NewWeighted(maxConcurrentCopies),

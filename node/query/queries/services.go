@@ -45,8 +45,8 @@ type Registry interface {
 // on this node, when it returns.
 type RaftState interface {
 	// ClaimNote is refused with state.Conflict if the note has expired or has a different value.
-	ClaimNote(ctx context.Context, key state.NoteKey, value []byte) error
-	CountNotes(ctx context.Context, keys []state.NoteKey) error
+	ClaimNote(ctx context.Context, key state.TTLKey, value []byte) error
+	CountNotes(ctx context.Context, keys []state.TTLKey) error
 	// Linearize makes the writes of other nodes visible.
 	Linearize(ctx context.Context) error
 	// ReadNotes calls f with the local database and returns the error from f.
@@ -94,14 +94,14 @@ func (c *Config) keyedDigest(parts ...string) [32]byte {
 	return sm3.HMAC(c.ClusterKey[:], buf)
 }
 
-func (c *Config) noteKey(space state.NoteSpace, expiresAt trust.Time, parts ...string) state.NoteKey {
+func (c *Config) noteKey(space state.TTLNamespace, expiresAt trust.Time, parts ...string) state.TTLKey {
 	sum := c.keyedDigest(parts...)
-	return state.NoteKey{Space: space, ExpiresAt: expiresAt, Name: [16]byte(sum[:])}
+	return state.TTLKey{Space: space, ExpiresAt: expiresAt, Name: [16]byte(sum[:])}
 }
 
-func (c *Config) readNote(key state.NoteKey) (value []byte, err error) {
+func (c *Config) readNote(key state.TTLKey) (value []byte, err error) {
 	err = c.RaftState.ReadNotes(func(r store.Reader) error {
-		value, err = state.LoadNote(r, key)
+		value, err = state.LoadTTLValue(r, key)
 		return err
 	})
 

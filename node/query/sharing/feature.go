@@ -74,7 +74,7 @@ type clusterSpentLinks struct{ registry *consensus.Registry }
 func (l clusterSpentLinks) spend(ctx context.Context, linkID [16]byte, expiresAt trust.Time) (bool, error) {
 	err := l.registry.ClaimNote(
 		ctx,
-		state.NoteKey{Space: state.SpaceSpentCodes, ExpiresAt: expiresAt, Name: linkID},
+		state.TTLKey{Space: state.NamespaceSpentCodes, ExpiresAt: expiresAt, Name: linkID},
 		[]byte(rand.Text()),
 	)
 	if r, ok := trust.AsRefusal(err); ok && r.Code == state.Conflict {

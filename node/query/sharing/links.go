@@ -23,7 +23,7 @@ import (
 
 const (
 	linkPath      = "/zzgxpt/download"
-	linkLifetime  = state.NoteLifetime * time.Second
+	linkLifetime  = state.StandardTTL * time.Second
 	maxSpentLinks = 1 << 14
 )
 

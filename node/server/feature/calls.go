@@ -55,7 +55,7 @@ func (m Members) OtherMembers() []string {
 // IsRemoved reports whether a node is no longer a member. It is false until this node has caught up
 // with a leader, and so knows the members.
 func (m Members) IsRemoved(id string) bool {
-	return m.Registry.CaughtUp() && !m.Registry.Cluster().HasMember(id)
+	return m.Registry.HasCaughtUp() && !m.Registry.Cluster().HasMember(id)
 }
 
 // Call implements transport.Link. It waits for at most 4 seconds.

@@ -44,7 +44,7 @@ type Host struct {
 	Audit *auditlog.Log
 
 	// reads the registry; a feature that needs nothing else can also run in a mirror
-	Source            *state.Source
+	Source            *state.ViewSource
 	Registry          *consensus.Registry // nil in a mirror, where the next two fields are unusable
 	PublishedRegistry PublishedRegistry
 	Members           Members
@@ -52,7 +52,7 @@ type Host struct {
 
 // SetRegistry sets the four fields that give access to the registry of a node.
 func (h *Host) SetRegistry(r *consensus.Registry) {
-	h.Source = r.Source
+	h.Source = r.ViewSource
 	h.Registry = r
 	h.PublishedRegistry = PublishedRegistry{r}
 	h.Members = Members{r}
@@ -131,5 +131,5 @@ func (p PublishedRegistry) Read(f func(*registry.View, registry.StatusReader)) {
 func (p PublishedRegistry) ReadNotes(f func(store.Reader) error) error {
 	tx := p.ReadTx()
 	defer tx.Close()
-	return f(tx.Store())
+	return f(tx.StoreReader())
 }

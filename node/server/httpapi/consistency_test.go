@@ -122,7 +122,7 @@ func TestConsistency(t *testing.T) {
 type lagging struct{ route.Reader }
 
 // CaughtUp implements Reader.
-func (lagging) CaughtUp() bool { return false }
+func (lagging) HasCaughtUp() bool { return false }
 
 // A node that was down during a revocation would report the credential as valid, so it must consult
 // the leader until it has caught up.

@@ -26,7 +26,7 @@ const (
 // A doubtMonitor counts the subjects whose status is in doubt, for the operator. Verdicts do not
 // depend on it.
 type doubtMonitor struct {
-	source         *state.Source
+	source         *state.ViewSource
 	gauge          *prometheus.GaugeVec
 	log            *slog.Logger
 	counts         map[trust.Province]doubtCount // owned by run
@@ -47,7 +47,7 @@ type doubtCause struct {
 	ignoredLeafCount int
 }
 
-func newDoubtMonitor(source *state.Source, factory promauto.Factory, log *slog.Logger) *doubtMonitor {
+func newDoubtMonitor(source *state.ViewSource, factory promauto.Factory, log *slog.Logger) *doubtMonitor {
 	gauge := factory.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "hutong_statuses_in_doubt",
 		Help: "Subjects with an adverse event that no longer counts and that the authority has not settled.",
@@ -72,7 +72,7 @@ func (m *doubtMonitor) recount(ctx context.Context) error {
 	tx := m.source.ReadTx()
 	defer tx.Close()
 
-	db, err := tx.Database()
+	db, err := tx.StoreView()
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (m *doubtMonitor) recount(ctx context.Context) error {
 			p.Log.Root,
 		}
 		if newCount.cause != prevCount.cause || (prevCount.subjectCount > 0 && newCount.logRoot != prevCount.logRoot) {
-			if newCount.subjectCount, err = state.CountDoubts(db, p, ctx.Err); err != nil {
+			if newCount.subjectCount, err = state.CountSubjectsInDoubt(db, p, ctx.Err); err != nil {
 				return err
 			}
 		}

@@ -162,7 +162,7 @@ func (h *Handler) nodeChecks(view *registry.View) []readinessCheck {
 	}
 
 	caughtUp := readinessCheck{name: "caught-up"}
-	if !h.Source.CaughtUp() {
+	if !h.Source.HasCaughtUp() {
 		caughtUp.failure = "this node has not caught up with the cluster since it started"
 	}
 

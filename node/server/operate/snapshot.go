@@ -35,7 +35,7 @@ func (h *Handler) handleSnapshot(c *route.Call) error {
 	// A follower may be missing acknowledged writes. A cluster that has lost its majority needs a
 	// backup most, so a leader is not required.
 	if err := h.Source.AwaitConsistency(c.R.Context(), route.Linearizable, 0); err != nil {
-		if !h.Source.CaughtUp() {
+		if !h.Source.HasCaughtUp() {
 			return err
 		}
 

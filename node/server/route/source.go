@@ -18,7 +18,7 @@ type Reader interface {
 	Changed() <-chan struct{}  // closed at the next change of state
 	Leader() (id, address string, self bool)
 	// CaughtUp reports whether this node has caught up with the cluster since it started.
-	CaughtUp() bool
+	HasCaughtUp() bool
 	// NationalChain returns the signed envelopes of the national lists in ascending order.
 	NationalChain(fromSequence uint64, maxBytes int) ([][]byte, error)
 }
@@ -70,7 +70,7 @@ func ParseIndex(text string) (uint64, error) {
 // 503. AwaitConsistency may take seconds, so callers must not hold a file slot or a CPU slot while
 // they wait.
 func (s Source) AwaitConsistency(ctx context.Context, level string, index uint64) error {
-	askLeader := level == Linearizable || !s.CaughtUp()
+	askLeader := level == Linearizable || !s.HasCaughtUp()
 	if !askLeader && index == 0 {
 		return nil
 	}

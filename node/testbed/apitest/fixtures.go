@@ -48,7 +48,7 @@ func (v FixedView) Leader() (id, address string, self bool) {
 func (FixedView) Changed() <-chan struct{} { return nil }
 
 // CaughtUp implements route.Reader.
-func (v FixedView) CaughtUp() bool { return !v.IsBehind }
+func (v FixedView) HasCaughtUp() bool { return !v.IsBehind }
 
 // NationalChain implements route.Reader.
 func (v FixedView) NationalChain(uint64, int) ([][]byte, error) { return nil, nil }

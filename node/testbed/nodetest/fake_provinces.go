@@ -170,11 +170,11 @@ func (p *fakeProvinces) AcceptUpdate(_ context.Context, u registry.Update) error
 	return nil
 }
 
-func (*fakeProvinces) Changed() <-chan struct{}                   { return nil }
-func (*fakeProvinces) IsLeader() bool                             { return false }
-func (*fakeProvinces) NotifyPeerProgress()                        {}
-func (*fakeProvinces) Linearize(context.Context) error            { return nil }
-func (*fakeProvinces) RivalEnvelope(trust.Digest) ([]byte, error) { return nil, nil }
+func (*fakeProvinces) Changed() <-chan struct{}                             { return nil }
+func (*fakeProvinces) IsLeader() bool                                       { return false }
+func (*fakeProvinces) NotifyPeerProgress()                                  {}
+func (*fakeProvinces) Linearize(context.Context) error                      { return nil }
+func (*fakeProvinces) ConflictingListEnvelope(trust.Digest) ([]byte, error) { return nil, nil }
 func (*fakeProvinces) AcceptNationalLists(context.Context, [][]byte) error {
 	return errors.ErrUnsupported
 }

@@ -120,7 +120,7 @@ func flushedBytes(dir string) (int64, error) {
 func (f *logFiller) signBatches(ctx context.Context, from, to int, commands chan<- []byte) error {
 	defer close(commands)
 
-	batchesPerCommand, batchSize := state.MaxBatches, 1
+	batchesPerCommand, batchSize := state.MaxBatchesPerCommand, 1
 	if from >= f.Singles {
 		batchesPerCommand, batchSize = 3, statuslog.MaxEvents // about a megabyte
 	}
@@ -144,7 +144,7 @@ func (f *logFiller) signBatches(ctx context.Context, from, to int, commands chan
 		}
 
 		select {
-		case commands <- must(state.Encode(command)):
+		case commands <- must(state.EncodeCommand(command)):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -197,7 +197,7 @@ func (f *logFiller) applyCommands(stateStore *store.Store, commands <-chan []byt
 		return err
 	}
 
-	digestKey := store.EntryDigestKey(index % state.RetainedDigests)
+	digestKey := store.EntryDigestKey(index % state.RetainedDigestCount)
 	digest, digestErr := view.Load(digestKey)
 	machine, err := state.Load(f.province.Code, view)
 	view.Close()

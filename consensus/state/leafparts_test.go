@@ -245,9 +245,9 @@ func FuzzReadPart(f *testing.F) {
 	})
 
 	f.Fuzz(func(t *testing.T, value []byte, index uint32) {
-		if p, err := parsePart(value); err == nil {
+		if p, err := parseLeafPart(value); err == nil {
 			e, err := p.parseEntry(statuslog.EventRef{Index: index})
-			if err == nil && !bytes.Contains(p.piece, e.Subject[:]) {
+			if err == nil && !bytes.Contains(p.leafBytes, e.Subject[:]) {
 				t.Errorf("parseEntry() = subject %s, which the part lacks", e.Subject)
 			}
 		}

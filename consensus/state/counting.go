@@ -14,24 +14,24 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A leafCount tracks which leaves of a log count under one trust list.
-type leafCount struct {
-	facts          *ListFacts             // of the trust list; if nil, there is no list and the leaf count stays empty
-	counter        *statuslog.Counter     // created on first use, because many logs are empty and lists are long
-	initialNumbers map[string]uint64      // initial state of counter
-	ignoredLeaves  registry.IgnoredLeaves // append-only: views share its prefixes
-	ignoredDigest  Digest                 // of ignoredLeaves
+// A countingState tracks which leaves of a log count under one trust list.
+type countingState struct {
+	facts               *ListFacts             // of the trust list; if nil, there is no list and the counting state stays empty
+	counter             *statuslog.Counter     // created on first use, because many logs are empty and lists are long
+	initialBatchNumbers map[string]uint64      // initial state of counter
+	ignoredLeaves       registry.IgnoredLeaves // append-only: views share its prefixes
+	ignoredDigest       Digest                 // of ignoredLeaves
 }
 
 // ensureCounter returns the counter. facts must be set.
-func (c *leafCount) ensureCounter() (*statuslog.Counter, error) {
+func (c *countingState) ensureCounter() (*statuslog.Counter, error) {
 	if c.counter == nil {
 		s, err := c.facts.decodeSigners()
 		if err != nil {
 			return nil, err
 		}
 
-		c.counter = statuslog.ResumeCounter(s, c.initialNumbers)
+		c.counter = statuslog.ResumeCounter(s, c.initialBatchNumbers)
 	}
 
 	return c.counter, nil
@@ -39,7 +39,7 @@ func (c *leafCount) ensureCounter() (*statuslog.Counter, error) {
 
 // judgeNext passes a leaf to the counter, and returns the reason why the leaf does not count, if
 // any (rules L3 and L4 of docs/spec.md). facts must be set.
-func (c *leafCount) judgeNext(metadata *leafMetadata) (reason statuslog.IgnoreReason, err error) {
+func (c *countingState) judgeNext(metadata *leafMetadata) (reason statuslog.IgnoreReason, err error) {
 	counter, err := c.ensureCounter()
 	if err != nil {
 		return reason, err
@@ -61,8 +61,8 @@ func (c *leafCount) judgeNext(metadata *leafMetadata) (reason statuslog.IgnoreRe
 	return reason, nil
 }
 
-// add counts the next leaf of the log.
-func (c *leafCount) add(metadata *leafMetadata) error {
+// addLeaf counts the next leaf of the log.
+func (c *countingState) addLeaf(metadata *leafMetadata) error {
 	if c.facts == nil {
 		return nil
 	}
@@ -83,23 +83,23 @@ func (c *leafCount) add(metadata *leafMetadata) error {
 	return nil
 }
 
-// addStored counts the stored leaves at [from, to).
-func (c *leafCount) addStored(r store.Reader, db logStore, from, to uint64) error {
+// addStoredLeaves counts the stored leaves at [from, to).
+func (c *countingState) addStoredLeaves(r store.Reader, db logStore, from, to uint64) error {
 	if c.facts == nil {
 		return nil
 	}
 
-	return db.eachMetadata(r, from, to, func(_ uint64, k *leafMetadata) error { return c.add(k) })
+	return db.eachMetadata(r, from, to, func(_ uint64, k *leafMetadata) error { return c.addLeaf(k) })
 }
 
 // usesList reports whether the leaves are counted under the trust list with this digest.
-func (c *leafCount) usesList(digest trust.Digest) bool {
+func (c *countingState) usesList(digest trust.Digest) bool {
 	return c.facts != nil && c.facts.Summary.Digest == digest
 }
 
-// LeafCountRecord is the serialized leaf count of a log under a trust list. The leader computes it
-// for a new list, so that apply need not scan the log.
-type LeafCountRecord struct {
+// CountingRecord is the serialized counting state of a log under a trust list. The leader computes
+// it for a new list, so that apply need not scan the log.
+type CountingRecord struct {
 	_    struct{} `cbor:",toarray"`
 	Size uint64   // number of leaves covered
 	Root trust.Digest
@@ -123,7 +123,7 @@ type lastBatchNumber struct {
 	Number    uint64
 }
 
-// maxIgnoredBytes limits LeafCountRecord.IgnoredLeaves to about four million leaves. Beyond that,
+// maxIgnoredBytes limits CountingRecord.IgnoredLeaves to about four million leaves. Beyond that,
 // apply counts the log itself.
 const maxIgnoredBytes = 4 << 20
 
@@ -146,7 +146,7 @@ func (c *CountProgress) Count(
 	p *registry.Province,
 	facts *ListFacts,
 	verifiedIndexes []uint64,
-) (*LeafCountRecord, error) {
+) (*CountingRecord, error) {
 	if p.Log.Size == 0 {
 		return nil, nil
 	}
@@ -162,33 +162,33 @@ func (c *CountProgress) Count(
 		resumer.newlyVerified[index] = true
 	}
 
-	count, from, err := resumer.resume(c.checkpoint.Load())
+	counting, fromIndex, err := resumer.resume(c.checkpoint.Load())
 	if err != nil {
 		return nil, err
 	}
 
-	to := min(resumer.logSize, from+MaxLeavesPerCount)
-	err = resumer.db.eachMetadata(v, from, to, func(index uint64, metadata *leafMetadata) error {
+	endIndex := min(resumer.logSize, fromIndex+MaxLeavesPerCount)
+	err = resumer.db.eachMetadata(v, fromIndex, endIndex, func(index uint64, metadata *leafMetadata) error {
 		metadata.Verified = metadata.Verified || resumer.newlyVerified[index]
-		return count.add(metadata)
+		return counting.addLeaf(metadata)
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	tree, err := resumer.db.loadTree(v, to)
+	tree, err := resumer.db.loadTree(v, endIndex)
 	if err != nil {
 		return nil, err
 	}
 
-	record := count.toRecord(to, tree.Root())
+	record := counting.toRecord(endIndex, tree.Root())
 	if record == nil {
 		return nil, nil
 	}
 
 	// A finished count is kept too, because its proposal may time out.
 	c.checkpoint.Store(&countCheckpoint{ListDigest: facts.Summary.Digest, LeafCount: *record})
-	if to < resumer.logSize {
+	if endIndex < resumer.logSize {
 		return nil, ErrCountInProgress
 	}
 
@@ -202,7 +202,7 @@ func CountLeaves(
 	p *registry.Province,
 	facts *ListFacts,
 	verifiedIndexes []uint64,
-) (*LeafCountRecord, error) {
+) (*CountingRecord, error) {
 	var progress CountProgress
 	for {
 		c, err := progress.Count(v, p, facts, verifiedIndexes)
@@ -212,10 +212,10 @@ func CountLeaves(
 	}
 }
 
-// lastNumbers returns the number of each authority's last counting batch, or nil if there is none.
-// The caller must not modify the map.
-func (c *leafCount) lastNumbers() map[string]uint64 {
-	numbers := c.initialNumbers
+// lastBatchNumbers returns the number of each authority's last counting batch, or nil if there is
+// none. The caller must not modify the map.
+func (c *countingState) lastBatchNumbers() map[string]uint64 {
+	numbers := c.initialBatchNumbers
 	if c.counter != nil {
 		numbers = c.counter.LastBatchNumbers()
 	}
@@ -227,16 +227,16 @@ func (c *leafCount) lastNumbers() map[string]uint64 {
 	return numbers
 }
 
-// toRecord serializes a leaf count that covers size leaves. It returns nil if too many leaves do
-// not count.
-func (c *leafCount) toRecord(size uint64, root trust.Digest) *LeafCountRecord {
-	record := &LeafCountRecord{
+// toRecord serializes a counting state that covers size leaves. It returns nil if too many leaves
+// do not count.
+func (c *countingState) toRecord(size uint64, root trust.Digest) *CountingRecord {
+	record := &CountingRecord{
 		Size:          size,
 		Root:          root,
 		IgnoredDigest: c.ignoredDigest,
 		IgnoredCount:  uint64(len(c.ignoredLeaves)),
 	}
-	numbers := c.lastNumbers()
+	numbers := c.lastBatchNumbers()
 	for _, authority := range slices.Sorted(maps.Keys(numbers)) {
 		record.LastNumbers = append(
 			record.LastNumbers,
@@ -267,7 +267,7 @@ func (c *leafCount) toRecord(size uint64, root trust.Digest) *LeafCountRecord {
 }
 
 // decodeIgnoredLeaves returns the leaves that do not count.
-func (c *LeafCountRecord) decodeIgnoredLeaves() (registry.IgnoredLeaves, error) {
+func (c *CountingRecord) decodeIgnoredLeaves() (registry.IgnoredLeaves, error) {
 	if c.IgnoredCount == 0 {
 		return nil, nil
 	}
@@ -292,8 +292,8 @@ func (c *LeafCountRecord) decodeIgnoredLeaves() (registry.IgnoredLeaves, error) 
 	return leaves, nil
 }
 
-// checkCountRecord returns errStale unless c is nil or covers a prefix of the log.
-func (l *statusLog) checkCountRecord(r store.Reader, c *LeafCountRecord) error {
+// checkCountingRecord returns errStale unless c is nil or covers a prefix of the log.
+func (l *statusLog) checkCountingRecord(r store.Reader, c *CountingRecord) error {
 	if c == nil {
 		return nil
 	}
@@ -307,86 +307,87 @@ func (l *statusLog) checkCountRecord(r store.Reader, c *LeafCountRecord) error {
 }
 
 // toLeafCount is the inverse of leafCount.toRecord.
-func (c *LeafCountRecord) toLeafCount(f *ListFacts) (leafCount, error) {
+func (c *CountingRecord) toLeafCount(f *ListFacts) (countingState, error) {
 	lastNumbers := make(map[string]uint64, len(c.LastNumbers))
 	for _, n := range c.LastNumbers {
 		lastNumbers[n.Authority] = n.Number
 	}
 
 	ignoredLeaves, err := c.decodeIgnoredLeaves()
-	return leafCount{
-		facts:          f,
-		ignoredLeaves:  ignoredLeaves,
-		ignoredDigest:  c.IgnoredDigest,
-		initialNumbers: lastNumbers,
+	return countingState{
+		facts:               f,
+		ignoredLeaves:       ignoredLeaves,
+		ignoredDigest:       c.IgnoredDigest,
+		initialBatchNumbers: lastNumbers,
 	}, err
 }
 
-// restoreCount sets the leaf count from c, which may be nil, and counts the remaining leaves.
-func (l *statusLog) restoreCount(b *store.Batch, c *LeafCountRecord) (err error) {
+// restoreCountingState sets the counting state from c, which may be nil, and counts the remaining
+// leaves.
+func (l *statusLog) restoreCountingState(b *store.Batch, c *CountingRecord) (err error) {
 	if c == nil {
 		return l.recount(b)
 	}
 
-	l.leafCount, err = c.toLeafCount(l.leafCount.facts)
+	l.counting, err = c.toLeafCount(l.counting.facts)
 	if err != nil {
 		return err
 	}
 
-	return l.countFrom(b, c.Size)
+	return l.countLeavesFrom(b, c.Size)
 }
 
-// resumeCount resets the leaf count to the newest checkpoint that matches the log and the trust
-// list, and returns the index of the first leaf that remains to be counted.
-func (l *statusLog) resumeCount(r store.Reader) (nextIndex uint64, err error) {
+// resumeFromCheckpoint resets the counting state to the newest checkpoint that matches the log and
+// the trust list, and returns the index of the first leaf that remains to be counted.
+func (l *statusLog) resumeFromCheckpoint(r store.Reader) (nextIndex uint64, err error) {
 	l.dirty = true
-	if l.leafCount.facts == nil {
-		l.leafCount = leafCount{}
+	if l.counting.facts == nil {
+		l.counting = countingState{}
 		return l.tree.Size(), nil
 	}
 
-	resumer := countResumer{reader: r, db: l.db(), logSize: l.tree.Size(), facts: l.leafCount.facts}
-	l.leafCount, nextIndex, err = resumer.resume(nil)
+	resumer := countResumer{reader: r, db: l.db(), logSize: l.tree.Size(), facts: l.counting.facts}
+	l.counting, nextIndex, err = resumer.resume(nil)
 	return nextIndex, err
 }
 
-// loadCount rebuilds the leaf count after a restart.
-func (l *statusLog) loadCount(v store.Reader) error {
-	from, err := l.resumeCount(v)
+// loadCountingState rebuilds the counting state after a restart.
+func (l *statusLog) loadCountingState(v store.Reader) error {
+	from, err := l.resumeFromCheckpoint(v)
 	if err != nil {
 		return err
 	}
 
-	return l.leafCount.addStored(v, l.db(), from, l.tree.Size())
+	return l.counting.addStoredLeaves(v, l.db(), from, l.tree.Size())
 }
 
-// recount rebuilds the leaf count after the log was truncated or the list replaced.
+// recount rebuilds the counting state after the log was truncated or the list replaced.
 func (l *statusLog) recount(b *store.Batch) error {
 	if err := l.pruneCheckpoints(b); err != nil {
 		return err
 	}
 
-	from, err := l.resumeCount(b)
+	from, err := l.resumeFromCheckpoint(b)
 	if err != nil {
 		return err
 	}
 
-	return l.countFrom(b, from)
+	return l.countLeavesFrom(b, from)
 }
 
-// countFrom counts the leaves starting at the given index. It repeatedly stores a checkpoint
+// countLeavesFrom counts the leaves starting at the given index. It repeatedly stores a checkpoint
 // halfway through the remaining leaves, so that a log that arrives all at once has checkpoints like
 // a log that grew slowly.
-func (l *statusLog) countFrom(b *store.Batch, from uint64) error {
+func (l *statusLog) countLeavesFrom(b *store.Batch, fromIndex uint64) error {
 	l.dirty = true
-	lastStep := l.tree.Size() / checkpointInterval
-	for from/checkpointInterval < lastStep {
-		to := (from/checkpointInterval + lastStep + 1) / 2 * checkpointInterval
-		if err := l.leafCount.addStored(b, l.db(), from, to); err != nil {
+	lastCheckpointNumber := l.tree.Size() / checkpointInterval
+	for fromIndex/checkpointInterval < lastCheckpointNumber {
+		checkpointSize := (fromIndex/checkpointInterval + lastCheckpointNumber + 1) / 2 * checkpointInterval
+		if err := l.counting.addStoredLeaves(b, l.db(), fromIndex, checkpointSize); err != nil {
 			return err
 		}
 
-		tree, err := l.db().loadTree(b, to)
+		tree, err := l.db().loadTree(b, checkpointSize)
 		if err != nil {
 			return err
 		}
@@ -395,8 +396,8 @@ func (l *statusLog) countFrom(b *store.Batch, from uint64) error {
 			return err
 		}
 
-		from = to
+		fromIndex = checkpointSize
 	}
 
-	return l.leafCount.addStored(b, l.db(), from, l.tree.Size())
+	return l.counting.addStoredLeaves(b, l.db(), fromIndex, l.tree.Size())
 }

@@ -39,7 +39,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	counted := *news.LeafCount
 	counted.Root = trust.Digest{1}
 	other.LeafCount = &counted
-	if reply := r.try(&PublishList{Now: later, Basis: basis, Raw: doc.Raw, Metadata: &other}); reply.Outcome != Stale {
+	if reply := r.try(&PublishTrustList{Now: later, Basis: basis, Raw: doc.Raw, Metadata: &other}); reply.Outcome != Stale {
 		t.Errorf("a list that was counted under another log = %+v, want %v", reply, Stale)
 	}
 
@@ -66,7 +66,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r.apply(&PublishList{Now: later, Basis: basis, Raw: CompressList(doc.Raw), Metadata: news})
+	r.apply(&PublishTrustList{Now: later, Basis: basis, Raw: CompressList(doc.Raw), Metadata: news})
 	not := m.View().Provinces[code].IgnoredLeaves
 	if len(not) != int(held.Log.Size)-4+1 || not[0].Position != 4 {
 		t.Errorf("%v do not count, want those from position 4 to the new one", not)

@@ -12,20 +12,20 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Source provides the read transactions of one node. Its other read methods use the newest read
-// transaction. It is safe for concurrent use.
-type Source struct {
+// A ViewSource provides the read transactions of one node. Its other read methods use the newest
+// read transaction. It is safe for concurrent use.
+type ViewSource struct {
 	localProvince trust.Province
 	deriveViews   func(applied *registry.View) (local, published *registry.View)
 
-	mu       sync.Mutex
-	snapshot *snapshot     // nil before the first Publish and after Close
-	changed  chan struct{} // closed and replaced with each change
-	stopErr  error         // the argument of Publisher.Stop
+	mu        sync.Mutex
+	snapshot  *snapshot     // nil before the first Publish and after Close
+	changedCh chan struct{} // closed and replaced with each change
+	stopErr   error         // the argument of Publisher.Stop
 
 	caughtUp atomic.Bool // written under mu
 
-	stopped chan struct{} // closed by Publisher.Stop
+	stoppedCh chan struct{} // closed by Publisher.Stop
 }
 
 // NewSource returns an empty source and its Publisher. deriveViews derives two views from the
@@ -34,19 +34,19 @@ type Source struct {
 func NewSource(
 	localProvince trust.Province,
 	deriveViews func(applied *registry.View) (local, published *registry.View),
-) (*Source, *Publisher) {
-	s := &Source{
+) (*ViewSource, *Publisher) {
+	s := &ViewSource{
 		localProvince: localProvince,
 		deriveViews:   deriveViews,
-		changed:       make(chan struct{}),
-		stopped:       make(chan struct{}),
+		changedCh:     make(chan struct{}),
+		stoppedCh:     make(chan struct{}),
 	}
 	return s, &Publisher{s}
 }
 
 // ReadTx returns the newest snapshot, without disk access. After Publisher.Close its View is empty
 // and its methods return ErrClosed.
-func (s *Source) ReadTx() *ReadTx {
+func (s *ViewSource) ReadTx() *ReadTx {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -59,21 +59,21 @@ func (s *Source) ReadTx() *ReadTx {
 }
 
 // View returns the View of the newest read transaction.
-func (s *Source) View() *registry.View {
+func (s *ViewSource) View() *registry.View {
 	tx := s.ReadTx()
 	defer tx.Close()
 	return tx.View
 }
 
-// CaughtUp reports whether this node has reached the cluster's commit index at some time since it
-// started. Until then it may show an older state than before its restart, because Raft replays the
-// last entries only once a leader confirms them.
-func (s *Source) CaughtUp() bool { return s.caughtUp.Load() }
+// HasCaughtUp reports whether this node has reached the cluster's commit index at some time since
+// it started. Until then it may show an older state than before its restart, because Raft replays
+// the last entries only once a leader confirms them.
+func (s *ViewSource) HasCaughtUp() bool { return s.caughtUp.Load() }
 
 // refreshViewsLocked sets the views of the newest snapshot. The caller holds mu.
-func (s *Source) refreshViewsLocked() {
+func (s *ViewSource) refreshViewsLocked() {
 	v := s.snapshot.appliedView
-	if !s.CaughtUp() {
+	if !s.HasCaughtUp() {
 		v = new(*v)
 		v.IsCatchingUp = true
 	}
@@ -83,16 +83,16 @@ func (s *Source) refreshViewsLocked() {
 
 // Changed returns a channel that is closed at the next change of state or leadership. Call it
 // before ReadTx, so that no change is missed.
-func (s *Source) Changed() <-chan struct{} {
+func (s *ViewSource) Changed() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.changed
+	return s.changedCh
 }
 
 // WaitApplied waits until this node has applied the entry at index, for read-your-writes. It
 // returns ErrBusy if ctx is done first.
-func (s *Source) WaitApplied(ctx context.Context, index uint64) error {
-	err := s.Wait(ctx, func(v *registry.View) bool { return v.AppliedIndex >= index })
+func (s *ViewSource) WaitApplied(ctx context.Context, index uint64) error {
+	err := s.WaitUntil(ctx, func(v *registry.View) bool { return v.AppliedIndex >= index })
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w: this node has not applied entry %d yet", ErrBusy, index)
 	}
@@ -100,22 +100,22 @@ func (s *Source) WaitApplied(ctx context.Context, index uint64) error {
 	return err
 }
 
-// Wait waits until done returns true for the newest view. It fails with the error of ctx or of
-// Publisher.Stop.
-func (s *Source) Wait(ctx context.Context, done func(*registry.View) bool) error {
+// WaitUntil waits until condition returns true for the newest view. It fails with the error of ctx
+// or of Publisher.Stop.
+func (s *ViewSource) WaitUntil(ctx context.Context, condition func(*registry.View) bool) error {
 	for {
-		changed := s.Changed()
+		changedCh := s.Changed()
 		tx := s.ReadTx()
 		tx.Close()
-		if done(tx.View) {
+		if condition(tx.View) {
 			return nil
 		}
 
 		select {
-		case <-changed:
+		case <-changedCh:
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-s.stopped:
+		case <-s.stoppedCh:
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			return s.stopErr
@@ -125,33 +125,33 @@ func (s *Source) Wait(ctx context.Context, done func(*registry.View) bool) error
 
 // NationalChain returns the envelopes of the national lists starting at fromSequence, up to
 // maxBytes. The first one may exceed the limit.
-func (s *Source) NationalChain(fromSequence uint64, maxBytes int) ([][]byte, error) {
+func (s *ViewSource) NationalChain(fromSequence uint64, maxBytes int) ([][]byte, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
-	return readNationalChain(tx.Store(), fromSequence, maxBytes)
+	return readNationalChain(tx.StoreReader(), fromSequence, maxBytes)
 }
 
-// RivalEnvelope returns the envelope of the rival list in a fork of the national list, or nil if it
-// is not stored.
-func (s *Source) RivalEnvelope(digest trust.Digest) ([]byte, error) {
+// ConflictingListEnvelope returns the envelope of the conflicting list in a fork of the national
+// list, or nil if it is not stored.
+func (s *ViewSource) ConflictingListEnvelope(digest trust.Digest) ([]byte, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
-	return tx.Store().Load(store.RivalKey(digest))
+	return tx.StoreReader().Load(store.RivalKey(digest))
 }
 
 // ListEnvelope returns the envelope of a current or earlier trust list, or nil if it is not stored.
-func (s *Source) ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error) {
+func (s *ViewSource) ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
-	return ListEnvelope(tx.Store(), province, digest)
+	return ListEnvelope(tx.StoreReader(), province, digest)
 }
 
 // Leaves returns the accepted leaves at [from, to), up to maxBytes. The first one may exceed the limit.
-func (s *Source) Leaves(code trust.Province, from, to uint64, maxBytes int) ([][]byte, error) {
+func (s *ViewSource) Leaves(code trust.Province, from, to uint64, maxBytes int) ([][]byte, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
 
-	v, err := tx.Database()
+	v, err := tx.StoreView()
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func (s *Source) Leaves(code trust.Province, from, to uint64, maxBytes int) ([][
 // Subtree returns the subtree of a province's log that starts at index·2^level, with its path in
 // the tree of the first size leaves. It lowers the level to fit maxBytes. The result is nil for a
 // size beyond the accepted log.
-func (s *Source) Subtree(
+func (s *ViewSource) Subtree(
 	code trust.Province,
 	size uint64,
 	level uint,
@@ -177,7 +177,7 @@ func (s *Source) Subtree(
 	tx := s.ReadTx()
 	defer tx.Close()
 
-	v, err := tx.Database()
+	v, err := tx.StoreView()
 	if err != nil {
 		return nil, err
 	}
@@ -192,25 +192,25 @@ func (s *Source) Subtree(
 
 // SubtreeRoot returns the root of the 2^level accepted leaves of a province's log that start at
 // index·2^level. The root is zero if any of these leaves is missing.
-func (s *Source) SubtreeRoot(province trust.Province, level uint, index uint64) (trust.Digest, error) {
+func (s *ViewSource) SubtreeRoot(province trust.Province, level uint, index uint64) (trust.Digest, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
 
 	return tx.SubtreeRoot(province, level, index)
 }
 
-// SubtreeRoot is Source.SubtreeRoot in this snapshot.
+// SubtreeRoot is ViewSource.SubtreeRoot in this snapshot.
 func (tx *ReadTx) SubtreeRoot(code trust.Province, level uint, index uint64) (trust.Digest, error) {
 	province := tx.View.Provinces[code]
 	if province == nil || index >= province.Log.Size>>level {
 		return trust.Digest{}, nil
 	}
 
-	return logStore{code}.nodeReader(tx.Store())(level, index)
+	return logStore{code}.treeNodeReader(tx.StoreReader())(level, index)
 }
 
 // TruncatedEvents is ReadTx.TruncatedEvents.
-func (s *Source) TruncatedEvents(province trust.Province, logSize uint64) ([]statuslog.Entry, error) {
+func (s *ViewSource) TruncatedEvents(province trust.Province, logSize uint64) ([]statuslog.Entry, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
 	return tx.TruncatedEvents(province, logSize)

@@ -14,9 +14,9 @@ import (
 // the following layout, with big-endian numbers:
 //
 //	flags (1), number of events (1), recorded (8), batch number (8), bytes before the first event (2), length of the authority (2)
-//	the authority, the length of each event (2 each), a piece of the leaf
+//	the authority, the length of each event (2 each), a range of the leaf's bytes
 //
-// Concatenating the pieces yields the leaf as it was received.
+// Concatenating these ranges yields the leaf as it was received.
 const (
 	eventsPerPart  = 32 // the number of a part must fit in a byte
 	partHeaderSize = 22
@@ -27,7 +27,7 @@ const (
 
 var errMalformedPart = errors.New("malformed leaf part")
 
-func partCount(s *statuslog.SignedBatch) int {
+func leafPartCount(s *statuslog.SignedBatch) int {
 	return (len(s.Events) + eventsPerPart - 1) / eventsPerPart
 }
 
@@ -42,9 +42,9 @@ func StoreLeaf(
 ) {
 	batchOffset := len(raw) - len(signedBatch.Raw) // a leaf ends with its batch
 	value := make([]byte, 0, min(len(raw)+128, 2048))
-	for n, storedBytes := 0, 0; n < partCount(signedBatch); n++ {
-		firstEvent := n * eventsPerPart
-		endEvent := min((n+1)*eventsPerPart, len(signedBatch.Events))
+	for partIndex, storedBytes := 0, 0; partIndex < leafPartCount(signedBatch); partIndex++ {
+		firstEvent := partIndex * eventsPerPart
+		endEvent := min((partIndex+1)*eventsPerPart, len(signedBatch.Events))
 		startOffset, _ := signedBatch.EventSpan(firstEvent)
 		_, endOffset := signedBatch.EventSpan(endEvent - 1)
 		flags := byte(0)
@@ -70,29 +70,29 @@ func StoreLeaf(
 
 		value = append(value, raw[storedBytes:batchOffset+endOffset]...)
 		storedBytes = batchOffset + endOffset
-		put(store.LeafPartKey(province, leaf.Position, uint8(n)), value)
+		put(store.LeafPartKey(province, leaf.Position, uint8(partIndex)), value)
 	}
 }
 
 // A leafPart refers to the sections of a stored value.
-type leafPart struct{ header, authority, lengths, piece []byte }
+type leafPart struct{ header, authority, eventLengths, leafBytes []byte }
 
-func parsePart(value []byte) (leafPart, error) {
+func parseLeafPart(value []byte) (leafPart, error) {
 	if len(value) < partHeaderSize {
 		return leafPart{}, errMalformedPart
 	}
 
 	lengthsOffset := partHeaderSize + int(binary.BigEndian.Uint16(value[20:]))
-	pieceOffset := lengthsOffset + 2*int(value[1])
-	if len(value) < pieceOffset {
+	leafBytesOffset := lengthsOffset + 2*int(value[1])
+	if len(value) < leafBytesOffset {
 		return leafPart{}, errMalformedPart
 	}
 
 	return leafPart{
 		value[:partHeaderSize],
 		value[partHeaderSize:lengthsOffset],
-		value[lengthsOffset:pieceOffset],
-		value[pieceOffset:],
+		value[lengthsOffset:leafBytesOffset],
+		value[leafBytesOffset:],
 	}, nil
 }
 
@@ -102,15 +102,15 @@ func (p *leafPart) isLast() bool { return p.header[0]&partFlagLast != 0 }
 func (p *leafPart) parseEntry(ref statuslog.EventRef) (statuslog.Entry, error) {
 	indexInPart := int(ref.Index % eventsPerPart)
 	offset := int(binary.BigEndian.Uint16(p.header[18:]))
-	if 2*indexInPart >= len(p.lengths) {
+	if 2*indexInPart >= len(p.eventLengths) {
 		return statuslog.Entry{}, errMalformedPart
 	}
 
 	for i := range indexInPart {
-		offset += int(binary.BigEndian.Uint16(p.lengths[2*i:]))
+		offset += int(binary.BigEndian.Uint16(p.eventLengths[2*i:]))
 	}
 
-	event, _, err := statuslog.ReadEvent(p.piece[min(offset, len(p.piece)):])
+	event, _, err := statuslog.ReadEvent(p.leafBytes[min(offset, len(p.leafBytes)):])
 	return statuslog.Entry{
 		Ref:       ref,
 		Event:     event,
@@ -136,7 +136,7 @@ func readEvent(
 	}
 
 	err = r.Peek(store.LeafPartKey(province, position, uint8(index/eventsPerPart)), func(value []byte) error {
-		p, err := parsePart(value)
+		p, err := parseLeafPart(value)
 		if err != nil {
 			return err
 		}
@@ -160,10 +160,10 @@ func readEvent(
 	return entry, true, nil
 }
 
-// joinParts calls f with the leaves at the positions [from, to), all of which must exist. The next
-// leaf overwrites raw.
-func joinParts(r store.Reader, province trust.Province, from, to uint64, f func(raw []byte) error) error {
-	if from == to {
+// eachLeafByPosition calls f with the leaves at the positions [position, endPosition), all of which
+// must exist. The next leaf overwrites raw.
+func eachLeafByPosition(r store.Reader, province trust.Province, position, endPosition uint64, f func(raw []byte) error) error {
+	if position == endPosition {
 		return nil
 	}
 
@@ -173,37 +173,37 @@ func joinParts(r store.Reader, province trust.Province, from, to uint64, f func(
 		return fmt.Errorf(
 			"part %d of the leaf at position %d of %s is missing from the database",
 			nextPart,
-			from,
+			position,
 			province,
 		)
 	}
 
 	err := r.Scan(
-		store.LeafPartKey(province, from, 0),
-		store.LeafPartKey(province, to, 0),
+		store.LeafPartKey(province, position, 0),
+		store.LeafPartKey(province, endPosition, 0),
 		func(key, value []byte) error {
-			if string(key) != string(store.LeafPartKey(province, from, nextPart)) {
+			if string(key) != string(store.LeafPartKey(province, position, nextPart)) {
 				return missingPartErr()
 			}
 
-			p, err := parsePart(value)
+			p, err := parseLeafPart(value)
 			if err != nil {
 				return err
 			}
 
-			raw = append(raw, p.piece...)
+			raw = append(raw, p.leafBytes...)
 			nextPart++
 			if p.isLast() {
 				err = f(raw)
 				raw = raw[:0]
 				nextPart = 0
-				from++
+				position++
 			}
 
 			return err
 		},
 	)
-	if err == nil && from != to {
+	if err == nil && position != endPosition {
 		return missingPartErr()
 	}
 
@@ -212,7 +212,7 @@ func joinParts(r store.Reader, province trust.Province, from, to uint64, f func(
 
 // rawLeafAtPosition returns the bytes of the leaf at a position, which must exist.
 func rawLeafAtPosition(r store.Reader, province trust.Province, position uint64) (leaf []byte, err error) {
-	err = joinParts(r, province, position, position+1, func(raw []byte) error {
+	err = eachLeafByPosition(r, province, position, position+1, func(raw []byte) error {
 		leaf = raw
 		return nil
 	})
@@ -234,21 +234,21 @@ func EachLeaf(r store.Reader, province trust.Province, from, to uint64, f func(r
 	// one scan.
 	var runStart, runEnd uint64
 	index := from
-	addToRun := func(key []byte, leaf *leafMetadata) error {
+	addToRun := func(key []byte, metadata *leafMetadata) error {
 		if string(key) != string(store.LeafMetadataKey(province, index)) {
 			return fmt.Errorf("the metadata of leaf %d of %s is missing from the database", index, province)
 		}
 
-		startsRun := leaf.Position != runEnd || runEnd-runStart == metadataReadAhead
+		startsRun := metadata.Position != runEnd || runEnd-runStart == metadataReadAhead
 		if startsRun {
-			if err := joinParts(r, province, runStart, runEnd, f); err != nil {
+			if err := eachLeafByPosition(r, province, runStart, runEnd, f); err != nil {
 				return err
 			}
 
-			runStart = leaf.Position
+			runStart = metadata.Position
 		}
 
-		runEnd = leaf.Position + 1
+		runEnd = metadata.Position + 1
 		index++
 		return nil
 	}
@@ -262,7 +262,7 @@ func EachLeaf(r store.Reader, province trust.Province, from, to uint64, f func(r
 		return err
 	}
 
-	return joinParts(r, province, runStart, runEnd, f)
+	return eachLeafByPosition(r, province, runStart, runEnd, f)
 }
 
 // RawLeaf returns the bytes of the leaf at an index, which must exist.
