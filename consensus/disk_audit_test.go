@@ -279,11 +279,11 @@ func TestAuditOfOneLog(t *testing.T) {
 		flip(t, m, store.LeafPartKey(consensustest.ForeignProvince, 0, 0), 5)
 
 		auditor := audit.New(audit.Config{OpenView: m.replica.Store().View, Pin: m.cfg.Pin, SignatureRate: 1000})
-		if err := auditor.Check(t.Context(), own, nil); err != nil {
+		if err := auditor.AuditOnce(t.Context(), own, nil); err != nil {
 			t.Errorf("Check(the own province) = %v, want nil", err)
 		}
 
-		if err := auditor.Check(t.Context(), consensustest.ForeignProvince, nil); err == nil {
+		if err := auditor.AuditOnce(t.Context(), consensustest.ForeignProvince, nil); err == nil {
 			t.Error("Check(the damaged province) = nil, want a fault")
 		}
 	})

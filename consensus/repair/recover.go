@@ -220,7 +220,7 @@ func recoverCopy(ctx context.Context, srcDir string, cfg replica.Config, opts Re
 		// log. The background audit covers the other logs.
 		const unlimitedRate = 1 << 30
 		auditor := audit.New(audit.Config{OpenView: rep.Store().View, Pin: cfg.Pin, SignatureRate: unlimitedRate})
-		if err := auditor.Check(ctx, cfg.LocalProvince, opts.Progress); err != nil {
+		if err := auditor.AuditOnce(ctx, cfg.LocalProvince, opts.Progress); err != nil {
 			return fmt.Errorf("state verification failed: %w", err)
 		}
 

@@ -29,24 +29,24 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A VerificationError says which entry of the state does not verify.
+// A VerificationError says which item of the state does not verify.
 type VerificationError struct {
-	Entry string
-	Err   error
+	Item string
+	Err  error
 }
 
-// Error names the entry first.
-func (e *VerificationError) Error() string { return e.Entry + ": " + e.Err.Error() }
+// Error names the item first.
+func (e *VerificationError) Error() string { return e.Item + ": " + e.Err.Error() }
 
 // Unwrap returns the cause.
 func (e *VerificationError) Unwrap() error { return e.Err }
 
-func newVerificationError(err error, entryFormat string, args ...any) error {
-	return &VerificationError{Entry: fmt.Sprintf(entryFormat, args...), Err: err}
+func newVerificationError(err error, itemFormat string, args ...any) error {
+	return &VerificationError{Item: fmt.Sprintf(itemFormat, args...), Err: err}
 }
 
-// Config configures an Auditor. MaxDutyCycle is optional, and Check needs only OpenView, Pin and
-// SignatureRate.
+// Config configures an Auditor. MaxDutyCycle is optional, and AuditOnce needs only OpenView, Pin
+// and SignatureRate.
 type Config struct {
 	OpenView      func() (*store.View, error) // returns the current state; the audit closes it
 	Pin           trust.Digest                // of the first national list
@@ -63,10 +63,10 @@ type Auditor struct {
 	cfg     Config
 	limiter *rate.Limiter
 
-	progress     progress
-	savedAt      time.Time
-	loggedAt     time.Time
-	pendingPause time.Duration // pause earned by past work and not yet taken
+	progress         progress
+	progressSavedAt  time.Time
+	progressLoggedAt time.Time
+	pendingPause     time.Duration // pause earned by past work and not yet taken
 
 	signatureCount, passCount atomic.Uint64
 }
@@ -86,15 +86,15 @@ func (a *Auditor) PassCount() uint64 { return a.passCount.Load() }
 // *VerificationError. The first pass starts after a minute, or after Interval if that is shorter.
 func (a *Auditor) Run(ctx context.Context) error {
 	a.progress = a.loadProgress()
-	a.loggedAt = time.Now()
+	a.progressLoggedAt = time.Now()
 	defer a.saveProgress()
 
-	pause := time.NewTimer(min(a.cfg.Interval, time.Minute))
-	defer pause.Stop()
+	pauseTimer := time.NewTimer(min(a.cfg.Interval, time.Minute))
+	defer pauseTimer.Stop()
 
 	for {
 		select {
-		case <-pause.C:
+		case <-pauseTimer.C:
 		case <-ctx.Done():
 			return nil
 		}
@@ -112,20 +112,20 @@ func (a *Auditor) Run(ctx context.Context) error {
 		a.cfg.Logger.Info("state audit completed", "signatures", a.SignatureCount())
 		a.progress = progress{}
 		a.saveProgress()
-		pause.Reset(a.cfg.Interval)
+		pauseTimer.Reset(a.cfg.Interval)
 	}
 }
 
-// Check audits all documents and the log of one province, and does not change the saved progress.
-// It calls report, which may be nil, with the number of leaves audited and the total. It returns a
-// *VerificationError, a read error or nil.
-func (a *Auditor) Check(ctx context.Context, province trust.Province, report func(done, total uint64)) error {
+// AuditOnce audits all documents and the log of one province, and does not change the saved
+// progress. It calls onProgress, which may be nil, with the number of leaves audited and the total.
+// It returns a *VerificationError, a read error or nil.
+func (a *Auditor) AuditOnce(ctx context.Context, province trust.Province, onProgress func(done, total uint64)) error {
 	if _, err := a.auditDocuments(ctx); err != nil {
 		return err
 	}
 
 	a.progress = progress{Province: province}
-	return a.auditLog(ctx, province, report)
+	return a.auditLog(ctx, province, onProgress)
 }
 
 // runPass audits the documents and then the logs, resuming from the saved progress.
@@ -152,8 +152,8 @@ func (a *Auditor) runPass(ctx context.Context) error {
 	return nil
 }
 
-// countSignatures counts n signatures and waits for the rate limit.
-func (a *Auditor) countSignatures(ctx context.Context, n int) error {
+// chargeSignatures counts n signatures and waits for the rate limit.
+func (a *Auditor) chargeSignatures(ctx context.Context, n int) error {
 	a.signatureCount.Add(uint64(n))
 	return a.waitForRateLimit(ctx, n)
 }
@@ -171,9 +171,9 @@ func (a *Auditor) waitForRateLimit(ctx context.Context, n int) error {
 	return nil
 }
 
-// throttle pauses after work to stay within MaxDutyCycle. It uses measured time, because comparing
-// an event takes 2 µs if it is cached and 100 µs otherwise.
-func (a *Auditor) throttle(ctx context.Context, workTime time.Duration) error {
+// limitDutyCycle pauses after work to stay within MaxDutyCycle. It uses measured time, because
+// comparing an event takes 2 µs if it is cached and 100 µs otherwise.
+func (a *Auditor) limitDutyCycle(ctx context.Context, workTime time.Duration) error {
 	if a.cfg.MaxDutyCycle <= 0 || a.cfg.MaxDutyCycle >= 1 {
 		return nil
 	}
@@ -183,12 +183,12 @@ func (a *Auditor) throttle(ctx context.Context, workTime time.Duration) error {
 		return nil
 	}
 
-	pause := time.NewTimer(a.pendingPause)
-	defer pause.Stop()
+	pauseTimer := time.NewTimer(a.pendingPause)
+	defer pauseTimer.Stop()
 
 	a.pendingPause = 0
 	select {
-	case <-pause.C:
+	case <-pauseTimer.C:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -245,7 +245,7 @@ func (a *Auditor) auditNationalChain(
 	ctx context.Context,
 	v *store.View,
 ) (map[trust.Province][]*national.Province, *national.Document, error) {
-	entries := map[trust.Province][]*national.Province{}
+	entriesByProvince := map[trust.Province][]*national.Province{}
 	var latestList *national.Document
 	err := v.Scan(store.NationalKey(0), store.NationalEndKey(), func(key, raw []byte) error {
 		doc, err := national.Read(raw)
@@ -270,12 +270,12 @@ func (a *Auditor) auditNationalChain(
 		latestList = doc
 		for i := range doc.Provinces {
 			p := &doc.Provinces[i]
-			if history := entries[p.Code]; len(history) == 0 || !sameKeys(history[len(history)-1], p) {
-				entries[p.Code] = append(history, p)
+			if history := entriesByProvince[p.Code]; len(history) == 0 || !sameKeys(history[len(history)-1], p) {
+				entriesByProvince[p.Code] = append(history, p)
 			}
 		}
 
-		return a.countSignatures(ctx, 2*doc.Threshold)
+		return a.chargeSignatures(ctx, 2*doc.Threshold)
 	})
 
 	var verificationErr *VerificationError
@@ -283,11 +283,11 @@ func (a *Auditor) auditNationalChain(
 		err = newVerificationError(err, "the national lists")
 	}
 
-	for _, history := range entries {
+	for _, history := range entriesByProvince {
 		slices.Reverse(history)
 	}
 
-	return entries, latestList, err
+	return entriesByProvince, latestList, err
 }
 
 func sequenceOf(d *national.Document) uint64 {

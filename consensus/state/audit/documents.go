@@ -14,9 +14,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// checkAgainstAny returns nil if check accepts any entry, and otherwise the error for the newest
-// one.
-func checkAgainstAny(entries []*national.Province, check func(*national.Province) error) error {
+// checkAgainstAnyEntry returns nil if check accepts any entry, and otherwise the error for the
+// newest one.
+func checkAgainstAnyEntry(entries []*national.Province, check func(*national.Province) error) error {
 	firstErr := errors.New("the province is not in any national list")
 	for i, e := range entries {
 		err := check(e)
@@ -40,11 +40,11 @@ func (a *Auditor) auditTrustLists(
 	entries []*national.Province,
 ) error {
 	return eachList(v, province, func(l *list.Document) error {
-		if err := checkAgainstAny(entries, l.CheckSigned); err != nil {
+		if err := checkAgainstAnyEntry(entries, l.CheckSigned); err != nil {
 			return newVerificationError(err, "trust list %d of %s (%s)", l.Number, province, l.Digest.Short())
 		}
 
-		return a.countSignatures(ctx, entries[0].ListThreshold)
+		return a.chargeSignatures(ctx, entries[0].ListThreshold)
 	})
 }
 
@@ -88,7 +88,7 @@ func (a *Auditor) auditHeads(
 	province trust.Province,
 	entries []*national.Province,
 ) error {
-	docs, err := state.EquivocationHeads(v, province)
+	heads, err := state.EquivocationHeads(v, province)
 	if err != nil {
 		return newVerificationError(err, "the proof of a contradiction of %s", province)
 	}
@@ -104,15 +104,15 @@ func (a *Auditor) auditHeads(
 			return newVerificationError(err, "the head of %s", province)
 		}
 
-		docs = append(docs, d)
+		heads = append(heads, d)
 	}
 
-	for _, d := range docs {
-		if err := checkAgainstAny(entries, d.CheckSigned); err != nil {
+	for _, d := range heads {
+		if err := checkAgainstAnyEntry(entries, d.CheckSigned); err != nil {
 			return newVerificationError(err, "head %d of %s in epoch %d", d.Sequence, province, d.Epoch)
 		}
 
-		if err := a.countSignatures(ctx, 1); err != nil {
+		if err := a.chargeSignatures(ctx, 1); err != nil {
 			return err
 		}
 	}
@@ -176,9 +176,9 @@ func (a *Auditor) auditFindings(
 		return wrapErr(err)
 	}
 
-	if err := a.throttle(ctx, time.Since(startedAt)); err != nil {
+	if err := a.limitDutyCycle(ctx, time.Since(startedAt)); err != nil {
 		return err
 	}
 
-	return a.countSignatures(ctx, len(doc.List.Anchors))
+	return a.chargeSignatures(ctx, len(doc.List.Anchors))
 }

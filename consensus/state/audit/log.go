@@ -20,23 +20,23 @@ const (
 )
 
 // auditLog audits a province's leaves, resuming from the saved progress, and then checks their
-// root. It calls report, which may be nil, between chunks.
-func (a *Auditor) auditLog(ctx context.Context, province trust.Province, report func(done, total uint64)) error {
-	var keys map[trust.KeyID]*sm2sig.PublicKey
+// root. It calls onProgress, which may be nil, between chunks.
+func (a *Auditor) auditLog(ctx context.Context, province trust.Province, onProgress func(done, total uint64)) error {
+	var statusKeys map[trust.KeyID]*sm2sig.PublicKey
 	for {
 		v, err := a.cfg.OpenView()
 		if err != nil {
 			return err
 		}
 
-		done, err := a.auditChunk(ctx, v, province, &keys)
+		done, err := a.auditChunk(ctx, v, province, &statusKeys)
 		v.Close()
 		if err != nil || done {
 			return err
 		}
 
-		if report != nil {
-			report(a.progress.tree.Size(), a.progress.logSize)
+		if onProgress != nil {
+			onProgress(a.progress.verifiedTree.Size(), a.progress.logSize)
 		}
 	}
 }
@@ -46,7 +46,7 @@ func (a *Auditor) auditChunk(
 	ctx context.Context,
 	v *store.View,
 	province trust.Province,
-	keys *map[trust.KeyID]*sm2sig.PublicKey,
+	statusKeys *map[trust.KeyID]*sm2sig.PublicKey,
 ) (done bool, err error) {
 	log, ok, err := state.LoadLog(v, province)
 	if err != nil {
@@ -58,21 +58,21 @@ func (a *Auditor) auditChunk(
 	}
 
 	a.progress.syncWithLog(log)
-	if *keys == nil {
-		if *keys, err = loadStatusKeys(v, province); err != nil {
+	if *statusKeys == nil {
+		if *statusKeys, err = loadStatusKeys(v, province); err != nil {
 			return false, err
 		}
 	}
 
 	chunkStartedAt := time.Now()
-	end := min(log.Tree.Size(), a.progress.tree.Size()+maxChunkLeaves)
-	for index := a.progress.tree.Size(); index < end && time.Since(chunkStartedAt) < maxChunkDuration; index++ {
+	endIndex := min(log.Tree.Size(), a.progress.verifiedTree.Size()+maxChunkLeaves)
+	for index := a.progress.verifiedTree.Size(); index < endIndex && time.Since(chunkStartedAt) < maxChunkDuration; index++ {
 		leafStartedAt := time.Now()
-		if err := a.auditLeaf(v, province, index, keys); err != nil {
+		if err := a.auditLeaf(v, province, index, statusKeys); err != nil {
 			return false, err
 		}
 
-		if err := a.throttle(ctx, time.Since(leafStartedAt)); err != nil {
+		if err := a.limitDutyCycle(ctx, time.Since(leafStartedAt)); err != nil {
 			return false, err
 		}
 
@@ -81,7 +81,7 @@ func (a *Auditor) auditChunk(
 		}
 	}
 
-	if a.progress.tree.Size() < log.Tree.Size() {
+	if a.progress.verifiedTree.Size() < log.Tree.Size() {
 		return false, nil
 	}
 
@@ -93,27 +93,27 @@ func (a *Auditor) auditLeaf(
 	v *store.View,
 	province trust.Province,
 	index uint64,
-	keys *map[trust.KeyID]*sm2sig.PublicKey,
+	statusKeys *map[trust.KeyID]*sm2sig.PublicKey,
 ) error {
-	entry := fmt.Sprintf("leaf %d of the log of %s", index, province)
+	leafDescription := fmt.Sprintf("leaf %d of the log of %s", index, province)
 	raw, err := state.RawLeaf(v, province, index)
 	if err != nil {
-		return newVerificationError(err, "%s", entry)
+		return newVerificationError(err, "%s", leafDescription)
 	}
 
 	signedBatch, isMarkedVerified, err := state.CheckStoredLeaf(v, province, index, raw)
 	if err != nil {
-		return newVerificationError(err, "%s", entry)
+		return newVerificationError(err, "%s", leafDescription)
 	}
 
 	if isMarkedVerified {
-		key := (*keys)[signedBatch.KeyID]
+		key := (*statusKeys)[signedBatch.KeyID]
 		if key == nil { // a new list may have been accepted since the keys were read
-			if *keys, err = loadStatusKeys(v, province); err != nil {
+			if *statusKeys, err = loadStatusKeys(v, province); err != nil {
 				return err
 			}
 
-			key = (*keys)[signedBatch.KeyID]
+			key = (*statusKeys)[signedBatch.KeyID]
 		}
 
 		switch {
@@ -125,13 +125,13 @@ func (a *Auditor) auditLeaf(
 					signedBatch.KeyID.Short(),
 				),
 				"%s",
-				entry,
+				leafDescription,
 			)
 		case !signedBatch.Verify(key):
 			return newVerificationError(
 				fmt.Errorf("the signature of key %s does not verify", signedBatch.KeyID.Short()),
 				"%s",
-				entry,
+				leafDescription,
 			)
 		}
 
@@ -146,7 +146,7 @@ func (a *Auditor) auditLeaf(
 // reports an error.
 func (a *Auditor) appendLeaf(v *store.View, province trust.Province, raw []byte) error {
 	var completedNodes []statuslog.Node
-	a.progress.tree.AppendWithVisitor(raw, func(n statuslog.Node) { completedNodes = append(completedNodes, n) })
+	a.progress.verifiedTree.AppendWithVisitor(raw, func(n statuslog.Node) { completedNodes = append(completedNodes, n) })
 	for _, n := range completedNodes {
 		if state.CheckStoredTreeNode(v, province, n) == nil {
 			continue
@@ -184,7 +184,7 @@ func buildTree(v *store.View, province trust.Province, from, to uint64) (*status
 // replaced leaves during the pass, so checkRoot rereads all leaves from one view before it reports
 // an error.
 func (a *Auditor) checkRoot(v *store.View, province trust.Province, log state.StoredLog) error {
-	if a.progress.tree.Root() == log.Tree.Root() {
+	if a.progress.verifiedTree.Root() == log.Tree.Root() {
 		return nil
 	}
 

@@ -26,23 +26,23 @@ type progress struct {
 	Epoch    uint64         `json:"epoch"`
 	Tree     []byte         `json:"tree"`
 
-	tree    *statuslog.Tree
-	logSize uint64
+	verifiedTree *statuslog.Tree
+	logSize      uint64
 }
 
 // syncWithLog restarts the province's audit if its log was replaced.
 func (p *progress) syncWithLog(log state.StoredLog) {
 	p.logSize = log.Tree.Size()
 
-	if p.tree == nil && len(p.Tree) > 0 {
+	if p.verifiedTree == nil && len(p.Tree) > 0 {
 		if tree, err := statuslog.UnmarshalTree(p.Tree); err == nil {
-			p.tree = tree
+			p.verifiedTree = tree
 		}
 	}
 
-	if p.tree == nil || p.Epoch != log.Epoch || p.tree.Size() > log.Tree.Size() {
+	if p.verifiedTree == nil || p.Epoch != log.Epoch || p.verifiedTree.Size() > log.Tree.Size() {
 		p.Epoch = log.Epoch
-		p.tree = statuslog.NewTree()
+		p.verifiedTree = statuslog.NewTree()
 	}
 }
 
@@ -69,24 +69,24 @@ func (a *Auditor) loadProgress() progress {
 
 // recordProgress saves and logs the progress of a background pass when either is due.
 func (a *Auditor) recordProgress(done, total uint64) {
-	if time.Since(a.savedAt) >= saveInterval {
+	if time.Since(a.progressSavedAt) >= saveInterval {
 		a.saveProgress()
 	}
 
-	if time.Since(a.loggedAt) >= logInterval {
-		a.loggedAt = time.Now()
+	if time.Since(a.progressLoggedAt) >= logInterval {
+		a.progressLoggedAt = time.Now()
 		a.cfg.Logger.Info("auditing a status log", "log", a.progress.Province, "leaves", done, "of", total)
 	}
 }
 
 // saveProgress writes the progress. A failure only causes repeated work.
 func (a *Auditor) saveProgress() {
-	a.savedAt = time.Now()
+	a.progressSavedAt = time.Now()
 	p := a.progress
 
 	// Until the audit resumes, only the loaded Tree has the position.
-	if p.tree != nil {
-		if tree, err := p.tree.MarshalBinary(); err == nil {
+	if p.verifiedTree != nil {
+		if tree, err := p.verifiedTree.MarshalBinary(); err == nil {
 			p.Tree = tree
 		}
 	}

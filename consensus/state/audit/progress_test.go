@@ -38,8 +38,8 @@ func TestProgressBetweenPasses(t *testing.T) {
 func TestProgressSurvivesAShortRun(t *testing.T) {
 	cfg := Config{FS: vfs.Default, Dir: t.TempDir(), Interval: time.Hour, Logger: slog.New(slog.DiscardHandler)}
 	first := New(cfg)
-	first.progress = progress{Province: "310000", tree: statuslog.NewTree()}
-	first.progress.tree.Append([]byte("leaf"))
+	first.progress = progress{Province: "310000", verifiedTree: statuslog.NewTree()}
+	first.progress.verifiedTree.Append([]byte("leaf"))
 	first.saveProgress()
 
 	stopped, stop := context.WithCancel(t.Context())
