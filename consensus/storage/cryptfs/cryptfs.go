@@ -49,14 +49,14 @@ func (d Database) isJournal(path string) bool {
 	return strings.HasSuffix(path, ".log") || strings.HasPrefix(d.BaseFS.PathBase(path), "MANIFEST-")
 }
 
-func (d Database) hasData(path string) bool {
+func (d Database) isDataFile(path string) bool {
 	return d.isJournal(path) || strings.HasSuffix(path, ".sst") || strings.HasSuffix(path, ".blob")
 }
 
 // newWriter takes ownership of the new file f, which is or will be at path, and encrypts what is
 // written to it.
 func (d Database) newWriter(f vfs.File, path string) (vfs.File, error) {
-	w := &writer{File: f, encryptor: d.Keys.NewWriter(f, d.encryptionPurpose(path)), isJournal: d.isJournal(path)}
+	w := &encryptingFile{File: f, encryptor: d.Keys.NewWriter(f, d.encryptionPurpose(path)), isJournal: d.isJournal(path)}
 	if w.isJournal { // a crash must not leave frames behind a torn header
 		if err := w.Sync(); err != nil {
 			return nil, errors.Join(err, f.Close())
@@ -101,7 +101,7 @@ func (e *encryptedFS) Unwrap() vfs.FS { return e.FS }
 
 func (e *encryptedFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := e.FS.Create(path, c)
-	if err != nil || !e.db.hasData(path) {
+	if err != nil || !e.db.isDataFile(path) {
 		return f, err
 	}
 
@@ -123,7 +123,7 @@ func (e *encryptedFS) OpenReadWrite(string, vfs.DiskWriteCategory, ...vfs.OpenOp
 
 func (e *encryptedFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := e.FS.Open(path, opts...)
-	if err != nil || !e.db.hasData(path) {
+	if err != nil || !e.db.isDataFile(path) {
 		return f, err
 	}
 
@@ -133,12 +133,12 @@ func (e *encryptedFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error
 		return nil, wrapCorruption(path, err)
 	}
 
-	return &reader{f, plaintext, path}, nil
+	return &decryptingFile{f, plaintext, path}, nil
 }
 
 func (e *encryptedFS) Stat(path string) (vfs.FileInfo, error) {
 	info, err := e.FS.Stat(path)
-	if err != nil || info.IsDir() || !e.db.hasData(path) {
+	if err != nil || info.IsDir() || !e.db.isDataFile(path) {
 		return info, err
 	}
 

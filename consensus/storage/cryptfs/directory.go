@@ -40,7 +40,7 @@ func (d Database) walkHeaders(dir string, f func(path string, header []byte) err
 
 	slices.Sort(names)
 	for _, name := range names {
-		if err := d.visitPath(d.BaseFS.PathJoin(dir, name), f); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := d.walkPath(d.BaseFS.PathJoin(dir, name), f); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
@@ -48,8 +48,8 @@ func (d Database) walkHeaders(dir string, f func(path string, header []byte) err
 	return err
 }
 
-func (d Database) visitPath(path string, f func(path string, header []byte) error) error {
-	if !d.hasData(path) {
+func (d Database) walkPath(path string, f func(path string, header []byte) error) error {
+	if !d.isDataFile(path) {
 		if info, err := d.BaseFS.Stat(path); err != nil || !info.IsDir() {
 			return err
 		}
@@ -119,9 +119,9 @@ func (d Database) Verify(dir string) error {
 }
 
 // Encrypt rewrites the files below dir under the current key. It accepts plain files only with
-// fromPlain, because nothing authenticates them. It replaces each file atomically and durably, so a
-// second call finishes an interrupted one. It has the same requirements as Verify.
-func (d Database) Encrypt(dir string, fromPlain bool) error {
+// allowPlain, because nothing authenticates them. It replaces each file atomically and durably, so
+// a second call finishes an interrupted one. It has the same requirements as Verify.
+func (d Database) Encrypt(dir string, allowPlain bool) error {
 	return d.walkHeaders(dir, func(path string, header []byte) error {
 		id, _ := atrest.KeyIDFromHeader(header)
 		switch err := d.Keys.CheckHeader(header); {
@@ -129,7 +129,7 @@ func (d Database) Encrypt(dir string, fromPlain bool) error {
 			return nil
 		case err == nil:
 			return d.rewriteFile(d.FS(), path)
-		case fromPlain && errors.Is(err, atrest.ErrNotEncrypted):
+		case allowPlain && errors.Is(err, atrest.ErrNotEncrypted):
 			return d.rewriteFile(d.BaseFS, path)
 		default:
 			return ExplainError(path, err)

@@ -9,43 +9,43 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// A writer appends to a new file.
-type writer struct {
+// An encryptingFile appends to a new file.
+type encryptingFile struct {
 	vfs.File
-	encryptor *atrest.Writer
-	isJournal bool
-	size      int64 // of the plaintext
+	encryptor     *atrest.Writer
+	isJournal     bool
+	plaintextSize int64
 }
 
-func (w *writer) Write(b []byte) (int, error) {
-	n, err := w.encryptor.Write(b)
-	w.size += int64(n)
-	if err == nil && w.isJournal {
-		err = w.encryptor.Flush()
+func (f *encryptingFile) Write(b []byte) (int, error) {
+	n, err := f.encryptor.Write(b)
+	f.plaintextSize += int64(n)
+	if err == nil && f.isJournal {
+		err = f.encryptor.Flush()
 	}
 
 	return n, err
 }
 
-func (w *writer) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupported }
-func (w *writer) Stat() (vfs.FileInfo, error)        { return statWithSize(w.File, w.size) }
-func (w *writer) Sync() error                        { return w.syncJournal(w.File.Sync) }
-func (w *writer) SyncData() error                    { return w.syncJournal(w.File.SyncData) }
+func (f *encryptingFile) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupported }
+func (f *encryptingFile) Stat() (vfs.FileInfo, error)        { return statWithSize(f.File, f.plaintextSize) }
+func (f *encryptingFile) Sync() error                        { return f.syncJournal(f.File.Sync) }
+func (f *encryptingFile) SyncData() error                    { return f.syncJournal(f.File.SyncData) }
 
 // SyncTo only starts the write-back.
-func (w *writer) SyncTo(length int64) (fullSync bool, err error) {
-	_, err = w.File.SyncTo(length)
+func (f *encryptingFile) SyncTo(length int64) (fullSync bool, err error) {
+	_, err = f.File.SyncTo(length)
 	return false, err
 }
 
 // syncJournal flushes and syncs a journal. A table is not synced until Close, because only its last
 // frame may be short.
-func (w *writer) syncJournal(syncFile func() error) error {
-	if !w.isJournal {
+func (f *encryptingFile) syncJournal(syncFile func() error) error {
+	if !f.isJournal {
 		return nil
 	}
 
-	if err := w.encryptor.Flush(); err != nil {
+	if err := f.encryptor.Flush(); err != nil {
 		return err
 	}
 
@@ -53,39 +53,41 @@ func (w *writer) syncJournal(syncFile func() error) error {
 		return err
 	}
 
-	return w.encryptor.WriteMarker()
+	return f.encryptor.WriteMarker()
 }
 
-func (w *writer) Close() error {
-	if w.isJournal {
-		return w.File.Close()
+func (f *encryptingFile) Close() error {
+	if f.isJournal {
+		return f.File.Close()
 	}
 
-	return errors.Join(w.encryptor.Close(), w.File.Sync(), w.File.Close())
+	return errors.Join(f.encryptor.Close(), f.File.Sync(), f.File.Close())
 }
 
-// A reader shows the plaintext that a file had when it was opened.
-type reader struct {
+// A decryptingFile shows the plaintext that a file had when it was opened.
+type decryptingFile struct {
 	vfs.File
 	plaintext *io.SectionReader
 	path      string
 }
 
-func (r *reader) Read(b []byte) (int, error) {
-	n, err := r.plaintext.Read(b)
-	return n, wrapCorruption(r.path, err)
+func (f *decryptingFile) Read(b []byte) (int, error) {
+	n, err := f.plaintext.Read(b)
+	return n, wrapCorruption(f.path, err)
 }
 
-func (r *reader) ReadAt(b []byte, offset int64) (int, error) {
-	n, err := r.plaintext.ReadAt(b, offset)
-	return n, wrapCorruption(r.path, err)
+func (f *decryptingFile) ReadAt(b []byte, offset int64) (int, error) {
+	n, err := f.plaintext.ReadAt(b, offset)
+	return n, wrapCorruption(f.path, err)
 }
 
-func (r *reader) Prefetch(offset, length int64) error {
-	return r.File.Prefetch(atrest.FrameOffset(offset), length)
+func (f *decryptingFile) Prefetch(offset, length int64) error {
+	return f.File.Prefetch(atrest.FrameOffset(offset), length)
 }
 
-func (r *reader) Stat() (vfs.FileInfo, error) { return statWithSize(r.File, r.plaintext.Size()) }
+func (f *decryptingFile) Stat() (vfs.FileInfo, error) {
+	return statWithSize(f.File, f.plaintext.Size())
+}
 
 func statWithSize(f vfs.File, size int64) (vfs.FileInfo, error) {
 	info, err := f.Stat()
