@@ -67,35 +67,35 @@ func NewCanary(cfg CanaryConfig) *Canary { return &Canary{cfg: cfg} }
 // It returns ErrFull immediately, and ErrHung, ErrFailing or ErrOutOfFiles after the timeout. A
 // hung write cannot be canceled, so its goroutine is abandoned.
 func (c *Canary) Run(ctx context.Context) error {
-	pause := time.NewTimer(0)
-	defer pause.Stop()
+	pauseTimer := time.NewTimer(0)
+	defer pauseTimer.Stop()
 
 	var firstAttemptAt time.Time // start of the first write since the last success
 	for {
 		select {
-		case <-pause.C:
+		case <-pauseTimer.C:
 		case <-ctx.Done():
 			return nil
 		}
 
-		now := time.Now()
+		writeStartedAt := time.Now()
 		if firstAttemptAt.IsZero() {
-			firstAttemptAt = now
+			firstAttemptAt = writeStartedAt
 		}
 
-		done := make(chan error, 1)
-		c.recordStart(now)
-		go func() { done <- c.write() }()
-		finished, err := c.awaitWrite(ctx, done, time.Until(firstAttemptAt.Add(c.cfg.Timeout)))
+		resultCh := make(chan error, 1)
+		c.recordStart(writeStartedAt)
+		go func() { resultCh <- c.write() }()
+		finished, err := c.awaitWrite(ctx, resultCh, time.Until(firstAttemptAt.Add(c.cfg.Timeout)))
 		switch {
 		case !finished && ctx.Err() != nil:
 			return nil
 		case !finished:
 			return fmt.Errorf("%w: a write of %d bytes has not been synced for %s",
-				ErrHung, canaryBytes, time.Since(now).Round(time.Millisecond))
+				ErrHung, canaryBytes, time.Since(writeStartedAt).Round(time.Millisecond))
 		}
 
-		c.recordResult(now, err)
+		c.recordResult(writeStartedAt, err)
 		switch {
 		case IsFull(err):
 			return fmt.Errorf("%w: %w", ErrFull, err)
@@ -107,23 +107,23 @@ func (c *Canary) Run(ctx context.Context) error {
 			return fmt.Errorf("%w: %w", ErrFailing, err)
 		}
 
-		pause.Reset(min(c.cfg.Interval, c.cfg.Timeout/2))
+		pauseTimer.Reset(min(c.cfg.Interval, c.cfg.Timeout/2))
 	}
 }
 
 // awaitWrite waits for a write until the timeout plus a short grace period, because the timer can
 // fire first after the process was suspended. The grace period also applies when ctx is done, so
 // that no write outlives Run on a healthy disk.
-func (c *Canary) awaitWrite(ctx context.Context, done <-chan error, timeout time.Duration) (finished bool, err error) {
+func (c *Canary) awaitWrite(ctx context.Context, resultCh <-chan error, timeout time.Duration) (finished bool, err error) {
 	select {
-	case err = <-done:
+	case err = <-resultCh:
 		return true, err
 	case <-time.After(timeout):
 	case <-ctx.Done():
 	}
 
 	select {
-	case err = <-done:
+	case err = <-resultCh:
 		return true, err
 	case <-time.After(min(c.cfg.Timeout/4, time.Second)):
 		return false, nil
