@@ -17,7 +17,7 @@ func checkPrivate(dir string) error {
 		err = osfile.CheckACL(d)
 	}
 
-	if errors.Is(err, osfile.ErrExposed) {
+	if errors.Is(err, osfile.ErrNotPrivate) {
 		return fmt.Errorf("%w: %s: %w", ErrWrongDir, dir, err)
 	} else if err != nil {
 		return fmt.Errorf("checking the data directory: %w", err)

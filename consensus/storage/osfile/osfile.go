@@ -14,8 +14,8 @@ import (
 	"path/filepath"
 )
 
-// ErrExposed is returned when other users have access to a file or directory.
-var ErrExposed = errors.New("other users can read it")
+// ErrNotPrivate is returned when other users have access to a file or directory.
+var ErrNotPrivate = errors.New("other users can read it")
 
 // CreateTemp creates a private file in dir. Its name is prefix followed by a random string.
 func CreateTemp(dir, prefix string) (*os.File, error) {

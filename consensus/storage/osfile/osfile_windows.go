@@ -90,8 +90,8 @@ func SyncDir(dir string) error {
 	return d.Sync()
 }
 
-// CheckACL returns ErrExposed unless the open file or directory is private. A file system without
-// access control lists, such as FAT, has no private files.
+// CheckACL returns ErrNotPrivate unless the open file or directory is private. A file system
+// without access control lists, such as FAT, has no private files.
 func CheckACL(f *os.File) error {
 	descriptor, err := windows.GetSecurityInfo(
 		windows.Handle(f.Fd()),
@@ -117,7 +117,7 @@ func CheckACL(f *os.File) error {
 	}
 
 	return fmt.Errorf(`%w; on an NTFS disk, run icacls "%s" /reset, then icacls "%s" /inheritance:r /grant:r "%s"`,
-		ErrExposed, f.Name(), f.Name(), grant)
+		ErrNotPrivate, f.Name(), f.Name(), grant)
 }
 
 // isPrivate reports whether descriptor keeps other users out. It treats anything that it does not

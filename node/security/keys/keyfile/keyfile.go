@@ -30,7 +30,7 @@ const PassphraseVariable = "HUTONG_PASSPHRASE"
 const maxFileBytes = 64 << 10
 
 // ErrExposed is returned when group or others have access to a key or passphrase file.
-var ErrExposed = osfile.ErrExposed
+var ErrExposed = osfile.ErrNotPrivate
 
 // ErrNoPassphrase is returned when neither a passphrase file nor the environment variable is given.
 var ErrNoPassphrase = errors.New("missing passphrase: set " + PassphraseVariable + " or name a passphrase file")
