@@ -44,7 +44,7 @@ func (l *Log) catchCorruption(f func() error) (err error) {
 	return f()
 }
 
-// catchCorruptionValue is guard for a function with a result.
+// catchCorruptionValue is like catchCorruption, for a function with a result.
 func catchCorruptionValue[T any](l *Log, f func() (T, error)) (result T, err error) {
 	err = l.catchCorruption(func() (err error) {
 		result, err = f()

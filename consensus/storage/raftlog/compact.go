@@ -178,9 +178,9 @@ func summarize(db *bbolt.DB, summary *Summary, onEntry func(index uint64)) error
 					return nil
 				}
 
-				if key := binary.BigEndian.Uint64(k); key == endKey {
+				if key := binary.BigEndian.Uint64(k); key == endRecordKey {
 					summary.RecordCount++
-				} else if index := key / keysPerEntry; key == keyOf(index) { // not padding
+				} else if index := key / keysPerEntry; key == entryKey(index) { // not padding
 					summary.RecordCount++
 					if summary.FirstIndex == 0 {
 						summary.FirstIndex = index

@@ -18,6 +18,6 @@
 //
 // Other corruption, missing checksums and panics or faults inside bbolt are reported as a
 // disk.CorruptionError. The package repairs nothing: a node with a corrupt log may have lost votes
-// or acknowledged entries, and must be replaced. Encrypted wraps a Log to encrypt the entries'
+// or acknowledged entries, and must be replaced. EncryptedLog wraps a Log to encrypt the entries'
 // data, and Compact shrinks the file of a stopped node.
 package raftlog

@@ -83,12 +83,12 @@ func (l EncryptedLog) Verify() (cryptfs.KeyCounts, error) {
 }
 
 // Encrypt rewrites all entries under the current key in one transaction. It accepts plain entries
-// only with fromPlain. Free pages keep the old data until Compact.
-func (l EncryptedLog) Encrypt(fromPlain bool) error {
+// only with allowPlain. Free pages keep the old data until Compact.
+func (l EncryptedLog) Encrypt(allowPlain bool) error {
 	var entries []*raft.Log
 	err := l.eachStoredEntry(func(e *raft.Log) error {
 		entries = append(entries, e)
-		if fromPlain && errors.Is(l.Keys.CheckHeader(e.Data), atrest.ErrNotEncrypted) {
+		if allowPlain && errors.Is(l.Keys.CheckHeader(e.Data), atrest.ErrNotEncrypted) {
 			return nil
 		}
 

@@ -14,15 +14,15 @@ const (
 	keysPerEntry     = 4
 	paddingThreshold = 16 << 10 // bytes of a write; padding costs a page
 
-	endKey   = math.MaxUint64 // key and index of the end record, after all entries
-	maxIndex = endKey/keysPerEntry - 1
+	endRecordKey = math.MaxUint64 // key and index of the end record, after all entries
+	maxIndex     = endRecordKey/keysPerEntry - 1
 )
 
-// keyOf returns the key of an entry in raft-boltdb. All indexes above maxIndex have the key of the
-// end record.
-func keyOf(index uint64) uint64 {
+// entryKey returns the key of an entry in raft-boltdb. All indexes above maxIndex have the key of
+// the end record.
+func entryKey(index uint64) uint64 {
 	if index > maxIndex {
-		return endKey
+		return endRecordKey
 	}
 
 	return index * keysPerEntry
@@ -31,7 +31,7 @@ func keyOf(index uint64) uint64 {
 // appendPadding appends the empty records that follow an entry. Nothing reads them.
 func appendPadding(records []*raft.Log, index uint64) []*raft.Log {
 	for i := range uint64(keysPerEntry - 1) {
-		records = append(records, &raft.Log{Index: keyOf(index) + 1 + i})
+		records = append(records, &raft.Log{Index: entryKey(index) + 1 + i})
 	}
 
 	return records
@@ -39,5 +39,5 @@ func appendPadding(records []*raft.Log, index uint64) []*raft.Log {
 
 // deleteEntries deletes the entries from low to high inclusive, with their padding.
 func (l *Log) deleteEntries(low, high uint64) error {
-	return l.catchCorruption(func() error { return l.bolt.DeleteRange(keyOf(low), keyOf(min(high, maxIndex)+1)-1) })
+	return l.catchCorruption(func() error { return l.bolt.DeleteRange(entryKey(low), entryKey(min(high, maxIndex)+1)-1) })
 }

@@ -29,7 +29,7 @@ func TestLargeEntriesAreWrittenOnce(t *testing.T) {
 		t.Error("an entry replaced the end record")
 	}
 
-	if err := errors.Join(l.DeleteRange(1, 3), l.DeleteRange(8, endKey), l.Close()); err != nil {
+	if err := errors.Join(l.DeleteRange(1, 3), l.DeleteRange(8, endRecordKey), l.Close()); err != nil {
 		t.Fatal(err)
 	}
 

@@ -100,21 +100,21 @@ func (l *Log) load() error {
 		return err
 	}
 
-	hasStableRecord, err := l.loadStable()
+	hasStableRecord, err := l.loadStableRecord()
 	if err != nil {
 		return err
 	}
 
 	// A crash may have occurred between the two writes below. A log that has been used has a term.
-	if lastKey == 0 && len(l.values) == 0 {
-		if err := l.storeStable(nil); err != nil {
+	if lastKey == 0 && len(l.stableValues) == 0 {
+		if err := l.storeStableRecord(nil); err != nil {
 			return err
 		}
 
 		return l.writeEntries(nil, 0)
 	}
 
-	if lastKey != endKey || !hasStableRecord {
+	if lastKey != endRecordKey || !hasStableRecord {
 		return disk.NewCorruptionError(
 			l.path,
 			errors.New(
@@ -129,31 +129,31 @@ func (l *Log) load() error {
 // loadEndRecord verifies the end record and removes later entries, which an interrupted DeleteRange
 // may leave.
 func (l *Log) loadEndRecord() error {
-	var record, entry raft.Log
-	// The last key merely starts with endKey.
-	if err := l.readEntry(endKey, &record); errors.Is(err, raft.ErrLogNotFound) {
+	var endRecord, lastEntry raft.Log
+	// The last key merely starts with endRecordKey.
+	if err := l.readEntry(endRecordKey, &endRecord); errors.Is(err, raft.ErrLogNotFound) {
 		return disk.NewCorruptionError(l.path, errors.New("the record of the last entry is missing"))
 	} else if err != nil {
 		return err
 	}
 
-	if len(record.Data) != 12 {
+	if len(endRecord.Data) != 12 {
 		return disk.NewCorruptionError(
 			l.path,
-			fmt.Errorf("the record of the last entry has %d bytes, expected 12", len(record.Data)),
+			fmt.Errorf("the record of the last entry has %d bytes, expected 12", len(endRecord.Data)),
 		)
 	}
 
-	lastIndex := binary.BigEndian.Uint64(record.Data)
-	expectedSum := binary.BigEndian.Uint32(record.Data[8:])
+	lastIndex := binary.BigEndian.Uint64(endRecord.Data)
+	expectedSum := binary.BigEndian.Uint32(endRecord.Data[8:])
 	if lastIndex > 0 {
-		if err := l.readEntry(lastIndex, &entry); errors.Is(err, raft.ErrLogNotFound) {
+		if err := l.readEntry(lastIndex, &lastEntry); errors.Is(err, raft.ErrLogNotFound) {
 			return disk.NewCorruptionError(l.path, fmt.Errorf("the last entry (%d) is missing", lastIndex))
 		} else if err != nil {
 			return err
 		}
 
-		if actualSum := checksum(&entry); actualSum != expectedSum {
+		if actualSum := checksum(&lastEntry); actualSum != expectedSum {
 			return disk.NewCorruptionError(
 				l.path,
 				fmt.Errorf(
@@ -204,7 +204,7 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 
 func (l *Log) readEntry(index uint64, entry *raft.Log) error {
 	*entry = raft.Log{} // the decoder would write into the entry's old data, which the cache may share
-	if err := l.catchCorruption(func() error { return l.bolt.GetLog(keyOf(index), entry) }); err != nil {
+	if err := l.catchCorruption(func() error { return l.bolt.GetLog(entryKey(index), entry) }); err != nil {
 		if errors.Is(err, raft.ErrLogNotFound) || disk.IsCorrupt(err) {
 			return err
 		}
@@ -214,21 +214,21 @@ func (l *Log) readEntry(index uint64, entry *raft.Log) error {
 
 	key := entry.Index
 	entry.Index = index
-	switch sum := entry.Extensions; {
-	case key != keyOf(index):
+	switch extension := entry.Extensions; {
+	case key != entryKey(index):
 		return disk.NewCorruptionError(
 			l.path,
-			fmt.Errorf("key mismatch: key %d contains the record for key %d", keyOf(index), key),
+			fmt.Errorf("key mismatch: key %d contains the record for key %d", entryKey(index), key),
 		)
-	case len(sum) != 5 || sum[0] != formatVersion:
+	case len(extension) != 5 || extension[0] != formatVersion:
 		return disk.NewCorruptionError(
 			l.path,
 			fmt.Errorf("entry %d has no checksum of format %d", index, formatVersion),
 		)
-	case binary.BigEndian.Uint32(sum[1:]) != checksum(entry):
+	case binary.BigEndian.Uint32(extension[1:]) != checksum(entry):
 		return disk.NewCorruptionError(
 			l.path,
-			fmt.Errorf("checksum mismatch in entry %d: got %08x, expected %08x", index, checksum(entry), sum[1:]),
+			fmt.Errorf("checksum mismatch in entry %d: got %08x, expected %08x", index, checksum(entry), extension[1:]),
 		)
 	}
 
@@ -269,7 +269,7 @@ func (l *Log) writeEntries(entries []*raft.Log, lastIndex uint64) error {
 	for _, e := range entries {
 		record := *e // the caller still uses e
 		sum = checksum(e)
-		record.Index = keyOf(e.Index)
+		record.Index = entryKey(e.Index)
 		record.Extensions = checksumExtension(sum)
 		records = append(records, &record)
 		size += len(e.Data)
@@ -279,7 +279,7 @@ func (l *Log) writeEntries(entries []*raft.Log, lastIndex uint64) error {
 		records = appendPadding(records, lastIndex)
 	}
 
-	endRecord := raft.Log{Index: endKey, Type: raft.LogNoop, Data: binary.BigEndian.AppendUint32(endData, sum)}
+	endRecord := raft.Log{Index: endRecordKey, Type: raft.LogNoop, Data: binary.BigEndian.AppendUint32(endData, sum)}
 	endRecord.Extensions = checksumExtension(checksum(&endRecord))
 	if err := l.catchCorruption(func() error { return l.bolt.StoreLogs(append(records, &endRecord)) }); err != nil {
 		return err

@@ -71,7 +71,7 @@ func wantEntries(t *testing.T, l *Log, low, high uint64) {
 	}
 
 	var none raft.Log
-	for _, index := range []uint64{0, high + 1, endKey} {
+	for _, index := range []uint64{0, high + 1, endRecordKey} {
 		if err := l.GetLog(index, &none); !errors.Is(err, raft.ErrLogNotFound) {
 			t.Errorf("GetLog(%d) = %v, want ErrLogNotFound", index, err)
 		}
@@ -154,12 +154,12 @@ func TestCrashWhileTheEndIsRemoved(t *testing.T) {
 
 	l = open(t, path)
 	wantEntries(t, l, 1, 10)
-	if last, _ := catchCorruptionValue(l, l.bolt.LastIndex); last != endKey {
+	if last, _ := catchCorruptionValue(l, l.bolt.LastIndex); last != endRecordKey {
 		t.Fatalf("the record of the last entry is gone")
 	}
 
 	var e raft.Log
-	if err := l.bolt.GetLog(keyOf(11), &e); !errors.Is(err, raft.ErrLogNotFound) {
+	if err := l.bolt.GetLog(entryKey(11), &e); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("entry 11 below = %v, want none", err)
 	}
 }
@@ -196,7 +196,7 @@ func sample(t testing.TB, high uint64) (path string, content []byte) {
 func TestLogWithoutChecksumsIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l := open(t, path)
-	if err := l.bolt.DeleteRange(endKey, endKey); err != nil {
+	if err := l.bolt.DeleteRange(endRecordKey, endRecordKey); err != nil {
 		t.Fatal(err)
 	}
 
@@ -216,7 +216,7 @@ func TestLogWithoutChecksumsIsRefused(t *testing.T) {
 // One flipped bit in the count of the root page removes both buckets, and one in the length of a
 // key hides the end record.
 func TestLogWithHiddenRecordsIsRefused(t *testing.T) {
-	end := binary.BigEndian.AppendUint64(nil, endKey)
+	end := binary.BigEndian.AppendUint64(nil, endRecordKey)
 	for name, damage := range map[string]func(*bbolt.Tx) error{
 		"no buckets": func(tx *bbolt.Tx) error {
 			return errors.Join(tx.DeleteBucket([]byte("conf")), tx.DeleteBucket([]byte("logs")))
@@ -261,12 +261,12 @@ func TestLogWithoutTransactionsIsNew(t *testing.T) {
 func TestLogWithoutTermAndEntriesIsNew(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l := open(t, path)
-	if err := errors.Join(l.bolt.DeleteRange(endKey, endKey), l.Close()); err != nil {
+	if err := errors.Join(l.bolt.DeleteRange(endRecordKey, endRecordKey), l.Close()); err != nil {
 		t.Fatal(err)
 	}
 
 	l = open(t, path)
-	err := errors.Join(l.SetUint64([]byte("CurrentTerm"), 1), l.bolt.DeleteRange(endKey, endKey), l.Close())
+	err := errors.Join(l.SetUint64([]byte("CurrentTerm"), 1), l.bolt.DeleteRange(endRecordKey, endRecordKey), l.Close())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,16 +17,16 @@ import (
 
 // stableCache caches Raft's stored term and vote.
 type stableCache struct {
-	mu     sync.Mutex
-	values map[string][]byte
+	mu           sync.Mutex
+	stableValues map[string][]byte
 }
 
 // stableKey is the key of the single record with all values: format (1); for each key in order its
 // length (1), the key, the value's length (2) and the value; CRC-32C of all preceding bytes (4).
 var stableKey = []byte("stable")
 
-// loadStable loads the term and vote, and reports whether their record exists.
-func (l *Log) loadStable() (found bool, err error) {
+// loadStableRecord loads the term and vote, and reports whether their record exists.
+func (l *Log) loadStableRecord() (found bool, err error) {
 	raw, err := catchCorruptionValue(l, func() ([]byte, error) { return l.bolt.Get(stableKey) })
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return false, nil
@@ -36,18 +36,18 @@ func (l *Log) loadStable() (found bool, err error) {
 		return false, err
 	}
 
-	values, err := parseStable(raw)
+	values, err := parseStableRecord(raw)
 	if trust.IsUnsupportedVersion(err) {
 		return false, fmt.Errorf("%s: %v", l.path, err)
 	} else if err != nil {
 		return false, disk.NewCorruptionError(l.path, fmt.Errorf("reading the term and vote: %w", err))
 	}
 
-	l.values = values
+	l.stableValues = values
 	return true, nil
 }
 
-func parseStable(raw []byte) (map[string][]byte, error) {
+func parseStableRecord(raw []byte) (map[string][]byte, error) {
 	n := len(raw) - 4
 	if n < 1 || binary.BigEndian.Uint32(raw[n:]) != crc32.Checksum(raw[:n], castagnoli) {
 		return nil, fmt.Errorf("checksum mismatch in %d bytes", len(raw))
@@ -76,7 +76,7 @@ func parseStable(raw []byte) (map[string][]byte, error) {
 	return values, nil
 }
 
-func (l *Log) storeStable(values map[string][]byte) error {
+func (l *Log) storeStableRecord(values map[string][]byte) error {
 	raw := []byte{formatVersion}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if len(key) > 255 || len(values[key]) > 1<<16-1 {
@@ -96,17 +96,17 @@ func (l *Log) Set(key, value []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	newValues := maps.Clone(l.values)
+	newValues := maps.Clone(l.stableValues)
 	if newValues == nil {
 		newValues = map[string][]byte{}
 	}
 
 	newValues[string(key)] = slices.Clone(value)
-	if err := l.storeStable(newValues); err != nil {
+	if err := l.storeStableRecord(newValues); err != nil {
 		return err
 	}
 
-	l.values = newValues
+	l.stableValues = newValues
 	return nil
 }
 
@@ -115,7 +115,7 @@ func (l *Log) Get(key []byte) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	value, ok := l.values[string(key)]
+	value, ok := l.stableValues[string(key)]
 	if !ok {
 		return nil, raftboltdb.ErrKeyNotFound
 	}

@@ -23,21 +23,21 @@ const (
 	metaMagic      = 0xED0CDAED
 	metaVersion    = 2
 
-	branchPage  = 1
-	leafPage    = 2
-	metaPage    = 4
-	bucketEntry = 1
+	branchPageFlag    = 1
+	leafPageFlag      = 2
+	metaPageFlag      = 4
+	bucketElementFlag = 1
 
 	maxDepth = 32
 )
 
-type meta struct{ pageSize, rootPage, pageCount, txID uint64 }
+type fileHeader struct{ pageSize, rootPage, pageCount, txID uint64 }
 
 // structureChecker walks the pages that the newer header leads to, without mapping the file.
 type structureChecker struct {
 	file        *os.File
 	fileSize    uint64
-	meta        meta
+	header      fileHeader
 	seenPages   map[uint64]bool
 	bucketCount int // found so far; the first transaction of a new file, which is number 2, creates two
 }
@@ -60,12 +60,12 @@ func checkStructure(path string) error {
 	checker := &structureChecker{file: f, fileSize: uint64(info.Size()), seenPages: map[uint64]bool{}}
 	err = checker.loadHeaders()
 	if err == nil {
-		err = checker.checkPage(checker.meta.rootPage, nil, nil, 0)
+		err = checker.checkPage(checker.header.rootPage, nil, nil, 0)
 	}
 
 	// raft-boltdb would create missing buckets again, and the node would forget its vote.
-	if err == nil && checker.bucketCount == 0 && checker.meta.txID > 1 {
-		err = fmt.Errorf("the file has no buckets after %d transactions", checker.meta.txID)
+	if err == nil && checker.bucketCount == 0 && checker.header.txID > 1 {
+		err = fmt.Errorf("the file has no buckets after %d transactions", checker.header.txID)
 	}
 
 	if err != nil {
@@ -107,32 +107,32 @@ func (s *structureChecker) loadHeaders() error {
 		return err
 	}
 
-	s.meta = first
+	s.header = first
 	if second.txID > first.txID {
-		s.meta = second
+		s.header = second
 	}
 
-	if d := first.txID - second.txID; (d != 1 && -d != 1) || first.pageSize != second.pageSize {
+	if txDelta := first.txID - second.txID; (txDelta != 1 && -txDelta != 1) || first.pageSize != second.pageSize {
 		return fmt.Errorf("the headers belong to transactions %d and %d, expected consecutive transactions",
 			first.txID, second.txID)
 	}
 
-	if s.fileSize/s.meta.pageSize < s.meta.pageCount {
+	if s.fileSize/s.header.pageSize < s.header.pageCount {
 		return fmt.Errorf("the file is truncated: it has %d bytes, expected %d pages of %d bytes",
-			s.fileSize, s.meta.pageCount, s.meta.pageSize)
+			s.fileSize, s.header.pageCount, s.header.pageSize)
 	}
 
 	return nil
 }
 
-func (s *structureChecker) readHeader(offset, id uint64) (m meta, err error) {
+func (s *structureChecker) readHeader(offset, id uint64) (m fileHeader, err error) {
 	b, err := s.readAt(offset, pageHeaderSize+metaSize)
 	if err != nil {
 		return m, err
 	}
 
 	le := binary.LittleEndian
-	if le.Uint64(b) != id || le.Uint16(b[8:]) != metaPage {
+	if le.Uint64(b) != id || le.Uint16(b[8:]) != metaPageFlag {
 		return m, fmt.Errorf("page %d is marked as page %d of kind %d, expected a header",
 			id, le.Uint64(b), le.Uint16(b[8:]))
 	}
@@ -144,7 +144,7 @@ func (s *structureChecker) readHeader(offset, id uint64) (m meta, err error) {
 		return m, fmt.Errorf("checksum mismatch in header %d", id)
 	}
 
-	return meta{
+	return fileHeader{
 		pageSize:  uint64(le.Uint32(b[8:])),
 		rootPage:  le.Uint64(b[16:]),
 		pageCount: le.Uint64(b[40:]),
@@ -155,20 +155,20 @@ func (s *structureChecker) readHeader(offset, id uint64) (m meta, err error) {
 // checkPage checks a page and its descendants, whose keys must be in [low, high). A nil bound is
 // open.
 func (s *structureChecker) checkPage(id uint64, low, high []byte, depth int) error {
-	if id < 2 || id >= s.meta.pageCount || depth > maxDepth {
-		return fmt.Errorf("page %d of %d at depth %d is out of bounds", id, s.meta.pageCount, depth)
+	if id < 2 || id >= s.header.pageCount || depth > maxDepth {
+		return fmt.Errorf("page %d of %d at depth %d is out of bounds", id, s.header.pageCount, depth)
 	}
 
-	pageOffset := id * s.meta.pageSize
-	b, err := s.readAt(pageOffset, s.meta.pageSize)
+	pageOffset := id * s.header.pageSize
+	page, err := s.readAt(pageOffset, s.header.pageSize)
 	if err != nil {
 		return err
 	}
 
 	le := binary.LittleEndian
-	overflowPages := uint64(le.Uint32(b[12:]))
-	if le.Uint64(b) != id || overflowPages >= s.meta.pageCount-id {
-		return fmt.Errorf("page %d has an invalid header: id %d, overflow count %d", id, le.Uint64(b), overflowPages)
+	overflowPages := uint64(le.Uint32(page[12:]))
+	if le.Uint64(page) != id || overflowPages >= s.header.pageCount-id {
+		return fmt.Errorf("page %d has an invalid header: id %d, overflow count %d", id, le.Uint64(page), overflowPages)
 	}
 
 	for p := id; p <= id+overflowPages; p++ {
@@ -179,13 +179,13 @@ func (s *structureChecker) checkPage(id uint64, low, high []byte, depth int) err
 		s.seenPages[p] = true
 	}
 
-	totalSize := (overflowPages + 1) * s.meta.pageSize
+	totalSize := (overflowPages + 1) * s.header.pageSize
 	readRange := func(offset, n uint64) ([]byte, error) {
 		switch {
 		case offset > totalSize || n > totalSize-offset:
 			return nil, fmt.Errorf("page %d has an element that is out of bounds", id)
-		case offset+n <= uint64(len(b)):
-			return b[offset : offset+n], nil
+		case offset+n <= uint64(len(page)):
+			return page[offset : offset+n], nil
 		}
 
 		return s.readAt(pageOffset+offset, n)
@@ -196,7 +196,7 @@ func (s *structureChecker) checkPage(id uint64, low, high []byte, depth int) err
 
 // checkElements checks the elements of a page. readRange returns a byte range of the page.
 func (s *structureChecker) checkElements(
-	name string,
+	pageName string,
 	readRange func(offset, n uint64) ([]byte, error),
 	low, high []byte,
 	depth int,
@@ -209,32 +209,32 @@ func (s *structureChecker) checkElements(
 
 	kind := le.Uint16(header[8:])
 	count := uint64(le.Uint16(header[10:]))
-	if (kind != branchPage && kind != leafPage) || (kind == branchPage && count == 0) {
-		return fmt.Errorf("%s is invalid: kind %d with %d elements", name, kind, count)
+	if (kind != branchPageFlag && kind != leafPageFlag) || (kind == branchPageFlag && count == 0) {
+		return fmt.Errorf("%s is invalid: kind %d with %d elements", pageName, kind, count)
 	}
 
-	table, err := readRange(pageHeaderSize, count*elementSize)
+	elements, err := readRange(pageHeaderSize, count*elementSize)
 	if err != nil {
 		return err
 	}
 
 	keys := make([][]byte, count)
-	children := make([]uint64, count)
+	childPageIDs := make([]uint64, count)
 	for i := range count {
-		element := table[i*elementSize:]
+		element := elements[i*elementSize:]
 		elementOffset := pageHeaderSize + i*elementSize
-		pos := uint64(le.Uint32(element))
-		length := uint64(le.Uint32(element[4:]))
-		if kind == branchPage {
-			children[i] = le.Uint64(element[8:])
+		keyOffset := uint64(le.Uint32(element))
+		keySize := uint64(le.Uint32(element[4:]))
+		if kind == branchPageFlag {
+			childPageIDs[i] = le.Uint64(element[8:])
 		} else {
-			pos = uint64(le.Uint32(element[4:]))
-			length = uint64(le.Uint32(element[8:]))
+			keyOffset = uint64(le.Uint32(element[4:]))
+			keySize = uint64(le.Uint32(element[8:]))
 			if err := s.checkValue(
-				name,
+				pageName,
 				readRange,
 				le.Uint32(element),
-				elementOffset+pos+length,
+				elementOffset+keyOffset+keySize,
 				uint64(le.Uint32(element[12:])),
 				depth,
 			); err != nil {
@@ -242,21 +242,21 @@ func (s *structureChecker) checkElements(
 			}
 		}
 
-		if keys[i], err = readRange(elementOffset+pos, length); err != nil {
+		if keys[i], err = readRange(elementOffset+keyOffset, keySize); err != nil {
 			return err
 		}
 
-		if length == 0 || bytes.Compare(keys[i], low) < 0 || (high != nil && bytes.Compare(keys[i], high) >= 0) ||
+		if keySize == 0 || bytes.Compare(keys[i], low) < 0 || (high != nil && bytes.Compare(keys[i], high) >= 0) ||
 			(i > 0 && bytes.Compare(keys[i], keys[i-1]) <= 0) {
-			return fmt.Errorf("the keys of %s are out of order", name)
+			return fmt.Errorf("the keys of %s are out of order", pageName)
 		}
 	}
 
-	if kind == leafPage {
+	if kind == leafPageFlag {
 		return nil
 	}
 
-	for i, child := range children {
+	for i, child := range childPageIDs {
 		childHigh := high
 		if i+1 < len(keys) {
 			childHigh = keys[i+1]
@@ -273,41 +273,41 @@ func (s *structureChecker) checkElements(
 // checkValue checks the bounds of a value and descends into a bucket: root page (8), sequence (8)
 // and, if the root is 0, an inline page.
 func (s *structureChecker) checkValue(
-	name string,
+	pageName string,
 	readRange func(offset, n uint64) ([]byte, error),
 	flags uint32,
-	offset, n uint64,
+	offset, valueSize uint64,
 	depth int,
 ) error {
 	if flags == 0 {
-		if n > 0 {
-			_, err := readRange(offset+n-1, 1)
+		if valueSize > 0 {
+			_, err := readRange(offset+valueSize-1, 1)
 			return err
 		}
 
 		return nil
 	}
 
-	if flags != bucketEntry || n < 16 || depth > maxDepth {
-		return fmt.Errorf("%s has an invalid element of kind %d with %d bytes", name, flags, n)
+	if flags != bucketElementFlag || valueSize < 16 || depth > maxDepth {
+		return fmt.Errorf("%s has an invalid element of kind %d with %d bytes", pageName, flags, valueSize)
 	}
 
 	s.bucketCount++
-	v, err := readRange(offset, n)
+	bucket, err := readRange(offset, valueSize)
 	if err != nil {
 		return err
 	}
 
-	if root := binary.LittleEndian.Uint64(v); root != 0 {
+	if root := binary.LittleEndian.Uint64(bucket); root != 0 {
 		return s.checkPage(root, nil, nil, depth+1)
 	}
 
-	inline := v[16:]
-	return s.checkElements(name+"'s bucket", func(offset, n uint64) ([]byte, error) {
-		if offset > uint64(len(inline)) || n > uint64(len(inline))-offset {
+	inlinePage := bucket[16:]
+	return s.checkElements(pageName+"'s bucket", func(offset, n uint64) ([]byte, error) {
+		if offset > uint64(len(inlinePage)) || n > uint64(len(inlinePage))-offset {
 			return nil, errors.New("a bucket has an element that is out of bounds")
 		}
 
-		return inline[offset : offset+n], nil
+		return inlinePage[offset : offset+n], nil
 	}, nil, nil, depth+1)
 }
