@@ -150,15 +150,15 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		"an event": {func(*cluster, *node) []byte {
 			return store.EventKey(own, uint8(statuslog.KindCredential), subject, consensustest.Police, 1, 0)
 		}, 0, "leaf 1 of the log of 310000: stored event 0"},
-		"the first national list": {func(*cluster, *node) []byte { return store.NationalKey(1) }, 300, "national list"},
+		"the first national list": {func(*cluster, *node) []byte { return store.NationalListKey(1) }, 300, "national list"},
 		"an old trust list": {func(c *cluster, m *node) []byte {
-			return store.ListKey(own, m.View().Provinces[own].List.Previous)
+			return store.TrustListKey(own, m.View().Provinces[own].List.Previous)
 		}, 40, "trust list"},
 		"the trust list in force": {func(c *cluster, m *node) []byte {
-			return store.ListKey(own, m.View().Provinces[own].List.Digest)
+			return store.TrustListKey(own, m.View().Provinces[own].List.Digest)
 		}, 40, "trust list"},
 		"what was found out about a trust list": {
-			func(*cluster, *node) []byte { return store.FactsKey(own) },
+			func(*cluster, *node) []byte { return store.ListFactsKey(own) },
 			1,
 			"the findings of trust list",
 		},

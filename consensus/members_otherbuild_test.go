@@ -77,7 +77,7 @@ func TestNewerBackupIsRejected(t *testing.T) {
 		c.begin()
 		m := c.published()
 		b := m.replica.Store().NewBatch()
-		b.Delete(store.FactsKey(own))
+		b.Delete(store.ListFactsKey(own))
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}

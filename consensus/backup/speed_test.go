@@ -74,7 +74,7 @@ func snapshotSteps(t testing.TB, cipher string, mib uint32) (steps []step, size 
 	fillRandom(t, cfg, mib)
 	if cipher != "plain" {
 		cfg.Keys = trusttest.Must(atrest.NewKeys(trusttest.NewKey()))
-		check(t, cfg.Files().Encrypt(cfg.Dir, true))
+		check(t, cfg.CryptDatabase().Encrypt(cfg.Dir, true))
 	}
 
 	open := func(name string) *store.Store {
@@ -126,7 +126,7 @@ func snapshotSteps(t testing.TB, cipher string, mib uint32) (steps []step, size 
 // fillRandom creates a plain state, because Fill does not encrypt.
 func fillRandom(t testing.TB, cfg store.Config, mib uint32) {
 	s := trusttest.Must(store.Open(cfg))
-	check(t, cmp.Or(s.Fill("random", func(put func(key, value []byte)) {
+	check(t, cmp.Or(s.IngestSorted("random", func(put func(key, value []byte)) {
 		value := make([]byte, 1<<10)
 		for i := range mib << 10 {
 			rand.Read(value)

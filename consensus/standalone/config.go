@@ -58,12 +58,12 @@ func (c Config) dataDir() string { return c.FS.PathJoin(c.Dir, "registry") }
 
 func (c Config) storeConfig() store.Config {
 	return store.Config{
-		FS:        c.FS,
-		Dir:       c.FS.PathJoin(c.dataDir(), "state"),
-		Logger:    c.Logger,
-		CacheSize: c.CacheBytes,
-		Keys:      c.StorageKeys,
-		LowMemory: true,
+		FS:         c.FS,
+		Dir:        c.FS.PathJoin(c.dataDir(), "state"),
+		Logger:     c.Logger,
+		CacheBytes: c.CacheBytes,
+		Keys:       c.StorageKeys,
+		LowMemory:  true,
 	}
 }
 

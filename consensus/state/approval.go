@@ -265,7 +265,7 @@ func (p *province) historyDigest(b *store.Batch, authority string, events []stat
 	buf := canonicalBuf(nil).digest(p.list.SubjectKeyDigest)
 	for _, e := range events {
 		lower, upper := store.AuthorityEventRange(p.code, uint8(e.Kind), e.Subject, authority)
-		err := b.ScanBack(lower, upper, func(key, _ []byte) error {
+		err := b.ScanReverse(lower, upper, func(key, _ []byte) error {
 			lastEntry, ok, err := readEvent(b, p.code, key, p.log.counting.ignoredLeaves.Contains)
 			if !ok || lastEntry.Subject != e.Subject || lastEntry.Authority != authority {
 				return err

@@ -76,7 +76,7 @@ func CheckStoredLeaf(
 	checkValue := func(label string, n int, key, want []byte) {
 		matches := false
 		if err == nil {
-			err = r.Peek(key, func(storedValue []byte) error {
+			err = r.WithValue(key, func(storedValue []byte) error {
 				matches = bytes.Equal(storedValue, want)
 				return nil
 			})

@@ -156,7 +156,7 @@ func (p *province) checkCRLs(b *store.Batch, signedBatch *statuslog.SignedBatch)
 // A reverseReader is a store.Batch or a store.View.
 type reverseReader interface {
 	store.Reader
-	ScanBack(lower, upper []byte, f func(key, value []byte) error) error
+	ScanReverse(lower, upper []byte, f func(key, value []byte) error) error
 }
 
 // lastCRLEvent returns the last event about a series of CRLs whose position is not hidden, if there
@@ -168,7 +168,7 @@ func lastCRLEvent(
 	isHidden func(position uint64) bool,
 ) (entries []statuslog.Entry, err error) {
 	lower, upper := store.AuthorityEventRange(province, uint8(statuslog.KindCRL), subject, statuslog.CRLAuthority)
-	err = r.ScanBack(lower, upper, func(key, _ []byte) error {
+	err = r.ScanReverse(lower, upper, func(key, _ []byte) error {
 		e, ok, err := readEvent(r, province, key, isHidden)
 		if !ok || e.Subject != subject {
 			return err
@@ -190,7 +190,7 @@ func BatchPosition(
 	province trust.Province,
 	digest trust.Digest,
 ) (position uint64, found bool, err error) {
-	found, err = loadOptional(r, store.BatchKey(province, digest), &position)
+	found, err = loadOptional(r, store.BatchPositionKey(province, digest), &position)
 	return position, found, err
 }
 

@@ -50,7 +50,7 @@ type checkpointRef struct {
 
 // listCheckpoints lists the stored checkpoints, newest first.
 func (s logStore) listCheckpoints(r store.Reader) (keys []checkpointRef, err error) {
-	lower, upper := store.LeafCountRange(s.province)
+	lower, upper := store.CountCheckpointRange(s.province)
 	err = r.Scan(lower, upper, func(key, _ []byte) error {
 		size := binary.BigEndian.Uint64(key[len(key)-8:])
 		keys = append(keys, checkpointRef{bytes.Clone(key), size})
@@ -74,7 +74,7 @@ func (l *statusLog) saveCheckpoint(b *store.Batch, tree *statuslog.Tree) error {
 
 	value := encode(countCheckpoint{ListDigest: l.counting.facts.Summary.Digest, LeafCount: *record})
 	sum := sha256.Sum256(value)
-	b.Set(store.LeafCountKey(l.province, record.Size), append(value, sum[:]...))
+	b.Set(store.CountCheckpointKey(l.province, record.Size), append(value, sum[:]...))
 	return l.pruneCheckpoints(b)
 }
 

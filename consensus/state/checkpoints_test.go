@@ -250,7 +250,7 @@ func TestRoutineCountsReadFewValues(t *testing.T) {
 	}
 
 	// A log that was counted at once has older checkpoints too.
-	l.b.DeleteRange(store.LeafCountRange(l.code))
+	l.b.DeleteRange(store.CountCheckpointRange(l.code))
 	l.must(l.log.recount(l.b))
 	l.b.DeleteRange(l.log.db().metadataKey(0), l.log.db().metadataKey(2800)) // reading them now fails
 	l.must(l.log.truncate(l.b, 2950))

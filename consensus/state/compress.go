@@ -63,7 +63,7 @@ func ReadList(compressed []byte) (*list.Document, error) {
 // ListEnvelope returns the envelope of a trust list, or nil if it is not stored. All accepted lists
 // are kept.
 func ListEnvelope(v store.Reader, province trust.Province, digest trust.Digest) ([]byte, error) {
-	raw, err := v.Load(store.ListKey(province, digest))
+	raw, err := v.Load(store.TrustListKey(province, digest))
 	if err == nil && raw != nil {
 		raw, err = DecompressList(raw)
 	}

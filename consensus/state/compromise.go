@@ -149,7 +149,7 @@ func rollBack(b *store.Batch, p *province, compromise *national.Compromise) erro
 		p.omissions = ""
 		p.lastCompleteListDigest = trust.Digest{}
 		p.subjectKeyDropped = false
-		b.Delete(store.FactsKey(p.code))
+		b.Delete(store.ListFactsKey(p.code))
 	}
 
 	return p.log.recount(b)
@@ -175,7 +175,7 @@ func truncateToPinnedLog(b *store.Batch, p *province, target national.LogState) 
 		}
 	}
 
-	b.DeleteRange(store.UnpublishedRange(log.province))
+	b.DeleteRange(store.UnpublishedLeafRange(log.province))
 	hasTargetPrefix, err := log.hasPrefix(b, target)
 	if err != nil {
 		return err
@@ -196,12 +196,12 @@ func truncateToPinnedLog(b *store.Batch, p *province, target national.LogState) 
 
 // PinnedList returns the trust list that entry.Compromised pins, or nil if the cluster never stored it.
 func PinnedList(r store.Reader, entry *national.Province) (*list.Document, error) {
-	return loadDocument(r, store.ListKey(entry.Code, entry.Compromised.TrustList), ReadList)
+	return loadDocument(r, store.TrustListKey(entry.Code, entry.Compromised.TrustList), ReadList)
 }
 
 // loadPinnedList is PinnedList in the stored form, without findings.
 func loadPinnedList(r store.Reader, entry *national.Province) (*storedList, error) {
-	raw, err := r.Load(store.ListKey(entry.Code, entry.Compromised.TrustList))
+	raw, err := r.Load(store.TrustListKey(entry.Code, entry.Compromised.TrustList))
 	if err != nil || raw == nil {
 		return nil, err
 	}

@@ -275,7 +275,7 @@ func (c *digestChain) updateMembersDigest(r store.Reader) error {
 		buf = append(buf.text(registration.ID), registration.Incarnation[:]...).flag(registration.IsReader)
 	}
 
-	lower, upper := store.TokenRange()
+	lower, upper := store.JoinTokenRange()
 	err = scanRecords(r, lower, upper, func(key []byte, t *joinToken) error {
 		buf = append(buf, key[1:]...).time(t.ExpiresAt).flag(t.UsedBy != nil)
 		if t.UsedBy != nil {

@@ -68,7 +68,7 @@ func loggedEvents(
 	for err == errStopScan {
 		err = collector.replaceWithOverflow()
 		if err == nil && authority == "" { // continue with the next authority
-			err = v.Scan(store.PrefixEnd(collector.prefix), store.PrefixEnd(prefix), collector.add)
+			err = v.Scan(store.EventPrefixEnd(collector.prefix), store.EventPrefixEnd(prefix), collector.add)
 		}
 	}
 
@@ -97,7 +97,7 @@ type historyCollector struct {
 
 // add reads the event of a key. It returns errStopScan if the history is too long.
 func (h *historyCollector) add(key, _ []byte) error {
-	if prefix := store.HistoryPrefix(key); !bytes.Equal(prefix, h.prefix) {
+	if prefix := store.AuthorityPrefixOf(key); !bytes.Equal(prefix, h.prefix) {
 		h.prefix = bytes.Clone(prefix)
 		h.startIndex = len(h.entries)
 		h.examinedKeyCount = 0
@@ -143,7 +143,7 @@ func (h *historyCollector) readMatchingEvent(key []byte) (e statuslog.Entry, fou
 func (h *historyCollector) replaceWithOverflow() error {
 	var lastEntry *statuslog.Entry
 	h.examinedKeyCount = 0
-	err := h.view.ScanBack(h.prefix, store.PrefixEnd(h.prefix), func(key, _ []byte) error {
+	err := h.view.ScanReverse(h.prefix, store.EventPrefixEnd(h.prefix), func(key, _ []byte) error {
 		e, found, err := h.readMatchingEvent(key)
 		if err != nil {
 			return err

@@ -57,11 +57,11 @@ func newStoredList(compressed []byte, f *ListFacts, roots []*certs.Certificate) 
 
 // put writes a list and its facts.
 func (l *storedList) put(b *store.Batch) {
-	b.Set(store.ListKey(l.Province, l.Digest), l.compressedEnvelope)
+	b.Set(store.TrustListKey(l.Province, l.Digest), l.compressedEnvelope)
 	l.putFacts(b)
 }
 
-func (l *storedList) putFacts(b *store.Batch) { b.Set(store.FactsKey(l.Province), encode(l.facts)) }
+func (l *storedList) putFacts(b *store.Batch) { b.Set(store.ListFactsKey(l.Province), encode(l.facts)) }
 
 // withFindings returns a copy of the list with new findings, which may lack the index.
 func (l *storedList) withFindings(f *list.Findings, roots []*certs.Certificate) *storedList {
@@ -72,7 +72,7 @@ func (l *storedList) withFindings(f *list.Findings, roots []*certs.Certificate) 
 
 // LoadListFacts returns the facts about a province's trust list in force, or nil.
 func LoadListFacts(r store.Reader, province trust.Province) (*ListFacts, error) {
-	raw, err := r.Load(store.FactsKey(province))
+	raw, err := r.Load(store.ListFactsKey(province))
 	if err != nil || raw == nil {
 		return nil, err
 	}

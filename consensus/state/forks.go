@@ -15,7 +15,7 @@ var forksKey = store.MetaKey("forks") // stores every registry.Fork
 
 // LoadNationalList returns the stored national list with the given sequence number, or nil.
 func LoadNationalList(r store.Reader, sequence uint64) (*national.Document, error) {
-	return loadDocument(r, store.NationalKey(sequence), national.ReadTrusted)
+	return loadDocument(r, store.NationalListKey(sequence), national.ReadTrusted)
 }
 
 // FindFork returns the fork if candidate contradicts a list of the stored chain, which ends with
@@ -57,7 +57,7 @@ func (n *nationalChain) recordFork(b *store.Batch, f *registry.Fork, conflicting
 	if !isKnown {
 		n.forks = append(n.forks, *f)
 		b.Set(forksKey, encode(n.forks))
-		b.Set(store.RivalKey(f.Rival), conflictingList.Raw)
+		b.Set(store.ConflictingListKey(f.Rival), conflictingList.Raw)
 	}
 
 	return ForkRefusal(f)
@@ -70,8 +70,8 @@ func (n *nationalChain) isContested() bool {
 // loadForkProof returns the two lists of a fork.
 func loadForkProof(r store.Reader, f registry.Fork) (proof evidence.Proof, err error) {
 	proof.Kind = evidence.KindNationalLists
-	if proof.A, err = r.Load(store.NationalKey(f.Sequence)); err == nil {
-		proof.B, err = r.Load(store.RivalKey(f.Rival))
+	if proof.A, err = r.Load(store.NationalListKey(f.Sequence)); err == nil {
+		proof.B, err = r.Load(store.ConflictingListKey(f.Rival))
 	}
 
 	if err != nil {

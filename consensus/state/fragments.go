@@ -46,10 +46,10 @@ type storedFragment struct {
 // nil.
 func addFragment(b *store.Batch, fragment *CommandFragment) (any, error) {
 	if fragment.Index == 0 {
-		b.DeleteRange(store.PieceRange())
+		b.DeleteRange(store.CommandFragmentRange())
 	} else {
 		var prevFragment storedFragment
-		found, err := loadOptional(b, store.PieceKey(fragment.Index-1), &prevFragment)
+		found, err := loadOptional(b, store.CommandFragmentKey(fragment.Index-1), &prevFragment)
 		if err != nil {
 			return nil, err
 		}
@@ -60,12 +60,12 @@ func addFragment(b *store.Batch, fragment *CommandFragment) (any, error) {
 	}
 
 	if fragment.Index+1 < fragment.Count {
-		b.Set(store.PieceKey(fragment.Index), encode(storedFragment{CommandDigest: fragment.CommandDigest, Data: fragment.Data}))
+		b.Set(store.CommandFragmentKey(fragment.Index), encode(storedFragment{CommandDigest: fragment.CommandDigest, Data: fragment.Data}))
 		return nil, nil
 	}
 
 	var command []byte
-	lower, upper := store.PieceRange()
+	lower, upper := store.CommandFragmentRange()
 	err := scanRecords(b, lower, upper, func(_ []byte, p *storedFragment) error {
 		command = append(command, p.Data...)
 		return nil

@@ -204,7 +204,7 @@ func (k idempotencyKeyRetention) recordKeys(
 ) (keyCount uint64, err error) {
 	authorityDigest := sm3.Sum([]byte(signedBatch.Authority))
 	var queue idempotencyKeyQueue
-	if _, err := loadOptional(b, store.KeyQueueKey(authorityDigest), &queue); err != nil {
+	if _, err := loadOptional(b, store.IdempotencyQueueKey(authorityDigest), &queue); err != nil {
 		return 0, err
 	}
 
@@ -227,7 +227,7 @@ func (k idempotencyKeyRetention) recordKeys(
 	}
 
 	if len(group.Keys) > 0 {
-		b.Set(store.KeyQueueEntryKey(authorityDigest, queue.NextSerial), encode(group))
+		b.Set(store.IdempotencyQueueEntryKey(authorityDigest, queue.NextSerial), encode(group))
 		queue.NextSerial++
 		queue.KeyCount += uint64(len(group.Keys))
 	}
@@ -237,7 +237,7 @@ func (k idempotencyKeyRetention) recordKeys(
 	}
 
 	if queue.NextSerial > 0 { // an authority that never used a key has no queue
-		b.Set(store.KeyQueueKey(authorityDigest), encode(queue))
+		b.Set(store.IdempotencyQueueKey(authorityDigest), encode(queue))
 	}
 
 	return queue.KeyCount, nil
@@ -245,7 +245,7 @@ func (k idempotencyKeyRetention) recordKeys(
 
 func (k idempotencyKeyRetention) expireKeys(b *store.Batch, authorityDigest trust.Digest, queue *idempotencyKeyQueue) error {
 	for expiredCount := 0; queue.OldestSerial < queue.NextSerial; {
-		groupKey := store.KeyQueueEntryKey(authorityDigest, queue.OldestSerial)
+		groupKey := store.IdempotencyQueueEntryKey(authorityDigest, queue.OldestSerial)
 		var oldestGroup idempotencyKeyGroup
 		if err := loadRequired(b, groupKey, &oldestGroup); err != nil {
 			return err

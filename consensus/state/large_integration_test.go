@@ -120,7 +120,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 		r.apply(&AppendBatches{Now: later, Batches: batches})
 	}
 
-	key := store.LeafCountKey(code, checkpointInterval)
+	key := store.CountCheckpointKey(code, checkpointInterval)
 	v := consensustest.Must(m.store.View())
 	kept := consensustest.Must(v.Load(key))
 	v.Close()

@@ -135,7 +135,7 @@ func readEvent(
 		return entry, false, err
 	}
 
-	err = r.Peek(store.LeafPartKey(province, position, uint8(index/eventsPerPart)), func(value []byte) error {
+	err = r.WithValue(store.LeafPartKey(province, position, uint8(index/eventsPerPart)), func(value []byte) error {
 		p, err := parseLeafPart(value)
 		if err != nil {
 			return err

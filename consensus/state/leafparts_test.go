@@ -55,9 +55,9 @@ type peekCounter struct {
 	peeks int
 }
 
-func (c *peekCounter) Peek(key []byte, f func([]byte) error) error {
+func (c *peekCounter) WithValue(key []byte, f func([]byte) error) error {
 	c.peeks++
-	return c.Reader.Peek(key, f)
+	return c.Reader.WithValue(key, f)
 }
 
 // Thousands of subjects share their first 24 bytes. Each look-up is exact and reads one part, and

@@ -59,7 +59,7 @@ func (l *statusLog) putLeaf(b *store.Batch, leaf *parsedLeaf, verified bool) {
 	signedBatch := leaf.batch
 	StoreLeaf(l.province, leaf.Leaf, leaf.raw, signedBatch, b.Set)
 	b.Set(l.db().metadataKey(leaf.index), EncodeLeafMetadata(signedBatch, leaf.Position, verified))
-	b.Set(store.BatchKey(l.province, signedBatch.Digest), encode(leaf.Position))
+	b.Set(store.BatchPositionKey(l.province, signedBatch.Digest), encode(leaf.Position))
 	keyBuilder := store.NewEventKeyBuilder(l.province, signedBatch.Authority, leaf.Position)
 	key := []byte(nil)
 	for i := range signedBatch.Events {

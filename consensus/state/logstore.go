@@ -218,7 +218,7 @@ func (s logStore) dropLeaf(b *store.Batch, index uint64) (keyCount int, err erro
 	}
 
 	b.Delete(s.metadataKey(index))
-	b.Delete(store.BatchKey(s.province, signedBatch.Digest))
+	b.Delete(store.BatchPositionKey(s.province, signedBatch.Digest))
 	for n := range leafPartCount(signedBatch) {
 		b.Delete(store.LeafPartKey(s.province, leaf.Position, uint8(n)))
 	}

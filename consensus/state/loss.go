@@ -30,7 +30,7 @@ type AcknowledgeLoss struct {
 // may have been lost, so it also expires all open proposals and deletes all tokens.
 func prepareLossReport(b *store.Batch, status *registry.Recovery, localProvince *registry.Province) error {
 	status.InitialExtent = extentOf(localProvince)
-	b.DeleteRange(store.TokenRange())
+	b.DeleteRange(store.JoinTokenRange())
 	openProposals := map[string]*Proposal{}
 	lower, upper := store.AllProposalsRange()
 	err := scanRecords(b, lower, upper, func(key []byte, p *Proposal) error {

@@ -46,7 +46,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 	recoverAt := func(since, now trust.Time) {
 		for i, s := range p.stores {
 			b := s.NewBatch()
-			b.Set(store.TokenKey(sm3.Sum(nil)), encode(1))
+			b.Set(store.JoinTokenKey(sm3.Sum(nil)), encode(1))
 			err := cmp.Or(
 				storeProposal(b, proposal, trust.Digest{}),
 				MarkRecovering(b, &registry.View{}, since, "restored", true),
@@ -97,7 +97,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 	v := trusttest.Must(p.stores[0].View())
 	defer v.Close()
 
-	if token := trusttest.Must(v.Load(store.TokenKey(sm3.Sum(nil)))); token != nil {
+	if token := trusttest.Must(v.Load(store.JoinTokenKey(sm3.Sum(nil)))); token != nil {
 		t.Error("a join token from before the restore is kept")
 	}
 

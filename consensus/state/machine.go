@@ -175,7 +175,7 @@ func (m *Machine) finishEntry(b *store.Batch, index, term uint64, kind CommandKi
 	}
 
 	m.appliedIndex = index
-	b.SetApplied(index, term)
+	b.SetLastApplied(index, term)
 	return nil
 }
 

@@ -95,7 +95,7 @@ func (s memberStore) addJoinToken(cmd *AddJoinToken) error {
 	}
 
 	// The command may be a retry, and a node may have used the token since.
-	if raw, err := s.batch.Load(store.TokenKey(cmd.TokenDigest)); err != nil || raw != nil {
+	if raw, err := s.batch.Load(store.JoinTokenKey(cmd.TokenDigest)); err != nil || raw != nil {
 		return err
 	}
 
@@ -108,14 +108,14 @@ func (s memberStore) addJoinToken(cmd *AddJoinToken) error {
 		)
 	}
 
-	s.batch.Set(store.TokenKey(cmd.TokenDigest), encode(joinToken{ExpiresAt: cmd.ExpiresAt}))
+	s.batch.Set(store.JoinTokenKey(cmd.TokenDigest), encode(joinToken{ExpiresAt: cmd.ExpiresAt}))
 	return nil
 }
 
 // pruneTokens deletes tokens that expired long ago, and returns the number of usable ones.
 func (s memberStore) pruneTokens() (usableCount int, err error) {
 	var expiredKeys [][]byte
-	lower, upper := store.TokenRange()
+	lower, upper := store.JoinTokenRange()
 	err = scanRecords(s.batch, lower, upper, func(key []byte, t *joinToken) error {
 		if t.ExpiresAt+joinTokenRetention < s.now {
 			expiredKeys = append(expiredKeys, append([]byte{}, key...))
@@ -134,7 +134,7 @@ func (s memberStore) pruneTokens() (usableCount int, err error) {
 }
 
 func (s memberStore) enroll(cmd *EnrollMember) error {
-	key := store.TokenKey(cmd.TokenDigest)
+	key := store.JoinTokenKey(cmd.TokenDigest)
 	var token joinToken
 	found, err := loadOptional(s.batch, key, &token)
 	if err != nil {

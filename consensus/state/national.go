@@ -26,7 +26,7 @@ func (n *nationalChain) load(v *store.View) (err error) {
 		return err
 	}
 
-	if n.list, err = loadDocument(v, store.NationalKey(sequence), national.ReadTrusted); err != nil {
+	if n.list, err = loadDocument(v, store.NationalListKey(sequence), national.ReadTrusted); err != nil {
 		return err
 	}
 
@@ -39,7 +39,7 @@ func (n *nationalChain) load(v *store.View) (err error) {
 }
 
 func (n *nationalChain) append(b *store.Batch, d *national.Document) {
-	b.Set(store.NationalKey(d.Sequence), d.Raw)
+	b.Set(store.NationalListKey(d.Sequence), d.Raw)
 	b.Set(nationalSequenceKey, encode(d.Sequence))
 	n.list = d
 }

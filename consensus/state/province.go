@@ -153,7 +153,7 @@ func (p *province) load(v *store.View, record *provinceRecord, nationalList *nat
 
 // loadList loads the list with its stored facts and does not evaluate it again.
 func (p *province) loadList(v *store.View, digest trust.Digest, nationalList *national.Document) error {
-	raw, err := v.Load(store.ListKey(p.code, digest))
+	raw, err := v.Load(store.TrustListKey(p.code, digest))
 	if err != nil {
 		return err
 	}

@@ -103,8 +103,8 @@ func collectUpTo(maxBytes int, iterate func(f func(value []byte) error) error) (
 func readNationalChain(v store.Reader, fromSequence uint64, maxBytes int) ([][]byte, error) {
 	lists, err := collectUpTo(maxBytes, func(f func([]byte) error) error {
 		return v.Scan(
-			store.NationalKey(fromSequence),
-			store.NationalEndKey(),
+			store.NationalListKey(fromSequence),
+			store.NationalListEndKey(),
 			func(_, value []byte) error { return f(value) },
 		)
 	})

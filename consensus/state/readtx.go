@@ -196,7 +196,7 @@ func (tx *ReadTx) StoreReader() store.Reader {
 type closedStore struct{}
 
 func (closedStore) Load([]byte) ([]byte, error)                             { return nil, ErrClosed }
-func (closedStore) Peek([]byte, func([]byte) error) error                   { return ErrClosed }
+func (closedStore) WithValue([]byte, func([]byte) error) error              { return ErrClosed }
 func (closedStore) Scan(_, _ []byte, _ func(key, value []byte) error) error { return ErrClosed }
 
 // Evidence returns all stored proofs of equivocation: the first one per province and epoch, and the

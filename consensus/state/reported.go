@@ -124,9 +124,9 @@ func (m *Machine) replaceReportedEvents(b *store.Batch, report *TruncationReport
 		return err
 	}
 
-	lower, upper := store.AllTruncatedRange(report.province)
+	lower, upper := store.AllTruncatedEventsRange(report.province)
 	err = b.Scan(lower, upper, func(key, _ []byte) error {
-		if store.IsReportedTruncated(key) {
+		if store.IsReportedEventKey(key) {
 			b.Delete(key)
 		}
 
@@ -138,7 +138,7 @@ func (m *Machine) replaceReportedEvents(b *store.Batch, report *TruncationReport
 
 	for i := range report.events {
 		key, value := encodeTruncatedRow(report.province, &report.events[i], false)
-		b.Set(store.ReportedTruncatedKey(key, uint32(i)), value)
+		b.Set(store.ReportedEventKey(key, uint32(i)), value)
 	}
 
 	b.Delete(reportDigestKey(report.province))
@@ -175,7 +175,7 @@ func (tx *ReadTx) TruncatedEvents(code trust.Province, logSize uint64) (events [
 		}
 	}
 
-	lower, upper := store.AllTruncatedRange(code)
+	lower, upper := store.AllTruncatedEventsRange(code)
 	var prevRow truncatedRow
 	err = scanRecords(v, lower, upper, func(_ []byte, row *truncatedRow) error {
 		row.Operator = false

@@ -76,7 +76,7 @@ func eachEventGroup(
 	var keys [][]byte
 	lower, upper := store.EventRange(province, uint8(kind), start)
 	err := v.Scan(lower, upper, func(key, _ []byte) (err error) {
-		if len(keys) > 0 && store.EventGroup(key) != store.EventGroup(keys[0]) {
+		if len(keys) > 0 && store.SubjectPrefixOf(key) != store.SubjectPrefixOf(keys[0]) {
 			err = f(keys)
 			keys = keys[:0]
 		}

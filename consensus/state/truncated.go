@@ -57,13 +57,13 @@ func (r *truncatedRow) toEntry() statuslog.Entry {
 }
 
 func encodeTruncatedRow(province trust.Province, entry *statuslog.Entry, settled bool) (key, value []byte) {
-	lower, _ := store.TruncatedRange(province, uint8(entry.Kind), entry.Subject, entry.Authority)
+	lower, _ := store.TruncatedEventRange(province, uint8(entry.Kind), entry.Subject, entry.Authority)
 	var expiresAt trust.Time
 	if entry.Status == statuslog.StatusValid {
 		expiresAt = entry.Expires
 	}
 
-	return store.TruncatedKey(lower, entry.Ref.Position, entry.Ref.Index, entry.Recorded), encode(truncatedRow{
+	return store.TruncatedEventKey(lower, entry.Ref.Position, entry.Ref.Index, entry.Recorded), encode(truncatedRow{
 		Position:    entry.Ref.Position,
 		Index:       entry.Ref.Index,
 		RecordedAt:  entry.Recorded,
@@ -89,7 +89,7 @@ func loadTruncatedEntries(
 	kind statuslog.Kind,
 	subject trust.Subject,
 ) (entries []statuslog.Entry, err error) {
-	lower, upper := store.TruncatedRange(province, uint8(kind), subject, authority)
+	lower, upper := store.TruncatedEventRange(province, uint8(kind), subject, authority)
 	err = scanRecords(r, lower, upper, func(_ []byte, row *truncatedRow) error {
 		if !row.Settled {
 			entries = append(entries, row.toEntry())
@@ -102,7 +102,7 @@ func loadTruncatedEntries(
 }
 
 func countTruncatedEvents(r store.Reader, province trust.Province) (n uint64, err error) {
-	lower, upper := store.AllTruncatedRange(province)
+	lower, upper := store.AllTruncatedEventsRange(province)
 	err = r.Scan(lower, upper, func(_, _ []byte) error {
 		n++
 		return nil
@@ -191,9 +191,9 @@ func saveRecentEvents(b *store.Batch, log *statusLog) error {
 // to the upstream. Otherwise a report could overwrite a row for an event that this registry has
 // seen itself.
 func markSettled(b *store.Batch, province trust.Province, e *statuslog.Entry) error {
-	lower, upper := store.TruncatedRange(province, uint8(e.Kind), e.Subject, e.Authority)
+	lower, upper := store.TruncatedEventRange(province, uint8(e.Kind), e.Subject, e.Authority)
 	return scanRecords(b, lower, upper, func(key []byte, row *truncatedRow) error {
-		if row.Settled || store.IsReportedTruncated(key) {
+		if row.Settled || store.IsReportedEventKey(key) {
 			return nil
 		}
 
@@ -267,7 +267,7 @@ func EachTruncatedEvent(r store.Reader, p *registry.Province, skip uint64, f fun
 		return nil
 	}
 
-	lower, upper := store.AllTruncatedRange(p.Code)
+	lower, upper := store.AllTruncatedEventsRange(p.Code)
 	return r.Scan(lower, upper, func(_, value []byte) error {
 		if skip > 0 {
 			skip--

@@ -42,7 +42,7 @@ type TTLKey struct {
 	Name      [16]byte
 }
 
-func (t TTLKey) storeKey() []byte { return store.NoteKey(byte(t.Space), t.ExpiresAt, t.Name) }
+func (t TTLKey) storeKey() []byte { return store.TTLValueKey(byte(t.Space), t.ExpiresAt, t.Name) }
 
 // MayBeLost reports whether t was made before the end of the recovery that loss reports. loss may
 // be nil.

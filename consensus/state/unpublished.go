@@ -34,7 +34,7 @@ func (l *statusLog) moveToUnpublished(b *store.Batch, fromIndex uint64) error {
 		}
 
 		b.Set(
-			store.UnpublishedKey(l.province, metadata.Position),
+			store.UnpublishedLeafKey(l.province, metadata.Position),
 			encode(unpublishedLeaf{Raw: raw, Verified: metadata.Verified}),
 		)
 	}
@@ -46,7 +46,7 @@ func (l *statusLog) moveToUnpublished(b *store.Batch, fromIndex uint64) error {
 // unpublished.
 func (l *statusLog) reservePositions(b *store.Batch) error {
 	l.reservedEndPosition = max(l.reservedEndPosition, l.end.Position)
-	lower, upper := store.UnpublishedRange(l.province)
+	lower, upper := store.UnpublishedLeafRange(l.province)
 	return scanRecords(b, lower, upper, func(_ []byte, savedLeaf *unpublishedLeaf) error {
 		leaf, _, err := parseLeaf(savedLeaf.Raw)
 		if err != nil {
@@ -74,7 +74,7 @@ func (l *statusLog) skipLostPositions(now trust.Time) {
 // the log contains their batches. A leaf keeps its position unless the log has passed it, because
 // corrections and the spans of keys name positions. Times are capped at notAfter.
 func (l *statusLog) appendUnpublished(b *store.Batch, notBefore, notAfter trust.Time) error {
-	lower, upper := store.UnpublishedRange(l.province)
+	lower, upper := store.UnpublishedLeafRange(l.province)
 	savedLeaves, err := loadAll[unpublishedLeaf](b, lower, upper)
 	if err != nil {
 		return err
@@ -86,7 +86,7 @@ func (l *statusLog) appendUnpublished(b *store.Batch, notBefore, notAfter trust.
 			return asFatal(err)
 		}
 
-		b.Delete(store.UnpublishedKey(l.province, oldLeaf.Position))
+		b.Delete(store.UnpublishedLeafKey(l.province, oldLeaf.Position))
 		_, found, err := l.db().findReceipt(b, signedBatch.Digest)
 		if err != nil {
 			return err

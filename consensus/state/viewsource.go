@@ -136,7 +136,7 @@ func (s *ViewSource) NationalChain(fromSequence uint64, maxBytes int) ([][]byte,
 func (s *ViewSource) ConflictingListEnvelope(digest trust.Digest) ([]byte, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
-	return tx.StoreReader().Load(store.RivalKey(digest))
+	return tx.StoreReader().Load(store.ConflictingListKey(digest))
 }
 
 // ListEnvelope returns the envelope of a current or earlier trust list, or nil if it is not stored.

@@ -41,7 +41,7 @@ func (v *Verifier) VerifyNationalLists(ctx context.Context, tx *state.ReadTx, do
 	}
 
 	for _, doc := range docs {
-		storedRaw, err := tx.StoreReader().Load(store.NationalKey(doc.Sequence))
+		storedRaw, err := tx.StoreReader().Load(store.NationalListKey(doc.Sequence))
 		if err != nil {
 			return nil, fmt.Errorf("reading national list %d: %w", doc.Sequence, err)
 		}

@@ -159,7 +159,7 @@ func (m *Manager) checkJoin(ctx context.Context, req JoinRequest) error {
 		return err
 	}
 
-	raw, err := db.Load(store.TokenKey(req.Token))
+	raw, err := db.Load(store.JoinTokenKey(req.Token))
 	if err == nil && raw == nil {
 		err = trust.Refuse(trust.BadToken, "unknown join token: it was not issued by this cluster")
 	}

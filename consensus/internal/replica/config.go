@@ -287,7 +287,7 @@ func (c Config) StoreConfig() store.Config {
 		Dir:             c.FileSystem().PathJoin(c.Dir, "state"),
 		Cluster:         c.ClusterID(),
 		Logger:          c.Logger,
-		CacheSize:       c.CacheBytes,
+		CacheBytes:      c.CacheBytes,
 		Keys:            c.StorageKeys,
 		CompactionDelay: c.CompactionDelay,
 	}

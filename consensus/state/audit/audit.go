@@ -247,7 +247,7 @@ func (a *Auditor) auditNationalChain(
 ) (map[trust.Province][]*national.Province, *national.Document, error) {
 	entriesByProvince := map[trust.Province][]*national.Province{}
 	var latestList *national.Document
-	err := v.Scan(store.NationalKey(0), store.NationalEndKey(), func(key, raw []byte) error {
+	err := v.Scan(store.NationalListKey(0), store.NationalListEndKey(), func(key, raw []byte) error {
 		doc, err := national.Read(raw)
 		if err != nil {
 			return newVerificationError(err, "the national list after number %d", sequenceOf(latestList))
@@ -259,7 +259,7 @@ func (a *Auditor) auditNationalChain(
 			err = doc.CheckFollows(latestList)
 		}
 
-		if err == nil && string(key) != string(store.NationalKey(doc.Sequence)) {
+		if err == nil && string(key) != string(store.NationalListKey(doc.Sequence)) {
 			err = errors.New("the list is stored under the wrong number")
 		}
 

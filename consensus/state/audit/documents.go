@@ -51,7 +51,7 @@ func (a *Auditor) auditTrustLists(
 // eachList calls f with each current or past trust list of a province.
 func eachList(v *store.View, province trust.Province, f func(*list.Document) error) error {
 	var callbackErr error
-	lower, upper := store.ListRange(province)
+	lower, upper := store.TrustListRange(province)
 	err := v.Scan(lower, upper, func(key, raw []byte) error {
 		doc, err := state.ReadList(raw)
 		if err != nil {
@@ -59,7 +59,7 @@ func eachList(v *store.View, province trust.Province, f func(*list.Document) err
 			return callbackErr
 		}
 
-		if string(key) != string(store.ListKey(province, doc.Digest)) || doc.Province != province {
+		if string(key) != string(store.TrustListKey(province, doc.Digest)) || doc.Province != province {
 			callbackErr = newVerificationError(
 				errors.New("the list is stored under the wrong digest or province"),
 				"trust list %d of %s (%s)",
@@ -157,7 +157,7 @@ func (a *Auditor) auditFindings(
 			storedFacts.Summary.Number, province, storedFacts.Summary.Digest.Short())
 	}
 
-	raw, err := v.Load(store.ListKey(province, storedFacts.Summary.Digest))
+	raw, err := v.Load(store.TrustListKey(province, storedFacts.Summary.Digest))
 	if err != nil {
 		return wrapErr(err)
 	}

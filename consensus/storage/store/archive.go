@@ -25,14 +25,14 @@ import (
 // it does not contain.
 const archiveMagic = "HUTONGSTATE\x00\x00\x00\x00\x01"
 
-// crcMagic starts the archives of an encrypted store. They end with a CRC-32C and 28 zeros instead
-// of the SM3, which costs twice as much as the encryption. Both detect only accidental corruption.
-// A backup is authenticated by SM4-GCM, and a snapshot by the cluster's channel.
-const crcMagic = "HUTONGSTATE\x00\x00\x00\x01\x01"
+// crcArchiveMagic starts the archives of an encrypted store. They end with a CRC-32C and 28 zeros
+// instead of the SM3, which costs twice as much as the encryption. Both detect only accidental
+// corruption. A backup is authenticated by SM4-GCM, and a snapshot by the cluster's channel.
+const crcArchiveMagic = "HUTONGSTATE\x00\x00\x00\x01\x01"
 
 const (
-	headerSize      = len(archiveMagic) + trust.HashSize + 24
-	maxArchiveFiles = 1 << 20
+	archiveHeaderSize = len(archiveMagic) + trust.HashSize + 24
+	maxArchiveFiles   = 1 << 20
 )
 
 // An ArchiveHeader is the beginning of an archive.
@@ -41,7 +41,7 @@ type ArchiveHeader struct {
 	Index, Term uint64 // the last applied entry in the archive
 	Size        uint64 // bytes of the whole archive
 
-	usesCRC bool // see crcMagic
+	usesCRC bool // see crcArchiveMagic
 }
 
 func (h ArchiveHeader) newHash() hash.Hash {
@@ -62,7 +62,7 @@ func openArchive(r io.Reader) (ArchiveHeader, *digestReader, error) {
 
 // ReadArchiveHeader reads the beginning of an archive.
 func ReadArchiveHeader(r io.Reader) (header ArchiveHeader, err error) {
-	var b [headerSize]byte
+	var b [archiveHeaderSize]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return header, fmt.Errorf("reading the header of an archive: %w", err)
 	}
@@ -70,7 +70,7 @@ func ReadArchiveHeader(r io.Reader) (header ArchiveHeader, err error) {
 	if versionOffset := len(
 		archiveMagic,
 	) - 1; string(b[:versionOffset]) == archiveMagic[:versionOffset] ||
-		string(b[:versionOffset]) == crcMagic[:versionOffset] {
+		string(b[:versionOffset]) == crcArchiveMagic[:versionOffset] {
 		if err := trust.CheckVersion("archive", b[versionOffset], archiveMagic[versionOffset]); err != nil {
 			return header, errors.New(err.Error()) // not a refusal of a caller's input
 		}
@@ -78,7 +78,7 @@ func ReadArchiveHeader(r io.Reader) (header ArchiveHeader, err error) {
 
 	if header.usesCRC = string(
 		b[:len(archiveMagic)],
-	) == crcMagic; !header.usesCRC &&
+	) == crcArchiveMagic; !header.usesCRC &&
 		string(b[:len(archiveMagic)]) != archiveMagic {
 		return header, fmt.Errorf(
 			"reading the header of an archive: invalid magic %q, expected %q",
@@ -98,7 +98,7 @@ func ReadArchiveHeader(r io.Reader) (header ArchiveHeader, err error) {
 func (h ArchiveHeader) encode() []byte {
 	b := append([]byte(archiveMagic), h.Cluster[:]...)
 	if h.usesCRC {
-		copy(b, crcMagic)
+		copy(b, crcArchiveMagic)
 	}
 
 	b = binary.BigEndian.AppendUint64(b, h.Index)
@@ -169,13 +169,13 @@ func (d *digestReader) eachFile(f func(name string, content io.Reader) error) er
 			return d.checkTrailer()
 		}
 
-		entry := make([]byte, int(nameLen)+8)
-		if _, err := io.ReadFull(d, entry); err != nil {
+		fileHeader := make([]byte, int(nameLen)+8)
+		if _, err := io.ReadFull(d, fileHeader); err != nil {
 			return err
 		}
 
-		name := string(entry[:nameLen])
-		size := binary.BigEndian.Uint64(entry[nameLen:])
+		name := string(fileHeader[:nameLen])
+		size := binary.BigEndian.Uint64(fileHeader[nameLen:])
 		if size > math.MaxInt64 {
 			return fmt.Errorf("invalid file size: %d bytes", size)
 		}

@@ -10,13 +10,13 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-var appliedKey = MetaKey("applied")
+var lastAppliedKey = MetaKey("applied")
 
 // A Batch collects the writes of one or more Raft entries. It is not safe for concurrent use. The
 // first error is sticky and makes Commit fail, so a partial entry is never written.
 type Batch struct {
 	store         *Store
-	batch         opaque // *pebble.Batch
+	batch         pebbleValue // *pebble.Batch
 	err           error
 	unindexed     unindexedKeys
 	writtenTables [256]bool // by table, since the last call of TakeWrittenTables
@@ -26,8 +26,9 @@ type Batch struct {
 type Reader interface {
 	// Load returns a copy of the value, or nil if the key is absent.
 	Load(key []byte) ([]byte, error)
-	// Peek calls f with the value, unless the key is absent. The slice is valid during the call only.
-	Peek(key []byte, f func(value []byte) error) error
+	// WithValue calls f with the value, unless the key is absent. The slice is valid during the
+	// call only.
+	WithValue(key []byte, f func(value []byte) error) error
 	// Scan calls f with each key and value in [lower, upper) in order until f returns an error. The
 	// slices are valid during the call only.
 	Scan(lower, upper []byte, f func(key, value []byte) error) error
@@ -62,8 +63,8 @@ func (b *Batch) DeleteRange(lower, upper []byte) {
 // TakeWrittenTables returns the first bytes of the keys that were written or removed since the last
 // call, in ascending order.
 func (b *Batch) TakeWrittenTables() (tables []byte) {
-	for table, wrote := range b.writtenTables {
-		if wrote {
+	for table, isWritten := range b.writtenTables {
+		if isWritten {
 			tables = append(tables, byte(table))
 		}
 	}
@@ -89,8 +90,8 @@ func (b *Batch) Load(key []byte) ([]byte, error) {
 	return load(batchOf(b), key)
 }
 
-// Peek implements Reader. It sees the batch's own writes.
-func (b *Batch) Peek(key []byte, f func(value []byte) error) error {
+// WithValue implements Reader. It sees the batch's own writes.
+func (b *Batch) WithValue(key []byte, f func(value []byte) error) error {
 	value, err := b.Load(key)
 	if err != nil || value == nil {
 		return err
@@ -105,19 +106,19 @@ func (b *Batch) Scan(lower, upper []byte, f func(key, value []byte) error) error
 	return scan(batchOf(b), lower, upper, f)
 }
 
-// ScanBack is Scan from the last key to the first.
-func (b *Batch) ScanBack(lower, upper []byte, f func(key, value []byte) error) error {
+// ScanReverse is Scan from the last key to the first.
+func (b *Batch) ScanReverse(lower, upper []byte, f func(key, value []byte) error) error {
 	b.indexKeysForRange(lower, upper)
 	return iterate(batchOf(b), lower, upper, (*pebble.Iterator).Last, (*pebble.Iterator).Prev, f)
 }
 
-// SetApplied records the last Raft entry that the batch applies.
-func (b *Batch) SetApplied(index, term uint64) {
-	b.logPredecessor()
+// SetLastApplied records the last Raft entry that the batch applies.
+func (b *Batch) SetLastApplied(index, term uint64) {
+	b.logPreviousApplied()
 	var v [16]byte
 	binary.BigEndian.PutUint64(v[:8], index)
 	binary.BigEndian.PutUint64(v[8:], term)
-	b.Set(appliedKey, v[:])
+	b.Set(lastAppliedKey, v[:])
 }
 
 // Commit writes the batch atomically. It becomes durable with the next Checkpoint or flush; until
@@ -146,8 +147,8 @@ func (b *Batch) commit(sync bool) error {
 // Discard discards the batch.
 func (b *Batch) Discard() { batchOf(b).Close() }
 
-func loadApplied(r pebble.Reader) (index, term uint64, err error) {
-	value, err := load(r, appliedKey)
+func loadLastApplied(r pebble.Reader) (index, term uint64, err error) {
+	value, err := load(r, lastAppliedKey)
 	if err != nil {
 		return 0, 0, fmt.Errorf("reading the applied index: %w", err)
 	}

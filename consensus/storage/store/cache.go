@@ -23,7 +23,7 @@ const (
 )
 
 // eventsToFilterRatio is the ratio of the size of the tables of events to that of their filters;
-// see tableSize.
+// see sstableSize.
 const eventsToFilterRatio = 11
 
 // defaultCacheSize returns the size of the cache in bytes.
@@ -45,10 +45,10 @@ func filterCapacity(cacheSize int64, memTableBytes uint64) uint64 {
 	return (uint64(cacheSize) - 2*memTableBytes) / 4 * 3
 }
 
-// updateFilterUse decides whether later views use the bloom filters. A cached filter saves reading
-// a block of 4 KiB, but an uncached filter costs a read of 350 KiB. So the filters are used only
-// while they all fit into the cache. updateFilterUse does not read any files.
-func (h *dbHandle) updateFilterUse() error {
+// updateSkipFilters decides whether later views use the bloom filters. A cached filter saves
+// reading a block of 4 KiB, but an uncached filter costs a read of 350 KiB. So the filters are used
+// only while they all fit into the cache. updateSkipFilters does not read any files.
+func (h *dbHandle) updateSkipFilters() error {
 	levels, err := dbOf(h).SSTables(pebble.WithKeyRangeFilter([]byte{tableEvent}, []byte{tableEvent + 1}))
 	if err != nil {
 		return err
@@ -65,9 +65,9 @@ func (h *dbHandle) updateFilterUse() error {
 	return nil
 }
 
-// gcLimit is the lowest percentage that LowerGCPercent has set. Like the garbage collector, it
-// belongs to the process.
-var gcLimit = struct {
+// lowestGCPercent is the lowest percentage that LowerGCPercent has set. Like the garbage collector,
+// it belongs to the process.
+var lowestGCPercent = struct {
 	sync.Mutex
 	percent int
 }{percent: 100}
@@ -76,10 +76,10 @@ var gcLimit = struct {
 // unless GOGC is set or an earlier call asked for less. It suits a heap that consists mostly of
 // bytes without pointers, which add little to the cost of a collection.
 func LowerGCPercent(percent int) {
-	gcLimit.Lock()
-	defer gcLimit.Unlock()
-	if percent < gcLimit.percent {
-		gcLimit.percent = percent
+	lowestGCPercent.Lock()
+	defer lowestGCPercent.Unlock()
+	if percent < lowestGCPercent.percent {
+		lowestGCPercent.percent = percent
 		if os.Getenv("GOGC") == "" {
 			debug.SetGCPercent(percent)
 		}

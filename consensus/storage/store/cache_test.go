@@ -50,13 +50,13 @@ func TestDatabaseHasItsOptions(t *testing.T) {
 	}
 
 	for level, size := range o.FieldByName("TargetFileSizes").Seq2() {
-		if size.Int() > tableSize {
-			t.Errorf("tables of level %v have %d bytes, want at most %d", level, size.Int(), tableSize)
+		if size.Int() > sstableSize {
+			t.Errorf("tables of level %v have %d bytes, want at most %d", level, size.Int(), sstableSize)
 		}
 	}
 
-	if got := o.FieldByName("MaxOpenFiles").Int(); got != int64(maxOpenTables()) {
-		t.Errorf("%d files may be open, want %d", got, maxOpenTables())
+	if got := o.FieldByName("MaxOpenFiles").Int(); got != int64(maxOpenSSTables()) {
+		t.Errorf("%d files may be open, want %d", got, maxOpenSSTables())
 	}
 }
 
@@ -106,7 +106,7 @@ func TestPeekReadsOneDataBlock(t *testing.T) {
 	asked, _ := blocksRead(s, func() {
 		// downwards, or Pebble would step instead of seeking
 		for position := uint64(parts - 1); position < parts; position -= 2 {
-			err := v.Peek(LeafPartKey("310000", position, 0), func([]byte) error {
+			err := v.WithValue(LeafPartKey("310000", position, 0), func([]byte) error {
 				found++
 				return nil
 			})

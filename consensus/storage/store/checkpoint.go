@@ -68,7 +68,7 @@ func (c *Checkpoint) loadMetadata(keys [][]byte) error {
 		return err
 	}
 
-	c.header.Index, c.header.Term, err = loadApplied(db)
+	c.header.Index, c.header.Term, err = loadLastApplied(db)
 	for _, key := range keys {
 		if err == nil {
 			c.values[string(key)], err = load(db, key)
@@ -96,7 +96,7 @@ func (c *Checkpoint) measureArchive() error {
 	}
 
 	sort.Strings(names)
-	size := uint64(headerSize + 2 + trust.HashSize)
+	size := uint64(archiveHeaderSize + 2 + trust.HashSize)
 	for _, name := range names {
 		info, err := fs.Stat(fs.PathJoin(c.dir, name))
 		if err != nil {

@@ -37,9 +37,9 @@ const (
 	maxChecksumBytes = 1 << 20
 )
 
-// recordChecksums writes the checksum of the current manifest. If closed is set, it covers all
+// recordChecksums writes the checksum of the current manifest. If isDBClosed is set, it covers all
 // files except tables.
-func (s *Store) recordChecksums(closed bool) error {
+func (s *Store) recordChecksums(isDBClosed bool) error {
 	s.checksumMu.Lock()
 	defer s.checksumMu.Unlock()
 
@@ -51,10 +51,10 @@ func (s *Store) recordChecksums(closed bool) error {
 		return fmt.Errorf("recording the checksums of the state: %w", err)
 	}
 
-	record := checksumRecord{Directory: dbDirName(dbNumber), Closed: closed}
-	for _, name := range coveredFiles(names, closed) {
+	record := checksumRecord{Directory: dbDirName(dbNumber), Closed: isDBClosed}
+	for _, name := range checksummedFiles(names, isDBClosed) {
 		f, err := s.computeFileChecksum(dbNumber, name)
-		if errors.Is(err, fs.ErrNotExist) && !closed {
+		if errors.Is(err, fs.ErrNotExist) && !isDBClosed {
 			continue // a manifest that was replaced just now
 		}
 
@@ -77,14 +77,14 @@ func (s *Store) writeChecksums(record checksumRecord) error {
 	return WriteChecksummed(s.cfg.FS, s.cfg.Dir, checksumFile, raw)
 }
 
-// coveredFiles returns the newest manifest, which only grows. If closed is set, it returns all
-// files that are not tables.
-func coveredFiles(names []string, closed bool) []string {
+// checksummedFiles returns the newest manifest, which only grows. If isDBClosed is set, it returns
+// all files that are not tables.
+func checksummedFiles(names []string, isDBClosed bool) []string {
 	var files []string
 	for _, name := range names {
 		isManifest := strings.HasPrefix(name, "MANIFEST-")
 		if isManifest ||
-			(closed &&
+			(isDBClosed &&
 				(strings.HasSuffix(name, ".log") ||
 					strings.HasPrefix(name, "OPTIONS-") ||
 					strings.HasPrefix(name, "marker."))) {
@@ -93,7 +93,7 @@ func coveredFiles(names []string, closed bool) []string {
 	}
 
 	slices.Sort(files)
-	if !closed && len(files) > 1 {
+	if !isDBClosed && len(files) > 1 {
 		files = files[len(files)-1:]
 	}
 
@@ -165,7 +165,7 @@ func (s *Store) verifyChecksums(dbNumber uint64) error {
 	for _, f := range record.Files {
 		path := s.cfg.FS.PathJoin(s.dbPath(dbNumber), f.Name)
 		if !slices.Contains(names, f.Name) {
-			if manifests := coveredFiles(names, false); !record.Closed && len(manifests) == 1 && manifests[0] > f.Name {
+			if manifests := checksummedFiles(names, false); !record.Closed && len(manifests) == 1 && manifests[0] > f.Name {
 				continue // Pebble has started a newer manifest
 			}
 
@@ -177,16 +177,16 @@ func (s *Store) verifyChecksums(dbNumber uint64) error {
 		}
 	}
 
-	if record.Closed && s.frozen == nil {
-		return s.clearClosed(record)
+	if record.Closed && s.frozenFS == nil {
+		return s.clearClosedFlag(record)
 	}
 
 	return nil
 }
 
-// clearClosed clears the Closed flag before Pebble changes anything. Opening removes log files and
-// may fail before the next checksums are written.
-func (s *Store) clearClosed(record checksumRecord) error {
+// clearClosedFlag clears the Closed flag before Pebble changes anything. Opening removes log files
+// and may fail before the next checksums are written.
+func (s *Store) clearClosedFlag(record checksumRecord) error {
 	record.Closed = false
 	record.Files = slices.DeleteFunc(record.Files, func(f fileChecksum) bool {
 		return !strings.HasPrefix(f.Name, "MANIFEST-")
@@ -195,7 +195,7 @@ func (s *Store) clearClosed(record checksumRecord) error {
 	return s.writeChecksums(record)
 }
 
-func verifyFileChecksum(fs vfs.FS, path string, want fileChecksum, closed bool) error {
+func verifyFileChecksum(fs vfs.FS, path string, want fileChecksum, isDBClosed bool) error {
 	f, err := fs.Open(path)
 	if err != nil {
 		return err
@@ -207,7 +207,7 @@ func verifyFileChecksum(fs vfs.FS, path string, want fileChecksum, closed bool) 
 		return err
 	}
 
-	if size := info.Size(); size < want.Size || (closed && size != want.Size) {
+	if size := info.Size(); size < want.Size || (isDBClosed && size != want.Size) {
 		return fmt.Errorf("file size is %d bytes, expected %d", size, want.Size)
 	}
 

@@ -27,10 +27,10 @@ func TestDamagedBlock(t *testing.T) {
 			v[j] = byte(random.Uint32())
 		}
 
-		b.Set(NationalKey(i), v)
+		b.Set(NationalListKey(i), v)
 	}
 
-	b.SetApplied(1, 1)
+	b.SetLastApplied(1, 1)
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func TestDamagedBlock(t *testing.T) {
 
 	failed := 0
 	for i := range uint64(2000) {
-		value, err := v.Load(NationalKey(i))
+		value, err := v.Load(NationalListKey(i))
 		if err == nil && value == nil {
 			t.Errorf("Load(%d) = absent, want the value or an error", i)
 		}

@@ -7,11 +7,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// dirSyncFS calls fatal when syncing a directory fails. Pebble would panic on an arbitrary
+// dirSyncFS calls onFatal when syncing a directory fails. Pebble would panic on an arbitrary
 // goroutine, and the process would exit without the exit code and the advice for a bad disk.
 type dirSyncFS struct {
 	vfs.FS
-	fatal func(error)
+	onFatal func(error)
 }
 
 // OpenDir implements vfs.FS.
@@ -21,7 +21,7 @@ func (fs dirSyncFS) OpenDir(name string) (vfs.File, error) {
 		return nil, err
 	}
 
-	return dirSyncFile{f, name, fs.fatal}, nil
+	return dirSyncFile{f, name, fs.onFatal}, nil
 }
 
 // Unwrap implements vfs.FS.
@@ -29,14 +29,14 @@ func (fs dirSyncFS) Unwrap() vfs.FS { return fs.FS }
 
 type dirSyncFile struct {
 	vfs.File
-	name  string
-	fatal func(error)
+	name    string
+	onFatal func(error)
 }
 
 // Sync implements vfs.File.
 func (f dirSyncFile) Sync() error {
 	if err := f.File.Sync(); err != nil {
-		f.fatal(fmt.Errorf("syncing the state directory %s: %w", f.name, err))
+		f.onFatal(fmt.Errorf("syncing the state directory %s: %w", f.name, err))
 		runtime.Goexit()
 	}
 

@@ -124,8 +124,8 @@ func (l *diskRun) snapshot(s *Store) {
 func (l *diskRun) commit(s *Store, from, to uint64) {
 	for index := from; index <= to; index++ {
 		b := s.NewBatch()
-		b.Set(NationalKey(index), fmt.Appendf(nil, "v%d", index))
-		b.SetApplied(index, 1)
+		b.Set(NationalListKey(index), fmt.Appendf(nil, "v%d", index))
+		b.SetLastApplied(index, 1)
 		if err := b.Commit(); err != nil {
 			l.fatal(err) // as consensus does: it applies nothing more
 		}
@@ -202,9 +202,9 @@ func (c *checker) checkOne(what string, fs vfs.FS, promised uint64, mayRefuse bo
 	}
 
 	n := uint64(0)
-	err = v.Scan(NationalKey(0), NationalEndKey(), func(key, value []byte) error {
+	err = v.Scan(NationalListKey(0), NationalListEndKey(), func(key, value []byte) error {
 		n++
-		if want := fmt.Sprintf("v%d", n); string(key) != string(NationalKey(n)) || string(value) != want {
+		if want := fmt.Sprintf("v%d", n); string(key) != string(NationalListKey(n)) || string(value) != want {
 			return fmt.Errorf("key %x holds %q, want %q", key, value, want)
 		}
 
@@ -239,9 +239,9 @@ func runArchiveBytes(t *testing.T) []byte {
 	from := openAt(t, vfs.NewMem())
 	for index := uint64(1); index <= runArchive; index++ {
 		b := from.NewBatch()
-		b.Set(NationalKey(index), fmt.Appendf(nil, "v%d", index))
+		b.Set(NationalListKey(index), fmt.Appendf(nil, "v%d", index))
 		b.Set(fromArchive, []byte{1})
-		b.SetApplied(index, 1)
+		b.SetLastApplied(index, 1)
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}

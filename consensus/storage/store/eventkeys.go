@@ -18,10 +18,10 @@ const (
 	orderedSubjectBytes = 5
 	hashedSubjectBytes  = 6
 
-	kindPrefixLen  = 1 + provinceSize + 1
-	eventPrefixLen = kindPrefixLen + orderedSubjectBytes + hashedSubjectBytes // the part that the bloom filters see
-	authoritySize  = 3
-	maxEventKeyLen = eventPrefixLen + authoritySize + 9 + 2
+	kindPrefixLen         = 1 + provinceSize + 1
+	eventPrefixLen        = kindPrefixLen + orderedSubjectBytes + hashedSubjectBytes // the part that the bloom filters see
+	authorityChecksumSize = 3
+	maxEventKeyLen        = eventPrefixLen + authorityChecksumSize + 9 + 2
 )
 
 // LeafPartKey returns the key of one part of the leaf at a position.
@@ -44,11 +44,11 @@ func appendEventPrefix(k []byte, p trust.Province, kind uint8, s trust.Subject) 
 // AuthorityPrefix returns the key prefix of one authority's events about a subject, so that other
 // authorities cannot slow the scan. Prefixes can collide, so the caller must compare the authority.
 func AuthorityPrefix(p trust.Province, kind uint8, s trust.Subject, authority string) []byte {
-	return appendAuthority(EventPrefix(p, kind, s), authority)
+	return appendAuthorityChecksum(EventPrefix(p, kind, s), authority)
 }
 
-func appendAuthority(k []byte, authority string) []byte {
-	return binary.BigEndian.AppendUint32(k, crc32.ChecksumIEEE([]byte(authority)))[:len(k)+authoritySize]
+func appendAuthorityChecksum(k []byte, authority string) []byte {
+	return binary.BigEndian.AppendUint32(k, crc32.ChecksumIEEE([]byte(authority)))[:len(k)+authorityChecksumSize]
 }
 
 // An EventKeyBuilder builds the keys of the events of one leaf. Keys with the same subject and
@@ -60,9 +60,9 @@ type EventKeyBuilder struct {
 
 // NewEventKeyBuilder returns the EventKeyBuilder of an authority's leaf at a position.
 func NewEventKeyBuilder(p trust.Province, authority string, position uint64) EventKeyBuilder {
-	size := (bits.Len64(position) + 7) / 8
-	leafSuffix := append(appendAuthority(make([]byte, 0, authoritySize+9), authority), byte(size))
-	for i := size - 1; i >= 0; i-- {
+	positionSize := (bits.Len64(position) + 7) / 8
+	leafSuffix := append(appendAuthorityChecksum(make([]byte, 0, authorityChecksumSize+9), authority), byte(positionSize))
+	for i := positionSize - 1; i >= 0; i-- {
 		leafSuffix = append(leafSuffix, byte(position>>(8*i)))
 	}
 
@@ -87,24 +87,26 @@ func AuthorityEventRange(p trust.Province, kind uint8, s trust.Subject, authorit
 	return AuthorityPrefix(p, kind, s, authority), append(AuthorityPrefix(p, kind, s, authority), 0xff)
 }
 
-// HistoryPrefix returns the AuthorityPrefix of an event's key.
-func HistoryPrefix(key []byte) []byte { return key[:min(len(key), eventPrefixLen+authoritySize)] }
+// AuthorityPrefixOf returns the AuthorityPrefix of an event's key.
+func AuthorityPrefixOf(key []byte) []byte {
+	return key[:min(len(key), eventPrefixLen+authorityChecksumSize)]
+}
 
-// PrefixEnd returns a key above all keys of events that start with an EventPrefix or
+// EventPrefixEnd returns a key above all keys of events that start with an EventPrefix or
 // AuthorityPrefix, and below all later ones.
-func PrefixEnd(prefix []byte) []byte {
+func EventPrefixEnd(prefix []byte) []byte {
 	return append(prefix[:len(prefix):len(prefix)], 0xff, 0xff, 0xff, 0xff)
 }
 
 // EventRange returns the key range of a province's events of one kind, beginning with the
-// EventGroup of start. kind must be below 255.
+// SubjectPrefixOf of start. kind must be below 255.
 func EventRange(p trust.Province, kind uint8, start trust.Subject) (lower, upper []byte) {
-	return EventPrefix(p, kind, start)[:kindPrefixLen+orderedSubjectBytes], append(provinceKey(tableEvent, p), kind+1)
+	return EventPrefix(p, kind, start)[:kindPrefixLen+orderedSubjectBytes], append(provincePrefix(tableEvent, p), kind+1)
 }
 
 // EventPosition returns the position and index that an event's key ends with.
 func EventPosition(key []byte) (position uint64, index uint32, err error) {
-	const lengthOffset = eventPrefixLen + authoritySize
+	const lengthOffset = eventPrefixLen + authorityChecksumSize
 	if len(key) <= lengthOffset || key[0] != tableEvent || key[lengthOffset] > 8 ||
 		len(key) != lengthOffset+1+int(key[lengthOffset])+2 {
 		return 0, 0, fmt.Errorf("invalid event key: %d bytes in table %q",
@@ -118,9 +120,9 @@ func EventPosition(key []byte) (position uint64, index uint32, err error) {
 	return position, uint32(binary.BigEndian.Uint16(key[len(key)-2:])), nil
 }
 
-// EventGroup returns the leading bytes of the subject in an event's key, followed by zeros. Keys
-// are ordered by it.
-func EventGroup(key []byte) (s trust.Subject) {
+// SubjectPrefixOf returns the leading bytes of the subject in an event's key, followed by zeros.
+// Keys are ordered by it.
+func SubjectPrefixOf(key []byte) (s trust.Subject) {
 	copy(s[:orderedSubjectBytes], key[kindPrefixLen:])
 	return s
 }

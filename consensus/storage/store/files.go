@@ -72,10 +72,10 @@ func (fs privateFS) restrictMode(name string) func(vfs.File, error) (vfs.File, e
 
 // WriteFile replaces a small file atomically and durably.
 func WriteFile(fs vfs.FS, dir, name string, content []byte) error {
-	tmp := fs.PathJoin(dir, name+".new")
-	err := disk.WriteSynced(fs, tmp, bytes.NewReader(content))
+	tmpPath := fs.PathJoin(dir, name+".new")
+	err := disk.WriteSynced(fs, tmpPath, bytes.NewReader(content))
 	if err == nil {
-		err = fs.Rename(tmp, fs.PathJoin(dir, name))
+		err = fs.Rename(tmpPath, fs.PathJoin(dir, name))
 	}
 
 	if err == nil {

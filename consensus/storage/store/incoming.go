@@ -61,7 +61,7 @@ func (in *IncomingArchive) Write(b []byte) (int, error) {
 }
 
 // Progress returns the received and the total bytes. The total is 0 until the header arrives.
-func (in *IncomingArchive) Progress() (received, expected uint64) {
+func (in *IncomingArchive) Progress() (received, total uint64) {
 	return in.receivedBytes.Load(), in.totalBytes.Load()
 }
 
@@ -113,7 +113,7 @@ func (in *IncomingArchive) Discard() {
 // Install points CURRENT to a finished archive. Views of the old database remain valid until they
 // are closed. An error is fatal.
 func (s *Store) Install(incoming *IncomingArchive) error {
-	if err := s.writeCurrent(incoming.dbNumber); err != nil {
+	if err := s.writeCurrentDBNumber(incoming.dbNumber); err != nil {
 		// The next Open finds out which database CURRENT names.
 		incoming.db.release()
 		err = fmt.Errorf("restoring the state at entry %d: %w", incoming.header.Index, err)
@@ -167,7 +167,7 @@ func (s *Store) RestoreCount() int {
 }
 
 func checkRestored(db *pebble.DB, header ArchiveHeader) error {
-	index, term, err := loadApplied(db)
+	index, term, err := loadLastApplied(db)
 	if err == nil && (index != header.Index || term != header.Term) {
 		err = fmt.Errorf("the archive header states entry %d of term %d, but its database is at entry %d of term %d",
 			header.Index, header.Term, index, term)

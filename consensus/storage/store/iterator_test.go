@@ -75,7 +75,7 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 	}
 
 	scan(0)
-	if err := v.Peek(LeafPartKey("310000", 0, 0), func([]byte) error { return stop }); err != nil {
+	if err := v.WithValue(LeafPartKey("310000", 0, 0), func([]byte) error { return stop }); err != nil {
 		t.Errorf("Peek(an absent part) = %v, want nil", err)
 	}
 
@@ -83,7 +83,7 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 		t.Errorf("Close() = %v, want nil", err)
 	}
 
-	if err := v.Peek(LeafPartKey("310000", 0, 0), nil); !errors.Is(err, ErrClosed) {
+	if err := v.WithValue(LeafPartKey("310000", 0, 0), nil); !errors.Is(err, ErrClosed) {
 		t.Errorf("Peek after Close = %v, want ErrClosed", err)
 	}
 

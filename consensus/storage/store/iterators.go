@@ -18,18 +18,18 @@ type iteratorPool [maxIdleIterators]iteratorSlot
 
 // An iteratorSlot holds one iterator. It fills a cache line.
 type iteratorSlot struct {
-	mu   sync.Mutex // held during a lookup
-	iter opaque     // *pebble.Iterator or nil
+	mu   sync.Mutex  // held during a lookup
+	iter pebbleValue // *pebble.Iterator or nil
 	_    [40]byte
 }
 
-// lastSlot has an index into an iteratorPool for each core. It is only a hint.
-var lastSlot = sync.Pool{New: func() any { return new(int) }}
+// slotHintPool has an index into an iteratorPool for each core. It is only a hint.
+var slotHintPool = sync.Pool{New: func() any { return new(int) }}
 
 // tryLockSlot returns a locked slot, or nil if all are in use.
 func (p *iteratorPool) tryLockSlot() *iteratorSlot {
-	lastIndex := lastSlot.Get().(*int)
-	defer lastSlot.Put(lastIndex)
+	lastIndex := slotHintPool.Get().(*int)
+	defer slotHintPool.Put(lastIndex)
 
 	for i := range p {
 		if index := (*lastIndex + i) % len(p); p[index].mu.TryLock() {

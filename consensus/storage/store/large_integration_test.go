@@ -20,7 +20,7 @@ import (
 func TestSmallCacheStillCaches(t *testing.T) {
 	cfg := openAt(t, vfs.NewMem()).cfg
 	cfg.FS = vfs.NewMem()
-	cfg.CacheSize = 8 << 20
+	cfg.CacheBytes = 8 << 20
 	s, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -60,7 +60,7 @@ func TestFiltersStayInTheCache(t *testing.T) {
 		return s
 	}
 
-	err := s.Fill("events", func(put func(key, value []byte)) {
+	err := s.IngestSorted("events", func(put func(key, value []byte)) {
 		for n := range uint64(events) {
 			put(EventKey("310000", 1, subject(2*n), "police", n, 0), nil)
 		}
@@ -95,7 +95,7 @@ func TestLargeValuesDoNotSlowOtherKeys(t *testing.T) {
 	s := openWithSmallShards(t)
 	large := make([]byte, 2*minShard)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
-	tables := []byte{tableList, tableFacts}
+	tables := []byte{tableList, tableListFacts}
 	b := s.NewBatch()
 	for _, table := range tables {
 		b.Set([]byte{table - 1, 1}, []byte{1})
@@ -144,7 +144,7 @@ func TestArchiveInConstantMemory(t *testing.T) {
 			b.Set(EventKey("310000", 1, subject, "police", index, i), value)
 		}
 
-		b.SetApplied(index, 1)
+		b.SetLastApplied(index, 1)
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}

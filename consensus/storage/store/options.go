@@ -7,21 +7,22 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/pebbledb"
 )
 
-// filterBits is the bloom filter size per key. According to Pebble's documentation, 10 bits give
-// about 1% false positives. Each costs a read, which would show in the 99th percentile of lookups.
-const filterBits = 16
+// filterBitsPerKey is the bloom filter size per key. According to Pebble's documentation, 10 bits
+// give about 1% false positives. Each costs a read, which would show in the 99th percentile of
+// lookups.
+const filterBitsPerKey = 16
 
 const memTableSize = 16 << 20
 
-// tableSize is the size at which Pebble starts a new table file. A table has one filter, which is
+// sstableSize is the size at which Pebble starts a new table file. A table has one filter, which is
 // cached or read as a whole. This size keeps it near 350 KiB. By default, tables would double with
 // each level.
-const tableSize = 4 << 20
+const sstableSize = 4 << 20
 
-// maxOpenTables returns how many table files may stay open: a quarter of the process's limit, but
+// maxOpenSSTables returns how many table files may stay open: a quarter of the process's limit, but
 // at least Pebble's default. A lookup in any other table must first open it and read its footer and
 // properties.
-func maxOpenTables() int {
+func maxOpenSSTables() int {
 	return int(max(1000, min(fileLimit()/4, 1<<16)))
 }
 
@@ -33,21 +34,21 @@ func newPebbleOptions(s *Store) *pebble.Options {
 		Comparer:           comparer,
 		FormatMajorVersion: pebbledb.Format,
 		Logger:             pebbleLogger{s.cfg.Logger, s.cfg.OnFatal},
-		MaxOpenFiles:       maxOpenTables(),
+		MaxOpenFiles:       maxOpenSSTables(),
 		MemTableSize:       memTableSize,
-		ReadOnly:           s.frozen != nil,
+		ReadOnly:           s.frozenFS != nil,
 	}
 	if s.cfg.LowMemory {
 		opts.MemTableSize /= 2
 	}
 
 	for i := range opts.Levels {
-		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
+		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBitsPerKey)
 		opts.Levels[i].FilterType = pebble.TableFilter
-		opts.TargetFileSizes[i] = tableSize
+		opts.TargetFileSizes[i] = sstableSize
 	}
 
-	opts.TargetFileSizes[0] = tableSize / 2 // Pebble's default for flushes
+	opts.TargetFileSizes[0] = sstableSize / 2 // Pebble's default for flushes
 	opts.Experimental.SpanPolicyFunc = spanPolicy
 	opts.EventListener = newEventListener(s)
 	return opts
@@ -70,7 +71,7 @@ func newCleaner() pebble.Cleaner {
 // Leaves arrive in key order and are most of the bytes, so they need not be rewritten with the keys
 // of events, which arrive in random order. A trust list or its facts may be too large for the
 // cache, so other keys must not share its block.
-var fileBoundaries = []byte{tableLeaf, tableLeaf + 1, tableList, tableList + 1, tableFacts, tableFacts + 1}
+var fileBoundaries = []byte{tableLeaf, tableLeaf + 1, tableList, tableList + 1, tableListFacts, tableListFacts + 1}
 
 // spanPolicy ends files at fileBoundaries.
 func spanPolicy(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {

@@ -27,7 +27,7 @@ func OpenReadOnly(cfg Config) (*Store, error) {
 
 	cfg.FS = frozen
 	s := newStore(cfg)
-	s.frozen = frozen
+	s.frozenFS = frozen
 	if err := s.loadFrozen(); err != nil {
 		s.monitorCloser.Close()
 		frozen.close()
@@ -38,7 +38,7 @@ func OpenReadOnly(cfg Config) (*Store, error) {
 }
 
 func (s *Store) loadFrozen() (err error) {
-	if s.dbNumber, err = s.readCurrent(); err != nil {
+	if s.dbNumber, err = s.readCurrentDBNumber(); err != nil {
 		return err
 	}
 
@@ -46,7 +46,7 @@ func (s *Store) loadFrozen() (err error) {
 		return fs.ErrNotExist
 	}
 
-	if err := s.files.CheckKeys(s.dbPath(s.dbNumber)); err != nil {
+	if err := s.cryptDatabase.CheckKeys(s.dbPath(s.dbNumber)); err != nil {
 		return err
 	}
 
@@ -56,7 +56,7 @@ func (s *Store) loadFrozen() (err error) {
 	}
 
 	s.db = db
-	s.db.onClose = s.frozen.close
+	s.db.onClose = s.frozenFS.close
 	return nil
 }
 
@@ -65,8 +65,8 @@ func (s *Store) loadFrozen() (err error) {
 // newFrozenFS has returned it.
 type frozenFS struct {
 	vfs.FS
-	dirs  map[string][]string
-	files map[string]pinnedFile
+	namesByDir map[string][]string
+	files      map[string]pinnedFile
 }
 
 // A pinnedFile is an open file together with the size that it had when it was opened.
@@ -90,7 +90,7 @@ func newFrozenFS(baseFS vfs.FS, dir string) (*frozenFS, error) {
 	}
 
 	for range freezeAttempts {
-		f := &frozenFS{FS: baseFS, dirs: map[string][]string{}, files: map[string]pinnedFile{}}
+		f := &frozenFS{FS: baseFS, namesByDir: map[string][]string{}, files: map[string]pinnedFile{}}
 		err := f.pinDir(dir)
 		if err == nil {
 			err = f.checkUnchanged()
@@ -120,7 +120,7 @@ func (f *frozenFS) pinDir(dir string) error {
 	}
 
 	slices.Sort(names)
-	f.dirs[dir] = names
+	f.namesByDir[dir] = names
 	for _, name := range slices.Backward(names) { // letters before numbers
 		path := f.PathJoin(dir, name)
 		info, err := f.FS.Stat(path)
@@ -159,7 +159,7 @@ func (f *frozenFS) pinFile(path string) error {
 // file has grown whose end Pebble must not miss: a manifest, or a write-ahead log other than the
 // last.
 func (f *frozenFS) checkUnchanged() error {
-	for dir, pinnedNames := range f.dirs {
+	for dir, pinnedNames := range f.namesByDir {
 		names, err := f.FS.List(dir)
 		if err != nil {
 			return err
@@ -174,7 +174,7 @@ func (f *frozenFS) checkUnchanged() error {
 			return !strings.HasSuffix(name, ".log")
 		})
 
-		for _, name := range append(coveredFiles(names, false), logs[:max(0, len(logs)-1)]...) {
+		for _, name := range append(checksummedFiles(names, false), logs[:max(0, len(logs)-1)]...) {
 			path := f.PathJoin(dir, name)
 			if info, err := f.FS.Stat(path); err != nil {
 				return err
@@ -195,7 +195,7 @@ func (f *frozenFS) close() {
 
 // List implements vfs.FS.
 func (f *frozenFS) List(dir string) ([]string, error) {
-	names, ok := f.dirs[dir]
+	names, ok := f.namesByDir[dir]
 	if !ok {
 		return nil, &fs.PathError{Op: "list", Path: dir, Err: fs.ErrNotExist}
 	}

@@ -23,8 +23,8 @@ func TestCrashWhileOpeningAgain(t *testing.T) {
 	s := openAt(t, fs)
 	for index := uint64(1); index <= entries; index++ {
 		b := s.NewBatch()
-		b.Set(NationalKey(index), fmt.Appendf(nil, "v%d", index))
-		b.SetApplied(index, 1)
+		b.Set(NationalListKey(index), fmt.Appendf(nil, "v%d", index))
+		b.SetLastApplied(index, 1)
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
@@ -97,7 +97,7 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 
 			running += dbOf(s.db).Metrics().Compact.NumInProgress
 			close(fs.Unblock)
-			write(t, s, index, NationalKey(1))
+			write(t, s, index, NationalListKey(1))
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
 			}
@@ -123,7 +123,7 @@ func TestCompactionDelay(t *testing.T) {
 		defer s.Close()
 
 		for index := uint64(1); index <= 4; index++ {
-			write(t, s, index, NationalKey(1))
+			write(t, s, index, NationalListKey(1))
 			if err := dbOf(s.db).Flush(); err != nil {
 				t.Fatal(err)
 			}

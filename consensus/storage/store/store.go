@@ -36,9 +36,9 @@ type Config struct {
 	Dir     string // contains CURRENT and the databases; created if missing
 	Cluster trust.Digest
 	Logger  *slog.Logger
-	// CacheSize is the size of the block cache in bytes, at least pebbledb.MinCacheSize. Zero
+	// CacheBytes is the size of the block cache in bytes, at least pebbledb.MinCacheSize. Zero
 	// selects a quarter of Go's memory limit, or 192 MiB if there is no limit.
-	CacheSize int64
+	CacheBytes int64
 	// Keys encrypt the databases and checkpoints. Nil disables encryption. Archives are never
 	// encrypted.
 	Keys *atrest.Keys
@@ -61,16 +61,16 @@ type Config struct {
 	OnCorruption func(error)
 }
 
-// Files describes how the databases below Dir are stored.
-func (c Config) Files() cryptfs.Database {
+// CryptDatabase describes how the databases below Dir are stored.
+func (c Config) CryptDatabase() cryptfs.Database {
 	return cryptfs.Database{BaseFS: c.FS, Keys: c.Keys, Name: "state"}
 }
 
 // A Store is the state of one node. Commit, Install and Restore must be called by one goroutine at
 // a time (Raft's state machine goroutine); View, Checkpoint and Sync may be called by any.
 type Store struct {
-	cfg   Config // its FS encrypts
-	files cryptfs.Database
+	cfg           Config // its FS encrypts
+	cryptDatabase cryptfs.Database
 
 	mu       sync.Mutex
 	db       *dbHandle // the current database
@@ -88,7 +88,7 @@ type Store struct {
 
 	problems problemCollector
 
-	frozen *frozenFS // nil unless OpenReadOnly made the Store
+	frozenFS *frozenFS // nil unless OpenReadOnly made the Store
 }
 
 // Open opens the database that CURRENT names or creates an empty one. It removes leftovers of a
@@ -113,9 +113,9 @@ func newStore(cfg Config) *Store {
 		cfg.OnFatal = func(err error) { panic(err) }
 	}
 
-	files := cfg.Files()
-	cfg.FS = files.FS()
-	s := &Store{cfg: cfg, files: files}
+	cryptDatabase := cfg.CryptDatabase()
+	cfg.FS = cryptDatabase.FS()
+	s := &Store{cfg: cfg, cryptDatabase: cryptDatabase}
 	s.monitoredFS, s.monitorCloser = vfs.WithDiskHealthChecks(cfg.FS, slowDiskThreshold, nil, s.reportSlowDisk)
 	return s
 }
@@ -126,7 +126,7 @@ func (s *Store) load() error {
 		return fmt.Errorf("creating the state directory %s: %w", cfg.Dir, err)
 	}
 
-	dbNumber, err := s.readCurrent()
+	dbNumber, err := s.readCurrentDBNumber()
 	if err != nil {
 		return fmt.Errorf("opening the state in %s: %w", cfg.Dir, err)
 	}
@@ -139,7 +139,7 @@ func (s *Store) load() error {
 		}
 	}
 
-	if err := s.files.CheckKeys(s.dbPath(dbNumber)); err != nil {
+	if err := s.cryptDatabase.CheckKeys(s.dbPath(dbNumber)); err != nil {
 		return err
 	}
 
@@ -185,7 +185,7 @@ func (s *Store) finishOpen(isNew bool) error {
 	}
 
 	if isNew {
-		if err := s.writeCurrent(s.dbNumber); err != nil {
+		if err := s.writeCurrentDBNumber(s.dbNumber); err != nil {
 			return err
 		}
 	}
@@ -261,7 +261,7 @@ func (s *Store) Sync() error {
 		return err
 	}
 
-	if err := view.handle.updateFilterUse(); err != nil {
+	if err := view.handle.updateSkipFilters(); err != nil {
 		return err
 	}
 
@@ -297,7 +297,7 @@ func (s *Store) Close() error {
 		return err
 	}
 
-	if db.refCount.Load() > 0 || s.frozen != nil {
+	if db.refCount.Load() > 0 || s.frozenFS != nil {
 		return nil // a reader keeps the database open, so it may still change
 	}
 
@@ -323,9 +323,9 @@ func (s *Store) NewBatch() *Batch {
 	return &Batch{store: s, batch: dbOf(s.db).NewIndexedBatch()}
 }
 
-// openDB opens one database. If verify is set, it compares the checksums and reports a missing or
-// unreadable database as corrupt.
-func openDB(s *Store, dbNumber uint64, verify bool) (_ *dbHandle, err error) {
+// openDB opens one database. If shouldVerify is set, it compares the checksums and reports a
+// missing or unreadable database as corrupt.
+func openDB(s *Store, dbNumber uint64, shouldVerify bool) (_ *dbHandle, err error) {
 	path := s.dbPath(dbNumber)
 	defer func() {
 		if p := recover(); p != nil { // Pebble panics on some corrupt files
@@ -333,7 +333,7 @@ func openDB(s *Store, dbNumber uint64, verify bool) (_ *dbHandle, err error) {
 		}
 	}()
 
-	if verify {
+	if shouldVerify {
 		if err := s.verifyChecksums(dbNumber); err != nil {
 			return nil, err
 		}
@@ -341,7 +341,7 @@ func openDB(s *Store, dbNumber uint64, verify bool) (_ *dbHandle, err error) {
 
 	opts := newPebbleOptions(s)
 	cacheSize := max(
-		cmp.Or(s.cfg.CacheSize, defaultCacheSize(s.cfg.LowMemory)),
+		cmp.Or(s.cfg.CacheBytes, defaultCacheSize(s.cfg.LowMemory)),
 		pebbledb.MinCacheSize(opts.MemTableSize),
 	)
 	opts.Cache = pebble.NewCache(cacheSize)
@@ -353,7 +353,7 @@ func openDB(s *Store, dbNumber uint64, verify bool) (_ *dbHandle, err error) {
 		db, err = pebbledb.Open(path, opts, s.cfg.CompactionDelay)
 	}
 
-	if err != nil && verify && !isSystemError(err) && !disk.IsCorrupt(err) {
+	if err != nil && shouldVerify && !isSystemError(err) && !disk.IsCorrupt(err) {
 		err = disk.NewCorruptionError(path, err)
 	}
 
@@ -377,7 +377,7 @@ func (s *Store) dbPath(number uint64) string {
 
 func dbDirName(number uint64) string { return fmt.Sprintf("%06d", number) }
 
-func (s *Store) readCurrent() (uint64, error) {
+func (s *Store) readCurrentDBNumber() (uint64, error) {
 	names, err := s.cfg.FS.List(s.cfg.Dir)
 	if err != nil {
 		return 0, err
@@ -401,7 +401,7 @@ func (s *Store) readCurrent() (uint64, error) {
 	return number, nil
 }
 
-func (s *Store) writeCurrent(number uint64) error {
+func (s *Store) writeCurrentDBNumber(number uint64) error {
 	return WriteChecksummed(s.cfg.FS, s.cfg.Dir, currentFile, []byte(dbDirName(number)))
 }
 
@@ -427,8 +427,8 @@ func (s *Store) removeLeftovers(currentDBNumber uint64) error {
 
 // pebbleLogger forwards Pebble's messages and replaces its Fatalf, which would exit the process.
 type pebbleLogger struct {
-	log   *slog.Logger
-	fatal func(error)
+	log     *slog.Logger
+	onFatal func(error)
 }
 
 func (l pebbleLogger) Infof(format string, args ...any) {
@@ -440,7 +440,7 @@ func (l pebbleLogger) Errorf(format string, args ...any) {
 }
 
 func (l pebbleLogger) Fatalf(format string, args ...any) {
-	l.fatal(fmt.Errorf("writing the state: %w", errorFromLogArgs(format, args)))
+	l.onFatal(fmt.Errorf("writing the state: %w", errorFromLogArgs(format, args)))
 	runtime.Goexit() // Pebble relies on Fatalf not returning
 }
 
@@ -461,7 +461,7 @@ func errorFromLogArgs(format string, args []any) error {
 // is open or does not exist.
 func Lock(fs vfs.FS, dir string) (io.Closer, error) {
 	s := &Store{cfg: Config{FS: fs, Dir: dir}}
-	number, err := s.readCurrent()
+	number, err := s.readCurrentDBNumber()
 	if err != nil {
 		return nil, fmt.Errorf("locking the state in %s: %w", dir, err)
 	}

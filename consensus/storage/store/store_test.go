@@ -35,7 +35,7 @@ func write(t *testing.T, s *Store, index uint64, keys ...[]byte) {
 		b.Set(k, fmt.Appendf(nil, "v%d", index))
 	}
 
-	b.SetApplied(index, 1)
+	b.SetLastApplied(index, 1)
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +150,7 @@ func TestCrashKeepsIndexAndDataTogether(t *testing.T) {
 			fs := vfs.NewCrashableMem()
 			s := openAt(t, fs)
 			for i := 1; i <= stop; i++ {
-				write(t, s, uint64(i), MetaKey("n"), NationalKey(uint64(i)))
+				write(t, s, uint64(i), MetaKey("n"), NationalListKey(uint64(i)))
 				if i == 10 {
 					c, err := s.Checkpoint()
 					if err != nil {
@@ -176,7 +176,7 @@ func TestCrashKeepsIndexAndDataTogether(t *testing.T) {
 			}
 
 			n := uint64(0)
-			err = v.Scan(NationalKey(0), NationalKey(1<<40), func(_, _ []byte) error {
+			err = v.Scan(NationalListKey(0), NationalListKey(1<<40), func(_, _ []byte) error {
 				n++
 				return nil
 			})
@@ -194,7 +194,7 @@ func TestArchiveRoundTrip(t *testing.T) {
 	from := openAt(t, vfs.NewMem())
 	to := openAt(t, vfs.NewMem())
 	for i := range uint64(200) {
-		write(t, from, i+1, NationalKey(i), EventKey("310000", 1, trust.Subject{byte(i)}, "police", i, 0))
+		write(t, from, i+1, NationalListKey(i), EventKey("310000", 1, trust.Subject{byte(i)}, "police", i, 0))
 	}
 
 	write(t, to, 5, MetaKey("gone"))
@@ -238,7 +238,7 @@ func TestRestoreRefuses(t *testing.T) {
 	from := openAt(t, vfs.NewMem())
 	to := openAt(t, vfs.NewMem())
 	for i := range uint64(20) {
-		write(t, from, i+1, NationalKey(i))
+		write(t, from, i+1, NationalListKey(i))
 	}
 
 	write(t, to, 3, MetaKey("kept"))
@@ -253,7 +253,7 @@ func TestRestoreRefuses(t *testing.T) {
 	}
 
 	name := bytes.Clone(archive)
-	copy(name[headerSize+2:], "../")
+	copy(name[archiveHeaderSize+2:], "../")
 	cases["a path out"] = name
 	newer := bytes.Clone(archive)
 	newer[len(archiveMagic)-1]++
@@ -278,7 +278,7 @@ func TestRestoreRefuses(t *testing.T) {
 func TestCrashDuringRestore(t *testing.T) {
 	from := openAt(t, vfs.NewMem())
 	for i := range uint64(50) {
-		write(t, from, i+1, NationalKey(i))
+		write(t, from, i+1, NationalListKey(i))
 	}
 
 	archive := archiveOf(t, from)
@@ -357,7 +357,7 @@ func FuzzRestore(f *testing.F) {
 
 	from.Close()
 	f.Add(archive.Bytes())
-	f.Add(archive.Bytes()[:headerSize])
+	f.Add(archive.Bytes()[:archiveHeaderSize])
 	f.Add([]byte(archiveMagic))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s := openAt(t, vfs.NewMem())

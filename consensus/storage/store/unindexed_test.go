@@ -43,7 +43,7 @@ func TestABatchReadsItsUnindexedKeys(t *testing.T) {
 	defer b.Discard()
 
 	lower, upper := AuthorityEventRange("310000", 1, trust.Subject{1}, "A")
-	for i, scan := range []func(lower, upper []byte, f func(key, value []byte) error) error{b.Scan, b.ScanBack} {
+	for i, scan := range []func(lower, upper []byte, f func(key, value []byte) error) error{b.Scan, b.ScanReverse} {
 		b.SetUnindexed(EventKey("310000", 1, trust.Subject{1}, "A", uint64(i), 0))
 		b.Delete(MetaKey("another table"))
 		seen := 0

@@ -18,12 +18,12 @@ var ErrClosed = errors.New("the state database is closed")
 // A dbHandle is a reference-counted database. Each View has a reference, and so does the Store
 // while the database is current.
 type dbHandle struct {
-	db       opaque // *pebble.DB
+	db       pebbleValue // *pebble.DB
 	refCount atomic.Int64
 	onClose  func() // called after the database was closed; may be nil
 
 	filterCapacity uint64      // bytes of the cache that are available for filters
-	skipFilters    atomic.Bool // see updateFilterUse
+	skipFilters    atomic.Bool // see updateSkipFilters
 }
 
 // newDBHandle takes ownership of db, and closes it on error.
@@ -31,7 +31,7 @@ func newDBHandle(db *pebble.DB, filterCapacity uint64) (*dbHandle, error) {
 	h := &dbHandle{db: db, filterCapacity: filterCapacity}
 	h.refCount.Store(1)
 
-	if err := h.updateFilterUse(); err != nil {
+	if err := h.updateSkipFilters(); err != nil {
 		return nil, errors.Join(err, h.release())
 	}
 
@@ -55,11 +55,11 @@ func (h *dbHandle) release() error {
 // files: they are meant to live for a request, or until the state changes.
 type View struct {
 	handle         *dbHandle
-	snap           opaque // *pebble.Snapshot
+	snapshot       pebbleValue // *pebble.Snapshot
 	closed         atomic.Bool
 	hasEventsCache sync.Map
 
-	leafIterators, otherIterators iteratorPool // for ScanPrefix and Peek
+	leafIterators, otherIterators iteratorPool // for ScanPrefix and WithValue
 	skipFilters                   bool         // constant, because it decides the bounds of those iterators
 }
 
@@ -73,11 +73,11 @@ func (s *Store) View() (*View, error) {
 	}
 
 	s.db.refCount.Add(1)
-	return &View{handle: s.db, snap: dbOf(s.db).NewSnapshot(), skipFilters: s.db.skipFilters.Load()}, nil
+	return &View{handle: s.db, snapshot: dbOf(s.db).NewSnapshot(), skipFilters: s.db.skipFilters.Load()}, nil
 }
 
-// Close releases the view. It waits for calls of ScanPrefix and Peek, so their callbacks must not
-// call it. It is idempotent.
+// Close releases the view. It waits for calls of ScanPrefix and WithValue, so their callbacks must
+// not call it. It is idempotent.
 func (v *View) Close() error {
 	if v.closed.Swap(true) {
 		return nil
@@ -94,14 +94,14 @@ func (v *View) Scan(lower, upper []byte, f func(key, value []byte) error) error 
 	return scan(snapshotOf(v), lower, upper, f)
 }
 
-// ScanBack is Scan from the last key to the first.
-func (v *View) ScanBack(lower, upper []byte, f func(key, value []byte) error) error {
+// ScanReverse is Scan from the last key to the first.
+func (v *View) ScanReverse(lower, upper []byte, f func(key, value []byte) error) error {
 	return iterate(snapshotOf(v), lower, upper, (*pebble.Iterator).Last, (*pebble.Iterator).Prev, f)
 }
 
 // LastApplied returns the last entry applied in the view.
 func (v *View) LastApplied() (index, term uint64, err error) {
-	return loadApplied(snapshotOf(v))
+	return loadLastApplied(snapshotOf(v))
 }
 
 // ScanPrefix calls f for each event under prefix, which must start with an EventPrefix. An absent
@@ -131,8 +131,9 @@ func (v *View) HasEvents(p trust.Province, kind uint8) (bool, error) {
 
 var errFound = errors.New("found")
 
-// Peek implements Reader. It is cheaper than Load, but keeps an iterator until the view is closed.
-func (v *View) Peek(key []byte, f func(value []byte) error) error {
+// WithValue implements Reader. It is cheaper than Load, but keeps an iterator until the view is
+// closed.
+func (v *View) WithValue(key []byte, f func(value []byte) error) error {
 	return v.scanWithPool(key, true, func(foundKey, value []byte) error {
 		if len(foundKey) != len(key) {
 			return nil

@@ -82,7 +82,7 @@ func (f *logFiller) writeEvents(ctx context.Context, dir string, from, to int) (
 	}
 
 	stateStore, err := store.Open(
-		store.Config{Dir: dir, CacheSize: fillCacheBytes, Logger: slog.New(slog.DiscardHandler)},
+		store.Config{Dir: dir, CacheBytes: fillCacheBytes, Logger: slog.New(slog.DiscardHandler)},
 	)
 	if err != nil {
 		return 0, err
@@ -224,6 +224,6 @@ func (f *logFiller) applyCommands(stateStore *store.Store, commands <-chan []byt
 
 	b := stateStore.NewBatch()
 	b.Set(digestKey, digest)
-	b.SetApplied(index, term)
+	b.SetLastApplied(index, term)
 	return b.CommitDurably()
 }

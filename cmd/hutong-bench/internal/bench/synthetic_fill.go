@@ -67,7 +67,7 @@ func (l *syntheticLog) generate(ctx context.Context) error {
 					return err
 				}
 
-				err = l.store.Fill(fmt.Sprint(name, from), func(put func(key, value []byte)) {
+				err = l.store.IngestSorted(fmt.Sprint(name, from), func(put func(key, value []byte)) {
 					fill(from, min(from+leavesPerTable, l.leafCount), put)
 				})
 			}

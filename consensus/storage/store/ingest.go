@@ -9,11 +9,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Fill builds synthetic states for benchmarks; nodes do not use it. f must put new keys in
-// ascending order. Fill ingests them as tables of the usual size into the last level, which gives a
-// fully compacted layout at a tenth of the cost. Concurrent calls need disjoint key ranges and
-// different names.
-func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err error) {
+// IngestSorted builds synthetic states for benchmarks; nodes do not use it. generate must put new
+// keys in ascending order. IngestSorted ingests them as tables of the usual size into the last
+// level, which gives a fully compacted layout at a tenth of the cost. Concurrent calls need
+// disjoint key ranges and different names.
+func (s *Store) IngestSorted(name string, generate func(put func(key, value []byte))) (err error) {
 	db := dbOf(s.db)
 	opts := newPebbleOptions(s)
 	opts.EnsureDefaults()
@@ -30,7 +30,7 @@ func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err erro
 		}
 	}
 
-	f(func(key, value []byte) {
+	generate(func(key, value []byte) {
 		if w == nil && err == nil {
 			paths = append(paths, s.cfg.FS.PathJoin(s.cfg.Dir, fmt.Sprint(name, "-", len(paths))))
 			var file vfs.File
@@ -46,7 +46,7 @@ func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err erro
 			err = w.Set(key, value)
 		}
 
-		if err == nil && w.Raw().EstimatedSize() >= tableSize {
+		if err == nil && w.Raw().EstimatedSize() >= sstableSize {
 			finishTable()
 		}
 	})

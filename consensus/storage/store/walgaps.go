@@ -23,11 +23,11 @@ import (
 // claim entries that it does not contain, and Raft would never apply them again. Each batch of an
 // encrypted store therefore names its predecessor, and checkWALGaps follows that chain.
 
-// logPredecessor writes the current applied index and term to the write-ahead log. It does not
+// logPreviousApplied writes the current applied index and term to the write-ahead log. It does not
 // change the state.
-func (b *Batch) logPredecessor() {
+func (b *Batch) logPreviousApplied() {
 	if b.err == nil && b.store.cfg.Keys != nil {
-		appliedValue, err := b.Load(appliedKey)
+		appliedValue, err := b.Load(lastAppliedKey)
 		if err == nil {
 			err = batchOf(b).LogData(appliedValue, nil)
 		}
@@ -53,7 +53,7 @@ func checkWALGaps(s *Store, dir string) error {
 	}
 	defer tablesOnlyDB.Close() // its lock keeps other processes away from the logs
 
-	appliedIndex, _, err := loadApplied(tablesOnlyDB)
+	appliedIndex, _, err := loadLastApplied(tablesOnlyDB)
 	if err != nil {
 		return err
 	}
@@ -97,14 +97,14 @@ func scanWAL(log wal.LogicalLog, appliedIndex uint64) (uint64, error) {
 						appliedIndex,
 					),
 				)
-			case kind == pebble.InternalKeyKindSet && bytes.Equal(key, appliedKey):
+			case kind == pebble.InternalKeyKindSet && bytes.Equal(key, lastAppliedKey):
 				appliedIndex = max(appliedIndex, decodeAppliedIndex(value))
 			}
 		}
 	}
 }
 
-// decodeAppliedIndex returns the index in a value of appliedKey, or 0 for none.
+// decodeAppliedIndex returns the index in a value of lastAppliedKey, or 0 for none.
 func decodeAppliedIndex(value []byte) uint64 {
 	if len(value) < 8 {
 		return 0

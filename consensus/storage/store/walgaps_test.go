@@ -35,7 +35,7 @@ func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
 	s := trusttest.Must(Open(cfg))
 	manifest := fs.PathJoin(
 		s.dbPath(firstDBNumber),
-		slices.Max(coveredFiles(trusttest.Must(fs.List(s.dbPath(firstDBNumber))), false)),
+		slices.Max(checksummedFiles(trusttest.Must(fs.List(s.dbPath(firstDBNumber))), false)),
 	)
 	short := trusttest.Must(ReadFile(fs, manifest, 1<<20))
 	write(t, s, 1, MetaKey("revocation"))
