@@ -20,18 +20,18 @@ type Ctx interface {
 }
 
 // NewCtx returns a Ctx.
-func NewCtx() Ctx { return new(context) }
+func NewCtx() Ctx { return new(codec) }
 
-type context struct {
-	encoder *zstd.Encoder
-	level   int // of encoder
-	decoder *zstd.Decoder
+type codec struct {
+	encoder      *zstd.Encoder
+	encoderLevel int
+	decoder      *zstd.Decoder
 }
 
 // CompressLevel compresses src into dst, or into new memory if dst is too short. level is that of
 // the C library.
-func (c *context) CompressLevel(dst, src []byte, level int) (_ []byte, err error) {
-	if c.encoder == nil || c.level != level {
+func (c *codec) CompressLevel(dst, src []byte, level int) (_ []byte, err error) {
+	if c.encoder == nil || c.encoderLevel != level {
 		c.encoder, err = zstd.NewWriter(
 			nil,
 			zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(level)),
@@ -41,14 +41,14 @@ func (c *context) CompressLevel(dst, src []byte, level int) (_ []byte, err error
 			return nil, err
 		}
 
-		c.level = level
+		c.encoderLevel = level
 	}
 
 	return c.encoder.EncodeAll(src, dst[:0]), nil
 }
 
 // DecompressInto decompresses src into dst. It fails if dst is too short.
-func (c *context) DecompressInto(dst, src []byte) (_ int, err error) {
+func (c *codec) DecompressInto(dst, src []byte) (_ int, err error) {
 	if c.decoder == nil {
 		if c.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1)); err != nil {
 			return 0, err
