@@ -40,13 +40,13 @@ const (
 // A CallPort is the Link of a running cluster. It sends calls as HTTP/1.1 over mutually
 // authenticated connections. net/http keeps the connections open and propagates cancellation.
 type CallPort struct {
-	table   *HandlerTable
-	connect func(id string, timeout time.Duration) (net.Conn, error)
-	clients map[string]*http.Transport // by kind
+	handlers         *HandlerTable
+	dialMember       func(id string, timeout time.Duration) (net.Conn, error)
+	transportsByKind map[string]*http.Transport
 
-	server     http.Server
-	listener   connListener
-	serverDone chan struct{} // closed when the server has stopped
+	server       http.Server
+	listener     connListener
+	serverDoneCh chan struct{} // closed when the server has stopped
 
 	mu             sync.Mutex
 	quotasByMember map[string]*callerQuota // bounded by the number of members that the cluster has ever had
@@ -56,23 +56,23 @@ type CallPort struct {
 type callerQuota struct{ conns, bytes *semaphore.Weighted }
 
 // NewCallPort serves handlers on the connections given to ServeConn, and dials other members with
-// connect. The CallPort sends only the kinds of calls that have a handler.
+// dialMember. The CallPort sends only the kinds of calls that have a handler.
 func NewCallPort(
 	handlers *HandlerTable,
-	connect func(id string, timeout time.Duration) (net.Conn, error),
+	dialMember func(id string, timeout time.Duration) (net.Conn, error),
 	log *slog.Logger,
 ) *CallPort {
 	p := &CallPort{
-		table:          handlers,
-		connect:        connect,
-		clients:        map[string]*http.Transport{},
-		quotasByMember: map[string]*callerQuota{},
-		listener:       connListener{conns: make(chan net.Conn), closed: make(chan struct{})},
-		serverDone:     make(chan struct{}),
+		handlers:         handlers,
+		dialMember:       dialMember,
+		transportsByKind: map[string]*http.Transport{},
+		quotasByMember:   map[string]*callerQuota{},
+		listener:         connListener{connCh: make(chan net.Conn), closedCh: make(chan struct{})},
+		serverDoneCh:     make(chan struct{}),
 	}
 	for kind := range handlers.handlers {
-		p.clients[kind] = &http.Transport{
-			DialContext:         p.dial,
+		p.transportsByKind[kind] = &http.Transport{
+			DialContext:         p.dialURLHost,
 			DisableCompression:  true,
 			MaxConnsPerHost:     MaxConnsPerKind,
 			MaxIdleConnsPerHost: MaxConnsPerKind,
@@ -87,12 +87,12 @@ func NewCallPort(
 		MaxHeaderBytes:    4 << 10,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, callerKey{}, c.(*callerConn))
+			return context.WithValue(ctx, callerConnKey{}, c.(*callerConn))
 		},
 	}
 
 	go func() {
-		defer close(p.serverDone)
+		defer close(p.serverDoneCh)
 		_ = p.server.Serve(p.listener) // until Close
 	}()
 
@@ -108,16 +108,16 @@ func (p *CallPort) Close(timeout time.Duration) {
 		_ = p.server.Close()
 	}
 
-	<-p.serverDone
-	for _, c := range p.clients {
+	<-p.serverDoneCh
+	for _, c := range p.transportsByKind {
 		c.CloseIdleConnections()
 	}
 }
 
 // Call implements Link.
 func (p *CallPort) Call(ctx context.Context, memberID, kind string, request []byte) ([]byte, error) {
-	client := p.clients[kind]
-	if client == nil {
+	httpTransport := p.transportsByKind[kind]
+	if httpTransport == nil {
 		return nil, fmt.Errorf("%w: unknown call %q", ErrNotReached, kind)
 	}
 
@@ -134,7 +134,7 @@ func (p *CallPort) Call(ctx context.Context, memberID, kind string, request []by
 		return nil, fmt.Errorf("%w: %v", ErrNotReached, err)
 	}
 
-	resp, err := client.RoundTrip(req)
+	resp, err := httpTransport.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
@@ -158,15 +158,15 @@ func (p *CallPort) Call(ctx context.Context, memberID, kind string, request []by
 // refusalHeader carries the code of a refusal; the detail is the body.
 const refusalHeader = "Refusal"
 
-// dial connects to the member that a call's URL names.
-func (p *CallPort) dial(_ context.Context, _, address string) (net.Conn, error) {
+// dialURLHost connects to the member that a call's URL names.
+func (p *CallPort) dialURLHost(_ context.Context, _, address string) (net.Conn, error) {
 	host, _, _ := strings.Cut(address, ":")
 	id, err := hex.DecodeString(host)
 	if err != nil {
 		return nil, err
 	}
 
-	conn, err := p.connect(string(id), StepTimeout)
+	conn, err := p.dialMember(string(id), StepTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotReached, err)
 	}
@@ -182,7 +182,7 @@ type callerConn struct {
 	releaseQuota func()
 }
 
-type callerKey struct{} // context key for a request's *callerConn
+type callerConnKey struct{} // context key for a request's *callerConn
 
 // Close releases the quota and closes the connection. It is idempotent.
 func (c *callerConn) Close() error {
@@ -212,9 +212,9 @@ func (p *CallPort) ServeConn(conn net.Conn, callerID string) error {
 		releaseQuota: sync.OnceFunc(func() { quota.conns.Release(1) }),
 	}
 	select {
-	case p.listener.conns <- c:
+	case p.listener.connCh <- c:
 		return nil
-	case <-p.listener.closed:
+	case <-p.listener.closedCh:
 		c.Close()
 		return net.ErrClosed
 	}
@@ -222,23 +222,23 @@ func (p *CallPort) ServeConn(conn net.Conn, callerID string) error {
 
 // connListener passes the connections from ServeConn to the server.
 type connListener struct {
-	conns  chan net.Conn
-	closed chan struct{}
+	connCh   chan net.Conn
+	closedCh chan struct{}
 }
 
 // Accept returns the next connection.
 func (l connListener) Accept() (net.Conn, error) {
 	select {
-	case conn := <-l.conns:
+	case conn := <-l.connCh:
 		return conn, nil
-	case <-l.closed:
+	case <-l.closedCh:
 		return nil, net.ErrClosed
 	}
 }
 
 // Close unblocks Accept. The server calls it once.
 func (l connListener) Close() error {
-	close(l.closed)
+	close(l.closedCh)
 	return nil
 }
 
@@ -247,7 +247,7 @@ func (l connListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 // ServeHTTP serves one call.
 func (p *CallPort) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	caller := r.Context().Value(callerKey{}).(*callerConn)
+	caller := r.Context().Value(callerConnKey{}).(*callerConn)
 	response, err := p.serveCall(http.NewResponseController(w), r, caller)
 	status := http.StatusOK
 	w.Header().Set("Content-Type", "application/cbor")
@@ -288,16 +288,16 @@ func (p *CallPort) serveCall(controller *http.ResponseController, r *http.Reques
 
 	request := make([]byte, r.ContentLength)
 	for rest := request; len(rest) > 0; {
-		piece := rest[:min(len(rest), pieceBytes)]
+		chunk := rest[:min(len(rest), chunkBytes)]
 		if err := controller.SetReadDeadline(time.Now().Add(StepTimeout)); err != nil {
 			return nil, err
 		}
 
-		if _, err := io.ReadFull(r.Body, piece); err != nil {
+		if _, err := io.ReadFull(r.Body, chunk); err != nil {
 			return nil, fmt.Errorf("reading a call: %w", err)
 		}
 
-		rest = rest[len(piece):]
+		rest = rest[len(chunk):]
 	}
 
 	// From here on the server reads in the background to detect cancellation, however long the
@@ -310,5 +310,5 @@ func (p *CallPort) serveCall(controller *http.ResponseController, r *http.Reques
 		return nil, trust.Refuse(trust.Malformed, "a call is longer than its declared length")
 	}
 
-	return p.table.Serve(r.Context(), caller.callerID, strings.TrimPrefix(r.URL.Path, "/"), request)
+	return p.handlers.Serve(r.Context(), caller.callerID, strings.TrimPrefix(r.URL.Path, "/"), request)
 }

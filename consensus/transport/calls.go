@@ -118,8 +118,8 @@ func (t *HandlerTable) Serve(ctx context.Context, callerID, kind string, request
 	return response, err
 }
 
-// An Endpoint is a node's Table together with its Link, which may be set after the handlers are
-// registered.
+// An Endpoint is a node's HandlerTable together with its Link, which may be set after the handlers
+// are registered.
 type Endpoint struct {
 	handlers HandlerTable
 	link     Link
@@ -148,12 +148,12 @@ func (e *Endpoint) Call(ctx context.Context, memberID, kind string, request []by
 // PollTimeout is how long a member has to respond to a poll.
 const PollTimeout = 2 * time.Second
 
-// Poll calls query concurrently for all ids, with a context that expires after PollTimeout. It
+// Poll calls callMember concurrently for all ids, with a context that expires after PollTimeout. It
 // returns the successful results by id.
 func Poll[Resp any](
 	ctx context.Context,
 	ids []string,
-	query func(ctx context.Context, id string) (Resp, error),
+	callMember func(ctx context.Context, id string) (Resp, error),
 ) map[string]Resp {
 	ctx, cancel := context.WithTimeout(ctx, PollTimeout)
 	defer cancel()
@@ -163,7 +163,7 @@ func Poll[Resp any](
 	results := map[string]Resp{}
 	for _, id := range ids {
 		wg.Go(func() {
-			if resp, err := query(ctx, id); err == nil {
+			if resp, err := callMember(ctx, id); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				results[id] = resp

@@ -1,14 +1,14 @@
 // Package transport provides the connections between the nodes of one cluster, and Raft's transport
 // over them. Connections to other provinces are in package federation/transport.
 //
-// Both ends authenticate with certificates, over TLS 1.3 or a Channel that replaces it, such as
-// TLCP; plain TCP is for nodes on one machine. Timeouts apply to each piece of a write, so that a
-// slow link is not mistaken for a dead one, and a stopping node aborts its connections.
+// Both ends authenticate with certificates, over TLS 1.3 or a SecureChannel that replaces it, such
+// as TLCP; plain TCP is for nodes on one machine. Timeouts apply to each chunk of a write, so that
+// a slow link is not mistaken for a dead one, and a stopping node aborts its connections.
 //
-// Nodes also call each other outside Raft, for example to forward a write to the leader. A Table
-// maps kinds of calls to handlers, a Link delivers requests, and a CallPort is the Link of a
-// running cluster. The encoding is deterministic CBOR. Callers are already authenticated; handlers
-// must authorize them.
+// Nodes also call each other outside Raft, for example to forward a write to the leader. A
+// HandlerTable maps kinds of calls to handlers, a Link delivers requests, and a CallPort is the
+// Link of a running cluster. The encoding is deterministic CBOR. Callers are already authenticated;
+// handlers must authorize them.
 //
 // A certificate says nothing about whether the node still has its data directory; package members
 // checks that.
@@ -62,11 +62,11 @@ type Config struct {
 	AdvertiseAddr string // host:port at which the other nodes reach this node
 	LocalProvince trust.Province
 	Credentials   Credentials // for TLS
-	// Channel replaces TLS. Without Channel and Credentials, the port uses plain TCP, which is for
-	// nodes on one machine.
-	Channel Channel
-	Members MembersFunc
-	Network Network // nil selects TCP
+	// SecureChannel replaces TLS. Without SecureChannel and Credentials, the port uses plain TCP,
+	// which is for nodes on one machine.
+	SecureChannel SecureChannel
+	Members       MembersFunc
+	Network       Network // nil selects TCP
 	// IsRemoved reports whether a node was removed. Such a node may connect to learn of its
 	// removal.
 	IsRemoved func(id string) bool
@@ -98,8 +98,8 @@ func (m MembersFunc) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return "", fmt.Errorf("%w: %.100q is not a member of the cluster", ErrWrongPeer, string(id))
 }
 
-// A Layer is a listener that also dials. It must be safe for concurrent use.
-type Layer interface {
+// A StreamLayer is a listener that also dials. It must be safe for concurrent use.
+type StreamLayer interface {
 	net.Listener
 	// Dial connects to another node. It returns when ctx is done, at the latest; ctx has no effect
 	// on the connection afterwards.
@@ -108,7 +108,7 @@ type Layer interface {
 
 // A Port accepts and dials connections. It implements raft.StreamLayer.
 type Port struct {
-	Layer
+	StreamLayer
 	dialCtx     context.Context // done after Disconnect
 	cancelDials context.CancelFunc
 }
@@ -124,7 +124,7 @@ func Listen(cfg Config) (*Port, error) {
 		)
 	}
 
-	if cfg.Credentials == nil && cfg.Channel == nil {
+	if cfg.Credentials == nil && cfg.SecureChannel == nil {
 		return NewPort(plainLayer{Listener: listener, network: cfg.Network, advertiseAddr: cfg.AdvertiseAddr}), nil
 	}
 
@@ -134,7 +134,7 @@ func Listen(cfg Config) (*Port, error) {
 		advertiseAddr:   cfg.AdvertiseAddr,
 		localProvince:   cfg.LocalProvince,
 		credentials:     cfg.Credentials,
-		channel:         cfg.Channel,
+		secureChannel:   cfg.SecureChannel,
 		members:         cfg.Members,
 		isRemoved:       cfg.IsRemoved,
 		recheckInterval: memberRecheckInterval,
@@ -142,8 +142,8 @@ func Listen(cfg Config) (*Port, error) {
 }
 
 // NewPort returns a Port over any layer.
-func NewPort(l Layer) *Port {
-	p := &Port{Layer: l}
+func NewPort(l StreamLayer) *Port {
+	p := &Port{StreamLayer: l}
 	p.dialCtx, p.cancelDials = context.WithCancel(context.Background())
 	return p
 }
@@ -153,12 +153,12 @@ func (p *Port) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, e
 	ctx, cancel := context.WithTimeout(p.dialCtx, timeout)
 	defer cancel()
 
-	conn, err := p.Layer.Dial(ctx, addr)
+	conn, err := p.StreamLayer.Dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
 
-	return &outboundConn{Conn: conn, unregister: context.AfterFunc(p.dialCtx, func() { conn.Close() })}, nil
+	return &outboundConn{Conn: conn, stopCloseOnDisconnect: context.AfterFunc(p.dialCtx, func() { conn.Close() })}, nil
 }
 
 // Disconnect closes all dialed connections, including those that are still being opened or are
@@ -166,15 +166,15 @@ func (p *Port) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, e
 // unreachable node can take StepTimeout.
 func (p *Port) Disconnect() { p.cancelDials() }
 
-// outboundConn is an outgoing connection. Its timeout applies to each piece of a write, so a slow
+// outboundConn is an outgoing connection. Its timeout applies to each chunk of a write, so a slow
 // link is not mistaken for a dead one.
 type outboundConn struct {
 	net.Conn
-	unregister  func() bool // stops Disconnect from closing the connection
-	minDeadline time.Time   // the earliest deadline for the response; zero if the reader sets its own
+	stopCloseOnDisconnect func() bool
+	minDeadline           time.Time // the earliest deadline for the response; zero if the reader sets its own
 }
 
-// SetDeadline implements net.Conn. Each piece written later extends the deadline to StepTimeout
+// SetDeadline implements net.Conn. Each chunk written later extends the deadline to StepTimeout
 // from then.
 func (c *outboundConn) SetDeadline(t time.Time) error {
 	c.minDeadline = t
@@ -194,7 +194,7 @@ func (c *outboundConn) Write(b []byte) (sentBytes int, err error) {
 
 		if err == nil {
 			var n int
-			n, err = c.Conn.Write(b[sentBytes:min(len(b), sentBytes+pieceBytes)])
+			n, err = c.Conn.Write(b[sentBytes:min(len(b), sentBytes+chunkBytes)])
 			sentBytes += n
 		}
 	}
@@ -204,7 +204,7 @@ func (c *outboundConn) Write(b []byte) (sentBytes int, err error) {
 
 // Close implements net.Conn.
 func (c *outboundConn) Close() error {
-	c.unregister()
+	c.stopCloseOnDisconnect()
 	return c.Conn.Close()
 }
 

@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	// StepTimeout bounds each step of an exchange: the handshake, one piece of a request, the
+	// StepTimeout bounds each step of an exchange: the handshake, one chunk of a request, the
 	// response. For snapshots it applies per 256 KiB.
 	StepTimeout = 10 * time.Second
-	// pieceBytes is how much a link must carry within StepTimeout.
-	pieceBytes = 64 << 10
+	// chunkBytes is how much a link must carry within StepTimeout.
+	chunkBytes = 64 << 10
 )
 
 var (

@@ -80,7 +80,7 @@ func (n *Network) Listen() (_ raft.Transport, err error) {
 		AdvertiseAddr: cfg.AdvertiseAddr,
 		LocalProvince: cfg.LocalProvince,
 		Credentials:   cfg.TLS,
-		Channel:       cfg.TLCP,
+		SecureChannel: cfg.TLCP,
 		Members:       n.Servers,
 		IsRemoved:     n.memberRecords.IsRemoved,
 		Network:       cfg.Network,

@@ -101,17 +101,17 @@ func remedyFor(err error, isCertExpired bool) string {
 
 	// A "remote error" is a TLS alert.
 	isRefused := errors.Is(err, errRefusedByMember) ||
-		errors.Is(err, transport.ErrRejected) ||
+		errors.Is(err, transport.ErrHandshakeRejected) ||
 		(errors.As(err, &opErr) && opErr.Op == "remote error")
 	// TLCP's response to TLS; crypto/tls returns it in an unexported type.
 	const alertProtocolVersion = tls.AlertError(70)
 	switch {
-	case errors.Is(err, transport.ErrNoKeys):
+	case errors.Is(err, transport.ErrKeysUnavailable):
 		return remedyKeyServer
 	case errors.Is(err, transport.ErrProtocolMismatch),
 		opErr != nil && opErr.Err.Error() == alertProtocolVersion.Error():
 		return remedyMixedProtocols
-	case errors.As(err, &certErr) && certErr.Reason == x509.Expired, errors.Is(err, transport.ErrExpired),
+	case errors.As(err, &certErr) && certErr.Reason == x509.Expired, errors.Is(err, transport.ErrCertificateNotInForce),
 		isRefused && isCertExpired:
 		return remedyExpiredCertificate
 	case isRefused:

@@ -85,7 +85,7 @@ type Config struct {
 	// machine.
 	TLS transport.Credentials
 	// TLCP, if set, replaces TLS.
-	TLCP transport.Channel
+	TLCP transport.SecureChannel
 
 	// PeerClockOffset returns how far this node's clock is behind the median of the other
 	// provinces, if that is known. It may be nil. It must be safe for concurrent use and must not

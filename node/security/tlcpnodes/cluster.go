@@ -86,13 +86,13 @@ func (c clusterConn) HandshakeContext(ctx context.Context) error {
 	alert, isAlert := errors.AsType[tlcp.Alert](err)
 	switch {
 	case alert.IsInternalError(), errors.Is(err, sm2sig.ErrUnavailable):
-		return fmt.Errorf("%w: %w", transport.ErrNoKeys, err)
+		return fmt.Errorf("%w: %w", transport.ErrKeysUnavailable, err)
 	case errors.Is(err, tlcp.ErrNotTLCP):
 		return fmt.Errorf("%w; %w", err, transport.ErrProtocolMismatch)
 	case errors.Is(err, certs.ErrNotInForce):
-		return fmt.Errorf("%w: %w", transport.ErrExpired, err)
+		return fmt.Errorf("%w: %w", transport.ErrCertificateNotInForce, err)
 	case isAlert:
-		return fmt.Errorf("%w: %w", transport.ErrRejected, err)
+		return fmt.Errorf("%w: %w", transport.ErrHandshakeRejected, err)
 	}
 
 	return err

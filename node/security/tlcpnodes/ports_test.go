@@ -45,11 +45,11 @@ func TestCluster(t *testing.T) {
 
 	as := func(ca *tlcpcerttest.CA, p trust.Province, id string) func(*raftport.Config) {
 		files := ca.Open(t, tlcpnodes.Subject(p, id))
-		return func(c *raftport.Config) { c.Channel = &tlcpnodes.Cluster{Files: files} }
+		return func(c *raftport.Config) { c.SecureChannel = &tlcpnodes.Cluster{Files: files} }
 	}
 
 	tls := func(c *raftport.Config) {
-		c.Channel = nil
+		c.SecureChannel = nil
 		c.Credentials = consensustest.NewCA().Issue(raftport.NodeURI("310000", "node-1"), nil)
 	}
 
@@ -63,7 +63,7 @@ func TestCluster(t *testing.T) {
 		{"two members", one, two, nil},
 		{"from a stranger", as(ca, "310000", "node-9"), two, raftport.ErrWrongPeer},
 		{"from another province", as(ca, "330000", "node-1"), two, raftport.ErrWrongPeer},
-		{"from another CA", as(other, "310000", "node-1"), two, raftport.ErrRejected},
+		{"from another CA", as(other, "310000", "node-1"), two, raftport.ErrHandshakeRejected},
 		{"to another member", one, one, raftport.ErrWrongPeer},
 		{"to TLS", one, tls, raftport.ErrProtocolMismatch},
 		{"from TLS", tls, two, raftport.ErrProtocolMismatch},

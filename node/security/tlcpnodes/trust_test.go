@@ -204,7 +204,7 @@ func TestAbsentKeysAreNoRejection(t *testing.T) {
 	server := make(chan error)
 	go func() { server <- c.Secure(b, true, nil).HandshakeContext(t.Context()) }()
 	for _, err := range []error{c.Secure(a, false, nil).HandshakeContext(t.Context()), <-server} {
-		if !errors.Is(err, transport.ErrNoKeys) || errors.Is(err, transport.ErrRejected) {
+		if !errors.Is(err, transport.ErrKeysUnavailable) || errors.Is(err, transport.ErrHandshakeRejected) {
 			t.Errorf("HandshakeContext() = %v, want only ErrNoKeys", err)
 		}
 	}

@@ -55,7 +55,7 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 			Logger:          n.Logger,
 		})
 	} else {
-		portConfig.Channel, err = tlcpnodes.OpenCluster(
+		portConfig.SecureChannel, err = tlcpnodes.OpenCluster(
 			tlcpcert.Config{Paths: *cfg.Cluster.TLCP, LoadKey: tlcpcerttest.LoadKey},
 			portConfig.LocalProvince,
 			cfg.Node,

@@ -42,7 +42,7 @@ type mutualTLSLayer struct {
 	advertiseAddr   string
 	localProvince   trust.Province
 	credentials     Credentials
-	channel         Channel // if set, it replaces TLS and credentials
+	secureChannel   SecureChannel // if set, it replaces TLS and credentials
 	members         MembersFunc
 	isRemoved       func(id string) bool // may be nil
 	recheckInterval time.Duration        // how long a connection is trusted before its member is looked up again
@@ -61,12 +61,12 @@ func (m *mutualTLSLayer) Dial(ctx context.Context, addr raft.ServerAddress) (net
 		return nil, err
 	}
 
-	raw, err := NetworkOrTCP(m.network).Dial(ctx, string(addr))
+	rawConn, err := NetworkOrTCP(m.network).Dial(ctx, string(addr))
 	if err != nil {
 		return nil, fmt.Errorf("connecting to %s: %w", expectedID, err)
 	}
 
-	conn, err := m.wrapClient(raw, func(id string) error {
+	conn, err := m.wrapClient(rawConn, func(id string) error {
 		if id != expectedID {
 			return fmt.Errorf("%w: found %s at %s, expected %s", ErrWrongPeer, id, addr, expectedID)
 		}
@@ -78,7 +78,7 @@ func (m *mutualTLSLayer) Dial(ctx context.Context, addr raft.ServerAddress) (net
 	}
 
 	if err != nil {
-		raw.Close()
+		rawConn.Close()
 		return nil, fmt.Errorf("connecting to %s: %w", expectedID, err)
 	}
 
@@ -88,15 +88,15 @@ func (m *mutualTLSLayer) Dial(ctx context.Context, addr raft.ServerAddress) (net
 // Accept returns the next connection. The handshake happens on the first Read, so a silent client
 // does not block the listener.
 func (m *mutualTLSLayer) Accept() (net.Conn, error) {
-	raw, err := m.Listener.Accept()
+	rawConn, err := m.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
 
 	conn := &inboundConn{layer: m}
-	conn.SecureConn = m.wrapServer(raw, func(id string) error {
+	conn.SecureConn = m.wrapServer(rawConn, func(id string) error {
 		conn.peerID = id
-		conn.checkedAt = time.Now()
+		conn.membershipCheckedAt = time.Now()
 		if m.isRemoved != nil && m.isRemoved(id) {
 			return nil
 		}
@@ -108,9 +108,9 @@ func (m *mutualTLSLayer) Accept() (net.Conn, error) {
 	return conn, nil
 }
 
-func (m *mutualTLSLayer) wrapClient(raw net.Conn, checkPeer func(id string) error) (SecureConn, error) {
-	if m.channel != nil {
-		return m.channel.Secure(raw, false, m.withProvinceCheck(checkPeer)), nil
+func (m *mutualTLSLayer) wrapClient(rawConn net.Conn, checkPeer func(id string) error) (SecureConn, error) {
+	if m.secureChannel != nil {
+		return m.secureChannel.Secure(rawConn, false, m.withProvinceCheck(checkPeer)), nil
 	}
 
 	cfg, err := m.tlsConfig(x509.ExtKeyUsageServerAuth, checkPeer)
@@ -118,15 +118,15 @@ func (m *mutualTLSLayer) wrapClient(raw net.Conn, checkPeer func(id string) erro
 		return nil, err
 	}
 
-	return tls.Client(raw, cfg), nil
+	return tls.Client(rawConn, cfg), nil
 }
 
-func (m *mutualTLSLayer) wrapServer(raw net.Conn, checkPeer func(id string) error) SecureConn {
-	if m.channel != nil {
-		return m.channel.Secure(raw, true, m.withProvinceCheck(checkPeer))
+func (m *mutualTLSLayer) wrapServer(rawConn net.Conn, checkPeer func(id string) error) SecureConn {
+	if m.secureChannel != nil {
+		return m.secureChannel.Secure(rawConn, true, m.withProvinceCheck(checkPeer))
 	}
 
-	return tls.Server(raw, &tls.Config{
+	return tls.Server(rawConn, &tls.Config{
 		MinVersion: tls.VersionTLS13,
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			return m.tlsConfig(x509.ExtKeyUsageClientAuth, checkPeer)
@@ -136,10 +136,10 @@ func (m *mutualTLSLayer) wrapServer(raw net.Conn, checkPeer func(id string) erro
 
 // withProvinceCheck extends checkPeer to reject the nodes of other provinces.
 func (m *mutualTLSLayer) withProvinceCheck(checkPeer func(id string) error) func(trust.Province, string) error {
-	return func(p trust.Province, id string) error {
-		if p != m.localProvince {
+	return func(province trust.Province, id string) error {
+		if province != m.localProvince {
 			return fmt.Errorf("%w: its certificate is for %.100q, expected %s",
-				ErrWrongPeer, NodeURI(p, id), NodeURI(m.localProvince, "…"))
+				ErrWrongPeer, NodeURI(province, id), NodeURI(m.localProvince, "…"))
 		}
 
 		return checkPeer(id)
@@ -218,10 +218,10 @@ func nodeIDFromCert(cert *x509.Certificate, province trust.Province) (string, er
 // member is removed. One goroutine reads it.
 type inboundConn struct {
 	SecureConn
-	layer         *mutualTLSLayer
-	handshakeDone bool
-	peerID        string
-	checkedAt     time.Time // when the peer was last found to be a member
+	layer               *mutualTLSLayer
+	handshakeDone       bool
+	peerID              string
+	membershipCheckedAt time.Time
 }
 
 // PeerID returns the id in the peer's certificate. It is valid after the first Read.
@@ -246,12 +246,12 @@ func (c *inboundConn) Read(b []byte) (int, error) {
 	}
 
 	// The read may have blocked for a long time, so check afterwards that the peer is still a member.
-	if now := time.Now(); now.Sub(c.checkedAt) >= c.layer.recheckInterval {
+	if now := time.Now(); now.Sub(c.membershipCheckedAt) >= c.layer.recheckInterval {
 		if _, err := c.layer.members.ServerAddr(raft.ServerID(c.peerID)); err != nil {
 			return 0, err
 		}
 
-		c.checkedAt = now
+		c.membershipCheckedAt = now
 	}
 
 	return n, nil
