@@ -23,7 +23,7 @@ const (
 	blockSize = 20
 )
 
-var ports struct {
+var portPool struct {
 	sync.Mutex
 	blockListeners []net.Listener // on the first port of each block of this process
 	free           []int          // unused and not yet returned
@@ -31,36 +31,36 @@ var ports struct {
 
 // Allocate returns n unused loopback ports that no other caller gets.
 func Allocate(n int) ([]int, error) {
-	ports.Lock()
-	defer ports.Unlock()
+	portPool.Lock()
+	defer portPool.Unlock()
 
-	for tries := 0; len(ports.free) < n; tries++ {
+	for tries := 0; len(portPool.free) < n; tries++ {
 		if tries == 1000 {
 			return nil, fmt.Errorf("looking for %d free ports between %d and %d: found %d",
-				n, firstPort, lastPort, len(ports.free))
+				n, firstPort, lastPort, len(portPool.free))
 		}
 
 		reserveBlock(firstPort + blockSize*rand.IntN((lastPort-firstPort)/blockSize))
 	}
 
-	allocatedPorts := ports.free[:n:n]
-	ports.free = ports.free[n:]
+	allocatedPorts := portPool.free[:n:n]
+	portPool.free = portPool.free[n:]
 	return allocatedPorts, nil
 }
 
 // reserveBlock adds the free ports of a block, unless another process owns it. The caller locks
-// ports.
+// portPool.
 func reserveBlock(basePort int) {
 	l, err := listen(basePort)
 	if err != nil {
 		return
 	}
 
-	ports.blockListeners = append(ports.blockListeners, l)
+	portPool.blockListeners = append(portPool.blockListeners, l)
 	for port := basePort + 1; port < basePort+blockSize; port++ {
 		if l, err := listen(port); err == nil {
 			l.Close()
-			ports.free = append(ports.free, port)
+			portPool.free = append(portPool.free, port)
 		}
 	}
 }
@@ -71,10 +71,10 @@ func listen(port int) (net.Listener, error) {
 
 // Address returns host:port for a port from Allocate. It panics if none is left.
 func Address() string {
-	port, err := Allocate(1)
+	ports, err := Allocate(1)
 	if err != nil {
 		panic(err)
 	}
 
-	return fmt.Sprintf("127.0.0.1:%d", port[0])
+	return fmt.Sprintf("127.0.0.1:%d", ports[0])
 }
