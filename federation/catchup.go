@@ -38,14 +38,14 @@ const (
 // fetch subtrees from several sources and verify each against the pinned root. Contiguous leaves
 // are staged in log order, and the last ones go into the update that accepts the head.
 type catchUpJob struct {
-	fetcher     *fetcher
-	update      registry.Update // has the head and the list, if any, but no leaves
-	pinnedLog   national.LogState
-	storedLog   registry.LogInfo // including staged leaves; the root is zero if unknown
-	plan        *fetchPlan
-	tracker     *catchUpTracker
-	hasDiverged atomic.Bool // the stored leaves are not a prefix of the pinned log
-	workers     sync.WaitGroup
+	fetcher         *fetcher
+	update          registry.Update // has the head and the list, if any, but no leaves
+	pinnedLog       national.LogState
+	storedLog       registry.LogInfo // including staged leaves; the root is zero if unknown
+	scheduler       *subtreeScheduler
+	progressTracker *catchUpTracker
+	hasDiverged     atomic.Bool // the stored leaves are not a prefix of the pinned log
+	workers         sync.WaitGroup
 
 	mu                    sync.Mutex
 	workerCount           int
@@ -61,39 +61,39 @@ var errLogDiverged = errors.New("the stored leaves belong to a different log")
 // run fetches from the sources in order and returns the update with the last leaves. If no source
 // has the missing leaves, it stages the contiguous ones and returns a *fetchError.
 func (c *catchUpJob) run(ctx context.Context, sources []peer.ID) (registry.Update, error) {
-	c.plan = newFetchPlan(c.storedLog.Size, c.pinnedLog.Size, c.fetcher.subtreeSlots)
+	c.scheduler = newSubtreeScheduler(c.storedLog.Size, c.pinnedLog.Size, c.fetcher.subtreeSlotsCh)
 	c.secondWorkerRequested = make(map[peer.ID]bool)
-	c.tracker = &catchUpTracker{
+	c.progressTracker = &catchUpTracker{
 		progress: CatchUpProgress{StoredLeaves: c.storedLog.Size, TotalLeaves: c.pinnedLog.Size, StartedAt: time.Now()},
 	}
-	c.fetcher.reporter.setCatchUp(c.update.Province, c.tracker)
+	c.fetcher.reporter.setCatchUp(c.update.Province, c.progressTracker)
 	defer c.fetcher.reporter.setCatchUp(c.update.Province, nil)
 
 	fetchCtx, cancel := context.WithCancel(ctx)
-	sourceQueue := make(chan peer.ID, len(sources))
+	sourceCh := make(chan peer.ID, len(sources))
 	for _, id := range sources {
-		sourceQueue <- id
+		sourceCh <- id
 	}
 
-	close(sourceQueue)
+	close(sourceCh)
 	for range min(maxWorkers, len(sources)) {
 		c.startWorker(func() {
-			for id := range sourceQueue {
+			for id := range sourceCh {
 				c.fetchFromSource(fetchCtx, id)
 			}
 		})
 	}
 
-	workersDone := make(chan struct{})
+	workersDoneCh := make(chan struct{})
 	go func() {
 		c.workers.Wait()
-		close(workersDone)
+		close(workersDoneCh)
 	}()
 
-	update, err := c.stageLeaves(ctx, workersDone)
+	update, err := c.stageLeaves(ctx, workersDoneCh)
 	cancel()
-	<-workersDone
-	c.plan.discardBuffered()
+	<-workersDoneCh
+	c.scheduler.discardBuffered()
 	switch {
 	case c.hasDiverged.Load():
 		return update, errLogDiverged
@@ -156,25 +156,26 @@ func (c *catchUpJob) recordDroppedSource(err error) {
 	c.droppedSourceCount++
 }
 
-// fetchFromSource fetches from one source until the plan is done or the source is dropped.
+// fetchFromSource fetches from one source until no subtree is left to fetch or the source is
+// dropped.
 func (c *catchUpJob) fetchFromSource(ctx context.Context, source peer.ID) {
-	failures := 0
+	consecutiveFailures := 0
 	for {
-		t, changed := c.plan.nextTask(time.Now())
-		if t == nil {
-			if c.plan.isDone() || c.waitForWork(ctx, changed) != nil {
+		task, changedCh := c.scheduler.nextTask(time.Now())
+		if task == nil {
+			if c.scheduler.isDone() || c.waitForWork(ctx, changedCh) != nil {
 				return
 			}
 
 			continue
 		}
 
-		isShort, err := c.fetchSubtree(ctx, source, t)
+		isUndersized, err := c.fetchSubtree(ctx, source, task)
 		if err == nil {
-			failures = 0
-			if isShort && !c.isLastWorker() {
+			consecutiveFailures = 0
+			if isUndersized && !c.isLastWorker() {
 				err := fmt.Errorf("asking %s for leaves starting at %d: the response is too small: %w",
-					source, t.start, ErrNotHeld)
+					source, task.start, ErrNotHeld)
 				c.fetcher.reporter.blameSource(source, c.update.Province, err)
 				c.recordDroppedSource(err)
 				return
@@ -184,15 +185,15 @@ func (c *catchUpJob) fetchFromSource(ctx context.Context, source peer.ID) {
 			continue
 		}
 
-		c.plan.failTask(t)
+		c.scheduler.failTask(task)
 		if ctx.Err() != nil {
 			return
 		}
 
 		c.fetcher.reporter.blameSource(source, c.update.Province, err)
 		_, refused := trust.AsRefusal(err)
-		failures++
-		if refused || errors.Is(err, ErrNotHeld) || failures == maxSourceFailures {
+		consecutiveFailures++
+		if refused || errors.Is(err, ErrNotHeld) || consecutiveFailures == maxSourceFailures {
 			c.recordDroppedSource(err)
 			return
 		}
@@ -204,9 +205,9 @@ func (c *catchUpJob) fetchFromSource(ctx context.Context, source peer.ID) {
 }
 
 // waitForWork waits until there may be something to fetch.
-func (c *catchUpJob) waitForWork(ctx context.Context, changed <-chan struct{}) error {
+func (c *catchUpJob) waitForWork(ctx context.Context, changedCh <-chan struct{}) error {
 	select {
-	case <-changed:
+	case <-changedCh:
 	case <-time.After(subtreeHedgeDelay / 4): // a task may be due for a second source
 	case <-ctx.Done():
 	}
@@ -214,15 +215,15 @@ func (c *catchUpJob) waitForWork(ctx context.Context, changed <-chan struct{}) e
 	return ctx.Err()
 }
 
-// fetchSubtree requests the leaves of a task from one source and adds them to the plan. A refusal
-// means that the source sent invalid data. isShort reports whether the response was partial and
-// smaller than minPartialResponseBytes.
-func (c *catchUpJob) fetchSubtree(ctx context.Context, source peer.ID, t *fetchTask) (isShort bool, err error) {
+// fetchSubtree requests the leaves of a task from one source and passes them to the scheduler. A
+// refusal means that the source sent invalid data. isUndersized reports whether the response was
+// partial and smaller than minPartialResponseBytes.
+func (c *catchUpJob) fetchSubtree(ctx context.Context, source peer.ID, task *fetchTask) (isUndersized bool, err error) {
 	request := &wire.LogRequest{
 		Province: c.update.Province,
 		Size:     c.pinnedLog.Size,
-		Level:    uint64(t.level),
-		Index:    t.start >> t.level,
+		Level:    uint64(task.level),
+		Index:    task.start >> task.level,
 	}
 	var response wire.LogResponse
 	if err := c.fetcher.net.Request(ctx, source, wire.LogProtocol, request, &response); err != nil {
@@ -233,14 +234,14 @@ func (c *catchUpJob) fetchSubtree(ctx context.Context, source peer.ID, t *fetchT
 	c.fetcher.reporter.countFetchedBytes("log", byteCount)
 	switch {
 	case len(response.Leaves) == 0:
-		return false, fmt.Errorf("asking %s for leaves starting at %d: %w", source, t.start, ErrNotHeld)
-	case response.Level > uint64(t.level):
-		return false, trust.Refuse(trust.Malformed, "subtree level is %d, must be at most %d", response.Level, t.level)
+		return false, fmt.Errorf("asking %s for leaves starting at %d: %w", source, task.start, ErrNotHeld)
+	case response.Level > uint64(task.level):
+		return false, trust.Refuse(trust.Malformed, "subtree level is %d, must be at most %d", response.Level, task.level)
 	}
 
 	subtree := &statuslog.Subtree{
 		Level:  uint(response.Level),
-		Index:  t.start >> response.Level,
+		Index:  task.start >> response.Level,
 		Leaves: response.Leaves,
 		Path:   response.Path,
 	}
@@ -252,15 +253,15 @@ func (c *catchUpJob) fetchSubtree(ctx context.Context, source peer.ID, t *fetchT
 	if subtree.Start() == c.storedLog.Size && subtree.Start() > 0 && !c.storedLog.Root.IsZero() &&
 		prefixTree.Root() != c.storedLog.Root {
 		c.hasDiverged.Store(true)
-		c.plan.stop()
+		c.scheduler.dropUnassignedSpans()
 		return false, nil
 	}
 
-	if c.plan.completeTask(t, subtree, byteCount) {
-		c.tracker.recordReceived(source, len(response.Leaves))
+	if c.scheduler.completeTask(task, subtree, byteCount) {
+		c.progressTracker.recordReceived(source, len(response.Leaves))
 	}
 
-	return subtree.Level < t.level && byteCount < minPartialResponseBytes, nil
+	return subtree.Level < task.level && byteCount < minPartialResponseBytes, nil
 }
 
 // errLeavesMissing is returned when leaves are missing and no source is left.
@@ -268,20 +269,20 @@ var errLeavesMissing = errors.New("leaves are missing")
 
 // stageLeaves passes runs of leaves to the registry while the workers fetch more. It returns the
 // update with the last run.
-func (c *catchUpJob) stageLeaves(ctx context.Context, workersDone <-chan struct{}) (registry.Update, error) {
-	run := leafRun{start: c.storedLog.Size}
+func (c *catchUpJob) stageLeaves(ctx context.Context, workersDoneCh <-chan struct{}) (registry.Update, error) {
+	pendingRun := leafRun{start: c.storedLog.Size}
 	for {
-		changed := c.plan.drainInto(&run, maxStageBytes)
+		changedCh := c.scheduler.drainInto(&pendingRun, maxStageBytes)
 		switch {
 		case c.hasDiverged.Load():
 			return c.update, errLogDiverged
-		case run.end() == c.pinnedLog.Size && run.byteCount <= maxFinalUpdateBytes:
+		case pendingRun.end() == c.pinnedLog.Size && pendingRun.byteCount <= maxFinalUpdateBytes:
 			finalUpdate := c.update
-			finalUpdate.FirstLeafIndex = run.start
-			finalUpdate.Leaves = run.leaves
+			finalUpdate.FirstLeafIndex = pendingRun.start
+			finalUpdate.Leaves = pendingRun.leaves
 			return finalUpdate, nil
-		case run.byteCount >= wire.MaxLeavesBytes || run.end() == c.pinnedLog.Size:
-			if err := c.stageRun(ctx, run.takePrefix(maxStageBytes)); err != nil {
+		case pendingRun.byteCount >= wire.MaxLeavesBytes || pendingRun.end() == c.pinnedLog.Size:
+			if err := c.stageRunWithRetry(ctx, pendingRun.takePrefix(maxStageBytes)); err != nil {
 				return c.update, err
 			}
 
@@ -289,20 +290,20 @@ func (c *catchUpJob) stageLeaves(ctx context.Context, workersDone <-chan struct{
 		}
 
 		select {
-		case <-changed:
+		case <-changedCh:
 			continue
 		case <-ctx.Done():
-		case <-workersDone:
-			prevEnd := run.end()
-			c.plan.drainInto(&run, maxStageBytes)
-			if run.end() > prevEnd {
+		case <-workersDoneCh:
+			prevEnd := pendingRun.end()
+			c.scheduler.drainInto(&pendingRun, maxStageBytes)
+			if pendingRun.end() > prevEnd {
 				continue // The last worker delivered a subtree just before it exited.
 			}
 		}
 
 		// Stage the verified leaves, so that the next attempt need not fetch them.
-		if len(run.leaves) > 0 {
-			if err := c.stageRun(context.WithoutCancel(ctx), run.takePrefix(maxStageBytes)); err != nil {
+		if len(pendingRun.leaves) > 0 {
+			if err := c.stageRunWithRetry(context.WithoutCancel(ctx), pendingRun.takePrefix(maxStageBytes)); err != nil {
 				return c.update, err
 			}
 		}
@@ -323,7 +324,7 @@ const (
 	maxStageBackoff = 2 * time.Second
 )
 
-func (c *catchUpJob) stageRun(ctx context.Context, run leafRun) error {
+func (c *catchUpJob) stageRunWithRetry(ctx context.Context, run leafRun) error {
 	partialUpdate := c.update
 	partialUpdate.FirstLeafIndex = run.start
 	partialUpdate.Leaves = run.leaves
@@ -331,7 +332,7 @@ func (c *catchUpJob) stageRun(ctx context.Context, run leafRun) error {
 	for attempt := 0; ; attempt++ {
 		err := c.fetcher.registry.StageLeaves(ctx, partialUpdate)
 		if err == nil {
-			c.tracker.recordStaged(run.end())
+			c.progressTracker.recordStaged(run.end())
 			return nil
 		}
 

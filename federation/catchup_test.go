@@ -70,7 +70,7 @@ func (r *fakeRegistry) acceptAll(p *registry.Province, from *fakeRegistry) {
 }
 
 // begin has the late node learn of 上海's newest head from source.
-func (a *absence) begin(source trust.Province) *candidate {
+func (a *absence) begin(source trust.Province) *headCandidate {
 	return a.late.node.receiveRelayed(a.at[source].id, a.truth.View().Provinces[sh].Head.Raw)
 }
 

@@ -52,10 +52,10 @@ func (n *Node) PeerClockOffsets() []ClockOffset {
 	return offsets
 }
 
-// ClockOffset returns how far this node's clock is behind the median of the other provinces; a
-// negative value means ahead. Each province counts once, and more than half must disagree with this
-// clock to move the result. ok is false with fewer than two provinces.
-func (n *Node) ClockOffset() (offset time.Duration, ok bool) {
+// MedianClockOffset returns how far this node's clock is behind the median of the other provinces;
+// a negative value means ahead. Each province counts once, and more than half must disagree with
+// this clock to move the result. ok is false with fewer than two provinces.
+func (n *Node) MedianClockOffset() (offset time.Duration, ok bool) {
 	byProvince := map[trust.Province][]time.Duration{}
 	for _, c := range n.PeerClockOffsets() {
 		byProvince[c.Province] = append(byProvince[c.Province], c.Offset)

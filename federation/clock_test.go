@@ -17,7 +17,7 @@ func TestClockOffsets(t *testing.T) {
 		w.startAll()
 		later(time.Minute)
 		for _, code := range []trust.Province{sh, zj, gd, sc} {
-			got, known := w.at[code].node.ClockOffset()
+			got, known := w.at[code].node.MedianClockOffset()
 			want := time.Duration(0)
 			if code == sh {
 				want = -40 * time.Second

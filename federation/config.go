@@ -22,11 +22,11 @@ import (
 
 // Config configures a Node. New copies it.
 type Config struct {
-	Identity      crypto.PrivKey // Ed25519; determines the peer id
-	Listen        string         // host:port
-	LocalProvince trust.Province
-	PinnedDigest  trust.Digest // digest of the cluster's first national list
-	Registry      Registry
+	Identity             crypto.PrivKey // Ed25519; determines the peer id
+	Listen               string         // host:port
+	LocalProvince        trust.Province
+	PinnedNationalDigest trust.Digest // digest of the cluster's first national list
+	Registry             Registry
 
 	// SubjectKeys are served to admitted peers if a trust list names them. It may be nil.
 	SubjectKeys registry.SubjectKeys

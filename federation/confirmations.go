@@ -14,8 +14,8 @@ const maxConfirmations = 1024
 
 // A confirmation is the time at which a target first confirmed a size of the local log.
 type confirmation struct {
-	epoch, size uint64
-	confirmedAt time.Time
+	epoch, logSize uint64
+	confirmedAt    time.Time
 }
 
 // addConfirmation records that the target has accepted doc. The caller holds pusher.mu.
@@ -26,7 +26,7 @@ func (t *pushTarget) addConfirmation(doc *head.Document) {
 	if n := len(confirmations); n > 0 {
 		if latest := confirmations[n-1]; latest.epoch != doc.Epoch {
 			confirmations = nil
-		} else if latest.size >= doc.Log.Size {
+		} else if latest.logSize >= doc.Log.Size {
 			return
 		}
 	}
@@ -35,14 +35,14 @@ func (t *pushTarget) addConfirmation(doc *head.Document) {
 	t.confirmations = confirmations[max(0, len(confirmations)-maxConfirmations):]
 }
 
-// Confirmations returns the provinces that have confirmed a head that pins at least size leaves of
-// the local log, each with a time by which it had done so. Only the leader hears from all
+// Confirmations returns the provinces that have confirmed a head that pins at least logSize leaves
+// of the local log, each with a time by which it had done so. Only the leader hears from all
 // provinces. A new leader learns their state with its first push.
-func (n *Node) Confirmations(epoch, size uint64) map[trust.Province]time.Time {
+func (n *Node) Confirmations(epoch, logSize uint64) map[trust.Province]time.Time {
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
 
-	coversSize := func(c confirmation) bool { return c.epoch == epoch && c.size >= size }
+	coversSize := func(c confirmation) bool { return c.epoch == epoch && c.logSize >= logSize }
 	confirmedAt := map[trust.Province]time.Time{}
 	for province, t := range n.pusher.targets {
 		if i := slices.IndexFunc(t.confirmations, coversSize); i >= 0 {
@@ -53,12 +53,13 @@ func (n *Node) Confirmations(epoch, size uint64) map[trust.Province]time.Time {
 	return confirmedAt
 }
 
-// confirmTimeout is how long a province may leave all heads unconfirmed before Progress ignores it.
+// confirmTimeout is how long a province may leave all heads unconfirmed before ConfirmedLogSize
+// ignores it.
 const confirmTimeout = time.Minute
 
 // markStillWorking records that the target spent the whole duration of a push fetching and
-// accepting data. Such a target still counts towards Progress: if the provinces that are far behind
-// were ignored, writers would not be throttled and could keep those provinces behind.
+// accepting data. Such a target still counts towards ConfirmedLogSize: if the provinces that are
+// far behind were ignored, writers would not be throttled and could keep those provinces behind.
 func (p *pusher) markStillWorking(t *pushTarget) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -72,25 +73,25 @@ func (p *pusher) markStillWorking(t *pushTarget) {
 func (t *pushTarget) confirmedSize(epoch uint64) uint64 {
 	if n := len(t.confirmations); n > 0 {
 		if latest := t.confirmations[n-1]; latest.epoch == epoch {
-			return latest.size
+			return latest.logSize
 		}
 	}
 
 	return 0
 }
 
-// Progress returns how many leaves of the local log the other provinces have confirmed, and how
-// many provinces take part. A province takes part while it is connected and is confirming or
+// ConfirmedLogSize returns how many leaves of the local log the other provinces have confirmed, and
+// how many provinces take part. A province takes part while it is connected and is confirming or
 // fetching heads. The slowest third of the provinces (the slower one, if there are two) is ignored,
 // so a minority can neither hold the result back nor raise it. On a follower, no province takes
 // part.
-func (n *Node) Progress(epoch uint64) (size uint64, provinceCount int) {
+func (n *Node) ConfirmedLogSize(epoch uint64) (size uint64, provinceCount int) {
 	if !n.cfg.Registry.IsLeader() {
 		return 0, 0
 	}
 
 	admittedSet := n.net.AdmittedSet()
-	var sizes []uint64
+	var confirmedSizes []uint64
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
 
@@ -98,16 +99,16 @@ func (n *Node) Progress(epoch uint64) (size uint64, provinceCount int) {
 		t := n.pusher.targetFor(province)
 		if (t.waitingSince.IsZero() || time.Since(t.waitingSince) < confirmTimeout) &&
 			slices.ContainsFunc(admittedSet.PeerIDsByProvince[province], n.net.IsConnected) {
-			sizes = append(sizes, t.confirmedSize(epoch))
+			confirmedSizes = append(confirmedSizes, t.confirmedSize(epoch))
 		}
 	}
 
-	if len(sizes) == 0 {
+	if len(confirmedSizes) == 0 {
 		return 0, 0
 	}
 
-	slices.Sort(sizes)
-	return sizes[(len(sizes)+1)/3], len(sizes)
+	slices.Sort(confirmedSizes)
+	return confirmedSizes[(len(confirmedSizes)+1)/3], len(confirmedSizes)
 }
 
 // unconfirmedLeafCounts returns, on the leader, the number of local leaves that each other province
@@ -122,10 +123,10 @@ func (n *Node) unconfirmedLeafCounts() map[trust.Province]uint64 {
 	defer n.pusher.mu.Unlock()
 
 	leafCounts := map[trust.Province]uint64{}
-	log := localState.Head.Log
+	localLog := localState.Head.Log
 	for _, province := range n.net.AdmittedSet().TargetProvinces {
-		leafCounts[province] = log.Size - min(
-			log.Size,
+		leafCounts[province] = localLog.Size - min(
+			localLog.Size,
 			n.pusher.targetFor(province).confirmedSize(localState.Head.Epoch),
 		)
 	}

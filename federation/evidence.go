@@ -15,12 +15,12 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// fetchProofs fetches the proofs that a peer announces by sending two heads of one epoch. A proof
-// can show more than the heads do: two leaves at one index, or a contradiction between heads older
-// than the stored head.
-func (f *fetcher) fetchProofs(ctx context.Context, source peer.ID, docs []*head.Document) {
+// fetchEquivocationProofs fetches the proofs that a peer announces by sending two heads of one
+// epoch. A proof can show more than the heads do: two leaves at one index, or a contradiction
+// between heads older than the stored head.
+func (f *fetcher) fetchEquivocationProofs(ctx context.Context, source peer.ID, heads []*head.Document) {
 	firstHeads := make(map[trust.Province]*head.Document)
-	for _, doc := range docs {
+	for _, doc := range heads {
 		firstHead := firstHeads[doc.Province]
 		if firstHead == nil {
 			firstHeads[doc.Province] = doc
@@ -117,19 +117,19 @@ func isRootMismatch(err error) bool {
 		(errors.As(err, &fetchErr) && refusalCode(fetchErr.lastErr) == trust.RootMismatch)
 }
 
-// proveFork searches for the first leaf at which the log pinned by cand differs from the stored
+// proveLogFork searches for the first leaf at which the log pinned by cand differs from the stored
 // log. It requests only single leaves with their paths. If it finds such a leaf, it returns the
 // result of acceptProof. It returns nil if one log is a prefix of the other.
-func (f *fetcher) proveFork(ctx context.Context, cand *candidate) error {
-	entry, state := lookupProvince(f.registry, cand.doc.Province)
+func (f *fetcher) proveLogFork(ctx context.Context, cand *headCandidate) error {
+	entry, state := lookupProvince(f.registry, cand.head.Province)
 	if entry == nil || state == nil || state.Head == nil || state.Equivocation != nil ||
-		state.Head.Epoch != cand.doc.Epoch {
+		state.Head.Epoch != cand.head.Epoch {
 		return errors.New("there is no stored log to compare with")
 	}
 
 	var lastErr error
-	for _, source := range f.net.SourcesFor(entry.Code, cand.source) {
-		fork, err := statuslog.FindFork(f.storedLog(state.Head), f.remoteLog(ctx, source, cand.doc))
+	for _, source := range f.net.SourcesFor(entry.Code, cand.sender) {
+		fork, err := statuslog.FindFork(f.storedLogSide(state.Head), f.remoteLogSide(ctx, source, cand.head))
 		if err != nil {
 			lastErr = err
 			continue
@@ -139,15 +139,15 @@ func (f *fetcher) proveFork(ctx context.Context, cand *candidate) error {
 			return nil
 		}
 
-		forkEvidence := registry.Evidence{A: state.Head, B: cand.doc, Fork: fork}
+		forkEvidence := registry.Evidence{A: state.Head, B: cand.head, Fork: fork}
 		return f.acceptProof(ctx, forkEvidence.Proof())
 	}
 
 	return lastErr
 }
 
-// storedLog reads the log that doc pins from the registry.
-func (f *fetcher) storedLog(doc *head.Document) statuslog.LogSide {
+// storedLogSide reads the log that doc pins from the registry.
+func (f *fetcher) storedLogSide(doc *head.Document) statuslog.LogSide {
 	return statuslog.LogSide{
 		Log: doc.Log,
 		FetchLeaf: func(index uint64) (statuslog.Inclusion, error) {
@@ -165,8 +165,8 @@ func (f *fetcher) storedLog(doc *head.Document) statuslog.LogSide {
 	}
 }
 
-// remoteLog reads the log that doc pins from a peer.
-func (f *fetcher) remoteLog(ctx context.Context, source peer.ID, doc *head.Document) statuslog.LogSide {
+// remoteLogSide reads the log that doc pins from a peer.
+func (f *fetcher) remoteLogSide(ctx context.Context, source peer.ID, doc *head.Document) statuslog.LogSide {
 	return statuslog.LogSide{
 		Log: doc.Log,
 		FetchLeaf: func(index uint64) (statuslog.Inclusion, error) {

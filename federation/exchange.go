@@ -38,15 +38,15 @@ type exchanger struct {
 	registry            Registry
 	net                 *transport.Transport
 	fetcher             *fetcher
-	receiver            *receiver
+	receiver            *headReceiver
 	pusher              *pusher
-	reporter            *reporter
+	reporter            *statusReporter
 	clock               func() time.Time
 	log                 *slog.Logger
 	mirrorFormatVersion func() uint64 // see Config
 
-	backlog           admission.StreamLimiter // inbound exchanges that are still being processed
-	isPeriodicRunning atomic.Bool             // exchangeRandomly is running
+	processingLimiter       admission.StreamLimiter // inbound exchanges that are still being processed
+	isRandomExchangeRunning atomic.Bool
 }
 
 // localSummary is like summarizeView, but announces only a format version that the province's
@@ -212,21 +212,21 @@ func (e *exchanger) handleExchange(ctx context.Context, caller transport.Caller,
 		return err
 	}
 
-	var rest wire.ExchangeRest
-	if err := wire.Read(stream, stream.Scope(), &rest); err != nil {
+	var finalMessage wire.ExchangeRest
+	if err := wire.Read(stream, stream.Scope(), &finalMessage); err != nil {
 		return err
 	}
 
 	// Processing may outlast the stream. If an earlier exchange of the peer is still being
 	// processed, this one is dropped.
-	release, ok := e.backlog.Acquire(backlogLimit, caller.ID, caller.Account)
+	release, ok := e.processingLimiter.Acquire(exchangeProcessingLimits, caller.ID, caller.Account)
 	if !ok {
 		return nil
 	}
 
 	if !e.net.Go(func() {
 		defer release()
-		e.processExchange(e.net.Context(), caller.ID, &peerSummary, rest.Heads)
+		e.processExchange(e.net.Context(), caller.ID, &peerSummary, finalMessage.Heads)
 	}) {
 		release()
 	}
@@ -245,19 +245,19 @@ func (e *exchanger) tryLinearize(ctx context.Context) bool {
 	return e.registry.Linearize(ctx) == nil
 }
 
-// backlogLimit bounds the inbound exchanges that are processed at a time.
-var backlogLimit = wire.Protocol{MaxStreamsPerPeer: 1, MaxStreamsPerAccount: 4}
+// exchangeProcessingLimits bounds the inbound exchanges that are processed at a time.
+var exchangeProcessingLimits = wire.Protocol{MaxStreamsPerPeer: 1, MaxStreamsPerAccount: 4}
 
 // processExchange handles the result of an exchange: first the national list, then proofs, then
 // heads. It queues the heads and does not wait.
-func (e *exchanger) processExchange(ctx context.Context, source peer.ID, peerSummary *wire.Summary, heads [][]byte) {
-	e.fetcher.syncNational(ctx, source, peerSummary)
+func (e *exchanger) processExchange(ctx context.Context, source peer.ID, peerSummary *wire.Summary, compactHeads [][]byte) {
+	e.fetcher.syncNationalForSummary(ctx, source, peerSummary)
 	if province, ok := e.net.AdmittedSet().ProvinceOf(source); ok {
 		e.pusher.recordSummary(province, e.registry.View(), peerSummary)
 	}
 
-	docs := make([]*head.Document, 0, len(heads))
-	for _, raw := range heads {
+	heads := make([]*head.Document, 0, len(compactHeads))
+	for _, raw := range compactHeads {
 		if ctx.Err() != nil {
 			return
 		}
@@ -268,36 +268,36 @@ func (e *exchanger) processExchange(ctx context.Context, source peer.ID, peerSum
 			continue
 		}
 
-		docs = append(docs, doc)
+		heads = append(heads, doc)
 	}
 
-	e.fetcher.fetchProofs(ctx, source, docs)
-	for _, doc := range docs {
+	e.fetcher.fetchEquivocationProofs(ctx, source, heads)
+	for _, doc := range heads {
 		if ctx.Err() != nil {
 			return
 		}
 
-		if !e.isDisputed(doc) {
-			e.receiver.checkAndEnqueue(ctx, &candidate{doc: doc, source: source})
+		if !e.isInEquivocatedEpoch(doc) {
+			e.receiver.checkAndEnqueue(ctx, &headCandidate{head: doc, sender: source})
 		}
 	}
 }
 
-// isDisputed reports whether doc belongs to an epoch with a proven equivocation. Exchanges ignore
-// such heads.
-func (e *exchanger) isDisputed(doc *head.Document) bool {
+// isInEquivocatedEpoch reports whether doc belongs to an epoch with a proven equivocation.
+// Exchanges ignore such heads.
+func (e *exchanger) isInEquivocatedEpoch(doc *head.Document) bool {
 	_, state := lookupProvince(e.registry, doc.Province)
 	return state != nil && state.Equivocation != nil && state.Head != nil && state.Head.Epoch == doc.Epoch
 }
 
-// exchangeRandomly exchanges with one peer each of a few random provinces. It does nothing while
-// the previous call is running.
-func (e *exchanger) exchangeRandomly(ctx context.Context) {
-	if !e.isPeriodicRunning.CompareAndSwap(false, true) {
+// exchangeWithRandomPeers exchanges with one peer each of a few random provinces. It does nothing
+// while the previous call is running.
+func (e *exchanger) exchangeWithRandomPeers(ctx context.Context) {
+	if !e.isRandomExchangeRunning.CompareAndSwap(false, true) {
 		return
 	}
 
-	defer e.isPeriodicRunning.Store(false)
+	defer e.isRandomExchangeRunning.Store(false)
 
 	admittedSet := e.net.AdmittedSet()
 	targets := slices.Clone(admittedSet.TargetProvinces)
@@ -313,7 +313,7 @@ func (e *exchanger) exchangeRandomly(ctx context.Context) {
 			id = ids[i] // prefer a peer whose format version is unknown
 		}
 
-		group.Go(func() { e.tryExchange(ctx, province, id) })
+		group.Go(func() { e.exchangeAndProcess(ctx, province, id) })
 	}
 
 	group.Wait()
@@ -332,7 +332,7 @@ func (e *exchanger) exchangeWithAll(ctx context.Context) {
 
 		for _, id := range ids {
 			group.Go(func() error {
-				e.tryExchange(ctx, province, id)
+				e.exchangeAndProcess(ctx, province, id)
 				return nil
 			})
 		}
@@ -341,7 +341,7 @@ func (e *exchanger) exchangeWithAll(ctx context.Context) {
 	_ = group.Wait()
 }
 
-func (e *exchanger) tryExchange(ctx context.Context, province trust.Province, id peer.ID) {
+func (e *exchanger) exchangeAndProcess(ctx context.Context, province trust.Province, id peer.ID) {
 	response, err := e.exchangeWith(ctx, id)
 	if err == nil {
 		e.processExchange(ctx, id, &response.Summary, response.Heads)

@@ -25,20 +25,20 @@ import (
 type fetcher struct {
 	registry Registry
 	net      *transport.Transport
-	reporter *reporter
+	reporter *statusReporter
 	log      *slog.Logger
 
-	nationalLock        chan struct{} // lock for walking the national chain
-	claims              claimSet      // national lists from other chains that have already been investigated
-	subtreeSlots        chan struct{} // semaphore for the subtrees of all logs that are in flight or buffered
+	nationalLockCh      chan struct{} // lock for walking the national chain
+	nationalListClaims  claimSet      // national lists from other chains that have already been investigated
+	subtreeSlotsCh      chan struct{} // semaphore for the subtrees of all logs that are in flight or buffered
 	listQuotas          provinceTable[listQuota]
 	isFetchingPinnedLog atomic.Bool
 }
 
 // A listQuota limits the trust lists that are fetched for one province.
 type listQuota struct {
-	byteBucket       admission.Bucket
-	nextCopySearchAt time.Time // earliest time of the next search for a better signed copy
+	byteBucket            admission.Bucket
+	nextSignatureSearchAt time.Time // earliest time of the next search for a better signed copy
 }
 
 var errListQuotaExceeded = errors.New("the province exceeded its quota of trust lists for the last minute")
@@ -47,44 +47,45 @@ var errListQuotaExceeded = errors.New("the province exceeded its quota of trust 
 // and the holder of the list keys could sign 16 MiB with every head.
 var listByteRate = admission.PerMinute(1 << 20)
 
-// copySearchInterval is the minimum time between searches for a better signed copy of a trust list.
-const copySearchInterval = time.Minute
+// signatureSearchInterval is the minimum time between searches for a better signed copy of a trust
+// list.
+const signatureSearchInterval = time.Minute
 
-// copySearchTimeout bounds one search for a better signed copy of a trust list.
-const copySearchTimeout = 10 * time.Second
+// signatureSearchTimeout bounds one search for a better signed copy of a trust list.
+const signatureSearchTimeout = 10 * time.Second
 
 // fetchAndAccept downloads the missing data that a checked head pins, and has the registry accept
 // the update. The trust list comes first, because it names the keys that sign the leaves. Any peer
 // may supply the data, since the head's digests authenticate it; a source that sends something else
 // is recorded as faulty, and the next is tried. Calls for one province must not overlap.
-func (f *fetcher) fetchAndAccept(ctx context.Context, cand *candidate) headResult {
+func (f *fetcher) fetchAndAccept(ctx context.Context, cand *headCandidate) headResult {
 	if cand.isEvidence {
-		return resultOf(
+		return headResultFromErr(
 			f.acceptUpdate(
 				ctx,
-				registry.Update{Province: cand.doc.Province, Head: cand.doc.Raw, VerifiedHead: cand.verifiedHead},
+				registry.Update{Province: cand.head.Province, Head: cand.head.Raw, VerifiedHead: cand.verifiedHead},
 			),
 		)
 	}
 
-	entry, state := lookupProvince(f.registry, cand.doc.Province)
+	entry, state := lookupProvince(f.registry, cand.head.Province)
 	if entry == nil {
-		return resultOf(trust.Refuse(trust.UnknownProvince, "%s is no longer in the national list", cand.doc.Province))
+		return headResultFromErr(trust.Refuse(trust.UnknownProvince, "%s is no longer in the national list", cand.head.Province))
 	}
 
-	update := registry.Update{Province: entry.Code, Head: cand.doc.Raw, VerifiedHead: cand.verifiedHead}
+	update := registry.Update{Province: entry.Code, Head: cand.head.Raw, VerifiedHead: cand.verifiedHead}
 	var err error
-	if update.List, err = f.fetchListIfNeeded(ctx, cand, entry, state); err != nil {
-		return resultOf(err)
+	if update.List, err = f.fetchTrustListIfNeeded(ctx, cand, entry, state); err != nil {
+		return headResultFromErr(err)
 	}
 
-	_, state = lookupProvince(f.registry, cand.doc.Province)
-	err = f.fetchLeaves(ctx, cand, update, firstMissingLeaf(cand.doc, entry, state))
-	if err != nil && f.hasHead(cand.doc) { // another node of the cluster was faster
+	_, state = lookupProvince(f.registry, cand.head.Province)
+	err = f.fetchLeavesAndAccept(ctx, cand, update, firstMissingLeaf(cand.head, entry, state))
+	if err != nil && f.hasHead(cand.head) { // another node of the cluster was faster
 		return headResult{outcome: wire.OutcomeHave}
 	}
 
-	return resultOf(err)
+	return headResultFromErr(err)
 }
 
 // hasHead reports whether the view has the head or a later one.
@@ -124,48 +125,48 @@ func (f *fetcher) quotaFor(province trust.Province) (quota *listQuota) {
 	return quota
 }
 
-// fetchListIfNeeded returns the trust list that the registry needs with cand, or nil if it needs
-// none.
-func (f *fetcher) fetchListIfNeeded(
+// fetchTrustListIfNeeded returns the trust list that the registry needs with cand, or nil if it
+// needs none.
+func (f *fetcher) fetchTrustListIfNeeded(
 	ctx context.Context,
-	cand *candidate,
+	cand *headCandidate,
 	entry *national.Province,
 	state *registry.Province,
 ) (raw []byte, err error) {
 	quota := f.quotaFor(entry.Code)
 	switch {
-	case state == nil || state.List == nil || state.List.Digest != cand.doc.TrustList.Digest:
+	case state == nil || state.List == nil || state.List.Digest != cand.head.TrustList.Digest:
 		if quota.byteBucket.IsEmpty(listByteRate, time.Now()) {
 			f.reporter.metrics.countRejection(admission.ReasonOverBudget)
 			return nil, errListQuotaExceeded
 		}
 
-		raw, err = f.fetchList(ctx, cand, entry)
+		raw, err = f.fetchTrustList(ctx, cand, entry)
 		quota.byteBucket.Charge(listByteRate, float64(len(raw)), time.Now())
-	case state.ListKeysRevoked && !time.Now().Before(quota.nextCopySearchAt):
-		quota.nextCopySearchAt = time.Now().Add(copySearchInterval)
+	case state.ListKeysRevoked && !time.Now().Before(quota.nextSignatureSearchAt):
+		quota.nextSignatureSearchAt = time.Now().Add(signatureSearchInterval)
 		raw = f.findBetterSignedList(ctx, cand, entry)
 	}
 
 	return raw, err
 }
 
-// fetchList returns the envelope of the trust list that cand pins: the attached one, or the first
-// valid one from a source. It verifies the list itself in order to identify a lying source.
-func (f *fetcher) fetchList(ctx context.Context, cand *candidate, entry *national.Province) ([]byte, error) {
-	pinnedDigest := cand.doc.TrustList.Digest
+// fetchTrustList returns the envelope of the trust list that cand pins: the attached one, or the
+// first valid one from a source. It verifies the list itself in order to identify a lying source.
+func (f *fetcher) fetchTrustList(ctx context.Context, cand *headCandidate, entry *national.Province) ([]byte, error) {
+	pinnedDigest := cand.head.TrustList.Digest
 	if len(cand.push.List) > 0 {
-		err := checkList(cand.push.List, pinnedDigest, entry)
+		err := checkTrustList(cand.push.List, pinnedDigest, entry)
 		if err == nil {
 			return cand.push.List, nil
 		}
 
-		f.reporter.blameSource(cand.source, entry.Code, err)
+		f.reporter.blameSource(cand.sender, entry.Code, err)
 	}
 
 	fetchErr := &fetchError{dataKind: "trust list", province: entry.Code}
-	for _, source := range f.net.SourcesFor(entry.Code, cand.source) {
-		raw, err := f.fetchListFrom(ctx, source, entry, pinnedDigest)
+	for _, source := range f.net.SourcesFor(entry.Code, cand.sender) {
+		raw, err := f.fetchTrustListFrom(ctx, source, entry, pinnedDigest)
 		if err == nil {
 			return raw, nil
 		}
@@ -181,7 +182,7 @@ func (f *fetcher) fetchList(ctx context.Context, cand *candidate, entry *nationa
 	return nil, fetchErr
 }
 
-func (f *fetcher) fetchListFrom(
+func (f *fetcher) fetchTrustListFrom(
 	ctx context.Context,
 	source peer.ID,
 	entry *national.Province,
@@ -204,19 +205,19 @@ func (f *fetcher) fetchListFrom(
 	}
 
 	f.reporter.countFetchedBytes("list", len(response.List))
-	return response.List, checkList(response.List, digest, entry)
+	return response.List, checkTrustList(response.List, digest, entry)
 }
 
 // findBetterSignedList looks for a copy of the stored trust list that is signed by keys that are
 // still listed, because a relay may have omitted signatures. It returns nil if there is none. No
 // peer is blamed for that, and the head is still accepted.
-func (f *fetcher) findBetterSignedList(ctx context.Context, cand *candidate, entry *national.Province) []byte {
+func (f *fetcher) findBetterSignedList(ctx context.Context, cand *headCandidate, entry *national.Province) []byte {
 	// The search delays the province's next head, which may bring a new trust list.
-	ctx, cancel := context.WithTimeout(ctx, copySearchTimeout)
+	ctx, cancel := context.WithTimeout(ctx, signatureSearchTimeout)
 	defer cancel()
 
-	for _, source := range f.net.SourcesFor(entry.Code, cand.source) {
-		if raw, err := f.fetchListFrom(ctx, source, entry, cand.doc.TrustList.Digest); err == nil {
+	for _, source := range f.net.SourcesFor(entry.Code, cand.sender) {
+		if raw, err := f.fetchTrustListFrom(ctx, source, entry, cand.head.TrustList.Digest); err == nil {
 			return raw
 		}
 	}
@@ -224,7 +225,7 @@ func (f *fetcher) findBetterSignedList(ctx context.Context, cand *candidate, ent
 	return nil
 }
 
-func checkList(raw []byte, expectedDigest trust.Digest, entry *national.Province) error {
+func checkTrustList(raw []byte, expectedDigest trust.Digest, entry *national.Province) error {
 	doc, err := list.Read(raw)
 	if err != nil {
 		return err
@@ -262,10 +263,10 @@ func (e *fetchError) Error() string {
 	)
 }
 
-// fetchLeaves completes the update with the leaves from index start onwards and has the registry
-// accept it. It tries the attached leaves first.
-func (f *fetcher) fetchLeaves(ctx context.Context, cand *candidate, update registry.Update, start uint64) error {
-	size := cand.doc.Log.Size
+// fetchLeavesAndAccept completes the update with the leaves from index start onwards and has the
+// registry accept it. It tries the attached leaves first.
+func (f *fetcher) fetchLeavesAndAccept(ctx context.Context, cand *headCandidate, update registry.Update, start uint64) error {
+	size := cand.head.Log.Size
 	update.FirstLeafIndex = start
 	if start == size {
 		return f.acceptUpdate(ctx, update)
@@ -279,7 +280,7 @@ func (f *fetcher) fetchLeaves(ctx context.Context, cand *candidate, update regis
 			return err
 		}
 
-		f.reporter.blameSource(cand.source, update.Province, err)
+		f.reporter.blameSource(cand.sender, update.Province, err)
 	}
 
 	entry, state := lookupProvince(f.registry, update.Province)
@@ -288,7 +289,7 @@ func (f *fetcher) fetchLeaves(ctx context.Context, cand *candidate, update regis
 	}
 
 	baseLog := logToExtend(state, start)
-	err := f.catchUp(ctx, cand, update, baseLog, f.net.SourcesFor(entry.Code, cand.source))
+	err := f.catchUp(ctx, cand, update, baseLog, f.net.SourcesFor(entry.Code, cand.sender))
 	if baseLog.Size > start && (errors.Is(err, errLogDiverged) || refusalCode(err) == trust.RootMismatch) {
 		// The fetched leaves match the pinned root, so the staged ones are at fault.
 		f.log.Warn("dropping staged leaves that do not belong to the pinned log",
@@ -297,7 +298,7 @@ func (f *fetcher) fetchLeaves(ctx context.Context, cand *candidate, update regis
 			return wrapStagingError(update.Province, err)
 		}
 
-		err = f.catchUp(ctx, cand, update, state.Log, f.net.SourcesFor(entry.Code, cand.source))
+		err = f.catchUp(ctx, cand, update, state.Log, f.net.SourcesFor(entry.Code, cand.sender))
 	}
 
 	return err
@@ -319,12 +320,12 @@ func logToExtend(state *registry.Province, start uint64) registry.LogInfo {
 // catchUp fetches the leaves between storedLog and the pinned log, and has the update accepted.
 func (f *fetcher) catchUp(
 	ctx context.Context,
-	cand *candidate,
+	cand *headCandidate,
 	update registry.Update,
 	storedLog registry.LogInfo,
 	sources []peer.ID,
 ) error {
-	pinnedLog := cand.doc.Log
+	pinnedLog := cand.head.Log
 	if storedLog.Size >= pinnedLog.Size { // everything is staged
 		update.FirstLeafIndex = pinnedLog.Size
 		return f.acceptUpdate(ctx, update)
@@ -341,9 +342,9 @@ func (f *fetcher) catchUp(
 
 // attachedLeaves returns the attached leaves from index start onwards, or nil unless they reach the
 // head's log size.
-func attachedLeaves(cand *candidate, start uint64) [][]byte {
+func attachedLeaves(cand *headCandidate, start uint64) [][]byte {
 	push := cand.push
-	if len(push.Leaves) == 0 || push.From > start || push.From+uint64(len(push.Leaves)) != cand.doc.Log.Size {
+	if len(push.Leaves) == 0 || push.From > start || push.From+uint64(len(push.Leaves)) != cand.head.Log.Size {
 		return nil
 	}
 

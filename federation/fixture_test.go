@@ -160,17 +160,17 @@ func (c *cluster) addHost() {
 func (c *cluster) config() Config {
 	c.metrics = prometheus.NewRegistry()
 	return must(Config{
-		SubjectKeys:      c.keys,
-		UsageRecords:     c.records,
-		Identity:         c.identity,
-		Listen:           "127.0.0.1:0",
-		LocalProvince:    c.code,
-		PinnedDigest:     c.reg.pin,
-		Registry:         c.reg,
-		Registerer:       c.metrics,
-		ExchangeInterval: c.exchange,
-		Clock:            func() time.Time { return time.Now().Add(c.ahead) },
-		Logger:           slog.New(slog.NewTextHandler(logTo, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		SubjectKeys:          c.keys,
+		UsageRecords:         c.records,
+		Identity:             c.identity,
+		Listen:               "127.0.0.1:0",
+		LocalProvince:        c.code,
+		PinnedNationalDigest: c.reg.pin,
+		Registry:             c.reg,
+		Registerer:           c.metrics,
+		ExchangeInterval:     c.exchange,
+		Clock:                func() time.Time { return time.Now().Add(c.ahead) },
+		Logger:               slog.New(slog.NewTextHandler(logTo, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}.withDefaults())
 }
 

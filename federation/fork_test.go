@@ -189,7 +189,7 @@ func TestFalseProofsAreRefused(t *testing.T) {
 				return &wire.EvidenceResponse{File: answer}
 			})
 
-			w.at[zj].node.exchanger.fetcher.fetchProofs(t.Context(), w.at[gd].id, docs)
+			w.at[zj].node.exchanger.fetcher.fetchEquivocationProofs(t.Context(), w.at[gd].id, docs)
 			if e := w.at[zj].reg.View().Provinces[sh].Equivocation; e != nil {
 				t.Fatalf("%s: Equivocation = %v, want none", name, e.Reason)
 			}

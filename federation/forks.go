@@ -14,10 +14,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// hasNational reports whether the national list that ref identifies is in this cluster's chain. It
-// also returns true if the list cannot be compared, because it precedes the cluster's first list or
-// cannot be read at the moment.
-func (f *fetcher) hasNational(ref head.NationalRef) bool {
+// hasNationalList reports whether the national list that ref identifies is in this cluster's chain.
+// It also returns true if the list cannot be compared, because it precedes the cluster's first list
+// or cannot be read at the moment.
+func (f *fetcher) hasNationalList(ref head.NationalRef) bool {
 	current := f.registry.View().National
 	if current == nil || ref.Sequence > current.Sequence {
 		return false
@@ -44,7 +44,7 @@ func (f *fetcher) findNationalFork(ctx context.Context, source peer.ID, lastSequ
 	var firstDivergentList []byte
 	for low, high := uint64(1), lastSequence; low <= high; {
 		middle := high - (high-low)/2
-		lists, err := f.requestNational(ctx, source, wire.NationalRequest{From: middle})
+		lists, err := f.requestNationalLists(ctx, source, wire.NationalRequest{From: middle})
 		if err != nil {
 			return err
 		}
@@ -54,14 +54,14 @@ func (f *fetcher) findNationalFork(ctx context.Context, source peer.ID, lastSequ
 			return err
 		}
 
-		if doc.Sequence != middle || f.hasNational(head.NationalRef{Sequence: middle, Digest: doc.Digest}) {
+		if doc.Sequence != middle || f.hasNationalList(head.NationalRef{Sequence: middle, Digest: doc.Digest}) {
 			low = middle + 1
 			continue
 		}
 
 		firstDivergentList = lists[0]
 		high = middle - 1
-		if f.hasNational(head.NationalRef{Sequence: high, Digest: doc.Previous}) {
+		if f.hasNationalList(head.NationalRef{Sequence: high, Digest: doc.Previous}) {
 			break
 		}
 	}
@@ -70,18 +70,18 @@ func (f *fetcher) findNationalFork(ctx context.Context, source peer.ID, lastSequ
 		return nil
 	}
 
-	return f.acceptNational(ctx, source, [][]byte{firstDivergentList})
+	return f.acceptNationalLists(ctx, source, [][]byte{firstDivergentList})
 }
 
-// fetchRival fetches the first of a peer's rival national lists that this cluster does not have and
-// has not yet requested from that peer.
-func (f *fetcher) fetchRival(ctx context.Context, source peer.ID, rivals []trust.Digest) error {
+// fetchRivalList fetches the first of a peer's rival national lists that this cluster does not have
+// and has not yet requested from that peer.
+func (f *fetcher) fetchRivalList(ctx context.Context, source peer.ID, rivalDigests []trust.Digest) error {
 	forks := f.registry.View().Forks
-	for _, rival := range rivals {
+	for _, rival := range rivalDigests {
 		if !slices.ContainsFunc(forks, func(o registry.Fork) bool { return o.Rival == rival }) &&
-			!f.claims.isSettled(source, rival) {
-			return f.claims.checkOnce(source, rival, func() error {
-				return f.fetchNational(ctx, source, wire.NationalRequest{Rival: rival})
+			!f.nationalListClaims.isSettled(source, rival) {
+			return f.nationalListClaims.checkOnce(source, rival, func() error {
+				return f.fetchAndAcceptNationalLists(ctx, source, wire.NationalRequest{Rival: rival})
 			})
 		}
 	}
@@ -89,8 +89,8 @@ func (f *fetcher) fetchRival(ctx context.Context, source peer.ID, rivals []trust
 	return nil
 }
 
-// A claim is a peer's statement that a national list with this digest exists.
-type claim struct {
+// A nationalListClaim is a peer's statement that a national list with this digest exists.
+type nationalListClaim struct {
 	source peer.ID
 	digest trust.Digest
 }
@@ -99,7 +99,7 @@ type claim struct {
 // own claims. The zero value is ready to use.
 type claimSet struct {
 	mu            sync.Mutex
-	settledClaims []claim
+	settledClaims []nationalListClaim
 }
 
 // maxClaims bounds a claimSet. A peer that invents digests only causes repeated fetches.
@@ -108,7 +108,7 @@ const maxClaims = 1024
 func (s *claimSet) isSettled(source peer.ID, digest trust.Digest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Contains(s.settledClaims, claim{source, digest})
+	return slices.Contains(s.settledClaims, nationalListClaim{source, digest})
 }
 
 // checkOnce calls check unless the claim is already settled. Success or a refusal settles the
@@ -122,7 +122,7 @@ func (s *claimSet) checkOnce(source peer.ID, digest trust.Digest, check func() e
 	if code := refusalCode(err); err == nil || (code != "" && code != trust.NotReady) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.settledClaims = append(s.settledClaims[max(0, len(s.settledClaims)+1-maxClaims):], claim{source, digest})
+		s.settledClaims = append(s.settledClaims[max(0, len(s.settledClaims)+1-maxClaims):], nationalListClaim{source, digest})
 	}
 
 	return err

@@ -95,7 +95,7 @@ func TestHeadThatNamesAnotherListRevealsTheFork(t *testing.T) {
 			h.NationalList.Digest = must(national.Read(other[2])).Digest
 		})
 
-		w.at[sh].node.exchanger.receiver.checkAndEnqueue(t.Context(), &candidate{doc: doc, source: w.at[zj].id})
+		w.at[sh].node.exchanger.receiver.checkAndEnqueue(t.Context(), &headCandidate{head: doc, sender: w.at[zj].id})
 		w.wantFork(sh, 3)
 	})
 }

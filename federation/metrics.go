@@ -17,7 +17,7 @@ type metrics struct {
 }
 
 func newMetrics(registerer prometheus.Registerer) *metrics {
-	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
+	newCounter := func(name, help string, labels ...string) *prometheus.CounterVec {
 		return promauto.With(registerer).NewCounterVec(prometheus.CounterOpts{
 			Namespace: "hutong",
 			Subsystem: "federation",
@@ -27,29 +27,29 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 	}
 
 	return &metrics{
-		heads: counter("heads_total", "Heads received, by province and outcome.", "province", "outcome"),
-		refusals: counter(
+		heads: newCounter("heads_total", "Heads received, by province and outcome.", "province", "outcome"),
+		refusals: newCounter(
 			"refusals_total",
 			"Failed checks, by the province of the data and the reason code.",
 			"province",
 			"code",
 		),
-		pushes: counter(
+		pushes: newCounter(
 			"pushes_total",
 			"Heads pushed, by receiving province and its response.",
 			"province",
 			"answer",
 		),
-		exchanges:    counter("exchanges_total", "Exchanges started by this node, by outcome.", "outcome"),
-		rejections:   counter("rejected_total", "Rejected connections and streams, by reason.", "reason"),
-		fetchedBytes: counter("fetched_bytes_total", "Bytes fetched from peers, by kind.", "kind"),
+		exchanges:    newCounter("exchanges_total", "Exchanges started by this node, by outcome.", "outcome"),
+		rejections:   newCounter("rejected_total", "Rejected connections and streams, by reason.", "reason"),
+		fetchedBytes: newCounter("fetched_bytes_total", "Bytes fetched from peers, by kind.", "kind"),
 	}
 }
 
 func (m *metrics) countRejection(reason string) { m.rejections.WithLabelValues(reason).Inc() }
 
 var (
-	clockDesc = prometheus.NewDesc(
+	clockOffsetDesc = prometheus.NewDesc(
 		"hutong_clock_offset_seconds",
 		"How far the peer's clock is ahead of this node's.",
 		[]string{"peer"},
@@ -67,7 +67,7 @@ var (
 		[]string{"province"},
 		nil,
 	)
-	unconfirmedDesc = prometheus.NewDesc(
+	unconfirmedLeavesDesc = prometheus.NewDesc(
 		"hutong_federation_unconfirmed_leaves",
 		"Local leaves that the province has not confirmed. Reported only by the leader.",
 		[]string{"province"},
@@ -93,10 +93,10 @@ type statusCollector struct{ node *Node }
 
 func (statusCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, desc := range []*prometheus.Desc{
-		clockDesc,
+		clockOffsetDesc,
 		headLagDesc,
 		logLagDesc,
-		unconfirmedDesc,
+		unconfirmedLeavesDesc,
 		catchUpStoredDesc,
 		catchUpTotalDesc,
 	} {
@@ -106,11 +106,11 @@ func (statusCollector) Describe(out chan<- *prometheus.Desc) {
 
 func (c statusCollector) Collect(out chan<- prometheus.Metric) {
 	for _, o := range c.node.PeerClockOffsets() {
-		out <- prometheus.MustNewConstMetric(clockDesc, prometheus.GaugeValue, o.Offset.Seconds(), o.Peer.String())
+		out <- prometheus.MustNewConstMetric(clockOffsetDesc, prometheus.GaugeValue, o.Offset.Seconds(), o.Peer.String())
 	}
 
 	for province, leafCount := range c.node.unconfirmedLeafCounts() {
-		out <- prometheus.MustNewConstMetric(unconfirmedDesc, prometheus.GaugeValue, float64(leafCount), string(province))
+		out <- prometheus.MustNewConstMetric(unconfirmedLeavesDesc, prometheus.GaugeValue, float64(leafCount), string(province))
 	}
 
 	for _, s := range c.node.Status() {

@@ -33,34 +33,34 @@ func (f *fetcher) nationalSequence() uint64 {
 // syncNationalForHead walks the national chain up to the number that the head names, and looks for
 // a fork if the head names a different digest. If the head does not verify under the list in force,
 // it is either signed with newer keys or forged, and only its sender is asked.
-func (f *fetcher) syncNationalForHead(ctx context.Context, cand *candidate) error {
-	ref := cand.doc.NationalList
-	if f.hasNational(ref) {
+func (f *fetcher) syncNationalForHead(ctx context.Context, cand *headCandidate) error {
+	ref := cand.head.NationalList
+	if f.hasNationalList(ref) {
 		return nil
 	}
 
-	sources := []peer.ID{cand.source}
-	if entry, _ := lookupProvince(f.registry, cand.doc.Province); entry != nil && cand.verify(entry) == nil {
-		sources = f.net.SourcesFor(entry.Code, cand.source)
+	sources := []peer.ID{cand.sender}
+	if entry, _ := lookupProvince(f.registry, cand.head.Province); entry != nil && cand.verify(entry) == nil {
+		sources = f.net.SourcesFor(entry.Code, cand.sender)
 	}
 
-	return f.followNational(ctx, ref, sources)
+	return f.reconcileNationalChain(ctx, ref, sources)
 }
 
-// followNational accepts the national lists up to ref. If ref is still not in the chain after that,
-// it asks the sources for the proof of a fork.
-func (f *fetcher) followNational(ctx context.Context, ref head.NationalRef, sources []peer.ID) (err error) {
+// reconcileNationalChain accepts the national lists up to ref. If ref is still not in the chain
+// after that, it asks the sources for the proof of a fork.
+func (f *fetcher) reconcileNationalChain(ctx context.Context, ref head.NationalRef, sources []peer.ID) (err error) {
 	sources = sources[:min(len(sources), maxNationalSources)]
 	if ref.Sequence > f.nationalSequence() {
-		err = f.walkNational(ctx, ref.Sequence, sources)
+		err = f.extendNationalChain(ctx, ref.Sequence, sources)
 	}
 
-	if (err != nil && (refusalCode(err) == "" || refusalCode(err) == trust.Equivocation)) || f.hasNational(ref) {
+	if (err != nil && (refusalCode(err) == "" || refusalCode(err) == trust.Equivocation)) || f.hasNationalList(ref) {
 		return err
 	}
 
 	for _, source := range sources {
-		forkErr := f.claims.checkOnce(source, ref.Digest, func() error {
+		forkErr := f.nationalListClaims.checkOnce(source, ref.Digest, func() error {
 			return f.findNationalFork(ctx, source, min(ref.Sequence, f.nationalSequence()))
 		})
 		if refusalCode(forkErr) == trust.Equivocation {
@@ -75,14 +75,14 @@ func (f *fetcher) followNational(ctx context.Context, ref head.NationalRef, sour
 	return err
 }
 
-// walkNational fetches and accepts the lists up to targetSequence from the first sources that have
-// them.
-func (f *fetcher) walkNational(ctx context.Context, targetSequence uint64, sources []peer.ID) error {
-	defer f.lockNational(ctx)()
+// extendNationalChain fetches and accepts the lists up to targetSequence from the first sources
+// that have them.
+func (f *fetcher) extendNationalChain(ctx context.Context, targetSequence uint64, sources []peer.ID) error {
+	defer f.lockNationalChain(ctx)()
 
 	var lastErr error
 	for _, source := range sources {
-		if lastErr = f.walkNationalFrom(ctx, targetSequence, source); lastErr == nil || ctx.Err() != nil {
+		if lastErr = f.extendNationalChainFrom(ctx, targetSequence, source); lastErr == nil || ctx.Err() != nil {
 			return lastErr
 		}
 	}
@@ -90,12 +90,12 @@ func (f *fetcher) walkNational(ctx context.Context, targetSequence uint64, sourc
 	return lastErr
 }
 
-// lockNational waits until no other national lists are being received, for at most
+// lockNationalChain waits until no other national lists are being received, for at most
 // nationalLockTimeout.
-func (f *fetcher) lockNational(ctx context.Context) (unlock func()) {
+func (f *fetcher) lockNationalChain(ctx context.Context) (unlock func()) {
 	select {
-	case f.nationalLock <- struct{}{}:
-		return func() { <-f.nationalLock }
+	case f.nationalLockCh <- struct{}{}:
+		return func() { <-f.nationalLockCh }
 	case <-time.After(nationalLockTimeout):
 	case <-ctx.Done():
 	}
@@ -103,26 +103,27 @@ func (f *fetcher) lockNational(ctx context.Context) (unlock func()) {
 	return func() {}
 }
 
-// walkNationalFrom walks the chain with one source. It fails if a round makes no progress.
-func (f *fetcher) walkNationalFrom(ctx context.Context, targetSequence uint64, source peer.ID) error {
+// extendNationalChainFrom walks the chain with one source. It fails if a round makes no progress.
+func (f *fetcher) extendNationalChainFrom(ctx context.Context, targetSequence uint64, source peer.ID) error {
 	for {
 		currentSequence := f.nationalSequence()
 		if currentSequence >= targetSequence {
 			return nil
 		}
 
-		if err := f.fetchNational(ctx, source, wire.NationalRequest{From: currentSequence + 1}); err != nil {
+		if err := f.fetchAndAcceptNationalLists(ctx, source, wire.NationalRequest{From: currentSequence + 1}); err != nil {
 			return err
 		}
 
-		if err := f.awaitNational(ctx, source, currentSequence+1); err != nil {
+		if err := f.awaitNationalSequence(ctx, source, currentSequence+1); err != nil {
 			return err
 		}
 	}
 }
 
-// awaitNational waits until this node has applied the national list numbered targetSequence.
-func (f *fetcher) awaitNational(ctx context.Context, source peer.ID, targetSequence uint64) error {
+// awaitNationalSequence waits until this node has applied the national list numbered
+// targetSequence.
+func (f *fetcher) awaitNationalSequence(ctx context.Context, source peer.ID, targetSequence uint64) error {
 	if !f.awaitCondition(ctx, applyTimeout, func() bool { return f.nationalSequence() >= targetSequence }) {
 		return fmt.Errorf("accepting the national list from %s: number %d is still in force",
 			source, f.nationalSequence())
@@ -131,18 +132,18 @@ func (f *fetcher) awaitNational(ctx context.Context, source peer.ID, targetSeque
 	return nil
 }
 
-// fetchNational requests national lists and passes them to the registry.
-func (f *fetcher) fetchNational(ctx context.Context, source peer.ID, request wire.NationalRequest) error {
-	lists, err := f.requestNational(ctx, source, request)
+// fetchAndAcceptNationalLists requests national lists and passes them to the registry.
+func (f *fetcher) fetchAndAcceptNationalLists(ctx context.Context, source peer.ID, request wire.NationalRequest) error {
+	lists, err := f.requestNationalLists(ctx, source, request)
 	if err != nil {
 		return err
 	}
 
-	return f.acceptNational(ctx, source, lists)
+	return f.acceptNationalLists(ctx, source, lists)
 }
 
-// requestNational returns at least one unverified list.
-func (f *fetcher) requestNational(ctx context.Context, source peer.ID, request wire.NationalRequest) ([][]byte, error) {
+// requestNationalLists returns at least one unverified list.
+func (f *fetcher) requestNationalLists(ctx context.Context, source peer.ID, request wire.NationalRequest) ([][]byte, error) {
 	var response wire.NationalResponse
 	if err := f.net.Request(ctx, source, wire.NationalProtocol, &request, &response); err != nil {
 		return nil, err
@@ -156,7 +157,7 @@ func (f *fetcher) requestNational(ctx context.Context, source peer.ID, request w
 	return response.Lists, nil
 }
 
-func (f *fetcher) acceptNational(ctx context.Context, source peer.ID, lists [][]byte) error {
+func (f *fetcher) acceptNationalLists(ctx context.Context, source peer.ID, lists [][]byte) error {
 	err := f.registry.AcceptNationalLists(ctx, lists)
 	if code := refusalCode(err); code != "" && code != trust.Equivocation { // a fork is the coordinator's fault
 		province, _ := f.net.AdmittedSet().ProvinceOf(source)
@@ -177,33 +178,33 @@ func (f *fetcher) awaitCondition(ctx context.Context, timeout time.Duration, con
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
-		changed := f.registry.Changed()
+		changedCh := f.registry.Changed()
 		if condition() {
 			return true
 		}
 
 		select {
-		case <-changed:
+		case <-changedCh:
 		case <-ctx.Done():
 			return false
 		}
 	}
 }
 
-// syncNational follows the national list in a peer's summary, and fetches one of the proofs of
-// forks that this cluster is missing.
-func (f *fetcher) syncNational(ctx context.Context, source peer.ID, peerSummary *wire.Summary) {
+// syncNationalForSummary follows the national list in a peer's summary, and fetches one of the
+// proofs of forks that this cluster is missing.
+func (f *fetcher) syncNationalForSummary(ctx context.Context, source peer.ID, peerSummary *wire.Summary) {
 	if f.nationalSequence() == 0 {
 		return
 	}
 
-	err := f.followNational(
+	err := f.reconcileNationalChain(
 		ctx,
 		head.NationalRef{Sequence: peerSummary.NationalSequence, Digest: peerSummary.NationalDigest},
 		[]peer.ID{source},
 	)
 	if err == nil { // a cluster that is behind would accept a rival as its next list
-		err = f.fetchRival(ctx, source, peerSummary.Rivals)
+		err = f.fetchRivalList(ctx, source, peerSummary.Rivals)
 	}
 
 	if err != nil {

@@ -23,10 +23,10 @@ var ErrNotHeld = errors.New("the peer does not have the requested data")
 type Node struct {
 	cfg       Config
 	net       *transport.Transport
-	reporter  *reporter
+	reporter  *statusReporter
 	pusher    *pusher
 	exchanger *exchanger
-	offerer   *offerer
+	offerer   *nationalListOfferer
 
 	// listVersions identifies the lists from which the admitted peers were derived. It is owned by
 	// Run.
@@ -61,16 +61,16 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 
-	reporter := &reporter{registry: reg, net: net, metrics: nodeMetrics, clock: cfg.Clock, log: log}
+	reporter := &statusReporter{registry: reg, net: net, metrics: nodeMetrics, clock: cfg.Clock, log: log}
 	fetcher := &fetcher{
-		registry:     reg,
-		net:          net,
-		reporter:     reporter,
-		log:          log,
-		nationalLock: make(chan struct{}, 1),
-		subtreeSlots: make(chan struct{}, sharedSlotCount),
+		registry:       reg,
+		net:            net,
+		reporter:       reporter,
+		log:            log,
+		nationalLockCh: make(chan struct{}, 1),
+		subtreeSlotsCh: make(chan struct{}, sharedSubtreeSlots),
 	}
-	receiver := &receiver{registry: reg, net: net, fetcher: fetcher, reporter: reporter, clock: cfg.Clock, log: log}
+	receiver := &headReceiver{registry: reg, net: net, fetcher: fetcher, reporter: reporter, clock: cfg.Clock, log: log}
 	pusher := newPusher(reg, net, reporter, log)
 	exchanger := &exchanger{
 		registry:            reg,
@@ -91,12 +91,12 @@ func New(cfg Config) (*Node, error) {
 		usageRecords:  cfg.UsageRecords,
 	}
 
-	offerer := &offerer{
-		localProvince: cfg.LocalProvince,
-		pinnedDigest:  cfg.PinnedDigest,
-		registry:      reg,
-		net:           net,
-		fetcher:       fetcher,
+	offerer := &nationalListOfferer{
+		localProvince:        cfg.LocalProvince,
+		pinnedNationalDigest: cfg.PinnedNationalDigest,
+		registry:             reg,
+		net:                  net,
+		fetcher:              fetcher,
 	}
 
 	n := &Node{cfg: cfg, offerer: offerer, net: net, reporter: reporter, pusher: pusher, exchanger: exchanger}
@@ -106,8 +106,8 @@ func New(cfg Config) (*Node, error) {
 	transport.Handle(net, wire.HeadProtocol, receiver.handlePush)
 	net.Serve(wire.ExchangeProtocol, exchanger.handleExchange)
 	net.Serve(wire.OfferProtocol, offerer.handleOffer)
-	transport.Handle(net, wire.NationalProtocol, server.handleNational)
-	transport.Handle(net, wire.ListProtocol, server.handleList)
+	transport.Handle(net, wire.NationalProtocol, server.handleNationalLists)
+	transport.Handle(net, wire.ListProtocol, server.handleTrustList)
 	transport.Handle(net, wire.LogProtocol, server.handleLog)
 	transport.Handle(net, wire.EvidenceProtocol, server.handleEvidence)
 	transport.Handle(net, wire.SubjectKeyProtocol, server.handleSubjectKey)
@@ -141,14 +141,14 @@ const sweepInterval = time.Second
 // ctx is done, and transport.ErrClosed after Close. Pushes and exchanges that have already started
 // continue until Close. Call Run once.
 func (n *Node) Run(ctx context.Context) error {
-	defer n.offerer.setOffer(nil)
+	defer n.offerer.setOfferedList(nil)
 
 	exchangeTimer := time.NewTimer(withJitter(n.cfg.ExchangeInterval))
-	sweepTicks := time.Tick(sweepInterval)
+	sweepCh := time.Tick(sweepInterval)
 	transportCtx := n.net.Context()
 	isLeader := false
 	for ctx.Err() == nil {
-		changed := n.cfg.Registry.Changed() // before View, so that no change is missed
+		changedCh := n.cfg.Registry.Changed() // before View, so that no change is missed
 		view := n.cfg.Registry.View()
 		n.updateAdmittedPeers(view)
 		wasLeader := isLeader
@@ -158,10 +158,10 @@ func (n *Node) Run(ctx context.Context) error {
 				n.net.Go(func() { n.exchanger.exchangeWithAll(transportCtx) })
 			}
 
-			n.offerer.setOffer(view.National)
+			n.offerer.setOfferedList(view.National)
 			n.pusher.pushNewHead(view)
 		} else {
-			n.offerer.setOffer(nil)
+			n.offerer.setOfferedList(nil)
 		}
 
 		select {
@@ -170,13 +170,13 @@ func (n *Node) Run(ctx context.Context) error {
 			if ctx.Err() == nil {
 				return transport.ErrClosed
 			}
-		case <-changed:
-		case <-sweepTicks:
+		case <-changedCh:
+		case <-sweepCh:
 			n.net.CloseUnadmittedConns()
 		case <-exchangeTimer.C:
 			exchangeTimer.Reset(withJitter(n.cfg.ExchangeInterval))
 			if isLeader {
-				n.net.Go(func() { n.exchanger.exchangeRandomly(transportCtx) })
+				n.net.Go(func() { n.exchanger.exchangeWithRandomPeers(transportCtx) })
 			}
 		}
 	}

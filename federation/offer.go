@@ -28,23 +28,23 @@ const (
 	offerRepeatInterval = 5 * time.Minute
 )
 
-// An offerer delivers the national list to every other cluster. The sender opens the stream and
-// sends the lists on it, so an offer also reaches clusters that cannot ask for a list: a cluster
-// without a list knows no peers, and a suspended cluster is not admitted by any peer.
-type offerer struct {
-	localProvince trust.Province
-	pinnedDigest  trust.Digest
-	registry      Registry
-	net           *transport.Transport
-	fetcher       *fetcher
+// A nationalListOfferer delivers the national list to every other cluster. The sender opens the
+// stream and sends the lists on it, so an offer also reaches clusters that cannot ask for a list: a
+// cluster without a list knows no peers, and a suspended cluster is not admitted by any peer.
+type nationalListOfferer struct {
+	localProvince        trust.Province
+	pinnedNationalDigest trust.Digest
+	registry             Registry
+	net                  *transport.Transport
+	fetcher              *fetcher
 
 	// Owned by Node.Run.
 	offeredDigest trust.Digest
 	cancelOffers  context.CancelFunc // nil if no list is being offered
 }
 
-// setOffer starts offering list in place of the previous list. A nil list stops all offers.
-func (o *offerer) setOffer(list *national.Document) {
+// setOfferedList starts offering list in place of the previous list. A nil list stops all offers.
+func (o *nationalListOfferer) setOfferedList(list *national.Document) {
 	if o.cancelOffers != nil {
 		if list != nil && list.Digest == o.offeredDigest {
 			return
@@ -69,7 +69,7 @@ func (o *offerer) setOffer(list *national.Document) {
 }
 
 // keepOffering offers list to one province until ctx is done.
-func (o *offerer) keepOffering(ctx context.Context, list *national.Document, recipient *national.Province) {
+func (o *nationalListOfferer) keepOffering(ctx context.Context, list *national.Document, recipient *national.Province) {
 	maxDelay := maxOfferBackoff
 	if recipient.Status == national.Withdrawn { // its nodes may be gone for ever
 		maxDelay = offerRepeatInterval
@@ -111,28 +111,28 @@ func (o *offerer) keepOffering(ctx context.Context, list *national.Document, rec
 
 // sendOffer offers list, and sends the lists that the peer is missing. It also returns nil if this
 // cluster has no list that the peer can use.
-func (o *offerer) sendOffer(stream network.Stream, list *national.Document) error {
+func (o *nationalListOfferer) sendOffer(stream network.Stream, list *national.Document) error {
 	r := transport.ResponseReader(stream, wire.OfferProtocol)
 	if err := wire.Write(stream, &wire.Offer{Sequence: list.Sequence, Digest: list.Digest}); err != nil {
 		return err
 	}
 
 	for lastSentSequence := uint64(0); ; {
-		var peerState wire.Offer
-		if err := wire.Read(r, stream.Scope(), &peerState); err != nil || peerState.Sequence >= list.Sequence {
+		var peerListRef wire.Offer
+		if err := wire.Read(r, stream.Scope(), &peerListRef); err != nil || peerListRef.Sequence >= list.Sequence {
 			return err
 		}
 
-		if peerState.Sequence < lastSentSequence {
+		if peerListRef.Sequence < lastSentSequence {
 			return fmt.Errorf(
 				"the peer is still at national list %d after receiving list %d",
-				peerState.Sequence,
+				peerListRef.Sequence,
 				lastSentSequence,
 			)
 		}
 
 		var lists [][]byte
-		firstSequence := o.firstMissingSequence(peerState, list)
+		firstSequence := o.firstMissingSequence(peerListRef, list)
 		if firstSequence > 0 {
 			chain, err := o.registry.NationalChain(firstSequence, wire.MaxChainBytes)
 			if err != nil {
@@ -152,17 +152,17 @@ func (o *offerer) sendOffer(stream network.Stream, list *national.Document) erro
 
 // firstMissingSequence returns the number of the first list that a peer is missing, or 0 if the
 // peer's list or pin is not in the chain that ends with list. Exchanges find the proofs of forks.
-func (o *offerer) firstMissingSequence(peerState wire.Offer, list *national.Document) uint64 {
-	if peerState.Sequence > 0 {
-		if (peerState.Digest == list.Previous && peerState.Sequence+1 == list.Sequence) ||
-			o.fetcher.hasNational(head.NationalRef{Sequence: peerState.Sequence, Digest: peerState.Digest}) {
-			return peerState.Sequence + 1
+func (o *nationalListOfferer) firstMissingSequence(peerListRef wire.Offer, list *national.Document) uint64 {
+	if peerListRef.Sequence > 0 {
+		if (peerListRef.Digest == list.Previous && peerListRef.Sequence+1 == list.Sequence) ||
+			o.fetcher.hasNationalList(head.NationalRef{Sequence: peerListRef.Sequence, Digest: peerListRef.Digest}) {
+			return peerListRef.Sequence + 1
 		}
 
 		return 0
 	}
 
-	for list.Digest != peerState.Digest {
+	for list.Digest != peerListRef.Digest {
 		chain, err := o.registry.NationalChain(list.Sequence-1, 1)
 		if err != nil || len(chain) == 0 {
 			return 0
@@ -181,7 +181,7 @@ func (o *offerer) firstMissingSequence(peerState wire.Offer, list *national.Docu
 
 // handleOffer receives an offer. The caller can be an unlisted peer only if this node had no
 // national list when the stream was opened.
-func (o *offerer) handleOffer(ctx context.Context, caller transport.Caller, stream network.Stream) error {
+func (o *nationalListOfferer) handleOffer(ctx context.Context, caller transport.Caller, stream network.Stream) error {
 	var offer wire.Offer
 	if err := wire.Read(stream, caller.Scope, &offer); err != nil {
 		return err
@@ -189,17 +189,17 @@ func (o *offerer) handleOffer(ctx context.Context, caller transport.Caller, stre
 
 	f := o.fetcher
 	if f.nationalSequence() < offer.Sequence { // all provinces offer a new list at once, and one copy suffices
-		defer f.lockNational(ctx)()
+		defer f.lockNationalChain(ctx)()
 	}
 
 	for {
-		localState := wire.Offer{Digest: o.pinnedDigest}
+		localListRef := wire.Offer{Digest: o.pinnedNationalDigest}
 		if list := o.registry.View().National; list != nil {
-			localState.Sequence = list.Sequence
-			localState.Digest = list.Digest
+			localListRef.Sequence = list.Sequence
+			localListRef.Digest = list.Digest
 		}
 
-		if err := wire.Write(stream, &localState); err != nil || localState.Sequence >= offer.Sequence {
+		if err := wire.Write(stream, &localListRef); err != nil || localListRef.Sequence >= offer.Sequence {
 			return err
 		}
 
@@ -209,32 +209,32 @@ func (o *offerer) handleOffer(ctx context.Context, caller transport.Caller, stre
 		}
 
 		f.reporter.countFetchedBytes("national", totalBytes(response.Lists))
-		firstSequence := localState.Sequence + 1
-		if localState.Sequence == 0 {
+		firstSequence := localListRef.Sequence + 1
+		if localListRef.Sequence == 0 {
 			var err error
-			if firstSequence, err = o.acceptPinned(ctx, response.Lists[0]); err != nil {
+			if firstSequence, err = o.acceptPinnedList(ctx, response.Lists[0]); err != nil {
 				return err
 			}
 		}
 
-		if err := f.acceptNational(ctx, caller.ID, response.Lists); err != nil {
+		if err := f.acceptNationalLists(ctx, caller.ID, response.Lists); err != nil {
 			return err
 		}
 
-		if err := f.awaitNational(ctx, caller.ID, firstSequence+uint64(len(response.Lists))-1); err != nil {
+		if err := f.awaitNationalSequence(ctx, caller.ID, firstSequence+uint64(len(response.Lists))-1); err != nil {
 			return err
 		}
 	}
 }
 
-// acceptPinned accepts the cluster's first national list. Anybody may have sent it, so a list that
-// does not match the pin is never passed to the cluster's leader. The list is accepted on its own,
-// so that even an unlisted peer that appends invalid lists ends the period in which the node
+// acceptPinnedList accepts the cluster's first national list. Anybody may have sent it, so a list
+// that does not match the pin is never passed to the cluster's leader. The list is accepted on its
+// own, so that even an unlisted peer that appends invalid lists ends the period in which the node
 // listens to unlisted peers.
-func (o *offerer) acceptPinned(ctx context.Context, raw []byte) (sequence uint64, err error) {
+func (o *nationalListOfferer) acceptPinnedList(ctx context.Context, raw []byte) (sequence uint64, err error) {
 	list, err := national.ReadTrusted(raw)
 	if err == nil {
-		err = list.CheckPinned(o.pinnedDigest)
+		err = list.CheckPinned(o.pinnedNationalDigest)
 	}
 
 	if err != nil {

@@ -50,7 +50,7 @@ func TestProgress(t *testing.T) {
 			leaves++
 			later(time.Second)
 			h := home.reg.View().Provinces[sh].Head
-			if size, n := home.node.Progress(h.Epoch); size != step.size || n != step.provinces {
+			if size, n := home.node.ConfirmedLogSize(h.Epoch); size != step.size || n != step.provinces {
 				t.Errorf("%s: Progress = %d, %d, want %d, %d", step.name, size, n, step.size, step.provinces)
 			}
 
@@ -61,7 +61,7 @@ func TestProgress(t *testing.T) {
 	})
 }
 
-// The registry hears of a confirmation when Progress already includes it.
+// The registry hears of a confirmation when ConfirmedLogSize already includes it.
 func TestRegistryHearsOfConfirmation(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
@@ -72,7 +72,7 @@ func TestRegistryHearsOfConfirmation(t *testing.T) {
 		home.reg.mu.Lock()
 		home.reg.confirmed = func() {
 			h := home.reg.View().Provinces[sh].Head
-			size, _ := home.node.Progress(h.Epoch)
+			size, _ := home.node.ConfirmedLogSize(h.Epoch)
 			heard.Store(size)
 		}
 
@@ -163,7 +163,7 @@ func TestSlowFetchTakesPart(t *testing.T) {
 			home.reg.signHead(leaf(i, 100))
 			later(confirmTimeout / 2)
 			h := home.reg.View().Provinces[sh].Head
-			if size, n := home.node.Progress(h.Epoch); size != 0 || n != 1 {
+			if size, n := home.node.ConfirmedLogSize(h.Epoch); size != 0 || n != 1 {
 				t.Errorf("after %d heads: Progress = %d, %d, want 0, 1", i+1, size, n)
 			}
 		}

@@ -22,14 +22,14 @@ import (
 type pusher struct {
 	registry Registry
 	net      *transport.Transport
-	reporter *reporter
+	reporter *statusReporter
 	log      *slog.Logger
 
-	mu            sync.Mutex
-	targets       map[trust.Province]*pushTarget
-	confirmedHead *head.Document // the highest local head that another province holds; may be nil
-	lastPush      preparedPush   // the most recently prepared push
-	changed       chan struct{}  // closed and replaced when confirmedHead changes
+	mu                     sync.Mutex
+	targets                map[trust.Province]*pushTarget
+	confirmedHead          *head.Document // the highest local head that another province holds; may be nil
+	cachedPush             preparedPush   // the most recently prepared push
+	confirmedHeadChangedCh chan struct{}  // closed and replaced when confirmedHead changes
 }
 
 // A pushTarget is a province that receives heads. pusher.mu guards it.
@@ -37,7 +37,7 @@ type pushTarget struct {
 	province         trust.Province
 	pendingHead      *head.Document // the newest head that has not been sent, or nil
 	lastQueuedDigest trust.Digest
-	estimate         stateEstimate
+	estimate         targetStateEstimate
 	confirmations    []confirmation // in ascending order of size
 	// waitingSince is the time since which the target has neither confirmed nor worked on a queued
 	// head. It is zero if no confirmation is outstanding.
@@ -51,20 +51,20 @@ type pushTarget struct {
 	isUnreachable bool // the last push got no response, and no exchange has followed
 }
 
-// A stateEstimate describes the log and the trust list that a target probably holds.
-type stateEstimate struct {
+// A targetStateEstimate describes the log and the trust list that a target probably holds.
+type targetStateEstimate struct {
 	logSize    uint64
 	listDigest trust.Digest
 }
 
-func newPusher(r Registry, net *transport.Transport, reporter *reporter, log *slog.Logger) *pusher {
+func newPusher(r Registry, net *transport.Transport, reporter *statusReporter, log *slog.Logger) *pusher {
 	return &pusher{
-		registry: r,
-		net:      net,
-		reporter: reporter,
-		log:      log,
-		targets:  make(map[trust.Province]*pushTarget),
-		changed:  make(chan struct{}),
+		registry:               r,
+		net:                    net,
+		reporter:               reporter,
+		log:                    log,
+		targets:                make(map[trust.Province]*pushTarget),
+		confirmedHeadChangedCh: make(chan struct{}),
 	}
 }
 
@@ -203,24 +203,24 @@ func tryPeersHedged[R any](
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	results := make(chan R, len(ids))
+	resultCh := make(chan R, len(ids))
 	for startedCount, pendingCount := 0, 0; startedCount < len(ids) || pendingCount > 0; {
-		var tryNext <-chan time.Time
+		var hedgeCh <-chan time.Time
 		if startedCount < len(ids) {
 			id := ids[startedCount]
-			group.Go(func() { results <- try(ctx, id) })
+			group.Go(func() { resultCh <- try(ctx, id) })
 			startedCount++
 			pendingCount++
-			tryNext = time.After(hedgeDelay)
+			hedgeCh = time.After(hedgeDelay)
 		}
 
 		select {
-		case result := <-results:
+		case result := <-resultCh:
 			pendingCount--
 			if isFinal(result) {
 				return true
 			}
-		case <-tryNext:
+		case <-hedgeCh:
 		}
 	}
 
@@ -274,10 +274,10 @@ const maxPushedListBytes = 64 << 10
 func (p *pusher) messageFor(t *pushTarget, doc *head.Document) *wire.Push {
 	p.mu.Lock()
 	estimate := t.estimate
-	push := p.lastPush
+	push := p.cachedPush
 	if push.doc != doc || push.estimate != estimate {
 		push = preparedPush{doc, estimate, sync.OnceValue(func() *wire.Push { return p.buildMessage(doc, estimate) })}
-		p.lastPush = push
+		p.cachedPush = push
 	}
 
 	p.mu.Unlock()
@@ -288,11 +288,11 @@ func (p *pusher) messageFor(t *pushTarget, doc *head.Document) *wire.Push {
 // Its message must not be changed.
 type preparedPush struct {
 	doc      *head.Document
-	estimate stateEstimate
+	estimate targetStateEstimate
 	message  func() *wire.Push
 }
 
-func (p *pusher) buildMessage(doc *head.Document, estimate stateEstimate) *wire.Push {
+func (p *pusher) buildMessage(doc *head.Document, estimate targetStateEstimate) *wire.Push {
 	msg := &wire.Push{Head: doc.MarshalCompact()}
 	if estimate.listDigest != doc.TrustList.Digest {
 		raw, err := p.registry.ListEnvelope(doc.Province, doc.TrustList.Digest)
@@ -327,7 +327,7 @@ func (p *pusher) updateEstimate(province trust.Province, localHead *head.Documen
 	defer p.mu.Unlock()
 
 	t := p.targetFor(province)
-	estimate := stateEstimate{reportedHead.Size, t.estimate.listDigest}
+	estimate := targetStateEstimate{reportedHead.Size, t.estimate.listDigest}
 	if reportedHead.Digest == localHead.Digest {
 		estimate.listDigest = localHead.TrustList.Digest
 		t.addConfirmation(localHead)
@@ -343,19 +343,19 @@ func (p *pusher) recordConfirmation(t *pushTarget, doc *head.Document) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	t.estimate = stateEstimate{doc.Log.Size, doc.TrustList.Digest}
+	t.estimate = targetStateEstimate{doc.Log.Size, doc.TrustList.Digest}
 	t.addConfirmation(doc)
 	if p.confirmedHead == nil || isOlder(p.confirmedHead, doc) {
 		p.confirmedHead = doc
-		close(p.changed)
-		p.changed = make(chan struct{})
+		close(p.confirmedHeadChangedCh)
+		p.confirmedHeadChangedCh = make(chan struct{})
 	}
 }
 
-func (p *pusher) lastConfirmed() (doc *head.Document, changed <-chan struct{}) {
+func (p *pusher) lastConfirmedHead() (doc *head.Document, changedCh <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.confirmedHead, p.changed
+	return p.confirmedHead, p.confirmedHeadChangedCh
 }
 
 // AwaitPublished waits until another province confirms a local head that pins at least size leaves.
@@ -363,17 +363,17 @@ func (p *pusher) lastConfirmed() (doc *head.Document, changed <-chan struct{}) {
 // The error either wraps ctx.Err() or is transport.ErrClosed.
 func (n *Node) AwaitPublished(ctx context.Context, size uint64) error {
 	for {
-		doc, changed := n.pusher.lastConfirmed()
+		confirmedHead, changedCh := n.pusher.lastConfirmedHead()
 		entry, _ := lookupProvince(n.cfg.Registry, n.cfg.LocalProvince)
 
 		// A new epoch may have truncated the log that an earlier head pinned.
-		isCurrentEpoch := doc != nil && entry != nil && doc.Epoch == entry.Epoch
-		if isCurrentEpoch && doc.Log.Size >= size {
+		isCurrentEpoch := confirmedHead != nil && entry != nil && confirmedHead.Epoch == entry.Epoch
+		if isCurrentEpoch && confirmedHead.Log.Size >= size {
 			return nil
 		}
 
 		select {
-		case <-changed:
+		case <-changedCh:
 		case <-ctx.Done():
 			return fmt.Errorf(
 				"waiting until another province holds %d leaves of %s: %w",

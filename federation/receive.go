@@ -15,35 +15,35 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A candidate is a received head on its way to acceptance. Its attached data is untrusted.
-type candidate struct {
-	doc          *head.Document
-	verifiedHead *head.Verified // the checks that doc has passed, or nil if none
-	source       peer.ID
+// A headCandidate is a received head on its way to acceptance. Its attached data is untrusted.
+type headCandidate struct {
+	head         *head.Document
+	verifiedHead *head.Verified // the checks that head has passed, or nil if none
+	sender       peer.ID
 	push         wire.Push
 	// isEvidence is set if the head proves that its province equivocated or that this cluster lost
 	// one of its own heads. The registry then receives the head alone.
 	isEvidence bool
 
-	done chan struct{} // closed once result is set
+	done chan struct{} // closed once headResult is set
 	headResult
 }
 
-// A headResult is the outcome for a candidate. If outcome is RefusalCounts, err wraps a
+// A headResult is the outcome for a candidate. If outcome is OutcomeRefused, err wraps a
 // *trust.Refusal.
 type headResult struct {
 	outcome wire.Outcome
 	err     error
 }
 
-func (c *candidate) verify(entry *national.Province) (err error) {
-	c.verifiedHead, err = c.doc.Verify(entry, c.verifiedHead)
+func (c *headCandidate) verify(entry *national.Province) (err error) {
+	c.verifiedHead, err = c.head.Verify(entry, c.verifiedHead)
 	return err
 }
 
 // checkFollows checks that the head is a valid successor of prev. It must be called only after
 // verify has succeeded.
-func (c *candidate) checkFollows(
+func (c *headCandidate) checkFollows(
 	prev *head.Document,
 	entry *national.Province,
 	now trust.Time,
@@ -53,13 +53,13 @@ func (c *candidate) checkFollows(
 	return err
 }
 
-func (c *candidate) finish(r headResult) {
+func (c *headCandidate) finish(r headResult) {
 	c.headResult = r
 	close(c.done)
 }
 
-// resultOf classifies the error of a check or of the registry.
-func resultOf(err error) headResult {
+// headResultFromErr classifies the error of a check or of the registry.
+func headResultFromErr(err error) headResult {
 	if err == nil {
 		return headResult{outcome: wire.OutcomeAccepted}
 	}
@@ -71,31 +71,31 @@ func resultOf(err error) headResult {
 	return headResult{wire.OutcomeRetry, err}
 }
 
-// A receiver is the first step in accepting a head of another province, whether it arrives by push
-// or by exchange. A head is small, but the trust list and leaves that it pins may be large. So the
-// receiver first checks what needs only the head and the national list: the signature, and that the
-// head succeeds the stored head. It then queues the head for the fetcher, which downloads the rest
-// and passes the complete update to the registry.
+// A headReceiver is the first step in accepting a head of another province, whether it arrives by
+// push or by exchange. A head is small, but the trust list and leaves that it pins may be large. So
+// the receiver first checks what needs only the head and the national list: the signature, and that
+// the head succeeds the stored head. It then queues the head for the fetcher, which downloads the
+// rest and passes the complete update to the registry.
 //
 // Each province has its own queue, so that a slow province does not delay the others. A province's
 // heads are fetched one at a time, and intermediate ones may be skipped, because a head commits to
 // the whole log. The checks here only avoid useless downloads: this node's view may lag, and the
 // cluster's leader decides.
-type receiver struct {
+type headReceiver struct {
 	registry Viewer
 	net      *transport.Transport
 	fetcher  *fetcher
-	reporter *reporter
+	reporter *statusReporter
 	clock    func() time.Time
 	log      *slog.Logger
 	queues   provinceTable[headQueue]
 }
 
-// acceptTimeout is how long a receiver works on a pushed head before it responds with Retry. It is
-// below the stream's timeout.
+// acceptTimeout is how long a receiver works on a pushed head before it responds with OutcomeRetry.
+// It is below the stream's timeout.
 const acceptTimeout = 10 * time.Second
 
-func (r *receiver) handlePush(ctx context.Context, caller transport.Caller, push *wire.Push) (wire.Message, error) {
+func (r *headReceiver) handlePush(ctx context.Context, caller transport.Caller, push *wire.Push) (wire.Message, error) {
 	res := r.receivePush(ctx, caller, *push)
 	response := &wire.PushResponse{Outcome: res.outcome}
 	if refusal, refused := trust.AsRefusal(res.err); refused {
@@ -109,15 +109,15 @@ func (r *receiver) handlePush(ctx context.Context, caller transport.Caller, push
 }
 
 // receivePush waits until a pushed head is accepted or refused. After acceptTimeout it returns
-// Retry, and the work continues.
-func (r *receiver) receivePush(ctx context.Context, caller transport.Caller, push wire.Push) headResult {
+// OutcomeRetry, and the work continues.
+func (r *headReceiver) receivePush(ctx context.Context, caller transport.Caller, push wire.Push) headResult {
 	ctx, cancel := context.WithTimeout(ctx, acceptTimeout)
 	defer cancel()
 
 	doc, err := head.ReadCompact(push.Head)
 	if err != nil {
 		r.reporter.recordError(caller.Province, err)
-		return resultOf(err)
+		return headResultFromErr(err)
 	}
 
 	// Only the signing cluster may push a head; others relay it by exchange. Otherwise a peer could
@@ -135,10 +135,10 @@ func (r *receiver) receivePush(ctx context.Context, caller transport.Caller, pus
 			caller.Province,
 		)
 		r.reporter.recordError(caller.Province, err)
-		return resultOf(err)
+		return headResultFromErr(err)
 	}
 
-	cand := r.checkAndEnqueue(ctx, &candidate{doc: doc, source: caller.ID, push: push})
+	cand := r.checkAndEnqueue(ctx, &headCandidate{head: doc, sender: caller.ID, push: push})
 	select {
 	case <-cand.done:
 	case <-ctx.Done():
@@ -155,41 +155,41 @@ func (r *receiver) receivePush(ctx context.Context, caller transport.Caller, pus
 // checkAndEnqueue runs the cheap checks on cand and queues it if it is new. If the head names a
 // newer national list, that list is fetched first. It returns the candidate whose result applies to
 // cand.
-func (r *receiver) checkAndEnqueue(ctx context.Context, cand *candidate) (queuedCand *candidate) {
+func (r *headReceiver) checkAndEnqueue(ctx context.Context, cand *headCandidate) (queuedCand *headCandidate) {
 	// Carry on after an error: the head may be valid under the current national list, which then
 	// counts as stale.
 	if err := r.fetcher.syncNationalForHead(ctx, cand); err != nil {
-		r.log.Debug("walking the national chain", "named_by", cand.doc.Province, "error", err)
+		r.log.Debug("walking the national chain", "named_by", cand.head.Province, "error", err)
 	}
 
 	cand.done = make(chan struct{})
-	if res, done := r.precheck(cand); done {
+	if res, isFinal := r.precheck(cand); isFinal {
 		r.reporter.recordHeadResult(cand, res)
 		cand.finish(res)
 		return cand
 	}
 
-	start := func() bool { return r.net.Go(func() { r.drainQueue(cand) }) }
-	r.queues.withValue(cand.doc.Province, func(q *headQueue) { queuedCand = q.enqueue(cand, start) })
+	startWorker := func() bool { return r.net.Go(func() { r.drainQueue(cand) }) }
+	r.queues.withValue(cand.head.Province, func(q *headQueue) { queuedCand = q.enqueue(cand, startWorker) })
 	return queuedCand
 }
 
-// drainQueue pulls cand and then the following candidates of its queue.
-func (r *receiver) drainQueue(cand *candidate) {
+// drainQueue processes cand and then the following candidates of its queue.
+func (r *headReceiver) drainQueue(cand *headCandidate) {
 	for cand != nil {
-		res := r.pull(r.net.Context(), cand)
-		r.queues.withValue(cand.doc.Province, func(q *headQueue) { cand = q.advance(res) })
+		res := r.processCandidate(r.net.Context(), cand)
+		r.queues.withValue(cand.head.Province, func(q *headQueue) { cand = q.advance(res) })
 	}
 }
 
-// pull fetches the data that cand pins and has the registry accept it. If the leaves do not extend
-// the stored log to cand's root, the province may have signed two logs of which neither is a prefix
-// of the other. Heads of different sizes cannot show that by themselves, so pull then searches for
-// a leaf in which the logs differ, as a proof of equivocation.
-func (r *receiver) pull(ctx context.Context, cand *candidate) headResult {
-	province := cand.doc.Province
-	res, done := r.precheck(cand) // the view may have changed since cand was queued
-	if !done {
+// processCandidate fetches the data that cand pins and has the registry accept it. If the leaves do
+// not extend the stored log to cand's root, the province may have signed two logs of which neither
+// is a prefix of the other. Heads of different sizes cannot show that by themselves, so
+// processCandidate then searches for a leaf in which the logs differ, as a proof of equivocation.
+func (r *headReceiver) processCandidate(ctx context.Context, cand *headCandidate) headResult {
+	province := cand.head.Province
+	res, isFinal := r.precheck(cand) // the view may have changed since cand was queued
+	if !isFinal {
 		res = r.fetcher.fetchAndAccept(ctx, cand)
 	}
 
@@ -201,20 +201,20 @@ func (r *receiver) pull(ctx context.Context, cand *candidate) headResult {
 			"province",
 			province,
 			"epoch",
-			cand.doc.Epoch,
+			cand.head.Epoch,
 			"sequence",
-			cand.doc.Sequence,
+			cand.head.Sequence,
 			"peer",
-			cand.source,
+			cand.sender,
 			"error",
 			res.err,
 		)
 	}
 
 	if isRootMismatch(res.err) {
-		err := r.fetcher.proveFork(ctx, cand)
+		err := r.fetcher.proveLogFork(ctx, cand)
 		if refusalCode(err) == trust.Equivocation {
-			return resultOf(err)
+			return headResultFromErr(err)
 		}
 
 		r.log.Info(
@@ -222,7 +222,7 @@ func (r *receiver) pull(ctx context.Context, cand *candidate) headResult {
 			"province",
 			province,
 			"sequence",
-			cand.doc.Sequence,
+			cand.head.Sequence,
 			"error",
 			err,
 		)
@@ -232,10 +232,10 @@ func (r *receiver) pull(ctx context.Context, cand *candidate) headResult {
 }
 
 // precheck returns the final result for a head that is invalid or not new.
-func (r *receiver) precheck(cand *candidate) (res headResult, done bool) {
+func (r *headReceiver) precheck(cand *headCandidate) (res headResult, isFinal bool) {
 	isNew, err := r.checkHead(cand)
 	if err != nil {
-		return resultOf(err), true
+		return headResultFromErr(err), true
 	}
 
 	return headResult{outcome: wire.OutcomeHave}, !isNew
@@ -245,19 +245,19 @@ func (r *receiver) precheck(cand *candidate) (res headResult, done bool) {
 // sequence and times with the stored head. An older head is not an error, because relays deliver
 // heads in any order. A head that contradicts the stored head counts as new, so that the registry
 // receives it and stores the pair as proof of equivocation.
-func (r *receiver) checkHead(cand *candidate) (isNew bool, err error) {
-	province := cand.doc.Province
+func (r *headReceiver) checkHead(cand *headCandidate) (isNew bool, err error) {
+	province := cand.head.Province
 	entry, state := lookupProvince(r.registry, province)
 	if entry == nil {
 		return false, trust.Refuse(trust.UnknownProvince, "%s is not in the national list", province)
 	}
 
-	var prev *head.Document
+	var storedHead *head.Document
 	if state != nil {
-		prev = state.Head
+		storedHead = state.Head
 	}
 
-	if prev != nil && prev.Digest == cand.doc.Digest {
+	if storedHead != nil && storedHead.Digest == cand.head.Digest {
 		return false, nil
 	}
 
@@ -270,13 +270,13 @@ func (r *receiver) checkHead(cand *candidate) (isNew bool, err error) {
 		return state == nil || !state.IsLocal, err
 	}
 
-	r.reporter.recordSeenHead(cand.doc)
+	r.reporter.recordSeenHead(cand.head)
 	if state != nil && state.IsLocal {
-		return r.checkLocalHead(cand, prev)
+		return r.checkLocalHead(cand, storedHead)
 	}
 
-	if prev != nil && prev.Epoch == cand.doc.Epoch && cand.doc.Epoch == entry.Epoch {
-		if reason, contradicts := head.Contradicts(prev, cand.doc); contradicts {
+	if storedHead != nil && storedHead.Epoch == cand.head.Epoch && cand.head.Epoch == entry.Epoch {
+		if reason, contradicts := head.Contradicts(storedHead, cand.head); contradicts {
 			if state.Equivocation != nil {
 				return false, trust.Refuse(trust.Equivocation, "%s", reason)
 			}
@@ -285,45 +285,45 @@ func (r *receiver) checkHead(cand *candidate) (isNew bool, err error) {
 			return true, nil
 		}
 
-		if cand.doc.Sequence < prev.Sequence {
+		if cand.head.Sequence < storedHead.Sequence {
 			return false, nil
 		}
 	}
 
 	policy := r.registry.View().National.List.Policy
-	return true, cand.checkFollows(prev, entry, trust.TimeOf(r.clock()), policy)
+	return true, cand.checkFollows(storedHead, entry, trust.TimeOf(r.clock()), policy)
 }
 
 // checkLocalHead checks a head of the local province. If the cluster does not have that head, it
 // has lost state or its head key was stolen, and the leader's registry must be told.
-func (r *receiver) checkLocalHead(cand *candidate, prev *head.Document) (isNew bool, err error) {
+func (r *headReceiver) checkLocalHead(cand *headCandidate, storedHead *head.Document) (isNew bool, err error) {
 	if !r.registry.IsLeader() {
 		return false, nil // a follower's view may simply be behind
 	}
 
-	if prev != nil {
-		if _, contradicts := head.Contradicts(prev, cand.doc); !contradicts && isOlder(cand.doc, prev) {
+	if storedHead != nil {
+		if _, contradicts := head.Contradicts(storedHead, cand.head); !contradicts && isOlder(cand.head, storedHead) {
 			return false, nil
 		}
 	}
 
 	if view := r.registry.View(); view.Recovery != nil {
-		// recovery accepts it like a foreign head
-		if entry, _ := lookupProvince(r.registry, cand.doc.Province); entry != nil {
-			return true, cand.checkFollows(prev, entry, trust.TimeOf(r.clock()), view.National.List.Policy)
+		// During a recovery, a local head is accepted like the head of another province.
+		if entry, _ := lookupProvince(r.registry, cand.head.Province); entry != nil {
+			return true, cand.checkFollows(storedHead, entry, trust.TimeOf(r.clock()), view.National.List.Policy)
 		}
 	}
 
 	r.log.Warn(
 		"a peer holds one of this cluster's heads that the cluster itself does not have",
 		"province",
-		cand.doc.Province,
+		cand.head.Province,
 		"epoch",
-		cand.doc.Epoch,
+		cand.head.Epoch,
 		"sequence",
-		cand.doc.Sequence,
+		cand.head.Sequence,
 		"peer",
-		cand.source,
+		cand.sender,
 	)
 	cand.isEvidence = true
 	return true, nil

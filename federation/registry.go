@@ -29,11 +29,13 @@ type Store interface {
 	// NationalChain returns consecutive national lists starting at firstSequence, up to maxBytes
 	// but at least one.
 	NationalChain(firstSequence uint64, maxBytes int) ([][]byte, error)
-	// RivalEnvelope returns the envelope of the national list that one of View.Forks names.
+	// ConflictingListEnvelope returns the envelope of the national list that one of View.Forks
+	// names.
 	ConflictingListEnvelope(digest trust.Digest) ([]byte, error)
-	// ListEnvelope returns the envelope of p's trust list with that digest.
+	// ListEnvelope returns the envelope of the province's trust list with that digest.
 	ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error)
-	// Leaves returns a prefix of the leaves [from, to) of p's log, up to maxBytes but at least one.
+	// Leaves returns a prefix of the leaves [from, to) of the province's log, up to maxBytes but at
+	// least one.
 	Leaves(province trust.Province, from, to uint64, maxBytes int) ([][]byte, error)
 	// Subtree returns the subtree that starts at leaf index·2^level, with its path in the tree of
 	// the first size leaves. It lowers the level until the leaves fit into maxBytes.
@@ -45,8 +47,8 @@ type Store interface {
 // that the outcome is undecided. A follower forwards to the leader. It must be safe for concurrent
 // use.
 type Writer interface {
-	// AcceptNational accepts consecutive national lists and skips those that are already stored. A
-	// list that contradicts a stored list is kept as the proof of a fork, and refused as
+	// AcceptNationalLists accepts consecutive national lists and skips those that are already
+	// stored. A list that contradicts a stored list is kept as the proof of a fork, and refused as
 	// Equivocation.
 	AcceptNationalLists(ctx context.Context, chain [][]byte) error
 	// AcceptUpdate accepts a head with the pinned data that the view is missing. The update's
@@ -72,7 +74,7 @@ type Registry interface {
 	// Linearize waits until View includes every write that the cluster acknowledged before the call.
 	Linearize(ctx context.Context) error
 	// NotifyPeerProgress is called whenever another province may have confirmed a local head. It
-	// may call Node.Progress.
+	// may call Node.ConfirmedLogSize.
 	NotifyPeerProgress()
 }
 

@@ -18,8 +18,8 @@ import (
 // A provinceTable stores one value for each province under a lock. Its keys are limited to the
 // national list. The zero value is ready to use.
 type provinceTable[V any] struct {
-	mu   sync.Mutex
-	rows map[trust.Province]*V
+	mu     sync.Mutex
+	values map[trust.Province]*V
 }
 
 // withValue calls fn with the province's value while holding the lock.
@@ -27,19 +27,19 @@ func (t *provinceTable[V]) withValue(province trust.Province, fn func(*V)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if t.rows == nil {
-		t.rows = make(map[trust.Province]*V)
+	if t.values == nil {
+		t.values = make(map[trust.Province]*V)
 	}
 
-	if t.rows[province] == nil {
-		t.rows[province] = new(V)
+	if t.values[province] == nil {
+		t.values[province] = new(V)
 	}
 
-	fn(t.rows[province])
+	fn(t.values[province])
 }
 
-// A reporter records events for the status, the metrics and the ranking of peers.
-type reporter struct {
+// A statusReporter records events for the status, the metrics and the ranking of peers.
+type statusReporter struct {
 	registry  Viewer
 	net       *transport.Transport
 	metrics   *metrics
@@ -58,7 +58,7 @@ type provinceReport struct {
 // metric labels.
 const otherProvinceLabel = "other"
 
-func (r *reporter) provinceLabel(province trust.Province) string {
+func (r *statusReporter) provinceLabel(province trust.Province) string {
 	if entry, _ := lookupProvince(r.registry, province); entry == nil {
 		return otherProvinceLabel
 	}
@@ -67,7 +67,7 @@ func (r *reporter) provinceLabel(province trust.Province) string {
 }
 
 // recordSeenHead records a validly signed head.
-func (r *reporter) recordSeenHead(doc *head.Document) {
+func (r *statusReporter) recordSeenHead(doc *head.Document) {
 	r.provinces.withValue(doc.Province, func(p *provinceReport) {
 		if p.highestSeenHead == nil || isOlder(p.highestSeenHead, doc) {
 			p.highestSeenHead = doc
@@ -76,18 +76,18 @@ func (r *reporter) recordSeenHead(doc *head.Document) {
 }
 
 // recordHeadResult records the result for a received head.
-func (r *reporter) recordHeadResult(cand *candidate, res headResult) {
-	province := cand.doc.Province
+func (r *statusReporter) recordHeadResult(cand *headCandidate, res headResult) {
+	province := cand.head.Province
 	if res.err != nil {
 		r.recordError(province, res.err)
 	} else if res.outcome == wire.OutcomeAccepted {
-		r.provinces.withValue(province, func(p *provinceReport) { p.status.Source = cand.source })
+		r.provinces.withValue(province, func(p *provinceReport) { p.status.LastHeadSender = cand.sender })
 	}
 
 	r.metrics.heads.WithLabelValues(r.provinceLabel(province), res.outcome.String()).Inc()
 }
 
-func (r *reporter) recordPush(province trust.Province, outcome, detail string) {
+func (r *statusReporter) recordPush(province trust.Province, outcome, detail string) {
 	r.metrics.pushes.WithLabelValues(string(province), outcome).Inc()
 	r.provinces.withValue(province, func(p *provinceReport) {
 		p.status.LastPushOutcome = outcome
@@ -95,23 +95,23 @@ func (r *reporter) recordPush(province trust.Province, outcome, detail string) {
 	})
 }
 
-func (r *reporter) countFetchedBytes(kind string, byteCount int) {
+func (r *statusReporter) countFetchedBytes(kind string, byteCount int) {
 	r.metrics.fetchedBytes.WithLabelValues(kind).Add(float64(byteCount))
 }
 
-func (r *reporter) setCatchUp(province trust.Province, t *catchUpTracker) {
+func (r *statusReporter) setCatchUp(province trust.Province, t *catchUpTracker) {
 	r.provinces.withValue(province, func(p *provinceReport) { p.catchUp = t })
 }
 
 // countRefusal counts err in the metrics if it is a refusal.
-func (r *reporter) countRefusal(province trust.Province, err error) {
+func (r *statusReporter) countRefusal(province trust.Province, err error) {
 	if reason := refusalCode(err); reason != "" {
 		r.metrics.refusals.WithLabelValues(r.provinceLabel(province), string(reason)).Inc()
 	}
 }
 
 // recordError records an error in the data of a province.
-func (r *reporter) recordError(province trust.Province, err error) {
+func (r *statusReporter) recordError(province trust.Province, err error) {
 	r.countRefusal(province, err)
 	if r.provinceLabel(province) == otherProvinceLabel {
 		return
@@ -133,7 +133,7 @@ func (r *reporter) recordError(province trust.Province, err error) {
 
 // blameSource records that a source failed to deliver data of a province. A refusal is also
 // recorded for that province.
-func (r *reporter) blameSource(source peer.ID, province trust.Province, err error) {
+func (r *statusReporter) blameSource(source peer.ID, province trust.Province, err error) {
 	r.net.Blame(source, err)
 	if reason := refusalCode(err); reason != "" {
 		r.log.Warn("a peer sent invalid data", "peer", source, "province", province, "code", reason)
@@ -144,7 +144,7 @@ func (r *reporter) blameSource(source peer.ID, province trust.Province, err erro
 }
 
 // blameSourceAndProvince records an error for a source and for the source's own province.
-func (r *reporter) blameSourceAndProvince(source peer.ID, err error) {
+func (r *statusReporter) blameSourceAndProvince(source peer.ID, err error) {
 	r.net.Blame(source, err)
 	if province, ok := r.net.AdmittedSet().ProvinceOf(source); ok {
 		r.recordError(province, err)

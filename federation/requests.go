@@ -11,10 +11,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// SubjectKey fetches a province's subject key from its peers, or else from other connected peers,
-// and verifies its SM3 digest. The error wraps ErrNotHeld if all peers respond that they do not
-// have the key.
-func (n *Node) SubjectKey(
+// FetchSubjectKey fetches a province's subject key from its peers, or else from other connected
+// peers, and verifies its SM3 digest. The error wraps ErrNotHeld if all peers respond that they do
+// not have the key.
+func (n *Node) FetchSubjectKey(
 	ctx context.Context,
 	province trust.Province,
 	digest trust.Digest,

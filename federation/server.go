@@ -21,7 +21,7 @@ type server struct {
 	usageRecords  UsageRecordStore     // may be nil
 }
 
-func (s *server) handleNational(
+func (s *server) handleNationalLists(
 	_ context.Context,
 	_ transport.Caller,
 	req *wire.NationalRequest,
@@ -39,7 +39,7 @@ func (s *server) handleNational(
 	return &wire.NationalResponse{Lists: wire.TruncateItems(lists, wire.MaxChainBytes)}, err
 }
 
-func (s *server) handleList(_ context.Context, caller transport.Caller, req *wire.ListRequest) (wire.Message, error) {
+func (s *server) handleTrustList(_ context.Context, caller transport.Caller, req *wire.ListRequest) (wire.Message, error) {
 	raw, err := s.registry.ListEnvelope(req.Province, req.Digest)
 	if err != nil {
 		return nil, err

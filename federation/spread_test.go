@@ -424,7 +424,7 @@ func TestStatus(t *testing.T) {
 		if s.Sequence != 1 ||
 			s.HeadAge != 61*time.Second ||
 			s.HeadLag != 0 ||
-			s.Source != w.at[sh].id ||
+			s.LastHeadSender != w.at[sh].id ||
 			len(s.Peers) != 1 ||
 			!s.Peers[0].Connected {
 			t.Errorf("status of %s = %+v, want sequence 1, 61 s old, from its own connected peer", sh, s)

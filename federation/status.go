@@ -22,10 +22,10 @@ type ProvinceStatus struct {
 	HeadAge         time.Duration // negative if no head is stored
 	// HeadLag is the distance from the stored head to the highest validly signed head seen. For a
 	// newer epoch it is that head's sequence.
-	HeadLag uint64
-	LogLag  uint64           // like HeadLag, but in leaves of the status log
-	Source  peer.ID          // sender of the last head that this node fetched; may be empty
-	CatchUp *CatchUpProgress // nil unless the log is being fetched
+	HeadLag        uint64
+	LogLag         uint64           // like HeadLag, but in leaves of the status log
+	LastHeadSender peer.ID          // for the last head that this node fetched; may be empty
+	CatchUp        *CatchUpProgress // nil unless the log is being fetched
 
 	LastError     string // the last error in the province's data; truncated, possibly old
 	LastErrorAt   trust.Time

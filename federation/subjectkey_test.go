@@ -47,21 +47,21 @@ func TestSubjectKeyIsFetched(t *testing.T) {
 		w.at[sh].reg.signHead(leaf(0, 10))
 		later(2 * time.Second)
 
-		if got, err := w.at[zj].node.SubjectKey(t.Context(), sh, one.Digest()); err != nil || *got != *one {
+		if got, err := w.at[zj].node.FetchSubjectKey(t.Context(), sh, one.Digest()); err != nil || *got != *one {
 			t.Errorf("SubjectKey of %s = %v, %v, want %v", sh, got, err, one)
 		}
 
-		if got, err := w.at[zj].node.SubjectKey(t.Context(), sh, secret.Digest()); !errors.Is(err, ErrNotHeld) {
+		if got, err := w.at[zj].node.FetchSubjectKey(t.Context(), sh, secret.Digest()); !errors.Is(err, ErrNotHeld) {
 			t.Errorf("SubjectKey that no list names = %v, %v, want %v", got, err, ErrNotHeld)
 		}
 
-		if got, err := w.at[zj].node.SubjectKey(t.Context(), gd, one.Digest()); !errors.Is(err, ErrNotHeld) {
+		if got, err := w.at[zj].node.FetchSubjectKey(t.Context(), gd, one.Digest()); !errors.Is(err, ErrNotHeld) {
 			t.Errorf("SubjectKey of another province = %v, %v, want %v", got, err, ErrNotHeld)
 		}
 
 		w.at[sh].close()
 		later(2 * time.Second)
-		if got, err := w.at[zj].node.SubjectKey(t.Context(), sh, one.Digest()); err != nil || *got != *one {
+		if got, err := w.at[zj].node.FetchSubjectKey(t.Context(), sh, one.Digest()); err != nil || *got != *one {
 			t.Errorf("SubjectKey with %s away = %v, %v, want %v from %s", sh, got, err, one, gd)
 		}
 	})
@@ -82,7 +82,7 @@ func TestWrongSubjectKey(t *testing.T) {
 				return &wire.SubjectKeyResponse{Key: answer}
 			})
 
-			key, err := w.at[zj].node.SubjectKey(t.Context(), sh, one.Digest())
+			key, err := w.at[zj].node.FetchSubjectKey(t.Context(), sh, one.Digest())
 			if key != nil || err == nil || strings.Contains(fmt.Sprint(err), fmt.Sprintf("%x", answer[:4])) {
 				t.Errorf("SubjectKey from a liar = %v, %v, want an error without the key in it", key, err)
 			}
@@ -95,7 +95,7 @@ func TestWrongSubjectKey(t *testing.T) {
 
 		w.at[sh].swallow(wire.SubjectKeyProtocol)
 		start := time.Now()
-		if key, err := w.at[zj].node.SubjectKey(t.Context(), sh, one.Digest()); key != nil || err == nil {
+		if key, err := w.at[zj].node.FetchSubjectKey(t.Context(), sh, one.Digest()); key != nil || err == nil {
 			t.Errorf("SubjectKey from who never answers = %v, %v, want an error", key, err)
 		}
 
@@ -105,7 +105,7 @@ func TestWrongSubjectKey(t *testing.T) {
 
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if _, err := w.at[zj].node.SubjectKey(ctx, sh, one.Digest()); err == nil {
+		if _, err := w.at[zj].node.FetchSubjectKey(ctx, sh, one.Digest()); err == nil {
 			t.Error("SubjectKey after its context ended = no error")
 		}
 	})

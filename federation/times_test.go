@@ -148,13 +148,13 @@ func TestClockAnHourAhead(t *testing.T) {
 				t.Errorf("%s counted %d refusals of others, want none", at, got)
 			}
 
-			if offset, known := w.at[at].node.ClockOffset(); !known || offset.Abs() > time.Second {
+			if offset, known := w.at[at].node.MedianClockOffset(); !known || offset.Abs() > time.Second {
 				t.Errorf("ClockOffset() of %s = %s, %v, want about 0: one province's clock says nothing of it",
 					at, offset, known)
 			}
 		}
 
-		if offset, known := w.at[gd].node.ClockOffset(); !known || offset > -59*time.Minute {
+		if offset, known := w.at[gd].node.MedianClockOffset(); !known || offset > -59*time.Minute {
 			t.Errorf("ClockOffset() of %s = %s, %v, want an hour ahead of the others", gd, offset, known)
 		}
 
@@ -194,7 +194,7 @@ func TestClockAnHourBehind(t *testing.T) {
 			}
 		}
 
-		if offset, known := w.at[gd].node.ClockOffset(); !known || offset < 59*time.Minute {
+		if offset, known := w.at[gd].node.MedianClockOffset(); !known || offset < 59*time.Minute {
 			t.Errorf("ClockOffset() of %s = %s, %v, want an hour behind the others", gd, offset, known)
 		}
 

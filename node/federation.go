@@ -35,21 +35,21 @@ func (n *Node) federationFeature(
 		Open: func(host *feature.Host) (err error) {
 			settings := host.Config.Federation
 			federationCfg := federation.Config{
-				Listen:              settings.Listen,
-				LocalProvince:       host.Config.ProvinceCode(),
-				PinnedDigest:        host.Config.NationalPinDigest(),
-				Registry:            host.PublishedRegistry,
-				SubjectKeys:         subjectKeys,
-				UsageRecords:        records,
-				Identity:            n.peerKey,
-				Network:             host.Network,
-				AllowedRanges:       settings.AllowedRanges(),
-				GatewayMap:          settings.Gateways(),
-				MirrorFormatVersion: mirrorFormatVersion,
-				ExchangeInterval:    time.Duration(settings.ExchangeInterval),
-				Clock:               host.Clock,
-				Logger:              host.Log.With("part", "federation"),
-				Registerer:          host.Metrics,
+				Listen:               settings.Listen,
+				LocalProvince:        host.Config.ProvinceCode(),
+				PinnedNationalDigest: host.Config.NationalPinDigest(),
+				Registry:             host.PublishedRegistry,
+				SubjectKeys:          subjectKeys,
+				UsageRecords:         records,
+				Identity:             n.peerKey,
+				Network:              host.Network,
+				AllowedRanges:        settings.AllowedRanges(),
+				GatewayMap:           settings.Gateways(),
+				MirrorFormatVersion:  mirrorFormatVersion,
+				ExchangeInterval:     time.Duration(settings.ExchangeInterval),
+				Clock:                host.Clock,
+				Logger:               host.Log.With("part", "federation"),
+				Registerer:           host.Metrics,
 			}
 			if n.federationTLCP != nil {
 				federationCfg.TLCP = n.federationTLCP
@@ -111,8 +111,8 @@ func (a *federationAdapter) Provinces() []operate.ProvinceSync {
 			syncState.Peers = append(syncState.Peers, peerState)
 		}
 
-		if status.Source != "" {
-			syncState.Source = status.Source.String()
+		if status.LastHeadSender != "" {
+			syncState.Source = status.LastHeadSender.String()
 		}
 
 		if catchUp := status.CatchUp; catchUp != nil {
@@ -142,7 +142,7 @@ type federationRef struct {
 // peerClockOffset implements consensus.Config.PeerClockOffset.
 func (r *federationRef) peerClockOffset() (offset time.Duration, ok bool) {
 	if f := r.Load(); f != nil {
-		return f.ClockOffset()
+		return f.MedianClockOffset()
 	}
 
 	return 0, false
@@ -151,7 +151,7 @@ func (r *federationRef) peerClockOffset() (offset time.Duration, ok bool) {
 // peerProgress implements consensus.Config.PeerProgress.
 func (r *federationRef) peerProgress(epoch uint64) (confirmedLeaves uint64, provinceCount int) {
 	if f := r.Load(); f != nil {
-		return f.Progress(epoch)
+		return f.ConfirmedLogSize(epoch)
 	}
 
 	return 0, 0

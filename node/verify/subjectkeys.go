@@ -83,12 +83,12 @@ type keySource struct {
 }
 
 // SubjectKey implements subjectkeys.Source. It asks other provinces first, then the other members.
-func (s keySource) SubjectKey(
+func (s keySource) FetchSubjectKey(
 	ctx context.Context,
 	province trust.Province,
 	digest trust.Digest,
 ) (*statuslog.SubjectKey, error) {
-	key, err := s.federation.SubjectKey(ctx, province, digest)
+	key, err := s.federation.FetchSubjectKey(ctx, province, digest)
 	if err == nil {
 		return key, nil
 	}

@@ -227,7 +227,7 @@ func (s homeSource) SendUsageRecords(
 
 // SubjectKey implements subjectkeys.Source. The cache checks the key against the digest from the
 // trust list.
-func (s homeSource) SubjectKey(
+func (s homeSource) FetchSubjectKey(
 	ctx context.Context,
 	_ trust.Province,
 	digest trust.Digest,

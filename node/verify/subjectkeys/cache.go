@@ -50,7 +50,7 @@ type Registry interface {
 
 // A Source fetches a province's subject key from another node by its SM3.
 type Source interface {
-	SubjectKey(ctx context.Context, province trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error)
+	FetchSubjectKey(ctx context.Context, province trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error)
 }
 
 // Config configures a Cache.
@@ -241,7 +241,7 @@ func (c *Cache) fetchAll(ctx context.Context, source Source, province trust.Prov
 	group.SetLimit(maxConcurrentFetches)
 	for _, digest := range digests {
 		group.Go(func() error {
-			key, err := source.SubjectKey(ctx, province, digest)
+			key, err := source.FetchSubjectKey(ctx, province, digest)
 			if err == nil {
 				err = c.store(digest, key)
 			}

@@ -89,7 +89,7 @@ type source struct {
 	asked int
 }
 
-func (s *source) SubjectKey(_ context.Context, code trust.Province, d trust.Digest) (*statuslog.SubjectKey, error) {
+func (s *source) FetchSubjectKey(_ context.Context, code trust.Province, d trust.Digest) (*statuslog.SubjectKey, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -249,12 +249,12 @@ func TestInvalidStoredKeys(t *testing.T) {
 // stalling is a Source that responds only for the province there.
 type stalling struct{ *source }
 
-func (s stalling) SubjectKey(ctx context.Context, code trust.Province, d trust.Digest) (*statuslog.SubjectKey, error) {
+func (s stalling) FetchSubjectKey(ctx context.Context, code trust.Province, d trust.Digest) (*statuslog.SubjectKey, error) {
 	if code != there {
 		<-ctx.Done()
 	}
 
-	return s.source.SubjectKey(ctx, code, d)
+	return s.source.FetchSubjectKey(ctx, code, d)
 }
 
 // A province that never responds does not delay the key of another, even if it lists that key too.
