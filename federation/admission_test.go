@@ -48,7 +48,7 @@ func TestAdmission(t *testing.T) {
 		},
 	}).Sign(key(string(zj) + " list")))))
 	reg.change(zj, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).ToIndexed() })
-	a := admission.DeriveSet(reg.View(), sh, ids[sh])
+	a := admission.DerivePeerSet(reg.View(), sh, ids[sh])
 	for _, test := range []struct {
 		what string
 		id   peer.ID
@@ -66,7 +66,7 @@ func TestAdmission(t *testing.T) {
 		}
 	}
 
-	if _, ok := admission.DeriveSet(reg.View(), zj, ids[zj]).ProvinceOf(day); ok {
+	if _, ok := admission.DerivePeerSet(reg.View(), zj, ids[zj]).ProvinceOf(day); ok {
 		t.Error(
 			"a node that was removed from the own cluster is admitted since a list still names it, want it rejected",
 		)

@@ -65,7 +65,7 @@ func TestPeerBudget(t *testing.T) {
 // last list is accepted later.
 func TestBudgetOfTrustLists(t *testing.T) {
 	kept := listByteRate
-	listByteRate = admission.PerMinute(1 << 10) // 60 KiB at once: large lists are slow to sign
+	listByteRate = admission.RateWithMinuteBurst(1 << 10) // 60 KiB at once: large lists are slow to sign
 	defer func() { listByteRate = kept }()
 
 	bubble(t, func(t *testing.T) {

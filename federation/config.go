@@ -42,7 +42,7 @@ type Config struct {
 	// restriction.
 	AllowedRanges []netip.Prefix
 	// TLCP, if set, is the outermost layer of every connection.
-	TLCP admission.Channel
+	TLCP admission.SecureChannel
 	// GatewayMap replaces listed addresses with the ports of local gateways. AllowedRanges must
 	// include the gateways.
 	GatewayMap admission.GatewayMap

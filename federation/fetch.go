@@ -37,7 +37,7 @@ type fetcher struct {
 
 // A listQuota limits the trust lists that are fetched for one province.
 type listQuota struct {
-	byteBucket            admission.Bucket
+	byteBucket            admission.TokenBucket
 	nextSignatureSearchAt time.Time // earliest time of the next search for a better signed copy
 }
 
@@ -45,7 +45,7 @@ var errListQuotaExceeded = errors.New("the province exceeded its quota of trust 
 
 // listByteRate limits the bytes of one province's trust lists. Every node stores each list forever,
 // and the holder of the list keys could sign 16 MiB with every head.
-var listByteRate = admission.PerMinute(1 << 20)
+var listByteRate = admission.RateWithMinuteBurst(1 << 20)
 
 // signatureSearchInterval is the minimum time between searches for a better signed copy of a trust
 // list.

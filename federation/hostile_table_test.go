@@ -112,7 +112,7 @@ func fingerprint(view *registry.View) trust.Digest {
 // boundedReasons are the allowed label values.
 var boundedReasons = []string{
 	admission.ReasonNotAdmitted, admission.ReasonBusy, admission.ReasonOversize, admission.ReasonMalformed,
-	admission.ReasonSlow, admission.ReasonBroken, admission.ReasonOverBudget, admission.ReasonAddress,
+	admission.ReasonSlow, admission.ReasonBroken, admission.ReasonOverBudget, admission.ReasonAddressNotAllowed,
 	admission.ReasonAddressBusy, admission.ReasonAddressRate,
 }
 

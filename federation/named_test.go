@@ -33,7 +33,7 @@ func TestNamingAnothersNodeTakesNothing(t *testing.T) {
 	w := newWorld(t, sh, zj, gd, sc)
 	w.names(sh, zj, idOf("of zj"), idOf("of gd"), w.at[gd].id)
 	w.names(sh, gd, idOf("of gd"), idOf("also of gd"))
-	a := admission.DeriveSet(w.at[sh].reg.View(), sh, w.at[sh].id)
+	a := admission.DerivePeerSet(w.at[sh].reg.View(), sh, w.at[sh].id)
 	for _, test := range []struct {
 		who  string
 		id   peer.ID
@@ -61,7 +61,7 @@ func TestListWithRevokedKeysAdmitsNobody(t *testing.T) {
 	w.names(sh, sh, idOf("of sh"))
 	w.names(sh, zj, idOf("of a thief"))
 	admits := func(id peer.ID) bool {
-		return admission.DeriveSet(w.at[sh].reg.View(), sh, w.at[sh].id).Peers[id] != nil
+		return admission.DerivePeerSet(w.at[sh].reg.View(), sh, w.at[sh].id).Peers[id] != nil
 	}
 	if !admits(idOf("of a thief")) {
 		t.Fatal("a node of a trust list is not admitted")
@@ -162,7 +162,7 @@ func TestSuspensionSparesOtherEntryPeers(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if !admission.DeriveSet(w.at[sh].reg.View(), sh, w.at[sh].id).IsPeerOf(w.at[zj].id, zj) {
+	if !admission.DerivePeerSet(w.at[sh].reg.View(), sh, w.at[sh].id).IsPeerOf(w.at[zj].id, zj) {
 		t.Error("the entry peer of an admitted province is rejected because a suspended province names it")
 	}
 }

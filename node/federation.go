@@ -70,7 +70,7 @@ func (n *Node) federationFeature(
 // example after a restore onto new node IDs. Otherwise it returns "".
 func (a *federationAdapter) unlistedNodeWarning(view *registry.View) string {
 	if view.Recovery.NoOtherProvince || view.National == nil ||
-		admission.DeriveSet(view, view.LocalProvince, a.ID()).IsLocalNodeListed {
+		admission.DerivePeerSet(view, view.LocalProvince, a.ID()).IsLocalNodeListed {
 		return ""
 	}
 

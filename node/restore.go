@@ -121,7 +121,7 @@ func CheckPeerKeyListed(cfg *config.Config, backupView *registry.View, newerList
 		view.National = newerList
 	}
 
-	if !admission.DeriveSet(view, backupView.LocalProvince, localID).IsLocalNodeListed {
+	if !admission.DerivePeerSet(view, backupView.LocalProvince, localID).IsLocalNodeListed {
 		return fmt.Errorf(
 			"the new node %s is not in any list, so other provinces would refuse it; keep the old IDs (`hutong province node move`), "+
 				"or have the coordinator admit request.json and then pass the new list with --national",

@@ -17,8 +17,8 @@ import (
 // A Rate is a sustained rate and a burst size.
 type Rate struct{ PerSecond, Burst float64 }
 
-// PerMinute returns a rate that is averaged over one minute.
-func PerMinute(perSecond float64) Rate {
+// RateWithMinuteBurst returns a rate that is averaged over one minute.
+func RateWithMinuteBurst(perSecond float64) Rate {
 	return Rate{perSecond, perSecond * 60}
 }
 
@@ -30,26 +30,26 @@ func (r Rate) scale(factor float64) Rate {
 // streams a second, and a catch-up transfers as much data as two cores can apply. An account may
 // use accountRateFactor times as much as a peer.
 var (
-	peerStreamRate = PerMinute(50)
-	peerByteRate   = PerMinute(16 << 20)
+	peerStreamRate = RateWithMinuteBurst(50)
+	peerByteRate   = RateWithMinuteBurst(16 << 20)
 )
 
 const accountRateFactor = 4
 
-// A Bucket is a token bucket that can be overdrawn. The zero value is full. It is not safe for
+// A TokenBucket is a token bucket that can be overdrawn. The zero value is full. It is not safe for
 // concurrent use.
-type Bucket struct {
+type TokenBucket struct {
 	usedTokens float64 // may exceed the burst
 	refilledAt time.Time
 }
 
-func (b *Bucket) refill(rate Rate, now time.Time) {
+func (b *TokenBucket) refill(rate Rate, now time.Time) {
 	b.usedTokens = max(0, b.usedTokens-rate.PerSecond*now.Sub(b.refilledAt).Seconds())
 	b.refilledAt = now
 }
 
 // tryCharge takes amount tokens if that many are left, and reports whether it did.
-func (b *Bucket) tryCharge(rate Rate, amount float64, now time.Time) bool {
+func (b *TokenBucket) tryCharge(rate Rate, amount float64, now time.Time) bool {
 	b.refill(rate, now)
 	if b.usedTokens+amount > rate.Burst {
 		return false
@@ -61,18 +61,18 @@ func (b *Bucket) tryCharge(rate Rate, amount float64, now time.Time) bool {
 
 // Charge takes amount tokens even if that overdraws the bucket. It is for costs that are known only
 // afterwards.
-func (b *Bucket) Charge(rate Rate, amount float64, now time.Time) {
+func (b *TokenBucket) Charge(rate Rate, amount float64, now time.Time) {
 	b.refill(rate, now)
 	b.usedTokens += amount
 }
 
 // IsEmpty reports whether the bucket has no tokens left.
-func (b *Bucket) IsEmpty(rate Rate, now time.Time) bool {
+func (b *TokenBucket) IsEmpty(rate Rate, now time.Time) bool {
 	b.refill(rate, now)
 	return b.usedTokens >= rate.Burst
 }
 
-func (b *Bucket) isFull(rate Rate, now time.Time) bool {
+func (b *TokenBucket) isFull(rate Rate, now time.Time) bool {
 	b.refill(rate, now)
 	return b.usedTokens == 0
 }
@@ -97,8 +97,8 @@ func (a Account) withProvince(province trust.Province) Account {
 // Budgets tracks the streams and bytes that peers and accounts have used. The zero value is ready
 // for concurrent use.
 type Budgets struct {
-	// StreamRate is the rate at which one peer may open streams; zero means 50 a second. Set it
-	// before the first use.
+	// StreamRate is the rate at which one peer may open streams; zero means 50 a second. It must be
+	// set before the first use.
 	StreamRate Rate
 
 	mu             sync.Mutex
@@ -114,7 +114,7 @@ type ownerKey struct {
 
 type budget struct {
 	rateFactor               float64 // multiple of one peer's rates
-	streamBucket, byteBucket Bucket
+	streamBucket, byteBucket TokenBucket
 }
 
 // TryChargeStream charges one stream to a peer and its account. It returns false if either has
@@ -165,8 +165,8 @@ func (b *Budgets) budgetsFor(id peer.ID, account Account) [2]*budget {
 	return [2]*budget{getOrCreate(ownerKey{peerID: id}, 1), getOrCreate(ownerKey{account: account}, accountRateFactor)}
 }
 
-// Prune drops the budgets of peers and accounts that are not in a.
-func (b *Budgets) Prune(set *Set) {
+// Prune drops the budgets of peers and accounts that are not in set.
+func (b *Budgets) Prune(set *PeerSet) {
 	accountsInUse := make(map[Account]bool)
 	for _, p := range set.Peers {
 		accountsInUse[p.Account] = true

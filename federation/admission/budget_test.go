@@ -47,7 +47,7 @@ func TestBudgetOfBytesAndProvinces(t *testing.T) {
 		t.Error("another province was refused")
 	}
 
-	b.Prune(&Set{Peers: map[peer.ID]*Peer{ids[3]: {Account: "310000"}, ids[19]: {Account: "330000"}}})
+	b.Prune(&PeerSet{Peers: map[peer.ID]*Peer{ids[3]: {Account: "310000"}, ids[19]: {Account: "330000"}}})
 	if len(b.budgetsByOwner) != 3 { // one peer, two provinces
 		t.Errorf("budgets kept = %d, want 3", len(b.budgetsByOwner))
 	}

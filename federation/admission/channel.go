@@ -12,9 +12,9 @@ type SecureConn interface {
 	Handshake() error
 }
 
-// A Channel wraps all libp2p traffic in a mutually authenticated protocol, TLCP. It must be safe
-// for concurrent use.
-type Channel interface {
+// A SecureChannel wraps all libp2p traffic in a mutually authenticated protocol, TLCP. It must be
+// safe for concurrent use.
+type SecureChannel interface {
 	// Secure wraps rawConn without performing any I/O. The handshake must verify the peer's
 	// certificates and pass their province to onVerified. A server without a national list cannot
 	// verify the certificates, and passes "".

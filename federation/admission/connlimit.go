@@ -25,15 +25,15 @@ type connLimiter struct {
 	statesByPrefix       map[netip.Prefix]*addrState
 	unlistedPendingCount int // pending connections from unlisted addresses
 
-	gatewayState        addrState      // shared by all gateways
-	pendingGatewayConns []*inboundConn // oldest first
+	gatewayState               addrState          // shared by all gateways
+	pendingGatewayReservations []*connReservation // oldest first
 }
 
 // An addrState counts the connections of one address.
 type addrState struct {
 	peerCount               int // listed peers at the address when it last connected
 	openCount, pendingCount int
-	connBucket              Bucket
+	connBucket              TokenBucket
 }
 
 const (
@@ -76,7 +76,7 @@ func (l *connLimiter) addrLimits(peerCount int) (maxOpen, maxPending int, rate R
 }
 
 // acquire counts a connection from addr, or returns nil if the connection would exceed a limit.
-func (l *connLimiter) acquire(addr netip.Addr, now time.Time) *inboundConn {
+func (l *connLimiter) acquire(addr netip.Addr, now time.Time) *connReservation {
 	addr = addr.Unmap().WithZone("")
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -121,7 +121,7 @@ func (l *connLimiter) acquire(addr netip.Addr, now time.Time) *inboundConn {
 		l.unlistedPendingCount++
 	}
 
-	return &inboundConn{limiter: l, addrState: state, isUnlisted: peerCount == 0, isPending: true}
+	return &connReservation{limiter: l, addrState: state, isUnlisted: peerCount == 0, isPending: true}
 }
 
 // acquireForGateway counts a connection from a gateway, or returns nil if the connection would
@@ -129,7 +129,7 @@ func (l *connLimiter) acquire(addr netip.Addr, now time.Time) *inboundConn {
 // rates. When too many handshakes are pending, a new one evicts the oldest, so that stalled
 // handshakes lock nobody out. The caller must close evictedConn. Authenticated connections are
 // bounded by the per-peer limits.
-func (l *connLimiter) acquireForGateway(now time.Time) (conn *inboundConn, evictedConn io.Closer) {
+func (l *connLimiter) acquireForGateway(now time.Time) (reservation *connReservation, evictedConn io.Closer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -145,20 +145,20 @@ func (l *connLimiter) acquireForGateway(now time.Time) (conn *inboundConn, evict
 		return nil, nil
 	}
 
-	l.pendingGatewayConns = slices.DeleteFunc(l.pendingGatewayConns, func(c *inboundConn) bool { return !c.isPending })
+	l.pendingGatewayReservations = slices.DeleteFunc(l.pendingGatewayReservations, func(c *connReservation) bool { return !c.isPending })
 	// This limit lets all peers connect at once, and is below the number of slots that unlisted
 	// addresses leave free.
-	if len(l.pendingGatewayConns) >= 16+l.peerCount {
+	if len(l.pendingGatewayReservations) >= 16+l.peerCount {
 		l.onReject(ReasonAddressBusy)
-		l.pendingGatewayConns[0].clearPending()
-		evictedConn = l.pendingGatewayConns[0].closer
+		l.pendingGatewayReservations[0].clearPending()
+		evictedConn = l.pendingGatewayReservations[0].closer
 	}
 
 	l.gatewayState.openCount++
 	l.gatewayState.pendingCount++
-	conn = &inboundConn{limiter: l, addrState: &l.gatewayState, isPending: true}
-	l.pendingGatewayConns = append(l.pendingGatewayConns, conn)
-	return conn, evictedConn
+	reservation = &connReservation{limiter: l, addrState: &l.gatewayState, isPending: true}
+	l.pendingGatewayReservations = append(l.pendingGatewayReservations, reservation)
+	return reservation, evictedConn
 }
 
 // pruneIdleAddrs drops addresses with no open connection and a full bucket. The caller holds mu.
@@ -170,8 +170,8 @@ func (l *connLimiter) pruneIdleAddrs(now time.Time) {
 	}
 }
 
-// An inboundConn is a connection that a connLimiter counts.
-type inboundConn struct {
+// A connReservation represents an inbound connection that a connLimiter counts.
+type connReservation struct {
 	limiter    *connLimiter
 	addrState  *addrState
 	isUnlisted bool
@@ -181,14 +181,14 @@ type inboundConn struct {
 }
 
 // markAuthenticated records that the handshake proved that the peer is admitted.
-func (c *inboundConn) markAuthenticated() {
+func (c *connReservation) markAuthenticated() {
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
 	c.clearPending()
 }
 
 // release stops counting the connection against the limits. It is idempotent.
-func (c *inboundConn) release() {
+func (c *connReservation) release() {
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
 
@@ -199,7 +199,7 @@ func (c *inboundConn) release() {
 	}
 }
 
-func (c *inboundConn) clearPending() {
+func (c *connReservation) clearPending() {
 	if !c.isPending {
 		return
 	}

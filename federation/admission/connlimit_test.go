@@ -213,8 +213,8 @@ func TestConnLimiterForgets(t *testing.T) {
 // Through libp2p's own manager: 25 peers behind one address connect, keep two connections each, and
 // the limits of the whole system follow the lists.
 func TestResourcesFollowTheLists(t *testing.T) {
-	listed := func(n int) *Set {
-		a := &Set{Peers: make(map[peer.ID]*Peer)}
+	listed := func(n int) *PeerSet {
+		a := &PeerSet{Peers: make(map[peer.ID]*Peer)}
 		for i := range n {
 			id := peer.ID(fmt.Sprint("behind ", i))
 			a.Peers[id] = &Peer{
@@ -227,7 +227,7 @@ func TestResourcesFollowTheLists(t *testing.T) {
 
 	counts := rejections{}
 	a := listed(25)
-	r, err := NewResources(false, nil, counts.count)
+	r, err := NewResourceLimiter(false, nil, counts.count)
 	if err == nil {
 		err = r.Resize(a)
 	}
@@ -239,7 +239,7 @@ func TestResourcesFollowTheLists(t *testing.T) {
 	defer r.Close()
 
 	var scopes []network.ConnManagementScope
-	connect := func(a *Set) (in int) {
+	connect := func(a *PeerSet) (in int) {
 		for id := range a.Peers {
 			for range 2 {
 				scope, err := r.OpenConnection(
@@ -289,7 +289,7 @@ func TestResourcesFollowTheLists(t *testing.T) {
 		t.Errorf("limit of connections after the list grew = %d, want %d", got, 4*600)
 	}
 
-	if w := r.limiter.statesByPrefix[ipgroup.PrefixOf(netip.MustParseAddr("198.51.100.7"))]; w.openCount != 0 ||
+	if w := r.connLimiter.statesByPrefix[ipgroup.PrefixOf(netip.MustParseAddr("198.51.100.7"))]; w.openCount != 0 ||
 		w.pendingCount != 0 {
 		t.Errorf("address after all ended: %d open, %d pending, want none", w.openCount, w.pendingCount)
 	}

@@ -11,11 +11,11 @@ import (
 	"github.com/multiformats/go-multiaddr"
 )
 
-// A Gater is a libp2p connection gater that rejects peers outside the current Set. It is safe for
-// concurrent use. A rejected peer may see its dial succeed and its first stream fail, so only a
+// A Gater is a libp2p connection gater that rejects peers outside the current PeerSet. It is safe
+// for concurrent use. A rejected peer may see its dial succeed and its first stream fail, so only a
 // response proves that a connection was accepted.
 type Gater struct {
-	admittedSet   atomic.Pointer[Set]
+	admittedSet   atomic.Pointer[PeerSet]
 	allowedRanges []netip.Prefix // for inbound and outbound connections; empty allows all
 	onReject      func(reason string)
 }
@@ -24,15 +24,15 @@ type Gater struct {
 // each rejected inbound connection.
 func NewGater(allowedRanges []netip.Prefix, onReject func(reason string)) *Gater {
 	g := &Gater{allowedRanges: allowedRanges, onReject: onReject}
-	g.admittedSet.Store(new(Set))
+	g.admittedSet.Store(new(PeerSet))
 	return g
 }
 
 // Swap replaces the admitted peers and returns the previous ones.
-func (g *Gater) Swap(set *Set) *Set { return g.admittedSet.Swap(set) }
+func (g *Gater) Swap(set *PeerSet) *PeerSet { return g.admittedSet.Swap(set) }
 
 // AdmittedSet returns the admitted peers.
-func (g *Gater) AdmittedSet() *Set { return g.admittedSet.Load() }
+func (g *Gater) AdmittedSet() *PeerSet { return g.admittedSet.Load() }
 
 // InterceptPeerDial allows dialing admitted and excluded peers only.
 func (g *Gater) InterceptPeerDial(id peer.ID) bool {
@@ -50,7 +50,7 @@ func (g *Gater) InterceptAddrDial(id peer.ID, addr multiaddr.Multiaddr) bool {
 func (g *Gater) InterceptAccept(conn network.ConnMultiaddrs) bool {
 	allowed := g.isInAllowedRange(conn.RemoteMultiaddr())
 	if !allowed {
-		g.onReject(ReasonAddress)
+		g.onReject(ReasonAddressNotAllowed)
 	}
 
 	return allowed
@@ -65,7 +65,7 @@ func (g *Gater) isInAllowedRange(addr multiaddr.Multiaddr) bool {
 	return ok && slices.ContainsFunc(g.allowedRanges, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// InterceptSecured rejects the connections that the Set forbids.
+// InterceptSecured rejects the connections that the PeerSet forbids.
 func (g *Gater) InterceptSecured(direction network.Direction, id peer.ID, _ network.ConnMultiaddrs) bool {
 	admitted := g.AdmittedSet().CanConnect(id, direction)
 	if !admitted && direction == network.DirInbound {
@@ -75,22 +75,23 @@ func (g *Gater) InterceptSecured(direction network.Direction, id peer.ID, _ netw
 	return admitted
 }
 
-// InterceptUpgraded checks the peer again, because the Set may have changed during the handshake.
+// InterceptUpgraded checks the peer again, because the PeerSet may have changed during the
+// handshake.
 func (g *Gater) InterceptUpgraded(conn network.Conn) (bool, control.DisconnectReason) {
 	return g.AdmittedSet().CanConnect(conn.RemotePeer(), conn.Stat().Direction), 0
 }
 
 // Reasons for rejecting a connection or stream. They are metric labels.
 const (
-	ReasonNotAdmitted = "not-admitted"
-	ReasonBusy        = "busy"
-	ReasonOversize    = "oversize"
-	ReasonMalformed   = "malformed"
-	ReasonSlow        = "slow"
-	ReasonBroken      = "broken"
-	ReasonOverBudget  = "over-budget"
-	ReasonAddress     = "address"
-	ReasonAddressBusy = "address-busy"
-	ReasonAddressRate = "address-rate"
-	ReasonTLCP        = "tlcp"
+	ReasonNotAdmitted       = "not-admitted"
+	ReasonBusy              = "busy"
+	ReasonOversize          = "oversize"
+	ReasonMalformed         = "malformed"
+	ReasonSlow              = "slow"
+	ReasonBroken            = "broken"
+	ReasonOverBudget        = "over-budget"
+	ReasonAddressNotAllowed = "address"
+	ReasonAddressBusy       = "address-busy"
+	ReasonAddressRate       = "address-rate"
+	ReasonTLCP              = "tlcp"
 )

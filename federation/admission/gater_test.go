@@ -18,7 +18,7 @@ func TestGate(t *testing.T) {
 		t.Error("a gate without an admission admits somebody")
 	}
 
-	g.Swap(&Set{Peers: map[peer.ID]*Peer{listed: {Addrs: []multiaddr.Multiaddr{addr}}}})
+	g.Swap(&PeerSet{Peers: map[peer.ID]*Peer{listed: {Addrs: []multiaddr.Multiaddr{addr}}}})
 	stranger := peer.ID("stranger")
 	for _, test := range []struct {
 		who  string
@@ -72,7 +72,7 @@ func TestDialledWhereListed(t *testing.T) {
 		{nil, "/ip4/10.0.0.1/tcp/1", false},
 	} {
 		g := &Gater{}
-		g.admittedSet.Store(&Set{Peers: map[peer.ID]*Peer{id: {Addrs: test.listed}}})
+		g.admittedSet.Store(&PeerSet{Peers: map[peer.ID]*Peer{id: {Addrs: test.listed}}})
 		if got := g.InterceptAddrDial(id, multiaddr.StringCast(test.addr)); got != test.want {
 			t.Errorf("InterceptAddrDial(%s) of a peer listed at %v = %v, want %v",
 				test.addr, test.listed, got, test.want)
@@ -99,7 +99,7 @@ func TestAllowedRanges(t *testing.T) {
 	} {
 		addr := multiaddr.StringCast(test.addr)
 		g := &Gater{allowedRanges: test.allow, onReject: func(reason string) { refused[reason]++ }}
-		g.admittedSet.Store(&Set{Peers: map[peer.ID]*Peer{id: {Addrs: []multiaddr.Multiaddr{addr}}}})
+		g.admittedSet.Store(&PeerSet{Peers: map[peer.ID]*Peer{id: {Addrs: []multiaddr.Multiaddr{addr}}}})
 		if got := g.InterceptAccept(connOf{remote: addr}); got != test.want {
 			t.Errorf("InterceptAccept(%s) within %v = %v, want %v", test.addr, test.allow, got, test.want)
 		}
@@ -109,8 +109,8 @@ func TestAllowedRanges(t *testing.T) {
 		}
 	}
 
-	if refused[ReasonAddress] != 3 || len(refused) != 1 {
-		t.Errorf("connections counted = %v, want 3 as %s", refused, ReasonAddress)
+	if refused[ReasonAddressNotAllowed] != 3 || len(refused) != 1 {
+		t.Errorf("connections counted = %v, want 3 as %s", refused, ReasonAddressNotAllowed)
 	}
 }
 

@@ -18,7 +18,7 @@ type GatewayMap map[string]netip.AddrPort
 
 // Apply returns a copy of set in which the gateways' ports replace the mapped addresses. The node
 // then never resolves or dials the original addresses.
-func (m GatewayMap) Apply(set *Set) *Set {
+func (m GatewayMap) Apply(set *PeerSet) *PeerSet {
 	if len(m) == 0 {
 		return set
 	}
@@ -70,11 +70,11 @@ func (m GatewayMap) isGateway(addr netip.Addr) bool {
 }
 
 // CloseOnEviction registers conn as the connection to close if scope, an inbound scope of
-// Resources, is evicted. Call it before the next connection is accepted.
+// ResourceLimiter, is evicted. Call it before the next connection is accepted.
 func CloseOnEviction(scope network.ConnManagementScope, conn io.Closer) {
 	if s, ok := scope.(*inboundScope); ok {
-		s.conn.limiter.mu.Lock()
-		defer s.conn.limiter.mu.Unlock()
-		s.conn.closer = conn
+		s.reservation.limiter.mu.Lock()
+		defer s.reservation.limiter.mu.Unlock()
+		s.reservation.closer = conn
 	}
 }

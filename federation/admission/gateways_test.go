@@ -12,7 +12,7 @@ import (
 
 func TestViaReplacesListedAddresses(t *testing.T) {
 	name := multiaddr.StringCast("/dns/node.example/tcp/7201")
-	listed := &Set{Peers: map[peer.ID]*Peer{"p": {Addrs: []multiaddr.Multiaddr{
+	listed := &PeerSet{Peers: map[peer.ID]*Peer{"p": {Addrs: []multiaddr.Multiaddr{
 		name, multiaddr.StringCast("/ip6/2001:db8::1/tcp/7201"), multiaddr.StringCast("/ip4/10.0.0.1/tcp/7202"),
 	}}}}
 	port := netip.MustParseAddrPort

@@ -19,12 +19,12 @@ import (
 	"github.com/hutong-project/hutong/federation/wire"
 )
 
-// Resources limits connections, streams and memory. It wraps libp2p's resource manager and replaces
-// that manager's per-address limits, which cannot change at run time and take no account of the
-// lists.
-type Resources struct {
+// ResourceLimiter limits connections, streams and memory. It wraps libp2p's resource manager and
+// replaces that manager's per-address limits, which cannot change at run time and take no account
+// of the lists.
+type ResourceLimiter struct {
 	network.ResourceManager
-	limiter       *connLimiter
+	connLimiter   *connLimiter
 	limitLoopback bool
 	gateways      GatewayMap
 }
@@ -40,18 +40,19 @@ const (
 	plannedPeerCount = 160
 	// maxStreamsPerPeer bounds one peer's streams in each direction: its queries, and 128 others.
 	maxStreamsPerPeer = 544 + 128
-	// maxQueries bounds the queries of all peers in each direction, and leaves a fifth of the
+	// maxQueryStreams bounds the queries of all peers in each direction, and leaves a fifth of the
 	// streams to heads and logs.
-	maxQueries = 4096
-	// streamWindow is the number of bytes that yamux reserves for each open stream, although it
-	// allocates memory only for the data that arrives.
-	streamWindow = 256 << 10
+	maxQueryStreams = 4096
+	// streamWindowBytes is the number of bytes that yamux reserves for each open stream, although
+	// it allocates memory only for the data that arrives.
+	streamWindowBytes = 256 << 10
 )
 
-// NewResources returns the limits for an empty Set. It calls onReject with the reason for each
-// rejected connection. The per-address limits apply to loopback addresses only if limitLoopback is
-// set or gateways is not empty, because a local attacker does not need the network to do harm.
-func NewResources(limitLoopback bool, gateways GatewayMap, onReject func(reason string)) (*Resources, error) {
+// NewResourceLimiter returns the limits for an empty PeerSet. It calls onReject with the reason for
+// each rejected connection. The per-address limits apply to loopback addresses only if
+// limitLoopback is set or gateways is not empty, because a local attacker does not need the network
+// to do harm.
+func NewResourceLimiter(limitLoopback bool, gateways GatewayMap, onReject func(reason string)) (*ResourceLimiter, error) {
 	noLimitFor := func(prefix string) []rcmgr.NetworkPrefixLimit {
 		return []rcmgr.NetworkPrefixLimit{{Network: netip.MustParsePrefix(prefix), ConnCount: math.MaxInt}}
 	}
@@ -65,9 +66,9 @@ func NewResources(limitLoopback bool, gateways GatewayMap, onReject func(reason 
 		return nil, fmt.Errorf("setting libp2p resource limits: %w", err)
 	}
 
-	return &Resources{
+	return &ResourceLimiter{
 		ResourceManager: manager,
-		limiter:         newConnLimiter(onReject),
+		connLimiter:     newConnLimiter(onReject),
 		limitLoopback:   limitLoopback,
 		gateways:        gateways,
 	}, nil
@@ -87,7 +88,7 @@ func concreteLimits(peerCount int) rcmgr.ConcreteLimitConfig {
 			Streams:         rcmgr.LimitVal(16 * maxConns),
 			StreamsInbound:  rcmgr.LimitVal(8 * maxConns),
 			StreamsOutbound: rcmgr.LimitVal(8 * maxConns),
-			Memory:          maxMemory + 2*maxQueries*streamWindow,
+			Memory:          maxMemory + 2*maxQueryStreams*streamWindowBytes,
 		},
 		Transient: rcmgr.ResourceLimits{
 			Conns:           rcmgr.LimitVal(2 * maxPending),
@@ -107,13 +108,13 @@ func concreteLimits(peerCount int) rcmgr.ConcreteLimitConfig {
 			Streams:         2 * maxStreamsPerPeer,
 			StreamsInbound:  maxStreamsPerPeer,
 			StreamsOutbound: maxStreamsPerPeer,
-			Memory:          maxMemory/4 + 2*maxStreamsPerPeer*streamWindow,
+			Memory:          maxMemory/4 + 2*maxStreamsPerPeer*streamWindowBytes,
 		},
 		Protocol: map[protocol.ID]rcmgr.ResourceLimits{
 			wire.QueryProtocol.ID: {
-				Streams:         2 * maxQueries,
-				StreamsInbound:  maxQueries,
-				StreamsOutbound: maxQueries,
+				Streams:         2 * maxQueryStreams,
+				StreamsInbound:  maxQueryStreams,
+				StreamsOutbound: maxQueryStreams,
 				Memory:          maxMemory,
 			},
 		},
@@ -132,8 +133,8 @@ func concreteLimits(peerCount int) rcmgr.ConcreteLimitConfig {
 }
 
 // Resize adjusts the limits to the admitted peers.
-func (r *Resources) Resize(set *Set) error {
-	r.limiter.resize(len(set.Peers), set.peerCountByAddr())
+func (r *ResourceLimiter) Resize(set *PeerSet) error {
+	r.connLimiter.resize(len(set.Peers), set.peerCountByAddr())
 	limiter := rcmgr.NewFixedLimiter(concreteLimits(len(set.Peers)))
 	setLimit := func(limit rcmgr.Limit) func(network.ResourceScope) error {
 		return func(scope network.ResourceScope) error {
@@ -154,7 +155,7 @@ func (r *Resources) Resize(set *Set) error {
 }
 
 // OpenConnection counts a connection. It applies the per-address limits to inbound connections.
-func (r *Resources) OpenConnection(
+func (r *ResourceLimiter) OpenConnection(
 	direction network.Direction,
 	usesFD bool,
 	endpoint multiaddr.Multiaddr,
@@ -168,44 +169,44 @@ func (r *Resources) OpenConnection(
 		return nil, fmt.Errorf("connection from %s: the endpoint has no IP address", endpoint)
 	}
 
-	var conn *inboundConn
+	var reservation *connReservation
 	switch {
 	case r.gateways.isGateway(addr):
 		var evictedConn io.Closer
-		if conn, evictedConn = r.limiter.acquireForGateway(time.Now()); evictedConn != nil {
+		if reservation, evictedConn = r.connLimiter.acquireForGateway(time.Now()); evictedConn != nil {
 			_ = evictedConn.Close()
 		}
 	case addr.IsLoopback() && !r.limitLoopback:
 		return r.ResourceManager.OpenConnection(direction, usesFD, endpoint)
 	default:
-		conn = r.limiter.acquire(addr, time.Now())
+		reservation = r.connLimiter.acquire(addr, time.Now())
 	}
 
-	if conn == nil {
+	if reservation == nil {
 		return nil, errConnLimit
 	}
 
 	scope, err := r.ResourceManager.OpenConnection(direction, usesFD, endpoint)
 	if err != nil {
-		r.limiter.onReject(ReasonAddressBusy)
-		conn.release()
+		r.connLimiter.onReject(ReasonAddressBusy)
+		reservation.release()
 		return nil, err
 	}
 
-	return &inboundScope{scope, conn}, nil
+	return &inboundScope{scope, reservation}, nil
 }
 
 // An inboundScope reports a connection's progress to the connLimiter.
 type inboundScope struct {
 	network.ConnManagementScope
-	conn *inboundConn
+	reservation *connReservation
 }
 
 // SetPeer is called after the handshake, once the Gater has accepted the peer.
 func (s *inboundScope) SetPeer(id peer.ID) error {
 	err := s.ConnManagementScope.SetPeer(id)
 	if err == nil {
-		s.conn.markAuthenticated()
+		s.reservation.markAuthenticated()
 	}
 
 	return err
@@ -214,7 +215,7 @@ func (s *inboundScope) SetPeer(id peer.ID) error {
 // Done releases the connection; libp2p may call it more than once.
 func (s *inboundScope) Done() {
 	s.ConnManagementScope.Done()
-	s.conn.release()
+	s.reservation.release()
 }
 
 // ipAddrOf returns the IP address that a multiaddress begins with.

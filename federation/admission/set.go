@@ -2,11 +2,12 @@
 // federation port is reachable from other provinces, and neither an unknown peer nor a single
 // compromised province may exhaust the node's resources.
 //
-// A Set of admitted peers is derived from the accepted national list and trust lists alone, so a
-// node needs no configuration of peers. The Gater, a libp2p connection gater, enforces the Set on
-// connections. Resources limits connections and memory, and Budgets and StreamLimiter limit
-// streams. Streams are charged to a peer and to an Account that the peers of a province share, so
-// naming more peers gains a province nothing. docs/formats/federation.md lists the limits.
+// A PeerSet of admitted peers is derived from the accepted national list and trust lists alone, so
+// a node needs no configuration of peers. The Gater, a libp2p connection gater, enforces the
+// PeerSet on connections. Resources limits connections and memory, and Budgets and StreamLimiter
+// limit streams. Streams are charged to a peer and to an Account that the peers of a province
+// share, so naming more peers gains a province nothing. docs/formats/federation.md lists the
+// limits.
 //
 // Admission says nothing about a peer's data, whose signatures are verified regardless.
 package admission
@@ -29,8 +30,8 @@ import (
 // maxPeersPerList bounds the peers that one list can admit for one province.
 const maxPeersPerList = 64
 
-// A Set lists the admitted peers and the provinces that name them. It is immutable.
-type Set struct {
+// A PeerSet lists the admitted peers and the provinces that name them. It is immutable.
+type PeerSet struct {
 	IsLocalNodeListed bool // a list of the local province names this node
 	// AllowsAnyPeer is set while the node has no national list. Any peer may then connect, but only
 	// to offer the pinned list.
@@ -39,22 +40,22 @@ type Set struct {
 	PeerIDsByProvince map[trust.Province][]peer.ID // in list order, entry peers first
 	TargetProvinces   []trust.Province             // provinces that receive our heads, in ascending order
 
-	excludedSet *Set // may be nil
+	excludedSet *PeerSet // may be nil
 }
 
-func newSet() *Set {
-	return &Set{Peers: make(map[peer.ID]*Peer), PeerIDsByProvince: make(map[trust.Province][]peer.ID)}
+func newPeerSet() *PeerSet {
+	return &PeerSet{Peers: make(map[peer.ID]*Peer), PeerIDsByProvince: make(map[trust.Province][]peer.ID)}
 }
 
-var emptySet Set
+var emptySet PeerSet
 
 // ExcludedSet returns the entry peers of suspended and withdrawn provinces. They are not admitted.
 // A node dials them only to offer the national list.
-func (s *Set) ExcludedSet() *Set { return cmp.Or(s.excludedSet, &emptySet) }
+func (s *PeerSet) ExcludedSet() *PeerSet { return cmp.Or(s.excludedSet, &emptySet) }
 
 // DialSetFor returns the set that governs an outbound connection to id. That is this set if it
 // admits id, and otherwise the set of excluded peers.
-func (s *Set) DialSetFor(id peer.ID) *Set {
+func (s *PeerSet) DialSetFor(id peer.ID) *PeerSet {
 	if s.Peers[id] != nil {
 		return s
 	}
@@ -63,7 +64,7 @@ func (s *Set) DialSetFor(id peer.ID) *Set {
 }
 
 // CanConnect reports whether a connection with id may be made in that direction.
-func (s *Set) CanConnect(id peer.ID, direction network.Direction) bool {
+func (s *PeerSet) CanConnect(id peer.ID, direction network.Direction) bool {
 	if direction == network.DirOutbound {
 		return s.DialSetFor(id).Peers[id] != nil
 	}
@@ -85,21 +86,21 @@ type Peer struct {
 	isEntryPeer bool
 }
 
-// DeriveSet computes the Set for a view. It admits the peers that the national list or an accepted
-// trust list names for another admitted province. Entry peers of a suspended or withdrawn province
-// are rejected even if a trust list names them.
+// DerivePeerSet computes the PeerSet for a view. It admits the peers that the national list or an
+// accepted trust list names for another admitted province. Entry peers of a suspended or withdrawn
+// province are rejected even if a trust list names them.
 //
 // A province may name any peer in its trust list. That peer may then act for the province, and
 // other provinces that name the same peer lose nothing. Peers that the local province names are
 // never admitted, because the nodes of a cluster use the Raft port. Thus a removed node has no
 // access through the federation, and a local node cannot count as another province.
-func DeriveSet(view *registry.View, localProvince trust.Province, localID peer.ID) *Set {
+func DerivePeerSet(view *registry.View, localProvince trust.Province, localID peer.ID) *PeerSet {
 	if view.National == nil {
-		return &Set{AllowsAnyPeer: true}
+		return &PeerSet{AllowsAnyPeer: true}
 	}
 
-	set := newSet()
-	set.excludedSet = newSet()
+	set := newPeerSet()
+	set.excludedSet = newPeerSet()
 	deniedIDs := map[peer.ID]bool{localID: true}
 	denyPeers := func(province trust.Province, peers []national.Peer) {
 		for _, p := range peers {
@@ -158,7 +159,7 @@ func DeriveSet(view *registry.View, localProvince trust.Province, localID peer.I
 }
 
 // addListedPeers adds the peers that a list names for a province, except those in deniedIDs.
-func (s *Set) addListedPeers(peers []national.Peer, province trust.Province, deniedIDs map[peer.ID]bool) {
+func (s *PeerSet) addListedPeers(peers []national.Peer, province trust.Province, deniedIDs map[peer.ID]bool) {
 	for _, listedPeer := range peers[:min(len(peers), maxPeersPerList)] {
 		id, err := peer.Decode(listedPeer.ID)
 		if err != nil || deniedIDs[id] {
@@ -177,7 +178,7 @@ func (s *Set) addListedPeers(peers []national.Peer, province trust.Province, den
 }
 
 // addPeer adds a peer of the given province.
-func (s *Set) addPeer(id peer.ID, addrs []multiaddr.Multiaddr, province trust.Province) {
+func (s *PeerSet) addPeer(id peer.ID, addrs []multiaddr.Multiaddr, province trust.Province) {
 	p := s.Peers[id]
 	if p == nil {
 		p = new(Peer)
@@ -202,7 +203,7 @@ func (s *Set) addPeer(id peer.ID, addrs []multiaddr.Multiaddr, province trust.Pr
 
 // ProvinceOf returns the first province that names id, and whether id is admitted. Errors of the
 // peer are attributed to that province.
-func (s *Set) ProvinceOf(id peer.ID) (trust.Province, bool) {
+func (s *PeerSet) ProvinceOf(id peer.ID) (trust.Province, bool) {
 	p := s.Peers[id]
 	if p == nil {
 		return "", false
@@ -213,7 +214,7 @@ func (s *Set) ProvinceOf(id peer.ID) (trust.Province, bool) {
 
 // peerCountByAddr returns the number of listed peers at each IP address. It does not resolve DNS
 // names.
-func (s *Set) peerCountByAddr() map[netip.Addr]int {
+func (s *PeerSet) peerCountByAddr() map[netip.Addr]int {
 	counts := make(map[netip.Addr]int)
 	for _, p := range s.Peers {
 		seen := make(map[netip.Addr]bool)
@@ -230,7 +231,7 @@ func (s *Set) peerCountByAddr() map[netip.Addr]int {
 
 // canDial reports whether id is listed at addr, or under a DNS name with the same port. Addresses
 // that a peer announces itself are ignored, because the peer could name any machine.
-func (s *Set) canDial(id peer.ID, addr multiaddr.Multiaddr) bool {
+func (s *PeerSet) canDial(id peer.ID, addr multiaddr.Multiaddr) bool {
 	p := s.Peers[id]
 	if p == nil {
 		return false
@@ -264,14 +265,14 @@ func isDNSName(c *multiaddr.Component) bool {
 }
 
 // IsPeerOf reports whether id is a peer of the province.
-func (s *Set) IsPeerOf(id peer.ID, province trust.Province) bool {
+func (s *PeerSet) IsPeerOf(id peer.ID, province trust.Province) bool {
 	p := s.Peers[id]
 	return p != nil && slices.Contains(p.Provinces, province)
 }
 
 // IsInCluster reports whether id is a node of the province's cluster. Unlike IsPeerOf, it ignores a
 // trust list's claim to another province's entry peer.
-func (s *Set) IsInCluster(id peer.ID, province trust.Province) bool {
+func (s *PeerSet) IsInCluster(id peer.ID, province trust.Province) bool {
 	p := s.Peers[id]
 	return p != nil && slices.Contains(strings.Split(string(p.Account), "+"), string(province))
 }

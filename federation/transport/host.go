@@ -42,7 +42,7 @@ var wireBytesDesc = prometheus.NewDesc(
 
 // newHost starts a libp2p host that speaks only TCP with Noise and yamux. It avoids libp2p.New,
 // which would link QUIC, WebTransport, WebRTC and relays into the binary.
-func newHost(cfg Config, gater *admission.Gater, resources *admission.Resources) (host.Host, error) {
+func newHost(cfg Config, gater *admission.Gater, resources *admission.ResourceLimiter) (host.Host, error) {
 	traffic := bandwidthcounter.NewBandwidthCounter()
 	cfg.Registerer.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) {
 		totals := traffic.GetBandwidthTotals()
@@ -110,7 +110,7 @@ func listen(s *swarm.Swarm, hostPort string) error {
 func newSwarm(
 	cfg Config,
 	gater *admission.Gater,
-	resources *admission.Resources,
+	resources *admission.ResourceLimiter,
 	traffic bandwidthcounter.Reporter,
 	bus event.Bus,
 ) (*swarm.Swarm, error) {
@@ -146,7 +146,7 @@ func newSwarm(
 func newTCPTransport(
 	cfg Config,
 	gater *admission.Gater,
-	resources *admission.Resources,
+	resources *admission.ResourceLimiter,
 ) (libtransport.Transport, error) {
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
 	noiseTransport, err := noise.New(noise.ID, cfg.Identity, muxers)

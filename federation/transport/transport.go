@@ -39,7 +39,7 @@ type Config struct {
 	Identity      crypto.PrivKey
 	Listen        string
 	AllowedRanges []netip.Prefix
-	TLCP          admission.Channel
+	TLCP          admission.SecureChannel
 	GatewayMap    admission.GatewayMap
 	Network       Network
 	Logger        *slog.Logger
@@ -54,7 +54,7 @@ type Config struct {
 type Transport struct {
 	host          host.Host
 	gater         *admission.Gater
-	resources     *admission.Resources // nil if Config.Host is set
+	resources     *admission.ResourceLimiter // nil if Config.Host is set
 	gateways      admission.GatewayMap
 	budgets       admission.Budgets
 	queryBudgets  admission.Budgets // separate, so that queries cannot delay revocations
@@ -82,7 +82,7 @@ func Open(cfg Config) (t *Transport, err error) {
 		queryBudgets: admission.Budgets{StreamRate: queryRate},
 	}
 	if t.host == nil {
-		if t.resources, err = admission.NewResources(cfg.LimitLoopback, cfg.GatewayMap, cfg.OnReject); err != nil {
+		if t.resources, err = admission.NewResourceLimiter(cfg.LimitLoopback, cfg.GatewayMap, cfg.OnReject); err != nil {
 			return nil, err
 		}
 
@@ -141,14 +141,14 @@ func (t *Transport) Go(fn func()) bool {
 }
 
 // AdmittedSet returns the admitted peers.
-func (t *Transport) AdmittedSet() *admission.Set { return t.gater.AdmittedSet() }
+func (t *Transport) AdmittedSet() *admission.PeerSet { return t.gater.AdmittedSet() }
 
 // Admit replaces the admitted peers and disconnects all others. Calls must not overlap.
-func (t *Transport) Admit(newSet *admission.Set) {
+func (t *Transport) Admit(newSet *admission.PeerSet) {
 	newSet = t.gateways.Apply(newSet)
 	store := t.host.Peerstore()
 	oldSet := t.gater.Swap(newSet)
-	for _, set := range []*admission.Set{oldSet, oldSet.ExcludedSet()} {
+	for _, set := range []*admission.PeerSet{oldSet, oldSet.ExcludedSet()} {
 		for id, oldPeer := range set.Peers {
 			p := newSet.DialSetFor(id).Peers[id]
 			if p == nil || !slices.EqualFunc(oldPeer.Addrs, p.Addrs, multiaddr.Multiaddr.Equal) {
@@ -157,7 +157,7 @@ func (t *Transport) Admit(newSet *admission.Set) {
 		}
 	}
 
-	for _, set := range []*admission.Set{newSet, newSet.ExcludedSet()} {
+	for _, set := range []*admission.PeerSet{newSet, newSet.ExcludedSet()} {
 		for id, p := range set.Peers {
 			store.AddAddrs(id, p.Addrs, peerstore.PermanentAddrTTL)
 		}

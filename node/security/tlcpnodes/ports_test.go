@@ -110,7 +110,7 @@ func (r *transcript) await(t *testing.T, text string) {
 
 // gateway forwards one connection to an address, through a channel unless that is nil. It copies
 // the dialer's bytes to seen.
-func gateway(t *testing.T, to string, channel admission.Channel, seen io.Writer) admission.GatewayMap {
+func gateway(t *testing.T, to string, channel admission.SecureChannel, seen io.Writer) admission.GatewayMap {
 	l := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	t.Cleanup(func() { l.Close() })
 	go func() {
@@ -242,7 +242,7 @@ func TestFederation(t *testing.T) {
 		})
 
 		listed := b.AdmittedSet()
-		b.Admit(admission.DeriveSet(new(registry.View), own.ProvinceCode(), b.Host().ID()))
+		b.Admit(admission.DerivePeerSet(new(registry.View), own.ProvinceCode(), b.Host().ID()))
 		if err := offer(t, a, b); err != nil {
 			t.Errorf("an offer to a node without a list = %v", err)
 		}
@@ -266,7 +266,7 @@ func TestFederation(t *testing.T) {
 			)
 		})
 
-		a.Admit(admission.DeriveSet(&registry.View{National: list}, own.ProvinceCode(), a.Host().ID()))
+		a.Admit(admission.DerivePeerSet(&registry.View{National: list}, own.ProvinceCode(), a.Host().ID()))
 		b, _ := open(t, 1, unchanged)
 		if err := offer(t, b, a); err == nil {
 			t.Error("an offer by a suspended province = nil, want an error")
@@ -321,11 +321,11 @@ func offer(t *testing.T, from, to *nodetest.FederationPort) error {
 
 // counted writes one byte for each handshake.
 type counted struct {
-	admission.Channel
+	admission.SecureChannel
 	to io.Writer
 }
 
 func (c counted) Secure(raw net.Conn, server bool, verified func(trust.Province)) admission.SecureConn {
 	c.to.Write([]byte{0})
-	return c.Channel.Secure(raw, server, verified)
+	return c.SecureChannel.Secure(raw, server, verified)
 }
