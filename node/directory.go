@@ -48,11 +48,11 @@ func (d *directoryFollower) run(ctx context.Context) error {
 	reg := d.host.Registry
 	for ctx.Err() == nil {
 		follower, err := files.NewFollower(files.FollowerConfig{
-			Sources:      []files.Source{d.directory},
-			Registry:     reg,
-			PinnedDigest: d.host.Config.NationalPinDigest(),
-			Clock:        d.host.Clock,
-			Logger:       d.log,
+			Sources:              []files.Source{d.directory},
+			Registry:             reg,
+			PinnedNationalDigest: d.host.Config.NationalPinDigest(),
+			Clock:                d.host.Clock,
+			Logger:               d.log,
 		})
 		if err != nil {
 			return err

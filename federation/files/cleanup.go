@@ -31,7 +31,7 @@ const (
 // nil.
 func (d *Directory) RunCleanup(ctx context.Context, log *slog.Logger) error {
 	dirSweeper := sweeper{dir: d}
-	children := map[string][]statuslog.Node{}
+	childrenByPart := map[string][]statuslog.Node{}
 	wasFailing := false
 	for delay.Sleep(ctx, cleanupInterval) == nil {
 		base, _ := d.newestBase(ctx) // The follower reports the error. Without a base, no files are needed.
@@ -42,8 +42,8 @@ func (d *Directory) RunCleanup(ctx context.Context, log *slog.Logger) error {
 			continue
 		}
 
-		neededSet := filesNeededBy(ctx, d, base, children)
-		children = neededSet.parts
+		neededSet := filesNeededBy(ctx, d, base, childrenByPart)
+		childrenByPart = neededSet.childrenByPart
 		err := dirSweeper.sweep(ctx, neededSet.contains, fileRetention)
 		if err != nil && !wasFailing && ctx.Err() == nil {
 			log.Warn("cannot delete old files from the directory", "directory", d.path, "error", err)
@@ -57,7 +57,7 @@ func (d *Directory) RunCleanup(ctx context.Context, log *slog.Logger) error {
 
 // neededFiles is the set of files that a follower of a base may read.
 type neededFiles struct {
-	parts map[string][]statuslog.Node // with the children of each subtree
+	childrenByPart map[string][]statuslog.Node // has a key for every needed file; only subtrees have children
 	// subtrees that have not arrived, so that any file within them may be needed
 	missingSubtrees []delta.FileName
 }
@@ -70,26 +70,26 @@ func filesNeededBy(
 	base *delta.Manifest,
 	knownChildren map[string][]statuslog.Node,
 ) *neededFiles {
-	n := &neededFiles{parts: map[string][]statuslog.Node{}}
+	needed := &neededFiles{childrenByPart: map[string][]statuslog.Node{}}
 	if base == nil {
-		return n
+		return needed
 	}
 
-	n.parts[base.FileName()] = nil
-	documents := slices.Concat(base.National.Lists, base.National.ConflictingLists)
+	needed.childrenByPart[base.FileName()] = nil
+	documentDigests := slices.Concat(base.National.Lists, base.National.ConflictingLists)
 	for i := range base.Provinces {
 		p := &base.Provinces[i]
-		documents = append(documents, p.DocumentDigests()...)
+		documentDigests = append(documentDigests, p.DocumentDigests()...)
 		if _, edge, err := p.ParseHead(); err == nil {
-			n.addSubtrees(ctx, src, delta.FileName{Kind: delta.KindSubtree, Province: p.Code}, edge, knownChildren)
+			needed.addSubtrees(ctx, src, delta.FileName{Kind: delta.KindSubtree, Province: p.Code}, edge, knownChildren)
 		}
 	}
 
-	for _, digest := range documents {
-		n.parts[delta.DocumentName(digest)] = nil
+	for _, digest := range documentDigests {
+		needed.childrenByPart[delta.DocumentName(digest)] = nil
 	}
 
-	return n
+	return needed
 }
 
 func (n *neededFiles) addSubtrees(
@@ -113,20 +113,20 @@ func (n *neededFiles) addSubtrees(
 			children = s.Children(name.Node)
 		}
 
-		n.parts[name.String()] = children
+		n.childrenByPart[name.String()] = children
 		n.addSubtrees(ctx, src, name, children, knownChildren)
 	}
 }
 
 func (n *neededFiles) contains(name string) bool {
-	if _, ok := n.parts[name]; ok {
+	if _, ok := n.childrenByPart[name]; ok {
 		return true
 	}
 
 	parsedName, _ := delta.ParseName(name) // only valid names are listed
-	return slices.ContainsFunc(n.missingSubtrees, func(gap delta.FileName) bool {
-		return parsedName.Province == gap.Province && gap.Node.Start() <= parsedName.Node.Start() &&
-			subtreeEnd(parsedName.Node) <= subtreeEnd(gap.Node)
+	return slices.ContainsFunc(n.missingSubtrees, func(missingSubtree delta.FileName) bool {
+		return parsedName.Province == missingSubtree.Province && missingSubtree.Node.Start() <= parsedName.Node.Start() &&
+			subtreeEnd(parsedName.Node) <= subtreeEnd(missingSubtree.Node)
 	})
 }
 
@@ -141,9 +141,9 @@ type sweeper struct {
 func (s *sweeper) sweep(ctx context.Context, isNeeded func(name string) bool, retention time.Duration) error {
 	s.dir.mu.Lock()
 	err := s.dir.scan(ctx)
-	copies := maps.Clone(s.dir.copiesByContentName)
-	for name, files := range copies {
-		copies[name] = slices.DeleteFunc(slices.Clone(files), func(f *listedFile) bool {
+	oldCopiesByName := maps.Clone(s.dir.copiesByContentName)
+	for name, files := range oldCopiesByName {
+		oldCopiesByName[name] = slices.DeleteFunc(slices.Clone(files), func(f *listedFile) bool {
 			return time.Since(f.arrivedAt) < retention
 		})
 	}
@@ -156,7 +156,7 @@ func (s *sweeper) sweep(ctx context.Context, isNeeded func(name string) bool, re
 	prevNeededAt := s.lastNeededAt
 	now := time.Now()
 	s.lastNeededAt = map[string]time.Time{}
-	for name, oldCopies := range copies {
+	for name, oldCopies := range oldCopiesByName {
 		if isNeeded(name) {
 			s.lastNeededAt[name] = now
 			oldCopies = s.redundantCopies(oldCopies)

@@ -41,7 +41,7 @@ type Directory struct {
 	copiesByContentName map[string][]*listedFile // in order of arrival
 	scanCount           uint64
 	lastArrivalAt       time.Time       // zero if no file has arrived since the first scan
-	base                *delta.Manifest // the base that the pointer names
+	currentBase         *delta.Manifest // the base that the pointer names
 	baseChosenAt        time.Time
 	// unsupportedVersionErr is the refusal of the last base that had a different format version. A
 	// base is read only once, so the error is kept for later calls.
@@ -55,7 +55,7 @@ type listedFile struct {
 	lastSeenScan          uint64
 
 	// Only for bases:
-	isPending     bool        // the base has not yet been read intact
+	isUnreadBase  bool        // the base has not yet been read intact
 	infoAtFailure fs.FileInfo // the file's state when reading it last failed
 }
 
@@ -246,7 +246,7 @@ func (d *Directory) recordFile(fileName string, now time.Time) {
 		contentName:  n.String(),
 		arrivedAt:    now,
 		lastSeenScan: d.scanCount,
-		isPending:    n.Kind == delta.KindBase,
+		isUnreadBase: n.Kind == delta.KindBase,
 	}
 	d.files[fileName] = f
 	d.copiesByContentName[f.contentName] = append(d.copiesByContentName[f.contentName], f)
@@ -265,17 +265,17 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 	}
 
 	// The base has gone, for example because the memory stick was swapped.
-	if d.base != nil && d.copiesByContentName[d.base.FileName()] == nil {
-		d.base = nil
+	if d.currentBase != nil && d.copiesByContentName[d.currentBase.FileName()] == nil {
+		d.currentBase = nil
 		for _, f := range d.files {
-			f.isPending = strings.HasSuffix(f.contentName, ".base")
+			f.isUnreadBase = strings.HasSuffix(f.contentName, ".base")
 		}
 	}
 
 	var newest *delta.Manifest
 	var readErr error
 	for _, f := range d.files {
-		if !f.isPending || ctx.Err() != nil {
+		if !f.isUnreadBase || ctx.Err() != nil {
 			continue
 		}
 
@@ -288,13 +288,13 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 		}
 	}
 
-	if newest != nil && (isNewerBase(newest, d.base) || time.Since(d.baseChosenAt) >= baseHoldTime) {
-		d.base = newest
+	if newest != nil && (isNewerBase(newest, d.currentBase) || time.Since(d.baseChosenAt) >= baseHoldTime) {
+		d.currentBase = newest
 		d.unsupportedVersionErr = nil
 		d.baseChosenAt = time.Now()
 	}
 
-	if d.base == nil {
+	if d.currentBase == nil {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
@@ -310,10 +310,10 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 		return nil, fmt.Errorf("%w: the directory has no intact base", ErrMissing)
 	}
 
-	return d.base, nil
+	return d.currentBase, nil
 }
 
-// readBase reads a pending base, unless it was corrupt and has not changed since.
+// readBase reads an unread base, unless it was corrupt and has not changed since.
 func (d *Directory) readBase(f *listedFile) (*delta.Manifest, error) {
 	info, err := os.Lstat(filepath.Join(d.path, f.fileName))
 	if err != nil ||
@@ -330,7 +330,7 @@ func (d *Directory) readBase(f *listedFile) (*delta.Manifest, error) {
 		return nil, err
 	}
 
-	f.isPending = false
+	f.isUnreadBase = false
 	f.infoAtFailure = nil
 	return delta.ReadManifest(raw)
 }

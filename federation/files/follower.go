@@ -34,28 +34,28 @@ type Registry interface {
 
 // FollowerConfig holds the settings and dependencies of a Follower.
 type FollowerConfig struct {
-	Sources      []Source // at least one
-	Registry     Registry
-	PinnedDigest trust.Digest     // digest of the national list with which an empty registry starts
-	Clock        func() time.Time // nil means time.Now
-	Logger       *slog.Logger     // nil discards log output
+	Sources              []Source // at least one
+	Registry             Registry
+	PinnedNationalDigest trust.Digest     // digest of the national list with which an empty registry starts
+	Clock                func() time.Time // nil means time.Now
+	Logger               *slog.Logger     // nil discards log output
 }
 
 // A Follower keeps a registry up to date with its sources. It reads the deltas of all sources at
 // once and takes each change from the first that delivers it, so a dead, stale or lying source
 // causes no delay. It keeps no state of its own: after a restart it compares a base with the
-// registry. Run and Once must not overlap. Status is safe for concurrent use.
+// registry. Run and SyncOnce must not overlap. Status is safe for concurrent use.
 type Follower struct {
 	cfg FollowerConfig
 
-	// mu also guards the fields of upstream, provinceSync and offer that are marked as guarded by
-	// it.
-	mu          sync.Mutex
-	upstreams   []*upstream
-	provinces   map[trust.Province]*provinceSync
-	isLoaded    bool
-	syncedAt    time.Time
-	confirmedAt time.Time
+	// mu also guards the fields of upstream, provinceSync and provinceOffer that are marked as
+	// guarded by it.
+	mu                sync.Mutex
+	upstreams         []*upstream
+	syncsByProvince   map[trust.Province]*provinceSync
+	isInitialLoadDone bool
+	syncedAt          time.Time
+	confirmedFreshAt  time.Time
 }
 
 // maxFetchingProvinces is the number of provinces that may fetch parts at a time. Each holds a
@@ -74,14 +74,14 @@ func NewFollower(cfg FollowerConfig) (*Follower, error) {
 	}
 
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	f := &Follower{cfg: cfg, provinces: map[trust.Province]*provinceSync{}}
+	f := &Follower{cfg: cfg, syncsByProvince: map[trust.Province]*provinceSync{}}
 	for _, source := range cfg.Sources {
-		slots := make(chan struct{}, (maxFetchingProvinces+len(cfg.Sources)-1)/len(cfg.Sources))
+		fetchSlotsCh := make(chan struct{}, (maxFetchingProvinces+len(cfg.Sources)-1)/len(cfg.Sources))
 		f.upstreams = append(f.upstreams, &upstream{
-			Follower: f,
-			source:   source,
-			slots:    slots,
-			offers:   map[trust.Province]*offer{},
+			Follower:     f,
+			source:       source,
+			fetchSlotsCh: fetchSlotsCh,
+			offers:       map[trust.Province]*provinceOffer{},
 		})
 	}
 
@@ -129,7 +129,7 @@ func (f *Follower) claimIdleProvinces() (idle []*provinceSync) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	for _, p := range f.provinces {
+	for _, p := range f.syncsByProvince {
 		if o, _ := p.nextOffer(); o != nil && !p.hasWorker {
 			p.hasWorker = true
 			idle = append(idle, p)

@@ -16,7 +16,7 @@ import (
 const stageThresholdBytes = 4 << 20
 
 // acceptLog accepts the head with the leaves that the registry is missing.
-func (j *job) acceptLog(ctx context.Context) error {
+func (j *syncJob) acceptLog(ctx context.Context) error {
 	storedState := j.storedState()
 	if storedSize := storedState.Log.Size; len(j.Leaves) > 0 && j.FirstNewLeaf <= storedSize &&
 		storedSize < j.head.Log.Size {
@@ -45,7 +45,7 @@ func (j *job) acceptLog(ctx context.Context) error {
 	err := j.extendLog(ctx, remote, storedState.Log)
 	if refusalCode(err) == trust.RootMismatch && storedState.Head != nil && !storedState.IsLocal &&
 		storedState.Head.Epoch == j.head.Epoch {
-		return errors.Join(j.proveFork(ctx, remote, storedState), err)
+		return errors.Join(j.proveLogFork(ctx, remote, storedState), err)
 	}
 
 	return err
@@ -53,7 +53,7 @@ func (j *job) acceptLog(ctx context.Context) error {
 
 // extendLog fetches the leaves that follow prefix and accepts the head. The refusal is RootMismatch
 // if the head's log does not start with prefix.
-func (j *job) extendLog(ctx context.Context, remote *remoteLog, prefix registry.LogInfo) error {
+func (j *syncJob) extendLog(ctx context.Context, remote *remoteLog, prefix registry.LogInfo) error {
 	update := j.update
 	size := j.head.Log.Size
 	if update.FirstLeafIndex = min(prefix.Size, size); 0 < update.FirstLeafIndex && update.FirstLeafIndex < size {
@@ -79,9 +79,9 @@ func (j *job) extendLog(ctx context.Context, remote *remoteLog, prefix registry.
 	return j.cfg.Registry.AcceptUpdate(ctx, update)
 }
 
-// downloadLeaves appends the leaves of the head's log to update, starting at update.From, and
-// stages them whenever enough have accumulated.
-func (j *job) downloadLeaves(ctx context.Context, remote *remoteLog, update *registry.Update) error {
+// downloadLeaves appends the leaves of the head's log to update, starting at update.FirstLeafIndex,
+// and stages them whenever enough have accumulated.
+func (j *syncJob) downloadLeaves(ctx context.Context, remote *remoteLog, update *registry.Update) error {
 	nextIndex, logSize := update.FirstLeafIndex, j.head.Log.Size
 	for pendingBytes := 0; nextIndex < logSize; {
 		leaves, err := remote.leavesFrom(ctx, nextIndex)
@@ -109,7 +109,7 @@ func (j *job) downloadLeaves(ctx context.Context, remote *remoteLog, update *reg
 }
 
 // stageLeaves stages the leaves of update and removes them from it.
-func (j *job) stageLeaves(ctx context.Context, update *registry.Update) error {
+func (j *syncJob) stageLeaves(ctx context.Context, update *registry.Update) error {
 	if len(update.Leaves) == 0 {
 		return nil
 	}
@@ -120,10 +120,10 @@ func (j *job) stageLeaves(ctx context.Context, update *registry.Update) error {
 	return err
 }
 
-// stagePinnedLog completes the local log that the national list pins, if the log of the step's head
-// begins with it. That head is of an earlier epoch and is not verified: it only says where the
+// stagePinnedLog completes the local log that the national list pins, if the log of the entry's
+// head begins with it. That head is of an earlier epoch and is not verified: it only says where the
 // leaves are.
-func (j *job) stagePinnedLog(ctx context.Context, storedState *registry.Province) error {
+func (j *syncJob) stagePinnedLog(ctx context.Context, storedState *registry.Province) error {
 	remote := j.newRemoteLog()
 	pinnedLog := *storedState.MissingLog
 	if j.head.Log.Size < pinnedLog.Size {
@@ -157,14 +157,14 @@ func (j *job) stagePinnedLog(ctx context.Context, storedState *registry.Province
 	return nil
 }
 
-// proveFork finds the first leaf in which the head's log differs from the stored log, and has the
-// registry accept the proof.
-func (j *job) proveFork(ctx context.Context, remote *remoteLog, storedState *registry.Province) error {
-	log := storedState.Head.Log
+// proveLogFork finds the first leaf in which the head's log differs from the stored log, and has
+// the registry accept the proof.
+func (j *syncJob) proveLogFork(ctx context.Context, remote *remoteLog, storedState *registry.Province) error {
+	storedLog := storedState.Head.Log
 	localSide := statuslog.LogSide{
-		Log: log,
+		Log: storedLog,
 		FetchLeaf: func(index uint64) (none statuslog.Inclusion, _ error) {
-			s, err := j.cfg.Registry.Subtree(j.province, log.Size, 0, index, statuslog.MaxLeafBytes)
+			s, err := j.cfg.Registry.Subtree(j.province, storedLog.Size, 0, index, statuslog.MaxLeafBytes)
 			if err != nil || s == nil {
 				return none, errors.Join(fmt.Errorf("reading leaf %d", index), err)
 			}
@@ -202,40 +202,40 @@ func (j *job) proveFork(ctx context.Context, remote *remoteLog, storedState *reg
 // A remoteLog reads the log that a head pins from the subtrees of a source. Everything it returns
 // belongs to that log.
 type remoteLog struct {
-	*job
-	path []openSubtree // from a subtree of the edge down to the last one read
+	*syncJob
+	descentPath []loadedSubtree // from a subtree of the edge down to the last one read
 }
 
-type openSubtree struct {
+type loadedSubtree struct {
 	statuslog.Node
 	file *delta.Subtree
 }
 
-func (j *job) newRemoteLog() *remoteLog { return &remoteLog{job: j} }
+func (j *syncJob) newRemoteLog() *remoteLog { return &remoteLog{syncJob: j} }
 
-// descend walks down the subtrees that contain a leaf. It stops at the first subtree that is at or
-// below the given level, or whose file reaches down to that level. In the first case the result's
-// file is nil.
-func (r *remoteLog) descend(ctx context.Context, leafIndex uint64, level int) (openSubtree, error) {
+// descendToLevel walks down the subtrees that contain a leaf. It stops at the first subtree that is
+// at or below the given level, or whose file reaches down to that level. In the first case the
+// result's file is nil.
+func (r *remoteLog) descendToLevel(ctx context.Context, leafIndex uint64, level int) (loadedSubtree, error) {
 	for depth, nodes := 0, r.edge; ; depth++ {
 		n := nodes[slices.IndexFunc(nodes, func(n statuslog.Node) bool { return leafIndex < subtreeEnd(n) })]
 		if int(n.Level) <= level {
-			return openSubtree{Node: n}, nil
+			return loadedSubtree{Node: n}, nil
 		}
 
-		if depth == len(r.path) || r.path[depth].Node != n {
+		if depth == len(r.descentPath) || r.descentPath[depth].Node != n {
 			name := delta.SubtreeName(r.province, n)
 			file, err := fetchAndParse(ctx, r, name, func(raw []byte) (*delta.Subtree, error) {
 				return delta.ReadSubtree(n, raw)
 			})
 			if err != nil {
-				return openSubtree{}, err
+				return loadedSubtree{}, err
 			}
 
-			r.path = append(r.path[:depth], openSubtree{n, file})
+			r.descentPath = append(r.descentPath[:depth], loadedSubtree{n, file})
 		}
 
-		s := r.path[depth]
+		s := r.descentPath[depth]
 		if nodes = s.file.Children(n); len(nodes) == 0 || int(nodes[0].Level) <= level {
 			return s, nil
 		}
@@ -244,7 +244,7 @@ func (r *remoteLog) descend(ctx context.Context, leafIndex uint64, level int) (o
 
 // leavesFrom returns at least one leaf starting at index, which must be in the log.
 func (r *remoteLog) leavesFrom(ctx context.Context, index uint64) (delta.Leaves, error) {
-	s, err := r.descend(ctx, index, -1)
+	s, err := r.descendToLevel(ctx, index, -1)
 	if err != nil {
 		return nil, err
 	}
@@ -255,7 +255,7 @@ func (r *remoteLog) leavesFrom(ctx context.Context, index uint64) (delta.Leaves,
 // subtreeRoots returns the roots of the log's perfect subtrees.
 func (r *remoteLog) subtreeRoots(ctx context.Context) statuslog.NodeLookup {
 	return func(level uint, index uint64) (trust.Digest, error) {
-		s, err := r.descend(ctx, index<<level, int(level))
+		s, err := r.descendToLevel(ctx, index<<level, int(level))
 		if err != nil || s.file == nil {
 			return s.Hash, err
 		}

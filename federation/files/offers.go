@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	// An offer has at most maxSteps steps, whose inline leaves total at most maxStepBytes.
-	maxSteps     = 16
-	maxStepBytes = 1 << 20
+	// An offer has at most maxOfferEntries entries, whose inline leaves total at most
+	// maxOfferInlineBytes.
+	maxOfferEntries     = 16
+	maxOfferInlineBytes = 1 << 20
 
 	// minSourceTimeout is how long one of several sources may take to deliver parts before another
 	// gets its turn.
@@ -30,72 +31,73 @@ const (
 // errSourceSlow ends the turn of a source.
 var errSourceSlow = errors.New("the upstream is too slow; trying another upstream")
 
-// A step is the entry of a province in one manifest, or in several that follow each other. It is
-// immutable.
-type step struct {
+// A manifestEntry is the entry of a province in one manifest, or in several that follow each other.
+// It is immutable.
+type manifestEntry struct {
 	delta.Province
-	head    *head.Document   // not verified
-	edge    []statuslog.Node // the edge of the log that head pins
-	openErr error            // from delta.Province.ParseHead; if set, head is nil
+	head     *head.Document   // not verified
+	edge     []statuslog.Node // the edge of the log that head pins
+	parseErr error            // from delta.Province.ParseHead; if set, head is nil
 }
 
-func newStep(p delta.Province) *step {
-	s := &step{Province: p}
-	s.head, s.edge, s.openErr = p.ParseHead()
-	return s
+func newManifestEntry(p delta.Province) *manifestEntry {
+	entry := &manifestEntry{Province: p}
+	entry.head, entry.edge, entry.parseErr = p.ParseHead()
+	return entry
 }
 
-// isInline reports whether the step carries all its new leaves inline.
-func (s *step) isInline() bool {
-	return s.openErr == nil && s.FirstNewLeaf+uint64(len(s.Leaves)) == s.head.Log.Size
+// hasAllLeavesInline reports whether the entry carries all its new leaves inline.
+func (e *manifestEntry) hasAllLeavesInline() bool {
+	return e.parseErr == nil && e.FirstNewLeaf+uint64(len(e.Leaves)) == e.head.Log.Size
 }
 
-// An offer is what one source has for one province that the registry may be missing. Follower.mu
-// guards it.
-type offer struct {
+// A provinceOffer is what one source has for one province that the registry may be missing.
+// Follower.mu guards it.
+type provinceOffer struct {
 	*provinceSync
 	upstream *upstream
-	// steps are the entries since the last base. Keeping only the last entry would not be enough,
-	// because a directory has the subtrees of only some entries.
-	steps              []*step
-	baseCount          int  // each base clears steps
-	isInProgress       bool // a worker has taken earlier steps
+	// pendingEntries are the entries since the last base. Keeping only the last entry would not be
+	// enough, because a directory has the subtrees of only some entries.
+	pendingEntries     []*manifestEntry
+	baseGeneration     int  // incremented by each base, which clears pendingEntries
+	isInProgress       bool // a worker has taken earlier entries
 	wasAttempted       bool // a worker has finished an attempt
 	newestHeadIssuedAt trust.Time
 	retryState
 }
 
-// addStep appends a step, and merges it with the previous step if both are inline.
-func (o *offer) addStep(next *step) {
-	if n := len(o.steps); n > 0 && next.isInline() {
-		prev := o.steps[n-1]
-		if prev.isInline() && prev.head.Log.Size == next.FirstNewLeaf &&
-			prev.head.Epoch == next.head.Epoch && prev.Leaves.TotalBytes()+next.Leaves.TotalBytes() <= maxStepBytes {
+// addEntry appends an entry, and merges it with the previous entry if both carry their leaves
+// inline.
+func (o *provinceOffer) addEntry(next *manifestEntry) {
+	if n := len(o.pendingEntries); n > 0 && next.hasAllLeavesInline() {
+		prev := o.pendingEntries[n-1]
+		if prev.hasAllLeavesInline() && prev.head.Log.Size == next.FirstNewLeaf &&
+			prev.head.Epoch == next.head.Epoch && prev.Leaves.TotalBytes()+next.Leaves.TotalBytes() <= maxOfferInlineBytes {
 			merged := *next
 			merged.FirstNewLeaf = prev.FirstNewLeaf
 			merged.Leaves = slices.Concat(prev.Leaves, next.Leaves)
 			next = &merged
-			o.steps = o.steps[:n-1]
+			o.pendingEntries = o.pendingEntries[:n-1]
 		}
 	}
 
-	o.steps = append(o.steps, next)
-	size := 0
-	for _, s := range o.steps {
-		size += s.Leaves.TotalBytes()
+	o.pendingEntries = append(o.pendingEntries, next)
+	inlineBytes := 0
+	for _, entry := range o.pendingEntries {
+		inlineBytes += entry.Leaves.TotalBytes()
 	}
 
-	for len(o.steps) > maxSteps || (len(o.steps) > 2 && size > maxStepBytes) {
-		size -= o.steps[1].Leaves.TotalBytes()
-		o.steps = slices.Delete(o.steps, 1, 2)
+	for len(o.pendingEntries) > maxOfferEntries || (len(o.pendingEntries) > 2 && inlineBytes > maxOfferInlineBytes) {
+		inlineBytes -= o.pendingEntries[1].Leaves.TotalBytes()
+		o.pendingEntries = slices.Delete(o.pendingEntries, 1, 2)
 	}
 
-	if next.openErr == nil {
+	if next.parseErr == nil {
 		o.newestHeadIssuedAt = next.head.Issued
 	}
 
 	select {
-	case o.wake <- struct{}{}:
+	case o.newEntryCh <- struct{}{}:
 	default:
 	}
 }
@@ -104,44 +106,44 @@ func (o *offer) addStep(next *step) {
 // them at a time.
 type provinceSync struct {
 	*Follower
-	province trust.Province
-	wake     chan struct{} // signals a new step
+	province   trust.Province
+	newEntryCh chan struct{}
 
 	// Guarded by Follower.mu.
-	offers    []*offer // in the order of their turns
+	offers    []*provinceOffer // in the order of their turns
 	hasWorker bool
 	progress  *Progress
 
 	// Owned by the worker.
-	timeout           time.Duration                  // doubles until a head is accepted, because the link may be slow
-	timeoutBackoff    backoff.ExponentialBackOff     // the next values of timeout
+	sourceTimeout     time.Duration                  // doubles until a head is accepted, because the link may be slow
+	timeoutBackoff    backoff.ExponentialBackOff     // the next values of sourceTimeout
 	truncationReports map[*upstream]truncationReport // nil before the first report
 }
 
 // provinceSyncFor returns the state for a province, creating it if necessary. The caller holds mu.
 func (f *Follower) provinceSyncFor(province trust.Province) *provinceSync {
-	if f.provinces[province] == nil {
-		f.provinces[province] = &provinceSync{Follower: f, province: province, wake: make(chan struct{}, 1)}
-		f.provinces[province].resetTimeout()
+	if f.syncsByProvince[province] == nil {
+		f.syncsByProvince[province] = &provinceSync{Follower: f, province: province, newEntryCh: make(chan struct{}, 1)}
+		f.syncsByProvince[province].resetSourceTimeout()
 	}
 
-	return f.provinces[province]
+	return f.syncsByProvince[province]
 }
 
-func (p *provinceSync) resetTimeout() {
+func (p *provinceSync) resetSourceTimeout() {
 	p.timeoutBackoff = backoff.ExponentialBackOff{
 		InitialInterval: minSourceTimeout,
 		MaxInterval:     maxSourceTimeout,
 		Multiplier:      2,
 	}
-	p.timeout = p.timeoutBackoff.NextBackOff()
+	p.sourceTimeout = p.timeoutBackoff.NextBackOff()
 }
 
 // nextOffer returns the offer to try next, or nil, and the time until it is due. The caller holds
 // mu.
-func (p *provinceSync) nextOffer() (earliest *offer, wait time.Duration) {
+func (p *provinceSync) nextOffer() (earliest *provinceOffer, wait time.Duration) {
 	for _, o := range p.offers {
-		if untilDue := max(0, time.Until(o.nextAttemptAt)); len(o.steps) > 0 && (earliest == nil || untilDue < wait) {
+		if untilDue := max(0, time.Until(o.nextAttemptAt)); len(o.pendingEntries) > 0 && (earliest == nil || untilDue < wait) {
 			earliest = o
 			wait = untilDue
 		}
@@ -158,13 +160,13 @@ func (p *provinceSync) processOffers(ctx context.Context, keepRetrying bool) {
 	defer func() {
 		p.hasWorker = false
 		if len(p.offers) == 0 {
-			delete(p.provinces, p.province)
+			delete(p.syncsByProvince, p.province)
 		}
 	}()
 
 	if !keepRetrying {
 		for _, o := range slices.Clone(p.offers) {
-			if len(o.steps) > 0 {
+			if len(o.pendingEntries) > 0 {
 				p.tryOffer(ctx, o, false)
 			}
 		}
@@ -181,7 +183,7 @@ func (p *provinceSync) processOffers(ctx context.Context, keepRetrying bool) {
 		p.mu.Unlock()
 		select {
 		case <-time.After(wait):
-		case <-p.wake:
+		case <-p.newEntryCh:
 		case <-ctx.Done():
 		}
 
@@ -189,24 +191,24 @@ func (p *provinceSync) processOffers(ctx context.Context, keepRetrying bool) {
 	}
 }
 
-// tryOffer has the registry accept the steps of an offer. Only the result of the last step counts.
-// The caller holds mu, which is released while the job runs.
-func (p *provinceSync) tryOffer(ctx context.Context, o *offer, hasAlternative bool) {
-	steps := o.steps
-	baseCount := o.baseCount
-	o.steps = nil
+// tryOffer has the registry accept the entries of an offer. Only the result of the last entry
+// counts. The caller holds mu, which is released while the job runs.
+func (p *provinceSync) tryOffer(ctx context.Context, o *provinceOffer, hasOtherUpstream bool) {
+	entries := o.pendingEntries
+	baseGeneration := o.baseGeneration
+	o.pendingEntries = nil
 	o.isInProgress = true
 	p.mu.Unlock()
-	j := &job{provinceSync: p, upstream: o.upstream, hasAlternative: hasAlternative}
-	err := j.run(ctx, steps)
+	j := &syncJob{provinceSync: p, upstream: o.upstream, hasOtherUpstream: hasOtherUpstream}
+	err := j.run(ctx, entries)
 	p.mu.Lock()
 	o.isInProgress = false
 	p.progress = nil
-	if err != nil && o.baseCount == baseCount {
-		newSteps := o.steps
-		o.steps = nil
-		for _, s := range append(steps, newSteps...) {
-			o.addStep(s)
+	if err != nil && o.baseGeneration == baseGeneration {
+		newEntries := o.pendingEntries
+		o.pendingEntries = nil
+		for _, entry := range append(entries, newEntries...) {
+			o.addEntry(entry)
 		}
 	}
 
@@ -219,9 +221,9 @@ func (p *provinceSync) tryOffer(ctx context.Context, o *offer, hasAlternative bo
 		return
 	case err == nil:
 		o.retryState = retryState{}
-	case j.isSlow:
+	case j.isUpstreamSlow:
 		if j.holdsSlot {
-			p.timeout = p.timeoutBackoff.NextBackOff()
+			p.sourceTimeout = p.timeoutBackoff.NextBackOff()
 		}
 
 		return

@@ -14,13 +14,13 @@ import (
 
 // buildPart returns the file of a part. It checks the file against its name, because the registry
 // may change meanwhile.
-func buildPart(store Store, editions []*edition, name delta.FileName) ([]byte, error) {
+func buildPart(store Store, revisions []*revision, name delta.FileName) ([]byte, error) {
 	if name.Kind == delta.KindSubtree {
 		return buildSubtree(store, name)
 	}
 
-	for _, e := range slices.Backward(editions) {
-		document, err := e.readDocument(store, name.Digest)
+	for _, rev := range slices.Backward(revisions) {
+		document, err := rev.readDocument(store, name.Digest)
 		if err != nil {
 			return nil, err
 		}
@@ -42,7 +42,7 @@ func buildPart(store Store, editions []*edition, name delta.FileName) ([]byte, e
 // readDocument returns the document that s lists under digest, as it is stored now, or nil.
 func (s *registryState) readDocument(store Store, digest trust.Digest) ([]byte, error) {
 	if i := slices.Index(s.national.Lists, digest); i >= 0 {
-		raw, _, err := storedNational(store, s.national.FirstSequence+uint64(i))
+		raw, _, err := readStoredNationalList(store, s.national.FirstSequence+uint64(i))
 		return raw, err
 	}
 
@@ -56,7 +56,7 @@ func (s *registryState) readDocument(store Store, digest trust.Digest) ([]byte, 
 		}
 
 		if i := slices.Index(e.TruncatedDocuments, digest); i >= 0 {
-			return e.truncatedDocuments[i], nil
+			return e.rawTruncatedDocuments[i], nil
 		}
 
 		if slices.Contains(e.EquivocationProof, digest) {
@@ -95,13 +95,13 @@ func buildSubtree(store Store, name delta.FileName) ([]byte, error) {
 	if uint64(len(leaves)) == 1<<node.Level {
 		file.Leaves = leaves
 	} else {
-		level := (node.Level - 1) / delta.MaxLevelsPerFile * delta.MaxLevelsPerFile
-		if level == 0 {
-			level = uint(bits.Len(uint(len(leaves))) - 1)
+		childLevel := (node.Level - 1) / delta.MaxLevelsPerFile * delta.MaxLevelsPerFile
+		if childLevel == 0 {
+			childLevel = uint(bits.Len(uint(len(leaves))) - 1)
 		}
 
-		for index := node.Start() >> level; index < subtreeEnd(node)>>level; index++ {
-			if root, err = store.SubtreeRoot(name.Province, level, index); err != nil {
+		for index := node.Start() >> childLevel; index < subtreeEnd(node)>>childLevel; index++ {
+			if root, err = store.SubtreeRoot(name.Province, childLevel, index); err != nil {
 				return nil, err
 			}
 
@@ -128,7 +128,7 @@ const (
 // A partCache keeps the latest parts, because all followers ask for a new one at once. It builds
 // one part at a time, so that followers cannot starve verdicts.
 type partCache struct {
-	buildLock chan struct{} // held while a part is being built
+	buildLockCh chan struct{} // held while a part is being built
 
 	mu         sync.Mutex
 	parts      []cachedPart // oldest first
@@ -146,8 +146,8 @@ func (c *partCache) getOrBuild(ctx context.Context, name string, build func() ([
 	}
 
 	select {
-	case c.buildLock <- struct{}{}:
-		defer func() { <-c.buildLock }()
+	case c.buildLockCh <- struct{}{}:
+		defer func() { <-c.buildLockCh }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

@@ -58,8 +58,9 @@ type Store interface {
 	Leaves(province trust.Province, from, to uint64, maxBytes int) ([][]byte, error)
 	// SubtreeRoot returns the root of the leaves from index·2^level to the next such index.
 	SubtreeRoot(province trust.Province, level uint, index uint64) (trust.Digest, error)
-	// TruncatedEvents returns the events that new epochs removed from p's log. It may omit those that
-	// the first logSize leaves make redundant, and refuses more than a manifest can name as TooLarge.
+	// TruncatedEvents returns the events that new epochs removed from the province's log. It may
+	// omit those that the first logSize leaves make redundant, and refuses more than a manifest can
+	// name as TooLarge.
 	TruncatedEvents(province trust.Province, logSize uint64) ([]statuslog.Entry, error)
 	// TruncatedVersion returns a comparable value that changes with TruncatedEvents.
 	TruncatedVersion(province trust.Province) (any, error)
@@ -77,33 +78,33 @@ type PublisherConfig struct {
 type Publisher struct {
 	cfg              PublisherConfig
 	series           delta.Series
-	firstFetch       chan struct{} // closed by the first Fetch
+	firstFetchCh     chan struct{} // closed by the first Fetch
 	signalFirstFetch func()
-	stopped          chan struct{} // closed when Run returns
+	stoppedCh        chan struct{} // closed when Run returns
 	partCache        partCache
 
-	mu       sync.Mutex
-	editions []*edition    // consecutive; never changed in place
-	scanErr  error         // why the last scan of the registry failed
-	changed  chan struct{} // closed and replaced after each change of the fields above
+	mu        sync.Mutex
+	revisions []*revision   // consecutive; never changed in place
+	scanErr   error         // why the last scan of the registry failed
+	changedCh chan struct{} // closed and replaced after each change of the fields above
 
-	currentScan  registryScan  // the newest scan, which may be in progress; guarded by mu
-	nextScanDone chan struct{} // the done channel of the next scan; guarded by mu
+	currentScan    registryScan  // the newest scan, which may be in progress; guarded by mu
+	nextScanDoneCh chan struct{} // the done channel of the next scan; guarded by mu
 }
 
 // A registryScan is one round of Run, which describes the registry and publishes any urgent
 // changes.
 type registryScan struct {
-	registryChanged <-chan struct{} // closed at the first change of the registry that the scan may have missed
-	done            chan struct{}   // closed when the scan finishes
+	registryChangedCh <-chan struct{} // closed at the first change of the registry that the scan may have missed
+	done              chan struct{}   // closed when the scan finishes
 }
 
-// An edition is the state after one delta.
-type edition struct {
+// A revision is the published state after one delta.
+type revision struct {
 	*registryState
 	number    uint64
 	writtenAt trust.Time
-	deltaFile []byte // nil for the first edition
+	deltaFile []byte // nil for the first revision
 }
 
 // NewPublisher returns a Publisher with a new series.
@@ -114,14 +115,14 @@ func NewPublisher(cfg PublisherConfig) *Publisher {
 
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	p := &Publisher{
-		cfg:        cfg,
-		firstFetch: make(chan struct{}),
-		stopped:    make(chan struct{}),
-		changed:    make(chan struct{}),
+		cfg:          cfg,
+		firstFetchCh: make(chan struct{}),
+		stoppedCh:    make(chan struct{}),
+		changedCh:    make(chan struct{}),
 	}
-	p.signalFirstFetch = sync.OnceFunc(func() { close(p.firstFetch) })
-	p.partCache.buildLock = make(chan struct{}, 1)
-	p.nextScanDone = make(chan struct{})
+	p.signalFirstFetch = sync.OnceFunc(func() { close(p.firstFetchCh) })
+	p.partCache.buildLockCh = make(chan struct{}, 1)
+	p.nextScanDoneCh = make(chan struct{})
 	_, _ = rand.Read(p.series[:]) // never fails
 	return p
 }
@@ -135,31 +136,31 @@ func (p *Publisher) lastPublisherInfo() publisherInfo {
 
 // Run makes deltas until ctx is done, and then returns nil. It must be called once.
 func (p *Publisher) Run(ctx context.Context) error {
-	defer close(p.stopped)
+	defer close(p.stoppedCh)
 
 	select {
-	case <-p.firstFetch:
+	case <-p.firstFetchCh:
 	case <-ctx.Done():
 		return nil
 	}
 
 	latestState := new(registryState)
 	publishedState := new(registryState)
-	var batchTimer <-chan time.Time // set while heads are held back or a failed scan awaits a retry
-	for isOverdue := false; ; {
+	var batchTimerCh <-chan time.Time // set while heads are held back or a failed scan awaits a retry
+	for isBatchDue := false; ; {
 		scan := p.beginScan()
-		next, err := describeRegistry(p.cfg.Registry, latestState, trust.TimeOf(p.cfg.Clock()))
+		scannedState, err := buildRegistryState(p.cfg.Registry, latestState, trust.TimeOf(p.cfg.Clock()))
 		if err == nil {
-			latestState = next
+			latestState = scannedState
 		}
 
 		switch change := latestState.changeKindSince(publishedState); {
-		case change == changeUrgent || (change == changeHeadsOnly && isOverdue):
-			p.publishEdition(publishedState, latestState)
+		case change == changeUrgent || (change == changeHeadsOnly && isBatchDue):
+			p.publishRevision(publishedState, latestState)
 			publishedState = latestState
-			batchTimer = nil
-		case batchTimer == nil && (change == changeHeadsOnly || err != nil):
-			batchTimer = time.After(headBatchDelay)
+			batchTimerCh = nil
+		case batchTimerCh == nil && (change == changeHeadsOnly || err != nil):
+			batchTimerCh = time.After(headBatchDelay)
 		}
 
 		p.setScanErr(err)
@@ -169,11 +170,11 @@ func (p *Publisher) Run(ctx context.Context) error {
 		}
 
 		select {
-		case <-scan.registryChanged:
-			isOverdue = false
-		case <-batchTimer:
-			isOverdue = true
-			batchTimer = nil
+		case <-scan.registryChangedCh:
+			isBatchDue = false
+		case <-batchTimerCh:
+			isBatchDue = true
+			batchTimerCh = nil
 		case <-ctx.Done():
 			return nil
 		}
@@ -181,12 +182,12 @@ func (p *Publisher) Run(ctx context.Context) error {
 }
 
 func (p *Publisher) beginScan() registryScan {
-	registryChanged := p.cfg.Registry.Changed()
+	registryChangedCh := p.cfg.Registry.Changed()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	p.currentScan = registryScan{registryChanged, p.nextScanDone}
-	p.nextScanDone = make(chan struct{})
+	p.currentScan = registryScan{registryChangedCh, p.nextScanDoneCh}
+	p.nextScanDoneCh = make(chan struct{})
 	return p.currentScan
 }
 
@@ -197,14 +198,14 @@ func (p *Publisher) beginScan() registryScan {
 func (p *Publisher) awaitScan(ctx context.Context) error {
 	p.mu.Lock()
 	done := p.currentScan.done
-	if isClosed(p.currentScan.registryChanged) {
-		done = p.nextScanDone
+	if isClosed(p.currentScan.registryChangedCh) {
+		done = p.nextScanDoneCh
 	}
 
 	p.mu.Unlock()
 	select {
 	case <-done:
-	case <-p.stopped:
+	case <-p.stoppedCh:
 	case <-time.After(stateWaitTimeout):
 	case <-ctx.Done():
 	}
@@ -225,20 +226,20 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// publishEdition adds an edition for the state current, with the delta from prev.
-func (p *Publisher) publishEdition(prev, current *registryState) {
-	editions, _, _ := p.snapshot()
-	newEdition := &edition{registryState: current, writtenAt: trust.TimeOf(p.cfg.Clock())}
-	if len(editions) > 0 {
-		newEdition.number = editions[len(editions)-1].number + 1
-		m := p.newManifest(newEdition)
+// publishRevision adds a revision for the state current, with the delta from prev.
+func (p *Publisher) publishRevision(prev, current *registryState) {
+	revisions, _, _ := p.snapshot()
+	newRevision := &revision{registryState: current, writtenAt: trust.TimeOf(p.cfg.Clock())}
+	if len(revisions) > 0 {
+		newRevision.number = revisions[len(revisions)-1].number + 1
+		m := p.newManifest(newRevision)
 		m.National, m.Provinces = current.deltaSince(p.cfg.Registry, prev)
-		newEdition.deltaFile = m.Marshal()
+		newRevision.deltaFile = m.Marshal()
 	}
 
-	firstRetained := len(editions)
-	for size := len(newEdition.deltaFile); firstRetained > 0 && len(editions)-firstRetained < maxRetainedDeltas-1; firstRetained-- {
-		if size += len(editions[firstRetained-1].deltaFile); size > maxRetainedBytes {
+	firstRetained := len(revisions)
+	for size := len(newRevision.deltaFile); firstRetained > 0 && len(revisions)-firstRetained < maxRetainedDeltas-1; firstRetained-- {
+		if size += len(revisions[firstRetained-1].deltaFile); size > maxRetainedBytes {
 			break
 		}
 	}
@@ -246,12 +247,12 @@ func (p *Publisher) publishEdition(prev, current *registryState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	p.editions = append(editions[firstRetained:len(editions):len(editions)], newEdition)
+	p.revisions = append(revisions[firstRetained:len(revisions):len(revisions)], newRevision)
 	p.notifyChanged()
 }
 
-func (p *Publisher) newManifest(e *edition) *delta.Manifest {
-	return &delta.Manifest{Version: delta.FormatVersion, Series: p.series, Number: e.number, WrittenAt: e.writtenAt}
+func (p *Publisher) newManifest(rev *revision) *delta.Manifest {
+	return &delta.Manifest{Version: delta.FormatVersion, Series: p.series, Number: rev.number, WrittenAt: rev.writtenAt}
 }
 
 func (p *Publisher) setScanErr(err error) {
@@ -263,54 +264,54 @@ func (p *Publisher) setScanErr(err error) {
 	}
 
 	p.scanErr = err
-	if err != nil && len(p.editions) == 0 {
+	if err != nil && len(p.revisions) == 0 {
 		p.notifyChanged()
 	}
 }
 
 // notifyChanged wakes all waiting requests. The caller holds mu.
 func (p *Publisher) notifyChanged() {
-	close(p.changed)
-	p.changed = make(chan struct{})
+	close(p.changedCh)
+	p.changedCh = make(chan struct{})
 }
 
-func (p *Publisher) snapshot() (editions []*edition, changed <-chan struct{}, scanErr error) {
+func (p *Publisher) snapshot() (revisions []*revision, changedCh <-chan struct{}, scanErr error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.editions, p.changed, p.scanErr
+	return p.revisions, p.changedCh, p.scanErr
 }
 
-// awaitEdition waits until the edition with the given number exists, and returns all retained
+// awaitRevision waits until the revision with the given number exists, and returns all retained
 // editions.
-func (p *Publisher) awaitEdition(ctx context.Context, number uint64) ([]*edition, error) {
+func (p *Publisher) awaitRevision(ctx context.Context, number uint64) ([]*revision, error) {
 	p.signalFirstFetch()
 	wait := deltaWaitTimeout
-	if number == 0 { // the first edition, which may take long
+	if number == 0 { // the first revision, which may take long
 		wait = stateWaitTimeout
 	}
 
-	for timeout := time.After(wait); ; {
-		editions, changed, scanErr := p.snapshot()
+	for timeoutCh := time.After(wait); ; {
+		revisions, changedCh, scanErr := p.snapshot()
 		switch {
-		case len(editions) == 0 && scanErr != nil:
+		case len(revisions) == 0 && scanErr != nil:
 			return nil, fmt.Errorf("%w: %v", ErrNotReady, scanErr)
-		case len(editions) == 0:
-		case number <= editions[len(editions)-1].number:
-			return editions, nil
-		case number > editions[len(editions)-1].number+1:
+		case len(revisions) == 0:
+		case number <= revisions[len(revisions)-1].number:
+			return revisions, nil
+		case number > revisions[len(revisions)-1].number+1:
 			return nil, ErrMissing
 		}
 
 		select {
-		case <-changed:
+		case <-changedCh:
 			continue
-		case <-p.stopped:
+		case <-p.stoppedCh:
 			return nil, ErrNotReady
-		case <-timeout:
+		case <-timeoutCh:
 		case <-ctx.Done():
 		}
 
-		if len(editions) == 0 {
+		if len(revisions) == 0 {
 			return nil, ErrNotReady
 		}
 
@@ -327,7 +328,7 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 		return nil, ErrMissing
 	}
 
-	editions, err := p.awaitEdition(ctx, parsedName.Number)
+	revisions, err := p.awaitRevision(ctx, parsedName.Number)
 	switch {
 	case err != nil:
 		return nil, err
@@ -337,21 +338,21 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 		return p.partCache.getOrBuild(
 			ctx,
 			name,
-			func() ([]byte, error) { return buildPart(p.cfg.Registry, editions, parsedName) },
+			func() ([]byte, error) { return buildPart(p.cfg.Registry, revisions, parsedName) },
 		)
-	case parsedName.Number < editions[0].number || (parsedName.Kind == delta.KindDelta && parsedName.Number == 0):
+	case parsedName.Number < revisions[0].number || (parsedName.Kind == delta.KindDelta && parsedName.Number == 0):
 		return nil, ErrMissing
 	}
 
-	e := editions[parsedName.Number-editions[0].number]
+	rev := revisions[parsedName.Number-revisions[0].number]
 	if parsedName.Kind == delta.KindDelta {
-		return e.deltaFile, nil
+		return rev.deltaFile, nil
 	}
 
-	m := p.newManifest(e)
+	m := p.newManifest(rev)
 	m.IsBase = true
-	m.National = &e.national.NationalChain
-	for _, entry := range e.provinces {
+	m.National = &rev.national.NationalChain
+	for _, entry := range rev.provinces {
 		m.Provinces = append(m.Provinces, entry.Province)
 	}
 
@@ -359,16 +360,16 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 }
 
 // buildPointer returns a pointer to a base with every change so far, except heads that pin nothing
-// new. There must be an edition.
+// new. There must be a revision.
 func (p *Publisher) buildPointer(ctx context.Context) ([]byte, error) {
 	if err := p.awaitScan(ctx); err != nil {
 		return nil, err
 	}
 
-	editions, _, _ := p.snapshot()
+	revisions, _, _ := p.snapshot()
 	return (&delta.Pointer{
 		Series:     p.series,
-		BaseNumber: editions[len(editions)-1].number,
+		BaseNumber: revisions[len(revisions)-1].number,
 		WrittenAt:  trust.TimeOf(p.cfg.Clock()),
 	}).Marshal(), nil
 }

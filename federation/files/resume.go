@@ -19,26 +19,26 @@ const maxRootsFileBytes = 64 << delta.MaxLevelsPerFile
 
 // canDeferCheck reports whether Run may assume, without reading it, that a part in the directory is
 // a file of leaves.
-func (w *Writer) canDeferCheck(part string) bool {
-	n, err := delta.ParseName(part)
+func (w *Writer) canDeferCheck(partName string) bool {
+	n, err := delta.ParseName(partName)
 	mayHaveLeaves := err == nil && n.Kind == delta.KindSubtree && n.Node.Level <= delta.MaxLeafFileLevel
 	if !w.isContinuous || !mayHaveLeaves {
 		return false
 	}
 
-	info, err := os.Lstat(filepath.Join(w.cfg.Dir, part))
+	info, err := os.Lstat(filepath.Join(w.cfg.Dir, partName))
 	return err == nil && info.Mode().IsRegular() && info.Size() > maxRootsFileBytes
 }
 
 // storedChildren returns the children of a subtree if they can be determined from the directory. To
-// determine them, the source would read up to delta.MaxRunBytes of the log, even for a file of
-// roots.
-func (w *Writer) storedChildren(part string, n statuslog.Node) (children []statuslog.Node, ok bool) {
-	if w.canDeferCheck(part) {
+// determine them, the source would read up to delta.MaxSubtreeLeafBytes of the log, even for a file
+// of roots.
+func (w *Writer) storedChildren(partName string, n statuslog.Node) (children []statuslog.Node, ok bool) {
+	if w.canDeferCheck(partName) {
 		return nil, true
 	}
 
-	raw, err := readRegularFile(filepath.Join(w.cfg.Dir, part), maxRootsFileBytes)
+	raw, err := readRegularFile(filepath.Join(w.cfg.Dir, partName), maxRootsFileBytes)
 	if err != nil {
 		return nil, false
 	}

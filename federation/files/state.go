@@ -21,7 +21,7 @@ type registryState struct {
 	provinces []*provinceEntry // by ascending code
 
 	// provinceViews holds the values from which the entries were built. The next call of
-	// describeRegistry clears it.
+	// buildRegistryState clears it.
 	provinceViews map[trust.Province]*registry.Province
 }
 
@@ -35,19 +35,19 @@ type nationalChain struct {
 // A provinceEntry describes one province.
 type provinceEntry struct {
 	delta.Province
-	head               *head.Document
-	proofFile          []byte
-	truncatedDocuments [][]byte
-	truncatedVersion   any // Store.TruncatedVersion
+	head                  *head.Document
+	proofFile             []byte
+	rawTruncatedDocuments [][]byte
+	truncatedVersion      any // Store.TruncatedVersion
 }
 
 // errRegistryChanged is returned when the registry changes during a scan. That change triggers a
 // new scan.
 var errRegistryChanged = errors.New("the registry has changed")
 
-// describeRegistry returns the state of a registry. A province without complete data keeps its
+// buildRegistryState returns the state of a registry. A province without complete data keeps its
 // entry from the previous state.
-func describeRegistry(store Store, prev *registryState, now trust.Time) (*registryState, error) {
+func buildRegistryState(store Store, prev *registryState, now trust.Time) (*registryState, error) {
 	view := store.View()
 	if view.National == nil {
 		return nil, errors.New("no national list has been accepted")
@@ -57,18 +57,18 @@ func describeRegistry(store Store, prev *registryState, now trust.Time) (*regist
 		return nil, err
 	}
 
-	lists, err := describeChain(store, view, prev.national)
+	chain, err := buildNationalChain(store, view, prev.national)
 	if err != nil {
 		return nil, err
 	}
 
-	next := &registryState{national: lists, provinceViews: map[trust.Province]*registry.Province{}}
+	next := &registryState{national: chain, provinceViews: map[trust.Province]*registry.Province{}}
 	for _, province := range view.ProvinceCodes() {
 		provinceView := view.Provinces[province]
 		entry := prev.entryFor(province)
 		lastView := prev.provinceViews[province]
 		if provinceView != lastView && hasCurrentHead(provinceView) && view.CheckLogComplete(province, now) == nil {
-			switch newEntry, err := describeProvince(store, provinceView, lastView, entry); {
+			switch newEntry, err := buildProvinceEntry(store, provinceView, lastView, entry); {
 			case err == nil:
 				entry = newEntry
 				lastView = provinceView
@@ -100,9 +100,9 @@ func (s *registryState) entryFor(province trust.Province) *provinceEntry {
 	return nil
 }
 
-// describeChain describes the national lists. It reads only those that are missing from prev, which
-// may be nil.
-func describeChain(store Store, view *registry.View, prev *nationalChain) (*nationalChain, error) {
+// buildNationalChain describes the national lists. It reads only those that are missing from prev,
+// which may be nil.
+func buildNationalChain(store Store, view *registry.View, prev *nationalChain) (*nationalChain, error) {
 	chain := &nationalChain{
 		forkCount:  len(view.Forks),
 		rivalForks: view.Forks[max(0, len(view.Forks)-delta.MaxConflictingLists):],
@@ -119,7 +119,7 @@ func describeChain(store Store, view *registry.View, prev *nationalChain) (*nati
 	}
 
 	for chain.FirstSequence+uint64(len(chain.Lists)) <= view.National.Sequence {
-		raw, doc, err := storedNational(store, chain.FirstSequence+uint64(len(chain.Lists)))
+		raw, doc, err := readStoredNationalList(store, chain.FirstSequence+uint64(len(chain.Lists)))
 		if err != nil {
 			return nil, err
 		}
@@ -148,8 +148,9 @@ type nationalReader interface {
 	NationalChain(firstSequence uint64, maxBytes int) ([][]byte, error)
 }
 
-// storedNational returns the first stored national list whose sequence is at least minSequence.
-func storedNational(r nationalReader, minSequence uint64) ([]byte, *national.Document, error) {
+// readStoredNationalList returns the first stored national list whose sequence is at least
+// minSequence.
+func readStoredNationalList(r nationalReader, minSequence uint64) ([]byte, *national.Document, error) {
 	lists, err := r.NationalChain(minSequence, 1)
 	if err != nil {
 		return nil, nil, err
@@ -163,9 +164,9 @@ func storedNational(r nationalReader, minSequence uint64) ([]byte, *national.Doc
 	return lists[0], doc, err
 }
 
-// describeProvince returns the entry for current. It reuses parts of prevEntry, which is the entry
-// for prev. Both prev and prevEntry may be nil.
-func describeProvince(store Store, current, prev *registry.Province, prevEntry *provinceEntry) (*provinceEntry, error) {
+// buildProvinceEntry returns the entry for current. It reuses parts of prevEntry, which is the
+// entry for prev. Both prev and prevEntry may be nil.
+func buildProvinceEntry(store Store, current, prev *registry.Province, prevEntry *provinceEntry) (*provinceEntry, error) {
 	entry := new(provinceEntry)
 	if prevEntry != nil {
 		*entry = *prevEntry
@@ -177,18 +178,18 @@ func describeProvince(store Store, current, prev *registry.Province, prevEntry *
 	entry.Head = current.Head.MarshalCompact()
 	for _, step := range []struct {
 		isNeeded bool
-		describe func(Store, *registry.Province) error
+		fill     func(Store, *registry.Province) error
 	}{
-		{isNew || current.List != prev.List || current.Head.TrustList != prev.Head.TrustList, entry.describeList},
-		{isNew || current.Head.Log != prev.Head.Log, entry.describeLog},
-		{isNew || current.Equivocation != prev.Equivocation, entry.describeProof},
-		{true, entry.describeTruncated},
+		{isNew || current.List != prev.List || current.Head.TrustList != prev.Head.TrustList, entry.fillTrustList},
+		{isNew || current.Head.Log != prev.Head.Log, entry.fillLogEdge},
+		{isNew || current.Equivocation != prev.Equivocation, entry.fillEquivocationProof},
+		{true, entry.fillTruncatedEvents},
 	} {
 		if !step.isNeeded {
 			continue
 		}
 
-		if err := step.describe(store, current); err != nil {
+		if err := step.fill(store, current); err != nil {
 			return nil, err
 		}
 	}
@@ -201,7 +202,7 @@ func describeProvince(store Store, current, prev *registry.Province, prevEntry *
 	return entry, nil
 }
 
-func (e *provinceEntry) describeList(s Store, p *registry.Province) error {
+func (e *provinceEntry) fillTrustList(s Store, p *registry.Province) error {
 	raw, err := s.ListEnvelope(p.Code, p.Head.TrustList.Digest)
 	if err == nil && raw == nil {
 		return errRegistryChanged
@@ -211,7 +212,7 @@ func (e *provinceEntry) describeList(s Store, p *registry.Province) error {
 	return err
 }
 
-func (e *provinceEntry) describeLog(s Store, p *registry.Province) error {
+func (e *provinceEntry) fillLogEdge(s Store, p *registry.Province) error {
 	e.Edge = nil
 	for _, n := range delta.EdgeOf(p.Head.Log.Size) {
 		root, err := s.SubtreeRoot(p.Code, n.Level, n.Index)
@@ -229,7 +230,7 @@ func (e *provinceEntry) describeLog(s Store, p *registry.Province) error {
 	return nil
 }
 
-func (e *provinceEntry) describeProof(_ Store, p *registry.Province) (err error) {
+func (e *provinceEntry) fillEquivocationProof(_ Store, p *registry.Province) (err error) {
 	e.EquivocationProof = nil
 	e.proofFile = nil
 	if p.Equivocation != nil {
@@ -243,7 +244,7 @@ func (e *provinceEntry) describeProof(_ Store, p *registry.Province) (err error)
 	return err
 }
 
-func (e *provinceEntry) describeTruncated(s Store, p *registry.Province) error {
+func (e *provinceEntry) fillTruncatedEvents(s Store, p *registry.Province) error {
 	version, err := s.TruncatedVersion(p.Code)
 	if err != nil || version == e.truncatedVersion {
 		return err
@@ -257,9 +258,9 @@ func (e *provinceEntry) describeTruncated(s Store, p *registry.Province) error {
 	}
 
 	e.TruncatedDocuments = nil
-	e.truncatedDocuments = delta.MarshalTruncatedEvents(events)
+	e.rawTruncatedDocuments = delta.MarshalTruncatedEvents(events)
 	e.truncatedVersion = version
-	for _, document := range e.truncatedDocuments {
+	for _, document := range e.rawTruncatedDocuments {
 		e.TruncatedDocuments = append(e.TruncatedDocuments, sm3.Sum(document))
 	}
 
@@ -300,9 +301,9 @@ func (s *registryState) changeKindSince(prev *registryState) (kind changeKind) {
 func (s *registryState) deltaSince(
 	store Store,
 	prev *registryState,
-) (lists *delta.NationalChain, provinces []delta.Province) {
+) (chain *delta.NationalChain, provinces []delta.Province) {
 	if s.national != prev.national {
-		lists = &s.national.NationalChain
+		chain = &s.national.NationalChain
 	}
 
 	remainingBytes := delta.MaxInlineBytes
@@ -330,5 +331,5 @@ func (s *registryState) deltaSince(
 		provinces = append(provinces, deltaEntry)
 	}
 
-	return lists, provinces
+	return chain, provinces
 }

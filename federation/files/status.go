@@ -14,23 +14,23 @@ import (
 // the source is considered stale.
 const staleAfterSeconds = 90
 
-// MaxSilence bounds the age of Status.ConfirmedAt as long as a publisher is responding. It allows
-// for one wait for a delta and for a slow link.
-const MaxSilence = deltaWaitTimeout + 3*time.Second
+// MaxConfirmationAge bounds the age of Status.ConfirmedFreshAt as long as a publisher is
+// responding. It allows for one wait for a delta and for a slow link.
+const MaxConfirmationAge = deltaWaitTimeout + 3*time.Second
 
 // Status is what a Follower knows of its sources. They can lie about all of it: only the signed
 // heads say how old the data is.
 type Status struct {
 	BestSource    string    // the first of the sources in the best condition
 	LastContactAt time.Time // the latest contact with any source
-	// IsLoaded is true once each province in the base of a source has been tried.
-	IsLoaded bool
+	// IsInitialLoadDone is true once each province in the base of a source has been tried.
+	IsInitialLoadDone bool
 	// SyncedAt is the time of the last contact with a source after which the registry held
 	// everything that the source offered. It is zero until that happens.
 	SyncedAt time.Time
-	// ConfirmedAt is like SyncedAt, but ignores a source while it reports that its own data is not
-	// fresh.
-	ConfirmedAt time.Time
+	// ConfirmedFreshAt is like SyncedAt, but ignores a source while it reports that its own data is
+	// not fresh.
+	ConfirmedFreshAt time.Time
 	// Error is the current error of BestSource, and ErrorAt is when that source began to fail.
 	Error   string
 	ErrorAt time.Time
@@ -66,10 +66,10 @@ func (f *Follower) Status() Status {
 	defer f.mu.Unlock()
 
 	status := Status{
-		IsLoaded:       f.isLoaded,
-		SyncedAt:       f.syncedAt,
-		ConfirmedAt:    f.confirmedAt,
-		ProvinceErrors: map[trust.Province]string{},
+		IsInitialLoadDone: f.isInitialLoadDone,
+		SyncedAt:          f.syncedAt,
+		ConfirmedFreshAt:  f.confirmedFreshAt,
+		ProvinceErrors:    map[trust.Province]string{},
 	}
 	for _, u := range f.upstreams {
 		upstreamStatus := UpstreamStatus{
@@ -89,15 +89,15 @@ func (f *Follower) Status() Status {
 		}
 	}
 
-	best := slices.MinFunc(f.upstreams, func(a, b *upstream) int { return cmp.Compare(a.rank(view), b.rank(view)) })
+	best := slices.MinFunc(f.upstreams, func(a, b *upstream) int { return cmp.Compare(a.healthRank(view), b.healthRank(view)) })
 	status.BestSource = best.source.String()
 	if failure := best.worstFailure(); failure != nil {
 		status.Error = failure.err.Error()
 		status.ErrorAt = failure.firstFailedAt
 	}
 
-	for _, province := range slices.Sorted(maps.Keys(f.provinces)) {
-		p := f.provinces[province]
+	for _, province := range slices.Sorted(maps.Keys(f.syncsByProvince)) {
+		p := f.syncsByProvince[province]
 		if p.progress != nil {
 			status.Progress = append(status.Progress, *p.progress)
 		}
@@ -115,7 +115,7 @@ func (f *Follower) Status() Status {
 func (p *provinceSync) unresolvedErr() error {
 	for _, o := range p.offers {
 		if o.err != nil &&
-			!slices.ContainsFunc(p.offers, func(otherOffer *offer) bool {
+			!slices.ContainsFunc(p.offers, func(otherOffer *provinceOffer) bool {
 				return otherOffer.err == nil && otherOffer.wasAttempted &&
 					otherOffer.newestHeadIssuedAt >= o.newestHeadIssuedAt
 			}) {
@@ -126,8 +126,8 @@ func (p *provinceSync) unresolvedErr() error {
 	return nil
 }
 
-// rank is lower for a source in a better condition. The caller holds mu.
-func (u *upstream) rank(view *registry.View) int {
+// healthRank is lower for a source in a better condition. The caller holds mu.
+func (u *upstream) healthRank(view *registry.View) int {
 	switch {
 	case u.lastContactAt.IsZero() || u.readRetry.err != nil:
 		return 4
@@ -168,21 +168,22 @@ func (u *upstream) worstFailure() *retryState {
 	return nil
 }
 
-// updateSyncStatus updates the follower's isLoaded, syncedAt and confirmedAt. The caller holds mu.
+// updateSyncStatus updates the follower's isInitialLoadDone, syncedAt and confirmedFreshAt. The
+// caller holds mu.
 func (u *upstream) updateSyncStatus() {
 	allAttempted := !u.lastContactAt.IsZero() && u.nationalRetry.err == nil
 	allDone := true
 	for _, o := range u.offers {
 		allAttempted = allAttempted && o.wasAttempted
-		allDone = allDone && !o.isInProgress && len(o.steps) == 0
+		allDone = allDone && !o.isInProgress && len(o.pendingEntries) == 0
 	}
 
-	u.isLoaded = u.isLoaded || allAttempted
+	u.isInitialLoadDone = u.isInitialLoadDone || allAttempted
 	if allAttempted && allDone && u.lastContactAt.After(u.syncedAt) {
 		u.syncedAt = u.lastContactAt
 	}
 
-	if allAttempted && allDone && !u.notFresh && u.lastContactAt.After(u.confirmedAt) {
-		u.confirmedAt = u.lastContactAt
+	if allAttempted && allDone && !u.notFresh && u.lastContactAt.After(u.confirmedFreshAt) {
+		u.confirmedFreshAt = u.lastContactAt
 	}
 }

@@ -14,8 +14,8 @@ import (
 // A TruncationImporter keeps the events that upstreams report as truncated from a log. Nothing
 // proves them, and they can only put a status in doubt.
 type TruncationImporter interface {
-	// ImportTruncated replaces the reported events of a province. If there are too many events, it
-	// refuses them as TooLarge.
+	// ImportTruncatedEvents replaces the reported events of a province. If there are too many
+	// events, it refuses them as TooLarge.
 	ImportTruncatedEvents(ctx context.Context, province trust.Province, events []statuslog.Entry) error
 	// TruncatedEvents is the same as Store.TruncatedEvents.
 	TruncatedEvents(province trust.Province, logSize uint64) ([]statuslog.Entry, error)
@@ -34,14 +34,14 @@ type truncationReport struct {
 	// that log is shorter than the source's. A report may omit events that its log restates, so
 	// dropping the previous report before those leaves arrive would clear a status that should
 	// still be in doubt.
-	prevDocuments [][]byte
-	size          int // estimated size of the distinct events in documents and prevDocuments
+	prevDocuments       [][]byte
+	estimatedEventBytes int // for the distinct events in documents and prevDocuments
 }
 
-// estimateSize estimates the space that events take up in a registry, in bytes. A registry limits
-// both their number and their bytes, so neither many short events nor a few long ones may look
-// small.
-func estimateSize(events []statuslog.Entry) (n int) {
+// estimateEventBytes estimates the space that events take up in a registry, in bytes. A registry
+// limits both their number and their bytes, so neither many short events nor a few long ones may
+// look small.
+func estimateEventBytes(events []statuslog.Entry) (n int) {
 	const bytesPerEvent = 192 // a registry's byte limit divided by its event limit
 	for i := range events {
 		n += bytesPerEvent + len(events[i].Authority)
@@ -59,17 +59,17 @@ func totalBytes(documents ...[][]byte) (n int64) {
 	return n
 }
 
-// importTruncated gives the registry the union of the last reports of all sources, so that no
+// importTruncatedEvents gives the registry the union of the last reports of all sources, so that no
 // source can clear a status that another source puts in doubt.
-func (j *job) importTruncated(ctx context.Context, storedState *registry.Province) error {
-	importer, ok := j.cfg.Registry.(TruncationImporter)
+func (j *syncJob) importTruncatedEvents(ctx context.Context, storedState *registry.Province) error {
+	importer, canImport := j.cfg.Registry.(TruncationImporter)
 	lastReport := j.truncationReports[j.upstream]
 	report := truncationReport{isFromSource: true, digests: j.TruncatedDocuments}
 	isUnchanged := lastReport.isFromSource && slices.Equal(lastReport.digests, report.digests)
 	isBehind := storedState.Head != nil && storedState.Head.Epoch == j.head.Epoch &&
 		storedState.Head.Log.Size < j.head.Log.Size
 	switch {
-	case !ok || (isUnchanged && (isBehind || lastReport.prevDocuments == nil)):
+	case !canImport || (isUnchanged && (isBehind || lastReport.prevDocuments == nil)):
 		return nil
 	case len(j.TruncatedDocuments) > 0 && storedState.Entry.Epoch == 1 && !storedState.Entry.InCompromisedEpoch():
 		return trust.Refuse(trust.Malformed, "a province cannot have truncated events in its first epoch")
@@ -84,8 +84,8 @@ func (j *job) importTruncated(ctx context.Context, storedState *registry.Provinc
 		}
 
 		initialReport := truncationReport{
-			documents: delta.MarshalTruncatedEvents(storedEvents),
-			size:      estimateSize(storedEvents),
+			documents:           delta.MarshalTruncatedEvents(storedEvents),
+			estimatedEventBytes: estimateEventBytes(storedEvents),
 		}
 		j.truncationReports = map[*upstream]truncationReport{}
 		for _, u := range j.upstreams {
@@ -100,7 +100,7 @@ func (j *job) importTruncated(ctx context.Context, storedState *registry.Provinc
 		replacedBytes = totalBytes(lastReport.documents, lastReport.prevDocuments)
 	}
 
-	otherReportBytes := j.upstream.truncatedBytes.Load() - replacedBytes
+	otherReportBytes := j.upstream.truncationReportBytes.Load() - replacedBytes
 	switch {
 	case isUnchanged:
 		report.documents = lastReport.documents
@@ -123,30 +123,30 @@ func (j *job) importTruncated(ctx context.Context, storedState *registry.Provinc
 		}
 	}
 
-	events, err := readReports(report)
+	events, err := readDistinctEvents(report)
 	if err != nil {
 		return err
 	}
 
-	report.size = estimateSize(events)
+	report.estimatedEventBytes = estimateEventBytes(events)
 	reports := maps.Clone(j.truncationReports)
 	reports[j.upstream] = report
-	if err = j.importUnion(ctx, importer, reports); err == nil {
+	if err = j.importMergedReports(ctx, importer, reports); err == nil {
 		j.truncationReports = reports
-		j.upstream.truncatedBytes.Add(totalBytes(report.documents, report.prevDocuments) - replacedBytes)
+		j.upstream.truncationReportBytes.Add(totalBytes(report.documents, report.prevDocuments) - replacedBytes)
 	}
 
 	return err
 }
 
-// importUnion imports the events of all reports. A stale source's report may have events that a
-// dropped leaf has settled. Those statuses stay in doubt, because leaving the report out could
-// clear a status that really is in doubt.
+// importMergedReports imports the events of all reports. A stale source's report may have events
+// that a dropped leaf has settled. Those statuses stay in doubt, because leaving the report out
+// could clear a status that really is in doubt.
 //
 // A large report must not crowd out a small one. So as long as there are too many events,
-// importUnion leaves out the largest report, provided that it is larger than the report of j's
-// source.
-func (j *job) importUnion(
+// importMergedReports leaves out the largest report, provided that it is larger than the report of
+// j's source.
+func (j *syncJob) importMergedReports(
 	ctx context.Context,
 	importer TruncationImporter,
 	reports map[*upstream]truncationReport,
@@ -156,22 +156,22 @@ func (j *job) importUnion(
 		includedReports = append(includedReports, reports[u])
 	}
 
-	slices.SortStableFunc(includedReports, func(a, b truncationReport) int { return b.size - a.size })
+	slices.SortStableFunc(includedReports, func(a, b truncationReport) int { return b.estimatedEventBytes - a.estimatedEventBytes })
 	for ; ; includedReports = includedReports[1:] {
-		events, err := readReports(includedReports...)
+		events, err := readDistinctEvents(includedReports...)
 		if err != nil {
 			return err
 		}
 
 		err = importer.ImportTruncatedEvents(ctx, j.province, events)
-		if refusalCode(err) != trust.TooLarge || includedReports[0].size <= reports[j.upstream].size {
+		if refusalCode(err) != trust.TooLarge || includedReports[0].estimatedEventBytes <= reports[j.upstream].estimatedEventBytes {
 			return err
 		}
 	}
 }
 
-// readReports returns the distinct events of the reports.
-func readReports(reports ...truncationReport) ([]statuslog.Entry, error) {
+// readDistinctEvents returns the distinct events of the reports.
+func readDistinctEvents(reports ...truncationReport) ([]statuslog.Entry, error) {
 	var documents [][]byte
 	for _, r := range reports {
 		documents = slices.Concat(documents, r.documents, r.prevDocuments)

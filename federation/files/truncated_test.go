@@ -64,9 +64,9 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 			f.cfg.Registry = stored
 			for range 3 {
 				f.upstreams = append(f.upstreams, &upstream{
-					Follower: f,
-					source:   reportFiles{},
-					slots:    make(chan struct{}, len(offers)),
+					Follower:     f,
+					source:       reportFiles{},
+					fetchSlotsCh: make(chan struct{}, len(offers)),
 				})
 			}
 
@@ -88,7 +88,7 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 					}
 				}
 
-				j := &job{provinceSync: p, upstream: f.upstreams[o.from], step: &step{head: &head.Document{}}}
+				j := &syncJob{provinceSync: p, upstream: f.upstreams[o.from], manifestEntry: &manifestEntry{head: &head.Document{}}}
 				j.head.Log.Size = o.leaves
 				for _, document := range delta.MarshalTruncatedEvents(events) {
 					digest := trust.Digest(sm3.Sum(document))
@@ -96,7 +96,7 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 					j.upstream.source.(reportFiles)[delta.DocumentName(digest)] = delta.MarshalDocument(document)
 				}
 
-				err := j.importTruncated(t.Context(), held)
+				err := j.importTruncatedEvents(t.Context(), held)
 				if err != nil && (o.from != hostile || refusalCode(err) != trust.TooLarge) {
 					t.Fatalf("offer %d: importTruncated() = %v", n, err)
 				}
@@ -120,12 +120,12 @@ func TestLongEventsMakeALargeReport(t *testing.T) {
 	if ordinary := slices.Repeat(
 		[]statuslog.Entry{{Authority: "police"}},
 		3,
-	); estimateSize(
+	); estimateEventBytes(
 		long,
-	) <= estimateSize(
+	) <= estimateEventBytes(
 		ordinary,
 	) {
 		t.Errorf("estimateSize() = %d for one long event, want more than the %d of three ordinary ones",
-			estimateSize(long), estimateSize(ordinary))
+			estimateEventBytes(long), estimateEventBytes(ordinary))
 	}
 }

@@ -30,18 +30,18 @@ const (
 // An upstream reads the bases and deltas of one source, and turns them into offers.
 type upstream struct {
 	*Follower
-	source         Source
-	slots          chan struct{} // semaphore for the provinces that fetch parts from this source
-	truncatedBytes atomic.Int64  // total size of the source's truncation reports for all provinces
+	source                Source
+	fetchSlotsCh          chan struct{} // semaphore for the provinces that fetch parts from this source
+	truncationReportBytes atomic.Int64  // total size of the source's truncation reports for all provinces
 
 	// Owned by the goroutine that reads the source.
-	lastManifest    *delta.Manifest // nil before the first base
-	lastManifestAt  time.Time
-	lastPointer     delta.Pointer        // points to the base that was read last
-	pendingNational *delta.NationalChain // nil once it is accepted
+	lastManifest         *delta.Manifest // nil before the first base
+	lastManifestAt       time.Time
+	lastPointer          delta.Pointer        // points to the base that was read last
+	pendingNationalChain *delta.NationalChain // nil once it is accepted
 
 	// Guarded by Follower.mu.
-	offers                 map[trust.Province]*offer
+	offers                 map[trust.Province]*provinceOffer
 	readRetry              retryState // for reading the pointer, bases and deltas
 	nationalRetry          retryState // for accepting the national lists
 	lastContactAt          time.Time
@@ -53,7 +53,7 @@ type upstream struct {
 func (u *upstream) follow(ctx context.Context, onOffers func()) {
 	for wait := time.Duration(0); delay.Sleep(ctx, wait) == nil; {
 		startedAt := time.Now()
-		hasAdvanced, err := u.advance(ctx)
+		hasAdvanced, err := u.processNextManifest(ctx)
 		onOffers()
 		wait = max(minRetryDelay-time.Since(startedAt), 0)
 		switch { // no pause if the source has already waited
@@ -71,7 +71,7 @@ func (u *upstream) syncOnce(ctx context.Context) error {
 	u.nationalRetry.nextAttemptAt = time.Time{}
 	_, isLive := u.source.(liveSource)
 	for n := range maxDeltasPerSync {
-		hasAdvanced, err := u.advance(ctx)
+		hasAdvanced, err := u.processNextManifest(ctx)
 		if err != nil && n == 0 {
 			return err
 		}
@@ -93,18 +93,18 @@ func (u *upstream) syncOnce(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// advance reads the next delta or, failing that, a useful base, and turns it into offers. It
-// reports whether it found a manifest.
-func (u *upstream) advance(ctx context.Context) (hasAdvanced bool, err error) {
+// processNextManifest reads the next delta or, failing that, a useful base, and turns it into
+// offers. It reports whether it found a manifest.
+func (u *upstream) processNextManifest(ctx context.Context) (hasAdvanced bool, err error) {
 	manifest, err := u.fetchNextManifest(ctx)
 	if manifest != nil {
 		u.lastManifest = manifest
 		u.lastManifestAt = time.Now()
-		u.pendingNational = cmp.Or(manifest.National, u.pendingNational)
+		u.pendingNationalChain = cmp.Or(manifest.National, u.pendingNationalChain)
 	}
 
-	if u.pendingNational != nil && !time.Now().Before(u.nationalRetry.nextAttemptAt) {
-		u.tryAcceptNational(ctx)
+	if u.pendingNationalChain != nil && !time.Now().Before(u.nationalRetry.nextAttemptAt) {
+		u.tryAcceptPendingChain(ctx)
 	}
 
 	if ctx.Err() != nil {
@@ -182,8 +182,8 @@ func (u *upstream) isFailing() bool {
 func (u *upstream) addOffers(manifest *delta.Manifest) error {
 	if manifest.IsBase { // a base replaces all earlier offers
 		for _, o := range u.offers {
-			o.steps = nil
-			o.baseCount++
+			o.pendingEntries = nil
+			o.baseGeneration++
 			if !slices.ContainsFunc(manifest.Provinces, func(p delta.Province) bool { return p.Code == o.province }) {
 				u.removeOffer(o)
 			}
@@ -201,23 +201,23 @@ func (u *upstream) addOffers(manifest *delta.Manifest) error {
 				)
 			}
 
-			o = &offer{upstream: u, provinceSync: u.provinceSyncFor(entry.Code)}
+			o = &provinceOffer{upstream: u, provinceSync: u.provinceSyncFor(entry.Code)}
 			u.offers[entry.Code] = o
 			o.offers = append(o.offers, o)
 		}
 
-		o.addStep(newStep(entry))
+		o.addEntry(newManifestEntry(entry))
 	}
 
 	return nil
 }
 
 // removeOffer forgets an offer. The caller holds mu.
-func (u *upstream) removeOffer(o *offer) {
+func (u *upstream) removeOffer(o *provinceOffer) {
 	delete(u.offers, o.province)
-	o.offers = slices.DeleteFunc(o.offers, func(other *offer) bool { return other == o })
+	o.offers = slices.DeleteFunc(o.offers, func(other *provinceOffer) bool { return other == o })
 	if len(o.offers) == 0 && !o.hasWorker {
-		delete(u.provinces, o.province)
+		delete(u.syncsByProvince, o.province)
 	}
 }
 
@@ -258,14 +258,14 @@ func (u *upstream) recordReadResult(hasAdvanced bool, err error) {
 	u.updateSyncStatus()
 }
 
-func (u *upstream) tryAcceptNational(ctx context.Context) {
+func (u *upstream) tryAcceptPendingChain(ctx context.Context) {
 	startedAt := time.Now()
-	err := u.acceptNational(ctx, u.pendingNational)
+	err := u.acceptNationalChain(ctx, u.pendingNationalChain)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 
 	if err == nil {
-		u.pendingNational = nil
+		u.pendingNationalChain = nil
 		u.nationalRetry = retryState{}
 	} else if ctx.Err() == nil && u.nationalRetry.recordFailure(err, startedAt, u.cfg.Clock()) {
 		u.cfg.Logger.Warn("cannot accept the national lists of an upstream",
@@ -273,8 +273,8 @@ func (u *upstream) tryAcceptNational(ctx context.Context) {
 	}
 }
 
-// acceptNational accepts the lists that the registry is missing, and the proofs of forks.
-func (u *upstream) acceptNational(ctx context.Context, chain *delta.NationalChain) error {
+// acceptNationalChain accepts the lists that the registry is missing, and the proofs of forks.
+func (u *upstream) acceptNationalChain(ctx context.Context, chain *delta.NationalChain) error {
 	firstMissing, err := u.firstMissingList(chain)
 	if err != nil {
 		return err
@@ -310,7 +310,7 @@ func (u *upstream) acceptNationalList(ctx context.Context, digest trust.Digest) 
 func (u *upstream) firstMissingList(chain *delta.NationalChain) (int, error) {
 	currentList := u.cfg.Registry.View().National
 	if currentList == nil {
-		if i := slices.Index(chain.PayloadDigests, u.cfg.PinnedDigest); i >= 0 {
+		if i := slices.Index(chain.PayloadDigests, u.cfg.PinnedNationalDigest); i >= 0 {
 			return i, nil
 		}
 
@@ -320,14 +320,14 @@ func (u *upstream) firstMissingList(chain *delta.NationalChain) (int, error) {
 				"or it started after that list",
 			chain.FirstSequence,
 			chain.FirstSequence+uint64(len(chain.Lists))-1,
-			u.cfg.PinnedDigest,
+			u.cfg.PinnedNationalDigest,
 		)
 	}
 
 	i := int(min(uint64(len(chain.Lists)), max(currentList.Sequence+1, chain.FirstSequence)-chain.FirstSequence))
 	for ; i > 0; i-- {
 		sequence := chain.FirstSequence + uint64(i-1)
-		_, localList, err := storedNational(u.cfg.Registry, sequence)
+		_, localList, err := readStoredNationalList(u.cfg.Registry, sequence)
 		if err != nil {
 			return 0, err
 		}

@@ -8,44 +8,44 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Walker lists the parts that manifests name. It remembers the children of the subtrees seen
+// A PartWalker lists the parts that manifests name. It remembers the children of the subtrees seen
 // since the second most recent base, so it reads each subtree once. The zero value is ready to use.
 // It is not safe for concurrent use.
-type Walker struct {
-	children, prevChildren map[string][]statuslog.Node
+type PartWalker struct {
+	childrenByPart, prevChildrenByPart map[string][]statuslog.Node
 	// storedChildren, if not nil, is asked for the children of a subtree before the source.
 	storedChildren func(name string, n statuslog.Node) (children []statuslog.Node, ok bool)
 }
 
 // forget makes the next walk read a subtree again.
-func (w *Walker) forget(name string) {
-	delete(w.children, name)
-	delete(w.prevChildren, name)
+func (w *PartWalker) forget(name string) {
+	delete(w.childrenByPart, name)
+	delete(w.prevChildrenByPart, name)
 }
 
 // WalkParts calls visit for each document that manifest names and for each subtree with leaves that
 // are new in manifest and not inline, children before parents. fetch returns the file from src.
 // WalkParts stops at the first error.
-func (w *Walker) WalkParts(
+func (w *PartWalker) WalkParts(
 	ctx context.Context,
 	src Source,
 	manifest *delta.Manifest,
 	visit func(name string, fetch func() ([]byte, error)) error,
 ) error {
-	if manifest.IsBase || w.children == nil {
-		w.children, w.prevChildren = map[string][]statuslog.Node{}, w.children
+	if manifest.IsBase || w.childrenByPart == nil {
+		w.childrenByPart, w.prevChildrenByPart = map[string][]statuslog.Node{}, w.childrenByPart
 	}
 
-	var documents delta.Digests
+	var documentDigests delta.Digests
 	if manifest.National != nil {
-		documents = slices.Concat(manifest.National.Lists, manifest.National.ConflictingLists)
+		documentDigests = slices.Concat(manifest.National.Lists, manifest.National.ConflictingLists)
 	}
 
 	for i := range manifest.Provinces {
-		documents = append(documents, manifest.Provinces[i].DocumentDigests()...)
+		documentDigests = append(documentDigests, manifest.Provinces[i].DocumentDigests()...)
 	}
 
-	for _, digest := range documents {
+	for _, digest := range documentDigests {
 		name := delta.DocumentName(digest)
 		if err := visit(name, func() ([]byte, error) { return src.Fetch(ctx, name) }); err != nil {
 			return err
@@ -73,7 +73,7 @@ func (w *Walker) WalkParts(
 
 // A subtreeWalk visits the subtrees of one log that have leaves at or after firstLeaf.
 type subtreeWalk struct {
-	*Walker
+	*PartWalker
 	src       Source
 	nameOf    func(statuslog.Node) string
 	firstLeaf uint64
@@ -88,9 +88,9 @@ func (w *subtreeWalk) visitSubtrees(ctx context.Context, nodes []statuslog.Node)
 
 		name := w.nameOf(n)
 		fetchFile := func() ([]byte, error) { return w.src.Fetch(ctx, name) }
-		children, isKnown := w.children[name]
+		children, isKnown := w.childrenByPart[name]
 		if !isKnown {
-			children, isKnown = w.prevChildren[name]
+			children, isKnown = w.prevChildrenByPart[name]
 		}
 
 		if !isKnown && w.storedChildren != nil {
@@ -109,7 +109,7 @@ func (w *subtreeWalk) visitSubtrees(ctx context.Context, nodes []statuslog.Node)
 			children = s.Children(n)
 		}
 
-		w.children[name] = children
+		w.childrenByPart[name] = children
 		if err := w.visitSubtrees(ctx, children); err != nil {
 			return err
 		}

@@ -17,14 +17,14 @@ import (
 	"github.com/hutong-project/hutong/trust/offline/delta"
 )
 
-// DefaultCopyRate is the default of WriterConfig.CopyRate.
-const DefaultCopyRate = 1 << 20
+// DefaultResendRate is the default of WriterConfig.ResendRate.
+const DefaultResendRate = 1 << 20
 
 const (
 	// baseInterval is the time between two bases, and so the delay that a lost delta causes.
 	baseInterval = 5 * time.Second
-	// maxCopyInterval is the longest time between two copies of a part, if the rate allows.
-	maxCopyInterval = 10 * time.Minute
+	// maxResendInterval is the longest time between two copies of a part, if the rate allows.
+	maxResendInterval = 10 * time.Minute
 	// tempFileName is the name of a file while it is being written. Gates skip it because it starts
 	// with a dot.
 	tempFileName = ".unfinished"
@@ -32,10 +32,10 @@ const (
 
 // WriterConfig configures a Writer.
 type WriterConfig struct {
-	Dir      string       // created if missing; it must have no other writer
-	Source   Source       // a running Publisher
-	CopyRate int64        // bytes per second; 0 means DefaultCopyRate
-	Logger   *slog.Logger // nil discards log output
+	Dir        string       // created if missing; it must have no other writer
+	Source     Source       // a running Publisher
+	ResendRate int64        // bytes per second; 0 means DefaultResendRate
+	Logger     *slog.Logger // nil discards log output
 }
 
 // A Writer keeps a directory filled for a one-way gate, a web server or a memory stick
@@ -43,19 +43,19 @@ type WriterConfig struct {
 // Run or WriteOnce.
 type Writer struct {
 	cfg          WriterConfig
-	walker       Walker
+	walker       PartWalker
 	sweeper      sweeper
 	isContinuous bool // Run was called; WriteOnce has no later chance to check a file
 
 	// lastBase is the base that was written most recently.
 	lastBase delta.FileName
-	// nextDelta is the number of the next delta to write, or 0 to wait for a base.
-	nextDelta uint64
+	// nextDeltaNumber is the number of the next delta to write, or 0 to wait for a base.
+	nextDeltaNumber uint64
 	// sentFiles holds the base, its parts and the parts of later deltas. A gate may have moved the
 	// files away.
 	sentFiles map[string]*sentFile
-	// copyBudget is the number of bytes left for copies. It is negative after a large copy.
-	copyBudget int64
+	// resendBudgetBytes is the number of bytes left for copies. It is negative after a large copy.
+	resendBudgetBytes int64
 }
 
 // A sentFile records when a file was first and last written.
@@ -67,7 +67,7 @@ type sentFile struct {
 
 // NewWriter returns a Writer.
 func NewWriter(cfg WriterConfig) *Writer {
-	cfg.CopyRate = cmp.Or(cfg.CopyRate, DefaultCopyRate)
+	cfg.ResendRate = cmp.Or(cfg.ResendRate, DefaultResendRate)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 
 	w := &Writer{cfg: cfg, sweeper: sweeper{dir: NewDirectory(cfg.Dir)}, sentFiles: map[string]*sentFile{}}
@@ -102,7 +102,7 @@ func (w *Writer) Run(ctx context.Context) error {
 	var lastSweepAt time.Time
 	for wasFailing := false; ctx.Err() == nil; {
 		now := time.Now()
-		err := errors.Join(w.writeBase(ctx, now), w.writeCopies(ctx, now))
+		err := errors.Join(w.writeBase(ctx, now), w.resendDueFiles(ctx, now))
 		if now.Sub(lastSweepAt) >= cleanupInterval {
 			lastSweepAt = now
 			err = errors.Join(err, w.sweeper.sweep(ctx, w.isNeeded, fileRetention))
@@ -171,8 +171,8 @@ func (w *Writer) writeBase(ctx context.Context, now time.Time) error {
 		maps.DeleteFunc(w.sentFiles, func(name string, _ *sentFile) bool { return !neededNames[name] })
 	}
 
-	if w.nextDelta == 0 || base.Series != w.lastBase.Series {
-		w.nextDelta = base.Number + 1
+	if w.nextDeltaNumber == 0 || base.Series != w.lastBase.Series {
+		w.nextDeltaNumber = base.Number + 1
 	}
 
 	w.lastBase = base
@@ -184,17 +184,17 @@ func (w *Writer) writeDeltas(ctx context.Context, deadline time.Time) (err error
 	waitCtx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 
-	for w.nextDelta != 0 && waitCtx.Err() == nil {
-		name := delta.DeltaName(w.lastBase.Series, w.nextDelta)
+	for w.nextDeltaNumber != 0 && waitCtx.Err() == nil {
+		name := delta.DeltaName(w.lastBase.Series, w.nextDeltaNumber)
 		if _, err = w.cfg.Source.Fetch(waitCtx, name); err != nil && waitCtx.Err() != nil {
 			return nil
 		} else if err == nil {
 			_, err = w.writeManifest(ctx, name, time.Now())
 		}
 
-		w.nextDelta++
+		w.nextDeltaNumber++
 		if err != nil {
-			w.nextDelta = 0
+			w.nextDeltaNumber = 0
 		}
 	}
 
@@ -215,21 +215,21 @@ func (w *Writer) writeManifest(ctx context.Context, name string, now time.Time) 
 	}
 
 	partNames = map[string]bool{}
-	err = w.walker.WalkParts(ctx, w.cfg.Source, manifest, func(part string, fetch func() ([]byte, error)) error {
-		partNames[part] = true
-		if w.sentFiles[part] != nil {
+	err = w.walker.WalkParts(ctx, w.cfg.Source, manifest, func(partName string, fetch func() ([]byte, error)) error {
+		partNames[partName] = true
+		if w.sentFiles[partName] != nil {
 			return ctx.Err()
 		}
 
-		if w.canDeferCheck(part) {
-			w.sentFiles[part] = &sentFile{name: part, firstSentAt: now, lastSentAt: now, needsCheck: true}
+		if w.canDeferCheck(partName) {
+			w.sentFiles[partName] = &sentFile{name: partName, firstSentAt: now, lastSentAt: now, needsCheck: true}
 			return ctx.Err()
 		}
 
-		if _, err := w.sweeper.dir.readIntact(part, part); err != nil { // otherwise an earlier run wrote it
+		if _, err := w.sweeper.dir.readIntact(partName, partName); err != nil { // otherwise an earlier run wrote it
 			raw, err := fetch()
 			if err == nil {
-				err = w.writeFile(part, raw)
+				err = w.writeFile(partName, raw)
 			}
 
 			if err != nil {
@@ -237,7 +237,7 @@ func (w *Writer) writeManifest(ctx context.Context, name string, now time.Time) 
 			}
 		}
 
-		w.sentFiles[part] = &sentFile{name: part, firstSentAt: now, lastSentAt: now}
+		w.sentFiles[partName] = &sentFile{name: partName, firstSentAt: now, lastSentAt: now}
 		return ctx.Err()
 	})
 	if err != nil {
@@ -247,19 +247,19 @@ func (w *Writer) writeManifest(ctx context.Context, name string, now time.Time) 
 	return partNames, w.writeFile(name, manifest.Marshal())
 }
 
-// writeCopies resends the files that are due. The interval doubles with each copy. Half of the rate
-// is first offered to the newest files, which a receiver is most likely to be waiting for. The rest
-// is shared round-robin, so that no file is starved.
-func (w *Writer) writeCopies(ctx context.Context, now time.Time) error {
-	bytesPerInterval := w.cfg.CopyRate * int64(baseInterval/time.Second)
-	w.copyBudget = min(w.copyBudget, 0) + bytesPerInterval
+// resendDueFiles resends the files that are due. The interval doubles with each copy. Half of the
+// rate is first offered to the newest files, which a receiver is most likely to be waiting for. The
+// rest is shared round-robin, so that no file is starved.
+func (w *Writer) resendDueFiles(ctx context.Context, now time.Time) error {
+	bytesPerInterval := w.cfg.ResendRate * int64(baseInterval/time.Second)
+	w.resendBudgetBytes = min(w.resendBudgetBytes, 0) + bytesPerInterval
 	allFiles := slices.Collect(maps.Values(w.sentFiles))
 	slices.SortFunc(allFiles, func(a, b *sentFile) int {
 		return cmp.Or(a.lastSentAt.Compare(b.lastSentAt), cmp.Compare(a.name, b.name))
 	})
 	recentFiles := slices.DeleteFunc(
 		slices.Clone(allFiles),
-		func(s *sentFile) bool { return now.Sub(s.firstSentAt) > maxCopyInterval },
+		func(s *sentFile) bool { return now.Sub(s.firstSentAt) > maxResendInterval },
 	)
 	slices.SortStableFunc(recentFiles, func(a, b *sentFile) int { return b.firstSentAt.Compare(a.firstSentAt) })
 	for i, file := range slices.Concat(recentFiles, allFiles) {
@@ -267,9 +267,9 @@ func (w *Writer) writeCopies(ctx context.Context, now time.Time) error {
 			file.lastSentAt,
 		) >= min(
 			max(file.lastSentAt.Sub(file.firstSentAt), baseInterval),
-			maxCopyInterval,
+			maxResendInterval,
 		)
-		if !isDue || w.copyBudget <= 0 || (i < len(recentFiles) && w.copyBudget <= bytesPerInterval/2) {
+		if !isDue || w.resendBudgetBytes <= 0 || (i < len(recentFiles) && w.resendBudgetBytes <= bytesPerInterval/2) {
 			continue
 		}
 
@@ -285,7 +285,7 @@ func (w *Writer) writeCopies(ctx context.Context, now time.Time) error {
 		}
 
 		file.lastSentAt = now
-		w.copyBudget -= int64(len(raw))
+		w.resendBudgetBytes -= int64(len(raw))
 
 		err = w.repairIfCorrupt(file, raw)
 		if err != nil {

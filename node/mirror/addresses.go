@@ -60,7 +60,7 @@ func (m *Mirror) addressSources() (clients []*client.Client, _ error) {
 //   - The mirror has no proof of equivocation by its own province; see hasHomeEquivocation.
 func (m *Mirror) isFresh() bool {
 	if len(m.upstreamDirs) < len(m.cfg.Mirror.Upstreams) &&
-		m.server.Clock().Sub(m.follower.Status().ConfirmedAt) > files.MaxSilence {
+		m.server.Clock().Sub(m.follower.Status().ConfirmedFreshAt) > files.MaxConfirmationAge {
 		return false
 	}
 

@@ -58,11 +58,11 @@ func (m *Mirror) openFollower() error {
 
 	m.clockWatch = newClockWatch(m.server.Clock, m.registry.View, func() files.Status { return m.follower.Status() })
 	m.follower, err = files.NewFollower(files.FollowerConfig{
-		Sources:      sources,
-		Registry:     observedRegistry{m.registry, m.clockWatch},
-		PinnedDigest: m.cfg.NationalPinDigest(),
-		Clock:        m.server.Clock,
-		Logger:       m.server.Log.With("part", "follower"),
+		Sources:              sources,
+		Registry:             observedRegistry{m.registry, m.clockWatch},
+		PinnedNationalDigest: m.cfg.NationalPinDigest(),
+		Clock:                m.server.Clock,
+		Logger:               m.server.Log.With("part", "follower"),
 	})
 	return err
 }
@@ -158,7 +158,7 @@ func (m *Mirror) watchCatchUp(ctx context.Context) error {
 	lastBusyAt := time.Now()
 	for !m.caughtUp.Load() && delay.Sleep(ctx, 20*time.Millisecond) == nil {
 		status := m.follower.Status()
-		if !status.IsLoaded || len(status.Progress) > 0 {
+		if !status.IsInitialLoadDone || len(status.Progress) > 0 {
 			lastBusyAt = time.Now()
 		}
 

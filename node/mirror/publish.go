@@ -45,10 +45,10 @@ func (m *Mirror) withPublishWriter(ctx context.Context, write func(*files.Writer
 		Logger:   log,
 	})
 	w := files.NewWriter(files.WriterConfig{
-		Dir:      m.cfg.Mirror.Publish,
-		Source:   publisher,
-		CopyRate: int64(m.cfg.Mirror.PublishRateKiB) << 10,
-		Logger:   log,
+		Dir:        m.cfg.Mirror.Publish,
+		Source:     publisher,
+		ResendRate: int64(m.cfg.Mirror.PublishRateKiB) << 10,
+		Logger:     log,
 	})
 	return feature.RunAll(ctx, publisher.Run, func(ctx context.Context) error { return write(w, ctx) })
 }

@@ -44,7 +44,7 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 		}
 
 		s := f.Status()
-		if !s.IsLoaded || !s.SyncedAt.IsZero() || len(s.ProvinceErrors) != 1 ||
+		if !s.IsInitialLoadDone || !s.SyncedAt.IsZero() || len(s.ProvinceErrors) != 1 ||
 			!strings.Contains(s.ProvinceErrors[w.a.Code], "corrupt") {
 			t.Errorf("Status() = %+v, want one damaged province", s)
 		}

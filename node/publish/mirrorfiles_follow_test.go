@@ -43,7 +43,7 @@ func TestChangesPassAlongAChain(t *testing.T) {
 		w.await("a trust list", time.Second, county.has(w.a))
 		s := f.Status()
 		if county.View().National.Sequence != 2 ||
-			!s.IsLoaded ||
+			!s.IsInitialLoadDone ||
 			s.SyncedAt.IsZero() ||
 			s.Error != "" ||
 			s.Upstreams[0].RemoteTime.IsZero() ||

@@ -91,15 +91,15 @@ func (b *border) start(run func(context.Context) error) (stop func()) {
 }
 
 func (b *border) writer(rate int64) *files.Writer {
-	return files.NewWriter(files.WriterConfig{Dir: b.out, Source: b.publisher, CopyRate: rate})
+	return files.NewWriter(files.WriterConfig{Dir: b.out, Source: b.publisher, ResendRate: rate})
 }
 
 func (b *border) follower(dir *files.Directory) *files.Follower {
 	return trusttest.Must(files.NewFollower(files.FollowerConfig{
-		Sources:      []files.Source{dir},
-		Registry:     b.inner,
-		PinnedDigest: b.world.NationalLists[0].Digest,
-		Clock:        b.now,
+		Sources:              []files.Source{dir},
+		Registry:             b.inner,
+		PinnedNationalDigest: b.world.NationalLists[0].Digest,
+		Clock:                b.now,
 	}))
 }
 

@@ -118,7 +118,7 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 				w.await("the other upstream", 10*time.Second, m.has(w.a, w.b))
 				w.revoke(w.a, "a")
 				w.await("a revocation", time.Second, m.has(w.a))
-				if s := f.Status(); len(s.ProvinceErrors) > 0 || !s.IsLoaded {
+				if s := f.Status(); len(s.ProvinceErrors) > 0 || !s.IsInitialLoadDone {
 					t.Errorf("Status() = %+v, want no refused province", s)
 				}
 			})

@@ -135,9 +135,9 @@ func TestAMirrorFollowsANodeOverHTTPS(t *testing.T) {
 	defer m.Close()
 
 	f := must(files.NewFollower(files.FollowerConfig{
-		Sources:      []files.Source{files.NewHTTPSource(server.URL, server.Client(), "")},
-		Registry:     m,
-		PinnedDigest: pin,
+		Sources:              []files.Source{files.NewHTTPSource(server.URL, server.Client(), "")},
+		Registry:             m,
+		PinnedNationalDigest: pin,
 	}))
 	if err := f.SyncOnce(t.Context()); err != nil {
 		t.Fatal(err)

@@ -194,10 +194,10 @@ func (s *site) restartPublisher() {
 
 func (s *site) follower(sources ...files.Source) *files.Follower {
 	return must(files.NewFollower(files.FollowerConfig{
-		Sources:      sources,
-		Registry:     s.Registry,
-		PinnedDigest: s.w.NationalLists[0].Digest,
-		Clock:        s.w.clock,
+		Sources:              sources,
+		Registry:             s.Registry,
+		PinnedNationalDigest: s.w.NationalLists[0].Digest,
+		Clock:                s.w.clock,
 	}))
 }
 
@@ -300,7 +300,7 @@ func (t *tap) count(suffix string) (n int) {
 // A memoryDir is a source like a directory: it has only the files that were put there.
 type memoryDir struct {
 	files  sync.Map
-	walker files.Walker
+	walker files.PartWalker
 }
 
 func (s *memoryDir) String() string { return "memoryDir" }

@@ -149,7 +149,7 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 
 		hung.Store(true)
 		revoked := w.revoked()
-		time.Sleep(files.MaxSilence + time.Second)
+		time.Sleep(files.MaxConfirmationAge + time.Second)
 		c := trusttest.Must(client.New(client.MirrorPrefix+near.URL()+","+w.node.URL(), client.Config{HTTP: w.HTTP}))
 		defer c.Close()
 
@@ -158,7 +158,7 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 			t.Errorf("Verify() = %+v, %v, want invalid from the node, because the mirror is not fresh", v, err)
 		}
 
-		time.Sleep(files.MaxSilence)
+		time.Sleep(files.MaxConfirmationAge)
 		if fresh(far) {
 			t.Error("a mirror is fresh, although its upstream is not")
 		}

@@ -104,7 +104,7 @@ func addMirrorFlags(c *cobra.Command) mirrorFlagSet {
 	flags.IntVar(
 		&cfg.Mirror.PublishRateKiB,
 		"publish-rate",
-		files.DefaultCopyRate>>10,
+		files.DefaultResendRate>>10,
 		"with --publish: rate in KiB per second at which data is published again, to make up for files lost in transit",
 	)
 	c.Flags().AddFlagSet(flags)

@@ -12,29 +12,29 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// A job is one attempt to accept what one source offers for a province. It is also the Source of
-// that attempt's parts.
-type job struct {
+// A syncJob is one attempt to accept what one source offers for a province. It is also the Source
+// of that attempt's parts.
+type syncJob struct {
 	*provinceSync
-	upstream       *upstream
-	hasAlternative bool // another source could do the job
+	upstream         *upstream
+	hasOtherUpstream bool // another source could do the job
 
-	startedAt     time.Time // excludes the wait for a slot
-	holdsSlot     bool      // see upstream.slots
-	fetchDuration time.Duration
-	isSlow        bool // the source has exceeded the timeout, or had no free slot in time
+	startedAt      time.Time // excludes the wait for a slot
+	holdsSlot      bool      // see upstream.fetchSlotsCh
+	fetchDuration  time.Duration
+	isUpstreamSlow bool // the source has exceeded the timeout, or had no free slot in time
 
 	lastStoredState *registry.Province // see storedState
 
-	*step
-	update registry.Update // the step's head, with its trust list if the registry is missing it
+	*manifestEntry
+	update registry.Update // the entry's head, with its trust list if the registry is missing it
 }
 
-func (j *job) run(ctx context.Context, steps []*step) (err error) {
+func (j *syncJob) run(ctx context.Context, entries []*manifestEntry) (err error) {
 	j.startedAt = time.Now()
-	for _, j.step = range steps {
-		err = j.acceptStep(ctx)
-		if j.isSlow || ctx.Err() != nil {
+	for _, j.manifestEntry = range entries {
+		err = j.acceptEntry(ctx)
+		if j.isUpstreamSlow || ctx.Err() != nil {
 			if err == nil {
 				err = ctx.Err()
 			}
@@ -48,51 +48,51 @@ func (j *job) run(ctx context.Context, steps []*step) (err error) {
 	}
 
 	if j.holdsSlot {
-		<-j.upstream.slots
+		<-j.upstream.fetchSlotsCh
 	}
 
 	return err
 }
 
-func (j *job) String() string { return j.upstream.source.String() }
+func (j *syncJob) String() string { return j.upstream.source.String() }
 
 // Fetch takes a slot before the first part. A job without parts thus never waits for a long
 // download of another province.
-func (j *job) Fetch(ctx context.Context, name string) ([]byte, error) {
-	if j.isSlow {
+func (j *syncJob) Fetch(ctx context.Context, name string) ([]byte, error) {
+	if j.isUpstreamSlow {
 		return nil, errSourceSlow
 	}
 
 	if !j.holdsSlot {
-		var slotTimeout <-chan time.Time
-		if j.hasAlternative {
-			slotTimeout = time.After(minSourceTimeout)
+		var slotTimeoutCh <-chan time.Time
+		if j.hasOtherUpstream {
+			slotTimeoutCh = time.After(minSourceTimeout)
 		}
 
 		select {
-		case j.upstream.slots <- struct{}{}:
+		case j.upstream.fetchSlotsCh <- struct{}{}:
 			j.holdsSlot = true
 			j.startedAt = time.Now()
-		case <-slotTimeout:
-			j.isSlow = true
+		case <-slotTimeoutCh:
+			j.isUpstreamSlow = true
 			return nil, errSourceSlow
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
 
-	if !j.hasAlternative {
+	if !j.hasOtherUpstream {
 		return j.upstream.source.Fetch(ctx, name)
 	}
 
 	startedAt := time.Now()
-	ctx, cancel := context.WithTimeoutCause(ctx, j.timeout-j.fetchDuration, errSourceSlow)
+	ctx, cancel := context.WithTimeoutCause(ctx, j.sourceTimeout-j.fetchDuration, errSourceSlow)
 	defer cancel()
 
 	raw, err := j.upstream.source.Fetch(ctx, name)
 	j.fetchDuration += time.Since(startedAt)
 	if err != nil && errors.Is(context.Cause(ctx), errSourceSlow) {
-		j.isSlow = true
+		j.isUpstreamSlow = true
 	}
 
 	return raw, err
@@ -101,20 +101,20 @@ func (j *job) Fetch(ctx context.Context, name string) ([]byte, error) {
 // storedState returns the registry's state of the province, or nil if the province is not in the
 // national list. A registry that has stopped shows no provinces; storedState then returns the last
 // state that the job has seen.
-func (j *job) storedState() *registry.Province {
+func (j *syncJob) storedState() *registry.Province {
 	j.lastStoredState = cmp.Or(j.cfg.Registry.View().Provinces[j.province], j.lastStoredState)
 	return j.lastStoredState
 }
 
-// acceptStep accepts the current step. An old head is not an error.
-func (j *job) acceptStep(ctx context.Context) error {
-	if j.step.openErr != nil {
-		return j.step.openErr
+// acceptEntry accepts the current manifest entry. An old head is not an error.
+func (j *syncJob) acceptEntry(ctx context.Context) error {
+	if j.manifestEntry.parseErr != nil {
+		return j.manifestEntry.parseErr
 	}
 
 	view := j.cfg.Registry.View()
 	newHead := j.head
-	entry, storedState, err := view.Member(j.province)
+	nationalEntry, storedState, err := view.Member(j.province)
 	if err != nil {
 		return err
 	}
@@ -122,39 +122,39 @@ func (j *job) acceptStep(ctx context.Context) error {
 	j.lastStoredState = storedState
 	j.update = registry.Update{Province: j.province, Head: newHead.Raw}
 	isStored := storedState.Head != nil && storedState.Head.Digest == newHead.Digest
-	if storedState.MissingLog != nil && newHead.Epoch < entry.Epoch {
+	if storedState.MissingLog != nil && newHead.Epoch < nationalEntry.Epoch {
 		return j.stagePinnedLog(ctx, storedState)
 	}
 
-	if (storedState.IsLocal && view.Recovery == nil) || newHead.Epoch < entry.Epoch {
+	if (storedState.IsLocal && view.Recovery == nil) || newHead.Epoch < nationalEntry.Epoch {
 		return nil
 	}
 
 	if !isStored {
-		if j.update.VerifiedHead, err = newHead.Verify(entry, nil); err != nil {
+		if j.update.VerifiedHead, err = newHead.Verify(nationalEntry, nil); err != nil {
 			return err
 		}
 	}
 
 	// A head must not take effect without the proof and the truncated events that come with it.
-	proof, err := j.fetchProof(ctx, storedState)
+	proof, err := j.fetchEquivocationProof(ctx, storedState)
 	if err != nil {
 		return err
 	}
 
-	if err := j.importTruncated(ctx, storedState); err != nil {
+	if err := j.importTruncatedEvents(ctx, storedState); err != nil {
 		return err
 	}
 
 	switch {
-	case isStored || storedState.Equivocation != nil || precedes(newHead, storedState.Head):
-	case newHead.CheckFollows(storedState.Head, entry, trust.TimeOf(j.cfg.Clock()), view.National.Policy) != nil:
+	case isStored || storedState.Equivocation != nil || precedesConsistently(newHead, storedState.Head):
+	case newHead.CheckFollows(storedState.Head, nationalEntry, trust.TimeOf(j.cfg.Clock()), view.National.Policy) != nil:
 		// The registry reports the reason and records any contradiction.
 		err = j.cfg.Registry.AcceptUpdate(ctx, j.update)
 	default:
 		if err = j.acceptHead(ctx, storedState); err == nil {
-			j.resetTimeout()
-			err = j.importTruncated(ctx, j.storedState()) // The source's earlier report can now be dropped.
+			j.resetSourceTimeout()
+			err = j.importTruncatedEvents(ctx, j.storedState()) // The source's earlier report can now be dropped.
 		}
 	}
 
@@ -168,9 +168,9 @@ func (j *job) acceptStep(ctx context.Context) error {
 	return err
 }
 
-// precedes reports whether h is an earlier head than storedHead, which may be nil, and does not
-// contradict it.
-func precedes(h, storedHead *head.Document) bool {
+// precedesConsistently reports whether h is an earlier head than storedHead, which may be nil, and
+// does not contradict it.
+func precedesConsistently(h, storedHead *head.Document) bool {
 	if storedHead == nil || h.Epoch != storedHead.Epoch || h.Sequence >= storedHead.Sequence {
 		return false
 	}
@@ -179,7 +179,7 @@ func precedes(h, storedHead *head.Document) bool {
 	return !contradicts
 }
 
-func (j *job) acceptHead(ctx context.Context, storedState *registry.Province) (err error) {
+func (j *syncJob) acceptHead(ctx context.Context, storedState *registry.Province) (err error) {
 	if storedState.List == nil || storedState.List.Digest != j.head.TrustList.Digest || storedState.ListKeysRevoked {
 		if j.update.List, err = fetchDocument(ctx, j, j.TrustList); err != nil {
 			return err
@@ -189,8 +189,9 @@ func (j *job) acceptHead(ctx context.Context, storedState *registry.Province) (e
 	return j.acceptLog(ctx)
 }
 
-// fetchProof returns the step's proof of equivocation, or nil if there is none or the registry has one.
-func (j *job) fetchProof(ctx context.Context, storedState *registry.Province) (*evidence.Proof, error) {
+// fetchEquivocationProof returns the entry's proof of equivocation, or nil if there is none or the
+// registry has one.
+func (j *syncJob) fetchEquivocationProof(ctx context.Context, storedState *registry.Province) (*evidence.Proof, error) {
 	if len(j.EquivocationProof) == 0 || storedState.Equivocation != nil || storedState.IsLocal {
 		return nil, nil
 	}
