@@ -101,17 +101,17 @@ func TestSourcesAreInOrder(t *testing.T) {
 			return all
 		}
 
-		if got, want := n.net.SourcesFor(zj, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
+		if got, want := n.net.FetchSourcesFor(zj, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
 			t.Errorf("sources = %v, want %v", got, want)
 		}
 
-		n.net.Blame(w.at[gd].id, errors.New("lied"))
-		if got, want := n.net.SourcesFor(zj, w.at[gd].id), ids(zj, sc, gd); !slices.Equal(got, want) {
+		n.net.BlamePeer(w.at[gd].id, errors.New("lied"))
+		if got, want := n.net.FetchSourcesFor(zj, w.at[gd].id), ids(zj, sc, gd); !slices.Equal(got, want) {
 			t.Errorf("sources after blame = %v, want %v", got, want)
 		}
 
 		later(transport.ProbationPeriod)
-		if got, want := n.net.SourcesFor(zj, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
+		if got, want := n.net.FetchSourcesFor(zj, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
 			t.Errorf("sources a minute after blame = %v, want %v", got, want)
 		}
 	})

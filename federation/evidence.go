@@ -128,7 +128,7 @@ func (f *fetcher) proveLogFork(ctx context.Context, cand *headCandidate) error {
 	}
 
 	var lastErr error
-	for _, source := range f.net.SourcesFor(entry.Code, cand.sender) {
+	for _, source := range f.net.FetchSourcesFor(entry.Code, cand.sender) {
 		fork, err := statuslog.FindFork(f.storedLogSide(state.Head), f.remoteLogSide(ctx, source, cand.head))
 		if err != nil {
 			lastErr = err

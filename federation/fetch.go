@@ -165,7 +165,7 @@ func (f *fetcher) fetchTrustList(ctx context.Context, cand *headCandidate, entry
 	}
 
 	fetchErr := &fetchError{dataKind: "trust list", province: entry.Code}
-	for _, source := range f.net.SourcesFor(entry.Code, cand.sender) {
+	for _, source := range f.net.FetchSourcesFor(entry.Code, cand.sender) {
 		raw, err := f.fetchTrustListFrom(ctx, source, entry, pinnedDigest)
 		if err == nil {
 			return raw, nil
@@ -216,7 +216,7 @@ func (f *fetcher) findBetterSignedList(ctx context.Context, cand *headCandidate,
 	ctx, cancel := context.WithTimeout(ctx, signatureSearchTimeout)
 	defer cancel()
 
-	for _, source := range f.net.SourcesFor(entry.Code, cand.sender) {
+	for _, source := range f.net.FetchSourcesFor(entry.Code, cand.sender) {
 		if raw, err := f.fetchTrustListFrom(ctx, source, entry, cand.head.TrustList.Digest); err == nil {
 			return raw
 		}
@@ -289,7 +289,7 @@ func (f *fetcher) fetchLeavesAndAccept(ctx context.Context, cand *headCandidate,
 	}
 
 	baseLog := logToExtend(state, start)
-	err := f.catchUp(ctx, cand, update, baseLog, f.net.SourcesFor(entry.Code, cand.sender))
+	err := f.catchUp(ctx, cand, update, baseLog, f.net.FetchSourcesFor(entry.Code, cand.sender))
 	if baseLog.Size > start && (errors.Is(err, errLogDiverged) || refusalCode(err) == trust.RootMismatch) {
 		// The fetched leaves match the pinned root, so the staged ones are at fault.
 		f.log.Warn("dropping staged leaves that do not belong to the pinned log",
@@ -298,7 +298,7 @@ func (f *fetcher) fetchLeavesAndAccept(ctx context.Context, cand *headCandidate,
 			return wrapStagingError(update.Province, err)
 		}
 
-		err = f.catchUp(ctx, cand, update, state.Log, f.net.SourcesFor(entry.Code, cand.sender))
+		err = f.catchUp(ctx, cand, update, state.Log, f.net.FetchSourcesFor(entry.Code, cand.sender))
 	}
 
 	return err

@@ -41,7 +41,7 @@ func (f *fetcher) syncNationalForHead(ctx context.Context, cand *headCandidate) 
 
 	sources := []peer.ID{cand.sender}
 	if entry, _ := lookupProvince(f.registry, cand.head.Province); entry != nil && cand.verify(entry) == nil {
-		sources = f.net.SourcesFor(entry.Code, cand.sender)
+		sources = f.net.FetchSourcesFor(entry.Code, cand.sender)
 	}
 
 	return f.reconcileNationalChain(ctx, ref, sources)
@@ -162,7 +162,7 @@ func (f *fetcher) acceptNationalLists(ctx context.Context, source peer.ID, lists
 	if code := refusalCode(err); code != "" && code != trust.Equivocation { // a fork is the coordinator's fault
 		province, _ := f.net.AdmittedSet().ProvinceOf(source)
 		f.reporter.countRefusal(province, err)
-		f.net.Blame(source, err)
+		f.net.BlamePeer(source, err)
 	}
 
 	if err != nil {

@@ -215,7 +215,7 @@ func (n *Node) updateAdmittedPeers(view *registry.View) {
 		)
 	}
 
-	n.net.Admit(admittedSet)
+	n.net.SetAdmittedPeers(admittedSet)
 }
 
 // withJitter returns d ±20%, which separates nodes that started together.

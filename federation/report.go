@@ -134,7 +134,7 @@ func (r *statusReporter) recordError(province trust.Province, err error) {
 // blameSource records that a source failed to deliver data of a province. A refusal is also
 // recorded for that province.
 func (r *statusReporter) blameSource(source peer.ID, province trust.Province, err error) {
-	r.net.Blame(source, err)
+	r.net.BlamePeer(source, err)
 	if reason := refusalCode(err); reason != "" {
 		r.log.Warn("a peer sent invalid data", "peer", source, "province", province, "code", reason)
 		r.recordError(province, err)
@@ -145,7 +145,7 @@ func (r *statusReporter) blameSource(source peer.ID, province trust.Province, er
 
 // blameSourceAndProvince records an error for a source and for the source's own province.
 func (r *statusReporter) blameSourceAndProvince(source peer.ID, err error) {
-	r.net.Blame(source, err)
+	r.net.BlamePeer(source, err)
 	if province, ok := r.net.AdmittedSet().ProvinceOf(source); ok {
 		r.recordError(province, err)
 	}

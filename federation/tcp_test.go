@@ -109,7 +109,7 @@ func bareHost(t *testing.T, name string, c *cluster) host.Host {
 		OnReject:   func(string) {},
 	}))
 	t.Cleanup(func() { _ = net.Close() })
-	net.Admit(&admission.PeerSet{
+	net.SetAdmittedPeers(&admission.PeerSet{
 		Peers: map[peer.ID]*admission.Peer{c.id: {Provinces: []trust.Province{c.code}, Addrs: c.host.Addrs()}},
 	})
 	return net.Host()

@@ -19,15 +19,15 @@ import (
 
 const tlcpMismatchRemedy = "either both nodes or neither must have federation in tlcp.connections (or use a gateway); see docs/operate/assessment.md"
 
-// A channelUpgrader puts the Channel between TCP and libp2p's upgrader, and thus outside Noise.
-type channelUpgrader struct {
+// A tlcpUpgrader puts the Channel between TCP and libp2p's upgrader, and thus outside Noise.
+type tlcpUpgrader struct {
 	libtransport.Upgrader
 	cfg   Config
 	gater *admission.Gater
 }
 
 // Upgrade receives the outbound connections.
-func (u channelUpgrader) Upgrade(
+func (u tlcpUpgrader) Upgrade(
 	ctx context.Context,
 	t libtransport.Transport,
 	rawConn manet.Conn,
@@ -40,20 +40,20 @@ func (u channelUpgrader) Upgrade(
 
 // UpgradeGatedMaListener receives a listener that has already applied the gater and the per-address
 // limits.
-func (u channelUpgrader) UpgradeGatedMaListener(
+func (u tlcpUpgrader) UpgradeGatedMaListener(
 	t libtransport.Transport,
 	l libtransport.GatedMaListener,
 ) libtransport.Listener {
 	return u.Upgrader.UpgradeGatedMaListener(t, wrappingListener{l, u})
 }
 
-func (u channelUpgrader) wrapConn(rawConn manet.Conn, isServer bool) manet.Conn {
+func (u tlcpUpgrader) wrapConn(rawConn manet.Conn, isServer bool) manet.Conn {
 	if u.cfg.TLCP == nil {
-		return &bareConn{Conn: rawConn, log: u.cfg.Logger}
+		return &nonTLCPConn{Conn: rawConn, log: u.cfg.Logger}
 	}
 
-	conn := &channelConn{ConnMultiaddrs: rawConn, gater: u.gater}
-	secureConn := u.cfg.TLCP.Secure(rawConn, isServer, func(p trust.Province) { conn.province = p })
+	conn := &tlcpConn{ConnMultiaddrs: rawConn, gater: u.gater}
+	secureConn := u.cfg.TLCP.Secure(rawConn, isServer, func(p trust.Province) { conn.certifiedProvince = p })
 	conn.Conn = secureConn
 	conn.handshake = sync.OnceValue(func() error {
 		err := secureConn.Handshake()
@@ -76,7 +76,7 @@ func (u channelUpgrader) wrapConn(rawConn manet.Conn, isServer bool) manet.Conn 
 
 type wrappingListener struct {
 	libtransport.GatedMaListener
-	upgrader channelUpgrader
+	upgrader tlcpUpgrader
 }
 
 // Accept does not wait for the handshake, which runs in the upgrader's goroutine for the connection.
@@ -90,36 +90,36 @@ func (l wrappingListener) Accept() (manet.Conn, network.ConnManagementScope, err
 	return l.upgrader.wrapConn(raw, true), scope, nil
 }
 
-// A channelConn performs the Channel's handshake on first use.
-type channelConn struct {
+// A tlcpConn performs the Channel's handshake on first use.
+type tlcpConn struct {
 	net.Conn
 	network.ConnMultiaddrs
-	gater     *admission.Gater
-	handshake func() error
-	province  trust.Province // from the peer's certificates; proven once the handshake has succeeded
+	gater             *admission.Gater
+	handshake         func() error
+	certifiedProvince trust.Province // from the peer's certificates; proven once the handshake has succeeded
 }
 
-var errUnverified = errors.New(
+var errCertificatesUnverified = errors.New(
 	"the peer connected before this node had a national list, so its certificates are unverified",
 )
 
 // Read implements net.Conn. A connection with unverified certificates delivers nothing once the
 // node admits any peer.
-func (c *channelConn) Read(b []byte) (int, error) {
+func (c *tlcpConn) Read(b []byte) (int, error) {
 	if err := c.handshake(); err != nil {
 		return 0, err
 	}
 
 	n, err := c.Conn.Read(b)
-	if c.province == "" && !c.gater.AdmittedSet().AllowsAnyPeer {
-		return 0, errUnverified
+	if c.certifiedProvince == "" && !c.gater.AdmittedSet().AllowsAnyPeer {
+		return 0, errCertificatesUnverified
 	}
 
 	return n, err
 }
 
 // Write implements net.Conn.
-func (c *channelConn) Write(b []byte) (int, error) {
+func (c *tlcpConn) Write(b []byte) (int, error) {
 	if err := c.handshake(); err != nil {
 		return 0, err
 	}
@@ -127,53 +127,53 @@ func (c *channelConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// A channelGater also requires that the peer authenticated by Noise belongs to the province of the
+// A tlcpGater also requires that the peer authenticated by Noise belongs to the province of the
 // Channel's certificates.
-type channelGater struct {
+type tlcpGater struct {
 	*admission.Gater
 	cfg Config
 }
 
 // InterceptSecured runs after both handshakes, in both directions.
-func (g channelGater) InterceptSecured(dir network.Direction, id peer.ID, conn network.ConnMultiaddrs) bool {
-	c, ok := conn.(*channelConn)
+func (g tlcpGater) InterceptSecured(dir network.Direction, id peer.ID, conn network.ConnMultiaddrs) bool {
+	c, ok := conn.(*tlcpConn)
 	if !ok || c.handshake() != nil || !g.Gater.InterceptSecured(dir, id, conn) {
 		return false
 	}
 
 	if admittedSet := g.AdmittedSet(); admittedSet.AllowsAnyPeer {
-		c.province = "" // no list ties the peer to the certificates
-	} else if !admittedSet.DialSetFor(id).IsInCluster(id, c.province) {
+		c.certifiedProvince = "" // no list ties the peer to the certificates
+	} else if !admittedSet.DialSetFor(id).IsInCluster(id, c.certifiedProvince) {
 		g.cfg.OnReject(admission.ReasonTLCP)
 		g.cfg.Logger.Warn("a peer presented the TLCP certificates of a different province",
-			"peer", id, "certified", string(c.province))
+			"peer", id, "certified", string(c.certifiedProvince))
 		return false
 	}
 
 	return true
 }
 
-// A bareConn has no Channel. It logs if the peer starts with a TLCP record, because libp2p would
+// A nonTLCPConn has no Channel. It logs if the peer starts with a TLCP record, because libp2p would
 // drop the connection silently.
-type bareConn struct {
+type nonTLCPConn struct {
 	manet.Conn
 	log        *slog.Logger
 	firstBytes []byte // the first 3 bytes; owned by the reader
 }
 
 // Read implements net.Conn.
-func (c *bareConn) Read(b []byte) (int, error) {
+func (t *nonTLCPConn) Read(b []byte) (int, error) {
 	// A TLCP record starts with its type and version.
 	const (
-		alert     = "\x15\x01\x01"
-		handshake = "\x16\x01\x01"
+		tlcpAlertPrefix     = "\x15\x01\x01"
+		tlcpHandshakePrefix = "\x16\x01\x01"
 	)
-	n, err := c.Conn.Read(b)
-	if missing := len(alert) - len(c.firstBytes); missing > 0 {
-		c.firstBytes = append(c.firstBytes, b[:min(n, missing)]...)
-		if s := string(c.firstBytes); s == alert || s == handshake {
-			c.log.Warn("a peer uses TLCP, but this node's tlcp.connections does not include federation",
-				"address", c.RemoteAddr().String(), "remedy", tlcpMismatchRemedy)
+	n, err := t.Conn.Read(b)
+	if missingBytes := len(tlcpAlertPrefix) - len(t.firstBytes); missingBytes > 0 {
+		t.firstBytes = append(t.firstBytes, b[:min(n, missingBytes)]...)
+		if s := string(t.firstBytes); s == tlcpAlertPrefix || s == tlcpHandshakePrefix {
+			t.log.Warn("a peer uses TLCP, but this node's tlcp.connections does not include federation",
+				"address", t.RemoteAddr().String(), "remedy", tlcpMismatchRemedy)
 		}
 	}
 

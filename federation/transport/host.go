@@ -43,9 +43,9 @@ var wireBytesDesc = prometheus.NewDesc(
 // newHost starts a libp2p host that speaks only TCP with Noise and yamux. It avoids libp2p.New,
 // which would link QUIC, WebTransport, WebRTC and relays into the binary.
 func newHost(cfg Config, gater *admission.Gater, resources *admission.ResourceLimiter) (host.Host, error) {
-	traffic := bandwidthcounter.NewBandwidthCounter()
+	bandwidthCounter := bandwidthcounter.NewBandwidthCounter()
 	cfg.Registerer.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) {
-		totals := traffic.GetBandwidthTotals()
+		totals := bandwidthCounter.GetBandwidthTotals()
 		out <- prometheus.MustNewConstMetric(wireBytesDesc, prometheus.CounterValue, float64(totals.TotalOut), "sent")
 		out <- prometheus.MustNewConstMetric(wireBytesDesc, prometheus.CounterValue, float64(totals.TotalIn), "received")
 	}))
@@ -54,7 +54,7 @@ func newHost(cfg Config, gater *admission.Gater, resources *admission.ResourceLi
 	bus := eventbus.NewBus(
 		eventbus.WithMetricsTracer(eventbus.NewMetricsTracer(eventbus.WithRegisterer(cfg.Registerer))),
 	)
-	peerSwarm, err := newSwarm(cfg, gater, resources, traffic, bus)
+	peerSwarm, err := newSwarm(cfg, gater, resources, bandwidthCounter, bus)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func newSwarm(
 	cfg Config,
 	gater *admission.Gater,
 	resources *admission.ResourceLimiter,
-	traffic bandwidthcounter.Reporter,
+	bandwidthCounter bandwidthcounter.Reporter,
 	bus event.Bus,
 ) (*swarm.Swarm, error) {
 	id, err := peer.IDFromPrivateKey(cfg.Identity)
@@ -133,7 +133,7 @@ func newSwarm(
 		swarm.WithConnectionGater(gater),
 		swarm.WithResourceManager(resources),
 		swarm.WithDialTimeout(DialTimeout),
-		swarm.WithMetrics(traffic),
+		swarm.WithMetrics(bandwidthCounter),
 		swarm.WithMetricsTracer(swarm.NewMetricsTracer(swarm.WithRegisterer(cfg.Registerer))),
 		// Both detectors would stop dialling a whole family of addresses after a long network
 		// partition.
@@ -156,7 +156,7 @@ func newTCPTransport(
 
 	var connGater connmgr.ConnectionGater = gater
 	if cfg.TLCP != nil {
-		connGater = channelGater{gater, cfg}
+		connGater = tlcpGater{gater, cfg}
 	}
 
 	connUpgrader, err := upgrader.New([]sec.SecureTransport{noiseTransport}, muxers, nil, resources, connGater)
@@ -165,10 +165,10 @@ func newTCPTransport(
 	}
 
 	if cfg.Network != nil {
-		return &networkTransport{cfg.Network, channelUpgrader{connUpgrader, cfg, gater}, resources}, nil
+		return &networkTransport{cfg.Network, tlcpUpgrader{connUpgrader, cfg, gater}, resources}, nil
 	}
 
 	// With port reuse, a second process could listen on the same port and take half of the
 	// connections, unnoticed.
-	return tcp.NewTCPTransport(channelUpgrader{connUpgrader, cfg, gater}, resources, nil, tcp.DisableReuseport())
+	return tcp.NewTCPTransport(tlcpUpgrader{connUpgrader, cfg, gater}, resources, nil, tcp.DisableReuseport())
 }

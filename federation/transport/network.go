@@ -40,19 +40,19 @@ func (t *networkTransport) Dial(
 		return nil, err
 	}
 
-	raw, err := t.network.Dial(ctx, address)
+	rawConn, err := t.network.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
 
-	conn, err := manet.WrapNetConn(raw)
+	conn, err := manet.WrapNetConn(rawConn)
 	var scope network.ConnManagementScope
 	if err == nil {
 		scope, err = t.resources.OpenConnection(network.DirOutbound, true, remoteAddr)
 	}
 
 	if err != nil {
-		_ = raw.Close()
+		_ = rawConn.Close()
 		return nil, err
 	}
 
@@ -65,14 +65,14 @@ func (t *networkTransport) Listen(listenAddr multiaddr.Multiaddr) (libtransport.
 		return nil, err
 	}
 
-	raw, err := t.network.Listen(address)
+	rawListener, err := t.network.Listen(address)
 	if err != nil {
 		return nil, err
 	}
 
-	l, err := manet.WrapNetListener(raw)
+	l, err := manet.WrapNetListener(rawListener)
 	if err != nil {
-		_ = raw.Close()
+		_ = rawListener.Close()
 		return nil, err
 	}
 

@@ -68,9 +68,9 @@ func (t *Transport) recordStreamResult(id peer.ID, err error) {
 	})
 }
 
-// Blame records that a peer did not have the requested data or falsified it. It ignores
+// BlamePeer records that a peer did not have the requested data or falsified it. It ignores
 // cancellation.
-func (t *Transport) Blame(id peer.ID, err error) {
+func (t *Transport) BlamePeer(id peer.ID, err error) {
 	if !errors.Is(err, context.Canceled) {
 		t.UpdatePeerState(id, func(p *PeerState) {
 			p.BlamedAt = time.Now()
@@ -117,10 +117,10 @@ func (t *Transport) ConnectedPeersOf(province trust.Province) []peer.ID {
 	return connected
 }
 
-// SourcesFor returns the peers to ask for the data that a province's head pins. The order is: the
-// sender of the head, the peers of the province, random connected peers, random other peers.
+// FetchSourcesFor returns the peers to ask for the data that a province's head pins. The order is:
+// the sender of the head, the peers of the province, random connected peers, random other peers.
 // Recently blamed peers are last.
-func (t *Transport) SourcesFor(province trust.Province, sender peer.ID) []peer.ID {
+func (t *Transport) FetchSourcesFor(province trust.Province, sender peer.ID) []peer.ID {
 	admittedSet := t.AdmittedSet()
 	allPeers := slices.Collect(maps.Keys(admittedSet.Peers))
 	rand.Shuffle(len(allPeers), func(i, j int) { allPeers[i], allPeers[j] = allPeers[j], allPeers[i] })

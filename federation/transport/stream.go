@@ -39,18 +39,18 @@ const unlistedPeersAccount admission.Account = "strangers"
 // national list.
 type Caller struct {
 	ID       peer.ID
-	Province trust.Province // see admission.Set.ProvinceOf
+	Province trust.Province // see admission.PeerSet.ProvinceOf
 	Account  admission.Account
 	Scope    wire.Scope // accounts for memory until the stream ends
 }
 
 // Handle serves a protocol that has one request and one response.
-func Handle[Q any, P interface {
-	*Q
+func Handle[Req any, ReqPtr interface {
+	*Req
 	wire.Message
-}](t *Transport, proto wire.Protocol, respond func(context.Context, Caller, P) (wire.Message, error)) {
+}](t *Transport, proto wire.Protocol, respond func(context.Context, Caller, ReqPtr) (wire.Message, error)) {
 	t.Serve(proto, func(ctx context.Context, caller Caller, stream network.Stream) error {
-		request := P(new(Q))
+		request := ReqPtr(new(Req))
 		if err := wire.Read(stream, caller.Scope, request); err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func (t *Transport) Serve(proto wire.Protocol, handler Handler) {
 }
 
 // serveStream returns the reason for rejecting the stream, or "" after serving and closing it.
-func (t *Transport) serveStream(proto wire.Protocol, stream network.Stream, handler Handler) (reason string) {
+func (t *Transport) serveStream(proto wire.Protocol, stream network.Stream, handler Handler) (rejectReason string) {
 	id := stream.Conn().RemotePeer()
 	admittedSet := t.AdmittedSet()
 	province, isAdmitted := admittedSet.ProvinceOf(id)
@@ -122,10 +122,10 @@ func (t *Transport) serveStream(proto wire.Protocol, stream network.Stream, hand
 	err := handler(ctx, caller, metered)
 	budgets.ChargeBytes(budgetPeerID, caller.Account, metered.byteCount, time.Now())
 	if err != nil {
-		reason = rejectionReason(ctx, err)
+		rejectReason = rejectionReason(ctx, err)
 		t.log.Debug("resetting a stream",
-			"protocol", proto.ID, "peer", id, "province", province, "reason", reason, "error", err)
-		return reason
+			"protocol", proto.ID, "peer", id, "province", province, "reason", rejectReason, "error", err)
+		return rejectReason
 	}
 
 	_ = stream.Close()
@@ -211,8 +211,8 @@ func (t *Transport) runStream(
 ) error {
 	// libp2p backs off for up to five minutes after a long network partition. Pushes and exchanges
 	// have their own pacing.
-	if net, ok := t.host.Network().(*swarm.Swarm); ok && !t.IsConnected(id) {
-		net.Backoff().Clear(id)
+	if peerSwarm, ok := t.host.Network().(*swarm.Swarm); ok && !t.IsConnected(id) {
+		peerSwarm.Backoff().Clear(id)
 	}
 
 	// The extra second lets the dial fail first, with a more specific error.
@@ -247,9 +247,9 @@ func (t *Transport) runStream(
 }
 
 // Request sends one request to id and reads the response.
-func (t *Transport) Request(ctx context.Context, id peer.ID, p wire.Protocol, request, response wire.Message) error {
-	return t.WithStream(ctx, id, p, func(s network.Stream) error {
-		r := ResponseReader(s, p) // before the write, which blocks if the peer does not read
+func (t *Transport) Request(ctx context.Context, id peer.ID, proto wire.Protocol, request, response wire.Message) error {
+	return t.WithStream(ctx, id, proto, func(s network.Stream) error {
+		r := ResponseReader(s, proto) // before the write, which blocks if the peer does not read
 		if err := wire.Write(s, request); err != nil {
 			return err
 		}
@@ -262,13 +262,14 @@ func (t *Transport) Request(ctx context.Context, id peer.ID, p wire.Protocol, re
 	})
 }
 
-// ResponseReader returns a reader of s. It resets s unless a byte is read within p.FirstByte.
-func ResponseReader(s network.Stream, p wire.Protocol) io.Reader {
-	if p.FirstByteTimeout == 0 {
+// ResponseReader returns a reader of s. It resets s unless a byte is read within
+// proto.FirstByteTimeout.
+func ResponseReader(s network.Stream, proto wire.Protocol) io.Reader {
+	if proto.FirstByteTimeout == 0 {
 		return s
 	}
 
-	return firstByteReader{s, time.AfterFunc(p.FirstByteTimeout, func() { _ = s.Reset() })}
+	return firstByteReader{s, time.AfterFunc(proto.FirstByteTimeout, func() { _ = s.Reset() })}
 }
 
 type firstByteReader struct {

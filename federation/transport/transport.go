@@ -47,7 +47,7 @@ type Config struct {
 	OnReject      func(reason string) // counts a rejected connection or stream
 
 	Host          host.Host // for tests: replaces the TCP host
-	LimitLoopback bool      // for tests: see admission.NewResources
+	LimitLoopback bool      // for tests: see admission.NewResourceLimiter
 }
 
 // A Transport owns the libp2p host and the goroutines that use it. It is safe for concurrent use.
@@ -70,7 +70,7 @@ type Transport struct {
 	peerStates map[peer.ID]PeerState
 }
 
-// Open starts listening. It rejects all peers until Admit is called.
+// Open starts listening. It rejects all peers until SetAdmittedPeers is called.
 func Open(cfg Config) (t *Transport, err error) {
 	t = &Transport{
 		host:         cfg.Host,
@@ -143,23 +143,23 @@ func (t *Transport) Go(fn func()) bool {
 // AdmittedSet returns the admitted peers.
 func (t *Transport) AdmittedSet() *admission.PeerSet { return t.gater.AdmittedSet() }
 
-// Admit replaces the admitted peers and disconnects all others. Calls must not overlap.
-func (t *Transport) Admit(newSet *admission.PeerSet) {
+// SetAdmittedPeers replaces the admitted peers and disconnects all others. Calls must not overlap.
+func (t *Transport) SetAdmittedPeers(newSet *admission.PeerSet) {
 	newSet = t.gateways.Apply(newSet)
-	store := t.host.Peerstore()
+	peerStore := t.host.Peerstore()
 	oldSet := t.gater.Swap(newSet)
 	for _, set := range []*admission.PeerSet{oldSet, oldSet.ExcludedSet()} {
 		for id, oldPeer := range set.Peers {
-			p := newSet.DialSetFor(id).Peers[id]
-			if p == nil || !slices.EqualFunc(oldPeer.Addrs, p.Addrs, multiaddr.Multiaddr.Equal) {
-				store.ClearAddrs(id) // another machine may have the old address now
+			newPeer := newSet.DialSetFor(id).Peers[id]
+			if newPeer == nil || !slices.EqualFunc(oldPeer.Addrs, newPeer.Addrs, multiaddr.Multiaddr.Equal) {
+				peerStore.ClearAddrs(id) // another machine may have the old address now
 			}
 		}
 	}
 
 	for _, set := range []*admission.PeerSet{newSet, newSet.ExcludedSet()} {
 		for id, p := range set.Peers {
-			store.AddAddrs(id, p.Addrs, peerstore.PermanentAddrTTL)
+			peerStore.AddAddrs(id, p.Addrs, peerstore.PermanentAddrTTL)
 		}
 	}
 
@@ -186,8 +186,8 @@ func (t *Transport) Admit(newSet *admission.PeerSet) {
 }
 
 // CloseUnadmittedConns closes the connections of peers that are not admitted. Such a peer may have
-// connected while Admit was running. A connection for an offer of the national list stays open for
-// the duration of one offer.
+// connected while SetAdmittedPeers was running. A connection for an offer of the national list
+// stays open for the duration of one offer.
 func (t *Transport) CloseUnadmittedConns() {
 	for _, c := range t.host.Network().Conns() {
 		admittedSet := t.AdmittedSet()

@@ -242,12 +242,12 @@ func TestFederation(t *testing.T) {
 		})
 
 		listed := b.AdmittedSet()
-		b.Admit(admission.DerivePeerSet(new(registry.View), own.ProvinceCode(), b.Host().ID()))
+		b.SetAdmittedPeers(admission.DerivePeerSet(new(registry.View), own.ProvinceCode(), b.Host().ID()))
 		if err := offer(t, a, b); err != nil {
 			t.Errorf("an offer to a node without a list = %v", err)
 		}
 
-		b.Admit(listed)
+		b.SetAdmittedPeers(listed)
 		if err := offer(t, a, b); err == nil {
 			t.Error("the connection with unverified certificates still works after the node admitted the peer")
 		}
@@ -266,7 +266,7 @@ func TestFederation(t *testing.T) {
 			)
 		})
 
-		a.Admit(admission.DerivePeerSet(&registry.View{National: list}, own.ProvinceCode(), a.Host().ID()))
+		a.SetAdmittedPeers(admission.DerivePeerSet(&registry.View{National: list}, own.ProvinceCode(), a.Host().ID()))
 		b, _ := open(t, 1, unchanged)
 		if err := offer(t, b, a); err == nil {
 			t.Error("an offer by a suspended province = nil, want an error")
