@@ -82,7 +82,7 @@ func (f *fetcher) fetchAndAccept(ctx context.Context, cand *headCandidate) headR
 	_, state = lookupProvince(f.registry, cand.head.Province)
 	err = f.fetchLeavesAndAccept(ctx, cand, update, firstMissingLeaf(cand.head, entry, state))
 	if err != nil && f.hasHead(cand.head) { // another node of the cluster was faster
-		return headResult{outcome: wire.OutcomeHave}
+		return headResult{outcome: wire.OutcomeAlreadyHave}
 	}
 
 	return headResultFromErr(err)

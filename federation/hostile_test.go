@@ -262,7 +262,7 @@ func TestLyingSource(t *testing.T) {
 		},
 		"another message": func(liar *cluster, truth *fakeRegistry) {
 			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
-				return &wire.PushResponse{Outcome: wire.OutcomeHave}
+				return &wire.PushResponse{Outcome: wire.OutcomeAlreadyHave}
 			})
 		},
 	}

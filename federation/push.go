@@ -251,7 +251,7 @@ func (p *pusher) recordAttempt(t *pushTarget, doc *head.Document, attempt pushAt
 
 	p.reporter.recordPush(t.province, attempt.response.Outcome.String(), detail)
 	switch attempt.response.Outcome {
-	case wire.OutcomeAccepted, wire.OutcomeHave:
+	case wire.OutcomeAccepted, wire.OutcomeAlreadyHave:
 		p.recordConfirmation(t, doc)
 	case wire.OutcomeRetry:
 		if time.Since(attempt.startedAt) > acceptTimeout*9/10 { // the clocks run at slightly different rates

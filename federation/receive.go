@@ -238,7 +238,7 @@ func (r *headReceiver) precheck(cand *headCandidate) (res headResult, isFinal bo
 		return headResultFromErr(err), true
 	}
 
-	return headResult{outcome: wire.OutcomeHave}, !isNew
+	return headResult{outcome: wire.OutcomeAlreadyHave}, !isNew
 }
 
 // checkHead verifies cand's signature under the national list in force, and compares its epoch,

@@ -16,7 +16,7 @@ type NationalRequest struct {
 
 func (*NationalRequest) maxSize() int { return 64 }
 
-func (r *NationalRequest) validate() error { return checkIntegers(r.From) }
+func (r *NationalRequest) validate() error { return checkIntegerRange(r.From) }
 
 // A NationalResponse contains as many consecutive lists as fit, or none if the peer does not have
 // the first list.
@@ -66,7 +66,7 @@ type LogRequest struct {
 func (*LogRequest) maxSize() int { return 64 }
 
 func (r *LogRequest) validate() error {
-	if err := checkIntegers(r.Size, r.Index); err != nil {
+	if err := checkIntegerRange(r.Size, r.Index); err != nil {
 		return err
 	}
 
@@ -141,7 +141,7 @@ type EvidenceRequest struct {
 func (*EvidenceRequest) maxSize() int { return 64 }
 
 func (r *EvidenceRequest) validate() error {
-	if err := checkIntegers(r.Epoch); err != nil {
+	if err := checkIntegerRange(r.Epoch); err != nil {
 		return err
 	}
 

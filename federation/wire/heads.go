@@ -9,15 +9,15 @@ import (
 type Outcome uint64
 
 const (
-	OutcomeAccepted Outcome = 1 // the receiver's cluster accepted the head durably
-	OutcomeHave     Outcome = 2 // the receiver holds this head or a later one of the same province
-	OutcomeRefused  Outcome = 3 // a check failed
-	OutcomeRetry    Outcome = 4 // undecided for now
+	OutcomeAccepted    Outcome = 1 // the receiver's cluster accepted the head durably
+	OutcomeAlreadyHave Outcome = 2 // the receiver holds this head or a later one of the same province
+	OutcomeRefused     Outcome = 3 // a check failed
+	OutcomeRetry       Outcome = 4 // undecided for now
 )
 
 // String returns the name of a valid outcome.
 func (o Outcome) String() string {
-	return [...]string{OutcomeAccepted: "accepted", OutcomeHave: "have", OutcomeRefused: "refused", OutcomeRetry: "retry"}[o]
+	return [...]string{OutcomeAccepted: "accepted", OutcomeAlreadyHave: "have", OutcomeRefused: "refused", OutcomeRetry: "retry"}[o]
 }
 
 // A Push carries a head of the sender's province. List and Leaves are optional and save the
@@ -60,7 +60,7 @@ func (p *Push) validate() error {
 		)
 	}
 
-	return checkIntegers(p.From)
+	return checkIntegerRange(p.From)
 }
 
 // A PushResponse is the response to a Push.
@@ -78,7 +78,7 @@ func (r *PushResponse) validate() error {
 		return trust.Refuse(trust.Malformed, "invalid push outcome %d, must be between 1 and 4", r.Outcome)
 	}
 
-	return checkReason(r.Code, r.Detail)
+	return checkRefusal(r.Code, r.Detail)
 }
 
 // A ProvinceSummary identifies the head that a cluster holds for one province.
@@ -131,12 +131,12 @@ func (s *Summary) validate() error {
 			return trust.Refuse(trust.Malformed, "summary is not in ascending order of province")
 		}
 
-		if err := checkIntegers(p.Epoch, p.Sequence, p.Size); err != nil {
+		if err := checkIntegerRange(p.Epoch, p.Sequence, p.Size); err != nil {
 			return err
 		}
 	}
 
-	return checkIntegers(s.NationalSequence, s.Reads)
+	return checkIntegerRange(s.NationalSequence, s.Reads)
 }
 
 // An ExchangeResponse contains the responder's summary and time, and the heads that the requester
@@ -164,7 +164,7 @@ func (r *ExchangeResponse) validate() error {
 		return err
 	}
 
-	return checkIntegers(r.Time)
+	return checkIntegerRange(r.Time)
 }
 
 // An ExchangeRest contains the heads that the responder is missing. It ends an exchange.
@@ -179,7 +179,7 @@ const MaxExchangeBytes = 1 << 20
 func (*ExchangeRest) maxSize() int      { return MaxExchangeBytes + MaxProvinces*5 + cborOverhead }
 func (r *ExchangeRest) validate() error { return checkHeads(r.Heads) }
 
-func checkReason(code, detail string) error {
+func checkRefusal(code, detail string) error {
 	if len(code) > maxCodeBytes || len(detail) > MaxDetailBytes {
 		return trust.Refuse(trust.TooLarge, "refusal code and detail are %d and %d bytes, must be at most %d and %d",
 			len(code), len(detail), maxCodeBytes, MaxDetailBytes)

@@ -27,7 +27,7 @@ const (
 	maxPathLen = statuslog.MaxLevel + 1
 )
 
-func checkIntegers(numbers ...uint64) error {
+func checkIntegerRange(numbers ...uint64) error {
 	if largest := slices.Max(numbers); largest > maxInteger {
 		return trust.Refuse(trust.Malformed, "number %d is too large, must be at most 2^53 − 1", largest)
 	}

@@ -12,4 +12,4 @@ type Offer struct {
 
 func (*Offer) maxSize() int { return 64 }
 
-func (o *Offer) validate() error { return checkIntegers(o.Sequence) }
+func (o *Offer) validate() error { return checkIntegerRange(o.Sequence) }

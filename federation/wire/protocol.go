@@ -33,16 +33,16 @@ type Protocol struct {
 // CheckPeerVersion returns an error with both versions and the remedy if a peer serves a different
 // version of p, but not p itself.
 func (p Protocol) CheckPeerVersion(peerProtocols []protocol.ID) error {
-	name, number := path.Split(string(p.ID))
-	localVersion, _ := strconv.Atoi(number)
+	idPrefix, versionText := path.Split(string(p.ID))
+	localVersion, _ := strconv.Atoi(versionText)
 	peerVersion := 0
 	for _, id := range peerProtocols {
 		if id == p.ID {
 			return nil
 		}
 
-		if number, ok := strings.CutPrefix(string(id), name); ok {
-			if version, err := strconv.Atoi(number); err == nil {
+		if versionText, ok := strings.CutPrefix(string(id), idPrefix); ok {
+			if version, err := strconv.Atoi(versionText); err == nil {
 				peerVersion = max(peerVersion, version)
 			}
 		}
