@@ -265,7 +265,7 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 		f.lists = append(f.lists, d)
 		return http.StatusOK, api.ListAccepted{Number: d.Number, Digest: d.Digest}
 	case route == "POST /v1/settings" && f.locksOut:
-		return http.StatusConflict, string(api.LocksOut)
+		return http.StatusConflict, string(api.CodeLocksOut)
 	case route == "POST /v1/settings":
 		s := trusttest.Must(settings.Read(body))
 		if s.Number <= f.signed(i).Number {
@@ -299,5 +299,5 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 	}
 
 	f.removals = append(f.removals, removed...)
-	return http.StatusOK, api.Removed{Removals: removed, State: f.state(i)}
+	return http.StatusOK, api.RemovalResponse{Removals: removed, State: f.state(i)}
 }

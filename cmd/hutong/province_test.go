@@ -233,7 +233,7 @@ func TestProvinceComparesWithTheNodes(t *testing.T) {
 // has the last part of the path of the last change.
 func serveMembers(t *testing.T, members []api.ClusterNode, sent *atomic.Value) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var response any = api.Done{Done: true}
+		var response any = api.MemberChangeResponse{Done: true}
 		name := path.Base(r.URL.Path)
 		switch name {
 		case "members", "join":

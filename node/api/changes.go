@@ -71,8 +71,9 @@ func (p *AuthorityProfile) HasSource(name string) bool {
 	return slices.ContainsFunc(p.Sources, func(s registry.SourceState) bool { return s.Name == name })
 }
 
-// HighestInstance returns the highest instance that any sender has reported for a source, or 0.
-func (p *AuthorityProfile) HighestInstance(source string) uint64 {
+// HighestSourceInstance returns the highest instance that any sender has reported for a source, or
+// 0.
+func (p *AuthorityProfile) HighestSourceInstance(source string) uint64 {
 	for _, s := range p.Sources {
 		if s.Name == source {
 			return s.Instance

@@ -27,7 +27,7 @@ type Country struct {
 	Headline Sentence       `json:"headline"`
 	Summary  Sentence       `json:"summary"`               // the line below the headline
 	National *CountryList   `json:"nationalList,omitzero"` // the national list in force; absent until the node has accepted one
-	Due      []Due          `json:"due"`                   // the actions that are due, most urgent first
+	Due      []DueAction    `json:"due"`                   // the actions that are due, most urgent first
 	Members  []Member       `json:"members"`               // all members, sorted by code
 }
 
@@ -40,17 +40,17 @@ type CountryList struct {
 	FormatVersion int          `json:"formatVersion"`  // the format version in force
 	Contested     bool         `json:"contested"`      // whether the keys that signed a fork can still sign national lists
 	Forks         []uint64     `json:"forks,omitzero"` // the sequence numbers at which the national list is proven to have forked
-	Roots         []RootEnd    `json:"roots"`          // the national roots, earliest expiry first
+	Roots         []RootExpiry `json:"roots"`          // the national roots, earliest expiry first
 }
 
-// A RootEnd is the expiry of a national root.
-type RootEnd struct {
+// A RootExpiry is the expiry of a national root.
+type RootExpiry struct {
 	Name  string     `json:"name"`
 	Until trust.Time `json:"until"`
 }
 
-// A Due is an action that somebody must take.
-type Due struct {
+// A DueAction is an action that somebody must take.
+type DueAction struct {
 	Kind    string           `json:"kind"` // a machine-readable code; docs/coordinate/routine.md lists the kinds
 	Level   Level            `json:"level"`
 	Members []trust.Province `json:"members,omitzero"` // the members concerned
@@ -119,14 +119,14 @@ type MemberEvidence struct {
 	Since trust.Time `json:"since,omitzero"`
 }
 
-// MaxAuthorities bounds the authorities and the refused anchors in one MemberDetail.
-const MaxAuthorities = 200
+// MaxAuthoritiesPerPage bounds the authorities and the refused anchors in one MemberDetail.
+const MaxAuthoritiesPerPage = 200
 
 // A MemberDetail is the response of GET /v1/country/members/{province}?from=N, which needs no token.
 type MemberDetail struct {
-	Now    trust.Time `json:"now"`
-	Member Member     `json:"member"`
-	Due    []Due      `json:"due"` // the due actions that concern this member or the node itself
+	Now    trust.Time  `json:"now"`
+	Member Member      `json:"member"`
+	Due    []DueAction `json:"due"` // the due actions that concern this member or the node itself
 	// Authorities is a page of the member's authorities, starting at the zero-based offset `from`.
 	// Those with an overdue heartbeat come first, then those that are expiring, then those without
 	// coverage.

@@ -36,12 +36,12 @@ type CRLPartition struct {
 // CoverageGap describes what c is missing and how to fix that, in cases that the errors of its
 // addresses do not explain. ok is false if there is no such gap.
 func (c *CRLPartition) CoverageGap() (symptom, remedy phrase.Text, ok bool) {
-	onlyDeltas := !slices.ContainsFunc(c.Addresses, func(a CRLAddress) bool {
+	servesOnlyDeltas := !slices.ContainsFunc(c.Addresses, func(a CRLAddress) bool {
 		return !a.Delta || a.Complete || a.Error != ""
 	})
 
 	switch {
-	case onlyDeltas && c.Health.NeedsAttention():
+	case servesOnlyDeltas && c.Health.NeedsAttention():
 		return phrase.New("the addresses of anchor %s serve only delta CRLs", c.Anchors[0]),
 			phrase.New("Add the address of the complete CRL with `hutong province anchor change --add-crl`."), true
 	case c.Health != CRLPartial || slices.ContainsFunc(c.Addresses, func(a CRLAddress) bool { return a.Pending }):

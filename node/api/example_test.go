@@ -46,7 +46,7 @@ func ExampleSigner_Sign() {
 		NotAfter:   trust.TimeOf(now.AddDate(1, 0, 0)),
 	}
 	certificate := trusttest.Must(certs.Parse(trusttest.Must(certs.CreateSelfSigned(rand.Reader, template, key))))
-	signer := api.Signer{Certificate: certificate, Key: key, Audience: "310000"}
+	signer := api.RequestSigner{Certificate: certificate, Key: key, Audience: "310000"}
 
 	r := trusttest.Must(http.NewRequest(http.MethodGet, "https://node.example/v1/federation", nil))
 	const challenge = "bjE.0123456789abcdef" // from GET /v1/session/challenge

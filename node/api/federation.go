@@ -42,7 +42,7 @@ type FederationProvince struct {
 	// rejected anchors
 	RefusedAnchors []RefusedAnchor `json:"refusedAnchors"`
 	// anchors whose certificates expire within 30 days or have expired
-	EndingAnchors []EndingAnchor `json:"endingAnchors"`
+	EndingAnchors []ExpiringAnchor `json:"endingAnchors"`
 	// number of anchors whose status changes no log records
 	NotCovered int `json:"notCovered"`
 	// how often the province's data has been rejected since this node started, by reason
@@ -74,8 +74,8 @@ type CatchUp struct {
 	Sources         []string `json:"sources"` // ids of the peers that supplied leaves
 }
 
-// An EndingAnchor is a granted anchor with a certificate in its path that expires soon.
-type EndingAnchor struct {
+// An ExpiringAnchor is a granted anchor with a certificate in its path that expires soon.
+type ExpiringAnchor struct {
 	ID       string     `json:"id"`
 	NotAfter trust.Time `json:"notAfter"` // the earliest expiry in the anchor's certificate path
 }

@@ -11,8 +11,8 @@ import (
 // MaxFeedWait is the longest time that a request for a page may wait for a change.
 const MaxFeedWait = 30 * time.Second
 
-// A Page is a consecutive part of one province's changes.
-type Page struct {
+// A ChangePage is a consecutive part of one province's changes.
+type ChangePage struct {
 	Province trust.Province `json:"province"`
 	// the standing of the province's data; unless it is fresh, the node may be missing changes
 	Standing registry.Standing `json:"standing"`

@@ -64,12 +64,12 @@ type LossAcknowledgement struct {
 	Finished trust.Time `json:"finished"`
 }
 
-// A GiveUp is a request to finish the current recovery without a response from a province.
-type GiveUp struct {
+// A GiveUpRequest is a request to finish the current recovery without a response from a province.
+type GiveUpRequest struct {
 	Province trust.Province `json:"province"`
 }
 
-// Done is the response to a membership change.
-type Done struct {
+// MemberChangeResponse is the response to a membership change.
+type MemberChangeResponse struct {
 	Done bool `json:"done"`
 }

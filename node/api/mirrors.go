@@ -45,13 +45,13 @@ type MirrorHead struct {
 
 // A MirrorGrant is the response to a MirrorReport or a MirrorCopy.
 type MirrorGrant struct {
-	SubjectKeys bool          `json:"subjectKeys"`        // whether the mirror may hold subject keys; if false, it deletes the keys that it has
-	Recovered   *Recovered    `json:"recovered,omitzero"` // present while the cluster is recovering
-	Settings    SettingsStamp `json:"settings,omitzero"`  // identifies the node's province settings; the mirror fetches them if its own differ
+	SubjectKeys bool             `json:"subjectKeys"`        // whether the mirror may hold subject keys; if false, it deletes the keys that it has
+	Recovered   *RecoveredExtent `json:"recovered,omitzero"` // present while the cluster is recovering
+	Settings    SettingsStamp    `json:"settings,omitzero"`  // identifies the node's province settings; the mirror fetches them if its own differ
 }
 
-// StoredUses is the response to a mirror's delivery of usage records.
-type StoredUses struct {
+// UsageDeliveryResponse is the response to a mirror's delivery of usage records.
+type UsageDeliveryResponse struct {
 	Kept int `json:"kept"` // the number of records stored durably; the others must not be sent again
 }
 
@@ -81,11 +81,12 @@ type AdmittedMirror struct {
 	RecordsLost    uint64       `json:"recordsLost"`
 }
 
-// maxWaitingSeconds is how long usage records may wait at a mirror that is still reporting.
-const maxWaitingSeconds = 3600
+// maxRecordWaitSeconds is how long usage records may wait at a mirror that is still reporting.
+const maxRecordWaitSeconds = 3600
 
-// Problem describes what is wrong with the mirror, for operators. It returns "" if nothing is.
-func (m AdmittedMirror) Problem() string {
+// ProblemDescription describes what is wrong with the mirror, for operators. It returns "" if
+// nothing is.
+func (m AdmittedMirror) ProblemDescription() string {
 	switch {
 	case m.Health == MirrorNeverReported:
 		return fmt.Sprintf("mirror %s has never reported", m.Name)
@@ -95,7 +96,7 @@ func (m AdmittedMirror) Problem() string {
 		return fmt.Sprintf("mirror %s has no data for %d provinces", m.Name, m.Lacking)
 	case m.Health == MirrorBehind:
 		return fmt.Sprintf("mirror %s lags by %d seconds", m.Name, m.LagSeconds)
-	case m.WaitingSeconds > maxWaitingSeconds:
+	case m.WaitingSeconds > maxRecordWaitSeconds:
 		return fmt.Sprintf("usage records have been waiting at mirror %s for %d seconds", m.Name, m.WaitingSeconds)
 	case m.RecordsLost > 0:
 		return fmt.Sprintf("mirror %s has lost %d usage records since it started", m.Name, m.RecordsLost)

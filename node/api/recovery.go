@@ -2,9 +2,9 @@ package api
 
 import "github.com/hutong-project/hutong/trust"
 
-// A Recovered tells a mirror how much of the province's own data a recovering cluster has. The
-// mirror responds with a MirrorCopy if it has more.
-type Recovered struct {
+// A RecoveredExtent tells a mirror how much of the province's own data a recovering cluster has.
+// The mirror responds with a MirrorCopy if it has more.
+type RecoveredExtent struct {
 	Province trust.Province `json:"province"`
 	// the number of the national list in force, or 0 if there is none
 	NationalList uint64 `json:"nationalList"`
@@ -22,7 +22,7 @@ type Recovered struct {
 }
 
 // NeedsHead reports whether h is a head of the cluster's province that the cluster would accept.
-func (r *Recovered) NeedsHead(h MirrorHead) bool {
+func (r *RecoveredExtent) NeedsHead(h MirrorHead) bool {
 	return h.Province == r.Province && h.Epoch == r.Epoch && h.Sequence > r.Head
 }
 

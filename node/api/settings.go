@@ -8,9 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// LocksOut is the refusal code for province settings under which the node would reject their
+// CodeLocksOut is the refusal code for province settings under which the node would reject their
 // sender's address.
-const LocksOut trust.RefusalCode = "locks-out"
+const CodeLocksOut trust.RefusalCode = "locks-out"
 
 // A SettingsStamp names the province settings that one node or mirror has in force
 // (docs/formats/settings.md).
@@ -125,8 +125,8 @@ type RemovalRequest struct {
 	NameOrDigest string `json:"nameOrDigest"`
 }
 
-// Removed is the response to a RemovalRequest.
-type Removed struct {
+// RemovalResponse is the response to a RemovalRequest.
+type RemovalResponse struct {
 	Removals []Removal     `json:"removals"` // the removals of all matching entries, including entries that had already been removed
 	State    SettingsState `json:"state"`
 }

@@ -25,18 +25,18 @@ const SignatureWindowSeconds = 120
 // appear in Problem.Code.
 const (
 	// the request or its body differs from what was signed
-	WrongSignature trust.RefusalCode = "wrong-signature"
+	CodeWrongSignature trust.RefusalCode = "wrong-signature"
 	// the request was signed for a different province
-	WrongAudience trust.RefusalCode = "wrong-audience"
+	CodeWrongAudience trust.RefusalCode = "wrong-audience"
 	// the cluster has already seen this signature
-	Replayed trust.RefusalCode = "replayed"
+	CodeReplayed trust.RefusalCode = "replayed"
 	// the node that issued the challenge has restarted or is unreachable; sign again with a new
 	// challenge
-	StaleChallenge trust.RefusalCode = "stale-challenge"
+	CodeStaleChallenge trust.RefusalCode = "stale-challenge"
 	// the signature's time is outside SignatureWindowSeconds
-	WrongTime trust.RefusalCode = "wrong-time"
+	CodeWrongTime trust.RefusalCode = "wrong-time"
 	// a limit on memory or work has been reached; try again
-	LoginLimited trust.RefusalCode = "login-limited"
+	CodeLoginLimited trust.RefusalCode = "login-limited"
 )
 
 // The headers of a signed request.
@@ -46,9 +46,9 @@ const (
 	DigestHeader         = "Content-Digest"
 )
 
-// A Signer signs requests to the nodes of one province (docs/formats/signed-request.md). It is safe
-// for concurrent use.
-type Signer struct {
+// A RequestSigner signs requests to the nodes of one province (docs/formats/signed-request.md). It
+// is safe for concurrent use.
+type RequestSigner struct {
 	Certificate *certs.Certificate
 	Key         *sm2sig.PrivateKey
 	// Audience must come from the user. A node that could choose it could pass the request on to
@@ -58,21 +58,21 @@ type Signer struct {
 
 // Sign adds the three headers to r, which must otherwise be complete. challenge comes from GET
 // /v1/session/challenge of any node of the cluster.
-func (s *Signer) Sign(r *http.Request, body []byte, challenge string, now time.Time) error {
+func (s *RequestSigner) Sign(r *http.Request, body []byte, challenge string, now time.Time) error {
 	r.Header.Set(DigestHeader, ContentDigest(sm3.Sum(body)))
-	input := fmt.Sprintf(`%s(%s);created=%d;keyid="%s";nonce="%s.%s";tag="hutong-%s"`,
+	signatureInput := fmt.Sprintf(`%s(%s);created=%d;keyid="%s";nonce="%s.%s";tag="hutong-%s"`,
 		signatureLabel, componentList(r), now.Unix(), s.Certificate.Digest(), challenge, rand.Text(), s.Audience)
-	if !challengeSyntax.MatchString(challenge) || !inputSyntax.MatchString(input) {
+	if !challengeSyntax.MatchString(challenge) || !signatureInputSyntax.MatchString(signatureInput) {
 		return fmt.Errorf("signing a request: the challenge %.40q or the province is malformed", challenge)
 	}
 
-	r.Header.Set(SignatureInputHeader, input)
-	value, err := s.Key.SignRaw(SignatureBase(r))
+	r.Header.Set(SignatureInputHeader, signatureInput)
+	signature, err := s.Key.SignRaw(SignatureBase(r))
 	if err != nil {
 		return fmt.Errorf("signing a request: %w", err)
 	}
 
-	r.Header.Set(SignatureHeader, signatureLabel+encodeByteSequence(value))
+	r.Header.Set(SignatureHeader, signatureLabel+encodeByteSequence(signature))
 	return nil
 }
 
@@ -124,8 +124,8 @@ func SignatureBase(r *http.Request) (base []byte) {
 const challengePattern = `[\w-]{1,200}\.\w{16,64}`
 
 var (
-	challengeSyntax = regexp.MustCompile(`^` + challengePattern + `$`)
-	inputSyntax     = regexp.MustCompile(
+	challengeSyntax      = regexp.MustCompile(`^` + challengePattern + `$`)
+	signatureInputSyntax = regexp.MustCompile(
 		`^` + signatureLabel + `\(("@method" "@path" "@query" "content-digest"(?: "content-type")?(?: "idempotency-key")?)\)` +
 			`;created=([1-9]\d{0,11});keyid="([0-9a-f]{64})";nonce="(` + challengePattern +
 			`)\.(\w{16,64})";tag="hutong-(\w{2,6})"$`,
@@ -138,8 +138,8 @@ func HasSignature(r *http.Request) bool {
 	return strings.HasPrefix(r.Header.Get(SignatureInputHeader), signatureLabel)
 }
 
-// A Signature is the parsed form of the headers of a signed request.
-type Signature struct {
+// A RequestSignature is the parsed form of the headers of a signed request.
+type RequestSignature struct {
 	CertificateDigest trust.Digest // identifies the signer's certificate
 	CreatedAt         int64        // Unix seconds
 	Challenge, Random string       // the two parts of the nonce
@@ -147,10 +147,10 @@ type Signature struct {
 	Value             []byte // r ‖ s, 64 bytes, over SignatureBase
 }
 
-// ParseSignature reads the headers that Signer.Sign writes. It verifies nothing and accepts one
-// encoding only. Its refusal is Malformed.
-func ParseSignature(r *http.Request) (*Signature, error) {
-	match := inputSyntax.FindStringSubmatch(strings.Join(r.Header.Values(SignatureInputHeader), ","))
+// ParseSignature reads the headers that RequestSigner.Sign writes. It verifies nothing and accepts
+// one encoding only. Its refusal is Malformed.
+func ParseSignature(r *http.Request) (*RequestSignature, error) {
+	match := signatureInputSyntax.FindStringSubmatch(strings.Join(r.Header.Values(SignatureInputHeader), ","))
 	if match == nil || match[1] != componentList(r) {
 		return nil, trust.BadField(
 			SignatureInputHeader,
@@ -158,12 +158,12 @@ func ParseSignature(r *http.Request) (*Signature, error) {
 		)
 	}
 
-	s := &Signature{Challenge: match[4], Random: match[5], Audience: trust.Province(match[6])}
-	s.CreatedAt, _ = strconv.ParseInt(match[2], 10, 64) // inputSyntax has checked both
+	s := &RequestSignature{Challenge: match[4], Random: match[5], Audience: trust.Province(match[6])}
+	s.CreatedAt, _ = strconv.ParseInt(match[2], 10, 64) // signatureInputSyntax has checked both
 	s.CertificateDigest, _ = trust.ParseDigest(match[3])
-	text := strings.Join(r.Header.Values(SignatureHeader), ",")
-	s.Value, _ = base64.StdEncoding.DecodeString(strings.Trim(strings.TrimPrefix(text, signatureLabel), ":"))
-	if len(s.Value) != 64 || text != signatureLabel+encodeByteSequence(s.Value) {
+	headerValue := strings.Join(r.Header.Values(SignatureHeader), ",")
+	s.Value, _ = base64.StdEncoding.DecodeString(strings.Trim(strings.TrimPrefix(headerValue, signatureLabel), ":"))
+	if len(s.Value) != 64 || headerValue != signatureLabel+encodeByteSequence(s.Value) {
 		return nil, trust.BadField(SignatureHeader, "must contain r and s in 64 bytes")
 	}
 

@@ -48,7 +48,7 @@ type UploadWatchdog struct {
 	inTransitUntil        time.Time
 }
 
-type uploadKey struct{}
+type uploadWatchdogKey struct{}
 
 // WatchUpload returns a context that is cancelled once the body has made no progress for
 // idleTimeout. Its cause is ErrUploadStalled if only part of the body was sent, and otherwise
@@ -56,7 +56,7 @@ type uploadKey struct{}
 // to TrackUpload, and call Stop after reading the response.
 func WatchUpload(ctx context.Context, idleTimeout time.Duration) (context.Context, *UploadWatchdog) {
 	u := &UploadWatchdog{idleTimeout: idleTimeout}
-	ctx, u.cancel = context.WithCancelCause(context.WithValue(ctx, uploadKey{}, u))
+	ctx, u.cancel = context.WithCancelCause(context.WithValue(ctx, uploadWatchdogKey{}, u))
 	if idleTimeout > 0 {
 		u.timer = time.AfterFunc(idleTimeout, u.expire)
 	}
@@ -67,7 +67,7 @@ func WatchUpload(ctx context.Context, idleTimeout time.Duration) (context.Contex
 // TrackUpload makes the body of r report its progress. It does nothing, and returns false, unless
 // the context of r comes from WatchUpload and the body is larger than UploadChunkBytes.
 func TrackUpload(r *http.Request) bool {
-	u, ok := r.Context().Value(uploadKey{}).(*UploadWatchdog)
+	u, ok := r.Context().Value(uploadWatchdogKey{}).(*UploadWatchdog)
 	if !ok || r.ContentLength <= UploadChunkBytes {
 		return false
 	}

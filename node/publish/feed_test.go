@@ -38,10 +38,10 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 		c.Reader = polledReader{c.Reader, func() { tokens.Set(access.Source{}, nil) }}
 	})
 
-	page := api.Page{More: true}
+	page := api.ChangePage{More: true}
 	for page.More {
 		path := "/v1/feed/310000?after=" + page.Next
-		page = api.Page{}
+		page = api.ChangePage{}
 		apitest.ReadJSON(t, f.Send(apitest.Request{Path: path, Token: w.SigningIssuerToken}), &page)
 	}
 
@@ -68,7 +68,7 @@ func TestFeedWaitsForAChange(t *testing.T) {
 		c.Reader = polledReader{c.Reader, sync.OnceFunc(func() { writer.Go(revoke) })}
 	})
 
-	get := func(query string) (p api.Page) {
+	get := func(query string) (p api.ChangePage) {
 		apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/feed/310000?" + query, Token: w.SigningIssuerToken}), &p)
 		return p
 	}
@@ -117,7 +117,7 @@ func TestEmptyPollsAreNotAudited(t *testing.T) {
 		c.Audit = audit
 	})
 
-	var page api.OwnBatches
+	var page api.AuthorityBatchPage
 	for range 3 {
 		apitest.ReadJSON(t, f.Send(apitest.Request{
 			Path:  "/v1/authority/batches?after=" + page.Next,

@@ -23,7 +23,7 @@ const DatabaseName = "PostgreSQL"
 type FindResult struct {
 	Records       []wire.UsageRecord // newest first, without duplicates; their IDs are truncated
 	MissingStores []string           // the stores that did not respond, including this node's if it has failed
-	Gaps          []api.UseGap       // within the period of the query
+	Gaps          []api.UsageGap     // within the period of the query
 
 	VerdictsSince, QueriesSince trust.Time // older verdict records and query records, respectively, have expired
 }
@@ -154,14 +154,14 @@ func (m *Manager) mergeResult(result *FindResult, storeResult row.Result) {
 
 		result.Gaps = append(
 			result.Gaps,
-			api.UseGap{From: p.start, Until: p.end, Province: u.VerifierProvince, Cause: cause},
+			api.UsageGap{From: p.start, Until: p.end, Province: u.VerifierProvince, Cause: cause},
 		)
 	}
 
 	for _, p := range storeResult.IncompletePartitions {
 		result.Gaps = append(
 			result.Gaps,
-			api.UseGap{From: p.First.FirstSecond(), Until: p.LastDay().LastSecond(), Cause: gapUnavailable},
+			api.UsageGap{From: p.First.FirstSecond(), Until: p.LastDay().LastSecond(), Cause: gapUnavailable},
 		)
 	}
 }
@@ -169,7 +169,7 @@ func (m *Manager) mergeResult(result *FindResult, storeResult row.Result) {
 // unrecordedGaps returns the gaps that no gap record describes: the periods of the stores that did
 // not respond, according to their last summaries, and the time before the oldest store that any
 // member has known.
-func (m *Manager) unrecordedGaps(missingStores []string) (gaps []api.UseGap) {
+func (m *Manager) unrecordedGaps(missingStores []string) (gaps []api.UsageGap) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
@@ -180,7 +180,7 @@ func (m *Manager) unrecordedGaps(missingStores []string) (gaps []api.UseGap) {
 		lastSummary := m.memberSummaries[id]
 		gaps = append(
 			gaps,
-			api.UseGap{
+			api.UsageGap{
 				From:  lastSummary.earliestRecordTime(m.cfg.LocalProvince),
 				Until: m.now(),
 				Cause: gapUnavailable,
@@ -190,7 +190,7 @@ func (m *Manager) unrecordedGaps(missingStores []string) (gaps []api.UseGap) {
 	}
 
 	if m.accountedSince > 0 {
-		gaps = append(gaps, api.UseGap{Until: m.accountedSince, Cause: cause})
+		gaps = append(gaps, api.UsageGap{Until: m.accountedSince, Cause: cause})
 	}
 
 	return gaps

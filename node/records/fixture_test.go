@@ -186,7 +186,7 @@ func (d *testManager) find(subject trust.Subject) FindResult {
 
 // names reports whether a gap covers a province's check at a time. An empty cause matches any.
 func (r FindResult) names(verifier trust.Province, at trust.Time, cause string) bool {
-	return slices.ContainsFunc(r.Gaps, func(g api.UseGap) bool {
+	return slices.ContainsFunc(r.Gaps, func(g api.UsageGap) bool {
 		return g.From <= at &&
 			at <= g.Until &&
 			cmp.Or(g.Province, verifier) == verifier &&

@@ -26,7 +26,7 @@ func FuzzUsesRequest(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, body []byte) {
-		var in api.UsesRequest
+		var in api.UsageRequest
 		if err := strictjson.Unmarshal(body, &in); err != nil {
 			return
 		}

@@ -156,19 +156,19 @@ func (m *Manager) normalizeGap(record wire.UsageRecord) wire.UsageRecord {
 
 // mergeGaps returns the gaps within bounds, newest first. It merges adjacent or overlapping gaps
 // that have the same province and cause.
-func mergeGaps(gaps []api.UseGap, bounds period) []api.UseGap {
+func mergeGaps(gaps []api.UsageGap, bounds period) []api.UsageGap {
 	for i, g := range gaps {
 		gaps[i].From = max(g.From, bounds.start)
 		gaps[i].Until = min(g.Until, bounds.end)
 	}
 
-	gaps = slices.DeleteFunc(gaps, func(g api.UseGap) bool { return g.From > g.Until })
-	slices.SortFunc(gaps, func(a, b api.UseGap) int {
+	gaps = slices.DeleteFunc(gaps, func(g api.UsageGap) bool { return g.From > g.Until })
+	slices.SortFunc(gaps, func(a, b api.UsageGap) int {
 		return cmp.Or(cmp.Compare(a.Province, b.Province), cmp.Compare(a.Cause, b.Cause), cmp.Compare(a.From, b.From))
 	})
 
 	for maxDistance := trust.Time(1); maxDistance == 1 || (len(gaps) > maxGaps && maxDistance < 1<<32); maxDistance *= 16 {
-		var merged []api.UseGap
+		var merged []api.UsageGap
 		for _, g := range gaps {
 			n := len(merged) - 1
 			if n >= 0 &&
@@ -184,6 +184,6 @@ func mergeGaps(gaps []api.UseGap, bounds period) []api.UseGap {
 		gaps = merged
 	}
 
-	slices.SortStableFunc(gaps, func(a, b api.UseGap) int { return cmp.Compare(b.Until, a.Until) })
+	slices.SortStableFunc(gaps, func(a, b api.UsageGap) int { return cmp.Compare(b.Until, a.Until) })
 	return gaps
 }

@@ -32,8 +32,8 @@ func Routes(s *route.Shared, finder Finder) []route.Route {
 			SummaryZH:     "查询用证记录",
 			SummaryEN:     "Look up where a credential was verified",
 			RequiredToken: "authority or holder platform",
-			Request:       api.UsesRequest{},
-			Response:      api.Uses{},
+			Request:       api.UsageRequest{},
+			Response:      api.UsagePage{},
 		},
 		{
 			Pattern:       "GET /v1/cluster/records",
@@ -51,7 +51,7 @@ func Routes(s *route.Shared, finder Finder) []route.Route {
 
 // noteBody implements route.Route.Note.
 func noteBody(c *route.Call, body any) {
-	if b, ok := body.(*api.UsesRequest); ok {
+	if b, ok := body.(*api.UsageRequest); ok {
 		c.Audit.NoteCredential(b.Identifier, b.Handle, b.Subject)
 	}
 }
@@ -71,7 +71,7 @@ type handler struct {
 }
 
 func (h *handler) handleFind(c *route.Call) error {
-	var req api.UsesRequest
+	var req api.UsageRequest
 	if err := c.ReadJSON(h.TokenBodyQuota, route.MaxSmallBodyBytes, &req); err != nil {
 		return err
 	}
@@ -89,13 +89,13 @@ func (h *handler) handleFind(c *route.Call) error {
 	}
 
 	records := result.Records
-	resp := api.Uses{
+	resp := api.UsagePage{
 		Province:     q.HomeProvince,
 		Since:        result.VerdictsSince,
 		QueriesSince: result.QueriesSince,
 		Missing:      result.MissingStores,
 		Gaps:         result.Gaps,
-		Uses:         make([]api.Use, len(records)),
+		Uses:         make([]api.UsageRecord, len(records)),
 	}
 	for i := range records {
 		resp.Uses[i] = recordToAPI(&records[i])
@@ -109,14 +109,14 @@ func (h *handler) handleFind(c *route.Call) error {
 	return c.WritePrivateJSON(resp)
 }
 
-func recordToAPI(record *wire.UsageRecord) api.Use {
-	apiRecord := api.Use{
+func recordToAPI(record *wire.UsageRecord) api.UsageRecord {
+	apiRecord := api.UsageRecord{
 		Time:      record.Time,
 		Province:  record.VerifierProvince,
 		Requester: record.Requester,
 		Authority: record.Authority,
 		Result:    resultsFromWire[record.Result],
-		Reasons:   []api.UseReason{},
+		Reasons:   []api.UsageReason{},
 	}
 	if recordedQuery, ok := queries.RecordedQueryOf(record); ok {
 		apiRecord.Result = ""
@@ -139,7 +139,7 @@ func recordToAPI(record *wire.UsageRecord) api.Use {
 		}
 
 		zh, en, _ := verdict.CodeMessages(verdict.Code(code))
-		apiRecord.Reasons = append(apiRecord.Reasons, api.UseReason{Code: code, ZH: zh, EN: en})
+		apiRecord.Reasons = append(apiRecord.Reasons, api.UsageReason{Code: code, ZH: zh, EN: en})
 	}
 
 	return apiRecord
@@ -147,7 +147,7 @@ func recordToAPI(record *wire.UsageRecord) api.Use {
 
 // buildQuery validates a request and, if issuer is not empty, limits it to that issuer's
 // credentials. The errors do not quote the request.
-func (h *handler) buildQuery(req *api.UsesRequest, issuer string) (q wire.UsageQuery, err error) {
+func (h *handler) buildQuery(req *api.UsageRequest, issuer string) (q wire.UsageQuery, err error) {
 	q = wire.UsageQuery{HomeProvince: cmp.Or(req.Province, h.Province), Authority: issuer, StartTime: max(req.From, 0)}
 	if q.EndPosition, q.Limit, err = parsePagination(req, h.Now()); err != nil {
 		return q, err
@@ -173,7 +173,7 @@ func (h *handler) buildQuery(req *api.UsesRequest, issuer string) (q wire.UsageQ
 }
 
 // parsePagination returns the position before which the page starts, and its maximum size.
-func parsePagination(req *api.UsesRequest, now trust.Time) (cursor wire.UsagePosition, limit uint64, err error) {
+func parsePagination(req *api.UsageRequest, now trust.Time) (cursor wire.UsagePosition, limit uint64, err error) {
 	if limit = cmp.Or(req.Limit, defaultPageSize); limit > wire.MaxUsageRecords {
 		return cursor, 0, trust.Refuse(trust.Malformed, "limit: must be between 1 and %d", wire.MaxUsageRecords)
 	}
@@ -196,7 +196,7 @@ func parsePagination(req *api.UsesRequest, now trust.Time) (cursor wire.UsagePos
 }
 
 // requestedSubjects returns the possible subjects of the requested credential.
-func (h *handler) requestedSubjects(req *api.UsesRequest) ([]trust.Subject, error) {
+func (h *handler) requestedSubjects(req *api.UsageRequest) ([]trust.Subject, error) {
 	setCount := 0
 	for _, isSet := range []bool{req.Handle != "", req.Identifier != "", !req.Subject.IsZero()} {
 		if isSet {

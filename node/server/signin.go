@@ -143,7 +143,7 @@ func (s *SignIn) spendNonce(ctx context.Context, nonce login.Nonce) error {
 	_, err := feature.Ask[bool](ctx, s.host.Members, nonce.NodeID(), callNonce, nonce)
 	refusal, isRefusal := trust.AsRefusal(err)
 	if err == nil ||
-		(isRefusal && slices.Contains([]trust.RefusalCode{api.Replayed, api.WrongTime, api.LoginLimited}, refusal.Code)) {
+		(isRefusal && slices.Contains([]trust.RefusalCode{api.CodeReplayed, api.CodeWrongTime, api.CodeLoginLimited}, refusal.Code)) {
 		return err
 	}
 

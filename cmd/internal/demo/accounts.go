@@ -51,8 +51,8 @@ const loginValidityDays = 365
 
 // An account signs in to the nodes of one province.
 type account struct {
-	token  string      // client.ByCertificate if the account uses a certificate
-	signer *api.Signer // nil if the account uses a token
+	token  string             // client.ByCertificate if the account uses a certificate
+	signer *api.RequestSigner // nil if the account uses a token
 }
 
 // withSigner returns the context for calls that pass a.token.

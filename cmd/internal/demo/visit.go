@@ -212,13 +212,13 @@ func (s *visitStory) obtainConsent(ctx context.Context) (code string) {
 // verification in 浙江.
 func (s *visitStory) checkUsageRecords(ctx context.Context) error {
 	v := &s.visit
-	response, err := v.home.counterClient(ctx).Uses(ctx, v.holdersToken, api.UsesRequest{Identifier: v.revokedDeedID})
+	response, err := v.home.counterClient(ctx).Uses(ctx, v.holdersToken, api.UsageRequest{Identifier: v.revokedDeedID})
 	if err != nil {
 		return err
 	}
 
 	for _, id := range s.copyQueryIDs {
-		if !slices.ContainsFunc(response.Uses, func(u api.Use) bool {
+		if !slices.ContainsFunc(response.Uses, func(u api.UsageRecord) bool {
 			return u.Query == id && u.Requester == string(v.hallCode)
 		}) {
 			return fmt.Errorf("no usage record for query %s", id)
@@ -226,7 +226,7 @@ func (s *visitStory) checkUsageRecords(ctx context.Context) error {
 	}
 
 	zhejiang := s.members[1]
-	if !slices.ContainsFunc(response.Uses, func(u api.Use) bool { return u.Province == zhejiang.Code }) {
+	if !slices.ContainsFunc(response.Uses, func(u api.UsageRecord) bool { return u.Province == zhejiang.Code }) {
 		return fmt.Errorf("no usage record from %s", zhejiang.displayName)
 	}
 

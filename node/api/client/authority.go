@@ -12,8 +12,8 @@ import (
 
 // OwnBatches returns the next page of the batches of the token's authority. cursor is the previous
 // page's Next, or empty to start from the beginning.
-func (c *Client) OwnBatches(ctx context.Context, token, cursor string) (api.OwnBatches, error) {
-	return call[api.OwnBatches](ctx, c, request{
+func (c *Client) OwnBatches(ctx context.Context, token, cursor string) (api.AuthorityBatchPage, error) {
+	return call[api.AuthorityBatchPage](ctx, c, request{
 		path:  "/v1/authority/batches?after=" + url.QueryEscape(cursor),
 		token: token,
 		retry: retryReadOnly,

@@ -64,7 +64,7 @@ func invoke(ctx context.Context, c *Client, name string) {
 	}
 
 	values := []any{
-		WithSigner(ctx, &api.Signer{}),
+		WithSigner(ctx, &api.RequestSigner{}),
 		c,
 		"/text",
 		trust.Province("330000"),

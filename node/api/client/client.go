@@ -71,7 +71,7 @@ type Config struct {
 	// calls, including streams, uploads and downloads. Redirects are never followed.
 	HTTP *http.Client
 	// Signer signs the calls that pass ByCertificate as their token. It is optional.
-	Signer *api.Signer
+	Signer *api.RequestSigner
 
 	// Region is where the caller is, as a GB/T 2260 code such as 330100. Addresses in that region
 	// or its city come first. It is optional.
@@ -90,7 +90,7 @@ type Config struct {
 type Client struct {
 	pool   *endpointPool
 	http   http.Client
-	signer *api.Signer
+	signer *api.RequestSigner
 }
 
 // New returns a client for one address, such as http://127.0.0.1:8101 or, behind a proxy,
@@ -412,8 +412,8 @@ func (c *Client) LookupStatus(ctx context.Context, token string, req api.StatusR
 
 // Uses returns usage records from the credential's home province. It needs the token of the issuing
 // authority or the holder platform.
-func (c *Client) Uses(ctx context.Context, token string, req api.UsesRequest) (api.Uses, error) {
-	return call[api.Uses](
+func (c *Client) Uses(ctx context.Context, token string, req api.UsageRequest) (api.UsagePage, error) {
+	return call[api.UsagePage](
 		ctx,
 		c,
 		request{path: "/v1/credentials/uses", token: token, jsonBody: req, retry: retryReadOnly},

@@ -27,8 +27,8 @@ func TestConfig(t *testing.T) {
 	defer server.Close()
 
 	root := trusttest.NewWorld(trusttest.Config{}).Root
-	signer := func(p trust.Province) *api.Signer {
-		return &api.Signer{Certificate: root.Certificate, Key: root.Key, Audience: p}
+	signer := func(p trust.Province) *api.RequestSigner {
+		return &api.RequestSigner{Certificate: root.Certificate, Key: root.Key, Audience: p}
 	}
 
 	c := trusttest.Must(client.New(server.URL, client.Config{HTTP: server.Client(), Signer: signer("310000")}))

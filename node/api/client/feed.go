@@ -23,13 +23,13 @@ type Feed struct {
 
 // Page returns the next page. If there is no change yet, the node waits for up to wait, which is at
 // most api.MaxFeedWait.
-func (f Feed) Page(ctx context.Context, cursor string, wait time.Duration) (api.Page, error) {
+func (f Feed) Page(ctx context.Context, cursor string, wait time.Duration) (api.ChangePage, error) {
 	path := fmt.Sprintf("/v1/feed/%s?after=%s&wait=%d", f.Province, url.QueryEscape(cursor), wait/time.Second)
 	if f.OnlyInDoubt {
 		path += "&only=doubts"
 	}
 
-	return call[api.Page](ctx, f.Client, request{
+	return call[api.ChangePage](ctx, f.Client, request{
 		path:         path,
 		token:        f.Token,
 		timeout:      wait + defaultTimeout,

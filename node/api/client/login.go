@@ -22,12 +22,12 @@ type signerKey struct{}
 
 // WithSigner returns a context in which s signs the calls that pass ByCertificate, in place of
 // Config.Signer. With it, one Client can act for several people.
-func WithSigner(ctx context.Context, s *api.Signer) context.Context {
+func WithSigner(ctx context.Context, s *api.RequestSigner) context.Context {
 	return context.WithValue(ctx, signerKey{}, s)
 }
 
-func (c *Client) signerFor(ctx context.Context) *api.Signer {
-	s, _ := ctx.Value(signerKey{}).(*api.Signer)
+func (c *Client) signerFor(ctx context.Context) *api.RequestSigner {
+	s, _ := ctx.Value(signerKey{}).(*api.RequestSigner)
 	return cmp.Or(s, c.signer)
 }
 
@@ -41,7 +41,7 @@ func (c *Client) open(ctx context.Context, ep *endpoint, r request) (io.ReadClos
 	}
 
 	// The transport itself replays a GET on a broken connection.
-	if problem.Code == string(api.StaleChallenge) || (problem.Code == string(api.Replayed) && r.body == nil) {
+	if problem.Code == string(api.CodeStaleChallenge) || (problem.Code == string(api.CodeReplayed) && r.body == nil) {
 		ep.challenge.Store(nil)
 		return openOnce(ctx, c, ep, r)
 	}

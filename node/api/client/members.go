@@ -39,7 +39,7 @@ func (c *Client) Join(ctx context.Context, token string, req api.Join) ([]api.Cl
 // ChangeMember applies promote, demote, remove, move or transfer-leader with an api.MemberChange,
 // or give-up with an api.GiveUp. It needs an operator's token.
 func (c *Client) ChangeMember(ctx context.Context, token, action string, req any) error {
-	_, err := call[api.Done](
+	_, err := call[api.MemberChangeResponse](
 		ctx,
 		c,
 		request{path: "/v1/cluster/" + action, token: token, jsonBody: req, retry: retryIfUnsent},

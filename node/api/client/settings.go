@@ -21,9 +21,9 @@ func (c *Client) PublishSettings(ctx context.Context, envelope []byte) (api.Sett
 // RemoveAccess removes the access entries with a name or a digest, with the guarantees of
 // PublishSettings. It needs an operator's token. If the document in force has no such entry, the
 // problem has the status 404.
-func (c *Client) RemoveAccess(ctx context.Context, token, nameOrDigest string) (api.Removed, error) {
+func (c *Client) RemoveAccess(ctx context.Context, token, nameOrDigest string) (api.RemovalResponse, error) {
 	req := api.RemovalRequest{NameOrDigest: nameOrDigest}
-	return call[api.Removed](
+	return call[api.RemovalResponse](
 		ctx,
 		c,
 		request{path: "/v1/settings/removals", token: token, jsonBody: req, retry: retryIdempotent},

@@ -107,9 +107,9 @@ func (l *labelCache) fillDetail(detail *api.MemberDetail, view *registry.View, o
 	})
 
 	page := authorities[min(offset, len(authorities)):]
-	if len(page) > api.MaxAuthorities {
-		page = page[:api.MaxAuthorities]
-		detail.Next = offset + api.MaxAuthorities
+	if len(page) > api.MaxAuthoritiesPerPage {
+		page = page[:api.MaxAuthoritiesPerPage]
+		detail.Next = offset + api.MaxAuthoritiesPerPage
 	}
 
 	for i, authorityLabel := range l.loadLabels(province, page) {
@@ -129,7 +129,7 @@ func (l *labelCache) fillDetail(detail *api.MemberDetail, view *registry.View, o
 	}
 
 	refusals := province.List.Refusals()
-	for _, r := range refusals[:min(len(refusals), api.MaxAuthorities)] {
+	for _, r := range refusals[:min(len(refusals), api.MaxAuthoritiesPerPage)] {
 		detail.RefusedAnchors = append(
 			detail.RefusedAnchors,
 			api.RefusedAnchor{ID: r.ID, Code: string(r.Code), Detail: r.Detail},

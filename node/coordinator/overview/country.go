@@ -21,7 +21,7 @@ func levelRank(l api.Level) int { return slices.Index(levels, l) }
 // Country returns the state of the country according to view at time now, without the node's name.
 // It takes time proportional to the number of anchors, but does not parse them.
 func (c Config) Country(view *registry.View, now trust.Time) api.Country {
-	out := api.Country{Now: now, Province: view.LocalProvince, Due: []api.Due{}, Members: []api.Member{}}
+	out := api.Country{Now: now, Province: view.LocalProvince, Due: []api.DueAction{}, Members: []api.Member{}}
 	members := c.examineMembers(view, now)
 	if view.National != nil {
 		out.National = describeNationalList(view)
@@ -47,7 +47,7 @@ func (c Config) Country(view *registry.View, now trust.Time) api.Country {
 	out.Due = append(out.Due, memberDueItems(members)...)
 	slices.SortStableFunc(
 		out.Due,
-		func(a, b api.Due) int { return cmp.Compare(levelRank(b.Level), levelRank(a.Level)) },
+		func(a, b api.DueAction) int { return cmp.Compare(levelRank(b.Level), levelRank(a.Level)) },
 	)
 	for _, m := range members {
 		out.Members = append(out.Members, m.toAPIMember(isUnreliable))
@@ -104,17 +104,17 @@ func describeNationalList(view *registry.View) *api.CountryList {
 		NextUpdate:    nationalList.NextUpdate,
 		FormatVersion: nationalList.Policy.FormatVersion,
 		Contested:     view.IsContested,
-		Roots:         []api.RootEnd{},
+		Roots:         []api.RootExpiry{},
 	}
 	for _, f := range view.Forks {
 		out.Forks = append(out.Forks, f.Sequence)
 	}
 
 	for _, root := range nationalList.Roots {
-		out.Roots = append(out.Roots, api.RootEnd{Name: root.DisplayName(), Until: root.NotAfter})
+		out.Roots = append(out.Roots, api.RootExpiry{Name: root.DisplayName(), Until: root.NotAfter})
 	}
 
-	slices.SortStableFunc(out.Roots, func(a, b api.RootEnd) int { return cmp.Compare(a.Until, b.Until) })
+	slices.SortStableFunc(out.Roots, func(a, b api.RootExpiry) int { return cmp.Compare(a.Until, b.Until) })
 	return out
 }
 
@@ -141,8 +141,8 @@ func summariseCountry(country *api.Country) api.Sentence {
 }
 
 // findLocalProblem reports whether the node's own data is unreliable, and what to do about it.
-func (c Config) findLocalProblem(view *registry.View, now trust.Time) (item api.Due, isUnreliable bool) {
-	item = api.Due{
+func (c Config) findLocalProblem(view *registry.View, now trust.Time) (item api.DueAction, isUnreliable bool) {
+	item = api.DueAction{
 		Kind:    "node",
 		Level:   api.LevelUnknown,
 		Who:     toSentence(partyLocalOperator),
@@ -180,7 +180,7 @@ func (c Config) findLocalProblem(view *registry.View, now trust.Time) (item api.
 		item.Title = i18n.Sentence("This node has lost contact with all other members")
 		item.Text = i18n.Sentence("The problem is probably in this node's own network or clock.")
 	default:
-		return api.Due{}, false
+		return api.DueAction{}, false
 	}
 
 	return item, true

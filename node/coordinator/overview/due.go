@@ -39,10 +39,10 @@ func earliestNonZero(a, b trust.Time) trust.Time {
 }
 
 // memberDueItems returns one item for each problem and level, however many members have it.
-func memberDueItems(members []*member) (items []api.Due) {
+func memberDueItems(members []*member) (items []api.DueAction) {
 	for _, problem := range allProblems {
 		for _, level := range levels {
-			item := api.Due{Kind: problem.kind, Level: level, Command: problem.command}
+			item := api.DueAction{Kind: problem.kind, Level: level, Command: problem.command}
 			var affectedMembers []*api.Member
 			for _, m := range members {
 				for _, f := range m.findings {
@@ -71,12 +71,12 @@ func memberDueItems(members []*member) (items []api.Due) {
 	return items
 }
 
-func forkDueItems(v *registry.View) []api.Due {
+func forkDueItems(v *registry.View) []api.DueAction {
 	if !v.IsContested {
 		return nil
 	}
 
-	return []api.Due{{
+	return []api.DueAction{{
 		Kind:    "fork",
 		Level:   api.LevelUrgent,
 		Who:     toSentence(partySigners),
@@ -93,9 +93,9 @@ func forkDueItems(v *registry.View) []api.Due {
 const rootNoticePeriod = 180 * day
 
 // nationalListDueItems returns items for the expiry of the national list and of its roots.
-func nationalListDueItems(nationalList *api.CountryList, now trust.Time) (items []api.Due) {
+func nationalListDueItems(nationalList *api.CountryList, now trust.Time) (items []api.DueAction) {
 	if level := renewalLevel(nationalList.Issued, nationalList.NextUpdate, now); level != api.LevelOK {
-		item := api.Due{
+		item := api.DueAction{
 			Kind:    "national-list",
 			Level:   level,
 			Who:     toSentence(partySigners),
@@ -115,7 +115,7 @@ func nationalListDueItems(nationalList *api.CountryList, now trust.Time) (items 
 
 	for _, root := range nationalList.Roots {
 		if now <= root.Until && root.Until < now+rootNoticePeriod {
-			items = append(items, api.Due{
+			items = append(items, api.DueAction{
 				Kind:  "root",
 				Level: api.LevelNotice,
 				Who:   toSentence(partyCoordinator),
@@ -141,13 +141,13 @@ const rootCRLNoticeAge = 31 * day
 
 // rootCRLDueItems reminds the coordinator of the roots' CRLs, which only a signed list brings up to
 // date.
-func rootCRLDueItems(n *national.Document, now trust.Time) []api.Due {
+func rootCRLDueItems(n *national.Document, now trust.Time) []api.DueAction {
 	dueAt := n.Issued + rootCRLNoticeAge
 	if now < dueAt || !hasRootCRL(n) {
 		return nil
 	}
 
-	return []api.Due{{
+	return []api.DueAction{{
 		Kind:    "root-crl",
 		Level:   api.LevelNotice,
 		Who:     toSentence(partyCoordinator),
@@ -173,13 +173,13 @@ func hasRootCRL(n *national.Document) bool {
 	return false
 }
 
-func (c Config) draftDueItems() (items []api.Due) {
+func (c Config) draftDueItems() (items []api.DueAction) {
 	if c.PendingDrafts == nil {
 		return nil
 	}
 
 	for _, draft := range c.PendingDrafts() {
-		item := api.Due{
+		item := api.DueAction{
 			Kind:    "draft",
 			Level:   api.LevelWarning,
 			Who:     toSentence(partySigners),
@@ -214,13 +214,13 @@ func withMoreCount(sentence api.Sentence, moreCount int) api.Sentence {
 }
 
 // warningDueItems returns one item for all recent warnings about changes, and marks their members.
-func (c Config) warningDueItems(members []*member) []api.Due {
+func (c Config) warningDueItems(members []*member) []api.DueAction {
 	if c.RecentWarnings == nil {
 		return nil
 	}
 
 	warnings := c.RecentWarnings()
-	item := api.Due{
+	item := api.DueAction{
 		Kind:    problemSuspiciousChange.kind,
 		Level:   problemSuspiciousChange.level,
 		Who:     toSentence(partyCoordinator),
@@ -256,5 +256,5 @@ func (c Config) warningDueItems(members []*member) []api.Due {
 
 	item.Title = i18n.Sentence("%s: a recent change looks suspicious", namesOf(affectedMembers))
 	item.Text = withMoreCount(item.Text, total-1)
-	return []api.Due{item}
+	return []api.DueAction{item}
 }

@@ -129,7 +129,7 @@ func (h *handler) handleMember(c *route.Call) error {
 		return route.NotFound("The national list has no such member")
 	}
 
-	detail := api.MemberDetail{Now: state.Now, Member: state.Members[memberIndex], Due: []api.Due{}}
+	detail := api.MemberDetail{Now: state.Now, Member: state.Members[memberIndex], Due: []api.DueAction{}}
 	for _, d := range state.Due {
 		if d.Level == api.LevelUnknown || slices.Contains(d.Members, province) {
 			detail.Due = append(detail.Due, d)

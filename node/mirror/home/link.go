@@ -213,7 +213,7 @@ func (s homeSource) SendUsageRecords(
 		return 0, err
 	}
 
-	var out api.StoredUses
+	var out api.UsageDeliveryResponse
 	if err := strictjson.UnmarshalResponse(respBody, &out); err != nil {
 		return 0, err
 	}

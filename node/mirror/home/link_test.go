@@ -311,9 +311,9 @@ func (c *city) disconnected(t *testing.T) {
 	wantProblem(t, "a live code without a link", err, api.CodeHomeUnreachable)
 
 	check(t, c.node.Start())
-	var uses api.Uses
+	var uses api.UsagePage
 	check(t, nodetest.WaitUntil(c.ctx, "the record arrives", func() (done bool, err error) {
-		uses, err = c.node.Client.Uses(c.ctx, police.Token, api.UsesRequest{
+		uses, err = c.node.Client.Uses(c.ctx, police.Token, api.UsageRequest{
 			Handle: hex.EncodeToString(claims.Handle[:]),
 		})
 		return len(uses.Uses) > 0, err

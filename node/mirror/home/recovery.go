@@ -27,7 +27,7 @@ type Store interface {
 
 // sendRecoveryCopies sends a recovering cluster the missing parts of its own data, until the
 // cluster has everything or stops making progress. progress may be nil.
-func (l *Link) sendRecoveryCopies(ctx context.Context, progress *api.Recovered) error {
+func (l *Link) sendRecoveryCopies(ctx context.Context, progress *api.RecoveredExtent) error {
 	for progress != nil {
 		piece, err := nextCopy(l.cfg.Store, progress)
 		if err != nil || piece == nil {
@@ -52,7 +52,7 @@ func (l *Link) sendRecoveryCopies(ctx context.Context, progress *api.Recovered) 
 // nextCopy returns the next piece that the cluster is missing, or nil. A mirror with proof that the
 // province contradicted itself does not send a head, because its head may be the one that an
 // earlier restore lost.
-func nextCopy(store Store, progress *api.Recovered) (_ *api.MirrorCopy, err error) {
+func nextCopy(store Store, progress *api.RecoveredExtent) (_ *api.MirrorCopy, err error) {
 	view := store.View()
 	piece := new(api.MirrorCopy)
 	if view.National != nil && view.National.Sequence > progress.NationalList {

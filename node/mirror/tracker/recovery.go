@@ -30,12 +30,12 @@ type Registry interface {
 
 // recoveryProgress returns how far the recovery in view has progressed, or nil if the cluster is
 // not recovering.
-func recoveryProgress(view *registry.View) *api.Recovered {
+func recoveryProgress(view *registry.View) *api.RecoveredExtent {
 	if view.Recovery == nil {
 		return nil
 	}
 
-	progress := &api.Recovered{Province: view.LocalProvince}
+	progress := &api.RecoveredExtent{Province: view.LocalProvince}
 	if view.National != nil {
 		progress.NationalList = view.National.Sequence
 	}

@@ -66,7 +66,7 @@ func (t *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route 
 			SummaryEN:     "Deliver a mirror's usage records",
 			RequiredToken: "mirror",
 			RequestMedia:  BinaryMediaType,
-			Response:      api.StoredUses{},
+			Response:      api.UsageDeliveryResponse{},
 		},
 		{
 			Pattern:       "POST " + CopyPath,
@@ -151,7 +151,7 @@ func (h handler) handleUsageRecords(c *route.Call) error {
 	}
 
 	c.Audit.MarkRoutine()
-	return c.WriteJSON(api.StoredUses{Kept: storedCount})
+	return c.WriteJSON(api.UsageDeliveryResponse{Kept: storedCount})
 }
 
 // claimScope charges the memory of a frame to the quota of its body.

@@ -31,13 +31,13 @@ func (h *handler) handleBatches(c *route.Call) error {
 	return c.WritePrivateJSON(page)
 }
 
-func (h *handler) readBatchPage(c *route.Call) (*api.OwnBatches, error) {
+func (h *handler) readBatchPage(c *route.Call) (*api.AuthorityBatchPage, error) {
 	cur, err := parseCursor(c.R.URL.Query().Get("after"))
 	if err != nil {
 		return nil, err
 	}
 
-	var page *api.OwnBatches
+	var page *api.AuthorityBatchPage
 	err = h.withLocalLog(c, func(tx *state.ReadTx, log *Log) (err error) {
 		page, err = log.batchesOf(tx, h.index, c.Principal.Authority, cur)
 		return err
@@ -79,7 +79,7 @@ func (l *Log) batchesOf(
 	leafIndex *authorityIndex,
 	authority string,
 	cur cursor,
-) (*api.OwnBatches, error) {
+) (*api.AuthorityBatchPage, error) {
 	nextIndex, reset, err := l.resolveCursor(cur)
 	if err != nil {
 		return nil, err
@@ -91,12 +91,12 @@ func (l *Log) batchesOf(
 
 	province := l.province
 	bytesRead := 0
-	page := &api.OwnBatches{
+	page := &api.AuthorityBatchPage{
 		Province:  province.Code,
 		Standing:  l.standing,
 		TrustList: province.List.Digest,
 		Reset:     reset,
-		Batches:   []api.OwnBatch{},
+		Batches:   []api.AuthorityBatch{},
 		Next:      cur.String(),
 	}
 	page.Overdue = slices.Contains(l.overdueAuthorities, authority)
@@ -122,7 +122,7 @@ func (l *Log) batchesOf(
 				leaf.Position,
 			); reason == statuslog.NotIgnored ||
 				reason.VoidsEntries() {
-				page.Batches = append(page.Batches, api.OwnBatch{
+				page.Batches = append(page.Batches, api.AuthorityBatch{
 					Position: leaf.Position,
 					Recorded: leaf.Recorded,
 					Void:     reason.VoidsEntries(),

@@ -32,7 +32,7 @@ const maxPageWork = 1 << 18
 
 // Page returns up to limit changes that follow the cursor. An empty cursor selects the start. limit
 // must be positive. Refusal: Malformed.
-func (l *Log) Page(cursorText string, limit int) (*api.Page, error) {
+func (l *Log) Page(cursorText string, limit int) (*api.ChangePage, error) {
 	cur, err := parseCursor(cursorText)
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func (l *Log) Page(cursorText string, limit int) (*api.Page, error) {
 		next.position = truncatedRead
 	}
 
-	return &api.Page{
+	return &api.ChangePage{
 		Province: l.province.Code,
 		Standing: l.standing,
 		Overdue:  l.overdueAuthorities,

@@ -93,7 +93,7 @@ func (m *memory) add(status statuslog.Status, subjects ...byte) {
 	})
 }
 
-func (m *memory) page(after string, limit int) *api.Page {
+func (m *memory) page(after string, limit int) *api.ChangePage {
 	m.Log.Size = uint64(len(m.all))
 	return trusttest.Must(
 		(&Log{
@@ -130,7 +130,7 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 	want := []statuslog.Status{suspended, suspended, suspended, revoked, revoked, valid}
 	for limit := 1; limit <= len(want)+1; limit++ {
 		var got []statuslog.Status
-		p := &api.Page{Next: start, More: true}
+		p := &api.ChangePage{Next: start, More: true}
 		for p.More {
 			if p = m.page(p.Next, limit); p.Reset != "" || len(p.Changes) > limit {
 				t.Fatalf("limit %d: page %+v", limit, p)
@@ -240,7 +240,7 @@ func TestDoubtsReachTheTable(t *testing.T) {
 
 	for limit := 1; limit < 9; limit++ {
 		var table [7]statuslog.Status
-		for p := (&api.Page{More: true}); p.More; {
+		for p := (&api.ChangePage{More: true}); p.More; {
 			p = m.page(p.Next, limit)
 			for _, c := range p.Changes {
 				table[c.Subject[0]] = c.Status
@@ -354,7 +354,7 @@ func TestOnlyDoubtsSkipsTheLeavesThatCount(t *testing.T) {
 		m.reads = 0
 
 		var got []uint64
-		for p := (&api.Page{More: true}); p.More; {
+		for p := (&api.ChangePage{More: true}); p.More; {
 			p = trusttest.Must(log.Page(p.Next, limit))
 			for _, c := range p.Changes {
 				got = append(got, c.Position)

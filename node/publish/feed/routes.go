@@ -55,7 +55,7 @@ func (h *handler) pageRoute() route.Route {
 		SummaryEN:     "Read a page of status changes",
 		RequiredToken: "any",
 		URLQuery:      "after limit wait only",
-		Response:      api.Page{},
+		Response:      api.ChangePage{},
 	}
 }
 
@@ -73,7 +73,7 @@ func routes(s *route.Shared, index *authorityIndex) []route.Route {
 			SummaryEN:     "Read a page of the calling authority's batches",
 			RequiredToken: "authority",
 			URLQuery:      "after",
-			Response:      api.OwnBatches{},
+			Response:      api.AuthorityBatchPage{},
 		},
 		{
 			Pattern:       "GET /v1/authority/activity",
@@ -154,7 +154,7 @@ func (h *handler) handlePage(c *route.Call) error {
 
 // readPage returns the requested page. It consults the leader before a reset, because the cursor
 // may be from a node that is further ahead.
-func (h *handler) readPage(c *route.Call, pageSize int) (*api.Page, error) {
+func (h *handler) readPage(c *route.Call, pageSize int) (*api.ChangePage, error) {
 	page, err := h.readPageAt(c, "", pageSize)
 	if err == nil && !h.isMirror && page.Reset != "" && page.Reset != api.ResetStart {
 		return h.readPageAt(c, route.Linearizable, pageSize)
@@ -163,7 +163,7 @@ func (h *handler) readPage(c *route.Call, pageSize int) (*api.Page, error) {
 	return page, err
 }
 
-func (h *handler) readPageAt(c *route.Call, consistency string, pageSize int) (*api.Page, error) {
+func (h *handler) readPageAt(c *route.Call, consistency string, pageSize int) (*api.ChangePage, error) {
 	province, err := trust.ParseProvince(c.R.PathValue("province"))
 	if err != nil {
 		return nil, route.Malformed("", err)

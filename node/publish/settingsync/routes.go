@@ -63,7 +63,7 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 			SummaryEN:     "Remove tokens or login certificates immediately",
 			RequiredToken: "operator",
 			Request:       api.RemovalRequest{},
-			Response:      api.Removed{},
+			Response:      api.RemovalResponse{},
 		},
 	}
 }
@@ -125,7 +125,7 @@ func (h handler) handleRemove(c *route.Call) error {
 		return err
 	}
 
-	return c.WritePrivateJSON(api.Removed{Removals: livesettings.APIRemovals(removals), State: h.State()})
+	return c.WritePrivateJSON(api.RemovalResponse{Removals: livesettings.APIRemovals(removals), State: h.State()})
 }
 
 // propagateChange replicates a change and sends it to the other members, unless changeErr shows

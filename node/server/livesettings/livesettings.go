@@ -189,7 +189,7 @@ func (s *Store) checkSenderNotLockedOut(request *http.Request, newAPI config.API
 	sender := s.startupConfig.API.Proxies().ClientAddr(request).String()
 	if !filter.Allows(sender) {
 		return trust.Refuse(
-			api.LocksOut,
+			api.CodeLocksOut,
 			"api.allow would lock out %s, the address that sent these settings; correct settings.yaml and run `hutong province publish`. If this is intended, run `hutong province publish --out FILE`, and then `hutong province publish FILE` from an address that stays allowed",
 			sender,
 		)
@@ -198,7 +198,7 @@ func (s *Store) checkSenderNotLockedOut(request *http.Request, newAPI config.API
 	senderAfterRestart := newAPI.Proxies().ClientAddr(request).String()
 	if !filter.Allows(senderAfterRestart) {
 		return trust.Refuse(
-			api.LocksOut,
+			api.CodeLocksOut,
 			"after a restart, api.trustedProxies would make these settings appear to come from %s, which api.allow locks out; correct settings.yaml and run `hutong province publish`. If this is intended, bypass the proxy by publishing with a node's own address in --node",
 			senderAfterRestart,
 		)

@@ -140,14 +140,14 @@ func (h *Handler) formatVersion(v *registry.View, p *registry.Province, peers []
 	return lowest
 }
 
-func expiringAnchors(p *registry.Province, now trust.Time) []api.EndingAnchor {
-	anchors := []api.EndingAnchor{}
+func expiringAnchors(p *registry.Province, now trust.Time) []api.ExpiringAnchor {
+	anchors := []api.ExpiringAnchor{}
 	if p.List == nil {
 		return anchors
 	}
 
 	for _, a := range p.List.ExpiringBefore(now.Add(list.ExpiryWarningPeriod)) {
-		anchors = append(anchors, api.EndingAnchor{ID: a.ID, NotAfter: a.ExpiresAt()})
+		anchors = append(anchors, api.ExpiringAnchor{ID: a.ID, NotAfter: a.ExpiresAt()})
 	}
 
 	return anchors

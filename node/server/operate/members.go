@@ -80,7 +80,7 @@ func (h *Handler) handleFinalizeUpgrade(c *route.Call) error {
 }
 
 func (h *Handler) handleGiveUp(c *route.Call) error {
-	var request api.GiveUp
+	var request api.GiveUpRequest
 	if err := c.ReadJSON(nil, maxMemberBodyBytes, &request); err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (h *Handler) handleGiveUp(c *route.Call) error {
 
 	c.Log.Warn("an operator gave up the published changes that only one other province may have",
 		"province", request.Province)
-	return c.WriteJSON(api.Done{Done: true})
+	return c.WriteJSON(api.MemberChangeResponse{Done: true})
 }
 
 func (h *Handler) handleLossReport(c *route.Call) error {
@@ -155,7 +155,7 @@ func (h *Handler) handleChangeMember(c *route.Call) (err error) {
 		return err
 	}
 
-	return c.WriteJSON(api.Done{Done: true})
+	return c.WriteJSON(api.MemberChangeResponse{Done: true})
 }
 
 func (h *Handler) handleCreateJoinToken(c *route.Call) error {

@@ -203,7 +203,7 @@ func (h *Handler) Routes() []route.Route {
 			SummaryEN:     "Make a member a voter",
 			RequiredToken: "operator",
 			Request:       api.MemberChange{},
-			Response:      api.Done{},
+			Response:      api.MemberChangeResponse{},
 		},
 		{
 			Pattern:       "POST /v1/cluster/demote",
@@ -216,7 +216,7 @@ func (h *Handler) Routes() []route.Route {
 			SummaryEN:     "Make a member a non-voter",
 			RequiredToken: "operator",
 			Request:       api.MemberChange{},
-			Response:      api.Done{},
+			Response:      api.MemberChangeResponse{},
 		},
 		{
 			Pattern:       "POST /v1/cluster/remove",
@@ -229,7 +229,7 @@ func (h *Handler) Routes() []route.Route {
 			SummaryEN:     "Remove a member",
 			RequiredToken: "operator",
 			Request:       api.MemberChange{},
-			Response:      api.Done{},
+			Response:      api.MemberChangeResponse{},
 		},
 		{
 			Pattern:       "POST /v1/cluster/move",
@@ -242,7 +242,7 @@ func (h *Handler) Routes() []route.Route {
 			SummaryEN:     "Change a member's address",
 			RequiredToken: "operator",
 			Request:       api.MemberChange{},
-			Response:      api.Done{},
+			Response:      api.MemberChangeResponse{},
 		},
 		{
 			Pattern:       "POST /v1/cluster/transfer-leader",
@@ -255,7 +255,7 @@ func (h *Handler) Routes() []route.Route {
 			SummaryEN:     "Transfer leadership",
 			RequiredToken: "operator",
 			Request:       api.MemberChange{},
-			Response:      api.Done{},
+			Response:      api.MemberChangeResponse{},
 		},
 		{
 			Pattern:       "POST /v1/cluster/give-up",
@@ -267,8 +267,8 @@ func (h *Handler) Routes() []route.Route {
 			SummaryZH:     "恢复时不再等待某省",
 			SummaryEN:     "Finish a recovery without waiting for a province",
 			RequiredToken: "operator",
-			Request:       api.GiveUp{},
-			Response:      api.Done{},
+			Request:       api.GiveUpRequest{},
+			Response:      api.MemberChangeResponse{},
 		},
 		{
 			Pattern:       "GET /v1/cluster/loss",

@@ -471,10 +471,10 @@ func (t tap) readList(r *http.Request) (*http.Response, error) {
 func askOwnBatches(v *visit) {
 	v.NoIdentifier = true
 	var entries []statuslog.Entry
-	page := api.OwnBatches{More: true}
+	page := api.AuthorityBatchPage{More: true}
 	for page.More {
 		q := request{route: v.route + "?after=" + page.Next, token: v.licence.authority().Token}
-		if page = (api.OwnBatches{}); !v.send(q, &page).ok() {
+		if page = (api.AuthorityBatchPage{}); !v.send(q, &page).ok() {
 			return
 		}
 

@@ -204,10 +204,10 @@ func (w *world) settle(p *province) {
 	}
 
 	var reasons strings.Builder
-	for page := (api.Page{More: true}); page.More; {
+	for page := (api.ChangePage{More: true}); page.More; {
 		q := request{route: "GET /v1/feed/" + p.name() + "?after=" + page.Next, token: p.operatorToken}
 		w.await(func() string {
-			page = api.Page{}
+			page = api.ChangePage{}
 			if r := w.call(p.nodes[0], q, &page); !r.ok() {
 				return fmt.Sprintf("the feed of %s responds with %s", p.Code, r)
 			}

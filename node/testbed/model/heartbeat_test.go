@@ -118,7 +118,7 @@ func (w *world) sendHeartbeat(a *authority, source string, action statuslog.Sour
 
 	sign := profile.NewHeartbeat(source, time.Now())
 	sign.Batch = profile.LastBatch
-	sign.Instance = profile.HighestInstance(source) // it stands in for a connector that keeps running
+	sign.Instance = profile.HighestSourceInstance(source) // it stands in for a connector that keeps running
 	sign.Action = action
 	q := request{route: "POST /v1/issuer-heartbeats", token: a.Token, body: sign}
 	if !a.Operated {

@@ -106,7 +106,7 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 			return err == nil && p.Log.Size == 1, nil
 		}))
 
-		check(here.Client.ChangeMember(ctx, token, "give-up", api.GiveUp{Province: elsewhere}))
+		check(here.Client.ChangeMember(ctx, token, "give-up", api.GiveUpRequest{Province: elsewhere}))
 		check(nodetest.WaitUntil(ctx, "the recovery has ended", func() (bool, error) {
 			state, err := here.Client.Node(ctx)
 			return state.Recovering == "", err

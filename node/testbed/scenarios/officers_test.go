@@ -48,7 +48,7 @@ func (o officer) call(path string, in, out any) string {
 	o.until(path+" is available", func() bool {
 		r := trusttest.Must(http.NewRequest(method, "http://"+o.node.APIAddress()+"/v1/"+path, bytes.NewReader(body)))
 		r.Header = http.Header{"Content-Type": {"application/json"}}
-		if signer, ok := o.token.(*api.Signer); ok {
+		if signer, ok := o.token.(*api.RequestSigner); ok {
 			var c api.Challenge
 			_ = json.Unmarshal(trusttest.Must(o.node.Client.Raw(o.t.Context(), "/v1/session/challenge")), &c)
 			trusttest.Must(r, signer.Sign(r, body, c.Challenge, time.Now()))

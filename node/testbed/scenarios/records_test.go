@@ -33,9 +33,9 @@ func TestUsesComeHome(t *testing.T) {
 		wants(t, "abroad", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Valid, "")
 		wants(t, "at home", judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Valid, "")
 
-		query := api.UsesRequest{Handle: hex.EncodeToString(claims.Handle[:])}
+		query := api.UsageRequest{Handle: hex.EncodeToString(claims.Handle[:])}
 		for _, n := range p.Clusters[0].Nodes {
-			var uses api.Uses
+			var uses api.UsagePage
 			err := nodetest.WaitUntil(ctx, "both uses are seen at "+n.Name, func() (done bool, err error) {
 				uses, err = n.Client.Uses(ctx, p.police.Token, query)
 				return len(uses.Uses) >= 2 && len(uses.Missing) == 0, err
@@ -58,7 +58,7 @@ func TestUsesComeHome(t *testing.T) {
 			t.Errorf("another authority sees %+v, %v, want nothing", uses.Uses, err)
 		}
 
-		_, err := p.there.Client.Uses(ctx, p.bureau.Token, api.UsesRequest{Province: home, Handle: query.Handle})
+		_, err := p.there.Client.Uses(ctx, p.bureau.Token, api.UsageRequest{Province: home, Handle: query.Handle})
 		if err == nil {
 			t.Error("the other province shows uses of a credential that is not its own")
 		}
@@ -77,7 +77,7 @@ func TestUsesComeHome(t *testing.T) {
 
 		err = nodetest.WaitUntil(ctx, "another authority's look has a record", func() (bool, error) {
 			uses, err := p.here.Client.Uses(ctx, p.police.Token, query)
-			return slices.ContainsFunc(uses.Uses, func(u api.Use) bool { return u.Requester == p.hospital.Code }), err
+			return slices.ContainsFunc(uses.Uses, func(u api.UsageRecord) bool { return u.Requester == p.hospital.Code }), err
 		})
 		if err != nil {
 			t.Error(err)
@@ -99,7 +99,7 @@ func TestUsesComeHome(t *testing.T) {
 			}
 		}
 
-		var uses api.Uses
+		var uses api.UsagePage
 		err = nodetest.WaitUntil(ctx, "only node-3 is missing", func() (done bool, err error) {
 			// A busy one may be late.
 			uses, err = p.here.Client.Uses(ctx, p.police.Token, query)
@@ -161,15 +161,15 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 			trusttest.Must(0, n.Start())
 		}
 
-		var uses api.Uses
+		var uses api.UsagePage
 		find := func() bool {
-			uses, err = nodes[0].Client.Uses(ctx, store.HoldersToken, api.UsesRequest{Identifier: id})
+			uses, err = nodes[0].Client.Uses(ctx, store.HoldersToken, api.UsageRequest{Identifier: id})
 			return err == nil && len(uses.Missing) == 0
 		}
 
 		l.until(ctx, "all nodes answer", find)
 		for _, n := range nodes {
-			if !slices.ContainsFunc(uses.Uses, func(u api.Use) bool {
+			if !slices.ContainsFunc(uses.Uses, func(u api.UsageRecord) bool {
 				return u.Outcome == "answered" && u.Purpose == "办理居住证 "+n.Name
 			}) {
 				t.Errorf("the records are %+v, want that of %s with its purpose", uses.Uses, n.Name)
@@ -196,7 +196,7 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 
 		l.until(ctx, "a gap for the removed node", func() bool {
 			return find() &&
-				slices.ContainsFunc(uses.Gaps, func(g api.UseGap) bool {
+				slices.ContainsFunc(uses.Gaps, func(g api.UsageGap) bool {
 					return g.Cause == "lost" && g.Until >= removed
 				})
 		})

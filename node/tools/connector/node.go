@@ -67,7 +67,7 @@ func hasProblemCode[C ~string](err error, code C) bool {
 // changed.
 func (c *Connector) refreshLog(ctx context.Context) (changed bool, _ error) {
 	for {
-		page, err := callWithRetry(ctx, c, func() (api.OwnBatches, error) {
+		page, err := callWithRetry(ctx, c, func() (api.AuthorityBatchPage, error) {
 			return c.cfg.Node.OwnBatches(ctx, c.cfg.Token, c.store.Cursor)
 		})
 		if err != nil {
@@ -93,7 +93,7 @@ func (c *Connector) refreshLog(ctx context.Context) (changed bool, _ error) {
 }
 
 // storePage stores a page together with its cursor.
-func (c *Connector) storePage(page *api.OwnBatches) error {
+func (c *Connector) storePage(page *api.AuthorityBatchPage) error {
 	if page.Next == c.store.Cursor && page.Reset == "" {
 		return nil
 	}

@@ -60,7 +60,7 @@ func (c *Connector) registerSource(ctx context.Context) (*Hold, error) {
 		}
 	}
 
-	if clusterInstance := profile.HighestInstance(c.cfg.SourceName); clusterInstance > s.Highest {
+	if clusterInstance := profile.HighestSourceInstance(c.cfg.SourceName); clusterInstance > s.Highest {
 		s.Highest = clusterInstance
 		if err := s.newWriteBatch().commit(true); err != nil {
 			return nil, err
@@ -94,7 +94,7 @@ func (c *Connector) registerSource(ctx context.Context) (*Hold, error) {
 	}
 
 	// Other connectors must not vouch for this table while it is loaded or held.
-	if maySend && !c.cfg.DryRun && profile.HighestInstance(c.cfg.SourceName) < s.Instance {
+	if maySend && !c.cfg.DryRun && profile.HighestSourceInstance(c.cfg.SourceName) < s.Instance {
 		if profile, err = c.announceSource(ctx, c.cfg.SourceName, s.Instance); err != nil {
 			return nil, err
 		}

@@ -281,8 +281,8 @@ func (o *office) profile() api.AuthorityProfile {
 // events returns the number of the authority's events about each subject.
 func (o *office) events() map[trust.Subject]int {
 	all := map[trust.Subject]int{}
-	for page := (api.OwnBatches{More: true}); page.More; {
-		page = must(client.WhileBusy(o.Context(), func() (api.OwnBatches, error) {
+	for page := (api.AuthorityBatchPage{More: true}); page.More; {
+		page = must(client.WhileBusy(o.Context(), func() (api.AuthorityBatchPage, error) {
 			return o.node.OwnBatches(o.Context(), o.Token, page.Next)
 		}))
 

@@ -209,7 +209,7 @@ func (r *Report) checkNodeState(state *api.NodeState, now trust.Time) {
 	for _, m := range state.Mirrors {
 		// This is only a warning, because this node is healthy and clients fail over to another
 		// address.
-		if problem := m.Problem(); problem != "" {
+		if problem := m.ProblemDescription(); problem != "" {
 			r.addFinding(LevelWarning, "mirror", problem, adviceCheckMirror)
 		}
 	}

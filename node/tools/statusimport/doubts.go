@@ -23,7 +23,7 @@ func ReadDoubts(
 	feed := client.Feed{Client: node, Token: token, Province: province, OnlyInDoubt: true}
 	doubts := map[string]api.Change{}
 	var err error
-	for page := (api.Page{More: true}); page.More; {
+	for page := (api.ChangePage{More: true}); page.More; {
 		page, err = feed.Page(ctx, page.Next, 0)
 		if err != nil {
 			return nil, err

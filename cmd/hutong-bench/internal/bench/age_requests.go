@@ -212,8 +212,8 @@ func (r *ageRun) readAuthorityBatches(ctx context.Context) error {
 
 	r.awaitIdle(ctx)
 	return r.measure("connector's comparison", r.node, func() error {
-		var batches []api.OwnBatch
-		for page := (api.OwnBatches{More: true}); page.More; {
+		var batches []api.AuthorityBatch
+		for page := (api.AuthorityBatchPage{More: true}); page.More; {
 			page, err = r.node.Client.OwnBatches(ctx, authority.Token, page.Next)
 			if err != nil {
 				return err

@@ -239,9 +239,9 @@ func (s *syncRun) measureFirstLoad(ctx context.Context) error {
 	}
 
 	elapsed := time.Since(start)
-	for page := (api.OwnBatches{More: true}); page.More; {
+	for page := (api.AuthorityBatchPage{More: true}); page.More; {
 		cursor := page.Next
-		page, err = client.WhileBusy(ctx, func() (api.OwnBatches, error) {
+		page, err = client.WhileBusy(ctx, func() (api.AuthorityBatchPage, error) {
 			return s.Nodes()[0].Client.OwnBatches(ctx, s.authority.Token, cursor)
 		})
 		if err != nil {

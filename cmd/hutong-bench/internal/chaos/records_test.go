@@ -238,12 +238,12 @@ func (r *recordsTrial) replace(i int) {
 func (r *recordsTrial) compare(gapsAllowed bool) {
 	r.t.Helper()
 	for i, c := range r.checks {
-		var uses api.Uses
+		var uses api.UsagePage
 		r.retry("the record "+c.handle, func(ctx context.Context) (err error) {
 			uses, err = r.Nodes()[i%clusterSize].Client.Uses(
 				ctx,
 				r.Provinces[localProvince].Authorities[0].Token,
-				api.UsesRequest{Handle: c.handle},
+				api.UsageRequest{Handle: c.handle},
 			)
 			if err == nil && (len(uses.Missing) > 0 || (len(uses.Uses) == 0 && !c.risky)) {
 				err = fmt.Errorf("the answer is %+v", uses)
@@ -252,7 +252,7 @@ func (r *recordsTrial) compare(gapsAllowed bool) {
 			return err
 		})
 
-		named := slices.ContainsFunc(uses.Gaps, func(g api.UseGap) bool { return g.From <= c.at && c.at <= g.Until })
+		named := slices.ContainsFunc(uses.Gaps, func(g api.UsageGap) bool { return g.From <= c.at && c.at <= g.Until })
 		if len(uses.Uses) > 1 || (len(uses.Uses) == 0 && !named) || (len(uses.Gaps) > 0 && !gapsAllowed) {
 			r.t.Fatalf("check %d, %+v: the answer is %+v", i, c, uses)
 		}

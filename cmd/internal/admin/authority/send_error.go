@@ -28,7 +28,7 @@ func ToSendError(err error) error {
 	switch {
 	case problem.Code == string(trust.WrongNumber) && problem.Expected > 0:
 		return &BatchNumberError{Expected: problem.Expected}
-	case problem.Code == string(api.Replayed): // the first copy may have been accepted
+	case problem.Code == string(api.CodeReplayed): // the first copy may have been accepted
 		return err
 	case errors.Is(err, api.ErrUploadStalled): // the node has not seen the batch, so it may be sent again
 		return err

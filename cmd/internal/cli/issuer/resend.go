@@ -95,7 +95,7 @@ type eventLog struct {
 // Read lists the authority's batches.
 func (l eventLog) Read() (loggedBatches authority.LoggedBatches, err error) {
 	loggedBatches = authority.LoggedBatches{}
-	for page := (api.OwnBatches{More: true}); page.More; {
+	for page := (api.AuthorityBatchPage{More: true}); page.More; {
 		if page, err = l.node.OwnBatches(l.ctx, l.token, page.Next); err != nil {
 			return loggedBatches, err
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 func newUsesCommand() *cobra.Command {
-	var request api.UsesRequest
+	var request api.UsageRequest
 	c := cli.Command("uses (FILE | CODE | IDENTIFIER)", nil,
 		"Show where and when a credential was verified (for its issuer or holder; use a node of its home province)")
 	credFlags := addCredentialFlags(c)
@@ -52,7 +52,7 @@ var gapCauses = map[string]string{
 	"unavailable":   "none of the stores that responded has them",
 }
 
-func printUsageRecords(w i18n.Printer, uses api.Uses) {
+func printUsageRecords(w i18n.Printer, uses api.UsagePage) {
 	var table cli.Table
 	for _, record := range uses.Uses {
 		if record.Query != "" {

@@ -82,7 +82,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			Level:    api.LevelUnknown,
 			Headline: said,
 			Summary:  said,
-			Due:      []api.Due{},
+			Due:      []api.DueAction{},
 			Members:  []api.Member{},
 		})
 	default:

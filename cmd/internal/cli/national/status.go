@@ -109,7 +109,7 @@ var levelWords = map[api.Level]phrase.Text{
 	api.LevelNotice:  phrase.New("NOTE"),
 }
 
-func printDueItems(w i18n.Printer, items []api.Due) {
+func printDueItems(w i18n.Printer, items []api.DueAction) {
 	for _, item := range items {
 		w.Printf("\n")
 		cli.PrintHangingIndent(w, 0, "%s  %s", levelWords[item.Level], displayText(w, item.Title))

@@ -38,7 +38,7 @@ func newClusterGiveUpCommand() *cobra.Command {
 				)
 			}
 
-			out := api.GiveUp{Province: province}
+			out := api.GiveUpRequest{Province: province}
 			if err := n.ChangeMember(c.Context(), token, "give-up", out); err != nil {
 				return err
 			}

@@ -190,7 +190,7 @@ func printNode(w i18n.Printer, n nodeStatus) {
 
 func printMirrors(w i18n.Printer, mirrors []api.AdmittedMirror) {
 	for _, m := range mirrors {
-		if problem := m.Problem(); problem != "" {
+		if problem := m.ProblemDescription(); problem != "" {
 			cli.PrintHangingIndent(w, 2, "%s", phrase.Message(problem))
 		} else {
 			w.Printf("  mirror %s is up to date, lag %d s\n", m.Name, m.LagSeconds)

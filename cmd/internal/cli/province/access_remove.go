@@ -127,13 +127,13 @@ func (r *accessRemoval) removeOnNodes(p *province.Province, flags *nodeFlags) er
 	}
 
 	cli.PrintNode(r.cmd, flags.addresses)
-	responses := make([]api.Removed, len(nodes.nodes))
+	responses := make([]api.RemovalResponse, len(nodes.nodes))
 	nodes.forEach(func(t *target) {
 		nodes.refreshState(t)
 		if t.err == nil {
 			ctx, cancel := context.WithTimeout(r.cmd.Context(), max(flags.wait, defaultWait))
 			defer cancel()
-			responses[slices.Index(nodes.nodes, t)], t.refusal = client.WhileBusy(ctx, func() (api.Removed, error) {
+			responses[slices.Index(nodes.nodes, t)], t.refusal = client.WhileBusy(ctx, func() (api.RemovalResponse, error) {
 				return t.RemoveAccess(ctx, token, r.nameOrDigest)
 			})
 		}

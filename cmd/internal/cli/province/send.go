@@ -43,7 +43,7 @@ func (r *publishRun) sendSettings() error {
 	var refusal error
 	for _, t := range r.nodes.reachable() {
 		problem, isProblem := errors.AsType[*client.ProblemError](t.refusal)
-		if !isProblem || problem.Code != string(api.LocksOut) {
+		if !isProblem || problem.Code != string(api.CodeLocksOut) {
 			return nil // this node may have accepted them, and then passes them to the others
 		}
 

@@ -65,7 +65,7 @@ func ReadCertificate(path string) (*certs.Certificate, error) {
 
 // LoadSigner loads a certificate and its key (see KeyFile), and returns a signer for requests to
 // one province.
-func LoadSigner(path string, audience trust.Province, protector keyfile.Protector) (*api.Signer, error) {
+func LoadSigner(path string, audience trust.Province, protector keyfile.Protector) (*api.RequestSigner, error) {
 	certificate, err := ReadCertificate(path)
 	if err != nil {
 		return nil, err
@@ -80,5 +80,5 @@ func LoadSigner(path string, audience trust.Province, protector keyfile.Protecto
 		return nil, fmt.Errorf("the key in %s does not match the certificate in %s", KeyFile(path), path)
 	}
 
-	return &api.Signer{Certificate: certificate, Key: key, Audience: audience}, nil
+	return &api.RequestSigner{Certificate: certificate, Key: key, Audience: audience}, nil
 }

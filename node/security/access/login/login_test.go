@@ -21,7 +21,7 @@ import (
 
 type fixture struct {
 	now      time.Time
-	signer   api.Signer
+	signer   api.RequestSigner
 	nonces   *Nonces
 	verifier *Verifier
 }
@@ -35,7 +35,7 @@ func newFixture() *fixture {
 	}, key))
 	f := &fixture{
 		now:    time.Unix(1.8e9, 0),
-		signer: api.Signer{Certificate: trusttest.Must(certs.Parse(der)), Key: key, Audience: "310000"},
+		signer: api.RequestSigner{Certificate: trusttest.Must(certs.Parse(der)), Key: key, Audience: "310000"},
 		nonces: NewNonces("n1"),
 	}
 	f.verifier = NewVerifier(Config{
@@ -103,32 +103,32 @@ func TestRefusals(t *testing.T) {
 	}{
 		"unchanged":       {func() {}, ""},
 		"last second":     {func() { f.now = f.now.Add(api.SignatureWindowSeconds * time.Second) }, ""},
-		"late":            {func() { f.now = f.now.Add((api.SignatureWindowSeconds + 1) * time.Second) }, api.WrongTime},
-		"early":           {func() { f.now = f.now.Add(-(api.SignatureWindowSeconds + 1) * time.Second) }, api.WrongTime},
-		"method":          {func() { r.Method = "GET" }, api.WrongSignature},
-		"path":            {func() { r.URL.Path += "x" }, api.WrongSignature},
-		"query":           {func() { r.URL.RawQuery = "" }, api.WrongSignature},
-		"type":            {func() { r.Header.Set("Content-Type", "a/b") }, api.WrongSignature},
-		"idempotency key": {func() { r.Header.Set("Idempotency-Key", "l") }, api.WrongSignature},
-		"body":            {func() { r.Body = io.NopCloser(strings.NewReader("abd")) }, api.WrongSignature},
-		"no body":         {func() { r.ContentLength = 0 }, api.WrongSignature},
-		"time":            {func() { input("=1800000000", "=1800000001") }, api.WrongSignature},
-		"nonce":           {func() { input(`";tag`, `A";tag`) }, api.WrongSignature},
-		"other key":       {func() { r = newFixture().request() }, api.WrongSignature},
+		"late":            {func() { f.now = f.now.Add((api.SignatureWindowSeconds + 1) * time.Second) }, api.CodeWrongTime},
+		"early":           {func() { f.now = f.now.Add(-(api.SignatureWindowSeconds + 1) * time.Second) }, api.CodeWrongTime},
+		"method":          {func() { r.Method = "GET" }, api.CodeWrongSignature},
+		"path":            {func() { r.URL.Path += "x" }, api.CodeWrongSignature},
+		"query":           {func() { r.URL.RawQuery = "" }, api.CodeWrongSignature},
+		"type":            {func() { r.Header.Set("Content-Type", "a/b") }, api.CodeWrongSignature},
+		"idempotency key": {func() { r.Header.Set("Idempotency-Key", "l") }, api.CodeWrongSignature},
+		"body":            {func() { r.Body = io.NopCloser(strings.NewReader("abd")) }, api.CodeWrongSignature},
+		"no body":         {func() { r.ContentLength = 0 }, api.CodeWrongSignature},
+		"time":            {func() { input("=1800000000", "=1800000001") }, api.CodeWrongSignature},
+		"nonce":           {func() { input(`";tag`, `A";tag`) }, api.CodeWrongSignature},
+		"other key":       {func() { r = newFixture().request() }, api.CodeWrongSignature},
 		"other province": {func() {
 			f.signer.Audience = "110000"
 			r = f.request()
-		}, api.WrongAudience},
+		}, api.CodeWrongAudience},
 		"changed audience": {func() {
 			f.signer.Audience = "110000"
 			r = f.request()
 			input("hutong-11", "hutong-31")
-		}, api.WrongSignature},
+		}, api.CodeWrongSignature},
 		"removed header": {func() { r.Header.Del("Idempotency-Key") }, trust.Malformed},
 		"second header":  {func() { r.Header.Add("Content-Type", "a/b") }, trust.Malformed},
 		"no signature":   {func() { r.Header.Del(api.SignatureHeader) }, trust.Malformed},
-		"replay":         {func() { f.verify(r) }, api.Replayed},
-		"restart":        {func() { f.nonces = NewNonces("n1") }, api.StaleChallenge},
+		"replay":         {func() { f.verify(r) }, api.CodeReplayed},
+		"restart":        {func() { f.nonces = NewNonces("n1") }, api.CodeStaleChallenge},
 	} {
 		f = newFixture()
 		r = f.request()
@@ -146,8 +146,8 @@ func TestFailuresLimitOneAddressForOneSecond(t *testing.T) {
 		f.verify(forged)
 	}
 
-	if got := f.verify(forged); got != api.LoginLimited {
-		t.Errorf("got %q, want %q", got, api.LoginLimited)
+	if got := f.verify(forged); got != api.CodeLoginLimited {
+		t.Errorf("got %q, want %q", got, api.CodeLoginLimited)
 	}
 
 	if _, err := f.verifier.Verify(f.request(), netip.MustParsePrefix("10.0.0.1/32")); err != nil {
@@ -174,13 +174,13 @@ func TestNoncesAreBounded(t *testing.T) {
 			spend(certificate, n, 1000, "")
 		}
 
-		spend(certificate, -1, 1000, api.LoginLimited)
+		spend(certificate, -1, 1000, api.CodeLoginLimited)
 	}
 
-	spend(9, 0, 1000, api.LoginLimited)
-	spend(0, 0, 1000, api.Replayed)
+	spend(9, 0, 1000, api.CodeLoginLimited)
+	spend(0, 0, 1000, api.CodeReplayed)
 	spend(0, -1, 1e6, "")
-	spend(0, 0, 1000, api.WrongTime) // the clock has stepped back
+	spend(0, 0, 1000, api.CodeWrongTime) // the clock has stepped back
 	spend(0, -2, 1001, "")
 }
 
@@ -193,7 +193,7 @@ func FuzzVerify(z *testing.F) {
 		r.Header.Set(api.SignatureInputHeader, input)
 		r.Header.Set(api.SignatureHeader, signature)
 		clear(f.verifier.failures)
-		if got := f.verify(r); got == "" || got == api.StaleChallenge {
+		if got := f.verify(r); got == "" || got == api.CodeStaleChallenge {
 			t.Fatal("a signature verifies without the key")
 		}
 	})

@@ -20,7 +20,7 @@ const (
 
 // ErrStaleChallenge is the refusal with the code StaleChallenge.
 var ErrStaleChallenge = trust.Refuse(
-	api.StaleChallenge,
+	api.CodeStaleChallenge,
 	"the challenge is no longer valid; fetch a new challenge and sign again",
 )
 
@@ -79,9 +79,9 @@ func (s *Nonces) Spend(n Nonce, now time.Time) error {
 	case !n.isWithinWindow(now) || n.Created <= s.prunedUntil:
 		return wrongTimeError(now)
 	case isReplay:
-		return trust.Refuse(api.Replayed, "this signed request has been used before")
+		return trust.Refuse(api.CodeReplayed, "this signed request has been used before")
 	case s.total >= maxNonces || s.countsByCertificate[n.Certificate] >= maxNoncesPerCertificate:
-		return trust.Refuse(api.LoginLimited, "too many signed requests")
+		return trust.Refuse(api.CodeLoginLimited, "too many signed requests")
 	case s.spentByTime[n.Created] == nil:
 		s.spentByTime[n.Created] = map[[16]byte]trust.Digest{}
 	}
@@ -117,6 +117,6 @@ func (n Nonce) isWithinWindow(now time.Time) bool {
 }
 
 func wrongTimeError(now time.Time) error {
-	return trust.Refuse(api.WrongTime, "the signature's time must be within %d seconds of %s; check the clocks",
+	return trust.Refuse(api.CodeWrongTime, "the signature's time must be within %d seconds of %s; check the clocks",
 		api.SignatureWindowSeconds, trust.TimeOf(now))
 }

@@ -22,7 +22,7 @@ const maxFailuresPerSecond = 20
 
 // ErrBodyMismatch is returned when the body differs from the one that was signed. The body's Read
 // method also returns it, in place of io.EOF.
-var ErrBodyMismatch = trust.Refuse(api.WrongSignature, "the body does not match Content-Digest")
+var ErrBodyMismatch = trust.Refuse(api.CodeWrongSignature, "the body does not match Content-Digest")
 
 // Config holds the dependencies of a Verifier. All are required.
 type Config struct {
@@ -68,7 +68,7 @@ func (v *Verifier) Verify(r *http.Request, client netip.Prefix) (certificate tru
 	case err != nil:
 		return certificate, err
 	case sig.audience != v.cfg.Audience:
-		return certificate, trust.Refuse(api.WrongAudience, "the request is signed for %s, but this node belongs to %s",
+		return certificate, trust.Refuse(api.CodeWrongAudience, "the request is signed for %s, but this node belongs to %s",
 			sig.audience, v.cfg.Audience)
 	case !sig.isWithinWindow(now):
 		return certificate, wrongTimeError(now)
@@ -104,13 +104,13 @@ func (v *Verifier) checkSignature(r *http.Request, client netip.Prefix, key *sm2
 	}
 
 	if v.addFailures(client, 0) >= maxFailuresPerSecond {
-		return trust.Refuse(api.LoginLimited, "too many refused signatures from this address")
+		return trust.Refuse(api.CodeLoginLimited, "too many refused signatures from this address")
 	}
 
 	if !key.VerifyRaw(api.SignatureBase(r), rawSig) {
 		v.addFailures(client, 1)
 		return trust.Refuse(
-			api.WrongSignature,
+			api.CodeWrongSignature,
 			"the request's signature is invalid; sign with the SM2 user ID 1234567812345678, which many libraries do not use by default",
 		)
 	}

@@ -6,22 +6,22 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// OwnBatches is a page of the calling authority's batches, in log order. A reader that keeps all
-// pages since the last reset has every event of the authority that the cluster had acknowledged
-// before the last request.
-type OwnBatches struct {
+// AuthorityBatchPage is a page of the calling authority's batches, in log order. A reader that
+// keeps all pages since the last reset has every event of the authority that the cluster had
+// acknowledged before the last request.
+type AuthorityBatchPage struct {
 	Province  trust.Province    `json:"province"`
 	Standing  registry.Standing `json:"standing"`
 	Overdue   bool              `json:"overdue,omitzero"` // whether the authority's heartbeat is overdue
 	TrustList trust.Digest      `json:"trustList"`        // the digest of the trust list under which the batches count
 	Reset     Reset             `json:"reset,omitzero"`   // if present, discard all earlier pages first
-	Batches   []OwnBatch        `json:"batches"`
+	Batches   []AuthorityBatch  `json:"batches"`
 	Next      string            `json:"next"` // the cursor for the next request
 	More      bool              `json:"more"` // whether the node already has another page
 }
 
-// An OwnBatch is one leaf of the status log.
-type OwnBatch struct {
+// An AuthorityBatch is one leaf of the status log.
+type AuthorityBatch struct {
 	Position uint64     `json:"position"`
 	Recorded trust.Time `json:"recorded"`
 	Void     bool       `json:"void,omitzero"` // whether the batch no longer counts; if so, its adverse events, expiry dates and links are void
@@ -30,7 +30,7 @@ type OwnBatch struct {
 
 // Entries parses the batch and returns the entries that take part in a fold. It does not verify the
 // signature.
-func (b *OwnBatch) Entries() ([]statuslog.Entry, error) {
+func (b *AuthorityBatch) Entries() ([]statuslog.Entry, error) {
 	batch, err := statuslog.ReadBatch(b.Signed)
 	if err != nil {
 		return nil, err
