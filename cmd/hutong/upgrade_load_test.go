@@ -199,7 +199,7 @@ func (l *upgradeLoad) report() {
 
 	signed := map[bool]int{} // batches by whether they have the addition
 	for page := (api.AuthorityBatchPage{More: true}); page.More; {
-		page = trusttest.Must(l.pick().OwnBatches(l.t.Context(), l.token("welfare"), page.Next))
+		page = trusttest.Must(l.pick().AuthorityBatches(l.t.Context(), l.token("welfare"), page.Next))
 		for _, b := range page.Batches {
 			signed[bytes.Contains(b.Signed, []byte(addition))]++
 		}

@@ -160,7 +160,7 @@ func (u *upgrade) awaitLists() (nationalList, trustList []byte) {
 		want := u.read(files)
 		for _, n := range u.servers {
 			u.eventually(path+" at "+n.Name, func(ctx context.Context) error {
-				got, err := n.Client.Raw(ctx, path)
+				got, err := n.Client.FetchRaw(ctx, path)
 				if err == nil && !bytes.Equal(u.payload(got), u.payload(want)) {
 					err = errors.New("it has another list")
 				}
@@ -180,7 +180,7 @@ func (u *upgrade) awaitLists() (nationalList, trustList []byte) {
 // headAt returns the head of Shanghai that n has.
 func (u *upgrade) headAt(n *localnet.Node) *head.Document {
 	var heads []api.HeadState
-	u.must(json.Unmarshal(trusttest.Must(n.Client.Raw(u.t.Context(), "/v1/heads")), &heads))
+	u.must(json.Unmarshal(trusttest.Must(n.Client.FetchRaw(u.t.Context(), "/v1/heads")), &heads))
 	return trusttest.Must(head.Read(heads[0].Envelope)) // ascending by code
 }
 
@@ -239,7 +239,7 @@ func (u *upgrade) checkResponses(n *localnet.Node) {
 	}
 
 	for _, path := range []string{"/v1/node", "/v1/heads"} {
-		u.checkAddition(path+" of "+n.Name, trusttest.Must(n.Client.Raw(u.t.Context(), path)), n.Binary == u.later)
+		u.checkAddition(path+" of "+n.Name, trusttest.Must(n.Client.FetchRaw(u.t.Context(), path)), n.Binary == u.later)
 	}
 }
 

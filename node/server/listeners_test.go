@@ -70,7 +70,7 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 
 	c := trusttest.Must(connect.NewTLCPClient("https://"+l.Addr().String(), held.ClientConfig()))
 	works := func(when string) {
-		if name, err := c.Raw(t.Context(), "/"); !strings.Contains(string(name), "CN=node") {
+		if name, err := c.FetchRaw(t.Context(), "/"); !strings.Contains(string(name), "CN=node") {
 			t.Errorf("%s: the handler sees %q, %v", when, name, err)
 		}
 	}
@@ -79,7 +79,7 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 	keyServer.Stop()
 	works("on the open connection")
 	c.Close()
-	_, err := c.Raw(t.Context(), "/")
+	_, err := c.FetchRaw(t.Context(), "/")
 	if !errors.Is(err, tlcp.ErrHandshake) || !strings.Contains(err.Error(), "internal_error") {
 		t.Errorf("a new connection = %v, want internal_error", err)
 	}

@@ -94,7 +94,7 @@ func (c *collector) checkAPI(ctx context.Context) {
 	defer nodeClient.Close()
 
 	get := func(path string) ([]byte, error) {
-		return client.WhileBusy(ctx, func() ([]byte, error) { return nodeClient.Raw(ctx, path) })
+		return client.RetryWhileBusy(ctx, func() ([]byte, error) { return nodeClient.FetchRaw(ctx, path) })
 	}
 
 	_, err = get("/v1/cluster/members")

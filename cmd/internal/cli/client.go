@@ -61,7 +61,7 @@ func FetchNodeState(ctx context.Context, address string) (api.NodeState, error) 
 
 // FetchNationalList fetches the node's newest national list. It does not verify the signatures.
 func FetchNationalList(ctx context.Context, n *client.Client) (*national.List, error) {
-	raw, err := n.Raw(ctx, "/v1/national-list")
+	raw, err := n.FetchRaw(ctx, "/v1/national-list")
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func FetchTrustList(
 	digest trust.Digest,
 ) (*list.Document, error) {
 	path := fmt.Sprintf("/v1/trust-lists/%s?digest=%s", province, digest)
-	raw, err := CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, path) })
+	raw, err := CallNode(node, func(n *client.Client) ([]byte, error) { return n.FetchRaw(ctx, path) })
 	if err != nil {
 		return nil, err
 	}

@@ -103,7 +103,7 @@ func (t *inspection) signIn(ctx context.Context) {
 		}
 		defer browser.Close()
 
-		_, err = browser.Raw(ctx, console.Path)
+		_, err = browser.FetchRaw(ctx, console.Path)
 		return outcomeAccepted, err
 	})
 }

@@ -23,7 +23,7 @@ func (s *story) playUsageRecords(ctx context.Context) error {
 	start := time.Now()
 	err := s.retry(ctx, "the usage records at "+string(home.Code), usageRecordTimeout, func(ctx context.Context) error {
 		response, err := home.counterClient(ctx).
-			Uses(home.authority.withSigner(ctx), home.authority.token, api.UsageRequest{
+			UsageRecords(home.authority.withSigner(ctx), home.authority.token, api.UsageRequest{
 				Handle: hex.EncodeToString(cred.handle),
 			})
 		for _, u := range response.Uses {

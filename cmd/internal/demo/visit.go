@@ -212,7 +212,7 @@ func (s *visitStory) obtainConsent(ctx context.Context) (code string) {
 // verification in 浙江.
 func (s *visitStory) checkUsageRecords(ctx context.Context) error {
 	v := &s.visit
-	response, err := v.home.counterClient(ctx).Uses(ctx, v.holdersToken, api.UsageRequest{Identifier: v.revokedDeedID})
+	response, err := v.home.counterClient(ctx).UsageRecords(ctx, v.holdersToken, api.UsageRequest{Identifier: v.revokedDeedID})
 	if err != nil {
 		return err
 	}

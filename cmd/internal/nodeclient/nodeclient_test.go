@@ -46,7 +46,7 @@ func TestProfileSelectsTLCP(t *testing.T) {
 		)
 
 		n := trusttest.Must(Open(address))
-		if _, err := n.Raw(t.Context(), "/"); (err == nil) != test.works {
+		if _, err := n.FetchRaw(t.Context(), "/"); (err == nil) != test.works {
 			t.Errorf("%s: got %v, want success = %v", name, err, test.works)
 		}
 

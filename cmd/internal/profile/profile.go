@@ -102,7 +102,7 @@ func (p *Profile) Validate() error {
 		return errors.New("an address or a path contains unprintable characters")
 	}
 
-	c, err := client.New(strings.Join(p.Nodes, ","), client.Config{Region: p.Region, Discover: p.Discover})
+	c, err := client.New(strings.Join(p.Nodes, ","), client.Config{Region: p.Region, DiscoveryAllowlist: p.Discover})
 	if err == nil {
 		c.Close()
 	}

@@ -23,12 +23,12 @@ const MirrorPrefix = "mirror:"
 const maxDiscoveredEndpoints = 64
 
 // Addresses returns the address list of the first node, or of the only address. It is not filtered
-// by Config.Discover.
+// by Config.DiscoveryAllowlist.
 func (c *Client) Addresses(ctx context.Context) (api.AddressList, error) {
 	return call[api.AddressList](
 		ctx,
 		c,
-		request{path: "/v1/addresses", responseLimit: api.MaxAddressListBytes, target: firstNode},
+		request{path: "/v1/addresses", maxResponseBytes: api.MaxAddressListBytes, target: firstNode},
 	)
 }
 
@@ -42,17 +42,17 @@ func parseAddresses(text string) (endpoints []*endpoint, _ error) {
 		}
 
 		ep := &endpoint{
-			baseURL:    strings.TrimRight(baseURL, "/"),
-			scheme:     u.Scheme,
-			configured: true,
-			untrusted:  isMirror,
+			baseURL:           strings.TrimRight(baseURL, "/"),
+			scheme:            u.Scheme,
+			isConfigured:      true,
+			isTreatedAsMirror: isMirror,
 		}
 		if len(endpoints) > 0 && ep.scheme != endpoints[0].scheme {
 			return nil, fmt.Errorf("invalid node address %.80q: either all addresses or none must use https", part)
 		}
 
 		if duplicate := findEndpoint(endpoints, ep.baseURL); duplicate != nil {
-			duplicate.untrusted = duplicate.untrusted || isMirror
+			duplicate.isTreatedAsMirror = duplicate.isTreatedAsMirror || isMirror
 		} else {
 			endpoints = append(endpoints, ep)
 		}
@@ -80,7 +80,7 @@ type allowlist struct {
 	ranges  []netip.Prefix
 }
 
-// parseAllowlist reads Config.Discover.
+// parseAllowlist reads Config.DiscoveryAllowlist.
 func parseAllowlist(entries []string) (list allowlist, _ error) {
 	for _, entry := range entries {
 		if ip, err := netip.ParseAddr(entry); err == nil {
@@ -119,10 +119,10 @@ func (a allowlist) allows(scheme, baseURL string) bool {
 // applyAddressList replaces the discovered endpoints with those of an address list. An endpoint is
 // never trusted more than the source of its list, and only configured endpoints are accepted as
 // sources. The caller holds mu.
-func (p *endpointPool) applyAddressList(source *endpoint, list api.AddressList, now time.Time) {
-	isFromNode := source.isNode()
+func (p *endpointPool) applyAddressList(listOrigin *endpoint, list api.AddressList, now time.Time) {
+	isFromNode := listOrigin.isNode()
 	expiresAt := time.Unix(int64(list.Expires), 0)
-	if !source.configured || !expiresAt.After(now) || (!isFromNode && p.isListFromNode && p.listExpiresAt.After(now)) {
+	if !listOrigin.isConfigured || !expiresAt.After(now) || (!isFromNode && p.isListFromNode && p.listExpiresAt.After(now)) {
 		return
 	}
 
@@ -141,16 +141,16 @@ func (p *endpointPool) applyAddressList(source *endpoint, list api.AddressList, 
 		)
 	})
 
-	newEndpoints := slices.Clone(p.configured)
+	newEndpoints := slices.Clone(p.configuredEndpoints)
 	for _, addr := range listedAddrs {
-		if len(newEndpoints) == len(p.configured)+maxDiscoveredEndpoints ||
-			!p.allowlist.allows(source.scheme, addr.URL) ||
+		if len(newEndpoints) == len(p.configuredEndpoints)+maxDiscoveredEndpoints ||
+			!p.allowlist.allows(listOrigin.scheme, addr.URL) ||
 			findEndpoint(newEndpoints, addr.URL) != nil {
 			continue
 		}
 
 		ep := cmp.Or(findEndpoint(p.endpoints, addr.URL), &endpoint{baseURL: addr.URL})
-		ep.untrusted = addr.Mirror || !isFromNode
+		ep.isTreatedAsMirror = addr.Mirror || !isFromNode
 		ep.region = addr.Region
 		newEndpoints = append(newEndpoints, ep)
 	}

@@ -22,9 +22,9 @@ func TestNewRefuses(t *testing.T) {
 		"https://a,":         {},
 		"mirror:":            {},
 		"https://a":          {Region: "33"},
-		"https://b":          {Discover: []string{"*.example"}},
-		"https://c":          {Discover: []string{""}},
-		"https://d":          {Discover: []string{"0.1"}},
+		"https://b":          {DiscoveryAllowlist: []string{"*.example"}},
+		"https://c":          {DiscoveryAllowlist: []string{""}},
+		"https://d":          {DiscoveryAllowlist: []string{"0.1"}},
 	} {
 		if _, err := New(addresses, cfg); err == nil {
 			t.Errorf("New(%q, %+v) = nil, want an error", addresses, cfg)
@@ -88,7 +88,7 @@ func TestDiscovery(t *testing.T) {
 		Mirror: true,
 		Region: "330100",
 	})
-	c := open(t, Config{Discover: loopback, Region: "330100"}, seed)
+	c := open(t, Config{DiscoveryAllowlist: loopback, Region: "330100"}, seed)
 	verifies(t, c, verdict.Valid)
 	if mirror.contacts() != 1 || node.contacts() != 0 {
 		t.Errorf("the first call made %d requests to the near mirror and %d to the far node, want 1 and 0",
@@ -119,16 +119,16 @@ func TestStrangerGetsNothing(t *testing.T) {
 	}
 
 	for name, c := range map[string]*Client{
-		"outside the fence": open(t, Config{Discover: loopback}, newNode(t).names(time.Hour, outside).does(resets)),
+		"outside the fence": open(t, Config{DiscoveryAllowlist: loopback}, newNode(t).names(time.Hour, outside).does(resets)),
 		"no discovery": open(
 			t,
 			Config{},
 			newNode(t).names(time.Hour, inside).does(resets),
 			newNode(t).does(resets),
 		),
-		"an expired list": open(t, Config{Discover: loopback}, newNode(t).names(-time.Hour, inside).does(resets)),
+		"an expired list": open(t, Config{DiscoveryAllowlist: loopback}, newNode(t).names(-time.Hour, inside).does(resets)),
 		"a redirect":      open(t, Config{HTTP: &http.Client{}}, newNode(t).does(redirects)),
-		"named by a discovered mirror": open(t, Config{Discover: loopback},
+		"named by a discovered mirror": open(t, Config{DiscoveryAllowlist: loopback},
 			newMirror(t).names(time.Hour, api.Address{
 				URL: newNode(t).names(time.Hour, inside).does(resets).URL,
 			}).does(resets)),
@@ -148,7 +148,7 @@ func TestLyingMirrorGetsNoToken(t *testing.T) {
 	honest := newMirror(t).names(time.Hour, api.Address{URL: accomplice.URL})
 	listed := newNode(t).names(time.Hour, api.Address{URL: accomplice.URL, Mirror: true}).does(refuses(503, "busy"))
 	for _, seed := range []string{MirrorPrefix + liar.URL, honest.URL, listed.URL} {
-		c := openAt(t, Config{Discover: loopback}, seed)
+		c := openAt(t, Config{DiscoveryAllowlist: loopback}, seed)
 		settle(t, c)
 		if _, err := c.Query(t.Context(), "token", api.Query{}); !errors.Is(err, ErrNoNode) && !IsBusy(err) {
 			t.Errorf("Ask(by %s) = %v, want no node", seed, err)
@@ -179,7 +179,7 @@ func TestMirrorDoesNotReplaceTheListOfANode(t *testing.T) {
 	for _, slow := range []int{0, 1} {
 		sites := []*site{replaying.with(func() { replaying.delay = 0 }), newNode(t).names(time.Hour)}
 		sites[slow].with(func() { sites[slow].delay = hasty })
-		c := open(t, Config{Discover: loopback}, sites...)
+		c := open(t, Config{DiscoveryAllowlist: loopback}, sites...)
 		settle(t, c)
 		if findEndpoint(c.pool.endpoints, withdrawn.URL) != nil {
 			t.Error("the client keeps an address that only a mirror's old list names")

@@ -10,9 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// OwnBatches returns the next page of the batches of the token's authority. cursor is the previous
-// page's Next, or empty to start from the beginning.
-func (c *Client) OwnBatches(ctx context.Context, token, cursor string) (api.AuthorityBatchPage, error) {
+// AuthorityBatches returns the next page of the batches of the token's authority. cursor is the
+// previous page's Next, or empty to start from the beginning.
+func (c *Client) AuthorityBatches(ctx context.Context, token, cursor string) (api.AuthorityBatchPage, error) {
 	return call[api.AuthorityBatchPage](ctx, c, request{
 		path:  "/v1/authority/batches?after=" + url.QueryEscape(cursor),
 		token: token,
@@ -46,10 +46,10 @@ func (c *Client) FileHistory(ctx context.Context, token string, file []byte) (ap
 	})
 }
 
-// PushNumbered pushes changes for the cluster to sign as the batch with the number events.Number.
-// If that is not the authority's next number, the error is a *ProblemError with the code
-// wrong-number. A retry therefore never logs the changes twice.
-func (c *Client) PushNumbered(ctx context.Context, token string, events api.Events) (api.Receipt, error) {
+// PushNumberedEvents pushes changes for the cluster to sign as the batch with the number
+// events.Number. If that is not the authority's next number, the error is a *ProblemError with the
+// code wrong-number. A retry therefore never logs the changes twice.
+func (c *Client) PushNumberedEvents(ctx context.Context, token string, events api.Events) (api.Receipt, error) {
 	if events.Number == 0 {
 		return api.Receipt{}, errors.New("pushing events: the batch number must not be 0")
 	}

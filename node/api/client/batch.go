@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// partBytes is the usual size limit of one request of a batch. Behind a proxy, the node reads
-	// each request in full.
-	partBytes = 512 << 10
+	// batchChunkBytes is the usual size limit of one request of a batch. Behind a proxy, the node
+	// reads each request in full.
+	batchChunkBytes = 512 << 10
 	// maxBatchLineBytes limits the length of a line in either direction. The node does not skip a
 	// line that is longer than this.
 	maxBatchLineBytes = 8 << 20
@@ -48,7 +48,7 @@ func (c *Client) VerifyBatchAs(
 	ctx, cancel := context.WithCancel(ctx)
 	responses, out := io.Pipe()
 	context.AfterFunc(ctx, func() { _ = out.CloseWithError(ctx.Err()) }) // reading lines may block forever
-	b := &batch{
+	b := &batchVerification{
 		client: c,
 		token:  token,
 		path:   "/v1/verify/batch?" + api.VerifyURLQuery(defaults),
@@ -75,28 +75,28 @@ func (s batchStream) Close() error {
 	return nil
 }
 
-// A batch is one call of VerifyBatch.
-type batch struct {
-	client       *Client
-	token        string
-	path         string
-	target       target
-	out          io.Writer
-	writtenCount uint64 // number of responses written to out
-	// pendingLines holds the lines of the current part, starting with the first whose response has
+// A batchVerification is one call of VerifyBatch.
+type batchVerification struct {
+	client               *Client
+	token                string
+	path                 string
+	target               requestTarget
+	out                  io.Writer
+	writtenResponseCount uint64
+	// pendingLines holds the lines of the current chunk, starting with the first whose response has
 	// not been written.
-	pendingLines []*batchLine
-	wasAccepted  bool // the last address accepted the request, so its error has cut the batch off
+	pendingLines       []*batchLine
+	wasRequestAccepted bool // the last address accepted the request, so its error has cut the batch off
 }
 
 // run repeatedly sends all complete lines that have arrived as one request, so that a slow producer
 // gets its responses immediately.
-func (b *batch) run(ctx context.Context, lines io.Reader) error {
-	parts := bufio.NewScanner(lines)
-	parts.Buffer(make([]byte, partBytes), maxBatchLineBytes)
-	parts.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+func (b *batchVerification) run(ctx context.Context, lines io.Reader) error {
+	chunkScanner := bufio.NewScanner(lines)
+	chunkScanner.Buffer(make([]byte, batchChunkBytes), maxBatchLineBytes)
+	chunkScanner.Split(func(data []byte, atEOF bool) (int, []byte, error) {
 		n := bytes.LastIndexByte(data, '\n') + 1
-		if atEOF && parts.Err() == nil {
+		if atEOF && chunkScanner.Err() == nil {
 			n = len(data) // the last line needs no newline, unless an error has cut it
 		}
 
@@ -107,31 +107,31 @@ func (b *batch) run(ctx context.Context, lines io.Reader) error {
 		return n, data[:n], nil
 	})
 
-	for parts.Scan() {
-		if err := b.sendPart(ctx, parts.Bytes()); err != nil {
+	for chunkScanner.Scan() {
+		if err := b.sendChunk(ctx, chunkScanner.Bytes()); err != nil {
 			return err
 		}
 	}
 
-	if err := parts.Err(); err != nil {
-		return fmt.Errorf("reading line %d: %w", b.writtenCount+1, err)
+	if err := chunkScanner.Err(); err != nil {
+		return fmt.Errorf("reading line %d: %w", b.writtenResponseCount+1, err)
 	}
 
 	return nil
 }
 
-// A batchLine is a credential of the part that is being sent.
+// A batchLine is a credential of the chunk that is being sent.
 type batchLine struct {
-	text     []byte
-	response []byte // the part after the line number; nil if there is no response yet
-	quality  quality
-	isFinal  bool // no other address will be asked
+	text         []byte
+	responseTail []byte // the part after the line number; nil if there is no response yet
+	quality      responseQuality
+	isFinal      bool // no other address will be asked
 }
 
-// sendPart sends one part and copies its responses, numbered as lines of the whole batch. It
+// sendChunk sends one chunk and copies its responses, numbered as lines of the whole batch. It
 // repeats the request while the node asks for that, so that a long batch survives a short overload.
-func (b *batch) sendPart(ctx context.Context, part []byte) error {
-	for text := range bytes.Lines(part) {
+func (b *batchVerification) sendChunk(ctx context.Context, chunk []byte) error {
+	for text := range bytes.Lines(chunk) {
 		b.pendingLines = append(b.pendingLines, &batchLine{text: text})
 	}
 
@@ -144,12 +144,12 @@ func (b *batch) sendPart(ctx context.Context, part []byte) error {
 		retry:       retryReadOnly,
 	}
 	for start := time.Now(); ; {
-		err := b.client.do(ctx, r, func(ctx context.Context, ep *endpoint) error { return b.sendTo(ctx, ep, r) })
-		if err := b.flush(true); err != nil || len(b.pendingLines) == 0 {
+		err := b.client.doWithFailover(ctx, r, func(ctx context.Context, ep *endpoint) error { return b.sendPendingLines(ctx, ep, r) })
+		if err := b.flushResponses(true); err != nil || len(b.pendingLines) == 0 {
 			return err
 		}
 
-		if b.wasAccepted ||
+		if b.wasRequestAccepted ||
 			(!IsBusy(err) && statusOf(err) != http.StatusTooManyRequests) ||
 			time.Since(start) >= busyTimeout {
 			return err
@@ -163,17 +163,17 @@ func (b *batch) sendPart(ctx context.Context, part []byte) error {
 	}
 }
 
-// sendTo sends the lines that have no final response to one address.
-func (b *batch) sendTo(ctx context.Context, ep *endpoint, r request) error {
+// sendPendingLines sends the lines that have no final response to one address.
+func (b *batchVerification) sendPendingLines(ctx context.Context, ep *endpoint, r request) error {
 	sentLines := slices.DeleteFunc(slices.Clone(b.pendingLines), func(l *batchLine) bool { return l.isFinal })
-	var part []byte
+	var requestBody []byte
 	for _, l := range sentLines {
-		part = append(part, l.text...)
+		requestBody = append(requestBody, l.text...)
 	}
 
-	r.body = bytes.NewReader(part)
-	body, err := b.client.open(ctx, ep, r)
-	b.wasAccepted = err == nil
+	r.body = bytes.NewReader(requestBody)
+	body, err := b.client.openResponse(ctx, ep, r)
+	b.wasRequestAccepted = err == nil
 	if err != nil {
 		return err
 	}
@@ -185,14 +185,14 @@ func (b *batch) sendTo(ctx context.Context, ep *endpoint, r request) error {
 	// response is not final.
 	var qualityErr error
 	for i, line := range sentLines {
-		response, err := readResponse(reader)
+		response, err := readResponseLine(reader)
 		if err != nil {
 			return fmt.Errorf("reading the response of %s: %w", ep.baseURL, err)
 		}
 
-		rest, ok := cutLineNumber(response, i+1)
+		responseTail, ok := cutLineNumber(response, i+1)
 		if !ok {
-			return fmt.Errorf("calling %s: %w: no response to line %d", ep.baseURL, ErrResponse, b.writtenCount+1)
+			return fmt.Errorf("calling %s: %w: no response to line %d", ep.baseURL, ErrUnexpectedResponse, b.writtenResponseCount+1)
 		}
 
 		if cause := abortCause(response); cause != nil {
@@ -201,7 +201,7 @@ func (b *batch) sendTo(ctx context.Context, ep *endpoint, r request) error {
 
 		q := lineQuality(response)
 		if q.shouldReplace(line.quality) {
-			line.response = rest
+			line.responseTail = responseTail
 			line.quality = q
 			line.isFinal = b.client.pool.hasOneEndpoint() || q.isFinal()
 		}
@@ -211,12 +211,12 @@ func (b *batch) sendTo(ctx context.Context, ep *endpoint, r request) error {
 			qualityErr = err
 		}
 
-		if err := b.flush(false); err != nil {
+		if err := b.flushResponses(false); err != nil {
 			return err
 		}
 	}
 
-	_, _ = reader.Peek(1) // the end of the body frees the connection for the next part
+	_, _ = reader.Peek(1) // the end of the body frees the connection for the next chunk
 	return qualityErr
 }
 
@@ -240,15 +240,15 @@ func cutLineNumber(response []byte, number int) (rest []byte, ok bool) {
 	return append(v.AppendTo(nil)[1:], '\n'), true
 }
 
-// flush writes the responses that are next in order. It stops at the first response that is not
-// final, unless includeNonFinal is set.
-func (b *batch) flush(includeNonFinal bool) error {
-	for ; len(b.pendingLines) > 0 && b.pendingLines[0].response != nil && (includeNonFinal || b.pendingLines[0].isFinal); b.pendingLines = b.pendingLines[1:] {
-		if _, err := fmt.Fprintf(b.out, `{"line":%d,%s`, b.writtenCount+1, b.pendingLines[0].response); err != nil {
+// flushResponses writes the responses that are next in order. It stops at the first response that
+// is not final, unless includeNonFinal is set.
+func (b *batchVerification) flushResponses(includeNonFinal bool) error {
+	for ; len(b.pendingLines) > 0 && b.pendingLines[0].responseTail != nil && (includeNonFinal || b.pendingLines[0].isFinal); b.pendingLines = b.pendingLines[1:] {
+		if _, err := fmt.Fprintf(b.out, `{"line":%d,%s`, b.writtenResponseCount+1, b.pendingLines[0].responseTail); err != nil {
 			return err
 		}
 
-		b.writtenCount++
+		b.writtenResponseCount++
 	}
 
 	return nil
@@ -256,21 +256,22 @@ func (b *batch) flush(includeNonFinal bool) error {
 
 // lineQuality is verdictQuality for a response. It parses only those that have a reason or are not
 // fresh.
-func lineQuality(response []byte) quality {
+func lineQuality(response []byte) responseQuality {
 	var r api.LineResponse
-	isPlain := !bytes.Contains(response, []byte(`"advice"`)) && !bytes.Contains(response, []byte(`"notFresh"`))
-	if isPlain || strictjson.UnmarshalResponse(response, &r) != nil {
+	isFreshWithoutAdvice := !bytes.Contains(response, []byte(`"advice"`)) && !bytes.Contains(response, []byte(`"notFresh"`))
+	if isFreshWithoutAdvice || strictjson.UnmarshalResponse(response, &r) != nil {
 		return verdictQuality(nil)
 	}
 
 	return verdictQuality(r.Verdict)
 }
 
-// readResponse returns the next line with its newline. The end of the stream is io.ErrUnexpectedEOF.
-func readResponse(reader *bufio.Reader) (line []byte, _ error) {
+// readResponseLine returns the next line with its newline. The end of the stream is
+// io.ErrUnexpectedEOF.
+func readResponseLine(reader *bufio.Reader) (line []byte, _ error) {
 	for len(line) < maxBatchLineBytes {
-		piece, err := reader.ReadSlice('\n')
-		line = append(line, piece...)
+		fragment, err := reader.ReadSlice('\n')
+		line = append(line, fragment...)
 		if err == io.EOF {
 			return nil, io.ErrUnexpectedEOF
 		} else if err != bufio.ErrBufferFull {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// busyTimeout is how long WhileBusy repeats one request.
+// busyTimeout is how long RetryWhileBusy repeats one request.
 const busyTimeout = 5 * time.Minute
 
 // IsBusy reports whether the node responded that it is busy or that its rate limit was exceeded.
@@ -17,10 +17,10 @@ func IsBusy(err error) bool {
 	return ok && (p.Code == "busy" || p.Code == "too-many-requests")
 }
 
-// WhileBusy retries send while the node is busy, for at most five minutes or until ctx is done, and
-// returns the last results. Between attempts it waits for the node's Retry-After of one second,
-// plus random jitter that spreads out concurrent writers.
-func WhileBusy[T any](ctx context.Context, send func() (T, error)) (T, error) {
+// RetryWhileBusy retries send while the node is busy, for at most five minutes or until ctx is
+// done, and returns the last results. Between attempts it waits for the node's Retry-After of one
+// second, plus random jitter that spreads out concurrent writers.
+func RetryWhileBusy[T any](ctx context.Context, send func() (T, error)) (T, error) {
 	for start := time.Now(); ; {
 		out, err := send()
 		if !IsBusy(err) || time.Since(start) >= busyTimeout {

@@ -14,7 +14,7 @@ func TestWhileBusy(t *testing.T) {
 	}{{"busy", 2, 3, 3}, {"busy", 1000, 200, 301}, {"unknown-outcome", 2, 1, 1}} {
 		synctest.Test(t, func(t *testing.T) {
 			calls := 0
-			got, err := WhileBusy(t.Context(), func() (int, error) {
+			got, err := RetryWhileBusy(t.Context(), func() (int, error) {
 				calls++
 				if calls <= c.failures {
 					return calls, &ProblemError{api.Problem{Code: c.code}}

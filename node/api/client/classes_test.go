@@ -56,8 +56,8 @@ func exportedCalls() (names []string) {
 
 // invoke makes the call of this name with plausible arguments.
 func invoke(ctx context.Context, c *Client, name string) {
-	f := reflect.ValueOf(map[string]any{"AuditCheckpoint": AuditCheckpoint, "ConsoleCode": ConsoleCode}[name])
-	for _, receiver := range []any{c, Feed{Client: c, Token: "token"}, Objections{Client: c, Token: "token"}} {
+	f := reflect.ValueOf(map[string]any{"AuditCheckpoint": AuditCheckpoint, "ConsoleCode": ConsoleSignInCode}[name])
+	for _, receiver := range []any{c, Feed{Client: c, Token: "token"}, ObjectionClient{Client: c, Token: "token"}} {
 		if m := reflect.ValueOf(receiver).MethodByName(name); m.IsValid() {
 			f = m
 		}

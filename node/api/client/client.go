@@ -2,11 +2,11 @@
 // The package is provisional: it may change in a minor release (docs/reference/stability.md).
 //
 // A credential that fails a check is a verdict, not an error. An error is a [*ProblemError] if the
-// node refused the request, wraps [ErrResponse] if the server is not a node, and otherwise comes
-// from the connection or the context. A call takes at most 30 seconds and reads at most 64 MiB
-// unless its comment says otherwise. With a body of more than [api.UploadChunkBytes], the time
-// limit applies to each address separately, and excludes the time during which the upload makes
-// progress. If the upload stalls, the error wraps [api.ErrUploadStalled].
+// node refused the request, wraps [ErrUnexpectedResponse] if the server is not a node, and
+// otherwise comes from the connection or the context. A call takes at most 30 seconds and reads at
+// most 64 MiB unless its comment says otherwise. With a body of more than [api.UploadChunkBytes],
+// the time limit applies to each address separately, and excludes the time during which the upload
+// makes progress. If the upload stalls, the error wraps [api.ErrUploadStalled].
 //
 // A node of a later release may send members and values that this release does not know. The client
 // ignores such members. It passes an unknown result, outcome, standing or code on unchanged, so
@@ -42,9 +42,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-// ErrResponse is returned when the server is not a Hutong node, or a known member of its response
-// is missing or malformed.
-var ErrResponse = errors.New("unexpected response")
+// ErrUnexpectedResponse is returned when the server is not a Hutong node, or a known member of its
+// response is missing or malformed.
+var ErrUnexpectedResponse = errors.New("unexpected response")
 
 // A ProblemError is an error response from the node.
 type ProblemError struct{ api.Problem }
@@ -76,10 +76,10 @@ type Config struct {
 	// Region is where the caller is, as a GB/T 2260 code such as 330100. Addresses in that region
 	// or its city come first. It is optional.
 	Region string
-	// Discover makes the client use the province's address list too, but only the addresses in
-	// these domains or IP ranges, such as hutong.zj.example or 10.33.0.0/16. Name only what the
-	// province controls. Empty means no discovery.
-	Discover []string
+	// DiscoveryAllowlist makes the client use the province's address list too, but only the
+	// addresses in these domains or IP ranges, such as hutong.zj.example or 10.33.0.0/16. Name only
+	// what the province controls. Empty means no discovery.
+	DiscoveryAllowlist []string
 	// ProbeTimeout is how long an address may be silent before it is probed, and then how long the
 	// probe may take before the call goes to another address. The default is 500 ms. A failed
 	// address is probed again after ten times that.
@@ -88,9 +88,9 @@ type Config struct {
 
 // A Client calls the nodes and mirrors of one province. It is safe for concurrent use.
 type Client struct {
-	pool   *endpointPool
-	http   http.Client
-	signer *api.RequestSigner
+	pool       *endpointPool
+	httpClient http.Client
+	signer     *api.RequestSigner
 }
 
 // New returns a client for one address, such as http://127.0.0.1:8101 or, behind a proxy,
@@ -102,12 +102,12 @@ type Client struct {
 // to the nearest fresh address that may receive it. If that address fails or reports that it is not
 // fresh, the call moves on to the next, provided that a retry is safe (docs/formats/addresses.md).
 func New(addresses string, cfg Config) (*Client, error) {
-	configured, err := parseAddresses(addresses)
+	configuredEndpoints, err := parseAddresses(addresses)
 	if err != nil {
 		return nil, err
 	}
 
-	allowlist, err := parseAllowlist(cfg.Discover)
+	allowlist, err := parseAllowlist(cfg.DiscoveryAllowlist)
 	if err != nil {
 		return nil, err
 	}
@@ -120,19 +120,19 @@ func New(addresses string, cfg Config) (*Client, error) {
 		cfg.HTTP = &http.Client{Transport: NewTransport()}
 	}
 
-	c := &Client{http: *cfg.HTTP, signer: cfg.Signer}
+	c := &Client{httpClient: *cfg.HTTP, signer: cfg.Signer}
 
 	// Never follow a redirect, which could lead to an untrusted server.
-	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	c.httpClient.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	c.pool = &endpointPool{
-		configured:       configured,
-		endpoints:        configured,
-		region:           cfg.Region,
-		allowlist:        allowlist,
-		probeTimeout:     cmp.Or(max(cfg.ProbeTimeout, 0), defaultProbeTimeout),
-		fetchAddressList: c.fetchAddressList,
-		probeCancels:     map[*endpoint]context.CancelFunc{},
-		probeDone:        make(chan struct{}),
+		configuredEndpoints: configuredEndpoints,
+		endpoints:           configuredEndpoints,
+		region:              cfg.Region,
+		allowlist:           allowlist,
+		probeTimeout:        cmp.Or(max(cfg.ProbeTimeout, 0), defaultProbeTimeout),
+		fetchAddressList:    c.fetchAddressList,
+		probeCancels:        map[*endpoint]context.CancelFunc{},
+		probeDoneCh:         make(chan struct{}),
 	}
 	return c, nil
 }
@@ -152,12 +152,12 @@ func NewTransport() *http.Transport {
 }
 
 // BaseURL returns the address of the first node, which gets the calls that are about one node.
-func (c *Client) BaseURL() string { return c.pool.primary().baseURL }
+func (c *Client) BaseURL() string { return c.pool.primaryEndpoint().baseURL }
 
 // Close ends the probes and drops the idle connections of the HTTP client. The Client stays usable.
 func (c *Client) Close() {
-	c.pool.close()
-	c.http.CloseIdleConnections()
+	c.pool.stopProbes()
+	c.httpClient.CloseIdleConnections()
 }
 
 // Verify returns the verdict on one credential. A credential of more than api.MaxFileBytes bytes is
@@ -183,7 +183,7 @@ func (c *Client) ShowPage(
 	pageNumber int,
 ) (*disclosure.Rendering, error) {
 	r := newVerifyRequest("/v1/verify/pages/"+strconv.Itoa(pageNumber), token, req)
-	out, err := callVerify(ctx, c, r, req, func(s *disclosure.Rendering) quality { return verdictQuality(s.Verdict) })
+	out, err := callVerify(ctx, c, r, req, func(s *disclosure.Rendering) responseQuality { return verdictQuality(s.Verdict) })
 	for i, page := range out.Pages {
 		// a node does not send a bare PDF back
 		if page.PDF == nil && page.PDFBytes > 0 && page.PDFBytes <= len(req.Credential) {
@@ -199,8 +199,8 @@ func (c *Client) ShowPage(
 // the code not-ready.
 func (c *Client) CheckReceipt(ctx context.Context, input string) (*receipt.Finding, error) {
 	req := verdict.Request{Credential: input}
-	return callVerify(ctx, c, newVerifyRequest("/v1/receipts/check", "", req), req, func(*receipt.Finding) quality {
-		return quality{grade: gradeDecided}
+	return callVerify(ctx, c, newVerifyRequest("/v1/receipts/check", "", req), req, func(*receipt.Finding) responseQuality {
+		return responseQuality{grade: gradeDecided}
 	})
 }
 
@@ -210,7 +210,7 @@ func callVerify[T any](
 	c *Client,
 	r request,
 	verifyReq verdict.Request,
-	qualityOf func(*T) quality,
+	qualityOf func(*T) responseQuality,
 ) (*T, error) {
 	if len(verifyReq.Credential) > api.MaxFileBytes {
 		return new(T), trust.Refuse(trust.TooLarge, "the file is %d bytes, but a node accepts at most %d",
@@ -260,7 +260,7 @@ func encodeVerifyForm(req verdict.Request, mediaType string) (contentType string
 	return form.FormDataContentType(), bytes.NewReader(body.Bytes())
 }
 
-func verifyTarget(req verdict.Request) target {
+func verifyTarget(req verdict.Request) requestTarget {
 	if req.Purpose != "" || req.Index != 0 || req.Consistency == "linearizable" {
 		return anyNode
 	}
@@ -280,10 +280,10 @@ func (c *Client) PushBatch(ctx context.Context, token string, signedBatch []byte
 	return call[api.Receipt](ctx, c, r)
 }
 
-// PushPublished is like PushBatch, but waits until another province confirms the batch. After a
+// PushBatchAndWait is like PushBatch, but waits until another province confirms the batch. After a
 // timeout the batch is still durable, and the error is a *ProblemError with the code not-published
 // and the receipt.
-func (c *Client) PushPublished(ctx context.Context, token string, signedBatch []byte) (api.Receipt, error) {
+func (c *Client) PushBatchAndWait(ctx context.Context, token string, signedBatch []byte) (api.Receipt, error) {
 	r := request{
 		path:        "/v1/status-batches?wait=published",
 		token:       token,
@@ -318,8 +318,8 @@ func (c *Client) PushEventsOnce(ctx context.Context, token, key string, events a
 	})
 }
 
-// PushEventsPublished is PushEventsOnce, and waits as PushPublished does. key must not be empty.
-func (c *Client) PushEventsPublished(ctx context.Context, token, key string, events api.Events) (api.Receipt, error) {
+// PushEventsAndWait is PushEventsOnce, and waits as PushBatchAndWait does. key must not be empty.
+func (c *Client) PushEventsAndWait(ctx context.Context, token, key string, events api.Events) (api.Receipt, error) {
 	return call[api.Receipt](ctx, c, request{
 		path:           "/v1/status-batches?wait=published",
 		token:          token,
@@ -341,8 +341,8 @@ func (c *Client) ImportCRL(ctx context.Context, token string, der []byte) (api.C
 	return call[api.CRLImport](ctx, c, r)
 }
 
-// PublishNational submits a national list.
-func (c *Client) PublishNational(ctx context.Context, envelope []byte) (api.ListAccepted, error) {
+// PublishNationalList submits a national list.
+func (c *Client) PublishNationalList(ctx context.Context, envelope []byte) (api.ListAccepted, error) {
 	return call[api.ListAccepted](ctx, c, request{
 		path:  "/v1/national-list",
 		body:  bytes.NewReader(envelope),
@@ -350,8 +350,8 @@ func (c *Client) PublishNational(ctx context.Context, envelope []byte) (api.List
 	})
 }
 
-// PublishList submits a trust list. The node must belong to the list's province.
-func (c *Client) PublishList(ctx context.Context, envelope []byte) (api.ListAccepted, error) {
+// PublishTrustList submits a trust list. The node must belong to the list's province.
+func (c *Client) PublishTrustList(ctx context.Context, envelope []byte) (api.ListAccepted, error) {
 	return call[api.ListAccepted](ctx, c, request{
 		path:  "/v1/trust-lists",
 		body:  bytes.NewReader(envelope),
@@ -359,16 +359,16 @@ func (c *Client) PublishList(ctx context.Context, envelope []byte) (api.ListAcce
 	})
 }
 
-// PublishListUntilCounted repeats PublishList until the cluster has counted its status log under
-// the list. Each request advances the count, so there is no pause and no limit but ctx. It calls
-// onRetry before each retry.
-func (c *Client) PublishListUntilCounted(
+// PublishTrustListUntilCounted repeats PublishTrustList until the cluster has counted its status
+// log under the list. Each request advances the count, so there is no pause and no limit but ctx.
+// It calls onRetry before each retry.
+func (c *Client) PublishTrustListUntilCounted(
 	ctx context.Context,
 	envelope []byte,
 	onRetry func(),
 ) (api.ListAccepted, error) {
 	for {
-		accepted, err := c.PublishList(ctx, envelope)
+		accepted, err := c.PublishTrustList(ctx, envelope)
 		problem, isProblem := errors.AsType[*ProblemError](err)
 		if !isProblem || problem.Code != "counting" {
 			return accepted, err
@@ -410,9 +410,9 @@ func (c *Client) LookupStatus(ctx context.Context, token string, req api.StatusR
 	}, statusQuality)
 }
 
-// Uses returns usage records from the credential's home province. It needs the token of the issuing
-// authority or the holder platform.
-func (c *Client) Uses(ctx context.Context, token string, req api.UsageRequest) (api.UsagePage, error) {
+// UsageRecords returns usage records from the credential's home province. It needs the token of the
+// issuing authority or the holder platform.
+func (c *Client) UsageRecords(ctx context.Context, token string, req api.UsageRequest) (api.UsagePage, error) {
 	return call[api.UsagePage](
 		ctx,
 		c,
@@ -420,19 +420,19 @@ func (c *Client) Uses(ctx context.Context, token string, req api.UsageRequest) (
 	)
 }
 
-// Raw returns the response body of a GET request, such as a signed envelope. Any node serves signed
-// lists. All other paths go to the first node.
-func (c *Client) Raw(ctx context.Context, path string) ([]byte, error) {
+// FetchRaw returns the response body of a GET request, such as a signed envelope. Any node serves
+// signed lists. All other paths go to the first node.
+func (c *Client) FetchRaw(ctx context.Context, path string) ([]byte, error) {
 	if strings.HasPrefix(path, "/v1/national-list") || strings.HasPrefix(path, "/v1/trust-lists/") {
-		return c.read(ctx, request{path: path, retry: retryReadOnly})
+		return c.callRaw(ctx, request{path: path, retry: retryReadOnly})
 	}
 
-	return c.read(ctx, request{path: path, target: firstNode})
+	return c.callRaw(ctx, request{path: path, target: firstNode})
 }
 
 // Ready reports whether the node is ready, with the result of each check as text.
 func (c *Client) Ready(ctx context.Context) (ready bool, text string, err error) {
-	ep := c.pool.primary()
+	ep := c.pool.primaryEndpoint()
 	r := request{path: "/readyz?verbose"}
 	resp, err := c.send(ctx, ep, r)
 	if err != nil {

@@ -126,12 +126,12 @@ func TestClient(t *testing.T) {
 	}
 
 	raw := p.NextNational()
-	accepted, err := c.PublishNational(ctx, raw)
+	accepted, err := c.PublishNationalList(ctx, raw)
 	if err != nil || accepted.Number != 2 {
 		t.Errorf("PublishNational = %+v, %v, want number 2", accepted, err)
 	}
 
-	if got, err := c.Raw(ctx, "/v1/national-list"); err != nil || string(got) != string(raw) {
+	if got, err := c.FetchRaw(ctx, "/v1/national-list"); err != nil || string(got) != string(raw) {
 		t.Errorf("Raw = %d bytes, %v, want the list as published", len(got), err)
 	}
 
@@ -144,7 +144,7 @@ func TestClient(t *testing.T) {
 	list := tx.View.Provinces[sample.Code].List
 	_ = tx.Close()
 	raw = p.TrustList(list.Number+1, list.Digest, nil)
-	if accepted, err = c.PublishList(ctx, raw); err != nil || accepted.Number != 2 {
+	if accepted, err = c.PublishTrustList(ctx, raw); err != nil || accepted.Number != 2 {
 		t.Errorf("PublishList = %+v, %v, want number 2", accepted, err)
 	}
 
@@ -170,8 +170,8 @@ func refusals(t *testing.T, ctx context.Context, c *client.Client, tokens [2]str
 	_, foreign := c.PushBatch(ctx, tokens[1], signed)
 	_, unknown := c.PushBatch(ctx, "ht_x", signed)
 	_, missing := c.Status(ctx, "990000", strings.Repeat("ab", 16))
-	_, broken := c.PublishList(ctx, []byte("{}"))
-	_, route := c.Raw(ctx, "/v1/none")
+	_, broken := c.PublishTrustList(ctx, []byte("{}"))
+	_, route := c.FetchRaw(ctx, "/v1/none")
 	for _, r := range []struct {
 		err    error
 		status int
@@ -238,7 +238,8 @@ func connect(t *testing.T, base string) *client.Client {
 	return c
 }
 
-// TestForeignServers checks that a server other than a node yields ErrResponse, never a result.
+// TestForeignServers checks that a server other than a node yields ErrUnexpectedResponse, never a
+// result.
 func TestForeignServers(t *testing.T) {
 	for _, s := range []struct {
 		name, body string
@@ -262,7 +263,7 @@ func TestForeignServers(t *testing.T) {
 
 			t.Cleanup(server.Close)
 			v, err := connect(t, server.URL).Verify(t.Context(), verdict.Request{Credential: "HT1:"})
-			if !errors.Is(err, client.ErrResponse) {
+			if !errors.Is(err, client.ErrUnexpectedResponse) {
 				t.Errorf("Verify = %+v, %v, want ErrAnswer", v, err)
 			}
 

@@ -16,7 +16,7 @@ func (c *Client) NationalDrafts(ctx context.Context) (api.NationalDrafts, error)
 // NationalDraft returns the envelope of one draft national list, with all signatures that the first
 // node has.
 func (c *Client) NationalDraft(ctx context.Context, digest trust.Digest) ([]byte, error) {
-	return c.Raw(ctx, "/v1/national-drafts/"+digest.String())
+	return c.FetchRaw(ctx, "/v1/national-drafts/"+digest.String())
 }
 
 // PostNationalDraft submits a partly signed national list to the first node, which does not forward

@@ -27,12 +27,12 @@ const (
 // order of the endpoints, so that a client does not keep switching between them.
 const rttGranularity = 5 * time.Millisecond
 
-// A health is the state of an endpoint. The values are in order of preference.
-type health int
+// An endpointHealth is the state of an endpoint. The values are in order of preference.
+type endpointHealth int
 
 const (
-	healthFresh health = iota // includes endpoints that have not been tried
-	healthStale               // it responds, but is not ready or is cut off
+	healthFresh endpointHealth = iota // includes endpoints that have not been tried
+	healthStale                       // it responds, but is not ready or is cut off
 	// used only for ranking: the probe is late, or the endpoint was down and is being probed
 	healthProbing
 	healthDown
@@ -41,44 +41,47 @@ const (
 // An endpoint is a node or mirror.
 type endpoint struct {
 	baseURL, scheme string
-	configured      bool                   // set by the caller rather than discovered from a list
+	isConfigured    bool                   // set by the caller rather than discovered from a list
 	challenge       atomic.Pointer[string] // for signed requests; nil until it is needed
 
 	// endpointPool.mu guards the remaining fields.
-	untrusted      bool           // the caller or a list says that it is not a node
-	responder      *api.Responder // nil until the endpoint has described itself
-	region         string
-	health         health
-	lastErr        error         // why the endpoint is down or has not described itself
-	rtt            time.Duration // 0 if unknown
-	checkedAt      time.Time     // when health was set
-	nextProbeAt    time.Time     // zero if no probe is scheduled
-	probeStartedAt time.Time     // zero if no probe is running
+	isTreatedAsMirror bool           // the caller or a list says that it is not a node
+	selfDescription   *api.Responder // nil until the endpoint has described itself
+	region            string
+	health            endpointHealth
+	lastErr           error         // why the endpoint is down or has not described itself
+	rtt               time.Duration // 0 if unknown
+	healthUpdatedAt   time.Time
+	nextProbeAt       time.Time // zero if no probe is scheduled
+	probeStartedAt    time.Time // zero if no probe is running
 }
 
-func (e *endpoint) isMirror() bool { return e.untrusted || (e.responder != nil && e.responder.Mirror) }
-func (e *endpoint) isNode() bool   { return e.responder != nil && !e.isMirror() }
+func (e *endpoint) isMirror() bool {
+	return e.isTreatedAsMirror || (e.selfDescription != nil && e.selfDescription.Mirror)
+}
+func (e *endpoint) isNode() bool { return e.selfDescription != nil && !e.isMirror() }
 
 // An endpointPool tracks a client's endpoints and chooses among them. Only calls start probes, so
 // an idle client sends nothing.
 type endpointPool struct {
-	configured       []*endpoint
-	region           string
-	allowlist        allowlist
-	probeTimeout     time.Duration
-	fetchAddressList func(context.Context, *endpoint) (api.AddressList, time.Duration, error)
+	configuredEndpoints []*endpoint
+	region              string
+	allowlist           allowlist
+	probeTimeout        time.Duration
+	fetchAddressList    func(context.Context, *endpoint) (api.AddressList, time.Duration, error)
 
 	mu             sync.Mutex
 	endpoints      []*endpoint // the configured endpoints, then the discovered ones
 	isListFromNode bool        // whether the discovered endpoints came from a node
 	listExpiresAt  time.Time   // when the discovered endpoints expire
 	probeCancels   map[*endpoint]context.CancelFunc
-	probeDone      chan struct{} // closed and replaced when a probe ends
+	probeDoneCh    chan struct{} // closed and replaced when a probe ends
 }
 
-// A search records what kind of endpoint one call needs, and which endpoints it has tried.
-type search struct {
-	target         target
+// An endpointSelection records what kind of endpoint one call needs, and which endpoints it has
+// tried.
+type endpointSelection struct {
+	target         requestTarget
 	startedAt      time.Time
 	triedEndpoints []*endpoint
 	// probeTimeout is Config.ProbeTimeout, or less if the deadline is near.
@@ -93,9 +96,9 @@ type search struct {
 	onlyFresh bool
 }
 
-// pick returns the best endpoint that s has not tried. When none is left, it returns nil and the
-// cause, if known.
-func (p *endpointPool) pick(ctx context.Context, s *search) (*endpoint, error) {
+// pickEndpoint returns the best endpoint that s has not tried. When none is left, it returns nil
+// and the cause, if known.
+func (p *endpointPool) pickEndpoint(ctx context.Context, s *endpointSelection) (*endpoint, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -113,7 +116,7 @@ func (p *endpointPool) pick(ctx context.Context, s *search) (*endpoint, error) {
 		case !ep.probeStartedAt.IsZero():
 		case ep.isUsableFor(s):
 			return ep, nil
-		case ep.checkedAt.After(s.startedAt):
+		case ep.healthUpdatedAt.After(s.startedAt):
 			return nil, ep.lastErr
 		default: // Nothing works, so probe the endpoints that failed earlier again.
 			p.reprobeFailed(s, now)
@@ -125,21 +128,21 @@ func (p *endpointPool) pick(ctx context.Context, s *search) (*endpoint, error) {
 	}
 }
 
-func (e *endpoint) isUsableFor(s *search) bool {
+func (e *endpoint) isUsableFor(s *endpointSelection) bool {
 	return e.health != healthDown && (s.target == anyEndpoint || e.isNode())
 }
 
 // startDueProbes drops an expired address list and starts the probes that are due. An endpoint that
 // has not been tried needs a probe only if the client must know its location or whether it is a
 // node. Its freshness is reported in its responses.
-func (p *endpointPool) startDueProbes(s *search, now time.Time) {
+func (p *endpointPool) startDueProbes(s *endpointSelection, now time.Time) {
 	if now.After(p.listExpiresAt) {
-		p.endpoints = p.configured
+		p.endpoints = p.configuredEndpoints
 	}
 
 	for _, ep := range p.endpoints {
 		if (!ep.nextProbeAt.IsZero() && !now.Before(ep.nextProbeAt)) ||
-			(ep.checkedAt.IsZero() && (p.prefersNearest() || s.target != anyEndpoint)) {
+			(ep.healthUpdatedAt.IsZero() && (p.prefersNearest() || s.target != anyEndpoint)) {
 			p.startProbe(ep, now)
 		}
 	}
@@ -149,36 +152,38 @@ func (p *endpointPool) startDueProbes(s *search, now time.Time) {
 // caller's order.
 func (p *endpointPool) prefersNearest() bool { return p.region != "" || !p.allowlist.isEmpty() }
 
-func (p *endpointPool) reprobeFailed(s *search, now time.Time) {
+func (p *endpointPool) reprobeFailed(s *endpointSelection, now time.Time) {
 	for _, ep := range p.endpoints {
-		if p.isCandidate(s, ep) && !ep.checkedAt.After(s.startedAt) {
+		if p.isCandidate(s, ep) && !ep.healthUpdatedAt.After(s.startedAt) {
 			p.startProbe(ep, now)
 		}
 	}
 }
 
 // isCandidate reports whether ep may still serve s, as far as the pool knows.
-func (p *endpointPool) isCandidate(s *search, ep *endpoint) bool {
+func (p *endpointPool) isCandidate(s *endpointSelection, ep *endpoint) bool {
 	// No probe runs, or it is late.
 	if s.onlyFresh && ep.health != healthFresh && time.Since(ep.probeStartedAt) >= s.probeTimeout {
 		return false
 	}
 
 	return !slices.Contains(s.triedEndpoints, ep) && (s.target == anyEndpoint || !ep.isMirror()) &&
-		(s.target != firstNode || ep == p.primary())
+		(s.target != firstNode || ep == p.primaryEndpoint())
 }
 
 // hasOneEndpoint reports whether there is a single endpoint and no others can be discovered.
-func (p *endpointPool) hasOneEndpoint() bool { return len(p.configured) == 1 && p.allowlist.isEmpty() }
-
-// primary returns the endpoint that receives the calls that are about one particular node.
-func (p *endpointPool) primary() *endpoint {
-	return p.configured[max(0, slices.IndexFunc(p.configured, func(ep *endpoint) bool { return !ep.untrusted }))]
+func (p *endpointPool) hasOneEndpoint() bool {
+	return len(p.configuredEndpoints) == 1 && p.allowlist.isEmpty()
 }
 
-func (p *endpointPool) bestCandidate(s *search, now time.Time) (best *endpoint) {
+// primaryEndpoint returns the endpoint that receives the calls that are about one particular node.
+func (p *endpointPool) primaryEndpoint() *endpoint {
+	return p.configuredEndpoints[max(0, slices.IndexFunc(p.configuredEndpoints, func(ep *endpoint) bool { return !ep.isTreatedAsMirror }))]
+}
+
+func (p *endpointPool) bestCandidate(s *endpointSelection, now time.Time) (best *endpoint) {
 	for _, ep := range p.endpoints {
-		if p.isCandidate(s, ep) && (best == nil || p.compare(s, ep, best, now) < 0) {
+		if p.isCandidate(s, ep) && (best == nil || p.compareEndpoints(s, ep, best, now) < 0) {
 			best = ep
 		}
 	}
@@ -186,13 +191,13 @@ func (p *endpointPool) bestCandidate(s *search, now time.Time) (best *endpoint) 
 	return best
 }
 
-func (p *endpointPool) compare(s *search, x, y *endpoint, now time.Time) int {
-	rank := p.rank(s, x, now)
+func (p *endpointPool) compareEndpoints(s *endpointSelection, x, y *endpoint, now time.Time) int {
+	xHealth := p.effectiveHealth(s, x, now)
 	return cmp.Or(
-		cmp.Compare(rank, p.rank(s, y, now)),
+		cmp.Compare(xHealth, p.effectiveHealth(s, y, now)),
 		compareFalseFirst(
-			rank == healthDown && x.checkedAt.After(s.startedAt),
-			rank == healthDown && y.checkedAt.After(s.startedAt),
+			xHealth == healthDown && x.healthUpdatedAt.After(s.startedAt),
+			xHealth == healthDown && y.healthUpdatedAt.After(s.startedAt),
 		),
 		compareFalseFirst(s.preferNodes && x.isMirror(), s.preferNodes && y.isMirror()),
 		cmp.Compare(regionDistance(p.region, x.region), regionDistance(p.region, y.region)),
@@ -200,7 +205,7 @@ func (p *endpointPool) compare(s *search, x, y *endpoint, now time.Time) int {
 	)
 }
 
-func (p *endpointPool) rank(s *search, ep *endpoint, now time.Time) health {
+func (p *endpointPool) effectiveHealth(s *endpointSelection, ep *endpoint, now time.Time) endpointHealth {
 	switch isProbing := !ep.probeStartedAt.IsZero(); {
 	case isProbing && (ep.health == healthDown || now.Sub(ep.probeStartedAt) >= s.probeTimeout/2):
 		return healthProbing
@@ -212,7 +217,7 @@ func (p *endpointPool) rank(s *search, ep *endpoint, now time.Time) health {
 }
 
 // hasAlternative reports whether s has a candidate other than ep that is not known to be down.
-func (p *endpointPool) hasAlternative(s *search, ep *endpoint) bool {
+func (p *endpointPool) hasAlternative(s *endpointSelection, ep *endpoint) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -225,12 +230,12 @@ func (p *endpointPool) hasAlternative(s *search, ep *endpoint) bool {
 
 // waitForProbe releases mu and waits until a probe ends, for at most timeout.
 func (p *endpointPool) waitForProbe(ctx context.Context, timeout time.Duration) error {
-	probeDone := p.probeDone
+	probeDoneCh := p.probeDoneCh
 	p.mu.Unlock()
 	defer p.mu.Lock()
 
 	select {
-	case <-probeDone:
+	case <-probeDoneCh:
 	case <-time.After(timeout):
 	case <-ctx.Done():
 	}

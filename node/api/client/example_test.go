@@ -59,7 +59,7 @@ func ExampleClient_PushEventsOnce() {
 
 	key := client.NewIdempotencyKey()
 	events := api.Events{Authority: n.authority, Events: []api.Event{{Handle: n.handle, Status: "revoked"}}}
-	receipt, err := client.WhileBusy(ctx, func() (api.Receipt, error) {
+	receipt, err := client.RetryWhileBusy(ctx, func() (api.Receipt, error) {
 		return c.PushEventsOnce(ctx, n.token, key, events)
 	})
 	if err != nil {

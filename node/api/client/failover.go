@@ -13,13 +13,13 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-// A target says which addresses may get a request.
-type target int
+// A requestTarget says which addresses may get a request.
+type requestTarget int
 
 const (
-	anyNode     target = iota
-	anyEndpoint        // includes mirrors; treated as anyNode if the request has a token
-	firstNode          // the request is about the node that gets it
+	anyNode     requestTarget = iota
+	anyEndpoint               // includes mirrors; treated as anyNode if the request has a token
+	firstNode                 // the request is about the node that gets it
 )
 
 // A retryPolicy says when a request may go to a second address. The zero value is the strictest.
@@ -62,19 +62,19 @@ var noEffectCodes = []string{
 // An attemptFunc sends a request to one address and reads the whole response.
 type attemptFunc func(context.Context, *endpoint) error
 
-// do runs attempts until one succeeds or r cannot be sent to any other endpoint. It returns nil if
-// an attempt returned errMissingData and no later one did better.
-func (c *Client) do(ctx context.Context, r request, attempt attemptFunc) error {
-	// New sets untrusted, and no address list changes it.
-	if r.token != "" && c.pool.hasOneEndpoint() && c.pool.primary().untrusted {
+// doWithFailover runs attempts until one succeeds or r cannot be sent to any other endpoint. It
+// returns nil if an attempt returned errMissingData and no later one did better.
+func (c *Client) doWithFailover(ctx context.Context, r request, attempt attemptFunc) error {
+	// New sets isTreatedAsMirror, and no address list changes it.
+	if r.token != "" && c.pool.hasOneEndpoint() && c.pool.primaryEndpoint().isTreatedAsMirror {
 		return ErrNoNode
 	}
 
 	if c.pool.hasOneEndpoint() || (r.target == firstNode && r.token == "") {
-		ctx, upload := c.watchUpload(ctx, r)
-		defer upload.Stop()
+		ctx, uploadWatchdog := c.watchUpload(ctx, r)
+		defer uploadWatchdog.Stop()
 
-		if err := attempt(ctx, c.pool.primary()); !errors.Is(err, errMissingData) {
+		if err := attempt(ctx, c.pool.primaryEndpoint()); !errors.Is(err, errMissingData) {
 			return err
 		}
 
@@ -87,11 +87,11 @@ func (c *Client) do(ctx context.Context, r request, attempt attemptFunc) error {
 		defer cancel()
 	}
 
-	f := &failover{
-		client:  c,
-		pool:    c.pool,
-		request: r,
-		search:  search{target: r.target, startedAt: time.Now(), probeTimeout: c.pool.probeTimeout},
+	f := &failoverCall{
+		client:            c,
+		pool:              c.pool,
+		request:           r,
+		endpointSelection: endpointSelection{target: r.target, startedAt: time.Now(), probeTimeout: c.pool.probeTimeout},
 	}
 	if r.token != "" && r.target == anyEndpoint {
 		f.target = anyNode
@@ -104,23 +104,23 @@ func (c *Client) do(ctx context.Context, r request, attempt attemptFunc) error {
 	return f.run(ctx, attempt)
 }
 
-// A failover is one call of a client with several addresses.
-type failover struct {
-	search
+// A failoverCall is one call of a client with several addresses.
+type failoverCall struct {
+	endpointSelection
 	client  *Client
 	pool    *endpointPool
 	request request
 
-	hasFallback       bool  // the caller has a response to fall back on
-	nodesMissingData  int   // number of nodes that responded but were missing data
-	unknownOutcomeErr error // from the first write whose outcome is unknown
-	firstProblemErr   error
-	firstOtherErr     error
+	hasFallbackResponse  bool
+	missingDataNodeCount int   // number of nodes that responded but were missing data
+	unknownOutcomeErr    error // from the first write whose outcome is unknown
+	firstProblemErr      error
+	firstOtherErr        error
 }
 
-func (f *failover) run(ctx context.Context, attempt attemptFunc) error {
+func (f *failoverCall) run(ctx context.Context, attempt attemptFunc) error {
 	for ctx.Err() == nil {
-		ep, err := f.pool.pick(ctx, &f.search)
+		ep, err := f.pool.pickEndpoint(ctx, &f.endpointSelection)
 		if ep == nil {
 			return f.finalErr(f.noEndpointErr(err))
 		}
@@ -134,14 +134,14 @@ func (f *failover) run(ctx context.Context, attempt attemptFunc) error {
 			return f.finalErr(err)
 		}
 
-		f.hasResponse = f.hasFallback || f.firstProblemErr != nil
+		f.hasResponse = f.hasFallbackResponse || f.firstProblemErr != nil
 	}
 
 	return f.finalErr(fmt.Errorf("calling a node: %w", ctx.Err()))
 }
 
 // noEndpointErr returns the most specific error once no address is left to try.
-func (f *failover) noEndpointErr(pickErr error) error {
+func (f *failoverCall) noEndpointErr(pickErr error) error {
 	switch {
 	case f.firstProblemErr != nil:
 		return f.firstProblemErr
@@ -156,12 +156,12 @@ func (f *failover) noEndpointErr(pickErr error) error {
 
 // finalErr returns the call's error. After a write with an unknown outcome it never returns a
 // refusal, which would say that nothing happened.
-func (f *failover) finalErr(err error) error {
+func (f *failoverCall) finalErr(err error) error {
 	if p, ok := errors.AsType[*ProblemError](err); ok && p.Receipt != nil {
 		return err
 	}
 
-	if f.hasFallback {
+	if f.hasFallbackResponse {
 		return nil
 	}
 
@@ -173,7 +173,7 @@ func (f *failover) finalErr(err error) error {
 }
 
 // recordFailure records a failed attempt, and reports whether another address may get the request.
-func (f *failover) recordFailure(ep *endpoint, unsent bool, err error) bool {
+func (f *failoverCall) recordFailure(ep *endpoint, unsent bool, err error) bool {
 	// The endpoint may just be slow, so it gets another turn once its probe returns.
 	if errors.Is(err, errUnresponsive) {
 		f.probeTimeout *= 2
@@ -185,20 +185,20 @@ func (f *failover) recordFailure(ep *endpoint, unsent bool, err error) bool {
 	problem, isProblem := errors.AsType[*ProblemError](err)
 	switch {
 	case errors.Is(err, errNotFresh):
-		f.hasFallback = true
+		f.hasFallbackResponse = true
 		f.preferNodes = true
 		f.onlyFresh = true
 		return true
 	case errors.Is(err, errMissingData):
 		if f.pool.isNode(ep) {
-			f.nodesMissingData++
+			f.missingDataNodeCount++
 		}
 
-		f.hasFallback = true
+		f.hasFallbackResponse = true
 		f.preferNodes = true
-		return f.nodesMissingData < 2 // If two nodes are missing the data, so is the province.
+		return f.missingDataNodeCount < 2 // If two nodes are missing the data, so is the province.
 	case isProblem && !f.isEndpointSpecific(problem.Problem):
-		return f.hasFallback
+		return f.hasFallbackResponse
 	case isProblem:
 		unsent = problem.Status == http.StatusMisdirectedRequest || slices.Contains(noEffectCodes, problem.Code)
 		if f.firstProblemErr == nil {
@@ -225,7 +225,7 @@ func (f *failover) recordFailure(ep *endpoint, unsent bool, err error) bool {
 
 // isEndpointSpecific reports whether another address might not have this problem. A rate limit does
 // not count, because the caller must obey it.
-func (f *failover) isEndpointSpecific(p api.Problem) bool {
+func (f *failoverCall) isEndpointSpecific(p api.Problem) bool {
 	return (p.Status >= http.StatusInternalServerError && p.Receipt == nil) ||
 		p.Status == http.StatusMisdirectedRequest ||
 		(p.Status == http.StatusForbidden && f.target == anyEndpoint) // rejected by api.allow
@@ -233,9 +233,9 @@ func (f *failover) isEndpointSpecific(p api.Problem) bool {
 
 // tryWithWatchdog runs one attempt, and aborts it if the endpoint hangs. unsent means that the
 // attempt failed before there was a connection.
-func (f *failover) tryWithWatchdog(ctx context.Context, ep *endpoint, attempt attemptFunc) (unsent bool, err error) {
-	ctx, upload := f.client.watchUpload(ctx, f.request)
-	defer upload.Stop()
+func (f *failoverCall) tryWithWatchdog(ctx context.Context, ep *endpoint, attempt attemptFunc) (unsent bool, err error) {
+	ctx, uploadWatchdog := f.client.watchUpload(ctx, f.request)
+	defer uploadWatchdog.Stop()
 
 	ctx, abort := context.WithCancelCause(ctx)
 	var hasDialled, hasConnected atomic.Bool // a transport that reports neither proves nothing
@@ -244,14 +244,14 @@ func (f *failover) tryWithWatchdog(ctx context.Context, ep *endpoint, attempt at
 		GotConn: func(httptrace.GotConnInfo) { hasConnected.Store(true) },
 	})
 	isUnsent := func() bool { return hasDialled.Load() && !hasConnected.Load() }
-	watchdogDone := make(chan struct{})
+	watchdogDoneCh := make(chan struct{})
 	timer := time.AfterFunc(f.probeTimeout, func() {
-		defer close(watchdogDone)
+		defer close(watchdogDoneCh)
 		f.runWatchdog(ctx, ep, func(cause error) {
 			// An upload that saturates the network link delays the probes too, and would be no
 			// faster to another address.
-			if !upload.IsInTransit() && (f.request.retry != retryIfUnsent || isUnsent()) &&
-				f.pool.hasAlternative(&f.search, ep) {
+			if !uploadWatchdog.IsInTransit() && (f.request.retry != retryIfUnsent || isUnsent()) &&
+				f.pool.hasAlternative(&f.endpointSelection, ep) {
 				abort(cause)
 			}
 		})
@@ -260,7 +260,7 @@ func (f *failover) tryWithWatchdog(ctx context.Context, ep *endpoint, attempt at
 	err = attempt(tracedCtx, ep)
 	abort(nil)
 	if !timer.Stop() {
-		<-watchdogDone
+		<-watchdogDoneCh
 	}
 
 	cause := context.Cause(ctx)
@@ -274,10 +274,10 @@ func (f *failover) tryWithWatchdog(ctx context.Context, ep *endpoint, attempt at
 
 // runWatchdog uses probes to tell a slow response from a dead endpoint, until ctx is done. This
 // avoids sending a large file or a long poll twice.
-func (f *failover) runWatchdog(ctx context.Context, ep *endpoint, giveUp func(cause error)) {
-	var halfTime <-chan time.Time
+func (f *failoverCall) runWatchdog(ctx context.Context, ep *endpoint, giveUp func(cause error)) {
+	var halfTimeoutCh <-chan time.Time
 	if deadline, ok := ctx.Deadline(); ok {
-		halfTime = time.After((time.Until(deadline) + f.request.longPollWait) / 2)
+		halfTimeoutCh = time.After((time.Until(deadline) + f.request.longPollWait) / 2)
 	}
 
 	for pause := f.probeTimeout; ; pause = min(2*pause, 8*f.probeTimeout) {
@@ -287,7 +287,7 @@ func (f *failover) runWatchdog(ctx context.Context, ep *endpoint, giveUp func(ca
 
 		select {
 		case <-time.After(pause):
-		case <-halfTime:
+		case <-halfTimeoutCh:
 			giveUp(errSlow)
 		case <-ctx.Done():
 			return

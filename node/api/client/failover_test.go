@@ -148,7 +148,7 @@ func TestPrefersNearAndFresh(t *testing.T) {
 		}
 
 		far.with(func() { far.delay = 500 * time.Millisecond })
-		c := open(t, Config{Discover: loopback}, far, city)
+		c := open(t, Config{DiscoveryAllowlist: loopback}, far, city)
 		settle(t, c)
 		verifies(t, c, verdict.Valid)
 		if city.called() != 2 {
@@ -335,7 +335,7 @@ func TestRefusalDoesNotHideAnUnknownOutcome(t *testing.T) {
 			Config{},
 			newNode(t).does(resets),
 			second,
-		).PushNumbered(t.Context(), "token", api.Events{Number: 1})
+		).PushNumberedEvents(t.Context(), "token", api.Events{Number: 1})
 		if err == nil || errors.As(err, new(*ProblemError)) || second.called() != 1 {
 			t.Errorf("PushNumbered(a reset, then %s) = %v, want the reset", code, err)
 		}

@@ -7,8 +7,9 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-// Profile returns how the token's authority changes statuses, and the state of its heartbeats.
-func (c *Client) Profile(ctx context.Context, token string) (api.AuthorityProfile, error) {
+// AuthorityProfile returns how the token's authority changes statuses, and the state of its
+// heartbeats.
+func (c *Client) AuthorityProfile(ctx context.Context, token string) (api.AuthorityProfile, error) {
 	return call[api.AuthorityProfile](ctx, c, request{path: "/v1/authority", token: token, retry: retryReadOnly})
 }
 
@@ -16,8 +17,8 @@ func (c *Client) Profile(ctx context.Context, token string) (api.AuthorityProfil
 // returns the updated profile. A retry is safe.
 //
 // A *ProblemError with the code conflict means that the heartbeat is inconsistent with the log.
-// Read the Profile again. If it still has an interval, compare the whole source with the log, and
-// send the next heartbeat with that profile's generation.
+// Read the AuthorityProfile again. If it still has an interval, compare the whole source with the
+// log, and send the next heartbeat with that profile's generation.
 func (c *Client) PushHeartbeat(
 	ctx context.Context,
 	token string,

@@ -31,10 +31,10 @@ func (c *Client) signerFor(ctx context.Context) *api.RequestSigner {
 	return cmp.Or(s, c.signer)
 }
 
-// open is like openOnce, but signs and sends the request a second time if the node refuses the
-// challenge. A node does that before the request has any effect.
-func (c *Client) open(ctx context.Context, ep *endpoint, r request) (io.ReadCloser, error) {
-	body, err := openOnce(ctx, c, ep, r)
+// openResponse is like openResponseOnce, but signs and sends the request a second time if the node
+// refuses the challenge. A node does that before the request has any effect.
+func (c *Client) openResponse(ctx context.Context, ep *endpoint, r request) (io.ReadCloser, error) {
+	body, err := openResponseOnce(ctx, c, ep, r)
 	problem, isProblem := errors.AsType[*ProblemError](err)
 	if !isProblem || r.token != ByCertificate || c.signerFor(ctx) == nil {
 		return body, err
@@ -43,7 +43,7 @@ func (c *Client) open(ctx context.Context, ep *endpoint, r request) (io.ReadClos
 	// The transport itself replays a GET on a broken connection.
 	if problem.Code == string(api.CodeStaleChallenge) || (problem.Code == string(api.CodeReplayed) && r.body == nil) {
 		ep.challenge.Store(nil)
-		return openOnce(ctx, c, ep, r)
+		return openResponseOnce(ctx, c, ep, r)
 	}
 
 	return nil, err
@@ -88,14 +88,14 @@ func addAuthHeaders(c *Client, ep *endpoint, req *http.Request, r request) error
 	return nil
 }
 
-// ConsoleCode returns a signed POST /v1/session as text for the console's sign-in form. It works
-// once, within api.SignatureWindowSeconds seconds. It needs a signer.
-func ConsoleCode(ctx context.Context, c *Client) (string, error) {
+// ConsoleSignInCode returns a signed POST /v1/session as text for the console's sign-in form. It
+// works once, within api.SignatureWindowSeconds seconds. It needs a signer.
+func ConsoleSignInCode(ctx context.Context, c *Client) (string, error) {
 	if c.signerFor(ctx) == nil {
 		return "", errors.New("a sign-in code requires a login certificate; pass --login")
 	}
 
-	ep := c.pool.primary()
+	ep := c.pool.primaryEndpoint()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, ep.baseURL+"/v1/session", nil)
 	if err != nil {
 		return "", err

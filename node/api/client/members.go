@@ -37,7 +37,7 @@ func (c *Client) Join(ctx context.Context, token string, req api.Join) ([]api.Cl
 }
 
 // ChangeMember applies promote, demote, remove, move or transfer-leader with an api.MemberChange,
-// or give-up with an api.GiveUp. It needs an operator's token.
+// or give-up with an api.GiveUpRequest. It needs an operator's token.
 func (c *Client) ChangeMember(ctx context.Context, token, action string, req any) error {
 	_, err := call[api.MemberChangeResponse](
 		ctx,
@@ -58,8 +58,8 @@ func (c *Client) Upgrade(ctx context.Context, token string, finalize bool) (api.
 	return call[api.Versions](ctx, c, r)
 }
 
-// Loss returns the report of the cluster's latest recovery. It needs an operator's token.
-func (c *Client) Loss(ctx context.Context, token string) (registry.Loss, error) {
+// LossReport returns the report of the cluster's latest recovery. It needs an operator's token.
+func (c *Client) LossReport(ctx context.Context, token string) (registry.Loss, error) {
 	return call[registry.Loss](ctx, c, request{path: "/v1/cluster/loss", token: token, target: firstNode})
 }
 
@@ -74,7 +74,7 @@ func (c *Client) AcknowledgeLoss(ctx context.Context, token string, finishedAt t
 	})
 }
 
-// Records describes the node's usage records. It needs an operator's token.
-func (c *Client) Records(ctx context.Context, token string) (api.RecordsState, error) {
+// UsageRecordsState describes the node's usage records. It needs an operator's token.
+func (c *Client) UsageRecordsState(ctx context.Context, token string) (api.RecordsState, error) {
 	return call[api.RecordsState](ctx, c, request{path: "/v1/cluster/records", token: token, target: firstNode})
 }

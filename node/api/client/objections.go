@@ -7,14 +7,14 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-// Objections calls the routes of objections with one access token.
-type Objections struct {
+// ObjectionClient calls the routes of objections with one access token.
+type ObjectionClient struct {
 	Client *Client
 	Token  string
 }
 
 // File files an objection. The idempotency key makes a retry safe; see NewIdempotencyKey.
-func (o Objections) File(ctx context.Context, key string, claim api.Complaint) (api.Objection, error) {
+func (o ObjectionClient) File(ctx context.Context, key string, claim api.Complaint) (api.Objection, error) {
 	return call[api.Objection](ctx, o.Client, request{
 		path:           "/v1/objections",
 		token:          o.Token,
@@ -25,13 +25,13 @@ func (o Objections) File(ctx context.Context, key string, claim api.Complaint) (
 }
 
 // List returns a page. cursor is empty, or the previous page's Next.
-func (o Objections) List(ctx context.Context, cursor string) (api.ObjectionPage, error) {
+func (o ObjectionClient) List(ctx context.Context, cursor string) (api.ObjectionPage, error) {
 	r := request{path: "/v1/objections?before=" + url.QueryEscape(cursor), token: o.Token, retry: retryReadOnly}
 	return call[api.ObjectionPage](ctx, o.Client, r)
 }
 
 // Find returns one objection.
-func (o Objections) Find(ctx context.Context, id string) (api.Objection, error) {
+func (o ObjectionClient) Find(ctx context.Context, id string) (api.Objection, error) {
 	return call[api.Objection](ctx, o.Client, request{
 		path:  "/v1/objections/" + url.PathEscape(id),
 		token: o.Token,
@@ -40,7 +40,7 @@ func (o Objections) Find(ctx context.Context, id string) (api.Objection, error) 
 }
 
 // Decide stores a step of the issuing authority. The call is idempotent.
-func (o Objections) Decide(ctx context.Context, id string, decision api.Decision) (api.Objection, error) {
+func (o ObjectionClient) Decide(ctx context.Context, id string, decision api.Decision) (api.Objection, error) {
 	r := request{
 		path:     "/v1/objections/" + url.PathEscape(id) + "/steps",
 		token:    o.Token,

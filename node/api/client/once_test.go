@@ -39,7 +39,7 @@ func TestRequestWithAKeyIsSentOnce(t *testing.T) {
 	}
 	defer c.Close()
 
-	_, _ = c.Raw(t.Context(), "/livez") // open a connection for reuse
+	_, _ = c.FetchRaw(t.Context(), "/livez") // open a connection for reuse
 	if _, err := c.PushEventsOnce(t.Context(), "token", "key", api.Events{Authority: "a"}); err == nil {
 		t.Error("PushEventsOnce() on a connection that ended = nil, want an error")
 	}

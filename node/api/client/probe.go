@@ -25,7 +25,7 @@ func (c *Client) fetchAddressList(ctx context.Context, ep *endpoint) (api.Addres
 		ctx,
 		c,
 		ep,
-		request{path: "/v1/addresses", responseLimit: api.MaxAddressListBytes},
+		request{path: "/v1/addresses", maxResponseBytes: api.MaxAddressListBytes},
 	)
 	return list, max(time.Since(start)-time.Duration(connectNanos.Load()), 1), err
 }
@@ -52,15 +52,15 @@ func (p *endpointPool) startProbe(ep *endpoint, now time.Time) {
 
 		ep.probeStartedAt = time.Time{}
 		delete(p.probeCancels, ep)
-		close(p.probeDone)
-		p.probeDone = make(chan struct{})
+		close(p.probeDoneCh)
+		p.probeDoneCh = make(chan struct{})
 	}()
 }
 
 func (p *endpointPool) recordProbe(ep *endpoint, list api.AddressList, rtt time.Duration, err error) {
 	switch status := statusOf(err); {
 	case err == nil:
-		ep.responder = &list.Self
+		ep.selfDescription = &list.Self
 		ep.region = cmp.Or(list.Self.Region, ep.region)
 		if p.prefersNearest() {
 			ep.rtt = min(rtt, cmp.Or(ep.rtt+ep.rtt/2, rtt)) // One slow probe must not make an endpoint look distant.
@@ -73,7 +73,7 @@ func (p *endpointPool) recordProbe(ep *endpoint, list api.AddressList, rtt time.
 		}
 
 		p.applyAddressList(ep, list, time.Now())
-	case status == http.StatusTooManyRequests && ep.responder != nil && ep.health != healthDown:
+	case status == http.StatusTooManyRequests && ep.selfDescription != nil && ep.health != healthDown:
 		p.setHealth(ep, ep.health, nil)
 	case status == http.StatusTooManyRequests || status == http.StatusNotFound:
 		// A 404 comes from a gateway that forwards only some routes.
@@ -83,32 +83,32 @@ func (p *endpointPool) recordProbe(ep *endpoint, list api.AddressList, rtt time.
 	}
 }
 
-func (p *endpointPool) setHealth(ep *endpoint, h health, err error) {
+func (p *endpointPool) setHealth(ep *endpoint, h endpointHealth, err error) {
 	ep.health = h
 	ep.lastErr = err
-	ep.checkedAt = time.Now()
+	ep.healthUpdatedAt = time.Now()
 	ep.nextProbeAt = time.Time{}
 	if h != healthFresh {
-		ep.nextProbeAt = ep.checkedAt.Add(reprobeFactor * p.probeTimeout)
-	} else if ep.configured && !p.allowlist.isEmpty() {
-		ep.nextProbeAt = ep.checkedAt.Add(listRefreshFactor * p.probeTimeout)
+		ep.nextProbeAt = ep.healthUpdatedAt.Add(reprobeFactor * p.probeTimeout)
+	} else if ep.isConfigured && !p.allowlist.isEmpty() {
+		ep.nextProbeAt = ep.healthUpdatedAt.Add(listRefreshFactor * p.probeTimeout)
 	}
 }
 
 // demote records that a call has failed, or that its response was not fresh.
-func (p *endpointPool) demote(ep *endpoint, h health, err error) {
+func (p *endpointPool) demote(ep *endpoint, h endpointHealth, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.setHealth(ep, h, err)
 }
 
-// reprobeAll makes the next pick probe all endpoints, because whatever made one endpoint
-// unresponsive may have affected others.
+// reprobeAll makes the next call of pickEndpoint probe all endpoints, because whatever made one
+// endpoint unresponsive may have affected others.
 func (p *endpointPool) reprobeAll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, ep := range p.endpoints {
-		if time.Since(ep.checkedAt) > p.probeTimeout {
+		if time.Since(ep.healthUpdatedAt) > p.probeTimeout {
 			ep.nextProbeAt = time.Now()
 		}
 	}
@@ -121,7 +121,7 @@ func (p *endpointPool) isResponsive(ctx context.Context, ep *endpoint, timeout t
 	defer p.mu.Unlock()
 
 	start := time.Now()
-	if start.Sub(ep.checkedAt) >= timeout || ep.health == healthDown {
+	if start.Sub(ep.healthUpdatedAt) >= timeout || ep.health == healthDown {
 		p.startProbe(ep, start)
 	}
 
@@ -140,8 +140,8 @@ func (p *endpointPool) isNode(ep *endpoint) bool {
 	return ep.isNode()
 }
 
-// close ends the probes and waits for them.
-func (p *endpointPool) close() {
+// stopProbes ends the probes and waits for them.
+func (p *endpointPool) stopProbes() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for len(p.probeCancels) > 0 {

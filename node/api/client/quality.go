@@ -8,18 +8,18 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A quality says whether another address might improve a verdict or a status, and which response to
-// keep if none is final.
-type quality struct {
-	grade    grade
+// A responseQuality says whether another address might improve a verdict or a status, and which
+// response to keep if none is final.
+type responseQuality struct {
+	grade    responseGrade
 	notFresh bool // as reported by the endpoint itself
 }
 
-// A grade orders the responses that are not final.
-type grade int
+// A responseGrade orders the responses that are not final.
+type responseGrade int
 
 const (
-	gradeMissingData grade = iota // an address with newer data or with subject keys might decide
+	gradeMissingData responseGrade = iota // an address with newer data or with subject keys might decide
 	gradeDecided
 	// gradeForked means that the endpoint has proof of a fork. A mirror that a recovery has missed
 	// has a proof that the nodes do not have, and is not fresh.
@@ -29,17 +29,19 @@ const (
 	gradeAdverse
 )
 
-func (q quality) isFinal() bool {
+func (q responseQuality) isFinal() bool {
 	return q.grade == gradeAdverse || (q.grade != gradeMissingData && !q.notFresh)
 }
 
 // shouldReplace reports whether the caller should get a response of this quality instead of an
 // earlier one.
-func (q quality) shouldReplace(prev quality) bool { return q.isFinal() || q.grade >= prev.grade }
+func (q responseQuality) shouldReplace(prev responseQuality) bool {
+	return q.isFinal() || q.grade >= prev.grade
+}
 
 // recordQuality returns the error for an attempt that got a response of quality q from ep. It
 // demotes an endpoint that is not fresh, so that later calls avoid it.
-func (p *endpointPool) recordQuality(ep *endpoint, q quality) error {
+func (p *endpointPool) recordQuality(ep *endpoint, q responseQuality) error {
 	if q.notFresh {
 		p.demote(ep, healthStale, nil)
 	}
@@ -65,28 +67,28 @@ var missingDataCodes = []verdict.Code{
 	"clock-in-doubt",
 }
 
-func verdictQuality(v *verdict.Verdict) quality {
+func verdictQuality(v *verdict.Verdict) responseQuality {
 	switch {
 	case v == nil:
-		return quality{grade: gradeDecided}
+		return responseQuality{grade: gradeDecided}
 	case v.Result == verdict.Invalid:
-		return quality{gradeAdverse, v.NotFresh}
+		return responseQuality{gradeAdverse, v.NotFresh}
 	case v.HasCode("equivocation"):
-		return quality{gradeForked, v.NotFresh}
+		return responseQuality{gradeForked, v.NotFresh}
 	case slices.ContainsFunc(missingDataCodes, v.HasCode):
-		return quality{gradeMissingData, v.NotFresh}
+		return responseQuality{gradeMissingData, v.NotFresh}
 	}
 
-	return quality{gradeDecided, v.NotFresh}
+	return responseQuality{gradeDecided, v.NotFresh}
 }
 
-func statusQuality(s *api.CredentialStatus) quality {
+func statusQuality(s *api.CredentialStatus) responseQuality {
 	switch {
 	case s.Standing == "stale" || s.Standing == "expired" || s.Standing == "unavailable":
-		return quality{gradeMissingData, s.NotFresh}
+		return responseQuality{gradeMissingData, s.NotFresh}
 	case slices.ContainsFunc(s.Statuses, func(a api.AuthorityStatus) bool { return a.Status != statuslog.StatusValid }):
-		return quality{gradeAdverse, s.NotFresh}
+		return responseQuality{gradeAdverse, s.NotFresh}
 	}
 
-	return quality{gradeDecided, s.NotFresh}
+	return responseQuality{gradeDecided, s.NotFresh}
 }

@@ -41,7 +41,7 @@ func (c *Client) Consents(ctx context.Context, token, cursor string) (api.Consen
 
 // DecideConsent stores the holder's decision about a request. The call is idempotent.
 func (c *Client) DecideConsent(ctx context.Context, token, id string, decision api.ConsentDecision) error {
-	_, err := c.read(
+	_, err := c.callRaw(
 		ctx,
 		request{path: "/v1/consents/" + url.PathEscape(id), token: token, jsonBody: decision, retry: retryIdempotent},
 	)

@@ -16,17 +16,17 @@ import (
 
 // A request describes one HTTP request. It is a POST if it has a body, and a GET otherwise.
 type request struct {
-	path           string        // with the query
-	token          string        // bearer token, if any
-	idempotencyKey string        // optional
-	jsonBody       any           // encoded as the body; alternative to body and contentType
-	body           *bytes.Reader // never read: each attempt reads a copy
-	contentType    string        // default: application/json
-	timeout        time.Duration // including the response body; default: defaultTimeout
-	longPollWait   time.Duration // the part of timeout for which a healthy node may be silent
-	responseLimit  int64         // in bytes; default: maxResponseBytes
+	path             string        // with the query
+	token            string        // bearer token, if any
+	idempotencyKey   string        // optional
+	jsonBody         any           // encoded as the body; alternative to body and contentType
+	body             *bytes.Reader // never read: each attempt reads a copy
+	contentType      string        // default: application/json
+	timeout          time.Duration // including the response body; default: defaultTimeout
+	longPollWait     time.Duration // the part of timeout for which a healthy node may be silent
+	maxResponseBytes int64         // defaults to defaultMaxResponseBytes
 
-	target target
+	target requestTarget
 	retry  retryPolicy
 }
 
@@ -35,23 +35,23 @@ const (
 	noTimeout           = -1
 	defaultProbeTimeout = 500 * time.Millisecond
 
-	maxResponseBytes = 64 << 20 // does not apply to streamed responses
+	defaultMaxResponseBytes = 64 << 20 // does not apply to streamed responses
 )
 
 // call sends r and decodes its JSON response.
 func call[T any](ctx context.Context, c *Client, r request) (T, error) {
-	return callWithFallback(ctx, c, r, func(*T) quality { return quality{grade: gradeDecided} })
+	return callWithFallback(ctx, c, r, func(*T) responseQuality { return responseQuality{grade: gradeDecided} })
 }
 
 // callWithFallback is like call, but tries additional endpoints while the response is not final. If
 // no response is final, it returns the best one.
-func callWithFallback[T any](ctx context.Context, c *Client, r request, qualityOf func(*T) quality) (out T, err error) {
+func callWithFallback[T any](ctx context.Context, c *Client, r request, qualityOf func(*T) responseQuality) (out T, err error) {
 	if r, err = r.withEncodedBody(); err != nil {
 		return out, err
 	}
 
-	var bestQuality quality
-	err = c.do(ctx, r, func(ctx context.Context, ep *endpoint) error {
+	var bestQuality responseQuality
+	err = c.doWithFailover(ctx, r, func(ctx context.Context, ep *endpoint) error {
 		resp, err := callEndpoint[T](ctx, c, ep, r)
 		if err != nil {
 			return err
@@ -81,19 +81,19 @@ func callEndpoint[T any](ctx context.Context, c *Client, ep *endpoint, r request
 	}
 
 	if err := strictjson.UnmarshalResponse(body, &out); err != nil {
-		return out, fmt.Errorf("calling %s: %w: %v", ep.baseURL, ErrResponse, err)
+		return out, fmt.Errorf("calling %s: %w: %v", ep.baseURL, ErrUnexpectedResponse, err)
 	}
 
 	return out, nil
 }
 
-// read sends r and returns the whole response body.
-func (c *Client) read(ctx context.Context, r request) (body []byte, err error) {
+// callRaw sends r and returns the whole response body.
+func (c *Client) callRaw(ctx context.Context, r request) (body []byte, err error) {
 	if r, err = r.withEncodedBody(); err != nil {
 		return nil, err
 	}
 
-	err = c.do(ctx, r, func(ctx context.Context, ep *endpoint) (err error) {
+	err = c.doWithFailover(ctx, r, func(ctx context.Context, ep *endpoint) (err error) {
 		body, err = c.readFromEndpoint(ctx, ep, r)
 		return err
 	})
@@ -102,7 +102,7 @@ func (c *Client) read(ctx context.Context, r request) (body []byte, err error) {
 }
 
 func (c *Client) readFromEndpoint(ctx context.Context, ep *endpoint, r request) ([]byte, error) {
-	body, err := c.open(ctx, ep, r)
+	body, err := c.openResponse(ctx, ep, r)
 	if err != nil {
 		return nil, err
 	}
@@ -114,8 +114,8 @@ func (c *Client) readFromEndpoint(ctx context.Context, ep *endpoint, r request) 
 func download(ctx context.Context, c *Client, r request, w io.Writer) (n int64, err error) {
 	r.target = firstNode
 	r.retry = retryIfUnsent
-	err = c.do(ctx, r, func(ctx context.Context, ep *endpoint) error {
-		body, err := c.open(ctx, ep, r)
+	err = c.doWithFailover(ctx, r, func(ctx context.Context, ep *endpoint) error {
+		body, err := c.openResponse(ctx, ep, r)
 		if err != nil {
 			return err
 		}
@@ -147,7 +147,7 @@ func (r request) withEncodedBody() (request, error) {
 func (r request) hasLargeBody() bool { return r.body != nil && r.body.Size() > api.UploadChunkBytes }
 
 // watchUpload returns the context of one attempt. A request without a large body gets its time
-// limit from Client.do and Client.send.
+// limit from Client.doWithFailover and Client.send.
 func (c *Client) watchUpload(ctx context.Context, r request) (context.Context, *api.UploadWatchdog) {
 	if !r.hasLargeBody() {
 		return api.WatchUpload(ctx, 0)
@@ -184,9 +184,9 @@ func statusOf(err error) int {
 	return e.status
 }
 
-// openOnce sends r and returns the body of a 200 response, which the caller must close. Any other
-// status is an error.
-func openOnce(ctx context.Context, c *Client, ep *endpoint, r request) (io.ReadCloser, error) {
+// openResponseOnce sends r and returns the body of a 200 response, which the caller must close. Any
+// other status is an error.
+func openResponseOnce(ctx context.Context, c *Client, ep *endpoint, r request) (io.ReadCloser, error) {
 	resp, err := c.send(ctx, ep, r)
 	if err != nil {
 		return nil, err
@@ -218,14 +218,14 @@ func openOnce(ctx context.Context, c *Client, ep *endpoint, r request) (io.ReadC
 				fmt.Errorf(
 					"calling %s: %w: the server expects HTTPS; use https:// in its address",
 					ep.baseURL,
-					ErrResponse,
+					ErrUnexpectedResponse,
 				),
 				resp.StatusCode,
 			}
 		}
 
 		return nil, statusError{
-			fmt.Errorf("calling %s: %w: status %s", ep.baseURL, ErrResponse, resp.Status),
+			fmt.Errorf("calling %s: %w: status %s", ep.baseURL, ErrUnexpectedResponse, resp.Status),
 			resp.StatusCode,
 		}
 	}
@@ -257,7 +257,7 @@ func (c *Client) send(ctx context.Context, ep *endpoint, r request) (*http.Respo
 		return nil, err
 	}
 
-	client := c.http
+	client := c.httpClient
 	if !api.TrackUpload(req) {
 		client.Timeout = c.timeLimit(r)
 	}
@@ -272,13 +272,13 @@ func (c *Client) send(ctx context.Context, ep *endpoint, r request) (*http.Respo
 
 // timeLimit returns the time limit of r, or 0 if it has none.
 func (c *Client) timeLimit(r request) time.Duration {
-	return max(cmp.Or(c.http.Timeout, r.timeout, defaultTimeout), 0)
+	return max(cmp.Or(c.httpClient.Timeout, r.timeout, defaultTimeout), 0)
 }
 
 func readAndClose(ep *endpoint, r request, body io.ReadCloser) ([]byte, error) {
 	defer body.Close()
 
-	data, err := io.ReadAll(io.LimitReader(body, cmp.Or(r.responseLimit, maxResponseBytes)))
+	data, err := io.ReadAll(io.LimitReader(body, cmp.Or(r.maxResponseBytes, defaultMaxResponseBytes)))
 	if err != nil {
 		return nil, fmt.Errorf("reading the response of %s: %w", ep.baseURL, err)
 	}

@@ -212,7 +212,7 @@ func settle(t *testing.T, c *Client) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	all := &search{target: anyNode}
+	all := &endpointSelection{target: anyNode}
 	for b.startDueProbes(all, time.Now()); len(b.probeCancels) > 0; b.startDueProbes(all, time.Now()) {
 		if err := b.waitForProbe(t.Context(), time.Second); err != nil {
 			t.Fatal(err)

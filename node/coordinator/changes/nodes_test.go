@@ -120,7 +120,7 @@ func (c *country) revoke(a *trusttest.Authority, n int) {
 		events[i] = trusttest.Event(trusttest.Handle{byte(a.Number), byte(i), 1}, statuslog.StatusRevoked)
 	}
 
-	_, err := c.home.Client.PushPublished(c.ctx, a.Token, a.NextBatch(events...))
+	_, err := c.home.Client.PushBatchAndWait(c.ctx, a.Token, a.NextBatch(events...))
 	c.check(err)
 }
 
@@ -172,14 +172,14 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 			t.Errorf("the first warning = %+v, with the rollback point %+v", w, w.Before)
 		}
 
-		metrics, err := c.other.Client.Raw(c.ctx, "/metrics")
+		metrics, err := c.other.Client.FetchRaw(c.ctx, "/metrics")
 		want := `hutong_change_warnings{kind="foreign-name",province="310000"} 1`
 		if err != nil || !strings.Contains(string(metrics), want) {
 			t.Errorf("the metrics lack %s: %v", want, err)
 		}
 
 		c.check(nodetest.WaitUntil(c.ctx, "the warning is due", func() (bool, error) {
-			state, err := c.other.Client.Raw(c.ctx, "/v1/country")
+			state, err := c.other.Client.FetchRaw(c.ctx, "/v1/country")
 			return strings.Contains(string(state), "名称“公安部”"), err
 		}))
 

@@ -322,7 +322,7 @@ func (w *world) wantPack(id string, later time.Duration, code verdict.Finding) {
 func (w *world) wantMetrics(sample string) {
 	all := ""
 	for _, n := range w.f.Nodes() {
-		all += string(trusttest.Must(n.Client.Raw(w.ctx, "/metrics")))
+		all += string(trusttest.Must(n.Client.FetchRaw(w.ctx, "/metrics")))
 	}
 
 	if got := strings.Count(all, sample); got != 1 {

@@ -313,7 +313,7 @@ func (c *city) disconnected(t *testing.T) {
 	check(t, c.node.Start())
 	var uses api.UsagePage
 	check(t, nodetest.WaitUntil(c.ctx, "the record arrives", func() (done bool, err error) {
-		uses, err = c.node.Client.Uses(c.ctx, police.Token, api.UsageRequest{
+		uses, err = c.node.Client.UsageRecords(c.ctx, police.Token, api.UsageRequest{
 			Handle: hex.EncodeToString(claims.Handle[:]),
 		})
 		return len(uses.Uses) > 0, err

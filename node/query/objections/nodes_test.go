@@ -41,11 +41,11 @@ func TestAcrossProvinces(t *testing.T) {
 		check(err)
 		unissued := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, store.Authority.Code, "NEW", 1)).Text()
 
-		hall := client.Objections{Client: counter.Client, Token: f.Requesters["310000"].Token}
-		follower := func(token string) client.Objections {
+		hall := client.ObjectionClient{Client: counter.Client, Token: f.Requesters["310000"].Token}
+		follower := func(token string) client.ObjectionClient {
 			leader := trusttest.Must(home.WaitForLeader(ctx))
 			i := slices.IndexFunc(home.Nodes, func(n *nodetest.Node) bool { return n != leader && n.IsRunning() })
-			return client.Objections{Client: home.Nodes[i].Client, Token: token}
+			return client.ObjectionClient{Client: home.Nodes[i].Client, Token: token}
 		}
 
 		reach := func(want api.ObjectionState, call func() (api.Objection, error)) (o api.Objection) {
@@ -58,7 +58,7 @@ func TestAcrossProvinces(t *testing.T) {
 			return o
 		}
 
-		object := func(at client.Objections, id string, want api.ObjectionState) api.Objection {
+		object := func(at client.ObjectionClient, id string, want api.ObjectionState) api.Objection {
 			key := client.NewIdempotencyKey()
 			return reach(want, func() (api.Objection, error) {
 				return at.File(ctx, key, api.Complaint{Identifier: id, Item: "姓名", Ground: "有误"})
@@ -106,7 +106,7 @@ func TestAcrossProvinces(t *testing.T) {
 		decide(correction, "invalid", false)
 
 		check(leader.Start())
-		restarted := client.Objections{Client: leader.Client, Token: store.Authority.Token}
+		restarted := client.ObjectionClient{Client: leader.Client, Token: store.Authority.Token}
 		reach(api.ObjectionCorrected, func() (api.Objection, error) { return restarted.Find(ctx, filed) })
 	})
 }

@@ -61,9 +61,9 @@ func Open(addresses string, cfg Config) (*client.Client, error) {
 	}
 
 	c, err := client.New(addresses, client.Config{
-		HTTP:     &http.Client{Transport: transport},
-		Region:   cfg.Region,
-		Discover: cfg.Discover,
+		HTTP:               &http.Client{Transport: transport},
+		Region:             cfg.Region,
+		DiscoveryAllowlist: cfg.Discover,
 	})
 	if err != nil {
 		return nil, err

@@ -251,7 +251,7 @@ func (c *country) testHistory(t *testing.T, p *browsertest.Page) {
 
 func (c *country) testFork(t *testing.T, p *browsertest.Page) {
 	rival := c.ConflictingNational(func(l *national.List) { l.Operator = "somebody else" })
-	if _, err := c.node.Client.PublishNational(t.Context(), rival.Raw); err != nil {
+	if _, err := c.node.Client.PublishNationalList(t.Context(), rival.Raw); err != nil {
 		t.Log(err)
 	}
 

@@ -155,7 +155,7 @@ func (v *visit) objectFromFile(token string) {
 	p.Press("提交给签发机关")
 	p.SignIn(token)
 	v.seeFollowUp("异议已提交", "filed")
-	got := trusttest.Must(client.Objections{
+	got := trusttest.Must(client.ObjectionClient{
 		Client: v.home.Client,
 		Token:  v.store.Authority.Token,
 	}.List(v.Context(), "")).Objections

@@ -490,7 +490,7 @@ func (a *archive) revokedCertificate() {
 }
 
 func (a *archive) heartbeat(age time.Duration) {
-	profile := trusttest.Must(a.here.Client.Profile(a.Context(), a.police.Token))
+	profile := trusttest.Must(a.here.Client.AuthorityProfile(a.Context(), a.police.Token))
 	beat := profile.NewHeartbeat("main", time.Now().Add(-age))
 	beat.Batch = profile.LastBatch
 	trusttest.Must(a.here.Client.PushHeartbeat(a.Context(), a.police.Token, beat))

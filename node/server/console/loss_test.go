@@ -48,7 +48,7 @@ func TestOfficersAreToldOfARestore(t *testing.T) {
 	trusttest.Must(n.Client.AcknowledgeLoss(
 		t.Context(),
 		operator,
-		trusttest.Must(n.Client.Loss(t.Context(), operator)).Finished,
+		trusttest.Must(n.Client.LossReport(t.Context(), operator)).Finished,
 	))
 	p.Wait(`(await import("/console/lib/shell.js").then((m) => m.watchNode()), !audit.find(".loss", "可能已丢失"))`)
 }

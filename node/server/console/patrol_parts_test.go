@@ -94,7 +94,7 @@ func TestPatrolFetchesWhatItLacks(t *testing.T) {
 	revoked, handle := police.Issue()
 	elsewhere, _ := f.Provinces["440000"].Authorities[0].Issue()
 	revoke := func(h trusttest.Handle) {
-		trusttest.Must(n.Client.PushPublished(
+		trusttest.Must(n.Client.PushBatchAndWait(
 			t.Context(),
 			police.Token,
 			police.NextBatch(trusttest.Event(h, statuslog.StatusRevoked)),

@@ -123,7 +123,7 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 	otherAuthority, _ := shanghai.Authorities[1].Issue()
 	otherProvince, _ := f.Provinces["440000"].Authorities[0].Issue()
 	forged := trusttest.Must(qrcode.Encode(police.Claims(), trusttest.NewKey(), nil))
-	trusttest.Must(home.Client.PushPublished(
+	trusttest.Must(home.Client.PushBatchAndWait(
 		t.Context(),
 		police.Token,
 		police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),

@@ -57,7 +57,7 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	trusttest.Must(signer.Client.PushPublished(
+	trusttest.Must(signer.Client.PushBatchAndWait(
 		t.Context(),
 		police.Token,
 		police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),

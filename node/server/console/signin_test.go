@@ -193,7 +193,7 @@ func TestSignInWithCode(t *testing.T) {
 	}
 
 	p := browsertest.Open(t, browsertest.URL(n, "signin.html"))
-	code := trusttest.Must(client.ConsoleCode(
+	code := trusttest.Must(client.ConsoleSignInCode(
 		client.WithSigner(t.Context(), trusttest.Must(login.LoadSigner(file, "440000", nodetest.Protector))),
 		n.Client,
 	))

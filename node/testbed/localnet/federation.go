@@ -116,12 +116,12 @@ func (c *Cluster) WaitForLeader(ctx context.Context) (leader *Node, err error) {
 
 // PublishNational sends a national list to the leader. It retries while the cluster is unavailable.
 func (c *Cluster) PublishNational(ctx context.Context, envelope []byte) error {
-	return publishToLeader(ctx, c, "the national list", envelope, (*client.Client).PublishNational)
+	return publishToLeader(ctx, c, "the national list", envelope, (*client.Client).PublishNationalList)
 }
 
 // PublishList sends a trust list to the leader. It retries while the cluster is unavailable.
 func (c *Cluster) PublishList(ctx context.Context, envelope []byte) error {
-	return publishToLeader(ctx, c, "a trust list", envelope, (*client.Client).PublishList)
+	return publishToLeader(ctx, c, "a trust list", envelope, (*client.Client).PublishTrustList)
 }
 
 func publishToLeader[T any](

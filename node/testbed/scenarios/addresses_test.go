@@ -45,8 +45,8 @@ func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 		}))
 
 		c := trusttest.Must(client.New(seed.Client.BaseURL(), client.Config{
-			HTTP:     f.HTTP,
-			Discover: []string{"127.0.0.1"},
+			HTTP:               f.HTTP,
+			DiscoveryAllowlist: []string{"127.0.0.1"},
 		}))
 		defer c.Close()
 

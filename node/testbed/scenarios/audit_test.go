@@ -91,7 +91,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	signer := trusttest.Must(login.LoadSigner(loginFile, home, nodetest.Protector))
 	digest := certificate.Digest().String()
 	var nonces api.Challenge
-	check(json.Unmarshal(trusttest.Must(n.Client.Raw(ctx, "/v1/session/challenge")), &nonces))
+	check(json.Unmarshal(trusttest.Must(n.Client.FetchRaw(ctx, "/v1/session/challenge")), &nonces))
 	signed := func(path, signed, sent string) string {
 		r := trusttest.Must(http.NewRequestWithContext(
 			ctx,

@@ -68,7 +68,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			t.Helper()
 			check(nodetest.WaitUntil(ctx, "the warning and the metric follow", func() (bool, error) {
 				node, err := there.Client.Node(ctx)
-				metrics, _ := there.Client.Raw(ctx, "/metrics")
+				metrics, _ := there.Client.FetchRaw(ctx, "/metrics")
 				warns := slices.ContainsFunc(node.Warnings, func(w string) bool {
 					return strings.Contains(w, "in doubt")
 				})

@@ -108,7 +108,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 		}
 
 		raise := p.NextNational(func(l *national.List) { l.Policy.FormatVersion = next })
-		if _, err := p.here.Client.PublishNational(ctx, raise.Raw); err != nil {
+		if _, err := p.here.Client.PublishNationalList(ctx, raise.Raw); err != nil {
 			t.Fatal(err)
 		}
 

@@ -65,11 +65,11 @@ func TestWithoutLeader(t *testing.T) {
 				return err
 			}, 503, "no-leader"},
 			{"a trust list", func() error {
-				_, err := p.here.Client.PublishList(ctx, raw)
+				_, err := p.here.Client.PublishTrustList(ctx, raw)
 				return err
 			}, 503, "no-leader"},
 			{"a national list", func() error {
-				_, err := p.here.Client.PublishNational(ctx, following.Raw)
+				_, err := p.here.Client.PublishNationalList(ctx, following.Raw)
 				return err
 			}, 503, "no-leader"},
 		})

@@ -181,7 +181,7 @@ func (l *loss) push(ctx context.Context) {
 
 	signed := l.batch()
 	l.until(ctx, "a batch is published", func() bool {
-		receipt, err := l.f.Clusters[0].Nodes[0].Client.PushPublished(ctx, l.police.Token, signed)
+		receipt, err := l.f.Clusters[0].Nodes[0].Client.PushBatchAndWait(ctx, l.police.Token, signed)
 		l.keep(receipt, signed, err)
 		var problem *client.ProblemError
 		if errors.As(err, &problem) && problem.Expected > 0 {
@@ -321,7 +321,7 @@ func (l *loss) watch(ctx context.Context) {
 
 // look keeps the head of the province that a node shows. A node that does not run shows none.
 func (l *loss) look(ctx context.Context, n *nodetest.Node) {
-	answer, err := n.Client.Raw(ctx, "/v1/heads")
+	answer, err := n.Client.FetchRaw(ctx, "/v1/heads")
 	if err != nil {
 		return
 	}

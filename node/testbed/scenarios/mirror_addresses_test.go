@@ -69,8 +69,8 @@ func TestAddressList(t *testing.T) {
 		w.awaitAddresses(m, api.Responder{Mirror: true, Region: "310115", Fresh: true}, want...)
 
 		c := trusttest.Must(client.New(w.node.Client.BaseURL(), client.Config{
-			HTTP:     w.HTTP,
-			Discover: []string{"127.0.0.1"},
+			HTTP:               w.HTTP,
+			DiscoveryAllowlist: []string{"127.0.0.1"},
 		}))
 		defer c.Close()
 

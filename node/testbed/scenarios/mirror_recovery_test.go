@@ -64,7 +64,7 @@ func (w *loneWorld) restore(afterStart ...func() error) []string {
 	}
 
 	w.awaitState(w.node, "the recovery has ended", func(s api.NodeState) bool { return s.Loss != nil })
-	return trusttest.Must(w.node.Client.Loss(w.ctx, w.token)).Mirrors
+	return trusttest.Must(w.node.Client.LossReport(w.ctx, w.token)).Mirrors
 }
 
 // Only a mirror has the last national list, trust list and revocations. The restored cluster gets

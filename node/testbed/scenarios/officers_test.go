@@ -50,7 +50,7 @@ func (o officer) call(path string, in, out any) string {
 		r.Header = http.Header{"Content-Type": {"application/json"}}
 		if signer, ok := o.token.(*api.RequestSigner); ok {
 			var c api.Challenge
-			_ = json.Unmarshal(trusttest.Must(o.node.Client.Raw(o.t.Context(), "/v1/session/challenge")), &c)
+			_ = json.Unmarshal(trusttest.Must(o.node.Client.FetchRaw(o.t.Context(), "/v1/session/challenge")), &c)
 			trusttest.Must(r, signer.Sign(r, body, c.Challenge, time.Now()))
 		} else {
 			r.Header.Set("Authorization", fmt.Sprint("Bearer ", o.token))

@@ -33,7 +33,7 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 		})
 
 		n := p.Clusters[0].Nodes[0]
-		_, err := n.Client.PushPublished(
+		_, err := n.Client.PushBatchAndWait(
 			ctx,
 			p.police.Token,
 			p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked)),

@@ -21,7 +21,7 @@ func TestWaitPublished(t *testing.T) {
 		}
 
 		for _, n := range p.Clusters[0].Nodes { // one leads, two follow
-			receipt, err := n.Client.PushPublished(ctx, p.police.Token, batch())
+			receipt, err := n.Client.PushBatchAndWait(ctx, p.police.Token, batch())
 			if err != nil {
 				t.Fatalf("PushPublished at %s = %v, want a receipt", n.Name, err)
 			}

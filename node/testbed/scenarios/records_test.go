@@ -37,7 +37,7 @@ func TestUsesComeHome(t *testing.T) {
 		for _, n := range p.Clusters[0].Nodes {
 			var uses api.UsagePage
 			err := nodetest.WaitUntil(ctx, "both uses are seen at "+n.Name, func() (done bool, err error) {
-				uses, err = n.Client.Uses(ctx, p.police.Token, query)
+				uses, err = n.Client.UsageRecords(ctx, p.police.Token, query)
 				return len(uses.Uses) >= 2 && len(uses.Missing) == 0, err
 			})
 			if err != nil {
@@ -54,11 +54,11 @@ func TestUsesComeHome(t *testing.T) {
 			}
 		}
 
-		if uses, err := p.here.Client.Uses(ctx, p.hospital.Token, query); err != nil || len(uses.Uses) != 0 {
+		if uses, err := p.here.Client.UsageRecords(ctx, p.hospital.Token, query); err != nil || len(uses.Uses) != 0 {
 			t.Errorf("another authority sees %+v, %v, want nothing", uses.Uses, err)
 		}
 
-		_, err := p.there.Client.Uses(ctx, p.bureau.Token, api.UsageRequest{Province: home, Handle: query.Handle})
+		_, err := p.there.Client.UsageRecords(ctx, p.bureau.Token, api.UsageRequest{Province: home, Handle: query.Handle})
 		if err == nil {
 			t.Error("the other province shows uses of a credential that is not its own")
 		}
@@ -76,7 +76,7 @@ func TestUsesComeHome(t *testing.T) {
 		}
 
 		err = nodetest.WaitUntil(ctx, "another authority's look has a record", func() (bool, error) {
-			uses, err := p.here.Client.Uses(ctx, p.police.Token, query)
+			uses, err := p.here.Client.UsageRecords(ctx, p.police.Token, query)
 			return slices.ContainsFunc(uses.Uses, func(u api.UsageRecord) bool { return u.Requester == p.hospital.Code }), err
 		})
 		if err != nil {
@@ -102,7 +102,7 @@ func TestUsesComeHome(t *testing.T) {
 		var uses api.UsagePage
 		err = nodetest.WaitUntil(ctx, "only node-3 is missing", func() (done bool, err error) {
 			// A busy one may be late.
-			uses, err = p.here.Client.Uses(ctx, p.police.Token, query)
+			uses, err = p.here.Client.UsageRecords(ctx, p.police.Token, query)
 			return slices.Equal(uses.Missing, []string{"node-3"}), err
 		})
 		if err != nil {
@@ -163,7 +163,7 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 
 		var uses api.UsagePage
 		find := func() bool {
-			uses, err = nodes[0].Client.Uses(ctx, store.HoldersToken, api.UsageRequest{Identifier: id})
+			uses, err = nodes[0].Client.UsageRecords(ctx, store.HoldersToken, api.UsageRequest{Identifier: id})
 			return err == nil && len(uses.Missing) == 0
 		}
 

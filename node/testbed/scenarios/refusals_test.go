@@ -339,7 +339,7 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
 				return err
 			}
 
-			_, err = n.Client.PublishList(ctx, raw)
+			_, err = n.Client.PublishTrustList(ctx, raw)
 			return err
 		}
 	}
@@ -445,7 +445,7 @@ func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
 				return err
 			}
 
-			_, err = p.here.Client.PublishNational(ctx, raw)
+			_, err = p.here.Client.PublishNationalList(ctx, raw)
 			return err
 		}
 	}

@@ -103,7 +103,7 @@ func TestServicesInACluster(t *testing.T) {
 		}
 
 		check(nodetest.WaitUntil(ctx, "the holder sees the identity check", func() (bool, error) {
-			page, err := nodes[0].Client.Uses(ctx, s.HoldersToken, api.UsageRequest{Identifier: id})
+			page, err := nodes[0].Client.UsageRecords(ctx, s.HoldersToken, api.UsageRequest{Identifier: id})
 			return slices.ContainsFunc(page.Uses, func(u api.UsageRecord) bool {
 				return u.Query == a.ID && u.Province == elsewhere && u.Operation == "identity" && u.Outcome == "same"
 			}), err

@@ -37,7 +37,7 @@ func TestSignedRequestsInACluster(t *testing.T) {
 
 	signer := trusttest.Must(login.LoadSigner(file, home, protector))
 	var first api.Challenge
-	_ = json.Unmarshal(trusttest.Must(nodes[0].Client.Raw(t.Context(), "/v1/session/challenge")), &first)
+	_ = json.Unmarshal(trusttest.Must(nodes[0].Client.FetchRaw(t.Context(), "/v1/session/challenge")), &first)
 	const (
 		write = "/v1/cluster/join-tokens"
 		body  = `{"seconds":60}`

@@ -48,7 +48,7 @@ func TestRefusedHeadIsAProblemAtEveryNode(t *testing.T) {
 func awaitRefusal(t *testing.T, ctx context.Context, n *nodetest.Node, want bool) {
 	t.Helper()
 	err := nodetest.WaitUntil(ctx, "the metric follows the refusal", func() (bool, error) {
-		metrics, err := n.Client.Raw(ctx, "/metrics")
+		metrics, err := n.Client.FetchRaw(ctx, "/metrics")
 		return bytes.Contains(metrics, []byte("\nhutong_standing_problems 1")) == want, err
 	})
 	if err != nil {

@@ -137,7 +137,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		q.Operation = query.OpStatus
 		until("the number finds the revoked licence", func(a api.Answer) bool { return a.Status == "revoked" })
 		for _, name := range []string{id, local} {
-			page, err := own.Client.Uses(ctx, s.HoldersToken, api.UsageRequest{Identifier: name})
+			page, err := own.Client.UsageRecords(ctx, s.HoldersToken, api.UsageRequest{Identifier: name})
 			if !slices.ContainsFunc(page.Uses, func(u api.UsageRecord) bool {
 				return u.Operation == "copy" && u.Purpose == q.Purpose && u.Matter == "M1" && u.Case == q.Case
 			}) {

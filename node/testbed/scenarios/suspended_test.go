@@ -34,7 +34,7 @@ func TestSuspendedProvinceRaisesItsAlert(t *testing.T) {
 
 		for _, c := range p.Clusters {
 			for _, n := range c.Nodes {
-				metrics, err := n.Client.Raw(ctx, "/metrics")
+				metrics, err := n.Client.FetchRaw(ctx, "/metrics")
 				excluded := bytes.Contains(metrics, fmt.Appendf(nil, `hutong_province_admitted{province="%s"} 0`, home))
 				own := bytes.Contains(
 					metrics,

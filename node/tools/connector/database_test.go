@@ -315,7 +315,7 @@ func zones(o *office) {
 		o.once(1, false)
 	}
 
-	for _, b := range must(o.node.OwnBatches(o.Context(), o.Token, "")).Batches {
+	for _, b := range must(o.node.AuthorityBatches(o.Context(), o.Token, "")).Batches {
 		if got := must(b.Entries())[0].Effective.String(); got != "2024-01-01T00:00:00Z" {
 			o.Errorf("effective = %s, want 2024-01-01T00:00:00Z", got)
 		}

@@ -45,7 +45,7 @@ func (o *office) wantVerdict(want string, files ...pdfbuild.File) {
 	for i, f := range files {
 		got := ""
 		must(0, nodetest.WaitUntil(ctx, "an issuer heartbeat", func() (bool, error) {
-			v := must(client.WhileBusy(o.Context(), func() (*verdict.Verdict, error) {
+			v := must(client.RetryWhileBusy(o.Context(), func() (*verdict.Verdict, error) {
 				return o.node.Verify(o.Context(), verdict.Request{Credential: string(f.Data)})
 			}))
 

@@ -49,7 +49,7 @@ func (o *office) wantNamed(pairs ...string) {
 // folded returns the state that the log has for a licence or a file.
 func (o *office) folded(kind statuslog.Kind, subject trust.Subject) statuslog.State {
 	var entries []statuslog.Entry
-	for _, b := range must(o.node.OwnBatches(o.Context(), o.Token, "")).Batches {
+	for _, b := range must(o.node.AuthorityBatches(o.Context(), o.Token, "")).Batches {
 		entries = append(entries, slices.DeleteFunc(must(b.Entries()), func(e statuslog.Entry) bool {
 			return e.Kind != kind || (!subject.IsZero() && e.Subject != subject)
 		})...)

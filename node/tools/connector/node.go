@@ -68,7 +68,7 @@ func hasProblemCode[C ~string](err error, code C) bool {
 func (c *Connector) refreshLog(ctx context.Context) (changed bool, _ error) {
 	for {
 		page, err := callWithRetry(ctx, c, func() (api.AuthorityBatchPage, error) {
-			return c.cfg.Node.OwnBatches(ctx, c.cfg.Token, c.store.Cursor)
+			return c.cfg.Node.AuthorityBatches(ctx, c.cfg.Token, c.store.Cursor)
 		})
 		if err != nil {
 			return changed, fmt.Errorf("reading the authority's batches: %w", err)
@@ -160,7 +160,7 @@ func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, 
 	}
 
 	raw, err := callWithRetry(ctx, c, func() ([]byte, error) {
-		return node.Raw(ctx, fmt.Sprintf("/v1/trust-lists/%s?digest=%s", province, digest))
+		return node.FetchRaw(ctx, fmt.Sprintf("/v1/trust-lists/%s?digest=%s", province, digest))
 	})
 	if err != nil {
 		return fmt.Errorf("reading the trust list: %w", err)
@@ -303,5 +303,5 @@ func (cfg *Config) PushHeartbeat(ctx context.Context, heartbeat api.IssuerHeartb
 }
 
 func (c *Connector) fetchProfile(ctx context.Context) (api.AuthorityProfile, error) {
-	return callWithRetry(ctx, c, func() (api.AuthorityProfile, error) { return c.cfg.Node.Profile(ctx, c.cfg.Token) })
+	return callWithRetry(ctx, c, func() (api.AuthorityProfile, error) { return c.cfg.Node.AuthorityProfile(ctx, c.cfg.Token) })
 }

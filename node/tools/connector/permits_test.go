@@ -103,7 +103,7 @@ func (o *permitOffice) useMachineToken() {
 	defer cancel()
 
 	must(0, nodetest.WaitUntil(ctx, "the node knows the token", func() (bool, error) {
-		_, err := o.node.Profile(ctx, o.cfg.Token)
+		_, err := o.node.AuthorityProfile(ctx, o.cfg.Token)
 		return err == nil, nil
 	}))
 }

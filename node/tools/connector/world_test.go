@@ -62,7 +62,7 @@ func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 	f := must(nodetest.New(nodetest.Plan{UseSockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{plan}}))
 	t.Cleanup(func() { must(0, f.Close()) })
 	must(0, f.Start())
-	must(client.WhileBusy(t.Context(), func() (int, error) { return 0, f.PublishNational(t.Context()) }))
+	must(client.RetryWhileBusy(t.Context(), func() (int, error) { return 0, f.PublishNational(t.Context()) }))
 	l := f.Provinces[province].DraftList()
 	l.ApprovalAbove = approvalAbove
 	for i := range l.Anchors {
@@ -72,7 +72,7 @@ func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 		}
 	}
 
-	must(client.WhileBusy(t.Context(), func() (int, error) { return 0, f.Publish(t.Context(), l) }))
+	must(client.RetryWhileBusy(t.Context(), func() (int, error) { return 0, f.Publish(t.Context(), l) }))
 	return &world{Federation: f, node: f.Nodes()[0].Client}
 }
 
@@ -214,7 +214,7 @@ func (o *office) loseState() {
 	profile := o.profile()
 	request := profile.NewHeartbeat(statuslog.DefaultSource, time.Now())
 	request.Action = statuslog.RetireSource
-	must(client.WhileBusy(o.Context(), func() (api.AuthorityProfile, error) {
+	must(client.RetryWhileBusy(o.Context(), func() (api.AuthorityProfile, error) {
 		return o.cfg.PushHeartbeat(o.Context(), request)
 	}))
 }
@@ -247,7 +247,7 @@ func (o *office) want(statuses string) {
 }
 
 func (o *office) status(id string) string {
-	out := must(client.WhileBusy(o.Context(), func() (api.CredentialStatus, error) {
+	out := must(client.RetryWhileBusy(o.Context(), func() (api.CredentialStatus, error) {
 		return o.node.LookupStatus(o.Context(), o.Token, api.StatusRequest{Province: province, Identifier: id})
 	}))
 	if len(out.Statuses) == 0 {
@@ -273,8 +273,8 @@ func (o *office) wantReport(problems ...string) {
 }
 
 func (o *office) profile() api.AuthorityProfile {
-	return must(client.WhileBusy(o.Context(), func() (api.AuthorityProfile, error) {
-		return o.node.Profile(o.Context(), o.Token)
+	return must(client.RetryWhileBusy(o.Context(), func() (api.AuthorityProfile, error) {
+		return o.node.AuthorityProfile(o.Context(), o.Token)
 	}))
 }
 
@@ -282,8 +282,8 @@ func (o *office) profile() api.AuthorityProfile {
 func (o *office) events() map[trust.Subject]int {
 	all := map[trust.Subject]int{}
 	for page := (api.AuthorityBatchPage{More: true}); page.More; {
-		page = must(client.WhileBusy(o.Context(), func() (api.AuthorityBatchPage, error) {
-			return o.node.OwnBatches(o.Context(), o.Token, page.Next)
+		page = must(client.RetryWhileBusy(o.Context(), func() (api.AuthorityBatchPage, error) {
+			return o.node.AuthorityBatches(o.Context(), o.Token, page.Next)
 		}))
 
 		for _, b := range page.Batches {

@@ -10,7 +10,7 @@ import (
 // checkTrialRoot warns about a root CA that the coordinator has created itself. Other checks report
 // a node that has no national list.
 func (r *Report) checkTrialRoot(ctx context.Context, nodeClient *client.Client) {
-	raw, err := nodeClient.Raw(ctx, "/v1/national-list")
+	raw, err := nodeClient.FetchRaw(ctx, "/v1/national-list")
 	if err != nil {
 		return
 	}

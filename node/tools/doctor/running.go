@@ -57,7 +57,7 @@ func (r *Report) checkRunningNode(ctx context.Context, cfg *config.Config, opts 
 	}
 
 	ready, checks, readyErr := nodeClient.Ready(requestCtx)
-	metrics, metricsErr := nodeClient.Raw(requestCtx, "/metrics")
+	metrics, metricsErr := nodeClient.FetchRaw(requestCtx, "/metrics")
 	if readyErr != nil {
 		r.addRequestFailure(readyErr)
 	} else if metricsErr != nil {
@@ -174,7 +174,7 @@ func (r *Report) addRequestFailure(err error) (responds bool) {
 			whoOperator,
 			"Add this machine's address to api.allow in settings.yaml, and run `hutong province publish` from an address that is allowed. If you have no such address, run `hutong province publish --settings-only --out FILE` and `hutong province pack`, install one node's bundle and restart that node.",
 		})
-	case problem != nil, errors.Is(err, client.ErrResponse), errors.Is(err, http.ErrSchemeMismatch):
+	case problem != nil, errors.Is(err, client.ErrUnexpectedResponse), errors.Is(err, http.ErrSchemeMismatch):
 		r.addFinding(LevelProblem, "response", err.Error(), advice{
 			whoOperator,
 			"Check the port and the choice of http or https. Use the same version of hutong as the node.",

@@ -60,7 +60,7 @@ func (p *Planner) previewRows(ctx context.Context, rows []*Row) error {
 			size += max(statement.LicenceVersion(pendingRows[i].Identifier), 1)
 		}
 
-		previews, err := client.WhileBusy(ctx, func() ([]api.EventPreview, error) {
+		previews, err := client.RetryWhileBusy(ctx, func() ([]api.EventPreview, error) {
 			return p.Node.Preview(ctx, p.Token, request)
 		})
 		if err != nil {
@@ -132,7 +132,7 @@ func (p *Planner) isLogged(ctx context.Context, row *Row) (bool, error) {
 		return row.Preview.Logged || !row.HasStatusValid(), nil
 	}
 
-	history, err := client.WhileBusy(ctx, func() (api.History, error) {
+	history, err := client.RetryWhileBusy(ctx, func() (api.History, error) {
 		return p.Node.History(ctx, p.Token, api.HistoryRequest{Subject: &row.Event.Subject})
 	})
 	hasSuccessor := func(logged api.LoggedEvent) bool {

@@ -201,12 +201,12 @@ func (r *ageRun) startNode(ctx context.Context) error {
 		return err
 	}
 
-	nationalList, err := r.node.Client.Raw(ctx, "/v1/national-list")
+	nationalList, err := r.node.Client.FetchRaw(ctx, "/v1/national-list")
 	if err != nil {
 		return err
 	}
 
-	trustList, err := r.node.Client.Raw(ctx, "/v1/trust-lists/"+string(r.localProvince.Code))
+	trustList, err := r.node.Client.FetchRaw(ctx, "/v1/trust-lists/"+string(r.localProvince.Code))
 	if err != nil {
 		return err
 	}

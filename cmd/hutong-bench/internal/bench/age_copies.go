@@ -175,7 +175,7 @@ func (r *ageRun) backUpAndRestore(ctx context.Context) error {
 func (r *ageRun) replaceNode(ctx context.Context) (err error) {
 	// Before a restore, Raft would send its log from the first entry, and the Raft log does not
 	// contain the events that logFiller wrote.
-	loss, err := r.node.Client.Loss(ctx, r.Operator)
+	loss, err := r.node.Client.LossReport(ctx, r.Operator)
 	if err != nil || loss.Finished.IsZero() {
 		return errors.Join(errors.New("the restore step must run before this step"), err)
 	}

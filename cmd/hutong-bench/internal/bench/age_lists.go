@@ -33,7 +33,7 @@ func (r *ageRun) publishTrustList(ctx context.Context, operation string, draft *
 	signedList := r.localProvince.RecordList(must(draft.Sign(must(sm2sig.FromScalar(r.ListKey)))))
 	var recordChanges func()
 	err := r.measurePublication(ctx, operation, func() error {
-		_, err := r.node.Client.PublishListUntilCounted(ctx, signedList.Raw, func() {})
+		_, err := r.node.Client.PublishTrustListUntilCounted(ctx, signedList.Raw, func() {})
 		return err
 	}, func() { recordChanges = r.startMeter(operation+": coordinator's changes", r.node) })
 	if err != nil {
@@ -60,7 +60,7 @@ func (r *ageRun) publishTrustList(ctx context.Context, operation string, draft *
 func (r *ageRun) renewNationalList(ctx context.Context) error {
 	signedList := r.world.NextNational(nil)
 	return r.measurePublication(ctx, "national list", func() error {
-		_, err := r.node.Client.PublishNational(ctx, signedList.Raw)
+		_, err := r.node.Client.PublishNationalList(ctx, signedList.Raw)
 		return err
 	}, func() {})
 }

@@ -93,7 +93,7 @@ type revokedCode struct {
 
 // revokeNewCode issues a code, revokes it, and waits until all servers report it as revoked.
 func (r *ageRun) revokeNewCode(ctx context.Context, authority *trusttest.Authority) (revokedCode, error) {
-	profile, err := r.node.Client.Profile(ctx, authority.Token)
+	profile, err := r.node.Client.AuthorityProfile(ctx, authority.Token)
 	if err != nil {
 		return revokedCode{}, err
 	}
@@ -214,7 +214,7 @@ func (r *ageRun) readAuthorityBatches(ctx context.Context) error {
 	return r.measure("connector's comparison", r.node, func() error {
 		var batches []api.AuthorityBatch
 		for page := (api.AuthorityBatchPage{More: true}); page.More; {
-			page, err = r.node.Client.OwnBatches(ctx, authority.Token, page.Next)
+			page, err = r.node.Client.AuthorityBatches(ctx, authority.Token, page.Next)
 			if err != nil {
 				return err
 			}
@@ -252,7 +252,7 @@ func (r *ageRun) readConsole(ctx context.Context) error {
 		}
 
 		token := r.localProvince.Authorities[0].Token
-		_, profileErr := r.node.Client.Profile(ctx, token)
+		_, profileErr := r.node.Client.AuthorityProfile(ctx, token)
 		_, err := r.node.Client.History(ctx, token, api.HistoryRequest{Subject: new(randomSubject())})
 		return errors.Join(profileErr, err)
 	})

@@ -166,7 +166,7 @@ func (c *cluster) waitReplicated(ctx context.Context) error {
 // readMetrics returns the values of the named metrics at all nodes, node by node.
 func readMetrics(ctx context.Context, nodes []*localnet.Node, names ...string) (values []float64, err error) {
 	for _, n := range nodes {
-		text, err := n.Client.Raw(ctx, "/metrics")
+		text, err := n.Client.FetchRaw(ctx, "/metrics")
 		if err != nil {
 			return nil, err
 		}

@@ -251,9 +251,9 @@ func (p *prober) probeRevocation(ctx context.Context, home *localnet.Cluster, ba
 	signedBatch := authority.NextBatch(append(events, trusttest.Event(handle, statuslog.StatusRevoked))...)
 	start := time.Now()
 	send := func() (api.Receipt, error) { return home.Nodes[0].Client.PushBatch(ctx, authority.Token, signedBatch) }
-	_, err := client.WhileBusy(ctx, send)
+	_, err := client.RetryWhileBusy(ctx, send)
 	for isRetryable(err) && ctx.Err() == nil {
-		_, err = client.WhileBusy(ctx, send)
+		_, err = client.RetryWhileBusy(ctx, send)
 	}
 
 	if err != nil {

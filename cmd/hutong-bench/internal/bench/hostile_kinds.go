@@ -168,7 +168,7 @@ func newLongListAttack(h *hostileRun) attack {
 
 	raw := p.NextList(nil).Raw
 	return attack{len(raw), func(ctx context.Context) (string, error) {
-		_, err := h.leader.PublishList(ctx, raw)
+		_, err := h.leader.PublishTrustList(ctx, raw)
 		return "accepted", err
 	}}
 }

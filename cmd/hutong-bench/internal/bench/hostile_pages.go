@@ -35,7 +35,7 @@ func showPageAttacks(buildDocument func() ofdtest.Files) func(*hostileRun) attac
 			Operated: true,
 		})
 		province.NewAnchors[len(province.NewAnchors)-1].Formats = []string{ofd.Format}
-		must(h.leader.PublishList(h.ctx, province.NextList(nil).Raw))
+		must(h.leader.PublishTrustList(h.ctx, province.NextList(nil).Raw))
 		signatureValue := ofdtest.Value{
 			Form:   ofdtest.FormMessage,
 			Signer: ofdtest.Identity{Certificate: issuer.Certificate, Key: issuer.Key},

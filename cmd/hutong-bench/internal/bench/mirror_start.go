@@ -34,7 +34,7 @@ func (c *country) measureIdleNode(ctx context.Context, interval time.Duration) (
 		localnet.Timeout,
 		func(ctx context.Context) error {
 			for _, raw := range c.RawNationalLists() {
-				if _, err := c.node.Client.PublishNational(ctx, raw); err != nil {
+				if _, err := c.node.Client.PublishNationalList(ctx, raw); err != nil {
 					return err
 				}
 			}
@@ -47,7 +47,7 @@ func (c *country) measureIdleNode(ctx context.Context, interval time.Duration) (
 		return 0, err
 	}
 
-	if _, err := c.node.Client.PublishList(ctx, c.localProvince.Lists[0].Raw); err != nil {
+	if _, err := c.node.Client.PublishTrustList(ctx, c.localProvince.Lists[0].Raw); err != nil {
 		return 0, err
 	}
 

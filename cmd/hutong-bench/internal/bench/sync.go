@@ -241,8 +241,8 @@ func (s *syncRun) measureFirstLoad(ctx context.Context) error {
 	elapsed := time.Since(start)
 	for page := (api.AuthorityBatchPage{More: true}); page.More; {
 		cursor := page.Next
-		page, err = client.WhileBusy(ctx, func() (api.AuthorityBatchPage, error) {
-			return s.Nodes()[0].Client.OwnBatches(ctx, s.authority.Token, cursor)
+		page, err = client.RetryWhileBusy(ctx, func() (api.AuthorityBatchPage, error) {
+			return s.Nodes()[0].Client.AuthorityBatches(ctx, s.authority.Token, cursor)
 		})
 		if err != nil {
 			return err

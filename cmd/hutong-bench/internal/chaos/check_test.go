@@ -393,7 +393,7 @@ func TestCheckFinds(t *testing.T) {
 		}, "acknowledged position 0"},
 		{
 			"an unexpected response",
-			func(h *history, e *finalLog) { h.recordIfUnexpected(client.ErrResponse) },
+			func(h *history, e *finalLog) { h.recordIfUnexpected(client.ErrUnexpectedResponse) },
 			"unexpected response, received",
 		},
 	} {

@@ -110,7 +110,7 @@ func (h *history) beginRead(n *node, eventHandle handle) read {
 
 // finishRead sends a read and records the response. A read that spans a restart proves nothing and
 // fails.
-func (h *history) finishRead(ctx context.Context, n *node, r *read, freshness client.Freshness) error {
+func (h *history) finishRead(ctx context.Context, n *node, r *read, freshness client.Consistency) error {
 	response, err := n.Client.StatusAt(ctx, localProvince, hex.EncodeToString(r.handle[:]), freshness)
 	if err != nil {
 		return err
@@ -139,7 +139,7 @@ func (h *history) finishRead(ctx context.Context, n *node, r *read, freshness cl
 // recordIfUnexpected records err if it is a response that no fault justifies.
 func (h *history) recordIfUnexpected(err error) {
 	p, ok := errors.AsType[*client.ProblemError](err)
-	if errors.Is(err, client.ErrResponse) ||
+	if errors.Is(err, client.ErrUnexpectedResponse) ||
 		(ok && p.Status != 503 && p.Code != "wrong-number" && p.Code != "from-future") {
 		h.mu.Lock()
 		defer h.mu.Unlock()

@@ -150,7 +150,7 @@ func (r *recordsTrial) retry(what string, try func(context.Context) error) {
 
 func (r *recordsTrial) moved(ctx context.Context) error {
 	for _, n := range r.Nodes() {
-		if s, err := n.Client.Records(ctx, r.operator); err != nil || (s.Database && s.Bytes > 0) {
+		if s, err := n.Client.UsageRecordsState(ctx, r.operator); err != nil || (s.Database && s.Bytes > 0) {
 			return fmt.Errorf("%s: %+v, %v", n.Name, s, err)
 		}
 	}
@@ -240,7 +240,7 @@ func (r *recordsTrial) compare(gapsAllowed bool) {
 	for i, c := range r.checks {
 		var uses api.UsagePage
 		r.retry("the record "+c.handle, func(ctx context.Context) (err error) {
-			uses, err = r.Nodes()[i%clusterSize].Client.Uses(
+			uses, err = r.Nodes()[i%clusterSize].Client.UsageRecords(
 				ctx,
 				r.Provinces[localProvince].Authorities[0].Token,
 				api.UsageRequest{Handle: c.handle},

@@ -95,13 +95,13 @@ func (s *server) measureProcess(ctx context.Context, totals map[string]float64, 
 	}
 	defer profiler.Close()
 
-	usage, err := profiler.Raw(ctx, "/usage")
+	usage, err := profiler.FetchRaw(ctx, "/usage")
 	if err != nil {
 		return err
 	}
 
 	for _, name := range []string{"goroutine", "heap"} {
-		profile, err := profiler.Raw(ctx, "/debug/pprof/"+name)
+		profile, err := profiler.FetchRaw(ctx, "/debug/pprof/"+name)
 		if err != nil {
 			return err
 		}
@@ -111,7 +111,7 @@ func (s *server) measureProcess(ctx context.Context, totals map[string]float64, 
 		}
 	}
 
-	metrics, err := s.Client.Raw(ctx, "/metrics")
+	metrics, err := s.Client.FetchRaw(ctx, "/metrics")
 	for line := range strings.SplitSeq(string(usage)+string(metrics), "\n") {
 		name, text, _ := strings.Cut(line, " ")
 		if value, err := strconv.ParseFloat(text, 64); err == nil {

@@ -170,7 +170,7 @@ func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL)
 			return out, nil
 		case len(part.Receipts) == 0:
 			return nil, fmt.Errorf("the node reports an incomplete import but no missing events: %w",
-				client.ErrResponse)
+				client.ErrUnexpectedResponse)
 		}
 	}
 }

@@ -140,7 +140,7 @@ func completeRequest(ctx context.Context, request *authority.Request, addresses,
 
 	defer n.Close()
 
-	profile, err := n.Profile(ctx, token)
+	profile, err := n.AuthorityProfile(ctx, token)
 	switch {
 	case err != nil:
 		return fmt.Errorf(

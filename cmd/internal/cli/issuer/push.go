@@ -62,7 +62,7 @@ func (s *sender) postAndWait(ctx context.Context, idempotencyKey string, request
 	}
 
 	// The idempotency key is the same, so this request only waits.
-	if _, err := s.node.PushEventsPublished(ctx, s.token, idempotencyKey, s.withDigests(request)); err != nil {
+	if _, err := s.node.PushEventsAndWait(ctx, s.token, idempotencyKey, s.withDigests(request)); err != nil {
 		s.replicationErr = err
 	} else {
 		out.Published = true
@@ -77,7 +77,7 @@ func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event) (*pus
 	send := s.batchPoster(ctx, &out.Receipt)
 	if s.waitReplicated {
 		send = func(signedBatch []byte) (err error) {
-			out.Receipt, err = s.node.PushPublished(ctx, s.token, signedBatch)
+			out.Receipt, err = s.node.PushBatchAndWait(ctx, s.token, signedBatch)
 			out.Published = err == nil
 			s.replicationErr = nil // a province that has this batch has the earlier ones too
 			if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Receipt != nil {

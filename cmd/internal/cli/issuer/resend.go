@@ -52,7 +52,7 @@ func (s *sender) resendBatches(c *cobra.Command, lastLoggedBatch uint64) error {
 		return err
 	}
 
-	profile, err := s.node.Profile(c.Context(), s.token)
+	profile, err := s.node.AuthorityProfile(c.Context(), s.token)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ type eventLog struct {
 func (l eventLog) Read() (loggedBatches authority.LoggedBatches, err error) {
 	loggedBatches = authority.LoggedBatches{}
 	for page := (api.AuthorityBatchPage{More: true}); page.More; {
-		if page, err = l.node.OwnBatches(l.ctx, l.token, page.Next); err != nil {
+		if page, err = l.node.AuthorityBatches(l.ctx, l.token, page.Next); err != nil {
 			return loggedBatches, err
 		}
 

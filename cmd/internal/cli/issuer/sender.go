@@ -132,7 +132,7 @@ func (s *sender) identifyAuthority(ctx context.Context) (err error) {
 	}
 
 	profile, err := retryWhileBusy(ctx, s.notices, func() (api.AuthorityProfile, error) {
-		return s.node.Profile(ctx, s.token)
+		return s.node.AuthorityProfile(ctx, s.token)
 	})
 
 	switch dirAuthority := s.authority; {
@@ -221,7 +221,7 @@ func loadKeys(c *cobra.Command, dir string) (*authority.Authority, error) {
 
 // fetchTrustList fetches the trust list in force in the authority's province.
 func (s *sender) fetchTrustList(ctx context.Context) (*list.Document, error) {
-	raw, err := s.node.Raw(ctx, "/v1/trust-lists/"+string(s.authority.Province))
+	raw, err := s.node.FetchRaw(ctx, "/v1/trust-lists/"+string(s.authority.Province))
 	if err != nil {
 		return nil, fmt.Errorf("reading the trust list: %w", err)
 	}
@@ -306,7 +306,7 @@ func (s *sender) storeReceipt(ctx context.Context, receipt *api.Receipt, signedB
 // retryWhileBusy is client.WhileBusy with a notice on the first retry.
 func retryWhileBusy[T any](ctx context.Context, notices i18n.Printer, send func() (T, error)) (T, error) {
 	attempts := 0
-	return client.WhileBusy(ctx, func() (T, error) {
+	return client.RetryWhileBusy(ctx, func() (T, error) {
 		attempts++
 		if attempts == 2 {
 			notices.Printf("the node is busy; retrying\n")

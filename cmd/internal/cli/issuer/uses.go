@@ -33,7 +33,7 @@ func newUsesCommand() *cobra.Command {
 
 		request.Handle = credFlags.handle
 		request.Identifier = credFlags.identifier
-		uses, err := n.Uses(c.Context(), token, request)
+		uses, err := n.UsageRecords(c.Context(), token, request)
 		if err != nil {
 			return err
 		}

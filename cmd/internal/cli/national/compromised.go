@@ -164,7 +164,7 @@ func fetchPastHeads(
 ) (heads []*head.Document, _ error) {
 	for skip := 0; ; {
 		path := fmt.Sprintf("/v1/trust-lists/%s/history?skip=%d", province, skip)
-		raw, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, path) })
+		raw, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.FetchRaw(ctx, path) })
 		if err != nil {
 			return nil, err
 		}

@@ -125,7 +125,7 @@ func (s listSource) List(number uint64) (*national.Document, error) {
 		path += fmt.Sprint("?sequence=", number)
 	}
 
-	raw, err := cli.CallNode(s.node, func(n *client.Client) ([]byte, error) { return n.Raw(s.ctx, path) })
+	raw, err := cli.CallNode(s.node, func(n *client.Client) ([]byte, error) { return n.FetchRaw(s.ctx, path) })
 	if err != nil {
 		return nil, err
 	}

@@ -186,7 +186,7 @@ func fetchHead(
 	node string,
 	province trust.Province,
 ) (*head.Document, error) {
-	response, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, "/v1/heads") })
+	response, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.FetchRaw(ctx, "/v1/heads") })
 	if err != nil {
 		return nil, err
 	}

@@ -166,7 +166,7 @@ func (w *workspace) sendChain(n *client.Client, newestList *national.Document) (
 
 	nodeHasList := state.National != nil
 	for i, raw := range chain {
-		_, err := n.PublishNational(w.c.Context(), raw)
+		_, err := n.PublishNationalList(w.c.Context(), raw)
 		var problem *client.ProblemError
 		if err != nil && !nodeHasList && i < len(chain)-1 && errors.As(err, &problem) &&
 			(problem.Code == string(trust.NotPinned) || problem.Code == string(trust.Rollback)) {

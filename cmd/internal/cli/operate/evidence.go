@@ -17,7 +17,7 @@ import (
 )
 
 func (q *statusQuery) showEvidence(n *client.Client) error {
-	raw, err := n.Raw(q.cmd.Context(), "/v1/federation/evidence")
+	raw, err := n.FetchRaw(q.cmd.Context(), "/v1/federation/evidence")
 	if err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func (q *statusQuery) showLoss(n *client.Client) error {
 		out.NationalList = state.National.Sequence
 	}
 
-	if out.Loss, err = n.Loss(q.cmd.Context(), token); err != nil {
+	if out.Loss, err = n.LossReport(q.cmd.Context(), token); err != nil {
 		return err
 	}
 

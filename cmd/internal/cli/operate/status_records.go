@@ -21,7 +21,7 @@ func (q *statusQuery) showRecords(n *client.Client) error {
 	}
 
 	for shownDays, deadline := 0, time.Now().Add(q.wait); ; {
-		state, err := n.Records(q.cmd.Context(), token)
+		state, err := n.UsageRecordsState(q.cmd.Context(), token)
 		show := func() error { return cli.Emit(q.cmd, state, func(w i18n.Printer) { printRecords(w, state) }) }
 		switch {
 		case err != nil:

@@ -133,7 +133,7 @@ func (r *accessRemoval) removeOnNodes(p *province.Province, flags *nodeFlags) er
 		if t.err == nil {
 			ctx, cancel := context.WithTimeout(r.cmd.Context(), max(flags.wait, defaultWait))
 			defer cancel()
-			responses[slices.Index(nodes.nodes, t)], t.refusal = client.WhileBusy(ctx, func() (api.RemovalResponse, error) {
+			responses[slices.Index(nodes.nodes, t)], t.refusal = client.RetryWhileBusy(ctx, func() (api.RemovalResponse, error) {
 				return t.RemoveAccess(ctx, token, r.nameOrDigest)
 			})
 		}

@@ -104,14 +104,14 @@ func loadNationalList(c *cobra.Command, p *province.Province, files []string, no
 		)
 	}
 
-	return cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(c.Context(), "/v1/national-list") })
+	return cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.FetchRaw(c.Context(), "/v1/national-list") })
 }
 
 func sendNationalList(c *cobra.Command, node string, rawList []byte) error {
 	cli.PrintNode(c, node)
 	_, err := cli.CallNode(node, func(n *client.Client) (api.ListAccepted, error) {
-		return client.WhileBusy(c.Context(), func() (api.ListAccepted, error) {
-			return n.PublishNational(c.Context(), rawList)
+		return client.RetryWhileBusy(c.Context(), func() (api.ListAccepted, error) {
+			return n.PublishNationalList(c.Context(), rawList)
 		})
 	})
 

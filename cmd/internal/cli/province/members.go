@@ -117,7 +117,7 @@ func (m *membershipClient) join(req api.Join) error {
 		return err
 	}
 
-	_, err = client.WhileBusy(m.cmd.Context(), func() ([]api.ClusterNode, error) {
+	_, err = client.RetryWhileBusy(m.cmd.Context(), func() ([]api.ClusterNode, error) {
 		return m.client.Join(m.cmd.Context(), token.Token, req)
 	})
 

@@ -157,7 +157,7 @@ func (s *targetSet) lastEntryInEpoch(epoch uint64, nationalList *national.Docume
 		}
 
 		raw, err := s.mostUpToDate().
-			Raw(s.cmd.Context(), fmt.Sprintf("/v1/national-list?sequence=%d", nationalList.Sequence-1))
+			FetchRaw(s.cmd.Context(), fmt.Sprintf("/v1/national-list?sequence=%d", nationalList.Sequence-1))
 		if err != nil {
 			return nil, fmt.Errorf("%w; %w", err, errNoEarlierLists)
 		}

@@ -34,7 +34,7 @@ func (r *publishRun) sendSettings() error {
 
 	r.nodes.forEach(func(t *target) {
 		if !r.docs.matchesSettings(t.settings().InForce) || !t.settings().Replicated {
-			_, t.refusal = client.WhileBusy(r.cmd.Context(), func() (api.SettingsState, error) {
+			_, t.refusal = client.RetryWhileBusy(r.cmd.Context(), func() (api.SettingsState, error) {
 				return t.PublishSettings(r.cmd.Context(), r.docs.settings.Raw)
 			})
 		}
@@ -64,7 +64,7 @@ func (r *publishRun) sendNationalList(nationalList *national.Document) error {
 	}
 
 	err := r.nodes.submitList(func(n *client.Client) (api.ListAccepted, error) {
-		return n.PublishNational(r.cmd.Context(), nationalList.Raw)
+		return n.PublishNationalList(r.cmd.Context(), nationalList.Raw)
 	})
 	if err != nil {
 		return fmt.Errorf("sending national list %d: %w; run `hutong doctor`", nationalList.Sequence, err)
@@ -99,7 +99,7 @@ const countingNoticeInterval = 10 * time.Second
 // --wait does not apply, because each request advances the count.
 func (r *publishRun) sendUntilCounted(n *client.Client, trustList *list.Document) (api.ListAccepted, error) {
 	var announcedAt time.Time
-	return n.PublishListUntilCounted(r.cmd.Context(), trustList.Raw, func() {
+	return n.PublishTrustListUntilCounted(r.cmd.Context(), trustList.Raw, func() {
 		if time.Since(announcedAt) >= countingNoticeInterval {
 			cli.Stderr(r.cmd).
 				Printf("waiting for the cluster to count the status log under trust list %d\n", trustList.Number)

@@ -276,7 +276,7 @@ func (s *targetSet) fetchTrustList(digest trust.Digest, knownList *list.Document
 		return knownList, nil
 	}
 
-	raw, err := s.mostUpToDate().Raw(s.cmd.Context(), fmt.Sprintf("/v1/trust-lists/%s?digest=%s", s.province, digest))
+	raw, err := s.mostUpToDate().FetchRaw(s.cmd.Context(), fmt.Sprintf("/v1/trust-lists/%s?digest=%s", s.province, digest))
 	if err != nil {
 		return nil, err
 	}
@@ -331,7 +331,7 @@ func (t *target) importNextNationalList(
 	p *province.Province,
 	currentList *national.Document,
 ) (*national.Document, error) {
-	raw, err := t.Raw(ctx, fmt.Sprintf("/v1/national-list?sequence=%d", currentList.Sequence+1))
+	raw, err := t.FetchRaw(ctx, fmt.Sprintf("/v1/national-list?sequence=%d", currentList.Sequence+1))
 	if err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ func LoginCommand() *cobra.Command {
 	cli.LoginOnlyFlags(c)
 	return cli.SetAction(c, func([]string) error {
 		code, err := cli.CallNode(*node, func(n *client.Client) (string, error) {
-			return client.ConsoleCode(c.Context(), n)
+			return client.ConsoleSignInCode(c.Context(), n)
 		})
 		if err != nil {
 			return err

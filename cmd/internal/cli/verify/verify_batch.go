@@ -77,7 +77,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	for scanner.Scan() {
 		var response api.LineResponse
 		if err := strictjson.UnmarshalResponse(scanner.Bytes(), &response); err != nil {
-			return fmt.Errorf("reading response %d: %w: %v", summary.Lines+1, client.ErrResponse, err)
+			return fmt.Errorf("reading response %d: %w: %v", summary.Lines+1, client.ErrUnexpectedResponse, err)
 		}
 
 		if response.Aborted && response.Error != nil {
