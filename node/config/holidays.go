@@ -38,7 +38,7 @@ func (c *Config) HolidayDeadlines(now trust.Time) []expiry.Deadline {
 	expiresAt := c.Objections.HolidaysKnownUntil(now)
 	return []expiry.Deadline{
 		{
-			Kind:      expiry.Holidays,
+			Kind:      expiry.KindHolidays,
 			Province:  c.ProvinceCode(),
 			Name:      "the holiday calendar",
 			NotBefore: expiresAt - 3*holidayNoticeSeconds,

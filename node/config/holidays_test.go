@@ -20,7 +20,7 @@ func TestHolidayDeadlines(t *testing.T) {
 	} {
 		now, err := trust.ParseTime(c.now)
 		all := (&Config{Objections: Objections{Holidays: c.holidays}}).HolidayDeadlines(now)
-		if due := len(all) > 0 && all[0].IsDue(now); err != nil || due != c.due {
+		if due := len(all) > 0 && all[0].NeedsRenewal(now); err != nil || due != c.due {
 			t.Errorf("HolidayDeadlines(%v at %s) = %+v, %v, want due: %v", c.holidays, c.now, all, err, c.due)
 		}
 	}

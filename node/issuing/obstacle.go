@@ -39,7 +39,7 @@ func (h *Handler) addObstacles(tx *consensus.ReadTx, out *api.AuthorityProfile) 
 		out.Obstacle = api.ObstacleCertificate
 	}
 
-	if deadline := expiry.AuthorityDeadline(trustList, out.Authority); deadline != nil && deadline.IsDue(now) {
+	if deadline := expiry.AuthorityDeadline(trustList, out.Authority); deadline != nil && deadline.NeedsRenewal(now) {
 		out.CertificateEnds = deadline.ExpiresAt
 	}
 }

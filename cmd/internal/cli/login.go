@@ -155,7 +155,7 @@ func LoginFlags(c *cobra.Command) {
 			return err
 		}
 
-		if deadline := expiry.LoginDeadline(audience, signer.Certificate); deadline.IsDue(Now()) {
+		if deadline := expiry.LoginDeadline(audience, signer.Certificate); deadline.NeedsRenewal(Now()) {
 			Stderr(c).Printf("warning: %s: %s\n", id.loginCertFile, phrase.Message(deadline.Text(Now())))
 		}
 

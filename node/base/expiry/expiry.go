@@ -25,16 +25,16 @@ type Kind string
 
 // The kinds.
 const (
-	NationalList       Kind = "national-list"
-	TrustList          Kind = "trust-list"
-	Head               Kind = "head"
-	Anchor             Kind = "anchor"
-	ClusterCertificate Kind = "cluster-certificate"
-	ClusterCA          Kind = "cluster-ca"
-	APICertificate     Kind = "api-certificate"
-	TLCPCertificate    Kind = "tlcp-certificate"
-	LoginCertificate   Kind = "login-certificate"
-	Holidays           Kind = "holidays"
+	KindNationalList       Kind = "national-list"
+	KindTrustList          Kind = "trust-list"
+	KindHead               Kind = "head"
+	KindAnchor             Kind = "anchor"
+	KindClusterCertificate Kind = "cluster-certificate"
+	KindClusterCA          Kind = "cluster-ca"
+	KindAPICertificate     Kind = "api-certificate"
+	KindTLCPCertificate    Kind = "tlcp-certificate"
+	KindLoginCertificate   Kind = "login-certificate"
+	KindHolidays           Kind = "holidays"
 )
 
 // A Deadline is the expiry of one item.
@@ -47,15 +47,17 @@ type Deadline struct {
 	Remedy    string // how to renew it
 }
 
-// IsDue reports whether at most a third of the lifetime remains.
-func (d *Deadline) IsDue(now trust.Time) bool { return now >= d.ExpiresAt-(d.ExpiresAt-d.NotBefore)/3 }
+// NeedsRenewal reports whether at most a third of the lifetime remains.
+func (d *Deadline) NeedsRenewal(now trust.Time) bool {
+	return now >= d.ExpiresAt-(d.ExpiresAt-d.NotBefore)/3
+}
 
 // Text describes the deadline. It includes the remedy once the item is due.
 func (d *Deadline) Text(now trust.Time) string {
 	switch {
 	case now >= d.ExpiresAt:
 		return fmt.Sprintf("%s expired at %s; %s", d.Name, d.ExpiresAt, d.Remedy)
-	case d.IsDue(now):
+	case d.NeedsRenewal(now):
 		return fmt.Sprintf(
 			"%s expires at %s, in %s; %s",
 			d.Name,
@@ -86,7 +88,7 @@ func Deadlines(view *registry.View, now trust.Time) []Deadline {
 
 	nationalList := &view.National.List
 	deadlines := []Deadline{{
-		Kind:      NationalList,
+		Kind:      KindNationalList,
 		Name:      fmt.Sprintf("national list %d", nationalList.Sequence),
 		NotBefore: nationalList.Issued,
 		ExpiresAt: nationalList.NextUpdate,
@@ -100,7 +102,7 @@ func Deadlines(view *registry.View, now trust.Time) []Deadline {
 	if h := province.Head; h != nil {
 		maxAge := trust.Time(province.Entry.EffectiveClocks(nationalList.Policy).MaxHeadAge)
 		deadlines = append(deadlines, Deadline{
-			Kind:      Head,
+			Kind:      KindHead,
 			Province:  province.Code,
 			Name:      fmt.Sprintf("head %d of %s", h.Head.Sequence, province.Code),
 			NotBefore: h.Head.Issued,
@@ -111,7 +113,7 @@ func Deadlines(view *registry.View, now trust.Time) []Deadline {
 
 	if l := province.List; l != nil {
 		deadlines = append(deadlines, Deadline{
-			Kind:      TrustList,
+			Kind:      KindTrustList,
 			Province:  province.Code,
 			Name:      fmt.Sprintf("trust list %d of %s", l.Number, province.Code),
 			NotBefore: l.Issued,
@@ -179,7 +181,7 @@ func deadlineOfAnchor(a *list.AcceptedAnchor) *Deadline {
 		func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) },
 	)
 	return &Deadline{
-		Kind:      Anchor,
+		Kind:      KindAnchor,
 		Province:  a.Province,
 		Name:      fmt.Sprintf("certificate of anchor %s of %s", a.ID, a.Province),
 		NotBefore: firstToExpire.NotBefore,
@@ -192,7 +194,7 @@ func deadlineOfAnchor(a *list.AcceptedAnchor) *Deadline {
 // a province. It does not name the holder, because a node reports its deadlines without a token.
 func LoginDeadline(province trust.Province, certificate *certs.Certificate) Deadline {
 	return Deadline{
-		Kind:      LoginCertificate,
+		Kind:      KindLoginCertificate,
 		Province:  province,
 		Name:      fmt.Sprintf("a sign-in certificate for %s", province),
 		NotBefore: certificate.NotBefore,

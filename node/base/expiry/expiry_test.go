@@ -16,7 +16,7 @@ import (
 func TestDue(t *testing.T) {
 	d := Deadline{Name: "list 1", NotBefore: 900, ExpiresAt: 1200, Remedy: "sign another"}
 	for now, want := range map[trust.Time]bool{900: false, 1099: false, 1100: true, 1200: true, 5000: true} {
-		if got := d.IsDue(now); got != want {
+		if got := d.NeedsRenewal(now); got != want {
 			t.Errorf("IsDue(%d) of a lifetime from %d to %d = %v, want %v", now, d.NotBefore, d.ExpiresAt, got, want)
 		}
 
@@ -43,7 +43,7 @@ func TestWatch(t *testing.T) {
 		var d atomic.Pointer[Deadline]
 		renew := func() {
 			d.Store(&Deadline{
-				Kind:      TrustList,
+				Kind:      KindTrustList,
 				Province:  "310000",
 				Name:      "trust list 1",
 				NotBefore: now(),

@@ -27,12 +27,12 @@ func Watch(ctx context.Context, deadlines func() []Deadline, now func() trust.Ti
 
 		for _, deadline := range deadlines() {
 			key := string(deadline.Kind) + string(deadline.Province)
-			if deadline.Kind == TLCPCertificate { // a node has several
+			if deadline.Kind == KindTLCPCertificate { // a node has several
 				key += deadline.Name
 			}
 
 			switch loggedAt, wasLogged := loggedAtByItem[key]; {
-			case !deadline.IsDue(now()):
+			case !deadline.NeedsRenewal(now()):
 				delete(loggedAtByItem, key)
 			case !wasLogged || time.Since(loggedAt) >= warningInterval:
 				loggedAtByItem[key] = time.Now()

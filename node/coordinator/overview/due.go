@@ -20,7 +20,7 @@ const day = 24 * 60 * 60
 // lifetime, the levels begin when the alerts HutongListRenewal and HutongListDue fire.
 func renewalLevel(issuedAt, expiresAt, now trust.Time) api.Level {
 	switch d := (expiry.Deadline{NotBefore: issuedAt, ExpiresAt: expiresAt}); {
-	case !d.IsDue(now):
+	case !d.NeedsRenewal(now):
 		return api.LevelOK
 	case expiresAt-now < 2*day:
 		return api.LevelUrgent

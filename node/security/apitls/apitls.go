@@ -65,7 +65,7 @@ func (r *Reloader) ServerConfig() *tls.Config {
 func (r *Reloader) Deadline(localProvince trust.Province) expiry.Deadline {
 	leaf := r.currentKeyPair().Leaf
 	return expiry.Deadline{
-		Kind:      expiry.APICertificate,
+		Kind:      expiry.KindAPICertificate,
 		Province:  localProvince,
 		Name:      "HTTPS certificate",
 		NotBefore: trust.TimeOf(leaf.NotBefore),

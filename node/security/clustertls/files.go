@@ -134,7 +134,7 @@ func (f *Files) Deadlines() []expiry.Deadline {
 
 	f.reloadIfChanged()
 	deadlines := []expiry.Deadline{
-		f.newDeadline(expiry.ClusterCertificate, f.certificate.Leaf, "certificate of "+f.cfg.NodeID+" in its cluster",
+		f.newDeadline(expiry.KindClusterCertificate, f.certificate.Leaf, "certificate of "+f.cfg.NodeID+" in its cluster",
 			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart"),
 	}
 
@@ -146,7 +146,7 @@ func (f *Files) Deadlines() []expiry.Deadline {
 	return append(
 		deadlines,
 		f.newDeadline(
-			expiry.ClusterCA,
+			expiry.KindClusterCA,
 			longestLivedCA,
 			"CA of the cluster",
 			"docs/operate/nodes.md describes how to replace it",

@@ -146,7 +146,7 @@ func (f *Files) checkValidity(id *tlcp.Identity) error {
 func (f *Files) Deadlines(localProvince trust.Province) (deadlines []expiry.Deadline) {
 	add := func(c *certs.Certificate, name, remedy string) {
 		deadlines = append(deadlines, expiry.Deadline{
-			Kind:      expiry.TLCPCertificate,
+			Kind:      expiry.KindTLCPCertificate,
 			Province:  localProvince,
 			Name:      name,
 			NotBefore: c.NotBefore,

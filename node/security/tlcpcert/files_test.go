@@ -45,7 +45,7 @@ func TestReload(t *testing.T) {
 			}
 		}
 
-		due := func() bool { return f.Deadlines("310000")[0].IsDue(trust.TimeOf(time.Now())) }
+		due := func() bool { return f.Deadlines("310000")[0].NeedsRenewal(trust.TimeOf(time.Now())) }
 		time.Sleep(731 * 24 * time.Hour)
 		if f.CheckValidity() == nil || !due() {
 			t.Error("an expired pair is not reported")

@@ -109,7 +109,7 @@ func (r *Report) checkConfiguration(opts Options) *config.Config {
 	}
 
 	for _, d := range cfg.HolidayDeadlines(opts.Now) {
-		if d.IsDue(opts.Now) {
+		if d.NeedsRenewal(opts.Now) {
 			r.addHolidayWarning(d.Text(opts.Now))
 		}
 	}
@@ -139,8 +139,8 @@ func checkFiles(cfg *config.Config) (keysDecrypted bool, err error) {
 // addHolidayWarning warns that the holiday calendar is running out. It warns only once, although
 // both the file and the running node may show the problem.
 func (r *Report) addHolidayWarning(symptom string) {
-	if !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Check == string(expiry.Holidays) }) {
-		r.addFinding(LevelWarning, string(expiry.Holidays), symptom,
+	if !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Check == string(expiry.KindHolidays) }) {
+		r.addFinding(LevelWarning, string(expiry.KindHolidays), symptom,
 			advice{
 				whoOperator,
 				"Copy the State Council's notice into objections.holidays and objections.workdays in settings.yaml, and run `hutong province publish`.",

@@ -87,24 +87,24 @@ var adviceByCheck = map[string]advice{
 }
 
 var adviceByDeadline = map[expiry.Kind]advice{
-	expiry.NationalList: advicePublishNationalList,
-	expiry.TrustList:    advicePublishTrustList,
-	expiry.Head:         adviceSignHeads,
-	expiry.Anchor: {
+	expiry.KindNationalList: advicePublishNationalList,
+	expiry.KindTrustList:    advicePublishTrustList,
+	expiry.KindHead:         adviceSignHeads,
+	expiry.KindAnchor: {
 		whoAuthority,
 		"Run `hutong issuer init`. The province then adds the new key with `hutong province anchor import`, and signs and publishes the trust list.",
 	},
-	expiry.ClusterCertificate: {
+	expiry.KindClusterCertificate: {
 		whoOperator,
 		"Run `hutong province key rotate certificates` and install each bundle on its node. No restart is needed.",
 	},
-	expiry.ClusterCA: {whoOperator, "Replace the cluster's CA as docs/operate/nodes.md describes."},
-	expiry.APICertificate: {
+	expiry.KindClusterCA: {whoOperator, "Replace the cluster's CA as docs/operate/nodes.md describes."},
+	expiry.KindAPICertificate: {
 		whoOperator,
 		"Run `hutong province key rotate certificates` and install the bundles. If you supplied your own certificate, renew it in nodes/NAME in the key directory.",
 	},
-	expiry.LoginCertificate: adviceRenewLogins,
-	expiry.TLCPCertificate: {
+	expiry.KindLoginCertificate: adviceRenewLogins,
+	expiry.KindTLCPCertificate: {
 		whoOperator,
 		"Run `hutong province key rotate certificates` and install each bundle on its node. No restart is needed.",
 	},
@@ -193,7 +193,7 @@ func (r *Report) checkNodeState(state *api.NodeState, now trust.Time) {
 	}
 
 	for _, d := range state.Deadlines {
-		if d.Due && d.What == string(expiry.Holidays) {
+		if d.Due && d.What == string(expiry.KindHolidays) {
 			r.addHolidayWarning(d.Detail)
 		} else if d.Due {
 			const longWeekendSeconds = 3 * 24 * 60 * 60

@@ -90,17 +90,17 @@ func (w *world) renewDueItems(ctx context.Context) error {
 
 func (w *world) renew(ctx context.Context, kind expiry.Kind, m *member) error {
 	switch kind {
-	case expiry.NationalList:
+	case expiry.KindNationalList:
 		return w.publishNationalList(ctx)
-	case expiry.Anchor:
+	case expiry.KindAnchor:
 		if err := w.addIssuer(m, w.now()); err != nil {
 			return err
 		}
 
 		return w.publishTrustList(ctx, m)
-	case expiry.TrustList:
+	case expiry.KindTrustList:
 		return w.publishTrustList(ctx, m)
-	case expiry.ClusterCertificate:
+	case expiry.KindClusterCertificate:
 		return errors.Join(m.RenewCertificates(w.protector, w.clock.now()), m.installBundles())
 	}
 

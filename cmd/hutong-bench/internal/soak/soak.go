@@ -95,7 +95,7 @@ func Run(ctx context.Context, opts Options) (_ *Report, err error) {
 	}
 
 	// createFederation has backdated these items.
-	for _, kind := range []expiry.Kind{expiry.Anchor, expiry.ClusterCertificate} {
+	for _, kind := range []expiry.Kind{expiry.KindAnchor, expiry.KindClusterCertificate} {
 		if w.report.Done["renewal: "+string(kind)] == 0 {
 			return nil, fmt.Errorf("no %s became due, so its renewal was not tested", kind)
 		}
