@@ -17,7 +17,7 @@ func TestHelp(t *testing.T) {
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
-			if strings.Contains(f.Usage+i18n.ZH.Text(f.Usage), "`") {
+			if strings.Contains(f.Usage+i18n.ZH.Translate(f.Usage), "`") {
 				t.Errorf("%s --%s: %s", c.CommandPath(), f.Name, f.Usage)
 			}
 		})

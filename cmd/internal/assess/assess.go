@@ -163,7 +163,7 @@ func (p pendingCheck) verifyAndTamper(description string, data []byte, offset in
 
 func isPathError(err error) bool { return errors.As(err, new(*fs.PathError)) }
 
-func errorInChinese(err error) string { return i18n.ZH.Explain(err) }
+func errorInChinese(err error) string { return i18n.ZH.TranslateError(err) }
 
 func ifElse[T any](condition bool, yes, no T) T {
 	if condition {

@@ -144,7 +144,7 @@ func (c *collector) checkAuditLog(opts Options) {
 		check.recordObservation(
 			true,
 			"自 %s 起 %d 段、%d 条、%d 个签名。末行为第 %d 行，已证实到第 %d 行。另行保存的检查点 %d 个",
-			i18n.ZH.Time(
+			i18n.ZH.FormatTime(
 				report.Since,
 			),
 			report.Segments,

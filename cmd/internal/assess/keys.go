@@ -83,7 +83,7 @@ func (c *collector) checkKeyServer() {
 	}
 
 	usageLogCheck.recordObservation(report.UsageLog.Problem == "", "密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s",
-		i18n.ZH.Time(report.UsageLog.Since), report.UsageLog.Lines, report.UsageLog.Last, report.UsageLog.Problem)
+		i18n.ZH.FormatTime(report.UsageLog.Since), report.UsageLog.Lines, report.UsageLog.Last, report.UsageLog.Problem)
 	c.newCheck("keys/roles", "节点不能使用离线密钥", "hutong keys serve --dir DIR --socket SOCKET --roles node").
 		recordObservation(!slices.ContainsFunc(report.Roles, keyclient.Role.IsOffline), "密钥服务器提供的角色：%v", report.Roles)
 	keys := c.report.Keys

@@ -209,7 +209,7 @@ var labels = map[any]string{
 // WriteHTML writes a page for A4 paper that loads nothing and has no scripts.
 func (r *Report) WriteHTML(w io.Writer) error {
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"time":    i18n.ZH.Time,
+		"time":    i18n.ZH.FormatTime,
 		"label":   func(v any) string { return labels[v] },
 		"results": func() []Result { return resultOrder },
 	}).Parse(reportTemplate)).Execute(w, r)

@@ -170,7 +170,7 @@ func startInvocation(c *cobra.Command) error {
 	inv.optionalProfile = sync.OnceValue(func() *profile.Profile {
 		f, err := inv.loadProfile()
 		if err != nil {
-			Stderr(c).Printf("warning: %s\n", Stderr(c).Message(ErrorMessage(err), f.path))
+			Stderr(c).Printf("warning: %s\n", Stderr(c).TranslateMessage(ErrorMessage(err), f.path))
 		}
 
 		return f.Profile

@@ -115,7 +115,7 @@ func (l *FileList) Add(result phrase.Text, name string, details ...string) {
 
 // AddError prints the line of a file that got no verdict.
 func (l *FileList) AddError(name, message string) {
-	l.Add(phrase.New("NOT VERIFIED"), name, l.out.Message(message, name))
+	l.Add(phrase.New("NOT VERIFIED"), name, l.out.TranslateMessage(message, name))
 }
 
 // PrintSummary prints how many files had each result, the most frequent result first.

@@ -23,7 +23,7 @@ func printError(c *cobra.Command, args []string, err error) {
 		return
 	}
 
-	text := languageFromArgs(args).Message(english, append(userValues(c, args), i18n.ErrorPaths(err)...)...)
+	text := languageFromArgs(args).TranslateMessage(english, append(userValues(c, args), i18n.ErrorPaths(err)...)...)
 	fmt.Fprintln(c.ErrOrStderr(), "hutong:", text)
 	if text != english {
 		fmt.Fprintln(c.ErrOrStderr(), "English:", english)

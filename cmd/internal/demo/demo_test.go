@@ -86,7 +86,7 @@ func TestReportIsInOneLanguage(t *testing.T) {
 			Expected: "invalid",
 			MS:       1,
 		})
-		if got := i18n.Key(strings.ReplaceAll(out.String(), "─", "")); got != want {
+		if got := i18n.CatalogueKey(strings.ReplaceAll(out.String(), "─", "")); got != want {
 			t.Errorf("%s: printed %q, want %q", language, got, want)
 		}
 	}
@@ -99,7 +99,7 @@ func TestShortStoryShowsOnlyWrongLines(t *testing.T) {
 	r.addLine(Line{Step: phrase.Word("right"), Verdict: "valid", Expected: "valid"})
 	r.addLine(Line{Step: phrase.Word("wrong"), Verdict: "valid", Expected: "invalid"})
 	r.printChapterSummary(phrase.Word("moral"), false)
-	if got, want := i18n.Key(out.String()), "✗ wrong valid 0.0 expected invalid ✗ moral"; got != want {
+	if got, want := i18n.CatalogueKey(out.String()), "✗ wrong valid 0.0 expected invalid ✗ moral"; got != want {
 		t.Errorf("printed %q, want %q", got, want)
 	}
 }

@@ -93,7 +93,7 @@ func (d *filesDemo) printResults() error {
 	}
 
 	lines.PrintSummary()
-	cli.PrintIndented(out, 0, "%s", out.Text(console.DemoNoticeEN))
+	cli.PrintIndented(out, 0, "%s", out.Translate(console.DemoNoticeEN))
 	return nil
 }
 
@@ -122,7 +122,7 @@ func (f *userFile) details(lang i18n.Language) []string {
 	}
 
 	if v.Credential.Expires.IsZero() {
-		details = append(details, lang.Text("assumed not to expire"))
+		details = append(details, lang.Translate("assumed not to expire"))
 	}
 
 	return details

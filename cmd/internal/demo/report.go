@@ -68,7 +68,7 @@ const (
 
 func (r *report) printHeading(text string) {
 	if r.format == FormatTable {
-		r.out.Printf("\n%s\n", r.out.Text(text))
+		r.out.Printf("\n%s\n", r.out.Translate(text))
 	}
 }
 
@@ -76,9 +76,9 @@ func (r *report) printColumnHeadings() {
 	if r.format == FormatTable {
 		r.out.Printf(
 			"%s %s %s %s\n",
-			pad(r.out.Text("step"), stepWidth+3),
-			pad(r.out.Text("verdict"), verdictWidth),
-			pad(r.out.Text("reason"), reasonWidth),
+			pad(r.out.Translate("step"), stepWidth+3),
+			pad(r.out.Translate("verdict"), verdictWidth),
+			pad(r.out.Translate("reason"), reasonWidth),
 			r.out.Pick("    毫秒", "      ms"),
 		)
 		r.out.Printf("%s\n", strings.Repeat("─", 80))
@@ -111,11 +111,11 @@ func (r *report) addLine(line Line) {
 	step := r.out.Sprintf("%s", line.Step)
 	reason := line.Reason
 	if reason == reasonAltered { // the only reason that is not a code
-		reason = r.out.Text(reason)
+		reason = r.out.Translate(reason)
 	}
 
 	r.out.Printf("%s %s  %s %s %8.1f\n",
-		mark, pad(step, stepWidth), pad(r.out.Text(line.Verdict), verdictWidth), pad(reason, reasonWidth), line.MS)
+		mark, pad(step, stepWidth), pad(r.out.Translate(line.Verdict), verdictWidth), pad(reason, reasonWidth), line.MS)
 	if line.isUnexpected() {
 		r.out.Printf("  expected %s %s\n", phrase.Word(line.Expected), line.ExpectedReason)
 	}

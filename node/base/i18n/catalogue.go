@@ -17,8 +17,9 @@ import (
 var catalogueFS embed.FS
 
 // An Entry is one text in both languages. Both are format strings of package fmt with the same
-// arguments. In the Chinese, %w marks an argument that is itself a message. For Message, %S marks
-// the status of a credential, and %W another word that has an entry. Every other argument is data.
+// arguments. In the Chinese, %w marks an argument that is itself a message. For TranslateMessage,
+// %S marks the status of a credential, and %W another word that has an entry. Every other argument
+// is data.
 type Entry struct {
 	EN, ZH   string
 	Location string // file:line
@@ -73,7 +74,7 @@ func rawEntries(text string) iter.Seq2[int, Entry] {
 			e := Entry{}
 			if en, ok := strings.CutPrefix(line, "en "); ok && strings.HasPrefix(rest, "zh ") {
 				line, rest, _ = strings.Cut(rest[len("zh "):], "\n")
-				e.EN = Key(en)
+				e.EN = CatalogueKey(en)
 				e.ZH = strings.TrimSpace(line)
 				lineNumber++
 			}
@@ -105,20 +106,20 @@ func parseFile(name, text string) (entries []Entry, errs []error) {
 }
 
 // parseFormats parses both texts. It reports whether the entry is well formed.
-func (e Entry) parseFormats() (en, zh format, ok bool) {
+func (e Entry) parseFormats() (en, zh parsedFormat, ok bool) {
 	en = parseFormat(e.EN)
 	zh = parseFormat(e.ZH)
 	return en, zh, e.EN != "" && e.ZH != "" && haveSameVerbs(en, zh)
 }
 
 // haveSameVerbs reports whether zh has the arguments of en, and keeps each %w.
-func haveSameVerbs(en, zh format) bool {
-	isMessageVerbLost := func(v verb) bool { return v.isMessage() && !zh.isMessage(v.argNumber) }
+func haveSameVerbs(en, zh parsedFormat) bool {
+	isMessageVerbLost := func(v verb) bool { return v.isMessage() && !zh.isMessageArg(v.argNumber) }
 	return maps.Equal(en.argKinds(), zh.argKinds()) && !slices.ContainsFunc(en.verbs, isMessageVerbLost)
 }
 
-// Key returns text as the catalogue spells it: trimmed, with single spaces.
-func Key(text string) string {
+// CatalogueKey returns text as the catalogue spells it: trimmed, with single spaces.
+func CatalogueKey(text string) string {
 	for i := range len(text) {
 		if c := text[i]; c < ' ' || c > '~' || (c == ' ' && (i == 0 || i == len(text)-1 || text[i-1] == ' ')) {
 			return strings.Join(strings.Fields(text), " ")
@@ -146,8 +147,8 @@ func Paragraphs(text string) (parts []string) {
 	return parts
 }
 
-// A format is a parsed format string. Each verb stands between two literals.
-type format struct {
+// A parsedFormat is a parsed format string. Each verb stands between two literals.
+type parsedFormat struct {
 	literals []string
 	verbs    []verb
 }
@@ -171,7 +172,7 @@ func (v verb) kind() byte {
 
 var verbSyntax = regexp.MustCompile(`%%|%([-+#0-9.]*)(?:\[([0-9]+)\])?[a-zA-Z]`)
 
-func parseFormat(text string) (f format) {
+func parseFormat(text string) (f parsedFormat) {
 	literalStart := 0
 	argNumber := 0
 	addLiteral := func(end int) { f.literals = append(f.literals, strings.ReplaceAll(text[literalStart:end], "%%", "%")) }
@@ -196,7 +197,7 @@ func parseFormat(text string) (f format) {
 }
 
 // argKinds returns the kind of each argument, by its number.
-func (f format) argKinds() map[int]byte {
+func (f parsedFormat) argKinds() map[int]byte {
 	kinds := map[int]byte{}
 	for _, v := range f.verbs {
 		kinds[v.argNumber] = v.kind()
@@ -205,7 +206,7 @@ func (f format) argKinds() map[int]byte {
 	return kinds
 }
 
-// isMessage reports whether f prints an argument with %w.
-func (f format) isMessage(argNumber int) bool {
+// isMessageArg reports whether f prints an argument with %w.
+func (f parsedFormat) isMessageArg(argNumber int) bool {
 	return slices.ContainsFunc(f.verbs, func(v verb) bool { return v.argNumber == argNumber && v.isMessage() })
 }

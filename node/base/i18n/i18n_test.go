@@ -73,7 +73,7 @@ func TestNestedErrors(t *testing.T) {
 			"2/3 个投票节点（a b）与 c 不一致，分歧始于条目 9 或更早",
 		},
 	} {
-		if got := ZH.Message(c.text); got != c.want {
+		if got := ZH.TranslateMessage(c.text); got != c.want {
 			t.Errorf("Message(%q) = %q, want %q", c.text, got, c.want)
 		}
 	}
@@ -111,7 +111,7 @@ func TestCatalogue(t *testing.T) {
 			values = append(values, value)
 		}
 
-		got := ZH.Message(text)
+		got := ZH.TranslateMessage(text)
 		if got == text && e.EN != e.ZH && countLetters(text) > 0 {
 			t.Errorf("%s: %q stays English", e.Location, text)
 		}
@@ -150,7 +150,7 @@ func FuzzChinese(f *testing.F) {
 	f.Add("reading a: line 3: the line is empty\n")
 	f.Add(strings.Repeat("reading a of b: line 3, ", 80))
 	f.Fuzz(func(t *testing.T, text string) {
-		got := ZH.Message(text)
+		got := ZH.TranslateMessage(text)
 		if strings.Count(got, "\n") != strings.Count(text, "\n") || (utf8.ValidString(text) && !utf8.ValidString(got)) {
 			t.Errorf("Message(%q) = %q", text, got)
 		}

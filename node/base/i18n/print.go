@@ -31,9 +31,9 @@ func (p Printer) Printf(format string, args ...any) {
 // it is.
 //
 // An argument is data and is printed as fmt prints it, with these exceptions: a phrase.Text is
-// translated in the same way; an error goes through Explain, a phrase.Message through Message; an
-// api.Sentence gives its text in l; a trust.Time goes through Time. In English, "%d peers" becomes
-// "1 peer": see singularize.
+// translated in the same way; an error goes through TranslateError, a phrase.Message through
+// TranslateMessage; an api.Sentence gives its text in l; a trust.Time goes through FormatTime. In
+// English, "%d peers" becomes "1 peer": see singularize.
 func (l Language) Sprintf(format string, args ...any) string {
 	if false {
 		_ = fmt.Sprintf(format, args...) // makes go vet check the callers
@@ -56,13 +56,13 @@ func (l Language) localizeArg(arg any) any {
 	case phrase.Text:
 		return l.Sprintf(arg.Format, arg.Args...)
 	case phrase.Message:
-		return l.Message(string(arg))
+		return l.TranslateMessage(string(arg))
 	case api.Sentence:
 		return l.Pick(arg.ZH, arg.EN)
 	case error:
-		return l.Explain(arg)
+		return l.TranslateError(arg)
 	case trust.Time:
-		return l.Time(arg)
+		return l.FormatTime(arg)
 	}
 
 	return arg
@@ -84,8 +84,8 @@ func Printable(s string) string {
 	}, s)
 }
 
-// Text translates a text of the program that has no arguments, such as help.
-func (l Language) Text(text string) string {
+// Translate translates a text of the program that has no arguments, such as help.
+func (l Language) Translate(text string) string {
 	return l.Sprintf("%s", phrase.Word(text))
 }
 
@@ -106,7 +106,7 @@ func chineseFormat(chineseByKey map[string]string, english string) string {
 	verbs := parseFormat(english).verbs
 	for line := range strings.Lines(english) {
 		trimmedLine := strings.TrimSpace(line)
-		en, zh, ok := Entry{EN: trimmedLine, ZH: chineseByKey[Key(trimmedLine)]}.parseFormats()
+		en, zh, ok := Entry{EN: trimmedLine, ZH: chineseByKey[CatalogueKey(trimmedLine)]}.parseFormats()
 		if !ok {
 			zh = en
 		}

@@ -65,12 +65,12 @@ func TestNamesStayUnchanged(t *testing.T) {
 		missing := &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 		for _, c := range []struct{ got, want string }{
 			{ZH.Sprintf("wrote %s", name), "已写入 " + name},
-			{ZH.Explain(missing), "打开 " + name + "：文件不存在"},
+			{ZH.TranslateError(missing), "打开 " + name + "：文件不存在"},
 			{
-				ZH.Explain(fmt.Errorf("reading %s: %w", name, missing)),
+				ZH.TranslateError(fmt.Errorf("reading %s: %w", name, missing)),
 				"读取 " + name + "：打开 " + name + "：文件不存在",
 			},
-			{ZH.Explain(fmt.Errorf("%s: %w", name, errors.New("is a directory")), name), name + "：是目录"},
+			{ZH.TranslateError(fmt.Errorf("%s: %w", name, errors.New("is a directory")), name), name + "：是目录"},
 		} {
 			if c.got != c.want {
 				t.Errorf("%s: got %q, want %q", e.Location, c.got, c.want)

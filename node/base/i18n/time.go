@@ -6,10 +6,10 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Time formats t for display. Chinese uses Beijing time, whatever the machine's zone:
+// FormatTime formats t for display. Chinese uses Beijing time, whatever the machine's zone:
 // 2026-11-22T16:00:00+08:00. That form names its zone and has no space, so it can be copied into a
 // flag or a sheet. English has local time, with UTC in parentheses if that differs.
-func (l Language) Time(t trust.Time) string {
+func (l Language) FormatTime(t trust.Time) string {
 	if l == ZH {
 		beijingTime := t.Std().In(trust.ChinaZone)
 		if beijingTime.Year() > 9999 {
@@ -39,5 +39,5 @@ func toBeijingTime(arg string) string {
 		return arg
 	}
 
-	return ZH.Time(t)
+	return ZH.FormatTime(t)
 }

@@ -26,18 +26,18 @@ func TestChineseHasBeijingTime(t *testing.T) {
 
 	for name, c := range map[string]struct{ got, want string }{
 		"argument":     {ZH.Sprintf("%s", at), beijing},
-		"no end":       {ZH.Time(statuslog.NoExpiry), "9999-12-31T23:59:59Z"},
-		"final":        {ZH.Explain(final), "“吊销”（自 " + beijing + " 起）"},
-		"file":         {ZH.Explain(suspended), "“暂扣”，始于 " + beijing},
-		"anchor":       {ZH.Message(alreadySuspended), "valid：其状态已是“已暂停”"},
-		"missing node": {ZH.Message(api.MissingNode{ID: "a", Since: at}.String()), "自 " + beijing + " 起已停机"},
-		"bare detail":  {ZH.Message(utc), beijing},
-		"file name":    {ZH.Message("wrote " + utc + ".txt"), "已写入 " + utc + ".txt"},
-		"typed":        {ZH.Message("wrote "+utc, utc), "已写入 " + utc},
-		"quoted":       {ZH.Message(`wrote "` + utc + `"`), `已写入 "` + utc},
-		"example":      {ZH.Explain(malformed), "如 2026-11-22T08:00:00Z"},
+		"no end":       {ZH.FormatTime(statuslog.NoExpiry), "9999-12-31T23:59:59Z"},
+		"final":        {ZH.TranslateError(final), "“吊销”（自 " + beijing + " 起）"},
+		"file":         {ZH.TranslateError(suspended), "“暂扣”，始于 " + beijing},
+		"anchor":       {ZH.TranslateMessage(alreadySuspended), "valid：其状态已是“已暂停”"},
+		"missing node": {ZH.TranslateMessage(api.MissingNode{ID: "a", Since: at}.String()), "自 " + beijing + " 起已停机"},
+		"bare detail":  {ZH.TranslateMessage(utc), beijing},
+		"file name":    {ZH.TranslateMessage("wrote " + utc + ".txt"), "已写入 " + utc + ".txt"},
+		"typed":        {ZH.TranslateMessage("wrote "+utc, utc), "已写入 " + utc},
+		"quoted":       {ZH.TranslateMessage(`wrote "` + utc + `"`), `已写入 "` + utc},
+		"example":      {ZH.TranslateError(malformed), "如 2026-11-22T08:00:00Z"},
 		"log":          {translateForLog("revoked since " + utc), "始于 " + utc},
-		"English":      {EN.Explain(final), "revoked since " + utc},
+		"English":      {EN.TranslateError(final), "revoked since " + utc},
 	} {
 		if !strings.Contains(c.got, c.want) {
 			t.Errorf("%s: got %q, want %q in it", name, c.got, c.want)

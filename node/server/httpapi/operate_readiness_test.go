@@ -147,7 +147,7 @@ func TestSuspendedNodeSaysSo(t *testing.T) {
 	}
 
 	const chinese = "310000 自 2027-01-15T15:00:00+08:00 起被暂停；协调方说明的原因：trust list"
-	if got := i18n.ZH.Message(want[4:strings.Index(want, "\n")]); got != chinese {
+	if got := i18n.ZH.TranslateMessage(want[4:strings.Index(want, "\n")]); got != chinese {
 		t.Errorf("in Chinese: %q, want %q", got, chinese)
 	}
 }

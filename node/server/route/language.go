@@ -12,6 +12,6 @@ func Translate(w http.ResponseWriter, r *http.Request, texts ...*string) {
 	w.Header().Set("Vary", "Accept-Language")
 	language := i18n.FromAcceptLanguage(r.Header.Get("Accept-Language"))
 	for _, text := range texts {
-		*text = language.Message(*text)
+		*text = language.TranslateMessage(*text)
 	}
 }

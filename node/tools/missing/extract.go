@@ -167,7 +167,7 @@ func (x *extractor) toFormatString(e ast.Expr) string {
 
 func (x *extractor) addMessages(n ast.Node, parts []string, isPrinted bool, note string) {
 	for _, part := range parts {
-		key := i18n.Key(part)
+		key := i18n.CatalogueKey(part)
 		if !isPrinted && !strings.Contains(key, " ") {
 			continue
 		}

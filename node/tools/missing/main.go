@@ -53,7 +53,7 @@ func findUntranslated(root fs.FS, dirs []string) (untranslated []message, err er
 
 		for line := range strings.Lines(string(content)) {
 			if en, ok := strings.CutPrefix(line, "en "); ok {
-				knownKeys[i18n.Key(en)] = true
+				knownKeys[i18n.CatalogueKey(en)] = true
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 func TestCopyExpiryReadsAPrintedTime(t *testing.T) {
 	const want = trust.Time(1_800_000_000)
-	text := i18n.ZH.Time(want)
+	text := i18n.ZH.FormatTime(want)
 	if got, err := parseCopyExpiry(text, 0); got != want {
 		t.Errorf("copyExpiry(%s) = %s, %v, want %s", text, got, err, want)
 	}

@@ -70,7 +70,7 @@ func printChanges(w i18n.Printer, changes api.CountryChanges, isSingleMember boo
 		}
 
 		// In English, the full time with its UTC equivalent would fill most of the line.
-		timeText := w.Pick(w.Time(e.Time), e.Time.Std().Local().Format("2006-01-02 15:04"))
+		timeText := w.Pick(w.FormatTime(e.Time), e.Time.Std().Local().Format("2006-01-02 15:04"))
 		cli.PrintHangingIndent(
 			w,
 			0,

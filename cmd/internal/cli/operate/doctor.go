@@ -72,7 +72,7 @@ func printFindings(w i18n.Printer, r *doctor.Report) {
 		}
 
 		// The symptom is an error or a node's warning.
-		symptom := strings.ReplaceAll(w.Message(f.Symptom, r.Examined...), "\n", "\n    ")
+		symptom := strings.ReplaceAll(w.TranslateMessage(f.Symptom, r.Examined...), "\n", "\n    ")
 
 		// Lines are not wrapped, so that a command can be copied whole.
 		w.Printf("  symptom: %s\n  who acts: %s\n  remedy: %s\n", symptom, phrase.Message(f.Who), phrase.Word(f.Remedy))

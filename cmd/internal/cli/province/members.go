@@ -71,7 +71,7 @@ func addClusterFlags(c *cobra.Command) clusterCall {
 			}
 
 			if err != nil {
-				cli.Stderr(c).Printf("warning: %s\n", cli.Stderr(c).Message(cli.ErrorMessage(err)))
+				cli.Stderr(c).Printf("warning: %s\n", cli.Stderr(c).TranslateMessage(cli.ErrorMessage(err)))
 				continue
 			}
 

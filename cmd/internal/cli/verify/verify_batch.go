@@ -209,7 +209,7 @@ func printLine(w i18n.Printer, response *api.LineResponse) error {
 		if p := response.Error; p != nil {
 			text = p.Code + ": " + p.Title
 			if p.Detail != "" {
-				text = p.Code + ": " + w.Message(p.Detail)
+				text = p.Code + ": " + w.TranslateMessage(p.Detail)
 			}
 		}
 
