@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	minPause = time.Minute      // initial suppression period
-	maxPause = 16 * time.Minute // the period doubles up to this limit
+	minSuppressionPeriod = time.Minute
+	maxSuppressionPeriod = 16 * time.Minute // the period doubles up to this limit
 
 	maxTrackedWarnings = 4096 // reaching this limit resets all tracked warnings
 )
@@ -35,19 +35,19 @@ type Handler struct {
 
 type repeatTracker struct {
 	sync.Mutex
-	warnings map[string]*warning
+	statesByKey map[string]*repeatState
 }
 
-type warning struct {
-	lastLoggedAt time.Time
-	pause        time.Duration
-	pauseBackoff backoff.ExponentialBackOff // yields the next values of pause
-	omittedCount int
+type repeatState struct {
+	lastLoggedAt       time.Time
+	suppressionPeriod  time.Duration
+	suppressionBackoff backoff.ExponentialBackOff // yields the next values of suppressionPeriod
+	omittedCount       int
 }
 
 // New returns a Handler that forwards to next.
 func New(next slog.Handler) *Handler {
-	return &Handler{next: next, tracker: &repeatTracker{warnings: map[string]*warning{}}}
+	return &Handler{next: next, tracker: &repeatTracker{statesByKey: map[string]*repeatState{}}}
 }
 
 // Enabled implements slog.Handler.
@@ -83,8 +83,8 @@ func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
 		return true
 	})
 
-	emit, omittedCount := h.tracker.allow(key.String(), r.Time)
-	if !emit {
+	shouldLog, omittedCount := h.tracker.allow(key.String(), r.Time)
+	if !shouldLog {
 		return nil
 	}
 
@@ -120,33 +120,33 @@ func attrKey(a slog.Attr) string {
 }
 
 // allow reports whether to log a warning at now, and how many repeats were omitted before it.
-func (t *repeatTracker) allow(key string, now time.Time) (emit bool, omittedCount int) {
+func (t *repeatTracker) allow(key string, now time.Time) (shouldLog bool, omittedCount int) {
 	t.Lock()
 	defer t.Unlock()
 
-	w := t.warnings[key]
+	state := t.statesByKey[key]
 	switch {
-	case w == nil:
-		if len(t.warnings) >= maxTrackedWarnings {
-			clear(t.warnings)
+	case state == nil:
+		if len(t.statesByKey) >= maxTrackedWarnings {
+			clear(t.statesByKey)
 		}
 
-		w = &warning{
-			pauseBackoff: backoff.ExponentialBackOff{InitialInterval: minPause, MaxInterval: maxPause, Multiplier: 2},
+		state = &repeatState{
+			suppressionBackoff: backoff.ExponentialBackOff{InitialInterval: minSuppressionPeriod, MaxInterval: maxSuppressionPeriod, Multiplier: 2},
 		}
-		t.warnings[key] = w
-	case now.Sub(w.lastLoggedAt) < w.pause && !now.Before(w.lastLoggedAt):
-		w.omittedCount++
+		t.statesByKey[key] = state
+	case now.Sub(state.lastLoggedAt) < state.suppressionPeriod && !now.Before(state.lastLoggedAt):
+		state.omittedCount++
 		return false, 0
 	}
 
-	omittedCount = w.omittedCount
+	omittedCount = state.omittedCount
 	if omittedCount == 0 { // the condition is new, or had cleared
-		w.pauseBackoff.Reset()
+		state.suppressionBackoff.Reset()
 	}
 
-	w.lastLoggedAt = now
-	w.pause = w.pauseBackoff.NextBackOff()
-	w.omittedCount = 0
+	state.lastLoggedAt = now
+	state.suppressionPeriod = state.suppressionBackoff.NextBackOff()
+	state.omittedCount = 0
 	return true, omittedCount
 }

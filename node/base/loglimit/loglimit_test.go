@@ -64,7 +64,7 @@ func TestHandler(t *testing.T) {
 		log(slog.LevelWarn, time.Hour, "no answer", "peer", fmt.Sprint(i))
 	}
 
-	if n := len(h.(*Handler).tracker.warnings); n > maxTrackedWarnings {
+	if n := len(h.(*Handler).tracker.statesByKey); n > maxTrackedWarnings {
 		t.Errorf("%d warnings are kept, want at most %d", n, maxTrackedWarnings)
 	}
 }
