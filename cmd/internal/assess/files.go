@@ -55,7 +55,7 @@ func (c *collector) checkProgram(opts Options) {
 		program,
 		len(program)/2,
 		func(b []byte) error {
-			_, err := release.Identify(os.DirFS(opts.ReleaseDir), opts.ReleaseKey, b)
+			_, err := release.FindFileName(os.DirFS(opts.ReleaseDir), opts.ReleaseKey, b)
 			return err
 		},
 	)

@@ -106,9 +106,9 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 	return names, nil
 }
 
-// Identify returns the file name under which content is listed in the checksums in dir, which must
-// be signed by key. It returns the same kinds of error as Verify.
-func Identify(dir fs.FS, key *sm2sig.PublicKey, content []byte) (string, error) {
+// FindFileName returns the file name under which content is listed in the checksums in dir, which
+// must be signed by key. It returns the same kinds of error as Verify.
+func FindFileName(dir fs.FS, key *sm2sig.PublicKey, content []byte) (string, error) {
 	sums, err := readSignedSums(dir, key)
 	if err != nil {
 		return "", err

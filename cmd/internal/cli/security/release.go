@@ -66,6 +66,6 @@ func verifyFiles(dir fs.FS, key *sm2sig.PublicKey, program string) ([]string, er
 		return nil, err
 	}
 
-	name, err := release.Identify(dir, key, content)
+	name, err := release.FindFileName(dir, key, content)
 	return []string{name}, err
 }
