@@ -1,9 +1,9 @@
 // Package reload tells a running node when to read a file again, so that a renewed certificate or a
 // changed token takes effect without a restart.
 //
-// It polls the file system while a request is being served. A Watch compares the modification time,
-// size and mode of some files with what it saw last. A Throttle lets at most one request per second
-// run that check, and the others continue without waiting for the disk.
+// It polls the file system while a request is being served. A FileWatcher compares the modification
+// time, size and mode of some files with what it saw last. A Throttle lets at most one request per
+// second run that check, and the others continue without waiting for the disk.
 //
 // The package reads no content and starts no goroutine. The owner of the files parses them, keeps
 // the last usable content, and decides when to retry after a failure.
@@ -15,12 +15,12 @@ import (
 	"time"
 )
 
-// Interval is the minimum time between two checks that a Throttle allows.
-const Interval = time.Second
+// MinCheckInterval is the minimum time between two checks that a Throttle allows.
+const MinCheckInterval = time.Second
 
-// A Watch detects changes to the modification time, size or mode of a set of files. It is not safe
-// for concurrent use.
-type Watch struct {
+// A FileWatcher detects changes to the modification time, size or mode of a set of files. It is not
+// safe for concurrent use.
+type FileWatcher struct {
 	paths        []string
 	lastVersions []fileVersion
 	hasChecked   bool
@@ -33,15 +33,15 @@ type fileVersion struct {
 	mode    os.FileMode
 }
 
-// NewWatch returns a Watch that has not looked at the files yet.
-func NewWatch(paths ...string) *Watch {
-	return &Watch{paths: paths, lastVersions: make([]fileVersion, len(paths))}
+// NewFileWatcher returns a FileWatcher that has not looked at the files yet.
+func NewFileWatcher(paths ...string) *FileWatcher {
+	return &FileWatcher{paths: paths, lastVersions: make([]fileVersion, len(paths))}
 }
 
 // Changed reports whether a file has changed, appeared or disappeared since the last call. The
 // first call reports true. The error names the first file that is missing or inaccessible; changed
 // is valid even then. Call Changed before reading the files, or a write in between will be missed.
-func (w *Watch) Changed() (changed bool, err error) {
+func (w *FileWatcher) Changed() (changed bool, err error) {
 	changed = !w.hasChecked
 	w.hasChecked = true
 	for i, path := range w.paths {
@@ -62,8 +62,8 @@ func (w *Watch) Changed() (changed bool, err error) {
 	return changed, err
 }
 
-// A Throttle lets one caller per Interval check the files. The others do not wait for the disk. It
-// is safe for concurrent use.
+// A Throttle lets one caller per MinCheckInterval check the files. The others do not wait for the
+// disk. It is safe for concurrent use.
 type Throttle struct {
 	lastCheckedAt atomic.Pointer[time.Time] // nil before Start and during a check
 }
@@ -72,10 +72,10 @@ type Throttle struct {
 // Do does nothing.
 func (t *Throttle) Start() { t.lastCheckedAt.Store(new(time.Now())) }
 
-// Do calls check if the last check ended at least an Interval ago. Checks never overlap, so check
-// may use a Watch without a lock.
+// Do calls check if the last check ended at least a MinCheckInterval ago. Checks never overlap, so
+// check may use a FileWatcher without a lock.
 func (t *Throttle) Do(check func()) {
-	if lastCheckedAt := t.lastCheckedAt.Load(); lastCheckedAt != nil && time.Since(*lastCheckedAt) >= Interval &&
+	if lastCheckedAt := t.lastCheckedAt.Load(); lastCheckedAt != nil && time.Since(*lastCheckedAt) >= MinCheckInterval &&
 		t.lastCheckedAt.CompareAndSwap(lastCheckedAt, nil) {
 		defer t.Start()
 		check()

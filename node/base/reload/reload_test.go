@@ -17,7 +17,7 @@ func TestWatchReportsEachChangeOnce(t *testing.T) {
 		return errors.Join(os.WriteFile(path, []byte(text), 0o600), os.Chtimes(path, time.Unix(1, 0), time.Unix(1, 0)))
 	}
 
-	w := NewWatch(a, b)
+	w := NewFileWatcher(a, b)
 	for _, step := range []struct {
 		name string
 		do   func() error
@@ -56,16 +56,16 @@ func TestThrottleAdmitsOneCheckPerInterval(t *testing.T) {
 
 		expect("before Start", false)
 		p.Start()
-		time.Sleep(Interval - 1) // fake time
+		time.Sleep(MinCheckInterval - 1) // fake time
 		expect("within the interval", false)
 		time.Sleep(time.Nanosecond)
 		p.Do(func() {
-			time.Sleep(2 * Interval)
+			time.Sleep(2 * MinCheckInterval)
 			expect("during a slow check", false)
 		})
 
 		expect("right after a slow check", false)
-		time.Sleep(Interval)
+		time.Sleep(MinCheckInterval)
 		expect("after the interval", true)
 	})
 }

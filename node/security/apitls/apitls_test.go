@@ -53,7 +53,7 @@ func TestReload(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			time.Sleep(reload.Interval) // fake time
+			time.Sleep(reload.MinCheckInterval) // fake time
 			if got := f.currentKeyPair().Leaf.DNSNames[0]; got != step.want {
 				t.Errorf("%s: the certificate is %s, want %s", step.name, got, step.want)
 			}

@@ -43,7 +43,7 @@ type Files struct {
 	cfg Config
 
 	mu          sync.Mutex
-	watch       *reload.Watch
+	watch       *reload.FileWatcher
 	retryAt     time.Time // when to read unchanged files again, because the key server was unavailable
 	certificate *tls.Certificate
 	authorities []*x509.Certificate
@@ -55,7 +55,7 @@ var _ transport.Credentials = (*Files)(nil)
 // Open loads the files. An expired certificate is only logged: other nodes reject it, but its
 // replacement is used without a restart.
 func Open(cfg Config) (*Files, error) {
-	f := &Files{cfg: cfg, watch: reload.NewWatch(cfg.CertificateFile, cfg.KeyFile, cfg.CAFile)}
+	f := &Files{cfg: cfg, watch: reload.NewFileWatcher(cfg.CertificateFile, cfg.KeyFile, cfg.CAFile)}
 	_, err := f.watch.Changed()
 	if err == nil {
 		err = f.load()

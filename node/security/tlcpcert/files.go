@@ -86,7 +86,7 @@ type Files struct {
 	keyQueue          *limit.Queue
 	content           atomic.Pointer[fileContent]
 	throttle          reload.Throttle
-	watch             *reload.Watch // used only by the refresh call that throttle lets through, as are the fields below
+	watch             *reload.FileWatcher // used only by the refresh call that throttle lets through, as are the fields below
 	awaitsCASignature bool
 	retryAt           time.Time // when to read unchanged files again, because the key server was unavailable
 }
@@ -106,7 +106,7 @@ func Open(cfg Config) (*Files, error) {
 		paths = append(paths, *path)
 	}
 
-	f := &Files{cfg: cfg, keyQueue: limit.NewQueue(maxConcurrentKeyUses), watch: reload.NewWatch(paths...)}
+	f := &Files{cfg: cfg, keyQueue: limit.NewQueue(maxConcurrentKeyUses), watch: reload.NewFileWatcher(paths...)}
 	_, _ = f.watch.Changed() // load reports a missing file
 	if err := f.load(); err != nil {
 		return nil, err
