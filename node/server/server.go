@@ -53,7 +53,7 @@ type Server struct {
 	extraListeners   []extraListener
 	https            *apitls.Reloader // nil without HTTPS
 	api              *httpapi.Server
-	notifier         *sdnotify.Service // nil without a service manager
+	notifier         *sdnotify.Notifier // nil without a service manager
 	stopClock        stopClock
 }
 

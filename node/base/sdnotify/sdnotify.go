@@ -32,18 +32,18 @@ const (
 // errBlocked is returned when the service manager's socket stays full.
 var errBlocked = errors.New("the service manager is not reading its socket")
 
-// A Service sends notifications to the service manager. A nil Service does nothing. It is safe for
-// concurrent use.
-type Service struct {
+// A Notifier sends notifications to the service manager. A nil Notifier does nothing. It is safe
+// for concurrent use.
+type Notifier struct {
 	watchdogTimeout time.Duration // 0 if the manager's watchdog is disabled
-	sendSemaphore   chan struct{} // holds a token while a datagram is being sent
+	sendLockCh      chan struct{} // holds a token while a datagram is being sent
 	log             *slog.Logger
 }
 
 // Connect reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID from the environment, and checks that
 // the socket exists. It returns nil, nil if there is no service manager. It ignores a watchdog for a
 // different process.
-func Connect(log *slog.Logger) (*Service, error) {
+func Connect(log *slog.Logger) (*Notifier, error) {
 	if os.Getenv("NOTIFY_SOCKET") == "" {
 		return nil, nil
 	}
@@ -53,7 +53,7 @@ func Connect(log *slog.Logger) (*Service, error) {
 		return nil, fmt.Errorf("reading the service manager's watchdog settings: %w", err)
 	}
 
-	s := &Service{watchdogTimeout: max(watchdogTimeout, 0), sendSemaphore: make(chan struct{}, 1), log: log}
+	s := &Notifier{watchdogTimeout: max(watchdogTimeout, 0), sendLockCh: make(chan struct{}, 1), log: log}
 	if err := s.notify("STATUS=starting"); err != nil && !errors.Is(err, errBlocked) {
 		return nil, fmt.Errorf("connecting to the service manager at NOTIFY_SOCKET: %w", err)
 	}
@@ -63,20 +63,20 @@ func Connect(log *slog.Logger) (*Service, error) {
 
 // NotifyStarting keeps extending the start timeout until stop is called, for at most 30 minutes,
 // because a large registry is slow to open.
-func (s *Service) NotifyStarting() (stop func()) {
-	if s == nil {
+func (n *Notifier) NotifyStarting() (stop func()) {
+	if n == nil {
 		return func() {}
 	}
 
-	return s.extendStartTimeout(startExtendInterval, startExtension, maxStartDuration)
+	return n.extendStartTimeout(startExtendInterval, startExtension, maxStartDuration)
 }
 
-func (s *Service) extendStartTimeout(interval, extension, maxDuration time.Duration) (stop func()) {
+func (n *Notifier) extendStartTimeout(interval, extension, maxDuration time.Duration) (stop func()) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxDuration)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for {
-			s.send("STATUS=opening the registry", extendTimeoutMessage(extension))
+			n.notifyOrLog("STATUS=opening the registry", extendTimeoutMessage(extension))
 			if delay.Sleep(ctx, interval) != nil {
 				return
 			}
@@ -92,51 +92,51 @@ func (s *Service) extendStartTimeout(interval, extension, maxDuration time.Durat
 // NotifyServing calls checkAlive until it succeeds, and then sends READY=1. Without a watchdog it
 // then returns. Otherwise it checks three times per watchdog timeout until ctx is done, and sends
 // WATCHDOG=1 after each success. A check that ignores its context delays the next check.
-func (s *Service) NotifyServing(ctx context.Context, checkAlive func(context.Context) error) {
-	if s == nil {
+func (n *Notifier) NotifyServing(ctx context.Context, checkAlive func(context.Context) error) {
+	if n == nil {
 		return
 	}
 
 	interval := retryInterval
-	if s.watchdogTimeout > 0 {
-		interval = min(interval, s.watchdogTimeout/3)
+	if n.watchdogTimeout > 0 {
+		interval = min(interval, n.watchdogTimeout/3)
 	}
 
-	for !s.isAlive(ctx, max(interval, retryInterval), checkAlive) {
+	for !n.isAlive(ctx, max(interval, retryInterval), checkAlive) {
 		if delay.Sleep(ctx, interval) != nil {
 			return
 		}
 	}
 
-	s.send(daemon.SdNotifyReady, "STATUS=serving", daemon.SdNotifyWatchdog)
-	if s.watchdogTimeout == 0 {
+	n.notifyOrLog(daemon.SdNotifyReady, "STATUS=serving", daemon.SdNotifyWatchdog)
+	if n.watchdogTimeout == 0 {
 		return
 	}
 
-	interval = s.watchdogTimeout / 3
+	interval = n.watchdogTimeout / 3
 	for delay.Sleep(ctx, interval) == nil {
-		if s.isAlive(ctx, interval, checkAlive) {
-			s.send(daemon.SdNotifyWatchdog)
+		if n.isAlive(ctx, interval, checkAlive) {
+			n.notifyOrLog(daemon.SdNotifyWatchdog)
 		}
 	}
 }
 
-func (s *Service) isAlive(ctx context.Context, timeout time.Duration, checkAlive func(context.Context) error) bool {
+func (n *Notifier) isAlive(ctx context.Context, timeout time.Duration, checkAlive func(context.Context) error) bool {
 	checkCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
 	err := checkAlive(checkCtx)
 	if err != nil && ctx.Err() == nil {
-		s.log.Warn("the liveness check failed; not notifying the service manager", "error", err)
+		n.log.Warn("the liveness check failed; not notifying the service manager", "error", err)
 	}
 
 	return err == nil && ctx.Err() == nil
 }
 
 // NotifyStopping reports that the node is shutting down and will finish within the given time.
-func (s *Service) NotifyStopping(timeout time.Duration) {
-	if s != nil {
-		s.send(daemon.SdNotifyStopping, "STATUS=stopping", extendTimeoutMessage(timeout), daemon.SdNotifyWatchdog)
+func (n *Notifier) NotifyStopping(timeout time.Duration) {
+	if n != nil {
+		n.notifyOrLog(daemon.SdNotifyStopping, "STATUS=stopping", extendTimeoutMessage(timeout), daemon.SdNotifyWatchdog)
 	}
 }
 
@@ -144,34 +144,34 @@ func extendTimeoutMessage(extension time.Duration) string {
 	return fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", extension.Microseconds())
 }
 
-// send sends one datagram. A failure is only logged.
-func (s *Service) send(lines ...string) {
-	if err := s.notify(strings.Join(lines, "\n")); err != nil {
-		s.log.Warn("the service manager could not be notified", "what", lines[0], "error", err)
+// notifyOrLog sends one datagram. A failure is only logged.
+func (n *Notifier) notifyOrLog(lines ...string) {
+	if err := n.notify(strings.Join(lines, "\n")); err != nil {
+		n.log.Warn("the service manager could not be notified", "what", lines[0], "error", err)
 	}
 }
 
 // notify waits at most writeTimeout for daemon.SdNotify, which has no deadline. A call that is still
 // blocked keeps the token, so datagrams stay in order and blocked goroutines do not accumulate.
-func (s *Service) notify(state string) error {
-	timeout := time.After(writeTimeout)
+func (n *Notifier) notify(state string) error {
+	timeoutCh := time.After(writeTimeout)
 	select {
-	case s.sendSemaphore <- struct{}{}:
-	case <-timeout:
+	case n.sendLockCh <- struct{}{}:
+	case <-timeoutCh:
 		return errBlocked
 	}
 
-	result := make(chan error, 1)
+	errCh := make(chan error, 1)
 	go func() {
 		_, err := daemon.SdNotify(false, state)
-		<-s.sendSemaphore
-		result <- err
+		<-n.sendLockCh
+		errCh <- err
 	}()
 
 	select {
-	case err := <-result:
+	case err := <-errCh:
 		return err
-	case <-timeout:
+	case <-timeoutCh:
 		return errBlocked
 	}
 }

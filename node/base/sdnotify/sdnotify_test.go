@@ -16,7 +16,7 @@ import (
 )
 
 // connectWith calls Connect in the given environment.
-func connectWith(t *testing.T, env map[string]string) (*Service, error) {
+func connectWith(t *testing.T, env map[string]string) (*Notifier, error) {
 	for _, name := range []string{"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"} {
 		t.Setenv(name, env[name])
 	}
@@ -54,7 +54,7 @@ func inFolder(t *testing.T) *manager {
 	return newManager(t, filepath.Join(dir, "s"))
 }
 
-func (m *manager) connect() *Service {
+func (m *manager) connect() *Notifier {
 	m.t.Helper()
 	s, err := connectWith(m.t, m.env)
 	if err != nil {
@@ -97,7 +97,7 @@ func (m *manager) want(text string) {
 }
 
 // serve runs NotifyServing until the test ends or stop is called.
-func serve(t *testing.T, s *Service, alive func(context.Context) error) (stop func()) {
+func serve(t *testing.T, s *Notifier, alive func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
@@ -240,7 +240,7 @@ func TestStartingAsksAgainUpToItsLimit(t *testing.T) {
 		m.want("STATUS=opening the registry\nEXTEND_TIMEOUT_USEC=60000000")
 	}
 
-	s.send("END")
+	s.notifyOrLog("END")
 	m.want("END")
 }
 
