@@ -42,7 +42,7 @@ func openClusterCertificate(
 			CertificateFile: tlsConfig.CertificateFile,
 			KeyFile:         tlsConfig.KeyFile,
 			CAFile:          tlsConfig.CAFile,
-			FileVerifier:    cfg.Source.Verifier,
+			FileVerifier:    cfg.SourceFile.Verifier,
 			Protector:       protector,
 			Logger:          log.With("part", "consensus"),
 		})

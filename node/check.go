@@ -127,7 +127,7 @@ func checkFileAccess(cfg *config.Config) error {
 		}
 	}
 
-	for _, tlcpConfig := range cfg.HTTPOverTLCP() {
+	for _, tlcpConfig := range cfg.HTTPTLCPConfigs() {
 		secretFiles = append(secretFiles, tlcpConfig.SignKey, tlcpConfig.EncryptKey)
 		publicFiles = append(
 			publicFiles,

@@ -59,8 +59,8 @@ func registryConfig(cfg *config.Config, keys feature.Keys, fedRef *federationRef
 	registryCfg := consensus.Config{
 		Dir:              cfg.DataDir,
 		NodeID:           cfg.Node,
-		BindAddr:         cmp.Or(cfg.Cluster.Listen, cfg.Self().Address),
-		AdvertiseAddr:    cfg.Self().Address,
+		BindAddr:         cmp.Or(cfg.Cluster.Listen, cfg.LocalMember().Address),
+		AdvertiseAddr:    cfg.LocalMember().Address,
 		Bootstrap:        cfg.Cluster.Bootstrap,
 		MaxFormatVersion: cfg.MaxFormatVersion,
 		LocalProvince:    cfg.ProvinceCode(),

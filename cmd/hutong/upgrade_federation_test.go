@@ -103,7 +103,7 @@ func foundUpgrade(t *testing.T) *upgrade {
 		u.must(n.Load())
 
 		// The nodes share one disk, so a slow sync must not terminate a process.
-		u.must(n.Config.Tune("diskLimit=2m reserveMiB=1 exchange=500ms reportEvery=1s"))
+		u.must(n.Config.ApplyTuning("diskLimit=2m reserveMiB=1 exchange=500ms reportEvery=1s"))
 		u.must(n.Start())
 		u.servers = append(u.servers, n)
 		return n

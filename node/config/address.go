@@ -97,7 +97,7 @@ func portProblem(port string) (problem string) {
 var regionCodePattern = regexp.MustCompile(`^[0-9]{6}$`)
 
 // checkAdvertisedSettings checks the settings that clients see in the address list.
-func (a API) checkAdvertisedSettings(errs *problems) {
+func (a API) checkAdvertisedSettings(errs *validationErrors) {
 	// The error omits the URL, which may contain a password.
 	if a.URL != "" && !api.PlainURLPattern.MatchString(a.URL) {
 		errs.add(

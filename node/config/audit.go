@@ -48,7 +48,7 @@ func (c *Config) AuditSettings() Audit {
 	return a
 }
 
-func (c *Config) checkAuditReaders(errs *problems) {
+func (c *Config) checkAuditReaders(errs *validationErrors) {
 	a := c.AuditSettings()
 	if n := len(a.Readers); n > 8 || len(a.ReaderKeys()) != n {
 		errs.add("audit.readers", "must list 1 to 8 SM2 public keys in base64")
@@ -57,10 +57,10 @@ func (c *Config) checkAuditReaders(errs *problems) {
 	checkBounds(errs, "audit.keepDays", a.KeepDays, 180, 3650, "180 to 3650")
 }
 
-// CheckAudit returns an error unless the audit log has both its key and its readers, or neither.
-// Call it after Apply.
-func (c *Config) CheckAudit() error {
-	errs := new(problems)
+// CheckAuditSettings returns an error unless the audit log has both its key and its readers, or
+// neither. Call it after ApplySharedSettings.
+func (c *Config) CheckAuditSettings() error {
+	errs := new(validationErrors)
 	switch n := len(c.Audit.Readers); {
 	case c.Keys.AuditFile == "" && n > 0:
 		errs.add("audit.readers", "%s has no audit key; write a new bundle with `hutong province pack`, and install it",

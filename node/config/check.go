@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-func (c *Config) checkNode(errs *problems) {
+func (c *Config) checkNode(errs *validationErrors) {
 	if _, err := trust.ParseProvince(c.Province); err != nil {
 		errs.add(
 			"province",
@@ -36,7 +36,7 @@ func (c *Config) checkNode(errs *problems) {
 }
 
 // checkCommon checks the settings that nodes and mirrors have in common.
-func (c *Config) checkCommon(errs *problems) {
+func (c *Config) checkCommon(errs *validationErrors) {
 	if _, err := trust.ParseDigest(c.NationalPin); err != nil {
 		errs.add(
 			"nationalPin",
@@ -84,7 +84,7 @@ func (c *Config) checkCommon(errs *problems) {
 }
 
 // checkShared checks the settings that all nodes of a province share.
-func (c *Config) checkShared(errs *problems) {
+func (c *Config) checkShared(errs *validationErrors) {
 	errs.checkAddressRanges("federation.allow", c.Federation.Allow)
 	c.checkAPI(errs)
 	c.Services.check(errs)
@@ -120,7 +120,7 @@ func (c *Config) checkShared(errs *problems) {
 // maxMembers limits the number of nodes in a cluster, including non-voters.
 const maxMembers = 32
 
-func (c *Config) checkCluster(errs *problems) {
+func (c *Config) checkCluster(errs *validationErrors) {
 	if c.Node == "" {
 		errs.add("node", "missing; specify one of cluster.members[].id")
 	} else if !slices.ContainsFunc(c.Cluster.Members, func(m Member) bool { return m.ID == c.Node }) {
@@ -170,7 +170,7 @@ func (c *Config) checkCluster(errs *problems) {
 	}
 }
 
-func (c *Config) checkAPI(errs *problems) {
+func (c *Config) checkAPI(errs *validationErrors) {
 	errs.checkAddressRanges("api.allow", c.API.Allow)
 	if c.API.Followers != nil {
 		errs.checkAddressRanges("api.followers", *c.API.Followers)
@@ -188,18 +188,18 @@ func (c *Config) checkAPI(errs *problems) {
 	}
 }
 
-type problems []error
+type validationErrors []error
 
-func (p *problems) add(key, format string, args ...any) {
-	*p = append(*p, fmt.Errorf("%s: %s", key, fmt.Sprintf(format, args...)))
+func (e *validationErrors) add(key, format string, args ...any) {
+	*e = append(*e, fmt.Errorf("%s: %s", key, fmt.Sprintf(format, args...)))
 }
 
-func (p problems) err() error { return errors.Join(p...) }
+func (e validationErrors) err() error { return errors.Join(e...) }
 
-func (p *problems) checkAddressRanges(key string, texts []string) {
+func (e *validationErrors) checkAddressRanges(key string, texts []string) {
 	for i, text := range texts {
 		if _, err := netip.ParsePrefix(text); err != nil {
-			p.add(
+			e.add(
 				fmt.Sprintf("%s[%d]", key, i),
 				"invalid value %.60q, must be an address range such as 10.0.0.0/8",
 				text,
@@ -209,7 +209,7 @@ func (p *problems) checkAddressRanges(key string, texts []string) {
 }
 
 // checkBounds records a problem if value is outside [low, high] or is NaN.
-func checkBounds[T cmp.Ordered](errs *problems, key string, value, low, high T, boundsText string) {
+func checkBounds[T cmp.Ordered](errs *validationErrors, key string, value, low, high T, boundsText string) {
 	if !(value >= low && value <= high) {
 		errs.add(key, "invalid value %v, must be %s", value, boundsText)
 	}

@@ -55,15 +55,15 @@ type Config struct {
 	// a fixed length and is written last, so a truncated file is always rejected.
 	NationalPin string `yaml:"nationalPin"`
 
-	// Dir and Source are set by Load. Dir is absolute.
-	Dir    string `yaml:"-"`
-	Source Source `yaml:"-" json:"-"`
+	// Dir and SourceFile are set by Load. Dir is absolute.
+	Dir        string     `yaml:"-"`
+	SourceFile SourceFile `yaml:"-" json:"-"`
 
 	// MaxFormatVersion lets tests set the field of the same name in consensus.Config. It is not
 	// read from the file.
 	MaxFormatVersion int `yaml:"-"`
 
-	storeTLCPOptions TLCP `yaml:"-"` // from the tlcp section, for the stores that Apply adds
+	storeTLCPOptions TLCP `yaml:"-"` // from the tlcp section, for the stores that ApplySharedSettings adds
 }
 
 // Cluster configures Raft.
@@ -175,7 +175,7 @@ func (a API) FollowerRanges() []netip.Prefix {
 // API configures the HTTP interface.
 type API struct {
 	Listen string   `yaml:"listen"`                         // host:port; default: see fillListenerDefaults
-	Allow  []string `yaml:"allow,omitempty" scope:"shared"` // address ranges of clients; default: DefaultAllow
+	Allow  []string `yaml:"allow,omitempty" scope:"shared"` // address ranges of clients; default: DefaultAllowedRanges
 	Rate   Rate     `yaml:"rate" scope:"shared"`
 	// URL is the address of this node in the province's address list. The default combines the host
 	// of the node's cluster address with the port of Listen.
@@ -223,19 +223,20 @@ type Verify struct {
 	TablesOff bool `yaml:"tablesOff,omitempty"`
 }
 
-// maxTableBytes is enough for the precomputed tables of 256 keys.
-const maxTableBytes = 64 << 20
+// maxPrecomputedTableBytes is enough for the precomputed tables of 256 keys.
+const maxPrecomputedTableBytes = 64 << 20
 
-// TableBudget returns the memory limit of the precomputed tables in bytes, or 0 if they are off.
-func (c *Config) TableBudget() int64 {
+// PrecomputedTableBytes returns the memory limit of the precomputed tables in bytes, or 0 if they
+// are off.
+func (c *Config) PrecomputedTableBytes() int64 {
 	switch {
 	case c.Verify.TablesOff:
 		return 0
 	case c.Mirror != nil: // With 512 MB a mirror gets as many tables as a node, since they determine its throughput.
-		return int64(limit.MemoryBudget(maxTableBytes, 5))
+		return int64(limit.MemoryBudget(maxPrecomputedTableBytes, 5))
 	}
 
-	return maxTableBytes
+	return maxPrecomputedTableBytes
 }
 
 // Records configures usage records; see docs/integrate/services.md.
@@ -339,8 +340,8 @@ func (c *Config) ClusterID() trust.Digest {
 	return d
 }
 
-// Self returns this node's entry in Cluster.Members.
-func (c *Config) Self() Member {
+// LocalMember returns this node's entry in Cluster.Members.
+func (c *Config) LocalMember() Member {
 	for _, m := range c.Cluster.Members {
 		if m.ID == c.Node {
 			return m

@@ -34,8 +34,8 @@ func TestExamplesLoad(t *testing.T) {
 			t.Errorf("Load(%s): paths are not absolute: %s, %s", file, cfg.DataDir, cfg.Keys.HeadFiles[0])
 		}
 
-		if cfg.Self().ID != cfg.Node {
-			t.Errorf("Load(%s).Self() = %q, want %q", file, cfg.Self().ID, cfg.Node)
+		if cfg.LocalMember().ID != cfg.Node {
+			t.Errorf("Load(%s).Self() = %q, want %q", file, cfg.LocalMember().ID, cfg.Node)
 		}
 	}
 }
@@ -184,7 +184,7 @@ func TestTuning(t *testing.T) {
 	}
 
 	for _, bad := range []string{"pulse=1s", "heartbeat", "heartbeat=1", "heartbeat=-1s"} {
-		if err := cfg.Tune(bad); err == nil {
+		if err := cfg.ApplyTuning(bad); err == nil {
 			t.Errorf("Tune(%q) = nil, want an error", bad)
 		}
 	}

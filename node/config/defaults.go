@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// OnLoopback reports whether all members of the cluster have loopback addresses. Such a cluster is
-// a trial installation.
-func (c *Config) OnLoopback() bool {
+// IsLoopbackCluster reports whether all members of the cluster have loopback addresses. Such a
+// cluster is a trial installation.
+func (c *Config) IsLoopbackCluster() bool {
 	return !slices.ContainsFunc(c.Cluster.Members, func(m Member) bool { return !transport.IsLoopback(m.Address) })
 }
 
@@ -30,7 +30,7 @@ func (c *Config) fillDefaults() {
 	if c.Mirror != nil {
 		c.fillMirrorDefaults()
 	} else {
-		c.Cluster.Bootstrap = !c.Self().Joined
+		c.Cluster.Bootstrap = !c.LocalMember().Joined
 		c.fillListenerDefaults()
 	}
 
@@ -44,7 +44,7 @@ func (c *Config) fillSharedDefaults() {
 	setDefault(&c.Records.KeepQueries, Duration((3*365+1)*24*time.Hour))
 	setDefault(&c.CRLs.Interval, Duration(time.Minute))
 	if c.API.Allow == nil {
-		c.API.Allow = DefaultAllow(c.Cluster.Members)
+		c.API.Allow = DefaultAllowedRanges(c.Cluster.Members)
 	}
 
 	for i, s := range c.Stores {
@@ -56,8 +56,8 @@ func (c *Config) fillSharedDefaults() {
 
 // fillListenerDefaults derives the federation and API listen addresses from the cluster's address.
 func (c *Config) fillListenerDefaults() {
-	host, _, _ := net.SplitHostPort(cmp.Or(c.Cluster.Listen, c.Self().Address))
-	_, port, _ := net.SplitHostPort(c.Self().Address)
+	host, _, _ := net.SplitHostPort(cmp.Or(c.Cluster.Listen, c.LocalMember().Address))
+	_, port, _ := net.SplitHostPort(c.LocalMember().Address)
 	clusterPort, err := strconv.Atoi(port)
 	if err != nil || clusterPort > 65535-(APIPort-ClusterPort) {
 		clusterPort = ClusterPort
@@ -67,9 +67,9 @@ func (c *Config) fillListenerDefaults() {
 	setDefault(&c.API.Listen, net.JoinHostPort(host, strconv.Itoa(clusterPort+APIPort-ClusterPort)))
 }
 
-// DefaultAllow returns the default of api.allow: loopback, and each member's host if it is an IP
-// address. A local request to a node's address has that address as its source.
-func DefaultAllow(members []Member) []string {
+// DefaultAllowedRanges returns the default of api.allow: loopback, and each member's host if it is
+// an IP address. A local request to a node's address has that address as its source.
+func DefaultAllowedRanges(members []Member) []string {
 	ranges := []string{"127.0.0.0/8", "::1/128"}
 	for _, m := range members {
 		addrPort, err := netip.ParseAddrPort(m.Address)

@@ -12,34 +12,36 @@ import (
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 )
 
-// A fileSlot ties a field to the fixed name of its file.
-type fileSlot struct {
-	field      *string
-	names      []string // the first that exists is used
-	isRequired bool     // If no file exists, a required field gets the last name, so that opening the file fails.
+// A fileBinding ties a field to the fixed name of its file.
+type fileBinding struct {
+	pathField      *string
+	candidateNames []string // the first that exists is used
+	isRequired     bool     // If no file exists, a required field gets the last name, so that opening the file fails.
 }
 
-func requiredFile(field *string, names ...string) fileSlot { return fileSlot{field, names, true} }
-func optionalFile(field *string, names ...string) fileSlot { return fileSlot{field, names, false} }
+func requiredFile(field *string, names ...string) fileBinding { return fileBinding{field, names, true} }
+func optionalFile(field *string, names ...string) fileBinding {
+	return fileBinding{field, names, false}
+}
 
-// fileSlots returns the files of the sections that are in use, without the numbered keys.
-func (c *Config) fileSlots() []fileSlot {
-	var slots []fileSlot
+// fileBindings returns the files of the sections that are in use, without the numbered keys.
+func (c *Config) fileBindings() []fileBinding {
+	var bindings []fileBinding
 	if m := c.Mirror; m != nil {
-		slots = append(
-			slots,
+		bindings = append(
+			bindings,
 			optionalFile(&m.CAFile, UpstreamCAFile),
 			optionalFile(&m.UpstreamTokenFile, UpstreamTokenFile),
 			optionalFile(&m.TokenFile, MirrorTokenFile),
 			optionalFile(&m.TLCPCertificateFile, MirrorTLCPFile),
 		)
 	} else {
-		slots = append(slots, requiredFile(&c.Federation.IdentityFile, PeerKeyFile))
+		bindings = append(bindings, requiredFile(&c.Federation.IdentityFile, PeerKeyFile))
 	}
 
 	if t := c.Cluster.TLS; t != nil {
-		slots = append(
-			slots,
+		bindings = append(
+			bindings,
 			requiredFile(&t.CertificateFile, ClusterCertificateFile),
 			requiredFile(&t.KeyFile, ClusterKeyFile),
 			requiredFile(&t.CAFile, ClusterCAFile),
@@ -47,29 +49,29 @@ func (c *Config) fileSlots() []fileSlot {
 	}
 
 	if t := c.API.TLS; t != nil {
-		slots = append(
-			slots,
+		bindings = append(
+			bindings,
 			requiredFile(&t.CertificateFile, HTTPSCertificateFile),
 			requiredFile(&t.KeyFile, HTTPSKeyFile),
 		)
 	}
 
 	if o := c.API.OIDC; o != nil {
-		slots = append(slots, optionalFile(&o.ClientSecretFile, OIDCSecretFile), optionalFile(&o.CAFile, OIDCCAFile))
+		bindings = append(bindings, optionalFile(&o.ClientSecretFile, OIDCSecretFile), optionalFile(&o.CAFile, OIDCCAFile))
 	}
 
-	addTLCPPair := func(t *TLCP, isRequired bool, caSlot fileSlot, connections ...Connection) {
-		certificate := fileSlot{&t.Certificate, nil, isRequired}
-		signKey := fileSlot{&t.SignKey, nil, isRequired}
-		encryptKey := fileSlot{&t.EncryptKey, nil, isRequired}
+	addTLCPPair := func(t *TLCP, isRequired bool, caBinding fileBinding, connections ...ConnectionKind) {
+		certificate := fileBinding{&t.Certificate, nil, isRequired}
+		signKey := fileBinding{&t.SignKey, nil, isRequired}
+		encryptKey := fileBinding{&t.EncryptKey, nil, isRequired}
 		for _, connection := range connections {
 			paths := tlcpcert.PathsFor(connection.CertificateFile(), "")
-			certificate.names = append(certificate.names, paths.Certificate)
-			signKey.names = append(signKey.names, paths.SignKey)
-			encryptKey.names = append(encryptKey.names, paths.EncryptKey)
+			certificate.candidateNames = append(certificate.candidateNames, paths.Certificate)
+			signKey.candidateNames = append(signKey.candidateNames, paths.SignKey)
+			encryptKey.candidateNames = append(encryptKey.candidateNames, paths.EncryptKey)
 		}
 
-		slots = append(slots, certificate, signKey, encryptKey, caSlot)
+		bindings = append(bindings, certificate, signKey, encryptKey, caBinding)
 	}
 
 	if t := c.Cluster.TLCP; t != nil {
@@ -84,7 +86,7 @@ func (c *Config) fileSlots() []fileSlot {
 		addTLCPPair(
 			t,
 			true,
-			fileSlot{&t.CA, []string{APIConnection.CAFile(), TLCPCAFile}, c.API.RequireClientCertificate},
+			fileBinding{&t.CA, []string{APIConnection.CAFile(), TLCPCAFile}, c.API.RequireClientCertificate},
 			APIConnection,
 		)
 	}
@@ -93,7 +95,7 @@ func (c *Config) fileSlots() []fileSlot {
 		addTLCPPair(
 			console.TLCP,
 			true,
-			fileSlot{
+			fileBinding{
 				&console.TLCP.CA,
 				[]string{ConsoleConnection.CAFile(), TLCPCAFile},
 				console.RequireClientCertificate,
@@ -105,8 +107,8 @@ func (c *Config) fileSlots() []fileSlot {
 
 	for i := range c.Stores {
 		s := &c.Stores[i]
-		slots = append(
-			slots,
+		bindings = append(
+			bindings,
 			requiredFile(&s.TokenFile, s.FileName(i, ".token")),
 			optionalFile(&s.KeyFile, s.FileName(i, "-key.pem")),
 		)
@@ -119,20 +121,20 @@ func (c *Config) fileSlots() []fileSlot {
 				APIConnection,
 			)
 		} else {
-			slots = append(slots, optionalFile(&s.CAFile, s.FileName(i, "-ca.pem")))
+			bindings = append(bindings, optionalFile(&s.CAFile, s.FileName(i, "-ca.pem")))
 		}
 	}
 
-	return slots
+	return bindings
 }
 
 // fillFilePaths sets the empty fields that name a file.
 func (c *Config) fillFilePaths() {
-	for _, s := range c.fileSlots() {
-		if i := slices.IndexFunc(s.names, c.HasFile); i >= 0 {
-			setDefault(s.field, c.Path(s.names[i]))
-		} else if s.isRequired {
-			setDefault(s.field, c.Path(s.names[len(s.names)-1]))
+	for _, binding := range c.fileBindings() {
+		if i := slices.IndexFunc(binding.candidateNames, c.HasFile); i >= 0 {
+			setDefault(binding.pathField, c.Path(binding.candidateNames[i]))
+		} else if binding.isRequired {
+			setDefault(binding.pathField, c.Path(binding.candidateNames[len(binding.candidateNames)-1]))
 		}
 	}
 }
@@ -141,7 +143,7 @@ func (c *Config) fillFilePaths() {
 // numbered keys.
 func (c *Config) discoverFiles() error {
 	if c.Mirror == nil && c.Cluster.TLCP == nil &&
-		(c.HasFile(ClusterCertificateFile) || c.HasFile(ClusterKeyFile) || !c.OnLoopback()) {
+		(c.HasFile(ClusterCertificateFile) || c.HasFile(ClusterKeyFile) || !c.IsLoopbackCluster()) {
 		c.Cluster.TLS = new(TLS)
 	}
 
@@ -151,12 +153,12 @@ func (c *Config) discoverFiles() error {
 
 	pathsByKind := map[KeyKind][]string{}
 	for kind := range c.Keys.numberedKeyPaths() {
-		paths, err := kind.Find(c.Dir)
+		paths, err := kind.ListFiles(c.Dir)
 		if err != nil {
 			return fmt.Errorf("listing the keys: %w", err)
 		}
 
-		if len(paths) == 0 && c.Mirror == nil && (kind == HeadKey || kind == SecretKey) {
+		if len(paths) == 0 && c.Mirror == nil && (kind == HeadKey || kind == ClusterSecretKey) {
 			paths = []string{c.Path(kind.FileName(1))} // required, so opening the missing file must fail
 		}
 
@@ -169,7 +171,7 @@ func (c *Config) discoverFiles() error {
 	keys.EncryptionFiles = pathsByKind[EncryptionKey]
 	keys.StorageFiles = pathsByKind[StorageKey]
 	slices.Reverse(keys.StorageFiles)
-	keys.EarlierSecretFiles, keys.SecretFile = splitNewest(pathsByKind[SecretKey])
+	keys.EarlierSecretFiles, keys.SecretFile = splitNewest(pathsByKind[ClusterSecretKey])
 	_, keys.AuditFile = splitNewest(pathsByKind[AuditKey])
 	_, keys.OperatorFile = splitNewest(pathsByKind[OperatorKey])
 	return nil
@@ -203,13 +205,13 @@ func (k *Keys) discoverKeyProtection(passphraseFile, socket string) {
 // numberedKeyPaths returns the paths of the numbered keys, oldest first.
 func (k *Keys) numberedKeyPaths() map[KeyKind][]string {
 	pathsByKind := map[KeyKind][]string{
-		HeadKey:       k.HeadFiles,
-		SubjectKey:    k.SubjectFiles,
-		EncryptionKey: k.EncryptionFiles,
-		StorageKey:    slices.Clone(k.StorageFiles),
-		SecretKey:     append(slices.Clone(k.EarlierSecretFiles), k.SecretFile),
-		AuditKey:      {k.AuditFile},
-		OperatorKey:   {k.OperatorFile},
+		HeadKey:          k.HeadFiles,
+		SubjectKey:       k.SubjectFiles,
+		EncryptionKey:    k.EncryptionFiles,
+		StorageKey:       slices.Clone(k.StorageFiles),
+		ClusterSecretKey: append(slices.Clone(k.EarlierSecretFiles), k.SecretFile),
+		AuditKey:         {k.AuditFile},
+		OperatorKey:      {k.OperatorFile},
 	}
 	slices.Reverse(pathsByKind[StorageKey])
 	for kind, paths := range pathsByKind {
@@ -223,11 +225,11 @@ func (k *Keys) numberedKeyPaths() map[KeyKind][]string {
 // Load would find the files. A numbered key keeps its number unless that is out of order.
 func (c *Config) PathsByFileName() map[string]string {
 	pathsByName := map[string]string{}
-	for _, s := range c.fileSlots() {
-		if name := filepath.Base(*s.field); slices.Contains(s.names, name) {
-			pathsByName[name] = *s.field
-		} else if *s.field != "" {
-			pathsByName[s.names[0]] = *s.field
+	for _, binding := range c.fileBindings() {
+		if name := filepath.Base(*binding.pathField); slices.Contains(binding.candidateNames, name) {
+			pathsByName[name] = *binding.pathField
+		} else if *binding.pathField != "" {
+			pathsByName[binding.candidateNames[0]] = *binding.pathField
 		}
 	}
 
@@ -253,8 +255,8 @@ func (c *Config) PathsByFileName() map[string]string {
 func (c *Config) FilePathFields() []*string {
 	k := &c.Keys
 	fields := []*string{&k.OperatorFile, &k.PassphraseFile, &k.AuditFile, &k.SecretFile}
-	for _, s := range c.fileSlots() {
-		fields = append(fields, s.field)
+	for _, binding := range c.fileBindings() {
+		fields = append(fields, binding.pathField)
 	}
 
 	for _, keys := range [][]string{k.HeadFiles, k.EarlierSecretFiles, k.EncryptionFiles, k.StorageFiles, k.SubjectFiles} {
@@ -268,9 +270,9 @@ func (c *Config) FilePathFields() []*string {
 
 // CAFiles returns the files that contain trusted CAs, without duplicates.
 func (c *Config) CAFiles() (files []string) {
-	for _, s := range c.fileSlots() {
-		if *s.field != "" && strings.HasSuffix(s.names[0], "-ca.pem") && !slices.Contains(files, *s.field) {
-			files = append(files, *s.field)
+	for _, binding := range c.fileBindings() {
+		if *binding.pathField != "" && strings.HasSuffix(binding.candidateNames[0], "-ca.pem") && !slices.Contains(files, *binding.pathField) {
+			files = append(files, *binding.pathField)
 		}
 	}
 

@@ -113,7 +113,7 @@ func TestTLCPSection(t *testing.T) {
 
 	trusttest.Must(0, Write(c.Path(NodeFile), trusttest.Must(c.Render())))
 	again := trusttest.Must(Load(c.Path(NodeFile)))
-	again.Source = c.Source
+	again.SourceFile = c.SourceFile
 	if !reflect.DeepEqual(again, c) {
 		t.Errorf("Load(Render()) = %+v, want %+v", again, c)
 	}

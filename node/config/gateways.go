@@ -15,7 +15,7 @@ func (f Federation) Gateways() map[string]netip.AddrPort {
 	return gateways
 }
 
-func (c *Config) checkGateways(errs *problems) {
+func (c *Config) checkGateways(errs *validationErrors) {
 	allowedRanges := c.Federation.AllowedRanges()
 	for listedAddress, gateway := range c.Federation.Gateways() {
 		switch {

@@ -20,7 +20,7 @@ func IsValidHomeURL(address string) bool {
 		(u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()))
 }
 
-func (m *Mirror) checkHome(errs *problems) {
+func (m *Mirror) checkHomeNodes(errs *validationErrors) {
 	for i, address := range m.Home {
 		if !IsValidHomeURL(address) { // The error omits the URL, which may contain a password.
 			errs.add(

@@ -11,8 +11,8 @@ import (
 )
 
 // The names of the files in a node's or a mirror's directory, which holds the content of its
-// bundle. There are no subdirectories, so that the directory can be a Kubernetes SecretFile.
-// KeyKind, Connection and Store.FileName name the remaining files.
+// bundle. There are no subdirectories, so that the directory can be a Kubernetes Secret. KeyKind,
+// ConnectionKind and Store.FileName name the remaining files.
 const (
 	NodeFile     = "node.yaml"
 	NationalFile = "national.json" // the list that nationalPin names
@@ -72,13 +72,13 @@ type KeyKind string
 // The kinds of numbered keys. A node uses only the newest audit and operator key, and all keys of
 // the other kinds.
 const (
-	HeadKey       KeyKind = "head"
-	SubjectKey    KeyKind = "subject"
-	EncryptionKey KeyKind = "encryption"
-	StorageKey    KeyKind = "storage"
-	SecretKey     KeyKind = "secret"
-	AuditKey      KeyKind = "audit"
-	OperatorKey   KeyKind = "operator"
+	HeadKey          KeyKind = "head"
+	SubjectKey       KeyKind = "subject"
+	EncryptionKey    KeyKind = "encryption"
+	StorageKey       KeyKind = "storage"
+	ClusterSecretKey KeyKind = "secret"
+	AuditKey         KeyKind = "audit"
+	OperatorKey      KeyKind = "operator"
 )
 
 // FileName returns the name of the n-th key, such as head-2.pem.
@@ -95,8 +95,8 @@ func (k KeyKind) Number(path string) int {
 	return n
 }
 
-// Find returns the paths of the keys in dir, oldest first. A missing directory has none.
-func (k KeyKind) Find(dir string) (paths []string, err error) {
+// ListFiles returns the paths of the keys in dir, oldest first. A missing directory has none.
+func (k KeyKind) ListFiles(dir string) (paths []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !os.IsNotExist(err) {
 		return nil, err
@@ -112,26 +112,26 @@ func (k KeyKind) Find(dir string) (paths []string, err error) {
 	return paths, nil
 }
 
-// A Connection is a kind of connection that can use TLCP.
-type Connection string
+// A ConnectionKind is a kind of connection that can use TLCP.
+type ConnectionKind string
 
 // The kinds of connection.
 const (
-	ClusterConnection    Connection = "cluster"
-	FederationConnection Connection = "federation"
-	APIConnection        Connection = "api"
-	ConsoleConnection    Connection = "console"
-	StoresConnection     Connection = "stores"
+	ClusterConnection    ConnectionKind = "cluster"
+	FederationConnection ConnectionKind = "federation"
+	APIConnection        ConnectionKind = "api"
+	ConsoleConnection    ConnectionKind = "console"
+	StoresConnection     ConnectionKind = "stores"
 )
 
 // CertificateFile returns the name of the file with the connection's certificates; see
 // tlcpcert.PathsFor for its keys. The console and the stores use the pair of the API unless they
 // have their own.
-func (c Connection) CertificateFile() string { return "tlcp-" + string(c) + ".pem" }
+func (c ConnectionKind) CertificateFile() string { return "tlcp-" + string(c) + ".pem" }
 
-// CAFile returns the name of the optional file that replaces TLCPCA for the connection. The
-// federation never uses TLCPCA: its file adds to the provinces' CAs under the national roots.
-func (c Connection) CAFile() string { return "tlcp-" + string(c) + "-ca.pem" }
+// CAFile returns the name of the optional file that replaces TLCPCAFile for the connection. The
+// federation never uses TLCPCAFile: its file adds to the provinces' CAs under the national roots.
+func (c ConnectionKind) CAFile() string { return "tlcp-" + string(c) + "-ca.pem" }
 
 var knownFilePattern = regexp.MustCompile(
 	`^(node\.yaml|(national(-[1-9][0-9]*)?|settings)\.json|` +

@@ -20,27 +20,27 @@ const (
 	ConsoleTLCPName = "tlcp-console"
 )
 
-// A TLCPSetting is an HTTP connection that speaks TLCP.
-type TLCPSetting struct {
+// A NamedTLCPConfig is an HTTP connection that speaks TLCP.
+type NamedTLCPConfig struct {
 	Name string
 	*TLCP
 }
 
-// HTTPOverTLCP returns the HTTP connections that speak TLCP, in a fixed order.
-func (c *Config) HTTPOverTLCP() []TLCPSetting {
-	connections := []TLCPSetting{{APITLCPName, c.API.TLCP}}
+// HTTPTLCPConfigs returns the HTTP connections that speak TLCP, in a fixed order.
+func (c *Config) HTTPTLCPConfigs() []NamedTLCPConfig {
+	connections := []NamedTLCPConfig{{APITLCPName, c.API.TLCP}}
 	if c.API.Console != nil {
-		connections = append(connections, TLCPSetting{ConsoleTLCPName, c.API.Console.TLCP})
+		connections = append(connections, NamedTLCPConfig{ConsoleTLCPName, c.API.Console.TLCP})
 	}
 
 	for i, s := range c.Stores {
-		connections = append(connections, TLCPSetting{StoreTLCPName(i), s.TLCP})
+		connections = append(connections, NamedTLCPConfig{StoreTLCPName(i), s.TLCP})
 	}
 
-	return slices.DeleteFunc(connections, func(s TLCPSetting) bool { return s.TLCP == nil })
+	return slices.DeleteFunc(connections, func(s NamedTLCPConfig) bool { return s.TLCP == nil })
 }
 
-func (a API) checkListeners(errs *problems) {
+func (a API) checkListeners(errs *validationErrors) {
 	if addrPort, _ := netip.ParseAddrPort(a.Monitor); a.Monitor != "" && !addrPort.Addr().IsLoopback() {
 		errs.add(
 			"api.monitor",

@@ -77,12 +77,12 @@ func LoadForDir(path, targetDir string) (*Config, error) {
 		}
 	}
 
-	if err := cfg.Tune(os.Getenv(TuningVariable)); err != nil {
+	if err := cfg.ApplyTuning(os.Getenv(TuningVariable)); err != nil {
 		return nil, err
 	}
 
 	cfg.Keys.discoverKeyProtection(PassphraseFile, KeyServerSocket)
-	cfg.Source = Source{Path: path, Text: data, Pin: os.Getenv(signedfile.PinVariable)}
+	cfg.SourceFile = SourceFile{Path: path, Text: data, Pin: os.Getenv(signedfile.PinVariable)}
 	return cfg, nil
 }
 
@@ -94,15 +94,15 @@ func (c *Config) localDataDir(dir string) (string, error) {
 		return defaultDataDir(dir), nil
 	}
 
-	home := strings.TrimSpace(string(text))
-	if err == nil && !filepath.IsAbs(home) {
+	parentDir := strings.TrimSpace(string(text))
+	if err == nil && !filepath.IsAbs(parentDir) {
 		err = fmt.Errorf(
 			"%s does not name a directory; run `hutong node install` again with --data-dir",
 			c.Path(DataHomeFile),
 		)
 	}
 
-	return filepath.Join(home, "data"), err
+	return filepath.Join(parentDir, "data"), err
 }
 
 // Write atomically creates or replaces the file at path. It fails if Load would reject text.
@@ -138,7 +138,7 @@ func parse(data []byte, dir string) (*Config, error) {
 		return nil, err
 	}
 
-	if err := cfg.Complete(); err != nil {
+	if err := cfg.FillDefaultsAndCheck(); err != nil {
 		return nil, err
 	}
 
@@ -172,10 +172,10 @@ func (c *Config) Override(text []byte) error {
 	return err
 }
 
-// Complete fills in the defaults and checks a configuration that was not read from a file. It must
-// be called only once.
-func (c *Config) Complete() error {
-	errs := new(problems)
+// FillDefaultsAndCheck fills in the defaults and checks a configuration that was not read from a
+// file. It must be called only once.
+func (c *Config) FillDefaultsAndCheck() error {
+	errs := new(validationErrors)
 	if c.Mirror != nil {
 		c.refuseNodeSettings(errs) // must run before the defaults are filled in
 	}

@@ -65,7 +65,7 @@ func IsHTTPUpstream(upstream string) bool { return strings.Contains(upstream, ":
 // default, so these ranges do not admit anybody by accident.
 var privateRanges = []string{"127.0.0.0/8", "::1/128", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"}
 
-func (c *Config) checkMirror(errs *problems) {
+func (c *Config) checkMirror(errs *validationErrors) {
 	if _, err := trust.ParseProvince(c.Province); c.Province != "" && err != nil {
 		errs.add(
 			"province",
@@ -75,7 +75,7 @@ func (c *Config) checkMirror(errs *problems) {
 	}
 
 	c.checkCommon(errs)
-	c.Mirror.checkHome(errs)
+	c.Mirror.checkHomeNodes(errs)
 	if n := len(c.Mirror.Upstreams); n < 1 || n > maxUpstreams {
 		errs.add("mirror.upstreams", "must list 1 to %d addresses or directories", maxUpstreams)
 	}
@@ -151,7 +151,7 @@ func (c *Config) fillMirrorDefaults() {
 
 // refuseNodeSettings records a problem for each setting that a mirror would ignore. Above all, a
 // mirror must not be given a key that signs for the province.
-func (c *Config) refuseNodeSettings(errs *problems) {
+func (c *Config) refuseNodeSettings(errs *validationErrors) {
 	keys := c.Keys
 	cluster := c.Cluster
 	cluster.ID = "" // names the cluster whose settings the mirror accepts

@@ -35,7 +35,7 @@ func TestMirror(t *testing.T) {
 		t.Errorf("upstreams %q and dataDir %s, want only the directories resolved", up, cfg.DataDir)
 	}
 
-	if got := cfg.TableBudget(); got != 64<<20 {
+	if got := cfg.PrecomputedTableBytes(); got != 64<<20 {
 		t.Errorf("with 400 MiB, TableBudget() = %d, want 64 MiB", got)
 	}
 }
@@ -83,7 +83,7 @@ crls: {interval: 1m}
 		"api: {allow: [10.32.0.0/16]}": "api.allow api.trustedProxies",
 	} {
 		cfg := trusttest.Must(Parse(mirrorText("mirror: {upstreams: [gate]}\n" + own)))
-		if err := cfg.Apply(published); err != nil {
+		if err := cfg.ApplySharedSettings(published); err != nil {
 			t.Fatal(err)
 		}
 

@@ -17,7 +17,7 @@ type Objections struct {
 	Quota        int      `yaml:"quota,omitempty"`        // stored objections per filing province; default 10,000
 }
 
-func (o *Objections) check(errs *problems) {
+func (o *Objections) check(errs *validationErrors) {
 	checkBounds(errs, "objections.acceptDays", o.AcceptDays, 0, 60, "1 to 60")
 	checkBounds(errs, "objections.decideDays", o.DecideDays, 0, 60, "1 to 60")
 	checkBounds(errs, "objections.checkingDays", o.CheckingDays, 0, 60, "1 to 60")
@@ -38,7 +38,7 @@ func (o *Objections) check(errs *problems) {
 	}
 }
 
-func checkDates(errs *problems, key string, days []string) {
+func checkDates(errs *validationErrors, key string, days []string) {
 	for _, day := range days {
 		if _, err := time.Parse(time.DateOnly, day); err != nil {
 			errs.add(key, "invalid value %.20q, must be a date such as \"2027-01-01\"", day)

@@ -22,12 +22,12 @@ func (c *Config) render(include func(setting) bool) ([]byte, error) {
 	}
 
 	defaults := slices.Collect(allSettings(c.defaultFile()))
-	var tree, pin yaml.MapSlice
+	var tree, nationalPinItem yaml.MapSlice
 	for i, s := range slices.Collect(allSettings(f)) {
 		switch value := s.value.Interface(); {
 		case !include(s) || s.value.IsZero() || reflect.DeepEqual(value, defaults[i].value.Interface()):
 		case s.path == "nationalPin":
-			pin = insertAtPath(nil, s.path, value)
+			nationalPinItem = insertAtPath(nil, s.path, value)
 		case s.path == "cluster.members":
 			tree = insertAtPath(tree, s.path, toFlowMembers(c.Cluster.Members))
 		default:
@@ -35,7 +35,7 @@ func (c *Config) render(include func(setting) bool) ([]byte, error) {
 		}
 	}
 
-	if tree = append(tree, pin...); len(tree) == 0 {
+	if tree = append(tree, nationalPinItem...); len(tree) == 0 {
 		return nil, nil
 	}
 

@@ -13,10 +13,10 @@ import (
 // Services configures the responses to queries about the province's credentials; see
 // docs/integrate/services.md. It must be the same on all nodes.
 type Services struct {
-	Rights []Right `yaml:"rights,omitempty"`
+	Rights []QueryPermission `yaml:"rights,omitempty"`
 	// OpenTypes lists the credential types whose status can be queried, or whose fields can be
-	// compared, by identifier without a Right. All other types are closed. A sensitive type is also
-	// closed unless the trust list opens it too.
+	// compared, by identifier without a QueryPermission. All other types are closed. A sensitive
+	// type is also closed unless the trust list opens it too.
 	OpenTypes []string `yaml:"openTypes,omitempty"`
 	// IdentityType is the type code (GB/T 36902) of the credential that identity checks use. If it
 	// is empty, identity checks are not provided.
@@ -33,12 +33,12 @@ type Services struct {
 
 	// Codes configures the patterns that differ from the default, which is to release the status
 	// and a masked name.
-	Codes []CodeRelease `yaml:"codes,omitempty"`
+	Codes []CodeDisclosurePolicy `yaml:"codes,omitempty"`
 }
 
-// A CodeRelease says what a requester learns by presenting a code of one of the province's
+// A CodeDisclosurePolicy says what a requester learns by presenting a code of one of the province's
 // patterns; see docs/integrate/services.md.
-type CodeRelease struct {
+type CodeDisclosurePolicy struct {
 	// Pattern is the pattern's ID in the trust list.
 	Pattern string `yaml:"pattern"`
 	// Types lists the closed types that the code opens to every requester.
@@ -52,36 +52,36 @@ type CodeRelease struct {
 	HolderCode []string `yaml:"holderCode,omitempty"`
 }
 
-func (s *Services) checkCodes(errs *problems) {
-	for i, release := range s.Codes {
+func (s *Services) checkCodes(errs *validationErrors) {
+	for i, policy := range s.Codes {
 		key := fmt.Sprintf("services.codes[%d]", i)
-		if release.Pattern == "" ||
-			slices.ContainsFunc(s.Codes[:i], func(other CodeRelease) bool { return other.Pattern == release.Pattern }) {
+		if policy.Pattern == "" ||
+			slices.ContainsFunc(s.Codes[:i], func(other CodeDisclosurePolicy) bool { return other.Pattern == policy.Pattern }) {
 			errs.add(
 				key+".pattern",
 				"invalid value %.40q, must be the ID of a pattern that no other entry uses",
-				release.Pattern,
+				policy.Pattern,
 			)
 		}
 
-		for _, t := range release.Types {
+		for _, t := range policy.Types {
 			if len(t) != 21 {
 				errs.add(key+".types", "invalid value %.40q, must be a type code of 21 characters", t)
 			}
 		}
 
-		if slices.ContainsFunc(release.HolderCode, func(op string) bool { return op != "info" && op != "copy" }) {
-			errs.add(key+".holderCode", "invalid value %.20q, must be info, copy or both", release.HolderCode)
+		if slices.ContainsFunc(policy.HolderCode, func(op string) bool { return op != "info" && op != "copy" }) {
+			errs.add(key+".holderCode", "invalid value %.20q, must be info, copy or both", policy.HolderCode)
 		}
 
-		if release.MatchOnly && len(release.Fields)+len(release.HolderCode) > 0 {
+		if policy.MatchOnly && len(policy.Fields)+len(policy.HolderCode) > 0 {
 			errs.add(key+".matchOnly", "cannot be combined with fields or holderCode")
 		}
 	}
 }
 
-// A Right allows an authority to perform certain operations without the holder's code.
-type Right struct {
+// A QueryPermission allows an authority to perform certain operations without the holder's code.
+type QueryPermission struct {
 	// Province is the province that vouches for the authority. It may be "*", meaning all
 	// provinces, if Authority is "*".
 	Province string `yaml:"province"`
@@ -95,7 +95,7 @@ type Right struct {
 	Law string `yaml:"law"`
 }
 
-func (s *Services) check(errs *problems) {
+func (s *Services) check(errs *validationErrors) {
 	s.checkCodes(errs)
 	for _, code := range slices.Sorted(maps.Keys(s.Offices)) {
 		if _, err := identifier.ParseUSCC(code); err != nil || !query.IsValidAuthorityName(s.Offices[code]) {
@@ -120,35 +120,35 @@ func (s *Services) check(errs *problems) {
 		}
 	}
 
-	for i, right := range s.Rights {
+	for i, permission := range s.Rights {
 		key := fmt.Sprintf("services.rights[%d]", i)
 		if _, err := trust.ParseProvince(
-			right.Province,
+			permission.Province,
 		); err != nil &&
-			(right.Province != "*" || right.Authority != "*") {
+			(permission.Province != "*" || permission.Authority != "*") {
 			errs.add(
 				key+".province",
 				"invalid value %.20q, must be a code in quotes, such as \"310000\"",
-				right.Province,
+				permission.Province,
 			)
 		}
 
-		if _, err := identifier.ParseUSCC(right.Authority); err != nil && right.Authority != "*" {
-			errs.add(key+".authority", "invalid value %.40q, must be a 统一社会信用代码 or \"*\"", right.Authority)
+		if _, err := identifier.ParseUSCC(permission.Authority); err != nil && permission.Authority != "*" {
+			errs.add(key+".authority", "invalid value %.40q, must be a 统一社会信用代码 or \"*\"", permission.Authority)
 		}
 
 		isUnknown := func(op string) bool {
 			return !slices.Contains([]string{"status", "compare", "identity", "search", "info", "copy"}, op)
 		}
-		if len(right.Operations) == 0 || slices.ContainsFunc(right.Operations, isUnknown) {
+		if len(permission.Operations) == 0 || slices.ContainsFunc(permission.Operations, isUnknown) {
 			errs.add(
 				key+".operations",
 				"invalid value %.20q, must be one or more of status, compare, identity, search, info and copy",
-				right.Operations,
+				permission.Operations,
 			)
 		}
 
-		if right.Law == "" {
+		if permission.Law == "" {
 			errs.add(key+".law", "missing; specify the law that allows this without the holder's consent")
 		}
 	}

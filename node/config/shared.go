@@ -74,7 +74,7 @@ func ParseShared(text []byte) (*SharedSettings, error) {
 		return nil, err
 	}
 
-	errs := new(problems)
+	errs := new(validationErrors)
 	for s := range allSettings(&f) {
 		if !s.isShared && !s.value.IsZero() {
 			errs.add(
@@ -111,14 +111,14 @@ func (c *Config) SharedSettings() *SharedSettings {
 	return (*SharedSettings)(&s)
 }
 
-// Apply replaces the shared settings of a complete configuration, fills in their defaults, finds
-// their files and checks the result. After an error c is unchanged. Apply does not modify any
-// memory that c shares with a copy of itself.
+// ApplySharedSettings replaces the shared settings of a complete configuration, fills in their
+// defaults, finds their files and checks the result. After an error c is unchanged.
+// ApplySharedSettings does not modify any memory that c shares with a copy of itself.
 //
 // A mirror adopts only some of the settings; see applyToMirror.
-func (c *Config) Apply(shared *SharedSettings) error {
+func (c *Config) ApplySharedSettings(shared *SharedSettings) error {
 	updated := *c
-	errs := new(problems)
+	errs := new(validationErrors)
 	if c.Mirror != nil {
 		updated.applyToMirror(shared)
 	} else {
@@ -185,7 +185,7 @@ func (s *SharedSettings) Differences(other *SharedSettings) (paths []string) {
 
 // refuseSharedSettings returns an error if a node's own file contains shared settings.
 func (c *Config) refuseSharedSettings() error {
-	errs := new(problems)
+	errs := new(validationErrors)
 	for s := range allSettings(c) {
 		if s.isShared && !s.value.IsZero() && c.Mirror == nil {
 			errs.add(

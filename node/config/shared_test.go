@@ -51,7 +51,7 @@ func TestShared(t *testing.T) {
 	))
 	cfg := *own
 	again := *own
-	if err := errors.Join(cfg.Apply(shared), again.Apply(trusttest.Must(ParseShared(text)))); err != nil {
+	if err := errors.Join(cfg.ApplySharedSettings(shared), again.ApplySharedSettings(trusttest.Must(ParseShared(text)))); err != nil {
 		t.Fatal(err)
 	}
 
@@ -77,7 +77,7 @@ func TestShared(t *testing.T) {
 		t.Error("Apply changed its argument")
 	}
 
-	err := cfg.Apply(trusttest.Must(ParseShared(nil)))
+	err := cfg.ApplySharedSettings(trusttest.Must(ParseShared(nil)))
 	if err != nil || len(cfg.SharedSettings().Differences(own.SharedSettings())) > 0 {
 		t.Errorf(
 			"Apply(nothing) = %v and leaves %q, want the defaults",

@@ -46,7 +46,7 @@ func (k RecipientKey) Parse() (*sm2sig.PublicKey, error) {
 	return sm2sig.FromPoint(point)
 }
 
-func (s *Sharing) check(errs *problems) {
+func (s *Sharing) check(errs *validationErrors) {
 	if s == nil {
 		return
 	}
@@ -93,7 +93,7 @@ func (s *Sharing) check(errs *problems) {
 	}
 }
 
-func checkCharset(errs *problems, key, label string) {
+func checkCharset(errs *validationErrors, key, label string) {
 	if _, ok := charset.Lookup(label); !ok {
 		errs.add(key, "invalid value %.20q, must be utf-8, gb18030 or gbk", label)
 	}

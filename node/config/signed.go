@@ -11,11 +11,11 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 )
 
-// A Source is the file from which Load read a configuration.
-type Source struct {
+// A SourceFile is the file from which Load read a configuration.
+type SourceFile struct {
 	Path     string
 	Text     []byte
-	Pin      string               // from signedfile.PinVariable
+	Pin      string               // from signedfile.PinEnvVar
 	Verifier *signedfile.Verifier // set by CheckSignature; nil if the node does not use signed files
 	// IgnoreSerials makes CheckSignature disregard SerialsFile, which an installation is about to
 	// remove.
@@ -25,11 +25,11 @@ type Source struct {
 // SignatureSubject returns the subject of the configuration's signature.
 func (c *Config) SignatureSubject() string { return "node/" + c.Node }
 
-// CheckSignature verifies the text that Load read and the CA files, and sets Source.Verifier. It
-// writes nothing, and fails like signedfile.Open. It also fails if a file of the installed bundle
-// is missing.
+// CheckSignature verifies the text that Load read and the CA files, and sets SourceFile.Verifier.
+// It writes nothing, and fails like signedfile.Open. It also fails if a file of the installed
+// bundle is missing.
 func (c *Config) CheckSignature() (err error) {
-	source := &c.Source
+	source := &c.SourceFile
 	serialsFile := c.SerialsFile()
 	if source.IgnoreSerials {
 		serialsFile = ""
@@ -95,25 +95,25 @@ func LoadAndVerify(path string) (*Config, error) {
 	return cfg, nil
 }
 
-// ReadRoots reads the PEM certificates in the file that a setting names. Without a file it returns
-// nil, which means the system's roots.
-func (c *Config) ReadRoots(setting, file string) (*x509.CertPool, error) {
+// ReadRoots reads the PEM certificates in the file given by the setting settingName. Without a file
+// it returns nil, which means the system's roots.
+func (c *Config) ReadRoots(settingName, file string) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil
 	}
 
 	text, err := os.ReadFile(file)
 	if err == nil {
-		err = c.Source.Verifier.CheckCovered(file, text)
+		err = c.SourceFile.Verifier.CheckCovered(file, text)
 	}
 
 	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", setting, err)
+		return nil, fmt.Errorf("reading %s: %w", settingName, err)
 	}
 
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("reading %s: %s contains no usable PEM certificate", setting, file)
+		return nil, fmt.Errorf("reading %s: %s contains no usable PEM certificate", settingName, file)
 	}
 
 	return roots, nil

@@ -36,7 +36,7 @@ type OIDC struct {
 // Proxies returns TrustedProxies, parsed.
 func (a API) Proxies() access.Proxies { return parseRanges(a.TrustedProxies) }
 
-func (a API) checkSignIn(errs *problems) {
+func (a API) checkSignIn(errs *validationErrors) {
 	errs.checkAddressRanges("api.trustedProxies", a.TrustedProxies)
 	for _, prefix := range a.Proxies() {
 		if prefix.Bits() == 0 {
@@ -49,7 +49,7 @@ func (a API) checkSignIn(errs *problems) {
 	}
 }
 
-func (o *OIDC) check(errs *problems) {
+func (o *OIDC) check(errs *validationErrors) {
 	const callbackPath = "/v1/session/oidc/callback"
 	if u, err := url.Parse(o.Issuer); err != nil || u.Scheme != "https" || u.Host == "" {
 		errs.add("api.oidc.issuer", "invalid value %.60q, must be an https URL", o.Issuer)

@@ -29,7 +29,7 @@ func TestCheckSignIn(t *testing.T) {
 			Roles:       []access.Grant{{Group: "ops", Role: access.RoleOperator}},
 		}}
 		c.change(&a)
-		var got problems
+		var got validationErrors
 		a.checkSignIn(&got)
 		if len(got) != 1 || !strings.HasPrefix(got[0].Error(), c.key) {
 			t.Errorf("case %d: problems = %v, want one about %s", i, got, c.key)

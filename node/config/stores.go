@@ -89,7 +89,7 @@ func (s *Store) coversStore(other *Store) bool {
 	return includes(s.Types, other.Types) && includes(s.Authorities, other.Authorities)
 }
 
-func (c *Config) checkStores(errs *problems) {
+func (c *Config) checkStores(errs *validationErrors) {
 	for i, store := range c.Stores {
 		key := StoreSettingName(i)
 		store.checkConnection(errs, key)
@@ -129,7 +129,7 @@ func (c *Config) checkStores(errs *problems) {
 	}
 }
 
-func (s *Store) checkRouting(errs *problems, key string) {
+func (s *Store) checkRouting(errs *validationErrors, key string) {
 	const alphabet = characters.Digits + characters.Upper
 	checkBounds(errs, key+".maxCalls", s.MaxCalls, 0, 4096, "1 to 4096")
 	for _, t := range s.Types {
@@ -157,7 +157,7 @@ func (s *Store) checkRouting(errs *problems, key string) {
 	}
 }
 
-func (s *Store) checkConnection(errs *problems, key string) {
+func (s *Store) checkConnection(errs *validationErrors, key string) {
 	if !slices.Contains([]string{AdapterDialect, "gbt36906", "certshare"}, s.Dialect) {
 		errs.add(key+".dialect", "invalid value %.20q, must be adapter, gbt36906 or certshare", s.Dialect)
 	}

@@ -19,19 +19,19 @@ type configFile struct {
 
 // tlcpSection says which connections speak TLCP, and how; see docs/operate/assessment.md.
 type tlcpSection struct {
-	Connections []Connection `yaml:"connections"` // any of cluster, federation and api; a store has its own setting
-	Console     string       `yaml:"console"`     // host:port for browsers, if the API speaks TLCP
+	Connections []ConnectionKind `yaml:"connections"` // any of cluster, federation and api; a store has its own setting
+	Console     string           `yaml:"console"`     // host:port for browsers, if the API speaks TLCP
 	// RequireClientCertificate lists the listeners that refuse anonymous clients: console, or api
 	// and console.
-	RequireClientCertificate []Connection `yaml:"requireClientCertificate"`
+	RequireClientCertificate []ConnectionKind `yaml:"requireClientCertificate"`
 	// These fields list the connections whose peers interpret the standard as GmSSL does; see
 	// tlcp.Config.
-	OneClientCertificate []Connection `yaml:"oneClientCertificate"`
-	SignMessages         []Connection `yaml:"signMessages"`
+	OneClientCertificate []ConnectionKind `yaml:"oneClientCertificate"`
+	SignMessages         []ConnectionKind `yaml:"signMessages"`
 }
 
 // optionsFor returns the TLCP options of a connection. fillFilePaths adds the paths of its files.
-func (t *tlcpSection) optionsFor(c Connection) *TLCP {
+func (t *tlcpSection) optionsFor(c ConnectionKind) *TLCP {
 	return &TLCP{
 		OneClientCertificate: slices.Contains(t.OneClientCertificate, c),
 		SignMessages:         slices.Contains(t.SignMessages, c),
@@ -39,12 +39,12 @@ func (t *tlcpSection) optionsFor(c Connection) *TLCP {
 }
 
 // recordOptions records the options of a connection, and reports whether it speaks TLCP.
-func (t *tlcpSection) recordOptions(connection Connection, options *TLCP, requireClientCert bool) bool {
+func (t *tlcpSection) recordOptions(connection ConnectionKind, options *TLCP, requireClientCert bool) bool {
 	if options == nil {
 		return false
 	}
 
-	for list, enabled := range map[*[]Connection]bool{
+	for list, enabled := range map[*[]ConnectionKind]bool{
 		&t.RequireClientCertificate: requireClientCert,
 		&t.OneClientCertificate:     options.OneClientCertificate,
 		&t.SignMessages:             options.SignMessages,
@@ -57,8 +57,8 @@ func (t *tlcpSection) recordOptions(connection Connection, options *TLCP, requir
 	return true
 }
 
-func (c *Config) tlcpFields() map[Connection]**TLCP {
-	return map[Connection]**TLCP{
+func (c *Config) tlcpFields() map[ConnectionKind]**TLCP {
+	return map[ConnectionKind]**TLCP{
 		ClusterConnection:    &c.Cluster.TLCP,
 		FederationConnection: &c.Federation.TLCP,
 		APIConnection:        &c.API.TLCP,
@@ -70,7 +70,7 @@ func (c *Config) toFile() *configFile {
 	f := &configFile{Config: *c}
 	copyShared(&f.Config, c)
 	section := &f.TLCP
-	for _, name := range []Connection{ClusterConnection, FederationConnection, APIConnection} {
+	for _, name := range []ConnectionKind{ClusterConnection, FederationConnection, APIConnection} {
 		if section.recordOptions(name, *c.tlcpFields()[name], name == APIConnection && c.API.RequireClientCertificate) {
 			section.Connections = append(section.Connections, name)
 		}
@@ -94,14 +94,14 @@ func (c *Config) toFile() *configFile {
 func (f *configFile) toConfig() (*Config, error) {
 	cfg := &f.Config
 	section := &f.TLCP
-	errs := new(problems)
-	checkSubset := func(key string, list []Connection, allowed ...Connection) {
-		if slices.ContainsFunc(list, func(c Connection) bool { return !slices.Contains(allowed, c) }) {
+	errs := new(validationErrors)
+	checkSubset := func(key string, list []ConnectionKind, allowed ...ConnectionKind) {
+		if slices.ContainsFunc(list, func(c ConnectionKind) bool { return !slices.Contains(allowed, c) }) {
 			errs.add(key, "invalid value %.20q, must be a subset of %q", list, allowed)
 		}
 	}
 
-	allConnections := []Connection{
+	allConnections := []ConnectionKind{
 		ClusterConnection,
 		FederationConnection,
 		APIConnection,
@@ -112,7 +112,7 @@ func (f *configFile) toConfig() (*Config, error) {
 	checkSubset("tlcp.requireClientCertificate", section.RequireClientCertificate, APIConnection, ConsoleConnection)
 	checkSubset("tlcp.oneClientCertificate", section.OneClientCertificate, allConnections...)
 	checkSubset("tlcp.signMessages", section.SignMessages, allConnections...)
-	mergeOptions := func(name Connection, old *TLCP) *TLCP {
+	mergeOptions := func(name ConnectionKind, old *TLCP) *TLCP {
 		options := section.optionsFor(name)
 		if old != nil {
 			options.Certificate = old.Certificate

@@ -11,7 +11,7 @@ import (
 
 // TuningVariable is the environment variable with which tests and measurements replace constants,
 // such as "heartbeat=300ms exchange=1s". It is not for deployments: a node logs a warning about it
-// unless OnLoopback is true.
+// unless IsLoopbackCluster is true.
 const TuningVariable = "HUTONG_TUNING"
 
 func (c *Config) fillTuningDefaults() {
@@ -28,7 +28,7 @@ func (c *Config) fillTuningDefaults() {
 	}
 }
 
-// tunableFields returns pointers to the fields that Tune can set.
+// tunableFields returns pointers to the fields that ApplyTuning can set.
 func (c *Config) tunableFields() map[string]any {
 	autopilot := &c.Cluster.Autopilot
 	fieldsByName := map[string]any{
@@ -69,9 +69,9 @@ func (c *Config) FormatTuning() string {
 	return strings.Join(pairs, " ")
 }
 
-// Tune overrides the constants named in text, which has the format of TuningVariable. If a name is
-// repeated, the last value wins.
-func (c *Config) Tune(text string) error {
+// ApplyTuning overrides the constants named in text, which has the format of TuningVariable. If a
+// name is repeated, the last value wins.
+func (c *Config) ApplyTuning(text string) error {
 	fieldsByName := c.tunableFields()
 	for pair := range strings.FieldsSeq(text) {
 		name, value, _ := strings.Cut(pair, "=")

@@ -108,7 +108,7 @@ func (m *Mirror) newHTTPClient(address string) (*http.Client, error) {
 	c := connect.Config{
 		CAFile:          m.cfg.Mirror.CAFile,
 		CertificateFile: m.cfg.Mirror.TLCPCertificateFile,
-		FileVerifier:    m.cfg.Source.Verifier,
+		FileVerifier:    m.cfg.SourceFile.Verifier,
 		Protector:       func() (keyfile.Protector, error) { return m.server.Protector, nil },
 	}
 	if network := m.server.Network; network != nil {

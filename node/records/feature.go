@@ -75,7 +75,7 @@ func (m *Manager) openAtNode(host *feature.Host) error {
 
 	cfg.LocalProvince = host.Config.ProvinceCode()
 	cfg.NodeID = host.Config.Node
-	cfg.JoinedExistingCluster = host.Config.Self().Joined
+	cfg.JoinedExistingCluster = host.Config.LocalMember().Joined
 	cfg.SendInterval = time.Duration(host.Config.Federation.ExchangeInterval)
 	cfg.Registry = host.PublishedRegistry
 	cfg.Members = host.Members

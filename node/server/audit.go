@@ -32,7 +32,7 @@ type AuditRegistry interface {
 // OpenAudit opens the audit log, if there is a key for it. The registry must be open: its lock
 // keeps a second process away from the log.
 func (s *Server) OpenAudit(r AuditRegistry) error {
-	if err := s.Config.CheckAudit(); err != nil || s.Keys.Audit == nil {
+	if err := s.Config.CheckAuditSettings(); err != nil || s.Keys.Audit == nil {
 		return err
 	}
 
@@ -131,7 +131,7 @@ func (s *Server) auditLifecycleEvent(action string, cfg *config.Config) {
 	if s.Audit != nil {
 		e := s.newNodeAuditEntry(action)
 		e.Note("version", release.Version)
-		e.Note("configuration", sm3.Sum(cfg.Source.Text).String())
+		e.Note("configuration", sm3.Sum(cfg.SourceFile.Text).String())
 		_ = s.Audit.Commit(e)
 	}
 }

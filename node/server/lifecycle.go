@@ -124,7 +124,7 @@ func (s *Server) Run(ctx context.Context) error {
 func (s *Server) Reconfigure(cfg *config.Config) (needsRestart bool) {
 	s.auditLifecycleEvent("reload", cfg)
 	normalisedCfg := *cfg
-	normalisedCfg.Source = s.Config.Source
+	normalisedCfg.SourceFile = s.Config.SourceFile
 	normalisedCfg.Log = s.Config.Log
 	normalisedCfg.Keys.PassphraseFile = s.Config.Keys.PassphraseFile
 	normalisedCfg.Keys.Passphrase = s.Config.Keys.Passphrase
@@ -155,10 +155,10 @@ func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config,
 			case <-reloadCtx.Done():
 				return
 			case newCfg := <-changes:
-				err := s.Config.Source.Verifier.Check(
-					newCfg.Source.Path,
+				err := s.Config.SourceFile.Verifier.Check(
+					newCfg.SourceFile.Path,
 					s.Config.SignatureSubject(),
-					newCfg.Source.Text,
+					newCfg.SourceFile.Text,
 				)
 				if err != nil { // a successful check also stores the serial
 					log.Error("reloading the configuration: keeping the current one", "error", err)

@@ -24,7 +24,7 @@ func openTLCPPairs(
 	log *slog.Logger,
 ) (map[string]*tlcpcert.Files, error) {
 	pairs := map[string]*tlcpcert.Files{}
-	for _, setting := range cfg.HTTPOverTLCP() {
+	for _, setting := range cfg.HTTPTLCPConfigs() {
 		pairCfg := TLCPPairConfig(cfg, setting.TLCP, protector, log)
 		pairCfg.SettingName = setting.Name
 		files, err := tlcpcert.Open(pairCfg)
@@ -47,7 +47,7 @@ func TLCPPairConfig(
 ) tlcpcert.Config {
 	return tlcpcert.Config{
 		Paths:        *paths,
-		FileVerifier: cfg.Source.Verifier,
+		FileVerifier: cfg.SourceFile.Verifier,
 		Logger:       log,
 		LoadKey:      func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, protector) },
 	}
@@ -80,7 +80,7 @@ func CheckHTTPS(cfg *config.Config, protector keyfile.Protector) (err error) {
 
 // TLCPDeadlines returns the expiry of the TLCP certificates for HTTP.
 func (s *Server) TLCPDeadlines() (deadlines []expiry.Deadline) {
-	for _, setting := range s.Config.HTTPOverTLCP() {
+	for _, setting := range s.Config.HTTPTLCPConfigs() {
 		deadlines = append(deadlines, s.TLCPPairs[setting.Name].Deadlines(s.Config.ProvinceCode())...)
 	}
 

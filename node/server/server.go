@@ -87,7 +87,7 @@ func New(env Environment, cfg *config.Config, log *slog.Logger, hooks Hooks) *Se
 		Log:     log,
 		Metrics: prometheus.NewRegistry(),
 	}
-	if tuning := os.Getenv(config.TuningVariable); tuning != "" && !cfg.OnLoopback() {
+	if tuning := os.Getenv(config.TuningVariable); tuning != "" && !cfg.IsLoopbackCluster() {
 		log.Warn("built-in constants are overridden; this is meant for tests only",
 			"variable", config.TuningVariable, "value", tuning)
 	}
@@ -141,12 +141,12 @@ func (s *Server) OpenSettings() (err error) {
 }
 
 // EnforceSignature stores the serial of a signed configuration.
-func (s *Server) EnforceSignature() error { return s.Config.Source.Verifier.Enforce(s.Log) }
+func (s *Server) EnforceSignature() error { return s.Config.SourceFile.Verifier.Enforce(s.Log) }
 
 // KnownKeysFeature keeps the parsed trust lists, and the precomputed tables for their keys.
 func (s *Server) KnownKeysFeature() feature.Feature {
 	f := feature.Step("setting up the caches", func() error {
-		s.knownKeys = knownkeys.New(s.Source, s.Config.TableBudget(), s.Log.With("part", "knownkeys"))
+		s.knownKeys = knownkeys.New(s.Source, s.Config.PrecomputedTableBytes(), s.Log.With("part", "knownkeys"))
 		return s.knownKeys.RegisterMetrics(s.Metrics)
 	})
 

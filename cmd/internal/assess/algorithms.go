@@ -65,7 +65,7 @@ func listAlgorithms(cfg *config.Config) []Algorithm {
 		{"状态日志及其中的证照标识", "SM3、HMAC-SM3", true, "日志按设计公开"},
 		{"跨省查询及应答", "SM2、SM4-GCM", true, ""},
 		{"登录、会话", "SM2、SM3、SM4-GCM", true, "静态令牌以 SM3 摘要保存，不属于密码鉴别"},
-		configurable("节点配置", cfg.Source.Verifier != nil, "SM2、SM3", none),
+		configurable("节点配置", cfg.SourceFile.Verifier != nil, "SM2、SM3", none),
 		configurable("审计日志", cfg.Keys.AuditFile != "", "SM2、SM3、SM4-GCM", none),
 		configurable("状态、Raft 日志、使用记录、备份", len(cfg.Keys.StorageFiles) > 0, "SM4-GCM、HMAC-SM3", none),
 		{"发布版本", "SM2、SM3", true, "另附的 SHA256SUMS 和镜像摘要不参与验签"},

@@ -78,7 +78,7 @@ func Collect(ctx context.Context, cfg *config.Config, opts Options) (*Report, er
 			Node:          cfg.Node,
 			Time:          trust.TimeOf(time.Now()),
 			Version:       release.Version,
-			Configuration: sm3.Sum(cfg.Source.Text),
+			Configuration: sm3.Sum(cfg.SourceFile.Text),
 			Algorithms:    listAlgorithms(cfg),
 		},
 	}

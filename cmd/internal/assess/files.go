@@ -67,7 +67,7 @@ func (c *collector) checkSignedFiles() {
 			verifyAndTamper(fmt.Sprintf("第 %d 号", d.Number), d.Raw, len(d.Raw)/2, c.settings.Check)
 	}
 
-	source := c.cfg.Source
+	source := c.cfg.SourceFile
 	if source.Verifier == nil {
 		c.newCheck(
 			"files/signed",

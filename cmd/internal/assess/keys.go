@@ -153,7 +153,7 @@ func (c *collector) checkCertificates() {
 		}
 	}
 
-	for _, s := range c.cfg.HTTPOverTLCP() {
+	for _, s := range c.cfg.HTTPTLCPConfigs() {
 		files = append(files, s.Certificate)
 	}
 

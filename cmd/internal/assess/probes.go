@@ -46,7 +46,7 @@ func listenersOf(cfg *config.Config) []listener {
 	federation := cfg.Federation
 	listeners := []listener{
 		{"http/api", "接口", api.Listen, api.TLCP, api.RequireClientCertificate, len(api.TrustedProxies) > 0},
-		{"nodes/cluster", "集群", cmp.Or(cfg.Cluster.Listen, cfg.Self().Address), cfg.Cluster.TLCP, true, false},
+		{"nodes/cluster", "集群", cmp.Or(cfg.Cluster.Listen, cfg.LocalMember().Address), cfg.Cluster.TLCP, true, false},
 		{"nodes/federation", "省际", federation.Listen, federation.TLCP, true, len(federation.Via) > 0},
 	}
 	if c := api.Console; c != nil {

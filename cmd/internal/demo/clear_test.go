@@ -166,10 +166,10 @@ func (r *recording) checkConnections(t *testing.T) {
 	for _, n := range r.Nodes() {
 		c := &n.Config
 		maps.Copy(connections, map[string]string{
-			c.Self().Address:     "cluster",
-			c.Federation.Listen:  "federation",
-			c.API.Listen:         "api",
-			c.API.Console.Listen: "console",
+			c.LocalMember().Address: "cluster",
+			c.Federation.Listen:     "federation",
+			c.API.Listen:            "api",
+			c.API.Console.Listen:    "console",
 		})
 	}
 

@@ -135,11 +135,11 @@ func (v *visit) configureSharing(m *member, cfg *config.Config) error {
 	cfg.Stores[0].Patterns = []string{appPattern.ID, barePattern.ID}
 	cfg.Services = config.Services{
 		IdentityType: typeIdentity,
-		Codes: []config.CodeRelease{
+		Codes: []config.CodeDisclosurePolicy{
 			{Pattern: appPattern.ID, Fields: []string{query.PhotoField}},
 			{Pattern: barePattern.ID, Fields: []string{query.PhotoField}},
 		},
-		Rights: []config.Right{{
+		Rights: []config.QueryPermission{{
 			Province:   string(v.destination.Code),
 			Authority:  v.destination.authority.Request.Authority,
 			Operations: []string{"search", "info", "copy"},

@@ -69,7 +69,7 @@ func advertisedURL(cfg *config.Config, listenAddr string) string {
 
 	host, port, _ := net.SplitHostPort(listenAddr) // a listener's address is always well-formed
 	if !net.ParseIP(host).IsLoopback() {
-		clusterHost, _, _ := net.SplitHostPort(cfg.Self().Address)
+		clusterHost, _, _ := net.SplitHostPort(cfg.LocalMember().Address)
 		if net.ParseIP(host).IsUnspecified() || !net.ParseIP(clusterHost).IsLoopback() {
 			host = clusterHost
 		}

@@ -103,7 +103,7 @@ func newFixture(t testing.TB) *fixture {
 	services := &config.Services{
 		IdentityType: cardType,
 		OpenTypes:    []string{cardType, "11990000000000001G002"},
-		Rights:       []config.Right{rightTo("identity")},
+		Rights:       []config.QueryPermission{rightTo("identity")},
 	}
 	f.cfg = Config{
 		LocalProvince: guangdong,
@@ -121,8 +121,8 @@ func newFixture(t testing.TB) *fixture {
 	return f
 }
 
-func rightTo(operations ...string) config.Right {
-	return config.Right{Province: "*", Authority: "*", Operations: operations}
+func rightTo(operations ...string) config.QueryPermission {
+	return config.QueryPermission{Province: "*", Authority: "*", Operations: operations}
 }
 
 func (f *fixture) restart() { f.home = NewHome(f.cfg) }

@@ -90,7 +90,7 @@ func TestHolderCode(t *testing.T) {
 func TestRights(t *testing.T) {
 	f := newFixture(t)
 	info := []string{"info"}
-	f.cfg.Settings().Rights = []config.Right{
+	f.cfg.Settings().Rights = []config.QueryPermission{
 		{Province: "330000", Authority: "*", Operations: info},
 		{Province: "310000", Authority: f.police.Code, Operations: info},
 		{Province: "310000", Authority: "*", Operations: []string{"copy"}},
@@ -101,7 +101,7 @@ func TestRights(t *testing.T) {
 	f.want(q, "code-needed")
 	f.want(f.query(query.OpSearch), "right-needed")
 
-	f.cfg.Settings().Rights = []config.Right{{
+	f.cfg.Settings().Rights = []config.QueryPermission{{
 		Province:   "310000",
 		Authority:  string(hall),
 		Operations: []string{"info", "search"},

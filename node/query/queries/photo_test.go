@@ -30,7 +30,7 @@ func blackImages(t testing.TB, width, height int) (asPNG, asJPEG []byte) {
 
 func TestBothEndsCheckThePhoto(t *testing.T) {
 	d := newCodeFixture(t)
-	d.cfg.Settings().Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{query.PhotoField}}}
+	d.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{Pattern: "app", Fields: []string{query.PhotoField}}}
 	d.restart()
 	requester := d.cfg
 	requester.LocalProvince = shanghai
@@ -110,7 +110,7 @@ func TestThePhotoIsReleasedLikeAField(t *testing.T) {
 	}
 
 	d.show(card)
-	d.cfg.Settings().Rights = []config.Right{rightTo("info")}
+	d.cfg.Settings().Rights = []config.QueryPermission{rightTo("info")}
 	wantPhotos("by default", "answered active:示**", 0)
 
 	d.kept = []adapter.Licence{card}
@@ -119,7 +119,7 @@ func TestThePhotoIsReleasedLikeAField(t *testing.T) {
 		t.Errorf("info = %s with %v, want fields without the photo", summary(info), info.Fields)
 	}
 
-	d.cfg.Settings().Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{query.PhotoField}}}
+	d.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{Pattern: "app", Fields: []string{query.PhotoField}}}
 	d.show(card, second)
 	wantPhotos("two licences", "answered active:示** active:示**", 1)
 

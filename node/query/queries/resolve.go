@@ -79,7 +79,7 @@ type codeQuery struct {
 	*inquiry
 	request       query.CodeRequest
 	isLive        bool
-	releasePolicy config.CodeRelease
+	releasePolicy config.CodeDisclosurePolicy
 }
 
 // answerCode answers a Code query. Whatever can be refused without the resolver is refused first,
@@ -92,7 +92,7 @@ func (in *inquiry) answerCode(ctx context.Context) (query.Answer, error) {
 
 	cq := codeQuery{inquiry: in, request: request, isLive: codePattern.Kind == pattern.Live}
 	policies := in.cfg.Settings().Codes
-	if i := slices.IndexFunc(policies, func(c config.CodeRelease) bool { return c.Pattern == codePattern.ID }); i >= 0 {
+	if i := slices.IndexFunc(policies, func(c config.CodeDisclosurePolicy) bool { return c.Pattern == codePattern.ID }); i >= 0 {
 		cq.releasePolicy = policies[i]
 	}
 

@@ -230,7 +230,7 @@ func TestNoRevocationEscapesThroughACode(t *testing.T) {
 	d := newCodeFixture(t)
 	both := d.card()
 	both.LocalNumber = "l1  "
-	d.cfg.Settings().Codes = []config.CodeRelease{{
+	d.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{
 		Pattern:    "app",
 		Fields:     []string{"address"},
 		HolderCode: []string{"info"},
@@ -299,7 +299,7 @@ func TestTheNodeAppliesARecordsDates(t *testing.T) {
 
 func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 	d := newCodeFixture(t)
-	d.cfg.Settings().Rights = []config.Right{rightTo("status")}
+	d.cfg.Settings().Rights = []config.QueryPermission{rightTo("status")}
 	d.restart()
 	requester := d.cfg
 	requester.LocalProvince = shanghai
@@ -397,7 +397,7 @@ func TestClosedTypesStayClosed(t *testing.T) {
 	d.wantShown("beside an open one", d.about(liveCode), "answered active:示**")
 	d.show(sensitive)
 	d.wantShown("alone", d.about(liveCode), "right-needed")
-	d.cfg.Settings().Codes = []config.CodeRelease{{Pattern: "app", Types: []string{closedType}, MatchOnly: true}}
+	d.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{Pattern: "app", Types: []string{closedType}, MatchOnly: true}}
 	d.restart()
 	d.wantShown("opened", typed, "same active:")
 	d.wantShown("opened for another pattern", d.about(printedCode), "not-found")
@@ -424,7 +424,7 @@ func TestReleasesOfACode(t *testing.T) {
 	}
 
 	for _, id := range []string{"app", "paper"} {
-		d.cfg.Settings().Codes = append(d.cfg.Settings().Codes, config.CodeRelease{
+		d.cfg.Settings().Codes = append(d.cfg.Settings().Codes, config.CodeDisclosurePolicy{
 			Pattern:    id,
 			Fields:     []string{fieldHolderName},
 			HolderCode: []string{"info"},
@@ -447,7 +447,7 @@ func TestReleasesOfACode(t *testing.T) {
 		d.want(q, c.want)
 	}
 
-	d.cfg.Settings().Rights = []config.Right{rightTo("info")}
+	d.cfg.Settings().Rights = []config.QueryPermission{rightTo("info")}
 	if release(liveCode, true).Fields["address"] == "" || release(liveCode, false).Fields["address"] != "" {
 		t.Error("the right info must release all fields if they are asked for, and only then")
 	}

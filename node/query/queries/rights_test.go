@@ -34,7 +34,7 @@ func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 	} {
 		*f.cfg.Settings() = config.Services{
 			IdentityType: cardType,
-			Rights:       []config.Right{rightTo(strings.Fields(granted)...)},
+			Rights:       []config.QueryPermission{rightTo(strings.Fields(granted)...)},
 		}
 		if strings.Contains(granted, "open") {
 			f.cfg.Settings().OpenTypes = []string{cardType}
@@ -99,8 +99,8 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 	}{
 		"no setting":            {config.Services{}, "", ""},
 		"an open type":          {config.Services{OpenTypes: []string{cardType}}, "status compare", ""},
-		"a right to all types":  {config.Services{Rights: []config.Right{toAll}}, all, "identity"},
-		"a right that names it": {config.Services{Rights: []config.Right{named}}, all, all},
+		"a right to all types":  {config.Services{Rights: []config.QueryPermission{toAll}}, all, "identity"},
+		"a right that names it": {config.Services{Rights: []config.QueryPermission{named}}, all, all},
 	} {
 		*f.cfg.Settings() = r.settings
 		f.cfg.Settings().IdentityType = cardType

@@ -12,7 +12,7 @@ import (
 // these names and numbers.
 func searchFor(t *testing.T, holders, numbers string) *fixture {
 	f := newFixture(t)
-	f.cfg.Settings().Rights = []config.Right{rightTo("search", "identity")}
+	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("search", "identity")}
 	f.restart()
 	f.store = func(q query.Query) query.Answer {
 		a := f.honest(q)

@@ -101,7 +101,7 @@ func (f *fixture) withLibrary() *library {
 		},
 	}}
 	f.cfg.Stores = []Store{{Settings: config.Store{LocalNumbers: true, AllIdentifiers: true}, Adapter: s}}
-	f.cfg.Settings().Rights = []config.Right{rightTo("search", "info", "copy", "identity")}
+	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("search", "info", "copy", "identity")}
 	f.restart()
 	return s
 }
@@ -158,7 +158,7 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 
 func TestFieldsOfADialectBearOnEveryAnswer(t *testing.T) {
 	f := newFixture(t)
-	f.cfg.Settings().Rights = []config.Right{rightTo("info")}
+	f.cfg.Settings().Rights = []config.QueryPermission{rightTo("info")}
 	f.restart()
 	for field, status := range map[[2]string]string{
 		{"certificateExpiringDate", "2999-01-31"}: active,
@@ -245,7 +245,7 @@ func TestRefusedQueriesLockNobodyOut(t *testing.T) {
 	f := newFixture(t)
 	s := f.withLibrary()
 	f.cfg.Settings().OpenTypes = nil
-	f.cfg.Settings().Rights = []config.Right{{Province: "*", Authority: string(hall), Operations: []string{"compare"}}}
+	f.cfg.Settings().Rights = []config.QueryPermission{{Province: "*", Authority: string(hall), Operations: []string{"compare"}}}
 	f.restart()
 	s.before = func(adapter.FindRequest) { t.Error("the store was asked for an office without a right") }
 	for range 2 * defaultMissesPerPerson {

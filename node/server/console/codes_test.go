@@ -57,7 +57,7 @@ func releasePhotos(t *testing.T, replacement *atomic.Pointer[string]) func(*conf
 	}
 
 	return func(c *config.Config) {
-		c.Services.Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{"holderPhoto"}}}
+		c.Services.Codes = []config.CodeDisclosurePolicy{{Pattern: "app", Fields: []string{"holderPhoto"}}}
 
 		i := slices.IndexFunc(c.Stores, func(s config.Store) bool { return len(s.Patterns) > 0 })
 		proxy := httputil.NewSingleHostReverseProxy(trusttest.Must(url.Parse(c.Stores[i].Address)))

@@ -24,8 +24,8 @@ const localType = "11990000000000001G001"
 // her search; 浙江 lets her only copy.
 func TestFollowUps(t *testing.T) {
 	open := func(c *config.Config) {
-		c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"search"}, Law: "test"}}
-		c.Services.Codes = []config.CodeRelease{{Pattern: "app", HolderCode: []string{"copy"}}}
+		c.Services.Rights = []config.QueryPermission{{Province: "*", Authority: "*", Operations: []string{"search"}, Law: "test"}}
+		c.Services.Codes = []config.CodeDisclosurePolicy{{Pattern: "app", HolderCode: []string{"copy"}}}
 	}
 
 	f := browsertest.Start(t, nodetest.Plan{

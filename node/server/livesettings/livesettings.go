@@ -121,7 +121,7 @@ func (s *Store) configFor(doc *settings.Signed) (*config.Config, error) {
 
 	shared, err := config.ParseShared([]byte(doc.Shared))
 	if err == nil {
-		err = cfg.Apply(shared)
+		err = cfg.ApplySharedSettings(shared)
 	}
 
 	if err != nil {

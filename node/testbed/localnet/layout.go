@@ -13,7 +13,7 @@ import (
 // ConfigFile.
 func (n *Node) renderConfig() ([]byte, error) {
 	cfg := n.Config
-	if i := slices.Index(cfg.Cluster.Members, cfg.Self()); i >= 0 && !cfg.Cluster.Bootstrap {
+	if i := slices.Index(cfg.Cluster.Members, cfg.LocalMember()); i >= 0 && !cfg.Cluster.Bootstrap {
 		cfg.Cluster.Members = slices.Clone(cfg.Cluster.Members)
 		cfg.Cluster.Members[i].Joined = true
 	}

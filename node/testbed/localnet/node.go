@@ -195,13 +195,13 @@ func (n *Node) openInProcess(r *nodeRun) (wait func() error, err error) {
 		return nil, err
 	}
 
-	if err := cfg.Tune(n.Config.FormatTuning()); err != nil {
+	if err := cfg.ApplyTuning(n.Config.FormatTuning()); err != nil {
 		return nil, err
 	}
 
 	cfg.MaxFormatVersion = n.MaxFormatVersion
 	cfg.Keys.Passphrase = n.Config.Keys.Passphrase
-	cfg.Source.Pin = n.ConfigPin
+	cfg.SourceFile.Pin = n.ConfigPin
 	env := node.Environment{Clock: n.Clock, KeyRounds: n.KeyRounds}
 	if n.Host != nil {
 		env.Network = n.Host

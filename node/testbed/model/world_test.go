@@ -262,12 +262,12 @@ func configureShared(cfg *config.Config, p *province) {
 	cfg.Stores = licencestore.NodeConfig(p.storeDir(), "http://"+p.storeAddress(), "gbt36906")
 	cfg.Services = config.Services{IdentityType: licenceType, MissesPerPerson: 1_000_000, MissesPerRequester: 1_000_000}
 	cfg.Stores = append(cfg.Stores, nodetest.ResolvingStoreConfig(p.storeDir(), "http://"+p.storeAddress()))
-	cfg.Services.Codes = []config.CodeRelease{{
+	cfg.Services.Codes = []config.CodeDisclosurePolicy{{
 		Pattern: "app",
 		Fields:  []string{"certificateHolderName", "certificateHolderCode"},
 	}}
 	for _, code := range codes {
-		right := config.Right{
+		right := config.QueryPermission{
 			Province:   string(code),
 			Authority:  "*",
 			Operations: []string{"identity", "search", "info", "copy"},

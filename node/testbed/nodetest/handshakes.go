@@ -40,7 +40,7 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 	}
 
 	portConfig := raftport.Config{
-		BindAddr:      cfg.Self().Address,
+		BindAddr:      cfg.LocalMember().Address,
 		LocalProvince: cfg.ProvinceCode(),
 		Members:       p.members.All,
 	}

@@ -63,7 +63,7 @@ func (f *Federation) RunMirrorOnce(ctx context.Context, upstream string, pin tru
 		NationalPin: pin.String(),
 		Mirror:      &config.Mirror{Upstreams: []string{upstream}},
 	}
-	if err := cfg.Complete(); err != nil {
+	if err := cfg.FillDefaultsAndCheck(); err != nil {
 		return err
 	}
 

@@ -40,7 +40,7 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 				Province:     home,
 				StoreDialect: store,
 				Configure: func(c *config.Config) {
-					c.Services.Rights = append(c.Services.Rights, config.Right{
+					c.Services.Rights = append(c.Services.Rights, config.QueryPermission{
 						Province:   string(asking),
 						Authority:  "*",
 						Operations: []string{"search", "copy"},

@@ -61,7 +61,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 				LiveCodes:    true,
 				Configure: func(c *config.Config) {
 					debug(c)
-					c.Services.Codes = []config.CodeRelease{
+					c.Services.Codes = []config.CodeDisclosurePolicy{
 						{Pattern: "app", HolderCode: []string{"info"}},
 						{Pattern: "bare"},
 					}

@@ -124,7 +124,7 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 				NodeCount:    3,
 				StoreDialect: config.AdapterDialect,
 				Configure: func(c *config.Config) {
-					c.Services.Rights = []config.Right{{
+					c.Services.Rights = []config.QueryPermission{{
 						Province:   "*",
 						Authority:  "*",
 						Operations: []string{"info"},

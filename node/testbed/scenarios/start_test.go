@@ -68,7 +68,7 @@ func TestStartRefused(t *testing.T) {
 		says  string // in the error's text
 	}{
 		{"the port of the interface is in use", listener(n.APIAddress()), syscall.EADDRINUSE, "api.listen"},
-		{"the port of Raft is in use", listener(cfg.Self().Address), nil, "address already in use"},
+		{"the port of Raft is in use", listener(cfg.LocalMember().Address), nil, "address already in use"},
 		{"the port of the federation is in use", listener(cfg.Federation.Listen), nil, "address already in use"},
 		{
 			"a data directory of another cluster",

@@ -81,7 +81,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 						TokenFile:    behind.TokenFile,
 						LocalNumbers: true,
 					}}
-					c.Services.Rights = []config.Right{{
+					c.Services.Rights = []config.QueryPermission{{
 						Province:   "*",
 						Authority:  "*",
 						Operations: []string{"info", "copy"},
@@ -200,7 +200,7 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 						TokenFile: c.Stores[0].TokenFile,
 						MaxCalls:  600,
 					}}
-					c.Services.Rights = []config.Right{{
+					c.Services.Rights = []config.QueryPermission{{
 						Province:   "*",
 						Authority:  "*",
 						Operations: []string{"info"},

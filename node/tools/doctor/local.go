@@ -156,7 +156,7 @@ func (r *Report) checkMachine(ctx context.Context, cfg *config.Config) {
 	}
 
 	for _, address := range []string{
-		cmp.Or(cfg.Cluster.Listen, cfg.Self().Address),
+		cmp.Or(cfg.Cluster.Listen, cfg.LocalMember().Address),
 		cfg.Federation.Listen,
 		cfg.API.Listen,
 	} {

@@ -201,7 +201,7 @@ func (r *ageRun) replaceNode(ctx context.Context) (err error) {
 	_, err = r.node.Client.Join(
 		ctx,
 		token.Token,
-		api.Join{ID: newNode.Name, Address: newNode.Config.Self().Address, ReadOnly: true},
+		api.Join{ID: newNode.Name, Address: newNode.Config.LocalMember().Address, ReadOnly: true},
 	)
 	if err != nil {
 		return err

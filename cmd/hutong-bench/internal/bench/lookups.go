@@ -99,7 +99,7 @@ func openStoppedRegistry(configFile string) (*consensus.Registry, error) {
 	registryCfg := consensus.Config{
 		Dir:              cfg.DataDir,
 		NodeID:           cfg.Node,
-		BindAddr:         cfg.Self().Address,
+		BindAddr:         cfg.LocalMember().Address,
 		LocalProvince:    cfg.ProvinceCode(),
 		Pin:              cfg.NationalPinDigest(),
 		ClusterNonce:     cfg.ClusterID(),

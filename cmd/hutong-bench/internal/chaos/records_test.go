@@ -201,7 +201,7 @@ func (r *recordsTrial) replace(i int) {
 	_, err = keyfile.NewIdentity(c.Federation.IdentityFile, c.Node, nodetest.Protector)
 	r.must(err)
 	for _, member := range r.Nodes() {
-		c.Cluster.Members = append(c.Cluster.Members, member.Config.Self())
+		c.Cluster.Members = append(c.Cluster.Members, member.Config.LocalMember())
 	}
 
 	var token api.JoinToken

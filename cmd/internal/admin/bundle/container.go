@@ -34,8 +34,8 @@ func ConfigureForContainer(cfg *config.Config, isPrivateAddr bool) {
 
 	// A container owns only an IP address of its cluster's network. A pod's name may still resolve
 	// to its predecessor.
-	if _, err := netip.ParseAddrPort(cfg.Self().Address); err != nil || !isPrivateAddr {
-		cfg.Cluster.Listen = withHost(cfg.Self().Address, "0.0.0.0")
+	if _, err := netip.ParseAddrPort(cfg.LocalMember().Address); err != nil || !isPrivateAddr {
+		cfg.Cluster.Listen = withHost(cfg.LocalMember().Address, "0.0.0.0")
 	}
 }
 

@@ -203,8 +203,8 @@ func (in *installation) checkStagedConfig() error {
 
 	// The config key has signed the manifest, so the bundle may also switch the signature of
 	// node.yaml off.
-	in.newCfg.Source.Pin = in.Pin
-	in.newCfg.Source.IgnoreSerials = in.Pin == ""
+	in.newCfg.SourceFile.Pin = in.Pin
+	in.newCfg.SourceFile.IgnoreSerials = in.Pin == ""
 	return in.CheckConfig(in.newCfg)
 }
 

@@ -249,7 +249,7 @@ func TestSignatureIsSwitchedOnAndOff(t *testing.T) {
 	}
 
 	cfg := trusttest.Must(config.LoadAndVerify(filepath.Join(at.Dir, config.NodeFile)))
-	if err := cfg.Source.Verifier.PersistSerials(); err != nil {
+	if err := cfg.SourceFile.Verifier.PersistSerials(); err != nil {
 		t.Fatal(err)
 	}
 

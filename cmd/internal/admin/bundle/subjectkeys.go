@@ -20,7 +20,7 @@ func NewMissingSubjectKeyError(digest trust.Digest) error {
 // subject key that is not in the staged files. It compares the keys themselves, because two copies
 // of a key directory give different keys the same file name.
 func CheckKeepsSubjectKeys(dir string, stagedPaths []string, protector keyfile.Protector) error {
-	installedPaths, err := config.SubjectKey.Find(dir)
+	installedPaths, err := config.SubjectKey.ListFiles(dir)
 	if err != nil || len(installedPaths) == 0 {
 		return err
 	}

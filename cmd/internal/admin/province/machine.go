@@ -206,7 +206,7 @@ func buildAllowlist(ranges []string, machines ...machine) []string {
 		}
 	}
 
-	defaultRanges := config.DefaultAllow(members)
+	defaultRanges := config.DefaultAllowedRanges(members)
 	return append(defaultRanges, slices.DeleteFunc(slices.Clone(ranges), func(r string) bool {
 		return slices.Contains(defaultRanges, r)
 	})...)

@@ -221,12 +221,12 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if cfg.Self().Address != "192.168.0.1:7101" ||
+	if cfg.LocalMember().Address != "192.168.0.1:7101" ||
 		cfg.Federation.Listen != "192.168.0.1:7201" ||
 		cfg.API.Listen != "192.168.0.1:8101" ||
 		!cfg.Cluster.Bootstrap {
 		t.Errorf("the node that moved listens on %s, %s and %s, want 192.168.0.1 and its ports",
-			cfg.Self().Address, cfg.Federation.Listen, cfg.API.Listen)
+			cfg.LocalMember().Address, cfg.Federation.Listen, cfg.API.Listen)
 	}
 
 	own := trusttest.Must(profile.Read(filepath.Join(p.Dir(), profile.FileName)))
@@ -312,7 +312,7 @@ func TestListenAndAdvertisedAddresses(t *testing.T) {
 
 			packed := trusttest.Must(w.province.Pack(protector, time.Now(), nil))
 			cfg := trusttest.Must(config.Parse(trusttest.Must(bundle.Open(packed[0].File)).Files[config.NodeFile]))
-			got := strings.Join([]string{cfg.Self().Address, cfg.Cluster.Listen, cfg.API.Listen, cfg.API.URL}, ",")
+			got := strings.Join([]string{cfg.LocalMember().Address, cfg.Cluster.Listen, cfg.API.Listen, cfg.API.URL}, ",")
 			if got != test.want {
 				t.Errorf("addresses = %s, want %s", got, test.want)
 			}

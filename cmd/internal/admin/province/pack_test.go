@@ -136,7 +136,7 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 
 	trusttest.Must(0, w.bundle("node-1").Unpack(cfg.Dir))
 	cfg = w.installed("node-1")
-	cfg.Source.Pin = written[0].Pin
+	cfg.SourceFile.Pin = written[0].Pin
 	if opened, err := node.Check(cfg); !opened || err != nil || cfg.CheckSignature() != nil {
 		t.Errorf("Check() = %v, %v, and CheckSignature() = %v, want opened keys and a valid signature",
 			opened, err, cfg.CheckSignature())
@@ -263,9 +263,9 @@ func TestKubernetes(t *testing.T) {
 
 	w.province = trusttest.Must(province.Load(p.Dir()))
 	cfg := w.installed("node-2")
-	if cfg.API.Listen != "0.0.0.0:8100" || !strings.HasPrefix(cfg.Self().Address, "hutong-1.") {
+	if cfg.API.Listen != "0.0.0.0:8100" || !strings.HasPrefix(cfg.LocalMember().Address, "hutong-1.") {
 		t.Errorf("the second node is at %s and listens on %s, want its pod and port 8100",
-			cfg.Self().Address, cfg.API.Listen)
+			cfg.LocalMember().Address, cfg.API.Listen)
 	}
 
 	if err := p.SetPlacement(province.Placement{}, []string{"a"}); err == nil {

@@ -44,7 +44,7 @@ func TestNodesCanBeLoaded(t *testing.T) {
 
 		if c.ProvinceCode() != shanghai ||
 			c.NationalPinDigest() != w.province.NationalList.Digest ||
-			c.Self().ID != w.province.State.Nodes[i].ID {
+			c.LocalMember().ID != w.province.State.Nodes[i].ID {
 			t.Errorf("%s = %+v, want this province, the list's digest and node %d's id", path, c, i+1)
 		}
 
@@ -62,8 +62,8 @@ func TestNodesCanBeLoaded(t *testing.T) {
 				path, c.API.TLS, c.Keys)
 		}
 
-		if lines := strings.Count(string(c.Source.Text), "\n"); lines > 12 {
-			t.Errorf("%s has %d lines, want about ten:\n%s", path, lines, c.Source.Text)
+		if lines := strings.Count(string(c.SourceFile.Text), "\n"); lines > 12 {
+			t.Errorf("%s has %d lines, want about ten:\n%s", path, lines, c.SourceFile.Text)
 		}
 	}
 

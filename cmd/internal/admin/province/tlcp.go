@@ -12,7 +12,7 @@ import (
 )
 
 // A Connection is a kind of connection that can use TLCP.
-type Connection = config.Connection
+type Connection = config.ConnectionKind
 
 // The kinds of connection.
 const (

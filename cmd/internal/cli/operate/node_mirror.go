@@ -133,7 +133,7 @@ func (m mirrorFlagSet) buildConfig(dir string) (*config.Config, error) {
 	}
 
 	m.cfg.DataDir = cmp.Or(dir, config.DefaultMirrorDir)
-	return m.cfg, m.cfg.Complete()
+	return m.cfg, m.cfg.FillDefaultsAndCheck()
 }
 
 func checkMirror(c *cobra.Command, cfg *config.Config) error {
@@ -141,7 +141,7 @@ func checkMirror(c *cobra.Command, cfg *config.Config) error {
 		return err
 	}
 
-	return cli.Emitf(c, mirrorCheckOutput{cfg.Source.Path, cfg.DataDir, cfg.Mirror.Upstreams},
+	return cli.Emitf(c, mirrorCheckOutput{cfg.SourceFile.Path, cfg.DataDir, cfg.Mirror.Upstreams},
 		"the settings are valid: a mirror of %s in %s\n", strings.Join(cfg.Mirror.Upstreams, ", "), cfg.DataDir)
 }
 

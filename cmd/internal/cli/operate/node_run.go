@@ -140,8 +140,8 @@ func serve(c *cobra.Command, cfg *config.Config, hangup <-chan os.Signal, level 
 	defer stop()
 
 	var changes <-chan *config.Config
-	if cfg.Source.Path != "" {
-		changes = reloadOnSignal(ctx, cfg.Source.Path, hangup, level, log)
+	if cfg.SourceFile.Path != "" {
+		changes = reloadOnSignal(ctx, cfg.SourceFile.Path, hangup, level, log)
 	}
 
 	if cfg.Mirror != nil {
@@ -167,7 +167,7 @@ func withMissingFileAdvice(cfg *config.Config, err error) error {
 }
 
 func checkNode(c *cobra.Command, cfg *config.Config) error {
-	file := cfg.Source.Path
+	file := cfg.SourceFile.Path
 	keysOpened, err := node.Check(cfg)
 	if err != nil {
 		return fmt.Errorf("checking the files that %s refers to: %w", file, err)
@@ -180,7 +180,7 @@ func checkNode(c *cobra.Command, cfg *config.Config) error {
 			w.Printf("warning: %s\n", phrase.Message(warning))
 		}
 
-		if cfg.Source.Verifier != nil && cfg.Source.Pin == "" {
+		if cfg.SourceFile.Verifier != nil && cfg.SourceFile.Pin == "" {
 			w.Printf("the signing key was not compared with %s, which the node needs to start\n",
 				signedfile.PinVariable)
 		}

@@ -53,7 +53,7 @@ func (o *oldNodeFlags) loadSubjectKeys() (keys []*statuslog.SubjectKey, _ error)
 		return nil, nil
 	}
 
-	paths, err := config.SubjectKey.Find(o.dir)
+	paths, err := config.SubjectKey.ListFiles(o.dir)
 	if err != nil {
 		return nil, err
 	}
