@@ -73,7 +73,7 @@ type cachedResponse struct {
 	body    []byte
 }
 
-func (r *cachedResponse) write(c *route.Call, version string, build func() api.CredentialTypes) (err error) {
+func (r *cachedResponse) serve(c *route.Call, version string, build func() api.CredentialTypes) (err error) {
 	if c.CheckNotModified(version) {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (h *handler) handleCredentialTypes(c *route.Call) error {
 
 	switch c.R.URL.Query().Get("issuers") {
 	case "false":
-		return h.withoutIssuers.write(
+		return h.withoutIssuers.serve(
 			c,
 			view.National.Digest.String(),
 			func() api.CredentialTypes { return buildCatalogue(view.National) },
@@ -122,7 +122,7 @@ func (h *handler) handleCredentialTypes(c *route.Call) error {
 	}
 
 	version := sm3.Sum(view.National.Digest[:], fmt.Append(nil, listVersions)) // fmt sorts a map
-	return h.withIssuers.write(c, version.String(), func() api.CredentialTypes {
+	return h.withIssuers.serve(c, version.String(), func() api.CredentialTypes {
 		return buildCatalogueWithIssuers(view, h.loadIssuedTypes(view, listVersions))
 	})
 }
