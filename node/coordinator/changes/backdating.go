@@ -12,29 +12,29 @@ import (
 )
 
 const (
-	// signingGracePeriod is how long a draft may wait for its signers. Its changes are dated when
-	// they are made.
+	// signingGracePeriod is how long a draft of a trust list may wait for its signers. Its changes
+	// are dated when they are made.
 	signingGracePeriod = 7 * day
 	// renewalGracePeriod is how long an authority may take to submit a renewed certificate. Its
 	// grant starts with the certificate.
 	renewalGracePeriod = 30 * day
 )
 
-// findRetroactiveChanges finds the anchors whose status the next list changes for a time long
-// before the list was published.
-func findRetroactiveChanges(old, next *list.List, publishedAt trust.Time) (findings []finding) {
-	unmatchedAnchors := anchorsByID(old)
+// findRetroactiveChanges finds the anchors whose status newList changes for a time long before the
+// list was published.
+func findRetroactiveChanges(oldList, newList *list.List, publishedAt trust.Time) (findings []finding) {
+	unmatchedAnchors := anchorsByID(oldList)
 	grantedAuthorities := map[string]bool{}
 	enrolledAuthorities := map[string]bool{}
-	for _, a := range old.Anchors {
+	for _, a := range oldList.Anchors {
 		enrolledAuthorities[a.Authority] = enrolledAuthorities[a.Authority] || canIssue(&a)
 		grantedAuthorities[a.Authority] = grantedAuthorities[a.Authority] || a.Status == list.Granted
 	}
 
 	isFirstIssuer := func(a list.Anchor) bool { return canIssue(&a) && !enrolledAuthorities[a.Authority] }
-	enrolsAuthority := slices.ContainsFunc(next.Anchors, isFirstIssuer)
-	for i := range next.Anchors {
-		anchor := &next.Anchors[i]
+	enrolsAuthority := slices.ContainsFunc(newList.Anchors, isFirstIssuer)
+	for i := range newList.Anchors {
+		anchor := &newList.Anchors[i]
 		cutoff := publishedAt - signingGracePeriod
 		oldAnchor := unmatchedAnchors[anchor.ID]
 		if oldAnchor != nil && oldAnchor.Authority == anchor.Authority &&
@@ -45,8 +45,8 @@ func findRetroactiveChanges(old, next *list.List, publishedAt trust.Time) (findi
 			// An authority's first anchors cover its existing licences. So do the seal makers and
 			// timestamp services that come with them, which are often listed under the operator's code.
 			// A CA only links others to a root, and is older than they are.
-			onlySupports := !canIssue(anchor) && (enrolsAuthority || anchor.HasRole(list.RoleCA))
-			if isFirstIssuer(*anchor) || onlySupports {
+			isSupportingAnchor := !canIssue(anchor) && (enrolsAuthority || anchor.HasRole(list.RoleCA))
+			if isFirstIssuer(*anchor) || isSupportingAnchor {
 				continue
 			}
 
@@ -56,20 +56,20 @@ func findRetroactiveChanges(old, next *list.List, publishedAt trust.Time) (findi
 			}
 		}
 
-		if t, ok := firstNewGrant(oldAnchor, anchor, cutoff); ok {
+		if t, ok := firstExtraGrantTime(oldAnchor, anchor, cutoff); ok {
 			findings = append(findings, finding{api.WarnBackdated,
 				phrase.New("anchor %s (%s) is granted as of %s, %d days before the list was published",
 					anchor.ID, anchor.Name, t, int64((publishedAt-t)/day))})
 		}
 
-		if t, ok := firstNewGrant(anchor, oldAnchor, cutoff); ok {
+		if t, ok := firstExtraGrantTime(anchor, oldAnchor, cutoff); ok {
 			findings = append(findings, finding{api.WarnClosedKey,
 				phrase.New("anchor %s (%s) loses its grant as of %s, %d days before the list was published",
 					anchor.ID, anchor.Name, t, int64((publishedAt-t)/day))})
 		}
 	}
 
-	for _, a := range old.Anchors {
+	for _, a := range oldList.Anchors {
 		if unmatchedAnchors[a.ID] != nil {
 			findings = append(findings, finding{
 				api.WarnClosedKey,
@@ -87,9 +87,9 @@ func findRetroactiveChanges(old, next *list.List, publishedAt trust.Time) (findi
 
 // findCompromiseChange finds a change to the time from which an anchor's key is considered
 // compromised. That time is always in the past.
-func findCompromiseChange(old, next *list.Anchor) []finding {
-	oldCompromisedAt := old.CompromisedSince
-	newCompromisedAt := next.CompromisedSince
+func findCompromiseChange(oldAnchor, newAnchor *list.Anchor) []finding {
+	oldCompromisedAt := oldAnchor.CompromisedSince
+	newCompromisedAt := newAnchor.CompromisedSince
 	switch {
 	case oldCompromisedAt == newCompromisedAt:
 		return nil
@@ -99,8 +99,8 @@ func findCompromiseChange(old, next *list.Anchor) []finding {
 				api.WarnClosedKey,
 				phrase.New(
 					"the key of anchor %s (%s) is declared compromised as of %s",
-					next.ID,
-					next.Name,
+					newAnchor.ID,
+					newAnchor.Name,
 					newCompromisedAt,
 				),
 			},
@@ -112,25 +112,26 @@ func findCompromiseChange(old, next *list.Anchor) []finding {
 			api.WarnBackdated,
 			phrase.New(
 				"the key of anchor %s (%s) is trusted again for %s, a time at which it had been declared compromised",
-				next.ID,
-				next.Name,
-				old.CompromisedSince,
+				newAnchor.ID,
+				newAnchor.Name,
+				oldAnchor.CompromisedSince,
 			),
 		},
 	}
 }
 
-// firstNewGrant returns the first time before cutoff at which b is granted and a is not.
-func firstNewGrant(a, b *list.Anchor, cutoff trust.Time) (trust.Time, bool) {
-	starts := []trust.Time{a.Since, b.Since}
-	for _, p := range slices.Concat(a.History, b.History) {
-		starts = append(starts, p.Since)
+// firstExtraGrantTime returns the first time before cutoff at which anchor is granted and baseline
+// is not.
+func firstExtraGrantTime(baseline, anchor *list.Anchor, cutoff trust.Time) (trust.Time, bool) {
+	periodStarts := []trust.Time{baseline.Since, anchor.Since}
+	for _, p := range slices.Concat(baseline.History, anchor.History) {
+		periodStarts = append(periodStarts, p.Since)
 	}
 
-	slices.Sort(starts)
-	for _, t := range slices.Compact(starts) {
-		statusA, _, _ := a.StatusAt(t)
-		if statusB, _, _ := b.StatusAt(t); t < cutoff && statusB == list.Granted && statusA != list.Granted {
+	slices.Sort(periodStarts)
+	for _, t := range slices.Compact(periodStarts) {
+		baselineStatus, _, _ := baseline.StatusAt(t)
+		if anchorStatus, _, _ := anchor.StatusAt(t); t < cutoff && anchorStatus == list.Granted && baselineStatus != list.Granted {
 			return t, true
 		}
 	}

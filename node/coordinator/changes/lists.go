@@ -18,8 +18,8 @@ import (
 
 const maxWarningsPerList = 5 // for each kind; the last warning counts the rest
 
-// An examination is one step of work on a member. It changes its own copy of the record.
-type examination struct {
+// A memberExaminer performs one step of work on a member. It changes its own copy of the record.
+type memberExaminer struct {
 	*memberRecord
 	view          *registry.View
 	db            store.Reader
@@ -34,7 +34,7 @@ type finding struct {
 	text phrase.Text
 }
 
-func (e *examination) raiseWarning(w api.ChangeWarning, text phrase.Text) {
+func (e *memberExaminer) raiseWarning(w api.ChangeWarning, text phrase.Text) {
 	w.Province = e.member.Code
 	w.Time = e.now
 	w.Text = toSentence(text)
@@ -42,8 +42,8 @@ func (e *examination) raiseWarning(w api.ChangeWarning, text phrase.Text) {
 	e.hasNewEntries = true
 }
 
-// isBehind reports whether the member has a trust list or leaves that r does not cover.
-func (r *memberRecord) isBehind(member *registry.Province) bool {
+// hasUnexaminedData reports whether the member has a trust list or leaves that r does not cover.
+func (r *memberRecord) hasUnexaminedData(member *registry.Province) bool {
 	return r.hasUnexaminedList(member) || r.Log.hasUnreadLeaves(member)
 }
 
@@ -54,7 +54,7 @@ func (r *memberRecord) hasUnexaminedList(member *registry.Province) bool {
 
 // examineNextList examines the trust list that followed the last examined one, even if others have
 // replaced it since.
-func (e *examination) examineNextList(ctx context.Context) error {
+func (e *memberExaminer) examineNextList(ctx context.Context) error {
 	if !e.hasUnexaminedList(e.member) {
 		return nil
 	}
@@ -100,7 +100,7 @@ func (e *examination) examineNextList(ctx context.Context) error {
 		}
 	}
 
-	findings, err := e.inspectList(ctx, oldList, newList, listHead.Issued)
+	findings, err := e.findSuspiciousChanges(ctx, oldList, newList, listHead.Issued)
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (e *examination) examineNextList(ctx context.Context) error {
 
 // previousListDigest returns the digest of the list that h's list replaces. After a key compromise
 // that is the pinned list, not the attacker's last list.
-func (e *examination) previousListDigest(h *head.Document) trust.Digest {
+func (e *memberExaminer) previousListDigest(h *head.Document) trust.Digest {
 	if c := e.member.Entry.Compromised; c != nil && c.Head.Epoch == e.Epoch && h.Epoch > e.Epoch {
 		return c.TrustList
 	}
@@ -129,7 +129,7 @@ func (e *examination) previousListDigest(h *head.Document) trust.Digest {
 
 // readList returns a stored list, or an empty one if the cluster does not have it. It bypasses the
 // cache of anchors.
-func (e *examination) readList(digest trust.Digest) (*list.List, error) {
+func (e *memberExaminer) readList(digest trust.Digest) (*list.List, error) {
 	raw, err := state.ListEnvelope(e.db, e.member.Code, digest)
 	if err != nil || raw == nil {
 		return new(list.List), err
@@ -143,36 +143,37 @@ func (e *examination) readList(digest trust.Digest) (*list.List, error) {
 	return &d.List, nil
 }
 
-// inspectList returns what looks wrong in a list published at the given time. A member's first list
-// covers licences issued in the past, so only its names are checked.
-func (e *examination) inspectList(
+// findSuspiciousChanges returns what looks wrong in a list published at the given time. A member's
+// first list covers licences issued in the past, so only its names are checked.
+func (e *memberExaminer) findSuspiciousChanges(
 	ctx context.Context,
-	old, next *list.List,
+	oldList, newList *list.List,
 	publishedAt trust.Time,
 ) ([]finding, error) {
-	findings := findForeignNames(e.member.Entry, old, next)
-	if old.Number == 0 {
+	findings := findForeignNames(e.member.Entry, oldList, newList)
+	if oldList.Number == 0 {
 		return findings, nil
 	}
 
-	findings = append(findings, findRetroactiveChanges(old, next, publishedAt)...)
+	findings = append(findings, findRetroactiveChanges(oldList, newList, publishedAt)...)
 
-	closedCount, firstLeaf, err := e.countClosedLeaves(ctx, newKeyChange(old.Signers(), next.Signers()))
-	if closedCount > 0 {
+	invalidatedCount, firstLeaf, err := e.countInvalidatedLeaves(ctx, newStatusKeyChange(oldList.Signers(), newList.Signers()))
+	if invalidatedCount > 0 {
 		findings = slices.Insert(findings, 0, finding{api.WarnClosedKey, phrase.New(
 			"status key %s of %s is closed from log position %d onwards; logged batches that no longer count: %d",
-			firstLeaf.KeyID.Short(), firstLeaf.Authority, firstLeaf.Position, closedCount,
+			firstLeaf.KeyID.Short(), firstLeaf.Authority, firstLeaf.Position, invalidatedCount,
 		)})
 	}
 
 	return findings, err
 }
 
-// countClosedLeaves returns the number of verified leaves that a change closes, and the first of
-// them. It reads the log from the first position at which the lists differ.
-func (e *examination) countClosedLeaves(
+// countInvalidatedLeaves returns the number of verified leaves that no longer count after a change
+// of status keys, and the first of them. It reads the log from the first position at which the
+// lists differ.
+func (e *memberExaminer) countInvalidatedLeaves(
 	ctx context.Context,
-	change keyChange,
+	change statusKeyChange,
 ) (n int, firstLeaf statuslog.LeafMeta, _ error) {
 	if change.firstChangedPosition == state.NoSignerDifference {
 		return 0, firstLeaf, nil
@@ -188,7 +189,7 @@ func (e *examination) countClosedLeaves(
 	}
 
 	countLeaf := func(_ uint64, m statuslog.LeafMeta, verified bool) error {
-		if verified && change.closesLeaf(m) {
+		if verified && change.invalidatesLeaf(m) {
 			n++
 			if n == 1 {
 				firstLeaf = m
@@ -202,13 +203,13 @@ func (e *examination) countClosedLeaves(
 	return n, firstLeaf, err
 }
 
-func (e *examination) raiseWarnings(findings []finding, entry api.HistoryEntry) {
+func (e *memberExaminer) raiseWarnings(findings []finding, entry api.HistoryEntry) {
 	for _, kind := range warningKinds {
-		sameKind := slices.DeleteFunc(slices.Clone(findings), func(f finding) bool { return f.kind != kind })
-		for i, f := range sameKind[:min(len(sameKind), maxWarningsPerList)] {
+		findingsOfKind := slices.DeleteFunc(slices.Clone(findings), func(f finding) bool { return f.kind != kind })
+		for i, f := range findingsOfKind[:min(len(findingsOfKind), maxWarningsPerList)] {
 			w := api.ChangeWarning{Kind: kind, List: entry.List, Before: entry.Before}
 			if i == maxWarningsPerList-1 {
-				w.More = len(sameKind) - maxWarningsPerList
+				w.More = len(findingsOfKind) - maxWarningsPerList
 			}
 
 			e.raiseWarning(w, f.text)

@@ -22,11 +22,11 @@ import (
 
 // findForeignNames finds the new or renamed anchors that could be mistaken for an authority of
 // another member. Anchors that could be mistaken for a ministry come first.
-func findForeignNames(member *national.Province, old, next *list.List) []finding {
+func findForeignNames(member *national.Province, oldList, newList *list.List) []finding {
 	var ministryFindings, provinceFindings []finding
-	oldAnchors := anchorsByID(old)
-	for i := range next.Anchors {
-		anchor := &next.Anchors[i]
+	oldAnchors := anchorsByID(oldList)
+	for i := range newList.Anchors {
+		anchor := &newList.Anchors[i]
 		if oldAnchor := oldAnchors[anchor.ID]; oldAnchor != nil && sameIdentity(oldAnchor, anchor) {
 			continue
 		}
@@ -75,7 +75,7 @@ func foreignOwner(member *national.Province, anchor *list.Anchor) (trust.Provinc
 	name := phrase.New("the name %s", anchor.Name)
 	if !canIssue(anchor) { // CAs, timestamp services and seal makers serve the whole country
 		if isForeign(identifier.CentralBodies) &&
-			slices.Contains(centralBodies, strings.TrimPrefix(normaliseName(anchor.Name), countryPrefix)) {
+			slices.Contains(centralBodyNames, strings.TrimPrefix(normaliseName(anchor.Name), countryPrefix)) {
 			return identifier.CentralBodies, name
 		}
 
@@ -147,7 +147,7 @@ func ownerOfName(name string, listingMember trust.Province) trust.Province {
 		return identifier.CentralBodies
 	}
 
-	for _, body := range centralBodies {
+	for _, body := range centralBodyNames {
 		_, rest, found := strings.Cut(name, body)
 		switch {
 		case !found:
@@ -175,7 +175,7 @@ func ownerOfName(name string, listingMember trust.Province) trust.Province {
 	return ""
 }
 
-func startsWithAny(s, runes string) bool {
+func startsWithAnyRune(s, runes string) bool {
 	return strings.IndexAny(s, runes) == 0
 }
 
@@ -186,13 +186,13 @@ func provinceByPrefix(name string, allowShort bool) trust.Province {
 	for end := range name + "." { // the dot makes the whole name a candidate
 		prefix := name[:end]
 		rest := name[end:]
-		if p := provincesByPlaceName()[prefix]; p != "" && !startsWithAny(rest, "场") { // 朝阳市场监督管理所 is not in 朝阳市
+		if p := provincesByPlaceName()[prefix]; p != "" && !startsWithAnyRune(rest, "场") { // 朝阳市场监督管理所 is not in 朝阳市
 			return p
 		}
 
 		// 海南藏族自治州 and 河南蒙古族自治县 are in 青海, and 河北区 is in 天津.
 		p := provincesByShortName()[prefix]
-		if p != "" && allowShort && officeSuffixPattern.MatchString(rest) && !startsWithAny(rest, "藏蒙州县区镇乡路街") {
+		if p != "" && allowShort && officeSuffixPattern.MatchString(rest) && !startsWithAnyRune(rest, "藏蒙州县区镇乡路街") {
 			return p
 		}
 	}
@@ -211,7 +211,7 @@ var provincesByPlaceName = sync.OnceValue(func() map[string]trust.Province {
 			byName[zh] = p
 		}
 
-		for city := range strings.FieldsSeq(cities[p]) {
+		for city := range strings.FieldsSeq(cityNamesByProvince[p]) {
 			byName[city+"市"] = p
 		}
 	}

@@ -9,10 +9,10 @@ import (
 // The names are a fixed table, and are not learnt from the members' lists. Otherwise a member could
 // claim a name first, and put its owner under suspicion.
 
-// centralBodies are the State Council, its departments after the reform of 2023, and other central
-// bodies that issue licences, with their usual short names. A name comes before any other that it
-// contains.
-var centralBodies = strings.Fields(`
+// centralBodyNames are the State Council, its departments after the reform of 2023, and other
+// central bodies that issue licences, with their usual short names. A name comes before any other
+// that it contains.
+var centralBodyNames = strings.Fields(`
 	外交部 国防部 教育部 科学技术部 科技部 工业和信息化部 工信部 公安部 国家安全部 民政部 司法部 财政部 人力资源和社会保障部 人力资源社会保障部
 	人社部 自然资源部 生态环境部 住房和城乡建设部 住房城乡建设部 住建部 交通运输部 水利部 农业农村部 商务部 文化和旅游部 文旅部 退役军人事务部
 	应急管理部 国家发展和改革委员会 国家发展改革委 国家发改委 国家民族事务委员会 国家卫生健康委员会 国家卫生健康委 国家卫健委 中国人民银行 审计署
@@ -21,8 +21,8 @@ var centralBodies = strings.Fields(`
 	国家林业和草原局 国家铁路局 中国民用航空局 国家邮政局 国家文物局 国家外汇管理局 国家消防救援局 国家矿山安全监察局 国家密码管理局 国家新闻出版署
 	国家版权局 国家电影局 国家互联网信息办公室 中国气象局 最高人民法院 最高人民检察院 中央人民政府 国务院`)
 
-// cities are the prefecture-level cities of GB/T 2260, without the suffix 市.
-var cities = map[trust.Province]string{
+// cityNamesByProvince are the prefecture-level cities of GB/T 2260, without the suffix 市.
+var cityNamesByProvince = map[trust.Province]string{
 	"130000": "石家庄 唐山 秦皇岛 邯郸 邢台 保定 张家口 承德 沧州 廊坊 衡水",
 	"140000": "太原 大同 阳泉 长治 晋城 朔州 晋中 运城 忻州 临汾 吕梁",
 	"150000": "呼和浩特 包头 乌海 赤峰 通辽 鄂尔多斯 呼伦贝尔 巴彦淖尔 乌兰察布",

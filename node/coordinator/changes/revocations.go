@@ -11,12 +11,12 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A day is unusual if its revocations exceed both minRevocationLimit and unusualFactor times the
-// daily average of the preceding baselineDays.
+// A day is unusual if its revocations exceed both minRevocationThreshold and unusualFactor times
+// the daily average of the preceding baselineDays.
 const (
-	minRevocationLimit = 100
-	unusualFactor      = 10
-	baselineDays       = 28
+	minRevocationThreshold = 100
+	unusualFactor          = 10
+	baselineDays           = 28
 
 	beijingOffset    = 8 * 3600 // days are counted in Beijing time
 	leafBytesPerStep = 1 << 20
@@ -60,7 +60,7 @@ func (c *revocationCounter) syncEpoch(member *registry.Province) {
 
 // add counts n revocations. It reports whether they make their day unusual, which happens once a
 // day at most.
-func (c *revocationCounter) add(recordedAt trust.Time, n uint64) (limit uint64, crossedLimit bool) {
+func (c *revocationCounter) add(recordedAt trust.Time, n uint64) (threshold uint64, crossedThreshold bool) {
 	if today := int64(recordedAt+beijingOffset) / day; today > c.Today || c.Days == nil {
 		days := make([]uint64, baselineDays+1)
 		copy(days[min(today-c.Today, baselineDays+1):], c.Days)
@@ -73,14 +73,14 @@ func (c *revocationCounter) add(recordedAt trust.Time, n uint64) (limit uint64, 
 		baselineTotal += count
 	}
 
-	limit = max(minRevocationLimit, unusualFactor*baselineTotal/baselineDays)
+	threshold = max(minRevocationThreshold, unusualFactor*baselineTotal/baselineDays)
 	c.Days[0] = c.Days[0] + n
-	return limit, c.Days[0] > limit && c.Days[0]-n <= limit
+	return threshold, c.Days[0] > threshold && c.Days[0]-n <= threshold
 }
 
 // examineNextLeaves counts the revocations in the next leaves of the member's log. Every adverse
 // event counts as a revocation, whatever its status.
-func (e *examination) examineNextLeaves() error {
+func (e *memberExaminer) examineNextLeaves() error {
 	counter := &e.Log
 	member := e.member
 	defer func() { counter.hasBacklog = counter.hasUnreadLeaves(member) }()
@@ -113,15 +113,15 @@ func (e *examination) examineNextLeaves() error {
 		}
 
 		counter.Index++
-		if limit, crossed := counter.add(
+		if threshold, crossedThreshold := counter.add(
 			leaf.Recorded,
 			countAdverseEvents(leaf),
-		); crossed &&
+		); crossedThreshold &&
 			leaf.Recorded > counter.Began-recentPeriod {
 			e.raiseWarning(
 				api.ChangeWarning{Kind: api.WarnRevocations},
 				phrase.New("%d or more revocations on %s; up to %d a day would be usual",
-					counter.Days[0], time.Unix(counter.Today*day, 0).UTC().Format(time.DateOnly), limit),
+					counter.Days[0], time.Unix(counter.Today*day, 0).UTC().Format(time.DateOnly), threshold),
 			)
 		}
 	}

@@ -40,7 +40,7 @@ func (w *Watcher) routes(*route.Shared) []route.Route {
 }
 
 func (w *Watcher) handleChanges(c *route.Call) error {
-	view := w.source.View()
+	view := w.registry.View()
 	if view.National == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
@@ -123,7 +123,9 @@ func (w *Watcher) buildReport(view *registry.View, provinceFilter trust.Province
 
 // RecentWarnings returns the warnings of the last seven days, with the most severe kind first and
 // the newest first within each kind. It reads only memory. Call it after the Feature has opened.
-func (w *Watcher) RecentWarnings() []api.ChangeWarning { return w.collectWarnings(w.source.View(), "") }
+func (w *Watcher) RecentWarnings() []api.ChangeWarning {
+	return w.collectWarnings(w.registry.View(), "")
+}
 
 func (w *Watcher) collectWarnings(view *registry.View, provinceFilter trust.Province) []api.ChangeWarning {
 	warnings := []api.ChangeWarning{}
@@ -151,10 +153,10 @@ func (w *Watcher) collectWarnings(view *registry.View, provinceFilter trust.Prov
 // isResolved reports whether the coordinator has withdrawn the member, or has pinned a head before
 // the change.
 func isResolved(w api.ChangeWarning, entry *national.Province) bool {
-	pin := entry.Compromised
+	compromise := entry.Compromised
 	rollbackPoint := w.Before
 	return entry.Status == national.Withdrawn ||
-		(pin != nil && rollbackPoint != nil && pin.Head.Epoch == rollbackPoint.Epoch && pin.Head.Sequence <= rollbackPoint.Sequence)
+		(compromise != nil && rollbackPoint != nil && compromise.Head.Epoch == rollbackPoint.Epoch && compromise.Head.Sequence <= rollbackPoint.Sequence)
 }
 
 func selectMembers(view *registry.View, provinceFilter trust.Province) (members []*registry.Province) {

@@ -20,43 +20,43 @@ const (
 	maxSummaryChanges = 20 // per row; also limits the details
 )
 
-// A candidate is a change that an entry keeps if it has room.
-type candidate struct {
+// A rankedChange is a change that an entry keeps if it has room.
+type rankedChange struct {
 	*review.RowItem
-	rowIndex int
-	class    int // 0: dangerous, 1: routine, 2: detail
-	rank     int // the number of earlier changes with the same row, class and danger
+	rowIndex     int
+	priority     int // 0: dangerous, 1: routine, 2: detail
+	indexInGroup int // the number of earlier changes with the same row, priority and danger
 }
 
-// rankChanges orders all changes by importance. Within a class, every combination of row and danger
-// gets one change before any gets a second, so that thousands of changes to one anchor cannot
-// displace those to another.
-func rankChanges(rows []review.Row) (candidates []candidate) {
-	type kind struct {
+// rankChanges orders all changes by importance. Within a priority, every combination of row and
+// danger gets one change before any gets a second, so that thousands of changes to one anchor
+// cannot displace those to another.
+func rankChanges(rows []review.Row) (rankedChanges []rankedChange) {
+	type groupKey struct {
 		danger   string
 		isDetail bool
 	}
 
 	for rowIndex, row := range rows {
-		countsByKind := map[kind]int{}
+		countsByGroup := map[groupKey]int{}
 		for i, item := range row.Items {
-			k := kind{item.Danger.Format, item.Detail}
-			c := candidate{RowItem: &row.Items[i], rowIndex: rowIndex, rank: countsByKind[k]}
-			countsByKind[k]++
+			k := groupKey{item.Danger.Format, item.Detail}
+			c := rankedChange{RowItem: &row.Items[i], rowIndex: rowIndex, indexInGroup: countsByGroup[k]}
+			countsByGroup[k]++
 
 			if item.Detail {
-				c.class = 2
+				c.priority = 2
 			} else if !item.IsDangerous() {
-				c.class = 1
+				c.priority = 1
 			}
 
-			candidates = append(candidates, c)
+			rankedChanges = append(rankedChanges, c)
 		}
 	}
 
-	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Or(a.class-b.class, a.rank-b.rank) })
+	slices.SortStableFunc(rankedChanges, func(a, b rankedChange) int { return cmp.Or(a.priority-b.priority, a.indexInGroup-b.indexInGroup) })
 
-	return candidates
+	return rankedChanges
 }
 
 // toAPIRows converts rows to their bilingual API form. A member can make any number of changes, so

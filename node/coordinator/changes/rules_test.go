@@ -288,11 +288,11 @@ func TestFloodHidesNoWarning(t *testing.T) {
 }
 
 func TestLastingBacklogIsAWarning(t *testing.T) {
-	x := examination{
+	x := memberExaminer{
 		memberRecord: new(memberRecord),
 		member:       &registry.Province{Code: shanghai, Entry: new(national.Province), Log: registry.LogInfo{Size: 1}},
 	}
-	var p pacer
+	var p memberSchedule
 	for _, step := range [][2]trust.Time{{1, 0}, {maxLagSeconds, 0}, {2 * maxLagSeconds, 1}, {day, 1}, {2 * day, 2}} {
 		x.now = step[0]
 		x.trackBacklog(&p)

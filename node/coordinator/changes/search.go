@@ -35,22 +35,22 @@ func searchLog(r store.Reader, member *registry.Province, isReached func(statusl
 	return low, nil
 }
 
-// A keyChange compares the status keys of a trust list with those of its successor.
-type keyChange struct {
+// A statusKeyChange compares the status keys of a trust list with those of its successor.
+type statusKeyChange struct {
 	oldCounter, newCounter *statuslog.Counter
-	firstChangedPosition   uint64 // no leaf is closed below this position; may be state.NoDifference
+	firstChangedPosition   uint64 // no leaf is invalidated below this position; may be state.NoSignerDifference
 }
 
-func newKeyChange(old, next *list.Signers) keyChange {
-	return keyChange{
-		oldCounter:           statuslog.ResumeCounter(old, nil),
-		newCounter:           statuslog.ResumeCounter(next, nil),
-		firstChangedPosition: state.FirstSignerDifference(old, next),
+func newStatusKeyChange(oldSigners, newSigners *list.Signers) statusKeyChange {
+	return statusKeyChange{
+		oldCounter:           statuslog.ResumeCounter(oldSigners, nil),
+		newCounter:           statuslog.ResumeCounter(newSigners, nil),
+		firstChangedPosition: state.FirstSignerDifference(oldSigners, newSigners),
 	}
 }
 
-// closesLeaf reports whether only the old list lets the leaf's key sign at its position.
-func (c keyChange) closesLeaf(m statuslog.LeafMeta) bool {
+// invalidatesLeaf reports whether only the old list lets the leaf's key sign at its position.
+func (c statusKeyChange) invalidatesLeaf(m statuslog.LeafMeta) bool {
 	_, oldResult := c.oldCounter.KeyAtPosition(m)
 	_, newResult := c.newCounter.KeyAtPosition(m)
 

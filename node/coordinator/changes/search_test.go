@@ -47,7 +47,7 @@ func (s *countingStore) Scan(lower, upper []byte, f func(key, value []byte) erro
 const oldLeaves = 30_000
 
 // oldLog has one revocation a day until yesterday, at the even positions. The authority is A.
-func oldLog() (*examination, *countingStore, trust.KeyID) {
+func oldLog() (*memberExaminer, *countingStore, trust.KeyID) {
 	event := trusttest.Event(trusttest.Handle{1}, statuslog.StatusRevoked)
 	batch := statuslog.Batch{Province: shanghai, Authority: "A", Number: 1, Time: 1, Events: []statuslog.Event{event}}
 	signed := trusttest.Must(statuslog.ReadBatch(trusttest.Must(batch.Sign(trusttest.NewKey()))))
@@ -65,7 +65,7 @@ func oldLog() (*examination, *countingStore, trust.KeyID) {
 	p := &registry.Province{Code: shanghai, Entry: &national.Province{Epoch: 1}}
 	p.Log.Size = oldLeaves
 
-	return &examination{
+	return &memberExaminer{
 		memberRecord: new(memberRecord),
 		db:           db,
 		member:       p,
@@ -91,7 +91,7 @@ func TestNewListReadsOnlyWhatItCloses(t *testing.T) {
 		{"an old theft", nil, new(uint64(1)), oldLeaves - 1, oldLeaves + 40},
 	} {
 		db.reads = 0
-		got, _, err := x.countClosedLeaves(t.Context(), newKeyChange(until(c.old), until(c.next)))
+		got, _, err := x.countInvalidatedLeaves(t.Context(), newStatusKeyChange(until(c.old), until(c.next)))
 		if err != nil || got != c.want || db.reads > c.maxReads {
 			t.Errorf("%s closes %d in %d reads, %v, want %d in %d", c.name, got, db.reads, err, c.want, c.maxReads)
 		}
@@ -139,13 +139,13 @@ func TestNothingIsClosedBeforeFirstDifference(t *testing.T) {
 	for range 3000 {
 		old := signers()
 		next := signers()
-		c := newKeyChange(old, next)
+		c := newStatusKeyChange(old, next)
 		for position := range min(c.firstChangedPosition, 12) {
 			for n := range byte(4) {
 				m := statuslog.LeafMeta{Position: position, Province: shanghai, Authority: "A"}
 				m.KeyID[0] = n % 2
 				m.Operator = n >= 2
-				if c.closesLeaf(m) {
+				if c.invalidatesLeaf(m) {
 					t.Fatalf("FirstDifference(%+v, %+v) = %d, but %+v is closed", old, next, c.firstChangedPosition, m)
 				}
 			}

@@ -48,19 +48,19 @@ const (
 // A Watcher examines the members' trust lists and status logs. The zero value is ready for Feature.
 // It is safe for concurrent use.
 type Watcher struct {
-	source *state.ViewSource
-	dir    string
-	clock  func() time.Time
-	log    *slog.Logger
+	registry *state.ViewSource
+	dir      string
+	clock    func() time.Time
+	log      *slog.Logger
 
-	pacers map[trust.Province]*pacer // owned by run
+	schedulesByMember map[trust.Province]*memberSchedule // owned by run
 
-	mu      sync.Mutex
-	records map[trust.Province]*memberRecord // a record in here is never modified
+	mu              sync.Mutex
+	recordsByMember map[trust.Province]*memberRecord // a record in here is never modified
 }
 
-// A pacer paces the work on one member.
-type pacer struct {
+// A memberSchedule limits the time that is spent on one member, and tracks its backlog.
+type memberSchedule struct {
 	nextStepAt  time.Time
 	savedAt     time.Time
 	behindSince trust.Time // zero if the node is not behind
@@ -72,12 +72,12 @@ func (w *Watcher) Feature() feature.Feature {
 }
 
 func (w *Watcher) open(host *feature.Host) error {
-	w.source = host.Source
+	w.registry = host.Source
 	w.dir = filepath.Join(host.Config.DataDir, recordsDir)
 	w.clock = host.Clock
 	w.log = host.Log.With("part", "changes")
-	w.pacers = map[trust.Province]*pacer{}
-	w.records = map[trust.Province]*memberRecord{}
+	w.schedulesByMember = map[trust.Province]*memberSchedule{}
+	w.recordsByMember = map[trust.Province]*memberRecord{}
 	if err := os.MkdirAll(w.dir, 0o700); err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (w *Watcher) loadRecord(province trust.Province) {
 		return
 	}
 
-	w.records[province] = r
+	w.recordsByMember[province] = r
 }
 
 func (w *Watcher) saveRecord(province trust.Province, r *memberRecord) error {
@@ -133,7 +133,7 @@ func (w *Watcher) recordOf(province trust.Province) *memberRecord {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	if r := w.records[province]; r != nil {
+	if r := w.recordsByMember[province]; r != nil {
 		return r
 	}
 
@@ -150,12 +150,12 @@ func (w *Watcher) run(ctx context.Context) error {
 		case <-ticker.C:
 		}
 
-		for _, province := range w.source.View().ProvinceCodes() {
-			if w.pacers[province] == nil {
-				w.pacers[province] = new(pacer)
+		for _, province := range w.registry.View().ProvinceCodes() {
+			if w.schedulesByMember[province] == nil {
+				w.schedulesByMember[province] = new(memberSchedule)
 			}
 
-			for w.examineNext(ctx, province, w.pacers[province]) {
+			for w.examineNext(ctx, province, w.schedulesByMember[province]) {
 			}
 		}
 	}
@@ -163,60 +163,60 @@ func (w *Watcher) run(ctx context.Context) error {
 
 // examineNext examines a member's next trust list and leaves, if it has any and its share of time
 // allows. It reports whether the step succeeded and more work remains.
-func (w *Watcher) examineNext(ctx context.Context, province trust.Province, pace *pacer) bool {
-	tx := w.source.ReadTx()
+func (w *Watcher) examineNext(ctx context.Context, province trust.Province, schedule *memberSchedule) bool {
+	tx := w.registry.ReadTx()
 	defer tx.Close()
 
 	member := tx.View.Provinces[province]
 	oldRecord := w.recordOf(province)
 	start := time.Now()
 	if ctx.Err() != nil || tx.View.IsCatchingUp || member == nil || member.Entry == nil ||
-		start.Before(pace.nextStepAt) {
+		start.Before(schedule.nextStepAt) {
 		return false
 	}
 
-	if !oldRecord.isBehind(member) {
-		pace.behindSince = 0
+	if !oldRecord.hasUnexaminedData(member) {
+		schedule.behindSince = 0
 		return false
 	}
 
-	exam := examination{view: tx.View, db: tx.StoreReader(), member: member, memberRecord: oldRecord.clone(), now: w.now()}
-	err := errors.Join(exam.examineNextList(ctx), exam.examineNextLeaves())
-	exam.trackBacklog(pace)
-	if err == nil && (exam.hasNewEntries || start.Sub(pace.savedAt) > saveInterval) {
-		err = w.saveRecord(province, exam.memberRecord)
-		pace.savedAt = start
+	examiner := memberExaminer{view: tx.View, db: tx.StoreReader(), member: member, memberRecord: oldRecord.clone(), now: w.now()}
+	err := errors.Join(examiner.examineNextList(ctx), examiner.examineNextLeaves())
+	examiner.trackBacklog(schedule)
+	if err == nil && (examiner.hasNewEntries || start.Sub(schedule.savedAt) > saveInterval) {
+		err = w.saveRecord(province, examiner.memberRecord)
+		schedule.savedAt = start
 	}
 
 	w.mu.Lock()
 	// Keep the record even if the disk is full, because its warnings are still true.
-	w.records[province] = exam.memberRecord
+	w.recordsByMember[province] = examiner.memberRecord
 	w.mu.Unlock()
 
-	if earliest := start.Add(-burstWindow); pace.nextStepAt.Before(earliest) {
-		pace.nextStepAt = earliest
+	if earliest := start.Add(-burstWindow); schedule.nextStepAt.Before(earliest) {
+		schedule.nextStepAt = earliest
 	}
 
-	pace.nextStepAt = pace.nextStepAt.Add(timeShareDivisor * time.Since(start))
+	schedule.nextStepAt = schedule.nextStepAt.Add(timeShareDivisor * time.Since(start))
 	if err != nil && ctx.Err() == nil {
 		w.log.Error("examining the changes of a member", "province", province, "error", err)
-		pace.nextStepAt = time.Now().Add(retryDelay)
-		pace.savedAt = time.Time{}
+		schedule.nextStepAt = time.Now().Add(retryDelay)
+		schedule.savedAt = time.Time{}
 	}
 
-	return err == nil && exam.memberRecord.isBehind(member)
+	return err == nil && examiner.memberRecord.hasUnexaminedData(member)
 }
 
 // trackBacklog warns once a day of a member that the node cannot keep up with, because a flood
 // would delay the other warnings.
-func (e *examination) trackBacklog(pace *pacer) {
+func (e *memberExaminer) trackBacklog(schedule *memberSchedule) {
 	switch {
-	case !e.isBehind(e.member):
-		pace.behindSince = 0
-	case pace.behindSince == 0:
-		pace.behindSince = e.now
-	case e.now > pace.behindSince+maxLagSeconds:
-		pace.behindSince = e.now + day
+	case !e.hasUnexaminedData(e.member):
+		schedule.behindSince = 0
+	case schedule.behindSince == 0:
+		schedule.behindSince = e.now
+	case e.now > schedule.behindSince+maxLagSeconds:
+		schedule.behindSince = e.now + day
 		e.raiseWarning(
 			api.ChangeWarning{Kind: api.WarnUnexamined},
 			phrase.New(
