@@ -66,7 +66,7 @@ func (n *node) open() {
 }
 
 func (n *node) post(d *national.Document, keys ...*sm2sig.PrivateKey) error {
-	return n.Post(n.t.Context(), trusttest.Must(d.Sign(keys...)))
+	return n.SubmitDraft(n.t.Context(), trusttest.Must(d.Sign(keys...)))
 }
 
 func (n *node) mustPost(d *national.Document, key *sm2sig.PrivateKey, inForce uint64, missing ...int) {
@@ -167,7 +167,7 @@ func TestStrangerStoresNothing(t *testing.T) {
 		"far":      {n.SignSuccessor(n.SignSuccessor(d, nil), nil).Raw, trust.Incomplete},
 		"rival":    {n.SignSuccessor(nil, func(l *national.List) { l.Operator = "other" }).Raw, trust.Rollback},
 	} {
-		err := n.Post(t.Context(), c.raw)
+		err := n.SubmitDraft(t.Context(), c.raw)
 		if r, _ := trust.AsRefusal(err); r == nil || r.Code != c.want || n.stored() > 0 {
 			t.Errorf("Post(%s) = %v, with %d stored, want %s and none", name, err, n.stored(), c.want)
 		}

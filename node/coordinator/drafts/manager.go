@@ -36,17 +36,17 @@ type Config struct {
 // value must be opened first.
 type Manager struct {
 	cfg   Config
-	store store
+	store signatureStore
 
 	writeMu sync.Mutex // held from reading a slot until its new content is stored; taken before mu
 
-	mu             sync.Mutex // held while a snapshot is built, so that concurrent callers build it only once
-	cachedSnapshot *snapshot  // nil if the store has changed since it was built
+	mu             sync.Mutex     // held while a snapshot is built, so that concurrent callers build it only once
+	cachedSnapshot *draftSnapshot // nil if the store has changed since it was built
 }
 
-// A snapshot is derived from the list in force and the content of the store at one moment. It is
-// never modified.
-type snapshot struct {
+// A draftSnapshot is derived from the list in force and the content of the store at one moment. It
+// is never modified.
+type draftSnapshot struct {
 	listInForce   *national.Document
 	drafts        []*draft.Draft
 	signerKeys    []*sm2sig.PublicKey // the keys of listInForce, followed by those that the next drafts add
@@ -64,11 +64,11 @@ func (m *Manager) Open(cfg Config) (err error) {
 // changed. The caller must not modify the result.
 func (m *Manager) PendingDrafts() api.NationalDrafts { return m.currentSnapshot().pendingDrafts }
 
-func (m *Manager) currentSnapshot() *snapshot {
+func (m *Manager) currentSnapshot() *draftSnapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	snap := &snapshot{
+	snap := &draftSnapshot{
 		listInForce:   m.cfg.ListInForce(),
 		pendingDrafts: api.NationalDrafts{Drafts: []api.NationalDraft{}},
 	}
@@ -104,17 +104,17 @@ func (m *Manager) currentSnapshot() *snapshot {
 	return snap
 }
 
-// isObsolete reports whether a slot is no longer needed, because a list with its number is in force
-// or its key may no longer sign. A slot beyond the next two numbers is kept: it was filled before a
-// restart, and the node has not yet replayed its Raft log up to that point.
-func (s *snapshot) isObsolete(sigSlot slot) bool {
+// isSlotObsolete reports whether a slot is no longer needed, because a list with its number is in
+// force or its key may no longer sign. A slot beyond the next two numbers is kept: it was filled
+// before a restart, and the node has not yet replayed its Raft log up to that point.
+func (s *draftSnapshot) isSlotObsolete(sigSlot signatureSlot) bool {
 	maySign := slices.ContainsFunc(s.signerKeys, func(k *sm2sig.PublicKey) bool { return k.ID() == sigSlot.keyID })
 	return sigSlot.listNumber <= s.listInForce.Sequence || (sigSlot.listNumber <= s.listInForce.Sequence+2 && !maySign)
 }
 
 // verifyDraft returns the list in envelope, with only the signature of key. It verifies that
 // signature before it parses the payload.
-func (s *snapshot) verifyDraft(envelope *dsse.Envelope, key *sm2sig.PublicKey) (*national.Document, error) {
+func (s *draftSnapshot) verifyDraft(envelope *dsse.Envelope, key *sm2sig.PublicKey) (*national.Document, error) {
 	signature, _ := draft.SignatureOf(envelope, key.ID())
 	if !key.Verify(dsse.PAE(envelope.PayloadType, envelope.Payload), signature.Sig) {
 		return nil, trust.Refuse(trust.BadSignature, "the draft's signature by key %s is invalid", key.ID().Short())
@@ -141,12 +141,12 @@ func (s *snapshot) verifyDraft(envelope *dsse.Envelope, key *sm2sig.PublicKey) (
 	return doc, doc.CheckFollowsTrusted(s.listInForce)
 }
 
-// Post durably stores the signatures of an untrusted envelope, and publishes the lists that they
-// complete. It ignores signatures by unknown keys and signatures that it already has, and stops at
-// the first invalid one. So a forgery costs one verification, and a repetition none. Refusals:
-// NotReady, TooLarge, Malformed, UnknownKey, BadSignature, and those of
+// SubmitDraft durably stores the signatures of an untrusted envelope, and publishes the lists that
+// they complete. It ignores signatures by unknown keys and signatures that it already has, and
+// stops at the first invalid one. So a forgery costs one verification, and a repetition none.
+// Refusals: NotReady, TooLarge, Malformed, UnknownKey, BadSignature, and those of
 // national.Document.CheckFollowsTrusted.
-func (m *Manager) Post(ctx context.Context, raw []byte) error {
+func (m *Manager) SubmitDraft(ctx context.Context, raw []byte) error {
 	snap := m.currentSnapshot()
 	if snap.listInForce == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
@@ -185,7 +185,7 @@ func (m *Manager) Post(ctx context.Context, raw []byte) error {
 // addSignatures fills the slots of the keys that have signed envelope, and reports whether there
 // are any.
 func (m *Manager) addSignatures(
-	snap *snapshot,
+	snap *draftSnapshot,
 	envelope *dsse.Envelope,
 	digest trust.Digest,
 ) (hasKnownSigner bool, _ error) {
@@ -215,11 +215,11 @@ func (m *Manager) addSignatures(
 
 // storeSignature stores doc, the result of snap.verifyDraft for key, unless the slot holds a later
 // list. It then deletes the obsolete slots, which bounds the size of the store.
-func (m *Manager) storeSignature(snap *snapshot, doc *national.Document, key *sm2sig.PublicKey) error {
+func (m *Manager) storeSignature(snap *draftSnapshot, doc *national.Document, key *sm2sig.PublicKey) error {
 	m.writeMu.Lock()
 	defer m.writeMu.Unlock()
 
-	sigSlot := slot{doc.Sequence, key.ID()}
+	sigSlot := signatureSlot{doc.Sequence, key.ID()}
 	storedEnvelope, err := m.store.get(sigSlot)
 	if err != nil {
 		return err
@@ -240,10 +240,10 @@ func (m *Manager) storeSignature(snap *snapshot, doc *national.Document, key *sm
 	m.mu.Lock()
 	m.cachedSnapshot = nil
 	m.mu.Unlock()
-	return m.store.prune(m.currentSnapshot().isObsolete)
+	return m.store.prune(m.currentSnapshot().isSlotObsolete)
 }
 
-func (s *snapshot) findDraft(digest trust.Digest) *draft.Draft {
+func (s *draftSnapshot) findDraft(digest trust.Digest) *draft.Draft {
 	if i := slices.IndexFunc(s.drafts, func(d *draft.Draft) bool { return d.Digest == digest }); i >= 0 {
 		return s.drafts[i]
 	}
@@ -270,11 +270,11 @@ func (m *Manager) publishCompleteDrafts(ctx context.Context) error {
 // another node, until ctx is done.
 func (m *Manager) Run(ctx context.Context) error {
 	wasFailing := false
-	for tick := time.Tick(time.Second); ; {
+	for tickCh := time.Tick(time.Second); ; {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick:
+		case <-tickCh:
 		}
 
 		err := m.publishCompleteDrafts(ctx)

@@ -98,7 +98,7 @@ func (h handler) handlePostDraft(c *route.Call) error {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	if err := h.manager.Post(ctx, raw); err != nil {
+	if err := h.manager.SubmitDraft(ctx, raw); err != nil {
 		return err
 	}
 

@@ -13,31 +13,31 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A slot holds one signature: the latest list with this number that the key has signed.
-type slot struct {
+// A signatureSlot holds one signature: the latest list with this number that the key has signed.
+type signatureSlot struct {
 	listNumber uint64
 	keyID      trust.KeyID
 }
 
-// A store is a directory with one file for each filled slot. It does not check what the files
-// contain. A reader sees each file whole, even while it is being replaced.
-type store struct{ dir string }
+// A signatureStore is a directory with one file for each filled slot. It does not check what the
+// files contain. A reader sees each file whole, even while it is being replaced.
+type signatureStore struct{ dir string }
 
 // openStore creates dir durably if it does not exist.
-func openStore(dir string) (store, error) {
+func openStore(dir string) (signatureStore, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return store{}, err
+		return signatureStore{}, err
 	}
 
-	return store{dir}, atomicfile.SyncDir(filepath.Dir(dir))
+	return signatureStore{dir}, atomicfile.SyncDir(filepath.Dir(dir))
 }
 
-func (st store) path(s slot) string {
+func (st signatureStore) path(s signatureSlot) string {
 	return filepath.Join(st.dir, fmt.Sprintf("%d-%s", s.listNumber, s.keyID))
 }
 
 // listSlots returns the filled slots. It ignores other files, such as the temporary one of a write.
-func (st store) listSlots() (slots []slot, _ error) {
+func (st signatureStore) listSlots() (slots []signatureSlot, _ error) {
 	files, err := os.ReadDir(st.dir)
 	for _, f := range files {
 		numberText, keyText, _ := strings.Cut(f.Name(), "-")
@@ -48,7 +48,7 @@ func (st store) listSlots() (slots []slot, _ error) {
 			64,
 		); err == nil &&
 			key.UnmarshalText([]byte(keyText)) == nil {
-			slots = append(slots, slot{number, key})
+			slots = append(slots, signatureSlot{number, key})
 		}
 	}
 
@@ -56,7 +56,7 @@ func (st store) listSlots() (slots []slot, _ error) {
 }
 
 // get returns the envelope in a slot, or nil if the slot is empty.
-func (st store) get(s slot) ([]byte, error) {
+func (st signatureStore) get(s signatureSlot) ([]byte, error) {
 	raw, err := os.ReadFile(st.path(s))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -67,7 +67,7 @@ func (st store) get(s slot) ([]byte, error) {
 
 // readAll returns the envelopes in all slots. If there is an error, it still returns those that it
 // could read.
-func (st store) readAll() (envelopes [][]byte, _ error) {
+func (st signatureStore) readAll() (envelopes [][]byte, _ error) {
 	slots, firstErr := st.listSlots()
 	for _, s := range slots {
 		raw, err := st.get(s)
@@ -81,12 +81,12 @@ func (st store) readAll() (envelopes [][]byte, _ error) {
 }
 
 // put stores an envelope in a slot, and returns once it is durable.
-func (st store) put(s slot, envelope []byte) error {
+func (st signatureStore) put(s signatureSlot, envelope []byte) error {
 	return atomicfile.Replace(st.path(s), envelope, func(string) error { return nil })
 }
 
-// prune empties the slots for which isObsolete returns true.
-func (st store) prune(isObsolete func(slot) bool) error {
+// prune empties the slots for which isSlotObsolete returns true.
+func (st signatureStore) prune(isObsolete func(signatureSlot) bool) error {
 	slots, err := st.listSlots()
 	for _, s := range slots {
 		if isObsolete(s) {
