@@ -140,7 +140,7 @@ func TestWhatIsDue(t *testing.T) {
 	} {
 		s := newScene()
 		c.change(s)
-		state := s.config.Country(registry.NewView(s.view), s.now)
+		state := s.config.BuildCountryOverview(registry.NewView(s.view), s.now)
 		due := []string(nil)
 		for _, d := range state.Due {
 			for _, code := range d.Members {

@@ -22,9 +22,9 @@ type authority struct {
 // than list.ExpiryWarningPeriod ago.
 func authoritiesOf(view *registry.View, province *registry.Province, now trust.Time) []authority {
 	const warningPeriod = trust.Time(list.ExpiryWarningPeriod / time.Second)
-	overdue := map[list.Term]bool{}
+	isOverdueByTerm := map[list.Term]bool{}
 	for _, heartbeat := range view.OverdueHeartbeats(province) {
-		overdue[list.ByAuthority(heartbeat.Authority)] = true
+		isOverdueByTerm[list.ByAuthority(heartbeat.Authority)] = true
 	}
 
 	issuers := province.List.Issuers()
@@ -33,7 +33,7 @@ func authoritiesOf(view *registry.View, province *registry.Province, now trust.T
 		if issuer.ExpiresAt >= now-warningPeriod {
 			authorities = append(
 				authorities,
-				authority{issuer, overdue[issuer.Term], issuer.ExpiresAt < now+warningPeriod},
+				authority{issuer, isOverdueByTerm[issuer.Term], issuer.ExpiresAt < now+warningPeriod},
 			)
 		}
 	}
@@ -70,27 +70,27 @@ func (a *authority) coverage() string {
 	return "log"
 }
 
-// A labelCache keeps the codes and names of the authorities that have been requested, so that no
-// caller can make the node read an anchor twice. It covers at most one trust list per member. The
-// zero value is ready to use.
-type labelCache struct {
+// An authorityLabelCache keeps the codes and names of the authorities that have been requested, so
+// that no caller can make the node read an anchor twice. It covers at most one trust list per
+// member. The zero value is ready to use.
+type authorityLabelCache struct {
 	mu         sync.Mutex // held while anchors are read, so that anonymous callers occupy one core at most
 	byProvince map[trust.Province]*listLabels
 }
 
 type listLabels struct {
 	listDigest, inputDigest trust.Digest
-	byTerm                  map[list.Term]label
+	byTerm                  map[list.Term]authorityLabel
 }
 
-type label struct{ code, name string }
+type authorityLabel struct{ code, name string }
 
 // fillDetail adds the page of authorities that starts at offset, and the refused anchors, to
 // detail. The member must be in view's national list.
-func (l *labelCache) fillDetail(detail *api.MemberDetail, view *registry.View, offset int) {
+func (l *authorityLabelCache) fillDetail(detail *api.MemberDetail, view *registry.View, offset int) {
 	detail.Authorities = []api.MemberAuthority{}
 	detail.RefusedAnchors = []api.RefusedAnchor{}
-	province := provinceOf(view, detail.Member.Province)
+	province := provinceStateOf(view, detail.Member.Province)
 	if province.List == nil {
 		return
 	}
@@ -112,12 +112,12 @@ func (l *labelCache) fillDetail(detail *api.MemberDetail, view *registry.View, o
 		detail.Next = offset + api.MaxAuthoritiesPerPage
 	}
 
-	for i, authorityLabel := range l.loadLabels(province, page) {
+	for i, label := range l.loadLabels(province, page) {
 		a := &page[i]
-		heartbeat := view.HeartbeatState(province, authorityLabel.code)
+		heartbeat := view.HeartbeatState(province, label.code)
 		detail.Authorities = append(detail.Authorities, api.MemberAuthority{
-			Authority: authorityLabel.code,
-			Name:      authorityLabel.name,
+			Authority: label.code,
+			Name:      label.name,
 			Anchors:   a.AnchorCount,
 			Coverage:  a.coverage(),
 			Until:     a.ExpiresAt,
@@ -139,7 +139,7 @@ func (l *labelCache) fillDetail(detail *api.MemberDetail, view *registry.View, o
 
 // loadLabels returns the label of each of the province's authorities in page. It stops early if the
 // trust list is corrupt.
-func (l *labelCache) loadLabels(province *registry.Province, page []authority) (labels []label) {
+func (l *authorityLabelCache) loadLabels(province *registry.Province, page []authority) (labels []authorityLabel) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -150,7 +150,7 @@ func (l *labelCache) loadLabels(province *registry.Province, page []authority) (
 	cacheEntry := l.byProvince[province.Code]
 	if cacheEntry == nil || cacheEntry.listDigest != province.List.Digest ||
 		cacheEntry.inputDigest != province.List.InputDigest {
-		cacheEntry = &listLabels{province.List.Digest, province.List.InputDigest, map[list.Term]label{}}
+		cacheEntry = &listLabels{province.List.Digest, province.List.InputDigest, map[list.Term]authorityLabel{}}
 		l.byProvince[province.Code] = cacheEntry
 	}
 
@@ -161,7 +161,7 @@ func (l *labelCache) loadLabels(province *registry.Province, page []authority) (
 				break
 			}
 
-			cacheEntry.byTerm[a.Term] = label{anchor.Authority, anchor.Name}
+			cacheEntry.byTerm[a.Term] = authorityLabel{anchor.Authority, anchor.Name}
 		}
 
 		labels = append(labels, cacheEntry.byTerm[a.Term])

@@ -18,9 +18,9 @@ var levels = []api.Level{api.LevelOK, api.LevelNotice, api.LevelWarning, api.Lev
 
 func levelRank(l api.Level) int { return slices.Index(levels, l) }
 
-// Country returns the state of the country according to view at time now, without the node's name.
-// It takes time proportional to the number of anchors, but does not parse them.
-func (c Config) Country(view *registry.View, now trust.Time) api.Country {
+// BuildCountryOverview returns the state of the country according to view at time now, without the
+// node's name. It takes time proportional to the number of anchors, but does not parse them.
+func (c Config) BuildCountryOverview(view *registry.View, now trust.Time) api.Country {
 	out := api.Country{Now: now, Province: view.LocalProvince, Due: []api.DueAction{}, Members: []api.Member{}}
 	members := c.examineMembers(view, now)
 	if view.National != nil {
@@ -70,7 +70,7 @@ func (c Config) Country(view *registry.View, now trust.Time) api.Country {
 	return out
 }
 
-func (c Config) examineMembers(view *registry.View, now trust.Time) (members []*member) {
+func (c Config) examineMembers(view *registry.View, now trust.Time) (members []*memberAssessment) {
 	if view.National == nil {
 		return nil
 	}
@@ -78,15 +78,15 @@ func (c Config) examineMembers(view *registry.View, now trust.Time) (members []*
 	formatVersions := c.Node.FormatVersions(view)
 	for i := range view.National.Provinces {
 		province := view.National.Provinces[i].Code
-		members = append(members, examineMember(view, provinceOf(view, province), formatVersions[province], now))
+		members = append(members, examineMember(view, provinceStateOf(view, province), formatVersions[province], now))
 	}
 
 	return members
 }
 
-// provinceOf returns the state of a member of view's national list. The state is empty if view has
-// no data for that member.
-func provinceOf(view *registry.View, province trust.Province) *registry.Province {
+// provinceStateOf returns the state of a member of view's national list. The state is empty if view
+// has no data for that member.
+func provinceStateOf(view *registry.View, province trust.Province) *registry.Province {
 	if p := view.Provinces[province]; p != nil && p.Entry != nil {
 		return p
 	}

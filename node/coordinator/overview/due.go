@@ -39,14 +39,14 @@ func earliestNonZero(a, b trust.Time) trust.Time {
 }
 
 // memberDueItems returns one item for each problem and level, however many members have it.
-func memberDueItems(members []*member) (items []api.DueAction) {
+func memberDueItems(members []*memberAssessment) (items []api.DueAction) {
 	for _, problem := range allProblems {
 		for _, level := range levels {
 			item := api.DueAction{Kind: problem.kind, Level: level, Command: problem.command}
 			var affectedMembers []*api.Member
 			for _, m := range members {
 				for _, f := range m.findings {
-					if f.problem == problem && f.level == level {
+					if f.problemType == problem && f.level == level {
 						affectedMembers = append(affectedMembers, &m.Member)
 						item.Members = append(item.Members, m.Province)
 						item.Since = earliestNonZero(item.Since, f.startedAt)
@@ -60,7 +60,7 @@ func memberDueItems(members []*member) (items []api.DueAction) {
 			}
 
 			if len(affectedMembers) > 0 {
-				item.Title = i18n.Sentence("%s: %s", namesOf(affectedMembers), problem.title)
+				item.Title = i18n.Sentence("%s: %s", joinMemberNames(affectedMembers), problem.title)
 				item.Text = toSentence(problem.text)
 				item.Who = toSentence(problem.responsibleParty)
 				items = append(items, item)
@@ -214,7 +214,7 @@ func withMoreCount(sentence api.Sentence, moreCount int) api.Sentence {
 }
 
 // warningDueItems returns one item for all recent warnings about changes, and marks their members.
-func (c Config) warningDueItems(members []*member) []api.DueAction {
+func (c Config) warningDueItems(members []*memberAssessment) []api.DueAction {
 	if c.RecentWarnings == nil {
 		return nil
 	}
@@ -227,19 +227,19 @@ func (c Config) warningDueItems(members []*member) []api.DueAction {
 		Command: "hutong national show changes",
 	}
 	var affectedMembers []*api.Member
-	total := 0
+	warningCount := 0
 	for _, w := range warnings {
-		i := slices.IndexFunc(members, func(m *member) bool { return m.Province == w.Province })
+		i := slices.IndexFunc(members, func(m *memberAssessment) bool { return m.Province == w.Province })
 		if i < 0 {
 			continue
 		}
 
 		m := members[i]
-		if total == 0 {
+		if warningCount == 0 {
 			item.Text = i18n.Sentence("%s: %s", m.Name, w.Text)
 		}
 
-		total = total + 1 + w.More
+		warningCount = warningCount + 1 + w.More
 		item.Since = earliestNonZero(item.Since, w.Time)
 		if !slices.Contains(item.Members, m.Province) {
 			affectedMembers = append(affectedMembers, &m.Member)
@@ -250,11 +250,11 @@ func (c Config) warningDueItems(members []*member) []api.DueAction {
 		}
 	}
 
-	if total == 0 {
+	if warningCount == 0 {
 		return nil
 	}
 
-	item.Title = i18n.Sentence("%s: a recent change looks suspicious", namesOf(affectedMembers))
-	item.Text = withMoreCount(item.Text, total-1)
+	item.Title = i18n.Sentence("%s: a recent change looks suspicious", joinMemberNames(affectedMembers))
+	item.Text = withMoreCount(item.Text, warningCount-1)
 	return []api.DueAction{item}
 }

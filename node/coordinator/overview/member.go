@@ -12,25 +12,25 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A member is the state of one member, together with its problems.
-type member struct {
+// A memberAssessment is the state of one member, together with its problems.
+type memberAssessment struct {
 	api.Member
 	findings []finding
 }
 
 // A finding is one problem of one member.
 type finding struct {
-	*problem
+	*problemType
 	level               api.Level
 	startedAt, deadline trust.Time
 }
 
-func (m *member) addFinding(p *problem, startedAt, deadline trust.Time) {
+func (m *memberAssessment) addFinding(p *problemType, startedAt, deadline trust.Time) {
 	m.findings = append(m.findings, finding{p, p.level, startedAt, deadline})
 }
 
-func examineMember(view *registry.View, province *registry.Province, formatVersion uint64, now trust.Time) *member {
-	m := &member{Member: api.Member{
+func examineMember(view *registry.View, province *registry.Province, formatVersion uint64, now trust.Time) *memberAssessment {
+	m := &memberAssessment{Member: api.Member{
 		Province:      province.Code,
 		Name:          api.Sentence{ZH: province.Entry.NameZH, EN: province.Entry.NameEN},
 		Local:         province.IsLocal,
@@ -54,23 +54,23 @@ func examineMember(view *registry.View, province *registry.Province, formatVersi
 	// The coordinator has acted, and the member's data no longer arrives.
 	if province.Entry.Status != national.Admitted {
 		m.Standing = registry.Standing(province.Entry.Status)
-		if t := provenProblemsByKind[m.Evidence[0].Kind]; t != nil {
-			m.addFinding(t, province.Entry.Since, 0)
+		if provenProblem := provenProblemsByKind[m.Evidence[0].Kind]; provenProblem != nil {
+			m.addFinding(provenProblem, province.Entry.Since, 0)
 		}
 
 		return m
 	}
 
 	for _, e := range m.Evidence {
-		if t := provenProblemsByKind[e.Kind]; t != nil {
-			m.addFinding(t, e.Since, 0)
+		if provenProblem := provenProblemsByKind[e.Kind]; provenProblem != nil {
+			m.addFinding(provenProblem, e.Since, 0)
 		}
 	}
 
-	m.examineData(view, province, now)
-	m.examineBuild(view)
+	m.examineDataFreshness(view, province, now)
+	m.examineFormatVersion(view)
 	if m.Authorities.Overdue > 0 {
-		m.addFinding(problemOverdue, 0, 0)
+		m.addFinding(problemHeartbeatOverdue, 0, 0)
 	}
 
 	if m.Authorities.Ending > 0 {
@@ -80,8 +80,9 @@ func examineMember(view *registry.View, province *registry.Province, formatVersi
 	return m
 }
 
-// examineData judges the age of an admitted member's own data, and the national list that it holds.
-func (m *member) examineData(view *registry.View, province *registry.Province, now trust.Time) {
+// examineDataFreshness judges the age of an admitted member's own data, and the national list that
+// it holds.
+func (m *memberAssessment) examineDataFreshness(view *registry.View, province *registry.Province, now trust.Time) {
 	if province.Equivocation != nil { // its later heads are not accepted
 		return
 	}
@@ -94,36 +95,36 @@ func (m *member) examineData(view *registry.View, province *registry.Province, n
 		}
 
 		if level := renewalLevel(province.List.Issued, province.List.NextUpdate, now); level != api.LevelOK {
-			t := problemListExpiring
+			expiryProblem := problemTrustListExpiring
 			if now > province.List.NextUpdate {
-				t = problemListExpired
+				expiryProblem = problemTrustListExpired
 			}
 
-			m.findings = append(m.findings, finding{t, level, 0, province.List.NextUpdate})
+			m.findings = append(m.findings, finding{expiryProblem, level, 0, province.List.NextUpdate})
 		}
 	}
 
 	switch m.Holds {
 	case registry.ListOlder:
-		m.addFinding(problemOlderList, 0, 0)
+		m.addFinding(problemOlderNationalList, 0, 0)
 	case registry.ListNewer:
-		m.addFinding(problemNewerList, 0, 0)
+		m.addFinding(problemNewerNationalList, 0, 0)
 	default:
 	}
 }
 
-func (m *member) examineBuild(view *registry.View) {
+func (m *memberAssessment) examineFormatVersion(view *registry.View) {
 	switch maxFormatVersion := int(m.FormatVersion); {
 	case maxFormatVersion == 0:
 	case maxFormatVersion < view.National.Policy.FormatVersion:
-		m.addFinding(problemUnfitBuild, 0, 0)
+		m.addFinding(problemIncompatibleBuild, 0, 0)
 	case maxFormatVersion < cmp.Or(view.MaxFormatVersion, national.NewestFormatVersion):
 		m.addFinding(problemOldBuild, 0, 0)
 	}
 }
 
 // toAPIMember returns the member with the level and label of its worst finding.
-func (m *member) toAPIMember(isUnreliable bool) api.Member {
+func (m *memberAssessment) toAPIMember(isUnreliable bool) api.Member {
 	out := m.Member
 	out.Level = api.LevelOK
 	out.State = i18n.Sentence("well")
@@ -147,7 +148,7 @@ func (m *member) toAPIMember(isUnreliable bool) api.Member {
 
 // keepProvenFindings keeps only the findings that signed documents prove, however old the node's
 // data is.
-func keepProvenFindings(members []*member) []*member {
+func keepProvenFindings(members []*memberAssessment) []*memberAssessment {
 	for _, m := range members {
 		m.findings = slices.DeleteFunc(m.findings, func(f finding) bool { return provenProblemsByKind[f.kind] == nil })
 	}
@@ -216,7 +217,7 @@ func evidenceOf(province *registry.Province, listComparison registry.ListCompari
 
 	if province.DroppedEntries != "" {
 		add(
-			problemListShrunk.kind,
+			problemTrustListShrunk.kind,
 			i18n.Sentence(
 				"The member's trust list dropped earlier content: %s",
 				phrase.Message(province.DroppedEntries),

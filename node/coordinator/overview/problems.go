@@ -5,9 +5,9 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// A problem is a kind of thing that can be wrong with a member. docs/coordinate/routine.md lists
-// the kinds.
-type problem struct {
+// A problemType is a kind of thing that can be wrong with a member. docs/coordinate/routine.md
+// lists the kinds.
+type problemType struct {
 	kind               string
 	level              api.Level
 	label, title, text phrase.Text // title is shown after the names of the members
@@ -16,33 +16,33 @@ type problem struct {
 }
 
 // allProblems lists every problem. Within a level, a response reports them in this order.
-var allProblems = []*problem{
+var allProblems = []*problemType{
 	problemEquivocation,
 	problemRivalList,
 	problemDiverged,
 	problemCompromised,
-	problemUnfitBuild,
+	problemIncompatibleBuild,
 	problemStale,
-	problemListExpired,
-	problemListShrunk,
-	problemOlderList,
-	problemNewerList,
+	problemTrustListExpired,
+	problemTrustListShrunk,
+	problemOlderNationalList,
+	problemNewerNationalList,
 	problemNoData,
-	problemListExpiring,
-	problemOverdue,
+	problemTrustListExpiring,
+	problemHeartbeatOverdue,
 	problemSuspended,
 	problemCertificatesExpiring,
 	problemOldBuild,
 }
 
 // provenProblemsByKind maps each kind of evidence to the problem that it proves.
-var provenProblemsByKind = map[string]*problem{
-	problemEquivocation.kind: problemEquivocation,
-	problemRivalList.kind:    problemRivalList,
-	problemDiverged.kind:     problemDiverged,
-	problemCompromised.kind:  problemCompromised,
-	problemSuspended.kind:    problemSuspended,
-	problemListShrunk.kind:   problemListShrunk,
+var provenProblemsByKind = map[string]*problemType{
+	problemEquivocation.kind:    problemEquivocation,
+	problemRivalList.kind:       problemRivalList,
+	problemDiverged.kind:        problemDiverged,
+	problemCompromised.kind:     problemCompromised,
+	problemSuspended.kind:       problemSuspended,
+	problemTrustListShrunk.kind: problemTrustListShrunk,
 }
 
 const (
@@ -52,7 +52,7 @@ const (
 	publishCommand    = "hutong province publish"
 )
 
-var problemEquivocation = &problem{
+var problemEquivocation = &problemType{
 	kind:             "equivocation",
 	level:            api.LevelUrgent,
 	responsibleParty: partyCoordinator,
@@ -64,7 +64,7 @@ var problemEquivocation = &problem{
 	),
 }
 
-var problemRivalList = &problem{
+var problemRivalList = &problemType{
 	kind:             "rival-list",
 	level:            api.LevelUrgent,
 	responsibleParty: partyCoordinator,
@@ -76,7 +76,7 @@ var problemRivalList = &problem{
 	),
 }
 
-var problemDiverged = &problem{
+var problemDiverged = &problemType{
 	kind:             "diverged",
 	level:            api.LevelUrgent,
 	responsibleParty: partyMemberOperator,
@@ -88,7 +88,7 @@ var problemDiverged = &problem{
 	),
 }
 
-var problemCompromised = &problem{
+var problemCompromised = &problemType{
 	kind:             "compromised",
 	level:            api.LevelWarning,
 	responsibleParty: partyCoordinator,
@@ -100,7 +100,7 @@ var problemCompromised = &problem{
 	),
 }
 
-var problemSuspended = &problem{
+var problemSuspended = &problemType{
 	kind:             "suspended",
 	level:            api.LevelNotice,
 	responsibleParty: partyCoordinator,
@@ -112,7 +112,7 @@ var problemSuspended = &problem{
 	),
 }
 
-var problemUnfitBuild = &problem{
+var problemIncompatibleBuild = &problemType{
 	kind:             "unfit-build",
 	level:            api.LevelUrgent,
 	responsibleParty: partyMemberOperator,
@@ -121,7 +121,7 @@ var problemUnfitBuild = &problem{
 	text:             phrase.New("Such a server gives no verdicts until it is upgraded."),
 }
 
-var problemOldBuild = &problem{
+var problemOldBuild = &problemType{
 	kind:             "old-build",
 	level:            api.LevelNotice,
 	responsibleParty: partyMemberOperator,
@@ -130,7 +130,7 @@ var problemOldBuild = &problem{
 	text:             phrase.New("Upgrade the server before the national list puts that version in force."),
 }
 
-var problemStale = &problem{
+var problemStale = &problemType{
 	kind:             "stale",
 	level:            api.LevelUrgent,
 	responsibleParty: partyMemberOperator,
@@ -142,7 +142,7 @@ var problemStale = &problem{
 	),
 }
 
-var problemNoData = &problem{
+var problemNoData = &problemType{
 	kind:             "no-data",
 	level:            api.LevelWarning,
 	responsibleParty: partyMemberOperator,
@@ -154,7 +154,7 @@ var problemNoData = &problem{
 	),
 }
 
-var problemOlderList = &problem{
+var problemOlderNationalList = &problemType{
 	kind:             "older-list",
 	level:            api.LevelWarning,
 	responsibleParty: partyMemberOperator,
@@ -166,7 +166,7 @@ var problemOlderList = &problem{
 	),
 }
 
-var problemNewerList = &problem{
+var problemNewerNationalList = &problemType{
 	kind:             "newer-list",
 	level:            api.LevelWarning,
 	responsibleParty: partyCoordinator,
@@ -178,8 +178,8 @@ var problemNewerList = &problem{
 	),
 }
 
-// renewalLevel determines the level of problemListExpiring and problemListExpired.
-var problemListExpiring = &problem{
+// renewalLevel determines the level of problemTrustListExpiring and problemTrustListExpired.
+var problemTrustListExpiring = &problemType{
 	kind:             "trust-list",
 	responsibleParty: partyMemberOperator,
 	command:          publishCommand,
@@ -188,7 +188,7 @@ var problemListExpiring = &problem{
 	text:             phrase.New("Without a new trust list, the member's credentials become indeterminate everywhere."),
 }
 
-var problemListExpired = &problem{
+var problemTrustListExpired = &problemType{
 	kind:             "trust-list-expired",
 	responsibleParty: partyMemberOperator,
 	command:          publishCommand,
@@ -199,7 +199,7 @@ var problemListExpired = &problem{
 	),
 }
 
-var problemOverdue = &problem{
+var problemHeartbeatOverdue = &problemType{
 	kind:             "overdue",
 	level:            api.LevelWarning,
 	responsibleParty: partyMemberOperator,
@@ -211,7 +211,7 @@ var problemOverdue = &problem{
 	),
 }
 
-var problemCertificatesExpiring = &problem{
+var problemCertificatesExpiring = &problemType{
 	kind:             "certificates",
 	level:            api.LevelNotice,
 	responsibleParty: partyMemberOperator,
@@ -221,7 +221,7 @@ var problemCertificatesExpiring = &problem{
 	text:             phrase.New("An authority cannot issue after its certificate has expired."),
 }
 
-var problemListShrunk = &problem{
+var problemTrustListShrunk = &problemType{
 	kind:             "shrunk",
 	level:            api.LevelWarning,
 	responsibleParty: partyCoordinator,
@@ -233,4 +233,4 @@ var problemListShrunk = &problem{
 
 // problemSuspiciousChange is the problem of a member with a recent warning about its changes.
 // warningDueItems reports it.
-var problemSuspiciousChange = &problem{kind: "changes", level: api.LevelWarning, label: phrase.New("odd change")}
+var problemSuspiciousChange = &problemType{kind: "changes", level: api.LevelWarning, label: phrase.New("odd change")}

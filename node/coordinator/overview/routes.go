@@ -66,7 +66,7 @@ func Feature(c Config) feature.Feature {
 type handler struct {
 	*route.Shared
 	cfg    Config
-	labels labelCache
+	labels authorityLabelCache
 
 	mu           sync.Mutex // held while the state is built, so that concurrent callers build it only once
 	appliedIndex uint64     // of the View that cachedState was built from
@@ -81,7 +81,7 @@ func (h *handler) currentState(view *registry.View) (*api.Country, []byte, error
 	defer h.mu.Unlock()
 
 	if now := h.Now(); h.cachedState == nil || h.cachedState.Now != now || h.appliedIndex != view.AppliedIndex {
-		state := h.cfg.Country(view, now)
+		state := h.cfg.BuildCountryOverview(view, now)
 		state.Node = h.Node
 		body, err := strictjson.Marshal(state)
 		if err != nil {

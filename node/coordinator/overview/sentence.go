@@ -8,8 +8,8 @@ import (
 
 func toSentence(t phrase.Text) api.Sentence { return i18n.Sentence(t.Format, t.Args...) }
 
-// namesOf names up to three members, and counts the others.
-func namesOf(members []*api.Member) api.Sentence {
+// joinMemberNames names up to three members, and counts the others.
+func joinMemberNames(members []*api.Member) api.Sentence {
 	const maxNames = 3
 	names := members[0].Name
 	for _, m := range members[1:min(len(members), maxNames)] {
