@@ -41,7 +41,7 @@ type PublicationWaiter interface {
 	AwaitPublished(ctx context.Context, receipt consensus.Receipt) error
 }
 
-func (h *Handler) handlePush(c *route.Call) error {
+func (h *Handler) handlePushBatch(c *route.Call) error {
 	shouldWait := c.R.URL.RawQuery != ""
 	if shouldWait && c.R.URL.Query().Encode() != "wait=published" {
 		return trust.Refuse(trust.Malformed, "the only URL query allowed is wait=published")
@@ -95,18 +95,18 @@ func (h *Handler) findOverruledEvents(
 		return nil, nil
 	}
 
-	log, err := h.Source.LocalLogAt(ctx, "", receipt.RaftIndex, h.Now())
+	localLog, err := h.Source.LocalLogAt(ctx, "", receipt.RaftIndex, h.Now())
 	if err != nil {
 		return nil, err
 	}
-	defer log.Close()
+	defer localLog.Close()
 
 	for i, event := range events {
 		if !isReversible(event) {
 			continue
 		}
 
-		entries, err := log.Events(receipt.Authority, event.Kind, event.Subject)
+		entries, err := localLog.Events(receipt.Authority, event.Kind, event.Subject)
 		if err != nil {
 			return nil, err
 		}
@@ -123,7 +123,7 @@ func (h *Handler) findOverruledEvents(
 // awaitPublished gives up after publishTimeout or at shutdown, so that the client gets a response
 // instead of a broken connection.
 func (h *Handler) awaitPublished(ctx context.Context, receipt consensus.Receipt) error {
-	if h.cfg.Publication == nil {
+	if h.cfg.PublicationWaiter == nil {
 		return errors.New("this node has no federation")
 	}
 
@@ -131,7 +131,7 @@ func (h *Handler) awaitPublished(ctx context.Context, receipt consensus.Receipt)
 	defer cancel()
 	defer context.AfterFunc(h.ShutdownCtx, cancel)()
 
-	return h.cfg.Publication.AwaitPublished(ctx, receipt)
+	return h.cfg.PublicationWaiter.AwaitPublished(ctx, receipt)
 }
 
 // notPublishedError is the error for a durable batch that no other province has confirmed. It
@@ -192,7 +192,7 @@ func (h *Handler) appendBatch(c *route.Call) (noReceipt consensus.Receipt, _ *st
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	key, err := route.IdempotencyKey(c.R)
+	idempotencyKey, err := route.IdempotencyKey(c.R)
 	if err != nil {
 		return noReceipt, nil, err
 	}
@@ -221,7 +221,7 @@ func (h *Handler) appendBatch(c *route.Call) (noReceipt consensus.Receipt, _ *st
 			return noReceipt, nil, err
 		}
 
-		change, err := h.prepareDirectChange(c, req, key)
+		change, err := h.prepareDirectChange(c, req, idempotencyKey)
 		if err != nil {
 			return noReceipt, nil, err
 		}

@@ -22,11 +22,11 @@ func (h *Handler) handleImportCRL(c *route.Call) error {
 		return errUnsupportedMediaType
 	}
 
-	if !h.importMu.TryLock() {
+	if !h.crlImportMu.TryLock() {
 		return fmt.Errorf("%w: another CRL is being imported", consensus.ErrBusy)
 	}
 
-	defer h.importMu.Unlock()
+	defer h.crlImportMu.Unlock()
 
 	body, err := c.ReadBody(h.crlBodyQuota, certs.MaxCRLSize)
 	if err != nil {
@@ -44,17 +44,17 @@ func (h *Handler) handleImportCRL(c *route.Call) error {
 	}
 	defer localLog.Close()
 
-	importLog, err := crlimport.Open(localLog.ReadTx, &h.holds, h.Now())
+	importer, err := crlimport.Open(localLog.ReadTx, &h.certificateHolds, h.Now())
 	if err != nil {
 		return err
 	}
 
-	checkedCRL, err := importLog.VerifyDelivered(crl, c.Principal.Authority)
+	checkedCRL, err := importer.VerifyDelivered(crl, c.Principal.Authority)
 	if err != nil {
 		return err
 	}
 
-	plan, receipts, err := importLog.Import(c.R.Context(), h.cfg.StatusLog, checkedCRL, maxCRLEvents)
+	plan, receipts, err := importer.Import(c.R.Context(), h.cfg.StatusLog, checkedCRL, maxCRLEvents)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func TestDecidingEventOfAFile(t *testing.T) {
 		"suspended":       {[]statement.Range{suspended, valid}, suspended.FileState.Entry},
 		"final":           {[]statement.Range{suspended, revoked, suspended}, revoked.FileState.Entry},
 	} {
-		f := fileLog{ranges: c.ranges, affirmation: affirmation}
+		f := fileHistory{ranges: c.ranges, effectiveAffirmation: affirmation}
 		if got := f.decidingEntry(); got != c.want {
 			t.Errorf("%s: decidingEntry() = %+v, want %+v", name, got, c.want)
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// convertEvents converts the events to their form in the log.
-func convertEvents(req *api.Events, resolver route.SubjectResolver) ([]statuslog.Event, error) {
+// toLogEvents converts the events to their form in the log.
+func toLogEvents(req *api.Events, resolver route.SubjectResolver) ([]statuslog.Event, error) {
 	if len(req.Events) == 0 || len(req.Events) > statuslog.MaxEvents {
 		return nil, trust.Refuse(
 			trust.Malformed,
@@ -25,7 +25,7 @@ func convertEvents(req *api.Events, resolver route.SubjectResolver) ([]statuslog
 
 	events := make([]statuslog.Event, len(req.Events))
 	for i := range req.Events {
-		e, err := convertEvent(&req.Events[i], resolver)
+		e, err := toLogEvent(&req.Events[i], resolver)
 		if err != nil {
 			return nil, eventError(i, err)
 		}
@@ -47,7 +47,7 @@ func eventError(i int, err error) error {
 	return route.Malformed(fmt.Sprintf("events[%d]", i), err)
 }
 
-func convertEvent(requestEvent *api.Event, resolver route.SubjectResolver) (event statuslog.Event, err error) {
+func toLogEvent(requestEvent *api.Event, resolver route.SubjectResolver) (event statuslog.Event, err error) {
 	if requestEvent.Kind == "" {
 		requestEvent.Kind = defaultKind(requestEvent).String()
 	}
@@ -94,7 +94,7 @@ func convertEvent(requestEvent *api.Event, resolver route.SubjectResolver) (even
 		}
 	}
 
-	event.Successor = convertLink(requestEvent.Successor)
+	event.Successor = toLogLink(requestEvent.Successor)
 	if requestEvent.Corrects != nil {
 		event.Corrects = &statuslog.EventRef{
 			Position: requestEvent.Corrects.Position,
@@ -116,7 +116,7 @@ func defaultKind(event *api.Event) statuslog.Kind {
 	return statuslog.KindCredential
 }
 
-func convertLink(l *api.Link) *statuslog.Link {
+func toLogLink(l *api.Link) *statuslog.Link {
 	if l == nil {
 		return nil
 	}

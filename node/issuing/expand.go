@@ -39,15 +39,15 @@ func mayImplyEvents(e api.Event) bool {
 
 // authorityLog implements statement.Log for one authority.
 type authorityLog struct {
-	log            *route.LocalLog
-	keys           route.Keyring
+	localLog       *route.LocalLog
+	subjectKeys    route.Keyring
 	resolver       *route.Resolver
 	authority      string
 	cutoffPosition uint64 // batches from this position onwards are ignored
 }
 
-func (h *Handler) newAuthorityLog(log *route.LocalLog, authority string) authorityLog {
-	return authorityLog{log, h.SubjectKeys, h.SubjectKeys.Resolver(log, authority), authority, math.MaxUint64}
+func (h *Handler) newAuthorityLog(localLog *route.LocalLog, authority string) authorityLog {
+	return authorityLog{localLog, h.SubjectKeys, h.SubjectKeys.Resolver(localLog, authority), authority, math.MaxUint64}
 }
 
 // Lookup implements statement.Log.
@@ -77,7 +77,7 @@ func (l authorityLog) foldState(kind statuslog.Kind, subjects ...trust.Subject) 
 // readEntries returns the authority's events about subjects that precede cutoffPosition, in log
 // order.
 func (l authorityLog) readEntries(kind statuslog.Kind, subjects ...trust.Subject) ([]statuslog.Entry, error) {
-	entries, err := l.log.Events(l.authority, kind, subjects...)
+	entries, err := l.localLog.Events(l.authority, kind, subjects...)
 	if i := slices.IndexFunc(
 		entries,
 		func(e statuslog.Entry) bool { return e.Ref.Position >= l.cutoffPosition },
@@ -103,13 +103,13 @@ func (l authorityLog) expandChange(change *statusChange) (err error) {
 			continue
 		}
 
-		r, err := l.resolveFile(requestEvent, &statements[i])
+		fileRange, err := l.resolveFile(requestEvent, &statements[i])
 		if err != nil {
 			return eventError(i, err)
 		}
 
 		if statements[i].Status == statements[0].Status {
-			ranges = append(ranges, r)
+			ranges = append(ranges, fileRange)
 		}
 	}
 
@@ -122,12 +122,12 @@ func (l authorityLog) expandChange(change *statusChange) (err error) {
 		}
 	}
 
-	change.expandedEvents, change.warnings, err = statement.Expand(statements, l, l.log.Now)
+	change.expandedEvents, change.warnings, err = statement.Expand(statements, l, l.localLog.Now)
 	if err != nil {
 		return err
 	}
 
-	trustList := l.log.Province.List
+	trustList := l.localLog.Province.List
 	if trustList != nil && slices.ContainsFunc(statements, statement.Statement.IsAdverseByIdentifier) {
 		anchors := trustList.ForAuthority(l.authority).Anchors
 		change.warnings = append(change.warnings, statement.IdentifierWarnings(anchors, l.authority)...)
@@ -142,7 +142,7 @@ func (l authorityLog) checkCorrection(stmt statement.Statement) error {
 		return nil
 	}
 
-	history, err := l.log.Events(l.authority, stmt.Kind, stmt.Subject)
+	history, err := l.localLog.Events(l.authority, stmt.Kind, stmt.Subject)
 	if err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func (l authorityLog) resolveFile(
 	requestEvent *api.Event,
 	stmt *statement.Statement,
 ) (fileRange statement.Range, _ error) {
-	subjects, err := l.keys.FileSubjects(l.log.View, l.log.Province.Code, requestEvent.File)
+	subjects, err := l.subjectKeys.FileSubjects(l.localLog.View, l.localLog.Province.Code, requestEvent.File)
 	if err != nil {
 		return fileRange, err
 	}
@@ -188,13 +188,13 @@ func (l authorityLog) resolveFile(
 // expandBatch reads the log as it was before that attempt.
 func (l authorityLog) expandBatch(change *statusChange) error {
 	if change.idempotencyKey != "" {
-		prior, err := state.LoadPriorResult(l.log.ReadTx.StoreReader(), l.log.Province, l.authority, change.idempotencyKey)
+		priorResult, err := state.LoadPriorResult(l.localLog.ReadTx.StoreReader(), l.localLog.Province, l.authority, change.idempotencyKey)
 		if err != nil {
 			return err
 		}
 
-		if prior != nil {
-			l.cutoffPosition = prior.Receipt.Position
+		if priorResult != nil {
+			l.cutoffPosition = priorResult.Receipt.Position
 		}
 	}
 
@@ -204,7 +204,7 @@ func (l authorityLog) expandBatch(change *statusChange) error {
 // expandProposal is like expandBatch, but for a proposal, whose ID depends on its key and its
 // events.
 func (l authorityLog) expandProposal(change *statusChange) error {
-	proposals, err := state.Proposals(l.log.ReadTx.StoreReader(), l.authority)
+	proposals, err := state.Proposals(l.localLog.ReadTx.StoreReader(), l.authority)
 	if err != nil {
 		return err
 	}

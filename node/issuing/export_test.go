@@ -13,9 +13,9 @@ import (
 
 const MaxCRLEvents = maxCRLEvents
 
-var ConvertEvents = convertEvents
+var ConvertEvents = toLogEvents
 
-func (h *Handler) Importing() *sync.Mutex { return &h.importMu }
+func (h *Handler) Importing() *sync.Mutex { return &h.crlImportMu }
 
 func (h *Handler) CRLBodies() *route.BodyQuota { return h.crlBodyQuota }
 
@@ -27,8 +27,8 @@ var (
 	StatesOf         = (*Handler).newAuthorityLog
 	DraftAffirmation = authorityLog.draftAffirmation
 	DraftIssuance    = authorityLog.draftIssuance
-	DraftForFile     = authorityLog.draftForFile
-	DraftForLicence  = authorityLog.draftForLicence
+	DraftForFile     = authorityLog.draftFileStatusChange
+	DraftForLicence  = authorityLog.draftLicenceStatusChange
 )
 
 // PresentLicence returns c as examine would.
@@ -43,7 +43,7 @@ func PresentFile(ranges []statement.Range) *presentedCredential {
 	p := new(presentedCredential)
 	for i, r := range ranges {
 		r.Subject = trust.Subject{byte(i + 1)}
-		p.ranges = append(p.ranges, r)
+		p.rangeStates = append(p.rangeStates, r)
 		p.Ranges = append(p.Ranges, trust.Digest{byte(i + 1)})
 	}
 

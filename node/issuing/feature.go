@@ -33,14 +33,14 @@ type Federation interface {
 
 // FeatureConfig names the other features that issuing uses. A mirror has none of them.
 type FeatureConfig struct {
-	Federation Federation
-	Records    verify.UsageRecorder // nil if records are off
-	Verifier   *verify.Handler
+	Federation    Federation
+	UsageRecorder verify.UsageRecorder // nil if records are off
+	Verifier      *verify.Handler
 }
 
 // Feature serves the routes of issuing authorities. At a mirror only the lookups work.
 func Feature(cfg FeatureConfig) feature.Feature {
-	handlerCfg := Config{Records: cfg.Records, Verifier: cfg.Verifier}
+	handlerCfg := Config{UsageRecorder: cfg.UsageRecorder, Verifier: cfg.Verifier}
 	relay := &confirmationRelay{federation: cfg.Federation}
 	return feature.Feature{
 		Open: func(h *feature.Host) error {
@@ -49,7 +49,7 @@ func Feature(cfg FeatureConfig) feature.Feature {
 				handlerCfg.StatusLog = h.Registry
 				handlerCfg.Proposals = h.Registry
 				handlerCfg.Heartbeats = h.Registry
-				handlerCfg.Publication = relay
+				handlerCfg.PublicationWaiter = relay
 				handlerCfg.Confirmations = relay
 			}
 
@@ -57,8 +57,8 @@ func Feature(cfg FeatureConfig) feature.Feature {
 		},
 		Routes: func(s *route.Shared) []route.Route { return New(s, handlerCfg).Routes() },
 		Calls: []feature.Call{
-			feature.NewCall(callPublished, relay.servePublished),
-			feature.NewCall(callConfirmations, relay.serveConfirmations),
+			feature.NewCall(callPublished, relay.handlePublishedCall),
+			feature.NewCall(callConfirmations, relay.handleConfirmationsCall),
 		},
 	}
 }
@@ -70,8 +70,8 @@ type confirmationRelay struct {
 	federation Federation
 }
 
-// AwaitPublished implements Publication. Only the leader pushes heads and receives confirmations,
-// so a follower asks it.
+// AwaitPublished implements PublicationWaiter. Only the leader pushes heads and receives
+// confirmations, so a follower asks it.
 func (r *confirmationRelay) AwaitPublished(ctx context.Context, receipt consensus.Receipt) error {
 	var lastErr error
 	for ctx.Err() == nil {
@@ -105,21 +105,21 @@ func (r *confirmationRelay) isPublished(ctx context.Context, receipt consensus.R
 		return false, consensus.ErrBusy // this node has not applied the leaf yet
 	}
 
-	size := receipt.LeafIndex + 1
+	logSize := receipt.LeafIndex + 1
 	leader, _, isLeader := r.host.Registry.Leader()
 	switch {
 	case isLeader:
-		return r.servePublished(ctx, size)
+		return r.handlePublishedCall(ctx, logSize)
 	case leader == "":
 		return false, consensus.ErrNoLeader
 	}
 
-	return feature.Ask[bool](ctx, r.host.Members, leader, callPublished, size)
+	return feature.Ask[bool](ctx, r.host.Members, leader, callPublished, logSize)
 }
 
-// servePublished reports whether another province has confirmed a head that pins size leaves of the
-// local log.
-func (r *confirmationRelay) servePublished(ctx context.Context, size uint64) (bool, error) {
+// handlePublishedCall reports whether another province has confirmed a head that pins size leaves
+// of the local log.
+func (r *confirmationRelay) handlePublishedCall(ctx context.Context, size uint64) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderWaitTimeout)
 	defer cancel()
 	return r.federation.AwaitPublished(ctx, size) == nil, nil
@@ -131,7 +131,7 @@ func (r *confirmationRelay) ConfirmationTimes(ctx context.Context, prefix LogPre
 	leader, _, isLeader := r.host.Registry.Leader()
 	switch {
 	case isLeader:
-		return r.serveConfirmations(ctx, prefix)
+		return r.handleConfirmationsCall(ctx, prefix)
 	case leader == "":
 		return nil, consensus.ErrNoLeader
 	}
@@ -150,7 +150,7 @@ func (r *confirmationRelay) ConfirmationTimes(ctx context.Context, prefix LogPre
 	return confirmationTimes, nil
 }
 
-func (r *confirmationRelay) serveConfirmations(_ context.Context, prefix LogPrefix) (map[trust.Province]int64, error) {
+func (r *confirmationRelay) handleConfirmationsCall(_ context.Context, prefix LogPrefix) (map[trust.Province]int64, error) {
 	confirmationTimes := map[trust.Province]int64{}
 	for province, confirmedAt := range r.federation.Confirmations(prefix.Epoch, prefix.Size) {
 		confirmationTimes[province] = confirmedAt.UnixMilli()

@@ -45,7 +45,7 @@ func FuzzEvents(f *testing.F) {
 			return
 		}
 
-		events, err := convertEvents(&in, unkeyed{})
+		events, err := toLogEvents(&in, unkeyed{})
 		if err != nil {
 			if p, log := route.ProblemOf(err); log || p.Status != 400 {
 				t.Errorf("read = %v, want a refusal as malformed", err)

@@ -17,17 +17,17 @@ type HeartbeatRecorder interface {
 }
 
 func (h *Handler) handleHeartbeat(c *route.Call) error {
-	oldProfile := h.profileOf(h.Source.View(), c.Principal.Authority)
+	stateBefore := h.describeAuthority(h.Source.View(), c.Principal.Authority)
 	if err := h.recordHeartbeat(c); err != nil {
 		return err
 	}
 
-	newProfile := h.profileOf(h.Source.View(), c.Principal.Authority)
-	if oldProfile.Overdue == newProfile.Overdue && len(oldProfile.Sources) == len(newProfile.Sources) {
+	stateAfter := h.describeAuthority(h.Source.View(), c.Principal.Authority)
+	if stateBefore.Overdue == stateAfter.Overdue && len(stateBefore.Sources) == len(stateAfter.Sources) {
 		c.Audit.MarkRoutine()
 	}
 
-	return c.WritePrivateJSON(newProfile)
+	return c.WritePrivateJSON(stateAfter)
 }
 
 func (h *Handler) recordHeartbeat(c *route.Call) error {
@@ -50,7 +50,7 @@ func (h *Handler) recordHeartbeat(c *route.Call) error {
 			return route.ErrWrongAuthority
 		}
 
-		auditSourceAction(c, &signedHeartbeat.Heartbeat)
+		auditHeartbeatAction(c, &signedHeartbeat.Heartbeat)
 		return h.cfg.Heartbeats.RecordSignedHeartbeat(ctx, body)
 	case route.JSONType:
 		var heartbeat api.IssuerHeartbeat
@@ -66,15 +66,15 @@ func (h *Handler) recordHeartbeat(c *route.Call) error {
 			return err
 		}
 
-		auditSourceAction(c, &heartbeat)
+		auditHeartbeatAction(c, &heartbeat)
 		return h.cfg.Heartbeats.RecordHeartbeat(ctx, heartbeat)
 	}
 
 	return errUnsupportedMediaType
 }
 
-// auditSourceAction lets the audit log show who has announced or retired which source.
-func auditSourceAction(c *route.Call, heartbeat *statuslog.Heartbeat) {
+// auditHeartbeatAction lets the audit log show who has announced or retired which source.
+func auditHeartbeatAction(c *route.Call, heartbeat *statuslog.Heartbeat) {
 	if heartbeat.Action != "" {
 		c.Audit.Note(string(heartbeat.Action), heartbeat.Source)
 	}

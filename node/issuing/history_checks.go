@@ -30,50 +30,50 @@ func (h *Handler) checkAppendable(
 		return nil
 	}
 
-	log, err := h.Source.LocalLogAt(ctx, "", 0, h.Now())
+	localLog, err := h.Source.LocalLogAt(ctx, "", 0, h.Now())
 	if err != nil {
 		return err
 	}
-	defer log.Close()
+	defer localLog.Close()
 
-	refusal := checkHistoryLengths(&log.Log, authority, events)
-	if refusal == nil {
-		refusal = checkCorrections(&log.Log, authority, events)
+	refusalErr := checkHistoryLengths(&localLog.Log, authority, events)
+	if refusalErr == nil {
+		refusalErr = checkCorrections(&localLog.Log, authority, events)
 	}
 
-	if refusal == nil {
+	if refusalErr == nil {
 		return nil
 	}
 
-	if _, found, err := state.BatchPosition(log.ReadTx.StoreReader(), h.Province, batchDigest); err != nil || found {
+	if _, found, err := state.BatchPosition(localLog.ReadTx.StoreReader(), h.Province, batchDigest); err != nil || found {
 		return err
 	}
 
-	if prior, err := state.LoadPriorResult(
-		log.ReadTx.StoreReader(),
-		log.Province,
+	if priorResult, err := state.LoadPriorResult(
+		localLog.ReadTx.StoreReader(),
+		localLog.Province,
 		authority,
 		idempotencyKey,
 	); err != nil ||
-		prior != nil {
+		priorResult != nil {
 		return err
 	}
 
-	return refusal
+	return refusalErr
 }
 
 // checkHistoryLengths rejects the events that are neither final nor corrections and would make
 // their subject's history too long. Concurrent requests may pass together. That makes only the
 // status of that subject unknown, until a final event follows.
 func checkHistoryLengths(log *registry.Log, authority string, events []statuslog.Event) error {
-	type key struct {
+	type historyKey struct {
 		kind    statuslog.Kind
 		subject trust.Subject
 	}
-	historyLengths := map[key]int{} // of the subjects with an event that is not final
+	historyLengths := map[historyKey]int{} // of the subjects with an event that is not final
 	for i := range events {
 		e := &events[i]
-		if _, isTracked := historyLengths[key{e.Kind, e.Subject}]; isTracked || !isLimitedByHistory(*e) {
+		if _, isTracked := historyLengths[historyKey{e.Kind, e.Subject}]; isTracked || !isSubjectToHistoryLimit(*e) {
 			continue
 		}
 
@@ -82,13 +82,13 @@ func checkHistoryLengths(log *registry.Log, authority string, events []statuslog
 			return err
 		}
 
-		historyLengths[key{e.Kind, e.Subject}] = statuslog.HistoryLength(entries)
+		historyLengths[historyKey{e.Kind, e.Subject}] = statuslog.HistoryLength(entries)
 	}
 
 	var refusedIndexes []int
 	for i := range events {
-		k := key{events[i].Kind, events[i].Subject}
-		if n, isTracked := historyLengths[k]; n >= statuslog.MaxHistory && isLimitedByHistory(events[i]) {
+		k := historyKey{events[i].Kind, events[i].Subject}
+		if n, isTracked := historyLengths[k]; n >= statuslog.MaxHistory && isSubjectToHistoryLimit(events[i]) {
 			refusedIndexes = append(refusedIndexes, i)
 		} else if isTracked {
 			historyLengths[k]++
@@ -110,8 +110,9 @@ func checkHistoryLengths(log *registry.Log, authority string, events []statuslog
 	return p
 }
 
-// isLimitedByHistory reports whether e is refused once its subject has statuslog.MaxHistory events.
-func isLimitedByHistory(e statuslog.Event) bool { return !e.Status.IsFinal() && e.Corrects == nil }
+// isSubjectToHistoryLimit reports whether e is refused once its subject has statuslog.MaxHistory
+// events.
+func isSubjectToHistoryLimit(e statuslog.Event) bool { return !e.Status.IsFinal() && e.Corrects == nil }
 
 // checkCorrections rejects the events for which statuslog.Event.DropsExpiry is true.
 func checkCorrections(log *registry.Log, authority string, events []statuslog.Event) error {

@@ -12,35 +12,35 @@ import (
 
 // addObstacles adds to a profile whatever prevents the authority's licences from passing
 // verification, now or soon.
-func (h *Handler) addObstacles(tx *consensus.ReadTx, out *api.AuthorityProfile) {
+func (h *Handler) addObstacles(tx *consensus.ReadTx, profile *api.AuthorityProfile) {
 	view := tx.View
 	now := h.Now()
 	if view.Standing(h.Province, now) != registry.StandingFresh {
-		out.Obstacle = api.ObstacleProvince
+		profile.Obstacle = api.ObstacleProvince
 		return
 	}
 
 	trustList := view.Provinces[h.Province].List
 	anchorsByStatus := map[list.Status][]*list.AcceptedAnchor{}
-	for a := range trustList.Select(list.ByAuthority(out.Authority)).Anchors() {
-		if a.Authority == out.Authority {
+	for a := range trustList.Select(list.ByAuthority(profile.Authority)).Anchors() {
+		if a.Authority == profile.Authority {
 			anchorsByStatus[a.Status] = append(anchorsByStatus[a.Status], a)
 		}
 	}
 
 	switch {
 	case len(anchorsByStatus) == 0:
-		out.Obstacle = api.ObstacleNotListed
-	case out.Overdue:
-		out.Obstacle = api.ObstacleOverdue
+		profile.Obstacle = api.ObstacleNotListed
+	case profile.Overdue:
+		profile.Obstacle = api.ObstacleOverdue
 	case len(anchorsByStatus[list.Suspended]) > 0 || len(anchorsByStatus[list.Granted]) == 0:
-		out.Obstacle = api.ObstacleAnchor
+		profile.Obstacle = api.ObstacleAnchor
 	case !hasUsableCertificates(tx, anchorsByStatus[list.Granted], now):
-		out.Obstacle = api.ObstacleCertificate
+		profile.Obstacle = api.ObstacleCertificate
 	}
 
-	if deadline := expiry.AuthorityDeadline(trustList, out.Authority); deadline != nil && deadline.NeedsRenewal(now) {
-		out.CertificateEnds = deadline.ExpiresAt
+	if deadline := expiry.AuthorityDeadline(trustList, profile.Authority); deadline != nil && deadline.NeedsRenewal(now) {
+		profile.CertificateEnds = deadline.ExpiresAt
 	}
 }
 

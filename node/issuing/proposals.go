@@ -62,11 +62,11 @@ func (h *Handler) handlePropose(c *route.Call) error {
 	}
 
 	view := h.Source.View()
-	if err := h.checkEvents(view, proposal.Authority, proposal.Events...); err != nil {
+	if err := h.checkBatchContent(view, proposal.Authority, proposal.Events...); err != nil {
 		return err
 	}
 
-	if !h.profileOf(view, proposal.Authority).Operated {
+	if !h.describeAuthority(view, proposal.Authority).Operated {
 		return trust.Refuse(trust.UnknownKey, "the cluster does not sign for this authority")
 	}
 
@@ -81,7 +81,7 @@ func (h *Handler) handlePropose(c *route.Call) error {
 		return err
 	}
 
-	return h.writeProposal(c, proposal.ID(), change.warnings...)
+	return h.respondWithProposal(c, proposal.ID(), change.warnings...)
 }
 
 func (h *Handler) handleListProposals(c *route.Call) error {
@@ -110,12 +110,12 @@ func (h *Handler) handleGetProposal(c *route.Call) error {
 		return route.Malformed("id", err)
 	}
 
-	return h.writeProposal(c, id)
+	return h.respondWithProposal(c, id)
 }
 
-// newDecisionHandler returns the handler that moves a proposal to a stage. The state machine
+// newDecisionHandler returns the handler that moves a proposal to newStatus. The state machine
 // enforces who may do so, and that only one decision takes effect.
-func (h *Handler) newDecisionHandler(stage state.ProposalStatus) func(*route.Call) error {
+func (h *Handler) newDecisionHandler(newStatus state.ProposalStatus) func(*route.Call) error {
 	return func(c *route.Call) error {
 		if c.Principal.Machine {
 			return session.ErrPersonRequired
@@ -138,7 +138,7 @@ func (h *Handler) newDecisionHandler(stage state.ProposalStatus) func(*route.Cal
 			Authority: c.Principal.Authority,
 			Officer:   OfficerOf(c.Principal),
 			ID:        id,
-			Status:    stage,
+			Status:    newStatus,
 		}
 		if err := h.cfg.Proposals.DecideProposal(ctx, &decision); err != nil {
 			return err
@@ -197,7 +197,7 @@ func (h *Handler) loadProposal(c *route.Call, id trust.Digest) (*state.Proposal,
 	return p, events, err
 }
 
-func (h *Handler) writeProposal(c *route.Call, id trust.Digest, warnings ...string) error {
+func (h *Handler) respondWithProposal(c *route.Call, id trust.Digest, warnings ...string) error {
 	p, events, err := h.loadProposal(c, id)
 	if err != nil {
 		return err

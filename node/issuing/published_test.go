@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 )
 
-// confirmations adapts a function to Publication.
+// confirmations adapts a function to PublicationWaiter.
 type confirmations func(context.Context, consensus.Receipt) error
 
 func (c confirmations) AwaitPublished(ctx context.Context, r consensus.Receipt) error {
@@ -25,7 +25,7 @@ func TestWaitPublished(t *testing.T) {
 	w := apitest.Open(t)
 	var asked consensus.Receipt
 	confirmed := w.NewServerWith(t, func(c *apitest.Config) {
-		c.IssuingConfig.Publication = confirmations(func(_ context.Context, r consensus.Receipt) error {
+		c.IssuingConfig.PublicationWaiter = confirmations(func(_ context.Context, r consensus.Receipt) error {
 			asked = r
 			return nil
 		})
@@ -53,7 +53,7 @@ func TestWaitPublished(t *testing.T) {
 	}
 
 	nobody := w.NewServerWith(t, func(c *apitest.Config) {
-		c.IssuingConfig.Publication = confirmations(func(ctx context.Context, _ consensus.Receipt) error {
+		c.IssuingConfig.PublicationWaiter = confirmations(func(ctx context.Context, _ consensus.Receipt) error {
 			<-ctx.Done()
 			return ctx.Err()
 		})

@@ -20,15 +20,15 @@ func (h *Handler) handleLookupRanges(c *route.Call) error {
 		return err
 	}
 
-	log, err := h.Source.LocalLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
+	localLog, err := h.Source.LocalLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
 	if err != nil {
 		return err
 	}
-	defer log.Close()
+	defer localLog.Close()
 
 	out := make([]api.RangeStatus, len(req.Ranges))
 	for i, digest := range req.Ranges {
-		if out[i], err = h.rangeStatus(log, c.Principal.Authority, digest); err != nil {
+		if out[i], err = h.rangeStatus(localLog, c.Principal.Authority, digest); err != nil {
 			return err
 		}
 
@@ -47,48 +47,48 @@ func checkRangeCount(ranges []trust.Digest) error {
 }
 
 func (h *Handler) rangeStatus(
-	log *route.LocalLog,
+	localLog *route.LocalLog,
 	authority string,
 	digest trust.Digest,
 ) (out api.RangeStatus, _ error) {
-	history, err := h.readRangeLog(log, authority, digest)
+	history, err := h.readRangeHistory(localLog, authority, digest)
 	if err != nil {
 		return out, err
 	}
 
-	if out.Statuses, err = foldByAuthority(&log.Log, history.statuses); err != nil {
+	if out.Statuses, err = foldByAuthority(&localLog.Log, history.statusEntries); err != nil {
 		return out, err
 	}
 
-	if out.Affirmations, err = foldByAuthority(&log.Log, history.affirmations); err != nil {
+	if out.Affirmations, err = foldByAuthority(&localLog.Log, history.affirmations); err != nil {
 		return out, err
 	}
 
-	if out.AffirmedByOther, err = isAffirmedByOther(log, authority, history.subjects); err != nil {
+	if out.AffirmedByOther, err = isAffirmedByOther(localLog, authority, history.subjects); err != nil {
 		return out, err
 	}
 
 	out.Terms = statement.TermsOf(history.affirmations)
-	out.Subject, err = route.SubjectInUse(&log.Log, authority, statuslog.KindFile, history.subjects)
+	out.Subject, err = route.SubjectInUse(&localLog.Log, authority, statuslog.KindFile, history.subjects)
 	return out, err
 }
 
-// A rangeLog is what one authority has stated about one signed range of a file.
-type rangeLog struct {
-	subjects     []trust.Subject // under every subject key
-	statuses     []statuslog.Entry
-	affirmations []statuslog.Entry
+// A signedRangeHistory is what one authority has stated about one signed range of a file.
+type signedRangeHistory struct {
+	subjects      []trust.Subject // under every subject key
+	statusEntries []statuslog.Entry
+	affirmations  []statuslog.Entry
 }
 
-func (h *Handler) readRangeLog(log *route.LocalLog, authority string, digest trust.Digest) (r rangeLog, err error) {
-	if r.subjects, err = h.SubjectKeys.FileSubjects(log.View, h.Province, digest); err != nil {
+func (h *Handler) readRangeHistory(localLog *route.LocalLog, authority string, digest trust.Digest) (r signedRangeHistory, err error) {
+	if r.subjects, err = h.SubjectKeys.FileSubjects(localLog.View, h.Province, digest); err != nil {
 		return r, err
 	}
 
-	if r.statuses, err = log.Events(authority, statuslog.KindFile, r.subjects...); err != nil {
+	if r.statusEntries, err = localLog.Events(authority, statuslog.KindFile, r.subjects...); err != nil {
 		return r, err
 	}
 
-	r.affirmations, err = log.Events(authority, statuslog.KindAffirmation, r.subjects...)
+	r.affirmations, err = localLog.Events(authority, statuslog.KindAffirmation, r.subjects...)
 	return r, err
 }

@@ -24,7 +24,7 @@ func (h *Handler) resultingStatus(
 		return nil
 	}
 
-	status, err := h.statusAfter(c.R.Context(), raftIndex, c.Principal.Authority, event, requestEvent)
+	status, err := h.readStatusAtIndex(c.R.Context(), raftIndex, c.Principal.Authority, event, requestEvent)
 	if err != nil {
 		c.Log.Warn("cannot include the resulting state in the response to a change", "error", err)
 		return nil
@@ -33,7 +33,7 @@ func (h *Handler) resultingStatus(
 	return status.DecidingStatus(c.Principal.Authority)
 }
 
-func (h *Handler) statusAfter(
+func (h *Handler) readStatusAtIndex(
 	ctx context.Context,
 	raftIndex uint64,
 	authority string,
@@ -41,24 +41,24 @@ func (h *Handler) statusAfter(
 	requestEvent api.Event,
 ) (out api.CredentialStatus, _ error) {
 	// The writer's clock may be slightly ahead.
-	log, err := h.Source.LocalLogAt(ctx, "", raftIndex, max(h.Now(), event.Effective))
+	localLog, err := h.Source.LocalLogAt(ctx, "", raftIndex, max(h.Now(), event.Effective))
 	if err != nil {
 		return out, err
 	}
-	defer log.Close()
+	defer localLog.Close()
 
 	subjects := []trust.Subject{event.Subject}
 	switch {
 	case requestEvent.File != trust.Digest{}:
-		subjects, err = h.SubjectKeys.FileSubjects(log.View, h.Province, requestEvent.File)
+		subjects, err = h.SubjectKeys.FileSubjects(localLog.View, h.Province, requestEvent.File)
 	case requestEvent.Identifier != "" && event.Kind == statuslog.KindCredential:
-		subjects, err = h.SubjectKeys.Subjects(log.View, h.Province, requestEvent.Identifier)
+		subjects, err = h.SubjectKeys.Subjects(localLog.View, h.Province, requestEvent.Identifier)
 	}
 
 	if err != nil {
 		return out, err
 	}
 
-	out.Statuses, out.Affirmations, err = statusesAndAffirmations(&log.Log, authority, event.Kind, subjects)
+	out.Statuses, out.Affirmations, err = statusesAndAffirmations(&localLog.Log, authority, event.Kind, subjects)
 	return out, err
 }

@@ -26,23 +26,23 @@ import (
 
 // Config holds the dependencies of a Handler.
 type Config struct {
-	StatusLog     StatusLog
-	Publication   PublicationWaiter    // if nil, no batch is ever confirmed as published
-	Proposals     ProposalStore        // nil disables the proposal routes
-	Confirmations ConfirmationSource   // nil disables the progress route
-	Heartbeats    HeartbeatRecorder    // nil disables the issuer heartbeat route
-	Records       verify.UsageRecorder // may be nil
-	Verifier      *verify.Handler      // for histories and drafts
+	StatusLog         StatusLog
+	PublicationWaiter PublicationWaiter    // if nil, no batch is ever confirmed as published
+	Proposals         ProposalStore        // nil disables the proposal routes
+	Confirmations     ConfirmationSource   // nil disables the progress route
+	Heartbeats        HeartbeatRecorder    // nil disables the issuer heartbeat route
+	UsageRecorder     verify.UsageRecorder // may be nil
+	Verifier          *verify.Handler      // for histories and drafts
 }
 
 // A Handler appends the status events of authorities to the log, and looks them up.
 type Handler struct {
 	*route.Shared
-	cfg            Config
-	publishTimeout time.Duration
-	crlBodyQuota   *route.BodyQuota
-	importMu       sync.Mutex          // held during a CRL import; concurrent imports would append events twice
-	holds          crlimport.HoldCache // guarded by importMu
+	cfg              Config
+	publishTimeout   time.Duration
+	crlBodyQuota     *route.BodyQuota
+	crlImportMu      sync.Mutex          // held during a CRL import; concurrent imports would append events twice
+	certificateHolds crlimport.HoldCache // guarded by crlImportMu
 }
 
 // New returns a Handler.
@@ -65,7 +65,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:    route.Anyone,
 			Audit:     route.AuditLookup,
 			Class:     route.StatusEndpoint,
-			Handle:    h.handleStatusByQuery,
+			Handle:    h.handleGetStatus,
 			SummaryZH: "查询证照状态",
 			SummaryEN: "Look up a credential's status",
 			URLQuery:  "province handle consistency index",
@@ -76,7 +76,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:        route.Anyone,
 			Audit:         route.AuditLookup,
 			Class:         route.StatusEndpoint,
-			Handle:        h.handleStatusByBody,
+			Handle:        h.handlePostStatus,
 			SummaryZH:     "查询证照状态（可用证照标识）",
 			SummaryEN:     "Look up a credential's status (also accepts an identifier)",
 			RequiredToken: "authority or operator, by identifier",
@@ -99,7 +99,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:        route.AuthorityOnly,
 			Audit:         route.AuditChange,
 			Class:         route.OtherEndpoint,
-			Handle:        h.handlePush,
+			Handle:        h.handlePushBatch,
 			SummaryZH:     "提交状态变更",
 			SummaryEN:     "Push status changes",
 			RequiredToken: "authority",
@@ -126,7 +126,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:        route.AuthorityOnly,
 			Audit:         route.AuditLookup,
 			Class:         route.OtherEndpoint,
-			Handle:        h.handleProfile,
+			Handle:        h.handleAuthorityProfile,
 			SummaryZH:     "本机关的签名与复核方式",
 			SummaryEN:     "How the calling authority changes statuses",
 			RequiredToken: "authority",
@@ -289,7 +289,7 @@ func (h *Handler) Routes() []route.Route {
 	})
 }
 
-// auditBody implements route.Route.Note.
+// auditBody implements route.Route.AuditBody.
 func auditBody(c *route.Call, body any) {
 	switch b := body.(type) {
 	case *api.StatusRequest:

@@ -20,7 +20,7 @@ var errOtherProvince = route.Forbidden(
 	"An authority can look up only its own credentials by identifier; use POST /v1/queries for others",
 )
 
-func (h *Handler) handleStatusByQuery(c *route.Call) (err error) {
+func (h *Handler) handleGetStatus(c *route.Call) (err error) {
 	query := c.R.URL.Query()
 	req := api.StatusRequest{Handle: query.Get("handle"), Consistency: query.Get("consistency")}
 	auditBody(c, &req)
@@ -35,7 +35,7 @@ func (h *Handler) handleStatusByQuery(c *route.Call) (err error) {
 	return h.lookupByHandle(c, req, route.NotFound("The national list has no such province"))
 }
 
-func (h *Handler) handleStatusByBody(c *route.Call) error {
+func (h *Handler) handlePostStatus(c *route.Call) error {
 	var req api.StatusRequest
 	if err := c.ReadJSON(h.VerifyBodyQuota, route.MaxSmallBodyBytes, &req); err != nil {
 		return err
@@ -79,12 +79,12 @@ func (h *Handler) lookupByHandle(c *route.Call, req api.StatusRequest, unknownPr
 	}
 	defer tx.Close()
 
-	log, err := tx.Log(c.R.Context(), req.Province, h.Now())
+	statusLog, err := tx.Log(c.R.Context(), req.Province, h.Now())
 	if err != nil {
 		return err
 	}
 
-	out, err := h.credentialStatus(&log, "", statuslog.KindCredential, []trust.Subject{subject})
+	out, err := h.credentialStatus(&statusLog, "", statuslog.KindCredential, []trust.Subject{subject})
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (h *Handler) lookupByIdentifierOrFile(c *route.Call, req api.StatusRequest,
 		return route.ErrForeignIdentifier
 	}
 
-	log, err := tx.Log(c.R.Context(), req.Province, h.Now())
+	statusLog, err := tx.Log(c.R.Context(), req.Province, h.Now())
 	if err != nil {
 		return err
 	}
@@ -123,12 +123,12 @@ func (h *Handler) lookupByIdentifierOrFile(c *route.Call, req api.StatusRequest,
 	}
 
 	c.Audit.NoteSubjects(subjects...)
-	out, err := h.credentialStatus(&log, authority, kind, subjects)
+	out, err := h.credentialStatus(&statusLog, authority, kind, subjects)
 	if err != nil {
 		return err
 	}
 
-	inDoubtStatuses, err := h.inDoubtStatuses(&log, authority, req.Identifier, out.Statuses)
+	inDoubtStatuses, err := h.inDoubtStatuses(&statusLog, authority, req.Identifier, out.Statuses)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (h *Handler) lookupByIdentifierOrFile(c *route.Call, req api.StatusRequest,
 
 	// An authority also learns the subject for its next event, and the handle for its codes.
 	if authority != "" {
-		if out.Subject, err = route.SubjectInUse(&log, authority, kind, subjects); err != nil {
+		if out.Subject, err = route.SubjectInUse(&statusLog, authority, kind, subjects); err != nil {
 			return err
 		}
 
@@ -218,7 +218,7 @@ func (h *Handler) inDoubtStatuses(
 ) (statuses []api.AuthorityStatus, _ error) {
 	var authorities []string
 	for _, lowerID := range statement.RecentLowerVersions(id) {
-		entries, err := h.eventsAbout(log, authorityFilter, lowerID)
+		entries, err := h.eventsForIdentifier(log, authorityFilter, lowerID)
 		if err != nil {
 			return nil, err
 		}
@@ -234,7 +234,7 @@ func (h *Handler) inDoubtStatuses(
 			continue
 		}
 
-		lowerVersion, err := h.findDoubtfulLowerVersion(log, authority, id)
+		lowerVersion, err := h.findLowerVersionCausingDoubt(log, authority, id)
 		if err != nil {
 			return nil, err
 		}
@@ -251,17 +251,17 @@ func (h *Handler) inDoubtStatuses(
 	return statuses, nil
 }
 
-// findDoubtfulLowerVersion applies statement.FindDoubtSource to one authority's events in log.
-func (h *Handler) findDoubtfulLowerVersion(log *registry.Log, authority, id string) (statement.VersionState, error) {
+// findLowerVersionCausingDoubt applies statement.FindDoubtSource to one authority's events in log.
+func (h *Handler) findLowerVersionCausingDoubt(log *registry.Log, authority, id string) (statement.VersionState, error) {
 	return statement.FindDoubtSource(id, func(lowerID string) (statuslog.State, error) {
-		entries, err := h.eventsAbout(log, authority, lowerID)
+		entries, err := h.eventsForIdentifier(log, authority, lowerID)
 		return statuslog.Fold(entries, log.Now).ApplyExpiry(log.Now), err
 	})
 }
 
-// eventsAbout returns the events about an identifier. The caller has checked that the node has all
-// subject keys.
-func (h *Handler) eventsAbout(log *registry.Log, authorityFilter, id string) ([]statuslog.Entry, error) {
+// eventsForIdentifier returns the events about an identifier. The caller has checked that the node
+// has all subject keys.
+func (h *Handler) eventsForIdentifier(log *registry.Log, authorityFilter, id string) ([]statuslog.Entry, error) {
 	subjects, _ := log.Province.Subjects(h.SubjectKeys.Store, id)
 	return log.Events(authorityFilter, statuslog.KindCredential, subjects...)
 }

@@ -17,7 +17,7 @@ var errNotAffirmable = errors.New(
 
 // licenceSummary returns the summary of an examined credential with an identifier or a handle.
 func (p *presentedCredential) licenceSummary() *api.FileSummary {
-	summary := &api.FileSummary{Identifier: p.Identifier, Examined: true, Affirmable: p.refusal == nil}
+	summary := &api.FileSummary{Identifier: p.Identifier, Examined: true, Affirmable: p.affirmationErr == nil}
 	if p.Identifier == "" {
 		summary.Subject = p.Subject
 	}
@@ -38,23 +38,23 @@ func (h *Handler) withSummary(c *route.Call, f func(*route.LocalLog, *presentedC
 		return err
 	}
 
-	log, err := h.Source.LocalLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
+	localLog, err := h.Source.LocalLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
 	if err != nil {
 		return err
 	}
-	defer log.Close()
+	defer localLog.Close()
 
-	cred, err := h.examineSummary(log, c.Principal.Authority, &summary)
+	cred, err := h.examineSummary(localLog, c.Principal.Authority, &summary)
 	if err != nil {
 		return err
 	}
 
-	return f(log, cred)
+	return f(localLog, cred)
 }
 
 // examineSummary reads the current history of a file that is known only by its summary.
 func (h *Handler) examineSummary(
-	log *route.LocalLog,
+	localLog *route.LocalLog,
 	authority string,
 	summary *api.FileSummary,
 ) (*presentedCredential, error) {
@@ -64,21 +64,21 @@ func (h *Handler) examineSummary(
 	}
 
 	hasRanges := summary.Ranges != nil
-	hasName := subjectRef != api.Event{}
-	if hasRanges == hasName {
+	hasSubjectRef := subjectRef != api.Event{}
+	if hasRanges == hasSubjectRef {
 		return nil, trust.Refuse(trust.Malformed, "specify exactly one of ranges, identifier and subject")
 	}
 
 	cred := &presentedCredential{History: api.History{Events: []api.LoggedEvent{}}}
-	if !summary.Affirmable || (hasName && summary.Issuance.IsZero()) {
-		cred.refusal = errNotAffirmable
+	if !summary.Affirmable || (hasSubjectRef && summary.Issuance.IsZero()) {
+		cred.affirmationErr = errNotAffirmable
 	}
 
 	if hasRanges {
-		return cred, h.examineRanges(log, authority, summary, cred)
+		return cred, h.examineRanges(localLog, authority, summary, cred)
 	}
 
-	history, err := h.historyOfName(log, authority, subjectRef)
+	history, err := h.historyOfSubjectRef(localLog, authority, subjectRef)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func (h *Handler) examineSummary(
 
 // examineRanges completes cred for the summary of a file without an identifier.
 func (h *Handler) examineRanges(
-	log *route.LocalLog,
+	localLog *route.LocalLog,
 	authority string,
 	summary *api.FileSummary,
 	cred *presentedCredential,
@@ -99,7 +99,7 @@ func (h *Handler) examineRanges(
 		return err
 	}
 
-	history, err := h.readFileLog(log, authority, summary.Ranges)
+	history, err := h.readFileHistory(localLog, authority, summary.Ranges)
 	if err != nil {
 		return err
 	}
@@ -107,28 +107,28 @@ func (h *Handler) examineRanges(
 	// The last digest names the file itself. If it was miscopied, a change would affect nothing.
 	if !summary.Examined {
 		if err := statement.CheckRangesKnown(history.ranges[len(history.ranges)-1:]); err != nil {
-			cred.refusal = err
+			cred.affirmationErr = err
 			return nil
 		}
 	}
 
 	if summary.Unclaimed && len(history.entries) == 0 {
-		isClaimed, err := isAffirmedByOther(log, authority, history.subjects)
+		isClaimed, err := isAffirmedByOther(localLog, authority, history.subjects)
 		if err != nil {
 			return err
 		}
 
 		if isClaimed {
-			cred.refusal = errAffirmedByOther
+			cred.affirmationErr = errAffirmedByOther
 			return nil
 		}
 	}
 
-	return cred.setFileHistory(log, summary, history)
+	return cred.setFileHistory(localLog, summary, history)
 }
 
 // isAffirmedByOther reports whether a different authority has affirmed any of the subjects.
-func isAffirmedByOther(log *route.LocalLog, authority string, subjects []trust.Subject) (bool, error) {
-	affirmations, err := log.Events("", statuslog.KindAffirmation, subjects...)
+func isAffirmedByOther(localLog *route.LocalLog, authority string, subjects []trust.Subject) (bool, error) {
+	affirmations, err := localLog.Events("", statuslog.KindAffirmation, subjects...)
 	return slices.ContainsFunc(affirmations, func(e statuslog.Entry) bool { return e.Authority != authority }), err
 }
