@@ -35,28 +35,28 @@ type Appender interface {
 type Log struct {
 	Province *registry.Province
 
-	tx    *consensus.ReadTx
-	holds *HoldCache
-	log   registry.Log
-	now   trust.Time
-	skew  time.Duration
+	tx        *consensus.ReadTx
+	holdCache *HoldCache
+	statusLog registry.Log
+	now       trust.Time
+	skew      time.Duration
 }
 
 // Open opens the log of tx, which must include every acknowledged write. Refusals are those of
-// registry.View.OpenLog. The caller keeps holds for its next import.
-func Open(tx *consensus.ReadTx, holds *HoldCache, now trust.Time) (*Log, error) {
+// registry.View.OpenLog. The caller keeps holdCache for its next import.
+func Open(tx *consensus.ReadTx, holdCache *HoldCache, now trust.Time) (*Log, error) {
 	log, err := tx.View.OpenLog(tx, tx.View.LocalProvince, now, nil) // the size of the CRL bounds the work
 	if err != nil {
 		return nil, err
 	}
 
 	return &Log{
-		Province: log.Province,
-		tx:       tx,
-		holds:    holds,
-		log:      log,
-		now:      now,
-		skew:     time.Duration(tx.View.National.Policy.Skew) * time.Second,
+		Province:  log.Province,
+		tx:        tx,
+		holdCache: holdCache,
+		statusLog: log,
+		now:       now,
+		skew:      time.Duration(tx.View.National.Policy.Skew) * time.Second,
 	}, nil
 }
 
@@ -126,23 +126,23 @@ func appendEvents(
 
 // idempotencyKeyOf derives an idempotency key from the events.
 func idempotencyKeyOf(events []statuslog.Event) string {
-	var b []byte
+	var encodedEvents []byte
 	for i := range events {
 		e := &events[i]
-		b = fmt.Appendf(b, "%x %d %d %d %d %q %q",
+		encodedEvents = fmt.Appendf(encodedEvents, "%x %d %d %d %d %q %q",
 			e.Subject, e.Kind, e.Status, e.Effective, e.Expires, e.Reason, e.SourceStatusCode)
 		if e.Corrects != nil {
-			b = fmt.Appendf(b, " %d %d", e.Corrects.Position, e.Corrects.Index)
+			encodedEvents = fmt.Appendf(encodedEvents, " %d %d", e.Corrects.Position, e.Corrects.Index)
 		}
 
-		b = append(b, 0)
+		encodedEvents = append(encodedEvents, 0)
 	}
 
-	sum := sm3.Sum(b)
+	sum := sm3.Sum(encodedEvents)
 	return fmt.Sprintf("crl-%x", sum[:20])
 }
 
 // Events implements revocation.Log.
 func (l *Log) Events(authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
-	return l.log.Events(authority, kind, subject)
+	return l.statusLog.Events(authority, kind, subject)
 }

@@ -22,20 +22,21 @@ type HoldCache struct {
 	coveredState *registry.Province // the state that subjects reflects; nil if there is none
 }
 
-// Certificates implements revocation.Log. It omits certificates that were never on hold or in doubt.
-func (l *Log) ForEachCertificate(f func(s trust.Subject, entries []statuslog.Entry) error) error {
-	if err := l.holds.update(l); err != nil {
+// ForEachCertificate implements revocation.Log. It omits certificates that were never on hold or in
+// doubt.
+func (l *Log) ForEachCertificate(visit func(s trust.Subject, entries []statuslog.Entry) error) error {
+	if err := l.holdCache.update(l); err != nil {
 		return err
 	}
 
 	ascending := func(a, b trust.Subject) int { return bytes.Compare(a[:], b[:]) }
-	for _, s := range slices.SortedFunc(maps.Keys(l.holds.subjects), ascending) {
+	for _, s := range slices.SortedFunc(maps.Keys(l.holdCache.subjects), ascending) {
 		entries, err := l.Events(statuslog.CRLAuthority, statuslog.KindCertificate, s)
 		if err != nil {
 			return err
 		}
 
-		if err := f(s, entries); err != nil {
+		if err := visit(s, entries); err != nil {
 			return err
 		}
 	}
@@ -89,28 +90,28 @@ func (h *HoldCache) isExtendedBy(log *Log) (bool, error) {
 // rebuild refills the cache from all events about certificates.
 func (h *HoldCache) rebuild(l *Log) error {
 	h.subjects = map[trust.Subject]bool{}
-	visit := func(_ trust.Subject, entries []statuslog.Entry) error {
-		h.add(entries)
+	addEntries := func(_ trust.Subject, entries []statuslog.Entry) error {
+		h.addHolds(entries)
 		return nil
 	}
 
-	return l.tx.EachSubject(l.Province.Code, statuslog.KindCertificate, trust.Subject{}, visit)
+	return l.tx.EachSubject(l.Province.Code, statuslog.KindCertificate, trust.Subject{}, addEntries)
 }
 
 // addLeaves adds the events of the leaves from startIndex onwards.
 func (h *HoldCache) addLeaves(l *Log, startIndex uint64) error {
-	p := l.Province
+	province := l.Province
 	return state.EachLeafMeta(
 		l.tx.StoreReader(),
-		p,
+		province,
 		startIndex,
-		p.Log.Size,
+		province.Log.Size,
 		func(i uint64, m statuslog.LeafMeta, _ bool) error {
 			if m.Authority != statuslog.CRLAuthority {
 				return nil
 			}
 
-			raw, err := state.RawLeaf(l.tx.StoreReader(), p.Code, i)
+			raw, err := state.RawLeaf(l.tx.StoreReader(), province.Code, i)
 			if err != nil {
 				return err
 			}
@@ -125,13 +126,13 @@ func (h *HoldCache) addLeaves(l *Log, startIndex uint64) error {
 				return err
 			}
 
-			h.add(batch.Entries(leaf.Position, leaf.Recorded))
+			h.addHolds(batch.Entries(leaf.Position, leaf.Recorded))
 			return nil
 		},
 	)
 }
 
-func (h *HoldCache) add(entries []statuslog.Entry) {
+func (h *HoldCache) addHolds(entries []statuslog.Entry) {
 	for i := range entries {
 		e := &entries[i]
 		isFromCRL := e.Authority == statuslog.CRLAuthority && e.Kind == statuslog.KindCertificate
