@@ -22,19 +22,19 @@ const (
 const (
 	classBits      = 0xc0 // zero for a universal type
 	constructedBit = 0x20
-	numberBits     = 0x1f // all set if the number follows in additional bytes
+	tagNumberBits  = 0x1f // all set if the number follows in additional bytes
 	sequenceTag    = 0x30
 )
 
-var errMalformed = errors.New("the response is not valid LDAP, or has too many elements")
+var errMalformedLDAP = errors.New("the response is not valid LDAP, or has too many elements")
 
 // A boundedConn passes on only complete LDAP messages that are cheap to decode. A byte limit alone
 // is not enough: go-ldap's decoder copies the content at every level of nesting, and needs a few
 // hundred bytes for each two-byte element.
 type boundedConn struct {
 	net.Conn
-	ctx            context.Context // done when Conn is closed
-	largeSemaphore chan struct{}
+	ctx                    context.Context // done when Conn is closed
+	largeResponseSemaphore chan struct{}
 
 	mu                      sync.Mutex // held during Read, which only go-ldap's reader calls
 	message                 bytes.Reader
@@ -43,8 +43,8 @@ type boundedConn struct {
 	refusal                 error
 }
 
-func newBoundedConn(ctx context.Context, conn net.Conn, largeSemaphore chan struct{}) *boundedConn {
-	return &boundedConn{Conn: conn, ctx: ctx, largeSemaphore: largeSemaphore}
+func newBoundedConn(ctx context.Context, conn net.Conn, largeResponseSemaphore chan struct{}) *boundedConn {
+	return &boundedConn{Conn: conn, ctx: ctx, largeResponseSemaphore: largeResponseSemaphore}
 }
 
 func (c *boundedConn) Read(p []byte) (int, error) {
@@ -71,7 +71,7 @@ func (c *boundedConn) finish() error {
 	defer c.mu.Unlock()
 
 	if c.holdsSemaphore {
-		<-c.largeSemaphore
+		<-c.largeResponseSemaphore
 	}
 
 	return c.refusal
@@ -80,10 +80,10 @@ func (c *boundedConn) finish() error {
 // readMessage reads and checks one message.
 func (c *boundedConn) readMessage() error {
 	var header bytes.Buffer
-	tag, length, err := readHeader(io.TeeReader(c.Conn, &header))
+	tag, length, err := readBERHeader(io.TeeReader(c.Conn, &header))
 	switch {
-	case errors.Is(err, errMalformed), err == nil && tag != sequenceTag:
-		c.refusal = errMalformed
+	case errors.Is(err, errMalformedLDAP), err == nil && tag != sequenceTag:
+		c.refusal = errMalformedLDAP
 	case err != nil:
 		return err
 	case length > int64(maxResponseBytes-c.byteCount):
@@ -100,14 +100,14 @@ func (c *boundedConn) readMessage() error {
 	}
 
 	if !c.isCheapToDecode(message, 1) {
-		c.refusal = errMalformed
+		c.refusal = errMalformedLDAP
 		return c.refusal
 	}
 
 	c.byteCount += len(message)
 	if c.byteCount > largeResponseBytes && !c.holdsSemaphore {
 		select {
-		case c.largeSemaphore <- struct{}{}:
+		case c.largeResponseSemaphore <- struct{}{}:
 			c.holdsSemaphore = true
 		case <-c.ctx.Done():
 			return c.ctx.Err()
@@ -122,7 +122,7 @@ func (c *boundedConn) readMessage() error {
 func (c *boundedConn) isCheapToDecode(b []byte, depth int) bool {
 	for len(b) > 0 {
 		r := bytes.NewReader(b)
-		tag, length, err := readHeader(r)
+		tag, length, err := readBERHeader(r)
 		c.elementCount++
 		malformed := err != nil || length > int64(r.Len())
 		if malformed || c.elementCount > maxElements || depth > maxDepth {
@@ -157,9 +157,9 @@ func isLDAPPrimitive(tag byte) bool {
 	return tag&classBits != 0 || tag == boolean || tag == integer || tag == octetString || tag == enumerated
 }
 
-// readHeader reads a tag of one byte and a definite length (RFC 4511, 5.1). Unlike in DER, the
+// readBERHeader reads a tag of one byte and a definite length (RFC 4511, 5.1). Unlike in DER, the
 // length may have leading zeros.
-func readHeader(r io.Reader) (tag byte, length int64, err error) {
+func readBERHeader(r io.Reader) (tag byte, length int64, err error) {
 	var b [6]byte
 	if _, err := io.ReadFull(r, b[:2]); err != nil {
 		return 0, 0, err
@@ -168,8 +168,8 @@ func readHeader(r io.Reader) (tag byte, length int64, err error) {
 	tag = b[0]
 	lengthBytes := int(b[1]) - 0x80 // negative in the short form, zero for an indefinite length
 	switch {
-	case tag&numberBits == numberBits, lengthBytes == 0, lengthBytes > 4:
-		return 0, 0, errMalformed
+	case tag&tagNumberBits == tagNumberBits, lengthBytes == 0, lengthBytes > 4:
+		return 0, 0, errMalformedLDAP
 	case lengthBytes < 0:
 		return tag, int64(b[1]), nil
 	}

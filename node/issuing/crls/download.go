@@ -32,9 +32,9 @@ var errNotPublic = errors.New("the address is not public")
 // These errors replace library errors, which quote the server, because anyone may read the error of
 // a download.
 var (
-	errUnresolvedName = errors.New("cannot resolve the server's name")
-	errRedirect       = errors.New("the server redirects too many times, or to a different server")
-	errCertificate    = errors.New(
+	errUnresolvedName       = errors.New("cannot resolve the server's name")
+	errBadRedirect          = errors.New("the server redirects too many times, or to a different server")
+	errBadServerCertificate = errors.New(
 		"the server's TLS certificate is not trusted, has expired or is for a different name",
 	)
 	errBadResponse = errors.New(
@@ -116,7 +116,7 @@ func (d restrictedDialer) NewHTTPClient() *http.Client {
 	client := outbound.NewClient(outbound.Config{Dial: d.Dial})
 	client.CheckRedirect = func(r *http.Request, via []*http.Request) error {
 		if len(via) > maxRedirects || r.URL.User != nil || !isSameServer(via[len(via)-1].URL, r.URL) {
-			return errRedirect
+			return errBadRedirect
 		}
 
 		return nil
@@ -133,8 +133,8 @@ func isSameServer(from, to *url.URL) bool {
 	}
 
 	keepsPort := schemeAndPort(from) == schemeAndPort(to)
-	upgrades := from.Scheme == "http" && schemeAndPort(to) == "https:443"
-	return strings.EqualFold(from.Hostname(), to.Hostname()) && (keepsPort || upgrades)
+	upgradesToHTTPS := from.Scheme == "http" && schemeAndPort(to) == "https:443"
+	return strings.EqualFold(from.Hostname(), to.Hostname()) && (keepsPort || upgradesToHTTPS)
 }
 
 // sanitiseError replaces err with an error that does not repeat anything that the server sent.
@@ -145,10 +145,10 @@ func sanitiseError(ctx context.Context, err error) error {
 		return ctx.Err()
 	case errors.As(err, &dialErr):
 		return dialErr
-	case errors.Is(err, errRedirect):
-		return errRedirect
+	case errors.Is(err, errBadRedirect):
+		return errBadRedirect
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return errCertificate
+		return errBadServerCertificate
 	}
 
 	return errBadResponse

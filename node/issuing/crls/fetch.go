@@ -19,25 +19,25 @@ const (
 
 // A fetchedCRL is a CRL that a server has sent. Its signature is not verified yet.
 type fetchedCRL struct {
-	crl            *certs.CRL
-	entryDN        string // set only for LDAP
-	isAuthorityCRL bool   // from authorityRevocationList
+	crl      *certs.CRL
+	entryDN  string // set only for LDAP
+	isCAOnly bool   // from authorityRevocationList
 }
 
 // A fetcher downloads CRLs. It is safe for concurrent use.
 type fetcher struct {
-	dialer         restrictedDialer
-	client         *http.Client
-	timeout        time.Duration
-	largeSemaphore chan struct{} // held while a large LDAP response is decoded
+	dialer                 restrictedDialer
+	client                 *http.Client
+	timeout                time.Duration
+	largeResponseSemaphore chan struct{} // held while a large LDAP response is decoded
 }
 
 func newFetcher(dialer restrictedDialer, timeout time.Duration) *fetcher {
 	return &fetcher{
-		dialer:         dialer,
-		client:         dialer.NewHTTPClient(),
-		timeout:        timeout,
-		largeSemaphore: make(chan struct{}, 1),
+		dialer:                 dialer,
+		client:                 dialer.NewHTTPClient(),
+		timeout:                timeout,
+		largeResponseSemaphore: make(chan struct{}, 1),
 	}
 }
 
@@ -95,14 +95,14 @@ type crlCollector struct {
 }
 
 // add parses a CRL in DER, PEM or base64.
-func (c *crlCollector) add(f fetchedCRL, raw []byte) {
+func (c *crlCollector) add(fetched fetchedCRL, raw []byte) {
 	der, err := certs.CRLFromFile(raw)
 	if err == nil {
-		f.crl, err = certs.ParseCRL(der)
+		fetched.crl, err = certs.ParseCRL(der)
 	}
 
 	if err == nil {
-		c.crls = append(c.crls, f)
+		c.crls = append(c.crls, fetched)
 	} else if c.firstErr == nil {
 		c.firstErr = err
 	}

@@ -62,7 +62,7 @@ func entryMessage(values ...[]byte) []byte {
 func fetchFrom(t *testing.T, g restrictedDialer, timeout time.Duration, address string) error {
 	f := newFetcher(g, timeout)
 	_, err := f.fetch(t.Context(), trusttest.Must(crladdress.Parse(address)))
-	if len(f.largeSemaphore) > 0 {
+	if len(f.largeResponseSemaphore) > 0 {
 		t.Errorf("fetch(%s) has kept the slot for large responses", address)
 	}
 
@@ -211,7 +211,7 @@ func TestSchedule(t *testing.T) {
 	}
 
 	for failures, most := range map[int]time.Duration{1: initialRetryDelay, 2: 2 * initialRetryDelay, 1000: maxRetryDelay} {
-		var a attempt
+		var a fetchState
 		for range failures - 1 {
 			a.recordFailure(day)
 		}

@@ -18,8 +18,8 @@ import (
 const maxEventsPerStep = 64 * statuslog.MaxEvents
 
 var (
-	errOnlyCAs   = errors.New("the LDAP entry has only a CRL of CAs (authorityRevocationList)")
-	errAmbiguous = errors.New(
+	errOnlyCAs        = errors.New("the LDAP entry has only a CRL of CAs (authorityRevocationList)")
+	errAmbiguousEntry = errors.New(
 		"several LDAP entries below the address have a CRL from this CA; list the address of the correct entry",
 	)
 	errWrongPartition = errors.New(
@@ -35,7 +35,7 @@ func selectCRLs(partition *registry.CRLPartition, candidates []fetchedCRL) ([]fe
 		func(a *list.AcceptedAnchor) bool { return !a.Certificate.IsCA },
 	)
 	if hasEndEntity {
-		candidates = slices.DeleteFunc(slices.Clone(candidates), func(f fetchedCRL) bool { return f.isAuthorityCRL })
+		candidates = slices.DeleteFunc(slices.Clone(candidates), func(f fetchedCRL) bool { return f.isCAOnly })
 		if len(candidates) == 0 {
 			return nil, errOnlyCAs
 		}
@@ -48,12 +48,12 @@ func selectCRLs(partition *registry.CRLPartition, candidates []fetchedCRL) ([]fe
 	}
 
 	candidates = preferMatching(candidates, func(f fetchedCRL) bool { return f.crl.Scope.HasPointName })
-	candidates = preferMatching(candidates, func(f fetchedCRL) bool { return f.isAuthorityCRL })
+	candidates = preferMatching(candidates, func(f fetchedCRL) bool { return f.isCAOnly })
 
 	// Without a name in the CRL, only its entry tells which partition it is for.
 	if !candidates[0].crl.Scope.HasPointName &&
 		slices.ContainsFunc(candidates, func(f fetchedCRL) bool { return f.entryDN != candidates[0].entryDN }) {
-		return nil, errAmbiguous
+		return nil, errAmbiguousEntry
 	}
 
 	return candidates, nil
@@ -75,34 +75,34 @@ type importedCRLs struct{ complete, delta *certs.CRL }
 // the address has CRLs of a kind and none of them was accepted. The result is valid in either case.
 func (s *scheduler) importForPartition(
 	ctx context.Context,
-	use addressUse,
+	target fetchTarget,
 	crls []fetchedCRL,
-) (result importedCRLs, err error) {
+) (imported importedCRLs, err error) {
 	completeCRLs := slices.DeleteFunc(slices.Clone(crls), func(f fetchedCRL) bool { return f.crl.IsDelta })
 	deltas := slices.DeleteFunc(slices.Clone(crls), func(f fetchedCRL) bool { return !f.crl.IsDelta })
 	isForeignAddress := false // a delta CRL often has an entry of its own
 	if len(completeCRLs) > 0 {
-		isForeignAddress = slices.Contains(use.partition.ForeignAddresses, use.address)
-		result.complete, err = s.importBestCRLs(ctx, use, completeCRLs, isForeignAddress)
-		chosen, _ := selectCRLs(use.partition, completeCRLs) // importBestCRLs has already returned any error
+		isForeignAddress = slices.Contains(target.partition.ForeignAddresses, target.address)
+		imported.complete, err = s.importBestCRLs(ctx, target, completeCRLs, isForeignAddress)
+		chosen, _ := selectCRLs(target.partition, completeCRLs) // importBestCRLs has already returned any error
 
 		// A search below a base entry also finds the delta CRLs of other partitions.
 		deltas = slices.DeleteFunc(deltas, func(f fetchedCRL) bool {
 			inChosenEntry := len(chosen) > 0 && f.entryDN == chosen[0].entryDN
-			belongs := use.partition.Covers(f.crl) && (f.crl.Scope.HasPointName || inChosenEntry)
+			belongs := target.partition.Covers(f.crl) && (f.crl.Scope.HasPointName || inChosenEntry)
 			return !belongs
 		})
 	}
 
 	if len(deltas) > 0 {
 		var deltaErr error
-		result.delta, deltaErr = s.importBestCRLs(ctx, use, deltas, isForeignAddress)
+		imported.delta, deltaErr = s.importBestCRLs(ctx, target, deltas, isForeignAddress)
 		if err == nil {
 			err = deltaErr
 		}
 	}
 
-	return result, err
+	return imported, err
 }
 
 // importBestCRLs imports the candidates that belong to the partition, and returns the newest that
@@ -110,11 +110,11 @@ func (s *scheduler) importForPartition(
 // a different CRL partition.
 func (s *scheduler) importBestCRLs(
 	ctx context.Context,
-	use addressUse,
+	target fetchTarget,
 	candidates []fetchedCRL,
 	isForeignAddress bool,
 ) (newestCRL *certs.CRL, _ error) {
-	chosen, err := selectCRLs(use.partition, candidates)
+	chosen, err := selectCRLs(target.partition, candidates)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func (s *scheduler) importBestCRLs(
 	for _, f := range chosen {
 		if !f.crl.Scope.HasPointName && isForeignAddress {
 			errs = append(errs, errWrongPartition)
-		} else if err := s.importCRL(ctx, use, f.crl); err != nil {
+		} else if err := s.importCRL(ctx, target, f.crl); err != nil {
 			errs = append(errs, err)
 		} else if newestCRL == nil || f.crl.ThisUpdate > newestCRL.ThisUpdate {
 			newestCRL = f.crl
@@ -131,16 +131,16 @@ func (s *scheduler) importBestCRLs(
 	}
 
 	if newestCRL == nil {
-		return nil, errs[0] // choose returns at least one CRL
+		return nil, errs[0] // selectCRLs returns at least one CRL
 	}
 
 	return newestCRL, nil
 }
 
-func (s *scheduler) importCRL(ctx context.Context, use addressUse, crl *certs.CRL) (err error) {
+func (s *scheduler) importCRL(ctx context.Context, target fetchTarget, crl *certs.CRL) (err error) {
 	for complete := false; !complete && err == nil; {
 		err = s.withLog(ctx, func(log *crlimport.Log) error {
-			checkedCRL, err := log.VerifyFetched(crl, use.partition, use.address)
+			checkedCRL, err := log.VerifyFetched(crl, target.partition, target.address)
 			if err != nil {
 				return err
 			}
@@ -183,7 +183,7 @@ func (s *scheduler) withLog(ctx context.Context, change func(*crlimport.Log) err
 	tx := s.host.Registry.ReadTx()
 	defer tx.Close()
 
-	log, err := crlimport.Open(tx, &s.holds, s.now())
+	log, err := crlimport.Open(tx, &s.holdCache, s.now())
 	if err != nil {
 		return err
 	}

@@ -42,17 +42,17 @@ func (f *fetcher) fetchLDAP(ctx context.Context, address crladdress.Address) (_ 
 
 	ctx, cancel := context.WithCancel(ctx)
 	context.AfterFunc(ctx, func() { _ = rawConn.Close() })
-	limitedConn := newBoundedConn(ctx, rawConn, f.largeSemaphore)
-	conn := ldap.NewConn(limitedConn, false)
+	bounded := newBoundedConn(ctx, rawConn, f.largeResponseSemaphore)
+	conn := ldap.NewConn(bounded, false)
 	conn.Start()
 	defer func() {
 		if p := recover(); p != nil { // go-ldap trusts the shape of a response in places
-			err = errMalformed
+			err = errMalformedLDAP
 		}
 
 		cancel()
 		_ = conn.Close()
-		if refusal := limitedConn.finish(); err != nil && refusal != nil {
+		if refusal := bounded.finish(); err != nil && refusal != nil {
 			err = refusal
 		}
 	}()
@@ -87,22 +87,22 @@ func searchCRLs(conn *ldap.Conn, dn string, scope int, filter string) ([]fetched
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultNoSuchObject):
 		return nil, errNoEntry
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultSizeLimitExceeded), errors.Is(err, ldap.ErrSizeLimitExceeded):
-		return nil, errAmbiguous
+		return nil, errAmbiguousEntry
 	case errors.As(err, &ldapErr): // its text quotes the server
 		return nil, fmt.Errorf("searching the directory: LDAP result %d (%s)",
 			ldapErr.ResultCode, ldap.LDAPResultCodeMap[ldapErr.ResultCode])
 	case err != nil:
-		return nil, errMalformed
+		return nil, errMalformedLDAP
 	}
 
 	var collector crlCollector
 	for _, entry := range result.Entries {
 		for _, attribute := range entry.Attributes {
 			name, _, _ := strings.Cut(strings.ToLower(attribute.Name), ";")
-			isAuthorityCRL := name == "authorityrevocationlist"
-			if isAuthorityCRL || name == "certificaterevocationlist" || name == "deltarevocationlist" {
+			isCAOnly := name == "authorityrevocationlist"
+			if isCAOnly || name == "certificaterevocationlist" || name == "deltarevocationlist" {
 				for _, value := range attribute.ByteValues {
-					collector.add(fetchedCRL{entryDN: entry.DN, isAuthorityCRL: isAuthorityCRL}, value)
+					collector.add(fetchedCRL{entryDN: entry.DN, isCAOnly: isCAOnly}, value)
 				}
 			}
 		}

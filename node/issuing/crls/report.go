@@ -15,13 +15,13 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// leaderResults is the response to callResults.
+// leaderResults is the response to callFetchResults.
 type leaderResults struct {
 	Applied uint64 // Raft index by which all successful fetches are in the log
 	Results map[targetID]fetchResult
 }
 
-// A fetchResult is the part of an attempt that the leader reports to other nodes.
+// A fetchResult is the part of a fetchState that the leader reports to other nodes.
 type fetchResult struct {
 	At, Success     int64 // Unix times of the last attempt and the last success
 	Fault           string
@@ -30,7 +30,7 @@ type fetchResult struct {
 	DeltaAddresses  []string
 }
 
-func (s *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResults, error) {
+func (s *scheduler) serveFetchResults(_ context.Context, fetchNow bool) (leaderResults, error) {
 	if !s.isLeader() {
 		return leaderResults{}, consensus.ErrNoLeader
 	}
@@ -38,19 +38,19 @@ func (s *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResult
 	results := map[targetID]fetchResult{}
 	s.mu.Lock()
 	if fetchNow {
-		s.round++
+		s.fetchNowCount++
 		s.wakeUp()
 	}
 
-	for t, a := range s.attempts {
-		results[t] = fetchResult{
-			At:             int64(a.attemptedAt),
-			Success:        int64(a.succeededAt),
-			Fault:          a.errorText,
-			Pending:        a.round < s.round,
-			Complete:       a.gotComplete,
-			Delta:          a.gotDelta,
-			DeltaAddresses: a.deltaAddresses,
+	for id, state := range s.fetchStates {
+		results[id] = fetchResult{
+			At:             int64(state.attemptedAt),
+			Success:        int64(state.succeededAt),
+			Fault:          state.errorText,
+			Pending:        state.fetchNowCount < s.fetchNowCount,
+			Complete:       state.gotComplete,
+			Delta:          state.gotDelta,
+			DeltaAddresses: state.deltaAddresses,
 		}
 	}
 
@@ -84,19 +84,19 @@ func (s *scheduler) describePartitions(results map[targetID]fetchResult) ([]api.
 			return nil, err
 		}
 
-		state := describePartition(partition, results)
+		report := describePartition(partition, results)
 		isDeltaMissing := false
 		if newestCRL != nil {
-			state.ThisUpdate = newestCRL.Effective
-			state.NextUpdate = newestCRL.Expires
-			state.GraceEnds = newestCRL.Expires.Add(grace)
-			if isDeltaMissing, err = describeDelta(&state, partition, &log, newestCRL); err != nil {
+			report.ThisUpdate = newestCRL.Effective
+			report.NextUpdate = newestCRL.Expires
+			report.GraceEnds = newestCRL.Expires.Add(grace)
+			if isDeltaMissing, err = describeDelta(&report, partition, &log, newestCRL); err != nil {
 				return nil, err
 			}
 		}
 
-		state.Health = partitionHealth(partition, &state, isDeltaMissing, now)
-		partitions = append(partitions, state)
+		report.Health = partitionHealth(partition, &report, isDeltaMissing, now)
+		partitions = append(partitions, report)
 	}
 
 	slices.SortStableFunc(partitions, func(a, b api.CRLPartition) int {
@@ -107,39 +107,39 @@ func (s *scheduler) describePartitions(results map[targetID]fetchResult) ([]api.
 }
 
 func describePartition(partition *registry.CRLPartition, results map[targetID]fetchResult) api.CRLPartition {
-	state := api.CRLPartition{Issuer: partition.Anchors[0].Certificate.IssuerText}
+	report := api.CRLPartition{Issuer: partition.Anchors[0].Certificate.IssuerText}
 	for _, a := range partition.Anchors {
-		state.Anchors = append(state.Anchors, a.ID)
+		report.Anchors = append(report.Anchors, a.ID)
 	}
 
 	advertisedAddresses := partition.RepresentativeCertificate().CRLAddresses()
 	for _, address := range partition.Addresses {
-		r, wasTried := results[targetIDOf(partition, address)]
-		state.Addresses = append(state.Addresses, api.CRLAddress{
+		lastFetch, wasTried := results[targetIDOf(partition, address)]
+		report.Addresses = append(report.Addresses, api.CRLAddress{
 			Address:     address,
-			LastSuccess: trust.Time(r.Success),
-			LastAttempt: trust.Time(r.At),
-			Error:       r.Fault,
-			Pending:     r.Pending || (!wasTried && results != nil),
-			Complete:    r.Complete,
-			Delta:       r.Delta,
+			LastSuccess: trust.Time(lastFetch.Success),
+			LastAttempt: trust.Time(lastFetch.At),
+			Error:       lastFetch.Fault,
+			Pending:     lastFetch.Pending || (!wasTried && results != nil),
+			Complete:    lastFetch.Complete,
+			Delta:       lastFetch.Delta,
 		})
-		advertisedAddresses = append(advertisedAddresses, r.DeltaAddresses...)
+		advertisedAddresses = append(advertisedAddresses, lastFetch.DeltaAddresses...)
 	}
 
 	for _, address := range advertisedAddresses {
 		isSamePoint := func(other string) bool { return crladdress.PointOf(other) == crladdress.PointOf(address) }
-		if !slices.ContainsFunc(partition.Addresses, isSamePoint) && !slices.ContainsFunc(state.Unlisted, isSamePoint) {
-			state.Unlisted = append(state.Unlisted, replaceUnprintable(address))
+		if !slices.ContainsFunc(partition.Addresses, isSamePoint) && !slices.ContainsFunc(report.Unlisted, isSamePoint) {
+			report.Unlisted = append(report.Unlisted, replaceUnprintable(address))
 		}
 	}
 
-	return state
+	return report
 }
 
-// describeDelta sets state.DeltaNextUpdate, and reports whether verdicts note a missing delta CRL.
+// describeDelta sets report.DeltaNextUpdate, and reports whether verdicts note a missing delta CRL.
 func describeDelta(
-	state *api.CRLPartition,
+	report *api.CRLPartition,
 	partition *registry.CRLPartition,
 	log *registry.Log,
 	completeCRL *statuslog.Entry,
@@ -150,7 +150,7 @@ func describeDelta(
 	}
 
 	if delta != nil {
-		state.DeltaNextUpdate = delta.Expires
+		report.DeltaNextUpdate = delta.Expires
 	}
 
 	return log.IsMissingDeltaCRL(partition.RepresentativeCertificate(), completeCRL, log.Now)
@@ -160,7 +160,7 @@ func describeDelta(
 // CRL once the certificate has expired.
 func partitionHealth(
 	partition *registry.CRLPartition,
-	state *api.CRLPartition,
+	report *api.CRLPartition,
 	isDeltaMissing bool,
 	now trust.Time,
 ) api.CRLHealth {
@@ -169,7 +169,7 @@ func partitionHealth(
 		neededUntil = max(neededUntil, min(now, a.Certificate.NotAfter))
 	}
 
-	anyAddress := func(matches func(api.CRLAddress) bool) bool { return slices.ContainsFunc(state.Addresses, matches) }
+	anyAddress := func(matches func(api.CRLAddress) bool) bool { return slices.ContainsFunc(report.Addresses, matches) }
 	hasUntried := anyAddress(func(a api.CRLAddress) bool { return a.LastAttempt.IsZero() })
 	hasPending := anyAddress(func(a api.CRLAddress) bool { return a.Pending && a.Error == "" })
 	gotError := anyAddress(func(a api.CRLAddress) bool { return a.Error != "" })
@@ -177,16 +177,16 @@ func partitionHealth(
 	gotDelta := anyAddress(func(a api.CRLAddress) bool { return a.Delta })
 
 	// An error at one address is harmless while the others serve each kind of CRL that is in use.
-	deltaFails := now <= state.DeltaNextUpdate && gotError && !gotDelta
-	isFailing := !hasUntried && (deltaFails || !gotComplete)
+	isDeltaFailing := now <= report.DeltaNextUpdate && gotError && !gotDelta
+	isFailing := !hasUntried && (isDeltaFailing || !gotComplete)
 	switch {
-	case state.ThisUpdate.IsZero() && hasPending:
+	case report.ThisUpdate.IsZero() && hasPending:
 		return api.CRLWaiting
-	case state.ThisUpdate.IsZero():
+	case report.ThisUpdate.IsZero():
 		return api.CRLNotLoaded
-	case neededUntil > state.GraceEnds:
+	case neededUntil > report.GraceEnds:
 		return api.CRLPastGrace
-	case neededUntil > state.NextUpdate:
+	case neededUntil > report.NextUpdate:
 		return api.CRLStale
 	case neededUntil < now:
 		return api.CRLUnneeded
@@ -223,16 +223,16 @@ var (
 	)
 )
 
-type collector struct{ *scheduler }
+type metricsCollector struct{ *scheduler }
 
-func (collector) Describe(out chan<- *prometheus.Desc) {
+func (metricsCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- partitionsMetric
 	out <- lastSuccessMetric
 	out <- nextUpdateMetric
 }
 
-func (c collector) Collect(out chan<- prometheus.Metric) {
-	results, err := c.serveResults(context.Background(), false)
+func (c metricsCollector) Collect(out chan<- prometheus.Metric) {
+	results, err := c.serveFetchResults(context.Background(), false)
 	if err != nil {
 		return
 	}

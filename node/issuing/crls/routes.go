@@ -23,9 +23,9 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// callResults asks the leader for the results of its fetches. If the request is true, the leader
-// first makes all addresses due.
-const callResults = "crls"
+// callFetchResults asks the leader for the results of its fetches. If the request is true, the
+// leader first makes all addresses due.
+const callFetchResults = "crls"
 
 // Feature fetches CRLs while its node leads, and reports on them on every node.
 func Feature() feature.Feature {
@@ -33,10 +33,10 @@ func Feature() feature.Feature {
 	return feature.Feature{
 		Open: func(h *feature.Host) error {
 			s.open(h, newFetcher(newRestrictedDialer(h.Config), fetchTimeout), time.Duration(h.Config.CRLs.Interval))
-			return h.Metrics.Register(collector{s})
+			return h.Metrics.Register(metricsCollector{s})
 		},
 		Routes: func(*route.Shared) []route.Route { return s.routes() },
-		Calls:  []feature.Call{feature.NewCall(callResults, s.serveResults)},
+		Calls:  []feature.Call{feature.NewCall(callFetchResults, s.serveFetchResults)},
 		Run:    s.run,
 	}
 }
@@ -100,7 +100,7 @@ func (s *scheduler) routes() []route.Route {
 // still tells what is overdue.
 func (s *scheduler) handleReport(c *route.Call, fetchNow bool) error {
 	ctx := c.R.Context()
-	leader, results, err := s.askLeader(ctx, fetchNow)
+	leader, results, err := s.askLeaderForResults(ctx, fetchNow)
 	if err != nil && fetchNow {
 		return err
 	}
@@ -127,15 +127,15 @@ func (s *scheduler) handleReport(c *route.Call, fetchNow bool) error {
 	return c.WriteJSON(api.CRLs{Leader: leader, Partitions: partitions})
 }
 
-func (s *scheduler) askLeader(ctx context.Context, fetchNow bool) (leader string, results leaderResults, err error) {
+func (s *scheduler) askLeaderForResults(ctx context.Context, fetchNow bool) (leader string, results leaderResults, err error) {
 	leader, _, isLeader := s.host.Registry.Leader()
 	switch {
 	case leader == "":
 		return "", results, consensus.ErrNoLeader
 	case isLeader:
-		results, err = s.serveResults(ctx, fetchNow)
+		results, err = s.serveFetchResults(ctx, fetchNow)
 	default:
-		results, err = feature.Ask[leaderResults](ctx, s.host.Members, leader, callResults, fetchNow)
+		results, err = feature.Ask[leaderResults](ctx, s.host.Members, leader, callFetchResults, fetchNow)
 	}
 
 	if err != nil {

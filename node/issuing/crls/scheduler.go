@@ -42,58 +42,58 @@ func targetIDOf(p *registry.CRLPartition, address string) targetID {
 	return targetID(sm3.Sum([]byte(p.CA), []byte(p.Point), []byte{0}, []byte(address)))
 }
 
-// A job is one download, which may serve several CRL partitions.
-type job struct {
+// A fetchJob is one download, which may serve several CRL partitions.
+type fetchJob struct {
 	address crladdress.Address
-	uses    []addressUse
+	targets []fetchTarget
 }
 
-type addressUse struct {
-	target    targetID
+type fetchTarget struct {
+	id        targetID
 	partition *registry.CRLPartition
 	address   string // as listed
 }
 
-// An attempt is the last fetch for a target.
-type attempt struct {
+// A fetchState holds the outcome of a target's last fetch and the time of its next.
+type fetchState struct {
 	attemptedAt, succeededAt trust.Time
 	errorText                string
 	gotComplete, gotDelta    bool     // which kinds of CRL were accepted
-	deltaAddresses           []string // that the complete CRL names
+	deltaAddresses           []string // the addresses of delta CRLs that the complete CRL names
 	consecutiveFailures      int
 	retryBackoff             backoff.BackOff
-	round                    int       // the scheduler's round when the fetch started
+	fetchNowCount            int       // the scheduler's fetchNowCount when the fetch started
 	nextFetchAt              time.Time // by the system's clock, like all timers
 }
 
 // A scheduler decides when each CRL is fetched.
 type scheduler struct {
-	host       *feature.Host
-	fetcher    *fetcher
-	interval   time.Duration
-	wake       chan struct{}
-	fetchSlots chan struct{}       // holds a token for each running fetch
-	importMu   sync.Mutex          // Without this lock, two addresses of one CRL would append its events twice.
-	holds      crlimport.HoldCache // guarded by importMu
+	host            *feature.Host
+	fetcher         *fetcher
+	refreshInterval time.Duration
+	wakeCh          chan struct{}
+	fetchSlots      chan struct{}       // holds a token for each running fetch
+	importMu        sync.Mutex          // Without this lock, two addresses of one CRL would append its events twice.
+	holdCache       crlimport.HoldCache // guarded by importMu
 
 	// Owned by run.
 	trustList *list.Indexed
-	jobs      []*job // derived from trustList
+	jobs      []*fetchJob // derived from trustList
 
-	mu          sync.Mutex
-	round       int // counts the operators' requests to fetch now
-	busyServers map[string]bool
-	attempts    map[targetID]attempt
+	mu            sync.Mutex
+	fetchNowCount int // counts the operators' requests to fetch now
+	busyServers   map[string]bool
+	fetchStates   map[targetID]fetchState
 }
 
-func (s *scheduler) open(h *feature.Host, f *fetcher, interval time.Duration) {
+func (s *scheduler) open(h *feature.Host, f *fetcher, refreshInterval time.Duration) {
 	s.host = h
 	s.fetcher = f
-	s.interval = interval
-	s.wake = make(chan struct{}, 1)
+	s.refreshInterval = refreshInterval
+	s.wakeCh = make(chan struct{}, 1)
 	s.fetchSlots = make(chan struct{}, maxFetches)
 	s.busyServers = map[string]bool{}
-	s.attempts = map[targetID]attempt{}
+	s.fetchStates = map[targetID]fetchState{}
 }
 
 func (s *scheduler) isLeader() bool {
@@ -114,26 +114,26 @@ func (s *scheduler) run(ctx context.Context) error {
 	for {
 		s.planJobs()
 		for server, jobs := range s.claimDueJobs() {
-			wg.Go(func() { s.fetchFrom(ctx, server, jobs) })
+			wg.Go(func() { s.runServerJobs(ctx, server, jobs) })
 		}
 
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
-		case <-s.wake:
+		case <-s.wakeCh:
 		}
 	}
 }
 
 func (s *scheduler) wakeUp() {
 	select {
-	case s.wake <- struct{}{}:
+	case s.wakeCh <- struct{}{}:
 	default:
 	}
 }
 
-// planJobs derives the jobs from the trust list, and forgets the attempts for other targets. A node
+// planJobs derives the jobs from the trust list, and forgets the state of other targets. A node
 // that does not lead has no jobs.
 func (s *scheduler) planJobs() {
 	var trustList *list.Indexed
@@ -155,28 +155,28 @@ func (s *scheduler) planJobs() {
 
 	listedTargets := map[targetID]bool{}
 	for _, j := range s.jobs {
-		for _, u := range j.uses {
-			listedTargets[u.target] = true
+		for _, target := range j.targets {
+			listedTargets[target.id] = true
 		}
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	maps.DeleteFunc(s.attempts, func(t targetID, _ attempt) bool { return !listedTargets[t] })
+	maps.DeleteFunc(s.fetchStates, func(t targetID, _ fetchState) bool { return !listedTargets[t] })
 }
 
-func jobsOf(partitions []*registry.CRLPartition) (jobs []*job) {
-	byAddress := map[crladdress.Address]*job{}
+func jobsOf(partitions []*registry.CRLPartition) (jobs []*fetchJob) {
+	byAddress := map[crladdress.Address]*fetchJob{}
 	for _, p := range partitions {
 		for _, text := range p.Addresses {
 			address, _ := crladdress.Parse(text) // reading the list has validated it
 			if byAddress[address] == nil {
-				byAddress[address] = &job{address: address}
+				byAddress[address] = &fetchJob{address: address}
 				jobs = append(jobs, byAddress[address])
 			}
 
-			byAddress[address].uses = append(byAddress[address].uses, addressUse{targetIDOf(p, text), p, text})
+			byAddress[address].targets = append(byAddress[address].targets, fetchTarget{targetIDOf(p, text), p, text})
 		}
 	}
 
@@ -184,11 +184,11 @@ func jobsOf(partitions []*registry.CRLPartition) (jobs []*job) {
 }
 
 // claimDueJobs returns the due jobs of all idle servers, and marks those servers busy.
-func (s *scheduler) claimDueJobs() map[string][]*job {
+func (s *scheduler) claimDueJobs() map[string][]*fetchJob {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	jobsByServer := map[string][]*job{}
+	jobsByServer := map[string][]*fetchJob{}
 	now := time.Now()
 	for _, j := range s.jobs {
 		server := j.address.HostPort
@@ -197,10 +197,10 @@ func (s *scheduler) claimDueJobs() map[string][]*job {
 			continue
 		}
 
-		for _, u := range j.uses {
-			lastAttempt := s.attempts[u.target]
-			operatorAsked := lastAttempt.round < s.round
-			if operatorAsked || !now.Before(lastAttempt.nextFetchAt) {
+		for _, target := range j.targets {
+			state := s.fetchStates[target.id]
+			operatorAsked := state.fetchNowCount < s.fetchNowCount
+			if operatorAsked || !now.Before(state.nextFetchAt) {
 				jobsByServer[server] = append(jobsByServer[server], j)
 				s.busyServers[server] = true
 				break
@@ -211,9 +211,9 @@ func (s *scheduler) claimDueJobs() map[string][]*job {
 	return jobsByServer
 }
 
-// fetchFrom runs the jobs of one server while this node leads, and then marks the server idle. A
-// server that hangs occupies only maxFetchesPerServer slots, and waits its turn for the next.
-func (s *scheduler) fetchFrom(ctx context.Context, server string, jobs []*job) {
+// runServerJobs runs the jobs of one server while this node leads, and then marks the server idle.
+// A server that hangs occupies only maxFetchesPerServer slots, and waits its turn for the next.
+func (s *scheduler) runServerJobs(ctx context.Context, server string, jobs []*fetchJob) {
 	var group errgroup.Group
 	group.SetLimit(maxFetchesPerServer)
 	for _, j := range jobs {
@@ -238,54 +238,54 @@ func (s *scheduler) fetchFrom(ctx context.Context, server string, jobs []*job) {
 }
 
 // runJob fetches from one address and imports the CRL for each partition that names it.
-func (s *scheduler) runJob(ctx context.Context, j *job) {
+func (s *scheduler) runJob(ctx context.Context, j *fetchJob) {
 	s.mu.Lock()
-	round := s.round
+	fetchNowCount := s.fetchNowCount
 	s.mu.Unlock()
 	crls, fetchErr := s.fetcher.fetch(ctx, j.address)
-	for _, use := range j.uses {
-		result := importedCRLs{}
+	for _, target := range j.targets {
+		imported := importedCRLs{}
 		err := fetchErr
 		if err == nil {
-			result, err = s.importForPartition(ctx, use, crls)
+			imported, err = s.importForPartition(ctx, target, crls)
 		}
 
 		if ctx.Err() != nil || !s.isLeader() {
 			return
 		}
 
-		s.recordAttempt(use, round, result, err)
+		s.recordAttempt(target, fetchNowCount, imported, err)
 	}
 }
 
 // recordAttempt stores the result of an attempt and schedules the next. It logs only the first of
 // consecutive failures.
-func (s *scheduler) recordAttempt(use addressUse, round int, result importedCRLs, err error) {
+func (s *scheduler) recordAttempt(target fetchTarget, fetchNowCount int, imported importedCRLs, err error) {
 	s.mu.Lock()
-	attempt := s.attempts[use.target]
+	state := s.fetchStates[target.id]
 	now := s.now()
-	attempt.gotComplete = result.complete != nil
-	attempt.gotDelta = result.delta != nil
-	if attempt.gotComplete {
-		attempt.deltaAddresses = result.complete.DeltaAddresses
+	state.gotComplete = imported.complete != nil
+	state.gotDelta = imported.delta != nil
+	if state.gotComplete {
+		state.deltaAddresses = imported.complete.DeltaAddresses
 	}
 
-	attempt.attemptedAt = now
-	attempt.round = round
+	state.attemptedAt = now
+	state.fetchNowCount = fetchNowCount
 	if err == nil {
-		attempt.succeededAt = now
-		attempt.errorText = ""
-		attempt.consecutiveFailures = 0
-		attempt.nextFetchAt = time.Now().Add(refreshDelay(cmp.Or(result.delta, result.complete), now, s.interval))
+		state.succeededAt = now
+		state.errorText = ""
+		state.consecutiveFailures = 0
+		state.nextFetchAt = time.Now().Add(refreshDelay(cmp.Or(imported.delta, imported.complete), now, s.refreshInterval))
 	} else {
-		attempt.errorText = formatError(err)
-		attempt.nextFetchAt = time.Now().Add(attempt.recordFailure(s.interval))
+		state.errorText = formatError(err)
+		state.nextFetchAt = time.Now().Add(state.recordFailure(s.refreshInterval))
 	}
 
-	s.attempts[use.target] = attempt
+	s.fetchStates[target.id] = state
 	s.mu.Unlock()
-	if attempt.consecutiveFailures == 1 {
-		s.host.Log.Warn("cannot fetch a CRL", "address", use.address, "error", attempt.errorText)
+	if state.consecutiveFailures == 1 {
+		s.host.Log.Warn("cannot fetch a CRL", "address", target.address, "error", state.errorText)
 	}
 }
 
@@ -302,13 +302,13 @@ func refreshDelay(crl *certs.CRL, now trust.Time, interval time.Duration) time.D
 }
 
 // recordFailure counts a failure, and returns the delay before the next attempt.
-func (a *attempt) recordFailure(interval time.Duration) time.Duration {
-	a.consecutiveFailures++
-	if a.consecutiveFailures == 1 {
-		a.retryBackoff = delay.NewBackoff(initialRetryDelay, min(maxRetryDelay, interval))
+func (s *fetchState) recordFailure(interval time.Duration) time.Duration {
+	s.consecutiveFailures++
+	if s.consecutiveFailures == 1 {
+		s.retryBackoff = delay.NewBackoff(initialRetryDelay, min(maxRetryDelay, interval))
 	}
 
-	return a.retryBackoff.NextBackOff()
+	return s.retryBackoff.NextBackOff()
 }
 
 // formatError makes an error safe to display, since it may quote a name from a certificate.
