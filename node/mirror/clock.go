@@ -38,13 +38,13 @@ type clockWatch struct {
 	// issue time of the last head that was validly signed but dated in the future
 	futureHeadTimes map[trust.Province]trust.Time
 	// when the newest signed time last advanced, by the system's monotonic clock
-	lastArrivedAt time.Time
+	lastHeadArrivedAt time.Time
 }
 
 // A clockFinding is the result of checking the clock. It is valid for one second.
 type clockFinding struct {
-	checkedAt trust.Time
-	reason    string
+	checkedAt   trust.Time
+	doubtReason string
 }
 
 func newClockWatch(now func() time.Time, view func() *registry.View, upstreamStatus func() files.Status) *clockWatch {
@@ -56,14 +56,14 @@ func newClockWatch(now func() time.Time, view func() *registry.View, upstreamSta
 	}
 }
 
-// ClockInDoubt implements verify.Health.
+// ClockInDoubt implements verify.ClockHealth.
 func (w *clockWatch) ClockInDoubt() bool { return w.doubtReason() != "" }
 
 // doubtReason returns why the clock is in doubt, or "".
 func (w *clockWatch) doubtReason() string {
 	now := w.now()
 	if f := w.cachedFinding.Load(); f != nil && f.checkedAt == trust.TimeOf(now) {
-		return f.reason
+		return f.doubtReason
 	}
 
 	status := w.upstreamStatus()
@@ -73,7 +73,7 @@ func (w *clockWatch) doubtReason() string {
 	contradiction, suspicion := w.findEvidence(now, w.view(), status)
 	f := &clockFinding{trust.TimeOf(now), cmp.Or(contradiction, suspicion)}
 	w.cachedFinding.Store(f)
-	return f.reason
+	return f.doubtReason
 }
 
 // contradictionReason is like doubtReason, but ignores the suspicion that arises only from old
@@ -138,7 +138,7 @@ func (w *clockWatch) findEvidence(
 		return contradiction, ""
 	}
 
-	if time.Since(w.lastArrivedAt) < maxHeadAge &&
+	if time.Since(w.lastHeadArrivedAt) < maxHeadAge &&
 		wallTime.Sub(view.LatestCommandTime.Std()) > max(maxHeadDelay, maxHeadAge) {
 		return "", fmt.Sprintf(
 			"this mirror's clock shows %s, but the head that has just arrived is from %s: either the clock is ahead or the files were delayed",
@@ -182,13 +182,13 @@ func (w *clockWatch) majorityFutureTime(
 // observeUpdate calls write to store an update, and records what the outcome says about the clock.
 // The registry verifies a head's signature before it checks the head's time.
 func (w *clockWatch) observeUpdate(update registry.Update, write func() error) error {
-	prevNewest := w.view().LatestCommandTime
+	prevCommandTime := w.view().LatestCommandTime
 	err := write()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	if w.view().LatestCommandTime > prevNewest {
-		w.lastArrivedAt = time.Now()
+	if w.view().LatestCommandTime > prevCommandTime {
+		w.lastHeadArrivedAt = time.Now()
 	}
 
 	if r, refused := trust.AsRefusal(err); refused && r.Code == trust.FromFuture {
@@ -204,15 +204,15 @@ func (w *clockWatch) observeUpdate(update registry.Update, write func() error) e
 // An observedRegistry reports its updates to a clockWatch.
 type observedRegistry struct {
 	*standalone.Registry
-	clock *clockWatch
+	clockWatch *clockWatch
 }
 
 // AcceptUpdate implements files.Registry.
 func (r observedRegistry) AcceptUpdate(ctx context.Context, u registry.Update) error {
-	return r.clock.observeUpdate(u, func() error { return r.Registry.AcceptUpdate(ctx, u) })
+	return r.clockWatch.observeUpdate(u, func() error { return r.Registry.AcceptUpdate(ctx, u) })
 }
 
 // StageLeaves implements files.Registry.
 func (r observedRegistry) StageLeaves(ctx context.Context, u registry.Update) error {
-	return r.clock.observeUpdate(u, func() error { return r.Registry.StageLeaves(ctx, u) })
+	return r.clockWatch.observeUpdate(u, func() error { return r.Registry.StageLeaves(ctx, u) })
 }

@@ -80,7 +80,7 @@ func TestClockEvidence(t *testing.T) {
 		}
 
 		if c.arrived {
-			w.lastArrivedAt = time.Now()
+			w.lastHeadArrivedAt = time.Now()
 		}
 
 		if got := w.doubtReason(); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {

@@ -105,28 +105,28 @@ func (m *Mirror) readToken(file string) (string, error) {
 // newHTTPClient returns a client for an address, with the CA of the upstreams and the TLCP pair of
 // the mirror.
 func (m *Mirror) newHTTPClient(address string) (*http.Client, error) {
-	c := connect.Config{
+	connectCfg := connect.Config{
 		CAFile:          m.cfg.Mirror.CAFile,
 		CertificateFile: m.cfg.Mirror.TLCPCertificateFile,
 		FileVerifier:    m.cfg.SourceFile.Verifier,
 		Protector:       func() (keyfile.Protector, error) { return m.server.Protector, nil },
 	}
 	if network := m.server.Network; network != nil {
-		c.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) }
+		connectCfg.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) }
 	}
 
-	transport, err := connect.NewTransport(address, c)
+	transport, err := connect.NewTransport(address, connectCfg)
 	if err != nil {
 		return nil, err
 	}
 
 	client := &http.Client{Transport: transport}
-	m.clients = append(m.clients, client)
+	m.httpClients = append(m.httpClients, client)
 	return client, nil
 }
 
-// loadCaughtUp checks for caughtUpFile. It removes the file if it has outlived the registry.
-func (m *Mirror) loadCaughtUp() error {
+// loadCaughtUpMarker checks for caughtUpFile. It removes the file if it has outlived the registry.
+func (m *Mirror) loadCaughtUpMarker() error {
 	markerPath := filepath.Join(m.cfg.DataDir, caughtUpFile)
 	_, err := os.Stat(markerPath)
 	switch {

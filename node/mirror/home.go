@@ -13,18 +13,19 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// homeFeature opens before the verifier, which needs its subject keys, its records and its relay.
-func (m *Mirror) homeFeature() feature.Feature {
+// homeLinkFeature opens before the verifier, which needs its subject keys, its records and its
+// relay.
+func (m *Mirror) homeLinkFeature() feature.Feature {
 	var recorder *records.Manager
 	return feature.Feature{
 		Step: "setting up mirror.home",
 		Open: func(h *feature.Host) error {
-			linkCfg, err := m.loadHomeConfig()
+			linkCfg, err := m.loadHomeLinkConfig()
 			if err != nil {
 				return err
 			}
 
-			if recorder = m.openRecords(linkCfg); recorder != nil {
+			if recorder = m.openUsageRecorder(linkCfg); recorder != nil {
 				linkCfg.Records = recorder
 				m.verifyConfig.UsageRecorder = recorder
 				h.Metrics.MustRegister(recorder)
@@ -46,8 +47,8 @@ func (m *Mirror) homeFeature() feature.Feature {
 	}
 }
 
-// loadHomeConfig reads the files that the link needs. It does not set Records in the result.
-func (m *Mirror) loadHomeConfig() (cfg home.Config, err error) {
+// loadHomeLinkConfig reads the files that the link needs. It does not set Records in the result.
+func (m *Mirror) loadHomeLinkConfig() (cfg home.Config, err error) {
 	cfg = home.Config{
 		Dir:            m.cfg.DataDir,
 		Protector:      m.server.Protector,
@@ -66,20 +67,20 @@ func (m *Mirror) loadHomeConfig() (cfg home.Config, err error) {
 		cfg.Nodes = append(cfg.Nodes, home.Node{Address: strings.TrimRight(address, "/"), Transport: client.Transport})
 	}
 
-	file := m.cfg.Mirror.TokenFile
-	cfg.Token, err = m.readToken(file)
+	tokenFile := m.cfg.Mirror.TokenFile
+	cfg.Token, err = m.readToken(tokenFile)
 	if err == nil &&
-		file != "" &&
+		tokenFile != "" &&
 		(!strings.HasPrefix(cfg.Token, access.TokenPrefix) || strings.ContainsAny(cfg.Token, " \r\n")) {
-		err = fmt.Errorf("%s does not contain an access token", file)
+		err = fmt.Errorf("%s does not contain an access token", tokenFile)
 	}
 
 	return cfg, err
 }
 
-// openRecords returns nil if the mirror keeps no usage records. Without a token it could not
+// openUsageRecorder returns nil if the mirror keeps no usage records. Without a token it could not
 // deliver them.
-func (m *Mirror) openRecords(linkCfg home.Config) *records.Manager {
+func (m *Mirror) openUsageRecorder(linkCfg home.Config) *records.Manager {
 	cfg, disabledErr := records.PrepareConfig(&m.server.Host)
 	if disabledErr != nil || linkCfg.Token == "" {
 		return nil

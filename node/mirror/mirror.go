@@ -49,7 +49,7 @@ type Mirror struct {
 	cfg             *config.Config
 	registry        *standalone.Registry
 	follower        *files.Follower
-	clients         []*http.Client      // of the upstreams and the home nodes
+	httpClients     []*http.Client      // of the upstreams and the home nodes
 	fileService     mirrorfiles.Service // for the mirrors that follow this one
 	operatorHandler operate.Handler
 	upstreamDirs    []*files.Directory
@@ -97,7 +97,7 @@ func (m *Mirror) Run(ctx context.Context) error { return m.server.Run(ctx) }
 // Close releases everything that Open acquired, without waiting for requests. It is idempotent.
 func (m *Mirror) Close() error {
 	return m.server.Close(func() error {
-		for _, c := range m.clients {
+		for _, c := range m.httpClients {
 			c.CloseIdleConnections()
 		}
 
@@ -112,8 +112,8 @@ func (m *Mirror) Close() error {
 }
 
 // Run opens a mirror and serves until ctx is done; see server.Serve.
-func Run(ctx context.Context, cfg Config, changes <-chan *config.Config) error {
-	return server.Serve(ctx, cfg.Logger, changes, func() (*server.Server, error) {
+func Run(ctx context.Context, cfg Config, reloadCh <-chan *config.Config) error {
+	return server.Serve(ctx, cfg.Logger, reloadCh, func() (*server.Server, error) {
 		m, err := Open(cfg)
 		if err != nil {
 			return nil, err
@@ -167,7 +167,7 @@ func CheckConfig(cfg *config.Config) error {
 
 	_, err = m.openUpstreams()
 	if err == nil { // Both steps may read the same token, so report an error only once.
-		_, err = m.loadHomeConfig()
+		_, err = m.loadHomeLinkConfig()
 	}
 
 	return errors.Join(

@@ -65,8 +65,8 @@ func (m *Mirror) requireCaughtUp(c *route.Call, next func(*route.Call) error) er
 	return next(c)
 }
 
-// verifyFeature creates its handler late, because homeFeature learns only when it opens whether the
-// mirror keeps records.
+// verifyFeature creates its handler late, because homeLinkFeature learns only when it opens whether
+// the mirror keeps records.
 func (m *Mirror) verifyFeature() feature.Feature {
 	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
 		m.verifyConfig.Health = m.clockWatch
@@ -111,17 +111,17 @@ func nodeOnlyFeature() feature.Feature {
 	}}
 }
 
-// A registryReader exposes the registry to the routes. It implements route.Reader and
-// route.Consistency.
+// A registryReader exposes the registry to the routes. It implements route.RegistryReader and
+// route.ConsistencyWaiter.
 type registryReader struct {
 	*standalone.Registry
 	mirror *Mirror
 }
 
-// Leader implements route.Reader.
+// Leader implements route.RegistryReader.
 func (registryReader) Leader() (id, address string, isLeader bool) { return "", "", false }
 
-// CaughtUp implements route.Reader.
+// CaughtUp implements route.RegistryReader.
 func (r registryReader) CaughtUp() bool { return r.mirror.caughtUp.Load() }
 
 // ClockInDoubt implements server.AuditRegistry.

@@ -43,7 +43,7 @@ func isDisconnected(status files.Status) bool {
 	return status.Error != "" && !slices.Contains(slices.Collect(maps.Values(status.ProvinceErrors)), status.Error)
 }
 
-// ClockDoubt returns why the mirror's clock is in doubt, or "".
+// ClockDoubtReason returns why the mirror's clock is in doubt, or "".
 func (m *Mirror) ClockDoubt() string { return m.clockWatch.doubtReason() }
 
 // Warnings returns the problems that need an operator but leave the mirror ready.
@@ -85,17 +85,17 @@ var (
 	)
 )
 
-// A collector reports the state as metrics.
-type collector struct{ mirror *Mirror }
+// A metricsCollector reports the state as metrics.
+type metricsCollector struct{ mirror *Mirror }
 
 // Describe implements prometheus.Collector.
-func (collector) Describe(out chan<- *prometheus.Desc) {
+func (metricsCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- headAgeMetric
 	out <- conditionMetric
 }
 
 // Collect implements prometheus.Collector.
-func (c collector) Collect(out chan<- prometheus.Metric) {
+func (c metricsCollector) Collect(out chan<- prometheus.Metric) {
 	for province, p := range c.mirror.registry.View().Provinces {
 		if p.Head != nil {
 			out <- prometheus.MustNewConstMetric(
