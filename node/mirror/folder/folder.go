@@ -35,9 +35,9 @@ type Config struct {
 
 // A Registry is a snapshot of a mirror's data. It is safe for concurrent use.
 type Registry struct {
-	db   *standalone.Registry
-	tx   *state.ReadTx
-	keys registry.SubjectKeys
+	db          *standalone.Registry
+	tx          *state.ReadTx
+	subjectKeys registry.SubjectKeys
 }
 
 // Open takes a snapshot of the folder that was given to a mirror as --dir, even while that mirror
@@ -59,7 +59,7 @@ func Open(dir string, cfg Config) (*Registry, error) {
 		return nil, err
 	}
 
-	r := &Registry{db: db, tx: db.ReadTx(), keys: cfg.SubjectKeys}
+	r := &Registry{db: db, tx: db.ReadTx(), subjectKeys: cfg.SubjectKeys}
 	if r.View().National == nil {
 		return nil, errors.Join(
 			fmt.Errorf("the mirror in %s has no data yet; check its upstream and its national digest", dir),
@@ -91,7 +91,7 @@ func notMirrorError(dir string) error {
 // input.SubjectKeys is replaced by the keys in the Config.
 func (r *Registry) Judge(credential string, input verdict.Input) *verdict.Verdict {
 	input.Now = cmp.Or(input.Now, trust.TimeOf(time.Now()))
-	input.SubjectKeys = r.keys
+	input.SubjectKeys = r.subjectKeys
 	parsedCredential, err := formats.ReadAs(credential, input.As, input.Budget)
 	if err != nil {
 		return verdict.JudgeReadError(r.View(), err, input)
