@@ -26,7 +26,7 @@ func (m *Mirror) homeLinkFeature() feature.Feature {
 			}
 
 			if recorder = m.openUsageRecorder(linkCfg); recorder != nil {
-				linkCfg.Records = recorder
+				linkCfg.UsageRecorder = recorder
 				m.verifyConfig.UsageRecorder = recorder
 				h.Metrics.MustRegister(recorder)
 			}

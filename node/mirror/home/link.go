@@ -49,7 +49,7 @@ type Config struct {
 	Token          string // the mirror's own token; without it the link only relays requests
 	Dir            string // the mirror's folder
 	Protector      keyfile.Protector
-	Records        *records.Manager // has no local province; nil if the mirror keeps no records
+	UsageRecorder  *records.Manager // has no local province; nil if the mirror keeps no records
 	Registry       subjectkeys.Registry
 	Store          Store
 	Settings       *livesettings.Store
@@ -63,9 +63,9 @@ type Link struct {
 	pool nodePool
 	// keyCache opens the stored subject keys on first use. Each key requires a key derivation, so
 	// only a verdict that needs a subject key waits for them.
-	keyCache      func() (*subjectkeys.Cache, error)
-	reportWarning atomic.Pointer[string] // why the last report failed; nil if it succeeded
-	keysDenied    atomic.Bool            // according to the last response from a home node
+	keyCache          func() (*subjectkeys.Cache, error)
+	reportWarning     atomic.Pointer[string] // why the last report failed; nil if it succeeded
+	subjectKeysDenied atomic.Bool            // according to the last response from a home node
 }
 
 // New returns a Link. Each Link starts with a random node, which spreads the mirrors over the
@@ -98,16 +98,16 @@ func (l *Link) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 
 // SubjectKeysDenied reports whether the mirror is known to have no right to the subject keys. It is
 // safe for concurrent use.
-func (l *Link) SubjectKeysDenied() bool { return l.cfg.Token == "" || l.keysDenied.Load() }
+func (l *Link) SubjectKeysDenied() bool { return l.cfg.Token == "" || l.subjectKeysDenied.Load() }
 
 // Run delivers records, sends reports and maintains the subject keys until ctx is done.
 func (l *Link) Run(ctx context.Context) error {
-	if l.cfg.Records == nil {
+	if l.cfg.UsageRecorder == nil {
 		return l.runReportLoop(ctx)
 	}
 
 	return feature.RunAll(ctx, l.runReportLoop, func(ctx context.Context) error {
-		return l.cfg.Records.Run(ctx, homeSource{l})
+		return l.cfg.UsageRecorder.Run(ctx, federationProxy{l})
 	})
 }
 
@@ -125,8 +125,8 @@ func (l *Link) runReportLoop(ctx context.Context) error {
 		return nil
 	}
 
-	keys := keyGrant{link: l, cache: cache}
-	defer keys.stop()
+	keyFetcher := subjectKeyFetcher{link: l, cache: cache}
+	defer keyFetcher.stop()
 
 	for {
 		grant, err := l.sendReport(ctx)
@@ -135,8 +135,8 @@ func (l *Link) runReportLoop(ctx context.Context) error {
 		}
 
 		if err == nil || errors.Is(err, errNotAdmitted) { // a mirror that is merely disconnected keeps its keys
-			l.keysDenied.Store(!grant.SubjectKeys)
-			keys.setGranted(ctx, grant.SubjectKeys)
+			l.subjectKeysDenied.Store(!grant.SubjectKeys)
+			keyFetcher.setGranted(ctx, grant.SubjectKeys)
 		}
 
 		if err := l.sendRecoveryCopies(ctx, grant.Recovered); err != nil && ctx.Err() == nil {
@@ -161,8 +161,8 @@ func (l *Link) sendReport(ctx context.Context) (grant api.MirrorGrant, err error
 		report.NationalList = view.National.Sequence
 	}
 
-	if l.cfg.Records != nil {
-		report.WaitingSeconds, report.RecordsLost = l.cfg.Records.Backlog()
+	if l.cfg.UsageRecorder != nil {
+		report.WaitingSeconds, report.RecordsLost = l.cfg.UsageRecorder.Backlog()
 	}
 
 	err = l.callJSON(ctx, tracker.ReportPath, report, &grant)
@@ -194,11 +194,11 @@ func (l *Link) Warnings() []string {
 	return nil
 }
 
-// A homeSource takes the place of the federation for the mirror's records and keys.
-type homeSource struct{ link *Link }
+// A federationProxy takes the place of the federation for the mirror's records and keys.
+type federationProxy struct{ link *Link }
 
 // SendUsageRecords implements records.Deliverer. The node finds the province in each record.
-func (s homeSource) SendUsageRecords(
+func (p federationProxy) SendUsageRecords(
 	ctx context.Context,
 	_ trust.Province,
 	usageRecords []wire.UsageRecord,
@@ -208,31 +208,31 @@ func (s homeSource) SendUsageRecords(
 		return 0, err
 	}
 
-	respBody, err := s.link.call(ctx, tracker.UsageRecordsPath, tracker.BinaryMediaType, frame.Bytes())
+	respBody, err := p.link.call(ctx, tracker.UsageRecordsPath, tracker.BinaryMediaType, frame.Bytes())
 	if err != nil {
 		return 0, err
 	}
 
-	var out api.UsageDeliveryResponse
-	if err := strictjson.UnmarshalResponse(respBody, &out); err != nil {
+	var resp api.UsageDeliveryResponse
+	if err := strictjson.UnmarshalResponse(respBody, &resp); err != nil {
 		return 0, err
 	}
 
-	if out.Kept < 0 || out.Kept > len(usageRecords) {
-		return 0, fmt.Errorf("invalid response: the node reports storing %d of %d records", out.Kept, len(usageRecords))
+	if resp.Kept < 0 || resp.Kept > len(usageRecords) {
+		return 0, fmt.Errorf("invalid response: the node reports storing %d of %d records", resp.Kept, len(usageRecords))
 	}
 
-	return out.Kept, nil
+	return resp.Kept, nil
 }
 
-// SubjectKey implements subjectkeys.Source. The cache checks the key against the digest from the
-// trust list.
-func (s homeSource) FetchSubjectKey(
+// FetchSubjectKey implements subjectkeys.Fetcher. The cache checks the key against the digest from
+// the trust list.
+func (p federationProxy) FetchSubjectKey(
 	ctx context.Context,
 	_ trust.Province,
 	digest trust.Digest,
 ) (*statuslog.SubjectKey, error) {
-	raw, err := s.link.call(ctx, tracker.SubjectKeyPath+digest.String(), "", nil)
+	raw, err := p.link.call(ctx, tracker.SubjectKeyPath+digest.String(), "", nil)
 	if err != nil {
 		return nil, err
 	}

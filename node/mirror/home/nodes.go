@@ -41,9 +41,9 @@ type Node struct {
 
 // A request is an HTTP request to be sent to a node.
 type request struct {
-	method, target string // target has the path and the query
-	header         http.Header
-	body           []byte
+	method, requestURI string // requestURI has the path and the query
+	header             http.Header
+	body               []byte
 }
 
 // send sends r to the node once, without following redirects. The response can be read until ctx is
@@ -59,7 +59,7 @@ func (n Node) send(ctx context.Context, r request) (*http.Response, error) {
 		connectTimer.Stop()
 	}})
 
-	req, err := http.NewRequestWithContext(ctx, r.method, n.Address+r.target, bytes.NewReader(r.body))
+	req, err := http.NewRequestWithContext(ctx, r.method, n.Address+r.requestURI, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, errUnsent
 	}
@@ -100,7 +100,7 @@ func (n *nodePool) inPreferredOrder(yield func(Node) bool) {
 // call makes one of the mirror's own calls under its token, and returns the response of the first
 // node that accepts it. All such calls are safe to repeat. body is nil for a GET.
 func (l *Link) call(ctx context.Context, path, contentType string, body []byte) (respBody []byte, errs error) {
-	r := request{method: http.MethodGet, target: path, header: http.Header{}, body: body}
+	r := request{method: http.MethodGet, requestURI: path, header: http.Header{}, body: body}
 	r.header.Set("Authorization", "Bearer "+l.cfg.Token)
 	if body != nil {
 		r.method = http.MethodPost
@@ -134,12 +134,12 @@ func (n Node) call(ctx context.Context, r request) ([]byte, error) {
 		return respBody, err
 	}
 
-	var p api.Problem
-	if strictjson.UnmarshalResponse(respBody, &p) == nil && p.Code == "unauthorized" {
+	var problem api.Problem
+	if strictjson.UnmarshalResponse(respBody, &problem) == nil && problem.Code == "unauthorized" {
 		return nil, errNotAdmitted
 	}
 
-	return nil, fmt.Errorf("the node responded with status %d %.40s", resp.StatusCode, p.Code)
+	return nil, fmt.Errorf("the node responded with status %d %.40s", resp.StatusCode, problem.Code)
 }
 
 // callJSON is like call, with JSON in both directions.

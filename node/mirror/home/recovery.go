@@ -29,13 +29,13 @@ type Store interface {
 // cluster has everything or stops making progress. progress may be nil.
 func (l *Link) sendRecoveryCopies(ctx context.Context, progress *api.RecoveredExtent) error {
 	for progress != nil {
-		piece, err := nextCopy(l.cfg.Store, progress)
-		if err != nil || piece == nil {
+		mirrorCopy, err := nextRecoveryCopy(l.cfg.Store, progress)
+		if err != nil || mirrorCopy == nil {
 			return err
 		}
 
 		var grant api.MirrorGrant
-		if err := l.callJSON(ctx, tracker.CopyPath, piece, &grant); err != nil {
+		if err := l.callJSON(ctx, tracker.CopyPath, mirrorCopy, &grant); err != nil {
 			return err
 		}
 
@@ -49,12 +49,12 @@ func (l *Link) sendRecoveryCopies(ctx context.Context, progress *api.RecoveredEx
 	return nil
 }
 
-// nextCopy returns the next piece that the cluster is missing, or nil. A mirror with proof that the
-// province contradicted itself does not send a head, because its head may be the one that an
-// earlier restore lost.
-func nextCopy(store Store, progress *api.RecoveredExtent) (_ *api.MirrorCopy, err error) {
+// nextRecoveryCopy returns the next part of the data that the cluster is missing, or nil. A mirror
+// with proof that the province contradicted itself does not send a head, because its head may be
+// the one that an earlier restore lost.
+func nextRecoveryCopy(store Store, progress *api.RecoveredExtent) (_ *api.MirrorCopy, err error) {
 	view := store.View()
-	piece := new(api.MirrorCopy)
+	mirrorCopy := new(api.MirrorCopy)
 	if view.National != nil && view.National.Sequence > progress.NationalList {
 		lists, err := store.NationalChain(progress.NationalList+1, 1)
 		if err != nil || len(lists) == 0 {
@@ -65,33 +65,33 @@ func nextCopy(store Store, progress *api.RecoveredExtent) (_ *api.MirrorCopy, er
 	}
 
 	province := view.Provinces[progress.Province]
-	size := progress.Pinned
+	targetLogSize := progress.Pinned
 	switch {
 	case province == nil:
 		return nil, nil
 	case province.Head != nil && province.Equivocation == nil && progress.NeedsHead(tracker.HeadOf(province.Head)):
-		piece.Head = province.Head.Raw
-		size = province.Head.Log.Size
+		mirrorCopy.Head = province.Head.Raw
+		targetLogSize = province.Head.Log.Size
 		if province.Head.TrustList.Digest != progress.TrustList {
-			piece.TrustList, err = store.ListEnvelope(province.Code, province.Head.TrustList.Digest)
+			mirrorCopy.TrustList, err = store.ListEnvelope(province.Code, province.Head.TrustList.Digest)
 		}
 
-		if err != nil || progress.Leaves >= size {
-			return piece, err
+		if err != nil || progress.Leaves >= targetLogSize {
+			return mirrorCopy, err
 		}
-	case progress.Leaves >= size:
+	case progress.Leaves >= targetLogSize:
 		return nil, nil
 	}
 
-	level := statuslog.LargestSubtreeLevel(progress.Leaves, size, maxCopyLevel)
-	subtree, err := store.Subtree(province.Code, size, level, progress.Leaves>>level, maxCopyBytes)
+	level := statuslog.LargestSubtreeLevel(progress.Leaves, targetLogSize, maxCopyLevel)
+	subtree, err := store.Subtree(province.Code, targetLogSize, level, progress.Leaves>>level, maxCopyBytes)
 	if err != nil || subtree == nil {
 		return nil, err
 	}
 
-	piece.Level = uint64(subtree.Level)
-	piece.Index = subtree.Index
-	piece.Leaves = subtree.Leaves
-	piece.Path = subtree.Path
-	return piece, nil
+	mirrorCopy.Level = uint64(subtree.Level)
+	mirrorCopy.Index = subtree.Index
+	mirrorCopy.Leaves = subtree.Leaves
+	mirrorCopy.Path = subtree.Path
+	return mirrorCopy, nil
 }

@@ -28,7 +28,7 @@ const (
 )
 
 var (
-	errNoHome = route.NewProblem(
+	errNoHomeNode = route.NewProblem(
 		http.StatusMisdirectedRequest,
 		api.CodeNodeOnly,
 		"This mirror has no home node; ask a node of the province",
@@ -52,11 +52,11 @@ var (
 		"A mirror cannot sign receipts; ask a node of the province",
 		"",
 	)
-	errUnreachable = route.Unavailable(
+	errHomeUnreachable = route.Unavailable(
 		api.CodeHomeUnreachable,
 		"This mirror cannot reach a node of its province; nothing was sent",
 	)
-	errUnanswered = route.NewProblem(
+	errHomeUnanswered = route.NewProblem(
 		http.StatusGatewayTimeout,
 		api.CodeHomeUnanswered,
 		"The province's node did not respond; the request may have taken effect",
@@ -66,7 +66,7 @@ var (
 
 // Only these headers are relayed. None of them says anything about the mirror.
 var (
-	requestHeaders = []string{
+	relayedRequestHeaders = []string{
 		"Authorization",
 		api.SignatureInputHeader,
 		api.SignatureHeader,
@@ -77,7 +77,7 @@ var (
 		"Accept-Language",
 		"Sec-Fetch-Site",
 	}
-	responseHeaders = []string{"Content-Type", "Content-Length", "Content-Language", "Retry-After", "Www-Authenticate"}
+	relayedResponseHeaders = []string{"Content-Type", "Content-Length", "Content-Language", "Retry-After", "Www-Authenticate"}
 )
 
 // Routes returns the routes that a mirror relays: queries, objections, and the sessions with which
@@ -92,7 +92,7 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 	}
 
 	for i := range routes {
-		routes[i].Policy = requireCredential
+		routes[i].Policy = requireAuthHeaders
 	}
 
 	for _, rt := range httpapi.Routes() { // their policies check the browser's connection, which only the mirror sees
@@ -110,7 +110,7 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 		case "GET /v1/session":
 			rt.Handle = l.handleSession
 		case receiptPattern:
-			rt.Policy = requireOffice
+			rt.Policy = requireAuthForReceipt
 			rt.Handle = l.newRelayHandler(shared.VerifyBodyQuota, api.MaxFileBytes+verify.MaxFormOverhead)
 		default:
 			rt.Handle = l.newRelayHandler(shared.TokenBodyQuota, route.MaxSmallBodyBytes)
@@ -124,7 +124,7 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 // it relays an office's request regardless of its content.
 const receiptPattern = "POST /v1/verify/receipt"
 
-func requireOffice(c *route.Call) error {
+func requireAuthForReceipt(c *route.Call) error {
 	if !api.HasAuthHeaders(c.R) {
 		return errCannotSignReceipt
 	}
@@ -144,9 +144,9 @@ func (l *Link) newRelayHandler(quota *route.BodyQuota, limit int64) func(*route.
 	}
 }
 
-// requireCredential keeps anonymous calls from using up the mirror's rate limit at the node. Only
-// the node can check the credential.
-func requireCredential(c *route.Call) error {
+// requireAuthHeaders keeps anonymous calls from using up the mirror's rate limit at the node. Only
+// the node can authenticate the caller.
+func requireAuthHeaders(c *route.Call) error {
 	if !api.HasAuthHeaders(c.R) {
 		return access.ErrUnknownToken
 	}
@@ -157,7 +157,7 @@ func requireCredential(c *route.Call) error {
 // Forward implements verify.Relay.
 func (l *Link) Forward(c *route.Call, body []byte) error {
 	return l.relay(c, body, func(resp *http.Response) error {
-		for _, name := range responseHeaders {
+		for _, name := range relayedResponseHeaders {
 			if values := resp.Header.Values(name); values != nil {
 				c.W.Header()[name] = values
 			}
@@ -182,7 +182,7 @@ func (l *Link) relay(c *route.Call, body []byte, handleResponse func(*http.Respo
 	c.Audit.MarkRoutine() // the node's audit log records the call
 	switch {
 	case len(l.pool.nodes) == 0:
-		return errNoHome
+		return errNoHomeNode
 	case c.R.Header.Get(api.LoginHeader) != "":
 		return errClientCertificate
 	case c.R.Header.Get(access.RelayHeader) != "":
@@ -191,14 +191,14 @@ func (l *Link) relay(c *route.Call, body []byte, handleResponse func(*http.Respo
 		return errSecondHop
 	}
 
-	ctx, upload := api.WatchUpload(c.R.Context(), relayTimeout)
-	defer upload.Stop()
+	ctx, uploadWatcher := api.WatchUpload(c.R.Context(), relayTimeout)
+	defer uploadWatcher.Stop()
 
 	r := request{c.R.Method, c.R.URL.RequestURI(), relayedHeader(c.R), body}
-	relayErr := errUnreachable
+	relayErr := errHomeUnreachable
 	for node := range l.pool.inPreferredOrder {
 		// Stop only now that the loop has advanced, so that the next request prefers this node.
-		if relayErr == errUnanswered {
+		if relayErr == errHomeUnanswered {
 			break
 		}
 
@@ -212,7 +212,7 @@ func (l *Link) relay(c *route.Call, body []byte, handleResponse func(*http.Respo
 		}
 
 		if !errors.Is(err, errUnsent) && r.method != http.MethodGet {
-			relayErr = errUnanswered
+			relayErr = errHomeUnanswered
 		}
 
 		if c.R.Context().Err() != nil { // the client has gone, which says nothing about the node
@@ -226,9 +226,9 @@ func (l *Link) relay(c *route.Call, body []byte, handleResponse func(*http.Respo
 // relayedHeader returns the header for the node. It names the client, so that the node's address
 // filter applies to the client as well.
 func relayedHeader(r *http.Request) http.Header {
-	client, _, _ := net.SplitHostPort(r.RemoteAddr) // the address filter has admitted it
-	header := http.Header{access.RelayHeader: {client}, "X-Forwarded-For": {client}}
-	for _, name := range requestHeaders {
+	clientIP, _, _ := net.SplitHostPort(r.RemoteAddr) // the address filter has admitted it
+	header := http.Header{access.RelayHeader: {clientIP}, "X-Forwarded-For": {clientIP}}
+	for _, name := range relayedRequestHeaders {
 		if values := r.Header.Values(name); values != nil {
 			header[name] = values
 		}
@@ -264,7 +264,7 @@ func (l *Link) handleSession(c *route.Call) error {
 			body, err := io.ReadAll(io.LimitReader(resp.Body, maxCallResponseBytes))
 			if err != nil || resp.StatusCode != http.StatusOK ||
 				strictjson.UnmarshalResponse(body, &nodeSession) != nil {
-				return errUnreachable
+				return errHomeUnreachable
 			}
 
 			return nil
