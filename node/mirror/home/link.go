@@ -154,7 +154,7 @@ func (l *Link) sendReport(ctx context.Context) (grant api.MirrorGrant, err error
 	report := api.MirrorReport{
 		Release:       release.Version,
 		FormatVersion: uint64(cmp.Or(view.MaxFormatVersion, national.NewestFormatVersion)),
-		Heads:         tracker.Heads(view),
+		Heads:         tracker.HeadSummaries(view),
 		Settings:      l.cfg.Settings.Current().Stamp,
 	}
 	if view.National != nil {

@@ -35,7 +35,7 @@ func (l *Link) sendRecoveryCopies(ctx context.Context, progress *api.RecoveredEx
 		}
 
 		var grant api.MirrorGrant
-		if err := l.callJSON(ctx, tracker.CopyPath, mirrorCopy, &grant); err != nil {
+		if err := l.callJSON(ctx, tracker.RecoveryCopyPath, mirrorCopy, &grant); err != nil {
 			return err
 		}
 
@@ -69,7 +69,7 @@ func nextRecoveryCopy(store Store, progress *api.RecoveredExtent) (_ *api.Mirror
 	switch {
 	case province == nil:
 		return nil, nil
-	case province.Head != nil && province.Equivocation == nil && progress.NeedsHead(tracker.HeadOf(province.Head)):
+	case province.Head != nil && province.Equivocation == nil && progress.NeedsHead(tracker.HeadSummary(province.Head)):
 		mirrorCopy.Head = province.Head.Raw
 		targetLogSize = province.Head.Log.Size
 		if province.Head.TrustList.Digest != progress.TrustList {

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// callMirrors asks another node for the reports of the mirrors.
-const callMirrors = "mirrors"
+// callMirrorReports asks another node for the reports of the mirrors.
+const callMirrorReports = "mirrors"
 
 // FeatureConfig names the other features that are needed to serve the mirrors.
 type FeatureConfig struct {
@@ -30,7 +30,7 @@ func (t *Tracker) Feature(cfg FeatureConfig) feature.Feature {
 		Step: "reading the reports of the mirrors",
 		Open: func(host *feature.Host) error {
 			t.open(Config{
-				File:               filepath.Join(host.Config.DataDir, "mirrors.json"),
+				ReportsFile:        filepath.Join(host.Config.DataDir, "mirrors.json"),
 				AdmittedMirrors:    host.Tokens.Mirrors,
 				View:               host.PublishedRegistry.View,
 				Now:                host.Now,
@@ -43,14 +43,14 @@ func (t *Tracker) Feature(cfg FeatureConfig) feature.Feature {
 		},
 		Routes: func(s *route.Shared) []route.Route { return t.routes(s, cfg) },
 		Calls: []feature.Call{
-			feature.NewCall(callMirrors, func(context.Context, bool) ([]byte, error) { return t.Marshal() }),
+			feature.NewCall(callMirrorReports, func(context.Context, bool) ([]byte, error) { return t.Marshal() }),
 		},
 		Run: t.Run,
 	}
 }
 
 func fetchMemberReports(ctx context.Context, members feature.Members) (allReports [][]byte) {
-	feature.AskAll(ctx, members, callMirrors, true, func(_ string, reports []byte, err error) {
+	feature.AskAll(ctx, members, callMirrorReports, true, func(_ string, reports []byte, err error) {
 		if err == nil { // after an error, the next round tries again
 			allReports = append(allReports, reports)
 		}

@@ -11,7 +11,7 @@ func newMirrorDesc(name, help string) *prometheus.Desc {
 }
 
 var (
-	contactDesc = newMirrorDesc(
+	lastContactDesc = newMirrorDesc(
 		"hutong_mirrors_last_contact_timestamp_seconds",
 		"Time of the last report that the cluster received from a mirror; 0 if there has been none.",
 	)
@@ -35,7 +35,7 @@ var (
 
 // Describe implements prometheus.Collector.
 func (t *Tracker) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{contactDesc, lagDesc, missingProvincesDesc, recordsWaitingDesc, recordsLostDesc} {
+	for _, d := range []*prometheus.Desc{lastContactDesc, lagDesc, missingProvincesDesc, recordsWaitingDesc, recordsLostDesc} {
 		ch <- d
 	}
 }
@@ -48,7 +48,7 @@ func (t *Tracker) Collect(ch chan<- prometheus.Metric) {
 			ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, mirror.Name, mirror.Region)
 		}
 
-		emitGauge(contactDesc, float64(mirror.LastContact))
+		emitGauge(lastContactDesc, float64(mirror.LastContact))
 		if mirror.Health != api.MirrorNeverReported {
 			emitGauge(lagDesc, float64(mirror.LagSeconds))
 			emitGauge(missingProvincesDesc, float64(mirror.Lacking))

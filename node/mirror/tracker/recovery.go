@@ -45,7 +45,7 @@ func recoveryProgress(view *registry.View) *api.RecoveredExtent {
 		return progress
 	}
 
-	progress.Leaves = storedLog(localProvince).Size
+	progress.Leaves = logWithStagedLeaves(localProvince).Size
 	if !entry.InCompromisedEpoch() {
 		progress.Epoch = entry.Epoch
 	}
@@ -65,8 +65,8 @@ func recoveryProgress(view *registry.View) *api.RecoveredExtent {
 	return progress
 }
 
-// storedLog returns the log of p with its staged leaves.
-func storedLog(p *registry.Province) registry.LogInfo {
+// logWithStagedLeaves returns the log of p with its staged leaves.
+func logWithStagedLeaves(p *registry.Province) registry.LogInfo {
 	if p.StagedLog.Size > 0 {
 		return p.StagedLog
 	}
@@ -74,9 +74,9 @@ func storedLog(p *registry.Province) registry.LogInfo {
 	return p.Log
 }
 
-// AwaitedMirrors implements consensus.Config.Mirrors. A mirror may have leaves beyond the log that
-// a new epoch pins. The cluster cannot accept those leaves, so it keeps waiting for that mirror,
-// and the report names it.
+// AwaitedMirrors implements consensus.Config.AdmittedMirrors. A mirror may have leaves beyond the
+// log that a new epoch pins. The cluster cannot accept those leaves, so it keeps waiting for that
+// mirror, and the report names it.
 func (t *Tracker) AwaitedMirrors(view *registry.View) (names []string) {
 	progress := recoveryProgress(view)
 	mirrors := t.cfg.AdmittedMirrors()
@@ -96,37 +96,37 @@ func (t *Tracker) AwaitedMirrors(view *registry.View) (names []string) {
 	return names
 }
 
-func (h handler) handleCopy(c *route.Call) error {
-	var piece api.MirrorCopy
-	if err := c.ReadJSON(h.ListBodyQuota, list.MaxBytes, &piece); err != nil {
+func (h handler) handleRecoveryCopy(c *route.Call) error {
+	var mirrorCopy api.MirrorCopy
+	if err := c.ReadJSON(h.ListBodyQuota, list.MaxBytes, &mirrorCopy); err != nil {
 		return err
 	}
 
 	ctx, cancel := context.WithTimeout(c.R.Context(), route.ProposeTimeout)
 	defer cancel()
 
-	r := h.tracker.cfg.Registry
-	if err := acceptCopy(ctx, r, &piece); err != nil {
+	reg := h.tracker.cfg.Registry
+	if err := acceptRecoveryCopy(ctx, reg, &mirrorCopy); err != nil {
 		return err
 	}
 
-	if err := r.Linearize(ctx); err != nil { // a follower may not show the copy yet
+	if err := reg.Linearize(ctx); err != nil { // a follower may not show the copy yet
 		return err
 	}
 
-	return h.writeGrant(c, r.View())
+	return h.writeGrant(c, reg.View())
 }
 
-// acceptCopy has the registry accept or stage a copy. It stages only leaves that provably continue
-// the stored ones, so a mirror cannot obstruct the fetch from another source.
-func acceptCopy(ctx context.Context, r Registry, piece *api.MirrorCopy) error {
-	view := r.View()
+// acceptRecoveryCopy has the registry accept or stage a copy. It stages only leaves that provably
+// continue the stored ones, so a mirror cannot obstruct the fetch from another source.
+func acceptRecoveryCopy(ctx context.Context, reg Registry, mirrorCopy *api.MirrorCopy) error {
+	view := reg.View()
 	if view.Recovery == nil {
 		return trust.Refuse(state.Conflict, "the cluster is not recovering")
 	}
 
-	if len(piece.NationalList) > 0 {
-		return r.AcceptNationalLists(ctx, [][]byte{piece.NationalList})
+	if len(mirrorCopy.NationalList) > 0 {
+		return reg.AcceptNationalLists(ctx, [][]byte{mirrorCopy.NationalList})
 	}
 
 	_, localProvince, err := view.Member(view.LocalProvince)
@@ -134,45 +134,45 @@ func acceptCopy(ctx context.Context, r Registry, piece *api.MirrorCopy) error {
 		return err
 	}
 
-	update := registry.Update{Province: view.LocalProvince, Head: piece.Head, List: piece.TrustList}
+	update := registry.Update{Province: view.LocalProvince, Head: mirrorCopy.Head, List: mirrorCopy.TrustList}
 	targetLog := localProvince.MissingLog
-	if len(piece.Head) > 0 || targetLog == nil {
-		h, err := head.Read(piece.Head)
+	if len(mirrorCopy.Head) > 0 || targetLog == nil {
+		h, err := head.Read(mirrorCopy.Head)
 		if err != nil {
 			return err
 		}
 
 		targetLog = &h.Log
 		update.FirstLeafIndex = h.Log.Size
-		if len(piece.Leaves) == 0 {
-			return r.AcceptUpdate(ctx, update)
+		if len(mirrorCopy.Leaves) == 0 {
+			return reg.AcceptUpdate(ctx, update)
 		}
 	}
 
 	subtree := statuslog.Subtree{
-		Level:  uint(min(piece.Level, statuslog.MaxLevel+1)),
-		Index:  piece.Index,
-		Leaves: piece.Leaves,
-		Path:   piece.Path,
+		Level:  uint(min(mirrorCopy.Level, statuslog.MaxLevel+1)),
+		Index:  mirrorCopy.Index,
+		Leaves: mirrorCopy.Leaves,
+		Path:   mirrorCopy.Path,
 	}
 	prefixTree, err := subtree.Verify(targetLog.Size, targetLog.Root)
 	if err != nil {
 		return err
 	}
 
-	switch storedInfo := storedLog(localProvince); {
-	case storedInfo.Size != subtree.Start(): // another source was faster
+	switch storedLog := logWithStagedLeaves(localProvince); {
+	case storedLog.Size != subtree.Start(): // another source was faster
 		return nil
-	case storedInfo.Root != prefixTree.Root():
+	case storedLog.Root != prefixTree.Root():
 		return trust.Refuse(trust.RootMismatch, "the mirror's log of %s does not start with the %d stored leaves",
-			view.LocalProvince, storedInfo.Size)
+			view.LocalProvince, storedLog.Size)
 	}
 
 	update.FirstLeafIndex = subtree.Start()
 	update.Leaves = subtree.Leaves
-	if len(piece.Head) > 0 && subtree.End() == targetLog.Size {
-		return r.AcceptUpdate(ctx, update)
+	if len(mirrorCopy.Head) > 0 && subtree.End() == targetLog.Size {
+		return reg.AcceptUpdate(ctx, update)
 	}
 
-	return r.StageLeaves(ctx, update)
+	return reg.StageLeaves(ctx, update)
 }

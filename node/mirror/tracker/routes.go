@@ -19,7 +19,7 @@ import (
 const (
 	ReportPath       = "/v1/mirrors/report"
 	UsageRecordsPath = "/v1/mirrors/uses"
-	CopyPath         = "/v1/mirrors/copy"
+	RecoveryCopyPath = "/v1/mirrors/copy"
 	SubjectKeyPath   = "/v1/mirrors/subject-keys/" // followed by the key's SM3 digest
 )
 
@@ -69,11 +69,11 @@ func (t *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route 
 			Response:      api.UsageDeliveryResponse{},
 		},
 		{
-			Pattern:       "POST " + CopyPath,
+			Pattern:       "POST " + RecoveryCopyPath,
 			Policy:        route.MirrorsOnly,
 			Audit:         route.AuditChange,
 			Class:         route.OtherEndpoint,
-			Handle:        h.handleCopy,
+			Handle:        h.handleRecoveryCopy,
 			SummaryZH:     "镜像节点向恢复中的集群交还数据",
 			SummaryEN:     "Give a recovering cluster a mirror's copy of its data",
 			RequiredToken: "mirror",
@@ -136,7 +136,7 @@ func (h handler) handleUsageRecords(c *route.Call) error {
 
 	var req wire.UsageRequest
 	reader := bytes.NewReader(body)
-	if err := wire.Read(reader, claimScope{c.Reservation}, &req); errors.Is(err, wire.ErrBusy) {
+	if err := wire.Read(reader, reservationScope{c.Reservation}, &req); errors.Is(err, wire.ErrBusy) {
 		return consensus.ErrBusy
 	} else if err != nil || reader.Len() > 0 {
 		return trust.Refuse(trust.Malformed, "the body must be exactly one frame of usage records")
@@ -154,10 +154,10 @@ func (h handler) handleUsageRecords(c *route.Call) error {
 	return c.WriteJSON(api.UsageDeliveryResponse{Kept: storedCount})
 }
 
-// claimScope charges the memory of a frame to the quota of its body.
-type claimScope struct{ claim *route.Reservation }
+// reservationScope charges the memory of a frame to the quota of its body.
+type reservationScope struct{ reservation *route.Reservation }
 
-func (s claimScope) ReserveMemory(size int, _ uint8) error { return s.claim.Add(size) }
+func (s reservationScope) ReserveMemory(size int, _ uint8) error { return s.reservation.Add(size) }
 
 func (h handler) handleSubjectKey(c *route.Call) error {
 	digest, err := trust.ParseDigest(c.R.PathValue("id"))

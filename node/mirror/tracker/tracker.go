@@ -41,7 +41,7 @@ const (
 
 // Config configures a Tracker.
 type Config struct {
-	File            string                    // keeps the last reports
+	ReportsFile     string                    // keeps the last reports
 	AdmittedMirrors func() []access.Principal // ordered by name
 	View            func() *registry.View
 	Registry        Registry
@@ -89,7 +89,7 @@ func Open(cfg Config) *Tracker {
 func (t *Tracker) open(cfg Config) {
 	t.cfg = cfg
 	t.reportsByName = map[string]storedReport{}
-	if data, err := os.ReadFile(cfg.File); err == nil {
+	if data, err := os.ReadFile(cfg.ReportsFile); err == nil {
 		t.mergeReports(data)
 	}
 }
@@ -97,48 +97,48 @@ func (t *Tracker) open(cfg Config) {
 // RecordReport stores a report from the named mirror.
 func (t *Tracker) RecordReport(name string, report *api.MirrorReport) {
 	view := t.cfg.View()
-	entry := storedReport{
+	stored := storedReport{
 		AdmittedMirror: api.AdmittedMirror{
 			LastContact:    t.cfg.Now(),
 			WaitingSeconds: max(report.WaitingSeconds, 0),
 			RecordsLost:    report.RecordsLost,
 		},
 	}
-	entry.Release = report.Release
-	entry.FormatVersion = report.FormatVersion
-	entry.Settings = report.Settings
-	entry.LagSeconds, entry.Lacking = computeLag(Heads(view), report.Heads, entry.LastContact)
+	stored.Release = report.Release
+	stored.FormatVersion = report.FormatVersion
+	stored.Settings = report.Settings
+	stored.LagSeconds, stored.Lacking = computeLag(HeadSummaries(view), report.Heads, stored.LastContact)
 	if view.Recovery != nil {
-		entry.Recovery = view.Recovery.StartedAt
-		entry.NationalList = report.NationalList
+		stored.Recovery = view.Recovery.StartedAt
+		stored.NationalList = report.NationalList
 		if i := slices.IndexFunc(
 			report.Heads,
 			func(h api.MirrorHead) bool { return h.Province == view.LocalProvince },
 		); i >= 0 {
-			entry.Own = report.Heads[i]
+			stored.Own = report.Heads[i]
 		}
 	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	t.reportsByName[name] = entry
+	t.reportsByName[name] = stored
 }
 
-// Heads returns summaries of the admitted provinces' heads in a view.
-func Heads(v *registry.View) []api.MirrorHead {
+// HeadSummaries returns summaries of the admitted provinces' heads in a view.
+func HeadSummaries(v *registry.View) []api.MirrorHead {
 	heads := []api.MirrorHead{}
 	for _, province := range v.ProvinceCodes() {
 		if p := v.Provinces[province]; p.Head != nil && p.Entry != nil && p.Entry.Status == national.Admitted {
-			heads = append(heads, HeadOf(p.Head))
+			heads = append(heads, HeadSummary(p.Head))
 		}
 	}
 
 	return heads
 }
 
-// HeadOf returns the summary of a head.
-func HeadOf(h *head.Document) api.MirrorHead {
+// HeadSummary returns the summary of a head.
+func HeadSummary(h *head.Document) api.MirrorHead {
 	return api.MirrorHead{
 		Province: h.Province,
 		Epoch:    h.Epoch,
@@ -151,7 +151,7 @@ func HeadOf(h *head.Document) api.MirrorHead {
 // computeLag compares a mirror's heads with the node's. If the mirror is missing only the newest
 // head, its lag is measured from when that head was issued. The node does not keep earlier heads,
 // so if the mirror is missing more, its lag is measured from when its own head was issued.
-func computeLag(nodeHeads, mirrorHeads []api.MirrorHead, now trust.Time) (lagSeconds int64, missingCount int) {
+func computeLag(nodeHeads, mirrorHeads []api.MirrorHead, now trust.Time) (lagSeconds int64, missingProvinceCount int) {
 	mirrorHeadsByProvince := map[trust.Province]api.MirrorHead{}
 	for _, h := range mirrorHeads {
 		mirrorHeadsByProvince[h.Province] = h
@@ -160,7 +160,7 @@ func computeLag(nodeHeads, mirrorHeads []api.MirrorHead, now trust.Time) (lagSec
 	for _, nodeHead := range nodeHeads {
 		switch mirrorHead, ok := mirrorHeadsByProvince[nodeHead.Province]; {
 		case !ok:
-			missingCount++
+			missingProvinceCount++
 		case mirrorHead.Epoch > nodeHead.Epoch,
 			mirrorHead.Epoch == nodeHead.Epoch && mirrorHead.Sequence >= nodeHead.Sequence:
 		case mirrorHead.Epoch == nodeHead.Epoch && mirrorHead.Sequence+1 == nodeHead.Sequence:
@@ -170,7 +170,7 @@ func computeLag(nodeHeads, mirrorHeads []api.MirrorHead, now trust.Time) (lagSec
 		}
 	}
 
-	return lagSeconds, missingCount
+	return lagSeconds, missingProvinceCount
 }
 
 // MirrorStates returns the admitted mirrors, ordered by name.
@@ -201,10 +201,10 @@ func (t *Tracker) MirrorStates() (states []api.AdmittedMirror) {
 	return states
 }
 
-// FormatVersion returns the newest format version that all admitted mirrors can read, according to
-// their last reports, or 0 if none has reported. A mirror behind a one-way gate never reports, so
-// it cannot count.
-func (t *Tracker) FormatVersion() (lowest uint64) {
+// CommonFormatVersion returns the newest format version that all admitted mirrors can read,
+// according to their last reports, or 0 if none has reported. A mirror behind a one-way gate never
+// reports, so it cannot count.
+func (t *Tracker) CommonFormatVersion() (lowest uint64) {
 	for _, m := range t.MirrorStates() {
 		if m.FormatVersion > 0 && (lowest == 0 || m.FormatVersion < lowest) {
 			lowest = m.FormatVersion
@@ -281,17 +281,17 @@ func (t *Tracker) Run(ctx context.Context) error {
 
 		if time.Since(savedAt) >= saveInterval {
 			savedAt = time.Now()
-			t.save()
+			t.saveReports()
 		}
 
 		return true
 	})
 }
 
-func (t *Tracker) save() {
+func (t *Tracker) saveReports() {
 	data, err := t.Marshal()
 	if err == nil {
-		err = atomicfile.Replace(t.cfg.File, data, func(string) error { return nil })
+		err = atomicfile.Replace(t.cfg.ReportsFile, data, func(string) error { return nil })
 	}
 
 	if err != nil {

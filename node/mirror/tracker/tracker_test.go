@@ -54,7 +54,7 @@ func TestLag(t *testing.T) {
 
 func config(t *testing.T) Config {
 	return Config{
-		File:            filepath.Join(t.TempDir(), "mirrors.json"),
+		ReportsFile:     filepath.Join(t.TempDir(), "mirrors.json"),
 		SyncInterval:    time.Second,
 		Logger:          slog.New(slog.DiscardHandler),
 		AdmittedMirrors: func() []access.Principal { return []access.Principal{{Name: "suzhou"}, {Name: "wuxi"}} },

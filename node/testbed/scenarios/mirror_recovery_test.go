@@ -104,7 +104,7 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 		req := trusttest.Must(http.NewRequestWithContext(
 			ctx,
 			http.MethodPost,
-			w.node.URL()+tracker.CopyPath,
+			w.node.URL()+tracker.RecoveryCopyPath,
 			bytes.NewReader([]byte(`{"level":0,"index":0}`)),
 		))
 		req.Header.Set("Content-Type", "application/json")
@@ -112,7 +112,7 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 		resp := trusttest.Must(w.node.HTTP.Do(req))
 		resp.Body.Close()
 		if resp.StatusCode != http.StatusConflict {
-			t.Errorf("POST %s after the recovery = %d, want 409", tracker.CopyPath, resp.StatusCode)
+			t.Errorf("POST %s after the recovery = %d, want 409", tracker.RecoveryCopyPath, resp.StatusCode)
 		}
 	})
 }
