@@ -17,14 +17,14 @@ import (
 // so getList must not block.
 func routes(shared *route.Shared, getList func() api.AddressList) []route.Route {
 	serve := func(c *route.Call) error {
-		out := getList()
-		out.Self.Fresh = shared.IsFresh()
-		if out.Addresses == nil {
-			out.Addresses = []api.Address{}
+		list := getList()
+		list.Self.Fresh = shared.IsFresh()
+		if list.Addresses == nil {
+			list.Addresses = []api.Address{}
 		}
 
 		c.W.Header().Set("Cache-Control", "no-store")
-		return c.WriteJSON(out)
+		return c.WriteJSON(list)
 	}
 
 	return []route.Route{{

@@ -41,7 +41,7 @@ func MirrorFeature(sources func() ([]*client.Client, error)) feature.Feature {
 	return feature.Feature{
 		Step: "setting up the address list",
 		Open: func(host *feature.Host) (err error) {
-			m.load(host)
+			m.loadCachedList(host)
 			m.sources, err = sources()
 			return err
 		},
@@ -50,20 +50,20 @@ func MirrorFeature(sources func() ([]*client.Client, error)) feature.Feature {
 	}
 }
 
-func (m *mirrorService) load(host *feature.Host) {
+func (m *mirrorService) loadCachedList(host *feature.Host) {
 	m.host = host
-	if raw, err := os.ReadFile(m.path()); err != nil || strictjson.Unmarshal(raw, &m.savedList) != nil {
+	if raw, err := os.ReadFile(m.cachePath()); err != nil || strictjson.Unmarshal(raw, &m.savedList) != nil {
 		m.savedList = api.AddressList{} // the next fetch replaces a corrupt file
 	}
 
 	m.currentList.Store(new(m.savedList))
 }
 
-func (m *mirrorService) path() string { return filepath.Join(m.host.Config.DataDir, cacheFile) }
+func (m *mirrorService) cachePath() string { return filepath.Join(m.host.Config.DataDir, cacheFile) }
 
-// isCurrent reports whether a list has not expired. It rejects an expiry further ahead than any
-// node would set, because such a list would displace all others.
-func (m *mirrorService) isCurrent(list *api.AddressList) bool {
+// hasValidExpiry reports whether a list has not expired. It rejects an expiry further ahead than
+// any node would set, because such a list would displace all others.
+func (m *mirrorService) hasValidExpiry(list *api.AddressList) bool {
 	now := m.host.Clock()
 	return list.Expires > trust.TimeOf(now) &&
 		list.Expires <= trust.TimeOf(now.Add(api.AddressListLifetime+expirySlack))
@@ -74,7 +74,7 @@ func (m *mirrorService) refreshList(ctx context.Context) bool {
 	var newestList api.AddressList
 	for _, source := range m.sources {
 		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-		if list, err := source.Addresses(ctx); err == nil && m.isCurrent(&list) && list.Expires > newestList.Expires {
+		if list, err := source.Addresses(ctx); err == nil && m.hasValidExpiry(&list) && list.Expires > newestList.Expires {
 			newestList = api.AddressList{Expires: list.Expires, Addresses: list.Addresses}
 		}
 
@@ -82,25 +82,25 @@ func (m *mirrorService) refreshList(ctx context.Context) bool {
 	}
 
 	if currentList := m.currentList.Load(); newestList.Expires.IsZero() ||
-		(m.isCurrent(currentList) && newestList.Expires < currentList.Expires) {
+		(m.hasValidExpiry(currentList) && newestList.Expires < currentList.Expires) {
 		return len(m.sources) == 0
 	}
 
-	m.save(newestList)
+	m.saveCachedList(newestList)
 	m.currentList.Store(&newestList)
 	return true
 }
 
-func (m *mirrorService) save(list api.AddressList) {
+func (m *mirrorService) saveCachedList(list api.AddressList) {
 	if slices.Equal(list.Addresses, m.savedList.Addresses) &&
-		m.isCurrent(&m.savedList) &&
+		m.hasValidExpiry(&m.savedList) &&
 		list.Expires-m.savedList.Expires < trust.Time(expirySlack/time.Second) {
 		return
 	}
 
 	raw, err := strictjson.Marshal(list)
 	if err == nil {
-		err = atomicfile.Replace(m.path(), raw, func(string) error { return nil })
+		err = atomicfile.Replace(m.cachePath(), raw, func(string) error { return nil })
 	}
 
 	if err != nil {
@@ -112,7 +112,7 @@ func (m *mirrorService) save(list api.AddressList) {
 }
 
 func (m *mirrorService) addressList() (list api.AddressList) {
-	if currentList := m.currentList.Load(); m.isCurrent(currentList) {
+	if currentList := m.currentList.Load(); m.hasValidExpiry(currentList) {
 		list = *currentList
 	}
 

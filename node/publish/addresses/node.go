@@ -85,7 +85,7 @@ func advertisedURL(cfg *config.Config, listenAddr string) string {
 // refreshAddresses asks the other members for their addresses. It reports whether the node knows
 // its cluster and every member's address.
 func (n *nodeService) refreshAddresses(ctx context.Context) bool {
-	isComplete := n.host.Registry.HasCaughtUp()
+	hasAllAddresses := n.host.Registry.HasCaughtUp()
 	feature.AskAll(ctx, n.host.Members, callAddress, struct{}{}, func(id string, m memberAddress, err error) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -94,10 +94,10 @@ func (n *nodeService) refreshAddresses(ctx context.Context) bool {
 			n.addressesByID[id] = m
 		}
 
-		isComplete = isComplete && n.addressesByID[id] != memberAddress{}
+		hasAllAddresses = hasAllAddresses && n.addressesByID[id] != memberAddress{}
 	})
 
-	return isComplete
+	return hasAllAddresses
 }
 
 func (n *nodeService) addressList() api.AddressList {
