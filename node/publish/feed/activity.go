@@ -28,7 +28,7 @@ func (h *handler) handleActivity(c *route.Call) (err error) {
 
 	var page *api.Activity
 	err = h.withLocalLog(c, func(tx *state.ReadTx, log *Log) (err error) {
-		page, err = log.activityOf(tx, h.index, c.Principal.Authority, endIndex)
+		page, err = log.activityOf(tx, h.leafIndex, c.Principal.Authority, endIndex)
 		return err
 	})
 	if err != nil {
@@ -47,7 +47,7 @@ func (l *Log) activityOf(
 ) (*api.Activity, error) {
 	changes := []api.ActivityEntry{}
 	bytesRead := 0
-	next, err := leafIndex.searchBackward(
+	nextEndIndex, err := leafIndex.searchBackward(
 		storedLog{tx: tx, province: l.province},
 		authority,
 		endIndex,
@@ -56,7 +56,7 @@ func (l *Log) activityOf(
 				return errPageFull
 			}
 
-			leaf, err := l.leaves.leaf(index)
+			leaf, err := l.leaves.leafAtIndex(index)
 			if err != nil {
 				return err
 			}
@@ -89,13 +89,13 @@ func (l *Log) activityOf(
 		},
 	)
 
-	return &api.Activity{Changes: changes, Next: next}, err
+	return &api.Activity{Changes: changes, Next: nextEndIndex}, err
 }
 
 // countEvent adds the entry of a single event to the entry that it belongs to, or appends it.
 func countEvent(changes []api.ActivityEntry, event api.ActivityEntry) []api.ActivityEntry {
-	group := groupOf(event)
-	i := slices.IndexFunc(changes, func(change api.ActivityEntry) bool { return groupOf(change) == group })
+	groupKey := groupKeyOf(event)
+	i := slices.IndexFunc(changes, func(change api.ActivityEntry) bool { return groupKeyOf(change) == groupKey })
 	if i < 0 {
 		return append(changes, event)
 	}
@@ -104,8 +104,8 @@ func countEvent(changes []api.ActivityEntry, event api.ActivityEntry) []api.Acti
 	return changes
 }
 
-// groupOf returns a value that is equal for the entries that are counted together.
-func groupOf(entry api.ActivityEntry) api.ActivityEntry {
+// groupKeyOf returns a value that is equal for the entries that are counted together.
+func groupKeyOf(entry api.ActivityEntry) api.ActivityEntry {
 	entry.Events = 0
 	if entry.Connector {
 		year, month, day := time.Unix(int64(entry.Recorded), 0).In(trust.ChinaZone).Date()

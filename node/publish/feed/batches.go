@@ -39,7 +39,7 @@ func (h *handler) readBatchPage(c *route.Call) (*api.AuthorityBatchPage, error) 
 
 	var page *api.AuthorityBatchPage
 	err = h.withLocalLog(c, func(tx *state.ReadTx, log *Log) (err error) {
-		page, err = log.batchesOf(tx, h.index, c.Principal.Authority, cur)
+		page, err = log.batchesOf(tx, h.leafIndex, c.Principal.Authority, cur)
 		return err
 	})
 
@@ -80,12 +80,12 @@ func (l *Log) batchesOf(
 	authority string,
 	cur cursor,
 ) (*api.AuthorityBatchPage, error) {
-	nextIndex, reset, err := l.resolveCursor(cur)
+	nextIndex, resetReason, err := l.resolveCursor(cur)
 	if err != nil {
 		return nil, err
 	}
 
-	if reset == "" && cur.checksum != 0 {
+	if resetReason == "" && cur.checksum != 0 {
 		nextIndex++
 	}
 
@@ -95,16 +95,16 @@ func (l *Log) batchesOf(
 		Province:  province.Code,
 		Standing:  l.standing,
 		TrustList: province.List.Digest,
-		Reset:     reset,
+		Reset:     resetReason,
 		Batches:   []api.AuthorityBatch{},
 		Next:      cur.String(),
 	}
 	page.Overdue = slices.Contains(l.overdueAuthorities, authority)
-	if reset == "" && nextIndex == province.Log.Size {
+	if resetReason == "" && nextIndex == province.Log.Size {
 		return page, nil
 	}
 
-	nextIndex, err = leafIndex.search(
+	nextIndex, err = leafIndex.searchForward(
 		storedLog{tx: tx, province: province},
 		authority,
 		nextIndex,
@@ -113,7 +113,7 @@ func (l *Log) batchesOf(
 				return errPageFull
 			}
 
-			leaf, err := l.leaves.leaf(index)
+			leaf, err := l.leaves.leafAtIndex(index)
 			if err != nil {
 				return err
 			}
@@ -140,12 +140,12 @@ func (l *Log) batchesOf(
 
 	var lastLeaf *statuslog.Leaf
 	if nextIndex > 0 {
-		if lastLeaf, err = l.leaves.leaf(nextIndex - 1); err != nil {
+		if lastLeaf, err = l.leaves.leafAtIndex(nextIndex - 1); err != nil {
 			return nil, err
 		}
 	}
 
-	page.Next = l.cursorAt(lastLeaf, wholeLeaf).String()
+	page.Next = l.cursorAt(lastLeaf, allEventsRead).String()
 	page.More = nextIndex < province.Log.Size
 	return page, nil
 }

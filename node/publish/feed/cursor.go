@@ -18,14 +18,14 @@ type cursor struct {
 	subjectKeyCount int
 	// Before the first leaf, position is the number of truncated events that the reader has passed.
 	position     uint64
-	eventsRead   int    // how many of the leaf's events the reader has, or wholeLeaf
+	eventsRead   int    // how many of the leaf's events the reader has, or allEventsRead
 	checksum     uint64 // see cursorAt; 0 before the first leaf
 	truncationID uint64 // see Log.truncationID
 }
 
 const (
-	wholeLeaf    = statuslog.MaxEvents
-	cursorFormat = "%d.%d.%d.%d.%016x"
+	allEventsRead = statuslog.MaxEvents
+	cursorFormat  = "%d.%d.%d.%d.%016x"
 )
 
 func (c cursor) String() string {
@@ -49,7 +49,7 @@ func parseCursor(text string) (c cursor, err error) {
 		c.String() != text ||
 		c.epoch == 0 ||
 		c.eventsRead < 0 ||
-		c.eventsRead > wholeLeaf ||
+		c.eventsRead > allEventsRead ||
 		(c.checksum == 0 && c.eventsRead != 0) {
 		return c, trust.Refuse(trust.Malformed, "after must be the value of next from an earlier page")
 	}
@@ -95,7 +95,7 @@ func (l *Log) resolveCursor(c cursor) (index uint64, _ api.Reset, _ error) {
 		return 0, "", nil
 	}
 
-	index, leaf, err := l.leaves.find(c.position)
+	index, leaf, err := l.leaves.leafAtPosition(c.position)
 	switch {
 	case err != nil:
 		return 0, "", err

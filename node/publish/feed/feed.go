@@ -38,56 +38,56 @@ func (l *Log) Page(cursorText string, limit int) (*api.ChangePage, error) {
 		return nil, err
 	}
 
-	index, reset, err := l.resolveCursor(cur)
+	leafIndex, resetReason, err := l.resolveCursor(cur)
 	if err != nil {
 		return nil, err
 	}
 
-	if reset != "" {
-		index = 0
+	if resetReason != "" {
+		leafIndex = 0
 		cur = cursor{}
 	}
 
-	builder := pageBuilder{log: l, histories: map[historyKey][]statuslog.Entry{}, changes: []api.Change{}, limit: limit}
-	truncatedRead := l.province.TruncatedEventCount
+	builder := pageBuilder{log: l, histories: map[historyKey][]statuslog.Entry{}, changes: []api.Change{}, maxChanges: limit}
+	truncatedEventsRead := l.province.TruncatedEventCount
 	if cur.checksum == 0 {
-		if truncatedRead, err = builder.readTruncated(cur.position); err != nil {
+		if truncatedEventsRead, err = builder.addTruncatedEvents(cur.position); err != nil {
 			return nil, fmt.Errorf("reading the truncated events of %s: %w", l.province.Code, err)
 		}
 	}
 
 	var lastLeaf *statuslog.Leaf
-	for skip := cur.eventsRead; index < l.province.Log.Size && !builder.isFull(); skip = 0 {
-		if lastLeaf, err = l.leaves.leaf(index); err != nil {
+	for skip := cur.eventsRead; leafIndex < l.province.Log.Size && !builder.isFull(); skip = 0 {
+		if lastLeaf, err = l.leaves.leafAtIndex(leafIndex); err != nil {
 			return nil, err
 		}
 
-		if cur.eventsRead, err = builder.readLeaf(lastLeaf, skip); err != nil {
+		if cur.eventsRead, err = builder.addLeafEvents(lastLeaf, skip); err != nil {
 			return nil, fmt.Errorf("reading position %d of %s: %w", lastLeaf.Position, l.province.Code, err)
 		}
 
-		if cur.eventsRead != wholeLeaf {
+		if cur.eventsRead != allEventsRead {
 			break
 		}
 
-		if index, err = l.nextLeafIndex(index, lastLeaf.Position); err != nil {
+		if leafIndex, err = l.nextLeafIndex(leafIndex, lastLeaf.Position); err != nil {
 			return nil, err
 		}
 	}
 
-	next := l.cursorAt(lastLeaf, cur.eventsRead)
+	nextCursor := l.cursorAt(lastLeaf, cur.eventsRead)
 	if lastLeaf == nil {
-		next.position = truncatedRead
+		nextCursor.position = truncatedEventsRead
 	}
 
 	return &api.ChangePage{
 		Province: l.province.Code,
 		Standing: l.standing,
 		Overdue:  l.overdueAuthorities,
-		Reset:    reset,
+		Reset:    resetReason,
 		Changes:  builder.changes,
-		Next:     next.String(),
-		More:     index < l.province.Log.Size || truncatedRead < l.province.TruncatedEventCount,
+		Next:     nextCursor.String(),
+		More:     leafIndex < l.province.Log.Size || truncatedEventsRead < l.province.TruncatedEventCount,
 	}, nil
 }
 
@@ -109,7 +109,7 @@ func (l *Log) nextLeafIndex(index, position uint64) (uint64, error) {
 		return index + 1, nil
 	}
 
-	next, _, err := l.leaves.find(ignoredLeaves[nextIgnored].Position)
+	next, _, err := l.leaves.leafAtPosition(ignoredLeaves[nextIgnored].Position)
 	return max(next, index+1), err
 }
 
@@ -121,28 +121,30 @@ type historyKey struct {
 
 // A pageBuilder collects the changes of one page.
 type pageBuilder struct {
-	log         *Log
-	histories   map[historyKey][]statuslog.Entry
-	changes     []api.Change
-	limit, work int
+	log                  *Log
+	histories            map[historyKey][]statuslog.Entry
+	changes              []api.Change
+	maxChanges, workDone int
 }
 
-func (b *pageBuilder) isFull() bool { return len(b.changes) >= b.limit || b.work >= maxPageWork }
+func (b *pageBuilder) isFull() bool {
+	return len(b.changes) >= b.maxChanges || b.workDone >= maxPageWork
+}
 
 var errPageFull = errors.New("the page is full")
 
-// readTruncated adds the doubts raised by the events that new epochs removed, skipping the first
-// skip events. These events precede all leaves and have position 0. It returns the number of events
-// that the reader has passed.
-func (b *pageBuilder) readTruncated(skip uint64) (passedCount uint64, err error) {
+// addTruncatedEvents adds the doubts raised by the events that new epochs removed, skipping the
+// first skip events. These events precede all leaves and have position 0. It returns the number of
+// events that the reader has passed.
+func (b *pageBuilder) addTruncatedEvents(skip uint64) (passedCount uint64, err error) {
 	passedCount = skip
-	err = b.log.leaves.eachTruncated(skip, func(e *statuslog.Entry) error {
+	err = b.log.leaves.eachTruncatedEvent(skip, func(e *statuslog.Entry) error {
 		if b.isFull() {
 			return errPageFull
 		}
 
 		passedCount++
-		b.work++
+		b.workDone++
 		newState, err := b.stateAfter(e, statuslog.EventRef{Position: math.MaxUint64})
 		if doubtEntry := newState.DoubtEntry(); doubtEntry != nil && doubtEntry.IsDuplicateOf(e) {
 			e.Ref = statuslog.EventRef{}
@@ -158,15 +160,15 @@ func (b *pageBuilder) readTruncated(skip uint64) (passedCount uint64, err error)
 	return passedCount, err
 }
 
-// readLeaf adds a leaf's events, starting at index skip. It returns the index of the first event
-// that did not fit, or wholeLeaf.
-func (b *pageBuilder) readLeaf(leaf *statuslog.Leaf, skip int) (int, error) {
-	b.work += 1 + len(leaf.RawBatch)/64 // an event has about 64 bytes
-	reason := b.log.province.IgnoredLeaves.Reason(leaf.Position)
-	isVoid := reason.VoidsEntries()
-	isWanted := isVoid || (reason == statuslog.NotIgnored && !b.log.onlyDoubts)
-	if skip == wholeLeaf || !isWanted {
-		return wholeLeaf, nil
+// addLeafEvents adds a leaf's events, starting at index skip. It returns the index of the first
+// event that did not fit, or allEventsRead.
+func (b *pageBuilder) addLeafEvents(leaf *statuslog.Leaf, skip int) (int, error) {
+	b.workDone += 1 + len(leaf.RawBatch)/64 // an event has about 64 bytes
+	ignoreReason := b.log.province.IgnoredLeaves.Reason(leaf.Position)
+	isVoid := ignoreReason.VoidsEntries()
+	isWanted := isVoid || (ignoreReason == statuslog.NotIgnored && !b.log.onlyDoubts)
+	if skip == allEventsRead || !isWanted {
+		return allEventsRead, nil
 	}
 
 	batch, err := statuslog.ReadBatch(leaf.RawBatch)
@@ -200,7 +202,7 @@ func (b *pageBuilder) readLeaf(leaf *statuslog.Leaf, skip int) (int, error) {
 		}
 	}
 
-	return wholeLeaf, nil
+	return allEventsRead, nil
 }
 
 func (b *pageBuilder) addChange(entry *statuslog.Entry, newState statuslog.State) {
@@ -247,7 +249,7 @@ func (b *pageBuilder) stateAfter(entry *statuslog.Entry, lastRef statuslog.Event
 		b.histories[key] = history
 	}
 
-	b.work += max(len(history), statuslog.HistoryLength(history))
+	b.workDone += max(len(history), statuslog.HistoryLength(history))
 	if !slices.ContainsFunc(history, func(h statuslog.Entry) bool { return h.Ref == entry.Ref }) {
 		return statuslog.State{}, nil
 	}

@@ -27,12 +27,12 @@ type memory struct {
 	reads    int // calls of leaf
 }
 
-func (m *memory) leaf(index uint64) (*statuslog.Leaf, error) {
+func (m *memory) leafAtIndex(index uint64) (*statuslog.Leaf, error) {
 	m.reads++
 	return &m.all[index], nil
 }
 
-func (m *memory) find(position uint64) (uint64, *statuslog.Leaf, error) {
+func (m *memory) leafAtPosition(position uint64) (uint64, *statuslog.Leaf, error) {
 	if i := slices.IndexFunc(m.all, func(l statuslog.Leaf) bool { return l.Position == position }); i >= 0 {
 		return uint64(i), &m.all[i], nil
 	}
@@ -59,7 +59,7 @@ func (m *memory) events(of historyKey) (entries []statuslog.Entry, _ error) {
 	return entries, nil
 }
 
-func (m *memory) eachTruncated(skip uint64, f func(*statuslog.Entry) error) error {
+func (m *memory) eachTruncatedEvent(skip uint64, f func(*statuslog.Entry) error) error {
 	for _, e := range m.truncated[min(skip, m.TruncatedEventCount):] {
 		if err := f(&e); err != nil {
 			return err
@@ -97,10 +97,10 @@ func (m *memory) page(after string, limit int) *api.ChangePage {
 	m.Log.Size = uint64(len(m.all))
 	return trusttest.Must(
 		(&Log{
-			province:       &m.Province,
-			standing:       registry.StandingFresh,
-			reportedDigest: m.reported,
-			leaves:         m,
+			province:               &m.Province,
+			standing:               registry.StandingFresh,
+			truncationReportDigest: m.reported,
+			leaves:                 m,
 		}).Page(after, limit),
 	)
 }

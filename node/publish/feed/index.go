@@ -21,18 +21,18 @@ import (
 )
 
 const (
-	// indexFolder is the subdirectory of the data directory for an authorityIndex.
-	indexFolder = "batch-index"
+	// indexDirName is the subdirectory of the data directory for an authorityIndex.
+	indexDirName = "batch-index"
 
 	// A segment is a perfect subtree of the log. Reading its metadata takes about 15 ms.
-	segmentLevel  = 14
-	segmentLeaves = 1 << segmentLevel
-	tagBytes      = crc32.Size
+	segmentLevel     = 14
+	leavesPerSegment = 1 << segmentLevel
+	tagBytes         = crc32.Size
 
 	// A search ends after it has read the metadata of maxSearchWork leaves. A file of the index
-	// counts as fileWork leaves.
-	maxSearchWork = 1 << 15
-	fileWork      = 64
+	// counts as segmentFileWork leaves.
+	maxSearchWork   = 1 << 15
+	segmentFileWork = 64
 
 	// The background loop looks for new segments every indexPollInterval. After indexing a segment,
 	// it pauses for indexPauseFactor times as long as it worked.
@@ -49,8 +49,8 @@ const (
 // it is read, so writes need neither a lock nor fsync. An authorityIndex is safe for concurrent
 // use.
 type authorityIndex struct {
-	dir string
-	log *slog.Logger
+	dir    string
+	logger *slog.Logger
 }
 
 // An indexedLog is a status log in one snapshot.
@@ -60,20 +60,20 @@ type indexedLog interface {
 	eachAuthority(start, end uint64, f func(index uint64, authority string) error) error
 }
 
-// search calls f with the index of each of the authority's leaves, from startIndex onwards, until f
-// returns errPageFull or maxSearchWork is spent. It returns the index at which to continue, which
-// after errPageFull is the one that f refused.
-func (a *authorityIndex) search(
+// searchForward calls visit with the index of each of the authority's leaves, from startIndex
+// onwards, until visit returns errPageFull or maxSearchWork is spent. It returns the index at which
+// to continue, which after errPageFull is the one that visit refused.
+func (a *authorityIndex) searchForward(
 	log indexedLog,
 	authority string,
 	startIndex uint64,
-	f func(index uint64) error,
-) (next uint64, _ error) {
-	next = startIndex
-	for work := 0; next < log.size() && work < maxSearchWork; {
-		segment := next / segmentLeaves
-		rest := leafRange{next, min((segment+1)*segmentLeaves, log.size())}
-		candidates, cost, err := a.candidateRanges(log, authority, rest)
+	visit func(index uint64) error,
+) (nextIndex uint64, _ error) {
+	nextIndex = startIndex
+	for work := 0; nextIndex < log.size() && work < maxSearchWork; {
+		segment := nextIndex / leavesPerSegment
+		segmentRange := leafRange{nextIndex, min((segment+1)*leavesPerSegment, log.size())}
+		candidates, cost, err := a.candidateRanges(log, authority, segmentRange)
 		if err != nil {
 			return 0, err
 		}
@@ -82,15 +82,15 @@ func (a *authorityIndex) search(
 		for _, r := range candidates {
 			err := log.eachAuthority(r.start, r.end, func(index uint64, leafAuthority string) error {
 				work++
-				next = index
+				nextIndex = index
 				if leafAuthority != authority { // two authorities may have the same tag
 					return nil
 				}
 
-				return f(index)
+				return visit(index)
 			})
 			if errors.Is(err, errPageFull) {
-				return next, nil
+				return nextIndex, nil
 			}
 
 			if err != nil {
@@ -98,24 +98,24 @@ func (a *authorityIndex) search(
 			}
 		}
 
-		next = rest.end
+		nextIndex = segmentRange.end
 	}
 
-	return next, nil
+	return nextIndex, nil
 }
 
-// searchBackward is like search, but visits the indexes below endIndex in descending order. It
-// returns the endIndex with which to continue, which is zero at the start of the log.
+// searchBackward is like searchForward, but visits the indexes below endIndex in descending order.
+// It returns the endIndex with which to continue, which is zero at the start of the log.
 func (a *authorityIndex) searchBackward(
 	log indexedLog,
 	authority string,
 	endIndex uint64,
-	f func(index uint64) error,
-) (next uint64, _ error) {
-	next = min(endIndex, log.size())
-	for work := 0; next > 0 && work < maxSearchWork; {
-		rest := leafRange{(next - 1) / segmentLeaves * segmentLeaves, next}
-		candidates, cost, err := a.candidateRanges(log, authority, rest)
+	visit func(index uint64) error,
+) (nextEndIndex uint64, _ error) {
+	nextEndIndex = min(endIndex, log.size())
+	for work := 0; nextEndIndex > 0 && work < maxSearchWork; {
+		segmentRange := leafRange{(nextEndIndex - 1) / leavesPerSegment * leavesPerSegment, nextEndIndex}
+		candidates, cost, err := a.candidateRanges(log, authority, segmentRange)
 		if err != nil {
 			return 0, err
 		}
@@ -137,7 +137,7 @@ func (a *authorityIndex) searchBackward(
 		}
 
 		for _, index := range slices.Backward(matches) {
-			err := f(index)
+			err := visit(index)
 			if errors.Is(err, errPageFull) {
 				return index + 1, nil
 			}
@@ -147,10 +147,10 @@ func (a *authorityIndex) searchBackward(
 			}
 		}
 
-		next = rest.start
+		nextEndIndex = segmentRange.start
 	}
 
-	return next, nil
+	return nextEndIndex, nil
 }
 
 // candidateRanges returns the parts of r that may have the authority's leaves, and the cost of
@@ -160,17 +160,17 @@ func (a *authorityIndex) candidateRanges(
 	authority string,
 	r leafRange,
 ) (_ []leafRange, work int, _ error) {
-	segment := r.start / segmentLeaves
-	if (segment+1)*segmentLeaves > log.size() { // an incomplete segment has no file
+	segment := r.start / leavesPerSegment
+	if (segment+1)*leavesPerSegment > log.size() { // an incomplete segment has no file
 		return []leafRange{r}, 0, nil
 	}
 
-	tags, work, err := a.loadTags(log, segment)
+	tags, work, err := a.loadOrBuildTags(log, segment)
 	if err != nil {
 		return nil, 0, err
 	}
 
-	return r.filterByTag(tags, tagOf(authority)), work, nil
+	return r.filterByTag(tags, authorityTag(authority)), work, nil
 }
 
 // A leafRange covers the leaves at the indexes [start, end) within one segment.
@@ -179,7 +179,7 @@ type leafRange struct{ start, end uint64 }
 // filterByTag returns the parts of r that have the given tag. tags holds the tags of r's segment.
 func (r leafRange) filterByTag(tags []byte, tag uint32) (parts []leafRange) {
 	for index := r.start; index < r.end; index++ {
-		if binary.BigEndian.Uint32(tags[index%segmentLeaves*tagBytes:]) != tag {
+		if binary.BigEndian.Uint32(tags[index%leavesPerSegment*tagBytes:]) != tag {
 			continue
 		}
 
@@ -193,55 +193,56 @@ func (r leafRange) filterByTag(tags []byte, tag uint32) (parts []leafRange) {
 	return parts
 }
 
-func tagOf(authority string) uint32 { return crc32.ChecksumIEEE([]byte(authority)) }
+func authorityTag(authority string) uint32 { return crc32.ChecksumIEEE([]byte(authority)) }
 
 func (a *authorityIndex) segmentPath(segment uint64) string {
 	return filepath.Join(a.dir, strconv.FormatUint(segment, 10))
 }
 
-// loadTags returns the tags of a complete segment, and their cost in the unit of maxSearchWork.
-func (a *authorityIndex) loadTags(log indexedLog, segment uint64) (tags []byte, work int, _ error) {
-	const size = segmentLeaves * tagBytes
+// loadOrBuildTags returns the tags of a complete segment, and their cost in the unit of
+// maxSearchWork.
+func (a *authorityIndex) loadOrBuildTags(log indexedLog, segment uint64) (tags []byte, work int, _ error) {
+	const tagsSize = leavesPerSegment * tagBytes
 
 	root, err := log.segmentRoot(segment)
 	if err != nil {
 		return nil, 0, err
 	}
 
-	file, err := os.ReadFile(a.segmentPath(segment))
-	isUsable := err == nil && len(file) > size && bytes.Equal(file[size:], trailer(file[:size], root))
+	content, err := os.ReadFile(a.segmentPath(segment))
+	isUsable := err == nil && len(content) > tagsSize && bytes.Equal(content[tagsSize:], segmentTrailer(content[:tagsSize], root))
 	if isUsable {
-		return file[:size], fileWork, nil
+		return content[:tagsSize], segmentFileWork, nil
 	}
 
-	err = log.eachAuthority(segment*segmentLeaves, (segment+1)*segmentLeaves, func(_ uint64, authority string) error {
-		tags = binary.BigEndian.AppendUint32(tags, tagOf(authority))
+	err = log.eachAuthority(segment*leavesPerSegment, (segment+1)*leavesPerSegment, func(_ uint64, authority string) error {
+		tags = binary.BigEndian.AppendUint32(tags, authorityTag(authority))
 		return nil
 	})
 	if err != nil {
 		return nil, 0, err
 	}
 
-	err = a.saveSegment(segment, append(tags, trailer(tags, root)...))
+	err = a.saveSegment(segment, append(tags, segmentTrailer(tags, root)...))
 	if err != nil { // a full disk only makes searches slower
-		a.log.Warn("indexing the batches by authority", "error", err)
+		a.logger.Warn("indexing the batches by authority", "error", err)
 	}
 
-	return tags, segmentLeaves, nil
+	return tags, leavesPerSegment, nil
 }
 
-// trailer returns what follows the tags in a file.
-func trailer(tags []byte, root trust.Digest) []byte {
+// segmentTrailer returns what follows the tags in a file.
+func segmentTrailer(tags []byte, root trust.Digest) []byte {
 	sum := crc32.Update(crc32.ChecksumIEEE(tags), crc32.IEEETable, root[:])
 	return binary.BigEndian.AppendUint32(root[:], sum)
 }
 
-func (a *authorityIndex) saveSegment(segment uint64, file []byte) error {
+func (a *authorityIndex) saveSegment(segment uint64, content []byte) error {
 	if err := os.MkdirAll(a.dir, 0o700); err != nil {
 		return err
 	}
 
-	return os.WriteFile(a.segmentPath(segment), file, 0o600)
+	return os.WriteFile(a.segmentPath(segment), content, 0o600)
 }
 
 // run writes the file of each segment once it is complete, so that no request has to.
@@ -252,7 +253,7 @@ func (a *authorityIndex) run(ctx context.Context, h *feature.Host) error {
 
 		tx := h.Source.ReadTx()
 		p := tx.View.Provinces[trust.Province(h.Config.Province)]
-		if p != nil && segment < p.Log.Size/segmentLeaves {
+		if p != nil && segment < p.Log.Size/leavesPerSegment {
 			a.ensureSegmentFile(storedLog{tx: tx, province: p}, segment)
 			segment++
 			pause = indexPauseFactor * time.Since(start)
@@ -273,8 +274,8 @@ func (a *authorityIndex) ensureSegmentFile(log indexedLog, segment uint64) {
 		return
 	}
 
-	if _, _, err := a.loadTags(log, segment); err != nil {
-		a.log.Warn("indexing the batches by authority", "error", err)
+	if _, _, err := a.loadOrBuildTags(log, segment); err != nil {
+		a.logger.Warn("indexing the batches by authority", "error", err)
 	}
 }
 

@@ -27,7 +27,7 @@ type sparseLog struct {
 
 const sparseSegments, sparseTail = 10, 20
 
-func (*sparseLog) size() uint64 { return sparseSegments*segmentLeaves + sparseTail }
+func (*sparseLog) size() uint64 { return sparseSegments*leavesPerSegment + sparseTail }
 
 func (l *sparseLog) segmentRoot(uint64) (trust.Digest, error) { return l.root, nil }
 
@@ -56,7 +56,7 @@ func checkSearch(t *testing.T, when string, x *authorityIndex, log *sparseLog, m
 	var got []uint64
 	for next := uint64(0); next < log.size(); {
 		full := len(got) + 2
-		next = trusttest.Must(x.search(log, rare, next, func(index uint64) error {
+		next = trusttest.Must(x.searchForward(log, rare, next, func(index uint64) error {
 			if len(got) == full {
 				return errPageFull
 			}
@@ -76,10 +76,10 @@ func checkSearch(t *testing.T, when string, x *authorityIndex, log *sparseLog, m
 func TestSearchSkipsOtherAuthorities(t *testing.T) {
 	const (
 		few = sparseTail + 12
-		all = sparseSegments*segmentLeaves + few
+		all = sparseSegments*leavesPerSegment + few
 	)
-	log := &sparseLog{own: []uint64{0, 1, 2, segmentLeaves - 1, segmentLeaves, sparseSegments*segmentLeaves + 3}}
-	x := &authorityIndex{dir: t.TempDir(), log: slog.New(slog.DiscardHandler)}
+	log := &sparseLog{own: []uint64{0, 1, 2, leavesPerSegment - 1, leavesPerSegment, sparseSegments*leavesPerSegment + 3}}
+	x := &authorityIndex{dir: t.TempDir(), logger: slog.New(slog.DiscardHandler)}
 	start := func() {
 		for segment := range uint64(sparseSegments) {
 			x.ensureSegmentFile(log, segment)
@@ -98,10 +98,10 @@ func TestSearchSkipsOtherAuthorities(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		checkSearch(t, "with a damaged file", x, log, segmentLeaves+few)
+		checkSearch(t, "with a damaged file", x, log, leavesPerSegment+few)
 	}
 
-	log.own = []uint64{3, 5 * segmentLeaves}
+	log.own = []uint64{3, 5 * leavesPerSegment}
 	log.root[0]++
 	checkSearch(t, "after a truncation", x, log, all)
 	checkSearch(t, "once more", x, log, few)
@@ -111,8 +111,8 @@ func TestSearchSkipsOtherAuthorities(t *testing.T) {
 }
 
 func TestSearchBackward(t *testing.T) {
-	index := &authorityIndex{dir: t.TempDir(), log: slog.New(slog.DiscardHandler)}
-	log := &sparseLog{own: []uint64{0, 8, segmentLeaves - 1, segmentLeaves, sparseSegments*segmentLeaves + 3}}
+	index := &authorityIndex{dir: t.TempDir(), logger: slog.New(slog.DiscardHandler)}
+	log := &sparseLog{own: []uint64{0, 8, leavesPerSegment - 1, leavesPerSegment, sparseSegments*leavesPerSegment + 3}}
 	for segment := range uint64(sparseSegments) {
 		index.ensureSegmentFile(log, segment)
 	}

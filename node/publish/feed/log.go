@@ -17,10 +17,10 @@ type Log struct {
 	standing           registry.Standing
 	overdueAuthorities []string
 	subjectKeyCount    int // a trust list never removes a subject key
-	// reportedDigest is a digest of the truncated events that a mirror has received from its
-	// upstream, or 0.
-	reportedDigest uint64
-	leaves         leafReader
+	// truncationReportDigest is a digest of the truncated events that a mirror has received from
+	// its upstream, or 0.
+	truncationReportDigest uint64
+	leaves                 leafReader
 	// onlyDoubts limits pages to the void events of subjects that are still in doubt, each with the
 	// current state of its subject.
 	onlyDoubts bool
@@ -29,14 +29,14 @@ type Log struct {
 // truncationID identifies the truncated events, or is 0 if there are none. They precede all leaves,
 // so a reader must start again when they change. That happens within an epoch too: when an upstream
 // reports them, and when the national list pins a compromised epoch.
-func (l *Log) truncationID() uint64 { return l.reportedDigest + l.province.TruncatedEventCount }
+func (l *Log) truncationID() uint64 { return l.truncationReportDigest + l.province.TruncatedEventCount }
 
 type leafReader interface {
-	leaf(index uint64) (*statuslog.Leaf, error)
-	// The leaf is nil if the log does not have the position.
-	find(position uint64) (index uint64, _ *statuslog.Leaf, _ error)
+	leafAtIndex(index uint64) (*statuslog.Leaf, error)
+	// leafAtPosition returns a nil leaf if the log does not have the position.
+	leafAtPosition(position uint64) (index uint64, _ *statuslog.Leaf, _ error)
 	events(historyKey) ([]statuslog.Entry, error)
-	eachTruncated(skip uint64, f func(*statuslog.Entry) error) error // see state.EachTruncatedEvent
+	eachTruncatedEvent(skip uint64, f func(*statuslog.Entry) error) error // see state.EachTruncatedEvent
 }
 
 // OpenLog returns a province's log, which is usable until tx is closed or ctx is done. It refuses
@@ -57,7 +57,7 @@ func OpenLog(ctx context.Context, tx *state.ReadTx, province trust.Province, now
 	}
 	version, err := tx.TruncatedEventsVersion(province)
 	if digest := version.ReportDigest(); len(digest) >= 8 {
-		l.reportedDigest = binary.BigEndian.Uint64(digest) | 1
+		l.truncationReportDigest = binary.BigEndian.Uint64(digest) | 1
 	}
 
 	return l, err
@@ -69,7 +69,7 @@ type storedLog struct {
 	log      *registry.Log
 }
 
-func (s storedLog) leaf(index uint64) (*statuslog.Leaf, error) {
+func (s storedLog) leafAtIndex(index uint64) (*statuslog.Leaf, error) {
 	raw, err := state.Leaves(s.tx.StoreReader(), s.province.Code, index, index+1, statuslog.MaxLeafBytes)
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func (s storedLog) leaf(index uint64) (*statuslog.Leaf, error) {
 	return &leaf, err
 }
 
-func (s storedLog) find(position uint64) (uint64, *statuslog.Leaf, error) {
+func (s storedLog) leafAtPosition(position uint64) (uint64, *statuslog.Leaf, error) {
 	return state.LeafAtPosition(s.tx.StoreReader(), s.province, position)
 }
 
@@ -91,6 +91,6 @@ func (s storedLog) events(key historyKey) ([]statuslog.Entry, error) {
 	return s.log.Events(key.authority, key.kind, key.subject)
 }
 
-func (s storedLog) eachTruncated(skip uint64, f func(*statuslog.Entry) error) error {
+func (s storedLog) eachTruncatedEvent(skip uint64, f func(*statuslog.Entry) error) error {
 	return state.EachTruncatedEvent(s.tx.StoreReader(), s.province, skip, f)
 }

@@ -25,8 +25,8 @@ func Feature() feature.Feature {
 	return feature.Feature{
 		Open: func(h *feature.Host) error {
 			host = h
-			index.dir = filepath.Join(h.Config.DataDir, indexFolder)
-			index.log = h.Log
+			index.dir = filepath.Join(h.Config.DataDir, indexDirName)
+			index.logger = h.Log
 			return nil
 		},
 		Routes: func(s *route.Shared) []route.Route { return routes(s, index) },
@@ -38,9 +38,9 @@ func Feature() feature.Feature {
 // leader to consult, so it resets a reader whose cursor is from a node that is further ahead.
 func MirrorFeature(policy route.Policy) feature.Feature {
 	return feature.Feature{Routes: func(s *route.Shared) []route.Route {
-		pages := (&handler{Shared: s, readQueue: limit.NewQueue(1), isMirror: true}).pageRoute()
-		pages.Policy = policy
-		return []route.Route{pages}
+		pageRoute := (&handler{Shared: s, readQueue: limit.NewQueue(1), isMirror: true}).pageRoute()
+		pageRoute.Policy = policy
+		return []route.Route{pageRoute}
 	}}
 }
 
@@ -60,7 +60,7 @@ func (h *handler) pageRoute() route.Route {
 }
 
 func routes(s *route.Shared, index *authorityIndex) []route.Route {
-	h := &handler{Shared: s, readQueue: limit.NewQueue(1), index: index}
+	h := &handler{Shared: s, readQueue: limit.NewQueue(1), leafIndex: index}
 	return []route.Route{
 		h.pageRoute(),
 		{
@@ -93,7 +93,7 @@ func routes(s *route.Shared, index *authorityIndex) []route.Route {
 type handler struct {
 	*route.Shared
 	readQueue *limit.Queue    // all readers share one core, so that they cannot starve verdicts
-	index     *authorityIndex // nil on a mirror
+	leafIndex *authorityIndex // nil on a mirror
 	isMirror  bool            // a mirror has no leader to consult
 }
 
@@ -142,10 +142,10 @@ func (h *handler) handlePage(c *route.Call) error {
 		}
 
 		// A View shares the provinces that did not change.
-		for changed := h.Source.Changed(); ctx.Err() == nil &&
-			h.Source.View().Provinces[province] == oldState; changed = h.Source.Changed() {
+		for changedCh := h.Source.Changed(); ctx.Err() == nil &&
+			h.Source.View().Provinces[province] == oldState; changedCh = h.Source.Changed() {
 			select {
-			case <-changed:
+			case <-changedCh:
 			case <-ctx.Done():
 			}
 		}
@@ -155,15 +155,15 @@ func (h *handler) handlePage(c *route.Call) error {
 // readPage returns the requested page. It consults the leader before a reset, because the cursor
 // may be from a node that is further ahead.
 func (h *handler) readPage(c *route.Call, pageSize int) (*api.ChangePage, error) {
-	page, err := h.readPageAt(c, "", pageSize)
+	page, err := h.readPageWithConsistency(c, "", pageSize)
 	if err == nil && !h.isMirror && page.Reset != "" && page.Reset != api.ResetStart {
-		return h.readPageAt(c, route.Linearizable, pageSize)
+		return h.readPageWithConsistency(c, route.Linearizable, pageSize)
 	}
 
 	return page, err
 }
 
-func (h *handler) readPageAt(c *route.Call, consistency string, pageSize int) (*api.ChangePage, error) {
+func (h *handler) readPageWithConsistency(c *route.Call, consistency string, pageSize int) (*api.ChangePage, error) {
 	province, err := trust.ParseProvince(c.R.PathValue("province"))
 	if err != nil {
 		return nil, route.Malformed("", err)
