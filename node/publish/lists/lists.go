@@ -67,7 +67,7 @@ func (h *Handler) handleGetTrustList(c *route.Call) error {
 		return nil
 	}
 
-	raw, release, err := h.listCopies.acquire(province, member.List.Digest, func() ([]byte, error) {
+	raw, release, err := h.sharedLists.acquire(province, member.List.Digest, func() ([]byte, error) {
 		raw := member.List.ReadRaw()
 		return raw, member.List.CorruptionErr()
 	})
@@ -92,7 +92,7 @@ func (h *Handler) writeTrustListByDigest(c *route.Call, province trust.Province,
 		return trust.Refuse(trust.Malformed, "digest must be the digest of a trust list")
 	}
 
-	raw, release, err := h.listCopies.acquire(province, digest, func() ([]byte, error) {
+	raw, release, err := h.sharedLists.acquire(province, digest, func() ([]byte, error) {
 		tx := h.Source.ReadTx()
 		defer tx.Close()
 		return state.ListEnvelope(tx.StoreReader(), province, digest)

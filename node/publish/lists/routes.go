@@ -15,8 +15,8 @@ import (
 // A Handler serves and accepts signed documents.
 type Handler struct {
 	*route.Shared
-	publisher  Publisher
-	listCopies sharedCopies
+	publisher   Publisher
+	sharedLists sharedLists
 }
 
 // New returns a Handler.
@@ -41,7 +41,7 @@ func Feature() feature.Feature {
 
 // Routes returns the routes of h.
 func (h *Handler) Routes() []route.Route {
-	return route.WithNote(auditBody, []route.Route{
+	return route.WithNote(auditAcceptedList, []route.Route{
 		{
 			Pattern:       "GET /v1/national-list",
 			Policy:        route.Anyone,
@@ -102,8 +102,8 @@ func (h *Handler) Routes() []route.Route {
 	})
 }
 
-// auditBody implements route.Route.Note.
-func auditBody(c *route.Call, body any) {
+// auditAcceptedList implements route.Route.AuditBody.
+func auditAcceptedList(c *route.Call, body any) {
 	if b, ok := body.(api.ListAccepted); ok {
 		c.Audit.Note("document", b.Digest.String())
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestRequestsShareOneCopy(t *testing.T) {
-	var c sharedCopies
+	var c sharedLists
 	reads := 0
 	open := func(digest byte) func() {
 		_, done, _ := c.acquire("310000", trust.Digest{digest}, func() ([]byte, error) {
