@@ -93,7 +93,7 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 	}
 }
 
-var anyToken = route.RequireToken(func(access.Principal) bool { return true }, nil)
+var requireAnyToken = route.RequireToken(func(access.Principal) bool { return true }, nil)
 
 // AdmitFollower accepts the addresses of api.followers, and any valid token from elsewhere.
 func (s *Service) AdmitFollower(c *route.Call) error {
@@ -101,7 +101,7 @@ func (s *Service) AdmitFollower(c *route.Call) error {
 		return nil
 	}
 
-	return anyToken(c)
+	return requireAnyToken(c)
 }
 
 // isListedFollower reports whether the client is in api.followers. A request through an unknown
@@ -112,9 +112,9 @@ func (s *Service) isListedFollower(r *http.Request) bool {
 	}
 
 	remoteAddr, err := netip.ParseAddrPort(r.RemoteAddr)
-	followers := s.settings.Config().API.FollowerRanges()
+	followerRanges := s.settings.Config().API.FollowerRanges()
 	return err == nil &&
-		slices.ContainsFunc(followers, func(p netip.Prefix) bool {
+		slices.ContainsFunc(followerRanges, func(p netip.Prefix) bool {
 			return p.Contains(remoteAddr.Addr().Unmap().WithZone(""))
 		})
 }
