@@ -20,13 +20,13 @@ const backgroundStepBudget = budget.Second / 10
 func (m *Maker) Run(ctx context.Context) error {
 	for {
 		select {
-		case <-m.wake:
+		case <-m.wakeCh:
 		case <-ctx.Done():
 			return nil
 		}
 
 		select {
-		case m.turn <- struct{}{}:
+		case m.turnCh <- struct{}{}:
 			m.continueScan(ctx)
 		case <-ctx.Done():
 			return nil
@@ -62,14 +62,14 @@ func (m *Maker) continueScan(ctx context.Context) {
 
 // advanceScan does one step of a province's scan, and returns the scan even with an error. After
 // budget.ErrExhausted, it leaves the rest to Run.
-func (m *Maker) advanceScan(tx *state.ReadTx, publishedState *registry.Province, b *budget.Budget) (*scan, error) {
+func (m *Maker) advanceScan(tx *state.ReadTx, publishedState *registry.Province, b *budget.Budget) (*logScan, error) {
 	province := publishedState.Code
 	if m.scans[province] == nil {
-		m.scans[province] = newScan()
+		m.scans[province] = newLogScan()
 	}
 
 	step := scanStep{
-		scan:          m.scans[province],
+		logScan:       m.scans[province],
 		tx:            tx,
 		appliedState:  tx.View.Provinces[province],
 		publishedList: publishedState.List,
@@ -82,12 +82,12 @@ func (m *Maker) advanceScan(tx *state.ReadTx, publishedState *registry.Province,
 		m.wakeRun()
 	}
 
-	return step.scan, err
+	return step.logScan, err
 }
 
 func (m *Maker) wakeRun() {
 	select {
-	case m.wake <- struct{}{}:
+	case m.wakeCh <- struct{}{}:
 	default:
 	}
 }

@@ -70,7 +70,7 @@ func openCountry(b *testing.B) *country {
 		Source:        c.registry,
 		HeadKeys:      []*sm2sig.PrivateKey{c.provinces[0].HeadKey()},
 		Clock:         clock,
-		Dir:           b.TempDir(),
+		ListCacheDir:  b.TempDir(),
 		Logger:        slog.Default(),
 	})
 	return c

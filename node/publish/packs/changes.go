@@ -27,9 +27,9 @@ func (id subjectID) compare(other subjectID) int {
 	return cmp.Or(cmp.Compare(id.prefix, other.prefix), cmp.Compare(id.hash, other.hash))
 }
 
-// A change says that a subject joined a set or left it. The changes of one subject alternate, and
-// start with a join. Times are seconds since 1970, so that a change takes 24 bytes.
-type change struct {
+// A membershipChange says that a subject joined a set or left it. The changes of one subject
+// alternate, and start with a join. Times are seconds since 1970, so that a change takes 24 bytes.
+type membershipChange struct {
 	id         subjectID
 	recordedAt uint32
 	expiresAt  uint32 // if not zero, the subject is valid until then, and joins shortly before
@@ -38,8 +38,8 @@ type change struct {
 // A changeTable holds the changes of one set. A map of all subjects would take four times the
 // memory, so the table uses a sorted slice, plus a map of only the recently replaced subjects.
 type changeTable struct {
-	sortedChanges []change               // sorted by id; the changes of one subject stay in order
-	replacements  map[subjectID][]change // overrides sortedChanges
+	sortedChanges   []membershipChange               // sorted by id; the changes of one subject stay in order
+	unmergedChanges map[subjectID][]membershipChange // overrides sortedChanges
 }
 
 // The map is merged when it has more than minMergeSize subjects plus one for every mergeRatio
@@ -50,8 +50,8 @@ const (
 )
 
 // subjectRange returns the range of a subject in sorted changes.
-func subjectRange(sorted []change, id subjectID) (start, end int) {
-	start, _ = slices.BinarySearchFunc(sorted, id, func(c change, id subjectID) int { return c.id.compare(id) })
+func subjectRange(sorted []membershipChange, id subjectID) (start, end int) {
+	start, _ = slices.BinarySearchFunc(sorted, id, func(c membershipChange, id subjectID) int { return c.id.compare(id) })
 	end = start
 	for end < len(sorted) && sorted[end].id == id {
 		end++
@@ -60,9 +60,10 @@ func subjectRange(sorted []change, id subjectID) (start, end int) {
 	return start, end
 }
 
-// replace sets all changes of a subject, and reports whether they differ from the earlier ones.
-func (t *changeTable) replace(id subjectID, changes []change) bool {
-	oldChanges, found := t.replacements[id]
+// replaceChanges sets all changes of a subject, and reports whether they differ from the earlier
+// ones.
+func (t *changeTable) replaceChanges(id subjectID, changes []membershipChange) bool {
+	oldChanges, found := t.unmergedChanges[id]
 	if !found {
 		start, end := subjectRange(t.sortedChanges, id)
 		oldChanges = t.sortedChanges[start:end]
@@ -72,12 +73,12 @@ func (t *changeTable) replace(id subjectID, changes []change) bool {
 		return false
 	}
 
-	if t.replacements == nil {
-		t.replacements = map[subjectID][]change{}
+	if t.unmergedChanges == nil {
+		t.unmergedChanges = map[subjectID][]membershipChange{}
 	}
 
-	t.replacements[id] = changes
-	if len(t.replacements) > minMergeSize+len(t.sortedChanges)/mergeRatio {
+	t.unmergedChanges[id] = changes
+	if len(t.unmergedChanges) > minMergeSize+len(t.sortedChanges)/mergeRatio {
 		t.merge()
 	}
 
@@ -86,39 +87,39 @@ func (t *changeTable) replace(id subjectID, changes []change) bool {
 
 // merge moves the replaced subjects into t.sortedChanges.
 func (t *changeTable) merge() {
-	if len(t.replacements) == 0 {
+	if len(t.unmergedChanges) == 0 {
 		return
 	}
 
-	merged := make([]change, 0, len(t.sortedChanges)+len(t.replacements))
+	merged := make([]membershipChange, 0, len(t.sortedChanges)+len(t.unmergedChanges))
 	rest := t.sortedChanges
-	for _, id := range slices.SortedFunc(maps.Keys(t.replacements), subjectID.compare) {
+	for _, id := range slices.SortedFunc(maps.Keys(t.unmergedChanges), subjectID.compare) {
 		start, end := subjectRange(rest, id)
 		merged = append(merged, rest[:start]...)
-		merged = append(merged, t.replacements[id]...)
+		merged = append(merged, t.unmergedChanges[id]...)
 		rest = rest[end:]
 	}
 
 	merged = append(merged, rest...)
 	t.sortedChanges = merged
-	t.replacements = nil
+	t.unmergedChanges = nil
 }
 
-// changesOf returns the changes that one authority's entries about one subject cause. Only the
-// state after the last entry must be exact. The earlier states only keep old layers unchanged, so a
-// cheap guess is good enough.
-func changesOf(id subjectID, entries []statuslog.Entry, now trust.Time) (changes []change) {
+// membershipChangesOf returns the changes that one authority's entries about one subject cause.
+// Only the state after the last entry must be exact. The earlier states only keep old layers
+// unchanged, so a cheap guess is good enough.
+func membershipChangesOf(id subjectID, entries []statuslog.Entry, now trust.Time) (changes []membershipChange) {
 	wasInSet := false
 	for i := range entries {
 		isInSet := entries[i].IsAdverse()
 		if i == len(entries)-1 {
 			// A node would not read such a long history.
 			isInSet = statuslog.HistoryLength(entries) > statuslog.MaxHistory ||
-				!staysValid(entries, now) || (entries[i].Kind == statuslog.KindSeal && wasEverOutOfUse(entries, now))
+				!staysValid(entries, now) || (entries[i].Kind == statuslog.KindSeal && hasEverBeenAdverse(entries, now))
 		}
 
 		if isInSet != wasInSet {
-			changes = append(changes, change{id: id, recordedAt: uint32(entries[i].Recorded)})
+			changes = append(changes, membershipChange{id: id, recordedAt: uint32(entries[i].Recorded)})
 		}
 
 		wasInSet = isInSet
@@ -134,7 +135,7 @@ func changesOf(id subjectID, entries []statuslog.Entry, now trust.Time) (changes
 		return changes
 	}
 
-	return append(changes, change{
+	return append(changes, membershipChange{
 		id:         id,
 		recordedAt: uint32(entries[len(entries)-1].Recorded),
 		expiresAt:  uint32(min(max(expiresAt, 1), math.MaxUint32)),
@@ -155,9 +156,9 @@ func staysValid(entries []statuslog.Entry, now trust.Time) bool {
 		)
 }
 
-// wasEverOutOfUse reports whether a seal has ever had an adverse status that was not corrected as a
-// mistake. Files sealed during that time fail even after the seal is reinstated.
-func wasEverOutOfUse(entries []statuslog.Entry, now trust.Time) bool {
+// hasEverBeenAdverse reports whether a seal has ever had an adverse status that was not corrected
+// as a mistake. Files sealed during that time fail even after the seal is reinstated.
+func hasEverBeenAdverse(entries []statuslog.Entry, now trust.Time) bool {
 	return slices.ContainsFunc(statuslog.UncorrectedEntries(entries, now), func(e statuslog.Entry) bool {
 		return !e.Void && e.IsAdverse()
 	})

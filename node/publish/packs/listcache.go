@@ -25,35 +25,35 @@ type cachedList struct {
 }
 
 // listPart returns the part of a stored trust list. After state.ErrBusy, the next request continues.
-func (m *Maker) listPart(province trust.Province, digest trust.Digest) (part, error) {
+func (m *Maker) listPart(province trust.Province, digest trust.Digest) (lazyPart, error) {
 	if m.listCache[province].listDigest != digest {
-		if m.budget.Err() != nil {
-			return part{}, fmt.Errorf(
+		if m.requestBudget.Err() != nil {
+			return lazyPart{}, fmt.Errorf(
 				"%w: many new trust lists must be processed; repeat the request to continue",
 				state.ErrBusy,
 			)
 		}
 
-		if _, err := m.compressList(province, digest); err != nil {
-			return part{}, err
+		if _, err := m.compressAndCacheList(province, digest); err != nil {
+			return lazyPart{}, err
 		}
 	}
 
 	ref := m.listCache[province].ref
-	return part{ref, func() ([]byte, error) {
+	return lazyPart{ref, func() ([]byte, error) {
 		if content, err := os.ReadFile(m.cacheFile(province)); err == nil && pack.RefOf(content) == ref {
 			return content, nil
 		}
 
-		return m.compressList(province, digest)
+		return m.compressAndCacheList(province, digest)
 	}}, nil
 }
 
 func (m *Maker) cacheFile(province trust.Province) string {
-	return filepath.Join(m.cfg.Dir, string(province))
+	return filepath.Join(m.cfg.ListCacheDir, string(province))
 }
 
-func (m *Maker) compressList(province trust.Province, digest trust.Digest) ([]byte, error) {
+func (m *Maker) compressAndCacheList(province trust.Province, digest trust.Digest) ([]byte, error) {
 	raw, err := m.cfg.Source.ListEnvelope(province, digest)
 	if err != nil {
 		return nil, err
@@ -65,10 +65,10 @@ func (m *Maker) compressList(province trust.Province, digest trust.Digest) ([]by
 	}
 
 	// Charge afterwards, which stops only the next list, so that every request makes progress.
-	_ = m.budget.Charge(len(raw), compressByteCost)
+	_ = m.requestBudget.Charge(len(raw), compressByteCost)
 	m.listCache[province] = cachedList{digest, pack.RefOf(content)}
 	if err := errors.Join(
-		os.MkdirAll(m.cfg.Dir, 0o700),
+		os.MkdirAll(m.cfg.ListCacheDir, 0o700),
 		os.WriteFile(m.cacheFile(province), content, 0o600),
 	); err != nil {
 		m.cfg.Logger.Warn("cannot cache a compressed trust list for offline packs", "province", province, "error", err)

@@ -41,23 +41,23 @@ type Config struct {
 	LocalProvince trust.Province
 	Source        Source
 	// Packs are signed with the first of these keys that the national list names for LocalProvince.
-	HeadKeys []*sm2sig.PrivateKey
-	Clock    func() time.Time
-	Dir      string // for the compressed trust lists, which are public; created when needed
-	Logger   *slog.Logger
+	HeadKeys     []*sm2sig.PrivateKey
+	Clock        func() time.Time
+	ListCacheDir string // for the compressed trust lists, which are public; created when needed
+	Logger       *slog.Logger
 }
 
 // A Maker makes packs, one at a time. It is safe for concurrent use.
 type Maker struct {
-	cfg  Config
-	wake chan struct{} // tells Run that a scan may be unfinished
+	cfg    Config
+	wakeCh chan struct{} // tells Run that a scan may be unfinished
 
-	turn            chan struct{} // a semaphore; its holder owns the fields below
-	scans           map[trust.Province]*scan
+	turnCh          chan struct{} // a semaphore; its holder owns the fields below
+	scans           map[trust.Province]*logScan
 	unfinishedScans []trust.Province // Run continues these in rotation
 	listCache       map[trust.Province]cachedList
-	stolenKeyCache  map[trust.Province]stolenKeys
-	budget          *budget.Budget // of the current request
+	stolenKeyCache  map[trust.Province]cachedStolenKeys
+	requestBudget   *budget.Budget // of the current request
 	partCollector   *partCollector // of the current request
 }
 
@@ -65,11 +65,11 @@ type Maker struct {
 func New(cfg Config) *Maker {
 	return &Maker{
 		cfg:            cfg,
-		turn:           make(chan struct{}, 1),
-		scans:          map[trust.Province]*scan{},
-		wake:           make(chan struct{}, 1),
+		turnCh:         make(chan struct{}, 1),
+		scans:          map[trust.Province]*logScan{},
+		wakeCh:         make(chan struct{}, 1),
 		listCache:      map[trust.Province]cachedList{},
-		stolenKeyCache: map[trust.Province]stolenKeys{},
+		stolenKeyCache: map[trust.Province]cachedStolenKeys{},
 	}
 }
 
@@ -79,13 +79,13 @@ func New(cfg Config) *Maker {
 // state.ErrBusy, the same call continues the work, and so does Run.
 func (m *Maker) Make(ctx context.Context, req *api.PackRequest) ([]byte, error) {
 	select {
-	case m.turn <- struct{}{}:
+	case m.turnCh <- struct{}{}:
 		defer m.releaseTurnAfterPause(time.Now())
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: other offline packs are being made", state.ErrBusy)
 	}
 
-	m.budget = budget.New(budget.Second, nil)
+	m.requestBudget = budget.New(budget.Second, nil)
 	m.partCollector = newPartCollector(req.Have)
 	defer func() { m.partCollector = nil }()
 
@@ -110,22 +110,22 @@ func (m *Maker) Make(ctx context.Context, req *api.PackRequest) ([]byte, error) 
 	return pack.MarshalResponse(signedManifest, m.partCollector.parts)
 }
 
-// buildManifest builds the manifest for a request, and offers each of its parts to m.partCollector.
+// buildManifest builds the manifest for a request, and passes each of its parts to m.partCollector.
 func (m *Maker) buildManifest(tx *state.ReadTx, req *api.PackRequest) (*pack.Manifest, error) {
-	out := &pack.Manifest{Version: pack.FormatVersion, Signer: m.cfg.LocalProvince, IsContested: tx.View.IsContested}
+	manifest := &pack.Manifest{Version: pack.FormatVersion, Signer: m.cfg.LocalProvince, IsContested: tx.View.IsContested}
 	chain, err := m.nationalChain(req.NationalList, tx.View.National.Sequence)
 	if err != nil {
 		return nil, err
 	}
 
 	for _, raw := range chain {
-		out.NationalLists = append(out.NationalLists, m.partCollector.offer(partOf(raw)))
+		manifest.NationalLists = append(manifest.NationalLists, m.partCollector.addIfNeeded(newPartFromBytes(raw)))
 	}
 
 	var busyErr error
-	byCode := func(a, b api.PackChoice) int { return cmp.Compare(a.Province, b.Province) }
-	for _, choice := range slices.SortedFunc(slices.Values(req.Provinces), byCode) {
-		packedProvince, err := m.packProvince(tx, choice.Province, choice.Authorities)
+	byProvince := func(a, b api.PackChoice) int { return cmp.Compare(a.Province, b.Province) }
+	for _, choice := range slices.SortedFunc(slices.Values(req.Provinces), byProvince) {
+		packedProvince, err := m.buildProvinceEntry(tx, choice.Province, choice.Authorities)
 		if errors.Is(err, state.ErrBusy) {
 			busyErr = fmt.Errorf("packing %s: %w", choice.Province, err)
 			continue // so that one request starts the scans of all its provinces
@@ -140,7 +140,7 @@ func (m *Maker) buildManifest(tx *state.ReadTx, req *api.PackRequest) (*pack.Man
 		}
 
 		if packedProvince != nil {
-			out.Provinces = append(out.Provinces, *packedProvince)
+			manifest.Provinces = append(manifest.Provinces, *packedProvince)
 		}
 	}
 
@@ -148,12 +148,12 @@ func (m *Maker) buildManifest(tx *state.ReadTx, req *api.PackRequest) (*pack.Man
 		return nil, busyErr
 	}
 
-	if err := m.addStolenKeys(tx.View, out.Provinces); err != nil {
+	if err := m.addStolenKeys(tx.View, manifest.Provinces); err != nil {
 		return nil, fmt.Errorf("packing the stolen keys that other provinces have declared: %w", err)
 	}
 
-	out.IssuedAt = m.now(tx.View) // after the scans, because the phone compares its clock with it
-	return out, nil
+	manifest.IssuedAt = m.now(tx.View) // after the scans, because the phone compares its clock with it
+	return manifest, nil
 }
 
 // maxPause is well below the time for which a request waits.
@@ -162,7 +162,7 @@ const maxPause = 3 * time.Second
 // releaseTurnAfterPause passes the turn on after three times as long as the work took, so that a
 // flood of requests gets a quarter of one core.
 func (m *Maker) releaseTurnAfterPause(startedAt time.Time) {
-	time.AfterFunc(min(3*time.Since(startedAt), maxPause), func() { <-m.turn })
+	time.AfterFunc(min(3*time.Since(startedAt), maxPause), func() { <-m.turnCh })
 }
 
 func (m *Maker) now(v *registry.View) trust.Time {
@@ -181,8 +181,8 @@ func (m *Maker) signingKey(view *registry.View) (*sm2sig.PrivateKey, error) {
 		return nil, err
 	}
 
-	if part := view.NationalAge(m.now(view)).Part; part == registry.PartNewerNationalList {
-		return nil, trust.Refuse(trust.NotReady, "this node cannot vouch for its registry: %s", part)
+	if stalePart := view.NationalAge(m.now(view)).Part; stalePart == registry.PartNewerNationalList {
+		return nil, trust.Refuse(trust.NotReady, "this node cannot vouch for its registry: %s", stalePart)
 	}
 
 	if entry.InCompromisedEpoch() {
@@ -219,9 +219,9 @@ func (m *Maker) nationalChain(firstSequence, lastSequence uint64) ([][]byte, err
 	return chain[:min(uint64(len(chain)), lastSequence-firstSequence+1)], nil
 }
 
-// packProvince returns a province's entry in the manifest. It returns nil if the node has no usable
-// data for the province, or knows none of the selected authorities.
-func (m *Maker) packProvince(tx *state.ReadTx, province trust.Province, authorities []string) (*pack.Province, error) {
+// buildProvinceEntry returns a province's entry in the manifest. It returns nil if the node has no
+// usable data for the province, or knows none of the selected authorities.
+func (m *Maker) buildProvinceEntry(tx *state.ReadTx, province trust.Province, authorities []string) (*pack.Province, error) {
 	entry, _, err := tx.View.Member(province)
 	if err != nil {
 		return nil, err
@@ -254,31 +254,31 @@ func (m *Maker) packProvince(tx *state.ReadTx, province trust.Province, authorit
 		return nil, err
 	}
 
-	trustList, err := m.listPart(province, publishedState.List.Digest)
+	trustListPart, err := m.listPart(province, publishedState.List.Digest)
 	if err != nil {
 		return nil, err
 	}
 
-	status := sets.fullStatus
+	status := sets.unfilteredParts
 	if len(authorities) > 0 {
 		if status, err = buildStatusParts(sets.layers, sets.crls, authorities); err != nil {
 			return nil, err
 		}
 	}
 
-	out := &pack.Province{
+	packedProvince := &pack.Province{
 		Code:           province,
-		Head:           sets.head,
-		TrustList:      m.partCollector.offer(trustList),
+		Head:           sets.rawHead,
+		TrustList:      m.partCollector.addIfNeeded(trustListPart),
 		HasEquivocated: publishedState.Equivocation != nil,
 		Authorities:    authorities,
 		SubjectCount:   uint64(status.subjectCount),
 	}
 	for _, layer := range status.parts {
-		out.Layers = append(out.Layers, m.partCollector.offer(layer))
+		packedProvince.Layers = append(packedProvince.Layers, m.partCollector.addIfNeeded(layer))
 	}
 
-	return out, nil
+	return packedProvince, nil
 }
 
 // listedAuthorities returns those of the given authorities that are in p's trust list. The head key

@@ -8,14 +8,14 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A part is a part of a pack whose bytes are produced only if the client does not have them.
-type part struct {
-	ref     pack.PartRef
-	content func() ([]byte, error)
+// A lazyPart is a part of a pack whose bytes are produced only if the client does not have them.
+type lazyPart struct {
+	ref         pack.PartRef
+	loadContent func() ([]byte, error)
 }
 
-func partOf(content []byte) part {
-	return part{pack.RefOf(content), func() ([]byte, error) { return content, nil }}
+func newPartFromBytes(content []byte) lazyPart {
+	return lazyPart{pack.RefOf(content), func() ([]byte, error) { return content, nil }}
 }
 
 // A partCollector collects the parts of one response. It takes the parts that the client does not
@@ -23,7 +23,7 @@ func partOf(content []byte) part {
 type partCollector struct {
 	knownDigests map[trust.Digest]bool
 	parts        [][]byte
-	size         int
+	totalBytes   int
 	err          error // the first failure to produce a part
 }
 
@@ -36,14 +36,14 @@ func newPartCollector(clientDigests []trust.Digest) *partCollector {
 	return p
 }
 
-// offer returns the Ref of candidate, and adds candidate if the client does not have it and there
-// is room.
-func (p *partCollector) offer(candidate part) pack.PartRef {
-	if !p.knownDigests[candidate.ref.Digest] && p.size < pack.TargetResponseBytes && p.err == nil {
+// addIfNeeded returns the Ref of candidate, and adds candidate if the client does not have it and
+// there is room.
+func (p *partCollector) addIfNeeded(candidate lazyPart) pack.PartRef {
+	if !p.knownDigests[candidate.ref.Digest] && p.totalBytes < pack.TargetResponseBytes && p.err == nil {
 		var content []byte
-		content, p.err = candidate.content()
+		content, p.err = candidate.loadContent()
 		p.parts = append(p.parts, content)
-		p.size += len(content)
+		p.totalBytes += len(content)
 		p.knownDigests[candidate.ref.Digest] = true
 	}
 
@@ -52,16 +52,16 @@ func (p *partCollector) offer(candidate part) pack.PartRef {
 
 // A statusParts is the status of a province as parts.
 type statusParts struct {
-	parts        []part
+	parts        []lazyPart
 	subjectCount int // in all sets
 }
 
 // buildStatusParts returns the parts with the sets of the given authorities, or of all authorities
 // if none is given. The dates of CRLs change on their own schedule, so they get a layer of their
 // own.
-func buildStatusParts(sets [][]pack.Set, crls []pack.CRL, authorities []string) (out statusParts, _ error) {
+func buildStatusParts(setsByLayer [][]pack.Set, crls []pack.CRL, authorities []string) (out statusParts, _ error) {
 	var layers []pack.Layer
-	for _, layerSets := range sets {
+	for _, layerSets := range setsByLayer {
 		layers = append(layers, pack.Layer{Sets: slices.DeleteFunc(slices.Clone(layerSets), func(s pack.Set) bool {
 			// CRLs and seal makers concern all authorities, so their sets are always kept.
 			return s.Kind == statuslog.KindCredential && !isSelected(authorities, s.Authority)
@@ -78,7 +78,7 @@ func buildStatusParts(sets [][]pack.Set, crls []pack.CRL, authorities []string) 
 			return out, err
 		}
 
-		out.parts = append(out.parts, part{pack.RefOf(content), layer.Marshal})
+		out.parts = append(out.parts, lazyPart{pack.RefOf(content), layer.Marshal})
 		for i := range layer.Sets {
 			out.subjectCount += layer.Sets[i].NetGrowth()
 		}

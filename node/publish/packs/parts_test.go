@@ -11,16 +11,16 @@ import (
 )
 
 func TestAnswersAreBounded(t *testing.T) {
-	var all []part
+	var all []lazyPart
 	for i := range byte(5) {
-		all = append(all, partOf(bytes.Repeat([]byte{i}, pack.TargetResponseBytes/2)))
+		all = append(all, newPartFromBytes(bytes.Repeat([]byte{i}, pack.TargetResponseBytes/2)))
 	}
 
 	var have []trust.Digest
 	for request, want := range []int{2, 2, 1, 0} {
 		p := newPartCollector(have)
 		for _, x := range append(all, all[4]) {
-			p.offer(x)
+			p.addIfNeeded(x)
 		}
 
 		if len(p.parts) != want {

@@ -15,7 +15,7 @@ import (
 func TestMakerPausesAfterWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := New(Config{})
-		m.turn <- struct{}{}
+		m.turnCh <- struct{}{}
 		m.releaseTurnAfterPause(time.Now().Add(-time.Second))
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
@@ -25,6 +25,6 @@ func TestMakerPausesAfterWork(t *testing.T) {
 			t.Errorf("Make() during the pause = %v, want %s", err, state.ErrBusy)
 		}
 
-		m.turn <- struct{}{} // the pause ends
+		m.turnCh <- struct{}{} // the pause ends
 	})
 }

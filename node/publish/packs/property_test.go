@@ -134,7 +134,7 @@ func (w randomWorld) compare() {
 
 	p := r.View.Provinces[w.p.Code]
 	clocks := p.Entry.EffectiveClocks(r.View.National.Policy)
-	want := encodedSets{lifetime: trust.Time(clocks.MaxHeadAge + clocks.Grace).Add(maxReuse)}
+	want := encodedSets{packLifetime: trust.Time(clocks.MaxHeadAge + clocks.Grace).Add(maxReuseTime)}
 	var history pack.History
 	for _, kind := range append(slices.Clone(pack.SetKinds), statuslog.KindCRL) {
 		w.check(r.EachSubject(p.Code, kind, trust.Subject{}, func(s trust.Subject, all []statuslog.Entry) error {
@@ -158,7 +158,7 @@ func (w randomWorld) compare() {
 					want.recordChanges(
 						&history,
 						setKey{authority, kind},
-						changesOf(subjectIDOf(s), entries, present()),
+						membershipChangesOf(subjectIDOf(s), entries, present()),
 						present(),
 					)
 				}
@@ -173,7 +173,7 @@ func (w randomWorld) compare() {
 			len(w.writes), got.changeCount, len(got.crls), want.changeCount, len(want.crls))
 	}
 
-	if !bytes.Equal(got.head, p.Head.Raw) {
+	if !bytes.Equal(got.rawHead, p.Head.Raw) {
 		w.t.Fatalf("after %d writes, the sets have an old head", len(w.writes))
 	}
 }

@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	maxRequestBytes     = 1 << 20 // enough to name the parts of 34 provinces
-	maxAuthorities      = 4000    // per request; each requires parsing an anchor
-	maxConcurrentBuilds = 4
-	maxConcurrentSends  = 8       // one address may use a quarter of these
-	bytesPerLine        = 1 << 10 // for Slots.RecordProgress: a download is slow below 100 KiB a second
+	maxRequestBytes      = 1 << 20 // enough to name the parts of 34 provinces
+	maxAuthorities       = 4000    // per request; each requires parsing an anchor
+	maxConcurrentBuilds  = 4
+	maxConcurrentSends   = 8       // one address may use a quarter of these
+	bytesPerProgressUnit = 1 << 10 // for Slots.RecordProgress: a download is slow below 100 KiB a second
 )
 
 // Feature serves offline packs.
@@ -34,7 +34,7 @@ func Feature() feature.Feature {
 				Source:        host.Registry,
 				HeadKeys:      host.Keys.Head,
 				Clock:         host.Clock,
-				Dir:           filepath.Join(host.Config.DataDir, "packs"),
+				ListCacheDir:  filepath.Join(host.Config.DataDir, "packs"),
 				Logger:        host.Log,
 			})
 			return nil
@@ -121,7 +121,7 @@ func (h *handler) handleDownload(c *route.Call) error {
 	c.W.Header().Set("Content-Type", pack.MediaType)
 	c.W.Header().Set("Content-Length", strconv.Itoa(len(raw)))
 	c.W.Header().Set("Cache-Control", "no-store")
-	out := c.NewDuplex(ctx, cancel, func(int) { h.sendSlots.RecordProgress(slot, route.DownloadChunk/bytesPerLine) })
+	out := c.NewDuplex(ctx, cancel, func(int) { h.sendSlots.RecordProgress(slot, route.DownloadChunk/bytesPerProgressUnit) })
 	defer context.AfterFunc(ctx, out.Interrupt)()
 
 	for chunk := range slices.Chunk(raw, route.DownloadChunk) {

@@ -33,24 +33,24 @@ type historyKey struct {
 	subject trust.Subject
 }
 
-// An issuer is an authority with events about credentials.
-type issuer struct {
-	firstLeaf   uint64 // no leaf with a lower index has such an event
-	issuesCodes bool   // see scanStep.issuesCodes
+// An issuerInfo describes an authority that has events about credentials.
+type issuerInfo struct {
+	firstLeafIndex uint64 // no leaf with a lower index has such an event
+	issuesQRCodes  bool   // see scanStep.issuesQRCodes
 }
 
-// A scan follows the status log of one province. It reads the batches in order, looks up the whole
-// history of each subject that they name, and replaces what it knew of that subject. Reading a batch
-// twice is therefore harmless, and each step may use a newer snapshot than the last: if old batches
-// have changed their meaning, the scan only has to go back to the first of them.
-type scan struct {
+// A logScan follows the status log of one province. It reads the batches in order, looks up the
+// whole history of each subject that they name, and replaces what it knew of that subject. Reading
+// a batch twice is therefore harmless, and each step may use a newer snapshot than the last: if old
+// batches have changed their meaning, the scan only has to go back to the first of them.
+type logScan struct {
 	// The state that the last step saw.
-	log              registry.LogInfo
-	ignoredLeaves    registry.IgnoredLeaves
-	listDigest       trust.Digest // of the published trust list
-	issuers          map[string]*issuer
-	truncatedVersion state.TruncatedEventsVersion
-	truncatedKeys    []historyKey
+	logInfo              registry.LogInfo
+	ignoredLeaves        registry.IgnoredLeaves
+	listDigest           trust.Digest // of the published trust list
+	issuersByAuthority   map[string]*issuerInfo
+	truncatedVersion     state.TruncatedEventsVersion
+	truncatedHistoryKeys []historyKey
 
 	// The remaining work.
 	nextLeafIndex   uint64
@@ -58,24 +58,24 @@ type scan struct {
 	deferredLookups map[historyKey]trust.Time // to look up again when an event takes effect
 
 	// The result.
-	tables     map[setKey]*changeTable
-	crls       map[trust.Subject]pack.CRL
-	sets       *encodedSets // as last built, or nil
-	hasChanged bool         // since sets was built
+	changeTables map[setKey]*changeTable
+	crls         map[trust.Subject]pack.CRL
+	cachedSets   *encodedSets // as last built, or nil
+	hasChanged   bool         // since cachedSets was built
 }
 
-func newScan() *scan {
-	return &scan{
-		issuers:         map[string]*issuer{},
-		deferredLookups: map[historyKey]trust.Time{},
-		tables:          map[setKey]*changeTable{},
-		crls:            map[trust.Subject]pack.CRL{},
+func newLogScan() *logScan {
+	return &logScan{
+		issuersByAuthority: map[string]*issuerInfo{},
+		deferredLookups:    map[historyKey]trust.Time{},
+		changeTables:       map[setKey]*changeTable{},
+		crls:               map[trust.Subject]pack.CRL{},
 	}
 }
 
 // A scanStep advances a scan within one snapshot and one budget.
 type scanStep struct {
-	*scan
+	*logScan
 	tx            *state.ReadTx
 	appliedState  *registry.Province // its log is never behind the published head
 	publishedList *list.Indexed      // the trust list that a device gets
@@ -87,7 +87,7 @@ type scanStep struct {
 // budget.ErrExhausted, a later step can continue. Work is charged after it is done, so that every
 // step with some budget advances.
 func (s *scanStep) advance() error {
-	for _, sync := range []func() error{s.syncLog, s.syncList, s.syncTruncated} {
+	for _, sync := range []func() error{s.syncLog, s.syncTrustList, s.syncTruncatedEvents} {
 		if err := sync(); err != nil {
 			return err
 		}
@@ -110,16 +110,16 @@ func (s *scanStep) advance() error {
 // syncLog goes back to the first leaf that has begun or ceased to count. If a new epoch or a
 // restore has removed leaves, their subjects are no longer known, and the scan starts again.
 func (s *scanStep) syncLog() error {
-	extends, err := state.LogExtends(s.tx.StoreReader(), s.appliedState, s.log)
+	extends, err := state.LogExtends(s.tx.StoreReader(), s.appliedState, s.logInfo)
 	if err != nil {
 		return err
 	}
 
 	if !extends {
-		*s.scan = *newScan()
+		*s.logScan = *newLogScan()
 	}
 
-	if position := firstDifference(s.ignoredLeaves, s.appliedState.IgnoredLeaves); position < s.log.NextPosition {
+	if position := firstDifferingPosition(s.ignoredLeaves, s.appliedState.IgnoredLeaves); position < s.logInfo.NextPosition {
 		index, _, err := state.LeafAtPosition(s.tx.StoreReader(), s.appliedState, position)
 		if err != nil {
 			return err
@@ -128,13 +128,13 @@ func (s *scanStep) syncLog() error {
 		s.nextLeafIndex = min(s.nextLeafIndex, index)
 	}
 
-	s.log = s.appliedState.Log
+	s.logInfo = s.appliedState.Log
 	s.ignoredLeaves = s.appliedState.IgnoredLeaves
 	return nil
 }
 
-// firstDifference returns the lowest position on which a and b differ, or math.MaxUint64.
-func firstDifference(a, b registry.IgnoredLeaves) uint64 {
+// firstDifferingPosition returns the lowest position on which a and b differ, or math.MaxUint64.
+func firstDifferingPosition(a, b registry.IgnoredLeaves) uint64 {
 	commonLen := 0
 	for commonLen < min(len(a), len(b)) && a[commonLen] == b[commonLen] {
 		commonLen++
@@ -150,8 +150,8 @@ func firstDifference(a, b registry.IgnoredLeaves) uint64 {
 	return position
 }
 
-// syncList goes back to the skipped events of authorities that may now issue codes.
-func (s *scanStep) syncList() error {
+// syncTrustList goes back to the skipped events of authorities that may now issue codes.
+func (s *scanStep) syncTrustList() error {
 	if s.listDigest == s.publishedList.Digest {
 		return nil
 	}
@@ -161,29 +161,29 @@ func (s *scanStep) syncList() error {
 	}
 
 	s.listDigest = trust.Digest{} // after an error, the issuers match neither list
-	for authority, issuer := range s.issuers {
-		issuesCodes, err := s.issuesCodes(authority)
+	for authority, issuer := range s.issuersByAuthority {
+		issuesQRCodes, err := s.issuesQRCodes(authority)
 		if err != nil {
 			return err
 		}
 
-		if issuesCodes && !issuer.issuesCodes {
-			s.nextLeafIndex = min(s.nextLeafIndex, issuer.firstLeaf)
+		if issuesQRCodes && !issuer.issuesQRCodes {
+			s.nextLeafIndex = min(s.nextLeafIndex, issuer.firstLeafIndex)
 		}
 
-		s.hasChanged = s.hasChanged || issuesCodes != issuer.issuesCodes
-		issuer.issuesCodes = issuesCodes
+		s.hasChanged = s.hasChanged || issuesQRCodes != issuer.issuesQRCodes
+		issuer.issuesQRCodes = issuesQRCodes
 	}
 
 	s.listDigest = s.publishedList.Digest
 	return nil
 }
 
-// issuesCodes reports whether a device needs an authority's set of credentials. A device has no
+// issuesQRCodes reports whether a device needs an authority's set of credentials. A device has no
 // subject keys, so it can look up only a handle. Only HT1 codes have a handle, and a code is never
 // valid under an anchor without that format. The anchor's status is ignored, because its earlier
 // codes may be valid.
-func (s *scanStep) issuesCodes(authority string) (bool, error) {
+func (s *scanStep) issuesQRCodes(authority string) (bool, error) {
 	_ = s.budget.Charge(1, budget.CostPerSignature)
 	anchor := list.FindFirst(s.publishedList.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool {
 		return a.Authority == authority && a.AllowsFormat(qrcode.FormatHT1)
@@ -192,9 +192,9 @@ func (s *scanStep) issuesCodes(authority string) (bool, error) {
 	return anchor != nil, s.publishedList.CorruptionErr()
 }
 
-// syncTruncated queues the subjects that have or had truncated events, because there may be no leaf
-// that names them.
-func (s *scanStep) syncTruncated() error {
+// syncTruncatedEvents queues the subjects that have or had truncated events, because there may be
+// no leaf that names them.
+func (s *scanStep) syncTruncatedEvents() error {
 	version, err := s.tx.TruncatedEventsVersion(s.appliedState.Code)
 	if err != nil || version == s.truncatedVersion {
 		return err
@@ -214,32 +214,32 @@ func (s *scanStep) syncTruncated() error {
 		return err
 	}
 
-	s.lookupQueue = slices.Concat(s.lookupQueue, s.truncatedKeys, keys)
-	s.truncatedKeys = keys
+	s.lookupQueue = slices.Concat(s.lookupQueue, s.truncatedHistoryKeys, keys)
+	s.truncatedHistoryKeys = keys
 	s.truncatedVersion = version
 	return nil
 }
 
-// addIssuer adds the authority of a set of credentials to s.issuers.
+// addIssuer adds the authority of a set of credentials to s.issuersByAuthority.
 func (s *scanStep) addIssuer(key setKey) error {
-	if key.kind != statuslog.KindCredential || s.issuers[key.authority] != nil {
+	if key.kind != statuslog.KindCredential || s.issuersByAuthority[key.authority] != nil {
 		return nil
 	}
 
-	issuesCodes, err := s.issuesCodes(key.authority)
+	issuesQRCodes, err := s.issuesQRCodes(key.authority)
 	if err != nil {
 		return err
 	}
 
-	s.issuers[key.authority] = &issuer{firstLeaf: s.nextLeafIndex, issuesCodes: issuesCodes}
+	s.issuersByAuthority[key.authority] = &issuerInfo{firstLeafIndex: s.nextLeafIndex, issuesQRCodes: issuesQRCodes}
 	return nil
 }
 
-// isPacked reports whether a pack covers the events of a set. Their issuer must have been added
-// with addIssuer.
-func (s *scan) isPacked(key setKey) bool {
+// belongsInPack reports whether a pack covers the events of a set. Their issuer must have been
+// added with addIssuer.
+func (s *logScan) belongsInPack(key setKey) bool {
 	if key.kind == statuslog.KindCredential {
-		return s.issuers[key.authority].issuesCodes
+		return s.issuersByAuthority[key.authority].issuesQRCodes
 	}
 
 	return key.kind == statuslog.KindCRL || slices.Contains(pack.SetKinds, key.kind)
@@ -257,7 +257,7 @@ func (s *scanStep) processBatch(batch *statuslog.SignedBatch) error {
 			return err
 		}
 
-		if s.isPacked(key) {
+		if s.belongsInPack(key) {
 			s.lookupQueue = append(s.lookupQueue, historyKey{key, batch.Events[i].Subject})
 		}
 	}
@@ -315,11 +315,11 @@ func (s *scanStep) replaceHistory(key historyKey, entries []statuslog.Entry) {
 		}
 	}
 
-	if s.tables[key.setKey] == nil {
-		s.tables[key.setKey] = new(changeTable)
+	if s.changeTables[key.setKey] == nil {
+		s.changeTables[key.setKey] = new(changeTable)
 	}
 
 	id := subjectIDOf(key.subject)
-	differs := s.tables[key.setKey].replace(id, changesOf(id, entries, s.now))
+	differs := s.changeTables[key.setKey].replaceChanges(id, membershipChangesOf(id, entries, s.now))
 	s.hasChanged = s.hasChanged || differs
 }

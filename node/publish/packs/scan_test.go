@@ -37,11 +37,11 @@ func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
 	m := New(Config{Clock: func() time.Time { return now }})
 	for want, at := range []time.Time{now.Add(time.Minute), end.Std().Add(-time.Hour)} {
 		now = at
-		m.budget = budget.New(budget.Second, nil)
+		m.requestBudget = budget.New(budget.Second, nil)
 		s := trusttest.Must(m.prepareSets(r, r.View.Provinces[sample.Code], trust.TimeOf(now)))
-		if s.fullStatus.subjectCount != want {
+		if s.unfilteredParts.subjectCount != want {
 			t.Errorf("%v before the end, the sets have %d subjects, want %d",
-				end.Sub(trust.TimeOf(now)), s.fullStatus.subjectCount, want)
+				end.Sub(trust.TimeOf(now)), s.unfilteredParts.subjectCount, want)
 		}
 	}
 }
@@ -56,8 +56,8 @@ func TestAVoidEndJoinsTheSetBeforeItPasses(t *testing.T) {
 			Expires:   1000,
 		},
 	}}
-	s := encodedSets{lifetime: 100, validUntil: statuslog.NoExpiry}
-	s.recordChanges(new(pack.History), setKey{}, changesOf(subjectID{}, entries, 500), 500)
+	s := encodedSets{packLifetime: 100, validUntil: statuslog.NoExpiry}
+	s.recordChanges(new(pack.History), setKey{}, membershipChangesOf(subjectID{}, entries, 500), 500)
 	if s.validUntil != 900 {
 		t.Errorf("the subject joins the set at %d, want 900", s.validUntil)
 	}
@@ -75,7 +75,7 @@ func TestAHistoryThatIsTooLongJoinsTheSet(t *testing.T) {
 			}
 		}
 
-		if got := len(changesOf(subjectID{}, entries, 1000)); got != want {
+		if got := len(membershipChangesOf(subjectID{}, entries, 1000)); got != want {
 			t.Errorf("after %d valid events, the sets have %d subjects, want %d", events, got, want)
 		}
 	}
@@ -96,9 +96,9 @@ func TestAProvinceThatDroppedASubjectKeyIsOmitted(t *testing.T) {
 		view.Provinces = maps.Clone(view.Provinces)
 		own.SubjectKeyDropped = dropped
 		view.Provinces[sample.Code] = &own
-		m := New(Config{Source: p.Registry, Clock: time.Now, Dir: t.TempDir()})
+		m := New(Config{Source: p.Registry, Clock: time.Now, ListCacheDir: t.TempDir()})
 		m.partCollector = newPartCollector(nil)
-		packed := trusttest.Must(m.packProvince(
+		packed := trusttest.Must(m.buildProvinceEntry(
 			state.NewReadTx(registry.NewView(view), r.StoreReader().(*store.View)),
 			sample.Code,
 			nil,

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// stolenKeys holds the keys that one trust list declares stolen.
-type stolenKeys struct {
+// cachedStolenKeys holds the keys that one trust list declares stolen.
+type cachedStolenKeys struct {
 	listDigest trust.Digest
 	keys       []trust.KeyID
 }
@@ -49,7 +49,7 @@ func (m *Maker) addStolenKeys(view *registry.View, packedProvinces []pack.Provin
 
 	for i := range packedProvinces {
 		for _, layer := range stolenKeyParts.parts {
-			packedProvinces[i].Layers = append(packedProvinces[i].Layers, m.partCollector.offer(layer))
+			packedProvinces[i].Layers = append(packedProvinces[i].Layers, m.partCollector.addIfNeeded(layer))
 		}
 	}
 
@@ -79,6 +79,6 @@ func (m *Maker) stolenKeysOf(province *registry.Province) ([]trust.KeyID, error)
 		return nil, err
 	}
 
-	m.stolenKeyCache[province.Code] = stolenKeys{province.List.Digest, keys}
+	m.stolenKeyCache[province.Code] = cachedStolenKeys{province.List.Digest, keys}
 	return keys, nil
 }

@@ -57,7 +57,7 @@ func openWorld(t *testing.T) *world {
 		Source:        w,
 		HeadKeys:      []*sm2sig.PrivateKey{w.p.HeadKey()},
 		Clock:         time.Now,
-		Dir:           t.TempDir(),
+		ListCacheDir:  t.TempDir(),
 		Logger:        slog.Default(),
 	})
 	return w
@@ -161,7 +161,7 @@ func (w *world) sets(work budget.Work) *encodedSets {
 	r := w.ReadTx()
 	defer r.Close()
 
-	w.maker.budget = budget.New(work, nil)
+	w.maker.requestBudget = budget.New(work, nil)
 	s, err := w.maker.prepareSets(r, r.View.Provinces[w.p.Code], present())
 	if !errors.Is(err, state.ErrBusy) {
 		w.check(err)
@@ -174,8 +174,8 @@ func TestAnUpdateReadsOnlyNewBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := openWorld(t)
 		w.revoke(4000)
-		want := w.sets(budget.Second).fullStatus.subjectCount
-		first := budget.Second - w.maker.budget.Remaining()
+		want := w.sets(budget.Second).unfilteredParts.subjectCount
+		first := budget.Second - w.maker.requestBudget.Remaining()
 
 		for name, change := range map[string]func(){
 			"a trust list":    func() { w.p.NextList(nil) },
@@ -187,7 +187,7 @@ func TestAnUpdateReadsOnlyNewBatches(t *testing.T) {
 			change()
 			w.revoke(1)
 			want++
-			if s := w.sets(first / 100); s == nil || s.fullStatus.subjectCount != want {
+			if s := w.sets(first / 100); s == nil || s.unfilteredParts.subjectCount != want {
 				t.Errorf("after %s, a hundredth of the first scan's budget does not yield %d subjects", name, want)
 			}
 		}
@@ -215,7 +215,7 @@ func TestAFirstScanFinishesInTheBackground(t *testing.T) {
 		cancel()
 		w.check(<-ended)
 
-		if s := w.sets(budget.CostPerLookup); s == nil || s.fullStatus.subjectCount != 24001 {
+		if s := w.sets(budget.CostPerLookup); s == nil || s.unfilteredParts.subjectCount != 24001 {
 			t.Error("the second request did not get 24001 subjects")
 		}
 	})
