@@ -19,7 +19,7 @@ var (
 	operatorsAndMirrors = route.RequireToken(func(p access.Principal) bool { return p.IsOperator() || p.IsMirror() },
 		route.Forbidden("This requires the access token of an operator or a mirror"))
 
-	errNoEntry = route.NotFound(
+	errNoAccessEntry = route.NotFound(
 		"No access entry has this name or digest; `hutong province access list` shows all entries",
 	)
 	errNotSaved = route.Unavailable(
@@ -95,7 +95,7 @@ func (h handler) handlePublish(c *route.Call) error {
 		// Anybody may send a document that is missing from the backup. Only a newly signed one
 		// shows that the key directory has seen the restore.
 		if doc.Issued >= h.localStore.CreatedAt() {
-			h.acknowledgedRestore.Store(int64(h.lastComparison.Load().clusterSettings.RestoredBackupTime))
+			h.acknowledgedBackupTime.Store(int64(h.lastComparison.Load().clusterSettings.RestoredBackupTime))
 		}
 	}
 
@@ -114,7 +114,7 @@ func (h handler) handleRemove(c *route.Call) error {
 
 	removals, err := h.localStore.Remove(req.NameOrDigest, c.Principal.Name)
 	if errors.Is(err, livesettings.ErrNoEntry) {
-		return errNoEntry
+		return errNoAccessEntry
 	}
 
 	for _, r := range removals {
@@ -137,7 +137,7 @@ func (s *Service) propagateChange(ctx context.Context, changeErr error) error {
 
 	var group sync.WaitGroup
 	group.Go(func() { s.exchangeSettings(ctx, true) })
-	if err := s.proposeMissing(ctx); err != nil {
+	if err := s.proposeUnreplicated(ctx); err != nil {
 		s.log.Warn("the province settings are not replicated yet", "error", err)
 	}
 

@@ -30,10 +30,10 @@ const (
 	// callSettings passes a copy to another member, and asks what it has in force.
 	callSettings = "settings"
 
-	minReadInterval  = 100 * time.Millisecond // every entry of the Raft log wakes the reader
-	exchangeInterval = 5 * time.Second        // while nothing changes
-	exchangeTimeout  = time.Second            // for a member to respond
-	proposeTimeout   = 3 * time.Second        // for the cluster to commit
+	minReconcileInterval = 100 * time.Millisecond // every entry of the Raft log wakes the reader
+	exchangeInterval     = 5 * time.Second        // while nothing changes
+	exchangeTimeout      = time.Second            // for a member to respond
+	proposeTimeout       = 3 * time.Second        // for the cluster to commit
 
 	// mirrorDelaySeconds is how long a mirror may take to follow a change. Mirrors report every ten
 	// seconds.
@@ -48,26 +48,26 @@ type Service struct {
 	log            *slog.Logger
 
 	reconcileMu    sync.Mutex // serialises calls of reconcile
-	lastComparison atomic.Pointer[comparison]
-	// acknowledgedRestore is the value that state.Settings.RestoredBackupTime had when a client
+	lastComparison atomic.Pointer[settingsComparison]
+	// acknowledgedBackupTime is the value that state.Settings.RestoredBackupTime had when a client
 	// last sent a document signed after the restore.
-	acknowledgedRestore atomic.Int64
-	// peersByID maps the ID of a member to its api.SettingsPeer.
-	peersByID sync.Map
+	acknowledgedBackupTime atomic.Int64
+	// memberSettingsByID maps the ID of a member to its api.SettingsPeer.
+	memberSettingsByID sync.Map
 }
 
-// A comparison relates the local copy to the replicated state.
-type comparison struct {
-	localSnapshot   *livesettings.Snapshot
-	writeCount      uint64
-	clusterSettings state.Settings
-	missingSettings state.PutSettings // what the replicated state does not have
-	isReplicated    bool
+// A settingsComparison relates the local copy to the replicated state.
+type settingsComparison struct {
+	localSnapshot        *livesettings.Snapshot
+	clusterWriteCount    uint64
+	clusterSettings      state.Settings
+	unreplicatedSettings state.PutSettings // what the replicated state does not have
+	isReplicated         bool
 }
 
-// A transfer carries a copy of the settings to another member. The zero value only asks what that
-// member has in force.
-type transfer struct {
+// An exchangeRequest carries a copy of the settings to another member. The zero value only asks
+// what that member has in force.
+type exchangeRequest struct {
 	_        struct{} `cbor:",toarray"`
 	Envelope []byte
 	Removals []state.Removal
@@ -87,8 +87,8 @@ func (s *Service) Feature(mirrorSettings func() []api.SettingsPeer) feature.Feat
 		},
 		Routes: s.routes,
 		Calls: []feature.Call{
-			feature.NewCall(callSettings, func(_ context.Context, t transfer) (api.SettingsStamp, error) {
-				s.mergeSettings(t.Envelope, t.Removals)
+			feature.NewCall(callSettings, func(_ context.Context, req exchangeRequest) (api.SettingsStamp, error) {
+				s.mergeSettings(req.Envelope, req.Removals)
 				return s.localStore.Current().Stamp, nil
 			}),
 		},
@@ -112,36 +112,36 @@ func (s *Service) reconcile() error {
 	s.reconcileMu.Lock()
 	defer s.reconcileMu.Unlock()
 
-	var result comparison
+	var comparison settingsComparison
 	prev := s.lastComparison.Load()
 	err := s.host.PublishedRegistry.ReadNotes(func(r store.Reader) (err error) {
-		if result.writeCount, err = state.SettingsWriteCount(
+		if comparison.clusterWriteCount, err = state.SettingsWriteCount(
 			r,
 		); err != nil ||
-			(prev != nil && result.writeCount == prev.writeCount) {
+			(prev != nil && comparison.clusterWriteCount == prev.clusterWriteCount) {
 			return err
 		}
 
-		result.clusterSettings, err = state.LoadSettings(r)
+		comparison.clusterSettings, err = state.LoadSettings(r)
 		return err
 	})
 
 	switch {
 	case err != nil:
 		return err
-	case prev == nil || result.writeCount != prev.writeCount:
-		s.mergeSettings(result.clusterSettings.DocumentBy(s.localStore.SignerID()).Raw, result.clusterSettings.Removals)
+	case prev == nil || comparison.clusterWriteCount != prev.clusterWriteCount:
+		s.mergeSettings(comparison.clusterSettings.DocumentBy(s.localStore.SignerID()).Raw, comparison.clusterSettings.Removals)
 	case prev.localSnapshot == s.localStore.Current():
 		return nil
 	default:
-		result.clusterSettings = prev.clusterSettings
+		comparison.clusterSettings = prev.clusterSettings
 	}
 
-	result.localSnapshot = s.localStore.Current()
-	localDoc := result.localSnapshot.Document
-	clusterDoc := result.clusterSettings.DocumentBy(s.localStore.SignerID())
+	comparison.localSnapshot = s.localStore.Current()
+	localDoc := comparison.localSnapshot.Document
+	clusterDoc := comparison.clusterSettings.DocumentBy(s.localStore.SignerID())
 	if localDoc.Number > clusterDoc.Number {
-		result.missingSettings.Document = state.SettingsDocument{
+		comparison.unreplicatedSettings.Document = state.SettingsDocument{
 			Signer: s.localStore.SignerID(),
 			Number: localDoc.Number,
 			Digest: localDoc.Digest,
@@ -149,51 +149,51 @@ func (s *Service) reconcile() error {
 		}
 	}
 
-	if !slices.Equal(result.localSnapshot.Removals, result.clusterSettings.Removals) {
-		result.missingSettings.Removals = result.localSnapshot.Removals
+	if !slices.Equal(comparison.localSnapshot.Removals, comparison.clusterSettings.Removals) {
+		comparison.unreplicatedSettings.Removals = comparison.localSnapshot.Removals
 	}
 
-	result.isReplicated = localDoc.Digest == clusterDoc.Digest && result.missingSettings.Removals == nil
-	s.lastComparison.Store(&result)
+	comparison.isReplicated = localDoc.Digest == clusterDoc.Digest && comparison.unreplicatedSettings.Removals == nil
+	s.lastComparison.Store(&comparison)
 	return nil
 }
 
 // runReconcileLoop calls reconcile after each change of the state.
 func (s *Service) runReconcileLoop(ctx context.Context) error {
 	for {
-		stateChanged := s.host.Source.Changed()
-		settingsReplaced := s.localStore.Current().Replaced
+		stateChangedCh := s.host.Source.Changed()
+		settingsReplacedCh := s.localStore.Current().Replaced
 		if err := s.reconcile(); err != nil && ctx.Err() == nil {
 			s.log.Warn("reading the replicated province settings", "error", err)
 		}
 
 		select {
-		case <-stateChanged:
-		case <-settingsReplaced:
+		case <-stateChangedCh:
+		case <-settingsReplacedCh:
 		case <-ctx.Done():
 		}
 
-		if delay.Sleep(ctx, minReadInterval) != nil {
+		if delay.Sleep(ctx, minReconcileInterval) != nil {
 			return nil
 		}
 	}
 }
 
-// proposeMissing replicates whatever the replicated state is missing. Without a leader it returns
-// at once.
-func (s *Service) proposeMissing(ctx context.Context) error {
+// proposeUnreplicated replicates whatever the replicated state is missing. Without a leader it
+// returns at once.
+func (s *Service) proposeUnreplicated(ctx context.Context) error {
 	if err := s.reconcile(); err != nil {
 		return err
 	}
 
-	c := s.lastComparison.Load()
-	put := c.missingSettings
-	if restoredAt := c.clusterSettings.RestoredBackupTime; s.localStore.HasCopyOlderThan(restoredAt) ||
-		int64(restoredAt) == s.acknowledgedRestore.Load() {
-		put.ReconciledBackupTime = restoredAt
+	comparison := s.lastComparison.Load()
+	command := comparison.unreplicatedSettings
+	if backupTime := comparison.clusterSettings.RestoredBackupTime; s.localStore.HasCopyOlderThan(backupTime) ||
+		int64(backupTime) == s.acknowledgedBackupTime.Load() {
+		command.ReconciledBackupTime = backupTime
 	}
 
-	if put.Document.Number == 0 && put.Removals == nil && put.ReconciledBackupTime == 0 {
+	if command.Document.Number == 0 && command.Removals == nil && command.ReconciledBackupTime == 0 {
 		return nil
 	}
 
@@ -204,7 +204,7 @@ func (s *Service) proposeMissing(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 
-	return errors.Join(s.host.Registry.PutSettings(ctx, put), s.reconcile())
+	return errors.Join(s.host.Registry.PutSettings(ctx, command), s.reconcile())
 }
 
 // runProposeLoop replicates the changes that no request is waiting for: the bundle's document,
@@ -216,26 +216,26 @@ func (s *Service) runProposeLoop(ctx context.Context) error {
 			s.log.Error("cannot save the province settings; a restart would lose them", "error", err)
 		}
 
-		return s.host.Source.HasCaughtUp() && s.proposeMissing(ctx) == nil
+		return s.host.Source.HasCaughtUp() && s.proposeUnreplicated(ctx) == nil
 	})
 }
 
 // exchangeSettings asks all members what they have in force. If sendCopy is true, it first gives
 // them the local copy.
 func (s *Service) exchangeSettings(ctx context.Context, sendCopy bool) {
-	var t transfer
+	var req exchangeRequest
 	snapshot := s.localStore.Current()
 	if sendCopy {
-		t.Envelope = snapshot.Document.Raw
-		t.Removals = snapshot.Removals
+		req.Envelope = snapshot.Document.Raw
+		req.Removals = snapshot.Removals
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 
-	feature.AskAll(ctx, s.host.Members, callSettings, t, func(memberID string, stamp api.SettingsStamp, err error) {
+	feature.AskAll(ctx, s.host.Members, callSettings, req, func(memberID string, stamp api.SettingsStamp, err error) {
 		if err == nil { // after an error, the next round tries again
-			s.peersByID.Store(memberID, api.SettingsPeer{Name: memberID, LastContact: s.host.Now(), Has: stamp})
+			s.memberSettingsByID.Store(memberID, api.SettingsPeer{Name: memberID, LastContact: s.host.Now(), Has: stamp})
 		}
 	})
 }
@@ -243,7 +243,7 @@ func (s *Service) exchangeSettings(ctx context.Context, sendCopy bool) {
 func (s *Service) runExchangeLoop(ctx context.Context) error {
 	for ctx.Err() == nil {
 		snapshot := s.localStore.Current()
-		s.exchangeSettings(ctx, slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool {
+		s.exchangeSettings(ctx, slices.ContainsFunc(s.memberSettings(), func(p api.SettingsPeer) bool {
 			return p.LastContact.IsZero() || !p.Has.Matches(snapshot.Stamp)
 		}))
 
@@ -257,29 +257,29 @@ func (s *Service) runExchangeLoop(ctx context.Context) error {
 	return nil
 }
 
-// peers returns what was last heard from each of the other members.
-func (s *Service) peers() (peers []api.SettingsPeer) {
+// memberSettings returns what was last heard from each of the other members.
+func (s *Service) memberSettings() (members []api.SettingsPeer) {
 	for _, id := range s.host.Members.OtherMembers() {
 		p := api.SettingsPeer{Name: id}
-		if entry, ok := s.peersByID.Load(id); ok {
+		if entry, ok := s.memberSettingsByID.Load(id); ok {
 			p = entry.(api.SettingsPeer)
 		}
 
-		peers = append(peers, p)
+		members = append(members, p)
 	}
 
-	return peers
+	return members
 }
 
 // State describes the settings at this node, the other members and the joined mirrors. It does not
 // block.
 func (s *Service) State() api.SettingsState {
 	snapshot := s.localStore.Current()
-	c := s.lastComparison.Load()
+	comparison := s.lastComparison.Load()
 	out := s.localStore.State()
-	out.Replicated = c.isReplicated && c.localSnapshot == snapshot
-	out.Restored = c.clusterSettings.RestoredBackupTime
-	out.Peers = s.peers()
+	out.Replicated = comparison.isReplicated && comparison.localSnapshot == snapshot
+	out.Restored = comparison.clusterSettings.RestoredBackupTime
+	out.Peers = s.memberSettings()
 	for _, m := range s.mirrorSettings() {
 		m.Following = !m.Has.Matches(snapshot.Stamp) && s.host.Now() < snapshot.ChangedAt+trust.Time(mirrorDelaySeconds)
 		out.Peers = append(out.Peers, m)
