@@ -59,8 +59,8 @@ type Requester struct {
 	Authority string         `json:"authority"`
 }
 
-// UseOf returns the Use of a query.
-func UseOf(q *query.Query) Usage {
+// UsageOf returns the Usage of a query.
+func UsageOf(q *query.Query) Usage {
 	return Usage{Requester{q.From, string(q.Authority)}, q.Purpose, q.Matter, q.Case, q.Clerk}
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// HeldBy compares h with the licence's holders, using names.MatchHolder.
-func (l *Licence) HeldBy(h query.Holder) query.Match { return names.MatchHolder(h, l.Holders) }
+// MatchHolder compares h with the licence's holders, using names.MatchHolder.
+func (l *Licence) MatchHolder(h query.Holder) query.Match { return names.MatchHolder(h, l.Holders) }
 
 // AllFields returns Fields together with those other members of the licence that have a name in
 // GB/T 36903. Multiple holders are joined with commas.

@@ -113,16 +113,16 @@ func (r *Resolution) Check() error {
 		return contractError("licences", "at least one if the state is good, and none otherwise")
 	}
 
-	holdsAll := func(h query.Holder) bool {
+	holdsAllLicences := func(h query.Holder) bool {
 		// The name may be missing a character.
 		return h.Number != "" && !slices.ContainsFunc(r.Licences, func(l Licence) bool {
-			return l.HeldBy(query.Holder{Number: h.Number, NumberType: h.NumberType}) != query.Same ||
-				l.HeldBy(h) == query.Different
+			return l.MatchHolder(query.Holder{Number: h.Number, NumberType: h.NumberType}) != query.Same ||
+				l.MatchHolder(h) == query.Different
 		})
 	}
 
 	err := checkLicences(r.Licences)
-	if err != nil || len(r.Licences) < 2 || slices.ContainsFunc(r.Licences[0].Holders, holdsAll) {
+	if err != nil || len(r.Licences) < 2 || slices.ContainsFunc(r.Licences[0].Holders, holdsAllLicences) {
 		return err
 	}
 
@@ -147,7 +147,7 @@ func (f *FindResponse) Check(r *FindRequest) error {
 			(requestedName != "" && !slices.Contains(l.Names(), requestedName)):
 			return contractError("licences", "only licences that match the requested type, authority and number")
 		case requestedName == "" &&
-			l.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != query.Same:
+			l.MatchHolder(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != query.Same:
 			return contractError("holders", "the requested holder number in full, with its type")
 		}
 	}

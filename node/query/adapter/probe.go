@@ -15,9 +15,9 @@ import (
 type Probe struct {
 	Adapter           Adapter
 	WrongTokenAdapter Adapter // the same adapter, called with a wrong token
-	Use               Usage
+	Usage             Usage
 	Sample            identifier.Name
-	Pattern           string // may be empty
+	PatternID         string // may be empty
 	// Code is an optional unused live code that matches Pattern and shows Sample. The probe uses it
 	// up.
 	Code []byte
@@ -46,7 +46,7 @@ func (p Probe) Run(ctx context.Context) []Finding {
 		},
 	}
 	sample, err := p.findOne(ctx, sampleRequest)
-	findings = append(findings, Finding{"find", requireOffered(err)})
+	findings = append(findings, Finding{"find", rejectNotOffered(err)})
 	if err != nil {
 		return findings
 	}
@@ -65,19 +65,19 @@ func (p Probe) Run(ctx context.Context) []Finding {
 	findings = append(
 		findings,
 		Finding{"holders", p.checkFindByHolder(ctx, sample)},
-		Finding{"absent", requireOffered(p.checkNonexistent(ctx, sample))},
+		Finding{"absent", rejectNotOffered(p.checkNonexistent(ctx, sample))},
 	)
-	if p.Pattern != "" {
+	if p.PatternID != "" {
 		findings = append(
 			findings,
-			Finding{"unknown-code", requireOffered(p.checkCodeState(ctx, []byte(rand.Text()), CodeUnknown))},
+			Finding{"unknown-code", rejectNotOffered(p.checkCodeState(ctx, []byte(rand.Text()), CodeUnknown))},
 		)
 	}
 
 	if p.Code != nil {
-		findings = append(findings, Finding{"good-code", requireOffered(p.checkGoodCode(ctx, sample))}, Finding{
+		findings = append(findings, Finding{"good-code", rejectNotOffered(p.checkGoodCode(ctx, sample))}, Finding{
 			"used-code",
-			requireOffered(p.checkCodeState(ctx, p.Code, CodeUsed, CodeExpired)),
+			rejectNotOffered(p.checkCodeState(ctx, p.Code, CodeUsed, CodeExpired)),
 		})
 	}
 
@@ -92,7 +92,7 @@ func errorUnless(ok bool, err error) error {
 	return err
 }
 
-func requireOffered(err error) error {
+func rejectNotOffered(err error) error {
 	if errors.Is(err, ErrNotOffered) {
 		return errors.New("the adapter returned HTTP status 501, but this call is required")
 	}
@@ -101,7 +101,7 @@ func requireOffered(err error) error {
 }
 
 func (p Probe) newFindRequest(n identifier.Name) FindRequest {
-	r := FindRequest{Usage: p.Use, Type: n.Type, Authority: n.Issuer, LocalNumber: n.LocalNumber()}
+	r := FindRequest{Usage: p.Usage, Type: n.Type, Authority: n.Issuer, LocalNumber: n.LocalNumber()}
 	if r.LocalNumber == "" {
 		r.Identifier = n.Text()
 	}
@@ -143,11 +143,11 @@ func checkContainsSample(sample Licence, licences ...Licence) error {
 
 func (p Probe) checkFindByHolder(ctx context.Context, sample Licence) error {
 	for _, h := range sample.Holders {
-		if h.Number == "" || sample.HeldBy(h) != query.Same {
+		if h.Number == "" || sample.MatchHolder(h) != query.Same {
 			return errors.New("a holder of the sample is masked or has no number")
 		}
 
-		licences, err := p.find(ctx, FindRequest{Usage: p.Use, Type: sample.Type, Holder: h})
+		licences, err := p.find(ctx, FindRequest{Usage: p.Usage, Type: sample.Type, Holder: h})
 		if err != nil {
 			return err
 		}
@@ -187,8 +187,8 @@ func (p Probe) checkNonexistent(ctx context.Context, sample Licence) error {
 	return nil
 }
 
-func (p Probe) resolve(ctx context.Context, code []byte, want ...CodeState) ([]Licence, error) {
-	r, err := p.Adapter.Resolve(ctx, ResolveRequest{Usage: p.Use, Pattern: p.Pattern, Code: code})
+func (p Probe) resolveExpecting(ctx context.Context, code []byte, want ...CodeState) ([]Licence, error) {
+	r, err := p.Adapter.Resolve(ctx, ResolveRequest{Usage: p.Usage, Pattern: p.PatternID, Code: code})
 	if err != nil {
 		return nil, err
 	}
@@ -204,12 +204,12 @@ func (p Probe) resolve(ctx context.Context, code []byte, want ...CodeState) ([]L
 }
 
 func (p Probe) checkCodeState(ctx context.Context, code []byte, want ...CodeState) error {
-	_, err := p.resolve(ctx, code, want...)
+	_, err := p.resolveExpecting(ctx, code, want...)
 	return err
 }
 
 func (p Probe) checkGoodCode(ctx context.Context, sample Licence) error {
-	licences, err := p.resolve(ctx, p.Code, CodeGood)
+	licences, err := p.resolveExpecting(ctx, p.Code, CodeGood)
 	if err != nil {
 		return err
 	}

@@ -123,7 +123,7 @@ func (in *inquiry) findInAdapter(
 ) (results []query.SearchResult, _ error) {
 	licences, err := in.askAdapter(ctx, s, adapter.FindRequest{Type: credentialType, Holder: holder})
 	for _, licence := range licences {
-		if !names.IsSearchHit(holder.Name, licence.HeldBy(holder)) || in.hasCredential(licence.Names()[0]) {
+		if !names.IsSearchHit(holder.Name, licence.MatchHolder(holder)) || in.hasCredential(licence.Names()[0]) {
 			continue
 		}
 

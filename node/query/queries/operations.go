@@ -179,7 +179,7 @@ func (in *inquiry) answerIdentity(ctx context.Context) (query.Answer, error) {
 		case err != nil:
 			return "", "", err
 		case c.record != nil && !query.IsNotInForce(a.Status):
-			return c.record.HeldBy(in.query.Holder), "", nil
+			return c.record.MatchHolder(in.query.Holder), "", nil
 		case query.IsNotInForce(a.Status):
 			return query.CannotTell, "", nil
 		}

@@ -206,7 +206,7 @@ func (q *codeQuery) filterMatching(creds []loggedCredential) (match query.Match,
 
 	match = query.Different
 	for _, c := range creds {
-		switch holderMatch := c.record.HeldBy(q.query.Holder); {
+		switch holderMatch := c.record.MatchHolder(q.query.Holder); {
 		case q.query.Type != "" && q.query.Type != c.Type:
 		case holderMatch == query.Same:
 			match = holderMatch

@@ -124,7 +124,7 @@ func (in *inquiry) compareHolder(ctx context.Context, cred loggedCredential, can
 	case err != nil && r != errStatusUnclear, name == "", names.IsMasked(name):
 		return "", nil
 	case cred.record != nil:
-		return cred.record.HeldBy(in.query.Holder), nil
+		return cred.record.MatchHolder(in.query.Holder), nil
 	}
 
 	// The store matched the number, even if it returns the number masked.

@@ -139,7 +139,7 @@ func (in *inquiry) askAdapter(
 	req adapter.FindRequest,
 ) (_ []adapter.Licence, err error) {
 	var resp adapter.FindResponse
-	req.Usage = adapter.UseOf(&in.query)
+	req.Usage = adapter.UsageOf(&in.query)
 	err = in.callStore(ctx, s, func() (err error) {
 		if resp, err = s.Adapter.Find(ctx, req); err != nil {
 			return err
@@ -265,7 +265,7 @@ func (in *inquiry) askStore(
 
 		err = in.callStore(ctx, store, func() error {
 			f, err := store.Adapter.Copy(ctx, adapter.CopyRequest{
-				Usage:      adapter.UseOf(&in.query),
+				Usage:      adapter.UsageOf(&in.query),
 				Identifier: cred.Text(),
 				Format:     q.Format,
 				Cause:      copies.CauseOf(&in.query),
@@ -295,7 +295,7 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 	err := in.callStore(ctx, store, func() (err error) {
 		resolution, err = store.Adapter.Resolve(
 			ctx,
-			adapter.ResolveRequest{Usage: adapter.UseOf(&in.query), Pattern: pattern, Code: code},
+			adapter.ResolveRequest{Usage: adapter.UsageOf(&in.query), Pattern: pattern, Code: code},
 		)
 		if err != nil {
 			return err
@@ -348,7 +348,7 @@ func (in *inquiry) lookupResolvedLicence(
 		}
 
 		isUnknownName := func(name string) bool { return !slices.Contains(ownerRecord.Names(), name) }
-		isPossibleHolder := func(h query.Holder) bool { return ownerRecord.HeldBy(h) != query.Different }
+		isPossibleHolder := func(h query.Holder) bool { return ownerRecord.MatchHolder(h) != query.Different }
 		if ownerRecord == nil || slices.ContainsFunc(licence.Names(), isUnknownName) ||
 			!slices.ContainsFunc(licence.Holders, isPossibleHolder) {
 			return loggedCredential{}, errBadStoreAnswer

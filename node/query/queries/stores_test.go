@@ -40,7 +40,7 @@ func (s *library) Find(_ context.Context, r adapter.FindRequest) (adapter.FindRe
 			return !s.careless &&
 				(l.Type != r.Type ||
 					(r.Identifier != "" && l.Identifier != r.Identifier) ||
-					l.HeldBy(r.Holder) == query.Different ||
+					l.MatchHolder(r.Holder) == query.Different ||
 					(r.LocalNumber != "" && !strings.EqualFold(strings.TrimSpace(l.LocalNumber), r.LocalNumber)))
 		}),
 	}, nil

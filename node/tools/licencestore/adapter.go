@@ -41,7 +41,7 @@ func (h queryHandler) Find(_ context.Context, r adapter.FindRequest) (adapter.Fi
 
 	for _, l := range licences {
 		record := l.toAdapterLicence()
-		if record.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) == query.Same {
+		if record.MatchHolder(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) == query.Same {
 			response.Licences = append(response.Licences, record)
 		}
 	}

@@ -76,9 +76,9 @@ func TestAdapterAndItsCheck(t *testing.T) {
 		p := adapter.Probe{
 			Adapter:           node,
 			WrongTokenAdapter: node.WithWrongToken(),
-			Use:               use,
+			Usage:             use,
 			Sample:            must(identifier.ParseName(id(1))),
-			Pattern:           "app",
+			PatternID:         "app",
 			Code:              []byte(code.Code),
 		}
 		change(&p)

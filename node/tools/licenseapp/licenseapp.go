@@ -98,7 +98,7 @@ func (a *Adapter) Find(ctx context.Context, req adapter.FindRequest) (adapter.Fi
 		}
 
 		if (req.Authority == "" || req.Authority == licence.Authority) &&
-			licence.HeldBy(
+			licence.MatchHolder(
 				query.Holder{Number: req.Holder.Number, NumberType: req.Holder.NumberType},
 			) != query.Different {
 			result.Licences = append(result.Licences, licence)

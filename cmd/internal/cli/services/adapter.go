@@ -53,15 +53,15 @@ data. The exit code is 1 if the adapter breaks a rule.`
 		"",
 		"file with an unused live code for the licence; the check uses up the code",
 	)
-	probe := adapter.Probe{Use: adapter.Usage{Purpose: "接口检查"}}
-	c.Flags().StringVar(&probe.Pattern, "pattern", "", "id of a pattern whose codes the adapter resolves")
+	probe := adapter.Probe{Usage: adapter.Usage{Purpose: "接口检查"}}
+	c.Flags().StringVar(&probe.PatternID, "pattern", "", "id of a pattern whose codes the adapter resolves")
 	c.Flags().StringVar(
-		&probe.Use.Matter.Code,
+		&probe.Usage.Matter.Code,
 		"matter-code",
 		"",
 		"code of the service matter (事项编码); some stores require it",
 	)
-	c.Flags().StringVar(&probe.Use.Matter.Name, "matter-name", "", "name of the service matter")
+	c.Flags().StringVar(&probe.Usage.Matter.Name, "matter-name", "", "name of the service matter")
 	return cli.SetAction(c, func(args []string) (err error) {
 		if err := identifier.Check(args[0]); err != nil {
 			return err
@@ -74,12 +74,12 @@ data. The exit code is 1 if the adapter breaks a rule.`
 		homeProvince, _ := identifier.HomeProvince(probe.Sample.Issuer)
 
 		// the issuer asks about its own licence
-		probe.Use.Requester = adapter.Requester{
+		probe.Usage.Requester = adapter.Requester{
 			Province:  cmp.Or(homeProvince, "100000"),
 			Authority: probe.Sample.Issuer,
 		}
 		if *codeFile != "" {
-			if probe.Pattern == "" {
+			if probe.PatternID == "" {
 				return errors.New("--code-file requires --pattern")
 			}
 
