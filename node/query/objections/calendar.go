@@ -12,12 +12,12 @@ import (
 
 var beijingZone = time.FixedZone("UTC+8", 8*3600)
 
-// A calendar computes deadlines.
-type calendar config.Objections
+// A workCalendar computes deadlines.
+type workCalendar config.Objections
 
 // deadline returns the next deadline for a valid history of steps, or zero if the objection is
 // closed.
-func (c calendar) deadline(steps []api.ObjectionStep) trust.Time {
+func (c workCalendar) deadline(steps []api.ObjectionStep) trust.Time {
 	decideDays := cmp.Or(c.DecideDays, 5)
 	switch steps[len(steps)-1].State {
 	case api.ObjectionSending, api.ObjectionFiled:
@@ -31,9 +31,9 @@ func (c calendar) deadline(steps []api.ObjectionStep) trust.Time {
 	return 0
 }
 
-// holidaysUnknown reports whether the deadline of an open objection counts days in a year for which
-// no holidays are configured. If so, the deadline may be too early.
-func (c calendar) holidaysUnknown(steps []api.ObjectionStep) bool {
+// hasUnknownHolidays reports whether the deadline of an open objection counts days in a year for
+// which no holidays are configured. If so, the deadline may be too early.
+func (c workCalendar) hasUnknownHolidays(steps []api.ObjectionStep) bool {
 	start := steps[min(1, len(steps)-1)].Time
 	deadline := c.deadline(steps)
 	return !deadline.IsZero() && deadline >= (*config.Objections)(&c).HolidaysKnownUntil(start+24*3600)
@@ -41,9 +41,9 @@ func (c calendar) holidaysUnknown(steps []api.ObjectionStep) bool {
 
 // addWorkingDays returns the last second of a period of working days. The day on which the period
 // starts does not count (民法典, article 201).
-func (c calendar) addWorkingDays(start trust.Time, days int) trust.Time {
-	year, month, date := start.Std().In(beijingZone).Date()
-	day := time.Date(year, month, date, 23, 59, 59, 0, beijingZone)
+func (c workCalendar) addWorkingDays(start trust.Time, days int) trust.Time {
+	year, month, dayOfMonth := start.Std().In(beijingZone).Date()
+	day := time.Date(year, month, dayOfMonth, 23, 59, 59, 0, beijingZone)
 	for days > 0 {
 		if day = day.AddDate(0, 0, 1); c.isWorkingDay(day) {
 			days--
@@ -53,7 +53,7 @@ func (c calendar) addWorkingDays(start trust.Time, days int) trust.Time {
 	return trust.TimeOf(day)
 }
 
-func (c calendar) isWorkingDay(day time.Time) bool {
+func (c workCalendar) isWorkingDay(day time.Time) bool {
 	if day.Weekday() == time.Saturday || day.Weekday() == time.Sunday {
 		return slices.Contains(c.Workdays, day.Format(time.DateOnly))
 	}

@@ -9,14 +9,14 @@ import (
 )
 
 func TestIncompleteCalendar(t *testing.T) {
-	c := calendar{Holidays: []string{"2026-10-01"}}
+	c := workCalendar{Holidays: []string{"2026-10-01"}}
 	for start, want := range map[string]bool{
 		"2025-12-30T02:00:00Z": true,
 		"2025-12-31T02:00:00Z": false, // the day of the start does not count
 		"2026-12-29T02:00:00Z": false,
 		"2026-12-30T02:00:00Z": true,
 	} {
-		got := c.holidaysUnknown([]api.ObjectionStep{{
+		got := c.hasUnknownHolidays([]api.ObjectionStep{{
 			State: api.ObjectionFiled,
 			Time:  trusttest.Must(trust.ParseTime(start)),
 		}})

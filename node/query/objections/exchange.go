@@ -80,14 +80,14 @@ func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer {
 		return query.Answer{Outcome: query.Malformed}
 	}
 
-	r, err := s.storage.load(ctx, incoming.id)
+	r, err := s.storage.loadLatest(ctx, incoming.id)
 	if errors.Is(err, ErrNotFound) {
 		if a := s.checkCredentialExists(ctx, incoming); a.Outcome != query.Answered {
 			return a
 		}
 
 		incoming.Steps[0].State = api.ObjectionFiled
-		r, err = s.storage.create(ctx, incoming)
+		r, err = s.storage.createOrLoad(ctx, incoming)
 	}
 
 	switch {
@@ -99,7 +99,7 @@ func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer {
 		return query.Answer{Outcome: query.Malformed}
 	}
 
-	body, err := strictjson.Marshal(progress{r.Steps, s.deadline(r), s.holidaysUnknown(r)})
+	body, err := strictjson.Marshal(progress{r.Steps, s.deadline(r), s.hasUnknownHolidays(r)})
 	if err != nil {
 		return query.Answer{Outcome: query.TryLater}
 	}
@@ -142,29 +142,29 @@ func (s *Service) isAwaitingHome(r *record) bool {
 // syncWithHome sends r to its home province and stores the result. It returns the outcome of the
 // query.
 func (s *Service) syncWithHome(ctx context.Context, r *record) query.Outcome {
-	latest, answer := s.sendFiling(ctx, r)
+	newProgress, answer := s.sendFiling(ctx, r)
 	var reason string
 	if answer.Outcome != query.Answered {
-		latest = progress{r.Steps, r.Due, r.HolidaysUnknown}
+		newProgress = progress{r.Steps, r.Due, r.HolidaysUnknown}
 		reason = cmp.Or(answer.Reason, string(answer.Outcome))
 		if r.state() == api.ObjectionSending &&
 			(answer.Outcome == query.NotFound ||
 				answer.Outcome == query.Malformed ||
 				reason == "not-offered" ||
 				reason == "wrong-home") {
-			latest.Steps = []api.ObjectionStep{r.Steps[0], {State: api.ObjectionRefused, Time: s.cfg.Now()}}
+			newProgress.Steps = []api.ObjectionStep{r.Steps[0], {State: api.ObjectionRefused, Time: s.cfg.Now()}}
 		}
 	}
 
-	if !slices.Equal(latest.Steps, r.Steps) {
+	if !slices.Equal(newProgress.Steps, r.Steps) {
 		r.ChangedAt = s.cfg.Now()
-	} else if latest.Due == r.Due && latest.HolidaysUnknown == r.HolidaysUnknown && reason == r.Reason {
+	} else if newProgress.Due == r.Due && newProgress.HolidaysUnknown == r.HolidaysUnknown && reason == r.Reason {
 		return answer.Outcome
 	}
 
-	r.Steps = latest.Steps
-	r.Due = latest.Due
-	r.HolidaysUnknown = latest.HolidaysUnknown
+	r.Steps = newProgress.Steps
+	r.Due = newProgress.Due
+	r.HolidaysUnknown = newProgress.HolidaysUnknown
 	r.Reason = reason
 	s.logFailure("storing the progress of an objection", s.storage.save(ctx, r))
 	return answer.Outcome

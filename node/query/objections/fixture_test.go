@@ -148,7 +148,7 @@ func (w *world) want(err error, code trust.RefusalCode) {
 // wantLog runs the leader's maintenance and checks the statuses in the log.
 func (w *world) wantLog(want string) {
 	w.Helper()
-	w.want(w.home.maintain(w.Context()), "")
+	w.want(w.home.runMaintenance(w.Context()), "")
 	var got string
 	for _, e := range w.home.log {
 		got += e.Status.String() + ";"

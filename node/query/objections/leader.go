@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	pollInterval  = 250 * time.Millisecond // how often to look for changed objections
-	roundInterval = 30 * time.Second       // also the time limit of a round
-	maxSyncs      = 50                     // per round and home province
-	idleFactor    = 9                      // maintenance uses at most a tenth of the time
+	pollInterval    = 250 * time.Millisecond // how often to look for changed objections
+	roundInterval   = 30 * time.Second       // also the time limit of a round
+	maxSyncsPerHome = 50                     // per round and home province
+	idleFactor      = 9                      // maintenance uses at most a tenth of the time
 )
 
 // Run performs the leader's duties until ctx is done. Syncing with home provinces runs in its own
@@ -32,7 +32,7 @@ func (s *Service) Run(ctx context.Context) error {
 	wg.Go(func() {
 		for delay.Sleep(ctx, roundInterval) == nil {
 			if s.writeCountIfLeader() > 0 {
-				s.logFailure("sending objections", s.syncAll(ctx))
+				s.logFailure("sending objections", s.syncAllWithHomes(ctx))
 			}
 		}
 	})
@@ -45,7 +45,7 @@ func (s *Service) Run(ctx context.Context) error {
 			s.updateMetrics(nil)
 		} else if writeCount != 0 && (writeCount != lastWriteCount || time.Since(lastMaintainedAt) > roundInterval) {
 			lastMaintainedAt = time.Now()
-			s.logFailure("maintaining objections", s.maintain(ctx))
+			s.logFailure("maintaining objections", s.runMaintenance(ctx))
 			_ = delay.Sleep(ctx, min(idleFactor*time.Since(lastMaintainedAt), roundInterval))
 		}
 
@@ -77,14 +77,14 @@ func (s *Service) logFailure(task string, err error) {
 	}
 }
 
-// syncAll delivers and refreshes objections. It uses a random order, so that an objection that
-// always fails cannot block the others.
-func (s *Service) syncAll(ctx context.Context) error {
+// syncAllWithHomes delivers and refreshes objections. It uses a random order, so that an objection
+// that always fails cannot block the others.
+func (s *Service) syncAllWithHomes(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, roundInterval)
 	defer cancel()
 
 	recordsByHome := map[trust.Province][]*record{}
-	err := s.storage.scan(ctx, func(r *record) {
+	err := s.storage.forEach(ctx, func(r *record) {
 		if r.Active && r.filingProvince == s.cfg.LocalProvince && s.storage.decrypt(r) == nil && s.isAwaitingHome(r) {
 			recordsByHome[r.Home] = append(recordsByHome[r.Home], r)
 		}
@@ -94,7 +94,7 @@ func (s *Service) syncAll(ctx context.Context) error {
 	for _, records := range recordsByHome {
 		wg.Go(func() {
 			for n, i := range rand.Perm(len(records)) {
-				if n == maxSyncs || s.syncWithHome(ctx, records[i]) == query.TryLater {
+				if n == maxSyncsPerHome || s.syncWithHome(ctx, records[i]) == query.TryLater {
 					return
 				}
 			}
@@ -105,9 +105,9 @@ func (s *Service) syncAll(ctx context.Context) error {
 	return err
 }
 
-// maintain writes dispute flags, deletes expired objections, re-encrypts objections for new keys,
-// and updates the metrics.
-func (s *Service) maintain(ctx context.Context) error {
+// runMaintenance writes dispute flags, deletes expired objections, re-encrypts objections for new
+// keys, and updates the metrics.
+func (s *Service) runMaintenance(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, roundInterval)
 	defer cancel()
 
@@ -116,7 +116,7 @@ func (s *Service) maintain(ctx context.Context) error {
 	recordsByCredential := map[string][]*record{}
 	var toDelete, toReencrypt []*record
 	refusedByFiler := map[[2]string][]*record{} // by province and filer
-	err := s.storage.scan(ctx, func(r *record) {
+	err := s.storage.forEach(ctx, func(r *record) {
 		needsReencryption := s.storage.needsReencryption(r)
 		unreadable := (r.Active || needsReencryption) && s.storage.decrypt(r) != nil
 		side := sideHome
@@ -145,7 +145,7 @@ func (s *Service) maintain(ctx context.Context) error {
 			counts.add(side, "open", isOpen(r.state()))
 			counts.add(side, "overdue", s.isOverdue(r))
 			counts.add(side, "flag-pending", r.FlagPending)
-			if id := r.Filing.Claim.Identifier; side == sideHome && (r.FlagPending || isDisputing(r.state())) {
+			if id := r.Filing.Claim.Identifier; side == sideHome && (r.FlagPending || marksCredentialDisputed(r.state())) {
 				recordsByCredential[id] = append(recordsByCredential[id], r)
 			}
 		}

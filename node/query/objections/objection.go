@@ -30,9 +30,9 @@ const (
 	maxTextChars = 500
 )
 
-var states = map[api.ObjectionState]struct {
-	zh, en string
-	next   []api.ObjectionState
+var stateInfos = map[api.ObjectionState]struct {
+	zh, en     string
+	nextStates []api.ObjectionState
 }{
 	api.ObjectionSending: {
 		"正在送达发证省",
@@ -65,13 +65,15 @@ var states = map[api.ObjectionState]struct {
 	api.ObjectionUnsettled: {"经核查无法确认", "Closed without a finding", nil},
 }
 
-func isOpen(s api.ObjectionState) bool { return len(states[s].next) > 0 }
+func isOpen(s api.ObjectionState) bool { return len(stateInfos[s].nextStates) > 0 }
 
-func isDisputing(s api.ObjectionState) bool {
+func marksCredentialDisputed(s api.ObjectionState) bool {
 	return s == api.ObjectionAccepted || s == api.ObjectionChecking
 }
 
-func canTransition(s, next api.ObjectionState) bool { return slices.Contains(states[s].next, next) }
+func canTransition(s, next api.ObjectionState) bool {
+	return slices.Contains(stateInfos[s].nextStates, next)
+}
 
 func decisionOf(s api.ObjectionStep) api.Decision {
 	return api.Decision{State: s.State, Note: s.Note, Successor: s.Successor}
@@ -102,7 +104,7 @@ func checkComplaint(c api.Complaint) (issuer string, _ error) {
 }
 
 func checkDecision(d api.Decision) error {
-	if _, known := states[d.State]; !known {
+	if _, known := stateInfos[d.State]; !known {
 		return trust.BadField("state", "must be accepted, refused, checking, corrected, upheld or unsettled")
 	}
 

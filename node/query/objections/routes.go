@@ -18,13 +18,13 @@ var filersOnly = route.RequireToken(
 // Routes returns the API routes for objections.
 func Routes(s *route.Shared, service *Service) []route.Route {
 	h := &handler{s, service}
-	return route.WithNote(noteBody, []route.Route{
+	return route.WithNote(auditBody, []route.Route{
 		{
 			Pattern:       "POST /v1/objections",
 			Policy:        filersOnly,
 			Audit:         route.AuditChange,
 			Class:         route.OtherEndpoint,
-			Handle:        h.handleFile,
+			Handle:        h.handleFileObjection,
 			SummaryZH:     "提出异议",
 			SummaryEN:     "File an objection",
 			RequiredToken: "authority, requester or holder platform",
@@ -70,8 +70,8 @@ func Routes(s *route.Shared, service *Service) []route.Route {
 	})
 }
 
-// noteBody implements route.Route.Note.
-func noteBody(c *route.Call, body any) {
+// auditBody implements route.Route.AuditBody.
+func auditBody(c *route.Call, body any) {
 	switch b := body.(type) {
 	case *api.Complaint:
 		c.Audit.Note("identifier", b.Identifier)
@@ -82,7 +82,7 @@ func noteBody(c *route.Call, body any) {
 		c.Audit.Note("identifier", b.Claim.Identifier)
 	case api.ObjectionPage:
 		for _, o := range b.Objections {
-			noteBody(c, o)
+			auditBody(c, o)
 		}
 	}
 }
@@ -96,9 +96,9 @@ func callerOf(c *route.Call) Caller {
 	return Caller{Filer: cmp.Or(c.Principal.Requester(), HolderPlatformFiler), Issuer: c.Principal.Authority}
 }
 
-func (h *handler) handleFile(c *route.Call) error {
+func (h *handler) handleFileObjection(c *route.Call) error {
 	var claim api.Complaint
-	key, err := route.IdempotencyKey(c.R)
+	idempotencyKey, err := route.IdempotencyKey(c.R)
 	if err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (h *handler) handleFile(c *route.Call) error {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	o, err := h.service.File(ctx, callerOf(c), key, claim)
+	o, err := h.service.File(ctx, callerOf(c), idempotencyKey, claim)
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ import (
 // ErrNotFound is returned when an objection does not exist or is hidden from the caller.
 var ErrNotFound = route.NotFound("No such objection exists for this caller")
 
-// A RaftState is the replicated storage. After Linearize, ReadNotes sees every acknowledged write.
+// A RaftState is the replicated storage. After Linearize, ReadStore sees every acknowledged write.
 type RaftState interface {
 	Linearize(context.Context) error
 	ReadNotes(func(store.Reader) error) error
@@ -76,7 +76,7 @@ func (s *Service) open(cfg Config) {
 	quota := func() int { return cmp.Or(cfg.Settings().Quota, 10_000) }
 	*s = Service{cfg: cfg, storage: storage{raftState: cfg.RaftState, quota: quota}}
 	for _, key := range cfg.StorageKeys {
-		s.storage.keys = append(s.storage.keys, sm4.New([sm4.KeySize]byte(key[:])))
+		s.storage.wrappingKeys = append(s.storage.wrappingKeys, sm4.New([sm4.KeySize]byte(key[:])))
 	}
 
 	s.countGauge = prometheus.NewGaugeVec(prometheus.GaugeOpts{
@@ -123,7 +123,7 @@ func (s *Service) File(
 		)
 	}
 
-	if r, err = s.storage.create(ctx, r); err != nil {
+	if r, err = s.storage.createOrLoad(ctx, r); err != nil {
 		return zero, err
 	}
 
@@ -131,13 +131,13 @@ func (s *Service) File(
 		return zero, trust.Refuse(trust.KeyReused, "the idempotency key was already used for a different objection")
 	}
 
-	return s.refresh(ctx, caller, r)
+	return s.refreshAndDescribe(ctx, caller, r)
 }
 
 // Find returns an objection that the caller has filed or must decide. If the record is a copy of an
 // open objection, Find first refreshes it from the home province.
 func (s *Service) Find(ctx context.Context, caller Caller, id trust.Digest) (api.Objection, error) {
-	r, err := s.storage.load(ctx, id)
+	r, err := s.storage.loadLatest(ctx, id)
 	if err != nil {
 		return api.Objection{}, err
 	}
@@ -146,10 +146,10 @@ func (s *Service) Find(ctx context.Context, caller Caller, id trust.Digest) (api
 		return api.Objection{}, ErrNotFound
 	}
 
-	return s.refresh(ctx, caller, r)
+	return s.refreshAndDescribe(ctx, caller, r)
 }
 
-func (s *Service) refresh(ctx context.Context, caller Caller, r *record) (_ api.Objection, err error) {
+func (s *Service) refreshAndDescribe(ctx context.Context, caller Caller, r *record) (_ api.Objection, err error) {
 	if s.isAwaitingHome(r) {
 		s.syncWithHome(ctx, r)
 		if r, err = s.storage.loadLocal(r.id); err != nil {
@@ -170,7 +170,7 @@ func (s *Service) List(ctx context.Context, caller Caller, beforeID trust.Digest
 		id        trust.Digest
 	}
 	var entries []entry
-	err := s.storage.scan(ctx, func(r *record) {
+	err := s.storage.forEach(ctx, func(r *record) {
 		if s.isVisibleTo(caller, r) {
 			entries = append(entries, entry{r.CreatedAt, r.id})
 		}
@@ -234,7 +234,7 @@ func (s *Service) decideOnce(
 	id trust.Digest,
 	decision api.Decision,
 ) (zero api.Objection, _ error) {
-	r, err := s.storage.load(ctx, id)
+	r, err := s.storage.loadLatest(ctx, id)
 	switch {
 	case err != nil:
 		return zero, err
@@ -258,7 +258,7 @@ func (s *Service) decideOnce(
 	}
 
 	r.ChangedAt = s.cfg.Now()
-	r.FlagPending = r.FlagPending || isDisputing(r.state()) != isDisputing(decision.State)
+	r.FlagPending = r.FlagPending || marksCredentialDisputed(r.state()) != marksCredentialDisputed(decision.State)
 	r.Steps = append(
 		r.Steps,
 		api.ObjectionStep{State: decision.State, Time: r.ChangedAt, Note: decision.Note, Successor: decision.Successor},
@@ -281,23 +281,23 @@ func (s *Service) isVisibleTo(caller Caller, r *record) bool {
 // deadline returns the deadline stated by the home province or, failing that, the locally computed
 // one, as for the delivery.
 func (s *Service) deadline(r *record) trust.Time {
-	return cmp.Or(r.Due, calendar(*s.cfg.Settings()).deadline(r.Steps))
+	return cmp.Or(r.Due, workCalendar(*s.cfg.Settings()).deadline(r.Steps))
 }
 
-// holidaysUnknown reports whether the deadline counts days in a year whose holidays are not
+// hasUnknownHolidays reports whether the deadline counts days in a year whose holidays are not
 // configured.
-func (s *Service) holidaysUnknown(r *record) bool {
+func (s *Service) hasUnknownHolidays(r *record) bool {
 	if !r.Due.IsZero() {
 		return r.HolidaysUnknown
 	}
 
-	return calendar(*s.cfg.Settings()).holidaysUnknown(r.Steps)
+	return workCalendar(*s.cfg.Settings()).hasUnknownHolidays(r.Steps)
 }
 
 func (s *Service) isOverdue(r *record) bool { return isOpen(r.state()) && s.cfg.Now() > s.deadline(r) }
 
 func (s *Service) toAPI(caller Caller, r *record) api.Objection {
-	stateInfo := states[r.state()]
+	stateInfo := stateInfos[r.state()]
 	objection := api.Objection{
 		ID:              r.id,
 		From:            r.filingProvince,
@@ -313,7 +313,7 @@ func (s *Service) toAPI(caller Caller, r *record) api.Objection {
 		Overdue:         s.isOverdue(r),
 		Reason:          r.Reason,
 		FlagPending:     r.FlagPending,
-		HolidaysUnknown: s.holidaysUnknown(r),
+		HolidaysUnknown: s.hasUnknownHolidays(r),
 	}
 	if zh, en := queries.Explain(query.Answer{Reason: r.Reason}); zh != "" {
 		objection.ZH = objection.ZH + "（" + zh + "）"
@@ -321,7 +321,7 @@ func (s *Service) toAPI(caller Caller, r *record) api.Objection {
 	}
 
 	if s.isIssuer(caller, r) && objection.State != api.ObjectionSending {
-		objection.Next = slices.Clone(stateInfo.next)
+		objection.Next = slices.Clone(stateInfo.nextStates)
 	}
 
 	return objection

@@ -17,7 +17,7 @@ import (
 )
 
 func TestWorkingDays(t *testing.T) {
-	c := calendar{Holidays: []string{"2026-01-01", "2026-01-02"}, Workdays: []string{"2026-01-04"}}
+	c := workCalendar{Holidays: []string{"2026-01-01", "2026-01-02"}, Workdays: []string{"2026-01-04"}}
 	for _, row := range []struct {
 		start  string
 		states []api.ObjectionState
@@ -77,7 +77,7 @@ func TestSeveralObjectionsShareOneFlag(t *testing.T) {
 		state.Conflict,
 	)
 	w.want(w.decide(late, api.Decision{State: api.ObjectionCorrected, Successor: w.version(2)}), "")
-	w.want(w.away.syncAll(t.Context()), "")
+	w.want(w.away.syncAllWithHomes(t.Context()), "")
 	for _, p := range []*province{w.home, w.away} {
 		for _, text := range []string{
 			hall.Filer,
@@ -134,7 +134,7 @@ func TestFlagSurvivesFailures(t *testing.T) {
 			return row.err
 		}
 
-		if w.home.maintain(t.Context()) == nil || !w.home.all(w.police)[0].FlagPending {
+		if w.home.runMaintenance(t.Context()) == nil || !w.home.all(w.police)[0].FlagPending {
 			t.Errorf("%+v: want an error and a pending flag", row)
 		}
 
@@ -180,7 +180,7 @@ func TestDelivery(t *testing.T) {
 		first := w.file()
 		w.stored = query.Answered
 		w.forged = nil
-		w.want(w.away.syncAll(t.Context()), "")
+		w.want(w.away.syncAllWithHomes(t.Context()), "")
 		then := w.away.all(hall)[0]
 		n := len(w.home.all(w.police))
 		if first.State != row.first || then.State != row.then || n != row.atHome {
@@ -226,12 +226,12 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 	w.want(file("C", "1", "x"), state.QuotaUsed)
 	o := w.home.all(w.police)[0]
 	w.want(
-		errors.Join(w.decide(o, api.Decision{State: api.ObjectionRefused, Note: "x"}), w.away.syncAll(t.Context())),
+		errors.Join(w.decide(o, api.Decision{State: api.ObjectionRefused, Note: "x"}), w.away.syncAllWithHomes(t.Context())),
 		"",
 	)
 	for _, w.now = range []trust.Time{o.Due, o.Due + 1, o.Due + 180*day} {
 		for side, p := range map[string]*province{sideHome: w.home, sideFiling: w.away} {
-			w.want(p.maintain(t.Context()), "")
+			w.want(p.runMaintenance(t.Context()), "")
 			if got := p.count(side, "overdue"); (got == 1) != (w.now > o.Due) {
 				t.Errorf("%s: %v overdue at %s, due %s", side, got, w.now, o.Due)
 			}
@@ -255,7 +255,7 @@ func TestRefusedObjectionsLeaveTheQuotaFree(t *testing.T) {
 		last = w.file()
 	}
 
-	w.want(w.away.maintain(t.Context()), "")
+	w.want(w.away.runMaintenance(t.Context()), "")
 	if kept := w.away.all(hall); len(kept) != 2 || kept[0].ID != last.ID || kept[0].State != api.ObjectionRefused {
 		t.Errorf("kept %+v, want the last two refusals", kept)
 	}
@@ -298,7 +298,7 @@ func FuzzBodies(f *testing.F) {
 	f.Add([]byte(`{"steps":[{"state":"filed","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		p, ok := parseProgress(body)
-		if ok && (len(p.Steps) > 4 || (calendar{}).deadline(p.Steps).IsZero() != p.Due.IsZero()) {
+		if ok && (len(p.Steps) > 4 || (workCalendar{}).deadline(p.Steps).IsZero() != p.Due.IsZero()) {
 			t.Errorf("parseProgress accepts %+v", p)
 		}
 

@@ -24,14 +24,14 @@ var errNoSubjectKey = trust.Refuse(
 	"the trust list has no subject key, or this node is missing one of the subject keys",
 )
 
-// subjects returns the subjects of a credential, starting with the subject to use for its first
-// event.
-func (s *Service) subjects(id string) ([]trust.Subject, error) {
+// credentialSubjects returns the subjects of a credential, starting with the subject to use for its
+// first event.
+func (s *Service) credentialSubjects(credentialID string) ([]trust.Subject, error) {
 	if localProvince := s.cfg.Registry.View().Provinces[s.cfg.LocalProvince]; localProvince != nil &&
 		localProvince.List != nil {
 		if subjects, missingKeys := localProvince.Subjects(
 			s.cfg.SubjectKeys,
-			id,
+			credentialID,
 		); missingKeys == 0 &&
 			len(subjects) > 0 {
 			return subjects, nil
@@ -48,14 +48,14 @@ func (s *Service) subjects(id string) ([]trust.Subject, error) {
 // flags were recovered. An objection that predates the last recovery therefore does not change any
 // flag until an officer acts on it.
 func (s *Service) syncDisputeFlag(ctx context.Context, records []*record) error {
-	loss := s.cfg.Registry.View().LossReport
+	lossReport := s.cfg.Registry.View().LossReport
 	reliableRecords := slices.DeleteFunc(slices.Clone(records), func(r *record) bool {
-		return loss != nil && r.ChangedAt < loss.Finished
+		return lossReport != nil && r.ChangedAt < lossReport.Finished
 	})
 
-	isDisputingRecord := func(r *record) bool { return isDisputing(r.state()) }
+	isDisputingRecord := func(r *record) bool { return marksCredentialDisputed(r.state()) }
 	isDisputed := slices.ContainsFunc(records, isDisputingRecord)
-	events, err := s.missingFlagEvents(records[0].Filing.Claim.Identifier, isDisputed)
+	events, err := s.missingDisputeEvents(records[0].Filing.Claim.Identifier, isDisputed)
 	if len(events) > 0 &&
 		(len(reliableRecords) == 0 || (isDisputed && !slices.ContainsFunc(reliableRecords, isDisputingRecord))) {
 		return nil
@@ -76,11 +76,11 @@ func (s *Service) syncDisputeFlag(ctx context.Context, records []*record) error 
 	return err
 }
 
-// missingFlagEvents returns the events needed to make the status log match isDisputed. A dispute is
-// settled under the subject that carries the flag, which may be derived from an earlier subject
+// missingDisputeEvents returns the events needed to make the status log match isDisputed. A dispute
+// is settled under the subject that carries the flag, which may be derived from an earlier subject
 // key.
-func (s *Service) missingFlagEvents(id string, isDisputed bool) (events []statuslog.Event, _ error) {
-	subjects, err := s.subjects(id)
+func (s *Service) missingDisputeEvents(credentialID string, isDisputed bool) (events []statuslog.Event, _ error) {
+	subjects, err := s.credentialSubjects(credentialID)
 	if err != nil {
 		return nil, err
 	}
@@ -107,31 +107,31 @@ func (s *Service) missingFlagEvents(id string, isDisputed bool) (events []status
 	return events, nil
 }
 
-// ensureSuperseded ensures that the status log names d.Successor as the credential's successor. If
-// d.Supersede is set, it appends the missing event.
-func (s *Service) ensureSuperseded(ctx context.Context, r *record, d api.Decision) error {
-	id := r.Filing.Claim.Identifier
-	if d.Successor == id {
+// ensureSuperseded ensures that the status log names decision.Successor as the credential's
+// successor. If decision.Supersede is set, it appends the missing event.
+func (s *Service) ensureSuperseded(ctx context.Context, r *record, decision api.Decision) error {
+	credentialID := r.Filing.Claim.Identifier
+	if decision.Successor == credentialID {
 		return trust.BadField("successor", "must be a different credential")
 	}
 
-	oldSubjects, entries, err := s.history(r.Issuer, id)
+	oldSubjects, entries, err := s.credentialHistory(r.Issuer, credentialID)
 	if err != nil {
 		return err
 	}
 
-	successorSubjects, _, err := s.history(r.Issuer, d.Successor)
+	successorSubjects, _, err := s.credentialHistory(r.Issuer, decision.Successor)
 	if err != nil {
 		return err
 	}
 
 	currentState := statuslog.Fold(entries, endOfTime)
-	switch link := currentState.Successor; {
-	case link != nil && link.Province == s.cfg.LocalProvince && slices.Contains(successorSubjects, link.Subject):
+	switch successorLink := currentState.Successor; {
+	case successorLink != nil && successorLink.Province == s.cfg.LocalProvince && slices.Contains(successorSubjects, successorLink.Subject):
 		return nil
-	case link == nil &&
+	case successorLink == nil &&
 		currentState.Status == statuslog.StatusSuperseded &&
-		slices.Contains(statement.LowerVersions(d.Successor), identifier.Canonical(id)):
+		slices.Contains(statement.LowerVersions(decision.Successor), identifier.Canonical(credentialID)):
 		return nil // a statement about the successor has already superseded the credential
 	case currentState.IsFinal:
 		return trust.Refuse(
@@ -139,7 +139,7 @@ func (s *Service) ensureSuperseded(ctx context.Context, r *record, d api.Decisio
 			"the credential is already %s and does not have this successor",
 			currentState.Status,
 		)
-	case !d.Supersede:
+	case !decision.Supersede:
 		return trust.Refuse(
 			state.Conflict,
 			"the credential is not superseded yet; set supersede, or first log the status superseded with the successor's subject %s",
@@ -148,7 +148,7 @@ func (s *Service) ensureSuperseded(ctx context.Context, r *record, d api.Decisio
 	}
 
 	events, _, err := statement.Expand([]statement.Statement{{
-		Identifier: id,
+		Identifier: credentialID,
 		Event: statuslog.Event{
 			Kind:      statuslog.KindCredential,
 			Subject:   oldSubjects[0],
@@ -171,7 +171,7 @@ type statementLog struct {
 
 // Lookup implements statement.Log.
 func (l statementLog) Lookup(name string) (trust.Subject, statuslog.State, error) {
-	subjects, entries, err := l.history(l.issuer, name)
+	subjects, entries, err := l.credentialHistory(l.issuer, name)
 	if err != nil {
 		return trust.Subject{}, statuslog.State{}, err
 	}
@@ -184,10 +184,10 @@ func (statementLog) State(trust.Subject) (statuslog.State, error) {
 	return statuslog.State{}, errors.ErrUnsupported
 }
 
-// history returns the subjects and events of a credential. The first subject is the one to use for
-// new events.
-func (s *Service) history(issuer, id string) (subjects []trust.Subject, entries []statuslog.Entry, err error) {
-	if subjects, err = s.subjects(id); err != nil {
+// credentialHistory returns the subjects and events of a credential. The first subject is the one
+// to use for new events.
+func (s *Service) credentialHistory(issuer, credentialID string) (subjects []trust.Subject, entries []statuslog.Entry, err error) {
+	if subjects, err = s.credentialSubjects(credentialID); err != nil {
 		return nil, nil, err
 	}
 

@@ -53,9 +53,9 @@ func (c *content) state() api.ObjectionState { return c.Steps[len(c.Steps)-1].St
 
 // storage reads and writes records.
 type storage struct {
-	raftState RaftState
-	keys      []*sm4.Cipher
-	quota     func() int
+	raftState    RaftState
+	wrappingKeys []*sm4.Cipher
+	quota        func() int
 }
 
 func decodeRecord(o state.Objection) (*record, error) {
@@ -63,8 +63,8 @@ func decodeRecord(o state.Objection) (*record, error) {
 	return r, transport.Unmarshal(o.Value, &r.envelope)
 }
 
-// load returns the cluster's latest revision of a record, or ErrNotFound.
-func (s *storage) load(ctx context.Context, id trust.Digest) (*record, error) {
+// loadLatest returns the cluster's latest revision of a record, or ErrNotFound.
+func (s *storage) loadLatest(ctx context.Context, id trust.Digest) (*record, error) {
 	if err := s.raftState.Linearize(ctx); err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func (s *storage) load(ctx context.Context, id trust.Digest) (*record, error) {
 	return s.loadLocal(id)
 }
 
-// loadLocal is like load but does not consult the leader.
+// loadLocal is like loadLatest but does not consult the leader.
 func (s *storage) loadLocal(id trust.Digest) (r *record, _ error) {
 	err := s.raftState.ReadNotes(func(db store.Reader) error {
 		o, err := state.LoadObjection(db, id)
@@ -94,8 +94,8 @@ func (s *storage) loadLocal(id trust.Digest) (r *record, _ error) {
 	return r, err
 }
 
-// scan calls f with every record, still encrypted.
-func (s *storage) scan(ctx context.Context, f func(*record)) error {
+// forEach calls f with every record, still encrypted.
+func (s *storage) forEach(ctx context.Context, f func(*record)) error {
 	if err := s.raftState.Linearize(ctx); err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (r *record) unwrapContentKey(key *sm4.Cipher) []byte {
 }
 
 func (s *storage) decrypt(r *record) error {
-	for _, key := range s.keys {
+	for _, key := range s.wrappingKeys {
 		if contentKey := r.unwrapContentKey(key); contentKey != nil {
 			plaintext, err := sm4.New([sm4.KeySize]byte(contentKey)).Decrypt(r.Ciphertext, r.id[:])
 			if err == nil && strictjson.Unmarshal(plaintext, &r.content) == nil {
@@ -139,7 +139,7 @@ func (s *storage) decrypt(r *record) error {
 
 // needsReencryption reports whether this node has a key that cannot decrypt r.
 func (s *storage) needsReencryption(r *record) bool {
-	return slices.ContainsFunc(s.keys, func(key *sm4.Cipher) bool { return r.unwrapContentKey(key) == nil })
+	return slices.ContainsFunc(s.wrappingKeys, func(key *sm4.Cipher) bool { return r.unwrapContentKey(key) == nil })
 }
 
 // save stores the next revision. It fails with state.Conflict if another writer stored that
@@ -155,7 +155,7 @@ func (s *storage) save(ctx context.Context, r *record) error {
 	r.Active = isOpen(r.state()) || r.FlagPending
 	r.WrappedKeys = nil
 	r.Ciphertext = sm4.New(contentKey).Encrypt(plaintext, r.id[:])
-	for _, key := range s.keys {
+	for _, key := range s.wrappingKeys {
 		r.WrappedKeys = append(r.WrappedKeys, key.Encrypt(contentKey[:], r.id[:]))
 	}
 
@@ -164,21 +164,21 @@ func (s *storage) save(ctx context.Context, r *record) error {
 		return err
 	}
 
-	return s.put(ctx, r, value)
+	return s.putNextRevision(ctx, r, value)
 }
 
-// create stores r unless its ID exists, and returns the stored record.
-func (s *storage) create(ctx context.Context, r *record) (*record, error) {
+// createOrLoad stores r unless its ID exists, and returns the stored record.
+func (s *storage) createOrLoad(ctx context.Context, r *record) (*record, error) {
 	if err := s.save(ctx, r); !hasRefusalCode(err, state.Conflict) {
 		return r, err
 	}
 
-	return s.load(ctx, r.id)
+	return s.loadLatest(ctx, r.id)
 }
 
-func (s *storage) remove(ctx context.Context, r *record) error { return s.put(ctx, r, nil) }
+func (s *storage) remove(ctx context.Context, r *record) error { return s.putNextRevision(ctx, r, nil) }
 
-func (s *storage) put(ctx context.Context, r *record, value []byte) error {
+func (s *storage) putNextRevision(ctx context.Context, r *record, value []byte) error {
 	o := state.Objection{
 		ID:            r.id,
 		Revision:      r.revision + 1,
