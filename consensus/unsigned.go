@@ -9,13 +9,13 @@ import (
 // ClaimTTLKey stores a short-lived value, unless its key has expired or already has a different
 // value. The call is idempotent. It needs no access token, because it is triggered by queries from
 // other provinces. Refusals: Malformed, NotReady, state.Conflict.
-func (r *Registry) ClaimNote(ctx context.Context, key state.TTLKey, value []byte) error {
+func (r *Registry) ClaimTTLKey(ctx context.Context, key state.TTLKey, value []byte) error {
 	return r.write(ctx, state.ClaimTTLKey{Key: key, Value: value})
 }
 
 // IncrementCounters adds one to each counter. A change of leader can make it count twice. Refusals:
 // Malformed, NotReady.
-func (r *Registry) CountNotes(ctx context.Context, keys []state.TTLKey) error {
+func (r *Registry) IncrementCounters(ctx context.Context, keys []state.TTLKey) error {
 	return r.write(ctx, state.IncrementCounters{Keys: keys})
 }
 

@@ -18,16 +18,16 @@ import (
 // ConsentPageSize is the maximum number of requests that PendingConsents returns.
 const ConsentPageSize = 256
 
-// parseConsentID parses a consent ID, which consists of the expiry and the name of a note in
-// hexadecimal.
-func parseConsentID(space state.TTLNamespace, id string) (state.TTLKey, bool) {
+// parseConsentID parses a consent ID, which consists of the expiry and the name of a state.TTLKey,
+// in hexadecimal.
+func parseConsentID(namespace state.TTLNamespace, id string) (state.TTLKey, bool) {
 	raw, err := hex.DecodeString(id)
 	if err != nil || len(raw) != 4+16 {
-		return state.TTLKey{Space: space}, false
+		return state.TTLKey{Space: namespace}, false
 	}
 
 	return state.TTLKey{
-		Space:     space,
+		Space:     namespace,
 		ExpiresAt: trust.Time(binary.BigEndian.Uint32(raw)),
 		Name:      [16]byte(raw[4:]),
 	}, true
@@ -36,12 +36,12 @@ func parseConsentID(space state.TTLNamespace, id string) (state.TTLKey, bool) {
 func (h *Home) answerConsent(ctx context.Context, q *query.Query) (a query.Answer, _ error) {
 	var request query.ConsentRequest
 	switch {
-	case strictjson.Unmarshal(q.Body, &request) != nil || !needsCode(request.Operation):
-		return a, errBadForm
+	case strictjson.Unmarshal(q.Body, &request) != nil || !isHolderCodeOperation(request.Operation):
+		return a, errMalformedField
 	case request.ID != "":
 		return h.pollConsent(ctx, q, request.ID)
 	case q.Identifier == "":
-		return a, errIncomplete
+		return a, errMissingField
 	case identifier.Check(q.Identifier) != nil && q.Identifier != "":
 		return a, errIssuerNeeded
 	case q.Purpose == "":
@@ -50,7 +50,7 @@ func (h *Home) answerConsent(ctx context.Context, q *query.Query) (a query.Answe
 
 	q.Holder = query.Holder{} // the per-identifier limit keeps the holder's phone from being flooded
 	return h.guessLimiter.run(ctx, q, func(ctx context.Context) (query.Answer, error) {
-		key := state.TTLKey{Space: state.NamespaceConsentRequests, ExpiresAt: h.cfg.Now() + codeLifetime, Name: randomID()}
+		key := state.TTLKey{Space: state.NamespaceConsentRequests, ExpiresAt: h.cfg.Now() + holderCodeLifetime, Name: randomID()}
 		pending := api.PendingConsent{
 			ID:         fmt.Sprintf("%08x%x", uint32(key.ExpiresAt), key.Name),
 			Expires:    key.ExpiresAt,
@@ -60,7 +60,7 @@ func (h *Home) answerConsent(ctx context.Context, q *query.Query) (a query.Answe
 			Operation:  request.Operation,
 			Identifier: q.Identifier,
 		}
-		if err := h.saveEncrypted(ctx, key, pending); err != nil {
+		if err := h.saveConsentValue(ctx, key, pending); err != nil {
 			return a, err
 		}
 
@@ -97,15 +97,15 @@ func (h *Home) pollConsent(ctx context.Context, q *query.Query, id string) (quer
 		consentState.Purpose = request.Purpose
 		consentState.Grants = []query.ConsentGrant{{
 			Identifier: request.Identifier,
-			HolderCode: h.makeCode(permissionFor(request, decision), key.ExpiresAt, key.Name),
+			HolderCode: h.makeHolderCode(permissionFor(request, decision), key.ExpiresAt, key.Name),
 		}}
 	}
 
 	return consentAnswer(consentState)
 }
 
-func permissionFor(p *api.PendingConsent, d *api.ConsentDecision) *Permission {
-	return &Permission{
+func permissionFor(p *api.PendingConsent, d *api.ConsentDecision) *HolderPermission {
+	return &HolderPermission{
 		Identifier: p.Identifier,
 		Province:   p.Province,
 		Authority:  p.Authority,
@@ -134,7 +134,7 @@ func (h *Home) PendingConsents(ctx context.Context, afterID string) ([]api.Pendi
 	requests := []api.PendingConsent{}
 	err := h.cfg.RaftState.ReadNotes(func(r store.Reader) (readErr error) {
 		err := state.EachTTLValueAfter(r, startKey, func(encrypted []byte) bool {
-			if p := decryptNote[api.PendingConsent](h, startKey, encrypted); p != nil {
+			if p := decryptConsentValue[api.PendingConsent](h, startKey, encrypted); p != nil {
 				var decision []byte
 				key, _ := parseConsentID(state.NamespaceConsentDecisions, p.ID)
 				if decision, readErr = state.LoadTTLValue(r, key); decision == nil {
@@ -169,13 +169,13 @@ func (h *Home) DecideConsent(ctx context.Context, id string, decision api.Consen
 
 	if !decision.Granted {
 		decision = api.ConsentDecision{}
-	} else if err := h.checkPermission(permissionFor(request, &decision)); err != nil {
+	} else if err := h.validateHolderPermission(permissionFor(request, &decision)); err != nil {
 		return err
 	}
 
 	switch {
 	case storedDecision == nil:
-		return h.saveEncrypted(ctx, key, decision)
+		return h.saveConsentValue(ctx, key, decision)
 	case *storedDecision != decision:
 		return trust.Refuse(state.Conflict, "the holder has already made a different decision")
 	}
@@ -190,36 +190,36 @@ func (h *Home) loadConsent(ctx context.Context, key state.TTLKey) (*api.PendingC
 	}
 
 	key.Space = state.NamespaceConsentRequests
-	request, err := h.cfg.readNote(key)
+	encryptedRequest, err := h.cfg.loadTTLValue(key)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	p := decryptNote[api.PendingConsent](h, key, request)
+	request := decryptConsentValue[api.PendingConsent](h, key, encryptedRequest)
 	key.Space = state.NamespaceConsentDecisions
-	decision, err := h.cfg.readNote(key)
-	return p, decryptNote[api.ConsentDecision](h, key, decision), err
+	encryptedDecision, err := h.cfg.loadTTLValue(key)
+	return request, decryptConsentValue[api.ConsentDecision](h, key, encryptedDecision), err
 }
 
-func (h *Home) saveEncrypted(ctx context.Context, key state.TTLKey, v any) error {
+func (h *Home) saveConsentValue(ctx context.Context, key state.TTLKey, v any) error {
 	plaintext, err := strictjson.Marshal(v)
 	if err != nil {
 		return err
 	}
 
-	ciphertext := h.noteCipher.Encrypt(plaintext, []byte{byte(key.Space)})
+	ciphertext := h.consentCipher.Encrypt(plaintext, []byte{byte(key.Space)})
 	if len(ciphertext) > state.MaxTTLValueBytes {
-		return errBadForm
+		return errMalformedField
 	}
 
-	return h.cfg.RaftState.ClaimNote(ctx, key, ciphertext)
+	return h.cfg.RaftState.ClaimTTLKey(ctx, key, ciphertext)
 }
 
-// decryptNote decrypts and decodes a note. It returns nil if the note is absent or was encrypted
-// before the key changed.
-func decryptNote[T any](h *Home, key state.TTLKey, ciphertext []byte) *T {
+// decryptConsentValue decrypts and decodes a stored consent request or decision. It returns nil if
+// the value is absent or was encrypted before the encryption key changed.
+func decryptConsentValue[T any](h *Home, key state.TTLKey, ciphertext []byte) *T {
 	v := new(T)
-	plaintext, err := h.noteCipher.Decrypt(ciphertext, []byte{byte(key.Space)})
+	plaintext, err := h.consentCipher.Decrypt(ciphertext, []byte{byte(key.Space)})
 	if err != nil || strictjson.Unmarshal(plaintext, v) != nil {
 		return nil
 	}

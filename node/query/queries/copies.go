@@ -16,8 +16,8 @@ import (
 
 // A copyChecker checks the files that a store or a home province returns.
 type copyChecker struct {
-	cfg   *Config
-	slots chan struct{} // bounds the memory used by decompressed files
+	cfg       *Config
+	semaphore chan struct{} // bounds the memory used by decompressed files
 }
 
 func newCopyChecker(cfg *Config) copyChecker {
@@ -26,8 +26,8 @@ func newCopyChecker(cfg *Config) copyChecker {
 
 func (c copyChecker) check(ctx context.Context, q *query.Query, file []byte) (err error) {
 	select {
-	case c.slots <- struct{}{}:
-		defer func() { <-c.slots }()
+	case c.semaphore <- struct{}{}:
+		defer func() { <-c.semaphore }()
 	case <-ctx.Done():
 		return errUnavailable
 	}

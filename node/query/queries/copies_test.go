@@ -87,7 +87,7 @@ func TestFilesInMemoryAreBounded(t *testing.T) {
 			return query.Answer{Outcome: query.Answered, File: []byte("a file")}
 		}
 
-		slots := f.home.copyChecker.slots
+		slots := f.home.copyChecker.semaphore
 		for range cap(slots) { // the checks are busy
 			slots <- struct{}{}
 		}

@@ -16,79 +16,79 @@ import (
 
 const fieldIssuerName = "certificateIssuingAuthorityName"
 
-// paperFields are the fields that a clerk compares with a paper licence, in addition to the masked
-// name and number. They do not identify anyone.
-var paperFields = []string{"certificateIssuedDate", "certificateEffectiveDate", "certificateExpiringDate"}
+// paperLicenceFields are the fields that a clerk compares with a paper licence, in addition to the
+// masked name and number. They do not identify anyone.
+var paperLicenceFields = []string{"certificateIssuedDate", "certificateEffectiveDate", "certificateExpiringDate"}
 
-// disclose returns what the requester may learn about a licence. For a licence that is not in
-// force, it returns neither fields nor a holder's code.
-func (q *codeQuery) disclose(cred loggedCredential) query.DisclosedLicence {
-	allFields := cred.record.AllFields()
+// discloseLicence returns what the requester may learn about a licence. For a licence that is not
+// in force, it returns neither fields nor a holder's code.
+func (r *codeResponder) discloseLicence(cred credentialWithStatus) query.DisclosedLicence {
+	allFields := cred.storeRecord.AllFields()
 	licence := query.DisclosedLicence{
 		Type:          cred.Type,
 		Authority:     cred.Issuer,
 		AuthorityName: allFields[fieldIssuerName],
-		Status:        cred.MergeStoreStatus(cred.record.Status),
+		Status:        cred.MergeStoreStatus(cred.storeRecord.Status),
 	}
 	if licence.Status == query.StatusUnknown {
 		licence.Reason = string(cred.Reason)
 	}
 
 	if licence.AuthorityName == "" {
-		licence.AuthorityName = listedIssuerName(q.cfg.Registry.View().Provinces[q.cfg.LocalProvince], cred)
+		licence.AuthorityName = listedIssuerName(r.cfg.Registry.View().Provinces[r.cfg.LocalProvince], cred)
 	}
 
 	claims := []credential.Claim{
 		{Name: "certificateTypeName", Value: allFields["certificateTypeName"]},
 		{Name: dialect.FieldTitle, Value: allFields[dialect.FieldTitle]},
 	}
-	for _, h := range cred.record.Holders {
+	for _, h := range cred.storeRecord.Holders {
 		claims = append(claims, credential.Claim{Name: fieldHolderName, Value: strings.TrimSpace(h.Name)})
 	}
 
 	licence.TypeName = verdict.TypeName(claims)
-	if !q.releasePolicy.MatchOnly {
-		licence.Holder = maskedNames(cred.record.Holders)
+	if !r.releasePolicy.MatchOnly {
+		licence.Holder = maskedNames(cred.storeRecord.Holders)
 	}
 
 	if licence.Status != query.StatusActive {
 		return licence
 	}
 
-	discloseAll := q.request.Disclose && q.authorizeByLaw(cred.Type, query.OpInfo)
-	disclosePaperFields := !q.isLive && !q.releasePolicy.MatchOnly
+	discloseAll := r.request.Disclose && r.authorizeByLaw(cred.Type, query.OpInfo)
+	disclosePaperFields := !r.isLiveCode && !r.releasePolicy.MatchOnly
 	licence.Fields = maps.Clone(allFields)
 	maps.DeleteFunc(licence.Fields, func(name, _ string) bool {
-		return !discloseAll && !slices.Contains(q.releasePolicy.Fields, name) &&
-			(!disclosePaperFields || !slices.Contains(paperFields, name))
+		return !discloseAll && !slices.Contains(r.releasePolicy.Fields, name) &&
+			(!disclosePaperFields || !slices.Contains(paperLicenceFields, name))
 	})
 
-	number := cmp.Or(allFields[dialect.FieldNumber], cred.record.LocalNumber)
+	number := cmp.Or(allFields[dialect.FieldNumber], cred.storeRecord.LocalNumber)
 	if disclosePaperFields && number != "" && licence.Fields[dialect.FieldNumber] == "" {
 		licence.Fields[dialect.FieldNumber] = maskedNumber(number)
 	}
 
 	// A printed code does not involve any action by the holder.
-	if allowedOps := q.releasePolicy.HolderCode; q.isLive && len(allowedOps) > 0 {
-		p := Permission{
+	if allowedOps := r.releasePolicy.HolderCode; r.isLiveCode && len(allowedOps) > 0 {
+		p := HolderPermission{
 			Identifier: cred.Text(),
-			Province:   q.query.From,
-			Authority:  q.query.Authority,
-			Purpose:    q.query.Purpose,
+			Province:   r.query.From,
+			Authority:  r.query.Authority,
+			Purpose:    r.query.Purpose,
 		}
 		if !slices.Contains(allowedOps, string(query.OpInfo)) || !slices.Contains(allowedOps, string(query.OpCopy)) {
 			p.Operation = query.Operation(allowedOps[0])
 		}
 
 		licence.Identifier = p.Identifier
-		licence.HolderCode = q.home.makeCode(&p, q.cfg.Now()+codeLifetime, randomID())
+		licence.HolderCode = r.homeService.makeHolderCode(&p, r.cfg.Now()+holderCodeLifetime, randomID())
 	}
 
 	return licence
 }
 
 // listedIssuerName returns the name of a licence's issuer in the trust list, or "".
-func listedIssuerName(p *registry.Province, c loggedCredential) string {
+func listedIssuerName(p *registry.Province, c credentialWithStatus) string {
 	if p.HasUsableList() && p.HasAuthority(c.Issuer) {
 		for a := range p.List.Select(list.ByAuthority(c.Issuer)).Anchors() {
 			if a.Authority == c.Issuer && a.IssuesType(c.Type) {

@@ -70,7 +70,7 @@ func (s *Service) open(host *feature.Host, cfg FeatureConfig) error {
 		home = auditedHome{home, host.Audit}
 	}
 
-	remote := relay.New(relay.Config{
+	queryRelay := relay.New(relay.Config{
 		LocalProvince: serviceCfg.LocalProvince,
 		Cipher:        query.NewCipher(serviceCfg.LocalProvince, host.Keys.Operator, host.Keys.Encryption...),
 		View:          host.PublishedRegistry.View,
@@ -79,9 +79,9 @@ func (s *Service) open(host *feature.Host, cfg FeatureConfig) error {
 		Clock:         host.Clock,
 		Logger:        host.Log.With("part", "relay"),
 	})
-	s.sender = NewSender(serviceCfg, s.home, remote)
-	cfg.Federation.ServeQueries(remote.Receive)
-	return errors.Join(host.Metrics.Register(remote), host.Metrics.Register(s.home.Collector()))
+	s.sender = NewSender(serviceCfg, s.home, queryRelay)
+	cfg.Federation.ServeQueries(queryRelay.Receive)
+	return errors.Join(host.Metrics.Register(queryRelay), host.Metrics.Register(s.home.Collector()))
 }
 
 // Ask calls Sender.Ask.

@@ -13,32 +13,32 @@ import (
 )
 
 // findByHolder searches all stores for a holder's credentials of one type and adds them to the
-// inquiry's credentials. It returns errNotFound if there are none, and errNotInForce if a store
+// responder's credentials. It returns errNotFound if there are none, and errNotInForce if a store
 // withholds them because of their status. It fails if any store fails, because a partial result
 // would be mistaken for a complete one.
-func (in *inquiry) findByHolder(
+func (in *responder) findByHolder(
 	ctx context.Context,
 	credentialType string,
 	holder query.Holder,
 ) (results []query.SearchResult, err error) {
-	emptyErr := errNoStore
-	for _, s := range in.home.storesOf(credentialType) {
+	noResultsErr := errNoStore
+	for _, s := range in.homeService.storesForType(credentialType) {
 		storeResults, err := in.findInStore(ctx, s, credentialType, holder)
 		results = append(results, storeResults...)
 		switch {
 		case errors.Is(err, errNotInForce):
-			emptyErr = errNotInForce
+			noResultsErr = errNotInForce
 		case err != nil && !errors.Is(err, errNotFound):
 			return nil, err
-		case len(results) > maxFound:
+		case len(results) > maxCredentialsFound:
 			return nil, errBadStoreAnswer
-		case emptyErr == errNoStore:
-			emptyErr = errNotFound
+		case noResultsErr == errNoStore:
+			noResultsErr = errNotFound
 		}
 	}
 
 	if len(results) == 0 {
-		return nil, emptyErr
+		return nil, noResultsErr
 	}
 
 	return results, nil
@@ -46,32 +46,32 @@ func (in *inquiry) findByHolder(
 
 // findInStore searches under each form of the holder's number, because a store may keep one licence
 // under the old number and another under the new number.
-func (in *inquiry) findInStore(
+func (in *responder) findInStore(
 	ctx context.Context,
 	s *limitedStore,
 	credentialType string,
 	holder query.Holder,
 ) (results []query.SearchResult, withheldErr error) {
-	find := in.findInDialect
+	find := in.findViaDialect
 	if s.Adapter != nil {
-		find = in.findInAdapter
+		find = in.findViaAdapter
 	}
 
-	initialCount := len(in.credentials)
-	for i, form := range names.HolderSpellings(holder) {
-		formResults, err := find(ctx, s, credentialType, form)
+	initialCredCount := len(in.credentials)
+	for i, spelling := range names.HolderSpellings(holder) {
+		spellingResults, err := find(ctx, s, credentialType, spelling)
 		switch r, isRefusal := errors.AsType[*refusal](err); {
 		case err == nil, r == errNotFound:
 		case r == errNotInForce:
 			withheldErr = err
-		case i > 0 && isRefusal && r.outcome != query.TryLater && len(in.credentials) == initialCount+len(results):
+		case i > 0 && isRefusal && r.outcome != query.TryLater && len(in.credentials) == initialCredCount+len(results):
 			// Some stores accept only one form of the number.
 		default:
 			return nil, err
 		}
 
 		// The identity card that is in force has the newest number.
-		if results = append(results, formResults...); len(results) > 0 && in.query.Operation == query.OpIdentity {
+		if results = append(results, spellingResults...); len(results) > 0 && in.query.Operation == query.OpIdentity {
 			break
 		}
 	}
@@ -80,11 +80,11 @@ func (in *inquiry) findInStore(
 }
 
 // hasCredential reports whether the credential was already found under another form of the number.
-func (in *inquiry) hasCredential(id string) bool {
-	return slices.ContainsFunc(in.credentials, func(c loggedCredential) bool { return c.Text() == id })
+func (in *responder) hasCredential(id string) bool {
+	return slices.ContainsFunc(in.credentials, func(c credentialWithStatus) bool { return c.Text() == id })
 }
 
-func (in *inquiry) findInDialect(
+func (in *responder) findViaDialect(
 	ctx context.Context,
 	s *limitedStore,
 	credentialType string,
@@ -97,11 +97,11 @@ func (in *inquiry) findInDialect(
 
 	for i, f := range a.Found {
 		l, _, err := identifier.ParseLicence(f.Identifier)
-		if err != nil || l.Type != credentialType || i == maxFound {
+		if err != nil || l.Type != credentialType || i == maxCredentialsFound {
 			return nil, errBadStoreAnswer
 		}
 
-		if in.home.storeOf(l.Type, l.Issuer) != s || in.hasCredential(l.Text()) {
+		if in.homeService.storeForLicence(l.Type, l.Issuer) != s || in.hasCredential(l.Text()) {
 			continue
 		}
 
@@ -115,7 +115,7 @@ func (in *inquiry) findInDialect(
 	return results, err
 }
 
-func (in *inquiry) findInAdapter(
+func (in *responder) findViaAdapter(
 	ctx context.Context,
 	s *limitedStore,
 	credentialType string,
@@ -127,7 +127,7 @@ func (in *inquiry) findInAdapter(
 			continue
 		}
 
-		c, err := in.lookupRecord(ctx, &licence)
+		c, err := in.lookupRecordStatus(ctx, &licence)
 		if err != nil {
 			return nil, err
 		}

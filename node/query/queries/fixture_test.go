@@ -115,7 +115,7 @@ func newFixture(t testing.TB) *fixture {
 		RaftState:     f,
 		UsageRecorder: f,
 		Settings:      func() *config.Services { return services },
-		Stores:        []Store{{Dialect: answerFunc(func(q query.Query) query.Answer { return f.store(q) })}},
+		Stores:        []Store{{DialectClient: answerFunc(func(q query.Query) query.Answer { return f.store(q) })}},
 	}
 	f.restart()
 	return f
@@ -166,7 +166,7 @@ func (f *fixture) query(op query.Operation) query.Query {
 
 func (f *fixture) withCode(op query.Operation) query.Query {
 	q := f.query(op)
-	code, _, err := f.home.IssueCode(Permission{
+	code, _, err := f.home.IssueHolderCode(HolderPermission{
 		Identifier: f.id,
 		Province:   shanghai,
 		Authority:  hall,
@@ -231,11 +231,11 @@ func (f *fixture) StoreQuery(uses []wire.UsageRecord) (int, error) {
 	return len(uses), f.recordsErr
 }
 
-func (f *fixture) ClaimNote(_ context.Context, key state.TTLKey, value []byte) error {
+func (f *fixture) ClaimTTLKey(_ context.Context, key state.TTLKey, value []byte) error {
 	return f.apply(&state.ClaimTTLKey{Now: f.now, Key: key, Value: value})
 }
 
-func (f *fixture) CountNotes(_ context.Context, keys []state.TTLKey) error {
+func (f *fixture) IncrementCounters(_ context.Context, keys []state.TTLKey) error {
 	return f.apply(&state.IncrementCounters{Now: f.now, Keys: keys})
 }
 

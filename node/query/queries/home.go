@@ -25,7 +25,7 @@ type Home struct {
 	guessLimiter  guessLimiter
 	copyChecker   copyChecker
 	copySlots     *semaphore.Weighted // has maxConcurrentCopies slots
-	noteCipher    *sm4.Cipher
+	consentCipher *sm4.Cipher
 	answerCounter *prometheus.CounterVec
 }
 
@@ -33,12 +33,12 @@ type Home struct {
 func NewHome(cfg Config) *Home {
 	key := cfg.keyedDigest("note-encryption")
 	return &Home{
-		cfg:          cfg,
-		guessLimiter: guessLimiter{cfg: &cfg, inFlight: map[state.TTLKey]int{}},
-		copyChecker:  newCopyChecker(&cfg),
-		noteCipher:   sm4.New([16]byte(key[:])),
-		copySlots:    semaphore.NewWeighted(maxConcurrentCopies),
-		stores:       newLimitedStores(cfg.Stores),
+		cfg:           cfg,
+		guessLimiter:  guessLimiter{cfg: &cfg, inFlightCounts: map[state.TTLKey]int{}},
+		copyChecker:   newCopyChecker(&cfg),
+		consentCipher: sm4.New([16]byte(key[:])),
+		copySlots:     semaphore.NewWeighted(maxConcurrentCopies),
+		stores:        newLimitedStores(cfg.Stores),
 		answerCounter: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hutong_services_answers_total",
 			Help: "Answers about this province's credentials, by requesting province, operation and outcome.",
@@ -84,24 +84,24 @@ func (h *Home) dispatch(ctx context.Context, q query.Query) (query.Answer, error
 		return h.answerConsent(ctx, &q)
 	}
 
-	in := inquiry{home: h, cfg: &h.cfg, query: q}
-	a, err := in.answer(ctx)
+	rs := responder{homeService: h, cfg: &h.cfg, query: q}
+	a, err := rs.answer(ctx)
 	a = h.cfg.finalAnswer(&q, a, err)
-	return a, in.recordUsage(&a)
+	return a, rs.recordUsage(&a)
 }
 
-// An inquiry holds the state of one query while it is being answered.
-type inquiry struct {
-	home          *Home
+// A responder holds the state of one query while it is being answered.
+type responder struct {
+	homeService   *Home
 	cfg           *Config
 	query         query.Query
 	requestedName identifier.Name // the query's identifier, parsed
 
-	credentials []loggedCredential // the credentials involved; each gets a usage record
+	credentials []credentialWithStatus // the credentials involved; each gets a usage record
 	legalBasis  string
 }
 
-func (in *inquiry) answer(ctx context.Context) (query.Answer, error) {
+func (in *responder) answer(ctx context.Context) (query.Answer, error) {
 	in.requestedName, _ = identifier.ParseName(in.query.Identifier) // already validated, or empty
 	// Without an issuer, the store determines which credential is meant.
 	if in.requestedName.Issuer != "" {
@@ -110,30 +110,30 @@ func (in *inquiry) answer(ctx context.Context) (query.Answer, error) {
 		}
 	}
 
-	run := in.answerStatus
+	answerOperation := in.answerStatus
 	switch in.query.Operation {
 	case query.OpCode:
-		return in.answerCode(ctx)
+		return in.answerScannedCode(ctx)
 	case query.OpInfo:
 		return in.runIfAuthorized(ctx, in.answerInfo)
 	case query.OpCopy:
 		return in.runIfAuthorized(ctx, in.answerCopy)
 	case query.OpSearch:
-		run = in.answerSearch
+		answerOperation = in.answerSearch
 	case query.OpCompare:
-		run = in.answerCompare
+		answerOperation = in.answerCompare
 	case query.OpIdentity:
-		run = in.answerIdentity
+		answerOperation = in.answerIdentity
 		if in.cfg.Settings().IdentityType == "" {
 			return query.Answer{}, errNotOffered
 		}
 	}
 
-	if err := in.checkRight(); err != nil {
+	if err := in.checkAuthorization(); err != nil {
 		return query.Answer{}, err
 	}
 
-	a, err := in.home.guessLimiter.run(ctx, &in.query, run)
+	a, err := in.homeService.guessLimiter.run(ctx, &in.query, answerOperation)
 	return explainMiss(&in.query, a, err)
 }
 
@@ -142,7 +142,7 @@ type operationFunc func(context.Context) (query.Answer, error)
 
 // runIfAuthorized calls fetch if the holder's code or a right allows it. It spends the code last,
 // so that a store failure does not waste the code.
-func (in *inquiry) runIfAuthorized(ctx context.Context, fetch operationFunc) (a query.Answer, err error) {
+func (in *responder) runIfAuthorized(ctx context.Context, fetch operationFunc) (a query.Answer, err error) {
 	if in.query.HolderCode == "" {
 		if !in.authorizeByLaw(in.requestedName.Type, in.query.Operation) {
 			return a, errHolderCodeNeeded
@@ -152,21 +152,21 @@ func (in *inquiry) runIfAuthorized(ctx context.Context, fetch operationFunc) (a 
 		return fetch(ctx)
 	}
 
-	code, err := in.home.verifyCode(&in.query, in.query.Operation)
+	code, err := in.homeService.verifyHolderCode(&in.query, in.query.Operation)
 	if err != nil {
 		return a, err
 	}
 
-	in.legalBasis = basisCode
-	in.capCopyExpiry(code.copyDays)
+	in.legalBasis = legalBasisHolderCode
+	in.capCopyExpiry(code.copyLifetimeDays)
 	if a, err = fetch(ctx); err != nil {
 		return a, err
 	}
 
-	return a, in.home.spendCode(ctx, code)
+	return a, in.homeService.spendHolderCode(ctx, code)
 }
 
-func (in *inquiry) capCopyExpiry(days int) {
+func (in *responder) capCopyExpiry(days int) {
 	const day = 24 * 3600
 	now := min(in.cfg.Now(), in.query.Time) // the requesting node checks the copy by its own clock
 	in.query.Until = min(cmp.Or(in.query.Until, now+defaultCopyDays*day), now+trust.Time(days)*day)

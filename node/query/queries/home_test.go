@@ -61,12 +61,12 @@ func TestHolderCode(t *testing.T) {
 			}
 		}, "code-used"},
 		"twice, with a slow clock after the sweep": {func(f *fixture, q *query.Query) {
-			code := trusttest.Must(f.home.verifyCode(q, query.OpInfo))
+			code := trusttest.Must(f.home.verifyHolderCode(q, query.OpInfo))
 			f.want(*q, "answered active")
 			f.now += 700
 			f.view.Provinces[guangdong].Head.Issued = f.now // stale data would answer nothing and spend no code
 			f.home.Ask(f.Context(), f.withCode(query.OpInfo))
-			if trusttest.Must(f.cfg.readNote(code.noteKey)) != nil {
+			if trusttest.Must(f.cfg.loadTTLValue(code.spentKey)) != nil {
 				f.Error("the expired note remains")
 			}
 
@@ -113,7 +113,7 @@ func TestRights(t *testing.T) {
 	}
 
 	f.want(f.query(query.OpSearch), "answered")
-	for i, want := range []RecordedQuery{{q.ID, "info", "not-allowed", basisNone}, {q.ID, "info", "answered", basisLaw}} {
+	for i, want := range []RecordedQuery{{q.ID, "info", "not-allowed", legalBasisNone}, {q.ID, "info", "answered", legalBasisLaw}} {
 		if got, _ := RecordedQueryOf(&f.uses[i]); got != want || f.uses[i].Subject != f.key.Subject(f.id) {
 			t.Errorf("record %d = %+v, want %+v", i, f.uses[i], want)
 		}
@@ -174,7 +174,7 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 		}
 
 		q := f.query(c.op)
-		if needsCode(c.op) {
+		if isHolderCodeOperation(c.op) {
 			q = f.withCode(c.op)
 		}
 
@@ -306,7 +306,7 @@ func TestConsent(t *testing.T) {
 
 	q.From = "330000"
 	f.want(q, "consent-unknown")
-	f.now += codeLifetime + 1
+	f.now += holderCodeLifetime + 1
 	send(yes, query.ConsentExpired)
 	if bytes.Contains(f.commands, []byte(purpose)) || bytes.Contains(f.commands, []byte(f.id)) {
 		t.Error("the commands contain the purpose or the identifier")

@@ -13,12 +13,12 @@ import (
 
 // Limits on a holder's credentials of one type.
 const (
-	maxFound    = 256
-	maxCompared = 8 // each comparison costs a call to the store
+	maxCredentialsFound    = 256
+	maxCredentialsCompared = 8 // each comparison costs a call to the store
 )
 
-func (in *inquiry) answerStatus(ctx context.Context) (query.Answer, error) {
-	if err := in.loadCredential(ctx); err != nil {
+func (in *responder) answerStatus(ctx context.Context) (query.Answer, error) {
+	if err := in.loadRequestedCredential(ctx); err != nil {
 		return query.Answer{}, err
 	}
 
@@ -29,21 +29,21 @@ func (in *inquiry) answerStatus(ctx context.Context) (query.Answer, error) {
 
 	a, err := in.askStore(ctx, c, query.Query{Operation: query.OpStatus})
 	if err == nil {
-		c, err = in.lookupWithFields(ctx, c, a.Fields)
+		c, err = in.lookupStatusWithFields(ctx, c, a.Fields)
 	}
 
 	return query.Answer{Outcome: query.Answered, Status: c.MergeStoreStatus(a.Status)}, err
 }
 
-// lookupWithFields looks c up again using the fields, if any, that a store speaking a dialect has
-// returned. The fields supply the credential's dates.
-func (in *inquiry) lookupWithFields(
+// lookupStatusWithFields looks c up again using the fields, if any, that a store speaking a dialect
+// has returned. The fields supply the credential's dates.
+func (in *responder) lookupStatusWithFields(
 	ctx context.Context,
-	c loggedCredential,
+	c credentialWithStatus,
 	fields map[string]string,
-) (loggedCredential, error) {
+) (credentialWithStatus, error) {
 	switch {
-	case c.record != nil || len(fields) == 0:
+	case c.storeRecord != nil || len(fields) == 0:
 		return c, nil
 	case fields[fieldIdentifier] != c.Text():
 		return c, errBadStoreAnswer
@@ -54,10 +54,10 @@ func (in *inquiry) lookupWithFields(
 
 // fetchFields returns all fields of a credential, after checking that they belong to that
 // credential.
-func (in *inquiry) fetchFields(ctx context.Context, cred loggedCredential) (query.Answer, error) {
+func (in *responder) fetchFields(ctx context.Context, cred credentialWithStatus) (query.Answer, error) {
 	answer, err := in.askStore(ctx, cred, query.Query{Operation: query.OpInfo})
 	if err == nil {
-		if cred, err = in.lookupWithFields(ctx, cred, answer.Fields); err != nil {
+		if cred, err = in.lookupStatusWithFields(ctx, cred, answer.Fields); err != nil {
 			return query.Answer{}, err
 		}
 	}
@@ -83,8 +83,8 @@ func (in *inquiry) fetchFields(ctx context.Context, cred loggedCredential) (quer
 	return query.Answer{Outcome: query.Answered, Status: status, Fields: fields}, err
 }
 
-func (in *inquiry) answerInfo(ctx context.Context) (query.Answer, error) {
-	if err := in.loadCredential(ctx); err != nil {
+func (in *responder) answerInfo(ctx context.Context) (query.Answer, error) {
+	if err := in.loadRequestedCredential(ctx); err != nil {
 		return query.Answer{}, err
 	}
 
@@ -96,8 +96,8 @@ func (in *inquiry) answerInfo(ctx context.Context) (query.Answer, error) {
 	return a, err
 }
 
-func (in *inquiry) answerCopy(ctx context.Context) (answer query.Answer, err error) {
-	if err := in.loadCredential(ctx); err != nil {
+func (in *responder) answerCopy(ctx context.Context) (answer query.Answer, err error) {
+	if err := in.loadRequestedCredential(ctx); err != nil {
 		return query.Answer{}, err
 	}
 
@@ -105,18 +105,18 @@ func (in *inquiry) answerCopy(ctx context.Context) (answer query.Answer, err err
 	cred := in.credentials[0]
 	switch {
 	case q.Until <= in.cfg.Now():
-		return answer, errExpiryPassed
+		return answer, errCopyExpiryPassed
 	case cred.isNotInForce():
 		return answer, errNotInForce
 	case cred.Status == query.StatusUnknown:
 		return answer, errStatusUnclear
 	}
 
-	if in.home.copySlots.Acquire(ctx, 1) != nil {
+	if in.homeService.copySlots.Acquire(ctx, 1) != nil {
 		return answer, errUnavailable
 	}
 
-	defer in.home.copySlots.Release(1)
+	defer in.homeService.copySlots.Release(1)
 
 	if answer, err = in.askStore(
 		ctx,
@@ -131,11 +131,11 @@ func (in *inquiry) answerCopy(ctx context.Context) (answer query.Answer, err err
 		answer.Found = []query.SearchResult{{Identifier: cred.Text()}}
 	}
 
-	return answer, in.home.copyChecker.check(ctx, withResolvedIdentifier(*q, &answer), answer.File)
+	return answer, in.homeService.copyChecker.check(ctx, withResolvedIdentifier(*q, &answer), answer.File)
 }
 
-func (in *inquiry) answerCompare(ctx context.Context) (query.Answer, error) {
-	return in.bestMatch(ctx, in.query.Type, func(cred loggedCredential) (query.Match, string, error) {
+func (in *responder) answerCompare(ctx context.Context) (query.Answer, error) {
+	return in.bestMatch(ctx, in.query.Type, func(cred credentialWithStatus) (query.Match, string, error) {
 		if in.query.Type != "" && in.query.Type != cred.Type {
 			return query.Different, "", nil
 		}
@@ -157,7 +157,7 @@ func (in *inquiry) answerCompare(ctx context.Context) (query.Answer, error) {
 		case answer.Match == "":
 			return "", "", errBadStoreAnswer
 		case answer.Match == query.Same:
-			cred, err = in.lookupWithFields(ctx, cred, answer.Fields)
+			cred, err = in.lookupStatusWithFields(ctx, cred, answer.Fields)
 			return answer.Match, cred.MergeStoreStatus(answer.Status), err
 		case cred.isNotInForce() && answer.Match != query.Different && in.query.Identifier != "":
 			// Some stores deny that a revoked licence exists.
@@ -170,16 +170,16 @@ func (in *inquiry) answerCompare(ctx context.Context) (query.Answer, error) {
 
 // answerIdentity compares the name in the node, because the GB/T 36906 operation verifyinfo has no
 // result for "different".
-func (in *inquiry) answerIdentity(ctx context.Context) (query.Answer, error) {
-	return in.bestMatch(ctx, in.cfg.Settings().IdentityType, func(c loggedCredential) (query.Match, string, error) {
+func (in *responder) answerIdentity(ctx context.Context) (query.Answer, error) {
+	return in.bestMatch(ctx, in.cfg.Settings().IdentityType, func(c credentialWithStatus) (query.Match, string, error) {
 		a, err := in.fetchFields(ctx, c)
 		switch {
 		case errors.Is(err, errStatusUnclear), errors.Is(err, errNotFound): // the search did find the number
 			return query.CannotTell, "", nil
 		case err != nil:
 			return "", "", err
-		case c.record != nil && !query.IsNotInForce(a.Status):
-			return c.record.MatchHolder(in.query.Holder), "", nil
+		case c.storeRecord != nil && !query.IsNotInForce(a.Status):
+			return c.storeRecord.MatchHolder(in.query.Holder), "", nil
 		case query.IsNotInForce(a.Status):
 			return query.CannotTell, "", nil
 		}
@@ -196,10 +196,10 @@ func (in *inquiry) answerIdentity(ctx context.Context) (query.Answer, error) {
 // bestMatch compares the credential that the query names or, if it names none, each of the holder's
 // credentials of a type, and returns the best match. The compare function returns a match and a
 // status.
-func (in *inquiry) bestMatch(
+func (in *responder) bestMatch(
 	ctx context.Context,
 	credentialType string,
-	compare func(loggedCredential) (query.Match, string, error),
+	compare func(credentialWithStatus) (query.Match, string, error),
 ) (query.Answer, error) {
 	best := query.Answer{Outcome: query.Answered, Match: query.NoRecord}
 	if in.query.Identifier == "" {
@@ -209,13 +209,13 @@ func (in *inquiry) bestMatch(
 		} else if err != nil && !errors.Is(err, errNotFound) {
 			return best, err
 		}
-	} else if err := in.loadCredential(ctx); err != nil && !errors.Is(err, errNotFound) {
+	} else if err := in.loadRequestedCredential(ctx); err != nil && !errors.Is(err, errNotFound) {
 		return best, err
 	}
 
-	rank := []query.Match{query.NoRecord, query.CannotTell, query.Different, query.Same}
+	worstToBest := []query.Match{query.NoRecord, query.CannotTell, query.Different, query.Same}
 	for i, c := range in.credentials {
-		if i == maxCompared {
+		if i == maxCredentialsCompared {
 			return query.Answer{Outcome: query.Answered, Match: query.CannotTell}, nil
 		}
 
@@ -226,7 +226,7 @@ func (in *inquiry) bestMatch(
 			return best, err
 		}
 
-		if slices.Index(rank, match) >= slices.Index(rank, best.Match) {
+		if slices.Index(worstToBest, match) >= slices.Index(worstToBest, best.Match) {
 			best.Match = match
 			best.Status = status
 		}
@@ -245,7 +245,7 @@ func (in *inquiry) bestMatch(
 func explainMiss(q *query.Query, a query.Answer, err error) (query.Answer, error) {
 	switch isMiss := errors.Is(err, errNotFound) || a.Match == query.NoRecord; {
 	case (isMiss || a.Match == query.Different) && names.HasInvalidNumber(q.Holder):
-		return query.Answer{}, errBadNumber
+		return query.Answer{}, errBadIdentityNumber
 	case isMiss && q.Operation == query.OpSearch && names.IsAmbiguous(q.Holder.Name):
 		return query.Answer{}, errNameUnclear
 	}

@@ -14,10 +14,10 @@ type refusal struct {
 
 func (r *refusal) Error() string { return string(r.outcome) + ": " + r.reason }
 
-type message struct{ zh, en string }
+type explanation struct{ zh, en string }
 
-// messages explains outcomes, matches and reasons.
-var messages = map[string]message{
+// explanations explains outcomes, matches and reasons.
+var explanations = map[string]explanation{
 	string(query.Answered):    {"已答复", "Answered"},
 	string(query.NotFound):    {"发证省未检索到记录", "The home province has no such record"},
 	string(query.NotAllowed):  {"未获得授权", "Not allowed"},
@@ -44,24 +44,24 @@ var messages = map[string]message{
 }
 
 func defineRefusal(outcome query.Outcome, reason, zh, en string) *refusal {
-	messages[reason] = message{zh, en}
+	explanations[reason] = explanation{zh, en}
 	return &refusal{outcome, reason}
 }
 
 var (
-	errBadForm = defineRefusal(
+	errMalformedField = defineRefusal(
 		query.Malformed,
 		"bad-form",
 		"请求中有字段过长或格式有误",
 		"A field of the query is too long or malformed",
 	)
-	errStrayCode = defineRefusal(
+	errStrayLiveCode = defineRefusal(
 		query.Malformed,
 		"stray-code",
 		"有字段中扫入了动态码，请删去后重试",
 		"A live code was scanned into a field of the query; remove it",
 	)
-	errIncomplete = defineRefusal(
+	errMissingField = defineRefusal(
 		query.Malformed,
 		"incomplete",
 		"请求缺少此操作所需的字段",
@@ -79,7 +79,7 @@ var (
 		"证照标识有误：应以 1.2.156.3005.2 开头、以校验位结尾，不是证照编号；本省证照号码须同时给出证照类型代码",
 		"The identifier is malformed: expected a 证照标识 that starts with 1.2.156.3005.2 and ends with a check character, not the printed number; a local number also requires the type code",
 	)
-	errBadNumber = defineRefusal(
+	errBadIdentityNumber = defineRefusal(
 		query.Malformed,
 		"bad-number",
 		"公民身份号码的位数、出生日期或校验码有误，请核对",
@@ -91,8 +91,8 @@ var (
 		"姓名中有丢失的字或自造字，未能检索到；请重新输入该字",
 		"Nothing was found, and the name has a missing or private-use character; type that character again",
 	)
-	errPurposeNeeded = defineRefusal(query.Malformed, "purpose-needed", "请填写用途", "A purpose is required")
-	errExpiryPassed  = defineRefusal(
+	errPurposeNeeded    = defineRefusal(query.Malformed, "purpose-needed", "请填写用途", "A purpose is required")
+	errCopyExpiryPassed = defineRefusal(
 		query.Malformed,
 		"expiry-passed",
 		"加注件的截止时间已过",
@@ -134,7 +134,7 @@ var (
 		"发证省提供的文件不是本次请求的有效加注件",
 		"The file is not a valid copy for this query",
 	)
-	errRightNeeded = defineRefusal(
+	errNotAuthorized = defineRefusal(
 		query.NotAllowed,
 		"right-needed",
 		"发证省未授予本机关对此类证照的这项查询权限",
@@ -200,7 +200,7 @@ var (
 		"此码所示的证照过多，请指定类型",
 		"The code shows too many licences; specify a type",
 	)
-	errHomeOverreaches = defineRefusal(
+	errBadHomeAnswer = defineRefusal(
 		query.NotProvided,
 		"home-overreaches",
 		"发证省的答复格式有误，或涉及其无权作答的证照",
@@ -292,9 +292,9 @@ var notConfiguredErrs = []*refusal{
 
 // Explain returns a sentence about an answer, in Chinese and English.
 func Explain(a query.Answer) (zh, en string) {
-	m := cmp.Or(messages[a.Reason], messages[string(a.Outcome)])
+	m := cmp.Or(explanations[a.Reason], explanations[string(a.Outcome)])
 	if a.Outcome == query.Answered {
-		m = cmp.Or(messages[string(a.Match)], messages[string(a.Outcome)])
+		m = cmp.Or(explanations[string(a.Match)], explanations[string(a.Outcome)])
 	}
 
 	return m.zh, m.en

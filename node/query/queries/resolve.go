@@ -20,7 +20,7 @@ import (
 // allow this code to be sent to q.Home. Both the sender and the home province call it.
 func parseCodeRequest(v *registry.View, q *query.Query) (r query.CodeRequest, _ pattern.Pattern, _ error) {
 	if strictjson.Unmarshal(q.Body, &r) != nil {
-		return r, pattern.Pattern{}, errBadForm
+		return r, pattern.Pattern{}, errMalformedField
 	}
 
 	home, ok := v.CodePatterns().Recognize(string(r.Code)).SelectHome(q.Home, r.Pattern)
@@ -44,9 +44,9 @@ func isAuthoritative(v *registry.View, home trust.Province, credentialType, auth
 	return hasRegion || p.Entry.HasAuthorityGrant(authority) || p.HasAuthority(authority)
 }
 
-// sendCode sends a Code query to another province, once, and refuses an answer that goes beyond
-// that province's grants.
-func (s *Sender) sendCode(ctx context.Context, q query.Query) (query.Answer, error) {
+// sendCodeQuery sends a Code query to another province, once, and refuses an answer that goes
+// beyond that province's grants.
+func (s *Sender) sendCodeQuery(ctx context.Context, q query.Query) (query.Answer, error) {
 	v := s.cfg.Registry.View()
 	if _, _, err := parseCodeRequest(v, &q); err != nil {
 		return query.Answer{}, err
@@ -60,58 +60,58 @@ func (s *Sender) sendCode(ctx context.Context, q query.Query) (query.Answer, err
 			func(l query.DisclosedLicence) bool { return !isAuthoritative(v, q.Home, l.Type, l.Authority) },
 		) {
 		s.cfg.Logger.Warn("refused the home province's answer to a code query", "home", q.Home)
-		return query.Answer{}, errHomeOverreaches
+		return query.Answer{}, errBadHomeAnswer
 	}
 
 	if len(licences) > 0 {
 		limitPhotos(licences)
 		answer.Body, err = strictjson.Marshal(query.CodeAnswer{Licences: licences})
 		if err != nil {
-			return query.Answer{}, errHomeOverreaches // err may quote the content
+			return query.Answer{}, errBadHomeAnswer // err may quote the content
 		}
 	}
 
 	return query.Answer{Outcome: answer.Outcome, Reason: answer.Reason, Match: answer.Match, Body: answer.Body}, nil
 }
 
-// A codeQuery holds the state of one Code query while it is being answered.
-type codeQuery struct {
-	*inquiry
+// A codeResponder holds the state of one Code query while it is being answered.
+type codeResponder struct {
+	*responder
 	request       query.CodeRequest
-	isLive        bool
+	isLiveCode    bool
 	releasePolicy config.CodeDisclosurePolicy
 }
 
-// answerCode answers a Code query. Whatever can be refused without the resolver is refused first,
-// because the resolver may spend the code.
-func (in *inquiry) answerCode(ctx context.Context) (query.Answer, error) {
+// answerScannedCode answers a Code query. Whatever can be refused without the resolver is refused
+// first, because the resolver may spend the code.
+func (in *responder) answerScannedCode(ctx context.Context) (query.Answer, error) {
 	request, codePattern, err := parseCodeRequest(in.cfg.Registry.View(), &in.query)
 	if err != nil {
 		return query.Answer{}, err
 	}
 
-	cq := codeQuery{inquiry: in, request: request, isLive: codePattern.Kind == pattern.Live}
+	cr := codeResponder{responder: in, request: request, isLiveCode: codePattern.Kind == pattern.Live}
 	policies := in.cfg.Settings().Codes
 	if i := slices.IndexFunc(policies, func(c config.CodeDisclosurePolicy) bool { return c.Pattern == codePattern.ID }); i >= 0 {
-		cq.releasePolicy = policies[i]
+		cr.releasePolicy = policies[i]
 	}
 
-	if in.query.Type != "" && !cq.canReveal(in.query.Type) {
-		return query.Answer{}, errRightNeeded
+	if in.query.Type != "" && !cr.canRevealType(in.query.Type) {
+		return query.Answer{}, errNotAuthorized
 	}
 
 	// Misses are not counted per person, because one office could then lock a name out for
 	// everyone. A printed code is long-lived, however, so its holder does need such a counter.
 	limiterQuery := query.Query{Operation: query.OpCode, From: in.query.From, Authority: in.query.Authority}
-	if !cq.isLive {
+	if !cr.isLiveCode {
 		limiterQuery.Holder.Number = string(in.query.Authority) + string(request.Code)
 	}
 
 	// A type mismatch is not a miss: most people do not hold most types, and the requester could
 	// have seen all the types anyway.
 	var typeMatch query.Match
-	a, err := in.home.guessLimiter.run(ctx, &limiterQuery, func(ctx context.Context) (query.Answer, error) {
-		a, err := cq.resolve(ctx)
+	a, err := in.homeService.guessLimiter.run(ctx, &limiterQuery, func(ctx context.Context) (query.Answer, error) {
+		a, err := cr.resolveAndAnswer(ctx)
 		if in.query.Holder.Name+in.query.Holder.Number == "" {
 			typeMatch = a.Match
 			a.Match = ""
@@ -124,11 +124,11 @@ func (in *inquiry) answerCode(ctx context.Context) (query.Answer, error) {
 	return a, err
 }
 
-// canReveal reports whether the requester may learn that the code shows a licence of this type.
-func (q *codeQuery) canReveal(credentialType string) bool {
-	return q.canCheck(credentialType) ||
-		q.authorizeByLaw(credentialType, query.OpStatus) ||
-		q.isOpenType(q.releasePolicy.Types, credentialType)
+// canRevealType reports whether the requester may learn that the code shows a licence of this type.
+func (r *codeResponder) canRevealType(credentialType string) bool {
+	return r.authorizeStatusOrCompare(credentialType) ||
+		r.authorizeByLaw(credentialType, query.OpStatus) ||
+		r.isOpenType(r.releasePolicy.Types, credentialType)
 }
 
 var errsByCodeState = map[adapter.CodeState]error{
@@ -137,52 +137,52 @@ var errsByCodeState = map[adapter.CodeState]error{
 	adapter.CodeUnknown: errNotFound,
 }
 
-func (q *codeQuery) resolve(ctx context.Context) (answer query.Answer, err error) {
-	state, err := q.resolveCode(ctx, q.request.Pattern, q.request.Code)
+func (r *codeResponder) resolveAndAnswer(ctx context.Context) (answer query.Answer, err error) {
+	codeState, err := r.resolveCode(ctx, r.request.Pattern, r.request.Code)
 	if err != nil {
 		return answer, err
 	}
 
-	if err := errsByCodeState[state]; err != nil {
+	if err := errsByCodeState[codeState]; err != nil {
 		return answer, err
 	}
 
-	v := q.cfg.Registry.View()
-	embeddedID := identifier.Canonical(dialect.FindIdentifier(string(q.request.Code)))
-	q.credentials = slices.DeleteFunc(q.credentials, func(c loggedCredential) bool {
-		return !isAuthoritative(v, q.cfg.LocalProvince, c.Type, c.Issuer) ||
-			(embeddedID != "" && c.record.Identifier != "" && c.Text() != embeddedID)
+	v := r.cfg.Registry.View()
+	embeddedID := identifier.Canonical(dialect.FindIdentifier(string(r.request.Code)))
+	r.credentials = slices.DeleteFunc(r.credentials, func(c credentialWithStatus) bool {
+		return !isAuthoritative(v, r.cfg.LocalProvince, c.Type, c.Issuer) ||
+			(embeddedID != "" && c.storeRecord.Identifier != "" && c.Text() != embeddedID)
 	})
-	if len(q.credentials) == 0 {
+	if len(r.credentials) == 0 {
 		return answer, errBadStoreAnswer
 	}
 
 	visibleCreds := slices.DeleteFunc(
-		slices.Clone(q.credentials),
-		func(c loggedCredential) bool { return !q.canReveal(c.Type) },
+		slices.Clone(r.credentials),
+		func(c credentialWithStatus) bool { return !r.canRevealType(c.Type) },
 	)
 	// Anyone can compute a printed code, so any other answer would reveal who has such a licence.
-	if len(visibleCreds) == 0 && !q.isLive {
+	if len(visibleCreds) == 0 && !r.isLiveCode {
 		return answer, errNotFound
-	} else if len(visibleCreds) == 0 && q.query.Type == "" {
-		return answer, errRightNeeded
+	} else if len(visibleCreds) == 0 && r.query.Type == "" {
+		return answer, errNotAuthorized
 	}
 
-	if q.isLive {
-		q.legalBasis = cmp.Or(q.legalBasis, basisCode)
+	if r.isLiveCode {
+		r.legalBasis = cmp.Or(r.legalBasis, legalBasisHolderCode)
 	}
 
 	var body query.CodeAnswer
 	answer.Outcome = query.Answered
-	q.credentials = visibleCreds
-	if answer.Match, visibleCreds = q.filterMatching(visibleCreds); len(visibleCreds) > query.MaxShownLicences {
+	r.credentials = visibleCreds
+	if answer.Match, visibleCreds = r.filterMatching(visibleCreds); len(visibleCreds) > query.MaxShownLicences {
 		return answer, errTooManyLicences
 	} else if len(visibleCreds) > 0 {
-		q.credentials = visibleCreds
+		r.credentials = visibleCreds
 	}
 
 	for _, c := range visibleCreds {
-		body.Licences = append(body.Licences, q.disclose(c))
+		body.Licences = append(body.Licences, r.discloseLicence(c))
 	}
 
 	limitPhotos(body.Licences)
@@ -199,15 +199,15 @@ func (q *codeQuery) resolve(ctx context.Context) (answer query.Answer, err error
 
 // filterMatching returns the licences that match the type and the holder in the query. The match is
 // empty if the query specifies neither.
-func (q *codeQuery) filterMatching(creds []loggedCredential) (match query.Match, matchingCreds []loggedCredential) {
-	if q.query.Type+q.query.Holder.Name+q.query.Holder.Number == "" {
+func (r *codeResponder) filterMatching(creds []credentialWithStatus) (match query.Match, matchingCreds []credentialWithStatus) {
+	if r.query.Type+r.query.Holder.Name+r.query.Holder.Number == "" {
 		return "", creds
 	}
 
 	match = query.Different
 	for _, c := range creds {
-		switch holderMatch := c.record.MatchHolder(q.query.Holder); {
-		case q.query.Type != "" && q.query.Type != c.Type:
+		switch holderMatch := c.storeRecord.MatchHolder(r.query.Holder); {
+		case r.query.Type != "" && r.query.Type != c.Type:
 		case holderMatch == query.Same:
 			match = holderMatch
 			matchingCreds = append(matchingCreds, c)

@@ -505,7 +505,7 @@ func TestTheOwningStoresStatusCountsForACode(t *testing.T) {
 		"answered unknown:示**": {Outcome: query.NotFound}, // some stores deny that a revoked licence exists
 		"try-later":            {Outcome: query.TryLater},
 	} {
-		d.cfg.Stores[0] = Store{Dialect: answerFunc(func(q query.Query) query.Answer {
+		d.cfg.Stores[0] = Store{DialectClient: answerFunc(func(q query.Query) query.Answer {
 			says.ID = q.ID
 			return says
 		})}

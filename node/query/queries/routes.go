@@ -18,7 +18,7 @@ import (
 // Routes returns the API routes for requesters and for the holder platform.
 func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 	h := &handler{s, sender, home}
-	return route.WithNote(noteBody, []route.Route{
+	return route.WithNote(auditBody, []route.Route{
 		{ // a request for consent is a change
 			Pattern:       "POST /v1/queries",
 			Policy:        route.RequestersOnly,
@@ -48,7 +48,7 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 			Policy:        route.HolderPlatformOnly,
 			Audit:         route.AuditChange,
 			Class:         route.OtherEndpoint,
-			Handle:        h.handleIssueCode,
+			Handle:        h.handleIssueHolderCode,
 			SummaryZH:     "签发持证人授权码",
 			SummaryEN:     "Issue a holder's code",
 			RequiredToken: "holder platform",
@@ -82,8 +82,8 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 	})
 }
 
-// noteBody implements route.Route.Note.
-func noteBody(c *route.Call, body any) {
+// auditBody implements route.Route.AuditBody.
+func auditBody(c *route.Call, body any) {
 	switch b := body.(type) {
 	case api.Consents:
 		for _, consent := range b.Consents {
@@ -150,7 +150,7 @@ func (h *handler) handleQuery(c *route.Call) (err error) {
 		q.Identifier = identifier.LocalName(req.Type, req.Issuer, req.LocalNumber)
 	}
 
-	if err := checkMembers(&req); err != nil {
+	if err := checkNoIgnoredMembers(&req); err != nil {
 		return err
 	}
 
@@ -181,9 +181,9 @@ func parseHolder(prefix string, h api.Holder) (query.Holder, error) {
 	}, nil
 }
 
-// checkMembers refuses a member that the operation would ignore. The requester would otherwise
-// assume that the member had been compared.
-func checkMembers(req *api.Query) error {
+// checkNoIgnoredMembers refuses a member that the operation would ignore. The requester would
+// otherwise assume that the member had been compared.
+func checkNoIgnoredMembers(req *api.Query) error {
 	isOp := func(operations ...query.Operation) bool { return slices.Contains(operations, req.Operation) }
 	if !isOp(query.OpStatus, query.OpCompare, query.OpSearch, query.OpInfo, query.OpCopy, query.OpConsent) {
 		return trust.BadField("operation", "must be status, compare, search, info, copy or consent")
@@ -266,13 +266,13 @@ func (h *handler) sendAndRespond(c *route.Call, q query.Query) error {
 	})
 }
 
-func (h *handler) handleIssueCode(c *route.Call) error {
+func (h *handler) handleIssueHolderCode(c *route.Call) error {
 	var req api.HolderCodeRequest
 	if err := c.ReadJSON(h.TokenBodyQuota, route.MaxSmallBodyBytes, &req); err != nil {
 		return err
 	}
 
-	code, expiresAt, err := h.home.IssueCode(Permission{
+	code, expiresAt, err := h.home.IssueHolderCode(HolderPermission{
 		Identifier: req.Identifier,
 		Province:   req.Province,
 		Authority:  identifier.USCC(req.Authority),

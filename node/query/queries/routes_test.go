@@ -28,7 +28,7 @@ func TestAnIgnoredMemberIsRefused(t *testing.T) {
 		{api.Query{Operation: query.OpSearch, Identifier: f.id, Type: cardType, Holder: holder}, false},
 		{api.Query{Operation: query.OpCode}, false},
 	} {
-		if err := checkMembers(&c.q); (err == nil) != c.ok {
+		if err := checkNoIgnoredMembers(&c.q); (err == nil) != c.ok {
 			t.Errorf("query %d (%s): checkMembers = %v, want accepted: %v", i, c.q.Operation, err, c.ok)
 		}
 	}

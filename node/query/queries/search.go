@@ -11,7 +11,7 @@ import (
 
 // answerSearch lists a holder's credentials of one type. The holder's name is compared in the node,
 // because CertShare cannot carry a name and other stores compare names byte for byte.
-func (in *inquiry) answerSearch(ctx context.Context) (answer query.Answer, err error) {
+func (in *responder) answerSearch(ctx context.Context) (answer query.Answer, err error) {
 	holder := in.query.Holder
 	results, err := in.findByHolder(
 		ctx,
@@ -21,7 +21,7 @@ func (in *inquiry) answerSearch(ctx context.Context) (answer query.Answer, err e
 	r, ok := errors.AsType[*refusal](err)
 	if ok && holder.Name != "" && (r == errStoreRefused || r.outcome == query.Malformed) {
 		in.credentials = nil
-		results, err = in.findByName(ctx)
+		results, err = in.findByNameAndNumber(ctx)
 	}
 
 	if err == nil && holder.Name != "" {
@@ -46,11 +46,11 @@ func (in *inquiry) answerSearch(ctx context.Context) (answer query.Answer, err e
 	return answer, nil
 }
 
-// findByName searches a store that requires the holder's name. A "not found" from that store may
-// mean that the name is wrong, so misses are limited per number.
-func (in *inquiry) findByName(ctx context.Context) (results []query.SearchResult, _ error) {
-	guess := query.Query{Operation: namedSearch, From: in.query.From, Type: in.query.Type, Holder: in.query.Holder}
-	_, err := in.home.guessLimiter.run(ctx, &guess, func(ctx context.Context) (_ query.Answer, err error) {
+// findByNameAndNumber searches a store that requires the holder's name. A "not found" from that
+// store may mean that the name is wrong, so misses are limited per number.
+func (in *responder) findByNameAndNumber(ctx context.Context) (results []query.SearchResult, _ error) {
+	limiterQuery := query.Query{Operation: opSearchWithName, From: in.query.From, Type: in.query.Type, Holder: in.query.Holder}
+	_, err := in.homeService.guessLimiter.run(ctx, &limiterQuery, func(ctx context.Context) (_ query.Answer, err error) {
 		results, err = in.findByHolder(ctx, in.query.Type, in.query.Holder)
 		return query.Answer{}, err
 	})
@@ -59,23 +59,23 @@ func (in *inquiry) findByName(ctx context.Context) (results []query.SearchResult
 }
 
 // filterByName removes the credentials held under a different name from candidates and from the
-// inquiry's credentials. The match is CannotTell if the name on a remaining credential could not be
-// compared, and is empty otherwise. The name amounts to a guess about the number, so the limits on
-// comparisons apply.
-func (in *inquiry) filterByName(
+// responder's credentials. The match is CannotTell if the name on a remaining credential could not
+// be compared, and is empty otherwise. The name amounts to a guess about the number, so the limits
+// on comparisons apply.
+func (in *responder) filterByName(
 	ctx context.Context,
 	candidates []query.SearchResult,
 ) (results []query.SearchResult, match query.Match, _ error) {
-	var matchingCreds []loggedCredential
-	guess := query.Query{
+	var matchingCreds []credentialWithStatus
+	limiterQuery := query.Query{
 		Operation: query.OpCompare,
 		From:      in.query.From,
 		Authority: in.query.Authority,
 		Holder:    in.query.Holder,
 	}
-	_, err := in.home.guessLimiter.run(ctx, &guess, func(ctx context.Context) (a query.Answer, _ error) {
+	_, err := in.homeService.guessLimiter.run(ctx, &limiterQuery, func(ctx context.Context) (a query.Answer, _ error) {
 		for i, cred := range in.credentials {
-			holderMatch, err := in.compareHolder(ctx, cred, i < maxCompared)
+			holderMatch, err := in.compareHolder(ctx, cred, i < maxCredentialsCompared)
 			if err != nil {
 				return a, err
 			}
@@ -101,7 +101,7 @@ func (in *inquiry) filterByName(
 	case err != nil:
 		return nil, "", err
 	case len(results) == 0:
-		return nil, "", errNotFound // Keep the inquiry's credentials, so that the holder sees the attempt.
+		return nil, "", errNotFound // Keep the responder's credentials, so that the holder sees the attempt.
 	}
 
 	in.credentials = matchingCreds
@@ -111,8 +111,8 @@ func (in *inquiry) filterByName(
 // compareHolder compares the query's holder with the holders of a credential that was found by
 // number. The match is empty if the store withholds the name, or if getting the name requires a
 // call to the store and canCallStore is false.
-func (in *inquiry) compareHolder(ctx context.Context, cred loggedCredential, canCallStore bool) (query.Match, error) {
-	if cred.record == nil && !canCallStore {
+func (in *responder) compareHolder(ctx context.Context, cred credentialWithStatus, canCallStore bool) (query.Match, error) {
+	if cred.storeRecord == nil && !canCallStore {
 		return "", nil
 	}
 
@@ -123,8 +123,8 @@ func (in *inquiry) compareHolder(ctx context.Context, cred loggedCredential, can
 		return "", err
 	case err != nil && r != errStatusUnclear, name == "", names.IsMasked(name):
 		return "", nil
-	case cred.record != nil:
-		return cred.record.MatchHolder(in.query.Holder), nil
+	case cred.storeRecord != nil:
+		return cred.storeRecord.MatchHolder(in.query.Holder), nil
 	}
 
 	// The store matched the number, even if it returns the number masked.

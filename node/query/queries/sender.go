@@ -25,15 +25,14 @@ const creditCodeLength = 18
 
 // A Sender sends the queries of this province's authorities. It is safe for concurrent use.
 type Sender struct {
-	cfg          Config
-	home, remote Answerer
-	copyChecker  copyChecker
+	cfg           Config
+	local, remote Answerer
+	copyChecker   copyChecker
 }
 
-// NewSender returns a Sender that uses home for the local province and remote for all other
-// provinces.
-func NewSender(cfg Config, home, remote Answerer) *Sender {
-	return &Sender{cfg, home, remote, newCopyChecker(&cfg)}
+// NewSender returns a Sender that uses local for this province and remote for all other provinces.
+func NewSender(cfg Config, local, remote Answerer) *Sender {
+	return &Sender{cfg, local, remote, newCopyChecker(&cfg)}
 }
 
 // Ask sets ID, Time, From and AuthorityName, and sends q to a single province. That province is
@@ -86,8 +85,8 @@ func (s *Sender) send(ctx context.Context, q query.Query) (answer query.Answer, 
 		return answer, err
 	}
 
-	if containsStrayCode(s.cfg.Registry.View(), q) {
-		return answer, errStrayCode
+	if containsStrayLiveCode(s.cfg.Registry.View(), q) {
+		return answer, errStrayLiveCode
 	}
 
 	if q.Home == "" && q.Identifier != "" {
@@ -97,7 +96,7 @@ func (s *Sender) send(ctx context.Context, q query.Query) (answer query.Answer, 
 	}
 
 	if q.Home = cmp.Or(q.Home, s.cfg.LocalProvince); q.Home == s.cfg.LocalProvince {
-		return s.home.Ask(ctx, q), nil
+		return s.local.Ask(ctx, q), nil
 	}
 
 	if err := checkQuery(&q); err != nil {
@@ -105,7 +104,7 @@ func (s *Sender) send(ctx context.Context, q query.Query) (answer query.Answer, 
 	}
 
 	if q.Operation == query.OpCode {
-		return s.sendCode(ctx, q)
+		return s.sendCodeQuery(ctx, q)
 	}
 
 	if belongsElsewhere(s.cfg.Registry.View(), q.Identifier, q.Home) { // a dishonest province would answer anyway
@@ -121,10 +120,10 @@ func (s *Sender) send(ctx context.Context, q query.Query) (answer query.Answer, 
 	return answer, nil
 }
 
-// containsStrayCode reports whether a live code, the short-lived secret that a holder's app shows,
-// is in a member of q that is not meant for it. That happens when a scanner types into the wrong
-// input field. The home province would read the code and write it into a usage record.
-func containsStrayCode(v *registry.View, q query.Query) bool {
+// containsStrayLiveCode reports whether a live code, the short-lived secret that a holder's app
+// shows, is in a member of q that is not meant for it. That happens when a scanner types into the
+// wrong input field. The home province would read the code and write it into a usage record.
+func containsStrayLiveCode(v *registry.View, q query.Query) bool {
 	q.ID = ""
 	if q.Operation == query.OpCode {
 		q.Body = nil
@@ -151,10 +150,10 @@ func (s *Sender) Destination(id string) (trust.Province, error) {
 		return "", err
 	}
 
-	region, _ := identifier.HomeProvince(licence.Issuer)
-	if view.Provinces[region].HasUsableList() &&
-		(len(licence.Issuer) != creditCodeLength || region == s.cfg.LocalProvince) {
-		return region, nil
+	regionProvince, _ := identifier.HomeProvince(licence.Issuer)
+	if view.Provinces[regionProvince].HasUsableList() &&
+		(len(licence.Issuer) != creditCodeLength || regionProvince == s.cfg.LocalProvince) {
+		return regionProvince, nil
 	}
 
 	return "", err
@@ -173,9 +172,9 @@ func HomeOf(view *registry.View, id string) (trust.Province, error) {
 	}
 
 	listsIssuer := func(p *registry.Province) bool { return p.HasUsableList() && p.HasAuthority(licence.Issuer) }
-	region, _ := identifier.HomeProvince(licence.Issuer)
-	if p := view.Provinces[region]; listsIssuer(p) {
-		return region, nil
+	regionProvince, _ := identifier.HomeProvince(licence.Issuer)
+	if p := view.Provinces[regionProvince]; listsIssuer(p) {
+		return regionProvince, nil
 	} else if view.National == nil || (p != nil && p.Entry != nil && !p.HasUsableList()) {
 		return "", errUnavailable
 	}
@@ -266,7 +265,7 @@ func mergeFields(q *query.Query) (err error) {
 // checkQuery checks that q has the members that its operation needs.
 func checkQuery(q *query.Query) error {
 	if q.Check() != nil {
-		return errBadForm
+		return errMalformedField
 	}
 
 	if _, err := identifier.ParseName(q.Identifier); err != nil && q.Identifier != "" {
@@ -291,9 +290,9 @@ func checkQuery(q *query.Query) error {
 
 	switch {
 	case !isComplete || q.Authority == "":
-		return errIncomplete
+		return errMissingField
 	case len(q.Authority) > statuslog.MaxAuthorityBytes:
-		return errBadForm
+		return errMalformedField
 	case q.Purpose == "" &&
 		(q.Operation == query.OpInfo ||
 			q.Operation == query.OpCopy ||

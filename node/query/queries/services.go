@@ -41,15 +41,15 @@ type Registry interface {
 	Read(f func(*registry.View, registry.StatusReader))
 }
 
-// A RaftState stores short-lived notes for all nodes of a province. A write is durable, and visible
-// on this node, when it returns.
+// A RaftState stores short-lived values for all nodes of a province. A write is durable, and
+// visible on this node, when it returns.
 type RaftState interface {
-	// ClaimNote is refused with state.Conflict if the note has expired or has a different value.
-	ClaimNote(ctx context.Context, key state.TTLKey, value []byte) error
-	CountNotes(ctx context.Context, keys []state.TTLKey) error
+	// ClaimTTLKey is refused with state.Conflict if the key has expired or has a different value.
+	ClaimTTLKey(ctx context.Context, key state.TTLKey, value []byte) error
+	IncrementCounters(ctx context.Context, keys []state.TTLKey) error
 	// Linearize makes the writes of other nodes visible.
 	Linearize(ctx context.Context) error
-	// ReadNotes calls f with the local database and returns the error from f.
+	// ReadStore calls f with the local database and returns the error from f.
 	ReadNotes(f func(store.Reader) error) error
 }
 
@@ -94,12 +94,12 @@ func (c *Config) keyedDigest(parts ...string) [32]byte {
 	return sm3.HMAC(c.ClusterKey[:], buf)
 }
 
-func (c *Config) noteKey(space state.TTLNamespace, expiresAt trust.Time, parts ...string) state.TTLKey {
+func (c *Config) deriveTTLKey(namespace state.TTLNamespace, expiresAt trust.Time, parts ...string) state.TTLKey {
 	sum := c.keyedDigest(parts...)
-	return state.TTLKey{Space: space, ExpiresAt: expiresAt, Name: [16]byte(sum[:])}
+	return state.TTLKey{Space: namespace, ExpiresAt: expiresAt, Name: [16]byte(sum[:])}
 }
 
-func (c *Config) readNote(key state.TTLKey) (value []byte, err error) {
+func (c *Config) loadTTLValue(key state.TTLKey) (value []byte, err error) {
 	err = c.RaftState.ReadNotes(func(r store.Reader) error {
 		value, err = state.LoadTTLValue(r, key)
 		return err

@@ -12,20 +12,20 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A loggedCredential is a credential together with its status in the status log.
-type loggedCredential struct {
+// A credentialWithStatus is a credential together with its status in the status log.
+type credentialWithStatus struct {
 	identifier.Name                      // the identifier, if known
 	verdict.RecordStatus                 // based on the log and on the dates that the store returned
 	subjects             []trust.Subject // the first subject of each of its known names
 
-	record    *adapter.Licence // nil unless an adapter has returned it
-	recordErr error            // why the adapter returned no record
+	storeRecord    *adapter.Licence // nil unless an adapter has returned it
+	storeRecordErr error            // why the adapter returned no record
 }
 
-func (c loggedCredential) isNotInForce() bool { return query.IsNotInForce(c.Status) }
+func (c credentialWithStatus) isNotInForce() bool { return query.IsNotInForce(c.Status) }
 
-// addCredential looks up a credential in the status log and adds it to the inquiry's credentials.
-func (in *inquiry) addCredential(ctx context.Context, id string) error {
+// addCredential looks up a credential in the status log and adds it to the responder's credentials.
+func (in *responder) addCredential(ctx context.Context, id string) error {
 	c, err := in.lookupStatus(ctx, verdict.StoreRecord{}, id)
 	if err == nil {
 		in.credentials = append(in.credentials, c)
@@ -34,25 +34,25 @@ func (in *inquiry) addCredential(ctx context.Context, id string) error {
 	return err
 }
 
-// lookupRecord looks up a validated store record in the status log.
-func (in *inquiry) lookupRecord(ctx context.Context, l *adapter.Licence) (loggedCredential, error) {
-	s := in.home.storeOf(l.Type, l.Authority)
+// lookupRecordStatus looks up a validated store record in the status log.
+func (in *responder) lookupRecordStatus(ctx context.Context, l *adapter.Licence) (credentialWithStatus, error) {
+	s := in.homeService.storeForLicence(l.Type, l.Authority)
 	r := verdict.StoreRecord{
 		Fields:           l.Fields,
 		MayHaveUnknownID: l.Identifier == "" && (s == nil || !s.Settings.AllIdentifiers),
 	}
 	c, err := in.lookupStatus(ctx, r, l.Names()...)
-	c.record = l
+	c.storeRecord = l
 	return c, err
 }
 
 // lookupStatus returns the status of the record with the given names. If the record has an
 // identifier, that is the first name.
-func (in *inquiry) lookupStatus(
+func (in *responder) lookupStatus(
 	ctx context.Context,
 	record verdict.StoreRecord,
 	names ...string,
-) (cred loggedCredential, err error) {
+) (cred credentialWithStatus, err error) {
 	if record.Name, err = identifier.ParseName(names[0]); err != nil {
 		return cred, errBadIdentifier
 	}
@@ -73,7 +73,7 @@ func (in *inquiry) lookupStatus(
 
 		for _, name := range names {
 			var subjects []trust.Subject
-			if subjects, err = cfg.subjects(province, name); err != nil {
+			if subjects, err = cfg.credentialSubjects(province, name); err != nil {
 				return
 			}
 
@@ -90,9 +90,9 @@ func (in *inquiry) lookupStatus(
 	return cred, err
 }
 
-// subjects returns at least one subject. Without a subject key a credential can have neither a
-// status nor a usage record.
-func (c *Config) subjects(p *registry.Province, id string) ([]trust.Subject, error) {
+// credentialSubjects returns at least one subject. Without a subject key a credential can have
+// neither a status nor a usage record.
+func (c *Config) credentialSubjects(p *registry.Province, id string) ([]trust.Subject, error) {
 	subjects, missingKeys := p.Subjects(c.SubjectKeys, id)
 	switch {
 	case missingKeys > 0:

@@ -18,15 +18,15 @@ import (
 // These limit how many queries from one province can wait for a store that is at its concurrency
 // limit, and for how long.
 const (
-	maxWaiting = 512
-	maxWait    = 2 * time.Second
+	maxStoreWaiters = 512
+	maxStoreWait    = 2 * time.Second
 )
 
-// A Store is one of the province's licence stores. It has either a Dialect or an Adapter.
+// A Store is one of the province's licence stores. It has either a DialectClient or an Adapter.
 type Store struct {
-	Settings config.Store
-	Dialect  Answerer // GB/T 36906 or CertShare
-	Adapter  adapter.Adapter
+	Settings      config.Store
+	DialectClient Answerer // GB/T 36906 or CertShare
+	Adapter       adapter.Adapter
 }
 
 // A limitedStore shares a store's maxCalls among the requesting provinces.
@@ -41,7 +41,7 @@ func newLimitedStores(stores []Store) (limitedStores []*limitedStore) {
 		limitedStores = append(limitedStores, &limitedStore{
 			s,
 			slots.New(
-				slots.Limits{SharedSlots: maxCalls, MaxSlots: maxCalls, MaxWaiters: maxWaiting, MaxWait: maxWait},
+				slots.Limits{SharedSlots: maxCalls, MaxSlots: maxCalls, MaxWaiters: maxStoreWaiters, MaxWait: maxStoreWait},
 			),
 		})
 	}
@@ -49,9 +49,9 @@ func newLimitedStores(stores []Store) (limitedStores []*limitedStore) {
 	return limitedStores
 }
 
-// storeOf returns the one store that keeps a licence, or nil. Both names of a licence lead to the
-// same store.
-func (h *Home) storeOf(credentialType, issuer string) *limitedStore {
+// storeForLicence returns the one store that keeps a licence, or nil. Both names of a licence lead
+// to the same store.
+func (h *Home) storeForLicence(credentialType, issuer string) *limitedStore {
 	for _, s := range h.stores {
 		if s.Settings.Covers(credentialType, issuer) {
 			return s
@@ -61,17 +61,17 @@ func (h *Home) storeOf(credentialType, issuer string) *limitedStore {
 	return nil
 }
 
-// storesOf returns the stores that keep licences of a type for at least one issuer.
-func (h *Home) storesOf(credentialType string) []*limitedStore {
+// storesForType returns the stores that keep licences of a type for at least one issuer.
+func (h *Home) storesForType(credentialType string) []*limitedStore {
 	return slices.DeleteFunc(slices.Clone(h.stores), func(s *limitedStore) bool {
-		servesIssuer := func(issuer string) bool { return h.storeOf(credentialType, issuer) == s }
+		servesIssuer := func(issuer string) bool { return h.storeForLicence(credentialType, issuer) == s }
 		return !servesIssuer("") && !slices.ContainsFunc(s.Settings.Authorities, servesIssuer)
 	})
 }
 
 // callStore makes one call to a store within its concurrency limit, and turns an adapter's error
 // into a refusal.
-func (in *inquiry) callStore(ctx context.Context, s *limitedStore, do func() error) error {
+func (in *responder) callStore(ctx context.Context, s *limitedStore, do func() error) error {
 	release := s.callSlots.Acquire(ctx, in.query.From)
 	if release == nil {
 		return errStoreBusy
@@ -102,7 +102,7 @@ func (in *inquiry) callStore(ctx context.Context, s *limitedStore, do func() err
 
 // askDialect sends a query to a store on the requester's behalf. It returns any outcome other than
 // "answered" as an error.
-func (in *inquiry) askDialect(ctx context.Context, s *limitedStore, q query.Query) (answer query.Answer, err error) {
+func (in *responder) askDialect(ctx context.Context, s *limitedStore, q query.Query) (answer query.Answer, err error) {
 	q.ID = in.query.ID
 	q.Time = in.query.Time
 	q.From = in.query.From
@@ -113,7 +113,7 @@ func (in *inquiry) askDialect(ctx context.Context, s *limitedStore, q query.Quer
 	q.Matter = in.query.Matter
 	q.Case = in.query.Case
 	err = in.callStore(ctx, s, func() error {
-		answer = s.Dialect.Ask(ctx, q)
+		answer = s.DialectClient.Ask(ctx, q)
 		return nil
 	})
 
@@ -133,7 +133,7 @@ func (in *inquiry) askDialect(ctx context.Context, s *limitedStore, q query.Quer
 
 // askAdapter validates and returns the licences that an adapter finds, omitting those that belong
 // to another store.
-func (in *inquiry) askAdapter(
+func (in *responder) askAdapter(
 	ctx context.Context,
 	s *limitedStore,
 	req adapter.FindRequest,
@@ -156,16 +156,16 @@ func (in *inquiry) askAdapter(
 	}
 
 	return slices.DeleteFunc(resp.Licences, func(l adapter.Licence) bool {
-		return in.home.storeOf(l.Type, l.Authority) != s
+		return in.homeService.storeForLicence(l.Type, l.Authority) != s
 	}), nil
 }
 
-// fetchRecord returns an adapter's record of a licence. It returns nil if the licence's store
+// fetchStoreRecord returns an adapter's record of a licence. It returns nil if the licence's store
 // speaks a dialect.
-func (in *inquiry) fetchRecord(ctx context.Context, name identifier.Name) (*adapter.Licence, error) {
-	stores := []*limitedStore{in.home.storeOf(name.Type, name.Issuer)}
+func (in *responder) fetchStoreRecord(ctx context.Context, name identifier.Name) (*adapter.Licence, error) {
+	stores := []*limitedStore{in.homeService.storeForLicence(name.Type, name.Issuer)}
 	if name.Issuer == "" {
-		stores = in.home.storesOf(name.Type)
+		stores = in.homeService.storesForType(name.Type)
 	}
 
 	if len(stores) == 0 || stores[0] == nil {
@@ -205,27 +205,27 @@ func (in *inquiry) fetchRecord(ctx context.Context, name identifier.Name) (*adap
 	return nil, errIssuerNeeded
 }
 
-// loadCredential fetches the record of the credential that the query names and looks it up in the
-// status log. Call it only if the requester is entitled to the answer. A fetch error is saved for
-// askStore, because the status log alone may be enough to answer the query.
-func (in *inquiry) loadCredential(ctx context.Context) error {
+// loadRequestedCredential fetches the record of the credential that the query names and looks it up
+// in the status log. Call it only if the requester is entitled to the answer. A fetch error is
+// saved for askStore, because the status log alone may be enough to answer the query.
+func (in *responder) loadRequestedCredential(ctx context.Context) error {
 	if in.query.Identifier == "" {
 		return nil
 	}
 
-	record, err := in.fetchRecord(ctx, in.requestedName)
+	record, err := in.fetchStoreRecord(ctx, in.requestedName)
 	if record == nil {
 		if len(in.credentials) == 0 {
 			return err
 		}
 
-		in.credentials[0].recordErr = err
+		in.credentials[0].storeRecordErr = err
 		return nil
 	}
 
-	c, err := in.lookupRecord(ctx, record)
+	c, err := in.lookupRecordStatus(ctx, record)
 	if err == nil {
-		in.credentials = []loggedCredential{c}
+		in.credentials = []credentialWithStatus{c}
 	}
 
 	return err
@@ -233,17 +233,17 @@ func (in *inquiry) loadCredential(ctx context.Context) error {
 
 // askStore answers a query about one credential from its record, or else sends it to the
 // credential's store.
-func (in *inquiry) askStore(
+func (in *responder) askStore(
 	ctx context.Context,
-	cred loggedCredential,
+	cred credentialWithStatus,
 	q query.Query,
 ) (answer query.Answer, err error) {
-	store := in.home.storeOf(cred.Type, cred.Issuer)
-	record := cred.record
+	store := in.homeService.storeForLicence(cred.Type, cred.Issuer)
+	record := cred.storeRecord
 	q.Identifier = cred.Text()
 	switch {
-	case cred.recordErr != nil:
-		return answer, cred.recordErr
+	case cred.storeRecordErr != nil:
+		return answer, cred.storeRecordErr
 	case store == nil:
 		return answer, errNoStore
 	case store.Adapter == nil:
@@ -264,14 +264,14 @@ func (in *inquiry) askStore(
 		}
 
 		err = in.callStore(ctx, store, func() error {
-			f, err := store.Adapter.Copy(ctx, adapter.CopyRequest{
+			resp, err := store.Adapter.Copy(ctx, adapter.CopyRequest{
 				Usage:      adapter.UsageOf(&in.query),
 				Identifier: cred.Text(),
 				Format:     q.Format,
 				Cause:      copies.CauseOf(&in.query),
 				Until:      q.Until,
 			})
-			answer.File = f.File
+			answer.File = resp.File
 			return err
 		})
 	}
@@ -280,22 +280,22 @@ func (in *inquiry) askStore(
 }
 
 // resolveCode asks the store that serves a pattern what a code shows, and does not retry. If the
-// code is good, its licences are added to the inquiry's credentials. Each such credential c has a
-// record, and its status is c.With(c.record.Status).
-func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte) (adapter.CodeState, error) {
-	i := slices.IndexFunc(in.home.stores, func(s *limitedStore) bool {
-		return slices.Contains(s.Settings.Patterns, pattern)
+// code is good, its licences are added to the responder's credentials. Each such credential c has a
+// store record, and its status is c.MergeStoreStatus(c.storeRecord.Status).
+func (in *responder) resolveCode(ctx context.Context, patternID string, code []byte) (adapter.CodeState, error) {
+	i := slices.IndexFunc(in.homeService.stores, func(s *limitedStore) bool {
+		return slices.Contains(s.Settings.Patterns, patternID)
 	})
 	if i < 0 {
 		return "", errNoResolver
 	}
 
-	store := in.home.stores[i]
+	store := in.homeService.stores[i]
 	var resolution adapter.Resolution
 	err := in.callStore(ctx, store, func() (err error) {
 		resolution, err = store.Adapter.Resolve(
 			ctx,
-			adapter.ResolveRequest{Usage: adapter.UsageOf(&in.query), Pattern: pattern, Code: code},
+			adapter.ResolveRequest{Usage: adapter.UsageOf(&in.query), Pattern: patternID, Code: code},
 		)
 		if err != nil {
 			return err
@@ -311,7 +311,7 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 		return "", err
 	}
 
-	creds := make([]loggedCredential, len(resolution.Licences))
+	creds := make([]credentialWithStatus, len(resolution.Licences))
 	for i := range resolution.Licences {
 		if creds[i], err = in.lookupResolvedLicence(ctx, store, &resolution.Licences[i]); err != nil {
 			return "", err
@@ -324,17 +324,17 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 
 // lookupResolvedLicence looks up a licence that a resolver returned. If the licence belongs to
 // another store, only that store knows its status and all its names.
-func (in *inquiry) lookupResolvedLicence(
+func (in *responder) lookupResolvedLicence(
 	ctx context.Context,
 	resolver *limitedStore,
 	licence *adapter.Licence,
-) (loggedCredential, error) {
-	switch ownerStore := in.home.storeOf(licence.Type, licence.Authority); {
+) (credentialWithStatus, error) {
+	switch ownerStore := in.homeService.storeForLicence(licence.Type, licence.Authority); {
 	case ownerStore == nil || ownerStore == resolver:
 	case ownerStore.Adapter == nil && licence.Identifier != "":
 		a, err := in.askDialect(ctx, ownerStore, query.Query{Operation: query.OpStatus, Identifier: licence.Names()[0]})
 		if r, ok := errors.AsType[*refusal](err); ok && r.outcome == query.TryLater {
-			return loggedCredential{}, err
+			return credentialWithStatus{}, err
 		}
 
 		if licence.Status == query.StatusActive || query.IsNotInForce(a.Status) {
@@ -342,16 +342,16 @@ func (in *inquiry) lookupResolvedLicence(
 		}
 	default:
 		name, _ := identifier.ParseName(licence.Names()[0]) // already validated
-		ownerRecord, err := in.fetchRecord(ctx, name)
+		ownerRecord, err := in.fetchStoreRecord(ctx, name)
 		if err != nil && !errors.Is(err, errNotFound) {
-			return loggedCredential{}, err
+			return credentialWithStatus{}, err
 		}
 
 		isUnknownName := func(name string) bool { return !slices.Contains(ownerRecord.Names(), name) }
 		isPossibleHolder := func(h query.Holder) bool { return ownerRecord.MatchHolder(h) != query.Different }
 		if ownerRecord == nil || slices.ContainsFunc(licence.Names(), isUnknownName) ||
 			!slices.ContainsFunc(licence.Holders, isPossibleHolder) {
-			return loggedCredential{}, errBadStoreAnswer
+			return credentialWithStatus{}, errBadStoreAnswer
 		}
 
 		if licence.Status != query.StatusActive && !query.IsNotInForce(ownerRecord.Status) {
@@ -361,7 +361,7 @@ func (in *inquiry) lookupResolvedLicence(
 		licence = ownerRecord
 	}
 
-	c, err := in.lookupRecord(ctx, licence)
+	c, err := in.lookupRecordStatus(ctx, licence)
 	if errors.Is(err, errWrongHome) {
 		err = errBadStoreAnswer
 	}

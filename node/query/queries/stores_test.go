@@ -148,7 +148,7 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 		f.want(byHolder, "same "+status)
 		f.want(f.about(query.OpStatus, identifier.LocalName(titleType, f.police.Code, localNumber)), "answered active")
 
-		in := inquiry{home: f.home, cfg: &f.home.cfg, query: f.query(query.OpStatus)}
+		in := responder{homeService: f.home, cfg: &f.home.cfg, query: f.query(query.OpStatus)}
 		_, err := in.resolveCode(t.Context(), "app", []byte("code"))
 		if err != nil || in.credentials[0].MergeStoreStatus(active) != status {
 			t.Errorf("a code shows %+v, %v, want the status %s", in.credentials, err, status)

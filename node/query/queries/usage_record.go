@@ -10,13 +10,13 @@ import (
 
 // The legal bases on which a Home answers.
 const (
-	basisNone = "none"
-	basisCode = "holder-code"
-	basisLaw  = "law"
+	legalBasisNone       = "none"
+	legalBasisHolderCode = "holder-code"
+	legalBasisLaw        = "law"
 )
 
-// queryTag is the first reason in the usage record of a query. No verdict has this reason.
-const queryTag = "query"
+// queryReasonMarker is the first reason in the usage record of a query. No verdict has this reason.
+const queryReasonMarker = "query"
 
 // RecordedQuery is the part of a usage record that describes a query.
 type RecordedQuery struct{ QueryID, Operation, Outcome, LegalBasis string }
@@ -24,7 +24,7 @@ type RecordedQuery struct{ QueryID, Operation, Outcome, LegalBasis string }
 // RecordedQueryOf returns the query that a usage record describes. It returns false if the record
 // describes a verdict.
 func RecordedQueryOf(u *wire.UsageRecord) (RecordedQuery, bool) {
-	if r := u.Reasons; len(r) == 5 && r[0] == queryTag {
+	if r := u.Reasons; len(r) == 5 && r[0] == queryReasonMarker {
 		return RecordedQuery{r[1], r[2], r[3], r[4]}, true
 	}
 
@@ -33,7 +33,7 @@ func RecordedQueryOf(u *wire.UsageRecord) (RecordedQuery, bool) {
 
 // recordUsage durably stores a usage record for each credential involved in the query, even if the
 // query was refused.
-func (in *inquiry) recordUsage(answer *query.Answer) error {
+func (in *responder) recordUsage(answer *query.Answer) error {
 	if len(in.credentials) == 0 || answer.Outcome == query.Limited { // a flood must not bury the holder's other records
 		return nil
 	}
@@ -52,11 +52,11 @@ func (in *inquiry) recordUsage(answer *query.Answer) error {
 			Matter:           truncateUsageText(cmp.Or(q.Matter.Code, q.Matter.Name)),
 			Case:             truncateUsageText(q.Case),
 			Reasons: []string{
-				queryTag,
+				queryReasonMarker,
 				q.ID,
 				string(q.Operation),
 				outcomeOf(answer),
-				cmp.Or(in.legalBasis, basisNone),
+				cmp.Or(in.legalBasis, legalBasisNone),
 			},
 		}
 		for _, record.Subject = range cred.subjects { // so that the holder can find the record under either name

@@ -72,7 +72,7 @@ type clusterSpentLinks struct{ registry *consensus.Registry }
 
 // spend marks a link as used. It returns true only once per link across the whole cluster.
 func (l clusterSpentLinks) spend(ctx context.Context, linkID [16]byte, expiresAt trust.Time) (bool, error) {
-	err := l.registry.ClaimNote(
+	err := l.registry.ClaimTTLKey(
 		ctx,
 		state.TTLKey{Space: state.NamespaceSpentCodes, ExpiresAt: expiresAt, Name: linkID},
 		[]byte(rand.Text()),

@@ -59,7 +59,7 @@ func (s *Stores) open(host *feature.Host) error {
 			client.UseRoots(roots)
 		}
 
-		store := queries.Store{Settings: cfg, Dialect: client}
+		store := queries.Store{Settings: cfg, DialectClient: client}
 		if cfg.Dialect == config.AdapterDialect {
 			store = queries.Store{Settings: cfg, Adapter: client}
 		}
