@@ -14,30 +14,30 @@ const (
 	maxSlotsPerHome      = 512  // allows 2,560 queries a second if the store takes 200 ms
 	reservedSlotsPerHome = 64   // the part of those slots that no other home province can take
 	sharedSlots          = 2048 // the remaining slots, shared by all home provinces
-	maxWaiting           = 256
-	// maxWait is short enough to leave the home province its full timeout. Otherwise that province
-	// could spend a holder's code after the requester had given up.
-	maxWait = askTimeout - answerTimeout
+	maxSlotWaiters       = 256
+	// maxSlotWait is short enough to leave the home province its full timeout. Otherwise that
+	// province could spend a holder's code after the requester had given up.
+	maxSlotWait = askTimeout - answerTimeout
 )
 
-var homeLimits = slots.Limits{
+var homeSlotLimits = slots.Limits{
 	ReservedSlots: reservedSlotsPerHome,
 	SharedSlots:   sharedSlots,
 	MaxSlots:      maxSlotsPerHome,
-	MaxWaiters:    maxWaiting,
-	MaxWait:       maxWait,
+	MaxWaiters:    maxSlotWaiters,
+	MaxWait:       maxSlotWait,
 }
 
-// turnCounter returns the counter that selects which node of a home province is tried first; see
+// nodeRotation returns the counter that selects which node of a home province is tried first; see
 // Network.
-func (r *Relay) turnCounter(home trust.Province) *atomic.Uint32 {
+func (r *Relay) nodeRotation(home trust.Province) *atomic.Uint32 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	if r.turnsByHome[home] == nil {
-		r.turnsByHome[home] = new(atomic.Uint32)
-		r.turnsByHome[home].Store(rand.Uint32()) // spreads the requesters over the home's nodes
+	if r.rotationsByHome[home] == nil {
+		r.rotationsByHome[home] = new(atomic.Uint32)
+		r.rotationsByHome[home].Store(rand.Uint32()) // spreads the requesters over the home's nodes
 	}
 
-	return r.turnsByHome[home]
+	return r.rotationsByHome[home]
 }

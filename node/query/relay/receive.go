@@ -19,7 +19,7 @@ func (r *Relay) Receive(ctx context.Context, request *query.Message) (*query.Mes
 	defer cancel()
 
 	view := r.cfg.View()
-	reply, err := r.answer(ctx, view, request)
+	reply, err := r.decryptAndAnswer(ctx, view, request)
 	result := resultOK
 	if refusal, ok := trust.AsRefusal(err); ok {
 		result = string(refusal.Code)
@@ -31,7 +31,7 @@ func (r *Relay) Receive(ctx context.Context, request *query.Message) (*query.Mes
 	return reply, err
 }
 
-func (r *Relay) answer(ctx context.Context, view *registry.View, request *query.Message) (*query.Message, error) {
+func (r *Relay) decryptAndAnswer(ctx context.Context, view *registry.View, request *query.Message) (*query.Message, error) {
 	if request.Recipient != r.cfg.LocalProvince {
 		return nil, trust.Refuse(
 			trust.ForeignProvince,
@@ -56,7 +56,7 @@ func (r *Relay) answer(ctx context.Context, view *registry.View, request *query.
 		return nil, err
 	}
 
-	if err := r.replayCache.add(&q, trust.TimeOf(r.cfg.Clock()), view.National.Policy.Skew); err != nil {
+	if err := r.replayCache.checkAndRecord(&q, trust.TimeOf(r.cfg.Clock()), view.National.Policy.Skew); err != nil {
 		return nil, err
 	}
 

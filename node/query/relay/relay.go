@@ -55,11 +55,11 @@ type Home interface {
 	Ask(context.Context, query.Query) query.Answer
 }
 
-// A Network delivers a query to a node of its home province, at most once. turn selects the node
-// that is tried first: the same value prefers the same node, and the next value prefers a different
-// node.
+// A Network delivers a query to a node of its home province, at most once. rotation selects the
+// node that is tried first: the same value prefers the same node, and the next value prefers a
+// different node.
 type Network interface {
-	SendQuery(ctx context.Context, request *query.Message, turn uint32) (*query.Message, error)
+	SendQuery(ctx context.Context, request *query.Message, rotation uint32) (*query.Message, error)
 }
 
 // Config configures a Relay.
@@ -80,16 +80,16 @@ type Relay struct {
 	homeSlots    *slots.Pool
 	queryCounter *prometheus.CounterVec
 
-	mu          sync.Mutex
-	turnsByHome map[trust.Province]*atomic.Uint32
+	mu              sync.Mutex
+	rotationsByHome map[trust.Province]*atomic.Uint32
 }
 
 // New returns a Relay.
 func New(cfg Config) *Relay {
 	return &Relay{
-		cfg:         cfg,
-		homeSlots:   slots.New(homeLimits),
-		turnsByHome: map[trust.Province]*atomic.Uint32{},
+		cfg:             cfg,
+		homeSlots:       slots.New(homeSlotLimits),
+		rotationsByHome: map[trust.Province]*atomic.Uint32{},
 		queryCounter: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hutong_relay_queries_total",
 			Help: "Encrypted queries, by direction, other province and result.",
@@ -143,11 +143,11 @@ func (r *Relay) Ask(ctx context.Context, q query.Query) query.Answer {
 		return fail(query.Malformed, ReasonMalformed, err)
 	}
 
-	turnCounter := r.turnCounter(q.Home)
-	turn := turnCounter.Load()
-	answer, reason, err := r.roundTrip(ctx, request, homeList, turn)
+	rotationCounter := r.nodeRotation(q.Home)
+	rotation := rotationCounter.Load()
+	answer, reason, err := r.roundTrip(ctx, request, homeList, rotation)
 	if err != nil || answer.Outcome == query.TryLater {
-		turnCounter.CompareAndSwap(turn, turn+1) // that node may be cut off from its cluster or store
+		rotationCounter.CompareAndSwap(rotation, rotation+1) // that node may be cut off from its cluster or store
 	}
 
 	if err != nil {
@@ -165,9 +165,9 @@ func (r *Relay) roundTrip(
 	ctx context.Context,
 	request *query.Message,
 	homeList *list.List,
-	turn uint32,
+	rotation uint32,
 ) (answer query.Answer, reason string, err error) {
-	reply, err := r.cfg.Network.SendQuery(ctx, request, turn)
+	reply, err := r.cfg.Network.SendQuery(ctx, request, rotation)
 	if _, refused := trust.AsRefusal(err); refused {
 		return answer, ReasonRefused, err
 	}
@@ -187,7 +187,7 @@ var errKeysNotListed = trust.Refuse(
 
 // trustLists returns the trust lists of both ends of a query. Expired data is refused, because it
 // may name a stolen key.
-func (r *Relay) trustLists(view *registry.View, from, to trust.Province) (requester, home *list.List, err error) {
+func (r *Relay) trustLists(view *registry.View, from, to trust.Province) (requesterList, homeList *list.List, err error) {
 	var lists [2]*list.List
 	for i, province := range []trust.Province{from, to} {
 		entry, p, err := view.Member(province)

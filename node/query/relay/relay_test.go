@@ -157,7 +157,7 @@ func TestHangingHomeDelaysNoOther(t *testing.T) {
 		var group sync.WaitGroup
 		defer group.Wait()
 
-		for range maxSlotsPerHome + maxWaiting {
+		for range maxSlotsPerHome + maxSlotWaiters {
 			group.Go(func() { c.Ask(t.Context(), newQuery(zj)) })
 			synctest.Wait()
 		}
@@ -187,8 +187,8 @@ func TestOldIDsAreForgotten(t *testing.T) {
 	for minute := range trust.Time(20) {
 		q := newQuery(gd)
 		q.Time = 6000 + 60*minute
-		if err := seen.add(&q, q.Time, 60); err != nil || len(seen.ids[sh]) > 6 {
-			t.Fatalf("add = %v with %d minutes, want at most 6", err, len(seen.ids[sh]))
+		if err := seen.checkAndRecord(&q, q.Time, 60); err != nil || len(seen.seenIDs[sh]) > 6 {
+			t.Fatalf("add = %v with %d minutes, want at most 6", err, len(seen.seenIDs[sh]))
 		}
 	}
 }
