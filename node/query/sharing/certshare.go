@@ -39,7 +39,7 @@ var certShareOperations = map[string]operationEntry{
 
 // withEncryption wraps run so that its result is encrypted to the client's key, if the client has
 // one.
-func withEncryption(run operation) operation {
+func withEncryption(run operationFunc) operationFunc {
 	return func(x *exchange) (any, error) {
 		encodedKey, hasClientKey := x.cfg.Settings.ClientKeys[x.client.Name]
 		if !hasClientKey {
@@ -60,7 +60,7 @@ func withEncryption(run operation) operation {
 	}
 }
 
-func wrapInCertData(run operation) operation {
+func wrapInCertData(run operationFunc) operationFunc {
 	return func(x *exchange) (any, error) {
 		data, err := withEncryption(run)(x)
 		return dialect.Object{"certData": data}, err
@@ -69,7 +69,7 @@ func wrapInCertData(run operation) operation {
 
 func readInfoQuery(x *exchange) query.Query {
 	q := x.readQuery(query.OpInfo)
-	x.require("useCause", q.Purpose != "")
+	x.requireMember("useCause", q.Purpose != "")
 	return q
 }
 
@@ -107,13 +107,13 @@ func handleLinksByHolder(x *exchange) (any, error) {
 // listByHolder sends q for each of a holder's licences, and returns an item for each licence that
 // is in force.
 func listByHolder(x *exchange, q query.Query, newItem func(id string, a query.Answer) (any, error)) (any, error) {
-	search := q
-	number := x.takeText("certNo")
-	search.Operation = query.OpSearch
-	search.HolderCode = ""
-	search.Type = x.takeRequired("certTypeCode")
-	search.Holder = query.Holder{Number: x.takeRequired("holderCode"), NumberType: x.takeRequired("holderTypeCode")}
-	searchAnswer, err := x.ask(search)
+	searchQuery := q
+	licenceNumber := x.takeText("certNo")
+	searchQuery.Operation = query.OpSearch
+	searchQuery.HolderCode = ""
+	searchQuery.Type = x.takeRequired("certTypeCode")
+	searchQuery.Holder = query.Holder{Number: x.takeRequired("holderCode"), NumberType: x.takeRequired("holderTypeCode")}
+	searchAnswer, err := x.ask(searchQuery)
 	if err != nil {
 		return nil, err
 	}
@@ -122,26 +122,26 @@ func listByHolder(x *exchange, q query.Query, newItem func(id string, a query.An
 		return nil, refuse(query.NotProvided, "证照过多，请按证照标识查询 too many licences; query by identifier")
 	}
 
-	if number != "" {
+	if licenceNumber != "" {
 		q.Operation = query.OpInfo
 	}
 
 	var items []any
-	emptyErr := refuse(query.NotFound, "")
+	noResultsErr := refuse(query.NotFound, "")
 	for _, licence := range searchAnswer.Found {
 		q.Identifier = licence.Identifier
 		answer, err := x.ask(q)
 		if answer.Outcome == query.NotFound { // some stores list a revoked licence and then deny that it exists
 			continue
 		} else if answer.Reason == reasonStatusUnclear {
-			emptyErr = err
+			noResultsErr = err
 			continue
 		} else if err != nil {
 			return nil, err
 		}
 
 		if _, notInForce := dialect.NotInForceCodes[answer.Status]; notInForce ||
-			(number != "" && answer.Fields[dialect.FieldNumber] != number) {
+			(licenceNumber != "" && answer.Fields[dialect.FieldNumber] != licenceNumber) {
 			continue
 		}
 
@@ -154,14 +154,14 @@ func listByHolder(x *exchange, q query.Query, newItem func(id string, a query.An
 	}
 
 	if items == nil {
-		return nil, emptyErr
+		return nil, noResultsErr
 	}
 
 	return items, nil
 }
 
 func handleVerifyContent(x *exchange) (any, error) {
-	x.reader.Cause(x.take("useCause"))
+	x.reader.Cause(x.takeMember("useCause"))
 	if !strings.EqualFold(x.takeRequired("contentType"), "base64") {
 		if err := x.checkInput(); err != nil {
 			return nil, err
@@ -174,7 +174,7 @@ func handleVerifyContent(x *exchange) (any, error) {
 }
 
 func handleDictionary(x *exchange) (any, error) {
-	x.ignore("certName")
+	x.ignoreMembers("certName")
 	data := dialect.Object{"certTypeCode": x.takeRequired("certTypeCode"), "certData": dialect.Dictionary()}
 	return data, x.checkInput()
 }

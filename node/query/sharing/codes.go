@@ -22,9 +22,9 @@ const kioskOperation = "verifyqrcode.do"
 // belong to that person's child or company.
 const identityCardType = "11100000000013127D001"
 
-// codeRefusals maps the findings of verdicts on codes to refusals. Kiosks look for the words 二维码已过期
-// and 二维码已失效.
-var codeRefusals = map[verdict.Finding]*refusal{
+// refusalsByFinding maps the findings of verdicts on codes to refusals. Kiosks look for the words
+// 二维码已过期 and 二维码已失效.
+var refusalsByFinding = map[verdict.Finding]*refusal{
 	verdict.CodeEnded:            {dialect.OutcomeCodes[query.NotAllowed], "二维码已过期"},
 	verdict.CodeUsed:             {dialect.OutcomeCodes[query.NotAllowed], "二维码已失效"},
 	verdict.CodeUnknown:          {dialect.OutcomeCodes[query.NotFound], "二维码已失效"},
@@ -89,7 +89,7 @@ func (e *exchange) resolveCode(
 	}
 
 	reason := v.Reasons[0]
-	baseRefusal := codeRefusals[reason.Finding]
+	baseRefusal := refusalsByFinding[reason.Finding]
 	if baseRefusal == nil {
 		baseRefusal = &refusal{codes: dialect.OutcomeCodes[query.NotProvided]}
 	}

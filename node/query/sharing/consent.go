@@ -23,10 +23,10 @@ const liveCodeTrxPrefix = "shown"
 func handleBeginConsent(x *exchange) (any, error) {
 	q := x.readQuery(query.OpConsent)
 	code := x.takeRequired("qrcode")
-	types := x.reader.Texts(x.take("certCodes"))
-	x.require("certCodes", len(types) > 0)
+	types := x.reader.Texts(x.takeMember("certCodes"))
+	x.requireMember("certCodes", len(types) > 0)
 	if q.Identifier = dialect.FindIdentifier(code); q.Identifier == "" {
-		return exchangeLiveCode(x, q, code, types)
+		return redeemLiveCode(x, q, code, types)
 	}
 
 	if !hasType(q.Identifier, types...) {
@@ -45,7 +45,7 @@ func handleBeginConsent(x *exchange) (any, error) {
 	return dialect.Object{"trxId": string(q.Home) + "-" + s.ID}, err
 }
 
-func exchangeLiveCode(x *exchange, q query.Query, code string, types []string) (any, error) {
+func redeemLiveCode(x *exchange, q query.Query, code string, types []string) (any, error) {
 	v, activeLicences, err := x.resolveCode(q, code)
 	if err != nil {
 		return nil, err
@@ -81,8 +81,8 @@ func exchangeLiveCode(x *exchange, q query.Query, code string, types []string) (
 	}, err
 }
 
-// decryptTrxID decrypts a trxId that exchangeLiveCode returned. The one-time codes work only for
-// the office that presented the live code.
+// decryptTrxID decrypts a trxId that redeemLiveCode returned. The one-time codes work only for the
+// office that presented the live code.
 func decryptTrxID(x *exchange, id string) (trust.Province, query.ConsentState, error) {
 	var consentState query.ConsentState
 	ciphertext, decodeErr := base64.RawURLEncoding.DecodeString(id)
@@ -114,7 +114,7 @@ func sendConsentQuery(x *exchange, q query.Query, r query.ConsentRequest) (s que
 
 func pollConsent(x *exchange) (trust.Province, query.ConsentState, error) {
 	home, id, _ := strings.Cut(x.takeText("trxId"), "-")
-	x.require("trxId", id != "")
+	x.requireMember("trxId", id != "")
 	if home == liveCodeTrxPrefix {
 		return decryptTrxID(x, id)
 	}
@@ -149,7 +149,7 @@ func handleInfoByConsent(x *exchange) (any, error) {
 	}
 
 	var items []any
-	emptyErr := refuse(query.NotAllowed, "持证人未授权 the holder has not consented")
+	noResultsErr := refuse(query.NotAllowed, "持证人未授权 the holder has not consented")
 	for _, grant := range consentState.Grants[:min(len(consentState.Grants), maxLicencesPerHolder)] {
 		if licence, _ := identifier.ParseName(grant.Identifier); licence.Type != credentialType {
 			continue
@@ -163,14 +163,14 @@ func handleInfoByConsent(x *exchange) (any, error) {
 		case err == nil:
 			items = append(items, dialect.ShortNames(a.Fields))
 		case a.Outcome == query.Answered, a.Reason == reasonStatusUnclear: // not in force
-			emptyErr = err
+			noResultsErr = err
 		default:
 			return nil, err
 		}
 	}
 
 	if items == nil {
-		return nil, emptyErr
+		return nil, noResultsErr
 	}
 
 	return items, nil

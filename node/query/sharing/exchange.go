@@ -28,13 +28,13 @@ type exchange struct {
 	cfg        *Config
 	linkCipher *sm4.Cipher
 	request    *http.Request
-	resources  Resources
+	resources  RequestResources
 	dialect    dialect.Dialect
 
 	reader        dialect.Reader
 	token         string
 	client        Client
-	data          dialect.Object // the members not yet taken
+	unreadMembers dialect.Object // the members not yet taken
 	missingMember string         // the first required member that was empty
 }
 
@@ -60,7 +60,7 @@ func (e *exchange) readRequest(hasFile bool) error {
 	} else if errors.Is(err, login.ErrBodyMismatch) {
 		return &refusal{codes: dialect.BadToken, detail: "请求体与签名不符 the body does not match Content-Digest"}
 	} else if errors.Is(err, route.ErrUploadStalled) {
-		return errStalled
+		return errUploadStalled
 	} else if err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (e *exchange) readRequest(hasFile bool) error {
 // known.
 func (e *exchange) parseAndAuthenticate(body []byte, charset string) (isAuthenticated bool) {
 	e.reader = dialect.Reader{Charset: charset}
-	if isAuthenticated = e.authenticate(e.parse(body)); !isAuthenticated && e.reader.Err != nil {
+	if isAuthenticated = e.authenticate(e.parseRequest(body)); !isAuthenticated && e.reader.Err != nil {
 		if m := accessTokenRegexp.FindSubmatch(body[:min(len(body), dialect.MaxMessageBytes)]); m != nil {
 			e.authenticateToken(string(m[1])) // only to identify the client, for its charset and for the metric
 		}
@@ -95,8 +95,8 @@ func (e *exchange) parseAndAuthenticate(body []byte, charset string) (isAuthenti
 	return isAuthenticated
 }
 
-// parse sets e.data and returns the head.
-func (e *exchange) parse(body []byte) dialect.Object {
+// parseRequest sets e.unreadMembers and returns the head.
+func (e *exchange) parseRequest(body []byte) dialect.Object {
 	if e.request.Method != http.MethodGet {
 		e.reader.NoteOddity(
 			"content-type",
@@ -107,22 +107,22 @@ func (e *exchange) parse(body []byte) dialect.Object {
 		}
 
 		head, data := e.reader.Message(body)
-		e.data = e.reader.Object(data)
+		e.unreadMembers = e.reader.Object(data)
 		return head
 	}
 
 	e.reader.NoteOddity("get", true)
 	e.reader.NoteOddity("raw-query", utf8.RuneCountInString(e.request.URL.RawQuery) != len(e.request.URL.RawQuery))
-	query, err := url.ParseQuery(e.request.URL.RawQuery)
-	e.data = dialect.Object{}
-	for name, values := range query {
-		e.data[name] = e.reader.Decode([]byte(values[0]))
+	params, err := url.ParseQuery(e.request.URL.RawQuery)
+	e.unreadMembers = dialect.Object{}
+	for name, values := range params {
+		e.unreadMembers[name] = e.reader.Decode([]byte(values[0]))
 		if err != nil || len(values) > 1 {
 			e.reader.Err = errors.New("the URL query is malformed or repeats a parameter")
 		}
 	}
 
-	e.ignore("accessId", "accessToken", "token", "access_token")
+	e.ignoreMembers("accessId", "accessToken", "token", "access_token")
 	return nil
 }
 
@@ -131,8 +131,8 @@ func (e *exchange) parse(body []byte) dialect.Object {
 func (e *exchange) authenticate(head dialect.Object) bool {
 	token := e.reader.Text(head["accessToken"])
 	if token == "" {
-		query := e.request.URL.Query()
-		token = cmp.Or(query.Get("token"), query.Get("access_token"), query.Get("accessToken"))
+		params := e.request.URL.Query()
+		token = cmp.Or(params.Get("token"), params.Get("access_token"), params.Get("accessToken"))
 		e.reader.NoteOddity("token-in-query", token != "")
 	}
 
@@ -155,32 +155,32 @@ func (e *exchange) authenticateToken(token string) bool {
 	return ok
 }
 
-// take removes a member from the data and returns it.
-func (e *exchange) take(name string) any {
-	if misspelling, ok := misspellings[name]; ok && e.data[name] == nil && e.data[misspelling] != nil {
+// takeMember removes a member from the data and returns it.
+func (e *exchange) takeMember(name string) any {
+	if misspelling, ok := misspellings[name]; ok && e.unreadMembers[name] == nil && e.unreadMembers[misspelling] != nil {
 		e.reader.NoteOddity("misspelt-member", true)
 		name = misspelling
 	}
 
-	defer delete(e.data, name)
-	return e.data[name]
+	defer delete(e.unreadMembers, name)
+	return e.unreadMembers[name]
 }
 
-func (e *exchange) ignore(names ...string) {
+func (e *exchange) ignoreMembers(names ...string) {
 	for _, name := range names {
-		delete(e.data, name)
+		delete(e.unreadMembers, name)
 	}
 }
 
-func (e *exchange) takeText(name string) string { return e.reader.Text(e.take(name)) }
+func (e *exchange) takeText(name string) string { return e.reader.Text(e.takeMember(name)) }
 
 func (e *exchange) takeRequired(name string) string {
 	text := e.takeText(name)
-	e.require(name, text != "")
+	e.requireMember(name, text != "")
 	return text
 }
 
-func (e *exchange) require(name string, present bool) {
+func (e *exchange) requireMember(name string, present bool) {
 	if !present {
 		e.missingMember = cmp.Or(e.missingMember, name)
 	}
@@ -206,7 +206,7 @@ func (e *exchange) readQuery(op query.Operation) query.Query {
 		Clerk:      e.takeText("clerk"),
 		Matter:     query.Matter{Code: e.takeText("itemCode"), Name: e.takeText("itemName")},
 		Case:       e.takeText("businessCode"),
-		Purpose:    cmp.Or(e.reader.Cause(e.take("certificateCopyCause")), e.reader.Cause(e.take("useCause"))),
+		Purpose:    cmp.Or(e.reader.Cause(e.takeMember("certificateCopyCause")), e.reader.Cause(e.takeMember("useCause"))),
 	}
 	if op == query.OpCopy || op == query.OpConsent || op == query.OpCode {
 		q.Purpose = e.purposeOrDefault(q)
@@ -223,23 +223,23 @@ func (e *exchange) purposeOrDefault(q query.Query) string {
 // whichever name the client sent them. The dialects tolerate unknown members, so a client that
 // added such a member to a check would otherwise wrongly assume that it had been compared.
 func (e *exchange) withRequirements(r verdict.Request) verdict.Request {
-	e.refuseBlankHolder(e.data)
+	e.refuseBlankHolder(e.unreadMembers)
 
 	var holder query.Holder
-	targets := map[fields.Field]*string{
+	destsByField := map[fields.Field]*string{
 		fields.TypeCode:     &r.Type,
 		fields.HolderName:   &holder.Name,
 		fields.HolderNumber: &holder.Number,
 		fields.HolderType:   &r.NumberType,
 	}
-	for name := range e.data {
-		target := targets[fields.Lookup(name)]
-		if target == nil {
+	for name := range e.unreadMembers {
+		dest := destsByField[fields.Lookup(name)]
+		if dest == nil {
 			continue
 		}
 
 		value := e.takeText(name)
-		if *target = cmp.Or(*target, value); value != "" && value != *target {
+		if *dest = cmp.Or(*dest, value); value != "" && value != *dest {
 			e.reader.Err = errors.New("a field has two different values")
 		}
 	}

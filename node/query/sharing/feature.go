@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Tokens identifies clients; see session.Manager.AuthenticateDirect.
-type Tokens interface {
+// Authenticator identifies clients; see session.Manager.AuthenticateAPIClient.
+type Authenticator interface {
 	AuthenticateDirect(token string) (access.Principal, error)
 }
 
@@ -23,7 +23,7 @@ type Tokens interface {
 type FeatureConfig struct {
 	Queries  *queries.Service
 	Verifier *verify.Handler
-	Tokens   Tokens
+	Tokens   Authenticator
 }
 
 // Feature returns a feature that serves the dialects. It is disabled unless api.sharing is
@@ -64,7 +64,7 @@ func newHandlerForHost(host *feature.Host, cfg FeatureConfig) (*Handler, error) 
 		},
 	})
 
-	return handler, handler.Register(host.Metrics)
+	return handler, handler.RegisterMetrics(host.Metrics)
 }
 
 // clusterSpentLinks records used download links in the registry.

@@ -27,9 +27,9 @@ const (
 	maxSpentLinks = 1 << 14
 )
 
-// A ticket is the encrypted content of a download link. The query is sent only when the link is
-// fetched, so no node keeps a file.
-type ticket struct {
+// A linkPayload is the encrypted content of a download link. The query is sent only when the link
+// is fetched, so no node keeps a file.
+type linkPayload struct {
 	Token   string // withdrawing the token invalidates the link
 	Expires trust.Time
 
@@ -62,7 +62,7 @@ func (e *exchange) newLinkIfInForce(q query.Query) (any, error) {
 }
 
 func (e *exchange) newLink(q query.Query) (any, error) {
-	plaintext, err := json.Marshal(ticket{
+	plaintext, err := json.Marshal(linkPayload{
 		Token:      e.token,
 		Expires:    e.cfg.Now().Add(linkLifetime),
 		Home:       string(q.Home),
@@ -82,8 +82,8 @@ func (e *exchange) newLink(q query.Query) (any, error) {
 
 	baseURL = cmp.Or(strings.TrimSuffix(e.cfg.Settings.PublicURL, "/"), baseURL)
 	scheme, _, _ := strings.Cut(baseURL, ":")
-	id := base64.RawURLEncoding.EncodeToString(e.linkCipher.Encrypt(plaintext, nil))
-	return e.contentResponse(q.Identifier, scheme, baseURL+"/CertShare"+linkPath+"?id="+id), err
+	encodedPayload := base64.RawURLEncoding.EncodeToString(e.linkCipher.Encrypt(plaintext, nil))
+	return e.contentResponse(q.Identifier, scheme, baseURL+"/CertShare"+linkPath+"?id="+encodedPayload), err
 }
 
 // serveLink serves a download link. It reports errors through the HTTP status, so that clients do
@@ -107,7 +107,7 @@ func (e *exchange) serveLink(w http.ResponseWriter) {
 			status = http.StatusServiceUnavailable
 		}
 
-		http.Error(w, codeOf(dialect.National, err).Message, status)
+		http.Error(w, responseCodeOf(dialect.National, err).Message, status)
 		return
 	}
 
@@ -120,20 +120,20 @@ func (e *exchange) serveLink(w http.ResponseWriter) {
 
 var errInvalidLink = refuse(query.NotAllowed, "链接无效、已过期或已使用 the link is invalid, expired or already used")
 
-func (e *exchange) redeemLink(id string) (query.Query, error) {
-	var t ticket
-	ciphertext, decodeErr := base64.RawURLEncoding.DecodeString(id)
+func (e *exchange) redeemLink(encodedPayload string) (query.Query, error) {
+	var payload linkPayload
+	ciphertext, decodeErr := base64.RawURLEncoding.DecodeString(encodedPayload)
 	plaintext, err := e.linkCipher.Decrypt(ciphertext, nil)
 	if decodeErr != nil ||
 		err != nil ||
-		json.Unmarshal(plaintext, &t) != nil ||
-		e.cfg.Now() > t.Expires ||
-		!e.authenticateToken(t.Token) {
+		json.Unmarshal(plaintext, &payload) != nil ||
+		e.cfg.Now() > payload.Expires ||
+		!e.authenticateToken(payload.Token) {
 		return query.Query{}, errInvalidLink
 	}
 
 	digest := sm3.Sum(ciphertext)
-	isFirstUse, err := e.cfg.SpendLink(e.request.Context(), [16]byte(digest[:]), t.Expires)
+	isFirstUse, err := e.cfg.SpendLink(e.request.Context(), [16]byte(digest[:]), payload.Expires)
 	if err != nil {
 		return query.Query{}, err
 	}
@@ -144,15 +144,15 @@ func (e *exchange) redeemLink(id string) (query.Query, error) {
 
 	return query.Query{
 		Operation:  query.OpCopy,
-		Home:       trust.Province(t.Home),
-		Identifier: t.Identifier,
-		Purpose:    t.Purpose,
-		Clerk:      t.Clerk,
-		HolderCode: t.HolderCode,
-		Format:     t.Format,
-		Until:      t.Until,
-		Matter:     t.Matter,
-		Case:       t.Case,
+		Home:       trust.Province(payload.Home),
+		Identifier: payload.Identifier,
+		Purpose:    payload.Purpose,
+		Clerk:      payload.Clerk,
+		HolderCode: payload.HolderCode,
+		Format:     payload.Format,
+		Until:      payload.Until,
+		Matter:     payload.Matter,
+		Case:       payload.Case,
 	}, nil
 }
 

@@ -24,7 +24,7 @@ var nationalOperations = map[string]operationEntry{
 }
 
 func handleSearch(x *exchange) (any, error) {
-	x.refuseBlankHolder(x.data)
+	x.refuseBlankHolder(x.unreadMembers)
 
 	q := x.readQuery(query.OpSearch)
 	q.Holder = query.Holder{
@@ -59,8 +59,8 @@ func handleQueryInfo(x *exchange) (any, error) {
 	q := x.readQuery(query.OpInfo)
 	q.Purpose = x.purposeOrDefault(q) // GB/T 36906 has no member for it here
 	q.Identifier = x.takeRequired(dialect.FieldIdentifier)
-	names := x.reader.Texts(x.take("metadataRange"))
-	for _, name := range names {
+	requestedNames := x.reader.Texts(x.takeMember("metadataRange"))
+	for _, name := range requestedNames {
 		q.Wanted = append(q.Wanted, dialect.LongName(name))
 	}
 
@@ -70,11 +70,11 @@ func handleQueryInfo(x *exchange) (any, error) {
 	}
 
 	fields := map[string]string{}
-	if len(names) == 0 {
+	if len(requestedNames) == 0 {
 		maps.Copy(fields, answer.Fields)
 	}
 
-	for i, name := range names {
+	for i, name := range requestedNames {
 		if value, ok := answer.Fields[q.Wanted[i]]; ok {
 			fields[name] = value
 		}
@@ -88,7 +88,7 @@ func handleQueryInfo(x *exchange) (any, error) {
 // of the member that holds the copy's expiry.
 func readCopyQuery(x *exchange, expiryMember string) query.Query {
 	q := x.readQuery(query.OpCopy)
-	q.Until = x.reader.Expiry(x.take(expiryMember))
+	q.Until = x.reader.Expiry(x.takeMember(expiryMember))
 	q.Format = cmp.Or(strings.ToLower(x.takeText("fileType")), "ofd")
 	if q.Format != "ofd" && q.Format != "pdf" {
 		x.reader.Err = errors.New("fileType: must be ofd or pdf, because an image has no seal")

@@ -21,8 +21,8 @@ func Routes(h *Handler, verifier *verify.Handler) []route.Route {
 		Policy:            route.Anyone,
 		Audit:             route.AuditLookup,
 		Class:             route.OtherEndpoint,
-		Match:             h.Serves,
-		HandleRateLimited: h.Throttle,
+		Match:             h.MatchesPath,
+		HandleRateLimited: h.HandleRateLimited,
 		Handle: func(c *route.Call) error {
 			h.Serve(c.W, c.R, resourcesOf(c, verifier))
 			return nil
@@ -32,8 +32,8 @@ func Routes(h *Handler, verifier *verify.Handler) []route.Route {
 	}}
 }
 
-func resourcesOf(c *route.Call, verifier *verify.Handler) Resources {
-	return Resources{
+func resourcesOf(c *route.Call, verifier *verify.Handler) RequestResources {
+	return RequestResources{
 		Auditor: nodeAuditor{c.Audit},
 		ReadBody: func(limit int64) ([]byte, error) {
 			if limit <= route.MaxSmallBodyBytes {

@@ -68,9 +68,9 @@ type Config struct {
 	SpendLink func(ctx context.Context, linkID [16]byte, expiresAt trust.Time) (isFirstUse bool, err error)
 }
 
-// Resources gives one request access to the server's resource budgets. Any error other than an
-// *http.MaxBytesError means "try later".
-type Resources struct {
+// RequestResources gives one request access to the server's resource budgets. Any error other than
+// an *http.MaxBytesError means "try later".
+type RequestResources struct {
 	ReadBody func(limit int64) ([]byte, error)
 	// Verify is nil if verification is not provided.
 	Verify func(ctx context.Context, authority string, req verdict.Request) (*verdict.Verdict, error)
@@ -114,13 +114,13 @@ func New(cfg Config) *Handler {
 	}
 }
 
-// Register adds the metrics to r.
-func (h *Handler) Register(r prometheus.Registerer) error {
+// RegisterMetrics adds the metrics to r.
+func (h *Handler) RegisterMetrics(r prometheus.Registerer) error {
 	return errors.Join(r.Register(h.requestCounter), r.Register(h.oddityCounter))
 }
 
-// An operation handles a request and returns the data of a successful response.
-type operation func(*exchange) (any, error)
+// An operationFunc handles a request and returns the data of a successful response.
+type operationFunc func(*exchange) (any, error)
 
 // An operationEntry is a row in a dialect's table of operations.
 type operationEntry struct {
@@ -128,7 +128,7 @@ type operationEntry struct {
 	// TestModel must call the operation (docs/evidence/correctness.md). Operations that return
 	// fields or copies only relay a query, and queries are a status endpoint of their own.
 	reportsStatus bool
-	run           operation
+	run           operationFunc
 }
 
 // The values of operationEntry.reportsStatus.
@@ -152,7 +152,7 @@ func StatusEndpoints() (names []string) {
 
 // findOperation selects an operation by the suffix of the path, because gateways add their own
 // prefixes. run is nil if no operation matches.
-func (h *Handler) findOperation(r *http.Request) (d dialect.Dialect, name string, run operation) {
+func (h *Handler) findOperation(r *http.Request) (d dialect.Dialect, name string, run operationFunc) {
 	lowerPath := strings.ToLower(r.URL.Path)
 	for name, e := range certShareOperations {
 		if strings.HasSuffix(lowerPath, name) {
@@ -171,22 +171,22 @@ func (h *Handler) findOperation(r *http.Request) (d dialect.Dialect, name string
 	return 0, "", nil
 }
 
-// Serves reports whether the path of r belongs to one of the dialects.
-func (h *Handler) Serves(r *http.Request) bool {
+// MatchesPath reports whether the path of r belongs to one of the dialects.
+func (h *Handler) MatchesPath(r *http.Request) bool {
 	_, _, run := h.findOperation(r)
 	return run != nil || strings.HasSuffix(r.URL.Path, linkPath)
 }
 
 // ServeHTTP serves everything except the verification of files and codes.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	h.Serve(w, r, Resources{
+	h.Serve(w, r, RequestResources{
 		ReadBody: func(limit int64) ([]byte, error) { return io.ReadAll(http.MaxBytesReader(w, r.Body, limit)) },
 	})
 }
 
 // Serve handles one request. A refused operation returns HTTP status 200, as clients expect. A
 // stalled upload returns 408.
-func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resources) {
+func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources RequestResources) {
 	w.Header().Set("Cache-Control", "no-store")
 	d, name, run := h.findOperation(r)
 	if resources.Auditor == nil {
@@ -212,17 +212,17 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 	var data any
 	if err == nil {
 		data, err = run(x)
-		x.reader.NoteOddity("unknown-member", err == nil && len(x.data) > 0)
+		x.reader.NoteOddity("unknown-member", err == nil && len(x.unreadMembers) > 0)
 	}
 
 	for _, oddity := range x.reader.Oddities {
 		h.oddityCounter.WithLabelValues(x.client.Name, oddity).Inc()
 	}
 
-	code := codeOf(d, err)
+	code := responseCodeOf(d, err)
 	resources.Auditor.RecordResult(name, code.Number)
 	h.requestCounter.WithLabelValues(x.client.Name, name, strconv.Itoa(code.Number)).Inc()
-	if errors.Is(err, errStalled) {
+	if errors.Is(err, errUploadStalled) {
 		w.Header().Set("Content-Type", jsonContentType)
 		w.WriteHeader(http.StatusRequestTimeout)
 	}
@@ -230,9 +230,9 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 	h.writeResponse(w, d, name, code, data)
 }
 
-// Throttle tells the client in its dialect that it has exceeded a rate limit. It returns false if r
-// is not an operation.
-func (h *Handler) Throttle(w http.ResponseWriter, r *http.Request) bool {
+// HandleRateLimited tells the client in its dialect that it has exceeded a rate limit. It returns
+// false if r is not an operation.
+func (h *Handler) HandleRateLimited(w http.ResponseWriter, r *http.Request) bool {
 	d, name, run := h.findOperation(r)
 	if run != nil {
 		h.writeResponse(w, d, name, dialect.OutcomeCodes[query.Limited][d], nil)
@@ -282,15 +282,15 @@ type refusal struct {
 	detail string
 }
 
-func (r *refusal) Error() string { return codeOf(dialect.National, r).Message }
+func (r *refusal) Error() string { return responseCodeOf(dialect.National, r).Message }
 
-var errStalled = refuse(query.TryLater, "上传停滞，请检查网络后重试 the upload has stalled")
+var errUploadStalled = refuse(query.TryLater, "上传停滞，请检查网络后重试 the upload has stalled")
 
 func refuse(outcome query.Outcome, detail string) error {
 	return &refusal{cmp.Or(dialect.OutcomeCodes[outcome], dialect.OutcomeCodes[query.TryLater]), detail}
 }
 
-func codeOf(d dialect.Dialect, err error) dialect.Code {
+func responseCodeOf(d dialect.Dialect, err error) dialect.Code {
 	if err == nil {
 		return dialect.Success[d]
 	}

@@ -23,11 +23,11 @@ func resultObject(code dialect.Code) dialect.Object {
 // only if the data matches and the licence is known to be in force.
 func compareFields(x *exchange, member, credentialType string) (any, error) {
 	q := x.readQuery(query.OpCompare)
-	statedFields := x.reader.Object(x.take(member))
+	statedFields := x.reader.Object(x.takeMember(member))
 	x.refuseBlankHolder(statedFields)
 
 	fields := x.reader.Fields(statedFields)
-	x.require(member, len(fields) > 0)
+	x.requireMember(member, len(fields) > 0)
 	q.Fields = fields
 	q.Identifier = fields[dialect.FieldIdentifier]
 	q.Type = cmp.Or(credentialType, fields[dialect.FieldTypeCode])
@@ -71,7 +71,7 @@ func verifyFile(x *exchange, member string) (any, error) {
 		return nil, err
 	}
 
-	code := fileResult(v)[x.dialect]
+	code := fileResultCodes(v)[x.dialect]
 	summary := string(v.Result)
 	for _, r := range v.Reasons {
 		code.Message += "；" + r.ZH
@@ -90,7 +90,7 @@ func formatRemarks(v *verdict.Verdict) (text string) {
 	}
 
 	if c := v.Claimed; c != nil {
-		text += claimedRemark(c, v.Reasons[0].Advice)
+		text += claimedSignerRemark(c, v.Reasons[0].Advice)
 	}
 
 	// The PDF could be a letter from any authority.
@@ -116,9 +116,9 @@ func formatRemarks(v *verdict.Verdict) (text string) {
 	return text
 }
 
-// claimedRemark describes the claimed signer. It strips punctuation that would let the signer's
-// name pose as another remark or as the bracketed result.
-func claimedRemark(c *verdict.ClaimedIssuer, advice verdict.Advice) string {
+// claimedSignerRemark describes the claimed signer. It strips punctuation that would let the
+// signer's name pose as another remark or as the bracketed result.
+func claimedSignerRemark(c *verdict.ClaimedIssuer, advice verdict.Advice) string {
 	name := strings.Map(func(r rune) rune {
 		if strings.ContainsRune("[]；;“”", r) {
 			return -1
@@ -135,7 +135,7 @@ func claimedRemark(c *verdict.ClaimedIssuer, advice verdict.Advice) string {
 	return "；自称签章者为“" + name + "”，无人担保；其证书" + chainWord + "链至国家根证书；" + advice.ZH
 }
 
-func fileResult(v *verdict.Verdict) dialect.Codes {
+func fileResultCodes(v *verdict.Verdict) dialect.Codes {
 	switch v.Result {
 	case verdict.Valid:
 		if !v.HasFinding(verdict.PartJudged) { // clients read the code as a statement about the whole file
@@ -145,7 +145,7 @@ func fileResult(v *verdict.Verdict) dialect.Codes {
 		return dialect.FileNotRead
 	case verdict.Invalid:
 		if slices.ContainsFunc(v.Checks, func(c verdict.Check) bool {
-			return c.Outcome == verdict.Failed && !slices.Contains(inForceSteps, c.Name)
+			return c.Outcome == verdict.Failed && !slices.Contains(inForceCheckNames, c.Name)
 		}) {
 			return dialect.FileInvalid
 		}
@@ -156,5 +156,5 @@ func fileResult(v *verdict.Verdict) dialect.Codes {
 	return dialect.FileCannotTell
 }
 
-// inForceSteps are the steps that a genuine file can fail.
-var inForceSteps = []string{"dates", "status"}
+// inForceCheckNames names the checks that a genuine file can fail.
+var inForceCheckNames = []string{"dates", "status"}
