@@ -45,5 +45,5 @@ func (l *Licence) AllFields() map[string]string {
 func (l *Licence) Compare(h query.Holder, fields map[string]string) query.Match {
 	fields = maps.Clone(fields)
 	delete(fields, dialect.FieldIdentifier)
-	return dialect.Match(h, fields, l.Holders, l.AllFields())
+	return dialect.MatchLicence(h, fields, l.Holders, l.AllFields())
 }

@@ -208,7 +208,7 @@ func checkNoIgnoredMembers(req *api.Query) error {
 		}
 	}
 
-	return dialect.CheckHolder(req.Fields)
+	return dialect.CheckHolderNotBlank(req.Fields)
 }
 
 func (h *handler) handleIdentityCheck(c *route.Call) error {

@@ -81,12 +81,12 @@ func handleInfoByIdentifier(x *exchange) (any, error) {
 func fetchInfo(x *exchange, q query.Query, id string) (any, error) {
 	q.Identifier = id
 	a, err := x.askInForce(q)
-	return dialect.ShortNames(a.Fields), err
+	return dialect.WithShortNames(a.Fields), err
 }
 
 func handleInfoByHolder(x *exchange) (any, error) {
 	return listByHolder(x, readInfoQuery(x), func(_ string, a query.Answer) (any, error) {
-		return dialect.ShortNames(a.Fields), nil
+		return dialect.WithShortNames(a.Fields), nil
 	})
 }
 
@@ -161,7 +161,7 @@ func listByHolder(x *exchange, q query.Query, newItem func(id string, a query.An
 }
 
 func handleVerifyContent(x *exchange) (any, error) {
-	x.reader.Cause(x.takeMember("useCause"))
+	x.reader.Purpose(x.takeMember("useCause"))
 	if !strings.EqualFold(x.takeRequired("contentType"), "base64") {
 		if err := x.checkInput(); err != nil {
 			return nil, err
@@ -175,6 +175,6 @@ func handleVerifyContent(x *exchange) (any, error) {
 
 func handleDictionary(x *exchange) (any, error) {
 	x.ignoreMembers("certName")
-	data := dialect.Object{"certTypeCode": x.takeRequired("certTypeCode"), "certData": dialect.Dictionary()}
+	data := dialect.Object{"certTypeCode": x.takeRequired("certTypeCode"), "certData": dialect.ChineseFieldNames()}
 	return data, x.checkInput()
 }

@@ -154,7 +154,7 @@ func handleInfoByQRCode(x *exchange) (any, error) {
 		}
 
 		maps.DeleteFunc(fields, func(_, value string) bool { return value == "" })
-		items = append(items, dialect.ShortNames(fields))
+		items = append(items, dialect.WithShortNames(fields))
 	}
 
 	if len(v.Home.Licences) == 1 {

@@ -161,7 +161,7 @@ func handleInfoByConsent(x *exchange) (any, error) {
 		q.HolderCode = grant.HolderCode
 		switch a, err := x.askInForce(q); {
 		case err == nil:
-			items = append(items, dialect.ShortNames(a.Fields))
+			items = append(items, dialect.WithShortNames(a.Fields))
 		case a.Outcome == query.Answered, a.Reason == reasonStatusUnclear: // not in force
 			noResultsErr = err
 		default:

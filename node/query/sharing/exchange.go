@@ -98,7 +98,7 @@ func (e *exchange) parseAndAuthenticate(body []byte, charset string) (isAuthenti
 // parseRequest sets e.unreadMembers and returns the head.
 func (e *exchange) parseRequest(body []byte) dialect.Object {
 	if e.request.Method != http.MethodGet {
-		e.reader.NoteOddity(
+		e.reader.RecordOddityIf(
 			"content-type",
 			!strings.HasPrefix(strings.ToLower(e.request.Header.Get("Content-Type")), "application/json"),
 		)
@@ -111,8 +111,8 @@ func (e *exchange) parseRequest(body []byte) dialect.Object {
 		return head
 	}
 
-	e.reader.NoteOddity("get", true)
-	e.reader.NoteOddity("raw-query", utf8.RuneCountInString(e.request.URL.RawQuery) != len(e.request.URL.RawQuery))
+	e.reader.RecordOddityIf("get", true)
+	e.reader.RecordOddityIf("raw-query", utf8.RuneCountInString(e.request.URL.RawQuery) != len(e.request.URL.RawQuery))
 	params, err := url.ParseQuery(e.request.URL.RawQuery)
 	e.unreadMembers = dialect.Object{}
 	for name, values := range params {
@@ -133,12 +133,12 @@ func (e *exchange) authenticate(head dialect.Object) bool {
 	if token == "" {
 		params := e.request.URL.Query()
 		token = cmp.Or(params.Get("token"), params.Get("access_token"), params.Get("accessToken"))
-		e.reader.NoteOddity("token-in-query", token != "")
+		e.reader.RecordOddityIf("token-in-query", token != "")
 	}
 
 	if token == "" {
 		token = access.BearerToken(e.request.Header.Get("Authorization"))
-		e.reader.NoteOddity("token-in-header", token != "")
+		e.reader.RecordOddityIf("token-in-header", token != "")
 	}
 
 	return token != "" && e.authenticateToken(token)
@@ -158,7 +158,7 @@ func (e *exchange) authenticateToken(token string) bool {
 // takeMember removes a member from the data and returns it.
 func (e *exchange) takeMember(name string) any {
 	if misspelling, ok := misspellings[name]; ok && e.unreadMembers[name] == nil && e.unreadMembers[misspelling] != nil {
-		e.reader.NoteOddity("misspelt-member", true)
+		e.reader.RecordOddityIf("misspelt-member", true)
 		name = misspelling
 	}
 
@@ -206,7 +206,7 @@ func (e *exchange) readQuery(op query.Operation) query.Query {
 		Clerk:      e.takeText("clerk"),
 		Matter:     query.Matter{Code: e.takeText("itemCode"), Name: e.takeText("itemName")},
 		Case:       e.takeText("businessCode"),
-		Purpose:    cmp.Or(e.reader.Cause(e.takeMember("certificateCopyCause")), e.reader.Cause(e.takeMember("useCause"))),
+		Purpose:    cmp.Or(e.reader.Purpose(e.takeMember("certificateCopyCause")), e.reader.Purpose(e.takeMember("useCause"))),
 	}
 	if op == query.OpCopy || op == query.OpConsent || op == query.OpCode {
 		q.Purpose = e.purposeOrDefault(q)
@@ -258,7 +258,7 @@ func (e *exchange) withRequirements(r verdict.Request) verdict.Request {
 // refuseBlankHolder marks the request as malformed if members contains a blank holder name or
 // number. Any other empty member is treated as absent.
 func (e *exchange) refuseBlankHolder(members dialect.Object) {
-	if refusal, refused := trust.AsRefusal(dialect.CheckHolder(members)); refused {
+	if refusal, refused := trust.AsRefusal(dialect.CheckHolderNotBlank(members)); refused {
 		e.reader.Err = errors.New(refusal.Detail)
 	}
 }

@@ -212,7 +212,7 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Reques
 	var data any
 	if err == nil {
 		data, err = run(x)
-		x.reader.NoteOddity("unknown-member", err == nil && len(x.unreadMembers) > 0)
+		x.reader.RecordOddityIf("unknown-member", err == nil && len(x.unreadMembers) > 0)
 	}
 
 	for _, oddity := range x.reader.Oddities {
@@ -246,7 +246,7 @@ func (h *Handler) writeResponse(
 	w http.ResponseWriter,
 	d dialect.Dialect,
 	operation string,
-	code dialect.Code,
+	code dialect.ResponseCode,
 	data any,
 ) {
 	var resp struct {
@@ -278,7 +278,7 @@ func (h *Handler) writeResponse(
 
 // A refusal is a head.status other than 0. Any other error is answered as "try later".
 type refusal struct {
-	codes  dialect.Codes
+	codes  dialect.CodesByDialect
 	detail string
 }
 
@@ -290,7 +290,7 @@ func refuse(outcome query.Outcome, detail string) error {
 	return &refusal{cmp.Or(dialect.OutcomeCodes[outcome], dialect.OutcomeCodes[query.TryLater]), detail}
 }
 
-func responseCodeOf(d dialect.Dialect, err error) dialect.Code {
+func responseCodeOf(d dialect.Dialect, err error) dialect.ResponseCode {
 	if err == nil {
 		return dialect.Success[d]
 	}

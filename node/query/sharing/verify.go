@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func resultObject(code dialect.Code) dialect.Object {
+func resultObject(code dialect.ResponseCode) dialect.Object {
 	return dialect.Object{"result": strconv.Itoa(code.Number), "message": code.Message}
 }
 
@@ -31,7 +31,7 @@ func compareFields(x *exchange, member, credentialType string) (any, error) {
 	q.Fields = fields
 	q.Identifier = fields[dialect.FieldIdentifier]
 	q.Type = cmp.Or(credentialType, fields[dialect.FieldTypeCode])
-	q.Holder = dialect.HolderIn(fields)
+	q.Holder = dialect.HolderFromFields(fields)
 	if licence, _, err := identifier.ParseLicence(q.Identifier); err == nil && q.Type != "" && q.Type != licence.Type {
 		return resultObject(dialect.MatchResults[query.Different][x.dialect]), x.checkInput()
 	}
@@ -47,7 +47,7 @@ func compareFields(x *exchange, member, credentialType string) (any, error) {
 		return nil, err
 	case answer.Match == query.Same:
 		code.Message = "信息正确，证照状态无法确认"
-		code = cmp.Or(dialect.SameDataResults[answer.Status][x.dialect], code)
+		code = cmp.Or(dialect.MatchResultsByStatus[answer.Status][x.dialect], code)
 	case answer.Match == query.CannotTell && notInForce: // results 1 to 3 would claim that the data is right
 		code.Message = "信息无法比对，证照" + statusCodes[x.dialect].Message
 	default:
@@ -135,7 +135,7 @@ func claimedSignerRemark(c *verdict.ClaimedIssuer, advice verdict.Advice) string
 	return "；自称签章者为“" + name + "”，无人担保；其证书" + chainWord + "链至国家根证书；" + advice.ZH
 }
 
-func fileResultCodes(v *verdict.Verdict) dialect.Codes {
+func fileResultCodes(v *verdict.Verdict) dialect.CodesByDialect {
 	switch v.Result {
 	case verdict.Valid:
 		if !v.HasFinding(verdict.PartJudged) { // clients read the code as a statement about the whole file

@@ -160,7 +160,7 @@ func (s *Store) verifyInfo(ctx context.Context, q *query.Query, claimedFields ma
 	// Equal bytes prove nothing if characters are masked or missing.
 	for _, field := range []string{dialect.FieldHolderName, dialect.FieldHolderNumber} {
 		value := claimedFields[field]
-		if answer.Match == query.Same && value != "" && dialect.Compare(field, value, value) != query.Same {
+		if answer.Match == query.Same && value != "" && dialect.CompareField(field, value, value) != query.Same {
 			answer.Match = query.CannotTell
 			answer.Status = ""
 		}
@@ -178,7 +178,7 @@ func useStoredSpelling(claimedFields, storedFields map[string]string) query.Matc
 		if storedValue := storedFields[field]; claimedFields[field] != "" && storedValue != "" &&
 			storedValue != claimedFields[field] &&
 			!names.IsMasked(storedValue) {
-			match = match.And(dialect.Compare(field, claimedFields[field], storedValue))
+			match = match.And(dialect.CompareField(field, claimedFields[field], storedValue))
 			changed = true
 			claimedFields[field] = storedValue
 		}
@@ -201,7 +201,7 @@ func useStoredSpelling(claimedFields, storedFields map[string]string) query.Matc
 func decodeResult(r *dialect.Reader, data any) query.Answer {
 	object := r.Object(data)
 	code := r.Code(object["result"], object["message"])
-	if status := dialect.National.StatusOf(dialect.SameDataResults, code); status != "" {
+	if status := dialect.National.LicenceStatusOf(dialect.MatchResultsByStatus, code); status != "" {
 		return query.Answer{Match: query.Same, Status: status}
 	}
 
@@ -220,7 +220,7 @@ func matchFields(claimedFields, storedFields map[string]string) query.Match {
 		byLongName[dialect.LongName(name)] = value
 	}
 
-	return dialect.Match(query.Holder{}, byLongName, names.SplitHolders(dialect.HolderIn(storedFields)), storedFields)
+	return dialect.MatchLicence(query.Holder{}, byLongName, names.SplitHolders(dialect.HolderFromFields(storedFields)), storedFields)
 }
 
 func (s *Store) fetchCopy(ctx context.Context, q *query.Query) query.Answer {

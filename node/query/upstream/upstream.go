@@ -163,7 +163,7 @@ func (s *Store) call(
 	resp, err := s.post(ctx, operation, request, limit+1)
 	status := resp.status
 	body := resp.body
-	var code dialect.Code
+	var code dialect.ResponseCode
 	defer func() {
 		if (answer.Outcome == query.TryLater || answer.Outcome == query.NotProvided) &&
 			!errors.Is(err, context.Canceled) {
@@ -262,7 +262,7 @@ func (s *Store) send(
 
 // translateRefusal translates a head.status other than 0. For a licence that is not in force, the
 // answer has only the status.
-func (s *Store) translateRefusal(code dialect.Code) query.Answer {
+func (s *Store) translateRefusal(code dialect.ResponseCode) query.Answer {
 	if cause, err := strconv.Atoi(code.Message); err == nil && code.Number == 1 && s.dialect == dialect.National {
 		code.Number = cause
 	}
@@ -274,7 +274,7 @@ func (s *Store) translateRefusal(code dialect.Code) query.Answer {
 		return answerUnavailable
 	}
 
-	status := s.dialect.StatusOf(dialect.NotInForceCodes, code)
+	status := s.dialect.LicenceStatusOf(dialect.NotInForceCodes, code)
 	// CertShare's number for a bad token means "cancelled" in the other dialect.
 	if status == "" || code == dialect.BadToken[dialect.CertShare] {
 		return answerRefused

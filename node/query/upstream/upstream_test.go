@@ -82,7 +82,7 @@ func (status oneLicence) Ask(_ context.Context, q query.Query) query.Answer {
 func TestRoundTrip(t *testing.T) {
 	key, _ := sm2sig.Generate(rand.Reader)
 	for _, name := range []string{"gbt36906", "certshare"} {
-		for status := range dialect.SameDataResults {
+		for status := range dialect.MatchResultsByStatus {
 			s := open(t, name, sharing.New(sharing.Config{
 				Sender:       oneLicence(status),
 				Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" },

@@ -11,7 +11,9 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-func (l *Licence) holders() []query.Holder { return names.SplitHolders(dialect.HolderIn(l.Fields)) }
+func (l *Licence) holders() []query.Holder {
+	return names.SplitHolders(dialect.HolderFromFields(l.Fields))
+}
 
 func (l *Licence) toAdapterLicence() adapter.Licence {
 	name, _ := identifier.ParseName(l.Identifier()) // Add has checked it

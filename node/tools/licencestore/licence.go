@@ -119,5 +119,5 @@ func (l *Licence) compare(q *query.Query) query.Match {
 		return query.Different
 	}
 
-	return dialect.Match(q.Holder, q.Fields, l.holders(), l.Fields)
+	return dialect.MatchLicence(q.Holder, q.Fields, l.holders(), l.Fields)
 }

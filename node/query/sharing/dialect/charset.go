@@ -31,7 +31,7 @@ func (r *Reader) Decode(b []byte) string {
 	encoding, declared := charset.Lookup(r.Charset)
 	text, ok := encoding.Decode(b)
 	if !ok || (!declared && charset.Guess(b) != charset.UTF8) {
-		r.NoteOddity("wrong-charset", true)
+		r.RecordOddityIf("wrong-charset", true)
 		r.fail(errCharset)
 		text, _ = charset.Decode(b)
 	}

@@ -40,8 +40,8 @@ func LongName(name string) string {
 // FindIdentifier returns the first identifier (GB/T 36904) in the text of a code, or "".
 var FindIdentifier = regexp.MustCompile(`1\.2\.156\.3005\.2(\.[\w-]+){3}\.\d{3}\.[0-9A-Z*]`).FindString
 
-// ShortNames returns the fields under their names in CertShare.
-func ShortNames(byLongName map[string]string) map[string]string {
+// WithShortNames returns the fields under their names in CertShare.
+func WithShortNames(byLongName map[string]string) map[string]string {
 	byShortName := make(map[string]string, len(byLongName))
 	for name, value := range byLongName {
 		if f := fields.Lookup(name); f.IsStandard() {
@@ -54,8 +54,9 @@ func ShortNames(byLongName map[string]string) map[string]string {
 	return byShortName
 }
 
-// Dictionary returns the Chinese names of a licence's standard fields, by their names in CertShare.
-func Dictionary() map[string]string {
+// ChineseFieldNames returns the Chinese names of a licence's standard fields, by their names in
+// CertShare.
+func ChineseFieldNames() map[string]string {
 	chineseNames := map[string]string{}
 	for f := fields.Identifier; f <= fields.ExpiryDate; f++ {
 		chineseNames[f.ShortName()] = f.ChineseName()
@@ -93,7 +94,7 @@ func (r *Reader) fieldValue(name string, v any) string {
 	case json.Number:
 		ms, err := v.Int64()
 		if err == nil && len(v) > len("20060102") && len(v) <= 13 && strings.HasSuffix(name, "Date") {
-			r.NoteOddity("milliseconds", true)
+			r.RecordOddityIf("milliseconds", true)
 			return time.UnixMilli(ms).In(trust.ChinaZone).Format(time.DateOnly)
 		}
 	}
@@ -101,9 +102,9 @@ func (r *Reader) fieldValue(name string, v any) string {
 	return r.Text(v)
 }
 
-// CheckHolder applies names.CheckNotBlank to each string member of a request that holds a holder's
-// name or number, whichever name the member has.
-func CheckHolder[V any](members map[string]V) error {
+// CheckHolderNotBlank applies names.CheckNotBlank to each string member of a request that holds a
+// holder's name or number, whichever name the member has.
+func CheckHolderNotBlank[V any](members map[string]V) error {
 	for name, value := range members {
 		name = LongName(strings.TrimSpace(name))
 		text, isText := any(value).(string)
@@ -119,8 +120,8 @@ func CheckHolder[V any](members map[string]V) error {
 	return nil
 }
 
-// HolderIn returns the holder's fields, which are lists if a licence has several holders.
-func HolderIn(fields map[string]string) query.Holder {
+// HolderFromFields returns the holder's fields, which are lists if a licence has several holders.
+func HolderFromFields(fields map[string]string) query.Holder {
 	return query.Holder{
 		Name:       fields[FieldHolderName],
 		Number:     fields[FieldHolderNumber],
@@ -128,22 +129,22 @@ func HolderIn(fields map[string]string) query.Holder {
 	}
 }
 
-// Match compares a stated holder and stated fields with a licence's holders and fields. All fields
-// are keyed by their long names. Empty parts of holder are filled in from statedFields.
-func Match(
+// MatchLicence compares a stated holder and stated fields with a licence's holders and fields. All
+// fields are keyed by their long names. Empty parts of holder are filled in from statedFields.
+func MatchLicence(
 	holder query.Holder,
 	statedFields map[string]string,
 	holders []query.Holder,
 	storedFields map[string]string,
 ) query.Match {
-	fieldHolder := HolderIn(statedFields)
+	fieldHolder := HolderFromFields(statedFields)
 	holder = query.Holder{
 		Name:       cmp.Or(holder.Name, fieldHolder.Name),
 		Number:     cmp.Or(holder.Number, fieldHolder.Number),
 		NumberType: cmp.Or(holder.NumberType, fieldHolder.NumberType),
 	}
 	// Clients copy the joined list of holders from a file's metadata.
-	if joinedHolders := HolderIn(
+	if joinedHolders := HolderFromFields(
 		storedFields,
 	); len(holders) > 1 &&
 		(holder.Name == joinedHolders.Name || holder.Number == joinedHolders.Number) {
@@ -154,17 +155,17 @@ func Match(
 	for name, value := range statedFields {
 		value = strings.TrimSpace(value)
 		if value != "" && name != FieldHolderName && name != FieldHolderNumber && name != FieldHolderType {
-			match = match.And(Compare(name, value, storedFields[name]))
+			match = match.And(CompareField(name, value, storedFields[name]))
 		}
 	}
 
 	return match
 }
 
-// Compare compares the stated value of a field with the stored one: names and numbers as package
-// names does, and dates in any notation. A stored value that is absent or masked matches nothing,
-// not even itself.
-func Compare(field, statedValue, storedValue string) query.Match {
+// CompareField compares the stated value of a field with the stored one: names and numbers as
+// package names does, and dates in any notation. A stored value that is absent or masked matches
+// nothing, not even itself.
+func CompareField(field, statedValue, storedValue string) query.Match {
 	switch {
 	case field == FieldHolderNumber:
 		return names.CompareNumbers(statedValue, storedValue)
@@ -172,14 +173,14 @@ func Compare(field, statedValue, storedValue string) query.Match {
 		return names.Compare(statedValue, storedValue)
 	case storedValue == "" || (field != FieldIdentifier && names.IsMasked(storedValue)):
 		return query.CannotTell
-	case statedValue == storedValue || (strings.HasSuffix(field, "Date") && sameDay(statedValue, storedValue)):
+	case statedValue == storedValue || (strings.HasSuffix(field, "Date") && isSameDay(statedValue, storedValue)):
 		return query.Same
 	}
 
 	return query.Different
 }
 
-func sameDay(a, b string) bool {
+func isSameDay(a, b string) bool {
 	x, _ := fields.ParseStart(a, trust.ChinaZone) // zero if it cannot be parsed
 	y, _ := fields.ParseStart(b, trust.ChinaZone)
 	return x != 0 &&

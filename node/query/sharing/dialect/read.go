@@ -45,8 +45,8 @@ type Reader struct {
 	Oddities []string // tolerated deviations, each once; docs/formats/sharing.md lists them
 }
 
-// NoteOddity records an oddity if occurred is true.
-func (r *Reader) NoteOddity(oddity string, occurred bool) {
+// RecordOddityIf records an oddity if occurred is true.
+func (r *Reader) RecordOddityIf(oddity string, occurred bool) {
 	if occurred && !slices.Contains(r.Oddities, oddity) {
 		r.Oddities = append(r.Oddities, oddity)
 	}
@@ -60,9 +60,9 @@ func (r *Reader) fail(err error) {
 
 // Message returns the head and the data of a request or response.
 func (r *Reader) Message(body []byte) (head Object, data any) {
-	if body = r.trim(body); !bytes.HasPrefix(body, []byte("{")) && bytes.Count(body, []byte("&")) < 64 {
+	if body = r.trimBOMAndSpace(body); !bytes.HasPrefix(body, []byte("{")) && bytes.Count(body, []byte("&")) < 64 {
 		if form, _ := url.ParseQuery(string(body)); len(form["ParamJson"]) == 1 {
-			r.NoteOddity("form", true)
+			r.RecordOddityIf("form", true)
 			body = []byte(form.Get("ParamJson"))
 		}
 	}
@@ -75,23 +75,25 @@ func (r *Reader) Message(body []byte) (head Object, data any) {
 	return r.Object(message["head"]), message["data"]
 }
 
-func (r *Reader) trim(text []byte) []byte {
+func (r *Reader) trimBOMAndSpace(text []byte) []byte {
 	text, hasBOM := bytes.CutPrefix(text, []byte("\uFEFF"))
-	r.NoteOddity("bom", hasBOM)
+	r.RecordOddityIf("bom", hasBOM)
 	return bytes.TrimSpace(text)
 }
 
 // JSON parses one value in the declared encoding. It rejects repeated members.
-func (r *Reader) JSON(text []byte) any { return r.parse([]byte(r.Decode(r.trim(text)))) }
+func (r *Reader) JSON(text []byte) any {
+	return r.parseDecodedJSON([]byte(r.Decode(r.trimBOMAndSpace(text))))
+}
 
-// parse is like JSON, but takes text that has already been decoded.
-func (r *Reader) parse(text []byte) any {
-	text = r.trim(text)
+// parseDecodedJSON is like JSON, but takes text that has already been decoded.
+func (r *Reader) parseDecodedJSON(text []byte) any {
+	text = r.trimBOMAndSpace(text)
 	p := parser{Decoder: json.NewDecoder(bytes.NewReader(text))}
 	p.UseNumber()
 	v := p.parseValue(0)
 	if p.failed || p.InputOffset() != int64(len(text)) {
-		r.NoteOddity("broken-json", true)
+		r.RecordOddityIf("broken-json", true)
 		r.fail(errJSON)
 		return nil
 	}
@@ -147,10 +149,10 @@ func (r *Reader) Text(v any) string {
 	switch v := v.(type) {
 	case nil:
 	case string:
-		r.NoteOddity("empty-string", v == "")
+		r.RecordOddityIf("empty-string", v == "")
 		return strings.TrimSpace(v)
 	case json.Number:
-		r.NoteOddity("number-for-text", true)
+		r.RecordOddityIf("number-for-text", true)
 		return v.String()
 	default:
 		r.fail(errors.New("a member has the wrong type: expected a string"))
@@ -166,7 +168,7 @@ func (r *Reader) parseNestedJSON(v any) any {
 	}
 
 	if text := r.Text(v); text != "" {
-		return r.parse([]byte(text))
+		return r.parseDecodedJSON([]byte(text))
 	}
 
 	return nil
@@ -223,7 +225,7 @@ func (r *Reader) Expiry(v any) trust.Time {
 
 	t, _ := fields.ParseCopyExpiry(text, trust.ChinaZone) // zero if it cannot be parsed
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && len(text) == 13 {
-		r.NoteOddity("milliseconds", true)
+		r.RecordOddityIf("milliseconds", true)
 		t = trust.Time(ms / 1000)
 	}
 
@@ -235,18 +237,18 @@ func (r *Reader) Expiry(v any) trust.Time {
 	return t
 }
 
-// Cause reads useCause as text, as an object, or as an object in a string. For an object, it
+// Purpose reads useCause as text, as an object, or as an object in a string. For an object, it
 // returns the most specific member.
-func (r *Reader) Cause(v any) string {
+func (r *Reader) Purpose(v any) string {
 	object, isObject := v.(Object)
-	r.NoteOddity("cause-object", isObject)
+	r.RecordOddityIf("cause-object", isObject)
 	if !isObject {
 		text := r.Text(v)
 		if !strings.HasPrefix(text, "{") {
 			return text
 		}
 
-		r.NoteOddity("cause-json-text", true)
+		r.RecordOddityIf("cause-json-text", true)
 		object = r.Object(text)
 	}
 
