@@ -41,9 +41,9 @@ type Pool struct {
 }
 
 type provinceState struct {
-	slotsInUse int
-	lastGrant  int             // the value of grantCount when the province last got a slot
-	waiters    []chan struct{} // oldest first; closed to hand over a slot
+	slotsInUse   int
+	lastGrantSeq int             // the value of grantCount when the province last got a slot
+	waiters      []chan struct{} // oldest first; closed to hand over a slot
 }
 
 // New returns a Pool.
@@ -129,7 +129,7 @@ func (p *Pool) takeSlot(state *provinceState) {
 	}
 
 	p.grantCount++
-	state.lastGrant = p.grantCount
+	state.lastGrantSeq = p.grantCount
 }
 
 // release frees a slot and grants it to the waiting province that holds the fewest. Provinces that
@@ -148,7 +148,7 @@ func (p *Pool) release(state *provinceState) {
 		for _, candidate := range p.provinces {
 			if len(candidate.waiters) > 0 &&
 				p.canTakeSlot(candidate) &&
-				(next == nil || candidate.slotsInUse < next.slotsInUse || (candidate.slotsInUse == next.slotsInUse && candidate.lastGrant < next.lastGrant)) {
+				(next == nil || candidate.slotsInUse < next.slotsInUse || (candidate.slotsInUse == next.slotsInUse && candidate.lastGrantSeq < next.lastGrantSeq)) {
 				next = candidate
 			}
 		}
