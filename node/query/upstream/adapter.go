@@ -16,25 +16,25 @@ import (
 
 // Resolve implements adapter.Adapter. Like Find and Copy, it requires the dialect "adapter" and
 // leaves it to the caller to call Check on the response.
-func (s *Store) Resolve(ctx context.Context, req adapter.ResolveRequest) (resp adapter.Resolution, err error) {
+func (s *Client) Resolve(ctx context.Context, req adapter.ResolveRequest) (resp adapter.Resolution, err error) {
 	err = s.callAdapter(ctx, "resolve", req, &resp)
 	return resp, err
 }
 
 // Find implements adapter.Adapter.
-func (s *Store) Find(ctx context.Context, req adapter.FindRequest) (resp adapter.FindResponse, err error) {
+func (s *Client) Find(ctx context.Context, req adapter.FindRequest) (resp adapter.FindResponse, err error) {
 	err = s.callAdapter(ctx, "find", req, &resp)
 	return resp, err
 }
 
 // Copy implements adapter.Adapter.
-func (s *Store) Copy(ctx context.Context, req adapter.CopyRequest) (resp adapter.CopyResponse, err error) {
+func (s *Client) Copy(ctx context.Context, req adapter.CopyRequest) (resp adapter.CopyResponse, err error) {
 	err = s.callAdapter(ctx, "copy", req, &resp)
 	return resp, err
 }
 
 // callAdapter makes one call to the adapter. Its errors quote neither the request nor the response.
-func (s *Store) callAdapter(ctx context.Context, operation string, request, response any) error {
+func (s *Client) callAdapter(ctx context.Context, operation string, request, response any) error {
 	// Any response may contain a file. A photo that is too large to pass on must not fail the call,
 	// which may have spent a code.
 	const limit = dialect.MaxFileMessageBytes
@@ -52,7 +52,7 @@ func (s *Store) callAdapter(ctx context.Context, operation string, request, resp
 		header[retryableHeader] = nil
 	}
 
-	httpResp, err := s.send(ctx, operation, header, body, limit+1)
+	httpResp, err := s.postJSON(ctx, operation, header, body, limit+1)
 	status := httpResp.status
 	body = httpResp.body
 	switch {
@@ -78,8 +78,8 @@ func (s *Store) callAdapter(ctx context.Context, operation string, request, resp
 
 // WithWrongToken returns a client of the same adapter with a wrong token. It shares the connections
 // of s.
-func (s *Store) WithWrongToken() *Store {
-	client := &Store{cfg: s.cfg, transport: s.transport}
+func (s *Client) WithWrongToken() *Client {
+	client := &Client{cfg: s.cfg, transport: s.transport}
 	client.token.Store(new(rand.Text()))
 	return client
 }

@@ -13,7 +13,7 @@ import (
 // set it up.
 type Stores struct {
 	stores  []queries.Store
-	clients []*Store
+	clients []*Client
 }
 
 // Feature opens and closes the connections.
@@ -22,8 +22,8 @@ func (s *Stores) Feature() feature.Feature {
 		Step: "setting up the licence store",
 		Open: s.open,
 		Close: func() error {
-			for _, u := range s.clients {
-				u.Close()
+			for _, client := range s.clients {
+				client.Close()
 			}
 
 			return nil
@@ -36,25 +36,25 @@ func (s *Stores) All() []queries.Store { return s.stores }
 
 func (s *Stores) open(host *feature.Host) error {
 	for i, cfg := range host.Config.Stores {
-		setting := config.StoreSettingName(i)
-		roots, err := host.Config.ReadRoots(setting+".ca", cfg.CAFile)
+		settingName := config.StoreSettingName(i)
+		roots, err := host.Config.ReadRoots(settingName+".ca", cfg.CAFile)
 		if err != nil {
 			return err
 		}
 
 		client, err := Open(cfg, host.Protector)
 		if err != nil {
-			return fmt.Errorf("%s: %w", setting, err)
+			return fmt.Errorf("%s: %w", settingName, err)
 		}
 
-		cfg.Name = cmp.Or(cfg.Name, setting)
+		cfg.Name = cmp.Or(cfg.Name, settingName)
 		client.Log = host.Log.With("part", "store", "store", cfg.Name)
 		if host.Network != nil {
 			client.SetDialer(host.Network.Dial)
 		}
 
-		if files := host.TLCPPairs[config.StoreTLCPName(i)]; files != nil {
-			client.UseTLCP(files.ClientConfig())
+		if tlcpFiles := host.TLCPPairs[config.StoreTLCPName(i)]; tlcpFiles != nil {
+			client.UseTLCP(tlcpFiles.ClientConfig())
 		} else if roots != nil {
 			client.UseRoots(roots)
 		}

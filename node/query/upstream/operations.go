@@ -14,13 +14,13 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// defaultCause is sent if the requester stated no purpose, because CertShare requires one.
-const defaultCause = "电子证照核验"
+// defaultPurpose is sent if the requester stated no purpose, because CertShare requires one.
+const defaultPurpose = "电子证照核验"
 
 // Ask answers Search, Info, Status, Compare and Copy queries. All except Search require
 // q.Identifier. Info returns all fields. Status and Compare do the same for an active licence, if
 // the store releases the fields, because the licence's dates and number affect its status.
-func (s *Store) Ask(ctx context.Context, q query.Query) (answer query.Answer) {
+func (s *Client) Ask(ctx context.Context, q query.Query) (answer query.Answer) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
@@ -44,7 +44,7 @@ func (s *Store) Ask(ctx context.Context, q query.Query) (answer query.Answer) {
 }
 
 // readFields reads a licence's fields and adds the long names that the configuration assigns.
-func (s *Store) readFields(r *dialect.Reader, v any) map[string]string {
+func (s *Client) readFields(r *dialect.Reader, v any) map[string]string {
 	fields := r.Fields(v)
 	for storeName, longName := range s.cfg.Fields {
 		if value := fields[storeName]; value != "" {
@@ -55,8 +55,8 @@ func (s *Store) readFields(r *dialect.Reader, v any) map[string]string {
 	return fields
 }
 
-// licenceDecoder returns a decoder that reads a licence's fields from the given member.
-func (s *Store) licenceDecoder(member, identifier, status string) decoder {
+// newLicenceDecoder returns a decoder that reads a licence's fields from the given member.
+func (s *Client) newLicenceDecoder(member, identifier, status string) answerDecoder {
 	return func(r *dialect.Reader, data any) query.Answer {
 		fields := s.readFields(r, r.Decrypt(s.decryptionKey, r.Object(data)[member]))
 		if len(fields) == 0 || fields[dialect.FieldIdentifier] != identifier {
@@ -67,36 +67,36 @@ func (s *Store) licenceDecoder(member, identifier, status string) decoder {
 	}
 }
 
-func (s *Store) queryInfo(ctx context.Context, identifier string) query.Answer {
-	return s.call(
+func (s *Client) callQueryInfo(ctx context.Context, identifier string) query.Answer {
+	return s.callDialect(
 		ctx,
 		"queryinfo",
 		map[string]string{dialect.FieldIdentifier: identifier},
-		s.licenceDecoder("certificateData", identifier, ""),
+		s.newLicenceDecoder("certificateData", identifier, ""),
 	)
 }
 
-func (s *Store) fetchInfo(ctx context.Context, q *query.Query) query.Answer {
+func (s *Client) fetchInfo(ctx context.Context, q *query.Query) query.Answer {
 	if s.dialect == dialect.CertShare { // CertShare serves only licences that are in force
-		request := map[string]string{"certIdentifier": q.Identifier, "useCause": cmp.Or(q.Purpose, defaultCause)}
-		return s.call(ctx, "queryCertInfo", request, s.licenceDecoder("certData", q.Identifier, "active"))
+		request := map[string]string{"certIdentifier": q.Identifier, "useCause": cmp.Or(q.Purpose, defaultPurpose)}
+		return s.callDialect(ctx, "queryCertInfo", request, s.newLicenceDecoder("certData", q.Identifier, "active"))
 	}
 
 	statusCh := make(chan query.Answer, 1) // queryinfo does not report a status
-	go func() { statusCh <- s.verifyInfo(ctx, q, map[string]string{dialect.FieldIdentifier: q.Identifier}) }()
-	a := s.queryInfo(ctx, q.Identifier)
-	if status := <-statusCh; a.Fields != nil {
-		if status.Outcome == query.TryLater {
-			return status
+	go func() { statusCh <- s.callVerifyInfo(ctx, q, map[string]string{dialect.FieldIdentifier: q.Identifier}) }()
+	a := s.callQueryInfo(ctx, q.Identifier)
+	if statusAnswer := <-statusCh; a.Fields != nil {
+		if statusAnswer.Outcome == query.TryLater {
+			return statusAnswer
 		}
 
-		a.Status = status.Status
+		a.Status = statusAnswer.Status
 	}
 
 	return a
 }
 
-func (s *Store) fetchStatus(ctx context.Context, q *query.Query) query.Answer {
+func (s *Client) fetchStatus(ctx context.Context, q *query.Query) query.Answer {
 	a := s.compare(ctx, &query.Query{Identifier: q.Identifier, Purpose: q.Purpose})
 	if a.Match == query.NoRecord {
 		a.Outcome = query.NotFound
@@ -106,13 +106,13 @@ func (s *Store) fetchStatus(ctx context.Context, q *query.Query) query.Answer {
 	return a
 }
 
-func (s *Store) compare(ctx context.Context, q *query.Query) (answer query.Answer) {
+func (s *Client) compare(ctx context.Context, q *query.Query) (answer query.Answer) {
 	claimedFields := map[string]string{}
 	maps.Copy(claimedFields, q.Fields)
 	claimedFields[dialect.FieldIdentifier] = q.Identifier
 	if s.dialect == dialect.National {
-		if answer = s.verifyInfo(ctx, q, claimedFields); answer.Status == query.StatusActive {
-			info := s.queryInfo(ctx, q.Identifier)
+		if answer = s.callVerifyInfo(ctx, q, claimedFields); answer.Status == query.StatusActive {
+			info := s.callQueryInfo(ctx, q.Identifier)
 			answer.Fields = info.Fields
 			answer.Status = cmp.Or(info.Status, answer.Status)
 			if info.Outcome == query.TryLater {
@@ -133,18 +133,18 @@ func (s *Store) compare(ctx context.Context, q *query.Query) (answer query.Answe
 	return answer
 }
 
-// verifyInfo calls verifyinfo. Stores compare byte for byte, so if the result is "different", it
-// retries with the store's own spelling of the holder.
-func (s *Store) verifyInfo(ctx context.Context, q *query.Query, claimedFields map[string]string) query.Answer {
+// callVerifyInfo calls verifyinfo. Stores compare byte for byte, so if the result is "different",
+// it retries with the store's own spelling of the holder.
+func (s *Client) callVerifyInfo(ctx context.Context, q *query.Query, claimedFields map[string]string) query.Answer {
 	call := func() query.Answer {
 		text, _ := json.Marshal(claimedFields) // only strings
-		return s.call(ctx, "verifyinfo", map[string]string{"certificateData": string(text)}, decodeResult)
+		return s.callDialect(ctx, "verifyinfo", map[string]string{"certificateData": string(text)}, decodeCompareResult)
 	}
 
 	answer := call()
 	if answer.Match == query.Different &&
 		claimedFields[dialect.FieldHolderName]+claimedFields[dialect.FieldHolderNumber] != "" {
-		info := s.queryInfo(ctx, q.Identifier)
+		info := s.callQueryInfo(ctx, q.Identifier)
 		if info.Outcome == query.TryLater {
 			// Returning a failure would reveal the miss without counting it.
 			return query.Answer{Outcome: query.Answered, Match: query.CannotTell}
@@ -198,7 +198,7 @@ func useStoredSpelling(claimedFields, storedFields map[string]string) query.Matc
 	return match
 }
 
-func decodeResult(r *dialect.Reader, data any) query.Answer {
+func decodeCompareResult(r *dialect.Reader, data any) query.Answer {
 	object := r.Object(data)
 	code := r.Code(object["result"], object["message"])
 	if status := dialect.National.LicenceStatusOf(dialect.MatchResultsByStatus, code); status != "" {
@@ -223,7 +223,7 @@ func matchFields(claimedFields, storedFields map[string]string) query.Match {
 	return dialect.MatchLicence(query.Holder{}, byLongName, names.SplitHolders(dialect.HolderFromFields(storedFields)), storedFields)
 }
 
-func (s *Store) fetchCopy(ctx context.Context, q *query.Query) query.Answer {
+func (s *Client) fetchCopy(ctx context.Context, q *query.Query) query.Answer {
 	operation := "downloadfile"
 	request := map[string]string{dialect.FieldIdentifier: q.Identifier, "certificateCopyCause": copies.CauseOf(q)}
 	if s.dialect == dialect.CertShare {
@@ -238,7 +238,7 @@ func (s *Store) fetchCopy(ctx context.Context, q *query.Query) query.Answer {
 		request["certificateCopyExpiringTime"] = q.Until.Std().In(trust.ChinaZone).Format(time.DateTime)
 	}
 
-	answer := s.call(ctx, operation, request, func(r *dialect.Reader, data any) query.Answer {
+	answer := s.callDialect(ctx, operation, request, func(r *dialect.Reader, data any) query.Answer {
 		object := r.Object(data)
 		file := r.File(object["content"])
 		id := cmp.Or(r.Text(object[dialect.FieldIdentifier]), r.Text(object["certIdentifier"]), q.Identifier)

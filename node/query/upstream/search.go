@@ -12,20 +12,20 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-func (s *Store) search(ctx context.Context, q *query.Query) query.Answer {
+func (s *Client) search(ctx context.Context, q *query.Query) query.Answer {
 	if s.dialect == dialect.CertShare { // CertShare does not accept a name
-		return s.call(ctx, "queryCertInfoByHolderCode", map[string]string{
+		return s.callDialect(ctx, "queryCertInfoByHolderCode", map[string]string{
 			"holderCode":     q.Holder.Number,
-			"holderTypeCode": numberType(q.Holder),
+			"holderTypeCode": inferNumberType(q.Holder),
 			"certTypeCode":   q.Type,
-			"useCause":       cmp.Or(q.Purpose, defaultCause),
+			"useCause":       cmp.Or(q.Purpose, defaultPurpose),
 		}, func(r *dialect.Reader, data any) query.Answer {
 			return s.decodeSearchResults(r, r.Decrypt(s.decryptionKey, r.Object(data)["certData"]), q.Holder)
 		})
 	}
 
 	h := q.Holder
-	return s.call(ctx, "query", map[string]string{
+	return s.callDialect(ctx, "query", map[string]string{
 		"certificateHolder":       h.Name,
 		dialect.FieldHolderNumber: h.Number,
 		dialect.FieldHolderType:   h.NumberType,
@@ -33,10 +33,10 @@ func (s *Store) search(ctx context.Context, q *query.Query) query.Answer {
 	}, func(r *dialect.Reader, data any) query.Answer { return s.decodeSearchResults(r, data, h) })
 }
 
-// numberType returns the type of a holder's number, which CertShare requires. If no type is stated,
-// the number is treated as an organisation's if it cannot be anything else, and as a citizen's
-// otherwise.
-func numberType(h query.Holder) string {
+// inferNumberType returns the type of a holder's number, which CertShare requires. If no type is
+// stated, the number is treated as an organisation's if it cannot be anything else, and as a
+// citizen's otherwise.
+func inferNumberType(h query.Holder) string {
 	number := names.NumberKey(h.Number)
 	_, citizenErr := identifier.ParseCitizenNumber(number)
 	if _, err := identifier.ParseUSCC(number); err == nil && citizenErr != nil {
@@ -47,7 +47,7 @@ func numberType(h query.Holder) string {
 }
 
 // decodeSearchResults reads a list of licences, and omits those that have a different holder name.
-func (s *Store) decodeSearchResults(r *dialect.Reader, data any, holder query.Holder) (answer query.Answer) {
+func (s *Client) decodeSearchResults(r *dialect.Reader, data any, holder query.Holder) (answer query.Answer) {
 	list := r.List(data)
 	if list == nil {
 		return answerBadResponse

@@ -41,8 +41,8 @@ const (
 	maxResponseBytes = 2 << 20         // without a file; the fields may include a photo
 )
 
-// A Store is a client of a licence store. It is safe for concurrent use.
-type Store struct {
+// A Client calls a licence store. It is safe for concurrent use.
+type Client struct {
 	Log *slog.Logger // receives the causes of failed calls; set it before the first query
 
 	cfg           config.Store
@@ -57,64 +57,64 @@ type Store struct {
 }
 
 // Open reads the files that cfg names. It does not contact the store. protector opens cfg.Key.
-func Open(cfg config.Store, protector keyfile.Protector) (_ *Store, err error) {
-	s := &Store{Log: slog.New(slog.DiscardHandler), cfg: cfg}
-	s.transportCfg = outbound.Config{
+func Open(cfg config.Store, protector keyfile.Protector) (_ *Client, err error) {
+	c := &Client{Log: slog.New(slog.DiscardHandler), cfg: cfg}
+	c.transportCfg = outbound.Config{
 		MaxConns:       cfg.CallLimit(),
 		ConnectTimeout: callTimeout,
 		IdleTimeout:    15 * time.Second,
 	}
-	s.transport = outbound.NewTransport(s.transportCfg)
+	c.transport = outbound.NewTransport(c.transportCfg)
 	if cfg.Dialect == "certshare" {
-		s.dialect = dialect.CertShare
+		c.dialect = dialect.CertShare
 	}
 
-	s.tokenFile = keyfile.NewSecret(cfg.TokenFile, protector)
-	s.reloadThrottle.Start()
-	if err := s.loadToken(); err != nil {
+	c.tokenFile = keyfile.NewSecret(cfg.TokenFile, protector)
+	c.reloadThrottle.Start()
+	if err := c.loadToken(); err != nil {
 		return nil, fmt.Errorf("reading the store's token: %w", err)
 	}
 
 	if cfg.KeyFile != "" {
-		if s.decryptionKey, err = keyfile.LoadSM2(cfg.KeyFile, protector); err != nil {
+		if c.decryptionKey, err = keyfile.LoadSM2(cfg.KeyFile, protector); err != nil {
 			return nil, fmt.Errorf("reading key: %w", err)
 		}
 	}
 
 	if cfg.TLCP != nil {
-		s.UseTLCP(new(tlcp.Config)) // trusts no server until the caller supplies the files
+		c.UseTLCP(new(tlcp.Config)) // trusts no server until the caller supplies the files
 	}
 
 	if cfg.CAFile != "" {
-		s.UseRoots(x509.NewCertPool()) // likewise
+		c.UseRoots(x509.NewCertPool()) // likewise
 	}
 
-	return s, nil
+	return c, nil
 }
 
 // UseRoots supplies the certificates that the ca setting names. Call it before the first query.
-func (s *Store) UseRoots(roots *x509.CertPool) {
+func (s *Client) UseRoots(roots *x509.CertPool) {
 	s.transportCfg.Roots = roots
 	s.transport = outbound.NewTransport(s.transportCfg)
 }
 
 // UseTLCP supplies the configuration loaded from the files that the tlcp setting names. Call it
 // before the first query.
-func (s *Store) UseTLCP(c *tlcp.Config) {
+func (s *Client) UseTLCP(c *tlcp.Config) {
 	s.transportCfg.TLCP = c
 	s.transport = outbound.NewTransport(s.transportCfg)
 }
 
 // SetDialer sets the function that opens connections. Call it before the first query.
-func (s *Store) SetDialer(dial func(ctx context.Context, address string) (net.Conn, error)) {
+func (s *Client) SetDialer(dial func(ctx context.Context, address string) (net.Conn, error)) {
 	s.transportCfg.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }
 	s.transport = outbound.NewTransport(s.transportCfg)
 }
 
 // Close closes idle connections.
-func (s *Store) Close() { s.transport.CloseIdleConnections() }
+func (s *Client) Close() { s.transport.CloseIdleConnections() }
 
-func (s *Store) loadToken() error {
+func (s *Client) loadToken() error {
 	text, err := s.tokenFile.Load()
 	if text = bytes.TrimSpace(text); len(text) == 0 {
 		if err != nil {
@@ -130,7 +130,7 @@ func (s *Store) loadToken() error {
 
 // currentToken returns the token, reloading its file at most once a second. While the file is
 // unreadable, the previous token stays in use.
-func (s *Store) currentToken() string {
+func (s *Client) currentToken() string {
 	if s.tokenFile != nil {
 		s.reloadThrottle.Do(func() { _ = s.loadToken() })
 	}
@@ -145,22 +145,22 @@ var (
 	answerRefused     = query.Answer{Outcome: query.NotProvided, Reason: "store-refused"}
 )
 
-// A decoder turns the data of a successful response into an answer. The outcome defaults to
+// An answerDecoder turns the data of a successful response into an answer. The outcome defaults to
 // "answered".
-type decoder func(r *dialect.Reader, data any) query.Answer
+type answerDecoder func(r *dialect.Reader, data any) query.Answer
 
-func (s *Store) call(
+func (s *Client) callDialect(
 	ctx context.Context,
 	operation string,
 	request map[string]string,
-	decode decoder,
+	decode answerDecoder,
 ) (answer query.Answer) {
 	limit := maxResponseBytes
 	if strings.EqualFold(operation, "downloadfile") {
 		limit = dialect.MaxFileMessageBytes
 	}
 
-	resp, err := s.post(ctx, operation, request, limit+1)
+	resp, err := s.postDialectRequest(ctx, operation, request, limit+1)
 	status := resp.status
 	body := resp.body
 	var code dialect.ResponseCode
@@ -220,18 +220,18 @@ type storeResponse struct {
 	body    []byte
 }
 
-func (s *Store) post(ctx context.Context, operation string, data map[string]string, limit int) (storeResponse, error) {
+func (s *Client) postDialectRequest(ctx context.Context, operation string, data map[string]string, limit int) (storeResponse, error) {
 	maps.DeleteFunc(data, func(_, value string) bool { return value == "" })
 	head := map[string]string{"accessId": cmp.Or(s.cfg.AccessID, query.NewID()), "accessToken": s.currentToken()}
 	body, _ := json.Marshal(dialect.Object{"head": head, "data": data}) // only strings
-	return s.send(ctx, operation, http.Header{retryableHeader: nil}, body, limit)
+	return s.postJSON(ctx, operation, http.Header{retryableHeader: nil}, body, limit)
 }
 
 // retryableHeader is a header that is set to nil and therefore not sent. Its presence makes
 // net/http retry if the store has closed an idle connection.
 const retryableHeader = "Idempotency-Key"
 
-func (s *Store) send(
+func (s *Client) postJSON(
 	ctx context.Context,
 	operation string,
 	header http.Header,
@@ -262,7 +262,7 @@ func (s *Store) send(
 
 // translateRefusal translates a head.status other than 0. For a licence that is not in force, the
 // answer has only the status.
-func (s *Store) translateRefusal(code dialect.ResponseCode) query.Answer {
+func (s *Client) translateRefusal(code dialect.ResponseCode) query.Answer {
 	if cause, err := strconv.Atoi(code.Message); err == nil && code.Number == 1 && s.dialect == dialect.National {
 		code.Number = cause
 	}

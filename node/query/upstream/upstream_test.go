@@ -22,7 +22,7 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-func open(t testing.TB, name string, h http.HandlerFunc) *Store {
+func open(t testing.TB, name string, h http.HandlerFunc) *Client {
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
 	cfg := config.Store{

@@ -102,7 +102,7 @@ data. The exit code is 1 if the adapter breaks a rule.`
 	})
 }
 
-func openAdapter(url, tokenFile, caFile string) (*upstream.Store, error) {
+func openAdapter(url, tokenFile, caFile string) (*upstream.Client, error) {
 	if config.ParseBaseURL(url) == nil || config.IsCleartextURL(url) {
 		return nil, errors.New("--url must be an https address, or an http address on this machine")
 	}
