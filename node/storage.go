@@ -62,7 +62,7 @@ type database struct {
 func databasesOf(cfg *config.Config, keys *atrest.Keys) (stateDB, recordsDB database) {
 	storeCfg := consensus.Config{Dir: cfg.DataDir, StorageKeys: keys}.StoreConfig()
 	return database{storeCfg.CryptDatabase(), storeCfg.Dir}, database{
-		records.Config{FS: store.DiskFS, StorageKeys: keys}.Files(),
+		records.Config{FS: store.DiskFS, StorageKeys: keys}.FileStorage(),
 		filepath.Join(cfg.DataDir, records.DirName),
 	}
 }

@@ -17,16 +17,16 @@ import (
 	"github.com/hutong-project/hutong/node/records/row"
 )
 
-// A queryPage is one page of a node's query records.
-type queryPage struct {
+// A queryRecordPage is one page of a node's query records.
+type queryRecordPage struct {
 	_          struct{} `cbor:",toarray"`
 	Records    []wire.UsageRecord
 	NextCursor []byte // empty on the last page
 }
 
-func (m *Manager) serveQueries(_ context.Context, cursor []byte) (p queryPage, err error) {
-	p.Records, p.NextCursor, err = m.store.Page(row.Queries, cursor, wire.MaxUsageRecords)
-	return p, err
+func (m *Manager) serveQueryRecordPage(_ context.Context, cursor []byte) (page queryRecordPage, err error) {
+	page.Records, page.NextCursor, err = m.store.Page(row.Queries, cursor, wire.MaxUsageRecords)
+	return page, err
 }
 
 // Backup returns the part of a backup that contains the query records of all members that are
@@ -40,9 +40,9 @@ func (m *Manager) Backup(ctx context.Context) *backup.UsageRecords {
 	}
 
 	responses, missingNodes := m.exchangeWithMembers(ctx, nil)
-	ids := slices.Sorted(maps.Keys(responses))
+	nodeIDs := slices.Sorted(maps.Keys(responses))
 	if m.store.Err() == nil {
-		ids = append(ids, m.cfg.NodeID)
+		nodeIDs = append(nodeIDs, m.cfg.NodeID)
 	} else {
 		missingNodes = append(missingNodes, m.cfg.NodeID)
 	}
@@ -54,7 +54,7 @@ func (m *Manager) Backup(ctx context.Context) *backup.UsageRecords {
 	return &backup.UsageRecords{
 		MissingNodeIDs: strings.Join(missingNodes, ", "),
 		Write: func(w io.Writer) error {
-			for _, id := range ids {
+			for _, id := range nodeIDs {
 				if err := m.exportQueryRecords(ctx, id, cbor.NewEncoder(w)); err != nil {
 					return fmt.Errorf("copying the query records of %s: %w", id, err)
 				}
@@ -67,12 +67,12 @@ func (m *Manager) Backup(ctx context.Context) *backup.UsageRecords {
 
 func (m *Manager) exportQueryRecords(ctx context.Context, nodeID string, encoder *cbor.Encoder) error {
 	for cursor := []byte{}; ; {
-		p, err := callMember(ctx, m, nodeID, callQueries, (*Manager).serveQueries, cursor)
-		if err == nil && len(p.Records) > 0 {
-			err = encoder.Encode(p.Records)
+		page, err := callMember(ctx, m, nodeID, callQueryRecordPage, (*Manager).serveQueryRecordPage, cursor)
+		if err == nil && len(page.Records) > 0 {
+			err = encoder.Encode(page.Records)
 		}
 
-		if cursor = p.NextCursor; err != nil || len(cursor) == 0 {
+		if cursor = page.NextCursor; err != nil || len(cursor) == 0 {
 			return err
 		}
 	}
@@ -81,7 +81,7 @@ func (m *Manager) exportQueryRecords(ctx context.Context, nodeID string, encoder
 // Restore durably adds the records in a backup to the store of a stopped node. It uses only the
 // Dir, LocalProvince, Logger, FS and OpenStorageKeys fields of cfg.
 func Restore(cfg Config, r io.Reader) (err error) {
-	store := local.Open(cfg.Files(), cfg.Dir, cfg.Logger)
+	store := local.Open(cfg.FileStorage(), cfg.Dir, cfg.Logger)
 
 	// A crash that happened before the restore must still be reported as a gap.
 	defer func() {

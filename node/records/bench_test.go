@@ -9,11 +9,11 @@ import (
 
 // BenchmarkJudged measures the cost of a record to its verdict.
 func BenchmarkJudged(b *testing.B) {
-	k := &Manager{metrics: newMetrics(), pendingRecords: make([]wire.UsageRecord, 0, maxPending)}
+	k := &Manager{metrics: newMetrics(), pendingRecords: make([]wire.UsageRecord, 0, maxPendingRecords)}
 	v := judged(sh, one, verdict.Valid)
 	for b.Loop() {
 		k.RecordVerdict(v, "")
-		if len(k.pendingRecords) == maxPending {
+		if len(k.pendingRecords) == maxPendingRecords {
 			k.pendingRecords = k.pendingRecords[:0]
 		}
 	}

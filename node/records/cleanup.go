@@ -15,14 +15,14 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-const expiredKey = "expired"
+const expiredUntilKey = "expired"
 
 // runMaintenance does all work that deletes rows, until ctx is done.
 func (m *Manager) runMaintenance(ctx context.Context) {
 	var lastCleanupAt time.Time
-	runEvery(ctx, moveInterval, m.moveNow, func() {
+	runEvery(ctx, dbMoveInterval, m.maintenanceWakeCh, func() {
 		if m.cfg.Database != nil {
-			m.moveAndRecordResult(ctx)
+			m.attemptMoveToDatabase(ctx)
 		}
 
 		if time.Since(lastCleanupAt) >= cleanupInterval {
@@ -47,7 +47,7 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 	m.mu.Lock()
 	maps.DeleteFunc(
 		m.gapCounts,
-		func(s gapSource, _ int) bool { return s.day.LastSecond() < m.retentionStart(row.Gaps) },
+		func(s gapCountKey, _ int) bool { return s.day.LastSecond() < m.retentionStart(row.Gaps) },
 	)
 	m.mu.Unlock()
 	err := errors.Join(
@@ -58,7 +58,7 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 	)
 	err = errors.Join(err, m.store.Purge(ctx), m.pruneQueues())
 	if m.cfg.Database != nil {
-		err = errors.Join(err, m.expireDatabase(ctx))
+		err = errors.Join(err, m.dropExpiredDBPartitions(ctx))
 	}
 
 	return err
@@ -67,8 +67,8 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 // partitionsOf returns the partitions that contain the buckets in stats, oldest first.
 func partitionsOf(stats map[local.Bucket]local.BucketStats) []row.Partition {
 	partitions := map[row.Partition]bool{}
-	for s := range stats {
-		partitions[s.Kind.Partition(s.Day)] = true
+	for bucket := range stats {
+		partitions[bucket.Kind.Partition(bucket.Day)] = true
 	}
 
 	return slices.SortedFunc(
@@ -95,15 +95,17 @@ func (m *Manager) removeExpired(ctx context.Context) (err error) {
 	lastExpiredDay := map[row.Kind]row.Day{}
 	maps.DeleteFunc(
 		stats,
-		func(s local.Bucket, _ local.BucketStats) bool { return s.Day.LastSecond() >= m.retentionStart(s.Kind) },
+		func(bucket local.Bucket, _ local.BucketStats) bool {
+			return bucket.Day.LastSecond() >= m.retentionStart(bucket.Kind)
+		},
 	)
-	for s := range stats {
-		lastExpiredDay[s.Kind] = max(lastExpiredDay[s.Kind], s.Day)
+	for bucket := range stats {
+		lastExpiredDay[bucket.Kind] = max(lastExpiredDay[bucket.Kind], bucket.Day)
 	}
 
 	for _, p := range partitionsOf(stats) {
-		if err = m.noteExpiry(p.Kind, lastExpiredDay[p.Kind]); err == nil {
-			err = m.removeRows(ctx, p, func(s local.Bucket) bool { return s.Day <= lastExpiredDay[p.Kind] }, nil)
+		if err = m.saveLastExpiredDay(p.Kind, lastExpiredDay[p.Kind]); err == nil {
+			err = m.removeRows(ctx, p, func(bucket local.Bucket) bool { return bucket.Day <= lastExpiredDay[p.Kind] }, nil)
 		}
 
 		if err != nil {
@@ -114,14 +116,14 @@ func (m *Manager) removeExpired(ctx context.Context) (err error) {
 	return nil
 }
 
-// noteExpiry remembers the last day that has expired. If the clock was ahead or the retention
-// grows, search results report those days as a gap.
-func (m *Manager) noteExpiry(kind row.Kind, day row.Day) error {
+// saveLastExpiredDay remembers the last day that has expired. If the clock was ahead or the
+// retention grows, search results report those days as a gap.
+func (m *Manager) saveLastExpiredDay(kind row.Kind, day row.Day) error {
 	m.mu.Lock()
 	m.expiredUntil[kind] = max(m.expiredUntil[kind], day.LastSecond())
 	expiredUntil := maps.Clone(m.expiredUntil)
 	m.mu.Unlock()
-	return m.store.Save(expiredKey, expiredUntil)
+	return m.store.Save(expiredUntilKey, expiredUntil)
 }
 
 // evictToFit evicts rows of one kind until they fit into MaxBytes. Evicting the oldest rows overall
@@ -143,12 +145,12 @@ func (m *Manager) evictToFit(ctx context.Context, kind row.Kind) error {
 			return err
 		}
 
-		err := m.removeRows(ctx, kind.Partition(victim.Day), func(s local.Bucket) bool { return s == victim }, nil)
+		err := m.removeRows(ctx, kind.Partition(victim.Day), func(bucket local.Bucket) bool { return bucket == victim }, nil)
 		if err != nil {
 			return err
 		}
 
-		m.metrics.addLost(lostSize, int(stats[victim].Rows))
+		m.metrics.addLost(lostOverSizeLimit, int(stats[victim].Rows))
 		m.cfg.Logger.Warn("removed usage records early because they exceed records.maxMiB", "sender", victim.Sender)
 	}
 }
@@ -159,7 +161,7 @@ func pickEvictionVictim(stats map[local.Bucket]local.BucketStats, kind row.Kind)
 	bytesBySender := map[string]int64{}
 	oldestBySender := map[string]local.Bucket{}
 	largestSender := ""
-	for bucket, u := range stats {
+	for bucket, bucketStats := range stats {
 		if bucket.Kind != kind {
 			continue
 		}
@@ -168,8 +170,8 @@ func pickEvictionVictim(stats map[local.Bucket]local.BucketStats, kind row.Kind)
 			oldestBySender[bucket.Sender] = bucket
 		}
 
-		bytesBySender[bucket.Sender] = bytesBySender[bucket.Sender] + u.Bytes
-		totalBytes += u.Bytes
+		bytesBySender[bucket.Sender] = bytesBySender[bucket.Sender] + bucketStats.Bytes
+		totalBytes += bucketStats.Bytes
 		if bytesBySender[bucket.Sender] > bytesBySender[largestSender] {
 			largestSender = bucket.Sender
 		}

@@ -149,7 +149,7 @@ func (m member) Call(ctx context.Context, to, kind string, request []byte) ([]by
 	}
 
 	table := feature.CallTable(
-		[]feature.Feature{{Calls: Calls(func() *Manager { return d.Manager })}},
+		[]feature.Feature{{Calls: CallHandlers(func() *Manager { return d.Manager })}},
 		func(string) error {
 			return nil
 		},
@@ -307,7 +307,7 @@ func TestCutOffAfterTheHandover(t *testing.T) {
 		})
 
 		ask := func() error {
-			_, err := c.at("c").StoreQuery([]wire.UsageRecord{told(zj, one, 1, present())})
+			_, err := c.at("c").StoreQueryRecords([]wire.UsageRecord{told(zj, one, 1, present())})
 			return err
 		}
 		if !errors.Is(err, refusal) || !c.at("c").IsLeaving() || !errors.Is(ask(), wire.ErrBusy) {
@@ -329,9 +329,9 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 			many[i] = told(zj, two, 0, present()-trust.Time(i))
 		}
 
-		trusttest.Must(c.at("b").StoreQuery(many))
+		trusttest.Must(c.at("b").StoreQueryRecords(many))
 		for i, id := range c.members {
-			trusttest.Must(c.at(id).StoreQuery([]wire.UsageRecord{told(zj, one, byte(i), present())}))
+			trusttest.Must(c.at(id).StoreQueryRecords([]wire.UsageRecord{told(zj, one, byte(i), present())}))
 			c.at(id).receive(told(gd, one, 9, present()))
 		}
 

@@ -13,23 +13,23 @@ import (
 )
 
 const (
-	// moveInterval is how often a node moves its rows to the database.
-	moveInterval = 5 * time.Second
+	// dbMoveInterval is how often a node moves its rows to the database.
+	dbMoveInterval = 5 * time.Second
 	// dbConnectTimeout and dbWriteTimeout limit calls to the database, so that a database that
 	// hangs counts as failing.
 	dbConnectTimeout = 10 * time.Second
 	dbWriteTimeout   = time.Minute
 )
 
-// moveHistory is what a store remembers about the rows that it deleted after moving them to the
+// dbWriteHistory is what a store remembers about the rows that it deleted after moving them to the
 // database.
-type moveHistory struct {
+type dbWriteHistory struct {
 	_              struct{}          `cbor:",toarray"`
 	WriteCount     int64             // the number of writes that the database has confirmed
 	LastWriteByDay map[row.Day]int64 // the last of those writes that contained records of each day
 }
 
-const moveHistoryKey = "moved"
+const dbWriteHistoryKey = "moved"
 
 // databaseState is the result of this node's last attempt to move its rows.
 type databaseState struct {
@@ -38,8 +38,8 @@ type databaseState struct {
 	hasSucceeded bool // at least one attempt has succeeded in this run
 }
 
-// moveAndRecordResult calls moveToDatabase and saves its error for State.
-func (m *Manager) moveAndRecordResult(ctx context.Context) {
+// attemptMoveToDatabase calls moveToDatabase and saves its error for State.
+func (m *Manager) attemptMoveToDatabase(ctx context.Context) {
 	err := m.moveToDatabase(ctx)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -55,21 +55,21 @@ func (m *Manager) moveAndRecordResult(ctx context.Context) {
 }
 
 // moveToDatabase writes this node's rows to the database and deletes them locally, newest partition
-// first. It does not start another partition once moveInterval has passed, so that a backlog delays
-// neither new records nor the cleanup for long.
+// first. It does not start another partition once dbMoveInterval has passed, so that a backlog
+// delays neither new records nor the cleanup for long.
 func (m *Manager) moveToDatabase(ctx context.Context) error {
-	if err := m.checkDatabase(ctx); err != nil {
+	if err := m.reconcileWithDatabase(ctx); err != nil {
 		return err
 	}
 
 	start := time.Now()
 	for _, p := range slices.Backward(partitionsOf(m.store.Stats())) {
-		if time.Since(start) >= moveInterval {
+		if time.Since(start) >= dbMoveInterval {
 			break
 		}
 
 		err := m.removeRows(ctx, p, func(local.Bucket) bool { return true }, func(records []wire.UsageRecord) error {
-			return m.moveBatch(ctx, p, records)
+			return m.writeBatchToDatabase(ctx, p, records)
 		})
 		if err != nil {
 			return err
@@ -79,12 +79,13 @@ func (m *Manager) moveToDatabase(ctx context.Context) error {
 	return nil
 }
 
-// checkDatabase prepares the database, and detects whether it has been restored from a backup. The
-// database counts this node's writes, and the node remembers the last count that was confirmed. A lower
-// count now means that confirmed writes are gone. The node deleted those rows when they were confirmed,
-// so it cannot send them again. It writes a gap for each day that had records in one of the lost
-// writes, and only then lowers its own count, so that a crash in between repeats the check.
-func (m *Manager) checkDatabase(ctx context.Context) error {
+// reconcileWithDatabase prepares the database, and detects whether it has been restored from a
+// backup. The database counts this node's writes, and the node remembers the last count that was
+// confirmed. A lower count now means that confirmed writes are gone. The node deleted those rows
+// when they were confirmed, so it cannot send them again. It writes a gap for each day that had
+// records in one of the lost writes, and only then lowers its own count, so that a crash in between
+// repeats the check.
+func (m *Manager) reconcileWithDatabase(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, dbConnectTimeout)
 	defer cancel()
 
@@ -97,14 +98,14 @@ func (m *Manager) checkDatabase(ctx context.Context) error {
 	}
 
 	dbWriteCount, err := m.cfg.Database.WriteCount(ctx, m.currentSummary().StoreID)
-	if err != nil || dbWriteCount >= m.moveHistory.WriteCount {
+	if err != nil || dbWriteCount >= m.dbWriteHistory.WriteCount {
 		return err
 	}
 
 	m.cfg.Logger.Error("PostgreSQL has lost usage records; lookups report the affected days as gaps",
-		"writes", m.moveHistory.WriteCount-dbWriteCount)
+		"writes", m.dbWriteHistory.WriteCount-dbWriteCount)
 	var gaps []wire.UsageRecord
-	for day, lastWrite := range m.moveHistory.LastWriteByDay {
+	for day, lastWrite := range m.dbWriteHistory.LastWriteByDay {
 		if lastWrite > dbWriteCount {
 			gaps = append(gaps, m.newGapRecords(m.cfg.LocalProvince, m.cfg.LocalProvince, wholeDay(day), gapLost)...)
 		}
@@ -114,7 +115,7 @@ func (m *Manager) checkDatabase(ctx context.Context) error {
 		return err
 	}
 
-	return m.updateMoveHistory(func(next *moveHistory) {
+	return m.updateDBWriteHistory(func(next *dbWriteHistory) {
 		next.WriteCount = dbWriteCount
 		for day, lastWrite := range next.LastWriteByDay {
 			next.LastWriteByDay[day] = min(lastWrite, dbWriteCount)
@@ -122,13 +123,13 @@ func (m *Manager) checkDatabase(ctx context.Context) error {
 	})
 }
 
-func (m *Manager) moveBatch(ctx context.Context, p row.Partition, records []wire.UsageRecord) error {
+func (m *Manager) writeBatchToDatabase(ctx context.Context, p row.Partition, records []wire.UsageRecord) error {
 	ctx, cancel := context.WithTimeout(ctx, dbWriteTimeout)
 	defer cancel()
 
 	writeCount, err := m.cfg.Database.Write(
 		ctx,
-		postgres.Writer{ID: m.currentSummary().StoreID, ConfirmedWrites: m.moveHistory.WriteCount},
+		postgres.Writer{ID: m.currentSummary().StoreID, ConfirmedWrites: m.dbWriteHistory.WriteCount},
 		p,
 		records,
 	)
@@ -136,7 +137,7 @@ func (m *Manager) moveBatch(ctx context.Context, p row.Partition, records []wire
 		return err
 	}
 
-	return m.updateMoveHistory(func(next *moveHistory) {
+	return m.updateDBWriteHistory(func(next *dbWriteHistory) {
 		next.WriteCount = writeCount
 		for i := range records {
 			next.LastWriteByDay[row.DayOf(records[i].Time)] = writeCount
@@ -144,29 +145,29 @@ func (m *Manager) moveBatch(ctx context.Context, p row.Partition, records []wire
 	})
 }
 
-// updateMoveHistory applies change to m.moveHistory and saves it. The store makes the change
+// updateDBWriteHistory applies change to m.dbWriteHistory and saves it. The store makes the change
 // durable no later than the subsequent deletion of the rows.
-func (m *Manager) updateMoveHistory(change func(*moveHistory)) error {
-	next := moveHistory{WriteCount: m.moveHistory.WriteCount, LastWriteByDay: map[row.Day]int64{}}
+func (m *Manager) updateDBWriteHistory(change func(*dbWriteHistory)) error {
+	next := dbWriteHistory{WriteCount: m.dbWriteHistory.WriteCount, LastWriteByDay: map[row.Day]int64{}}
 	cutoff := m.retentionStart(row.Gaps)
-	maps.Copy(next.LastWriteByDay, m.moveHistory.LastWriteByDay)
+	maps.Copy(next.LastWriteByDay, m.dbWriteHistory.LastWriteByDay)
 	change(&next)
 	maps.DeleteFunc(next.LastWriteByDay, func(day row.Day, _ int64) bool { return day.LastSecond() < cutoff })
 	m.mu.Lock()
-	m.moveHistory = next
+	m.dbWriteHistory = next
 	m.mu.Unlock()
-	return m.store.Save(moveHistoryKey, next)
+	return m.store.Save(dbWriteHistoryKey, next)
 }
 
-func (m *Manager) expireDatabase(ctx context.Context) error {
+func (m *Manager) dropExpiredDBPartitions(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, dbConnectTimeout)
 	defer cancel()
 
 	dropped, err := m.cfg.Database.Expire(ctx, m.now(), m.retention)
 	for _, p := range dropped {
-		noteErr := m.noteExpiry(p.Kind, p.LastDay())
+		saveErr := m.saveLastExpiredDay(p.Kind, p.LastDay())
 		if err == nil {
-			err = noteErr
+			err = saveErr
 		}
 	}
 

@@ -61,7 +61,7 @@ func TestFailingDisk(t *testing.T) {
 		d.flush(false)
 	}
 
-	if got := d.counted("hutong_use_records_lost_total", lostDisk); got != 3 {
+	if got := d.counted("hutong_use_records_lost_total", lostDiskError); got != 3 {
 		t.Errorf("%v records are lost for the disk, want 3", got)
 	}
 
@@ -129,12 +129,12 @@ func TestRoomyDiskIsExaminedOnceASecond(t *testing.T) {
 		d := open(t, sh, func(cfg *Config) { cfg.FS = smallDisk{vfs.NewMem(), &free} })
 		uses := []wire.UsageRecord{told(zj, one, 1, trust.TimeOf(time.Now()))}
 		free = 0
-		if _, err := d.StoreQuery(uses); err != nil {
+		if _, err := d.StoreQueryRecords(uses); err != nil {
 			t.Errorf("Asked within the second = %v, want no new examination", err)
 		}
 
 		later(time.Second)
-		if _, err := d.StoreQuery(uses); !errors.Is(err, local.ErrNoSpace) {
+		if _, err := d.StoreQueryRecords(uses); !errors.Is(err, local.ErrNoSpace) {
 			t.Errorf("Asked a second later = %v, want %v", err, local.ErrNoSpace)
 		}
 	})
@@ -145,17 +145,17 @@ func TestMoreThanTheDiskTakes(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		d := open(t, sh, asIs)
 		v := judged(sh, one, verdict.Valid)
-		for range maxPending + 5 {
+		for range maxPendingRecords + 5 {
 			d.RecordVerdict(v, "")
 		}
 
-		if got := len(d.pendingRecords); got != maxPending {
-			t.Errorf("%d records wait, want %d", got, maxPending)
+		if got := len(d.pendingRecords); got != maxPendingRecords {
+			t.Errorf("%d records wait, want %d", got, maxPendingRecords)
 		}
 
 		d.pendingRecords = d.pendingRecords[:1] // writing them all takes its time
 		d.flush(false)
-		if got := d.counted("hutong_use_records_lost_total", lostQueue); got != 5 {
+		if got := d.counted("hutong_use_records_lost_total", lostQueueFull); got != 5 {
 			t.Errorf("%v records are lost for the queue, want 5", got)
 		}
 
@@ -253,7 +253,7 @@ func TestRetention(t *testing.T) {
 			t.Error("with a longer retention, no gap names the expired record")
 		}
 
-		if got := d.counted("hutong_use_records_lost_total", lostAge); got != 0 {
+		if got := d.counted("hutong_use_records_lost_total", lostTooOld); got != 0 {
 			t.Errorf("%v records count as lost, want none: they had reached their age at home", got)
 		}
 	})
@@ -309,7 +309,7 @@ func TestFlood(t *testing.T) {
 			t.Errorf("gaps = %v, want the flood's oldest days", a.Gaps)
 		}
 
-		if d.counted("hutong_use_records_lost_total", lostSize) == 0 {
+		if d.counted("hutong_use_records_lost_total", lostOverSizeLimit) == 0 {
 			t.Error("no record counts as lost")
 		}
 	})
@@ -330,11 +330,11 @@ func TestQueriesHaveTheirOwnQuota(t *testing.T) {
 			t.Fatalf("Receive beyond the quota = %v, want %v", err, wire.ErrBusy)
 		}
 
-		if kept, err := d.StoreQuery(flood); kept != len(flood) || err != nil {
+		if kept, err := d.StoreQueryRecords(flood); kept != len(flood) || err != nil {
 			t.Errorf("Asked after a flood of verdicts = %d, %v, want %d", kept, err, len(flood))
 		}
 
-		if _, err := d.StoreQuery(flood); !errors.Is(err, wire.ErrBusy) {
+		if _, err := d.StoreQueryRecords(flood); !errors.Is(err, wire.ErrBusy) {
 			t.Errorf("Asked beyond the quota = %v, want %v", err, wire.ErrBusy)
 		}
 
@@ -342,7 +342,7 @@ func TestQueriesHaveTheirOwnQuota(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, err := d.StoreQuery(flood); err != nil {
+		if _, err := d.StoreQueryRecords(flood); err != nil {
 			t.Errorf("Asked after a cleanup = %v", err)
 		}
 	})
@@ -441,11 +441,11 @@ func TestFloodErasesNoQuery(t *testing.T) {
 		later(200 * 24 * time.Hour)
 		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 256 << 10 })
 		now := trust.TimeOf(time.Now())
-		if kept, err := d.StoreQuery([]wire.UsageRecord{told(zj, one, 1, now-aDay)}); kept != 1 || err != nil {
+		if kept, err := d.StoreQueryRecords([]wire.UsageRecord{told(zj, one, 1, now-aDay)}); kept != 1 || err != nil {
 			t.Fatal(kept, err)
 		}
 
-		for round := 0; d.counted("hutong_use_records_lost_total", lostSize) == 0; round++ {
+		for round := 0; d.counted("hutong_use_records_lost_total", lostOverSizeLimit) == 0; round++ {
 			flood := make([]wire.UsageRecord, wire.MaxUsageRecords)
 			for i := range flood {
 				flood[i] = told(zj, two, 0, now)

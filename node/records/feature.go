@@ -28,9 +28,9 @@ type FeatureConfig struct {
 func (m *Manager) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
 		Step:   "opening the usage records",
-		Open:   m.openAtNode,
+		Open:   m.openFromHost,
 		Routes: func(s *route.Shared) []route.Route { return Routes(s, m) },
-		Calls: Calls(func() *Manager {
+		Calls: CallHandlers(func() *Manager {
 			if m.store == nil {
 				return nil
 			}
@@ -63,7 +63,7 @@ func PrepareConfig(host *feature.Host) (Config, error) {
 	return cfg, nil
 }
 
-func (m *Manager) openAtNode(host *feature.Host) error {
+func (m *Manager) openFromHost(host *feature.Host) error {
 	cfg, err := PrepareConfig(host)
 	if err != nil {
 		return err

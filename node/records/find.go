@@ -16,8 +16,8 @@ import (
 // database.
 const findTimeout = 4 * time.Second
 
-// DatabaseName stands for PostgreSQL among the stores that did not respond.
-const DatabaseName = "PostgreSQL"
+// DatabaseStoreName stands for PostgreSQL among the stores that did not respond.
+const DatabaseStoreName = "PostgreSQL"
 
 // A FindResult is the merged result of searching all stores in a cluster.
 type FindResult struct {
@@ -28,10 +28,11 @@ type FindResult struct {
 	VerdictsSince, QueriesSince trust.Time // older verdict records and query records, respectively, have expired
 }
 
-// newSearch returns a search for q, limited to the period in which records can exist.
-func (m *Manager) newSearch(q wire.UsageQuery) *row.Search {
+// newCollector returns a collector for the results of q, limited to the period in which records can
+// exist.
+func (m *Manager) newCollector(q wire.UsageQuery) *row.Search {
 	q.StartTime = max(q.StartTime, m.retentionStart(row.Queries))
-	if maxPosition := wire.UsagePositionAfter(m.now().Add(maxSkew)); q.EndPosition.Compare(maxPosition) > 0 {
+	if maxPosition := wire.UsagePositionAfter(m.now().Add(maxClockSkew)); q.EndPosition.Compare(maxPosition) > 0 {
 		q.EndPosition = maxPosition
 	}
 
@@ -51,12 +52,12 @@ func (m *Manager) findLocal(ctx context.Context, q wire.UsageQuery) (row.Result,
 	expiredUntil := maps.Clone(m.expiredUntil)
 	m.mu.Unlock()
 	maps.DeleteFunc(losses, func(l lossKey, _ period) bool { return l.home != q.HomeProvince })
-	search := m.newSearch(q)
-	err := m.store.Find(ctx, search)
-	search.Gaps = append(search.Gaps, m.gapRecordsFor(losses)...)
+	collector := m.newCollector(q)
+	err := m.store.Find(ctx, collector)
+	collector.Gaps = append(collector.Gaps, m.gapRecordsFor(losses)...)
 	for kind, until := range expiredUntil {
-		search.Gaps = append(
-			search.Gaps,
+		collector.Gaps = append(
+			collector.Gaps,
 			m.newGapRecords(
 				m.cfg.LocalProvince,
 				m.cfg.LocalProvince,
@@ -65,7 +66,7 @@ func (m *Manager) findLocal(ctx context.Context, q wire.UsageQuery) (row.Result,
 			)...)
 	}
 
-	return search.Result, err
+	return collector.Result, err
 }
 
 // Find searches all stores in the cluster and merges their results. A store that does not respond
@@ -83,15 +84,15 @@ func (m *Manager) Find(ctx context.Context, q wire.UsageQuery) (result FindResul
 	}
 	defer done()
 
-	search := m.newSearch(q)
-	q = search.Query
-	result.VerdictsSince = search.VerdictsSince
+	collector := m.newCollector(q)
+	q = collector.Query
+	result.VerdictsSince = collector.VerdictsSince
 	result.QueriesSince = m.retentionStart(row.Queries)
 
-	peerCtx, cancel := context.WithTimeout(ctx, findTimeout)
+	membersCtx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 
-	responses, missingStores := m.exchangeWithMembers(peerCtx, &q)
+	responses, missingStores := m.exchangeWithMembers(membersCtx, &q)
 	if localResult, err := m.findLocal(ctx, q); err == nil {
 		responses[m.cfg.NodeID] = exchangeResponse{Summary: m.currentSummary(), Result: localResult}
 	} else {
@@ -104,10 +105,10 @@ func (m *Manager) Find(ctx context.Context, q wire.UsageQuery) (result FindResul
 		usesDatabase = usesDatabase || r.Summary.UsesDatabase
 	}
 
-	if usesDatabase && m.findInDatabase(ctx, search) {
-		m.mergeResult(&result, search.Result)
+	if usesDatabase && m.findInDatabase(ctx, collector) {
+		m.mergeResult(&result, collector.Result)
 	} else if usesDatabase {
-		missingStores = append(missingStores, DatabaseName)
+		missingStores = append(missingStores, DatabaseStoreName)
 	}
 
 	slices.Sort(missingStores)
@@ -124,7 +125,7 @@ func (m *Manager) Find(ctx context.Context, q wire.UsageQuery) (result FindResul
 
 // findInDatabase searches the database and reports whether it responded. This node may have no
 // database configured even though other members do.
-func (m *Manager) findInDatabase(ctx context.Context, search *row.Search) bool {
+func (m *Manager) findInDatabase(ctx context.Context, collector *row.Search) bool {
 	if m.cfg.Database == nil {
 		return false
 	}
@@ -132,9 +133,9 @@ func (m *Manager) findInDatabase(ctx context.Context, search *row.Search) bool {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
 
-	err := m.cfg.Database.Find(ctx, search)
+	err := m.cfg.Database.Find(ctx, collector)
 	if err != nil {
-		m.cfg.Logger.Debug("querying usage records", "store", DatabaseName, "error", err)
+		m.cfg.Logger.Debug("querying usage records", "store", DatabaseStoreName, "error", err)
 	}
 
 	return err == nil
@@ -143,18 +144,18 @@ func (m *Manager) findInDatabase(ctx context.Context, search *row.Search) bool {
 // mergeResult adds what one store has found to result.
 func (m *Manager) mergeResult(result *FindResult, storeResult row.Result) {
 	result.Records = append(result.Records, storeResult.Records...)
-	for _, u := range storeResult.Gaps {
-		p, cause := decodeGap(&u)
+	for _, gapRecord := range storeResult.Gaps {
+		gapPeriod, cause := decodeGap(&gapRecord)
 		// A store in the home province holds records from all provinces.
-		if u.VerifierProvince == m.cfg.LocalProvince && cause == gapLost {
-			u.VerifierProvince = ""
+		if gapRecord.VerifierProvince == m.cfg.LocalProvince && cause == gapLost {
+			gapRecord.VerifierProvince = ""
 		} else if cause != gapEvicted { // the gap concerns only verdict records, and expires with them
-			p.start = max(p.start, result.VerdictsSince)
+			gapPeriod.start = max(gapPeriod.start, result.VerdictsSince)
 		}
 
 		result.Gaps = append(
 			result.Gaps,
-			api.UsageGap{From: p.start, Until: p.end, Province: u.VerifierProvince, Cause: cause},
+			api.UsageGap{From: gapPeriod.start, Until: gapPeriod.end, Province: gapRecord.VerifierProvince, Cause: cause},
 		)
 	}
 

@@ -30,9 +30,9 @@ const (
 const (
 	// maxExactGaps limits how many gaps per province and day a run stores with their exact periods.
 	maxExactGaps = 32
-	// maxGaps limits the gaps in a result. Above this limit, gaps with the same province and cause
-	// are merged.
-	maxGaps = 100
+	// maxGapsPerResult limits the gaps in a result. Above this limit, gaps with the same province
+	// and cause are merged.
+	maxGapsPerResult = 100
 	// maxVerdictDelay is how old a record can already be when it enters the queue.
 	maxVerdictDelay = 10 * time.Second
 )
@@ -59,7 +59,7 @@ func isGap(u wire.UsageRecord) bool { return u.Subject == row.GapSubject }
 func (m *Manager) newGapRecords(verifier, home trust.Province, p period, cause string) (records []wire.UsageRecord) {
 	for start, end := max(p.start, m.retentionStart(row.Gaps), 1), min(
 		p.end,
-		m.now().Add(maxSkew),
+		m.now().Add(maxClockSkew),
 	); start <= end; start = row.DayOf(start).LastSecond() + 1 {
 		u := encodeGap(cmp.Or(verifier, home), home, period{start, min(end, row.DayOf(start).LastSecond())}, cause)
 		_, _ = rand.Read(u.ID[:])
@@ -122,7 +122,7 @@ func (m *Manager) homeProvinces() (provinces []trust.Province) {
 	return provinces
 }
 
-type gapSource struct {
+type gapCountKey struct {
 	verifier trust.Province
 	day      row.Day
 }
@@ -133,12 +133,12 @@ type gapSource struct {
 // derived from the content, so those with the same cause become one row, and a sender cannot
 // overwrite an earlier gap by reusing its ID.
 func (m *Manager) normalizeGap(record wire.UsageRecord) wire.UsageRecord {
-	source := gapSource{record.VerifierProvince, row.DayOf(record.Time)}
+	countKey := gapCountKey{record.VerifierProvince, row.DayOf(record.Time)}
 	p, cause := decodeGap(&record)
 	m.mu.Lock()
-	m.gapCounts[source]++
-	if m.gapCounts[source] > maxExactGaps {
-		p = wholeDay(source.day)
+	m.gapCounts[countKey]++
+	if m.gapCounts[countKey] > maxExactGaps {
+		p = wholeDay(countKey.day)
 	}
 
 	m.mu.Unlock()
@@ -167,15 +167,15 @@ func mergeGaps(gaps []api.UsageGap, bounds period) []api.UsageGap {
 		return cmp.Or(cmp.Compare(a.Province, b.Province), cmp.Compare(a.Cause, b.Cause), cmp.Compare(a.From, b.From))
 	})
 
-	for maxDistance := trust.Time(1); maxDistance == 1 || (len(gaps) > maxGaps && maxDistance < 1<<32); maxDistance *= 16 {
+	for maxDistance := trust.Time(1); maxDistance == 1 || (len(gaps) > maxGapsPerResult && maxDistance < 1<<32); maxDistance *= 16 {
 		var merged []api.UsageGap
 		for _, g := range gaps {
-			n := len(merged) - 1
-			if n >= 0 &&
-				merged[n].Province == g.Province &&
-				merged[n].Cause == g.Cause &&
-				g.From-merged[n].Until <= maxDistance {
-				merged[n].Until = max(merged[n].Until, g.Until)
+			last := len(merged) - 1
+			if last >= 0 &&
+				merged[last].Province == g.Province &&
+				merged[last].Cause == g.Cause &&
+				g.From-merged[last].Until <= maxDistance {
+				merged[last].Until = max(merged[last].Until, g.Until)
 			} else {
 				merged = append(merged, g)
 			}

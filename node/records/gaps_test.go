@@ -62,7 +62,7 @@ func TestDiskIsSetBack(t *testing.T) {
 		later(time.Minute)
 		c.isolate("c", true)
 		later(time.Minute)
-		trusttest.Must(c.at("c").StoreQuery([]wire.UsageRecord{told(zj, one, 1, present())}))
+		trusttest.Must(c.at("c").StoreQueryRecords([]wire.UsageRecord{told(zj, one, 1, present())}))
 		c.kill("c")
 		c.disks["c"] = old
 		c.isolate("c", false)

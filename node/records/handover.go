@@ -24,39 +24,39 @@ func (m *Manager) IsLeaving() bool {
 	return time.Now().Before(m.leavingUntil)
 }
 
-// HandOver prepares for the removal of the member id, whose records would otherwise be lost with
-// it. The member stops accepting records, delivers those of other provinces, and moves its own to
-// the database if there is one. HandOver then calls remove. If the member still has records or does
-// not respond, HandOver instead refuses with trust.HoldsRecords, unless acceptLoss is set. After
-// any failure it tells the member to resume.
-func (m *Manager) HandOver(ctx context.Context, id string, acceptLoss bool, remove func() error) error {
-	if otherIDs := m.otherIDs(); len(otherIDs) == 0 || (id != m.cfg.NodeID && !slices.Contains(otherIDs, id)) {
-		return remove() // remove refuses the last node and unknown nodes. A node that never started has no records.
+// HandOver prepares for the removal of the member nodeID, whose records would otherwise be lost
+// with it. The member stops accepting records, delivers those of other provinces, and moves its own
+// to the database if there is one. HandOver then calls removeMember. If the member still has
+// records or does not respond, HandOver instead refuses with trust.HoldsRecords, unless acceptLoss
+// is set. After any failure it tells the member to resume.
+func (m *Manager) HandOver(ctx context.Context, nodeID string, acceptLoss bool, removeMember func() error) error {
+	if otherIDs := m.otherNodeIDs(); len(otherIDs) == 0 || (nodeID != m.cfg.NodeID && !slices.Contains(otherIDs, nodeID)) {
+		return removeMember() // removeMember refuses the last node and unknown nodes. A node that never started has no records.
 	}
 
-	memberSummary, err := callMember(ctx, m, id, callLeave, (*Manager).serveLeave, true)
+	memberSummary, err := callMember(ctx, m, nodeID, callLeave, (*Manager).serveLeave, true)
 	m.observeSummary(memberSummary)
 	switch {
 	case acceptLoss || (err == nil && len(memberSummary.OldestByHome) == 0):
-		err = remove()
+		err = removeMember()
 	case err != nil:
 		err = trust.Refuse(
 			trust.HoldsRecords,
 			"cannot determine whether %s has usage records that exist nowhere else; start that node, or accept their loss with --lose-records",
-			id,
+			nodeID,
 		)
 	case memberSummary.OldestByHome[m.cfg.LocalProvince] != 0 && !memberSummary.UsesDatabase:
 		err = trust.Refuse(
 			trust.HoldsRecords,
 			"%s has usage records that exist nowhere else, dating back to %s; move them to PostgreSQL first (docs/operate/routine.md), or accept their loss with --lose-records",
-			id,
+			nodeID,
 			memberSummary.OldestByHome[m.cfg.LocalProvince],
 		)
 	default:
 		err = trust.Refuse(
 			trust.HoldsRecords,
 			"%s has usage records that have not yet been sent to PostgreSQL or to another province; try again later, or accept their loss with --lose-records",
-			id,
+			nodeID,
 		)
 	}
 
@@ -65,7 +65,7 @@ func (m *Manager) HandOver(ctx context.Context, id string, acceptLoss bool, remo
 		defer cancel()
 
 		// If this fails, the member resumes after leaveTimeout.
-		memberSummary, _ = callMember(ctx, m, id, callLeave, (*Manager).serveLeave, false)
+		memberSummary, _ = callMember(ctx, m, nodeID, callLeave, (*Manager).serveLeave, false)
 		m.observeSummary(memberSummary)
 	}
 
@@ -73,33 +73,33 @@ func (m *Manager) HandOver(ctx context.Context, id string, acceptLoss bool, remo
 }
 
 // serveLeave starts or cancels a handover, announces the resulting summary and returns it.
-func (m *Manager) serveLeave(ctx context.Context, leave bool) (summary, error) {
+func (m *Manager) serveLeave(ctx context.Context, isLeaving bool) (storeSummary, error) {
 	m.mu.Lock()
 	m.leavingUntil = (time.Time{})
-	if leave {
+	if isLeaving {
 		m.leavingUntil = time.Now().Add(leaveTimeout)
 	}
 
 	m.mu.Unlock()
-	if leave {
-		m.drain(ctx)
+	if isLeaving {
+		m.drainRecords(ctx)
 	}
 
 	m.announceSummary(ctx)
 	return m.currentSummary(), m.store.Err()
 }
 
-// drain repeatedly triggers the deliveries and the move to the database, until they have nothing
-// left to do or drainTimeout has passed.
-func (m *Manager) drain(ctx context.Context) {
+// drainRecords repeatedly triggers the deliveries and the move to the database, until they have
+// nothing left to do or drainTimeout has passed.
+func (m *Manager) drainRecords(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	runEvery(ctx, 100*time.Millisecond, nil, func() { // the first pause lets running verdicts queue their records
 		m.flush(true)
 		for home := range m.currentSummary().OldestByHome {
 			if home != m.cfg.LocalProvince || m.cfg.Database != nil {
-				wake(m.sendNow)
-				wake(m.moveNow)
+				wake(m.deliveryWakeCh)
+				wake(m.maintenanceWakeCh)
 				return
 			}
 		}

@@ -17,14 +17,14 @@ import (
 
 // The calls between the nodes.
 const (
-	callExchange = "uses"
-	callQueries  = "uses-queries"
-	callLeave    = "uses-leave"
+	callExchange        = "uses"
+	callQueryRecordPage = "uses-queries"
+	callLeave           = "uses-leave"
 )
 
 const (
-	// exchangeInterval is how often a node exchanges summaries with the other members.
-	exchangeInterval = 10 * time.Second
+	// summaryExchangeInterval is how often a node exchanges summaries with the other members.
+	summaryExchangeInterval = 10 * time.Second
 	// announceTimeout bounds an exchange for which a caller waits.
 	announceTimeout = time.Second
 	// maxExpectedDelay is the age that a record normally does not exceed when it reaches a store.
@@ -44,12 +44,12 @@ type noMembers struct{ transport.Link }
 func (noMembers) OtherMembers() []string { return nil }
 func (noMembers) IsRemoved(string) bool  { return false }
 
-// Calls returns the handlers for calls from other nodes. The manager function returns nil if
+// CallHandlers returns the handlers for calls from other nodes. The manager function returns nil if
 // records are disabled, in which case the calls fail.
-func Calls(manager func() *Manager) []feature.Call {
+func CallHandlers(manager func() *Manager) []feature.Call {
 	return []feature.Call{
 		newCallHandler(manager, callExchange, (*Manager).serveExchange),
-		newCallHandler(manager, callQueries, (*Manager).serveQueries),
+		newCallHandler(manager, callQueryRecordPage, (*Manager).serveQueryRecordPage),
 		newCallHandler(manager, callLeave, (*Manager).serveLeave),
 	}
 }
@@ -98,15 +98,15 @@ func callMember[Req, Resp any](
 	return transport.Invoke[Resp](ctx, m.cfg.Members, id, kind, req)
 }
 
-// A summary states how far back a node's store has records that exist nowhere else. It contains
-// only times, not records.
+// A storeSummary states how far back a node's store has records that exist nowhere else. It
+// contains only times, not records.
 //
 // A store that is destroyed cannot report its own loss. The members therefore exchange their
-// summaries every exchangeInterval, and each member saves the latest summary of every other member.
-// While a node does not respond, search results list the period in its summary as unavailable. Once
-// its store is known to be gone, because the node was removed or came back with a different store,
-// the members record that period as a permanent gap.
-type summary struct {
+// summaries every summaryExchangeInterval, and each member saves the latest summary of every other
+// member. While a node does not respond, search results list the period in its summary as
+// unavailable. Once its store is known to be gone, because the node was removed or came back with a
+// different store, the members record that period as a permanent gap.
+type storeSummary struct {
 	_          struct{} `cbor:",toarray"`
 	NodeID     string
 	StoreID    int64  // chosen at random when the store is created
@@ -131,7 +131,7 @@ type summary struct {
 
 // earliestRecordTime returns the time of the oldest record for a province that may exist only in
 // this store.
-func (s *summary) earliestRecordTime(home trust.Province) trust.Time {
+func (s *storeSummary) earliestRecordTime(home trust.Province) trust.Time {
 	return min(cmp.Or(s.OldestByHome[home], s.MinNewRecordTime), s.MinNewRecordTime)
 }
 
@@ -139,13 +139,13 @@ func (s *summary) earliestRecordTime(home trust.Province) trust.Time {
 // members.
 type savedSummaries struct {
 	_       struct{} `cbor:",toarray"`
-	Local   summary
-	Members map[string]summary
+	Local   storeSummary
+	Members map[string]storeSummary
 }
 
 const summariesKey = "summaries"
 
-func (m *Manager) currentSummary() summary {
+func (m *Manager) currentSummary() storeSummary {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.localSummary
@@ -156,7 +156,7 @@ func (m *Manager) currentSummary() summary {
 // meantime. If StoreID differs, the disk was replaced. If the process resumed from a lower Seq than
 // we have seen, the disk was restored from an older copy. In both cases the period of the previous
 // summary becomes a gap.
-func (m *Manager) observeSummary(s summary) {
+func (m *Manager) observeSummary(s storeSummary) {
 	if s.Seq == 0 || s.NodeID == m.cfg.NodeID || m.cfg.Members.IsRemoved(s.NodeID) {
 		return
 	}
@@ -186,9 +186,9 @@ func (m *Manager) knownNodeIDs() []string {
 	return slices.Collect(maps.Keys(m.memberSummaries))
 }
 
-// otherIDs returns the other members that may have records. After a restore, Members.OtherMembers
-// omits some members until they have restarted.
-func (m *Manager) otherIDs() []string {
+// otherNodeIDs returns the other members that may have records. After a restore,
+// Members.OtherMembers omits some members until they have restarted.
+func (m *Manager) otherNodeIDs() []string {
 	ids := slices.Concat(m.cfg.Members.OtherMembers(), slices.DeleteFunc(m.knownNodeIDs(), m.cfg.Members.IsRemoved))
 	slices.Sort(ids)
 	return slices.Compact(ids)
@@ -196,11 +196,11 @@ func (m *Manager) otherIDs() []string {
 
 // handleRemovedMembers records the loss of the stores whose nodes have left the cluster.
 func (m *Manager) handleRemovedMembers() {
-	ids := slices.DeleteFunc(m.knownNodeIDs(), func(id string) bool { return !m.cfg.Members.IsRemoved(id) })
+	removedIDs := slices.DeleteFunc(m.knownNodeIDs(), func(id string) bool { return !m.cfg.Members.IsRemoved(id) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	for _, id := range ids {
+	for _, id := range removedIDs {
 		if lastSummary, ok := m.memberSummaries[id]; ok {
 			m.markStoreLost(&lastSummary)
 			delete(m.memberSummaries, id)
@@ -211,7 +211,7 @@ func (m *Manager) handleRemovedMembers() {
 
 // markStoreLost records gaps for everything that may have existed only in a store. After a handover
 // there is nothing to record. The caller must hold mu.
-func (m *Manager) markStoreLost(s *summary) {
+func (m *Manager) markStoreLost(s *storeSummary) {
 	for _, home := range m.homeProvinces() {
 		if p := (period{s.earliestRecordTime(home), m.now()}); p.start <= p.end {
 			m.pendingLosses[lossKey{home, gapLost}] = m.pendingLosses[lossKey{home, gapLost}].extend(p)
@@ -227,13 +227,13 @@ func (m *Manager) markStoreLost(s *summary) {
 // it responds.
 type exchangeRequest struct {
 	_       struct{} `cbor:",toarray"`
-	Summary summary
+	Summary storeSummary
 	Query   *wire.UsageQuery // if nil, only summaries are exchanged
 }
 
 type exchangeResponse struct {
 	_       struct{} `cbor:",toarray"`
-	Summary summary
+	Summary storeSummary
 	Result  row.Result
 }
 
@@ -259,7 +259,7 @@ func (m *Manager) exchangeWithMembers(
 	q *wire.UsageQuery,
 ) (responses map[string]exchangeResponse, missingIDs []string) {
 	request := exchangeRequest{Summary: m.currentSummary(), Query: q}
-	ids := m.otherIDs()
+	ids := m.otherNodeIDs()
 	replies := make([]exchangeResponse, len(ids))
 	errs := make([]error, len(ids))
 	var wg sync.WaitGroup

@@ -14,18 +14,18 @@ import (
 
 // Values of the label "event".
 const (
-	eventWritten    = "written"     // for this node's verdicts
-	eventReceived   = "received"    // from other provinces and from mirrors
-	eventHandedOver = "handed-over" // to other provinces
+	eventWritten   = "written"     // for this node's verdicts
+	eventReceived  = "received"    // from other provinces and from mirrors
+	eventDelivered = "handed-over" // to other provinces
 )
 
 // Values of the label "reason".
 const (
-	lostQueue   = "queue"   // the write queue was full
-	lostDisk    = "disk"    // the disk is full or fails
-	lostAge     = "age"     // not delivered within records.keep
-	lostSize    = "size"    // records.maxMiB was exceeded
-	lostRefused = "refused" // malformed, or rejected by the home province
+	lostQueueFull     = "queue"   // the write queue was full
+	lostDiskError     = "disk"    // the disk is full or fails
+	lostTooOld        = "age"     // not delivered within records.keep
+	lostOverSizeLimit = "size"    // records.maxMiB was exceeded
+	lostRefused       = "refused" // malformed, or rejected by the home province
 )
 
 type metrics struct {
@@ -49,7 +49,7 @@ func newMetrics() *metrics {
 			[]string{"reason"},
 		),
 	}
-	for _, reason := range []string{lostQueue, lostDisk, lostAge, lostSize, lostRefused} {
+	for _, reason := range []string{lostQueueFull, lostDiskError, lostTooOld, lostOverSizeLimit, lostRefused} {
 		m.lostByReason.WithLabelValues(reason)
 	}
 
@@ -64,7 +64,7 @@ func (m *metrics) addLost(reason string, n int) {
 	}
 }
 
-var waitingDesc = prometheus.NewDesc(
+var backlogAgeDesc = prometheus.NewDesc(
 	"hutong_use_records_waiting_seconds",
 	"Age of the oldest undelivered usage record, by province.",
 	[]string{"province"},
@@ -80,7 +80,7 @@ func newGaugeDesc(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, nil, nil)
 }
 
-var gauges = map[*prometheus.Desc]func(*api.RecordsState) int64{
+var stateGauges = map[*prometheus.Desc]func(*api.RecordsState) int64{
 	newGaugeDesc(
 		"hutong_use_records_bytes",
 		"Size of the usage records before compression.",
@@ -118,7 +118,7 @@ func (m *Manager) State() api.RecordsState {
 }
 
 // refreshStats updates the figures that State reports and returns the value for
-// summary.OldestByHome. The capacity in days is based on the busiest day of the past week.
+// storeSummary.OldestByHome. The capacity in days is based on the busiest day of the past week.
 func (m *Manager) refreshStats() (oldestByHome map[trust.Province]trust.Time, _ error) {
 	oldestByHome = map[trust.Province]trust.Time{}
 	updateOldest := func(home trust.Province, t trust.Time) { oldestByHome[home] = min(cmp.Or(oldestByHome[home], t), t) }
@@ -162,11 +162,11 @@ func (m *Manager) refreshStats() (oldestByHome map[trust.Province]trust.Time, _ 
 func (m *Manager) Describe(ch chan<- *prometheus.Desc) {
 	m.metrics.events.Describe(ch)
 	m.metrics.lostByReason.Describe(ch)
-	for desc := range gauges {
+	for desc := range stateGauges {
 		ch <- desc
 	}
 
-	ch <- waitingDesc
+	ch <- backlogAgeDesc
 	ch <- databaseDesc
 }
 
@@ -175,7 +175,7 @@ func (m *Manager) Collect(ch chan<- prometheus.Metric) {
 	m.metrics.events.Collect(ch)
 	m.metrics.lostByReason.Collect(ch)
 	state := m.State()
-	for desc, value := range gauges {
+	for desc, value := range stateGauges {
 		ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value(&state)))
 	}
 
@@ -189,7 +189,7 @@ func (m *Manager) Collect(ch chan<- prometheus.Metric) {
 	}
 
 	for home, seconds := range m.backlogAges() {
-		ch <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, float64(seconds), string(home))
+		ch <- prometheus.MustNewConstMetric(backlogAgeDesc, prometheus.GaugeValue, float64(seconds), string(home))
 	}
 }
 

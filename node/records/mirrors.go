@@ -10,13 +10,13 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// mirrorTag is the first reason in a record from a mirror, and the mirror's name is the second. No
-// verdict has this reason.
-const mirrorTag = "from-mirror"
+// mirrorReasonMarker is the first reason in a record from a mirror, and the mirror's name is the
+// second. No verdict has this reason.
+const mirrorReasonMarker = "from-mirror"
 
 // splitMirrorName returns the name of the mirror that reported u, or "", and the remaining reasons.
 func splitMirrorName(u *wire.UsageRecord) (name string, reasons []string) {
-	if r := u.Reasons; len(r) >= 2 && r[0] == mirrorTag {
+	if r := u.Reasons; len(r) >= 2 && r[0] == mirrorReasonMarker {
 		return r[1], r[2:]
 	}
 
@@ -51,7 +51,7 @@ func (m *Manager) ReceiveFromMirror(name string, records []wire.UsageRecord) (in
 		record.ID = [16]byte(id[:])
 		record.VerifierProvince = m.cfg.LocalProvince
 		record.Reasons = slices.Concat(
-			[]string{mirrorTag, name},
+			[]string{mirrorReasonMarker, name},
 			record.Reasons[:min(len(record.Reasons), wire.MaxUsageReasons-2)],
 		)
 		accepted = append(accepted, record)

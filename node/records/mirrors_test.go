@@ -64,7 +64,7 @@ func TestMirrorRecordReachesHolderOnce(t *testing.T) {
 		restarted.run(&lossyLink{node, 0})
 		later(time.Minute)
 
-		if got := restarted.counted("hutong_use_records_total", eventHandedOver); got != 1 {
+		if got := restarted.counted("hutong_use_records_total", eventDelivered); got != 1 {
 			t.Errorf("the restarted mirror handed over %v records, want 1", got)
 		}
 
@@ -100,7 +100,7 @@ func TestMirrorForgesNothing(t *testing.T) {
 	genuine := told(sh, trust.Subject{2}, 1, now)
 	forged := genuine
 	forged.VerifierProvince = zj
-	forged.Reasons = []string{mirrorTag, "hangzhou"}
+	forged.Reasons = []string{mirrorReasonMarker, "hangzhou"}
 	_, err := node.Receive(t.Context(), []wire.UsageRecord{genuine})
 	if _, err2 := node.ReceiveFromMirror("pudong", []wire.UsageRecord{forged}); err != nil || err2 != nil {
 		t.Fatal(err, err2)

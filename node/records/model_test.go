@@ -123,7 +123,7 @@ func (h *history) traffic(calm bool) {
 			u.VerifierProvince = c.own
 			d.RecordVerdict(judged(sh, one, verdict.Valid), u.Requester)
 		case kind == 1:
-			_, err = d.StoreQuery([]wire.UsageRecord{u})
+			_, err = d.StoreQueryRecords([]wire.UsageRecord{u})
 		default:
 			// the members hear of it
 			if len(c.running) == 3 && !slices.Contains(slices.Collect(maps.Values(c.cut)), true) {

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// One province may send MaxBytes/intakeShare between two cleanups, so that a flood cannot fill
-	// the disk.
+	// One province may send MaxBytes/provinceQuotaDivisor between two cleanups, so that a flood
+	// cannot fill the disk.
 	provinceQuotaDivisor = 16
 	// A mirror gets a smaller quota, because it is less well protected than a province and each
 	// province has many mirrors.
@@ -24,9 +24,9 @@ type quotaTracker struct {
 	bytesBySender map[string]int64
 }
 
-// admit charges the records to their senders. It returns false if one of their senders has already
-// reached the quota.
-func (t *quotaTracker) admit(records []wire.UsageRecord, senderOf func(*wire.UsageRecord) string, quota int64) bool {
+// tryCharge charges the records to their senders. It returns false if one of their senders has
+// already reached the quota.
+func (t *quotaTracker) tryCharge(records []wire.UsageRecord, senderOf func(*wire.UsageRecord) string, quota int64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 

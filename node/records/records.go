@@ -53,14 +53,14 @@ import (
 const (
 	// flushInterval bounds how long a record stays in memory, and thus the loss in a crash.
 	flushInterval = time.Second
-	// maxPending bounds the records that wait to be written.
-	maxPending = 1 << 16
+	// maxPendingRecords bounds the records that wait to be written.
+	maxPendingRecords = 1 << 16
 	// cleanupInterval is how often the limits on age and size are enforced.
 	cleanupInterval = 10 * time.Minute
 	// closeTimeout bounds the wait for running writes in Close.
 	closeTimeout = 3 * time.Second
-	// maxSkew is how far another province's clock may be ahead.
-	maxSkew = 10 * time.Minute
+	// maxClockSkew is how far another province's clock may be ahead.
+	maxClockSkew = 10 * time.Minute
 )
 
 var errClosed = errors.New("the usage record store is closed")
@@ -102,8 +102,8 @@ type Config struct {
 	StorageKeys  *atrest.Keys // if nil, the store is not encrypted
 }
 
-// Files describes how the records are stored.
-func (c Config) Files() cryptfs.Database {
+// FileStorage describes how the records are stored.
+func (c Config) FileStorage() cryptfs.Database {
 	return cryptfs.Database{BaseFS: c.FS, Keys: c.StorageKeys, Name: "records"}
 }
 
@@ -113,7 +113,7 @@ type Manager struct {
 	store   *local.Store
 	metrics *metrics
 
-	sendNow, moveNow chan struct{} // wake runDelivery and runMaintenance early
+	deliveryWakeCh, maintenanceWakeCh chan struct{} // wake runDelivery and runMaintenance early
 
 	closeCtx context.Context // canceled under mu by Close
 	cancel   context.CancelFunc
@@ -129,12 +129,12 @@ type Manager struct {
 	pendingRecords  []wire.UsageRecord // not written yet
 	pendingLosses   map[lossKey]period // not written as gaps yet
 	summaryDirty    bool               // the next flush has a summary to save
-	localSummary    summary            // the latest durable summary
-	memberSummaries map[string]summary
+	localSummary    storeSummary       // the latest durable summary
+	memberSummaries map[string]storeSummary
 	accountedSince  trust.Time // for the next summary
-	gapCounts       map[gapSource]int
+	gapCounts       map[gapCountKey]int
 	expiredUntil    map[row.Kind]trust.Time // the last second of the expired period
-	moveHistory     moveHistory             // replaced by runMaintenance, which reads it without mu
+	dbWriteHistory  dbWriteHistory          // replaced by runMaintenance, which reads it without mu
 	dbState         databaseState
 	leavingUntil    time.Time
 
@@ -169,14 +169,14 @@ func (m *Manager) open(cfg Config) {
 	}
 
 	*m = Manager{
-		cfg:           cfg,
-		store:         local.Open(cfg.Files(), cfg.Dir, cfg.Logger),
-		metrics:       newMetrics(),
-		sendNow:       make(chan struct{}, 1),
-		moveNow:       make(chan struct{}, 1),
-		pendingLosses: map[lossKey]period{},
-		gapCounts:     map[gapSource]int{},
-		expiredUntil:  map[row.Kind]trust.Time{},
+		cfg:               cfg,
+		store:             local.Open(cfg.FileStorage(), cfg.Dir, cfg.Logger),
+		metrics:           newMetrics(),
+		deliveryWakeCh:    make(chan struct{}, 1),
+		maintenanceWakeCh: make(chan struct{}, 1),
+		pendingLosses:     map[lossKey]period{},
+		gapCounts:         map[gapCountKey]int{},
+		expiredUntil:      map[row.Kind]trust.Time{},
 	}
 	m.closeCtx, m.cancel = context.WithCancel(context.Background())
 	if cfg.MaxBytes == 0 {
@@ -192,21 +192,21 @@ func (m *Manager) open(cfg Config) {
 // identity. It also accounts for two kinds of loss.
 //
 // A new store in a cluster that has run before may replace one that was lost, so it claims nothing
-// about the time before now (summary.AccountedSince). The claim is extended when a member reports
-// an earlier time.
+// about the time before now (storeSummary.AccountedSince). The claim is extended when a member
+// reports an earlier time.
 //
 // A store that was not closed cleanly has lost the records that were still queued in memory. Nobody
 // knows whose they were, so every province gets a gap from the last saved summary until now.
 func (m *Manager) loadState() {
-	summaries := savedSummaries{Members: map[string]summary{}}
+	summaries := savedSummaries{Members: map[string]storeSummary{}}
 	err := errors.Join(
 		m.store.Load(summariesKey, &summaries),
-		m.store.Load(moveHistoryKey, &m.moveHistory),
-		m.store.Load(expiredKey, &m.expiredUntil),
+		m.store.Load(dbWriteHistoryKey, &m.dbWriteHistory),
+		m.store.Load(expiredUntilKey, &m.expiredUntil),
 	)
 	if err != nil && m.store.Err() == nil { // The store is then treated as new, and its past becomes a gap.
 		m.cfg.Logger.Error("cannot read the summaries of the record store", "error", err)
-		summaries = savedSummaries{Members: map[string]summary{}}
+		summaries = savedSummaries{Members: map[string]storeSummary{}}
 	}
 
 	m.localSummary = summaries.Local
@@ -285,9 +285,9 @@ func (m *Manager) Run(ctx context.Context, deliverer Deliverer) error {
 			})
 		})
 
-		_ = feature.Poll(ctx, exchangeInterval, func(ctx context.Context) bool { // Poll always returns nil
-			responses, missing := m.exchangeWithMembers(ctx, nil)
-			return len(responses) > 0 && len(missing) == 0
+		_ = feature.Poll(ctx, summaryExchangeInterval, func(ctx context.Context) bool { // Poll always returns nil
+			responses, missingIDs := m.exchangeWithMembers(ctx, nil)
+			return len(responses) > 0 && len(missingIDs) == 0
 		})
 
 		wg.Wait()
@@ -336,18 +336,18 @@ func (m *Manager) Close() error {
 		defer m.cfg.Database.Close()
 	}
 
-	flushResult := make(chan bool, 1)
+	flushedCh := make(chan bool, 1)
 	go func() {
 		m.activeOps.Wait()
-		flushResult <- m.flush(true)
+		flushedCh <- m.flush(true)
 	}()
 
 	timeout := time.NewTimer(closeTimeout)
 	defer timeout.Stop()
 
 	select {
-	case clean := <-flushResult:
-		return m.store.Close(clean)
+	case isFlushed := <-flushedCh:
+		return m.store.Close(isFlushed)
 	case <-timeout.C:
 		return errors.New("closing the usage record store: records are still being written")
 	}

@@ -22,7 +22,7 @@ type Finder interface {
 // Routes returns the routes that look up usage records and describe their store.
 func Routes(s *route.Shared, finder Finder) []route.Route {
 	h := &handler{s, finder}
-	return route.WithNote(noteBody, []route.Route{
+	return route.WithNote(auditBody, []route.Route{
 		{
 			Pattern:       "POST /v1/credentials/uses",
 			Policy:        route.AuthorityOrHolderPlatform,
@@ -49,8 +49,8 @@ func Routes(s *route.Shared, finder Finder) []route.Route {
 	})
 }
 
-// noteBody implements route.Route.Note.
-func noteBody(c *route.Call, body any) {
+// auditBody implements route.Route.AuditBody.
+func auditBody(c *route.Call, body any) {
 	if b, ok := body.(*api.UsageRequest); ok {
 		c.Audit.NoteCredential(b.Identifier, b.Handle, b.Subject)
 	}
@@ -133,7 +133,7 @@ func recordToAPI(record *wire.UsageRecord) api.UsageRecord {
 	var reasons []string
 	apiRecord.Mirror, reasons = splitMirrorName(record)
 	for _, code := range reasons {
-		if code == disclosureTag {
+		if code == disclosureReasonMarker {
 			apiRecord.Disclosed = true
 			continue
 		}
@@ -183,12 +183,12 @@ func parsePagination(req *api.UsageRequest, now trust.Time) (cursor wire.UsagePo
 		return cursor, limit, nil
 	}
 
-	next, err := hex.DecodeString(req.Before)
-	if err != nil || len(next) != len(cursor) {
+	rawPosition, err := hex.DecodeString(req.Before)
+	if err != nil || len(rawPosition) != len(cursor) {
 		return cursor, 0, trust.Refuse(trust.Malformed, "before: must be the value of next from the previous page")
 	}
 
-	if position := wire.UsagePosition(next); position.Compare(cursor) < 0 {
+	if position := wire.UsagePosition(rawPosition); position.Compare(cursor) < 0 {
 		cursor = position
 	}
 

@@ -26,7 +26,7 @@ func (m *Manager) runDelivery(ctx context.Context, deliverer Deliverer) {
 	var activeQueues sync.Map
 	defer wg.Wait()
 
-	runEvery(ctx, m.cfg.SendInterval, m.sendNow, func() {
+	runEvery(ctx, m.cfg.SendInterval, m.deliveryWakeCh, func() {
 		queues, _ := m.store.Queues() // a failed store has already logged the cause
 		for q := range queues {
 			if _, busy := activeQueues.LoadOrStore(q, true); busy {
@@ -72,7 +72,7 @@ func (m *Manager) deliverQueue(ctx context.Context, queue local.Queue, deliverer
 		}
 
 		m.markSummaryDirty()
-		m.metrics.events.WithLabelValues(eventHandedOver).Add(float64(storedCount))
+		m.metrics.events.WithLabelValues(eventDelivered).Add(float64(storedCount))
 		m.metrics.addLost(lostRefused, len(records)-storedCount)
 	}
 
@@ -87,7 +87,7 @@ func (m *Manager) pruneQueues() error {
 	queues, err := m.store.Queues()
 	for q, oldestAt := range queues {
 		if oldestAt < m.retentionStart(row.Verdicts) {
-			err = errors.Join(err, m.dropBatches(q, lostAge, m.hasExpired))
+			err = errors.Join(err, m.dropBatches(q, lostTooOld, m.isBatchExpired))
 		}
 
 		size := m.store.QueueBytes(q)
@@ -102,21 +102,21 @@ func (m *Manager) pruneQueues() error {
 		return err
 	}
 
-	remaining := 0
+	batchCountdown := 0
 	err = errors.Join(err, m.store.ScanBatches(largestQueue, func(local.Batch) bool {
-		remaining++
+		batchCountdown++
 		return true
 	}))
 
-	return errors.Join(err, m.dropBatches(largestQueue, lostSize, func([]wire.UsageRecord) bool {
-		remaining -= 2
-		return remaining >= -1
+	return errors.Join(err, m.dropBatches(largestQueue, lostOverSizeLimit, func([]wire.UsageRecord) bool {
+		batchCountdown -= 2
+		return batchCountdown >= -1
 	}))
 }
 
-// hasExpired reports whether a batch is too old to stay queued. Gaps stay queued longer, because
-// the home province may keep records for longer than this node does.
-func (m *Manager) hasExpired(records []wire.UsageRecord) bool {
+// isBatchExpired reports whether a batch is too old to stay queued. Gaps stay queued longer,
+// because the home province may keep records for longer than this node does.
+func (m *Manager) isBatchExpired(records []wire.UsageRecord) bool {
 	return !slices.ContainsFunc(
 		records,
 		func(u wire.UsageRecord) bool { return u.Time >= m.retentionStart(row.Verdicts) },

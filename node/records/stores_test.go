@@ -50,7 +50,7 @@ var forBothStores = map[string]func(*testing.T, suite){
 		u.Case = strings.Repeat("x", wire.MaxUsageTextBytes)
 		u.Reasons = []string{"query", "1", "copy", "answered", "law"}
 		u.Purpose = strings.Repeat("𠮷", query.MaxPurposeChars)
-		trusttest.Must(s.StoreQuery([]wire.UsageRecord{u}))
+		trusttest.Must(s.StoreQueryRecords([]wire.UsageRecord{u}))
 		if got := s.settled().find(u.Subject).Records; !reflect.DeepEqual(got, []wire.UsageRecord{u}) {
 			t.Errorf("Find = %+v, want %+v", got, u)
 		}
@@ -111,7 +111,7 @@ var forBothStores = map[string]func(*testing.T, suite){
 		now := present()
 		for id, age := range []trust.Time{1090, 1130} {
 			s.cfg.Clock = func() time.Time { return time.Now().Add(-time.Duration(age*aDay) * time.Second) }
-			trusttest.Must(s.StoreQuery([]wire.UsageRecord{told(zj, one, byte(id), now-age*aDay)}))
+			trusttest.Must(s.StoreQueryRecords([]wire.UsageRecord{told(zj, one, byte(id), now-age*aDay)}))
 			s.receive(told(gd, one, 9, now-age*aDay))
 		}
 

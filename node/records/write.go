@@ -44,7 +44,7 @@ func (m *Manager) RecordVerdict(v *verdict.Verdict, requester string) {
 	}
 
 	if v.HasDisclosure() {
-		record.Reasons = []string{disclosureTag}
+		record.Reasons = []string{disclosureReasonMarker}
 	}
 
 	for _, r := range v.Reasons[:min(len(v.Reasons), wire.MaxUsageReasons-len(record.Reasons))] {
@@ -54,17 +54,17 @@ func (m *Manager) RecordVerdict(v *verdict.Verdict, requester string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	if len(m.pendingRecords) >= maxPending {
-		m.markRecordLost(&record, lostQueue)
+	if len(m.pendingRecords) >= maxPendingRecords {
+		m.markRecordLost(&record, lostQueueFull)
 		return
 	}
 
 	m.pendingRecords = append(m.pendingRecords, record)
 }
 
-// disclosureTag is the first reason in the record of a verdict that disclosed the credential. No
-// verdict has this reason.
-const disclosureTag = "disclosed"
+// disclosureReasonMarker is the first reason in the record of a verdict that disclosed the
+// credential. No verdict has this reason.
+const disclosureReasonMarker = "disclosed"
 
 var resultsToWire = map[verdict.Result]wire.UsageResult{
 	verdict.Valid:         wire.UsageValid,
@@ -75,8 +75,8 @@ var resultsToWire = map[verdict.Result]wire.UsageResult{
 // markRecordLost notes that a record cannot be written, by widening the period of loss for its home
 // province. That takes constant memory however many records are lost. The caller holds mu.
 func (m *Manager) markRecordLost(u *wire.UsageRecord, reason string) {
-	l := lossKey{u.HomeProvince, gapNotWritten}
-	m.pendingLosses[l] = m.pendingLosses[l].extend(period{u.Time, u.Time})
+	key := lossKey{u.HomeProvince, gapNotWritten}
+	m.pendingLosses[key] = m.pendingLosses[key].extend(period{u.Time, u.Time})
 	m.metrics.addLost(reason, 1)
 }
 
@@ -156,7 +156,7 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 
 	if err != nil {
 		for i := range validRecords {
-			m.markRecordLost(&validRecords[i], lostDisk)
+			m.markRecordLost(&validRecords[i], lostDiskError)
 		}
 
 		return false
@@ -168,12 +168,12 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 }
 
 // nextSummary returns the next summary, complete except for OldestByHome. The caller must hold mu.
-func (m *Manager) nextSummary() summary {
+func (m *Manager) nextSummary() storeSummary {
 	s := m.localSummary
 	s.Seq++
 	s.CreatedAt = m.now()
 	s.AccountedSince = m.accountedSince
-	s.UsesDatabase = m.cfg.Database != nil || len(m.moveHistory.LastWriteByDay) > 0
+	s.UsesDatabase = m.cfg.Database != nil || len(m.dbWriteHistory.LastWriteByDay) > 0
 	s.MinNewRecordTime = s.CreatedAt.Add(-maxExpectedDelay)
 	if time.Now().Before(m.leavingUntil) {
 		s.MinNewRecordTime = s.CreatedAt.Add(time.Until(m.leavingUntil))
@@ -188,9 +188,9 @@ func (m *Manager) writeRecords(records []wire.UsageRecord, kind row.Kind) error 
 	var rows, gaps []wire.UsageRecord
 	queues := map[local.Queue][]wire.UsageRecord{}
 	for _, u := range records {
-		switch mirror, _ := splitMirrorName(&u); {
+		switch mirrorName, _ := splitMirrorName(&u); {
 		case kind != row.Queries && u.HomeProvince != m.cfg.LocalProvince:
-			q := local.Queue{Home: u.HomeProvince, FromMirrors: mirror != ""}
+			q := local.Queue{Home: u.HomeProvince, FromMirrors: mirrorName != ""}
 			queues[q] = append(queues[q], u)
 		case isGap(u):
 			gaps = append(gaps, m.normalizeGap(u))
@@ -232,8 +232,8 @@ func (m *Manager) Receive(ctx context.Context, records []wire.UsageRecord) (int,
 	return m.ingest(ctx, records, row.Verdicts, &m.verdictQuota, provinceQuotaDivisor)
 }
 
-// StoreQuery durably stores the records of a query. It returns how many it stored.
-func (m *Manager) StoreQuery(records []wire.UsageRecord) (int, error) {
+// StoreQueryRecords durably stores the records of a query. It returns how many it stored.
+func (m *Manager) StoreQueryRecords(records []wire.UsageRecord) (int, error) {
 	return m.ingest(context.Background(), records, row.Queries, &m.queryQuota, provinceQuotaDivisor)
 }
 
@@ -259,7 +259,7 @@ func (m *Manager) ingest(
 		return 0, wire.ErrBusy
 	}
 
-	if !quota.admit(records, m.cfg.senderOf, m.cfg.MaxBytes/quotaDivisor) {
+	if !quota.tryCharge(records, m.cfg.senderOf, m.cfg.MaxBytes/quotaDivisor) {
 		return 0, fmt.Errorf("%w: the province has exceeded its quota of usage records", wire.ErrBusy)
 	}
 
@@ -287,20 +287,20 @@ func (m *Manager) ingest(
 func (m *Manager) filterByTime(records []wire.UsageRecord) (accepted, gaps []wire.UsageRecord) {
 	now := m.now()
 	cutoff := m.retentionStart(row.Verdicts)
-	misdatedRoutes := map[[2]trust.Province]bool{}
+	misdatedPairs := map[[2]trust.Province]bool{}
 	for _, u := range records {
-		switch route := [2]trust.Province{u.VerifierProvince, u.HomeProvince}; {
+		switch provincePair := [2]trust.Province{u.VerifierProvince, u.HomeProvince}; {
 		case u.Time < cutoff && (!isGap(u) || row.DayOf(u.Time).LastSecond() < cutoff):
-		case u.Time <= now.Add(maxSkew):
+		case u.Time <= now.Add(maxClockSkew):
 			accepted = append(accepted, u)
-		case !misdatedRoutes[route]:
-			misdatedRoutes[route] = true
+		case !misdatedPairs[provincePair]:
+			misdatedPairs[provincePair] = true
 			gaps = append(
 				gaps,
 				m.newGapRecords(
 					u.VerifierProvince,
 					u.HomeProvince,
-					period{now.Add(-24 * time.Hour), now.Add(maxSkew)},
+					period{now.Add(-24 * time.Hour), now.Add(maxClockSkew)},
 					gapMisdated,
 				)...,
 			)

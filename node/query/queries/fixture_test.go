@@ -223,7 +223,7 @@ func (f *fixture) Events(
 	}}, nil
 }
 
-func (f *fixture) StoreQuery(uses []wire.UsageRecord) (int, error) {
+func (f *fixture) StoreQueryRecords(uses []wire.UsageRecord) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 

@@ -55,7 +55,7 @@ type RaftState interface {
 
 // A UsageRecorder stores usage records durably and returns how many it stored.
 type UsageRecorder interface {
-	StoreQuery([]wire.UsageRecord) (int, error)
+	StoreQueryRecords([]wire.UsageRecord) (int, error)
 }
 
 // Config configures a Sender and a Home.

@@ -69,7 +69,7 @@ func (in *responder) recordUsage(answer *query.Answer) error {
 		return err
 	}
 
-	storedCount, err := in.cfg.UsageRecorder.StoreQuery(records)
+	storedCount, err := in.cfg.UsageRecorder.StoreQueryRecords(records)
 	if err == nil && storedCount != len(records) {
 		return errUnavailable
 	}
