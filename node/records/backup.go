@@ -25,7 +25,7 @@ type queryRecordPage struct {
 }
 
 func (m *Manager) serveQueryRecordPage(_ context.Context, cursor []byte) (page queryRecordPage, err error) {
-	page.Records, page.NextCursor, err = m.store.Page(row.Queries, cursor, wire.MaxUsageRecords)
+	page.Records, page.NextCursor, err = m.store.ReadPage(row.Queries, cursor, wire.MaxUsageRecords)
 	return page, err
 }
 

@@ -84,9 +84,9 @@ func (m *Manager) removeRows(
 	beforeDelete func([]wire.UsageRecord) error,
 ) error {
 	defer m.markSummaryDirty()
-	return m.store.Remove(
+	return m.store.RemoveRows(
 		ctx,
-		local.Removal{Partition: p, SenderOf: m.cfg.senderOf, Filter: filter, BeforeDelete: beforeDelete},
+		local.RemoveRequest{Partition: p, SenderOf: m.cfg.senderOf, Filter: filter, BeforeDelete: beforeDelete},
 	)
 }
 
@@ -123,7 +123,7 @@ func (m *Manager) saveLastExpiredDay(kind row.Kind, day row.Day) error {
 	m.expiredUntil[kind] = max(m.expiredUntil[kind], day.LastSecond())
 	expiredUntil := maps.Clone(m.expiredUntil)
 	m.mu.Unlock()
-	return m.store.Save(expiredUntilKey, expiredUntil)
+	return m.store.SaveMetadata(expiredUntilKey, expiredUntil)
 }
 
 // evictToFit evicts rows of one kind until they fit into MaxBytes. Evicting the oldest rows overall

@@ -156,7 +156,7 @@ func (m *Manager) updateDBWriteHistory(change func(*dbWriteHistory)) error {
 	m.mu.Lock()
 	m.dbWriteHistory = next
 	m.mu.Unlock()
-	return m.store.Save(dbWriteHistoryKey, next)
+	return m.store.SaveMetadata(dbWriteHistoryKey, next)
 }
 
 func (m *Manager) dropExpiredDBPartitions(ctx context.Context) error {

@@ -427,7 +427,7 @@ func TestRemove(t *testing.T) {
 	}
 
 	for range 2 { // the second time there is nothing to remove
-		local.Remove(fs, "data/records", discard)
+		local.RemoveStore(fs, "data/records", discard)
 		if left, err := fs.List("data"); err != nil || !slices.Equal(left, []string{"state"}) {
 			t.Errorf("Remove leaves %v, %v, want the state alone", left, err)
 		}

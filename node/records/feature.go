@@ -56,7 +56,7 @@ func PrepareConfig(host *feature.Host) (Config, error) {
 		StorageKeys:      host.Keys.Storage,
 	}
 	if host.Config.Records.Off {
-		local.Remove(cfg.FS, cfg.Dir, cfg.Logger)
+		local.RemoveStore(cfg.FS, cfg.Dir, cfg.Logger)
 		return cfg, feature.ErrDisabled
 	}
 

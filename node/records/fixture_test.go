@@ -210,7 +210,7 @@ func (d *testManager) cleanup() {
 
 // outgoing returns the records that wait for delivery.
 func (d *testManager) outgoing() (uses []wire.UsageRecord) {
-	for q := range trusttest.Must(d.store.Queues()) {
+	for q := range trusttest.Must(d.store.OldestByQueue()) {
 		trusttest.Must(0, d.store.ScanBatches(q, func(b local.Batch) bool {
 			uses = append(uses, b.Records...)
 			return true

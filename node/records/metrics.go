@@ -122,7 +122,7 @@ func (m *Manager) State() api.RecordsState {
 func (m *Manager) refreshStats() (oldestByHome map[trust.Province]trust.Time, _ error) {
 	oldestByHome = map[trust.Province]trust.Time{}
 	updateOldest := func(home trust.Province, t trust.Time) { oldestByHome[home] = min(cmp.Or(oldestByHome[home], t), t) }
-	queues, err := m.store.Queues()
+	queues, err := m.store.OldestByQueue()
 	for q, t := range queues {
 		updateOldest(q.Home, t)
 	}

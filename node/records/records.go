@@ -200,9 +200,9 @@ func (m *Manager) open(cfg Config) {
 func (m *Manager) loadState() {
 	summaries := savedSummaries{Members: map[string]storeSummary{}}
 	err := errors.Join(
-		m.store.Load(summariesKey, &summaries),
-		m.store.Load(dbWriteHistoryKey, &m.dbWriteHistory),
-		m.store.Load(expiredUntilKey, &m.expiredUntil),
+		m.store.LoadMetadata(summariesKey, &summaries),
+		m.store.LoadMetadata(dbWriteHistoryKey, &m.dbWriteHistory),
+		m.store.LoadMetadata(expiredUntilKey, &m.expiredUntil),
 	)
 	if err != nil && m.store.Err() == nil { // The store is then treated as new, and its past becomes a gap.
 		m.cfg.Logger.Error("cannot read the summaries of the record store", "error", err)

@@ -27,7 +27,7 @@ func (m *Manager) runDelivery(ctx context.Context, deliverer Deliverer) {
 	defer wg.Wait()
 
 	runEvery(ctx, m.cfg.SendInterval, m.deliveryWakeCh, func() {
-		queues, _ := m.store.Queues() // a failed store has already logged the cause
+		queues, _ := m.store.OldestByQueue() // a failed store has already logged the cause
 		for q := range queues {
 			if _, busy := activeQueues.LoadOrStore(q, true); busy {
 				continue
@@ -45,7 +45,7 @@ func (m *Manager) runDelivery(ctx context.Context, deliverer Deliverer) {
 
 // deliverQueue delivers the records in a queue, oldest first, and stops after a message that is not
 // full.
-func (m *Manager) deliverQueue(ctx context.Context, queue local.Queue, deliverer Deliverer) error {
+func (m *Manager) deliverQueue(ctx context.Context, queue local.QueueID, deliverer Deliverer) error {
 	for hasMore := true; hasMore; {
 		var batches []local.Batch
 		var records []wire.UsageRecord
@@ -83,8 +83,8 @@ func (m *Manager) deliverQueue(ctx context.Context, queue local.Queue, deliverer
 // MaxBytes, it drops the older half of the largest queue.
 func (m *Manager) pruneQueues() error {
 	var totalBytes, largestBytes int64
-	var largestQueue local.Queue
-	queues, err := m.store.Queues()
+	var largestQueue local.QueueID
+	queues, err := m.store.OldestByQueue()
 	for q, oldestAt := range queues {
 		if oldestAt < m.retentionStart(row.Verdicts) {
 			err = errors.Join(err, m.dropBatches(q, lostTooOld, m.isBatchExpired))
@@ -127,7 +127,7 @@ func (m *Manager) isBatchExpired(records []wire.UsageRecord) bool {
 // dropBatches drops the batches of a delivery queue that shouldDrop selects, and queues a gap in
 // their place, so that the home province learns what it will never receive. The gap is durable
 // before the batches are deleted.
-func (m *Manager) dropBatches(queue local.Queue, reason string, shouldDrop func([]wire.UsageRecord) bool) error {
+func (m *Manager) dropBatches(queue local.QueueID, reason string, shouldDrop func([]wire.UsageRecord) bool) error {
 	var batches []local.Batch
 	var lostPeriod period
 	lostCount := 0

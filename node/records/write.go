@@ -132,7 +132,7 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 
 	if err == nil {
 		m.lastFlushAt = time.Now()
-		err = m.store.Save(summariesKey, summaries)
+		err = m.store.SaveMetadata(summariesKey, summaries)
 	}
 
 	if err == nil {
@@ -186,11 +186,11 @@ func (m *Manager) nextSummary() storeSummary {
 // records that stay on this node and are not gaps. The caller must sync the store afterwards.
 func (m *Manager) writeRecords(records []wire.UsageRecord, kind row.Kind) error {
 	var rows, gaps []wire.UsageRecord
-	queues := map[local.Queue][]wire.UsageRecord{}
+	queues := map[local.QueueID][]wire.UsageRecord{}
 	for _, u := range records {
 		switch mirrorName, _ := splitMirrorName(&u); {
 		case kind != row.Queries && u.HomeProvince != m.cfg.LocalProvince:
-			q := local.Queue{Home: u.HomeProvince, FromMirrors: mirrorName != ""}
+			q := local.QueueID{Home: u.HomeProvince, FromMirrors: mirrorName != ""}
 			queues[q] = append(queues[q], u)
 		case isGap(u):
 			gaps = append(gaps, m.normalizeGap(u))

@@ -13,8 +13,8 @@ import (
 // CorruptDirSuffix is appended to the directory name of a corrupt store.
 const CorruptDirSuffix = ".damaged"
 
-// Remove deletes the store in dir and any corrupt copy. It logs errors.
-func Remove(disk vfs.FS, dir string, log *slog.Logger) {
+// RemoveStore deletes the store in dir and any corrupt copy. It logs errors.
+func RemoveStore(disk vfs.FS, dir string, log *slog.Logger) {
 	for _, path := range []string{dir, dir + CorruptDirSuffix} {
 		if _, err := disk.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			continue

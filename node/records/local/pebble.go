@@ -38,45 +38,45 @@ var (
 
 // A database is a Pebble database whose failure does not stop the node. It may be used concurrently.
 type database struct {
-	fs           vfs.FS
-	encryptedFS  vfs.FS
-	dir          string
-	db           *pebble.DB
-	log          *slog.Logger
-	fatalErr     atomic.Pointer[error]     // Pebble's fatal error; once it is set, db must not be used
-	ampleSpaceAt atomic.Pointer[time.Time] // when the disk last had twice minFreeBytes
+	fs               vfs.FS
+	encryptedFS      vfs.FS
+	dir              string
+	db               *pebble.DB
+	log              *slog.Logger
+	fatalErr         atomic.Pointer[error]     // Pebble's fatal error; once it is set, db must not be used
+	ampleSpaceSeenAt atomic.Pointer[time.Time] // when the disk last had twice minFreeBytes
 }
 
 // openDatabase opens the database in dir. If the database is corrupt, it is moved aside, replacing
 // any earlier corrupt copy. After any other error, the returned database is marked as failed.
-func openDatabase(files cryptfs.Database, dir string, log *slog.Logger) *database {
-	fs := files.BaseFS
-	s := &database{fs: fs, encryptedFS: files.FS(), dir: dir, log: log}
-	err := errors.Join(fs.MkdirAll(dir, 0o700), s.checkSpace(), files.CheckKeys(dir))
+func openDatabase(fileStorage cryptfs.Database, dir string, log *slog.Logger) *database {
+	fs := fileStorage.BaseFS
+	d := &database{fs: fs, encryptedFS: fileStorage.FS(), dir: dir, log: log}
+	err := errors.Join(fs.MkdirAll(dir, 0o700), d.checkSpace(), fileStorage.CheckKeys(dir))
 	if _, markerErr := fs.Stat(fs.PathJoin(dir, corruptMarkerFile)); err == nil && markerErr == nil {
 		err = errStoreFailed
 	} else if err == nil {
-		err = s.open()
+		err = d.open()
 	}
 
 	if err != nil && !isSystemError(err) && !cryptfs.IsKeyMismatch(err) {
-		if s.db != nil { // Pebble hit the corruption right after opening
-			_ = s.db.Close()
+		if d.db != nil { // Pebble hit the corruption right after opening
+			_ = d.db.Close()
 		}
 
 		corruptDir := dir + CorruptDirSuffix
 		log.Error("the record store is corrupt; moving it aside and starting a new one",
 			"moved_to", fs.PathBase(corruptDir), "error", err)
-		s.fatalErr.Store(nil)
-		err = errors.Join(fs.RemoveAll(corruptDir), fs.Rename(dir, corruptDir), fs.MkdirAll(dir, 0o700), s.open())
+		d.fatalErr.Store(nil)
+		err = errors.Join(fs.RemoveAll(corruptDir), fs.Rename(dir, corruptDir), fs.MkdirAll(dir, 0o700), d.open())
 	}
 
 	if err != nil {
 		log.Error("cannot open the record store; no usage records will be stored until a restart", "error", err)
-		s.fatalErr.Store(&err)
+		d.fatalErr.Store(&err)
 	}
 
-	return s
+	return d
 }
 
 // isSystemError reports whether opening failed because of a lock, disk space or permissions. A
@@ -90,7 +90,7 @@ func isSystemError(err error) bool {
 
 func (d *database) open() (err error) {
 	done := make(chan struct{})
-	go func() { // logger.Fatalf exits the goroutine
+	go func() { // pebbleLogger.Fatalf exits the goroutine
 		defer close(done)
 		defer func() {
 			if p := recover(); p != nil { // Pebble panics on some corrupt files
@@ -101,12 +101,12 @@ func (d *database) open() (err error) {
 			FS:                    d.encryptedFS,
 			CacheSize:             pebbledb.MinCacheSize(memTableSize),
 			FormatMajorVersion:    pebbledb.Format,
-			Logger:                logger{d},
+			Logger:                pebbleLogger{d},
 			MemTableSize:          memTableSize,
 			L0CompactionThreshold: l0CompactionThreshold,
 			L0StopWritesThreshold: l0StopWritesThreshold,
 			LBaseMaxBytes:         lBaseMaxBytes,
-			Cleaner:               cleaner{},
+			Cleaner:               nonRecyclingCleaner{},
 			EventListener:         &pebble.EventListener{DataCorruption: d.handleCorruption},
 		}, 0)
 	}()
@@ -131,15 +131,15 @@ func (d *database) handleCorruption(info pebble.DataCorruptionInfo) {
 	}
 }
 
-// A cleaner deletes obsolete files. By default Pebble recycles its logs, which would leave
-// delivered records on disk. It does not recycle if the cleaner has the marker method of
+// A nonRecyclingCleaner deletes obsolete files. By default Pebble recycles its logs, which would
+// leave delivered records on disk. It does not recycle if the cleaner has the marker method of
 // ArchiveCleaner.
-type cleaner struct {
+type nonRecyclingCleaner struct {
 	pebble.DeleteCleaner
-	needsContents
+	archiveMarker
 }
 
-type needsContents struct{ pebble.ArchiveCleaner } // nested, so that only the marker method is promoted
+type archiveMarker struct{ pebble.ArchiveCleaner } // nested, so that only the marker method is promoted
 
 // Err returns the error that made the store fail, or nil.
 func (d *database) Err() error {
@@ -154,7 +154,7 @@ func (d *database) Err() error {
 // needs space. Every query waits for this check, so a disk with ample space is examined only once a
 // second.
 func (d *database) checkSpace() error {
-	if checkedAt := d.ampleSpaceAt.Load(); checkedAt != nil && time.Since(*checkedAt) < time.Second {
+	if checkedAt := d.ampleSpaceSeenAt.Load(); checkedAt != nil && time.Since(*checkedAt) < time.Second {
 		return nil
 	}
 
@@ -163,14 +163,14 @@ func (d *database) checkSpace() error {
 	case usage.AvailBytes < minFreeBytes:
 		return ErrNoSpace
 	case usage.AvailBytes >= 2*minFreeBytes:
-		d.ampleSpaceAt.Store(new(time.Now()))
+		d.ampleSpaceSeenAt.Store(new(time.Now()))
 	}
 
 	return nil
 }
 
-// commit writes a batch. It uses a new goroutine, because logger.Fatalf exits the writing goroutine
-// when the disk fails.
+// commit writes a batch. It uses a new goroutine, because pebbleLogger.Fatalf exits the writing
+// goroutine when the disk fails.
 func (d *database) commit(opts *pebble.WriteOptions, fill func(*pebble.Batch) error) error {
 	if err := d.Err(); err != nil {
 		return err
@@ -226,17 +226,17 @@ func (d *database) scan(lower, upper []byte, f func(key, value []byte) bool) err
 	return iter.Close()
 }
 
-// A logger forwards Pebble's messages. A fatal message marks the store as failed but does not stop
-// the node.
-type logger struct{ db *database }
+// A pebbleLogger forwards Pebble's messages. A fatal message marks the store as failed but does not
+// stop the node.
+type pebbleLogger struct{ db *database }
 
-func (l logger) Infof(string, ...any) {}
+func (l pebbleLogger) Infof(string, ...any) {}
 
-func (l logger) Errorf(format string, args ...any) {
+func (l pebbleLogger) Errorf(format string, args ...any) {
 	l.db.log.Error("error in the record store", "detail", fmt.Sprintf(format, args...))
 }
 
-func (l logger) Fatalf(format string, args ...any) {
+func (l pebbleLogger) Fatalf(format string, args ...any) {
 	err := fmt.Errorf("%w: %s", errStoreFailed, fmt.Sprintf(format, args...))
 	for _, a := range args {
 		if cause, ok := a.(error); ok { // keep the cause to distinguish a full disk from corruption

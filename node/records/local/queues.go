@@ -14,16 +14,16 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Queue identifies the records that await delivery to one province. Records from mirrors are
+// A QueueID identifies the records that await delivery to one province. Records from mirrors are
 // queued separately, so that a flood of them cannot evict other records.
-type Queue struct {
+type QueueID struct {
 	Home        trust.Province
 	FromMirrors bool
 }
 
 // keyBounds returns the prefix of the queue's keys, and a key above them.
-func (q Queue) keyBounds() (lower, upper []byte) {
-	lower = append(append([]byte{spaceQueues}, q.Home...), 0)
+func (q QueueID) keyBounds() (lower, upper []byte) {
+	lower = append(append([]byte{prefixQueues}, q.Home...), 0)
 	if q.FromMirrors {
 		lower[len(lower)-1] = 1
 	}
@@ -39,7 +39,7 @@ type Batch struct {
 
 // Enqueue adds well-formed records to a queue. It reorders the slice. The caller must call Sync
 // afterwards.
-func (s *Store) Enqueue(q Queue, records []wire.UsageRecord) error {
+func (s *Store) Enqueue(q QueueID, records []wire.UsageRecord) error {
 	if err := s.checkSpace(); err != nil {
 		return err
 	}
@@ -61,20 +61,20 @@ func (s *Store) Enqueue(q Queue, records []wire.UsageRecord) error {
 	})
 }
 
-// Queues returns the time of the oldest record in each queue that has any.
-func (s *Store) Queues() (map[Queue]trust.Time, error) {
-	oldestByQueue := map[Queue]trust.Time{}
-	for startKey := []byte{spaceQueues}; startKey != nil; {
-		var next []byte
-		err := s.scan(startKey, []byte{spaceQueues + 1}, func(key, _ []byte) bool {
-			n := len(key) - 16
-			q := Queue{Home: trust.Province(key[1 : n-1]), FromMirrors: key[n-1] == 1}
-			oldestByQueue[q] = trust.Time(binary.BigEndian.Uint64(key[n:]))
-			_, next = q.keyBounds()
+// OldestByQueue returns the time of the oldest record in each queue that has any.
+func (s *Store) OldestByQueue() (map[QueueID]trust.Time, error) {
+	oldestByQueue := map[QueueID]trust.Time{}
+	for startKey := []byte{prefixQueues}; startKey != nil; {
+		var nextKey []byte
+		err := s.scan(startKey, []byte{prefixQueues + 1}, func(key, _ []byte) bool {
+			timeOffset := len(key) - 16
+			q := QueueID{Home: trust.Province(key[1 : timeOffset-1]), FromMirrors: key[timeOffset-1] == 1}
+			oldestByQueue[q] = trust.Time(binary.BigEndian.Uint64(key[timeOffset:]))
+			_, nextKey = q.keyBounds()
 			return false
 		})
 
-		startKey = next
+		startKey = nextKey
 		if err != nil {
 			return nil, err
 		}
@@ -85,7 +85,7 @@ func (s *Store) Queues() (map[Queue]trust.Time, error) {
 
 // ScanBatches calls visit with each batch in a queue, oldest first, until visit returns false.
 // visit may call Dequeue.
-func (s *Store) ScanBatches(q Queue, visit func(Batch) bool) error {
+func (s *Store) ScanBatches(q QueueID, visit func(Batch) bool) error {
 	var decodeErr error
 	lower, upper := q.keyBounds()
 	err := s.scan(lower, upper, func(key, value []byte) bool {
@@ -114,7 +114,7 @@ func (s *Store) Dequeue(batches []Batch) error {
 }
 
 // QueueBytes returns the approximate size on disk of a queue, as of the last Purge.
-func (s *Store) QueueBytes(q Queue) int64 {
+func (s *Store) QueueBytes(q QueueID) int64 {
 	if s.Err() != nil {
 		return 0
 	}

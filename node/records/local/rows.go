@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// maxRemovalChunk bounds the rows that Remove holds in memory.
+// maxRemovalChunk bounds the rows that RemoveRows holds in memory.
 const maxRemovalChunk = 1 << 16
 
 // A Bucket identifies the rows of one kind and day that are charged to one sender.
@@ -27,8 +27,8 @@ type Bucket struct {
 	Sender string
 }
 
-func (sh Bucket) key() []byte {
-	return append(binary.BigEndian.AppendUint32([]byte{spaceStats, byte(sh.Kind)}, uint32(sh.Day)), sh.Sender...)
+func (b Bucket) key() []byte {
+	return append(binary.BigEndian.AppendUint32([]byte{prefixStats, byte(b.Kind)}, uint32(b.Day)), b.Sender...)
 }
 
 // BucketStats describes the rows in a Bucket. The figures are upper bounds, because a row that was
@@ -50,7 +50,7 @@ func (s BucketStats) add(other BucketStats) BucketStats {
 
 func (s *Store) loadStats() error {
 	var decodeErr error
-	err := s.scan([]byte{spaceStats}, []byte{spaceStats + 1}, func(key, value []byte) bool {
+	err := s.scan([]byte{prefixStats}, []byte{prefixStats + 1}, func(key, value []byte) bool {
 		var stats BucketStats
 		if decodeErr = cbor.Unmarshal(value, &stats); decodeErr == nil {
 			s.stats[Bucket{row.Kind(key[1]), row.Day(binary.BigEndian.Uint32(key[2:])), string(key[6:])}] = stats
@@ -74,7 +74,7 @@ func (s *Store) Stats() map[Bucket]BucketStats {
 
 func partitionKey(p row.Partition) []byte {
 	return binary.BigEndian.AppendUint32(
-		append(make([]byte, 0, 6+row.KeySize), spaceRows, byte(p.Kind)),
+		append(make([]byte, 0, 6+row.KeySize), prefixRows, byte(p.Kind)),
 		uint32(p.First),
 	)
 }
@@ -151,8 +151,9 @@ func (s *Store) Has(kind row.Kind, u *wire.UsageRecord) (exists bool) {
 	return exists
 }
 
-// Find runs a search. It fails if ctx is done or the store has failed.
-func (s *Store) Find(ctx context.Context, search *row.Search) error {
+// Find reads the ranges that collector asks for, and passes their rows to collector. It fails if
+// ctx is done or the store has failed.
+func (s *Store) Find(ctx context.Context, collector *row.Search) error {
 	if err := s.Err(); err != nil {
 		return err
 	}
@@ -162,7 +163,7 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 		return err
 	}
 
-	for r := range search.Ranges() {
+	for r := range collector.Ranges() {
 		if err = ctx.Err(); err != nil {
 			break
 		}
@@ -172,7 +173,7 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 		}
 
 		kind := r.Partition.Kind
-		newestPosition := wire.UsagePositionAfter(min(r.LastDay.LastSecond(), search.Query.EndPosition.Time()))
+		newestPosition := wire.UsagePositionAfter(min(r.LastDay.LastSecond(), collector.Query.EndPosition.Time()))
 		if kind == row.Gaps { // a gap that began earlier or later on the day may still overlap the period
 			newestPosition = wire.UsagePositionAfter(r.LastDay.LastSecond())
 		}
@@ -183,7 +184,7 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 			append(partitionKey(r.Partition), lower[:]...),
 			keySuccessor(append(partitionKey(r.Partition), upper[:]...)),
 		)
-		search.Collect(r, func(yield func(wire.UsageRecord, error) bool) {
+		collector.Collect(r, func(yield func(wire.UsageRecord, error) bool) {
 			for ok := iter.First(); ok && yield(parseRow(iter.Key(), iter.Value())); {
 				ok = iter.Next()
 			}
@@ -198,12 +199,12 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 	return closeErr
 }
 
-// Page returns at most limit rows of a kind that follow a cursor, and the next cursor. Pass an
+// ReadPage returns at most limit rows of a kind that follow a cursor, and the next cursor. Pass an
 // empty cursor for the first page. After the last row, the returned cursor is empty.
-func (s *Store) Page(kind row.Kind, cursor []byte, limit int) (records []wire.UsageRecord, nextCursor []byte, _ error) {
+func (s *Store) ReadPage(kind row.Kind, cursor []byte, limit int) (records []wire.UsageRecord, nextCursor []byte, _ error) {
 	var parseErr error
-	prefix := []byte{spaceRows, byte(kind)}
-	err := s.scan(slices.Concat(prefix, cursor), []byte{spaceRows, byte(kind) + 1}, func(key, value []byte) bool {
+	prefix := []byte{prefixRows, byte(kind)}
+	err := s.scan(slices.Concat(prefix, cursor), []byte{prefixRows, byte(kind) + 1}, func(key, value []byte) bool {
 		if len(records) == limit {
 			nextCursor = bytes.Clone(key[len(prefix):])
 			return false
@@ -221,8 +222,8 @@ func (s *Store) Page(kind row.Kind, cursor []byte, limit int) (records []wire.Us
 	return records, nextCursor, parseErr
 }
 
-// A Removal selects rows of one partition.
-type Removal struct {
+// A RemoveRequest selects rows of one partition.
+type RemoveRequest struct {
 	Partition row.Partition
 	SenderOf  func(*wire.UsageRecord) string // as for Write
 	Filter    func(Bucket) bool
@@ -231,10 +232,10 @@ type Removal struct {
 	BeforeDelete func([]wire.UsageRecord) error
 }
 
-// Remove deletes the selected rows that were written before the call. Writes and queries continue
-// meanwhile. It does not sync, so a crash may bring rows back. The deleted data stays on disk until
-// Purge is called.
-func (s *Store) Remove(ctx context.Context, r Removal) error {
+// RemoveRows deletes the selected rows that were written before the call. Writes and queries
+// continue meanwhile. It does not sync, so a crash may bring rows back. The deleted data stays on
+// disk until Purge is called.
+func (s *Store) RemoveRows(ctx context.Context, r RemoveRequest) error {
 	s.mu.Lock()
 	s.statsDuringRemove = map[Bucket]BucketStats{}
 	s.partitionsToPurge[r.Partition] = true
@@ -274,7 +275,7 @@ func (s *Store) Remove(ctx context.Context, r Removal) error {
 
 // removeChunk removes one chunk of rows, beginning at startKey. It returns the key at which to
 // continue, or nil at the end of the partition.
-func (s *Store) removeChunk(ctx context.Context, r *Removal, startKey []byte) (nextKey []byte, _ error) {
+func (s *Store) removeChunk(ctx context.Context, r *RemoveRequest, startKey []byte) (nextKey []byte, _ error) {
 	var chunk []wire.UsageRecord
 	var parseErr error
 	kind := r.Partition.Kind
@@ -336,7 +337,7 @@ func (s *Store) Purge(ctx context.Context) error {
 		return err
 	}
 
-	err := s.db.Compact(ctx, []byte{spaceQueues}, []byte{spaceQueues + 1}, false)
+	err := s.db.Compact(ctx, []byte{prefixQueues}, []byte{prefixQueues + 1}, false)
 	for p := range s.partitionsToPurge {
 		end := append(partitionKey(p), bytes.Repeat([]byte{0xff}, row.KeySize)...)
 		compactErr := s.db.Compact(ctx, partitionKey(p), end, false)

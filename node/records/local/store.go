@@ -32,18 +32,18 @@ import (
 	"github.com/hutong-project/hutong/node/records/row"
 )
 
-// The key spaces of Pebble.
+// The prefixes of the keys in Pebble.
 const (
-	spaceRows   = 'p' // kind, first day of the partition, row.Key → the row's value
-	spaceQueues = 'q' // home, from mirrors, time, random → records
-	spaceValues = 's' // name → what the caller saved
-	spaceStats  = 'u' // a Bucket → its BucketStats
+	prefixRows     = 'p' // kind, first day of the partition, row.Key → the row's value
+	prefixQueues   = 'q' // home, from mirrors, time, random → records
+	prefixMetadata = 's' // name → what the caller saved
+	prefixStats    = 'u' // a Bucket → its BucketStats
 )
 
 // cleanMarkerFile exists while a store is closed and complete.
 const cleanMarkerFile = "CLEAN"
 
-// A Store is safe for concurrent use, but calls of Remove and Purge must not overlap.
+// A Store is safe for concurrent use, but calls of RemoveRows and Purge must not overlap.
 type Store struct {
 	*database
 	wasClosedCleanly bool // the last run had written everything when it ended
@@ -52,14 +52,14 @@ type Store struct {
 
 	mu                sync.Mutex // serialises row commits; syncing happens outside the lock
 	stats             map[Bucket]BucketStats
-	statsDuringRemove map[Bucket]BucketStats // rows written since the current Remove began; nil if none is running
+	statsDuringRemove map[Bucket]BucketStats // rows written since the current RemoveRows began; nil if none is running
 }
 
 // Open opens or creates the store in dir. A corrupt store is moved aside. Any other error is
 // logged, and the returned store is marked as failed.
-func Open(files cryptfs.Database, dir string, log *slog.Logger) *Store {
+func Open(fileStorage cryptfs.Database, dir string, log *slog.Logger) *Store {
 	s := &Store{
-		database:          openDatabase(files, dir, log),
+		database:          openDatabase(fileStorage, dir, log),
 		partitionsToPurge: map[row.Partition]bool{},
 		stats:             map[Bucket]BucketStats{},
 	}
@@ -97,17 +97,17 @@ func (s *Store) WasClosedCleanly() bool { return s.wasClosedCleanly }
 // Sync makes all changes durable. They become durable in the order in which they were made.
 func (s *Store) Sync() error { return s.sync() }
 
-// Save stores v as CBOR under a name. The caller must call Sync afterwards.
-func (s *Store) Save(name string, v any) error {
+// SaveMetadata stores v as CBOR under a name. The caller must call Sync afterwards.
+func (s *Store) SaveMetadata(name string, v any) error {
 	return s.commit(pebble.NoSync, func(b *pebble.Batch) error {
-		return putCBOR(b, append([]byte{spaceValues}, name...), v)
+		return putCBOR(b, append([]byte{prefixMetadata}, name...), v)
 	})
 }
 
-// Load reverses Save. It leaves v alone if the name is absent.
-func (s *Store) Load(name string, v any) error {
+// LoadMetadata reverses SaveMetadata. It leaves v alone if the name is absent.
+func (s *Store) LoadMetadata(name string, v any) error {
 	var decodeErr error
-	key := append([]byte{spaceValues}, name...)
+	key := append([]byte{prefixMetadata}, name...)
 	err := s.scan(key, keySuccessor(key), func(_, value []byte) bool {
 		decodeErr = cbor.Unmarshal(value, v)
 		return false
