@@ -93,7 +93,7 @@ func (m *Manager) reconcileWithDatabase(ctx context.Context) error {
 		return err
 	}
 
-	if err := m.cfg.Database.Prepare(ctx); err != nil {
+	if err := m.cfg.Database.EnsureSchema(ctx); err != nil {
 		return err
 	}
 
@@ -129,7 +129,7 @@ func (m *Manager) writeBatchToDatabase(ctx context.Context, p row.Partition, rec
 
 	writeCount, err := m.cfg.Database.Write(
 		ctx,
-		postgres.Writer{ID: m.currentSummary().StoreID, ConfirmedWrites: m.dbWriteHistory.WriteCount},
+		postgres.WriterState{ID: m.currentSummary().StoreID, ConfirmedWrites: m.dbWriteHistory.WriteCount},
 		p,
 		records,
 	)
@@ -163,7 +163,7 @@ func (m *Manager) dropExpiredDBPartitions(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, dbConnectTimeout)
 	defer cancel()
 
-	dropped, err := m.cfg.Database.Expire(ctx, m.now(), m.retention)
+	dropped, err := m.cfg.Database.DropExpiredPartitions(ctx, m.now(), m.retention)
 	for _, p := range dropped {
 		saveErr := m.saveLastExpiredDay(p.Kind, p.LastDay())
 		if err == nil {

@@ -254,14 +254,14 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		store := trusttest.Must(postgres.New(address, [][16]byte{secret}))
 		defer store.Close()
 
-		if postgres.CheckAddress(address) == nil || store.Prepare(t.Context()) == nil {
+		if postgres.CheckAddress(address) == nil || store.EnsureSchema(t.Context()) == nil {
 			t.Error("no error without the file")
 		}
 
 		err := errors.Join(
 			os.WriteFile(file, []byte("*:*:*:*:"+servers.DatabasePassword), 0o600),
 			postgres.CheckAddress(address),
-			store.Prepare(t.Context()),
+			store.EnsureSchema(t.Context()),
 		)
 		if err != nil {
 			t.Error(err)

@@ -24,12 +24,12 @@ type rowCipher struct {
 	buffer        []byte
 }
 
-func newRowCipher(key []byte, p row.Partition) *rowCipher {
-	keys := sm3.HMAC(key, []byte(partitionName(p)))
+func newRowCipher(masterKey []byte, p row.Partition) *rowCipher {
+	partitionKeys := sm3.HMAC(masterKey, []byte(partitionName(p)))
 	return &rowCipher{
 		partitionName: partitionName(p),
-		cipher:        sm4.New([16]byte(keys[:16])),
-		mac:           hmac.New(sm3.New, keys[16:]),
+		cipher:        sm4.New([16]byte(partitionKeys[:16])),
+		mac:           hmac.New(sm3.New, partitionKeys[16:]),
 	}
 }
 

@@ -9,21 +9,21 @@ import (
 	"github.com/hutong-project/hutong/node/records/row"
 )
 
-// Find runs a search.
-func (s *Store) Find(ctx context.Context, search *row.Search) error {
-	return s.withTx(ctx, func(tx pgx.Tx, key []byte) error {
+// Find reads the ranges that collector asks for, and passes their rows to collector.
+func (s *Store) Find(ctx context.Context, collector *row.Search) error {
+	return s.withTx(ctx, func(tx pgx.Tx, masterKey []byte) error {
 		existingPartitions, err := listPartitions(ctx, tx)
 		if err != nil {
 			return err
 		}
 
 		var batch pgx.Batch
-		for r := range search.Ranges() {
+		for r := range collector.Ranges() {
 			if !existingPartitions[r.Partition] {
 				continue
 			}
 
-			cipher := newRowCipher(key, r.Partition)
+			cipher := newRowCipher(masterKey, r.Partition)
 			var tags [][16]byte
 			for day := r.FirstDay; day <= r.LastDay; day++ {
 				tags = append(tags, cipher.lookupTag(r.Subject, day))
@@ -35,7 +35,7 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 				tags,
 				row.MaxScannedRows+1,
 			).
-				Query(func(rows pgx.Rows) error { return cipher.collectRows(search, r, rows) })
+				Query(func(rows pgx.Rows) error { return cipher.collectRows(collector, r, rows) })
 		}
 
 		return tx.SendBatch(ctx, &batch).Close()
@@ -44,7 +44,7 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 
 // collectRows decrypts and sorts the rows of a range. The database cannot sort them, because it
 // does not know their times.
-func (c *rowCipher) collectRows(search *row.Search, r row.Range, rows pgx.Rows) error {
+func (c *rowCipher) collectRows(collector *row.Search, r row.Range, rows pgx.Rows) error {
 	var tag [16]byte
 	var ciphertext []byte
 	var records []wire.UsageRecord
@@ -60,11 +60,11 @@ func (c *rowCipher) collectRows(search *row.Search, r row.Range, rows pgx.Rows) 
 	})
 
 	if hasCorruptRow || len(records) > row.MaxScannedRows {
-		search.IncompletePartitions = append(search.IncompletePartitions, r.Partition)
+		collector.IncompletePartitions = append(collector.IncompletePartitions, r.Partition)
 	}
 
 	records = row.Newest(records, row.MaxScannedRows)
-	search.Collect(r, func(yield func(wire.UsageRecord, error) bool) {
+	collector.Collect(r, func(yield func(wire.UsageRecord, error) bool) {
 		for i := 0; i < len(records) && yield(records[i], nil); {
 			i++
 		}

@@ -66,8 +66,8 @@ var (
 // A Store is safe for concurrent use, also by several nodes. It keeps no state, so the database may
 // be replaced at any time.
 type Store struct {
-	pool    *pgxpool.Pool
-	secrets []*sm4.Cipher
+	pool         *pgxpool.Pool
+	wrappingKeys []*sm4.Cipher
 }
 
 // New returns a store that connects on first use. The secrets are derived from the cluster's
@@ -94,7 +94,7 @@ func New(address string, secrets [][sm4.KeySize]byte) (*Store, error) {
 
 	s := new(Store)
 	for _, secret := range secrets {
-		s.secrets = append(s.secrets, sm4.New(secret))
+		s.wrappingKeys = append(s.wrappingKeys, sm4.New(secret))
 	}
 
 	if s.pool, err = pgxpool.NewWithConfig(context.Background(), cfg); err != nil {
@@ -123,21 +123,21 @@ func CheckAddress(address string) error {
 // Close closes the connections, waiting at most a second. The driver alone would wait 15 s for a
 // server that hangs.
 func (s *Store) Close() {
-	closed := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
 		s.pool.Close()
-		close(closed)
+		close(done)
 	}()
 
 	select {
-	case <-closed:
+	case <-done:
 	case <-time.After(closeTimeout):
 	}
 }
 
-// Prepare creates the tables if they do not exist, and ensures that each of the secrets can decrypt
-// the master key.
-func (s *Store) Prepare(ctx context.Context) error {
+// EnsureSchema creates the tables if they do not exist, and ensures that each of the secrets can
+// decrypt the master key.
+func (s *Store) EnsureSchema(ctx context.Context) error {
 	return pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
 		var exists bool
 		const schemaExistsQuery = `SELECT to_regclass('hutong_records_schema') IS NOT NULL`
@@ -146,10 +146,10 @@ func (s *Store) Prepare(ctx context.Context) error {
 		}
 
 		masterKey := make([]byte, 32)
-		missingSecrets := s.secrets
+		unusedWrappingKeys := s.wrappingKeys
 		var err error
 		if exists {
-			masterKey, missingSecrets, err = s.loadMasterKey(ctx, tx)
+			masterKey, unusedWrappingKeys, err = s.loadMasterKey(ctx, tx)
 		} else { // if two nodes do this at once, one of them fails
 			_, _ = rand.Read(masterKey)
 			_, err = tx.Exec(
@@ -158,11 +158,11 @@ func (s *Store) Prepare(ctx context.Context) error {
 			)
 		}
 
-		for i := 0; i < len(missingSecrets) && err == nil; i++ {
+		for i := 0; i < len(unusedWrappingKeys) && err == nil; i++ {
 			_, err = tx.Exec(
 				ctx,
 				`UPDATE hutong_records_schema SET keys = array_append(keys, $1)`,
-				missingSecrets[i].Encrypt(masterKey, nil),
+				unusedWrappingKeys[i].Encrypt(masterKey, nil),
 			)
 		}
 
@@ -174,7 +174,7 @@ func (s *Store) Prepare(ctx context.Context) error {
 func (s *Store) loadMasterKey(
 	ctx context.Context,
 	tx pgx.Tx,
-) (masterKey []byte, missingSecrets []*sm4.Cipher, _ error) {
+) (masterKey []byte, unusedWrappingKeys []*sm4.Cipher, _ error) {
 	var version int
 	var wrappedKeys [][]byte
 	err := tx.QueryRow(ctx, `SELECT version, keys FROM hutong_records_schema`).Scan(&version, &wrappedKeys)
@@ -187,7 +187,7 @@ func (s *Store) loadMasterKey(
 	}
 
 secrets:
-	for _, secret := range s.secrets {
+	for _, secret := range s.wrappingKeys {
 		for _, wrappedKey := range wrappedKeys {
 			if plaintext, err := secret.Decrypt(wrappedKey, nil); err == nil {
 				masterKey = plaintext
@@ -195,27 +195,27 @@ secrets:
 			}
 		}
 
-		missingSecrets = append(missingSecrets, secret)
+		unusedWrappingKeys = append(unusedWrappingKeys, secret)
 	}
 
 	if masterKey == nil {
 		return nil, nil, ErrNoMatchingSecret
 	}
 
-	return masterKey, missingSecrets, nil
+	return masterKey, unusedWrappingKeys, nil
 }
 
 // withTx runs f in a transaction and passes it the master key. If a node disappears, its locks are
 // released after a minute.
-func (s *Store) withTx(ctx context.Context, f func(tx pgx.Tx, key []byte) error) error {
+func (s *Store) withTx(ctx context.Context, f func(tx pgx.Tx, masterKey []byte) error) error {
 	const beginQuery = `BEGIN; SET LOCAL jit = off; SET LOCAL lock_timeout = '5s'; SET LOCAL idle_in_transaction_session_timeout = '1min'`
 	return pgx.BeginTxFunc(ctx, s.pool, pgx.TxOptions{BeginQuery: beginQuery}, func(tx pgx.Tx) error {
-		key, _, err := s.loadMasterKey(ctx, tx)
+		masterKey, _, err := s.loadMasterKey(ctx, tx)
 		if err != nil {
 			return err
 		}
 
-		return f(tx, key)
+		return f(tx, masterKey)
 	})
 }
 
@@ -242,9 +242,10 @@ func listPartitions(ctx context.Context, tx pgx.Tx) (map[row.Partition]bool, err
 	return partitions, err
 }
 
-// Expire drops the partitions whose last second is older than the retention of their kind,
-// according to both now and the database's own clock. It returns the partitions that it dropped.
-func (s *Store) Expire(
+// DropExpiredPartitions drops the partitions whose last second is older than the retention of their
+// kind, according to both now and the database's own clock. It returns the partitions that it
+// dropped.
+func (s *Store) DropExpiredPartitions(
 	ctx context.Context,
 	now trust.Time,
 	retention func(row.Kind) time.Duration,

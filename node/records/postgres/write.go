@@ -19,8 +19,9 @@ const uniqueViolation = "23505"
 // which means that it was restored from a backup.
 var ErrWritesLost = errors.New("the database has lost previously stored records")
 
-// A Writer is the store of one node.
-type Writer struct {
+// A WriterState identifies the store of one node, and says how many of its writes the database has
+// confirmed.
+type WriterState struct {
 	ID              int64
 	ConfirmedWrites int64
 }
@@ -39,12 +40,12 @@ func (s *Store) WriteCount(ctx context.Context, writerID int64) (count int64, _ 
 // count. Duplicate records are ignored.
 func (s *Store) Write(
 	ctx context.Context,
-	w Writer,
+	w WriterState,
 	partition row.Partition,
 	records []wire.UsageRecord,
 ) (writeCount int64, _ error) {
 	write := func(insert func(context.Context, pgx.Tx, string, pgx.CopyFromSource) error) error {
-		return s.withTx(ctx, func(tx pgx.Tx, key []byte) error {
+		return s.withTx(ctx, func(tx pgx.Tx, masterKey []byte) error {
 			err := tx.QueryRow(
 				ctx,
 				`INSERT INTO hutong_records_writers AS w VALUES ($1, 1) ON CONFLICT (writer) DO UPDATE SET writes = w.writes + 1 RETURNING writes`,
@@ -60,7 +61,7 @@ func (s *Store) Write(
 
 			// Shuffle the rows, because a row's position would reveal the first bytes of its
 			// subject.
-			cipher := newRowCipher(key, partition)
+			cipher := newRowCipher(masterKey, partition)
 			order := rand.Perm(len(records))
 			return insert(
 				ctx,

@@ -63,11 +63,11 @@ func (r *Report) measurePostgres(ctx context.Context, opts Options, dir string) 
 	}
 
 	var hutongRates, psqlRates []float64
-	err = store.Prepare(ctx)
+	err = store.EnsureSchema(ctx)
 	for range opts.Rounds {
 		hutongRates = append(hutongRates, measureRate(func() {
 			for i := 0; i < len(batches) && err == nil; i++ {
-				_, err = store.Write(ctx, postgres.Writer{}, row.Verdicts.Partition(day), batches[i])
+				_, err = store.Write(ctx, postgres.WriterState{}, row.Verdicts.Partition(day), batches[i])
 			}
 		}))
 
