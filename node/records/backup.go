@@ -25,7 +25,7 @@ type queryRecordPage struct {
 }
 
 func (m *Manager) serveQueryRecordPage(_ context.Context, cursor []byte) (page queryRecordPage, err error) {
-	page.Records, page.NextCursor, err = m.store.ReadPage(row.Queries, cursor, wire.MaxUsageRecords)
+	page.Records, page.NextCursor, err = m.store.ReadPage(row.KindQuery, cursor, wire.MaxUsageRecords)
 	return page, err
 }
 
@@ -105,8 +105,8 @@ func Restore(cfg Config, r io.Reader) (err error) {
 
 		// A store that survived already has some of these records, and they must not count twice
 		// towards its limit.
-		records = slices.DeleteFunc(records, func(u wire.UsageRecord) bool { return store.Has(row.Queries, &u) })
-		err = store.Write(row.Queries, records, cfg.senderOf)
+		records = slices.DeleteFunc(records, func(u wire.UsageRecord) bool { return store.Has(row.KindQuery, &u) })
+		err = store.Write(row.KindQuery, records, cfg.senderOf)
 	}
 
 	return err

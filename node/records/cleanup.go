@@ -47,14 +47,14 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 	m.mu.Lock()
 	maps.DeleteFunc(
 		m.gapCounts,
-		func(s gapCountKey, _ int) bool { return s.day.LastSecond() < m.retentionStart(row.Gaps) },
+		func(s gapCountKey, _ int) bool { return s.day.LastSecond() < m.retentionStart(row.KindGap) },
 	)
 	m.mu.Unlock()
 	err := errors.Join(
-		m.store.ExpireCorruptCopy(m.retentionStart(row.Verdicts)),
+		m.store.ExpireCorruptCopy(m.retentionStart(row.KindVerdict)),
 		m.removeExpired(ctx),
-		m.evictToFit(ctx, row.Verdicts),
-		m.evictToFit(ctx, row.Queries),
+		m.evictToFit(ctx, row.KindVerdict),
+		m.evictToFit(ctx, row.KindQuery),
 	)
 	err = errors.Join(err, m.store.Purge(ctx), m.pruneQueues())
 	if m.cfg.Database != nil {
@@ -68,7 +68,7 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 func partitionsOf(stats map[local.Bucket]local.BucketStats) []row.Partition {
 	partitions := map[row.Partition]bool{}
 	for bucket := range stats {
-		partitions[bucket.Kind.Partition(bucket.Day)] = true
+		partitions[bucket.Kind.PartitionOf(bucket.Day)] = true
 	}
 
 	return slices.SortedFunc(
@@ -145,7 +145,7 @@ func (m *Manager) evictToFit(ctx context.Context, kind row.Kind) error {
 			return err
 		}
 
-		err := m.removeRows(ctx, kind.Partition(victim.Day), func(bucket local.Bucket) bool { return bucket == victim }, nil)
+		err := m.removeRows(ctx, kind.PartitionOf(victim.Day), func(bucket local.Bucket) bool { return bucket == victim }, nil)
 		if err != nil {
 			return err
 		}

@@ -149,7 +149,7 @@ func (m *Manager) writeBatchToDatabase(ctx context.Context, p row.Partition, rec
 // durable no later than the subsequent deletion of the rows.
 func (m *Manager) updateDBWriteHistory(change func(*dbWriteHistory)) error {
 	next := dbWriteHistory{WriteCount: m.dbWriteHistory.WriteCount, LastWriteByDay: map[row.Day]int64{}}
-	cutoff := m.retentionStart(row.Gaps)
+	cutoff := m.retentionStart(row.KindGap)
 	maps.Copy(next.LastWriteByDay, m.dbWriteHistory.LastWriteByDay)
 	change(&next)
 	maps.DeleteFunc(next.LastWriteByDay, func(day row.Day, _ int64) bool { return day.LastSecond() < cutoff })

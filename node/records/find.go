@@ -30,13 +30,13 @@ type FindResult struct {
 
 // newCollector returns a collector for the results of q, limited to the period in which records can
 // exist.
-func (m *Manager) newCollector(q wire.UsageQuery) *row.Search {
-	q.StartTime = max(q.StartTime, m.retentionStart(row.Queries))
+func (m *Manager) newCollector(q wire.UsageQuery) *row.Collector {
+	q.StartTime = max(q.StartTime, m.retentionStart(row.KindQuery))
 	if maxPosition := wire.UsagePositionAfter(m.now().Add(maxClockSkew)); q.EndPosition.Compare(maxPosition) > 0 {
 		q.EndPosition = maxPosition
 	}
 
-	return &row.Search{Query: q, VerdictsSince: m.retentionStart(row.Verdicts)}
+	return &row.Collector{Query: q, VerdictsSince: m.retentionStart(row.KindVerdict)}
 }
 
 // findLocal searches this node's store. The result includes the gaps that have not been written
@@ -87,7 +87,7 @@ func (m *Manager) Find(ctx context.Context, q wire.UsageQuery) (result FindResul
 	collector := m.newCollector(q)
 	q = collector.Query
 	result.VerdictsSince = collector.VerdictsSince
-	result.QueriesSince = m.retentionStart(row.Queries)
+	result.QueriesSince = m.retentionStart(row.KindQuery)
 
 	membersCtx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
@@ -112,7 +112,7 @@ func (m *Manager) Find(ctx context.Context, q wire.UsageQuery) (result FindResul
 	}
 
 	slices.Sort(missingStores)
-	result.Records = row.Newest(result.Records, q.Limit)
+	result.Records = row.NewestRecords(result.Records, q.Limit)
 	result.MissingStores = missingStores
 	queryPeriod := period{q.StartTime, q.EndPosition.Time()}
 	if q.EndPosition == wire.UsagePositionAfter(queryPeriod.end-1) {
@@ -125,7 +125,7 @@ func (m *Manager) Find(ctx context.Context, q wire.UsageQuery) (result FindResul
 
 // findInDatabase searches the database and reports whether it responded. This node may have no
 // database configured even though other members do.
-func (m *Manager) findInDatabase(ctx context.Context, collector *row.Search) bool {
+func (m *Manager) findInDatabase(ctx context.Context, collector *row.Collector) bool {
 	if m.cfg.Database == nil {
 		return false
 	}

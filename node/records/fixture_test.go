@@ -171,7 +171,7 @@ func (d *testManager) Held(ctx context.Context, q wire.UsageQuery) ([]wire.Usage
 	return found.Records, err
 }
 
-func (d *testManager) Since() trust.Time { return d.retentionStart(row.Verdicts) }
+func (d *testManager) Since() trust.Time { return d.retentionStart(row.KindVerdict) }
 
 // find returns the cluster's answer about a credential of sh.
 func (d *testManager) find(subject trust.Subject) FindResult {

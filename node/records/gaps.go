@@ -57,7 +57,7 @@ func isGap(u wire.UsageRecord) bool { return u.Subject == row.GapSubject }
 
 // newGapRecords returns a gap record for each day of p. On a mirror, verifier is empty.
 func (m *Manager) newGapRecords(verifier, home trust.Province, p period, cause string) (records []wire.UsageRecord) {
-	for start, end := max(p.start, m.retentionStart(row.Gaps), 1), min(
+	for start, end := max(p.start, m.retentionStart(row.KindGap), 1), min(
 		p.end,
 		m.now().Add(maxClockSkew),
 	); start <= end; start = row.DayOf(start).LastSecond() + 1 {

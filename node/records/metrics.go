@@ -104,8 +104,8 @@ func (m *Manager) State() api.RecordsState {
 	state := *m.metrics.cachedState.Load()
 	state.MaxBytes = m.cfg.MaxBytes
 	state.Database = m.cfg.Database != nil
-	state.KeepDays = int64(m.retention(row.Verdicts) / (24 * time.Hour))
-	state.KeepQueriesDays = int64(m.retention(row.Queries) / (24 * time.Hour))
+	state.KeepDays = int64(m.retention(row.KindVerdict) / (24 * time.Hour))
+	state.KeepQueriesDays = int64(m.retention(row.KindQuery) / (24 * time.Hour))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
@@ -138,7 +138,7 @@ func (m *Manager) refreshStats() (oldestByHome map[trust.Province]trust.Time, _ 
 	for bucket, stats := range m.store.Stats() {
 		updateOldest(m.cfg.LocalProvince, stats.OldestAt)
 		state.Bytes += stats.Bytes
-		if bucket.Kind == row.Verdicts && bucket.Day+7 >= row.DayOf(now) {
+		if bucket.Kind == row.KindVerdict && bucket.Day+7 >= row.DayOf(now) {
 			bytesByDay[bucket.Day] += stats.Bytes
 			peakDailyBytes = max(peakDailyBytes, bytesByDay[bucket.Day])
 		}

@@ -57,5 +57,5 @@ func (m *Manager) ReceiveFromMirror(name string, records []wire.UsageRecord) (in
 		accepted = append(accepted, record)
 	}
 
-	return m.ingest(context.Background(), accepted, row.Verdicts, &m.verdictQuota, mirrorQuotaDivisor)
+	return m.ingest(context.Background(), accepted, row.KindVerdict, &m.verdictQuota, mirrorQuotaDivisor)
 }

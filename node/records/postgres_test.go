@@ -120,7 +120,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		s.settled().sql(`TRUNCATE hutong_records, hutong_records_writers; INSERT INTO hutong_records TABLE backup;
 			INSERT INTO hutong_records_writers TABLE writers; DROP TABLE backup, writers`)
 		late := []wire.UsageRecord{told(zj, one, 3, present())}
-		err := s.writeBatchToDatabase(t.Context(), row.Verdicts.Partition(row.DayOf(present())), late)
+		err := s.writeBatchToDatabase(t.Context(), row.KindVerdict.PartitionOf(row.DayOf(present())), late)
 		if !errors.Is(err, postgres.ErrWritesLost) {
 			t.Errorf("a write = %v, want %v: it would hide the loss", err, postgres.ErrWritesLost)
 		}

@@ -237,7 +237,7 @@ func (m *Manager) now() trust.Time { return trust.TimeOf(m.cfg.Clock()) }
 // retention returns how long records of a kind are kept. A gap may stand for records of either
 // other kind.
 func (m *Manager) retention(kind row.Kind) time.Duration {
-	if kind == row.Verdicts {
+	if kind == row.KindVerdict {
 		return m.cfg.VerdictRetention
 	}
 

@@ -86,7 +86,7 @@ func (m *Manager) pruneQueues() error {
 	var largestQueue local.QueueID
 	queues, err := m.store.OldestByQueue()
 	for q, oldestAt := range queues {
-		if oldestAt < m.retentionStart(row.Verdicts) {
+		if oldestAt < m.retentionStart(row.KindVerdict) {
 			err = errors.Join(err, m.dropBatches(q, lostTooOld, m.isBatchExpired))
 		}
 
@@ -119,9 +119,9 @@ func (m *Manager) pruneQueues() error {
 func (m *Manager) isBatchExpired(records []wire.UsageRecord) bool {
 	return !slices.ContainsFunc(
 		records,
-		func(u wire.UsageRecord) bool { return u.Time >= m.retentionStart(row.Verdicts) },
+		func(u wire.UsageRecord) bool { return u.Time >= m.retentionStart(row.KindVerdict) },
 	) &&
-		slices.ContainsFunc(records, func(u wire.UsageRecord) bool { return !isGap(u) || u.Time < m.retentionStart(row.Gaps) })
+		slices.ContainsFunc(records, func(u wire.UsageRecord) bool { return !isGap(u) || u.Time < m.retentionStart(row.KindGap) })
 }
 
 // dropBatches drops the batches of a delivery queue that shouldDrop selects, and queues a gap in

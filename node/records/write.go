@@ -125,7 +125,7 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 	// A single malformed record would block all deliveries to its province.
 	validRecords := slices.DeleteFunc(batch, func(u wire.UsageRecord) bool { return u.Validate() != nil })
 	m.metrics.addLost(lostRefused, len(batch)-len(validRecords))
-	err := m.writeRecords(append(m.gapRecordsFor(losses), validRecords...), row.Verdicts)
+	err := m.writeRecords(append(m.gapRecordsFor(losses), validRecords...), row.KindVerdict)
 	if err == nil {
 		summaries.Local.OldestByHome, err = m.refreshStats()
 	}
@@ -189,7 +189,7 @@ func (m *Manager) writeRecords(records []wire.UsageRecord, kind row.Kind) error 
 	queues := map[local.QueueID][]wire.UsageRecord{}
 	for _, u := range records {
 		switch mirrorName, _ := splitMirrorName(&u); {
-		case kind != row.Queries && u.HomeProvince != m.cfg.LocalProvince:
+		case kind != row.KindQuery && u.HomeProvince != m.cfg.LocalProvince:
 			q := local.QueueID{Home: u.HomeProvince, FromMirrors: mirrorName != ""}
 			queues[q] = append(queues[q], u)
 		case isGap(u):
@@ -200,7 +200,7 @@ func (m *Manager) writeRecords(records []wire.UsageRecord, kind row.Kind) error 
 	}
 
 	// A write that fails does not prevent the others.
-	err := m.store.Write(row.Gaps, gaps, m.cfg.senderOf)
+	err := m.store.Write(row.KindGap, gaps, m.cfg.senderOf)
 	rowsErr := m.store.Write(kind, rows, m.cfg.senderOf)
 	if err == nil {
 		err = rowsErr
@@ -218,7 +218,7 @@ func (m *Manager) writeRecords(records []wire.UsageRecord, kind row.Kind) error 
 
 // persistGaps writes gaps durably.
 func (m *Manager) persistGaps(gaps []wire.UsageRecord) error {
-	err := m.writeRecords(gaps, row.Gaps)
+	err := m.writeRecords(gaps, row.KindGap)
 	syncErr := m.store.Sync() // sync even after a failure, to keep the part that was written
 	if err != nil {
 		return err
@@ -229,12 +229,12 @@ func (m *Manager) persistGaps(gaps []wire.UsageRecord) error {
 
 // Receive implements federation.UsageRecordStore. It returns how many records it stored durably.
 func (m *Manager) Receive(ctx context.Context, records []wire.UsageRecord) (int, error) {
-	return m.ingest(ctx, records, row.Verdicts, &m.verdictQuota, provinceQuotaDivisor)
+	return m.ingest(ctx, records, row.KindVerdict, &m.verdictQuota, provinceQuotaDivisor)
 }
 
 // StoreQueryRecords durably stores the records of a query. It returns how many it stored.
 func (m *Manager) StoreQueryRecords(records []wire.UsageRecord) (int, error) {
-	return m.ingest(context.Background(), records, row.Queries, &m.queryQuota, provinceQuotaDivisor)
+	return m.ingest(context.Background(), records, row.KindQuery, &m.queryQuota, provinceQuotaDivisor)
 }
 
 // ingest durably stores records whose sender waits for the result, and returns how many it stored.
@@ -255,7 +255,7 @@ func (m *Manager) ingest(
 	defer done()
 
 	// With a wrong clock, valid records would be treated as misdated.
-	if m.IsLeaving() || (kind == row.Verdicts && m.cfg.ClockInDoubt()) {
+	if m.IsLeaving() || (kind == row.KindVerdict && m.cfg.ClockInDoubt()) {
 		return 0, wire.ErrBusy
 	}
 
@@ -286,7 +286,7 @@ func (m *Manager) ingest(
 // place.
 func (m *Manager) filterByTime(records []wire.UsageRecord) (accepted, gaps []wire.UsageRecord) {
 	now := m.now()
-	cutoff := m.retentionStart(row.Verdicts)
+	cutoff := m.retentionStart(row.KindVerdict)
 	misdatedPairs := map[[2]trust.Province]bool{}
 	for _, u := range records {
 		switch provincePair := [2]trust.Province{u.VerifierProvince, u.HomeProvince}; {

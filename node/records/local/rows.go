@@ -81,7 +81,7 @@ func partitionKey(p row.Partition) []byte {
 
 func rowKey(kind row.Kind, subject trust.Subject, position wire.UsagePosition) []byte {
 	key := row.KeyAt(subject, position)
-	return append(partitionKey(kind.Partition(row.DayOf(position.Time()))), key[:]...)
+	return append(partitionKey(kind.PartitionOf(row.DayOf(position.Time()))), key[:]...)
 }
 
 func parseRow(key, value []byte) (wire.UsageRecord, error) {
@@ -153,7 +153,7 @@ func (s *Store) Has(kind row.Kind, u *wire.UsageRecord) (exists bool) {
 
 // Find reads the ranges that collector asks for, and passes their rows to collector. It fails if
 // ctx is done or the store has failed.
-func (s *Store) Find(ctx context.Context, collector *row.Search) error {
+func (s *Store) Find(ctx context.Context, collector *row.Collector) error {
 	if err := s.Err(); err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (s *Store) Find(ctx context.Context, collector *row.Search) error {
 
 		kind := r.Partition.Kind
 		newestPosition := wire.UsagePositionAfter(min(r.LastDay.LastSecond(), collector.Query.EndPosition.Time()))
-		if kind == row.Gaps { // a gap that began earlier or later on the day may still overlap the period
+		if kind == row.KindGap { // a gap that began earlier or later on the day may still overlap the period
 			newestPosition = wire.UsagePositionAfter(r.LastDay.LastSecond())
 		}
 
@@ -256,7 +256,7 @@ func (s *Store) RemoveRows(ctx context.Context, r RemoveRequest) error {
 	// The selected buckets can now contain only rows that were written during the removal.
 	return s.commit(pebble.NoSync, func(b *pebble.Batch) (err error) {
 		for bucket := range s.stats {
-			if bucket.Kind.Partition(bucket.Day) != r.Partition || !r.Filter(bucket) {
+			if bucket.Kind.PartitionOf(bucket.Day) != r.Partition || !r.Filter(bucket) {
 				continue
 			}
 

@@ -43,7 +43,7 @@ func (c *rowCipher) computeMAC(b []byte) []byte {
 // lookupTag returns the tag under which a subject's rows of one day are stored. The tag starts with
 // the last byte of the day, so that one day's inserts touch only part of the index.
 func (c *rowCipher) lookupTag(subject trust.Subject, day row.Day) [16]byte {
-	tag := [16]byte(c.computeMAC(append(subject[:row.SubjectSize], byte(day))))
+	tag := [16]byte(c.computeMAC(append(subject[:row.SubjectPrefixSize], byte(day))))
 	tag[0] = byte(day)
 	return tag
 }
@@ -53,7 +53,7 @@ func (c *rowCipher) encryptRow(u *wire.UsageRecord) []any {
 	key := row.KeyAt(u.Subject, u.Position())
 	tag := c.lookupTag(u.Subject, row.DayOf(u.Time))
 	id := int64(binary.BigEndian.Uint64(c.computeMAC(key[:])))
-	plaintext := row.AppendValue(append(c.buffer[:0], key[row.SubjectSize:]...), u)
+	plaintext := row.AppendValue(append(c.buffer[:0], key[row.SubjectPrefixSize:]...), u)
 	c.buffer = append(plaintext, make([]byte, paddingSize-1-(len(plaintext)-1)%paddingSize)...)
 	return []any{tag, id, c.partitionName, c.cipher.Encrypt(c.buffer, tag[:])}
 }
@@ -66,6 +66,6 @@ func (c *rowCipher) decryptRow(tag [16]byte, ciphertext []byte) (wire.UsageRecor
 	}
 
 	var key row.Key
-	n := copy(key[row.SubjectSize:], plaintext)
+	n := copy(key[row.SubjectPrefixSize:], plaintext)
 	return row.Parse(key, plaintext[n:])
 }

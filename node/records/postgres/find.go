@@ -10,7 +10,7 @@ import (
 )
 
 // Find reads the ranges that collector asks for, and passes their rows to collector.
-func (s *Store) Find(ctx context.Context, collector *row.Search) error {
+func (s *Store) Find(ctx context.Context, collector *row.Collector) error {
 	return s.withTx(ctx, func(tx pgx.Tx, masterKey []byte) error {
 		existingPartitions, err := listPartitions(ctx, tx)
 		if err != nil {
@@ -44,7 +44,7 @@ func (s *Store) Find(ctx context.Context, collector *row.Search) error {
 
 // collectRows decrypts and sorts the rows of a range. The database cannot sort them, because it
 // does not know their times.
-func (c *rowCipher) collectRows(collector *row.Search, r row.Range, rows pgx.Rows) error {
+func (c *rowCipher) collectRows(collector *row.Collector, r row.Range, rows pgx.Rows) error {
 	var tag [16]byte
 	var ciphertext []byte
 	var records []wire.UsageRecord
@@ -63,7 +63,7 @@ func (c *rowCipher) collectRows(collector *row.Search, r row.Range, rows pgx.Row
 		collector.IncompletePartitions = append(collector.IncompletePartitions, r.Partition)
 	}
 
-	records = row.Newest(records, row.MaxScannedRows)
+	records = row.NewestRecords(records, row.MaxScannedRows)
 	collector.Collect(r, func(yield func(wire.UsageRecord, error) bool) {
 		for i := 0; i < len(records) && yield(records[i], nil); {
 			i++

@@ -34,19 +34,19 @@ type Kind byte
 
 // The kinds.
 const (
-	Gaps     Kind = 'g' // records that describe a loss
-	Queries  Kind = 'q'
-	Verdicts Kind = 'v'
+	KindGap     Kind = 'g' // records that describe a loss
+	KindQuery   Kind = 'q'
+	KindVerdict Kind = 'v'
 )
 
 // Kinds lists all kinds. It must not be changed.
-var Kinds = []Kind{Gaps, Queries, Verdicts}
+var Kinds = []Kind{KindGap, KindQuery, KindVerdict}
 
 // PartitionDays returns the length in days of the kind's partitions. A query reads once from each
 // partition, so partitions are longer than a day. Inserts are spread over a whole partition and
 // expiry reads a whole partition, so verdicts, which are numerous, have the shortest partitions.
 func (k Kind) PartitionDays() Day {
-	if k == Verdicts {
+	if k == KindVerdict {
 		return 7
 	}
 
@@ -59,8 +59,8 @@ type Partition struct {
 	First Day // a multiple of Kind.PartitionDays
 }
 
-// Partition returns the partition that has the kind's records of a day.
-func (k Kind) Partition(d Day) Partition { return Partition{k, d - d%k.PartitionDays()} }
+// PartitionOf returns the partition that has the kind's records of a day.
+func (k Kind) PartitionOf(d Day) Partition { return Partition{k, d - d%k.PartitionDays()} }
 
 // LastDay returns the partition's last day.
 func (p Partition) LastDay() Day { return p.First + p.Kind.PartitionDays() - 1 }

@@ -13,10 +13,10 @@ import (
 // 12-byte subject prefix. The ID only has to distinguish the records of one credential within one
 // second.
 const (
-	SubjectSize = 12
-	timeSize    = 5
-	idSize      = 5
-	KeySize     = SubjectSize + timeSize + idSize
+	SubjectPrefixSize = 12
+	timeSize          = 5
+	idSize            = 5
+	KeySize           = SubjectPrefixSize + timeSize + idSize
 )
 
 // ErrCorrupt is returned when stored records cannot be read.
@@ -31,9 +31,9 @@ type Key [KeySize]byte
 
 // KeyAt returns the key of a subject's record at a position. Its time must be below 2^40 seconds.
 func KeyAt(subject trust.Subject, p wire.UsagePosition) (k Key) {
-	copy(k[:SubjectSize], subject[:])
+	copy(k[:SubjectPrefixSize], subject[:])
 	for i, b := range p[8-timeSize : 8+idSize] {
-		k[SubjectSize+i] = ^b
+		k[SubjectPrefixSize+i] = ^b
 	}
 
 	return k
@@ -68,7 +68,7 @@ func Parse(key Key, value []byte) (wire.UsageRecord, error) {
 	}
 
 	var p wire.UsagePosition
-	for i, b := range key[SubjectSize:] {
+	for i, b := range key[SubjectPrefixSize:] {
 		p[8-timeSize+i] = ^b
 	}
 
@@ -85,6 +85,6 @@ func Parse(key Key, value []byte) (wire.UsageRecord, error) {
 		Case:             texts[6],
 		Purpose:          texts[7],
 	}
-	copy(record.Subject[:], key[:SubjectSize])
+	copy(record.Subject[:], key[:SubjectPrefixSize])
 	return record, nil
 }

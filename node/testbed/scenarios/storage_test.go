@@ -85,7 +85,7 @@ func TestEncryptingACluster(t *testing.T) {
 		code, handle := police.Issue()
 		var h api.History
 		o.li.want("ok", "credentials/history", api.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
-		subject := string(h.Subject[:row.SubjectSize])
+		subject := string(h.Subject[:row.SubjectPrefixSize])
 		records := filepath.Join(first.DataDir(), "records")
 		work := func() string {
 			o.li.until("a verdict", func() bool {

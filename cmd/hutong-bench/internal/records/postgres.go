@@ -67,7 +67,7 @@ func (r *Report) measurePostgres(ctx context.Context, opts Options, dir string) 
 	for range opts.Rounds {
 		hutongRates = append(hutongRates, measureRate(func() {
 			for i := 0; i < len(batches) && err == nil; i++ {
-				_, err = store.Write(ctx, postgres.WriterState{}, row.Verdicts.Partition(day), batches[i])
+				_, err = store.Write(ctx, postgres.WriterState{}, row.KindVerdict.PartitionOf(day), batches[i])
 			}
 		}))
 
