@@ -29,12 +29,12 @@ type OIDC struct {
 	// default is "sub".
 	NameClaim string `yaml:"nameClaim,omitempty"`
 	// GroupsClaim defaults to "groups".
-	GroupsClaim string         `yaml:"groupsClaim,omitempty"`
-	Roles       []access.Grant `yaml:"roles"`
+	GroupsClaim string               `yaml:"groupsClaim,omitempty"`
+	Roles       []access.RoleBinding `yaml:"roles"`
 }
 
 // Proxies returns TrustedProxies, parsed.
-func (a API) Proxies() access.Proxies { return parseRanges(a.TrustedProxies) }
+func (a API) Proxies() access.TrustedProxies { return parseRanges(a.TrustedProxies) }
 
 func (a API) checkSignIn(errs *validationErrors) {
 	errs.checkAddressRanges("api.trustedProxies", a.TrustedProxies)

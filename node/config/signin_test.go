@@ -26,7 +26,7 @@ func TestCheckSignIn(t *testing.T) {
 			Issuer:      "https://id.example",
 			ClientID:    "hutong",
 			RedirectURL: "https://node.example/v1/session/oidc/callback",
-			Roles:       []access.Grant{{Group: "ops", Role: access.RoleOperator}},
+			Roles:       []access.RoleBinding{{Group: "ops", Role: access.RoleOperator}},
 		}}
 		c.change(&a)
 		var got validationErrors

@@ -56,7 +56,7 @@ func newFetching(t *testing.T) *fetching {
 
 	token, digest := access.NewToken()
 	tokens := access.NewTokens(time.Now)
-	tokens.Set(access.Source{}, []access.Principal{{Name: "li", Role: access.RoleOperator, Digest: digest.String()}})
+	tokens.Set(access.SettingsInfo{}, []access.Principal{{Name: "li", Role: access.RoleOperator, Digest: digest.String()}})
 	return &fetching{
 		t:        t,
 		world:    apitest.World{Province: p, Tokens: tokens},

@@ -24,7 +24,7 @@ type ProposalStore interface {
 
 // OfficerOf converts a principal to the form in which the cluster records it in proposals.
 func OfficerOf(p access.Principal) state.Officer {
-	return state.Officer{Name: p.Name, PersonDigests: p.Identities(), IsMachine: p.Machine}
+	return state.Officer{Name: p.Name, PersonDigests: p.IdentityDigests(), IsMachine: p.Machine}
 }
 
 func (h *Handler) handlePropose(c *route.Call) error {

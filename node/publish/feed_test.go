@@ -31,11 +31,11 @@ func (r polledReader) Changed() <-chan struct{} {
 func TestFeedEndsWithItsToken(t *testing.T) {
 	w := apitest.Open(t)
 	tokens := access.NewTokens(nil) // those of the world are shared
-	tokens.Set(access.Source{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.SigningIssuerToken))})
+	tokens.Set(access.SettingsInfo{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.SigningIssuerToken))})
 	f := w.NewServerWith(t, func(c *apitest.Config) {
 		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
 		c.Tokens = tokens
-		c.Reader = polledReader{c.Reader, func() { tokens.Set(access.Source{}, nil) }}
+		c.Reader = polledReader{c.Reader, func() { tokens.Set(access.SettingsInfo{}, nil) }}
 	})
 
 	page := api.ChangePage{More: true}

@@ -69,7 +69,7 @@ func TestWhoMayRead(t *testing.T) {
 
 func TestAnUnknownProxyOpensNothing(t *testing.T) {
 	f := serve(t, apitest.Open(t), nil)
-	trusted := access.Proxies{netip.MustParsePrefix("10.0.0.1/32")}
+	trusted := access.TrustedProxies{netip.MustParsePrefix("10.0.0.1/32")}
 	for _, test := range []struct {
 		from, header, value string
 		want                int
@@ -85,7 +85,7 @@ func TestAnUnknownProxyOpensNothing(t *testing.T) {
 		out := httptest.NewRecorder()
 		r.RemoteAddr = test.from + ":1"
 		r.Header.Set(test.header, test.value)
-		f.ServeHTTP(out, trusted.Resolve(r))
+		f.ServeHTTP(out, trusted.ResolveClient(r))
 		if out.Code != test.want {
 			t.Errorf("from %s with %s: %s: status %d, want %d", test.from, test.header, test.value, out.Code, test.want)
 		}

@@ -111,7 +111,7 @@ func TestUsesAccess(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	own := apitest.Must[string](t)(access.AddToken(path, "own", w.SigningIssuer.Code))
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
-	platform := apitest.Must[string](t)(access.AddHoldersToken(path, "platform"))
+	platform := apitest.Must[string](t)(access.AddHolderPlatformToken(path, "platform"))
 	tokens := apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 	f := w.NewServerWith(t, func(cfg *apitest.Config) {
 		with(notes)(cfg)

@@ -71,7 +71,7 @@ func (s *Server) OpenAudit(r AuditRegistry) error {
 		return err
 	}
 
-	s.Tokens.Observe(s.auditAccessChange)
+	s.Tokens.SetObserver(s.auditAccessChange)
 	s.auditLifecycleEvent("start", s.Config)
 	return s.Metrics.Register(s.Audit)
 }
@@ -136,13 +136,13 @@ func (s *Server) auditLifecycleEvent(action string, cfg *config.Config) {
 	}
 }
 
-func (s *Server) auditAccessChange(change access.Change) {
+func (s *Server) auditAccessChange(change access.PrincipalsChange) {
 	entry := s.newNodeAuditEntry("access")
 	entry.Note("settings", fmt.Sprint(change.Number))
 	entry.Note("digest", change.Digest.String())
 	notePrincipals := func(kind string, principals []access.Principal) {
 		for _, p := range principals {
-			entry.Note(kind, strings.Join([]string{p.Name, p.Role, p.Requester()}, ","))
+			entry.Note(kind, strings.Join([]string{p.Name, p.Role, p.RequesterCode()}, ","))
 			if p.EnrolledCertificate() != nil {
 				entry.Note("certificate", p.Digest)
 			}

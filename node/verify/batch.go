@@ -98,7 +98,7 @@ func (h *Handler) newLineHandler(c *route.Call, defaults verdict.Request) *lineH
 		defaults: defaults,
 		log:      c.Log,
 		route:    c.R.Pattern,
-		admit:    func(ctx context.Context, lines int) error { return h.AddressFilter.Wait(ctx, c.R, lines) },
+		admit:    func(ctx context.Context, lines int) error { return h.AddressFilter.WaitN(ctx, c.R, lines) },
 		openVerifier: func(ctx context.Context) (Verifier, func(), error) {
 			// may take seconds, so it must not occupy a core
 			err := h.awaitReady(ctx, defaults.Consistency, defaults.Index)

@@ -39,7 +39,7 @@ type stream struct {
 func streaming(t *testing.T, g func(t testing.TB) *access.AddressFilter, f func(t *testing.T, s *stream)) {
 	w := apitest.Open(t)
 	tokens := access.NewTokens(nil) // those of the world are shared
-	tokens.Set(access.Source{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.SigningIssuerToken))})
+	tokens.Set(access.SettingsInfo{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.SigningIssuerToken))})
 	synctest.Test(t, func(t *testing.T) {
 		front := w.NewServerWith(t, func(c *apitest.Config) {
 			c.Reader = apitest.FixedView{View: registry.NewView(registry.View{})}
@@ -251,7 +251,7 @@ func TestBatchEndsWithItsToken(t *testing.T) {
 		s.head = strings.Replace(streamHead, "Host:", "Authorization: Bearer "+s.token+"\r\nHost:", 1)
 		s.begin(t, "a\n")
 		s.expect(t, 1, `"result":"not-read"`)
-		s.tokens.Set(access.Source{}, nil)
+		s.tokens.Set(access.SettingsInfo{}, nil)
 		if err := s.say("b\n"); err != nil {
 			t.Fatal(err)
 		}

@@ -92,7 +92,7 @@ func (g *gmSetup) runCommand(ctx context.Context, env []string, args ...string) 
 // addKeys enables TLCP and signed configurations. It replaces the operator's token with a TLCP
 // certificate.
 func (g *gmSetup) addKeys(m *member) error {
-	_, tokenErr := access.Remove(m.TokensFile(), "operator")
+	_, tokenErr := access.RemovePrincipals(m.TokensFile(), "operator")
 	err := errors.Join(
 		tokenErr,
 		os.Remove(m.path(profile.FileName)),
@@ -113,7 +113,7 @@ func (g *gmSetup) addKeys(m *member) error {
 		return err
 	}
 
-	return access.Enrol(m.TokensFile(), access.Principal{
+	return access.EnrolCertificate(m.TokensFile(), access.Principal{
 		Name: g.nextStaffNumber(),
 		Role: access.RoleOperator,
 	}, certificate)

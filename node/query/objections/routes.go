@@ -11,7 +11,7 @@ import (
 )
 
 var filersOnly = route.RequireToken(
-	func(p access.Principal) bool { return p.Requester() != "" || p.IsHolderPlatform() },
+	func(p access.Principal) bool { return p.RequesterCode() != "" || p.IsHolderPlatform() },
 	route.Forbidden("This requires the access token of an authority, a requester or the holder platform"),
 )
 
@@ -93,7 +93,7 @@ type handler struct {
 }
 
 func callerOf(c *route.Call) Caller {
-	return Caller{Filer: cmp.Or(c.Principal.Requester(), HolderPlatformFiler), Issuer: c.Principal.Authority}
+	return Caller{Filer: cmp.Or(c.Principal.RequesterCode(), HolderPlatformFiler), Issuer: c.Principal.Authority}
 }
 
 func (h *handler) handleFileObjection(c *route.Call) error {

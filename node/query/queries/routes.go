@@ -239,7 +239,7 @@ func (h *handler) handleIdentityCheck(c *route.Call) error {
 }
 
 func (h *handler) sendAndRespond(c *route.Call, q query.Query) error {
-	q.Authority = identifier.USCC(c.Principal.Requester())
+	q.Authority = identifier.USCC(c.Principal.RequesterCode())
 	answer := WithAudit(c.Audit, q, func() query.Answer { return h.sender.Ask(c.R.Context(), q) })
 	var consent *query.ConsentState
 	if q.Operation == query.OpConsent && answer.Outcome == query.Answered {

@@ -60,7 +60,7 @@ func newHandlerForHost(host *feature.Host, cfg FeatureConfig) (*Handler, error) 
 		HomeOf:    cfg.Queries.Destination,
 		Authenticate: func(token string) (Client, bool) {
 			p, err := cfg.Tokens.AuthenticateDirect(token)
-			return Client{Name: p.Name, Authority: p.Requester()}, err == nil && p.Requester() != ""
+			return Client{Name: p.Name, Authority: p.RequesterCode()}, err == nil && p.RequesterCode() != ""
 		},
 	})
 

@@ -28,7 +28,7 @@ func TestManyTokens(t *testing.T) {
 	}
 
 	add(1000)
-	if err := writeTokens(path, file); err != nil {
+	if err := saveTokenFile(path, file); err != nil {
 		t.Fatalf("writeTokens(%d tokens) = %v, want nil", len(file.Tokens), err)
 	}
 
@@ -39,7 +39,7 @@ func TestManyTokens(t *testing.T) {
 
 	before := must(os.ReadFile(path))
 	add(10_000)
-	if err := writeTokens(path, file); err == nil || !strings.Contains(err.Error(), "nothing was changed") {
+	if err := saveTokenFile(path, file); err == nil || !strings.Contains(err.Error(), "nothing was changed") {
 		t.Errorf("writeTokens(%d tokens) = %v, want an error", len(file.Tokens), err)
 	}
 

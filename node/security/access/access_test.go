@@ -93,7 +93,7 @@ func TestTokensThatCannotBeRead(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if _, err := List(path); err == nil {
+			if _, err := ListPrincipals(path); err == nil {
 				t.Error("List() of the file = nil, want an error")
 			}
 
@@ -182,11 +182,11 @@ func TestAddressFilterIPv6(t *testing.T) {
 			}
 		}
 
-		if in != 3 || len(g.clients) != 1 {
+		if in != 3 || len(g.limitersByNetwork) != 1 {
 			t.Errorf(
 				"%d of 1000 requests from as many addresses of one network came in, %d are counted; want the burst of 3, and 1",
 				in,
-				len(g.clients),
+				len(g.limitersByNetwork),
 			)
 		}
 

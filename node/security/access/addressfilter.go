@@ -25,8 +25,8 @@ const maxClients = 10_000
 type AddressFilter struct {
 	rules atomic.Pointer[filterRules]
 
-	mu      sync.Mutex
-	clients map[netip.Prefix]*client
+	mu                sync.Mutex
+	limitersByNetwork map[netip.Prefix]*clientLimiter
 }
 
 // filterRules is immutable. An update replaces the whole value.
@@ -36,7 +36,7 @@ type filterRules struct {
 	burst         int
 }
 
-type client struct {
+type clientLimiter struct {
 	limiter    *rate.Limiter
 	lastSeenAt time.Time
 }
@@ -44,13 +44,13 @@ type client struct {
 // NewAddressFilter returns a filter that admits the address ranges in allow. A perSecond of 0 means
 // no rate limit.
 func NewAddressFilter(allow []string, perSecond float64, burst int) (*AddressFilter, error) {
-	filter := &AddressFilter{clients: map[netip.Prefix]*client{}}
-	return filter, filter.Set(allow, perSecond, burst)
+	filter := &AddressFilter{limitersByNetwork: map[netip.Prefix]*clientLimiter{}}
+	return filter, filter.SetRules(allow, perSecond, burst)
 }
 
-// Set replaces the settings that were passed to NewAddressFilter. If it returns an error, the
+// SetRules replaces the settings that were passed to NewAddressFilter. If it returns an error, the
 // filter is unchanged.
-func (f *AddressFilter) Set(allow []string, perSecond float64, burst int) error {
+func (f *AddressFilter) SetRules(allow []string, perSecond float64, burst int) error {
 	next := &filterRules{perSecond: rate.Limit(perSecond), burst: burst}
 	for _, a := range allow {
 		p, err := netip.ParsePrefix(a)
@@ -73,8 +73,8 @@ func (f *AddressFilter) Admit(r *http.Request) int {
 		return http.StatusForbidden
 	}
 
-	for _, client := range r.Header[RelayHeader] {
-		if !f.Allows(client) {
+	for _, relayedClient := range r.Header[RelayHeader] {
+		if !f.Allows(relayedClient) {
 			return http.StatusForbidden
 		}
 	}
@@ -92,10 +92,10 @@ func (f *AddressFilter) Allows(address string) bool {
 	return slices.ContainsFunc(f.rules.Load().allowedRanges, func(p netip.Prefix) bool { return p.Contains(addr) })
 }
 
-// Wait blocks until the rate limit allows the admitted client of r another n requests, or returns
+// WaitN blocks until the rate limit allows the admitted client of r another n requests, or returns
 // the cause of ctx. It leaves half of the burst to single requests from the same address, so that a
 // long batch does not get them rejected.
-func (f *AddressFilter) Wait(ctx context.Context, r *http.Request, n int) error {
+func (f *AddressFilter) WaitN(ctx context.Context, r *http.Request, n int) error {
 	rules := f.rules.Load()
 	if rules.perSecond <= 0 {
 		return nil
@@ -110,10 +110,10 @@ func (f *AddressFilter) Wait(ctx context.Context, r *http.Request, n int) error 
 	for n > 0 {
 		now := time.Now()
 		limiter := f.limiterFor(rules, addr, now)
-		step := min(n, rules.burst-reservedTokens)
-		deficit := float64(reservedTokens+step) - limiter.TokensAt(now)
-		if deficit <= 0 && limiter.AllowN(now, step) {
-			n -= step
+		tokenCount := min(n, rules.burst-reservedTokens)
+		deficit := float64(reservedTokens+tokenCount) - limiter.TokensAt(now)
+		if deficit <= 0 && limiter.AllowN(now, tokenCount) {
+			n -= tokenCount
 			continue
 		}
 
@@ -136,14 +136,14 @@ func (f *AddressFilter) limiterFor(rules *filterRules, addr netip.Addr, now time
 	defer f.mu.Unlock()
 
 	network := ipgroup.PrefixOf(addr)
-	c := f.clients[network]
+	c := f.limitersByNetwork[network]
 	if c == nil || c.limiter.Limit() != rules.perSecond || c.limiter.Burst() != rules.burst {
-		if len(f.clients) >= maxClients {
+		if len(f.limitersByNetwork) >= maxClients {
 			f.evictClients(now)
 		}
 
-		c = &client{limiter: rate.NewLimiter(rules.perSecond, rules.burst)}
-		f.clients[network] = c
+		c = &clientLimiter{limiter: rate.NewLimiter(rules.perSecond, rules.burst)}
+		f.limitersByNetwork[network] = c
 	}
 
 	c.lastSeenAt = now
@@ -153,8 +153,8 @@ func (f *AddressFilter) limiterFor(rules *filterRules, addr netip.Addr, now time
 // evictClients drops the clients not seen for a minute, or all clients if that frees nothing. A
 // flood of addresses therefore gains at most a fresh burst. The caller holds mu.
 func (f *AddressFilter) evictClients(now time.Time) {
-	maps.DeleteFunc(f.clients, func(_ netip.Prefix, c *client) bool { return now.Sub(c.lastSeenAt) > time.Minute })
-	if len(f.clients) >= maxClients {
-		clear(f.clients)
+	maps.DeleteFunc(f.limitersByNetwork, func(_ netip.Prefix, c *clientLimiter) bool { return now.Sub(c.lastSeenAt) > time.Minute })
+	if len(f.limitersByNetwork) >= maxClients {
+		clear(f.limitersByNetwork)
 	}
 }

@@ -17,7 +17,8 @@ var (
 	ErrUnknownCertificate = errors.New("the certificate is not enrolled")
 	// ErrCertificateExpired is returned for a certificate outside its validity period.
 	ErrCertificateExpired = errors.New("the certificate has expired or is not yet valid")
-	// ErrCertificateRequired is returned when Source.MachineTokensOnly forbids the use of a token.
+	// ErrCertificateRequired is returned when SettingsInfo.MachineTokensOnly forbids the use of a
+	// token.
 	ErrCertificateRequired = errors.New("people must sign in with a certificate")
 )
 
@@ -73,14 +74,14 @@ func (t *Tokens) checkUsable(s *snapshot, p Principal) (Principal, error) {
 	return p, nil
 }
 
-// Enrol adds a certificate for principal to the file at path. A person keeps one name across a
-// token and several certificates, and a key has one name, so that nobody becomes their own second
-// officer.
-func Enrol(path string, principal Principal, cert *certs.Certificate) error {
+// EnrolCertificate adds a certificate for principal to the file at path. A person keeps one name
+// across a token and several certificates, and a key has one name, so that nobody becomes their own
+// second officer.
+func EnrolCertificate(path string, principal Principal, cert *certs.Certificate) error {
 	principal.Digest = cert.Digest().String()
 	principal.Certificate = base64.StdEncoding.EncodeToString(cert.Raw)
 	principal.Enrolment = rand.Text()[:8]
-	file, err := readTokens(path)
+	file, err := readTokenFile(path)
 	if err != nil {
 		return err
 	}
@@ -95,18 +96,18 @@ func Enrol(path string, principal Principal, cert *certs.Certificate) error {
 			p.Name != principal.Name && p.enrolledCert != nil && p.enrolledCert.CanonicalKeyID() == cert.CanonicalKeyID():
 			return fmt.Errorf("this certificate or its key is already enrolled as %q", p.Name)
 		case p.Name == principal.Name &&
-			(cmp.Or(p.Role, RoleAuthority) != cmp.Or(principal.Role, RoleAuthority) || p.Requester() != principal.Requester()):
+			(cmp.Or(p.Role, RoleAuthority) != cmp.Or(principal.Role, RoleAuthority) || p.RequesterCode() != principal.RequesterCode()):
 			return fmt.Errorf("%q already exists with a different role or authority; choose another name", p.Name)
 		}
 	}
 
 	file.Tokens = append(file.Tokens, principal)
-	return writeTokens(path, file)
+	return saveTokenFile(path, file)
 }
 
-// List returns the entries of the file at path.
-func List(path string) ([]Principal, error) {
-	file, err := readTokens(path)
+// ListPrincipals returns the entries of the file at path.
+func ListPrincipals(path string) ([]Principal, error) {
+	file, err := readTokenFile(path)
 	if err != nil {
 		return nil, err
 	}
@@ -114,10 +115,10 @@ func List(path string) ([]Principal, error) {
 	return file.Tokens, nil
 }
 
-// Remove deletes the tokens and certificates with the given name or digest from the file at path,
-// and returns how many it deleted. It fails if there are none.
-func Remove(path, nameOrDigest string) (int, error) {
-	principals, err := List(path)
+// RemovePrincipals deletes the tokens and certificates with the given name or digest from the file
+// at path, and returns how many it deleted. It fails if there are none.
+func RemovePrincipals(path, nameOrDigest string) (int, error) {
+	principals, err := ListPrincipals(path)
 	if err != nil {
 		return 0, err
 	}
@@ -130,5 +131,5 @@ func Remove(path, nameOrDigest string) (int, error) {
 		return 0, fmt.Errorf("%s has no entry with this name or digest", path)
 	}
 
-	return len(principals) - len(remaining), writeTokens(path, &tokenFile{Tokens: remaining})
+	return len(principals) - len(remaining), saveTokenFile(path, &tokenFile{Tokens: remaining})
 }

@@ -70,7 +70,7 @@ func (t *Tokens) Mirrors() []Principal { return t.current.Load().mirrors }
 // UpdateMirror applies change to the named mirror in the file at path, and returns the result. The
 // mirror keeps its token.
 func UpdateMirror(path, name string, change func(*Principal)) (mirror Principal, err error) {
-	principals, err := List(path)
+	principals, err := ListPrincipals(path)
 	if err != nil {
 		return mirror, err
 	}
@@ -91,12 +91,12 @@ func UpdateMirror(path, name string, change func(*Principal)) (mirror Principal,
 		return mirror, err
 	}
 
-	return mirror, writeTokens(path, &tokenFile{Tokens: principals})
+	return mirror, saveTokenFile(path, &tokenFile{Tokens: principals})
 }
 
 // RemoveMirror deletes the named mirror from the file at path.
 func RemoveMirror(path, name string) error {
-	principals, err := List(path)
+	principals, err := ListPrincipals(path)
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func RemoveMirror(path, name string) error {
 		return noSuchMirrorError(path)
 	}
 
-	return writeTokens(path, &tokenFile{Tokens: remaining})
+	return saveTokenFile(path, &tokenFile{Tokens: remaining})
 }
 
 func noSuchMirrorError(path string) error { return fmt.Errorf("%s has no mirror with this name", path) }

@@ -12,7 +12,7 @@ func TestMirrorEntries(t *testing.T) {
 	add := func(who Principal) (string, error) {
 		who.Role = RoleMirror
 		who.Machine = true
-		return Add(path, who)
+		return AddPrincipal(path, who)
 	}
 
 	token, err := add(Principal{Name: "suzhou", Region: "320500", Address: "https://suzhou.example"})
@@ -32,7 +32,7 @@ func TestMirrorEntries(t *testing.T) {
 		}
 	}
 
-	if _, err := Add(path, Principal{Name: "li", Role: RoleOperator, SubjectKeys: true}); err == nil {
+	if _, err := AddPrincipal(path, Principal{Name: "li", Role: RoleOperator, SubjectKeys: true}); err == nil {
 		t.Error("an operator got the choice of subject keys")
 	}
 
@@ -46,7 +46,7 @@ func TestMirrorEntries(t *testing.T) {
 		!p.IsMirror() ||
 		!p.Machine ||
 		p.SubjectKeys ||
-		p.Requester() != "" ||
+		p.RequesterCode() != "" ||
 		p.Address != "https://suzhou.example" ||
 		len(tokens.Mirrors()) != 1 {
 		t.Errorf("Principal = %+v, %v, want the one mirror, without subject keys", p, err)

@@ -1,15 +1,15 @@
 package access
 
-// A Change describes province settings or removals that have come into force. An edited principal
-// is both withdrawn and granted.
-type Change struct {
-	Source
+// A PrincipalsChange describes province settings or removals that have come into force. An edited
+// principal is both withdrawn and granted.
+type PrincipalsChange struct {
+	SettingsInfo
 	Granted, Withdrawn []Principal
 }
 
-// Observe calls f with the current principals, and again after each Set. f must neither block nor
-// use t.
-func (t *Tokens) Observe(f func(Change)) {
+// SetObserver calls f with the current principals, and again after each Set. f must neither block
+// nor use t.
+func (t *Tokens) SetObserver(f func(PrincipalsChange)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
@@ -22,7 +22,7 @@ func (t *Tokens) Observe(f func(Change)) {
 func (t *Tokens) notifyObserver(prev map[string]Principal) {
 	if t.observer != nil {
 		s := t.current.Load()
-		t.observer(Change{s.Source, difference(s.principalsByDigest, prev), difference(prev, s.principalsByDigest)})
+		t.observer(PrincipalsChange{s.SettingsInfo, difference(s.principalsByDigest, prev), difference(prev, s.principalsByDigest)})
 	}
 }
 

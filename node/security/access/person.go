@@ -10,10 +10,10 @@ import (
 	"github.com/hutong-project/hutong/trust/names"
 )
 
-// Identities returns digests of everything that identifies the owner: both names, and the subject
-// and the key of a certificate. Principals that share a digest are the same person. The spelling of
-// a name does not matter, and in case of doubt two names are treated as the same.
-func (p Principal) Identities() (digests []trust.Digest) {
+// IdentityDigests returns digests of everything that identifies the owner: both names, and the
+// subject and the key of a certificate. Principals that share a digest are the same person. The
+// spelling of a name does not matter, and in case of doubt two names are treated as the same.
+func (p Principal) IdentityDigests() (digests []trust.Digest) {
 	for _, name := range []string{p.Name, p.Person} {
 		if name = names.Key(strings.ToLower(norm.NFKC.String(name))); name != "" {
 			digests = append(digests, sm3.Sum([]byte("name "+name)))

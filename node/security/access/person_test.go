@@ -26,8 +26,8 @@ func TestOnePersonSharesAnIdentity(t *testing.T) {
 		"the same key":     {Principal{Name: "a", enrolledCert: &renamed}, true},
 		"a colleague":      {Principal{Name: "wang", enrolledCert: other}, false},
 	} {
-		got := slices.ContainsFunc(c.p.Identities(), func(d trust.Digest) bool {
-			return slices.Contains(li.Identities(), d)
+		got := slices.ContainsFunc(c.p.IdentityDigests(), func(d trust.Digest) bool {
+			return slices.Contains(li.IdentityDigests(), d)
 		})
 		if got != c.want {
 			t.Errorf("%s: one person = %t, want %t", what, got, c.want)

@@ -11,9 +11,9 @@ import (
 	"github.com/hutong-project/hutong/node/security/tlcp"
 )
 
-// Proxies lists the address ranges of the reverse proxies whose X-Forwarded-For and
+// TrustedProxies lists the address ranges of the reverse proxies whose X-Forwarded-For and
 // X-Forwarded-Proto headers a node trusts.
-type Proxies []netip.Prefix
+type TrustedProxies []netip.Prefix
 
 // A forwardedInfo is what trusted proxies say about a request. Its zero value is the key in the
 // request's context.
@@ -24,16 +24,17 @@ type forwardedInfo struct {
 }
 
 // Contains reports whether address, an IP address with an optional port, belongs to a trusted proxy.
-func (p Proxies) Contains(address string) bool {
+func (p TrustedProxies) Contains(address string) bool {
 	addr := parseAddress(address)
 	return slices.ContainsFunc(p, func(prefix netip.Prefix) bool { return prefix.Contains(addr) })
 }
 
-// Resolve returns r unchanged if it does not come from a trusted proxy. Otherwise it returns a copy
-// whose RemoteAddr is the client: the last address in X-Forwarded-For that is not a trusted proxy.
-// The client may have forged everything before that. If the address is malformed, so is RemoteAddr,
-// and an AddressFilter rejects the request. Without the header, the proxy itself is the client.
-func (p Proxies) Resolve(r *http.Request) *http.Request {
+// ResolveClient returns r unchanged if it does not come from a trusted proxy. Otherwise it returns
+// a copy whose RemoteAddr is the client: the last address in X-Forwarded-For that is not a trusted
+// proxy. The client may have forged everything before that. If the address is malformed, so is
+// RemoteAddr, and an AddressFilter rejects the request. Without the header, the proxy itself is the
+// client.
+func (p TrustedProxies) ResolveClient(r *http.Request) *http.Request {
 	if len(p) == 0 || !p.Contains(r.RemoteAddr) {
 		return r
 	}
@@ -43,10 +44,10 @@ func (p Proxies) Resolve(r *http.Request) *http.Request {
 		isHTTPS = strings.EqualFold(schemes[len(schemes)-1], "https")
 	}
 
-	client := r.RemoteAddr
+	clientAddress := r.RemoteAddr
 	hasEarlierHops := false
 	for i, hop := range slices.Backward(headerItems(r.Header, "X-Forwarded-For")) {
-		client = netip.AddrPortFrom(parseAddress(hop), 0).String()
+		clientAddress = netip.AddrPortFrom(parseAddress(hop), 0).String()
 		hasEarlierHops = i > 0
 		if !p.Contains(hop) {
 			break
@@ -56,25 +57,25 @@ func (p Proxies) Resolve(r *http.Request) *http.Request {
 	r = r.WithContext(
 		context.WithValue(r.Context(), forwardedInfo{}, forwardedInfo{isHTTPS, hasEarlierHops, r.RemoteAddr}),
 	)
-	r.RemoteAddr = client
+	r.RemoteAddr = clientAddress
 	return r
 }
 
 // ClientAddr returns the address that a node trusting the proxies p would treat as the client of r,
 // or the zero value if that address is malformed. r may already have been resolved with a different
 // set of proxies.
-func (p Proxies) ClientAddr(r *http.Request) netip.Addr {
+func (p TrustedProxies) ClientAddr(r *http.Request) netip.Addr {
 	original := *r
 	if f, resolved := r.Context().Value(forwardedInfo{}).(forwardedInfo); resolved {
 		original.RemoteAddr = f.peerAddr
 	}
 
-	return parseAddress(p.Resolve(&original).RemoteAddr)
+	return parseAddress(p.ResolveClient(&original).RemoteAddr)
 }
 
 // IsViaUntrustedProxy reports whether the headers say that RemoteAddr is not the client, but a
 // proxy that is not trusted. The client controls the headers, so the result may be used only to
-// deny access. r must come from Proxies.Resolve.
+// deny access. r must come from TrustedProxies.ResolveClient.
 func IsViaUntrustedProxy(r *http.Request) bool {
 	f, trusted := r.Context().Value(forwardedInfo{}).(forwardedInfo)
 	if trusted && r.Header.Get("X-Forwarded-For") != "" {
@@ -87,7 +88,7 @@ func IsViaUntrustedProxy(r *http.Request) bool {
 }
 
 // IsHTTPS reports whether the client used TLS or TLCP, to this node or to a trusted proxy. r must
-// come from Proxies.Resolve.
+// come from TrustedProxies.ResolveClient.
 func IsHTTPS(r *http.Request) bool {
 	if f, trusted := r.Context().Value(forwardedInfo{}).(forwardedInfo); trusted {
 		return f.isHTTPS

@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-var testProxies = Proxies{netip.MustParsePrefix("10.0.0.0/24")}
+var testProxies = TrustedProxies{netip.MustParsePrefix("10.0.0.0/24")}
 
 func forwarded(peer string, lines ...string) *http.Request {
-	return testProxies.Resolve(&http.Request{
+	return testProxies.ResolveClient(&http.Request{
 		RemoteAddr: peer,
 		Header:     http.Header{"X-Forwarded-For": lines, "X-Forwarded-Proto": {"https"}},
 	})

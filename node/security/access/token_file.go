@@ -36,19 +36,19 @@ func CreateTokenFile(path string) error { return WriteTokenFile(path, nil) }
 
 // WriteTokenFile replaces the token file at path by one with the given entries.
 func WriteTokenFile(path string, principals []Principal) error {
-	return writeTokens(path, &tokenFile{Tokens: append([]Principal{}, principals...)})
+	return saveTokenFile(path, &tokenFile{Tokens: append([]Principal{}, principals...)})
 }
 
 // OpenTokens returns Tokens with the entries that the file at path has now, for a server without
 // province settings.
 func OpenTokens(path string) (*Tokens, error) {
-	principals, err := List(path)
+	principals, err := ListPrincipals(path)
 	t := NewTokens(nil)
-	t.Set(Source{}, principals)
+	t.Set(SettingsInfo{}, principals)
 	return t, err
 }
 
-func readTokens(path string) (*tokenFile, error) {
+func readTokenFile(path string) (*tokenFile, error) {
 	data, err := keyfile.ReadUpTo(path, maxTokenFileBytes)
 	if err != nil {
 		return nil, err
@@ -78,27 +78,27 @@ func readTokens(path string) (*tokenFile, error) {
 // AddToken returns a new token for an authority and adds its digest to the file at path, creating
 // the file if necessary.
 func AddToken(path, name, authority string) (string, error) {
-	return Add(path, Principal{Name: name, Authority: authority})
+	return AddPrincipal(path, Principal{Name: name, Authority: authority})
 }
 
 // AddOperatorToken is like AddToken, but for an operator of the cluster.
 func AddOperatorToken(path, name string) (string, error) {
-	return Add(path, Principal{Name: name, Role: RoleOperator})
+	return AddPrincipal(path, Principal{Name: name, Role: RoleOperator})
 }
 
-// AddHoldersToken is like AddToken, but for the holder platform.
-func AddHoldersToken(path, name string) (string, error) {
-	return Add(path, Principal{Name: name, Role: RoleHolders})
+// AddHolderPlatformToken is like AddToken, but for the holder platform.
+func AddHolderPlatformToken(path, name string) (string, error) {
+	return AddPrincipal(path, Principal{Name: name, Role: RoleHolders})
 }
 
 // AddRequesterToken is like AddToken, but for an office that only sends queries.
 func AddRequesterToken(path, name, office string) (string, error) {
-	return Add(path, Principal{Name: name, Role: RoleRequester, Office: office})
+	return AddPrincipal(path, Principal{Name: name, Role: RoleRequester, Office: office})
 }
 
-// Add is like AddToken, but for any role. It fills in the principal's Digest.
-func Add(path string, principal Principal) (token string, err error) {
-	err = AddAll(path, []Principal{principal}, func(_ Principal, newToken string) error {
+// AddPrincipal is like AddToken, but for any role. It fills in the principal's Digest.
+func AddPrincipal(path string, principal Principal) (token string, err error) {
+	err = AddPrincipals(path, []Principal{principal}, func(_ Principal, newToken string) error {
 		token = newToken
 		return nil
 	})
@@ -106,13 +106,13 @@ func Add(path string, principal Principal) (token string, err error) {
 	return token, err
 }
 
-// AddAll adds a token for each principal to the file at path, in a single write. It first passes
-// each token to deliver, so that no token becomes valid without having been stored. If any name is
-// already in use, it changes nothing.
-func AddAll(path string, principals []Principal, deliver func(principal Principal, token string) error) error {
+// AddPrincipals adds a token for each principal to the file at path, in a single write. It first
+// passes each token to deliver, so that no token becomes valid without having been stored. If any
+// name is already in use, it changes nothing.
+func AddPrincipals(path string, principals []Principal, deliver func(principal Principal, token string) error) error {
 	file := &tokenFile{}
 	if _, err := os.Stat(path); err == nil {
-		if file, err = readTokens(path); err != nil {
+		if file, err = readTokenFile(path); err != nil {
 			return err
 		}
 	}
@@ -133,10 +133,10 @@ func AddAll(path string, principals []Principal, deliver func(principal Principa
 		file.Tokens = append(file.Tokens, principal)
 	}
 
-	return writeTokens(path, file)
+	return saveTokenFile(path, file)
 }
 
-func writeTokens(path string, file *tokenFile) error {
+func saveTokenFile(path string, file *tokenFile) error {
 	text, err := yaml.Marshal(file)
 	if err != nil {
 		return err
@@ -144,7 +144,7 @@ func writeTokens(path string, file *tokenFile) error {
 
 	text = append(bytes.TrimSpace(text), endMarker+"\n"...)
 	return atomicfile.Replace(path, text, func(path string) error {
-		_, err := readTokens(path)
+		_, err := readTokenFile(path)
 		return err
 	})
 }

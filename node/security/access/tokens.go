@@ -83,8 +83,8 @@ func (p Principal) IsOperator() bool { return p.Role == RoleOperator }
 // IsHolderPlatform reports whether the principal is the holder platform.
 func (p Principal) IsHolderPlatform() bool { return p.Role == RoleHolders }
 
-// Requester returns the 统一社会信用代码 in whose name the principal may send queries, or "".
-func (p Principal) Requester() string { return cmp.Or(p.Authority, p.Office) }
+// RequesterCode returns the 统一社会信用代码 in whose name the principal may send queries, or "".
+func (p Principal) RequesterCode() string { return cmp.Or(p.Authority, p.Office) }
 
 // CanReadUsageRecords reports whether the principal may read usage records. An authority reads
 // those of the credentials it issued, the holder platform reads all, and an operator none.
@@ -170,19 +170,19 @@ type Tokens struct {
 	clock   func() time.Time // for the validity of certificates
 	current atomic.Pointer[snapshot]
 
-	mu       sync.Mutex   // serialises calls to Set
-	observer func(Change) // may be nil
+	mu       sync.Mutex             // serialises calls to Set
+	observer func(PrincipalsChange) // may be nil
 }
 
 // A snapshot is immutable. An update replaces the whole value.
 type snapshot struct {
-	Source
+	SettingsInfo
 	principalsByDigest map[string]Principal
 	mirrors            []Principal // sorted by name
 }
 
-// A Source describes the province settings that the principals come from.
-type Source struct {
+// A SettingsInfo describes the province settings that the principals come from.
+type SettingsInfo struct {
 	Number            uint64
 	Digest            trust.Digest
 	MachineTokensOnly bool // refuse tokens without Principal.Machine
@@ -200,8 +200,8 @@ func NewTokens(clock func() time.Time) *Tokens {
 }
 
 // Set replaces the principals, which must have passed CheckPrincipals.
-func (t *Tokens) Set(source Source, principals []Principal) {
-	next := &snapshot{source, make(map[string]Principal, len(principals)), MirrorsOf(principals)}
+func (t *Tokens) Set(settings SettingsInfo, principals []Principal) {
+	next := &snapshot{settings, make(map[string]Principal, len(principals)), MirrorsOf(principals)}
 	for _, p := range principals {
 		next.principalsByDigest[p.Digest] = p
 	}

@@ -38,7 +38,7 @@ func TestUnderAPath(t *testing.T) {
 			Bytes: provider.Certificate().Raw,
 		}))),
 		RedirectURL: base + "/v1/session/oidc/callback",
-		Roles:       []access.Grant{{Group: "ops", Role: access.RoleOperator}},
+		Roles:       []access.RoleBinding{{Group: "ops", Role: access.RoleOperator}},
 	}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 		Province:    "310000",

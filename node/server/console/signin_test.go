@@ -144,7 +144,7 @@ func TestSignInWithOIDC(t *testing.T) {
 			Bytes: provider.Certificate().Raw,
 		}))),
 		RedirectURL: base + "/v1/session/oidc/callback",
-		Roles:       []access.Grant{{Group: "ops", Role: access.RoleOperator}},
+		Roles:       []access.RoleBinding{{Group: "ops", Role: access.RoleOperator}},
 	}
 	nodes := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 		Province:  "440000",

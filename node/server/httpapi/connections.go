@@ -24,7 +24,7 @@ const (
 // lock others out.
 type connLimiter struct {
 	limit, limitPerAddress int
-	proxies                access.Proxies // exempt from limitPerAddress, because they carry many clients
+	proxies                access.TrustedProxies // exempt from limitPerAddress, because they carry many clients
 
 	mu             sync.Mutex
 	openConns      map[net.Conn]*trackedConn

@@ -35,12 +35,12 @@ type Config struct {
 	Tokens *access.Tokens
 	Logger *slog.Logger
 
-	TLS                *tls.Config    // nil means plain HTTP
-	TLCP               *tlcp.Config   // replaces TLS, and leaves the pages to ServeConsole; may be nil
-	Console            Console        // nil disables the web console
-	Proxies            access.Proxies // may be nil
-	MaxConns           int            // default 4,096
-	MaxConnsPerAddress int            // default 1,024
+	TLS                *tls.Config           // nil means plain HTTP
+	TLCP               *tlcp.Config          // replaces TLS, and leaves the pages to ServeConsole; may be nil
+	Console            Console               // nil disables the web console
+	Proxies            access.TrustedProxies // may be nil
+	MaxConns           int                   // default 4,096
+	MaxConnsPerAddress int                   // default 1,024
 
 	Sessions          *session.Manager // nil disables signing in
 	OIDC              *openid.Client   // nil disables OpenID Connect; needs Sessions
@@ -59,7 +59,7 @@ type Server struct {
 	http              *http.Server
 	connLimiter       *connLimiter
 	shared            *route.Shared
-	proxies           access.Proxies
+	proxies           access.TrustedProxies
 	tlsConfig         *tls.Config
 	tlcpConfig        *tlcp.Config
 	sessionHandler    *sessionHandler
@@ -180,7 +180,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	r = s.proxies.Resolve(r)
+	r = s.proxies.ResolveClient(r)
 	switch s.shared.AddressFilter.Admit(r) {
 	case http.StatusForbidden:
 		s.shared.Metrics.CountError(http.StatusForbidden)

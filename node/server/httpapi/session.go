@@ -192,7 +192,7 @@ func (h *sessionHandler) writeState(c *route.Call, s session.Session) error {
 			Name:        p.Name,
 			DisplayName: s.DisplayName,
 			Role:        cmp.Or(p.Role, access.RoleAuthority),
-			Authority:   p.Requester(),
+			Authority:   p.RequesterCode(),
 			SecondsLeft: int(s.ExpiresIn.Seconds()),
 		}
 	}

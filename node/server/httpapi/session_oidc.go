@@ -50,7 +50,7 @@ func (h *sessionHandler) handleOIDCCallback(c *route.Call) error {
 	}
 
 	s, err := h.sessions.StartWithIdentity(identity, role)
-	if errors.Is(err, access.ErrNoGrant) {
+	if errors.Is(err, access.ErrNoRole) {
 		err = h.oidc.ExplainNoRole(identity, err)
 	}
 

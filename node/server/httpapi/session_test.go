@@ -17,9 +17,9 @@ import (
 )
 
 // recorderProxy contains the address from which front.send sends.
-var recorderProxy = access.Proxies{netip.MustParsePrefix("192.0.2.1/32")}
+var recorderProxy = access.TrustedProxies{netip.MustParsePrefix("192.0.2.1/32")}
 
-func sessionFront(t *testing.T, w *apitest.World, proxies access.Proxies) *apitest.TestServer {
+func sessionFront(t *testing.T, w *apitest.World, proxies access.TrustedProxies) *apitest.TestServer {
 	return w.NewServerWith(t, func(c *apitest.Config) {
 		c.Sessions = session.New(session.Config{Tokens: w.Tokens, Clock: time.Now})
 		c.Proxies = proxies
@@ -30,7 +30,7 @@ func TestSignInNeedsASecureContext(t *testing.T) {
 	w := apitest.Open(t)
 	for _, c := range []struct {
 		base, header, value string
-		proxies             access.Proxies
+		proxies             access.TrustedProxies
 		want                int
 	}{
 		{base: "https://node.example", want: 200},

@@ -309,11 +309,11 @@ func (s *Store) apply(next *Snapshot) {
 	next.ChangedAt = s.now()
 	next.Replaced = make(chan struct{})
 	s.Tokens.Set(
-		access.Source{Number: doc.Number, Digest: doc.Digest, MachineTokensOnly: apiConfig.MachineTokensOnly},
+		access.SettingsInfo{Number: doc.Number, Digest: doc.Digest, MachineTokensOnly: apiConfig.MachineTokensOnly},
 		next.Access,
 	)
 	// package config has checked the ranges
-	_ = s.AddressFilter.Set(apiConfig.Allow, apiConfig.Rate.PerSecond, apiConfig.Rate.Burst)
+	_ = s.AddressFilter.SetRules(apiConfig.Allow, apiConfig.Rate.PerSecond, apiConfig.Rate.Burst)
 	close(s.current.Swap(next).Replaced)
 }
 

@@ -46,7 +46,7 @@ func (a *AuditEntry) Identify(p access.Principal) {
 	if a != nil && p.Name != "" {
 		a.entry.Who = p.Name
 		a.entry.Role = cmp.Or(p.Role, access.RoleAuthority)
-		a.entry.Office = p.Requester()
+		a.entry.Office = p.RequesterCode()
 	}
 }
 

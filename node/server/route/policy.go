@@ -23,7 +23,7 @@ var (
 	}, errNotAuthorityOrOperator)
 	AuthorityOrHolderPlatform = RequireToken(access.Principal.CanReadUsageRecords, errNotAuthorityOrHolderPlatform)
 	RequestersOnly            = RequireToken(
-		func(p access.Principal) bool { return p.Requester() != "" },
+		func(p access.Principal) bool { return p.RequesterCode() != "" },
 		Forbidden("This requires the access token of an authority or a requester"),
 	)
 	HolderPlatformOnly = RequireToken(
@@ -81,7 +81,7 @@ func (c *Call) AccessCheck() func() error {
 
 	return func() error {
 		p, err := lookup(lookupKey)
-		if err == nil && (p.Role != original.Role || p.Requester() != original.Requester()) {
+		if err == nil && (p.Role != original.Role || p.RequesterCode() != original.RequesterCode()) {
 			return access.ErrUnknownToken
 		}
 

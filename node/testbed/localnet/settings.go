@@ -47,7 +47,7 @@ func (s *Settings) sign(n *Node, force bool) (_ []byte, err error) {
 	defer s.mu.Unlock()
 
 	doc := s.lastDocument
-	if doc.Access, err = access.List(s.DraftFile); err != nil {
+	if doc.Access, err = access.ListPrincipals(s.DraftFile); err != nil {
 		return nil, err
 	}
 
@@ -139,7 +139,7 @@ func (n *Node) PublishSettings() error {
 // AddToken publishes a new token for principal, and returns it.
 func (n *Node) AddToken(principal access.Principal) (string, error) {
 	principal.Machine = principal.Machine || principal.IsMirror()
-	token, err := access.Add(n.Settings.DraftFile, principal)
+	token, err := access.AddPrincipal(n.Settings.DraftFile, principal)
 	if err != nil {
 		return "", err
 	}
@@ -154,7 +154,7 @@ func (n *Node) AddOperator(name string) (string, error) {
 
 // Enrol publishes a login certificate for principal.
 func (n *Node) Enrol(principal access.Principal, c *certs.Certificate) error {
-	if err := access.Enrol(n.Settings.DraftFile, principal, c); err != nil {
+	if err := access.EnrolCertificate(n.Settings.DraftFile, principal, c); err != nil {
 		return err
 	}
 
@@ -164,7 +164,7 @@ func (n *Node) Enrol(principal access.Principal, c *certs.Certificate) error {
 // RemoveAccess publishes a document from which the entries with the given name or digest are
 // removed.
 func (n *Node) RemoveAccess(nameOrDigest string) error {
-	if _, err := access.Remove(n.Settings.DraftFile, nameOrDigest); err != nil {
+	if _, err := access.RemovePrincipals(n.Settings.DraftFile, nameOrDigest); err != nil {
 		return err
 	}
 

@@ -76,7 +76,7 @@ func admitMirror(cfg *config.Config, dir string, home *province, nodes []string)
 	cfg.Keys.Passphrase = node.Keys.Passphrase
 	cfg.Mirror.Home = nodes
 	cfg.Mirror.TokenFile = filepath.Join(dir, cfg.Node+".token")
-	token := must(access.Add(home.signer.Settings.DraftFile, access.Principal{
+	token := must(access.AddPrincipal(home.signer.Settings.DraftFile, access.Principal{
 		Name:        cfg.Node,
 		Role:        access.RoleMirror,
 		Machine:     true,

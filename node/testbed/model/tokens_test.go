@@ -46,7 +46,7 @@ func (w *world) replaceToken() bool {
 	}
 
 	draft := p.signer.Settings.DraftFile
-	must(access.Remove(draft, name))
+	must(access.RemovePrincipals(draft, name))
 	a.secondToken = must(access.AddToken(draft, name, a.Code))
 	old.knows[n] = w.sendSettings(n) || old.knows[n]
 	time.Sleep(2 * time.Second)

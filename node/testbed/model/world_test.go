@@ -181,7 +181,7 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 	p.signer = c.Nodes[0]
 	tokens := p.signer.Settings.DraftFile
 	p.operatorToken = must(access.AddOperatorToken(tokens, "operator"))
-	p.holdersToken = must(access.AddHoldersToken(tokens, "platform"))
+	p.holdersToken = must(access.AddHolderPlatformToken(tokens, "platform"))
 	for i, a := range p.Authorities {
 		p.authorities = append(p.authorities, &authority{
 			Authority:   a,

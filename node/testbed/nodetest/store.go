@@ -74,7 +74,7 @@ func (s *Store) start(
 	}
 
 	s.subjectKeyDigest = key.Digest()
-	s.HoldersToken, err = access.AddHoldersToken(filepath.Join(clusterDir, "access.yaml"), "store-holders")
+	s.HoldersToken, err = access.AddHolderPlatformToken(filepath.Join(clusterDir, "access.yaml"), "store-holders")
 	if err != nil {
 		return err
 	}

@@ -92,7 +92,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	}
 
 	// An officer's token does not replace that of the authority's programs.
-	must(access.Add(w.p.TokensFile(), access.Principal{Name: "officer", Authority: first.Code}))
+	must(access.AddPrincipal(w.p.TokensFile(), access.Principal{Name: "officer", Authority: first.Code}))
 
 	// A crash left a file whose token never counted.
 	dir := t.TempDir()

@@ -39,7 +39,7 @@ func (p *Province) LastSettings() (*settings.Signed, error) {
 
 // DraftSettings returns the unnumbered province settings that access.yaml and settings.yaml yield.
 func (p *Province) DraftSettings() (doc settings.Document, err error) {
-	if doc.Access, err = access.List(p.TokensFile()); err != nil {
+	if doc.Access, err = access.ListPrincipals(p.TokensFile()); err != nil {
 		return doc, err
 	}
 
@@ -180,7 +180,7 @@ func (p *Province) RestoreSettings(nodeSettings api.Settings) (*settings.Signed,
 // ApplyAccessRemovals deletes from access.yaml the entries that were removed at the nodes, and
 // returns the removals that applied.
 func (p *Province) ApplyAccessRemovals(removals []api.Removal) ([]api.Removal, error) {
-	principals, err := access.List(p.TokensFile())
+	principals, err := access.ListPrincipals(p.TokensFile())
 	if err != nil {
 		return nil, err
 	}
@@ -241,7 +241,7 @@ func SettingsChanges(prev *settings.Signed, doc settings.Document) (changes []ph
 func DescribeAccess(principal access.Principal) string {
 	parts := []string{
 		cmp.Or(principal.Role, access.RoleAuthority),
-		principal.Requester(),
+		principal.RequesterCode(),
 		principal.Region,
 		principal.Address,
 		principal.Person,

@@ -156,7 +156,7 @@ func (p *Province) Profile(name, token string) (*profile.Profile, error) {
 // only in wrapped form.
 func (p *Province) writeFirstProfile(protector keyfile.Protector) error {
 	const name = "operator"
-	token, err := access.Add(p.TokensFile(), access.Principal{Name: name, Role: access.RoleOperator})
+	token, err := access.AddPrincipal(p.TokensFile(), access.Principal{Name: name, Role: access.RoleOperator})
 	if err == nil && protector.KeyServer != nil {
 		var wrappedToken []byte
 		wrappedToken, err = protector.Encrypt(p.path(profile.FileName), []byte(token))

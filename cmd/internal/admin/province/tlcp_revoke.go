@@ -73,7 +73,7 @@ func (t TLCPManager) knownCertificates() (certificates []*certs.Certificate, _ e
 		certificates = append(certificates, pair.Leaves()...)
 	}
 
-	entries, err := access.List(filepath.Join(t.province.dir, TokensFile))
+	entries, err := access.ListPrincipals(filepath.Join(t.province.dir, TokensFile))
 	for _, e := range entries {
 		if c := e.EnrolledCertificate(); c != nil {
 			certificates = append(certificates, c)
@@ -152,14 +152,14 @@ func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result Revocation, err error) {
 		return result, err
 	}
 
-	entries, err := access.List(tokensFile)
+	entries, err := access.ListPrincipals(tokensFile)
 	if err != nil {
 		return result, err
 	}
 
 	for _, e := range entries {
 		if c := e.EnrolledCertificate(); c != nil && slices.Contains(result.Keys, c.CanonicalKeyID()) {
-			if _, err := access.Remove(tokensFile, e.Digest); err != nil {
+			if _, err := access.RemovePrincipals(tokensFile, e.Digest); err != nil {
 				return result, err
 			}
 
@@ -177,7 +177,7 @@ func (p *Province) Enrol(principal access.Principal, cert *certs.Certificate) er
 		return err
 	}
 
-	return access.Enrol(p.TokensFile(), principal, cert)
+	return access.EnrolCertificate(p.TokensFile(), principal, cert)
 }
 
 // checkKeysUnused returns an error if the revocations in authorities would lock out a current node.

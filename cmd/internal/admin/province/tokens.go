@@ -19,7 +19,7 @@ import (
 // statuses and have no entry for a program in access.yaml. An officer's entry does not count,
 // unless it has the name that AddProfiles would use.
 func (p *Province) AuthoritiesWithoutToken(plan *ImportPlan) (authorities []string, err error) {
-	entries, err := access.List(p.TokensFile())
+	entries, err := access.ListPrincipals(p.TokensFile())
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func (p *Province) AddProfiles(dir string, authorities []string) error {
 		principals[i] = access.Principal{Name: code, Authority: code, Machine: true}
 	}
 
-	return access.AddAll(p.TokensFile(), principals, func(principal access.Principal, token string) error {
+	return access.AddPrincipals(p.TokensFile(), principals, func(principal access.Principal, token string) error {
 		return p.WriteProfile(filepath.Join(dir, principal.Authority+".profile"), principal.Name, token)
 	})
 }
@@ -80,7 +80,7 @@ func (p *Province) IsProfileInUse(path string) bool {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
 
-	principals, err := access.List(p.TokensFile())
+	principals, err := access.ListPrincipals(p.TokensFile())
 	digest := sm3.Sum([]byte(oldProfile.Token)).String()
 	return err != nil ||
 		oldProfile.Province != p.Code ||

@@ -108,7 +108,7 @@ func newAccessAddCommand() *cobra.Command {
 		principal.Name = args[0]
 		out := accessAddOutput{
 			Name:      principal.Name,
-			Authority: principal.Requester(),
+			Authority: principal.RequesterCode(),
 			Profile:   cmp.Or(*outFile, principal.Name+".profile"),
 		}
 		if *outFile == "" && filepath.Base(out.Profile) != out.Profile {
@@ -130,7 +130,7 @@ func newAccessAddCommand() *cobra.Command {
 		}
 
 		if *certFile == "" {
-			if err := access.AddAll(p.TokensFile(), []access.Principal{principal}, deliver); err != nil {
+			if err := access.AddPrincipals(p.TokensFile(), []access.Principal{principal}, deliver); err != nil {
 				return err
 			}
 		} else {
@@ -242,7 +242,7 @@ func newAccessEntry(principal access.Principal, state string) accessEntry {
 	entry := accessEntry{
 		Name:        principal.Name,
 		Role:        cmp.Or(principal.Role, access.RoleAuthority),
-		Authority:   principal.Requester(),
+		Authority:   principal.RequesterCode(),
 		Kind:        "token",
 		Digest:      principal.Digest,
 		State:       state,
@@ -295,7 +295,7 @@ func listAccessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags)
 	var draft []access.Principal
 	var lastSettings *settings.Signed
 	if p != nil {
-		if draft, err = access.List(p.TokensFile()); err != nil {
+		if draft, err = access.ListPrincipals(p.TokensFile()); err != nil {
 			return nil, err
 		}
 

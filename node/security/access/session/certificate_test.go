@@ -29,7 +29,7 @@ func TestCertificateEnds(t *testing.T) {
 			)
 			err := errors.Join(
 				access.CreateTokenFile(path),
-				access.Enrol(path, access.Principal{Name: "li", Role: access.RoleOperator}, c),
+				access.EnrolCertificate(path, access.Principal{Name: "li", Role: access.RoleOperator}, c),
 			)
 			if err != nil {
 				t.Fatal(err)
@@ -45,7 +45,7 @@ func TestCertificateEnds(t *testing.T) {
 			}
 
 			if want == access.ErrUnknownCertificate {
-				tokens.Set(access.Source{}, nil)
+				tokens.Set(access.SettingsInfo{}, nil)
 			} else {
 				time.Sleep(time.Minute)
 			}

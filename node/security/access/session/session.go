@@ -42,8 +42,8 @@ var ErrPersonRequired = errors.New("only a person may do this")
 type Config struct {
 	TicketKey   CookieKey // the same on all nodes of the cluster
 	Tokens      *access.Tokens
-	Grants      []access.Grant // roles for the groups of the identity provider
-	SignOutFile string         // if empty, sign-outs last only until the process exits
+	Grants      []access.RoleBinding // roles for the groups of the identity provider
+	SignOutFile string               // if empty, sign-outs last only until the process exits
 	// passes Manager.SignOuts to Manager.RecordSignOuts on the other nodes; may be nil
 	BroadcastSignOuts func(context.Context)
 	Clock             func() time.Time
@@ -130,7 +130,7 @@ func (m *Manager) AuthenticateDirect(secret string) (access.Principal, error) {
 // StartWithIdentity starts a session with the grant that access.ChooseGrant picks, or returns
 // access.ErrNoGrant.
 func (m *Manager) StartWithIdentity(id Identity, preferredRole string) (Session, error) {
-	grant, err := access.ChooseGrant(m.cfg.Grants, id.Groups, preferredRole)
+	grant, err := access.ChooseRoleBinding(m.cfg.Grants, id.Groups, preferredRole)
 	if err != nil {
 		return Session{}, err
 	}
@@ -197,7 +197,7 @@ func (m *Manager) principalOf(c claims) (access.Principal, error) {
 		return m.cfg.Tokens.ByDigest(c.Digest)
 	}
 
-	grant, err := access.ChooseGrant(m.cfg.Grants, []string{c.Group}, "")
+	grant, err := access.ChooseRoleBinding(m.cfg.Grants, []string{c.Group}, "")
 	return access.Principal{Name: c.Name, Role: grant.Role, Authority: grant.Authority}, err
 }
 

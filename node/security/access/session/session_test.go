@@ -65,7 +65,7 @@ func TestMaxLifetime(t *testing.T) {
 
 func TestRemovedToken(t *testing.T) {
 	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
-		m.cfg.Tokens.Set(access.Source{}, nil)
+		m.cfg.Tokens.Set(access.SettingsInfo{}, nil)
 		wantOpen(t, "without its token", m, s, ErrEnded)
 	})
 }
@@ -117,7 +117,7 @@ func TestSignOutSurvivesARestart(t *testing.T) {
 }
 
 func TestGrants(t *testing.T) {
-	grants := []access.Grant{
+	grants := []access.RoleBinding{
 		{Group: "ops", Role: access.RoleOperator},
 		{Group: "police", Role: access.RoleAuthority, Authority: "X"},
 	}
@@ -132,7 +132,7 @@ func TestGrants(t *testing.T) {
 		{[]string{"guests"}, "operator", ""},
 	} {
 		s, err := m.StartWithIdentity(Identity{Name: "u1", Groups: c.groups}, c.preferred)
-		if s.Principal.Role != c.want || errors.Is(err, access.ErrNoGrant) != (c.want == "") {
+		if s.Principal.Role != c.want || errors.Is(err, access.ErrNoRole) != (c.want == "") {
 			t.Errorf("StartWithIdentity(%v, %q) = role %q, %v, want %q",
 				c.groups, c.preferred, s.Principal.Role, err, c.want)
 		}
