@@ -21,7 +21,7 @@ var MaxFiles = maxConcurrentFiles()
 
 // Parts points to what tests watch or replace in a Handler.
 type Parts struct {
-	Files   **limit.Queue
+	Files   **limit.FairQueue
 	Batches **limit.Slots
 	Cores   *chan struct{}
 	Now     *func() trust.Time

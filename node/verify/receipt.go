@@ -23,7 +23,7 @@ type receiptSigner struct {
 	province trust.Province
 	node     string
 	keys     []*sm2sig.PrivateKey
-	queue    *limit.Queue // separate from the file queue, which a slow key server would block
+	queue    *limit.FairQueue // separate from the file queue, which a slow key server would block
 }
 
 // maxConcurrentSignings limits how many receipts are signed at a time. Anybody can request a

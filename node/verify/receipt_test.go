@@ -19,7 +19,7 @@ import (
 
 func TestReceiptsQueueWithFiles(t *testing.T) {
 	f := apitest.Open(t).NewServer(t)
-	queue := limit.NewQueue(0)
+	queue := limit.NewFairQueue(0)
 	*f.VerifyHandler.Parts().Files = queue
 	*f.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{apitest.Open(t).HeadKey()}
 	from := limit.AddressGroup("192.0.2.1:1") // of httptest.NewRequest
@@ -122,7 +122,7 @@ func (w watchedResponse) Write(b []byte) (int, error) {
 
 func TestNoResponseHoldsTheSlotOfAFile(t *testing.T) {
 	f := apitest.Open(t).NewServer(t)
-	queue := limit.NewQueue(1)
+	queue := limit.NewFairQueue(1)
 	*f.VerifyHandler.Parts().Files = queue
 	now, cancel := context.WithCancel(t.Context())
 	cancel()

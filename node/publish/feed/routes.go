@@ -38,7 +38,7 @@ func Feature() feature.Feature {
 // leader to consult, so it resets a reader whose cursor is from a node that is further ahead.
 func MirrorFeature(policy route.Policy) feature.Feature {
 	return feature.Feature{Routes: func(s *route.Shared) []route.Route {
-		pageRoute := (&handler{Shared: s, readQueue: limit.NewQueue(1), isMirror: true}).pageRoute()
+		pageRoute := (&handler{Shared: s, readQueue: limit.NewFairQueue(1), isMirror: true}).pageRoute()
 		pageRoute.Policy = policy
 		return []route.Route{pageRoute}
 	}}
@@ -60,7 +60,7 @@ func (h *handler) pageRoute() route.Route {
 }
 
 func routes(s *route.Shared, index *authorityIndex) []route.Route {
-	h := &handler{Shared: s, readQueue: limit.NewQueue(1), leafIndex: index}
+	h := &handler{Shared: s, readQueue: limit.NewFairQueue(1), leafIndex: index}
 	return []route.Route{
 		h.pageRoute(),
 		{
@@ -92,9 +92,9 @@ func routes(s *route.Shared, index *authorityIndex) []route.Route {
 
 type handler struct {
 	*route.Shared
-	readQueue *limit.Queue    // all readers share one core, so that they cannot starve verdicts
-	leafIndex *authorityIndex // nil on a mirror
-	isMirror  bool            // a mirror has no leader to consult
+	readQueue *limit.FairQueue // all readers share one core, so that they cannot starve verdicts
+	leafIndex *authorityIndex  // nil on a mirror
+	isMirror  bool             // a mirror has no leader to consult
 }
 
 func (h *handler) handlePage(c *route.Call) error {

@@ -63,7 +63,7 @@ func (s *Service) Feature() feature.Feature {
 func (s *Service) Publisher() *files.Publisher { return s.publisher }
 
 func (s *Service) routes(shared *route.Shared) []route.Route {
-	h := &handler{Shared: shared, Service: s, sendQueue: limit.NewQueue(maxConcurrentSends)}
+	h := &handler{Shared: shared, Service: s, sendQueue: limit.NewFairQueue(maxConcurrentSends)}
 	const tokenDescription = "any, unless the address is in api.followers"
 
 	// The audit log records who starts to follow. Each follower then reads a delta every few seconds.
@@ -122,7 +122,7 @@ func (s *Service) isListedFollower(r *http.Request) bool {
 type handler struct {
 	*route.Shared
 	*Service
-	sendQueue *limit.Queue
+	sendQueue *limit.FairQueue
 }
 
 func (h *handler) handleFile(c *route.Call) error {

@@ -52,7 +52,7 @@ func Routes(s *route.Shared, makePack MakeFunc) []route.Route {
 	h := &handler{
 		Shared:     s,
 		makePack:   makePack,
-		buildQueue: limit.NewQueue(maxConcurrentBuilds),
+		buildQueue: limit.NewFairQueue(maxConcurrentBuilds),
 		sendSlots:  limit.NewSlots(maxConcurrentSends, maxConcurrentSends/4),
 	}
 	return []route.Route{
@@ -73,7 +73,7 @@ func Routes(s *route.Shared, makePack MakeFunc) []route.Route {
 type handler struct {
 	*route.Shared
 	makePack   MakeFunc
-	buildQueue *limit.Queue
+	buildQueue *limit.FairQueue
 	sendSlots  *limit.Slots
 }
 

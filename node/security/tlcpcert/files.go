@@ -83,7 +83,7 @@ type Config struct {
 // Files provides the latest usable content of the files. It is safe for concurrent use.
 type Files struct {
 	cfg               Config
-	keyQueue          *limit.Queue
+	keyQueue          *limit.FairQueue
 	content           atomic.Pointer[fileContent]
 	throttle          reload.Throttle
 	watch             *reload.FileWatcher // used only by the refresh call that throttle lets through, as are the fields below
@@ -106,7 +106,7 @@ func Open(cfg Config) (*Files, error) {
 		paths = append(paths, *path)
 	}
 
-	f := &Files{cfg: cfg, keyQueue: limit.NewQueue(maxConcurrentKeyUses), watch: reload.NewFileWatcher(paths...)}
+	f := &Files{cfg: cfg, keyQueue: limit.NewFairQueue(maxConcurrentKeyUses), watch: reload.NewFileWatcher(paths...)}
 	_, _ = f.watch.Changed() // load reports a missing file
 	if err := f.load(); err != nil {
 		return nil, err

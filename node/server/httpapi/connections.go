@@ -88,7 +88,7 @@ func (c *connLimiter) admit(conn net.Conn) bool {
 			c.idle,
 			func(tc *trackedConn) bool { return c.countByAddress[tc.address]+1 >= c.countByAddress[address] },
 		) {
-		busiestAddress, ok := limit.AboveFairShare(address, c.countByAddress)
+		busiestAddress, ok := limit.FindAboveFairShare(address, c.countByAddress)
 		if !ok || !c.evict(c.busy, func(tc *trackedConn) bool { return tc.address == busiestAddress }) {
 			return false
 		}

@@ -34,8 +34,8 @@ var (
 type sessionHandler struct {
 	province  trust.Province
 	sessions  *session.Manager
-	oidc      *openid.Client // may be nil
-	oidcQueue *limit.Queue   // limits concurrent calls to the identity provider
+	oidc      *openid.Client   // may be nil
+	oidcQueue *limit.FairQueue // limits concurrent calls to the identity provider
 
 	signatureVerifier *login.Verifier // nil disables login by certificate
 	challenge         string
@@ -46,7 +46,7 @@ func newSessionHandler(cfg Config) *sessionHandler {
 		province:          cfg.Shared.Province,
 		sessions:          cfg.Sessions,
 		oidc:              cfg.OIDC,
-		oidcQueue:         limit.NewQueue(openid.MaxConcurrentCalls),
+		oidcQueue:         limit.NewFairQueue(openid.MaxConcurrentCalls),
 		signatureVerifier: cfg.SignatureVerifier,
 		challenge:         cfg.Challenge,
 	}

@@ -13,9 +13,9 @@ func AddressGroup(hostPort string) netip.Prefix {
 	return ipgroup.PrefixOf(a.Addr())
 }
 
-// AboveFairShare returns the address with the highest count, and whether that count exceeds the
+// FindAboveFairShare returns the address with the highest count, and whether that count exceeds the
 // newcomer's by at least two.
-func AboveFairShare(newcomer netip.Prefix, counts map[netip.Prefix]int) (largest netip.Prefix, ok bool) {
+func FindAboveFairShare(newcomer netip.Prefix, counts map[netip.Prefix]int) (largest netip.Prefix, ok bool) {
 	largest = newcomer
 	for a, n := range counts {
 		if n > counts[largest] {

@@ -2,7 +2,7 @@
 // Most routes need no token, so with a single global limit one client could use it up and lock out
 // all others.
 //
-// A Queue is for short work: callers wait, and free slots go to the waiting addresses in
+// A FairQueue is for short work: callers wait, and free slots go to the waiting addresses in
 // round-robin order. Slots is for long work, such as a batch or a download: a request is admitted
 // at once or refused, and when all slots are taken it may evict a request of an address that has
 // more than its share or that is too slow. AddressGroup defines which clients count as one.

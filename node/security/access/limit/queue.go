@@ -7,22 +7,22 @@ import (
 	"sync"
 )
 
-// A Queue grants a few slots to waiting addresses in round-robin order, so that a client with many
-// requests delays only itself. It is safe for concurrent use.
-type Queue struct {
-	mu        sync.Mutex
-	freeSlots int
-	waiters   map[netip.Prefix][]chan struct{} // a channel is closed to grant a slot
-	order     []netip.Prefix                   // waiting addresses, next first
+// A FairQueue grants a few slots to waiting addresses in round-robin order, so that a client with
+// many requests delays only itself. It is safe for concurrent use.
+type FairQueue struct {
+	mu             sync.Mutex
+	freeSlots      int
+	waiters        map[netip.Prefix][]chan struct{} // a channel is closed to grant a slot
+	waitingClients []netip.Prefix                   // waiting addresses, next first
 }
 
-// NewQueue returns a Queue with the given number of free slots.
-func NewQueue(slots int) *Queue {
-	return &Queue{freeSlots: slots, waiters: map[netip.Prefix][]chan struct{}{}}
+// NewFairQueue returns a FairQueue with the given number of free slots.
+func NewFairQueue(slots int) *FairQueue {
+	return &FairQueue{freeSlots: slots, waiters: map[netip.Prefix][]chan struct{}{}}
 }
 
 // Acquire waits for a slot or returns the error of ctx. After success the caller must call Release.
-func (q *Queue) Acquire(ctx context.Context, client netip.Prefix) error {
+func (q *FairQueue) Acquire(ctx context.Context, client netip.Prefix) error {
 	q.mu.Lock()
 	if q.freeSlots > 0 {
 		q.freeSlots--
@@ -32,7 +32,7 @@ func (q *Queue) Acquire(ctx context.Context, client netip.Prefix) error {
 
 	grantCh := make(chan struct{})
 	if len(q.waiters[client]) == 0 {
-		q.order = append(q.order, client)
+		q.waitingClients = append(q.waitingClients, client)
 	}
 
 	q.waiters[client] = append(q.waiters[client], grantCh)
@@ -59,32 +59,32 @@ func (q *Queue) Acquire(ctx context.Context, client netip.Prefix) error {
 }
 
 // WaiterCount returns the number of calls from an address that are waiting.
-func (q *Queue) WaiterCount(client netip.Prefix) int {
+func (q *FairQueue) WaiterCount(client netip.Prefix) int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.waiters[client])
 }
 
 // removeIfIdle removes an address that has no waiting requests. The caller holds mu.
-func (q *Queue) removeIfIdle(client netip.Prefix) {
+func (q *FairQueue) removeIfIdle(client netip.Prefix) {
 	if len(q.waiters[client]) == 0 {
 		delete(q.waiters, client)
-		q.order = slices.DeleteFunc(q.order, func(a netip.Prefix) bool { return a == client })
+		q.waitingClients = slices.DeleteFunc(q.waitingClients, func(a netip.Prefix) bool { return a == client })
 	}
 }
 
 // Release passes the slot to the next waiting address.
-func (q *Queue) Release() {
+func (q *FairQueue) Release() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
-	if len(q.order) == 0 {
+	if len(q.waitingClients) == 0 {
 		q.freeSlots++
 		return
 	}
 
-	client := q.order[0]
-	q.order = append(q.order[1:], client)
+	client := q.waitingClients[0]
+	q.waitingClients = append(q.waitingClients[1:], client)
 	grantCh := q.waiters[client][0]
 	q.waiters[client] = q.waiters[client][1:]
 	q.removeIfIdle(client)

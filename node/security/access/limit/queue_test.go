@@ -13,7 +13,7 @@ func TestFairQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		crowd := netip.MustParsePrefix("198.51.100.7/32")
 		counter := netip.MustParsePrefix("203.0.113.9/32")
-		turns := NewQueue(1)
+		turns := NewFairQueue(1)
 		if err := turns.Acquire(t.Context(), crowd); err != nil {
 			t.Fatal(err)
 		}
@@ -47,7 +47,7 @@ func TestFairQueue(t *testing.T) {
 		}
 
 		turns.Release()
-		if turns.freeSlots != 1 || len(turns.waiters) != 0 || len(turns.order) != 0 {
+		if turns.freeSlots != 1 || len(turns.waiters) != 0 || len(turns.waitingClients) != 0 {
 			t.Errorf("%d places free, %d addresses wait, want 1 and none", turns.freeSlots, len(turns.waiters))
 		}
 	})

@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// A batch is slow while it delivers fewer than 100 response lines a second, whatever the cause.
+// A batch or download is slow while it makes fewer than 100 units of progress a second, whatever
+// the cause. For a batch, a unit is one response line.
 const (
-	timePerLine = 10 * time.Millisecond // slot time that one delivered line earns
-	paceWindow  = 5 * time.Second       // bounds both the time saved up and the time owed
+	creditPerProgressUnit = 10 * time.Millisecond // slot time that one unit of progress earns
+	maxCreditBalance      = 5 * time.Second       // bounds both the time saved up and the time owed
 )
 
 // Slots limits the number of concurrent batches or downloads, in total and per address. When all
@@ -76,7 +77,7 @@ func (s *Slots) Acquire(hostPort string, cancel func()) *Slot {
 // choice is the oldest batch of an address above its fair share. The second is the slowest slow
 // batch of any address with more slots than client. The caller holds mu.
 func (s *Slots) pickVictim(client netip.Prefix) (victim *Slot) {
-	if largest, ok := AboveFairShare(client, s.countsByAddress); ok {
+	if largest, ok := FindAboveFairShare(client, s.countsByAddress); ok {
 		return s.activeSlots[slices.IndexFunc(s.activeSlots, func(o *Slot) bool { return o.client == largest })]
 	}
 
@@ -91,14 +92,15 @@ func (s *Slots) pickVictim(client netip.Prefix) (victim *Slot) {
 	return victim
 }
 
-// RecordProgress credits a batch with response lines that were written to its client.
-func (s *Slots) RecordProgress(slot *Slot, lines int) {
+// RecordProgress credits a slot with units of progress, such as response lines that were written to
+// its client.
+func (s *Slots) RecordProgress(slot *Slot, units int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	now := time.Now()
-	balance := max(slot.slowAfter.Sub(now), -paceWindow) + time.Duration(lines)*timePerLine
-	slot.slowAfter = now.Add(min(balance, paceWindow))
+	balance := max(slot.slowAfter.Sub(now), -maxCreditBalance) + time.Duration(units)*creditPerProgressUnit
+	slot.slowAfter = now.Add(min(balance, maxCreditBalance))
 }
 
 // Release frees a slot. It does nothing if the batch was evicted.

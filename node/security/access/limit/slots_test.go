@@ -7,7 +7,7 @@ import (
 )
 
 // TestFastBatchKeepsSlot checks that a batch is safe from eviction while it keeps pace, and for at
-// most paceWindow afterwards.
+// most maxCreditBalance afterwards.
 func TestFastBatchKeepsSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSlots(1, 1)
@@ -20,9 +20,9 @@ func TestFastBatchKeepsSlot(t *testing.T) {
 			}
 		}
 
-		time.Sleep(paceWindow)
+		time.Sleep(maxCreditBalance)
 		if s.Acquire("10.0.0.2:1", nil) == nil {
-			t.Errorf("a batch kept its slot after a pause of more than %s", paceWindow)
+			t.Errorf("a batch kept its slot after a pause of more than %s", maxCreditBalance)
 		}
 	})
 }
