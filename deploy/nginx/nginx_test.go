@@ -159,7 +159,7 @@ func TestBehindNginx(t *testing.T) {
 	police := f.Provinces["310000"].Authorities[0]
 	code, _ := police.Issue()
 	keys := filepath.Join(t.TempDir(), "li.pem")
-	certificate := trusttest.Must(login.Create(keys, "li", 1, nodetest.Protector))
+	certificate := trusttest.Must(login.CreateCertificate(keys, "li", 1, nodetest.Protector))
 	if err := f.Nodes()[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)
 	}

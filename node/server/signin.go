@@ -37,7 +37,7 @@ type SignIn struct {
 	*session.Manager
 	host   *feature.Host
 	oidc   *openid.Client // nil without api.oidc
-	nonces *login.Nonces
+	nonces *login.NonceStore
 }
 
 // Feature opens s, and exchanges sign-outs with the other nodes. It is opened before the registry,
@@ -86,7 +86,7 @@ func (s *SignIn) open(host *feature.Host) error {
 
 	s.Manager = session.New(sessionCfg)
 	s.host = host
-	s.nonces = login.NewNonces(host.Config.Node)
+	s.nonces = login.NewNonceStore(host.Config.Node)
 	return s.LoadSignOuts()
 }
 

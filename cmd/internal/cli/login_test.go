@@ -34,7 +34,7 @@ func TestLoginWarnsBeforeExpiry(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				file := filepath.Join(t.TempDir(), "li.pem")
 				protector := keyfile.Protector{Passphrase: []byte(passphrase), Rounds: bundle.PBKDF2Rounds}
-				trusttest.Must(login.Create(file, "li", 365, protector))
+				trusttest.Must(login.CreateCertificate(file, "li", 365, protector))
 				time.Sleep(test.age)
 
 				var stderr strings.Builder

@@ -70,7 +70,7 @@ func (w *world) createAccount(m *member, principal access.Principal) (a account,
 
 	principal.Name = w.gm.nextStaffNumber()
 	file := m.path(principal.Name + ".pem")
-	certificate, err := login.Create(file, principal.Name, loginValidityDays, m.userVault.protector)
+	certificate, err := login.CreateCertificate(file, principal.Name, loginValidityDays, m.userVault.protector)
 	if err != nil {
 		return a, err
 	}

@@ -166,7 +166,7 @@ func (c *city) liveCode() verdict.Request {
 func (c *city) relay(t *testing.T) {
 	office := c.Requesters[province]
 	file := filepath.Join(t.TempDir(), "hall.pem")
-	certificate := trusttest.Must(login.Create(file, "hall", 1, nodetest.Protector))
+	certificate := trusttest.Must(login.CreateCertificate(file, "hall", 1, nodetest.Protector))
 	check(t, c.node.Enrol(access.Principal{Name: "hall", Role: access.RoleRequester, Office: office.Code}, certificate))
 	signing := client.WithSigner(c.ctx, trusttest.Must(login.LoadSigner(file, province, nodetest.Protector)))
 	secrets := []string{holder, purpose, c.id, office.Token}

@@ -187,7 +187,7 @@ func TestSignInWithOIDC(t *testing.T) {
 func TestSignInWithCode(t *testing.T) {
 	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
 	file := filepath.Join(t.TempDir(), "li.pem")
-	certificate := trusttest.Must(login.Create(file, "li", 1, nodetest.Protector))
+	certificate := trusttest.Must(login.CreateCertificate(file, "li", 1, nodetest.Protector))
 	if err := n.Enrol(access.Principal{Name: "值班", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)
 	}

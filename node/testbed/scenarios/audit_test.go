@@ -87,7 +87,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	}
 
 	loginFile := filepath.Join(t.TempDir(), "li.pem")
-	certificate := trusttest.Must(login.Create(loginFile, "li", 1, nodetest.Protector))
+	certificate := trusttest.Must(login.CreateCertificate(loginFile, "li", 1, nodetest.Protector))
 	signer := trusttest.Must(login.LoadSigner(loginFile, home, nodetest.Protector))
 	digest := certificate.Digest().String()
 	var nonces api.Challenge

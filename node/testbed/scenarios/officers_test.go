@@ -156,7 +156,7 @@ func TestOfficers(t *testing.T) {
 		}
 
 		file := filepath.Join(t.TempDir(), "wang.pem")
-		certificate := trusttest.Must(login.Create(file, "wang", 1, nodetest.Protector))
+		certificate := trusttest.Must(login.CreateCertificate(file, "wang", 1, nodetest.Protector))
 		if err := nodes[0].Enrol(access.Principal{Name: "wang", Authority: o.authority.Code}, certificate); err != nil {
 			t.Fatal(err)
 		}

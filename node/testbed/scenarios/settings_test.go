@@ -140,7 +140,7 @@ func TestRemovedCertificateCanBeEnrolledAgain(t *testing.T) {
 		n := m.nodes[0]
 		file := filepath.Join(m.TempDir(), "li.pem")
 		li := access.Principal{Name: "li", Role: access.RoleOperator}
-		certificate := trusttest.Must(login.Create(file, "li", 1, nodetest.Protector))
+		certificate := trusttest.Must(login.CreateCertificate(file, "li", 1, nodetest.Protector))
 		m.must(n.Enrol(li, certificate))
 		m.settle()
 		m.ctx = client.WithSigner(m.ctx, trusttest.Must(login.LoadSigner(file, home, nodetest.Protector)))

@@ -30,7 +30,7 @@ func TestSignedRequestsInACluster(t *testing.T) {
 	nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, NodeCount: 2})
 	file := filepath.Join(t.TempDir(), "li.pem")
 	protector := keyfile.Protector{KeyServer: keyservertest.Start(t).Client}
-	certificate := trusttest.Must(login.Create(file, "li", 1, protector))
+	certificate := trusttest.Must(login.CreateCertificate(file, "li", 1, protector))
 	if err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)
 	}

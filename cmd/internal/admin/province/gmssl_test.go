@@ -39,7 +39,7 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 	w.join()
 	trusttest.Must(0, w.province.SetTLCP(province.Connections(), []string{"front.example"}, protector, now.Std()))
 	w.install()
-	trusttest.Must(login.Create(filepath.Join(w.dir, "wang.pem"), "王芳", 365, protector))
+	trusttest.Must(login.CreateCertificate(filepath.Join(w.dir, "wang.pem"), "王芳", 365, protector))
 	const longName = "上海市浦东新区城市管理行政执法局陆家嘴金融贸易区执法大队"
 	trusttest.Must(coordinator.Create(filepath.Join(w.dir, "long"), protector, coordinator.Options{
 		Operator:      longName,

@@ -69,7 +69,7 @@ func newKeysRequestCommand() *cobra.Command {
 			return cli.Emitf(c, map[string]string{"request": path, "digest": digest}, sendAdvice, path, digest)
 		}
 
-		certificate, err := login.Create(*certFile, *name, *days, protector)
+		certificate, err := login.CreateCertificate(*certFile, *name, *days, protector)
 		if err != nil {
 			return err
 		}

@@ -22,9 +22,9 @@ func KeyFile(certPath string) string {
 	return strings.TrimSuffix(certPath, ".pem") + "-login-key.pem"
 }
 
-// Create writes a new key and a self-signed certificate that is valid for the given number of days.
-// It never overwrites a file.
-func Create(path, name string, days int, protector keyfile.Protector) (*certs.Certificate, error) {
+// CreateCertificate writes a new key and a self-signed certificate that is valid for the given
+// number of days. It never overwrites a file.
+func CreateCertificate(path, name string, days int, protector keyfile.Protector) (*certs.Certificate, error) {
 	if days < 1 || days > 3660 {
 		return nil, fmt.Errorf("validity is %d days, must be between 1 and 3660", days)
 	}

@@ -22,7 +22,7 @@ import (
 type fixture struct {
 	now      time.Time
 	signer   api.RequestSigner
-	nonces   *Nonces
+	nonces   *NonceStore
 	verifier *Verifier
 }
 
@@ -36,7 +36,7 @@ func newFixture() *fixture {
 	f := &fixture{
 		now:    time.Unix(1.8e9, 0),
 		signer: api.RequestSigner{Certificate: trusttest.Must(certs.Parse(der)), Key: key, Audience: "310000"},
-		nonces: NewNonces("n1"),
+		nonces: NewNonceStore("n1"),
 	}
 	f.verifier = NewVerifier(Config{
 		Audience:   "310000",
@@ -128,7 +128,7 @@ func TestRefusals(t *testing.T) {
 		"second header":  {func() { r.Header.Add("Content-Type", "a/b") }, trust.Malformed},
 		"no signature":   {func() { r.Header.Del(api.SignatureHeader) }, trust.Malformed},
 		"replay":         {func() { f.verify(r) }, api.CodeReplayed},
-		"restart":        {func() { f.nonces = NewNonces("n1") }, api.CodeStaleChallenge},
+		"restart":        {func() { f.nonces = NewNonceStore("n1") }, api.CodeStaleChallenge},
 	} {
 		f = newFixture()
 		r = f.request()
@@ -161,7 +161,7 @@ func TestFailuresLimitOneAddressForOneSecond(t *testing.T) {
 }
 
 func TestNoncesAreBounded(t *testing.T) {
-	s := NewNonces("n")
+	s := NewNonceStore("n")
 	spend := func(certificate, n int, at int64, want trust.RefusalCode) {
 		got := codeOf(s.Spend(Nonce{trust.Digest{byte(certificate)}, at, s.challenge, fmt.Sprint(n)}, time.Unix(at, 0)))
 		if got != want {
@@ -192,7 +192,7 @@ func FuzzVerify(z *testing.F) {
 		r := seed.Clone(t.Context())
 		r.Header.Set(api.SignatureInputHeader, input)
 		r.Header.Set(api.SignatureHeader, signature)
-		clear(f.verifier.failures)
+		clear(f.verifier.failuresByClient)
 		if got := f.verify(r); got == "" || got == api.CodeStaleChallenge {
 			t.Fatal("a signature verifies without the key")
 		}

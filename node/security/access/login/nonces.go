@@ -18,7 +18,7 @@ const (
 	maxNoncesPerCertificate = maxNonces / 4
 )
 
-// ErrStaleChallenge is the refusal with the code StaleChallenge.
+// ErrStaleChallenge is the refusal with the code CodeStaleChallenge.
 var ErrStaleChallenge = trust.Refuse(
 	api.CodeStaleChallenge,
 	"the challenge is no longer valid; fetch a new challenge and sign again",
@@ -38,21 +38,21 @@ func (n Nonce) NodeID() string {
 	return string(id)
 }
 
-// Nonces remembers the nonces that were spent under one random challenge. A restart discards both
-// the nonces and the challenge. It is safe for concurrent use.
-type Nonces struct {
+// NonceStore remembers the nonces that were spent under one random challenge. A restart discards
+// both the nonces and the challenge. It is safe for concurrent use.
+type NonceStore struct {
 	challenge string
 
 	mu                  sync.Mutex
 	spentByTime         map[int64]map[[16]byte]trust.Digest // maps Created and the nonce's digest to the certificate
 	countsByCertificate map[trust.Digest]int
-	total               int
+	spentCount          int
 	prunedUntil         int64 // the latest Created that was dropped; it stays refused if the clock steps back
 }
 
-// NewNonces returns an empty set with a new challenge for a node.
-func NewNonces(nodeID string) *Nonces {
-	return &Nonces{
+// NewNonceStore returns an empty set with a new challenge for a node.
+func NewNonceStore(nodeID string) *NonceStore {
+	return &NonceStore{
 		challenge:           base64.RawURLEncoding.EncodeToString([]byte(nodeID)) + "." + rand.Text(),
 		spentByTime:         map[int64]map[[16]byte]trust.Digest{},
 		countsByCertificate: map[trust.Digest]int{},
@@ -60,11 +60,11 @@ func NewNonces(nodeID string) *Nonces {
 }
 
 // Challenge returns the text with which nonces must start. It is not a secret.
-func (s *Nonces) Challenge() string { return s.challenge }
+func (s *NonceStore) Challenge() string { return s.challenge }
 
 // Spend marks a nonce as used, and succeeds only once per nonce. The possible refusals are
-// StaleChallenge, WrongTime, Replayed and Limited.
-func (s *Nonces) Spend(n Nonce, now time.Time) error {
+// CodeStaleChallenge, CodeWrongTime, Replayed and CodeLoginLimited.
+func (s *NonceStore) Spend(n Nonce, now time.Time) error {
 	if n.Challenge != s.challenge {
 		return ErrStaleChallenge
 	}
@@ -80,7 +80,7 @@ func (s *Nonces) Spend(n Nonce, now time.Time) error {
 		return wrongTimeError(now)
 	case isReplay:
 		return trust.Refuse(api.CodeReplayed, "this signed request has been used before")
-	case s.total >= maxNonces || s.countsByCertificate[n.Certificate] >= maxNoncesPerCertificate:
+	case s.spentCount >= maxNonces || s.countsByCertificate[n.Certificate] >= maxNoncesPerCertificate:
 		return trust.Refuse(api.CodeLoginLimited, "too many signed requests")
 	case s.spentByTime[n.Created] == nil:
 		s.spentByTime[n.Created] = map[[16]byte]trust.Digest{}
@@ -88,12 +88,12 @@ func (s *Nonces) Spend(n Nonce, now time.Time) error {
 
 	s.spentByTime[n.Created][key] = n.Certificate
 	s.countsByCertificate[n.Certificate]++
-	s.total++
+	s.spentCount++
 	return nil
 }
 
 // prune drops the nonces that were created before cutoff. The caller holds mu.
-func (s *Nonces) prune(cutoff int64) {
+func (s *NonceStore) prune(cutoff int64) {
 	for createdAt, nonces := range s.spentByTime {
 		if createdAt >= cutoff {
 			continue
@@ -106,7 +106,7 @@ func (s *Nonces) prune(cutoff int64) {
 			}
 		}
 
-		s.total -= len(nonces)
+		s.spentCount -= len(nonces)
 		s.prunedUntil = max(s.prunedUntil, createdAt)
 		delete(s.spentByTime, createdAt)
 	}

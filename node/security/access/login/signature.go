@@ -30,7 +30,8 @@ func ClaimedCertificate(r *http.Request) string {
 	return s.Certificate.String()
 }
 
-// A signature is an api.Signature in which the fields that a node spends are grouped into a Nonce.
+// A signature is an api.RequestSignature in which the fields that a node spends are grouped into a
+// Nonce.
 type signature struct {
 	Nonce
 	audience trust.Province

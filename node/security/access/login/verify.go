@@ -29,30 +29,30 @@ type Config struct {
 	Audience trust.Province
 	// LookupKey returns the key of an enrolled certificate that is valid now.
 	LookupKey func(certificate trust.Digest) (*sm2sig.PublicKey, error)
-	// SpendNonce calls Nonces.Spend on the node that the nonce names. It returns ErrStaleChallenge
-	// if that node does not respond.
+	// SpendNonce calls NonceStore.Spend on the node that the nonce names. It returns
+	// ErrStaleChallenge if that node does not respond.
 	SpendNonce func(context.Context, Nonce) error
 	Clock      func() time.Time
 }
 
 // A Verifier checks signed requests on at most half of the processors. It is safe for concurrent use.
 type Verifier struct {
-	cfg      Config
-	cpuSlots chan struct{}
+	cfg          Config
+	cpuSemaphore chan struct{}
 
 	mu            sync.Mutex
 	currentSecond int64
-	// failures counts the failures in currentSecond. Each costs a verification, which bounds the
-	// size of the map.
-	failures map[netip.Prefix]int
+	// failuresByClient counts the failures in currentSecond. Each costs a verification, which
+	// bounds the size of the map.
+	failuresByClient map[netip.Prefix]int
 }
 
 // NewVerifier returns a verifier.
 func NewVerifier(cfg Config) *Verifier {
 	return &Verifier{
-		cfg:      cfg,
-		cpuSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
-		failures: map[netip.Prefix]int{},
+		cfg:              cfg,
+		cpuSemaphore:     make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+		failuresByClient: map[netip.Prefix]int{},
 	}
 }
 
@@ -60,35 +60,35 @@ func NewVerifier(cfg Config) *Verifier {
 // client's address group.
 //
 // Verify replaces r.Body. The caller MUST NOT act on the body before it has read io.EOF. Verify
-// returns the errors of Config's functions and the refusals Malformed, WrongAudience, WrongTime,
-// Limited and WrongSignature.
-func (v *Verifier) Verify(r *http.Request, client netip.Prefix) (certificate trust.Digest, err error) {
+// returns the errors of Config's functions and the refusals Malformed, CodeWrongAudience,
+// CodeWrongTime, CodeLoginLimited and CodeWrongSignature.
+func (v *Verifier) Verify(r *http.Request, client netip.Prefix) (certDigest trust.Digest, err error) {
 	sig, err := parseSignature(r)
 	switch now := v.cfg.Clock(); {
 	case err != nil:
-		return certificate, err
+		return certDigest, err
 	case sig.audience != v.cfg.Audience:
-		return certificate, trust.Refuse(api.CodeWrongAudience, "the request is signed for %s, but this node belongs to %s",
+		return certDigest, trust.Refuse(api.CodeWrongAudience, "the request is signed for %s, but this node belongs to %s",
 			sig.audience, v.cfg.Audience)
 	case !sig.isWithinWindow(now):
-		return certificate, wrongTimeError(now)
+		return certDigest, wrongTimeError(now)
 	case r.ContentLength == 0 && r.Header.Get(api.DigestHeader) != api.ContentDigest(sm3.Sum()):
 		// A handler may never read an empty body.
-		return certificate, ErrBodyMismatch
+		return certDigest, ErrBodyMismatch
 	}
 
 	key, err := v.cfg.LookupKey(sig.Certificate)
 	if err != nil {
-		return certificate, err
+		return certDigest, err
 	}
 
 	if err := v.checkSignature(r, client, key, sig.value); err != nil {
-		return certificate, err
+		return certDigest, err
 	}
 
 	if err := v.cfg.SpendNonce(r.Context(), sig.Nonce); err != nil {
 		v.addFailures(client, 1)
-		return certificate, err
+		return certDigest, err
 	}
 
 	r.Body = &digestCheckingBody{r.Body, sm3.New(), r.Header.Get(api.DigestHeader)}
@@ -97,8 +97,8 @@ func (v *Verifier) Verify(r *http.Request, client netip.Prefix) (certificate tru
 
 func (v *Verifier) checkSignature(r *http.Request, client netip.Prefix, key *sm2sig.PublicKey, rawSig []byte) error {
 	select {
-	case v.cpuSlots <- struct{}{}:
-		defer func() { <-v.cpuSlots }()
+	case v.cpuSemaphore <- struct{}{}:
+		defer func() { <-v.cpuSemaphore }()
 	case <-r.Context().Done():
 		return r.Context().Err()
 	}
@@ -125,11 +125,11 @@ func (v *Verifier) addFailures(client netip.Prefix, n int) int {
 
 	if now := v.cfg.Clock().Unix(); now != v.currentSecond {
 		v.currentSecond = now
-		clear(v.failures)
+		clear(v.failuresByClient)
 	}
 
-	v.failures[client] += n
-	return v.failures[client]
+	v.failuresByClient[client] += n
+	return v.failuresByClient[client]
 }
 
 type digestCheckingBody struct {
