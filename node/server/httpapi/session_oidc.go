@@ -33,7 +33,7 @@ func (h *sessionHandler) withOIDCQueue(handle func(*route.Call) error) func(*rou
 }
 
 func (h *sessionHandler) handleOIDCBegin(c *route.Call) error {
-	providerURL, attempt, err := h.oidc.Begin(c.R.Context(), fmt.Sprintf("%.20s", c.R.URL.Query().Get("role")))
+	providerURL, attempt, err := h.oidc.BeginSignIn(c.R.Context(), fmt.Sprintf("%.20s", c.R.URL.Query().Get("role")))
 	if err != nil {
 		return redirectWithOutcome(c, err)
 	}
@@ -44,7 +44,7 @@ func (h *sessionHandler) handleOIDCBegin(c *route.Call) error {
 
 func (h *sessionHandler) handleOIDCCallback(c *route.Call) error {
 	h.setAttemptCookie(c, "")
-	identity, role, err := h.oidc.Finish(c.R.Context(), h.cookieValue(c.R, "oidc"), c.R.URL.Query())
+	identity, role, err := h.oidc.FinishSignIn(c.R.Context(), h.cookieValue(c.R, "oidc"), c.R.URL.Query())
 	if err != nil {
 		return redirectWithOutcome(c, err)
 	}

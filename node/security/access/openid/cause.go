@@ -51,8 +51,8 @@ func (c Cause) Wrap(err error) error { return signInError{err, c} }
 
 // CauseOf returns the cause of an error, or CauseRefused if it has none.
 func CauseOf(err error) Cause {
-	if f, ok := errors.AsType[signInError](err); ok {
-		return f.cause
+	if signInErr, ok := errors.AsType[signInError](err); ok {
+		return signInErr.cause
 	}
 
 	return CauseRefused

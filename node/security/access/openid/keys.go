@@ -41,7 +41,7 @@ func (c *Client) verifySignature(ctx context.Context, provider *oidc.Provider, r
 
 	usableCount := 0
 	for _, entry := range publishedKeys {
-		if key := keyFor(token.Signatures[0].Header, entry); key != nil {
+		if key := parseMatchingKey(token.Signatures[0].Header, entry); key != nil {
 			usableCount++
 			if payload, err := token.Verify(key); err == nil {
 				return payload, nil
@@ -57,12 +57,12 @@ func (c *Client) verifySignature(ctx context.Context, provider *oidc.Provider, r
 
 // fetchKeys returns the entries of the provider's JWK Set, unparsed.
 func (c *Client) fetchKeys(ctx context.Context, provider *oidc.Provider) ([]json.RawMessage, error) {
-	var document struct {
+	var discoveryDoc struct {
 		Address string `json:"jwks_uri"`
 	}
-	_ = provider.Claims(&document) // already parsed successfully during discovery
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, document.Address, nil)
-	if err != nil || document.Address == "" {
+	_ = provider.Claims(&discoveryDoc) // already parsed successfully during discovery
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, discoveryDoc.Address, nil)
+	if err != nil || discoveryDoc.Address == "" {
 		return nil, CauseDiscovery.Wrap(errors.New("the discovery document has no usable jwks_uri"))
 	}
 
@@ -84,10 +84,10 @@ func (c *Client) fetchKeys(ctx context.Context, provider *oidc.Provider) ([]json
 	return set.Keys, nil
 }
 
-// keyFor returns the public key in an entry of a JWK Set. It returns nil if the entry is not for a
-// token with that header, or is not understood: RFC 7517, 5 says to ignore such an entry and use
-// the others.
-func keyFor(header jose.Header, entry []byte) any {
+// parseMatchingKey returns the public key in an entry of a JWK Set. It returns nil if the entry is
+// not for a token with that header, or is not understood: RFC 7517, 5 says to ignore such an entry
+// and use the others.
+func parseMatchingKey(header jose.Header, entry []byte) any {
 	// The library gets only these members. It would otherwise refuse a valid key because of an SM2
 	// certificate in x5c.
 	var jwk struct {
@@ -107,7 +107,7 @@ func keyFor(header jose.Header, entry []byte) any {
 	}
 
 	var key jose.JSONWebKey
-	if public, err := json.Marshal(jwk); err != nil || key.UnmarshalJSON(public) != nil || !key.IsPublic() {
+	if publicJSON, err := json.Marshal(jwk); err != nil || key.UnmarshalJSON(publicJSON) != nil || !key.IsPublic() {
 		return nil
 	}
 

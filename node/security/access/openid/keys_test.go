@@ -15,7 +15,7 @@ func FuzzKeyFor(f *testing.F) {
 	f.Add(`{"kty": "RSA", "n": "AQAB", "e": "AQAB"}`)
 	f.Add(`{"kty": "oct", "k": "AQAB"}`)
 	f.Fuzz(func(t *testing.T, entry string) {
-		switch key := keyFor(jose.Header{}, []byte(entry)).(type) {
+		switch key := parseMatchingKey(jose.Header{}, []byte(entry)).(type) {
 		case nil, *rsa.PublicKey, *ecdsa.PublicKey, ed25519.PublicKey:
 		default:
 			t.Errorf("keyFor(%s) = %T, want a public key or nil", entry, key)

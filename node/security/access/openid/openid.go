@@ -54,8 +54,8 @@ type Client struct {
 	provider   atomic.Pointer[oidc.Provider] // nil until discovery has succeeded
 }
 
-// An attempt binds the provider's response to the browser that asked for it.
-type attempt struct {
+// A signInAttempt binds the provider's response to the browser that asked for it.
+type signInAttempt struct {
 	State, Nonce, Verifier string
 	Role                   string
 	Expires                time.Time
@@ -68,15 +68,15 @@ func New(cfg Config) *Client {
 	return &Client{cfg: cfg, httpClient: newHTTPClient(cfg.Roots)}
 }
 
-// Begin returns the address to send the browser to, and an encrypted value that the browser must
-// keep for Finish. The role is passed through and returned by Finish.
-func (c *Client) Begin(ctx context.Context, role string) (authURL, encryptedAttempt string, err error) {
+// BeginSignIn returns the address to send the browser to, and an encrypted value that the browser
+// must keep for FinishSignIn. The role is passed through and returned by FinishSignIn.
+func (c *Client) BeginSignIn(ctx context.Context, role string) (authURL, encryptedAttempt string, err error) {
 	provider, err := c.discover(ctx)
 	if err != nil {
 		return "", "", err
 	}
 
-	signIn := attempt{
+	signIn := signInAttempt{
 		State:    rand.Text(),
 		Nonce:    rand.Text(),
 		Verifier: oauth2.GenerateVerifier(),
@@ -96,13 +96,14 @@ func (c *Client) Begin(ctx context.Context, role string) (authURL, encryptedAtte
 	return authURL, encryptedAttempt, err
 }
 
-// Finish redeems the code in the query with which the browser came back, and verifies the ID token.
-func (c *Client) Finish(
+// FinishSignIn redeems the code in the query with which the browser came back, and verifies the ID
+// token.
+func (c *Client) FinishSignIn(
 	ctx context.Context,
 	encryptedAttempt string,
 	query url.Values,
 ) (id session.Identity, role string, err error) {
-	var signIn attempt
+	var signIn signInAttempt
 	switch {
 	case !c.cfg.CookieKey.Decrypt(encryptedAttempt, &signIn) ||
 		subtle.ConstantTimeCompare([]byte(signIn.State), []byte(query.Get("state"))) != 1:

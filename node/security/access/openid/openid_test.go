@@ -34,7 +34,7 @@ func begin(t *testing.T, p *openidtest.Provider) *flow {
 		Clock:        time.Now,
 	}
 	cfg.Roots.AddCert(p.Certificate())
-	address, encrypted, err := New(cfg).Begin(t.Context(), "operator")
+	address, encrypted, err := New(cfg).BeginSignIn(t.Context(), "operator")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func begin(t *testing.T, p *openidtest.Provider) *flow {
 
 // finish uses a new client, as another node would.
 func (f *flow) finish(t *testing.T) (session.Identity, string, error) {
-	return New(f.cfg).Finish(t.Context(), f.encrypted, f.query)
+	return New(f.cfg).FinishSignIn(t.Context(), f.encrypted, f.query)
 }
 
 func TestFinish(t *testing.T) {

@@ -16,8 +16,8 @@ const (
 	maxResponseBytes = 1 << 20
 )
 
-// MaxConcurrentCalls is how many calls to Begin and Finish can reach the provider at once. Anyone
-// can trigger such a call, so the caller must share this capacity fairly.
+// MaxConcurrentCalls is how many calls to BeginSignIn and FinishSignIn can reach the provider at
+// once. Anyone can trigger such a call, so the caller must share this capacity fairly.
 const MaxConcurrentCalls = 16
 
 func newHTTPClient(roots *x509.CertPool) *http.Client {
