@@ -81,7 +81,7 @@ func (s *SignIn) open(host *feature.Host) error {
 
 		oidcCfg.Clock = host.Clock
 		s.oidc = openid.New(oidcCfg)
-		sessionCfg.Grants = oidcSettings.Roles
+		sessionCfg.RoleBindings = oidcSettings.Roles
 	}
 
 	s.Manager = session.New(sessionCfg)

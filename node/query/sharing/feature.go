@@ -16,7 +16,7 @@ import (
 
 // Authenticator identifies clients; see session.Manager.AuthenticateAPIClient.
 type Authenticator interface {
-	AuthenticateDirect(token string) (access.Principal, error)
+	AuthenticateAPIClient(token string) (access.Principal, error)
 }
 
 // FeatureConfig holds the other features that sharing depends on.
@@ -59,7 +59,7 @@ func newHandlerForHost(host *feature.Host, cfg FeatureConfig) (*Handler, error) 
 		SpendLink: clusterSpentLinks{host.Registry}.spend,
 		HomeOf:    cfg.Queries.Destination,
 		Authenticate: func(token string) (Client, bool) {
-			p, err := cfg.Tokens.AuthenticateDirect(token)
+			p, err := cfg.Tokens.AuthenticateAPIClient(token)
 			return Client{Name: p.Name, Authority: p.RequesterCode()}, err == nil && p.RequesterCode() != ""
 		},
 	})

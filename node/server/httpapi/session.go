@@ -106,9 +106,9 @@ func (h *sessionHandler) currentSession(r *http.Request) (session.Session, error
 		return session.Session{}, errCrossOrigin
 	}
 
-	s, err := h.sessions.Open(h.cookieValue(r, "session"))
+	s, err := h.sessions.VerifyTicket(h.cookieValue(r, "session"))
 	if err != nil || s.UserID != r.Header.Get(api.SessionHeader) {
-		return session.Session{}, session.ErrEnded
+		return session.Session{}, session.ErrSessionEnded
 	}
 
 	return s, nil
@@ -132,7 +132,7 @@ func (h *sessionHandler) sessionToBearer(r *http.Request) (*http.Request, error)
 }
 
 func (h *sessionHandler) handleState(c *route.Call) error {
-	s, _ := h.sessions.Open(h.cookieValue(c.R, "session")) // without a session, the response has no user
+	s, _ := h.sessions.VerifyTicket(h.cookieValue(c.R, "session")) // without a session, the response has no user
 	return h.writeState(c, s)
 }
 

@@ -119,7 +119,7 @@ var errorTable = []struct {
 	{context.Canceled, errUnknownOutcome}, // the client has disconnected
 	{context.DeadlineExceeded, errUnknownOutcome},
 	{
-		session.ErrEnded,
+		session.ErrSessionEnded,
 		NewProblem(http.StatusUnauthorized, "session-ended", "The session has ended; sign in again", ""),
 	},
 	{

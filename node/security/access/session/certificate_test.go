@@ -51,7 +51,7 @@ func TestCertificateEnds(t *testing.T) {
 			}
 
 			time.Sleep(2 * time.Second)
-			_, ended := m.Open(s.Ticket)
+			_, ended := m.VerifyTicket(s.Ticket)
 			if _, err := m.IssueRequestTicket(c.Digest()); err != want || ended == nil {
 				t.Errorf("request: %v, session: %v; want %v and an ended session", err, ended, want)
 			}

@@ -31,20 +31,21 @@ const (
 // TicketPrefix starts every ticket. No access token starts with it.
 const TicketPrefix = "hs_"
 
-// ErrEnded is returned for a ticket that is forged, expired or signed out, or whose user has lost
-// access.
-var ErrEnded = errors.New("the session has ended")
+// ErrSessionEnded is returned for a ticket that is forged, expired or signed out, or whose user has
+// lost access.
+var ErrSessionEnded = errors.New("the session has ended")
 
 // ErrPersonRequired is returned when a program attempts something that only a person may do.
 var ErrPersonRequired = errors.New("only a person may do this")
 
 // Config holds the dependencies of a Manager.
 type Config struct {
-	TicketKey   CookieKey // the same on all nodes of the cluster
-	Tokens      *access.Tokens
-	Grants      []access.RoleBinding // roles for the groups of the identity provider
-	SignOutFile string               // if empty, sign-outs last only until the process exits
-	// passes Manager.SignOuts to Manager.RecordSignOuts on the other nodes; may be nil
+	TicketKey    CookieKey // the same on all nodes of the cluster
+	Tokens       *access.Tokens
+	RoleBindings []access.RoleBinding // roles for the groups of the identity provider
+	SignOutFile  string               // if empty, sign-outs last only until the process exits
+	// BroadcastSignOuts passes Manager.SignOuts to Manager.RecordSignOuts on the other nodes. It
+	// may be nil.
 	BroadcastSignOuts func(context.Context)
 	Clock             func() time.Time
 }
@@ -63,11 +64,11 @@ type Session struct {
 	DisplayName string
 	UserID      string // opaque; equal for sessions with the same name, role and authority
 	ExpiresIn   time.Duration
-	claims      claims
+	claims      ticketClaims
 }
 
-// claims is the content of a ticket. It has either Digest, or Name and Group.
-type claims struct {
+// ticketClaims is the content of a ticket. It has either Digest, or Name and Group.
+type ticketClaims struct {
 	Digest           string // of the access token or certificate
 	Request          bool   `json:",omitempty"` // from IssueRequestTicket
 	Name, Group      string
@@ -82,7 +83,7 @@ type Manager struct {
 	mu       sync.Mutex
 	signOuts SignOuts
 
-	saveMu        sync.Mutex // serialises writes to Config.SignOutFile; Open never waits for it
+	saveMu        sync.Mutex // serialises writes to Config.SignOutFile; VerifyTicket never waits for it
 	savedSignOuts SignOuts   // what this process last wrote to that file
 }
 
@@ -90,9 +91,9 @@ type Manager struct {
 func New(cfg Config) *Manager { return &Manager{cfg: cfg, signOuts: SignOuts{}} }
 
 // StartWithToken starts a session for the holder of an access token or a request ticket. It returns
-// the same errors as AuthenticateDirect, or ErrPersonRequired.
+// the same errors as AuthenticateAPIClient, or ErrPersonRequired.
 func (m *Manager) StartWithToken(token string) (Session, error) {
-	p, err := m.AuthenticateDirect(token)
+	p, err := m.AuthenticateAPIClient(token)
 	if err != nil {
 		return Session{}, err
 	}
@@ -101,54 +102,54 @@ func (m *Manager) StartWithToken(token string) (Session, error) {
 		return Session{}, ErrPersonRequired
 	}
 
-	return m.issueTicket(claims{Digest: p.Digest, Started: m.cfg.Clock()})
+	return m.issueTicket(ticketClaims{Digest: p.Digest, Started: m.cfg.Clock()})
 }
 
 // IssueRequestTicket returns a ticket that stands for a certificate inside the cluster, for example
 // when a write goes to the leader. The caller must have checked the client's key, and must not
 // reveal the ticket. It returns the same errors as access.Tokens.ByCertificate.
-func (m *Manager) IssueRequestTicket(certificate trust.Digest) (string, error) {
-	p, err := m.cfg.Tokens.ByCertificate(certificate)
+func (m *Manager) IssueRequestTicket(certDigest trust.Digest) (string, error) {
+	p, err := m.cfg.Tokens.ByCertificate(certDigest)
 	if err != nil {
 		return "", err
 	}
 
-	s, err := m.issueTicket(claims{Digest: p.Digest, Request: true, Started: m.cfg.Clock()})
+	s, err := m.issueTicket(ticketClaims{Digest: p.Digest, Request: true, Started: m.cfg.Clock()})
 	return s.Ticket, err
 }
 
-// AuthenticateDirect is like access.Tokens.Principal, and also accepts a request ticket. It refuses
-// a browser's session ticket.
-func (m *Manager) AuthenticateDirect(secret string) (access.Principal, error) {
-	if s, err := m.Open(secret); err == nil && s.claims.Request {
+// AuthenticateAPIClient is like access.Tokens.Principal, and also accepts a request ticket. It
+// refuses a browser's session ticket.
+func (m *Manager) AuthenticateAPIClient(secret string) (access.Principal, error) {
+	if s, err := m.VerifyTicket(secret); err == nil && s.claims.Request {
 		return s.Principal, nil
 	}
 
 	return m.cfg.Tokens.Principal(secret)
 }
 
-// StartWithIdentity starts a session with the grant that access.ChooseGrant picks, or returns
-// access.ErrNoGrant.
+// StartWithIdentity starts a session with the role binding that access.ChooseRoleBinding picks, or
+// returns access.ErrNoRole.
 func (m *Manager) StartWithIdentity(id Identity, preferredRole string) (Session, error) {
-	grant, err := access.ChooseRoleBinding(m.cfg.Grants, id.Groups, preferredRole)
+	binding, err := access.ChooseRoleBinding(m.cfg.RoleBindings, id.Groups, preferredRole)
 	if err != nil {
 		return Session{}, err
 	}
 
-	return m.issueTicket(claims{Name: id.Name, DisplayName: id.DisplayName, Group: grant.Group, Started: m.cfg.Clock()})
+	return m.issueTicket(ticketClaims{Name: id.Name, DisplayName: id.DisplayName, Group: binding.Group, Started: m.cfg.Clock()})
 }
 
 // Renew returns s with a new ticket that lasts for IdleTimeout, within MaxLifetime. It returns
-// ErrEnded if s has ended meanwhile.
+// ErrSessionEnded if s has ended meanwhile.
 func (m *Manager) Renew(s Session) (Session, error) {
-	if _, err := m.Open(s.Ticket); err != nil {
+	if _, err := m.VerifyTicket(s.Ticket); err != nil {
 		return Session{}, err
 	}
 
 	return m.issueTicket(s.claims)
 }
 
-func (m *Manager) issueTicket(c claims) (Session, error) {
+func (m *Manager) issueTicket(c ticketClaims) (Session, error) {
 	now := m.cfg.Clock()
 	c.Expires = now.Add(min(IdleTimeout, MaxLifetime-now.Sub(c.Started)))
 	ciphertext, err := m.cfg.TicketKey.Encrypt(c)
@@ -156,21 +157,21 @@ func (m *Manager) issueTicket(c claims) (Session, error) {
 		return Session{}, err
 	}
 
-	return m.Open(TicketPrefix + ciphertext)
+	return m.VerifyTicket(TicketPrefix + ciphertext)
 }
 
-// Open returns the session of a ticket, or ErrEnded.
-func (m *Manager) Open(ticket string) (Session, error) {
-	var c claims
+// VerifyTicket returns the session of a ticket, or ErrSessionEnded.
+func (m *Manager) VerifyTicket(ticket string) (Session, error) {
+	var c ticketClaims
 	if encrypted, ok := strings.CutPrefix(ticket, TicketPrefix); !ok || !m.cfg.TicketKey.Decrypt(encrypted, &c) {
-		return Session{}, ErrEnded
+		return Session{}, ErrSessionEnded
 	}
 
 	principal, err := m.principalOf(c)
 	expiresIn := c.Expires.Sub(m.cfg.Clock())
 	// The upper bound rejects tickets from a node whose clock was far ahead.
 	if err != nil || expiresIn <= 0 || expiresIn > 2*IdleTimeout {
-		return Session{}, ErrEnded
+		return Session{}, ErrSessionEnded
 	}
 
 	userID := sm3.Sum([]byte(cmp.Or(principal.Role, access.RoleAuthority) + "\n" + principal.Authority + "\n" + principal.Name)).
@@ -179,7 +180,7 @@ func (m *Manager) Open(ticket string) (Session, error) {
 	defer m.mu.Unlock()
 
 	if !c.Request && c.Started.UnixNano() <= m.signOuts[userID] {
-		return Session{}, ErrEnded
+		return Session{}, ErrSessionEnded
 	}
 
 	return Session{
@@ -192,13 +193,13 @@ func (m *Manager) Open(ticket string) (Session, error) {
 	}, nil
 }
 
-func (m *Manager) principalOf(c claims) (access.Principal, error) {
+func (m *Manager) principalOf(c ticketClaims) (access.Principal, error) {
 	if c.Digest != "" {
 		return m.cfg.Tokens.ByDigest(c.Digest)
 	}
 
-	grant, err := access.ChooseRoleBinding(m.cfg.Grants, []string{c.Group}, "")
-	return access.Principal{Name: c.Name, Role: grant.Role, Authority: grant.Authority}, err
+	binding, err := access.ChooseRoleBinding(m.cfg.RoleBindings, []string{c.Group}, "")
+	return access.Principal{Name: c.Name, Role: binding.Role, Authority: binding.Authority}, err
 }
 
 // ByDigest calls access.Tokens.ByDigest.
@@ -207,12 +208,12 @@ func (m *Manager) ByDigest(digest string) (access.Principal, error) {
 }
 
 // Principal implements access.Authenticator for both tickets and access tokens. It fails with
-// ErrEnded or access.ErrUnknownToken.
+// ErrSessionEnded or access.ErrUnknownToken.
 func (m *Manager) Principal(secret string) (access.Principal, error) {
 	if !strings.HasPrefix(secret, TicketPrefix) {
 		return m.cfg.Tokens.Principal(secret)
 	}
 
-	s, err := m.Open(secret)
+	s, err := m.VerifyTicket(secret)
 	return s.Principal, err
 }

@@ -39,8 +39,8 @@ func TestIdleTimeout(t *testing.T) {
 		time.Sleep(15*time.Minute - time.Second)
 		wantOpen(t, "after 14:59", m, s, nil)
 		time.Sleep(time.Second)
-		wantOpen(t, "after 15:00", m, s, ErrEnded)
-		if _, err := m.Renew(s); !errors.Is(err, ErrEnded) {
+		wantOpen(t, "after 15:00", m, s, ErrSessionEnded)
+		if _, err := m.Renew(s); !errors.Is(err, ErrSessionEnded) {
 			t.Errorf("Renew(expired) = %v, want ErrEnded", err)
 		}
 	})
@@ -59,14 +59,14 @@ func TestMaxLifetime(t *testing.T) {
 		}
 
 		time.Sleep(10 * time.Minute)
-		wantOpen(t, "after 8 h", m, s, ErrEnded)
+		wantOpen(t, "after 8 h", m, s, ErrSessionEnded)
 	})
 }
 
 func TestRemovedToken(t *testing.T) {
 	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
 		m.cfg.Tokens.Set(access.SettingsInfo{}, nil)
-		wantOpen(t, "without its token", m, s, ErrEnded)
+		wantOpen(t, "without its token", m, s, ErrSessionEnded)
 	})
 }
 
@@ -77,8 +77,8 @@ func TestOtherNodes(t *testing.T) {
 		foreign.TicketKey[0]++
 		behind.Clock = func() time.Time { return time.Now().Add(-time.Hour) }
 		wantOpen(t, "in the same cluster", New(m.cfg), s, nil)
-		wantOpen(t, "in another cluster", New(foreign), s, ErrEnded)
-		wantOpen(t, "from the future", New(behind), s, ErrEnded)
+		wantOpen(t, "in another cluster", New(foreign), s, ErrSessionEnded)
+		wantOpen(t, "from the future", New(behind), s, ErrSessionEnded)
 	})
 }
 
@@ -91,7 +91,7 @@ func TestEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		wantOpen(t, "of a renewed copy after signing out", m, copied, ErrEnded)
+		wantOpen(t, "of a renewed copy after signing out", m, copied, ErrSessionEnded)
 	})
 }
 
@@ -103,13 +103,13 @@ func TestSignOutSurvivesARestart(t *testing.T) {
 			t.Error("SignOut() without a directory = nil, want an error")
 		}
 
-		wantOpen(t, "although the write failed", m, s, ErrEnded)
+		wantOpen(t, "although the write failed", m, s, ErrSessionEnded)
 		restarted := New(m.cfg)
 		if err := errors.Join(os.Mkdir(dir, 0o700), m.RecordSignOuts(nil), restarted.LoadSignOuts()); err != nil {
 			t.Fatal(err)
 		}
 
-		wantOpen(t, "after a restart", restarted, s, ErrEnded)
+		wantOpen(t, "after a restart", restarted, s, ErrSessionEnded)
 		if err := os.Truncate(m.cfg.SignOutFile, 5); err != nil || New(m.cfg).LoadSignOuts() == nil {
 			t.Errorf("LoadSignOuts() of a truncated file = nil, want an error; truncating: %v", err)
 		}
@@ -121,7 +121,7 @@ func TestGrants(t *testing.T) {
 		{Group: "ops", Role: access.RoleOperator},
 		{Group: "police", Role: access.RoleAuthority, Authority: "X"},
 	}
-	m := New(Config{Grants: grants, Clock: time.Now})
+	m := New(Config{RoleBindings: grants, Clock: time.Now})
 	for _, c := range []struct {
 		groups          []string
 		preferred, want string
@@ -138,7 +138,7 @@ func TestGrants(t *testing.T) {
 		}
 
 		if err == nil {
-			wantOpen(t, "without its grant", New(Config{Clock: time.Now}), s, ErrEnded)
+			wantOpen(t, "without its grant", New(Config{Clock: time.Now}), s, ErrSessionEnded)
 		}
 	}
 }
