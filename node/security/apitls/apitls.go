@@ -25,7 +25,7 @@ import (
 // Config names the files.
 type Config struct {
 	CertFile  string // PEM: the leaf, then its intermediates
-	KeyFile   string // PEM in a keyfile.Secret
+	KeyFile   string // PEM in a keyfile.SecretFile
 	Protector keyfile.Protector
 	Logger    *slog.Logger
 }
@@ -33,7 +33,7 @@ type Config struct {
 // A Reloader holds the latest usable pair of certificate and key. It is safe for concurrent use.
 type Reloader struct {
 	cfg      Config
-	key      *keyfile.Secret
+	keyFile  *keyfile.Secret
 	keyPair  atomic.Pointer[tls.Certificate]
 	throttle reload.Throttle
 }
@@ -41,7 +41,7 @@ type Reloader struct {
 // Open reads the files. It accepts an expired certificate, so that the node still starts and votes
 // in its cluster.
 func Open(cfg Config) (*Reloader, error) {
-	reloader := &Reloader{cfg: cfg, key: keyfile.NewSecret(cfg.KeyFile, cfg.Protector)}
+	reloader := &Reloader{cfg: cfg, keyFile: keyfile.NewSecret(cfg.KeyFile, cfg.Protector)}
 	if err := reloader.load(); err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func (r *Reloader) load() error {
 		return err
 	}
 
-	key, err := r.key.Load()
+	key, err := r.keyFile.Load()
 	if err != nil {
 		return err
 	}
@@ -100,14 +100,14 @@ func (r *Reloader) load() error {
 		return fmt.Errorf("reading %s and %s: %w", r.cfg.CertFile, r.cfg.KeyFile, err)
 	}
 
-	old := r.keyPair.Load()
+	oldPair := r.keyPair.Load()
 	leaf := pair.Leaf
-	if old != nil && isValidNow(old.Leaf) && !isValidNow(leaf) {
+	if oldPair != nil && isValidNow(oldPair.Leaf) && !isValidNow(leaf) {
 		return fmt.Errorf("reading %s: the certificate is valid only from %s to %s",
 			r.cfg.CertFile, leaf.NotBefore, leaf.NotAfter)
 	}
 
-	if old == nil || !old.Leaf.Equal(leaf) {
+	if oldPair == nil || !oldPair.Leaf.Equal(leaf) {
 		r.cfg.Logger.Info("loaded the HTTPS certificate",
 			"sha256", fmt.Sprintf("%x", sha256.Sum256(leaf.Raw)), "expires", leaf.NotAfter)
 	}
