@@ -47,7 +47,7 @@ type changeAudit struct {
 	last auditlog.Entry
 }
 
-func (a *changeAudit) Begin(auditlog.Entry) error { return nil }
+func (a *changeAudit) BeginChange(auditlog.Entry) error { return nil }
 
 func (a *changeAudit) Commit(e auditlog.Entry) error {
 	a.last = e

@@ -44,7 +44,7 @@ func (s *Server) OpenAudit(r AuditRegistry) error {
 	settings := s.Config.AuditSettings()
 	s.Audit, err = auditlog.Open(auditlog.Config{
 		Dir:                  settings.Dir,
-		Name:                 auditLogName(s.Config),
+		LogName:              auditLogName(s.Config),
 		CheckpointFile:       settings.Checkpoint,
 		HighWaterMark:        mark,
 		SigningKey:           s.Keys.Audit,
@@ -93,7 +93,7 @@ func auditHighWaterMark(cfg *config.Config) (witness auditlog.Witness, err error
 	}
 
 	mark, err := keyclient.HighWaterMarkOf(key, "audit/"+auditLogName(cfg))
-	return auditlog.Witness{Number: mark.Number, Digest: mark.Payload}, err
+	return auditlog.Witness{LineNumber: mark.Number, Digest: mark.Payload}, err
 }
 
 // AuditVerifyConfig describes the audit log of a node on this machine for auditlog.Verify and
@@ -102,10 +102,10 @@ func auditHighWaterMark(cfg *config.Config) (witness auditlog.Witness, err error
 func AuditVerifyConfig(cfg *config.Config, trustedKeys []*sm2sig.PublicKey) (auditlog.VerifyConfig, error) {
 	settings := cfg.AuditSettings()
 	verifyCfg := auditlog.VerifyConfig{
-		Dir:     settings.Dir,
-		LogName: auditLogName(cfg),
-		Keys:    trustedKeys,
-		Now:     trust.TimeOf(time.Now()),
+		Dir:         settings.Dir,
+		LogName:     auditLogName(cfg),
+		TrustedKeys: trustedKeys,
+		Now:         trust.TimeOf(time.Now()),
 	}
 	if cfg.Keys.AuditFile == "" {
 		return verifyCfg, errors.New("the node has no audit log, because its directory has no audit-N.pem")

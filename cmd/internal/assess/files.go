@@ -138,7 +138,7 @@ func (c *collector) checkAuditLog(opts Options) {
 	case err != nil:
 		check.recordObservation(false, "%s", errorInChinese(err))
 	case report.Witnessed == 0 ||
-		slices.ContainsFunc(report.Unsigned, func(s auditlog.Span) bool { return s.From <= report.Witnessed }):
+		slices.ContainsFunc(report.Unsigned, func(s auditlog.LineRange) bool { return s.From <= report.Witnessed }):
 		check.skip("未发现篡改，但部分内容没有签名或见证，详见 hutong audit verify")
 	default:
 		check.recordObservation(
@@ -172,7 +172,7 @@ func (c *collector) tamperWithLog(log auditlog.VerifyConfig) {
 	}
 
 	log.Dir, err = os.MkdirTemp(c.scratchDir, "")
-	hasFinding := func(code auditlog.Code, content []byte) bool {
+	hasFinding := func(code auditlog.FindingCode, content []byte) bool {
 		var r *auditlog.Report
 		if err == nil {
 			err = os.WriteFile(filepath.Join(log.Dir, name), content, 0o600)
@@ -188,12 +188,12 @@ func (c *collector) tamperWithLog(log auditlog.VerifyConfig) {
 	tampered := slices.Clone(text)
 	thirdLineStart := len(lines[0]) + len(lines[1])
 	tampered[thirdLineStart-2] ^= 1
-	corruptCopies := map[auditlog.Code][]byte{
+	corruptCopies := map[auditlog.FindingCode][]byte{
 		auditlog.LineRemoved:  slices.Concat(lines[0], text[thirdLineStart:]),
 		auditlog.LineChanged:  tampered,
 		auditlog.EndTruncated: lines[0],
 	}
-	detectedCodes := slices.DeleteFunc(slices.Sorted(maps.Keys(corruptCopies)), func(code auditlog.Code) bool {
+	detectedCodes := slices.DeleteFunc(slices.Sorted(maps.Keys(corruptCopies)), func(code auditlog.FindingCode) bool {
 		return hasFinding(code, text) || !hasFinding(code, corruptCopies[code])
 	})
 	if err != nil {

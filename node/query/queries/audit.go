@@ -27,7 +27,7 @@ func (h auditedHome) Ask(ctx context.Context, q query.Query) query.Answer {
 	_ = Normalize(&normalized) // Home.Ask reports the error
 	entry.NoteQuery(&normalized)
 	tryLater := query.Answer{ID: q.ID, Outcome: query.TryLater}
-	if auditlog.IsChange(&q) && h.auditLog.Begin(entry) != nil {
+	if auditlog.IsChange(&q) && h.auditLog.BeginChange(entry) != nil {
 		return tryLater
 	}
 

@@ -28,7 +28,7 @@ const ActionOmitted = "omitted"
 type Entry struct {
 	Time    trust.Time `json:"time"`             // set by the Log
 	Action  string     `json:"action"`           // from a fixed set, such as the patterns of routes
-	Outcome string     `json:"outcome,omitzero"` // Begun, an HTTP status, or the result of a verdict or query
+	Outcome string     `json:"outcome,omitzero"` // OutcomeBegun, an HTTP status, or the result of a verdict or query
 	Refused bool       `json:"refused,omitzero"`
 	Request string     `json:"request,omitzero"` // pairs an OutcomeBegun entry with its final outcome
 
@@ -43,13 +43,13 @@ type Entry struct {
 // Note adds an item to About, unless value is empty.
 func (e *Entry) Note(kind, value string) {
 	if value != "" {
-		e.About = append(e.About, Item(kind, value))
+		e.About = append(e.About, FormatItem(kind, value))
 	}
 }
 
-// Item returns an item of Entry.About. All spellings of an identifier, or of a holder's number or
-// name, give the same item.
-func Item(kind, value string) string {
+// FormatItem returns an item of Entry.About. All spellings of an identifier, or of a holder's
+// number or name, give the same item.
+func FormatItem(kind, value string) string {
 	switch kind {
 	case "name":
 		value = names.Key(value)
@@ -128,8 +128,8 @@ func sanitize(s string) string {
 	}, s[:min(len(s), maxTextBytes)])
 }
 
-// appendParts appends e as one or more entries within the bounds of a stored entry.
-func (e Entry) appendParts(parts []Entry) []Entry {
+// appendSplitEntries appends e as one or more entries within the bounds of a stored entry.
+func (e Entry) appendSplitEntries(parts []Entry) []Entry {
 	e.About = slices.Clone(e.About)
 	for i := range e.About {
 		e.About[i] = sanitize(e.About[i])

@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
 )
 
-// A Record is a decrypted entry with its position in the log.
-type Record struct {
+// An ExportedEntry is a decrypted entry with its position in the log.
+type ExportedEntry struct {
 	Log    string `json:"log"`
 	Line   uint64 `json:"line"`   // shared by all entries in a block
 	Signed bool   `json:"signed"` // an unbroken chain leads from it to a trusted signature of the same process
@@ -17,39 +17,39 @@ type Record struct {
 }
 
 // Export is like Verify, and also passes each entry to emit, in order. It stops at emit's first
-// error. unreadable counts the entries that none of the readers' keys decrypts, or that follow a
-// corrupt block in its run. The entries between two signatures stay in memory.
+// error. unreadableCount counts the entries that none of the readers' keys decrypts, or that follow
+// a corrupt block in its run. The entries between two signatures stay in memory.
 func Export(
-	c VerifyConfig,
-	readers []*sm2sig.PrivateKey,
-	emit func(*Record) error,
-) (r *Report, unreadable int, err error) {
-	x := &exporter{readerKeys: readers, emit: emit}
-	r, err = verify(c, x)
+	cfg VerifyConfig,
+	readerKeys []*sm2sig.PrivateKey,
+	emit func(*ExportedEntry) error,
+) (r *Report, unreadableCount int, err error) {
+	x := &exporter{readerKeys: readerKeys, emit: emit}
+	r, err = verify(cfg, x)
 	return r, x.unreadableCount, err
 }
 
 // An exporter decrypts the entries that a scanner passes to it. A nil exporter does nothing.
 type exporter struct {
 	readerKeys []*sm2sig.PrivateKey
-	emit       func(*Record) error
+	emit       func(*ExportedEntry) error
 
 	logName         string
 	cipher          *sm4.Cipher // nil if the segment is for other readers
-	unpacker        unpacker
-	pendingRecords  []*Record // awaiting their signature
+	decoder         blockDecoder
+	pendingEntries  []*ExportedEntry // awaiting their signature
 	unreadableCount int
 	err             error
 }
 
-func (x *exporter) beginSegment(h *header) {
+func (x *exporter) beginSegment(h *segmentHeader) {
 	if x == nil {
 		return
 	}
 
 	x.logName = h.Log
 	x.cipher = nil
-	x.unpacker = unpacker{}
+	x.decoder = blockDecoder{}
 	for _, reader := range x.readerKeys {
 		for _, segmentKey := range h.Keys {
 			if segmentKey.Reader != reader.Public().ID() {
@@ -68,25 +68,25 @@ func (x *exporter) beginSegment(h *header) {
 }
 
 // addBlock reads the block of a line, as parseEntries returns it.
-func (x *exporter) addBlock(line uint64, count int, blockBase64 []byte) {
+func (x *exporter) addBlock(lineNumber uint64, entryCount int, blockBase64 []byte) {
 	if x == nil {
 		return
 	}
 
 	var entries []Entry
 	if ciphertext, err := base64.StdEncoding.Strict().AppendDecode(nil, blockBase64); err == nil && x.cipher != nil {
-		if block, err := x.cipher.Decrypt(ciphertext, numberBytes(line)); err == nil {
-			entries = x.unpacker.unpack(line, block)
+		if block, err := x.cipher.Decrypt(ciphertext, encodeLineNumber(lineNumber)); err == nil {
+			entries = x.decoder.decodeBlock(lineNumber, block)
 		}
 	}
 
-	if len(entries) != count {
-		x.unreadableCount += count
+	if len(entries) != entryCount {
+		x.unreadableCount += entryCount
 		return
 	}
 
 	for _, e := range entries {
-		x.pendingRecords = append(x.pendingRecords, &Record{Log: x.logName, Line: line, Entry: e})
+		x.pendingEntries = append(x.pendingEntries, &ExportedEntry{Log: x.logName, Line: lineNumber, Entry: e})
 	}
 }
 
@@ -95,14 +95,14 @@ func (x *exporter) emitPending(isSigned bool) {
 		return
 	}
 
-	for _, r := range x.pendingRecords {
+	for _, r := range x.pendingEntries {
 		r.Signed = isSigned
 		if x.err == nil {
 			x.err = x.emit(r)
 		}
 	}
 
-	x.pendingRecords = nil
+	x.pendingEntries = nil
 }
 
 func (x *exporter) exportErr() error {

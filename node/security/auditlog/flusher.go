@@ -15,9 +15,9 @@ import (
 // Intervals in seconds. Anonymous entries wait longer than others, because a trickle of them would
 // cost a signature each.
 const (
-	anonymousFlushInterval = 10
-	summaryInterval        = 60
-	expiryInterval         = 3600
+	anonymousFlushSeconds = 10
+	omittedSummarySeconds = 60
+	expiryCheckSeconds    = 3600
 )
 
 // After a signature that failed or took over slowSignThreshold, the log writes without signatures
@@ -43,7 +43,7 @@ func (f *flusher) run(ctx context.Context) {
 
 	for seconds := 0; ; {
 		select {
-		case <-f.wake:
+		case <-f.wakeCh:
 			f.flush()
 		case <-ticker.C:
 			seconds++
@@ -56,20 +56,20 @@ func (f *flusher) run(ctx context.Context) {
 }
 
 func (f *flusher) runPeriodicTasks(elapsedSeconds int) {
-	if elapsedSeconds%summaryInterval == 0 {
+	if elapsedSeconds%omittedSummarySeconds == 0 {
 		f.summarizeOmitted()
 	}
 
 	freeBytes := f.cfg.FreeBytes()
 	f.mu.Lock()
 	f.freeBytes = freeBytes
-	isFlushDue := f.pendingBatch.hasNamedEntry || f.state.Unwritable || elapsedSeconds%anonymousFlushInterval == 0
+	isFlushDue := f.pendingBatch.hasAuthenticatedEntry || f.state.Unwritable || elapsedSeconds%anonymousFlushSeconds == 0
 	f.mu.Unlock()
 	if isFlushDue {
 		f.flush()
 	}
 
-	if elapsedSeconds%expiryInterval == 0 && !f.cfg.ClockInDoubt() {
+	if elapsedSeconds%expiryCheckSeconds == 0 && !f.cfg.ClockInDoubt() {
 		if err := f.expireSegments(); err != nil {
 			f.cfg.Logger.Warn("deleting expired segments of the audit log", "error", err)
 		}
@@ -159,7 +159,7 @@ func (f *flusher) saveCheckpoint() {
 		f.savedCheckpoint = checkpoint
 	}
 
-	if f.setFailureFlag(&f.state.Unwitnessed, err) {
+	if f.setFailureFlag(&f.state.CheckpointStale, err) {
 		f.cfg.Logger.Error("saving the checkpoint of the audit log", "error", err)
 	}
 }
@@ -174,8 +174,8 @@ func (f *flusher) summarizeOmitted() {
 		return
 	}
 
-	for s, n := range f.omittedCounts {
-		entry.Note("count", strings.TrimSpace(fmt.Sprintf("%d %s %s", n, s.action, s.principal)))
+	for key, count := range f.omittedCounts {
+		entry.Note("count", strings.TrimSpace(fmt.Sprintf("%d %s %s", count, key.action, key.principal)))
 	}
 
 	slices.Sort(entry.About)
@@ -188,7 +188,7 @@ func (f *flusher) summarizeOmitted() {
 func (f *flusher) expireSegments() error {
 	expiredSegments, err := f.writer.announceExpiry()
 	f.flush()
-	if err != nil || !f.writer.endsWithSignature || len(f.writer.pending) > 0 {
+	if err != nil || !f.writer.endsWithSignature || len(f.writer.pendingLines) > 0 {
 		return err
 	}
 

@@ -47,21 +47,21 @@ const (
 
 // A line is one link of the chain.
 type line struct {
-	number uint64 // starts at 1 and continues across segments
-	chain  trust.Digest
-	kind   string
-	body   []byte
+	number    uint64 // starts at 1 and continues across segments
+	chainHash trust.Digest
+	kind      string
+	body      []byte
 }
 
-// computeChain returns the chain value that l must have after previous.
-func (l *line) computeChain(previous trust.Digest) trust.Digest {
-	return sm3.Sum(previous[:], numberBytes(l.number), []byte(l.kind+" "), l.body)
+// computeChainHash returns the chain value that l must have after previous.
+func (l *line) computeChainHash(previous trust.Digest) trust.Digest {
+	return sm3.Sum(previous[:], encodeLineNumber(l.number), []byte(l.kind+" "), l.body)
 }
 
-func numberBytes(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+func encodeLineNumber(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 func (l *line) appendTo(b []byte) []byte {
-	return fmt.Appendf(b, "%d %x %s %s\n", l.number, l.chain[:], l.kind, l.body)
+	return fmt.Appendf(b, "%d %x %s %s\n", l.number, l.chainHash[:], l.kind, l.body)
 }
 
 // parseLine accepts exactly the output of appendTo. The body aliases text.
@@ -89,8 +89,8 @@ func parseEntries(body []byte) (count int, block []byte) {
 	return int(n), block
 }
 
-// A header is the body of a segment's first line.
-type header struct {
+// A segmentHeader is the body of a segment's first line.
+type segmentHeader struct {
 	Log      string       `json:"log"`
 	Segment  uint64       `json:"segment"`
 	Time     trust.Time   `json:"time"`
@@ -101,7 +101,7 @@ type header struct {
 	// unsigned lines.
 	Start bool `json:"start,omitzero"`
 	// Found is set if the process found that the log contradicted its witnesses.
-	Found Code `json:"found,omitzero"`
+	Found FindingCode `json:"found,omitzero"`
 	// Discarded is the number of bytes from an interrupted write that the process removed.
 	Discarded uint64 `json:"discarded,omitzero"`
 }
@@ -112,8 +112,8 @@ type wrappedKey struct {
 	Key    []byte      `json:"key"`
 }
 
-// An expiry announces the deletion of all segments with a number lower than Before.
-type expiry struct {
+// An expiryNotice announces the deletion of all segments with a number lower than Before.
+type expiryNotice struct {
 	Before uint64 `json:"before"`
 }
 

@@ -31,7 +31,7 @@ const (
 // optional.
 type Config struct {
 	Dir            string // one process at a time may use it
-	Name           string // province/node
+	LogName        string // province/node
 	CheckpointFile string // file outside Dir that receives the latest signature
 	HighWaterMark  Witness
 	SigningKey     *sm2sig.PrivateKey
@@ -57,9 +57,9 @@ type Log struct {
 	cfg Config
 	// These limit the bytes of anonymous entries. They are separate, so that a busy service counter
 	// cannot hide a failed sign-in.
-	lookupQuota, refusalQuota *rate.Limiter
-	wake, done                chan struct{}
-	stop                      context.CancelFunc
+	anonymousLookupQuota, anonymousRefusalQuota *rate.Limiter
+	wakeCh, done                                chan struct{}
+	stop                                        context.CancelFunc
 
 	mu                   sync.Mutex
 	pendingBatch         *entryBatch
@@ -71,11 +71,11 @@ type Log struct {
 
 // An entryBatch holds the entries that share one write and one signature.
 type entryBatch struct {
-	entries       []Entry
-	bytes         int
-	hasNamedEntry bool // at least one entry is not anonymous
-	done          chan struct{}
-	err           error // set before done is closed
+	entries               []Entry
+	byteCount             int
+	hasAuthenticatedEntry bool // at least one entry is not anonymous
+	done                  chan struct{}
+	err                   error // set before done is closed
 }
 
 type omittedKey struct{ action, principal string }
@@ -97,14 +97,14 @@ func Open(cfg Config) (*Log, error) {
 
 	newDailyQuota := func(bytes int64) *rate.Limiter { return rate.NewLimiter(rate.Limit(bytes)/(24*3600), int(bytes/2)) }
 	l := &Log{
-		cfg:           cfg,
-		lookupQuota:   newDailyQuota(cfg.AnonymousBytesPerDay * 3 / 4),
-		refusalQuota:  newDailyQuota(cfg.AnonymousBytesPerDay / 4),
-		freeBytes:     cfg.FreeBytes(),
-		wake:          make(chan struct{}, 1),
-		done:          make(chan struct{}),
-		pendingBatch:  &entryBatch{done: make(chan struct{})},
-		omittedCounts: map[omittedKey]uint64{},
+		cfg:                   cfg,
+		anonymousLookupQuota:  newDailyQuota(cfg.AnonymousBytesPerDay * 3 / 4),
+		anonymousRefusalQuota: newDailyQuota(cfg.AnonymousBytesPerDay / 4),
+		freeBytes:             cfg.FreeBytes(),
+		wakeCh:                make(chan struct{}, 1),
+		done:                  make(chan struct{}),
+		pendingBatch:          &entryBatch{done: make(chan struct{})},
+		omittedCounts:         map[omittedKey]uint64{},
 	}
 	f := &flusher{Log: l, writer: writer{cfg: &l.cfg}}
 	report, err := f.writer.resume()
@@ -133,26 +133,27 @@ func (l *Log) Add(e Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if l.admit(&e, size) {
+	if l.admitOrOmit(&e, size) {
 		l.enqueue(&e, size)
-		if l.pendingBatch.bytes > maxQueuedBytes/16 && !l.state.Unwritable {
+		if l.pendingBatch.byteCount > maxQueuedBytes/16 && !l.state.Unwritable {
 			l.requestFlush()
 		}
 	}
 }
 
-// Begin records that a change is about to happen, so that a crash cannot hide it. The caller must
-// not make the change if Begin fails. Anonymous entries count against the quota of refusals.
-func (l *Log) Begin(e Entry) error {
+// BeginChange records that a change is about to happen, so that a crash cannot hide it. The caller
+// must not make the change if BeginChange fails. Anonymous entries count against the quota of
+// refusals.
+func (l *Log) BeginChange(e Entry) error {
 	e.Outcome = OutcomeBegun
 	l.mu.Lock()
 	unwritable := l.state.Unwritable
-	skip := !unwritable && e.Who == "" && !l.admit(&e, e.estimateSize()+flushOverhead)
+	isOmitted := !unwritable && e.Who == "" && !l.admitOrOmit(&e, e.estimateSize()+flushOverhead)
 	l.mu.Unlock()
 	switch {
 	case unwritable:
 		return ErrUnavailable
-	case skip:
+	case isOmitted:
 		return nil
 	}
 
@@ -163,7 +164,7 @@ func (l *Log) Begin(e Entry) error {
 // quotas, so the action must have been authorized. It returns ErrUnavailable if the disk fails or
 // takes over five seconds.
 func (l *Log) Commit(e Entry) error {
-	batch, writable := l.submit(&e)
+	batch, writable := l.enqueueForCommit(&e)
 	if !writable {
 		return ErrUnavailable
 	}
@@ -181,16 +182,16 @@ func (l *Log) Commit(e Entry) error {
 }
 
 // CommitAsync is like Commit, but does not wait.
-func (l *Log) CommitAsync(e Entry) { l.submit(&e) }
+func (l *Log) CommitAsync(e Entry) { l.enqueueForCommit(&e) }
 
-func (l *Log) submit(e *Entry) (batch *entryBatch, writable bool) {
+func (l *Log) enqueueForCommit(e *Entry) (batch *entryBatch, writable bool) {
 	e.redactSecrets(l.cfg.IsSecret)
 	e.Time = l.cfg.Now()
 	size := e.estimateSize()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if l.pendingBatch.bytes >= 2*maxQueuedBytes {
+	if l.pendingBatch.byteCount >= 2*maxQueuedBytes {
 		l.countOmitted(e)
 		return nil, false
 	}
@@ -204,17 +205,17 @@ func (l *Log) submit(e *Entry) (batch *entryBatch, writable bool) {
 	return l.pendingBatch, true
 }
 
-// admit reports whether e is within the limits, and counts it as omitted if not. The caller must
-// hold mu, as it must for countOmitted and enqueue.
-func (l *Log) admit(e *Entry, size int) bool {
-	ok := l.pendingBatch.bytes < maxQueuedBytes && l.freeBytes >= l.cfg.MinFreeBytes
+// admitOrOmit reports whether e is within the limits, and counts it as omitted if not. The caller
+// must hold mu, as it must for countOmitted and enqueue.
+func (l *Log) admitOrOmit(e *Entry, size int) bool {
+	ok := l.pendingBatch.byteCount < maxQueuedBytes && l.freeBytes >= l.cfg.MinFreeBytes
 	if e.Who == "" {
-		quota := l.lookupQuota
+		quota := l.anonymousLookupQuota
 		if e.Refused || e.Outcome == OutcomeBegun {
-			quota = l.refusalQuota
+			quota = l.anonymousRefusalQuota
 		}
 
-		ok = l.pendingBatch.bytes < maxQueuedBytes/2 && l.freeBytes >= 2*l.cfg.MinFreeBytes &&
+		ok = l.pendingBatch.byteCount < maxQueuedBytes/2 && l.freeBytes >= 2*l.cfg.MinFreeBytes &&
 			quota.AllowN(time.Now(), size)
 	}
 
@@ -230,20 +231,20 @@ func (l *Log) countOmitted(e *Entry) {
 	if e.Who == "" {
 		l.state.OmittedAnonymous++
 	} else {
-		l.state.OmittedNamed++
+		l.state.OmittedAuthenticated++
 	}
 }
 
 func (l *Log) enqueue(e *Entry, size int) {
 	batch := l.pendingBatch
 	batch.entries = append(batch.entries, *e)
-	batch.bytes = batch.bytes + size + queuedEntryOverhead
-	batch.hasNamedEntry = batch.hasNamedEntry || e.Who != ""
+	batch.byteCount = batch.byteCount + size + queuedEntryOverhead
+	batch.hasAuthenticatedEntry = batch.hasAuthenticatedEntry || e.Who != ""
 }
 
 func (l *Log) requestFlush() {
 	select {
-	case l.wake <- struct{}{}:
+	case l.wakeCh <- struct{}{}:
 	default:
 	}
 }

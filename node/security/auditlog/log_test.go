@@ -53,7 +53,7 @@ func newSite(t *testing.T) *site {
 	s.cfg = Config{
 		Dir:                  filepath.Join(dir, "audit"),
 		CheckpointFile:       filepath.Join(dir, "checkpoint"),
-		Name:                 "310000/a",
+		LogName:              "310000/a",
 		Retention:            MinRetention,
 		AnonymousBytesPerDay: 1 << 20,
 		MinFreeBytes:         100,
@@ -81,14 +81,14 @@ func (s *site) rotate() {
 }
 
 func (s *site) Sign(message []byte) ([]byte, error) {
-	var stated statement
+	var stated signaturePayload
 	check(strictjson.Unmarshal(message[bytes.IndexByte(message, '{'):], &stated))
 	if s.down.Load() {
 		return nil, sm2sig.ErrUnavailable
 	}
 
-	if old := s.mark.Swap(&Witness{Number: stated.Number, Digest: stated.digest()}); stated.Number <= old.Number {
-		s.t.Errorf("asked to sign line %d after line %d", stated.Number, old.Number)
+	if old := s.mark.Swap(&Witness{LineNumber: stated.Number, Digest: stated.digest()}); stated.Number <= old.LineNumber {
+		s.t.Errorf("asked to sign line %d after line %d", stated.Number, old.LineNumber)
 	}
 
 	return s.key.SignRaw(message)
@@ -120,16 +120,16 @@ func (s *site) run() State {
 func (s *site) check() VerifyConfig {
 	kept, _ := ReadCheckpoint(s.cfg.CheckpointFile)
 	return VerifyConfig{
-		Dir:       s.cfg.Dir,
-		LogName:   s.cfg.Name,
-		Keys:      s.trusted,
-		Now:       s.cfg.Now(),
-		Witnesses: []Witness{*s.mark.Load(), kept},
+		Dir:         s.cfg.Dir,
+		LogName:     s.cfg.LogName,
+		TrustedKeys: s.trusted,
+		Now:         s.cfg.Now(),
+		Witnesses:   []Witness{*s.mark.Load(), kept},
 	}
 }
 
-func (s *site) export() (r *Report, all []*Record) {
-	r, _, err := Export(s.check(), []*sm2sig.PrivateKey{s.reader}, func(r *Record) error {
+func (s *site) export() (r *Report, all []*ExportedEntry) {
+	r, _, err := Export(s.check(), []*sm2sig.PrivateKey{s.reader}, func(r *ExportedEntry) error {
 		all = append(all, r)
 		return nil
 	})
@@ -138,17 +138,17 @@ func (s *site) export() (r *Report, all []*Record) {
 	return r, all
 }
 
-func (s *site) wantProven() []*Record {
+func (s *site) wantProven() []*ExportedEntry {
 	s.t.Helper()
 	r, all := s.export()
-	if !r.IsProven() || r.Crashes != nil || slices.ContainsFunc(all, func(r *Record) bool { return !r.Signed }) {
+	if !r.IsProven() || r.Crashes != nil || slices.ContainsFunc(all, func(r *ExportedEntry) bool { return !r.Signed }) {
 		s.t.Fatalf("report = %+v, want a proven log", r)
 	}
 
 	return all
 }
 
-func (s *site) want(c VerifyConfig, code Code) {
+func (s *site) want(c VerifyConfig, code FindingCode) {
 	s.t.Helper()
 	if r := must(Verify(c)); r.IsProven() || r.Err() == nil || r.Findings[0].Code != code {
 		s.t.Errorf("findings = %v, want %s first", r.Findings, code)
@@ -168,7 +168,7 @@ func rechain(lines []string) []string {
 	for i := 1; i < len(lines); i++ {
 		l, _ := parseLine([]byte(lines[i]))
 		l.number = previous.number + 1
-		l.chain = l.computeChain(previous.chain)
+		l.chainHash = l.computeChainHash(previous.chainHash)
 		lines[i] = string(l.appendTo(nil))
 		previous = l
 	}
@@ -232,7 +232,7 @@ func TestOutages(t *testing.T) {
 		}
 
 		s.full.Store(true)
-		for _, err := range []error{l.Commit(change), l.Begin(change), l.Begin(Entry{})} {
+		for _, err := range []error{l.Commit(change), l.BeginChange(change), l.BeginChange(Entry{})} {
 			if !errors.Is(err, ErrUnavailable) {
 				t.Errorf("a change on a full disk = %v", err)
 			}
@@ -327,7 +327,7 @@ func TestExpiry(t *testing.T) {
 		s.edit(6, func(l []string) []string {
 			return rechain(append(
 				l,
-				string((&line{number: 1, kind: kindExpire, body: mustMarshal(expiry{4})}).appendTo(nil)),
+				string((&line{number: 1, kind: kindExpire, body: mustMarshal(expiryNotice{4})}).appendTo(nil)),
 			))
 		})
 

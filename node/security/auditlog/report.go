@@ -7,27 +7,27 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Code names a kind of tampering.
-type Code string
+// A FindingCode names a kind of tampering.
+type FindingCode string
 
 // The codes. Each has a text in explanations.
 const (
-	LineRemoved        Code = "line-removed"
-	LineChanged        Code = "line-changed"
-	LinesReordered     Code = "lines-reordered"
-	SegmentRemoved     Code = "segment-removed"
-	StartTruncated     Code = "start-truncated"
-	EndTruncated       Code = "end-truncated"
-	Rewritten          Code = "rewritten"
-	UntrustedSignature Code = "untrusted-signature"
-	RetiredKey         Code = "retired-key"
-	ExpiredEarly       Code = "expired-early"
-	WitnessMissing     Code = "witness-missing"
-	OtherLog           Code = "other-log"
-	OtherCheckpoint    Code = "other-checkpoint"
+	LineRemoved        FindingCode = "line-removed"
+	LineChanged        FindingCode = "line-changed"
+	LinesReordered     FindingCode = "lines-reordered"
+	SegmentRemoved     FindingCode = "segment-removed"
+	StartTruncated     FindingCode = "start-truncated"
+	EndTruncated       FindingCode = "end-truncated"
+	Rewritten          FindingCode = "rewritten"
+	UntrustedSignature FindingCode = "untrusted-signature"
+	RetiredKey         FindingCode = "retired-key"
+	ExpiredEarly       FindingCode = "expired-early"
+	WitnessMissing     FindingCode = "witness-missing"
+	OtherLog           FindingCode = "other-log"
+	OtherCheckpoint    FindingCode = "other-checkpoint"
 )
 
-var explanations = map[Code]string{
+var explanations = map[FindingCode]string{
 	LineRemoved:        "a line was removed from the audit log",
 	LineChanged:        "a line of the audit log was changed or inserted",
 	LinesReordered:     "lines of the audit log were reordered or repeated",
@@ -45,13 +45,13 @@ var explanations = map[Code]string{
 
 // A Finding locates tampering.
 type Finding struct {
-	Code    Code   `json:"code"`
-	Segment uint64 `json:"segment"`
-	Line    uint64 `json:"line"`
+	Code    FindingCode `json:"code"`
+	Segment uint64      `json:"segment"`
+	Line    uint64      `json:"line"`
 }
 
-// A Span is a range of lines, both ends included.
-type Span struct {
+// A LineRange is a range of lines, both ends included.
+type LineRange struct {
 	From uint64 `json:"from"`
 	To   uint64 `json:"to"`
 }
@@ -68,7 +68,7 @@ type Crash struct {
 type Report struct {
 	Log        string     `json:"log"`
 	Since      trust.Time `json:"since,omitzero"` // of the oldest segment
-	Lines      Span       `json:"lines"`
+	Lines      LineRange  `json:"lines"`
 	Segments   uint64     `json:"segments"`
 	Entries    uint64     `json:"entries"`
 	Signatures uint64     `json:"signatures"`
@@ -81,7 +81,7 @@ type Report struct {
 	Findings []Finding `json:"findings,omitempty"` // the first finding in each segment, and any about the start or end of the log
 	Crashes  []Crash   `json:"crashes,omitempty"`
 	// Unsigned lists the lines that their process never signed. Anyone could have written them.
-	Unsigned []Span `json:"unsigned,omitempty"`
+	Unsigned []LineRange `json:"unsigned,omitempty"`
 	// TornBytes is the size of an interrupted write at the end of the log.
 	TornBytes uint64 `json:"tornBytes,omitzero"`
 }

@@ -10,15 +10,15 @@ type State struct {
 	Unwritable bool
 	// Unsigned is true if the last attempt to sign failed.
 	Unsigned bool
-	// Unwitnessed is true if the checkpoint file is out of date because writing it failed.
-	Unwitnessed bool
+	// CheckpointStale is true if the checkpoint file is out of date because writing it failed.
+	CheckpointStale bool
 	// Tampered is true if Open found tampering in the last segments, or if the open segment was
 	// deleted, replaced or resized.
 	Tampered bool
 	// LowSpace is true if the free disk space is less than twice Config.MinFreeBytes.
 	LowSpace bool
 
-	OmittedAnonymous, OmittedNamed uint64 // entries that were only counted
+	OmittedAnonymous, OmittedAuthenticated uint64 // entries that were only counted
 }
 
 // State returns the current state.
@@ -40,7 +40,7 @@ func (s State) problems() []problem {
 	return []problem{
 		{s.Unwritable, "unwritable", "the audit log cannot be written; this node refuses changes"},
 		{s.Unsigned, "unsigned", "the audit log cannot be signed; it continues unsigned"},
-		{s.Unwitnessed, "unwitnessed", "the checkpoint of the audit log cannot be saved"},
+		{s.CheckpointStale, "unwitnessed", "the checkpoint of the audit log cannot be saved"},
 		{s.Tampered, "tampered", "the audit log was tampered with"},
 		{s.LowSpace, "low-space", "the audit log's disk is nearly full; some lookups are counted but not recorded"},
 	}
@@ -91,7 +91,7 @@ func (l *Log) Collect(out chan<- prometheus.Metric) {
 		float64(s.OmittedAnonymous),
 		"anonymous",
 	)
-	out <- prometheus.MustNewConstMetric(omittedMetric, prometheus.CounterValue, float64(s.OmittedNamed), "named")
+	out <- prometheus.MustNewConstMetric(omittedMetric, prometheus.CounterValue, float64(s.OmittedAuthenticated), "named")
 	for _, p := range s.problems() {
 		var value float64
 		if p.present {

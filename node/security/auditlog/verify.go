@@ -16,11 +16,11 @@ import (
 
 // A VerifyConfig identifies a log and the keys and witnesses that its auditor trusts.
 type VerifyConfig struct {
-	Dir       string
-	LogName   string              // the expected name; if empty, only the witnesses vouch for the name
-	Keys      []*sm2sig.PublicKey // oldest first
-	Witnesses []Witness           // obtained before the directory is read or copied
-	Now       trust.Time          // for the retention period
+	Dir         string
+	LogName     string              // the expected name; if empty, only the witnesses vouch for the name
+	TrustedKeys []*sm2sig.PublicKey // oldest first
+	Witnesses   []Witness           // obtained before the directory is read or copied
+	Now         trust.Time          // for the retention period
 }
 
 // Verify checks a log, which may be in use. Tampering is reported in the result, not as an error:
@@ -28,13 +28,13 @@ type VerifyConfig struct {
 // by a trusted key.
 func Verify(cfg VerifyConfig) (*Report, error) { return verify(cfg, nil) }
 
-func verify(cfg VerifyConfig, out *exporter) (*Report, error) {
-	if len(cfg.Keys) == 0 {
+func verify(cfg VerifyConfig, exp *exporter) (*Report, error) {
+	if len(cfg.TrustedKeys) == 0 {
 		return nil, errors.New("verifying an audit log requires a trusted key")
 	}
 
 	for _, w := range cfg.Witnesses {
-		if w.checkpoint != nil && signerIndex(w.checkpoint, cfg.Keys) < 0 {
+		if w.checkpoint != nil && signerIndex(w.checkpoint, cfg.TrustedKeys) < 0 {
 			return nil, trust.Refuse(
 				trust.RefusalCode(UntrustedSignature),
 				"the checkpoint is not signed by a trusted key",
@@ -47,7 +47,7 @@ func verify(cfg VerifyConfig, out *exporter) (*Report, error) {
 		return nil, err
 	}
 
-	s := &scanner{cfg: cfg, exporter: out}
+	s := &scanner{cfg: cfg, exporter: exp}
 	if err := s.scan(segmentNumbers); err != nil {
 		return nil, err
 	}
@@ -60,10 +60,10 @@ func verify(cfg VerifyConfig, out *exporter) (*Report, error) {
 		}
 	}
 
-	s.checkStart(segmentNumbers)
+	s.checkStartTruncation(segmentNumbers)
 	for _, w := range cfg.Witnesses {
 		if s.isFromOtherLog(w) {
-			s.Findings = append(s.Findings, Finding{OtherCheckpoint, s.segment, w.Number})
+			s.Findings = append(s.Findings, Finding{OtherCheckpoint, s.segment, w.LineNumber})
 		}
 	}
 
@@ -73,12 +73,12 @@ func verify(cfg VerifyConfig, out *exporter) (*Report, error) {
 // isFromOtherLog reports whether the auditor supplied a checkpoint of a different log. Such a
 // checkpoint gets its own finding and says nothing about the lines of this log.
 func (s *scanner) isFromOtherLog(w Witness) bool {
-	return s.cfg.Keys != nil && w.checkpoint != nil && s.Log != "" && w.logName != s.Log
+	return s.cfg.TrustedKeys != nil && w.checkpoint != nil && s.Log != "" && w.logName != s.Log
 }
 
-// checkStart accounts for the lines before the first retained line. A witness of such a line causes
-// a finding, unless the auditor's date on the witness shows that the line has expired.
-func (s *scanner) checkStart(segmentNumbers []uint64) {
+// checkStartTruncation accounts for the lines before the first retained line. A witness of such a
+// line causes a finding, unless the auditor's date on the witness shows that the line has expired.
+func (s *scanner) checkStartTruncation(segmentNumbers []uint64) {
 	if len(segmentNumbers) == 0 || (len(s.Findings) > 0 && s.Findings[0].Segment <= segmentNumbers[0]) {
 		return
 	}
@@ -86,7 +86,7 @@ func (s *scanner) checkStart(segmentNumbers []uint64) {
 	isTruncated := segmentNumbers[0] == 1 && s.Lines.From > 1
 	for _, w := range s.cfg.Witnesses {
 		switch {
-		case w.Number == 0 || w.Number >= s.Lines.From || s.isFromOtherLog(w):
+		case w.LineNumber == 0 || w.LineNumber >= s.Lines.From || s.isFromOtherLog(w):
 		case !w.fetchedAt.IsZero() && w.fetchedAt.Add(MinRetention) <= s.cfg.Now:
 			s.ExpiredCheckpoints++
 		default:
@@ -107,14 +107,14 @@ type scanner struct {
 	exporter *exporter    // may be nil
 
 	segment              uint64
-	chain                trust.Digest // of line Lines.To
+	chainHash            trust.Digest // of line Lines.To
 	firstUnsignedLine    uint64       // the first line since the last signature, or 0
-	keyIndex             int          // index of the newest key that has signed
+	newestKeyIndex       int          // index of the newest key that has signed
 	stoppedCleanly       bool         // only signatures have followed a stop line
 	pendingExpiredBefore uint64       // becomes expiredBefore once a signature covers the expiry line
 	expiredBefore        uint64
-	completeBytes        int64 // bytes of the last segment before an interrupted write
-	contradiction        Code  // how the log contradicts a witness, if it does
+	completeLineBytes    int64       // bytes of the last segment before an interrupted write
+	witnessConflict      FindingCode // how the log contradicts a witness, if it does
 }
 
 func (s *scanner) scan(segmentNumbers []uint64) error {
@@ -132,10 +132,10 @@ func (s *scanner) scan(segmentNumbers []uint64) error {
 		s.Segments++
 	}
 
-	s.endRun()
+	s.endProcessLines()
 	for _, w := range s.cfg.Witnesses {
 		if w.lastRequiredLine() > s.Lines.To && !s.isFromOtherLog(w) {
-			s.contradiction = EndTruncated
+			s.witnessConflict = EndTruncated
 			s.Findings = append(s.Findings, Finding{EndTruncated, s.segment, s.Lines.To + 1})
 			break
 		}
@@ -152,7 +152,7 @@ func (s *scanner) scanFile(isLast bool) error {
 	defer f.Close()
 
 	r := bufio.NewReaderSize(f, maxLineBytes)
-	for s.completeBytes = 0; s.exporter.exportErr() == nil; {
+	for s.completeLineBytes = 0; s.exporter.exportErr() == nil; {
 		text, err := r.ReadSlice('\n')
 		if err != nil && err != io.EOF && err != bufio.ErrBufferFull {
 			return err
@@ -172,7 +172,7 @@ func (s *scanner) scanFile(isLast bool) error {
 		}
 
 		if len(text) == 0 {
-			if s.completeBytes == 0 {
+			if s.completeLineBytes == 0 {
 				s.addFinding(SegmentRemoved, s.Lines.To+1)
 			}
 
@@ -180,7 +180,7 @@ func (s *scanner) scanFile(isLast bool) error {
 		}
 
 		s.processLine(text)
-		s.completeBytes += int64(len(text))
+		s.completeLineBytes += int64(len(text))
 	}
 
 	return nil
@@ -188,7 +188,7 @@ func (s *scanner) scanFile(isLast bool) error {
 
 // addFinding records a finding if it is the first in its segment. Later findings are mostly
 // consequences of the first.
-func (s *scanner) addFinding(code Code, lineNumber uint64) {
+func (s *scanner) addFinding(code FindingCode, lineNumber uint64) {
 	s.exporter.emitPending(false)
 	s.pendingExpiredBefore = 0
 	if n := len(s.Findings); n == 0 || s.Findings[n-1].Segment != s.segment {
@@ -210,7 +210,7 @@ func (s *scanner) processLine(text []byte) {
 		return
 	}
 
-	if l.kind == kindSegment && s.completeBytes == 0 {
+	if l.kind == kindSegment && s.completeLineBytes == 0 {
 		s.processHeader(&l)
 	}
 
@@ -225,14 +225,14 @@ func (s *scanner) processLine(text []byte) {
 		s.Entries += uint64(count)
 		s.exporter.addBlock(l.number, count, block)
 	case kindExpire:
-		var e expiry
+		var e expiryNotice
 		intact = intact && strictjson.Unmarshal(l.body, &e) == nil
 		s.pendingExpiredBefore = e.Before
 	default:
 		intact = false
 	}
 
-	if !intact || (l.kind == kindSegment) != (s.completeBytes == 0) {
+	if !intact || (l.kind == kindSegment) != (s.completeLineBytes == 0) {
 		s.addFinding(LineChanged, l.number)
 	}
 
@@ -241,22 +241,22 @@ func (s *scanner) processLine(text []byte) {
 		s.stoppedCleanly = l.kind == kindStop
 	}
 
-	s.Lines = Span{cmp.Or(s.Lines.From, l.number), l.number}
-	s.chain = l.chain
+	s.Lines = LineRange{cmp.Or(s.Lines.From, l.number), l.number}
+	s.chainHash = l.chainHash
 	s.checkWitnesses()
 }
 
 // checkLink reports whether l is the next link of the chain, and records a finding if it is not.
 func (s *scanner) checkLink(l *line) bool {
-	next := *l
-	next.number = s.Lines.To + 1
-	switch linked := next.computeChain(s.chain) == l.chain; {
-	case linked && l.number == next.number:
+	expectedLine := *l
+	expectedLine.number = s.Lines.To + 1
+	switch hashMatches := expectedLine.computeChainHash(s.chainHash) == l.chainHash; {
+	case hashMatches && l.number == expectedLine.number:
 		return true
-	case linked, l.number == next.number:
-		s.addFinding(LineChanged, next.number)
-	case l.number > next.number:
-		s.addFinding(LineRemoved, next.number)
+	case hashMatches, l.number == expectedLine.number:
+		s.addFinding(LineChanged, expectedLine.number)
+	case l.number > expectedLine.number:
+		s.addFinding(LineRemoved, expectedLine.number)
 	default:
 		s.addFinding(LinesReordered, l.number)
 	}
@@ -265,8 +265,8 @@ func (s *scanner) checkLink(l *line) bool {
 }
 
 func (s *scanner) processHeader(l *line) {
-	var h header
-	if strictjson.Unmarshal(l.body, &h) != nil || l.computeChain(h.Previous) != l.chain {
+	var h segmentHeader
+	if strictjson.Unmarshal(l.body, &h) != nil || l.computeChainHash(h.Previous) != l.chainHash {
 		s.addFinding(LineChanged, l.number)
 		return
 	}
@@ -277,30 +277,30 @@ func (s *scanner) processHeader(l *line) {
 		s.addFinding(OtherLog, l.number)
 	case h.Segment != s.segment:
 		s.addFinding(LinesReordered, l.number)
-	case explanations[h.Found] != "" && s.cfg.Keys != nil: // a node reports it only once
+	case explanations[h.Found] != "" && s.cfg.TrustedKeys != nil: // a node reports it only once
 		s.addFinding(h.Found, s.Lines.To+1)
 	case h.Start && s.Segments > 0 && (!s.stoppedCleanly || h.Discarded > 0):
 		s.Crashes = append(s.Crashes, Crash{l.number, h.Time, h.Discarded})
 	}
 
 	if h.Start {
-		s.endRun()
+		s.endProcessLines()
 	}
 
 	if s.Segments == 0 { // its predecessors may have expired
 		s.Since = h.Time
 		s.Lines.To = l.number - 1
-		s.chain = h.Previous
+		s.chainHash = h.Previous
 	}
 
 	s.exporter.beginSegment(&h)
 }
 
-// endRun marks the end of the lines that one process wrote, so that the next process's signatures
-// do not cover lines that were left unsigned.
-func (s *scanner) endRun() {
+// endProcessLines marks the end of the lines that one process wrote, so that the next process's
+// signatures do not cover lines that were left unsigned.
+func (s *scanner) endProcessLines() {
 	if s.firstUnsignedLine > 0 {
-		s.Unsigned = append(s.Unsigned, Span{s.firstUnsignedLine, s.Lines.To})
+		s.Unsigned = append(s.Unsigned, LineRange{s.firstUnsignedLine, s.Lines.To})
 	}
 
 	s.firstUnsignedLine = 0
@@ -309,16 +309,16 @@ func (s *scanner) endRun() {
 }
 
 func (s *scanner) processSignature(l *line) {
-	if w, err := ParseCheckpoint(l.body); err != nil || w.Digest != (statement{s.Log, s.Lines.To, s.chain}).digest() {
+	if w, err := ParseCheckpoint(l.body); err != nil || w.Digest != (signaturePayload{s.Log, s.Lines.To, s.chainHash}).digest() {
 		s.addFinding(LineChanged, cmp.Or(s.firstUnsignedLine, l.number))
-	} else if s.cfg.Keys != nil {
-		switch keyIndex := signerIndex(w.checkpoint, s.cfg.Keys); {
+	} else if s.cfg.TrustedKeys != nil {
+		switch keyIndex := signerIndex(w.checkpoint, s.cfg.TrustedKeys); {
 		case keyIndex < 0:
 			s.addFinding(UntrustedSignature, l.number)
-		case keyIndex < s.keyIndex:
+		case keyIndex < s.newestKeyIndex:
 			s.addFinding(RetiredKey, l.number)
 		default:
-			s.keyIndex = keyIndex
+			s.newestKeyIndex = keyIndex
 			s.expiredBefore = max(s.expiredBefore, s.pendingExpiredBefore)
 			s.exporter.emitPending(true)
 		}
@@ -332,10 +332,10 @@ func (s *scanner) checkWitnesses() {
 	for _, w := range s.cfg.Witnesses {
 		switch n := s.Lines.To; {
 		case s.isFromOtherLog(w):
-		case n == w.Number && w.Digest == (statement{s.Log, n, s.chain}).digest():
+		case n == w.LineNumber && w.Digest == (signaturePayload{s.Log, n, s.chainHash}).digest():
 			s.Witnessed = max(s.Witnessed, n)
-		case n == w.Number, n == w.lastRequiredLine() && s.firstUnsignedLine > 0:
-			s.contradiction = Rewritten
+		case n == w.LineNumber, n == w.lastRequiredLine() && s.firstUnsignedLine > 0:
+			s.witnessConflict = Rewritten
 			s.addFinding(Rewritten, n)
 		}
 	}

@@ -19,7 +19,7 @@ func TestTamperingIsNamed(t *testing.T) {
 	remove := func(n uint64) func(*site) { return func(s *site) { check(os.Remove(s.path(n))) } }
 	for name, c := range map[string]struct {
 		do   func(*site)
-		want Code
+		want FindingCode
 	}{
 		"entry out":            {drop(2, 2, 3), LineRemoved},
 		"signature out":        {drop(2, 3, 4), LineRemoved},
@@ -64,7 +64,7 @@ func TestTamperingIsNamed(t *testing.T) {
 			s.mark.Store(&Witness{})
 		}, EndTruncated},
 		"everything":     {func(s *site) { check(os.RemoveAll(filepath.Dir(s.cfg.Dir))) }, EndTruncated},
-		"another node's": {func(s *site) { s.cfg.Name = "310000/b" }, OtherLog},
+		"another node's": {func(s *site) { s.cfg.LogName = "310000/b" }, OtherLog},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
@@ -124,7 +124,7 @@ func TestCrashIsNotTampering(t *testing.T) {
 				return append(lines[:written], rest)
 			})
 
-			s.mark.Store(&Witness{Number: mark.Number, Digest: mark.Digest})
+			s.mark.Store(&Witness{LineNumber: mark.LineNumber, Digest: mark.Digest})
 			check(os.WriteFile(s.cfg.CheckpointFile, earlier, 0o600))
 			before := must(Verify(s.check()))
 			state := s.run()

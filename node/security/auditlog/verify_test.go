@@ -47,7 +47,7 @@ func TestRestartSignsNoForgedTail(t *testing.T) {
 	forger.closeFile()
 	s.run()
 	r, all := s.export()
-	if r.IsProven() || !slices.Equal(r.Unsigned, []Span{{11, 13}}) || len(all) != 7 {
+	if r.IsProven() || !slices.Equal(r.Unsigned, []LineRange{{11, 13}}) || len(all) != 7 {
 		t.Errorf("report = %+v, want lines 11 to 13 unsigned", r)
 	}
 
@@ -66,9 +66,9 @@ func TestKeyRotation(t *testing.T) {
 	s.run()
 	s.wantProven()
 	c := s.check()
-	c.Keys = s.trusted[1:]
+	c.TrustedKeys = s.trusted[1:]
 	s.want(c, UntrustedSignature)
-	c.Keys = s.trusted[:1]
+	c.TrustedKeys = s.trusted[:1]
 	if _, err := Verify(c); err == nil {
 		t.Error("Verify accepted the checkpoint of an unknown key")
 	}
@@ -83,15 +83,15 @@ func FuzzSegment(f *testing.F) {
 	w := writer{cfg: &Config{SigningKey: key}}
 	w.addLine(
 		kindSegment,
-		mustMarshal(header{Segment: 1, Time: 1800000000, Keys: []wrappedKey{{key.Public().ID(), []byte{4}}}}),
+		mustMarshal(segmentHeader{Segment: 1, Time: 1800000000, Keys: []wrappedKey{{key.Public().ID(), []byte{4}}}}),
 	)
 	w.addLine(kindEntries, []byte("1 AAAA"))
-	w.addLine(kindExpire, mustMarshal(expiry{2}))
+	w.addLine(kindExpire, mustMarshal(expiryNotice{2}))
 	must(w.sign())
-	f.Add(w.pending)
+	f.Add(w.pendingLines)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s := scanner{
-			cfg:      VerifyConfig{Keys: []*sm2sig.PublicKey{key.Public()}},
+			cfg:      VerifyConfig{TrustedKeys: []*sm2sig.PublicKey{key.Public()}},
 			segment:  1,
 			exporter: &exporter{readerKeys: []*sm2sig.PrivateKey{key}},
 		}
@@ -101,7 +101,7 @@ func FuzzSegment(f *testing.F) {
 			}
 
 			s.processLine(text)
-			s.completeBytes += int64(len(text))
+			s.completeLineBytes += int64(len(text))
 		}
 	})
 }
@@ -113,17 +113,17 @@ func TestCheckpointOfAnotherNode(t *testing.T) {
 	s.cfg.SigningKey = s.key
 	check(os.Mkdir(s.cfg.Dir, 0o700))
 	w := writer{cfg: &s.cfg, lastLine: 10}
-	check(w.beginSegment(header{Segment: 2, Start: true}))
-	w.addLine(kindExpire, mustMarshal(expiry{2}))
+	check(w.beginSegment(segmentHeader{Segment: 2, Start: true}))
+	w.addLine(kindExpire, mustMarshal(expiryNotice{2}))
 	check(w.flush())
 	check(errors.Join(os.WriteFile(s.cfg.CheckpointFile, must(w.sign()), 0o600), w.flush()))
 	w.closeFile()
 	s.days.Store(200)
 	s.wantProven()
-	for _, name := range []string{s.cfg.Name, ""} {
+	for _, name := range []string{s.cfg.LogName, ""} {
 		for _, number := range []uint64{5, 12, 99} {
 			other := must(
-				ParseCheckpoint(must(signatureFormat.Sign(mustMarshal(statement{"310000/b", number, w.chain}), s.key))),
+				ParseCheckpoint(must(signatureFormat.Sign(mustMarshal(signaturePayload{"310000/b", number, w.chainHash}), s.key))),
 			)
 			other.fetchedAt = w.header.Time
 			c := s.check()
@@ -145,7 +145,7 @@ func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 		s := newSite(t)
 		s.run()
 		file := s.cfg.CheckpointFile + ".kept"
-		check(os.WriteFile(file, must(DateCheckpoint(must(os.ReadFile(s.cfg.CheckpointFile)), s.cfg.Now())), 0o600))
+		check(os.WriteFile(file, must(AddFetchTime(must(os.ReadFile(s.cfg.CheckpointFile)), s.cfg.Now())), 0o600))
 		dated := must(ReadCheckpoint(file))
 		undated := must(ReadCheckpoint(s.cfg.CheckpointFile))
 
@@ -153,9 +153,9 @@ func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 		cfg := s.cfg
 		cfg.SigningKey = sm2sig.NewRemote(s.key.Public(), s)
 		cfg.Now = func() trust.Time { return s.cfg.Now().Add(-2 * MinRetention) }
-		w := writer{cfg: &cfg, lastLine: dated.Number + 1}
-		check(w.beginSegment(header{Segment: first, Start: true}))
-		w.addLine(kindExpire, mustMarshal(expiry{first}))
+		w := writer{cfg: &cfg, lastLine: dated.LineNumber + 1}
+		check(w.beginSegment(segmentHeader{Segment: first, Start: true}))
+		w.addLine(kindExpire, mustMarshal(expiryNotice{first}))
 		check(w.flush())
 		check(errors.Join(os.WriteFile(s.cfg.CheckpointFile, must(w.sign()), 0o600), w.flush()))
 		w.closeFile()

@@ -19,20 +19,20 @@ const SignatureType = "application/vnd.hutong.audit-signature+json"
 
 var signatureFormat = dsse.Format{Name: "audit signature", PayloadType: SignatureType, MaxBytes: 2 << 10}
 
-// A statement is the payload of a segment signature: the chain value of a line.
-type statement struct {
+// A signaturePayload is the payload of a segment signature: the chain value of a line.
+type signaturePayload struct {
 	Log    string       `json:"log"`
 	Number uint64       `json:"number"`
 	Chain  trust.Digest `json:"chain"`
 }
 
-func (s statement) digest() trust.Digest { return sm3.Sum(mustMarshal(s)) }
+func (s signaturePayload) digest() trust.Digest { return sm3.Sum(mustMarshal(s)) }
 
 // A Witness is evidence from outside the directory that the log once reached a line: a key server's
 // high-water mark, or a checkpoint.
 type Witness struct {
-	Number uint64       // of the last line that a signature covered; 0 proves nothing
-	Digest trust.Digest // SM3 of that signature's payload
+	LineNumber uint64       // of the last line that a signature covered; 0 proves nothing
+	Digest     trust.Digest // SM3 of that signature's payload
 
 	// checkpoint is nil for a high-water mark. A high-water mark is recorded before its signature
 	// line is written, so a crash may lose that line. A checkpoint is taken after the line is
@@ -49,7 +49,7 @@ func ParseCheckpoint(text []byte) (Witness, error) {
 		return Witness{}, err
 	}
 
-	var s statement
+	var s signaturePayload
 	if strictjson.Unmarshal(envelope.Payload, &s) != nil || s.Number == 0 || s.Number >= 1<<51 {
 		return Witness{}, trust.Refuse(trust.Malformed, "the payload is not an audit signature")
 	}
@@ -64,14 +64,14 @@ type datedCheckpoint struct {
 	Signature []byte     `json:"signature"`
 }
 
-// DateCheckpoint checks that a checkpoint that the auditor has just fetched is well formed, adds
-// the time, and returns the content of the file to store.
-func DateCheckpoint(checkpoint []byte, now trust.Time) ([]byte, error) {
+// AddFetchTime checks that a checkpoint that the auditor has just fetched is well formed, adds the
+// time, and returns the content of the file to store.
+func AddFetchTime(checkpoint []byte, now trust.Time) ([]byte, error) {
 	_, err := ParseCheckpoint(checkpoint)
 	return mustMarshal(datedCheckpoint{now, checkpoint}), err
 }
 
-// ReadCheckpoint reads a node's checkpoint file, or the result of DateCheckpoint.
+// ReadCheckpoint reads a node's checkpoint file, or the result of AddFetchTime.
 func ReadCheckpoint(path string) (Witness, error) {
 	text, err := readFilePrefix(path, 2*signatureFormat.MaxBytes)
 	if err != nil {
@@ -91,10 +91,10 @@ func ReadCheckpoint(path string) (Witness, error) {
 // lastRequiredLine returns the number of the last line that must exist.
 func (w Witness) lastRequiredLine() uint64 {
 	if w.checkpoint != nil {
-		return w.Number + 1
+		return w.LineNumber + 1
 	}
 
-	return w.Number
+	return w.LineNumber
 }
 
 // signerIndex returns the index of the key that made a signature, or -1.
@@ -105,8 +105,8 @@ func signerIndex(e *dsse.Envelope, keys []*sm2sig.PublicKey) int {
 	})
 }
 
-// ReadKeys reads a PEM file of at least one SM2 public key, in order.
-func ReadKeys(path string) (keys []*sm2sig.PublicKey, err error) {
+// ReadPublicKeys reads a PEM file of at least one SM2 public key, in order.
+func ReadPublicKeys(path string) (keys []*sm2sig.PublicKey, err error) {
 	text, err := readFilePrefix(path, 1<<20)
 	if err != nil {
 		return nil, err

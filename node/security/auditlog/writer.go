@@ -30,21 +30,21 @@ type writer struct {
 	cfg *Config
 
 	lastLine          uint64
-	chain             trust.Digest
+	chainHash         trust.Digest
 	endsWithSignature bool
 
-	header       header
+	header       segmentHeader
 	cipher       *sm4.Cipher
-	packer       packer
+	encoder      blockEncoder
 	file         *os.File // nil until the segment's first write
 	durableBytes int64
-	pending      []byte // lines that are not durable yet
+	pendingLines []byte // lines that are not durable yet
 }
 
 // resume compares the end of the log with its witnesses, and begins a segment that records the
 // result. It returns the findings.
 func (w *writer) resume() (*Report, error) {
-	s := &scanner{cfg: VerifyConfig{Dir: w.cfg.Dir, LogName: w.cfg.Name, Witnesses: []Witness{w.cfg.HighWaterMark}}}
+	s := &scanner{cfg: VerifyConfig{Dir: w.cfg.Dir, LogName: w.cfg.LogName, Witnesses: []Witness{w.cfg.HighWaterMark}}}
 	checkpoint, err := ReadCheckpoint(w.cfg.CheckpointFile)
 	if _, isCorrupt := trust.AsRefusal(err); err != nil && !isCorrupt && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -60,8 +60,8 @@ func (w *writer) resume() (*Report, error) {
 		return nil, err
 	}
 
-	h := header{Segment: s.segment + 1, Start: true, Found: s.contradiction}
-	switch newestWitnessLine := max(w.cfg.HighWaterMark.Number, checkpoint.Number); {
+	h := segmentHeader{Segment: s.segment + 1, Start: true, Found: s.witnessConflict}
+	switch newestWitnessLine := max(w.cfg.HighWaterMark.LineNumber, checkpoint.LineNumber); {
 	case newestWitnessLine == 0 && s.Signatures > 0:
 		h.Found = WitnessMissing
 		s.addFinding(h.Found, s.Lines.To)
@@ -71,19 +71,19 @@ func (w *writer) resume() (*Report, error) {
 	}
 
 	if h.Found == "" && s.Segments > 0 { // otherwise the bytes are evidence
-		if err := truncateAndSync(w.segmentPath(s.segment), s.completeBytes); err != nil {
+		if err := truncateAndSync(w.segmentPath(s.segment), s.completeLineBytes); err != nil {
 			return nil, err
 		}
 
 		h.Discarded = s.TornBytes
-		if s.completeBytes == 0 {
+		if s.completeLineBytes == 0 {
 			h.Segment--
 		}
 	}
 
 	// A key server refuses to sign lower line numbers.
 	w.lastLine = max(s.Lines.To, w.cfg.HighWaterMark.lastRequiredLine(), checkpoint.lastRequiredLine())
-	w.chain = s.chain
+	w.chainHash = s.chainHash
 	return &s.Report, w.beginSegment(h)
 }
 
@@ -92,7 +92,7 @@ func (w *writer) resume() (*Report, error) {
 func (w *writer) segmentsToScan(segmentNumbers []uint64, witnesses []Witness) []uint64 {
 	var oldestWitnessLine uint64
 	for _, witness := range witnesses {
-		if n := witness.Number; n > 0 && (oldestWitnessLine == 0 || n < oldestWitnessLine) {
+		if n := witness.LineNumber; n > 0 && (oldestWitnessLine == 0 || n < oldestWitnessLine) {
 			oldestWitnessLine = n
 		}
 	}
@@ -120,7 +120,7 @@ func (w *writer) segmentPath(segment uint64) string {
 	return filepath.Join(w.cfg.Dir, segmentName(segment))
 }
 
-func (w *writer) readHeader(segment uint64) (firstLine uint64, h header, ok bool) {
+func (w *writer) readHeader(segment uint64) (firstLine uint64, h segmentHeader, ok bool) {
 	text, _ := readFilePrefix(w.segmentPath(segment), 16<<10)
 	l, ok := parseLine(text[:bytes.IndexByte(text, '\n')+1])
 	ok = ok && strictjson.Unmarshal(l.body, &h) == nil
@@ -128,7 +128,7 @@ func (w *writer) readHeader(segment uint64) (firstLine uint64, h header, ok bool
 }
 
 // beginSegment starts a segment under a new key. There must be no pending lines.
-func (w *writer) beginSegment(h header) error {
+func (w *writer) beginSegment(h segmentHeader) error {
 	var key [sm4.KeySize]byte
 	_, _ = rand.Read(key[:]) // never fails
 	for _, reader := range w.cfg.ReaderKeys {
@@ -140,13 +140,13 @@ func (w *writer) beginSegment(h header) error {
 		h.Keys = append(h.Keys, wrappedKey{reader.ID(), encryptedKey})
 	}
 
-	h.Log = w.cfg.Name
+	h.Log = w.cfg.LogName
 	h.Time = w.cfg.Now()
-	h.Previous = w.chain
+	h.Previous = w.chainHash
 	w.closeFile()
 	w.header = h
 	w.cipher = sm4.New(key)
-	w.packer = packer{}
+	w.encoder = blockEncoder{}
 	w.durableBytes = 0
 	w.addLine(kindSegment, mustMarshal(h))
 	return nil
@@ -169,7 +169,7 @@ func (w *writer) flushAndRotate() (wasTampered bool, err error) {
 
 	wasTampered = w.isSegmentTampered()
 	if wasTampered || w.durableBytes >= maxSegmentBytes || w.cfg.Now() >= w.header.Time.Add(maxSegmentAge) {
-		err = w.beginSegment(header{Segment: w.header.Segment + 1})
+		err = w.beginSegment(segmentHeader{Segment: w.header.Segment + 1})
 	}
 
 	return wasTampered, err
@@ -189,27 +189,27 @@ func (w *writer) isSegmentTampered() bool {
 
 func (w *writer) addLine(kind string, body []byte) {
 	l := line{number: w.lastLine + 1, kind: kind, body: body}
-	l.chain = l.computeChain(w.chain)
+	l.chainHash = l.computeChainHash(w.chainHash)
 	w.lastLine = l.number
-	w.chain = l.chain
+	w.chainHash = l.chainHash
 	w.endsWithSignature = kind == kindSignature
-	w.pending = l.appendTo(w.pending)
+	w.pendingLines = l.appendTo(w.pendingLines)
 }
 
 // addEntries adds a line for each block that the entries fill.
 func (w *writer) addEntries(entries []Entry) {
 	parts := make([]Entry, 0, len(entries))
 	for i := range entries {
-		parts = entries[i].appendParts(parts)
+		parts = entries[i].appendSplitEntries(parts)
 	}
 
 	for len(parts) > 0 {
-		if w.packer.isFull() {
-			w.packer = packer{}
+		if w.encoder.isFull() {
+			w.encoder = blockEncoder{}
 		}
 
-		block, n := w.packer.pack(w.lastLine+1, parts)
-		ciphertext := w.cipher.Encrypt(block, numberBytes(w.lastLine+1))
+		block, n := w.encoder.encodeBlock(w.lastLine+1, parts)
+		ciphertext := w.cipher.Encrypt(block, encodeLineNumber(w.lastLine+1))
 		w.addLine(kindEntries, base64.StdEncoding.AppendEncode(fmt.Appendf(nil, "%d ", n), ciphertext))
 		parts = parts[n:]
 	}
@@ -218,7 +218,7 @@ func (w *writer) addEntries(entries []Entry) {
 // flush makes the pending lines durable. After a failure it writes all of them again, because a
 // failed fsync may drop its pages.
 func (w *writer) flush() (err error) {
-	if len(w.pending) == 0 {
+	if len(w.pendingLines) == 0 {
 		return nil
 	}
 
@@ -228,7 +228,7 @@ func (w *writer) flush() (err error) {
 		}
 	}
 
-	if _, err := w.file.WriteAt(w.pending, w.durableBytes); err != nil {
+	if _, err := w.file.WriteAt(w.pendingLines, w.durableBytes); err != nil {
 		return err
 	}
 
@@ -242,15 +242,15 @@ func (w *writer) flush() (err error) {
 		}
 	}
 
-	w.durableBytes += int64(len(w.pending))
-	w.pending = w.pending[:0]
+	w.durableBytes += int64(len(w.pendingLines))
+	w.pendingLines = w.pendingLines[:0]
 	return nil
 }
 
 // sign adds a signature and returns it. There must be no pending lines, or a crash could leave the
 // key server's high-water mark ahead of the disk.
 func (w *writer) sign() ([]byte, error) {
-	envelope, err := signatureFormat.Sign(mustMarshal(statement{w.cfg.Name, w.lastLine, w.chain}), w.cfg.SigningKey)
+	envelope, err := signatureFormat.Sign(mustMarshal(signaturePayload{w.cfg.LogName, w.lastLine, w.chainHash}), w.cfg.SigningKey)
 	if err == nil {
 		w.addLine(kindSignature, envelope)
 	}
@@ -273,7 +273,7 @@ func (w *writer) announceExpiry() ([]uint64, error) {
 	}
 
 	if expiredCount > 0 {
-		w.addLine(kindExpire, mustMarshal(expiry{segmentNumbers[expiredCount]}))
+		w.addLine(kindExpire, mustMarshal(expiryNotice{segmentNumbers[expiredCount]}))
 	}
 
 	return segmentNumbers[:expiredCount], err

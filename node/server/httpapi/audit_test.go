@@ -102,7 +102,7 @@ func (a *fakeAudit) record(method string, e auditlog.Entry) error {
 
 func (a *fakeAudit) Add(e auditlog.Entry) { _ = a.record("add", e) }
 
-func (a *fakeAudit) Begin(e auditlog.Entry) error { return a.record("begin", e) }
+func (a *fakeAudit) BeginChange(e auditlog.Entry) error { return a.record("begin", e) }
 
 func (a *fakeAudit) Commit(e auditlog.Entry) error { return a.record("commit", e) }
 

@@ -15,7 +15,7 @@ import (
 // AuditLog is the node's audit log. auditlog.Log documents the methods.
 type AuditLog interface {
 	Add(auditlog.Entry)
-	Begin(auditlog.Entry) error
+	BeginChange(auditlog.Entry) error
 	Commit(auditlog.Entry) error
 	Checkpoint() []byte
 	Warnings() []string
@@ -72,7 +72,7 @@ func (a *AuditEntry) begin() error {
 	a.entry.Request = rand.Text()[:12]
 	e := a.entry
 	e.About = slices.Clone(e.About)
-	if a.guard.audit.Begin(e) != nil {
+	if a.guard.audit.BeginChange(e) != nil {
 		a.class = AuditLookup
 		return ErrAuditUnavailable
 	}

@@ -158,7 +158,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 		r, _, err := auditlog.Export(
 			trusttest.Must(server.AuditVerifyConfig(cfg, []*sm2sig.PublicKey{key.Public()})),
 			[]*sm2sig.PrivateKey{reader},
-			func(r *auditlog.Record) error {
+			func(r *auditlog.ExportedEntry) error {
 				text += strings.Join(
 					append([]string{r.Entry.Action, r.Entry.Who, r.Entry.Outcome}, r.Entry.About...),
 					";",

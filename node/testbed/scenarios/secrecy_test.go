@@ -269,7 +269,7 @@ func TestStrayCodes(t *testing.T) {
 				trusttest.Must(config.Load(n.ConfigFile)),
 				[]*sm2sig.PublicKey{key},
 			))
-			_, _, err := auditlog.Export(check, []*sm2sig.PrivateKey{reader}, func(r *auditlog.Record) error {
+			_, _, err := auditlog.Export(check, []*sm2sig.PrivateKey{reader}, func(r *auditlog.ExportedEntry) error {
 				audit += fmt.Sprintln(r.Entry)
 				return nil
 			})

@@ -42,7 +42,7 @@ func measureAuditEntryBytes(ctx context.Context, dir string, withIdentifiers boo
 	log, err := auditlog.Open(auditlog.Config{
 		Dir:            dir,
 		CheckpointFile: dir + ".checkpoint",
-		Name:           "310000/310000-1",
+		LogName:        "310000/310000-1",
 		SigningKey:     key,
 		ReaderKeys:     []*sm2sig.PublicKey{key.Public()},
 		Retention:      auditlog.MinRetention,
@@ -72,7 +72,7 @@ func measureAuditEntryBytes(ctx context.Context, dir string, withIdentifiers boo
 	}
 
 	log.Close()
-	result, err := auditlog.Verify(auditlog.VerifyConfig{Dir: dir, Keys: []*sm2sig.PublicKey{key.Public()}})
+	result, err := auditlog.Verify(auditlog.VerifyConfig{Dir: dir, TrustedKeys: []*sm2sig.PublicKey{key.Public()}})
 	if err != nil {
 		return 0, err
 	}

@@ -114,7 +114,7 @@ func newKeyRotateCommand() *cobra.Command {
 	cli.ParsedFlag(
 		c,
 		&r.auditReaders,
-		auditlog.ReadKeys,
+		auditlog.ReadPublicKeys,
 		"readers",
 		"",
 		"for audit: PEM file with the auditors' SM2 public keys (default: unchanged)",

@@ -83,7 +83,7 @@ not mean that you have passed the assessment.`
 func readAssessorFiles(opts *assess.Options, auditKeysFile, checkpointFile, releaseKeyFile string) (err error) {
 	opts.ProgramFile, err = os.Executable()
 	if err == nil && auditKeysFile != "" {
-		opts.AuditKeys, err = auditlog.ReadKeys(auditKeysFile)
+		opts.AuditKeys, err = auditlog.ReadPublicKeys(auditKeysFile)
 	}
 
 	if err == nil && checkpointFile != "" {

@@ -63,12 +63,12 @@ func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *c
 			)
 		}
 
-		keys, err := auditlog.ReadKeys(*auditKeysFile)
+		keys, err := auditlog.ReadPublicKeys(*auditKeysFile)
 		if err != nil {
 			return err
 		}
 
-		check := auditlog.VerifyConfig{Dir: *logDir, Keys: keys, Now: cli.Now()}
+		check := auditlog.VerifyConfig{Dir: *logDir, TrustedKeys: keys, Now: cli.Now()}
 		if *logDir == "" {
 			cfg, err := cli.LoadConfig(*configFile)
 			if errors.Is(err, cli.ErrNoConfig) {
@@ -187,7 +187,7 @@ type auditFilter struct {
 func (f *auditFilter) resolveItems(protector keyfile.Protector) error {
 	for i, item := range f.items {
 		kind, value, _ := strings.Cut(item, ":")
-		f.items[i] = auditlog.Item(kind, value)
+		f.items[i] = auditlog.FormatItem(kind, value)
 	}
 
 	addSubject := func(s trust.Subject) { f.items = append(f.items, "subject:"+hex.EncodeToString(s[:])) }
@@ -204,7 +204,7 @@ func (f *auditFilter) resolveItems(protector keyfile.Protector) error {
 		return nil
 	}
 
-	f.items = append(f.items, auditlog.Item("identifier", f.identifier))
+	f.items = append(f.items, auditlog.FormatItem("identifier", f.identifier))
 	for _, path := range f.subjectKeyFiles {
 		key, err := keyfile.LoadSubjectKey(path, protector)
 		if err != nil {
@@ -289,7 +289,7 @@ func exportAudit(
 ) error {
 	out := bufio.NewWriter(c.OutOrStdout())
 	summaryCount := 0
-	report, unreadableCount, err := auditlog.Export(check, readerKeys, func(record *auditlog.Record) error {
+	report, unreadableCount, err := auditlog.Export(check, readerKeys, func(record *auditlog.ExportedEntry) error {
 		if record.Entry.Action == auditlog.ActionOmitted {
 			summaryCount++
 		}
@@ -335,7 +335,7 @@ func newAuditCheckpointCommand() *cobra.Command {
 	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		checkpoint, err := client.AuditCheckpoint(c.Context(), n, token)
 		if err == nil {
-			checkpoint, err = auditlog.DateCheckpoint(checkpoint, cli.Now())
+			checkpoint, err = auditlog.AddFetchTime(checkpoint, cli.Now())
 		}
 
 		if err == nil {

@@ -32,11 +32,11 @@ func TestKnownBlock(t *testing.T) {
 		},
 		{Time: 1799999999, Action: "a", Outcome: "403", Who: "w", Address: "h:81", Refused: true},
 	}
-	if got, _ := new(packer).pack(1, entries); string(got) != exampleBlock {
+	if got, _ := new(blockEncoder).encodeBlock(1, entries); string(got) != exampleBlock {
 		t.Errorf("pack = %x, want %x", got, exampleBlock)
 	}
 
-	if got := new(unpacker).unpack(1, []byte(exampleBlock)); !reflect.DeepEqual(got, entries) {
+	if got := new(blockDecoder).decodeBlock(1, []byte(exampleBlock)); !reflect.DeepEqual(got, entries) {
 		t.Errorf("unpack = %+v, want %+v", got, entries)
 	}
 }
@@ -55,13 +55,13 @@ func TestUnpackRejects(t *testing.T) {
 		"text twice":        with("403", "200"),
 		"control character": with("w", "\n"),
 		"not UTF-8":         with("w", "\xff"),
-		"long string":       with("\x02w", "\x82\x06"+strings.Repeat("w", maxStoredBytes+1)),
+		"long string":       with("\x02w", "\x82\x06"+strings.Repeat("w", maxStoredTextBytes+1)),
 		"digest in digits":  with("\x02w", "\x41"+strings.Repeat("a", 64)),
 		"split elsewhere":   with("h:", ":h"),
 		"too many items":    with("81\x01", "81\x82\x04"+strings.Repeat("\x04\x01", maxAboutItems+1)),
 		"too many entries":  exampleBlock + strings.Repeat("\x00\x04\x04\x04\x04\x04\x01\x04\x01\x00", targetBlockBytes/10),
 	} {
-		if got := new(unpacker).unpack(2, []byte(block)); got != nil {
+		if got := new(blockDecoder).decodeBlock(2, []byte(block)); got != nil {
 			t.Errorf("unpack(%s) = %d entries, want none", name, len(got))
 		}
 	}
@@ -69,7 +69,7 @@ func TestUnpackRejects(t *testing.T) {
 
 func TestLengthHidesRepeatedValues(t *testing.T) {
 	length := func(other string) int {
-		block, _ := new(packer).pack(1, []Entry{{About: []string{"holder:1:1"}}, {About: []string{other}}})
+		block, _ := new(blockEncoder).encodeBlock(1, []Entry{{About: []string{"holder:1:1"}}, {About: []string{other}}})
 		return len(block)
 	}
 
@@ -87,7 +87,7 @@ func TestEntriesSpanBlocksRunsAndSegments(t *testing.T) {
 	for day := range int64(2) {
 		s.days.Store(day)
 		for i := range maxRunBytes / 40 {
-			subject := Item("subject", sm3.Sum(numberBytes(uint64(i))).String())
+			subject := FormatItem("subject", sm3.Sum(encodeLineNumber(uint64(i))).String())
 			e := Entry{
 				Time:    s.cfg.Now(),
 				Who:     fmt.Sprint(i % 999),
@@ -106,7 +106,7 @@ func TestEntriesSpanBlocksRunsAndSegments(t *testing.T) {
 	r, got := s.export()
 	if !r.IsProven() ||
 		r.Entries != uint64(len(want)) ||
-		!slices.EqualFunc(got, want, func(r *Record, e Entry) bool { return reflect.DeepEqual(r.Entry, e) }) {
+		!slices.EqualFunc(got, want, func(r *ExportedEntry, e Entry) bool { return reflect.DeepEqual(r.Entry, e) }) {
 		t.Errorf("%d entries and %+v, want the %d that were written", len(got), r, len(want))
 	}
 }
@@ -121,7 +121,7 @@ func TestALostBlockCostsTheRestOfItsRun(t *testing.T) {
 	l.Close()
 	s.edit(1, func(l []string) []string { return slices.Delete(l, 4, 5) }) // the second block
 	var got []string
-	r, unreadable, err := Export(s.check(), []*sm2sig.PrivateKey{s.reader}, func(r *Record) error {
+	r, unreadable, err := Export(s.check(), []*sm2sig.PrivateKey{s.reader}, func(r *ExportedEntry) error {
 		got = append(got, r.Entry.Who)
 		return nil
 	})
@@ -148,8 +148,8 @@ func TestAFalseCountIsNotExported(t *testing.T) {
 func FuzzUnpack(f *testing.F) {
 	f.Add([]byte(exampleBlock), []byte("\x01\x00\x04\x04\x04\x04\x04\x01\x04\x01\x00"))
 	f.Fuzz(func(_ *testing.T, first, second []byte) {
-		var u unpacker
-		for _, e := range append(u.unpack(1, first), u.unpack(2, second)...) {
+		var u blockDecoder
+		for _, e := range append(u.decodeBlock(1, first), u.decodeBlock(2, second)...) {
 			mustMarshal(e) // panics if the export could not print it
 		}
 	})
@@ -165,9 +165,9 @@ func FuzzPack(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, at uint32, a, b string) {
-		want := Entry{trust.Time(at), a, b, at%2 == 1, a, b, a, b, a, []string{a, b}}.appendParts(nil)
-		block, _ := new(packer).pack(1, want)
-		if got := new(unpacker).unpack(1, block); !reflect.DeepEqual(got, want) {
+		want := Entry{trust.Time(at), a, b, at%2 == 1, a, b, a, b, a, []string{a, b}}.appendSplitEntries(nil)
+		block, _ := new(blockEncoder).encodeBlock(1, want)
+		if got := new(blockDecoder).decodeBlock(1, block); !reflect.DeepEqual(got, want) {
 			t.Errorf("unpack(pack(%+v)) = %+v", want, got)
 		}
 	})
