@@ -18,7 +18,7 @@ import (
 // A clusterCertificate holds the TLS certificate or the TLCP certificate pair that secures the
 // traffic within the cluster. The zero value means plain TCP.
 type clusterCertificate struct {
-	tls           *clustertls.Files
+	tls           *clustertls.Reloader
 	tlcp          *tlcpnodes.Cluster
 	localProvince trust.Province
 }

@@ -255,10 +255,10 @@ func addNodes(
 // writeTLSCertificates gives the cluster an ID, a CA and a certificate for each node.
 func writeTLSCertificates(c *localnet.Cluster) error {
 	now := time.Now()
-	ca := trusttest.Must(clustertls.NewAuthority(c.Province, now))
+	ca := trusttest.Must(clustertls.NewClusterCA(c.Province, now))
 	return localnet.Parallel(c.Nodes, func(n *Node) error {
 		key := trusttest.Must(clustertls.NewKey())
-		certificate := trusttest.Must(ca.Issue(
+		certificate := trusttest.Must(ca.IssueNodeCertificate(
 			c.Province,
 			n.Config.Node,
 			&key.PublicKey,

@@ -35,7 +35,7 @@ type certIssuer struct {
 	protector keyfile.Protector
 	now       time.Time
 
-	openClusterCA, openHTTPSCA      func() (*clustertls.Authority, error)
+	openClusterCA, openHTTPSCA      func() (*clustertls.CA, error)
 	openPrivateCA, openFederationCA func() (*tlcpcert.Authority, error)
 }
 
@@ -45,10 +45,10 @@ func (p *Province) newCertIssuer(protector keyfile.Protector, now time.Time) *ce
 		protector: protector,
 		now:       now,
 		openClusterCA: sync.OnceValues(
-			func() (*clustertls.Authority, error) { return p.openCA(clusterCAFile, protector) },
+			func() (*clustertls.CA, error) { return p.openCA(clusterCAFile, protector) },
 		),
 		openHTTPSCA: sync.OnceValues(
-			func() (*clustertls.Authority, error) { return p.openCA(HTTPSCAFile, protector) },
+			func() (*clustertls.CA, error) { return p.openCA(HTTPSCAFile, protector) },
 		),
 		openPrivateCA: sync.OnceValues(
 			func() (*tlcpcert.Authority, error) { return p.TLCP().openPrivateCA(protector, now) },
@@ -63,8 +63,8 @@ func (p *Province) newCertIssuer(protector keyfile.Protector, now time.Time) *ce
 func (c *certIssuer) createCAs() error {
 	create := func(
 		file string,
-		openCA *func() (*clustertls.Authority, error),
-		newCA func(trust.Province, time.Time) (*clustertls.Authority, error),
+		openCA *func() (*clustertls.CA, error),
+		newCA func(trust.Province, time.Time) (*clustertls.CA, error),
 	) error {
 		if keydir.Exists(c.province.path(file)) {
 			return nil
@@ -75,7 +75,7 @@ func (c *certIssuer) createCAs() error {
 			return err
 		}
 
-		*openCA = func() (*clustertls.Authority, error) { return ca, nil }
+		*openCA = func() (*clustertls.CA, error) { return ca, nil }
 		err = keyfile.SaveECDSA(c.province.path("keys/"+file), keyclient.RoleOfflineSecret, ca.Key, c.protector)
 		if err != nil {
 			return fmt.Errorf("%s is missing; restore it, or also remove keys/%[1]s to create a new CA: %w", file, err)
@@ -84,11 +84,11 @@ func (c *certIssuer) createCAs() error {
 		return keydir.Write(c.province.path(file), ca.PEM())
 	}
 
-	if err := create(clusterCAFile, &c.openClusterCA, clustertls.NewAuthority); err != nil {
+	if err := create(clusterCAFile, &c.openClusterCA, clustertls.NewClusterCA); err != nil {
 		return err
 	}
 
-	err := create(HTTPSCAFile, &c.openHTTPSCA, clustertls.NewServerAuthority)
+	err := create(HTTPSCAFile, &c.openHTTPSCA, clustertls.NewServerCA)
 	if err == nil && len(c.province.TLCPConnections) > 0 && !keydir.Exists(c.province.path(TLCPCAFile)) {
 		_, err = c.openPrivateCA()
 	}
@@ -96,7 +96,7 @@ func (c *certIssuer) createCAs() error {
 	return err
 }
 
-func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls.Authority, error) {
+func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls.CA, error) {
 	certificates, err := keydir.ParseFile(p.path(file), clustertls.ParseCertificates)
 	if err != nil {
 		return nil, fmt.Errorf("opening the CA of the cluster: %w", err)
@@ -109,7 +109,7 @@ func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls
 
 	for _, cert := range certificates {
 		if publicKey, ok := cert.PublicKey.(*ecdsa.PublicKey); ok && publicKey.Equal(key.Public()) {
-			return &clustertls.Authority{Key: key, Certificate: cert}, nil
+			return &clustertls.CA{Key: key, Certificate: cert}, nil
 		}
 	}
 
@@ -196,7 +196,7 @@ func (c *certIssuer) certifyMember(m machine, renew bool) error {
 		return err
 	}
 
-	certPEM, err := ca.Issue(c.province.Code, m.id, &key.PublicKey, c.now, c.notAfter())
+	certPEM, err := ca.IssueNodeCertificate(c.province.Code, m.id, &key.PublicKey, c.now, c.notAfter())
 	if err != nil {
 		return err
 	}
@@ -240,7 +240,7 @@ func (c *certIssuer) certifyHTTPS(m machine, renew bool) error {
 		return err
 	}
 
-	certPEM, err := ca.IssueServer(m.id, hosts, publicKey, c.now, c.notAfter())
+	certPEM, err := ca.IssueServerCertificate(m.id, hosts, publicKey, c.now, c.notAfter())
 	if err != nil {
 		return err
 	}

@@ -517,7 +517,7 @@ func TestNodesHaveCertificates(t *testing.T) {
 	for i, name := range []string{"node-1", "node-2"} {
 		cfg := w.installed(name)
 		ids[cfg.Cluster.ID] = true
-		open := func() (*clustertls.Files, error) {
+		open := func() (*clustertls.Reloader, error) {
 			w.install()
 			return clustertls.Open(clustertls.Config{
 				Province:        shanghai,

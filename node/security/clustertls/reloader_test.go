@@ -26,14 +26,14 @@ var protector = keyfile.Protector{Passphrase: []byte("a passphrase of the tests"
 type files struct {
 	t   *testing.T
 	cfg Config
-	ca  *Authority
+	ca  *CA
 	log bytes.Buffer
 }
 
 func newFiles(t *testing.T) *files {
 	t.Helper()
 	dir := t.TempDir()
-	ca, err := NewAuthority(province, time.Now())
+	ca, err := NewClusterCA(province, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func (f *files) certify(id string, until time.Time) {
 		f.t.Fatal(err)
 	}
 
-	text, err := f.ca.Issue(province, id, &key.PublicKey, time.Now(), until)
+	text, err := f.ca.IssueNodeCertificate(province, id, &key.PublicKey, time.Now(), until)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func (f *files) write(path string, text []byte) {
 	}
 }
 
-func (f *files) open() *Files {
+func (f *files) open() *Reloader {
 	f.t.Helper()
 	opened, err := Open(f.cfg)
 	if err != nil {
@@ -97,7 +97,7 @@ func (f *files) open() *Files {
 	return opened
 }
 
-func serialOf(t *testing.T, f *Files) string {
+func serialOf(t *testing.T, f *Reloader) string {
 	t.Helper()
 	c, roots, err := f.Current()
 	if err != nil || roots == nil {
@@ -123,7 +123,7 @@ func TestOpenRefuses(t *testing.T) {
 			f.write(f.cfg.CertificateFile, text)
 		}, "does not match the key"},
 		{"another cluster's CA", func(f *files) {
-			ca, err := NewAuthority(province, time.Now())
+			ca, err := NewClusterCA(province, time.Now())
 			if err != nil {
 				f.t.Fatal(err)
 			}
@@ -232,7 +232,7 @@ func TestTwoAuthorities(t *testing.T) {
 	f := newFiles(t)
 	opened := f.open()
 	old := f.ca
-	next, err := NewAuthority(province, time.Now())
+	next, err := NewClusterCA(province, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -259,7 +259,7 @@ func TestKeyFileWithoutPassphrase(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	ca, err := NewAuthority(province, time.Now())
+	ca, err := NewClusterCA(province, time.Now())
 	if err != nil {
 		f.Fatal(err)
 	}

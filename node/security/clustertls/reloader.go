@@ -36,26 +36,26 @@ type Config struct {
 	Logger          *slog.Logger
 }
 
-// Files provides a node's credentials and reloads them when the files change. While the new files
-// are inconsistent, the old credentials stay in use and the error is logged. It is safe for
+// A Reloader provides a node's credentials and reloads them when the files change. While the new
+// files are inconsistent, the old credentials stay in use and the error is logged. It is safe for
 // concurrent use.
-type Files struct {
+type Reloader struct {
 	cfg Config
 
 	mu          sync.Mutex
 	watch       *reload.FileWatcher
 	retryAt     time.Time // when to read unchanged files again, because the key server was unavailable
 	certificate *tls.Certificate
-	authorities []*x509.Certificate
+	caCerts     []*x509.Certificate
 	roots       *x509.CertPool
 }
 
-var _ transport.Credentials = (*Files)(nil)
+var _ transport.Credentials = (*Reloader)(nil)
 
 // Open loads the files. An expired certificate is only logged: other nodes reject it, but its
 // replacement is used without a restart.
-func Open(cfg Config) (*Files, error) {
-	f := &Files{cfg: cfg, watch: reload.NewFileWatcher(cfg.CertificateFile, cfg.KeyFile, cfg.CAFile)}
+func Open(cfg Config) (*Reloader, error) {
+	f := &Reloader{cfg: cfg, watch: reload.NewFileWatcher(cfg.CertificateFile, cfg.KeyFile, cfg.CAFile)}
 	_, err := f.watch.Changed()
 	if err == nil {
 		err = f.load()
@@ -65,7 +65,7 @@ func Open(cfg Config) (*Files, error) {
 		return nil, fmt.Errorf("opening the certificate of node %s: %w", cfg.NodeID, err)
 	}
 
-	if validityErr := f.checkValidity(); validityErr != nil {
+	if validityErr := f.checkValidityLocked(); validityErr != nil {
 		cfg.Logger.Error("the other nodes reject this node's certificate; a new one is loaded without a restart",
 			"error", validityErr)
 	}
@@ -74,14 +74,14 @@ func Open(cfg Config) (*Files, error) {
 }
 
 // CheckValidity returns an error if the certificate in use has expired or is not yet valid.
-func (f *Files) CheckValidity() error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.checkValidity()
+func (r *Reloader) CheckValidity() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.checkValidityLocked()
 }
 
-func (f *Files) checkValidity() error {
-	leaf := f.certificate.Leaf
+func (r *Reloader) checkValidityLocked() error {
+	leaf := r.certificate.Leaf
 	now := time.Now()
 	if nearestValidTime(leaf, now).Equal(now) {
 		return nil
@@ -89,7 +89,7 @@ func (f *Files) checkValidity() error {
 
 	return fmt.Errorf(
 		"the certificate in %s is valid from %s to %s, but the current time is %s; `hutong province key rotate certificates` issues a new one",
-		f.cfg.CertificateFile,
+		r.cfg.CertificateFile,
 		leaf.NotBefore.UTC().Format(time.RFC3339),
 		leaf.NotAfter.UTC().Format(time.RFC3339),
 		now.UTC().Format(time.RFC3339),
@@ -110,42 +110,42 @@ func nearestValidTime(c *x509.Certificate, now time.Time) time.Time {
 }
 
 // Current implements transport.Credentials.
-func (f *Files) Current() (*tls.Certificate, *x509.CertPool, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (r *Reloader) Current() (*tls.Certificate, *x509.CertPool, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 
-	f.reloadIfChanged()
-	return f.certificate, f.roots, nil
+	r.reloadIfChanged()
+	return r.certificate, r.roots, nil
 }
 
 // ExpiresAt returns when the certificate in use expires.
-func (f *Files) ExpiresAt() time.Time {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (r *Reloader) ExpiresAt() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 
-	f.reloadIfChanged()
-	return f.certificate.Leaf.NotAfter
+	r.reloadIfChanged()
+	return r.certificate.Leaf.NotAfter
 }
 
 // Deadlines returns the expiry of the certificate in use and of the CA.
-func (f *Files) Deadlines() []expiry.Deadline {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (r *Reloader) Deadlines() []expiry.Deadline {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 
-	f.reloadIfChanged()
+	r.reloadIfChanged()
 	deadlines := []expiry.Deadline{
-		f.newDeadline(expiry.KindClusterCertificate, f.certificate.Leaf, "certificate of "+f.cfg.NodeID+" in its cluster",
+		r.newDeadline(expiry.KindClusterCertificate, r.certificate.Leaf, "certificate of "+r.cfg.NodeID+" in its cluster",
 			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart"),
 	}
 
 	// Only the CA that expires last matters: the others are being replaced.
 	longestLivedCA := slices.MaxFunc(
-		f.authorities,
+		r.caCerts,
 		func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) },
 	)
 	return append(
 		deadlines,
-		f.newDeadline(
+		r.newDeadline(
 			expiry.KindClusterCA,
 			longestLivedCA,
 			"CA of the cluster",
@@ -154,10 +154,10 @@ func (f *Files) Deadlines() []expiry.Deadline {
 	)
 }
 
-func (f *Files) newDeadline(kind expiry.Kind, c *x509.Certificate, name, remedy string) expiry.Deadline {
+func (r *Reloader) newDeadline(kind expiry.Kind, c *x509.Certificate, name, remedy string) expiry.Deadline {
 	return expiry.Deadline{
 		Kind:      kind,
-		Province:  f.cfg.Province,
+		Province:  r.cfg.Province,
 		Name:      name,
 		NotBefore: trust.TimeOf(c.NotBefore),
 		ExpiresAt: trust.TimeOf(c.NotAfter),
@@ -166,65 +166,65 @@ func (f *Files) newDeadline(kind expiry.Kind, c *x509.Certificate, name, remedy 
 }
 
 // reloadIfChanged reloads the files once per change. The caller holds mu.
-func (f *Files) reloadIfChanged() {
-	changed, err := f.watch.Changed()
-	if !changed && (f.retryAt.IsZero() || time.Now().Before(f.retryAt)) {
+func (r *Reloader) reloadIfChanged() {
+	changed, err := r.watch.Changed()
+	if !changed && (r.retryAt.IsZero() || time.Now().Before(r.retryAt)) {
 		return
 	}
 
 	if err == nil {
-		err = f.load()
+		err = r.load()
 	}
 
 	if err != nil {
 		if changed {
-			f.cfg.Logger.Error("cannot use the new cluster certificate; the old one stays in use",
+			r.cfg.Logger.Error("cannot use the new cluster certificate; the old one stays in use",
 				"error", err)
 		}
 	} else {
-		f.cfg.Logger.Info("the cluster certificate was renewed", "until", f.certificate.Leaf.NotAfter)
+		r.cfg.Logger.Info("the cluster certificate was renewed", "until", r.certificate.Leaf.NotAfter)
 	}
 
-	f.retryAt = time.Time{}
+	r.retryAt = time.Time{}
 	if errors.Is(err, sm2sig.ErrUnavailable) {
-		f.retryAt = time.Now().Add(time.Minute)
+		r.retryAt = time.Now().Add(time.Minute)
 	}
 }
 
 // load loads the files if they are consistent. The caller holds mu or has exclusive access.
-func (f *Files) load() error {
-	chain, err := readCertificates(f.cfg.CertificateFile, nil)
+func (r *Reloader) load() error {
+	chain, err := readCertificates(r.cfg.CertificateFile, nil)
 	if err != nil {
 		return err
 	}
 
-	authorities, err := readCertificates(f.cfg.CAFile, f.cfg.FileVerifier)
+	caCerts, err := readCertificates(r.cfg.CAFile, r.cfg.FileVerifier)
 	if err != nil {
 		return err
 	}
 
-	key, err := keyfile.LoadECDSA(f.cfg.KeyFile, f.cfg.Protector)
+	key, err := keyfile.LoadECDSA(r.cfg.KeyFile, r.cfg.Protector)
 	if err != nil {
 		return err
 	}
 
 	leaf := chain[0]
 	if publicKey, ok := leaf.PublicKey.(*ecdsa.PublicKey); !ok || !publicKey.Equal(key.Public()) {
-		return fmt.Errorf("the certificate in %s does not match the key in %s", f.cfg.CertificateFile, f.cfg.KeyFile)
+		return fmt.Errorf("the certificate in %s does not match the key in %s", r.cfg.CertificateFile, r.cfg.KeyFile)
 	}
 
-	wantURI := transport.NodeURI(f.cfg.Province, f.cfg.NodeID)
+	wantURI := transport.NodeURI(r.cfg.Province, r.cfg.NodeID)
 	if len(leaf.URIs) != 1 || *leaf.URIs[0] != *wantURI {
 		return fmt.Errorf(
 			"node mismatch: the certificate in %s is for %v, expected %s",
-			f.cfg.CertificateFile,
+			r.cfg.CertificateFile,
 			leaf.URIs,
 			wantURI,
 		)
 	}
 
 	roots := x509.NewCertPool()
-	for _, c := range authorities {
+	for _, c := range caCerts {
 		roots.AddCert(c)
 	}
 
@@ -232,15 +232,15 @@ func (f *Files) load() error {
 	if err := checkChain(chain, roots, nearestValidTime(leaf, now)); err != nil {
 		return fmt.Errorf(
 			"the certificate in %s does not chain to the CA in %s: %w",
-			f.cfg.CertificateFile,
-			f.cfg.CAFile,
+			r.cfg.CertificateFile,
+			r.cfg.CAFile,
 			err,
 		)
 	}
 
-	if f.certificate != nil && f.checkValidity() == nil && !nearestValidTime(leaf, now).Equal(now) {
+	if r.certificate != nil && r.checkValidityLocked() == nil && !nearestValidTime(leaf, now).Equal(now) {
 		return fmt.Errorf("the certificate in %s is not currently valid: its validity period is %s to %s",
-			f.cfg.CertificateFile, leaf.NotBefore, leaf.NotAfter)
+			r.cfg.CertificateFile, leaf.NotBefore, leaf.NotAfter)
 	}
 
 	tlsCertificate := &tls.Certificate{PrivateKey: key, Leaf: leaf}
@@ -248,9 +248,9 @@ func (f *Files) load() error {
 		tlsCertificate.Certificate = append(tlsCertificate.Certificate, c.Raw)
 	}
 
-	f.certificate = tlsCertificate
-	f.authorities = authorities
-	f.roots = roots
+	r.certificate = tlsCertificate
+	r.caCerts = caCerts
+	r.roots = roots
 	return nil
 }
 

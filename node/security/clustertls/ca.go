@@ -31,8 +31,8 @@ const (
 	serverCANamePrefix = "Hutong HTTPS "
 )
 
-// An Authority is the CA of one cluster, or of a province's HTTPS servers.
-type Authority struct {
+// A CA is the certificate authority of one cluster, or of a province's HTTPS servers.
+type CA struct {
 	Key         *ecdsa.PrivateKey
 	Certificate *x509.Certificate
 }
@@ -40,24 +40,24 @@ type Authority struct {
 // NewKey generates a key for a CA or a node.
 func NewKey() (*ecdsa.PrivateKey, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
 
-// NewAuthority creates the CA of a province's cluster, with a new key.
-func NewAuthority(province trust.Province, now time.Time) (*Authority, error) {
-	return newAuthority("Hutong cluster "+string(province), now)
+// NewClusterCA creates the CA of a province's cluster, with a new key.
+func NewClusterCA(province trust.Province, now time.Time) (*CA, error) {
+	return newCA("Hutong cluster "+string(province), now)
 }
 
-// NewServerAuthority creates the CA of a province's HTTPS servers. It is never the cluster's CA,
-// because mirrors get its certificates.
-func NewServerAuthority(province trust.Province, now time.Time) (*Authority, error) {
-	return newAuthority(serverCANamePrefix+string(province), now)
+// NewServerCA creates the CA of a province's HTTPS servers. It is never the cluster's CA, because
+// mirrors get its certificates.
+func NewServerCA(province trust.Province, now time.Time) (*CA, error) {
+	return newCA(serverCANamePrefix+string(province), now)
 }
 
-// HasServerCAIssuer reports whether c names the CA of NewServerAuthority as its issuer. It verifies
+// HasServerCAIssuer reports whether c names the CA of NewServerCA as its issuer. It verifies
 // nothing.
 func HasServerCAIssuer(province trust.Province, c *x509.Certificate) bool {
 	return c.Issuer.CommonName == serverCANamePrefix+string(province)
 }
 
-func newAuthority(name string, now time.Time) (*Authority, error) {
+func newCA(name string, now time.Time) (*CA, error) {
 	key, err := NewKey()
 	if err != nil {
 		return nil, fmt.Errorf("creating a CA: %w", err)
@@ -74,31 +74,32 @@ func newAuthority(name string, now time.Time) (*Authority, error) {
 	}
 
 	c, err := x509.ParseCertificate(der)
-	return &Authority{Key: key, Certificate: c}, err
+	return &CA{Key: key, Certificate: c}, err
 }
 
-// Issue returns a PEM certificate for the public key of node id.
-func (a *Authority) Issue(
+// IssueNodeCertificate returns a PEM certificate for the public key of the node nodeID.
+func (c *CA) IssueNodeCertificate(
 	province trust.Province,
-	id string,
+	nodeID string,
 	publicKey *ecdsa.PublicKey,
 	now, notAfter time.Time,
 ) ([]byte, error) {
-	template := newTemplate(id, now, notAfter)
-	template.URIs = []*url.URL{transport.NodeURI(province, id)}
+	template := newTemplate(nodeID, now, notAfter)
+	template.URIs = []*url.URL{transport.NodeURI(province, nodeID)}
 	template.KeyUsage = x509.KeyUsageDigitalSignature
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.Certificate, publicKey, a.Key)
+	der, err := x509.CreateCertificate(rand.Reader, template, c.Certificate, publicKey, c.Key)
 	if err != nil {
-		return nil, fmt.Errorf("issuing the certificate of node %s: %w", id, err)
+		return nil, fmt.Errorf("issuing the certificate of node %s: %w", nodeID, err)
 	}
 
 	return encodePEM(der), nil
 }
 
-// IssueServer returns a PEM certificate for an HTTPS server at the given hosts, which are DNS names
-// or IP addresses. It names no node and does not authenticate a client, so no cluster accepts it.
-func (a *Authority) IssueServer(
+// IssueServerCertificate returns a PEM certificate for an HTTPS server at the given hosts, which
+// are DNS names or IP addresses. It names no node and does not authenticate a client, so no cluster
+// accepts it.
+func (c *CA) IssueServerCertificate(
 	name string,
 	hosts []string,
 	publicKey *ecdsa.PublicKey,
@@ -115,7 +116,7 @@ func (a *Authority) IssueServer(
 		}
 	}
 
-	der, err := x509.CreateCertificate(rand.Reader, template, a.Certificate, publicKey, a.Key)
+	der, err := x509.CreateCertificate(rand.Reader, template, c.Certificate, publicKey, c.Key)
 	if err != nil {
 		return nil, fmt.Errorf("issuing the certificate of node %s: %w", name, err)
 	}
@@ -124,7 +125,7 @@ func (a *Authority) IssueServer(
 }
 
 // PEM returns the CA's certificate.
-func (a *Authority) PEM() []byte { return encodePEM(a.Certificate.Raw) }
+func (c *CA) PEM() []byte { return encodePEM(c.Certificate.Raw) }
 
 // newTemplate returns a certificate template without a serial number, so that package x509
 // generates a random one.
