@@ -56,7 +56,7 @@ func applyProfile(cfg connect.Config, p *profile.Profile, addresses string) conn
 	}
 
 	if cfg.CAFile == "" {
-		cfg.CA = []byte(p.CA)
+		cfg.CAPEM = []byte(p.CA)
 	}
 
 	if len(cfg.Discover) == 0 {
@@ -87,5 +87,5 @@ func SetAdditionalProfiles(profiles []*profile.Profile) {
 
 // OpenWithProfile is like Open, but uses p, which may be nil, instead of the profile in effect.
 func OpenWithProfile(p *profile.Profile, addresses string) (*client.Client, error) {
-	return connect.Open(addresses, applyProfile(Config(), p, addresses))
+	return connect.NewClient(addresses, applyProfile(Config(), p, addresses))
 }

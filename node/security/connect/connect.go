@@ -35,8 +35,8 @@ type Config struct {
 	// CAFile is a PEM file with the only certificates to trust. Empty selects the system's CAs. A
 	// file with only SM2 certificates selects TLCP.
 	CAFile string
-	// CA is the content of such a file. It applies if CAFile is empty.
-	CA []byte
+	// CAPEM is the content of such a file. It applies if CAFile is empty.
+	CAPEM []byte
 	// CertificateFile holds the client's TLCP certificate pair. The key files are next to it: see
 	// tlcpcert.PathsFor.
 	CertificateFile string
@@ -52,9 +52,9 @@ type Config struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Open returns a client for addresses, which are in the format that client.New accepts. It fails if
-// an address is malformed or a file is unusable. It does not open a connection.
-func Open(addresses string, cfg Config) (*client.Client, error) {
+// NewClient returns a client for addresses, which are in the format that client.New accepts. It
+// fails if an address is malformed or a file is unusable. It does not open a connection.
+func NewClient(addresses string, cfg Config) (*client.Client, error) {
 	transport := client.NewTransport()
 	if cfg.Dial != nil {
 		transport.DialContext = cfg.Dial
@@ -69,7 +69,7 @@ func Open(addresses string, cfg Config) (*client.Client, error) {
 		return nil, err
 	}
 
-	u, _ := url.Parse(c.BaseURL()) // New has checked it
+	u, _ := url.Parse(c.BaseURL()) // client.New has checked it
 	if err := cfg.configureTransport(transport, u); err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func Open(addresses string, cfg Config) (*client.Client, error) {
 }
 
 // NewTransport returns a transport for baseURL, with the same TLS or TLCP settings and the same
-// errors as Open.
+// errors as NewClient.
 func NewTransport(baseURL string, cfg Config) (*http.Transport, error) {
 	u, err := url.Parse(baseURL)
 	if err != nil {
@@ -100,7 +100,7 @@ func (cfg Config) configureTransport(transport *http.Transport, u *url.URL) erro
 	case err != nil:
 	case tlcpConfig != nil:
 		useTLCP(transport, tlcpConfig)
-	case (cfg.CAFile != "" || len(cfg.CA) > 0) && u.Scheme == "https":
+	case (cfg.CAFile != "" || len(cfg.CAPEM) > 0) && u.Scheme == "https":
 		transport.TLSClientConfig, err = cfg.tlsConfig()
 	}
 
@@ -122,7 +122,7 @@ func useTLCP(t *http.Transport, config *tlcp.Config) {
 }
 
 func (cfg Config) tlsConfig() (*tls.Config, error) {
-	caPEM := cfg.CA
+	caPEM := cfg.CAPEM
 	if cfg.CAFile != "" {
 		var err error
 		if caPEM, err = os.ReadFile(cfg.CAFile); err == nil {
@@ -149,7 +149,7 @@ func (cfg Config) tlcpConfigFor(u *url.URL) (*tlcp.Config, error) {
 		return nil, nil
 	}
 
-	trustedCAs, err := tlcpcert.ParseTrustStore(cfg.CA)
+	trustedCAs, err := tlcpcert.ParseTrustStore(cfg.CAPEM)
 	if cfg.CAFile != "" {
 		trustedCAs, err = tlcpcert.ReadTrustStore(cfg.CAFile)
 	}

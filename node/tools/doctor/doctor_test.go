@@ -162,7 +162,7 @@ func TestNodeDownBehindProxy(t *testing.T) {
 
 	defer proxy.Close()
 
-	n, err := connect.Open(proxy.URL, connect.Config{})
+	n, err := connect.NewClient(proxy.URL, connect.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -96,7 +96,7 @@ func (r *Report) checkRunningNode(ctx context.Context, cfg *config.Config, opts 
 // the client trusts the certificate that the configuration names.
 func Connect(cfg *config.Config, address string, clientConfig connect.Config) (*client.Client, error) {
 	if address != "" {
-		return connect.Open(address, clientConfig)
+		return connect.NewClient(address, clientConfig)
 	}
 
 	host, port, _ := net.SplitHostPort(cfg.API.Listen)
@@ -110,7 +110,7 @@ func Connect(cfg *config.Config, address string, clientConfig connect.Config) (*
 	}
 
 	if cfg.API.TLS == nil {
-		return connect.Open("http://"+address, clientConfig)
+		return connect.NewClient("http://"+address, clientConfig)
 	}
 
 	leaf, err := keydir.ParseFile(cfg.API.TLS.CertificateFile, firstCertificate)
@@ -131,13 +131,13 @@ func Connect(cfg *config.Config, address string, clientConfig connect.Config) (*
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
 
-	return connect.Open("https://"+net.JoinHostPort(host, port), clientConfig)
+	return connect.NewClient("https://"+net.JoinHostPort(host, port), clientConfig)
 }
 
 // connectTLCP prefers api.monitor, which needs neither the key server nor a client certificate.
 func connectTLCP(api config.API, address string, clientConfig connect.Config) (*client.Client, error) {
 	if api.Monitor != "" {
-		return connect.Open("http://"+api.Monitor, clientConfig)
+		return connect.NewClient("http://"+api.Monitor, clientConfig)
 	}
 
 	localPair, err := tlcpcert.ReadPair(api.TLCP.Certificate)

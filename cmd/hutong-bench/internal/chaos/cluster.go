@@ -223,7 +223,7 @@ func (c *cluster) waitForAgreement(ctx context.Context) (agreed agreedState, err
 func (n *node) configure() error {
 	err := n.Configure()
 	if err == nil {
-		n.Client, err = connect.Open(n.Client.BaseURL(), connect.Config{Dial: n.host.Dial})
+		n.Client, err = connect.NewClient(n.Client.BaseURL(), connect.Config{Dial: n.host.Dial})
 	}
 
 	return err
