@@ -109,7 +109,7 @@ func (r rig) during(fault string, f func()) {
 func TestSecretInTheDevice(t *testing.T) {
 	r := start(t, false)
 	key, file := r.GenerateKey(keyclient.RoleClusterSecret)
-	elsewhere := must(r.StartClone(t, keyclient.NodeRoles).Client.Open(file))
+	elsewhere := must(r.StartClone(t, keyclient.NodeRoles).Client.OpenKey(file))
 	a := must(key.DeriveKey("hutong/v1/a"))
 	if a != must(elsewhere.DeriveKey("hutong/v1/a")) || a == must(key.DeriveKey("hutong/v1/b")) {
 		t.Error("a derived key must depend on the purpose and not on the key server")
@@ -122,7 +122,7 @@ func TestKeysInTheDevice(t *testing.T) {
 		head, _ := r.GenerateKey(keyclient.RoleHead)
 		encryption, _ := r.GenerateKey(keyclient.RoleEncryption)
 		wrapped := must(r.Client.Wrap(keyclient.RoleSecret, "", secret))
-		imported := must(r.Client.Open(must(r.Client.Import(keyclient.RoleHead, "", trusttest.NewKey()))))
+		imported := must(r.Client.OpenKey(must(r.Client.Import(keyclient.RoleHead, "", trusttest.NewKey()))))
 		r.Restart()
 		r.want(
 			"a key at the master index or a used one",
@@ -180,7 +180,7 @@ func TestFaultsOfTheDevice(t *testing.T) {
 		r.during(fault, func() {
 			r.want("Decrypt", errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), unavailable)
 			r.want("Unwrap", errOf(r.Client.Unwrap(wrapped)), unavailable)
-			r.want("Check", r.Client.Check(file), unavailable)
+			r.want("Check", r.Client.CheckKey(file), unavailable)
 		})
 
 		r.want("Decrypt after "+fault, errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), nil)
@@ -191,7 +191,7 @@ func TestFaultsOfTheDevice(t *testing.T) {
 	r.want("Clone", keyserver.Clone(r.Dir, clone), nil)
 	r.during("new-pin", func() {
 		for range 5 {
-			r.want("a wrong PIN", r.Client.Check(file), unavailable)
+			r.want("a wrong PIN", r.Client.CheckKey(file), unavailable)
 		}
 
 		if attempts := len(must(os.ReadFile(filepath.Join(r.device, "new-pin")))); attempts != 1 {

@@ -80,14 +80,14 @@ func (s *Server) OpenAudit(r AuditRegistry) error {
 // audit key is not in a key server.
 func auditHighWaterMark(cfg *config.Config) (witness auditlog.Witness, err error) {
 	file, err := os.ReadFile(cfg.Keys.AuditFile)
-	if err != nil || !keyclient.IsFile(file) {
+	if err != nil || !keyclient.IsWrappedKey(file) {
 		return witness, err
 	}
 
 	keyServer := keyclient.New(keyclient.Config{Socket: KeyServerSocket(cfg)})
 	defer keyServer.Close()
 
-	key, err := keyServer.Open(file)
+	key, err := keyServer.OpenKey(file)
 	if err != nil {
 		return witness, err
 	}

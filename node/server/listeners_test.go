@@ -51,7 +51,7 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 	held := trusttest.Must(tlcpcert.Open(tlcpcert.Config{
 		Paths: pair,
 		LoadKey: func(path string) (*sm2sig.PrivateKey, error) {
-			return keyServer.Client.Open(trusttest.Must(os.ReadFile(path)))
+			return keyServer.Client.OpenKey(trusttest.Must(os.ReadFile(path)))
 		},
 	}))
 

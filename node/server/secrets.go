@@ -51,7 +51,7 @@ func newObservedProtector(
 	}
 
 	if socket := KeyServerSocket(cfg); socket != "" && (err == nil || errors.Is(err, keyfile.ErrNoPassphrase)) {
-		protector.KeyServer = keyclient.New(keyclient.Config{Socket: socket, Observe: observe})
+		protector.KeyServer = keyclient.New(keyclient.Config{Socket: socket, ObserveCall: observe})
 		err = nil
 	}
 
@@ -114,7 +114,7 @@ func SecretWarnings(cfg *config.Config) (warnings []string) {
 func CheckKeyServer(protector keyfile.Protector, files []SecretFile) error {
 	for _, f := range files {
 		if protector.KeyServer != nil && f.Protection == keyfile.ByKeyServer {
-			if err := protector.KeyServer.Check(f.content); err != nil {
+			if err := protector.KeyServer.CheckKey(f.content); err != nil {
 				return fmt.Errorf("opening key file %s: %w", f.Path, err)
 			}
 		}

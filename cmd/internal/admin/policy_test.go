@@ -174,7 +174,7 @@ func FuzzSign(f *testing.F) {
 		for _, role := range keyclient.AllRoles {
 			s, err := policy.CheckSign(role, message)
 			if err == nil &&
-				!role.IsHandshake() &&
+				!role.IsForHandshakes() &&
 				strings.HasPrefix(string(message), prefix) &&
 				(role != keyclient.RoleHead || s.HighWaterMark == nil) {
 				t.Errorf("%s signs %q as %+v", role, message, s)

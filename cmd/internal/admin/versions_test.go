@@ -73,7 +73,7 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 		"bundle":        errOf(bundle.ReadManifest(enveloped(bundle.PayloadType))),
 		"publication":   errOf(province.ReadPublication(file)),
 		"key directory": errOf(province.Load(dir)),
-		"wrapped key": errOf(keyclient.ParseFile(pem.EncodeToMemory(&pem.Block{
+		"wrapped key": errOf(keyclient.ParseWrappedKey(pem.EncodeToMemory(&pem.Block{
 			Type:  "HUTONG WRAPPED KEY",
 			Bytes: []byte{3},
 		}))),

@@ -29,7 +29,7 @@ func (c *collector) checkKeys() {
 	for _, f := range server.SecretFiles(c.cfg) {
 		key := Key{File: filepath.Base(f.Path), Protection: f.Protection}
 		content, _ := keyfile.Read(f.Path)
-		if serverKey, err := keyclient.ParseFile(content); err == nil {
+		if serverKey, err := keyclient.ParseWrappedKey(content); err == nil {
 			key.ID = serverKey.ID
 			key.Role = serverKey.Role
 		} else {

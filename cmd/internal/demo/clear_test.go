@@ -208,9 +208,9 @@ func (r *recording) addKeys(t *testing.T) (held int, others []string) {
 	masters := r.addMasterKeys(t)
 	add := func(path string, data []byte) {
 		switch {
-		case keyclient.IsFile(data):
+		case keyclient.IsWrappedKey(data):
 			held++
-			r.secrets.Add(path, r.unwrap(t, must(keyclient.ParseFile(data)), masters))
+			r.secrets.Add(path, r.unwrap(t, must(keyclient.ParseWrappedKey(data)), masters))
 		case filepath.Ext(path) == ".token":
 			r.secrets.Add(filepath.Base(path), bytes.TrimSpace(data))
 		case keyfile.ProtectionOf(data) == keyfile.ByPassphrase, bytes.Contains(data, []byte("PRIVATE KEY-----")):
@@ -271,7 +271,7 @@ func (r *recording) addMasterKeys(t *testing.T) (ciphers []*sm4.Cipher) {
 }
 
 // unwrap returns the secret in a held file. It also adds the secret that a storage key derives.
-func (r *recording) unwrap(t *testing.T, f *keyclient.File, masters []*sm4.Cipher) []byte {
+func (r *recording) unwrap(t *testing.T, f *keyclient.WrappedKey, masters []*sm4.Cipher) []byte {
 	for _, master := range masters {
 		var content struct{ Secret []byte }
 		if text, err := master.Decrypt(f.Ciphertext, f.Header()); err != nil || json.Unmarshal(text, &content) != nil {

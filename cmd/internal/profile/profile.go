@@ -96,7 +96,7 @@ func (p *Profile) Validate() error {
 	case p.CA != "" && (block == nil || strings.Contains(p.CA, "PRIVATE KEY")):
 		return errors.New("the CA must consist of PEM certificates and must not contain a private key")
 	case strings.ContainsFunc(p.Token, func(r rune) bool { return r <= ' ' || r > '~' }) &&
-		!keyclient.IsFile([]byte(p.Token)):
+		!keyclient.IsWrappedKey([]byte(p.Token)):
 		return errors.New("the token contains invalid characters")
 	case strings.ContainsFunc(p.TLCPCertificate+p.Login+strings.Join(p.Nodes, ""), isUnprintable):
 		return errors.New("an address or a path contains unprintable characters")

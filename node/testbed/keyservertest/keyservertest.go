@@ -98,7 +98,7 @@ func (k *KeyServer) GenerateKey(role keyclient.Role) (*sm2sig.PrivateKey, []byte
 	k.t.Helper()
 	file, err := k.Client.Generate(role, string(role))
 	requireNoError(k.t, err)
-	key, err := k.Client.Open(file)
+	key, err := k.Client.OpenKey(file)
 	requireNoError(k.t, err)
 	return key, file
 }

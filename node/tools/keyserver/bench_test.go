@@ -114,5 +114,5 @@ func keyOfChild(b *testing.B) *sm2sig.PrivateKey {
 
 	client := keyclient.New(keyclient.Config{Socket: strings.TrimSpace(socket), Timeout: time.Minute})
 	b.Cleanup(func() { client.Close() })
-	return trusttest.Must(client.Open(trusttest.Must(client.Generate(keyclient.RoleHead, ""))))
+	return trusttest.Must(client.OpenKey(trusttest.Must(client.Generate(keyclient.RoleHead, ""))))
 }

@@ -109,7 +109,7 @@ func (s *Server) unwrapSecret(c keyContent) ([]byte, error) {
 }
 
 // loadKey authenticates a key file and enrols its key.
-func (s *Server) loadKey(f *keyclient.File, caller string) (*loadedKey, error) {
+func (s *Server) loadKey(f *keyclient.WrappedKey, caller string) (*loadedKey, error) {
 	cacheKey := string(f.Header()) + string(f.Ciphertext)
 	if k, found := s.keyCache.Load(cacheKey); found {
 		return k.(*loadedKey), nil
@@ -156,7 +156,7 @@ func (s *Server) loadKey(f *keyclient.File, caller string) (*loadedKey, error) {
 // hold s.createMu until it has recorded entry.
 func (s *Server) createKey(request frame.Frame, entry *keylog.Entry) ([]byte, error) {
 	role, label, _ := strings.Cut(string(request.Key), " ")
-	f := keyclient.File{Role: keyclient.Role(role)}
+	f := keyclient.WrappedKey{Role: keyclient.Role(role)}
 	if err := s.checkRole(f.Role); err != nil {
 		return nil, err
 	}
@@ -199,7 +199,7 @@ func refuseOperation(role keyclient.Role, code frame.Code) error {
 }
 
 // setKeyMaterial sets the key material of f and content.
-func (s *Server) setKeyMaterial(request frame.Frame, f *keyclient.File, content *keyContent) (err error) {
+func (s *Server) setKeyMaterial(request frame.Frame, f *keyclient.WrappedKey, content *keyContent) (err error) {
 	var private *sm2sig.PrivateKey
 	switch {
 	case request.Code == frame.Wrap:
@@ -246,7 +246,7 @@ func (s *Server) findUnusedDeviceKey(role keyclient.Role) (uint32, *sm2sig.Publi
 	for _, index := range s.cfg.DeviceIndexes {
 		// A client with the master index could decrypt the master keys.
 		if index == 0 || index == s.device.MasterIndex() ||
-			slices.ContainsFunc(keys, func(k keyclient.Key) bool {
+			slices.ContainsFunc(keys, func(k keyclient.KeyInfo) bool {
 				return k.Origin.Index == index && k.Destroyed == 0
 			}) {
 			continue

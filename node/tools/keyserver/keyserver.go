@@ -158,7 +158,7 @@ func (s *Server) Report() *keyclient.Report {
 // Enrol adds the key of a file to the key inventory, unless it is already there, and returns its
 // ID.
 func (s *Server) Enrol(file []byte) (string, error) {
-	f, err := keyclient.ParseFile(file)
+	f, err := keyclient.ParseWrappedKey(file)
 	if err != nil {
 		return "", err
 	}
@@ -170,13 +170,13 @@ func (s *Server) Enrol(file []byte) (string, error) {
 // Destroy makes this key server refuse a key permanently, whichever copy of its file is presented.
 // id is the key's ID, or a unique prefix of at least eight digits. Only the vendor's tool can erase
 // a key in a device.
-func (s *Server) Destroy(id, reason string) (keyclient.Key, error) {
+func (s *Server) Destroy(id, reason string) (keyclient.KeyInfo, error) {
 	keys, _ := s.usageLog.Inventory()
-	keys = slices.DeleteFunc(keys, func(k keyclient.Key) bool {
+	keys = slices.DeleteFunc(keys, func(k keyclient.KeyInfo) bool {
 		return len(id) < 8 || !strings.HasPrefix(k.ID.String(), id)
 	})
 	if len(keys) != 1 {
-		return keyclient.Key{}, fmt.Errorf(
+		return keyclient.KeyInfo{}, fmt.Errorf(
 			"%.64q matches %d keys in the key inventory, expected exactly one; see `hutong keys report`",
 			id, len(keys),
 		)

@@ -51,7 +51,7 @@ func TestHighWaterMarks(t *testing.T) {
 	want(t, "lower epoch", signHead(key, "310000", 1, 9, 0), refused)
 	want(t, "another province", signHead(key, "440000", 1, 1, 0), nil)
 
-	leader := must(h.StartClone(t, keyclient.NodeRoles).Client.Open(file))
+	leader := must(h.StartClone(t, keyclient.NodeRoles).Client.OpenKey(file))
 	want(t, "pending head at the next leader", signHead(leader, "310000", 2, 5, 0), nil)
 	want(t, "leading again", signHead(key, "310000", 2, 90, 0), nil)
 	want(t, "new epoch", signHead(key, "310000", 3, 1, 0), nil)
@@ -89,7 +89,7 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 	local := trusttest.NewKey()
 	secret := []byte("a name and a number")
 	file := must(h.Client.Import(keyclient.RoleStorage, "a.pem", local))
-	key := must(h.Client.Open(file))
+	key := must(h.Client.OpenKey(file))
 	if must(key.DeriveKey("hutong/v1/a")) != must(local.DeriveKey("hutong/v1/a")) {
 		t.Error("an imported key derives another key than before")
 	}
@@ -134,7 +134,7 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 	}
 
 	h.Stop()
-	disk := append(must(keyclient.ParseFile(file)).Ciphertext, must(keyclient.ParseFile(wrapped)).Ciphertext...)
+	disk := append(must(keyclient.ParseWrappedKey(file)).Ciphertext, must(keyclient.ParseWrappedKey(wrapped)).Ciphertext...)
 	want(t, "walking", filepath.WalkDir(h.Dir, func(path string, d fs.DirEntry, err error) error {
 		if !d.IsDir() {
 			disk = append(disk, must(os.ReadFile(path))...)
@@ -157,14 +157,14 @@ func TestRolesAreBound(t *testing.T) {
 	node := h.StartClone(t, keyclient.NodeRoles)
 	_, list := h.GenerateKey(keyclient.RoleList)
 	key, file := h.GenerateKey(keyclient.RoleOperator)
-	want(t, "a node's key at a node", node.Client.Check(file), nil)
-	want(t, "an offline key at a node", node.Client.Check(list), refused)
+	want(t, "a node's key at a node", node.Client.CheckKey(file), nil)
+	want(t, "an offline key at a node", node.Client.CheckKey(list), refused)
 	if errOf(node.Server.Enrol(list)) == nil {
 		t.Error("the master key of a node opened an offline key")
 	}
 
 	want(t, "a new offline key at a node", errOf(node.Client.Generate(keyclient.RoleList, "")), refused)
-	want(t, "another master key", keyservertest.Start(t).Client.Check(file), refused)
+	want(t, "another master key", keyservertest.Start(t).Client.CheckKey(file), refused)
 	want(t, "unwrapping a key", errOf(h.Client.Unwrap(file)), refused)
 	want(t, "wrapping as a key", errOf(h.Client.Wrap(keyclient.RoleHead, "", make([]byte, 16))), refused)
 	for role, result := range map[keyclient.Role]error{
@@ -184,9 +184,9 @@ func TestRolesAreBound(t *testing.T) {
 	)
 
 	_, unseen := h.GenerateKey(keyclient.RoleOperator)
-	f := must(keyclient.ParseFile(unseen))
+	f := must(keyclient.ParseWrappedKey(unseen))
 	f.Role = keyclient.RoleHead
-	want(t, "a changed role", node.Client.Check(f.Marshal()), refused)
+	want(t, "a changed role", node.Client.CheckKey(f.Marshal()), refused)
 	f.Role = keyclient.RoleSecret
 	f.PublicKey = nil
 	want(t, "a key disguised as a secret", errOf(node.Client.Unwrap(f.Marshal())), refused)
@@ -205,7 +205,7 @@ func TestRolesAreBound(t *testing.T) {
 func TestDestroy(t *testing.T) {
 	h := keyservertest.Start(t)
 	local := trusttest.NewKey()
-	key := must(h.Client.Open(must(h.Client.Import(keyclient.RoleHead, "", local))))
+	key := must(h.Client.OpenKey(must(h.Client.Import(keyclient.RoleHead, "", local))))
 	want(t, "a second role", errOf(h.Client.Import(keyclient.RoleList, "", local)), refused)
 	must(h.Server.Destroy(key.Public().ID().Short(), "test"))
 	h.Restart()
@@ -236,7 +236,7 @@ func TestDirectoryAndSocket(t *testing.T) {
 
 	want(t, "the old passphrase", errOf(keyserver.Open(cfg)), sm2sig.ErrWrongPassphrase)
 	cfg.Passphrase = []byte("new")
-	want(t, "an old key", keyservertest.Serve(t, cfg).Client.Check(file), nil)
+	want(t, "an old key", keyservertest.Serve(t, cfg).Client.CheckKey(file), nil)
 
 	dead := must(keyserver.Listen(h.Socket)).(*net.UnixListener)
 	dead.SetUnlinkOnClose(false)

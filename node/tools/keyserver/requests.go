@@ -83,7 +83,7 @@ func (s *Server) execute(request frame.Frame, caller string) (result []byte, err
 	}
 
 	recordEntry := s.usageLog.Append
-	if entry.Role.IsHandshake() && entry.Origin == nil && s.usageLog.HasKey(entry.Key) {
+	if entry.Role.IsForHandshakes() && entry.Origin == nil && s.usageLog.HasKey(entry.Key) {
 		recordEntry = s.usageLog.AppendCounted
 	}
 
@@ -103,7 +103,7 @@ func (s *Server) execute(request frame.Frame, caller string) (result []byte, err
 
 // useKey serves a request for an existing key and describes it in entry.
 func (s *Server) useKey(request frame.Frame, entry *keylog.Entry) ([]byte, error) {
-	f, err := keyclient.ParseFile(request.Key)
+	f, err := keyclient.ParseWrappedKey(request.Key)
 	if err != nil {
 		return nil, refuse(err)
 	}
@@ -164,7 +164,7 @@ func runPrivateKeyOperation(private privateKey, request frame.Frame, entry *keyl
 }
 
 // checkKeyAvailable checks that the device can provide the key, if the key needs a device.
-func (s *Server) checkKeyAvailable(f *keyclient.File, k *loadedKey) error {
+func (s *Server) checkKeyAvailable(f *keyclient.WrappedKey, k *loadedKey) error {
 	if k.Origin.Index == 0 {
 		_, err := s.unwrapSecret(k.keyContent)
 		return err

@@ -2,9 +2,9 @@
 // unix socket that signs and decrypts without revealing the private keys, so that an intruder in a
 // node cannot copy them.
 //
-// The client keeps a File for each key, encrypted under the server's master key, and sends it with
-// every request. Client.Open turns such a file into an sm2sig.PrivateKey, which callers use like a
-// local key. Each key has a Role that limits what the server will do with it.
+// The client keeps a WrappedKey for each key, encrypted under the server's master key, and sends it
+// with every request. Client.OpenKey turns such a file into an sm2sig.PrivateKey, which callers use
+// like a local key. Each key has a Role that limits what the server will do with it.
 //
 // Every call has a timeout. A server that is absent, slow or gives a wrong result causes
 // sm2sig.ErrUnavailable, and one that refuses causes ErrRefused. The client verifies each signature
@@ -43,17 +43,17 @@ const (
 
 	// Limits on the calls in flight. Handshakes have their own quota, so that a flood of them
 	// cannot block the signing of heads.
-	maxCalls      = 32
-	maxHandshakes = 8
+	maxConcurrentCalls      = 32
+	maxConcurrentHandshakes = 8
 )
 
 // Config configures a Client.
 type Config struct {
 	Socket  string
 	Timeout time.Duration // for one call, including the wait for a connection
-	// Observe may be nil. It is called after each call, concurrently. op is one of a few fixed
+	// ObserveCall may be nil. It is called after each call, concurrently. op is one of a few fixed
 	// words, such as "sign".
-	Observe func(op string, elapsed time.Duration, err error)
+	ObserveCall func(op string, elapsed time.Duration, err error)
 }
 
 // A Client talks to one key server. It connects on demand and is safe for concurrent use.
@@ -76,8 +76,8 @@ func New(cfg Config) *Client {
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
 	return &Client{
 		cfg:            cfg,
-		callSlots:      make(chan struct{}, maxCalls),
-		handshakeSlots: make(chan struct{}, maxHandshakes),
+		callSlots:      make(chan struct{}, maxConcurrentCalls),
+		handshakeSlots: make(chan struct{}, maxConcurrentHandshakes),
 	}
 }
 
@@ -97,8 +97,8 @@ func (c *Client) Close() {
 // accepts it.
 func (c *Client) call(role Role, request frame.Frame, isValid func(response []byte) bool) (_ []byte, err error) {
 	start := time.Now()
-	if c.cfg.Observe != nil {
-		defer func() { c.cfg.Observe(request.Code.String(), time.Since(start), err) }()
+	if c.cfg.ObserveCall != nil {
+		defer func() { c.cfg.ObserveCall(request.Code.String(), time.Since(start), err) }()
 	}
 
 	timeout := c.cfg.Timeout + time.Duration(len(request.Data)>>20)*timeoutPerMiB
@@ -137,7 +137,7 @@ func sanitiseReason(reason []byte) string {
 
 func (c *Client) send(role Role, request frame.Frame, deadline time.Time) (frame.Frame, error) {
 	slots := c.callSlots
-	if role.IsHandshake() {
+	if role.IsForHandshakes() {
 		slots = c.handshakeSlots
 	}
 
@@ -150,7 +150,7 @@ func (c *Client) send(role Role, request frame.Frame, deadline time.Time) (frame
 
 	// The key server may have stopped since an idle connection was last used. Retrying a request at
 	// worst leaves an unused key in the key inventory.
-	if conn := c.takeIdle(); conn != nil {
+	if conn := c.takeIdleConn(); conn != nil {
 		if response, err := c.roundTrip(conn, request, deadline); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			return response, err
 		}
@@ -180,14 +180,14 @@ func (c *Client) roundTrip(
 		response, err = frame.Read(conn.reader)
 	}
 
-	if err != nil || conn.reader.Buffered() > 0 || !c.putIdle(conn) {
+	if err != nil || conn.reader.Buffered() > 0 || !c.putIdleConn(conn) {
 		conn.Close()
 	}
 
 	return response, err
 }
 
-func (c *Client) takeIdle() (conn *connection) {
+func (c *Client) takeIdleConn() (conn *connection) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -199,7 +199,7 @@ func (c *Client) takeIdle() (conn *connection) {
 	return conn
 }
 
-func (c *Client) putIdle(conn *connection) bool {
+func (c *Client) putIdleConn(conn *connection) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 

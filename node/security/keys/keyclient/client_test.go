@@ -22,7 +22,7 @@ var (
 )
 
 func fileOf(role Role) []byte {
-	f := File{Role: role, Ciphertext: []byte{1}}
+	f := WrappedKey{Role: role, Ciphertext: []byte{1}}
 	if !role.IsSecret() {
 		f.PublicKey = private.Public()
 	}
@@ -95,10 +95,10 @@ func TestBadKeyServers(t *testing.T) {
 		}
 
 		c := fake(t, Config{
-			Timeout: timeout,
-			Observe: func(_ string, _ time.Duration, err error) { observed = append(observed, err) },
+			Timeout:     timeout,
+			ObserveCall: func(_ string, _ time.Duration, err error) { observed = append(observed, err) },
 		}, b)
-		key := trusttest.Must(c.Open(fileOf(RoleHead)))
+		key := trusttest.Must(c.OpenKey(fileOf(RoleHead)))
 		for i, err := range []error{
 			errOf(key.Sign(message)),
 			errOf(key.DeriveKey("a")),
@@ -113,14 +113,14 @@ func TestBadKeyServers(t *testing.T) {
 			}
 		}
 
-		if hangs && c.takeIdle() != nil {
+		if hangs && c.takeIdleConn() != nil {
 			t.Errorf("%s: a late answer could reach the next call", name)
 		}
 	}
 }
 
 func TestHandshakesBlockNoHead(t *testing.T) {
-	const flood = maxCalls + maxHandshakes
+	const flood = maxConcurrentCalls + maxConcurrentHandshakes
 	arrived := make(chan bool, flood)
 	release := make(chan bool)
 	c := fake(t, Config{Timeout: time.Minute}, func(conn net.Conn, request frame.Frame) {
@@ -134,14 +134,14 @@ func TestHandshakesBlockNoHead(t *testing.T) {
 
 	var group sync.WaitGroup
 	for range flood {
-		group.Go(func() { trusttest.Must(c.Open(fileOf(RoleTLCPSign))).Sign(message) })
+		group.Go(func() { trusttest.Must(c.OpenKey(fileOf(RoleTLCPSign))).Sign(message) })
 	}
 
-	for range maxHandshakes {
+	for range maxConcurrentHandshakes {
 		<-arrived
 	}
 
-	if _, err := trusttest.Must(c.Open(fileOf(RoleHead))).Sign(message); err != nil || len(c.callSlots) != 0 {
+	if _, err := trusttest.Must(c.OpenKey(fileOf(RoleHead))).Sign(message); err != nil || len(c.callSlots) != 0 {
 		t.Errorf("Sign = %v, and handshakes occupy %d of its slots", err, len(c.callSlots))
 	}
 
@@ -153,12 +153,12 @@ func FuzzParseFile(f *testing.F) {
 	f.Add(fileOf(RoleHead))
 	f.Add(append([]byte("Node: a\n"), fileOf(RoleSecret)...))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		file, err := ParseFile(data)
+		file, err := ParseWrappedKey(data)
 		if err != nil || len(data) > maxFileBytes/2 {
 			return
 		}
 
-		again, err := ParseFile(file.Marshal())
+		again, err := ParseWrappedKey(file.Marshal())
 		if err != nil ||
 			again.ID != file.ID ||
 			again.Role != file.Role ||

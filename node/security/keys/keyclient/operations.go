@@ -51,7 +51,7 @@ func (c *Client) Import(role Role, label string, key *sm2sig.PrivateKey) (file [
 	defer clear(scalar)
 
 	return c.call(role, newCreateRequest(frame.Import, role, label, scalar), func(response []byte) bool {
-		f, err := ParseFile(response)
+		f, err := ParseWrappedKey(response)
 		return err == nil && f.Role == role && f.PublicKey.Equal(key.Public())
 	})
 }
@@ -68,14 +68,14 @@ func newCreateRequest(code frame.Code, role Role, label string, data []byte) fra
 
 func (c *Client) createKeyFile(code frame.Code, role Role, label string, data []byte) ([]byte, error) {
 	return c.call(role, newCreateRequest(code, role, label, data), func(response []byte) bool {
-		f, err := ParseFile(response)
+		f, err := ParseWrappedKey(response)
 		return err == nil && f.Role == role
 	})
 }
 
 // Unwrap reverses Wrap. The key server refuses the file of an SM2 key.
 func (c *Client) Unwrap(file []byte) (secret []byte, err error) {
-	f, err := ParseFile(file)
+	f, err := ParseWrappedKey(file)
 	if err != nil {
 		return nil, err
 	}
@@ -90,16 +90,16 @@ func (c *Client) Unwrap(file []byte) (secret []byte, err error) {
 	return saltedSecret[SaltSize:], nil
 }
 
-// Check returns nil if the key server can use the key or secret now. A successful check does not
+// CheckKey returns nil if the key server can use the key or secret now. A successful check does not
 // count as a use.
-func (c *Client) Check(file []byte) error {
+func (c *Client) CheckKey(file []byte) error {
 	_, err := c.call("", frame.Frame{Code: frame.Check, Key: file}, hasLength(0))
 	return err
 }
 
-// Open returns the SM2 key that a key file names. It does not contact the key server.
-func (c *Client) Open(file []byte) (*sm2sig.PrivateKey, error) {
-	f, err := ParseFile(file)
+// OpenKey returns the SM2 key that a key file names. It does not contact the key server.
+func (c *Client) OpenKey(file []byte) (*sm2sig.PrivateKey, error) {
+	f, err := ParseWrappedKey(file)
 	if err != nil {
 		return nil, err
 	}
@@ -108,11 +108,11 @@ func (c *Client) Open(file []byte) (*sm2sig.PrivateKey, error) {
 		return nil, errors.New("the file contains a wrapped secret, expected an SM2 key")
 	}
 
-	return sm2sig.NewRemote(f.PublicKey, &remoteKey{client: c, file: f, rawFile: f.Marshal()}), nil
+	return sm2sig.NewRemote(f.PublicKey, &remoteKey{client: c, wrappedKey: f, rawFile: f.Marshal()}), nil
 }
 
 // HighWaterMarkOf returns the high-water mark of a series at the key server of key. Its Number is 0
-// if the key server has none, or if key is not from Open.
+// if the key server has none, or if key is not from OpenKey.
 func HighWaterMarkOf(key *sm2sig.PrivateKey, series string) (HighWaterMark, error) {
 	k, isRemote := key.Remote().(*remoteKey)
 	if !isRemote {
@@ -131,19 +131,19 @@ func HighWaterMarkOf(key *sm2sig.PrivateKey, series string) (HighWaterMark, erro
 }
 
 type remoteKey struct {
-	client  *Client
-	file    *File
-	rawFile []byte
+	client     *Client
+	wrappedKey *WrappedKey
+	rawFile    []byte
 }
 
 func (k *remoteKey) call(code frame.Code, data []byte, isValid func([]byte) bool) ([]byte, error) {
-	return k.client.call(k.file.Role, frame.Frame{Code: code, Key: k.rawFile, Data: data}, isValid)
+	return k.client.call(k.wrappedKey.Role, frame.Frame{Code: code, Key: k.rawFile, Data: data}, isValid)
 }
 
 // Sign implements sm2sig.Remote. It verifies the signature even though sm2sig also does, because
-// Observe would not otherwise learn of an invalid signature.
+// ObserveCall would not otherwise learn of an invalid signature.
 func (k *remoteKey) Sign(message []byte) ([]byte, error) {
-	return k.call(frame.Sign, message, func(rs []byte) bool { return k.file.PublicKey.VerifyRaw(message, rs) })
+	return k.call(frame.Sign, message, func(rs []byte) bool { return k.wrappedKey.PublicKey.VerifyRaw(message, rs) })
 }
 
 // Decrypt implements sm2sig.Remote.
@@ -164,7 +164,7 @@ func (k *remoteKey) DeriveKey(purpose string) (key [32]byte, _ error) {
 func (k *remoteKey) callWithChecksum(code frame.Code, data []byte, size int) ([]byte, error) {
 	const checksumSize = len(trust.Digest{})
 	request := frame.Frame{Code: code, Key: k.rawFile, Data: data}
-	response, err := k.client.call(k.file.Role, request, func(response []byte) bool {
+	response, err := k.client.call(k.wrappedKey.Role, request, func(response []byte) bool {
 		return size > 0 && len(response) == checksumSize+size &&
 			bytes.Equal(response[:checksumSize], request.Checksum(response[checksumSize:]))
 	})

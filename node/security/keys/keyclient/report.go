@@ -7,7 +7,7 @@ import "github.com/hutong-project/hutong/trust"
 type Report struct {
 	Device         string          `json:"device,omitzero"` // maker, model and serial number; empty for software
 	Roles          []Role          `json:"roles"`
-	Keys           []Key           `json:"keys"` // oldest first
+	Keys           []KeyInfo       `json:"keys"` // oldest first
 	HighWaterMarks []HighWaterMark `json:"highWaterMarks"`
 	UsageLog       UsageLog        `json:"usageLog"`
 }
@@ -22,8 +22,8 @@ type Origin struct {
 	Index    uint32     `json:"index,omitzero"`    // in the device; 0 if the key server computes with the key
 }
 
-// A Key is an entry of the key inventory. The counts and times are those of one key server.
-type Key struct {
+// A KeyInfo is an entry of the key inventory. The counts and times are those of one key server.
+type KeyInfo struct {
 	ID          trust.KeyID `json:"id"`
 	Role        Role        `json:"role"`
 	Origin      Origin      `json:"origin"`

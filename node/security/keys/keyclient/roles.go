@@ -74,5 +74,5 @@ func (r Role) IsOffline() bool { return !slices.Contains(NodeRoles, r) }
 // IsSecret reports whether the role is for Wrap and Unwrap.
 func (r Role) IsSecret() bool { return r == RoleSecret || r == RoleOfflineSecret }
 
-// IsHandshake reports whether unauthenticated peers can cause uses of the key.
-func (r Role) IsHandshake() bool { return r == RoleTLCPSign || r == RoleTLCPEncrypt }
+// IsForHandshakes reports whether unauthenticated peers can cause uses of the key.
+func (r Role) IsForHandshakes() bool { return r == RoleTLCPSign || r == RoleTLCPEncrypt }

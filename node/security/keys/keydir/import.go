@@ -133,7 +133,7 @@ func Import(items []ImportItem, protector keyfile.Protector) (err error) {
 			return err
 		}
 
-		if err := protector.KeyServer.Check(wrappedFiles[i]); err != nil {
+		if err := protector.KeyServer.CheckKey(wrappedFiles[i]); err != nil {
 			return fmt.Errorf("opening key file %s: %w", item.File, err)
 		}
 	}

@@ -25,7 +25,7 @@ const (
 // ProtectionOf classifies the content of a file. It does not check that the file can be opened.
 func ProtectionOf(file []byte) Protection {
 	switch {
-	case keyclient.IsFile(file):
+	case keyclient.IsWrappedKey(file):
 		return ByKeyServer
 	case bytes.Contains(file, []byte("-----BEGIN "+pkcs8PEMType)),
 		bytes.Contains(file, []byte("-----BEGIN "+subjectKeyPEMType)), isEncryptedSecret(file):
@@ -94,7 +94,7 @@ func Convert(path string, role keyclient.Role, source, target Protector) ([]byte
 // CopyForGmSSL writes the SM2 key at path to a new file that GmSSL can read, under the same
 // passphrase. It refuses a key in a key server.
 func CopyForGmSSL(path, outPath string, passphrase []byte) error {
-	if file, err := Read(path); err == nil && keyclient.IsFile(file) {
+	if file, err := Read(path); err == nil && keyclient.IsWrappedKey(file) {
 		return fmt.Errorf("cannot export %s: the key is in a key server, which never releases keys", path)
 	}
 

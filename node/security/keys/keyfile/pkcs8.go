@@ -51,7 +51,7 @@ func (p Protector) protectPKCS8(path string, role keyclient.Role, key any) ([]by
 // corrupt file.
 func openPKCS8[K any](protector Protector, algorithm string, data []byte) (zero K, err error) {
 	var parsedKey any
-	if keyclient.IsFile(data) {
+	if keyclient.IsWrappedKey(data) {
 		if data, err = protector.KeyServer.Unwrap(data); err != nil {
 			return zero, err
 		}

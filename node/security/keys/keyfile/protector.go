@@ -43,7 +43,7 @@ func (p Protector) Close() {
 func (p Protector) Generate(role keyclient.Role, path string) (key *sm2sig.PrivateKey, file []byte, err error) {
 	if p.KeyServer != nil {
 		if file, err = p.KeyServer.Generate(role, inventoryLabel(path)); err == nil {
-			key, err = p.KeyServer.Open(file)
+			key, err = p.KeyServer.OpenKey(file)
 		}
 	} else if key, err = sm2sig.Generate(nil); err == nil {
 		file, err = key.EncryptPEMWithRounds(p.Passphrase, p.kdfRounds())
@@ -59,7 +59,7 @@ func inventoryLabel(path string) string {
 // checkCanOpen returns an error if the protector does not have the passphrase or key server that an
 // encrypted file needs.
 func (p Protector) checkCanOpen(file []byte) error {
-	switch isWrapped := keyclient.IsFile(file); {
+	switch isWrapped := keyclient.IsWrappedKey(file); {
 	case isWrapped && p.KeyServer == nil:
 		return ErrNoKeyServer
 	case !isWrapped && len(p.Passphrase) == 0:
@@ -78,8 +78,8 @@ func (p Protector) protectSM2(path string, role keyclient.Role, key *sm2sig.Priv
 }
 
 func (p Protector) openSM2(file []byte) (*sm2sig.PrivateKey, error) {
-	if keyclient.IsFile(file) {
-		return p.KeyServer.Open(file)
+	if keyclient.IsWrappedKey(file) {
+		return p.KeyServer.OpenKey(file)
 	}
 
 	return sm2sig.DecryptPEM(file, p.Passphrase)

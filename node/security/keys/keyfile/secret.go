@@ -46,7 +46,7 @@ func (s *Secret) Load() ([]byte, error) {
 
 // Open is Load for a file that the caller has read.
 func (s *Secret) Open(file []byte) (content []byte, err error) {
-	if !keyclient.IsFile(file) && !isEncryptedSecret(file) {
+	if !keyclient.IsWrappedKey(file) && !isEncryptedSecret(file) {
 		return file, nil
 	}
 
@@ -106,7 +106,7 @@ func isEncryptedSecret(file []byte) bool {
 }
 
 func (p Protector) decryptSecret(file []byte) ([]byte, error) {
-	if keyclient.IsFile(file) {
+	if keyclient.IsWrappedKey(file) {
 		return p.KeyServer.Unwrap(file)
 	}
 

@@ -50,7 +50,7 @@ func LoadSubjectKey(path string, protector Protector) (*statuslog.SubjectKey, er
 }
 
 func (p Protector) openSubjectKey(data []byte) (*statuslog.SubjectKey, error) {
-	if !keyclient.IsFile(data) {
+	if !keyclient.IsWrappedKey(data) {
 		return decryptSubjectKey(data, p.Passphrase)
 	}
 

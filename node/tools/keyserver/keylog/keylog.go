@@ -84,7 +84,7 @@ func Open(cfg Config) (*Log, error) {
 		cfg:           cfg,
 		pendingCounts: map[Entry]uint64{},
 		state: state{
-			keys:          map[trust.KeyID]keyclient.Key{},
+			keys:          map[trust.KeyID]keyclient.KeyInfo{},
 			marksBySeries: map[string]keyclient.HighWaterMark{},
 		},
 	}
@@ -388,7 +388,7 @@ func (l *Log) HighWaterMark(series string) (m keyclient.HighWaterMark, found boo
 }
 
 // Inventory returns all keys, oldest first, and all high-water marks.
-func (l *Log) Inventory() ([]keyclient.Key, []keyclient.HighWaterMark) {
+func (l *Log) Inventory() ([]keyclient.KeyInfo, []keyclient.HighWaterMark) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.state.sortedInventory()

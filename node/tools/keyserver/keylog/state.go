@@ -53,7 +53,7 @@ type Entry struct {
 type snapshot struct {
 	Previous       trust.Digest              `json:"previous,omitzero"` // check value of the line before
 	Since          trust.Time                `json:"since"`
-	Keys           []keyclient.Key           `json:"keys"`
+	Keys           []keyclient.KeyInfo       `json:"keys"`
 	HighWaterMarks []keyclient.HighWaterMark `json:"highWaterMarks"`
 }
 
@@ -71,7 +71,7 @@ var errInventoryFull = errors.New("the key inventory is full")
 // state is the result of all entries.
 type state struct {
 	startedAt     trust.Time
-	keys          map[trust.KeyID]keyclient.Key
+	keys          map[trust.KeyID]keyclient.KeyInfo
 	marksBySeries map[string]keyclient.HighWaterMark
 }
 
@@ -123,7 +123,7 @@ func (s *state) apply(e *Entry) {
 	key, isKnown := s.keys[e.Key]
 	switch {
 	case !isKnown && e.Origin != nil && e.Failure == "":
-		key = keyclient.Key{ID: e.Key, Role: e.Role, Origin: *e.Origin}
+		key = keyclient.KeyInfo{ID: e.Key, Role: e.Role, Origin: *e.Origin}
 	case !isKnown || e.Origin != nil:
 		return
 	case e.Failure != "":
@@ -139,9 +139,9 @@ func (s *state) apply(e *Entry) {
 	s.keys[e.Key] = key
 }
 
-func (s *state) sortedInventory() ([]keyclient.Key, []keyclient.HighWaterMark) {
-	keys := slices.AppendSeq([]keyclient.Key{}, maps.Values(s.keys))
-	slices.SortFunc(keys, func(a, b keyclient.Key) int {
+func (s *state) sortedInventory() ([]keyclient.KeyInfo, []keyclient.HighWaterMark) {
+	keys := slices.AppendSeq([]keyclient.KeyInfo{}, maps.Values(s.keys))
+	slices.SortFunc(keys, func(a, b keyclient.KeyInfo) int {
 		return cmp.Or(
 			cmp.Compare(a.Origin.Made, b.Origin.Made),
 			cmp.Compare(a.Origin.Label, b.Origin.Label),

@@ -26,20 +26,23 @@ const (
 
 var errCorruptFile = errors.New("the wrapped key file is corrupt")
 
-// A File holds a wrapped key or secret. It is useless without a key server that has the master key.
-type File struct {
+// A WrappedKey holds a wrapped key or secret. It is useless without a key server that has the
+// master key.
+type WrappedKey struct {
 	Role       Role
 	PublicKey  *sm2sig.PublicKey // nil for a secret
 	ID         trust.KeyID       // of PublicKey, or SM3(salt ‖ secret)
 	Ciphertext []byte            // SM4-GCM under the master key, with Header as the associated data
 }
 
-// IsFile reports whether data claims to be a File.
-func IsFile(data []byte) bool { return bytes.Contains(data, []byte("-----BEGIN "+pemType+"-----")) }
+// IsWrappedKey reports whether data claims to be a WrappedKey.
+func IsWrappedKey(data []byte) bool {
+	return bytes.Contains(data, []byte("-----BEGIN "+pemType+"-----"))
+}
 
-// ParseFile reads one PEM block of at most 64 KiB and ignores text before it. Only a key server can
-// tell whether the content is authentic.
-func ParseFile(data []byte) (*File, error) {
+// ParseWrappedKey reads one PEM block of at most 64 KiB and ignores text before it. Only a key
+// server can tell whether the content is authentic.
+func ParseWrappedKey(data []byte) (*WrappedKey, error) {
 	if len(data) > maxFileBytes {
 		return nil, errCorruptFile
 	}
@@ -65,7 +68,7 @@ func ParseFile(data []byte) (*File, error) {
 		return nil, errCorruptFile
 	}
 
-	f := &File{Role: Role(role), Ciphertext: input}
+	f := &WrappedKey{Role: Role(role), Ciphertext: input}
 	if f.Role.IsSecret() {
 		if len(publicKeyOrID) != len(f.ID) {
 			return nil, errCorruptFile
@@ -87,21 +90,21 @@ func ParseFile(data []byte) (*File, error) {
 
 // Header returns the unencrypted part of the file: the version, the role, and the public key or the
 // ID. Each of the last two is preceded by a length byte.
-func (f *File) Header() []byte {
-	publicKeyOrID := f.ID[:]
-	if f.PublicKey != nil {
-		publicKeyOrID = f.PublicKey.Bytes()
+func (k *WrappedKey) Header() []byte {
+	publicKeyOrID := k.ID[:]
+	if k.PublicKey != nil {
+		publicKeyOrID = k.PublicKey.Bytes()
 	}
 
 	return slices.Concat(
-		[]byte{fileVersion, byte(len(f.Role))},
-		[]byte(f.Role),
+		[]byte{fileVersion, byte(len(k.Role))},
+		[]byte(k.Role),
 		[]byte{byte(len(publicKeyOrID))},
 		publicKeyOrID,
 	)
 }
 
 // Marshal returns the content of the key file.
-func (f *File) Marshal() []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: append(f.Header(), f.Ciphertext...)})
+func (k *WrappedKey) Marshal() []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: append(k.Header(), k.Ciphertext...)})
 }
