@@ -110,7 +110,7 @@ func WithNodeData(
 		}
 
 		if cfg.Dir != config.InstallDir {
-			err = keydir.CheckUser(cfg.DataDir)
+			err = keydir.CheckOwnerIfRoot(cfg.DataDir)
 		}
 
 		if err == nil && unlock != nil {
@@ -118,7 +118,7 @@ func WithNodeData(
 		}
 
 		if err == nil {
-			err = keydir.BecomeOwner(cfg.DataDir)
+			err = keydir.DropRootToOwner(cfg.DataDir)
 		}
 
 		if err != nil {

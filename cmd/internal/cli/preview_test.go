@@ -37,7 +37,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 		province.Options{Code: "310000", Nodes: nodes},
 	))
 	trusttest.Must(c.Admit(
-		trusttest.Must(keydir.Read(filepath.Join(p.Dir(), province.RequestFile))),
+		trusttest.Must(keydir.ReadFile(filepath.Join(p.Dir(), province.RequestFile))),
 		coordinator.AdmissionTerms{},
 		protector,
 		now,

@@ -70,7 +70,7 @@ func TestEncryptingACluster(t *testing.T) {
 		police := f.Provinces[home].Authorities[0]
 		key := filepath.Join(t.TempDir(), "storage.pem")
 		first := nodes[0]
-		trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, nodetest.Protector))
+		trusttest.Must(keydir.CreateKeyFile(key, keyclient.RoleStorage, nodetest.Protector))
 		o := officers{
 			T:         t,
 			authority: police,
@@ -162,7 +162,7 @@ func TestEncryptingACluster(t *testing.T) {
 func TestStorageOutlivesTheKeyServer(t *testing.T) {
 	h := keyservertest.Start(t)
 	key := filepath.Join(t.TempDir(), "storage.pem")
-	trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, keyfile.Protector{KeyServer: h.Client}))
+	trusttest.Must(keydir.CreateKeyFile(key, keyclient.RoleStorage, keyfile.Protector{KeyServer: h.Client}))
 	n := nodetest.StartForTest(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 		Province: home,
 		Configure: func(c *config.Config) {

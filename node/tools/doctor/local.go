@@ -51,7 +51,7 @@ func (r *Report) checkConfiguration(opts Options) *config.Config {
 		return nil
 	}
 
-	if keydir.CheckUser(cfg.DataDir) != nil {
+	if keydir.CheckOwnerIfRoot(cfg.DataDir) != nil {
 		r.addFinding(
 			LevelWarning,
 			"user",

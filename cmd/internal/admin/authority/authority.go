@@ -112,12 +112,12 @@ func loadOrCreateKey(path string, role keyclient.Role, protector keyfile.Protect
 		return keyfile.LoadSM2(path, protector)
 	}
 
-	return keydir.NewKey(path, role, protector)
+	return keydir.CreateKeyFile(path, role, protector)
 }
 
 // Load reads the key directory dir. Each key is opened with protector on first use.
 func Load(dir string, protector keyfile.Protector) (*Authority, error) {
-	raw, err := keydir.Read(filepath.Join(dir, RequestFile))
+	raw, err := keydir.ReadFile(filepath.Join(dir, RequestFile))
 	if err != nil {
 		return nil, keydir.WithRemedy(err, "hutong issuer init")
 	}

@@ -93,7 +93,7 @@ func finishRequest(path string, sendErr error) error {
 		return sendErr
 	}
 
-	if err := keydir.Remove(path); err != nil {
+	if err := keydir.RemoveFile(path); err != nil {
 		return errors.Join(sendErr, err)
 	}
 

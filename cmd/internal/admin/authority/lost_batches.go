@@ -69,7 +69,7 @@ func (a *Authority) resendForReceipt(number uint64, send func([]byte) error) (bo
 		return false, nil
 	}
 
-	signedBatch, err := keydir.Read(batchFile(a.dir, number))
+	signedBatch, err := keydir.ReadFile(batchFile(a.dir, number))
 	if err != nil {
 		return false, err
 	}
@@ -156,17 +156,17 @@ func (a *Authority) resendArchivedBatch(number uint64, now trust.Time, send func
 func (a *Authority) archiveBatch(number uint64, signedBatch []byte) error {
 	path := batchFile(a.dir, number)
 	if keydir.Exists(path) {
-		existingBatch, err := keydir.Read(path)
+		existingBatch, err := keydir.ReadFile(path)
 		if err != nil || bytes.Equal(existingBatch, signedBatch) {
 			return err
 		}
 
 		sum := sm3.Sum(existingBatch)
-		err = keydir.Write(fmt.Sprintf("%s-%x.cose", strings.TrimSuffix(path, ".cose"), sum[:4]), existingBatch)
+		err = keydir.WriteFile(fmt.Sprintf("%s-%x.cose", strings.TrimSuffix(path, ".cose"), sum[:4]), existingBatch)
 		if err != nil {
 			return err
 		}
 	}
 
-	return keydir.Write(path, signedBatch)
+	return keydir.WriteFile(path, signedBatch)
 }

@@ -146,7 +146,7 @@ func (a *Authority) lock() (unlock func(), err error) {
 }
 
 func readBatch(path string) (raw []byte, batch *statuslog.SignedBatch, err error) {
-	if raw, err = keydir.Read(path); err != nil {
+	if raw, err = keydir.ReadFile(path); err != nil {
 		return nil, nil, err
 	}
 
@@ -220,7 +220,7 @@ func (a *Authority) deliverBatch(
 		return err
 	}
 
-	if err := keydir.Write(filepath.Join(a.dir, outboxBatchFile), signedBatch); err != nil {
+	if err := keydir.WriteFile(filepath.Join(a.dir, outboxBatchFile), signedBatch); err != nil {
 		return err
 	}
 
@@ -277,19 +277,19 @@ func (a *Authority) recordOutcome(number uint64, signedBatch []byte, sendErr err
 		return err
 	}
 
-	return keydir.Remove(filepath.Join(a.dir, outboxBatchFile))
+	return keydir.RemoveFile(filepath.Join(a.dir, outboxBatchFile))
 }
 
 // saveRejectedBatch moves a rejected batch from the outbox to its own file, because the cause may
 // have been a wrong clock.
 func (a *Authority) saveRejectedBatch(number uint64, sendErr error) error {
-	signedBatch, err := keydir.Read(filepath.Join(a.dir, outboxBatchFile))
+	signedBatch, err := keydir.ReadFile(filepath.Join(a.dir, outboxBatchFile))
 	if err != nil {
 		return errors.Join(sendErr, err)
 	}
 
 	savedPath := filepath.Join(a.dir, "outbox", fmt.Sprintf("refused-%06d.cose", number))
-	if err := keydir.Write(savedPath, signedBatch); err != nil {
+	if err := keydir.WriteFile(savedPath, signedBatch); err != nil {
 		return errors.Join(sendErr, err)
 	}
 
@@ -298,7 +298,7 @@ func (a *Authority) saveRejectedBatch(number uint64, sendErr error) error {
 
 // dropOutboxBatch empties the outbox after a rejection.
 func (a *Authority) dropOutboxBatch(sendErr error) error {
-	if err := keydir.Remove(filepath.Join(a.dir, outboxBatchFile)); err != nil {
+	if err := keydir.RemoveFile(filepath.Join(a.dir, outboxBatchFile)); err != nil {
 		return errors.Join(sendErr, err)
 	}
 

@@ -50,7 +50,7 @@ func (a *Authority) SaveReceipt(response *api.Receipt, signedBatch []byte, natio
 		return err
 	}
 
-	return keydir.Write(
+	return keydir.WriteFile(
 		filepath.Join(a.dir, "receipts", fmt.Sprintf("%06d-%x.json", doc.Number, doc.Digest[:4])),
 		[]byte(response.Envelope),
 	)

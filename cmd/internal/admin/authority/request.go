@@ -90,7 +90,7 @@ func (r Request) signAndSave(
 		return nil, err
 	}
 
-	if err := keydir.Write(filepath.Join(dir, RequestFile), raw); err != nil {
+	if err := keydir.WriteFile(filepath.Join(dir, RequestFile), raw); err != nil {
 		return nil, err
 	}
 
@@ -109,7 +109,7 @@ func (a *Authority) WriteCSR() error {
 		return err
 	}
 
-	return keydir.Write(filepath.Join(a.dir, CSRFile), pem.EncodeToMemory(&pem.Block{
+	return keydir.WriteFile(filepath.Join(a.dir, CSRFile), pem.EncodeToMemory(&pem.Block{
 		Type:  "CERTIFICATE REQUEST",
 		Bytes: der,
 	}))

@@ -26,7 +26,7 @@ func (a *Authority) Sealer() (sealer copies.Sealer, err error) {
 		return sealer, err
 	}
 
-	if sealer.Seal, err = keydir.Read(filepath.Join(a.dir, SealFile)); errors.Is(err, fs.ErrNotExist) {
+	if sealer.Seal, err = keydir.ReadFile(filepath.Join(a.dir, SealFile)); errors.Is(err, fs.ErrNotExist) {
 		// The directory is set up to copy another key's originals, but cannot do so without a seal.
 		if _, statErr := os.Stat(filepath.Join(a.dir, OriginalsFile)); statErr == nil {
 			return sealer, err

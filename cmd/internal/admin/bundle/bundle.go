@@ -222,7 +222,7 @@ func (b *Bundle) Unpack(dir string) error {
 	}
 
 	for name, content := range b.Files {
-		if err := keydir.Write(filepath.Join(dir, name), content); err != nil {
+		if err := keydir.WriteFile(filepath.Join(dir, name), content); err != nil {
 			return err
 		}
 	}

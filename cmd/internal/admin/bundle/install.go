@@ -323,7 +323,7 @@ func (in *installation) commit() error {
 		}
 	}
 
-	if err := keydir.Write(in.path(config.IncompleteFile), nil); err != nil {
+	if err := keydir.WriteFile(in.path(config.IncompleteFile), nil); err != nil {
 		return err
 	}
 
@@ -337,7 +337,7 @@ func (in *installation) commit() error {
 	}
 
 	for _, path := range obsoletePaths {
-		if err := keydir.Remove(path); err != nil {
+		if err := keydir.RemoveFile(path); err != nil {
 			return err
 		}
 	}
@@ -352,5 +352,5 @@ func (in *installation) commit() error {
 		return err
 	}
 
-	return keydir.Remove(in.path(config.IncompleteFile))
+	return keydir.RemoveFile(in.path(config.IncompleteFile))
 }

@@ -156,7 +156,7 @@ func loadOrCreateKey(path string, role keyclient.Role, protector keyfile.Protect
 		return keyfile.LoadSM2(path, protector)
 	}
 
-	return keydir.NewKey(path, role, protector)
+	return keydir.CreateKeyFile(path, role, protector)
 }
 
 func populateKeyDir(dir string, protector keyfile.Protector, opts Options) error {

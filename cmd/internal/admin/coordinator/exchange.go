@@ -87,16 +87,16 @@ func (c *Coordinator) UpdateExchangeFile(now trust.Time) (doc *national.Document
 			return nil, err
 		}
 	case c.LastPublished() == nil:
-		return nil, keydir.Remove(c.ExchangeFile())
+		return nil, keydir.RemoveFile(c.ExchangeFile())
 	default:
 		doc = c.LastPublished()
 	}
 
-	if raw, _ := keydir.Read(c.ExchangeFile()); bytes.Equal(raw, doc.Raw) {
+	if raw, _ := keydir.ReadFile(c.ExchangeFile()); bytes.Equal(raw, doc.Raw) {
 		return doc, nil
 	}
 
-	return doc, keydir.Write(c.ExchangeFile(), doc.Raw)
+	return doc, keydir.WriteFile(c.ExchangeFile(), doc.Raw)
 }
 
 // PrepareForSigning writes the next list to ExchangeFile for signers elsewhere, even if only its
@@ -112,7 +112,7 @@ func (c *Coordinator) PrepareForSigning(now trust.Time, days int) (*national.Doc
 		return nil, err
 	}
 
-	return doc, keydir.Write(c.ExchangeFile(), doc.Raw)
+	return doc, keydir.WriteFile(c.ExchangeFile(), doc.Raw)
 }
 
 // pendingList returns the list that is being signed, or nil.
@@ -181,7 +181,7 @@ func (c *Coordinator) importDraftCopy(doc *national.Document) error {
 		return err
 	}
 
-	if err := keydir.Write(c.ExchangeFile(), doc.Raw); err != nil || progress.Signatures+progress.Before == 0 {
+	if err := keydir.WriteFile(c.ExchangeFile(), doc.Raw); err != nil || progress.Signatures+progress.Before == 0 {
 		return err
 	}
 
@@ -201,7 +201,7 @@ func (c *Coordinator) ImportExchangeFile() (notes []phrase.Text, _ error) {
 		return nil, nil
 	}
 
-	raw, err := keydir.Read(c.ExchangeFile())
+	raw, err := keydir.ReadFile(c.ExchangeFile())
 	if err != nil {
 		return nil, err
 	}
@@ -251,14 +251,14 @@ func (c *Coordinator) Discard(neverPublished bool) error {
 			return err
 		}
 
-		dropList = func() error { return keydir.Remove(c.ExchangeFile()) }
+		dropList = func() error { return keydir.RemoveFile(c.ExchangeFile()) }
 	}
 
 	if err := os.MkdirAll(filepath.Dir(c.discardedFile(doc.Digest)), 0o700); err != nil {
 		return err
 	}
 
-	if err := keydir.Write(c.discardedFile(doc.Digest), doc.Raw); err != nil {
+	if err := keydir.WriteFile(c.discardedFile(doc.Digest), doc.Raw); err != nil {
 		return err
 	}
 

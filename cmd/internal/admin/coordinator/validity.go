@@ -85,7 +85,7 @@ func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (
 		}
 	}
 
-	key, err := keydir.NewKey(path, keyclient.RoleRoot, protector)
+	key, err := keydir.CreateKeyFile(path, keyclient.RoleRoot, protector)
 	if err != nil {
 		return nil, err
 	}

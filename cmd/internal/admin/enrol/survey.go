@@ -163,7 +163,7 @@ func walkFiles(ctx context.Context, paths []string, wantCertificates bool, visit
 
 // readSample returns the licence in a file, or the reason why the file does not count as a sample.
 func readSample(path string, knownCerts []*certs.Certificate, workBudget *budget.Budget) (*sample, phrase.Text) {
-	file, err := keydir.Read(path)
+	file, err := keydir.ReadFile(path)
 	if err != nil {
 		return nil, phrase.New("the file cannot be read")
 	}

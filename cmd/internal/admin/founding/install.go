@@ -36,7 +36,7 @@ func (p *Province) WriteSettings(cfg *config.Config, settingsByNodeID Section) e
 		return err
 	}
 
-	return keydir.Write(filepath.Join(p.Dir(), province.SettingsFile), slices.Concat(sharedYAML, nodesYAML))
+	return keydir.WriteFile(filepath.Join(p.Dir(), province.SettingsFile), slices.Concat(sharedYAML, nodesYAML))
 }
 
 // Install writes the bundles that are missing or out of date, and unpacks those that have an entry

@@ -130,7 +130,7 @@ func (p *Province) collectBundleContents(
 	}
 
 	for name, file := range contents.sourcesByName {
-		if contents.Files[name], err = keydir.Read(p.path(file)); err != nil {
+		if contents.Files[name], err = keydir.ReadFile(p.path(file)); err != nil {
 			return nil, keydir.WithRemedy(err, "")
 		}
 	}

@@ -81,7 +81,7 @@ func (c *certIssuer) createCAs() error {
 			return fmt.Errorf("%s is missing; restore it, or also remove keys/%[1]s to create a new CA: %w", file, err)
 		}
 
-		return keydir.Write(c.province.path(file), ca.PEM())
+		return keydir.WriteFile(c.province.path(file), ca.PEM())
 	}
 
 	if err := create(clusterCAFile, &c.openClusterCA, clustertls.NewClusterCA); err != nil {
@@ -201,13 +201,13 @@ func (c *certIssuer) certifyMember(m machine, renew bool) error {
 		return err
 	}
 
-	return keydir.Write(certFile, certPEM)
+	return keydir.WriteFile(certFile, certPEM)
 }
 
 // newKeyFor generates a key for certFile. It first removes that file, so that an interruption
 // cannot leave the certificate next to a key that does not match it.
 func newKeyFor(certFile string) (*ecdsa.PrivateKey, error) {
-	if err := keydir.Remove(certFile); err != nil {
+	if err := keydir.RemoveFile(certFile); err != nil {
 		return nil, err
 	}
 
@@ -245,7 +245,7 @@ func (c *certIssuer) certifyHTTPS(m machine, renew bool) error {
 		return err
 	}
 
-	return keydir.Write(certFile, certPEM)
+	return keydir.WriteFile(certFile, certPEM)
 }
 
 // MachinesUntrustedByProfiles returns the names of the nodes and mirrors whose HTTPS certificate
@@ -304,7 +304,7 @@ func (c *certIssuer) createHTTPSKey(m machine, certFile, keyFile string) (*ecdsa
 		return nil, err
 	}
 
-	return &key.PublicKey, keydir.Write(keyFile, encryptedKey)
+	return &key.PublicKey, keydir.WriteFile(keyFile, encryptedKey)
 }
 
 func coversHosts(certificate interface{ VerifyHostname(string) error }, hosts []string) bool {
@@ -364,7 +364,7 @@ func (c *certIssuer) certifyPair(m machine, name string, subject tlcpcert.Subjec
 		return err
 	}
 
-	if err := keydir.Remove(paths.Certificate); err != nil { // as in newKeyFor
+	if err := keydir.RemoveFile(paths.Certificate); err != nil { // as in newKeyFor
 		return err
 	}
 

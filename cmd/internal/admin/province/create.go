@@ -112,7 +112,7 @@ func (p *Province) prepareKeyDir() error {
 		}
 	}
 
-	err := keydir.Write(p.path(pendingStateFile), nil)
+	err := keydir.WriteFile(p.path(pendingStateFile), nil)
 	for _, sub := range []string{"keys", "nodes", "received", "published", "certificates"} {
 		err = errors.Join(err, os.MkdirAll(p.path(sub), 0o700))
 	}
@@ -211,7 +211,7 @@ func (p *Province) populateKeyDir(protector keyfile.Protector, opts Options) err
 	}
 
 	group.Go(func() (err error) {
-		caKey, err = keydir.NewKey(p.path(caKeyFile), keyclient.RoleCA, protector)
+		caKey, err = keydir.CreateKeyFile(p.path(caKeyFile), keyclient.RoleCA, protector)
 		return err
 	})
 
@@ -244,7 +244,7 @@ func (p *Province) populateKeyDir(protector keyfile.Protector, opts Options) err
 		p.writeFirstRequest(opts.ListThreshold, privateKeys[:opts.ListKeyCount], privateKeys[opts.ListKeyCount], caKey),
 		p.writeAuditKeys(""),
 		p.writeFirstProfile(protector),
-		keydir.Write(p.path(SettingsFile), initialSettings(p.Nodes[0].ID, opts.AllowedRanges)),
+		keydir.WriteFile(p.path(SettingsFile), initialSettings(p.Nodes[0].ID, opts.AllowedRanges)),
 		keydir.WriteJSON(p.path(draftFile), p.initialDraft()),
 		keydir.WriteJSON(p.path(pendingStateFile), &p.State),
 	)
@@ -297,5 +297,5 @@ func (p *Province) writeFirstRequest(
 		return err
 	}
 
-	return keydir.Write(p.path(RequestFile), raw)
+	return keydir.WriteFile(p.path(RequestFile), raw)
 }

@@ -38,7 +38,7 @@ type Enrollment struct {
 var ErrNoNationalList = errors.New("the key directory has no national list yet; import it with `hutong province join`")
 
 func (e *Enrollment) loadRequest(province trust.Province) error {
-	raw, err := keydir.Read(filepath.Join(e.dir, RequestFile))
+	raw, err := keydir.ReadFile(filepath.Join(e.dir, RequestFile))
 	if err != nil {
 		return err
 	}
@@ -241,7 +241,7 @@ func (e *Enrollment) signRequest(request Request, protector keyfile.Protector) e
 
 	e.Request = *parsedRequest
 	e.RequestDigest = digest
-	return keydir.Write(filepath.Join(e.dir, RequestFile), raw)
+	return keydir.WriteFile(filepath.Join(e.dir, RequestFile), raw)
 }
 
 // saveNationalList stores the national list and the CA certificate, if the province has one.
@@ -257,7 +257,7 @@ func (e *Enrollment) saveNationalList(doc *national.Document) error {
 		}
 	}
 
-	return keydir.Write(filepath.Join(e.dir, NationalListFile), doc.Raw)
+	return keydir.WriteFile(filepath.Join(e.dir, NationalListFile), doc.Raw)
 }
 
 // listQuorum returns the province's list keys according to the imported national list.

@@ -125,7 +125,7 @@ func (k *Key) generate(dir string, protector keyfile.Protector) (*sm2sig.Private
 		return nil, err
 	}
 
-	key, err := keydir.NewKey(path, keyServerRoles[k.Kind], protector)
+	key, err := keydir.CreateKeyFile(path, keyServerRoles[k.Kind], protector)
 	if err == nil {
 		k.Public = key.Public()
 		k.ID = key.Public().ID()
@@ -287,7 +287,7 @@ func encodeReaderKeys(readers ...*sm2sig.PublicKey) (encodedKeys []string) {
 }
 
 func (p *Province) createAuditorKey(protector keyfile.Protector) error {
-	key, err := keydir.NewKey(p.path(AuditorKeyFile), keyclient.RoleAuditReader, protector)
+	key, err := keydir.CreateKeyFile(p.path(AuditorKeyFile), keyclient.RoleAuditReader, protector)
 	if err == nil {
 		p.AuditReaders = encodeReaderKeys(key.Public())
 	}
@@ -311,7 +311,7 @@ func (p *Province) writeAuditKeys(mirror string) error {
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: k.Public.Bytes()})...)
 	}
 
-	return keydir.Write(p.AuditKeysPath(mirror), text)
+	return keydir.WriteFile(p.AuditKeysPath(mirror), text)
 }
 
 // OpenConfigKey opens the key that signs the province settings and the bundles.

@@ -43,7 +43,7 @@ func (p *Province) importNationalList(raw []byte, allowRepin bool) (*national.Do
 		)
 	}
 
-	if err := keydir.Write(p.receivedFile(doc.Sequence), doc.Raw); err != nil {
+	if err := keydir.WriteFile(p.receivedFile(doc.Sequence), doc.Raw); err != nil {
 		return nil, err
 	}
 
@@ -54,7 +54,7 @@ func (p *Province) importNationalList(raw []byte, allowRepin bool) (*national.Do
 	if needsNewPin || doc.Digest == p.Pin {
 		err := p.updateState(func(s *State) error {
 			s.Pin = doc.Digest
-			return keydir.Write(p.path(pinnedListFile), doc.Raw)
+			return keydir.WriteFile(p.path(pinnedListFile), doc.Raw)
 		})
 		if err != nil {
 			return nil, err

@@ -106,7 +106,7 @@ func (p *Province) SignSettings(
 		return nil, err
 	}
 
-	if err := keydir.Write(filepath.Join(p.dir, signedSettingsFile), raw); err != nil {
+	if err := keydir.WriteFile(filepath.Join(p.dir, signedSettingsFile), raw); err != nil {
 		return nil, err
 	}
 
@@ -118,10 +118,10 @@ func (p *Province) SignSettings(
 // again, so the caller must know that no node has accepted the document.
 func (p *Province) RevertSettings(previous *settings.Signed) error {
 	if previous == nil {
-		return keydir.Remove(p.path(signedSettingsFile))
+		return keydir.RemoveFile(p.path(signedSettingsFile))
 	}
 
-	return keydir.Write(p.path(signedSettingsFile), previous.Raw)
+	return keydir.WriteFile(p.path(signedSettingsFile), previous.Raw)
 }
 
 // EnsureSignedSettings returns the envelope of the newest province settings. It signs the draft
@@ -174,7 +174,7 @@ func (p *Province) RestoreSettings(nodeSettings api.Settings) (*settings.Signed,
 		return nil, err
 	}
 
-	return signedSettings, keydir.Write(filepath.Join(p.dir, signedSettingsFile), signedSettings.Raw)
+	return signedSettings, keydir.WriteFile(filepath.Join(p.dir, signedSettingsFile), signedSettings.Raw)
 }
 
 // ApplyAccessRemovals deletes from access.yaml the entries that were removed at the nodes, and

@@ -142,7 +142,7 @@ func (s *State) serverCA(dir string) (string, error) {
 		return "", nil
 	}
 
-	text, err := keydir.Read(filepath.Join(dir, file))
+	text, err := keydir.ReadFile(filepath.Join(dir, file))
 	return string(text), err
 }
 

@@ -112,7 +112,7 @@ func WritePairRequest(
 	}
 
 	path = strings.TrimSuffix(file, ".pem") + "-request.pem"
-	return path, tlcpcert.Request{SignKey: signKey.Public(), EncryptKey: encryptKey.Public()}, keydir.Write(path, text)
+	return path, tlcpcert.Request{SignKey: signKey.Public(), EncryptKey: encryptKey.Public()}, keydir.WriteFile(path, text)
 }
 
 // openPrivateCA opens the CA of TLCPCAFile, and creates it if that file is missing.
@@ -130,7 +130,7 @@ func (t TLCPManager) openPrivateCA(protector keyfile.Protector, now time.Time) (
 			return nil, err
 		}
 
-		return ca, keydir.Write(file, ca.PEM())
+		return ca, keydir.WriteFile(file, ca.PEM())
 	}
 
 	certificates, err := tlcpcert.ReadCertificates(file)
@@ -210,7 +210,7 @@ func certifyPair(
 		return err
 	}
 
-	return keydir.Write(file, pairPEM)
+	return keydir.WriteFile(file, pairPEM)
 }
 
 func loadOrCreateKey(path string, role keyclient.Role, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
@@ -218,5 +218,5 @@ func loadOrCreateKey(path string, role keyclient.Role, protector keyfile.Protect
 		return keyfile.LoadSM2(path, protector)
 	}
 
-	return keydir.NewKey(path, role, protector)
+	return keydir.CreateKeyFile(path, role, protector)
 }

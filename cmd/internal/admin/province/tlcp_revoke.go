@@ -30,7 +30,7 @@ func archivePair(dir string, pairPEM []byte) error {
 		return err
 	}
 
-	return keydir.Write(filepath.Join(dir, issuedPairsDir, certificates[0].Digest().String()+".pem"), pairPEM)
+	return keydir.WriteFile(filepath.Join(dir, issuedPairsDir, certificates[0].Digest().String()+".pem"), pairPEM)
 }
 
 // archivedPairs returns all pairs that archivePair has stored.
@@ -167,7 +167,7 @@ func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result Revocation, err error) {
 		}
 	}
 
-	return result, keydir.Write(caFile, text)
+	return result, keydir.WriteFile(caFile, text)
 }
 
 // Enrol calls access.Enrol on TokensFile. It refuses a key that TLCP.Revoke has listed, in any

@@ -286,7 +286,7 @@ func (l *Lifecycle[D]) savePending(raw []byte) (*Progress, error) {
 	}
 
 	progress.Again = l.pending != nil && bytes.Equal(raw, l.rules.Header(l.pending).Raw)
-	if err := keydir.Write(l.pendingFile(), raw); err != nil {
+	if err := keydir.WriteFile(l.pendingFile(), raw); err != nil {
 		return nil, err
 	}
 
@@ -300,7 +300,7 @@ func (l *Lifecycle[D]) savePending(raw []byte) (*Progress, error) {
 
 func (l *Lifecycle[D]) clearPending() error {
 	l.pending = nil
-	return keydir.Remove(l.pendingFile())
+	return keydir.RemoveFile(l.pendingFile())
 }
 
 func (l *Lifecycle[D]) updateExportFile(doc *D) error {
@@ -308,10 +308,10 @@ func (l *Lifecycle[D]) updateExportFile(doc *D) error {
 	case l.rules.ExportFile == "":
 		return nil
 	case doc == nil:
-		return keydir.Remove(l.rules.ExportFile)
+		return keydir.RemoveFile(l.rules.ExportFile)
 	}
 
-	return keydir.Write(l.rules.ExportFile, l.rules.Header(doc).Raw)
+	return keydir.WriteFile(l.rules.ExportFile, l.rules.Header(doc).Raw)
 }
 
 func (l *Lifecycle[D]) countSignatures(doc *D) (*Progress, error) {
@@ -359,7 +359,7 @@ func (l *Lifecycle[D]) MarkPublished() error {
 	}
 
 	header := l.rules.Header(l.pending)
-	if err := keydir.Write(publishedFile(l.dir, header.Epoch, header.Number), header.Raw); err != nil {
+	if err := keydir.WriteFile(publishedFile(l.dir, header.Epoch, header.Number), header.Raw); err != nil {
 		return err
 	}
 
@@ -415,7 +415,7 @@ func (l *Lifecycle[D]) Restore(doc *D) error {
 		return err
 	}
 
-	return keydir.Write(publishedFile(l.dir, header.Epoch, header.Number), header.Raw)
+	return keydir.WriteFile(publishedFile(l.dir, header.Epoch, header.Number), header.Raw)
 }
 
 // Describe returns the name of this kind of list and the header of d.

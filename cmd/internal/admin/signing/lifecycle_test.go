@@ -46,7 +46,7 @@ func load(t *testing.T, files map[string][]byte, q signing.Quorum) *signing.Life
 	dir := t.TempDir()
 	err := keydir.Create(dir, "published")
 	for name, data := range files {
-		err = errors.Join(err, keydir.Write(filepath.Join(dir, name), data))
+		err = errors.Join(err, keydir.WriteFile(filepath.Join(dir, name), data))
 	}
 
 	if err != nil {
@@ -83,7 +83,7 @@ func TestLoad(t *testing.T) {
 // good one.
 func TestMerge(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "key.pem")
-	first := must(keydir.NewKey(file, keyclient.RoleList, protector))
+	first := must(keydir.CreateKeyFile(file, keyclient.RoleList, protector))
 	second := must(sm2sig.Generate(nil))
 	l := load(t, nil, signing.Quorum{Keys: []national.Key{{Key: first.Public()}, {Key: second.Public()}}, Threshold: 2})
 	must(l.Sign(file, protector, 0, signing.DefaultLifetimeDays))

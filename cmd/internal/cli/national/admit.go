@@ -107,7 +107,7 @@ func newAdmitCommand() *cobra.Command {
 	}
 
 	return cli.SetAction(c, func(args []string) error {
-		request, err := keydir.Read(args[0])
+		request, err := keydir.ReadFile(args[0])
 		if err != nil {
 			return err
 		}

@@ -71,7 +71,7 @@ func (o *centreOptions) createCoordinator(
 		return nil, err
 	}
 
-	request, err := keydir.Read(filepath.Join(o.dir, province.RequestFile))
+	request, err := keydir.ReadFile(filepath.Join(o.dir, province.RequestFile))
 	if err == nil {
 		_, err = coord.Admit(request, coordinator.AdmissionTerms{}, protector, cli.Now())
 	}

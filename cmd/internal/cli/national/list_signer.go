@@ -314,7 +314,7 @@ func (ls *listSigner) storeListInForce(d *national.Document) (string, error) {
 	}
 
 	if file := coordinator.SignerListFile(*ls.dir); file != "" {
-		return file, keydir.Write(file, d.Raw)
+		return file, keydir.WriteFile(file, d.Raw)
 	}
 
 	return "", nil

@@ -128,7 +128,7 @@ func (ls *listSigner) signFile(file, previousFile string) error {
 			return ls.signNewList(
 				s,
 				doc,
-				&localDraft{save: func(signed []byte) error { return keydir.Write(file, signed) }},
+				&localDraft{save: func(signed []byte) error { return keydir.WriteFile(file, signed) }},
 			)
 		})
 	}
@@ -145,7 +145,7 @@ func (ls *listSigner) signFile(file, previousFile string) error {
 
 	signedCopy, err := coordinator.SignCopy(doc, previousList, keyPath, protector, ls.isDiscarded)
 	if err == nil {
-		err = keydir.Write(file, signedCopy)
+		err = keydir.WriteFile(file, signedCopy)
 	}
 
 	if err != nil {
@@ -260,7 +260,7 @@ func (ls *listSigner) signInDirectory(coord *coordinator.Coordinator, file strin
 			return err
 		}
 
-		return keydir.Write(file, signedList.Raw)
+		return keydir.WriteFile(file, signedList.Raw)
 	}
 
 	if err := ls.catchUpNode(coord); err != nil {

@@ -105,7 +105,7 @@ func doctorTargets(c *cobra.Command, configFile string) (targets []doctor.Option
 	// configuration that cannot be loaded.
 	cfg, err := config.Load(configFile)
 	if err == nil && cfg.Dir == config.InstallDir && !hasNodeFlag && cli.PassphraseFile(c) == "" {
-		if err := keydir.BecomeOwner(cfg.DataDir); err != nil {
+		if err := keydir.DropRootToOwner(cfg.DataDir); err != nil {
 			return nil, err
 		}
 	}

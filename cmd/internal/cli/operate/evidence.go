@@ -32,7 +32,7 @@ func (q *statusQuery) showEvidence(n *client.Client) error {
 		return err
 	}
 
-	if err := keydir.Write(q.outFile, raw); err != nil {
+	if err := keydir.WriteFile(q.outFile, raw); err != nil {
 		return err
 	}
 

@@ -107,7 +107,7 @@ func printNationalList(w i18n.Printer, n dryrun.NationalListRef) {
 // writeWithBackup writes a file. If a file with different content already exists, a person may have
 // edited it, so writeWithBackup renames that file and returns its new path.
 func writeWithBackup(path string, content []byte) (backupPath string, err error) {
-	if old, err := keydir.Read(path); err == nil && !bytes.Equal(old, content) {
+	if old, err := keydir.ReadFile(path); err == nil && !bytes.Equal(old, content) {
 		dir, name := filepath.Split(path)
 		backupPath = filepath.Join(dir, keydir.UnusedName(dir, "earlier-%d-"+strings.ReplaceAll(name, "%", "%%"), 1))
 		if err := os.Rename(path, backupPath); err != nil {
@@ -115,7 +115,7 @@ func writeWithBackup(path string, content []byte) (backupPath string, err error)
 		}
 	}
 
-	return backupPath, keydir.Write(path, content)
+	return backupPath, keydir.WriteFile(path, content)
 }
 
 func (out discoverOutput) print(w i18n.Printer) {

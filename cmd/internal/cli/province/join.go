@@ -97,7 +97,7 @@ both FILE and --node, it also sends the list to that node.`
 func loadNationalList(c *cobra.Command, p *province.Province, files []string, node string) ([]byte, error) {
 	switch {
 	case len(files) > 0:
-		return keydir.Read(files[0])
+		return keydir.ReadFile(files[0])
 	case p.NationalList == nil || node == "":
 		return nil, errors.New(
 			"missing national list; specify the file from the coordinator: hutong province join national.json",

@@ -242,7 +242,7 @@ func parseIndexes(text string) (indexes []uint32, _ error) {
 // withKeyServer opens the key server in cfg.Dir with its passphrase, runs action, and closes the
 // server.
 func withKeyServer(c *cobra.Command, cfg keyserver.Config, action func(*keyserver.Server) error) (err error) {
-	if err := keydir.CheckUser(cfg.Dir); err != nil {
+	if err := keydir.CheckOwnerIfRoot(cfg.Dir); err != nil {
 		return err
 	}
 

@@ -83,7 +83,7 @@ data. The exit code is 1 if the adapter breaks a rule.`
 				return errors.New("--code-file requires --pattern")
 			}
 
-			if probe.Code, err = keydir.Read(*codeFile); err != nil {
+			if probe.Code, err = keydir.ReadFile(*codeFile); err != nil {
 				return err
 			}
 
@@ -115,7 +115,7 @@ func openAdapter(url, tokenFile, caFile string) (*upstream.Client, error) {
 		return store, err
 	}
 
-	text, err := keydir.Read(caFile)
+	text, err := keydir.ReadFile(caFile)
 	roots := x509.NewCertPool()
 	if err == nil && !roots.AppendCertsFromPEM(text) {
 		err = errors.New("--ca: the file does not contain a certificate")

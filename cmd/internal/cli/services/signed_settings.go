@@ -102,7 +102,7 @@ func (s serviceSettings) sign(c *cobra.Command, keyFile string) error {
 
 	text, err := signedfile.Sign([]byte(s.flagsText), statement, key)
 	if err == nil {
-		err = keydir.Write(s.Path, text)
+		err = keydir.WriteFile(s.Path, text)
 	}
 
 	if err != nil {
@@ -114,7 +114,7 @@ func (s serviceSettings) sign(c *cobra.Command, keyFile string) error {
 }
 
 func (s serviceSettings) enforceSignature(c *cobra.Command) (err error) {
-	if s.Text, err = keydir.Read(s.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if s.Text, err = keydir.ReadFile(s.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 

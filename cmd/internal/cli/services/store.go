@@ -110,8 +110,8 @@ func listenTLSOrLoopback(address, certFile, keyFile string) (net.Listener, error
 
 // loadTLSPair is like tls.LoadX509KeyPair, but also accepts a key that a key server has wrapped.
 func loadTLSPair(certFile, keyFile string) (tls.Certificate, error) {
-	chain, chainErr := keydir.Read(certFile)
-	keyPEM, err := keydir.Read(keyFile)
+	chain, chainErr := keydir.ReadFile(certFile)
+	keyPEM, err := keydir.ReadFile(keyFile)
 	if keyfile.ProtectionOf(keyPEM) == keyfile.ByKeyServer {
 		keyPEM, err = keyfile.LoadSecret(keyFile, cli.KeyServerProtector())
 	}
@@ -150,7 +150,7 @@ func withStore(
 			}
 		}
 
-		if err := keydir.CheckUser(*dir); err != nil {
+		if err := keydir.CheckOwnerIfRoot(*dir); err != nil {
 			return err
 		}
 
@@ -199,7 +199,7 @@ func newStoreAddCommand() *cobra.Command {
 		var addedLicences []query.SearchResult
 		for _, name := range files {
 			var licence *licencestore.Licence
-			content, err := keydir.Read(name)
+			content, err := keydir.ReadFile(name)
 			if err == nil {
 				licence, err = s.Add(content)
 			}

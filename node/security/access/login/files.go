@@ -29,7 +29,7 @@ func CreateCertificate(path, name string, days int, protector keyfile.Protector)
 		return nil, fmt.Errorf("validity is %d days, must be between 1 and 3660", days)
 	}
 
-	key, err := keydir.NewKey(KeyFile(path), keyclient.RoleLogin, protector)
+	key, err := keydir.CreateKeyFile(KeyFile(path), keyclient.RoleLogin, protector)
 	if err != nil {
 		return nil, err
 	}

@@ -52,7 +52,7 @@ var rolePatterns = []struct {
 	{"*token*", "", keyclient.RoleSecret},
 }
 
-func roleOf(path string) keyclient.Role {
+func inferRole(path string) keyclient.Role {
 	dir, name := filepath.Split(path)
 	for _, r := range rolePatterns {
 		match, _ := filepath.Match(r.pattern, name)
@@ -95,13 +95,13 @@ func PlanImport(path string, role keyclient.Role) (items []ImportItem, err error
 			return nil
 		}
 
-		data, err := Read(file)
+		data, err := ReadFile(file)
 		if err != nil {
 			return err
 		}
 
 		protection := keyfile.ProtectionOf(data)
-		item := ImportItem{file, cmp.Or(role, roleOf(file)), protection == keyfile.ByPassphrase}
+		item := ImportItem{file, cmp.Or(role, inferRole(file)), protection == keyfile.ByPassphrase}
 		switch {
 		case protection == keyfile.ByKeyServer, protection == keyfile.Unencrypted && file != path:
 			return nil
@@ -139,7 +139,7 @@ func Import(items []ImportItem, protector keyfile.Protector) (err error) {
 	}
 
 	for i, item := range items {
-		if err := Write(item.File, wrappedFiles[i]); err != nil {
+		if err := WriteFile(item.File, wrappedFiles[i]); err != nil {
 			return err
 		}
 	}

@@ -61,8 +61,8 @@ func Exists(path string) bool {
 	return err == nil
 }
 
-// Read returns the content of the file at path.
-func Read(path string) ([]byte, error) {
+// ReadFile returns the content of the file at path.
+func ReadFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err // the error already names the operation and the path
@@ -81,11 +81,11 @@ func Read(path string) ([]byte, error) {
 	return data, nil
 }
 
-// Write atomically creates or replaces the file at path, keeping its owner and mode. It rejects
+// WriteFile atomically creates or replaces the file at path, keeping its owner and mode. It rejects
 // more than MaxFileBytes.
-func Write(path string, data []byte) error {
+func WriteFile(path string, data []byte) error {
 	return atomicfile.Replace(path, data, func(path string) error {
-		_, err := Read(path)
+		_, err := ReadFile(path)
 		return err
 	})
 }
@@ -132,8 +132,8 @@ func WithRemedy(err error, createCommand string) error {
 	return fmt.Errorf("%v; restore that file from a copy of the key directory", err)
 }
 
-// Remove durably removes the file at path. A missing file is not an error.
-func Remove(path string) error {
+// RemoveFile durably removes the file at path. A missing file is not an error.
+func RemoveFile(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -143,7 +143,7 @@ func Remove(path string) error {
 
 // ParseFile reads the file at path and parses it. An error names the file.
 func ParseFile[T any](path string, parse func([]byte) (T, error)) (v T, err error) {
-	data, err := Read(path)
+	data, err := ReadFile(path)
 	if err != nil {
 		return v, err
 	}
@@ -157,12 +157,12 @@ func ParseFile[T any](path string, parse func([]byte) (T, error)) (v T, err erro
 
 // WriteCertificate writes a DER certificate to path as PEM.
 func WriteCertificate(path string, der []byte) error {
-	return Write(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	return WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
-// NewKey generates an SM2 key and saves it at path, protected by protector. It fails if the file
-// exists.
-func NewKey(path string, role keyclient.Role, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
+// CreateKeyFile generates an SM2 key and saves it at path, protected by protector. It fails if the
+// file exists.
+func CreateKeyFile(path string, role keyclient.Role, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
 	key, file, err := protector.Generate(role, path)
 	if err != nil {
 		return nil, err

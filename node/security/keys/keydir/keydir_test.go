@@ -39,11 +39,11 @@ func TestCreate(t *testing.T) {
 func TestWriteReplacesWhole(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
 	for _, text := range []string{"one", "the second, longer", ""} {
-		if err := keydir.Write(path, []byte(text)); err != nil {
+		if err := keydir.WriteFile(path, []byte(text)); err != nil {
 			t.Fatal(err)
 		}
 
-		got, err := keydir.Read(path)
+		got, err := keydir.ReadFile(path)
 		if err != nil || string(got) != text {
 			t.Errorf("Read(after Write(%q)) = %q, %v", text, got, err)
 		}
@@ -59,19 +59,19 @@ func TestWriteReplacesWhole(t *testing.T) {
 		t.Errorf("Write left %d files, %v, want one", len(left), err)
 	}
 
-	if err := keydir.Write(filepath.Join(path, "below-a-file"), nil); err == nil {
+	if err := keydir.WriteFile(filepath.Join(path, "below-a-file"), nil); err == nil {
 		t.Error("Write below a file = nil, want an error")
 	}
 
-	if err := keydir.Remove(path); err != nil || keydir.Exists(path) {
+	if err := keydir.RemoveFile(path); err != nil || keydir.Exists(path) {
 		t.Errorf("Remove() = %v, and the file is there: %v", err, keydir.Exists(path))
 	}
 
-	if err := keydir.Remove(path); err != nil {
+	if err := keydir.RemoveFile(path); err != nil {
 		t.Errorf("Remove of nothing = %v, want nil", err)
 	}
 
-	if _, err := keydir.Read(path); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := keydir.ReadFile(path); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("Read of nothing = %v, want ErrNotExist", err)
 	}
 }
@@ -86,7 +86,7 @@ func TestReadHasALimit(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := keydir.Read(path); err == nil || !strings.Contains(err.Error(), "exceeds") {
+	if _, err := keydir.ReadFile(path); err == nil || !strings.Contains(err.Error(), "exceeds") {
 		t.Errorf("Read(too large) = %v, want an error", err)
 	}
 }

@@ -20,7 +20,7 @@ func TestWriteKeepsTheMode(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := keydir.Write(path, []byte("new")); err != nil {
+	if err := keydir.WriteFile(path, []byte("new")); err != nil {
 		t.Fatal(err)
 	}
 

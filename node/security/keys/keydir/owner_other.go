@@ -2,8 +2,8 @@
 
 package keydir
 
-// CheckUser does nothing on this platform.
-func CheckUser(string) error { return nil }
+// CheckOwnerIfRoot does nothing on this platform.
+func CheckOwnerIfRoot(string) error { return nil }
 
-// BecomeOwner does nothing on this platform.
-func BecomeOwner(string) error { return nil }
+// DropRootToOwner does nothing on this platform.
+func DropRootToOwner(string) error { return nil }

@@ -16,10 +16,10 @@ import (
 	"syscall"
 )
 
-// CheckUser fails if the process runs as root and dir belongs to another user, who could not read
-// the files that root creates. If dir does not exist, it checks the nearest parent. File
+// CheckOwnerIfRoot fails if the process runs as root and dir belongs to another user, who could not
+// read the files that root creates. If dir does not exist, it checks the nearest parent. File
 // permissions keep out all other users.
-func CheckUser(dir string) error {
+func CheckOwnerIfRoot(dir string) error {
 	owner, dir, err := nonRootOwner(dir)
 	if owner == nil {
 		return err
@@ -49,9 +49,9 @@ func CheckUser(dir string) error {
 // shellSafePattern matches the arguments that need no quoting in a shell.
 var shellSafePattern = regexp.MustCompile(`^[\pL\d_./:=,@+-]+$`)
 
-// BecomeOwner permanently switches the process to the user and group that own dir, if CheckUser
-// would otherwise fail. Open files stay usable.
-func BecomeOwner(dir string) error {
+// DropRootToOwner permanently switches the process to the user and group that own dir, if
+// CheckOwnerIfRoot would otherwise fail. Open files stay usable.
+func DropRootToOwner(dir string) error {
 	owner, _, err := nonRootOwner(dir)
 	if owner == nil {
 		return err

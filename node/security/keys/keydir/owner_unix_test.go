@@ -34,7 +34,7 @@ func TestWriteKeepsTheOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := keydir.Write(path, []byte("new")); err != nil {
+	if err := keydir.WriteFile(path, []byte("new")); err != nil {
 		t.Fatal(err)
 	}
 
@@ -65,7 +65,7 @@ func TestCheckUser(t *testing.T) {
 		{others, true},
 		{filepath.Join(others, "a", "b"), true},
 	} {
-		err := keydir.CheckUser(test.dir)
+		err := keydir.CheckOwnerIfRoot(test.dir)
 		if (err != nil) != test.refused || (err != nil && !strings.Contains(err.Error(), "runuser -u 54321 --")) {
 			t.Errorf("CheckUser(%s) = %v, want refused: %v", test.dir, err, test.refused)
 		}
