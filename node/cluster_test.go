@@ -40,7 +40,7 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 		cfg, err := config.Load(nodes[2].ConfigFile)
 		check(err)
 		cfg.Keys.SubjectFiles = []string{filepath.Join(t.TempDir(), "subject.pem")}
-		key, err := keyfile.NewSubjectKey(cfg.Keys.SubjectFiles[0], nodetest.Protector)
+		key, err := keyfile.CreateSubjectKey(cfg.Keys.SubjectFiles[0], nodetest.Protector)
 		check(err)
 		holder, err := node.OpenWithEnvironment(
 			node.Environment{Network: nodes[2].Host, KeyRounds: 1},

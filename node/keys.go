@@ -45,7 +45,7 @@ func openKeys(cfg *config.Config, protector keyfile.Protector) (keys feature.Key
 
 		return err
 	}, func() (err error) {
-		peerKey, err = keyfile.LoadIdentity(cfg.Federation.IdentityFile, cfg.Node, protector)
+		peerKey, err = keyfile.LoadPeerKey(cfg.Federation.IdentityFile, cfg.Node, protector)
 		return err
 	})
 

@@ -102,7 +102,7 @@ func CheckPeerKeyListed(cfg *config.Config, backupView *registry.View, newerList
 		return err
 	}
 
-	peerKey, err := keyfile.LoadIdentity(cfg.Federation.IdentityFile, cfg.Node, protector)
+	peerKey, err := keyfile.LoadPeerKey(cfg.Federation.IdentityFile, cfg.Node, protector)
 	if err != nil {
 		return err
 	}

@@ -71,7 +71,7 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 func TestExamplesParse(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", noProfile)
 	t.Setenv("HUTONG_NODE", "http://127.0.0.1:1") // in place of a profile
-	t.Setenv(keyfile.KeyServerVariable, "")       // --key-server sets it, and later tests must not see that
+	t.Setenv(keyfile.KeyServerEnvVar, "")         // --key-server sets it, and later tests must not see that
 	t.Chdir(t.TempDir())
 	for name, line := range examplesByName() {
 		_, words, _ := strings.Cut(line, "hutong ")

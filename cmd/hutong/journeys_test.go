@@ -61,10 +61,10 @@ func TestJourneys(t *testing.T) {
 		j.flags["hutong province init"] = "--tlcp --signed-configuration"
 		j.flags["hutong use laptop.profile"] = "--login laptop.pem"
 		workstation := j.person("workstation")
-		workstation.env = append(workstation.env, keyfile.KeyServerVariable+"="+keyServer.Socket)
+		workstation.env = append(workstation.env, keyfile.KeyServerEnvVar+"="+keyServer.Socket)
 		j.arrive = func(p *person) {
 			if slices.Contains(j.cluster(), p.name) {
-				p.env = append(p.env, keyfile.KeyServerVariable+"="+keyServer.StartClone(t, keyclient.NodeRoles).Socket)
+				p.env = append(p.env, keyfile.KeyServerEnvVar+"="+keyServer.StartClone(t, keyclient.NodeRoles).Socket)
 			}
 		}
 

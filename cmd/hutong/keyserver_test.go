@@ -31,8 +31,8 @@ func TestScriptsWithAKeyServer(t *testing.T) {
 		Cmds:  scriptCommands(),
 		Setup: func(env *testscript.Env) error {
 			err := setup(env)
-			env.Setenv(keyfile.PassphraseVariable, "")
-			env.Setenv(keyfile.KeyServerVariable, keyservertest.Start(env.T().(testing.TB)).Socket)
+			env.Setenv(keyfile.PassphraseEnvVar, "")
+			env.Setenv(keyfile.KeyServerEnvVar, keyservertest.Start(env.T().(testing.TB)).Socket)
 			return err
 		},
 	})

@@ -63,11 +63,11 @@ func TestPublishNamesStaleBundles(t *testing.T) {
 
 func TestPublishAsksForThePassphraseFirst(t *testing.T) {
 	f := newCluster(t, 1)
-	passphrase := os.Getenv(keyfile.PassphraseVariable)
+	passphrase := os.Getenv(keyfile.PassphraseEnvVar)
 	for range 2 { // with the settings, and the list alone
-		t.Setenv(keyfile.PassphraseVariable, "")
-		f.run(3, "publish --dir sh", keyfile.PassphraseVariable)
-		t.Setenv(keyfile.PassphraseVariable, passphrase)
+		t.Setenv(keyfile.PassphraseEnvVar, "")
+		f.run(3, "publish --dir sh", keyfile.PassphraseEnvVar)
+		t.Setenv(keyfile.PassphraseEnvVar, passphrase)
 		f.run(0, publish)
 	}
 }

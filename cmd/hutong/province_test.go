@@ -30,7 +30,7 @@ import (
 func foundKeyDirectory(t *testing.T) {
 	t.Chdir(t.TempDir())
 	protector := keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
-	t.Setenv(keyfile.PassphraseVariable, string(protector.Passphrase))
+	t.Setenv(keyfile.PassphraseEnvVar, string(protector.Passphrase))
 	t.Setenv("HUTONG_LANG", "en")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 

@@ -81,10 +81,10 @@ func sealingOf(
 }
 
 func protectorOf(ts *testscript.TestScript) keyfile.Protector {
-	protector := keyfile.WithPassphrase(ts.Getenv(keyfile.PassphraseVariable))
+	protector := keyfile.WithPassphrase(ts.Getenv(keyfile.PassphraseEnvVar))
 
 	// only wrapped files need it
-	protector.KeyServer = keyclient.New(keyclient.Config{Socket: ts.Getenv(keyfile.KeyServerVariable)})
+	protector.KeyServer = keyclient.New(keyclient.Config{Socket: ts.Getenv(keyfile.KeyServerEnvVar)})
 	return protector
 }
 

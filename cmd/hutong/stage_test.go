@@ -349,7 +349,7 @@ func (s *stage) installBundle(p *person, command string) {
 	p.passphrase = s.bundles
 	m := installed.FindStringSubmatch(s.expect(p, command+" --dir .", 0, "start or restart it with …\n"))
 	p.data = m[1]
-	p.env = append(p.env, keyfile.PassphraseVariable+"="+p.passphrase)
+	p.env = append(p.env, keyfile.PassphraseEnvVar+"="+p.passphrase)
 	if m[2] != "" {
 		p.env = append(p.env, m[2])
 	}

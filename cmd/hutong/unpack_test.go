@@ -64,7 +64,7 @@ func unpack(ts *testscript.TestScript, _ bool, args []string) {
 
 func providePassphrase(ts *testscript.TestScript, dir string, b *bundle.Bundle, file string) {
 	mirror := ""
-	protector := keyfile.WithPassphrase(ts.Getenv(keyfile.PassphraseVariable))
+	protector := keyfile.WithPassphrase(ts.Getenv(keyfile.PassphraseEnvVar))
 	if b.Mirror {
 		mirror = b.Name
 		protector = protectorOf(ts)

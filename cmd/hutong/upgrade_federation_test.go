@@ -99,7 +99,7 @@ func foundUpgrade(t *testing.T) *upgrade {
 		u.write(name+".passphrase", passphrase)
 		old(fmt.Sprintf("node install %s/%s.tar --dir %s --passphrase-file %[3]s.passphrase", dir, bundle, name))
 		n := &localnet.Node{Binary: u.old, ConfigFile: filepath.Join(u.dir, name, config.NodeFile)}
-		n.Env = []string{keyfile.PassphraseVariable + "=" + strings.TrimSpace(passphrase)}
+		n.Env = []string{keyfile.PassphraseEnvVar + "=" + strings.TrimSpace(passphrase)}
 		u.must(n.Load())
 
 		// The nodes share one disk, so a slow sync must not terminate a process.
@@ -153,7 +153,7 @@ func (u *upgrade) command(ctx context.Context, program string, args ...string) *
 		os.Environ(),
 		"HUTONG_LANG=en",
 		"XDG_CONFIG_HOME="+noProfile,
-		keyfile.PassphraseVariable+"="+upgradePassphrase,
+		keyfile.PassphraseEnvVar+"="+upgradePassphrase,
 	)
 	return cmd
 }

@@ -188,7 +188,7 @@ func splitNewest(paths []string) (earlier []string, newest string) {
 // discoverKeyProtection selects the machine's passphrase file and key server, unless the
 // configuration or the environment already specifies either.
 func (k *Keys) discoverKeyProtection(passphraseFile, socket string) {
-	fromEnvironment := cmp.Or(os.Getenv(keyfile.PassphraseVariable), os.Getenv(keyfile.KeyServerVariable))
+	fromEnvironment := cmp.Or(os.Getenv(keyfile.PassphraseEnvVar), os.Getenv(keyfile.KeyServerEnvVar))
 	if cmp.Or(k.PassphraseFile, k.Server, fromEnvironment) != "" {
 		return
 	}

@@ -140,9 +140,9 @@ func TestRenderOmitsDefaults(t *testing.T) {
 func TestProtectorOfTheMachine(t *testing.T) {
 	present := t.TempDir()
 	absent := filepath.Join(t.TempDir(), "absent")
-	t.Setenv(keyfile.KeyServerVariable, "")
+	t.Setenv(keyfile.KeyServerEnvVar, "")
 	for variable, want := range map[string]string{"": present, "typed": ""} {
-		t.Setenv(keyfile.PassphraseVariable, variable)
+		t.Setenv(keyfile.PassphraseEnvVar, variable)
 		var k Keys
 		k.discoverKeyProtection(present, absent)
 		if k.PassphraseFile != want || k.Server != "" {

@@ -61,7 +61,7 @@ func newObservedProtector(
 // KeyServerSocket returns keys.server, or else the socket that the environment names. It is empty
 // for a node without a key server.
 func KeyServerSocket(cfg *config.Config) string {
-	return cmp.Or(cfg.Keys.Server, os.Getenv(keyfile.KeyServerVariable))
+	return cmp.Or(cfg.Keys.Server, os.Getenv(keyfile.KeyServerEnvVar))
 }
 
 // A SecretFile is a key or another secret that a configuration names.

@@ -92,7 +92,7 @@ func ReadToken(file string) (string, error) {
 
 	switch id := inv.identity(); {
 	case strings.TrimSpace(id.token) != "":
-		data, err := keyfile.NewSecret(profile.FileName, KeyServerProtector()).Open([]byte(id.token))
+		data, err := keyfile.NewSecretFile(profile.FileName, KeyServerProtector()).Decrypt([]byte(id.token))
 		return strings.TrimSpace(string(data)), err
 	case id.loginCertFile != "" || id.hasTLCPCert:
 		return client.ByCertificate, nil

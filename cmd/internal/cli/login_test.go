@@ -19,7 +19,7 @@ import (
 
 func TestLoginWarnsBeforeExpiry(t *testing.T) {
 	const passphrase = "a passphrase for tests"
-	t.Setenv(keyfile.PassphraseVariable, passphrase)
+	t.Setenv(keyfile.PassphraseEnvVar, passphrase)
 	t.Setenv(NodeVariable, "http://127.0.0.1:1")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 

@@ -71,12 +71,12 @@ func Root(commands ...*cobra.Command) *cobra.Command {
 	flags.String(
 		"passphrase-file",
 		"",
-		"file with the passphrase for the keys (default: $"+keyfile.PassphraseVariable+", or a prompt)",
+		"file with the passphrase for the keys (default: $"+keyfile.PassphraseEnvVar+", or a prompt)",
 	)
 	flags.Func(
 		"key-server",
-		"the `socket` of a key server that generates and uses the keys (default: $"+keyfile.KeyServerVariable+")",
-		func(socket string) error { return os.Setenv(keyfile.KeyServerVariable, socket) },
+		"the `socket` of a key server that generates and uses the keys (default: $"+keyfile.KeyServerEnvVar+")",
+		func(socket string) error { return os.Setenv(keyfile.KeyServerEnvVar, socket) },
 	)
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if *output != "table" && *output != "json" {

@@ -26,7 +26,7 @@ func (w *world) newVault(ctx context.Context, rootDir, name string) (vault, erro
 		protector := keyfile.Protector{Passphrase: []byte(w.passphrase), Rounds: 2048}
 		return vault{
 			protector: protector,
-			env:       []string{keyfile.PassphraseVariable + "=" + w.passphrase, keyfile.KeyServerVariable + "="},
+			env:       []string{keyfile.PassphraseEnvVar + "=" + w.passphrase, keyfile.KeyServerEnvVar + "="},
 		}, nil
 	}
 
@@ -42,7 +42,7 @@ func (w *world) newVault(ctx context.Context, rootDir, name string) (vault, erro
 
 	return vault{
 		protector:    server.Protector,
-		env:          []string{keyfile.KeyServerVariable + "=" + server.Socket},
+		env:          []string{keyfile.KeyServerEnvVar + "=" + server.Socket},
 		keyServerDir: dir,
 	}, nil
 }

@@ -35,10 +35,10 @@ func (w *world) writeTokens(m *member, dir string) error {
 	}
 
 	return errors.Join(
-		keyfile.Write(filepath.Join(dir, "requester.token"), []byte(w.visit.clerk.token+"\n")),
-		keyfile.Write(filepath.Join(dir, "holders.token"), []byte(w.visit.holdersToken+"\n")),
-		keyfile.Write(filepath.Join(dir, "operator.token"), []byte(operatorProfile.Token+"\n")),
-		keyfile.Write(filepath.Join(dir, "officer.token"), []byte(m.authority.token+"\n")))
+		keyfile.WriteNew(filepath.Join(dir, "requester.token"), []byte(w.visit.clerk.token+"\n")),
+		keyfile.WriteNew(filepath.Join(dir, "holders.token"), []byte(w.visit.holdersToken+"\n")),
+		keyfile.WriteNew(filepath.Join(dir, "operator.token"), []byte(operatorProfile.Token+"\n")),
+		keyfile.WriteNew(filepath.Join(dir, "officer.token"), []byte(m.authority.token+"\n")))
 }
 
 // SharingLine is the line of --serve --json that describes the citizen's title deeds in the store

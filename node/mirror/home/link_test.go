@@ -83,7 +83,7 @@ func startCity(t *testing.T, ctx context.Context) *city {
 	c.token = trusttest.Must(c.node.AddToken(access.Principal{Role: access.RoleMirror, Name: pudong, Region: "310115"}))
 	tokenFile := filepath.Join(t.TempDir(), "token")
 	log := trusttest.Must(os.Create(filepath.Join(c.logs, "log")))
-	check(t, keyfile.Write(tokenFile, []byte(c.token+"\n")))
+	check(t, keyfile.WriteNew(tokenFile, []byte(c.token+"\n")))
 	c.mirror, err = f.StartMirror(pudong, func(m *nodetest.Node) {
 		m.Config.Mirror.Home = []string{"http://127.0.0.1:1", c.node.URL()}
 		m.Config.Mirror.TokenFile = tokenFile

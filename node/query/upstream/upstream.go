@@ -51,7 +51,7 @@ type Client struct {
 	transportCfg  outbound.Config
 	transport     *http.Transport // used directly, so that no redirect or proxy gets the token
 
-	tokenFile      *keyfile.Secret
+	tokenFile      *keyfile.SecretFile
 	token          atomic.Pointer[string]
 	reloadThrottle reload.Throttle
 }
@@ -69,7 +69,7 @@ func Open(cfg config.Store, protector keyfile.Protector) (_ *Client, err error) 
 		c.dialect = dialect.CertShare
 	}
 
-	c.tokenFile = keyfile.NewSecret(cfg.TokenFile, protector)
+	c.tokenFile = keyfile.NewSecretFile(cfg.TokenFile, protector)
 	c.reloadThrottle.Start()
 	if err := c.loadToken(); err != nil {
 		return nil, fmt.Errorf("reading the store's token: %w", err)

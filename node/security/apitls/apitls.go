@@ -33,7 +33,7 @@ type Config struct {
 // A Reloader holds the latest usable pair of certificate and key. It is safe for concurrent use.
 type Reloader struct {
 	cfg      Config
-	keyFile  *keyfile.Secret
+	keyFile  *keyfile.SecretFile
 	keyPair  atomic.Pointer[tls.Certificate]
 	throttle reload.Throttle
 }
@@ -41,7 +41,7 @@ type Reloader struct {
 // Open reads the files. It accepts an expired certificate, so that the node still starts and votes
 // in its cluster.
 func Open(cfg Config) (*Reloader, error) {
-	reloader := &Reloader{cfg: cfg, keyFile: keyfile.NewSecret(cfg.KeyFile, cfg.Protector)}
+	reloader := &Reloader{cfg: cfg, keyFile: keyfile.NewSecretFile(cfg.KeyFile, cfg.Protector)}
 	if err := reloader.load(); err != nil {
 		return nil, err
 	}

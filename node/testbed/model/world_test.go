@@ -305,7 +305,7 @@ func (w *world) state(p *province, kind model.Kind, about, status string, since 
 // addSubjectKey creates a subject key. The nodes read it at their next start.
 func (p *province) addSubjectKey() trust.Digest {
 	file := filepath.Join(p.dir, fmt.Sprintf("subject-%d.pem", len(p.subjectKeys)))
-	key := must(keyfile.NewSubjectKey(file, nodetest.Protector))
+	key := must(keyfile.CreateSubjectKey(file, nodetest.Protector))
 	p.subjectKeys = append(p.subjectKeys, key)
 	for _, n := range p.nodes {
 		n.cfg.Keys.SubjectFiles = append([]string{file}, n.cfg.Keys.SubjectFiles...)

@@ -98,7 +98,7 @@ func (f *Federation) addCluster(plan Plan, clusterPlan ClusterPlan) error {
 
 	if clusterPlan.HasSubjectKey {
 		sharedConfig.Keys.SubjectFiles = []string{filepath.Join(cluster.Dir, "subject.pem")}
-		if f.SubjectKeys[province.Code], err = keyfile.NewSubjectKey(
+		if f.SubjectKeys[province.Code], err = keyfile.CreateSubjectKey(
 			sharedConfig.Keys.SubjectFiles[0],
 			Protector,
 		); err != nil {
@@ -179,7 +179,7 @@ func writeSecrets(dir, tokensFile string, province *trusttest.Province) (config.
 		},
 		Log: config.Log{Level: "info"},
 	}
-	err := errors.Join(os.MkdirAll(dir, 0o700), keyfile.Write(cfg.Keys.PassphraseFile, []byte(Passphrase+"\n")))
+	err := errors.Join(os.MkdirAll(dir, 0o700), keyfile.WriteNew(cfg.Keys.PassphraseFile, []byte(Passphrase+"\n")))
 	if err != nil {
 		return cfg, err
 	}
@@ -233,7 +233,7 @@ func addNodes(
 			return nil, err
 		}
 
-		id, err := keyfile.NewIdentity(filepath.Join(dir, cfg.Federation.IdentityFile), cfg.Node, Protector)
+		id, err := keyfile.CreatePeerKey(filepath.Join(dir, cfg.Federation.IdentityFile), cfg.Node, Protector)
 		if err != nil {
 			return nil, err
 		}
@@ -270,8 +270,8 @@ func writeTLSCertificates(c *localnet.Cluster) error {
 		n.Config.Cluster.TLS = files
 		n.Config.Cluster.ID = sm3.Sum(ca.PEM()).String()
 		return errors.Join(
-			keyfile.Write(files.CertificateFile, certificate),
-			keyfile.Write(files.CAFile, ca.PEM()),
+			keyfile.WriteNew(files.CertificateFile, certificate),
+			keyfile.WriteNew(files.CAFile, ca.PEM()),
 			keyfile.SaveECDSA(files.KeyFile, keyclient.RoleSecret, key, Protector),
 		)
 	})

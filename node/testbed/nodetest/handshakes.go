@@ -118,7 +118,7 @@ func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *Feder
 		Registerer: prometheus.NewRegistry(),
 		OnReject:   func(string) {},
 	}
-	transportConfig.Identity, err = keyfile.LoadIdentity(
+	transportConfig.Identity, err = keyfile.LoadPeerKey(
 		filepath.Join(filepath.Dir(n.ConfigFile), cfg.Federation.IdentityFile),
 		cfg.Node,
 		Protector,

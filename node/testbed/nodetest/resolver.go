@@ -37,7 +37,7 @@ type Resolver struct {
 // Start serves on a network, and writes a token into dir. The caller must call Close.
 func (r *Resolver) Start(network *memnet.Network, dir string) error {
 	tokenFile := filepath.Join(dir, fmt.Sprintf("resolver-%s.token", r.Province))
-	if err := keyfile.Write(tokenFile, []byte("resolver")); err != nil {
+	if err := keyfile.WriteNew(tokenFile, []byte("resolver")); err != nil {
 		return err
 	}
 

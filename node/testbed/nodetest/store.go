@@ -68,7 +68,7 @@ func (s *Store) start(
 	log *slog.Logger,
 ) error {
 	cfg.Keys.SubjectFiles = []string{filepath.Join(clusterDir, "store-subject.pem")}
-	key, err := keyfile.NewSubjectKey(cfg.Keys.SubjectFiles[0], Protector)
+	key, err := keyfile.CreateSubjectKey(cfg.Keys.SubjectFiles[0], Protector)
 	if err != nil {
 		return err
 	}

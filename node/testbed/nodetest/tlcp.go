@@ -26,7 +26,7 @@ func NewNodeCA(w *trusttest.World, p *trusttest.Province) *tlcpcert.Authority {
 func writeTLCPPairs(c *localnet.Cluster, provincialCA *tlcpcert.Authority) error {
 	clusterCA := trusttest.Must(tlcpcert.NewAuthority("cluster", trusttest.NewKey(), time.Now()))
 	caFile := filepath.Join(c.Dir, "tlcp-nodes-ca.pem")
-	return errors.Join(keyfile.Write(caFile, clusterCA.PEM()), localnet.Parallel(c.Nodes, func(n *Node) error {
+	return errors.Join(keyfile.WriteNew(caFile, clusterCA.PEM()), localnet.Parallel(c.Nodes, func(n *Node) error {
 		cfg := &n.Config
 		dir := filepath.Dir(n.ConfigFile)
 		subject := tlcpnodes.Subject(c.Province, n.Config.Node)

@@ -31,7 +31,7 @@ func New(t testing.TB) *CA {
 		trusttest.Must(tlcpcert.NewAuthority("test", trusttest.Must(sm2sig.Generate(nil)), time.Now())),
 		filepath.Join(t.TempDir(), "tlcp-ca.pem"),
 	}
-	if err := keyfile.Write(ca.File, ca.PEM()); err != nil {
+	if err := keyfile.WriteNew(ca.File, ca.PEM()); err != nil {
 		t.Fatal(err)
 	}
 
@@ -63,7 +63,7 @@ func Write(ca *tlcpcert.Authority, s tlcpcert.Subject, p tlcpcert.Paths) error {
 	protector := keyfile.WithPassphrase(Passphrase)
 	protector.Rounds = 1 // the real number would take most of a test's time
 	return errors.Join(
-		keyfile.Write(p.Certificate, trusttest.Must(ca.Issue(s, signKey.Public(), encryptKey.Public(), time.Now()))),
+		keyfile.WriteNew(p.Certificate, trusttest.Must(ca.Issue(s, signKey.Public(), encryptKey.Public(), time.Now()))),
 		keyfile.SaveSM2(p.SignKey, keyclient.RoleTLCPSign, signKey, protector),
 		keyfile.SaveSM2(p.EncryptKey, keyclient.RoleTLCPEncrypt, encryptKey, protector),
 	)

@@ -96,7 +96,7 @@ func (s *Store) newTokenMatcher(file string) (func(string) bool, error) {
 	}
 
 	if err == nil {
-		want, err = keyfile.NewSecret(path, s.protector).Open(want)
+		want, err = keyfile.NewSecretFile(path, s.protector).Decrypt(want)
 	}
 
 	return func(token string) bool {

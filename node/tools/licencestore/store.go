@@ -74,12 +74,12 @@ func Create(dir string, protector keyfile.Protector) error {
 
 	for _, name := range []string{NodeTokenFile, AdminTokenFile} {
 		token, _ := access.NewToken()
-		if err := keyfile.Write(filepath.Join(dir, name), []byte(token+"\n")); err != nil {
+		if err := keyfile.WriteNew(filepath.Join(dir, name), []byte(token+"\n")); err != nil {
 			return err
 		}
 	}
 
-	if _, err := keyfile.NewSubjectKey(filepath.Join(dir, keyFile), protector); err != nil {
+	if _, err := keyfile.CreateSubjectKey(filepath.Join(dir, keyFile), protector); err != nil {
 		return err
 	}
 

@@ -282,7 +282,7 @@ func TestChangesSurviveARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	must(keyfile.NewSubjectKey(filepath.Join(s.dir, keyFile), protector))
+	must(keyfile.CreateSubjectKey(filepath.Join(s.dir, keyFile), protector))
 	if _, err := Open(s.dir, protector); err == nil {
 		t.Error("the store opens with another key")
 	}

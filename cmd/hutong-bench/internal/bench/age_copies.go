@@ -250,7 +250,7 @@ func (r *ageRun) configureMember() (*localnet.Node, error) {
 	cfg.API.Listen = fmt.Sprint("127.0.0.1:", ports[1])
 	cfg.Federation.Listen = fmt.Sprint("127.0.0.1:", ports[2])
 	cfg.Federation.IdentityFile = filepath.Join(cfg.Dir, config.PeerKeyFile)
-	if _, err := keyfile.NewIdentity(cfg.Federation.IdentityFile, cfg.Node, nodetest.Protector); err != nil {
+	if _, err := keyfile.CreatePeerKey(cfg.Federation.IdentityFile, cfg.Node, nodetest.Protector); err != nil {
 		return nil, err
 	}
 

@@ -198,7 +198,7 @@ func (r *recordsTrial) replace(i int) {
 	c.Cluster.Members = []config.Member{self}
 	c.Federation.Listen = fmt.Sprint("127.0.0.1:", ports[2])
 	c.Federation.IdentityFile = filepath.Join(dir, config.PeerKeyFile)
-	_, err = keyfile.NewIdentity(c.Federation.IdentityFile, c.Node, nodetest.Protector)
+	_, err = keyfile.CreatePeerKey(c.Federation.IdentityFile, c.Node, nodetest.Protector)
 	r.must(err)
 	for _, member := range r.Nodes() {
 		c.Cluster.Members = append(c.Cluster.Members, member.Config.LocalMember())

@@ -29,12 +29,12 @@ func RotateStatusKey(dir string, protector keyfile.Protector) (*Authority, error
 		return nil, err
 	}
 
-	statusKey, keyFileData, err := protector.Generate(keyclient.RoleStatus, firstStatusKeyFile)
+	statusKey, keyFileData, err := protector.GenerateKey(keyclient.RoleStatus, firstStatusKeyFile)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := keyfile.Write(rotatedStatusKeyFile(dir, statusKey.Public()), keyFileData); err != nil {
+	if err := keyfile.WriteNew(rotatedStatusKeyFile(dir, statusKey.Public()), keyFileData); err != nil {
 		return nil, err
 	}
 

@@ -118,7 +118,7 @@ func bindingText(key *sm2sig.PublicKey) string {
 // Bind returns the Manifest.Binding for the config key, which must be the same in all calls.
 func (e *Encrypter) Bind(key *sm2sig.PublicKey) (string, error) {
 	binding, err := e.encryptOnce(ManifestFile, func(bundleProtector keyfile.Protector) ([]byte, error) {
-		return bundleProtector.Encrypt(ManifestFile, []byte(bindingText(key)))
+		return bundleProtector.EncryptSecret(ManifestFile, []byte(bindingText(key)))
 	})
 
 	return string(binding), err
@@ -147,7 +147,7 @@ func (b *Bundle) CheckBinding(protector keyfile.Protector) error {
 		}
 	}
 
-	text, err := keyfile.NewSecret(ManifestFile, protector).Open([]byte(b.Binding))
+	text, err := keyfile.NewSecretFile(ManifestFile, protector).Decrypt([]byte(b.Binding))
 	if err == nil && string(text) != bindingText(b.Keys[0]) {
 		return forgedErr
 	}

@@ -76,7 +76,7 @@ func installBundle(info province.PackedBundle, dir string, node *localnet.Node) 
 	}
 
 	node.Config.Keys.Passphrase = []byte(info.Passphrase) // for a node that runs in this process
-	node.Env = slices.Concat(node.Env, []string{keyfile.PassphraseVariable + "=" + info.Passphrase})
+	node.Env = slices.Concat(node.Env, []string{keyfile.PassphraseEnvVar + "=" + info.Passphrase})
 	return nil
 }
 

@@ -299,7 +299,7 @@ func (c *certIssuer) createHTTPSKey(m machine, certFile, keyFile string) (*ecdsa
 		return nil, err
 	}
 
-	encryptedKey, err := protector.Encrypt(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+	encryptedKey, err := protector.EncryptSecret(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
 	if err != nil {
 		return nil, err
 	}

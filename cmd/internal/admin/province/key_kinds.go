@@ -117,7 +117,7 @@ func (s *State) nextKey(dir string, kind KeyKind, mirror string) Key {
 func (k *Key) generate(dir string, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
 	path := filepath.Join(dir, k.File)
 	if k.Kind == SubjectKey {
-		key, err := keyfile.NewSubjectKey(path, protector)
+		key, err := keyfile.CreateSubjectKey(path, protector)
 		if err == nil {
 			k.ID = trust.KeyID(key.Digest())
 		}

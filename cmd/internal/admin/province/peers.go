@@ -96,13 +96,13 @@ func (p *Province) createPeerKey(
 	protector keyfile.Protector,
 ) (peerID string, err error) {
 	path := p.path(peerKeyFile(i, rotationCount))
-	loadOrCreate := keyfile.NewIdentity
+	loadOrCreate := keyfile.CreatePeerKey
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return "", err
 	}
 
 	if keydir.Exists(path) {
-		loadOrCreate = keyfile.PeerID
+		loadOrCreate = keyfile.LoadPeerID
 	}
 
 	peer, err := loadOrCreate(path, node.ID, protector)

@@ -159,7 +159,7 @@ func (p *Province) writeFirstProfile(protector keyfile.Protector) error {
 	token, err := access.AddPrincipal(p.TokensFile(), access.Principal{Name: name, Role: access.RoleOperator})
 	if err == nil && protector.KeyServer != nil {
 		var wrappedToken []byte
-		wrappedToken, err = protector.Encrypt(p.path(profile.FileName), []byte(token))
+		wrappedToken, err = protector.EncryptSecret(p.path(profile.FileName), []byte(token))
 		token = string(wrappedToken)
 	}
 

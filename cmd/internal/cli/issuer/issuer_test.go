@@ -57,7 +57,7 @@ func newWorkstation(t *testing.T) *workstation {
 
 	t.Cleanup(node.Close)
 	t.Chdir(t.TempDir())
-	t.Setenv(keyfile.PassphraseVariable, "a passphrase for the tests")
+	t.Setenv(keyfile.PassphraseEnvVar, "a passphrase for the tests")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	_, err := profile.SaveDefault(&profile.Profile{
 		Name:     "police",

@@ -129,7 +129,7 @@ type country struct {
 
 func found(t *testing.T) *country {
 	c := &country{T: t, dir: t.TempDir()}
-	t.Setenv(keyfile.PassphraseVariable, "a passphrase of the test")
+	t.Setenv(keyfile.PassphraseEnvVar, "a passphrase of the test")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	t.Setenv(cli.NodeVariable, "")
 	t.Setenv("HUTONG_LANG", "en")

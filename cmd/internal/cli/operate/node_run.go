@@ -188,7 +188,7 @@ func checkNode(c *cobra.Command, cfg *config.Config) error {
 		if !keysOpened {
 			w.Printf(
 				"the contents of the key files were not checked, because neither keys.passphraseFile nor %s provides a passphrase\n",
-				keyfile.PassphraseVariable,
+				keyfile.PassphraseEnvVar,
 			)
 		}
 	})

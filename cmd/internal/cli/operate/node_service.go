@@ -171,7 +171,7 @@ func dropInText(out *installOutput, keys config.Keys) string {
 	}
 
 	if keys.Server != "" && keys.Passphrase == nil {
-		lines = append(lines, "Environment="+keyfile.KeyServerVariable+"="+keys.Server)
+		lines = append(lines, "Environment="+keyfile.KeyServerEnvVar+"="+keys.Server)
 	}
 
 	// A mirror sizes its caches according to the memory limit. After the disk has filled up, a

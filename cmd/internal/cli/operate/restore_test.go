@@ -22,7 +22,7 @@ import (
 )
 
 func TestRestoreWarnsOfOldAccess(t *testing.T) {
-	t.Setenv(keyfile.PassphraseVariable, nodetest.Passphrase)
+	t.Setenv(keyfile.PassphraseEnvVar, nodetest.Passphrase)
 	dir := t.TempDir()
 	configFile := ""
 	file := filepath.Join(dir, "first.backup")

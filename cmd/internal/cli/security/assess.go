@@ -113,11 +113,11 @@ func writeAssessment(dir string, r *assess.Report) error {
 		return err
 	}
 
-	if err := keyfile.Write(filepath.Join(dir, "report.html"), page.Bytes()); err != nil {
+	if err := keyfile.WriteNew(filepath.Join(dir, "report.html"), page.Bytes()); err != nil {
 		return err
 	}
 
-	return keyfile.Write(filepath.Join(dir, "report.json"), append(data, '\n'))
+	return keyfile.WriteNew(filepath.Join(dir, "report.json"), append(data, '\n'))
 }
 
 func printAssessment(w i18n.Printer, dir string, r *assess.Report) {

@@ -47,7 +47,7 @@ func newKeysReportCommand() *cobra.Command {
 			)
 		}
 
-		path := cmp.Or(*socket, os.Getenv(keyfile.KeyServerVariable))
+		path := cmp.Or(*socket, os.Getenv(keyfile.KeyServerEnvVar))
 		if path == "" {
 			return errors.New("specify the key server with --socket or --dir")
 		}

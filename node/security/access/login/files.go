@@ -42,7 +42,7 @@ func CreateCertificate(path, name string, days int, protector keyfile.Protector)
 	}
 	der, err := certs.CreateSelfSigned(rand.Reader, template, key)
 	if err == nil {
-		err = keyfile.Write(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+		err = keyfile.WriteNew(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	}
 
 	if err != nil {

@@ -163,12 +163,12 @@ func WriteCertificate(path string, der []byte) error {
 // CreateKeyFile generates an SM2 key and saves it at path, protected by protector. It fails if the
 // file exists.
 func CreateKeyFile(path string, role keyclient.Role, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
-	key, file, err := protector.Generate(role, path)
+	key, file, err := protector.GenerateKey(role, path)
 	if err != nil {
 		return nil, err
 	}
 
-	return key, keyfile.Write(path, file)
+	return key, keyfile.WriteNew(path, file)
 }
 
 // UnusedName returns the first name that does not exist in dir. It formats the numbers start,

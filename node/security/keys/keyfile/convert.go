@@ -35,7 +35,7 @@ func ProtectionOf(file []byte) Protection {
 	return Unencrypted
 }
 
-// Convert opens the key or Secret at path with source, and returns the content of an equivalent
+// Convert opens the key or SecretFile at path with source, and returns the content of an equivalent
 // file protected by target. It writes nothing. A file that a key server already protects is
 // returned unchanged. role matters only to a key server; anything but an SM2 key gets RoleSecret,
 // unless role is RoleOfflineSecret.
@@ -52,7 +52,7 @@ func Convert(path string, role keyclient.Role, source, target Protector) ([]byte
 		return target.protectSecret(path, secretRole, file)
 	}
 
-	return load(path, source, func(file []byte) ([]byte, error) {
+	return readAndDecrypt(path, source, func(file []byte) ([]byte, error) {
 		if isEncryptedSecret(file) {
 			content, err := source.decryptSecret(file)
 			if err != nil {

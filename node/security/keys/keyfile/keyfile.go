@@ -24,8 +24,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// PassphraseVariable is the environment variable that holds the passphrase when no file is named.
-const PassphraseVariable = "HUTONG_PASSPHRASE"
+// PassphraseEnvVar is the environment variable that holds the passphrase when no file is named.
+const PassphraseEnvVar = "HUTONG_PASSPHRASE"
 
 const maxFileBytes = 64 << 10
 
@@ -33,14 +33,14 @@ const maxFileBytes = 64 << 10
 var ErrExposed = osfile.ErrNotPrivate
 
 // ErrNoPassphrase is returned when neither a passphrase file nor the environment variable is given.
-var ErrNoPassphrase = errors.New("missing passphrase: set " + PassphraseVariable + " or name a passphrase file")
+var ErrNoPassphrase = errors.New("missing passphrase: set " + PassphraseEnvVar + " or name a passphrase file")
 
 // ReadPassphrase returns the first line of file, or, when file is empty, of the environment
 // variable.
 func ReadPassphrase(file string) ([]byte, error) {
 	var text []byte
 	if file == "" {
-		text = []byte(os.Getenv(PassphraseVariable))
+		text = []byte(os.Getenv(PassphraseEnvVar))
 	} else {
 		var err error
 		if text, err = Read(file); err != nil {
@@ -94,8 +94,8 @@ func ReadUpTo(path string, limit int64) ([]byte, error) {
 	return data, nil
 }
 
-// load reads a PEM key file and decrypts it.
-func load[K any](path string, protector Protector, decrypt func(data []byte) (K, error)) (key K, err error) {
+// readAndDecrypt reads a PEM key file and decrypts it.
+func readAndDecrypt[K any](path string, protector Protector, decrypt func(data []byte) (K, error)) (key K, err error) {
 	data, err := Read(path)
 	if err != nil {
 		return key, err
@@ -119,8 +119,9 @@ func load[K any](path string, protector Protector, decrypt func(data []byte) (K,
 	return key, nil
 }
 
-// Write stores data in a new private file (mode 0600) and syncs it. It refuses to replace a file.
-func Write(path string, data []byte) error {
+// WriteNew stores data in a new private file (mode 0600) and syncs it. It refuses to replace a
+// file.
+func WriteNew(path string, data []byte) error {
 	f, err := osfile.Create(path)
 	if err != nil {
 		return fmt.Errorf("creating a key file: %w", err)
@@ -136,7 +137,7 @@ func Write(path string, data []byte) error {
 
 // LoadSM2 opens an SM2 key.
 func LoadSM2(path string, protector Protector) (*sm2sig.PrivateKey, error) {
-	return load(path, protector, protector.openSM2)
+	return readAndDecrypt(path, protector, protector.openSM2)
 }
 
 // SaveSM2 stores an SM2 key in a new file.
@@ -152,5 +153,5 @@ func saveEncrypted(path string, data []byte, encryptErr error) error {
 		return fmt.Errorf("encrypting the key for %s: %w", path, encryptErr)
 	}
 
-	return Write(path, data)
+	return WriteNew(path, data)
 }

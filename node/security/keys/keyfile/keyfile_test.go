@@ -70,16 +70,16 @@ func TestRefusesExposedFiles(t *testing.T) {
 
 func TestIdentityRoundTrip(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "peer.pem")
-	id, err := NewIdentity(path, "a", WithPassphrase("secret"))
+	id, err := CreatePeerKey(path, "a", WithPassphrase("secret"))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if got, err := PeerID(path, "a", WithPassphrase("secret")); err != nil || got != id {
+	if got, err := LoadPeerID(path, "a", WithPassphrase("secret")); err != nil || got != id {
 		t.Errorf("PeerID = %v, %v, want %v", got, err, id)
 	}
 
-	if _, err := LoadIdentity(path, "a", WithPassphrase("other")); err == nil {
+	if _, err := LoadPeerKey(path, "a", WithPassphrase("other")); err == nil {
 		t.Error("LoadIdentity with a wrong passphrase = nil, want an error")
 	}
 
@@ -93,7 +93,7 @@ func TestIdentityRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := LoadIdentity(sm2, "a", WithPassphrase("secret")); err == nil {
+	if _, err := LoadPeerKey(sm2, "a", WithPassphrase("secret")); err == nil {
 		t.Error("LoadIdentity of an SM2 key = nil, want an error")
 	}
 }
@@ -108,12 +108,12 @@ func TestPassphrase(t *testing.T) {
 		t.Errorf("ReadPassphrase(file) = %q, %v, want \"from a file\"", got, err)
 	}
 
-	t.Setenv(PassphraseVariable, "from the environment")
+	t.Setenv(PassphraseEnvVar, "from the environment")
 	if got, err := ReadPassphrase(""); err != nil || string(got) != "from the environment" {
 		t.Errorf("ReadPassphrase(\"\") = %q, %v", got, err)
 	}
 
-	t.Setenv(PassphraseVariable, "")
+	t.Setenv(PassphraseEnvVar, "")
 	if _, err := ReadPassphrase(""); !errors.Is(err, ErrNoPassphrase) {
 		t.Errorf("Passphrase with none given = %v, want ErrNoPassphrase", err)
 	}

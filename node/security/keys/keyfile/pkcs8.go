@@ -23,7 +23,7 @@ func SaveECDSA(path string, role keyclient.Role, key *ecdsa.PrivateKey, protecto
 
 // LoadECDSA opens an ECDSA key.
 func LoadECDSA(path string, protector Protector) (*ecdsa.PrivateKey, error) {
-	return load(path, protector, func(data []byte) (*ecdsa.PrivateKey, error) {
+	return readAndDecrypt(path, protector, func(data []byte) (*ecdsa.PrivateKey, error) {
 		return openPKCS8[*ecdsa.PrivateKey](protector, "ECDSA", data)
 	})
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// KeyServerVariable is the environment variable that names the socket of a key server.
-const KeyServerVariable = "HUTONG_KEY_SERVER"
+// KeyServerEnvVar is the environment variable that names the socket of a key server.
+const KeyServerEnvVar = "HUTONG_KEY_SERVER"
 
 // ErrNoKeyServer is returned when a file needs a key server and the protector has none.
 var ErrNoKeyServer = errors.New("the key requires its key server; pass --key-server, or set keys.server for a node")
@@ -38,9 +38,9 @@ func (p Protector) Close() {
 	}
 }
 
-// Generate returns a new SM2 key and the content of its file. With a key server, the private half
-// never enters this process. path only names the key in the key server's key inventory.
-func (p Protector) Generate(role keyclient.Role, path string) (key *sm2sig.PrivateKey, file []byte, err error) {
+// GenerateKey returns a new SM2 key and the content of its file. With a key server, the private
+// half never enters this process. path only names the key in the key server's key inventory.
+func (p Protector) GenerateKey(role keyclient.Role, path string) (key *sm2sig.PrivateKey, file []byte, err error) {
 	if p.KeyServer != nil {
 		if file, err = p.KeyServer.Generate(role, inventoryLabel(path)); err == nil {
 			key, err = p.KeyServer.OpenKey(file)

@@ -15,42 +15,42 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// secretPEMType is the PEM type of a Secret encrypted with a passphrase.
+// secretPEMType is the PEM type of a SecretFile encrypted with a passphrase.
 const secretPEMType = "ENCRYPTED HUTONG SECRET"
 
-// A Secret is a file in a format defined by other software, such as a token or an HTTPS key. The
-// file is either unencrypted or encrypted by Protector.Encrypt. A Secret is safe for concurrent
-// use.
-type Secret struct {
+// A SecretFile is a file in a format defined by other software, such as a token or an HTTPS key.
+// The file is either unencrypted or encrypted by Protector.EncryptSecret. A SecretFile is safe for
+// concurrent use.
+type SecretFile struct {
 	path      string
 	protector Protector
 	cache     atomic.Pointer[decryptedSecret]
 }
 
-type decryptedSecret struct{ file, content []byte }
+type decryptedSecret struct{ rawFile, content []byte }
 
-// NewSecret returns the secret at path. It reads nothing.
-func NewSecret(path string, protector Protector) *Secret {
-	return &Secret{path: path, protector: protector}
+// NewSecretFile returns the secret at path. It reads nothing.
+func NewSecretFile(path string, protector Protector) *SecretFile {
+	return &SecretFile{path: path, protector: protector}
 }
 
 // Load returns the content, which is read-only. It decrypts only if the file has changed.
-func (s *Secret) Load() ([]byte, error) {
+func (s *SecretFile) Load() ([]byte, error) {
 	file, err := Read(s.path)
 	if err != nil {
 		return nil, err
 	}
 
-	return s.Open(file)
+	return s.Decrypt(file)
 }
 
-// Open is Load for a file that the caller has read.
-func (s *Secret) Open(file []byte) (content []byte, err error) {
+// Decrypt is Load for a file that the caller has read.
+func (s *SecretFile) Decrypt(file []byte) (content []byte, err error) {
 	if !keyclient.IsWrappedKey(file) && !isEncryptedSecret(file) {
 		return file, nil
 	}
 
-	if cached := s.cache.Load(); cached != nil && bytes.Equal(cached.file, file) {
+	if cached := s.cache.Load(); cached != nil && bytes.Equal(cached.rawFile, file) {
 		return cached.content, nil
 	}
 
@@ -66,36 +66,36 @@ func (s *Secret) Open(file []byte) (content []byte, err error) {
 	return content, nil
 }
 
-// LoadSecret reads a Secret once.
+// LoadSecret reads a SecretFile once.
 func LoadSecret(path string, protector Protector) ([]byte, error) {
-	return NewSecret(path, protector).Load()
+	return NewSecretFile(path, protector).Load()
 }
 
-// SaveSecret stores a Secret in a new file. Without a key server the file is unencrypted.
+// SaveSecret stores a SecretFile in a new file. Without a key server the file is unencrypted.
 func SaveSecret(path string, content []byte, protector Protector) error {
 	if protector.KeyServer == nil {
-		return Write(path, content)
+		return WriteNew(path, content)
 	}
 
-	data, err := protector.Encrypt(path, content)
+	data, err := protector.EncryptSecret(path, content)
 	return saveEncrypted(path, data, err)
 }
 
-// Encrypt returns the file content of a Secret, protected by the key server if there is one and
-// otherwise by the passphrase. path is used only to label the secret in the key server's key
-// inventory.
-func (p Protector) Encrypt(path string, content []byte) ([]byte, error) {
+// EncryptSecret returns the file content of a SecretFile, protected by the key server if there is
+// one and otherwise by the passphrase. path is used only to label the secret in the key server's
+// key inventory.
+func (p Protector) EncryptSecret(path string, content []byte) ([]byte, error) {
 	return p.protectSecret(path, keyclient.RoleSecret, content)
 }
 
-// EncryptOffline is Encrypt for a secret that a node's key server must not open.
-func (p Protector) EncryptOffline(path string, content []byte) ([]byte, error) {
+// EncryptOfflineSecret is EncryptSecret for a secret that a node's key server must not open.
+func (p Protector) EncryptOfflineSecret(path string, content []byte) ([]byte, error) {
 	return p.protectSecret(path, keyclient.RoleOfflineSecret, content)
 }
 
 func (p Protector) protectSecret(path string, role keyclient.Role, content []byte) ([]byte, error) {
 	if p.KeyServer == nil {
-		return p.encrypt(secretPEMType, content)
+		return p.encryptWithPassphrase(secretPEMType, content)
 	}
 
 	return p.KeyServer.Wrap(role, inventoryLabel(path), content)
@@ -111,7 +111,7 @@ func (p Protector) decryptSecret(file []byte) ([]byte, error) {
 	}
 
 	if block, _ := pem.Decode(file); block != nil {
-		if content, ok := decrypt(block, p.Passphrase); ok {
+		if content, ok := decryptWithPassphrase(block, p.Passphrase); ok {
 			return content, nil
 		}
 	}
@@ -125,9 +125,9 @@ type encryptedKeyInfo struct {
 	Data      []byte
 }
 
-// encrypt returns a PEM block with content encrypted using PBES2 with SM4-GCM, which detects a
-// wrong passphrase.
-func (p Protector) encrypt(blockType string, content []byte) ([]byte, error) {
+// encryptWithPassphrase returns a PEM block with content encrypted using PBES2 with SM4-GCM, which
+// detects a wrong passphrase.
+func (p Protector) encryptWithPassphrase(blockType string, content []byte) ([]byte, error) {
 	if len(p.Passphrase) == 0 {
 		return nil, ErrNoPassphrase
 	}
@@ -146,9 +146,9 @@ func (p Protector) encrypt(blockType string, content []byte) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}), nil
 }
 
-// decrypt reverses encrypt. It does not report the cause of a failure, because that would reveal
-// details of the decryption.
-func decrypt(block *pem.Block, passphrase []byte) (content []byte, ok bool) {
+// decryptWithPassphrase reverses encryptWithPassphrase. It does not report the cause of a failure,
+// because that would reveal details of the decryption.
+func decryptWithPassphrase(block *pem.Block, passphrase []byte) (content []byte, ok bool) {
 	var info encryptedKeyInfo
 	if rest, err := asn1.Unmarshal(block.Bytes, &info); err != nil || len(rest) != 0 || !pkcs.IsPBES2(info.Algorithm) {
 		return nil, false

@@ -16,8 +16,8 @@ const subjectKeyPEMType = "ENCRYPTED HUTONG SUBJECT KEY"
 
 var errInvalidSubjectKey = errors.New("wrong passphrase, corrupt file, or not a subject key")
 
-// NewSubjectKey generates a province's subject key and stores it encrypted in a new file.
-func NewSubjectKey(path string, protector Protector) (*statuslog.SubjectKey, error) {
+// CreateSubjectKey generates a province's subject key and stores it encrypted in a new file.
+func CreateSubjectKey(path string, protector Protector) (*statuslog.SubjectKey, error) {
 	key, err := statuslog.NewSubjectKey(rand.Reader)
 	if err != nil {
 		return nil, err
@@ -41,12 +41,12 @@ func (p Protector) protectSubjectKey(path string, key *statuslog.SubjectKey) ([]
 }
 
 func (p Protector) encryptSubjectKey(key *statuslog.SubjectKey) ([]byte, error) {
-	return p.encrypt(subjectKeyPEMType, key.Bytes())
+	return p.encryptWithPassphrase(subjectKeyPEMType, key.Bytes())
 }
 
 // LoadSubjectKey opens a province's subject key.
 func LoadSubjectKey(path string, protector Protector) (*statuslog.SubjectKey, error) {
-	return load(path, protector, protector.openSubjectKey)
+	return readAndDecrypt(path, protector, protector.openSubjectKey)
 }
 
 func (p Protector) openSubjectKey(data []byte) (*statuslog.SubjectKey, error) {
@@ -68,7 +68,7 @@ func decryptSubjectKey(data, passphrase []byte) (*statuslog.SubjectKey, error) {
 		return nil, fmt.Errorf("expected exactly one %q PEM block", subjectKeyPEMType)
 	}
 
-	secret, ok := decrypt(block, passphrase)
+	secret, ok := decryptWithPassphrase(block, passphrase)
 	if !ok {
 		return nil, errInvalidSubjectKey
 	}

@@ -11,7 +11,7 @@ import (
 func TestSubjectKeyFile(t *testing.T) {
 	protector := WithPassphrase("a passphrase")
 	path := filepath.Join(t.TempDir(), "subject.pem")
-	key, err := NewSubjectKey(path, protector)
+	key, err := CreateSubjectKey(path, protector)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func TestSubjectKeyFile(t *testing.T) {
 		t.Errorf("SaveSubjectKey over a file = %v, want a refusal", err)
 	}
 
-	if _, err := NewSubjectKey(path+"2", Protector{}); !errors.Is(err, ErrNoPassphrase) {
+	if _, err := CreateSubjectKey(path+"2", Protector{}); !errors.Is(err, ErrNoPassphrase) {
 		t.Errorf("NewSubjectKey without a passphrase = %v, want %v", err, ErrNoPassphrase)
 	}
 
@@ -32,7 +32,7 @@ func TestSubjectKeyFile(t *testing.T) {
 		t.Errorf("LoadSubjectKey with another passphrase = %v, want %v", err, errInvalidSubjectKey)
 	}
 
-	if _, err := LoadIdentity(path, "a", protector); err == nil {
+	if _, err := LoadPeerKey(path, "a", protector); err == nil {
 		t.Error("LoadIdentity of a subject key = no error")
 	}
 
@@ -52,7 +52,7 @@ func TestSubjectKeyFile(t *testing.T) {
 		bytes.Replace(data, []byte("SUBJECT"), []byte("PRIVATE"), 2),
 	} {
 		other := filepath.Join(t.TempDir(), "bad.pem")
-		if err := Write(other, bad); err != nil {
+		if err := WriteNew(other, bad); err != nil {
 			t.Fatal(err)
 		}
 
