@@ -51,7 +51,7 @@ type fakeCluster struct {
 	lists     []*list.Document
 	removals  []api.Removal
 	nodes     [2]struct {
-		settings *settings.Signed
+		settings *settings.SignedDocument
 		down     bool
 		restart  []string
 	}
@@ -182,8 +182,8 @@ func (f *fakeCluster) list() *list.Document {
 	return f.lists[len(f.lists)-1]
 }
 
-func (f *fakeCluster) signed(i int) *settings.Signed {
-	return cmp.Or(f.nodes[i].settings, new(settings.Signed))
+func (f *fakeCluster) signed(i int) *settings.SignedDocument {
+	return cmp.Or(f.nodes[i].settings, new(settings.SignedDocument))
 }
 
 func (f *fakeCluster) entries(i int) []access.Principal {

@@ -22,13 +22,13 @@ import (
 // The version, the DSSE payload type and the limits. An envelope holds about 8,000 tokens or 1,000
 // certificates.
 const (
-	Version     = 1
-	PayloadType = "application/vnd.hutong.settings+json"
-	MaxBytes    = 2 << 20
-	MaxEntries  = 1 << 13
+	Version          = 1
+	PayloadType      = "application/vnd.hutong.settings+json"
+	MaxBytes         = 2 << 20
+	MaxAccessEntries = 1 << 13
 )
 
-var format = dsse.Format{Name: "province settings", PayloadType: PayloadType, MaxBytes: MaxBytes}
+var envelopeFormat = dsse.Format{Name: "province settings", PayloadType: PayloadType, MaxBytes: MaxBytes}
 
 // A Document is the content of the province settings.
 type Document struct {
@@ -41,8 +41,8 @@ type Document struct {
 	Shared   string             `json:"shared"` // YAML; see config.ParseShared
 }
 
-// Signed is a Document with its envelope. It must not be changed.
-type Signed struct {
+// A SignedDocument is a Document with its envelope. It must not be changed.
+type SignedDocument struct {
 	Document
 	Digest trust.Digest // SM3 of the payload
 	Raw    []byte       // the envelope
@@ -53,14 +53,14 @@ type Signed struct {
 // would refuse.
 func Sign(d Document, key *sm2sig.PrivateKey) ([]byte, error) {
 	d.Version = Version
-	payload, err := dsse.MarshalPayload(format, d, readPayload)
+	payload, err := dsse.MarshalPayload(envelopeFormat, d, parsePayload)
 	if err != nil {
 		return nil, err
 	}
 
-	raw, err := format.Sign(payload, key)
+	raw, err := envelopeFormat.Sign(payload, key)
 	if err == nil {
-		_, err = format.Parse(raw) // the size limit applies to the envelope
+		_, err = envelopeFormat.Parse(raw) // the size limit applies to the envelope
 	}
 
 	return raw, err
@@ -68,29 +68,29 @@ func Sign(d Document, key *sm2sig.PrivateKey) ([]byte, error) {
 
 // Read parses an envelope. It does not verify the signature. Refusals: TooLarge,
 // UnsupportedVersion, Malformed.
-func Read(raw []byte) (*Signed, error) {
-	d, envelope, err := dsse.Read(format, raw, readPayload)
+func Read(raw []byte) (*SignedDocument, error) {
+	d, envelope, err := dsse.Read(envelopeFormat, raw, parsePayload)
 	if err != nil {
 		return nil, err
 	}
 
-	return &Signed{*d, envelope.Digest(), raw}, nil
+	return &SignedDocument{*d, envelope.Digest(), raw}, nil
 }
 
-func readPayload(payload []byte) (*Document, error) {
+func parsePayload(payload []byte) (*Document, error) {
 	doc := new(Document)
-	switch err := strictjson.UnmarshalVersioned(format.Name, payload, Version, doc); {
+	switch err := strictjson.UnmarshalVersioned(envelopeFormat.Name, payload, Version, doc); {
 	case err != nil:
 		return nil, err
-	case len(doc.Access) > MaxEntries:
+	case len(doc.Access) > MaxAccessEntries:
 		return nil, trust.Refuse(trust.TooLarge, "the province settings have %d access entries, must have at most %d",
-			len(doc.Access), MaxEntries)
+			len(doc.Access), MaxAccessEntries)
 	case !doc.Province.Valid() || doc.Number == 0:
-		return nil, trust.BadField(format.Name, "the province must be valid and the number must be at least 1")
+		return nil, trust.BadField(envelopeFormat.Name, "the province must be valid and the number must be at least 1")
 	}
 
 	if err := access.CheckPrincipals(doc.Access); err != nil {
-		return nil, trust.BadField(format.Name, "access%v", err)
+		return nil, trust.BadField(envelopeFormat.Name, "access%v", err)
 	}
 
 	return doc, nil
@@ -106,8 +106,8 @@ type Pin struct {
 
 // Verify is Read for a document that pin.Key has signed for the pinned province and cluster.
 // Refusals: TooLarge, Malformed, BadSignature.
-func Verify(raw []byte, pin Pin) (*Signed, error) {
-	envelope, err := format.Parse(raw)
+func Verify(raw []byte, pin Pin) (*SignedDocument, error) {
+	envelope, err := envelopeFormat.Parse(raw)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func Verify(raw []byte, pin Pin) (*Signed, error) {
 		)
 	}
 
-	doc, err := readPayload(envelope.Payload)
+	doc, err := parsePayload(envelope.Payload)
 	if err != nil {
 		return nil, err
 	}
@@ -138,18 +138,18 @@ func Verify(raw []byte, pin Pin) (*Signed, error) {
 		)
 	}
 
-	return &Signed{*doc, envelope.Digest(), raw}, nil
+	return &SignedDocument{*doc, envelope.Digest(), raw}, nil
 }
 
 // RemainingEntries returns the entries that no removal names.
 func RemainingEntries(entries []access.Principal, removals []api.Removal) []access.Principal {
-	removedEntries := make(map[string]bool, len(removals))
+	removedEntryIDs := make(map[string]bool, len(removals))
 	for _, r := range removals {
-		removedEntries[r.Entry] = true
+		removedEntryIDs[r.Entry] = true
 	}
 
 	return slices.DeleteFunc(
 		slices.Clone(entries),
-		func(p access.Principal) bool { return removedEntries[p.EntryID()] },
+		func(p access.Principal) bool { return removedEntryIDs[p.EntryID()] },
 	)
 }

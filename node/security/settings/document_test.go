@@ -58,13 +58,13 @@ func FuzzRead(f *testing.F) {
 	key := trusttest.NewKey()
 	raw := trusttest.Must(Sign(sample(), key))
 	f.Add(raw)
-	f.Add(trusttest.Must(format.Parse(raw)).Payload)
+	f.Add(trusttest.Must(envelopeFormat.Parse(raw)).Payload)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if s, err := Read(data); err == nil && !bytes.Equal(s.Raw, data) {
 			t.Error("Read() has changed the envelope")
 		}
 
-		if d, err := readPayload(data); err == nil && len(data) < MaxBytes/16 {
+		if d, err := parsePayload(data); err == nil && len(data) < MaxBytes/16 {
 			if _, err := Verify(trusttest.Must(Sign(*d, key)), Pin{key.Public(), d.Province, d.Cluster}); err != nil {
 				t.Errorf("Verify(Sign(an accepted payload)) = %v", err)
 			}

@@ -46,7 +46,7 @@ const UnusableSettings = "settings that it cannot use (see its log before you re
 
 // A Snapshot is what is in force at one time. It must not be changed.
 type Snapshot struct {
-	Document  *settings.Signed // never nil; its number is 0 if there is none
+	Document  *settings.SignedDocument // never nil; its number is 0 if there is none
 	Removals  []state.Removal
 	Access    []access.Principal // the document's entries without the removed ones
 	Config    *config.Config     // the startup configuration, plus the settings that apply without a restart
@@ -91,7 +91,7 @@ func (s *Store) now() trust.Time { return trust.TimeOf(s.clock()) }
 
 // verify is settings.Verify. It recognises the document in force without the cost of verifying a
 // signature.
-func (s *Store) verify(raw []byte) (*settings.Signed, error) {
+func (s *Store) verify(raw []byte) (*settings.SignedDocument, error) {
 	if s.pin.Key == nil {
 		return nil, trust.Refuse(
 			trust.UnknownKey,
@@ -113,7 +113,7 @@ func (s *Store) Check(raw []byte) error {
 }
 
 // configFor returns the configuration that the node would have if it started with doc.
-func (s *Store) configFor(doc *settings.Signed) (*config.Config, error) {
+func (s *Store) configFor(doc *settings.SignedDocument) (*config.Config, error) {
 	cfg := *s.baseConfig
 	if doc.Number == 0 {
 		return &cfg, nil
@@ -138,7 +138,7 @@ func (s *Store) configFor(doc *settings.Signed) (*config.Config, error) {
 // Accept puts the document of a client's request in force, and returns it unless it was in force
 // already. Refusals: those of settings.Verify, UnknownKey, Rollback, Equivocation, api.LocksOut.
 // Error: ErrNotSaved.
-func (s *Store) Accept(raw []byte, request *http.Request) (*settings.Signed, error) {
+func (s *Store) Accept(raw []byte, request *http.Request) (*settings.SignedDocument, error) {
 	doc, err := s.verify(raw)
 	if err != nil {
 		return nil, err
@@ -210,7 +210,7 @@ func (s *Store) checkSenderNotLockedOut(request *http.Request, newAPI config.API
 // Merge adds whatever another copy of the settings has and this copy is missing. raw may be empty.
 // If raw is refused, the removals are still applied.
 func (s *Store) Merge(raw []byte, removals []state.Removal) (err error) {
-	var d *settings.Signed
+	var d *settings.SignedDocument
 	if len(raw) > 0 {
 		d, err = s.verify(raw)
 	}
@@ -257,7 +257,7 @@ func truncateRemovalText(text string) string {
 
 // merge applies the changes before it saves them, so that a failing disk does not keep a removed
 // token in force. doc may be nil. The caller holds mu.
-func (s *Store) merge(doc *settings.Signed, removals []state.Removal) error {
+func (s *Store) merge(doc *settings.SignedDocument, removals []state.Removal) error {
 	old := s.Current()
 	next := *old
 	if doc != nil && doc.Number > old.Document.Number {

@@ -53,7 +53,7 @@ func Open(cfg *config.Config, clock func() time.Time, log *slog.Logger) (s *Stor
 		clock:      clock,
 		log:        cmp.Or(log, slog.New(slog.DiscardHandler)),
 	}
-	s.current.Store(&Snapshot{Document: new(settings.Signed), Replaced: make(chan struct{})})
+	s.current.Store(&Snapshot{Document: new(settings.SignedDocument), Replaced: make(chan struct{})})
 	snapshot := *s.Current()
 	if cfg.SettingsKey != "" {
 		if err := s.load(&snapshot); err != nil {
@@ -119,7 +119,7 @@ func (s *Store) load(snapshot *Snapshot) error {
 		return nil
 	}
 
-	var bundledDoc *settings.Signed
+	var bundledDoc *settings.SignedDocument
 	if err == nil {
 		bundledDoc, err = s.verify(raw)
 	}

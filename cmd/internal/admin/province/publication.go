@@ -27,10 +27,10 @@ const maxPublicationBytes = 4 * keydir.MaxFileBytes
 type Publication struct {
 	Province     trust.Province
 	NationalList *national.Document
-	TrustList    *list.Document   // the newest fully signed list, or nil
-	PendingList  *list.Document   // a later list that still needs signatures, or nil
-	Settings     *settings.Signed // may be nil
-	IsPartial    bool             // a part of the draft could not be signed
+	TrustList    *list.Document           // the newest fully signed list, or nil
+	PendingList  *list.Document           // a later list that still needs signatures, or nil
+	Settings     *settings.SignedDocument // may be nil
+	IsPartial    bool                     // a part of the draft could not be signed
 
 	// ContinuesEpoch is set if the key directory had published a list of this epoch before.
 	ContinuesEpoch bool
@@ -63,7 +63,7 @@ func (p *Publication) Write(path string) error {
 		p.NationalList.Raw,
 		cmp.Or(p.TrustList, emptyList).Raw,
 		cmp.Or(p.PendingList, emptyList).Raw,
-		cmp.Or(p.Settings, new(settings.Signed)).Raw,
+		cmp.Or(p.Settings, new(settings.SignedDocument)).Raw,
 		p.IsPartial,
 		p.ContinuesEpoch,
 		p.SentDigests,

@@ -23,7 +23,7 @@ import (
 const signedSettingsFile = "settings.json"
 
 // LastSettings returns the newest signed province settings, or nil if there are none.
-func (p *Province) LastSettings() (*settings.Signed, error) {
+func (p *Province) LastSettings() (*settings.SignedDocument, error) {
 	path := filepath.Join(p.dir, signedSettingsFile)
 	if !keydir.Exists(path) {
 		return nil, nil
@@ -47,7 +47,7 @@ func (p *Province) DraftSettings() (doc settings.Document, err error) {
 	return doc, err
 }
 
-func (p *Province) verifySettings(raw []byte) (*settings.Signed, error) {
+func (p *Province) verifySettings(raw []byte) (*settings.SignedDocument, error) {
 	return settings.Verify(
 		raw,
 		settings.Pin{Key: p.ConfigPublicKey(), Province: p.Code, ClusterID: p.ClusterID.String()},
@@ -56,7 +56,7 @@ func (p *Province) verifySettings(raw []byte) (*settings.Signed, error) {
 
 // IsSignedByCurrentKey reports whether the directory's current config key signed s, which may be
 // nil.
-func (p *Province) IsSignedByCurrentKey(s *settings.Signed) bool {
+func (p *Province) IsSignedByCurrentKey(s *settings.SignedDocument) bool {
 	if s == nil {
 		return false
 	}
@@ -72,7 +72,7 @@ func (p *Province) SignSettings(
 	numberInForce uint64,
 	protector keyfile.Protector,
 	now trust.Time,
-) (*settings.Signed, error) {
+) (*settings.SignedDocument, error) {
 	lastSettings, err := p.LastSettings()
 	if err != nil {
 		return nil, err
@@ -116,7 +116,7 @@ func (p *Province) SignSettings(
 // RevertSettings undoes SignSettings, so that no bundle carries a document that the nodes have
 // refused. previous is what LastSettings returned before, and may be nil. The number becomes free
 // again, so the caller must know that no node has accepted the document.
-func (p *Province) RevertSettings(previous *settings.Signed) error {
+func (p *Province) RevertSettings(previous *settings.SignedDocument) error {
 	if previous == nil {
 		return keydir.RemoveFile(p.path(signedSettingsFile))
 	}
@@ -161,7 +161,7 @@ func (p *Province) EnsureSignedSettings(protector keyfile.Protector) ([]byte, er
 // RestoreSettings makes the province settings of a node the directory's newest, if they are not
 // older, and resets access.yaml to them. It does not change settings.yaml, which is written by
 // hand.
-func (p *Province) RestoreSettings(nodeSettings api.Settings) (*settings.Signed, error) {
+func (p *Province) RestoreSettings(nodeSettings api.Settings) (*settings.SignedDocument, error) {
 	signedSettings, err := p.verifySettings(nodeSettings.Envelope)
 	if err != nil {
 		return nil, err
@@ -210,8 +210,8 @@ func indexByEntry(principals []access.Principal) map[string]access.Principal {
 
 // SettingsChanges describes how doc differs from prev, which may be nil. The result is empty if
 // they have the same content.
-func SettingsChanges(prev *settings.Signed, doc settings.Document) (changes []phrase.Text) {
-	oldSettings := cmp.Or(prev, new(settings.Signed))
+func SettingsChanges(prev *settings.SignedDocument, doc settings.Document) (changes []phrase.Text) {
+	oldSettings := cmp.Or(prev, new(settings.SignedDocument))
 	oldEntries := indexByEntry(oldSettings.Access)
 	newEntries := indexByEntry(doc.Access)
 	for _, e := range oldSettings.Access {

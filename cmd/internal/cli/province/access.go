@@ -293,7 +293,7 @@ func newAccessListCommand() *cobra.Command {
 // fetched from the nodes, it compares the draft with the newest signed settings instead.
 func listAccessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (entries []accessEntry, err error) {
 	var draft []access.Principal
-	var lastSettings *settings.Signed
+	var lastSettings *settings.SignedDocument
 	if p != nil {
 		if draft, err = access.ListPrincipals(p.TokensFile()); err != nil {
 			return nil, err
@@ -316,7 +316,7 @@ func listAccessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags)
 		currentSettings = lastSettings
 	}
 
-	inForce := settings.RemainingEntries(cmp.Or(currentSettings, new(settings.Signed)).Access, removals)
+	inForce := settings.RemainingEntries(cmp.Or(currentSettings, new(settings.SignedDocument)).Access, removals)
 	if p == nil {
 		draft = inForce
 	}
@@ -353,8 +353,8 @@ func fetchSettingsInForce(
 	c *cobra.Command,
 	p *province.Province,
 	flags *nodeFlags,
-	lastSettings *settings.Signed,
-) (*settings.Signed, []api.Removal, error) {
+	lastSettings *settings.SignedDocument,
+) (*settings.SignedDocument, []api.Removal, error) {
 	nodes, err := flags.openTargets(c, p)
 	if err != nil {
 		return nil, nil, err

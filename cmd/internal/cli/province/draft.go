@@ -275,7 +275,7 @@ func restoreSettings(
 	p *province.Province,
 	nodes *targetSet,
 	nodeAhead *target,
-) (*settings.Signed, error) {
+) (*settings.SignedDocument, error) {
 	nodeSettings, err := withToken(nodes, func(token string) (api.Settings, error) {
 		return nodeAhead.Settings(c.Context(), token)
 	})

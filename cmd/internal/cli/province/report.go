@@ -69,7 +69,7 @@ func errorText(err error) phrase.Text { return phrase.New("%s", phrase.Message(c
 // expectedDocs are the documents that the nodes should have. Either may be nil.
 type expectedDocs struct {
 	list     *list.Document
-	settings *settings.Signed
+	settings *settings.SignedDocument
 }
 
 func (d expectedDocs) matchesList(s *targetSet, t *target) bool {
@@ -252,7 +252,7 @@ func (r *report) setSummary(docs expectedDocs) {
 	newestList := cmp.Or(docs.list, new(list.Document))
 	r.Number = newestList.Number
 	r.Digest = newestList.Digest
-	r.Settings = cmp.Or(docs.settings, new(settings.Signed)).Number
+	r.Settings = cmp.Or(docs.settings, new(settings.SignedDocument)).Number
 	r.InForce = len(r.Problems) == 0
 }
 

@@ -354,8 +354,8 @@ func (t *target) importNextNationalList(
 
 // nodeWithNewerSettings returns a node of the province whose settings were signed after
 // lastSettings by another copy of the key directory, or nil if there is none.
-func (s *targetSet) nodeWithNewerSettings(lastSettings *settings.Signed) (nodeAhead *target) {
-	lastSettings = cmp.Or(lastSettings, new(settings.Signed))
+func (s *targetSet) nodeWithNewerSettings(lastSettings *settings.SignedDocument) (nodeAhead *target) {
+	lastSettings = cmp.Or(lastSettings, new(settings.SignedDocument))
 	for _, t := range s.reachable() {
 		stamp := t.settings().InForce
 		isAhead := t.state.Province == s.province && stamp.Number >= lastSettings.Number &&
