@@ -82,7 +82,7 @@ func LoadForDir(path, targetDir string) (*Config, error) {
 	}
 
 	cfg.Keys.discoverKeyProtection(PassphraseFile, KeyServerSocket)
-	cfg.SourceFile = SourceFile{Path: path, Text: data, Pin: os.Getenv(signedfile.PinVariable)}
+	cfg.SourceFile = SourceFile{Path: path, Text: data, Pin: os.Getenv(signedfile.PinEnvVar)}
 	return cfg, nil
 }
 

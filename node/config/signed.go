@@ -104,7 +104,7 @@ func (c *Config) ReadRoots(settingName, file string) (*x509.CertPool, error) {
 
 	text, err := os.ReadFile(file)
 	if err == nil {
-		err = c.SourceFile.Verifier.CheckCovered(file, text)
+		err = c.SourceFile.Verifier.CheckCoveredFile(file, text)
 	}
 
 	if err != nil {

@@ -79,7 +79,7 @@ func (c *collector) checkSignedFiles() {
 
 	pinCheck := c.newCheck("files/pin", "配置的签名密钥与固定值一致", "")
 	if source.Pin == "" {
-		pinCheck.skip("未设置环境变量 " + signedfile.PinVariable)
+		pinCheck.skip("未设置环境变量 " + signedfile.PinEnvVar)
 	} else {
 		pinCheck.recordObservation(true, "加载配置时已比对 %s", source.Pin)
 	}

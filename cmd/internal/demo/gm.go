@@ -133,7 +133,7 @@ func (m *member) operatorEnv(n *localnet.Node) []string {
 	return append([]string{
 		nodeclient.CAVariable + "=" + m.path(province.TLCPCAFile),
 		nodeclient.CertificateVariable + "=" + m.path(operatorPairFile),
-		signedfile.PinVariable + "=" + n.ConfigPin,
+		signedfile.PinEnvVar + "=" + n.ConfigPin,
 	}, m.userVault.env...)
 }
 
@@ -237,6 +237,6 @@ func (g *gmSetup) protectStore(ctx context.Context, v *visit) error {
 		ctx,
 		home.provinceVault.env,
 		append(slices.Clone(v.store.Args), "--sign-with", home.path("keys/config.pem"))...)
-	_, v.store.ConfigPin, _ = strings.Cut(strings.TrimSpace(out), signedfile.PinVariable+"=")
+	_, v.store.ConfigPin, _ = strings.Cut(strings.TrimSpace(out), signedfile.PinEnvVar+"=")
 	return err
 }

@@ -285,7 +285,7 @@ func readCertificates(path string, fileVerifier *signedfile.Verifier) ([]*x509.C
 		return nil, fmt.Errorf("reading %s: file size exceeds %d bytes", path, maxFileBytes)
 	}
 
-	if err := fileVerifier.CheckCovered(path, data); err != nil {
+	if err := fileVerifier.CheckCoveredFile(path, data); err != nil {
 		return nil, err
 	}
 

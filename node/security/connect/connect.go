@@ -126,7 +126,7 @@ func (cfg Config) tlsConfig() (*tls.Config, error) {
 	if cfg.CAFile != "" {
 		var err error
 		if caPEM, err = os.ReadFile(cfg.CAFile); err == nil {
-			err = cfg.FileVerifier.CheckCovered(cfg.CAFile, caPEM)
+			err = cfg.FileVerifier.CheckCoveredFile(cfg.CAFile, caPEM)
 		}
 
 		if err != nil {

@@ -46,24 +46,25 @@ type Statement struct {
 	Serial  uint64            `json:"serial"`  // increases with each signature; usually Unix milliseconds
 	Key     *sm2sig.PublicKey `json:"key"`
 	Digest  trust.Digest      `json:"digest"` // SM3 of everything after the first line
-	Files   []File            `json:"files,omitzero"`
+	Files   []CoveredFile     `json:"files,omitzero"`
 	// Required lists files that may change but must exist, because their absence would switch a
-	// protection off. See File.Path.
+	// protection off. See CoveredFile.Path.
 	Required []string `json:"required,omitzero"`
 }
 
-// A File is another file that a Statement covers.
-type File struct {
+// A CoveredFile is another file that a Statement covers.
+type CoveredFile struct {
 	Path   string       `json:"path"` // absolute, or relative to the directory of the signed file
 	Digest trust.Digest `json:"digest"`
 }
 
-// Sign returns text with a new signature line in place of any old one. It sets s.Key and s.Digest.
-func Sign(text []byte, s Statement, key *sm2sig.PrivateKey) ([]byte, error) {
+// Sign returns text with a new signature line in place of any old one. It sets statement.Key and
+// statement.Digest.
+func Sign(text []byte, statement Statement, key *sm2sig.PrivateKey) ([]byte, error) {
 	body := Body(text)
-	s.Key = key.Public()
-	s.Digest = sm3.Sum(body)
-	payload, err := strictjson.Marshal(s)
+	statement.Key = key.Public()
+	statement.Digest = sm3.Sum(body)
+	payload, err := strictjson.Marshal(statement)
 	if err != nil {
 		return nil, err
 	}
@@ -97,30 +98,30 @@ func Body(text []byte) []byte {
 }
 
 // Parse returns the statement in text, provided that the key in that statement has signed text.
-// name is the file name to use in errors. Parse does not decide whether the key is trusted.
-// Refusals: Unsigned, BadSignature.
-func Parse(name string, text []byte) (*Statement, error) {
+// fileName is used only in errors. Parse does not decide whether the key is trusted. Refusals:
+// Unsigned, BadSignature.
+func Parse(fileName string, text []byte) (*Statement, error) {
 	if !IsSigned(text) {
-		return nil, trust.Refuse(Unsigned, "%s has no signature in its first line", name)
+		return nil, trust.Refuse(Unsigned, "%s has no signature in its first line", fileName)
 	}
 
 	firstLine, body, hasNewline := bytes.Cut(text, []byte("\n"))
 	if !hasNewline || len(firstLine) > maxSignatureLineBytes {
-		return nil, fileChangedError(name)
+		return nil, fileChangedError(fileName)
 	}
 
 	encodedPayload, encodedSignature, _ := strings.Cut(string(firstLine[len(signaturePrefix):]), ".")
 	// The comparison with signatureLine below catches all decoding errors.
 	payload, _ := base64.StdEncoding.DecodeString(encodedPayload)
 	signature, _ := base64.StdEncoding.DecodeString(encodedSignature)
-	var s Statement
-	if signatureLine(payload, signature) != string(firstLine) || strictjson.Unmarshal(payload, &s) != nil || s.Key == nil ||
-		!s.Key.VerifyRaw(dsse.PAE(PayloadType, payload), signature) ||
-		s.Digest != sm3.Sum(body) {
-		return nil, fileChangedError(name)
+	var statement Statement
+	if signatureLine(payload, signature) != string(firstLine) || strictjson.Unmarshal(payload, &statement) != nil || statement.Key == nil ||
+		!statement.Key.VerifyRaw(dsse.PAE(PayloadType, payload), signature) ||
+		statement.Digest != sm3.Sum(body) {
+		return nil, fileChangedError(fileName)
 	}
 
-	return &s, nil
+	return &statement, nil
 }
 
 func fileChangedError(name string) error {
@@ -128,14 +129,14 @@ func fileChangedError(name string) error {
 }
 
 // HashFiles returns the digests of the files at paths, which are absolute or relative to dir.
-func HashFiles(dir string, paths []string) (files []File, err error) {
+func HashFiles(dir string, paths []string) (files []CoveredFile, err error) {
 	for _, path := range slices.Compact(slices.Sorted(slices.Values(paths))) {
-		content, err := readFile(resolvePath(dir, path))
+		content, err := readFileLimited(resolvePath(dir, path))
 		if err != nil {
 			return nil, err
 		}
 
-		files = append(files, File{path, sm3.Sum(content)})
+		files = append(files, CoveredFile{path, sm3.Sum(content)})
 	}
 
 	return files, nil
@@ -154,7 +155,7 @@ func resolvePath(dir, path string) string {
 	return path
 }
 
-func readFile(path string) ([]byte, error) {
+func readFileLimited(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err

@@ -115,7 +115,7 @@ func TestCoveredFile(t *testing.T) {
 	v := trusttest.Must(Open(Config{Path: "main", Subject: "a", Text: write("one", 1), SerialsFile: "s"}))
 	check := func(path, content string, want bool) {
 		t.Helper()
-		if err := v.CheckCovered(path, []byte(content)); (err == nil) != want {
+		if err := v.CheckCoveredFile(path, []byte(content)); (err == nil) != want {
 			t.Errorf("CheckCovered(%s, %s) = %v, want success: %v", path, content, err, want)
 		}
 	}
@@ -154,7 +154,7 @@ func FuzzParse(f *testing.F) {
 			t.Error("Parse accepts a changed file")
 		}
 
-		if p, err := ParsePin(string(text)); err == nil && len(text) > 0 && p.Key.IsZero() {
+		if p, err := ParsePin(string(text)); err == nil && len(text) > 0 && p.KeyID.IsZero() {
 			t.Error("a pin switches the checks off")
 		}
 	})

@@ -30,10 +30,10 @@ type Verifier struct {
 	cfg Config
 	pin Pin
 
-	mu              sync.Mutex // also orders the writes of cfg.Serials
+	mu              sync.Mutex // mu also orders the writes to cfg.SerialsFile.
 	acceptedSerials serialState
-	hadSerialsFile  bool // cfg.Serials existed for this key
-	persistsSerials bool // Remember was called
+	hadSerialsFile  bool // cfg.SerialsFile existed for this key
+	persistsSerials bool // PersistSerials was called
 }
 
 type serialState struct {
@@ -69,8 +69,8 @@ func Open(cfg Config) (*Verifier, error) {
 	}
 
 	switch {
-	case cfg.Pin != "" && pin.Key != v.acceptedSerials.Key: // a new key starts new serials
-		v.acceptedSerials = serialState{Key: pin.Key}
+	case cfg.Pin != "" && pin.KeyID != v.acceptedSerials.Key: // a new key starts new serials
+		v.acceptedSerials = serialState{Key: pin.KeyID}
 	case v.acceptedSerials.Key.IsZero():
 		v.acceptedSerials.Key = statement.Key.ID()
 	default:
@@ -102,7 +102,7 @@ func (v *Verifier) Enforce(log *slog.Logger) error {
 		return trust.Refuse(
 			trust.NotPinned,
 			"%s is signed, so the service requires %s; `hutong province pack` prints its value",
-			v.cfg.Path, PinVariable,
+			v.cfg.Path, PinEnvVar,
 		)
 	}
 
@@ -134,23 +134,23 @@ func (v *Verifier) Check(path, subject string, text []byte) error {
 		return nil
 	}
 
-	_, err := v.check(path, subject, text)
+	_, err := v.verifyAndAdvanceSerial(path, subject, text)
 	return err
 }
 
-// CheckCovered verifies content, which the caller has read from path, against the current signature
-// of the main file.
-func (v *Verifier) CheckCovered(path string, content []byte) error {
+// CheckCoveredFile verifies content, which the caller has read from path, against the current
+// signature of the main file.
+func (v *Verifier) CheckCoveredFile(path string, content []byte) error {
 	if v == nil {
 		return nil
 	}
 
-	text, err := readFile(v.cfg.Path)
+	mainText, err := readFileLimited(v.cfg.Path)
 	if err != nil {
 		return err
 	}
 
-	statement, err := v.check(v.cfg.Path, v.cfg.Subject, text)
+	statement, err := v.verifyAndAdvanceSerial(v.cfg.Path, v.cfg.Subject, mainText)
 	if err != nil {
 		return err
 	}
@@ -164,7 +164,7 @@ func (v *Verifier) CheckCovered(path string, content []byte) error {
 	return fileChangedError(path)
 }
 
-func (v *Verifier) check(path, subject string, text []byte) (*Statement, error) {
+func (v *Verifier) verifyAndAdvanceSerial(path, subject string, text []byte) (*Statement, error) {
 	statement, err := Parse(path, text)
 	switch {
 	case err != nil:
@@ -177,19 +177,19 @@ func (v *Verifier) check(path, subject string, text []byte) (*Statement, error) 
 	}
 
 	for _, f := range statement.Files {
-		name := resolvePath(filepath.Dir(path), f.Path)
-		if content, err := readFile(name); err != nil {
+		coveredPath := resolvePath(filepath.Dir(path), f.Path)
+		if content, err := readFileLimited(coveredPath); err != nil {
 			return nil, err
 		} else if sm3.Sum(content) != f.Digest {
-			return nil, fileChangedError(name)
+			return nil, fileChangedError(coveredPath)
 		}
 	}
 
 	for _, required := range statement.Required {
-		name := resolvePath(filepath.Dir(path), required)
-		if _, err := os.Stat(name); err != nil {
+		requiredPath := resolvePath(filepath.Dir(path), required)
+		if _, err := os.Stat(requiredPath); err != nil {
 			return nil, trust.Refuse(trust.BadSignature, "%s was removed after %s was signed; install the bundle again",
-				name, path)
+				requiredPath, path)
 		}
 	}
 
@@ -204,40 +204,40 @@ func (v *Verifier) advanceSerial(path string, next fileSerial) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 
-	files := slices.Clone(v.acceptedSerials.Files)
-	i := slices.IndexFunc(files, func(s fileSerial) bool { return s.Subject == next.Subject })
+	serials := slices.Clone(v.acceptedSerials.Files)
+	i := slices.IndexFunc(serials, func(s fileSerial) bool { return s.Subject == next.Subject })
 	if i < 0 {
-		i = len(files)
-		files = append(files, next)
+		i = len(serials)
+		serials = append(serials, next)
 	}
 
-	if minSerial := max(files[i].Serial, v.pin.MinSerial); next.Serial < minSerial {
+	if minSerial := max(serials[i].Serial, v.pin.MinSerial); next.Serial < minSerial {
 		return trust.Refuse(trust.Rollback, "%s is an older version: its serial is %d, must be at least %d",
 			path, next.Serial, minSerial)
 	}
 
-	files[i] = next
+	serials[i] = next
 	if v.persistsSerials {
-		if err := v.storeSerials(files); err != nil {
+		if err := v.storeSerials(serials); err != nil {
 			return err
 		}
 	}
 
-	v.acceptedSerials.Files = files
+	v.acceptedSerials.Files = serials
 	return nil
 }
 
 // storeSerials writes the serials file. It skips the write if nothing has changed, so that a
 // service can start even on a full disk. The caller holds mu.
-func (v *Verifier) storeSerials(files []fileSerial) error {
-	if old, err := readSerials(
+func (v *Verifier) storeSerials(serials []fileSerial) error {
+	if storedState, err := readSerials(
 		v.cfg.SerialsFile,
-	); err == nil && old.Key == v.KeyID() &&
-		slices.Equal(old.Files, files) {
+	); err == nil && storedState.Key == v.KeyID() &&
+		slices.Equal(storedState.Files, serials) {
 		return nil
 	}
 
-	text, err := strictjson.Marshal(serialState{v.KeyID(), files})
+	text, err := strictjson.Marshal(serialState{v.KeyID(), serials})
 	if err := errors.Join(err, os.MkdirAll(filepath.Dir(v.cfg.SerialsFile), 0o700)); err != nil {
 		return err
 	}
@@ -249,7 +249,7 @@ func (v *Verifier) storeSerials(files []fileSerial) error {
 }
 
 func readSerials(path string) (s serialState, err error) {
-	text, err := readFile(path)
+	text, err := readFileLimited(path)
 	if err == nil {
 		err = strictjson.Unmarshal(text, &s)
 	}

@@ -93,7 +93,7 @@ func readVerifiedTrustStore(path string, fileVerifier *signedfile.Verifier) (sto
 		return store, err
 	}
 
-	if err := fileVerifier.CheckCovered(path, data); err != nil {
+	if err := fileVerifier.CheckCoveredFile(path, data); err != nil {
 		return store, err
 	}
 

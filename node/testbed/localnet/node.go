@@ -239,7 +239,7 @@ func (n *Node) spawnChild(r *nodeRun) (wait func() error, err error) {
 
 	cmd.Env = append(os.Environ(), n.Env...)
 	cmd.SysProcAttr = childAttributes()
-	cmd.Env = append(cmd.Env, signedfile.PinVariable+"="+n.ConfigPin, config.TuningVariable+"="+n.Config.FormatTuning())
+	cmd.Env = append(cmd.Env, signedfile.PinEnvVar+"="+n.ConfigPin, config.TuningVariable+"="+n.Config.FormatTuning())
 	cmd.Stdin = strings.NewReader(n.childStdin)
 	cmd.Stdout = logFile
 	cmd.Stderr = logFile

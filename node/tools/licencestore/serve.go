@@ -92,7 +92,7 @@ func (s *Store) newTokenMatcher(file string) (func(string) bool, error) {
 	path := filepath.Join(s.dir, file)
 	want, err := keyfile.Read(path)
 	if err == nil {
-		err = s.fileVerifier.CheckCovered(path, want)
+		err = s.fileVerifier.CheckCoveredFile(path, want)
 	}
 
 	if err == nil {

@@ -195,7 +195,7 @@ func (in *installation) checkStagedConfig() error {
 		}
 
 		in.Pin = signedfile.Pin{
-			Key:       in.Keys[0].ID(),
+			KeyID:     in.Keys[0].ID(),
 			MinSerial: signedConfig.Serial,
 			Subject:   signedConfig.Subject,
 		}.String()

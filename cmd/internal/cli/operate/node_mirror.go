@@ -126,8 +126,8 @@ func (m mirrorFlagSet) buildConfig(dir string) (*config.Config, error) {
 		return nil, errors.New(
 			"these flags apply only to a mirror without a bundle; add --upstream and --national, or omit the flags",
 		)
-	case os.Getenv(signedfile.PinVariable) != "":
-		return nil, fmt.Errorf("%s requires a signed configuration; use --config", signedfile.PinVariable)
+	case os.Getenv(signedfile.PinEnvVar) != "":
+		return nil, fmt.Errorf("%s requires a signed configuration; use --config", signedfile.PinEnvVar)
 	case pinErr != nil:
 		return nil, fmt.Errorf("--national: %w", pinErr)
 	}

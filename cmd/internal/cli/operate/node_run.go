@@ -182,7 +182,7 @@ func checkNode(c *cobra.Command, cfg *config.Config) error {
 
 		if cfg.SourceFile.Verifier != nil && cfg.SourceFile.Pin == "" {
 			w.Printf("the signing key was not compared with %s, which the node needs to start\n",
-				signedfile.PinVariable)
+				signedfile.PinEnvVar)
 		}
 
 		if !keysOpened {

@@ -53,7 +53,7 @@ func newSystemdService(ctx context.Context) *systemdService {
 }
 
 var (
-	pinLinePattern = regexp.MustCompile(`(?m)^Environment=` + signedfile.PinVariable + `=(.*)$`)
+	pinLinePattern = regexp.MustCompile(`(?m)^Environment=` + signedfile.PinEnvVar + `=(.*)$`)
 	// unusablePathPattern matches the paths that the unit's sandbox hides, or that its syntax would
 	// misread.
 	unusablePathPattern = regexp.MustCompile(`^/(home|root|tmp|var/tmp|run/user)(/|$)|[\s\pC%"'\\]`)
@@ -86,7 +86,7 @@ func (s *systemdService) prepareTarget(target *bundle.Target) error {
 	text, _ := os.ReadFile(s.dropInPath) // a missing file means that there is no pin
 	if match := pinLinePattern.FindSubmatch(text); match != nil {
 		pin, err := signedfile.ParsePin(string(match[1]))
-		target.PinnedKeyID = pin.Key
+		target.PinnedKeyID = pin.KeyID
 		return err
 	}
 
@@ -167,7 +167,7 @@ func dropInText(out *installOutput, keys config.Keys) string {
 	}
 
 	if out.Pin != "" {
-		lines = append(lines, "Environment="+signedfile.PinVariable+"="+out.Pin)
+		lines = append(lines, "Environment="+signedfile.PinEnvVar+"="+out.Pin)
 	}
 
 	if keys.Server != "" && keys.Passphrase == nil {

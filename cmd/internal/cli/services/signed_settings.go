@@ -53,7 +53,7 @@ func withSignedSettings(c *cobra.Command) *cobra.Command {
 				Path:        stem + ".signed",
 				SerialsFile: stem + ".serials",
 				Subject:     signedSubject,
-				Pin:         os.Getenv(signedfile.PinVariable),
+				Pin:         os.Getenv(signedfile.PinEnvVar),
 			},
 		}
 		for _, name := range signedFlags {
@@ -109,8 +109,8 @@ func (s serviceSettings) sign(c *cobra.Command, keyFile string) error {
 		return err
 	}
 
-	pin := signedfile.Pin{Key: key.Public().ID(), MinSerial: statement.Serial, Subject: s.Subject}.String()
-	return cli.Emitf(c, map[string]string{"pin": pin}, "%s=%s\n", signedfile.PinVariable, pin)
+	pin := signedfile.Pin{KeyID: key.Public().ID(), MinSerial: statement.Serial, Subject: s.Subject}.String()
+	return cli.Emitf(c, map[string]string{"pin": pin}, "%s=%s\n", signedfile.PinEnvVar, pin)
 }
 
 func (s serviceSettings) enforceSignature(c *cobra.Command) (err error) {
