@@ -65,7 +65,7 @@ var ErrHandshake = errors.New("TLCP handshake")
 // ErrNotTLCP is returned when the peer speaks another protocol, such as TLS or plain HTTP.
 var ErrNotTLCP error = localError{alertProtocolVersion, errors.New("the peer does not speak TLCP 1.1")}
 
-// ErrRevoked is returned when the Authorities list a key of the peer as revoked.
+// ErrRevoked is returned when the CAPool lists a key of the peer as revoked.
 var ErrRevoked error = localError{alertCertificateRevoked, errors.New("a TLCP certificate's key is revoked")}
 
 var (

@@ -20,17 +20,17 @@ const (
 // cbc protects a record as IV ‖ SM4-CBC(plaintext ‖ HMAC-SM3 ‖ padding ‖ length of the padding).
 //
 // The length of the padding is secret until the MAC is verified. No branch, address or amount of
-// hashing in open depends on it, because that would let an attacker decrypt records (AlFardan and
-// Paterson, "Lucky Thirteen", 2013). crypto/hmac cannot hide a length.
+// hashing in decrypt depends on it, because that would let an attacker decrypt records (AlFardan
+// and Paterson, "Lucky Thirteen", 2013). crypto/hmac cannot hide a length.
 type cbc struct {
 	encrypter, decrypter cbcMode
 	innerKey, outerKey   [hashBlockSize]byte // the padded HMAC keys (RFC 2104)
 	hash                 hash.Hash
 
 	// Scratch space.
-	block [hashBlockSize]byte
-	sum   [macSize]byte
-	state []byte
+	block     [hashBlockSize]byte
+	sum       [macSize]byte
+	hashState []byte
 }
 
 type cbcMode interface {
@@ -73,16 +73,16 @@ func (c *cbc) encrypt(out []byte, header *macHeader, plaintext []byte) []byte {
 	start := len(out)
 	innerDigest := c.startHash(c.innerKey[:], header.withLength(len(plaintext)), plaintext).Sum(c.sum[:0])
 	out = c.startHash(c.outerKey[:], innerDigest).Sum(append(out, plaintext...))
-	padding := blockSize - len(plaintext)%blockSize
-	for range padding {
-		out = append(out, byte(padding-1))
+	paddingLen := blockSize - len(plaintext)%blockSize
+	for range paddingLen {
+		out = append(out, byte(paddingLen-1))
 	}
 
 	c.encrypter.CryptBlocks(out[start:], out[start:])
 	return out
 }
 
-func (c *cbc) open(header *macHeader, body []byte) ([]byte, bool) {
+func (c *cbc) decrypt(header *macHeader, body []byte) ([]byte, bool) {
 	if len(body)%blockSize != 0 || len(body) <= blockSize+macSize {
 		return nil, false
 	}
@@ -91,29 +91,29 @@ func (c *cbc) open(header *macHeader, body []byte) ([]byte, bool) {
 	body = body[blockSize:]
 	c.decrypter.CryptBlocks(body, body)
 
-	maxLen := len(body) - macSize - 1 // of the plaintext
-	minLen := max(0, maxLen-maxPadding)
-	padding := body[len(body)-1]
-	paddingOK := subtle.ConstantTimeLessOrEq(int(padding), maxLen)
-	for i := 1; i <= maxLen-minLen; i++ {
+	maxPlaintextLen := len(body) - macSize - 1
+	minPlaintextLen := max(0, maxPlaintextLen-maxPadding)
+	paddingLen := body[len(body)-1]
+	paddingOK := subtle.ConstantTimeLessOrEq(int(paddingLen), maxPlaintextLen)
+	for i := 1; i <= maxPlaintextLen-minPlaintextLen; i++ {
 		paddingOK &= subtle.ConstantTimeByteEq(
 			body[len(body)-1-i],
-			padding,
+			paddingLen,
 		) | subtle.ConstantTimeLessOrEq(
-			int(padding)+1,
+			int(paddingLen)+1,
 			i,
 		)
 	}
 
-	plaintextLen := maxLen - subtle.ConstantTimeSelect(paddingOK, int(padding), 0)
+	plaintextLen := maxPlaintextLen - subtle.ConstantTimeSelect(paddingOK, int(paddingLen), 0)
 
 	var receivedMAC [macSize]byte
-	for offset := minLen; offset <= maxLen; offset++ {
+	for offset := minPlaintextLen; offset <= maxPlaintextLen; offset++ {
 		subtle.ConstantTimeCopy(constantTimeEq(offset, plaintextLen), receivedMAC[:], body[offset:offset+macSize])
 	}
 
-	c.startHash(c.innerKey[:], header.withLength(plaintextLen), body[:minLen])
-	innerDigest := c.finishHash(hashBlockSize+len(header)+minLen, body[minLen:maxLen], plaintextLen-minLen)
+	c.startHash(c.innerKey[:], header.withLength(plaintextLen), body[:minPlaintextLen])
+	innerDigest := c.finishHashConstantTime(hashBlockSize+len(header)+minPlaintextLen, body[minPlaintextLen:maxPlaintextLen], plaintextLen-minPlaintextLen)
 	if paddingOK&subtle.ConstantTimeCompare(
 		receivedMAC[:],
 		c.startHash(c.outerKey[:], innerDigest).Sum(c.sum[:0]),
@@ -124,10 +124,10 @@ func (c *cbc) open(header *macHeader, body []byte) ([]byte, bool) {
 	return body[:plaintextLen], true
 }
 
-// finishHash adds tail[:n] to the hash, which has already received hashedLen bytes, and returns the
-// digest without revealing n. It builds SM3's padding with masks, hashes as many blocks as the
-// whole tail would need, and keeps the state after the right block.
-func (c *cbc) finishHash(hashedLen int, tail []byte, n int) []byte {
+// finishHashConstantTime adds tail[:n] to the hash, which has already received hashedLen bytes, and
+// returns the digest without revealing n. It builds SM3's padding with masks, hashes as many blocks
+// as the whole tail would need, and keeps the state after the right block.
+func (c *cbc) finishHashConstantTime(hashedLen int, tail []byte, n int) []byte {
 	end := hashedLen + n
 	finalBlock := (end + 8) >> 6 // the block that has room for 0x80 and the length
 	for pos := hashedLen; pos>>6 <= (hashedLen+len(tail)+8)>>6; {
@@ -150,8 +150,8 @@ func (c *cbc) finishHash(hashedLen int, tail []byte, n int) []byte {
 
 		// The saved state is a four-byte magic number followed by the chaining value. Saving never
 		// fails.
-		c.state, _ = c.hash.(encoding.BinaryAppender).AppendBinary(c.state[:0])
-		subtle.ConstantTimeCopy(isFinal, c.sum[:], c.state[4:4+macSize])
+		c.hashState, _ = c.hash.(encoding.BinaryAppender).AppendBinary(c.hashState[:0])
+		subtle.ConstantTimeCopy(isFinal, c.sum[:], c.hashState[4:4+macSize])
 	}
 
 	return c.sum[:]

@@ -33,7 +33,7 @@ type Identity struct {
 
 // Validate returns an error unless the certificates form a pair and the keys match them.
 func (id *Identity) Validate() error {
-	if err := checkPair(id.SignCert, id.EncryptCert); err != nil {
+	if err := checkCertificatePair(id.SignCert, id.EncryptCert); err != nil {
 		return err
 	}
 
@@ -73,7 +73,7 @@ func (p *Peer) VerifyHostname(host string) error {
 
 var errIncompletePair = errors.New("TLCP requires both a signing certificate and an encryption certificate")
 
-func checkPair(signCert, encryptCert *certs.Certificate) error {
+func checkCertificatePair(signCert, encryptCert *certs.Certificate) error {
 	switch {
 	case signCert == nil || encryptCert == nil || signCert.IsCA || encryptCert.IsCA:
 		return errIncompletePair
@@ -92,39 +92,39 @@ func checkPair(signCert, encryptCert *certs.Certificate) error {
 	return nil
 }
 
-// Authorities is a set of trusted CAs and of revoked keys. It caches the valid signatures of
+// A CAPool is a set of trusted CAs and of revoked keys. It caches the valid signatures of
 // certificates and is safe for concurrent use.
-type Authorities struct {
-	roots       []*certs.Certificate
-	revokedKeys map[trust.KeyID]bool
-	cache       certs.SignatureCache
+type CAPool struct {
+	roots          []*certs.Certificate
+	revokedKeys    map[trust.KeyID]bool
+	signatureCache certs.SignatureCache
 }
 
-// NewAuthorities returns a set that trusts roots. The set refuses any certificate pair that has a
+// NewCAPool returns a set that trusts roots. The set refuses any certificate pair that has a
 // revoked key, no matter who certified that key or how many times.
-func NewAuthorities(roots []*certs.Certificate, revokedKeys ...trust.KeyID) *Authorities {
-	a := &Authorities{roots: slices.Clone(roots), revokedKeys: make(map[trust.KeyID]bool, len(revokedKeys))}
+func NewCAPool(roots []*certs.Certificate, revokedKeys ...trust.KeyID) *CAPool {
+	pool := &CAPool{roots: slices.Clone(roots), revokedKeys: make(map[trust.KeyID]bool, len(revokedKeys))}
 	for _, key := range revokedKeys {
-		a.revokedKeys[key] = true
+		pool.revokedKeys[key] = true
 	}
 
-	return a
+	return pool
 }
 
-// IsRevoked reports whether a key of p is revoked. a may be nil.
-func (a *Authorities) IsRevoked(p *Peer) bool {
+// IsRevoked reports whether a key of p is revoked. The receiver may be nil.
+func (a *CAPool) IsRevoked(p *Peer) bool {
 	return a != nil &&
 		(a.revokedKeys[p.SignCert.CanonicalKeyID()] || (p.EncryptCert != nil && a.revokedKeys[p.EncryptCert.CanonicalKeyID()]))
 }
 
-var errNoAuthority = errors.New("no CA is configured for TLCP peers")
+var errNoTrustedCA = errors.New("no CA is configured for TLCP peers")
 
 // Verify checks that both certificates of peer chain to a root using only SM2 keys. Each path must
 // be in force at verifyAt, and its extended key usages must allow the peer's role as a server or a
 // client. Verify returns ErrRevoked for a revoked key. It does not read CRLs.
-func (a *Authorities) Verify(peer *Peer, isServer bool, verifyAt time.Time) error {
+func (a *CAPool) Verify(peer *Peer, peerIsServer bool, verifyAt time.Time) error {
 	if a == nil {
-		return errNoAuthority
+		return errNoTrustedCA
 	}
 
 	if a.IsRevoked(peer) {
@@ -132,14 +132,14 @@ func (a *Authorities) Verify(peer *Peer, isServer bool, verifyAt time.Time) erro
 	}
 
 	purpose := oidClientAuth
-	if isServer {
+	if peerIsServer {
 		purpose = oidServerAuth
 	}
 
 	isNotSM2 := func(c *certs.Certificate) bool { return c.SM2Key() == nil }
-	pool := a.cache.NewPool(a.roots, slices.DeleteFunc(slices.Clone(peer.Chain), isNotSM2))
+	pathPool := a.signatureCache.NewPool(a.roots, slices.DeleteFunc(slices.Clone(peer.Chain), isNotSM2))
 	for _, leaf := range peer.Leaves() {
-		path, err := pool.FindPath(leaf, certs.PathOptions{InForceAt: trust.TimeOf(verifyAt)}, nil)
+		path, err := pathPool.FindPath(leaf, certs.PathOptions{InForceAt: trust.TimeOf(verifyAt)}, nil)
 		if err != nil {
 			return fmt.Errorf("verifying a TLCP certificate: %w", err)
 		}
@@ -161,8 +161,8 @@ func (a *Authorities) Verify(peer *Peer, isServer bool, verifyAt time.Time) erro
 }
 
 // parsePeer parses the certificates of a Certificate message and checks that they form a pair. With
-// allowSingle, it also accepts a signing certificate with nothing but CAs after it.
-func parsePeer(rawCerts [][]byte, allowSingle bool) (*Peer, error) {
+// allowSignCertOnly, it also accepts a signing certificate with nothing but CAs after it.
+func parsePeer(rawCerts [][]byte, allowSignCertOnly bool) (*Peer, error) {
 	if len(rawCerts) == 0 {
 		return nil, errIncompletePair
 	}
@@ -176,7 +176,7 @@ func parsePeer(rawCerts [][]byte, allowSingle bool) (*Peer, error) {
 	}
 
 	if !slices.ContainsFunc(certificates[1:], func(c *certs.Certificate) bool { return !c.IsCA }) {
-		if signCert := certificates[0]; !allowSingle || signCert.IsCA || signCert.SM2Key() == nil ||
+		if signCert := certificates[0]; !allowSignCertOnly || signCert.IsCA || signCert.SM2Key() == nil ||
 			signCert.KeyUsage&certs.DigitalSignature == 0 {
 			return nil, errIncompletePair
 		}
@@ -194,7 +194,7 @@ func parsePeer(rawCerts [][]byte, allowSingle bool) (*Peer, error) {
 			SignCert:    certificates[0],
 			EncryptCert: certificates[1],
 			Chain:       certificates[2:],
-		}, checkPair(
+		}, checkCertificatePair(
 			certificates[0],
 			certificates[1],
 		)
@@ -204,7 +204,7 @@ func parsePeer(rawCerts [][]byte, allowSingle bool) (*Peer, error) {
 func (h *handshake) verifyPeer(rawCerts [][]byte) (*Peer, error) {
 	peer, err := parsePeer(rawCerts, !h.isClient && h.config.OneClientCertificate)
 	if err == nil && (h.config.Authorities != nil || h.config.VerifyPeer == nil) {
-		err = h.authorities.Verify(peer, h.isClient, h.config.now())
+		err = h.caPool.Verify(peer, h.isClient, h.config.now())
 	}
 
 	if err == nil && h.isClient && h.config.ServerName != "" {

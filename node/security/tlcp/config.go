@@ -59,7 +59,7 @@ type Config struct {
 	// all certificates. The function is called once for each handshake. An open connection also
 	// calls it for each Write and each received record, and fails with ErrRevoked once a key of the
 	// peer is revoked.
-	Authorities func() *Authorities
+	Authorities func() *CAPool
 	// ServerName is the DNS name or IP address that a client requires in the server's certificate.
 	// Empty skips this check.
 	ServerName string

@@ -112,12 +112,12 @@ func (c *Conn) Read(b []byte) (int, error) {
 		return 0, c.in.err
 	}
 
-	if len(c.in.data) == 0 {
+	if len(c.in.plaintext) == 0 {
 		var err error
 
 		// Check for revocation after the read, which may have blocked for a long time.
-		if c.in.data, err = c.in.readRecord(recordData); err == nil && c.isPeerRevoked() {
-			c.in.data = nil
+		if c.in.plaintext, err = c.in.readRecord(recordApplicationData); err == nil && c.isPeerRevoked() {
+			c.in.plaintext = nil
 			err = ErrRevoked
 		}
 
@@ -135,8 +135,8 @@ func (c *Conn) Read(b []byte) (int, error) {
 		}
 	}
 
-	n := copy(b, c.in.data)
-	c.in.data = c.in.data[n:]
+	n := copy(b, c.in.plaintext)
+	c.in.plaintext = c.in.plaintext[n:]
 	return n, nil
 }
 
@@ -167,7 +167,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 	sentBytes := 0
 	for sentBytes < len(b) && c.out.err == nil {
 		n := min(len(b)-sentBytes, maxWriteBytes)
-		*buffer = c.out.appendRecords((*buffer)[:0], recordData, b[sentBytes:sentBytes+n])
+		*buffer = c.out.appendRecords((*buffer)[:0], recordApplicationData, b[sentBytes:sentBytes+n])
 		if _, c.out.err = c.conn.Write(*buffer); c.out.err == nil {
 			sentBytes += n
 		}
@@ -201,8 +201,8 @@ func (c *Conn) Close() error {
 
 // abort sends the alert for err, if there is one and no Write is running, and closes the connection.
 func (c *Conn) abort(err error) {
-	if f, ok := errors.AsType[localError](err); ok && c.out.TryLock() {
-		_ = c.sendFinalAlert(alertLevelFatal, f.alert) // the caller reports err
+	if localErr, ok := errors.AsType[localError](err); ok && c.out.TryLock() {
+		_ = c.sendFinalAlert(alertLevelFatal, localErr.alert) // the caller reports err
 		c.out.Unlock()
 	}
 

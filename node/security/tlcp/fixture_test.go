@@ -82,7 +82,7 @@ var (
 
 // configs returns the two sides of a mutual handshake.
 func configs(suites ...Suite) (client, server *Config) {
-	roots := always(NewAuthorities([]*certs.Certificate{root.cert}))
+	roots := always(NewCAPool([]*certs.Certificate{root.cert}))
 	return &Config{Identity: always(clientID), Authorities: roots, ServerName: "server", Suites: suites},
 		&Config{Identity: always(serverID), Authorities: roots, ClientAuth: RequireClientCert}
 }

@@ -16,9 +16,9 @@ import (
 // of steps, and each step names the message that it expects, so a peer cannot skip or reorder any.
 type handshake struct {
 	*Conn
-	ctx         context.Context
-	identity    *Identity
-	authorities *Authorities
+	ctx      context.Context
+	identity *Identity
+	caPool   *CAPool
 
 	transcript []byte // all messages so far
 	unread     []byte // received handshake bytes that are not yet in transcript
@@ -40,7 +40,7 @@ func (h *handshake) run() error {
 	}
 
 	if h.config.Authorities != nil {
-		h.authorities = h.config.Authorities()
+		h.caPool = h.config.Authorities()
 	}
 
 	for _, step := range h.steps() {
@@ -85,7 +85,7 @@ func (h *handshake) newRandom() []byte {
 
 func newPremaster() []byte {
 	secret := make([]byte, secretSize)
-	binary.BigEndian.PutUint16(secret, version)
+	binary.BigEndian.PutUint16(secret, protocolVersion)
 	_, _ = rand.Read(secret[2:]) // never fails
 	return secret
 }
@@ -123,21 +123,21 @@ func (h *handshake) readMessage(wantType byte) ([]byte, error) {
 		return nil, err
 	}
 
-	n := int(binary.BigEndian.Uint32(h.unread) & 0xffffff)
+	bodyLen := int(binary.BigEndian.Uint32(h.unread) & 0xffffff)
 	switch {
 	case h.unread[0] != wantType:
 		return nil, errUnexpectedMessage
-	case n > maxMessageBytes:
+	case bodyLen > maxMessageBytes:
 		return nil, errTooLarge
 	}
 
-	if err := h.fillUnread(4 + n); err != nil {
+	if err := h.fillUnread(4 + bodyLen); err != nil {
 		return nil, err
 	}
 
-	message := h.unread[:4+n]
+	message := h.unread[:4+bodyLen]
 	h.transcript = append(h.transcript, message...)
-	h.unread = h.unread[4+n:]
+	h.unread = h.unread[4+bodyLen:]
 	return message[4:], nil
 }
 
@@ -186,9 +186,9 @@ func (h *handshake) signedParameters(encryptCert *certs.Certificate) []byte {
 	return slices.Concat(h.clientRandom, h.serverRandom, vector24(encryptCert.Raw))
 }
 
-// withKey calls use, which needs a private key. A server first waits for this peer's turn: see
+// withKeySlot calls use, which needs a private key. A server first waits for this peer's turn: see
 // Config.AcquireKey.
-func (h *handshake) withKey(use func() ([]byte, error)) ([]byte, error) {
+func (h *handshake) withKeySlot(use func() ([]byte, error)) ([]byte, error) {
 	if !h.isClient && h.config.AcquireKey != nil {
 		release, err := h.config.AcquireKey(h.ctx, h.RemoteAddr())
 		if err != nil {
@@ -201,7 +201,7 @@ func (h *handshake) withKey(use func() ([]byte, error)) ([]byte, error) {
 }
 
 func (h *handshake) queueSignature(messageType byte, message []byte) error {
-	signature, err := h.withKey(func() ([]byte, error) { return h.identity.SignKey.Sign(message) })
+	signature, err := h.withKeySlot(func() ([]byte, error) { return h.identity.SignKey.Sign(message) })
 	if err != nil {
 		return localError{alertInternalError, err}
 	}
@@ -218,7 +218,7 @@ func (h *handshake) deriveKeys(premaster []byte) {
 	}
 }
 
-func (h *handshake) verifyData(forClient bool) []byte {
+func (h *handshake) finishedVerifyData(forClient bool) []byte {
 	if forClient {
 		return prf(finishedSize, h.masterSecret, []byte("client finished"), h.transcriptHash())
 	}
@@ -229,7 +229,7 @@ func (h *handshake) verifyData(forClient bool) []byte {
 func (h *handshake) sendFinished() error {
 	h.flight = h.out.appendRecords(h.flight, recordChangeCipherSpec, []byte{1})
 	h.out.cipher = h.nextOutCipher
-	h.queueMessage(typeFinished, h.verifyData(h.isClient))
+	h.queueMessage(typeFinished, h.finishedVerifyData(h.isClient))
 	return h.flush()
 }
 
@@ -248,7 +248,7 @@ func (h *handshake) readFinished() error {
 	}
 
 	h.in.cipher = h.nextInCipher
-	want := h.verifyData(!h.isClient)
+	want := h.finishedVerifyData(!h.isClient)
 	got, err := h.readMessage(typeFinished)
 	switch {
 	case err != nil:

@@ -145,7 +145,7 @@ func TestConfigDecides(t *testing.T) {
 		},
 		"no CA": func(c, _ *Config) { c.Authorities = nil },
 		"no CA is": func(c, _ *Config) {
-			c.Authorities = always[*Authorities](nil)
+			c.Authorities = always[*CAPool](nil)
 			c.VerifyPeer = accept
 		},
 		"not other": func(c, _ *Config) { c.ServerName = "other" },
@@ -232,7 +232,7 @@ func TestBadMessages(t *testing.T) {
 			errUnexpectedMessage,
 		},
 		"early ChangeCipherSpec": {true, slices.Concat(answer, change), errUnexpectedMessage},
-		"early data":             {false, slices.Concat(hello, plainRecord(recordData, 1)), errUnexpectedMessage},
+		"early data":             {false, slices.Concat(hello, plainRecord(recordApplicationData, 1)), errUnexpectedMessage},
 		"trailing byte": {
 			false,
 			message(typeClientHello, append(marshalClientHello(random, bothSuites), 0)),
@@ -271,8 +271,8 @@ func TestDowngradeIsNoticed(t *testing.T) {
 func TestMessagesInRecordsOfOneByte(t *testing.T) {
 	cut := func(flight []byte) (out []byte) {
 		for len(flight) > 0 && flight[0] == recordHandshake {
-			end := headerSize + int(flight[3])<<8 + int(flight[4])
-			for _, b := range flight[headerSize:end] {
+			end := recordHeaderSize + int(flight[3])<<8 + int(flight[4])
+			for _, b := range flight[recordHeaderSize:end] {
 				out = append(out, plainRecord(recordHandshake, b)...)
 			}
 
@@ -298,7 +298,7 @@ func exchange(t *testing.T, ciphertext, premaster []byte) error {
 	go func() { done <- Server(b, sc).Handshake() }()
 	defer func() { <-done }()
 
-	h := &handshake{Conn: Client(a, cc), identity: clientID, authorities: cc.Authorities()}
+	h := &handshake{Conn: Client(a, cc), identity: clientID, caPool: cc.Authorities()}
 	steps := h.steps()
 	steps[len(steps)-3] = func() error {
 		h.queueMessage(typeCertificate, marshalCertificates(clientID))
@@ -409,7 +409,7 @@ func FuzzMessages(f *testing.F) {
 	f.Add(append(marshalClientHello(make([]byte, randomSize), bothSuites), 0, 5, 0xff, 1, 0, 1, 0))
 	f.Add(marshalServerHello(make([]byte, randomSize), GCM))
 	f.Add(marshalCertificates(clientID))
-	f.Add(marshalCertificateRequest(NewAuthorities([]*certs.Certificate{root.cert})))
+	f.Add(marshalCertificateRequest(NewCAPool([]*certs.Certificate{root.cert})))
 	f.Add(marshalCiphertext(must(root.key.Public().Encrypt(newPremaster(), sm2sig.C1C3C2))))
 	f.Fuzz(func(t *testing.T, input []byte) {
 		parseClientHello(input)

@@ -43,8 +43,8 @@ func prf(n int, secret, label []byte, seed ...[]byte) []byte {
 type recordCipher interface {
 	// encrypt appends the protected form of plaintext to out.
 	encrypt(out []byte, header *macHeader, plaintext []byte) []byte
-	// open decrypts body in place.
-	open(header *macHeader, body []byte) (plaintext []byte, ok bool)
+	// decrypt decrypts body in place.
+	decrypt(header *macHeader, body []byte) (plaintext []byte, ok bool)
 }
 
 // A macHeader is authenticated with each record: sequence number, type, version and length of the
@@ -61,21 +61,21 @@ func (h *macHeader) withLength(n int) []byte {
 // (GB/T 38636, 6.5.2).
 func deriveRecordCiphers(suite Suite, masterSecret, clientRandom, serverRandom []byte) (client, server recordCipher) {
 	keyBlock := prf(2*(macSize+keySize), masterSecret, []byte("key expansion"), serverRandom, clientRandom)
-	next := func(n int) (key []byte) {
+	nextKey := func(n int) (key []byte) {
 		key = keyBlock[:n]
 		keyBlock = keyBlock[n:]
 		return key
 	}
 
 	if suite == GCM {
-		clientKey := next(keySize)
-		serverKey := next(keySize)
-		return newGCM(clientKey, next(saltSize)), newGCM(serverKey, next(saltSize))
+		clientKey := nextKey(keySize)
+		serverKey := nextKey(keySize)
+		return newGCM(clientKey, nextKey(saltSize)), newGCM(serverKey, nextKey(saltSize))
 	}
 
-	clientMACKey := next(macSize)
-	serverMACKey := next(macSize)
-	return newCBC(next(keySize), clientMACKey), newCBC(next(keySize), serverMACKey)
+	clientMACKey := nextKey(macSize)
+	serverMACKey := nextKey(macSize)
+	return newCBC(nextKey(keySize), clientMACKey), newCBC(nextKey(keySize), serverMACKey)
 }
 
 func newSM4(key []byte) cipher.Block {
@@ -110,7 +110,7 @@ func (g *gcm) encrypt(out []byte, header *macHeader, plaintext []byte) []byte {
 	return g.aead.Seal(append(out, header[:8]...), g.nonce[:], plaintext, header.withLength(len(plaintext)))
 }
 
-func (g *gcm) open(header *macHeader, body []byte) ([]byte, bool) {
+func (g *gcm) decrypt(header *macHeader, body []byte) ([]byte, bool) {
 	n := len(body) - 8 - g.aead.Overhead()
 	if n < 0 {
 		return nil, false

@@ -48,30 +48,30 @@ func parseVector16(s cryptobyte.String) ([]byte, error) {
 
 // Both hellos have an empty session ID, which rules out resumption, and no compression.
 func marshalClientHello(random []byte, suites []Suite) []byte {
-	var list []byte
+	var suiteList []byte
 	for _, suite := range suites {
-		list = binary.BigEndian.AppendUint16(list, uint16(suite))
+		suiteList = binary.BigEndian.AppendUint16(suiteList, uint16(suite))
 	}
 
-	return slices.Concat([]byte{version >> 8, version & 0xff}, random, []byte{0}, vector16(list), []byte{1, 0})
+	return slices.Concat([]byte{protocolVersion >> 8, protocolVersion & 0xff}, random, []byte{0}, vector16(suiteList), []byte{1, 0})
 }
 
 func marshalServerHello(random []byte, suite Suite) []byte {
-	return slices.Concat([]byte{version >> 8, version & 0xff}, random, []byte{0, byte(suite >> 8), byte(suite), 0})
+	return slices.Concat([]byte{protocolVersion >> 8, protocolVersion & 0xff}, random, []byte{0, byte(suite >> 8), byte(suite), 0})
 }
 
 // readHelloStart reads version, random and session ID.
 func readHelloStart(s *cryptobyte.String) (random []byte, err error) {
-	var v uint16
+	var peerVersion uint16
 	var sessionID cryptobyte.String
-	if !s.ReadUint16(&v) ||
+	if !s.ReadUint16(&peerVersion) ||
 		!s.ReadBytes(&random, randomSize) ||
 		!s.ReadUint8LengthPrefixed(&sessionID) ||
 		len(sessionID) > maxSessionIDBytes {
 		return nil, errMalformed
 	}
 
-	if v != version {
+	if peerVersion != protocolVersion {
 		return nil, ErrNotTLCP
 	}
 
@@ -100,13 +100,13 @@ func parseClientHello(s cryptobyte.String) (random []byte, suites []Suite, err e
 		return nil, nil, err
 	}
 
-	var list, compressions cryptobyte.String
-	if !s.ReadUint16LengthPrefixed(&list) || len(list)%2 != 0 || !s.ReadUint8LengthPrefixed(&compressions) ||
-		!slices.Contains(compressions, 0) || !hasOnlyExtensions(s) {
+	var suiteList, compressionMethods cryptobyte.String
+	if !s.ReadUint16LengthPrefixed(&suiteList) || len(suiteList)%2 != 0 || !s.ReadUint8LengthPrefixed(&compressionMethods) ||
+		!slices.Contains(compressionMethods, 0) || !hasOnlyExtensions(s) {
 		return nil, nil, errMalformed
 	}
 
-	for suite := uint16(0); list.ReadUint16(&suite); {
+	for suite := uint16(0); suiteList.ReadUint16(&suite); {
 		suites = append(suites, Suite(suite))
 	}
 
@@ -165,19 +165,19 @@ func parseCertificates(s cryptobyte.String) (rawCerts [][]byte, err error) {
 
 // marshalCertificateRequest names the CAs, because some clients send no certificate otherwise. If
 // they do not fit, it names none, which means that any CA is acceptable.
-func marshalCertificateRequest(a *Authorities) []byte {
-	var names []byte
-	if a != nil {
-		for _, root := range a.roots {
-			names = append(names, vector16(root.RawSubject)...)
+func marshalCertificateRequest(caPool *CAPool) []byte {
+	var caNames []byte
+	if caPool != nil {
+		for _, root := range caPool.roots {
+			caNames = append(caNames, vector16(root.RawSubject)...)
 		}
 	}
 
-	if len(names) > maxMessageBytes-4 {
-		names = nil
+	if len(caNames) > maxMessageBytes-4 {
+		caNames = nil
 	}
 
-	return append([]byte{1, certTypeECDSASign}, vector16(names)...)
+	return append([]byte{1, certTypeECDSASign}, vector16(caNames)...)
 }
 
 // checkCertificateRequest checks only that the message is well formed, because a client has just
@@ -197,13 +197,13 @@ func checkCertificateRequest(s cryptobyte.String) error {
 }
 
 // marshalCiphertext converts 04 ‖ x ‖ y ‖ C3 ‖ C2 to the SM2Cipher structure of GB/T 35276.
-func marshalCiphertext(c []byte) []byte {
+func marshalCiphertext(ciphertext []byte) []byte {
 	var b cryptobyte.Builder
 	b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
-		b.AddASN1BigInt(new(big.Int).SetBytes(c[1:33]))
-		b.AddASN1BigInt(new(big.Int).SetBytes(c[33:65]))
-		b.AddASN1OctetString(c[65:sm2sig.CiphertextOverhead])
-		b.AddASN1OctetString(c[sm2sig.CiphertextOverhead:])
+		b.AddASN1BigInt(new(big.Int).SetBytes(ciphertext[1:33]))
+		b.AddASN1BigInt(new(big.Int).SetBytes(ciphertext[33:65]))
+		b.AddASN1OctetString(ciphertext[65:sm2sig.CiphertextOverhead])
+		b.AddASN1OctetString(ciphertext[sm2sig.CiphertextOverhead:])
 	})
 
 	return b.BytesOrPanic()

@@ -29,12 +29,12 @@ func haveSameOwner(signCert, encryptCert *certs.Certificate) bool {
 		return true
 	}
 
-	signName, signRest := splitSubject(signCert)
-	encryptName, encryptRest := splitSubject(encryptCert)
+	signName, signOtherAttrs := splitSubject(signCert)
+	encryptName, encryptOtherAttrs := splitSubject(encryptCert)
 	if signCert.Issuer() != encryptCert.Issuer() ||
 		signName == "" ||
 		encryptName == "" ||
-		!reflect.DeepEqual(signRest, encryptRest) {
+		!reflect.DeepEqual(signOtherAttrs, encryptOtherAttrs) {
 		return false
 	}
 
@@ -44,7 +44,7 @@ func haveSameOwner(signCert, encryptCert *certs.Certificate) bool {
 
 // splitSubject returns the common name in lower case and the other attributes. The name is empty
 // unless there is exactly one, and all attributes are readable.
-func splitSubject(c *certs.Certificate) (name string, rest []pkix.AttributeTypeAndValue) {
+func splitSubject(c *certs.Certificate) (commonName string, otherAttrs []pkix.AttributeTypeAndValue) {
 	var subject pkix.RDNSequence
 	if _, err := asn1.Unmarshal([]byte(c.Subject()), &subject); err != nil {
 		return "", nil
@@ -55,15 +55,15 @@ func splitSubject(c *certs.Certificate) (name string, rest []pkix.AttributeTypeA
 		case text == "":
 			return "", nil
 		case !a.Type.Equal(asn1.ObjectIdentifier{2, 5, 4, 3}):
-			rest = append(rest, a)
-		case name != "":
+			otherAttrs = append(otherAttrs, a)
+		case commonName != "":
 			return "", nil
 		default:
-			name = text
+			commonName = text
 		}
 	}
 
-	return name, rest
+	return commonName, otherAttrs
 }
 
 // differOnlyInRole reports whether two names are equal except for one word, as "server sign" and

@@ -6,13 +6,13 @@ import (
 	"sync"
 )
 
-const version = 0x0101
+const protocolVersion = 0x0101
 
 // Limits of a record in bytes (GB/T 38636, 6.3.3).
 const (
-	headerSize    = 5
-	maxPlaintext  = 1 << 14
-	maxCiphertext = maxPlaintext + 2048
+	recordHeaderSize = 5
+	maxPlaintext     = 1 << 14
+	maxCiphertext    = maxPlaintext + 2048
 )
 
 // maxIgnoredRecords bounds consecutive empty records and warnings, which would otherwise keep a
@@ -24,7 +24,7 @@ const (
 	recordChangeCipherSpec = 20
 	recordAlert            = 21
 	recordHandshake        = 22
-	recordData             = 23
+	recordApplicationData  = 23
 )
 
 // Alert levels.
@@ -43,12 +43,12 @@ type halfConn struct {
 	err      error // permanent
 }
 
-// nextHeader returns the header of the next protected record, without its length.
-func (c *halfConn) nextHeader(recordType byte) *macHeader {
+// nextMACHeader returns the header of the next protected record, without its length.
+func (c *halfConn) nextMACHeader(recordType byte) *macHeader {
 	binary.BigEndian.PutUint64(c.header[:], c.sequence)
 	c.header[8] = recordType
-	c.header[9] = version >> 8
-	c.header[10] = version & 0xff
+	c.header[9] = protocolVersion >> 8
+	c.header[10] = protocolVersion & 0xff
 	c.sequence++
 	return &c.header
 }
@@ -57,12 +57,12 @@ func (c *halfConn) nextHeader(recordType byte) *macHeader {
 func (c *halfConn) appendRecords(out []byte, recordType byte, data []byte) []byte {
 	for len(data) > 0 {
 		n := min(len(data), maxPlaintext)
-		out = append(out, recordType, version>>8, version&0xff, 0, 0)
+		out = append(out, recordType, protocolVersion>>8, protocolVersion&0xff, 0, 0)
 		start := len(out)
 		if c.cipher == nil {
 			out = append(out, data[:n]...)
 		} else {
-			out = c.cipher.encrypt(out, c.nextHeader(recordType), data[:n])
+			out = c.cipher.encrypt(out, c.nextMACHeader(recordType), data[:n])
 		}
 
 		binary.BigEndian.PutUint16(out[start-2:], uint16(len(out)-start))
@@ -75,15 +75,15 @@ func (c *halfConn) appendRecords(out []byte, recordType byte, data []byte) []byt
 // A recordReader reads records. It keeps a partial record, so reading can continue after a timeout.
 type recordReader struct {
 	halfConn
-	source io.Reader
-	buffer []byte // grows with the records
-	raw    []byte // the unparsed part of buffer
-	data   []byte // the decrypted part of buffer that the application has not read
+	source    io.Reader
+	buffer    []byte // grows with the records
+	unparsed  []byte // the unparsed part of buffer
+	plaintext []byte // the decrypted part of buffer that the application has not read
 }
 
-// fill reads until raw has n bytes. It invalidates the previous record.
+// fill reads until r.unparsed has n bytes. It invalidates the previous record.
 func (r *recordReader) fill(n int) error {
-	if len(r.raw) >= n {
+	if len(r.unparsed) >= n {
 		return nil
 	}
 
@@ -91,9 +91,9 @@ func (r *recordReader) fill(n int) error {
 		r.buffer = make([]byte, max(2*n, 2048))
 	}
 
-	bufferedLen := copy(r.buffer, r.raw)
+	bufferedLen := copy(r.buffer, r.unparsed)
 	readLen, err := io.ReadAtLeast(r.source, r.buffer[bufferedLen:], n-bufferedLen)
-	r.raw = r.buffer[:bufferedLen+readLen]
+	r.unparsed = r.buffer[:bufferedLen+readLen]
 	if err == io.EOF && bufferedLen > 0 {
 		return io.ErrUnexpectedEOF
 	}
@@ -102,28 +102,28 @@ func (r *recordReader) fill(n int) error {
 }
 
 func (r *recordReader) readAnyRecord() (recordType byte, body []byte, err error) {
-	if err := r.fill(headerSize); err != nil {
+	if err := r.fill(recordHeaderSize); err != nil {
 		return 0, nil, err
 	}
 
-	recordType = r.raw[0]
-	n := int(binary.BigEndian.Uint16(r.raw[3:]))
+	recordType = r.unparsed[0]
+	bodyLen := int(binary.BigEndian.Uint16(r.unparsed[3:]))
 	switch {
-	case binary.BigEndian.Uint16(r.raw[1:]) != version:
+	case binary.BigEndian.Uint16(r.unparsed[1:]) != protocolVersion:
 		return 0, nil, ErrNotTLCP
-	case n > maxCiphertext:
+	case bodyLen > maxCiphertext:
 		return 0, nil, errTooLarge
 	}
 
-	if err := r.fill(headerSize + n); err != nil {
+	if err := r.fill(recordHeaderSize + bodyLen); err != nil {
 		return 0, nil, err
 	}
 
-	body = r.raw[headerSize : headerSize+n]
-	r.raw = r.raw[headerSize+n:]
+	body = r.unparsed[recordHeaderSize : recordHeaderSize+bodyLen]
+	r.unparsed = r.unparsed[recordHeaderSize+bodyLen:]
 	if r.cipher != nil {
 		var ok bool
-		if body, ok = r.cipher.open(r.nextHeader(recordType), body); !ok {
+		if body, ok = r.cipher.decrypt(r.nextMACHeader(recordType), body); !ok {
 			return 0, nil, errBadRecordMAC
 		}
 	}
@@ -145,7 +145,7 @@ func (r *recordReader) readRecord(wantType byte) ([]byte, error) {
 			return nil, err
 		case recordType == wantType && len(body) > 0:
 			return body, nil
-		case recordType == wantType && recordType == recordData:
+		case recordType == wantType && recordType == recordApplicationData:
 			continue
 		case recordType != recordAlert:
 			return nil, errUnexpectedMessage

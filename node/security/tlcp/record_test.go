@@ -47,14 +47,14 @@ func TestKnownAnswers(t *testing.T) {
 		h.deriveKeys(known("premaster"))
 		check("master", h.masterSecret)
 		for side, p := range map[string]recordCipher{"client ": h.nextInCipher, "server ": h.nextOutCipher} {
-			check(side+"finished", h.verifyData(side == "client "))
+			check(side+"finished", h.finishedVerifyData(side == "client "))
 			r := readerOf(p, known(side+suite.String()))
 			r.sequence = 258
-			check("plain", must(r.readRecord(recordData)))
+			check("plain", must(r.readRecord(recordApplicationData)))
 			if suite == GCM { // CBC has a random IV
 				check(
 					side+suite.String(),
-					(&halfConn{cipher: p, sequence: 258}).appendRecords(nil, recordData, known("plain")),
+					(&halfConn{cipher: p, sequence: 258}).appendRecords(nil, recordApplicationData, known("plain")),
 				)
 			}
 		}
@@ -69,7 +69,7 @@ func TestCBCPaddings(t *testing.T) {
 	open := func(content []byte) ([]byte, bool) {
 		body := append(make([]byte, blockSize), content...)
 		cipher.NewCBCEncrypter(newSM4(key), body[:blockSize]).CryptBlocks(body[blockSize:], content)
-		return c.open(new(macHeader), body)
+		return c.decrypt(new(macHeader), body)
 	}
 
 	for n := range 330 {
@@ -103,7 +103,7 @@ func TestCBCHashesTheSameForEachPadding(t *testing.T) {
 		c.encrypter.SetIV(body[:blockSize])
 		c.encrypter.CryptBlocks(body[blockSize:], body[blockSize:])
 		spy.writes = nil
-		c.open(new(macHeader), body)
+		c.decrypt(new(macHeader), body)
 		if padding == 0 {
 			want = spy.writes
 		}
@@ -139,9 +139,9 @@ func TestRecordCutInTwo(t *testing.T) {
 			mustShake(t, client, server)
 			got := make([]byte, 10)
 			for cut, size := 1, 2; cut < size; cut++ {
-				record := client.out.appendRecords(nil, recordData, []byte("hello"))
+				record := client.out.appendRecords(nil, recordApplicationData, []byte("hello"))
 				size = len(record)
-				_, err := readerOf(server.in.cipher, record[:cut]).readRecord(recordData)
+				_, err := readerOf(server.in.cipher, record[:cut]).readRecord(recordApplicationData)
 				if err != io.ErrUnexpectedEOF {
 					t.Fatalf("%v, the stream ends after %d bytes: %v", suite, cut, err)
 				}
@@ -174,20 +174,20 @@ func TestBadRecordsEndTheConnection(t *testing.T) {
 		} {
 			client, server := connect(t, suite)
 			next := func(kind byte) []byte { return client.out.appendRecords(nil, kind, []byte("hello")) }
-			first := next(recordData)
+			first := next(recordApplicationData)
 			want := errBadRecordMAC
 			var bad []byte
 			switch name {
 			case "changed":
-				bad = next(recordData)
-				bad[headerSize] ^= 1
+				bad = next(recordApplicationData)
+				bad[recordHeaderSize] ^= 1
 			case "repeated":
 				bad = first
 			case "dropped":
-				next(recordData)
+				next(recordApplicationData)
 			case "made into two":
-				body := next(recordData)[headerSize:]
-				bad = append(plainRecord(recordData, body[:16]...), plainRecord(recordData, body[16:]...)...)
+				body := next(recordApplicationData)[recordHeaderSize:]
+				bad = append(plainRecord(recordApplicationData, body[:16]...), plainRecord(recordApplicationData, body[16:]...)...)
 			case "forged close_notify":
 				bad = plainRecord(recordAlert, alertLevelWarning, 0)
 			case "renegotiation":
@@ -195,7 +195,7 @@ func TestBadRecordsEndTheConnection(t *testing.T) {
 				want = errUnexpectedMessage
 			}
 
-			client.conn.Write(slices.Concat(first, bad, next(recordData)))
+			client.conn.Write(slices.Concat(first, bad, next(recordApplicationData)))
 			got, err := io.ReadAll(server)
 			_, again := io.ReadAll(server)
 			_, writing := server.Write(got)
@@ -237,17 +237,17 @@ func FuzzRecord(f *testing.F) {
 	}
 
 	for _, suite := range bothSuites {
-		f.Add((&halfConn{cipher: keys(suite)}).appendRecords(nil, recordData, []byte("hello")))
+		f.Add((&halfConn{cipher: keys(suite)}).appendRecords(nil, recordApplicationData, []byte("hello")))
 	}
 
 	f.Fuzz(func(t *testing.T, input []byte) {
 		for _, suite := range bothSuites {
-			if got, err := readerOf(keys(suite), input).readRecord(recordData); err == nil && string(got) != "hello" {
+			if got, err := readerOf(keys(suite), input).readRecord(recordApplicationData); err == nil && string(got) != "hello" {
 				t.Errorf("%v accepts the forgery %q", suite, got)
 			}
 
-			encrypted := (&halfConn{cipher: keys(suite)}).appendRecords(nil, recordData, input)
-			got, err := readerOf(keys(suite), encrypted).readRecord(recordData)
+			encrypted := (&halfConn{cipher: keys(suite)}).appendRecords(nil, recordApplicationData, input)
+			got, err := readerOf(keys(suite), encrypted).readRecord(recordApplicationData)
 			if !bytes.Equal(got, input[:min(len(input), maxPlaintext)]) {
 				t.Errorf("%v: round trip = %x, %v", suite, got, err)
 			}

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-func revoking(c *certs.Certificate) *Authorities {
-	return NewAuthorities([]*certs.Certificate{root.cert}, c.CanonicalKeyID())
+func revoking(c *certs.Certificate) *CAPool {
+	return NewCAPool([]*certs.Certificate{root.cert}, c.CanonicalKeyID())
 }
 
 func TestRevokedKeyFailsTheHandshake(t *testing.T) {
@@ -44,7 +44,7 @@ func TestRevokedKeyFailsTheHandshake(t *testing.T) {
 
 func TestRevokedKeyEndsAnOpenConnection(t *testing.T) {
 	for name, use := range map[string]func(*Conn, []byte) (int, error){"Read": (*Conn).Read, "Write": (*Conn).Write} {
-		var current atomic.Pointer[Authorities]
+		var current atomic.Pointer[CAPool]
 		current.Store(revoking(root.identity("another").SignCert))
 		a, b := sockets(t)
 		cc, sc := configs()

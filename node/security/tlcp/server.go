@@ -43,7 +43,7 @@ func (h *handshake) sendServerHello() error {
 	}
 
 	if h.certRequested = h.config.ClientAuth != NoClientCert; h.certRequested {
-		h.queueMessage(typeCertificateRequest, marshalCertificateRequest(h.authorities))
+		h.queueMessage(typeCertificateRequest, marshalCertificateRequest(h.caPool))
 	}
 
 	h.queueMessage(typeServerHelloDone, nil)
@@ -71,7 +71,7 @@ func (h *handshake) readClientKeyExchange() error {
 	// A random secret replaces a bad one. The handshake then fails at Finished, as it does for any
 	// client that does not know the plaintext (RFC 5246, 7.4.7.1).
 	premaster := newPremaster()
-	plaintext, err := h.withKey(func() ([]byte, error) {
+	plaintext, err := h.withKeySlot(func() ([]byte, error) {
 		return h.identity.EncryptKey.Decrypt(ciphertext, sm2sig.C1C3C2)
 	})
 	if err != nil && !errors.Is(err, sm2sig.ErrDecryption) {

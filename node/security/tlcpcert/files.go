@@ -75,7 +75,7 @@ type Config struct {
 	SettingName string     // for messages, such as "tlcp-api"
 	LoadKey     func(path string) (*sm2sig.PrivateKey, error)
 	// CheckPair can refuse a pair, at the start and at each reload. It may be nil.
-	CheckPair    func(*tlcp.Identity, *tlcp.Authorities) error
+	CheckPair    func(*tlcp.Identity, *tlcp.CAPool) error
 	FileVerifier *signedfile.Verifier // checks the CA file each time it is read; may be nil
 	Logger       *slog.Logger         // nil discards
 }
@@ -94,7 +94,7 @@ type Files struct {
 type fileContent struct {
 	TrustStore
 	identity    *tlcp.Identity
-	authorities *tlcp.Authorities
+	authorities *tlcp.CAPool
 }
 
 // Open loads the files. It only logs an expired pair, so that the node starts and can load the
@@ -124,7 +124,7 @@ func Open(cfg Config) (*Files, error) {
 func (f *Files) Identity() *tlcp.Identity { return f.currentContent().identity }
 
 // Authorities returns the CAs, or nil without Paths.CA.
-func (f *Files) Authorities() *tlcp.Authorities { return f.currentContent().authorities }
+func (f *Files) Authorities() *tlcp.CAPool { return f.currentContent().authorities }
 
 // CheckValidity returns an error if the pair in use or one of its intermediates has expired or is
 // not yet valid.
@@ -230,7 +230,7 @@ func (f *Files) load() (err error) {
 	}
 
 	if f.cfg.CA != "" || len(newContent.Roots) > 0 {
-		newContent.authorities = tlcp.NewAuthorities(newContent.Roots, newContent.RevokedKeys...)
+		newContent.authorities = tlcp.NewCAPool(newContent.Roots, newContent.RevokedKeys...)
 	}
 
 	// Apply revocations first, so that a problem with the local pair or a slow key server cannot
@@ -241,7 +241,7 @@ func (f *Files) load() (err error) {
 			&fileContent{
 				interimStore,
 				oldContent.identity,
-				tlcp.NewAuthorities(interimStore.Roots, interimStore.RevokedKeys...),
+				tlcp.NewCAPool(interimStore.Roots, interimStore.RevokedKeys...),
 			},
 		)
 	}
@@ -261,7 +261,7 @@ func (f *Files) load() (err error) {
 	return err
 }
 
-func (f *Files) loadIdentity(authorities *tlcp.Authorities) (*tlcp.Identity, error) {
+func (f *Files) loadIdentity(authorities *tlcp.CAPool) (*tlcp.Identity, error) {
 	pair, err := ReadPair(f.cfg.Certificate)
 	if err != nil {
 		return nil, err

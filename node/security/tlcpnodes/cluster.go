@@ -21,7 +21,7 @@ type Cluster struct{ *tlcpcert.Files }
 // OpenCluster loads the files. The certificate pair must name the given node and chain to the CA.
 func OpenCluster(cfg tlcpcert.Config, localProvince trust.Province, nodeID string) (*Cluster, error) {
 	cfg.SettingName = "tlcp-cluster"
-	cfg.CheckPair = func(id *tlcp.Identity, ca *tlcp.Authorities) error {
+	cfg.CheckPair = func(id *tlcp.Identity, ca *tlcp.CAPool) error {
 		return errors.Join(
 			checkNodeName(pairOf(id), localProvince, nodeID),
 			ca.Verify(pairOf(id), true, nearestValidTime(id)),

@@ -28,7 +28,7 @@ type Federation struct {
 // signatures.
 type listedRoots struct {
 	listDigest trust.Digest
-	*tlcp.Authorities
+	*tlcp.CAPool
 }
 
 // OpenFederation loads the files. The pair must name the given node. The optional CAs, except
@@ -41,7 +41,7 @@ func OpenFederation(
 	nationalList func() *national.Document,
 ) (*Federation, error) {
 	cfg.SettingName = "tlcp-federation"
-	cfg.CheckPair = func(id *tlcp.Identity, _ *tlcp.Authorities) error {
+	cfg.CheckPair = func(id *tlcp.Identity, _ *tlcp.CAPool) error {
 		return checkNodeName(pairOf(id), localProvince, nodeID)
 	}
 	files, err := tlcpcert.Open(cfg)
@@ -72,7 +72,7 @@ func (f *Federation) Secure(rawConn net.Conn, isServer bool, onVerified func(tru
 // pair. It needs no national list.
 func (f *Federation) CheckIssuer() error {
 	id := f.Identity()
-	err := tlcp.NewAuthorities(id.Chain).Verify(pairOf(id), true, nearestValidTime(id))
+	err := tlcp.NewCAPool(id.Chain).Verify(pairOf(id), true, nearestValidTime(id))
 	if err == nil || f.Authorities().Verify(pairOf(id), true, nearestValidTime(id)) == nil {
 		return nil
 	}
@@ -134,7 +134,7 @@ func (f *Federation) verifyPeer(peer *tlcp.Peer, isServer bool, now time.Time) (
 		pinnedCAs := slices.DeleteFunc(slices.Clone(peer.Chain), func(ca *certs.Certificate) bool {
 			return ca.CanonicalKeyID() != entry.CAKey.ID()
 		})
-		if tlcp.NewAuthorities(pinnedCAs).
+		if tlcp.NewCAPool(pinnedCAs).
 			Verify(&tlcp.Peer{SignCert: peer.SignCert, EncryptCert: peer.EncryptCert}, isServer, now) ==
 			nil {
 			return province, nil
@@ -170,14 +170,14 @@ func (f *Federation) verifyPeer(peer *tlcp.Peer, isServer bool, now time.Time) (
 	return province, nil
 }
 
-func (f *Federation) rootsOf(list *national.Document) *tlcp.Authorities {
+func (f *Federation) rootsOf(list *national.Document) *tlcp.CAPool {
 	roots := f.roots.Load()
 	if roots == nil || roots.listDigest != list.Digest {
 		// A root that is a single signer rather than a CA is not a node.
 		cas := slices.DeleteFunc(slices.Clone(list.Roots), func(c *certs.Certificate) bool { return !c.IsCA })
-		roots = &listedRoots{list.Digest, tlcp.NewAuthorities(cas)}
+		roots = &listedRoots{list.Digest, tlcp.NewCAPool(cas)}
 		f.roots.Store(roots)
 	}
 
-	return roots.Authorities
+	return roots.CAPool
 }

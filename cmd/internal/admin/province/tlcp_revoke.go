@@ -138,7 +138,7 @@ func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result Revocation, err error) {
 		}
 	}
 
-	if err := t.checkKeysUnused(tlcp.NewAuthorities(nil, result.Keys...)); err != nil {
+	if err := t.checkKeysUnused(tlcp.NewCAPool(nil, result.Keys...)); err != nil {
 		return result, err
 	}
 
@@ -181,7 +181,7 @@ func (p *Province) Enrol(principal access.Principal, cert *certs.Certificate) er
 }
 
 // checkKeysUnused returns an error if the revocations in authorities would lock out a current node.
-func (t TLCPManager) checkKeysUnused(authorities *tlcp.Authorities) error {
+func (t TLCPManager) checkKeysUnused(authorities *tlcp.CAPool) error {
 	for id, pair := range t.nodePairs() {
 		if authorities.IsRevoked(pair) {
 			return fmt.Errorf("the node %s still uses these keys; first remove the node or replace its keys", id)
