@@ -22,8 +22,8 @@ func openTLCPPairs(
 	cfg *config.Config,
 	protector keyfile.Protector,
 	log *slog.Logger,
-) (map[string]*tlcpcert.Files, error) {
-	pairs := map[string]*tlcpcert.Files{}
+) (map[string]*tlcpcert.Reloader, error) {
+	pairs := map[string]*tlcpcert.Reloader{}
 	for _, setting := range cfg.HTTPTLCPConfigs() {
 		pairCfg := TLCPPairConfig(cfg, setting.TLCP, protector, log)
 		pairCfg.SettingName = setting.Name

@@ -16,53 +16,53 @@ import (
 )
 
 // ClientConfig returns the settings of a client that trusts the CAs and presents the certificate
-// pair, if there is one. These settings are also the basis of a server's. It returns nil if f is
+// pair, if there is one. These settings are also the basis of a server's. It returns nil if r is
 // nil.
-func (f *Files) ClientConfig() *tlcp.Config {
-	if f == nil {
+func (r *Reloader) ClientConfig() *tlcp.Config {
+	if r == nil {
 		return nil
 	}
 
 	return &tlcp.Config{
-		Identity:             f.Identity,
-		Authorities:          f.Authorities,
-		AcquireKey:           f.acquireKey,
-		OneClientCertificate: f.cfg.OneClientCertificate,
-		SignMessages:         f.cfg.SignMessages,
+		Identity:             r.Identity,
+		Authorities:          r.CAPool,
+		AcquireKey:           r.acquireKey,
+		OneClientCertificate: r.cfg.OneClientCertificate,
+		SignMessages:         r.cfg.SignMessages,
 	}
 }
 
 // ServerConfig returns the settings of a server that logs failed handshakes. With CAs, it asks
-// clients for certificates. It returns nil if f is nil.
-func (f *Files) ServerConfig(requireCertificate bool) *tlcp.Config {
-	config := f.ClientConfig()
+// clients for certificates. It returns nil if r is nil.
+func (r *Reloader) ServerConfig(requireClientCert bool) *tlcp.Config {
+	cfg := r.ClientConfig()
 	switch {
-	case f == nil:
+	case r == nil:
 		return nil
-	case requireCertificate:
-		config.ClientAuth = tlcp.RequireClientCert
-	case f.cfg.CA != "":
-		config.ClientAuth = tlcp.OptionalClientCert
+	case requireClientCert:
+		cfg.ClientAuth = tlcp.RequireClientCert
+	case r.cfg.CA != "":
+		cfg.ClientAuth = tlcp.OptionalClientCert
 	}
 
 	// Unauthenticated clients can trigger these log lines, so they are rate-limited. Each kind has
 	// its own limit, so that noise from clients cannot hide a problem in the server itself.
 	serverErrLimiter := &rate.Sometimes{Interval: failureLogInterval}
 	clientErrLimiter := &rate.Sometimes{First: 10, Interval: failureLogInterval}
-	config.OnHandshakeError = func(remote net.Addr, err error) {
+	cfg.OnHandshakeError = func(remote net.Addr, err error) {
 		switch {
 		case errors.Is(err, sm2sig.ErrUnavailable):
 			serverErrLimiter.Do(func() {
-				f.cfg.Logger.Error("no client can connect while the TLCP keys are unavailable", "error", err)
+				r.cfg.Logger.Error("no client can connect while the TLCP keys are unavailable", "error", err)
 			})
 		case !errors.Is(err, io.EOF): // EOF is only a probe of the port
 			clientErrLimiter.Do(func() {
-				f.cfg.Logger.Info("a client's TLCP handshake failed", "from", remote.String(), "error", err)
+				r.cfg.Logger.Info("a client's TLCP handshake failed", "from", remote.String(), "error", err)
 			})
 		}
 	}
 
-	return config
+	return cfg
 }
 
 // failureLogInterval is the shortest interval between two log lines about failed handshakes.
@@ -78,12 +78,12 @@ const (
 var errTooManyHandshakes = errors.New("too many TLCP handshakes from one address")
 
 // acquireKey implements tlcp.Config.AcquireKey.
-func (f *Files) acquireKey(ctx context.Context, remote net.Addr) (release func(), err error) {
+func (r *Reloader) acquireKey(ctx context.Context, remote net.Addr) (release func(), err error) {
 	address, _ := netip.ParseAddrPort(remote.String()) // all non-IP addresses count as one address
 	sourceGroup := ipgroup.PrefixOf(address.Addr())
-	if f.keyQueue.WaiterCount(sourceGroup) >= maxWaitingHandshakes {
+	if r.keyUseQueue.WaiterCount(sourceGroup) >= maxWaitingHandshakes {
 		return nil, errTooManyHandshakes
 	}
 
-	return f.keyQueue.Release, f.keyQueue.Acquire(ctx, sourceGroup)
+	return r.keyUseQueue.Release, r.keyUseQueue.Acquire(ctx, sourceGroup)
 }

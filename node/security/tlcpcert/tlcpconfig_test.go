@@ -48,7 +48,7 @@ func TestFloodOfHandshakesLocksNobodyElseOut(t *testing.T) {
 			defer a.Close()
 
 			all.Go(func() { _ = tlcp.Server(connFrom{b, host}, server).Handshake() })
-			return tlcp.Client(a, &tlcp.Config{Authorities: f.Authorities}).Handshake()
+			return tlcp.Client(a, &tlcp.Config{Authorities: f.CAPool}).Handshake()
 		}
 
 		for range 100 {

@@ -34,28 +34,28 @@ type TrustStore struct {
 // ReadTrustStore parses a file like Paths.CA, of at most 256 KiB.
 func ReadTrustStore(path string) (TrustStore, error) { return readVerifiedTrustStore(path, nil) }
 
-// Revoke returns the text of a CA file with keys added as revoked. It skips keys that are already
-// listed, and fails if the result would be unreadable.
-func Revoke(text []byte, keys []trust.KeyID) ([]byte, error) {
-	store, err := ParseTrustStore(text)
+// AppendRevokedKeys returns the text of a CA file with keys added as revoked. It skips keys that
+// are already listed, and fails if the result would be unreadable.
+func AppendRevokedKeys(caPEM []byte, keys []trust.KeyID) ([]byte, error) {
+	store, err := ParseTrustStore(caPEM)
 	if err != nil {
 		return nil, err
 	}
 
-	text = slices.Clone(text)
-	if text[len(text)-1] != '\n' {
-		text = append(text, '\n')
+	caPEM = slices.Clone(caPEM)
+	if caPEM[len(caPEM)-1] != '\n' {
+		caPEM = append(caPEM, '\n')
 	}
 
 	for _, key := range keys {
 		if !slices.Contains(store.RevokedKeys, key) {
-			text = fmt.Appendf(text, revokedBlockFormat, key)
+			caPEM = fmt.Appendf(caPEM, revokedBlockFormat, key)
 			store.RevokedKeys = append(store.RevokedKeys, key)
 		}
 	}
 
-	_, err = ParseTrustStore(text)
-	return text, err
+	_, err = ParseTrustStore(caPEM)
+	return caPEM, err
 }
 
 // ParseTrustStore is ReadTrustStore for the content of a file.

@@ -26,13 +26,13 @@ func mustWrite(t testing.TB, path string, text []byte) {
 func TestRevokedKeysInACAFile(t *testing.T) {
 	ca := tlcpcerttest.New(t)
 	keys := []trust.KeyID{{1}, {0xab}}
-	good := trusttest.Must(tlcpcert.Revoke(bytes.TrimSpace(ca.PEM()), slices.Concat(keys, keys)))
+	good := trusttest.Must(tlcpcert.AppendRevokedKeys(bytes.TrimSpace(ca.PEM()), slices.Concat(keys, keys)))
 	for name, c := range map[string]struct {
 		text []byte
 		ok   bool
 	}{
 		"as written":     {good, true},
-		"revoked again":  {trusttest.Must(tlcpcert.Revoke(good, keys)), true},
+		"revoked again":  {trusttest.Must(tlcpcert.AppendRevokedKeys(good, keys)), true},
 		"with CR LF":     {bytes.ReplaceAll(good, []byte("\n"), []byte("\r\n")), true},
 		"before a CA":    {slices.Concat(good, tlcpcerttest.New(t).PEM()), true},
 		"cut in a block": {good[:len(good)-10], false},
@@ -51,7 +51,7 @@ func TestRevokedKeysInACAFile(t *testing.T) {
 		many[i] = trust.KeyID{byte(i), byte(i >> 8)}
 	}
 
-	if _, err := tlcpcert.Revoke(good, many); err == nil {
+	if _, err := tlcpcert.AppendRevokedKeys(good, many); err == nil {
 		t.Error("Revoke() returns a file that is too large to be read")
 	}
 }
@@ -63,16 +63,16 @@ func TestRevocationAppliesDespiteABadPair(t *testing.T) {
 		f := trusttest.Must(tlcpcert.Open(cfg))
 		own := f.Identity()
 		thief := trusttest.Must(tlcpcert.ReadPair(ca.Issue(t, tlcpcert.Subject{Name: "thief"}).Certificate))
-		if err := f.Authorities().Verify(thief, false, time.Now()); err != nil {
+		if err := f.CAPool().Verify(thief, false, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 
-		mustWrite(t, ca.File, trusttest.Must(tlcpcert.Revoke(ca.PEM(), []trust.KeyID{
+		mustWrite(t, ca.File, trusttest.Must(tlcpcert.AppendRevokedKeys(ca.PEM(), []trust.KeyID{
 			thief.SignCert.CanonicalKeyID(),
 			own.SignCert.CanonicalKeyID(),
 		})))
 		time.Sleep(time.Second) // fake time
-		err := f.Authorities().Verify(thief, false, time.Now())
+		err := f.CAPool().Verify(thief, false, time.Now())
 		if !errors.Is(err, tlcp.ErrRevoked) || f.Identity() != own {
 			t.Errorf("Verify(a revoked pair) = %v, want ErrRevoked and the old identity", err)
 		}
@@ -85,9 +85,9 @@ func TestRevocationAppliesDespiteABadPair(t *testing.T) {
 
 func FuzzRevoke(f *testing.F) {
 	ca := tlcpcerttest.New(f)
-	f.Add(trusttest.Must(tlcpcert.Revoke(ca.PEM(), []trust.KeyID{{1}})))
+	f.Add(trusttest.Must(tlcpcert.AppendRevokedKeys(ca.PEM(), []trust.KeyID{{1}})))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		text, err := tlcpcert.Revoke(text, []trust.KeyID{{2}})
+		text, err := tlcpcert.AppendRevokedKeys(text, []trust.KeyID{{2}})
 		if err != nil {
 			return
 		}

@@ -16,7 +16,7 @@ import (
 )
 
 // A Cluster is the TLCP channel within a cluster. It is safe for concurrent use.
-type Cluster struct{ *tlcpcert.Files }
+type Cluster struct{ *tlcpcert.Reloader }
 
 // OpenCluster loads the files. The certificate pair must name the given node and chain to the CA.
 func OpenCluster(cfg tlcpcert.Config, localProvince trust.Province, nodeID string) (*Cluster, error) {

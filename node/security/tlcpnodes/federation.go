@@ -19,7 +19,7 @@ import (
 
 // A Federation is the TLCP channel between provinces. It is safe for concurrent use.
 type Federation struct {
-	*tlcpcert.Files
+	*tlcpcert.Reloader
 	nationalList func() *national.Document
 	roots        atomic.Pointer[listedRoots]
 }
@@ -49,7 +49,7 @@ func OpenFederation(
 		return nil, err
 	}
 
-	return &Federation{Files: files, nationalList: nationalList}, nil
+	return &Federation{Reloader: files, nationalList: nationalList}, nil
 }
 
 // Secure implements admission.Channel.
@@ -73,7 +73,7 @@ func (f *Federation) Secure(rawConn net.Conn, isServer bool, onVerified func(tru
 func (f *Federation) CheckIssuer() error {
 	id := f.Identity()
 	err := tlcp.NewCAPool(id.Chain).Verify(pairOf(id), true, nearestValidTime(id))
-	if err == nil || f.Authorities().Verify(pairOf(id), true, nearestValidTime(id)) == nil {
+	if err == nil || f.CAPool().Verify(pairOf(id), true, nearestValidTime(id)) == nil {
 		return nil
 	}
 
@@ -154,7 +154,7 @@ func (f *Federation) verifyPeer(peer *tlcp.Peer, isServer bool, now time.Time) (
 	})
 
 	err = f.rootsOf(list).Verify(&filteredPeer, isServer, now)
-	if externalCAs := f.Authorities(); externalCAs != nil && err != nil &&
+	if externalCAs := f.CAPool(); externalCAs != nil && err != nil &&
 		externalCAs.Verify(peer, isServer, now) == nil {
 		return province, nil
 	}

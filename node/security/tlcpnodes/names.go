@@ -46,8 +46,8 @@ var (
 // certificate is accepted both here and in a verdict.
 func nodeOf(peer *tlcp.Peer) (trust.Province, string, error) {
 	for _, c := range peer.Leaves() {
-		if !slices.Contains(c.ExtendedKeyUsage, tlcpcert.ServerAuth) ||
-			!slices.Contains(c.ExtendedKeyUsage, tlcpcert.ClientAuth) ||
+		if !slices.Contains(c.ExtendedKeyUsage, tlcpcert.OIDServerAuth) ||
+			!slices.Contains(c.ExtendedKeyUsage, tlcpcert.OIDClientAuth) ||
 			c.CheckCanSign(certs.SignDocuments) == nil ||
 			c.CheckCanSign(certs.SignTimestamps) == nil {
 			return "", "", errInvalidPurpose

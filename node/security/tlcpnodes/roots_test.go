@@ -14,8 +14,8 @@ import (
 
 func TestCAKeysAndRevokedCAs(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{})
-	selfSigned := func() *tlcpcert.Authority {
-		ca := trusttest.Must(tlcpcert.NewAuthority("nodes", trusttest.NewKey(), time.Now()))
+	selfSigned := func() *tlcpcert.CA {
+		ca := trusttest.Must(tlcpcert.NewCA("nodes", trusttest.NewKey(), time.Now()))
 		ca.IncludeRoot = true
 		return ca
 	}
@@ -23,7 +23,7 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 	named := selfSigned()
 	key := trusttest.NewKey()
 	w.Admit("310000").Entry.CAKey = named.Key.Public()
-	chained := &tlcpcert.Authority{
+	chained := &tlcpcert.CA{
 		Key: key,
 		Certificate: w.Root.Certify(certs.Template{
 			CommonName:   "ca",

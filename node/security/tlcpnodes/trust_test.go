@@ -20,10 +20,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func issue(ca *tlcpcert.Authority, s tlcpcert.Subject) *tlcp.Peer {
+func issue(ca *tlcpcert.CA, s tlcpcert.Subject) *tlcp.Peer {
 	all := trusttest.Must(
 		certs.ParsePEM(
-			trusttest.Must(ca.Issue(s, trusttest.NewKey().Public(), trusttest.NewKey().Public(), time.Now())),
+			trusttest.Must(ca.IssuePair(s, trusttest.NewKey().Public(), trusttest.NewKey().Public(), time.Now())),
 		),
 	)
 	return &tlcp.Peer{SignCert: all[0], EncryptCert: all[1], Chain: all[2:]}
@@ -35,9 +35,9 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 		zj = "330000"
 	)
 	w := trusttest.NewWorld(trusttest.Config{})
-	below := func(parent *trusttest.CA, name string) *tlcpcert.Authority {
+	below := func(parent *trusttest.CA, name string) *tlcpcert.CA {
 		key := trusttest.NewKey()
-		return &tlcpcert.Authority{
+		return &tlcpcert.CA{
 			Key: key,
 			Certificate: parent.Certify(certs.Template{
 				CommonName:   "ca",
@@ -48,7 +48,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 		}
 	}
 
-	asCA := func(a *tlcpcert.Authority) *trusttest.CA {
+	asCA := func(a *tlcpcert.CA) *trusttest.CA {
 		return &trusttest.CA{Certificate: a.Certificate, Key: a.Key}
 	}
 
@@ -75,22 +75,22 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	good := issue(shanghai, node)
 	now := time.Now()
 	check("a pair of its province", good, now, "")
-	check("a pair of the configured CA", issue(outside.Authority, node), now, "")
+	check("a pair of the configured CA", issue(outside.CA, node), now, "")
 	check("an expired pair", good, now.AddDate(3, 0, 0), "not in force")
-	check("a pair of an unknown CA", issue(tlcpcerttest.New(t).Authority, node), now, "no path")
+	check("a pair of an unknown CA", issue(tlcpcerttest.New(t).CA, node), now, "no path")
 	check("a pair of another province's CA", issue(zhejiang, node), now, "no path")
 	disguised := issue(below(asCA(zhejiang), w.Provinces[sh].Entry.NameZH), node)
 	disguised.Chain = append(disguised.Chain, zhejiang.Certificate)
 	check("a pair below another province's CA", disguised, now, "no path")
-	check("an unlisted province", issue(outside.Authority, Subject("340000", "n1")), now, "does not admit")
+	check("an unlisted province", issue(outside.CA, Subject("340000", "n1")), now, "does not admit")
 	check("a web server", issue(shanghai, tlcpcert.Subject{Name: "310000/n1"}), now, "common name")
 	mixed := *good
 	mixed.EncryptCert = issue(shanghai, Subject(sh, "another")).EncryptCert
 	check("another node's encryption certificate", &mixed, now, "common name")
 	for _, purposes := range [][]string{
 		nil,
-		{tlcpcert.ClientAuth},
-		{tlcpcert.ServerAuth, tlcpcert.ClientAuth, certs.DocumentSigning},
+		{tlcpcert.OIDClientAuth},
+		{tlcpcert.OIDServerAuth, tlcpcert.OIDClientAuth, certs.DocumentSigning},
 	} {
 		authority := *good
 		authority.SignCert = asCA(shanghai).Certify(
@@ -110,14 +110,14 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	list = w.NextNational(func(l *national.List) { l.Roots = [][]byte{tlcpcerttest.New(t).Certificate.Raw} })
 	check("a pair under a dropped root", good, now, "no path")
 	list = w.NextNational(func(l *national.List) { l.Provinces[0].Status = national.Suspended })
-	check("a suspended province as the server", issue(outside.Authority, node), now, "")
-	_, err := f.verifyPeer(issue(outside.Authority, node), false, now)
+	check("a suspended province as the server", issue(outside.CA, node), now, "")
+	_, err := f.verifyPeer(issue(outside.CA, node), false, now)
 	if err == nil || !strings.Contains(err.Error(), "does not admit") {
 		t.Errorf("verifyPeer(a suspended province as the client) = %v, want an error", err)
 	}
 
 	list = nil
-	check("without a national list", issue(outside.Authority, node), now, "no national list")
+	check("without a national list", issue(outside.CA, node), now, "no national list")
 	if got, err := f.verifyPeer(good, false, now); got != "" || err != nil {
 		t.Errorf("verifyPeer(a client, without a national list) = %q, %v, want no province and no error", got, err)
 	}
@@ -144,7 +144,7 @@ func TestOpenChecksTheOwnPair(t *testing.T) {
 }
 
 func FuzzNodeName(f *testing.F) {
-	good := issue(tlcpcerttest.New(f).Authority, Subject("310000", "n1"))
+	good := issue(tlcpcerttest.New(f).CA, Subject("310000", "n1"))
 	f.Add(good.SignCert.RawSubject)
 	f.Fuzz(func(t *testing.T, name []byte) {
 		sign := *good.SignCert
@@ -162,7 +162,7 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 	w.Admit("330000")
 	list := w.NextNational(nil)
 	file := filepath.Join(t.TempDir(), "ca.pem")
-	private := trusttest.Must(tlcpcert.NewAuthority(PrivateCAPrefix+"330000", trusttest.NewKey(), time.Now()))
+	private := trusttest.Must(tlcpcert.NewCA(PrivateCAPrefix+"330000", trusttest.NewKey(), time.Now()))
 	if err := os.WriteFile(file, private.PEM(), 0o600); err != nil || private.Certificate.PathLen != 0 {
 		t.Fatalf("writing the CA: %v; path length %d, want 0", err, private.Certificate.PathLen)
 	}
@@ -182,7 +182,7 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 	// The CA chooses how a certificate spells its issuer, and a path accepts each of these spellings.
 	for _, name := range []string{"HUTONG-TLCP-330000", " hutong-tlcp-330000"} {
 		disguised := issue(
-			trusttest.Must(tlcpcert.NewAuthority(name, private.Key, time.Now())),
+			trusttest.Must(tlcpcert.NewCA(name, private.Key, time.Now())),
 			Subject("310000", "n1"),
 		)
 		_, err := f.verifyPeer(disguised, true, time.Now())

@@ -39,7 +39,7 @@ type Host struct {
 	Settings  *livesettings.Store
 	Tokens    *access.Tokens
 	// TLCPPairs holds the TLCP files of the HTTP listeners and clients, by setting name.
-	TLCPPairs map[string]*tlcpcert.Files
+	TLCPPairs map[string]*tlcpcert.Reloader
 	// Audit is nil if there is no audit key.
 	Audit *auditlog.Log
 

@@ -16,15 +16,15 @@ import (
 
 // NewNodeCA returns a new CA under the world's root that may certify the nodes of p in the
 // federation.
-func NewNodeCA(w *trusttest.World, p *trusttest.Province) *tlcpcert.Authority {
+func NewNodeCA(w *trusttest.World, p *trusttest.Province) *tlcpcert.CA {
 	key := trusttest.NewKey()
 	t := certs.Template{CommonName: string(p.Code), Organization: p.Entry.NameZH, IsCA: true}
-	return &tlcpcert.Authority{Key: key, Certificate: w.Root.Certify(t, key.Public())}
+	return &tlcpcert.CA{Key: key, Certificate: w.Root.Certify(t, key.Public())}
 }
 
 // writeTLCPPairs gives each node TLCP pairs for the cluster and the federation.
-func writeTLCPPairs(c *localnet.Cluster, provincialCA *tlcpcert.Authority) error {
-	clusterCA := trusttest.Must(tlcpcert.NewAuthority("cluster", trusttest.NewKey(), time.Now()))
+func writeTLCPPairs(c *localnet.Cluster, provincialCA *tlcpcert.CA) error {
+	clusterCA := trusttest.Must(tlcpcert.NewCA("cluster", trusttest.NewKey(), time.Now()))
 	caFile := filepath.Join(c.Dir, "tlcp-nodes-ca.pem")
 	return errors.Join(keyfile.WriteNew(caFile, clusterCA.PEM()), localnet.Parallel(c.Nodes, func(n *Node) error {
 		cfg := &n.Config

@@ -43,7 +43,7 @@ func TestTLCPListeners(t *testing.T) {
 	files := ca.Open(t, tlcpcert.Subject{Name: "officer", ClientOnly: true})
 	over := func(identity func() *tlcp.Identity) *http.Transport {
 		transport := &http.Transport{}
-		tlcp.ConfigureTransport(transport, &tlcp.Config{Identity: identity, Authorities: files.Authorities})
+		tlcp.ConfigureTransport(transport, &tlcp.Config{Identity: identity, Authorities: files.CAPool})
 		return transport
 	}
 

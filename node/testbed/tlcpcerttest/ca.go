@@ -20,7 +20,7 @@ const Passphrase = "nodetest"
 
 // A CA is a root CA and the file of its certificate.
 type CA struct {
-	*tlcpcert.Authority
+	*tlcpcert.CA
 	File string
 }
 
@@ -28,7 +28,7 @@ type CA struct {
 func New(t testing.TB) *CA {
 	t.Helper()
 	ca := &CA{
-		trusttest.Must(tlcpcert.NewAuthority("test", trusttest.Must(sm2sig.Generate(nil)), time.Now())),
+		trusttest.Must(tlcpcert.NewCA("test", trusttest.Must(sm2sig.Generate(nil)), time.Now())),
 		filepath.Join(t.TempDir(), "tlcp-ca.pem"),
 	}
 	if err := keyfile.WriteNew(ca.File, ca.PEM()); err != nil {
@@ -42,7 +42,7 @@ func New(t testing.TB) *CA {
 func (ca *CA) Issue(t testing.TB, s tlcpcert.Subject) tlcpcert.Paths {
 	t.Helper()
 	p := tlcpcert.PathsFor(filepath.Join(t.TempDir(), "pair.pem"), ca.File)
-	if err := Write(ca.Authority, s, p); err != nil {
+	if err := Write(ca.CA, s, p); err != nil {
 		t.Fatal(err)
 	}
 
@@ -50,20 +50,20 @@ func (ca *CA) Issue(t testing.TB, s tlcpcert.Subject) tlcpcert.Paths {
 }
 
 // Open issues a certificate pair and opens it.
-func (ca *CA) Open(t testing.TB, s tlcpcert.Subject) *tlcpcert.Files {
+func (ca *CA) Open(t testing.TB, s tlcpcert.Subject) *tlcpcert.Reloader {
 	t.Helper()
 	return trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: ca.Issue(t, s), LoadKey: LoadKey}))
 }
 
 // Write writes a certificate pair with new keys to the paths in p, which must be new files. It
 // ignores p.CA.
-func Write(ca *tlcpcert.Authority, s tlcpcert.Subject, p tlcpcert.Paths) error {
+func Write(ca *tlcpcert.CA, s tlcpcert.Subject, p tlcpcert.Paths) error {
 	signKey := trusttest.Must(sm2sig.Generate(nil))
 	encryptKey := trusttest.Must(sm2sig.Generate(nil))
 	protector := keyfile.WithPassphrase(Passphrase)
 	protector.Rounds = 1 // the real number would take most of a test's time
 	return errors.Join(
-		keyfile.WriteNew(p.Certificate, trusttest.Must(ca.Issue(s, signKey.Public(), encryptKey.Public(), time.Now()))),
+		keyfile.WriteNew(p.Certificate, trusttest.Must(ca.IssuePair(s, signKey.Public(), encryptKey.Public(), time.Now()))),
 		keyfile.SaveSM2(p.SignKey, keyclient.RoleTLCPSign, signKey, protector),
 		keyfile.SaveSM2(p.EncryptKey, keyclient.RoleTLCPEncrypt, encryptKey, protector),
 	)

@@ -53,7 +53,7 @@ func (e *Enrollment) loadCA() error {
 
 // openFederationCA opens the CA that certifies the province's nodes to other provinces. If the
 // national list names the CA's key, the CA needs no root.
-func (e *Enrollment) openFederationCA(protector keyfile.Protector, now time.Time) (*tlcpcert.Authority, error) {
+func (e *Enrollment) openFederationCA(protector keyfile.Protector, now time.Time) (*tlcpcert.CA, error) {
 	if e.caCert == nil && e.NationalEntry().CAKey == nil {
 		return nil, errors.New(
 			"the root of the province's CA is no longer in the national list; have the coordinator admit request.json again",
@@ -66,10 +66,10 @@ func (e *Enrollment) openFederationCA(protector keyfile.Protector, now time.Time
 	}
 
 	if e.caCert != nil {
-		return &tlcpcert.Authority{Key: key, Certificate: e.caCert}, nil
+		return &tlcpcert.CA{Key: key, Certificate: e.caCert}, nil
 	}
 
-	ca, err := tlcpcert.NewAuthority("hutong-nodes-"+string(e.Request.Code), key, now)
+	ca, err := tlcpcert.NewCA("hutong-nodes-"+string(e.Request.Code), key, now)
 	if err != nil {
 		return nil, err
 	}

@@ -36,7 +36,7 @@ type certIssuer struct {
 	now       time.Time
 
 	openClusterCA, openHTTPSCA      func() (*clustertls.CA, error)
-	openPrivateCA, openFederationCA func() (*tlcpcert.Authority, error)
+	openPrivateCA, openFederationCA func() (*tlcpcert.CA, error)
 }
 
 func (p *Province) newCertIssuer(protector keyfile.Protector, now time.Time) *certIssuer {
@@ -51,10 +51,10 @@ func (p *Province) newCertIssuer(protector keyfile.Protector, now time.Time) *ce
 			func() (*clustertls.CA, error) { return p.openCA(HTTPSCAFile, protector) },
 		),
 		openPrivateCA: sync.OnceValues(
-			func() (*tlcpcert.Authority, error) { return p.TLCP().openPrivateCA(protector, now) },
+			func() (*tlcpcert.CA, error) { return p.TLCP().openPrivateCA(protector, now) },
 		),
 		openFederationCA: sync.OnceValues(
-			func() (*tlcpcert.Authority, error) { return p.openFederationCA(protector, now) },
+			func() (*tlcpcert.CA, error) { return p.openFederationCA(protector, now) },
 		),
 	}
 }

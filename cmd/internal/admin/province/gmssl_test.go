@@ -103,7 +103,7 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 		}
 	}
 
-	if _, err := new(tlcpcert.Authority).Issue(tlcpcert.Subject{Name: longName}, nil, nil, now.Std()); err == nil {
+	if _, err := new(tlcpcert.CA).IssuePair(tlcpcert.Subject{Name: longName}, nil, nil, now.Std()); err == nil {
 		t.Error("Issue(a pair with a name of 84 bytes) = no error, want one")
 	}
 }

@@ -116,7 +116,7 @@ func WritePairRequest(
 }
 
 // openPrivateCA opens the CA of TLCPCAFile, and creates it if that file is missing.
-func (t TLCPManager) openPrivateCA(protector keyfile.Protector, now time.Time) (*tlcpcert.Authority, error) {
+func (t TLCPManager) openPrivateCA(protector keyfile.Protector, now time.Time) (*tlcpcert.CA, error) {
 	file := filepath.Join(t.province.dir, TLCPCAFile)
 	keyFile := filepath.Join(t.province.dir, tlcpCAKeyFile)
 	if !keydir.Exists(file) {
@@ -125,7 +125,7 @@ func (t TLCPManager) openPrivateCA(protector keyfile.Protector, now time.Time) (
 			return nil, err
 		}
 
-		ca, err := tlcpcert.NewAuthority(tlcpnodes.PrivateCAPrefix+string(t.province.Code), key, now)
+		ca, err := tlcpcert.NewCA(tlcpnodes.PrivateCAPrefix+string(t.province.Code), key, now)
 		if err != nil {
 			return nil, err
 		}
@@ -145,7 +145,7 @@ func (t TLCPManager) openPrivateCA(protector keyfile.Protector, now time.Time) (
 
 	for _, c := range certificates {
 		if c.CanonicalKeyID() == key.Public().ID() {
-			return &tlcpcert.Authority{Key: key, Certificate: c}, nil
+			return &tlcpcert.CA{Key: key, Certificate: c}, nil
 		}
 	}
 
@@ -155,7 +155,7 @@ func (t TLCPManager) openPrivateCA(protector keyfile.Protector, now time.Time) (
 
 func writePair(
 	dir string,
-	ca *tlcpcert.Authority,
+	ca *tlcpcert.CA,
 	file string,
 	subject tlcpcert.Subject,
 	protector keyfile.Protector,
@@ -191,7 +191,7 @@ func loadOrCreatePairKeys(
 
 func certifyPair(
 	dir string,
-	ca *tlcpcert.Authority,
+	ca *tlcpcert.CA,
 	file string,
 	subject tlcpcert.Subject,
 	keys tlcpcert.Request,
@@ -201,7 +201,7 @@ func certifyPair(
 		return err
 	}
 
-	pairPEM, err := ca.Issue(subject, keys.SignKey, keys.EncryptKey, now)
+	pairPEM, err := ca.IssuePair(subject, keys.SignKey, keys.EncryptKey, now)
 	if err != nil {
 		return err
 	}

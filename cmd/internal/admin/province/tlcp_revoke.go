@@ -146,7 +146,7 @@ func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result Revocation, err error) {
 	tokensFile := filepath.Join(t.province.dir, TokensFile)
 	text, err := keydir.ParseFile(
 		caFile,
-		func(text []byte) ([]byte, error) { return tlcpcert.Revoke(text, result.Keys) },
+		func(text []byte) ([]byte, error) { return tlcpcert.AppendRevokedKeys(text, result.Keys) },
 	)
 	if err != nil {
 		return result, err

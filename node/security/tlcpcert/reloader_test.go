@@ -36,8 +36,8 @@ func TestReload(t *testing.T) {
 		for name, text := range map[string][]byte{
 			"an empty file":   nil,
 			"one certificate": ca.PEM(),
-			"swapped keys":    trusttest.Must(ca.Authority.Issue(s, encrypt, sign, time.Now())),
-			"an expired pair": trusttest.Must(ca.Authority.Issue(s, sign, encrypt, time.Now().AddDate(-3, 0, 0))),
+			"swapped keys":    trusttest.Must(ca.CA.IssuePair(s, encrypt, sign, time.Now())),
+			"an expired pair": trusttest.Must(ca.CA.IssuePair(s, sign, encrypt, time.Now().AddDate(-3, 0, 0))),
 		} {
 			replace(text)
 			if f.Identity() != first {
@@ -51,7 +51,7 @@ func TestReload(t *testing.T) {
 			t.Error("an expired pair is not reported")
 		}
 
-		replace(trusttest.Must(ca.Authority.Issue(s, sign, encrypt, time.Now())))
+		replace(trusttest.Must(ca.CA.IssuePair(s, sign, encrypt, time.Now())))
 		if err := f.CheckValidity(); err != nil || due() {
 			t.Errorf("after a renewal: CheckValidity() = %v, due %v, want neither", err, due())
 		}
@@ -88,14 +88,14 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 			SerialsFile: main + ".serials",
 		}))
 		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca.File}, FileVerifier: v}))
-		old := f.Authorities()
+		old := f.CAPool()
 		write(ca.File, append(ca.PEM(), tlcpcerttest.New(t).PEM()...))
-		if f.Authorities() != old {
+		if f.CAPool() != old {
 			t.Error("an unsigned CA file is in use")
 		}
 
 		sign(2)
-		if f.Authorities() == old {
+		if f.CAPool() == old {
 			t.Error("the signed CA file is not in use")
 		}
 	})
@@ -120,7 +120,7 @@ func TestRenewalWaitsForTheKeyServer(t *testing.T) {
 
 		first := f.Identity()
 		time.Sleep(time.Second) // fake time
-		renewed := trusttest.Must(ca.Authority.Issue(s, first.SignKey.Public(), first.EncryptKey.Public(), time.Now()))
+		renewed := trusttest.Must(ca.CA.IssuePair(s, first.SignKey.Public(), first.EncryptKey.Public(), time.Now()))
 		trusttest.Must(
 			0,
 			errors.Join(

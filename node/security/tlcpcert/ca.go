@@ -20,22 +20,22 @@ const (
 
 // Extended key usages of RFC 5280, 4.2.1.12.
 const (
-	ServerAuth = "1.3.6.1.5.5.7.3.1"
-	ClientAuth = "1.3.6.1.5.5.7.3.2"
+	OIDServerAuth = "1.3.6.1.5.5.7.3.1"
+	OIDClientAuth = "1.3.6.1.5.5.7.3.2"
 )
 
-// An Authority is a CA that issues certificate pairs.
-type Authority struct {
+// A CA is a certificate authority that issues certificate pairs.
+type CA struct {
 	Key         *sm2sig.PrivateKey
 	Certificate *certs.Certificate
 	IncludeRoot bool // pairs include Certificate even if it is a root, for peers that know only its key
 }
 
-// NewAuthority certifies key as a root CA for ten years.
-func NewAuthority(name string, key *sm2sig.PrivateKey, now time.Time) (*Authority, error) {
+// NewCA certifies key as a root CA for ten years.
+func NewCA(commonName string, key *sm2sig.PrivateKey, now time.Time) (*CA, error) {
 	notBefore := trust.TimeOf(now.Add(-clockSkewAllowance))
 	der, err := certs.CreateSelfSigned(rand.Reader, certs.Template{
-		CommonName: name,
+		CommonName: commonName,
 		IsCA:       true,
 		NotBefore:  notBefore,
 		NotAfter:   notBefore.Add(certs.MaxValidity),
@@ -45,11 +45,11 @@ func NewAuthority(name string, key *sm2sig.PrivateKey, now time.Time) (*Authorit
 	}
 
 	c, err := certs.Parse(der)
-	return &Authority{Key: key, Certificate: c}, err
+	return &CA{Key: key, Certificate: c}, err
 }
 
 // PEM returns the CA's certificate.
-func (a *Authority) PEM() []byte { return encodePEM(a.Certificate.Raw) }
+func (c *CA) PEM() []byte { return encodePEM(c.Certificate.Raw) }
 
 // A Subject is the owner of a certificate pair.
 type Subject struct {
@@ -58,9 +58,9 @@ type Subject struct {
 	ClientOnly bool     // if false, both servers and clients can use the pair
 }
 
-// Issue certifies two keys for 730 days and returns the content of Paths.Certificate. The content
-// includes the CA's certificate, unless the CA is a root and IncludeRoot is false.
-func (a *Authority) Issue(subject Subject, signKey, encryptKey *sm2sig.PublicKey, now time.Time) ([]byte, error) {
+// IssuePair certifies two keys for 730 days and returns the content of Paths.Certificate. The
+// content includes the CA's certificate, unless the CA is a root and IncludeRoot is false.
+func (c *CA) IssuePair(subject Subject, signKey, encryptKey *sm2sig.PublicKey, now time.Time) ([]byte, error) {
 	if len(subject.Name) > certs.MaxNameLen { // the name identifies the owner, so it must not be shortened
 		return nil, fmt.Errorf(
 			"the name of a TLCP certificate pair is %d bytes, must be at most %d",
@@ -73,31 +73,31 @@ func (a *Authority) Issue(subject Subject, signKey, encryptKey *sm2sig.PublicKey
 		CommonName:       subject.Name,
 		Hosts:            subject.Hosts,
 		KeyUsage:         certs.DigitalSignature,
-		ExtendedKeyUsage: []string{ServerAuth, ClientAuth},
+		ExtendedKeyUsage: []string{OIDServerAuth, OIDClientAuth},
 		NotBefore:        trust.TimeOf(now.Add(-clockSkewAllowance)),
 		NotAfter:         trust.TimeOf(now.AddDate(0, 0, pairValidityDays)),
 	}
 	if subject.ClientOnly {
-		template.ExtendedKeyUsage = []string{ClientAuth}
+		template.ExtendedKeyUsage = []string{OIDClientAuth}
 	}
 
-	signDER, err := certs.Issue(rand.Reader, template, signKey, a.Certificate, a.Key)
+	signDER, err := certs.Issue(rand.Reader, template, signKey, c.Certificate, c.Key)
 	if err != nil {
 		return nil, err
 	}
 
 	template.KeyUsage = certs.KeyEncipherment | certs.DataEncipherment | certs.KeyAgreement
-	encryptDER, err := certs.Issue(rand.Reader, template, encryptKey, a.Certificate, a.Key)
+	encryptDER, err := certs.Issue(rand.Reader, template, encryptKey, c.Certificate, c.Key)
 	if err != nil {
 		return nil, err
 	}
 
-	text := slices.Concat(encodePEM(signDER), encodePEM(encryptDER))
-	if a.IncludeRoot || a.Certificate.Subject() != a.Certificate.Issuer() {
-		text = append(text, a.PEM()...)
+	chainPEM := slices.Concat(encodePEM(signDER), encodePEM(encryptDER))
+	if c.IncludeRoot || c.Certificate.Subject() != c.Certificate.Issuer() {
+		chainPEM = append(chainPEM, c.PEM()...)
 	}
 
-	return text, nil
+	return chainPEM, nil
 }
 
 func encodePEM(der []byte) []byte {

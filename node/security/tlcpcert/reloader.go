@@ -1,9 +1,10 @@
 // Package tlcpcert issues, loads and reloads the certificates for TLCP (GB/T 38636). In TLCP each
 // party has a pair of SM2 certificates, one for signing and one for encryption.
 //
-// An Authority is a private CA that issues pairs. Files loads a pair, its keys and the trusted CAs, and
-// turns them into the configuration of package tlcp. Changed files take effect without a restart; if
-// they are inconsistent, for example halfway through a renewal, the previous ones stay in use.
+// A CA is a private certificate authority that issues pairs. A Reloader loads a pair, its keys and
+// the trusted CAs, and turns them into the configuration of package tlcp. Changed files take effect
+// without a restart; if they are inconsistent, for example halfway through a renewal, the previous
+// ones stay in use.
 //
 // Revocation uses no CRL. The file of trusted CAs lists the revoked keys instead; see TrustStore.
 package tlcpcert
@@ -57,8 +58,8 @@ func PathsFor(certFile, caFile string) Paths {
 	}
 }
 
-// Files returns the fields that name a file. p may be nil.
-func (p *Paths) Files() []*string {
+// FilePathFields returns the fields that name a file. p may be nil.
+func (p *Paths) FilePathFields() []*string {
 	if p == nil {
 		return nil
 	}
@@ -68,7 +69,7 @@ func (p *Paths) Files() []*string {
 	})
 }
 
-// Config configures Files.
+// Config configures a Reloader.
 type Config struct {
 	Paths
 	TrustStore  TrustStore // used instead of a file if CA is empty
@@ -80,61 +81,61 @@ type Config struct {
 	Logger       *slog.Logger         // nil discards
 }
 
-// Files provides the latest usable content of the files. It is safe for concurrent use.
-type Files struct {
+// A Reloader provides the latest usable content of the TLCP files. It is safe for concurrent use.
+type Reloader struct {
 	cfg               Config
-	keyQueue          *limit.FairQueue
+	keyUseQueue       *limit.FairQueue
 	content           atomic.Pointer[fileContent]
-	throttle          reload.Throttle
-	watch             *reload.FileWatcher // used only by the refresh call that throttle lets through, as are the fields below
+	refreshThrottle   reload.Throttle
+	watch             *reload.FileWatcher // watch and the fields below are used only by the refresh call that refreshThrottle lets through.
 	awaitsCASignature bool
 	retryAt           time.Time // when to read unchanged files again, because the key server was unavailable
 }
 
 type fileContent struct {
 	TrustStore
-	identity    *tlcp.Identity
-	authorities *tlcp.CAPool
+	identity *tlcp.Identity
+	caPool   *tlcp.CAPool
 }
 
 // Open loads the files. It only logs an expired pair, so that the node starts and can load the
 // replacement.
-func Open(cfg Config) (*Files, error) {
+func Open(cfg Config) (*Reloader, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("setting", cfg.SettingName)
 	var paths []string
-	for _, path := range cfg.Files() {
+	for _, path := range cfg.FilePathFields() {
 		paths = append(paths, *path)
 	}
 
-	f := &Files{cfg: cfg, keyQueue: limit.NewFairQueue(maxConcurrentKeyUses), watch: reload.NewFileWatcher(paths...)}
-	_, _ = f.watch.Changed() // load reports a missing file
-	if err := f.load(); err != nil {
+	r := &Reloader{cfg: cfg, keyUseQueue: limit.NewFairQueue(maxConcurrentKeyUses), watch: reload.NewFileWatcher(paths...)}
+	_, _ = r.watch.Changed() // load reports a missing file
+	if err := r.load(); err != nil {
 		return nil, err
 	}
 
-	if err := f.CheckValidity(); err != nil {
+	if err := r.CheckValidity(); err != nil {
 		cfg.Logger.Error("peers reject the TLCP certificates; new ones are loaded without a restart", "error", err)
 	}
 
-	f.throttle.Start()
-	return f, nil
+	r.refreshThrottle.Start()
+	return r, nil
 }
 
 // Identity returns the pair and its keys, or nil without Paths.Certificate.
-func (f *Files) Identity() *tlcp.Identity { return f.currentContent().identity }
+func (r *Reloader) Identity() *tlcp.Identity { return r.currentContent().identity }
 
-// Authorities returns the CAs, or nil without Paths.CA.
-func (f *Files) Authorities() *tlcp.CAPool { return f.currentContent().authorities }
+// CAPool returns the CAs, or nil without Paths.CA.
+func (r *Reloader) CAPool() *tlcp.CAPool { return r.currentContent().caPool }
 
 // CheckValidity returns an error if the pair in use or one of its intermediates has expired or is
 // not yet valid.
-func (f *Files) CheckValidity() error { return f.checkValidity(f.currentContent().identity) }
+func (r *Reloader) CheckValidity() error { return r.checkValidity(r.currentContent().identity) }
 
-func (f *Files) checkValidity(id *tlcp.Identity) error {
+func (r *Reloader) checkValidity(id *tlcp.Identity) error {
 	for _, c := range certificatesOf(id) {
 		if !c.InForce(trust.TimeOf(time.Now())) {
 			return fmt.Errorf("the certificate in %s is not currently valid: its validity period is %s to %s",
-				f.cfg.Certificate, c.NotBefore, c.NotAfter)
+				r.cfg.Certificate, c.NotBefore, c.NotAfter)
 		}
 	}
 
@@ -143,8 +144,8 @@ func (f *Files) checkValidity(id *tlcp.Identity) error {
 
 // Deadlines returns the expiry of the pair and then of the CA, omitting either if it is not
 // configured.
-func (f *Files) Deadlines(localProvince trust.Province) (deadlines []expiry.Deadline) {
-	add := func(c *certs.Certificate, name, remedy string) {
+func (r *Reloader) Deadlines(localProvince trust.Province) (deadlines []expiry.Deadline) {
+	addDeadline := func(c *certs.Certificate, name, remedy string) {
 		deadlines = append(deadlines, expiry.Deadline{
 			Kind:      expiry.KindTLCPCertificate,
 			Province:  localProvince,
@@ -156,19 +157,19 @@ func (f *Files) Deadlines(localProvince trust.Province) (deadlines []expiry.Dead
 	}
 
 	byExpiry := func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) }
-	content := f.currentContent()
+	content := r.currentContent()
 	if content.identity != nil {
-		add(
+		addDeadline(
 			slices.MinFunc(certificatesOf(content.identity), byExpiry),
-			"certificate pair of "+f.cfg.SettingName,
+			"certificate pair of "+r.cfg.SettingName,
 			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart",
 		)
 	}
 
 	if len(content.Roots) > 0 { // only the CA that expires last matters: the others are being replaced
-		add(
+		addDeadline(
 			slices.MaxFunc(content.Roots, byExpiry),
-			"trusted CA of "+f.cfg.SettingName,
+			"trusted CA of "+r.cfg.SettingName,
 			"docs/operate/assessment.md describes how to replace it",
 		)
 	}
@@ -184,60 +185,60 @@ func certificatesOf(id *tlcp.Identity) []*certs.Certificate {
 	return append([]*certs.Certificate{id.SignCert, id.EncryptCert}, id.Chain...)
 }
 
-func (f *Files) currentContent() *fileContent {
-	f.throttle.Do(f.refresh)
-	return f.content.Load()
+func (r *Reloader) currentContent() *fileContent {
+	r.refreshThrottle.Do(r.refresh)
+	return r.content.Load()
 }
 
 // refresh loads the files if they have changed, if the CA file's missing signature has arrived, or
 // a minute after the key server failed.
-func (f *Files) refresh() {
-	changed, _ := f.watch.Changed() // a missing key must not keep load from reading revocations
-	isRetryDue := !f.retryAt.IsZero() && !time.Now().Before(f.retryAt)
-	if !changed && !isRetryDue && (!f.awaitsCASignature || f.isCAFileUnusable()) {
+func (r *Reloader) refresh() {
+	changed, _ := r.watch.Changed() // a missing key must not keep load from reading revocations
+	isRetryDue := !r.retryAt.IsZero() && !time.Now().Before(r.retryAt)
+	if !changed && !isRetryDue && (!r.awaitsCASignature || r.isCAFileUnusable()) {
 		return
 	}
 
-	f.awaitsCASignature = f.isCAFileUnusable()
-	f.retryAt = time.Time{}
-	if err := f.load(); err != nil {
+	r.awaitsCASignature = r.isCAFileUnusable()
+	r.retryAt = time.Time{}
+	if err := r.load(); err != nil {
 		if errors.Is(err, sm2sig.ErrUnavailable) {
-			f.retryAt = time.Now().Add(time.Minute)
+			r.retryAt = time.Now().Add(time.Minute)
 		}
 
-		f.cfg.Logger.Error("cannot use the new TLCP certificates; the old ones stay in use", "error", err)
+		r.cfg.Logger.Error("cannot use the new TLCP certificates; the old ones stay in use", "error", err)
 	} else {
-		f.cfg.Logger.Info("loaded new TLCP certificates")
+		r.cfg.Logger.Info("loaded new TLCP certificates")
 	}
 }
 
-func (f *Files) isCAFileUnusable() bool {
-	if f.cfg.CA == "" {
+func (r *Reloader) isCAFileUnusable() bool {
+	if r.cfg.CA == "" {
 		return false
 	}
 
-	_, err := readVerifiedTrustStore(f.cfg.CA, f.cfg.FileVerifier)
+	_, err := readVerifiedTrustStore(r.cfg.CA, r.cfg.FileVerifier)
 	return err != nil
 }
 
-func (f *Files) load() (err error) {
-	oldContent := f.content.Load()
-	newContent := &fileContent{TrustStore: f.cfg.TrustStore}
-	if f.cfg.CA != "" {
-		if newContent.TrustStore, err = readVerifiedTrustStore(f.cfg.CA, f.cfg.FileVerifier); err != nil {
+func (r *Reloader) load() (err error) {
+	oldContent := r.content.Load()
+	newContent := &fileContent{TrustStore: r.cfg.TrustStore}
+	if r.cfg.CA != "" {
+		if newContent.TrustStore, err = readVerifiedTrustStore(r.cfg.CA, r.cfg.FileVerifier); err != nil {
 			return err
 		}
 	}
 
-	if f.cfg.CA != "" || len(newContent.Roots) > 0 {
-		newContent.authorities = tlcp.NewCAPool(newContent.Roots, newContent.RevokedKeys...)
+	if r.cfg.CA != "" || len(newContent.Roots) > 0 {
+		newContent.caPool = tlcp.NewCAPool(newContent.Roots, newContent.RevokedKeys...)
 	}
 
 	// Apply revocations first, so that a problem with the local pair or a slow key server cannot
 	// keep an attacker connected.
 	if oldContent != nil && len(newContent.RevokedKeys) > 0 {
 		interimStore := TrustStore{oldContent.Roots, slices.Concat(oldContent.RevokedKeys, newContent.RevokedKeys)}
-		f.content.Store(
+		r.content.Store(
 			&fileContent{
 				interimStore,
 				oldContent.identity,
@@ -246,46 +247,46 @@ func (f *Files) load() (err error) {
 		)
 	}
 
-	if f.cfg.Certificate != "" {
-		newContent.identity, err = f.loadIdentity(newContent.authorities)
+	if r.cfg.Certificate != "" {
+		newContent.identity, err = r.loadIdentity(newContent.caPool)
 	}
 
-	if err == nil && oldContent != nil && f.checkValidity(oldContent.identity) == nil {
-		err = f.checkValidity(newContent.identity)
+	if err == nil && oldContent != nil && r.checkValidity(oldContent.identity) == nil {
+		err = r.checkValidity(newContent.identity)
 	}
 
 	if err == nil {
-		f.content.Store(newContent)
+		r.content.Store(newContent)
 	}
 
 	return err
 }
 
-func (f *Files) loadIdentity(authorities *tlcp.CAPool) (*tlcp.Identity, error) {
-	pair, err := ReadPair(f.cfg.Certificate)
+func (r *Reloader) loadIdentity(caPool *tlcp.CAPool) (*tlcp.Identity, error) {
+	pair, err := ReadPair(r.cfg.Certificate)
 	if err != nil {
 		return nil, err
 	}
 
 	id := &tlcp.Identity{SignCert: pair.SignCert, EncryptCert: pair.EncryptCert, Chain: pair.Chain}
-	if id.SignKey, err = f.cfg.LoadKey(f.cfg.SignKey); err != nil {
+	if id.SignKey, err = r.cfg.LoadKey(r.cfg.SignKey); err != nil {
 		return nil, err
 	}
 
-	if id.EncryptKey, err = f.cfg.LoadKey(f.cfg.EncryptKey); err != nil {
+	if id.EncryptKey, err = r.cfg.LoadKey(r.cfg.EncryptKey); err != nil {
 		return nil, err
 	}
 
-	if err = id.Validate(); err == nil && authorities.IsRevoked(pair) {
+	if err = id.Validate(); err == nil && caPool.IsRevoked(pair) {
 		err = tlcp.ErrRevoked
 	}
 
-	if err == nil && f.cfg.CheckPair != nil {
-		err = f.cfg.CheckPair(id, authorities)
+	if err == nil && r.cfg.CheckPair != nil {
+		err = r.cfg.CheckPair(id, caPool)
 	}
 
 	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", f.cfg.Certificate, err)
+		return nil, fmt.Errorf("reading %s: %w", r.cfg.Certificate, err)
 	}
 
 	return id, nil
@@ -310,6 +311,6 @@ func ReadPair(path string) (*tlcp.Peer, error) {
 
 // ReadCertificates parses one or more certificates from a PEM file of at most 256 KiB.
 func ReadCertificates(path string) ([]*certs.Certificate, error) {
-	t, err := ReadTrustStore(path)
-	return t.Roots, err
+	store, err := ReadTrustStore(path)
+	return store.Roots, err
 }
