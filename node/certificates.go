@@ -19,7 +19,7 @@ import (
 // traffic within the cluster. The zero value means plain TCP.
 type clusterCertificate struct {
 	tls           *clustertls.Reloader
-	tlcp          *tlcpnodes.Cluster
+	tlcp          *tlcpnodes.ClusterChannel
 	localProvince trust.Province
 }
 

@@ -15,29 +15,29 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// A Cluster is the TLCP channel within a cluster. It is safe for concurrent use.
-type Cluster struct{ *tlcpcert.Reloader }
+// A ClusterChannel is the TLCP channel within a cluster. It is safe for concurrent use.
+type ClusterChannel struct{ *tlcpcert.Reloader }
 
 // OpenCluster loads the files. The certificate pair must name the given node and chain to the CA.
-func OpenCluster(cfg tlcpcert.Config, localProvince trust.Province, nodeID string) (*Cluster, error) {
+func OpenCluster(cfg tlcpcert.Config, localProvince trust.Province, nodeID string) (*ClusterChannel, error) {
 	cfg.SettingName = "tlcp-cluster"
-	cfg.CheckPair = func(id *tlcp.Identity, ca *tlcp.CAPool) error {
+	cfg.CheckPair = func(id *tlcp.Identity, caPool *tlcp.CAPool) error {
 		return errors.Join(
 			checkNodeName(pairOf(id), localProvince, nodeID),
-			ca.Verify(pairOf(id), true, nearestValidTime(id)),
+			caPool.Verify(pairOf(id), true, nearestValidTime(id)),
 		)
 	}
 
-	files, err := tlcpcert.Open(cfg)
+	reloader, err := tlcpcert.Open(cfg)
 	if err != nil {
 		return nil, err
 	}
 
-	return &Cluster{files}, nil
+	return &ClusterChannel{reloader}, nil
 }
 
-// nearestValidTime returns the time nearest to now at which the pair is in force. Files reports
-// problems with the validity period separately.
+// nearestValidTime returns the time nearest to now at which the pair is in force. The Reloader
+// reports problems with the validity period separately.
 func nearestValidTime(id *tlcp.Identity) time.Time {
 	return min(
 		max(trust.TimeOf(time.Now()), id.SignCert.NotBefore, id.EncryptCert.NotBefore),
@@ -46,11 +46,11 @@ func nearestValidTime(id *tlcp.Identity) time.Time {
 	).Std()
 }
 
-// ExpiresAt implements transport.Channel.
-func (c *Cluster) ExpiresAt() time.Time { return c.Deadlines("")[0].ExpiresAt.Std() }
+// ExpiresAt implements transport.SecureChannel.
+func (c *ClusterChannel) ExpiresAt() time.Time { return c.Deadlines("")[0].ExpiresAt.Std() }
 
-// Secure implements transport.Channel.
-func (c *Cluster) Secure(
+// Secure implements transport.SecureChannel.
+func (c *ClusterChannel) Secure(
 	rawConn net.Conn,
 	isServer bool,
 	checkPeer func(trust.Province, string) error,

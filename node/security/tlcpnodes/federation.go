@@ -17,16 +17,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A Federation is the TLCP channel between provinces. It is safe for concurrent use.
-type Federation struct {
+// A FederationChannel is the TLCP channel between provinces. It is safe for concurrent use.
+type FederationChannel struct {
 	*tlcpcert.Reloader
 	nationalList func() *national.Document
-	roots        atomic.Pointer[listedRoots]
+	cachedRoots  atomic.Pointer[nationalRoots]
 }
 
-// listedRoots holds the roots of one national list. They are reused because they cache verified
+// nationalRoots holds the roots of one national list. They are reused because they cache verified
 // signatures.
-type listedRoots struct {
+type nationalRoots struct {
 	listDigest trust.Digest
 	*tlcp.CAPool
 }
@@ -39,21 +39,21 @@ func OpenFederation(
 	localProvince trust.Province,
 	nodeID string,
 	nationalList func() *national.Document,
-) (*Federation, error) {
+) (*FederationChannel, error) {
 	cfg.SettingName = "tlcp-federation"
 	cfg.CheckPair = func(id *tlcp.Identity, _ *tlcp.CAPool) error {
 		return checkNodeName(pairOf(id), localProvince, nodeID)
 	}
-	files, err := tlcpcert.Open(cfg)
+	reloader, err := tlcpcert.Open(cfg)
 	if err != nil {
 		return nil, err
 	}
 
-	return &Federation{Reloader: files, nationalList: nationalList}, nil
+	return &FederationChannel{Reloader: reloader, nationalList: nationalList}, nil
 }
 
-// Secure implements admission.Channel.
-func (f *Federation) Secure(rawConn net.Conn, isServer bool, onVerified func(trust.Province)) admission.SecureConn {
+// Secure implements admission.SecureChannel.
+func (f *FederationChannel) Secure(rawConn net.Conn, isServer bool, onVerified func(trust.Province)) admission.SecureConn {
 	cfg := f.ClientConfig()
 	cfg.Authorities = nil // the trusted CAs depend on the peer's province
 	cfg.VerifyPeer = func(p *tlcp.Peer) error {
@@ -70,7 +70,7 @@ func (f *Federation) Secure(rawConn net.Conn, isServer bool, onVerified func(tru
 
 // CheckIssuer returns an error unless a CA in the pair's file or in Paths.CA issued this node's
 // pair. It needs no national list.
-func (f *Federation) CheckIssuer() error {
+func (f *FederationChannel) CheckIssuer() error {
 	id := f.Identity()
 	err := tlcp.NewCAPool(id.Chain).Verify(pairOf(id), true, nearestValidTime(id))
 	if err == nil || f.CAPool().Verify(pairOf(id), true, nearestValidTime(id)) == nil {
@@ -85,7 +85,7 @@ func (f *Federation) CheckIssuer() error {
 
 // Warnings returns a warning if this node's pair would fail the checks of other provinces under the
 // accepted national list. f may be nil.
-func (f *Federation) Warnings() []string {
+func (f *FederationChannel) Warnings() []string {
 	if f == nil || f.nationalList() == nil {
 		return nil
 	}
@@ -102,7 +102,7 @@ var errNoNationalList = errors.New("this node has no national list yet, so it tr
 // verifyPeer returns the province to which a pair belongs. A client's province must be admitted. A
 // server's may be suspended or withdrawn, because it still receives offers of the national list.
 // Without a national list, verifyPeer accepts any node as a client and returns an empty province.
-func (f *Federation) verifyPeer(peer *tlcp.Peer, isServer bool, now time.Time) (trust.Province, error) {
+func (f *FederationChannel) verifyPeer(peer *tlcp.Peer, peerIsServer bool, now time.Time) (trust.Province, error) {
 	province, _, err := nodeOf(peer)
 	if err != nil {
 		return "", err
@@ -110,7 +110,7 @@ func (f *Federation) verifyPeer(peer *tlcp.Peer, isServer bool, now time.Time) (
 
 	list := f.nationalList()
 	if list == nil {
-		if isServer {
+		if peerIsServer {
 			return "", errNoNationalList
 		}
 
@@ -118,16 +118,16 @@ func (f *Federation) verifyPeer(peer *tlcp.Peer, isServer bool, now time.Time) (
 	}
 
 	entry, ok := list.Province(province)
-	if !ok || (entry.Status != national.Admitted && !isServer) {
+	if !ok || (entry.Status != national.Admitted && !peerIsServer) {
 		return "", fmt.Errorf("the TLCP certificates are for %s, which national list %d does not admit",
 			province, list.Sequence)
 	}
 
 	// A private CA has no CAs below it, so its name says whose nodes it may certify. Paths match
 	// issuers by their canonical name, which is in lower case, so this check must read the same form.
-	issuer := nameAttribute([]byte(peer.SignCert.Issuer()), oidCommonName)
-	if owner, isPrivateCA := strings.CutPrefix(issuer, PrivateCAPrefix); isPrivateCA && owner != string(province) {
-		return "", fmt.Errorf("the private CA of %.20q cannot certify a node of %s", owner, province)
+	issuerName := nameAttribute([]byte(peer.SignCert.Issuer()), oidCommonName)
+	if caProvince, isPrivateCA := strings.CutPrefix(issuerName, PrivateCAPrefix); isPrivateCA && caProvince != string(province) {
+		return "", fmt.Errorf("the private CA of %.20q cannot certify a node of %s", caProvince, province)
 	}
 
 	if entry.CAKey != nil {
@@ -135,7 +135,7 @@ func (f *Federation) verifyPeer(peer *tlcp.Peer, isServer bool, now time.Time) (
 			return ca.CanonicalKeyID() != entry.CAKey.ID()
 		})
 		if tlcp.NewCAPool(pinnedCAs).
-			Verify(&tlcp.Peer{SignCert: peer.SignCert, EncryptCert: peer.EncryptCert}, isServer, now) ==
+			Verify(&tlcp.Peer{SignCert: peer.SignCert, EncryptCert: peer.EncryptCert}, peerIsServer, now) ==
 			nil {
 			return province, nil
 		}
@@ -153,9 +153,9 @@ func (f *Federation) verifyPeer(peer *tlcp.Peer, isServer bool, now time.Time) (
 		return nameAttribute(ca.RawSubject, oidOrganization) != provinceName
 	})
 
-	err = f.rootsOf(list).Verify(&filteredPeer, isServer, now)
+	err = f.rootsOf(list).Verify(&filteredPeer, peerIsServer, now)
 	if externalCAs := f.CAPool(); externalCAs != nil && err != nil &&
-		externalCAs.Verify(peer, isServer, now) == nil {
+		externalCAs.Verify(peer, peerIsServer, now) == nil {
 		return province, nil
 	}
 
@@ -170,13 +170,13 @@ func (f *Federation) verifyPeer(peer *tlcp.Peer, isServer bool, now time.Time) (
 	return province, nil
 }
 
-func (f *Federation) rootsOf(list *national.Document) *tlcp.CAPool {
-	roots := f.roots.Load()
+func (f *FederationChannel) rootsOf(list *national.Document) *tlcp.CAPool {
+	roots := f.cachedRoots.Load()
 	if roots == nil || roots.listDigest != list.Digest {
 		// A root that is a single signer rather than a CA is not a node.
 		cas := slices.DeleteFunc(slices.Clone(list.Roots), func(c *certs.Certificate) bool { return !c.IsCA })
-		roots = &listedRoots{list.Digest, tlcp.NewCAPool(cas)}
-		f.roots.Store(roots)
+		roots = &nationalRoots{list.Digest, tlcp.NewCAPool(cas)}
+		f.cachedRoots.Store(roots)
 	}
 
 	return roots.CAPool

@@ -28,9 +28,9 @@ const CommonNamePrefix = "hutong-node://"
 // PrivateCAPrefix followed by the owning province's code forms the common name of a private CA.
 const PrivateCAPrefix = "hutong-tlcp-"
 
-// Subject returns the subject of a node's pair. The node's name goes in the common name, because
-// external CAs rarely issue URIs as alternative names.
-func Subject(province trust.Province, nodeID string) tlcpcert.Subject {
+// NodeSubject returns the subject of a node's pair. The node's name goes in the common name,
+// because external CAs rarely issue URIs as alternative names.
+func NodeSubject(province trust.Province, nodeID string) tlcpcert.Subject {
 	return tlcpcert.Subject{Name: CommonNamePrefix + string(province) + "/" + nodeID}
 }
 
@@ -53,7 +53,8 @@ func nodeOf(peer *tlcp.Peer) (trust.Province, string, error) {
 			return "", "", errInvalidPurpose
 		}
 
-		// nodes are known by their names, so shared hosts do not make a pair
+		// Nodes are identified by name, so two certificates that only share their hosts do not form
+		// a pair.
 		if c.Subject() != peer.SignCert.Subject() {
 			return "", "", errInvalidCommonName
 		}
@@ -73,12 +74,12 @@ func CommonNameOf(c *certs.Certificate) string { return nameAttribute(c.RawSubje
 
 // checkNodeName returns an error unless the pair names the given node.
 func checkNodeName(pair *tlcp.Peer, province trust.Province, nodeID string) error {
-	gotProvince, gotID, err := nodeOf(pair)
-	if err == nil && (gotProvince != province || gotID != nodeID) {
+	gotProvince, gotNodeID, err := nodeOf(pair)
+	if err == nil && (gotProvince != province || gotNodeID != nodeID) {
 		return fmt.Errorf(
 			"node mismatch: the certificate pair is for %.100q, expected %s",
-			Subject(gotProvince, gotID).Name,
-			Subject(province, nodeID).Name,
+			NodeSubject(gotProvince, gotNodeID).Name,
+			NodeSubject(province, nodeID).Name,
 		)
 	}
 

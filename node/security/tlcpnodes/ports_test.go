@@ -44,8 +44,8 @@ func TestCluster(t *testing.T) {
 	}
 
 	as := func(ca *tlcpcerttest.CA, p trust.Province, id string) func(*raftport.Config) {
-		files := ca.Open(t, tlcpnodes.Subject(p, id))
-		return func(c *raftport.Config) { c.SecureChannel = &tlcpnodes.Cluster{Reloader: files} }
+		files := ca.Open(t, tlcpnodes.NodeSubject(p, id))
+		return func(c *raftport.Config) { c.SecureChannel = &tlcpnodes.ClusterChannel{Reloader: files} }
 	}
 
 	tls := func(c *raftport.Config) {

@@ -40,13 +40,13 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 		}
 	}
 
-	check("a pair of the named key", issue(named, Subject("310000", "n1")), true)
-	check("its pair for another province", issue(named, Subject("330000", "n1")), false)
-	forged := issue(selfSigned(), Subject("310000", "n1"))
+	check("a pair of the named key", issue(named, NodeSubject("310000", "n1")), true)
+	check("its pair for another province", issue(named, NodeSubject("330000", "n1")), false)
+	forged := issue(selfSigned(), NodeSubject("310000", "n1"))
 	forged.Chain = append(forged.Chain, named.Certificate)
 	check("a namesake that sends the real certificate along", forged, false)
 
-	pair := issue(chained, Subject("330000", "n1"))
+	pair := issue(chained, NodeSubject("330000", "n1"))
 	check("a pair under the root", pair, true)
 	list = w.NextNational(func(l *national.List) {
 		l.RevokedCertificates = []national.RootCRL{{

@@ -56,7 +56,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	zhejiang := below(w.Root, w.Admit(zj).Entry.NameZH)
 	outside := tlcpcerttest.New(t)
 	list := w.NextNational(nil)
-	node := Subject(sh, "n1")
+	node := NodeSubject(sh, "n1")
 	f := trusttest.Must(OpenFederation(
 		tlcpcert.Config{Paths: tlcpcert.Paths{CA: outside.File}},
 		zj,
@@ -82,10 +82,10 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	disguised := issue(below(asCA(zhejiang), w.Provinces[sh].Entry.NameZH), node)
 	disguised.Chain = append(disguised.Chain, zhejiang.Certificate)
 	check("a pair below another province's CA", disguised, now, "no path")
-	check("an unlisted province", issue(outside.CA, Subject("340000", "n1")), now, "does not admit")
+	check("an unlisted province", issue(outside.CA, NodeSubject("340000", "n1")), now, "does not admit")
 	check("a web server", issue(shanghai, tlcpcert.Subject{Name: "310000/n1"}), now, "common name")
 	mixed := *good
-	mixed.EncryptCert = issue(shanghai, Subject(sh, "another")).EncryptCert
+	mixed.EncryptCert = issue(shanghai, NodeSubject(sh, "another")).EncryptCert
 	check("another node's encryption certificate", &mixed, now, "common name")
 	for _, purposes := range [][]string{
 		nil,
@@ -125,7 +125,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 
 func TestOpenChecksTheOwnPair(t *testing.T) {
 	ca := tlcpcerttest.New(t)
-	cfg := tlcpcert.Config{Paths: ca.Issue(t, Subject("310000", "n1")), LoadKey: tlcpcerttest.LoadKey}
+	cfg := tlcpcert.Config{Paths: ca.Issue(t, NodeSubject("310000", "n1")), LoadKey: tlcpcerttest.LoadKey}
 	for _, c := range []struct {
 		own      trust.Province
 		node, ca string
@@ -144,13 +144,13 @@ func TestOpenChecksTheOwnPair(t *testing.T) {
 }
 
 func FuzzNodeName(f *testing.F) {
-	good := issue(tlcpcerttest.New(f).CA, Subject("310000", "n1"))
+	good := issue(tlcpcerttest.New(f).CA, NodeSubject("310000", "n1"))
 	f.Add(good.SignCert.RawSubject)
 	f.Fuzz(func(t *testing.T, name []byte) {
 		sign := *good.SignCert
 		sign.RawSubject = name
 		p, id, err := nodeOf(&tlcp.Peer{SignCert: &sign, EncryptCert: good.EncryptCert})
-		if err == nil && Subject(p, id).Name != nameAttribute(name, oidCommonName) {
+		if err == nil && NodeSubject(p, id).Name != nameAttribute(name, oidCommonName) {
 			t.Errorf("nodeOf(%x) = %s, %q, which has another name", name, p, id)
 		}
 	})
@@ -174,7 +174,7 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 		func() *national.Document { return list },
 	))
 	for code, want := range map[trust.Province]bool{"330000": true, "310000": false} {
-		if _, err := f.verifyPeer(issue(private, Subject(code, "n1")), true, time.Now()); (err == nil) != want {
+		if _, err := f.verifyPeer(issue(private, NodeSubject(code, "n1")), true, time.Now()); (err == nil) != want {
 			t.Errorf("verifyPeer(a node of %s) = %v, want success %t", code, err, want)
 		}
 	}
@@ -183,7 +183,7 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 	for _, name := range []string{"HUTONG-TLCP-330000", " hutong-tlcp-330000"} {
 		disguised := issue(
 			trusttest.Must(tlcpcert.NewCA(name, private.Key, time.Now())),
-			Subject("310000", "n1"),
+			NodeSubject("310000", "n1"),
 		)
 		_, err := f.verifyPeer(disguised, true, time.Now())
 		if err == nil || !strings.Contains(err.Error(), "cannot certify") {
@@ -198,7 +198,7 @@ func (absentKeyServer) Sign([]byte) ([]byte, error) { return nil, sm2sig.ErrUnav
 
 // The remedy for a rejected node is to replace it.
 func TestAbsentKeysAreNoRejection(t *testing.T) {
-	c := &Cluster{tlcpcerttest.New(t).Open(t, Subject("310000", "n1"))}
+	c := &ClusterChannel{tlcpcerttest.New(t).Open(t, NodeSubject("310000", "n1"))}
 	c.Identity().SignKey = sm2sig.NewRemote(c.Identity().SignKey.Public(), absentKeyServer{})
 	a, b := net.Pipe()
 	server := make(chan error)

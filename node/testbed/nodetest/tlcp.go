@@ -29,7 +29,7 @@ func writeTLCPPairs(c *localnet.Cluster, provincialCA *tlcpcert.CA) error {
 	return errors.Join(keyfile.WriteNew(caFile, clusterCA.PEM()), localnet.Parallel(c.Nodes, func(n *Node) error {
 		cfg := &n.Config
 		dir := filepath.Dir(n.ConfigFile)
-		subject := tlcpnodes.Subject(c.Province, n.Config.Node)
+		subject := tlcpnodes.NodeSubject(c.Province, n.Config.Node)
 		cfg.Cluster.TLCP = new(tlcpcert.PathsFor(filepath.Join(dir, "tlcp-cluster.pem"), caFile))
 		cfg.Federation.TLCP = new(tlcpcert.PathsFor(filepath.Join(dir, "tlcp-federation.pem"), ""))
 		return errors.Join(

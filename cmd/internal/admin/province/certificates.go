@@ -324,11 +324,11 @@ func (p *Province) requiredCertPairs(m machine) map[string]tlcpcert.Subject {
 	}
 
 	if m.mirror == nil && p.usesTLCP(ClusterConnection) {
-		pairs[ClusterConnection.CertificateFile()] = tlcpnodes.Subject(p.Code, m.id)
+		pairs[ClusterConnection.CertificateFile()] = tlcpnodes.NodeSubject(p.Code, m.id)
 	}
 
 	if m.mirror == nil && p.usesTLCP(FederationConnection) && p.NationalList != nil {
-		pairs[FederationConnection.CertificateFile()] = tlcpnodes.Subject(p.Code, m.id)
+		pairs[FederationConnection.CertificateFile()] = tlcpnodes.NodeSubject(p.Code, m.id)
 	}
 
 	return pairs

@@ -103,7 +103,7 @@ func (t TLCPManager) nodePairs() iter.Seq2[string, *tlcp.Peer] {
 // replaced ones. It fails if there is none.
 func (t TLCPManager) IssuedPairs(name string) ([]*tlcp.Peer, error) {
 	pairs, err := t.archivedPairs()
-	names := []string{name, tlcpnodes.Subject(t.province.Code, name).Name}
+	names := []string{name, tlcpnodes.NodeSubject(t.province.Code, name).Name}
 	pairs = slices.DeleteFunc(pairs, func(p *tlcp.Peer) bool {
 		return !slices.Contains(names, tlcpnodes.CommonNameOf(p.SignCert))
 	})
