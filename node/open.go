@@ -49,7 +49,7 @@ func newNode(env Environment, cfg *config.Config, log *slog.Logger) *Node {
 	n.server = server.New(env, cfg, log, server.Hooks{
 		Close:    n.Close,
 		StepDown: func() { n.server.Registry.StepDown() },
-		Probe: func() {
+		ProbeLiveness: func() {
 			tx := n.server.Registry.ReadTx()
 			defer tx.Close()
 

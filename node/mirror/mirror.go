@@ -70,10 +70,10 @@ func open(cfg Config, listFeatures func(*Mirror) []feature.Feature) (*Mirror, er
 
 	m := &Mirror{cfg: cfg.Settings}
 	m.server = server.New(cfg.Environment, m.cfg, cfg.Logger, server.Hooks{
-		Close:     m.Close,
-		CloseLast: true, // a closed registry shows an empty view, which the follower does not expect
-		Probe:     func() { m.State() },
-		LogAttrs:  func() []any { return []any{"dir", m.cfg.DataDir, "upstreams", m.cfg.Mirror.Upstreams} },
+		Close:                  m.Close,
+		CloseAfterFeaturesExit: true, // a closed registry shows an empty view, which the follower does not expect
+		ProbeLiveness:          func() { m.State() },
+		LogAttrs:               func() []any { return []any{"dir", m.cfg.DataDir, "upstreams", m.cfg.Mirror.Upstreams} },
 	})
 	if err := m.server.OpenSettings(); err != nil {
 		return nil, err

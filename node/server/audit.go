@@ -29,9 +29,9 @@ type AuditRegistry interface {
 	ClockInDoubt() bool
 }
 
-// OpenAudit opens the audit log, if there is a key for it. The registry must be open: its lock
+// OpenAuditLog opens the audit log, if there is a key for it. The registry must be open: its lock
 // keeps a second process away from the log.
-func (s *Server) OpenAudit(r AuditRegistry) error {
+func (s *Server) OpenAuditLog(r AuditRegistry) error {
 	if err := s.Config.CheckAuditSettings(); err != nil || s.Keys.Audit == nil {
 		return err
 	}
@@ -79,15 +79,15 @@ func (s *Server) OpenAudit(r AuditRegistry) error {
 // auditHighWaterMark returns the key server's high-water mark. It returns the zero Witness if the
 // audit key is not in a key server.
 func auditHighWaterMark(cfg *config.Config) (witness auditlog.Witness, err error) {
-	file, err := os.ReadFile(cfg.Keys.AuditFile)
-	if err != nil || !keyclient.IsWrappedKey(file) {
+	keyFileContent, err := os.ReadFile(cfg.Keys.AuditFile)
+	if err != nil || !keyclient.IsWrappedKey(keyFileContent) {
 		return witness, err
 	}
 
 	keyServer := keyclient.New(keyclient.Config{Socket: KeyServerSocket(cfg)})
 	defer keyServer.Close()
 
-	key, err := keyServer.OpenKey(file)
+	key, err := keyServer.OpenKey(keyFileContent)
 	if err != nil {
 		return witness, err
 	}
@@ -154,7 +154,7 @@ func (s *Server) auditAccessChange(change access.PrincipalsChange) {
 	s.Audit.CommitAsync(entry)
 }
 
-func (s *Server) closeAudit() {
+func (s *Server) closeAuditLog() {
 	if s.Audit != nil {
 		s.auditLifecycleEvent("stop", s.Config)
 		s.Audit.Close()

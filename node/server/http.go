@@ -18,7 +18,7 @@ func (s *Server) HTTPFeature(configure func(*route.Config, *httpapi.Config)) fea
 		return nil
 	})
 
-	f.Run = func(context.Context) error { return s.api.Serve(s.listener) }
+	f.Run = func(context.Context) error { return s.apiServer.Serve(s.listener) }
 	return f
 }
 
@@ -46,12 +46,12 @@ func (s *Server) openHTTP(configure func(*route.Config, *httpapi.Config)) {
 		Console: consoleHandler,
 		Proxies: s.Config.API.Proxies(),
 	}
-	if s.https != nil {
-		apiCfg.TLS = s.https.ServerConfig()
+	if s.httpsReloader != nil {
+		apiCfg.TLS = s.httpsReloader.ServerConfig()
 	}
 
 	configure(&routeCfg, &apiCfg)
 	apiCfg.Shared = route.NewShared(routeCfg)
 	apiCfg.Routes = feature.Routes(s.features, apiCfg.Shared)
-	s.api = httpapi.New(apiCfg)
+	s.apiServer = httpapi.New(apiCfg)
 }

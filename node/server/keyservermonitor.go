@@ -22,12 +22,12 @@ const keyServerProbeInterval = 5 * time.Second
 // A keyServerMonitor tracks whether the key server works. After a failure, the key server counts as
 // failing until a whole interval, including its probe, passes without another failure.
 type keyServerMonitor struct {
-	log           *slog.Logger
-	probe         func() error
-	callDuration  *prometheus.HistogramVec
-	failureCount  atomic.Uint64
-	isFailing     atomic.Bool
-	wasDoubleSign atomic.Bool // a high-water mark caused the last failure
+	log                      *slog.Logger
+	probe                    func() error
+	callDuration             *prometheus.HistogramVec
+	failureCount             atomic.Uint64
+	isFailing                atomic.Bool
+	lastFailureWasDoubleSign atomic.Bool // a high-water mark caused the last failure
 }
 
 func newKeyServerMonitor(log *slog.Logger, metrics prometheus.Registerer) *keyServerMonitor {
@@ -76,7 +76,7 @@ func (m *keyServerMonitor) warning() string {
 	switch {
 	case !m.isFailing.Load():
 		return ""
-	case m.wasDoubleSign.Load():
+	case m.lastFailureWasDoubleSign.Load():
 		return operate.DoubleSignWarning
 	}
 
@@ -84,7 +84,7 @@ func (m *keyServerMonitor) warning() string {
 }
 
 func (m *keyServerMonitor) recordFailure(err error) {
-	m.wasDoubleSign.Store(errors.Is(err, keyclient.ErrDoubleSign))
+	m.lastFailureWasDoubleSign.Store(errors.Is(err, keyclient.ErrDoubleSign))
 	m.failureCount.Add(1)
 	if !m.isFailing.Swap(true) {
 		m.log.Error("the key server is not working", "error", err)

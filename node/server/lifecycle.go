@@ -31,21 +31,21 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 
 	for _, extra := range s.extraListeners {
-		components = append(components, func() error { return extra.serve(s.api, extra.Listener) })
+		components = append(components, func() error { return extra.serve(s.apiServer, extra.Listener) })
 	}
 
-	exitErrs := make(chan error, len(components))
+	exitErrCh := make(chan error, len(components))
 	for _, run := range components {
-		go func() { exitErrs <- run() }()
+		go func() { exitErrCh <- run() }()
 	}
 
 	watchdogCtx, stopWatchdog := context.WithCancel(ctx)
 	defer stopWatchdog()
 
-	watchdogDone := make(chan struct{})
+	watchdogDoneCh := make(chan struct{})
 	go func() {
 		s.notifier.NotifyServing(watchdogCtx, s.checkLiveness)
-		close(watchdogDone)
+		close(watchdogDoneCh)
 	}()
 
 	s.Log.Info("serving", append([]any{"http", s.Addr()}, s.hooks.LogAttrs()...)...)
@@ -54,7 +54,7 @@ func (s *Server) Run(ctx context.Context) error {
 	runningCount := len(components)
 	select {
 	case <-ctx.Done():
-	case componentErr = <-exitErrs: // a healthy component never returns
+	case componentErr = <-exitErrCh: // a healthy component never returns
 		runningCount--
 		if componentErr == nil {
 			componentErr = errors.New("a component of the node stopped unexpectedly")
@@ -67,13 +67,13 @@ func (s *Server) Run(ctx context.Context) error {
 	if componentErr != nil {
 		drainPeriod = 0
 	} else if drainPeriod > 0 {
-		s.api.Drain()
+		s.apiServer.Drain()
 	}
 
-	drainElapsed := time.After(drainPeriod)
-	s.stopClock.begin(drainPeriod)
+	drainDoneCh := time.After(drainPeriod)
+	s.shutdownTimer.begin(drainPeriod)
 	if s.hooks.StepDown != nil {
-		err := s.stopClock.runStep("transferring leadership", stepDownDeadline, func() error {
+		err := s.shutdownTimer.runStep("transferring leadership", stepDownDeadline, func() error {
 			s.hooks.StepDown()
 			return nil
 		})
@@ -84,35 +84,35 @@ func (s *Server) Run(ctx context.Context) error {
 
 	if drainPeriod > 0 {
 		select {
-		case <-drainElapsed:
-		case componentErr = <-exitErrs:
+		case <-drainDoneCh:
+		case componentErr = <-exitErrCh:
 			runningCount--
 		}
 	}
 
 	shutdownCtx, cancelShutdown := context.WithTimeout(
 		context.WithoutCancel(ctx),
-		s.stopClock.timeUntil(requestsDeadline),
+		s.shutdownTimer.timeUntil(requestsDeadline),
 	)
 	defer cancelShutdown()
 
-	if err := s.api.Shutdown(shutdownCtx); err != nil {
+	if err := s.apiServer.Shutdown(shutdownCtx); err != nil {
 		s.Log.Warn("draining HTTP requests", "error", err)
 	}
 
 	cancelComponents()
 	awaitComponents := func() error {
-		return s.stopClock.runStep("stopping the components", featuresDeadline, func() (errs error) {
+		return s.shutdownTimer.runStep("stopping the components", featuresDeadline, func() (errs error) {
 			for range runningCount {
-				errs = errors.Join(errs, <-exitErrs)
+				errs = errors.Join(errs, <-exitErrCh)
 			}
 
-			<-watchdogDone
+			<-watchdogDoneCh
 			return errs
 		})
 	}
 
-	if s.hooks.CloseLast {
+	if s.hooks.CloseAfterFeaturesExit {
 		return errors.Join(componentErr, awaitComponents(), s.hooks.Close())
 	}
 
@@ -132,8 +132,8 @@ func (s *Server) Reconfigure(cfg *config.Config) (needsRestart bool) {
 }
 
 // Serve calls open and serves until ctx is done. It notifies the service manager, if there is one.
-// It passes configurations from changes, which may be nil, to Reconfigure.
-func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config, open func() (*Server, error)) error {
+// It passes configurations from configCh, which may be nil, to Reconfigure.
+func Serve(ctx context.Context, log *slog.Logger, configCh <-chan *config.Config, open func() (*Server, error)) error {
 	notifier, err := sdnotify.Connect(log.With("part", "notify"))
 	if err != nil {
 		return err
@@ -154,7 +154,7 @@ func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config,
 			select {
 			case <-reloadCtx.Done():
 				return
-			case newCfg := <-changes:
+			case newCfg := <-configCh:
 				err := s.Config.SourceFile.Verifier.Check(
 					newCfg.SourceFile.Path,
 					s.Config.SignatureSubject(),
@@ -178,14 +178,14 @@ func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config,
 }
 
 // checkLiveness is the watchdog's probe. It sends an HTTP request to the node and calls
-// Hooks.Probe, so it fails or hangs if they do. It ignores readiness: a restart fixes a hung node,
-// but not a missing leader or a partition.
+// Hooks.ProbeLiveness, so it fails or hangs if they do. It ignores readiness: a restart fixes a
+// hung node, but not a missing leader or a partition.
 func (s *Server) checkLiveness(ctx context.Context) error {
 	if err := s.probeHTTP(ctx); err != nil {
 		return fmt.Errorf("probing this node: %w", err)
 	}
 
-	s.hooks.Probe()
+	s.hooks.ProbeLiveness()
 	return nil
 }
 
@@ -200,7 +200,7 @@ func (s *Server) probeHTTP(ctx context.Context) error {
 	}
 
 	transport := &http.Transport{DisableKeepAlives: true}
-	if s.https != nil { // the probe carries no data, and a restart would not fix a bad certificate
+	if s.httpsReloader != nil { // the probe carries no data, and a restart would not fix a bad certificate
 		req.URL.Scheme = "https"
 		transport.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
 	}

@@ -27,12 +27,12 @@ func openTLCPPairs(
 	for _, setting := range cfg.HTTPTLCPConfigs() {
 		pairCfg := TLCPPairConfig(cfg, setting.TLCP, protector, log)
 		pairCfg.SettingName = setting.Name
-		files, err := tlcpcert.Open(pairCfg)
+		reloader, err := tlcpcert.Open(pairCfg)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", setting.Name, err)
 		}
 
-		pairs[setting.Name] = files
+		pairs[setting.Name] = reloader
 	}
 
 	return pairs, nil
@@ -57,8 +57,8 @@ func TLCPPairConfig(
 // valid.
 func CheckTLCPPairs(cfg *config.Config, protector keyfile.Protector) error {
 	pairs, err := openTLCPPairs(cfg, protector, slog.New(slog.DiscardHandler))
-	for _, files := range pairs {
-		err = errors.Join(err, files.CheckValidity())
+	for _, reloader := range pairs {
+		err = errors.Join(err, reloader.CheckValidity())
 	}
 
 	return err
@@ -66,10 +66,10 @@ func CheckTLCPPairs(cfg *config.Config, protector keyfile.Protector) error {
 
 // CheckHTTPS checks that the HTTPS certificate and its key can be loaded.
 func CheckHTTPS(cfg *config.Config, protector keyfile.Protector) (err error) {
-	if t := cfg.API.TLS; t != nil {
+	if tlsSettings := cfg.API.TLS; tlsSettings != nil {
 		_, err = apitls.Open(apitls.Config{
-			CertFile:  t.CertificateFile,
-			KeyFile:   t.KeyFile,
+			CertFile:  tlsSettings.CertificateFile,
+			KeyFile:   tlsSettings.KeyFile,
 			Protector: protector,
 			Logger:    slog.New(slog.DiscardHandler),
 		})
@@ -89,11 +89,11 @@ func (s *Server) TLCPDeadlines() (deadlines []expiry.Deadline) {
 
 // HTTPSDeadlines returns the expiry of the HTTPS certificate, if there is one.
 func (s *Server) HTTPSDeadlines() []expiry.Deadline {
-	if s.https == nil {
+	if s.httpsReloader == nil {
 		return nil
 	}
 
-	return []expiry.Deadline{s.https.Deadline(s.Config.ProvinceCode())}
+	return []expiry.Deadline{s.httpsReloader.Deadline(s.Config.ProvinceCode())}
 }
 
 // An extraListener is an HTTP listener in addition to api.listen.
@@ -110,10 +110,10 @@ func (s *Server) Listen() (err error) {
 
 // OpenHTTPS reads the HTTPS certificate, if there is one.
 func (s *Server) OpenHTTPS() (err error) {
-	if t := s.Config.API.TLS; t != nil {
-		s.https, err = apitls.Open(apitls.Config{
-			CertFile:  t.CertificateFile,
-			KeyFile:   t.KeyFile,
+	if tlsSettings := s.Config.API.TLS; tlsSettings != nil {
+		s.httpsReloader, err = apitls.Open(apitls.Config{
+			CertFile:  tlsSettings.CertificateFile,
+			KeyFile:   tlsSettings.KeyFile,
 			Protector: s.Protector,
 			Logger:    s.Log,
 		})
@@ -137,10 +137,10 @@ func (s *Server) OpenExtraListeners() (err error) {
 		return err
 	}
 
-	if c := s.Config.API.Console; c != nil {
-		tlcpConfig := s.TLCPPairs[config.ConsoleTLCPName].ServerConfig(c.RequireClientCertificate)
+	if consoleSettings := s.Config.API.Console; consoleSettings != nil {
+		tlcpConfig := s.TLCPPairs[config.ConsoleTLCPName].ServerConfig(consoleSettings.RequireClientCertificate)
 		err = listen(
-			c.Listen,
+			consoleSettings.Listen,
 			func(api *httpapi.Server, l net.Listener) error { return api.ServeConsole(l, tlcpConfig) },
 		)
 	}

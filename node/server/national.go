@@ -22,7 +22,7 @@ const (
 
 // NationalListFeature seeds a registry that has no national list. It submits the pinned list from
 // the directory of the node or mirror, and then any later lists in that directory.
-func (s *Server) NationalListFeature(accept func(ctx context.Context, chain [][]byte) error) feature.Feature {
+func (s *Server) NationalListFeature(acceptLists func(ctx context.Context, chain [][]byte) error) feature.Feature {
 	var pinnedList *national.Document
 	return feature.Feature{
 		Open: func(*feature.Host) (err error) {
@@ -39,7 +39,7 @@ func (s *Server) NationalListFeature(accept func(ctx context.Context, chain [][]
 		},
 		Run: func(ctx context.Context) error {
 			for attempt := 1; s.Source.View().National == nil && ctx.Err() == nil; attempt++ {
-				if err := accept(ctx, [][]byte{pinnedList.Raw}); err == nil {
+				if err := acceptLists(ctx, [][]byte{pinnedList.Raw}); err == nil {
 					s.Log.Info("accepted the pinned national list", "file", s.Config.Path(config.NationalFile))
 					break
 				} else if attempt == warnAfterAttempts {
@@ -49,7 +49,7 @@ func (s *Server) NationalListFeature(accept func(ctx context.Context, chain [][]
 				_ = delay.Sleep(ctx, acceptRetryInterval) // the loop checks ctx
 			}
 
-			err := s.acceptLaterLists(ctx, pinnedList, accept)
+			err := s.acceptLaterLists(ctx, pinnedList, acceptLists)
 			if err != nil && ctx.Err() == nil { // other provinces can still supply the list
 				s.Log.Warn("ignoring the national list in the directory", "error", err)
 			}
@@ -65,7 +65,7 @@ func (s *Server) NationalListFeature(accept func(ctx context.Context, chain [][]
 func (s *Server) acceptLaterLists(
 	ctx context.Context,
 	pinnedList *national.Document,
-	accept func(context.Context, [][]byte) error,
+	acceptLists func(context.Context, [][]byte) error,
 ) error {
 	for sequence := pinnedList.Sequence + 1; s.Config.HasFile(config.LaterNationalFile(sequence)); sequence++ {
 		raw, err := os.ReadFile(s.Config.Path(config.LaterNationalFile(sequence)))
@@ -73,7 +73,7 @@ func (s *Server) acceptLaterLists(
 			return err
 		}
 
-		if err := accept(ctx, [][]byte{raw}); err != nil {
+		if err := acceptLists(ctx, [][]byte{raw}); err != nil {
 			return err
 		}
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// ProtectorFeature opens NewProtector and watches the key server. Unless requirePassphrase is set,
-// a missing passphrase is an error only when a key needs it.
+// ProtectorFeature opens the protector, as NewProtector does, and watches the key server. Unless
+// requirePassphrase is set, a missing passphrase is an error only when a key needs it.
 func (s *Server) ProtectorFeature(requirePassphrase bool) feature.Feature {
 	f := feature.Step("opening the keys", func() (err error) {
 		s.keyServerMonitor = newKeyServerMonitor(s.Log, s.Metrics)
@@ -27,7 +27,7 @@ func (s *Server) ProtectorFeature(requirePassphrase bool) feature.Feature {
 			return err
 		}
 
-		s.Protector.Rounds = s.keyRounds
+		s.Protector.Rounds = s.kdfRounds
 		files := SecretFiles(s.Config)
 		s.keyServerMonitor.probe = func() error { return CheckKeyServer(s.Protector, files) }
 		return nil
@@ -80,10 +80,10 @@ func SecretFiles(cfg *config.Config) (files []SecretFile) {
 			continue
 		}
 
-		if p := keyfile.ProtectionOf(content); p != keyfile.Unencrypted {
-			files = append(files, SecretFile{*path, p, content})
+		if protection := keyfile.ProtectionOf(content); protection != keyfile.Unencrypted {
+			files = append(files, SecretFile{*path, protection, content})
 		} else if slices.Contains(cfg.ExternalSecretFiles(), *path) {
-			files = append(files, SecretFile{Path: *path, Protection: p})
+			files = append(files, SecretFile{Path: *path, Protection: protection})
 		}
 	}
 

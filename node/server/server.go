@@ -44,17 +44,17 @@ type Server struct {
 	feature.Host // the opening steps set its fields; all other code only reads them
 
 	localConfig      *config.Config // without the shared settings
-	keyRounds        int
+	kdfRounds        int
 	knownKeys        *knownkeys.Manager
 	hooks            Hooks
 	features         []feature.Feature // the features that are open and enabled
 	keyServerMonitor *keyServerMonitor
 	listener         net.Listener
 	extraListeners   []extraListener
-	https            *apitls.Reloader // nil without HTTPS
-	api              *httpapi.Server
+	httpsReloader    *apitls.Reloader // nil without HTTPS
+	apiServer        *httpapi.Server
 	notifier         *sdnotify.Notifier // nil without a service manager
-	stopClock        stopClock
+	shutdownTimer    shutdownTimer
 }
 
 // Hooks connects a Server to the node or mirror that it runs.
@@ -64,11 +64,11 @@ type Hooks struct {
 	Close func() error
 	// StepDown transfers the leadership of the cluster, if this node is the leader. It may be nil.
 	StepDown func()
-	// CloseLast makes Run wait until the features have returned before it calls Close. No feature
-	// may then depend on Close in order to return.
-	CloseLast bool
-	// Probe calls into the components that the watchdog must check for hangs.
-	Probe func()
+	// CloseAfterFeaturesExit makes Run wait until the features have returned before it calls Close.
+	// No feature may then depend on Close in order to return.
+	CloseAfterFeaturesExit bool
+	// ProbeLiveness calls into the components that the watchdog must check for hangs.
+	ProbeLiveness func()
 	// LogAttrs returns additional attributes for the log line that announces the start.
 	LogAttrs func() []any
 }
@@ -79,7 +79,7 @@ func New(env Environment, cfg *config.Config, log *slog.Logger, hooks Hooks) *Se
 		env.Clock = time.Now
 	}
 
-	s := &Server{keyRounds: env.KeyRounds, hooks: hooks}
+	s := &Server{kdfRounds: env.KeyRounds, hooks: hooks}
 	s.Host = feature.Host{
 		Config:  cfg,
 		Clock:   env.Clock,
@@ -140,8 +140,8 @@ func (s *Server) OpenSettings() (err error) {
 	return nil
 }
 
-// EnforceSignature stores the serial of a signed configuration.
-func (s *Server) EnforceSignature() error { return s.Config.SourceFile.Verifier.Enforce(s.Log) }
+// EnforceConfigSignature stores the serial of a signed configuration.
+func (s *Server) EnforceConfigSignature() error { return s.Config.SourceFile.Verifier.Enforce(s.Log) }
 
 // KnownKeysFeature keeps the parsed trust lists, and the precomputed tables for their keys.
 func (s *Server) KnownKeysFeature() feature.Feature {

@@ -23,17 +23,17 @@ import (
 
 // The calls between the nodes.
 const (
-	callSignOut = "sign-out"
-	callNonce   = "nonce"
+	callSignOut    = "sign-out"
+	callSpendNonce = "nonce"
 )
 
 // signOutSyncInterval bounds how long a node that missed a sign-out takes to learn of it, once it
 // can reach a node that has the sign-out.
 const signOutSyncInterval = 10 * time.Second
 
-// SignIn identifies the callers of a node by means other than a token: sessions, OpenID Connect and
-// signed requests. The zero value is ready for Feature.
-type SignIn struct {
+// SignInService identifies the callers of a node by means other than a token: sessions, OpenID
+// Connect and signed requests. The zero value is ready for Feature.
+type SignInService struct {
 	*session.Manager
 	host   *feature.Host
 	oidc   *openid.Client // nil without api.oidc
@@ -42,11 +42,11 @@ type SignIn struct {
 
 // Feature opens s, and exchanges sign-outs with the other nodes. It is opened before the registry,
 // which uses s to check forwarded sessions.
-func (s *SignIn) Feature() feature.Feature {
+func (s *SignInService) Feature() feature.Feature {
 	return feature.Feature{
 		Step:  "setting up sessions",
 		Open:  s.open,
-		Calls: []feature.Call{feature.NewCall(callSignOut, s.handleSignOut), feature.NewCall(callNonce, s.handleNonce)},
+		Calls: []feature.Call{feature.NewCall(callSignOut, s.handleSignOutExchange), feature.NewCall(callSpendNonce, s.handleSpendNonce)},
 		Run: func(ctx context.Context) error {
 			return feature.Poll(ctx, signOutSyncInterval, func(ctx context.Context) bool {
 				s.exchangeSignOuts(ctx)
@@ -56,14 +56,14 @@ func (s *SignIn) Feature() feature.Feature {
 	}
 }
 
-func (s *SignIn) open(host *feature.Host) error {
-	key, err := host.ClusterKey("session")
+func (s *SignInService) open(host *feature.Host) error {
+	ticketKey, err := host.ClusterKey("session")
 	if err != nil {
 		return err
 	}
 
 	sessionCfg := session.Config{
-		TicketKey:         key,
+		TicketKey:         ticketKey,
 		Tokens:            host.Tokens,
 		SignOutFile:       filepath.Join(host.Config.DataDir, "sign-outs.json"),
 		BroadcastSignOuts: s.exchangeSignOuts,
@@ -91,7 +91,7 @@ func (s *SignIn) open(host *feature.Host) error {
 }
 
 // ConfigureHTTP adds the sign-in methods to the settings of the HTTP interface.
-func (s *SignIn) ConfigureHTTP(cfg *httpapi.Config) {
+func (s *SignInService) ConfigureHTTP(cfg *httpapi.Config) {
 	lookupKey := func(certDigest trust.Digest) (*sm2sig.PublicKey, error) {
 		p, err := s.host.Tokens.ByCertificate(certDigest)
 		if err != nil {
@@ -114,7 +114,7 @@ func (s *SignIn) ConfigureHTTP(cfg *httpapi.Config) {
 
 // exchangeSignOuts gives the other members all sign-outs and records theirs. It needs no leader,
 // and waits for at most the duration of one call.
-func (s *SignIn) exchangeSignOuts(ctx context.Context) {
+func (s *SignInService) exchangeSignOuts(ctx context.Context) {
 	// A failed call is ignored, because the next exchange tries again.
 	feature.AskAll(
 		ctx,
@@ -129,18 +129,18 @@ func (s *SignIn) exchangeSignOuts(ctx context.Context) {
 	)
 }
 
-func (s *SignIn) handleSignOut(_ context.Context, remoteSignOuts session.SignOuts) (session.SignOuts, error) {
+func (s *SignInService) handleSignOutExchange(_ context.Context, remoteSignOuts session.SignOuts) (session.SignOuts, error) {
 	err := s.RecordSignOuts(remoteSignOuts)
 	return s.SignOuts(), err
 }
 
 // spendNonce spends a nonce on the node that issued its challenge.
-func (s *SignIn) spendNonce(ctx context.Context, nonce login.Nonce) error {
+func (s *SignInService) spendNonce(ctx context.Context, nonce login.Nonce) error {
 	if !slices.Contains(s.host.Members.OtherMembers(), nonce.NodeID()) {
 		return s.nonces.Spend(nonce, s.host.Clock())
 	}
 
-	_, err := feature.Ask[bool](ctx, s.host.Members, nonce.NodeID(), callNonce, nonce)
+	_, err := feature.Ask[bool](ctx, s.host.Members, nonce.NodeID(), callSpendNonce, nonce)
 	refusal, isRefusal := trust.AsRefusal(err)
 	if err == nil ||
 		(isRefusal && slices.Contains([]trust.RefusalCode{api.CodeReplayed, api.CodeWrongTime, api.CodeLoginLimited}, refusal.Code)) {
@@ -150,11 +150,12 @@ func (s *SignIn) spendNonce(ctx context.Context, nonce login.Nonce) error {
 	return login.ErrStaleChallenge
 }
 
-func (s *SignIn) handleNonce(_ context.Context, nonce login.Nonce) (bool, error) {
+func (s *SignInService) handleSpendNonce(_ context.Context, nonce login.Nonce) (bool, error) {
 	return true, s.nonces.Spend(nonce, s.host.Clock())
 }
 
-// readOIDCConfig reads the files that api.oidc names. Key and Clock are not set in the result.
+// readOIDCConfig reads the files that api.oidc names. CookieKey and Clock are not set in the
+// result.
 func readOIDCConfig(cfg *config.Config, protector keyfile.Protector) (oidcCfg openid.Config, err error) {
 	settings := cfg.API.OIDC
 	oidcCfg = openid.Config{
@@ -189,8 +190,9 @@ func CheckSignIn(cfg *config.Config, protector keyfile.Protector) error {
 	return errors.Join(oidcErr, CheckHTTPS(cfg, protector))
 }
 
-// LoginDeadlines returns the expiry of the enrolled sign-in certificate that expires first, if any.
-func (s *Server) LoginDeadlines() (earliest []expiry.Deadline) {
+// LoginCertificateDeadlines returns the expiry of the enrolled sign-in certificate that expires
+// first, if any.
+func (s *Server) LoginCertificateDeadlines() (earliest []expiry.Deadline) {
 	for _, principal := range s.Settings.Current().Access {
 		certificate := principal.EnrolledCertificate()
 		if certificate != nil && (earliest == nil || certificate.NotAfter < earliest[0].ExpiresAt) {

@@ -26,33 +26,33 @@ const (
 	minStepWait = 500 * time.Millisecond
 )
 
-// A stopClock measures the deadlines of a stop. The zero value is ready, and it is safe for
+// A shutdownTimer measures the deadlines of a shutdown. The zero value is ready, and it is safe for
 // concurrent use.
-type stopClock struct {
+type shutdownTimer struct {
 	startOnce sync.Once
 	startTime time.Time
 }
 
 // begin makes the deadlines count from now plus delay. Only the first call has an effect.
-func (c *stopClock) begin(delay time.Duration) {
-	c.startOnce.Do(func() { c.startTime = time.Now().Add(delay) })
+func (t *shutdownTimer) begin(delay time.Duration) {
+	t.startOnce.Do(func() { t.startTime = time.Now().Add(delay) })
 }
 
 // timeUntil returns the time until a deadline, but at least minStepWait.
-func (c *stopClock) timeUntil(deadline time.Duration) time.Duration {
-	c.begin(0)
-	return max(time.Until(c.startTime.Add(deadline)), minStepWait)
+func (t *shutdownTimer) timeUntil(deadline time.Duration) time.Duration {
+	t.begin(0)
+	return max(time.Until(t.startTime.Add(deadline)), minStepWait)
 }
 
 // runStep returns the result of step, or an error at the deadline. A step that misses its deadline
 // keeps running until the process exits.
-func (c *stopClock) runStep(description string, deadline time.Duration, step func() error) error {
-	result := make(chan error, 1)
-	go func() { result <- step() }()
+func (t *shutdownTimer) runStep(description string, deadline time.Duration, step func() error) error {
+	errCh := make(chan error, 1)
+	go func() { errCh <- step() }()
 	select {
-	case err := <-result:
+	case err := <-errCh:
 		return err
-	case <-time.After(c.timeUntil(deadline)):
+	case <-time.After(t.timeUntil(deadline)):
 		return fmt.Errorf("%s: timed out %s after shutdown began", description, deadline)
 	}
 }
@@ -63,9 +63,9 @@ func (c *stopClock) runStep(description string, deadline time.Duration, step fun
 // If a feature hangs, Close returns an error but still closes the registry.
 func (s *Server) Close(closeCallers, closeRegistry func() error) error {
 	defer s.Protector.Close()
-	err := s.stopClock.runStep("closing the features", featuresDeadline, func() error {
+	err := s.shutdownTimer.runStep("closing the features", featuresDeadline, func() error {
 		errs := []error{s.closeListeners(), closeCallers()}
-		s.closeAudit()
+		s.closeAuditLog()
 		for _, f := range slices.Backward(s.features) {
 			if f.Close != nil {
 				errs = append(errs, f.Close())
@@ -75,5 +75,5 @@ func (s *Server) Close(closeCallers, closeRegistry func() error) error {
 		return errors.Join(errs...)
 	})
 
-	return errors.Join(err, s.stopClock.runStep("closing the registry", registryDeadline, closeRegistry))
+	return errors.Join(err, s.shutdownTimer.runStep("closing the registry", registryDeadline, closeRegistry))
 }
