@@ -34,8 +34,8 @@ func (s *Server) openHTTP(configure func(*route.Config, *httpapi.Config)) {
 		routeCfg.Audit = s.Audit
 	}
 
-	consoleHandler := console.NewWithBuilder(os.Getenv(console.BuilderVariable))
-	if os.Getenv(console.NoticeVariable) != "" {
+	consoleHandler := console.NewWithBuilder(os.Getenv(console.BuilderPortEnvVar))
+	if os.Getenv(console.DemoNoticeEnvVar) != "" {
 		consoleHandler.AddDemoNotice()
 	}
 

@@ -25,7 +25,7 @@ func TestVerifierIsOfferedOnlyIfItCanBeBuilt(t *testing.T) {
 		prepare func(*testing.T)
 		want    bool
 	}{
-		{"in a clone", func(*testing.T) {}, !console.HasVerifier()},
+		{"in a clone", func(*testing.T) {}, !console.HasOfflineVerifier()},
 		{"elsewhere", func(t *testing.T) { t.Chdir(t.TempDir()) }, false},
 		{"without Go", func(t *testing.T) { t.Setenv("PATH", t.TempDir()) }, false},
 	} {

@@ -198,7 +198,7 @@ func (d *filesDemo) startFederation(ctx context.Context) error {
 	}
 
 	for _, n := range d.Nodes() {
-		n.Env = append(slices.Clip(n.Env), console.NoticeVariable+"=1")
+		n.Env = append(slices.Clip(n.Env), console.DemoNoticeEnvVar+"=1")
 	}
 
 	if err := d.startNodes(ctx); err != nil {

@@ -11,7 +11,7 @@ import (
 // first opened. It must run before the nodes start. It does nothing if this program contains the
 // verifier, or if nobody will open a page.
 func (s *story) startVerifierBuilder(opts Options) (stop func(), err error) {
-	if !opts.Serve || console.HasVerifier() {
+	if !opts.Serve || console.HasOfflineVerifier() {
 		return func() {}, nil
 	}
 
@@ -29,7 +29,7 @@ func (s *story) startVerifierBuilder(opts Options) (stop func(), err error) {
 	}
 
 	for _, n := range s.Nodes() {
-		n.Env = append(slices.Clip(n.Env), console.BuilderVariable+"="+b.Port())
+		n.Env = append(slices.Clip(n.Env), console.BuilderPortEnvVar+"="+b.Port())
 	}
 
 	return func() { _ = b.Close() }, nil

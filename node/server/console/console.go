@@ -32,7 +32,7 @@ const ContentSecurityPolicy = "default-src 'none'; script-src 'self' 'wasm-unsaf
 	"frame-src blob:; manifest-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 //go:embed static
-var static embed.FS
+var staticFS embed.FS
 
 // mediaTypes replaces package mime, whose answers depend on the host. Files with other extensions
 // are not served.
@@ -47,8 +47,8 @@ var mediaTypes = map[string]string{
 	".wasm":        "application/wasm",
 }
 
-// A file is an embedded file that is ready to be sent.
-type file struct {
+// An asset is an embedded file that is ready to be sent.
+type asset struct {
 	content, gzipped []byte
 	brotli           []byte // if set, the only encoding available; browsers accept it over HTTPS
 	etag             string
@@ -56,7 +56,7 @@ type file struct {
 
 // A Handler serves the files below Path. It is safe for concurrent use.
 type Handler struct {
-	files map[string]func() file // by URL path; each file is compressed once, at its first request
+	assetLoaders map[string]func() asset // by URL path; each file is compressed once, at its first request
 
 	builderPort uint16                      // port on loopback, or 0
 	fetchedPage atomic.Pointer[offlinePage] // nil until the builder has delivered the verifier
@@ -69,39 +69,40 @@ func New() *Handler { return NewWithBuilder("") }
 // handler fetches it from a port on loopback when the offline page first needs it. Any text other
 // than a port number means that there is no builder.
 func NewWithBuilder(port string) *Handler {
-	h := &Handler{files: map[string]func() file{}}
+	h := &Handler{assetLoaders: map[string]func() asset{}}
 	if number, err := strconv.ParseUint(port, 10, 16); err == nil {
 		h.builderPort = uint16(number)
 	}
 
 	// Reading an embedded file system cannot fail.
-	_ = fs.WalkDir(static, "static", func(name string, _ fs.DirEntry, _ error) error {
+	_ = fs.WalkDir(staticFS, "static", func(name string, _ fs.DirEntry, _ error) error {
 		if mediaTypes[path.Ext(name)] != "" {
-			h.files[Path+strings.TrimPrefix(name, "static/")] = sync.OnceValue(func() file { return loadFile(name) })
+			h.assetLoaders[Path+strings.TrimPrefix(name, "static/")] = sync.OnceValue(func() asset { return loadAsset(name) })
 		}
 
 		return nil
 	})
 
-	if !HasVerifier() && h.builderPort == 0 {
+	if !HasOfflineVerifier() && h.builderPort == 0 {
 		h.hideOfflineLinks()
 	}
 
 	return h
 }
 
-// loadFile reads and compresses an embedded file. It ignores errors because it only touches memory.
-func loadFile(name string) file {
-	content, _ := static.ReadFile(name)
-	return newFile(content)
+// loadAsset reads and compresses an embedded file. It ignores errors because it only touches
+// memory.
+func loadAsset(name string) asset {
+	content, _ := staticFS.ReadFile(name)
+	return newAsset(content)
 }
 
-func newFile(content []byte) file {
+func newAsset(content []byte) asset {
 	var gzipped bytes.Buffer
 	w, _ := gzip.NewWriterLevel(&gzipped, gzip.BestCompression)
 	_, _ = w.Write(content)
 	_ = w.Close()
-	return file{content: content, gzipped: gzipped.Bytes(), etag: etagOf(content)}
+	return asset{content: content, gzipped: gzipped.Bytes(), etag: etagOf(content)}
 }
 
 func etagOf(content []byte) string {
@@ -113,39 +114,39 @@ func etagOf(content []byte) string {
 // an upgrade.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	setCommonHeaders(w.Header())
-	name := r.URL.Path
-	if name == Path {
-		name += "check.html"
+	urlPath := r.URL.Path
+	if urlPath == Path {
+		urlPath += "check.html"
 	}
 
-	if needsVerifier(name) {
+	if needsVerifier(urlPath) {
 		h.serveVerifier(w, r)
 		return
 	}
 
-	getFile, ok := h.files[name]
+	load, ok := h.assetLoaders[urlPath]
 	if !ok {
 		http.Error(w, "没有这个页面。No such page.", http.StatusNotFound)
 		return
 	}
 
-	h.sendFile(w, r, name, getFile())
+	h.sendAsset(w, r, urlPath, load())
 }
 
-func (h *Handler) sendFile(w http.ResponseWriter, r *http.Request, name string, f file) {
+func (h *Handler) sendAsset(w http.ResponseWriter, r *http.Request, urlPath string, a asset) {
 	w.Header().Set(VersionHeader, h.currentOfflinePage().version)
-	w.Header().Set("Content-Type", mediaTypes[path.Ext(name)])
-	w.Header().Set("ETag", f.etag)
+	w.Header().Set("Content-Type", mediaTypes[path.Ext(urlPath)])
+	w.Header().Set("ETag", a.etag)
 	w.Header().Set("Vary", "Accept-Encoding")
-	body := f.content
-	if f.brotli != nil {
+	body := a.content
+	if a.brotli != nil {
 		// The server's usual deadline is too short for megabytes on a mobile network.
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(5 * time.Minute))
 		w.Header().Set("Content-Encoding", "br")
-		body = f.brotli
+		body = a.brotli
 	} else if negotiate.AcceptsGzip(r) {
 		w.Header().Set("Content-Encoding", "gzip")
-		body = f.gzipped
+		body = a.gzipped
 	}
 
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
@@ -157,7 +158,7 @@ func (h *Handler) ServeForbidden(w http.ResponseWriter) {
 	setCommonHeaders(w.Header())
 	w.Header().Set("Content-Type", mediaTypes[".html"])
 	w.WriteHeader(http.StatusForbidden)
-	_, _ = w.Write(h.files[Path+"forbidden.html"]().content)
+	_, _ = w.Write(h.assetLoaders[Path+"forbidden.html"]().content)
 }
 
 // setCommonHeaders sets the headers that every response has.

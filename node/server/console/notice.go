@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// NoticeVariable is the environment variable that makes a node call AddDemoNotice. A demo sets it
+// DemoNoticeEnvVar is the environment variable that makes a node call AddDemoNotice. A demo sets it
 // when it runs on the user's own files.
-const NoticeVariable = "HUTONG_DEMO_NOTICE"
+const DemoNoticeEnvVar = "HUTONG_DEMO_NOTICE"
 
 // The warning that a demo shows on its pages and in the terminal when it runs on the user's own
 // files.
@@ -23,10 +23,10 @@ const (
 func (h *Handler) AddDemoNotice() {
 	const notice = `<aside class="demo-notice" aria-label="演示 Demo" data-en="` + DemoNoticeEN + `">` +
 		DemoNoticeZH + `</aside>`
-	for name, getFile := range h.files {
-		if path.Ext(name) == ".html" {
-			h.files[name] = sync.OnceValue(func() file {
-				return newFile(bytes.Replace(getFile().content, []byte("<body>"), []byte("<body>"+notice), 1))
+	for urlPath, load := range h.assetLoaders {
+		if path.Ext(urlPath) == ".html" {
+			h.assetLoaders[urlPath] = sync.OnceValue(func() asset {
+				return newAsset(bytes.Replace(load().content, []byte("<body>"), []byte("<body>"+notice), 1))
 			})
 		}
 	}

@@ -17,46 +17,46 @@ const VersionHeader = "Hutong-Console"
 
 // The files of the offline page that exist only with a verifier, below Path.
 const (
-	programPath = "patrol/verdict.wasm"
-	supportPath = "patrol/" + SupportFile
-	versionPath = "patrol/version.js"
+	wasmPath     = "patrol/verdict.wasm"
+	wasmExecPath = "patrol/" + WasmExecFile
+	versionPath  = "patrol/version.js"
 )
 
 // An offlinePage is the part of the offline page that depends on the verifier. It never changes.
 type offlinePage struct {
-	version string          // a digest of all files of the page
-	files   map[string]file // by URL path; nil without a verifier
+	version string           // a digest of all files of the page
+	assets  map[string]asset // by URL path; nil without a verifier
 }
 
 // embeddedPage has the verifier of this program, if there is one.
-var embeddedPage = sync.OnceValue(func() *offlinePage { return newOfflinePage(embeddedProgram, embeddedSupport) })
+var embeddedPage = sync.OnceValue(func() *offlinePage { return newOfflinePage(embeddedWasm, embeddedWasmExec) })
 
 // newOfflinePage ignores errors because it only touches memory.
-func newOfflinePage(program, support []byte) *offlinePage {
+func newOfflinePage(wasm, wasmExec []byte) *offlinePage {
 	digest := sha256.New()
 	names := []string{}
-	add := func(name string, content []byte) {
+	addFile := func(name string, content []byte) {
 		fmt.Fprintf(digest, "%s %x\n", name, sha256.Sum256(content))
 		names = append(names, name)
 	}
 
 	for _, pattern := range []string{"console.css", "icon.svg", "lib/*", "patrol.*", "patrol/*"} {
-		matches, _ := fs.Glob(static, "static/"+pattern)
+		matches, _ := fs.Glob(staticFS, "static/"+pattern)
 		for _, name := range matches {
-			content, _ := static.ReadFile(name)
-			add(strings.TrimPrefix(name, "static/"), content)
+			content, _ := staticFS.ReadFile(name)
+			addFile(strings.TrimPrefix(name, "static/"), content)
 		}
 	}
 
-	add(programPath, program)
-	add(supportPath, support)
+	addFile(wasmPath, wasm)
+	addFile(wasmExecPath, wasmExec)
 	page := &offlinePage{version: fmt.Sprintf("%x", digest.Sum(nil)[:8])}
-	if len(program) > 0 {
+	if len(wasm) > 0 {
 		namesJSON, _ := json.Marshal(names)
-		page.files = map[string]file{
-			Path + programPath: {brotli: program, etag: etagOf(program)},
-			Path + supportPath: newFile(support),
-			Path + versionPath: newFile(fmt.Appendf(nil, "const version = %q;\nconst files = %s;\n",
+		page.assets = map[string]asset{
+			Path + wasmPath:     {brotli: wasm, etag: etagOf(wasm)},
+			Path + wasmExecPath: newAsset(wasmExec),
+			Path + versionPath: newAsset(fmt.Appendf(nil, "const version = %q;\nconst files = %s;\n",
 				page.version, namesJSON)),
 		}
 	}
@@ -75,14 +75,14 @@ func (h *Handler) currentOfflinePage() *offlinePage {
 	return embeddedPage()
 }
 
-func needsVerifier(name string) bool {
-	return name == Path+programPath || name == Path+supportPath || name == Path+versionPath
+func needsVerifier(urlPath string) bool {
+	return urlPath == Path+wasmPath || urlPath == Path+wasmExecPath || urlPath == Path+versionPath
 }
 
 // serveVerifier sends one of the files that need the verifier, or status 404 and the commands that
 // build it.
 func (h *Handler) serveVerifier(w http.ResponseWriter, r *http.Request) {
-	if h.currentOfflinePage().files == nil {
+	if h.currentOfflinePage().assets == nil {
 		if h.builderPort != 0 {
 			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(buildTimeout + time.Minute))
 		}
@@ -93,5 +93,5 @@ func (h *Handler) serveVerifier(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 
-	h.sendFile(w, r, r.URL.Path, h.currentOfflinePage().files[r.URL.Path])
+	h.sendAsset(w, r, r.URL.Path, h.currentOfflinePage().assets[r.URL.Path])
 }

@@ -13,13 +13,13 @@ import (
 // The verifier is the verdict code of the offline page. It has these two files, which
 // cmd/hutong-wasm/generate builds.
 const (
-	ProgramFile = "verdict.wasm.br" // WebAssembly, compressed with Brotli
-	SupportFile = "wasm_exec.js"    // from the release of Go that compiled the program
+	WasmFile     = "verdict.wasm.br" // WebAssembly, compressed with Brotli
+	WasmExecFile = "wasm_exec.js"    // from the release of Go that compiled the program
 )
 
-// BuilderVariable is the environment variable in which the demo tells its nodes the port of its
+// BuilderPortEnvVar is the environment variable in which the demo tells its nodes the port of its
 // builder.
-const BuilderVariable = "HUTONG_DEMO_BUILDER"
+const BuilderPortEnvVar = "HUTONG_DEMO_BUILDER"
 
 const (
 	buildTimeout      = 10 * time.Minute // allows for an empty build cache on a slow laptop
@@ -35,14 +35,14 @@ const noVerifierMessage = "本程序不含离线核验程序。This build has no
 // verifier to find out, because in the demo that request starts a build.
 func (h *Handler) hideOfflineLinks() {
 	const stylesheet = "check/check.css"
-	h.files[Path+stylesheet] = sync.OnceValue(func() file {
-		content, _ := static.ReadFile("static/" + stylesheet) // reading an embedded file cannot fail
-		return newFile(append(content, `a[href="patrol.html"] { display: none !important; }`+"\n"...))
+	h.assetLoaders[Path+stylesheet] = sync.OnceValue(func() asset {
+		content, _ := staticFS.ReadFile("static/" + stylesheet) // reading an embedded file cannot fail
+		return newAsset(append(content, `a[href="patrol.html"] { display: none !important; }`+"\n"...))
 	})
 }
 
-// HasVerifier reports whether this program contains the verifier.
-func HasVerifier() bool { return len(embeddedProgram) > 0 }
+// HasOfflineVerifier reports whether this program contains the verifier.
+func HasOfflineVerifier() bool { return len(embeddedWasm) > 0 }
 
 // fetchVerifier gets the verifier from the builder, and waits while it is built.
 func (h *Handler) fetchVerifier(ctx context.Context) error {
@@ -53,14 +53,14 @@ func (h *Handler) fetchVerifier(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
 
-	program, err := h.fetchBuiltFile(ctx, ProgramFile)
+	wasm, err := h.fetchBuiltFile(ctx, WasmFile)
 	if err != nil {
 		return err
 	}
 
-	support, err := h.fetchBuiltFile(ctx, SupportFile)
+	wasmExec, err := h.fetchBuiltFile(ctx, WasmExecFile)
 	if err == nil {
-		h.fetchedPage.Store(newOfflinePage(program, support))
+		h.fetchedPage.Store(newOfflinePage(wasm, wasmExec))
 	}
 
 	return err

@@ -13,7 +13,7 @@ import (
 
 func TestPatrolWithoutVerifier(t *testing.T) {
 	browsertest.Require(t)
-	t.Setenv(console.BuilderVariable, "")
+	t.Setenv(console.BuilderPortEnvVar, "")
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000"}}})
 	p := browsertest.Open(t, browsertest.URL(f.Nodes()[0], ""))
 	p.WaitText(".log", "设置与帮助")

@@ -18,7 +18,7 @@ var verifierBuilder = sync.OnceValues(func() (*builder.Builder, error) {
 		return nil, err
 	}
 
-	return b, os.Setenv(console.BuilderVariable, b.Port())
+	return b, os.Setenv(console.BuilderPortEnvVar, b.Port())
 })
 
 // BuildVerifier builds the verifier of the offline page from the source, once per process. A test

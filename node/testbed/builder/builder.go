@@ -119,7 +119,7 @@ func (b *Builder) Build() (files map[string][]byte, err error) {
 }
 
 func (b *Builder) handleFile(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Path != "/"+console.ProgramFile && r.URL.Path != "/"+console.SupportFile {
+	if r.URL.Path != "/"+console.WasmFile && r.URL.Path != "/"+console.WasmExecFile {
 		http.NotFound(w, r)
 		return
 	}
@@ -157,7 +157,7 @@ func runGenerator(ctx context.Context) (map[string][]byte, error) {
 	}
 
 	files := map[string][]byte{}
-	for _, name := range []string{console.ProgramFile, console.SupportFile} {
+	for _, name := range []string{console.WasmFile, console.WasmExecFile} {
 		if files[name], err = os.ReadFile(filepath.Join(dir, name)); err != nil {
 			return nil, err
 		}
