@@ -56,9 +56,9 @@ func Feature(cfg FeatureConfig) feature.Feature {
 			return nil
 		},
 		Routes: func(s *route.Shared) []route.Route { return New(s, handlerCfg).Routes() },
-		Calls: []feature.Call{
-			feature.NewCall(callPublished, relay.handlePublishedCall),
-			feature.NewCall(callConfirmations, relay.handleConfirmationsCall),
+		Calls: []feature.CallHandler{
+			feature.NewCallHandler(callPublished, relay.handlePublishedCall),
+			feature.NewCallHandler(callConfirmations, relay.handleConfirmationsCall),
 		},
 	}
 }
@@ -114,7 +114,7 @@ func (r *confirmationRelay) isPublished(ctx context.Context, receipt consensus.R
 		return false, consensus.ErrNoLeader
 	}
 
-	return feature.Ask[bool](ctx, r.host.Members, leader, callPublished, logSize)
+	return feature.CallMember[bool](ctx, r.host.Members, leader, callPublished, logSize)
 }
 
 // handlePublishedCall reports whether another province has confirmed a head that pins size leaves
@@ -136,7 +136,7 @@ func (r *confirmationRelay) ConfirmationTimes(ctx context.Context, prefix LogPre
 		return nil, consensus.ErrNoLeader
 	}
 
-	confirmationTimes, err := feature.Ask[map[trust.Province]int64](
+	confirmationTimes, err := feature.CallMember[map[trust.Province]int64](
 		ctx,
 		r.host.Members,
 		leader,

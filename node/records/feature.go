@@ -94,7 +94,7 @@ func newPostgresStore(host *feature.Host) (*postgres.Store, error) {
 		return nil, nil
 	}
 
-	keys, err := host.ClusterKeys("records")
+	keys, err := host.DeriveClusterKeys("records")
 	if err != nil {
 		return nil, err
 	}

@@ -46,8 +46,8 @@ func (noMembers) IsRemoved(string) bool  { return false }
 
 // CallHandlers returns the handlers for calls from other nodes. The manager function returns nil if
 // records are disabled, in which case the calls fail.
-func CallHandlers(manager func() *Manager) []feature.Call {
-	return []feature.Call{
+func CallHandlers(manager func() *Manager) []feature.CallHandler {
+	return []feature.CallHandler{
 		newCallHandler(manager, callExchange, (*Manager).serveExchange),
 		newCallHandler(manager, callQueryRecordPage, (*Manager).serveQueryRecordPage),
 		newCallHandler(manager, callLeave, (*Manager).serveLeave),
@@ -58,8 +58,8 @@ func newCallHandler[Req, Resp any](
 	manager func() *Manager,
 	kind string,
 	handle func(*Manager, context.Context, Req) (Resp, error),
-) feature.Call {
-	return feature.NewCall(kind, func(ctx context.Context, req Req) (zero Resp, _ error) {
+) feature.CallHandler {
+	return feature.NewCallHandler(kind, func(ctx context.Context, req Req) (zero Resp, _ error) {
 		if m := manager(); m != nil {
 			return handleIfOpen(ctx, m, handle, req)
 		}

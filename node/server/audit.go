@@ -42,7 +42,7 @@ func (s *Server) OpenAuditLog(r AuditRegistry) error {
 	}
 
 	settings := s.Config.AuditSettings()
-	s.Audit, err = auditlog.Open(auditlog.Config{
+	s.AuditLog, err = auditlog.Open(auditlog.Config{
 		Dir:                  settings.Dir,
 		LogName:              auditLogName(s.Config),
 		CheckpointFile:       settings.Checkpoint,
@@ -73,7 +73,7 @@ func (s *Server) OpenAuditLog(r AuditRegistry) error {
 
 	s.Tokens.SetObserver(s.auditAccessChange)
 	s.auditLifecycleEvent("start", s.Config)
-	return s.Metrics.Register(s.Audit)
+	return s.Metrics.Register(s.AuditLog)
 }
 
 // auditHighWaterMark returns the key server's high-water mark. It returns the zero Witness if the
@@ -128,11 +128,11 @@ func (s *Server) newNodeAuditEntry(action string) auditlog.Entry {
 // auditLifecycleEvent records a start, stop or reload of the node. The log reports its own
 // failures.
 func (s *Server) auditLifecycleEvent(action string, cfg *config.Config) {
-	if s.Audit != nil {
+	if s.AuditLog != nil {
 		e := s.newNodeAuditEntry(action)
 		e.Note("version", release.Version)
 		e.Note("configuration", sm3.Sum(cfg.SourceFile.Text).String())
-		_ = s.Audit.Commit(e)
+		_ = s.AuditLog.Commit(e)
 	}
 }
 
@@ -151,12 +151,12 @@ func (s *Server) auditAccessChange(change access.PrincipalsChange) {
 
 	notePrincipals("withdrawn", change.Withdrawn)
 	notePrincipals("granted", change.Granted)
-	s.Audit.CommitAsync(entry)
+	s.AuditLog.CommitAsync(entry)
 }
 
 func (s *Server) closeAuditLog() {
-	if s.Audit != nil {
+	if s.AuditLog != nil {
 		s.auditLifecycleEvent("stop", s.Config)
-		s.Audit.Close()
+		s.AuditLog.Close()
 	}
 }

@@ -30,8 +30,8 @@ func (s *Server) openHTTP(configure func(*route.Config, *httpapi.Config)) {
 		Metrics:       route.NewMetrics(s.Metrics),
 		Clock:         s.Clock,
 	}
-	if s.Audit != nil {
-		routeCfg.Audit = s.Audit
+	if s.AuditLog != nil {
+		routeCfg.Audit = s.AuditLog
 	}
 
 	consoleHandler := console.NewWithBuilder(os.Getenv(console.BuilderPortEnvVar))

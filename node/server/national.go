@@ -26,7 +26,7 @@ func (s *Server) NationalListFeature(acceptLists func(ctx context.Context, chain
 	var pinnedList *national.Document
 	return feature.Feature{
 		Open: func(*feature.Host) (err error) {
-			if s.Source.View().National != nil || !s.Config.HasFile(config.NationalFile) {
+			if s.RegistryReader.View().National != nil || !s.Config.HasFile(config.NationalFile) {
 				return feature.ErrDisabled
 			}
 
@@ -38,7 +38,7 @@ func (s *Server) NationalListFeature(acceptLists func(ctx context.Context, chain
 			return nil
 		},
 		Run: func(ctx context.Context) error {
-			for attempt := 1; s.Source.View().National == nil && ctx.Err() == nil; attempt++ {
+			for attempt := 1; s.RegistryReader.View().National == nil && ctx.Err() == nil; attempt++ {
 				if err := acceptLists(ctx, [][]byte{pinnedList.Raw}); err == nil {
 					s.Log.Info("accepted the pinned national list", "file", s.Config.Path(config.NationalFile))
 					break

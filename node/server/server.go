@@ -146,7 +146,7 @@ func (s *Server) EnforceConfigSignature() error { return s.Config.SourceFile.Ver
 // KnownKeysFeature keeps the parsed trust lists, and the precomputed tables for their keys.
 func (s *Server) KnownKeysFeature() feature.Feature {
 	f := feature.Step("setting up the caches", func() error {
-		s.knownKeys = knownkeys.New(s.Source, s.Config.PrecomputedTableBytes(), s.Log.With("part", "knownkeys"))
+		s.knownKeys = knownkeys.New(s.RegistryReader, s.Config.PrecomputedTableBytes(), s.Log.With("part", "knownkeys"))
 		return s.knownKeys.RegisterMetrics(s.Metrics)
 	})
 

@@ -46,7 +46,7 @@ func (s *SignInService) Feature() feature.Feature {
 	return feature.Feature{
 		Step:  "setting up sessions",
 		Open:  s.open,
-		Calls: []feature.Call{feature.NewCall(callSignOut, s.handleSignOutExchange), feature.NewCall(callSpendNonce, s.handleSpendNonce)},
+		Calls: []feature.CallHandler{feature.NewCallHandler(callSignOut, s.handleSignOutExchange), feature.NewCallHandler(callSpendNonce, s.handleSpendNonce)},
 		Run: func(ctx context.Context) error {
 			return feature.Poll(ctx, signOutSyncInterval, func(ctx context.Context) bool {
 				s.exchangeSignOuts(ctx)
@@ -57,7 +57,7 @@ func (s *SignInService) Feature() feature.Feature {
 }
 
 func (s *SignInService) open(host *feature.Host) error {
-	ticketKey, err := host.ClusterKey("session")
+	ticketKey, err := host.DeriveClusterKey("session")
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (s *SignInService) open(host *feature.Host) error {
 			return err
 		}
 
-		if oidcCfg.CookieKey, err = host.ClusterKey("oidc"); err != nil {
+		if oidcCfg.CookieKey, err = host.DeriveClusterKey("oidc"); err != nil {
 			return err
 		}
 
@@ -116,7 +116,7 @@ func (s *SignInService) ConfigureHTTP(cfg *httpapi.Config) {
 // and waits for at most the duration of one call.
 func (s *SignInService) exchangeSignOuts(ctx context.Context) {
 	// A failed call is ignored, because the next exchange tries again.
-	feature.AskAll(
+	feature.CallAllMembers(
 		ctx,
 		s.host.Members,
 		callSignOut,
@@ -140,7 +140,7 @@ func (s *SignInService) spendNonce(ctx context.Context, nonce login.Nonce) error
 		return s.nonces.Spend(nonce, s.host.Clock())
 	}
 
-	_, err := feature.Ask[bool](ctx, s.host.Members, nonce.NodeID(), callSpendNonce, nonce)
+	_, err := feature.CallMember[bool](ctx, s.host.Members, nonce.NodeID(), callSpendNonce, nonce)
 	refusal, isRefusal := trust.AsRefusal(err)
 	if err == nil ||
 		(isRefusal && slices.Contains([]trust.RefusalCode{api.CodeReplayed, api.CodeWrongTime, api.CodeLoginLimited}, refusal.Code)) {

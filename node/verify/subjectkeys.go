@@ -33,7 +33,7 @@ func (k *SubjectKeys) Feature(cfg SubjectKeysConfig) feature.Feature {
 	return feature.Feature{
 		Step:  "setting up the caches",
 		Open:  k.open,
-		Calls: []feature.Call{feature.NewCall(callSubjectKey, k.ListedKey)},
+		Calls: []feature.CallHandler{feature.NewCallHandler(callSubjectKey, k.ListedKey)},
 		Run:   func(ctx context.Context) error { return k.cache.Run(ctx, keySource{cfg.Federation, k.host.Members}) },
 	}
 }
@@ -94,7 +94,7 @@ func (s keySource) FetchSubjectKey(
 	}
 
 	for _, id := range s.members.OtherMembers() {
-		raw, callErr := feature.Ask[[]byte](ctx, s.members, id, callSubjectKey, digest)
+		raw, callErr := feature.CallMember[[]byte](ctx, s.members, id, callSubjectKey, digest)
 		if key, err := statuslog.ReadSubjectKey(raw); err == nil && key.Digest() == digest {
 			return key, nil
 		}

@@ -72,7 +72,7 @@ func (w *Watcher) Feature() feature.Feature {
 }
 
 func (w *Watcher) open(host *feature.Host) error {
-	w.registry = host.Source
+	w.registry = host.RegistryReader
 	w.dir = filepath.Join(host.Config.DataDir, recordsDir)
 	w.clock = host.Clock
 	w.log = host.Log.With("part", "changes")

@@ -22,7 +22,7 @@ func (m *Manager) Feature() feature.Feature {
 				Dir:         filepath.Join(h.Config.DataDir, "drafts"),
 				AcceptLists: h.Registry.AcceptNationalLists,
 				Log:         h.Log.With("part", "drafts"),
-				ListInForce: func() *national.Document { return h.Source.View().National },
+				ListInForce: func() *national.Document { return h.RegistryReader.View().National },
 			})
 		},
 		Routes: m.Routes,

@@ -36,7 +36,7 @@ func Feature() feature.Feature {
 			return h.Metrics.Register(metricsCollector{s})
 		},
 		Routes: func(*route.Shared) []route.Route { return s.routes() },
-		Calls:  []feature.Call{feature.NewCall(callFetchResults, s.serveFetchResults)},
+		Calls:  []feature.CallHandler{feature.NewCallHandler(callFetchResults, s.serveFetchResults)},
 		Run:    s.run,
 	}
 }
@@ -135,7 +135,7 @@ func (s *scheduler) askLeaderForResults(ctx context.Context, fetchNow bool) (lea
 	case isLeader:
 		results, err = s.serveFetchResults(ctx, fetchNow)
 	default:
-		results, err = feature.Ask[leaderResults](ctx, s.host.Members, leader, callFetchResults, fetchNow)
+		results, err = feature.CallMember[leaderResults](ctx, s.host.Members, leader, callFetchResults, fetchNow)
 	}
 
 	if err != nil {

@@ -42,15 +42,15 @@ func (t *Tracker) Feature(cfg FeatureConfig) feature.Feature {
 			return host.Metrics.Register(t)
 		},
 		Routes: func(s *route.Shared) []route.Route { return t.routes(s, cfg) },
-		Calls: []feature.Call{
-			feature.NewCall(callMirrorReports, func(context.Context, bool) ([]byte, error) { return t.Marshal() }),
+		Calls: []feature.CallHandler{
+			feature.NewCallHandler(callMirrorReports, func(context.Context, bool) ([]byte, error) { return t.Marshal() }),
 		},
 		Run: t.Run,
 	}
 }
 
 func fetchMemberReports(ctx context.Context, members feature.Members) (allReports [][]byte) {
-	feature.AskAll(ctx, members, callMirrorReports, true, func(_ string, reports []byte, err error) {
+	feature.CallAllMembers(ctx, members, callMirrorReports, true, func(_ string, reports []byte, err error) {
 		if err == nil { // after an error, the next round tries again
 			allReports = append(allReports, reports)
 		}

@@ -50,8 +50,8 @@ func NodeFeature(listenAddr func() string) feature.Feature {
 			return nil
 		},
 		Routes: func(s *route.Shared) []route.Route { return routes(s, n.addressList) },
-		Calls: []feature.Call{
-			feature.NewCall(
+		Calls: []feature.CallHandler{
+			feature.NewCallHandler(
 				callAddress,
 				func(context.Context, struct{}) (memberAddress, error) { return n.localAddress, nil },
 			),
@@ -86,7 +86,7 @@ func advertisedURL(cfg *config.Config, listenAddr string) string {
 // its cluster and every member's address.
 func (n *nodeService) refreshAddresses(ctx context.Context) bool {
 	hasAllAddresses := n.host.Registry.HasCaughtUp()
-	feature.AskAll(ctx, n.host.Members, callAddress, struct{}{}, func(id string, m memberAddress, err error) {
+	feature.CallAllMembers(ctx, n.host.Members, callAddress, struct{}{}, func(id string, m memberAddress, err error) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 

@@ -251,7 +251,7 @@ func (a *authorityIndex) run(ctx context.Context, h *feature.Host) error {
 		start := time.Now()
 		pause := indexPollInterval
 
-		tx := h.Source.ReadTx()
+		tx := h.RegistryReader.ReadTx()
 		p := tx.View.Provinces[trust.Province(h.Config.Province)]
 		if p != nil && segment < p.Log.Size/leavesPerSegment {
 			a.ensureSegmentFile(storedLog{tx: tx, province: p}, segment)

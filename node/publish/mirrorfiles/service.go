@@ -48,7 +48,7 @@ func (s *Service) Feature() feature.Feature {
 		Open: func(host *feature.Host) error {
 			s.settings = host.Settings
 			s.publisher = files.NewPublisher(files.PublisherConfig{
-				Registry: NewStore(host.Source),
+				Registry: NewStore(host.RegistryReader),
 				Clock:    host.Clock,
 				Logger:   host.Log.With("part", "publish"),
 			})

@@ -86,8 +86,8 @@ func (s *Service) Feature(mirrorSettings func() []api.SettingsPeer) feature.Feat
 			return s.reconcile()
 		},
 		Routes: s.routes,
-		Calls: []feature.Call{
-			feature.NewCall(callSettings, func(_ context.Context, req exchangeRequest) (api.SettingsStamp, error) {
+		Calls: []feature.CallHandler{
+			feature.NewCallHandler(callSettings, func(_ context.Context, req exchangeRequest) (api.SettingsStamp, error) {
 				s.mergeSettings(req.Envelope, req.Removals)
 				return s.localStore.Current().Stamp, nil
 			}),
@@ -114,7 +114,7 @@ func (s *Service) reconcile() error {
 
 	var comparison settingsComparison
 	prev := s.lastComparison.Load()
-	err := s.host.PublishedRegistry.ReadNotes(func(r store.Reader) (err error) {
+	err := s.host.PublishedRegistry.ReadStore(func(r store.Reader) (err error) {
 		if comparison.clusterWriteCount, err = state.SettingsWriteCount(
 			r,
 		); err != nil ||
@@ -161,7 +161,7 @@ func (s *Service) reconcile() error {
 // runReconcileLoop calls reconcile after each change of the state.
 func (s *Service) runReconcileLoop(ctx context.Context) error {
 	for {
-		stateChangedCh := s.host.Source.Changed()
+		stateChangedCh := s.host.RegistryReader.Changed()
 		settingsReplacedCh := s.localStore.Current().Replaced
 		if err := s.reconcile(); err != nil && ctx.Err() == nil {
 			s.log.Warn("reading the replicated province settings", "error", err)
@@ -216,7 +216,7 @@ func (s *Service) runProposeLoop(ctx context.Context) error {
 			s.log.Error("cannot save the province settings; a restart would lose them", "error", err)
 		}
 
-		return s.host.Source.HasCaughtUp() && s.proposeUnreplicated(ctx) == nil
+		return s.host.RegistryReader.HasCaughtUp() && s.proposeUnreplicated(ctx) == nil
 	})
 }
 
@@ -233,7 +233,7 @@ func (s *Service) exchangeSettings(ctx context.Context, sendCopy bool) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 
-	feature.AskAll(ctx, s.host.Members, callSettings, req, func(memberID string, stamp api.SettingsStamp, err error) {
+	feature.CallAllMembers(ctx, s.host.Members, callSettings, req, func(memberID string, stamp api.SettingsStamp, err error) {
 		if err == nil { // after an error, the next round tries again
 			s.memberSettingsByID.Store(memberID, api.SettingsPeer{Name: memberID, LastContact: s.host.Now(), Has: stamp})
 		}

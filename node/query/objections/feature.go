@@ -20,7 +20,7 @@ func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
 		Step: "setting up the objections",
 		Open: func(host *feature.Host) error {
-			keys, err := host.ClusterKeys("objections")
+			keys, err := host.DeriveClusterKeys("objections")
 			if err != nil {
 				return err
 			}

@@ -180,7 +180,7 @@ func (p *province) Read(read func(*registry.View, registry.StatusReader)) { read
 func (p *province) SubjectKey(trust.Digest) *statuslog.SubjectKey         { return p.w.key }
 func (p *province) Linearize(context.Context) error                       { return nil }
 func (p *province) Leader() (string, string, bool)                        { return "", "", true }
-func (p *province) ReadNotes(read func(store.Reader) error) error         { return read(p.batch) }
+func (p *province) ReadStore(read func(store.Reader) error) error         { return read(p.batch) }
 
 func (p *province) PutObjection(_ context.Context, put *state.PutObjection) error {
 	data := trusttest.Must(state.EncodeCommand(put))

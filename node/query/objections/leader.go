@@ -58,7 +58,7 @@ func (s *Service) Run(ctx context.Context) error {
 // writeCountIfLeader returns the number of changes made to objections, or 0 on a follower.
 func (s *Service) writeCountIfLeader() (n uint64) {
 	if _, _, isLeader := s.cfg.StatusLog.Leader(); isLeader {
-		s.logFailure("reading objections", s.cfg.RaftState.ReadNotes(func(db store.Reader) (err error) {
+		s.logFailure("reading objections", s.cfg.RaftState.ReadStore(func(db store.Reader) (err error) {
 			n, err = state.ObjectionWriteCount(db)
 			return err
 		}))

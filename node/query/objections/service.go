@@ -32,7 +32,7 @@ var ErrNotFound = route.NotFound("No such objection exists for this caller")
 // A RaftState is the replicated storage. After Linearize, ReadStore sees every acknowledged write.
 type RaftState interface {
 	Linearize(context.Context) error
-	ReadNotes(func(store.Reader) error) error
+	ReadStore(func(store.Reader) error) error
 	PutObjection(context.Context, *state.PutObjection) error
 }
 

@@ -74,7 +74,7 @@ func (s *storage) loadLatest(ctx context.Context, id trust.Digest) (*record, err
 
 // loadLocal is like loadLatest but does not consult the leader.
 func (s *storage) loadLocal(id trust.Digest) (r *record, _ error) {
-	err := s.raftState.ReadNotes(func(db store.Reader) error {
+	err := s.raftState.ReadStore(func(db store.Reader) error {
 		o, err := state.LoadObjection(db, id)
 		if err != nil {
 			return err
@@ -100,7 +100,7 @@ func (s *storage) forEach(ctx context.Context, f func(*record)) error {
 		return err
 	}
 
-	return s.raftState.ReadNotes(func(db store.Reader) error {
+	return s.raftState.ReadStore(func(db store.Reader) error {
 		return state.EachObjection(db, func(o state.Objection) error {
 			r, err := decodeRecord(o)
 			if err != nil {

@@ -132,7 +132,7 @@ func (h *Home) PendingConsents(ctx context.Context, afterID string) ([]api.Pendi
 	}
 
 	requests := []api.PendingConsent{}
-	err := h.cfg.RaftState.ReadNotes(func(r store.Reader) (readErr error) {
+	err := h.cfg.RaftState.ReadStore(func(r store.Reader) (readErr error) {
 		err := state.EachTTLValueAfter(r, startKey, func(encrypted []byte) bool {
 			if p := decryptConsentValue[api.PendingConsent](h, startKey, encrypted); p != nil {
 				var decision []byte

@@ -46,7 +46,7 @@ func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 }
 
 func (s *Service) open(host *feature.Host, cfg FeatureConfig) error {
-	key, err := host.ClusterKey("services")
+	key, err := host.DeriveClusterKey("services")
 	if err != nil {
 		return err
 	}
@@ -66,8 +66,8 @@ func (s *Service) open(host *feature.Host, cfg FeatureConfig) error {
 	}
 	s.home = NewHome(serviceCfg)
 	var home relay.Home = s.home
-	if host.Audit != nil {
-		home = auditedHome{home, host.Audit}
+	if host.AuditLog != nil {
+		home = auditedHome{home, host.AuditLog}
 	}
 
 	queryRelay := relay.New(relay.Config{

@@ -253,7 +253,7 @@ func (f *fixture) apply(command any) error {
 	return reply.Err()
 }
 
-func (f *fixture) ReadNotes(read func(store.Reader) error) error {
+func (f *fixture) ReadStore(read func(store.Reader) error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return read(f.batch)

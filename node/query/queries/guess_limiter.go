@@ -153,7 +153,7 @@ func (g *guessLimiter) run(
 }
 
 func (g *guessLimiter) checkLimits(limits, inFlight map[state.TTLKey]int) error {
-	return g.cfg.RaftState.ReadNotes(func(r store.Reader) (busyErr error) {
+	return g.cfg.RaftState.ReadStore(func(r store.Reader) (busyErr error) {
 		for key, limit := range limits {
 			switch misses, err := state.LoadCounter(r, key); {
 			case err != nil:

@@ -50,7 +50,7 @@ type RaftState interface {
 	// Linearize makes the writes of other nodes visible.
 	Linearize(ctx context.Context) error
 	// ReadStore calls f with the local database and returns the error from f.
-	ReadNotes(f func(store.Reader) error) error
+	ReadStore(f func(store.Reader) error) error
 }
 
 // A UsageRecorder stores usage records durably and returns how many it stored.
@@ -100,7 +100,7 @@ func (c *Config) deriveTTLKey(namespace state.TTLNamespace, expiresAt trust.Time
 }
 
 func (c *Config) loadTTLValue(key state.TTLKey) (value []byte, err error) {
-	err = c.RaftState.ReadNotes(func(r store.Reader) error {
+	err = c.RaftState.ReadStore(func(r store.Reader) error {
 		value, err = state.LoadTTLValue(r, key)
 		return err
 	})

@@ -45,7 +45,7 @@ func newHandlerForHost(host *feature.Host, cfg FeatureConfig) (*Handler, error) 
 		return nil, feature.ErrDisabled
 	}
 
-	key, err := host.ClusterKey("links")
+	key, err := host.DeriveClusterKey("links")
 	if err != nil {
 		return nil, err
 	}

@@ -13,15 +13,15 @@ import (
 // callTimeout bounds a call to another node.
 const callTimeout = 4 * time.Second
 
-// A Call is a kind of request that a node handles for the other nodes of its cluster.
-type Call struct {
+// A CallHandler handles one kind of call from the other nodes of the cluster.
+type CallHandler struct {
 	register func(t *transport.HandlerTable, admit func(senderID string) error)
 }
 
-// NewCall returns a Call of the given kind that is served by handle. Only cluster members can make
-// the call. Requests and responses are CBOR; see transport.Handle.
-func NewCall[Request, Response any](kind string, handle func(context.Context, Request) (Response, error)) Call {
-	return Call{func(t *transport.HandlerTable, admit func(string) error) {
+// NewCallHandler returns a CallHandler that serves calls of the given kind with handle. Only
+// cluster members can make the call. Requests and responses are CBOR; see transport.Handle.
+func NewCallHandler[Request, Response any](kind string, handle func(context.Context, Request) (Response, error)) CallHandler {
+	return CallHandler{func(t *transport.HandlerTable, admit func(string) error) {
 		transport.Handle(t, kind, func(ctx context.Context, senderID string, request Request) (zero Response, _ error) {
 			if err := admit(senderID); err != nil {
 				return zero, err
@@ -67,16 +67,16 @@ func (m Members) Call(ctx context.Context, nodeID, kind string, request []byte) 
 	return link.Call(ctx, nodeID, kind, request)
 }
 
-// Ask sends a call to one member and returns its response. It returns the errors of
+// CallMember sends a call to one member and returns its response. It returns the errors of
 // transport.Invoke.
-func Ask[Response any](ctx context.Context, m Members, nodeID, kind string, request any) (Response, error) {
+func CallMember[Response any](ctx context.Context, m Members, nodeID, kind string, request any) (Response, error) {
 	return transport.Invoke[Response](ctx, m, nodeID, kind, request)
 }
 
-// AskAll sends a call to all other members at once, and returns when each has responded or failed.
-// It passes each result to onResult as soon as it arrives, one at a time, so a member that hangs
-// does not delay the results of the others.
-func AskAll[Response any](
+// CallAllMembers sends a call to all other members at once, and returns when each has responded or
+// failed. It passes each result to onResult as soon as it arrives, one at a time, so a member that
+// hangs does not delay the results of the others.
+func CallAllMembers[Response any](
 	ctx context.Context,
 	m Members,
 	kind string,
@@ -87,7 +87,7 @@ func AskAll[Response any](
 	var resultMu sync.Mutex
 	for _, id := range m.OtherMembers() {
 		wg.Go(func() {
-			response, err := Ask[Response](ctx, m, id, kind, request)
+			response, err := CallMember[Response](ctx, m, id, kind, request)
 			resultMu.Lock()
 			defer resultMu.Unlock()
 
@@ -98,14 +98,14 @@ func AskAll[Response any](
 	wg.Wait()
 }
 
-// Poll calls round immediately and then after each interval, until ctx is done. It returns nil.
-// Together with AskAll, it lets the nodes share a small amount of state without Raft, and so
-// without a leader. round reports whether it has everything that it needs; until it does, the
+// Poll calls pollOnce immediately and then after each interval, until ctx is done. It returns nil.
+// Together with CallAllMembers, it lets the nodes share a small amount of state without Raft, and
+// so without a leader. pollOnce reports whether it has everything that it needs; until it does, the
 // pauses start short and grow to the interval.
-func Poll(ctx context.Context, interval time.Duration, round func(context.Context) (complete bool)) error {
+func Poll(ctx context.Context, interval time.Duration, pollOnce func(context.Context) (complete bool)) error {
 	for backoff := delay.NewBackoff(interval/256, interval); ; {
 		wait := backoff.NextBackOff()
-		if round(ctx) {
+		if pollOnce(ctx) {
 			wait = interval
 		}
 

@@ -28,7 +28,7 @@ type Feature struct {
 	// anything that Open creates.
 	Routes func(*route.Shared) []route.Route
 	// Calls are served to the other nodes of the cluster, once all features are open.
-	Calls []Call
+	Calls []CallHandler
 	// Run works until ctx is done, and then returns nil. If it returns earlier, the node stops.
 	Run func(ctx context.Context) error
 	// Close runs after HTTP and the federation have stopped, and before the registry closes. Later
@@ -52,14 +52,14 @@ func RunAll(ctx context.Context, loops ...func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	exitErrs := make(chan error, len(loops))
+	exitErrCh := make(chan error, len(loops))
 	for _, loop := range loops {
-		go func() { exitErrs <- loop(ctx) }()
+		go func() { exitErrCh <- loop(ctx) }()
 	}
 
 	var errs error
 	for range loops {
-		errs = errors.Join(errs, <-exitErrs)
+		errs = errors.Join(errs, <-exitErrCh)
 		cancel()
 	}
 

@@ -40,11 +40,12 @@ type Host struct {
 	Tokens    *access.Tokens
 	// TLCPPairs holds the TLCP files of the HTTP listeners and clients, by setting name.
 	TLCPPairs map[string]*tlcpcert.Reloader
-	// Audit is nil if there is no audit key.
-	Audit *auditlog.Log
+	// AuditLog is nil if there is no audit key.
+	AuditLog *auditlog.Log
 
-	// reads the registry; a feature that needs nothing else can also run in a mirror
-	Source            *state.ViewSource
+	// RegistryReader gives read access to the registry. A feature that needs nothing else can also
+	// run in a mirror.
+	RegistryReader    *state.ViewSource
 	Registry          *consensus.Registry // nil in a mirror, where the next two fields are unusable
 	PublishedRegistry PublishedRegistry
 	Members           Members
@@ -52,7 +53,7 @@ type Host struct {
 
 // SetRegistry sets the four fields that give access to the registry of a node.
 func (h *Host) SetRegistry(r *consensus.Registry) {
-	h.Source = r.ViewSource
+	h.RegistryReader = r.ViewSource
 	h.Registry = r
 	h.PublishedRegistry = PublishedRegistry{r}
 	h.Members = Members{r}
@@ -78,15 +79,15 @@ type Keys struct {
 	Storage               *atrest.Keys
 }
 
-// ClusterKey derives the key for a purpose from the cluster secret, so all nodes of the cluster get
-// the same key. It fails if the key server fails.
-func (h *Host) ClusterKey(purpose string) ([32]byte, error) {
+// DeriveClusterKey derives the key for a purpose from the cluster secret, so all nodes of the
+// cluster get the same key. It fails if the key server fails.
+func (h *Host) DeriveClusterKey(purpose string) ([32]byte, error) {
 	return h.deriveKey(h.Keys.ClusterSecret, purpose)
 }
 
-// ClusterKeys is ClusterKey for stored data: it returns the keys from the earlier secrets, and then
-// the current one.
-func (h *Host) ClusterKeys(purpose string) (keys [][32]byte, _ error) {
+// DeriveClusterKeys is DeriveClusterKey for stored data: it returns the keys from the earlier
+// secrets, and then the current one.
+func (h *Host) DeriveClusterKeys(purpose string) (keys [][32]byte, _ error) {
 	for _, secret := range append(slices.Clip(h.Keys.EarlierClusterSecrets), h.Keys.ClusterSecret) {
 		key, err := h.deriveKey(secret, purpose)
 		if err != nil {
@@ -127,8 +128,8 @@ func (p PublishedRegistry) Read(f func(*registry.View, registry.StatusReader)) {
 	f(tx.View, tx)
 }
 
-// ReadNotes calls f with the local database and returns its error.
-func (p PublishedRegistry) ReadNotes(f func(store.Reader) error) error {
+// ReadStore calls f with the local database and returns its error.
+func (p PublishedRegistry) ReadStore(f func(store.Reader) error) error {
 	tx := p.ReadTx()
 	defer tx.Close()
 	return f(tx.StoreReader())

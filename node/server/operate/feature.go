@@ -36,7 +36,7 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 			h.cfg = cfg
 			return h.Routes()
 		},
-		Calls: []feature.Call{feature.NewCall(callClaims, h.handleClaims)},
+		Calls: []feature.CallHandler{feature.NewCallHandler(callClaims, h.handleClaims)},
 		Run: func(ctx context.Context) error {
 			watchDeadlines := func(ctx context.Context) error { return expiry.Watch(ctx, cfg.Deadlines, host.Now, host.Log) }
 			if host.Registry == nil { // a mirror publishes nothing

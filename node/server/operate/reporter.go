@@ -63,10 +63,10 @@ func (r *Reporter) Feature(cfg ReporterConfig) feature.Feature {
 	return feature.Feature{
 		Step: "setting up the reports",
 		Open: r.open,
-		Calls: []feature.Call{
-			feature.NewCall(callNodeReport, r.handleReport),
-			feature.NewCall(callTicket, r.handleRedeemTicket),
-			feature.NewCall(callBackupSent, r.handleBackupSent),
+		Calls: []feature.CallHandler{
+			feature.NewCallHandler(callNodeReport, r.handleReport),
+			feature.NewCallHandler(callTicket, r.handleRedeemTicket),
+			feature.NewCallHandler(callBackupSent, r.handleBackupSent),
 		},
 		Run: func(ctx context.Context) error {
 			return feature.RunAll(ctx, r.history.Run, r.measurePublications, r.doubtMonitor.run)
@@ -84,7 +84,7 @@ func (r *Reporter) open(host *feature.Host) error {
 		host.Now,
 		host.Log,
 	)
-	r.doubtMonitor = newDoubtMonitor(host.Source, factory, host.Log)
+	r.doubtMonitor = newDoubtMonitor(host.RegistryReader, factory, host.Log)
 	r.publicationDuration = factory.NewHistogram(prometheus.HistogramOpts{
 		Name:    "hutong_publication_seconds",
 		Help:    "Time from applying a status change until another province confirmed it.",
@@ -121,7 +121,7 @@ func (r *Reporter) WriteBackup(w io.Writer) (backup.Label, error) {
 	defer cancel()
 
 	// A member that misses this call learns of the next backup.
-	feature.AskAll(ctx, r.host.Members, callBackupSent, r.backupWriter.State().Bytes, func(string, bool, error) {})
+	feature.CallAllMembers(ctx, r.host.Members, callBackupSent, r.backupWriter.State().Bytes, func(string, bool, error) {})
 	return label, nil
 }
 
@@ -147,7 +147,7 @@ func (r *Reporter) Reports(ctx context.Context) Reports {
 	reports := Reports{Now: r.host.Now(), Nodes: []Report{r.localReport()}, Missing: []string{}}
 	ids := r.host.Members.OtherMembers()
 	responses := map[string][]byte{}
-	feature.AskAll(ctx, r.host.Members, callNodeReport, true, func(id string, response []byte, err error) {
+	feature.CallAllMembers(ctx, r.host.Members, callNodeReport, true, func(id string, response []byte, err error) {
 		if err == nil {
 			responses[id] = response
 		}
@@ -199,7 +199,7 @@ func (r *Reporter) RedeemTicket(ctx context.Context, ticket string) bool {
 		return issuer == r.host.Config.Node && r.tickets.Redeem(secret, r.host.Now())
 	}
 
-	valid, err := feature.Ask[bool](ctx, r.host.Members, issuer, callTicket, secret)
+	valid, err := feature.CallMember[bool](ctx, r.host.Members, issuer, callTicket, secret)
 	return err == nil && valid
 }
 

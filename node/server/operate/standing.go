@@ -109,7 +109,7 @@ func (h *Handler) followClaims(ctx context.Context, members feature.Members) err
 		if isLeader {
 			h.leaderClaims.Store(new(h.currentClaims())) // for use after this node steps down
 		} else if leader != "" {
-			claims, err := feature.Ask[peerClaims](ctx, members, leader, callClaims, true)
+			claims, err := feature.CallMember[peerClaims](ctx, members, leader, callClaims, true)
 			if err == nil { // otherwise the next round tries again
 				h.leaderClaims.Store(&claims)
 			}
