@@ -95,7 +95,7 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 		routes[i].Policy = requireAuthHeaders
 	}
 
-	for _, rt := range httpapi.Routes() { // their policies check the browser's connection, which only the mirror sees
+	for _, rt := range httpapi.BuiltinRoutes() { // their policies check the browser's connection, which only the mirror sees
 		if strings.Contains(rt.Pattern, "/v1/session") && !strings.Contains(rt.Pattern, "/oidc") {
 			routes = append(routes, rt)
 		}

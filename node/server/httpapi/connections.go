@@ -23,31 +23,31 @@ const (
 // never evicts a connection of an address that has fewer connections, so a few slow senders cannot
 // lock others out.
 type connLimiter struct {
-	limit, limitPerAddress int
-	proxies                access.TrustedProxies // exempt from limitPerAddress, because they carry many clients
+	maxConns, maxConnsPerAddress int
+	proxies                      access.TrustedProxies // exempt from maxConnsPerAddress, because they carry many clients
 
 	mu             sync.Mutex
 	openConns      map[net.Conn]*trackedConn
 	countByAddress map[netip.Prefix]int
-	idle           *list.List // of *trackedConn, longest idle first
-	busy           *list.List // of *trackedConn, oldest request first
+	idleConns      *list.List // of *trackedConn, longest idle first
+	busyConns      *list.List // of *trackedConn, oldest request first
 }
 
 type trackedConn struct {
 	conn    net.Conn
 	address netip.Prefix
-	queue   *list.List // idle or busy
+	queue   *list.List // idleConns or busyConns
 	element *list.Element
 }
 
-func newConnLimiter(limit, limitPerAddress int) *connLimiter {
+func newConnLimiter(maxConns, maxConnsPerAddress int) *connLimiter {
 	return &connLimiter{
-		limit:           limit,
-		limitPerAddress: limitPerAddress,
-		openConns:       map[net.Conn]*trackedConn{},
-		countByAddress:  map[netip.Prefix]int{},
-		idle:            list.New(),
-		busy:            list.New(),
+		maxConns:           maxConns,
+		maxConnsPerAddress: maxConnsPerAddress,
+		openConns:          map[net.Conn]*trackedConn{},
+		countByAddress:     map[netip.Prefix]int{},
+		idleConns:          list.New(),
+		busyConns:          list.New(),
 	}
 }
 
@@ -78,24 +78,24 @@ func (c *connLimiter) admit(conn net.Conn) bool {
 	defer c.mu.Unlock()
 
 	if isDirect &&
-		c.countByAddress[address] >= c.limitPerAddress &&
-		!c.evict(c.idle, func(tc *trackedConn) bool { return tc.address == address }) {
+		c.countByAddress[address] >= c.maxConnsPerAddress &&
+		!c.evict(c.idleConns, func(tc *trackedConn) bool { return tc.address == address }) {
 		return false
 	}
 
-	if len(c.openConns) >= c.limit &&
+	if len(c.openConns) >= c.maxConns &&
 		!c.evict(
-			c.idle,
+			c.idleConns,
 			func(tc *trackedConn) bool { return c.countByAddress[tc.address]+1 >= c.countByAddress[address] },
 		) {
 		busiestAddress, ok := limit.FindAboveFairShare(address, c.countByAddress)
-		if !ok || !c.evict(c.busy, func(tc *trackedConn) bool { return tc.address == busiestAddress }) {
+		if !ok || !c.evict(c.busyConns, func(tc *trackedConn) bool { return tc.address == busiestAddress }) {
 			return false
 		}
 	}
 
 	tc := &trackedConn{conn: conn, address: address}
-	tc.moveTo(c.idle)
+	tc.moveTo(c.idleConns)
 	c.openConns[conn] = tc
 	c.countByAddress[address]++
 	return true
@@ -154,9 +154,9 @@ func (c *connLimiter) trackState(conn net.Conn, state http.ConnState) {
 
 	switch state {
 	case http.StateActive:
-		tc.moveTo(c.busy)
+		tc.moveTo(c.busyConns)
 	case http.StateIdle:
-		tc.moveTo(c.idle)
+		tc.moveTo(c.idleConns)
 	case http.StateClosed, http.StateHijacked:
 		c.remove(tc)
 	}

@@ -121,7 +121,7 @@ func TestConsistency(t *testing.T) {
 // lagging is a registry that has not caught up since its node was started.
 type lagging struct{ route.Reader }
 
-// CaughtUp implements Reader.
+// HasCaughtUp implements Reader.
 func (lagging) HasCaughtUp() bool { return false }
 
 // A node that was down during a revocation would report the credential as valid, so it must consult

@@ -20,5 +20,5 @@ func (c *Connections) Track(conn net.Conn, state http.ConnState) { c.trackState(
 func (c *Connections) Idle() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.idle.Len()
+	return c.idleConns.Len()
 }

@@ -49,7 +49,7 @@ func (s *Server) ServeMonitor(l net.Listener) error {
 }
 
 func (s *Server) serveScope(l net.Listener, scope route.Scope) error {
-	if err := s.http.Serve(scopedListener{l, scope}); !errors.Is(err, http.ErrServerClosed) {
+	if err := s.httpServer.Serve(scopedListener{l, scope}); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 

@@ -35,29 +35,29 @@ func (h *sessionHandler) certificateToBearer(r *http.Request) *http.Request {
 
 	r = r.Clone(r.Context())
 	var ticket string
-	certDigest, err := h.provenCertificate(r)
+	certDigest, err := h.authenticateCertificate(r)
 	if err == nil {
 		ticket, err = h.sessions.IssueRequestTicket(certDigest)
 	}
 
 	if err != nil {
-		return route.WithFailedLogin(r, err, claimedCertificate(r))
+		return route.WithFailedLogin(r, err, claimedCertDigest(r))
 	}
 
 	r.Header.Set("Authorization", "Bearer "+ticket)
 	return r
 }
 
-// provenCertificate returns the digest of a certificate whose key the client has used.
-func (h *sessionHandler) provenCertificate(r *http.Request) (zero trust.Digest, _ error) {
-	site := r.Header.Get("Sec-Fetch-Site")
+// authenticateCertificate returns the digest of a certificate whose key the client has used.
+func (h *sessionHandler) authenticateCertificate(r *http.Request) (zero trust.Digest, _ error) {
+	fetchSite := r.Header.Get("Sec-Fetch-Site")
 	peer := clientCertificate(r)
 	switch {
 	case r.Header.Get("Authorization") != "":
 		return zero, errMultipleLogins
 	case api.HasSignature(r):
 		return h.signatureVerifier.Verify(r, limit.AddressGroup(r.RemoteAddr))
-	case site != "" && site != "same-origin":
+	case fetchSite != "" && fetchSite != "same-origin":
 		return zero, errCrossOrigin
 	case peer == nil:
 		return zero, errNoCertificate
@@ -66,9 +66,9 @@ func (h *sessionHandler) provenCertificate(r *http.Request) (zero trust.Digest, 
 	return peer.SignCert.Digest(), nil
 }
 
-// claimedCertificate returns the digest of the certificate that r names or presents, or "". It does
+// claimedCertDigest returns the digest of the certificate that r names or presents, or "". It does
 // not authenticate the client.
-func claimedCertificate(r *http.Request) string {
+func claimedCertDigest(r *http.Request) string {
 	if peer := clientCertificate(r); peer != nil && !api.HasSignature(r) {
 		return peer.SignCert.Digest().String()
 	}

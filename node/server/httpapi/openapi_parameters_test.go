@@ -24,7 +24,7 @@ func typed[T any](sentence string) queryDoc { return queryDoc{reflect.TypeFor[T]
 // It is the default for the routes that verify.
 var asInVerify queryDoc
 
-// queryDocs describes the names in Route.URLQuery, by the route's pattern.
+// queryDocs describes the names in Route.AllowedQueryParams, by the route's pattern.
 var queryDocs = map[string]map[string]queryDoc{
 	"GET /readyz": {
 		"verbose": typed[bool]("If present, whatever its value, the response lists each check."),

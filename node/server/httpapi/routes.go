@@ -5,8 +5,8 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// Routes describes the routes that a Server serves itself, whether or not they are enabled.
-func Routes() []route.Route { return builtinRoutes(new(sessionHandler)) }
+// BuiltinRoutes describes the routes that a Server serves itself, whether or not they are enabled.
+func BuiltinRoutes() []route.Route { return builtinRoutes(new(sessionHandler)) }
 
 func builtinRoutes(h *sessionHandler) []route.Route {
 	return []route.Route{
@@ -15,7 +15,7 @@ func builtinRoutes(h *sessionHandler) []route.Route {
 			Policy:    route.Anyone,
 			Audit:     route.AuditNone,
 			Class:     route.OtherEndpoint,
-			Handle:    h.handleState,
+			Handle:    h.handleSessionState,
 			Disabled:  h.sessions == nil,
 			SummaryZH: "当前登录状态",
 			SummaryEN: "Who is signed in",

@@ -56,7 +56,7 @@ const idleTimeout = 2 * time.Minute
 
 // A Server serves the HTTP API of a node.
 type Server struct {
-	http              *http.Server
+	httpServer        *http.Server
 	connLimiter       *connLimiter
 	shared            *route.Shared
 	proxies           access.TrustedProxies
@@ -119,7 +119,7 @@ func New(cfg Config) *Server {
 		s.mux.HandleFunc("GET "+strings.TrimSuffix(consolePath, "/"), redirectToConsole)
 	}
 
-	s.http = &http.Server{
+	s.httpServer = &http.Server{
 		Handler:           s,
 		ReadHeaderTimeout: route.ReadTimeout,
 		ReadTimeout:       route.ReadTimeout,
@@ -132,10 +132,10 @@ func New(cfg Config) *Server {
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	if cfg.TLCP != nil {
-		s.http.IdleTimeout = api.TLCPIdleTimeout
+		s.httpServer.IdleTimeout = api.TLCPIdleTimeout
 	}
 
-	s.http.RegisterOnShutdown(cfg.Shared.Stop)
+	s.httpServer.RegisterOnShutdown(cfg.Shared.Stop)
 	return s
 }
 
@@ -158,7 +158,7 @@ func (s *Server) Serve(l net.Listener) error {
 func (s *Server) Drain() { s.shared.Drain() }
 
 // Shutdown stops listening and waits until the requests in flight have finished or ctx is done.
-func (s *Server) Shutdown(ctx context.Context) error { return s.http.Shutdown(ctx) }
+func (s *Server) Shutdown(ctx context.Context) error { return s.httpServer.Shutdown(ctx) }
 
 // ServeHTTP applies the address filter and the rate limit, then dispatches the request. A panic
 // becomes a 500 response.

@@ -99,8 +99,8 @@ func (h *sessionHandler) cookieValue(r *http.Request, kind string) string {
 	return c.Value
 }
 
-// currentSession returns the session that r asks to use. It returns session.ErrEnded if somebody
-// else has signed in from another tab.
+// currentSession returns the session that r asks to use. It returns session.ErrSessionEnded if
+// somebody else has signed in from another tab.
 func (h *sessionHandler) currentSession(r *http.Request) (session.Session, error) {
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" {
 		return session.Session{}, errCrossOrigin
@@ -131,9 +131,9 @@ func (h *sessionHandler) sessionToBearer(r *http.Request) (*http.Request, error)
 	return r, nil
 }
 
-func (h *sessionHandler) handleState(c *route.Call) error {
+func (h *sessionHandler) handleSessionState(c *route.Call) error {
 	s, _ := h.sessions.VerifyTicket(h.cookieValue(c.R, "session")) // without a session, the response has no user
-	return h.writeState(c, s)
+	return h.writeSessionState(c, s)
 }
 
 func (h *sessionHandler) handleSignIn(c *route.Call) error {
@@ -177,10 +177,10 @@ func (h *sessionHandler) handleSignOut(c *route.Call) error {
 func (h *sessionHandler) setCookieAndRespond(c *route.Call, s session.Session) error {
 	c.Audit.Identify(s.Principal)
 	http.SetCookie(c.W, h.newCookie(c.R, "session", s.Ticket))
-	return h.writeState(c, s)
+	return h.writeSessionState(c, s)
 }
 
-func (h *sessionHandler) writeState(c *route.Call, s session.Session) error {
+func (h *sessionHandler) writeSessionState(c *route.Call, s session.Session) error {
 	state := api.SessionState{
 		Secure:      access.IsSecureContext(c.R),
 		OIDC:        h.oidc != nil,

@@ -33,12 +33,12 @@ func (h *sessionHandler) withOIDCQueue(handle func(*route.Call) error) func(*rou
 }
 
 func (h *sessionHandler) handleOIDCBegin(c *route.Call) error {
-	providerURL, attempt, err := h.oidc.BeginSignIn(c.R.Context(), fmt.Sprintf("%.20s", c.R.URL.Query().Get("role")))
+	providerURL, attemptState, err := h.oidc.BeginSignIn(c.R.Context(), fmt.Sprintf("%.20s", c.R.URL.Query().Get("role")))
 	if err != nil {
 		return redirectWithOutcome(c, err)
 	}
 
-	h.setAttemptCookie(c, attempt)
+	h.setAttemptCookie(c, attemptState)
 	return redirectSeeOther(c, providerURL)
 }
 
@@ -63,8 +63,8 @@ func (h *sessionHandler) handleOIDCCallback(c *route.Call) error {
 	return redirectWithOutcome(c, err)
 }
 
-func (h *sessionHandler) setAttemptCookie(c *route.Call, attempt string) {
-	cookie := h.newCookie(c.R, "oidc", attempt)
+func (h *sessionHandler) setAttemptCookie(c *route.Call, attemptState string) {
+	cookie := h.newCookie(c.R, "oidc", attemptState)
 	cookie.SameSite = http.SameSiteLaxMode // the browser comes back from another site
 	http.SetCookie(c.W, cookie)
 }
@@ -72,9 +72,9 @@ func (h *sessionHandler) setAttemptCookie(c *route.Call, attempt string) {
 // redirectWithOutcome sends the browser to the sign-in page with one word for the outcome. Only the
 // log has the details.
 func redirectWithOutcome(c *route.Call, err error) error {
-	page := relativeURL(c.R, consolePath+"signin.html#")
+	pageURL := relativeURL(c.R, consolePath+"signin.html#")
 	if err == nil {
-		return redirectSeeOther(c, page+"done")
+		return redirectSeeOther(c, pageURL+"done")
 	}
 
 	cause := string(openid.CauseOf(err))
@@ -82,7 +82,7 @@ func redirectWithOutcome(c *route.Call, err error) error {
 	// The log's rate limiter distinguishes lines by cause, but not by error.
 	c.Log.Warn("signing in with OpenID Connect", "cause", cause, "error", err)
 	c.Audit.SetRefused(true)
-	return redirectSeeOther(c, page+cause)
+	return redirectSeeOther(c, pageURL+cause)
 }
 
 func redirectSeeOther(c *route.Call, location string) error {
