@@ -27,10 +27,10 @@ func TestSwitchInTraffic(t *testing.T) {
 		n := int64(0)
 		for range begun {
 			n++
-			w.KnownKeys.SetBudget(n % 2 * knownkeys.DefaultBudget)
+			w.KnownKeys.SetBudget(n % 2 * knownkeys.DefaultBudgetBytes)
 		}
 
-		w.KnownKeys.SetBudget(knownkeys.DefaultBudget)
+		w.KnownKeys.SetBudget(knownkeys.DefaultBudgetBytes)
 	}()
 
 	for range 20 {

@@ -25,8 +25,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// DefaultBudget is the default memory limit of all tables, in bytes: enough for 256 keys.
-const DefaultBudget = 256 * sm2sig.TableSize
+// DefaultBudgetBytes is the default memory limit of all tables, in bytes: enough for 256 keys.
+const DefaultBudgetBytes = 256 * sm2sig.TableSize
 
 // Registry provides the state that a Manager watches.
 type Registry interface {
@@ -39,17 +39,17 @@ type Registry interface {
 
 // A Manager maintains the tables for one registry while Run is running.
 type Manager struct {
-	registry      Registry
-	log           *slog.Logger
-	newTables     func(budget int64) (*sm2sig.Tables, error)
-	lists         map[trust.Province]*list.Indexed // the lists whose keys are registered; owned by Run
-	selfTestDone  bool                             // owned by Run
-	keysLoaded    chan struct{}                    // notifies Run that a list has loaded keys
-	budgetChanged chan struct{}                    // notifies Run of a new budget
+	registry        Registry
+	log             *slog.Logger
+	newTables       func(budget int64) (*sm2sig.Tables, error)
+	registeredLists map[trust.Province]*list.Indexed // the lists whose keys are registered; owned by Run
+	selfTestDone    bool                             // owned by Run
+	keysLoadedCh    chan struct{}                    // notifies Run that a list has loaded keys
+	budgetChangedCh chan struct{}                    // notifies Run of a new budget
 
-	mu     sync.Mutex
-	budget int64
-	tables *sm2sig.Tables // nil until the self-test has passed
+	mu          sync.Mutex
+	budgetBytes int64
+	tables      *sm2sig.Tables // nil until the self-test has passed
 }
 
 // New returns a Manager whose tables use at most budget bytes; 0 disables them.
@@ -59,11 +59,11 @@ func New(r Registry, budget int64, log *slog.Logger) *Manager {
 
 func newManager(r Registry, budget int64, log *slog.Logger, newTables func(int64) (*sm2sig.Tables, error)) *Manager {
 	m := &Manager{
-		registry:      r,
-		log:           log,
-		newTables:     newTables,
-		budgetChanged: make(chan struct{}, 1),
-		keysLoaded:    make(chan struct{}, 1),
+		registry:        r,
+		log:             log,
+		newTables:       newTables,
+		budgetChangedCh: make(chan struct{}, 1),
+		keysLoadedCh:    make(chan struct{}, 1),
 	}
 	m.SetBudget(budget)
 	return m
@@ -79,13 +79,13 @@ func (m *Manager) SetBudget(budget int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	m.budget = budget
+	m.budgetBytes = budget
 	if m.tables != nil {
 		m.tables.SetBudget(budget)
 	}
 
 	select {
-	case m.budgetChanged <- struct{}{}:
+	case m.budgetChangedCh <- struct{}{}:
 	default: // already notified
 	}
 }
@@ -96,12 +96,12 @@ func (m *Manager) currentTables() *sm2sig.Tables {
 	return m.tables
 }
 
-// openTables runs the self-test when the tables are first enabled. It returns nil if they never
+// ensureTables runs the self-test when the tables are first enabled. It returns nil if they never
 // were, or if the test failed.
-func (m *Manager) openTables() *sm2sig.Tables {
+func (m *Manager) ensureTables() *sm2sig.Tables {
 	m.mu.Lock()
 	tables := m.tables
-	budget := m.budget
+	budget := m.budgetBytes
 	m.mu.Unlock()
 	if m.selfTestDone || budget == 0 {
 		return tables
@@ -121,54 +121,54 @@ func (m *Manager) openTables() *sm2sig.Tables {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	tables.SetBudget(m.budget) // it may have changed during the test
+	tables.SetBudget(m.budgetBytes) // it may have changed during the test
 	m.tables = tables
 	return tables
 }
 
-// loadPause limits how often the keys are collected while anchors are being loaded. Collecting them
-// takes up to a few milliseconds.
-const loadPause = 200 * time.Millisecond
+// keyCollectionInterval limits how often the keys are collected while anchors are being loaded.
+// Collecting them takes up to a few milliseconds.
+const keyCollectionInterval = 200 * time.Millisecond
 
 // Run follows the registry until ctx is done, and returns nil. It runs a self-test of about 50 ms
 // before it builds the first table, so the test does not delay the node's start. If the test fails,
 // Run logs an error and builds no tables.
 func (m *Manager) Run(ctx context.Context) error {
-	var pause <-chan time.Time // newly loaded keys wait until this fires
+	var throttleCh <-chan time.Time // newly loaded keys wait until this fires
 	for {
-		viewChanged := m.registry.Changed()
-		tables := m.openTables()
-		var wake <-chan struct{} // nil without tables
+		viewChangedCh := m.registry.Changed()
+		tables := m.ensureTables()
+		var workAvailableCh <-chan struct{} // nil without tables
 		if tables != nil {
 			m.registerKeys(m.registry.View())
 			for ctx.Err() == nil && tables.BuildNext() {
 			}
 
-			wake = tables.WorkAvailable()
+			workAvailableCh = tables.WorkAvailable()
 		}
 
-		keysLoaded := m.keysLoaded
-		if pause != nil {
-			keysLoaded = nil
+		keysLoadedCh := m.keysLoadedCh
+		if throttleCh != nil {
+			keysLoadedCh = nil
 		}
 
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-keysLoaded:
-			m.lists = nil
-			pause = time.After(loadPause)
-		case <-pause:
-			pause = nil
-		case <-viewChanged:
-		case <-wake:
-		case <-m.budgetChanged:
+		case <-keysLoadedCh:
+			m.registeredLists = nil
+			throttleCh = time.After(keyCollectionInterval)
+		case <-throttleCh:
+			throttleCh = nil
+		case <-viewChangedCh:
+		case <-workAvailableCh:
+		case <-m.budgetChangedCh:
 		}
 	}
 }
 
-// registerKeys registers the keys that the trust lists in view have in memory, unless m.lists
-// already holds those lists.
+// registerKeys registers the keys that the trust lists in view have in memory, unless
+// m.registeredLists already holds those lists.
 func (m *Manager) registerKeys(view *registry.View) {
 	lists := make(map[trust.Province]*list.Indexed, len(view.Provinces))
 	for province, p := range view.Provinces {
@@ -177,11 +177,11 @@ func (m *Manager) registerKeys(view *registry.View) {
 		}
 	}
 
-	if m.lists != nil && maps.Equal(lists, m.lists) {
+	if m.registeredLists != nil && maps.Equal(lists, m.registeredLists) {
 		return
 	}
 
-	m.lists = lists
+	m.registeredLists = lists
 	var keys []*sm2sig.PublicKey
 	for _, province := range view.ProvinceCodes() {
 		if p := view.Provinces[province]; p != nil && p.Entry != nil {
@@ -189,7 +189,7 @@ func (m *Manager) registerKeys(view *registry.View) {
 		}
 
 		if l := lists[province]; l != nil {
-			l.WatchKeys(m.keysLoaded)
+			l.WatchKeys(m.keysLoadedCh)
 			keys = append(keys, l.LoadedKeys()...)
 		}
 	}

@@ -119,7 +119,7 @@ func use(t *testing.T, l *list.Indexed, id string, key *sm2sig.PrivateKey, n int
 	t.Helper()
 	a := (&registry.Province{List: l}).Anchor(id)
 	rs := must(key.SignRaw([]byte("m")))
-	time.Sleep(loadPause) // of the bubble
+	time.Sleep(keyCollectionInterval) // of the bubble
 	synctest.Wait()
 	for range n {
 		if !a.Certificate.Verify(certs.SM2, []byte("m"), rs) {
@@ -268,7 +268,7 @@ func TestMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	tables := k.openTables()
+	tables := k.ensureTables()
 	all := keys(3)
 	tables.SetKeys([]*sm2sig.PublicKey{all[0].Public(), all[1].Public(), all[2].Public()})
 	for tables.BuildNext() {

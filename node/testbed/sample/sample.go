@@ -63,7 +63,7 @@ func Open(ctx context.Context, cfg Config) (*Province, error) {
 	}
 
 	p := &Province{Registry: registry, CA: w.Provinces[Code].CA, Issuers: w.Provinces[Code].Authorities, world: w}
-	p.KnownKeys = knownkeys.New(registry, knownkeys.DefaultBudget, slog.New(slog.DiscardHandler))
+	p.KnownKeys = knownkeys.New(registry, knownkeys.DefaultBudgetBytes, slog.New(slog.DiscardHandler))
 	p.close = RunInBackground(p.KnownKeys.Run, stop)
 	err = p.publishList(ctx, p.TrustList(1, trust.Digest{}, nil))
 	if err == nil {
