@@ -64,7 +64,7 @@ func (c *collector) checkProgram(opts Options) {
 func (c *collector) checkSignedFiles() {
 	if d := c.settings.Current().Document; d.Number > 0 {
 		c.newCheck("files/access", "省级设置（含访问权限）的 SM2 签名有效", remedyIncident).
-			verifyAndTamper(fmt.Sprintf("第 %d 号", d.Number), d.Raw, len(d.Raw)/2, c.settings.Check)
+			verifyAndTamper(fmt.Sprintf("第 %d 号", d.Number), d.Raw, len(d.Raw)/2, c.settings.CheckSignature)
 	}
 
 	source := c.cfg.SourceFile

@@ -26,7 +26,7 @@ func (l *Link) syncSettings(ctx context.Context, nodeStamp api.SettingsStamp) (c
 	}
 
 	if err == nil {
-		err = store.Merge(resp.Envelope, livesettings.StateRemovals(resp.Removals))
+		err = store.Merge(resp.Envelope, livesettings.RemovalsFromAPI(resp.Removals))
 	}
 
 	if err != nil && ctx.Err() == nil {

@@ -78,7 +78,7 @@ func (h handler) handleGetSettings(c *route.Call) error {
 	return c.WritePrivateJSON(api.Settings{
 		State:    h.State(),
 		Envelope: snapshot.Document.Raw,
-		Removals: livesettings.APIRemovals(snapshot.Removals),
+		Removals: livesettings.RemovalsToAPI(snapshot.Removals),
 	})
 }
 
@@ -94,7 +94,7 @@ func (h handler) handlePublish(c *route.Call) error {
 
 		// Anybody may send a document that is missing from the backup. Only a newly signed one
 		// shows that the key directory has seen the restore.
-		if doc.Issued >= h.localStore.CreatedAt() {
+		if doc.Issued >= h.localStore.LocalCopyCreatedAt() {
 			h.acknowledgedBackupTime.Store(int64(h.lastComparison.Load().clusterSettings.RestoredBackupTime))
 		}
 	}
@@ -112,8 +112,8 @@ func (h handler) handleRemove(c *route.Call) error {
 		return err
 	}
 
-	removals, err := h.localStore.Remove(req.NameOrDigest, c.Principal.Name)
-	if errors.Is(err, livesettings.ErrNoEntry) {
+	removals, err := h.localStore.RemoveAccessEntries(req.NameOrDigest, c.Principal.Name)
+	if errors.Is(err, livesettings.ErrNoAccessEntry) {
 		return errNoAccessEntry
 	}
 
@@ -125,7 +125,7 @@ func (h handler) handleRemove(c *route.Call) error {
 		return err
 	}
 
-	return c.WritePrivateJSON(api.RemovalResponse{Removals: livesettings.APIRemovals(removals), State: h.State()})
+	return c.WritePrivateJSON(api.RemovalResponse{Removals: livesettings.RemovalsToAPI(removals), State: h.State()})
 }
 
 // propagateChange replicates a change and sends it to the other members, unless changeErr shows

@@ -162,7 +162,7 @@ func (s *Service) reconcile() error {
 func (s *Service) runReconcileLoop(ctx context.Context) error {
 	for {
 		stateChangedCh := s.host.RegistryReader.Changed()
-		settingsReplacedCh := s.localStore.Current().Replaced
+		settingsReplacedCh := s.localStore.Current().ReplacedCh
 		if err := s.reconcile(); err != nil && ctx.Err() == nil {
 			s.log.Warn("reading the replicated province settings", "error", err)
 		}
@@ -188,7 +188,7 @@ func (s *Service) proposeUnreplicated(ctx context.Context) error {
 
 	comparison := s.lastComparison.Load()
 	command := comparison.unreplicatedSettings
-	if backupTime := comparison.clusterSettings.RestoredBackupTime; s.localStore.HasCopyOlderThan(backupTime) ||
+	if backupTime := comparison.clusterSettings.RestoredBackupTime; s.localStore.HasLocalCopyOlderThan(backupTime) ||
 		int64(backupTime) == s.acknowledgedBackupTime.Load() {
 		command.ReconciledBackupTime = backupTime
 	}
@@ -248,7 +248,7 @@ func (s *Service) runExchangeLoop(ctx context.Context) error {
 		}))
 
 		select {
-		case <-snapshot.Replaced:
+		case <-snapshot.ReplacedCh:
 		case <-time.After(exchangeInterval):
 		case <-ctx.Done():
 		}

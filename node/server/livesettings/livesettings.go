@@ -33,16 +33,17 @@ import (
 )
 
 var (
-	// ErrNoEntry is returned when the document in force has no entry with the given name or digest.
-	ErrNoEntry = errors.New("no such access entry")
+	// ErrNoAccessEntry is returned when the document in force has no entry with the given name or
+	// digest.
+	ErrNoAccessEntry = errors.New("no such access entry")
 	// ErrNotSaved is returned for a change that is in force, but would not outlast a restart. Save
 	// tries again.
 	ErrNotSaved = errors.New("cannot save the province settings")
 )
 
-// UnusableSettings is the placeholder in api.SettingsStamp.Restart for shared settings that
-// Config.Apply has refused.
-const UnusableSettings = "settings that it cannot use (see its log before you restart it)"
+// UnusableSettingsPlaceholder is the placeholder in api.SettingsStamp.Restart for shared settings
+// that Config.ApplySharedSettings has refused.
+const UnusableSettingsPlaceholder = "settings that it cannot use (see its log before you restart it)"
 
 // A Snapshot is what is in force at one time. It must not be changed.
 type Snapshot struct {
@@ -53,7 +54,7 @@ type Snapshot struct {
 	Stamp     api.SettingsStamp
 	ChangedAt trust.Time // when the stamp last changed, or the startup time
 
-	Replaced chan struct{} // closed when another snapshot is in force
+	ReplacedCh chan struct{} // closed when another snapshot is in force
 }
 
 // A Store holds the settings in force. It is safe for concurrent use.
@@ -63,7 +64,7 @@ type Store struct {
 
 	baseConfig, startupConfig *config.Config // without the shared settings, and with the shared settings as of startup
 	pin                       settings.Pin   // its key is nil without settingsKey
-	createdAt                 trust.Time     // see localCopy.Created
+	localCopyCreatedAt        trust.Time     // see localCopy.Created
 	hadLocalCopy              bool           // at the time of Open
 	clock                     func() time.Time
 	log                       *slog.Logger
@@ -84,8 +85,8 @@ func (s *Store) SignerID() trust.Digest {
 	return sm3.Sum(fmt.Append(nil, s.baseConfig.SettingsKey, " ", s.pin.ClusterID))
 }
 
-// CreatedAt returns the time from which this machine has kept its own copy.
-func (s *Store) CreatedAt() trust.Time { return s.createdAt }
+// LocalCopyCreatedAt returns the time from which this machine has kept its own copy.
+func (s *Store) LocalCopyCreatedAt() trust.Time { return s.localCopyCreatedAt }
 
 func (s *Store) now() trust.Time { return trust.TimeOf(s.clock()) }
 
@@ -106,8 +107,9 @@ func (s *Store) verify(raw []byte) (*settings.SignedDocument, error) {
 	return settings.Verify(raw, s.pin)
 }
 
-// Check returns a refusal for a document that the pinned key has not signed for this cluster.
-func (s *Store) Check(raw []byte) error {
+// CheckSignature returns a refusal for a document that the pinned key has not signed for this
+// cluster.
+func (s *Store) CheckSignature(raw []byte) error {
 	_, err := settings.Verify(raw, s.pin)
 	return err
 }
@@ -136,8 +138,8 @@ func (s *Store) configFor(doc *settings.SignedDocument) (*config.Config, error) 
 }
 
 // Accept puts the document of a client's request in force, and returns it unless it was in force
-// already. Refusals: those of settings.Verify, UnknownKey, Rollback, Equivocation, api.LocksOut.
-// Error: ErrNotSaved.
+// already. Refusals: those of settings.Verify, UnknownKey, Rollback, Equivocation,
+// api.CodeLocksOut. Error: ErrNotSaved.
 func (s *Store) Accept(raw []byte, request *http.Request) (*settings.SignedDocument, error) {
 	doc, err := s.verify(raw)
 	if err != nil {
@@ -154,7 +156,7 @@ func (s *Store) Accept(raw []byte, request *http.Request) (*settings.SignedDocum
 
 	switch currentDoc := s.Current().Document; {
 	case doc.Digest == currentDoc.Digest:
-		return nil, s.save()
+		return nil, s.saveLocked()
 	case doc.Number < currentDoc.Number:
 		return nil, trust.Refuse(
 			trust.Rollback,
@@ -173,7 +175,7 @@ func (s *Store) Accept(raw []byte, request *http.Request) (*settings.SignedDocum
 		return nil, err
 	}
 
-	return doc, s.merge(doc, nil)
+	return doc, s.mergeLocked(doc, nil)
 }
 
 // checkSenderNotLockedOut refuses settings that would prevent their sender from sending a
@@ -186,21 +188,21 @@ func (s *Store) checkSenderNotLockedOut(request *http.Request, newAPI config.API
 	}
 
 	// api.allow applies at once, but api.trustedProxies only at the next start.
-	sender := s.startupConfig.API.Proxies().ClientAddr(request).String()
-	if !filter.Allows(sender) {
+	senderAddr := s.startupConfig.API.Proxies().ClientAddr(request).String()
+	if !filter.Allows(senderAddr) {
 		return trust.Refuse(
 			api.CodeLocksOut,
 			"api.allow would lock out %s, the address that sent these settings; correct settings.yaml and run `hutong province publish`. If this is intended, run `hutong province publish --out FILE`, and then `hutong province publish FILE` from an address that stays allowed",
-			sender,
+			senderAddr,
 		)
 	}
 
-	senderAfterRestart := newAPI.Proxies().ClientAddr(request).String()
-	if !filter.Allows(senderAfterRestart) {
+	senderAddrAfterRestart := newAPI.Proxies().ClientAddr(request).String()
+	if !filter.Allows(senderAddrAfterRestart) {
 		return trust.Refuse(
 			api.CodeLocksOut,
 			"after a restart, api.trustedProxies would make these settings appear to come from %s, which api.allow locks out; correct settings.yaml and run `hutong province publish`. If this is intended, bypass the proxy by publishing with a node's own address in --node",
-			senderAfterRestart,
+			senderAddrAfterRestart,
 		)
 	}
 
@@ -210,28 +212,28 @@ func (s *Store) checkSenderNotLockedOut(request *http.Request, newAPI config.API
 // Merge adds whatever another copy of the settings has and this copy is missing. raw may be empty.
 // If raw is refused, the removals are still applied.
 func (s *Store) Merge(raw []byte, removals []state.Removal) (err error) {
-	var d *settings.SignedDocument
+	var doc *settings.SignedDocument
 	if len(raw) > 0 {
-		d, err = s.verify(raw)
+		doc, err = s.verify(raw)
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	return errors.Join(err, s.merge(d, removals))
+	return errors.Join(err, s.mergeLocked(doc, removals))
 }
 
-// Remove removes the entries with the given name or digest, and returns their removals. Errors:
-// ErrNoEntry, ErrNotSaved.
-func (s *Store) Remove(nameOrDigest, removedBy string) ([]state.Removal, error) {
+// RemoveAccessEntries removes the entries with the given name or digest, and returns their
+// removals. Errors: ErrNoAccessEntry, ErrNotSaved.
+func (s *Store) RemoveAccessEntries(nameOrDigest, removedBy string) ([]state.Removal, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	var removals []state.Removal
-	matchedEntries := map[string]bool{}
+	matchedEntryIDs := map[string]bool{}
 	for _, p := range s.Current().Document.Access {
 		if p.Name == nameOrDigest || p.Digest == nameOrDigest {
-			matchedEntries[p.EntryID()] = true
+			matchedEntryIDs[p.EntryID()] = true
 			removals = append(removals, state.Removal{
 				Entry:     p.EntryID(),
 				Name:      truncateRemovalText(p.Name),
@@ -242,12 +244,12 @@ func (s *Store) Remove(nameOrDigest, removedBy string) ([]state.Removal, error) 
 	}
 
 	if removals == nil {
-		return nil, ErrNoEntry
+		return nil, ErrNoAccessEntry
 	}
 
-	err := s.merge(nil, removals)
+	err := s.mergeLocked(nil, removals)
 	return slices.DeleteFunc(slices.Clone(s.Current().Removals), func(r state.Removal) bool {
-		return !matchedEntries[r.Entry]
+		return !matchedEntryIDs[r.Entry]
 	}), err
 }
 
@@ -255,9 +257,9 @@ func truncateRemovalText(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), state.MaxRemovalTextBytes)], "")
 }
 
-// merge applies the changes before it saves them, so that a failing disk does not keep a removed
-// token in force. doc may be nil. The caller holds mu.
-func (s *Store) merge(doc *settings.SignedDocument, removals []state.Removal) error {
+// mergeLocked applies the changes before it saves them, so that a failing disk does not keep a
+// removed token in force. doc may be nil. The caller holds mu.
+func (s *Store) mergeLocked(doc *settings.SignedDocument, removals []state.Removal) error {
 	old := s.Current()
 	next := *old
 	if doc != nil && doc.Number > old.Document.Number {
@@ -267,13 +269,13 @@ func (s *Store) merge(doc *settings.SignedDocument, removals []state.Removal) er
 
 	next.Removals = state.MergeRemovals(old.Removals, removals)
 	if next.Document != old.Document || !slices.Equal(next.Removals, old.Removals) {
-		s.apply(&next)
+		s.installSnapshot(&next)
 		s.isDirty = true
 		s.log.Info("province settings are in force",
 			"number", next.Stamp.Number, "removals", len(next.Removals), "restartFor", next.Stamp.Restart)
 	}
 
-	return s.save()
+	return s.saveLocked()
 }
 
 // reconfigure sets the configuration of next from its document, and names the settings that must
@@ -283,7 +285,7 @@ func (s *Store) reconfigure(next *Snapshot) {
 	newConfig, err := s.configFor(next.Document)
 	if err != nil {
 		s.log.Error("keeping the earlier shared settings", "error", err)
-		next.Stamp.Restart = []string{UnusableSettings}
+		next.Stamp.Restart = []string{UnusableSettingsPlaceholder}
 		return
 	}
 
@@ -298,45 +300,45 @@ func (s *Store) reconfigure(next *Snapshot) {
 	next.Stamp.Restart = cfg.SharedSettings().Differences(newConfig.SharedSettings())
 }
 
-// apply completes next and puts it in force.
-func (s *Store) apply(next *Snapshot) {
+// installSnapshot completes next and puts it in force.
+func (s *Store) installSnapshot(next *Snapshot) {
 	doc := next.Document
 	apiConfig := next.Config.API
-	next.Access = settings.RemainingEntries(doc.Access, APIRemovals(next.Removals))
+	next.Access = settings.RemainingEntries(doc.Access, RemovalsToAPI(next.Removals))
 	next.Stamp.Number = doc.Number
 	next.Stamp.Digest = doc.Digest
-	next.Stamp.Removals = digestOfRemoved(doc.Access, next.Access)
+	next.Stamp.Removals = removedEntriesDigest(doc.Access, next.Access)
 	next.ChangedAt = s.now()
-	next.Replaced = make(chan struct{})
+	next.ReplacedCh = make(chan struct{})
 	s.Tokens.Set(
 		access.SettingsInfo{Number: doc.Number, Digest: doc.Digest, MachineTokensOnly: apiConfig.MachineTokensOnly},
 		next.Access,
 	)
 	// package config has checked the ranges
 	_ = s.AddressFilter.SetRules(apiConfig.Allow, apiConfig.Rate.PerSecond, apiConfig.Rate.Burst)
-	close(s.current.Swap(next).Replaced)
+	close(s.current.Swap(next).ReplacedCh)
 }
 
-// digestOfRemoved returns zero if nothing is removed. remaining is a subsequence of listed.
-func digestOfRemoved(listed, remaining []access.Principal) trust.Digest {
-	var text []byte
+// removedEntriesDigest returns zero if nothing is removed. remaining is a subsequence of listed.
+func removedEntriesDigest(listed, remaining []access.Principal) trust.Digest {
+	var removedIDs []byte
 	for _, p := range listed {
 		if len(remaining) > 0 && remaining[0].Digest == p.Digest {
 			remaining = remaining[1:]
 		} else {
-			text = append(text, p.EntryID()+"\n"...)
+			removedIDs = append(removedIDs, p.EntryID()+"\n"...)
 		}
 	}
 
-	if text == nil {
+	if removedIDs == nil {
 		return trust.Digest{}
 	}
 
-	return sm3.Sum(text)
+	return sm3.Sum(removedIDs)
 }
 
-// APIRemovals converts removals to their API form.
-func APIRemovals(removals []state.Removal) []api.Removal {
+// RemovalsToAPI converts removals to their API form.
+func RemovalsToAPI(removals []state.Removal) []api.Removal {
 	converted := make([]api.Removal, len(removals))
 	for i, r := range removals {
 		converted[i] = api.Removal{Entry: r.Entry, Name: r.Name, By: r.RemovedBy, At: r.RemovedAt}
@@ -345,8 +347,8 @@ func APIRemovals(removals []state.Removal) []api.Removal {
 	return converted
 }
 
-// StateRemovals is the inverse of APIRemovals.
-func StateRemovals(removals []api.Removal) (converted []state.Removal) {
+// RemovalsFromAPI is the inverse of RemovalsToAPI.
+func RemovalsFromAPI(removals []api.Removal) (converted []state.Removal) {
 	for _, r := range removals {
 		converted = append(
 			converted,

@@ -53,7 +53,7 @@ func Open(cfg *config.Config, clock func() time.Time, log *slog.Logger) (s *Stor
 		clock:      clock,
 		log:        cmp.Or(log, slog.New(slog.DiscardHandler)),
 	}
-	s.current.Store(&Snapshot{Document: new(settings.SignedDocument), Replaced: make(chan struct{})})
+	s.current.Store(&Snapshot{Document: new(settings.SignedDocument), ReplacedCh: make(chan struct{})})
 	snapshot := *s.Current()
 	if cfg.SettingsKey != "" {
 		if err := s.load(&snapshot); err != nil {
@@ -70,7 +70,7 @@ func Open(cfg *config.Config, clock func() time.Time, log *slog.Logger) (s *Stor
 	}
 
 	snapshot.Config = s.startupConfig
-	s.apply(&snapshot)
+	s.installSnapshot(&snapshot)
 	return s, nil
 }
 
@@ -102,14 +102,14 @@ func (s *Store) load(snapshot *Snapshot) error {
 		return err
 	}
 
-	snapshot.Removals = state.MergeRemovals(StateRemovals(storedCopy.Removals), nil)
-	s.createdAt = s.now()
+	snapshot.Removals = state.MergeRemovals(RemovalsFromAPI(storedCopy.Removals), nil)
+	s.localCopyCreatedAt = s.now()
 	s.isDirty = true
 
 	// Verification fails if there is no copy or the settings key has been replaced.
 	if d, err := s.verify(storedCopy.Envelope); err == nil {
 		snapshot.Document = d
-		s.createdAt = storedCopy.Created
+		s.localCopyCreatedAt = storedCopy.Created
 		s.hadLocalCopy = true
 	}
 
@@ -136,40 +136,40 @@ func (s *Store) load(snapshot *Snapshot) error {
 }
 
 // readLocalCopy returns the zero value if there is no file.
-func readLocalCopy(path string) (f localCopy, _ error) {
+func readLocalCopy(path string) (storedCopy localCopy, _ error) {
 	raw, err := os.ReadFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		return f, fmt.Errorf("reading the local copy of the province settings: %w; run this as the node's user", err)
-	case strictjson.Unmarshal(raw, &f) != nil:
-		return f, fmt.Errorf("%s is corrupt; delete it, and the other nodes will supply the province settings again",
+		return storedCopy, fmt.Errorf("reading the local copy of the province settings: %w; run this as the node's user", err)
+	case strictjson.Unmarshal(raw, &storedCopy) != nil:
+		return storedCopy, fmt.Errorf("%s is corrupt; delete it, and the other nodes will supply the province settings again",
 			path)
 	}
 
-	return f, nil
+	return storedCopy, nil
 }
 
-// HasCopyOlderThan reports whether this machine has a local copy that was created before
+// HasLocalCopyOlderThan reports whether this machine has a local copy that was created before
 // backupTime, and so can supply what a backup taken at that time is missing.
-func (s *Store) HasCopyOlderThan(backupTime trust.Time) bool {
-	return s.hadLocalCopy && s.createdAt < backupTime
+func (s *Store) HasLocalCopyOlderThan(backupTime trust.Time) bool {
+	return s.hadLocalCopy && s.localCopyCreatedAt < backupTime
 }
 
 // Save writes the local copy unless it is up to date. The error wraps ErrNotSaved.
 func (s *Store) Save() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.save()
+	return s.saveLocked()
 }
 
-func (s *Store) save() error {
+func (s *Store) saveLocked() error {
 	if !s.isDirty {
 		return nil
 	}
 
 	snapshot := s.Current()
-	raw, err := strictjson.Marshal(localCopy{s.createdAt, snapshot.Document.Raw, APIRemovals(snapshot.Removals)})
+	raw, err := strictjson.Marshal(localCopy{s.localCopyCreatedAt, snapshot.Document.Raw, RemovalsToAPI(snapshot.Removals)})
 	if err == nil {
 		err = atomicfile.Replace(LocalCopyPath(s.baseConfig), raw, func(string) error { return nil })
 	}

@@ -269,7 +269,7 @@ published data from the other provinces.`
 		}
 
 		storedSettings, err := livesettings.Open(cfg, nil, nil)
-		out.OldAccess = err != nil || !storedSettings.HasCopyOlderThan(out.Made)
+		out.OldAccess = err != nil || !storedSettings.HasLocalCopyOlderThan(out.Made)
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s now has the state of %s as of %s, at entry %d; %s\n",
 				out.DataDir, out.Province, out.Made, out.Index, recoveryNote(opts.NoOtherProvince))
