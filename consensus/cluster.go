@@ -56,7 +56,7 @@ func (c *Cluster) TransferLeader(ctx context.Context, id string) error {
 // GiveUpOnProvince lets the current recovery finish without a response from the given province.
 // Published changes that only that province has are then lost. Refusals: UnknownProvince,
 // ForeignProvince (if it is the local province), state.Conflict (if the cluster is not recovering).
-func (c *Cluster) GiveUp(ctx context.Context, province trust.Province) error {
+func (c *Cluster) GiveUpOnProvince(ctx context.Context, province trust.Province) error {
 	return c.registry.write(ctx, members.GiveUpRequest{Province: province})
 }
 

@@ -107,7 +107,7 @@ func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 			}
 		}
 
-		wantCode(t, "GiveUp(own) outside a recovery", c.leader().Cluster().GiveUp(t.Context(), own), state.Conflict)
+		wantCode(t, "GiveUp(own) outside a recovery", c.leader().Cluster().GiveUpOnProvince(t.Context(), own), state.Conflict)
 	})
 }
 
@@ -167,13 +167,13 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 				return u != nil && strings.HasPrefix(u.Problem, step.awaited)
 			})
 
-			if err := c.follower().Cluster().GiveUp(t.Context(), step.giveUp); err != nil {
+			if err := c.follower().Cluster().GiveUpOnProvince(t.Context(), step.giveUp); err != nil {
 				t.Fatal(err)
 			}
 		}
 
 		c.awaitRecovery()
-		wantCode(t, "GiveUp() after the recovery", c.leader().Cluster().GiveUp(t.Context(), second), state.Conflict)
+		wantCode(t, "GiveUp() after the recovery", c.leader().Cluster().GiveUpOnProvince(t.Context(), second), state.Conflict)
 		c.checkEqual()
 	})
 }

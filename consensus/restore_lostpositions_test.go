@@ -77,7 +77,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 					return u != nil && strings.Contains(u.Problem, "has truncated published leaves")
 				})
 
-				if err := m.Cluster().GiveUp(t.Context(), own); err != nil {
+				if err := m.Cluster().GiveUpOnProvince(t.Context(), own); err != nil {
 					t.Fatal(err)
 				}
 

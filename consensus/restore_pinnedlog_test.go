@@ -77,7 +77,7 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 					})
 				}
 
-				if err := m.Cluster().GiveUp(t.Context(), foreign); err != nil {
+				if err := m.Cluster().GiveUpOnProvince(t.Context(), foreign); err != nil {
 					t.Fatal(err)
 				}
 

@@ -79,10 +79,10 @@ func (a *federationAdapter) unlistedNodeWarning(view *registry.View) string {
 }
 
 // Provinces returns the state of the exchange with each province.
-func (a *federationAdapter) Provinces() []operate.ProvinceSync {
-	var provinces []operate.ProvinceSync
+func (a *federationAdapter) Provinces() []operate.ProvinceSyncState {
+	var provinces []operate.ProvinceSyncState
 	for _, status := range a.Status() {
-		syncState := operate.ProvinceSync{
+		syncState := operate.ProvinceSyncState{
 			Province:      status.Province,
 			LastError:     status.LastError,
 			LastErrorAt:   status.LastErrorAt,

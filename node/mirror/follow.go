@@ -189,7 +189,7 @@ func (m *Mirror) watchCatchUp(ctx context.Context) error {
 // done.
 func (m *Mirror) watchClock(ctx context.Context) error {
 	for prevReason := ""; delay.Sleep(ctx, time.Second) == nil; {
-		reason := m.ClockDoubt()
+		reason := m.ClockDoubtReason()
 		if reason != "" && prevReason == "" {
 			m.server.Log.Error("the clock is in doubt, so verdicts are indeterminate", "error", reason)
 		} else if reason == "" && prevReason != "" {

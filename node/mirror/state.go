@@ -44,7 +44,7 @@ func isDisconnected(status files.Status) bool {
 }
 
 // ClockDoubtReason returns why the mirror's clock is in doubt, or "".
-func (m *Mirror) ClockDoubt() string { return m.clockWatch.doubtReason() }
+func (m *Mirror) ClockDoubtReason() string { return m.clockWatch.doubtReason() }
 
 // Warnings returns the problems that need an operator but leave the mirror ready.
 func (m *Mirror) Warnings() (warnings []string) {
@@ -111,7 +111,7 @@ func (c metricsCollector) Collect(out chan<- prometheus.Metric) {
 	for condition, isActive := range map[string]bool{
 		"catching-up":    state.CatchingUp,
 		"disconnected":   state.LastError != "",
-		"clock-in-doubt": c.mirror.ClockDoubt() != "",
+		"clock-in-doubt": c.mirror.ClockDoubtReason() != "",
 		"disk-full":      c.mirror.registry.Health().DiskProblem != "",
 		"home-failing":   c.mirror.homeLink.Warnings() != nil,
 	} {

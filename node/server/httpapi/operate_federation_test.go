@@ -21,8 +21,8 @@ func (onePeer) ConnectedPeerCount() int { return 1 }
 
 func (onePeer) DisagreeingProvinces() (refusing, ahead []trust.Province) { return nil, nil }
 
-func (onePeer) Provinces() []operate.ProvinceSync {
-	return []operate.ProvinceSync{{
+func (onePeer) Provinces() []operate.ProvinceSyncState {
+	return []operate.ProvinceSyncState{{
 		Province:    sample.Code,
 		Source:      "12D3KooWsource",
 		LastError:   "rollback: head 3, below 4",

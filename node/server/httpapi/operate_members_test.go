@@ -67,7 +67,7 @@ func (c *cluster) Versions(context.Context) (consensus.ClusterVersions, error) {
 	return consensus.ClusterVersions{InForce: 1, Nodes: []consensus.NodeVersion{{ID: "n1", Newest: 1}}}, c.err
 }
 
-func (c *cluster) GiveUp(context.Context, trust.Province) error { return c.note("give-up") }
+func (c *cluster) GiveUpOnProvince(context.Context, trust.Province) error { return c.note("give-up") }
 
 func (c *cluster) AcknowledgeLoss(context.Context, trust.Time, string) error { return c.note("loss") }
 
@@ -94,7 +94,7 @@ func TestMembers(t *testing.T) {
 	c := &cluster{}
 	f := w.NewServerWith(t, func(cfg *apitest.Config) {
 		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-		cfg.OperateConfig.Members = c
+		cfg.OperateConfig.Membership = c
 	})
 
 	post := func(path, token, body string) apitest.Request {
@@ -181,7 +181,7 @@ func TestJoin(t *testing.T) {
 	c := &cluster{}
 	f := w.NewServerWith(t, func(cfg *apitest.Config) {
 		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-		cfg.OperateConfig.Members = c
+		cfg.OperateConfig.Membership = c
 	})
 
 	send := apitest.Request{

@@ -32,7 +32,7 @@ func TestOverload(t *testing.T) {
 		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 		cfg.IssuingConfig.StatusLog = writer
 		cfg.Lists = writer
-		cfg.OperateConfig.Members = busyCluster{err: busy}
+		cfg.OperateConfig.Membership = busyCluster{err: busy}
 	})
 
 	_, handle := apitest.Issue(t, w.SigningIssuer)
@@ -145,7 +145,7 @@ func fill(t *testing.T, quota *route.BodyQuota, n int) (release func()) {
 
 // A busyCluster rejects the changes of its members.
 type busyCluster struct {
-	operate.Members
+	operate.Membership
 	err error
 }
 

@@ -25,25 +25,25 @@ type BackupState struct {
 
 // A backupWriter writes backups and remembers the last complete one in a file.
 type backupWriter struct {
-	path  string
-	write func(io.Writer) (backup.Label, error)
-	now   func() trust.Time
-	log   *slog.Logger
+	statePath   string
+	writeBackup func(io.Writer) (backup.Label, error)
+	now         func() trust.Time
+	log         *slog.Logger
 
 	mu    sync.Mutex
 	state BackupState
 }
 
-// newBackupWriter returns a backupWriter whose state is read from path. A missing or corrupt file
-// counts as no backup.
+// newBackupWriter returns a backupWriter whose state is read from statePath. A missing or corrupt
+// file counts as no backup.
 func newBackupWriter(
-	path string,
-	write func(io.Writer) (backup.Label, error),
+	statePath string,
+	writeBackup func(io.Writer) (backup.Label, error),
 	now func() trust.Time,
 	log *slog.Logger,
 ) *backupWriter {
-	writer := &backupWriter{path: path, write: write, now: now, log: log}
-	if data, err := os.ReadFile(path); err != nil || json.Unmarshal(data, &writer.state) != nil {
+	writer := &backupWriter{statePath: statePath, writeBackup: writeBackup, now: now, log: log}
+	if data, err := os.ReadFile(statePath); err != nil || json.Unmarshal(data, &writer.state) != nil {
 		writer.state = BackupState{}
 	}
 
@@ -59,7 +59,7 @@ func (b *backupWriter) State() BackupState {
 
 // WriteBackup writes a backup to w and records it if it is complete. Calls must not overlap.
 func (b *backupWriter) WriteBackup(w io.Writer) (backup.Label, error) {
-	label, err := b.write(progressWriter{w, b})
+	label, err := b.writeBackup(progressWriter{w, b})
 
 	b.mu.Lock()
 	size := b.state.SendingBytes
@@ -83,7 +83,7 @@ func (b *backupWriter) recordBackup(size int64) {
 	b.mu.Unlock()
 
 	data, _ := json.Marshal(newState) // cannot fail
-	if err := atomicfile.Replace(b.path, data, func(string) error { return nil }); err != nil {
+	if err := atomicfile.Replace(b.statePath, data, func(string) error { return nil }); err != nil {
 		b.log.Warn("recording a backup", "error", err) // the backup itself is good
 	}
 }

@@ -26,33 +26,34 @@ const (
 // A doubtMonitor counts the subjects whose status is in doubt, for the operator. Verdicts do not
 // depend on it.
 type doubtMonitor struct {
-	source         *state.ViewSource
-	gauge          *prometheus.GaugeVec
-	log            *slog.Logger
-	counts         map[trust.Province]doubtCount // owned by run
-	latestWarnings atomic.Pointer[[]string]
+	registryReader   *state.ViewSource
+	gauge            *prometheus.GaugeVec
+	log              *slog.Logger
+	countsByProvince map[trust.Province]doubtCount // owned by run
+	latestWarnings   atomic.Pointer[[]string]
 }
 
 // A doubtCount is the last count of one province, and the state that it covers.
 type doubtCount struct {
 	subjectCount int
-	cause        doubtCause
+	inputs       doubtInputs
 	logRoot      trust.Digest
 }
 
-// A doubtCause changes whenever an additional subject may have come into doubt.
-type doubtCause struct {
-	listDigest       trust.Digest
-	epoch, truncated uint64
-	ignoredLeafCount int
+// doubtInputs is the part of a province's state that changes whenever an additional subject may
+// have come into doubt.
+type doubtInputs struct {
+	listDigest                 trust.Digest
+	epoch, truncatedEventCount uint64
+	ignoredLeafCount           int
 }
 
-func newDoubtMonitor(source *state.ViewSource, factory promauto.Factory, log *slog.Logger) *doubtMonitor {
+func newDoubtMonitor(registryReader *state.ViewSource, factory promauto.Factory, log *slog.Logger) *doubtMonitor {
 	gauge := factory.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "hutong_statuses_in_doubt",
 		Help: "Subjects with an adverse event that no longer counts and that the authority has not settled.",
 	}, []string{"province"})
-	return &doubtMonitor{source: source, gauge: gauge, log: log, counts: map[trust.Province]doubtCount{}}
+	return &doubtMonitor{registryReader: registryReader, gauge: gauge, log: log, countsByProvince: map[trust.Province]doubtCount{}}
 }
 
 func (m *doubtMonitor) run(ctx context.Context) error {
@@ -69,7 +70,7 @@ func (m *doubtMonitor) run(ctx context.Context) error {
 }
 
 func (m *doubtMonitor) recount(ctx context.Context) error {
-	tx := m.source.ReadTx()
+	tx := m.registryReader.ReadTx()
 	defer tx.Close()
 
 	db, err := tx.StoreView()
@@ -80,23 +81,23 @@ func (m *doubtMonitor) recount(ctx context.Context) error {
 	var warnings []string
 	for _, province := range tx.View.ProvinceCodes() {
 		p := tx.View.Provinces[province]
-		prevCount := m.counts[province]
+		prevCount := m.countsByProvince[province]
 		if p.List == nil {
 			continue
 		}
 
 		newCount := doubtCount{
 			prevCount.subjectCount,
-			doubtCause{p.List.Digest, p.Entry.Epoch, p.TruncatedEventCount, len(p.IgnoredLeaves)},
+			doubtInputs{p.List.Digest, p.Entry.Epoch, p.TruncatedEventCount, len(p.IgnoredLeaves)},
 			p.Log.Root,
 		}
-		if newCount.cause != prevCount.cause || (prevCount.subjectCount > 0 && newCount.logRoot != prevCount.logRoot) {
+		if newCount.inputs != prevCount.inputs || (prevCount.subjectCount > 0 && newCount.logRoot != prevCount.logRoot) {
 			if newCount.subjectCount, err = state.CountSubjectsInDoubt(db, p, ctx.Err); err != nil {
 				return err
 			}
 		}
 
-		m.counts[province] = newCount
+		m.countsByProvince[province] = newCount
 		m.gauge.WithLabelValues(string(province)).Set(float64(newCount.subjectCount))
 		if newCount.subjectCount > 0 && p.Entry.Status == national.Admitted { // otherwise no new statement would arrive
 			warnings = append(

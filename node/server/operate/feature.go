@@ -15,17 +15,17 @@ import (
 )
 
 // Feature serves the routes of h, and warns of cfg.Deadlines in the log and the metrics. It takes
-// Metrics and TLCP from the host, and on a node also Members and Health.
+// Metrics and TLCP from the host, and on a node also Membership and Health.
 func (h *Handler) Feature(cfg Config) feature.Feature {
 	var host *feature.Host
 	return feature.Feature{
 		Open: func(openedHost *feature.Host) error {
 			host = openedHost
-			h.keyIDs = keyIDs(&openedHost.Keys)
+			h.keyIDs = collectKeyIDs(&openedHost.Keys)
 			cfg.Metrics = promhttp.HandlerFor(host.Metrics, promhttp.HandlerOpts{})
 			cfg.TLCP = host.APITLCPConfig()
 			if r := host.Registry; r != nil {
-				cfg.Members = membership{r.Cluster(), cfg.Records}
+				cfg.Membership = clusterMembership{r.Cluster(), cfg.UsageRecords}
 				cfg.Health = r
 			}
 
@@ -36,7 +36,7 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 			h.cfg = cfg
 			return h.Routes()
 		},
-		Calls: []feature.CallHandler{feature.NewCallHandler(callClaims, h.handleClaims)},
+		Calls: []feature.CallHandler{feature.NewCallHandler(callPeerClaims, h.handlePeerClaims)},
 		Run: func(ctx context.Context) error {
 			watchDeadlines := func(ctx context.Context) error { return expiry.Watch(ctx, cfg.Deadlines, host.Now, host.Log) }
 			if host.Registry == nil { // a mirror publishes nothing
@@ -46,18 +46,18 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 			// This is not done in Open, because the gauge and the peer-claims call need the routes
 			// and the other features.
 			h.isRunning.Store(true)
-			if err := host.Metrics.Register(h.standingGauge()); err != nil {
+			if err := host.Metrics.Register(h.newStandingGauge()); err != nil {
 				return err
 			}
 
-			followClaims := func(ctx context.Context) error { return h.followClaims(ctx, host.Members) }
-			return feature.RunAll(ctx, watchDeadlines, followClaims)
+			pollPeerClaims := func(ctx context.Context) error { return h.pollPeerClaims(ctx, host.Members) }
+			return feature.RunAll(ctx, watchDeadlines, pollPeerClaims)
 		},
 	}
 }
 
-// keyIDs returns api.NodeState.Keys.
-func keyIDs(keys *feature.Keys) (ids []trust.Digest) {
+// collectKeyIDs returns api.NodeState.Keys.
+func collectKeyIDs(keys *feature.Keys) (ids []trust.Digest) {
 	if keys.Operator != nil {
 		ids = append(ids, trust.Digest(keys.Operator.Public().ID()))
 	}
@@ -79,14 +79,14 @@ type UsageRecords interface {
 	Backup(ctx context.Context) *backup.UsageRecords
 }
 
-// membership implements Members.
-type membership struct {
+// clusterMembership implements Membership.
+type clusterMembership struct {
 	*consensus.Cluster
-	records UsageRecords // nil if usage records are disabled
+	usageRecords UsageRecords // nil if usage records are disabled
 }
 
 // Nodes returns the members of the cluster.
-func (m membership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {
+func (m clusterMembership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {
 	nodes := []api.ClusterNode{}
 	for _, member := range m.Members(ctx) {
 		node := api.ClusterNode{
@@ -115,12 +115,12 @@ func (m membership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {
 
 // Remove removes a member after it has handed over its usage records. The handover may be
 // incomplete only if loseRecords is set.
-func (m membership) Remove(ctx context.Context, id string, force, loseRecords bool) error {
-	if m.records == nil {
+func (m clusterMembership) Remove(ctx context.Context, id string, force, loseRecords bool) error {
+	if m.usageRecords == nil {
 		return m.Cluster.Remove(ctx, id, force)
 	}
 
-	return m.records.HandOver(ctx, id, loseRecords, func() error {
+	return m.usageRecords.HandOver(ctx, id, loseRecords, func() error {
 		// Start a new timeout, because the handover may have used up the original one.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), route.ProposeTimeout)
 		defer cancel()

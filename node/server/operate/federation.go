@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A ProvinceSync is the state of the exchange with one province.
-type ProvinceSync struct {
+// A ProvinceSyncState is the state of the exchange with one province.
+type ProvinceSyncState struct {
 	Province  trust.Province `json:"province"`
 	Source    string         `json:"source,omitzero"` // peer id that the newest data came from
 	LastError string         `json:"lastError,omitzero"`
@@ -64,7 +64,7 @@ func (h *Handler) handleFederation(c *route.Call) error {
 func (h *Handler) federationProvince(
 	view *registry.View,
 	p *registry.Province,
-	syncState ProvinceSync,
+	syncState ProvinceSyncState,
 	now trust.Time,
 	isOperator bool,
 ) api.FederationProvince {
@@ -87,7 +87,7 @@ func (h *Handler) federationProvince(
 		Shrunk:         p.DroppedEntries,
 		NationalList:   state.NationalList,
 		Holds:          state.Holds,
-		FormatVersion:  h.formatVersion(view, p, syncState.Peers),
+		FormatVersion:  h.lowestFormatVersion(view, p, syncState.Peers),
 		RefusedAnchors: state.RefusedAnchors,
 		EndingAnchors:  expiringAnchors(p, now),
 		NotCovered:     p.List.SelectByFlags(list.FlagNoStatusCoverage).CountAccepted(0),
@@ -111,21 +111,21 @@ func (h *Handler) FormatVersions(v *registry.View) map[trust.Province]uint64 {
 	syncStates := h.syncStates()
 	for province, p := range v.Provinces {
 		if p.Entry != nil {
-			versions[province] = h.formatVersion(v, p, syncStates[province].Peers)
+			versions[province] = h.lowestFormatVersion(v, p, syncStates[province].Peers)
 		}
 	}
 
 	return versions
 }
 
-// formatVersion returns the lowest format version announced by the peers of a province. A peer's
-// version also covers the mirrors of its province.
-func (h *Handler) formatVersion(v *registry.View, p *registry.Province, peers []api.PeerState) uint64 {
+// lowestFormatVersion returns the lowest format version announced by the peers of a province. A
+// peer's version also covers the mirrors of its province.
+func (h *Handler) lowestFormatVersion(v *registry.View, p *registry.Province, peers []api.PeerState) uint64 {
 	lowest := uint64(0)
 	if p.IsLocal {
 		lowest = uint64(cmp.Or(v.MaxFormatVersion, national.NewestFormatVersion))
-		if h.cfg.Mirrors != nil {
-			for _, m := range h.cfg.Mirrors() {
+		if h.cfg.AdmittedMirrors != nil {
+			for _, m := range h.cfg.AdmittedMirrors() {
 				lowest = min(lowest, cmp.Or(m.FormatVersion, lowest))
 			}
 		}

@@ -14,11 +14,11 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// Members changes the membership of the cluster. A nil error means that the change is committed.
-type Members interface {
+// Membership changes the membership of the cluster. A nil error means that the change is committed.
+type Membership interface {
 	Nodes(ctx context.Context) ([]api.ClusterNode, error)
 	AddJoinToken(ctx context.Context, digest trust.Digest, expiresAt trust.Time) error
-	Join(ctx context.Context, token trust.Digest, m consensus.JoiningMember) error
+	Join(ctx context.Context, tokenDigest trust.Digest, member consensus.JoiningMember) error
 	Promote(ctx context.Context, id string, force bool) error
 	Demote(ctx context.Context, id string, force bool) error
 	Remove(ctx context.Context, id string, force, loseRecords bool) error
@@ -26,7 +26,7 @@ type Members interface {
 	Move(ctx context.Context, id, address string) error
 	Versions(ctx context.Context) (consensus.ClusterVersions, error)
 	FinalizeUpgrade(ctx context.Context) error
-	GiveUp(ctx context.Context, province trust.Province) error
+	GiveUpOnProvince(ctx context.Context, province trust.Province) error
 	AcknowledgeLoss(ctx context.Context, finishedAt trust.Time, acknowledgedBy string) error
 }
 
@@ -36,7 +36,7 @@ func (h *Handler) handleListMembers(c *route.Call) error {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	nodes, err := h.cfg.Members.Nodes(ctx)
+	nodes, err := h.cfg.Membership.Nodes(ctx)
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (h *Handler) handleVersions(c *route.Call) error {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	versions, err := h.cfg.Members.Versions(ctx)
+	versions, err := h.cfg.Membership.Versions(ctx)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (h *Handler) handleFinalizeUpgrade(c *route.Call) error {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	if err := h.cfg.Members.FinalizeUpgrade(ctx); err != nil {
+	if err := h.cfg.Membership.FinalizeUpgrade(ctx); err != nil {
 		return err
 	}
 
@@ -79,7 +79,7 @@ func (h *Handler) handleFinalizeUpgrade(c *route.Call) error {
 	return h.handleVersions(c)
 }
 
-func (h *Handler) handleGiveUp(c *route.Call) error {
+func (h *Handler) handleGiveUpOnProvince(c *route.Call) error {
 	var request api.GiveUpRequest
 	if err := c.ReadJSON(nil, maxMemberBodyBytes, &request); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (h *Handler) handleGiveUp(c *route.Call) error {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	if err := h.cfg.Members.GiveUp(ctx, request.Province); err != nil {
+	if err := h.cfg.Membership.GiveUpOnProvince(ctx, request.Province); err != nil {
 		return err
 	}
 
@@ -117,7 +117,7 @@ func (h *Handler) handleAcknowledgeLoss(c *route.Call) error {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	if err := h.cfg.Members.AcknowledgeLoss(ctx, request.Finished, c.Principal.Name); err != nil {
+	if err := h.cfg.Membership.AcknowledgeLoss(ctx, request.Finished, c.Principal.Name); err != nil {
 		return err
 	}
 
@@ -138,15 +138,15 @@ func (h *Handler) handleChangeMember(c *route.Call) (err error) {
 	c.Log.Info("changing the cluster membership", "change", change, "member", request.ID, "force", request.Force)
 	switch change {
 	case "promote":
-		err = h.cfg.Members.Promote(ctx, request.ID, request.Force)
+		err = h.cfg.Membership.Promote(ctx, request.ID, request.Force)
 	case "demote":
-		err = h.cfg.Members.Demote(ctx, request.ID, request.Force)
+		err = h.cfg.Membership.Demote(ctx, request.ID, request.Force)
 	case "remove":
-		err = h.cfg.Members.Remove(ctx, request.ID, request.Force, request.LoseRecords)
+		err = h.cfg.Membership.Remove(ctx, request.ID, request.Force, request.LoseRecords)
 	case "move":
-		err = h.cfg.Members.Move(ctx, request.ID, request.Address)
+		err = h.cfg.Membership.Move(ctx, request.ID, request.Address)
 	case "transfer-leader":
-		err = h.cfg.Members.TransferLeader(ctx, request.ID)
+		err = h.cfg.Membership.TransferLeader(ctx, request.ID)
 	default:
 		err = fmt.Errorf("unknown membership change %q", change)
 	}
@@ -164,8 +164,8 @@ func (h *Handler) handleCreateJoinToken(c *route.Call) error {
 		return err
 	}
 
-	if limit := int64(consensus.MaxJoinTokenLifetime / time.Second); request.Seconds < 1 || request.Seconds > limit {
-		return trust.Refuse(trust.Malformed, "seconds: must be between 1 and %d", limit)
+	if maxSeconds := int64(consensus.MaxJoinTokenLifetime / time.Second); request.Seconds < 1 || request.Seconds > maxSeconds {
+		return trust.Refuse(trust.Malformed, "seconds: must be between 1 and %d", maxSeconds)
 	}
 
 	ctx, cancel := c.ProposalContext()
@@ -173,7 +173,7 @@ func (h *Handler) handleCreateJoinToken(c *route.Call) error {
 
 	token, digest := access.NewToken()
 	response := api.JoinToken{Token: token, Expires: h.Now().Add(time.Duration(request.Seconds) * time.Second)}
-	if err := h.cfg.Members.AddJoinToken(ctx, digest, response.Expires); err != nil {
+	if err := h.cfg.Membership.AddJoinToken(ctx, digest, response.Expires); err != nil {
 		return err
 	}
 
@@ -196,7 +196,7 @@ func (h *Handler) handleJoin(c *route.Call) error {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	if err := h.cfg.Members.Join(ctx, sm3.Sum([]byte(token)), consensus.JoiningMember(request)); err != nil {
+	if err := h.cfg.Membership.Join(ctx, sm3.Sum([]byte(token)), consensus.JoiningMember(request)); err != nil {
 		return err
 	}
 

@@ -80,16 +80,16 @@ func (h *metricsHistory) Samples() []Sample {
 
 // A metricsReading holds the values of the metrics at one time.
 type metricsReading struct {
-	takenAt                trust.Time
-	verdicts, publications histogram
-	diskFree               uint64
+	takenAt                                trust.Time
+	verdictDurations, publicationDurations histogram
+	diskFree                               uint64
 }
 
 func (h *metricsHistory) readMetrics() metricsReading {
 	r := metricsReading{takenAt: trust.TimeOf(h.clock())}
 	histograms := map[string]*histogram{
-		"hutong_verdict_seconds":     &r.verdicts,
-		"hutong_publication_seconds": &r.publications,
+		"hutong_verdict_seconds":     &r.verdictDurations,
+		"hutong_publication_seconds": &r.publicationDurations,
 	}
 	families, _ := h.metrics.Gather() // after an error, the other metrics are still there
 	for _, f := range families {
@@ -97,12 +97,12 @@ func (h *metricsHistory) readMetrics() metricsReading {
 			r.diskFree = uint64(f.Metric[0].GetGauge().GetValue())
 		}
 
-		if sum := histograms[f.GetName()]; sum != nil {
-			sum.buckets = map[float64]uint64{}
+		if merged := histograms[f.GetName()]; merged != nil {
+			merged.buckets = map[float64]uint64{}
 			for _, m := range f.Metric {
-				sum.count += m.GetHistogram().GetSampleCount()
+				merged.count += m.GetHistogram().GetSampleCount()
 				for _, b := range m.GetHistogram().GetBucket() {
-					sum.buckets[b.GetUpperBound()] += b.GetCumulativeCount()
+					merged.buckets[b.GetUpperBound()] += b.GetCumulativeCount()
 				}
 			}
 		}
@@ -115,10 +115,10 @@ func (r metricsReading) sampleSince(old metricsReading) Sample {
 	return Sample{
 		From:          old.takenAt,
 		Seconds:       max(1, int64(r.takenAt-old.takenAt)),
-		Verdicts:      r.verdicts.count - old.verdicts.count,
+		Verdicts:      r.verdictDurations.count - old.verdictDurations.count,
 		DiskFree:      r.diskFree,
-		VerdictMicros: r.verdicts.p99Since(old.verdicts),
-		PublishMicros: r.publications.p99Since(old.publications),
+		VerdictMicros: r.verdictDurations.p99Since(old.verdictDurations),
+		PublishMicros: r.publicationDurations.p99Since(old.publicationDurations),
 	}
 }
 

@@ -7,11 +7,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Mirror reports on a mirror. It is nil on a node.
-type Mirror interface {
+// MirrorReporter reports on a mirror. It is nil on a node.
+type MirrorReporter interface {
 	State() api.MirrorState
-	// ClockDoubt returns why the clock is in doubt, or "".
-	ClockDoubt() string
+	// ClockDoubtReason returns why the clock is in doubt, or "".
+	ClockDoubtReason() string
 	// Warnings returns the problems that need an operator but leave the mirror ready.
 	Warnings() []string
 }
@@ -19,13 +19,13 @@ type Mirror interface {
 // mirrorChecks does not check the upstream or the age of heads: a mirror that is cut off stays
 // ready, and its verdicts say how old its data is.
 func (h *Handler) mirrorChecks(v *registry.View) []readinessCheck {
-	caughtUp := readinessCheck{name: "caught-up"}
-	if state := h.cfg.Mirror.State(); state.CatchingUp {
-		caughtUp.failure = "this mirror has not fetched all data yet"
-		if state.LastError != "" {
-			caughtUp.failure = fmt.Sprintf("this mirror has not fetched all data yet: %s", state.LastError)
+	caughtUpCheck := readinessCheck{name: "caught-up"}
+	if mirrorState := h.cfg.Mirror.State(); mirrorState.CatchingUp {
+		caughtUpCheck.failure = "this mirror has not fetched all data yet"
+		if mirrorState.LastError != "" {
+			caughtUpCheck.failure = fmt.Sprintf("this mirror has not fetched all data yet: %s", mirrorState.LastError)
 		}
 	}
 
-	return []readinessCheck{caughtUp, {name: "clock", failure: h.clockDoubt(v)}, nationalListCheck(v, h.Now())}
+	return []readinessCheck{caughtUpCheck, {name: "clock", failure: h.clockDoubtReason(v)}, nationalListCheck(v, h.Now())}
 }

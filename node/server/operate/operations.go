@@ -9,12 +9,12 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Operations collects reports from all members, and manages backup tickets that any member accepts
-// once.
-type Operations interface {
+// ClusterReporter collects reports from all members, and manages backup tickets that any member
+// accepts once.
+type ClusterReporter interface {
 	Reports(ctx context.Context) Reports
-	IssueTicket(checkAccess func() error) string
-	RedeemTicket(ctx context.Context, ticket string) bool
+	IssueBackupTicket(checkAccess func() error) string
+	RedeemBackupTicket(ctx context.Context, ticket string) bool
 }
 
 // Reports holds the report of each member that responded.
@@ -40,7 +40,7 @@ type BackupLink struct {
 }
 
 func (h *Handler) handleReports(c *route.Call) error {
-	reports := h.cfg.Operations.Reports(c.R.Context())
+	reports := h.cfg.Reporter.Reports(c.R.Context())
 	for _, report := range reports.Nodes {
 		for i := range report.Deadlines {
 			route.Translate(c.W, c.R, &report.Deadlines[i].Detail)
@@ -52,19 +52,19 @@ func (h *Handler) handleReports(c *route.Call) error {
 
 func (h *Handler) handleCreateBackupLink(c *route.Call) error {
 	c.Log.Info("issuing a backup link")
-	ticket := h.cfg.Operations.IssueTicket(c.AccessCheck())
+	ticket := h.cfg.Reporter.IssueBackupTicket(c.AccessCheck())
 	c.Audit.NoteTicket(ticket)
 	return c.WritePrivateJSON(BackupLink{"/v1/snapshot-links/" + url.PathEscape(ticket)})
 }
 
-func (h *Handler) handleFollowBackupLink(c *route.Call) error {
+func (h *Handler) handleRedeemBackupLink(c *route.Call) error {
 	c.Audit.NoteTicket(c.R.PathValue("ticket"))
 	c.W.Header().Set("Cache-Control", "no-store")
 	if err := refuseHeadMethod(c); err != nil {
 		return err
 	}
 
-	if !h.cfg.Operations.RedeemTicket(c.R.Context(), c.R.PathValue("ticket")) {
+	if !h.cfg.Reporter.RedeemBackupTicket(c.R.Context(), c.R.PathValue("ticket")) {
 		return route.NotFound("The link is unknown, has already been used or has expired")
 	}
 

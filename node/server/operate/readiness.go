@@ -52,7 +52,7 @@ func (h *Handler) handleReadyz(c *route.Call) error {
 	}
 
 	if c.R.URL.Query().Has("verbose") {
-		h.writeDetails(c.R.Context(), c.W, view, checks)
+		h.writeReadinessDetails(c.R.Context(), c.W, view, checks)
 	}
 
 	if localProvince := suspendedLocalProvince(view); localProvince != nil {
@@ -96,9 +96,9 @@ func (h *Handler) UnreliableReason(v *registry.View) string {
 
 func (c readinessCheck) failed() bool { return c.failure != "" }
 
-// writeDetails writes the checks, then warnings [!] and information [i]. Only the checks affect
-// readiness: one stale province must not stop a service counter from working.
-func (h *Handler) writeDetails(ctx context.Context, w io.Writer, view *registry.View, checks []readinessCheck) {
+// writeReadinessDetails writes the checks, then warnings [!] and information [i]. Only the checks
+// affect readiness: one stale province must not stop a service counter from working.
+func (h *Handler) writeReadinessDetails(ctx context.Context, w io.Writer, view *registry.View, checks []readinessCheck) {
 	for _, c := range checks {
 		if c.failure == "" {
 			fmt.Fprintf(w, "[+] %s ok\n", c.name)
@@ -130,9 +130,9 @@ func (h *Handler) writeDetails(ctx context.Context, w io.Writer, view *registry.
 		}
 	}
 
-	if i := h.installingState(); i != nil {
+	if install := h.snapshotInstallState(); install != nil {
 		fmt.Fprintf(w, "[i] installing a snapshot up to entry %d, %s: %d of %d bytes\n",
-			i.Entry, i.Phase, i.ReceivedBytes, i.ExpectedBytes)
+			install.Entry, install.Phase, install.ReceivedBytes, install.ExpectedBytes)
 	}
 
 	for _, p := range h.provinceStates(view) {
@@ -156,31 +156,31 @@ func (h *Handler) readinessChecks(v *registry.View) []readinessCheck {
 
 func (h *Handler) nodeChecks(view *registry.View) []readinessCheck {
 	now := h.Now()
-	leader := readinessCheck{name: "leader"}
+	leaderCheck := readinessCheck{name: "leader"}
 	if id, _, _ := h.Source.Leader(); id == "" {
-		leader.failure = "the cluster has no leader"
+		leaderCheck.failure = "the cluster has no leader"
 	}
 
-	caughtUp := readinessCheck{name: "caught-up"}
+	caughtUpCheck := readinessCheck{name: "caught-up"}
 	if !h.Source.HasCaughtUp() {
-		caughtUp.failure = "this node has not caught up with the cluster since it started"
+		caughtUpCheck.failure = "this node has not caught up with the cluster since it started"
 	}
 
-	clock := readinessCheck{name: "clock", failure: h.clockDoubt(view)}
+	clockCheck := readinessCheck{name: "clock", failure: h.clockDoubtReason(view)}
 	checks := []readinessCheck{
-		leader,
-		caughtUp,
+		leaderCheck,
+		caughtUpCheck,
 		{name: "recovery", failure: recoveryReason(view)},
-		clock,
+		clockCheck,
 		{name: "agreement", failure: view.SplitReason},
 		nationalListCheck(view, now),
 		federationCheck(view, now),
 	}
 	if h.cfg.Health != nil {
 		health := h.cfg.Health.Health()
-		if i := health.IncomingSnapshot; i != nil && checks[1].failure == "" {
+		if snapshot := health.IncomingSnapshot; snapshot != nil && checks[1].failure == "" {
 			checks[1].failure = fmt.Sprintf("this node is far behind and is installing a snapshot: %s, %d of %d bytes",
-				i.Phase, i.ReceivedBytes, i.ExpectedBytes)
+				snapshot.Phase, snapshot.ReceivedBytes, snapshot.ExpectedBytes)
 		}
 
 		checks = append(
@@ -206,10 +206,10 @@ func (h *Handler) handshakeCheck() readinessCheck {
 	return c
 }
 
-// clockDoubt returns why this node's clock is in doubt, or "".
-func (h *Handler) clockDoubt(v *registry.View) string {
+// clockDoubtReason returns why this node's clock is in doubt, or "".
+func (h *Handler) clockDoubtReason(v *registry.View) string {
 	if h.cfg.Mirror != nil {
-		return h.cfg.Mirror.ClockDoubt()
+		return h.cfg.Mirror.ClockDoubtReason()
 	}
 
 	if isClockBehind(v, h.Now()) {
@@ -272,7 +272,7 @@ func (h *Handler) warnings(view *registry.View) (warnings []string) {
 // standingWarnings returns the reasons why other provinces do not, or soon will not, accept this
 // province's data. hutong_standing_problems counts them.
 func (h *Handler) standingWarnings(view *registry.View) []string {
-	warnings := h.historyWarnings(view)
+	warnings := h.divergenceWarnings(view)
 	if h.cfg.RecoveryWarning != nil && view.Recovery != nil {
 		if warning := h.cfg.RecoveryWarning(view); warning != "" {
 			warnings = append(warnings, warning)
@@ -290,7 +290,7 @@ func (h *Handler) standingWarnings(view *registry.View) []string {
 		)
 	}
 
-	if view.National == nil || h.clockDoubt(view) != "" {
+	if view.National == nil || h.clockDoubtReason(view) != "" {
 		return warnings
 	}
 
@@ -377,7 +377,7 @@ func maxHeadAge(v *registry.View, p *registry.Province) time.Duration {
 
 // isClockBehind reports whether now trails the newest committed time by more than the allowed skew.
 func isClockBehind(v *registry.View, now trust.Time) bool {
-	skew := trust.Time(defaultSkew)
+	skew := trust.Time(defaultSkewSeconds)
 	if v.National != nil {
 		skew = trust.Time(v.National.List.Policy.Skew)
 	}
@@ -385,4 +385,4 @@ func isClockBehind(v *registry.View, now trust.Time) bool {
 	return now+skew < v.LatestCommandTime
 }
 
-const defaultSkew = 60 // seconds; applies until a national list is accepted
+const defaultSkewSeconds = 60 // applies until a national list is accepted

@@ -21,32 +21,32 @@ import (
 
 // The calls between the nodes.
 const (
-	callNodeReport = "node-report"
-	callTicket     = "backup-ticket"
-	callBackupSent = "backup-sent"
+	callNodeReport   = "node-report"
+	callRedeemTicket = "backup-ticket"
+	callBackupSent   = "backup-sent"
 )
 
-// announceTimeout bounds how long a member that does not respond delays the end of a backup.
-const announceTimeout = 2 * time.Second
+// backupAnnounceTimeout bounds how long a member that does not respond delays the end of a backup.
+const backupAnnounceTimeout = 2 * time.Second
 
 // maxPublicationWait is the longest time that hutong_publication_seconds records.
 const maxPublicationWait = time.Minute
 
-// A Federation learns how much of the local province's log the other provinces hold.
-type Federation interface {
+// A PublicationWaiter learns how much of the local province's log the other provinces hold.
+type PublicationWaiter interface {
 	// AwaitPublished returns nil once another province has confirmed a head that pins size leaves.
 	AwaitPublished(ctx context.Context, size uint64) error
 }
 
 // ReporterConfig holds the dependencies of a Reporter.
 type ReporterConfig struct {
-	Federation Federation
-	Records    UsageRecords             // nil if usage records are disabled
-	Deadlines  func() []expiry.Deadline // every deadline that the node depends on
+	Federation   PublicationWaiter
+	UsageRecords UsageRecords             // nil if usage records are disabled
+	Deadlines    func() []expiry.Deadline // every deadline that the node depends on
 }
 
 // A Reporter keeps what only this node knows: its backups, its recent metrics and the statuses in
-// doubt. It implements Operations and Backups. The zero value is ready for Feature.
+// doubt. It implements ClusterReporter and BackupProvider. The zero value is ready for Feature.
 type Reporter struct {
 	cfg                 ReporterConfig
 	host                *feature.Host
@@ -65,7 +65,7 @@ func (r *Reporter) Feature(cfg ReporterConfig) feature.Feature {
 		Open: r.open,
 		Calls: []feature.CallHandler{
 			feature.NewCallHandler(callNodeReport, r.handleReport),
-			feature.NewCallHandler(callTicket, r.handleRedeemTicket),
+			feature.NewCallHandler(callRedeemTicket, r.handleRedeemTicket),
 			feature.NewCallHandler(callBackupSent, r.handleBackupSent),
 		},
 		Run: func(ctx context.Context) error {
@@ -80,7 +80,7 @@ func (r *Reporter) open(host *feature.Host) error {
 	r.history = newMetricsHistory(host.Metrics, host.Clock)
 	r.backupWriter = newBackupWriter(
 		filepath.Join(host.Config.DataDir, "last-backup.json"),
-		r.writeBackup,
+		r.writeRegistryBackup,
 		host.Now,
 		host.Log,
 	)
@@ -117,7 +117,7 @@ func (r *Reporter) WriteBackup(w io.Writer) (backup.Label, error) {
 		return label, err
 	}
 
-	ctx, cancel := context.WithTimeout(context.Background(), announceTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), backupAnnounceTimeout)
 	defer cancel()
 
 	// A member that misses this call learns of the next backup.
@@ -130,12 +130,12 @@ func (r *Reporter) handleBackupSent(_ context.Context, size int64) (bool, error)
 	return true, nil
 }
 
-func (r *Reporter) writeBackup(w io.Writer) (backup.Label, error) {
-	if r.cfg.Records == nil {
+func (r *Reporter) writeRegistryBackup(w io.Writer) (backup.Label, error) {
+	if r.cfg.UsageRecords == nil {
 		return r.host.Registry.WriteBackup(w, nil)
 	}
 
-	return r.host.Registry.WriteBackup(w, r.cfg.Records.Backup(context.Background()))
+	return r.host.Registry.WriteBackup(w, r.cfg.UsageRecords.Backup(context.Background()))
 }
 
 // DoubtWarnings returns one line for each province with a status in doubt.
@@ -145,7 +145,7 @@ func (r *Reporter) DoubtWarnings() []string { return r.doubtMonitor.warnings() }
 // order of the members.
 func (r *Reporter) Reports(ctx context.Context) Reports {
 	reports := Reports{Now: r.host.Now(), Nodes: []Report{r.localReport()}, Missing: []string{}}
-	ids := r.host.Members.OtherMembers()
+	memberIDs := r.host.Members.OtherMembers()
 	responses := map[string][]byte{}
 	feature.CallAllMembers(ctx, r.host.Members, callNodeReport, true, func(id string, response []byte, err error) {
 		if err == nil {
@@ -153,7 +153,7 @@ func (r *Reporter) Reports(ctx context.Context) Reports {
 		}
 	})
 
-	for _, id := range ids {
+	for _, id := range memberIDs {
 		var report Report
 		if json.Unmarshal(responses[id], &report) == nil {
 			reports.Nodes = append(reports.Nodes, report)
@@ -185,21 +185,21 @@ func (r *Reporter) localReport() Report {
 	return report
 }
 
-// IssueTicket returns a ticket that names this node. The ticket becomes invalid once checkAccess
-// fails.
-func (r *Reporter) IssueTicket(checkAccess func() error) string {
+// IssueBackupTicket returns a ticket that names this node. The ticket becomes invalid once
+// checkAccess fails.
+func (r *Reporter) IssueBackupTicket(checkAccess func() error) string {
 	return r.tickets.Issue(r.host.Now(), checkAccess) + "." + r.host.Config.Node
 }
 
-// RedeemTicket asks the member that issued the ticket. It returns false if that member does not
-// respond.
-func (r *Reporter) RedeemTicket(ctx context.Context, ticket string) bool {
-	secret, issuer, _ := strings.Cut(ticket, ".")
-	if len(secret) > 64 || !slices.Contains(r.host.Members.OtherMembers(), issuer) {
-		return issuer == r.host.Config.Node && r.tickets.Redeem(secret, r.host.Now())
+// RedeemBackupTicket asks the member that issued the ticket. It returns false if that member does
+// not respond.
+func (r *Reporter) RedeemBackupTicket(ctx context.Context, ticket string) bool {
+	secret, issuingNodeID, _ := strings.Cut(ticket, ".")
+	if len(secret) > 64 || !slices.Contains(r.host.Members.OtherMembers(), issuingNodeID) {
+		return issuingNodeID == r.host.Config.Node && r.tickets.Redeem(secret, r.host.Now())
 	}
 
-	valid, err := feature.CallMember[bool](ctx, r.host.Members, issuer, callTicket, secret)
+	valid, err := feature.CallMember[bool](ctx, r.host.Members, issuingNodeID, callRedeemTicket, secret)
 	return err == nil && valid
 }
 
@@ -220,12 +220,12 @@ func (r *Reporter) measurePublications(ctx context.Context) error {
 	}
 
 	for {
-		changed := registry.Changed()
+		changedCh := registry.Changed()
 		prevSize := logSize()
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-changed:
+		case <-changedCh:
 		}
 
 		if size := logSize(); size > prevSize && registry.IsLeader() {

@@ -24,20 +24,20 @@ import (
 
 // Config holds the settings and dependencies of a Handler. Every field may be zero.
 type Config struct {
-	Members    Members      // nil disables the cluster routes
-	Backups    Backups      // nil disables the snapshot route
-	Operations Operations   // nil disables reports and backup links
-	Metrics    http.Handler // nil disables the metrics route
+	Membership Membership      // nil disables the cluster routes
+	Backups    BackupProvider  // nil disables the snapshot route
+	Reporter   ClusterReporter // nil disables reports and backup links
+	Metrics    http.Handler    // nil disables the metrics route
 
 	// The sources of the node's state and readiness.
-	Mirror      Mirror // nil for a node
-	Peers       Peers
-	Health      Health
-	Certificate Certificate
-	TLCP        *tlcp.Config // of the API
+	Mirror             MirrorReporter // nil for a node
+	Peers              PeerReporter
+	Health             HealthReporter
+	ClusterCertificate ClusterCertificate
+	TLCP               *tlcp.Config // of the API
 
-	Mirrors  func() []api.AdmittedMirror
-	Settings func() api.SettingsState
+	AdmittedMirrors func() []api.AdmittedMirror
+	SettingsState   func() api.SettingsState
 
 	DoubtWarnings    func() []string // about statuses in doubt
 	TLCPWarnings     func() []string // about the pair in tlcp-federation.pem
@@ -45,8 +45,8 @@ type Config struct {
 	// RecoveryWarning is called while the cluster recovers, and may return "".
 	RecoveryWarning func(*registry.View) string
 
-	Deadlines func() []expiry.Deadline // every deadline that the node or mirror depends on; required
-	Records   UsageRecords             // nil if usage records are disabled
+	Deadlines    func() []expiry.Deadline // every deadline that the node or mirror depends on; required
+	UsageRecords UsageRecords             // nil if usage records are disabled
 }
 
 // A Handler reports on the node and changes its cluster. The zero value is ready for Feature.
@@ -56,8 +56,8 @@ type Handler struct {
 	keyIDs   []trust.Digest
 	backupMu sync.Mutex // allows one backup at a time
 
-	leaderClaims atomic.Pointer[peerClaims]
-	isRunning    atomic.Bool // Shared and cfg are set
+	cachedPeerClaims atomic.Pointer[peerClaims]
+	isRunning        atomic.Bool // Shared and cfg are set
 }
 
 // New returns a Handler.
@@ -65,9 +65,9 @@ func New(s *route.Shared, cfg Config) *Handler { return &Handler{Shared: s, cfg:
 
 // Routes returns the routes of h.
 func (h *Handler) Routes() []route.Route {
-	noCluster := h.cfg.Members == nil
-	noLinks := h.cfg.Backups == nil || h.cfg.Operations == nil
-	return route.WithNote(noteBody, []route.Route{
+	noCluster := h.cfg.Membership == nil
+	noBackupLinks := h.cfg.Backups == nil || h.cfg.Reporter == nil
+	return route.WithNote(auditBody, []route.Route{
 		{
 			Pattern:   "GET /v1/trust-lists",
 			Policy:    route.Anyone,
@@ -126,7 +126,7 @@ func (h *Handler) Routes() []route.Route {
 			Audit:         route.AuditChange,
 			Class:         route.OtherEndpoint,
 			Handle:        h.handleCreateBackupLink,
-			Disabled:      noLinks,
+			Disabled:      noBackupLinks,
 			SummaryZH:     "生成一次性备份链接",
 			SummaryEN:     "Create a single-use backup link",
 			RequiredToken: "operator",
@@ -137,8 +137,8 @@ func (h *Handler) Routes() []route.Route {
 			Policy:        route.Anyone,
 			Audit:         route.AuditChange,
 			Class:         route.OtherEndpoint,
-			Handle:        h.handleFollowBackupLink,
-			Disabled:      noLinks,
+			Handle:        h.handleRedeemBackupLink,
+			Disabled:      noBackupLinks,
 			SummaryZH:     "凭链接下载备份",
 			SummaryEN:     "Take a backup through a link",
 			ResponseMedia: "application/vnd.hutong.backup",
@@ -161,7 +161,7 @@ func (h *Handler) Routes() []route.Route {
 			Audit:         route.AuditLookup,
 			Class:         route.OtherEndpoint,
 			Handle:        h.handleReports,
-			Disabled:      h.cfg.Operations == nil,
+			Disabled:      h.cfg.Reporter == nil,
 			SummaryZH:     "各节点运行情况",
 			SummaryEN:     "Disk space, deadlines, backups and usage of each node",
 			RequiredToken: "operator",
@@ -262,7 +262,7 @@ func (h *Handler) Routes() []route.Route {
 			Policy:        route.OperatorOnly,
 			Audit:         route.AuditChange,
 			Class:         route.OtherEndpoint,
-			Handle:        h.handleGiveUp,
+			Handle:        h.handleGiveUpOnProvince,
 			Disabled:      noCluster,
 			SummaryZH:     "恢复时不再等待某省",
 			SummaryEN:     "Finish a recovery without waiting for a province",
@@ -382,8 +382,8 @@ func (h *Handler) handleMetrics(c *route.Call) error {
 	return nil
 }
 
-// noteBody implements route.Route.Note.
-func noteBody(c *route.Call, body any) {
+// auditBody implements route.Route.AuditBody.
+func auditBody(c *route.Call, body any) {
 	switch b := body.(type) {
 	case *api.MemberChange:
 		c.Audit.Note("member", b.ID)

@@ -11,11 +11,11 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// SnapshotType is the media type of a backup of the cluster's state.
-const SnapshotType = "application/vnd.hutong.backup"
+// BackupMediaType is the media type of a backup of the cluster's state.
+const BackupMediaType = "application/vnd.hutong.backup"
 
-// Backups writes backups of the node's applied state.
-type Backups interface {
+// BackupProvider writes backups of the node's applied state.
+type BackupProvider interface {
 	WriteBackup(w io.Writer) (backup.Label, error)
 }
 
@@ -42,7 +42,7 @@ func (h *Handler) handleSnapshot(c *route.Call) error {
 		c.Log.Warn("the snapshot may be missing the newest writes", "error", err)
 	}
 
-	c.W.Header().Set("Content-Type", SnapshotType)
+	c.W.Header().Set("Content-Type", BackupMediaType)
 	out := c.NewDownloadWriter()
 	label, err := h.cfg.Backups.WriteBackup(out)
 	switch {

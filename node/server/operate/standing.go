@@ -26,23 +26,24 @@ const (
 	PeersAheadWarning    = "this cluster is missing some of its province's heads, according to %s, so revoked credentials may be valid here. Do not publish, delete or restore anything yet. Ask the coordinator to check the claim, and to start a new epoch if it is true (docs/operate/backup.md)"
 	ContradictionWarning = "this province has signed heads that contradict each other. Ask the coordinator to start a new epoch, then run `hutong doctor` again (docs/operate/backup.md)"
 	DivergedWarning      = "this cluster's status log has forked from the one that the national list names, and a new epoch will not help. Stop all nodes and run `hutong backup restore --force FILE` on each, with a backup from before the fork. Without one, move their data directories aside. Start them and run `hutong doctor` again (docs/operate/backup.md)"
-	EpochWarning         = "this province has no trust list in its new epoch, so it cannot sign heads. Run `hutong province join` and `hutong province publish`"
+	NoListInEpochWarning = "this province has no trust list in its new epoch, so it cannot sign heads. Run `hutong province join` and `hutong province publish`"
 )
 
 const (
-	// callClaims asks the leader for its peerClaims. A follower does so every claimsInterval.
-	callClaims     = "peer-claims"
-	claimsInterval = 5 * time.Second
+	// callPeerClaims asks the leader for its peerClaims. A follower does so every
+	// peerClaimsPollInterval.
+	callPeerClaims         = "peer-claims"
+	peerClaimsPollInterval = 5 * time.Second
 )
 
-// peerClaims is the result of Peers.DisagreeingProvinces.
+// peerClaims is the result of PeerReporter.DisagreeingProvinces.
 type peerClaims struct {
 	Refusing []trust.Province
 	Ahead    []trust.Province
 }
 
-// historyWarnings returns those of the warnings above that apply now.
-func (h *Handler) historyWarnings(view *registry.View) (warnings []string) {
+// divergenceWarnings returns those of the warnings above that apply now.
+func (h *Handler) divergenceWarnings(view *registry.View) (warnings []string) {
 	localProvince := view.Provinces[view.LocalProvince]
 	if h.cfg.Mirror != nil || localProvince == nil || localProvince.Entry == nil ||
 		localProvince.Entry.Status != national.Admitted {
@@ -58,7 +59,7 @@ func (h *Handler) historyWarnings(view *registry.View) (warnings []string) {
 		return nil // peers are expected to be ahead, and the node is not ready
 	}
 
-	claims := h.currentClaims()
+	claims := h.currentPeerClaims()
 	if len(claims.Refusing) > 0 {
 		warnings = append(warnings, fmt.Sprintf(HeadsRefusedWarning, joinProvinces(claims.Refusing)))
 	}
@@ -67,7 +68,7 @@ func (h *Handler) historyWarnings(view *registry.View) (warnings []string) {
 	if len(claims.Ahead) > 0 {
 		warnings = append(warnings, fmt.Sprintf(PeersAheadWarning, joinProvinces(claims.Ahead)))
 	} else if isListMissing && localProvince.Entry.Epoch > 1 {
-		warnings = append(warnings, EpochWarning)
+		warnings = append(warnings, NoListInEpochWarning)
 	}
 
 	return warnings
@@ -82,36 +83,36 @@ func joinProvinces(provinces []trust.Province) string {
 	return strings.Join(texts, ", ")
 }
 
-// currentClaims returns the claims that the leader has heard from peers. On a follower, it returns
-// the leader's last response.
-func (h *Handler) currentClaims() (c peerClaims) {
+// currentPeerClaims returns the claims that the leader has heard from peers. On a follower, it
+// returns the leader's last response.
+func (h *Handler) currentPeerClaims() (claims peerClaims) {
 	if _, _, isLeader := h.Source.Leader(); isLeader && h.cfg.Peers != nil {
-		c.Refusing, c.Ahead = h.cfg.Peers.DisagreeingProvinces()
-	} else if cached := h.leaderClaims.Load(); cached != nil {
-		c = *cached
+		claims.Refusing, claims.Ahead = h.cfg.Peers.DisagreeingProvinces()
+	} else if cached := h.cachedPeerClaims.Load(); cached != nil {
+		claims = *cached
 	}
 
-	return c
+	return claims
 }
 
-func (h *Handler) handleClaims(context.Context, bool) (peerClaims, error) {
+func (h *Handler) handlePeerClaims(context.Context, bool) (peerClaims, error) {
 	if !h.isRunning.Load() {
 		return peerClaims{}, nil // this node has not contacted any peer yet
 	}
 
-	return h.currentClaims(), nil
+	return h.currentPeerClaims(), nil
 }
 
-// followClaims keeps leaderClaims current until ctx is done.
-func (h *Handler) followClaims(ctx context.Context, members feature.Members) error {
-	return feature.Poll(ctx, claimsInterval, func(ctx context.Context) bool {
-		leader, _, isLeader := h.Source.Leader()
+// pollPeerClaims keeps cachedPeerClaims current until ctx is done.
+func (h *Handler) pollPeerClaims(ctx context.Context, members feature.Members) error {
+	return feature.Poll(ctx, peerClaimsPollInterval, func(ctx context.Context) bool {
+		leaderID, _, isLeader := h.Source.Leader()
 		if isLeader {
-			h.leaderClaims.Store(new(h.currentClaims())) // for use after this node steps down
-		} else if leader != "" {
-			claims, err := feature.CallMember[peerClaims](ctx, members, leader, callClaims, true)
+			h.cachedPeerClaims.Store(new(h.currentPeerClaims())) // for use after this node steps down
+		} else if leaderID != "" {
+			claims, err := feature.CallMember[peerClaims](ctx, members, leaderID, callPeerClaims, true)
 			if err == nil { // otherwise the next round tries again
-				h.leaderClaims.Store(&claims)
+				h.cachedPeerClaims.Store(&claims)
 			}
 		}
 
@@ -119,7 +120,7 @@ func (h *Handler) followClaims(ctx context.Context, members feature.Members) err
 	})
 }
 
-func (h *Handler) standingGauge() prometheus.Collector {
+func (h *Handler) newStandingGauge() prometheus.Collector {
 	opts := prometheus.GaugeOpts{
 		Name: "hutong_standing_problems",
 		Help: "Reasons why other provinces do not accept this province's data.",

@@ -14,9 +14,9 @@ const ticketLifetime = time.Minute
 
 // ticketStore holds the 16 newest tickets in memory. The zero value is ready for concurrent use.
 type ticketStore struct {
-	mu   sync.Mutex
-	ring [16]ticket
-	next int
+	mu          sync.Mutex
+	ring        [16]ticket
+	newestIndex int
 }
 
 type ticket struct {
@@ -30,9 +30,9 @@ func (t *ticketStore) Issue(now trust.Time, checkAccess func() error) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	t.next = (t.next + 1) % len(t.ring)
-	t.ring[t.next] = ticket{rand.Text(), now.Add(ticketLifetime), checkAccess}
-	return t.ring[t.next].secret
+	t.newestIndex = (t.newestIndex + 1) % len(t.ring)
+	t.ring[t.newestIndex] = ticket{rand.Text(), now.Add(ticketLifetime), checkAccess}
+	return t.ring[t.newestIndex].secret
 }
 
 // Redeem reports whether secret is a valid ticket whose operator still has access, and invalidates it.

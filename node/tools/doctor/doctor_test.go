@@ -90,7 +90,7 @@ func TestFindings(t *testing.T) {
 		},
 		"equivocation":    {province(state{Equivocation: "two heads"}), "problem equivocation " + whoCoordinator},
 		"diverged":        {warned(operate.DivergedWarning), "problem diverged " + whoOperator},
-		"new epoch":       {warned(operate.EpochWarning), "problem epoch " + whoListSigners},
+		"new epoch":       {warned(operate.NoListInEpochWarning), "problem epoch " + whoListSigners},
 		"peer ahead":      {warned(operate.PeersAheadWarning), "problem heads-missing " + whoCoordinator},
 		"suspended":       {province(state{Status: "suspended", Local: true}), "problem suspended " + whoCoordinator},
 		"own suspended":   {own("suspended"), "problem suspended " + whoCoordinator},

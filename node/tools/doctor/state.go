@@ -145,7 +145,7 @@ var adviceByWarning = map[string]struct {
 	operate.PeersAheadWarning:    {"heads-missing", advice{whoCoordinator, remedyFollowMessage}},
 	operate.ContradictionWarning: {"equivocation", advice{whoCoordinator, remedyFollowMessage}},
 	operate.DivergedWarning:      {"diverged", advice{whoOperator, remedyFollowMessage}},
-	operate.EpochWarning:         {"epoch", advice{whoListSigners, remedyFollowMessage}},
+	operate.NoListInEpochWarning: {"epoch", advice{whoListSigners, remedyFollowMessage}},
 }
 
 // addNodeWarning reports a warning of the node as a problem, even an unknown one.
