@@ -50,7 +50,7 @@ func TestWhoseFileUnderASharedCertificate(t *testing.T) {
 	apitest.ReadJSON(t, f.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        apitest.BatchesPath,
-		ContentType: route.JSONType,
+		ContentType: route.JSONMediaType,
 		Token:       k.OperatedIssuerToken,
 		Body:        string(trusttest.Must(strictjson.Marshal(events))),
 	}), new(api.Receipt))

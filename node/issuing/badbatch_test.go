@@ -59,7 +59,7 @@ func TestBadBatches(t *testing.T) {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.BatchesPath,
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       w.OperatedIssuerToken,
 			Body:        string(body),
 		}
@@ -233,7 +233,7 @@ func TestRedundantEvents(t *testing.T) {
 			e.Effective = effective
 			in := apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath}
 			if is.Operated {
-				in.ContentType = route.JSONType
+				in.ContentType = route.JSONMediaType
 				in.Token = w.OperatedIssuerToken
 				in.Body = string(apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
 					Authority: is.Code,

@@ -95,7 +95,7 @@ func (h *Handler) findOverruledEvents(
 		return nil, nil
 	}
 
-	localLog, err := h.Source.LocalLogAt(ctx, "", receipt.RaftIndex, h.Now())
+	localLog, err := h.Registry.OpenLocalLog(ctx, "", receipt.RaftIndex, h.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +160,7 @@ func (h *Handler) signReceipt(log *slog.Logger, r consensus.Receipt) api.Receipt
 	}
 	var envelope []byte
 	var err error
-	if n := h.Source.View().National; n != nil {
+	if n := h.Registry.View().National; n != nil {
 		envelope, err = statement.Sign(&n.List, h.HeadKeys)
 	}
 
@@ -215,7 +215,7 @@ func (h *Handler) appendBatch(c *route.Call) (noReceipt consensus.Receipt, _ *st
 
 		receipt, err := h.cfg.StatusLog.AppendParsedBatch(ctx, batch)
 		return receipt, &statusChange{explicitEvents: batch.Events}, err
-	case route.JSONType:
+	case route.JSONMediaType:
 		req, err := parseEventsRequest(c, body)
 		if err != nil {
 			return noReceipt, nil, err

@@ -38,7 +38,7 @@ func (h *Handler) handleImportCRL(c *route.Call) error {
 		return err
 	}
 
-	localLog, err := h.Source.LocalLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
+	localLog, err := h.Registry.OpenLocalLog(c.R.Context(), route.Linearizable, 0, h.Now())
 	if err != nil {
 		return err
 	}

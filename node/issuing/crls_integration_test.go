@@ -122,7 +122,7 @@ func TestImportCRL(t *testing.T) {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.BatchesPath,
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       w.OperatedIssuerToken,
 			Body:        string(apitest.Must[[]byte](t)(json.Marshal(in))),
 		}
@@ -179,7 +179,7 @@ func TestImportCRL(t *testing.T) {
 			apitest.Request{
 				Method:      http.MethodPost,
 				Path:        apitest.CRLsPath,
-				ContentType: route.JSONType,
+				ContentType: route.JSONMediaType,
 				Token:       w.SigningIssuerToken,
 				Body:        "{}",
 			},

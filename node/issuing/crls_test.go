@@ -65,7 +65,7 @@ func TestOldOrForgedCRLIsRefused(t *testing.T) {
 	w := *apitest.Open(t)
 	w.Province = p
 	audit := new(changeAudit)
-	f := w.NewServerWith(t, func(c *apitest.Config) { c.Audit = audit })
+	f := w.NewServerWith(t, func(c *apitest.Config) { c.AuditLog = audit })
 	now := trust.TimeOf(time.Now())
 	request := func(number int64, made trust.Time) apitest.Request {
 		entry := certs.RevokedEntry{SerialDER: serialOf(0), RevokedAt: now - 1000, Reason: certs.KeyCompromise}

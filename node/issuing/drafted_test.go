@@ -42,7 +42,7 @@ func TestDrafts(t *testing.T) {
 	})))
 	apitest.ReadJSON(t, f.Send(request), new(api.Receipt))
 
-	log := trusttest.Must(f.IssuingHandler.Source.LocalLogAt(t.Context(), "", 0, f.IssuingHandler.Now()))
+	log := trusttest.Must(f.IssuingHandler.Registry.OpenLocalLog(t.Context(), "", 0, f.IssuingHandler.Now()))
 	defer log.Close()
 
 	d.states = issuing.StatesOf(f.IssuingHandler, log, d.authority)

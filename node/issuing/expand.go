@@ -40,14 +40,14 @@ func mayImplyEvents(e api.Event) bool {
 // authorityLog implements statement.Log for one authority.
 type authorityLog struct {
 	localLog       *route.LocalLog
-	subjectKeys    route.Keyring
-	resolver       *route.Resolver
+	subjectKeys    route.SubjectKeyring
+	resolver       *route.AuthorityResolver
 	authority      string
 	cutoffPosition uint64 // batches from this position onwards are ignored
 }
 
 func (h *Handler) newAuthorityLog(localLog *route.LocalLog, authority string) authorityLog {
-	return authorityLog{localLog, h.SubjectKeys, h.SubjectKeys.Resolver(localLog, authority), authority, math.MaxUint64}
+	return authorityLog{localLog, h.SubjectKeys, h.SubjectKeys.NewResolver(localLog, authority), authority, math.MaxUint64}
 }
 
 // Lookup implements statement.Log.

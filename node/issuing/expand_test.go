@@ -39,7 +39,7 @@ func TestImpliedEvents(t *testing.T) {
 		in := apitest.Request{
 			Method:      http.MethodPost,
 			Path:        path,
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       k.OperatedIssuerToken,
 			Body:        string(apitest.Must[[]byte](t)(strictjson.Marshal(body))),
 		}

@@ -34,7 +34,7 @@ func TestStatusOfAFile(t *testing.T) {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        path,
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       token,
 			Body:        string(apitest.Must[[]byte](t)(strictjson.Marshal(body))),
 		}

@@ -17,14 +17,14 @@ type HeartbeatRecorder interface {
 }
 
 func (h *Handler) handleHeartbeat(c *route.Call) error {
-	stateBefore := h.describeAuthority(h.Source.View(), c.Principal.Authority)
+	stateBefore := h.describeAuthority(h.Registry.View(), c.Principal.Authority)
 	if err := h.recordHeartbeat(c); err != nil {
 		return err
 	}
 
-	stateAfter := h.describeAuthority(h.Source.View(), c.Principal.Authority)
+	stateAfter := h.describeAuthority(h.Registry.View(), c.Principal.Authority)
 	if stateBefore.Overdue == stateAfter.Overdue && len(stateBefore.Sources) == len(stateAfter.Sources) {
-		c.Audit.MarkRoutine()
+		c.Audit.SkipOnSuccess()
 	}
 
 	return c.WritePrivateJSON(stateAfter)
@@ -52,7 +52,7 @@ func (h *Handler) recordHeartbeat(c *route.Call) error {
 
 		auditHeartbeatAction(c, &signedHeartbeat.Heartbeat)
 		return h.cfg.Heartbeats.RecordSignedHeartbeat(ctx, body)
-	case route.JSONType:
+	case route.JSONMediaType:
 		var heartbeat api.IssuerHeartbeat
 		if err := strictjson.UnmarshalRequest(body, &heartbeat); err != nil {
 			return route.Malformed("", err)

@@ -41,7 +41,7 @@ func TestHeartbeats(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	f := w.NewServerWith(t, func(c *apitest.Config) { c.Audit = audit })
+	f := w.NewServerWith(t, func(c *apitest.Config) { c.AuditLog = audit })
 	post := func(path, token, kind string, body []byte) *httptest.ResponseRecorder {
 		return f.Send(apitest.Request{
 			Method:      http.MethodPost,
@@ -79,7 +79,7 @@ func TestHeartbeats(t *testing.T) {
 	signed := trusttest.Must(own.Sign(w.SigningIssuer.StatusKey))
 	apitest.WantProblem(
 		t,
-		post(path, w.SigningIssuerToken, route.JSONType, plain).Result(),
+		post(path, w.SigningIssuerToken, route.JSONMediaType, plain).Result(),
 		http.StatusForbidden,
 		"unknown-key",
 	)
@@ -89,7 +89,7 @@ func TestHeartbeats(t *testing.T) {
 		http.StatusForbidden,
 		"bad-signature",
 	)
-	for kind, body := range map[string][]byte{route.JSONType: plain, api.EnvelopeMediaType: signed} {
+	for kind, body := range map[string][]byte{route.JSONMediaType: plain, api.EnvelopeMediaType: signed} {
 		apitest.WantProblem(
 			t,
 			post(path, w.OperatedIssuerToken, kind, body).Result(),
@@ -101,7 +101,7 @@ func TestHeartbeats(t *testing.T) {
 	var profile api.AuthorityProfile
 	apitest.ReadJSON(
 		t,
-		post(path, w.OperatedIssuerToken, route.JSONType, trusttest.Must(strictjson.Marshal(operated))),
+		post(path, w.OperatedIssuerToken, route.JSONMediaType, trusttest.Must(strictjson.Marshal(operated))),
 		&profile,
 	)
 	if profile.Overdue || profile.AsOf != operated.Time {

@@ -30,7 +30,7 @@ func (h *Handler) checkAppendable(
 		return nil
 	}
 
-	localLog, err := h.Source.LocalLogAt(ctx, "", 0, h.Now())
+	localLog, err := h.Registry.OpenLocalLog(ctx, "", 0, h.Now())
 	if err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 		got := f.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/status-batches",
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       w.OperatedIssuerToken,
 			Header:      http.Header{api.IdempotencyKeyHeader: {key}},
 			Body: string(
@@ -86,7 +86,7 @@ func TestACorrectionOfAnEndStatesAnEnd(t *testing.T) {
 		got := f.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/status-batches",
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       w.OperatedIssuerToken,
 			Header:      http.Header{api.IdempotencyKeyHeader: {key}},
 			Body: string(trusttest.Must(strictjson.Marshal(api.Events{

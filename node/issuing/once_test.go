@@ -23,7 +23,7 @@ func TestIdempotencyKey(t *testing.T) {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.BatchesPath,
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       w.OperatedIssuerToken,
 			Body:        body,
 			Header:      http.Header{api.IdempotencyKeyHeader: keys},

@@ -91,7 +91,7 @@ func TestPreviewJudgesEachEventAlone(t *testing.T) {
 	apitest.ReadJSON(t, w.NewServer(t).Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        "/v1/status-previews",
-		ContentType: route.JSONType,
+		ContentType: route.JSONMediaType,
 		Token:       w.OperatedIssuerToken,
 		Body:        string(trusttest.Must(strictjson.Marshal(in))),
 	}), &got)

@@ -48,7 +48,7 @@ func (h *Handler) handleProgress(c *route.Call) error {
 		return trust.Refuse(trust.Malformed, "position must be the position from a receipt")
 	}
 
-	tx := h.Source.ReadTx()
+	tx := h.Registry.ReadTx()
 	defer tx.Close()
 
 	notFoundErr := route.NotFound("This node's log has no batch at this position")

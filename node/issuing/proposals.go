@@ -61,7 +61,7 @@ func (h *Handler) handlePropose(c *route.Call) error {
 		return trust.Refuse(trust.Malformed, "a proposal needs a revision or an %s", api.IdempotencyKeyHeader)
 	}
 
-	view := h.Source.View()
+	view := h.Registry.View()
 	if err := h.checkBatchContent(view, proposal.Authority, proposal.Events...); err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (h *Handler) handlePropose(c *route.Call) error {
 }
 
 func (h *Handler) handleListProposals(c *route.Call) error {
-	tx, err := h.Source.ReadTxAt(c.R.Context(), route.Linearizable, 0)
+	tx, err := h.Registry.ReadTxAt(c.R.Context(), route.Linearizable, 0)
 	if err != nil {
 		return err
 	}
@@ -183,7 +183,7 @@ func (h *Handler) appendIfApproved(ctx context.Context, c *route.Call, decision 
 }
 
 func (h *Handler) loadProposal(c *route.Call, id trust.Digest) (*state.Proposal, []statuslog.Event, error) {
-	tx, err := h.Source.ReadTxAt(c.R.Context(), route.Linearizable, 0)
+	tx, err := h.Registry.ReadTxAt(c.R.Context(), route.Linearizable, 0)
 	if err != nil {
 		return nil, nil, err
 	}

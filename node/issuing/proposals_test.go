@@ -76,7 +76,7 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 		return f.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        path,
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       token,
 			Body:        string(trusttest.Must(strictjson.Marshal(in))),
 		})

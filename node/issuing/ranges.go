@@ -20,7 +20,7 @@ func (h *Handler) handleLookupRanges(c *route.Call) error {
 		return err
 	}
 
-	localLog, err := h.Source.LocalLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
+	localLog, err := h.Registry.OpenLocalLog(c.R.Context(), route.Linearizable, 0, h.Now())
 	if err != nil {
 		return err
 	}

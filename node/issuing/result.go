@@ -41,7 +41,7 @@ func (h *Handler) readStatusAtIndex(
 	requestEvent api.Event,
 ) (out api.CredentialStatus, _ error) {
 	// The writer's clock may be slightly ahead.
-	localLog, err := h.Source.LocalLogAt(ctx, "", raftIndex, max(h.Now(), event.Effective))
+	localLog, err := h.Registry.OpenLocalLog(ctx, "", raftIndex, max(h.Now(), event.Effective))
 	if err != nil {
 		return out, err
 	}
@@ -52,7 +52,7 @@ func (h *Handler) readStatusAtIndex(
 	case requestEvent.File != trust.Digest{}:
 		subjects, err = h.SubjectKeys.FileSubjects(localLog.View, h.Province, requestEvent.File)
 	case requestEvent.Identifier != "" && event.Kind == statuslog.KindCredential:
-		subjects, err = h.SubjectKeys.Subjects(localLog.View, h.Province, requestEvent.Identifier)
+		subjects, err = h.SubjectKeys.IdentifierSubjects(localLog.View, h.Province, requestEvent.Identifier)
 	}
 
 	if err != nil {

@@ -157,11 +157,11 @@ func (h *Handler) beginLookup(
 	req api.StatusRequest,
 	unknownProvinceErr error,
 ) (*consensus.ReadTx, error) {
-	if err := route.CheckConsistency(req.Consistency); err != nil {
+	if err := route.CheckConsistencyLevel(req.Consistency); err != nil {
 		return nil, err
 	}
 
-	tx, err := h.Source.ReadTxAt(c.R.Context(), req.Consistency, req.Index)
+	tx, err := h.Registry.ReadTxAt(c.R.Context(), req.Consistency, req.Index)
 	if err != nil {
 		return nil, err
 	}
@@ -181,7 +181,7 @@ func (h *Handler) subjectsOf(view *registry.View, req api.StatusRequest) (status
 		return statuslog.KindFile, subjects, err
 	}
 
-	subjects, err := h.SubjectKeys.Subjects(view, req.Province, req.Identifier)
+	subjects, err := h.SubjectKeys.IdentifierSubjects(view, req.Province, req.Identifier)
 	return statuslog.KindCredential, subjects, err
 }
 

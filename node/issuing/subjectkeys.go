@@ -8,7 +8,7 @@ import (
 )
 
 func (h *Handler) handleSubjectKeys(c *route.Call) error {
-	keys, err := h.SubjectKeys.ForProvince(h.Source.View(), h.Province)
+	keys, err := h.SubjectKeys.ForProvince(h.Registry.View(), h.Province)
 	if err != nil {
 		return err
 	}

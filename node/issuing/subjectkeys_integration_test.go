@@ -110,7 +110,7 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 		apitest.ReadJSON(t, f.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.StatusPath,
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       k.OperatedIssuerToken,
 			Body:        string(body),
 		}), &status)
@@ -149,7 +149,7 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 		f.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.BatchesPath,
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       k.OperatedIssuerToken,
 			Body:        string(body),
 		}),

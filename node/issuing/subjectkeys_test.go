@@ -101,7 +101,7 @@ func (k *keyed) asked(id, token string) apitest.Request {
 	return apitest.Request{
 		Method:      http.MethodPost,
 		Path:        apitest.StatusPath,
-		ContentType: route.JSONType,
+		ContentType: route.JSONMediaType,
 		Token:       token,
 		Body:        string(body),
 	}
@@ -115,7 +115,7 @@ func (k *keyed) said(id, status string) apitest.Request {
 	return apitest.Request{
 		Method:      http.MethodPost,
 		Path:        apitest.BatchesPath,
-		ContentType: route.JSONType,
+		ContentType: route.JSONMediaType,
 		Token:       k.OperatedIssuerToken,
 		Body:        string(body),
 	}
@@ -131,7 +131,7 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.StatusPath,
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       k.SigningIssuerToken,
 			Body:        text,
 		}

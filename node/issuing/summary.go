@@ -38,7 +38,7 @@ func (h *Handler) withSummary(c *route.Call, f func(*route.LocalLog, *presentedC
 		return err
 	}
 
-	localLog, err := h.Source.LocalLogAt(c.R.Context(), route.Linearizable, 0, h.Now())
+	localLog, err := h.Registry.OpenLocalLog(c.R.Context(), route.Linearizable, 0, h.Now())
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ func TestRequestsWithoutTheFile(t *testing.T) {
 		return apitest.Request{
 			Method:      http.MethodPost,
 			Path:        path,
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       token,
 			Body:        string(trusttest.Must(strictjson.Marshal(body))),
 		}

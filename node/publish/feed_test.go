@@ -19,13 +19,13 @@ import (
 
 // A polledReader calls waiting when a request begins to wait.
 type polledReader struct {
-	route.Reader
+	route.RegistryReader
 	waiting func()
 }
 
 func (r polledReader) Changed() <-chan struct{} {
 	defer r.waiting()
-	return r.Reader.Changed()
+	return r.RegistryReader.Changed()
 }
 
 func TestFeedEndsWithItsToken(t *testing.T) {
@@ -35,7 +35,7 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 	f := w.NewServerWith(t, func(c *apitest.Config) {
 		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
 		c.Tokens = tokens
-		c.Reader = polledReader{c.Reader, func() { tokens.Set(access.SettingsInfo{}, nil) }}
+		c.RegistryReader = polledReader{c.RegistryReader, func() { tokens.Set(access.SettingsInfo{}, nil) }}
 	})
 
 	page := api.ChangePage{More: true}
@@ -65,7 +65,7 @@ func TestFeedWaitsForAChange(t *testing.T) {
 
 	f := w.NewServerWith(t, func(c *apitest.Config) {
 		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
-		c.Reader = polledReader{c.Reader, sync.OnceFunc(func() { writer.Go(revoke) })}
+		c.RegistryReader = polledReader{c.RegistryReader, sync.OnceFunc(func() { writer.Go(revoke) })}
 	})
 
 	get := func(query string) (p api.ChangePage) {
@@ -114,7 +114,7 @@ func TestEmptyPollsAreNotAudited(t *testing.T) {
 
 	f := w.NewServerWith(t, func(c *apitest.Config) {
 		apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost())(c)
-		c.Audit = audit
+		c.AuditLog = audit
 	})
 
 	var page api.AuthorityBatchPage
@@ -130,7 +130,7 @@ func TestEmptyPollsAreNotAudited(t *testing.T) {
 	}
 }
 
-type busyLeader struct{ route.Consistency }
+type busyLeader struct{ route.ConsistencyWaiter }
 
 func (busyLeader) Linearize(context.Context) error { return consensus.ErrBusy }
 

@@ -114,7 +114,7 @@ func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 	get(open, delta.DeltaName(p.Series, p.BaseNumber+1000), http.StatusNotFound, "no-store")
 
 	// A shutdown ends the wait. The province may sign a head meanwhile.
-	open.Shared.Stop()
+	open.Shared.SignalShutdown()
 	for n, status := p.BaseNumber+1, http.StatusOK; status != http.StatusNoContent; n++ {
 		out := open.Send(apitest.Request{Path: files.URLPath + delta.DeltaName(p.Series, n)})
 		status = out.Code

@@ -22,7 +22,7 @@ type Finder interface {
 // Routes returns the routes that look up usage records and describe their store.
 func Routes(s *route.Shared, finder Finder) []route.Route {
 	h := &handler{s, finder}
-	return route.WithNote(auditBody, []route.Route{
+	return route.WithAuditBody(auditBody, []route.Route{
 		{
 			Pattern:       "POST /v1/credentials/uses",
 			Policy:        route.AuthorityOrHolderPlatform,
@@ -208,7 +208,7 @@ func (h *handler) requestedSubjects(req *api.UsageRequest) ([]trust.Subject, err
 	case setCount != 1:
 		return nil, trust.Refuse(trust.Malformed, "exactly one of handle, identifier and subject must be specified")
 	case req.Identifier != "":
-		return h.SubjectKeys.Subjects(h.Source.View(), h.Province, req.Identifier)
+		return h.SubjectKeys.IdentifierSubjects(h.Registry.View(), h.Province, req.Identifier)
 	case req.Handle != "":
 		subject, err := route.SubjectFromHandle(req.Handle)
 		return []trust.Subject{subject}, err

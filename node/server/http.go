@@ -24,14 +24,14 @@ func (s *Server) HTTPFeature(configure func(*route.Config, *httpapi.Config)) fea
 
 func (s *Server) openHTTP(configure func(*route.Config, *httpapi.Config)) {
 	routeCfg := route.Config{
-		Node:          s.Config.Node,
+		NodeID:        s.Config.Node,
 		Province:      s.Config.ProvinceCode(),
 		AddressFilter: s.Settings.AddressFilter,
 		Metrics:       route.NewMetrics(s.Metrics),
 		Clock:         s.Clock,
 	}
 	if s.AuditLog != nil {
-		routeCfg.Audit = s.AuditLog
+		routeCfg.AuditLog = s.AuditLog
 	}
 
 	consoleHandler := console.NewWithBuilder(os.Getenv(console.BuilderPortEnvVar))

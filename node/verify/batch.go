@@ -38,7 +38,7 @@ func (h *Handler) handleBatch(c *route.Call) error {
 	case "",
 		api.NDJSONMediaType,
 		"application/jsonl",
-		route.JSONType,
+		route.JSONMediaType,
 		formats.TextType,
 		"application/x-www-form-urlencoded":
 		// The last type is curl's default.
@@ -73,7 +73,7 @@ func (h *Handler) handleBatch(c *route.Call) error {
 
 	defer h.batchSlots.Release(slot)
 
-	stream := c.NewDuplex(ctx, cancel, func(lines int) { h.batchSlots.RecordProgress(slot, lines) })
+	stream := c.NewDuplexStream(ctx, cancel, func(lines int) { h.batchSlots.RecordProgress(slot, lines) })
 	stopInterrupt := context.AfterFunc(ctx, stream.Interrupt)
 	defer stopInterrupt() // runs before cancel, so that the connection stays usable after a complete batch
 
@@ -93,7 +93,7 @@ func (h *Handler) handleBatch(c *route.Call) error {
 
 func (h *Handler) newLineHandler(c *route.Call, defaults verdict.Request) *lineHandler {
 	authority, _ := authenticateRequester(c) // a batch never sends a code to its home province
-	recheckAccess := c.AccessCheck()
+	recheckAccess := c.NewAccessCheck()
 	return &lineHandler{
 		defaults: defaults,
 		log:      c.Log,
@@ -111,7 +111,7 @@ func (h *Handler) newLineHandler(c *route.Call, defaults verdict.Request) *lineH
 				return Verifier{}, func() { <-h.coreSlots }, err
 			}
 
-			tx := h.Source.ReadTx()
+			tx := h.Registry.ReadTx()
 			return h.newVerifier(tx, authority, c.Audit), func() {
 				_ = tx.Close()
 				<-h.coreSlots

@@ -28,13 +28,13 @@ var (
 // an error, the code has not been sent.
 func (h *Handler) queryHome(
 	ctx context.Context,
-	audit *route.AuditEntry,
+	audit *route.AuditRecorder,
 	authority string,
 	req verdict.Request,
 	scan *verdict.ScannedCode,
 ) (*verdict.Verdict, error) {
 	start := time.Now()
-	view := h.Source.View()
+	view := h.Registry.View()
 	code := scan.Code.Text()
 	codePattern := scan.Home.Pattern
 	holder := req.Holder()

@@ -67,7 +67,7 @@ func TestLiveCodeInAParameterIsNotSent(t *testing.T) {
 		shape("paper", "", printed, pattern.Digits, pattern.Printed))
 	sender := new(countingSender)
 	f := w.NewServerWith(t, func(c *apitest.Config) {
-		c.Reader = apitest.FixedView{View: view}
+		c.RegistryReader = apitest.FixedView{View: view}
 		c.VerifyConfig.Sender = sender
 	})
 

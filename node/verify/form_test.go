@@ -42,14 +42,14 @@ func TestVerifyImage(t *testing.T) {
 		{"a picture in base64", apitest.TextType, base64.StdEncoding.EncodeToString([]byte(drawn)), verdict.Valid, ""},
 		{
 			"a picture in base64 in JSON",
-			route.JSONType,
+			route.JSONMediaType,
 			apitest.VerifyBody(t, verdict.Request{Credential: base64.StdEncoding.EncodeToString([]byte(drawn))}),
 			verdict.Valid,
 			"",
 		},
 		{
 			"the answer of a sharing interface",
-			route.JSONType,
+			route.JSONMediaType,
 			`{"head":{"status":"0"},"data":{"contentType":"base64","content":"` +
 				base64.StdEncoding.EncodeToString([]byte(drawn)) + `"}}`,
 			verdict.Valid,

@@ -27,7 +27,7 @@ func (h *Handler) handleFrame(c *route.Call) error {
 		return route.Malformed("", err)
 	}
 
-	c.Audit.MarkRoutine()
+	c.Audit.SkipOnSuccess()
 	return c.WriteJSON(detection)
 }
 

@@ -27,7 +27,7 @@ func FuzzReadVerify(f *testing.F) {
 		`{"credential":"a"} x`,
 		"HT1:",
 	} {
-		f.Add(route.JSONType, "", []byte(body))
+		f.Add(route.JSONMediaType, "", []byte(body))
 		f.Add(formats.TextType, "validAt=2026-01-01T00:00:00Z&disclose=true", []byte(body))
 	}
 
@@ -61,7 +61,7 @@ func FuzzReadVerify(f *testing.F) {
 			return // invalid UTF-8 has no JSON form
 		}
 
-		again, err := parseVerifyRequest(route.JSONType, "", raw)
+		again, err := parseVerifyRequest(route.JSONMediaType, "", raw)
 		if err != nil || again != in {
 			t.Errorf("parseVerifyRequest(%s) = %+v, %v, want %+v", raw, again, err, in)
 		}

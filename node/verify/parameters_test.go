@@ -45,7 +45,7 @@ func TestVerifyText(t *testing.T) {
 		{
 			"a time in JSON",
 			"",
-			route.JSONType,
+			route.JSONMediaType,
 			apitest.VerifyBody(t, verdict.Request{Credential: good, ValidAt: 1_577_836_800}),
 			verdict.Invalid,
 			verdict.NotYetValid,
@@ -53,7 +53,7 @@ func TestVerifyText(t *testing.T) {
 		{
 			"another holder in JSON",
 			"",
-			route.JSONType,
+			route.JSONMediaType,
 			apitest.VerifyBody(t, verdict.Request{Credential: named, HolderName: new("李四")}),
 			verdict.Indeterminate,
 			verdict.RequirementNotMet,
@@ -145,7 +145,7 @@ func TestLocalTime(t *testing.T) {
 	formKind, formBody := form(t, part{name: "credential", value: good}, part{name: "validAt", value: local})
 
 	for name, r := range map[string]apitest.Request{
-		"JSON":             {Path: apitest.VerifyPath, ContentType: route.JSONType, Body: object},
+		"JSON":             {Path: apitest.VerifyPath, ContentType: route.JSONMediaType, Body: object},
 		"form":             {Path: apitest.VerifyPath, ContentType: formKind, Body: formBody},
 		"query":            {Path: apitest.VerifyPath + "?validAt=" + url.QueryEscape(local), Body: good},
 		"unescaped query":  {Path: apitest.VerifyPath + "?validAt=" + local, Body: good},

@@ -55,7 +55,7 @@ func (h *Handler) handleReceipt(c *route.Call) error {
 }
 
 func (h *Handler) signReceipt(r *http.Request, v *verdict.Verdict) (text string, png []byte, err error) {
-	view := h.Source.View()
+	view := h.Registry.View()
 	if view.National == nil {
 		return "", nil, errNoReceiptKey
 	}
@@ -127,7 +127,7 @@ func (h *Handler) verifyReceipt(r *http.Request, input string) (zero receipt.Fin
 		defer h.fileQueue.Release()
 	}
 
-	view := h.Source.View()
+	view := h.Registry.View()
 	if view.National == nil {
 		return zero, errNoNationalList
 	}

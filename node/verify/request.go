@@ -94,7 +94,7 @@ var fileKindsByMediaType = map[string]string{
 	"application/zip":              formats.AsZip,
 	"application/x-zip-compressed": formats.AsZip,
 	"message/rfc822":               formats.AsMail,
-	route.JSONType:                 formats.AsJSON,
+	route.JSONMediaType:            formats.AsJSON,
 	formats.PDFType:                formats.AsPDF,
 	"text/html":                    formats.AsHTML,
 }
@@ -119,7 +119,7 @@ func parseVerifyRequest(contentType, rawQuery string, body []byte) (verdict.Requ
 		}
 
 		return readForm(body, boundary)
-	case route.JSONType:
+	case route.JSONMediaType:
 		var req verdict.Request
 		err := strictjson.UnmarshalRequest(body, &req)
 		if err != nil && (formats.IsSharingResponse(body) || formats.IsReceipt(string(body))) {
@@ -196,5 +196,5 @@ func checkParameters(req verdict.Request) error {
 		return trust.BadField("numberType", "must be used together with holderNumber")
 	}
 
-	return route.CheckConsistency(req.Consistency)
+	return route.CheckConsistencyLevel(req.Consistency)
 }

@@ -42,7 +42,7 @@ func streaming(t *testing.T, g func(t testing.TB) *access.AddressFilter, f func(
 	tokens.Set(access.SettingsInfo{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.SigningIssuerToken))})
 	synctest.Test(t, func(t *testing.T) {
 		front := w.NewServerWith(t, func(c *apitest.Config) {
-			c.Reader = apitest.FixedView{View: registry.NewView(registry.View{})}
+			c.RegistryReader = apitest.FixedView{View: registry.NewView(registry.View{})}
 			c.AddressFilter = g(t)
 			c.Consistency = never{}
 			c.Tokens = tokens

@@ -73,7 +73,7 @@ func TestFilesWaitAlone(t *testing.T) {
 	w := apitest.Open(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := w.NewServerWith(t, func(c *apitest.Config) {
-			c.Reader = apitest.FixedView{View: registry.NewView(registry.View{})}
+			c.RegistryReader = apitest.FixedView{View: registry.NewView(registry.View{})}
 			c.Consistency = never{}
 		})
 

@@ -45,16 +45,16 @@ var englishKindNames = [len(national.NationwideKinds)]string{
 func Feature() feature.Feature {
 	return feature.Feature{Routes: func(s *route.Shared) []route.Route {
 		return []route.Route{{
-			Pattern:   "GET /v1/credential-types",
-			Policy:    route.Anyone,
-			Audit:     route.AuditLookup,
-			Class:     route.OtherEndpoint,
-			Handle:    (&handler{Shared: s}).handleCredentialTypes,
-			SummaryZH: "全国证照类型目录及各省签发情况",
-			SummaryEN: "The catalogue of credential types, and who issues each",
-			URLQuery:  "issuers",
-			Header:    "If-None-Match",
-			Response:  api.CredentialTypes{},
+			Pattern:            "GET /v1/credential-types",
+			Policy:             route.Anyone,
+			Audit:              route.AuditLookup,
+			Class:              route.OtherEndpoint,
+			Handle:             (&handler{Shared: s}).handleCredentialTypes,
+			SummaryZH:          "全国证照类型目录及各省签发情况",
+			SummaryEN:          "The catalogue of credential types, and who issues each",
+			AllowedQueryParams: "issuers",
+			OptionalHeader:     "If-None-Match",
+			Response:           api.CredentialTypes{},
 		}}
 	}}
 }
@@ -74,7 +74,7 @@ type cachedResponse struct {
 }
 
 func (r *cachedResponse) serve(c *route.Call, version string, build func() api.CredentialTypes) (err error) {
-	if c.CheckNotModified(version) {
+	if c.RespondIfNotModified(version) {
 		return nil
 	}
 
@@ -93,11 +93,11 @@ func (r *cachedResponse) serve(c *route.Call, version string, build func() api.C
 		return err
 	}
 
-	return c.Write(route.JSONType, body)
+	return c.Write(route.JSONMediaType, body)
 }
 
 func (h *handler) handleCredentialTypes(c *route.Call) error {
-	view := h.Source.View()
+	view := h.Registry.View()
 	if view.National == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}

@@ -26,16 +26,16 @@ var etagSeed = maphash.MakeSeed()
 
 func (w *Watcher) routes(*route.Shared) []route.Route {
 	return []route.Route{{
-		Pattern:   "GET /v1/country/changes",
-		Policy:    route.Anyone,
-		Audit:     route.AuditLookup,
-		Class:     route.OtherEndpoint,
-		Handle:    w.handleChanges,
-		SummaryZH: "各成员信任清单的变更及可疑之处",
-		SummaryEN: "Changes to the members' trust lists, with warnings about suspicious ones",
-		URLQuery:  "province",
-		Header:    "If-None-Match",
-		Response:  api.CountryChanges{},
+		Pattern:            "GET /v1/country/changes",
+		Policy:             route.Anyone,
+		Audit:              route.AuditLookup,
+		Class:              route.OtherEndpoint,
+		Handle:             w.handleChanges,
+		SummaryZH:          "各成员信任清单的变更及可疑之处",
+		SummaryEN:          "Changes to the members' trust lists, with warnings about suspicious ones",
+		AllowedQueryParams: "province",
+		OptionalHeader:     "If-None-Match",
+		Response:           api.CountryChanges{},
 	}}
 }
 
@@ -65,11 +65,11 @@ func (w *Watcher) handleChanges(c *route.Call) error {
 	// The console polls every 10 s for a body that can be megabytes long and rarely changes. The
 	// body is the same for everybody, so a browser may cache it even when signed in.
 	c.W.Header().Set("Cache-Control", "private, no-cache")
-	if c.CheckNotModified(strconv.FormatUint(maphash.Bytes(etagSeed, body), 16)) {
+	if c.RespondIfNotModified(strconv.FormatUint(maphash.Bytes(etagSeed, body), 16)) {
 		return nil
 	}
 
-	return c.Write(route.JSONType, body)
+	return c.Write(route.JSONMediaType, body)
 }
 
 // buildReport describes one member, or all members if provinceFilter is empty.

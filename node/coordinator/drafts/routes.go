@@ -45,25 +45,25 @@ func (m *Manager) Routes(s *route.Shared) []route.Route {
 			Response:  api.NationalDrafts{},
 		},
 		{
-			Pattern:       "GET /v1/national-drafts/{digest}",
-			Policy:        route.Anyone,
-			Audit:         route.AuditLookup,
-			Class:         route.OtherEndpoint,
-			Handle:        h.handleGetDraft,
-			SummaryZH:     "读取一份等待签名的国家清单",
-			SummaryEN:     "Read a national list that is waiting for signatures",
-			ResponseMedia: "application/json",
+			Pattern:            "GET /v1/national-drafts/{digest}",
+			Policy:             route.Anyone,
+			Audit:              route.AuditLookup,
+			Class:              route.OtherEndpoint,
+			Handle:             h.handleGetDraft,
+			SummaryZH:          "读取一份等待签名的国家清单",
+			SummaryEN:          "Read a national list that is waiting for signatures",
+			ResponseMediaTypes: "application/json",
 		},
 		{
-			Pattern:      "POST /v1/national-drafts",
-			Policy:       route.Anyone,
-			Audit:        route.AuditChange,
-			Class:        route.OtherEndpoint,
-			Handle:       h.handlePostDraft,
-			SummaryZH:    "提交国家清单的签名",
-			SummaryEN:    "Add signatures to a national list",
-			RequestMedia: "application/json",
-			Response:     api.NationalDrafts{},
+			Pattern:           "POST /v1/national-drafts",
+			Policy:            route.Anyone,
+			Audit:             route.AuditChange,
+			Class:             route.OtherEndpoint,
+			Handle:            h.handlePostDraft,
+			SummaryZH:         "提交国家清单的签名",
+			SummaryEN:         "Add signatures to a national list",
+			RequestMediaTypes: "application/json",
+			Response:          api.NationalDrafts{},
 		},
 	}
 }
@@ -86,7 +86,7 @@ func (h handler) handleGetDraft(c *route.Call) error {
 		return route.NotFound("This node has no such national list")
 	}
 
-	return c.Write(route.JSONType, d.Raw)
+	return c.Write(route.JSONMediaType, d.Raw)
 }
 
 func (h handler) handlePostDraft(c *route.Call) error {

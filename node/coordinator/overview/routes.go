@@ -50,15 +50,15 @@ func Feature(c Config) feature.Feature {
 			SummaryEN: "The state of all members, and what is due",
 			Response:  api.Country{},
 		}, {
-			Pattern:   "GET /v1/country/members/{province}",
-			Policy:    route.Anyone,
-			Audit:     route.AuditLookup,
-			Class:     route.OtherEndpoint,
-			Handle:    h.handleMember,
-			SummaryZH: "某成员的状况及其签发机关",
-			SummaryEN: "The state of one member and its authorities",
-			URLQuery:  "from",
-			Response:  api.MemberDetail{},
+			Pattern:            "GET /v1/country/members/{province}",
+			Policy:             route.Anyone,
+			Audit:              route.AuditLookup,
+			Class:              route.OtherEndpoint,
+			Handle:             h.handleMember,
+			SummaryZH:          "某成员的状况及其签发机关",
+			SummaryEN:          "The state of one member and its authorities",
+			AllowedQueryParams: "from",
+			Response:           api.MemberDetail{},
 		}}
 	}}
 }
@@ -82,7 +82,7 @@ func (h *handler) currentState(view *registry.View) (*api.Country, []byte, error
 
 	if now := h.Now(); h.cachedState == nil || h.cachedState.Now != now || h.appliedIndex != view.AppliedIndex {
 		state := h.cfg.BuildCountryOverview(view, now)
-		state.Node = h.Node
+		state.Node = h.NodeID
 		body, err := strictjson.Marshal(state)
 		if err != nil {
 			return nil, nil, err
@@ -97,12 +97,12 @@ func (h *handler) currentState(view *registry.View) (*api.Country, []byte, error
 }
 
 func (h *handler) handleCountry(c *route.Call) error {
-	_, body, err := h.currentState(h.Source.View())
+	_, body, err := h.currentState(h.Registry.View())
 	if err != nil {
 		return err
 	}
 
-	return c.Write(route.JSONType, body)
+	return c.Write(route.JSONMediaType, body)
 }
 
 func (h *handler) handleMember(c *route.Call) error {
@@ -118,7 +118,7 @@ func (h *handler) handleMember(c *route.Call) error {
 		}
 	}
 
-	view := h.Source.View()
+	view := h.Registry.View()
 	state, _, err := h.currentState(view)
 	if err != nil {
 		return err

@@ -146,7 +146,7 @@ func (n Node) call(ctx context.Context, r request) ([]byte, error) {
 func (l *Link) callJSON(ctx context.Context, path string, in, out any) error {
 	body, err := strictjson.Marshal(in)
 	if err == nil {
-		body, err = l.call(ctx, path, route.JSONType, body)
+		body, err = l.call(ctx, path, route.JSONMediaType, body)
 	}
 
 	if err != nil {

@@ -104,7 +104,7 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 	for i := range routes {
 		rt := &routes[i]
 		rt.Disabled = false
-		rt.Note = nil
+		rt.AuditBody = nil
 		rt.Audit = route.AuditLookup
 		switch rt.Pattern {
 		case "GET /v1/session":
@@ -179,7 +179,7 @@ func (l *Link) Forward(c *route.Call, body []byte) error {
 // relay sends the request of c to a node and calls handleResponse with the response. It tries
 // another node only if nothing has been sent, or for a GET.
 func (l *Link) relay(c *route.Call, body []byte, handleResponse func(*http.Response) error) error {
-	c.Audit.MarkRoutine() // the node's audit log records the call
+	c.Audit.SkipOnSuccess() // the node's audit log records the call
 	switch {
 	case len(l.pool.nodes) == 0:
 		return errNoHomeNode

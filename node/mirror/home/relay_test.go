@@ -249,7 +249,7 @@ func TestRelayFollowsNoRedirect(t *testing.T) {
 
 func TestLaterHomeNode(t *testing.T) {
 	n := startNode(t, apitest.SimulateLaterRelease(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", route.JSONType)
+		w.Header().Set("Content-Type", route.JSONMediaType)
 		if r.URL.Path == "/refused" {
 			w.WriteHeader(http.StatusUnauthorized)
 		}

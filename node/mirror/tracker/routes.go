@@ -57,16 +57,16 @@ func (t *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route 
 			Response:      api.MirrorGrant{},
 		},
 		{
-			Pattern:       "POST " + UsageRecordsPath,
-			Policy:        route.MirrorsOnly,
-			Audit:         route.AuditLookup,
-			Class:         route.OtherEndpoint,
-			Handle:        h.handleUsageRecords,
-			SummaryZH:     "镜像节点提交用证记录",
-			SummaryEN:     "Deliver a mirror's usage records",
-			RequiredToken: "mirror",
-			RequestMedia:  BinaryMediaType,
-			Response:      api.UsageDeliveryResponse{},
+			Pattern:           "POST " + UsageRecordsPath,
+			Policy:            route.MirrorsOnly,
+			Audit:             route.AuditLookup,
+			Class:             route.OtherEndpoint,
+			Handle:            h.handleUsageRecords,
+			SummaryZH:         "镜像节点提交用证记录",
+			SummaryEN:         "Deliver a mirror's usage records",
+			RequiredToken:     "mirror",
+			RequestMediaTypes: BinaryMediaType,
+			Response:          api.UsageDeliveryResponse{},
 		},
 		{
 			Pattern:       "POST " + RecoveryCopyPath,
@@ -81,15 +81,15 @@ func (t *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route 
 			Response:      api.MirrorGrant{},
 		},
 		{
-			Pattern:       "GET " + SubjectKeyPath + "{id}",
-			Policy:        subjectKeyMirrorsOnly,
-			Audit:         route.AuditChange,
-			Class:         route.OtherEndpoint,
-			Handle:        h.handleSubjectKey,
-			SummaryZH:     "镜像节点获取主体密钥",
-			SummaryEN:     "Fetch a subject key for a mirror",
-			RequiredToken: "mirror",
-			ResponseMedia: BinaryMediaType,
+			Pattern:            "GET " + SubjectKeyPath + "{id}",
+			Policy:             subjectKeyMirrorsOnly,
+			Audit:              route.AuditChange,
+			Class:              route.OtherEndpoint,
+			Handle:             h.handleSubjectKey,
+			SummaryZH:          "镜像节点获取主体密钥",
+			SummaryEN:          "Fetch a subject key for a mirror",
+			RequiredToken:      "mirror",
+			ResponseMediaTypes: BinaryMediaType,
 		},
 	}
 }
@@ -116,7 +116,7 @@ func (h handler) handleReport(c *route.Call) error {
 	}
 
 	h.tracker.RecordReport(c.Principal.Name, &report)
-	c.Audit.MarkRoutine()
+	c.Audit.SkipOnSuccess()
 	return h.writeGrant(c, h.tracker.cfg.View())
 }
 
@@ -150,14 +150,14 @@ func (h handler) handleUsageRecords(c *route.Call) error {
 		}
 	}
 
-	c.Audit.MarkRoutine()
+	c.Audit.SkipOnSuccess()
 	return c.WriteJSON(api.UsageDeliveryResponse{Kept: storedCount})
 }
 
 // reservationScope charges the memory of a frame to the quota of its body.
 type reservationScope struct{ reservation *route.Reservation }
 
-func (s reservationScope) ReserveMemory(size int, _ uint8) error { return s.reservation.Add(size) }
+func (s reservationScope) ReserveMemory(size int, _ uint8) error { return s.reservation.Reserve(size) }
 
 func (h handler) handleSubjectKey(c *route.Call) error {
 	digest, err := trust.ParseDigest(c.R.PathValue("id"))

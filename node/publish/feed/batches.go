@@ -25,7 +25,7 @@ func (h *handler) handleBatches(c *route.Call) error {
 	}
 
 	if len(page.Batches) == 0 { // a connector asks every second
-		c.Audit.MarkRoutine()
+		c.Audit.SkipOnSuccess()
 	}
 
 	return c.WritePrivateJSON(page)
@@ -52,7 +52,7 @@ func (h *handler) withLocalLog(c *route.Call, read func(*state.ReadTx, *Log) err
 	ctx, cancel := context.WithTimeout(c.R.Context(), route.QueueTimeout)
 	defer cancel()
 
-	if err := h.Source.AwaitConsistency(ctx, route.Linearizable, 0); err != nil {
+	if err := h.Registry.AwaitConsistency(ctx, route.Linearizable, 0); err != nil {
 		return err
 	}
 
@@ -62,7 +62,7 @@ func (h *handler) withLocalLog(c *route.Call, read func(*state.ReadTx, *Log) err
 
 	defer h.readQueue.Release()
 
-	tx := h.Source.ReadTx()
+	tx := h.Registry.ReadTx()
 	defer tx.Close()
 
 	log, err := OpenLog(c.R.Context(), tx, h.Province, h.Now())

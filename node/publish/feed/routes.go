@@ -46,16 +46,16 @@ func MirrorFeature(policy route.Policy) feature.Feature {
 
 func (h *handler) pageRoute() route.Route {
 	return route.Route{
-		Pattern:       "GET /v1/feed/{province}",
-		Policy:        route.AnyToken,
-		Audit:         route.AuditLookup,
-		Class:         route.StatusEndpoint,
-		Handle:        h.handlePage,
-		SummaryZH:     "订阅状态变更",
-		SummaryEN:     "Read a page of status changes",
-		RequiredToken: "any",
-		URLQuery:      "after limit wait only",
-		Response:      api.ChangePage{},
+		Pattern:            "GET /v1/feed/{province}",
+		Policy:             route.AnyToken,
+		Audit:              route.AuditLookup,
+		Class:              route.StatusEndpoint,
+		Handle:             h.handlePage,
+		SummaryZH:          "订阅状态变更",
+		SummaryEN:          "Read a page of status changes",
+		RequiredToken:      "any",
+		AllowedQueryParams: "after limit wait only",
+		Response:           api.ChangePage{},
 	}
 }
 
@@ -64,28 +64,28 @@ func routes(s *route.Shared, index *authorityIndex) []route.Route {
 	return []route.Route{
 		h.pageRoute(),
 		{
-			Pattern:       "GET /v1/authority/batches",
-			Policy:        route.AuthorityOnly,
-			Audit:         route.AuditLookup,
-			Class:         route.StatusEndpoint,
-			Handle:        h.handleBatches,
-			SummaryZH:     "读取本机关的状态批次",
-			SummaryEN:     "Read a page of the calling authority's batches",
-			RequiredToken: "authority",
-			URLQuery:      "after",
-			Response:      api.AuthorityBatchPage{},
+			Pattern:            "GET /v1/authority/batches",
+			Policy:             route.AuthorityOnly,
+			Audit:              route.AuditLookup,
+			Class:              route.StatusEndpoint,
+			Handle:             h.handleBatches,
+			SummaryZH:          "读取本机关的状态批次",
+			SummaryEN:          "Read a page of the calling authority's batches",
+			RequiredToken:      "authority",
+			AllowedQueryParams: "after",
+			Response:           api.AuthorityBatchPage{},
 		},
 		{
-			Pattern:       "GET /v1/authority/activity",
-			Policy:        route.AuthorityOnly,
-			Audit:         route.AuditLookup,
-			Class:         route.OtherEndpoint,
-			Handle:        h.handleActivity,
-			SummaryZH:     "本机关最近办理的变更",
-			SummaryEN:     "Summarize the calling authority's recent changes",
-			RequiredToken: "authority",
-			URLQuery:      "before",
-			Response:      api.Activity{},
+			Pattern:            "GET /v1/authority/activity",
+			Policy:             route.AuthorityOnly,
+			Audit:              route.AuditLookup,
+			Class:              route.OtherEndpoint,
+			Handle:             h.handleActivity,
+			SummaryZH:          "本机关最近办理的变更",
+			SummaryEN:          "Summarize the calling authority's recent changes",
+			RequiredToken:      "authority",
+			AllowedQueryParams: "before",
+			Response:           api.Activity{},
 		},
 	}
 }
@@ -127,13 +127,13 @@ func (h *handler) handlePage(c *route.Call) error {
 
 	province := trust.Province(c.R.PathValue("province"))
 	for {
-		oldState := h.Source.View().Provinces[province]
+		oldState := h.Registry.View().Provinces[province]
 		page, err := h.readPage(c, pageSize)
 		if err != nil {
 			return err
 		}
 
-		if err := c.AccessCheck()(); err != nil {
+		if err := c.NewAccessCheck()(); err != nil {
 			return err
 		}
 
@@ -142,8 +142,8 @@ func (h *handler) handlePage(c *route.Call) error {
 		}
 
 		// A View shares the provinces that did not change.
-		for changedCh := h.Source.Changed(); ctx.Err() == nil &&
-			h.Source.View().Provinces[province] == oldState; changedCh = h.Source.Changed() {
+		for changedCh := h.Registry.Changed(); ctx.Err() == nil &&
+			h.Registry.View().Provinces[province] == oldState; changedCh = h.Registry.Changed() {
 			select {
 			case <-changedCh:
 			case <-ctx.Done():
@@ -172,7 +172,7 @@ func (h *handler) readPageWithConsistency(c *route.Call, consistency string, pag
 	ctx, cancel := context.WithTimeout(c.R.Context(), route.QueueTimeout)
 	defer cancel()
 
-	if err := h.Source.AwaitConsistency(ctx, consistency, 0); err != nil {
+	if err := h.Registry.AwaitConsistency(ctx, consistency, 0); err != nil {
 		return nil, err
 	}
 
@@ -182,7 +182,7 @@ func (h *handler) readPageWithConsistency(c *route.Call, consistency string, pag
 
 	defer h.readQueue.Release()
 
-	tx := h.Source.ReadTx()
+	tx := h.Registry.ReadTx()
 	defer tx.Close()
 
 	log, err := OpenLog(c.R.Context(), tx, province, h.Now())

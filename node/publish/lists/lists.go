@@ -21,7 +21,7 @@ type Publisher interface {
 }
 
 func (h *Handler) handleGetNationalList(c *route.Call) error {
-	nationalList := h.Source.View().National
+	nationalList := h.Registry.View().National
 	if nationalList == nil {
 		return route.NotFound("No national list has been accepted yet")
 	}
@@ -36,7 +36,7 @@ func (h *Handler) handleGetNationalList(c *route.Call) error {
 		return trust.Refuse(trust.Malformed, "sequence must be a number")
 	}
 
-	chain, err := h.Source.NationalChain(sequence, national.MaxBytes)
+	chain, err := h.Registry.NationalChain(sequence, national.MaxBytes)
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func (h *Handler) handleGetNationalList(c *route.Call) error {
 		return route.NotFound("This node has no such national list")
 	}
 
-	return c.Write(route.JSONType, chain[0])
+	return c.Write(route.JSONMediaType, chain[0])
 }
 
 func (h *Handler) handleGetTrustList(c *route.Call) error {
@@ -58,12 +58,12 @@ func (h *Handler) handleGetTrustList(c *route.Call) error {
 		return h.writeTrustListByDigest(c, province, text)
 	}
 
-	member := h.Source.View().Provinces[province]
+	member := h.Registry.View().Provinces[province]
 	if member == nil || member.List == nil {
 		return route.NotFound("This node has no trust list for that province")
 	}
 
-	if c.CheckNotModified(member.List.Digest.String()) {
+	if c.RespondIfNotModified(member.List.Digest.String()) {
 		return nil
 	}
 
@@ -82,7 +82,7 @@ func (h *Handler) handleGetTrustList(c *route.Call) error {
 		return route.NotFound("This node has no trust list for that province")
 	}
 
-	return c.Write(route.JSONType, raw)
+	return c.Write(route.JSONMediaType, raw)
 }
 
 // writeTrustListByDigest responds with any trust list that the cluster has stored.
@@ -93,7 +93,7 @@ func (h *Handler) writeTrustListByDigest(c *route.Call, province trust.Province,
 	}
 
 	raw, release, err := h.sharedLists.acquire(province, digest, func() ([]byte, error) {
-		tx := h.Source.ReadTx()
+		tx := h.Registry.ReadTx()
 		defer tx.Close()
 		return state.ListEnvelope(tx.StoreReader(), province, digest)
 	})
@@ -125,7 +125,7 @@ func (h *Handler) handleHistory(c *route.Call) error {
 		return trust.Refuse(trust.Malformed, "skip must be a number")
 	}
 
-	tx := h.Source.ReadTx()
+	tx := h.Registry.ReadTx()
 	defer tx.Close()
 
 	entry, _, err := tx.View.Member(province)
@@ -143,11 +143,11 @@ func (h *Handler) handleHistory(c *route.Call) error {
 
 // writeEnvelope responds with a signed document, byte for byte. Its digest is the entity tag.
 func writeEnvelope(c *route.Call, digest trust.Digest, raw []byte) error {
-	if c.CheckNotModified(digest.String()) {
+	if c.RespondIfNotModified(digest.String()) {
 		return nil
 	}
 
-	return c.Write(route.JSONType, raw)
+	return c.Write(route.JSONMediaType, raw)
 }
 
 func (h *Handler) handlePublishNationalList(c *route.Call) error {

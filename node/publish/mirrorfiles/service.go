@@ -69,26 +69,26 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 	// The audit log records who starts to follow. Each follower then reads a delta every few seconds.
 	return []route.Route{
 		{
-			Pattern:       "GET " + files.URLPath + delta.PointerName,
-			Policy:        s.AdmitFollower,
-			Audit:         route.AuditLookup,
-			Class:         route.OtherEndpoint,
-			Handle:        h.handleFile,
-			SummaryZH:     "读取最新基线的名称",
-			SummaryEN:     "Read the name of the newest base for mirrors",
-			RequiredToken: tokenDescription,
-			ResponseMedia: files.MediaType,
+			Pattern:            "GET " + files.URLPath + delta.PointerName,
+			Policy:             s.AdmitFollower,
+			Audit:              route.AuditLookup,
+			Class:              route.OtherEndpoint,
+			Handle:             h.handleFile,
+			SummaryZH:          "读取最新基线的名称",
+			SummaryEN:          "Read the name of the newest base for mirrors",
+			RequiredToken:      tokenDescription,
+			ResponseMediaTypes: files.MediaType,
 		},
 		{
-			Pattern:       "GET " + files.URLPath + "{name}",
-			Policy:        s.AdmitFollower,
-			Audit:         route.AuditNone,
-			Class:         route.OtherEndpoint,
-			Handle:        h.handleFile,
-			SummaryZH:     "读取基线、增量或其引用的文件",
-			SummaryEN:     "Read a base, a delta or one of their parts",
-			RequiredToken: tokenDescription,
-			ResponseMedia: files.MediaType,
+			Pattern:            "GET " + files.URLPath + "{name}",
+			Policy:             s.AdmitFollower,
+			Audit:              route.AuditNone,
+			Class:              route.OtherEndpoint,
+			Handle:             h.handleFile,
+			SummaryZH:          "读取基线、增量或其引用的文件",
+			SummaryEN:          "Read a base, a delta or one of their parts",
+			RequiredToken:      tokenDescription,
+			ResponseMediaTypes: files.MediaType,
 		},
 	}
 }
@@ -181,7 +181,7 @@ func (h *handler) sendFile(c *route.Call, name delta.FileName, raw []byte) {
 	}
 
 	out := c.NewDownloadWriter()
-	for chunk := range slices.Chunk(raw, route.DownloadChunk) {
+	for chunk := range slices.Chunk(raw, route.DownloadChunkBytes) {
 		if _, err := out.Write(chunk); err != nil || h.ShutdownCtx.Err() != nil {
 			return // the client will see that the file is truncated
 		}

@@ -57,15 +57,15 @@ func Routes(s *route.Shared, makePack MakeFunc) []route.Route {
 	}
 	return []route.Route{
 		{
-			Pattern:       "POST /v1/offline-pack",
-			Policy:        route.Anyone,
-			Audit:         route.AuditLookup,
-			Class:         route.StatusEndpoint,
-			Handle:        h.handleDownload,
-			SummaryZH:     "下载离线数据",
-			SummaryEN:     "Download an offline pack",
-			Request:       api.PackRequest{},
-			ResponseMedia: "application/vnd.hutong.offline-pack+cbor",
+			Pattern:            "POST /v1/offline-pack",
+			Policy:             route.Anyone,
+			Audit:              route.AuditLookup,
+			Class:              route.StatusEndpoint,
+			Handle:             h.handleDownload,
+			SummaryZH:          "下载离线数据",
+			SummaryEN:          "Download an offline pack",
+			Request:            api.PackRequest{},
+			ResponseMediaTypes: "application/vnd.hutong.offline-pack+cbor",
 		},
 	}
 }
@@ -121,10 +121,10 @@ func (h *handler) handleDownload(c *route.Call) error {
 	c.W.Header().Set("Content-Type", pack.MediaType)
 	c.W.Header().Set("Content-Length", strconv.Itoa(len(raw)))
 	c.W.Header().Set("Cache-Control", "no-store")
-	out := c.NewDuplex(ctx, cancel, func(int) { h.sendSlots.RecordProgress(slot, route.DownloadChunk/bytesPerProgressUnit) })
+	out := c.NewDuplexStream(ctx, cancel, func(int) { h.sendSlots.RecordProgress(slot, route.DownloadChunkBytes/bytesPerProgressUnit) })
 	defer context.AfterFunc(ctx, out.Interrupt)()
 
-	for chunk := range slices.Chunk(raw, route.DownloadChunk) {
+	for chunk := range slices.Chunk(raw, route.DownloadChunkBytes) {
 		if _, err := out.Write(chunk); err != nil || ctx.Err() != nil {
 			break // the client is gone or evicted
 		}
@@ -137,7 +137,7 @@ func (h *handler) buildPack(c *route.Call, req *api.PackRequest) ([]byte, error)
 	ctx, cancel := context.WithTimeout(c.R.Context(), route.QueueTimeout)
 	defer cancel()
 
-	if err := h.Source.AwaitConsistency(ctx, "", 0); err != nil {
+	if err := h.Registry.AwaitConsistency(ctx, "", 0); err != nil {
 		return nil, err
 	}
 

@@ -57,7 +57,7 @@ func TestSlowAddressesCannotTakeAllPacks(t *testing.T) {
 				strings.NewReader(`{"provinces":[{"province":"310000"}]}`),
 			)
 			r.RemoteAddr = fmt.Sprintf("127.0.0.%d:1", address)
-			r.Header.Set("Content-Type", route.JSONType)
+			r.Header.Set("Content-Type", route.JSONMediaType)
 			f.ServeHTTP(stalledClient{httptest.NewRecorder(), statuses, resume}, r)
 		})
 

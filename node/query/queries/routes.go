@@ -18,7 +18,7 @@ import (
 // Routes returns the API routes for requesters and for the holder platform.
 func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 	h := &handler{s, sender, home}
-	return route.WithNote(auditBody, []route.Route{
+	return route.WithAuditBody(auditBody, []route.Route{
 		{ // a request for consent is a change
 			Pattern:       "POST /v1/queries",
 			Policy:        route.RequestersOnly,
@@ -56,16 +56,16 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 			Response:      api.HolderCode{},
 		},
 		{
-			Pattern:       "GET /v1/consents",
-			Policy:        route.HolderPlatformOnly,
-			Audit:         route.AuditLookup,
-			Class:         route.OtherEndpoint,
-			Handle:        h.handleListConsents,
-			SummaryZH:     "待持证人确认的请求",
-			SummaryEN:     "List the consent requests that await a holder's decision",
-			RequiredToken: "holder platform",
-			URLQuery:      "after",
-			Response:      api.Consents{},
+			Pattern:            "GET /v1/consents",
+			Policy:             route.HolderPlatformOnly,
+			Audit:              route.AuditLookup,
+			Class:              route.OtherEndpoint,
+			Handle:             h.handleListConsents,
+			SummaryZH:          "待持证人确认的请求",
+			SummaryEN:          "List the consent requests that await a holder's decision",
+			RequiredToken:      "holder platform",
+			AllowedQueryParams: "after",
+			Response:           api.Consents{},
 		},
 		{
 			Pattern:       "POST /v1/consents/{id}",
@@ -100,7 +100,7 @@ func auditBody(c *route.Call, body any) {
 
 // WithAudit records q and its answer in entry, which may be nil. It either returns the result of
 // calling answer, or returns "try later" without calling answer.
-func WithAudit(entry *route.AuditEntry, q query.Query, answer func() query.Answer) query.Answer {
+func WithAudit(entry *route.AuditRecorder, q query.Query, answer func() query.Answer) query.Answer {
 	if entry == nil {
 		return answer()
 	}

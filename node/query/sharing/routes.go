@@ -42,7 +42,7 @@ func resourcesOf(c *route.Call, verifier *verify.Handler) RequestResources {
 
 			body, err := c.ReadBody(verifier.VerifyBodyQuota, limit)
 			if err == nil {
-				err = c.Reservation.Add(2 * len(body)) // for the parser's buffer and the decoded text
+				err = c.Reservation.Reserve(2 * len(body)) // for the parser's buffer and the decoded text
 			}
 
 			return body, err
@@ -54,10 +54,10 @@ func resourcesOf(c *route.Call, verifier *verify.Handler) RequestResources {
 }
 
 // nodeAuditor implements Auditor with the audit log of a node. entry may be nil.
-type nodeAuditor struct{ entry *route.AuditEntry }
+type nodeAuditor struct{ entry *route.AuditRecorder }
 
 func (a nodeAuditor) RecordClient(client Client) {
-	a.entry.IdentifyClient(client.Name, client.Authority)
+	a.entry.SetCallerName(client.Name, client.Authority)
 }
 
 func (a nodeAuditor) RecordQuery(q *query.Query, answer func() query.Answer) query.Answer {

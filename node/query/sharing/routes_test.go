@@ -188,8 +188,8 @@ func TestHugePDFIsRefusedUnread(t *testing.T) {
 	for _, c := range []struct{ path, kind, want string }{
 		{apitest.VerifyPath, formats.PDFType, `"code":"too-large"`},
 		{apitest.VerifyPath, "multipart/form-data; boundary=b", `"code":"too-large"`},
-		{"/license/national/verifyfile", route.JSONType, "请求过大"},
-		{"/CertShare/verifyFile", route.JSONType, "请求过大"},
+		{"/license/national/verifyfile", route.JSONMediaType, "请求过大"},
+		{"/CertShare/verifyFile", route.JSONMediaType, "请求过大"},
 	} {
 		body := strings.NewReader("%PDF-1.7\n")
 		out := httptest.NewRecorder()

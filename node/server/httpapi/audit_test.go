@@ -69,7 +69,7 @@ func TestGuardOrder(t *testing.T) {
 		}
 
 		route.NewGuard(
-			route.NewShared(route.Config{Audit: log}),
+			route.NewShared(route.Config{AuditLog: log}),
 			w.Tokens,
 			slog.Default(),
 		).Handler(rt)(httptest.NewRecorder(), r)
@@ -113,7 +113,7 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 		nobody := sharing.New(sharing.Config{
 			Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, false },
 		})
-		c.Audit = log
+		c.AuditLog = log
 		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route { return sharing.Routes(nobody, f.VerifyHandler) }
 	})
 
@@ -124,11 +124,11 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 		return apitest.Request{Method: http.MethodPost, Path: path, ContentType: kind, Token: token, Body: body}
 	}
 
-	revoke := post("/v1/status-batches", route.JSONType, w.OperatedIssuerToken,
+	revoke := post("/v1/status-batches", route.JSONMediaType, w.OperatedIssuerToken,
 		fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.OperatedIssuer.Code, handle[:]))
 	replay := post(
 		"/v1/national-list",
-		route.JSONType,
+		route.JSONMediaType,
 		"",
 		f.Send(apitest.Request{Path: "/v1/national-list"}).Body.String(),
 	)
@@ -167,14 +167,14 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 			"add/own/200",
 			subject,
 		},
-		{post(revoke.Path, route.JSONType, "wrong", ""), "", 401, "add//401", ""},
+		{post(revoke.Path, route.JSONMediaType, "wrong", ""), "", 401, "add//401", ""},
 		{apitest.Request{Path: "/v1/audit/checkpoint", Token: w.SigningIssuerToken}, "", 403, "add/own/403", "problem:forbidden"},
 		{revoke, "commit", 503, "begin/operated/ commit/operated/200", subject},
 		{revoke, "", 200, "begin/operated/ commit/operated/200", subject},
 		{replay, "", 200, "begin// commit//200", "document:" + w.RegistryState().NationalDigest},
 		{replay, "", 200, "begin// add//200", ""},
-		{post(replay.Path, route.JSONType, "", "{}"), "", 400, "begin// add//400", ""},
-		{post("/license/national/query", route.JSONType, "wrong", "{}"), "", 200, "add//200", "sharing:query 1"},
+		{post(replay.Path, route.JSONMediaType, "", "{}"), "", 400, "begin// add//400", ""},
+		{post("/license/national/query", route.JSONMediaType, "wrong", "{}"), "", 200, "add//200", "sharing:query 1"},
 	} {
 		*log = fakeAudit{failing: c.failing}
 		got := f.Send(c.Request)
@@ -188,7 +188,7 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 
 	*log = fakeAudit{}
 	w.NewServerWith(t, func(c *apitest.Config) {
-		c.Audit = log
+		c.AuditLog = log
 		c.AddressFilter = apitest.AddressFilter(t, []string{"10.0.0.0/8"}, 0, 0)
 	}).Send(revoke)
 
@@ -207,7 +207,7 @@ func TestAuditNamesWhatARequestNames(t *testing.T) {
 	w := apitest.Open(t)
 	log := new(fakeAudit)
 	f := w.NewServerWith(t, func(c *apitest.Config) {
-		c.Audit = log
+		c.AuditLog = log
 		c.IssuingConfig.Proposals = w.Registry
 		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route { return queries.Routes(f.Shared, silentSender{}, nil) }
 	})
@@ -236,7 +236,7 @@ func TestAuditNamesWhatARequestNames(t *testing.T) {
 		f.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/" + c[0],
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       w.OperatedIssuerToken,
 			Body:        c[1],
 		})
@@ -267,7 +267,7 @@ func BenchmarkAuditedVerdict(b *testing.B) {
 
 	for _, audit := range []route.AuditLog{nil, log} {
 		b.Run(fmt.Sprint("audit=", audit != nil), func(b *testing.B) {
-			f := w.NewServerWith(b, func(c *apitest.Config) { c.Audit = audit })
+			f := w.NewServerWith(b, func(c *apitest.Config) { c.AuditLog = audit })
 			for b.Loop() {
 				r := httptest.NewRequest(http.MethodPost, apitest.VerifyPath, strings.NewReader(text))
 				out := httptest.NewRecorder()

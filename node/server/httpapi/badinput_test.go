@@ -45,9 +45,9 @@ func TestUnreadable(t *testing.T) {
 		{"more than is taken", strings.Repeat("0", api.MaxFileBytes+verify.MaxFormOverhead+1), verdict.TooLarge},
 		{"cut off", good[:len(good)-3], verdict.BadCompression},
 	} {
-		for _, form := range []string{apitest.TextType, route.JSONType} {
+		for _, form := range []string{apitest.TextType, route.JSONMediaType} {
 			body := c.body
-			if form == route.JSONType {
+			if form == route.JSONMediaType {
 				body = string(apitest.Must[[]byte](t)(strictjson.Marshal(verdict.Request{Credential: c.body})))
 			}
 
@@ -165,83 +165,83 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"parameters beside JSON",
-			post(apitest.VerifyPath+"?disclose=true", route.JSONType, `{"credential":`+quoted+`}`),
+			post(apitest.VerifyPath+"?disclose=true", route.JSONMediaType, `{"credential":`+quoted+`}`),
 			400,
 			"malformed",
 		},
 
-		{"no JSON", post(apitest.VerifyPath, route.JSONType, ""), 400, "malformed"},
-		{"JSON that is a string", post(apitest.VerifyPath, route.JSONType, quoted), 400, "malformed"},
+		{"no JSON", post(apitest.VerifyPath, route.JSONMediaType, ""), 400, "malformed"},
+		{"JSON that is a string", post(apitest.VerifyPath, route.JSONMediaType, quoted), 400, "malformed"},
 		{
 			"the same member twice",
-			post(apitest.VerifyPath, route.JSONType, `{"credential":"HT1:","credential":`+quoted+`}`),
+			post(apitest.VerifyPath, route.JSONMediaType, `{"credential":"HT1:","credential":`+quoted+`}`),
 			400,
 			"malformed",
 		},
 		{
 			"unknown field",
-			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"now":"`+apitest.PersonalData+`"}`),
+			post(apitest.VerifyPath, route.JSONMediaType, `{"credential":`+quoted+`,"now":"`+apitest.PersonalData+`"}`),
 			400,
 			"malformed",
 		},
 		{
 			"unknown field that is odd",
-			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"`+apitest.PersonalData+`, ":1}`),
+			post(apitest.VerifyPath, route.JSONMediaType, `{"credential":`+quoted+`,"`+apitest.PersonalData+`, ":1}`),
 			400,
 			"malformed",
 		},
 		{
 			"member in other letters",
-			post(apitest.VerifyPath, route.JSONType, `{"Credential":`+quoted+`}`),
+			post(apitest.VerifyPath, route.JSONMediaType, `{"Credential":`+quoted+`}`),
 			400,
 			"malformed",
 		},
 		{
 			"a parameter in a sharing interface's answer",
-			post(apitest.VerifyPath, route.JSONType, `{"head":{},"data":`+quoted+`,"clerk":"n"}`),
+			post(apitest.VerifyPath, route.JSONMediaType, `{"head":{},"data":`+quoted+`,"clerk":"n"}`),
 			400,
 			"malformed",
 		},
-		{"missing member", post(apitest.VerifyPath, route.JSONType, `{"disclose":true}`), 400, "malformed"},
-		{"null", post(apitest.VerifyPath, route.JSONType, `{"credential":null}`), 400, "malformed"},
+		{"missing member", post(apitest.VerifyPath, route.JSONMediaType, `{"disclose":true}`), 400, "malformed"},
+		{"null", post(apitest.VerifyPath, route.JSONMediaType, `{"credential":null}`), 400, "malformed"},
 		{
 			"null beside",
-			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"validAt":null}`),
+			post(apitest.VerifyPath, route.JSONMediaType, `{"credential":`+quoted+`,"validAt":null}`),
 			400,
 			"malformed",
 		},
 		{
 			"a number for a text",
-			post(apitest.VerifyPath, route.JSONType, `{"credential":`+apitest.PersonalData+`}`),
+			post(apitest.VerifyPath, route.JSONMediaType, `{"credential":`+apitest.PersonalData+`}`),
 			400,
 			"malformed",
 		},
 		{
 			"a text for a boolean",
-			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"disclose":"`+apitest.PersonalData+`"}`),
+			post(apitest.VerifyPath, route.JSONMediaType, `{"credential":`+quoted+`,"disclose":"`+apitest.PersonalData+`"}`),
 			400,
 			"malformed",
 		},
 		{
 			"a time that is none, in JSON",
-			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`,"validAt":"`+apitest.PersonalData+`"}`),
+			post(apitest.VerifyPath, route.JSONMediaType, `{"credential":`+quoted+`,"validAt":"`+apitest.PersonalData+`"}`),
 			400,
 			"malformed",
 		},
 		{
 			"text after the end",
-			post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`} `+apitest.PersonalData),
+			post(apitest.VerifyPath, route.JSONMediaType, `{"credential":`+quoted+`} `+apitest.PersonalData),
 			400,
 			"malformed",
 		},
-		{"two values", post(apitest.VerifyPath, route.JSONType, `{"credential":`+quoted+`}{}`), 400, "malformed"},
-		{"cut off", post(apitest.VerifyPath, route.JSONType, `{"credential":"`+apitest.PersonalData), 400, "malformed"},
-		{"broken UTF-8", post(apitest.VerifyPath, route.JSONType, "{\"credential\":\"\xff\"}"), 400, "malformed"},
+		{"two values", post(apitest.VerifyPath, route.JSONMediaType, `{"credential":`+quoted+`}{}`), 400, "malformed"},
+		{"cut off", post(apitest.VerifyPath, route.JSONMediaType, `{"credential":"`+apitest.PersonalData), 400, "malformed"},
+		{"broken UTF-8", post(apitest.VerifyPath, route.JSONMediaType, "{\"credential\":\"\xff\"}"), 400, "malformed"},
 		{
 			"deep nesting",
 			post(
 				apitest.VerifyPath,
-				route.JSONType,
+				route.JSONMediaType,
 				`{"credential":`+strings.Repeat("[", 5000)+strings.Repeat("]", 5000)+`}`,
 			),
 			400,
@@ -256,7 +256,7 @@ func TestBadInput(t *testing.T) {
 			403,
 			"forbidden",
 		},
-		{"another authority's token, events", pushed(w.SigningIssuerToken, route.JSONType, events(event)), 403, "forbidden"},
+		{"another authority's token, events", pushed(w.SigningIssuerToken, route.JSONMediaType, events(event)), 403, "forbidden"},
 		{
 			"a token without a body's media type",
 			pushed(w.OperatedIssuerToken, "", events(event)),
@@ -267,20 +267,20 @@ func TestBadInput(t *testing.T) {
 		{"a batch over 1 MiB", pushed(w.OperatedIssuerToken, api.BatchMediaType, strings.Repeat("x", 1<<20+1)), 413, "too-large"},
 		{
 			"events over 1 MiB",
-			pushed(w.OperatedIssuerToken, route.JSONType, events(strings.Repeat(" ", 1<<20))),
+			pushed(w.OperatedIssuerToken, route.JSONMediaType, events(strings.Repeat(" ", 1<<20))),
 			413,
 			"too-large",
 		},
 		{"no batch", pushed(w.OperatedIssuerToken, api.BatchMediaType, apitest.PersonalData), 400, "malformed"},
 		{"an empty batch", pushed(w.OperatedIssuerToken, api.BatchMediaType, ""), 400, "malformed"},
 		{"a key that nobody lists", pushed(w.OperatedIssuerToken, api.BatchMediaType, string(foreign)), 403, "unknown-key"},
-		{"no events", pushed(w.OperatedIssuerToken, route.JSONType, events("")), 400, "malformed"},
-		{"4,097 events", pushed(w.OperatedIssuerToken, route.JSONType, events(many)), 400, "malformed"},
+		{"no events", pushed(w.OperatedIssuerToken, route.JSONMediaType, events("")), 400, "malformed"},
+		{"4,097 events", pushed(w.OperatedIssuerToken, route.JSONMediaType, events(many)), 400, "malformed"},
 		{
 			"a handle of 15 bytes",
 			pushed(
 				w.OperatedIssuerToken,
-				route.JSONType,
+				route.JSONMediaType,
 				events(`{"handle":"`+strings.Repeat("ab", 15)+`","status":"revoked"}`),
 			),
 			400,
@@ -288,13 +288,13 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a handle that is an identifier",
-			pushed(w.OperatedIssuerToken, route.JSONType, events(`{"handle":"`+apitest.PersonalData+`","status":"revoked"}`)),
+			pushed(w.OperatedIssuerToken, route.JSONMediaType, events(`{"handle":"`+apitest.PersonalData+`","status":"revoked"}`)),
 			400,
 			"malformed",
 		},
 		{
 			"a subject that is an identifier",
-			pushed(w.OperatedIssuerToken, route.JSONType, events(`{"subject":"`+apitest.PersonalData+`","status":"revoked"}`)),
+			pushed(w.OperatedIssuerToken, route.JSONMediaType, events(`{"subject":"`+apitest.PersonalData+`","status":"revoked"}`)),
 			400,
 			"malformed",
 		},
@@ -302,7 +302,7 @@ func TestBadInput(t *testing.T) {
 			"handle and subject",
 			pushed(
 				w.OperatedIssuerToken,
-				route.JSONType,
+				route.JSONMediaType,
 				events(
 					`{"handle":"`+strings.Repeat("ab", 16)+`","subject":"`+strings.Repeat("ab", 32)+
 						`","status":"revoked"}`,
@@ -313,7 +313,7 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"neither handle nor subject",
-			pushed(w.OperatedIssuerToken, route.JSONType, events(`{"status":"revoked"}`)),
+			pushed(w.OperatedIssuerToken, route.JSONMediaType, events(`{"status":"revoked"}`)),
 			400,
 			"malformed",
 		},
@@ -321,7 +321,7 @@ func TestBadInput(t *testing.T) {
 			"an unknown status",
 			pushed(
 				w.OperatedIssuerToken,
-				route.JSONType,
+				route.JSONMediaType,
 				events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"`+apitest.PersonalData+`"}`),
 			),
 			400,
@@ -331,7 +331,7 @@ func TestBadInput(t *testing.T) {
 			"an unknown kind",
 			pushed(
 				w.OperatedIssuerToken,
-				route.JSONType,
+				route.JSONMediaType,
 				events(`{"kind":"`+apitest.PersonalData+`","handle":"`+strings.Repeat("ab", 16)+`","status":"revoked"}`),
 			),
 			400,
@@ -341,7 +341,7 @@ func TestBadInput(t *testing.T) {
 			"a province that is none",
 			pushed(
 				w.OperatedIssuerToken,
-				route.JSONType,
+				route.JSONMediaType,
 				events(
 					`{"handle":"`+strings.Repeat("ab", 16)+`","status":"transferred","successor":{"province":"`+
 						apitest.PersonalData+`","subject":"`+strings.Repeat("ab", 32)+`"}}`,
@@ -354,7 +354,7 @@ func TestBadInput(t *testing.T) {
 			"an unknown field of an event",
 			pushed(
 				w.OperatedIssuerToken,
-				route.JSONType,
+				route.JSONMediaType,
 				events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"revoked","name":"`+apitest.PersonalData+`"}`),
 			),
 			400,
@@ -364,7 +364,7 @@ func TestBadInput(t *testing.T) {
 			"an event far in the future",
 			pushed(
 				w.OperatedIssuerToken,
-				route.JSONType,
+				route.JSONMediaType,
 				events(
 					`{"handle":"`+strings.Repeat("ab", 16)+`","status":"revoked","effective":"2999-01-01T00:00:00Z"}`,
 				),
@@ -374,7 +374,7 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"events of one that signs itself",
-			pushed(w.SigningIssuerToken, route.JSONType, fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.SigningIssuer.Code, event)),
+			pushed(w.SigningIssuerToken, route.JSONMediaType, fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.SigningIssuer.Code, event)),
 			403,
 			"unknown-key",
 		},
@@ -396,32 +396,32 @@ func TestBadInput(t *testing.T) {
 
 		{
 			"a national list of 2 MiB and more",
-			post("/v1/national-list", route.JSONType, strings.Repeat(" ", 2<<20+1)),
+			post("/v1/national-list", route.JSONMediaType, strings.Repeat(" ", 2<<20+1)),
 			413,
 			"too-large",
 		},
 		{
 			"a trust list of 16 MiB and more",
-			post("/v1/trust-lists", route.JSONType, strings.Repeat(" ", 16<<20+1)),
+			post("/v1/trust-lists", route.JSONMediaType, strings.Repeat(" ", 16<<20+1)),
 			413,
 			"too-large",
 		},
 		{
 			"a national list that is none",
-			post("/v1/national-list", route.JSONType, `{"payload":"`+apitest.PersonalData+`"}`),
+			post("/v1/national-list", route.JSONMediaType, `{"payload":"`+apitest.PersonalData+`"}`),
 			400,
 			"malformed",
 		},
-		{"a trust list that is none", post("/v1/trust-lists", route.JSONType, apitest.PersonalData), 400, "malformed"},
+		{"a trust list that is none", post("/v1/trust-lists", route.JSONMediaType, apitest.PersonalData), 400, "malformed"},
 		{
 			"a trust list for a national one",
-			post("/v1/national-list", route.JSONType, string(nextList)),
+			post("/v1/national-list", route.JSONMediaType, string(nextList)),
 			400,
 			"malformed",
 		},
 		{
 			"an unsigned national list, before its key proofs",
-			post("/v1/national-list", route.JSONType, unproved(nextNational)),
+			post("/v1/national-list", route.JSONMediaType, unproved(nextNational)),
 			403,
 			"threshold-missed",
 		},
@@ -442,7 +442,7 @@ func TestBadInput(t *testing.T) {
 			"a query beside a look-up in JSON",
 			post(
 				"/v1/credentials/status?consistency=linearizable",
-				route.JSONType,
+				route.JSONMediaType,
 				`{"province":"310000","handle":"`+strings.Repeat("0", 32)+`"}`,
 			),
 			400,
@@ -456,7 +456,7 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a demand on a receipt",
-			post("/v1/receipts/check", route.JSONType, `{"credential":"HR1:","holderName":"`+apitest.PersonalData+`"}`),
+			post("/v1/receipts/check", route.JSONMediaType, `{"credential":"HR1:","holderName":"`+apitest.PersonalData+`"}`),
 			400,
 			"malformed",
 		},
@@ -474,19 +474,19 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a national list with a flipped signature",
-			post("/v1/national-list", route.JSONType, flipped(nextNational)),
+			post("/v1/national-list", route.JSONMediaType, flipped(nextNational)),
 			403,
 			"threshold-missed",
 		},
 		{
 			"a trust list with a flipped signature",
-			post("/v1/trust-lists", route.JSONType, flipped(nextList)),
+			post("/v1/trust-lists", route.JSONMediaType, flipped(nextList)),
 			403,
 			"threshold-missed",
 		},
 		{
 			"another trust list with the number in force",
-			post("/v1/trust-lists", route.JSONType, string(otherList)),
+			post("/v1/trust-lists", route.JSONMediaType, string(otherList)),
 			409,
 			"equivocation",
 		},

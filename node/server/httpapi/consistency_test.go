@@ -119,7 +119,7 @@ func TestConsistency(t *testing.T) {
 }
 
 // lagging is a registry that has not caught up since its node was started.
-type lagging struct{ route.Reader }
+type lagging struct{ route.RegistryReader }
 
 // HasCaughtUp implements Reader.
 func (lagging) HasCaughtUp() bool { return false }
@@ -136,7 +136,7 @@ func TestRequestsBeforeCatchingUp(t *testing.T) {
 	} {
 		var leader consistencySpy
 		f := w.NewServerWith(t, func(c *apitest.Config) {
-			c.Reader = lagging{c.Reader}
+			c.RegistryReader = lagging{c.RegistryReader}
 			c.Consistency = &leader
 		})
 
@@ -146,7 +146,7 @@ func TestRequestsBeforeCatchingUp(t *testing.T) {
 		}
 
 		f = w.NewServerWith(t, func(c *apitest.Config) {
-			c.Reader = lagging{c.Reader}
+			c.RegistryReader = lagging{c.RegistryReader}
 			c.Consistency = &consistencySpy{err: consensus.ErrNoLeader}
 		})
 
@@ -172,7 +172,7 @@ func (r recovering) ReadTx() *consensus.ReadTx {
 func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.NewServerWith(t, func(c *apitest.Config) {
-		c.Reader = recovering{w.Registry}
+		c.RegistryReader = recovering{w.Registry}
 		c.HeadKeys = []*sm2sig.PrivateKey{w.HeadKey()}
 		maker := packs.New(packs.Config{
 			LocalProvince: sample.Code,
@@ -197,7 +197,7 @@ func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 		{
 			Method:      http.MethodPost,
 			Path:        "/v1/offline-pack",
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Body:        `{"provinces":[{"province":"` + string(sample.Code) + `"}]}`,
 		},
 	} {
@@ -230,7 +230,7 @@ func TestBackupCatchesUp(t *testing.T) {
 			cfg.OperateConfig.Backups = stateBackups{w.Registry}
 			cfg.Consistency = &seen
 			if !test.caughtUp {
-				cfg.Reader = lagging{cfg.Reader}
+				cfg.RegistryReader = lagging{cfg.RegistryReader}
 			}
 		})
 

@@ -77,7 +77,7 @@ func TestRateLimit(t *testing.T) {
 // TestPanic checks that a panic causes a plain 500 and a log line, and that the server keeps running.
 func TestPanic(t *testing.T) {
 	f := apitest.Open(t).NewServerWith(t, func(c *apitest.Config) {
-		c.Reader = apitest.FixedView{PanicValue: "index " + apitest.PersonalData}
+		c.RegistryReader = apitest.FixedView{PanicValue: "index " + apitest.PersonalData}
 	})
 
 	for range 2 {
@@ -150,7 +150,7 @@ func TestErrors(t *testing.T) {
 		answer := f.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.BatchesPath,
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       w.OperatedIssuerToken,
 			Body:        body,
 		})

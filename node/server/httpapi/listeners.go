@@ -17,7 +17,7 @@ var monitorPaths = []string{"/livez", "/readyz", "/metrics", "/v1/node", "/v1/cr
 
 type scopedListener struct {
 	net.Listener
-	scope route.Scope
+	scope route.ListenerScope
 }
 
 // baseContext implements http.Server.BaseContext.
@@ -48,7 +48,7 @@ func (s *Server) ServeMonitor(l net.Listener) error {
 	return s.serveScope(limitedListener{l, s.connLimiter}, route.MonitorOnly)
 }
 
-func (s *Server) serveScope(l net.Listener, scope route.Scope) error {
+func (s *Server) serveScope(l net.Listener, scope route.ListenerScope) error {
 	if err := s.httpServer.Serve(scopedListener{l, scope}); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}

@@ -25,7 +25,7 @@ func TestRequestsTakeLocalTimes(t *testing.T) {
 			got := f.Send(apitest.Request{
 				Method:      http.MethodPost,
 				Path:        strings.Replace(c.path, "TIME", text, 1),
-				ContentType: route.JSONType,
+				ContentType: route.JSONMediaType,
 				Token:       w.OperatedIssuerToken,
 				Body:        strings.Replace(c.body, "TIME", text, 1),
 			}).Body.String()

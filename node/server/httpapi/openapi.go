@@ -13,7 +13,7 @@ import (
 //go:embed openapi.json
 var openAPIDocument []byte
 
-func handleOpenAPI(c *route.Call) error { return c.Write(route.JSONType, openAPIDocument) }
+func handleOpenAPI(c *route.Call) error { return c.Write(route.JSONMediaType, openAPIDocument) }
 
 // OpenAPI returns the description that the server serves. The caller must not change it.
 func OpenAPI() []byte { return openAPIDocument }

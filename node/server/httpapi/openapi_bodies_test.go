@@ -19,7 +19,7 @@ const problemType = "application/problem+json"
 func untyped(kind string) object {
 	binary := object{"type": "string", "format": "binary"}
 	switch kind {
-	case route.JSONType:
+	case route.JSONMediaType:
 		return object{"schema": object{}}
 	case "multipart/form-data": // only verifications take a form
 		return object{"schema": object{
@@ -47,7 +47,7 @@ func contentOf(kinds string, value any, example json.RawMessage) object {
 			body["example"] = example
 		}
 
-		content[route.JSONType] = body
+		content[route.JSONMediaType] = body
 	}
 
 	return content
@@ -55,13 +55,13 @@ func contentOf(kinds string, value any, example json.RawMessage) object {
 
 // answerOf describes the body of a route's success.
 func answerOf(r route.Route, example json.RawMessage) object {
-	if r.Response == nil || strings.Contains(cmp.Or(r.ResponseMedia, route.JSONType), route.JSONType) {
-		return contentOf(r.ResponseMedia, r.Response, example)
+	if r.Response == nil || strings.Contains(cmp.Or(r.ResponseMediaTypes, route.JSONMediaType), route.JSONMediaType) {
+		return contentOf(r.ResponseMediaTypes, r.Response, example)
 	}
 
-	stream := untyped(r.ResponseMedia)
+	stream := untyped(r.ResponseMediaTypes)
 	stream["x-itemSchema"] = refTo(r.Response) // OpenAPI 3.2 calls it itemSchema
-	return object{r.ResponseMedia: stream}
+	return object{r.ResponseMediaTypes: stream}
 }
 
 // allowNewMembers opens the schemas of all types in responses, so that a generated client survives

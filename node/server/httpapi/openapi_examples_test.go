@@ -47,7 +47,7 @@ func record(t *testing.T) exchanges {
 		if body != nil {
 			x.Request = trusttest.Must(json.Marshal(body))
 			r = httptest.NewRequest(http.MethodPost, path, bytes.NewReader(x.Request))
-			r.Header.Set("Content-Type", route.JSONType)
+			r.Header.Set("Content-Type", route.JSONMediaType)
 		}
 
 		r.Header.Set("Authorization", "Bearer "+w.OperatedIssuerToken)
@@ -95,7 +95,7 @@ func record(t *testing.T) exchanges {
 		path, isGet := strings.CutPrefix(r.Pattern, "GET ")
 		if isGet &&
 			r.Response != nil &&
-			r.ResponseMedia == "" &&
+			r.ResponseMediaTypes == "" &&
 			r.Audit != route.AuditChange &&
 			!strings.Contains(path, "{") &&
 			recorded[r.Pattern].Response == nil {
@@ -145,7 +145,7 @@ func (x exchange) fits(d *apitest.Spec, name string) error {
 		}
 	}
 
-	return d.ValidateResponse(name, http.StatusOK, route.JSONType, x.Response)
+	return d.ValidateResponse(name, http.StatusOK, route.JSONMediaType, x.Response)
 }
 
 // TestOpenAPIExamples checks the kept examples against their schemas, and that the node still

@@ -108,7 +108,7 @@ var queryDocs = map[string]map[string]queryDoc{
 // queryParameters describes the URL query of r. request is the schema of verdict.Request.
 func queryParameters(t *testing.T, r route.Route, request *jsonschema.Schema) (parameters []object) {
 	verifies := strings.HasPrefix(r.Pattern, "POST /v1/verify")
-	for name := range strings.FieldsSeq(r.URLQuery) {
+	for name := range strings.FieldsSeq(r.AllowedQueryParams) {
 		doc, listed := queryDocs[r.Pattern][name]
 
 		var schema *jsonschema.Schema

@@ -167,7 +167,7 @@ func membersOf(members string) object {
 // sharingPaths returns the OpenAPI paths of GB/T 36906 and CertShare.
 func sharingPaths() object {
 	message := func(head string, data object) object {
-		return object{route.JSONType: object{"schema": object{
+		return object{route.JSONMediaType: object{"schema": object{
 			"type":       "object",
 			"required":   []string{"head", "data"},
 			"properties": object{"head": membersOf(head), "data": data},

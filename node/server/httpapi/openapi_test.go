@@ -233,9 +233,9 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 			})
 		}
 
-		if r.Header != "" {
+		if r.OptionalHeader != "" {
 			parameters = append(parameters, object{
-				"name":   r.Header,
+				"name":   r.OptionalHeader,
 				"in":     "header",
 				"schema": object{"type": "string"},
 			})
@@ -253,7 +253,7 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 			answers = append(answers, reflect.TypeOf(r.Response))
 		}
 
-		if body := contentOf(r.RequestMedia, r.Request, shown[r.Pattern].Request); len(body) > 0 {
+		if body := contentOf(r.RequestMediaTypes, r.Request, shown[r.Pattern].Request); len(body) > 0 {
 			operation["requestBody"] = object{"required": true, "content": body}
 		}
 
@@ -455,14 +455,14 @@ func responses(r route.Route, content object) object {
 		all["200"] = object{"description": "OK", "content": content}
 	}
 
-	if r.Request != nil || r.RequestMedia != "" {
+	if r.Request != nil || r.RequestMediaTypes != "" {
 		all["408"] = object{
 			"description": api.CodeUploadStalled + ": 64 KiB of the body took more than 10 s",
 			"content":     all["default"].(object)["content"],
 		}
 	}
 
-	if r.Header == "If-None-Match" {
+	if r.OptionalHeader == "If-None-Match" {
 		all["304"] = object{"description": "Not Modified"}
 	}
 

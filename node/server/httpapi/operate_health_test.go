@@ -53,7 +53,7 @@ func TestReadyAsksTheNode(t *testing.T) {
 		},
 	} {
 		f := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
-			cfg.Reader = apitest.FixedView{View: registry.NewView(healthyView(now)), LeaderID: "a"}
+			cfg.RegistryReader = apitest.FixedView{View: registry.NewView(healthyView(now)), LeaderID: "a"}
 			cfg.Clock = func() time.Time { return now.Std() }
 			cfg.OperateConfig.Health = test.health
 		})
@@ -81,7 +81,7 @@ func TestWarnings(t *testing.T) {
 			v := healthyView(now)
 			issued(test.head, "310000")(&v)
 			f := w.NewServerWith(t, func(cfg *apitest.Config) {
-				cfg.Reader = apitest.FixedView{View: registry.NewView(v), LeaderID: "a"}
+				cfg.RegistryReader = apitest.FixedView{View: registry.NewView(v), LeaderID: "a"}
 				cfg.Clock = now.Std
 			})
 

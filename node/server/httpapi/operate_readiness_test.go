@@ -70,7 +70,7 @@ func TestReady(t *testing.T) {
 			v := healthyView(now)
 			c.change(&v)
 			f := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
-				cfg.Reader = apitest.FixedView{
+				cfg.RegistryReader = apitest.FixedView{
 					View:     registry.NewView(v),
 					LeaderID: c.leader,
 					IsBehind: c.failed == "caught-up",
@@ -131,7 +131,7 @@ func TestSuspendedNodeSaysSo(t *testing.T) {
 	own.Since = now - 3600
 	own.Reason = "trust list"
 	f := apitest.Open(t).NewServerWith(t, func(cfg *apitest.Config) {
-		cfg.Reader = apitest.FixedView{View: registry.NewView(v), LeaderID: "a"}
+		cfg.RegistryReader = apitest.FixedView{View: registry.NewView(v), LeaderID: "a"}
 		cfg.Clock = func() time.Time { return now.Std() }
 	})
 

@@ -77,7 +77,7 @@ func TestFloodOfBodies(t *testing.T) {
 			api.MaxFileBytes,
 			f.Shared.VerifyBodyQuota,
 		},
-		{apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONType}, list.MaxBytes, f.Shared.ListBodyQuota},
+		{apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONMediaType}, list.MaxBytes, f.Shared.ListBodyQuota},
 		{
 			apitest.Request{Path: apitest.BatchesPath, ContentType: api.BatchMediaType, Token: w.SigningIssuerToken},
 			statuslog.MaxBatchBytes,
@@ -97,7 +97,7 @@ func TestFloodOfBodies(t *testing.T) {
 		apitest.ReadJSON(t, f.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        "/v1/trust-lists",
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Body:        string(next),
 		}), &accepted)
 		_, handle := apitest.Issue(t, w.OperatedIssuer)
@@ -110,7 +110,7 @@ func TestFloodOfBodies(t *testing.T) {
 		apitest.ReadJSON(t, f.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.BatchesPath,
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       w.OperatedIssuerToken,
 			Body:        events,
 		}), &receipt)

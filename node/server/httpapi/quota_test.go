@@ -53,27 +53,27 @@ func TestOverload(t *testing.T) {
 			f.Shared.TokenBodyQuota,
 		},
 		{
-			apitest.Request{Path: apitest.BatchesPath, ContentType: route.JSONType, Token: operated, Body: events},
+			apitest.Request{Path: apitest.BatchesPath, ContentType: route.JSONMediaType, Token: operated, Body: events},
 			f.Shared.TokenBodyQuota,
 		},
-		{apitest.Request{Path: "/v1/national-list", ContentType: route.JSONType, Body: national}, f.Shared.ListBodyQuota},
-		{apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONType, Body: list}, f.Shared.ListBodyQuota},
+		{apitest.Request{Path: "/v1/national-list", ContentType: route.JSONMediaType, Body: national}, f.Shared.ListBodyQuota},
+		{apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONMediaType, Body: list}, f.Shared.ListBodyQuota},
 		{
 			apitest.Request{
 				Path:        "/v1/cluster/join-tokens",
-				ContentType: route.JSONType,
+				ContentType: route.JSONMediaType,
 				Token:       operator,
 				Body:        `{"seconds":60}`,
 			},
 			nil,
 		},
-		{apitest.Request{Path: "/v1/cluster/promote", ContentType: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
-		{apitest.Request{Path: "/v1/cluster/demote", ContentType: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
-		{apitest.Request{Path: "/v1/cluster/remove", ContentType: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/promote", ContentType: route.JSONMediaType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/demote", ContentType: route.JSONMediaType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{apitest.Request{Path: "/v1/cluster/remove", ContentType: route.JSONMediaType, Token: operator, Body: `{"id":"n2"}`}, nil},
 		{
 			apitest.Request{
 				Path:        "/v1/cluster/transfer-leader",
-				ContentType: route.JSONType,
+				ContentType: route.JSONMediaType,
 				Token:       operator,
 				Body:        `{"id":"n2"}`,
 			},
@@ -82,7 +82,7 @@ func TestOverload(t *testing.T) {
 		{
 			apitest.Request{
 				Path:        "/v1/cluster/join",
-				ContentType: route.JSONType,
+				ContentType: route.JSONMediaType,
 				Token:       "a join token",
 				Body:        `{"id":"n2","address":"a:1"}`,
 			},
@@ -128,7 +128,7 @@ func fill(t *testing.T, quota *route.BodyQuota, n int) (release func()) {
 	for host := 1; n > 0; host++ {
 		share := min(n, quota.Limit()/4)
 		claim := quota.NewReservation(&http.Request{RemoteAddr: fmt.Sprintf("203.0.113.%d:1", host)})
-		if err := claim.Add(share); err != nil {
+		if err := claim.Reserve(share); err != nil {
 			t.Fatal(err)
 		}
 

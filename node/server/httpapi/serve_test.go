@@ -84,7 +84,7 @@ func TestVerifyForms(t *testing.T) {
 			"JSON",
 			apitest.Request{
 				Path:        apitest.VerifyPath,
-				ContentType: route.JSONType,
+				ContentType: route.JSONMediaType,
 				Body:        apitest.VerifyBody(t, verdict.Request{Credential: good}),
 			},
 			false,
@@ -94,7 +94,7 @@ func TestVerifyForms(t *testing.T) {
 			"JSON, disclose",
 			apitest.Request{
 				Path:        apitest.VerifyPath,
-				ContentType: route.JSONType,
+				ContentType: route.JSONMediaType,
 				Body:        apitest.VerifyBody(t, verdict.Request{Credential: good, Disclose: true}),
 			},
 			true,
@@ -104,7 +104,7 @@ func TestVerifyForms(t *testing.T) {
 			"JSON, before it was issued",
 			apitest.Request{
 				Path:        apitest.VerifyPath,
-				ContentType: route.JSONType,
+				ContentType: route.JSONMediaType,
 				Body:        apitest.VerifyBody(t, verdict.Request{Credential: good, ValidAt: yesterday}),
 			},
 			false,
@@ -124,13 +124,13 @@ func TestVerifyForms(t *testing.T) {
 		},
 		{
 			"a sharing interface's answer",
-			apitest.Request{Path: apitest.VerifyPath, ContentType: route.JSONType, Body: shared},
+			apitest.Request{Path: apitest.VerifyPath, ContentType: route.JSONMediaType, Body: shared},
 			false,
 			verdict.Valid,
 		},
 		{
 			"a sharing interface's answer, disclose",
-			apitest.Request{Path: apitest.VerifyPath + "?disclose=true", ContentType: route.JSONType, Body: shared},
+			apitest.Request{Path: apitest.VerifyPath + "?disclose=true", ContentType: route.JSONMediaType, Body: shared},
 			true,
 			verdict.Valid,
 		},
@@ -249,7 +249,7 @@ func TestEvents(t *testing.T) {
 		apitest.ReadJSON(t, f.Send(apitest.Request{
 			Method:      http.MethodPost,
 			Path:        apitest.BatchesPath,
-			ContentType: route.JSONType,
+			ContentType: route.JSONMediaType,
 			Token:       w.OperatedIssuerToken,
 			Body:        string(body),
 		}), &receipt)
@@ -324,7 +324,7 @@ func TestLists(t *testing.T) {
 	apitest.ReadJSON(t, f.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        "/v1/national-list",
-		ContentType: route.JSONType,
+		ContentType: route.JSONMediaType,
 		Body:        string(next),
 	}), &accepted)
 	if accepted.Number != number+1 || accepted.Index == 0 ||
@@ -346,7 +346,7 @@ func TestLists(t *testing.T) {
 	apitest.ReadJSON(t, f.Send(apitest.Request{
 		Method:      http.MethodPost,
 		Path:        "/v1/trust-lists",
-		ContentType: route.JSONType,
+		ContentType: route.JSONMediaType,
 		Body:        string(raw),
 	}), &accepted)
 	if accepted.Number != list+1 || accepted.Index == 0 ||

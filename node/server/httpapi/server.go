@@ -106,11 +106,11 @@ func New(cfg Config) *Server {
 	}
 
 	s.mux.Handle("/", s.guard.Handler(route.Route{
-		Pattern:         "/",
-		Policy:          route.Anyone,
-		Audit:           route.AuditNone,
-		ForeignURLQuery: true,
-		Handle:          s.handleNoRoute,
+		Pattern:          "/",
+		Policy:           route.Anyone,
+		Audit:            route.AuditNone,
+		AllowAnyURLQuery: true,
+		Handle:           s.handleNoRoute,
 	}))
 	if s.console = cfg.Console; s.console != nil {
 		s.mux.Handle("GET "+consolePath, s.console)
@@ -135,7 +135,7 @@ func New(cfg Config) *Server {
 		s.httpServer.IdleTimeout = api.TLCPIdleTimeout
 	}
 
-	s.httpServer.RegisterOnShutdown(cfg.Shared.Stop)
+	s.httpServer.RegisterOnShutdown(cfg.Shared.SignalShutdown)
 	return s
 }
 

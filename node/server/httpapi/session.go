@@ -175,7 +175,7 @@ func (h *sessionHandler) handleSignOut(c *route.Call) error {
 // setCookieAndRespond sets the cookie and responds with the state of s. The zero session deletes
 // the cookie.
 func (h *sessionHandler) setCookieAndRespond(c *route.Call, s session.Session) error {
-	c.Audit.Identify(s.Principal)
+	c.Audit.SetCaller(s.Principal)
 	http.SetCookie(c.W, h.newCookie(c.R, "session", s.Ticket))
 	return h.writeSessionState(c, s)
 }

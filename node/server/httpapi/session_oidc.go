@@ -56,7 +56,7 @@ func (h *sessionHandler) handleOIDCCallback(c *route.Call) error {
 
 	if err == nil {
 		c.Log.Info("signed in", "account", s.Principal.Name)
-		c.Audit.Identify(s.Principal)
+		c.Audit.SetCaller(s.Principal)
 		http.SetCookie(c.W, h.newCookie(c.R, "session", s.Ticket))
 	}
 

@@ -99,7 +99,7 @@ func TestSessionCookie(t *testing.T) {
 			"Sec-Fetch-Site":  {c.site},
 		}
 		got := f.Send(
-			apitest.Request{Method: c.method, Path: base + c.path, ContentType: route.JSONType, Header: header},
+			apitest.Request{Method: c.method, Path: base + c.path, ContentType: route.JSONMediaType, Header: header},
 		)
 		if got.Code != c.want {
 			t.Errorf("%s: status %d %s, want %d", c.name, got.Code, got.Body, c.want)

@@ -72,7 +72,7 @@ func largeResponse(f *apitest.TestServer) route.Route {
 		SummaryEN: "large",
 		Handle: func(c *route.Call) error {
 			c.Reservation = f.Shared.VerifyBodyQuota.NewReservation(c.R)
-			return c.Reservation.Send(c.W, zeros)
+			return c.Reservation.WriteResponse(c.W, zeros)
 		},
 	}
 }
@@ -82,7 +82,7 @@ func (s *uploadServer) download(host byte) (n int64) {
 	resp := trusttest.Must(s.line(host, 1000).Get("http://node/v1/large"))
 	defer resp.Body.Close()
 	for {
-		got, err := io.CopyN(io.Discard, resp.Body, route.DownloadChunk)
+		got, err := io.CopyN(io.Discard, resp.Body, route.DownloadChunkBytes)
 		n += got
 		if err != nil {
 			return n
@@ -161,7 +161,7 @@ func TestSlowUploadToSharingGetsItsVerdict(t *testing.T) {
 		body := `{"head":{"accessToken":"T"},"data":{"certificate":"UEsDBAAA` + strings.Repeat("AAAA", 1<<20) + `"}}`
 		resp := trusttest.Must(s.line(1, 1000).Post(
 			"http://node/license/national/verifyfile",
-			route.JSONType,
+			route.JSONMediaType,
 			strings.NewReader(body),
 		))
 		defer resp.Body.Close()

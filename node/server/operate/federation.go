@@ -29,7 +29,7 @@ type ProvinceSyncState struct {
 }
 
 func (h *Handler) handleFederation(c *route.Call) error {
-	view := h.Source.View()
+	view := h.Registry.View()
 	now := h.Now()
 	syncStates := h.syncStates()
 	state := api.FederationState{
@@ -155,7 +155,7 @@ func expiringAnchors(p *registry.Province, now trust.Time) []api.ExpiringAnchor 
 
 // handleEvidence responds with the stored proofs of equivocation (docs/spec.md).
 func (h *Handler) handleEvidence(c *route.Call) error {
-	tx := h.Source.ReadTx()
+	tx := h.Registry.ReadTx()
 	defer tx.Close()
 
 	evidence, err := tx.Evidence()

@@ -98,7 +98,7 @@ func (h *Handler) handleGiveUpOnProvince(c *route.Call) error {
 }
 
 func (h *Handler) handleLossReport(c *route.Call) error {
-	switch v := h.Source.View(); {
+	switch v := h.Registry.View(); {
 	case v.Recovery != nil:
 		return trust.Refuse(trust.NotReady, "the cluster is recovering: %s", recoveryReason(v))
 	case v.LossReport == nil:

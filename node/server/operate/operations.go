@@ -52,7 +52,7 @@ func (h *Handler) handleReports(c *route.Call) error {
 
 func (h *Handler) handleCreateBackupLink(c *route.Call) error {
 	c.Log.Info("issuing a backup link")
-	ticket := h.cfg.Reporter.IssueBackupTicket(c.AccessCheck())
+	ticket := h.cfg.Reporter.IssueBackupTicket(c.NewAccessCheck())
 	c.Audit.NoteTicket(ticket)
 	return c.WritePrivateJSON(BackupLink{"/v1/snapshot-links/" + url.PathEscape(ticket)})
 }
@@ -73,10 +73,10 @@ func (h *Handler) handleRedeemBackupLink(c *route.Call) error {
 }
 
 func (h *Handler) handleAuditCheckpoint(c *route.Call) error {
-	checkpoint := h.Audit.Checkpoint()
+	checkpoint := h.AuditLog.Checkpoint()
 	if checkpoint == nil {
 		return route.ErrAuditUnavailable
 	}
 
-	return c.Write(route.JSONType, checkpoint)
+	return c.Write(route.JSONMediaType, checkpoint)
 }

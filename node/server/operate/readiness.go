@@ -30,7 +30,7 @@ const plainTextType = "text/plain; charset=utf-8"
 // ?verbose it lists every check. A node of a suspended province says so, but stays ready: all its
 // nodes are in that state, so a load balancer would drop them all.
 func (h *Handler) handleReadyz(c *route.Call) error {
-	view := h.Source.View()
+	view := h.Registry.View()
 	checks := h.readinessChecks(view)
 
 	// The handshake check applies only to the monitor listener: a gateway that asks over an open
@@ -79,7 +79,7 @@ func suspendedLocalProvince(v *registry.View) *registry.Province {
 
 // IsReady reports whether /readyz responds with 200.
 func (h *Handler) IsReady() bool {
-	return !slices.ContainsFunc(h.readinessChecks(h.Source.View()), readinessCheck.failed)
+	return !slices.ContainsFunc(h.readinessChecks(h.Registry.View()), readinessCheck.failed)
 }
 
 // UnreliableReason returns the reason why this node's data may differ from its cluster's, or why
@@ -157,12 +157,12 @@ func (h *Handler) readinessChecks(v *registry.View) []readinessCheck {
 func (h *Handler) nodeChecks(view *registry.View) []readinessCheck {
 	now := h.Now()
 	leaderCheck := readinessCheck{name: "leader"}
-	if id, _, _ := h.Source.Leader(); id == "" {
+	if id, _, _ := h.Registry.Leader(); id == "" {
 		leaderCheck.failure = "the cluster has no leader"
 	}
 
 	caughtUpCheck := readinessCheck{name: "caught-up"}
-	if !h.Source.HasCaughtUp() {
+	if !h.Registry.HasCaughtUp() {
 		caughtUpCheck.failure = "this node has not caught up with the cluster since it started"
 	}
 
@@ -262,8 +262,8 @@ func (h *Handler) warnings(view *registry.View) (warnings []string) {
 		warnings = append(warnings, h.cfg.DoubtWarnings()...)
 	}
 
-	if h.Audit != nil {
-		warnings = append(warnings, h.Audit.Warnings()...)
+	if h.AuditLog != nil {
+		warnings = append(warnings, h.AuditLog.Warnings()...)
 	}
 
 	return append(warnings, h.standingWarnings(view)...)

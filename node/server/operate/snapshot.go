@@ -34,8 +34,8 @@ func (h *Handler) handleSnapshot(c *route.Call) error {
 
 	// A follower may be missing acknowledged writes. A cluster that has lost its majority needs a
 	// backup most, so a leader is not required.
-	if err := h.Source.AwaitConsistency(c.R.Context(), route.Linearizable, 0); err != nil {
-		if !h.Source.HasCaughtUp() {
+	if err := h.Registry.AwaitConsistency(c.R.Context(), route.Linearizable, 0); err != nil {
+		if !h.Registry.HasCaughtUp() {
 			return err
 		}
 

@@ -86,7 +86,7 @@ func joinProvinces(provinces []trust.Province) string {
 // currentPeerClaims returns the claims that the leader has heard from peers. On a follower, it
 // returns the leader's last response.
 func (h *Handler) currentPeerClaims() (claims peerClaims) {
-	if _, _, isLeader := h.Source.Leader(); isLeader && h.cfg.Peers != nil {
+	if _, _, isLeader := h.Registry.Leader(); isLeader && h.cfg.Peers != nil {
 		claims.Refusing, claims.Ahead = h.cfg.Peers.DisagreeingProvinces()
 	} else if cached := h.cachedPeerClaims.Load(); cached != nil {
 		claims = *cached
@@ -106,7 +106,7 @@ func (h *Handler) handlePeerClaims(context.Context, bool) (peerClaims, error) {
 // pollPeerClaims keeps cachedPeerClaims current until ctx is done.
 func (h *Handler) pollPeerClaims(ctx context.Context, members feature.Members) error {
 	return feature.Poll(ctx, peerClaimsPollInterval, func(ctx context.Context) bool {
-		leaderID, _, isLeader := h.Source.Leader()
+		leaderID, _, isLeader := h.Registry.Leader()
 		if isLeader {
 			h.cachedPeerClaims.Store(new(h.currentPeerClaims())) // for use after this node steps down
 		} else if leaderID != "" {
@@ -126,5 +126,5 @@ func (h *Handler) newStandingGauge() prometheus.Collector {
 		Help: "Reasons why other provinces do not accept this province's data.",
 	}
 
-	return prometheus.NewGaugeFunc(opts, func() float64 { return float64(len(h.standingWarnings(h.Source.View()))) })
+	return prometheus.NewGaugeFunc(opts, func() float64 { return float64(len(h.standingWarnings(h.Registry.View()))) })
 }

@@ -32,8 +32,8 @@ const (
 	QueueTimeout   = 10 * time.Second // for a turn in a queue
 )
 
-// JSONType is the media type of most bodies.
-const JSONType = "application/json"
+// JSONMediaType is the media type of most bodies.
+const JSONMediaType = "application/json"
 
 // A Call is one HTTP request and its response, as a handler sees them.
 type Call struct {
@@ -41,12 +41,13 @@ type Call struct {
 	R         *http.Request
 	Log       *slog.Logger
 	Principal access.Principal // zero unless a policy has checked a token
-	// memory reserved for the body, released when the handler returns; nil if there is none
+	// Reservation is the memory reserved for the body, or nil if there is none. It is released when
+	// the handler returns.
 	Reservation *Reservation
-	Audit       *AuditEntry // nil without an audit log
+	Audit       *AuditRecorder // nil without an audit log
 
 	authenticator access.Authenticator
-	note          func(*Call, any) // see Route.Note
+	auditBodyFunc func(*Call, any) // see Route.AuditBody
 }
 
 // ReadBody reads a body of at most limit bytes and charges it to quota. It returns consensus.ErrBusy if
@@ -69,7 +70,7 @@ func (c *Call) ReadBody(quota *BodyQuota, limit int64) ([]byte, error) {
 	body, err := c.Reservation.readBody(c.W, c.R, limit)
 	// The caller may have lost its access since the policy was checked.
 	if err == nil && len(body) >= api.UploadChunkBytes {
-		err = c.AccessCheck()()
+		err = c.NewAccessCheck()()
 	}
 
 	if err != nil {
@@ -90,13 +91,13 @@ func (c *Call) ReadJSON(quota *BodyQuota, limit int64, v any) error {
 		return Malformed("", err)
 	}
 
-	c.noteBody(v)
+	c.auditBody(v)
 	return nil
 }
 
-func (c *Call) noteBody(v any) {
-	if c.Audit != nil && c.note != nil {
-		c.note(c, v)
+func (c *Call) auditBody(v any) {
+	if c.Audit != nil && c.auditBodyFunc != nil {
+		c.auditBodyFunc(c, v)
 	}
 }
 
@@ -137,13 +138,13 @@ func (c *Call) Write(contentType string, body []byte) error {
 
 // WriteJSON sends a 200 response with v.
 func (c *Call) WriteJSON(v any) error {
-	c.noteBody(v)
+	c.auditBody(v)
 	body, err := strictjson.Marshal(v)
 	if err != nil {
 		return err
 	}
 
-	return c.Write(JSONType, body)
+	return c.Write(JSONMediaType, body)
 }
 
 // WritePrivateJSON is WriteJSON for a response that caches must not store.
@@ -152,9 +153,9 @@ func (c *Call) WritePrivateJSON(v any) error {
 	return c.WriteJSON(v)
 }
 
-// CheckNotModified sets the entity tag. If the client already has that version, it sends 304 and
-// returns true.
-func (c *Call) CheckNotModified(version string) bool {
+// RespondIfNotModified sets the entity tag. If the client already has that version, it sends 304
+// and returns true.
+func (c *Call) RespondIfNotModified(version string) bool {
 	tag := `"` + version + `"`
 	c.W.Header().Set("ETag", tag)
 	if c.R.Header.Get("If-None-Match") != tag {

@@ -18,22 +18,22 @@ type Guard struct {
 	authenticator access.Authenticator
 	log           *slog.Logger
 	metrics       *Metrics // may be nil
-	audit         AuditLog // nil records nothing
-	// committedChanges has a key for each change that a document or ticket authorized. Anybody can
-	// resubmit a public list, so a repeated change must still count against the audit quota of
-	// anonymous clients.
-	committedChanges sync.Map
+	auditLog      AuditLog // nil records nothing
+	// committedAnonymousChanges has a key for each change that a document or ticket authorized.
+	// Anybody can resubmit a public list, so a repeated change must still count against the audit
+	// quota of anonymous clients.
+	committedAnonymousChanges sync.Map
 }
 
 // NewGuard returns the Guard of a server.
 func NewGuard(s *Shared, authenticator access.Authenticator, log *slog.Logger) *Guard {
-	return &Guard{authenticator: authenticator, log: log, metrics: s.Metrics, audit: s.Audit}
+	return &Guard{authenticator: authenticator, log: log, metrics: s.Metrics, auditLog: s.AuditLog}
 }
 
 // RecordRefusal records a request that reached no route.
 func (g *Guard) RecordRefusal(r *http.Request, action string, status int) {
-	if g.audit != nil {
-		g.audit.Add(auditlog.Entry{Action: action, Outcome: strconv.Itoa(status), Refused: true, Address: r.RemoteAddr})
+	if g.auditLog != nil {
+		g.auditLog.Add(auditlog.Entry{Action: action, Outcome: strconv.Itoa(status), Refused: true, Address: r.RemoteAddr})
 	}
 }
 
@@ -46,34 +46,34 @@ func (g *Guard) Handler(rt Route) http.HandlerFunc {
 
 // serveWithAudit serves a call and records it, even if its handler panics.
 func (g *Guard) serveWithAudit(c *Call, rt *Route) {
-	if g.audit == nil {
+	if g.auditLog == nil {
 		g.serve(c, rt)
 		return
 	}
 
-	auditEntry := &AuditEntry{ResponseWriter: c.W, guard: g, call: c, class: rt.Audit}
-	auditEntry.entry = auditlog.Entry{Action: rt.Pattern, Address: c.R.RemoteAddr}
+	recorder := &AuditRecorder{ResponseWriter: c.W, guard: g, call: c, class: rt.Audit}
+	recorder.entry = auditlog.Entry{Action: rt.Pattern, Address: c.R.RemoteAddr}
 	if token := BearerToken(c.R); token != "" { // identify the caller here, because open routes do not check the token
 		if p, err := c.authenticator.Principal(token); err == nil {
-			auditEntry.Identify(p)
+			recorder.SetCaller(p)
 			if p.EnrolledCertificate() != nil {
-				auditEntry.Note("certificate", p.Digest)
+				recorder.Note("certificate", p.Digest)
 			}
 		}
 	}
 
-	if login := failedLoginOf(c.R); login.err != nil {
-		auditEntry.Note("claimed", login.claimedCertDigest)
+	if failure := failedLoginOf(c.R); failure.err != nil {
+		recorder.Note("claimed", failure.claimedCertDigest)
 	}
 
 	for _, name := range []string{"id", "province", "number", "position"} {
-		auditEntry.Note(name, c.R.PathValue(name))
+		recorder.Note(name, c.R.PathValue(name))
 	}
 
-	c.W = auditEntry
-	c.Audit = auditEntry
+	c.W = recorder
+	c.Audit = recorder
 	status := http.StatusInternalServerError
-	defer func() { auditEntry.finish(status) }()
+	defer func() { recorder.recordOutcome(status) }()
 
 	g.serve(c, rt)
 	status = http.StatusOK
@@ -110,11 +110,11 @@ func checkAndHandle(c *Call, rt *Route) error {
 		return err
 	}
 
-	if err := c.Audit.begin(); err != nil {
+	if err := c.Audit.recordStart(); err != nil {
 		return err
 	}
 
-	c.note = rt.Note
+	c.auditBodyFunc = rt.AuditBody
 	return rt.Handle(c)
 }
 
@@ -131,18 +131,18 @@ func (g *Guard) Dispatch(c *Call, rt *Route) error {
 
 func (g *Guard) commitAuditEntry(entry auditlog.Entry) error {
 	if entry.Who != "" {
-		return g.audit.Commit(entry)
+		return g.auditLog.Commit(entry)
 	}
 
-	key := fmt.Sprint(entry.Action, entry.About)
-	if _, repeated := g.committedChanges.Load(key); repeated {
-		g.audit.Add(entry)
+	changeKey := fmt.Sprint(entry.Action, entry.About)
+	if _, repeated := g.committedAnonymousChanges.Load(changeKey); repeated {
+		g.auditLog.Add(entry)
 		return nil
 	}
 
-	err := g.audit.Commit(entry)
+	err := g.auditLog.Commit(entry)
 	if err == nil {
-		g.committedChanges.Store(key, nil)
+		g.committedAnonymousChanges.Store(changeKey, nil)
 	}
 
 	return err

@@ -16,7 +16,7 @@ import (
 
 // Note records something that the call concerns. The value may be personal data, but must not be a
 // secret.
-func (a *AuditEntry) Note(kind, value string) {
+func (a *AuditRecorder) Note(kind, value string) {
 	if a != nil {
 		a.entry.Note(kind, value)
 	}
@@ -24,10 +24,10 @@ func (a *AuditEntry) Note(kind, value string) {
 
 // NoteTicket notes a digest of a random secret, so that the call that uses the secret can be linked
 // to the call that issued it.
-func (a *AuditEntry) NoteTicket(secret string) { a.Note("ticket", sm3.Sum([]byte(secret)).Short()) }
+func (a *AuditRecorder) NoteTicket(secret string) { a.Note("ticket", sm3.Sum([]byte(secret)).Short()) }
 
 // NoteSubjects notes the subjects that are not zero.
-func (a *AuditEntry) NoteSubjects(subjects ...trust.Subject) {
+func (a *AuditRecorder) NoteSubjects(subjects ...trust.Subject) {
 	for _, s := range subjects {
 		if a != nil && !s.IsZero() {
 			a.Note("subject", hex.EncodeToString(s[:]))
@@ -36,14 +36,14 @@ func (a *AuditEntry) NoteSubjects(subjects ...trust.Subject) {
 }
 
 // NoteEvents notes the subjects of events.
-func (a *AuditEntry) NoteEvents(events []statuslog.Event) {
+func (a *AuditRecorder) NoteEvents(events []statuslog.Event) {
 	for i := range events {
 		a.NoteSubjects(events[i].Subject)
 	}
 }
 
 // NoteCredential notes a credential by whichever of its identifier, handle and subject are set.
-func (a *AuditEntry) NoteCredential(identifier, handle string, subject trust.Subject) {
+func (a *AuditRecorder) NoteCredential(identifier, handle string, subject trust.Subject) {
 	if a != nil {
 		handleSubject, _ := SubjectFromHandle(handle)
 		a.Note("identifier", identifier)
@@ -53,19 +53,19 @@ func (a *AuditEntry) NoteCredential(identifier, handle string, subject trust.Sub
 
 // NoteEventCredential notes the credential as the request names it, even if the request is then
 // refused.
-func (a *AuditEntry) NoteEventCredential(e api.Event) {
+func (a *AuditRecorder) NoteEventCredential(e api.Event) {
 	a.NoteCredential(e.Identifier, e.Handle, *cmp.Or(e.Subject, new(trust.Subject)))
 }
 
 // SetRefused marks or unmarks a refusal that the HTTP status does not show.
-func (a *AuditEntry) SetRefused(refused bool) {
+func (a *AuditRecorder) SetRefused(refused bool) {
 	if a != nil {
 		a.entry.Refused = refused
 	}
 }
 
-// IdentifyClient records a caller that the handler has authenticated itself.
-func (a *AuditEntry) IdentifyClient(name, office string) {
+// SetCallerName records a caller that the handler has authenticated itself.
+func (a *AuditRecorder) SetCallerName(name, office string) {
 	if a != nil {
 		a.entry.Who = name
 		a.entry.Office = office
@@ -75,7 +75,7 @@ func (a *AuditEntry) IdentifyClient(name, office string) {
 // RunQuery records a normalized query and its answer. If the query changes something, the call
 // counts as a change. RunQuery returns the result of run. If the audit log cannot record the
 // change, RunQuery returns "try later" without calling run.
-func (a *AuditEntry) RunQuery(q *query.Query, run func() query.Answer) query.Answer {
+func (a *AuditRecorder) RunQuery(q *query.Query, run func() query.Answer) query.Answer {
 	if a == nil {
 		return run()
 	}
@@ -86,7 +86,7 @@ func (a *AuditEntry) RunQuery(q *query.Query, run func() query.Answer) query.Ans
 	}
 
 	answer := query.Answer{Outcome: query.TryLater}
-	if a.begin() == nil {
+	if a.recordStart() == nil {
 		answer = run()
 	}
 
@@ -96,27 +96,27 @@ func (a *AuditEntry) RunQuery(q *query.Query, run func() query.Answer) query.Ans
 
 // RecordVerdict records a verdict. It is called concurrently for the lines of a batch. cred may be
 // nil.
-func (a *AuditEntry) RecordVerdict(cred *credential.Credential, v *verdict.Verdict) {
+func (a *AuditRecorder) RecordVerdict(cred *credential.Credential, v *verdict.Verdict) {
 	if a == nil {
 		return
 	}
 
-	verdictEntry := AuditEntry{entry: a.entry}
-	verdictEntry.entry.Outcome = string(v.Result)
-	verdictEntry.entry.About = nil
+	verdictRecorder := AuditRecorder{entry: a.entry}
+	verdictRecorder.entry.Outcome = string(v.Result)
+	verdictRecorder.entry.About = nil
 	subject := v.Subject
 	if cred != nil {
-		verdictEntry.Note("identifier", cred.Identifier)
+		verdictRecorder.Note("identifier", cred.Identifier)
 		if subject.IsZero() && len(cred.Handle) == statuslog.HandleSize {
 			subject = statuslog.HandleSubject(cred.Handle)
 		}
 	}
 
-	verdictEntry.NoteSubjects(subject)
+	verdictRecorder.NoteSubjects(subject)
 	if v.HasDisclosure() {
-		verdictEntry.Note("disclosed", v.Credential.Digest.String())
+		verdictRecorder.Note("disclosed", v.Credential.Digest.String())
 	}
 
 	a.hasVerdictEntries.Store(true)
-	a.guard.audit.Add(verdictEntry.entry)
+	a.guard.auditLog.Add(verdictRecorder.entry)
 }

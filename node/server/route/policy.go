@@ -58,12 +58,12 @@ func RequireToken(isAllowed func(access.Principal) bool, forbiddenErr error) Pol
 	}
 }
 
-// AccessCheck returns a function that rechecks access for anything that outlasts the call's policy
-// check: a stream, a wait or a link. The check fails once c.Principal has lost its entry or its
-// role. It is cheap and safe for concurrent use, and always passes for an anonymous call.
-func (c *Call) AccessCheck() func() error {
-	original := c.Principal
-	if original.Name == "" {
+// NewAccessCheck returns a function that rechecks access for anything that outlasts the call's
+// policy check: a stream, a wait or a link. The check fails once c.Principal has lost its entry or
+// its role. It is cheap and safe for concurrent use, and always passes for an anonymous call.
+func (c *Call) NewAccessCheck() func() error {
+	originalPrincipal := c.Principal
+	if originalPrincipal.Name == "" {
 		return func() error { return nil }
 	}
 
@@ -71,17 +71,17 @@ func (c *Call) AccessCheck() func() error {
 	lookupKey := BearerToken(c.R)
 
 	// The ticket that stands for a certificate may expire during a long download.
-	entries, ok := c.authenticator.(interface {
+	digestAuthenticator, ok := c.authenticator.(interface {
 		ByDigest(string) (access.Principal, error)
 	})
-	if ok && original.Digest != "" {
-		lookup = entries.ByDigest
-		lookupKey = original.Digest
+	if ok && originalPrincipal.Digest != "" {
+		lookup = digestAuthenticator.ByDigest
+		lookupKey = originalPrincipal.Digest
 	}
 
 	return func() error {
 		p, err := lookup(lookupKey)
-		if err == nil && (p.Role != original.Role || p.RequesterCode() != original.RequesterCode()) {
+		if err == nil && (p.Role != originalPrincipal.Role || p.RequesterCode() != originalPrincipal.RequesterCode()) {
 			return access.ErrUnknownToken
 		}
 

@@ -102,10 +102,10 @@ var statusByRefusalCode = map[trust.RefusalCode]int{
 	state.QuotaUsed:             http.StatusTooManyRequests,
 }
 
-// errorTable maps errors of other packages to responses. The first match wins. ErrUnknownOutcome is
-// first because it wraps its cause, and the response for the cause would claim that the request had
-// no effect.
-var errorTable = []struct {
+// errorResponses maps errors of other packages to responses. The first match wins.
+// ErrUnknownOutcome is first because it wraps its cause, and the response for the cause would claim
+// that the request had no effect.
+var errorResponses = []struct {
 	err      error
 	response *ProblemError
 }{
@@ -170,9 +170,9 @@ func ProblemOf(err error) (p api.Problem, unexpected bool) {
 		).Problem, false
 	}
 
-	for _, row := range errorTable {
-		if errors.Is(err, row.err) {
-			return row.response.Problem, false
+	for _, mapping := range errorResponses {
+		if errors.Is(err, mapping.err) {
+			return mapping.response.Problem, false
 		}
 	}
 
@@ -253,10 +253,10 @@ func WriteProblem(w http.ResponseWriter, r *http.Request, problem api.Problem) {
 
 // LoggedProblem returns the response for err and logs an unexpected error. The log line names the
 // route, never the body.
-func LoggedProblem(log *slog.Logger, route string, err error) api.Problem {
+func LoggedProblem(log *slog.Logger, pattern string, err error) api.Problem {
 	p, unexpected := ProblemOf(err)
 	if unexpected {
-		log.Error("handling a request", "route", route, "error", err)
+		log.Error("handling a request", "route", pattern, "error", err)
 	}
 
 	return p

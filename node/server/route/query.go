@@ -13,7 +13,7 @@ import (
 // requirement was met. The error does not repeat any of the query, which may contain a misplaced
 // credential.
 func (rt *Route) checkURLQuery(rawQuery string) error {
-	if rawQuery == "" || rt.ForeignURLQuery || rt.Match != nil {
+	if rawQuery == "" || rt.AllowAnyURLQuery || rt.Match != nil {
 		return nil
 	}
 
@@ -22,7 +22,7 @@ func (rt *Route) checkURLQuery(rawQuery string) error {
 		return trust.Refuse(trust.Malformed, "cannot parse the URL query")
 	}
 
-	knownParams := strings.Fields(rt.URLQuery)
+	knownParams := strings.Fields(rt.AllowedQueryParams)
 	for name, values := range query {
 		if !slices.Contains(knownParams, name) {
 			return trust.Refuse(trust.Malformed, "unknown parameter; expected one of %v", knownParams)

@@ -29,9 +29,9 @@ const (
 // bytes.
 const ordinaryShareBytes = 5 << 20
 
-// initialCapacity is the size of a body's first buffer. A body of less than twice that size is
+// initialBufferBytes is the size of a body's first buffer. A body of less than twice that size is
 // allocated at once.
-const initialCapacity = 4 << 10
+const initialBufferBytes = 4 << 10
 
 // A BodyQuota limits the memory of bodies in flight, in total and per address. It counts allocated
 // bytes, which are less than four times the bytes received. The announced length does not count, so
@@ -41,7 +41,7 @@ const initialCapacity = 4 << 10
 // quota indefinitely. When the quota is full, a request therefore evicts bodies that other
 // addresses still have in transit: see selectVictims.
 type BodyQuota struct {
-	limit, limitPerAddress int
+	maxBytes, maxBytesPerAddress int
 
 	mu             sync.Mutex
 	usedBytes      int
@@ -58,24 +58,24 @@ type transfer struct {
 var errEvicted = fmt.Errorf("%w: other requests needed the memory of this slow upload", consensus.ErrBusy)
 
 // NewBodyQuota returns an unused quota. The limits are in bytes.
-func NewBodyQuota(limit, limitPerAddress int) *BodyQuota {
+func NewBodyQuota(maxBytes, maxBytesPerAddress int) *BodyQuota {
 	return &BodyQuota{
-		limit:           limit,
-		limitPerAddress: limitPerAddress,
-		bytesByAddress:  map[netip.Prefix]int{},
-		transfers:       map[*Reservation]transfer{},
+		maxBytes:           maxBytes,
+		maxBytesPerAddress: maxBytesPerAddress,
+		bytesByAddress:     map[netip.Prefix]int{},
+		transfers:          map[*Reservation]transfer{},
 	}
 }
 
-// NewQuotaWithinMemory returns a quota of maxBytes, of which one address may use a quarter. Where
-// memory is short, the total shrinks to a sixth of GOMEMLIMIT, but never below the share of one
-// address.
-func NewQuotaWithinMemory(maxBytes int) *BodyQuota {
+// NewMemoryCappedBodyQuota returns a quota of maxBytes, of which one address may use a quarter.
+// Where memory is short, the total shrinks to a sixth of GOMEMLIMIT, but never below the share of
+// one address.
+func NewMemoryCappedBodyQuota(maxBytes int) *BodyQuota {
 	return NewBodyQuota(max(limit.MemoryBudget(maxBytes, 6), maxBytes/4), maxBytes/4)
 }
 
 // Limit returns the total limit in bytes.
-func (b *BodyQuota) Limit() int { return b.limit }
+func (b *BodyQuota) Limit() int { return b.maxBytes }
 
 // Usage returns the bytes that are reserved, and the number of addresses that have reserved them.
 func (b *BodyQuota) Usage() (bytes, addresses int) {
@@ -98,18 +98,18 @@ type Reservation struct {
 	isEvicted bool
 }
 
-// Add reserves n more bytes before they are allocated. It returns consensus.ErrBusy if that would
-// exceed a limit.
-func (c *Reservation) Add(n int) error {
+// Reserve reserves n more bytes before they are allocated. It returns consensus.ErrBusy if that
+// would exceed a limit.
+func (c *Reservation) Reserve(n int) error {
 	quota := c.quota
 	quota.mu.Lock()
 	defer quota.mu.Unlock()
 
-	if quota.bytesByAddress[c.address]+n > quota.limitPerAddress {
+	if quota.bytesByAddress[c.address]+n > quota.maxBytesPerAddress {
 		return fmt.Errorf(
 			"%w: other requests from this address have used up its quota of %d bytes",
 			consensus.ErrBusy,
-			quota.limitPerAddress,
+			quota.maxBytesPerAddress,
 		)
 	}
 
@@ -154,7 +154,7 @@ func (c *Reservation) addToTotal(n int) error {
 		return fmt.Errorf(
 			"%w: the bodies of other requests have used up the quota of %d bytes",
 			consensus.ErrBusy,
-			quota.limit,
+			quota.maxBytes,
 		)
 	}
 
@@ -178,7 +178,7 @@ func (c *Reservation) addToTotal(n int) error {
 // transfer is also evicted once it has lasted longer than ReadTimeout, so that slow clients cannot
 // keep the largest files out either.
 func (b *BodyQuota) selectVictims(address netip.Prefix, n int) (victims []*Reservation, ok bool) {
-	shortfall := b.usedBytes + n - b.limit
+	shortfall := b.usedBytes + n - b.maxBytes
 	if shortfall <= 0 {
 		return nil, true
 	}
@@ -243,7 +243,7 @@ func (c *Reservation) readBody(w http.ResponseWriter, r *http.Request, limit int
 		}
 
 		if len(body) == cap(body) {
-			if body, err = c.grow(body, int(limit)+1); err != nil { // one extra byte to detect the end
+			if body, err = c.growBuffer(body, int(limit)+1); err != nil { // one extra byte to detect the end
 				return nil, err
 			}
 		}
@@ -260,11 +260,11 @@ func (c *Reservation) readBody(w http.ResponseWriter, r *http.Request, limit int
 	}
 }
 
-// Send writes a response that may be much larger than its request, and charges it to the
-// reservation. The client has WriteTimeout for each DownloadChunk. Send fails like Add, and only
-// before it has written anything.
-func (c *Reservation) Send(w http.ResponseWriter, body []byte) error {
-	if err := c.Add(len(body)); err != nil {
+// WriteResponse writes a response that may be much larger than its request, and charges it to the
+// reservation. The client has WriteTimeout for each DownloadChunkBytes. WriteResponse fails like
+// Add, and only before it has written anything.
+func (c *Reservation) WriteResponse(w http.ResponseWriter, body []byte) error {
+	if err := c.Reserve(len(body)); err != nil {
 		return err
 	}
 
@@ -272,7 +272,7 @@ func (c *Reservation) Send(w http.ResponseWriter, body []byte) error {
 
 	w.Header().Set("Content-Length", strconv.Itoa(len(body))) // so that the client notices an eviction
 	download := transfer{http.NewResponseController(w).SetWriteDeadline, time.Now()}
-	for chunk := range slices.Chunk(body, DownloadChunk) {
+	for chunk := range slices.Chunk(body, DownloadChunkBytes) {
 		c.extendDeadline(download, WriteTimeout)
 		if _, err := w.Write(chunk); err != nil {
 			break // there is no client to report to
@@ -304,15 +304,15 @@ func (c *Reservation) endTransfer() (evicted bool) {
 	return c.isEvicted
 }
 
-// grow copies body to a buffer of twice the capacity, or of limit bytes if that is only a little
-// more. Both buffers count during the copy.
-func (c *Reservation) grow(body []byte, limit int) ([]byte, error) {
-	capacity := max(2*cap(body), initialCapacity)
+// growBuffer copies body to a buffer of twice the capacity, or of limit bytes if that is only a
+// little more. Both buffers count during the copy.
+func (c *Reservation) growBuffer(body []byte, limit int) ([]byte, error) {
+	capacity := max(2*cap(body), initialBufferBytes)
 	if limit < 2*capacity {
 		capacity = limit
 	}
 
-	if err := c.Add(capacity - cap(body)); err != nil {
+	if err := c.Reserve(capacity - cap(body)); err != nil {
 		return nil, err
 	}
 

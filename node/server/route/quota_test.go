@@ -34,7 +34,7 @@ func (w *watched) Read(b []byte) (int, error) {
 func TestQuotaCoversBody(t *testing.T) {
 	const limit = 1 << 20
 	for _, size := range []int{
-		0, 1, initialCapacity - 1, initialCapacity, initialCapacity + 1, 3 * initialCapacity, limit - 1, limit,
+		0, 1, initialBufferBytes - 1, initialBufferBytes, initialBufferBytes + 1, 3 * initialBufferBytes, limit - 1, limit,
 		limit + 1,
 	} {
 		for _, announced := range []bool{true, false} {
@@ -79,7 +79,7 @@ func TestQuotaShares(t *testing.T) {
 		{"10.0.0.3:1", 3, consensus.ErrBusy}, {"10.0.0.3:2", 2, nil},
 	} {
 		claims[c.from] = b.NewReservation(&http.Request{RemoteAddr: c.from})
-		if err := claims[c.from].Add(c.n); !errors.Is(err, c.want) {
+		if err := claims[c.from].Reserve(c.n); !errors.Is(err, c.want) {
 			t.Errorf("claim %d = %v, want %v", i, err, c.want)
 		}
 	}

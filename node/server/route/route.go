@@ -16,15 +16,15 @@ type Route struct {
 	Handle   func(*Call) error // writes the response, or returns an error that becomes a problem response
 	Disabled bool              // the node does not have what the route needs; the response is then 404
 
-	// URLQuery lists the allowed parameters, separated by spaces. A request with any other
-	// parameter is refused, unless the route has Match or ForeignURLQuery.
-	URLQuery string
-	// ForeignURLQuery is for a query that another protocol defines.
-	ForeignURLQuery bool
+	// AllowedQueryParams lists the allowed parameters, separated by spaces. A request with any
+	// other parameter is refused, unless the route has Match or AllowAnyURLQuery.
+	AllowedQueryParams string
+	// AllowAnyURLQuery is for a query that another protocol defines.
+	AllowAnyURLQuery bool
 
-	// Note tells the audit log what a JSON body concerns. ReadJSON and WriteJSON call it if there
-	// is a log. It may be nil.
-	Note func(c *Call, body any)
+	// AuditBody tells the audit log what a JSON body concerns. ReadJSON and WriteJSON call it if
+	// there is a log. It may be nil.
+	AuditBody func(c *Call, body any)
 
 	// Match is for paths that no pattern can describe. It selects among the requests that fit no
 	// other route. Pattern is then only the action in the audit log, and openapi.json does not show
@@ -38,12 +38,12 @@ type Route struct {
 
 	SummaryZH, SummaryEN string
 	RequiredToken        string // whose access token the route needs; empty if it needs none
-	Header               string // an optional request header
+	OptionalHeader       string // an optional request header
 	// Request and Response are values of the types of the JSON bodies. A route with neither
-	// Response nor ResponseMedia redirects.
-	Request, Response any
-	RequestMedia      string // space-separated media types, other than the JSON of Request
-	ResponseMedia     string // space-separated media types; defaults to JSON if Response is set
+	// Response nor ResponseMediaTypes redirects.
+	Request, Response  any
+	RequestMediaTypes  string // space-separated media types, other than the JSON of Request
+	ResponseMediaTypes string // space-separated media types; defaults to JSON if Response is set
 }
 
 // An AuditClass says how the audit log records the requests of a route. Refusals for lack of rights
@@ -97,10 +97,10 @@ func (rt *Route) Validate() error {
 	return nil
 }
 
-// WithNote sets Note in all routes and returns them.
-func WithNote(note func(c *Call, body any), routes []Route) []Route {
+// WithAuditBody sets AuditBody in all routes and returns them.
+func WithAuditBody(auditBody func(c *Call, body any), routes []Route) []Route {
 	for i := range routes {
-		routes[i].Note = note
+		routes[i].AuditBody = auditBody
 	}
 
 	return routes

@@ -5,12 +5,12 @@ import (
 	"net/http"
 )
 
-// A Scope is what a listener serves.
-type Scope int
+// A ListenerScope is what a listener serves.
+type ListenerScope int
 
 // The scopes.
 const (
-	APIAndPages Scope = iota
+	APIAndPages ListenerScope = iota
 	APIOnly
 	MonitorOnly
 )
@@ -18,12 +18,12 @@ const (
 type scopeKey struct{}
 
 // WithScope returns the context for the requests of a listener.
-func WithScope(ctx context.Context, s Scope) context.Context {
+func WithScope(ctx context.Context, s ListenerScope) context.Context {
 	return context.WithValue(ctx, scopeKey{}, s)
 }
 
 // ScopeOf returns the scope of the listener that received r.
-func ScopeOf(r *http.Request) Scope {
-	s, _ := r.Context().Value(scopeKey{}).(Scope)
+func ScopeOf(r *http.Request) ListenerScope {
+	s, _ := r.Context().Value(scopeKey{}).(ListenerScope)
 	return s
 }

@@ -13,29 +13,29 @@ import (
 
 // Config holds the dependencies that all routes of a server have in common.
 type Config struct {
-	Node          string
-	Province      trust.Province
-	Reader        Reader
-	Consistency   Consistency
-	HeadKeys      []*sm2sig.PrivateKey // sign receipts; may be nil
-	SubjectKeys   registry.SubjectKeys // may be nil
-	AddressFilter *access.AddressFilter
-	Metrics       *Metrics // may be nil
-	Audit         AuditLog // nil disables the audit log
-	Clock         func() time.Time
-	IsFresh       func() bool // implements Shared.IsFresh; nil means always fresh
+	NodeID         string
+	Province       trust.Province
+	RegistryReader RegistryReader
+	Consistency    ConsistencyWaiter
+	HeadKeys       []*sm2sig.PrivateKey // sign receipts; may be nil
+	SubjectKeys    registry.SubjectKeys // may be nil
+	AddressFilter  *access.AddressFilter
+	Metrics        *Metrics // may be nil
+	AuditLog       AuditLog // nil disables the audit log
+	Clock          func() time.Time
+	IsFresh        func() bool // implements Shared.IsFresh; nil means always fresh
 }
 
 // Shared is what the handlers of one server share. They only read its fields.
 type Shared struct {
-	Node          string
+	NodeID        string
 	Province      trust.Province
-	Source        Source
-	SubjectKeys   Keyring
+	Registry      Registry
+	SubjectKeys   SubjectKeyring
 	HeadKeys      []*sm2sig.PrivateKey // may be nil
 	AddressFilter *access.AddressFilter
 	Metrics       *Metrics // may be nil
-	Audit         AuditLog // may be nil
+	AuditLog      AuditLog // may be nil
 
 	// The memory quotas for bodies in flight: for requests with a token, for signed lists, and for
 	// credentials to verify or look up.
@@ -45,16 +45,16 @@ type Shared struct {
 	// it.
 	ShutdownCtx context.Context
 
-	stop            context.CancelFunc
-	isDraining      atomic.Bool
-	clock           func() time.Time
-	isFresh         func() bool
-	cachedFreshness atomic.Pointer[freshness]
+	cancelShutdownCtx context.CancelFunc
+	isDraining        atomic.Bool
+	clock             func() time.Time
+	isFresh           func() bool
+	cachedFreshness   atomic.Pointer[freshnessResult]
 }
 
-// A freshness is a result of Config.Fresh. It is reused for freshnessLifetime, because every
-// verdict needs it.
-type freshness struct {
+// A freshnessResult is a result of Config.IsFresh. It is reused for freshnessLifetime, because
+// every verdict needs it.
+type freshnessResult struct {
 	isFresh   bool
 	checkedAt time.Time
 }
@@ -64,21 +64,21 @@ const freshnessLifetime = 100 * time.Millisecond
 // NewShared returns the Shared of a new server.
 func NewShared(cfg Config) *Shared {
 	s := &Shared{
-		Node:            cfg.Node,
+		NodeID:          cfg.NodeID,
 		Province:        cfg.Province,
-		Source:          Source{cfg.Reader, cfg.Consistency},
-		SubjectKeys:     Keyring{cfg.SubjectKeys},
+		Registry:        Registry{cfg.RegistryReader, cfg.Consistency},
+		SubjectKeys:     SubjectKeyring{cfg.SubjectKeys},
 		HeadKeys:        cfg.HeadKeys,
 		AddressFilter:   cfg.AddressFilter,
 		Metrics:         cfg.Metrics,
-		Audit:           cfg.Audit,
+		AuditLog:        cfg.AuditLog,
 		clock:           cfg.Clock,
 		isFresh:         cfg.IsFresh,
 		TokenBodyQuota:  NewBodyQuota(tokenBodyQuotaBytes, tokenBodyQuotaBytes/4),
 		ListBodyQuota:   NewBodyQuota(listBodyQuotaBytes, listBodyQuotaBytes/4),
-		VerifyBodyQuota: NewQuotaWithinMemory(verifyBodyQuotaBytes),
+		VerifyBodyQuota: NewMemoryCappedBodyQuota(verifyBodyQuotaBytes),
 	}
-	s.ShutdownCtx, s.stop = context.WithCancel(context.Background())
+	s.ShutdownCtx, s.cancelShutdownCtx = context.WithCancel(context.Background())
 	return s
 }
 
@@ -91,7 +91,7 @@ func (s *Shared) Now() trust.Time { return trust.TimeOf(s.clock()) }
 func (s *Shared) IsFresh() bool {
 	cached := s.cachedFreshness.Load()
 	if cached == nil || time.Since(cached.checkedAt) >= freshnessLifetime {
-		cached = &freshness{s.isFresh == nil || s.isFresh(), time.Now()}
+		cached = &freshnessResult{s.isFresh == nil || s.isFresh(), time.Now()}
 		s.cachedFreshness.Store(cached)
 	}
 
@@ -104,5 +104,5 @@ func (s *Shared) Drain() { s.isDraining.Store(true) }
 // IsDraining reports whether Drain was called.
 func (s *Shared) IsDraining() bool { return s.isDraining.Load() }
 
-// Stop cancels ShutdownCtx. Only the server calls it.
-func (s *Shared) Stop() { s.stop() }
+// SignalShutdown cancels ShutdownCtx. Only the server calls it.
+func (s *Shared) SignalShutdown() { s.cancelShutdownCtx() }

@@ -19,7 +19,7 @@ type DownloadWriter struct {
 
 // NewDownloadWriter returns the writer for a large response.
 func (c *Call) NewDownloadWriter() *DownloadWriter {
-	return &DownloadWriter{w: c.W, checkAccess: c.AccessCheck()}
+	return &DownloadWriter{w: c.W, checkAccess: c.NewAccessCheck()}
 }
 
 // Write implements io.Writer.
@@ -49,16 +49,17 @@ func IgnoreNotSupported(err error) error {
 	return err
 }
 
-// DownloadChunk is the number of bytes of a download that a client must read within WriteTimeout.
-const DownloadChunk = 64 << 10
+// DownloadChunkBytes is the number of bytes of a download that a client must read within
+// WriteTimeout.
+const DownloadChunkBytes = 64 << 10
 
 // drainTimeout is the time a client has to read the remaining responses after the node ends its batch.
 const drainTimeout = time.Second
 
-// A Duplex reads a request body while it writes the response, with no overall time limit. A line
-// must begin within WriteTimeout and complete within ReadTimeout. Each write must complete within
-// WriteTimeout. Time that the client waits for the node does not count.
-type Duplex struct {
+// A DuplexStream reads a request body while it writes the response, with no overall time limit. A
+// line must begin within WriteTimeout and complete within ReadTimeout. Each write must complete
+// within WriteTimeout. Time that the client waits for the node does not count.
+type DuplexStream struct {
 	w           http.ResponseWriter
 	body        io.Reader
 	controller  *http.ResponseController
@@ -70,10 +71,11 @@ type Duplex struct {
 	lineWaitTime time.Duration // time spent waiting for the rest of the line; owned by Read
 }
 
-// NewDuplex returns a Duplex for the call. A failed write calls cancel, and a successful one calls
-// onDelivered. The caller must arrange for Interrupt to be called when ctx is done.
-func (c *Call) NewDuplex(ctx context.Context, cancel context.CancelCauseFunc, onDelivered func(lines int)) *Duplex {
-	return &Duplex{
+// NewDuplexStream returns a DuplexStream for the call. A failed write calls cancel, and a
+// successful one calls onDelivered. The caller must arrange for Interrupt to be called when ctx is
+// done.
+func (c *Call) NewDuplexStream(ctx context.Context, cancel context.CancelCauseFunc, onDelivered func(lines int)) *DuplexStream {
+	return &DuplexStream{
 		w:           c.W,
 		body:        c.R.Body,
 		controller:  http.NewResponseController(c.W),
@@ -84,13 +86,13 @@ func (c *Call) NewDuplex(ctx context.Context, cancel context.CancelCauseFunc, on
 }
 
 // Interrupt stops waiting for the client after a shutdown, an eviction or a failed write.
-func (d *Duplex) Interrupt() {
+func (d *DuplexStream) Interrupt() {
 	_ = d.controller.SetReadDeadline(time.Now())
 	_ = d.controller.SetWriteDeadline(time.Now().Add(drainTimeout))
 }
 
 // Read implements io.Reader.
-func (d *Duplex) Read(b []byte) (int, error) {
+func (d *DuplexStream) Read(b []byte) (int, error) {
 	timeout := WriteTimeout
 	if d.midLine {
 		timeout = ReadTimeout - d.lineWaitTime
@@ -121,7 +123,7 @@ func (d *Duplex) Read(b []byte) (int, error) {
 }
 
 // Write implements io.Writer.
-func (d *Duplex) Write(b []byte) (int, error) {
+func (d *DuplexStream) Write(b []byte) (int, error) {
 	_ = d.controller.SetWriteDeadline(time.Now().Add(WriteTimeout))
 	if d.ctx.Err() != nil {
 		_ = d.controller.SetWriteDeadline(time.Now().Add(drainTimeout))

@@ -12,11 +12,12 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Keyring derives subjects from identifiers with the subject keys of this node. Store may be nil.
-type Keyring struct{ Store registry.SubjectKeys }
+// A SubjectKeyring derives subjects from identifiers with the subject keys of this node. Store may
+// be nil.
+type SubjectKeyring struct{ Store registry.SubjectKeys }
 
 // ForProvince returns the subject keys that a province's trust list names, the current one first.
-func (k Keyring) ForProvince(v *registry.View, province trust.Province) ([]*statuslog.SubjectKey, error) {
+func (k SubjectKeyring) ForProvince(v *registry.View, province trust.Province) ([]*statuslog.SubjectKey, error) {
 	p := v.Provinces[province]
 	if p == nil || p.List == nil || len(p.List.SubjectKeyDigests()) == 0 {
 		return nil, ErrNoSubjectKey
@@ -39,8 +40,9 @@ func (k Keyring) ForProvince(v *registry.View, province trust.Province) ([]*stat
 	return keys, nil
 }
 
-// Subjects returns the possible subjects of an identifier, starting with the one for its first event.
-func (k Keyring) Subjects(v *registry.View, province trust.Province, id string) ([]trust.Subject, error) {
+// IdentifierSubjects returns the possible subjects of an identifier, starting with the one for its
+// first event.
+func (k SubjectKeyring) IdentifierSubjects(v *registry.View, province trust.Province, id string) ([]trust.Subject, error) {
 	if err := identifier.Check(id); err != nil {
 		return nil, err
 	}
@@ -52,8 +54,8 @@ func (k Keyring) Subjects(v *registry.View, province trust.Province, id string) 
 	return requireAllSubjects(v.Provinces[province].Subjects(k.Store, id))
 }
 
-// FileSubjects is Subjects for the SM3 of a signed range of a sealed file.
-func (k Keyring) FileSubjects(
+// FileSubjects is IdentifierSubjects for the SM3 of a signed range of a sealed file.
+func (k SubjectKeyring) FileSubjects(
 	v *registry.View,
 	province trust.Province,
 	signedRange trust.Digest,
@@ -112,20 +114,20 @@ type SubjectResolver interface {
 	ResolveFile(kind statuslog.Kind, signedRange trust.Digest) (trust.Subject, error)
 }
 
-// A Resolver converts names to the subjects that one authority uses for them.
-type Resolver struct {
-	keys      Keyring
+// An AuthorityResolver converts names to the subjects that one authority uses for them.
+type AuthorityResolver struct {
+	keys      SubjectKeyring
 	localLog  *LocalLog
 	authority string
 }
 
-// Resolver returns the Resolver of an authority of the local province.
-func (k Keyring) Resolver(localLog *LocalLog, authority string) *Resolver {
-	return &Resolver{k, localLog, authority}
+// NewResolver returns the resolver of an authority of the local province.
+func (k SubjectKeyring) NewResolver(localLog *LocalLog, authority string) *AuthorityResolver {
+	return &AuthorityResolver{k, localLog, authority}
 }
 
 // ResolveIdentifier returns the subject of a licence.
-func (r *Resolver) ResolveIdentifier(id string) (trust.Subject, error) {
+func (r *AuthorityResolver) ResolveIdentifier(id string) (trust.Subject, error) {
 	if identifier.IsLocalName(id) {
 		return trust.Subject{}, statement.ErrLocalNumber
 	}
@@ -134,7 +136,7 @@ func (r *Resolver) ResolveIdentifier(id string) (trust.Subject, error) {
 		return trust.Subject{}, ErrForeignIdentifier
 	}
 
-	subjects, err := r.keys.Subjects(r.localLog.View, r.localLog.Province.Code, id)
+	subjects, err := r.keys.IdentifierSubjects(r.localLog.View, r.localLog.Province.Code, id)
 	if err != nil {
 		return trust.Subject{}, err
 	}
@@ -143,7 +145,7 @@ func (r *Resolver) ResolveIdentifier(id string) (trust.Subject, error) {
 }
 
 // ResolveFile returns the subject of a signed range, for an event of the given kind.
-func (r *Resolver) ResolveFile(kind statuslog.Kind, signedRange trust.Digest) (trust.Subject, error) {
+func (r *AuthorityResolver) ResolveFile(kind statuslog.Kind, signedRange trust.Digest) (trust.Subject, error) {
 	subjects, err := r.keys.FileSubjects(r.localLog.View, r.localLog.Province.Code, signedRange)
 	if err != nil {
 		return trust.Subject{}, err

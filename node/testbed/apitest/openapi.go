@@ -104,7 +104,7 @@ func checkAgainstOpenAPI(pattern string, response *httptest.ResponseRecorder) er
 // ValidateRequest checks the JSON body of a request to a route.
 func (s *Spec) ValidateRequest(pattern string, body []byte) error {
 	method, path, _ := strings.Cut(pattern, " ")
-	schema := s.Paths[path][strings.ToLower(method)].RequestBody.Content[route.JSONType]
+	schema := s.Paths[path][strings.ToLower(method)].RequestBody.Content[route.JSONMediaType]
 	if schema == nil {
 		return errors.New("no JSON request is described")
 	}

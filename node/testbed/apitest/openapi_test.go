@@ -17,13 +17,13 @@ func TestFitsOpenAPI(t *testing.T) {
 		kind, body string
 		fits       bool
 	}{
-		{200, route.JSONType, good, true},
-		{201, route.JSONType, good, false},
+		{200, route.JSONMediaType, good, true},
+		{201, route.JSONMediaType, good, false},
 		{200, "text/plain", good, false},
 		{400, "application/problem+json", good, false},
-		{200, route.JSONType, `{"secure":true}`, false},
-		{200, route.JSONType, `{"secure":1,"oidc":false}`, false},
-		{200, route.JSONType, `{"secure":true,"oidc":false,"more":1}`, false},
+		{200, route.JSONMediaType, `{"secure":true}`, false},
+		{200, route.JSONMediaType, `{"secure":1,"oidc":false}`, false},
+		{200, route.JSONMediaType, `{"secure":true,"oidc":false,"more":1}`, false},
 	} {
 		got := &httptest.ResponseRecorder{Code: c.status, Body: bytes.NewBufferString(c.body)}
 		got.Header().Set("Content-Type", c.kind)

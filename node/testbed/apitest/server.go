@@ -62,13 +62,13 @@ func defaultConfig(province *sample.Province, tokens *access.Tokens, log *slog.L
 	allowAll := trusttest.Must(access.NewAddressFilter([]string{"0.0.0.0/0", "::/0"}, 0, 0))
 	return Config{
 		sharedConfig: route.Config{
-			Node:          "sample",
-			Province:      sample.Code,
-			Reader:        province.Registry,
-			Consistency:   province.Registry,
-			AddressFilter: allowAll,
-			Metrics:       route.NewMetrics(nil),
-			Clock:         time.Now,
+			NodeID:         "sample",
+			Province:       sample.Code,
+			RegistryReader: province.Registry,
+			Consistency:    province.Registry,
+			AddressFilter:  allowAll,
+			Metrics:        route.NewMetrics(nil),
+			Clock:          time.Now,
 		},
 		serverConfig:  httpapi.Config{Tokens: tokens, Logger: log},
 		IssuingConfig: issuing.Config{StatusLog: province.Registry, Heartbeats: province.Registry},
@@ -83,7 +83,7 @@ func (s *TestServer) build(cfg Config) {
 
 	shared := route.NewShared(cfg.sharedConfig)
 	s.Shared = shared
-	cfg.OperateConfig.Deadlines = func() []expiry.Deadline { return expiry.Deadlines(shared.Source.View(), shared.Now()) }
+	cfg.OperateConfig.Deadlines = func() []expiry.Deadline { return expiry.Deadlines(shared.Registry.View(), shared.Now()) }
 	s.VerifyHandler = verify.New(shared, cfg.VerifyConfig)
 	cfg.IssuingConfig.Verifier = s.VerifyHandler
 	s.IssuingHandler = issuing.New(shared, cfg.IssuingConfig)

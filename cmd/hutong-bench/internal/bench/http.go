@@ -57,11 +57,11 @@ func (f *fixture) withServer(use func(*server) error) (err error) {
 		usageRecords.Close,
 	)
 	routeDeps := route.NewShared(route.Config{
-		Node:          "bench",
-		Province:      sample.Code,
-		Reader:        f.Registry,
-		AddressFilter: must(access.NewAddressFilter([]string{"127.0.0.0/8"}, 0, 0)),
-		Clock:         time.Now,
+		NodeID:         "bench",
+		Province:       sample.Code,
+		RegistryReader: f.Registry,
+		AddressFilter:  must(access.NewAddressFilter([]string{"127.0.0.0/8"}, 0, 0)),
+		Clock:          time.Now,
 	})
 	httpServer := httpapi.New(httpapi.Config{
 		Shared: routeDeps,

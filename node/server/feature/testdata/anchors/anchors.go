@@ -40,7 +40,7 @@ func (h handler) count(c *route.Call) error {
 		return route.Malformed("province", err)
 	}
 
-	p := h.Source.View().Provinces[code]
+	p := h.Registry.View().Provinces[code]
 	if p == nil || p.List == nil {
 		return errNoList
 	}

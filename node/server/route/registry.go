@@ -12,19 +12,19 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Reader provides read access to the registry.
-type Reader interface {
+// RegistryReader provides read access to the registry.
+type RegistryReader interface {
 	ReadTx() *consensus.ReadTx // a consistent pair of view and status events; the caller closes it
 	Changed() <-chan struct{}  // closed at the next change of state
-	Leader() (id, address string, self bool)
-	// CaughtUp reports whether this node has caught up with the cluster since it started.
+	Leader() (id, address string, isSelf bool)
+	// HasCaughtUp reports whether this node has caught up with the cluster since it started.
 	HasCaughtUp() bool
 	// NationalChain returns the signed envelopes of the national lists in ascending order.
 	NationalChain(fromSequence uint64, maxBytes int) ([][]byte, error)
 }
 
-// Consistency waits until read transactions are as recent as a request requires.
-type Consistency interface {
+// ConsistencyWaiter waits until read transactions are as recent as a request requires.
+type ConsistencyWaiter interface {
 	// Linearize returns once read transactions include every write that any node acknowledged
 	// before the call.
 	Linearize(ctx context.Context) error
@@ -32,10 +32,10 @@ type Consistency interface {
 	WaitApplied(ctx context.Context, index uint64) error
 }
 
-// A Source gives handlers the state of the registry at the consistency that a request requires.
-type Source struct {
-	Reader
-	consistency Consistency
+// A Registry gives handlers the state of the registry at the consistency that a request requires.
+type Registry struct {
+	RegistryReader
+	waiter ConsistencyWaiter
 }
 
 // Linearizable is the value of the consistency parameter that requires every acknowledged write.
@@ -45,8 +45,8 @@ const Linearizable = "linearizable"
 // CatchUpTimeout limits how long a request waits for the consistency that it requires.
 const CatchUpTimeout = 5 * time.Second
 
-// CheckConsistency validates the consistency parameter: local, linearizable or empty.
-func CheckConsistency(level string) error {
+// CheckConsistencyLevel validates the consistency parameter: local, linearizable or empty.
+func CheckConsistencyLevel(level string) error {
 	if level != "" && level != "local" && level != Linearizable {
 		return trust.Refuse(trust.Malformed, "consistency: must be local or linearizable")
 	}
@@ -69,8 +69,8 @@ func ParseIndex(text string) (uint64, error) {
 // because the local state may be missing a revocation. Errors (no leader, too far behind) become
 // 503. AwaitConsistency may take seconds, so callers must not hold a file slot or a CPU slot while
 // they wait.
-func (s Source) AwaitConsistency(ctx context.Context, level string, index uint64) error {
-	askLeader := level == Linearizable || !s.HasCaughtUp()
+func (r Registry) AwaitConsistency(ctx context.Context, level string, index uint64) error {
+	askLeader := level == Linearizable || !r.HasCaughtUp()
 	if !askLeader && index == 0 {
 		return nil
 	}
@@ -79,21 +79,21 @@ func (s Source) AwaitConsistency(ctx context.Context, level string, index uint64
 	defer cancel()
 
 	if askLeader {
-		if err := s.consistency.Linearize(ctx); err != nil {
+		if err := r.waiter.Linearize(ctx); err != nil {
 			return err
 		}
 	}
 
-	return s.consistency.WaitApplied(ctx, index)
+	return r.waiter.WaitApplied(ctx, index)
 }
 
 // ReadTxAt calls AwaitConsistency and returns a ReadTx, which the caller must close.
-func (s Source) ReadTxAt(ctx context.Context, level string, index uint64) (*consensus.ReadTx, error) {
-	if err := s.AwaitConsistency(ctx, level, index); err != nil {
+func (r Registry) ReadTxAt(ctx context.Context, level string, index uint64) (*consensus.ReadTx, error) {
+	if err := r.AwaitConsistency(ctx, level, index); err != nil {
 		return nil, err
 	}
 
-	return s.ReadTx(), nil
+	return r.ReadTx(), nil
 }
 
 // A LocalLog is the status log of this node's province, together with the ReadTx that it belongs
@@ -108,10 +108,10 @@ type LocalLog struct {
 // Close closes the ReadTx.
 func (l *LocalLog) Close() { _ = l.ReadTx.Close() }
 
-// LocalLogAt calls AwaitConsistency and opens the local province's status log for one request. The
-// caller must close it.
-func (s Source) LocalLogAt(ctx context.Context, level string, index uint64, now trust.Time) (*LocalLog, error) {
-	tx, err := s.ReadTxAt(ctx, level, index)
+// OpenLocalLog calls AwaitConsistency and opens the local province's status log for one request.
+// The caller must close it.
+func (r Registry) OpenLocalLog(ctx context.Context, level string, index uint64, now trust.Time) (*LocalLog, error) {
+	tx, err := r.ReadTxAt(ctx, level, index)
 	if err != nil {
 		return nil, err
 	}
@@ -126,8 +126,8 @@ func (s Source) LocalLogAt(ctx context.Context, level string, index uint64, now 
 }
 
 // View returns the current View. A View is immutable and outlives its ReadTx.
-func (s Source) View() *registry.View {
-	tx := s.ReadTx()
+func (r Registry) View() *registry.View {
+	tx := r.ReadTx()
 	defer tx.Close()
 	return tx.View
 }

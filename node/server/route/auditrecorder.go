@@ -27,9 +27,9 @@ var ErrAuditUnavailable = Unavailable(
 	"The audit log of this node is unavailable; try another node",
 )
 
-// An AuditEntry collects the audit entry of one call. It wraps the response, so that nothing is
-// sent before the entry is recorded. The methods for handlers do nothing on a nil AuditEntry.
-type AuditEntry struct {
+// An AuditRecorder collects the audit entry of one call. It wraps the response, so that nothing is
+// sent before the entry is recorded. The methods for handlers do nothing on a nil AuditRecorder.
+type AuditRecorder struct {
 	http.ResponseWriter
 	guard *Guard
 	call  *Call
@@ -41,8 +41,8 @@ type AuditEntry struct {
 	isResponseWithheld bool // a problem has replaced the handler's response
 }
 
-// Identify records p as the caller, unless p is zero.
-func (a *AuditEntry) Identify(p access.Principal) {
+// SetCaller records p as the caller, unless p is zero.
+func (a *AuditRecorder) SetCaller(p access.Principal) {
 	if a != nil && p.Name != "" {
 		a.entry.Who = p.Name
 		a.entry.Role = cmp.Or(p.Role, access.RoleAuthority)
@@ -50,21 +50,22 @@ func (a *AuditEntry) Identify(p access.Principal) {
 	}
 }
 
-// MarkRoutine leaves a successful call out of the audit log. It is for calls that a program repeats
-// all day without any effect on a verdict.
-func (a *AuditEntry) MarkRoutine() {
+// SkipOnSuccess leaves a successful call out of the audit log. It is for calls that a program
+// repeats all day without any effect on a verdict.
+func (a *AuditRecorder) SkipOnSuccess() {
 	if a != nil {
 		a.class = AuditNone
 	}
 }
 
-// begin runs between the policy and the handler. The handler must not run if begin fails.
-func (a *AuditEntry) begin() error {
+// recordStart runs between the policy and the handler. The handler must not run if recordStart
+// fails.
+func (a *AuditRecorder) recordStart() error {
 	if a == nil {
 		return nil
 	}
 
-	a.Identify(a.call.Principal)
+	a.SetCaller(a.call.Principal)
 	if a.class != AuditChange || a.entry.Request != "" {
 		return nil
 	}
@@ -72,7 +73,7 @@ func (a *AuditEntry) begin() error {
 	a.entry.Request = rand.Text()[:12]
 	e := a.entry
 	e.About = slices.Clone(e.About)
-	if a.guard.audit.BeginChange(e) != nil {
+	if a.guard.auditLog.BeginChange(e) != nil {
 		a.class = AuditLookup
 		return ErrAuditUnavailable
 	}
@@ -80,9 +81,9 @@ func (a *AuditEntry) begin() error {
 	return nil
 }
 
-// finish records the outcome once. If a change may have happened and its entry is not durable, it
-// responds with a problem instead.
-func (a *AuditEntry) finish(status int) {
+// recordOutcome records the outcome once. If a change may have happened and its entry is not
+// durable, it responds with a problem instead.
+func (a *AuditRecorder) recordOutcome(status int) {
 	if a.isFinished {
 		return
 	}
@@ -97,7 +98,7 @@ func (a *AuditEntry) finish(status int) {
 	case a.class == AuditVerdicts && succeeded && a.hasVerdictEntries.Load():
 	case a.class == AuditSignIn && succeeded && entry.Who != "":
 		// The log reports its own failure, and an operator may need the console to repair the log.
-		_ = a.guard.audit.Commit(entry)
+		_ = a.guard.auditLog.Commit(entry)
 	case a.class == AuditChange && entry.Request != "" && (succeeded || entry.Who != ""):
 		if a.guard.commitAuditEntry(entry) != nil && !entry.Refused {
 			a.isResponseWithheld = true
@@ -106,21 +107,21 @@ func (a *AuditEntry) finish(status int) {
 			WriteProblem(a.ResponseWriter, a.call.R, errUnknownOutcome.Problem)
 		}
 	default:
-		a.guard.audit.Add(entry)
+		a.guard.auditLog.Add(entry)
 	}
 }
 
 // WriteHeader implements http.ResponseWriter.
-func (a *AuditEntry) WriteHeader(status int) {
-	a.finish(status)
+func (a *AuditRecorder) WriteHeader(status int) {
+	a.recordOutcome(status)
 	if !a.isResponseWithheld {
 		a.ResponseWriter.WriteHeader(status)
 	}
 }
 
 // Write implements http.ResponseWriter.
-func (a *AuditEntry) Write(b []byte) (int, error) {
-	a.finish(http.StatusOK)
+func (a *AuditRecorder) Write(b []byte) (int, error) {
+	a.recordOutcome(http.StatusOK)
 	if a.isResponseWithheld {
 		return 0, auditlog.ErrUnavailable
 	}
@@ -129,4 +130,4 @@ func (a *AuditEntry) Write(b []byte) (int, error) {
 }
 
 // Unwrap returns the underlying ResponseWriter, for http.ResponseController.
-func (a *AuditEntry) Unwrap() http.ResponseWriter { return a.ResponseWriter }
+func (a *AuditRecorder) Unwrap() http.ResponseWriter { return a.ResponseWriter }
