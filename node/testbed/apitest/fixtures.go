@@ -30,7 +30,7 @@ type FixedView struct {
 	PanicValue any
 }
 
-// ReadTx implements route.Reader.
+// ReadTx implements route.RegistryReader.
 func (v FixedView) ReadTx() *consensus.ReadTx {
 	if v.PanicValue != nil {
 		panic(v.PanicValue)
@@ -39,18 +39,18 @@ func (v FixedView) ReadTx() *consensus.ReadTx {
 	return &consensus.ReadTx{View: v.View}
 }
 
-// Leader implements route.Reader.
+// Leader implements route.RegistryReader.
 func (v FixedView) Leader() (id, address string, self bool) {
 	return v.LeaderID, "", v.LeaderID == "sample"
 }
 
-// Changed implements route.Reader.
+// Changed implements route.RegistryReader.
 func (FixedView) Changed() <-chan struct{} { return nil }
 
-// CaughtUp implements route.Reader.
+// HasCaughtUp implements route.RegistryReader.
 func (v FixedView) HasCaughtUp() bool { return !v.IsBehind }
 
-// NationalChain implements route.Reader.
+// NationalChain implements route.RegistryReader.
 func (v FixedView) NationalChain(uint64, int) ([][]byte, error) { return nil, nil }
 
 // Judge returns the verdict of server on a credential.
