@@ -85,7 +85,7 @@ func Open(onBuildError func(error)) (*Builder, error) {
 	return b, nil
 }
 
-// Port returns the value for console.BuilderVariable.
+// Port returns the value for console.BuilderPortEnvVar.
 func (b *Builder) Port() string { return strconv.Itoa(b.port) }
 
 // Close stops listening, cancels any build in progress and waits for it.
