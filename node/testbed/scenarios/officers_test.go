@@ -31,7 +31,7 @@ import (
 type officer struct {
 	t     *testing.T
 	node  *nodetest.Node
-	token any // a string or a *api.Signer
+	token any // a string or a *api.RequestSigner
 }
 
 // call returns "ok" or the code of the problem. It uses GET if in is nil, and repeats the request
