@@ -228,7 +228,7 @@ func (w *world) pass(a *authority, dir string) {
 	n := pick(w, "node", running(a.home.nodes))
 	t := a.table
 	node := must(client.New("http://"+n.cfg.API.Listen, client.Config{HTTP: &http.Client{Transport: tap{w, a, n}}}))
-	c := must(connector.Open(connector.Config{Node: node, Token: a.Token, Source: t, Dir: dir, Log: w.log}))
+	c := must(connector.Open(connector.Config{Client: node, Token: a.Token, Source: t, StateDir: dir, Log: w.log}))
 	defer func() { check(c.Close()) }()
 
 	ctx, cancel := context.WithTimeout(context.Background(), writeWithin)
@@ -240,7 +240,7 @@ func (w *world) pass(a *authority, dir string) {
 
 	out, err := c.RunPass(ctx)
 	if h := out.Hold; err == nil && h != nil && (h.Replaces || h.LacksTypes) {
-		check(connector.Confirm(dir, h.Code))
+		check(connector.ConfirmHold(dir, h.Code))
 		out, err = c.RunPass(ctx)
 	}
 
@@ -257,7 +257,7 @@ func (w *world) pass(a *authority, dir string) {
 		w.outcomes.add("operations", "pass of a connector", "interrupted")
 	case out.Hold != nil:
 		w.outcomes.add("operations", "pass of a connector", "held")
-		check(connector.Confirm(dir, out.Hold.Code))
+		check(connector.ConfirmHold(dir, out.Hold.Code))
 	default:
 		w.outcomes.add("operations", "pass of a connector", "complete")
 		for l := range t.rows {

@@ -20,15 +20,15 @@ import (
 // reinstatement.
 func (o *outbox) leavesWronglyValid(item *outboxItem, now trust.Time) bool {
 	e := &item.event
-	current := new(o.view.historyOf(e.Kind, e.Subject)).state().ApplyExpiry(now)
-	isFirstAffirmation := e.Kind == statuslog.KindAffirmation && current.Entry == nil
-	if item.hasInterimStatus || isFirstAffirmation || current.Status != statuslog.StatusValid {
+	logState := new(o.view.historyOf(e.Kind, e.Subject)).foldState().ApplyExpiry(now)
+	isFirstAffirmation := e.Kind == statuslog.KindAffirmation && logState.Entry == nil
+	if item.hasInterimStatus || isFirstAffirmation || logState.Status != statuslog.StatusValid {
 		return false
 	}
 
 	heartbeatOverdueAt := now + trust.Time(o.authority.Interval)
 	expiresSooner := hasExpired(e.Expires, heartbeatOverdueAt) &&
-		e.Expires < cmp.Or(current.Expires, statuslog.NoExpiry)
+		e.Expires < cmp.Or(logState.Expires, statuslog.NoExpiry)
 	addsLink := e.Licence != nil // until then, the licence's status does not reach the file
 	return e.Status != statuslog.StatusValid || expiresSooner || addsLink
 }
@@ -41,7 +41,7 @@ func (o *outbox) leavesWronglyValid(item *outboxItem, now trust.Time) bool {
 // licences stay valid, and the heartbeat is withheld instead.
 func (o *outbox) sendInterimStatuses(ctx context.Context, items []outboxItem) error {
 	now := trust.TimeOf(time.Now())
-	code := codeInLog(sourceStatusCode(ProblemUnapproved.String()), o.cfg.SourceName)
+	code := statusCodeForLog(connectorStatusCode(ProblemUnapproved.String()), o.cfg.SourceName)
 
 	var interimItems []outboxItem
 	var coveredItems []*outboxItem
@@ -52,10 +52,10 @@ func (o *outbox) sendInterimStatuses(ctx context.Context, items []outboxItem) er
 		}
 
 		h := o.view.historyOf(item.event.Kind, item.event.Subject)
-		e, problem := eventFor(
+		e, problem := newStatusEvent(
 			&row{key: item.row.key, status: statuslog.StatusOther, sourceStatus: code},
 			h,
-			h.state(),
+			h.foldState(),
 			now,
 		)
 		if problem != ProblemHistoryFull {
@@ -77,7 +77,7 @@ func (o *outbox) sendInterimStatuses(ctx context.Context, items []outboxItem) er
 
 	for _, item := range coveredItems {
 		item.hasInterimStatus = true
-		// So that a corrected row may lift the status; see checkReplacement.
+		// So that a corrected row may lift the status; see replacementProblem.
 		item.row.lastAgreedBatch = o.lastBatchNumber
 	}
 

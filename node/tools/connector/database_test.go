@@ -112,7 +112,7 @@ func following(o *office) {
 
 	pass(0)
 	o.sql("UPDATE $T SET zt = '注销' WHERE n = 5; DELETE FROM $T WHERE n = 6")
-	o.until(c, "a comparison in the background has found both", func(out connector.Outcome) bool {
+	o.until(c, "a comparison in the background has found both", func(out connector.PassOutcome) bool {
 		return out.Sent == 2
 	})
 
@@ -129,7 +129,7 @@ func badRows(o *office) {
 	other := &office{Authority: o.Provinces[province].Authorities[0]}
 	o.sql("INSERT INTO $T VALUES (102, '%s', '吊销', NULL), (-1, NULL, '吊销', NULL), (-2, '%s', '吊销', NULL)",
 		o.id(2), other.id(1))
-	must(0, connector.Confirm(o.cfg.Dir, o.once(5, true).Hold.Code))
+	must(0, connector.ConfirmHold(o.cfg.StateDir, o.once(5, true).Hold.Code))
 	o.once(0, false)
 	o.want("other other other revoked -")
 	if got := o.status("verbatim:" + o.id(2) + "X"); got != "revoked" || o.profile().Overdue {
@@ -153,7 +153,7 @@ func badRows(o *office) {
 	o.once(0, true)
 	o.sql("DELETE FROM $T WHERE n < 0")
 	o.once(0, false)
-	got := must(os.ReadFile(filepath.Join(o.cfg.Dir, connector.DroppedFile)))
+	got := must(os.ReadFile(filepath.Join(o.cfg.StateDir, connector.DroppedStatusesFile)))
 	want := other.id(2) + ",revoked,unconfirmed\n"
 	if string(got) != want {
 		o.Errorf("the dropped rows = %q, want %q", got, want)
@@ -209,37 +209,37 @@ func massChanges(o *office) {
 	c, done := o.open()
 	defer done()
 
-	held := func(out connector.Outcome) bool { return out.Hold != nil }
-	free := func(out connector.Outcome) bool { return out.Hold == nil }
+	held := func(out connector.PassOutcome) bool { return out.Hold != nil }
+	free := func(out connector.PassOutcome) bool { return out.Hold == nil }
 	o.until(c, "the first load", free)
 
 	o.sql("DELETE FROM $T")
 	o.until(c, "an empty table is held", held)
 	o.insert(0, 50)
-	o.until(c, "half a table is held", func(out connector.Outcome) bool { return held(out) && out.Hold.Missing == 50 })
+	o.until(c, "half a table is held", func(out connector.PassOutcome) bool { return held(out) && out.Hold.Missing == 50 })
 	o.set("吊销", "n = 0")
-	o.until(c, "one revocation passes the hold", func(out connector.Outcome) bool { return held(out) && out.Sent == 1 })
+	o.until(c, "one revocation passes the hold", func(out connector.PassOutcome) bool { return held(out) && out.Sent == 1 })
 	o.insert(50, 100)
 	o.until(c, "the table is whole again", free)
 
 	o.set("暂扣", "n BETWEEN 1 AND 20")
-	o.until(c, "the first slice passes", func(out connector.Outcome) bool { return out.Sent == 21 })
+	o.until(c, "the first slice passes", func(out connector.PassOutcome) bool { return out.Sent == 21 })
 	o.set("暂扣", "n BETWEEN 21 AND 40")
 	code := o.until(c, "the second slice is held", held).Hold.Code
 	o.wantReport("unconfirmed")
 	o.set("暂扣", "n > 40")
-	if connector.Confirm(o.cfg.Dir, "1-0123456789") == nil {
+	if connector.ConfirmHold(o.cfg.StateDir, "1-0123456789") == nil {
 		o.Error("Confirm accepts a wrong code")
 	}
 
-	must(0, connector.Confirm(o.cfg.Dir, code))
-	out := o.until(c, "the confirmed slice passes", func(out connector.Outcome) bool { return out.Sent > 21 })
+	must(0, connector.ConfirmHold(o.cfg.StateDir, code))
+	out := o.until(c, "the confirmed slice passes", func(out connector.PassOutcome) bool { return out.Sent > 21 })
 	if out.Sent != 41 || out.Hold == nil || out.Hold.Adverse != 59 {
 		o.Fatalf("after the confirmation: %+v with the hold %+v, want 41 sent and the later 59 held", out, out.Hold)
 	}
 
 	o.set("正常", "n > 0")
-	o.until(c, "the reinstatements are held", func(out connector.Outcome) bool {
+	o.until(c, "the reinstatements are held", func(out connector.PassOutcome) bool {
 		return held(out) && out.Hold.Lifted == 40 && out.Sent == 41
 	})
 }
@@ -297,7 +297,7 @@ func restoredWithoutTimes(o *office) {
 	o.once(0, true)
 	code := o.once(0, true).Hold.Code
 	o.want("revoked suspended valid")
-	must(0, connector.Confirm(o.cfg.Dir, code))
+	must(0, connector.ConfirmHold(o.cfg.StateDir, code))
 	o.once(1, false)
 	o.want("revoked valid valid")
 }

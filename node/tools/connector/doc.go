@@ -14,10 +14,11 @@
 // valid is called adverse, and to lift one is to make the licence valid again.
 //   - A row that is missing, contradictory or unreadable gives its licence the adverse status
 //     "other" (see decideEvent).
-//   - A row lifts a suspension only if it became valid after the suspension (see checkReplacement).
+//   - A row lifts a suspension only if it became valid after the suspension (see
+//     replacementProblem).
 //   - A final status, such as revoked, is never lifted.
 //   - A missing expiry date never means permanent.
-//   - An unusually large change is held until a person confirms it (see limitChanges).
+//   - An unusually large change is held until a person confirms it (see applyMassChangeLimit).
 //   - A source that returns only some of its rows is an error.
 //   - What another source of the authority has stated is protected like a person's statement.
 //

@@ -64,7 +64,7 @@ func unnamed(o *office) {
 		o.Fatalf("the hold is %+v, want two rows, a warning and no issuer heartbeat", hold)
 	}
 
-	must(0, connector.Confirm(o.cfg.Dir, hold.Code))
+	must(0, connector.ConfirmHold(o.cfg.StateDir, hold.Code))
 	o.once(0, false)
 	if o.profile().Overdue {
 		o.Error("no issuer heartbeat after the confirmation")
@@ -121,7 +121,7 @@ func restoredInPlace(o *office) {
 	o.sql("UPDATE $T SET zt = '正常', changed = %s", unknownTime)
 	o.once(0, false)
 	o.wantReport("older")
-	dropped := string(must(os.ReadFile(filepath.Join(o.cfg.Dir, connector.DroppedFile))))
+	dropped := string(must(os.ReadFile(filepath.Join(o.cfg.StateDir, connector.DroppedStatusesFile))))
 	if strings.Count(dropped, ",revoked,") != 40 || !strings.Contains(o.log.String(), "have disappeared from the table") {
 		o.Errorf("want a warning and 40 dropped revocations, got:\n%s", dropped)
 	}

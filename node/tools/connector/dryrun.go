@@ -13,14 +13,14 @@ import (
 // switchToStateCopy makes c work on a checkpoint of its state. The original stays open, so that its
 // lock also covers the copy.
 func (c *Connector) switchToStateCopy() error {
-	dir := filepath.Join(c.cfg.Dir, TempPrefix+"dry-run")
+	dir := filepath.Join(c.cfg.StateDir, TempPrefix+"dry-run")
 	if err := c.store.db.Checkpoint(filepath.Join(dir, "db")); err != nil {
 		return err
 	}
 
-	code, err := os.ReadFile(filepath.Join(c.storeDir, confirmedFile))
+	confirmedCode, err := os.ReadFile(filepath.Join(c.storeDir, confirmedCodeFile))
 	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, confirmedFile), code, 0o600)
+		err = os.WriteFile(filepath.Join(dir, confirmedCodeFile), confirmedCode, 0o600)
 	}
 
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -43,7 +43,7 @@ func (c *Connector) switchToStateCopy() error {
 func (o *outbox) reportDryRunEvents(items []outboxItem) {
 	for i := range items {
 		status := items[i].event.Status
-		o.report(&row{name: items[i].row.name, status: status}, 0)
+		o.reportRow(&row{name: items[i].row.name, status: status}, 0)
 		o.sentByStatus[status.String()]++
 	}
 

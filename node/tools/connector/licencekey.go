@@ -18,11 +18,11 @@ import (
 // The connector itself writes adverse statuses and expiry dates only against files, because an
 // officer cannot name a key and so could not correct them. It keeps a row for each key only to
 // report an officer's status that contradicts the table, and to lift a suspension; see
-// checkReplacement.
+// replacementProblem.
 
 // parseLicenceKey returns the row for the licence key of sourceRow. The parser must have a subject
 // key.
-func (p *parser) parseLicenceKey(sourceRow *source.Row) (row, error) {
+func (p *rowParser) parseLicenceKey(sourceRow *source.Row) (row, error) {
 	r, err := p.parse(sourceRow, func(sourceRow *source.Row, r *row) error {
 		r.name = sourceRow.Fields[source.ColumnLicence]
 		r.usesLicenceKey = true
@@ -32,8 +32,8 @@ func (p *parser) parseLicenceKey(sourceRow *source.Row) (row, error) {
 		return nil
 	})
 
-	r.expires = 0
-	if !r.flaw.hidesStatus() {
+	r.expiresAt = 0
+	if !r.flaw.leavesStatusUnknown() {
 		r.flaw = 0 // the file's row reports the flaw
 	}
 

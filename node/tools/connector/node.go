@@ -21,8 +21,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// An authority is what the node says about the token's authority under one trust list. It is immutable.
-type authority struct {
+// An authorityInfo is what the node says about the token's authority under one trust list. It is
+// immutable.
+type authorityInfo struct {
 	api.AuthorityProfile
 	province          trust.Province
 	trustListDigest   trust.Digest
@@ -41,8 +42,8 @@ const retryTimeout = 5 * time.Minute
 func callWithRetry[T any](ctx context.Context, c *Connector, send func() (T, error)) (T, error) {
 	for start, isFirstAttempt := time.Now(), true; ; isFirstAttempt = false {
 		response, err := send()
-		problem, refused := errors.AsType[*client.ProblemError](err)
-		busy := refused &&
+		problem, isProblem := errors.AsType[*client.ProblemError](err)
+		busy := isProblem &&
 			(problem.Status == http.StatusTooManyRequests || problem.Status == http.StatusServiceUnavailable)
 		if !busy || time.Since(start) > retryTimeout {
 			return response, err
@@ -63,12 +64,12 @@ func hasProblemCode[C ~string](err error, code C) bool {
 	return ok && p.Code == string(code)
 }
 
-// refreshLog brings the copy of the authority's events up to date. It reports whether the copy
+// refreshLogCopy brings the copy of the authority's events up to date. It reports whether the copy
 // changed.
-func (c *Connector) refreshLog(ctx context.Context) (changed bool, _ error) {
+func (c *Connector) refreshLogCopy(ctx context.Context) (changed bool, _ error) {
 	for {
 		page, err := callWithRetry(ctx, c, func() (api.AuthorityBatchPage, error) {
-			return c.cfg.Node.AuthorityBatches(ctx, c.cfg.Token, c.store.Cursor)
+			return c.cfg.Client.AuthorityBatches(ctx, c.cfg.Token, c.store.Cursor)
 		})
 		if err != nil {
 			return changed, fmt.Errorf("reading the authority's batches: %w", err)
@@ -81,7 +82,7 @@ func (c *Connector) refreshLog(ctx context.Context) (changed bool, _ error) {
 			}
 		}
 
-		if err := c.storePage(&page); err != nil {
+		if err := c.storeBatchPage(&page); err != nil {
 			return changed, err
 		}
 
@@ -92,8 +93,8 @@ func (c *Connector) refreshLog(ctx context.Context) (changed bool, _ error) {
 	}
 }
 
-// storePage stores a page together with its cursor.
-func (c *Connector) storePage(page *api.AuthorityBatchPage) error {
+// storeBatchPage stores a page together with its cursor.
+func (c *Connector) storeBatchPage(page *api.AuthorityBatchPage) error {
 	if page.Next == c.store.Cursor && page.Reset == "" {
 		return nil
 	}
@@ -127,7 +128,7 @@ func (c *Connector) storePage(page *api.AuthorityBatchPage) error {
 				batchNumber = max(batchNumber, entries[j].Number)
 			}
 
-			if mayRestore(&entries[j]) { // the table may imply fewer rows now
+			if isReinstatingCorrection(&entries[j]) { // the table may imply fewer rows now
 				c.lastComparison = nil
 			}
 		}
@@ -145,28 +146,28 @@ func (c *Connector) storePage(page *api.AuthorityBatchPage) error {
 }
 
 // loadAuthority fetches the authority's details under the given trust list.
-func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, digest trust.Digest) (err error) {
-	node := c.cfg.Node
+func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, trustListDigest trust.Digest) (err error) {
+	nodeClient := c.cfg.Client
 	token := c.cfg.Token
-	a := &authority{
+	a := &authorityInfo{
 		province:          province,
-		trustListDigest:   digest,
+		trustListDigest:   trustListDigest,
 		listedAuthorities: map[string]bool{},
 		grantedTypes:      map[string]bool{},
 	}
-	a.AuthorityProfile, err = c.fetchProfile(ctx)
+	a.AuthorityProfile, err = c.fetchAuthorityProfile(ctx)
 	if err != nil {
 		return err
 	}
 
-	raw, err := callWithRetry(ctx, c, func() ([]byte, error) {
-		return node.FetchRaw(ctx, fmt.Sprintf("/v1/trust-lists/%s?digest=%s", province, digest))
+	rawTrustList, err := callWithRetry(ctx, c, func() ([]byte, error) {
+		return nodeClient.FetchRaw(ctx, fmt.Sprintf("/v1/trust-lists/%s?digest=%s", province, trustListDigest))
 	})
 	if err != nil {
 		return fmt.Errorf("reading the trust list: %w", err)
 	}
 
-	trustList, err := list.Read(raw)
+	trustList, err := list.Read(rawTrustList)
 	if err != nil {
 		return err
 	}
@@ -183,7 +184,7 @@ func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, 
 		}
 	}
 
-	keys, err := callWithRetry(ctx, c, func() (api.SubjectKeys, error) { return node.SubjectKeys(ctx, token) })
+	keys, err := callWithRetry(ctx, c, func() (api.SubjectKeys, error) { return nodeClient.SubjectKeys(ctx, token) })
 	if err != nil && !hasProblemCode(err, route.ErrNoSubjectKey.Code) {
 		return err
 	}
@@ -207,14 +208,14 @@ func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, 
 	return nil
 }
 
-func (c *Connector) checkAuthority(a *authority) error {
-	switch name := string(a.province) + " " + a.Authority; {
-	case c.store.Authority != "" && c.store.Authority != name:
+func (c *Connector) checkAuthority(a *authorityInfo) error {
+	switch qualifiedName := string(a.province) + " " + a.Authority; {
+	case c.store.Authority != "" && c.store.Authority != qualifiedName:
 		return fmt.Errorf(
 			"%s belongs to the authority %s, but the token belongs to %s",
-			c.cfg.Dir,
+			c.cfg.StateDir,
 			c.store.Authority,
-			name,
+			qualifiedName,
 		)
 	case !a.listedAuthorities[a.Authority]:
 		return fmt.Errorf("the trust list has no anchor for the authority %s", a.Authority)
@@ -227,7 +228,7 @@ func (c *Connector) checkAuthority(a *authority) error {
 
 // checkHeartbeatInterval returns an error if the trust list has no heartbeat interval for the
 // authority. The error names the command that the operator must run.
-func (a *authority) checkHeartbeatInterval() error {
+func (a *authorityInfo) checkHeartbeatInterval() error {
 	if a.Interval != 0 {
 		return nil
 	}
@@ -242,10 +243,11 @@ func (a *authority) checkHeartbeatInterval() error {
 	)
 }
 
-// sendHeartbeat states that the log contains every change that the source had at asOf. The caller
-// must have held nothing back.
-func (c *Connector) sendHeartbeat(ctx context.Context, asOf time.Time) error {
-	// its generation was read before the comparison
+// sendAndRecordHeartbeat states that the log contains every change that the source had at asOf. The
+// caller must have held nothing back.
+func (c *Connector) sendAndRecordHeartbeat(ctx context.Context, asOf time.Time) error {
+	// Use the authority of the last comparison, because its generation was read before that
+	// comparison began.
 	heartbeat := c.lastComparison.authority.NewHeartbeat(c.cfg.SourceName, asOf)
 	heartbeat.Batch = c.store.Number
 	heartbeat.Instance = c.store.Instance
@@ -291,7 +293,7 @@ func (c *Connector) pushHeartbeat(ctx context.Context, heartbeat api.IssuerHeart
 // updated profile. Errors are those of the signer and of [client.Client.PushHeartbeat].
 func (cfg *Config) PushHeartbeat(ctx context.Context, heartbeat api.IssuerHeartbeat) (api.AuthorityProfile, error) {
 	if cfg.Signer == nil {
-		return cfg.Node.PushHeartbeat(ctx, cfg.Token, heartbeat)
+		return cfg.Client.PushHeartbeat(ctx, cfg.Token, heartbeat)
 	}
 
 	envelope, err := cfg.Signer.SignHeartbeat(heartbeat)
@@ -299,9 +301,9 @@ func (cfg *Config) PushHeartbeat(ctx context.Context, heartbeat api.IssuerHeartb
 		return api.AuthorityProfile{}, err
 	}
 
-	return cfg.Node.PushSignedHeartbeat(ctx, cfg.Token, envelope)
+	return cfg.Client.PushSignedHeartbeat(ctx, cfg.Token, envelope)
 }
 
-func (c *Connector) fetchProfile(ctx context.Context) (api.AuthorityProfile, error) {
-	return callWithRetry(ctx, c, func() (api.AuthorityProfile, error) { return c.cfg.Node.AuthorityProfile(ctx, c.cfg.Token) })
+func (c *Connector) fetchAuthorityProfile(ctx context.Context) (api.AuthorityProfile, error) {
+	return callWithRetry(ctx, c, func() (api.AuthorityProfile, error) { return c.cfg.Client.AuthorityProfile(ctx, c.cfg.Token) })
 }

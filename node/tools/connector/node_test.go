@@ -19,7 +19,7 @@ func TestCheckAuthority(t *testing.T) {
 		{"authority signs for itself", "", own, false, "signs its own batches"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a := testParser().authority
+			a := testParser().authorityInfo
 			a.Authority = c.ofToken
 			a.Operated = c.operated
 			connector := Connector{store: &store{syncState: syncState{Authority: c.ofState}}}

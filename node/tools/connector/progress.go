@@ -1,8 +1,8 @@
 package connector
 
-// Progress holds the callbacks through which a Connector reports on long-running work. Each may be
-// nil, and must be safe for concurrent use.
-type Progress struct {
+// ProgressCallbacks holds the callbacks through which a Connector reports on long-running work.
+// Each may be nil, and must be safe for concurrent use.
+type ProgressCallbacks struct {
 	// OnRead is called with the number of rows read during the first pass. total is 0 if it is
 	// unknown.
 	OnRead func(done, total uint64)
@@ -21,19 +21,19 @@ func (c *Connector) reportReadProgress(done, total int) {
 }
 
 // trackSendProgress returns the function to call for each pending row of v.
-func (c *Connector) trackSendProgress(v *view) (advance func()) {
+func (c *Connector) trackSendProgress(v *storeView) (advance func()) {
 	report := c.cfg.Progress.OnSend
 	if report == nil {
 		return func() {}
 	}
 
 	var done, total uint64
-	rows := v.newIterator(tablePending)
-	for rows.First(); rows.Valid(); rows.Next() {
+	it := v.newIterator(tablePending)
+	for it.First(); it.Valid(); it.Next() {
 		total++
 	}
 
-	v.recordError(rows.Close())
+	v.recordError(it.Close())
 	return func() {
 		done++
 		report(done, total)

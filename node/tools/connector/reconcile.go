@@ -30,11 +30,11 @@ type rowEffect struct{ isAdverse, liftsStatus bool }
 // effectOf returns the effect of a row and of its event, which may be nil. Only the row's own
 // status is adverse. An edit that moves the expiry date into or out of the past counts like a
 // status.
-func (v *view) effectOf(r *row, e *statuslog.Event, now trust.Time) rowEffect {
+func (v *storeView) effectOf(r *row, e *statuslog.Event, now trust.Time) rowEffect {
 	if e == nil {
 		if prevExpiry, edited := v.previousExpiry(r); edited {
 			wasExpired := hasExpired(prevExpiry, now)
-			isExpired := hasExpired(r.expires, now)
+			isExpired := hasExpired(r.expiresAt, now)
 			return rowEffect{isAdverse: isExpired && !wasExpired, liftsStatus: wasExpired && !isExpired}
 		}
 	}
@@ -42,13 +42,13 @@ func (v *view) effectOf(r *row, e *statuslog.Event, now trust.Time) rowEffect {
 	if e != nil && e.Status == statuslog.StatusLapsed {
 		// Many licences expire on the same day. The limit has already seen that expiry, so the
 		// status adds nothing.
-		if reconciled := v.lookupRow(tableReconciled, r.key); reconciled != nil && hasExpired(reconciled.expires, now) {
+		if reconciled := v.lookupRow(tableReconciled, r.key); reconciled != nil && hasExpired(reconciled.expiresAt, now) {
 			return rowEffect{}
 		}
 	}
 
 	return rowEffect{
-		isAdverse:   e != nil && e.Status != statuslog.StatusValid && !r.isMissing && !r.flaw.hidesStatus(),
+		isAdverse:   e != nil && e.Status != statuslog.StatusValid && !r.isMissing && !r.flaw.leavesStatusUnknown(),
 		liftsStatus: e != nil && e.Status == statuslog.StatusValid,
 	}
 }
@@ -91,8 +91,8 @@ func (c *pendingCounts) add(r *row, effect rowEffect, problem Problem, budget *C
 	}
 }
 
-// limitChanges applies the mass-change limit. It records durably which pending rows may be sent,
-// and returns the change that must wait for a person's confirmation, or nil.
+// applyMassChangeLimit applies the mass-change limit. It records durably which pending rows may be
+// sent, and returns the change that must wait for a person's confirmation, or nil.
 //
 // A faulty UPDATE or a half-loaded table could revoke or reinstate thousands of licences, and a
 // revocation is hard to undo. So each kind of change (see ChangeCounts) has a daily budget. Within
@@ -106,21 +106,21 @@ func (c *pendingCounts) add(r *row, effect rowEffect, problem Problem, budget *C
 //
 // A confirmation code covers the rows up to a pass, not a digest of the change. A table that
 // changes all day would invalidate a digest before anybody had read the report.
-func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*Hold, error) {
+func (c *Connector) applyMassChangeLimit(ctx context.Context, v *storeView, now time.Time) (*Hold, error) {
 	s := c.store
 	rowCount := c.lastComparison.rowCount
-	code, err := c.readConfirmedCode()
+	confirmedCode, err := c.readConfirmedCode()
 	if err != nil {
 		return nil, err
 	}
 
 	// A row that changes gets a later pass. So the rows up to a pass are among those that the
 	// person saw.
-	passText, _, _ := strings.Cut(code, "-")
-	if pass, _ := strconv.ParseUint(passText, 10, 64); code == c.passCode(pass) && pass > s.Cleared {
+	passText, _, _ := strings.Cut(confirmedCode, "-")
+	if pass, _ := strconv.ParseUint(passText, 10, 64); confirmedCode == c.massChangeConfirmationCode(pass) && pass > s.Cleared {
 		s.ChangeBudget = ChangeBudget{Cleared: pass, Held: s.Held, Adverse: s.Adverse}
 		s.Rows = rowCount
-	} else if code == c.unnamedCode(pass) {
+	} else if confirmedCode == c.unnamedRowsConfirmationCode(pass) {
 		s.UnnamedConfirmed = max(s.UnnamedConfirmed, pass)
 	}
 
@@ -153,7 +153,7 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 		counts.Missing = min(counts.Missing, max(s.Rows-rowCount, 0))
 		mustHold = mustHold || s.wouldExceed(counts.ChangeCounts, limits, now) || looksRestored
 		if mustHold {
-			counts.Adverse -= s.admitAdverse(&counts, limits, now)
+			counts.Adverse -= s.clearAdverseWithinBudget(&counts, limits, now)
 		} else {
 			s.consume(counts.ChangeCounts)
 		}
@@ -166,7 +166,7 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 	}
 
 	hold := &Hold{
-		Code:         c.passCode(max(counts.latestPass, s.Emptied, s.Cleared+1)),
+		Code:         c.massChangeConfirmationCode(max(counts.latestPass, s.Emptied, s.Cleared+1)),
 		Rows:         rowCount,
 		ChangeCounts: counts.ChangeCounts,
 	}
@@ -174,12 +174,12 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 		return nil, err
 	}
 
-	return hold, c.publishHold(hold)
+	return hold, c.recordHold(hold)
 }
 
-// admitAdverse clears those adverse statuses of a held change that fit their own budget, and
-// returns their number.
-func (s *store) admitAdverse(counts *pendingCounts, limits ChangeCounts, now time.Time) int {
+// clearAdverseWithinBudget clears those adverse statuses of a held change that fit their own
+// budget, and returns their number.
+func (s *store) clearAdverseWithinBudget(counts *pendingCounts, limits ChangeCounts, now time.Time) int {
 	allAdverse := ChangeCounts{Adverse: counts.Adverse}
 	newAdverse := ChangeCounts{Adverse: counts.newAdverse}
 	switch {
@@ -198,13 +198,13 @@ func (s *store) admitAdverse(counts *pendingCounts, limits ChangeCounts, now tim
 	}
 }
 
-func (c *Connector) passCode(pass uint64) string {
+func (c *Connector) massChangeConfirmationCode(pass uint64) string {
 	return fmt.Sprint(pass, "-", c.confirmationCode(strconv.FormatUint(pass, 10)))
 }
 
-// unnamedCode differs from passCode, so that confirming a mass change does not also confirm rows
-// that name no licence.
-func (c *Connector) unnamedCode(pass uint64) string {
+// unnamedRowsConfirmationCode differs from massChangeConfirmationCode, so that confirming a mass
+// change does not also confirm rows that name no licence.
+func (c *Connector) unnamedRowsConfirmationCode(pass uint64) string {
 	return fmt.Sprint(pass, "-", c.confirmationCode(fmt.Sprint("unnamed ", pass)))
 }
 
@@ -221,17 +221,17 @@ func (c *Connector) reconcile(ctx context.Context, sourceHold *Hold) (err error)
 	}
 
 	now := time.Now()
-	outcome := Outcome{}
+	outcome := PassOutcome{}
 	o.view = c.store.newView()
 	defer func() { err = errors.Join(err, o.view.close()) }()
 
-	if outcome.Hold, err = c.limitChanges(ctx, o.view, now); err != nil {
+	if outcome.Hold, err = c.applyMassChangeLimit(ctx, o.view, now); err != nil {
 		return err
 	}
 
-	unnamedCount := 0
-	latestPass := uint64(0)
-	outcome.Reported, err = o.writeReport(func(report reporter) error {
+	unnamedRowCount := 0
+	latestUnnamedPass := uint64(0)
+	outcome.Reported, err = o.writeReport(func(report reportFunc) error {
 		if err := c.sendPending(ctx, o, trust.TimeOf(now), &outcome); err != nil {
 			return err
 		}
@@ -240,8 +240,8 @@ func (c *Connector) reconcile(ctx context.Context, sourceHold *Hold) (err error)
 		for r := range updatedView.rows(tableProblems) {
 			report(r, r.flaw)
 			if c.store.isHeldAsUnnamed(r) {
-				unnamedCount += int(r.spellingChecksum)
-				latestPass = max(latestPass, r.firstSeenPass)
+				unnamedRowCount += int(r.spellingChecksum)
+				latestUnnamedPass = max(latestUnnamedPass, r.firstSeenPass)
 			}
 		}
 
@@ -250,12 +250,12 @@ func (c *Connector) reconcile(ctx context.Context, sourceHold *Hold) (err error)
 
 	switch {
 	case err != nil || outcome.Hold != nil:
-	case unnamedCount > 0: // the log may be missing a revocation
-		outcome.Hold = &Hold{Code: c.unnamedCode(latestPass), Rows: c.lastComparison.rowCount, Unnamed: unnamedCount}
-		err = c.publishHold(outcome.Hold)
+	case unnamedRowCount > 0: // the log may be missing a revocation
+		outcome.Hold = &Hold{Code: c.unnamedRowsConfirmationCode(latestUnnamedPass), Rows: c.lastComparison.rowCount, Unnamed: unnamedRowCount}
+		err = c.recordHold(outcome.Hold)
 	case sourceHold != nil:
 		outcome.Hold = sourceHold
-		err = c.publishHold(outcome.Hold)
+		err = c.recordHold(outcome.Hold)
 	default:
 		err = c.clearHold()
 	}
@@ -287,18 +287,18 @@ func (c *Connector) reconcile(ctx context.Context, sourceHold *Hold) (err error)
 
 // sendPending reconciles each pending row, or reports why it stays pending. It counts the changes
 // that need a second officer in outcome.
-func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, outcome *Outcome) error {
+func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, outcome *PassOutcome) error {
 	s := c.store
 	v := o.view
 	w := c.store.newWriteBatch()
 	var encoded []byte
-	var rowsToKeep []*row
+	var stillPendingRows []*row
 	reconciledCount := 0
 	someStayPending := false
 	o.onItemDone = func(item *outboxItem, holdReason Problem) error {
 		r := item.row
 		if holdReason != 0 {
-			o.report(r, holdReason)
+			o.reportRow(r, holdReason)
 			outcome.Waiting++
 			if o.leavesWronglyValid(item, now) {
 				outcome.Urgent++
@@ -308,7 +308,7 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 			// pending even if its status is reconciled, or else the next pass would overlook the
 			// affirmation.
 			if item.hasInterimStatus || !item.representsRow() {
-				rowsToKeep = append(rowsToKeep, r)
+				stillPendingRows = append(stillPendingRows, r)
 			}
 
 			someStayPending = true
@@ -321,7 +321,7 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 
 		reconciledCount++
 		agreesOnAdverse := r.status != statuslog.StatusValid &&
-			(item.event.Status == r.status || new(v.rowHistory(r)).state().Status == r.status)
+			(item.event.Status == r.status || new(v.rowHistory(r)).foldState().Status == r.status)
 		if agreesOnAdverse {
 			r.lastAgreedBatch = o.lastBatchNumber
 		}
@@ -372,10 +372,10 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 		case !isCleared:
 			someStayPending = true
 			if e != nil || problem != 0 || v.effectOf(r, e, now) != (rowEffect{}) {
-				o.report(r, chooseProblem(problem, ProblemUnconfirmed))
+				o.reportRow(r, chooseProblem(problem, ProblemUnconfirmed))
 			}
 		default:
-			if err := o.addRow(ctx, r, h, e, problem, now); err != nil {
+			if err := o.enqueueRow(ctx, r, h, e, problem, now); err != nil {
 				return err
 			}
 		}
@@ -389,7 +389,7 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 		return v.err
 	}
 
-	for _, r := range rowsToKeep {
+	for _, r := range stillPendingRows {
 		w.set(tablePending, r.key[:], r.appendTo(nil))
 	}
 

@@ -44,7 +44,7 @@ func newNodeless(t *testing.T) *nodeless {
 	n.Connector = &Connector{
 		cfg: Config{
 			Signer:           n,
-			Dir:              dir,
+			StateDir:         dir,
 			Log:              slog.New(slog.DiscardHandler),
 			SourceName:       statuslog.DefaultSource,
 			Zone:             trust.ChinaZone,
@@ -52,7 +52,7 @@ func newNodeless(t *testing.T) *nodeless {
 		},
 		storeDir:  dir,
 		store:     &store{db: db, sourceName: statuslog.DefaultSource},
-		authority: testParser(1).authority,
+		authority: testParser(1).authorityInfo,
 	}
 	return n
 }
@@ -128,7 +128,7 @@ func rangeText(n byte) string { return statement.FormatRange(trust.Digest{n}) }
 func (n *nodeless) step(extra []string, rows string) string {
 	rows, confirms := strings.CutPrefix(rows, "confirm ")
 	if confirms {
-		trusttest.Must(0, Confirm(n.storeDir, n.hold.Code))
+		trusttest.Must(0, ConfirmHold(n.storeDir, n.hold.Code))
 	}
 
 	if rows, isOfficer := strings.CutPrefix(rows, "officer "); isOfficer {
@@ -162,7 +162,7 @@ func (n *nodeless) writeAsOfficer(file source.File) string {
 			Subject:   r.key.subject(),
 			Status:    r.status,
 			Effective: now,
-			Expires:   r.expires,
+			Expires:   r.expiresAt,
 		}
 		if r.affirmsFile && r.status == statuslog.StatusValid {
 			e.Kind = statuslog.KindAffirmation
@@ -186,7 +186,7 @@ func (n *nodeless) writeAsOfficer(file source.File) string {
 func (n *nodeless) load(file source.File) string {
 	n.cfg.Source = file
 	n.sent = nil
-	trusttest.Must(0, n.refreshTable(n.t.Context()))
+	trusttest.Must(0, n.refreshTableCopy(n.t.Context()))
 	trusttest.Must(0, n.reconcile(n.t.Context(), nil))
 	n.hold = n.outcome.Hold
 
@@ -206,7 +206,7 @@ func (n *nodeless) problems() []string {
 		found["[held]"] = true
 	}
 
-	if _, err := os.Stat(filepath.Join(n.storeDir, DroppedFile)); err == nil {
+	if _, err := os.Stat(filepath.Join(n.storeDir, DroppedStatusesFile)); err == nil {
 		found["[dropped]"] = true
 	}
 
@@ -330,7 +330,7 @@ func TestIsRestored(t *testing.T) {
 			}
 
 			v := n.store.newView()
-			if got := v.isRestored(&lower, &higher); got != c.want {
+			if got := v.isSupersessionUndone(&lower, &higher); got != c.want {
 				t.Errorf("isRestored() = %v, want %v", got, c.want)
 			}
 
@@ -367,7 +367,7 @@ func TestEarlierProposals(t *testing.T) {
 			o := outbox{view: n.store.newView()}
 			defer o.view.close()
 
-			o.proposalStages = map[trust.Digest]state.ProposalStatus{p.ID: c.stage}
+			o.proposalStatusByID = map[trust.Digest]state.ProposalStatus{p.ID: c.stage}
 			proposed := e
 			proposed.Status = c.status
 			if got := o.proposalProblem(&outboxItem{event: proposed, row: &row{firstSeenPass: c.pass}}); got != c.want {

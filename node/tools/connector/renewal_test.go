@@ -79,7 +79,7 @@ func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNodeless(t)
-			n.authority = testParser(2).authority
+			n.authority = testParser(2).authorityInfo
 			columns := []string{"digest", "expires"}
 			for _, rows := range c.steps {
 				n.step(columns, rows)
@@ -94,7 +94,7 @@ func TestANewRevisionKeepsTheTermsOfItsFile(t *testing.T) {
 			defer v.close()
 
 			h := v.historyOf(statuslog.KindAffirmation, n.authority.subjectKeys[0].FileSubject(trust.Digest{2}))
-			got := h.state().ApplyExpiry(trust.TimeOf(time.Now()) + 2)
+			got := h.foldState().ApplyExpiry(trust.TimeOf(time.Now()) + 2)
 			expired := got.Status == statuslog.StatusExpired
 			id := trusttest.Must(identifier.NewLicence(licenceType, own, fmt.Sprint('a'), 1)).Text()
 			linked := got.Licence != nil && *got.Licence == n.authority.subjectKeys[0].Subject(id)

@@ -107,7 +107,7 @@ func afterHold(o *office) {
 		o.Errorf("the doctor finds %+v, want the overdue authority %s", findings, o.Code)
 	}
 
-	must(0, connector.Confirm(o.cfg.Dir, first.Code))
+	must(0, connector.ConfirmHold(o.cfg.StateDir, first.Code))
 	change(0, 0, "", 30, 30)
 }
 
@@ -119,7 +119,7 @@ func dryRun(o *office) {
 		o.cfg.DryRun = true
 		out := must(o.try())
 		o.cfg.DryRun = false
-		listed := strings.Count(string(must(os.ReadFile(filepath.Join(o.cfg.Dir, "dry-run.csv")))), ",-\n")
+		listed := strings.Count(string(must(os.ReadFile(filepath.Join(o.cfg.StateDir, "dry-run.csv")))), ",-\n")
 		if fmt.Sprint(out.Statuses) != want ||
 			listed != out.Sent ||
 			(out.Hold != nil) != held ||
@@ -138,7 +138,7 @@ func dryRun(o *office) {
 	dry("map[valid:1]", false, "吊销", "正常", "暂扣")
 	o.load(0, o.rows("吊销", "暂扣", "暂扣")...)
 	o.wantReport()
-	if left := must(filepath.Glob(filepath.Join(o.cfg.Dir, connector.TempPrefix+"*"))); left != nil {
+	if left := must(filepath.Glob(filepath.Join(o.cfg.StateDir, connector.TempPrefix+"*"))); left != nil {
 		o.Errorf("a dry run has left %v", left)
 	}
 }
@@ -181,7 +181,7 @@ func laterFailure(o *office) {
 	o.cfg.CompareInterval = time.Nanosecond
 	o.export(o.rows("暂扣")...)
 	c := o.follow(errors.New("the server hangs"))
-	o.until(c, "a comparison has failed", func(connector.Outcome) bool {
+	o.until(c, "a comparison has failed", func(connector.PassOutcome) bool {
 		return strings.Contains(o.log.String(), "the server hangs")
 	})
 
@@ -247,7 +247,7 @@ func (o *office) asSource(name, dir string, sent int, rows ...string) {
 	defer func() { o.cfg = before }()
 
 	o.cfg.SourceName = name
-	o.cfg.Dir = dir
+	o.cfg.StateDir = dir
 	o.export(append([]string{"identifier,status"}, rows...)...)
 	o.once(sent, false)
 }
@@ -279,12 +279,12 @@ func copiedState(o *office) {
 	o.export(o.rows()...)
 	o.once(0, false)
 	copied := o.TempDir()
-	must(0, os.CopyFS(copied, os.DirFS(o.cfg.Dir)))
+	must(0, os.CopyFS(copied, os.DirFS(o.cfg.StateDir)))
 	original := o.follow(nil)
 	defer original.Close()
 
 	must(original.RunPass(o.Context()))
-	o.cfg.Dir = copied
+	o.cfg.StateDir = copied
 	o.once(0, false)
 
 	o.export(o.rows("吊销")...)

@@ -11,58 +11,58 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 )
 
-// A sorter sorts rows by key in little memory. Keys are digests, so their first bits spread the
+// A rowSorter sorts rows by key in little memory. Keys are digests, so their first bits spread the
 // rows evenly over buckets, and one bucket fits into memory: 2 MB for ten million rows. A full
 // buffer goes to a temporary file.
-type sorter struct {
-	dir      string
-	buckets  [1 << bucketBits]bucket
-	file     *os.File // nil until a buffer is full
-	fileSize int64
-	rowCount int
+type rowSorter struct {
+	dir           string
+	buckets       [1 << bucketBits]bucket
+	spillFile     *os.File // nil until a buffer is full
+	spillFileSize int64
+	rowCount      int
 }
 
 const (
-	bucketBits  = 9
-	bufferBytes = 8 << 10
+	bucketBits        = 9
+	bucketBufferBytes = 8 << 10
 )
 
 type bucket struct {
-	buffer []byte     // rows, each prefixed with its four-byte length
-	chunks [][2]int64 // the offsets and lengths of earlier buffers
+	buffer        []byte     // rows, each prefixed with its four-byte length
+	spilledChunks [][2]int64 // the offsets and lengths of earlier buffers
 }
 
-func (s *sorter) add(r *row) (err error) {
+func (s *rowSorter) add(r *row) (err error) {
 	b := &s.buckets[binary.BigEndian.Uint16(r.key[:])>>(16-bucketBits)]
 	start := len(b.buffer)
 	b.buffer = r.appendTo(append(b.buffer, 0, 0, 0, 0))
 	binary.BigEndian.PutUint32(b.buffer[start:], uint32(len(b.buffer)-start-4))
 	s.rowCount++
-	if len(b.buffer) < bufferBytes {
+	if len(b.buffer) < bucketBufferBytes {
 		return nil
 	}
 
-	if s.file == nil {
-		if s.file, err = osfile.CreateTemp(s.dir, TempPrefix); err != nil {
+	if s.spillFile == nil {
+		if s.spillFile, err = osfile.CreateTemp(s.dir, TempPrefix); err != nil {
 			return err
 		}
 	}
 
-	n, err := s.file.Write(b.buffer)
+	n, err := s.spillFile.Write(b.buffer)
 	b.buffer = b.buffer[:0]
-	b.chunks = append(b.chunks, [2]int64{s.fileSize, int64(n)})
-	s.fileSize += int64(n)
+	b.spilledChunks = append(b.spilledChunks, [2]int64{s.spillFileSize, int64(n)})
+	s.spillFileSize += int64(n)
 	return err
 }
 
 // groups yields the rows of each key, ordered by key and then by insertion. The slice is reused. An
 // error ends the sequence.
-func (s *sorter) groups(ctx context.Context) iter.Seq2[[]row, error] {
+func (s *rowSorter) groups(ctx context.Context) iter.Seq2[[]row, error] {
 	return func(yield func([]row, error) bool) {
-		var data []byte
+		var scratch []byte
 		var group []row
 		for i := range s.buckets {
-			encoded, err := s.sortBucket(&s.buckets[i], &data)
+			encodedRows, err := s.sortBucket(&s.buckets[i], &scratch)
 			if err != nil {
 				yield(nil, err)
 				return
@@ -73,15 +73,15 @@ func (s *sorter) groups(ctx context.Context) iter.Seq2[[]row, error] {
 				return
 			}
 
-			for j := range encoded {
-				r, err := decodeRow(encoded[j])
+			for j := range encodedRows {
+				r, err := decodeRow(encodedRows[j])
 				if err != nil {
 					yield(nil, err)
 					return
 				}
 
 				group = append(group, r)
-				if j+1 == len(encoded) || rowKey(encoded[j+1]) != r.key {
+				if j+1 == len(encodedRows) || rowKey(encodedRows[j+1]) != r.key {
 					if !yield(group, nil) {
 						return
 					}
@@ -95,13 +95,13 @@ func (s *sorter) groups(ctx context.Context) iter.Seq2[[]row, error] {
 
 // sortBucket returns the encoded rows of a bucket in order. They point into *scratch, which is
 // reused.
-func (s *sorter) sortBucket(b *bucket, scratch *[]byte) (encoded [][]byte, _ error) {
+func (s *rowSorter) sortBucket(b *bucket, scratch *[]byte) (encodedRows [][]byte, _ error) {
 	data := (*scratch)[:0]
-	for _, chunk := range b.chunks {
+	for _, chunk := range b.spilledChunks {
 		start := len(data)
 		size := int(chunk[1])
 		data = slices.Grow(data, size)[:start+size]
-		if _, err := s.file.ReadAt(data[start:], chunk[0]); err != nil {
+		if _, err := s.spillFile.ReadAt(data[start:], chunk[0]); err != nil {
 			return nil, err
 		}
 	}
@@ -110,11 +110,11 @@ func (s *sorter) sortBucket(b *bucket, scratch *[]byte) (encoded [][]byte, _ err
 	*scratch = data
 	for len(data) > 0 {
 		end := 4 + binary.BigEndian.Uint32(data)
-		encoded = append(encoded, data[4:end])
+		encodedRows = append(encodedRows, data[4:end])
 		data = data[end:]
 	}
 
-	slices.SortFunc(encoded, func(a, b []byte) int {
+	slices.SortFunc(encodedRows, func(a, b []byte) int {
 		if order := bytes.Compare(a[:len(rowKey{})], b[:len(rowKey{})]); order != 0 {
 			return order
 		}
@@ -122,13 +122,13 @@ func (s *sorter) sortBucket(b *bucket, scratch *[]byte) (encoded [][]byte, _ err
 		return cap(b) - cap(a) // an earlier row has more of the array after it
 	})
 
-	return encoded, nil
+	return encodedRows, nil
 }
 
 // close removes the temporary file. If that fails, the file is removed at the next start.
-func (s *sorter) close() {
-	if s.file != nil {
-		_ = s.file.Close()
-		_ = os.Remove(s.file.Name())
+func (s *rowSorter) close() {
+	if s.spillFile != nil {
+		_ = s.spillFile.Close()
+		_ = os.Remove(s.spillFile.Name())
 	}
 }

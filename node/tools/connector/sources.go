@@ -55,7 +55,7 @@ func (c *Connector) registerSource(ctx context.Context) (*Hold, error) {
 	maySend := c.mayHavePendingRows || s.Source == ""
 	if maySend {
 		var err error
-		if profile, err = c.fetchProfile(ctx); err != nil {
+		if profile, err = c.fetchAuthorityProfile(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -76,11 +76,11 @@ func (c *Connector) registerSource(ctx context.Context) (*Hold, error) {
 		hold.Code = c.confirmationCode(fmt.Sprintln(hold.Code, s.Instance))
 	}
 
-	code, err := c.readConfirmedCode()
+	confirmedCode, err := c.readConfirmedCode()
 	switch {
 	case err != nil:
 		return nil, err
-	case code == hold.Code:
+	case confirmedCode == hold.Code:
 		s.TypesChecked = s.TypesChecked || hold.LacksTypes
 		hold = nil
 	case hold.Replaces:
@@ -108,12 +108,12 @@ func (c *Connector) registerSource(ctx context.Context) (*Hold, error) {
 // use.
 func (c *Connector) claimSource() error {
 	s := c.store
-	if s.Location == c.location && s.Instance >= s.Highest {
+	if s.Location == c.dirLocation && s.Instance >= s.Highest {
 		return nil
 	}
 
 	s.Source = c.cfg.SourceName
-	s.Location = c.location
+	s.Location = c.dirLocation
 
 	// The time is also above the instances that a restored cluster has forgotten.
 	s.Instance = max(uint64(time.Now().UnixMicro()), s.Highest+1, s.Instance+1)
@@ -198,34 +198,34 @@ func (c *Connector) saveSourceNames(generation uint64, profile *api.AuthorityPro
 // "sync@drugs:暂扣". The default source leaves its name out. In a history, it is the connector's own
 // source whose name is left out. So isFromConnector is false for another source's events, and they
 // are protected like a person's.
-const namedSourcePrefix = syncCodePrefix + "@"
+const namedSourcePrefix = connectorCodePrefix + "@"
 
-// codeInLog converts a source status code to its form in the log, for an event that the connector
-// of source sends.
-func codeInLog(code, source string) string {
-	author, _, _ := strings.Cut(code, ":")
-	if author != syncCodePrefix || source == statuslog.DefaultSource {
+// statusCodeForLog converts a source status code to its form in the log, for an event that the
+// connector of sourceName sends.
+func statusCodeForLog(code, sourceName string) string {
+	prefix, _, _ := strings.Cut(code, ":")
+	if prefix != connectorCodePrefix || sourceName == statuslog.DefaultSource {
 		return code
 	}
 
-	qualifiedCode := namedSourcePrefix + source + code[len(author):]
+	qualifiedCode := namedSourcePrefix + sourceName + code[len(prefix):]
 	if len(qualifiedCode) > statuslog.MaxSourceStatusCodeBytes {
-		return namedSourcePrefix + source
+		return namedSourcePrefix + sourceName
 	}
 
 	return qualifiedCode
 }
 
-// codeInHistory converts a source status code to its form in a history, for an event that the
-// connector of source reads.
-func codeInHistory(code, source string) string {
-	author, _, _ := strings.Cut(code, ":")
+// statusCodeForHistory converts a source status code to its form in a history, for an event that
+// the connector of sourceName reads.
+func statusCodeForHistory(code, sourceName string) string {
+	prefix, _, _ := strings.Cut(code, ":")
 	switch {
-	case source == statuslog.DefaultSource:
-	case author == syncCodePrefix:
-		return namedSourcePrefix + statuslog.DefaultSource + code[len(author):]
-	case author == namedSourcePrefix+source:
-		return syncCodePrefix + code[len(author):]
+	case sourceName == statuslog.DefaultSource:
+	case prefix == connectorCodePrefix:
+		return namedSourcePrefix + statuslog.DefaultSource + code[len(prefix):]
+	case prefix == namedSourcePrefix+sourceName:
+		return connectorCodePrefix + code[len(prefix):]
 	}
 
 	return code
@@ -245,14 +245,14 @@ func isMissingFromOtherSource(e *statuslog.Entry) bool {
 // hasMovedToOtherSource reports whether this source has stated that the licence's row is missing,
 // and another has stated a status since. That source is responsible for the licence now.
 func (h *history) hasMovedToOtherSource() bool {
-	takenOver := false
+	hasLaterEventFromOtherSource := false
 	for _, e := range slices.Backward(h.entries) {
 		switch {
 		case e.Void:
 		case isFromConnector(&e):
-			return takenOver && e.SourceStatusCode == sourceStatusCode(ProblemMissing.String())
+			return hasLaterEventFromOtherSource && e.SourceStatusCode == connectorStatusCode(ProblemMissing.String())
 		case isFromOtherSource(&e):
-			takenOver = true
+			hasLaterEventFromOtherSource = true
 		}
 	}
 

@@ -18,13 +18,13 @@ func TestASourceOwnsOnlyItsEvents(t *testing.T) {
 	} {
 		for _, writer := range names {
 			t.Run(name+"/written by "+writer, func(t *testing.T) {
-				logged := codeInLog(sourceStatusCode(word), writer)
+				logged := statusCodeForLog(connectorStatusCode(word), writer)
 				if len(logged) > statuslog.MaxSourceStatusCodeBytes {
 					t.Errorf("the source status code %q is too long", logged)
 				}
 
 				for _, reader := range names {
-					e := &statuslog.Entry{Event: statuslog.Event{SourceStatusCode: codeInHistory(logged, reader)}}
+					e := &statuslog.Entry{Event: statuslog.Event{SourceStatusCode: statusCodeForHistory(logged, reader)}}
 					if isFromConnector(e) != (reader == writer) || isFromOtherSource(e) != (reader != writer) {
 						t.Errorf("%s reads the code %q of %s as %q", reader, logged, writer, e.SourceStatusCode)
 					}
@@ -75,8 +75,8 @@ func TestHoldsOfASource(t *testing.T) {
 			n.lastComparison = &readResult{authority: n.authority, foundTypes: map[string]bool{c.foundType: true}}
 			var got Hold
 			if hold := trusttest.Must(n.registerSource(t.Context())); hold != nil {
-				trusttest.Must(0, n.publishHold(hold))
-				trusttest.Must(0, Confirm(n.storeDir, hold.Code))
+				trusttest.Must(0, n.recordHold(hold))
+				trusttest.Must(0, ConfirmHold(n.storeDir, hold.Code))
 				got = *hold
 				got.Code = ""
 			}

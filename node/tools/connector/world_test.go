@@ -110,9 +110,9 @@ func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 		Query:   "SELECT id AS 证照标识, zt AS status, changed FROM " + o.table + "; ",
 	}
 	o.cfg = connector.Config{
-		Node:         w.node,
+		Client:       w.node,
 		Token:        o.Token,
-		Dir:          t.TempDir(),
+		StateDir:     t.TempDir(),
 		Log:          slog.New(slog.NewTextHandler(&o.log, nil)),
 		StatusByWord: map[string]statuslog.Status{},
 	}
@@ -138,10 +138,10 @@ func (w *world) fileOffice(t *testing.T) *office {
 	o := &office{T: t, world: w, Authority: w.Provinces[province].Authorities[w.taken.Add(1)], table: t.Name()}
 	o.database.Address = "postgres://localhost/unused"
 	o.cfg = connector.Config{
-		Node:  w.node,
-		Token: o.Token,
-		Dir:   t.TempDir(),
-		Log:   slog.New(slog.NewTextHandler(&o.log, nil)),
+		Client:   w.node,
+		Token:    o.Token,
+		StateDir: t.TempDir(),
+		Log:      slog.New(slog.NewTextHandler(&o.log, nil)),
 	}
 	return o
 }
@@ -189,7 +189,7 @@ func (o *office) open() (*connector.Connector, func()) {
 	}
 }
 
-func (o *office) try() (connector.Outcome, error) {
+func (o *office) try() (connector.PassOutcome, error) {
 	c, done := o.open()
 	defer done()
 	return c.RunPass(o.Context())
@@ -197,7 +197,7 @@ func (o *office) try() (connector.Outcome, error) {
 
 // once is `hutong issuer sync --once`. It checks the number of events that it sends, and whether it
 // holds a change.
-func (o *office) once(sent int, held bool) connector.Outcome {
+func (o *office) once(sent int, held bool) connector.PassOutcome {
 	o.Helper()
 	out, err := o.try()
 	if err != nil || out.Sent != sent || (out.Hold != nil) != held {
@@ -210,7 +210,7 @@ func (o *office) once(sent int, held bool) connector.Outcome {
 // loseState gives the connector a new state directory. It retires the source, so that the next
 // load needs no confirmation as a replacement.
 func (o *office) loseState() {
-	o.cfg.Dir = o.TempDir()
+	o.cfg.StateDir = o.TempDir()
 	profile := o.profile()
 	request := profile.NewHeartbeat(statuslog.DefaultSource, time.Now())
 	request.Action = statuslog.RetireSource
@@ -220,7 +220,7 @@ func (o *office) loseState() {
 }
 
 // until makes passes until a condition holds.
-func (o *office) until(c *connector.Connector, what string, done func(connector.Outcome) bool) (out connector.Outcome) {
+func (o *office) until(c *connector.Connector, what string, done func(connector.PassOutcome) bool) (out connector.PassOutcome) {
 	o.Helper()
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
@@ -260,7 +260,7 @@ func (o *office) status(id string) string {
 // wantReport checks the problems in the report.
 func (o *office) wantReport(problems ...string) {
 	o.Helper()
-	path := filepath.Join(o.cfg.Dir, connector.ReportFile)
+	path := filepath.Join(o.cfg.StateDir, connector.ReportFile)
 	var got []string
 	for _, line := range strings.Split(strings.TrimSpace(string(must(os.ReadFile(path)))), "\n")[1:] {
 		got = append(got, line[strings.LastIndex(line, ",")+1:])

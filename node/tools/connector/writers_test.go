@@ -70,7 +70,7 @@ func killed(o *office, program string) {
 
 	run := func(kill func(*os.Process)) ([]byte, error) {
 		cmd := exec.Command(
-			program, "issuer", "sync", "--once", "--node", proxy.URL, "--state", o.cfg.Dir,
+			program, "issuer", "sync", "--once", "--node", proxy.URL, "--state", o.cfg.StateDir,
 			"--query", o.database.Query, "--limit", "100000",
 		)
 		var output strings.Builder
@@ -123,7 +123,7 @@ func twoAtOnce(o *office) {
 	var read, ended sync.WaitGroup
 	read.Add(2)
 	for _, name := range []string{"one", "two"} {
-		o.cfg.Dir = o.TempDir()
+		o.cfg.StateDir = o.TempDir()
 		o.cfg.SourceName = name
 		o.cfg.Source = meeting{db, sync.OnceFunc(func() {
 			read.Done()

@@ -62,7 +62,7 @@ func (s *syncRun) measureFileLoad(ctx context.Context) error {
 
 	s.figures.FilesPerSecond = float64(s.Files) / time.Since(start).Seconds()
 	s.figures.FileCPU = milliseconds(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()) / float64(s.Files)
-	var outcome connector.Outcome
+	var outcome connector.PassOutcome
 	if err := json.Unmarshal(output, &outcome); err != nil {
 		return fmt.Errorf("reading the output of issuer sync: %w", err)
 	}
