@@ -63,11 +63,11 @@ func (t *table) names(l *licence) bool {
 	return !l.truth.IsFile || slices.ContainsFunc(t.anchors, func(a list.Anchor) bool { return a.ID == l.anchor.id })
 }
 
-func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error) (rows.Result, error) {
+func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error) (rows.ReadResult, error) {
 	for l, row := range t.rows {
 		r := rows.Row{HasChangedColumn: true}
 		if l.truth.IsFile {
-			r.Fields[rows.ColumnLicence] = l.truth.ShownLicence
+			r.Fields[rows.ColumnLicenceKey] = l.truth.ShownLicence
 			r.Fields[rows.ColumnPath] = l.exportFile()
 		} else {
 			r.Fields[rows.ColumnIdentifier] = l.identifier
@@ -88,13 +88,13 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 		}
 
 		r.Fields[rows.ColumnStatus] = row.Status
-		r.Fields[rows.ColumnChanged] = time.Unix(row.ChangedAt, 0).Format(time.RFC3339)
+		r.Fields[rows.ColumnChangedAt] = time.Unix(row.ChangedAt, 0).Format(time.RFC3339)
 		if err := each(&r); err != nil {
-			return rows.Result{}, err
+			return rows.ReadResult{}, err
 		}
 	}
 
-	return rows.Result{AsOf: time.Now()}, nil
+	return rows.ReadResult{AsOf: time.Now()}, nil
 }
 
 // exportFile writes the sealed file of l to the disk, and returns its path.

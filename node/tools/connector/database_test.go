@@ -361,7 +361,7 @@ func badQueries(o *office) {
 	fails("a server without TLS", "tls")
 	o.database.Address = strings.Replace(o.db.Address, "@", "x@", 1)
 	fails("a wrong password", "password")
-	o.database = source.Config{
+	o.database = source.DatabaseConfig{
 		Address: o.db.Address,
 		Query:   strings.ReplaceAll(start, "$T", o.table) + " WHERE " + sleep,
 		Timeout: 200 * time.Millisecond,

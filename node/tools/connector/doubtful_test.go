@@ -102,7 +102,7 @@ type comparedAt struct {
 	at time.Time
 }
 
-func (c comparedAt) Read(ctx context.Context, since time.Time, each func(*source.Row) error) (source.Result, error) {
+func (c comparedAt) Read(ctx context.Context, since time.Time, each func(*source.Row) error) (source.ReadResult, error) {
 	result, err := c.Source.Read(ctx, since, each)
 	if since.IsZero() {
 		result.AsOf = c.at

@@ -24,7 +24,7 @@ import (
 // key.
 func (p *rowParser) parseLicenceKey(sourceRow *source.Row) (row, error) {
 	r, err := p.parse(sourceRow, func(sourceRow *source.Row, r *row) error {
-		r.name = sourceRow.Fields[source.ColumnLicence]
+		r.name = sourceRow.Fields[source.ColumnLicenceKey]
 		r.usesLicenceKey = true
 
 		subject := statement.LicenceKeySubject(p.subjectKeys[len(p.subjectKeys)-1], p.Authority, p.sourceName, r.name)

@@ -151,10 +151,10 @@ type followed struct {
 	failure  error
 }
 
-func (f *followed) Read(ctx context.Context, since time.Time, each func(*source.Row) error) (source.Result, error) {
+func (f *followed) Read(ctx context.Context, since time.Time, each func(*source.Row) error) (source.ReadResult, error) {
 	if since.IsZero() {
 		if f.compared && f.failure != nil {
-			return source.Result{}, f.failure
+			return source.ReadResult{}, f.failure
 		}
 
 		f.compared = true

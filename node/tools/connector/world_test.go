@@ -83,7 +83,7 @@ type office struct {
 	*trusttest.Authority
 	db       *servers.Database
 	table    string
-	database source.Config
+	database source.DatabaseConfig
 	cfg      connector.Config
 	log      bytes.Buffer
 
@@ -105,7 +105,7 @@ func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 		db:        db,
 		table:     fmt.Sprint("licences", tables.Add(1)),
 	}
-	o.database = source.Config{
+	o.database = source.DatabaseConfig{
 		Address: db.Address,
 		Query:   "SELECT id AS 证照标识, zt AS status, changed FROM " + o.table + "; ",
 	}

@@ -110,7 +110,7 @@ type meeting struct {
 	arrive func()
 }
 
-func (m meeting) Read(ctx context.Context, since time.Time, each func(*source.Row) error) (source.Result, error) {
+func (m meeting) Read(ctx context.Context, since time.Time, each func(*source.Row) error) (source.ReadResult, error) {
 	defer m.arrive()
 	return m.Source.Read(ctx, since, each)
 }

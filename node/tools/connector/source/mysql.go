@@ -17,9 +17,9 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// A mysqlSession keeps the server's zone, on which NOW() and CURDATE() in the query depend. The
-// server converts a TIMESTAMP to that zone, and leaves a DATETIME as it is.
-type mysqlSession struct{ db *sql.DB }
+// A mysqlConn keeps the server's zone, on which NOW() and CURDATE() in the query depend. The server
+// converts a TIMESTAMP to that zone, and leaves a DATETIME as it is.
+type mysqlConn struct{ db *sql.DB }
 
 func newMySQLDialer(u *url.URL) (func(context.Context) (connection, error), error) {
 	cfg := mysql.NewConfig()
@@ -46,7 +46,7 @@ func newMySQLDialer(u *url.URL) (func(context.Context) (connection, error), erro
 			return nil, err
 		}
 
-		return mysqlSession{db}, nil
+		return mysqlConn{db}, nil
 	}, err
 }
 
@@ -81,10 +81,10 @@ func mysqlTLSConfig(u *url.URL) (*tls.Config, error) {
 	return &tls.Config{ServerName: u.Hostname(), RootCAs: roots}, nil
 }
 
-func (m mysqlSession) query(
+func (m mysqlConn) query(
 	ctx context.Context,
 	statement string,
-	onHeader func([]field) error,
+	onHeader func([]resultColumn) error,
 	onRow func([][]byte) error,
 ) error {
 	err := m.runQuery(ctx, statement, onHeader, onRow)
@@ -95,10 +95,10 @@ func (m mysqlSession) query(
 	return err
 }
 
-func (m mysqlSession) runQuery(
+func (m mysqlConn) runQuery(
 	ctx context.Context,
 	statement string,
-	onHeader func([]field) error,
+	onHeader func([]resultColumn) error,
 	onRow func([][]byte) error,
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
@@ -109,14 +109,14 @@ func (m mysqlSession) runQuery(
 		return err
 	}
 
-	var offset int // in seconds; the LIMIT overrides sql_select_limit
-	err = tx.QueryRowContext(ctx, "SELECT TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW()) LIMIT 1").Scan(&offset)
+	var utcOffsetSeconds int // the LIMIT overrides sql_select_limit
+	err = tx.QueryRowContext(ctx, "SELECT TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW()) LIMIT 1").Scan(&utcOffsetSeconds)
 	if err != nil {
 		return err
 	}
 
-	zoneName := time.Now().In(time.FixedZone("", offset)).Format("-07:00") // such as +08:00
-	zone := time.FixedZone(zoneName, offset)
+	zoneName := time.Now().In(time.FixedZone("", utcOffsetSeconds)).Format("-07:00") // such as +08:00
+	zone := time.FixedZone(zoneName, utcOffsetSeconds)
 	rows, err := tx.QueryContext(ctx, statement)
 	if err != nil {
 		return err
@@ -127,20 +127,20 @@ func (m mysqlSession) runQuery(
 		return err
 	}
 
-	fields := make([]field, len(types))
+	columns := make([]resultColumn, len(types))
 	values := make([][]byte, len(types))
-	targets := make([]any, len(types))
+	scanTargets := make([]any, len(types))
 	for i, t := range types {
-		fields[i] = mysqlField(t, zone)
-		targets[i] = &values[i]
+		columns[i] = mysqlResultColumn(t, zone)
+		scanTargets[i] = &values[i]
 	}
 
-	if err := onHeader(fields); err != nil {
+	if err := onHeader(columns); err != nil {
 		return err
 	}
 
 	for rows.Next() {
-		if err := rows.Scan(targets...); err != nil {
+		if err := rows.Scan(scanTargets...); err != nil {
 			return err
 		}
 
@@ -156,19 +156,19 @@ func (m mysqlSession) runQuery(
 	return tx.Rollback()
 }
 
-func mysqlField(t *sql.ColumnType, zone *time.Location) field {
-	f := field{name: t.Name(), quotedName: "`" + strings.ReplaceAll(t.Name(), "`", "``") + "`"}
+func mysqlResultColumn(t *sql.ColumnType, zone *time.Location) resultColumn {
+	column := resultColumn{name: t.Name(), quotedName: "`" + strings.ReplaceAll(t.Name(), "`", "``") + "`"}
 	switch t.DatabaseTypeName() {
 	case "TIMESTAMP":
-		f.timeLayout = time.DateTime
-		f.zone = zone
+		column.timeLayout = time.DateTime
+		column.zone = zone
 	case "DATETIME":
-		f.timeLayout = time.DateTime
+		column.timeLayout = time.DateTime
 	case "DATE":
-		f.timeLayout = time.DateOnly
+		column.timeLayout = time.DateOnly
 	}
 
-	return f
+	return column
 }
 
-func (m mysqlSession) close() { _ = m.db.Close() } // nothing was written
+func (m mysqlConn) close() { _ = m.db.Close() } // nothing was written

@@ -21,7 +21,7 @@ func TestPostgresGetsSingleStatements(t *testing.T) {
 	received := make(chan []string, 1)
 	go func() { received <- recordQueries(listener) }()
 
-	db, err := source.NewDatabase(source.Config{
+	db, err := source.NewDatabase(source.DatabaseConfig{
 		Address: "postgres://reader@" + listener.Addr().String() + "/licences",
 		Query:   "SELECT * FROM licences",
 	})

@@ -192,7 +192,7 @@ func TestWrongAddressesHideThePassword(t *testing.T) {
 		"remote MySQL without CA file":     "mysql://u:SECRET@db/x?sslrootcert=/missing",
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := source.NewDatabase(source.Config{Address: address})
+			_, err := source.NewDatabase(source.DatabaseConfig{Address: address})
 			if err == nil || strings.Contains(err.Error(), "SECRET") {
 				t.Errorf("NewDatabase(%s) = %v, want an error without the password", address, err)
 			}
@@ -219,7 +219,7 @@ func TestWrongPortNamesTheRemedy(t *testing.T) {
 	} {
 		for _, scheme := range []string{"postgres", "mysql"} {
 			t.Run(scheme+"/"+want, func(t *testing.T) {
-				db, err := source.NewDatabase(source.Config{
+				db, err := source.NewDatabase(source.DatabaseConfig{
 					Address: scheme + "://reader:SECRET@" + host + "/licences",
 					Query:   "SELECT 1",
 				})
