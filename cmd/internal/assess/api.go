@@ -61,7 +61,7 @@ func (c *collector) checkLogin() {
 func (c *collector) connect() (*client.Client, error) {
 	l := listenersOf(c.cfg)[0]
 	if l.tlcp == nil {
-		return doctor.Connect(c.cfg, "", connect.Config{})
+		return doctor.NewNodeClient(c.cfg, "", connect.Config{})
 	}
 
 	config, err := c.clientConfigFor(l)

@@ -13,8 +13,9 @@ var adviceRenewLogins = advice{
 	"Find the affected entries with `hutong province access list`. Enrol new certificates, then remove the old entries.",
 }
 
-// checkAccess reports how many tokens api.machineTokensOnly refuses. It does not print their names.
-func (r *Report) checkAccess(cfg *config.Config, principals []access.Principal) {
+// checkMachineTokensOnly reports how many tokens api.machineTokensOnly refuses. It does not print
+// their names.
+func (r *Report) checkMachineTokensOnly(cfg *config.Config, principals []access.Principal) {
 	refusedCount := 0
 	for _, p := range principals {
 		if p.EnrolledCertificate() == nil && cfg.API.MachineTokensOnly && !p.Machine {
@@ -34,7 +35,7 @@ func (r *Report) checkAccess(cfg *config.Config, principals []access.Principal) 
 
 // checkSettings reports where the province settings have not arrived. The node's state shows their
 // numbers without requiring a token.
-func (r *Report) checkSettings(node string, settings *api.SettingsState, isMirror bool) {
+func (r *Report) checkSettings(nodeID string, settings *api.SettingsState, isMirror bool) {
 	if settings == nil {
 		return
 	}
@@ -75,7 +76,7 @@ func (r *Report) checkSettings(node string, settings *api.SettingsState, isMirro
 			})
 	}
 
-	for _, text := range settings.RestartWarnings(node) {
+	for _, text := range settings.RestartWarnings(nodeID) {
 		r.addFinding(
 			LevelProblem,
 			"restart",

@@ -38,7 +38,7 @@ func (r *Report) checkCRLs(crls api.CRLs) {
 
 			findingCount++
 			if findingCount <= maxCRLFindings {
-				r.addFinding(problemIf(overdue), "crl", crlSymptom(&partition, &address), adviceFixCRL)
+				r.addFinding(levelForUrgency(overdue), "crl", crlSymptom(&partition, &address), adviceFixCRL)
 			}
 		}
 	}

@@ -73,11 +73,11 @@ func (r *Report) ProblemCount() (n int) {
 
 type advice struct{ who, remedy string }
 
-func (r *Report) addFinding(level Level, check, symptom string, a advice) {
-	r.Findings = append(r.Findings, Finding{Level: level, Check: check, Symptom: symptom, Who: a.who, Remedy: a.remedy})
+func (r *Report) addFinding(level Level, checkName, symptom string, a advice) {
+	r.Findings = append(r.Findings, Finding{Level: level, Check: checkName, Symptom: symptom, Who: a.who, Remedy: a.remedy})
 }
 
-func problemIf(urgent bool) Level {
+func levelForUrgency(urgent bool) Level {
 	if urgent {
 		return LevelProblem
 	}
@@ -114,14 +114,14 @@ func Examine(ctx context.Context, opts Options) *Report {
 
 // ExamineAll examines one or more nodes concurrently. A finding that several nodes share is
 // reported once.
-func ExamineAll(ctx context.Context, nodes []Options) *Report {
-	reports := make([]*Report, len(nodes))
-	var group sync.WaitGroup
-	for i, o := range nodes {
-		group.Go(func() { reports[i] = Examine(ctx, o) })
+func ExamineAll(ctx context.Context, nodeOptions []Options) *Report {
+	reports := make([]*Report, len(nodeOptions))
+	var wg sync.WaitGroup
+	for i, o := range nodeOptions {
+		wg.Go(func() { reports[i] = Examine(ctx, o) })
 	}
 
-	group.Wait()
+	wg.Wait()
 	if len(reports) == 1 {
 		return reports[0]
 	}
@@ -142,7 +142,7 @@ func ExamineAll(ctx context.Context, nodes []Options) *Report {
 				combined.Findings = append(combined.Findings, f)
 			}
 
-			combined.Findings[index].At = append(combined.Findings[index].At, nodes[i].NodeAddress)
+			combined.Findings[index].At = append(combined.Findings[index].At, nodeOptions[i].NodeAddress)
 		}
 	}
 

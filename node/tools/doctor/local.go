@@ -105,7 +105,7 @@ func (r *Report) checkConfiguration(opts Options) *config.Config {
 
 	if settings, err := livesettings.Open(cfg, nil, nil); err == nil { // checkFiles has already reported any error
 		cfg = settings.Config()
-		r.checkAccess(cfg, settings.Current().Access)
+		r.checkMachineTokensOnly(cfg, settings.Current().Access)
 	}
 
 	for _, d := range cfg.HolidayDeadlines(opts.Now) {
@@ -213,7 +213,7 @@ func canConnect(ctx context.Context, address string) bool {
 func (r *Report) checkDiskSpace(freeBytes, totalBytes float64) {
 	if freeBytes < totalBytes/5 {
 		r.addFinding(
-			problemIf(freeBytes < 1<<30),
+			levelForUrgency(freeBytes < 1<<30),
 			"disk-space",
 			fmt.Sprintf("only %d of %d MiB are free on the data disk", int64(freeBytes)>>20, int64(totalBytes)>>20),
 			advice{

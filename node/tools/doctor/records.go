@@ -7,12 +7,12 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-// maxDeliverySeconds is the threshold of the alert HutongRecordsUndelivered.
-const maxDeliverySeconds = 3600
+// maxDeliveryDelaySeconds is the threshold of the alert HutongRecordsUndelivered.
+const maxDeliveryDelaySeconds = 3600
 
-// checkDelivery reports the provinces that usage records do not reach. Other provinces relay signed
-// data, so this may be the only symptom of a blocked connection.
-func (r *Report) checkDelivery(state *api.NodeState, samples map[string]float64) {
+// checkUsageRecordDelivery reports the provinces that usage records do not reach. Other provinces
+// relay signed data, so this may be the only symptom of a blocked connection.
+func (r *Report) checkUsageRecordDelivery(state *api.NodeState, samples map[string]float64) {
 	if slices.ContainsFunc(state.Provinces, func(p api.ProvinceState) bool { return p.Local && !p.IsAdmitted() }) {
 		return // other provinces refuse a suspended province
 	}
@@ -30,7 +30,7 @@ func (r *Report) checkDelivery(state *api.NodeState, samples map[string]float64)
 
 	for _, p := range state.Provinces {
 		waitingSeconds := samples[`hutong_use_records_waiting_seconds{province="`+string(p.Province)+`"}`]
-		if p.IsAdmitted() && waitingSeconds > maxDeliverySeconds {
+		if p.IsAdmitted() && waitingSeconds > maxDeliveryDelaySeconds {
 			symptom := fmt.Sprintf("usage records for %s have been undelivered for over an hour", p.Province)
 			r.addFinding(LevelProblem, "records-undelivered", symptom, remedy)
 		}
@@ -73,7 +73,7 @@ func (r *Report) checkUsageRecords(samples map[string]float64) {
 
 	if seconds := int64(samples["hutong_use_records_database_failing_seconds"]); seconds > 0 {
 		r.addFinding(
-			problemIf(seconds > 300),
+			levelForUrgency(seconds > 300),
 			"records-database",
 			fmt.Sprintf("PostgreSQL has been failing for %d s; usage records are queued on the nodes", seconds),
 			advice{whoAdministrator, "`hutong status records` shows the database's error (docs/operate/routine.md)."},

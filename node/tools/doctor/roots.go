@@ -15,7 +15,7 @@ func (r *Report) checkTrialRoot(ctx context.Context, nodeClient *client.Client) 
 		return
 	}
 
-	if d, err := national.ReadTrusted(raw); err == nil && d.HasTrialRoot() {
+	if nationalList, err := national.ReadTrusted(raw); err == nil && nationalList.HasTrialRoot() {
 		r.addFinding(
 			LevelWarning,
 			"trial-root",

@@ -24,7 +24,7 @@ import (
 
 // checkRunningNode checks the running node and reports whether it responds. cfg may be nil.
 func (r *Report) checkRunningNode(ctx context.Context, cfg *config.Config, opts Options) (responds bool) {
-	nodeClient, err := Connect(cfg, opts.NodeAddress, opts.ClientConfig)
+	nodeClient, err := NewNodeClient(cfg, opts.NodeAddress, opts.ClientConfig)
 	if err != nil {
 		return r.addRequestFailure(err)
 	}
@@ -56,7 +56,7 @@ func (r *Report) checkRunningNode(ctx context.Context, cfg *config.Config, opts 
 		r.checkPlainHTTP(baseURL.Hostname())
 	}
 
-	ready, checks, readyErr := nodeClient.Ready(requestCtx)
+	ready, readinessText, readyErr := nodeClient.Ready(requestCtx)
 	metrics, metricsErr := nodeClient.FetchRaw(requestCtx, "/metrics")
 	if readyErr != nil {
 		r.addRequestFailure(readyErr)
@@ -66,7 +66,7 @@ func (r *Report) checkRunningNode(ctx context.Context, cfg *config.Config, opts 
 
 	firstNewFinding := len(r.Findings)
 	if readyErr == nil && !ready {
-		r.addReadinessFailures(checks)
+		r.addReadinessFailures(readinessText)
 	}
 
 	if cfg != nil && (state.Leader == "" || len(state.Missing) > 0) {
@@ -88,13 +88,13 @@ func (r *Report) checkRunningNode(ctx context.Context, cfg *config.Config, opts 
 
 	samples := parseMetrics(string(metrics))
 	r.checkMetrics(samples, opts.Now)
-	r.checkDelivery(&state, samples)
+	r.checkUsageRecordDelivery(&state, samples)
 	return true
 }
 
-// Connect returns a client for address or, if that is empty, for api.listen. In the latter case,
-// the client trusts the certificate that the configuration names.
-func Connect(cfg *config.Config, address string, clientConfig connect.Config) (*client.Client, error) {
+// NewNodeClient returns a client for address or, if that is empty, for api.listen. In the latter
+// case, the client trusts the certificate that the configuration names.
+func NewNodeClient(cfg *config.Config, address string, clientConfig connect.Config) (*client.Client, error) {
 	if address != "" {
 		return connect.NewClient(address, clientConfig)
 	}
@@ -134,13 +134,13 @@ func Connect(cfg *config.Config, address string, clientConfig connect.Config) (*
 	return connect.NewClient("https://"+net.JoinHostPort(host, port), clientConfig)
 }
 
-// connectTLCP prefers api.monitor, which needs neither the key server nor a client certificate.
-func connectTLCP(api config.API, address string, clientConfig connect.Config) (*client.Client, error) {
-	if api.Monitor != "" {
-		return connect.NewClient("http://"+api.Monitor, clientConfig)
+// connectTLCP prefers apiCfg.monitor, which needs neither the key server nor a client certificate.
+func connectTLCP(apiCfg config.API, address string, clientConfig connect.Config) (*client.Client, error) {
+	if apiCfg.Monitor != "" {
+		return connect.NewClient("http://"+apiCfg.Monitor, clientConfig)
 	}
 
-	localPair, err := tlcpcert.ReadPair(api.TLCP.Certificate)
+	localPair, err := tlcpcert.ReadPair(apiCfg.TLCP.Certificate)
 	if err != nil {
 		return nil, err
 	}

@@ -54,8 +54,8 @@ var (
 	}
 )
 
-// adviceByCheck has the advice for the checks of /readyz.
-var adviceByCheck = map[string]advice{
+// adviceByReadinessCheck has the advice for the checks of /readyz.
+var adviceByReadinessCheck = map[string]advice{
 	"leader": {
 		whoOperator,
 		"Start the other nodes and check the network between them. A majority must be running. Do not delete any data directory.",
@@ -117,12 +117,12 @@ func (r *Report) addReadinessFailures(text string) {
 	for line := range strings.SplitSeq(text, "\n") {
 		if failure, ok := strings.CutPrefix(line, "[-] "); ok {
 			check, symptom, _ := strings.Cut(failure, ": ")
-			a := cmp.Or(adviceByCheck[check], adviceReadLog)
+			remedy := cmp.Or(adviceByReadinessCheck[check], adviceReadLog)
 			if check == "national-list" && matchesFormat(symptom, operate.UnsupportedFormatFailure) {
-				a = adviceUpgrade
+				remedy = adviceUpgrade
 			}
 
-			r.addFinding(LevelProblem, check, symptom, a)
+			r.addFinding(LevelProblem, check, symptom, remedy)
 		}
 	}
 
@@ -198,7 +198,7 @@ func (r *Report) checkNodeState(state *api.NodeState, now trust.Time) {
 		} else if d.Due {
 			const longWeekendSeconds = 3 * 24 * 60 * 60
 			r.addFinding(
-				problemIf(d.Until < now+longWeekendSeconds),
+				levelForUrgency(d.Until < now+longWeekendSeconds),
 				d.What,
 				d.Detail,
 				cmp.Or(adviceByDeadline[expiry.Kind(d.What)], adviceReadLog),
@@ -216,15 +216,15 @@ func (r *Report) checkNodeState(state *api.NodeState, now trust.Time) {
 
 	// The suspension explains why all other provinces' data is old, and nothing can be published.
 	if localProvince := state.SuspendedProvince(); localProvince != nil {
-		a := adviceReadmit
+		remedy := adviceReadmit
 		if localProvince.Status == string(national.Withdrawn) {
-			a = advice{
+			remedy = advice{
 				whoOperator,
 				"A withdrawal is permanent. Redirect the service counters to other nodes, and stop these nodes once nobody needs their records.",
 			}
 		}
 
-		r.addFinding(LevelProblem, localProvince.Status, localProvince.SuspensionText().String(), a)
+		r.addFinding(LevelProblem, localProvince.Status, localProvince.SuspensionText().String(), remedy)
 		return
 	}
 
@@ -258,19 +258,19 @@ func (r *Report) checkProvince(p *api.ProvinceState) {
 			advicePublishOrRestore,
 		)
 	case p.Freshness != registry.Fresh.String():
-		r.addStaleData(p)
+		r.addStaleDataFinding(p)
 	}
 
 	if p.Local {
-		r.addRejectedAnchors(p.Province, p.RefusedAnchors)
+		r.addRefusedAnchorFindings(p.Province, p.RefusedAnchors)
 	}
 
-	r.addOverdueAuthorities(p.Overdue)
+	r.addOverdueHeartbeatFinding(p.Overdue)
 }
 
-// addRejectedAnchors reports each rejected anchor. A replaced CA certificate is reported once, however
-// many anchors depend on it.
-func (r *Report) addRejectedAnchors(province trust.Province, anchors []api.RefusedAnchor) {
+// addRefusedAnchorFindings reports each rejected anchor. A replaced CA certificate is reported
+// once, however many anchors depend on it.
+func (r *Report) addRefusedAnchorFindings(province trust.Province, anchors []api.RefusedAnchor) {
 	reportedDetails := map[string]bool{}
 	for _, anchor := range anchors {
 		switch {
@@ -300,9 +300,9 @@ func (r *Report) addRejectedAnchors(province trust.Province, anchors []api.Refus
 	}
 }
 
-// addOverdueAuthorities reports all overdue authorities in one finding, because one cause often
-// affects hundreds.
-func (r *Report) addOverdueAuthorities(authorities []api.OverdueAuthority) {
+// addOverdueHeartbeatFinding reports all overdue authorities in one finding, because one cause
+// often affects hundreds.
+func (r *Report) addOverdueHeartbeatFinding(authorities []api.OverdueAuthority) {
 	if len(authorities) == 0 {
 		return
 	}
@@ -330,9 +330,9 @@ func (r *Report) addOverdueAuthorities(authorities []api.OverdueAuthority) {
 	)
 }
 
-// addStaleData reports a province's stale data, and assigns the finding to the people who renew its
-// oldest part.
-func (r *Report) addStaleData(p *api.ProvinceState) {
+// addStaleDataFinding reports a province's stale data, and assigns the finding to the people who
+// renew its oldest part.
+func (r *Report) addStaleDataFinding(p *api.ProvinceState) {
 	remedy := adviceSignHeads
 	switch oldestIs := func(part registry.EvidencePart) bool { return p.Oldest == part.String() }; {
 	case oldestIs(registry.PartNationalList):
@@ -363,5 +363,5 @@ func (r *Report) addStaleData(p *api.ProvinceState) {
 	}
 
 	// A newly admitted province may not have started yet.
-	r.addFinding(problemIf(p.Local || p.Sequence > 0), "freshness", symptom, remedy)
+	r.addFinding(levelForUrgency(p.Local || p.Sequence > 0), "freshness", symptom, remedy)
 }
