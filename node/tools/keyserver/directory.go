@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	masterFileName  = "keyserver.json"
-	usageLogDirName = "usage-log"
+	masterKeyFileName = "keyserver.json"
+	usageLogDirName   = "usage-log"
 
 	maxKDFRounds = 10_000_000
 )
@@ -27,8 +27,8 @@ const (
 // kdfRounds is the cost of PBKDF2-HMAC-SM3 for a new directory. Only tests change it.
 var kdfRounds = 200_000
 
-// A masterFile contains the master keys, wrapped under a passphrase or by a device.
-type masterFile struct {
+// A masterKeyFile contains the master keys, wrapped under a passphrase or by a device.
+type masterKeyFile struct {
 	Version int           `json:"formatVersion"`
 	Device  *sdf.Settings `json:"device,omitzero"`
 	Salt    []byte        `json:"salt,omitzero"`
@@ -46,14 +46,16 @@ type keyWrapper interface {
 	Unwrap(wrapped []byte) ([]byte, error)
 }
 
-type passphraseKey struct{ cipher *sm4.Cipher }
+type passphraseWrapper struct{ cipher *sm4.Cipher }
 
 // Wrap implements keyWrapper.
-func (k passphraseKey) Wrap(secret []byte) ([]byte, error) { return k.cipher.Encrypt(secret, nil), nil }
+func (w passphraseWrapper) Wrap(secret []byte) ([]byte, error) {
+	return w.cipher.Encrypt(secret, nil), nil
+}
 
 // Unwrap implements keyWrapper.
-func (k passphraseKey) Unwrap(wrapped []byte) ([]byte, error) {
-	secret, err := k.cipher.Decrypt(wrapped, nil)
+func (w passphraseWrapper) Unwrap(wrapped []byte) ([]byte, error) {
+	secret, err := w.cipher.Decrypt(wrapped, nil)
 	if err != nil {
 		return nil, sm2sig.ErrWrongPassphrase
 	}
@@ -69,7 +71,7 @@ func randomBytes(n int) []byte {
 
 // openWrapper returns the keyWrapper that protects the master keys. It also returns the device, if
 // there is one, which the caller must close.
-func (f *masterFile) openWrapper(passphrase []byte) (keyWrapper, *sdf.Device, error) {
+func (f *masterKeyFile) openWrapper(passphrase []byte) (keyWrapper, *sdf.Device, error) {
 	if len(passphrase) == 0 {
 		return nil, nil, errors.New("the key server's passphrase is empty")
 	}
@@ -84,10 +86,10 @@ func (f *masterFile) openWrapper(passphrase []byte) (keyWrapper, *sdf.Device, er
 		return nil, nil, err
 	}
 
-	return passphraseKey{sm4.New([sm4.KeySize]byte(key))}, nil, nil
+	return passphraseWrapper{sm4.New([sm4.KeySize]byte(key))}, nil, nil
 }
 
-func (f *masterFile) unwrap(w keyWrapper) (m masterKeys, err error) {
+func (f *masterKeyFile) unwrapKeys(w keyWrapper) (m masterKeys, err error) {
 	if m.node, err = w.Unwrap(f.Node); err == nil && f.Offline != nil {
 		m.offline, err = w.Unwrap(f.Offline)
 	}
@@ -95,10 +97,10 @@ func (f *masterFile) unwrap(w keyWrapper) (m masterKeys, err error) {
 	return m, err
 }
 
-// wrap returns the masterFile for m. settings is nil for a software key server.
-func (m masterKeys) wrap(passphrase []byte, settings *sdf.Settings) (*masterFile, error) {
-	f := &masterFile{Version: 1, Device: settings}
-	if settings == nil {
+// wrap returns the masterKeyFile for m. deviceSettings is nil for a software key server.
+func (m masterKeys) wrap(passphrase []byte, deviceSettings *sdf.Settings) (*masterKeyFile, error) {
+	f := &masterKeyFile{Version: 1, Device: deviceSettings}
+	if deviceSettings == nil {
 		f.Salt = randomBytes(16)
 		f.Rounds = kdfRounds
 	}
@@ -119,7 +121,7 @@ func (m masterKeys) wrap(passphrase []byte, settings *sdf.Settings) (*masterFile
 	return f, err
 }
 
-func readMasterFile(path string) (*masterFile, error) {
+func readMasterKeyFile(path string) (*masterKeyFile, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("%w; run `hutong keys init` to create a key server", err)
@@ -127,9 +129,9 @@ func readMasterFile(path string) (*masterFile, error) {
 	defer file.Close()
 
 	data, err := io.ReadAll(io.LimitReader(file, 16<<10))
-	f := new(masterFile)
+	f := new(masterKeyFile)
 	if err == nil {
-		err = strictjson.UnmarshalVersioned(masterFileName, data, 1, f)
+		err = strictjson.UnmarshalVersioned(masterKeyFileName, data, 1, f)
 	}
 
 	if err != nil {
@@ -143,19 +145,19 @@ func readMasterFile(path string) (*masterFile, error) {
 	return f, nil
 }
 
-func (f *masterFile) write(dir string) error {
+func (f *masterKeyFile) write(dir string) error {
 	data, err := strictjson.Marshal(f)
 	if err != nil {
 		return err
 	}
 
-	return atomicfile.Replace(filepath.Join(dir, masterFileName), append(data, '\n'), func(path string) error {
-		_, err := readMasterFile(path)
+	return atomicfile.Replace(filepath.Join(dir, masterKeyFileName), append(data, '\n'), func(path string) error {
+		_, err := readMasterKeyFile(path)
 		return err
 	})
 }
 
-func (f *masterFile) initDir(dir string) error {
+func (f *masterKeyFile) initDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -214,7 +216,7 @@ func CreateWithDevice(dir string, passphrase []byte, device *sdf.Settings) error
 // of its own. It gets only the master key for keyclient.NodeRoles, so it cannot open the files of
 // offline keys.
 func Clone(dir, newDir string) error {
-	f, err := readMasterFile(filepath.Join(dir, masterFileName))
+	f, err := readMasterKeyFile(filepath.Join(dir, masterKeyFileName))
 	if err != nil {
 		return err
 	}

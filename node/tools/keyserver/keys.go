@@ -22,8 +22,8 @@ import (
 
 const maxLabelLength = 100 // characters
 
-// keyContent is the encrypted part of a key file.
-type keyContent struct {
+// keyFileContent is the encrypted part of a key file.
+type keyFileContent struct {
 	Origin keyclient.Origin `json:"origin"`
 	// Secret is a private scalar, or salt ‖ secret. For a key inside a device, it is the random
 	// source of derived keys, because GM/T 0018 has no key derivation. If the key server has a
@@ -33,8 +33,8 @@ type keyContent struct {
 
 // A loadedKey is a key file that has been authenticated and decrypted.
 type loadedKey struct {
-	keyContent
-	private privateKey // nil for a secret
+	keyFileContent
+	privateKey privateKey // nil for a secret
 }
 
 // A privateKey is an *sm2sig.PrivateKey or a deviceKey.
@@ -45,29 +45,29 @@ type privateKey interface {
 }
 
 type deviceKey struct {
-	keyContent
-	device *sdf.Device
-	public *sm2sig.PublicKey
+	keyFileContent
+	device    *sdf.Device
+	publicKey *sm2sig.PublicKey
 }
 
 // SignRaw implements privateKey.
 func (k deviceKey) SignRaw(message []byte) ([]byte, error) {
-	return k.device.Sign(k.Origin.Index, k.public, message)
+	return k.device.Sign(k.Origin.Index, k.publicKey, message)
 }
 
 // Decrypt implements privateKey for C1C3C2.
 func (k deviceKey) Decrypt(ciphertext []byte, _ sm2sig.CiphertextOrder) ([]byte, error) {
-	return k.device.Decrypt(k.Origin.Index, k.public, ciphertext)
+	return k.device.Decrypt(k.Origin.Index, k.publicKey, ciphertext)
 }
 
 // DeriveKey implements privateKey.
 func (k deviceKey) DeriveKey(purpose string) ([32]byte, error) {
-	source, err := k.device.Unwrap(k.Secret)
+	seed, err := k.device.Unwrap(k.Secret)
 	if err != nil {
 		return [32]byte{}, err
 	}
 
-	return sm3.HMAC(source, []byte(purpose)), nil
+	return sm3.HMAC(seed, []byte(purpose)), nil
 }
 
 func refuse(err error) error { return keylog.Refusal{Err: err} }
@@ -84,23 +84,23 @@ func (s *Server) checkRole(role keyclient.Role) error {
 	return nil
 }
 
-// fileCipher returns the cipher for the key files of role, or nil if the key server does not have
-// the master key for role.
-func (s *Server) fileCipher(role keyclient.Role) *sm4.Cipher {
-	master := s.masterKeys.node
+// keyFileCipher returns the cipher for the key files of role, or nil if the key server does not
+// have the master key for role.
+func (s *Server) keyFileCipher(role keyclient.Role) *sm4.Cipher {
+	masterKey := s.masterKeys.node
 	if role.IsOffline() {
-		master = s.masterKeys.offline
+		masterKey = s.masterKeys.offline
 	}
 
-	if master == nil {
+	if masterKey == nil {
 		return nil
 	}
 
-	key := sm3.HMAC(master, []byte("files"))
+	key := sm3.HMAC(masterKey, []byte("files"))
 	return sm4.New([sm4.KeySize]byte(key[:]))
 }
 
-func (s *Server) unwrapSecret(c keyContent) ([]byte, error) {
+func (s *Server) unwrapSecret(c keyFileContent) ([]byte, error) {
 	if s.device != nil {
 		return s.device.Unwrap(c.Secret)
 	}
@@ -109,39 +109,39 @@ func (s *Server) unwrapSecret(c keyContent) ([]byte, error) {
 }
 
 // loadKey authenticates a key file and enrols its key.
-func (s *Server) loadKey(f *keyclient.WrappedKey, caller string) (*loadedKey, error) {
-	cacheKey := string(f.Header()) + string(f.Ciphertext)
+func (s *Server) loadKey(keyFile *keyclient.WrappedKey, caller string) (*loadedKey, error) {
+	cacheKey := string(keyFile.Header()) + string(keyFile.Ciphertext)
 	if k, found := s.keyCache.Load(cacheKey); found {
 		return k.(*loadedKey), nil
 	}
 
 	k := new(loadedKey)
-	cipher := s.fileCipher(f.Role)
+	cipher := s.keyFileCipher(keyFile.Role)
 	if cipher == nil {
 		return nil, errForeignKeyFile
 	}
 
-	plaintext, err := cipher.Decrypt(f.Ciphertext, f.Header())
-	if err != nil || strictjson.Unmarshal(plaintext, &k.keyContent) != nil || (k.Origin.Index != 0 && s.device == nil) {
+	plaintext, err := cipher.Decrypt(keyFile.Ciphertext, keyFile.Header())
+	if err != nil || strictjson.Unmarshal(plaintext, &k.keyFileContent) != nil || (k.Origin.Index != 0 && s.device == nil) {
 		return nil, errForeignKeyFile
 	}
 
 	if k.Origin.Index != 0 {
-		k.private = deviceKey{k.keyContent, s.device, f.PublicKey}
-	} else if f.PublicKey != nil {
-		scalar, err := s.unwrapSecret(k.keyContent)
+		k.privateKey = deviceKey{k.keyFileContent, s.device, keyFile.PublicKey}
+	} else if keyFile.PublicKey != nil {
+		scalar, err := s.unwrapSecret(k.keyFileContent)
 		if err != nil {
 			return nil, err
 		}
 
-		if k.private, err = sm2sig.FromScalar(scalar); err != nil {
+		if k.privateKey, err = sm2sig.FromScalar(scalar); err != nil {
 			return nil, err
 		}
 	}
 
-	if !s.usageLog.HasKey(f.ID) {
+	if !s.usageLog.HasKey(keyFile.ID) {
 		err := s.usageLog.Append(
-			keylog.Entry{Op: keylog.OpEnrol, By: caller, Key: f.ID, Role: f.Role, Origin: &k.Origin},
+			keylog.Entry{Op: keylog.OpEnrol, By: caller, Key: keyFile.ID, Role: keyFile.Role, Origin: &k.Origin},
 		)
 		if err != nil {
 			return nil, err
@@ -156,23 +156,23 @@ func (s *Server) loadKey(f *keyclient.WrappedKey, caller string) (*loadedKey, er
 // hold s.createMu until it has recorded entry.
 func (s *Server) createKey(request frame.Frame, entry *keylog.Entry) ([]byte, error) {
 	role, label, _ := strings.Cut(string(request.Key), " ")
-	f := keyclient.WrappedKey{Role: keyclient.Role(role)}
-	if err := s.checkRole(f.Role); err != nil {
+	keyFile := keyclient.WrappedKey{Role: keyclient.Role(role)}
+	if err := s.checkRole(keyFile.Role); err != nil {
 		return nil, err
 	}
 
-	if f.Role.IsSecret() != (request.Code == frame.Wrap) {
-		return nil, refuseOperation(f.Role, request.Code)
+	if keyFile.Role.IsSecret() != (request.Code == frame.Wrap) {
+		return nil, refuseOperation(keyFile.Role, request.Code)
 	}
 
 	printableLabel := slices.DeleteFunc([]rune(label), func(r rune) bool { return !unicode.IsPrint(r) })
-	content := keyContent{Origin: keyclient.Origin{
+	content := keyFileContent{Origin: keyclient.Origin{
 		Label:    string(printableLabel[max(0, len(printableLabel)-maxLabelLength):]),
 		Made:     trust.TimeOf(time.Now()),
 		By:       entry.By,
 		Imported: request.Code != frame.Generate,
 	}}
-	err := s.setKeyMaterial(request, &f, &content)
+	err := s.setKeyMaterial(request, &keyFile, &content)
 	if err == nil && s.device != nil {
 		content.Secret, err = s.device.Wrap(content.Secret)
 	}
@@ -186,20 +186,20 @@ func (s *Server) createKey(request frame.Frame, entry *keylog.Entry) ([]byte, er
 		return nil, err
 	}
 
-	f.Ciphertext = s.fileCipher(f.Role).Encrypt(plaintext, f.Header())
+	keyFile.Ciphertext = s.keyFileCipher(keyFile.Role).Encrypt(plaintext, keyFile.Header())
 	entry.Op = keylog.OpCreate
-	entry.Key = f.ID
-	entry.Role = f.Role
+	entry.Key = keyFile.ID
+	entry.Role = keyFile.Role
 	entry.Origin = &content.Origin
-	return f.Marshal(), nil
+	return keyFile.Marshal(), nil
 }
 
 func refuseOperation(role keyclient.Role, code frame.Code) error {
 	return refuse(fmt.Errorf("the role %s does not allow the operation %s", role, code))
 }
 
-// setKeyMaterial sets the key material of f and content.
-func (s *Server) setKeyMaterial(request frame.Frame, f *keyclient.WrappedKey, content *keyContent) (err error) {
+// setKeyMaterial sets the key material of keyFile and content.
+func (s *Server) setKeyMaterial(request frame.Frame, keyFile *keyclient.WrappedKey, content *keyFileContent) (err error) {
 	var private *sm2sig.PrivateKey
 	switch {
 	case request.Code == frame.Wrap:
@@ -214,15 +214,15 @@ func (s *Server) setKeyMaterial(request frame.Frame, f *keyclient.WrappedKey, co
 		}
 
 		content.Secret = append(randomBytes(keyclient.SaltSize), request.Data...)
-		f.ID = trust.KeyID(sm3.Sum(content.Secret))
+		keyFile.ID = trust.KeyID(sm3.Sum(content.Secret))
 		return nil
 	case request.Code == frame.Import:
 		if private, err = sm2sig.FromScalar(request.Data); err != nil {
 			return refuse(err)
 		}
 	case s.device != nil:
-		if content.Origin.Index, f.PublicKey, err = s.findUnusedDeviceKey(f.Role); err == nil {
-			f.ID = f.PublicKey.ID()
+		if content.Origin.Index, keyFile.PublicKey, err = s.findUnusedDeviceKey(keyFile.Role); err == nil {
+			keyFile.ID = keyFile.PublicKey.ID()
 			content.Secret = randomBytes(32)
 		}
 
@@ -233,8 +233,8 @@ func (s *Server) setKeyMaterial(request frame.Frame, f *keyclient.WrappedKey, co
 		}
 	}
 
-	f.PublicKey = private.Public()
-	f.ID = private.Public().ID()
+	keyFile.PublicKey = private.Public()
+	keyFile.ID = private.Public().ID()
 	content.Secret, err = private.Scalar()
 	return err
 }

@@ -64,16 +64,16 @@ type Server struct {
 	device     *sdf.Device // nil for a software key server
 	usageLog   *keylog.Log
 
-	masterFileMu sync.Mutex
-	masterFile   *masterFile // as stored on disk
+	masterKeyFileMu sync.Mutex
+	masterKeyFile   *masterKeyFile // as stored on disk
 
 	createMu  sync.Mutex // so that two new keys cannot take one index
-	keyCache  sync.Map   // maps the Context and Encrypted of an authentic file to its *loadedKey
+	keyCache  sync.Map   // keyCache maps the header and ciphertext of an authentic key file to its *loadedKey.
 	closeOnce sync.Once
 }
 
-// Open locks the directory and unwraps the master keys. It returns sm2sig.ErrPassphrase for a wrong
-// passphrase, and keylog.ErrCorrupt if the high-water marks cannot be trusted.
+// Open locks the directory and unwraps the master keys. It returns sm2sig.ErrWrongPassphrase for a
+// wrong passphrase, and keylog.ErrCorrupt if the high-water marks cannot be trusted.
 func Open(cfg Config) (*Server, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.UsageLogMiB = cmp.Or(cfg.UsageLogMiB, DefaultUsageLogMiB)
@@ -91,7 +91,7 @@ func Open(cfg Config) (*Server, error) {
 }
 
 func (s *Server) open(passphrase []byte) error {
-	f, err := readMasterFile(filepath.Join(s.cfg.Dir, masterFileName))
+	f, err := readMasterKeyFile(filepath.Join(s.cfg.Dir, masterKeyFileName))
 	switch {
 	case err != nil:
 		return err
@@ -107,16 +107,16 @@ func (s *Server) open(passphrase []byte) error {
 		return err
 	}
 
-	var w keyWrapper
-	if w, s.device, err = f.openWrapper(passphrase); err != nil {
+	var wrapper keyWrapper
+	if wrapper, s.device, err = f.openWrapper(passphrase); err != nil {
 		return err
 	}
 
-	if s.masterKeys, err = f.unwrap(w); err != nil {
+	if s.masterKeys, err = f.unwrapKeys(wrapper); err != nil {
 		return err
 	}
 
-	s.masterFile = f
+	s.masterKeyFile = f
 	return s.openUsageLog()
 }
 
@@ -155,36 +155,36 @@ func (s *Server) Report() *keyclient.Report {
 	return r
 }
 
-// Enrol adds the key of a file to the key inventory, unless it is already there, and returns its
+// EnrolKey adds the key of a file to the key inventory, unless it is already there, and returns its
 // ID.
-func (s *Server) Enrol(file []byte) (string, error) {
-	f, err := keyclient.ParseWrappedKey(file)
+func (s *Server) EnrolKey(keyFileData []byte) (string, error) {
+	f, err := keyclient.ParseWrappedKey(keyFileData)
 	if err != nil {
 		return "", err
 	}
 
-	_, err = s.loadKey(f, currentUserName())
+	_, err = s.loadKey(f, currentUserAtHost())
 	return f.ID.String(), err
 }
 
-// Destroy makes this key server refuse a key permanently, whichever copy of its file is presented.
-// id is the key's ID, or a unique prefix of at least eight digits. Only the vendor's tool can erase
-// a key in a device.
-func (s *Server) Destroy(id, reason string) (keyclient.KeyInfo, error) {
+// DestroyKey makes this key server refuse a key permanently, whichever copy of its file is
+// presented. idPrefix is the key's ID, or a unique prefix of at least eight digits. Only the
+// vendor's tool can erase a key in a device.
+func (s *Server) DestroyKey(idPrefix, reason string) (keyclient.KeyInfo, error) {
 	keys, _ := s.usageLog.Inventory()
 	keys = slices.DeleteFunc(keys, func(k keyclient.KeyInfo) bool {
-		return len(id) < 8 || !strings.HasPrefix(k.ID.String(), id)
+		return len(idPrefix) < 8 || !strings.HasPrefix(k.ID.String(), idPrefix)
 	})
 	if len(keys) != 1 {
 		return keyclient.KeyInfo{}, fmt.Errorf(
 			"%.64q matches %d keys in the key inventory, expected exactly one; see `hutong keys report`",
-			id, len(keys),
+			idPrefix, len(keys),
 		)
 	}
 
 	return keys[0], s.usageLog.Append(keylog.Entry{
 		Op:     keylog.OpDestroy,
-		By:     currentUserName(),
+		By:     currentUserAtHost(),
 		Key:    keys[0].ID,
 		Role:   keys[0].Role,
 		Reason: reason,
@@ -196,7 +196,7 @@ func (s *Server) Destroy(id, reason string) (keyclient.KeyInfo, error) {
 func (s *Server) ResetHighWaterMark(series, reason string) (keyclient.HighWaterMark, error) {
 	if m, found := s.usageLog.HighWaterMark(series); found {
 		return m, s.usageLog.Append(
-			keylog.Entry{Op: keylog.OpReset, By: currentUserName(), HighWaterMark: &m, Reason: reason},
+			keylog.Entry{Op: keylog.OpReset, By: currentUserAtHost(), HighWaterMark: &m, Reason: reason},
 		)
 	}
 
@@ -214,21 +214,21 @@ func (s *Server) ChangePassphrase(passphrase []byte) error {
 		return err
 	}
 
-	s.masterFileMu.Lock()
-	defer s.masterFileMu.Unlock()
+	s.masterKeyFileMu.Lock()
+	defer s.masterKeyFileMu.Unlock()
 
-	f.Unused = s.masterFile.Unused
+	f.Unused = s.masterKeyFile.Unused
 	if err := f.write(s.cfg.Dir); err != nil {
 		return err
 	}
 
-	s.masterFile = f
-	return s.usageLog.Append(keylog.Entry{Op: "change-passphrase", By: currentUserName()})
+	s.masterKeyFile = f
+	return s.usageLog.Append(keylog.Entry{Op: "change-passphrase", By: currentUserAtHost()})
 }
 
-func currentUserName() string { return userName(os.Getuid()) }
+func currentUserAtHost() string { return userAtHost(os.Getuid()) }
 
-func userName(uid int) string {
+func userAtHost(uid int) string {
 	name := strconv.Itoa(uid)
 	if u, err := user.LookupId(name); err == nil {
 		name = u.Username

@@ -159,7 +159,7 @@ func TestRolesAreBound(t *testing.T) {
 	key, file := h.GenerateKey(keyclient.RoleOperator)
 	want(t, "a node's key at a node", node.Client.CheckKey(file), nil)
 	want(t, "an offline key at a node", node.Client.CheckKey(list), refused)
-	if errOf(node.Server.Enrol(list)) == nil {
+	if errOf(node.Server.EnrolKey(list)) == nil {
 		t.Error("the master key of a node opened an offline key")
 	}
 
@@ -207,7 +207,7 @@ func TestDestroy(t *testing.T) {
 	local := trusttest.NewKey()
 	key := must(h.Client.OpenKey(must(h.Client.Import(keyclient.RoleHead, "", local))))
 	want(t, "a second role", errOf(h.Client.Import(keyclient.RoleList, "", local)), refused)
-	must(h.Server.Destroy(key.Public().ID().Short(), "test"))
+	must(h.Server.DestroyKey(key.Public().ID().Short(), "test"))
 	h.Restart()
 	want(t, "signing", signHead(key, "310000", 1, 1, 0), refused)
 	want(t, "importing again", errOf(h.Client.Import(keyclient.RoleHead, "", local)), refused)

@@ -103,18 +103,18 @@ func (s *Server) execute(request frame.Frame, caller string) (result []byte, err
 
 // useKey serves a request for an existing key and describes it in entry.
 func (s *Server) useKey(request frame.Frame, entry *keylog.Entry) ([]byte, error) {
-	f, err := keyclient.ParseWrappedKey(request.Key)
+	keyFile, err := keyclient.ParseWrappedKey(request.Key)
 	if err != nil {
 		return nil, refuse(err)
 	}
 
-	entry.Key = f.ID
-	entry.Role = f.Role
-	if err := s.checkRole(f.Role); err != nil {
+	entry.Key = keyFile.ID
+	entry.Role = keyFile.Role
+	if err := s.checkRole(keyFile.Role); err != nil {
 		return nil, err
 	}
 
-	k, err := s.loadKey(f, entry.By)
+	key, err := s.loadKey(keyFile, entry.By)
 	if err != nil {
 		return nil, err
 	}
@@ -125,15 +125,15 @@ func (s *Server) useKey(request frame.Frame, entry *keylog.Entry) ([]byte, error
 
 	switch {
 	case request.Code == frame.Check:
-		return nil, s.checkKeyAvailable(f, k)
-	case f.Role.IsSecret() != (request.Code == frame.Unwrap):
-		return nil, refuseOperation(f.Role, request.Code)
+		return nil, s.checkKeyAvailable(keyFile, key)
+	case keyFile.Role.IsSecret() != (request.Code == frame.Unwrap):
+		return nil, refuseOperation(keyFile.Role, request.Code)
 	case request.Code == frame.Unwrap:
-		return s.unwrapSecret(k.keyContent)
+		return s.unwrapSecret(key.keyFileContent)
 	}
 
 	entry.Input = sm3.Sum(request.Data)
-	return runPrivateKeyOperation(k.private, request, entry)
+	return runPrivateKeyOperation(key.privateKey, request, entry)
 }
 
 func runPrivateKeyOperation(private privateKey, request frame.Frame, entry *keylog.Entry) ([]byte, error) {
@@ -164,15 +164,15 @@ func runPrivateKeyOperation(private privateKey, request frame.Frame, entry *keyl
 }
 
 // checkKeyAvailable checks that the device can provide the key, if the key needs a device.
-func (s *Server) checkKeyAvailable(f *keyclient.WrappedKey, k *loadedKey) error {
-	if k.Origin.Index == 0 {
-		_, err := s.unwrapSecret(k.keyContent)
+func (s *Server) checkKeyAvailable(keyFile *keyclient.WrappedKey, key *loadedKey) error {
+	if key.Origin.Index == 0 {
+		_, err := s.unwrapSecret(key.keyFileContent)
 		return err
 	}
 
-	public, err := s.device.PublicKey(k.Origin.Index, policy.IsEncryptionRole(f.Role))
-	if err == nil && !public.Equal(f.PublicKey) {
-		return fmt.Errorf("key mismatch: index %d of the device holds a different key", k.Origin.Index)
+	public, err := s.device.PublicKey(key.Origin.Index, policy.IsEncryptionRole(keyFile.Role))
+	if err == nil && !public.Equal(keyFile.PublicKey) {
+		return fmt.Errorf("key mismatch: index %d of the device holds a different key", key.Origin.Index)
 	}
 
 	return err

@@ -18,35 +18,35 @@ import (
 )
 
 const (
-	socketMode     = 0o660
-	maxSocketPath  = 107 // bytes, unix(7)
-	maxConnections = 512 // a client opens at most 40
-	idleTimeout    = 5 * time.Minute
-	writeTimeout   = 10 * time.Second
-	flushInterval  = time.Second
+	socketMode         = 0o660
+	maxSocketPathBytes = 107 // see unix(7)
+	maxConnections     = 512 // a client opens at most 40
+	idleTimeout        = 5 * time.Minute
+	writeTimeout       = 10 * time.Second
+	flushInterval      = time.Second
 )
 
 // Listen creates a socket that the process's user and group may use. It replaces the socket of a
 // key server that has died.
-func Listen(socket string) (net.Listener, error) {
-	if socket == "" || socket[0] == '@' || len(socket) > maxSocketPath { // an abstract socket has no permissions
-		return nil, fmt.Errorf("invalid socket %q: must be a file path of at most %d bytes", socket, maxSocketPath)
+func Listen(socketPath string) (net.Listener, error) {
+	if socketPath == "" || socketPath[0] == '@' || len(socketPath) > maxSocketPathBytes { // an abstract socket has no permissions
+		return nil, fmt.Errorf("invalid socket %q: must be a file path of at most %d bytes", socketPath, maxSocketPathBytes)
 	}
 
-	if info, err := os.Lstat(socket); err == nil && info.Mode().Type() == fs.ModeSocket {
-		if conn, err := net.Dial("unix", socket); err == nil {
+	if info, err := os.Lstat(socketPath); err == nil && info.Mode().Type() == fs.ModeSocket {
+		if conn, err := net.Dial("unix", socketPath); err == nil {
 			conn.Close()
 		} else if errors.Is(err, syscall.ECONNREFUSED) {
-			_ = os.Remove(socket) // Listen reports a failure
+			_ = os.Remove(socketPath) // Listen reports a failure
 		}
 	}
 
-	l, err := (&net.ListenConfig{Control: restrictSocketMode}).Listen(context.Background(), "unix", socket)
+	l, err := (&net.ListenConfig{Control: restrictSocketMode}).Listen(context.Background(), "unix", socketPath)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := os.Chmod(socket, socketMode); err != nil { // undoes the umask
+	if err := os.Chmod(socketPath, socketMode); err != nil { // undoes the umask
 		return nil, errors.Join(err, l.Close())
 	}
 
@@ -56,7 +56,7 @@ func Listen(socket string) (net.Listener, error) {
 // Serve handles requests until ctx is done, and then returns nil. It closes listener. It returns
 // keylog.ErrWriteFailed if the disk fails.
 func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
-	if err := s.markUsed(); err != nil {
+	if err := s.markCloneUsed(); err != nil {
 		return errors.Join(err, listener.Close())
 	}
 
@@ -91,11 +91,11 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 }
 
 func (s *Server) runFlushLoop(ctx context.Context) error {
-	for tick := time.Tick(flushInterval); ; {
+	for tickCh := time.Tick(flushInterval); ; {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick:
+		case <-tickCh:
 		}
 
 		if err := s.usageLog.Flush(); errors.Is(err, keylog.ErrWriteFailed) {
@@ -110,7 +110,7 @@ func (s *Server) serveConnection(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 
-	caller := userName(peerUID(conn))
+	caller := userAtHost(peerUID(conn))
 	reader := bufio.NewReader(conn)
 	for conn.SetReadDeadline(time.Now().Add(idleTimeout)) == nil {
 		request, err := frame.Read(reader)

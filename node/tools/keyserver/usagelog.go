@@ -13,14 +13,14 @@ import (
 
 // openUsageLog opens the usage log in dir, and creates one if there is none.
 func (m masterKeys) openUsageLog(dir string, maxMiB int) (*keylog.Log, error) {
-	master := m.node
+	masterKey := m.node
 	if m.offline != nil { // a node's key server must be unable to forge this usage log
-		master = m.offline
+		masterKey = m.offline
 	}
 
 	return keylog.Open(keylog.Config{
 		Dir:          filepath.Join(dir, usageLogDirName),
-		HMACKey:      sm3.HMAC(master, []byte("record")),
+		HMACKey:      sm3.HMAC(masterKey, []byte("record")),
 		MaxFileBytes: usageLogFileMiB << 20,
 		MaxFiles:     uint64(maxMiB / usageLogFileMiB),
 	})
@@ -36,7 +36,7 @@ func (s *Server) openUsageLog() error {
 	switch {
 	case err == nil && reason != "":
 		return fmt.Errorf("%s already exists; move it aside first and keep it as evidence", path)
-	case errors.Is(err, fs.ErrNotExist) && reason == "" && !s.masterFile.Unused:
+	case errors.Is(err, fs.ErrNotExist) && reason == "" && !s.masterKeyFile.Unused:
 		return fmt.Errorf("%w: %s is missing; put it back, or see `hutong keys repair --help`", keylog.ErrCorrupt, path)
 	}
 
@@ -44,18 +44,18 @@ func (s *Server) openUsageLog() error {
 		return err
 	}
 
-	return s.usageLog.Append(keylog.Entry{Op: "new-usage-log", By: currentUserName(), Reason: reason})
+	return s.usageLog.Append(keylog.Entry{Op: "new-usage-log", By: currentUserAtHost(), Reason: reason})
 }
 
-// markUsed records that a clone has served, so that it requires its usage log from now on.
-func (s *Server) markUsed() error {
-	s.masterFileMu.Lock()
-	defer s.masterFileMu.Unlock()
+// markCloneUsed records that a clone has served, so that it requires its usage log from now on.
+func (s *Server) markCloneUsed() error {
+	s.masterKeyFileMu.Lock()
+	defer s.masterKeyFileMu.Unlock()
 
-	if !s.masterFile.Unused {
+	if !s.masterKeyFile.Unused {
 		return nil
 	}
 
-	s.masterFile.Unused = false
-	return s.masterFile.write(s.cfg.Dir)
+	s.masterKeyFile.Unused = false
+	return s.masterKeyFile.write(s.cfg.Dir)
 }

@@ -200,12 +200,12 @@ func newKeysDestroyCommand() *cobra.Command {
 	)
 	destroy := func(s *keyserver.Server, id, reason string) (err error) {
 		if keydir.Exists(id) {
-			if id, err = keydir.ParseFile(id, s.Enrol); err != nil {
+			if id, err = keydir.ParseFile(id, s.EnrolKey); err != nil {
 				return err
 			}
 		}
 
-		k, err := s.Destroy(id, reason)
+		k, err := s.DestroyKey(id, reason)
 		if err != nil {
 			return err
 		}
