@@ -70,7 +70,7 @@ func (k deviceKey) DeriveKey(purpose string) ([32]byte, error) {
 	return sm3.HMAC(seed, []byte(purpose)), nil
 }
 
-func refuse(err error) error { return keylog.Refusal{Err: err} }
+func refuse(err error) error { return keylog.RefusalError{Err: err} }
 
 var errForeignKeyFile = refuse(
 	errors.New("the key file has been modified, or was created by a key server with a different master key"),

@@ -196,7 +196,7 @@ func (s *Server) DestroyKey(idPrefix, reason string) (keyclient.KeyInfo, error) 
 func (s *Server) ResetHighWaterMark(series, reason string) (keyclient.HighWaterMark, error) {
 	if m, found := s.usageLog.HighWaterMark(series); found {
 		return m, s.usageLog.Append(
-			keylog.Entry{Op: keylog.OpReset, By: currentUserAtHost(), HighWaterMark: &m, Reason: reason},
+			keylog.Entry{Op: keylog.OpResetHighWaterMark, By: currentUserAtHost(), HighWaterMark: &m, Reason: reason},
 		)
 	}
 

@@ -24,7 +24,7 @@ func (s *Server) handleRequest(request frame.Frame, caller string) frame.Frame {
 		return frame.Frame{Code: frame.OK, Data: result}
 	case errors.Is(err, sm2sig.ErrDecryption):
 		return frame.Frame{Code: frame.BadCiphertext}
-	case errors.As(err, new(keylog.Refusal)):
+	case errors.As(err, new(keylog.RefusalError)):
 		s.cfg.Logger.Warn("the key server refused a request",
 			"operation", request.Code.String(), "by", caller, "error", err)
 		if errors.As(err, new(policy.ConflictError)) {
@@ -84,7 +84,7 @@ func (s *Server) execute(request frame.Frame, caller string) (result []byte, err
 
 	recordEntry := s.usageLog.Append
 	if entry.Role.IsForHandshakes() && entry.Origin == nil && s.usageLog.HasKey(entry.Key) {
-		recordEntry = s.usageLog.AppendCounted
+		recordEntry = s.usageLog.AppendAggregated
 	}
 
 	if err == nil {

@@ -39,15 +39,15 @@ func fileName(number uint64) string { return fmt.Sprintf("%010d.log", number) }
 // name.
 func initialCheckValue(name string) trust.Digest { return sm3.Sum([]byte(name)) }
 
-// encodeLine returns a line: HMAC-SM3(previous ‖ JSON) in hexadecimal, a space and the JSON.
-func (c *Config) encodeLine(previous trust.Digest, v any) (line []byte, check trust.Digest, err error) {
+// encodeLine returns a line: HMAC-SM3(prevCheckValue ‖ JSON) in hexadecimal, a space and the JSON.
+func (c *Config) encodeLine(prevCheckValue trust.Digest, v any) (line []byte, checkValue trust.Digest, err error) {
 	text, err := strictjson.Marshal(v)
 	if err != nil {
-		return nil, check, err
+		return nil, checkValue, err
 	}
 
-	check = sm3.HMAC(c.HMACKey[:], previous[:], text)
-	return fmt.Appendf(nil, "%x %s\n", check[:], text), check, nil
+	checkValue = sm3.HMAC(c.HMACKey[:], prevCheckValue[:], text)
+	return fmt.Appendf(nil, "%x %s\n", checkValue[:], text), checkValue, nil
 }
 
 // A logLine is an authenticated line of a file.
@@ -61,14 +61,14 @@ type logLine struct {
 func (c *Config) decodeLines(name string, data []byte) (lines []logLine) {
 	current := logLine{checkValue: initialCheckValue(name)}
 	for raw := range bytes.Lines(data) {
-		digits, rest, _ := bytes.Cut(raw, []byte(" "))
+		hexCheckValue, rest, _ := bytes.Cut(raw, []byte(" "))
 		text, complete := bytes.CutSuffix(rest, []byte("\n"))
 		current = logLine{
 			text,
 			sm3.HMAC(c.HMACKey[:], current.checkValue[:], text),
 			current.endOffset + int64(len(raw)),
 		}
-		if !complete || !hmac.Equal(digits, hex.AppendEncode(nil, current.checkValue[:])) {
+		if !complete || !hmac.Equal(hexCheckValue, hex.AppendEncode(nil, current.checkValue[:])) {
 			break
 		}
 
@@ -104,14 +104,14 @@ func (c *Config) readLines(name string, requiredExtent *extent) ([]logLine, erro
 	return nil, fmt.Errorf("%w: line %d of %s has been modified or is missing", ErrCorrupt, len(lines)+1, f.Name())
 }
 
-// createFile durably creates or replaces a file, with a single line as its content.
-func (c *Config) createFile(name string, v any) (logLine, error) {
-	data, check, err := c.encodeLine(initialCheckValue(name), v)
+// writeSingleLineFile durably creates or replaces a file, with a single line as its content.
+func (c *Config) writeSingleLineFile(name string, v any) (logLine, error) {
+	data, checkValue, err := c.encodeLine(initialCheckValue(name), v)
 	if err != nil {
 		return logLine{}, err
 	}
 
-	return logLine{checkValue: check, endOffset: int64(len(data))}, atomicfile.Replace(
+	return logLine{checkValue: checkValue, endOffset: int64(len(data))}, atomicfile.Replace(
 		filepath.Join(c.Dir, name),
 		data,
 		func(string) error { return nil },
@@ -120,7 +120,7 @@ func (c *Config) createFile(name string, v any) (logLine, error) {
 
 // verifyFiles checks all files of logExtent and counts their lines.
 func (c *Config) verifyFiles(logExtent extent) (lineCount uint64, err error) {
-	var previous trust.Digest
+	var prevCheckValue trust.Digest
 	for number := logExtent.First; number <= logExtent.Last; number++ {
 		var requiredExtent *extent
 		if number == logExtent.Last {
@@ -137,11 +137,11 @@ func (c *Config) verifyFiles(logExtent extent) (lineCount uint64, err error) {
 			return lineCount, err
 		}
 
-		if number > logExtent.First && (firstEntry.Start == nil || firstEntry.Start.Previous != previous) {
+		if number > logExtent.First && (firstEntry.Start == nil || firstEntry.Start.Previous != prevCheckValue) {
 			return lineCount, fmt.Errorf("%w: the end of %s is missing", ErrCorrupt, fileName(number-1))
 		}
 
-		previous = lines[len(lines)-1].checkValue
+		prevCheckValue = lines[len(lines)-1].checkValue
 		lineCount += uint64(len(lines))
 	}
 

@@ -52,7 +52,8 @@ type Log struct {
 	syncMu       sync.Mutex // callers that wait here share the next sync
 	syncedExtent extent
 
-	// orders the lines; held for writes to the page cache, and for a sync only when a file is full
+	// mu orders the lines. It is held for writes to the page cache, and for a sync only when a file
+	// is full.
 	mu            sync.Mutex
 	file          logFile
 	writtenExtent extent
@@ -141,12 +142,12 @@ func createLog(cfg Config) error {
 		return err
 	}
 
-	firstLine, err := cfg.createFile(fileName(1), newStartEntry(&state{startedAt: now()}, trust.Digest{}))
+	firstLine, err := cfg.writeSingleLineFile(fileName(1), newStartEntry(&state{startedAt: now()}, trust.Digest{}))
 	if err != nil {
 		return err
 	}
 
-	if _, err := cfg.createFile(extentFile, extent{1, 1, firstLine.endOffset, firstLine.checkValue}); err != nil {
+	if _, err := cfg.writeSingleLineFile(extentFile, extent{1, 1, firstLine.endOffset, firstLine.checkValue}); err != nil {
 		return err
 	}
 
@@ -157,14 +158,14 @@ func createLog(cfg Config) error {
 	return atomicfile.SyncDir(filepath.Dir(finalDir))
 }
 
-func newStartEntry(s *state, previous trust.Digest) Entry {
+func newStartEntry(s *state, prevCheckValue trust.Digest) Entry {
 	keys, marks := s.sortedInventory()
-	return Entry{Time: now(), Op: "start", Start: &snapshot{previous, s.startedAt, keys, marks}}
+	return Entry{Time: now(), Op: "start", Start: &snapshot{prevCheckValue, s.startedAt, keys, marks}}
 }
 
-// Append writes e with the current time. It returns a Refusal if e contradicts the key inventory or
-// a high-water mark. The check and the write happen under one lock, so two conflicting entries
-// cannot both succeed.
+// Append writes e with the current time. It returns a RefusalError if e contradicts the key
+// inventory or a high-water mark. The check and the write happen under one lock, so two conflicting
+// entries cannot both succeed.
 //
 // An entry that sets a high-water mark, or adds or destroys a key, is synced before Append returns.
 // Otherwise a power failure could make the key server forget a signature that it has released, and
@@ -186,11 +187,11 @@ func (l *Log) Append(e Entry) error {
 	return err
 }
 
-// AppendCounted is like Append for uses that unauthenticated peers can cause, such as TLCP
+// AppendAggregated is like Append for uses that unauthenticated peers can cause, such as TLCP
 // handshakes. It only counts them in memory, and Flush writes one line for all entries that differ
 // only in Input. The log is bounded, so with a line for each use a flood of handshakes could push
 // the older lines out.
-func (l *Log) AppendCounted(e Entry) error {
+func (l *Log) AppendAggregated(e Entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
@@ -203,7 +204,7 @@ func (l *Log) AppendCounted(e Entry) error {
 	return nil
 }
 
-// CheckEntry returns the Refusal that Append would return now, or ErrWriteFailed. It writes
+// CheckEntry returns the RefusalError that Append would return now, or ErrWriteFailed. It writes
 // nothing.
 func (l *Log) CheckEntry(e Entry) error {
 	l.mu.Lock()
@@ -213,7 +214,7 @@ func (l *Log) CheckEntry(e Entry) error {
 
 func (l *Log) checkEntryLocked(e *Entry) error {
 	if err := l.state.checkEntry(e); err != nil && l.writeErr == nil {
-		return Refusal{err}
+		return RefusalError{err}
 	}
 
 	return l.writeErr
@@ -223,13 +224,13 @@ func (l *Log) checkEntryLocked(e *Entry) error {
 // a later write can still succeed.
 func (l *Log) writeLocked(e Entry) error {
 	e.Time = now()
-	line, check, err := l.cfg.encodeLine(l.writtenExtent.Check, e)
+	line, checkValue, err := l.cfg.encodeLine(l.writtenExtent.Check, e)
 	if err != nil {
 		return err
 	}
 
 	if _, err := l.file.WriteAt(line, l.writtenExtent.Size); err != nil {
-		if truncateErr := l.failLocked(l.file.Truncate(l.writtenExtent.Size)); truncateErr != nil {
+		if truncateErr := l.recordWriteErrLocked(l.file.Truncate(l.writtenExtent.Size)); truncateErr != nil {
 			return truncateErr
 		}
 
@@ -237,14 +238,14 @@ func (l *Log) writeLocked(e Entry) error {
 	}
 
 	l.writtenExtent.Size += int64(len(line))
-	l.writtenExtent.Check = check
+	l.writtenExtent.Check = checkValue
 	l.state.apply(&e)
 	return nil
 }
 
-// failLocked marks the Log as failed unless err is nil, and returns the first such error. The
-// caller must hold mu.
-func (l *Log) failLocked(err error) error {
+// recordWriteErrLocked marks the Log as failed unless err is nil, and returns the first such error.
+// The caller must hold mu.
+func (l *Log) recordWriteErrLocked(err error) error {
 	if err != nil && l.writeErr == nil {
 		l.writeErr = fmt.Errorf("%w: %v", ErrWriteFailed, err)
 	}
@@ -267,7 +268,7 @@ func (l *Log) syncUpTo(target extent) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if l.failLocked(err) == nil {
+	if l.recordWriteErrLocked(err) == nil {
 		l.syncedExtent = target
 	}
 
@@ -314,7 +315,7 @@ func (l *Log) writePendingCounts() (extent, error) {
 }
 
 func (l *Log) saveExtent(x extent) error {
-	_, err := l.cfg.createFile(extentFile, x)
+	_, err := l.cfg.writeSingleLineFile(extentFile, x)
 	if err == nil {
 		l.savedExtent = x
 	}
@@ -331,13 +332,13 @@ func (l *Log) rotate() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if err := l.failLocked(l.file.Sync()); err != nil {
+	if err := l.recordWriteErrLocked(l.file.Sync()); err != nil {
 		return err
 	}
 
 	oldExtent := l.writtenExtent
 	name := fileName(l.writtenExtent.Last + 1)
-	firstLine, err := l.cfg.createFile(name, newStartEntry(&l.state, oldExtent.Check))
+	firstLine, err := l.cfg.writeSingleLineFile(name, newStartEntry(&l.state, oldExtent.Check))
 	if err != nil {
 		return err
 	}
@@ -353,7 +354,7 @@ func (l *Log) rotate() error {
 		newExtent.First = newExtent.Last - l.cfg.MaxFiles + 1
 	}
 
-	if err := l.failLocked(l.saveExtent(newExtent)); err != nil {
+	if err := l.recordWriteErrLocked(l.saveExtent(newExtent)); err != nil {
 		return errors.Join(err, f.Close())
 	}
 
@@ -400,9 +401,9 @@ func (l *Log) Verify() keyclient.UsageLog {
 	defer l.verifyMu.Unlock()
 
 	writtenExtent, writeErr := l.writePendingCounts()
-	lines, err := l.cfg.verifyFiles(writtenExtent)
+	lineCount, err := l.cfg.verifyFiles(writtenExtent)
 	// startedAt is constant after Open
-	r := keyclient.UsageLog{Since: l.state.startedAt, Lines: lines, Last: writtenExtent.Check}
+	r := keyclient.UsageLog{Since: l.state.startedAt, Lines: lineCount, Last: writtenExtent.Check}
 	if err == nil {
 		err = writeErr
 	}

@@ -47,7 +47,7 @@ func filled(t *testing.T) *Log {
 func TestBoundedAndCrashSafe(t *testing.T) {
 	l := filled(t)
 	for i := range 1000 {
-		check(t, l.AppendCounted(Entry{Op: "sign", Key: id, Input: trust.Digest{byte(i)}}))
+		check(t, l.AppendAggregated(Entry{Op: "sign", Key: id, Input: trust.Digest{byte(i)}}))
 	}
 
 	check(t, l.Flush(), l.Append(signed(11)))
@@ -56,7 +56,7 @@ func TestBoundedAndCrashSafe(t *testing.T) {
 	l = trusttest.Must(Open(l.cfg))
 	defer l.Close()
 
-	if err := l.Append(signed(10)); !errors.As(err, new(Refusal)) {
+	if err := l.Append(signed(10)); !errors.As(err, new(RefusalError)) {
 		t.Errorf("Append(10) after a crash = %v, want a refusal", err)
 	}
 

@@ -20,10 +20,10 @@ const (
 
 // Operations that the state interprets. Any other operation with a Key counts as a use.
 const (
-	OpCreate  = "create"                // this key server generated, imported or wrapped the key
-	OpEnrol   = "enrol"                 // another key server with the same master key created the key
-	OpDestroy = "destroy"               // the key is refused from now on
-	OpReset   = "reset-high-water-mark" // HighWaterMark is forgotten
+	OpCreate             = "create"                // this key server generated, imported or wrapped the key
+	OpEnrol              = "enrol"                 // another key server with the same master key created the key
+	OpDestroy            = "destroy"               // the key is refused from now on
+	OpResetHighWaterMark = "reset-high-water-mark" // HighWaterMark is forgotten
 )
 
 // An Entry is one line of the usage log. It contains no message and no secret.
@@ -37,7 +37,7 @@ type Entry struct {
 	Kind string `json:"kind,omitzero"`
 	// Input is the SM3 digest of the message, ciphertext or purpose.
 	Input trust.Digest `json:"input,omitzero"`
-	// Count is the number of identical uses that AppendCounted merged into this entry.
+	// Count is the number of identical uses that AppendAggregated merged into this entry.
 	Count uint64 `json:"count,omitzero"`
 	// Failure is the error of a failed operation, which changes only the key's failure count.
 	Failure string `json:"failure,omitzero"`
@@ -57,14 +57,14 @@ type snapshot struct {
 	HighWaterMarks []keyclient.HighWaterMark `json:"highWaterMarks"`
 }
 
-// A Refusal is an error that the key server's rules cause.
-type Refusal struct{ Err error }
+// A RefusalError is an error that the key server's rules cause.
+type RefusalError struct{ Err error }
 
 // Error implements error.
-func (r Refusal) Error() string { return r.Err.Error() }
+func (r RefusalError) Error() string { return r.Err.Error() }
 
 // Unwrap returns Err.
-func (r Refusal) Unwrap() error { return r.Err }
+func (r RefusalError) Unwrap() error { return r.Err }
 
 var errInventoryFull = errors.New("the key inventory is full")
 
@@ -79,7 +79,7 @@ type state struct {
 func (s *state) checkEntry(e *Entry) error {
 	key, isKnown := s.keys[e.Key]
 	switch {
-	case e.Failure != "" || e.Op == OpReset:
+	case e.Failure != "" || e.Op == OpResetHighWaterMark:
 		return nil
 	case key.Destroyed != 0:
 		return fmt.Errorf("key %s was destroyed at %s", e.Key.Short(), key.Destroyed)
@@ -114,7 +114,7 @@ func (s *state) apply(e *Entry) {
 			s.marksBySeries[m.Series] = m
 		}
 	case e.HighWaterMark == nil || e.Failure != "":
-	case e.Op == OpReset:
+	case e.Op == OpResetHighWaterMark:
 		delete(s.marksBySeries, e.HighWaterMark.Series)
 	default:
 		s.marksBySeries[e.HighWaterMark.Series] = *e.HighWaterMark
