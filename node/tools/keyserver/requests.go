@@ -27,7 +27,7 @@ func (s *Server) handleRequest(request frame.Frame, caller string) frame.Frame {
 	case errors.As(err, new(keylog.RefusalError)):
 		s.cfg.Logger.Warn("the key server refused a request",
 			"operation", request.Code.String(), "by", caller, "error", err)
-		if errors.As(err, new(policy.ConflictError)) {
+		if errors.As(err, new(policy.DoubleSignError)) {
 			return frame.Frame{Code: frame.DoubleSign, Data: []byte(err.Error())}
 		}
 

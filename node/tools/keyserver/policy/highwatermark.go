@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-var logNamePattern = regexp.MustCompile(`^[!-~]{1,128}$`)
+var auditLogNamePattern = regexp.MustCompile(`^[!-~]{1,128}$`)
 
 // highWaterMarkOf returns the series and number of a statement, which become the high-water mark if
 // it is signed. It returns nil for a kind that has no numbers.
@@ -64,7 +64,7 @@ func highWaterMarkOf(kind string, payload []byte) (*keyclient.HighWaterMark, err
 			return nil, err
 		}
 
-		if !logNamePattern.MatchString(statement.Log) {
+		if !auditLogNamePattern.MatchString(statement.Log) {
 			return nil, strconv.ErrSyntax
 		}
 
@@ -74,12 +74,12 @@ func highWaterMarkOf(kind string, payload []byte) (*keyclient.HighWaterMark, err
 	return nil, nil
 }
 
-// A ConflictError is the refusal to sign a statement whose number is not above the high-water mark
-// of its series.
-type ConflictError struct{ error }
+// A DoubleSignError is the refusal to sign a statement whose number is not above the high-water
+// mark of its series.
+type DoubleSignError struct{ error }
 
 // CheckSequence decides whether the key server may sign next, given last, the highest statement of
-// the same series that it has signed. It returns a ConflictError if not.
+// the same series that it has signed. It returns a DoubleSignError if not.
 //
 // Two different statements with the same number are proof of equivocation, and other provinces stop
 // trusting their signer. An honest signer can produce them too, after it was restored from a backup
@@ -103,7 +103,7 @@ func CheckSequence(last, next keyclient.HighWaterMark) (err error) {
 		return nil
 	}
 
-	return ConflictError{
+	return DoubleSignError{
 		fmt.Errorf(
 			"%w; if nobody holds the statement that was already signed, stop the key server and run `hutong keys repair --reset-high-water-mark %s --dir DIR --reason TEXT`",
 			err,

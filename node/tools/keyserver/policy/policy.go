@@ -20,8 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// kindsByRole lists the statements that each role signs. The other roles sign nothing.
-var kindsByRole = map[keyclient.Role][]string{
+// signableKindsByRole lists the statements that each role signs. The other roles sign nothing.
+var signableKindsByRole = map[keyclient.Role][]string{
 	keyclient.RoleNational:   {"national-list", "key-proof-national"},
 	keyclient.RoleRoot:       {"certificate", "crl"},
 	keyclient.RoleList:       {"trust-list", "province-request", "key-proof-list"},
@@ -46,7 +46,7 @@ type Statement struct {
 func CheckSign(role keyclient.Role, message []byte) (statement Statement, err error) {
 	kind, payload := classifyMessage(message)
 	statement.Kind = kind
-	if !slices.Contains(kindsByRole[role], kind) {
+	if !slices.Contains(signableKindsByRole[role], kind) {
 		return statement, fmt.Errorf("a key with the role %s cannot sign a statement of kind %s", role, kind)
 	}
 

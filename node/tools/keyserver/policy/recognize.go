@@ -19,7 +19,7 @@ import (
 // The kind for each type that a signed format declares. Some of the packages that define these
 // types import the key server's client, so the types are spelled out.
 var (
-	envelopeKinds = map[string]string{
+	kindByPayloadType = map[string]string{
 		"application/vnd.hutong.national-list+json":    "national-list",
 		"application/vnd.hutong.trust-list+json":       "trust-list",
 		"application/vnd.hutong.head+json":             "head",
@@ -35,7 +35,7 @@ var (
 		"application/vnd.hutong.bundle+json":           "bundle",
 		"application/vnd.hutong.settings+json":         "settings",
 	}
-	coseKinds = map[string]string{ // the external data repeats the type
+	kindByCOSEType = map[string]string{ // the external data repeats the type
 		"application/vnd.hutong.status-batch+cbor": "status-batch",
 		"application/vnd.hutong.qr+cwt":            "code",
 	}
@@ -69,7 +69,7 @@ func classifyEnvelope(message []byte) (kind string, payload []byte) {
 		return "", nil
 	}
 
-	return envelopeKinds[string(parts[2])], parts[4]
+	return kindByPayloadType[string(parts[2])], parts[4]
 }
 
 func classifyKeyProof(message []byte) string {
@@ -117,7 +117,7 @@ func classifyCOSE(message []byte) string {
 		return ""
 	}
 
-	return coseKinds[header.Type]
+	return kindByCOSEType[header.Type]
 }
 
 var strictCBOR, _ = cbor.DecOptions{DupMapKey: cbor.DupMapKeyEnforcedAPF}.DecMode() // constant, valid options
@@ -186,10 +186,10 @@ func classifyHandshake(message cryptobyte.String) string {
 // isHandshakeTranscript reports whether s is the TLCP messages from ClientHello to
 // ClientKeyExchange, with certificates on both sides.
 func isHandshakeTranscript(s cryptobyte.String) bool {
-	for _, want := range []uint8{1, 2, 11, 12, 13, 14, 11, 16} {
-		var kind uint8
+	for _, wantType := range []uint8{1, 2, 11, 12, 13, 14, 11, 16} {
+		var messageType uint8
 		var body cryptobyte.String
-		if !s.ReadUint8(&kind) || kind != want || !s.ReadUint24LengthPrefixed(&body) {
+		if !s.ReadUint8(&messageType) || messageType != wantType || !s.ReadUint24LengthPrefixed(&body) {
 			return false
 		}
 	}
