@@ -201,11 +201,11 @@ func (s *session) execute(op frame.Code, keyIndex uint32, data []byte) ([]byte, 
 			trimCString(d.model[:]),
 			trimCString(d.serial[:]),
 		), err
-	case sdf.OpSigningKey:
+	case sdf.OpGetSigningKey:
 		var k publicKey
 		err := s.lib.exportSigningKey(s.handle, keyIndex, &k).asError("SDF_ExportSignPublicKey_ECC")
 		return append([]byte{4}, k.point.bytes()...), err
-	case sdf.OpEncryptionKey:
+	case sdf.OpGetEncryptionKey:
 		var k publicKey
 		err := s.lib.exportEncryptionKey(s.handle, keyIndex, &k).asError("SDF_ExportEncPublicKey_ECC")
 		return append([]byte{4}, k.point.bytes()...), err

@@ -26,12 +26,12 @@ import (
 // is the index as four big-endian bytes. The response is frame.OK, frame.Refused for a wrong PIN,
 // frame.BadCiphertext if a decryption fails, or frame.Failed.
 const (
-	OpOpen          frame.Code = iota + 0x40 // PIN; the first request
-	OpInfo                                   // → maker, model and serial number
-	OpSigningKey                             // → uncompressed point
-	OpEncryptionKey                          // → uncompressed point
-	OpSign                                   // SM3(ZA ‖ M) → r ‖ s
-	OpDecrypt                                // C1 ‖ C3 ‖ C2 → message
+	OpOpen             frame.Code = iota + 0x40 // PIN; the first request
+	OpInfo                                      // → maker, model and serial number
+	OpGetSigningKey                             // → uncompressed point
+	OpGetEncryptionKey                          // → uncompressed point
+	OpSign                                      // SM3(ZA ‖ M) → r ‖ s
+	OpDecrypt                                   // C1 ‖ C3 ‖ C2 → message
 )
 
 // MaxPlaintextBytes is the longest message that a device decrypts, in bytes. Some libraries copy
@@ -78,9 +78,9 @@ func (d *Device) Info() (info string, err error) {
 
 // PublicKey returns the encryption key or the signing key at index.
 func (d *Device) PublicKey(index uint32, forEncryption bool) (key *sm2sig.PublicKey, err error) {
-	op := OpSigningKey
+	op := OpGetSigningKey
 	if forEncryption {
-		op = OpEncryptionKey
+		op = OpGetEncryptionKey
 	}
 
 	err = d.withSession(index, func(s *session) error {
@@ -121,8 +121,8 @@ func (d *Device) Sign(index uint32, public *sm2sig.PublicKey, message []byte) ([
 // returns sm2sig.ErrDecryption only if the same session then decrypts a good ciphertext for public.
 func (d *Device) Decrypt(index uint32, public *sm2sig.PublicKey, ciphertext []byte) (message []byte, err error) {
 	const pointSize = 65
-	size := len(ciphertext) - sm2sig.CiphertextOverhead
-	if size < 1 {
+	plaintextLen := len(ciphertext) - sm2sig.CiphertextOverhead
+	if plaintextLen < 1 {
 		return nil, sm2sig.ErrDecryption
 	}
 
@@ -130,7 +130,7 @@ func (d *Device) Decrypt(index uint32, public *sm2sig.PublicKey, ciphertext []by
 		return nil, sm2sig.ErrDecryption
 	}
 
-	if size > MaxPlaintextBytes {
+	if plaintextLen > MaxPlaintextBytes {
 		return nil, fmt.Errorf(
 			"the message is too long: a key in a device can decrypt at most %d bytes",
 			MaxPlaintextBytes,
@@ -147,7 +147,7 @@ func (d *Device) Decrypt(index uint32, public *sm2sig.PublicKey, ciphertext []by
 			return sm2sig.ErrDecryption
 		}
 
-		if err == nil && len(message) != size {
+		if err == nil && len(message) != plaintextLen {
 			return errKeyMismatch
 		}
 

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	openBackoff = 200 * time.Millisecond // after the device could not be opened
-	stopGrace   = 500 * time.Millisecond // for a process to close its session
+	openBackoff     = 200 * time.Millisecond // after the device could not be opened
+	stopGracePeriod = 500 * time.Millisecond // for a process to close its session
 )
 
 var (
@@ -27,15 +27,15 @@ var (
 
 // A Device is safe for concurrent use.
 type Device struct {
-	settings Settings
-	pin      []byte
-	timeout  time.Duration
-	sessions chan *session // nil stands for a session that is not open
+	settings      Settings
+	pin           []byte
+	timeout       time.Duration
+	sessionPoolCh chan *session // nil stands for a session that is not open
 
 	mu                sync.Mutex
 	pinRefusedByIndex map[uint32]bool // more attempts could lock the device
 	openErr           error
-	retryAt           time.Time
+	retryOpenAt       time.Time
 }
 
 // New returns a Device that opens sessions on demand. pin is the access password of every private
@@ -49,11 +49,11 @@ func New(settings Settings, pin []byte) (*Device, error) {
 		settings:          settings,
 		pin:               bytes.Clone(pin),
 		timeout:           time.Duration(settings.TimeoutSeconds) * time.Second,
-		sessions:          make(chan *session, settings.Sessions),
+		sessionPoolCh:     make(chan *session, settings.Sessions),
 		pinRefusedByIndex: map[uint32]bool{},
 	}
 	for range settings.Sessions {
-		d.sessions <- nil
+		d.sessionPoolCh <- nil
 	}
 
 	return d, nil
@@ -65,7 +65,7 @@ func (d *Device) MasterIndex() uint32 { return d.settings.MasterIndex }
 // Close waits for the calls in progress and stops all child processes. Call it once.
 func (d *Device) Close() {
 	for range d.settings.Sessions {
-		if s := <-d.sessions; s != nil {
+		if s := <-d.sessionPoolCh; s != nil {
 			s.stop()
 		}
 	}
@@ -73,17 +73,17 @@ func (d *Device) Close() {
 
 // withSession calls f with a session. An old session may have lost its device, so after a failure f
 // runs once more on a new one.
-func (d *Device) withSession(index uint32, f func(*session) error) (err error) {
+func (d *Device) withSession(keyIndex uint32, f func(*session) error) (err error) {
 	var s *session
 	select {
-	case s = <-d.sessions:
-		defer func() { d.sessions <- s }()
+	case s = <-d.sessionPoolCh:
+		defer func() { d.sessionPoolCh <- s }()
 	case <-time.After(d.timeout):
 		return errors.New("all sessions of the device are busy")
 	}
 
 	d.mu.Lock()
-	pinRefused := d.pinRefusedByIndex[index]
+	pinRefused := d.pinRefusedByIndex[keyIndex]
 	d.mu.Unlock()
 	if pinRefused {
 		return ErrPINRefused
@@ -98,7 +98,7 @@ func (d *Device) withSession(index uint32, f func(*session) error) (err error) {
 		}
 
 		if err = f(s); err == nil || errors.Is(err, sm2sig.ErrDecryption) || errors.Is(err, ErrPINRefused) {
-			d.recordResponse(index, err)
+			d.recordResponse(keyIndex, err)
 			return err
 		}
 
@@ -112,20 +112,20 @@ func (d *Device) withSession(index uint32, f func(*session) error) (err error) {
 
 // recordResponse ends the backoff, because the device has responded. It also remembers a refused
 // PIN.
-func (d *Device) recordResponse(index uint32, err error) {
+func (d *Device) recordResponse(keyIndex uint32, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	d.retryAt = time.Time{}
+	d.retryOpenAt = time.Time{}
 	if errors.Is(err, ErrPINRefused) {
-		d.pinRefusedByIndex[index] = true
+		d.pinRefusedByIndex[keyIndex] = true
 	}
 }
 
 func (d *Device) openSession() (*session, error) {
 	d.mu.Lock()
 	err := d.openErr
-	inBackoff := time.Now().Before(d.retryAt)
+	inBackoff := time.Now().Before(d.retryOpenAt)
 	d.mu.Unlock()
 	if inBackoff {
 		return nil, err
@@ -144,13 +144,13 @@ func (d *Device) openSession() (*session, error) {
 	defer d.mu.Unlock()
 
 	d.openErr = err
-	d.retryAt = time.Now().Add(openBackoff)
+	d.retryOpenAt = time.Now().Add(openBackoff)
 	return nil, err
 }
 
 // A session is one process of hutong-sdf.
 type session struct {
-	process                   *exec.Cmd
+	cmd                       *exec.Cmd
 	requestPipe, responsePipe *os.File
 	timeout                   time.Duration
 }
@@ -170,19 +170,19 @@ func (d *Device) startProcess() (*session, error) {
 	defer childResponsePipe.Close()
 
 	// Vendors' libraries print their arguments, so the standard streams are discarded.
-	process := exec.Command(
+	cmd := exec.Command(
 		d.settings.Program,
 		fmt.Sprint("-short-decrypt=", d.settings.ShortDecrypt),
 		d.settings.Library,
 	)
-	process.ExtraFiles = []*os.File{childRequestPipe, childResponsePipe}
-	if err := process.Start(); err != nil {
+	cmd.ExtraFiles = []*os.File{childRequestPipe, childResponsePipe}
+	if err := cmd.Start(); err != nil {
 		requestPipe.Close()
 		responsePipe.Close()
 		return nil, err
 	}
 
-	return &session{process, requestPipe, responsePipe, d.timeout}, nil
+	return &session{cmd, requestPipe, responsePipe, d.timeout}, nil
 }
 
 func (s *session) call(request frame.Frame) ([]byte, error) {
@@ -214,8 +214,8 @@ func (s *session) call(request frame.Frame) ([]byte, error) {
 
 func (s *session) stop() {
 	s.requestPipe.Close()
-	killTimer := time.AfterFunc(stopGrace, func() { _ = s.process.Process.Kill() })
-	_ = s.process.Wait() // the failed call has reported the cause
+	killTimer := time.AfterFunc(stopGracePeriod, func() { _ = s.cmd.Process.Kill() })
+	_ = s.cmd.Wait() // the failed call has reported the cause
 	killTimer.Stop()
 	s.responsePipe.Close()
 }
