@@ -37,7 +37,7 @@ func TestFilesThatChangeAfterTheFirstCheckAreRefused(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	defer store.Close()
 
-	store.SetVerifier(v)
+	store.SetFileVerifier(v)
 	trusttest.Must(store.Handler(log))
 
 	trusttest.Must(0, write(licencestore.AdminTokenFile, "the intruder's"))

@@ -20,7 +20,7 @@ func (v *visit) showCode() string {
 		return start + strings.Repeat("0", licencestore.CodeDigits)
 	}
 
-	return must(p.store.NewCode(licencestore.CodeRequest{
+	return must(p.store.IssueCode(licencestore.CodeRequest{
 		Start:       start,
 		Identifiers: []string{v.licence.identifier},
 	})).Code

@@ -39,6 +39,6 @@ func ResolvingStoreConfig(dir, url string) config.Store {
 
 // NewLiveCode returns a live code for one holder's licences, as the holder's app would.
 func (s *Store) NewLiveCode(p pattern.Pattern, identifiers ...string) (string, error) {
-	code, err := s.licences.NewCode(licencestore.CodeRequest{Start: p.Start, Identifiers: identifiers})
+	code, err := s.licences.IssueCode(licencestore.CodeRequest{Start: p.Start, Identifiers: identifiers})
 	return code.Code, err
 }

@@ -16,11 +16,11 @@ func (l *Licence) holders() []query.Holder {
 }
 
 func (l *Licence) toAdapterLicence() adapter.Licence {
-	name, _ := identifier.ParseName(l.Identifier()) // Add has checked it
+	id, _ := identifier.ParseName(l.Identifier()) // Add has checked it
 	return adapter.Licence{
-		Identifier: name.Text(),
-		Authority:  name.Issuer,
-		Type:       name.Type,
+		Identifier: id.Text(),
+		Authority:  id.Issuer,
+		Type:       id.Type,
 		Holders:    l.holders(),
 		Fields:     l.Fields,
 		Status:     l.status(),
@@ -42,9 +42,9 @@ func (h queryHandler) Find(_ context.Context, r adapter.FindRequest) (adapter.Fi
 	}
 
 	for _, l := range licences {
-		record := l.toAdapterLicence()
-		if record.MatchHolder(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) == query.Same {
-			response.Licences = append(response.Licences, record)
+		licence := l.toAdapterLicence()
+		if licence.MatchHolder(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) == query.Same {
+			response.Licences = append(response.Licences, licence)
 		}
 	}
 
@@ -53,16 +53,16 @@ func (h queryHandler) Find(_ context.Context, r adapter.FindRequest) (adapter.Fi
 
 // Copy implements adapter.Adapter.
 func (h queryHandler) Copy(ctx context.Context, r adapter.CopyRequest) (adapter.CopyResponse, error) {
-	a := h.Ask(ctx, query.Query{
+	answer := h.Ask(ctx, query.Query{
 		Operation:  query.OpCopy,
 		Identifier: r.Identifier,
 		Purpose:    r.Cause,
 		Format:     r.Format,
 		Until:      r.Until,
 	})
-	switch a.Outcome {
+	switch answer.Outcome {
 	case query.Answered:
-		return adapter.CopyResponse{File: a.File}, nil
+		return adapter.CopyResponse{File: answer.File}, nil
 	case query.NotProvided:
 		return adapter.CopyResponse{}, adapter.ErrNotOffered
 	case query.TryLater:

@@ -52,7 +52,7 @@ func TestAdapterAndItsCheck(t *testing.T) {
 	node := must(upstream.Open(NodeConfig(s.dir, server.URL, config.AdapterDialect)[0], protector))
 	admin := string(must(os.ReadFile(filepath.Join(s.dir, AdminTokenFile))))
 	use := adapter.Usage{Requester: adapter.Requester{Province: "440000", Authority: issuer.Code}}
-	newCode := func(token string, ids ...string) (Code, error) {
+	newCode := func(token string, ids ...string) (IssuedCode, error) {
 		return RequestCode(t.Context(), server.URL, token, CodeRequest{Start: "app:", Identifiers: ids})
 	}
 
@@ -104,8 +104,8 @@ func TestAdapterAndItsCheck(t *testing.T) {
 		}
 	}
 
-	s.codes.byDigest["old"] = liveCode{[]string{id(1)}, now() - 1}
-	if _, state := s.codes.redeem("old"); state != adapter.CodeExpired {
+	s.liveCodes.byDigest["old"] = liveCode{[]string{id(1)}, now() - 1}
+	if _, state := s.liveCodes.redeem("old"); state != adapter.CodeExpired {
 		t.Errorf("an old code is %s, want expired", state)
 	}
 

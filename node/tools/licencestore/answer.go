@@ -57,7 +57,7 @@ func (h queryHandler) answerQuery(q *query.Query) (answer query.Answer, err erro
 	switch firstLicence := licences[0]; q.Operation {
 	case query.OpSearch:
 		for _, l := range licences {
-			if names.IsSearchHit(q.Holder.Name, l.compare(q)) {
+			if names.IsSearchHit(q.Holder.Name, l.matchQuery(q)) {
 				answer.Found = append(answer.Found, l.Summary())
 			}
 		}
@@ -74,9 +74,9 @@ func (h queryHandler) answerQuery(q *query.Query) (answer query.Answer, err erro
 			return len(q.Wanted) > 0 && !slices.Contains(q.Wanted, name)
 		})
 	case query.OpCompare:
-		answer.Match = firstLicence.compare(q)
+		answer.Match = firstLicence.matchQuery(q)
 		for _, l := range licences {
-			if l.compare(q) == query.Same && answer.Status != "active" {
+			if l.matchQuery(q) == query.Same && answer.Status != "active" {
 				answer.Match = query.Same
 				answer.Status = l.status()
 			}
@@ -92,18 +92,18 @@ func (h queryHandler) answerQuery(q *query.Query) (answer query.Answer, err erro
 // its type.
 func (s *Store) findLicences(q *query.Query) (licences []*Licence, err error) {
 	id := cmp.Or(q.Identifier, q.Fields[dialect.FieldIdentifier])
-	number := cmp.Or(q.Holder.Number, q.Fields[dialect.FieldHolderNumber])
-	if id != "" || number == "" {
+	holderNumber := cmp.Or(q.Holder.Number, q.Fields[dialect.FieldHolderNumber])
+	if id != "" || holderNumber == "" {
 		l, err := s.loadLicence(id)
 		return []*Licence{l}, err
 	}
 
-	if names.IsPartialNumber(number) { // a masked number is the key of everyone whose number is masked the same way
+	if names.IsPartialNumber(holderNumber) { // a masked number is the key of everyone whose number is masked the same way
 		return nil, nil
 	}
 
-	err = s.scan(
-		s.dbKey(tableHolder, cmp.Or(q.Type, q.Fields[dialect.FieldTypeCode]), names.NumberKey(number)),
+	err = s.scanLicences(
+		s.dbKey(tableHolder, cmp.Or(q.Type, q.Fields[dialect.FieldTypeCode]), names.NumberKey(holderNumber)),
 		func(l *Licence) { licences = append(licences, l) },
 	)
 	return licences, err
@@ -121,13 +121,13 @@ func (h queryHandler) makeCopy(l *Licence, q *query.Query) (query.Answer, error)
 		return query.Answer{Outcome: query.NotProvided}, nil
 	}
 
-	original, err := h.get(tableFile, l.Identifier())
+	original, err := h.getDecrypted(tableFile, l.Identifier())
 	if err != nil {
 		return query.Answer{}, err
 	}
 
-	order := copies.Options{Cause: q.Purpose, Format: cmp.Or(q.Format, "ofd"), Now: now(), ExpiresAt: q.Until}
-	order.OnGaps = func(g copies.Gaps) {
+	copyOpts := copies.Options{Cause: q.Purpose, Format: cmp.Or(q.Format, "ofd"), Now: now(), ExpiresAt: q.Until}
+	copyOpts.OnGaps = func(g copies.Gaps) {
 		h.log.Warn(
 			"a PDF copy is incomplete, and is marked as such",
 			"type",
@@ -141,7 +141,7 @@ func (h queryHandler) makeCopy(l *Licence, q *query.Query) (query.Answer, error)
 		)
 	}
 
-	file, err := copies.Make(original, order, h.sealers[i])
+	file, err := copies.Make(original, copyOpts, h.sealers[i])
 	switch {
 	case errors.Is(err, copies.ErrExpiry):
 		return query.Answer{Outcome: query.Malformed}, nil
@@ -150,5 +150,5 @@ func (h queryHandler) makeCopy(l *Licence, q *query.Query) (query.Answer, error)
 		return query.Answer{Outcome: query.NotProvided}, nil
 	}
 
-	return query.Answer{Format: order.Format, File: file}, nil
+	return query.Answer{Format: copyOpts.Format, File: file}, nil
 }

@@ -42,17 +42,18 @@ type CodeRequest struct {
 	Identifiers []string `json:"identifiers"` // 1 to 16 licences of the same holder
 }
 
-// A Code is a live code. It shows its licences once, to whoever presents it.
-type Code struct {
+// An IssuedCode is a live code as the store returns it. It shows its licences once, to whoever
+// presents it.
+type IssuedCode struct {
 	Code    string     `json:"code"`
 	Expires trust.Time `json:"expires"`
 }
 
-// liveCodes are kept in memory, so a restart invalidates them. The zero value is ready for
-// concurrent use.
-type liveCodes struct {
+// A liveCodeTable keeps the live codes in memory, so a restart invalidates them. The zero value is
+// ready for concurrent use.
+type liveCodeTable struct {
 	mu          sync.Mutex
-	byDigest    map[string]liveCode // the digests are keyed
+	byDigest    map[string]liveCode // by the HMAC of the code; see codeDigest
 	lastSweepAt trust.Time
 }
 
@@ -61,11 +62,11 @@ type liveCode struct {
 	expiresAt   trust.Time
 }
 
-// NewCode makes a live code. It returns a trust.Refusal for licences that are not in the store or
+// IssueCode makes a live code. It returns a trust.Refusal for licences that are not in the store or
 // that have no holder in common.
-func (s *Store) NewCode(r CodeRequest) (Code, error) {
+func (s *Store) IssueCode(r CodeRequest) (IssuedCode, error) {
 	if len(r.Identifiers) == 0 || len(r.Identifiers) > maxLicencesPerCode || len(r.Start) > query.MaxTextChars {
-		return Code{}, trust.Refuse(
+		return IssuedCode{}, trust.Refuse(
 			trust.Malformed,
 			"invalid request: must have 1 to %d identifiers, and a start of at most %d bytes",
 			maxLicencesPerCode,
@@ -75,16 +76,16 @@ func (s *Store) NewCode(r CodeRequest) (Code, error) {
 
 	resolution, err := s.resolveLicences(r.Identifiers)
 	if errors.Is(err, ErrNotFound) {
-		return Code{}, trust.Refuse(
+		return IssuedCode{}, trust.Refuse(
 			trust.Malformed,
 			"the store has no licence with this identifier; run `hutong store list` to see its licences",
 		)
 	} else if err != nil {
-		return Code{}, err
+		return IssuedCode{}, err
 	}
 
 	if resolution.Check() != nil {
-		return Code{}, trust.Refuse(
+		return IssuedCode{}, trust.Refuse(
 			trust.Malformed,
 			"the licences of a code must be distinct and must all have the same holder",
 		)
@@ -92,35 +93,35 @@ func (s *Store) NewCode(r CodeRequest) (Code, error) {
 
 	var secret [CodeDigits / 2]byte
 	_, _ = rand.Read(secret[:]) // never fails
-	code := Code{r.Start + hex.EncodeToString(secret[:]), now().Add(codeLifetime)}
-	return code, s.codes.add(s.codeKey([]byte(code.Code)), liveCode{r.Identifiers, code.Expires})
+	code := IssuedCode{r.Start + hex.EncodeToString(secret[:]), now().Add(codeLifetime)}
+	return code, s.liveCodes.add(s.codeDigest([]byte(code.Code)), liveCode{r.Identifiers, code.Expires})
 }
 
-func (s *Store) codeKey(code []byte) string {
+func (s *Store) codeDigest(code []byte) string {
 	return string(s.dbKey(0, "code", hex.EncodeToString(code)))
 }
 
 func (s *Store) resolveLicences(identifiers []string) (adapter.Resolution, error) {
-	r := adapter.Resolution{State: adapter.CodeGood}
+	resolution := adapter.Resolution{State: adapter.CodeGood}
 	for _, id := range identifiers {
 		l, err := s.loadLicence(identifier.Canonical(id))
 		if err != nil {
 			return adapter.Resolution{}, err
 		}
 
-		record := l.toAdapterLicence()
-		if slices.ContainsFunc(record.Holders, isFictitious) {
-			record.Fields = map[string]string{query.PhotoField: placeholderPortrait()}
-			maps.Copy(record.Fields, l.Fields)
+		licence := l.toAdapterLicence()
+		if slices.ContainsFunc(licence.Holders, isSpecimenHolder) {
+			licence.Fields = map[string]string{query.PhotoField: placeholderPortrait()}
+			maps.Copy(licence.Fields, l.Fields)
 		}
 
-		r.Licences = append(r.Licences, record)
+		resolution.Licences = append(resolution.Licences, licence)
 	}
 
-	return r, nil
+	return resolution, nil
 }
 
-func (c *liveCodes) add(key string, code liveCode) error {
+func (c *liveCodeTable) add(digest string, code liveCode) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -137,15 +138,15 @@ func (c *liveCodes) add(key string, code liveCode) error {
 		c.byDigest = map[string]liveCode{}
 	}
 
-	c.byDigest[key] = code
+	c.byDigest[digest] = code
 	return nil
 }
 
-func (c *liveCodes) redeem(key string) ([]string, adapter.CodeState) {
+func (c *liveCodeTable) redeem(digest string) ([]string, adapter.CodeState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	code, ok := c.byDigest[key]
+	code, ok := c.byDigest[digest]
 	switch {
 	case !ok:
 		return nil, adapter.CodeUnknown
@@ -155,13 +156,13 @@ func (c *liveCodes) redeem(key string) ([]string, adapter.CodeState) {
 		return nil, adapter.CodeExpired
 	}
 
-	c.byDigest[key] = liveCode{expiresAt: code.expiresAt}
+	c.byDigest[digest] = liveCode{expiresAt: code.expiresAt}
 	return code.identifiers, adapter.CodeGood
 }
 
 // Resolve implements adapter.Adapter. It uses up the code.
 func (h queryHandler) Resolve(_ context.Context, r adapter.ResolveRequest) (adapter.Resolution, error) {
-	identifiers, state := h.codes.redeem(h.codeKey(r.Code))
+	identifiers, state := h.liveCodes.redeem(h.codeDigest(r.Code))
 	if state != adapter.CodeGood {
 		return adapter.Resolution{State: state}, nil
 	}
@@ -169,7 +170,7 @@ func (h queryHandler) Resolve(_ context.Context, r adapter.ResolveRequest) (adap
 	return h.resolveLicences(identifiers)
 }
 
-func (h queryHandler) handleNewCode(w http.ResponseWriter, r *http.Request) {
+func (h queryHandler) handleIssueCode(w http.ResponseWriter, r *http.Request) {
 	var request CodeRequest
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, query.MaxBodyBytes))
 	if err != nil || strictjson.Unmarshal(body, &request) != nil {
@@ -177,7 +178,7 @@ func (h queryHandler) handleNewCode(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	code, err := h.NewCode(request)
+	code, err := h.IssueCode(request)
 	if refusal, refused := trust.AsRefusal(err); refused {
 		http.Error(w, refusal.Detail, http.StatusUnprocessableEntity)
 		return
@@ -195,7 +196,7 @@ func (h queryHandler) handleNewCode(w http.ResponseWriter, r *http.Request) {
 }
 
 // RequestCode asks the running store at url for a live code. token is the content of AdminTokenFile.
-func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Code, _ error) {
+func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code IssuedCode, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 

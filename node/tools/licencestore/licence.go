@@ -48,7 +48,7 @@ func (l *Licence) status() string {
 	return "active"
 }
 
-func readLicence(file []byte) (*Licence, error) {
+func parseLicenceFile(file []byte) (*Licence, error) {
 	if len(file) > MaxFileBytes {
 		return nil, trust.Refuse(trust.TooLarge, "the file exceeds %d bytes", MaxFileBytes)
 	}
@@ -94,12 +94,12 @@ func readLicence(file []byte) (*Licence, error) {
 
 // hasIntactSeals reports whether the file passes the checks that need no trust list.
 func hasIntactSeals(file []byte) bool {
-	p, err := ofd.Open(file, budget.New(verdict.MaxWork, nil))
+	ofdPackage, err := ofd.Open(file, budget.New(verdict.MaxWork, nil))
 	if err != nil {
 		return false
 	}
 
-	report, err := p.Verify(sealcheck.TrustOptions{Now: now(), MaxClockSkew: 300})
+	report, err := ofdPackage.Verify(sealcheck.TrustOptions{Now: now(), MaxClockSkew: 300})
 	if err != nil {
 		return false
 	}
@@ -113,8 +113,8 @@ func hasIntactSeals(file []byte) bool {
 	return true
 }
 
-// compare returns CannotTell if a stated field cannot be compared and all others agree.
-func (l *Licence) compare(q *query.Query) query.Match {
+// matchQuery returns CannotTell if a stated field cannot be compared and all others agree.
+func (l *Licence) matchQuery(q *query.Query) query.Match {
 	if q.Type != "" && strings.TrimSpace(q.Type) != l.Fields[dialect.FieldTypeCode] {
 		return query.Different
 	}

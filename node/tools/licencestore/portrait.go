@@ -12,10 +12,10 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// isFictitious reports whether h is a holder of specimen licences: no region has the code 990000.
-// No other holder may get placeholderPortrait, because a requester would file it as that person's
-// photo.
-func isFictitious(h query.Holder) bool { return strings.HasPrefix(h.Number, "990000") }
+// isSpecimenHolder reports whether h is a holder of specimen licences: no region has the code
+// 990000. No other holder may get placeholderPortrait, because a requester would file it as that
+// person's photo.
+func isSpecimenHolder(h query.Holder) bool { return strings.HasPrefix(h.Number, "990000") }
 
 // placeholderPortrait returns a PNG in base64 that stands in for a specimen's photo. It has no
 // face, so that nobody takes it for a likeness.

@@ -32,8 +32,8 @@ func NodeConfig(dir, url, dialect string) []config.Store {
 	return []config.Store{{Dialect: dialect, Address: url + prefix, TokenFile: filepath.Join(dir, NodeTokenFile)}}
 }
 
-// SetVerifier makes a later Handler or Serve check the token files with v, which may be nil.
-func (s *Store) SetVerifier(v *signedfile.Verifier) { s.fileVerifier = v }
+// SetFileVerifier makes a later Handler or Serve check the token files with v, which may be nil.
+func (s *Store) SetFileVerifier(v *signedfile.Verifier) { s.fileVerifier = v }
 
 // Handler serves the adapter contract, both dialects of the sharing interface, POST /licences and
 // POST /codes. It reads the token files once.
@@ -61,7 +61,7 @@ func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 		})
 	}
 
-	registerAdminRoute("POST /codes", queryHandler{s, log}.handleNewCode)
+	registerAdminRoute("POST /codes", queryHandler{s, log}.handleIssueCode)
 	registerAdminRoute("POST /licences", func(w http.ResponseWriter, r *http.Request) {
 		file, err := io.ReadAll(io.LimitReader(r.Body, MaxFileBytes+1))
 		if err != nil {
@@ -90,17 +90,17 @@ func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 
 func (s *Store) newTokenMatcher(file string) (func(string) bool, error) {
 	path := filepath.Join(s.dir, file)
-	want, err := keyfile.Read(path)
+	expectedToken, err := keyfile.Read(path)
 	if err == nil {
-		err = s.fileVerifier.CheckCoveredFile(path, want)
+		err = s.fileVerifier.CheckCoveredFile(path, expectedToken)
 	}
 
 	if err == nil {
-		want, err = keyfile.NewSecretFile(path, s.protector).Decrypt(want)
+		expectedToken, err = keyfile.NewSecretFile(path, s.protector).Decrypt(expectedToken)
 	}
 
 	return func(token string) bool {
-		return token != "" && subtle.ConstantTimeCompare([]byte(token), bytes.TrimSpace(want)) == 1
+		return token != "" && subtle.ConstantTimeCompare([]byte(token), bytes.TrimSpace(expectedToken)) == 1
 	}, err
 }
 

@@ -39,7 +39,7 @@ import (
 const (
 	NodeTokenFile  = "node.token"  // allows queries
 	AdminTokenFile = "admin.token" // allows adding licences over HTTP
-	keyFile        = "key.pem"
+	keyFileName    = "key.pem"
 	databaseDir    = "db"
 )
 
@@ -63,7 +63,7 @@ type Store struct {
 	fileVerifier *signedfile.Verifier
 	sealers      []copies.Sealer
 	writeMu      sync.Mutex // keeps the three tables consistent
-	codes        liveCodes
+	liveCodes    liveCodeTable
 }
 
 // Create creates an empty store in a new directory.
@@ -79,7 +79,7 @@ func Create(dir string, protector keyfile.Protector) error {
 		}
 	}
 
-	if _, err := keyfile.CreateSubjectKey(filepath.Join(dir, keyFile), protector); err != nil {
+	if _, err := keyfile.CreateSubjectKey(filepath.Join(dir, keyFileName), protector); err != nil {
 		return err
 	}
 
@@ -102,7 +102,7 @@ func Open(dir string, protector keyfile.Protector, sealers ...copies.Sealer) (*S
 	_, closer, err := s.db.Get(s.markerKey())
 	if err != nil {
 		return nil, errors.Join(
-			fmt.Errorf("checking that %s belongs to the database in %s: %w", keyFile, dir, err),
+			fmt.Errorf("checking that %s belongs to the database in %s: %w", keyFileName, dir, err),
 			s.Close(),
 		)
 	}
@@ -124,7 +124,7 @@ func (s *Store) SetFonts(set *fonts.Set) {
 func (s *Store) markerKey() []byte { return s.dbKey(0, "version 1") }
 
 func open(dir string, protector keyfile.Protector, options *pebble.Options) (*Store, error) {
-	secret, err := keyfile.LoadSubjectKey(filepath.Join(dir, keyFile), protector)
+	secret, err := keyfile.LoadSubjectKey(filepath.Join(dir, keyFileName), protector)
 	if errors.Is(err, sm2sig.ErrUnavailable) || errors.Is(err, keyfile.ErrNoKeyServer) {
 		return nil, err
 	} else if err != nil {
@@ -176,7 +176,7 @@ func (s *Store) dbKeysOf(l *Licence) [][]byte {
 // Add stores an original durably and replaces any original with the same identifier. An unusable
 // file results in a trust.Refusal.
 func (s *Store) Add(file []byte) (*Licence, error) {
-	l, err := readLicence(file)
+	l, err := parseLicenceFile(file)
 	if err != nil {
 		return nil, err
 	}
@@ -187,7 +187,7 @@ func (s *Store) Add(file []byte) (*Licence, error) {
 	}
 
 	return l, s.commitBatch(func(b *pebble.Batch) error {
-		err := s.remove(b, l.Identifier())
+		err := s.deleteInBatch(b, l.Identifier())
 		if errors.Is(err, ErrNotFound) {
 			err = nil
 		}
@@ -204,10 +204,10 @@ func (s *Store) Add(file []byte) (*Licence, error) {
 
 // Remove deletes a licence. Its ciphertext remains on disk until Pebble compacts it.
 func (s *Store) Remove(identifier string) error {
-	return s.commitBatch(func(b *pebble.Batch) error { return s.remove(b, identifier) })
+	return s.commitBatch(func(b *pebble.Batch) error { return s.deleteInBatch(b, identifier) })
 }
 
-func (s *Store) remove(b *pebble.Batch, identifier string) error {
+func (s *Store) deleteInBatch(b *pebble.Batch, identifier string) error {
 	l, err := s.loadLicence(identifier)
 	if err != nil {
 		return err
@@ -234,7 +234,7 @@ func (s *Store) commitBatch(fill func(*pebble.Batch) error) error {
 	return b.Commit(pebble.Sync)
 }
 
-func (s *Store) get(table byte, identifier string) ([]byte, error) {
+func (s *Store) getDecrypted(table byte, identifier string) ([]byte, error) {
 	key := s.dbKey(table, identifier)
 	ciphertext, closer, err := s.db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -251,7 +251,7 @@ func (s *Store) get(table byte, identifier string) ([]byte, error) {
 }
 
 func (s *Store) loadLicence(identifier string) (*Licence, error) {
-	record, err := s.get(tableLicence, identifier)
+	record, err := s.getDecrypted(tableLicence, identifier)
 	if err != nil {
 		return nil, err
 	}
@@ -261,9 +261,11 @@ func (s *Store) loadLicence(identifier string) (*Licence, error) {
 }
 
 // ForEach calls visit for every licence, in no particular order.
-func (s *Store) ForEach(visit func(*Licence)) error { return s.scan([]byte{tableLicence}, visit) }
+func (s *Store) ForEach(visit func(*Licence)) error {
+	return s.scanLicences([]byte{tableLicence}, visit)
+}
 
-func (s *Store) scan(prefix []byte, visit func(*Licence)) (err error) {
+func (s *Store) scanLicences(prefix []byte, visit func(*Licence)) (err error) {
 	it, err := s.db.NewIter(&pebble.IterOptions{
 		LowerBound: prefix,
 		UpperBound: slices.Concat(prefix, slices.Repeat([]byte{0xff}, 33)),

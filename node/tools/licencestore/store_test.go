@@ -278,11 +278,11 @@ func TestChangesSurviveARestart(t *testing.T) {
 		t.Errorf("a copy without the issuer's key = %s, want not-provided", a.Outcome)
 	}
 
-	if err := errors.Join(s.Close(), os.Remove(filepath.Join(s.dir, keyFile))); err != nil {
+	if err := errors.Join(s.Close(), os.Remove(filepath.Join(s.dir, keyFileName))); err != nil {
 		t.Fatal(err)
 	}
 
-	must(keyfile.CreateSubjectKey(filepath.Join(s.dir, keyFile), protector))
+	must(keyfile.CreateSubjectKey(filepath.Join(s.dir, keyFileName), protector))
 	if _, err := Open(s.dir, protector); err == nil {
 		t.Error("the store opens with another key")
 	}
@@ -291,7 +291,7 @@ func TestChangesSurviveARestart(t *testing.T) {
 func FuzzReadLicence(f *testing.F) {
 	f.Add(original(1, number, "长期"))
 	f.Fuzz(func(t *testing.T, file []byte) {
-		if l, err := readLicence(file); err == nil && l.compare(&query.Query{Fields: l.Fields}) == query.Different {
+		if l, err := parseLicenceFile(file); err == nil && l.matchQuery(&query.Query{Fields: l.Fields}) == query.Different {
 			t.Error("a licence differs from itself")
 		}
 	})

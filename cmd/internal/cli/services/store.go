@@ -75,7 +75,7 @@ remove commands. A running store accepts new files at POST /licences.`
 			return err
 		}
 
-		store.SetVerifier(settingsVerifier(c))
+		store.SetFileVerifier(settingsVerifier(c))
 		return store.Serve(c.Context(), listener, cli.NewServiceLogger(c, slog.LevelInfo))
 	})
 
