@@ -62,7 +62,7 @@ func New(cfg Config) (*Adapter, error) {
 	}
 
 	transport := outbound.NewTransport(outbound.Config{IdleTimeout: idleTimeout})
-	return &Adapter{cfg: cfg, session: session{lock: make(chan struct{}, 1)}, transport: transport}, nil
+	return &Adapter{cfg: cfg, session: session{lockCh: make(chan struct{}, 1)}, transport: transport}, nil
 }
 
 // Find searches by holder or by local number, using license/auth. The store does not support
@@ -109,7 +109,7 @@ func (a *Adapter) Find(ctx context.Context, req adapter.FindRequest) (adapter.Fi
 }
 
 // fetchRecords returns the records from all pages of the result. It never returns a partial result.
-func (a *Adapter) fetchRecords(ctx context.Context, r *adapter.FindRequest) (allRecords []record, _ error) {
+func (a *Adapter) fetchRecords(ctx context.Context, r *adapter.FindRequest) (allRecords []licenceRecord, _ error) {
 	request := map[string]any{
 		"service_item_code": r.Matter.Code,
 		"service_item_name": r.Matter.Name,
@@ -125,10 +125,10 @@ func (a *Adapter) fetchRecords(ctx context.Context, r *adapter.FindRequest) (all
 
 	for page := 1; ; page++ {
 		request["page_index"] = page
-		var pageRecords []record
-		resp, err := a.call(ctx, "license/auth", url.Values{}, request)
+		var pageRecords []licenceRecord
+		resp, err := a.callWithToken(ctx, "license/auth", url.Values{}, request)
 		if err == nil {
-			err = resp.decode(&pageRecords)
+			err = resp.decodeData(&pageRecords)
 		}
 
 		if err != nil {
@@ -154,7 +154,7 @@ func (a *Adapter) Resolve(ctx context.Context, r adapter.ResolveRequest) (adapte
 		return adapter.Resolution{State: adapter.CodeUnknown}, nil
 	}
 
-	resp, err := a.call(ctx, "license/get_license", url.Values{"auth_code": {code}}, nil)
+	resp, err := a.callWithToken(ctx, "license/get_license", url.Values{"auth_code": {code}}, nil)
 	switch {
 	case err != nil:
 		return adapter.Resolution{}, err
@@ -167,8 +167,8 @@ func (a *Adapter) Resolve(ctx context.Context, r adapter.ResolveRequest) (adapte
 		return adapter.Resolution{State: adapter.CodeExpired}, nil
 	}
 
-	var rec record
-	if err := resp.decode(&rec); err != nil {
+	var rec licenceRecord
+	if err := resp.decodeData(&rec); err != nil {
 		return adapter.Resolution{}, err
 	}
 

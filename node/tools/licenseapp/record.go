@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// A record is a licence in the store's format.
-type record struct {
+// A licenceRecord is a licence in the store's format.
+type licenceRecord struct {
 	Code       string `json:"license_code"`
 	ItemCode   string `json:"license_item_code"`
 	Status     string `json:"license_status"`
@@ -34,7 +34,7 @@ type record struct {
 
 // toLicence converts a record. The licence has an identifier only if the record's fields contain
 // one.
-func (a *Adapter) toLicence(r record) (licence adapter.Licence, err error) {
+func (a *Adapter) toLicence(r licenceRecord) (licence adapter.Licence, err error) {
 	licence = adapter.Licence{
 		LocalNumber: strings.TrimSpace(r.Code),
 		Type:        a.cfg.Types[r.ItemCode],
@@ -64,7 +64,7 @@ func (a *Adapter) toLicence(r record) (licence adapter.Licence, err error) {
 
 // parseFields parses data_fields, which is an object or a list of {name, value}. Unreadable fields
 // are an error, because they could hide the identifier.
-func (r *record) parseFields() (map[string]string, error) {
+func (r *licenceRecord) parseFields() (map[string]string, error) {
 	var list []struct {
 		Name  string
 		Value json.RawMessage
@@ -100,10 +100,10 @@ func (r *record) parseFields() (map[string]string, error) {
 	return fields, nil
 }
 
-// numberTypes translates the store's types of a holder's number into those of GB/T 36903.
-var numberTypes = map[string]string{"10": "111", "49": "001"}
+// standardNumberTypes translates the store's types of a holder's number into those of GB/T 36903.
+var standardNumberTypes = map[string]string{"10": "111", "49": "001"}
 
-func (r *record) parseHolders() (holders []query.Holder, _ error) {
+func (r *licenceRecord) parseHolders() (holders []query.Holder, _ error) {
 	split := func(text string) []string { return strings.Split(strings.ReplaceAll(text, "，", ","), ",") }
 	names := split(r.HolderNames)
 	types := split(r.HolderTypes)
@@ -121,7 +121,7 @@ func (r *record) parseHolders() (holders []query.Holder, _ error) {
 		holders = append(holders, query.Holder{
 			Name:       strings.TrimSpace(names[i]),
 			Number:     strings.TrimSpace(numbers[i]),
-			NumberType: cmp.Or(numberTypes[numberType], numberType),
+			NumberType: cmp.Or(standardNumberTypes[numberType], numberType),
 		})
 	}
 
@@ -129,7 +129,7 @@ func (r *record) parseHolders() (holders []query.Holder, _ error) {
 }
 
 // status translates the store's status. The node checks the validity dates itself.
-func (r *record) status() string {
+func (r *licenceRecord) status() string {
 	switch r.Status {
 	case "ISSUED":
 		return query.StatusActive

@@ -29,8 +29,8 @@ const (
 	loginBackoff = 10 * time.Second
 )
 
-// An envelope is the structure that all of the store's responses share.
-type envelope struct {
+// A responseEnvelope is the structure that all of the store's responses share.
+type responseEnvelope struct {
 	Ack    string `json:"ack_code"`
 	Errors []struct {
 		Code    any    `json:"code"`
@@ -47,11 +47,11 @@ func invalidFieldError(field string) error {
 	return fmt.Errorf("%w: the licence store returned an invalid %s", adapter.ErrBadResponse, field)
 }
 
-func (e *envelope) succeeded() bool { return e.Ack == "SUCCESS" && len(e.Errors) == 0 }
+func (e *responseEnvelope) succeeded() bool { return e.Ack == "SUCCESS" && len(e.Errors) == 0 }
 
 // hasErrorContaining reports whether any error in the response contains one of the words, which
 // must be in lower case.
-func (e *envelope) hasErrorContaining(words ...string) bool {
+func (e *responseEnvelope) hasErrorContaining(words ...string) bool {
 	for _, failure := range e.Errors {
 		text := strings.ToLower(fmt.Sprint(failure.Code, " ", failure.Message))
 		if slices.ContainsFunc(words, func(word string) bool { return strings.Contains(text, word) }) {
@@ -62,12 +62,12 @@ func (e *envelope) hasErrorContaining(words ...string) bool {
 	return false
 }
 
-func (e *envelope) decode(data any) error {
+func (e *responseEnvelope) decodeData(dst any) error {
 	if !e.succeeded() {
 		return adapter.ErrRefused
 	}
 
-	if len(e.Data) > 0 && json.Unmarshal(e.Data, data) != nil {
+	if len(e.Data) > 0 && json.Unmarshal(e.Data, dst) != nil {
 		return invalidFieldError("data")
 	}
 
@@ -77,7 +77,7 @@ func (e *envelope) decode(data any) error {
 // A session holds the store's access token. A goroutine must acquire the lock, by sending to it,
 // before it uses the other fields.
 type session struct {
-	lock      chan struct{}
+	lockCh    chan struct{}
 	token     string
 	loginErr  error
 	expiresAt time.Time // when the token or the cached error expires
@@ -87,8 +87,8 @@ type session struct {
 func (a *Adapter) acquireToken(ctx context.Context, staleToken string) (string, error) {
 	s := &a.session
 	select {
-	case s.lock <- struct{}{}:
-		defer func() { <-s.lock }()
+	case s.lockCh <- struct{}{}:
+		defer func() { <-s.lockCh }()
 	case <-ctx.Done():
 		return "", ctx.Err()
 	}
@@ -112,9 +112,9 @@ func (a *Adapter) acquireToken(ctx context.Context, staleToken string) (string, 
 	return s.token, err
 }
 
-// call sends an authenticated request. It retries once if the store refuses the token, because the
-// request has then had no effect.
-func (a *Adapter) call(ctx context.Context, path string, query url.Values, body any) (resp envelope, err error) {
+// callWithToken sends an authenticated request. It retries once if the store refuses the token,
+// because the request has then had no effect.
+func (a *Adapter) callWithToken(ctx context.Context, path string, query url.Values, body any) (resp responseEnvelope, err error) {
 	var token string
 	for range 2 {
 		if token, err = a.acquireToken(ctx, token); err != nil {
@@ -132,7 +132,7 @@ func (a *Adapter) call(ctx context.Context, path string, query url.Values, body 
 }
 
 // send makes a POST request with body, or a GET request if body is nil.
-func (a *Adapter) send(ctx context.Context, path string, query url.Values, body any) (result envelope, _ error) {
+func (a *Adapter) send(ctx context.Context, path string, query url.Values, body any) (result responseEnvelope, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
@@ -167,7 +167,7 @@ func (a *Adapter) send(ctx context.Context, path string, query url.Values, body 
 	case err != nil: // err may quote the response
 		return result, errors.New("the licence store's certificate or response is invalid")
 	case response.StatusCode == http.StatusUnauthorized:
-		return envelope{unauthorized: true}, nil
+		return responseEnvelope{unauthorized: true}, nil
 	case response.StatusCode >= 500 || response.StatusCode == http.StatusTooManyRequests:
 		return result, fmt.Errorf("HTTP status %d", response.StatusCode)
 	}
@@ -177,7 +177,7 @@ func (a *Adapter) send(ctx context.Context, path string, query url.Values, body 
 	case reader.Err != nil: // encoding/json would replace the bytes
 		return result, invalidFieldError("charset")
 	case json.Unmarshal([]byte(text), &result) != nil || result.Ack == "":
-		return envelope{}, invalidFieldError("ack_code")
+		return responseEnvelope{}, invalidFieldError("ack_code")
 	}
 
 	// A message may quote the code, and whoever sent the code must not be able to influence how the
