@@ -117,34 +117,34 @@ func (x *extractor) visit(n ast.Node) bool {
 }
 
 func (x *extractor) visitCall(call *ast.CallExpr) {
-	name := types.ExprString(call.Fun)
+	funcName := types.ExprString(call.Fun)
 	args := call.Args
 	ast.Inspect(call.Fun, x.visit)
 	switch {
-	case len(args) == 0 || machineFuncPattern.MatchString(name):
+	case len(args) == 0 || machineFuncPattern.MatchString(funcName):
 		return
-	case name == "Command" || name == "cli.Command": // the first argument is the command's syntax
+	case funcName == "Command" || funcName == "cli.Command": // the first argument is the command's syntax
 		args = args[1:]
-	case logFuncPattern.MatchString(name):
+	case logFuncPattern.MatchString(funcName):
 		x.addMessages(call, []string{x.toFormatString(args[0])}, true, " (log)")
 		args = args[1:]
 	}
 
 	path := x.fileSet.File(call.Pos()).Name()
-	isBilingual := bilingualFuncPattern.MatchString(name) && bilingualPathPattern.MatchString(path)
-	if isBilingual || slices.ContainsFunc(args, isMetric) {
+	isBilingual := bilingualFuncPattern.MatchString(funcName) && bilingualPathPattern.MatchString(path)
+	if isBilingual || slices.ContainsFunc(args, isMetricName) {
 		return
 	}
 
 	// Help is looked up as a whole, so concatenated texts are left to TestHelpInChinese.
-	if flagFuncPattern.MatchString(name) {
+	if flagFuncPattern.MatchString(funcName) {
 		args = slices.DeleteFunc(slices.Clone(args), func(arg ast.Expr) bool {
 			_, isConcat := arg.(*ast.BinaryExpr)
 			return isConcat
 		})
 	}
 
-	isPrinted := printFuncPattern.MatchString(name)
+	isPrinted := printFuncPattern.MatchString(funcName)
 	for _, arg := range args {
 		x.addMessages(arg, strings.Split(x.toFormatString(arg), "\n"), isPrinted, "")
 	}
@@ -165,7 +165,7 @@ func (x *extractor) toFormatString(e ast.Expr) string {
 	return "%s"
 }
 
-func (x *extractor) addMessages(n ast.Node, parts []string, isPrinted bool, note string) {
+func (x *extractor) addMessages(n ast.Node, parts []string, isPrinted bool, locationSuffix string) {
 	for _, part := range parts {
 		key := i18n.CatalogueKey(part)
 		if !isPrinted && !strings.Contains(key, " ") {
@@ -176,7 +176,7 @@ func (x *extractor) addMessages(n ast.Node, parts []string, isPrinted bool, note
 		if wordPattern.MatchString(plainText) && !nonProsePattern.MatchString(key) &&
 			!chinesePattern.MatchString(plainText) {
 			pos := x.fileSet.Position(n.Pos())
-			x.messages = append(x.messages, message{key, fmt.Sprintf("%s:%d%s", pos.Filename, pos.Line, note)})
+			x.messages = append(x.messages, message{key, fmt.Sprintf("%s:%d%s", pos.Filename, pos.Line, locationSuffix)})
 		}
 	}
 }
@@ -197,4 +197,4 @@ func literalValue(e ast.Expr) (value string) {
 
 func isChinese(e ast.Expr) bool { return chinesePattern.MatchString(literalValue(e)) }
 
-func isMetric(e ast.Expr) bool { return strings.HasPrefix(literalValue(e), "hutong_") }
+func isMetricName(e ast.Expr) bool { return strings.HasPrefix(literalValue(e), "hutong_") }
