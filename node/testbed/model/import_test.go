@@ -69,7 +69,7 @@ func (w *world) planImport(n *member, a *authority, rows ...*statusimport.Row) (
 		return nil, err
 	}
 
-	planner := statusimport.Planner{Node: node, Token: a.Token, Authority: a.Code, Doubts: doubts}
+	planner := statusimport.Planner{Client: node, Token: a.Token, Authority: a.Code, DoubtsByKey: doubts}
 	changes, _, err := planner.Plan(ctx, rows)
 	return changes, err
 }

@@ -15,12 +15,12 @@ func doubtKey(kind string, subject trust.Subject) string { return kind + subject
 // and then by subject. Errors are those of the client.
 func ReadDoubts(
 	ctx context.Context,
-	node *client.Client,
+	nodeClient *client.Client,
 	token string,
 	province trust.Province,
 	authority string,
 ) (map[string]api.Change, error) {
-	feed := client.Feed{Client: node, Token: token, Province: province, OnlyInDoubt: true}
+	feed := client.Feed{Client: nodeClient, Token: token, Province: province, OnlyInDoubt: true}
 	doubts := map[string]api.Change{}
 	var err error
 	for page := (api.ChangePage{More: true}); page.More; {

@@ -32,11 +32,11 @@ type Row struct {
 
 // A Planner compares rows with an authority's status log.
 type Planner struct {
-	Node      *client.Client
-	Token     string                              // the authority's token
-	Authority string                              // the authority's code
-	Doubts    map[string]api.Change               // the result of ReadDoubts; if it is nil, no doubt is settled
-	Progress  func(checkedRows, totalRows uint64) // may be nil
+	Client      *client.Client
+	Token       string                              // the authority's token
+	Authority   string                              // the authority's code
+	DoubtsByKey map[string]api.Change               // the result of ReadDoubts; if it is nil, no doubt is settled
+	OnProgress  func(checkedRows, totalRows uint64) // may be nil
 }
 
 // Plan returns the rows to send, and the number of rows that the log already has. It sets Err in the
@@ -55,13 +55,13 @@ func (p *Planner) previewRows(ctx context.Context, rows []*Row) error {
 	for len(pendingRows) > 0 {
 		// The node counts an event for each version of an identifier.
 		request := api.Events{Authority: p.Authority}
-		for i, size := 0, 0; i < len(pendingRows) && size < maxPreviewEvents; i++ {
+		for i, eventCount := 0, 0; i < len(pendingRows) && eventCount < maxPreviewEvents; i++ {
 			request.Events = append(request.Events, pendingRows[i].toAPIEvent())
-			size += max(statement.LicenceVersion(pendingRows[i].Identifier), 1)
+			eventCount += max(statement.LicenceVersion(pendingRows[i].Identifier), 1)
 		}
 
 		previews, err := client.RetryWhileBusy(ctx, func() ([]api.EventPreview, error) {
-			return p.Node.Preview(ctx, p.Token, request)
+			return p.Client.Preview(ctx, p.Token, request)
 		})
 		if err != nil {
 			return err
@@ -80,8 +80,8 @@ func (p *Planner) previewRows(ctx context.Context, rows []*Row) error {
 		}
 
 		pendingRows = pendingRows[len(previews):]
-		if p.Progress != nil {
-			p.Progress(uint64(len(rows)-len(pendingRows)), uint64(len(rows)))
+		if p.OnProgress != nil {
+			p.OnProgress(uint64(len(rows)-len(pendingRows)), uint64(len(rows)))
 		}
 	}
 
@@ -97,7 +97,7 @@ func (p *Planner) selectChanges(ctx context.Context, rows []*Row) (changes []*Ro
 		}
 
 		key := doubtKey(row.Event.Kind.String(), row.Event.Subject)
-		doubt, inDoubt := p.Doubts[key]
+		doubt, inDoubt := p.DoubtsByKey[key]
 		isLogged, err := p.isLogged(ctx, row)
 		if err != nil {
 			return nil, 0, err
@@ -133,7 +133,7 @@ func (p *Planner) isLogged(ctx context.Context, row *Row) (bool, error) {
 	}
 
 	history, err := client.RetryWhileBusy(ctx, func() (api.History, error) {
-		return p.Node.History(ctx, p.Token, api.HistoryRequest{Subject: &row.Event.Subject})
+		return p.Client.History(ctx, p.Token, api.HistoryRequest{Subject: &row.Event.Subject})
 	})
 	hasSuccessor := func(logged api.LoggedEvent) bool {
 		return !logged.Void && reflect.DeepEqual(logged.Event.Successor, (*api.Link)(row.Event.Successor))

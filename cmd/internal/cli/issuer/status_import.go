@@ -128,11 +128,11 @@ func (im *statusImport) selectChanges(ctx context.Context, rows []*statusRow) (c
 	}
 
 	planner := statusimport.Planner{
-		Node:      im.node,
-		Token:     im.token,
-		Authority: im.authority.Authority,
-		Doubts:    im.doubts,
-		Progress:  progress.TrackItems(phrase.New("checking rows")),
+		Client:      im.node,
+		Token:       im.token,
+		Authority:   im.authority.Authority,
+		DoubtsByKey: im.doubts,
+		OnProgress:  progress.TrackItems(phrase.New("checking rows")),
 	}
 	changes, im.out.Known, err = planner.Plan(ctx, candidates)
 	return changes, err
