@@ -69,7 +69,7 @@ func (m *Mirror) requireCaughtUp(c *route.Call, next func(*route.Call) error) er
 // the mirror keeps records.
 func (m *Mirror) verifyFeature() feature.Feature {
 	return feature.Feature{Routes: func(shared *route.Shared) []route.Route {
-		m.verifyConfig.Health = m.clockWatch
+		m.verifyConfig.ClockHealth = m.clockWatch
 		return verify.New(shared, m.verifyConfig).Routes()
 	}}
 }

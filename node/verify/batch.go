@@ -20,9 +20,9 @@ var errFileInBatch = route.UnsupportedMediaType(
 	"A batch must be text with one credential per line; send a file or image to POST /v1/verify",
 )
 
-// maxBatches limits concurrent batches, each of which uses up to 2 MB. One address may have a
-// quarter of them.
-const maxBatches = 64
+// maxConcurrentBatches limits concurrent batches, each of which uses up to 2 MB. One address may
+// have a quarter of them.
+const maxConcurrentBatches = 64
 
 // Size limits for batches that are read in full before the response begins: signed batches, and
 // those from a proxy. Such a body stays in memory while it waits for the rate limit, so it does not
@@ -46,7 +46,7 @@ func (h *Handler) handleBatch(c *route.Call) error {
 		return errFileInBatch
 	}
 
-	defaults, err := withQuery(verdict.Request{}, c.R.URL.RawQuery)
+	defaults, err := withURLQuery(verdict.Request{}, c.R.URL.RawQuery)
 	if err != nil {
 		return err
 	}
@@ -92,29 +92,29 @@ func (h *Handler) handleBatch(c *route.Call) error {
 }
 
 func (h *Handler) newLineHandler(c *route.Call, defaults verdict.Request) *lineHandler {
-	authority, _ := authenticateRequester(c) // a batch never sends a code to its home province
+	requester, _ := authenticateRequester(c) // a batch never sends a code to its home province
 	recheckAccess := c.NewAccessCheck()
 	return &lineHandler{
-		defaults: defaults,
-		log:      c.Log,
-		route:    c.R.Pattern,
-		admit:    func(ctx context.Context, lines int) error { return h.AddressFilter.WaitN(ctx, c.R, lines) },
+		defaults:         defaults,
+		log:              c.Log,
+		routePattern:     c.R.Pattern,
+		waitForRateLimit: func(ctx context.Context, lines int) error { return h.AddressFilter.WaitN(ctx, c.R, lines) },
 		openVerifier: func(ctx context.Context) (Verifier, func(), error) {
-			// may take seconds, so it must not occupy a core
+			// Waiting may take seconds, so it happens before a core slot is taken.
 			err := h.awaitReady(ctx, defaults.Consistency, defaults.Index)
-			h.coreSlots <- struct{}{}
-			if err == nil && authority != "" { // a batch may stay open for days
+			h.coreSlotsCh <- struct{}{}
+			if err == nil && requester != "" { // a batch may stay open for days
 				err = recheckAccess()
 			}
 
 			if err != nil {
-				return Verifier{}, func() { <-h.coreSlots }, err
+				return Verifier{}, func() { <-h.coreSlotsCh }, err
 			}
 
 			tx := h.Registry.ReadTx()
-			return h.newVerifier(tx, authority, c.Audit), func() {
+			return h.newVerifier(tx, requester, c.Audit), func() {
 				_ = tx.Close()
-				<-h.coreSlots
+				<-h.coreSlotsCh
 			}, nil
 		},
 	}

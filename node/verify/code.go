@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A Sender sends a query to the home province, at most once. It reports failures as outcomes.
-type Sender interface {
+// A QuerySender sends a query to the home province, at most once. It reports failures as outcomes.
+type QuerySender interface {
 	Ask(context.Context, query.Query) query.Answer
 }
 
@@ -23,20 +23,20 @@ var (
 	errLiveCodeInParameter = trust.Refuse(trust.Malformed, "a parameter contains a live code; remove it and scan again")
 )
 
-// queryHome sends a province's own code to its home province on behalf of an authority, and returns
-// a verdict based on the response. The home province writes the usage record. If queryHome returns
-// an error, the code has not been sent.
-func (h *Handler) queryHome(
+// queryHomeProvince sends a province's own code to its home province on behalf of an authority, and
+// returns a verdict based on the response. The home province writes the usage record. If
+// queryHomeProvince returns an error, the code has not been sent.
+func (h *Handler) queryHomeProvince(
 	ctx context.Context,
 	audit *route.AuditRecorder,
-	authority string,
+	requester string,
 	req verdict.Request,
-	scan *verdict.ScannedCode,
+	scannedCode *verdict.ScannedCode,
 ) (*verdict.Verdict, error) {
 	start := time.Now()
 	view := h.Registry.View()
-	code := scan.Code.Text()
-	codePattern := scan.Home.Pattern
+	code := scannedCode.Code.Text()
+	codePattern := scannedCode.Home.Pattern
 	holder := req.Holder()
 
 	// These parameters are kept in logs, so none may contain a live code.
@@ -51,8 +51,8 @@ func (h *Handler) queryHome(
 	}
 
 	q := query.CodeRequest{Code: []byte(code), Pattern: codePattern.ID, Disclose: req.Disclose}.ToQuery(query.Query{
-		Home:      scan.Home.Province,
-		Authority: identifier.USCC(authority),
+		Home:      scannedCode.Home.Province,
+		Authority: identifier.USCC(requester),
 		Purpose:   strings.TrimSpace(req.Purpose),
 		Clerk:     req.Clerk,
 		Matter:    query.Matter{Code: req.Matter, Name: req.MatterName},
@@ -71,7 +71,7 @@ func (h *Handler) queryHome(
 		return nil, err
 	}
 
-	answer := audit.RunQuery(&q, func() query.Answer { return h.sender.Ask(ctx, q) })
+	answer := audit.RunQuery(&q, func() query.Answer { return h.querySender.Ask(ctx, q) })
 	homeAnswer := verdict.HomeAnswer{
 		Pattern: codePattern.ID,
 		Name:    codePattern.Name,

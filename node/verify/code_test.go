@@ -68,7 +68,7 @@ func TestLiveCodeInAParameterIsNotSent(t *testing.T) {
 	sender := new(countingSender)
 	f := w.NewServerWith(t, func(c *apitest.Config) {
 		c.RegistryReader = apitest.FixedView{View: view}
-		c.VerifyConfig.Sender = sender
+		c.VerifyConfig.QuerySender = sender
 	})
 
 	const stray = "live code"
@@ -87,7 +87,7 @@ func TestLiveCodeInAParameterIsNotSent(t *testing.T) {
 		sender.sent = 0
 		c.in.Province = string(sample.Code)
 		c.in.Purpose = "办理业务"
-		_, err := f.VerifyHandler.JudgeFor(
+		_, err := f.VerifyHandler.JudgeForRequester(
 			httptest.NewRequest(http.MethodPost, "/", nil),
 			nil,
 			w.SigningIssuer.Code,

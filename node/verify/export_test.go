@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	MaxBatches   = maxBatches
-	MaxID        = maxIDBytes
-	FormType     = formType
+	MaxBatches   = maxConcurrentBatches
+	MaxID        = maxLineIDBytes
+	FormType     = formMediaType
 	MaxFormParts = maxFormParts
 	MaxFormValue = maxFormValueBytes
 )
@@ -29,7 +29,7 @@ type Parts struct {
 }
 
 func (h *Handler) Parts() Parts {
-	return Parts{&h.fileQueue, &h.batchSlots, &h.coreSlots, &h.baseVerifier.Now, &h.signer.keys}
+	return Parts{&h.fileQueue, &h.batchSlots, &h.coreSlotsCh, &h.baseVerifier.Now, &h.receiptSigner.headKeys}
 }
 
 func (h *Handler) LineHandler(c *route.Call, defaults verdict.Request) ndjson.Handler {

@@ -21,12 +21,12 @@ import (
 // maxConcurrentFiles limits the files judged at a time. It leaves one core for cheaper requests.
 func maxConcurrentFiles() int { return limit.MaxConcurrentFiles(runtime.GOMAXPROCS(0) - 1) }
 
-// formType is the media type of a browser form. The form has one part for the credential, as text
-// or a file, and one for each parameter.
-const formType = "multipart/form-data"
+// formMediaType is the media type of a browser form. The form has one part for the credential, as
+// text or a file, and one for each parameter.
+const formMediaType = "multipart/form-data"
 
-// MaxFormOverhead bounds the bytes of a form other than the credential.
-const MaxFormOverhead = 64 << 10
+// MaxFormOverheadBytes bounds the bytes of a form other than the credential.
+const MaxFormOverheadBytes = 64 << 10
 
 // Limits of the parts of a form.
 const (
@@ -119,7 +119,7 @@ func readCredentialPart(part io.Reader, bodySize int) (string, error) {
 	case err != nil:
 		return "", trust.Refuse(trust.Malformed, "cannot read the form")
 	case size > api.MaxFileBytes:
-		return "", &http.MaxBytesError{Limit: api.MaxFileBytes} // results in a verdict; see newVerification
+		return "", &http.MaxBytesError{Limit: api.MaxFileBytes} // results in a verdict; see newVerifyJob
 	}
 
 	return value.String(), nil

@@ -9,10 +9,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// handleFrame tells a live scanner whether a camera frame shows a code. It judges nothing, so it
-// leaves no audit entry or usage record and is not counted. The scanner then submits the frame that
-// has a code for a verdict. Frames wait in the same queue as files.
-func (h *Handler) handleFrame(c *route.Call) error {
+// handleCameraFrame tells a live scanner whether a camera frame shows a code. It judges nothing, so
+// it leaves no audit entry or usage record and is not counted. The scanner then submits the frame
+// that has a code for a verdict. Frames wait in the same queue as files.
+func (h *Handler) handleCameraFrame(c *route.Call) error {
 	frame, err := c.ReadBody(h.VerifyBodyQuota, formats.MaxFrameBytes)
 	if err != nil {
 		return err
@@ -22,7 +22,7 @@ func (h *Handler) handleFrame(c *route.Call) error {
 		return err
 	}
 
-	detection, err := h.detectAndRelease(c.R.Context(), frame)
+	detection, err := h.detectCodeAndReleaseSlot(c.R.Context(), frame)
 	if err != nil {
 		return route.Malformed("", err)
 	}
@@ -31,9 +31,9 @@ func (h *Handler) handleFrame(c *route.Call) error {
 	return c.WriteJSON(detection)
 }
 
-// detectAndRelease looks for a code in frame and then releases the file slot, so that a slow client
-// does not hold the slot.
-func (h *Handler) detectAndRelease(ctx context.Context, frame []byte) (formats.Detection, error) {
+// detectCodeAndReleaseSlot looks for a code in frame and then releases the file slot, so that a
+// slow client does not hold the slot.
+func (h *Handler) detectCodeAndReleaseSlot(ctx context.Context, frame []byte) (formats.Detection, error) {
 	defer h.fileQueue.Release()
 
 	ctx, cancel := context.WithTimeout(ctx, judgeTimeout)

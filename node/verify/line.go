@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// maxIDBytes is the size limit of a line's id, in bytes.
-const maxIDBytes = 256
+// maxLineIDBytes is the size limit of a line's id, in bytes.
+const maxLineIDBytes = 256
 
 // parseLine parses one line of a batch: a JSON object, or a bare credential, which never begins
 // with a brace. It returns the line's id, if valid, even with an error.
@@ -41,7 +41,7 @@ func parseLine(text []byte, defaults verdict.Request) (req verdict.Request, id s
 		hasCredential = hasCredential || m.Name == "credential"
 		if m.Name == "id" {
 			id = m.Value
-			err = checkID(&m.Value)
+			err = checkLineID(&m.Value)
 			if err != nil {
 				return verdict.Request{}, strictjson.Value{}, err
 			}
@@ -61,9 +61,9 @@ func parseLine(text []byte, defaults verdict.Request) (req verdict.Request, id s
 	return acceptUnlessFile(req, id)
 }
 
-func checkID(v *strictjson.Value) error {
-	if (v.Kind != strictjson.String && v.Kind != strictjson.Number) || len(v.Text) > maxIDBytes {
-		return trust.Refuse(trust.Malformed, "id: must be a string or a number of at most %d bytes", maxIDBytes)
+func checkLineID(v *strictjson.Value) error {
+	if (v.Kind != strictjson.String && v.Kind != strictjson.Number) || len(v.Text) > maxLineIDBytes {
+		return trust.Refuse(trust.Malformed, "id: must be a string or a number of at most %d bytes", maxLineIDBytes)
 	}
 
 	return nil

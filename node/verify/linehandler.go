@@ -24,25 +24,27 @@ import (
 // override it. It returns an error only if writing to out fails.
 func (v Verifier) VerifyLines(ctx context.Context, defaults verdict.Request, in io.Reader, out io.Writer) error {
 	return ndjson.Process(ctx, in, out, &lineHandler{
-		defaults:     defaults,
-		log:          slog.New(slog.DiscardHandler),
-		admit:        func(context.Context, int) error { return nil },
-		openVerifier: func(context.Context) (Verifier, func(), error) { return v, func() {}, nil },
+		defaults:         defaults,
+		log:              slog.New(slog.DiscardHandler),
+		waitForRateLimit: func(context.Context, int) error { return nil },
+		openVerifier:     func(context.Context) (Verifier, func(), error) { return v, func() {}, nil },
 	})
 }
 
 // A lineHandler is the ndjson.Handler of one batch.
 type lineHandler struct {
-	defaults verdict.Request
-	log      *slog.Logger
-	route    string
-	admit    func(ctx context.Context, lines int) error
-	// openVerifier returns the Verifier for one chunk of lines. done must be called afterwards,
+	defaults         verdict.Request
+	log              *slog.Logger
+	routePattern     string
+	waitForRateLimit func(ctx context.Context, lineCount int) error
+	// openVerifier returns the Verifier for one chunk of lines. release must be called afterwards,
 	// even after an error.
-	openVerifier func(ctx context.Context) (v Verifier, done func(), err error)
+	openVerifier func(ctx context.Context) (v Verifier, release func(), err error)
 }
 
-func (h *lineHandler) Admit(ctx context.Context, lines int) error { return h.admit(ctx, lines) }
+func (h *lineHandler) Admit(ctx context.Context, lineCount int) error {
+	return h.waitForRateLimit(ctx, lineCount)
+}
 
 func (h *lineHandler) End(lineNumber uint64, err error, out []byte) []byte {
 	switch {
@@ -54,7 +56,7 @@ func (h *lineHandler) End(lineNumber uint64, err error, out []byte) []byte {
 		err = trust.Refuse(trust.Malformed, "the body was truncated or paused for too long")
 	}
 
-	problem := route.LoggedProblem(h.log, h.route, err)
+	problem := route.LoggedProblem(h.log, h.routePattern, err)
 
 	// a Problem always encodes
 	text, _ := strictjson.Marshal(api.LineResponse{Line: lineNumber, Error: &problem, Aborted: true})
@@ -64,8 +66,8 @@ func (h *lineHandler) End(lineNumber uint64, err error, out []byte) []byte {
 // Handle judges a chunk of lines against one state of the registry and verifies their signatures
 // together.
 func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byte) []byte {
-	verifier, done, openErr := h.openVerifier(ctx)
-	defer done()
+	verifier, release, openErr := h.openVerifier(ctx)
+	defer release()
 
 	parsedLines := make([]parsedLine, len(lines))
 	credentials := make([]*credential.Credential, len(lines))
@@ -87,14 +89,14 @@ func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byt
 		line := &parsedLines[i]
 		line.input.Signature = signatures[i]
 		var v *verdict.Verdict
-		problem := route.ErrInternal.Problem // remains if Conclude panics
+		problem := route.ErrInternal.Problem // remains if JudgeAndRecord panics
 		switch {
 		case line.requestErr != nil:
-			problem = route.LoggedProblem(h.log, h.route, line.requestErr)
+			problem = route.LoggedProblem(h.log, h.routePattern, line.requestErr)
 		case openErr != nil:
-			problem = route.LoggedProblem(h.log, h.route, openErr)
+			problem = route.LoggedProblem(h.log, h.routePattern, openErr)
 		default:
-			h.runWithRecover(func() { v = verifier.Conclude(line.input, credentials[i], line.parseErr) })
+			h.runWithRecover(func() { v = verifier.JudgeAndRecord(line.input, credentials[i], line.parseErr) })
 		}
 
 		out = appendResponse(out, lines[i].Number, &line.id, v, problem)

@@ -21,8 +21,8 @@ import (
 // A receiptSigner is the identity under which a node signs receipts.
 type receiptSigner struct {
 	province trust.Province
-	node     string
-	keys     []*sm2sig.PrivateKey
+	nodeID   string
+	headKeys []*sm2sig.PrivateKey
 	queue    *limit.FairQueue // separate from the file queue, which a slow key server would block
 }
 
@@ -39,7 +39,7 @@ func (h *Handler) handleReceipt(c *route.Call) error {
 		return err
 	}
 
-	signedVerdict := api.SignedVerdict{Verdict: v, Province: h.signer.province, Node: h.signer.node}
+	signedVerdict := api.SignedVerdict{Verdict: v, Province: h.receiptSigner.province, Node: h.receiptSigner.nodeID}
 	signedVerdict.Envelope, signedVerdict.PNG, err = h.signReceipt(c.R, v)
 	if err != nil {
 		if v.Home == nil {
@@ -54,7 +54,7 @@ func (h *Handler) handleReceipt(c *route.Call) error {
 	return c.WritePrivateJSON(signedVerdict)
 }
 
-func (h *Handler) signReceipt(r *http.Request, v *verdict.Verdict) (text string, png []byte, err error) {
+func (h *Handler) signReceipt(r *http.Request, v *verdict.Verdict) (envelopeText string, png []byte, err error) {
 	view := h.Registry.View()
 	if view.National == nil {
 		return "", nil, errNoReceiptKey
@@ -64,7 +64,7 @@ func (h *Handler) signReceipt(r *http.Request, v *verdict.Verdict) (text string,
 		return "", nil, err
 	}
 
-	envelope, err := h.signer.sign(r, &view.National.List, v)
+	envelope, err := h.receiptSigner.sign(r, &view.National.List, v)
 	if errors.Is(err, receipt.ErrNoHeadKey) {
 		return "", nil, errNoReceiptKey
 	} else if err != nil {
@@ -92,7 +92,7 @@ func (s receiptSigner) sign(r *http.Request, nationalList *national.List, v *ver
 
 	defer s.queue.Release()
 
-	return receipt.New(s.province, s.node, v).Sign(nationalList, s.keys)
+	return receipt.New(s.province, s.nodeID, v).Sign(nationalList, s.headKeys)
 }
 
 var errNoNationalList = route.Unavailable("not-ready", "No national list has been accepted yet")

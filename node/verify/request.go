@@ -113,7 +113,7 @@ func parseVerifyRequest(contentType, rawQuery string, body []byte) (verdict.Requ
 	}
 
 	switch mediaType {
-	case formType:
+	case formMediaType:
 		if rawQuery != "" {
 			return verdict.Request{}, errQueryNotAllowed
 		}
@@ -141,11 +141,11 @@ func parseVerifyRequest(contentType, rawQuery string, body []byte) (verdict.Requ
 		return req, nil
 	}
 
-	return withQuery(verdict.Request{Credential: string(body), As: fileKindsByMediaType[mediaType]}, rawQuery)
+	return withURLQuery(verdict.Request{Credential: string(body), As: fileKindsByMediaType[mediaType]}, rawQuery)
 }
 
-// withQuery returns req with the parameters of a URL query.
-func withQuery(req verdict.Request, rawQuery string) (verdict.Request, error) {
+// withURLQuery returns req with the parameters of a URL query.
+func withURLQuery(req verdict.Request, rawQuery string) (verdict.Request, error) {
 	if rawQuery == "" {
 		return req, nil
 	}

@@ -15,30 +15,32 @@ import (
 // callSubjectKey asks another node for a subject key.
 const callSubjectKey = "subject-key"
 
-// SubjectKeysConfig holds the dependencies of SubjectKeys.
+// SubjectKeysConfig holds the dependencies of a SubjectKeyService.
 type SubjectKeysConfig struct {
 	Federation subjectkeys.Source
 }
 
-// SubjectKeys are the subject keys of a node: its own, and those that it has fetched. The zero
-// value is ready for Feature.
-type SubjectKeys struct {
+// A SubjectKeyService holds the subject keys of a node: its own, and those that it has fetched. The
+// zero value is ready for Feature.
+type SubjectKeyService struct {
 	host  *feature.Host
 	cache *subjectkeys.Cache
 }
 
 // Feature returns a feature that opens k, fetches missing keys, and serves listed keys to the other
 // nodes.
-func (k *SubjectKeys) Feature(cfg SubjectKeysConfig) feature.Feature {
+func (k *SubjectKeyService) Feature(cfg SubjectKeysConfig) feature.Feature {
 	return feature.Feature{
 		Step:  "setting up the caches",
 		Open:  k.open,
-		Calls: []feature.CallHandler{feature.NewCallHandler(callSubjectKey, k.ListedKey)},
-		Run:   func(ctx context.Context) error { return k.cache.Run(ctx, keySource{cfg.Federation, k.host.Members}) },
+		Calls: []feature.CallHandler{feature.NewCallHandler(callSubjectKey, k.ListedKeyBytes)},
+		Run: func(ctx context.Context) error {
+			return k.cache.Run(ctx, peerKeyFetcher{cfg.Federation, k.host.Members})
+		},
 	}
 }
 
-func (k *SubjectKeys) open(host *feature.Host) (err error) {
+func (k *SubjectKeyService) open(host *feature.Host) (err error) {
 	k.host = host
 	k.cache, err = subjectkeys.Open(subjectkeys.Config{
 		Dir:       filepath.Join(host.Config.DataDir, subjectkeys.DirName),
@@ -55,13 +57,13 @@ func (k *SubjectKeys) open(host *feature.Host) (err error) {
 }
 
 // SubjectKey returns the key with the given SM3, or nil.
-func (k *SubjectKeys) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
+func (k *SubjectKeyService) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 	return k.cache.SubjectKey(digest)
 }
 
-// ListedKey returns the bytes of a key, or nil unless the node holds it and an accepted trust list
-// names it. It never fails.
-func (k *SubjectKeys) ListedKey(_ context.Context, digest trust.Digest) ([]byte, error) {
+// ListedKeyBytes returns the bytes of a key, or nil unless the node holds it and an accepted trust
+// list names it. It never fails.
+func (k *SubjectKeyService) ListedKeyBytes(_ context.Context, digest trust.Digest) ([]byte, error) {
 	key := k.SubjectKey(digest)
 	if key == nil {
 		return nil, nil
@@ -77,24 +79,25 @@ func (k *SubjectKeys) ListedKey(_ context.Context, digest trust.Digest) ([]byte,
 	return nil, nil
 }
 
-type keySource struct {
+type peerKeyFetcher struct {
 	federation subjectkeys.Source
 	members    feature.Members
 }
 
-// SubjectKey implements subjectkeys.Source. It asks other provinces first, then the other members.
-func (s keySource) FetchSubjectKey(
+// FetchSubjectKey implements subjectkeys.Fetcher. It asks other provinces first, then the other
+// members.
+func (f peerKeyFetcher) FetchSubjectKey(
 	ctx context.Context,
 	province trust.Province,
 	digest trust.Digest,
 ) (*statuslog.SubjectKey, error) {
-	key, err := s.federation.FetchSubjectKey(ctx, province, digest)
+	key, err := f.federation.FetchSubjectKey(ctx, province, digest)
 	if err == nil {
 		return key, nil
 	}
 
-	for _, id := range s.members.OtherMembers() {
-		raw, callErr := feature.CallMember[[]byte](ctx, s.members, id, callSubjectKey, digest)
+	for _, id := range f.members.OtherMembers() {
+		raw, callErr := feature.CallMember[[]byte](ctx, f.members, id, callSubjectKey, digest)
 		if key, err := statuslog.ReadSubjectKey(raw); err == nil && key.Digest() == digest {
 			return key, nil
 		}

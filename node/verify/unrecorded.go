@@ -12,10 +12,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// WithFile reads a request whose body is a credential, and calls f with the credential and the "as"
-// parameter. f runs in one of the slots that limit the work on files. WithFile returns the same
-// errors as POST /v1/verify, or the error from f.
-func (h *Handler) WithFile(c *route.Call, f func(verdict.Request) error) error {
+// WithUploadedFile reads a request whose body is a credential, and calls f with the credential and
+// the "as" parameter. f runs in one of the slots that limit the work on files. WithUploadedFile
+// returns the same errors as POST /v1/verify, or the error from f.
+func (h *Handler) WithUploadedFile(c *route.Call, f func(verdict.Request) error) error {
 	query := url.Values{"as": c.R.URL.Query()["as"]}
 	req, err := h.readRequest(c, query.Encode())
 	if err != nil {
@@ -31,10 +31,10 @@ func (h *Handler) WithFile(c *route.Call, f func(verdict.Request) error) error {
 	return f(verdict.Request{Credential: req.Credential, As: req.As})
 }
 
-// JudgeUnrecorded returns the verdict that POST /v1/verify would give in the state tx, and the
-// credential if it is readable. It never sends a code to its home province, and leaves the usage
-// record to the caller.
-func (h *Handler) JudgeUnrecorded(
+// JudgeWithoutUsageRecord returns the verdict that POST /v1/verify would give in the state tx, and
+// the credential if it is readable. It never sends a code to its home province, and leaves the
+// usage record to the caller.
+func (h *Handler) JudgeWithoutUsageRecord(
 	c *route.Call,
 	tx *consensus.ReadTx,
 	req verdict.Request,
@@ -47,8 +47,8 @@ func (h *Handler) JudgeUnrecorded(
 
 	verifier := h.newVerifier(tx, "", c.Audit)
 	verifier.UsageRecorder = nil
-	verifier.usage = nil // this is not a check at a service counter
-	result := verifier.Conclude(verdict.Input{Request: req, Budget: workBudget}, cred, parseErr)
+	verifier.metrics = nil // this is not a check at a service counter
+	result := verifier.JudgeAndRecord(verdict.Input{Request: req, Budget: workBudget}, cred, parseErr)
 	if parseErr != nil {
 		return result, nil
 	}

@@ -111,7 +111,7 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 			rt.Handle = l.handleSession
 		case receiptPattern:
 			rt.Policy = requireAuthForReceipt
-			rt.Handle = l.newRelayHandler(shared.VerifyBodyQuota, api.MaxFileBytes+verify.MaxFormOverhead)
+			rt.Handle = l.newRelayHandler(shared.VerifyBodyQuota, api.MaxFileBytes+verify.MaxFormOverheadBytes)
 		default:
 			rt.Handle = l.newRelayHandler(shared.TokenBodyQuota, route.MaxSmallBodyBytes)
 		}

@@ -48,7 +48,7 @@ func resourcesOf(c *route.Call, verifier *verify.Handler) RequestResources {
 			return body, err
 		},
 		Verify: func(ctx context.Context, authority string, req verdict.Request) (*verdict.Verdict, error) {
-			return verifier.JudgeFor(c.R.WithContext(ctx), c.Audit, authority, req, nil)
+			return verifier.JudgeForRequester(c.R.WithContext(ctx), c.Audit, authority, req, nil)
 		},
 	}
 }

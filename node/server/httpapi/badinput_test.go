@@ -42,7 +42,7 @@ func TestUnreadable(t *testing.T) {
 		{"not base45", "HT1:" + strings.Repeat("\u4e92", 8), verdict.BadBase45},
 		{"more text than a code has", "HT1:" + strings.Repeat("0", 8<<10), verdict.TooLarge},
 		{"64 KiB of text", strings.Repeat("0", route.MaxSmallBodyBytes), verdict.TooLarge},
-		{"more than is taken", strings.Repeat("0", api.MaxFileBytes+verify.MaxFormOverhead+1), verdict.TooLarge},
+		{"more than is taken", strings.Repeat("0", api.MaxFileBytes+verify.MaxFormOverheadBytes+1), verdict.TooLarge},
 		{"cut off", good[:len(good)-3], verdict.BadCompression},
 	} {
 		for _, form := range []string{apitest.TextType, route.JSONMediaType} {

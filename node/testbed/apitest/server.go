@@ -78,7 +78,7 @@ func defaultConfig(province *sample.Province, tokens *access.Tokens, log *slog.L
 
 func (s *TestServer) build(cfg Config) {
 	if cfg.OperateConfig.Health != nil {
-		cfg.VerifyConfig.Health = cfg.OperateConfig.Health
+		cfg.VerifyConfig.ClockHealth = cfg.OperateConfig.Health
 	}
 
 	shared := route.NewShared(cfg.sharedConfig)

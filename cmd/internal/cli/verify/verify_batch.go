@@ -150,7 +150,7 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 	// This is the same verifier that serves POST /v1/verify/batch.
 	verifier := verify.Verifier{
 		View:          mirrorData.View(),
-		Status:        mirrorData.Status(),
+		StatusReader:  mirrorData.Status(),
 		SubjectKeys:   keys,
 		Now:           cli.Now,
 		UsageRecorder: records,
