@@ -46,7 +46,7 @@ func (h *lineHandler) Admit(ctx context.Context, lineCount int) error {
 	return h.waitForRateLimit(ctx, lineCount)
 }
 
-func (h *lineHandler) End(lineNumber uint64, err error, out []byte) []byte {
+func (h *lineHandler) AppendAbortResponse(lineNumber uint64, err error, out []byte) []byte {
 	switch {
 	case errors.Is(err, consensus.ErrClosed), errors.Is(err, consensus.ErrBusy):
 		// the node is stopping, or the batch was evicted

@@ -16,9 +16,9 @@ type Handler interface {
 	Admit(ctx context.Context, lineCount int) error
 	// Handle appends the responses to lines, in order. It is called concurrently.
 	Handle(ctx context.Context, lines []Line, out []byte) []byte
-	// End appends a final response, which reports that err prevented the handling of line
-	// lineNumber and all later lines.
-	End(lineNumber uint64, err error, out []byte) []byte
+	// AppendAbortResponse appends a final response, which reports that err prevented the handling
+	// of line lineNumber and all later lines.
+	AppendAbortResponse(lineNumber uint64, err error, out []byte) []byte
 }
 
 // Process reads lines from in and writes one response per line to out. If reading fails, a line
@@ -31,22 +31,22 @@ func Process(ctx context.Context, in io.Reader, out io.Writer, handler Handler) 
 	defer cancel(nil)
 
 	// the final response may need an extra chunk
-	freeChunks := make(chan *chunk, maxChunks+1)
-	filledChunks := make(chan *chunk, maxChunks)
+	freeChunkCh := make(chan *chunk, maxChunks+1)
+	filledChunkCh := make(chan *chunk, maxChunks)
 	for range maxChunks {
-		freeChunks <- nil // allocated on demand: most streams need one
+		freeChunkCh <- nil // allocated on demand: most streams need one
 	}
 
 	writeErrCh := make(chan error, 1)
-	go func() { writeErrCh <- writeResponses(out, filledChunks, freeChunks, cancel) }()
+	go func() { writeErrCh <- writeResponses(out, filledChunkCh, freeChunkCh, cancel) }()
 
-	r := reader{input: bufio.NewReaderSize(in, readBufferSize)}
+	r := lineReader{input: bufio.NewReaderSize(in, readBufferSize)}
 
 	// The loop declares endErr, so each chunk's goroutine reads its own copy.
 	for endErr := error(nil); endErr == nil; {
 		var c *chunk
 		select {
-		case c = <-freeChunks:
+		case c = <-freeChunkCh:
 		case <-ctx.Done(): // the final response does not wait for a free chunk
 		}
 
@@ -63,21 +63,21 @@ func Process(ctx context.Context, in io.Reader, out io.Writer, handler Handler) 
 			}
 
 			if endErr != nil && endErr != io.EOF {
-				c.responses = handler.End(c.firstLineNumber+uint64(len(c.lineEnds)), endErr, c.responses)
+				c.responses = handler.AppendAbortResponse(c.firstLineNumber+uint64(len(c.lineEnds)), endErr, c.responses)
 			}
 
 			c.done <- struct{}{}
 		}()
 
-		filledChunks <- c
+		filledChunkCh <- c
 	}
 
-	close(filledChunks)
+	close(filledChunkCh)
 	return <-writeErrCh
 }
 
 // readChunk reads a chunk and waits for its admission. It discards lines that are not admitted.
-func readChunk(ctx context.Context, r *reader, c *chunk, handler Handler) error {
+func readChunk(ctx context.Context, r *lineReader, c *chunk, handler Handler) error {
 	if ctx.Err() != nil {
 		c.firstLineNumber = r.linesRead + 1
 		return context.Cause(ctx)
@@ -100,11 +100,11 @@ func readChunk(ctx context.Context, r *reader, c *chunk, handler Handler) error 
 // reading, and drains the remaining chunks.
 func writeResponses(
 	out io.Writer,
-	filledChunks <-chan *chunk,
-	freeChunks chan<- *chunk,
+	filledChunkCh <-chan *chunk,
+	freeChunkCh chan<- *chunk,
 	cancel context.CancelCauseFunc,
 ) (err error) {
-	for c := range filledChunks {
+	for c := range filledChunkCh {
 		<-c.done
 		if err == nil && len(c.responses) > 0 {
 			if _, err = out.Write(c.responses); err != nil {
@@ -112,7 +112,7 @@ func writeResponses(
 			}
 		}
 
-		freeChunks <- c
+		freeChunkCh <- c
 	}
 
 	return err

@@ -41,7 +41,7 @@ func (e *echo) Handle(_ context.Context, lines []Line, answers []byte) []byte {
 	return answers
 }
 
-func (e *echo) End(number uint64, err error, answers []byte) []byte {
+func (e *echo) AppendAbortResponse(number uint64, err error, answers []byte) []byte {
 	return fmt.Appendf(answers, "%d end %v\n", number, err)
 }
 

@@ -18,8 +18,8 @@ const (
 	// line.
 	MaxSkippedBytes = 8 << 20
 
-	chunkBytes     = 64 << 10 // a chunk of this size accepts no more lines
-	readBufferSize = 64 << 10
+	targetChunkBytes = 64 << 10 // a chunk of this size accepts no more lines
+	readBufferSize   = 64 << 10
 )
 
 // ErrUnterminatedLine is returned for a line that does not end within MaxSkippedBytes bytes.
@@ -54,7 +54,7 @@ func (c *chunk) reset() {
 
 // resetBuffer empties b, or discards it if it is unusually large.
 func resetBuffer(b []byte) []byte {
-	if cap(b) > 8*chunkBytes {
+	if cap(b) > 8*targetChunkBytes {
 		return nil
 	}
 
@@ -73,17 +73,17 @@ func (c *chunk) splitLines() {
 	}
 }
 
-// A reader splits a stream into lines.
-type reader struct {
+// A lineReader splits a stream into lines.
+type lineReader struct {
 	input     *bufio.Reader
 	linesRead uint64
 }
 
 // fillChunk waits for one line and adds it to c, with any additional lines already buffered. An
 // error, normally io.EOF, ends the stream; c may still contain lines.
-func (r *reader) fillChunk(c *chunk) error {
+func (r *lineReader) fillChunk(c *chunk) error {
 	c.firstLineNumber = r.linesRead + 1
-	for len(c.lineEnds) < MaxChunkLines && len(c.data) < chunkBytes {
+	for len(c.lineEnds) < MaxChunkLines && len(c.data) < targetChunkBytes {
 		if len(c.lineEnds) > 0 && !r.hasBufferedLine() {
 			break // the client may be waiting for these responses
 		}
@@ -97,23 +97,23 @@ func (r *reader) fillChunk(c *chunk) error {
 }
 
 // hasBufferedLine reports whether the next line can be read without waiting.
-func (r *reader) hasBufferedLine() bool {
+func (r *lineReader) hasBufferedLine() bool {
 	buffered, _ := r.input.Peek(r.input.Buffered()) // cannot fail for buffered bytes
 	return bytes.IndexByte(buffered, '\n') >= 0
 }
 
 // readLine reads one line into c. The last line needs no newline if the stream ends with io.EOF;
 // after another error it is discarded.
-func (r *reader) readLine(c *chunk) error {
+func (r *lineReader) readLine(c *chunk) error {
 	start := len(c.data)
 	skippedBytes := 0
 	tooLong := false
 	for {
-		piece, err := r.input.ReadSlice('\n')
+		fragment, err := r.input.ReadSlice('\n')
 		if tooLong {
-			skippedBytes += len(piece)
+			skippedBytes += len(fragment)
 		} else {
-			c.data = append(c.data, piece...)
+			c.data = append(c.data, fragment...)
 			if len(c.data)-start > MaxLineBytes+len("\r\n") {
 				tooLong = true
 				skippedBytes = len(c.data) - start
