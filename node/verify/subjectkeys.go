@@ -17,7 +17,7 @@ const callSubjectKey = "subject-key"
 
 // SubjectKeysConfig holds the dependencies of a SubjectKeyService.
 type SubjectKeysConfig struct {
-	Federation subjectkeys.Source
+	Federation subjectkeys.Fetcher
 }
 
 // A SubjectKeyService holds the subject keys of a node: its own, and those that it has fetched. The
@@ -80,7 +80,7 @@ func (k *SubjectKeyService) ListedKeyBytes(_ context.Context, digest trust.Diges
 }
 
 type peerKeyFetcher struct {
-	federation subjectkeys.Source
+	federation subjectkeys.Fetcher
 	members    feature.Members
 }
 

@@ -48,8 +48,8 @@ type Registry interface {
 	Changed() <-chan struct{} // closed at the next change of View
 }
 
-// A Source fetches a province's subject key from another node by its SM3.
-type Source interface {
+// A Fetcher fetches a province's subject key from another node by its SM3.
+type Fetcher interface {
 	FetchSubjectKey(ctx context.Context, province trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error)
 }
 
@@ -67,13 +67,13 @@ type Cache struct {
 	cfg          Config
 	localDigests map[trust.Digest]bool
 
-	// filesMu serializes store and pruneUnlisted, so that a pruned key leaves no file behind. It is
-	// locked before mu.
+	// filesMu serializes storeKey and pruneUnlisted, so that a pruned key leaves no file behind. It
+	// is locked before mu.
 	filesMu sync.Mutex
 
 	mu            sync.RWMutex
 	keys          map[trust.Digest]*statuslog.SubjectKey // nil for an unreadable file
-	busyProvinces map[trust.Province]bool                // provinces with a running fetchAll
+	busyProvinces map[trust.Province]bool                // provinces with a running fetchProvinceKeys
 
 	lastAttemptAt map[listedKey]time.Time // owned by Run
 }
@@ -164,25 +164,25 @@ func (c *Cache) MissingCount() int {
 
 // Run fetches missing keys and drops unlisted ones until ctx is done. Provinces are fetched
 // independently, so a slow one delays only its own keys.
-func (c *Cache) Run(ctx context.Context, source Source) error {
+func (c *Cache) Run(ctx context.Context, fetcher Fetcher) error {
 	ticker := time.NewTicker(fetchBackoff / 2)
 	defer ticker.Stop()
 
-	var fetchers sync.WaitGroup
-	defer fetchers.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 
 	for {
-		changed := c.cfg.Registry.Changed() // before the view is read, so that no change is missed
+		changedCh := c.cfg.Registry.Changed() // before the view is read, so that no change is missed
 		view := c.cfg.Registry.View()
 		c.pruneUnlisted(view)
 		for province, digests := range c.claimDueKeys(view) {
-			fetchers.Go(func() { c.fetchAll(ctx, source, province, digests) })
+			wg.Go(func() { c.fetchProvinceKeys(ctx, fetcher, province, digests) })
 		}
 
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-changed:
+		case <-changedCh:
 		case <-ticker.C:
 			continue
 		}
@@ -235,15 +235,15 @@ func (c *Cache) claimDueKeys(view *registry.View) map[trust.Province][]trust.Dig
 	return dueKeys
 }
 
-// fetchAll fetches keys of one province and then clears its busy mark.
-func (c *Cache) fetchAll(ctx context.Context, source Source, province trust.Province, digests []trust.Digest) {
+// fetchProvinceKeys fetches keys of one province and then marks the province as no longer busy.
+func (c *Cache) fetchProvinceKeys(ctx context.Context, fetcher Fetcher, province trust.Province, digests []trust.Digest) {
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentFetches)
 	for _, digest := range digests {
 		group.Go(func() error {
-			key, err := source.FetchSubjectKey(ctx, province, digest)
+			key, err := fetcher.FetchSubjectKey(ctx, province, digest)
 			if err == nil {
-				err = c.store(digest, key)
+				err = c.storeKey(digest, key)
 			}
 
 			if err != nil && ctx.Err() == nil {
@@ -262,8 +262,8 @@ func (c *Cache) fetchAll(ctx context.Context, source Source, province trust.Prov
 	delete(c.busyProvinces, province)
 }
 
-// store saves a fetched key. If the write fails, the key stays in memory until the node stops.
-func (c *Cache) store(digest trust.Digest, key *statuslog.SubjectKey) error {
+// storeKey saves a fetched key. If the write fails, the key stays in memory until the node stops.
+func (c *Cache) storeKey(digest trust.Digest, key *statuslog.SubjectKey) error {
 	if key.Digest() != digest {
 		return trust.Refuse(trust.Contradiction, "the subject key does not match the requested SM3 digest")
 	}
@@ -298,13 +298,13 @@ func (c *Cache) pruneUnlisted(view *registry.View) {
 		return
 	}
 
-	c.keepOnly(provincesByListedKey(view))
+	c.deleteFetchedExcept(provincesByListedKey(view))
 }
 
 // DeleteFetched deletes all fetched keys from memory and disk. Run must not be running.
-func (c *Cache) DeleteFetched() { c.keepOnly(nil) }
+func (c *Cache) DeleteFetched() { c.deleteFetchedExcept(nil) }
 
-func (c *Cache) keepOnly(provincesByKey map[trust.Digest][]trust.Province) {
+func (c *Cache) deleteFetchedExcept(provincesByKey map[trust.Digest][]trust.Province) {
 	maps.DeleteFunc(c.lastAttemptAt, func(key listedKey, _ time.Time) bool { return provincesByKey[key.digest] == nil })
 	c.filesMu.Lock()
 	defer c.filesMu.Unlock()

@@ -108,7 +108,7 @@ func (s *source) give(as trust.Digest, k *statuslog.SubjectKey) {
 }
 
 // running opens a cache and runs it until the test ends or stop is called.
-func running(t *testing.T, cfg Config, from Source) (k *Cache, stop func()) {
+func running(t *testing.T, cfg Config, from Fetcher) (k *Cache, stop func()) {
 	t.Helper()
 	k, err := Open(cfg)
 	if err != nil {
@@ -246,7 +246,7 @@ func TestInvalidStoredKeys(t *testing.T) {
 	}
 }
 
-// stalling is a Source that responds only for the province there.
+// stalling is a Fetcher that responds only for the province there.
 type stalling struct{ *source }
 
 func (s stalling) FetchSubjectKey(ctx context.Context, code trust.Province, d trust.Digest) (*statuslog.SubjectKey, error) {
@@ -310,7 +310,7 @@ func TestWrongPassphraseCostsNoKey(t *testing.T) {
 	}
 
 	for _, passphrase := range []string{"first", "second"} { // the second replaces a file that it cannot read
-		if err := open(passphrase).store(one.Digest(), one); err != nil {
+		if err := open(passphrase).storeKey(one.Digest(), one); err != nil {
 			t.Fatal(err)
 		}
 	}

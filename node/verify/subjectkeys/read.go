@@ -19,18 +19,18 @@ const DirName = "subject-keys"
 // A Reader reads the keys that a Cache has stored, even while the Cache is running. It never
 // modifies a file, and decrypts each key on first use. It is safe for concurrent use.
 type Reader struct {
-	dir       string
-	protector func() (keyfile.Protector, error)
+	dir          string
+	getProtector func() (keyfile.Protector, error)
 
 	mu   sync.Mutex
 	keys map[trust.Digest]*statuslog.SubjectKey
 	err  error
 }
 
-// NewReader returns a Reader of dir, which need not exist. It calls protector at most once, and
-// only for a key that is stored, so protector may prompt.
-func NewReader(dir string, protector func() (keyfile.Protector, error)) *Reader {
-	return &Reader{dir: dir, protector: sync.OnceValues(protector), keys: map[trust.Digest]*statuslog.SubjectKey{}}
+// NewReader returns a Reader of dir, which need not exist. It calls getProtector at most once, and
+// only for a key that is stored, so getProtector may prompt.
+func NewReader(dir string, getProtector func() (keyfile.Protector, error)) *Reader {
+	return &Reader{dir: dir, getProtector: sync.OnceValues(getProtector), keys: map[trust.Digest]*statuslog.SubjectKey{}}
 }
 
 // SubjectKey returns the key with the given SM3, or nil if it is absent or unreadable.
@@ -57,7 +57,7 @@ func (r *Reader) load(digest trust.Digest) (*statuslog.SubjectKey, error) {
 		return nil, err
 	}
 
-	protector, err := r.protector()
+	protector, err := r.getProtector()
 	if err != nil {
 		return nil, err
 	}
