@@ -92,7 +92,7 @@ func protectorOf(ts *testscript.TestScript) keyfile.Protector {
 func holderOf(ts *testscript.TestScript, protector keyfile.Protector, province, id string) ofdtest.Identity {
 	a, err := authority.Load(ts.MkAbs(id), protector)
 	ts.Check(err)
-	key, err := a.SigningKey()
+	key, err := a.OpenCredentialKey()
 	ts.Check(err)
 	listed, err := certs.ParsePEM([]byte(ts.ReadFile(province + "/certificates/" + id + ".pem")))
 	ts.Check(err)

@@ -120,7 +120,7 @@ func (s *story) playSealedPDF(ctx context.Context) error {
 
 // signPDF signs the signed byte range of a PDF with the key and the seal of m's sealer.
 func (m *member) signPDF(signedRange []byte) ([]byte, error) {
-	key, err := m.sealer.SigningKey()
+	key, err := m.sealer.OpenCredentialKey()
 	if err != nil {
 		return nil, err
 	}

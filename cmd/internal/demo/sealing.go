@@ -14,7 +14,7 @@ import (
 
 // makeSeal returns an electronic seal for an authority of m.
 func (m *member) makeSeal(owner *issuer) ([]byte, error) {
-	makerKey, err := m.sealMaker.SigningKey()
+	makerKey, err := m.sealMaker.OpenCredentialKey()
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ type licence struct {
 // authority of m.
 func (m *member) sealLicence(l licence, serial int) (ofdbuild.Files, error) {
 	licenceIssuer := l.issuer
-	signer, err := licenceIssuer.SigningKey()
+	signer, err := licenceIssuer.OpenCredentialKey()
 	if err != nil {
 		return nil, err
 	}

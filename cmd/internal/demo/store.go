@@ -240,7 +240,7 @@ func (v *visit) equipCopyMaker(a *issuer) error {
 	return errors.Join(
 		keydir.WriteFile(filepath.Join(dir, authority.SealFile), seal),
 		keydir.WriteCertificate(filepath.Join(dir, authority.CertificateFile), a.copyMaker.certificate),
-		keydir.WriteCertificate(filepath.Join(dir, authority.OriginalsFile), a.certificate),
+		keydir.WriteCertificate(filepath.Join(dir, authority.OriginalSignersFile), a.certificate),
 	)
 }
 

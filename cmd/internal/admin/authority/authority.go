@@ -61,8 +61,8 @@ func IsKeyDir(dir string) bool {
 	return keydir.Exists(filepath.Join(dir, RequestFile)) && keydir.Exists(filepath.Join(dir, credentialKeyFile))
 }
 
-// Create makes dir a key directory with new keys, protected by protector. id is the anchor id that
-// the authority requests.
+// Create makes dir a key directory with new keys, protected by protector. anchorID is the id of the
+// anchor that the authority requests.
 //
 // dir may contain other files, but if it contains a request or the keys of another role, Create
 // returns keydir.ErrNotEmpty. The request is written last, and Create reuses any keys left by an
@@ -71,9 +71,9 @@ func Create(
 	dir string,
 	protector keyfile.Protector,
 	province trust.Province,
-	authority, name, id string,
+	authority, name, anchorID string,
 ) (*Authority, error) {
-	request := Request{Version: keydir.RequestVersion, Province: province, Authority: authority, Name: name, ID: id}
+	request := Request{Version: keydir.RequestVersion, Province: province, Authority: authority, Name: name, ID: anchorID}
 	if err := request.validate(); err != nil {
 		return nil, err
 	}
@@ -88,8 +88,8 @@ func Create(
 		return nil, fmt.Errorf("creating directory %s: %w", dir, keydir.ErrNotEmpty)
 	}
 
-	for _, sub := range []string{"keys", "outbox", "batches", "receipts"} {
-		if err := os.MkdirAll(filepath.Join(dir, sub), 0o700); err != nil {
+	for _, subdir := range []string{"keys", "outbox", "batches", "receipts"} {
+		if err := os.MkdirAll(filepath.Join(dir, subdir), 0o700); err != nil {
 			return nil, fmt.Errorf("creating a directory: %w", err)
 		}
 	}
@@ -139,24 +139,24 @@ func Load(dir string, protector keyfile.Protector) (*Authority, error) {
 
 // newKeyLoader returns a function that loads a key once and checks that it matches the public key
 // in the request.
-func newKeyLoader(path string, protector keyfile.Protector, want *sm2sig.PublicKey) func() (*sm2sig.PrivateKey, error) {
+func newKeyLoader(path string, protector keyfile.Protector, expectedKey *sm2sig.PublicKey) func() (*sm2sig.PrivateKey, error) {
 	return sync.OnceValues(func() (*sm2sig.PrivateKey, error) {
 		key, err := keyfile.LoadSM2(path, protector)
 		if err != nil {
 			return nil, err
 		}
 
-		if !key.Public().Equal(want) {
+		if !key.Public().Equal(expectedKey) {
 			return nil, fmt.Errorf("opening %s: key mismatch: found key %s, expected %s as listed in %s", path,
-				key.Public().ID().Short(), want.ID().Short(), RequestFile)
+				key.Public().ID().Short(), expectedKey.ID().Short(), RequestFile)
 		}
 
 		return key, nil
 	})
 }
 
-// SigningKey returns the credential key, for formats that Issue does not support.
-func (a *Authority) SigningKey() (*sm2sig.PrivateKey, error) { return a.loadCredentialKey() }
+// OpenCredentialKey returns the credential key, for formats that Issue does not support.
+func (a *Authority) OpenCredentialKey() (*sm2sig.PrivateKey, error) { return a.loadCredentialKey() }
 
 // Claims is the content of a credential. Issue adds the province, anchor and authority.
 type Claims struct {

@@ -224,7 +224,7 @@ func (c *cluster) take(signed []byte) error {
 	}
 
 	if want := uint64(len(c.taken) + 1); batch.Number != want {
-		return &authority.BatchNumberError{Expected: want}
+		return &authority.BatchNumberError{ExpectedNumber: want}
 	}
 
 	c.taken = append(c.taken, signed)
@@ -263,7 +263,7 @@ func TestPushFollowsTheExpectedNumber(t *testing.T) {
 		t.Errorf("Push = %+v, %v, want number 5", done, err)
 	}
 
-	always := func([]byte) error { return &authority.BatchNumberError{Expected: 9} }
+	always := func([]byte) error { return &authority.BatchNumberError{ExpectedNumber: 9} }
 	var expected *authority.BatchNumberError
 	if _, err := a.Push(revocation(2, now), now, always); !errors.As(err, &expected) {
 		t.Errorf("Push to a cluster that always wants another number = %v, want an ExpectedError after one try", err)
@@ -285,7 +285,7 @@ func TestPushAfterUnknownOutcome(t *testing.T) {
 
 		c.a = a
 		done, err := a.Push(revocation(2, now), now, c.send)
-		if err != nil || done.ResentNumber != 1 || done.BatchNumber != 2 || len(c.taken) != 2 {
+		if err != nil || done.ResentBatchNumber != 1 || done.BatchNumber != 2 || len(c.taken) != 2 {
 			t.Errorf("next Push (first one taken: %v) = %+v, %v with %d taken, want batch 1 again, then 2",
 				lost, done, err, len(c.taken))
 		}
@@ -300,7 +300,7 @@ func TestPushRefused(t *testing.T) {
 	}
 
 	done, err := a.Push(revocation(1, now), now, c.send)
-	if err != nil || done.ResentNumber != 0 || done.BatchNumber != 1 {
+	if err != nil || done.ResentBatchNumber != 0 || done.BatchNumber != 1 {
 		t.Errorf("Push after a refusal = %+v, %v, want number 1 and nothing sent again", done, err)
 	}
 }

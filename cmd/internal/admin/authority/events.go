@@ -13,8 +13,8 @@ import (
 
 const outboxEventsFile = "outbox/events.json"
 
-// A pendingRequest asks the cluster to sign events, and has no receipt yet.
-type pendingRequest struct {
+// An outboxRequest asks the cluster to sign events, and has no receipt yet.
+type outboxRequest struct {
 	Key  string     `json:"key"` // idempotency key
 	Body storedBody `json:"events"`
 }
@@ -39,7 +39,7 @@ func (b storedBody) toAPI() api.Events {
 // contains them.
 func (a *Authority) PushEvents(
 	events []api.Event,
-	send func(key string, body api.Events) error,
+	send func(idempotencyKey string, body api.Events) error,
 ) (resent bool, err error) {
 	unlock, err := a.lock()
 	if err != nil {
@@ -48,7 +48,7 @@ func (a *Authority) PushEvents(
 	defer unlock()
 
 	path := filepath.Join(a.dir, outboxEventsFile)
-	request := pendingRequest{
+	request := outboxRequest{
 		Key:  client.NewIdempotencyKey(),
 		Body: storedBody{Authority: a.Authority, Events: toStoredEvents(events)},
 	}
@@ -63,32 +63,32 @@ func (a *Authority) PushEvents(
 		return resent, err
 	}
 
-	return resent, finishRequest(path, send(request.Key, request.Body.toAPI()))
+	return resent, finishOutboxRequest(path, send(request.Key, request.Body.toAPI()))
 }
 
 // resendOutboxRequest sends the request in the outbox and returns it, or nil if there is none.
-func (a *Authority) resendOutboxRequest(send func(key string, body api.Events) error) (*api.Events, error) {
+func (a *Authority) resendOutboxRequest(send func(idempotencyKey string, body api.Events) error) (*api.Events, error) {
 	path := filepath.Join(a.dir, outboxEventsFile)
 	if !keydir.Exists(path) {
 		return nil, nil
 	}
 
-	var request pendingRequest
+	var request outboxRequest
 	if err := keydir.ReadJSON(path, &request); err != nil {
 		return nil, err
 	}
 
 	body := request.Body.toAPI()
 	sendErr := send(request.Key, body)
-	if isSenderError(sendErr) { // the first attempt may have succeeded
+	if isSenderRefused(sendErr) { // the first attempt may have succeeded
 		return &body, sendErr
 	}
 
-	return &body, finishRequest(path, sendErr)
+	return &body, finishOutboxRequest(path, sendErr)
 }
 
-// finishRequest removes the request from the outbox unless its outcome is unknown.
-func finishRequest(path string, sendErr error) error {
+// finishOutboxRequest removes the request from the outbox unless its outcome is unknown.
+func finishOutboxRequest(path string, sendErr error) error {
 	if _, refused := trust.AsRefusal(sendErr); sendErr != nil && !refused {
 		return sendErr
 	}

@@ -34,7 +34,7 @@ func (a *Authority) withLostBatchRecovery(
 			return err
 		}
 
-		if numberErr.Expected > lastNumber {
+		if numberErr.ExpectedNumber > lastNumber {
 			return sendErr
 		}
 
@@ -48,14 +48,14 @@ func (a *Authority) withLostBatchRecovery(
 			// batches but their key was closed. In the second case they no longer count, and their
 			// numbers are reused.
 			sendErr = send(signedBatch)
-			if numberErr.Expected == lastNumber && !errors.As(sendErr, &numberErr) {
+			if numberErr.ExpectedNumber == lastNumber && !errors.As(sendErr, &numberErr) {
 				*restoredNumbers = append(*restoredNumbers, lastNumber)
 			}
 
 			return sendErr
 		}
 
-		if err := a.resendLostBatches(numberErr.Expected, lastNumber, now, send, restoredNumbers); err != nil {
+		if err := a.resendLostBatches(numberErr.ExpectedNumber, lastNumber, now, send, restoredNumbers); err != nil {
 			return err
 		}
 
@@ -63,13 +63,13 @@ func (a *Authority) withLostBatchRecovery(
 	}
 }
 
-// resendForReceipt resends a stored batch and reports whether the cluster returns a receipt.
+// resendForReceipt resends an archived batch and reports whether the cluster returns a receipt.
 func (a *Authority) resendForReceipt(number uint64, send func([]byte) error) (bool, error) {
-	if !keydir.Exists(batchFile(a.dir, number)) {
+	if !keydir.Exists(archivedBatchFile(a.dir, number)) {
 		return false, nil
 	}
 
-	signedBatch, err := keydir.ReadFile(batchFile(a.dir, number))
+	signedBatch, err := keydir.ReadFile(archivedBatchFile(a.dir, number))
 	if err != nil {
 		return false, err
 	}
@@ -92,7 +92,7 @@ func (a *Authority) resendLostBatches(
 ) error {
 	var missingNumbers []string
 	for number := firstNumber; number <= lastNumber; number++ {
-		if !keydir.Exists(batchFile(a.dir, number)) {
+		if !keydir.Exists(archivedBatchFile(a.dir, number)) {
 			missingNumbers = append(missingNumbers, fmt.Sprint(number))
 		}
 	}
@@ -102,7 +102,7 @@ func (a *Authority) resendLostBatches(
 			"the cluster lost batches %d to %d after accepting them, and %s has no copy of %s; see \"Lost batches\" in docs/operate/backup.md",
 			firstNumber,
 			lastNumber,
-			filepath.Dir(batchFile(a.dir, firstNumber)),
+			filepath.Dir(archivedBatchFile(a.dir, firstNumber)),
 			strings.Join(missingNumbers, ", "),
 		)
 	}
@@ -127,10 +127,10 @@ func (a *Authority) resendLostBatches(
 	return nil
 }
 
-// resendArchivedBatch resends a stored batch. If its key has been closed, resendArchivedBatch signs
-// it again with the current key.
+// resendArchivedBatch resends an archived batch. If its key has been closed, resendArchivedBatch
+// signs it again with the current key.
 func (a *Authority) resendArchivedBatch(number uint64, now trust.Time, send func([]byte) error) error {
-	signedBatch, batch, err := readBatch(batchFile(a.dir, number))
+	signedBatch, batch, err := readBatch(archivedBatchFile(a.dir, number))
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (a *Authority) resendArchivedBatch(number uint64, now trust.Time, send func
 // archiveBatch stores a batch under its number. An earlier batch with that number is kept under its
 // digest.
 func (a *Authority) archiveBatch(number uint64, signedBatch []byte) error {
-	path := batchFile(a.dir, number)
+	path := archivedBatchFile(a.dir, number)
 	if keydir.Exists(path) {
 		existingBatch, err := keydir.ReadFile(path)
 		if err != nil || bytes.Equal(existingBatch, signedBatch) {

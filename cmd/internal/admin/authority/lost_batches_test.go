@@ -43,12 +43,12 @@ func TestPushRestoresWhatTheClusterLost(t *testing.T) {
 			)
 		}
 
-		if want := []uint64{1, 2, 3}[left:]; !reflect.DeepEqual(done.RestoredNumbers, want) {
-			t.Errorf("Push to a cluster with %d of 3 batches restored %v, want %v", left, done.RestoredNumbers, want)
+		if want := []uint64{1, 2, 3}[left:]; !reflect.DeepEqual(done.RestoredBatchNumbers, want) {
+			t.Errorf("Push to a cluster with %d of 3 batches restored %v, want %v", left, done.RestoredBatchNumbers, want)
 		}
 
 		again, err := a.Push(revocation(5, now), now, c.send)
-		if err != nil || again.BatchNumber != 5 || again.RestoredNumbers != nil {
+		if err != nil || again.BatchNumber != 5 || again.RestoredBatchNumbers != nil {
 			t.Errorf("next Push = %+v, %v, want number 5 and nothing restored", again, err)
 		}
 	}
@@ -65,14 +65,14 @@ func TestRestoringResumes(t *testing.T) {
 
 		return c.send(signed)
 	})
-	if !errors.Is(err, broken) || !reflect.DeepEqual(done.RestoredNumbers, []uint64{2}) {
+	if !errors.Is(err, broken) || !reflect.DeepEqual(done.RestoredBatchNumbers, []uint64{2}) {
 		t.Fatalf("Push that broke off at batch 3 = %+v, %v, want 2 restored and the error", done, err)
 	}
 
 	done, err = a.Push(revocation(5, now), now, c.send)
 	if err != nil ||
-		!reflect.DeepEqual(done.RestoredNumbers, []uint64{3}) ||
-		done.ResentNumber != 4 ||
+		!reflect.DeepEqual(done.RestoredBatchNumbers, []uint64{3}) ||
+		done.ResentBatchNumber != 4 ||
 		done.BatchNumber != 5 ||
 		len(c.taken) != 5 {
 		t.Errorf("next Push = %+v, %v with %d taken, want 3 restored, 4 sent again, then 5", done, err, len(c.taken))
@@ -119,7 +119,7 @@ func TestLostBatchesOfAClosedKey(t *testing.T) {
 
 	c.a = a
 	done, err := a.Push(revocation(4, now), now, c.sendPresent)
-	if err != nil || done.BatchNumber != 4 || !reflect.DeepEqual(done.RestoredNumbers, []uint64{2, 3}) ||
+	if err != nil || done.BatchNumber != 4 || !reflect.DeepEqual(done.RestoredBatchNumbers, []uint64{2, 3}) ||
 		len(c.taken) != 4 {
 		t.Fatalf("Push = %+v, %v with %d taken, want 2 and 3 signed anew, then 4", done, err, len(c.taken))
 	}
@@ -145,7 +145,7 @@ func TestNumbersAreReused(t *testing.T) {
 
 		return c.send(signed)
 	})
-	if err != nil || done.BatchNumber != 2 || done.RestoredNumbers != nil {
+	if err != nil || done.BatchNumber != 2 || done.RestoredBatchNumbers != nil {
 		t.Errorf("Push = %+v, %v, want number 2 and nothing restored", done, err)
 	}
 
@@ -177,7 +177,7 @@ func TestContinueWithoutLostBatches(t *testing.T) {
 	}
 
 	done, err := a.Push(revocation(5, now), now, c.send)
-	if err != nil || done.ResentNumber != 2 || done.BatchNumber != 3 || done.RestoredNumbers != nil ||
+	if err != nil || done.ResentBatchNumber != 2 || done.BatchNumber != 3 || done.RestoredBatchNumbers != nil ||
 		len(c.taken) != 3 {
 		t.Errorf("Push = %+v, %v with %d taken, want what waited as 2, then 3", done, err, len(c.taken))
 	}
@@ -197,7 +197,7 @@ func TestPushAs(t *testing.T) {
 	a, _, c := pushed(t)
 	c.taken = c.taken[:1:1]
 	done, err := a.PushNumbered(2, revocation(4, now), now, c.send)
-	if err == nil || !reflect.DeepEqual(done.RestoredNumbers, []uint64{2, 3}) || len(c.taken) != 3 {
+	if err == nil || !reflect.DeepEqual(done.RestoredBatchNumbers, []uint64{2, 3}) || len(c.taken) != 3 {
 		t.Fatalf("PushAs(2) = %+v, %v with %d taken, want the lost batches restored and a refusal",
 			done, err, len(c.taken))
 	}
@@ -211,7 +211,7 @@ func TestPushAs(t *testing.T) {
 		now,
 		c.send,
 	); err != nil || done.BatchNumber != 5 ||
-		done.ResentNumber != 0 {
+		done.ResentBatchNumber != 0 {
 		t.Errorf("Push after PushAs = %+v, %v, want number 5 and an empty outbox", done, err)
 	}
 }

@@ -62,11 +62,11 @@ type LoggedBatches map[trust.Digest]bool
 
 // An EventLog is the status log of a cluster that signs for the authority.
 type EventLog interface {
-	// Read must include every batch that the cluster acknowledged before the call.
-	Read() (LoggedBatches, error)
+	// ReadBatchDigests must include every batch that the cluster acknowledged before the call.
+	ReadBatchDigests() (LoggedBatches, error)
 	// Send appends events once per idempotency key. Its errors mean the same as those of the send
 	// function of PushEvents.
-	Send(key string, body api.Events) (api.Receipt, error)
+	Send(idempotencyKey string, body api.Events) (api.Receipt, error)
 }
 
 // ResendEvents sends the archived requests that the log has lost, in their original order and with
@@ -88,7 +88,7 @@ func (a *Authority) ResendEvents(log EventLog) (sentCount int, skippedErr error)
 		return 0, err
 	}
 
-	loggedBatches, err := log.Read()
+	loggedBatches, err := log.ReadBatchDigests()
 	if err != nil {
 		return 0, err
 	}
@@ -97,9 +97,9 @@ func (a *Authority) ResendEvents(log EventLog) (sentCount int, skippedErr error)
 		return filepath.Ext(f.Name()) != ".json"
 	}) {
 		path := filepath.Join(a.dir, requestArchiveDir, file.Name())
-		n, err := a.resendRequestIfLost(path, loggedBatches, log)
-		sentCount += n
-		if isRejected(err) && !isSenderError(err) {
+		eventCount, err := a.resendRequestIfLost(path, loggedBatches, log)
+		sentCount += eventCount
+		if isRejected(err) && !isSenderRefused(err) {
 			skippedErr = errors.Join(
 				skippedErr,
 				fmt.Errorf("%s was not resent; submit its changes again, then delete the file: %w", path, err),
@@ -109,8 +109,8 @@ func (a *Authority) ResendEvents(log EventLog) (sentCount int, skippedErr error)
 		}
 	}
 
-	_, err = a.resendOutboxRequest(func(key string, body api.Events) error {
-		receipt, err := log.Send(key, body)
+	_, err = a.resendOutboxRequest(func(idempotencyKey string, body api.Events) error {
+		receipt, err := log.Send(idempotencyKey, body)
 		if err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ type eventLog struct {
 	broken   bool // responses are lost
 }
 
-func (l *eventLog) Read() (authority.LoggedBatches, error) { return l.LoggedBatches, nil }
+func (l *eventLog) ReadBatchDigests() (authority.LoggedBatches, error) { return l.LoggedBatches, nil }
 
 func (l *eventLog) Send(key string, in api.Events) (api.Receipt, error) {
 	if in.Events[0].Reason == "rejected" {

@@ -17,9 +17,9 @@ const (
 
 // PushResult is the result of Push.
 type PushResult struct {
-	BatchNumber     uint64
-	ResentNumber    uint64   // an earlier batch with an unknown outcome that was resent first, or 0
-	RestoredNumbers []uint64 // batches that the cluster had lost and has received again; set even on error
+	BatchNumber          uint64
+	ResentBatchNumber    uint64   // an earlier batch with an unknown outcome that was resent first, or 0
+	RestoredBatchNumbers []uint64 // batches that the cluster had lost and has received again; set even on error
 }
 
 type batchNumberState struct {
@@ -50,8 +50,8 @@ func (a *Authority) Push(
 	}
 	defer unlock()
 
-	send = a.withLostBatchRecovery(now, send, &result.RestoredNumbers)
-	if result.ResentNumber, err = a.resendOutboxBatch(now, send); err != nil {
+	send = a.withLostBatchRecovery(now, send, &result.RestoredBatchNumbers)
+	if result.ResentBatchNumber, err = a.resendOutboxBatch(now, send); err != nil {
 		return result, err
 	}
 
@@ -85,8 +85,8 @@ func (a *Authority) PushNumbered(
 	}
 	defer unlock()
 
-	sendWithRecovery := a.withLostBatchRecovery(now, send, &result.RestoredNumbers)
-	if result.ResentNumber, err = a.resendOutboxBatch(now, sendWithRecovery); err != nil {
+	sendWithRecovery := a.withLostBatchRecovery(now, send, &result.RestoredBatchNumbers)
+	if result.ResentBatchNumber, err = a.resendOutboxBatch(now, sendWithRecovery); err != nil {
 		return result, err
 	}
 
@@ -105,12 +105,12 @@ func (a *Authority) PushNumbered(
 	}
 
 	result.BatchNumber = number
-	return result, a.recordOutcome(number, signedBatch, send(signedBatch))
+	return result, a.archiveIfAccepted(number, signedBatch, send(signedBatch))
 }
 
-// Resend sends the batch in the outbox, and the accepted batches that the cluster has lost. It
-// signs no new changes. See Push for send.
-func (a *Authority) Resend(now trust.Time, send func(signed []byte) error) error {
+// ResendBatches sends the batch in the outbox, and the accepted batches that the cluster has lost.
+// It signs no new changes. See Push for send.
+func (a *Authority) ResendBatches(now trust.Time, send func(signed []byte) error) error {
 	unlock, err := a.lock()
 	if err != nil {
 		return err
@@ -133,14 +133,14 @@ func (a *Authority) Resend(now trust.Time, send func(signed []byte) error) error
 // lock locks the key directory against other goroutines and other processes.
 func (a *Authority) lock() (unlock func(), err error) {
 	a.pushMu.Lock()
-	release, err := keydir.Lock(a.dir)
+	unlockDir, err := keydir.Lock(a.dir)
 	if err != nil {
 		a.pushMu.Unlock()
 		return nil, err
 	}
 
 	return func() {
-		release()
+		unlockDir()
 		a.pushMu.Unlock()
 	}, nil
 }
@@ -157,7 +157,7 @@ func readBatch(path string) (raw []byte, batch *statuslog.SignedBatch, err error
 	return raw, batch, nil
 }
 
-func batchFile(dir string, number uint64) string {
+func archivedBatchFile(dir string, number uint64) string {
 	return filepath.Join(dir, "batches", fmt.Sprintf("%06d.cose", number))
 }
 
@@ -173,8 +173,8 @@ func (a *Authority) LastBatchNumber() (uint64, error) {
 	return state.Last, err
 }
 
-// HasUnsentChanges reports whether the outbox has a change without a receipt.
-func (a *Authority) HasUnsentChanges() bool {
+// HasUnconfirmedChanges reports whether the outbox has a change without a receipt.
+func (a *Authority) HasUnconfirmedChanges() bool {
 	return keydir.Exists(filepath.Join(a.dir, outboxBatchFile)) || keydir.Exists(filepath.Join(a.dir, outboxEventsFile))
 }
 
@@ -200,8 +200,8 @@ func (a *Authority) deliverOrRenumber(
 ) (uint64, error) {
 	err := a.deliverBatch(events, number, now, send)
 	var numberErr *BatchNumberError
-	if errors.As(err, &numberErr) && numberErr.Expected != number {
-		number = numberErr.Expected
+	if errors.As(err, &numberErr) && numberErr.ExpectedNumber != number {
+		number = numberErr.ExpectedNumber
 		err = a.deliverBatch(events, number, now, send)
 	}
 
@@ -224,7 +224,7 @@ func (a *Authority) deliverBatch(
 		return err
 	}
 
-	return a.recordOutcome(number, signedBatch, send(signedBatch))
+	return a.archiveIfAccepted(number, signedBatch, send(signedBatch))
 }
 
 // resendOutboxBatch sends the batch in the outbox and returns its number, or 0 if the outbox is
@@ -242,11 +242,11 @@ func (a *Authority) resendOutboxBatch(now trust.Time, send func([]byte) error) (
 	}
 
 	number = batch.Number
-	err = a.recordOutcome(number, signedBatch, send(signedBatch))
+	err = a.archiveIfAccepted(number, signedBatch, send(signedBatch))
 	var numberErr *BatchNumberError
 	switch {
 	case errors.As(err, &numberErr):
-		number = numberErr.Expected
+		number = numberErr.ExpectedNumber
 		err = a.deliverBatch(batch.Events, number, now, send)
 	case isKeyRefused(err) && batch.KeyID != a.StatusKey.ID():
 		number, err = a.deliverOrRenumber(batch.Events, number, now, send)
@@ -256,15 +256,16 @@ func (a *Authority) resendOutboxBatch(now trust.Time, send func([]byte) error) (
 		return number, nil
 	}
 
-	if _, refused := trust.AsRefusal(err); refused && !isSenderError(err) {
+	if _, refused := trust.AsRefusal(err); refused && !isSenderRefused(err) {
 		err = a.saveRejectedBatch(number, err)
 	}
 
 	return number, fmt.Errorf("resending batch %d, which has no receipt: %w", number, err)
 }
 
-// recordOutcome archives an accepted batch. After any other outcome the batch stays in the outbox.
-func (a *Authority) recordOutcome(number uint64, signedBatch []byte, sendErr error) error {
+// archiveIfAccepted archives an accepted batch. After any other outcome the batch stays in the
+// outbox.
+func (a *Authority) archiveIfAccepted(number uint64, signedBatch []byte, sendErr error) error {
 	if sendErr != nil {
 		return sendErr
 	}

@@ -22,7 +22,7 @@ func (a *Authority) SaveReceipt(response *api.Receipt, signedBatch []byte, natio
 		return trust.Refuse(trust.Incomplete, "the node did not sign the receipt")
 	}
 
-	doc, err := receipt.ReadBatch([]byte(response.Envelope))
+	signedReceipt, err := receipt.ReadBatch([]byte(response.Envelope))
 	if err != nil {
 		return err
 	}
@@ -34,24 +34,24 @@ func (a *Authority) SaveReceipt(response *api.Receipt, signedBatch []byte, natio
 		Digest:       response.Digest,
 		Position:     response.Position,
 		Recorded:     response.Recorded,
-		Version:      doc.Version,
-		NationalList: doc.NationalList,
-		Extensions:   doc.Extensions,
+		Version:      signedReceipt.Version,
+		NationalList: signedReceipt.NationalList,
+		Extensions:   signedReceipt.Extensions,
 	}
 	if signedBatch != nil {
 		want.Digest = sm3.Sum(signedBatch)
 	}
 
-	if !reflect.DeepEqual(doc.Batch, want) {
+	if !reflect.DeepEqual(signedReceipt.Batch, want) {
 		return trust.Refuse(trust.DigestMismatch, "the signed receipt is for a different batch")
 	}
 
-	if err := doc.Verify(nationalList); err != nil {
+	if err := signedReceipt.Verify(nationalList); err != nil {
 		return err
 	}
 
 	return keydir.WriteFile(
-		filepath.Join(a.dir, "receipts", fmt.Sprintf("%06d-%x.json", doc.Number, doc.Digest[:4])),
+		filepath.Join(a.dir, "receipts", fmt.Sprintf("%06d-%x.json", signedReceipt.Number, signedReceipt.Digest[:4])),
 		[]byte(response.Envelope),
 	)
 }

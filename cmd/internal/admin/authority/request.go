@@ -64,7 +64,7 @@ func (r *Request) validate() error {
 		return err
 	}
 
-	if !isValidID(r.ID) {
+	if !isValidAnchorID(r.ID) {
 		return trust.Refuse(
 			trust.Malformed,
 			"request: invalid id %.70q, must be 1 to 64 characters from a-z, 0-9, dot and hyphen",
@@ -75,7 +75,7 @@ func (r *Request) validate() error {
 	return nil
 }
 
-var isValidID = regexp.MustCompile(`^[a-z0-9.-]{1,64}$`).MatchString
+var isValidAnchorID = regexp.MustCompile(`^[a-z0-9.-]{1,64}$`).MatchString
 
 // signAndSave signs the request with both keys, writes it to dir and loads dir.
 func (r Request) signAndSave(

@@ -21,9 +21,9 @@ const MaxSealListBytes = 64 << 20
 
 // An EndedSeal is one row of the national status system's list of ended seals (docs/issue/revoke.md).
 type EndedSeal struct {
-	Row   int // counted from 1, excluding the header line
-	Event statuslog.Event
-	Err   error // why the row is unusable; Event is then zero
+	RowNumber int // counted from 1, excluding the header line
+	Event     statuslog.Event
+	Err       error // why the row is unusable; Event is then zero
 }
 
 // IsReasonMissing reports whether the row does not say why the seal ended. Such a seal is treated
@@ -54,7 +54,7 @@ func ReadSealList(data []byte) ([]EndedSeal, error) {
 
 	seals := make([]EndedSeal, len(rows))
 	for i, r := range rows {
-		seals[i].Row = i + 1
+		seals[i].RowNumber = i + 1
 		seals[i].Event, seals[i].Err = r.toEvent()
 	}
 
@@ -62,22 +62,22 @@ func ReadSealList(data []byte) ([]EndedSeal, error) {
 }
 
 type sealRow struct {
-	Code sealValue `json:"sealCode"`
-	Name sealValue `json:"sealName"`
-	Time sealValue `json:"revocationTime"`
-	Type sealValue `json:"invalidType"`
+	Code sealCell `json:"sealCode"`
+	Name sealCell `json:"sealName"`
+	Time sealCell `json:"revocationTime"`
+	Type sealCell `json:"invalidType"`
 }
 
-// A sealValue is a JSON string, or the text of any other value. JSON null becomes the empty string.
-type sealValue string
+// A sealCell is a JSON string, or the text of any other value. JSON null becomes the empty string.
+type sealCell string
 
-func (v *sealValue) UnmarshalJSON(text []byte) error {
+func (c *sealCell) UnmarshalJSON(text []byte) error {
 	if !bytes.HasPrefix(text, []byte(`"`)) && string(text) != "null" {
-		*v = sealValue(text)
+		*c = sealCell(text)
 		return nil
 	}
 
-	return json.Unmarshal(text, (*string)(v))
+	return json.Unmarshal(text, (*string)(c))
 }
 
 func parseJSONSealRows(text string) (rows []sealRow, err error) {
@@ -99,9 +99,9 @@ func parseCSVSealRows(text string) (rows []sealRow, _ error) {
 	}
 
 	for _, line := range lines[1:] {
-		cell := func(name string) sealValue {
+		cell := func(name string) sealCell {
 			if i := slices.Index(lines[0], name); i >= 0 {
-				return sealValue(line[i])
+				return sealCell(line[i])
 			}
 
 			return ""

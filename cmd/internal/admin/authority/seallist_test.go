@@ -50,7 +50,7 @@ func TestReadSealList(t *testing.T) {
 		seals, err := ReadSealList([]byte(c.text))
 		got := fmt.Sprint(err)
 		for _, s := range seals {
-			got += fmt.Sprint("; ", s.Row, " ")
+			got += fmt.Sprint("; ", s.RowNumber, " ")
 			switch {
 			case s.Err != nil:
 				got += s.Err.Error()
@@ -79,7 +79,7 @@ func FuzzReadSealList(f *testing.F) {
 		seals, _ := ReadSealList(data)
 		for _, s := range seals {
 			if s.Err == nil && (!s.Event.Status.IsFinal() || s.Event.CheckNewDates() != nil) {
-				t.Errorf("row %d = %+v, want a final event", s.Row, s.Event)
+				t.Errorf("row %d = %+v, want a final event", s.RowNumber, s.Event)
 			}
 		}
 	})

@@ -11,11 +11,11 @@ import (
 )
 
 // A BatchNumberError reports that the cluster expects a different batch number.
-type BatchNumberError struct{ Expected uint64 }
+type BatchNumberError struct{ ExpectedNumber uint64 }
 
 // Error returns a message that includes the expected number.
 func (e *BatchNumberError) Error() string {
-	return fmt.Sprintf("the cluster expects batch number %d", e.Expected)
+	return fmt.Sprintf("the cluster expects batch number %d", e.ExpectedNumber)
 }
 
 // ToSendError converts a client error into the form that Push expects from its send function.
@@ -27,7 +27,7 @@ func ToSendError(err error) error {
 
 	switch {
 	case problem.Code == string(trust.WrongNumber) && problem.Expected > 0:
-		return &BatchNumberError{Expected: problem.Expected}
+		return &BatchNumberError{ExpectedNumber: problem.Expected}
 	case problem.Code == string(api.CodeReplayed): // the first copy may have been accepted
 		return err
 	case errors.Is(err, api.ErrUploadStalled): // the node has not seen the batch, so it may be sent again
@@ -41,10 +41,10 @@ func ToSendError(err error) error {
 	return err
 }
 
-// isSenderError reports whether a refusal concerns the sender: a wrong token, address or key, or an
-// authority that is not listed yet. The cluster may have accepted the same content earlier, or may
-// accept it later.
-func isSenderError(sendErr error) bool {
+// isSenderRefused reports whether a refusal concerns the sender: a wrong token, address or key, or
+// an authority that is not listed yet. The cluster may have accepted the same content earlier, or
+// may accept it later.
+func isSenderRefused(sendErr error) bool {
 	refusal, refused := trust.AsRefusal(sendErr)
 	if !refused {
 		return false

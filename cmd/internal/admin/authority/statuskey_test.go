@@ -48,7 +48,7 @@ func TestNewStatusKeySignsOutbox(t *testing.T) {
 	}
 
 	done, err := a.Push(revocation(2, now), now, c.sendPresent)
-	if err != nil || done.ResentNumber != 1 || done.BatchNumber != 2 || len(c.taken) != 2 {
+	if err != nil || done.ResentBatchNumber != 1 || done.BatchNumber != 2 || len(c.taken) != 2 {
 		t.Errorf("Push = %+v, %v with %d taken, want batch 1 under the new key, then 2", done, err, len(c.taken))
 	}
 }

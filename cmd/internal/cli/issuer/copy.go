@@ -183,7 +183,7 @@ func (f sealerFiles) loadKey(c *cobra.Command) (sealer copies.Sealer, _ error) {
 			return sealer, err
 		}
 
-		return a.Sealer()
+		return a.OpenSealer()
 	}
 
 	protector, err := cli.ReadProtector(c)

@@ -117,11 +117,11 @@ func TestInitBesideTheProfile(t *testing.T) {
 		d.run(line, cli.ExitRefused, "belongs to authority "+police+" in 310000, but the token belongs to "+seals)
 	}
 
-	if len(d.rejected) > 0 || first.HasUnsentChanges() {
+	if len(d.rejected) > 0 || first.HasUnconfirmedChanges() {
 		t.Errorf(
 			"with another authority's token: requests %v, outbox %v; want neither",
 			d.rejected,
-			first.HasUnsentChanges(),
+			first.HasUnconfirmedChanges(),
 		)
 	}
 

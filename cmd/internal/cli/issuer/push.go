@@ -104,7 +104,7 @@ func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event) (*pus
 		return nil, err
 	}
 
-	out.Resent = result.ResentNumber
+	out.Resent = result.ResentBatchNumber
 	return &out, nil
 }
 

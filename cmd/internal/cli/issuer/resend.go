@@ -48,7 +48,7 @@ func newResendCommand() *cobra.Command {
 // resendBatches resends the batches of an authority that signs for itself. lastLoggedBatch is the
 // number of its last batch in the log.
 func (s *sender) resendBatches(c *cobra.Command, lastLoggedBatch uint64) error {
-	if err := s.authority.Resend(cli.Now(), s.batchPoster(c.Context(), new(api.Receipt))); err != nil {
+	if err := s.authority.ResendBatches(cli.Now(), s.batchPoster(c.Context(), new(api.Receipt))); err != nil {
 		return err
 	}
 
@@ -93,7 +93,7 @@ type eventLog struct {
 }
 
 // Read lists the authority's batches.
-func (l eventLog) Read() (loggedBatches authority.LoggedBatches, err error) {
+func (l eventLog) ReadBatchDigests() (loggedBatches authority.LoggedBatches, err error) {
 	loggedBatches = authority.LoggedBatches{}
 	for page := (api.AuthorityBatchPage{More: true}); page.More; {
 		if page, err = l.node.AuthorityBatches(l.ctx, l.token, page.Next); err != nil {

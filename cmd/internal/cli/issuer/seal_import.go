@@ -75,7 +75,7 @@ func (s *sender) missingSealEvents(
 		key := sealEventKey{r.Event.Subject, r.Event.Effective}
 		switch i, isDuplicate := indexByKey[key]; {
 		case r.Err != nil:
-			reject(r.Row, r.Err)
+			reject(r.RowNumber, r.Err)
 		case !isDuplicate:
 			indexByKey[key] = len(validRows)
 			validRows = append(validRows, r)
@@ -98,7 +98,7 @@ func (s *sender) missingSealEvents(
 		for i, p := range chunkPreviews {
 			switch {
 			case p.Fault != "":
-				reject(chunk[i].Row, p.Fault)
+				reject(chunk[i].RowNumber, p.Fault)
 			case p.Logged:
 				out.Known++
 			default:

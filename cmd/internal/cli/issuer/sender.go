@@ -317,7 +317,7 @@ func retryWhileBusy[T any](ctx context.Context, notices i18n.Printer, send func(
 }
 
 func (s *sender) reportRestored(result authority.PushResult) {
-	for _, number := range result.RestoredNumbers {
+	for _, number := range result.RestoredBatchNumbers {
 		s.notices.Printf("the cluster had lost batch %d after accepting it; it was sent again\n", number)
 	}
 }

@@ -104,7 +104,7 @@ func (s *sender) showAuthority(c *cobra.Command) error {
 			return err
 		}
 
-		out.Keys = &keyDirState{s.dir, a.ID, a.RequestDigest, a.StatusKey.ID().Short(), lastBatch, a.HasUnsentChanges()}
+		out.Keys = &keyDirState{s.dir, a.ID, a.RequestDigest, a.StatusKey.ID().Short(), lastBatch, a.HasUnconfirmedChanges()}
 	}
 
 	if s.node != nil && s.profileErr == nil {

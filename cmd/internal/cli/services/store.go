@@ -145,7 +145,7 @@ func withStore(
 				return err
 			}
 
-			if sealers[i], err = a.Sealer(); err != nil {
+			if sealers[i], err = a.OpenSealer(); err != nil {
 				return err
 			}
 		}
