@@ -83,7 +83,7 @@ type Bundle struct {
 // Secret.
 var fileNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 
-func newCorruptError(format string, args ...any) error {
+func newCorruptBundleError(format string, args ...any) error {
 	return trust.Refuse(
 		trust.Malformed,
 		"the bundle is corrupt or incomplete (%s); copy it again, or recreate it with `hutong province pack`",
@@ -103,7 +103,7 @@ func Read(raw []byte) (*Bundle, error) {
 		if errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
-			return nil, newCorruptError("tar")
+			return nil, newCorruptBundleError("tar")
 		}
 
 		// Accept only USTAR, because the other formats allow sparse files, which can expand without
@@ -114,11 +114,11 @@ func Read(raw []byte) (*Bundle, error) {
 			header.Typeflag != tar.TypeReg ||
 			!fileNamePattern.MatchString(header.Name) ||
 			len(b.Files) == maxFiles {
-			return nil, newCorruptError("%.100q", header.Name)
+			return nil, newCorruptBundleError("%.100q", header.Name)
 		}
 
 		if b.Files[header.Name], err = io.ReadAll(archive); err != nil {
-			return nil, newCorruptError("%s", header.Name)
+			return nil, newCorruptBundleError("%s", header.Name)
 		}
 	}
 
@@ -129,12 +129,12 @@ func Read(raw []byte) (*Bundle, error) {
 
 	for _, f := range manifest.Digests {
 		if content, found := b.Files[f.Name]; !found || sm3.Sum(content) != f.Digest {
-			return nil, newCorruptError("%.100s", f.Name)
+			return nil, newCorruptBundleError("%.100s", f.Name)
 		}
 	}
 
 	if !slices.Equal(manifest.Digests, b.fileDigests()) {
-		return nil, newCorruptError(ManifestFile)
+		return nil, newCorruptBundleError(ManifestFile)
 	}
 
 	b.Manifest = *manifest
@@ -155,11 +155,11 @@ func ReadManifest(raw []byte) (*Manifest, error) {
 	}
 
 	if err != nil || len(manifest.Keys) == 0 || slices.Contains(manifest.Keys, nil) {
-		return nil, newCorruptError(ManifestFile)
+		return nil, newCorruptBundleError(ManifestFile)
 	}
 
 	if _, err := envelope.Verify(PayloadType, manifest.Keys, len(manifest.Keys)); err != nil {
-		return nil, newCorruptError(ManifestFile)
+		return nil, newCorruptBundleError(ManifestFile)
 	}
 
 	return manifest, nil
@@ -189,8 +189,8 @@ func (b *Bundle) Sign(keys ...*sm2sig.PrivateKey) (err error) {
 	return err
 }
 
-// Tar returns the archive of a signed bundle.
-func (b *Bundle) Tar() ([]byte, error) {
+// MarshalTar returns the archive of a signed bundle.
+func (b *Bundle) MarshalTar() ([]byte, error) {
 	var out bytes.Buffer
 	archive := tar.NewWriter(&out)
 	for _, name := range slices.Sorted(maps.Keys(b.Files)) {

@@ -30,7 +30,7 @@ func TestRoundTrip(t *testing.T) {
 	key := newKey()
 	earlier := newKey()
 	b := signed(key, earlier)
-	got, err := Read(trusttest.Must(b.Tar()))
+	got, err := Read(trusttest.Must(b.MarshalTar()))
 	if err != nil || !maps.EqualFunc(got.Files, b.Files, bytes.Equal) || got.Name != b.Name {
 		t.Fatalf("Read(Tar()) = %+v, %v, want %+v", got, err, b)
 	}
@@ -45,7 +45,7 @@ func TestReadRefuses(t *testing.T) {
 	changed := func(change func(*Bundle)) []byte {
 		b := signed(key)
 		change(b)
-		return trusttest.Must(b.Tar())
+		return trusttest.Must(b.MarshalTar())
 	}
 
 	whole := changed(func(*Bundle) {})
@@ -91,7 +91,7 @@ func TestBinding(t *testing.T) {
 	key := newKey()
 	forger := newKey()
 	protector := keyfile.WithPassphrase("genuine")
-	genuine := trusttest.Must(NewMirrorEncrypter(protector).Bind(key.Public()))
+	genuine := trusttest.Must(NewMirrorEncrypter(protector).CreateBinding(key.Public()))
 	b := signed(key)
 	b.Binding = genuine
 	if b.CheckBinding(protector) != nil {
@@ -103,7 +103,7 @@ func TestBinding(t *testing.T) {
 		"no binding":          "",
 		"the genuine binding": genuine,
 		"a binding in clear":  bindingText(forger.Public()),
-		"another passphrase":  trusttest.Must(NewMirrorEncrypter(keyfile.WithPassphrase("guessed")).Bind(forger.Public())),
+		"another passphrase":  trusttest.Must(NewMirrorEncrypter(keyfile.WithPassphrase("guessed")).CreateBinding(forger.Public())),
 	} {
 		b.Binding = binding
 		if b.CheckBinding(protector) == nil {
@@ -118,7 +118,7 @@ func isMalformed(err error) bool {
 }
 
 func FuzzRead(f *testing.F) {
-	f.Add(trusttest.Must(signed(newKey()).Tar()))
+	f.Add(trusttest.Must(signed(newKey()).MarshalTar()))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		if b, err := Read(raw); (err == nil && len(b.Files) != len(b.Digests)+1) || (err != nil && !isMalformed(err)) {
 			t.Errorf("Read() = %+v, %v", b, err)

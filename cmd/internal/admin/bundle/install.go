@@ -35,9 +35,9 @@ type Target struct {
 	Owner *ServiceUser
 	// PinnedKeyID, if set, is the key in the service's pin. It takes precedence over the key in the
 	// installed manifest, which other users could replace.
-	PinnedKeyID  trust.KeyID
-	AllowNewKey  bool // accept a different config key
-	AllowReplace bool // accept the bundle of a different node, if the installed node has no data left
+	PinnedKeyID       trust.KeyID
+	AllowNewConfigKey bool // accept a different config key
+	AllowReplaceNode  bool // accept the bundle of a different node, if the installed node has no data left
 	// CheckConfig opens the files of the new configuration. Nothing is replaced unless it succeeds.
 	CheckConfig func(*config.Config) error
 }
@@ -59,9 +59,9 @@ type installation struct {
 	*Bundle
 	Target
 	InstallResult
-	// root confines file access to Dir, whose owner may create links at any time. The root user
+	// dirRoot confines file access to Dir, whose owner may create links at any time. The root user
 	// must not read or change anything outside Dir through those links.
-	root *os.Root
+	dirRoot *os.Root
 	// oldManifest is nil for the first installation.
 	oldManifest *Manifest
 	newCfg      *config.Config
@@ -96,15 +96,15 @@ func (b *Bundle) Install(target Target) (result InstallResult, err error) {
 	defer unlock()
 
 	inst := &installation{Bundle: b, Target: target, InstallResult: InstallResult{Dir: target.Dir}}
-	if inst.root, err = os.OpenRoot(target.Dir); err != nil {
+	if inst.dirRoot, err = os.OpenRoot(target.Dir); err != nil {
 		return result, err
 	}
 
-	defer inst.root.Close()
-	defer inst.root.RemoveAll(stagingDir)
+	defer inst.dirRoot.Close()
+	defer inst.dirRoot.RemoveAll(stagingDir)
 
 	for _, step := range []func() error{
-		inst.checkManifest, inst.stageFiles, inst.checkDataDir, inst.checkStagedConfig, inst.backUpLocalFiles, inst.createDataHome, inst.commit,
+		inst.checkManifest, inst.stageFiles, inst.checkDataDir, inst.checkStagedConfig, inst.backUpLocalFiles, inst.createDataHome, inst.commitStagedFiles,
 	} {
 		if err := step(); err != nil {
 			return result, err
@@ -120,14 +120,14 @@ func (in *installation) path(names ...string) string {
 
 // readFile returns the content of a file in Dir. It does not follow links.
 func (in *installation) readFile(name string) ([]byte, error) {
-	if info, err := in.root.Lstat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > keydir.MaxFileBytes) {
+	if info, err := in.dirRoot.Lstat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > keydir.MaxFileBytes) {
 		return nil, fmt.Errorf(
 			"%s is a link or is not a valid node file; find out who put it there, delete it, and run the command again",
 			in.path(name),
 		)
 	}
 
-	return in.root.ReadFile(name)
+	return in.dirRoot.ReadFile(name)
 }
 
 // writeSubdir creates a subdirectory of Dir with private files.
@@ -136,12 +136,12 @@ func (in *installation) writeSubdir(dir string, files map[string][]byte) error {
 		return (&Bundle{Files: files}).Unpack(in.path(dir))
 	}
 
-	if err := in.root.Mkdir(dir, 0o700); err != nil {
+	if err := in.dirRoot.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
 
 	for name, content := range files {
-		f, err := in.root.OpenFile(filepath.Join(dir, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		f, err := in.dirRoot.OpenFile(filepath.Join(dir, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if err != nil {
 			return err
 		}
@@ -172,7 +172,7 @@ func (in *installation) stageFiles() (err error) {
 		return err
 	}
 
-	if err := in.root.RemoveAll(stagingDir); err != nil {
+	if err := in.dirRoot.RemoveAll(stagingDir); err != nil {
 		return err
 	}
 
@@ -248,9 +248,9 @@ func (in *installation) backUpLocalFiles() error {
 		return nil
 	}
 
-	dir := keydir.UnusedName(in.Target.Dir, "edited-%d", 1)
-	in.KeptIn = in.path(dir)
-	if err := in.writeSubdir(dir, backups); err != nil {
+	backupDir := keydir.UnusedName(in.Target.Dir, "edited-%d", 1)
+	in.KeptIn = in.path(backupDir)
+	if err := in.writeSubdir(backupDir, backups); err != nil {
 		return err
 	}
 
@@ -260,21 +260,21 @@ func (in *installation) backUpLocalFiles() error {
 // createDataHome gives the node a directory in which it can create the data directory and its
 // siblings. A restore renames the data directory, which therefore cannot be a mount point itself.
 func (in *installation) createDataHome() error {
-	home := filepath.Dir(in.DataDir)
-	if in.DataHome == "" && (in.Target.Dir != config.InstallDir || keydir.Exists(home)) {
+	dataHome := filepath.Dir(in.DataDir)
+	if in.DataHome == "" && (in.Target.Dir != config.InstallDir || keydir.Exists(dataHome)) {
 		return nil
 	}
 
 	// The node's user must be able to traverse newly created parent directories.
-	if err := os.MkdirAll(filepath.Dir(home), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(dataHome), 0o755); err != nil {
 		return err
 	}
 
-	if err := os.MkdirAll(home, 0o700); err != nil {
+	if err := os.MkdirAll(dataHome, 0o700); err != nil {
 		return err
 	}
 
-	return in.setOwner(os.Lchown, home)
+	return in.setOwner(os.Lchown, dataHome)
 }
 
 func (in *installation) setOwner(chown func(string, int, int) error, path string) error {
@@ -285,25 +285,25 @@ func (in *installation) setOwner(chown func(string, int, int) error, path string
 	return chown(path, in.Owner.UID, in.Owner.GID)
 }
 
-// commit moves the staged files into place. The manifest comes last, so that a retry compares
-// against the same installed bundle.
-func (in *installation) commit() error {
+// commitStagedFiles moves the staged files into place. The manifest comes last, so that a retry
+// compares against the same installed bundle.
+func (in *installation) commitStagedFiles() error {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Files)), func(name string) bool {
 		return name == ManifestFile || name == config.NodeFile
 	})
 
 	names = slices.Insert(names, 0, config.NodeFile) // a running node checks a changed CA file against its signature
 	for _, name := range names {
-		if err := in.setOwner(in.root.Lchown, stagedPath(name)); err != nil {
+		if err := in.setOwner(in.dirRoot.Lchown, stagedPath(name)); err != nil {
 			return err
 		}
 	}
 
-	// these files remain owned by the installing user, and contain no secrets
+	// These files remain owned by the installing user, and contain no secrets.
 	for _, name := range []string{config.DataHomeFile, ManifestFile} {
 		if keydir.Exists(in.path(stagingDir, name)) {
 			names = append(names, name)
-			if err := in.root.Chmod(stagedPath(name), 0o644); err != nil {
+			if err := in.dirRoot.Chmod(stagedPath(name), 0o644); err != nil {
 				return err
 			}
 		}
@@ -343,7 +343,7 @@ func (in *installation) commit() error {
 	}
 
 	for _, name := range names {
-		if err := in.root.Rename(stagedPath(name), name); err != nil {
+		if err := in.dirRoot.Rename(stagedPath(name), name); err != nil {
 			return err
 		}
 	}

@@ -43,7 +43,7 @@ func (in *installation) checkManifest() error {
 	}
 
 	switch {
-	case in.AllowReplace && in.replacesOtherNode():
+	case in.AllowReplaceNode && in.replacesOtherNode():
 		return nil // checkDataDir checks that the data is gone
 	case in.Province != oldManifest.Province:
 		return withReplaceAdvice(
@@ -89,7 +89,7 @@ func (in *installation) replacesOtherNode() bool {
 
 func (in *installation) checkConfigKey(installedKeyID trust.KeyID) error {
 	switch bundleKeyID := in.Keys[0].ID(); {
-	case installedKeyID.IsZero() || installedKeyID == bundleKeyID || in.AllowNewKey:
+	case installedKeyID.IsZero() || installedKeyID == bundleKeyID || in.AllowNewConfigKey:
 		return nil
 	case in.IsSignedBy(installedKeyID):
 		return trust.Refuse(

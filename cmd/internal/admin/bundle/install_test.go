@@ -105,7 +105,7 @@ func TestRefusedInstallationChangesNothing(t *testing.T) {
 		"is signed by key":         {bundle: packed(t, nil, otherKey)},
 		"replaces config key":      {bundle: packed(t, nil, otherKey, configKey)},
 		"config key is":            {packed(t, nil), func(at *Target) { at.PinnedKeyID = otherKey.Public().ID() }},
-		"still contains data":      {packed(t, other), func(at *Target) { at.AllowReplace = true }},
+		"still contains data":      {packed(t, other), func(at *Target) { at.AllowReplaceNode = true }},
 		"the node's data is in":    {packed(t, nil), func(at *Target) { at.DataHome = t.TempDir() }},
 		"contains unrelated files": {packed(t, nil), func(at *Target) { at.DataHome = at.Dir }},
 		"no such passphrase": {packed(t, func(b *Bundle) { b.Serial++ }), func(at *Target) {
@@ -133,7 +133,7 @@ func TestAnotherClusterKeepsTheSubjectKeys(t *testing.T) {
 	at := installedAt(t)
 	trusttest.Must(packed(t, func(b *Bundle) { b.Files["subject-1.pem"] = []byte("old") }).Install(at))
 
-	at.AllowReplace = true
+	at.AllowReplaceNode = true
 	rebuilt := packed(t, func(b *Bundle) {
 		b.Cluster[0]++
 		b.Files["subject-1.pem"] = []byte("new")
@@ -222,8 +222,8 @@ func TestDataHomeIsRemembered(t *testing.T) {
 
 func TestDeliberateChanges(t *testing.T) {
 	at := installedAt(t)
-	at.AllowNewKey = true
-	at.AllowReplace = true
+	at.AllowNewConfigKey = true
+	at.AllowReplaceNode = true
 	trusttest.Must(packed(t, func(b *Bundle) { b.Serial = 6 }, otherKey, configKey).Install(at))
 	if _, err := packed(t, nil).Install(at); err == nil {
 		t.Error("the flags admitted an older bundle of the earlier key")

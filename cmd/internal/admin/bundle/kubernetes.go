@@ -70,16 +70,16 @@ type podVolume struct {
 	}
 }
 
-// A Deployment is a province's copy of deploy/kubernetes/hutong.yaml.
-type Deployment struct {
+// A KubernetesManifest is a province's copy of deploy/kubernetes/hutong.yaml.
+type KubernetesManifest struct {
 	statefulSet    kubeObject
 	services       []kubeObject
 	nodesByOrdinal []string
 }
 
-// ReadDeployment parses a manifest with one StatefulSet. It returns a refusal unless the
+// ReadKubernetesManifest parses a manifest with one StatefulSet. It returns a refusal unless the
 // StatefulSet has three or five replicas.
-func ReadDeployment(text []byte) (*Deployment, error) {
+func ReadKubernetesManifest(text []byte) (*KubernetesManifest, error) {
 	if len(text) > config.MaxFileBytes {
 		return nil, fmt.Errorf("the file exceeds %d bytes", config.MaxFileBytes)
 	}
@@ -100,9 +100,9 @@ func ReadDeployment(text []byte) (*Deployment, error) {
 		return nil, trust.Refuse(trust.Malformed, "found %d StatefulSets, expected exactly one", n)
 	}
 
-	deployment := &Deployment{statefulSet: objectsByKind["StatefulSet"][0], services: objectsByKind["Service"]}
-	deployment.nodesByOrdinal = strings.Fields(deployment.statefulSet.Metadata.Annotations[nodesAnnotation])
-	if n := deployment.statefulSet.Spec.Replicas; n != 3 && n != 5 {
+	manifest := &KubernetesManifest{statefulSet: objectsByKind["StatefulSet"][0], services: objectsByKind["Service"]}
+	manifest.nodesByOrdinal = strings.Fields(manifest.statefulSet.Metadata.Annotations[nodesAnnotation])
+	if n := manifest.statefulSet.Spec.Replicas; n != 3 && n != 5 {
 		return nil, trust.Refuse(
 			trust.NoQuorum,
 			"the StatefulSet has %d replicas, must have 3 or 5: two nodes tolerate no failures, and four tolerate no more than three nodes do",
@@ -110,27 +110,27 @@ func ReadDeployment(text []byte) (*Deployment, error) {
 		)
 	}
 
-	return deployment, nil
+	return manifest, nil
 }
 
-func (d *Deployment) podName(node string) string {
-	return fmt.Sprint(d.statefulSet.Metadata.Name, "-", slices.Index(d.nodesByOrdinal, node))
+func (m *KubernetesManifest) podName(node string) string {
+	return fmt.Sprint(m.statefulSet.Metadata.Name, "-", slices.Index(m.nodesByOrdinal, node))
 }
 
 // PodHosts returns the name of each node's pod in the cluster's network. It returns a refusal
 // unless the pods correspond exactly to these nodes.
-func (d *Deployment) PodHosts(nodes []string) (hosts []string, err error) {
-	if len(nodes) != d.statefulSet.Spec.Replicas ||
-		!slices.Equal(slices.Sorted(slices.Values(nodes)), slices.Sorted(slices.Values(d.nodesByOrdinal))) {
+func (m *KubernetesManifest) PodHosts(nodes []string) (hosts []string, err error) {
+	if len(nodes) != m.statefulSet.Spec.Replicas ||
+		!slices.Equal(slices.Sorted(slices.Values(nodes)), slices.Sorted(slices.Values(m.nodesByOrdinal))) {
 		return nil, trust.Refuse(
 			trust.Malformed,
 			"the StatefulSet has %d replicas and its annotation %s names %v, but the province has the nodes %v",
-			d.statefulSet.Spec.Replicas, nodesAnnotation, d.nodesByOrdinal, nodes,
+			m.statefulSet.Spec.Replicas, nodesAnnotation, m.nodesByOrdinal, nodes,
 		)
 	}
 
 	for _, node := range nodes {
-		hosts = append(hosts, d.podName(node)+"."+d.statefulSet.Spec.ServiceName)
+		hosts = append(hosts, m.podName(node)+"."+m.statefulSet.Spec.ServiceName)
 	}
 
 	return hosts, nil
@@ -138,10 +138,10 @@ func (d *Deployment) PodHosts(nodes []string) (hosts []string, err error) {
 
 // ServiceHosts returns the DNS names of the Services through which clients reach any of the nodes.
 // It includes the qualified names only if the manifest specifies the Service's namespace.
-func (d *Deployment) ServiceHosts() (hosts []string) {
-	for _, service := range d.services {
+func (m *KubernetesManifest) ServiceHosts() (hosts []string) {
+	for _, service := range m.services {
 		name := service.Metadata.Name
-		if name == d.statefulSet.Spec.ServiceName || !d.selectsAllPods(service) {
+		if name == m.statefulSet.Spec.ServiceName || !m.selectsAllPods(service) {
 			continue
 		}
 
@@ -155,9 +155,9 @@ func (d *Deployment) ServiceHosts() (hosts []string) {
 	return hosts
 }
 
-func (d *Deployment) selectsAllPods(service kubeObject) bool {
+func (m *KubernetesManifest) selectsAllPods(service kubeObject) bool {
 	for label, value := range service.Spec.Selector {
-		if value != d.statefulSet.Spec.Template.Metadata.Labels[label] {
+		if value != m.statefulSet.Spec.Template.Metadata.Labels[label] {
 			return false
 		}
 	}
@@ -165,28 +165,28 @@ func (d *Deployment) selectsAllPods(service kubeObject) bool {
 	return len(service.Spec.Selector) > 0
 }
 
-// Secrets returns a JSON list with a Secret for each bundle. A node's Secret has the name of its
-// pod, and a mirror's Secret has the name of the StatefulSet followed by -mirror-NAME. Secrets
-// returns a refusal unless the manifest has a volume and a Service for each node, and a volume for
-// the passphrase or the key server's socket.
-func (d *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
+// MarshalSecrets returns a JSON list with a Secret for each bundle. A node's Secret has the name of
+// its pod, and a mirror's Secret has the name of the StatefulSet followed by -mirror-NAME.
+// MarshalSecrets returns a refusal unless the manifest has a volume and a Service for each node,
+// and a volume for the passphrase or the key server's socket.
+func (m *KubernetesManifest) MarshalSecrets(bundles []*Bundle) ([]byte, error) {
 	var secrets []any
 	for _, b := range bundles {
-		name := d.statefulSet.Metadata.Name + "-mirror-" + b.Name
+		name := m.statefulSet.Metadata.Name + "-mirror-" + b.Name
 		if !b.Mirror {
 			cfg, err := config.Parse(b.Files[config.NodeFile])
 			if err == nil {
-				err = d.checkNodeResources(b, cfg)
+				err = m.checkNodeResources(b, cfg)
 			}
 
 			if err != nil {
 				return nil, err
 			}
 
-			name = d.podName(b.Name)
+			name = m.podName(b.Name)
 		}
 
-		metadata := map[string]string{"name": name, "namespace": d.statefulSet.Metadata.Namespace}
+		metadata := map[string]string{"name": name, "namespace": m.statefulSet.Metadata.Namespace}
 		secrets = append(secrets, map[string]any{
 			"apiVersion": "v1",
 			"kind":       "Secret",
@@ -198,15 +198,15 @@ func (d *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
 	return json.MarshalIndent(map[string]any{"apiVersion": "v1", "kind": "List", "items": secrets}, "", " ")
 }
 
-func (d *Deployment) checkNodeResources(b *Bundle, cfg *config.Config) error {
-	pod := d.podName(b.Name)
+func (m *KubernetesManifest) checkNodeResources(b *Bundle, cfg *config.Config) error {
+	pod := m.podName(b.Name)
 	protectorPath := cmp.Or(cfg.Keys.PassphraseFile, config.PassphraseFile)
 	if keyfile.ProtectionOf(b.Files[config.PeerKeyFile]) == keyfile.ByKeyServer {
 		protectorPath = cmp.Or(cfg.Keys.Server, config.KeyServerSocket)
 	}
 
 	if !slices.ContainsFunc(
-		d.statefulSet.Spec.Template.Spec.Volumes,
+		m.statefulSet.Spec.Template.Spec.Volumes,
 		func(v podVolume) bool { return v.Secret.Name == pod },
 	) {
 		return trust.Refuse(trust.Malformed, "the StatefulSet has no volume for the Secret %s", pod)
@@ -214,7 +214,7 @@ func (d *Deployment) checkNodeResources(b *Bundle, cfg *config.Config) error {
 
 	for _, file := range []string{protectorPath, cfg.Keys.PassphraseFile} {
 		if file != "" &&
-			!slices.ContainsFunc(d.statefulSet.Spec.Template.Spec.Containers, func(c container) bool {
+			!slices.ContainsFunc(m.statefulSet.Spec.Template.Spec.Containers, func(c container) bool {
 				return c.hasMountFor(file)
 			}) {
 			return trust.Refuse(
@@ -226,7 +226,7 @@ func (d *Deployment) checkNodeResources(b *Bundle, cfg *config.Config) error {
 	}
 
 	port, _ := strconv.Atoi(portOf(cfg.Federation.Listen))
-	for _, s := range d.services {
+	for _, s := range m.services {
 		if s.Spec.Selector[podNameLabel] == pod && slices.Contains(s.Spec.Ports, servicePort{port}) {
 			return nil
 		}

@@ -20,13 +20,13 @@ func TestManifestWithoutKeyServer(t *testing.T) {
 		Files:    map[string][]byte{config.PeerKeyFile: []byte("-----BEGIN HUTONG WRAPPED KEY-----")},
 	}
 	cfg := &config.Config{Federation: config.Federation{Listen: "0.0.0.0:7200"}}
-	err := trusttest.Must(ReadDeployment([]byte(manifest))).checkNodeResources(b, cfg)
+	err := trusttest.Must(ReadKubernetesManifest([]byte(manifest))).checkNodeResources(b, cfg)
 	if err == nil || !strings.Contains(err.Error(), config.KeyServerSocket) {
 		t.Errorf("check() = %v, want a refusal that names the socket", err)
 	}
 
 	mounted := strings.Replace(manifest, "mountPath: /run/hutong,", "mountPath: /run/hutong-keys/,", 1)
-	if err := trusttest.Must(ReadDeployment([]byte(mounted))).checkNodeResources(b, cfg); err != nil {
+	if err := trusttest.Must(ReadKubernetesManifest([]byte(mounted))).checkNodeResources(b, cfg); err != nil {
 		t.Errorf("check() with a volume for the socket = %v", err)
 	}
 }
@@ -34,7 +34,7 @@ func TestManifestWithoutKeyServer(t *testing.T) {
 func FuzzReadDeployment(f *testing.F) {
 	f.Add([]byte(manifest))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if m, err := ReadDeployment(text); err == nil && m.statefulSet.Spec.Replicas < 3 {
+		if m, err := ReadKubernetesManifest(text); err == nil && m.statefulSet.Spec.Replicas < 3 {
 			t.Errorf("accepted %d replicas", m.statefulSet.Spec.Replicas)
 		}
 	})

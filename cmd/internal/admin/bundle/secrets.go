@@ -41,13 +41,13 @@ func IsSecret(name string, content []byte) bool {
 // An Encrypter protects the secrets of a key directory with the directory's key server or with a
 // bundle passphrase. It converts each file once, and is safe for concurrent use.
 type Encrypter struct {
-	keyDirProtector keyfile.Protector
-	Passphrase      func() (string, error) // returns "" if a key server is used
-	resultsByPath   sync.Map               // the values are of type func() ([]byte, error)
+	keyDirProtector    keyfile.Protector
+	Passphrase         func() (string, error) // returns "" if a key server is used
+	encryptFuncsByPath sync.Map               // the values are of type func() ([]byte, error)
 }
 
-// NewEncrypter returns the Encrypter that all nodes share.
-func NewEncrypter(keyDirProtector keyfile.Protector, cluster trust.Digest) *Encrypter {
+// NewNodeEncrypter returns the Encrypter that all nodes share.
+func NewNodeEncrypter(keyDirProtector keyfile.Protector, cluster trust.Digest) *Encrypter {
 	return &Encrypter{
 		keyDirProtector: keyDirProtector,
 		Passphrase: sync.OnceValues(func() (string, error) {
@@ -91,7 +91,7 @@ func (e *Encrypter) encryptOnce(
 	path string,
 	encrypt func(bundleProtector keyfile.Protector) ([]byte, error),
 ) ([]byte, error) {
-	result, _ := e.resultsByPath.LoadOrStore(path, sync.OnceValues(func() ([]byte, error) {
+	encryptFunc, _ := e.encryptFuncsByPath.LoadOrStore(path, sync.OnceValues(func() ([]byte, error) {
 		passphrase, err := e.Passphrase()
 		if err != nil {
 			return nil, err
@@ -106,19 +106,20 @@ func (e *Encrypter) encryptOnce(
 		)
 	}))
 
-	return result.(func() ([]byte, error))()
+	return encryptFunc.(func() ([]byte, error))()
 }
 
 // bindingText returns the plaintext of a binding. It contains a zero byte, so that no token in a
 // bundle can be passed off as a binding.
-func bindingText(key *sm2sig.PublicKey) string {
-	return "hutong/v1/bundle-binding\x00" + key.ID().String()
+func bindingText(configKey *sm2sig.PublicKey) string {
+	return "hutong/v1/bundle-binding\x00" + configKey.ID().String()
 }
 
-// Bind returns the Manifest.Binding for the config key, which must be the same in all calls.
-func (e *Encrypter) Bind(key *sm2sig.PublicKey) (string, error) {
+// CreateBinding returns the Manifest.Binding for the config key, which must be the same in all
+// calls.
+func (e *Encrypter) CreateBinding(configKey *sm2sig.PublicKey) (string, error) {
 	binding, err := e.encryptOnce(ManifestFile, func(bundleProtector keyfile.Protector) ([]byte, error) {
-		return bundleProtector.EncryptSecret(ManifestFile, []byte(bindingText(key)))
+		return bundleProtector.EncryptSecret(ManifestFile, []byte(bindingText(configKey)))
 	})
 
 	return string(binding), err
@@ -126,7 +127,7 @@ func (e *Encrypter) Bind(key *sm2sig.PublicKey) (string, error) {
 
 // CheckBinding verifies that the manifest's signer was chosen by somebody with access to
 // protector's passphrase or key server. Without this check, anybody could put the encrypted keys
-// into a bundle of their own. It returns the errors of keyfile.Secret.Open, or a refusal.
+// into a bundle of their own. It returns the errors of keyfile.SecretFile.Decrypt, or a refusal.
 func (b *Bundle) CheckBinding(protector keyfile.Protector) error {
 	forgedErr := trust.Refuse(
 		trust.UnknownKey,
