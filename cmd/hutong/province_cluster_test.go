@@ -72,7 +72,7 @@ func newCluster(t *testing.T, threshold int) *fakeCluster {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	f := &fakeCluster{t: t}
 	f.coordinator = trusttest.Must(founding.CreateCoordinator("national", protector, coordinator.Options{
-		Operator: "国家政务服务平台",
+		OperatorName: "国家政务服务平台",
 	}, cli.Now))
 	nodes := []province.Addresses{{Host: "127.0.0.1", Raft: 7101, P2P: 7201, API: 8101}}
 	p := trusttest.Must(province.Create("sh", protector, province.Options{

@@ -42,7 +42,7 @@ func foundKeyDirectory(t *testing.T) {
 	}))
 	request := trusttest.Must(os.ReadFile(filepath.Join("sh", province.RequestFile)))
 
-	options := coordinator.Options{Operator: "国家政务服务平台"}
+	options := coordinator.Options{OperatorName: "国家政务服务平台"}
 	centre := trusttest.Must(founding.CreateCoordinator("national", protector, options, cli.Now))
 	trusttest.Must(centre.Admit(request, coordinator.AdmissionTerms{}, protector, cli.Now()))
 	trusttest.Must(p.ImportNationalList(trusttest.Must(centre.SignList(30))))

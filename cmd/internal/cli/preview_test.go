@@ -28,7 +28,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	now := Now()
 	protector := keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
 	c := trusttest.Must(coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{
-		Operator: "国家政务服务平台",
+		OperatorName: "国家政务服务平台",
 	}, now))
 	nodes := trusttest.Must(province.LayOutNodes([]string{"127.0.0.1"}, 7100, 3))
 	p := trusttest.Must(province.Create(

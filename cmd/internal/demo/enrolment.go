@@ -176,7 +176,7 @@ func (e *enrolment) authorities() []string { return slices.Sorted(maps.Keys(e.au
 // terms returns the home province's terms of admission, which allow RSA, all types, and authorities
 // of other provinces.
 func (e *enrolment) terms() coordinator.AdmissionTerms {
-	return coordinator.AdmissionTerms{AllowRSA: new(true), Authorities: e.authorities()}
+	return coordinator.AdmissionTerms{AllowRSA: new(true), AuthorityPatterns: e.authorities()}
 }
 
 // importAnchors does what `hutong province anchor import --force` does. If an anchor cannot be

@@ -71,7 +71,7 @@ func (w *world) admitProvince(m *member) error {
 		types = []string{typeIdentity, typeDriving, m.typeCode}
 	}
 
-	err := w.coordinator.AdmitProvince(m.Province, coordinator.AdmissionTerms{Types: types})
+	err := w.coordinator.AdmitProvince(m.Province, coordinator.AdmissionTerms{TypePatterns: types})
 	for _, p := range w.patternsOf(m) {
 		if err == nil {
 			err = w.coordinator.GrantCodePrefix(m.Code, pattern.Grant{Start: p.Start, Kind: p.Kind}, false, now())
@@ -95,7 +95,7 @@ var catalogue = national.Catalogue{
 }
 
 func (w *world) signNationalList() (err error) {
-	if err := w.coordinator.PutTypes(catalogue, now()); err != nil {
+	if err := w.coordinator.PutCredentialTypes(catalogue, now()); err != nil {
 		return err
 	}
 

@@ -89,7 +89,7 @@ func (w *world) createProvinces(ctx context.Context, dir, binary string, nodeCou
 		return err
 	}
 
-	options := coordinator.Options{Operator: "Hutong demo", KeyCount: 3, Threshold: 2}
+	options := coordinator.Options{OperatorName: "Hutong demo", NewKeyCount: 3, Threshold: 2}
 	w.coordinator, err = founding.CreateCoordinator(
 		filepath.Join(dir, "national"),
 		nationalVault.protector,

@@ -49,7 +49,7 @@ func (w *world) createFederation(ctx context.Context) (err error) {
 		Skew:          3600,
 		FormatVersion: 1,
 	}
-	options := coordinator.Options{Operator: "Hutong soak", Policy: policy, RootNotBefore: validFrom}
+	options := coordinator.Options{OperatorName: "Hutong soak", Policy: policy, RootNotBefore: validFrom}
 	w.coordinator, err = founding.CreateCoordinator(filepath.Join(w.Dir, "national"), w.protector, options, w.now)
 	if err != nil {
 		return err

@@ -19,9 +19,9 @@ import (
 // AdmissionTerms are the conditions of an admission. For a province that is already listed, a zero
 // field keeps the current value.
 type AdmissionTerms struct {
-	Types       []string   // patterns of the credential types that the province may grant; default: all
-	Authorities []string   // patterns of issuers outside the province that it may list; default: none
-	MemberSince trust.Time // start of the membership, for a new province only; default: now
+	TypePatterns      []string   // patterns of the credential types that the province may grant; default: all
+	AuthorityPatterns []string   // patterns of issuers outside the province that it may list; default: none
+	MemberSince       trust.Time // start of the membership, for a new province only; default: now
 
 	AllowRSA *bool // whether the province's sealed documents and timestamps may use RS256; default: no
 
@@ -35,8 +35,8 @@ type AdmissionTerms struct {
 	StolenKeyPrefixes []string
 }
 
-// An Admission is the result of Admit.
-type Admission struct {
+// An AdmissionResult is the result of Admit.
+type AdmissionResult struct {
 	Entry         national.Province
 	RequestDigest trust.Digest // to be compared with the province over a separate channel
 	WasInDraft    bool         // the province was already in the draft
@@ -59,7 +59,7 @@ func (c *Coordinator) Admit(
 	terms AdmissionTerms,
 	protector keyfile.Protector,
 	now trust.Time,
-) (*Admission, error) {
+) (*AdmissionResult, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
@@ -74,11 +74,11 @@ func (c *Coordinator) Admit(
 	}
 
 	terms.MemberSince = cmp.Or(terms.MemberSince, now)
-	result := &Admission{RequestDigest: digest}
+	result := &AdmissionResult{RequestDigest: digest}
 	oldEntry := c.draftEntry(request.Code)
 	result.WasInDraft = oldEntry != nil
 	result.Entry = buildEntry(request, oldEntry, terms)
-	if result.Entry.RetiredHeadKeys, result.RetiredKeyIDs, err = c.retiredKeys(
+	if result.Entry.RetiredHeadKeys, result.RetiredKeyIDs, err = c.computeRetiredKeys(
 		oldEntry,
 		&result.Entry,
 		terms,
@@ -130,8 +130,8 @@ func (c *Coordinator) NeedsNewEpoch(request *province.Request) bool {
 		return !publishedEntry.CAKey.Equal(request.CAKey)
 	}
 
-	ca, err := certs.Parse(publishedEntry.CACertificate)
-	return err != nil || !bytes.Equal(ca.RawSPKI, request.CAKey.Bytes())
+	caCert, err := certs.Parse(publishedEntry.CACertificate)
+	return err != nil || !bytes.Equal(caCert.RawSPKI, request.CAKey.Bytes())
 }
 
 // validateAdmission applies the checks that go beyond the rules of the list. oldEntry is the
@@ -187,12 +187,12 @@ func buildEntry(request *province.Request, oldEntry *national.Province, terms Ad
 	entry.HeadKeys = request.HeadKeys
 	entry.Peers = request.Peers
 	entry.API = request.API
-	if len(terms.Types) > 0 {
-		entry.Types = terms.Types
+	if len(terms.TypePatterns) > 0 {
+		entry.Types = terms.TypePatterns
 	}
 
-	if len(terms.Authorities) > 0 {
-		entry.Authorities = terms.Authorities
+	if len(terms.AuthorityPatterns) > 0 {
+		entry.Authorities = terms.AuthorityPatterns
 	}
 
 	if terms.AllowRSA != nil {
@@ -216,13 +216,13 @@ func (c *Coordinator) ensureCACertificate(
 	protector keyfile.Protector,
 	memberSince, now trust.Time,
 ) ([]byte, error) {
-	ca, err := certs.Parse(existingCert)
-	if err == nil && bytes.Equal(ca.RawSPKI, request.CAKey.Bytes()) && ca.Issuer() == c.root.Subject() &&
-		!isDueForRenewal(ca, now) {
+	caCert, err := certs.Parse(existingCert)
+	if err == nil && bytes.Equal(caCert.RawSPKI, request.CAKey.Bytes()) && caCert.Issuer() == c.ownRoot.Subject() &&
+		!isDueForRenewal(caCert, now) {
 		return existingCert, nil
 	}
 
-	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKeyFile), protector)
+	rootKey, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKeyFile), protector)
 	if err != nil {
 		return nil, err
 	}
@@ -235,5 +235,5 @@ func (c *Coordinator) ensureCACertificate(
 		PathLen:      0,
 		NotBefore:    notBefore,
 		NotAfter:     notBefore.Add(certs.MaxValidity),
-	}, request.CAKey, c.root, key)
+	}, request.CAKey, c.ownRoot, rootKey)
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// PutTypes adds entries to the catalogue of the draft, or replaces those with the same codes. It
-// changes all or nothing.
-func (c *Coordinator) PutTypes(entries []national.CredentialType, now trust.Time) error {
+// PutCredentialTypes adds credential types to the catalogue of the draft, or replaces those with
+// the same codes. It changes all or nothing.
+func (c *Coordinator) PutCredentialTypes(entries []national.CredentialType, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
@@ -32,9 +32,9 @@ func (c *Coordinator) PutTypes(entries []national.CredentialType, now trust.Time
 	return c.saveDraft(draft, now)
 }
 
-// RemoveType removes an entry from the catalogue of the draft. This does not invalidate any
-// credential.
-func (c *Coordinator) RemoveType(code string, now trust.Time) error {
+// RemoveCredentialType removes an entry from the catalogue of the draft. This does not invalidate
+// any credential.
+func (c *Coordinator) RemoveCredentialType(code string, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
 	}
@@ -73,33 +73,34 @@ var boolsByWord = map[string]bool{
 	"否":     false,
 }
 
-// maxRowErrors is the maximum number of invalid rows that ReadTypes reports.
+// maxRowErrors is the maximum number of invalid rows that ReadCredentialTypes reports.
 const maxRowErrors = 10
 
-// ReadTypes parses a CSV file of credential types (docs/coordinate/routine.md). If an optional cell
-// is empty or absent, the type keeps the value that it has in catalogue, so that a ministry's plain
-// table never removes the "sensitive" mark. The error lists the first invalid rows.
-func ReadTypes(file []byte, catalogue national.Catalogue) (entries []national.CredentialType, _ error) {
+// ReadCredentialTypes parses a CSV file of credential types (docs/coordinate/routine.md). If an
+// optional cell is empty or absent, the type keeps the value that it has in catalogue, so that a
+// ministry's plain table never removes the "sensitive" mark. The error lists the first invalid
+// rows.
+func ReadCredentialTypes(file []byte, catalogue national.Catalogue) (entries []national.CredentialType, _ error) {
 	rows, err := sheet.Read(file, typeColumns, 2*national.MaxCatalogueEntries)
 	if err != nil {
 		return nil, err
 	}
 
 	var rowErrs []error
-	rowsByCode := map[string]int{}
+	rowNumbersByCode := map[string]int{}
 	for _, row := range rows {
 		if row.IsEmpty() {
 			continue
 		}
 
 		credType, err := parseTypeRow(row, catalogue)
-		if err == nil && rowsByCode[credType.Code] != 0 {
-			err = fmt.Errorf("duplicate code, already used in row %d", rowsByCode[credType.Code])
+		if err == nil && rowNumbersByCode[credType.Code] != 0 {
+			err = fmt.Errorf("duplicate code, already used in row %d", rowNumbersByCode[credType.Code])
 		}
 
 		if err == nil {
 			entries = append(entries, credType)
-			rowsByCode[credType.Code] = row.Number
+			rowNumbersByCode[credType.Code] = row.Number
 		} else if len(rowErrs) < maxRowErrors {
 			rowErrs = append(rowErrs, fmt.Errorf("row %d: %w", row.Number, err))
 		}

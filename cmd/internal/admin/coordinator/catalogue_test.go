@@ -25,7 +25,7 @@ func TestReadTypes(t *testing.T) {
 		"\ufeff" + typesCSV,
 		trusttest.Must(simplifiedchinese.GBK.NewEncoder().String(typesCSV)),
 	} {
-		if got, err := coordinator.ReadTypes([]byte(file), known); err != nil || !slices.Equal(got, want) {
+		if got, err := coordinator.ReadCredentialTypes([]byte(file), known); err != nil || !slices.Equal(got, want) {
 			t.Errorf("ReadTypes(%q) = %v, %v, want %v", file, got, err, want)
 		}
 	}
@@ -42,7 +42,7 @@ func TestReadTypes(t *testing.T) {
 		header + "T1,???,部,\n":              "has changed the name",
 		header + "T1,证,部,perhaps\nT2,,部,\n": "row 3",
 	} {
-		got, err := coordinator.ReadTypes([]byte(file), nil)
+		got, err := coordinator.ReadCredentialTypes([]byte(file), nil)
 		if got != nil || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("ReadTypes(%q) = %v, %v, want an error with %q", file, got, err, want)
 		}
@@ -52,7 +52,7 @@ func TestReadTypes(t *testing.T) {
 func FuzzReadTypes(f *testing.F) {
 	f.Add([]byte(typesCSV))
 	f.Fuzz(func(t *testing.T, file []byte) {
-		entries, err := coordinator.ReadTypes(file, nil)
+		entries, err := coordinator.ReadCredentialTypes(file, nil)
 		for _, entry := range entries {
 			if entry.Check() != nil {
 				t.Errorf("ReadTypes returned %v", entry)

@@ -71,7 +71,7 @@ func (c StatusChange) applyTo(entry national.Province, now trust.Time) national.
 // Refusals: Contradiction or Malformed (an impossible state), WrongSuccession (a withdrawn province).
 func (c *Coordinator) StartEpoch(
 	province trust.Province,
-	state national.LogState,
+	logState national.LogState,
 	now trust.Time,
 ) (*national.Province, error) {
 	oldEntry, err := c.editableEntry(province)
@@ -80,14 +80,14 @@ func (c *Coordinator) StartEpoch(
 	}
 
 	entry := *oldEntry
-	entry.LogState = &state
+	entry.LogState = &logState
 	entry.Epoch = 2
-	if published := c.publishedEntry(province); published != nil {
-		entry.Epoch = published.Epoch + 1
+	if publishedEntry := c.publishedEntry(province); publishedEntry != nil {
+		entry.Epoch = publishedEntry.Epoch + 1
 	}
 
 	if entry.Compromised != nil {
-		return &entry, c.saveSuccessorDraft(c.Draft.withProvince(entry), now)
+		return &entry, c.saveDraftIfValidSuccessor(c.Draft.withProvince(entry), now)
 	}
 
 	return &entry, c.saveDraft(c.Draft.withProvince(entry), now)
@@ -148,9 +148,9 @@ func (c *Coordinator) SetPolicy(clocks national.Clocks, skew int, now trust.Time
 	return c.saveDraft(draft, now)
 }
 
-// SetClocks gives a member its own clocks in the draft. If clocks is nil, the member follows the
-// policy again.
-func (c *Coordinator) SetClocks(province trust.Province, clocks *national.Clocks, now trust.Time) error {
+// SetProvinceClocks gives a member its own clocks in the draft. If clocks is nil, the member
+// follows the policy again.
+func (c *Coordinator) SetProvinceClocks(province trust.Province, clocks *national.Clocks, now trust.Time) error {
 	oldEntry, err := c.editableEntry(province)
 	if err != nil {
 		return err

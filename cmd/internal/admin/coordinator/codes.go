@@ -29,15 +29,15 @@ func (c *Coordinator) GrantCodePrefix(
 	}
 
 	draftList := national.List{Provinces: c.Draft.Provinces, OutsideCodes: c.Draft.OutsideCodes}
-	if conflicts := draftList.MembersWithOverlappingStart(
+	if overlappingProvinces := draftList.MembersWithOverlappingStart(
 		province,
 		grant.Start,
-	); len(conflicts) > 0 && grant.Start != "" &&
+	); len(overlappingProvinces) > 0 && grant.Start != "" &&
 		!allowOverlap {
 		return trust.Refuse(
 			trust.OverClaim,
 			"the prefix overlaps a prefix of %s, whose codes could then be sent to %s; if both really use it, add --shared",
-			conflicts[0],
+			overlappingProvinces[0],
 			province,
 		)
 	}
@@ -89,7 +89,7 @@ func (c *Coordinator) AddOutsideCode(code pattern.OutsideCode, now trust.Time) e
 	}
 
 	draft := c.Draft
-	draft.OutsideCodes = append(withoutCode(draft.OutsideCodes, code.Pattern.ID), code)
+	draft.OutsideCodes = append(withoutOutsideCode(draft.OutsideCodes, code.Pattern.ID), code)
 	slices.SortFunc(draft.OutsideCodes, func(a, b pattern.OutsideCode) int {
 		return cmp.Compare(a.Pattern.ID, b.Pattern.ID)
 	})
@@ -104,14 +104,14 @@ func (c *Coordinator) RemoveOutsideCode(id string, now trust.Time) error {
 	}
 
 	draft := c.Draft
-	if draft.OutsideCodes = withoutCode(draft.OutsideCodes, id); len(draft.OutsideCodes) == len(c.Draft.OutsideCodes) {
+	if draft.OutsideCodes = withoutOutsideCode(draft.OutsideCodes, id); len(draft.OutsideCodes) == len(c.Draft.OutsideCodes) {
 		return fmt.Errorf("the draft has no code with id %.32q", id)
 	}
 
 	return c.saveDraft(draft, now)
 }
 
-func withoutCode(codes []pattern.OutsideCode, id string) (rest []pattern.OutsideCode) {
+func withoutOutsideCode(codes []pattern.OutsideCode, id string) (rest []pattern.OutsideCode) {
 	for _, o := range codes {
 		if o.Pattern.ID != id {
 			rest = append(rest, o)

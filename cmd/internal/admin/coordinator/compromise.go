@@ -32,7 +32,7 @@ func (c *Coordinator) MarkCompromised(
 
 	// The draft contains every province that has been published.
 	entry := EmergencySuspension{Reason: reason, LastHead: lastHead}.applyTo(*c.draftEntry(lastHead.Province), now)
-	return &entry, c.saveSuccessorDraft(c.Draft.withProvince(entry), now)
+	return &entry, c.saveDraftIfValidSuccessor(c.Draft.withProvince(entry), now)
 }
 
 // An EmergencySuspension suspends a province in a list of its own, which needs no key directory.
@@ -59,7 +59,7 @@ func (s EmergencySuspension) applyTo(entry national.Province, now trust.Time) na
 // NextList returns the unsigned list that follows prev and makes only this change, or nil if prev
 // already includes the change. Refusals: UnknownProvince and those of
 // national.Document.CheckFollowsTrusted.
-func (s EmergencySuspension) NextList(prev *national.Document, now trust.Time, days int) (*national.Document, error) {
+func (s EmergencySuspension) NextList(prev *national.Document, now trust.Time, lifetimeDays int) (*national.Document, error) {
 	oldEntry, isListed := prev.Province(s.Province)
 	if !isListed {
 		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the national list; admit it first", s.Province)
@@ -70,7 +70,7 @@ func (s EmergencySuspension) NextList(prev *national.Document, now trust.Time, d
 		return nil, nil
 	}
 
-	doc, err := draftFromList(prev).withProvince(entry).buildList(prev, now, days)
+	doc, err := draftFromList(prev).withProvince(entry).buildList(prev, now, lifetimeDays)
 	if err != nil {
 		return nil, err
 	}
@@ -121,9 +121,9 @@ func CheckPastHead(pastHead *head.Document, newestList *national.Document, looku
 	return pastHead.CheckSigned(entry)
 }
 
-// saveSuccessorDraft is like saveDraft, for a change that nodes could reject as a wrong succession.
-// A list must have been published.
-func (c *Coordinator) saveSuccessorDraft(d Draft, now trust.Time) error {
+// saveDraftIfValidSuccessor is like saveDraft, for a change that nodes could reject as a wrong
+// succession. A list must have been published.
+func (c *Coordinator) saveDraftIfValidSuccessor(d Draft, now trust.Time) error {
 	nextList, err := c.buildNextList(d, now, signing.DefaultLifetimeDays)
 	if err != nil {
 		return err

@@ -45,12 +45,12 @@ const (
 	rootKeyFile   = "keys/root.pem"
 )
 
-// Options configure a new coordinator. If KeyCount and Threshold are zero, 2 of 3 keys must sign. A
-// zero Policy means the default policy.
+// Options configure a new coordinator. If NewKeyCount and Threshold are zero, 2 of 3 keys must
+// sign. A zero Policy means the default policy.
 type Options struct {
-	Operator      string         // display name
-	KeyCount      int            // number of keys to generate
-	SignerKeys    []national.Key // keys that stay with their signers
+	OperatorName  string         // display name
+	NewKeyCount   int            // number of keys to generate
+	ExternalKeys  []national.Key // keys that stay with their signers
 	Threshold     int
 	Policy        national.Policy
 	RootNotBefore trust.Time // when the coordinator's own root becomes valid, at most a year ago; default: now
@@ -85,21 +85,21 @@ type Coordinator struct {
 	// represents the key owner's assurance that those files were discarded.
 	AllDiscarded bool
 
-	dir  string
-	root *certs.Certificate // the coordinator's own root, or nil
+	dir     string
+	ownRoot *certs.Certificate // nil if the coordinator has no root of its own
 }
 
 // Create creates dir with new keys, protected by protector. If opts.Roots is empty, it also creates
 // a root.
 func Create(dir string, protector keyfile.Protector, opts Options, now trust.Time) (*Coordinator, error) {
-	if opts.KeyCount == 0 && len(opts.SignerKeys) == 0 && opts.Threshold == 0 {
-		opts.KeyCount = 3
+	if opts.NewKeyCount == 0 && len(opts.ExternalKeys) == 0 && opts.Threshold == 0 {
+		opts.NewKeyCount = 3
 		opts.Threshold = 2
 	}
 
-	if keyCount := opts.KeyCount + len(
-		opts.SignerKeys,
-	); opts.KeyCount < 0 || opts.Threshold < 1 || opts.Threshold > keyCount ||
+	if keyCount := opts.NewKeyCount + len(
+		opts.ExternalKeys,
+	); opts.NewKeyCount < 0 || opts.Threshold < 1 || opts.Threshold > keyCount ||
 		keyCount > 9 {
 		return nil, fmt.Errorf(
 			"creating a coordinator: invalid threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",
@@ -108,11 +108,11 @@ func Create(dir string, protector keyfile.Protector, opts Options, now trust.Tim
 		)
 	}
 
-	if err := checkDistinctKeys(opts.SignerKeys); err != nil {
+	if err := checkDistinctKeys(opts.ExternalKeys); err != nil {
 		return nil, err
 	}
 
-	if err := national.CheckText("operator", opts.Operator); err != nil {
+	if err := national.CheckText("operator", opts.OperatorName); err != nil {
 		return nil, err
 	}
 
@@ -161,18 +161,18 @@ func loadOrCreateKey(path string, role keyclient.Role, protector keyfile.Protect
 
 func populateKeyDir(dir string, protector keyfile.Protector, opts Options) error {
 	draft := Draft{
-		Operator:  opts.Operator,
+		Operator:  opts.OperatorName,
 		Threshold: opts.Threshold,
 		Policy:    opts.Policy,
 		Provinces: []national.Province{},
 	}
-	for i := range opts.KeyCount {
-		if err := draft.addKey(filepath.Join(dir, fmt.Sprintf(keyFileFormat, i+1)), protector); err != nil {
+	for i := range opts.NewKeyCount {
+		if err := draft.generateKey(filepath.Join(dir, fmt.Sprintf(keyFileFormat, i+1)), protector); err != nil {
 			return err
 		}
 	}
 
-	draft.Keys = append(draft.Keys, opts.SignerKeys...)
+	draft.Keys = append(draft.Keys, opts.ExternalKeys...)
 	if len(opts.Roots) > 0 {
 		return keydir.WriteJSON(filepath.Join(dir, draftFile), draft.withRoots(opts.Roots))
 	}
@@ -182,7 +182,7 @@ func populateKeyDir(dir string, protector keyfile.Protector, opts Options) error
 		return err
 	}
 
-	der, err := issueRootCertificate(opts.Operator+national.TrialRootName, opts.Operator, rootKey, opts.RootNotBefore)
+	der, err := issueRootCertificate(opts.OperatorName+national.TrialRootName, opts.OperatorName, rootKey, opts.RootNotBefore)
 	if err != nil {
 		return err
 	}
@@ -215,14 +215,14 @@ func Load(dir string) (*Coordinator, error) {
 		)
 	}
 
-	if err := c.load(); err != nil {
+	if err := c.loadRootAndLists(); err != nil {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.WithRemedy(err, ""))
 	}
 
 	return c, nil
 }
 
-func (c *Coordinator) load() (err error) {
+func (c *Coordinator) loadRootAndLists() (err error) {
 	path := filepath.Join(c.dir, rootCertFile)
 	if keydir.Exists(path) || keydir.Exists(filepath.Join(c.dir, rootKeyFile)) {
 		chain, err := keydir.ParseFile(path, certs.ParseFile)
@@ -232,7 +232,7 @@ func (c *Coordinator) load() (err error) {
 
 		// A certificate with any other name is an existing root that was an input to Create.
 		if strings.Contains(chain[0].CommonName(), national.TrialRootName) {
-			c.root = chain[0]
+			c.ownRoot = chain[0]
 		}
 	}
 
@@ -259,8 +259,8 @@ func (c *Coordinator) load() (err error) {
 	return err
 }
 
-// addKey generates a national key at path and adds it to the draft.
-func (d *Draft) addKey(path string, protector keyfile.Protector) error {
+// generateKey generates a national key at path and adds it to the draft.
+func (d *Draft) generateKey(path string, protector keyfile.Protector) error {
 	privateKey, err := loadOrCreateKey(path, keyclient.RoleNational, protector)
 	if err != nil {
 		return err

@@ -28,7 +28,7 @@ var (
 func create(t *testing.T) (*coordinator.Coordinator, string) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "national")
-	c, err := coordinator.Create(dir, protector, coordinator.Options{Operator: "国家政务服务平台"}, now)
+	c, err := coordinator.Create(dir, protector, coordinator.Options{OperatorName: "国家政务服务平台"}, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,9 +63,9 @@ func provinceFolder(t *testing.T, code trust.Province) (dir string, request []by
 	return dir, request
 }
 
-func admit(t *testing.T, c *coordinator.Coordinator, request []byte, types ...string) *coordinator.Admission {
+func admit(t *testing.T, c *coordinator.Coordinator, request []byte, types ...string) *coordinator.AdmissionResult {
 	t.Helper()
-	a, err := c.Admit(request, coordinator.AdmissionTerms{Types: types}, protector, now)
+	a, err := c.Admit(request, coordinator.AdmissionTerms{TypePatterns: types}, protector, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -209,7 +209,7 @@ func TestSuccession(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	chain, err := c.Chain(1, trusttest.Must(c.ListToPublish()))
+	chain, err := c.ListChain(1, trusttest.Must(c.ListToPublish()))
 	if err != nil ||
 		len(chain) != 2 ||
 		string(chain[0]) != string(first.Raw) ||
@@ -362,12 +362,12 @@ func TestSignRefuses(t *testing.T) {
 		t.Errorf("Pending() after refusals = %+v, %v, want none", s, err)
 	}
 
-	_, err := coordinator.Create(dir, protector, coordinator.Options{Operator: "x"}, now)
+	_, err := coordinator.Create(dir, protector, coordinator.Options{OperatorName: "x"}, now)
 	if !errors.Is(err, keydir.ErrNotEmpty) {
 		t.Errorf("Create over a directory = %v, want ErrNotEmpty", err)
 	}
 
-	_, err = coordinator.Create(dir+"2", protector, coordinator.Options{Operator: "x", KeyCount: 2, Threshold: 3}, now)
+	_, err = coordinator.Create(dir+"2", protector, coordinator.Options{OperatorName: "x", NewKeyCount: 2, Threshold: 3}, now)
 	if err == nil {
 		t.Error("Create(3 of 2) = nil, want an error")
 	}

@@ -32,8 +32,8 @@ func TestImportCRL(t *testing.T) {
 	root := newRoot()
 	dir := filepath.Join(t.TempDir(), "national")
 	c := trusttest.Must(coordinator.Create(dir, protector, coordinator.Options{
-		Operator: "协调方",
-		Roots:    []*certs.Certificate{root.Certificate},
+		OperatorName: "协调方",
+		Roots:        []*certs.Certificate{root.Certificate},
 	}, now))
 	entry := func(serial byte, reason certs.Reason, hoursAgo trust.Time) certs.RevokedEntry {
 		return certs.RevokedEntry{SerialDER: []byte{2, 1, serial}, Reason: reason, RevokedAt: now - hoursAgo*hour}

@@ -123,16 +123,16 @@ func TestDiscardDraft(t *testing.T) {
 	}
 
 	mistakes()
-	e, err := c.DiscardChanges("310000", now+2)
+	e, err := c.DiscardProvinceChanges("310000", now+2)
 	if err != nil || e.Status != national.Admitted || e.Epoch != 1 || len(e.History) > 0 {
 		t.Errorf("DiscardChanges(310000) = %+v, %v, want the entry as published", e, err)
 	}
 
-	if e, err := c.DiscardChanges("440000", now+2); err != nil || e != nil {
+	if e, err := c.DiscardProvinceChanges("440000", now+2); err != nil || e != nil {
 		t.Errorf("DiscardChanges(440000) = %+v, %v, want none: it was never published", e, err)
 	}
 
-	if _, err := c.DiscardChanges("440000", now+2); codeOf(err) != trust.UnknownProvince {
+	if _, err := c.DiscardProvinceChanges("440000", now+2); codeOf(err) != trust.UnknownProvince {
 		t.Errorf("DiscardChanges(440000) again = %v, want %s", err, trust.UnknownProvince)
 	}
 
@@ -141,12 +141,12 @@ func TestDiscardDraft(t *testing.T) {
 		t.Errorf("changes = %q, want those of 330000 alone", got)
 	}
 
-	if _, err := c.DiscardChanges("330000", now+2); err != nil {
+	if _, err := c.DiscardProvinceChanges("330000", now+2); err != nil {
 		t.Fatal(err)
 	}
 
 	mistakes()
-	if _, err := c.Rotate(coordinator.Rotation{Threshold: 3}, protector, now+2); err != nil {
+	if _, err := c.RotateKeys(coordinator.KeyRotation{Threshold: 3}, protector, now+2); err != nil {
 		t.Fatal(err)
 	}
 

@@ -44,9 +44,10 @@ func draftFromList(doc *national.Document) Draft {
 	}
 }
 
-// DiscardChanges resets one province to its entry in the last published list and returns that
-// entry. If the province was never published, DiscardChanges removes it and returns nil.
-func (c *Coordinator) DiscardChanges(province trust.Province, now trust.Time) (*national.Province, error) {
+// DiscardProvinceChanges resets one province to its entry in the last published list and returns
+// that entry. If the province was never published, DiscardProvinceChanges removes it and returns
+// nil.
+func (c *Coordinator) DiscardProvinceChanges(province trust.Province, now trust.Time) (*national.Province, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
@@ -55,8 +56,8 @@ func (c *Coordinator) DiscardChanges(province trust.Province, now trust.Time) (*
 		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the draft", province)
 	}
 
-	if published := c.publishedEntry(province); published != nil {
-		return published, c.saveDraft(c.Draft.withProvince(*published), now)
+	if publishedEntry := c.publishedEntry(province); publishedEntry != nil {
+		return publishedEntry, c.saveDraft(c.Draft.withProvince(*publishedEntry), now)
 	}
 
 	return nil, c.saveDraft(c.Draft.withoutProvince(province), now)
@@ -72,9 +73,10 @@ func (c *Coordinator) publishedEntry(province trust.Province) *national.Province
 	return entry
 }
 
-// CheckLastHead verifies h with the province's keys in the draft. A node that joins later verifies
-// a last head with the same keys. Refusals: UnknownProvince and those of head.Document.CheckSigned.
-func (c *Coordinator) CheckLastHead(province trust.Province, h *head.Document) error {
+// CheckHeadWithDraftKeys verifies h with the province's keys in the draft. A node that joins later
+// verifies a last head with the same keys. Refusals: UnknownProvince and those of
+// head.Document.CheckSigned.
+func (c *Coordinator) CheckHeadWithDraftKeys(province trust.Province, h *head.Document) error {
 	entry := c.draftEntry(province)
 	if entry == nil {
 		return trust.Refuse(trust.UnknownProvince, "%s is not in the draft", province)
@@ -83,11 +85,11 @@ func (c *Coordinator) CheckLastHead(province trust.Province, h *head.Document) e
 	return h.CheckSigned(entry)
 }
 
-// CheckHead is like CheckLastHead but also accepts the keys in the last published list. While a
-// head key is being replaced, nodes still have heads that the old key signed.
+// CheckHead is like CheckHeadWithDraftKeys but also accepts the keys in the last published list.
+// While a head key is being replaced, nodes still have heads that the old key signed.
 func (c *Coordinator) CheckHead(province trust.Province, h *head.Document) error {
-	err := c.CheckLastHead(province, h)
-	if published := c.publishedEntry(province); err != nil && published != nil && h.CheckSigned(published) == nil {
+	err := c.CheckHeadWithDraftKeys(province, h)
+	if publishedEntry := c.publishedEntry(province); err != nil && publishedEntry != nil && h.CheckSigned(publishedEntry) == nil {
 		return nil
 	}
 

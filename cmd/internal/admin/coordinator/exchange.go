@@ -22,8 +22,8 @@ const SigningWindow = 3 * day
 
 const day = 24 * time.Hour
 
-// IsRecent reports whether doc was issued less than SigningWindow ago.
-func IsRecent(doc *national.Document, now trust.Time) bool {
+// IsInSigningWindow reports whether doc was issued less than SigningWindow ago.
+func IsInSigningWindow(doc *national.Document, now trust.Time) bool {
 	return now.Sub(doc.Issued) < SigningWindow
 }
 
@@ -36,8 +36,8 @@ func (c *Coordinator) matchesDraft(doc *national.Document) bool {
 	return err == nil && draftList.Digest == doc.Digest && !c.IsDiscarded(doc.Digest)
 }
 
-// offeredList returns the list in ExchangeFile if it matches the draft, and nil otherwise.
-func (c *Coordinator) offeredList() *national.Document {
+// exportedDraftList returns the list in ExchangeFile if it matches the draft, and nil otherwise.
+func (c *Coordinator) exportedDraftList() *national.Document {
 	if d, err := keydir.ParseFile(c.ExchangeFile(), national.ReadTrusted); err == nil && c.matchesDraft(d) {
 		return d
 	}
@@ -45,15 +45,15 @@ func (c *Coordinator) offeredList() *national.Document {
 	return nil
 }
 
-// listToSign returns the draft as an unsigned list. It reuses the offered list if that list is
-// recent, and never returns a discarded list.
-func (c *Coordinator) listToSign(now trust.Time, days int) (*national.Document, error) {
-	if d := c.offeredList(); d != nil && IsRecent(d, now) && LifetimeDays(d) == days {
+// listToSign returns the draft as an unsigned list. It reuses the exported draft list if that list
+// is recent, and never returns a discarded list.
+func (c *Coordinator) listToSign(now trust.Time, lifetimeDays int) (*national.Document, error) {
+	if d := c.exportedDraftList(); d != nil && IsInSigningWindow(d, now) && LifetimeDays(d) == lifetimeDays {
 		now = d.Issued
 	}
 
 	for ; ; now++ {
-		if d, err := c.buildNextList(c.Draft, now, days); err != nil || !c.IsDiscarded(d.Digest) {
+		if d, err := c.buildNextList(c.Draft, now, lifetimeDays); err != nil || !c.IsDiscarded(d.Digest) {
 			return d, err
 		}
 	}
@@ -76,7 +76,7 @@ func (c *Coordinator) quorumsOverlap() bool {
 // or the last published list. Call ImportExchangeFile first, or the signatures in the file will be
 // lost.
 func (c *Coordinator) UpdateExchangeFile(now trust.Time) (doc *national.Document, err error) {
-	doc = c.offeredList()
+	doc = c.exportedDraftList()
 	switch {
 	case c.pendingList() != nil:
 		doc = c.pendingList()
@@ -101,13 +101,13 @@ func (c *Coordinator) UpdateExchangeFile(now trust.Time) (doc *national.Document
 
 // PrepareForSigning writes the next list to ExchangeFile for signers elsewhere, even if only its
 // dates change. It needs no key.
-func (c *Coordinator) PrepareForSigning(now trust.Time, days int) (*national.Document, error) {
+func (c *Coordinator) PrepareForSigning(now trust.Time, lifetimeDays int) (*national.Document, error) {
 	buildList := c.NextList
 	if !c.quorumsOverlap() {
 		buildList = c.Freeze
 	}
 
-	doc, err := buildList(now, days)
+	doc, err := buildList(now, lifetimeDays)
 	if err != nil {
 		return nil, err
 	}
@@ -121,32 +121,32 @@ func (c *Coordinator) pendingList() *national.Document {
 		return nil
 	}
 
-	d, _ := c.NextList(0, 0) // the pending list has passed the same checks in Pending
+	d, _ := c.NextList(0, 0) // the pending list has passed the same checks in PendingProgress
 	return d
 }
 
-// ExpectedList returns the list that is being signed or offered, or nil.
-func (c *Coordinator) ExpectedList() *national.Document {
+// ListInProgress returns the list that is being signed or was exported for signing, or nil.
+func (c *Coordinator) ListInProgress() *national.Document {
 	if d := c.pendingList(); d != nil {
 		return d
 	}
 
-	return c.offeredList()
+	return c.exportedDraftList()
 }
 
-// IsExpected reports whether ExpectedList has the given digest.
-func (c *Coordinator) IsExpected(digest trust.Digest) bool {
-	d := c.ExpectedList()
+// IsListInProgress reports whether ListInProgress has the given digest.
+func (c *Coordinator) IsListInProgress(digest trust.Digest) bool {
+	d := c.ListInProgress()
 	return d != nil && d.Digest == digest
 }
 
-// ImportCopy imports doc, an untrusted copy of a list. The first valid signature on the draft
+// ImportListCopy imports doc, an untrusted copy of a list. The first valid signature on the draft
 // freezes the draft. Any other fully signed successor of the last list may already have reached a
-// node, so ImportCopy passes it to AdoptList and returns the draft changes that were dropped.
+// node, so ImportListCopy passes it to AdoptList and returns the draft changes that were dropped.
 // Importing a published list changes nothing. Refusals: Contradiction (an outdated or foreign
 // copy).
-func (c *Coordinator) ImportCopy(doc *national.Document) (droppedChanges []phrase.Text, _ error) {
-	if published, err := c.PublishedList(doc.Sequence); err == nil && published.Digest == doc.Digest {
+func (c *Coordinator) ImportListCopy(doc *national.Document) (droppedChanges []phrase.Text, _ error) {
+	if publishedList, err := c.PublishedList(doc.Sequence); err == nil && publishedList.Digest == doc.Digest {
 		return nil, nil
 	}
 
@@ -168,7 +168,7 @@ func (c *Coordinator) ImportCopy(doc *national.Document) (droppedChanges []phras
 	)
 }
 
-// importDraftCopy offers the draft with the dates of its copy doc, and freezes it if doc has a
+// importDraftCopy exports the draft with the dates of its copy doc, and freezes it if doc has a
 // valid signature.
 func (c *Coordinator) importDraftCopy(doc *national.Document) error {
 	quorum, err := c.requiredQuorum(doc)
@@ -194,8 +194,8 @@ func (c *Coordinator) importDraftCopy(doc *national.Document) error {
 }
 
 // ImportExchangeFile imports the list in ExchangeFile, which signers may have signed in place or
-// replaced. If ImportCopy refuses the list, the file is renamed, because it may be evidence, and a
-// note in the result says so.
+// replaced. If ImportListCopy refuses the list, the file is renamed, because it may be evidence,
+// and a note in the result says so.
 func (c *Coordinator) ImportExchangeFile() (notes []phrase.Text, _ error) {
 	if !keydir.Exists(c.ExchangeFile()) {
 		return nil, nil
@@ -208,7 +208,7 @@ func (c *Coordinator) ImportExchangeFile() (notes []phrase.Text, _ error) {
 
 	doc, err := national.Read(raw)
 	if err == nil {
-		notes, err = c.ImportCopy(doc)
+		notes, err = c.ImportListCopy(doc)
 	}
 
 	if _, refused := trust.AsRefusal(err); !refused {
@@ -216,7 +216,7 @@ func (c *Coordinator) ImportExchangeFile() (notes []phrase.Text, _ error) {
 	}
 
 	if doc != nil {
-		if signers, _ := doc.Signers(); len(signers) == 0 { // an unsigned list that was offered earlier
+		if signers, _ := doc.Signers(); len(signers) == 0 { // an unsigned list that was exported earlier
 			return nil, nil
 		}
 	}
@@ -238,16 +238,16 @@ func (c *Coordinator) IsDiscarded(digest trust.Digest) bool {
 	return keydir.Exists(c.discardedFile(digest))
 }
 
-// Discard drops the list that is being signed or offered, and keeps a copy, so that the directory's
-// keys may sign another list with the same number. It returns the same errors as
-// signing.Lifecycle.Discard.
+// Discard drops the list that is being signed or was exported for signing, and keeps a copy, so
+// that the directory's keys may sign another list with the same number. It returns the same errors
+// as signing.Lifecycle.Discard.
 func (c *Coordinator) Discard(neverPublished bool) error {
 	doc := c.pendingList()
 	dropList := func() error { return c.Lifecycle.Discard(neverPublished) }
 	if progress, err := c.PendingProgress(); err == nil && progress.Complete && !neverPublished {
 		return signing.ErrFullySigned
 	} else if err != nil {
-		if doc = c.offeredList(); doc == nil {
+		if doc = c.exportedDraftList(); doc == nil {
 			return err
 		}
 

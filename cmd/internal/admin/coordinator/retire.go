@@ -17,21 +17,21 @@ import (
 // an earlier time.
 const retirementGracePeriod = 7 * day
 
-// retiredKeys returns the retired head keys of newEntry, which replaces oldEntry in the draft, and
-// the ids for Admission.RetiredKeyIDs. A key is retired only if it was published and nothing
-// suggests that it was stolen. Its Until stays zero until a list includes it; see
+// computeRetiredKeys returns the retired head keys of newEntry, which replaces oldEntry in the
+// draft, and the ids for AdmissionResult.RetiredKeyIDs. A key is retired only if it was published
+// and nothing suggests that it was stolen. Its Until stays zero until a list includes it; see
 // Draft.withRetirementTimes. Refusal: UnknownKey (terms.StolenKeyPrefixes).
-func (c *Coordinator) retiredKeys(
+func (c *Coordinator) computeRetiredKeys(
 	oldEntry, newEntry *national.Province,
 	terms AdmissionTerms,
-) (keys []national.RetiredKey, reportedIDs []trust.KeyID, _ error) {
+) (retiredKeys []national.RetiredKey, reportedIDs []trust.KeyID, _ error) {
 	var formerKeys []national.Key // the keys that terms.StolenKeyPrefixes may name
 	if oldEntry != nil {
 		publishedEntry := c.publishedEntry(oldEntry.Code)
-		isInUse := func(key *sm2sig.PublicKey) bool { return publishedEntry != nil && hasKey(publishedEntry.HeadKeys, key) }
+		isPublishedHeadKey := func(key *sm2sig.PublicKey) bool { return publishedEntry != nil && hasKey(publishedEntry.HeadKeys, key) }
 		candidates := slices.Clone(oldEntry.RetiredHeadKeys)
 		for _, k := range oldEntry.HeadKeys {
-			if isInUse(k.Key) && !oldEntry.InCompromisedEpoch() {
+			if isPublishedHeadKey(k.Key) && !oldEntry.InCompromisedEpoch() {
 				candidates = append(candidates, national.RetiredKey{Key: k.Key})
 			} else if !hasKey(newEntry.HeadKeys, k.Key) {
 				formerKeys = append(formerKeys, k)
@@ -44,12 +44,12 @@ func (c *Coordinator) retiredKeys(
 			}
 
 			formerKeys = append(formerKeys, national.Key{Key: k.Key})
-			if isInUse(k.Key) && terms.ReplaceAllKeys { // even if an earlier admission has retired it in the draft
+			if isPublishedHeadKey(k.Key) && terms.ReplaceAllKeys { // even if an earlier admission has retired it in the draft
 				continue
 			}
 
-			keys = append(keys, k)
-			if isInUse(k.Key) || terms.ReplaceAllKeys || len(terms.StolenKeyPrefixes) > 0 {
+			retiredKeys = append(retiredKeys, k)
+			if isPublishedHeadKey(k.Key) || terms.ReplaceAllKeys || len(terms.StolenKeyPrefixes) > 0 {
 				reportedIDs = append(reportedIDs, k.Key.ID())
 			}
 		}
@@ -61,18 +61,18 @@ func (c *Coordinator) retiredKeys(
 			return nil, nil, err
 		}
 
-		keys = slices.DeleteFunc(keys, func(k national.RetiredKey) bool { return k.Key.Equal(formerKeys[index].Key) })
+		retiredKeys = slices.DeleteFunc(retiredKeys, func(k national.RetiredKey) bool { return k.Key.Equal(formerKeys[index].Key) })
 		reportedIDs = slices.DeleteFunc(
 			reportedIDs,
 			func(id trust.KeyID) bool { return id == formerKeys[index].Key.ID() },
 		)
 	}
 
-	if len(keys) == 0 { // a list must not contain an empty array here
+	if len(retiredKeys) == 0 { // a list must not contain an empty array here
 		return nil, nil, nil
 	}
 
-	return keys, reportedIDs, nil
+	return retiredKeys, reportedIDs, nil
 }
 
 func hasKey(keys []national.Key, key *sm2sig.PublicKey) bool {

@@ -95,7 +95,7 @@ func (d Draft) hasRoot(root *certs.Certificate) bool {
 
 // HasOwnRoot reports whether the draft has a root whose key is the coordinator's. Only then do
 // provinces get CA certificates.
-func (c *Coordinator) HasOwnRoot() bool { return c.root != nil && c.Draft.hasRoot(c.root) }
+func (c *Coordinator) HasOwnRoot() bool { return c.ownRoot != nil && c.Draft.hasRoot(c.ownRoot) }
 
 // IsRootPublished reports whether the last published list has the root.
 func (c *Coordinator) IsRootPublished(root *certs.Certificate) bool {

@@ -12,44 +12,44 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A Rotation changes the coordinator's keys. The next list must meet both the old and the new
+// A KeyRotation changes the coordinator's keys. The next list must meet both the old and the new
 // threshold.
-type Rotation struct {
-	NewKeyCount int            // number of keys to generate
-	SignerKeys  []national.Key // keys to add that stay with their signers
-	DropKeyIDs  []string       // ids of the keys to drop, or prefixes of at least 8 digits
-	Threshold   int            // zero leaves the threshold unchanged
+type KeyRotation struct {
+	NewKeyCount     int            // number of keys to generate
+	ExternalKeys    []national.Key // keys to add that stay with their signers
+	DropKeyPrefixes []string       // ids of the keys to drop, or prefixes of at least 8 digits
+	Threshold       int            // zero leaves the threshold unchanged
 }
 
-// RotationResult is the result of Rotate.
-type RotationResult struct {
+// KeyRotationResult is the result of RotateKeys.
+type KeyRotationResult struct {
 	Added     []string      `json:"added"` // key files
 	Dropped   []trust.KeyID `json:"dropped"`
 	Keys      []trust.KeyID `json:"keys"` // all keys of the draft
 	Threshold int           `json:"threshold"`
 }
 
-// Rotate changes the coordinator's keys in the draft. It keeps the files of dropped keys, because
-// the old threshold still needs them. It changes nothing if the threshold is unreachable
+// RotateKeys changes the coordinator's keys in the draft. It keeps the files of dropped keys,
+// because the old threshold still needs them. It changes nothing if the threshold is unreachable
 // (Contradiction) or an id is unknown (UnknownKey).
-func (c *Coordinator) Rotate(rotation Rotation, protector keyfile.Protector, now trust.Time) (*RotationResult, error) {
+func (c *Coordinator) RotateKeys(rotation KeyRotation, protector keyfile.Protector, now trust.Time) (*KeyRotationResult, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
 
-	if rotation.NewKeyCount == 0 && len(rotation.SignerKeys) == 0 && len(rotation.DropKeyIDs) == 0 &&
+	if rotation.NewKeyCount == 0 && len(rotation.ExternalKeys) == 0 && len(rotation.DropKeyPrefixes) == 0 &&
 		rotation.Threshold == 0 {
 		return nil, errors.New("rotating keys: nothing to do; add keys, drop keys or change the threshold")
 	}
 
-	result := &RotationResult{}
+	result := &KeyRotationResult{}
 	draft := c.Draft
-	draft.Keys = slices.Concat(draft.Keys, rotation.SignerKeys)
+	draft.Keys = slices.Concat(draft.Keys, rotation.ExternalKeys)
 	if err := checkDistinctKeys(draft.Keys); err != nil {
 		return nil, err
 	}
 
-	for _, prefix := range rotation.DropKeyIDs {
+	for _, prefix := range rotation.DropKeyPrefixes {
 		index, err := province.FindKeyByPrefix(draft.Keys, prefix, "draft")
 		if err != nil {
 			return nil, err
@@ -76,7 +76,7 @@ func (c *Coordinator) Rotate(rotation Rotation, protector keyfile.Protector, now
 
 	for range rotation.NewKeyCount {
 		path := filepath.Join(c.dir, keydir.UnusedName(c.dir, keyFileFormat, 1))
-		if err := draft.addKey(path, protector); err != nil {
+		if err := draft.generateKey(path, protector); err != nil {
 			return nil, err
 		}
 

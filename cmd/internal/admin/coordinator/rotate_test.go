@@ -27,7 +27,7 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 	}
 
 	drop := []string{first.Keys[0].Key.ID().String(), first.Keys[1].Key.ID().String()[:8]}
-	done, err := c.Rotate(coordinator.Rotation{NewKeyCount: 1, DropKeyIDs: drop}, protector, now)
+	done, err := c.RotateKeys(coordinator.KeyRotation{NewKeyCount: 1, DropKeyPrefixes: drop}, protector, now)
 	if err != nil || len(done.Keys) != 2 || done.Threshold != 2 || len(done.Dropped) != 2 {
 		t.Fatalf("Rotate() = %+v, %v, want 2 of 2 keys", done, err)
 	}

@@ -15,13 +15,13 @@ import (
 )
 
 // buildNextList returns the list that follows the last published one.
-func (c *Coordinator) buildNextList(d Draft, now trust.Time, days int) (*national.Document, error) {
-	return d.buildList(c.LastPublished(), now, days)
+func (c *Coordinator) buildNextList(d Draft, now trust.Time, lifetimeDays int) (*national.Document, error) {
+	return d.buildList(c.LastPublished(), now, lifetimeDays)
 }
 
 // buildList returns the unsigned list with the content of d that follows prev, which may be nil.
-func (d Draft) buildList(prev *national.Document, now trust.Time, days int) (*national.Document, error) {
-	if err := signing.ValidateLifetime("national list", days); err != nil {
+func (d Draft) buildList(prev *national.Document, now trust.Time, lifetimeDays int) (*national.Document, error) {
+	if err := signing.ValidateLifetime("national list", lifetimeDays); err != nil {
 		return nil, err
 	}
 
@@ -55,7 +55,7 @@ func (d Draft) buildList(prev *national.Document, now trust.Time, days int) (*na
 	}
 
 	list.Provinces = d.withRetirementTimes(prev, list.Issued.Add(retirementGracePeriod)).Provinces
-	list.NextUpdate = list.Issued.Add(time.Duration(days) * 24 * time.Hour)
+	list.NextUpdate = list.Issued.Add(time.Duration(lifetimeDays) * 24 * time.Hour)
 	raw, err := list.Sign()
 	if err != nil {
 		return nil, err
@@ -73,8 +73,8 @@ func (c *Coordinator) PublishedFile(number uint64) string {
 	return filepath.Join(c.dir, "published", fmt.Sprintf("%06d.json", number))
 }
 
-// Chain returns the lists from firstNumber up to newestList, for a node that is behind.
-func (c *Coordinator) Chain(firstNumber uint64, newestList *national.Document) (chain [][]byte, _ error) {
+// ListChain returns the lists from firstNumber up to newestList, for a node that is behind.
+func (c *Coordinator) ListChain(firstNumber uint64, newestList *national.Document) (chain [][]byte, _ error) {
 	for n := max(firstNumber, 1); n < newestList.Sequence; n++ {
 		d, err := c.PublishedList(n)
 		if err != nil {
@@ -171,9 +171,9 @@ func checkSuccession(doc, prev *national.Document) error {
 	return err
 }
 
-// PreviewCopy describes a copy of the pending list to a signer on another machine. If prev is nil,
-// it describes the whole list.
-func PreviewCopy(doc, prev *national.Document) (*signing.Preview, error) {
+// PreviewListCopy describes a copy of the pending list to a signer on another machine. If prev is
+// nil, it describes the whole list.
+func PreviewListCopy(doc, prev *national.Document) (*signing.Preview, error) {
 	if prev != nil {
 		if err := checkSuccession(doc, prev); err != nil {
 			return nil, err
@@ -183,9 +183,9 @@ func PreviewCopy(doc, prev *national.Document) (*signing.Preview, error) {
 	return buildPreview(prev, doc, nil), nil
 }
 
-// SignCopy signs a copy of the pending list without the key directory. The key must be in that list
-// or in prev, which may be nil. Refusals: UnknownKey, and those of signer.RecordFileSignature.
-func SignCopy(
+// SignListCopy signs a copy of the pending list without the key directory. The key must be in that
+// list or in prev, which may be nil. Refusals: UnknownKey, and those of signer.RecordFileSignature.
+func SignListCopy(
 	doc, prev *national.Document,
 	keyFile string,
 	protector keyfile.Protector,

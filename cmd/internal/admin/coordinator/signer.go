@@ -54,9 +54,9 @@ func CreateSigner(dir string, protector keyfile.Protector) (*Signer, error) {
 	return signer, keydir.WriteJSON(signer.Request, key)
 }
 
-// ReadSigner parses a signer's request (docs/formats/requests.md) and verifies its proof. Refusals:
-// Malformed, BadSignature.
-func ReadSigner(raw []byte) (national.Key, error) {
+// ReadSignerRequest parses a signer's request (docs/formats/requests.md) and verifies its proof.
+// Refusals: Malformed, BadSignature.
+func ReadSignerRequest(raw []byte) (national.Key, error) {
 	var key national.Key
 	if err := strictjson.Unmarshal(raw, &key); err != nil {
 		return national.Key{}, trust.Refuse(trust.Malformed, "request: %v", err)

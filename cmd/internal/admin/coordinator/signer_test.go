@@ -20,13 +20,13 @@ func FuzzReadSigner(f *testing.F) {
 	f.Add([]byte(`{"key":null,"proof":""}`))
 	f.Add([]byte(`{}`))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		key, err := coordinator.ReadSigner(raw)
+		key, err := coordinator.ReadSignerRequest(raw)
 		if err != nil {
 			return
 		}
 
 		key.Proof[len(key.Proof)-1] ^= 1
-		if _, err := coordinator.ReadSigner(trusttest.Must(strictjson.Marshal(key))); err == nil {
+		if _, err := coordinator.ReadSignerRequest(trusttest.Must(strictjson.Marshal(key))); err == nil {
 			t.Error("a changed proof is accepted")
 		}
 	})

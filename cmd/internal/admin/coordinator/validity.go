@@ -48,7 +48,7 @@ func issueRootCertificate(name, operator string, key *sm2sig.PrivateKey, notBefo
 // renewRootIfDue issues a new certificate for the key of the coordinator's own root if the current
 // one is due for renewal. The old certificate stays in the draft, for earlier credentials.
 func (c *Coordinator) renewRootIfDue(protector keyfile.Protector, now trust.Time) error {
-	if !isDueForRenewal(c.root, now) {
+	if !isDueForRenewal(c.ownRoot, now) {
 		return nil
 	}
 
@@ -57,12 +57,12 @@ func (c *Coordinator) renewRootIfDue(protector keyfile.Protector, now trust.Time
 		return err
 	}
 
-	der, err := issueRootCertificate(c.root.CommonName(), c.Draft.Operator, key, caNotBefore(now, now))
+	der, err := issueRootCertificate(c.ownRoot.CommonName(), c.Draft.Operator, key, caNotBefore(now, now))
 	if err != nil {
 		return err
 	}
 
-	return c.useRoot(der, now)
+	return c.setOwnRoot(der, now)
 }
 
 // ReplaceRoot gives the coordinator's own root a new key and name, after a loss or a theft. The old
@@ -73,7 +73,7 @@ func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (
 		return nil, err
 	}
 
-	if c.root == nil {
+	if c.ownRoot == nil {
 		return nil, trust.Refuse(trust.Contradiction, "the coordinator has no root of its own")
 	}
 
@@ -97,23 +97,23 @@ func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (
 		caNotBefore(now, now),
 	)
 	if err == nil {
-		err = c.useRoot(der, now)
+		err = c.setOwnRoot(der, now)
 	}
 
-	return c.root, err
+	return c.ownRoot, err
 }
 
-// useRoot adds a certificate for the key of the coordinator's own root to the draft. Later CA
+// setOwnRoot adds a certificate for the key of the coordinator's own root to the draft. Later CA
 // certificates are issued under it.
-func (c *Coordinator) useRoot(der []byte, now trust.Time) (err error) {
+func (c *Coordinator) setOwnRoot(der []byte, now trust.Time) (err error) {
 	draft := c.Draft
 	draft.Roots = append(slices.Clone(draft.Roots), der)
-	// save the draft first, so that the root is still due for renewal after an interruption
+	// Save the draft first, so that the root is still due for renewal after an interruption.
 	if err := c.saveDraft(draft, now); err != nil {
 		return err
 	}
 
-	if c.root, err = certs.Parse(der); err != nil {
+	if c.ownRoot, err = certs.Parse(der); err != nil {
 		return err
 	}
 

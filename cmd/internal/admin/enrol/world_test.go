@@ -36,10 +36,10 @@ func must[T any](v T, err error) T {
 func admitted(t *testing.T, root *certs.Certificate) *province.Province {
 	dir := t.TempDir()
 	c := must(coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{
-		Operator:  "协调方",
-		KeyCount:  1,
-		Threshold: 1,
-		Roots:     []*certs.Certificate{root},
+		OperatorName: "协调方",
+		NewKeyCount:  1,
+		Threshold:    1,
+		Roots:        []*certs.Certificate{root},
 	}, now()))
 	p := must(province.Create(filepath.Join(dir, "province"), protector, province.Options{
 		Code:  "310000",

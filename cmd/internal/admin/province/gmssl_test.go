@@ -42,7 +42,7 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 	trusttest.Must(login.CreateCertificate(filepath.Join(w.dir, "wang.pem"), "王芳", 365, protector))
 	const longName = "上海市浦东新区城市管理行政执法局陆家嘴金融贸易区执法大队"
 	trusttest.Must(coordinator.Create(filepath.Join(w.dir, "long"), protector, coordinator.Options{
-		Operator:      longName,
+		OperatorName:  longName,
 		RootNotBefore: now - 20*365*86400,
 	}, now))
 	trusttest.Must(authority.Create(filepath.Join(w.dir, "a"), protector, shanghai, police, longName, "a"))

@@ -42,7 +42,7 @@ func newWorld(t *testing.T, o province.Options, types ...string) *world {
 	t.Helper()
 	dir := t.TempDir()
 	c, err := coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{
-		Operator: "国家政务服务平台",
+		OperatorName: "国家政务服务平台",
 	}, now)
 	if err != nil {
 		t.Fatal(err)
@@ -65,14 +65,14 @@ func newWorld(t *testing.T, o province.Options, types ...string) *world {
 	return w
 }
 
-func (w *world) admit(types ...string) *coordinator.Admission {
+func (w *world) admit(types ...string) *coordinator.AdmissionResult {
 	w.t.Helper()
 	raw, err := os.ReadFile(filepath.Join(w.province.Dir(), province.RequestFile))
 	if err != nil {
 		w.t.Fatal(err)
 	}
 
-	a, err := w.coordinator.Admit(raw, coordinator.AdmissionTerms{Types: types}, protector, now)
+	a, err := w.coordinator.Admit(raw, coordinator.AdmissionTerms{TypePatterns: types}, protector, now)
 	if err != nil {
 		w.t.Fatal(err)
 	}

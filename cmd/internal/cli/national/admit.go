@@ -35,13 +35,13 @@ func newAdmitCommand() *cobra.Command {
 	c := cli.Command("admit REQUEST.json", cobra.ExactArgs(1),
 		"Add a province to the draft or replace its keys; if you run your own root, also issue its CA certificate")
 	c.Flags().StringArrayVar(
-		&terms.Types,
+		&terms.TypePatterns,
 		"type",
 		nil,
 		"credential type that the province may grant, or a prefix followed by * (default: all); may be repeated",
 	)
 	c.Flags().StringArrayVar(
-		&terms.Authorities,
+		&terms.AuthorityPatterns,
 		"authority",
 		nil,
 		"code of an outside issuer or ministry that the province may list, or a prefix of at least 8 characters followed by *; may be repeated",

@@ -78,7 +78,7 @@ func revertDraft(c *cobra.Command, coord *coordinator.Coordinator, args []string
 		return err
 	}
 
-	publishedEntry, err := coord.DiscardChanges(province, cli.Now())
+	publishedEntry, err := coord.DiscardProvinceChanges(province, cli.Now())
 	if publishedEntry == nil {
 		return report(phrase.New("%s was never published and is no longer in the draft", province), err)
 	}

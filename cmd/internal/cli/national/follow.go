@@ -99,14 +99,14 @@ func (w *workspace) fetchNewerLists(coord *coordinator.Coordinator, src listSour
 // mergeNodeSignatures merges the node's signatures into the list that coord has handed out, which
 // other signers may be signing as a file.
 func mergeNodeSignatures(coord *coordinator.Coordinator, src listSource) error {
-	if coord.ExpectedList() == nil {
+	if coord.ListInProgress() == nil {
 		return nil
 	}
 
 	envelopes, err := src.Drafts()
 	for _, d := range draft.Collect(coord.LastPublished(), envelopes) {
-		if coord.IsExpected(d.Digest) {
-			_, err = coord.ImportCopy(d.Document)
+		if coord.IsListInProgress(d.Digest) {
+			_, err = coord.ImportListCopy(d.Document)
 		}
 	}
 

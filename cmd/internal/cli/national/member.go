@@ -121,7 +121,7 @@ func fetchLastHead(
 			return nil, err
 		}
 
-		d, err := fetchHead(ctx, coord.CheckLastHead, node, province)
+		d, err := fetchHead(ctx, coord.CheckHeadWithDraftKeys, node, province)
 		if err != nil {
 			return nil, err
 		}

@@ -63,31 +63,31 @@ func newInitCommand() *cobra.Command {
 		"file with an existing root certificate; the federation then has no root key of its own; may be repeated",
 	)
 	dir := cli.DirFlag(c, "key directory to create")
-	c.Flags().IntVar(&opts.KeyCount, "keys", 3, "number of keys to generate here, if no SIGNER.json is given")
+	c.Flags().IntVar(&opts.NewKeyCount, "keys", 3, "number of keys to generate here, if no SIGNER.json is given")
 	c.Flags().IntVar(&opts.Threshold, "threshold", 2, "number of keys that must sign a list")
 	centre := addCentreFlags(c)
 	return cli.SetAction(c, func(args []string) (err error) {
-		if opts.Operator = args[0]; strings.HasSuffix(opts.Operator, ".json") {
-			return fmt.Errorf("%s looks like a signer's file; specify the coordinator's name first", opts.Operator)
+		if opts.OperatorName = args[0]; strings.HasSuffix(opts.OperatorName, ".json") {
+			return fmt.Errorf("%s looks like a signer's file; specify the coordinator's name first", opts.OperatorName)
 		}
 
 		for _, file := range args[1:] {
-			key, err := keydir.ParseFile(file, coordinator.ReadSigner)
+			key, err := keydir.ParseFile(file, coordinator.ReadSignerRequest)
 			if err != nil {
 				return err
 			}
 
-			opts.SignerKeys = append(opts.SignerKeys, key)
+			opts.ExternalKeys = append(opts.ExternalKeys, key)
 		}
 
-		if len(opts.SignerKeys) > 0 {
+		if len(opts.ExternalKeys) > 0 {
 			if c.Flags().Changed("keys") {
 				return errors.New(
 					"--keys cannot be used with signers' files, because those signers keep their own keys; omit --keys",
 				)
 			}
 
-			opts.KeyCount = 0
+			opts.NewKeyCount = 0
 		}
 
 		if opts.Roots, err = readRoots(*rootFiles, coordinator.ReadRoots); err != nil {
@@ -95,7 +95,7 @@ func newInitCommand() *cobra.Command {
 		}
 
 		var protector keyfile.Protector
-		if opts.KeyCount > 0 || len(opts.Roots) == 0 || centre.dir != "" {
+		if opts.NewKeyCount > 0 || len(opts.Roots) == 0 || centre.dir != "" {
 			if protector, err = cli.ReadProtectorForNewKeys(c); err != nil {
 				return err
 			}
@@ -119,14 +119,14 @@ func newInitCommand() *cobra.Command {
 			)
 		}
 
-		out := initOutput{Dir: *dir, Operator: opts.Operator, Threshold: coord.Draft.Threshold, Centre: centre.dir}
+		out := initOutput{Dir: *dir, Operator: opts.OperatorName, Threshold: coord.Draft.Threshold, Centre: centre.dir}
 		if len(opts.Roots) > 0 {
 			out.Roots = describeRoots(opts.Roots, &coord.Draft)
 		}
 
 		for i, k := range coord.Draft.Keys {
 			out.Keys = append(out.Keys, keyOutput{ID: k.Key.ID()})
-			if i < opts.KeyCount {
+			if i < opts.NewKeyCount {
 				out.Keys[i].File = coord.KeyFile(i)
 			}
 		}
@@ -135,7 +135,7 @@ func newInitCommand() *cobra.Command {
 			printRoots(w, out.Roots)
 			w.Printf(
 				"national coordinator %s: %d of %d keys must sign each list\n",
-				opts.Operator,
+				opts.OperatorName,
 				out.Threshold,
 				len(out.Keys),
 			)
@@ -143,8 +143,8 @@ func newInitCommand() *cobra.Command {
 				w.Printf("the centre (100000) is admitted in the draft; its key directory is %s\n", out.Centre)
 			}
 
-			if len(opts.SignerKeys) > 0 {
-				printSigners(w, opts.SignerKeys)
+			if len(opts.ExternalKeys) > 0 {
+				printSigners(w, opts.ExternalKeys)
 				return
 			}
 
@@ -160,22 +160,22 @@ func newInitCommand() *cobra.Command {
 }
 
 func newRotateCommand() *cobra.Command {
-	var rotation coordinator.Rotation
+	var rotation coordinator.KeyRotation
 	c := cli.Command("rotate [--signer FILE] [--add N] [--drop KEYID] [--threshold K]", cobra.NoArgs,
 		"Change the coordinator's keys; both the old and the new keys must sign")
 	c.Flags().IntVar(&rotation.NewKeyCount, "add", 0, "number of keys to generate")
 	c.Flags().StringArrayVar(
-		&rotation.DropKeyIDs,
+		&rotation.DropKeyPrefixes,
 		"drop",
 		nil,
 		"id of a key to drop, or a prefix of at least 8 digits; may be repeated",
 	)
 	c.Flags().
 		IntVar(&rotation.Threshold, "threshold", 0, "number of keys that must sign future lists (default: unchanged)")
-	addSignerFlag(c, &rotation.SignerKeys)
+	addSignerFlag(c, &rotation.ExternalKeys)
 	ws := addWorkspaceFlags(c)
 	rotate := func(coord *coordinator.Coordinator, protector keyfile.Protector) error {
-		out, err := coord.Rotate(rotation, protector, cli.Now())
+		out, err := coord.RotateKeys(rotation, protector, cli.Now())
 		if err != nil {
 			return err
 		}
@@ -196,7 +196,7 @@ func newRotateCommand() *cobra.Command {
 			}
 
 			t.Print(w)
-			printSigners(w, rotation.SignerKeys)
+			printSigners(w, rotation.ExternalKeys)
 			w.Printf("The next list must meet both the old and the new threshold. Only the signers need to be told.\n")
 		})
 	}

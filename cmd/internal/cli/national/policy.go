@@ -84,7 +84,7 @@ func changePolicy(coord *coordinator.Coordinator, args []string, secondsByFlag m
 	}
 
 	if reset {
-		return coord.SetClocks(province, nil, cli.Now())
+		return coord.SetProvinceClocks(province, nil, cli.Now())
 	}
 
 	for _, override := range policy.Own {
@@ -93,7 +93,7 @@ func changePolicy(coord *coordinator.Coordinator, args []string, secondsByFlag m
 		}
 	}
 
-	return coord.SetClocks(province, new(applyClockFlags(policy.Clocks)), cli.Now())
+	return coord.SetProvinceClocks(province, new(applyClockFlags(policy.Clocks)), cli.Now())
 }
 
 type policyOutput struct {

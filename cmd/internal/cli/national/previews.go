@@ -48,7 +48,7 @@ func (ls *listSigner) buildPreviews(
 	local *localDraft,
 ) (previews []*signing.Preview, _ error) {
 	for i, step := range plan {
-		preview, err := coordinator.PreviewCopy(step.List, step.Predecessor)
+		preview, err := coordinator.PreviewListCopy(step.List, step.Predecessor)
 		if err != nil {
 			return nil, err
 		}

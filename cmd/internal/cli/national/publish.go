@@ -109,7 +109,7 @@ func (o signOutput) print(w i18n.Printer) {
 
 // checkIncludesDraft refuses if the coordinator's draft has changes that are missing from d.
 func (w *workspace) checkIncludesDraft(d *national.Document) error {
-	if w.coord == nil || !w.coord.HasDraftChanges() || w.coord.IsExpected(d.Digest) {
+	if w.coord == nil || !w.coord.HasDraftChanges() || w.coord.IsListInProgress(d.Digest) {
 		return nil
 	}
 
@@ -125,7 +125,7 @@ func (w *workspace) checkIncludesDraft(d *national.Document) error {
 func (w *workspace) sendList(address string, d *national.Document) (alreadyPresent bool, err error) {
 	cli.PrintNode(w.c, address)
 	alreadyPresent, err = cli.CallNode(address, func(n *client.Client) (bool, error) { return w.sendChain(n, d) })
-	if err == nil && w.coord != nil && w.coord.IsExpected(d.Digest) {
+	if err == nil && w.coord != nil && w.coord.IsListInProgress(d.Digest) {
 		err = w.coord.MarkPublished()
 	}
 
@@ -159,7 +159,7 @@ func (w *workspace) sendChain(n *client.Client, newestList *national.Document) (
 
 	chain := [][]byte{newestList.Raw}
 	if w.coord != nil {
-		if chain, err = w.coord.Chain(firstSequence, newestList); err != nil {
+		if chain, err = w.coord.ListChain(firstSequence, newestList); err != nil {
 			return false, err
 		}
 	}

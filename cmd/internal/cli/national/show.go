@@ -126,7 +126,7 @@ func (o *showOutput) loadFromDir(coord *coordinator.Coordinator, number uint64) 
 		nextDraft.Missing = max(p.Threshold-p.Signatures, p.BeforeThreshold-p.Before, 0)
 	case !errors.Is(err, signing.ErrNothingPending):
 		return err
-	case !coord.HasDraftChanges() && coord.ExpectedList() == nil:
+	case !coord.HasDraftChanges() && coord.ListInProgress() == nil:
 		return nil
 	}
 
@@ -145,7 +145,7 @@ func (o *showOutput) loadFromNode(src listSource, number uint64) (err error) {
 	}
 
 	for _, d := range draft.Collect(o.document, envelopes) {
-		preview, err := coordinator.PreviewCopy(d.Document, d.Predecessor)
+		preview, err := coordinator.PreviewListCopy(d.Document, d.Predecessor)
 		if err != nil {
 			return err
 		}

@@ -133,7 +133,7 @@ func (ls *listSigner) signFile(file, previousFile string) error {
 		})
 	}
 
-	preview, err := coordinator.PreviewCopy(doc, previousList)
+	preview, err := coordinator.PreviewListCopy(doc, previousList)
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (ls *listSigner) signFile(file, previousFile string) error {
 		return err
 	}
 
-	signedCopy, err := coordinator.SignCopy(doc, previousList, keyPath, protector, ls.isDiscarded)
+	signedCopy, err := coordinator.SignListCopy(doc, previousList, keyPath, protector, ls.isDiscarded)
 	if err == nil {
 		err = keydir.WriteFile(file, signedCopy)
 	}
@@ -199,7 +199,7 @@ func (ls *listSigner) signInDirectory(coord *coordinator.Coordinator, file strin
 	now := cli.Now()
 	days := ls.flags.ValidityDays
 	if doc := ls.listFromFile; doc != nil {
-		dropped, err := coord.ImportCopy(doc)
+		dropped, err := coord.ImportListCopy(doc)
 		ls.printWarnings(dropped)
 		if err != nil {
 			return err
@@ -223,7 +223,7 @@ func (ls *listSigner) signInDirectory(coord *coordinator.Coordinator, file strin
 			return err
 		}
 
-		if file != "" || coordinator.IsRecent(d, now) {
+		if file != "" || coordinator.IsInSigningWindow(d, now) {
 			return ls.publishAndReport(d, coord.ExchangeFile(), p, nil)
 		}
 
@@ -320,7 +320,7 @@ func (ls *listSigner) catchUpNode(coord *coordinator.Coordinator) (err error) {
 func (ls *listSigner) prepareNextList(coord *coordinator.Coordinator, now trust.Time, days int) error {
 	_, err := coord.PendingProgress()
 	if err != nil && ls.listFromFile == nil && !coord.HasDraftChanges() &&
-		coordinator.IsRecent(coord.LastPublished(), now) &&
+		coordinator.IsInSigningWindow(coord.LastPublished(), now) &&
 		!ls.isFlagSet("days") {
 		return ls.reportWithoutSigning(coord.LastPublished(), coord.PublishedFile(coord.LastPublished().Sequence))
 	}

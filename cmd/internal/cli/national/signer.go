@@ -37,7 +37,7 @@ func addSignerFlag(c *cobra.Command, keys *[]national.Key) {
 		"signer",
 		"signer.json of a signer who keeps their own key; may be repeated",
 		func(file string) error {
-			key, err := keydir.ParseFile(file, coordinator.ReadSigner)
+			key, err := keydir.ParseFile(file, coordinator.ReadSignerRequest)
 			if err == nil {
 				*keys = append(*keys, key)
 			}

@@ -81,7 +81,7 @@ func newTypeAddAction(ws *workspace) action {
 				return trust.Refuse(trust.Malformed, "a credential type requires --name and --defined-by")
 			}
 
-			if err := coord.PutTypes([]national.CredentialType{entry}, cli.Now()); err != nil {
+			if err := coord.PutCredentialTypes([]national.CredentialType{entry}, cli.Now()); err != nil {
 				return err
 			}
 
@@ -102,13 +102,13 @@ func newTypeImportAction(ws *workspace) action {
 	return action{"import", 1, 1, "", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
 		oldCatalogue := coord.Draft.Catalogue
 		entries, err := keydir.ParseFile(args[0], func(file []byte) ([]national.CredentialType, error) {
-			return coordinator.ReadTypes(file, oldCatalogue)
+			return coordinator.ReadCredentialTypes(file, oldCatalogue)
 		})
 		if err != nil {
 			return err
 		}
 
-		if err := coord.PutTypes(entries, cli.Now()); err != nil {
+		if err := coord.PutCredentialTypes(entries, cli.Now()); err != nil {
 			return err
 		}
 
@@ -148,7 +148,7 @@ func newTypeRemoveAction(ws *workspace) action {
 			}
 		}
 
-		if err := coord.RemoveType(t.Code, cli.Now()); err != nil {
+		if err := coord.RemoveCredentialType(t.Code, cli.Now()); err != nil {
 			return err
 		}
 

@@ -161,7 +161,7 @@ func (w *workspace) editDraft(action func(*coordinator.Coordinator) error) error
 		}
 
 		d, err := coord.UpdateExchangeFile(cli.Now())
-		if err == nil && d != nil && coord.IsExpected(d.Digest) {
+		if err == nil && d != nil && coord.IsListInProgress(d.Digest) {
 			cli.PrintHangingIndent(
 				cli.PreviewWriter(w.c),
 				0,
