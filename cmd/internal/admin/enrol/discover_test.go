@@ -299,9 +299,9 @@ func TestDiscoverPDF(t *testing.T) {
 		!r.IssuesOnlyBareFiles() ||
 		len(r.Types) > 0 ||
 		len(r.Remarks) != 1 ||
-		len(s.SkippedFiles) != 2 {
+		len(s.SkipGroups) != 2 {
 		t.Fatalf("row = %+v, %d reasons to skip, want one sample, no type, and one remark in place of consent",
-			r, len(s.SkippedFiles))
+			r, len(s.SkipGroups))
 	}
 
 	r.HasConsent = true

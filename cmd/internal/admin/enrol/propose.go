@@ -15,14 +15,14 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// idPrefixes maps roles to the prefixes of their anchor ids. An issuer's id starts with its
-// authority code instead.
-var idPrefixes = map[list.Role]string{list.RoleSealMaker: "maker", list.RoleTimestamp: "stamp"}
+// anchorIDPrefixesByRole maps roles to the prefixes of their anchor ids. An issuer's id starts with
+// its authority code instead.
+var anchorIDPrefixesByRole = map[list.Role]string{list.RoleSealMaker: "maker", list.RoleTimestamp: "stamp"}
 
-// A proposal is the working state of ProposeRows.
-type proposal struct {
-	province       *province.Province
-	pool           *certs.Pool
+// A rowBuilder is the working state of ProposeRows.
+type rowBuilder struct {
+	keyDir         *province.Province
+	certPool       *certs.Pool
 	rows           []*Row
 	caRowsByDigest map[trust.Digest]*Row
 }
@@ -36,34 +36,34 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 		return nil, province.ErrNoNationalList
 	}
 
-	prop := &proposal{
-		province:       keyDir,
-		pool:           keyDir.TrustList.CertPool(s.certificates),
+	builder := &rowBuilder{
+		keyDir:         keyDir,
+		certPool:       keyDir.TrustList.CertPool(s.certificates),
 		caRowsByDigest: map[trust.Digest]*Row{},
 	}
-	rowsByKey := map[signerID]*Row{}
-	for key, stats := range s.statsBySigner {
-		rowsByKey[key] = prop.addSignerRow(key, stats)
+	rowsBySigner := map[signerID]*Row{}
+	for signer, stats := range s.statsBySigner {
+		rowsBySigner[signer] = builder.addSignerRow(signer, stats)
 	}
 
 	for _, cert := range s.certificates {
-		isNewCA := cert.IsCA && prop.caRowsByDigest[cert.Digest()] == nil
+		isNewCA := cert.IsCA && builder.caRowsByDigest[cert.Digest()] == nil
 		isSameCert := func(root *certs.Certificate) bool { return root.Digest() == cert.Digest() }
 		if isNewCA && !slices.ContainsFunc(keyDir.NationalList.Roots, isSameCert) {
-			prop.ensureCARow(cert)
+			builder.ensureCARow(cert)
 		}
 	}
 
-	renewals, neededDigests := prop.findRenewals()
-	for _, r := range prop.caRowsByDigest {
+	renewals, neededDigests := builder.findRenewals()
+	for _, r := range builder.caRowsByDigest {
 		isUnused := r.SampleCount == 0 && !neededDigests[r.Certificate.Digest()]
 		if isUnused && r.ChainsToRoot && !r.IsListed {
 			r.addRemark("no sample needs this CA")
 		}
 	}
 
-	slices.SortFunc(prop.rows, compareRows)
-	if err := prop.reviewRows(now); err != nil {
+	slices.SortFunc(builder.rows, compareRows)
+	if err := builder.reviewRows(now); err != nil {
 		return nil, err
 	}
 
@@ -71,51 +71,51 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 		r.addRemark("this is an additional certificate for the key of a CA in use; verdicts choose the one that fits")
 	}
 
-	for key, row := range rowsByKey {
-		isUsed := slices.ContainsFunc(
-			slices.Collect(maps.Keys(s.statsBySigner[key].coveringSigners)),
-			func(signerKey signerID) bool {
-				return rowsByKey[signerKey].HasConsent
+	for signer, row := range rowsBySigner {
+		hasUserWithConsent := slices.ContainsFunc(
+			slices.Collect(maps.Keys(s.statsBySigner[signer].sealUsers)),
+			func(sealUser signerID) bool {
+				return rowsBySigner[sealUser].HasConsent
 			},
 		)
-		isNewSealMaker := key.role == list.RoleSealMaker && !row.IsListed
-		if isNewSealMaker && row.HasConsent && !isUsed {
+		isNewSealMaker := signer.role == list.RoleSealMaker && !row.IsListed
+		if isNewSealMaker && row.HasConsent && !hasUserWithConsent {
 			row.HasConsent = false
 			row.addRemark("no signer with consent has used its seals")
 		}
 
-		if s.statsBySigner[key].madeSealAfterExpiry {
+		if s.statsBySigner[signer].madeSealAfterExpiry {
 			row.addRemark(
 				"this seal maker made a seal after its certificate had expired; if it is listed, verdicts only mention this in a note",
 			)
 		}
 	}
 
-	slices.SortStableFunc(prop.rows, func(a, b *Row) int {
+	slices.SortStableFunc(builder.rows, func(a, b *Row) int {
 		return cmp.Compare(min(len(b.Remarks), 1), min(len(a.Remarks), 1))
 	})
 
-	return prop.rows, nil
+	return builder.rows, nil
 }
 
 // findRenewals returns the rows of the unlisted, unrevoked certificates that have the name and key
 // of a CA in use. Licences depend on them once the other certificate expires or is revoked.
 // neededDigests identifies the certificates on their paths.
-func (p *proposal) findRenewals() (renewals []*Row, neededDigests map[trust.Digest]bool) {
+func (b *rowBuilder) findRenewals() (renewals []*Row, neededDigests map[trust.Digest]bool) {
 	neededDigests = map[trust.Digest]bool{}
-	for _, row := range p.caRowsByDigest {
-		if _, revoked := p.province.NationalList.Revocation(row.Certificate); revoked || row.IsListed {
+	for _, row := range b.caRowsByDigest {
+		if _, revoked := b.keyDir.NationalList.Revocation(row.Certificate); revoked || row.IsListed {
 			continue
 		}
 
 		isOtherInUse := func(c *certs.Certificate) bool {
-			otherRow := p.caRowsByDigest[c.Digest()]
+			otherRow := b.caRowsByDigest[c.Digest()]
 			hasSamples := otherRow != nil && otherRow.SampleCount > 0
-			return otherRow != row && (hasSamples || p.province.TrustList.HasCertificate(c))
+			return otherRow != row && (hasSamples || b.keyDir.TrustList.HasCertificate(c))
 		}
 
-		path, err := p.findPath(row.Certificate)
-		if err != nil || !slices.ContainsFunc(p.pool.Renewals(row.Certificate), isOtherInUse) {
+		path, err := b.findPathToRoot(row.Certificate)
+		if err != nil || !slices.ContainsFunc(b.certPool.Renewals(row.Certificate), isOtherInUse) {
 			continue
 		}
 
@@ -128,8 +128,8 @@ func (p *proposal) findRenewals() (renewals []*Row, neededDigests map[trust.Dige
 	return renewals, neededDigests
 }
 
-func (p *proposal) findPath(c *certs.Certificate) ([]*certs.Certificate, error) {
-	return p.province.TrustList.FindPath(p.pool, c, budget.New(budget.Second, nil))
+func (b *rowBuilder) findPathToRoot(c *certs.Certificate) ([]*certs.Certificate, error) {
+	return b.keyDir.TrustList.FindPath(b.certPool, c, budget.New(budget.Second, nil))
 }
 
 func compareRows(a, b *Row) int {
@@ -146,7 +146,7 @@ func (r *Row) addRemark(format string, args ...any) {
 }
 
 // addSignerRow adds the row of a signer, seal maker or timestamp service, and the rows of its CAs.
-func (p *proposal) addSignerRow(key signerID, stats *signerStats) *Row {
+func (b *rowBuilder) addSignerRow(signer signerID, stats *signerStats) *Row {
 	cert := stats.certificate
 	row := &Row{
 		SampleCount:   stats.sampleCount,
@@ -154,34 +154,34 @@ func (p *proposal) addSignerRow(key signerID, stats *signerStats) *Row {
 		LastSignedAt:  stats.lastSignedAt,
 		AnchorSpec: province.AnchorSpec{
 			Certificate: cert,
-			ID:          province.AnchorID(cmp.Or(idPrefixes[key.role], key.authority, string(key.role)), cert),
-			Name:        province.AnchorName(cert, key.role),
-			Authority:   key.authority,
-			CRLs:        p.province.TrustList.CRLAddresses(cert),
+			ID:          province.AnchorID(cmp.Or(anchorIDPrefixesByRole[signer.role], signer.authority, string(signer.role)), cert),
+			Name:        province.AnchorName(cert, signer.role),
+			Authority:   signer.authority,
+			CRLs:        b.keyDir.TrustList.CRLAddresses(cert),
 			AnchorGrant: province.AnchorGrant{
-				Roles:   []list.Role{key.role},
+				Roles:   []list.Role{signer.role},
 				Types:   slices.Sorted(maps.Keys(stats.types)),
 				Formats: slices.Sorted(maps.Keys(stats.formats)),
 			},
 		},
 	}
 	if stats.isAuthorityClaimed {
-		row.ClaimedAuthority = key.authority
+		row.ClaimedAuthority = signer.authority
 	}
 
 	switch {
-	case key.role == list.RoleIssuer:
-		p.province.TrustList.SetGrantDefaults(&row.AnchorGrant, row.Authority, false, nil)
-	case key.authority == "":
-		row.Authority = p.province.Request.Authority
+	case signer.role == list.RoleIssuer:
+		b.keyDir.TrustList.SetGrantDefaults(&row.AnchorGrant, row.Authority, false, nil)
+	case signer.authority == "":
+		row.Authority = b.keyDir.Request.Authority
 	}
 
-	path := p.addRow(row, key.authority == "")
-	for n := 1; n < len(path)-1; n++ {
-		p.ensureCARow(path[n]).SampleCount += row.SampleCount
+	certPath := b.addRow(row, signer.authority == "")
+	for n := 1; n < len(certPath)-1; n++ {
+		b.ensureCARow(certPath[n]).SampleCount += row.SampleCount
 	}
 
-	isNewIssuer := key.role == list.RoleIssuer && !row.IsListed
+	isNewIssuer := signer.role == list.RoleIssuer && !row.IsListed
 	if isNewIssuer && !stats.isFirstSigner {
 		row.addRemark(
 			"this signer only co-signed files, and may be a holder; if this is an authority's second key, enter that authority's name and code",
@@ -190,7 +190,7 @@ func (p *proposal) addSignerRow(key signerID, stats *signerStats) *Row {
 		row.addRemark("companies and individuals sign files too; check that this signer is an issuing authority")
 	}
 
-	if key.role == list.RoleTimestamp && !row.IsListed {
+	if signer.role == list.RoleTimestamp && !row.IsListed {
 		row.addRemark("anybody can add a timestamp to a file; check that the province trusts this service")
 	}
 
@@ -198,25 +198,25 @@ func (p *proposal) addSignerRow(key signerID, stats *signerStats) *Row {
 }
 
 // ensureCARow returns the row of a CA, and adds it if it is missing.
-func (p *proposal) ensureCARow(cert *certs.Certificate) *Row {
-	if p.caRowsByDigest[cert.Digest()] == nil {
-		p.caRowsByDigest[cert.Digest()] = &Row{AnchorSpec: p.province.TrustList.CAAnchor(cert)}
-		p.addRow(p.caRowsByDigest[cert.Digest()], true)
+func (b *rowBuilder) ensureCARow(cert *certs.Certificate) *Row {
+	if b.caRowsByDigest[cert.Digest()] == nil {
+		b.caRowsByDigest[cert.Digest()] = &Row{AnchorSpec: b.keyDir.TrustList.CAAnchor(cert)}
+		b.addRow(b.caRowsByDigest[cert.Digest()], true)
 	}
 
-	return p.caRowsByDigest[cert.Digest()]
+	return b.caRowsByDigest[cert.Digest()]
 }
 
 // addRow appends row and returns its path to a national root, or nil. If the draft already lists
 // the certificate in the same role, the row gets the terms of that anchor.
-func (p *proposal) addRow(row *Row, anyAuthority bool) []*certs.Certificate {
-	p.rows = append(p.rows, row)
+func (b *rowBuilder) addRow(row *Row, matchAnyAuthority bool) []*certs.Certificate {
+	b.rows = append(b.rows, row)
 	var listedAnchor *list.Anchor
-	for i := range p.province.TrustList.Draft.Anchors {
-		anchor := &p.province.TrustList.Draft.Anchors[i]
+	for i := range b.keyDir.TrustList.Draft.Anchors {
+		anchor := &b.keyDir.TrustList.Draft.Anchors[i]
 		// A CA can link other certificates to a root, whatever its role.
 		roleMatches := anchor.HasRole(row.Roles[0]) || row.Roles[0] == list.RoleCA
-		authorityMatches := anyAuthority || anchor.Authority == row.Authority
+		authorityMatches := matchAnyAuthority || anchor.Authority == row.Authority
 		if !roleMatches || !authorityMatches || !bytes.Equal(anchor.Certificate, row.Certificate.Raw) {
 			continue
 		}
@@ -231,7 +231,7 @@ func (p *proposal) addRow(row *Row, anyAuthority bool) []*certs.Certificate {
 		row.copyTermsFrom(listedAnchor)
 	}
 
-	path, err := p.findPath(row.Certificate)
+	path, err := b.findPathToRoot(row.Certificate)
 	if row.ChainsToRoot = err == nil; !row.ChainsToRoot {
 		row.addRemark(
 			"cannot be imported: no chain leads to a national root; if the authority confirms the certificate, add the certificate of its CA %s, or ask the coordinator to run `hutong national root add` (with --single to admit only this certificate)",
@@ -272,9 +272,9 @@ func (r *Row) copyTermsFrom(anchor *list.Anchor) {
 
 // reviewRows plans an import of all rows that chain to a national root. It turns the findings into
 // remarks, and gives consent to the rows that have no remarks.
-func (p *proposal) reviewRows(now trust.Time) error {
-	rows := slices.DeleteFunc(slices.Clone(p.rows), func(r *Row) bool { return !r.ChainsToRoot })
-	plan, err := PlanImport(p.province.TrustList, rows, now)
+func (b *rowBuilder) reviewRows(now trust.Time) error {
+	rows := slices.DeleteFunc(slices.Clone(b.rows), func(r *Row) bool { return !r.ChainsToRoot })
+	plan, err := PlanImport(b.keyDir.TrustList, rows, now)
 	if err != nil {
 		return err
 	}

@@ -164,7 +164,7 @@ func ReadSheet(file []byte) (rows []*Row, declinedCount int, err error) {
 			)
 		case consent:
 			row.HasConsent = true
-			row.Err = row.readAnchor(record)
+			row.Err = row.parseAnchorSpec(record)
 		case record.Text("certificate") != "":
 			declinedCount++
 			continue
@@ -178,8 +178,8 @@ func ReadSheet(file []byte) (rows []*Row, declinedCount int, err error) {
 	return rows, declinedCount, nil
 }
 
-// readAnchor fills in the anchor from record, and returns the first problem that it finds.
-func (r *Row) readAnchor(record sheet.Row) error {
+// parseAnchorSpec fills in the anchor from record, and returns the first problem that it finds.
+func (r *Row) parseAnchorSpec(record sheet.Row) error {
 	certificates, err := certs.ParseFile([]byte(record.Text("certificate")))
 	if err != nil {
 		return fmt.Errorf("column certificate: %w", err)
@@ -198,13 +198,13 @@ func (r *Row) readAnchor(record sheet.Row) error {
 	}
 
 	var errs [6]error
-	var authority, roles []string
-	authority, errs[0] = record.Codes("authority")
+	var authorityCodes, roles []string
+	authorityCodes, errs[0] = record.Codes("authority")
 	roles, errs[1] = record.Codes("roles")
 	r.Types, errs[2] = record.Codes("types")
 	r.Formats, errs[3] = record.Codes("formats")
-	r.GrantedSince, errs[4] = parseSince(record.Text("since"))
-	r.Authority = strings.Join(authority, " ")
+	r.GrantedSince, errs[4] = parseGrantedSince(record.Text("since"))
+	r.Authority = strings.Join(authorityCodes, " ")
 	for _, role := range roles {
 		r.Roles = append(r.Roles, list.Role(role))
 	}
@@ -215,7 +215,7 @@ func (r *Row) readAnchor(record sheet.Row) error {
 		}
 	}
 
-	errs[5] = r.readStatusTerms(record)
+	errs[5] = r.parseStatusTerms(record)
 	for _, err := range errs {
 		if err != nil {
 			return err
@@ -225,9 +225,9 @@ func (r *Row) readAnchor(record sheet.Row) error {
 	return nil
 }
 
-// readStatusTerms reads the signer, the coverage and the interval. For an issuer, empty cells
+// parseStatusTerms reads the signer, the coverage and the interval. For an issuer, empty cells
 // default to what Survey.ProposeRows proposes.
-func (r *Row) readStatusTerms(record sheet.Row) error {
+func (r *Row) parseStatusTerms(record sheet.Row) error {
 	r.StatusSigner = list.SignerKind(record.Text("signer"))
 	r.StatusCoverage = list.CoverageKind(record.Text("coverage"))
 	if len(r.Roles) == 0 || slices.Contains(r.Roles, list.RoleIssuer) {
@@ -271,8 +271,8 @@ func ParseTime(text string) (_ time.Time, ok bool) {
 	return time.Time{}, false
 }
 
-// parseSince parses a cell of the "since" column. An empty cell yields the zero time.
-func parseSince(text string) (trust.Time, error) {
+// parseGrantedSince parses a cell of the "since" column. An empty cell yields the zero time.
+func parseGrantedSince(text string) (trust.Time, error) {
 	if text == "" {
 		return 0, nil
 	}

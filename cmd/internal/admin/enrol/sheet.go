@@ -25,9 +25,9 @@ const (
 )
 
 var (
-	// needsPrefixPattern matches cells that a spreadsheet program would run as a formula, or round
-	// to 15 digits.
-	needsPrefixPattern = regexp.MustCompile(`^\s*[=+\-@'＝＋－＠]|^\d{12,}$|^\d+[Ee]\d+$`)
+	// needsTextPrefixPattern matches cells that a spreadsheet program would run as a formula, or
+	// round to 15 digits.
+	needsTextPrefixPattern = regexp.MustCompile(`^\s*[=+\-@'＝＋－＠]|^\d{12,}$|^\d+[Ee]\d+$`)
 	// innerFormulaPattern matches the start of a formula for a program that splits lines at
 	// semicolons.
 	innerFormulaPattern = regexp.MustCompile(`;([=+\-@])`)
@@ -43,7 +43,7 @@ func encodeCSV(records [][]string) []byte {
 		cells := make([]string, len(record))
 		for i, cell := range record {
 			cells[i] = innerFormulaPattern.ReplaceAllString(cell, "; $1")
-			if needsPrefixPattern.MatchString(cell) {
+			if needsTextPrefixPattern.MatchString(cell) {
 				cells[i] = textPrefix + cells[i]
 			}
 		}

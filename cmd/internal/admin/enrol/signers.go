@@ -40,13 +40,13 @@ func ReadSigners(ctx context.Context, path string) (*FileSigners, phrase.Text) {
 	survey.addSample(sample)
 
 	signers := &FileSigners{Signers: []Signer{{sample.chain[0], list.RoleIssuer}}}
-	for key, stats := range survey.statsBySigner {
+	for signer, stats := range survey.statsBySigner {
 		if !stats.isFirstSigner {
-			signers.Signers = append(signers.Signers, Signer{stats.certificate, key.role})
+			signers.Signers = append(signers.Signers, Signer{stats.certificate, signer.role})
 			continue
 		}
 
-		signers.Authority = key.authority
+		signers.Authority = signer.authority
 		signers.Types = slices.Sorted(maps.Keys(stats.types))
 		signers.Formats = slices.Sorted(maps.Keys(stats.formats))
 	}

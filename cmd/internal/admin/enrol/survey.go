@@ -29,7 +29,7 @@ import (
 type Survey struct {
 	// The number of files read, and of the licences among them that count as samples.
 	FileCount, LicenceCount int
-	SkippedFiles            []*SkipGroup // grouped by reason
+	SkipGroups              []*SkipGroup // the skipped files, grouped by reason
 
 	certificates  []*certs.Certificate // from certificate files, and from the chains that credentials carry
 	statsBySigner map[signerID]*signerStats
@@ -59,7 +59,7 @@ type signerStats struct {
 	firstSignedAt, lastSignedAt trust.Time
 	types, formats              map[string]bool
 	madeSealAfterExpiry         bool              // for a seal maker: it made a seal after its certificate had expired
-	coveringSigners             map[signerID]bool // for a seal maker: the signers whose signatures cover its seals
+	sealUsers                   map[signerID]bool // for a seal maker: the signers whose signatures cover its seals
 }
 
 // A sample is a licence whose signature verifies.
@@ -75,9 +75,9 @@ var certificateExtensions = []string{".pem", ".cer", ".crt", ".der", ".p7b", ".p
 // extension, and every other file is read as a credential. It calls progress after each file, never
 // concurrently. It fails if a directory cannot be read.
 func SurveyFiles(ctx context.Context, paths []string, progress func(done, total uint64)) (*Survey, error) {
-	var total uint64
+	var totalFiles uint64
 	for _, wantCertificates := range []bool{true, false} {
-		if err := walkFiles(ctx, paths, wantCertificates, func(string) { total++ }); err != nil {
+		if err := walkFiles(ctx, paths, wantCertificates, func(string) { totalFiles++ }); err != nil {
 			return nil, err
 		}
 	}
@@ -91,19 +91,19 @@ func SurveyFiles(ctx context.Context, paths []string, progress func(done, total 
 		}
 
 		survey.addCertificates(certificates)
-		progress(uint64(survey.FileCount), total)
+		progress(uint64(survey.FileCount), totalFiles)
 	})
 	if err != nil {
 		return nil, err
 	}
 
 	knownCerts := slices.Clone(survey.certificates)
-	files := make(chan string)
+	pathCh := make(chan string)
 	var workers sync.WaitGroup
 	var mu sync.Mutex // guards survey
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
-			for path := range files {
+			for path := range pathCh {
 				sample, skipReason := readSample(path, knownCerts, budget.New(verdict.MaxWork, ctx.Done()))
 				mu.Lock()
 				survey.FileCount++
@@ -113,21 +113,21 @@ func SurveyFiles(ctx context.Context, paths []string, progress func(done, total 
 					survey.addSample(sample)
 				}
 
-				progress(uint64(survey.FileCount), total)
+				progress(uint64(survey.FileCount), totalFiles)
 				mu.Unlock()
 			}
 		})
 	}
 
-	err = walkFiles(ctx, paths, false, func(path string) { files <- path })
-	close(files)
+	err = walkFiles(ctx, paths, false, func(path string) { pathCh <- path })
+	close(pathCh)
 	workers.Wait()
 	if err == nil && len(survey.statsBySigner) >= maxRows {
 		err = errTooManyRows
 	}
 
 	slices.SortFunc(
-		survey.SkippedFiles,
+		survey.SkipGroups,
 		func(a, b *SkipGroup) int { return strings.Compare(a.Reason.Format, b.Reason.Format) },
 	)
 	return survey, err
@@ -181,23 +181,23 @@ func readSample(path string, knownCerts []*certs.Certificate, workBudget *budget
 		return nil, phrase.New("not a signed credential in a known format")
 	}
 
-	result := &sample{Credential: cred}
+	licence := &sample{Credential: cred}
 	for _, der := range cred.Chain {
 		cert, err := certs.Parse(der)
 		if err != nil {
 			break
 		}
 
-		result.chain = append(result.chain, cert)
+		licence.chain = append(licence.chain, cert)
 	}
 
-	if len(result.chain) == 0 {
+	if len(licence.chain) == 0 {
 		return nil, phrase.New("the credential carries no certificate")
 	}
 
-	isIntact := result.chain[0].Verify(certs.Algorithm(cred.Algorithm), cred.Message, cred.Signature)
+	isIntact := licence.chain[0].Verify(certs.Algorithm(cred.Algorithm), cred.Message, cred.Signature)
 	if isIntact && cred.SealedDocument != nil {
-		result.parties, isIntact = cred.SealedDocument.Parties(knownCerts)
+		licence.parties, isIntact = cred.SealedDocument.Parties(knownCerts)
 	}
 
 	switch {
@@ -207,25 +207,25 @@ func readSample(path string, knownCerts []*certs.Certificate, workBudget *budget
 		return nil, phrase.New("a signature does not verify, or does not cover the data")
 	case cred.IsCopy():
 		return nil, phrase.New("an annotated copy, which its issuer may not have sealed")
-	case !cred.IssuedAt.IsZero() && !result.chain[0].InForce(cred.IssuedAt):
+	case !cred.IssuedAt.IsZero() && !licence.chain[0].InForce(cred.IssuedAt):
 		return nil, phrase.New("signed while its certificate was not in force")
 	}
 
-	return result, phrase.Text{}
+	return licence, phrase.Text{}
 }
 
 func (s *Survey) recordSkippedFile(path string, reason phrase.Text) {
 	index := slices.IndexFunc(
-		s.SkippedFiles,
+		s.SkipGroups,
 		func(group *SkipGroup) bool { return group.Reason.Format == reason.Format },
 	)
 	if index < 0 {
-		index = len(s.SkippedFiles)
-		s.SkippedFiles = append(s.SkippedFiles, &SkipGroup{Reason: reason, Example: path})
+		index = len(s.SkipGroups)
+		s.SkipGroups = append(s.SkipGroups, &SkipGroup{Reason: reason, Example: path})
 	}
 
-	s.SkippedFiles[index].Files++
-	s.SkippedFiles[index].Example = min(s.SkippedFiles[index].Example, path)
+	s.SkipGroups[index].Files++
+	s.SkipGroups[index].Example = min(s.SkipGroups[index].Example, path)
 }
 
 func (s *Survey) addCertificates(certificates []*certs.Certificate) {
@@ -246,19 +246,19 @@ func (s *Survey) addSample(sample *sample) {
 		claimedAuthority = licence.Issuer
 	}
 
-	issuerKey, issuer := s.recordSigner(sample, sample.chain[0], list.RoleIssuer, claimedAuthority)
-	issuer.isFirstSigner = true
-	if national.IsValidType(sample.Type) && len(issuer.types) < list.MaxCredentialTypes {
-		issuer.types[sample.Type] = true
+	issuerID, issuerStats := s.recordSigner(sample, sample.chain[0], list.RoleIssuer, claimedAuthority)
+	issuerStats.isFirstSigner = true
+	if national.IsValidType(sample.Type) && len(issuerStats.types) < list.MaxCredentialTypes {
+		issuerStats.types[sample.Type] = true
 	}
 
 	for _, party := range sample.parties {
 		switch party.Role {
 		case credential.RoleSealMaker:
-			_, maker := s.recordSigner(sample, party.Certificate, list.RoleSealMaker, "")
-			maker.madeSealAfterExpiry = maker.madeSealAfterExpiry || party.MadeSealAfterExpiry
+			_, makerStats := s.recordSigner(sample, party.Certificate, list.RoleSealMaker, "")
+			makerStats.madeSealAfterExpiry = makerStats.madeSealAfterExpiry || party.MadeSealAfterExpiry
 			if party.IsCovered {
-				maker.coveringSigners[issuerKey] = true
+				makerStats.sealUsers[issuerID] = true
 			}
 		case credential.RoleTimestamper:
 			s.recordSigner(sample, party.Certificate, list.RoleTimestamp, "")
@@ -278,23 +278,23 @@ func (s *Survey) recordSigner(
 	role list.Role,
 	claimedAuthority string,
 ) (signerID, *signerStats) {
-	key := signerID{certDigest: cert.Digest(), role: role}
+	id := signerID{certDigest: cert.Digest(), role: role}
 	if review.IsCreditCode(claimedAuthority) {
-		key.authority = claimedAuthority
+		id.authority = claimedAuthority
 	} else if code := review.OwnerOf(cert).Code; review.IsCreditCode(code) {
-		key.authority = code
+		id.authority = code
 	}
 
-	stats := s.statsBySigner[key]
+	stats := s.statsBySigner[id]
 	if stats == nil {
 		stats = &signerStats{
-			certificate:     cert,
-			types:           map[string]bool{},
-			formats:         map[string]bool{},
-			coveringSigners: map[signerID]bool{},
+			certificate: cert,
+			types:       map[string]bool{},
+			formats:     map[string]bool{},
+			sealUsers:   map[signerID]bool{},
 		}
 		if len(s.statsBySigner) < maxRows { // otherwise SurveyFiles fails
-			s.statsBySigner[key] = stats
+			s.statsBySigner[id] = stats
 		}
 	}
 
@@ -306,5 +306,5 @@ func (s *Survey) recordSigner(
 		stats.firstSignedAt = sample.IssuedAt
 	}
 
-	return key, stats
+	return id, stats
 }

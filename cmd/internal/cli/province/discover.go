@@ -69,7 +69,7 @@ func newAnchorDiscoverCommand() *cobra.Command {
 			File:     *outFile,
 			Files:    survey.FileCount,
 			Licences: survey.LicenceCount,
-			Skipped:  survey.SkippedFiles,
+			Skipped:  survey.SkipGroups,
 			Rows:     len(rows),
 		}
 		out.National = dryrun.NationalListRef{Sequence: p.NationalList.Sequence, Issued: p.NationalList.Issued}
