@@ -112,7 +112,7 @@ func newCluster(t *testing.T, threshold int) *fakeCluster {
 
 // nextNational puts the next national list in force.
 func (f *fakeCluster) nextNational() []byte {
-	raw := trusttest.Must(f.coordinator.SignList(30))
+	raw := trusttest.Must(f.coordinator.SignNationalList(30))
 	f.change(func() { f.nationals = append(f.nationals, trusttest.Must(national.Read(raw))) })
 	return raw
 }

@@ -45,7 +45,7 @@ func foundKeyDirectory(t *testing.T) {
 	options := coordinator.Options{OperatorName: "国家政务服务平台"}
 	centre := trusttest.Must(founding.CreateCoordinator("national", protector, options, cli.Now))
 	trusttest.Must(centre.Admit(request, coordinator.AdmissionTerms{}, protector, cli.Now()))
-	trusttest.Must(p.ImportNationalList(trusttest.Must(centre.SignList(30))))
+	trusttest.Must(p.ImportNationalList(trusttest.Must(centre.SignNationalList(30))))
 	trusttest.Must(authority.Create("police", protector, p.Code, "11310000002420084Y", "上海市公安局", "police"))
 }
 

@@ -233,7 +233,7 @@ func (d *filesDemo) admitAll() error {
 		return err
 	}
 
-	_, err := d.coordinator.SignList(nationalListDays)
+	_, err := d.coordinator.SignNationalList(nationalListDays)
 	return err
 }
 

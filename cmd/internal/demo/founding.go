@@ -99,7 +99,7 @@ func (w *world) signNationalList() (err error) {
 		return err
 	}
 
-	_, err = w.coordinator.SignList(nationalListDays)
+	_, err = w.coordinator.SignNationalList(nationalListDays)
 	return err
 }
 
@@ -111,7 +111,7 @@ func (w *world) configureProvince(ctx context.Context, m *member) error {
 	}
 
 	var sharedConfig config.Config
-	nodeSettings := founding.Section{}
+	nodeSettings := founding.YAMLSection{}
 	if err := w.visit.configureSharing(m, &sharedConfig); err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (w *world) configureProvince(ctx context.Context, m *member) error {
 	// Each process would otherwise test and build its own SM2 tables, which pays off only after
 	// thousands of verdicts. SelfTest leaves the tables on.
 	if m.cluster.Nodes[0].Binary != "" {
-		nodeSettings["all"] = founding.Section{"verify": founding.Section{"tablesOff": true}}
+		nodeSettings["all"] = founding.YAMLSection{"verify": founding.YAMLSection{"tablesOff": true}}
 	}
 
 	if err := m.WriteSettings(&sharedConfig, nodeSettings); err != nil {
@@ -230,7 +230,7 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 
 // publishList signs and publishes the next trust list of m.
 func (w *world) publishList(ctx context.Context, m *member) error {
-	return m.PublishList(ctx, m.cluster, trustListDays)
+	return m.PublishTrustList(ctx, m.cluster, trustListDays)
 }
 
 // checkInSync returns an error unless n has a trust list and a fresh head of every province.

@@ -154,7 +154,7 @@ func (g *gmSetup) protectProvince(
 	ctx context.Context,
 	m *member,
 	sharedConfig *config.Config,
-	nodeSettings founding.Section,
+	nodeSettings founding.YAMLSection,
 ) error {
 	if err := g.addKeys(m); err != nil {
 		return err
@@ -189,7 +189,7 @@ func (g *gmSetup) protectProvince(
 
 // protectNode gives a node a key server of its own, which cannot open the province's offline keys.
 // It returns the node's settings.
-func (g *gmSetup) protectNode(ctx context.Context, m *member, id string) (founding.Section, error) {
+func (g *gmSetup) protectNode(ctx context.Context, m *member, id string) (founding.YAMLSection, error) {
 	dir := filepath.Join(filepath.Dir(m.provinceVault.keyServerDir), id)
 	if err := keyserver.Clone(m.provinceVault.keyServerDir, dir); err != nil {
 		return nil, err
@@ -205,10 +205,10 @@ func (g *gmSetup) protectNode(ctx context.Context, m *member, id string) (foundi
 		return nil, err
 	}
 
-	return founding.Section{
-		"keys": founding.Section{"server": server.Socket},
-		"api":  founding.Section{"monitor": fmt.Sprint("127.0.0.1:", ports[0])},
-		"tlcp": founding.Section{"requireClientCertificate": []string{"api", "console"}},
+	return founding.YAMLSection{
+		"keys": founding.YAMLSection{"server": server.Socket},
+		"api":  founding.YAMLSection{"monitor": fmt.Sprint("127.0.0.1:", ports[0])},
+		"tlcp": founding.YAMLSection{"requireClientCertificate": []string{"api", "console"}},
 	}, nil
 }
 

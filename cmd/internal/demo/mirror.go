@@ -97,7 +97,7 @@ func (w *world) startMirror(ctx context.Context, m *member) error {
 		Env:    m.provinceVault.env,
 		Logger: slog.New(slog.DiscardHandler),
 	}
-	if err := m.Install(map[string]*localnet.Node{mirrorName: mirror}); err != nil {
+	if err := m.InstallBundles(map[string]*localnet.Node{mirrorName: mirror}); err != nil {
 		return err
 	}
 

@@ -61,7 +61,7 @@ func (w *world) createFederation(ctx context.Context) (err error) {
 		}
 	}
 
-	if _, err := w.coordinator.SignList(listLifetimeDays); err != nil {
+	if _, err := w.coordinator.SignNationalList(listLifetimeDays); err != nil {
 		return err
 	}
 
@@ -138,7 +138,7 @@ func (w *world) startProvince(m *member, validFrom trust.Time) (err error) {
 	}
 
 	sharedSettings := &config.Config{Records: config.Records{Keep: config.Duration(time.Duration(w.Days/4) * day)}}
-	nodeSettings := founding.Section{"all": founding.Section{"disk": founding.Section{"cacheMiB": 40}}}
+	nodeSettings := founding.YAMLSection{"all": founding.YAMLSection{"disk": founding.YAMLSection{"cacheMiB": 40}}}
 	if err := m.WriteSettings(sharedSettings, nodeSettings); err != nil {
 		return err
 	}
@@ -194,7 +194,7 @@ func (w *world) addIssuer(m *member, validFrom trust.Time) (err error) {
 
 // publishNationalList sends the next national list to one province. The others must fetch it.
 func (w *world) publishNationalList(ctx context.Context) error {
-	signedList, err := w.coordinator.SignList(listLifetimeDays)
+	signedList, err := w.coordinator.SignNationalList(listLifetimeDays)
 	if err != nil {
 		return err
 	}
@@ -209,5 +209,5 @@ func (w *world) publishNationalList(ctx context.Context) error {
 }
 
 func (w *world) publishTrustList(ctx context.Context, m *member) error {
-	return m.PublishList(ctx, m.cluster(), listLifetimeDays)
+	return m.PublishTrustList(ctx, m.cluster(), listLifetimeDays)
 }

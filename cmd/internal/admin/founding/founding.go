@@ -2,9 +2,10 @@
 // plays all roles and passes the files between their key directories, using the same code as the
 // commands. Tests that need no key files use package nodetest instead.
 //
-// The order is: CreateCoordinator; CreateProvince and AdmitProvince for each province; SignList;
-// DeliverNationalList to each province; Install and start the nodes; then CreateAuthority,
-// GrantAnchor and PublishList in each province. The package does not start any node.
+// The order is: CreateCoordinator; CreateProvince and AdmitProvince for each province;
+// SignNationalList; DeliverNationalList to each province; InstallBundles and start the nodes; then
+// CreateAuthority, GrantAnchor and PublishTrustList in each province. The package does not start
+// any node.
 package founding
 
 import (
@@ -91,11 +92,11 @@ func (c *Coordinator) AdmitProvince(p *Province, terms coordinator.AdmissionTerm
 	return err
 }
 
-// SignList signs the draft with a threshold of keys and records it as published. The caller sends
-// the envelope to the clusters.
-func (c *Coordinator) SignList(days int) (envelope []byte, err error) {
+// SignNationalList signs the draft with a threshold of keys and records it as published. The caller
+// sends the envelope to the clusters.
+func (c *Coordinator) SignNationalList(lifetimeDays int) (envelope []byte, err error) {
 	for i := range c.Draft.Threshold {
-		if _, err := c.Sign(c.KeyFile(i), c.protector, c.now(), days); err != nil {
+		if _, err := c.Sign(c.KeyFile(i), c.protector, c.now(), lifetimeDays); err != nil {
 			return nil, err
 		}
 	}
@@ -147,10 +148,10 @@ func (p *Province) GrantAnchor(id string, grant province.AnchorGrant) (*list.Anc
 	return p.TrustList.AddAnchor(request, grant, p.protector, p.now())
 }
 
-// PublishList signs the draft of the trust list with the first list key and sends it to the
+// PublishTrustList signs the draft of the trust list with the first list key and sends it to the
 // province's cluster.
-func (p *Province) PublishList(ctx context.Context, cluster *localnet.Cluster, days int) error {
-	if _, err := p.TrustList.Sign(p.ListKeyFile(0), p.protector, p.now(), days); err != nil {
+func (p *Province) PublishTrustList(ctx context.Context, cluster *localnet.Cluster, lifetimeDays int) error {
+	if _, err := p.TrustList.Sign(p.ListKeyFile(0), p.protector, p.now(), lifetimeDays); err != nil {
 		return err
 	}
 

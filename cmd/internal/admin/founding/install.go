@@ -20,18 +20,18 @@ import (
 // for each installed bundle.
 const InstallDir = "machines"
 
-// A Section is a part of a YAML file.
-type Section = map[string]any
+// A YAMLSection is a part of a YAML file.
+type YAMLSection = map[string]any
 
 // WriteSettings overwrites settings.yaml with the shared settings of cfg and the per-node settings
 // in settingsByNodeID.
-func (p *Province) WriteSettings(cfg *config.Config, settingsByNodeID Section) error {
+func (p *Province) WriteSettings(cfg *config.Config, settingsByNodeID YAMLSection) error {
 	sharedYAML, err := cfg.SharedSettings().Render()
 	if err != nil {
 		return err
 	}
 
-	nodesYAML, err := yaml.Marshal(Section{"nodes": settingsByNodeID})
+	nodesYAML, err := yaml.Marshal(YAMLSection{"nodes": settingsByNodeID})
 	if err != nil {
 		return err
 	}
@@ -39,18 +39,18 @@ func (p *Province) WriteSettings(cfg *config.Config, settingsByNodeID Section) e
 	return keydir.WriteFile(filepath.Join(p.Dir(), province.SettingsFile), slices.Concat(sharedYAML, nodesYAML))
 }
 
-// Install writes the bundles that are missing or out of date, and unpacks those that have an entry
-// in nodesByBundle. A node that has no configuration yet is prepared to start; a running one only
-// gets the files.
-func (p *Province) Install(nodesByBundle map[string]*localnet.Node) error {
+// InstallBundles writes the bundles that are missing or out of date, and unpacks those that have an
+// entry in nodesByBundle. A node that has no configuration yet is prepared to start; a running one
+// only gets the files.
+func (p *Province) InstallBundles(nodesByBundle map[string]*localnet.Node) error {
 	bundles, err := p.Pack(p.protector, time.Now(), func(name string) bool { return nodesByBundle[name] != nil })
 	if err != nil {
 		return err
 	}
 
-	for _, info := range bundles {
-		if n := nodesByBundle[info.Name]; n != nil {
-			if err := installBundle(info, filepath.Join(p.Dir(), InstallDir, info.Name), n); err != nil {
+	for _, packedBundle := range bundles {
+		if n := nodesByBundle[packedBundle.Name]; n != nil {
+			if err := installBundle(packedBundle, filepath.Join(p.Dir(), InstallDir, packedBundle.Name), n); err != nil {
 				return err
 			}
 		}
@@ -59,8 +59,8 @@ func (p *Province) Install(nodesByBundle map[string]*localnet.Node) error {
 	return nil
 }
 
-func installBundle(info province.PackedBundle, dir string, node *localnet.Node) error {
-	b, err := bundle.Open(info.File)
+func installBundle(packedBundle province.PackedBundle, dir string, node *localnet.Node) error {
+	b, err := bundle.Open(packedBundle.File)
 	if err != nil {
 		return err
 	}
@@ -70,17 +70,17 @@ func installBundle(info province.PackedBundle, dir string, node *localnet.Node) 
 	}
 
 	node.ConfigFile = filepath.Join(dir, config.NodeFile)
-	node.ConfigPin = info.Pin
-	if err := node.Load(); err != nil || info.Passphrase == "" {
+	node.ConfigPin = packedBundle.Pin
+	if err := node.Load(); err != nil || packedBundle.Passphrase == "" {
 		return err
 	}
 
-	node.Config.Keys.Passphrase = []byte(info.Passphrase) // for a node that runs in this process
-	node.Env = slices.Concat(node.Env, []string{keyfile.PassphraseEnvVar + "=" + info.Passphrase})
+	node.Config.Keys.Passphrase = []byte(packedBundle.Passphrase) // for a node that runs in this process
+	node.Env = slices.Concat(node.Env, []string{keyfile.PassphraseEnvVar + "=" + packedBundle.Passphrase})
 	return nil
 }
 
-// InstallNodes is like Install, but takes the province's nodes in order.
+// InstallNodes is like InstallBundles, but takes the province's nodes in order.
 func (p *Province) InstallNodes(nodes []*localnet.Node) error {
 	nodesByBundle := map[string]*localnet.Node{}
 	for i, n := range nodes {
@@ -92,7 +92,7 @@ func (p *Province) InstallNodes(nodes []*localnet.Node) error {
 		nodesByBundle[name] = n
 	}
 
-	return p.Install(nodesByBundle)
+	return p.InstallBundles(nodesByBundle)
 }
 
 // PublishSettings signs the drafts of access and settings, and sends them to a running node.
