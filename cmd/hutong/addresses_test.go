@@ -22,7 +22,7 @@ func expire(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(
 		p.RenewCertificates(protector, time.Now().AddDate(0, 0, -clustertls.DefaultValidityDays).Add(-time.Minute)),
 	)
-	_, err = p.Pack(protector, time.Now(), nil)
+	_, err = p.WriteBundles(protector, time.Now(), nil)
 	ts.Check(err)
 }
 
@@ -42,6 +42,6 @@ func renumber(ts *testscript.TestScript, _ bool, args []string) {
 		}
 	}
 
-	_, err = p.Pack(protector, time.Now(), nil)
+	_, err = p.WriteBundles(protector, time.Now(), nil)
 	ts.Check(err)
 }

@@ -77,7 +77,7 @@ func newCluster(t *testing.T, threshold int) *fakeCluster {
 	nodes := []province.Addresses{{Host: "127.0.0.1", Raft: 7101, P2P: 7201, API: 8101}}
 	p := trusttest.Must(province.Create("sh", protector, province.Options{
 		Code:          "310000",
-		Nodes:         nodes,
+		NodeAddresses: nodes,
 		ListKeyCount:  2,
 		ListThreshold: threshold,
 	}))

@@ -36,7 +36,7 @@ func foundKeyDirectory(t *testing.T) {
 
 	p := trusttest.Must(province.Create("sh", protector, province.Options{
 		Code:          "310000",
-		Nodes:         []province.Addresses{{Host: "127.0.0.1", Raft: 7101, P2P: 7201, API: 8101}},
+		NodeAddresses: []province.Addresses{{Host: "127.0.0.1", Raft: 7101, P2P: 7201, API: 8101}},
 		ListKeyCount:  2,
 		ListThreshold: 2,
 	}))

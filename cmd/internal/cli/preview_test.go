@@ -34,7 +34,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	p := trusttest.Must(province.Create(
 		filepath.Join(dir, "p"),
 		protector,
-		province.Options{Code: "310000", Nodes: nodes},
+		province.Options{Code: "310000", NodeAddresses: nodes},
 	))
 	trusttest.Must(c.Admit(
 		trusttest.Must(keydir.ReadFile(filepath.Join(p.Dir(), province.RequestFile))),

@@ -64,7 +64,7 @@ func (a account) withSigner(ctx context.Context) context.Context {
 // signing requests.
 func (w *world) createAccount(m *member, principal access.Principal) (a account, err error) {
 	if w.gm == nil {
-		a.token, err = access.AddPrincipal(m.TokensFile(), principal)
+		a.token, err = access.AddPrincipal(m.AccessFilePath(), principal)
 		return a, err
 	}
 
@@ -80,7 +80,7 @@ func (w *world) createAccount(m *member, principal access.Principal) (a account,
 	}
 
 	a.token = client.ByCertificate
-	return a, access.EnrolCertificate(m.TokensFile(), principal, certificate)
+	return a, access.EnrolCertificate(m.AccessFilePath(), principal, certificate)
 }
 
 // nextStaffNumber returns a number to use instead of a person's name, because access.yaml and

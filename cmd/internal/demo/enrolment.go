@@ -127,10 +127,10 @@ func (e *enrolment) inventCode(key trust.KeyID) (string, error) {
 func (e *enrolment) addAnchor(f *userFile, signer enrol.Signer) {
 	certificate := signer.Certificate
 	isIssuer := signer.Role == list.RoleIssuer
-	id := province.AnchorID(string(signer.Role), certificate)
+	id := province.ProposeAnchorID(string(signer.Role), certificate)
 	name := anchorName(certificate)
 	if isIssuer {
-		id = province.AnchorID(f.authority, certificate)
+		id = province.ProposeAnchorID(f.authority, certificate)
 		name = e.authorityNames[f.authority]
 	}
 
@@ -163,7 +163,7 @@ func union(a, b []string) []string {
 
 // anchorName returns a name that a trust list accepts, whatever the certificate contains.
 func anchorName(certificate *certs.Certificate) string {
-	words := strings.FieldsFunc(province.AnchorName(certificate, list.RoleIssuer), func(r rune) bool {
+	words := strings.FieldsFunc(province.ProposeAnchorName(certificate, list.RoleIssuer), func(r rune) bool {
 		return r == ' ' || r == unicode.ReplacementChar || !unicode.IsPrint(r)
 	})
 

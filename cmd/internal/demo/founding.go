@@ -210,7 +210,7 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 	}
 
 	for _, p := range w.patternsOf(m) {
-		if err := m.TrustList.AddCode(p, now()); err != nil {
+		if err := m.TrustList.AddCodePattern(p, now()); err != nil {
 			return err
 		}
 	}

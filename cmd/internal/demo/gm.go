@@ -92,11 +92,11 @@ func (g *gmSetup) runCommand(ctx context.Context, env []string, args ...string) 
 // addKeys enables TLCP and signed configurations. It replaces the operator's token with a TLCP
 // certificate.
 func (g *gmSetup) addKeys(m *member) error {
-	_, tokenErr := access.RemovePrincipals(m.TokensFile(), "operator")
+	_, tokenErr := access.RemovePrincipals(m.AccessFilePath(), "operator")
 	err := errors.Join(
 		tokenErr,
 		os.Remove(m.path(profile.FileName)),
-		m.SetTLCP(province.Connections(), nil, m.provinceVault.protector, time.Now()),
+		m.SetTLCP(province.ConnectionKinds(), nil, m.provinceVault.protector, time.Now()),
 		m.SetSignedConfiguration(true),
 	)
 	// A handshake sends the certificates in the clear, so they name posts rather than people.
@@ -113,7 +113,7 @@ func (g *gmSetup) addKeys(m *member) error {
 		return err
 	}
 
-	return access.EnrolCertificate(m.TokensFile(), access.Principal{
+	return access.EnrolCertificate(m.AccessFilePath(), access.Principal{
 		Name: g.nextStaffNumber(),
 		Role: access.RoleOperator,
 	}, certificate)

@@ -95,7 +95,7 @@ func (w *world) createVisit() (err error) {
 	}
 
 	platform := access.Principal{Name: "holders", Role: access.RoleHolders, Machine: w.gm != nil}
-	if v.holdersToken, err = access.AddPrincipal(v.home.TokensFile(), platform); err != nil {
+	if v.holdersToken, err = access.AddPrincipal(v.home.AccessFilePath(), platform); err != nil {
 		return err
 	}
 

@@ -129,11 +129,11 @@ func (w *world) startProvince(m *member, validFrom trust.Time) (err error) {
 		return err
 	}
 
-	if m.authorityToken, err = access.AddToken(m.TokensFile(), "issuer", request.Authority); err != nil {
+	if m.authorityToken, err = access.AddToken(m.AccessFilePath(), "issuer", request.Authority); err != nil {
 		return err
 	}
 
-	if m.operatorToken, err = access.AddOperatorToken(m.TokensFile(), "soak"); err != nil {
+	if m.operatorToken, err = access.AddOperatorToken(m.AccessFilePath(), "soak"); err != nil {
 		return err
 	}
 

@@ -51,7 +51,7 @@ func provinceFolder(t *testing.T, code trust.Province) (dir string, request []by
 		t.Fatal(err)
 	}
 
-	if _, err := province.Create(dir, protector, province.Options{Code: code, Nodes: nodes}); err != nil {
+	if _, err := province.Create(dir, protector, province.Options{Code: code, NodeAddresses: nodes}); err != nil {
 		t.Fatal(err)
 	}
 

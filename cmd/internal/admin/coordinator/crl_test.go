@@ -154,8 +154,8 @@ func TestOwnRootIsRemoved(t *testing.T) {
 	take()
 	enable := func() error {
 		p := trusttest.Must(province.Load(dir))
-		trusttest.Must(0, p.SetTLCP([]province.Connection{province.FederationConnection}, nil, protector, now.Std()))
-		_, err := p.Pack(protector, now.Std(), nil)
+		trusttest.Must(0, p.SetTLCP([]province.ConnectionKind{province.FederationConnection}, nil, protector, now.Std()))
+		_, err := p.WriteBundles(protector, now.Std(), nil)
 		return err
 	}
 

@@ -39,7 +39,7 @@ func TestRetiredHeadKeys(t *testing.T) {
 
 	both := change(province.KeyChange{AddKey: true})
 	old := admit(t, c, both).Entry.HeadKeys[0].Key
-	onlyNew := change(province.KeyChange{DropKeyID: old.ID().String()})
+	onlyNew := change(province.KeyChange{DropKeyPrefix: old.ID().String()})
 	wantNone := func(what string, terms coordinator.AdmissionTerms) {
 		t.Helper()
 		a := trusttest.Must(c.Admit(onlyNew, terms, protector, now))
@@ -121,7 +121,7 @@ func TestRetiredHeadKeys(t *testing.T) {
 
 	trusttest.Must(c.Admit(change(province.KeyChange{AddKey: true}), coordinator.AdmissionTerms{}, protector, at))
 	a = trusttest.Must(c.Admit(
-		change(province.KeyChange{DropKeyID: key.Public().ID().String()}),
+		change(province.KeyChange{DropKeyPrefix: key.Public().ID().String()}),
 		coordinator.AdmissionTerms{},
 		protector,
 		at,

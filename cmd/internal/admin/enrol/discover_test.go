@@ -75,8 +75,8 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 		)
 	}
 
-	listed := must(w.p.TrustList.Anchors(now()))
-	a := listed[slices.IndexFunc(listed, func(a province.ListedAnchor) bool { return a.Authority == second.Code })]
+	listed := must(w.p.TrustList.AnchorSummaries(now()))
+	a := listed[slices.IndexFunc(listed, func(a province.AnchorSummary) bool { return a.Authority == second.Code })]
 	if a.Since != second.Certificate.NotBefore ||
 		a.Signer != list.SignerOperator ||
 		a.Coverage.Interval != province.DefaultHeartbeatInterval ||
@@ -87,25 +87,25 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 		t.Errorf("anchor = %+v, want the terms that its certificate and licence imply", a)
 	}
 
-	if slices.ContainsFunc(listed, func(a province.ListedAnchor) bool { return a.NeedsRenewal || a.Problem != "" }) {
+	if slices.ContainsFunc(listed, func(a province.AnchorSummary) bool { return a.NeedsRenewal || a.Problem != "" }) {
 		t.Errorf("anchors = %+v, want no problem, and no renewal of a certificate that expired long ago", listed)
 	}
 
 	// An officer's token does not replace that of the authority's programs.
-	must(access.AddPrincipal(w.p.TokensFile(), access.Principal{Name: "officer", Authority: first.Code}))
+	must(access.AddPrincipal(w.p.AccessFilePath(), access.Principal{Name: "officer", Authority: first.Code}))
 
 	// A crash left a file whose token never counted.
 	dir := t.TempDir()
 	file := filepath.Join(dir, first.Code+".profile")
 	err = cmp.Or(
 		os.WriteFile(file, []byte("ht_left"), 0o644),
-		w.p.AddProfiles(dir, must(w.p.AuthoritiesWithoutToken(plan))),
+		w.p.CreateAuthorityProfiles(dir, must(w.p.AuthoritiesWithoutToken(plan))),
 	)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	who, err := must(access.OpenTokens(w.p.TokensFile())).Principal(must(profile.Read(file)).Token)
+	who, err := must(access.OpenTokens(w.p.AccessFilePath())).Principal(must(profile.Read(file)).Token)
 	mode := must(os.Stat(file)).Mode()
 	files := len(must(os.ReadDir(dir)))
 	if err != nil || who.Authority != first.Code || mode != 0o600 || files != 2 {
@@ -239,7 +239,7 @@ func TestConformanceDiscover(t *testing.T) {
 		certs.ParseFile(must(os.ReadFile(filepath.Join(dir, "certs", "taxtest-ca2-signer-030000003265.pem")))),
 	)[0]
 	if !slices.ContainsFunc(rows, func(r *enrol.Row) bool {
-		return r.Certificate.Digest() == tax.Digest() && len(r.CRLs) > 0
+		return r.Certificate.Digest() == tax.Digest() && len(r.CRLAddresses) > 0
 	}) {
 		t.Error("no row for the tax office's signer with its CRL address")
 	}

@@ -77,7 +77,7 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 			t.Errorf("ImportAnchor(%s, forced) = %v, want a warning, and the CA as a second anchor", name, err)
 		}
 
-		if err := w.p.TrustList.DiscardAnchors("", now()); err != nil {
+		if err := w.p.TrustList.DiscardAnchorChanges("", now()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -91,9 +91,9 @@ func TestRenew(t *testing.T) {
 	_, rows := w.discover()
 	_, _, err := w.load(rows)
 	id := w.rowOf(must(rows, err), ending, "").ID
-	find := func(id string) province.ListedAnchor {
-		all := must(w.p.TrustList.Anchors(now()))
-		return all[slices.IndexFunc(all, func(a province.ListedAnchor) bool { return a.ID == id })]
+	find := func(id string) province.AnchorSummary {
+		all := must(w.p.TrustList.AnchorSummaries(now()))
+		return all[slices.IndexFunc(all, func(a province.AnchorSummary) bool { return a.ID == id })]
 	}
 	if !find(id).NeedsRenewal {
 		t.Error("a certificate with five days left needs no renewal")

@@ -61,19 +61,19 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	_, rows := w.discover()
 	r := w.rowOf(rows, x, "")
 	doubted := w.rowOf(rows, without, "")
-	check("discover", r.CRLs, remarks(r))
+	check("discover", r.CRLAddresses, remarks(r))
 	if !r.HasConsent || doubted.HasConsent || !strings.Contains(remarks(doubted), "no usable CRL address") {
 		t.Errorf("consent = %v, and %v without any usable address (%s), want true and false",
 			r.HasConsent, doubted.HasConsent, remarks(doubted))
 	}
 
 	doubted.HasConsent = true
-	doubted.CRLs = []string{"htp://crl.example/ca.crl"}
+	doubted.CRLAddresses = []string{"htp://crl.example/ca.crl"}
 	if _, _, err := w.load(rows); err == nil {
 		t.Error("an import accepts or omits an address that a person mistyped")
 	}
 
-	doubted.CRLs = nil
+	doubted.CRLAddresses = nil
 	if _, _, err := w.load(rows); err != nil {
 		t.Fatal(err)
 	}

@@ -129,7 +129,7 @@ func (b *rowBuilder) findRenewals() (renewals []*Row, neededDigests map[trust.Di
 }
 
 func (b *rowBuilder) findPathToRoot(c *certs.Certificate) ([]*certs.Certificate, error) {
-	return b.keyDir.TrustList.FindPath(b.certPool, c, budget.New(budget.Second, nil))
+	return b.keyDir.TrustList.FindPathToRoot(b.certPool, c, budget.New(budget.Second, nil))
 }
 
 func compareRows(a, b *Row) int {
@@ -153,11 +153,11 @@ func (b *rowBuilder) addSignerRow(signer signerID, stats *signerStats) *Row {
 		FirstSignedAt: stats.firstSignedAt,
 		LastSignedAt:  stats.lastSignedAt,
 		AnchorSpec: province.AnchorSpec{
-			Certificate: cert,
-			ID:          province.AnchorID(cmp.Or(anchorIDPrefixesByRole[signer.role], signer.authority, string(signer.role)), cert),
-			Name:        province.AnchorName(cert, signer.role),
-			Authority:   signer.authority,
-			CRLs:        b.keyDir.TrustList.CRLAddresses(cert),
+			Certificate:  cert,
+			ID:           province.ProposeAnchorID(cmp.Or(anchorIDPrefixesByRole[signer.role], signer.authority, string(signer.role)), cert),
+			Name:         province.ProposeAnchorName(cert, signer.role),
+			Authority:    signer.authority,
+			CRLAddresses: b.keyDir.TrustList.UsableCRLAddresses(cert),
 			AnchorGrant: province.AnchorGrant{
 				Roles:   []list.Role{signer.role},
 				Types:   slices.Sorted(maps.Keys(stats.types)),
@@ -200,7 +200,7 @@ func (b *rowBuilder) addSignerRow(signer signerID, stats *signerStats) *Row {
 // ensureCARow returns the row of a CA, and adds it if it is missing.
 func (b *rowBuilder) ensureCARow(cert *certs.Certificate) *Row {
 	if b.caRowsByDigest[cert.Digest()] == nil {
-		b.caRowsByDigest[cert.Digest()] = &Row{AnchorSpec: b.keyDir.TrustList.CAAnchor(cert)}
+		b.caRowsByDigest[cert.Digest()] = &Row{AnchorSpec: b.keyDir.TrustList.CAAnchorSpec(cert)}
 		b.addRow(b.caRowsByDigest[cert.Digest()], true)
 	}
 
@@ -255,7 +255,7 @@ func (r *Row) copyTermsFrom(anchor *list.Anchor) {
 	r.ID = anchor.ID
 	r.Name = anchor.Name
 	r.Authority = anchor.Authority
-	r.CRLs = anchor.CRLs
+	r.CRLAddresses = anchor.CRLs
 	r.AnchorGrant = province.AnchorGrant{
 		Roles:             anchor.Roles,
 		Types:             union(anchor.CredentialTypes, r.Types),

@@ -68,7 +68,7 @@ var columns = []column{
 	{"signer", "状态签署方", false, func(r *Row) any { return string(cmp.Or(r.StatusSigner, list.SignerSelf)) }},
 	{"coverage", "状态覆盖", false, func(r *Row) any { return string(cmp.Or(r.StatusCoverage, list.CoverageNone)) }},
 	{"interval", "心跳间隔", false, func(r *Row) any { return formatInterval(r.HeartbeatInterval) }},
-	{"crls", "CRL地址", false, func(r *Row) any { return strings.Join(r.CRLs, " | ") }},
+	{"crls", "CRL地址", false, func(r *Row) any { return strings.Join(r.CRLAddresses, " | ") }},
 	{"id", "编号", false, func(r *Row) any { return r.ID }},
 	{"subject", "证书主体", true, func(r *Row) any { return r.Certificate.SubjectText }},
 	{"issued-by", "证书颁发者", true, func(r *Row) any { return r.Certificate.IssuerText }},
@@ -211,7 +211,7 @@ func (r *Row) parseAnchorSpec(record sheet.Row) error {
 
 	for address := range strings.FieldsFuncSeq(record.Text("crls"), func(c rune) bool { return c == '|' || c == '\n' }) {
 		if address = strings.TrimSpace(address); address != "" {
-			r.CRLs = append(r.CRLs, address)
+			r.CRLAddresses = append(r.CRLAddresses, address)
 		}
 	}
 

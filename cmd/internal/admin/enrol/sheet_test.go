@@ -30,7 +30,7 @@ func sampleRow(t ofdtest.T) *Row {
 			ID:          "office",
 			Name:        `示例局, "一"处`,
 			Authority:   allDigits,
-			CRLs: []string{
+			CRLAddresses: []string{
 				"ldap://ca.example/cn=crl1, o=SM2 CA?certificateRevocationList;binary",
 				"http://ca.example/1.crl",
 			},

@@ -42,8 +42,8 @@ func admitted(t *testing.T, root *certs.Certificate) *province.Province {
 		Roots:        []*certs.Certificate{root},
 	}, now()))
 	p := must(province.Create(filepath.Join(dir, "province"), protector, province.Options{
-		Code:  "310000",
-		Nodes: must(province.LayOutNodes([]string{"127.0.0.1"}, 7100, 1)),
+		Code:          "310000",
+		NodeAddresses: must(province.LayOutNodes([]string{"127.0.0.1"}, 7100, 1)),
 	}))
 	must(c.Admit(
 		must(os.ReadFile(filepath.Join(p.Dir(), province.RequestFile))),

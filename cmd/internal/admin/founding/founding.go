@@ -64,7 +64,7 @@ func (c *Coordinator) CreateProvince(
 
 	options := province.Options{Code: code, PlainHTTP: true}
 	for nodePorts := range slices.Chunk(ports, 4) {
-		options.Nodes = append(options.Nodes, province.Addresses{
+		options.NodeAddresses = append(options.NodeAddresses, province.Addresses{
 			Host:    "127.0.0.1",
 			Raft:    nodePorts[0],
 			P2P:     nodePorts[1],

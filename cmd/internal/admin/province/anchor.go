@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// certificateYears is the lifetime of an authority's certificate. Credentials outlive the
+	// certLifetimeYears is the lifetime of an authority's certificate. Credentials outlive the
 	// certificate, because they are judged by their time of issue.
-	certificateYears = 5
-	year             = 365 * 24 * time.Hour
+	certLifetimeYears = 5
+	year              = 365 * 24 * time.Hour
 
 	// certBackdate starts a certificate's validity early, for signers whose clock is behind.
 	certBackdate = time.Hour
@@ -102,12 +102,12 @@ func (l *TrustList) AddAnchor(
 		return nil, err
 	}
 
-	if err := l.enrollment.NationalList.CheckNotRevoked([]*certs.Certificate{l.enrollment.caCert}, now); err != nil {
+	if err := l.membership.NationalList.CheckNotRevoked([]*certs.Certificate{l.membership.caCert}, now); err != nil {
 		return nil, err
 	}
 
 	grantedAt := cmp.Or(grant.GrantedSince, now)
-	der, err := l.enrollment.issueCertificate(request, grant.Roles, protector, min(now, grantedAt), now)
+	der, err := l.membership.issueAuthorityCertificate(request, grant.Roles, protector, min(now, grantedAt), now)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (l *TrustList) AddAnchor(
 
 	restrictCopyMaker(&anchor)
 	draft := l.Draft.clone()
-	l.addCA(&draft, grantedAt)
+	l.ensureCAAnchor(&draft, grantedAt)
 	draft.insertAnchor(anchor)
 	if err := l.saveDraft(draft, now); err != nil {
 		return nil, err
@@ -155,17 +155,17 @@ func (l *TrustList) validateNewAnchor(request *authority.Request, grant AnchorGr
 	switch err := l.checkHasNationalList(); {
 	case err != nil:
 		return err
-	case l.enrollment.caCert == nil:
+	case l.membership.caCert == nil:
 		return errNoCA
 	case slices.Contains(grant.Roles, list.RoleCA):
 		return errors.New(
 			"adding an anchor: a CA already has a certificate; import the certificate file instead of the request",
 		)
-	case request.Province != l.enrollment.Request.Code:
+	case request.Province != l.membership.Request.Code:
 		return trust.Refuse(
 			trust.ForeignProvince,
 			"the request is for province %s, but the key directory belongs to %s",
-			request.Province, l.enrollment.Request.Code,
+			request.Province, l.membership.Request.Code,
 		)
 	case l.Draft.findAnchor(request.ID) != nil:
 		return fmt.Errorf(
@@ -182,28 +182,28 @@ func (l *TrustList) validateNewAnchor(request *authority.Request, grant AnchorGr
 			grant.StatusCoverage, list.CoverageLog, list.CoverageNone)
 	}
 
-	return l.enrollment.checkTypes(grant.Types, grant.Force)
+	return l.membership.checkCredentialTypes(grant.Types, grant.Force)
 }
 
-// addCA adds the province's CA certificate to the draft, unless it is already there.
-func (l *TrustList) addCA(draft *Draft, grantedAt trust.Time) {
+// ensureCAAnchor adds the province's CA certificate to the draft, unless it is already there.
+func (l *TrustList) ensureCAAnchor(draft *Draft, grantedAt trust.Time) {
 	if slices.ContainsFunc(draft.Anchors, func(a list.Anchor) bool {
-		return bytes.Equal(a.Certificate, l.enrollment.caCert.Raw)
+		return bytes.Equal(a.Certificate, l.membership.caCert.Raw)
 	}) {
 		return
 	}
 
-	id := string(l.enrollment.Request.Code) + "-ca"
+	id := string(l.membership.Request.Code) + "-ca"
 	for n := 2; draft.findAnchor(id) != nil; n++ { // after the CA certificate is renewed, the old anchor keeps its id
-		id = fmt.Sprintf("%s-ca-%d", l.enrollment.Request.Code, n)
+		id = fmt.Sprintf("%s-ca-%d", l.membership.Request.Code, n)
 	}
 
 	draft.insertAnchor(list.Anchor{
 		ID:             id,
-		Name:           l.enrollment.Request.NameZH + "证照签发机构认证中心",
-		Authority:      l.enrollment.Request.Authority,
+		Name:           l.membership.Request.NameZH + "证照签发机构认证中心",
+		Authority:      l.membership.Request.Authority,
 		Roles:          []list.Role{list.RoleCA},
-		Certificate:    l.enrollment.caCert.Raw,
+		Certificate:    l.membership.caCert.Raw,
 		Status:         list.Granted,
 		Since:          grantedAt,
 		StatusSigner:   list.SignerSelf,
@@ -291,16 +291,16 @@ func (d *Draft) AnchorsSharingKey(anchor *list.Anchor) (ids []string) {
 // anchorsWithStolenKey maps the id of each anchor without a record of theft to the id of a
 // compromised anchor that has the same key.
 func (d Draft) anchorsWithStolenKey() map[string]string {
-	compromisedByID := map[string]string{}
+	compromisedIDsByAnchor := map[string]string{}
 	for i := range d.Anchors {
 		if a := &d.Anchors[i]; !a.CompromisedSince.IsZero() {
 			for _, id := range d.AnchorsSharingKey(a) {
 				if d.findAnchor(id).CompromisedSince.IsZero() {
-					compromisedByID[id] = a.ID
+					compromisedIDsByAnchor[id] = a.ID
 				}
 			}
 		}
 	}
 
-	return compromisedByID
+	return compromisedIDsByAnchor
 }

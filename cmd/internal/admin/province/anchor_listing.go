@@ -10,19 +10,19 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A Stage says how far an anchor of the draft has progressed towards publication.
-type Stage string
+// An AnchorStage says how far an anchor of the draft has progressed towards publication.
+type AnchorStage string
 
 // These are the stages of an anchor.
 const (
-	StageNew       Stage = "new"       // only in the draft
-	StageChanged   Stage = "changed"   // the draft differs from the published list
-	StageSigned    Stage = "signed"    // matches a list that is fully signed but not yet published
-	StagePublished Stage = "published" // matches the last published list
+	StageNew       AnchorStage = "new"       // only in the draft
+	StageChanged   AnchorStage = "changed"   // the draft differs from the published list
+	StageSigned    AnchorStage = "signed"    // matches a list that is fully signed but not yet published
+	StagePublished AnchorStage = "published" // matches the last published list
 )
 
-// A ListedAnchor describes an anchor of the draft.
-type ListedAnchor struct {
+// An AnchorSummary describes an anchor of the draft.
+type AnchorSummary struct {
 	ID           string          `json:"id"`
 	Name         string          `json:"name"`
 	Authority    string          `json:"authority"`
@@ -38,15 +38,15 @@ type ListedAnchor struct {
 	Fingerprint  trust.Digest    `json:"fingerprint"` // SM3 of the certificate
 	NotBefore    trust.Time      `json:"notBefore"`
 	NotAfter     trust.Time      `json:"notAfter"`
-	Stage        Stage           `json:"stage"`
-	NeedsRenewal bool            `json:"needsRenewal"`         // see list.Held.Expiring
+	Stage        AnchorStage     `json:"stage"`
+	NeedsRenewal bool            `json:"needsRenewal"`         // see list.Indexed.ExpiringBefore
 	StolenKeyOf  string          `json:"stolenKeyOf,omitzero"` // the id of a compromised anchor with the same key
 	Problem      string          `json:"problem,omitzero"`     // why nodes reject the anchor, or why it can never pass verification
 }
 
-// Anchors describes the anchors of the draft, in the order of their ids.
-func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
-	if l.enrollment.NationalList == nil {
+// AnchorSummaries describes the anchors of the draft, in the order of their ids.
+func (l *TrustList) AnchorSummaries(now trust.Time) ([]AnchorSummary, error) {
+	if l.membership.NationalList == nil {
 		return nil, ErrNoNationalList
 	}
 
@@ -58,7 +58,7 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 	doc := evaluation.Document
 	problemsByID := map[string]string{}
 	expiringIDs := map[string]bool{}
-	for _, r := range slices.Concat(evaluation.RefusedAnchors, evaluation.RevokedAnchors(l.enrollment.NationalList, now)) {
+	for _, r := range slices.Concat(evaluation.RefusedAnchors, evaluation.RevokedAnchors(l.membership.NationalList, now)) {
 		problemsByID[r.ID] = trust.Refuse(r.Code, "%s", r.Detail).Error()
 	}
 
@@ -73,15 +73,15 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 	}
 
 	signedList, _ := l.ListToPublish() // nil if no list is fully signed
-	publishedJSON := encodedAnchors(l.LastPublished())
-	signedJSON := encodedAnchors(signedList)
-	draftJSON := encodedAnchors(doc)
-	entries := []ListedAnchor{}
-	compromisedByID := l.Draft.anchorsWithStolenKey()
+	publishedJSON := anchorJSONByID(l.LastPublished())
+	signedJSON := anchorJSONByID(signedList)
+	draftJSON := anchorJSONByID(doc)
+	summaries := []AnchorSummary{}
+	compromisedIDsByAnchor := l.Draft.anchorsWithStolenKey()
 	for _, anchor := range doc.Anchors {
 		cert, _ := certs.Parse(anchor.Certificate) // a failure is reported in Problem
 		cert = cmp.Or(cert, new(certs.Certificate))
-		entry := ListedAnchor{
+		summary := AnchorSummary{
 			ID:           anchor.ID,
 			Name:         anchor.Name,
 			Authority:    anchor.Authority,
@@ -100,25 +100,25 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 			Stage:        StageChanged,
 			NeedsRenewal: expiringIDs[anchor.ID],
 			Problem:      problemsByID[anchor.ID],
-			StolenKeyOf:  compromisedByID[anchor.ID],
+			StolenKeyOf:  compromisedIDsByAnchor[anchor.ID],
 		}
 		switch {
 		case publishedJSON[anchor.ID] == draftJSON[anchor.ID]:
-			entry.Stage = StagePublished
+			summary.Stage = StagePublished
 		case signedJSON[anchor.ID] == draftJSON[anchor.ID]:
-			entry.Stage = StageSigned
+			summary.Stage = StageSigned
 		case publishedJSON[anchor.ID] == "":
-			entry.Stage = StageNew
+			summary.Stage = StageNew
 		}
 
-		entries = append(entries, entry)
+		summaries = append(summaries, summary)
 	}
 
-	return entries, nil
+	return summaries, nil
 }
 
-// encodedAnchors returns the JSON of each anchor of doc, which may be nil, by id.
-func encodedAnchors(doc *list.Document) map[string]string {
+// anchorJSONByID returns the JSON of each anchor of doc, which may be nil, by id.
+func anchorJSONByID(doc *list.Document) map[string]string {
 	jsonByID := map[string]string{}
 	if doc != nil {
 		for _, a := range doc.Anchors {

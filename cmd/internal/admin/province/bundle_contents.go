@@ -28,20 +28,20 @@ var (
 		`tlcp-(cluster|federation|api|mirror)(-sign-key|-encrypt-key)?\.pem)$`)
 )
 
-// bundleSources returns the files in the key directory that a machine's bundle holds, keyed by
+// bundleInputPaths returns the files in the key directory that a machine's bundle holds, keyed by
 // their names in the bundle. The list keys, the config keys and the keys of CAs are never among
 // them.
-func (p *Province) bundleSources(m machine) (map[string]string, error) {
-	sources := map[string]string{}
+func (p *Province) bundleInputPaths(m machine) (map[string]string, error) {
+	pathsByName := map[string]string{}
 	addMachineFiles := func(names ...string) {
 		for _, name := range names {
-			sources[name] = m.filePath(name)
+			pathsByName[name] = m.filePath(name)
 		}
 	}
 
 	for _, k := range p.Keys {
-		if k.Mirror == m.mirrorName() && p.isKeyNeeded(k) {
-			sources[filepath.Base(k.File)] = k.File
+		if k.Mirror == m.mirrorName() && p.isKeyNeededInBundle(k) {
+			pathsByName[filepath.Base(k.File)] = k.File
 		}
 	}
 
@@ -49,41 +49,41 @@ func (p *Province) bundleSources(m machine) (map[string]string, error) {
 		addMachineFiles(config.HTTPSCertificateFile, config.HTTPSKeyFile)
 	}
 
-	for name := range p.requiredCertPairs(m) {
+	for name := range p.requiredTLCPPairs(m) {
 		stem := strings.TrimSuffix(name, ".pem")
 		addMachineFiles(name, stem+"-sign-key.pem", stem+"-encrypt-key.pem")
 	}
 
 	switch {
 	case m.mirror != nil && p.usesTLCP(APIConnection):
-		sources[config.UpstreamCAFile] = TLCPCAFile
-		sources[config.TLCPCAFile] = TLCPCAFile
+		pathsByName[config.UpstreamCAFile] = TLCPCAFile
+		pathsByName[config.TLCPCAFile] = TLCPCAFile
 	case m.mirror != nil && !p.PlainHTTP:
-		sources[config.UpstreamCAFile] = HTTPSCAFile
+		pathsByName[config.UpstreamCAFile] = HTTPSCAFile
 	case m.mirror == nil:
-		sources[config.PeerKeyFile] = peerKeyFile(m.nodeIndex, p.Nodes[m.nodeIndex].PeerKeys)
+		pathsByName[config.PeerKeyFile] = peerKeyFile(m.nodeIndex, p.Nodes[m.nodeIndex].PeerKeys)
 		if !p.usesTLCP(ClusterConnection) {
 			addMachineFiles(config.ClusterCertificateFile, config.ClusterKeyFile)
-			sources[config.ClusterCAFile] = clusterCAFile
+			pathsByName[config.ClusterCAFile] = clusterCAFile
 		}
 
-		if err := p.addMatchingSources(sources, "", sharedFilePattern.MatchString); err != nil {
+		if err := p.addMatchingFiles(pathsByName, "", sharedFilePattern.MatchString); err != nil {
 			return nil, err
 		}
 	}
 
-	return sources, p.addMatchingSources(
-		sources,
+	return pathsByName, p.addMatchingFiles(
+		pathsByName,
 		m.filePath(""),
 		func(name string) bool { return !managedFilePattern.MatchString(name) },
 	)
 }
 
-func (p *Province) addMatchingSources(sources map[string]string, folder string, isWanted func(name string) bool) error {
+func (p *Province) addMatchingFiles(pathsByName map[string]string, folder string, isWanted func(name string) bool) error {
 	entries, err := os.ReadDir(p.path(folder))
 	for _, e := range entries {
 		if config.IsKnownFile(e.Name()) && isWanted(e.Name()) {
-			sources[e.Name()] = folder + e.Name()
+			pathsByName[e.Name()] = folder + e.Name()
 		}
 	}
 
@@ -95,8 +95,9 @@ func (p *Province) addMatchingSources(sources map[string]string, folder string, 
 type bundleContents struct {
 	machine
 	*bundle.Bundle
-	sourcesByName map[string]string
-	// The existing bundle in the key directory; nil if it is missing or not signed by a config key.
+	inputPathsByName map[string]string
+	// oldBundle is the existing bundle in the key directory, or nil if it is missing or not signed
+	// by a config key.
 	oldBundle *bundle.Bundle
 }
 
@@ -125,11 +126,11 @@ func (p *Province) collectBundleContents(
 		return nil, err
 	}
 
-	if contents.sourcesByName, err = p.bundleSources(m); err != nil {
+	if contents.inputPathsByName, err = p.bundleInputPaths(m); err != nil {
 		return nil, err
 	}
 
-	for name, file := range contents.sourcesByName {
+	for name, file := range contents.inputPathsByName {
 		if contents.Files[name], err = keydir.ReadFile(p.path(file)); err != nil {
 			return nil, keydir.WithRemedy(err, "")
 		}

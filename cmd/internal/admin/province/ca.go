@@ -23,11 +23,11 @@ var errNoCA = errors.New(
 		"have the authority request a certificate from a licensed CA with `hutong issuer init`, then list that certificate with `hutong province anchor import CERT.pem --request issuer.json`",
 )
 
-// loadCA takes the CA certificate from the province's entry. It ignores a certificate whose root
-// the coordinator has removed.
-func (e *Enrollment) loadCA() error {
-	e.caCert = nil
-	der := e.NationalEntry().CACertificate
+// loadCACertificate takes the CA certificate from the province's entry. It ignores a certificate
+// whose root the coordinator has removed.
+func (m *Membership) loadCACertificate() error {
+	m.caCert = nil
+	der := m.NationalEntry().CACertificate
 	if der == nil {
 		return nil
 	}
@@ -37,15 +37,15 @@ func (e *Enrollment) loadCA() error {
 		return fmt.Errorf("reading the CA certificate: %w", err)
 	}
 
-	if !bytes.Equal(ca.RawSPKI, e.Request.CAKey.Bytes()) {
+	if !bytes.Equal(ca.RawSPKI, m.Request.CAKey.Bytes()) {
 		return fmt.Errorf("CA key mismatch: the certificate is for key %s, expected key %s from %s",
-			ca.KeyID().Short(), e.Request.CAKey.ID().Short(), caKeyFile)
+			ca.KeyID().Short(), m.Request.CAKey.ID().Short(), caKeyFile)
 	}
 
-	_, err = certs.NewPool(e.NationalList.Roots, nil).
+	_, err = certs.NewPool(m.NationalList.Roots, nil).
 		FindPath(ca, certs.PathOptions{FirstIsCertificateIssuer: true}, nil)
 	if err == nil {
-		e.caCert = ca
+		m.caCert = ca
 	}
 
 	return nil
@@ -53,23 +53,23 @@ func (e *Enrollment) loadCA() error {
 
 // openFederationCA opens the CA that certifies the province's nodes to other provinces. If the
 // national list names the CA's key, the CA needs no root.
-func (e *Enrollment) openFederationCA(protector keyfile.Protector, now time.Time) (*tlcpcert.CA, error) {
-	if e.caCert == nil && e.NationalEntry().CAKey == nil {
+func (m *Membership) openFederationCA(protector keyfile.Protector, now time.Time) (*tlcpcert.CA, error) {
+	if m.caCert == nil && m.NationalEntry().CAKey == nil {
 		return nil, errors.New(
 			"the root of the province's CA is no longer in the national list; have the coordinator admit request.json again",
 		)
 	}
 
-	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKeyFile), protector)
+	key, err := keyfile.LoadSM2(filepath.Join(m.dir, caKeyFile), protector)
 	if err != nil {
 		return nil, err
 	}
 
-	if e.caCert != nil {
-		return &tlcpcert.CA{Key: key, Certificate: e.caCert}, nil
+	if m.caCert != nil {
+		return &tlcpcert.CA{Key: key, Certificate: m.caCert}, nil
 	}
 
-	ca, err := tlcpcert.NewCA("hutong-nodes-"+string(e.Request.Code), key, now)
+	ca, err := tlcpcert.NewCA("hutong-nodes-"+string(m.Request.Code), key, now)
 	if err != nil {
 		return nil, err
 	}
@@ -82,26 +82,26 @@ func (e *Enrollment) openFederationCA(protector keyfile.Protector, now time.Time
 // anchors depend on it. A CA's status does not affect any verdict, so the operator would wrongly
 // believe that those anchors had been stopped too.
 func (l *TrustList) checkNoDependentAnchors(caAnchor *list.Anchor, now trust.Time) error {
-	if l.enrollment.NationalList == nil {
+	if l.membership.NationalList == nil {
 		return ErrNoNationalList
 	}
 
 	draft := l.Draft.clone()
 	draft.Anchors = slices.DeleteFunc(draft.Anchors, func(a list.Anchor) bool { return a.ID == caAnchor.ID })
-	withCA, err := l.evaluateDraft(l.Draft, now)
+	evaluationWithCA, err := l.evaluateDraft(l.Draft, now)
 	if err != nil {
 		return err
 	}
 
-	withoutCA, err := l.evaluateDraft(draft, now)
+	evaluationWithoutCA, err := l.evaluateDraft(draft, now)
 	if err != nil {
 		return err
 	}
 
 	var dependentIDs []string
-	for _, a := range withCA.Anchors {
+	for _, a := range evaluationWithCA.Anchors {
 		if a.Status == list.Granted &&
-			slices.ContainsFunc(withoutCA.RefusedAnchors, func(r list.RefusedAnchor) bool { return r.ID == a.ID }) {
+			slices.ContainsFunc(evaluationWithoutCA.RefusedAnchors, func(r list.RefusedAnchor) bool { return r.ID == a.ID }) {
 			dependentIDs = append(dependentIDs, a.ID)
 		}
 	}
@@ -123,5 +123,5 @@ func (l *TrustList) evaluateDraft(draft Draft, now trust.Time) (*list.Evaluated,
 		return nil, err
 	}
 
-	return list.Evaluate(d, l.enrollment.NationalEntry(), l.enrollment.NationalList.Roots), nil
+	return list.Evaluate(d, l.membership.NationalEntry(), l.membership.NationalList.Roots), nil
 }

@@ -45,10 +45,10 @@ func (p *Province) newCertIssuer(protector keyfile.Protector, now time.Time) *ce
 		protector: protector,
 		now:       now,
 		openClusterCA: sync.OnceValues(
-			func() (*clustertls.CA, error) { return p.openCA(clusterCAFile, protector) },
+			func() (*clustertls.CA, error) { return p.openTLSCA(clusterCAFile, protector) },
 		),
 		openHTTPSCA: sync.OnceValues(
-			func() (*clustertls.CA, error) { return p.openCA(HTTPSCAFile, protector) },
+			func() (*clustertls.CA, error) { return p.openTLSCA(HTTPSCAFile, protector) },
 		),
 		openPrivateCA: sync.OnceValues(
 			func() (*tlcpcert.CA, error) { return p.TLCP().openPrivateCA(protector, now) },
@@ -59,8 +59,8 @@ func (p *Province) newCertIssuer(protector keyfile.Protector, now time.Time) *ce
 	}
 }
 
-// createCAs creates the CAs that have no certificate file, and keeps them open.
-func (c *certIssuer) createCAs() error {
+// createMissingCAs creates the CAs that have no certificate file, and keeps them open.
+func (c *certIssuer) createMissingCAs() error {
 	create := func(
 		file string,
 		openCA *func() (*clustertls.CA, error),
@@ -96,7 +96,7 @@ func (c *certIssuer) createCAs() error {
 	return err
 }
 
-func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls.CA, error) {
+func (p *Province) openTLSCA(file string, protector keyfile.Protector) (*clustertls.CA, error) {
 	certificates, err := keydir.ParseFile(p.path(file), clustertls.ParseCertificates)
 	if err != nil {
 		return nil, fmt.Errorf("opening the CA of the cluster: %w", err)
@@ -119,7 +119,8 @@ func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls
 
 // RenewCertificates issues new certificates for the keys of all nodes and mirrors, but leaves
 // certificates from external CAs alone. hosts are additional names for the nodes' HTTP interface
-// from now on. A CA whose certificate and key were removed is created again. Call Pack afterwards.
+// from now on. A CA whose certificate and key were removed is created again. Call WriteBundles
+// afterwards.
 func (p *Province) RenewCertificates(protector keyfile.Protector, now time.Time, hosts ...string) error {
 	machines, err := p.machines()
 	if err != nil {
@@ -135,7 +136,7 @@ func (p *Province) RenewCertificates(protector keyfile.Protector, now time.Time,
 	}
 
 	issuer := p.newCertIssuer(protector, now)
-	if err := issuer.createCAs(); err != nil {
+	if err := issuer.createMissingCAs(); err != nil {
 		return err
 	}
 
@@ -147,24 +148,24 @@ func (p *Province) RenewCertificates(protector keyfile.Protector, now time.Time,
 		return err
 	}
 
-	return issuer.certifyAll(machines, true)
+	return issuer.ensureCertificates(machines, true)
 }
 
-// certifyAll issues the certificates that are missing, have lost their key or do not cover every
-// host. If renew is set, it reissues the others too.
-func (c *certIssuer) certifyAll(machines []machine, renew bool) error {
+// ensureCertificates issues the certificates that are missing, have lost their key or do not cover
+// every host. If renew is set, it reissues the others too.
+func (c *certIssuer) ensureCertificates(machines []machine, renew bool) error {
 	var group errgroup.Group
 	for _, m := range machines {
 		if m.servesHTTPS {
-			group.Go(func() error { return c.certifyHTTPS(m, renew) })
+			group.Go(func() error { return c.ensureHTTPSCert(m, renew) })
 		}
 
 		if m.mirror == nil && !c.province.usesTLCP(ClusterConnection) {
-			group.Go(func() error { return c.certifyMember(m, renew) })
+			group.Go(func() error { return c.ensureClusterCert(m, renew) })
 		}
 
-		for file, subject := range c.province.requiredCertPairs(m) {
-			group.Go(func() error { return c.certifyPair(m, file, subject, renew) })
+		for file, subject := range c.province.requiredTLCPPairs(m) {
+			group.Go(func() error { return c.ensureTLCPPair(m, file, subject, renew) })
 		}
 	}
 
@@ -173,7 +174,7 @@ func (c *certIssuer) certifyAll(machines []machine, renew bool) error {
 
 func (c *certIssuer) notAfter() time.Time { return c.now.AddDate(0, 0, clustertls.DefaultValidityDays) }
 
-func (c *certIssuer) certifyMember(m machine, renew bool) error {
+func (c *certIssuer) ensureClusterCert(m machine, renew bool) error {
 	certFile := c.province.path(m.filePath(config.ClusterCertificateFile))
 	keyFile := c.province.path(m.filePath(config.ClusterKeyFile))
 	if !renew && keydir.Exists(certFile) && keydir.Exists(keyFile) {
@@ -188,7 +189,7 @@ func (c *certIssuer) certifyMember(m machine, renew bool) error {
 	var key *ecdsa.PrivateKey
 	if keydir.Exists(keyFile) {
 		key, err = keyfile.LoadECDSA(keyFile, c.protector)
-	} else if key, err = newKeyFor(certFile); err == nil {
+	} else if key, err = removeCertAndGenerateKey(certFile); err == nil {
 		err = keyfile.SaveECDSA(keyFile, keyclient.RoleSecret, key, c.protector)
 	}
 
@@ -204,9 +205,9 @@ func (c *certIssuer) certifyMember(m machine, renew bool) error {
 	return keydir.WriteFile(certFile, certPEM)
 }
 
-// newKeyFor generates a key for certFile. It first removes that file, so that an interruption
-// cannot leave the certificate next to a key that does not match it.
-func newKeyFor(certFile string) (*ecdsa.PrivateKey, error) {
+// removeCertAndGenerateKey generates a key for certFile. It first removes that file, so that an
+// interruption cannot leave the certificate next to a key that does not match it.
+func removeCertAndGenerateKey(certFile string) (*ecdsa.PrivateKey, error) {
 	if err := keydir.RemoveFile(certFile); err != nil {
 		return nil, err
 	}
@@ -214,7 +215,7 @@ func newKeyFor(certFile string) (*ecdsa.PrivateKey, error) {
 	return clustertls.NewKey()
 }
 
-func (c *certIssuer) certifyHTTPS(m machine, renew bool) error {
+func (c *certIssuer) ensureHTTPSCert(m machine, renew bool) error {
 	certFile := c.province.path(m.filePath(config.HTTPSCertificateFile))
 	keyFile := c.province.path(m.filePath(config.HTTPSKeyFile))
 	hosts := c.province.certificateHosts(m)
@@ -262,7 +263,7 @@ func (p *Province) MachinesUntrustedByProfiles() (names []string, _ error) {
 			continue
 		}
 
-		cas, err := keydir.ParseFile(p.path(HTTPSCAFile), clustertls.ParseCertificates)
+		caCerts, err := keydir.ParseFile(p.path(HTTPSCAFile), clustertls.ParseCertificates)
 		if err != nil {
 			return nil, err
 		}
@@ -273,7 +274,7 @@ func (p *Province) MachinesUntrustedByProfiles() (names []string, _ error) {
 		}
 
 		isIssuer := func(ca *x509.Certificate) bool { return chain[0].CheckSignatureFrom(ca) == nil }
-		if !clustertls.HasServerCAIssuer(p.Code, chain[0]) || !slices.ContainsFunc(cas, isIssuer) {
+		if !clustertls.HasServerCAIssuer(p.Code, chain[0]) || !slices.ContainsFunc(caCerts, isIssuer) {
 			names = append(names, m.name)
 		}
 	}
@@ -281,15 +282,15 @@ func (p *Province) MachinesUntrustedByProfiles() (names []string, _ error) {
 	return names, nil
 }
 
-// createHTTPSKey stores a new key as a keyfile.Secret, the same form in which a key from a licensed
-// CA is stored.
+// createHTTPSKey stores a new key as a keyfile.SecretFile, the same form in which a key from a
+// licensed CA is stored.
 func (c *certIssuer) createHTTPSKey(m machine, certFile, keyFile string) (*ecdsa.PublicKey, error) {
 	protector, err := c.province.protectorFor(m.mirrorName(), c.protector)
 	if err != nil {
 		return nil, err
 	}
 
-	key, err := newKeyFor(certFile)
+	key, err := removeCertAndGenerateKey(certFile)
 	if err != nil {
 		return nil, err
 	}
@@ -311,48 +312,48 @@ func coversHosts(certificate interface{ VerifyHostname(string) error }, hosts []
 	return !slices.ContainsFunc(hosts, func(host string) bool { return certificate.VerifyHostname(host) != nil })
 }
 
-// requiredCertPairs returns the TLCP pairs that a machine needs, by file name. The federation's
+// requiredTLCPPairs returns the TLCP pairs that a machine needs, by file name. The federation's
 // pair is omitted until a national list has been imported.
-func (p *Province) requiredCertPairs(m machine) map[string]tlcpcert.Subject {
-	pairs := map[string]tlcpcert.Subject{}
+func (p *Province) requiredTLCPPairs(m machine) map[string]tlcpcert.Subject {
+	subjectsByFile := map[string]tlcpcert.Subject{}
 	if m.servesTLCP {
-		pairs[APIConnection.CertificateFile()] = tlcpcert.Subject{Name: m.id, Hosts: p.certificateHosts(m)}
+		subjectsByFile[APIConnection.CertificateFile()] = tlcpcert.Subject{Name: m.id, Hosts: p.certificateHosts(m)}
 	}
 
 	if m.mirror != nil && p.usesTLCP(APIConnection) {
-		pairs[config.MirrorTLCPFile] = tlcpcert.Subject{Name: m.id, ClientOnly: true}
+		subjectsByFile[config.MirrorTLCPFile] = tlcpcert.Subject{Name: m.id, ClientOnly: true}
 	}
 
 	if m.mirror == nil && p.usesTLCP(ClusterConnection) {
-		pairs[ClusterConnection.CertificateFile()] = tlcpnodes.NodeSubject(p.Code, m.id)
+		subjectsByFile[ClusterConnection.CertificateFile()] = tlcpnodes.NodeSubject(p.Code, m.id)
 	}
 
 	if m.mirror == nil && p.usesTLCP(FederationConnection) && p.NationalList != nil {
-		pairs[FederationConnection.CertificateFile()] = tlcpnodes.NodeSubject(p.Code, m.id)
+		subjectsByFile[FederationConnection.CertificateFile()] = tlcpnodes.NodeSubject(p.Code, m.id)
 	}
 
-	return pairs
+	return subjectsByFile
 }
 
-func (c *certIssuer) certifyPair(m machine, name string, subject tlcpcert.Subject, renew bool) error {
-	paths := tlcpcert.PathsFor(c.province.path(m.filePath(name)), "")
+func (c *certIssuer) ensureTLCPPair(m machine, fileName string, subject tlcpcert.Subject, renew bool) error {
+	paths := tlcpcert.PathsFor(c.province.path(m.filePath(fileName)), "")
 	openCA := c.openPrivateCA
 	oldPair, err := tlcpcert.ReadPair(paths.Certificate)
-	isComplete := err == nil && keydir.Exists(paths.SignKey) && keydir.Exists(paths.EncryptKey)
-	if isComplete && !renew && coversHosts(oldPair, subject.Hosts) {
+	hasPairAndKeys := err == nil && keydir.Exists(paths.SignKey) && keydir.Exists(paths.EncryptKey)
+	if hasPairAndKeys && !renew && coversHosts(oldPair, subject.Hosts) {
 		return nil
 	}
 
-	if name == FederationConnection.CertificateFile() {
+	if fileName == FederationConnection.CertificateFile() {
 		openCA = c.openFederationCA
 	}
 
 	ca, err := openCA()
-	if err != nil || (isComplete && oldPair.SignCert.Issuer() != ca.Certificate.Subject()) {
+	if err != nil || (hasPairAndKeys && oldPair.SignCert.Issuer() != ca.Certificate.Subject()) {
 		return err
 	}
 
-	if isComplete { // the keys may have a passphrase of their own
+	if hasPairAndKeys { // the keys may have a passphrase of their own
 		return certifyPair(c.province.dir, ca, paths.Certificate, subject, tlcpcert.Request{
 			SignKey:    oldPair.SignCert.SM2Key(),
 			EncryptKey: oldPair.EncryptCert.SM2Key(),
@@ -364,9 +365,9 @@ func (c *certIssuer) certifyPair(m machine, name string, subject tlcpcert.Subjec
 		return err
 	}
 
-	if err := keydir.RemoveFile(paths.Certificate); err != nil { // as in newKeyFor
+	if err := keydir.RemoveFile(paths.Certificate); err != nil { // as in removeCertAndGenerateKey
 		return err
 	}
 
-	return writePair(c.province.dir, ca, paths.Certificate, subject, protector, c.now)
+	return ensureKeysAndCertifyPair(c.province.dir, ca, paths.Certificate, subject, protector, c.now)
 }

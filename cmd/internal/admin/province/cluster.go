@@ -10,10 +10,10 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// NextAddresses returns the addresses of the next node. On a host of its own it gets the ports of
-// the first node. On a shared host, or with a base port, its number is added as in LayOutNodes. If
-// host is empty, the first node's host is used.
-func (p *Province) NextAddresses(host string, basePort int) (Addresses, error) {
+// NextNodeAddresses returns the addresses of the next node. On a host of its own it gets the ports
+// of the first node. On a shared host, or with a base port, its number is added as in LayOutNodes.
+// If host is empty, the first node's host is used.
+func (p *Province) NextNodeAddresses(host string, basePort int) (Addresses, error) {
 	firstNode := p.Nodes[0]
 	if host == "" {
 		host = firstNode.Host
@@ -76,15 +76,15 @@ func (p *Province) FindAddedNode(hostOrID string, basePort int) (_ Node, ok bool
 }
 
 // AddNode records a node that will join the running cluster, and creates its peer key. The node
-// gets an unused id and never bootstraps a cluster. Call Pack afterwards, and MarkJoined once the
-// node is a member of the cluster.
+// gets an unused id and never bootstraps a cluster. Call WriteBundles afterwards, and MarkJoined
+// once the node is a member of the cluster.
 func (p *Province) AddNode(addresses Addresses, protector keyfile.Protector) (node Node, err error) {
 	if p.NationalList == nil {
 		return node, ErrNoNationalList
 	}
 
-	i := len(p.Nodes)
-	node = Node{ID: fmt.Sprintf("%s-%d", p.Code, i+1), Addresses: addresses, Joining: true}
+	nodeIndex := len(p.Nodes)
+	node = Node{ID: fmt.Sprintf("%s-%d", p.Code, nodeIndex+1), Addresses: addresses, Joining: true}
 	if err := p.validateNodeAddresses(node); err != nil {
 		return node, err
 	}
@@ -93,7 +93,7 @@ func (p *Province) AddNode(addresses Addresses, protector keyfile.Protector) (no
 		return node, err
 	}
 
-	if node.Peer, err = p.createPeerKey(i, node, 0, protector); err != nil {
+	if node.Peer, err = p.createPeerKey(nodeIndex, node, 0, protector); err != nil {
 		return node, err
 	}
 
@@ -133,12 +133,12 @@ func (s *State) validateNodeAddresses(node Node) error {
 		return err
 	}
 
-	return s.requireListenBehindNAT(node)
+	return s.checkListenBehindNAT(node)
 }
 
-// requireListenBehindNAT rejects a node without a listen address in a cluster behind NAT. The node
+// checkListenBehindNAT rejects a node without a listen address in a cluster behind NAT. The node
 // would try to bind the gateway's address, or the other nodes would dial the gateway.
-func (s *State) requireListenBehindNAT(node Node) error {
+func (s *State) checkListenBehindNAT(node Node) error {
 	if node.Listen != "" || s.Placement.Container || net.ParseIP(node.Host).IsLoopback() {
 		return nil
 	}
@@ -171,7 +171,7 @@ func (p *Province) MarkJoined(id string) error {
 
 // RemoveNode permanently removes a node from the bundles and from future lists. Its id is never
 // reused. RemoveNode returns the digest of the new request. If the request's keys are offline, the
-// digest is zero; call RemoveNode again when they are available. Call Pack afterwards.
+// digest is zero; call RemoveNode again when they are available. Call WriteBundles afterwards.
 func (p *Province) RemoveNode(id string, protector keyfile.Protector) (requestDigest trust.Digest, err error) {
 	i, err := p.nodeIndex(id)
 	if err != nil {
@@ -179,14 +179,14 @@ func (p *Province) RemoveNode(id string, protector keyfile.Protector) (requestDi
 	}
 
 	node := p.Nodes[i]
-	if !node.Gone && len(p.URLs()) == 1 {
+	if !node.Gone && len(p.NodeURLs()) == 1 {
 		return requestDigest, fmt.Errorf("cannot remove %s: it is the only remaining node", id)
 	}
 
 	node.Gone = true
 	node.NextPeer = ""
 	node.Joining = false
-	update, err := p.saveNode(i, node, "", protector)
+	update, err := p.saveNodeAndRequest(i, node, "", protector)
 	if err != nil {
 		return requestDigest, err
 	}
@@ -196,7 +196,7 @@ func (p *Province) RemoveNode(id string, protector keyfile.Protector) (requestDi
 
 // MoveNode gives a node the Host, Listen and ClusterHost of newAddresses, and also the ports unless
 // they are zero. It returns the node and the digest of the new request, which is zero if the
-// request's keys are offline. Call Pack afterwards.
+// request's keys are offline. Call WriteBundles afterwards.
 func (p *Province) MoveNode(
 	id string,
 	newAddresses Addresses,
@@ -223,7 +223,7 @@ func (p *Province) MoveNode(
 		return node, requestDigest, err
 	}
 
-	update, err := p.saveNode(i, node, "", protector)
+	update, err := p.saveNodeAndRequest(i, node, "", protector)
 	return node, update.RequestDigest, err
 }
 

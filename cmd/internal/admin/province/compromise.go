@@ -5,11 +5,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// PinnedDigest returns the digest of the trust list that the next one must continue after a
+// PinnedListDigest returns the digest of the trust list that the next one must continue after a
 // compromise. It is zero if there was no compromise, or if the province has published a list since
 // its next epoch began.
-func (l *TrustList) PinnedDigest() trust.Digest {
-	entry := l.enrollment.NationalEntry()
+func (l *TrustList) PinnedListDigest() trust.Digest {
+	entry := l.membership.NationalEntry()
 	if entry == nil || entry.Compromised == nil ||
 		(l.LastPublished() != nil && l.LastPublished().Epoch > entry.Compromised.Head.Epoch) {
 		return trust.Digest{}
@@ -19,11 +19,11 @@ func (l *TrustList) PinnedDigest() trust.Digest {
 }
 
 // RestoreFrom resets the draft and the published lists to doc, a list that the nodes have. After a
-// compromise, doc must match PinnedDigest, so that none of the attacker's anchors, grants or keys
-// enters the next epoch; a mismatch is refused with DigestMismatch. In all other cases the list
-// keys must have signed doc, and the directory must be behind it.
+// compromise, doc must match PinnedListDigest, so that none of the attacker's anchors, grants or
+// keys enters the next epoch; a mismatch is refused with DigestMismatch. In all other cases the
+// list keys must have signed doc, and the directory must be behind it.
 func (l *TrustList) RestoreFrom(doc *list.Document, now trust.Time) error {
-	switch pinnedDigest := l.PinnedDigest(); {
+	switch pinnedDigest := l.PinnedListDigest(); {
 	case !pinnedDigest.IsZero() && doc.Digest != pinnedDigest:
 		return trust.Refuse(trust.DigestMismatch, "trust list %s is not the one that the national list pins",
 			doc.Digest.Short())
@@ -31,7 +31,7 @@ func (l *TrustList) RestoreFrom(doc *list.Document, now trust.Time) error {
 	case !l.IsBehind(doc):
 		return nil
 	default:
-		if err := doc.CheckSigned(l.enrollment.NationalEntry()); err != nil {
+		if err := doc.CheckSigned(l.membership.NationalEntry()); err != nil {
 			return err
 		}
 	}
@@ -39,9 +39,9 @@ func (l *TrustList) RestoreFrom(doc *list.Document, now trust.Time) error {
 	return l.resetTo(doc, now)
 }
 
-// checkRestored rejects a key directory whose last list does not count, or is missing.
-func (l *TrustList) checkRestored() error {
-	if pinnedDigest := l.PinnedDigest(); !pinnedDigest.IsZero() &&
+// checkNoRestoreNeeded rejects a key directory whose last list does not count, or is missing.
+func (l *TrustList) checkNoRestoreNeeded() error {
+	if pinnedDigest := l.PinnedListDigest(); !pinnedDigest.IsZero() &&
 		(l.LastPublished() == nil || l.LastPublished().Digest != pinnedDigest) {
 		return trust.Refuse(
 			trust.WrongSuccession,
@@ -50,7 +50,7 @@ func (l *TrustList) checkRestored() error {
 		)
 	}
 
-	if logState := l.enrollment.NationalEntry().LogState; l.IsRebuilt() && logState != nil && logState.Size > 0 {
+	if logState := l.membership.NationalEntry().LogState; l.IsKeyDirRebuilt() && logState != nil && logState.Size > 0 {
 		return ErrMissingLastList
 	}
 

@@ -23,10 +23,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Options configure a new province. ListKeys and ListThreshold default to 1.
+// Options configure a new province. ListKeyCount and ListThreshold default to 1.
 type Options struct {
 	Code          trust.Province // a GB/T 2260 code
-	Nodes         []Addresses    // 1 to 9: see LayOutNodes
+	NodeAddresses []Addresses    // 1 to 9: see LayOutNodes
 	ListKeyCount  int
 	ListThreshold int
 	Authority     string   // the operator's 统一社会信用代码, under which its CA is listed; default: Code
@@ -36,7 +36,7 @@ type Options struct {
 	// key is generated.
 	SubjectKeys []*statuslog.SubjectKey
 
-	TLCPConnections                []Connection
+	TLCPConnections                []ConnectionKind
 	PlainHTTP, SignedConfiguration bool
 }
 
@@ -47,7 +47,7 @@ const pendingStateFile = stateFile + ".new"
 // initialFiles lists what Create writes in addition to stateFile. Create replaces these files only
 // if an interrupted call left them behind.
 var initialFiles = []string{
-	"keys", "nodes", "received", "published", RequestFile, TokensFile, SettingsFile, draftFile, profile.FileName,
+	"keys", "nodes", "received", "published", RequestFile, AccessFile, SettingsFile, draftFile, profile.FileName,
 	AuditKeysFile, clusterCAFile, HTTPSCAFile, TLCPCAFile,
 }
 
@@ -80,7 +80,7 @@ func Create(dir string, protector keyfile.Protector, opts Options) (*Province, e
 	}
 	defer unlock()
 
-	p := &Province{State: *state, Enrollment: &Enrollment{dir: dir}}
+	p := &Province{State: *state, Membership: &Membership{dir: dir}}
 	if err := p.prepareKeyDir(); err != nil {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func (o Options) initialState() (*State, error) {
 		NameEN:              nameEN,
 		Authority:           o.Authority,
 		ClusterID:           newClusterID(),
-		Founding:            len(o.Nodes),
+		Founding:            len(o.NodeAddresses),
 		TLCPConnections:     sortedUnion(o.TLCPConnections, nil),
 		PlainHTTP:           o.PlainHTTP,
 		SignedConfiguration: o.SignedConfiguration,
@@ -161,14 +161,14 @@ func (o Options) initialState() (*State, error) {
 		return nil, fmt.Errorf("creating a province: authority %.40q is not a 统一社会信用代码: %w", state.Authority, err)
 	}
 
-	if n := len(o.Nodes); n > 9 || n < 1 {
+	if n := len(o.NodeAddresses); n > 9 || n < 1 {
 		return nil, fmt.Errorf(
 			"creating a province: node count is %d, must be 1 to 9 (3 or 5 nodes tolerate the loss of a node)",
 			n,
 		)
 	}
 
-	for i, a := range o.Nodes {
+	for i, a := range o.NodeAddresses {
 		state.Nodes = append(state.Nodes, Node{ID: fmt.Sprintf("%s-%d", o.Code, i+1), Addresses: a})
 		if err := state.validateNodeAddresses(state.Nodes[i]); err != nil {
 			return nil, err
@@ -195,7 +195,7 @@ func (p *Province) populateKeyDir(protector keyfile.Protector, opts Options) err
 	}
 
 	for _, kind := range kinds {
-		p.Keys = append(p.Keys, p.nextKey(p.dir, kind, ""))
+		p.Keys = append(p.Keys, p.nextKeyEntry(p.dir, kind, ""))
 	}
 
 	// Each key costs a key derivation, so they are made in parallel.
@@ -216,7 +216,7 @@ func (p *Province) populateKeyDir(protector keyfile.Protector, opts Options) err
 	})
 
 	group.Go(func() error { return p.createAuditorKey(protector) })
-	group.Go(issuer.createCAs)
+	group.Go(issuer.createMissingCAs)
 	if err := group.Wait(); err != nil {
 		return err
 	}
@@ -236,14 +236,14 @@ func (p *Province) populateKeyDir(protector keyfile.Protector, opts Options) err
 		return err
 	}
 
-	if err := issuer.certifyAll(p.nodeMachines(), false); err != nil {
+	if err := issuer.ensureCertificates(p.nodeMachines(), false); err != nil {
 		return err
 	}
 
 	err := errors.Join(
 		p.writeFirstRequest(opts.ListThreshold, privateKeys[:opts.ListKeyCount], privateKeys[opts.ListKeyCount], caKey),
-		p.writeAuditKeys(""),
-		p.writeFirstProfile(protector),
+		p.writeAuditPublicKeys(""),
+		p.createOperatorProfile(protector),
 		keydir.WriteFile(p.path(SettingsFile), initialSettings(p.Nodes[0].ID, opts.AllowedRanges)),
 		keydir.WriteJSON(p.path(draftFile), p.initialDraft()),
 		keydir.WriteJSON(p.path(pendingStateFile), &p.State),

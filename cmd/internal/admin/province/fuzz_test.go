@@ -16,7 +16,7 @@ func FuzzReadRequest(f *testing.F) {
 	}
 
 	dir := filepath.Join(f.TempDir(), "310000")
-	if _, err := province.Create(dir, protector, province.Options{Code: shanghai, Nodes: nodes}); err != nil {
+	if _, err := province.Create(dir, protector, province.Options{Code: shanghai, NodeAddresses: nodes}); err != nil {
 		f.Fatal(err)
 	}
 

@@ -33,11 +33,11 @@ import (
 func TestCertificatesByGmSSLsRules(t *testing.T) {
 	w := newWorld(
 		t,
-		province.Options{Nodes: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))},
+		province.Options{NodeAddresses: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))},
 		licence,
 	)
 	w.join()
-	trusttest.Must(0, w.province.SetTLCP(province.Connections(), []string{"front.example"}, protector, now.Std()))
+	trusttest.Must(0, w.province.SetTLCP(province.ConnectionKinds(), []string{"front.example"}, protector, now.Std()))
 	w.install()
 	trusttest.Must(login.CreateCertificate(filepath.Join(w.dir, "wang.pem"), "王芳", 365, protector))
 	const longName = "上海市浦东新区城市管理行政执法局陆家嘴金融贸易区执法大队"

@@ -36,11 +36,11 @@ const DefaultHeartbeatInterval = 15 * 60
 // already reports statuses keeps its terms. Bare files need no heartbeats, because they are valid
 // only once they are affirmed.
 func (l *TrustList) SetGrantDefaults(grant *AnchorGrant, authority string, hasStatusKey bool, interval *uint32) {
-	signer := list.SignerSelf
-	coverage := list.CoverageNone
+	defaultSigner := list.SignerSelf
+	defaultCoverage := list.CoverageNone
 	defaultInterval := uint32(DefaultHeartbeatInterval)
 	if slices.Contains(rolesOrIssuer(grant.Roles), list.RoleIssuer) {
-		coverage = list.CoverageLog
+		defaultCoverage = list.CoverageLog
 	}
 
 	if grant.IssuesOnlyBareFiles() {
@@ -49,22 +49,22 @@ func (l *TrustList) SetGrantDefaults(grant *AnchorGrant, authority string, hasSt
 
 	if grant.StatusCoverage = cmp.Or(
 		grant.StatusCoverage,
-		coverage,
+		defaultCoverage,
 	); grant.StatusCoverage == list.CoverageLog &&
 		!hasStatusKey {
-		signer = list.SignerOperator
+		defaultSigner = list.SignerOperator
 	}
 
 	for _, a := range l.Draft.Anchors {
 		if a.Authority == authority && a.Status == list.Granted && a.StatusCoverage.Kind == list.CoverageLog {
 			defaultInterval = a.StatusCoverage.Interval
 			if grant.StatusCoverage == list.CoverageLog && !hasStatusKey {
-				signer = a.StatusSigner
+				defaultSigner = a.StatusSigner
 			}
 		}
 	}
 
-	grant.StatusSigner = cmp.Or(grant.StatusSigner, signer)
+	grant.StatusSigner = cmp.Or(grant.StatusSigner, defaultSigner)
 	if interval != nil {
 		grant.HeartbeatInterval = *interval
 	} else if grant.StatusCoverage == list.CoverageLog {

@@ -28,7 +28,7 @@ func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.Accepte
 		result.Warnings = append(result.Warnings, phrase.New(format, args...))
 	}
 	switch owner := review.OwnerOf(anchor.Certificate); {
-	case !review.IsCreditCode(anchor.Authority) && (canIssue || anchor.Authority != l.enrollment.Request.Authority):
+	case !review.IsCreditCode(anchor.Authority) && (canIssue || anchor.Authority != l.membership.Request.Authority):
 		result.rejectUnlessForced(trust.Refuse(trust.Malformed, "authority %.40q is not a 统一社会信用代码", anchor.Authority))
 	case owner.Code != "" && !owner.MatchesAuthority(anchor.Authority):
 		result.rejectUnlessForced(trust.Refuse(trust.Contradiction, "the certificate names the authority %s, not %s",

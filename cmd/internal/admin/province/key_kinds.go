@@ -34,9 +34,9 @@ const (
 	SecretKey     KeyKind = "secret"
 	ConfigKey     KeyKind = "config"
 
-	// StatusKind is the kind of the status keys in the draft. Only the operator's status keys are
-	// in the key directory, as OperatorKey.
-	StatusKind KeyKind = "status"
+	// StatusKeyKind is the kind of the status keys in the draft. Only the operator's status keys
+	// are in the key directory, as OperatorKey.
+	StatusKeyKind KeyKind = "status"
 )
 
 // nodeKeyKinds are the kinds that every node has in addition to the head keys. A mirror has
@@ -77,34 +77,34 @@ type Key struct {
 }
 
 // keysOf returns the keys of a kind that a mirror or the province has had, oldest first.
-func (s *State) keysOf(kind KeyKind, mirror string) []Key {
-	return slices.DeleteFunc(slices.Clone(s.Keys), func(k Key) bool { return k.Kind != kind || k.Mirror != mirror })
+func (s *State) keysOf(kind KeyKind, mirrorName string) []Key {
+	return slices.DeleteFunc(slices.Clone(s.Keys), func(k Key) bool { return k.Kind != kind || k.Mirror != mirrorName })
 }
 
 // newestKey returns the key in use, or the zero Key.
-func (s *State) newestKey(kind KeyKind, mirror string) (k Key) {
-	if keys := s.keysOf(kind, mirror); len(keys) > 0 {
+func (s *State) newestKey(kind KeyKind, mirrorName string) (k Key) {
+	if keys := s.keysOf(kind, mirrorName); len(keys) > 0 {
 		k = keys[len(keys)-1]
 	}
 
 	return k
 }
 
-// nextKey chooses the file name for the next key of a kind. It skips any file left by an
+// nextKeyEntry chooses the file name for the next key of a kind. It skips any file left by an
 // interrupted command.
-func (s *State) nextKey(dir string, kind KeyKind, mirror string) Key {
-	format := "keys/" + string(kind) + "-%d.pem"
-	number := len(s.keysOf(kind, mirror)) + 1
-	if mirror != "" {
-		format = machineFile(mirror, filepath.Base(format))
+func (s *State) nextKeyEntry(dir string, kind KeyKind, mirrorName string) Key {
+	fileFormat := "keys/" + string(kind) + "-%d.pem"
+	number := len(s.keysOf(kind, mirrorName)) + 1
+	if mirrorName != "" {
+		fileFormat = machineFile(mirrorName, filepath.Base(fileFormat))
 	}
 
 	// Skip the names of recorded keys, whose files may be offline.
-	for slices.ContainsFunc(s.Keys, func(k Key) bool { return k.File == fmt.Sprintf(format, number) }) {
+	for slices.ContainsFunc(s.Keys, func(k Key) bool { return k.File == fmt.Sprintf(fileFormat, number) }) {
 		number++
 	}
 
-	k := Key{Kind: kind, Mirror: mirror, File: keydir.UnusedName(dir, format, number)}
+	k := Key{Kind: kind, Mirror: mirrorName, File: keydir.UnusedName(dir, fileFormat, number)}
 	if kind == ConfigKey && number == 1 {
 		k.File = "keys/config.pem"
 	}
@@ -137,18 +137,18 @@ func (k *Key) generate(dir string, protector keyfile.Protector) (*sm2sig.Private
 // addKey generates and records the next key of a kind. It fails for a wrong passphrase.
 func (p *Province) addKey(
 	kind KeyKind,
-	mirror string,
+	mirrorName string,
 	protector keyfile.Protector,
 ) (key Key, privateKey *sm2sig.PrivateKey, err error) {
 	if err := p.checkProtector(protector); err != nil {
 		return key, nil, err
 	}
 
-	if protector, err = p.protectorFor(mirror, protector); err != nil {
+	if protector, err = p.protectorFor(mirrorName, protector); err != nil {
 		return key, nil, err
 	}
 
-	key = p.nextKey(p.dir, kind, mirror)
+	key = p.nextKeyEntry(p.dir, kind, mirrorName)
 	err = p.updateState(func(s *State) (err error) {
 		privateKey, err = key.generate(p.dir, protector)
 		s.Keys = append(s.Keys, key)
@@ -176,26 +176,26 @@ func (p *Province) checkProtector(protector keyfile.Protector) (err error) {
 
 // RotateKey generates the next key of a kind for the province, or for one of its mirrors. It enters
 // an operator, subject or encryption key in the draft of the trust list. List and head keys change
-// with ChangeKeys. Call Pack afterwards.
+// with ChangeKeys. Call WriteBundles afterwards.
 func (p *Province) RotateKey(
 	kind KeyKind,
-	mirror string,
+	mirrorName string,
 	protector keyfile.Protector,
 	now trust.Time,
 ) (key Key, err error) {
 	draft := p.TrustList.Draft.clone()
 	switch {
-	case mirror != "" && p.newestKey(kind, mirror).File == "":
+	case mirrorName != "" && p.newestKey(kind, mirrorName).File == "":
 		return key, fmt.Errorf(
 			"no mirror named %.40q has a key of this kind; `hutong province key list` shows all keys",
-			mirror,
+			mirrorName,
 		)
 	case kind == SubjectKey && len(draft.EarlierSubjectKeys) == list.MaxEarlierSubjectKeys:
 		return key, trust.Refuse(trust.TooLarge, "the trust list already has the maximum of %d earlier subject keys",
 			list.MaxEarlierSubjectKeys)
 	}
 
-	if key, _, err = p.addKey(kind, mirror, protector); err != nil {
+	if key, _, err = p.addKey(kind, mirrorName, protector); err != nil {
 		return key, err
 	}
 
@@ -211,15 +211,15 @@ func (p *Province) RotateKey(
 		draft.EncryptionKey = key.Public
 		err = p.TrustList.saveDraft(draft, now)
 	case AuditKey:
-		err = p.writeAuditKeys(mirror)
+		err = p.writeAuditPublicKeys(mirrorName)
 	}
 
 	return key, err
 }
 
-// isKeyNeeded reports whether a node or mirror needs key. An earlier key that only decrypts is not
-// needed once the operator has destroyed it.
-func (p *Province) isKeyNeeded(key Key) bool {
+// isKeyNeededInBundle reports whether a node or mirror needs key. An earlier key that only decrypts
+// is not needed once the operator has destroyed it.
+func (p *Province) isKeyNeededInBundle(key Key) bool {
 	switch key.Kind {
 	case ListKey, ConfigKey:
 		return false
@@ -263,7 +263,7 @@ func (p *Province) KeyState(key Key) string {
 		return "dropped"
 	case isListed, key.Kind != ListKey && key.Kind != HeadKey && key.ID == p.newestKey(key.Kind, key.Mirror).ID:
 		return "current"
-	case p.isKeyNeeded(key):
+	case p.isKeyNeededInBundle(key):
 		return "earlier"
 	}
 
@@ -295,23 +295,23 @@ func (p *Province) createAuditorKey(protector keyfile.Protector) error {
 	return err
 }
 
-// AuditKeysPath returns the path of a mirror's public audit keys, or of the nodes' keys if mirror
-// is empty.
-func (p *Province) AuditKeysPath(mirror string) string {
-	if mirror == "" {
+// AuditKeysPath returns the path of a mirror's public audit keys, or of the nodes' keys if
+// mirrorName is empty.
+func (p *Province) AuditKeysPath(mirrorName string) string {
+	if mirrorName == "" {
 		return p.path(AuditKeysFile)
 	}
 
-	return p.path(machineFile(mirror, AuditKeysFile))
+	return p.path(machineFile(mirrorName, AuditKeysFile))
 }
 
-func (p *Province) writeAuditKeys(mirror string) error {
+func (p *Province) writeAuditPublicKeys(mirrorName string) error {
 	var text []byte
-	for _, k := range p.keysOf(AuditKey, mirror) {
+	for _, k := range p.keysOf(AuditKey, mirrorName) {
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: k.Public.Bytes()})...)
 	}
 
-	return keydir.WriteFile(p.AuditKeysPath(mirror), text)
+	return keydir.WriteFile(p.AuditKeysPath(mirrorName), text)
 }
 
 // OpenConfigKey opens the key that signs the province settings and the bundles.

@@ -19,7 +19,7 @@ const minKeyPrefixLen = 8
 type KeyChange struct {
 	Role          national.Role // RoleList or RoleHead
 	AddKey        bool          // generate a key
-	DropKeyID     string        // id of the key to drop, or a prefix of at least 8 digits
+	DropKeyPrefix string        // id of the key to drop, or a prefix of at least 8 digits
 	ListThreshold int           // zero leaves the threshold unchanged
 	IsStolen      bool          // allow the change to invalidate the published trust list
 }
@@ -46,20 +46,20 @@ func (p *Province) ChangeKeys(change KeyChange, protector keyfile.Protector) (*K
 		request.ListThreshold = change.ListThreshold
 	}
 
-	keys := &request.HeadKeys
+	roleKeys := &request.HeadKeys
 	if change.Role == national.RoleList {
-		keys = &request.ListKeys
+		roleKeys = &request.ListKeys
 	}
 
-	*keys = slices.Clone(*keys)
-	if change.DropKeyID != "" {
-		index, err := FindKeyByPrefix(*keys, change.DropKeyID, "request")
+	*roleKeys = slices.Clone(*roleKeys)
+	if change.DropKeyPrefix != "" {
+		index, err := FindKeyByPrefix(*roleKeys, change.DropKeyPrefix, "request")
 		if err != nil {
 			return nil, err
 		}
 
-		result.KeyID = (*keys)[index].Key.ID()
-		*keys = slices.Delete(*keys, index, index+1)
+		result.KeyID = (*roleKeys)[index].Key.ID()
+		*roleKeys = slices.Delete(*roleKeys, index, index+1)
 	}
 
 	listKeyCount := len(request.ListKeys)
@@ -91,17 +91,17 @@ func (p *Province) ChangeKeys(change KeyChange, protector keyfile.Protector) (*K
 			return nil, err
 		}
 
-		key, err := national.NewKey(privateKey, change.Role, p.Code)
+		requestKey, err := national.NewKey(privateKey, change.Role, p.Code)
 		if err != nil {
 			return nil, err
 		}
 
-		*keys = append(*keys, key)
+		*roleKeys = append(*roleKeys, requestKey)
 		result.KeyFile = p.path(newKey.File)
 		result.KeyID = newKey.ID
 	}
 
-	if err := p.signRequest(request, protector); err != nil {
+	if err := p.signAndSaveRequest(request, protector); err != nil {
 		return nil, err
 	}
 
@@ -140,18 +140,18 @@ func SharesKey(a, b []national.Key) bool {
 	})
 }
 
-// FindKeyByPrefix returns the index of the only key whose id starts with prefix. source says where
-// the keys come from, for error messages.
-func FindKeyByPrefix(keys []national.Key, prefix, source string) (int, error) {
+// FindKeyByPrefix returns the index of the only key whose id starts with prefix. keySetName says
+// where the keys come from, for error messages.
+func FindKeyByPrefix(keys []national.Key, prefix, keySetName string) (int, error) {
 	ids := make([]trust.KeyID, len(keys))
 	for i, k := range keys {
 		ids[i] = k.Key.ID()
 	}
 
-	return findKeyIDByPrefix(ids, prefix, source)
+	return findKeyIDByPrefix(ids, prefix, keySetName)
 }
 
-func findKeyIDByPrefix(ids []trust.KeyID, prefix, source string) (int, error) {
+func findKeyIDByPrefix(ids []trust.KeyID, prefix, keySetName string) (int, error) {
 	if len(prefix) < minKeyPrefixLen {
 		return 0, fmt.Errorf(
 			"selecting a key: id prefix %q is too short, must be at least %d digits",
@@ -180,15 +180,15 @@ func findKeyIDByPrefix(ids []trust.KeyID, prefix, source string) (int, error) {
 		}
 
 		return 0, trust.Refuse(trust.UnknownKey, "no key of the %s has an id that begins with %.70s; valid ids: %s",
-			source, prefix, strings.Join(shortIDs, ", "))
+			keySetName, prefix, strings.Join(shortIDs, ", "))
 	}
 
 	return matchIndex, nil
 }
 
-// DroppableKind returns the kind of the key whose id starts with prefix: ListKey or HeadKey for a
-// key of the request, or StatusKind.
-func (p *Province) DroppableKind(prefix string) (KeyKind, error) {
+// DroppableKeyKind returns the kind of the key whose id starts with prefix: ListKey or HeadKey for
+// a key of the request, or StatusKeyKind.
+func (p *Province) DroppableKeyKind(prefix string) (KeyKind, error) {
 	var ids []trust.KeyID
 	var kinds []KeyKind
 	for _, k := range p.Keys {
@@ -206,7 +206,7 @@ func (p *Province) DroppableKind(prefix string) (KeyKind, error) {
 
 	for _, k := range p.TrustList.Draft.StatusKeys() {
 		ids = append(ids, k.Key.ID())
-		kinds = append(kinds, StatusKind)
+		kinds = append(kinds, StatusKeyKind)
 	}
 
 	index, err := findKeyIDByPrefix(ids, prefix, "province")

@@ -24,7 +24,7 @@ func TestImportWhileKeysChange(t *testing.T) {
 			}
 
 			w.change(province.KeyChange{Role: role, AddKey: true})
-			w.change(province.KeyChange{Role: role, DropKeyID: old.String()})
+			w.change(province.KeyChange{Role: role, DropKeyPrefix: old.String()})
 			p, err := province.Load(w.province.Dir())
 			if err != nil {
 				t.Fatalf("Load after the key of the national list was dropped = %v, want no error", err)
@@ -92,7 +92,7 @@ func (w *world) change(c province.KeyChange) {
 func TestChangeKeysInDirectoryWithBrackets(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "shanghai[1]")
 	nodes := trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 0))
-	p := trusttest.Must(province.Create(dir, protector, province.Options{Code: shanghai, Nodes: nodes}))
+	p := trusttest.Must(province.Create(dir, protector, province.Options{Code: shanghai, NodeAddresses: nodes}))
 	if _, err := p.ChangeKeys(province.KeyChange{Role: national.RoleHead, AddKey: true}, protector); err != nil {
 		t.Errorf("ChangeKeys() = %v, want no error", err)
 	}

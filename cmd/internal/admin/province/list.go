@@ -25,13 +25,13 @@ type TrustList struct {
 	Draft Draft
 
 	dir        string
-	enrollment *Enrollment
+	membership *Membership
 	peers      func() []national.Peer
-	sentLists  sentLists
+	sentRecord sentListRecord
 }
 
-func loadTrustList(dir string, enrollment *Enrollment, peers func() []national.Peer) (trustList *TrustList, err error) {
-	trustList = &TrustList{dir: dir, enrollment: enrollment, peers: peers}
+func loadTrustList(dir string, membership *Membership, peers func() []national.Peer) (trustList *TrustList, err error) {
+	trustList = &TrustList{dir: dir, membership: membership, peers: peers}
 	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &trustList.Draft); err != nil {
 		return nil, err
 	}
@@ -44,9 +44,9 @@ func loadTrustList(dir string, enrollment *Enrollment, peers func() []national.P
 		Name:         "trust list",
 		Command:      "hutong province",
 		Read:         list.Read,
-		BuildNext:    trustList.buildNextList,
+		BuildNext:    trustList.buildValidatedList,
 		BuildPreview: trustList.previewList,
-		Quorum:       func(*list.Document) (signing.Quorum, error) { return enrollment.listQuorum() },
+		Quorum:       func(*list.Document) (signing.Quorum, error) { return membership.listQuorum() },
 		Header: func(d *list.Document) signing.Header {
 			return signing.Header{Epoch: d.Epoch, Number: d.Number, Digest: d.Digest, Raw: d.Raw}
 		},
@@ -126,8 +126,8 @@ func (d *Draft) anchorIDs() []string {
 	return ids
 }
 
-// SetApprovalAbove sets list.List.ApprovalAbove in the draft.
-func (l *TrustList) SetApprovalAbove(changeCount uint32, now trust.Time) error {
+// SetApprovalThreshold sets list.List.ApprovalAbove in the draft.
+func (l *TrustList) SetApprovalThreshold(changeCount uint32, now trust.Time) error {
 	draft := l.Draft.clone()
 	draft.ApprovalAbove = changeCount
 	return l.saveDraft(draft, now)
@@ -199,7 +199,7 @@ func draftFromList(doc *list.Document) Draft {
 func (l *TrustList) undatedList(draft Draft) *list.List {
 	nextList := &list.List{
 		Version:            list.FormatVersion,
-		Province:           l.enrollment.Request.Code,
+		Province:           l.membership.Request.Code,
 		Epoch:              1,
 		Number:             1,
 		Anchors:            draft.Anchors,
@@ -216,7 +216,7 @@ func (l *TrustList) undatedList(draft Draft) *list.List {
 		Counter:            draft.Counter,
 		Extensions:         draft.Extensions,
 	}
-	if entry := l.enrollment.NationalEntry(); entry != nil {
+	if entry := l.membership.NationalEntry(); entry != nil {
 		nextList.Epoch = entry.Epoch
 	}
 
@@ -225,10 +225,10 @@ func (l *TrustList) undatedList(draft Draft) *list.List {
 
 // buildList returns the unsigned list that draft yields. It follows the last published list and
 // every list that has left the directory.
-func (l *TrustList) buildList(draft Draft, now trust.Time, days int) (*list.Document, error) {
+func (l *TrustList) buildList(draft Draft, now trust.Time, lifetimeDays int) (*list.Document, error) {
 	nextList := l.undatedList(draft)
 	nextList.Issued = now
-	earlierLists := l.sentLists.Lists
+	earlierLists := l.sentRecord.Lists
 	if lastList := l.LastPublished(); lastList != nil {
 		earlierLists = append([]sentList{newSentList(lastList)}, earlierLists...)
 	}
@@ -241,7 +241,7 @@ func (l *TrustList) buildList(draft Draft, now trust.Time, days int) (*list.Docu
 		}
 	}
 
-	nextList.NextUpdate = nextList.Issued.Add(time.Duration(days) * 24 * time.Hour)
+	nextList.NextUpdate = nextList.Issued.Add(time.Duration(lifetimeDays) * 24 * time.Hour)
 	return newUnsignedDocument(nextList)
 }
 
@@ -272,25 +272,25 @@ func (l *TrustList) MatchesDraft(doc *list.Document) bool {
 
 // checkHasNationalList fails unless there is a national list to check grants against.
 func (l *TrustList) checkHasNationalList() error {
-	if l.enrollment.NationalList == nil {
+	if l.membership.NationalList == nil {
 		return ErrNoNationalList
 	}
 
 	return nil
 }
 
-// buildNextList builds the next list from the draft and applies the checks that a node applies on
-// publication.
-func (l *TrustList) buildNextList(now trust.Time, days int) (*list.Document, error) {
-	if l.enrollment.NationalList == nil {
+// buildValidatedList builds the next list from the draft and applies the checks that a node applies
+// on publication.
+func (l *TrustList) buildValidatedList(now trust.Time, lifetimeDays int) (*list.Document, error) {
+	if l.membership.NationalList == nil {
 		return nil, ErrNoNationalList
 	}
 
-	if err := l.checkRestored(); err != nil {
+	if err := l.checkNoRestoreNeeded(); err != nil {
 		return nil, err
 	}
 
-	doc, err := l.buildList(l.Draft, now, days)
+	doc, err := l.buildList(l.Draft, now, lifetimeDays)
 	if err != nil {
 		return nil, err
 	}

@@ -130,7 +130,7 @@ func (p *Province) renderConfig(m machine, draft *settingsDraft) ([]byte, error)
 
 	sections := []string{m.name}
 	if m.mirror != nil {
-		cfg.Mirror = &config.Mirror{Home: p.URLs()}
+		cfg.Mirror = &config.Mirror{Home: p.NodeURLs()}
 		cfg.API.Region = m.mirror.Region
 		cfg.Keys.Server = ""
 	} else {
@@ -182,7 +182,7 @@ func (s *State) configureNode(cfg *config.Config, m machine) {
 	}
 
 	// By default a node advertises the host of its cluster address, which clients may not reach.
-	clientURL := strings.ToLower(s.URL(s.Nodes[m.nodeIndex]))
+	clientURL := strings.ToLower(s.NodeURL(s.Nodes[m.nodeIndex]))
 	if m.memberHost() != m.Host && api.PlainURLPattern.MatchString(clientURL) {
 		cfg.API.URL = clientURL
 	}

@@ -42,11 +42,12 @@ type Node struct {
 	Addresses
 }
 
-// BasePort is the port of the cluster's traffic on a machine with one node.
-const BasePort = 7100
+// DefaultBasePort is the port of the cluster's traffic on a machine with one node.
+const DefaultBasePort = 7100
 
-// minPort is the lowest port that the service can bind, because it runs without privileges.
-const minPort = 1024
+// minUnprivilegedPort is the lowest port that the service can bind, because it runs without
+// privileges.
+const minUnprivilegedPort = 1024
 
 // LayOutNodes returns the addresses of nodeCount nodes. hosts has either a single entry for all
 // nodes or one entry per node, in which case nodeCount may be 0. A node uses the ports basePort
@@ -59,11 +60,11 @@ func LayOutNodes(hosts []string, basePort, nodeCount int) ([]Addresses, error) {
 			len(hosts), nodeCount)
 	}
 
-	if basePort < minPort || basePort+1000+nodeCount > 65535 {
+	if basePort < minUnprivilegedPort || basePort+1000+nodeCount > 65535 {
 		return nil, fmt.Errorf(
 			"laying out nodes: base port is %d, must be between %d and %d",
 			basePort,
-			minPort,
+			minUnprivilegedPort,
 			65535-1000-nodeCount,
 		)
 	}
@@ -165,8 +166,8 @@ func (a Addresses) localIP() string {
 	return a.Listen
 }
 
-// URL returns the address of a node's HTTP interface.
-func (s *State) URL(n Node) string {
+// NodeURL returns the address of a node's HTTP interface.
+func (s *State) NodeURL(n Node) string {
 	if s.PlainHTTP && !s.usesTLCP(APIConnection) {
 		return "http://" + n.hostPort(n.API)
 	}
@@ -174,10 +175,10 @@ func (s *State) URL(n Node) string {
 	return "https://" + n.hostPort(n.API)
 }
 
-// URLs returns the addresses of the current nodes' HTTP interfaces.
-func (s *State) URLs() (urls []string) {
+// NodeURLs returns the addresses of the current nodes' HTTP interfaces.
+func (s *State) NodeURLs() (urls []string) {
 	for _, n := range s.currentNodes() {
-		urls = append(urls, s.URL(n))
+		urls = append(urls, s.NodeURL(n))
 	}
 
 	return urls
@@ -219,7 +220,7 @@ func bindHost(host string) string {
 	return "0.0.0.0"
 }
 
-func nodeName(i int) string { return fmt.Sprintf("node-%d", i+1) }
+func nodeName(nodeIndex int) string { return fmt.Sprintf("node-%d", nodeIndex+1) }
 
 // machineFile returns the path in the key directory of a file that belongs to one node or mirror.
 func machineFile(machineName, file string) string { return "nodes/" + machineName + "/" + file }

@@ -40,7 +40,7 @@ func TestOnePin(t *testing.T) {
 }
 
 // A list that the coordinator dropped loses its pin: by itself before there are bundles, and then
-// only by Repin.
+// only by RepinNationalList.
 func TestRepin(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	instead := func(types string) []byte {
@@ -63,17 +63,17 @@ func TestRepin(t *testing.T) {
 		t.Errorf("ImportNational(a list in place of the pinned one) = %v, want %s", err, trust.NotPinned)
 	}
 
-	d := trusttest.Must(w.province.Repin(list))
+	d := trusttest.Must(w.province.RepinNationalList(list))
 	trusttest.Must(0, w.coordinator.MarkPublished())
 	w.admit("c*")
-	trusttest.Must(w.province.Repin(w.signed())) // a later list changes no pin
+	trusttest.Must(w.province.RepinNationalList(w.signed())) // a later list changes no pin
 	if got := w.installed("node-2").NationalPinDigest(); got != d.Digest {
 		t.Errorf("pin = %s, want %s", got.Short(), d.Digest.Short())
 	}
 }
 
 func (w *world) addNode(host string) province.Node {
-	return trusttest.Must(w.province.AddNode(trusttest.Must(w.province.NextAddresses(host, 0)), protector))
+	return trusttest.Must(w.province.AddNode(trusttest.Must(w.province.NextNodeAddresses(host, 0)), protector))
 }
 
 // Repeating the command that adds a node finds that node. Only on loopback does it add another,
@@ -230,8 +230,8 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 	}
 
 	own := trusttest.Must(profile.Read(filepath.Join(p.Dir(), profile.FileName)))
-	if !slices.Equal(own.Nodes, p.URLs()) || own.Nodes[0] != "https://10.9.0.1:8101" {
-		t.Errorf("the operator's profile names %q, want %q", own.Nodes, p.URLs())
+	if !slices.Equal(own.Nodes, p.NodeURLs()) || own.Nodes[0] != "https://10.9.0.1:8101" {
+		t.Errorf("the operator's profile names %q, want %q", own.Nodes, p.NodeURLs())
 	}
 
 	err = trusttest.Must(keydir.ParseFile(cfg.API.TLS.CertificateFile, clustertls.ParseCertificates))[0].VerifyHostname(
@@ -260,7 +260,7 @@ func TestAllowListFollowsNodes(t *testing.T) {
 		7100,
 		0,
 	))
-	w := newWorld(t, province.Options{Nodes: nodes, AllowedRanges: []string{"10.9.0.0/16"}})
+	w := newWorld(t, province.Options{NodeAddresses: nodes, AllowedRanges: []string{"10.9.0.0/16"}})
 	w.join()
 	p := w.province
 	if n := w.addNode("10.44.0.5"); n.MemberAddress() != "10.44.0.5:7100" {
@@ -303,14 +303,14 @@ func TestListenAndAdvertisedAddresses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(
 				t,
-				province.Options{Nodes: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 0))},
+				province.Options{NodeAddresses: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 0))},
 			)
 			w.join()
 			if _, _, err := w.province.MoveNode("310000-1", test.addresses, protector); err != nil {
 				t.Fatal(err)
 			}
 
-			packed := trusttest.Must(w.province.Pack(protector, time.Now(), nil))
+			packed := trusttest.Must(w.province.WriteBundles(protector, time.Now(), nil))
 			cfg := trusttest.Must(config.Parse(trusttest.Must(bundle.Open(packed[0].File)).Files[config.NodeFile]))
 			got := strings.Join([]string{cfg.LocalMember().Address, cfg.Cluster.Listen, cfg.API.Listen, cfg.API.URL}, ",")
 			if got != test.want {

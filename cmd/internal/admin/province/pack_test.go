@@ -49,14 +49,14 @@ func TestContentOfABundle(t *testing.T) {
 			"stores:\r\n- {dialect: adapter, address: 'https://store.example'}\r\n",
 	)
 	trusttest.Must(w.province.ImportNationalList(w.signed()))
-	_, err := w.province.Pack(protector, time.Now(), nil)
+	_, err := w.province.WriteBundles(protector, time.Now(), nil)
 	if err == nil || !strings.Contains(err.Error(), "store-1.token") {
 		t.Errorf("Pack() without the store's token = %v, want its file named", err)
 	}
 
 	const token = "the-token-of-the-store"
 	w.write("store-1.token", token)
-	if _, err := w.province.Pack(keyfile.WithPassphrase("wrong"), time.Now(), nil); err == nil {
+	if _, err := w.province.WriteBundles(keyfile.WithPassphrase("wrong"), time.Now(), nil); err == nil {
 		t.Error("Pack() accepts a wrong passphrase")
 	}
 
@@ -76,7 +76,7 @@ func TestContentOfABundle(t *testing.T) {
 			cfg.Log.Level, second.Log.Level)
 	}
 
-	if got := w.province.UnusedSettings(); !slices.Equal(got, []string{"typo"}) {
+	if got := w.province.UnusedSettingsSections(); !slices.Equal(got, []string{"typo"}) {
 		t.Errorf("UnusedSettings() = %q, want typo", got)
 	}
 
@@ -107,7 +107,7 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	}
 
 	secret := p.Keys[slices.IndexFunc(p.Keys, func(k province.Key) bool { return k.Kind == province.SecretKey })]
-	_, err := p.DroppableKind(secret.ID.Short())
+	_, err := p.DroppableKeyKind(secret.ID.Short())
 	if err == nil || !strings.Contains(err.Error(), "secret-1.pem out of the key directory") {
 		t.Errorf("DroppableKind(the old secret) = %v, want the advice to move its file", err)
 	}
@@ -129,7 +129,7 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 		t.Errorf("the bundle is signed by %v, want the new config key and the old one", after.Keys)
 	}
 
-	written := trusttest.Must(p.Pack(protector, time.Now(), func(name string) bool { return name == "node-1" }))
+	written := trusttest.Must(p.WriteBundles(protector, time.Now(), func(name string) bool { return name == "node-1" }))
 	if len(written) != 1 || written[0].Changed || written[0].HasNewPassphrase {
 		t.Fatalf("Pack(node-1) = %+v, want that bundle alone, unchanged", written)
 	}
@@ -161,7 +161,7 @@ func TestBundleOfAMirror(t *testing.T) {
 		"pudong",
 		"audit-1.pem https-key.pem https.pem manifest.json mirror.token national.json node.yaml settings.json storage-1.pem upstream-ca.pem",
 	)
-	if !slices.Equal(cfg.Mirror.Home, p.URLs()) ||
+	if !slices.Equal(cfg.Mirror.Home, p.NodeURLs()) ||
 		!strings.HasPrefix(cfg.Mirror.Home[0], "https://") ||
 		cfg.API.Region != "310000" {
 		t.Errorf("the mirror has the home %q and the region %q, want the nodes by HTTPS and the province",
@@ -225,7 +225,7 @@ func TestBundleOfAMirror(t *testing.T) {
 
 func TestKubernetes(t *testing.T) {
 	hosts := []string{"10.31.0.1", "10.31.0.2", "10.31.0.3"}
-	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.LayOutNodes(hosts, province.BasePort, 0))})
+	w := newWorld(t, province.Options{NodeAddresses: trusttest.Must(province.LayOutNodes(hosts, province.DefaultBasePort, 0))})
 	w.join()
 	manifest := string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/hutong.yaml")))
 	p := w.province
@@ -275,7 +275,7 @@ func TestKubernetes(t *testing.T) {
 
 func TestCreateAmongOtherFiles(t *testing.T) {
 	dir := t.TempDir()
-	o := province.Options{Code: shanghai, Nodes: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 0))}
+	o := province.Options{Code: shanghai, NodeAddresses: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 0))}
 	for _, name := range []string{config.NationalFile, province.RequestFile} {
 		trusttest.Must(0, os.WriteFile(filepath.Join(dir, name), []byte("unrelated"), 0o600))
 	}
@@ -322,7 +322,7 @@ func TestCertificateNamesKubernetesService(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	packed := trusttest.Must(p.Pack(protector, time.Now(), nil))
+	packed := trusttest.Must(p.WriteBundles(protector, time.Now(), nil))
 	files := trusttest.Must(bundle.Open(packed[0].File)).Files
 	certificate := trusttest.Must(clustertls.ParseCertificates(files[config.HTTPSCertificateFile]))[0]
 	for host, want := range map[string]bool{"hutong": true, "hutong.gov.svc": true, "hutong-1": false} {

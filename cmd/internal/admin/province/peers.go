@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A PeerRotation is the state of a node's peer key rotation.
-type PeerRotation struct {
+// A NodeUpdate is the result of a change to a node, such as a step in the rotation of its peer key.
+type NodeUpdate struct {
 	Node    Node
 	KeyFile string // the file of the new key
 	// RequestDigest is the digest of the new request for the coordinator. It is zero if the
@@ -23,7 +23,7 @@ type PeerRotation struct {
 
 // StartPeerRotation generates a new peer key for a node. New lists then name both keys at the same
 // address. Once the other provinces have such a list, call FinishPeerRotation.
-func (p *Province) StartPeerRotation(nodeID string, protector keyfile.Protector) (*PeerRotation, error) {
+func (p *Province) StartPeerRotation(nodeID string, protector keyfile.Protector) (*NodeUpdate, error) {
 	i, err := p.nodeIndex(nodeID)
 	if err != nil {
 		return nil, err
@@ -53,13 +53,13 @@ func (p *Province) StartPeerRotation(nodeID string, protector keyfile.Protector)
 		return nil, err
 	}
 
-	return p.saveNode(i, node, keyFile, protector)
+	return p.saveNodeAndRequest(i, node, keyFile, protector)
 }
 
 // FinishPeerRotation replaces a node's old peer key with the new one, in its bundle and in the next
 // lists. Install that bundle before publishing those lists. FinishPeerRotation fails unless the
 // last published list names the new key, because other provinces would lose contact with the node.
-func (p *Province) FinishPeerRotation(nodeID string, protector keyfile.Protector) (*PeerRotation, error) {
+func (p *Province) FinishPeerRotation(nodeID string, protector keyfile.Protector) (*NodeUpdate, error) {
 	i, err := p.nodeIndex(nodeID)
 	if err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func (p *Province) FinishPeerRotation(nodeID string, protector keyfile.Protector
 	if p.TrustList.LastPublished() == nil ||
 		!slices.ContainsFunc(
 			p.TrustList.LastPublished().Peers,
-			func(l national.Peer) bool { return l.ID == node.NextPeer },
+			func(peer national.Peer) bool { return peer.ID == node.NextPeer },
 		) {
 		return nil, fmt.Errorf(
 			"finishing the rotation of %s: no published trust list names its new peer; run `hutong province publish` first",
@@ -84,7 +84,7 @@ func (p *Province) FinishPeerRotation(nodeID string, protector keyfile.Protector
 	node.Peer = node.NextPeer
 	node.NextPeer = ""
 	node.PeerKeys++
-	return p.saveNode(i, node, peerKeyFile(i, node.PeerKeys), protector)
+	return p.saveNodeAndRequest(i, node, peerKeyFile(i, node.PeerKeys), protector)
 }
 
 // createPeerKey creates the peer key that node, which has index i, uses after the given number of
@@ -109,13 +109,13 @@ func (p *Province) createPeerKey(
 	return peer.String(), err
 }
 
-// saveNode signs a request that has node at index i, and then stores the node. If a key cannot be
-// decrypted, nothing changes.
-func (p *Province) saveNode(i int, node Node, keyFile string, protector keyfile.Protector) (*PeerRotation, error) {
-	rotation := &PeerRotation{Node: node, KeyFile: p.path(keyFile)}
-	return rotation, p.updateState(func(s *State) (err error) {
+// saveNodeAndRequest signs a request that has node at index i, and then stores the node. If a key
+// cannot be decrypted, nothing changes.
+func (p *Province) saveNodeAndRequest(i int, node Node, keyFile string, protector keyfile.Protector) (*NodeUpdate, error) {
+	update := &NodeUpdate{Node: node, KeyFile: p.path(keyFile)}
+	return update, p.updateState(func(s *State) (err error) {
 		s.Nodes[i] = node
-		rotation.RequestDigest, err = p.signUpdatedRequest(s, protector)
+		update.RequestDigest, err = p.signUpdatedRequest(s, protector)
 		return err
 	})
 }

@@ -10,19 +10,20 @@ import (
 )
 
 // ImportNationalList stores a national list from the coordinator. The first one becomes the list
-// that the cluster starts from. Call it again for each newer list, and Pack afterwards.
+// that the cluster starts from. Call it again for each newer list, and WriteBundles afterwards.
 //
 // It rejects a list that does not meet its own threshold, does not include this province, or has
 // none of the province's keys. Once bundles exist, it rejects a list that replaces the pinned one
-// with NotPinned; see Repin.
+// with NotPinned; see RepinNationalList.
 func (p *Province) ImportNationalList(nationalList []byte) (*national.Document, error) {
 	return p.importNationalList(nationalList, p.Serial == 0)
 }
 
-// Repin is like ImportNationalList, for a list that the coordinator signed to replace the pinned
-// list, having dropped the pinned list before any node had it. A node that has started from the
-// dropped list must be reinstalled without its data. Any other list leaves the pin unchanged.
-func (p *Province) Repin(nationalList []byte) (*national.Document, error) {
+// RepinNationalList is like ImportNationalList, for a list that the coordinator signed to replace
+// the pinned list, having dropped the pinned list before any node had it. A node that has started
+// from the dropped list must be reinstalled without its data. Any other list leaves the pin
+// unchanged.
+func (p *Province) RepinNationalList(nationalList []byte) (*national.Document, error) {
 	return p.importNationalList(nationalList, true)
 }
 
@@ -43,7 +44,7 @@ func (p *Province) importNationalList(raw []byte, allowRepin bool) (*national.Do
 		)
 	}
 
-	if err := keydir.WriteFile(p.receivedFile(doc.Sequence), doc.Raw); err != nil {
+	if err := keydir.WriteFile(p.receivedListFile(doc.Sequence), doc.Raw); err != nil {
 		return nil, err
 	}
 
@@ -82,7 +83,7 @@ func (p *Province) readPinnedList() (*national.Document, error) {
 	return d, nil
 }
 
-func (p *Province) receivedFile(sequence uint64) string {
+func (p *Province) receivedListFile(sequence uint64) string {
 	return p.path("received/" + config.LaterNationalFile(sequence))
 }
 
@@ -100,7 +101,7 @@ func (p *Province) nationalListsAfter(pinnedList *national.Document) map[string]
 
 	files := map[string][]byte{}
 	for prev := pinnedList; prev.Sequence < p.NationalList.Sequence && len(files) < maxLists; {
-		next, err := keydir.ParseFile(p.receivedFile(prev.Sequence+1), national.ReadTrusted)
+		next, err := keydir.ParseFile(p.receivedListFile(prev.Sequence+1), national.ReadTrusted)
 		if err != nil || next.Previous != prev.Digest || len(next.Raw) > remainingBytes {
 			break
 		}

@@ -18,7 +18,7 @@ const maxExpiryWarnings = 4
 
 // previewList calls PreviewList with the last published list.
 func (l *TrustList) previewList(doc *list.Document, now trust.Time) *signing.Preview {
-	return PreviewList(l.LastPublished(), doc, l.enrollment.NationalList, now)
+	return PreviewList(l.LastPublished(), doc, l.membership.NationalList, now)
 }
 
 // PreviewList shows a signer how doc differs from prev, which may be nil. nationalList must include
@@ -37,11 +37,11 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 		NextUpdate: doc.NextUpdate,
 	}
 	changes := review.Compare(oldList, &doc.List)
-	types := nationalList.TypeCatalogue()
-	preview.Changes = review.LabelTypes(types, changes.Lines())
+	catalogue := nationalList.TypeCatalogue()
+	preview.Changes = review.LabelTypes(catalogue, changes.Lines())
 	preview.Summary = changes.Summarize()
 	for i := range preview.Summary {
-		preview.Summary[i].Lines = review.LabelTypes(types, preview.Summary[i].Lines)
+		preview.Summary[i].Lines = review.LabelTypes(catalogue, preview.Summary[i].Lines)
 	}
 
 	warn := func(format string, args ...any) {
@@ -54,10 +54,10 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 	}
 
 	for _, c := range doc.Counter {
-		if t, _ := types.Find(c.Type); t.Sensitive && !slices.Contains(doc.OpenedTypes, c.Type) {
+		if t, _ := catalogue.Find(c.Type); t.Sensitive && !slices.Contains(doc.OpenedTypes, c.Type) {
 			warn(
 				"%s is sensitive, so counters do not see its fields immediately; change this with `hutong province set open`",
-				types.Label(c.Type),
+				catalogue.Label(c.Type),
 			)
 		}
 	}
@@ -78,10 +78,10 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 		}
 	}
 
-	oldCompromisedByID := draftFromList(&list.Document{List: *oldList}).anchorsWithStolenKey()
-	compromisedByID := draft.anchorsWithStolenKey()
+	oldCompromisedIDsByAnchor := draftFromList(&list.Document{List: *oldList}).anchorsWithStolenKey()
+	compromisedIDsByAnchor := draft.anchorsWithStolenKey()
 	for _, a := range doc.Anchors {
-		if compromisedID := compromisedByID[a.ID]; compromisedID != "" && oldCompromisedByID[a.ID] == "" {
+		if compromisedID := compromisedIDsByAnchor[a.ID]; compromisedID != "" && oldCompromisedIDsByAnchor[a.ID] == "" {
 			warn("anchor %s has the stolen key of anchor %s, so the theft applies to it too", a.ID, compromisedID)
 		}
 	}

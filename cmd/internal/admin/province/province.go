@@ -5,13 +5,13 @@
 //	settings.yaml        the operator's settings; with access.yaml, the draft of the signed province settings
 //	access.yaml          digests of the access tokens
 //	hutong.profile       the operator's profile
-//	keys/KIND-N.pem      the keys of each Kind; list keys can be kept offline
+//	keys/KIND-N.pem      the keys of each KeyKind; list keys can be kept offline
 //	keys/config.pem      signs the province settings, the bundles and, if chosen, node.yaml
 //	keys/ca.pem          signs the nodes' TLCP pairs for the federation and, under a root for trials, the certificates of the authorities
 //	NAME-ca.pem          the CAs for cluster, https and tlcp; their keys are keys/NAME-ca.pem and can be kept offline
 //	nodes/NAME/          the keys and certificates of one node or mirror, under their names in its bundle
 //	NAME.tar             its bundle
-//	request.jsonBody         the request to the coordinator, signed by all its keys
+//	request.json         the request to the coordinator, signed by all its keys
 //	received/            the national lists that were imported
 //	draft.json           the content of the next trust list
 //	pending.json         the list that is being signed
@@ -22,7 +22,8 @@
 //	tlcp-issued/         a copy of each TLCP pair that the province has issued
 //
 // The directory may hold other files too. No node runs from it. Bundles and certificates are
-// derived from province.json, so after an interrupted command Pack can always make them again.
+// derived from province.json, so after an interrupted command WriteBundles can always make them
+// again.
 //
 // Keys are never overwritten, and a new trust list keeps the history of the last published one,
 // because old credentials are judged by that history. The draft may change while a list is being
@@ -46,7 +47,7 @@ const (
 	NationalListFile = "received/national.json"
 	pinnedListFile   = "received/pinned.json"
 	SettingsFile     = "settings.yaml"
-	TokensFile       = "access.yaml"
+	AccessFile       = "access.yaml"
 	caCertFile       = "ca.pem"
 	stateFile        = "province.json"
 	draftFile        = "draft.json"
@@ -69,7 +70,7 @@ type State struct {
 	AuditReaders []string `json:"auditReaders"` // the value of audit.readers
 
 	// TLCPConnections lists the connections that use TLCP.
-	TLCPConnections []Connection `json:"tlcpConnections,omitzero"`
+	TLCPConnections []ConnectionKind `json:"tlcpConnections,omitzero"`
 	// Hosts lists additional names for the nodes' HTTP certificates, such as a load balancer's.
 	Hosts []string `json:"hosts,omitzero"`
 	// PlainHTTP makes the nodes serve unencrypted HTTP, unless they use TLCP for it.
@@ -88,7 +89,7 @@ type State struct {
 // Neither it nor its parts are safe for concurrent use.
 type Province struct {
 	State
-	*Enrollment
+	*Membership
 	TrustList *TrustList
 }
 
@@ -97,15 +98,15 @@ func listKeyFile(i int) string { return fmt.Sprintf("keys/list-%d.pem", i+1) }
 // ListKeyFile returns the path of the i-th list key, counted from 0.
 func (p *Province) ListKeyFile(i int) string { return filepath.Join(p.dir, listKeyFile(i)) }
 
-// TokensFile returns the path of the file of access tokens.
-func (p *Province) TokensFile() string { return filepath.Join(p.dir, TokensFile) }
+// AccessFilePath returns the path of the file of access tokens.
+func (p *Province) AccessFilePath() string { return filepath.Join(p.dir, AccessFile) }
 
 // IsKeyDir reports whether dir is the key directory of a province.
 func IsKeyDir(dir string) bool { return keydir.Exists(filepath.Join(dir, stateFile)) }
 
 // Load reads the key directory dir. It does not decrypt any key.
 func Load(dir string) (*Province, error) {
-	p := &Province{Enrollment: &Enrollment{dir: dir}}
+	p := &Province{Membership: &Membership{dir: dir}}
 	decode := func(text []byte) (any, error) {
 		return nil, strictjson.UnmarshalVersioned("key directory", text, 1, &p.State)
 	}
@@ -116,7 +117,7 @@ func Load(dir string) (*Province, error) {
 
 	err := p.loadRequest(p.Code)
 	if err == nil {
-		p.TrustList, err = loadTrustList(dir, p.Enrollment, p.State.peers)
+		p.TrustList, err = loadTrustList(dir, p.Membership, p.State.peers)
 	}
 
 	if err != nil {
@@ -152,7 +153,7 @@ func (p *Province) updateState(edit func(s *State) error) error {
 		return err
 	}
 
-	if err := p.updateProfile(&newState); err != nil {
+	if err := p.updateOperatorProfile(&newState); err != nil {
 		return err
 	}
 

@@ -29,7 +29,7 @@ func TestNodesCanBeLoaded(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	w := newWorld(t, province.Options{Nodes: nodes})
+	w := newWorld(t, province.Options{NodeAddresses: nodes})
 	written := w.join()
 	if len(written) != 3 {
 		t.Fatalf("Nodes() wrote %q, want three files", written)
@@ -279,9 +279,9 @@ func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	listed, err := w.province.TrustList.Anchors(now + 1)
+	listed, err := w.province.TrustList.AnchorSummaries(now + 1)
 	if err != nil ||
-		!slices.ContainsFunc(listed, func(a province.ListedAnchor) bool {
+		!slices.ContainsFunc(listed, func(a province.AnchorSummary) bool {
 			return a.ID == "shared" && a.StolenKeyOf == "police"
 		}) {
 		t.Errorf("Anchors() = %+v, %v, want shared marked with the stolen key of police", listed, err)
@@ -400,7 +400,7 @@ func TestListLifecycle(t *testing.T) {
 
 	raw, _ := w.issuer("police")
 	_, err = p.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
-	if err != nil || p.TrustList.MatchesDraft(p.TrustList.NewestSigned()) {
+	if err != nil || p.TrustList.MatchesDraft(p.TrustList.NewestSignedList()) {
 		t.Errorf("AddAnchor while a list is being signed = %v, want a draft that differs from that list", err)
 	}
 
@@ -412,7 +412,7 @@ func TestListLifecycle(t *testing.T) {
 		t.Errorf("Discard(never published) = %v", err)
 	}
 
-	if d := p.TrustList.NewestSigned(); d != nil {
+	if d := p.TrustList.NewestSignedList(); d != nil {
 		t.Errorf("Newest() after Discard = list %d, want none", d.Number)
 	}
 }
@@ -461,10 +461,10 @@ func TestCreateRefuses(t *testing.T) {
 	}
 
 	for name, o := range map[string]province.Options{
-		"an unknown province":      {Code: "990000", Nodes: nodes},
+		"an unknown province":      {Code: "990000", NodeAddresses: nodes},
 		"no node":                  {Code: shanghai},
-		"a threshold out of reach": {Code: shanghai, Nodes: nodes, ListKeyCount: 1, ListThreshold: 2},
-		"a wrong authority":        {Code: shanghai, Nodes: nodes, Authority: "x"},
+		"a threshold out of reach": {Code: shanghai, NodeAddresses: nodes, ListKeyCount: 1, ListThreshold: 2},
+		"a wrong authority":        {Code: shanghai, NodeAddresses: nodes, Authority: "x"},
 	} {
 		dir := filepath.Join(t.TempDir(), "p")
 		if _, err := province.Create(dir, protector, o); err == nil {
@@ -511,7 +511,7 @@ func TestNodesHaveCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	w := newWorld(t, province.Options{Nodes: layout})
+	w := newWorld(t, province.Options{NodeAddresses: layout})
 	ids := map[string]bool{}
 	w.join()
 	for i, name := range []string{"node-1", "node-2"} {

@@ -34,8 +34,8 @@ type Publication struct {
 
 	// ContinuesEpoch is set if the key directory had published a list of this epoch before.
 	ContinuesEpoch bool
-	// SentDigests holds the result of TrustList.SentDigests.
-	SentDigests []trust.Digest
+	// SentListDigests holds the result of TrustList.SentListDigests.
+	SentListDigests []trust.Digest
 }
 
 // A publicationFile is a Publication as strict JSON, with each document as the base64 of its whole
@@ -66,7 +66,7 @@ func (p *Publication) Write(path string) error {
 		cmp.Or(p.Settings, new(settings.SignedDocument)).Raw,
 		p.IsPartial,
 		p.ContinuesEpoch,
-		p.SentDigests,
+		p.SentListDigests,
 	})
 	if err != nil {
 		return err
@@ -105,10 +105,10 @@ func ReadPublication(path string) (*Publication, error) {
 
 func (file *publicationFile) parse() (publication *Publication, ok bool) {
 	publication = &Publication{
-		Province:       file.Province,
-		IsPartial:      file.Partial,
-		ContinuesEpoch: file.Continues,
-		SentDigests:    file.Begun,
+		Province:        file.Province,
+		IsPartial:       file.Partial,
+		ContinuesEpoch:  file.Continues,
+		SentListDigests: file.Begun,
 	}
 	var err error
 	if publication.NationalList, err = national.Read(file.NationalList); err != nil {

@@ -23,10 +23,10 @@ var ErrMissingLastList = trust.Refuse(
 	"this key directory is missing the province's last trust list, without which its revocations do not count; run `hutong province discard --restore --node URL` with a node of another province",
 )
 
-// IsRebuilt reports whether the province has had an earlier epoch, while this directory has no
-// published list.
-func (l *TrustList) IsRebuilt() bool {
-	entry := l.enrollment.NationalEntry()
+// IsKeyDirRebuilt reports whether the province has had an earlier epoch, while this directory has
+// no published list.
+func (l *TrustList) IsKeyDirRebuilt() bool {
+	entry := l.membership.NationalEntry()
 	return entry != nil && entry.Epoch > 1 && l.LastPublished() == nil
 }
 
@@ -44,7 +44,7 @@ func (l *TrustList) ContinueFrom(doc *list.Document, pastEntry *national.Provinc
 // resetTo makes doc the draft and the last published list.
 func (l *TrustList) resetTo(doc *list.Document, now trust.Time) error {
 	draft := draftFromList(doc).clone()
-	if l.IsRebuilt() {
+	if l.IsKeyDirRebuilt() {
 		draft.addLocalKeys(l.Draft)
 	}
 
@@ -71,7 +71,8 @@ func (d *Draft) addLocalKeys(localDraft Draft) {
 }
 
 // ImportSubjectKeys stores the given keys, oldest first, skipping those that the directory already
-// has. It leaves the draft unchanged, and fails if the passphrase is wrong. Call Pack afterwards.
+// has. It leaves the draft unchanged, and fails if the passphrase is wrong. Call WriteBundles
+// afterwards.
 func (p *Province) ImportSubjectKeys(keys []*statuslog.SubjectKey, protector keyfile.Protector) error {
 	if err := p.checkProtector(protector); err != nil {
 		return err
@@ -86,7 +87,7 @@ func (s *State) addSubjectKeys(dir string, keys []*statuslog.SubjectKey, protect
 			continue
 		}
 
-		k := s.nextKey(dir, SubjectKey, "")
+		k := s.nextKeyEntry(dir, SubjectKey, "")
 		k.ID = trust.KeyID(key.Digest())
 		if err := keyfile.SaveSubjectKey(filepath.Join(dir, k.File), key, protector); err != nil {
 			return err

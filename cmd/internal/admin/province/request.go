@@ -94,7 +94,7 @@ func (r *Request) validate() error {
 func (s *State) fillEndpoints(request *Request, dir string) error {
 	ca, err := s.serverCA(dir)
 	request.Peers = s.peers()
-	request.API = national.NewAPI(s.URLs(), ca)
+	request.API = national.NewAPI(s.NodeURLs(), ca)
 	return err
 }
 
@@ -103,7 +103,7 @@ func (s *State) fillEndpoints(request *Request, dir string) error {
 func (p *Province) signUpdatedRequest(state *State, protector keyfile.Protector) (digest trust.Digest, err error) {
 	request := p.Request
 	if err = state.fillEndpoints(&request, p.dir); err == nil {
-		err = p.signRequest(request, protector)
+		err = p.signAndSaveRequest(request, protector)
 	}
 
 	if errors.Is(err, errKeyOffline) {

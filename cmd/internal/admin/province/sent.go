@@ -9,12 +9,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-const sentFile = "sent.json"
+const sentListsFile = "sent.json"
 
-// sentLists are the lists that have left the directory, oldest first, and that no node has
+// A sentListRecord holds the lists that have left the directory, oldest first, and that no node has
 // confirmed. Even a list that was missing signatures may have been completed elsewhere, so its
 // number is never used again: two lists with one number are equivocation.
-type sentLists struct {
+type sentListRecord struct {
 	Lists []sentList `json:"lists"`
 }
 
@@ -28,45 +28,45 @@ type sentList struct {
 func newSentList(d *list.Document) sentList { return sentList{d.Epoch, d.Number, d.Issued, d.Digest} }
 
 func (l *TrustList) loadSentLists() error {
-	if path := filepath.Join(l.dir, sentFile); keydir.Exists(path) {
-		return keydir.ReadJSON(path, &l.sentLists)
+	if path := filepath.Join(l.dir, sentListsFile); keydir.Exists(path) {
+		return keydir.ReadJSON(path, &l.sentRecord)
 	}
 
 	return nil
 }
 
 func (l *TrustList) saveSentLists(lists []sentList) error {
-	if slices.Equal(lists, l.sentLists.Lists) {
+	if slices.Equal(lists, l.sentRecord.Lists) {
 		return nil
 	}
 
-	record := sentLists{append([]sentList{}, lists...)}
-	if err := keydir.WriteJSON(filepath.Join(l.dir, sentFile), record); err != nil {
+	record := sentListRecord{append([]sentList{}, lists...)}
+	if err := keydir.WriteJSON(filepath.Join(l.dir, sentListsFile), record); err != nil {
 		return err
 	}
 
-	l.sentLists = record
+	l.sentRecord = record
 	return nil
 }
 
 func (l *TrustList) wasSent(d *list.Document) bool {
-	return d != nil && slices.Contains(l.sentLists.Lists, newSentList(d))
+	return d != nil && slices.Contains(l.sentRecord.Lists, newSentList(d))
 }
 
 // MarkPendingSent records that the pending list is about to leave the directory.
 func (l *TrustList) MarkPendingSent() error {
 	if d, _ := l.PendingList(); d != nil && !l.wasSent(d) {
-		return l.saveSentLists(append(slices.Clone(l.sentLists.Lists), newSentList(d)))
+		return l.saveSentLists(append(slices.Clone(l.sentRecord.Lists), newSentList(d)))
 	}
 
 	return nil
 }
 
-// SentDigests returns the digests of the lists after the last published one that have left the
+// SentListDigests returns the digests of the lists after the last published one that have left the
 // directory. Officers may have completed and published them elsewhere.
-func (l *TrustList) SentDigests() (digests []trust.Digest) {
+func (l *TrustList) SentListDigests() (digests []trust.Digest) {
 	lastList := l.LastPublished()
-	for _, s := range l.sentLists.Lists {
+	for _, s := range l.sentRecord.Lists {
 		isLater := lastList == nil || s.Epoch > lastList.Epoch ||
 			(s.Epoch == lastList.Epoch && s.Number > lastList.Number)
 		if isLater {
@@ -80,7 +80,7 @@ func (l *TrustList) SentDigests() (digests []trust.Digest) {
 // IsBehind reports whether doc, a list from a node, shows that another copy of the directory has
 // published more recently than this copy.
 func (l *TrustList) IsBehind(doc *list.Document) bool {
-	if doc == nil || doc.Epoch < l.enrollment.NationalEntry().Epoch || l.isLocalList(doc) {
+	if doc == nil || doc.Epoch < l.membership.NationalEntry().Epoch || l.isLocalList(doc) {
 		return false
 	}
 
@@ -102,28 +102,30 @@ func (l *TrustList) isLocalList(doc *list.Document) bool {
 		(pending != nil && pending.Digest == doc.Digest)
 }
 
-// HasPublished reports whether the directory has published a list in the current epoch, to the nodes
-// or to a file.
-func (l *TrustList) HasPublished() bool {
-	return l.LastPublished() != nil && l.enrollment.NationalList != nil &&
-		l.LastPublished().Epoch == l.enrollment.NationalEntry().Epoch
+// HasPublishedInEpoch reports whether the directory has published a list in the current epoch, to
+// the nodes or to a file.
+func (l *TrustList) HasPublishedInEpoch() bool {
+	return l.LastPublished() != nil && l.membership.NationalList != nil &&
+		l.LastPublished().Epoch == l.membership.NationalEntry().Epoch
 }
 
-// WasInForce reports whether a node has confirmed the last list of the current epoch.
-func (l *TrustList) WasInForce() bool { return l.HasPublished() && !l.wasSent(l.LastPublished()) }
+// IsLastListConfirmed reports whether a node has confirmed the last list of the current epoch.
+func (l *TrustList) IsLastListConfirmed() bool {
+	return l.HasPublishedInEpoch() && !l.wasSent(l.LastPublished())
+}
 
 // isSignedLocalList reports whether this directory created doc, and doc is fully signed.
 func (l *TrustList) isSignedLocalList(doc *list.Document) bool {
-	if doc == nil || l.enrollment.NationalList == nil {
+	if doc == nil || l.membership.NationalList == nil {
 		return false
 	}
 
-	return l.isLocalList(doc) && doc.CheckSigned(l.enrollment.NationalEntry()) == nil
+	return l.isLocalList(doc) && doc.CheckSigned(l.membership.NationalEntry()) == nil
 }
 
-// RecordCompleted records doc, which may be nil, as published. It does nothing unless this
+// RecordFullySigned records doc, which may be nil, as published. It does nothing unless this
 // directory created doc and doc is fully signed.
-func (l *TrustList) RecordCompleted(doc *list.Document) error {
+func (l *TrustList) RecordFullySigned(doc *list.Document) error {
 	if !l.isSignedLocalList(doc) {
 		return nil
 	}
@@ -137,17 +139,17 @@ func (l *TrustList) RecordCompleted(doc *list.Document) error {
 	return nil
 }
 
-// RecordConfirmed is like RecordCompleted, for a list that a node is known to have.
+// RecordConfirmed is like RecordFullySigned, for a list that a node is known to have.
 func (l *TrustList) RecordConfirmed(doc *list.Document) error {
 	if !l.isSignedLocalList(doc) {
 		return nil
 	}
 
-	if err := l.RecordCompleted(doc); err != nil {
+	if err := l.RecordFullySigned(doc); err != nil {
 		return err
 	}
 
-	return l.saveSentLists(slices.DeleteFunc(slices.Clone(l.sentLists.Lists), func(s sentList) bool {
+	return l.saveSentLists(slices.DeleteFunc(slices.Clone(l.sentRecord.Lists), func(s sentList) bool {
 		return s.Epoch < doc.Epoch || (s.Epoch == doc.Epoch && s.Number <= doc.Number)
 	}))
 }
@@ -169,6 +171,6 @@ func (l *TrustList) DropSignedList(neverPublished bool) (err error) {
 	}
 
 	return l.saveSentLists(
-		slices.DeleteFunc(slices.Clone(l.sentLists.Lists), func(s sentList) bool { return s == newSentList(doc) }),
+		slices.DeleteFunc(slices.Clone(l.sentRecord.Lists), func(s sentList) bool { return s == newSentList(doc) }),
 	)
 }

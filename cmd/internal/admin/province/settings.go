@@ -39,7 +39,7 @@ func (p *Province) LastSettings() (*settings.SignedDocument, error) {
 
 // DraftSettings returns the unnumbered province settings that access.yaml and settings.yaml yield.
 func (p *Province) DraftSettings() (doc settings.Document, err error) {
-	if doc.Access, err = access.ListPrincipals(p.TokensFile()); err != nil {
+	if doc.Access, err = access.ListPrincipals(p.AccessFilePath()); err != nil {
 		return doc, err
 	}
 
@@ -114,14 +114,14 @@ func (p *Province) SignSettings(
 }
 
 // RevertSettings undoes SignSettings, so that no bundle carries a document that the nodes have
-// refused. previous is what LastSettings returned before, and may be nil. The number becomes free
-// again, so the caller must know that no node has accepted the document.
-func (p *Province) RevertSettings(previous *settings.SignedDocument) error {
-	if previous == nil {
+// refused. previousSettings is what LastSettings returned before, and may be nil. The number
+// becomes free again, so the caller must know that no node has accepted the document.
+func (p *Province) RevertSettings(previousSettings *settings.SignedDocument) error {
+	if previousSettings == nil {
 		return keydir.RemoveFile(p.path(signedSettingsFile))
 	}
 
-	return keydir.WriteFile(p.path(signedSettingsFile), previous.Raw)
+	return keydir.WriteFile(p.path(signedSettingsFile), previousSettings.Raw)
 }
 
 // EnsureSignedSettings returns the envelope of the newest province settings. It signs the draft
@@ -143,7 +143,7 @@ func (p *Province) EnsureSignedSettings(protector keyfile.Protector) ([]byte, er
 	}
 
 	if lastSettings != nil {
-		draftEntries := indexByEntry(doc.Access)
+		draftEntries := principalsByEntryID(doc.Access)
 		doc.Shared = lastSettings.Shared
 		doc.Access = slices.DeleteFunc(lastSettings.Access, func(e access.Principal) bool {
 			return draftEntries[e.EntryID()].Name == ""
@@ -168,7 +168,7 @@ func (p *Province) RestoreSettings(nodeSettings api.Settings) (*settings.SignedD
 	}
 
 	if err := access.WriteTokenFile(
-		p.TokensFile(),
+		p.AccessFilePath(),
 		settings.RemainingEntries(signedSettings.Access, nodeSettings.Removals),
 	); err != nil {
 		return nil, err
@@ -180,12 +180,12 @@ func (p *Province) RestoreSettings(nodeSettings api.Settings) (*settings.SignedD
 // ApplyAccessRemovals deletes from access.yaml the entries that were removed at the nodes, and
 // returns the removals that applied.
 func (p *Province) ApplyAccessRemovals(removals []api.Removal) ([]api.Removal, error) {
-	principals, err := access.ListPrincipals(p.TokensFile())
+	principals, err := access.ListPrincipals(p.AccessFilePath())
 	if err != nil {
 		return nil, err
 	}
 
-	draftEntries := indexByEntry(principals)
+	draftEntries := principalsByEntryID(principals)
 	appliedRemovals := slices.DeleteFunc(slices.Clone(removals), func(r api.Removal) bool {
 		return draftEntries[r.Entry].Name == ""
 	})
@@ -194,12 +194,12 @@ func (p *Province) ApplyAccessRemovals(removals []api.Removal) ([]api.Removal, e
 	}
 
 	return appliedRemovals, access.WriteTokenFile(
-		p.TokensFile(),
+		p.AccessFilePath(),
 		settings.RemainingEntries(principals, appliedRemovals),
 	)
 }
 
-func indexByEntry(principals []access.Principal) map[string]access.Principal {
+func principalsByEntryID(principals []access.Principal) map[string]access.Principal {
 	m := make(map[string]access.Principal, len(principals))
 	for _, e := range principals {
 		m[e.EntryID()] = e
@@ -212,8 +212,8 @@ func indexByEntry(principals []access.Principal) map[string]access.Principal {
 // they have the same content.
 func SettingsChanges(prev *settings.SignedDocument, doc settings.Document) (changes []phrase.Text) {
 	oldSettings := cmp.Or(prev, new(settings.SignedDocument))
-	oldEntries := indexByEntry(oldSettings.Access)
-	newEntries := indexByEntry(doc.Access)
+	oldEntries := principalsByEntryID(oldSettings.Access)
+	newEntries := principalsByEntryID(doc.Access)
 	for _, e := range oldSettings.Access {
 		if !e.Equal(newEntries[e.EntryID()]) {
 			changes = append(changes, phrase.New("- access for %s", DescribeAccess(e)))
@@ -228,7 +228,7 @@ func SettingsChanges(prev *settings.SignedDocument, doc settings.Document) (chan
 
 	if oldSettings.Shared != doc.Shared {
 		changes = append(changes, phrase.New("settings.yaml changes:"))
-		for _, line := range diffLines(oldSettings.Shared, doc.Shared) {
+		for _, line := range diffYAMLLines(oldSettings.Shared, doc.Shared) {
 			changes = append(changes, phrase.New("%s", line))
 		}
 	}
@@ -262,10 +262,10 @@ func DescribeAccess(principal access.Principal) string {
 	return strconv.Quote(principal.Name) + " (" + strings.Join(parts, ", ") + ")"
 }
 
-// diffLines returns the lines that only one of two YAML texts has, marked - and +. Each line is
+// diffYAMLLines returns the lines that only one of two YAML texts has, marked - and +. Each line is
 // prefixed with the lines that enclose it, so that identical lines in different blocks can be told
 // apart.
-func diffLines(oldYAML, newYAML string) (diff []string) {
+func diffYAMLLines(oldYAML, newYAML string) (diff []string) {
 	oldLines := flattenYAML(oldYAML)
 	newLines := flattenYAML(newYAML)
 	for _, line := range oldLines {

@@ -59,8 +59,8 @@ type settingsDraft struct {
 	overridesBySection map[string][]byte // YAML, keyed by node id, name or allNodesSection
 }
 
-// topLevelPattern matches a line that starts a section of a YAML file.
-var topLevelPattern = regexp.MustCompile(`^[^\s#]`)
+// topLevelLinePattern matches a line that starts a section of a YAML file.
+var topLevelLinePattern = regexp.MustCompile(`^[^\s#]`)
 
 // parseSettings parses the "nodes" section and the rest of the file separately. In each part the
 // other part's lines are left blank, so that errors report the file's line numbers.
@@ -74,7 +74,7 @@ func parseSettings(data []byte) (*settingsDraft, error) {
 	currentPart := &sharedYAML
 	otherPart := &nodesYAML
 	for line := range bytes.Lines(text) {
-		if topLevelPattern.Match(line) && bytes.HasPrefix(line, []byte("nodes:")) != (currentPart == &nodesYAML) {
+		if topLevelLinePattern.Match(line) && bytes.HasPrefix(line, []byte("nodes:")) != (currentPart == &nodesYAML) {
 			currentPart, otherPart = otherPart, currentPart
 		}
 
@@ -146,17 +146,17 @@ func (s *State) serverCA(dir string) (string, error) {
 	return string(text), err
 }
 
-// Profile returns a profile for the province's nodes.
-func (p *Province) Profile(name, token string) (*profile.Profile, error) {
+// NewProfile returns a profile for the province's nodes.
+func (p *Province) NewProfile(name, token string) (*profile.Profile, error) {
 	ca, err := p.ServerCA()
-	return &profile.Profile{Name: name, Province: p.Code, Nodes: p.URLs(), CA: ca, Token: token}, err
+	return &profile.Profile{Name: name, Province: p.Code, Nodes: p.NodeURLs(), CA: ca, Token: token}, err
 }
 
-// writeFirstProfile creates the operator's token. With a key server, the profile contains the token
-// only in wrapped form.
-func (p *Province) writeFirstProfile(protector keyfile.Protector) error {
+// createOperatorProfile creates the operator's token. With a key server, the profile contains the
+// token only in wrapped form.
+func (p *Province) createOperatorProfile(protector keyfile.Protector) error {
 	const name = "operator"
-	token, err := access.AddPrincipal(p.TokensFile(), access.Principal{Name: name, Role: access.RoleOperator})
+	token, err := access.AddPrincipal(p.AccessFilePath(), access.Principal{Name: name, Role: access.RoleOperator})
 	if err == nil && protector.KeyServer != nil {
 		var wrappedToken []byte
 		wrappedToken, err = protector.EncryptSecret(p.path(profile.FileName), []byte(token))
@@ -167,7 +167,7 @@ func (p *Province) writeFirstProfile(protector keyfile.Protector) error {
 		return err
 	}
 
-	operatorProfile, err := p.Profile(name, token)
+	operatorProfile, err := p.NewProfile(name, token)
 	if err != nil {
 		return err
 	}
@@ -175,11 +175,11 @@ func (p *Province) writeFirstProfile(protector keyfile.Protector) error {
 	return profile.Write(p.path(profile.FileName), operatorProfile)
 }
 
-// updateProfile gives the operator's profile the addresses and the CA of newState. If the profile's
-// addresses differ from the nodes', the operator has edited it, so it is left alone.
-func (p *Province) updateProfile(newState *State) error {
+// updateOperatorProfile gives the operator's profile the addresses and the CA of newState. If the
+// profile's addresses differ from the nodes', the operator has edited it, so it is left alone.
+func (p *Province) updateOperatorProfile(newState *State) error {
 	operatorProfile, err := profile.Read(p.path(profile.FileName))
-	if errors.Is(err, fs.ErrNotExist) || (err == nil && !slices.Equal(operatorProfile.Nodes, p.URLs())) {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && !slices.Equal(operatorProfile.Nodes, p.NodeURLs())) {
 		return nil
 	}
 
@@ -188,12 +188,12 @@ func (p *Province) updateProfile(newState *State) error {
 	}
 
 	ca, err := newState.serverCA(p.dir)
-	if err != nil || (operatorProfile.CA == ca && slices.Equal(operatorProfile.Nodes, newState.URLs())) {
+	if err != nil || (operatorProfile.CA == ca && slices.Equal(operatorProfile.Nodes, newState.NodeURLs())) {
 		return err
 	}
 
 	operatorProfile.CA = ca
-	operatorProfile.Nodes = newState.URLs()
+	operatorProfile.Nodes = newState.NodeURLs()
 	if err := profile.Write(p.path(profile.FileName), operatorProfile); err != nil {
 		return fmt.Errorf("writing %s: %w", profile.FileName, err)
 	}

@@ -33,12 +33,12 @@ func (l *TrustList) PendingList() (*list.Document, *signing.Progress) {
 	return doc, progress
 }
 
-// NewestSigned returns the newest list that nodes would accept based on its epoch and signatures,
-// or nil.
-func (l *TrustList) NewestSigned() *list.Document {
+// NewestSignedList returns the newest list that nodes would accept based on its epoch and
+// signatures, or nil.
+func (l *TrustList) NewestSignedList() *list.Document {
 	pending, _ := l.PendingList()
 	for _, d := range []*list.Document{pending, l.LastPublished()} {
-		if d != nil && l.enrollment.NationalList != nil && d.CheckSigned(l.enrollment.NationalEntry()) == nil {
+		if d != nil && l.membership.NationalList != nil && d.CheckSigned(l.membership.NationalEntry()) == nil {
 			return d
 		}
 	}
@@ -55,21 +55,21 @@ func IsDueForRenewal(doc *list.Document, now trust.Time) bool {
 // ListToSign returns the list for the next signature: the pending list if it still matches the
 // draft and is not due for renewal, or else a new one. Deliver a complete pending list first,
 // because a new list would replace it.
-func (l *TrustList) ListToSign(now trust.Time, days int) (*list.Document, error) {
+func (l *TrustList) ListToSign(now trust.Time, lifetimeDays int) (*list.Document, error) {
 	if d, _ := l.PendingList(); l.MatchesDraft(d) && !IsDueForRenewal(d, now) {
 		return d, nil
 	}
 
-	if err := signing.ValidateLifetime("trust list", days); err != nil {
+	if err := signing.ValidateLifetime("trust list", lifetimeDays); err != nil {
 		return nil, err
 	}
 
-	return l.buildNextList(now, days)
+	return l.buildValidatedList(now, lifetimeDays)
 }
 
 // DraftList returns the unsigned list that the draft yields.
 func (l *TrustList) DraftList(now trust.Time) (*list.Document, error) {
-	return l.buildNextList(now, signing.DefaultLifetimeDays)
+	return l.buildValidatedList(now, signing.DefaultLifetimeDays)
 }
 
 // KeyFiles returns the files of list keys in the directory.
@@ -88,7 +88,7 @@ func (l *TrustList) KeyFiles() (files []string) {
 // that the national list names and that protector can open, since each officer may have their own
 // passphrase. It fails if no key can be opened.
 func (l *TrustList) OpenKeys(keyFile string, protector keyfile.Protector) (keys []*sm2sig.PrivateKey, err error) {
-	quorum, err := l.enrollment.listQuorum()
+	quorum, err := l.membership.listQuorum()
 	if err != nil {
 		return nil, err
 	}

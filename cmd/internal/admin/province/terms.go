@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// AnchorTerms are changes to an anchor's grant. Empty fields change nothing.
-type AnchorTerms struct {
+// An AnchorTermsChange describes changes to an anchor's grant. Empty fields change nothing.
+type AnchorTermsChange struct {
 	AddTypes, DropTypes     []string
 	AddFormats, DropFormats []string
 	Name                    string
@@ -27,9 +27,10 @@ type AnchorTerms struct {
 	Force                   bool     // add types that the national list does not grant, or that look misspelt
 }
 
-// ChangeTerms changes an anchor's grant in the draft. It returns one line per change, with the effect
-// on existing credentials. It fails if nodes would reject the result or if a status would be lost.
-func (l *TrustList) ChangeTerms(id string, terms AnchorTerms, now trust.Time) (*list.Anchor, []phrase.Text, error) {
+// ChangeAnchorTerms changes an anchor's grant in the draft. It returns one line per change, with
+// the effect on existing credentials. It fails if nodes would reject the result or if a status
+// would be lost.
+func (l *TrustList) ChangeAnchorTerms(id string, terms AnchorTermsChange, now trust.Time) (*list.Anchor, []phrase.Text, error) {
 	if err := l.checkHasNationalList(); err != nil {
 		return nil, nil, err
 	}
@@ -42,7 +43,7 @@ func (l *TrustList) ChangeTerms(id string, terms AnchorTerms, now trust.Time) (*
 	}
 
 	oldAnchor := *anchor
-	if err := l.enrollment.checkTypes(terms.AddTypes, terms.Force); err != nil {
+	if err := l.membership.checkCredentialTypes(terms.AddTypes, terms.Force); err != nil {
 		return nil, nil, err
 	}
 
@@ -160,9 +161,9 @@ func canonicalFormatNames(names []string) ([]string, error) {
 	return canonicalNames, nil
 }
 
-// DiscardRules resets everything that `hutong province set` changes in the draft to its value in
-// the last published list. Keys stay, because the nodes may have them.
-func (l *TrustList) DiscardRules(now trust.Time) error {
+// DiscardRuleChanges resets everything that `hutong province set` changes in the draft to its value
+// in the last published list. Keys stay, because the nodes may have them.
+func (l *TrustList) DiscardRuleChanges(now trust.Time) error {
 	draft := l.Draft.clone()
 	lastList := cmp.Or(l.LastPublished(), new(list.Document))
 	draft.ApprovalAbove = lastList.ApprovalAbove
@@ -173,8 +174,9 @@ func (l *TrustList) DiscardRules(now trust.Time) error {
 	return l.saveDraft(draft, now)
 }
 
-// DiscardAnchors resets the anchor id, or all anchors if id is empty, to the last published list.
-func (l *TrustList) DiscardAnchors(id string, now trust.Time) error {
+// DiscardAnchorChanges resets the anchor id, or all anchors if id is empty, to the last published
+// list.
+func (l *TrustList) DiscardAnchorChanges(id string, now trust.Time) error {
 	draft := l.Draft.clone()
 	draft.Anchors = slices.DeleteFunc(draft.Anchors, func(a list.Anchor) bool { return id == "" || a.ID == id })
 	if id != "" && len(draft.Anchors) == len(l.Draft.Anchors) {

@@ -30,7 +30,7 @@ func TestAnchorTerms(t *testing.T) {
 	}
 
 	w.sign(1, now)
-	_, changes, err := w.province.TrustList.ChangeTerms("police", province.AnchorTerms{
+	_, changes, err := w.province.TrustList.ChangeAnchorTerms("police", province.AnchorTermsChange{
 		AddTypes:       []string{"other"},
 		DropTypes:      []string{licence},
 		StatusCoverage: list.CoverageNone,
@@ -42,12 +42,12 @@ func TestAnchorTerms(t *testing.T) {
 			changes, err)
 	}
 
-	_, _, err = w.province.TrustList.ChangeTerms("police", province.AnchorTerms{StatusSigner: list.SignerSelf}, now+1)
+	_, _, err = w.province.TrustList.ChangeAnchorTerms("police", province.AnchorTermsChange{StatusSigner: list.SignerSelf}, now+1)
 	if codeOf(err) != trust.WrongSuccession {
 		t.Errorf("AnchorTerms(signer self) = %v, want %s", err, trust.WrongSuccession)
 	}
 
-	if err := w.province.TrustList.DiscardAnchors("police", now+1); err != nil {
+	if err := w.province.TrustList.DiscardAnchorChanges("police", now+1); err != nil {
 		t.Fatal(err)
 	}
 
@@ -65,8 +65,8 @@ func TestAnchorTerms(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	_, _, err = w.province.TrustList.ChangeTerms("police", province.AnchorTerms{Name: "x"}, now+1)
-	if err != nil || w.province.TrustList.MatchesDraft(w.province.TrustList.NewestSigned()) {
+	_, _, err = w.province.TrustList.ChangeAnchorTerms("police", province.AnchorTermsChange{Name: "x"}, now+1)
+	if err != nil || w.province.TrustList.MatchesDraft(w.province.TrustList.NewestSignedList()) {
 		t.Errorf("ChangeTerms while a list is being signed = %v, want a draft that differs from that list", err)
 	}
 }
@@ -91,7 +91,7 @@ func TestBorrowedNames(t *testing.T) {
 	}{{"公安局", 0}, {"上海市公安局", 0}, {"浙江省公安厅", 1}} {
 		name := test.name
 		want := test.want
-		if _, _, err := w.province.TrustList.ChangeTerms("police", province.AnchorTerms{Name: name}, now); err != nil {
+		if _, _, err := w.province.TrustList.ChangeAnchorTerms("police", province.AnchorTermsChange{Name: name}, now); err != nil {
 			t.Fatal(err)
 		}
 

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 )
 
-// A Connection is a kind of connection that can use TLCP.
-type Connection = config.ConnectionKind
+// A ConnectionKind is a kind of connection that can use TLCP.
+type ConnectionKind = config.ConnectionKind
 
 // The kinds of connection.
 const (
@@ -21,12 +21,12 @@ const (
 	APIConnection        = config.APIConnection // includes the console
 )
 
-// Connections returns all kinds of connection.
-func Connections() []Connection {
-	return []Connection{ClusterConnection, FederationConnection, APIConnection}
+// ConnectionKinds returns all kinds of connection.
+func ConnectionKinds() []ConnectionKind {
+	return []ConnectionKind{ClusterConnection, FederationConnection, APIConnection}
 }
 
-func (s *State) usesTLCP(connection Connection) bool {
+func (s *State) usesTLCP(connection ConnectionKind) bool {
 	return slices.Contains(s.TLCPConnections, connection)
 }
 
@@ -38,8 +38,8 @@ func (p *Province) TLCP() TLCPManager { return TLCPManager{p} }
 
 // SetTLCP makes exactly the given connections use TLCP; the others use TLS, and the federation uses
 // only Noise. hosts are additional names for the HTTP interface, such as a load balancer's, and are
-// added to the earlier ones. Call Pack afterwards, which issues the pairs.
-func (p *Province) SetTLCP(connections []Connection, hosts []string, protector keyfile.Protector, now time.Time) error {
+// added to the earlier ones. Call WriteBundles afterwards, which issues the pairs.
+func (p *Province) SetTLCP(connections []ConnectionKind, hosts []string, protector keyfile.Protector, now time.Time) error {
 	if err := validateConnections(connections); err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (p *Province) SetTLCP(connections []Connection, hosts []string, protector k
 }
 
 // SetPlainHTTP chooses whether the nodes serve unencrypted HTTP instead of HTTPS, for example
-// behind a front end. Call Pack afterwards.
+// behind a front end. Call WriteBundles afterwards.
 func (p *Province) SetPlainHTTP(enabled bool) error {
 	return p.updateState(func(s *State) error {
 		s.PlainHTTP = enabled
@@ -81,7 +81,7 @@ func (p *Province) SetPlainHTTP(enabled bool) error {
 }
 
 // SetSignedConfiguration chooses whether each node.yaml is signed; see docs/operate/assessment.md.
-// Call Pack afterwards.
+// Call WriteBundles afterwards.
 func (p *Province) SetSignedConfiguration(enabled bool) error {
 	return p.updateState(func(s *State) error {
 		s.SignedConfiguration = enabled
@@ -94,9 +94,9 @@ func sortedUnion[T cmp.Ordered](a, b []T) []T {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
-func validateConnections(connections []Connection) error {
-	if slices.ContainsFunc(connections, func(c Connection) bool { return !slices.Contains(Connections(), c) }) {
-		return fmt.Errorf("invalid connections %.20q, expected one or more of %q", connections, Connections())
+func validateConnections(connections []ConnectionKind) error {
+	if slices.ContainsFunc(connections, func(c ConnectionKind) bool { return !slices.Contains(ConnectionKinds(), c) }) {
+		return fmt.Errorf("invalid connections %.20q, expected one or more of %q", connections, ConnectionKinds())
 	}
 
 	return nil

@@ -65,7 +65,7 @@ func (t TLCPManager) IssuePair(spec CertPairSpec, protector keyfile.Protector, n
 
 	subject := tlcpcert.Subject{Name: spec.Name, Hosts: spec.Hosts, ClientOnly: len(spec.Hosts) == 0}
 	if spec.Request == nil {
-		return paths, writePair(t.province.dir, ca, spec.File, subject, spec.Protector, now)
+		return paths, ensureKeysAndCertifyPair(t.province.dir, ca, spec.File, subject, spec.Protector, now)
 	}
 
 	if err := t.checkKeyOwner(spec.Name, *spec.Request); err != nil {
@@ -153,8 +153,8 @@ func (t TLCPManager) openPrivateCA(protector keyfile.Protector, now time.Time) (
 		TLCPCAFile, tlcpCAKeyFile)
 }
 
-func writePair(
-	dir string,
+func ensureKeysAndCertifyPair(
+	keyDir string,
 	ca *tlcpcert.CA,
 	file string,
 	subject tlcpcert.Subject,
@@ -167,7 +167,7 @@ func writePair(
 	}
 
 	return certifyPair(
-		dir,
+		keyDir,
 		ca,
 		file,
 		subject,
@@ -190,23 +190,23 @@ func loadOrCreatePairKeys(
 }
 
 func certifyPair(
-	dir string,
+	keyDir string,
 	ca *tlcpcert.CA,
 	file string,
 	subject tlcpcert.Subject,
-	keys tlcpcert.Request,
+	publicKeys tlcpcert.Request,
 	now time.Time,
 ) error {
-	if err := checkNotRevoked(dir, file, keys.SignKey.ID(), keys.EncryptKey.ID()); err != nil {
+	if err := checkNotRevoked(keyDir, file, publicKeys.SignKey.ID(), publicKeys.EncryptKey.ID()); err != nil {
 		return err
 	}
 
-	pairPEM, err := ca.IssuePair(subject, keys.SignKey, keys.EncryptKey, now)
+	pairPEM, err := ca.IssuePair(subject, publicKeys.SignKey, publicKeys.EncryptKey, now)
 	if err != nil {
 		return err
 	}
 
-	if err := archivePair(dir, pairPEM); err != nil {
+	if err := archivePair(keyDir, pairPEM); err != nil {
 		return err
 	}
 

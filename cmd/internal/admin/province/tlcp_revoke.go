@@ -20,17 +20,17 @@ import (
 )
 
 // archivePair keeps a copy of a pair, so that it can be revoked when its owner's files are gone.
-func archivePair(dir string, pairPEM []byte) error {
+func archivePair(keyDir string, pairPEM []byte) error {
 	certificates, err := certs.ParsePEM(pairPEM)
 	if err != nil {
 		return err
 	}
 
-	if err := os.MkdirAll(filepath.Join(dir, issuedPairsDir), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(keyDir, issuedPairsDir), 0o700); err != nil {
 		return err
 	}
 
-	return keydir.WriteFile(filepath.Join(dir, issuedPairsDir, certificates[0].Digest().String()+".pem"), pairPEM)
+	return keydir.WriteFile(filepath.Join(keyDir, issuedPairsDir, certificates[0].Digest().String()+".pem"), pairPEM)
 }
 
 // archivedPairs returns all pairs that archivePair has stored.
@@ -73,8 +73,8 @@ func (t TLCPManager) knownCertificates() (certificates []*certs.Certificate, _ e
 		certificates = append(certificates, pair.Leaves()...)
 	}
 
-	entries, err := access.ListPrincipals(filepath.Join(t.province.dir, TokensFile))
-	for _, e := range entries {
+	principals, err := access.ListPrincipals(filepath.Join(t.province.dir, AccessFile))
+	for _, e := range principals {
 		if c := e.EnrolledCertificate(); c != nil {
 			certificates = append(certificates, c)
 		}
@@ -114,8 +114,8 @@ func (t TLCPManager) IssuedPairs(name string) ([]*tlcp.Peer, error) {
 	return pairs, err
 }
 
-// A Revocation is the result of TLCP.Revoke.
-type Revocation struct {
+// A RevocationResult is the result of TLCPManager.Revoke.
+type RevocationResult struct {
 	Keys    []trust.KeyID `json:"keys"`
 	Removed []string      `json:"removed,omitzero"` // names of the deleted entries of TokensFile
 }
@@ -123,7 +123,7 @@ type Revocation struct {
 // Revoke lists the keys of pairs as revoked in TLCPCAFile. It also deletes their entries from
 // TokensFile, because a signed request needs no handshake. It refuses a key that a current node
 // uses. It needs no private key, and is safe to retry.
-func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result Revocation, err error) {
+func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result RevocationResult, err error) {
 	for _, pair := range pairs {
 		for _, c := range pair.Leaves() {
 			if c.IsCA {
@@ -143,8 +143,8 @@ func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result Revocation, err error) {
 	}
 
 	caFile := filepath.Join(t.province.dir, TLCPCAFile)
-	tokensFile := filepath.Join(t.province.dir, TokensFile)
-	text, err := keydir.ParseFile(
+	accessFile := filepath.Join(t.province.dir, AccessFile)
+	updatedCAPEM, err := keydir.ParseFile(
 		caFile,
 		func(text []byte) ([]byte, error) { return tlcpcert.AppendRevokedKeys(text, result.Keys) },
 	)
@@ -152,14 +152,14 @@ func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result Revocation, err error) {
 		return result, err
 	}
 
-	entries, err := access.ListPrincipals(tokensFile)
+	principals, err := access.ListPrincipals(accessFile)
 	if err != nil {
 		return result, err
 	}
 
-	for _, e := range entries {
+	for _, e := range principals {
 		if c := e.EnrolledCertificate(); c != nil && slices.Contains(result.Keys, c.CanonicalKeyID()) {
-			if _, err := access.RemovePrincipals(tokensFile, e.Digest); err != nil {
+			if _, err := access.RemovePrincipals(accessFile, e.Digest); err != nil {
 				return result, err
 			}
 
@@ -167,23 +167,23 @@ func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result Revocation, err error) {
 		}
 	}
 
-	return result, keydir.WriteFile(caFile, text)
+	return result, keydir.WriteFile(caFile, updatedCAPEM)
 }
 
-// Enrol calls access.Enrol on TokensFile. It refuses a key that TLCP.Revoke has listed, in any
-// certificate.
-func (p *Province) Enrol(principal access.Principal, cert *certs.Certificate) error {
+// EnrolCertificate calls access.EnrolCertificate on TokensFile. It refuses a key that
+// TLCPManager.Revoke has listed, in any certificate.
+func (p *Province) EnrolCertificate(principal access.Principal, cert *certs.Certificate) error {
 	if err := checkNotRevoked(p.dir, principal.Name, cert.CanonicalKeyID()); err != nil {
 		return err
 	}
 
-	return access.EnrolCertificate(p.TokensFile(), principal, cert)
+	return access.EnrolCertificate(p.AccessFilePath(), principal, cert)
 }
 
-// checkKeysUnused returns an error if the revocations in authorities would lock out a current node.
-func (t TLCPManager) checkKeysUnused(authorities *tlcp.CAPool) error {
+// checkKeysUnused returns an error if the revocations in trustStore would lock out a current node.
+func (t TLCPManager) checkKeysUnused(trustStore *tlcp.CAPool) error {
 	for id, pair := range t.nodePairs() {
-		if authorities.IsRevoked(pair) {
+		if trustStore.IsRevoked(pair) {
 			return fmt.Errorf("the node %s still uses these keys; first remove the node or replace its keys", id)
 		}
 	}
@@ -194,12 +194,12 @@ func (t TLCPManager) checkKeysUnused(authorities *tlcp.CAPool) error {
 // checkNotRevoked returns an error if the TLCPCAFile in dir lists one of the keys. owner names a
 // pair's file or a person.
 func checkNotRevoked(dir, owner string, keys ...trust.KeyID) error {
-	caFile, err := tlcpcert.ReadTrustStore(filepath.Join(dir, TLCPCAFile))
+	trustStore, err := tlcpcert.ReadTrustStore(filepath.Join(dir, TLCPCAFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the federation's pairs need no private CA
 		return err
 	}
 
-	if slices.ContainsFunc(keys, func(k trust.KeyID) bool { return slices.Contains(caFile.RevokedKeys, k) }) {
+	if slices.ContainsFunc(keys, func(k trust.KeyID) bool { return slices.Contains(trustStore.RevokedKeys, k) }) {
 		return fmt.Errorf(
 			"a key for %s is revoked; its owner must delete both key files so that new keys are generated",
 			owner,

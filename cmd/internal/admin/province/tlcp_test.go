@@ -17,17 +17,17 @@ import (
 )
 
 func TestPairsFollowTheNodes(t *testing.T) {
-	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))})
+	w := newWorld(t, province.Options{NodeAddresses: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))})
 	w.join()
 	c := w.province
-	err := c.SetTLCP([]province.Connection{province.APIConnection}, nil, keyfile.WithPassphrase("wrong"), now.Std())
+	err := c.SetTLCP([]province.ConnectionKind{province.APIConnection}, nil, keyfile.WithPassphrase("wrong"), now.Std())
 	if err == nil {
 		t.Fatal("SetTLCP() accepts a wrong passphrase")
 	}
 
-	trusttest.Must(0, c.SetTLCP(province.Connections(), []string{"front.example"}, protector, now.Std()))
+	trusttest.Must(0, c.SetTLCP(province.ConnectionKinds(), []string{"front.example"}, protector, now.Std()))
 	w.write(province.FederationConnection.CAFile(), trusttest.Must(c.ServerCA()))
-	trusttest.Must(0, c.SetTLCP(province.Connections(), nil, protector, now.Std()))
+	trusttest.Must(0, c.SetTLCP(province.ConnectionKinds(), nil, protector, now.Std()))
 
 	w.addNode("")
 	w.install()
@@ -63,7 +63,7 @@ func TestPairsFollowTheNodes(t *testing.T) {
 		t.Error("Renew() must replace all but the pair of the outside CA")
 	}
 
-	trusttest.Must(0, c.SetTLCP([]province.Connection{province.APIConnection}, nil, protector, now.Std()))
+	trusttest.Must(0, c.SetTLCP([]province.ConnectionKind{province.APIConnection}, nil, protector, now.Std()))
 	if cfg = w.installed("node-2"); cfg.Cluster.TLS == nil || cfg.Federation.TLCP != nil || cfg.API.TLCP == nil {
 		t.Errorf("the configuration is %+v, want TLCP for HTTP alone", cfg)
 	}

@@ -17,9 +17,9 @@ import (
 
 // AuthoritiesWithoutToken returns the sorted codes of the imported authorities that can report
 // statuses and have no entry for a program in access.yaml. An officer's entry does not count,
-// unless it has the name that AddProfiles would use.
+// unless it has the name that CreateAuthorityProfiles would use.
 func (p *Province) AuthoritiesWithoutToken(plan *ImportPlan) (authorities []string, err error) {
-	entries, err := access.ListPrincipals(p.TokensFile())
+	principals, err := access.ListPrincipals(p.AccessFilePath())
 	if err != nil {
 		return nil, err
 	}
@@ -27,7 +27,7 @@ func (p *Province) AuthoritiesWithoutToken(plan *ImportPlan) (authorities []stri
 	for _, r := range plan.Results {
 		anchor := &r.Anchor
 		reportsStatuses := anchor.StatusSigner == list.SignerOperator || anchor.StatusCoverage.Kind == list.CoverageLog
-		hasToken := slices.ContainsFunc(entries, func(e access.Principal) bool {
+		hasToken := slices.ContainsFunc(principals, func(e access.Principal) bool {
 			return e.Authority == anchor.Authority && (e.Machine || e.Name == anchor.Authority)
 		})
 		if reportsStatuses && anchor.Status == list.Granted && review.IsCreditCode(anchor.Authority) && !hasToken {
@@ -39,10 +39,10 @@ func (p *Province) AuthoritiesWithoutToken(plan *ImportPlan) (authorities []stri
 	return slices.Compact(authorities), nil
 }
 
-// AddProfiles creates a machine's token for each authority, in dir/CODE.profile. The files are
-// durable before access.yaml names their digests, so the caller can retry after a crash. An
-// existing file is never reused, because its token may have been removed after a leak.
-func (p *Province) AddProfiles(dir string, authorities []string) error {
+// CreateAuthorityProfiles creates a machine's token for each authority, in dir/CODE.profile. The
+// files are durable before access.yaml names their digests, so the caller can retry after a crash.
+// An existing file is never reused, because its token may have been removed after a leak.
+func (p *Province) CreateAuthorityProfiles(dir string, authorities []string) error {
 	if len(authorities) == 0 {
 		return nil
 	}
@@ -56,14 +56,14 @@ func (p *Province) AddProfiles(dir string, authorities []string) error {
 		principals[i] = access.Principal{Name: code, Authority: code, Machine: true}
 	}
 
-	return access.AddPrincipals(p.TokensFile(), principals, func(principal access.Principal, token string) error {
+	return access.AddPrincipals(p.AccessFilePath(), principals, func(principal access.Principal, token string) error {
 		return p.WriteProfile(filepath.Join(dir, principal.Authority+".profile"), principal.Name, token)
 	})
 }
 
 // WriteProfile writes a profile for the province's nodes, including token unless it is empty.
 func (p *Province) WriteProfile(path, name, token string) error {
-	newProfile, err := p.Profile(name, token)
+	newProfile, err := p.NewProfile(name, token)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (p *Province) IsProfileInUse(path string) bool {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
 
-	principals, err := access.ListPrincipals(p.TokensFile())
+	principals, err := access.ListPrincipals(p.AccessFilePath())
 	digest := sm3.Sum([]byte(oldProfile.Token)).String()
 	return err != nil ||
 		oldProfile.Province != p.Code ||

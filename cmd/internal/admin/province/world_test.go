@@ -49,8 +49,8 @@ func newWorld(t *testing.T, o province.Options, types ...string) *world {
 	}
 
 	o.Code = shanghai
-	if o.Nodes == nil {
-		if o.Nodes, err = province.LayOutNodes([]string{"127.0.0.1"}, 7100, 3); err != nil {
+	if o.NodeAddresses == nil {
+		if o.NodeAddresses, err = province.LayOutNodes([]string{"127.0.0.1"}, 7100, 3); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -104,7 +104,7 @@ func (w *world) take() []string {
 // install writes the bundles that are due, unpacks them, and returns their configuration files.
 func (w *world) install() (files []string) {
 	w.t.Helper()
-	written, err := w.province.Pack(protector, time.Now(), nil)
+	written, err := w.province.WriteBundles(protector, time.Now(), nil)
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -66,7 +66,7 @@ func (o *centreOptions) createCoordinator(
 		return nil, err
 	}
 
-	_, err = province.Create(o.dir, protector, province.Options{Code: identifier.CentralBodies, Nodes: nodes})
+	_, err = province.Create(o.dir, protector, province.Options{Code: identifier.CentralBodies, NodeAddresses: nodes})
 	if err != nil {
 		return nil, err
 	}

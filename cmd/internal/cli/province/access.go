@@ -130,7 +130,7 @@ func newAccessAddCommand() *cobra.Command {
 		}
 
 		if *certFile == "" {
-			if err := access.AddPrincipals(p.TokensFile(), []access.Principal{principal}, deliver); err != nil {
+			if err := access.AddPrincipals(p.AccessFilePath(), []access.Principal{principal}, deliver); err != nil {
 				return err
 			}
 		} else {
@@ -180,7 +180,7 @@ func enrolCertificateFile(p *province.Province, principal access.Principal, file
 		return "", access.ErrCertificateExpired
 	}
 
-	return certificate.Digest().String(), p.Enrol(principal, certificate)
+	return certificate.Digest().String(), p.EnrolCertificate(principal, certificate)
 }
 
 // withDirOrProfile adds --dir and the node flags. It runs action with the key directory, or with a
@@ -295,7 +295,7 @@ func listAccessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags)
 	var draft []access.Principal
 	var lastSettings *settings.SignedDocument
 	if p != nil {
-		if draft, err = access.ListPrincipals(p.TokensFile()); err != nil {
+		if draft, err = access.ListPrincipals(p.AccessFilePath()); err != nil {
 			return nil, err
 		}
 

@@ -77,12 +77,12 @@ func (r *accessRemoval) matches(e access.Principal) bool {
 
 // removeFromDraft removes the entries from access.yaml.
 func (r *accessRemoval) removeFromDraft(p *province.Province) error {
-	entries, err := access.ListPrincipals(p.TokensFile())
+	entries, err := access.ListPrincipals(p.AccessFilePath())
 	if err != nil || !slices.ContainsFunc(entries, r.matches) {
 		return err
 	}
 
-	removedCount, err := access.RemovePrincipals(p.TokensFile(), r.nameOrDigest)
+	removedCount, err := access.RemovePrincipals(p.AccessFilePath(), r.nameOrDigest)
 	if err != nil {
 		return err
 	}

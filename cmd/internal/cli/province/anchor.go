@@ -85,7 +85,7 @@ func emitAnchor(c *cobra.Command, p *province.Province, anchor *list.Anchor) err
 }
 
 func newAnchorChangeCommand() *cobra.Command {
-	var terms province.AnchorTerms
+	var terms province.AnchorTermsChange
 	c := cli.Command("change ID", cobra.ExactArgs(1),
 		"Withdraw, suspend or grant an anchor in the draft, or change its types, formats, name, status terms or CRLs")
 	c.Flags().StringArrayVar(
@@ -176,7 +176,7 @@ func newAnchorChangeCommand() *cobra.Command {
 			return err
 		}
 
-		anchor, changes, err := p.TrustList.ChangeTerms(args[0], terms, cli.Now())
+		anchor, changes, err := p.TrustList.ChangeAnchorTerms(args[0], terms, cli.Now())
 		if err != nil {
 			return err
 		}

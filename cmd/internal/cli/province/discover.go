@@ -144,12 +144,12 @@ func newAnchorListCommand() *cobra.Command {
 	)
 	return cli.ProvinceDir.WithLock(c, func(p *province.Province, _ []string) error {
 		now := cli.Now()
-		anchors, err := p.TrustList.Anchors(now)
+		anchors, err := p.TrustList.AnchorSummaries(now)
 		if err != nil {
 			return err
 		}
 
-		return cli.Emit(c, map[string][]province.ListedAnchor{"anchors": anchors}, func(w i18n.Printer) {
+		return cli.Emit(c, map[string][]province.AnchorSummary{"anchors": anchors}, func(w i18n.Printer) {
 			var t cli.Table
 			t.AddHeader("id", "stage", "expires", "name")
 			for _, a := range anchors {
@@ -168,7 +168,7 @@ func newAnchorListCommand() *cobra.Command {
 
 // describeAnchor returns the name of an anchor, followed by anything that distinguishes it from an
 // ordinary issuer without problems.
-func describeAnchor(anchor *province.ListedAnchor, now trust.Time) phrase.Text {
+func describeAnchor(anchor *province.AnchorSummary, now trust.Time) phrase.Text {
 	parts := []phrase.Text{phrase.New("%s", anchor.Name)}
 	for _, role := range anchor.Roles {
 		if role != list.RoleIssuer {

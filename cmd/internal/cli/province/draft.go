@@ -157,7 +157,7 @@ func revertDraft(c *cobra.Command, p *province.Province, id string) error {
 		return fmt.Errorf("%w; send it with `hutong province publish` first", signing.ErrFullySigned)
 	}
 
-	if err := p.TrustList.DiscardAnchors(id, cli.Now()); err != nil {
+	if err := p.TrustList.DiscardAnchorChanges(id, cli.Now()); err != nil {
 		return err
 	}
 
@@ -165,7 +165,7 @@ func revertDraft(c *cobra.Command, p *province.Province, id string) error {
 		return cli.Emitf(c, struct{}{}, "%s has been reset to the last published list\n", id)
 	}
 
-	if err := p.TrustList.DiscardRules(cli.Now()); err != nil {
+	if err := p.TrustList.DiscardRuleChanges(cli.Now()); err != nil {
 		return err
 	}
 
@@ -203,7 +203,7 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldN
 	}
 
 	var out restoreOutput
-	pinnedDigest := p.TrustList.PinnedDigest()
+	pinnedDigest := p.TrustList.PinnedListDigest()
 	trustList, err := nodes.fetchTrustList(cmp.Or(pinnedDigest, nodes.newestListDigest()), nil)
 	if err != nil {
 		return err

@@ -85,7 +85,7 @@ func (i *anchorImport) importSheet(c *cobra.Command, p *province.Province, conte
 		return err
 	}
 
-	if err := p.AddProfiles(i.profileDir, out.Tokens); err != nil {
+	if err := p.CreateAuthorityProfiles(i.profileDir, out.Tokens); err != nil {
 		return err
 	}
 

@@ -59,7 +59,7 @@ nodes are configured to run on this machine.`
 	f.IntVar(
 		&basePort,
 		"base-port",
-		province.BasePort,
+		province.DefaultBasePort,
 		"cluster port; federation uses this port + 100, and HTTP uses this port + 1000; on a shared machine, node i adds i to each port",
 	)
 	f.IntVar(&opts.ListKeyCount, "list-keys", 1, "number of keys for signing trust lists")
@@ -97,17 +97,17 @@ nodes are configured to run on this machine.`
 			return errInvalidNodeCount
 		}
 
-		if opts.Nodes, err = province.LayOutNodes(hosts, basePort, nodeCount); err != nil {
+		if opts.NodeAddresses, err = province.LayOutNodes(hosts, basePort, nodeCount); err != nil {
 			return err
 		}
 
-		if err := province.SetListenAddresses(opts.Nodes, listenAddrs); err != nil {
+		if err := province.SetListenAddresses(opts.NodeAddresses, listenAddrs); err != nil {
 			return err
 		}
 
 		opts.Code = trust.Province(args[0])
 		for _, connection := range tlcpConnections {
-			opts.TLCPConnections = append(opts.TLCPConnections, province.Connection(connection))
+			opts.TLCPConnections = append(opts.TLCPConnections, province.ConnectionKind(connection))
 		}
 
 		if opts.SubjectKeys, err = oldNode.loadSubjectKeys(); err != nil {
@@ -137,7 +137,7 @@ func printProvince(w i18n.Printer, p *province.Province) {
 	pathOf := func(name string) string { return filepath.Join(p.Dir(), name) }
 	w.Printf("%s %s, request digest\n  %s\n", p.Code, p.NameZH, p.RequestDigest)
 	for _, n := range p.Nodes {
-		w.Printf("node %s at %s, peer\n  %s\n", n.ID, p.URL(n), n.Peer)
+		w.Printf("node %s at %s, peer\n  %s\n", n.ID, p.NodeURL(n), n.Peer)
 	}
 
 	w.Printf(

@@ -48,7 +48,7 @@ both FILE and --node, it also sends the list to that node.`
 			previousPin := p.Pin
 			importList := p.ImportNationalList
 			if *repin {
-				importList = p.Repin
+				importList = p.RepinNationalList
 			}
 
 			nationalList, err := importList(rawList)
@@ -79,7 +79,7 @@ both FILE and --node, it also sends the list to that node.`
 						)
 					}
 
-					if p.TrustList.IsRebuilt() {
+					if p.TrustList.IsKeyDirRebuilt() {
 						w.Printf(
 							"The province had an earlier key directory. Before you install the bundles, copy an old node's /etc/hutong and /run/hutong/passphrase, and run `hutong province discard --restore --node URL` with a node of another province.\n",
 						)

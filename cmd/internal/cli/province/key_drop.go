@@ -65,17 +65,17 @@ keys of a compromised client or server, or of a removed node.`
 			return finishPeerRotation(c, p, args[0])
 		}
 
-		kind, err := p.DroppableKind(args[0])
+		kind, err := p.DroppableKeyKind(args[0])
 		if err != nil {
 			return err
 		}
 
-		if kind == province.StatusKind {
+		if kind == province.StatusKeyKind {
 			return closeStatusKey(c, p, args[0], *untilPosition, *node)
 		}
 
 		change.Role = national.Role(kind)
-		change.DropKeyID = args[0]
+		change.DropKeyPrefix = args[0]
 		return dropFromRequest(c, p, change)
 	})
 }

@@ -32,7 +32,7 @@ var keyStateLabels = map[string]phrase.Text{
 
 func statusKeyEntry(k province.StatusKey) keyEntry {
 	entry := keyEntry{
-		Kind:  province.StatusKind,
+		Kind:  province.StatusKeyKind,
 		ID:    k.Key.ID().String(),
 		State: "open",
 		Owner: k.AnchorID,

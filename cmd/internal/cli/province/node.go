@@ -165,7 +165,7 @@ URL, the mirror serves only its own machine. To change a mirror, run the command
 		}
 
 		return out.emit(c, func(w i18n.Printer) {
-			w.Printf("node %s at %s, peer\n  %s\n", node.ID, p.URL(node), node.Peer)
+			w.Printf("node %s at %s, peer\n  %s\n", node.ID, p.NodeURL(node), node.Peer)
 			out.Bundles.print(w)
 			out.printRemainingStep(w, clusterCommand)
 			w.Printf(
@@ -218,7 +218,7 @@ func addNode(
 		return node, fmt.Errorf("%s was removed, and node ids cannot be reused; specify the new node's host", args[0])
 	}
 
-	addresses, err := p.NextAddresses(args[0], basePort)
+	addresses, err := p.NextNodeAddresses(args[0], basePort)
 	if err != nil {
 		return node, err
 	}
@@ -249,7 +249,7 @@ port.`
 			return err
 		}
 
-		oldURL := p.URL(node)
+		oldURL := p.NodeURL(node)
 		var out nodeOutput
 		if args[1] != node.MemberAddress() { // otherwise only the cluster remains to be updated
 			if node, out.Request, err = moveNode(c, p, protector, node, args[1], newAddrs, *basePort); err != nil {
@@ -273,7 +273,7 @@ port.`
 		}
 
 		return out.emit(c, func(w i18n.Printer) {
-			w.Printf("node %s is now at %s\n", node.ID, p.URL(node))
+			w.Printf("node %s is now at %s\n", node.ID, p.NodeURL(node))
 			out.Bundles.print(w)
 			out.printRemainingStep(w, "hutong province node move "+node.ID+" "+node.MemberAddress())
 			w.Printf("Run `hutong province publish` to inform the other provinces.\n")
@@ -286,7 +286,7 @@ port.`
 			if _, _, err := net.SplitHostPort(out.Address); err != nil { // a host alone keeps the node's port
 				n, _ := m.findMember(out.Node)
 				_, port, _ := net.SplitHostPort(n.Address)
-				out.Address = net.JoinHostPort(out.Address, cmp.Or(port, fmt.Sprint(province.BasePort)))
+				out.Address = net.JoinHostPort(out.Address, cmp.Or(port, fmt.Sprint(province.DefaultBasePort)))
 			}
 
 			if err := config.CheckAddress(out.Address); err != nil {
@@ -382,7 +382,7 @@ mirror loses its token immediately and deletes its subject keys.`
 			)
 			out.Bundles.print(w)
 			out.printRemainingStep(w, "hutong province node remove "+node.ID)
-			warnOfOldAddress(w, p, p.URL(node))
+			warnOfOldAddress(w, p, p.NodeURL(node))
 			printPeerRequest(w, out.Request)
 		})
 	}, func(args []string) (nodeOutput, error) {
@@ -393,7 +393,7 @@ mirror loses its token immediately and deletes its subject keys.`
 
 // warnOfOldAddress warns that clients' profiles must be updated, unless a node is still at oldURL.
 func warnOfOldAddress(w i18n.Printer, p *province.Province, oldURL string) {
-	if slices.Contains(p.URLs(), oldURL) {
+	if slices.Contains(p.NodeURLs(), oldURL) {
 		return
 	}
 
@@ -401,7 +401,7 @@ func warnOfOldAddress(w i18n.Printer, p *province.Province, oldURL string) {
 		"Profiles that you handed out may still contain %s. Ask their owners to set \"nodes\" to the following addresses and run `hutong use FILE` again:\n",
 		oldURL,
 	)
-	w.Printf("  %s\n", strings.Join(p.URLs(), " "))
+	w.Printf("  %s\n", strings.Join(p.NodeURLs(), " "))
 }
 
 // printPeerRequest prints the next step after a change of peers.

@@ -124,9 +124,9 @@ func importSubjectKeys(c *cobra.Command, p *province.Province, keys []*statuslog
 // to date. trustList may be nil.
 func (s *targetSet) restoreList(p *province.Province, trustList *list.Document) (restored bool, _ error) {
 	switch {
-	case !p.TrustList.PinnedDigest().IsZero() || p.TrustList.IsBehind(trustList):
+	case !p.TrustList.PinnedListDigest().IsZero() || p.TrustList.IsBehind(trustList):
 		return true, p.TrustList.RestoreFrom(trustList, cli.Now())
-	case !p.TrustList.IsRebuilt():
+	case !p.TrustList.IsKeyDirRebuilt():
 		return false, nil
 	case trustList == nil: // the province's own new nodes were asked
 		return false, province.ErrMissingLastList

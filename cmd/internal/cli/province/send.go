@@ -114,7 +114,7 @@ func (r *publishRun) publishToFile() error {
 		return err
 	}
 
-	hadPublished := r.province.TrustList.HasPublished() // before this run's list counts as published
+	hadPublished := r.province.TrustList.HasPublishedInEpoch() // before this run's list counts as published
 	for _, run := range []func() error{r.publishSettings, r.publishList} {
 		if err := r.runStep(run); err != nil {
 			return err
@@ -139,7 +139,7 @@ func (r *publishRun) publishToFile() error {
 	}
 
 	file.ContinuesEpoch = hadPublished
-	file.SentDigests = r.province.TrustList.SentDigests()
+	file.SentListDigests = r.province.TrustList.SentListDigests()
 	file.IsPartial = len(r.Problems) > 0
 	r.checkBundles(r.province)
 	return r.writeFile(file)
@@ -193,7 +193,7 @@ func (r *publishRun) publishFromFile(path, dir string, flags *nodeFlags) error {
 
 	var wasInForce bool
 	err = updateKeyDir(dir, file, func(p *province.Province) error {
-		wasInForce = p.TrustList.WasInForce()
+		wasInForce = p.TrustList.IsLastListConfirmed()
 		return r.compareWithDraft(file, p)
 	})
 	if err != nil {
@@ -231,7 +231,7 @@ func (r *publishRun) publishFromFile(path, dir string, flags *nodeFlags) error {
 
 		// The key directory is not out of date if it is merely unaware that its own list was
 		// completed elsewhere.
-		isFromSameDir := r.listInForce != nil && slices.Contains(file.SentDigests, r.listInForce.Digest)
+		isFromSameDir := r.listInForce != nil && slices.Contains(file.SentListDigests, r.listInForce.Digest)
 		if isFromSameDir && r.listInForce.CheckFollows(file.TrustList) == nil {
 			file.TrustList = r.listInForce
 		}
@@ -299,7 +299,7 @@ func (r *publishRun) compareWithDraft(f *province.Publication, p *province.Provi
 		}
 	}
 
-	return p.TrustList.RecordCompleted(f.TrustList)
+	return p.TrustList.RecordFullySigned(f.TrustList)
 }
 
 // signFile shows the list in f that still needs signatures, and signs it with --key. This machine

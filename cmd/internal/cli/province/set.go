@@ -200,7 +200,7 @@ func (s *setter) setSecondOfficer() error {
 		return errors.New("--above must be at least 1")
 	}
 
-	if err := s.province.TrustList.SetApprovalAbove(s.approvalAbove, cli.Now()); err != nil {
+	if err := s.province.TrustList.SetApprovalThreshold(s.approvalAbove, cli.Now()); err != nil {
 		return err
 	}
 
@@ -287,7 +287,7 @@ func describeOpenRule(p *province.Province, typeCode string, enabled bool) phras
 
 func (s *setter) setCode() error {
 	if s.turnOff {
-		if err := s.province.TrustList.RemoveCode(s.codeID, cli.Now()); err != nil {
+		if err := s.province.TrustList.RemoveCodePattern(s.codeID, cli.Now()); err != nil {
 			return err
 		}
 
@@ -302,7 +302,7 @@ func (s *setter) setCode() error {
 		return err
 	}
 
-	if err := s.province.TrustList.AddCode(code, cli.Now()); err != nil {
+	if err := s.province.TrustList.AddCodePattern(code, cli.Now()); err != nil {
 		return err
 	}
 
@@ -338,13 +338,13 @@ func (s *setter) changeNodeConfig(change func(keyfile.Protector) error) error {
 }
 
 func (s *setter) setTLCP() error {
-	var connections []province.Connection
+	var connections []province.ConnectionKind
 	for _, name := range s.connections {
-		connections = append(connections, province.Connection(name))
+		connections = append(connections, province.ConnectionKind(name))
 	}
 
 	if len(connections) == 0 && !s.turnOff {
-		connections = province.Connections()
+		connections = province.ConnectionKinds()
 	}
 
 	return s.changeNodeConfig(func(protector keyfile.Protector) error {

@@ -65,7 +65,7 @@ func newShowCommand() *cobra.Command {
 		}
 		out.Dir, _ = filepath.Abs(p.Dir())
 		for _, code := range draft.Codes {
-			out.Codes = append(out.Codes, codeOutput{code, p.TrustList.CheckCode(code) == nil})
+			out.Codes = append(out.Codes, codeOutput{code, p.TrustList.CheckCodePattern(code) == nil})
 		}
 
 		switch {
@@ -91,7 +91,7 @@ func newShowCommand() *cobra.Command {
 func (o *showOutput) compareDraft(p *province.Province) {
 	var err error
 	o.NationalList = p.NationalList.Sequence
-	o.docs.list = p.TrustList.NewestSigned()
+	o.docs.list = p.TrustList.NewestSignedList()
 	if _, progress := p.TrustList.PendingList(); progress != nil && !progress.Complete {
 		o.Signing = progress
 	}
@@ -141,14 +141,14 @@ func (o *showOutput) compareDraftAndNodes(c *cobra.Command, p *province.Province
 
 	nodesResponded := nodes.refreshAll() == nil
 	if nodesResponded {
-		listInForce, err := nodes.fetchTrustList(nodes.newestListDigest(), p.TrustList.NewestSigned())
+		listInForce, err := nodes.fetchTrustList(nodes.newestListDigest(), p.TrustList.NewestSignedList())
 		o.addError(err)
 		if isOldCopy(p, listInForce) {
 			o.addError(listBehindError(listInForce))
 		}
 
 		o.addError(p.TrustList.RecordConfirmed(listInForce))
-		o.addError(nodes.checkNoDataLoss(p.TrustList.HasPublished(), p.TrustList.WasInForce()))
+		o.addError(nodes.checkNoDataLoss(p.TrustList.HasPublishedInEpoch(), p.TrustList.IsLastListConfirmed()))
 	}
 
 	o.compareDraft(p)

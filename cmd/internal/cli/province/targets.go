@@ -100,7 +100,7 @@ func (f *nodeFlags) openTargets(c *cobra.Command, p *province.Province) (*target
 	activeProfile, _, _ := cli.Profile() // cli.Nodes reports the error if the profile is needed
 	fallbackProfile := activeProfile     // for the addresses that activeProfile does not own
 	if p != nil {
-		dirProfile, err := p.Profile(string(p.Code), "")
+		dirProfile, err := p.NewProfile(string(p.Code), "")
 		if err != nil {
 			return nil, err
 		}
@@ -110,7 +110,7 @@ func (f *nodeFlags) openTargets(c *cobra.Command, p *province.Province) (*target
 
 		// The profile may belong to a different province, or be missing a new node.
 		if f.addresses == "" && os.Getenv(cli.NodeVariable) == "" {
-			addresses = p.URLs()
+			addresses = p.NodeURLs()
 			addressErr = nil
 		}
 	}

@@ -22,9 +22,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// An Enrollment is the province's request to the coordinator, and the national list and CA
+// A Membership is the province's request to the coordinator, and the national list and CA
 // certificate that it received in return.
-type Enrollment struct {
+type Membership struct {
 	Request       Request
 	RequestDigest trust.Digest       // to be compared over a separate channel
 	NationalList  *national.Document // nil before ImportNationalList
@@ -37,8 +37,8 @@ type Enrollment struct {
 // ImportNationalList.
 var ErrNoNationalList = errors.New("the key directory has no national list yet; import it with `hutong province join`")
 
-func (e *Enrollment) loadRequest(province trust.Province) error {
-	raw, err := keydir.ReadFile(filepath.Join(e.dir, RequestFile))
+func (m *Membership) loadRequest(province trust.Province) error {
+	raw, err := keydir.ReadFile(filepath.Join(m.dir, RequestFile))
 	if err != nil {
 		return err
 	}
@@ -58,28 +58,28 @@ func (e *Enrollment) loadRequest(province trust.Province) error {
 		)
 	}
 
-	e.Request = *request
-	e.RequestDigest = digest
+	m.Request = *request
+	m.RequestDigest = digest
 	return nil
 }
 
 // loadNationalList reads the national list and the CA certificate, if they have been imported.
-func (e *Enrollment) loadNationalList() (err error) {
-	path := filepath.Join(e.dir, NationalListFile)
+func (m *Membership) loadNationalList() (err error) {
+	path := filepath.Join(m.dir, NationalListFile)
 	if !keydir.Exists(path) {
 		return nil
 	}
 
-	if e.NationalList, err = keydir.ParseFile(path, e.readNationalList); err != nil {
+	if m.NationalList, err = keydir.ParseFile(path, m.readNationalList); err != nil {
 		return err
 	}
 
-	return e.loadCA()
+	return m.loadCACertificate()
 }
 
 // readNationalList reads a national list and checks that it is fully signed and includes this
 // province.
-func (e *Enrollment) readNationalList(raw []byte) (*national.Document, error) {
+func (m *Membership) readNationalList(raw []byte) (*national.Document, error) {
 	doc, err := national.Read(raw)
 	if err != nil {
 		return nil, err
@@ -92,12 +92,12 @@ func (e *Enrollment) readNationalList(raw []byte) (*national.Document, error) {
 		)
 	}
 
-	if _, ok := doc.Province(e.Request.Code); !ok {
+	if _, ok := doc.Province(m.Request.Code); !ok {
 		return nil, trust.Refuse(
 			trust.UnknownProvince,
 			"national list %d does not include province %s; ask the coordinator to admit it with `hutong national admit`",
 			doc.Sequence,
-			e.Request.Code,
+			m.Request.Code,
 		)
 	}
 
@@ -105,32 +105,32 @@ func (e *Enrollment) readNationalList(raw []byte) (*national.Document, error) {
 }
 
 // readNewerNationalList parses a national list and checks that it may replace the imported one.
-func (e *Enrollment) readNewerNationalList(raw []byte) (*national.Document, error) {
-	doc, err := e.readNationalList(raw)
+func (m *Membership) readNewerNationalList(raw []byte) (*national.Document, error) {
+	doc, err := m.readNationalList(raw)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := e.checkKeys(doc); err != nil {
+	if err := m.checkListHasProvinceKeys(doc); err != nil {
 		return nil, err
 	}
 
-	if e.NationalList != nil && doc.Sequence < e.NationalList.Sequence {
+	if m.NationalList != nil && doc.Sequence < m.NationalList.Sequence {
 		return nil, trust.Refuse(trust.Rollback, "national list %d is older than list %d in the key directory",
-			doc.Sequence, e.NationalList.Sequence)
+			doc.Sequence, m.NationalList.Sequence)
 	}
 
 	return doc, nil
 }
 
-// checkKeys rejects a national list that has none of the province's list keys or none of its head
-// keys. Keys from both the request and the imported list count, because the request is ahead of the
-// lists during a key change.
-func (e *Enrollment) checkKeys(doc *national.Document) error {
-	entry, _ := doc.Province(e.Request.Code)
-	listKeys := e.Request.ListKeys
-	headKeys := e.Request.HeadKeys
-	if importedEntry := e.NationalEntry(); importedEntry != nil {
+// checkListHasProvinceKeys rejects a national list that has none of the province's list keys or
+// none of its head keys. Keys from both the request and the imported list count, because the
+// request is ahead of the lists during a key change.
+func (m *Membership) checkListHasProvinceKeys(doc *national.Document) error {
+	entry, _ := doc.Province(m.Request.Code)
+	listKeys := m.Request.ListKeys
+	headKeys := m.Request.HeadKeys
+	if importedEntry := m.NationalEntry(); importedEntry != nil {
 		listKeys = slices.Concat(listKeys, importedEntry.ListKeys)
 		headKeys = slices.Concat(headKeys, importedEntry.HeadKeys)
 	}
@@ -139,7 +139,7 @@ func (e *Enrollment) checkKeys(doc *national.Document) error {
 		return trust.Refuse(
 			trust.UnknownKey,
 			"the keys in national list %d for %s do not match those in %s; was a different request admitted?",
-			doc.Sequence, e.Request.Code, RequestFile,
+			doc.Sequence, m.Request.Code, RequestFile,
 		)
 	}
 
@@ -148,19 +148,19 @@ func (e *Enrollment) checkKeys(doc *national.Document) error {
 
 // NationalEntry returns the province's entry in the national list, or nil before
 // ImportNationalList.
-func (e *Enrollment) NationalEntry() *national.Province {
-	if e.NationalList == nil {
+func (m *Membership) NationalEntry() *national.Province {
+	if m.NationalList == nil {
 		return nil
 	}
 
-	entry, _ := e.NationalList.Province(e.Request.Code)
+	entry, _ := m.NationalList.Province(m.Request.Code)
 	return entry
 }
 
-// checkTypes rejects credential types that the national list does not grant, and types that look
-// misspelt. A type of 21 characters starts with the 18-character code of the authority that defines
-// it, and that code has a check digit.
-func (e *Enrollment) checkTypes(types []string, force bool) error {
+// checkCredentialTypes rejects credential types that the national list does not grant, and types
+// that look misspelt. A type of 21 characters starts with the 18-character code of the authority
+// that defines it, and that code has a check digit.
+func (m *Membership) checkCredentialTypes(types []string, force bool) error {
 	const (
 		authorityCodeLen = 18
 		typeCodeLen      = 21
@@ -170,12 +170,12 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 	}
 
 	for _, credType := range types {
-		if entry := e.NationalEntry(); !entry.MayGrantType(credType) {
+		if entry := m.NationalEntry(); !entry.MayGrantType(credType) {
 			return trust.Refuse(
 				trust.OverClaim,
 				"national list %d grants %s the types %q, not %q: every node would reject the anchor; ask the coordinator to extend the grant with `hutong national admit --type`",
-				e.NationalList.Sequence,
-				e.Request.Code,
+				m.NationalList.Sequence,
+				m.Request.Code,
 				strings.Join(entry.Types, " "),
 				credType,
 			)
@@ -198,10 +198,10 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 // errKeyOffline is returned when a key of the request is not in the key directory.
 var errKeyOffline = errors.New("put the key file back to run this command")
 
-// signRequest signs request with all its keys, and writes it. If a key is missing, it changes
-// nothing and returns errKeyOffline.
-func (e *Enrollment) signRequest(request Request, protector keyfile.Protector) error {
-	keysDir := filepath.Join(e.dir, "keys")
+// signAndSaveRequest signs request with all its keys, and writes it. If a key is missing, it
+// changes nothing and returns errKeyOffline.
+func (m *Membership) signAndSaveRequest(request Request, protector keyfile.Protector) error {
+	keysDir := filepath.Join(m.dir, "keys")
 	keysByID := map[trust.KeyID]*sm2sig.PrivateKey{}
 	for _, pattern := range []string{"list-*.pem", "head*.pem", "ca.pem"} {
 		names, err := fs.Glob(os.DirFS(keysDir), pattern)
@@ -219,17 +219,17 @@ func (e *Enrollment) signRequest(request Request, protector keyfile.Protector) e
 		}
 	}
 
-	var signers []*sm2sig.PrivateKey
+	var signingKeys []*sm2sig.PrivateKey
 	for _, publicKey := range request.publicKeys() {
 		if keysByID[publicKey.ID()] == nil {
 			return fmt.Errorf("signing the request: the file of key %s is missing from %s; %w",
 				publicKey.ID().Short(), keysDir, errKeyOffline)
 		}
 
-		signers = append(signers, keysByID[publicKey.ID()])
+		signingKeys = append(signingKeys, keysByID[publicKey.ID()])
 	}
 
-	raw, err := keydir.SignRequest(RequestType, request, signers...)
+	raw, err := keydir.SignRequest(RequestType, request, signingKeys...)
 	if err != nil {
 		return err
 	}
@@ -239,30 +239,30 @@ func (e *Enrollment) signRequest(request Request, protector keyfile.Protector) e
 		return err
 	}
 
-	e.Request = *parsedRequest
-	e.RequestDigest = digest
-	return keydir.WriteFile(filepath.Join(e.dir, RequestFile), raw)
+	m.Request = *parsedRequest
+	m.RequestDigest = digest
+	return keydir.WriteFile(filepath.Join(m.dir, RequestFile), raw)
 }
 
 // saveNationalList stores the national list and the CA certificate, if the province has one.
-func (e *Enrollment) saveNationalList(doc *national.Document) error {
-	e.NationalList = doc
-	if err := e.loadCA(); err != nil {
+func (m *Membership) saveNationalList(doc *national.Document) error {
+	m.NationalList = doc
+	if err := m.loadCACertificate(); err != nil {
 		return err
 	}
 
-	if e.caCert != nil { // for the authorities' own software
-		if err := keydir.WriteCertificate(filepath.Join(e.dir, caCertFile), e.caCert.Raw); err != nil {
+	if m.caCert != nil { // for the authorities' own software
+		if err := keydir.WriteCertificate(filepath.Join(m.dir, caCertFile), m.caCert.Raw); err != nil {
 			return err
 		}
 	}
 
-	return keydir.WriteFile(filepath.Join(e.dir, NationalListFile), doc.Raw)
+	return keydir.WriteFile(filepath.Join(m.dir, NationalListFile), doc.Raw)
 }
 
 // listQuorum returns the province's list keys according to the imported national list.
-func (e *Enrollment) listQuorum() (signing.Quorum, error) {
-	entry := e.NationalEntry()
+func (m *Membership) listQuorum() (signing.Quorum, error) {
+	entry := m.NationalEntry()
 	if entry == nil {
 		return signing.Quorum{}, ErrNoNationalList
 	}
@@ -273,20 +273,20 @@ func (e *Enrollment) listQuorum() (signing.Quorum, error) {
 		Description: fmt.Sprintf(
 			"a list key of %s in national list %d, the newest in this directory; import the list that names the key with `hutong province join`",
 			entry.Code,
-			e.NationalList.Sequence,
+			m.NationalList.Sequence,
 		),
 	}, nil
 }
 
-// issueCertificate issues an authority's end-entity certificate under the province's CA. The
-// certificate's lifetime is counted from now, even if its validity starts earlier.
-func (e *Enrollment) issueCertificate(
+// issueAuthorityCertificate issues an authority's end-entity certificate under the province's CA.
+// The certificate's lifetime is counted from now, even if its validity starts earlier.
+func (m *Membership) issueAuthorityCertificate(
 	request *authority.Request,
 	roles []list.Role,
 	protector keyfile.Protector,
 	validFrom, now trust.Time,
 ) ([]byte, error) {
-	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKeyFile), protector)
+	caKey, err := keyfile.LoadSM2(filepath.Join(m.dir, caKeyFile), protector)
 	if err != nil {
 		return nil, err
 	}
@@ -296,7 +296,7 @@ func (e *Enrollment) issueCertificate(
 		Organization:     request.Name,
 		OrganizationCode: request.Authority,
 		NotBefore:        validFrom.Add(-certBackdate),
-		NotAfter:         now.Add(certificateYears * year),
+		NotAfter:         now.Add(certLifetimeYears * year),
 	}
 	if slices.Contains(roles, list.RoleTimestamp) {
 		template.ExtendedKeyUsage = []string{certs.Timestamping}
@@ -305,5 +305,5 @@ func (e *Enrollment) issueCertificate(
 		}
 	}
 
-	return certs.Issue(rand.Reader, template, request.CredentialKey, e.caCert, key)
+	return certs.Issue(rand.Reader, template, request.CredentialKey, m.caCert, caKey)
 }
