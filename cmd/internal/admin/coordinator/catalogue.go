@@ -52,12 +52,12 @@ func (c *Coordinator) RemoveCredentialType(code string, now trust.Time) error {
 
 // typeColumns uses the Chinese names from GB/T 36902 for the columns that the standard defines.
 var typeColumns = []sheet.Column{
-	{EN: "code", ZH: "证照类型代码"},
-	{EN: "name", ZH: "证照类型名称"},
-	{EN: "defined-by", ZH: "证照定义机构"},
-	{EN: "name-en", ZH: "英文名称", Optional: true},
-	{EN: "sensitive", ZH: "敏感", Optional: true},
-	{EN: "nationwide", ZH: "全国互认", Optional: true},
+	{NameEN: "code", NameZH: "证照类型代码"},
+	{NameEN: "name", NameZH: "证照类型名称"},
+	{NameEN: "defined-by", NameZH: "证照定义机构"},
+	{NameEN: "name-en", NameZH: "英文名称", Optional: true},
+	{NameEN: "sensitive", NameZH: "敏感", Optional: true},
+	{NameEN: "nationwide", NameZH: "全国互认", Optional: true},
 }
 
 var boolsByWord = map[string]bool{

@@ -60,7 +60,7 @@ func readCSV(file []byte) ([]sheet.Row, error) {
 	var importColumns []sheet.Column
 	for _, c := range columns {
 		if !c.isInformational {
-			importColumns = append(importColumns, sheet.Column{EN: c.nameEN, ZH: c.nameZH})
+			importColumns = append(importColumns, sheet.Column{NameEN: c.nameEN, NameZH: c.nameZH})
 		}
 	}
 

@@ -36,13 +36,13 @@ var roundedNumberPattern = regexp.MustCompile(`^\d(?:[.,]\d+)?[Ee]\+\d+$|^\d{15}
 
 // A Column has a name in each language. Read accepts either name.
 type Column struct {
-	EN, ZH   string
-	Optional bool // if the column is absent, its cells are empty
+	NameEN, NameZH string
+	Optional       bool // if the column is absent, its cells are empty
 }
 
 func (c Column) hasName(name string) bool {
 	name = strings.TrimSpace(name)
-	return strings.EqualFold(name, c.EN) || strings.EqualFold(name, c.ZH)
+	return strings.EqualFold(name, c.NameEN) || strings.EqualFold(name, c.NameZH)
 }
 
 // A Row is a row of a spreadsheet.
@@ -60,10 +60,10 @@ func (r Row) Text(column string) string {
 // Codes returns the codes in a cell, and fails if the program has turned one into a number.
 func (r Row) Codes(column string) ([]string, error) {
 	if cell := r.cells[column]; roundedNumberPattern.MatchString(cell) {
-		index := slices.IndexFunc(r.columns, func(c Column) bool { return c.EN == column })
+		index := slices.IndexFunc(r.columns, func(c Column) bool { return c.NameEN == column })
 		return nil, fmt.Errorf(
 			"column %s (%s): the spreadsheet program has rounded the code to %s; type it again with ' in front",
-			column, r.columns[index].ZH, cell,
+			column, r.columns[index].NameZH, cell,
 		)
 	}
 
@@ -74,7 +74,7 @@ func (r Row) Codes(column string) ([]string, error) {
 
 // IsEmpty reports whether all cells of the known columns are empty.
 func (r Row) IsEmpty() bool {
-	return !slices.ContainsFunc(r.columns, func(c Column) bool { return r.cells[c.EN] != "" })
+	return !slices.ContainsFunc(r.columns, func(c Column) bool { return r.cells[c.NameEN] != "" })
 }
 
 // isWorkbook reports whether file is in a spreadsheet program's own format: .xlsx, .xls or .et.
@@ -82,8 +82,8 @@ func isWorkbook(file []byte) bool {
 	return bytes.HasPrefix(file, []byte("PK\x03\x04")) || bytes.HasPrefix(file, []byte("\xd0\xcf\x11\xe0"))
 }
 
-// decode returns the text of a file in UTF-8, UTF-16 or GB 18030.
-func decode(file []byte) (string, error) {
+// decodeText returns the text of a file in UTF-8, UTF-16 or GB 18030.
+func decodeText(file []byte) (string, error) {
 	if isWorkbook(file) {
 		return "", errors.New(
 			"the file is a workbook, not CSV; in the spreadsheet program, choose Save As and select the type CSV",
@@ -106,7 +106,7 @@ func decode(file []byte) (string, error) {
 
 // readHeader returns the first row of a file, and a reader of the other rows.
 func readHeader(file []byte) ([]string, *csv.Reader, error) {
-	text, err := decode(file)
+	text, err := decodeText(file)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -141,7 +141,7 @@ func ReadStrict(file []byte, columns []Column, maxRows int) ([]Row, error) {
 
 	var names []string
 	for _, c := range columns {
-		names = append(names, c.EN)
+		names = append(names, c.NameEN)
 	}
 
 	for i, name := range header {
@@ -166,7 +166,7 @@ func Read(file []byte, columns []Column, maxRows int) (rows []Row, err error) {
 		return nil, err
 	}
 
-	for cellBreakCount := 0; ; { // line breaks within cells do not start a new row
+	for embeddedNewlineCount := 0; ; { // line breaks within cells do not start a new row
 		cells, err := r.Read()
 		if err == io.EOF {
 			return rows, nil
@@ -181,14 +181,14 @@ func Read(file []byte, columns []Column, maxRows int) (rows []Row, err error) {
 		}
 
 		line, _ := r.FieldPos(0)
-		row := Row{line - cellBreakCount, map[string]string{}, columns}
+		row := Row{line - embeddedNewlineCount, map[string]string{}, columns}
 		for name, i := range indexByColumn {
 			if i < len(cells) {
 				row.cells[name] = strings.TrimSpace(cells[i])
 			}
 		}
 
-		cellBreakCount += strings.Count(strings.Join(cells, ""), "\n")
+		embeddedNewlineCount += strings.Count(strings.Join(cells, ""), "\n")
 		rows = append(rows, row)
 	}
 }
@@ -203,10 +203,10 @@ func findColumns(header []string, columns []Column) (map[string]int, error) {
 		}
 
 		if i < 0 || slices.ContainsFunc(header[i+1:], c.hasName) {
-			return nil, fmt.Errorf("%w: %s (%s)", ErrInvalidHeader, c.EN, c.ZH)
+			return nil, fmt.Errorf("%w: %s (%s)", ErrInvalidHeader, c.NameEN, c.NameZH)
 		}
 
-		indexByColumn[c.EN] = i
+		indexByColumn[c.NameEN] = i
 	}
 
 	return indexByColumn, nil

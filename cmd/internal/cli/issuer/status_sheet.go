@@ -15,21 +15,21 @@ import (
 // maxStatusRows limits the memory for one spreadsheet. Larger tables are for the connector.
 const maxStatusRows = 200_000
 
-var statusColumn = sheet.Column{EN: "status", ZH: "状态"}
+var statusColumn = sheet.Column{NameEN: "status", NameZH: "状态"}
 
 // statusColumns are the columns of the console's upload, with successor, and those of
 // `issuer show --doubts`.
 var statusColumns = []sheet.Column{
-	{EN: "identifier", ZH: "证照标识", Optional: true},
-	{EN: "handle", ZH: "状态句柄", Optional: true},
+	{NameEN: "identifier", NameZH: "证照标识", Optional: true},
+	{NameEN: "handle", NameZH: "状态句柄", Optional: true},
 	statusColumn,
-	{EN: "reason", ZH: "原因", Optional: true},
-	{EN: "sourceStatusCode", ZH: "源状态码", Optional: true},
-	{EN: "effective", ZH: "生效时间", Optional: true},
-	{EN: "successor", ZH: "新证照标识", Optional: true},
-	{EN: "kind", ZH: "类别", Optional: true},
-	{EN: "subject", ZH: "主体", Optional: true},
-	{EN: "expires", ZH: "有效期截止日期", Optional: true},
+	{NameEN: "reason", NameZH: "原因", Optional: true},
+	{NameEN: "sourceStatusCode", NameZH: "源状态码", Optional: true},
+	{NameEN: "effective", NameZH: "生效时间", Optional: true},
+	{NameEN: "successor", NameZH: "新证照标识", Optional: true},
+	{NameEN: "kind", NameZH: "类别", Optional: true},
+	{NameEN: "subject", NameZH: "主体", Optional: true},
+	{NameEN: "expires", NameZH: "有效期截止日期", Optional: true},
 }
 
 // A statusRow is one row of a spreadsheet of statuses.
