@@ -25,10 +25,10 @@ var (
 
 // A Node is a source of lists. It is not trusted.
 type Node interface {
-	// List returns the list with the given number, or the list in force if number is 0.
-	List(number uint64) (*national.Document, error)
-	// Drafts returns the envelopes of the lists that are waiting for signatures.
-	Drafts() ([][]byte, error)
+	// FetchList returns the list with the given number, or the list in force if number is 0.
+	FetchList(number uint64) (*national.Document, error)
+	// FetchDrafts returns the envelopes of the lists that are waiting for signatures.
+	FetchDrafts() ([][]byte, error)
 }
 
 // FollowChain calls visit for each of the node's lists after prev, up to the list in force, and
@@ -36,7 +36,7 @@ type Node interface {
 // behind), Equivocation (the node has a different chain), and those of
 // national.Document.CheckFollows.
 func FollowChain(node Node, prev *national.Document, visit func(*national.Document) error) (*national.Document, error) {
-	newestList, err := node.List(0)
+	newestList, err := node.FetchList(0)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func FollowChain(node Node, prev *national.Document, visit func(*national.Docume
 	for prev.Digest != newestList.Digest {
 		doc := newestList
 		if prev.Sequence+1 < newestList.Sequence {
-			if doc, err = node.List(prev.Sequence + 1); err != nil {
+			if doc, err = node.FetchList(prev.Sequence + 1); err != nil {
 				return nil, err
 			}
 		}
@@ -82,7 +82,7 @@ func FollowChain(node Node, prev *national.Document, visit func(*national.Docume
 // A Session is one signer's view of one node. It is not safe for concurrent use.
 type Session struct {
 	ListInForce  *national.Document
-	WaitingLists []*draft.Draft // at the node or in the key's memory, in the order of draft.Collect
+	WaitingLists []*draft.Draft // at the node or in the key's signing history, in the order of draft.Collect
 	// VoidedLists are the lists that the key has sent, and that another list has since made
 	// impossible.
 	VoidedLists []*national.Document
@@ -93,21 +93,21 @@ type Session struct {
 	AllowAbandon    bool
 	LostKeyPrefixes []string
 
-	key       *sm2sig.PrivateKey
-	memory    *keyMemory
-	envelopes [][]byte // from the node
-	now       trust.Time
+	key            *sm2sig.PrivateKey
+	history        *signingHistory
+	draftEnvelopes [][]byte // from the node
+	now            trust.Time
 }
 
-// Open decrypts the key, locks its memory, and reads the state of node. The caller must call Close.
-// Refusals: those of FollowChain.
+// Open decrypts the key, locks its signing history, and reads the state of node. The caller must
+// call Close. Refusals: those of FollowChain.
 func Open(keyFile string, protector keyfile.Protector, node Node, now trust.Time) (_ *Session, err error) {
 	session := &Session{now: now}
 	if session.key, err = keyfile.LoadSM2(keyFile, protector); err != nil {
 		return nil, err
 	}
 
-	if session.memory, err = openMemory(keyFile); err != nil {
+	if session.history, err = openHistory(keyFile); err != nil {
 		return nil, err
 	}
 
@@ -119,17 +119,17 @@ func Open(keyFile string, protector keyfile.Protector, node Node, now trust.Time
 	return session, nil
 }
 
-// Close unlocks the memory.
-func (s *Session) Close() { s.memory.unlock() }
+// Close unlocks the signing history.
+func (s *Session) Close() { s.history.unlock() }
 
 func (s *Session) readNodeState(node Node) (err error) {
 	chainDigests := map[trust.Digest]bool{}
-	if knownList := s.memory.listInForce; knownList != nil {
+	if knownList := s.history.listInForce; knownList != nil {
 		s.ListInForce, err = FollowChain(node, knownList, func(d *national.Document) error {
 			chainDigests[d.Digest] = true
 			return nil
 		})
-	} else if s.ListInForce, err = node.List(0); err == nil {
+	} else if s.ListInForce, err = node.FetchList(0); err == nil {
 		// A fabricated list does no harm, because a signature names its predecessor. The highest
 		// signed number excludes an old one.
 		err = s.ListInForce.CheckPinned(s.ListInForce.Digest)
@@ -139,18 +139,18 @@ func (s *Session) readNodeState(node Node) (err error) {
 		return err
 	}
 
-	if highestNumber := s.memory.highestSignedNumber; s.ListInForce.Sequence+1 < highestNumber {
+	if highestNumber := s.history.highestSignedNumber; s.ListInForce.Sequence+1 < highestNumber {
 		return trust.Refuse(trust.Rollback, "the node has national list %d, but list %d is in force; ask another node",
 			s.ListInForce.Sequence, highestNumber-1)
 	}
 
-	for _, e := range s.memory.entries {
-		if e.sentToNode && s.isSettled(e) && !chainDigests[e.Digest] {
+	for _, e := range s.history.entries {
+		if e.sentToNode && s.isInForceOrVoid(e) && !chainDigests[e.Digest] {
 			s.VoidedLists = append(s.VoidedLists, e.Document)
 		}
 	}
 
-	if s.envelopes, err = node.Drafts(); err != nil {
+	if s.draftEnvelopes, err = node.FetchDrafts(); err != nil {
 		return err
 	}
 
@@ -158,14 +158,14 @@ func (s *Session) readNodeState(node Node) (err error) {
 	return nil
 }
 
-// isSettled reports whether e is in force or can no longer come into force.
-func (s *Session) isSettled(e signedEntry) bool {
+// isInForceOrVoid reports whether e is in force or can no longer come into force.
+func (s *Session) isInForceOrVoid(e signedEntry) bool {
 	return e.Sequence <= s.ListInForce.Sequence || e.Contradicts(s.ListInForce)
 }
 
 func (s *Session) refreshWaitingLists() {
-	envelopes := slices.Clone(s.envelopes)
-	for _, e := range s.memory.entries {
+	envelopes := slices.Clone(s.draftEnvelopes)
+	for _, e := range s.history.entries {
 		envelopes = append(envelopes, e.Raw)
 	}
 
@@ -178,33 +178,34 @@ func (s *Session) refreshWaitingLists() {
 // ForgetDiscardedFiles drops the discarded lists that the key has signed as files. Sign persists
 // the change.
 func (s *Session) ForgetDiscardedFiles(isDiscarded DiscardedFunc) {
-	s.memory.entries = slices.DeleteFunc(s.memory.entries, func(e signedEntry) bool {
-		return !e.sentToNode && isDiscarded.includes(e.Digest)
+	s.history.entries = slices.DeleteFunc(s.history.entries, func(e signedEntry) bool {
+		return !e.sentToNode && isDiscarded.isDiscarded(e.Digest)
 	})
 
 	s.refreshWaitingLists()
 }
 
-// IncludeCopy counts the valid signatures on an untrusted copy of a list as if the node had them.
-func (s *Session) IncludeCopy(doc *national.Document) {
-	s.envelopes = append(s.envelopes, doc.Raw)
+// IncludeListCopy counts the valid signatures on an untrusted copy of a list as if the node had
+// them.
+func (s *Session) IncludeListCopy(doc *national.Document) {
+	s.draftEnvelopes = append(s.draftEnvelopes, doc.Raw)
 	s.refreshWaitingLists()
 }
 
 // HasSignedOnlyAsFile reports whether the key has signed doc as a file, and not through a node.
 func (s *Session) HasSignedOnlyAsFile(doc *national.Document) bool {
 	return slices.ContainsFunc(
-		s.memory.entries,
+		s.history.entries,
 		func(e signedEntry) bool { return !e.sentToNode && e.Digest == doc.Digest },
 	)
 }
 
-// FindWaiting returns the waiting list with the given digest, or nil.
-func (s *Session) FindWaiting(digest trust.Digest) *draft.Draft {
-	return s.firstWaiting(func(d *draft.Draft) bool { return d.Digest == digest })
+// FindWaitingList returns the waiting list with the given digest, or nil.
+func (s *Session) FindWaitingList(digest trust.Digest) *draft.Draft {
+	return s.firstWaitingList(func(d *draft.Draft) bool { return d.Digest == digest })
 }
 
-func (s *Session) firstWaiting(match func(*draft.Draft) bool) *draft.Draft {
+func (s *Session) firstWaitingList(match func(*draft.Draft) bool) *draft.Draft {
 	if i := slices.IndexFunc(s.WaitingLists, match); i >= 0 {
 		return s.WaitingLists[i]
 	}
@@ -217,12 +218,13 @@ func (s *Session) HasSigned(d *draft.Draft) bool {
 	return slices.Contains(d.SignedBy, s.key.Public().ID())
 }
 
-// ChooseList returns the waiting list whose digest starts with prefix. It prefers an emergency
-// list, and then a list that this key may sign. If both a list and its successor match, it returns
-// the successor. Errors: ErrNoListWaiting, and ErrSeveralListsWaiting if the signer must choose.
-func (s *Session) ChooseList(prefix string) (*national.Document, error) {
+// ChooseList returns the waiting list whose digest starts with digestPrefix. It prefers an
+// emergency list, and then a list that this key may sign. If both a list and its successor match,
+// it returns the successor. Errors: ErrNoListWaiting, and ErrSeveralListsWaiting if the signer must
+// choose.
+func (s *Session) ChooseList(digestPrefix string) (*national.Document, error) {
 	candidates := slices.DeleteFunc(slices.Clone(s.WaitingLists), func(d *draft.Draft) bool {
-		return !strings.HasPrefix(d.Digest.String(), prefix)
+		return !strings.HasPrefix(d.Digest.String(), digestPrefix)
 	})
 
 	prefer := func(match func(*draft.Draft) bool) {
@@ -233,7 +235,7 @@ func (s *Session) ChooseList(prefix string) (*national.Document, error) {
 
 	prefer((*draft.Draft).IsEmergency) // even if the key must not sign it, so that the key's owner learns about it
 	prefer(func(d *draft.Draft) bool {
-		_, err := s.Plan(d.Document)
+		_, err := s.PlanSigning(d.Document)
 		return err == nil
 	})
 
@@ -252,10 +254,10 @@ func (s *Session) ChooseList(prefix string) (*national.Document, error) {
 	return nil, ErrSeveralListsWaiting
 }
 
-// EmergencyBase returns the list that an emergency list from this key must follow: the next list if
-// the key has signed it, and otherwise the list in force.
-func (s *Session) EmergencyBase() *national.Document {
-	if d := s.firstWaiting(
+// EmergencyPredecessor returns the list that an emergency list from this key must follow: the next
+// list if the key has signed it, and otherwise the list in force.
+func (s *Session) EmergencyPredecessor() *national.Document {
+	if d := s.firstWaitingList(
 		func(d *draft.Draft) bool { return d.Previous == s.ListInForce.Digest && s.HasSigned(d) },
 	); d != nil {
 		return d.Document
@@ -264,37 +266,37 @@ func (s *Session) EmergencyBase() *national.Document {
 	return s.ListInForce
 }
 
-// Rivals returns the waiting lists that doc would void: the other lists with the same predecessor,
-// and their successors.
-func (s *Session) Rivals(doc *national.Document) (rivals []*draft.Draft) {
-	isRival := func(r *national.Document) bool { return r.Previous == doc.Previous && r.Digest != doc.Digest }
+// ConflictingLists returns the waiting lists that doc would void: the other lists with the same
+// predecessor, and their successors.
+func (s *Session) ConflictingLists(doc *national.Document) (conflictingLists []*draft.Draft) {
+	conflictsWithDoc := func(r *national.Document) bool { return r.Previous == doc.Previous && r.Digest != doc.Digest }
 	for _, r := range s.WaitingLists {
-		if isRival(r.Document) || isRival(r.Predecessor) {
-			rivals = append(rivals, r)
+		if conflictsWithDoc(r.Document) || conflictsWithDoc(r.Predecessor) {
+			conflictingLists = append(conflictingLists, r)
 		}
 	}
 
-	return rivals
+	return conflictingLists
 }
 
 // A Step is one list to sign, with the list that it follows.
 type Step struct{ Predecessor, List *national.Document }
 
-// Plan returns what the key must sign for the untrusted list doc: first its predecessor, if that
-// list is still waiting, and then doc itself. Refusals: UnknownKey, Equivocation (the key has
+// PlanSigning returns what the key must sign for the untrusted list doc: first its predecessor, if
+// that list is still waiting, and then doc itself. Refusals: UnknownKey, Equivocation (the key has
 // signed a rival), Contradiction (a threshold that is not a majority), WrongSuccession, and those
-// of national.Document's CheckFollowsTrusted, CheckTime and CheckProofs.
-func (s *Session) Plan(doc *national.Document) (plan []Step, err error) {
+// of national.Document's CheckFollowsTrusted, CheckNotFromFuture and CheckKeyProofs.
+func (s *Session) PlanSigning(doc *national.Document) (steps []Step, err error) {
 	prev := s.ListInForce
-	if waitingPrev := s.FindWaiting(doc.Previous); waitingPrev != nil && waitingPrev.Previous == prev.Digest {
-		if plan, err = s.Plan(waitingPrev.Document); err != nil {
+	if waitingPrev := s.FindWaitingList(doc.Previous); waitingPrev != nil && waitingPrev.Previous == prev.Digest {
+		if steps, err = s.PlanSigning(waitingPrev.Document); err != nil {
 			return nil, err
 		}
 
 		prev = waitingPrev.Document
 	}
 
-	if waitingList := s.FindWaiting(doc.Digest); waitingList != nil {
+	if waitingList := s.FindWaitingList(doc.Digest); waitingList != nil {
 		doc = waitingList.Document
 	} else if doc, err = stripSignatures(doc); err != nil {
 		return nil, err
@@ -308,7 +310,7 @@ func (s *Session) Plan(doc *national.Document) (plan []Step, err error) {
 		return nil, err
 	}
 
-	return append(plan, Step{prev, doc}), doc.CheckKeyProofs()
+	return append(steps, Step{prev, doc}), doc.CheckKeyProofs()
 }
 
 // stripSignatures returns doc without its signatures, which nobody has verified.
@@ -343,12 +345,12 @@ func (s *Session) checkMaySign(prev, doc *national.Document) error {
 	case !isKeyIn(prev) && !isKeyIn(doc):
 		return trust.Refuse(trust.UnknownKey, "key %s is not a key of national list %d",
 			s.key.Public().ID().Short(), doc.Sequence)
-	case !isKeyIn(prev) && s.FindWaiting(doc.Digest) == nil:
+	case !isKeyIn(prev) && s.FindWaitingList(doc.Digest) == nil:
 		return trust.Refuse(trust.UnknownKey, "a key of the national list in force must sign first")
 	}
 
-	entries := slices.Clone(s.memory.entries)
-	for _, w := range s.WaitingLists { // a copy of the key may have a separate memory
+	entries := slices.Clone(s.history.entries)
+	for _, w := range s.WaitingLists { // a copy of the key may have a separate signing history
 		if s.HasSigned(w) && !s.HasSignedOnlyAsFile(w.Document) {
 			entries = append(entries, signedEntry{w.Document, true})
 		}
@@ -395,10 +397,10 @@ func (s *Session) lostKeyIDs(doc *national.Document) (ids []trust.KeyID) {
 	return ids
 }
 
-// Sign signs the result of Plan, and records it durably. It returns the lists with all known
+// Sign signs the result of PlanSigning, and records it durably. It returns the lists with all known
 // signatures, to be posted in this order.
-func (s *Session) Sign(plan []Step) (signedLists []*draft.Draft, _ error) {
-	for _, step := range plan {
+func (s *Session) Sign(steps []Step) (signedLists []*draft.Draft, _ error) {
+	for _, step := range steps {
 		raw, err := signing.AddSignature(step.List.Raw, s.key)
 		if err != nil {
 			return nil, err
@@ -409,12 +411,12 @@ func (s *Session) Sign(plan []Step) (signedLists []*draft.Draft, _ error) {
 			return nil, err
 		}
 
-		s.memory.put(signedEntry{d, true})
+		s.history.putEntry(signedEntry{d, true})
 	}
 
 	s.refreshWaitingLists()
-	for _, step := range plan {
-		d := s.FindWaiting(step.List.Digest)
+	for _, step := range steps {
+		d := s.FindWaitingList(step.List.Digest)
 		if d == nil {
 			return nil, fmt.Errorf("national list %d is not a valid draft", step.List.Sequence)
 		}
@@ -422,7 +424,7 @@ func (s *Session) Sign(plan []Step) (signedLists []*draft.Draft, _ error) {
 		signedLists = append(signedLists, d)
 	}
 
-	s.memory.listInForce = s.ListInForce
-	s.memory.entries = slices.DeleteFunc(s.memory.entries, s.isSettled)
-	return signedLists, s.memory.save()
+	s.history.listInForce = s.ListInForce
+	s.history.entries = slices.DeleteFunc(s.history.entries, s.isInForceOrVoid)
+	return signedLists, s.history.save()
 }

@@ -35,7 +35,7 @@ type node struct {
 	drafts [][]byte
 }
 
-func (n node) List(number uint64) (*national.Document, error) {
+func (n node) FetchList(number uint64) (*national.Document, error) {
 	if number == 0 {
 		number = uint64(len(n.chain))
 	}
@@ -43,7 +43,7 @@ func (n node) List(number uint64) (*national.Document, error) {
 	return n.chain[number-1], nil
 }
 
-func (n node) Drafts() ([][]byte, error) { return n.drafts, nil }
+func (n node) FetchDrafts() ([][]byte, error) { return n.drafts, nil }
 
 // A country has three signers, of whom two must sign.
 type country struct {
@@ -91,7 +91,7 @@ func (c *country) sign(who int, n node, d *national.Document) error {
 
 	s.AllowAbandon = c.abandon
 	s.LostKeyPrefixes = c.lost
-	plan, err := s.Plan(d)
+	plan, err := s.PlanSigning(d)
 	if err != nil {
 		return err
 	}
@@ -253,7 +253,7 @@ func TestFilesAndNodesShareOneMemory(t *testing.T) {
 	defer s.Close()
 
 	s.ForgetDiscardedFiles(func(d trust.Digest) bool { return d == a.Digest })
-	_, err := s.Plan(b)
+	_, err := s.PlanSigning(b)
 	c.want("", err)
 }
 

@@ -96,7 +96,7 @@ instead pins the head in a separate list and signs that list immediately.`
 					return showOrPin(ls.coord.LastPublished(), ls.coord.PublishedList, nil)
 				}
 
-				newestList, err := ls.listSource().List(0)
+				newestList, err := ls.listSource().FetchList(0)
 				if err != nil {
 					return err
 				}

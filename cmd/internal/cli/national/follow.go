@@ -82,7 +82,7 @@ func (w *workspace) fetchNewerLists(coord *coordinator.Coordinator, src listSour
 		firstList := w.listInForce
 		if firstList.Sequence > 1 {
 			var err error
-			if firstList, err = src.List(1); err != nil {
+			if firstList, err = src.FetchList(1); err != nil {
 				return err
 			}
 		}
@@ -103,7 +103,7 @@ func mergeNodeSignatures(coord *coordinator.Coordinator, src listSource) error {
 		return nil
 	}
 
-	envelopes, err := src.Drafts()
+	envelopes, err := src.FetchDrafts()
 	for _, d := range draft.Collect(coord.LastPublished(), envelopes) {
 		if coord.IsListInProgress(d.Digest) {
 			_, err = coord.ImportListCopy(d.Document)
@@ -119,7 +119,7 @@ type listSource struct {
 	node string
 }
 
-func (s listSource) List(number uint64) (*national.Document, error) {
+func (s listSource) FetchList(number uint64) (*national.Document, error) {
 	path := "/v1/national-list"
 	if number > 0 {
 		path += fmt.Sprint("?sequence=", number)
@@ -137,7 +137,7 @@ func (s listSource) List(number uint64) (*national.Document, error) {
 // keys of a list and the nine of its successor.
 const maxDrafts = 36
 
-func (s listSource) Drafts() ([][]byte, error) {
+func (s listSource) FetchDrafts() ([][]byte, error) {
 	return cli.CallNode(s.node, func(n *client.Client) (envelopes [][]byte, _ error) {
 		response, err := n.NationalDrafts(s.ctx)
 		if err != nil {
@@ -170,7 +170,7 @@ func (s listSource) chainUpTo(newestList *national.Document) coordinator.ListLoo
 				return nil, fetchErr
 			}
 
-			predecessor, err := s.List(oldest.Sequence - 1)
+			predecessor, err := s.FetchList(oldest.Sequence - 1)
 			if err == nil && predecessor.Digest != oldest.Previous {
 				err = trust.Refuse(
 					trust.DigestMismatch,

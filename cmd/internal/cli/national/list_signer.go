@@ -135,9 +135,9 @@ type localDraft struct {
 
 // signNewList signs a list that the node may not have yet.
 func (ls *listSigner) signNewList(session *signer.Session, doc *national.Document, local *localDraft) error {
-	rivals := session.Rivals(doc)
+	rivals := session.ConflictingLists(doc)
 	if !ls.allowRival &&
-		((len(rivals) > 0 && session.FindWaiting(doc.Digest) == nil) || slices.ContainsFunc(rivals, (*draft.Draft).IsEmergency)) {
+		((len(rivals) > 0 && session.FindWaitingList(doc.Digest) == nil) || slices.ContainsFunc(rivals, (*draft.Draft).IsEmergency)) {
 		ls.printWaitingLists(rivals)
 		return trust.Refuse(
 			trust.Contradiction,
@@ -145,14 +145,14 @@ func (ls *listSigner) signNewList(session *signer.Session, doc *national.Documen
 		)
 	}
 
-	session.IncludeCopy(doc)
+	session.IncludeListCopy(doc)
 	return ls.signAndPost(session, doc, local)
 }
 
 // signEmergency signs a list that contains an emergency change. It signs or voids another signer's
 // list only if told to.
 func (ls *listSigner) signEmergency(session *signer.Session, change coordinator.EmergencySuspension) (err error) {
-	base := session.EmergencyBase()
+	base := session.EmergencyPredecessor()
 	now := cli.Now()
 	if ls.afterDigest != "" {
 		if base, err = session.ChooseList(ls.afterDigest); err != nil {
@@ -162,7 +162,7 @@ func (ls *listSigner) signEmergency(session *signer.Session, change coordinator.
 
 	for _, w := range session.WaitingLists {
 		// Another signer has already started a list with the same change.
-		if _, err := session.Plan(
+		if _, err := session.PlanSigning(
 			w.Document,
 		); w.Previous == base.Digest && change.Matches(w) && err == nil &&
 			!ls.allowRival {
@@ -184,7 +184,7 @@ func (ls *listSigner) signEmergency(session *signer.Session, change coordinator.
 		return ls.signAndPost(session, base, nil)
 	}
 
-	if rivals := session.Rivals(doc); len(rivals) > 0 && !ls.allowRival {
+	if rivals := session.ConflictingLists(doc); len(rivals) > 0 && !ls.allowRival {
 		ls.printWaitingLists(rivals)
 		return trust.Refuse(
 			trust.Contradiction,
@@ -208,7 +208,7 @@ type postedList struct {
 // signAndPost shows doc, asks for confirmation, signs it and posts it to the node. local may be
 // nil.
 func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Document, local *localDraft) error {
-	plan, err := session.Plan(doc)
+	plan, err := session.PlanSigning(doc)
 	if err != nil {
 		return err
 	}
@@ -252,7 +252,7 @@ func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Documen
 
 		inForce := false
 		if state.InForce >= signedList.Sequence {
-			nodeList, err := ls.listSource().List(signedList.Sequence)
+			nodeList, err := ls.listSource().FetchList(signedList.Sequence)
 			if inForce = err == nil && nodeList.Digest == signedList.Digest; !inForce {
 				return errors.Join(
 					err,

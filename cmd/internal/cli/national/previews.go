@@ -66,11 +66,11 @@ func (ls *listSigner) buildPreviews(
 			)
 		}
 
-		for _, rival := range session.Rivals(step.List) {
+		for _, rival := range session.ConflictingLists(step.List) {
 			preview.Warnings = append(preview.Warnings, phrase.New("This voids %s.", summarizeDraft(rival)))
 		}
 
-		if d := session.FindWaiting(step.List.Digest); d != nil && session.HasSigned(d) {
+		if d := session.FindWaitingList(step.List.Digest); d != nil && session.HasSigned(d) {
 			preview.Warnings = append(
 				preview.Warnings,
 				phrase.New("You have already signed this list; your key counts only once."),

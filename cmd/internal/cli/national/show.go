@@ -135,11 +135,11 @@ func (o *showOutput) loadFromDir(coord *coordinator.Coordinator, number uint64) 
 }
 
 func (o *showOutput) loadFromNode(src listSource, number uint64) (err error) {
-	if o.document, err = src.List(number); err != nil || number > 0 {
+	if o.document, err = src.FetchList(number); err != nil || number > 0 {
 		return err
 	}
 
-	envelopes, err := src.Drafts()
+	envelopes, err := src.FetchDrafts()
 	if err != nil {
 		return err
 	}

@@ -292,7 +292,7 @@ func (w *workspace) probeNode() bool {
 		defer cancel()
 
 		w.hasProbed = true
-		w.listInForce, w.nodeErr = listSource{ctx, w.firstNode()}.List(0)
+		w.listInForce, w.nodeErr = listSource{ctx, w.firstNode()}.FetchList(0)
 		if w.nodeErr != nil { // a node that has no list yet still reports its state
 			if state, err := cli.FetchNodeState(ctx, w.firstNode()); err == nil && state.National == nil {
 				w.nodeErr = nil

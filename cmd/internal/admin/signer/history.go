@@ -19,8 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// storedMemory is the content of memory.json.
-type storedMemory struct {
+// storedHistory is the content of memory.json.
+type storedHistory struct {
 	InForce       []byte        `json:"inForce,omitzero"` // envelope
 	HighestSigned uint64        `json:"highestSigned,omitzero"`
 	Signed        []storedEntry `json:"signed"`
@@ -39,8 +39,9 @@ type signedEntry struct {
 	sentToNode bool
 }
 
-// A keyMemory records what a key has signed. It is locked until unlock is called.
-type keyMemory struct {
+// A signingHistory records what a key has signed. The manual calls it the key's memory. It is
+// locked until unlock is called.
+type signingHistory struct {
 	dir    string
 	unlock func()
 	// listInForce is the newest list that the key's owner has seen in force. It is nil until a node
@@ -52,55 +53,55 @@ type keyMemory struct {
 	entries             []signedEntry
 }
 
-func locateMemory(keyFile string) (*keyMemory, error) {
-	keyFile, err := filepath.EvalSymlinks(keyFile) // a link must not get a memory of its own
+func locateHistory(keyFile string) (*signingHistory, error) {
+	keyFile, err := filepath.EvalSymlinks(keyFile) // a link must not get a history of its own
 	if err != nil {
 		return nil, err
 	}
 
-	return &keyMemory{dir: strings.TrimSuffix(keyFile, ".pem") + ".memory"}, nil
+	return &signingHistory{dir: strings.TrimSuffix(keyFile, ".pem") + ".memory"}, nil
 }
 
-func openMemory(keyFile string) (*keyMemory, error) {
-	memory, err := locateMemory(keyFile)
+func openHistory(keyFile string) (*signingHistory, error) {
+	history, err := locateHistory(keyFile)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := os.MkdirAll(memory.dir, 0o700); err != nil {
+	if err := os.MkdirAll(history.dir, 0o700); err != nil {
 		return nil, fmt.Errorf(
 			"creating the directory next to the key file that records what the key has signed: %w",
 			err,
 		)
 	}
 
-	if memory.unlock, err = keydir.Lock(memory.dir); err != nil {
+	if history.unlock, err = keydir.Lock(history.dir); err != nil {
 		return nil, err
 	}
 
-	if err := memory.load(); err != nil {
-		memory.unlock()
-		return nil, fmt.Errorf("reading %s: %w", memory.filePath(), err)
+	if err := history.load(); err != nil {
+		history.unlock()
+		return nil, fmt.Errorf("reading %s: %w", history.filePath(), err)
 	}
 
-	return memory, nil
+	return history, nil
 }
 
-func (m *keyMemory) filePath() string { return filepath.Join(m.dir, "memory.json") }
+func (h *signingHistory) filePath() string { return filepath.Join(h.dir, "memory.json") }
 
-func (m *keyMemory) load() (err error) {
-	var record storedMemory
-	if !keydir.Exists(m.filePath()) {
+func (h *signingHistory) load() (err error) {
+	var record storedHistory
+	if !keydir.Exists(h.filePath()) {
 		return nil
 	}
 
-	if err := keydir.ReadJSON(m.filePath(), &record); err != nil {
+	if err := keydir.ReadJSON(h.filePath(), &record); err != nil {
 		return err
 	}
 
-	m.highestSignedNumber = record.HighestSigned
+	h.highestSignedNumber = record.HighestSigned
 	if record.InForce != nil {
-		if m.listInForce, err = national.ReadTrusted(record.InForce); err != nil {
+		if h.listInForce, err = national.ReadTrusted(record.InForce); err != nil {
 			return err
 		}
 	}
@@ -111,29 +112,29 @@ func (m *keyMemory) load() (err error) {
 			return err
 		}
 
-		m.entries = append(m.entries, signedEntry{d, e.Sent})
+		h.entries = append(h.entries, signedEntry{d, e.Sent})
 	}
 
 	return nil
 }
 
-func (m *keyMemory) save() error {
-	record := storedMemory{HighestSigned: m.highestSignedNumber, Signed: []storedEntry{}}
-	if m.listInForce != nil {
-		record.InForce = m.listInForce.Raw
+func (h *signingHistory) save() error {
+	record := storedHistory{HighestSigned: h.highestSignedNumber, Signed: []storedEntry{}}
+	if h.listInForce != nil {
+		record.InForce = h.listInForce.Raw
 	}
 
-	for _, e := range m.entries {
+	for _, e := range h.entries {
 		record.Signed = append(record.Signed, storedEntry{e.Raw, e.sentToNode})
 	}
 
-	return keydir.WriteJSON(m.filePath(), record)
+	return keydir.WriteJSON(h.filePath(), record)
 }
 
-// put adds e, replacing any entry that has the same predecessor.
-func (m *keyMemory) put(e signedEntry) {
-	m.entries = append(
-		slices.DeleteFunc(m.entries, func(old signedEntry) bool { return old.Previous == e.Previous }),
+// putEntry adds e, replacing any entry that has the same predecessor.
+func (h *signingHistory) putEntry(e signedEntry) {
+	h.entries = append(
+		slices.DeleteFunc(h.entries, func(old signedEntry) bool { return old.Previous == e.Previous }),
 		e,
 	)
 }
@@ -142,7 +143,7 @@ func (m *keyMemory) put(e signedEntry) {
 // that nobody will publish it.
 type DiscardedFunc func(trust.Digest) bool
 
-func (f DiscardedFunc) includes(digest trust.Digest) bool { return f != nil && f(digest) }
+func (f DiscardedFunc) isDiscarded(digest trust.Digest) bool { return f != nil && f(digest) }
 
 func newConflictingFileError(e signedEntry) error {
 	return trust.Refuse(
@@ -153,20 +154,20 @@ func newConflictingFileError(e signedEntry) error {
 	)
 }
 
-// KnownLists returns the lists in the memory of the key in keyFile: the list last seen in force,
-// and then the lists that the key has signed. It returns nil if the memory is unreadable, in which
-// case the key cannot sign anyway.
+// KnownLists returns the lists in the signing history of the key in keyFile: the list last seen in
+// force, and then the lists that the key has signed. It returns nil if the signing history is
+// unreadable, in which case the key cannot sign anyway.
 func KnownLists(keyFile string) (lists []*national.Document) {
-	m, err := locateMemory(keyFile)
-	if err != nil || m.load() != nil {
+	history, err := locateHistory(keyFile)
+	if err != nil || history.load() != nil {
 		return nil
 	}
 
-	if m.listInForce != nil {
-		lists = append(lists, m.listInForce)
+	if history.listInForce != nil {
+		lists = append(lists, history.listInForce)
 	}
 
-	for _, e := range m.entries {
+	for _, e := range history.entries {
 		lists = append(lists, e.Document)
 	}
 
@@ -183,13 +184,13 @@ func RecordFileSignature(keyFile string, signedList []byte, isDiscarded Discarde
 		return err
 	}
 
-	memory, err := openMemory(keyFile)
+	history, err := openHistory(keyFile)
 	if err != nil {
 		return err
 	}
-	defer memory.unlock()
+	defer history.unlock()
 
-	if listInForce := memory.listInForce; listInForce != nil &&
+	if listInForce := history.listInForce; listInForce != nil &&
 		(doc.Sequence <= listInForce.Sequence || doc.Contradicts(listInForce)) {
 		return trust.Refuse(
 			trust.Equivocation,
@@ -198,14 +199,14 @@ func RecordFileSignature(keyFile string, signedList []byte, isDiscarded Discarde
 		)
 	}
 
-	if doc.Sequence < memory.highestSignedNumber {
+	if doc.Sequence < history.highestSignedNumber {
 		return trust.Refuse(trust.Rollback, "this key has already signed national list %d, so list %d is outdated",
-			memory.highestSignedNumber, doc.Sequence)
+			history.highestSignedNumber, doc.Sequence)
 	}
 
-	for _, entry := range memory.entries {
+	for _, entry := range history.entries {
 		switch {
-		case entry.Sequence != doc.Sequence || (!entry.sentToNode && isDiscarded.includes(entry.Digest)):
+		case entry.Sequence != doc.Sequence || (!entry.sentToNode && isDiscarded.isDiscarded(entry.Digest)):
 		case entry.Digest == doc.Digest:
 			return nil
 		case !entry.sentToNode:
@@ -219,11 +220,11 @@ func RecordFileSignature(keyFile string, signedList []byte, isDiscarded Discarde
 		}
 	}
 
-	memory.entries = slices.DeleteFunc(
-		memory.entries,
+	history.entries = slices.DeleteFunc(
+		history.entries,
 		func(e signedEntry) bool { return !e.sentToNode || e.Sequence < doc.Sequence },
 	)
-	memory.highestSignedNumber = doc.Sequence
-	memory.put(signedEntry{Document: doc})
-	return memory.save()
+	history.highestSignedNumber = doc.Sequence
+	history.putEntry(signedEntry{Document: doc})
+	return history.save()
 }
