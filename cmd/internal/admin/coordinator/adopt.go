@@ -100,7 +100,7 @@ func (c *Coordinator) AdoptList(doc *national.Document) (droppedChanges []phrase
 	}
 
 	c.Draft = draft
-	return conflicts.droppedChanges, c.Restore(doc)
+	return conflicts.droppedChanges, c.ResetTo(doc)
 }
 
 func draftQuorum(d Draft) signing.Quorum { return signing.Quorum{Keys: d.Keys, Threshold: d.Threshold} }

@@ -34,7 +34,7 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	trusttest.Must(c.Freeze(now, signing.DefaultLifetimeDays))
+	trusttest.Must(c.FreezeNextList(now, signing.DefaultLifetimeDays))
 
 	d := trusttest.Must(coordinator.EmergencySuspension{
 		Province: "310000",

@@ -236,14 +236,14 @@ func (c *Coordinator) loadRootAndLists() (err error) {
 		}
 	}
 
-	c.Lifecycle, err = signing.Load(c.dir, signing.Rules[national.Document]{
-		Name:       "national list",
-		Command:    "hutong national",
-		ExportFile: c.ExchangeFile(),
-		Read:       national.Read,
-		Header:     signingHeader,
-		Quorum:     c.requiredQuorum,
-		BuildNext:  c.listToSign,
+	c.Lifecycle, err = signing.Load(c.dir, signing.ListKind[national.Document]{
+		Name:          "national list",
+		ParentCommand: "hutong national",
+		ExportFile:    c.ExchangeFile(),
+		Parse:         national.Read,
+		Header:        signingHeader,
+		Quorum:        c.requiredQuorum,
+		BuildNext:     c.listToSign,
 		OnSign: func(keyFile string, signedList []byte) error {
 			return signer.RecordFileSignature(
 				keyFile,

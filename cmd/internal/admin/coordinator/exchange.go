@@ -104,7 +104,7 @@ func (c *Coordinator) UpdateExchangeFile(now trust.Time) (doc *national.Document
 func (c *Coordinator) PrepareForSigning(now trust.Time, lifetimeDays int) (*national.Document, error) {
 	buildList := c.NextList
 	if !c.quorumsOverlap() {
-		buildList = c.Freeze
+		buildList = c.FreezeNextList
 	}
 
 	doc, err := buildList(now, lifetimeDays)
@@ -185,7 +185,7 @@ func (c *Coordinator) importDraftCopy(doc *national.Document) error {
 		return err
 	}
 
-	if _, err := c.Freeze(doc.Issued, LifetimeDays(doc)); err != nil {
+	if _, err := c.FreezeNextList(doc.Issued, LifetimeDays(doc)); err != nil {
 		return err
 	}
 

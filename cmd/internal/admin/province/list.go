@@ -40,13 +40,13 @@ func loadTrustList(dir string, membership *Membership, peers func() []national.P
 		return nil, err
 	}
 
-	trustList.Lifecycle, err = signing.Load(dir, signing.Rules[list.Document]{
-		Name:         "trust list",
-		Command:      "hutong province",
-		Read:         list.Read,
-		BuildNext:    trustList.buildValidatedList,
-		BuildPreview: trustList.previewList,
-		Quorum:       func(*list.Document) (signing.Quorum, error) { return membership.listQuorum() },
+	trustList.Lifecycle, err = signing.Load(dir, signing.ListKind[list.Document]{
+		Name:          "trust list",
+		ParentCommand: "hutong province",
+		Parse:         list.Read,
+		BuildNext:     trustList.buildValidatedList,
+		BuildPreview:  trustList.previewList,
+		Quorum:        func(*list.Document) (signing.Quorum, error) { return membership.listQuorum() },
 		Header: func(d *list.Document) signing.Header {
 			return signing.Header{Epoch: d.Epoch, Number: d.Number, Digest: d.Digest, Raw: d.Raw}
 		},

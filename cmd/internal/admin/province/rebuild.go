@@ -53,7 +53,7 @@ func (l *TrustList) resetTo(doc *list.Document, now trust.Time) error {
 		return err
 	}
 
-	return l.Restore(doc)
+	return l.ResetTo(doc)
 }
 
 // addLocalKeys puts the operator and encryption keys of a rebuilt directory's draft into d, because

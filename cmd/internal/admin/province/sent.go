@@ -133,7 +133,7 @@ func (l *TrustList) RecordFullySigned(doc *list.Document) error {
 	// Any later list that is still being signed was previewed against a list older than doc. It is
 	// dropped, and the publish command previews it again.
 	if lastList := l.LastPublished(); lastList == nil || lastList.Epoch < doc.Epoch || lastList.Number < doc.Number {
-		return l.Restore(doc)
+		return l.ResetTo(doc)
 	}
 
 	return nil

@@ -5,8 +5,8 @@
 //	                                                → Discard
 //
 // All signatures must cover the same bytes, so the first one freezes the content until the document
-// is published or discarded. The caller keeps the draft, and describes its kind of document with
-// Rules. The package does not use the network.
+// is published or discarded. The caller keeps the draft, and describes its kind of document with a
+// ListKind. The package does not use the network.
 package signing
 
 import (
@@ -64,14 +64,14 @@ type Preview struct {
 // A Section is a group of changes in a Preview.
 type Section = review.Section
 
-// Rules describe one kind of list. D is its parsed form.
-type Rules[D any] struct {
-	Name    string // for messages, such as "trust list"
-	Command string // for messages: the parent of the sign, publish and discard commands
-	Read    func(raw []byte) (*D, error)
-	Header  func(*D) Header
+// A ListKind describes one kind of list. D is its parsed form.
+type ListKind[D any] struct {
+	Name          string // for messages, such as "trust list"
+	ParentCommand string // for messages: the parent of the sign, publish and discard commands
+	Parse         func(raw []byte) (*D, error)
+	Header        func(*D) Header
 	// BuildNext builds the unsigned successor of the last published list from the draft.
-	BuildNext func(now trust.Time, days int) (*D, error)
+	BuildNext func(now trust.Time, lifetimeDays int) (*D, error)
 	// BuildPreview compares a list with the last published one.
 	BuildPreview func(d *D, now trust.Time) *Preview
 	// Quorum returns the keys that must sign a list. It fails if no signature can make the list
@@ -87,15 +87,15 @@ type Rules[D any] struct {
 
 // A Lifecycle owns pending.json and published/ in a key directory. It is not safe for concurrent use.
 type Lifecycle[D any] struct {
-	rules         Rules[D]
+	kind          ListKind[D]
 	dir           string
 	lastPublished *D // nil before the first publication
-	pending       *D // nil unless a list is being signed
+	pendingList   *D // nil unless a list is being signed
 }
 
 // Load reads the pending list and the last published list from dir.
-func Load[D any](dir string, rules Rules[D]) (*Lifecycle[D], error) {
-	lifecycle := &Lifecycle[D]{rules: rules, dir: dir}
+func Load[D any](dir string, kind ListKind[D]) (*Lifecycle[D], error) {
+	lifecycle := &Lifecycle[D]{kind: kind, dir: dir}
 	epoch, number, err := newestPublished(dir)
 	if err == nil && number > 0 {
 		lifecycle.lastPublished, err = lifecycle.ReadPublished(epoch, number)
@@ -109,13 +109,13 @@ func Load[D any](dir string, rules Rules[D]) (*Lifecycle[D], error) {
 		return lifecycle, nil
 	}
 
-	if lifecycle.pending, err = keydir.ParseFile(lifecycle.pendingFile(), rules.Read); err != nil {
+	if lifecycle.pendingList, err = keydir.ParseFile(lifecycle.pendingFile(), kind.Parse); err != nil {
 		return nil, err
 	}
 
 	if lifecycle.lastPublished != nil &&
-		rules.Header(lifecycle.pending).Digest == rules.Header(lifecycle.lastPublished).Digest {
-		return lifecycle, lifecycle.clearPending() // Published was interrupted between its two writes
+		kind.Header(lifecycle.pendingList).Digest == kind.Header(lifecycle.lastPublished).Digest {
+		return lifecycle, lifecycle.clearPending() // MarkPublished was interrupted between its two writes
 	}
 
 	return lifecycle, nil
@@ -152,7 +152,7 @@ func (l *Lifecycle[D]) pendingFile() string { return filepath.Join(l.dir, "pendi
 
 // ReadPublished reads a published list.
 func (l *Lifecycle[D]) ReadPublished(epoch, number uint64) (*D, error) {
-	return keydir.ParseFile(publishedFile(l.dir, epoch, number), l.rules.Read)
+	return keydir.ParseFile(publishedFile(l.dir, epoch, number), l.kind.Parse)
 }
 
 // LastPublished returns the last published list, or nil.
@@ -160,14 +160,14 @@ func (l *Lifecycle[D]) LastPublished() *D { return l.lastPublished }
 
 // CheckEditable returns ErrPending while a list is being signed.
 func (l *Lifecycle[D]) CheckEditable() error {
-	if l.pending != nil {
-		return fmt.Errorf("%w: `%s publish` or `%[2]s discard`", ErrPending, l.rules.Command)
+	if l.pendingList != nil {
+		return fmt.Errorf("%w: `%s publish` or `%[2]s discard`", ErrPending, l.kind.ParentCommand)
 	}
 
 	return nil
 }
 
-// ValidateLifetime checks the lifetime of a list. See Rules for name.
+// ValidateLifetime checks the lifetime of a list. See ListKind for name.
 func ValidateLifetime(name string, days int) error {
 	if days < 1 || days > 365 {
 		return fmt.Errorf("signing a %s: lifetime is %d days, must be between 1 and 365", name, days)
@@ -177,41 +177,41 @@ func ValidateLifetime(name string, days int) error {
 }
 
 // nextListAndQuorum returns the pending list or, if there is none, builds one from the draft.
-func (l *Lifecycle[D]) nextListAndQuorum(now trust.Time, days int) (doc *D, quorum Quorum, err error) {
-	if doc = l.pending; doc == nil {
-		if err := ValidateLifetime(l.rules.Name, days); err != nil {
+func (l *Lifecycle[D]) nextListAndQuorum(now trust.Time, lifetimeDays int) (doc *D, quorum Quorum, err error) {
+	if doc = l.pendingList; doc == nil {
+		if err := ValidateLifetime(l.kind.Name, lifetimeDays); err != nil {
 			return nil, quorum, err
 		}
 
-		if doc, err = l.rules.BuildNext(now, days); err != nil {
+		if doc, err = l.kind.BuildNext(now, lifetimeDays); err != nil {
 			return nil, quorum, err
 		}
 	}
 
-	quorum, err = l.rules.Quorum(doc)
+	quorum, err = l.kind.Quorum(doc)
 	return doc, quorum, err
 }
 
 // NextList returns the list that Sign would sign: the pending one, or else the draft.
-func (l *Lifecycle[D]) NextList(now trust.Time, days int) (*D, error) {
-	d, _, err := l.nextListAndQuorum(now, days)
+func (l *Lifecycle[D]) NextList(now trust.Time, lifetimeDays int) (*D, error) {
+	d, _, err := l.nextListAndQuorum(now, lifetimeDays)
 	return d, err
 }
 
 // Preview describes the list that Sign would sign.
-func (l *Lifecycle[D]) Preview(now trust.Time, days int) (*Preview, error) {
-	d, _, err := l.nextListAndQuorum(now, days)
+func (l *Lifecycle[D]) Preview(now trust.Time, lifetimeDays int) (*Preview, error) {
+	d, _, err := l.nextListAndQuorum(now, lifetimeDays)
 	if err != nil {
 		return nil, err
 	}
 
-	return l.rules.BuildPreview(d, now), nil
+	return l.kind.BuildPreview(d, now), nil
 }
 
 // Sign adds the signature of the key in keyFile. The first signature freezes the list, so later
-// calls ignore now and days. A key outside the quorum is rejected with UnknownKey.
-func (l *Lifecycle[D]) Sign(keyFile string, protector keyfile.Protector, now trust.Time, days int) (*Progress, error) {
-	doc, quorum, err := l.nextListAndQuorum(now, days)
+// calls ignore now and lifetimeDays. A key outside the quorum is rejected with UnknownKey.
+func (l *Lifecycle[D]) Sign(keyFile string, protector keyfile.Protector, now trust.Time, lifetimeDays int) (*Progress, error) {
+	doc, quorum, err := l.nextListAndQuorum(now, lifetimeDays)
 	if err != nil {
 		return nil, err
 	}
@@ -221,9 +221,9 @@ func (l *Lifecycle[D]) Sign(keyFile string, protector keyfile.Protector, now tru
 		return nil, err
 	}
 
-	raw, err := AddSignature(l.rules.Header(doc).Raw, key)
-	if err == nil && l.rules.OnSign != nil {
-		err = l.rules.OnSign(keyFile, raw)
+	raw, err := AddSignature(l.kind.Header(doc).Raw, key)
+	if err == nil && l.kind.OnSign != nil {
+		err = l.kind.OnSign(keyFile, raw)
 	}
 
 	if err != nil {
@@ -236,21 +236,21 @@ func (l *Lifecycle[D]) Sign(keyFile string, protector keyfile.Protector, now tru
 // MergeSignatures adds the signatures from a copy of the pending list that was signed on another
 // machine. A copy of a different list is rejected with Contradiction.
 func (l *Lifecycle[D]) MergeSignatures(signedCopy []byte) (*Progress, error) {
-	if l.pending == nil {
+	if l.pendingList == nil {
 		return nil, fmt.Errorf("%w here, so this copy is outdated; start again with `prepare`", ErrNothingPending)
 	}
 
-	if _, err := l.rules.Read(signedCopy); err != nil {
+	if _, err := l.kind.Parse(signedCopy); err != nil {
 		return nil, err
 	}
 
-	quorum, err := l.rules.Quorum(l.pending)
+	quorum, err := l.kind.Quorum(l.pendingList)
 	if err != nil {
 		return nil, err
 	}
 
 	raw, err := mergeSignatures(
-		l.rules.Header(l.pending).Raw,
+		l.kind.Header(l.pendingList).Raw,
 		signedCopy,
 		slices.Concat(quorum.Keys, quorum.PreviousKeys),
 	)
@@ -261,36 +261,36 @@ func (l *Lifecycle[D]) MergeSignatures(signedCopy []byte) (*Progress, error) {
 	return l.savePending(raw)
 }
 
-// Freeze makes the next list pending without a signature and returns it. A list that is already
-// pending stays unchanged.
-func (l *Lifecycle[D]) Freeze(now trust.Time, days int) (*D, error) {
-	d, _, err := l.nextListAndQuorum(now, days)
+// FreezeNextList makes the next list pending without a signature and returns it. A list that is
+// already pending stays unchanged.
+func (l *Lifecycle[D]) FreezeNextList(now trust.Time, lifetimeDays int) (*D, error) {
+	d, _, err := l.nextListAndQuorum(now, lifetimeDays)
 	if err != nil {
 		return nil, err
 	}
 
-	_, err = l.savePending(l.rules.Header(d).Raw)
+	_, err = l.savePending(l.kind.Header(d).Raw)
 	return d, err
 }
 
 func (l *Lifecycle[D]) savePending(raw []byte) (*Progress, error) {
-	doc, err := l.rules.Read(raw)
+	doc, err := l.kind.Parse(raw)
 	if err != nil {
 		return nil, err
 	}
 
-	// check before writing, so that a list that no node would accept is never completed
+	// Check before writing, so that a list that no node would accept is never completed.
 	progress, err := l.countSignatures(doc)
 	if err != nil {
 		return nil, err
 	}
 
-	progress.Again = l.pending != nil && bytes.Equal(raw, l.rules.Header(l.pending).Raw)
+	progress.Again = l.pendingList != nil && bytes.Equal(raw, l.kind.Header(l.pendingList).Raw)
 	if err := keydir.WriteFile(l.pendingFile(), raw); err != nil {
 		return nil, err
 	}
 
-	l.pending = doc
+	l.pendingList = doc
 	if progress.Complete {
 		err = l.updateExportFile(doc)
 	}
@@ -299,75 +299,75 @@ func (l *Lifecycle[D]) savePending(raw []byte) (*Progress, error) {
 }
 
 func (l *Lifecycle[D]) clearPending() error {
-	l.pending = nil
+	l.pendingList = nil
 	return keydir.RemoveFile(l.pendingFile())
 }
 
 func (l *Lifecycle[D]) updateExportFile(doc *D) error {
 	switch {
-	case l.rules.ExportFile == "":
+	case l.kind.ExportFile == "":
 		return nil
 	case doc == nil:
-		return keydir.RemoveFile(l.rules.ExportFile)
+		return keydir.RemoveFile(l.kind.ExportFile)
 	}
 
-	return keydir.WriteFile(l.rules.ExportFile, l.rules.Header(doc).Raw)
+	return keydir.WriteFile(l.kind.ExportFile, l.kind.Header(doc).Raw)
 }
 
 func (l *Lifecycle[D]) countSignatures(doc *D) (*Progress, error) {
-	q, err := l.rules.Quorum(doc)
+	q, err := l.kind.Quorum(doc)
 	if err != nil {
 		return nil, err
 	}
 
-	return q.CountSignatures(l.rules.Header(doc))
+	return q.CountSignatures(l.kind.Header(doc))
 }
 
 // PendingProgress returns the progress of the list that is being signed, or ErrNothingPending.
 func (l *Lifecycle[D]) PendingProgress() (*Progress, error) {
-	if l.pending == nil {
-		return nil, fmt.Errorf("%w; sign a %s with `%s sign`", ErrNothingPending, l.rules.Name, l.rules.Command)
+	if l.pendingList == nil {
+		return nil, fmt.Errorf("%w; sign a %s with `%s sign`", ErrNothingPending, l.kind.Name, l.kind.ParentCommand)
 	}
 
-	return l.countSignatures(l.pending)
+	return l.countSignatures(l.pendingList)
 }
 
 // ListToPublish returns the pending list or, if there is none, the last published one. It fails
 // with ThresholdMissed if the pending list is missing signatures, and with ErrNothingPending if
 // there is no list at all.
 func (l *Lifecycle[D]) ListToPublish() (*D, error) {
-	if l.pending == nil && l.lastPublished != nil {
+	if l.pendingList == nil && l.lastPublished != nil {
 		return l.lastPublished, nil
 	}
 
 	progress, err := l.PendingProgress()
 	if err == nil {
-		err = progress.checkComplete(l.rules.Name, l.rules.Command)
+		err = progress.checkComplete(l.kind.Name, l.kind.ParentCommand)
 	}
 
 	if err != nil {
 		return nil, err
 	}
 
-	return l.pending, nil
+	return l.pendingList, nil
 }
 
 // MarkPublished records that a node has accepted the list that ListToPublish returned.
 func (l *Lifecycle[D]) MarkPublished() error {
-	if l.pending == nil {
+	if l.pendingList == nil {
 		return nil // the last published list was sent to one more node
 	}
 
-	header := l.rules.Header(l.pending)
+	header := l.kind.Header(l.pendingList)
 	if err := keydir.WriteFile(publishedFile(l.dir, header.Epoch, header.Number), header.Raw); err != nil {
 		return err
 	}
 
-	l.lastPublished = l.pending
+	l.lastPublished = l.pendingList
 	return l.clearPending()
 }
 
-// Discard drops the pending listand removes it from ExportFile. It returns ErrFullySigned for a
+// Discard drops the pending list and removes it from ExportFile. It returns ErrFullySigned for a
 // fully signed list unless the caller asserts that no node has received it.
 func (l *Lifecycle[D]) Discard(neverPublished bool) error {
 	progress, err := l.PendingProgress()
@@ -386,10 +386,10 @@ func (l *Lifecycle[D]) Discard(neverPublished bool) error {
 	return l.clearPending()
 }
 
-// Restore makes doc the last published list, and drops the pending one. It renames the files of
+// ResetTo makes doc the last published list, and drops the pending one. It renames the files of
 // later lists to *.void.
-func (l *Lifecycle[D]) Restore(doc *D) error {
-	header := l.rules.Header(doc)
+func (l *Lifecycle[D]) ResetTo(doc *D) error {
+	header := l.kind.Header(doc)
 	if err := l.clearPending(); err != nil {
 		return err
 	}
@@ -419,4 +419,4 @@ func (l *Lifecycle[D]) Restore(doc *D) error {
 }
 
 // Describe returns the name of this kind of list and the header of d.
-func (l *Lifecycle[D]) Describe(d *D) (name string, h Header) { return l.rules.Name, l.rules.Header(d) }
+func (l *Lifecycle[D]) Describe(d *D) (name string, h Header) { return l.kind.Name, l.kind.Header(d) }

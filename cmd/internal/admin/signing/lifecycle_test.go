@@ -53,8 +53,8 @@ func load(t *testing.T, files map[string][]byte, q signing.Quorum) *signing.Life
 		t.Fatal(err)
 	}
 
-	return must(signing.Load(dir, signing.Rules[signing.Header]{
-		Read:      read,
+	return must(signing.Load(dir, signing.ListKind[signing.Header]{
+		Parse:     read,
 		Header:    func(h *signing.Header) signing.Header { return *h },
 		BuildNext: func(trust.Time, int) (*signing.Header, error) { return read(unsigned(1, 1)) },
 		Quorum:    func(*signing.Header) (signing.Quorum, error) { return q, nil },

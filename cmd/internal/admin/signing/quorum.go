@@ -36,7 +36,8 @@ type Progress struct {
 	Again           bool         `json:"again"`    // the key had already signed, so nothing changed
 }
 
-// checkComplete returns ThresholdMissed if signatures are missing. See Rules for name and command.
+// checkComplete returns ThresholdMissed if signatures are missing. See ListKind for name and
+// command.
 func (p *Progress) checkComplete(name, command string) error {
 	if p.Complete {
 		return nil
@@ -75,7 +76,7 @@ func (q Quorum) CountSignatures(header Header) (*Progress, error) {
 	}
 
 	countSigners := func(keys []national.Key) int {
-		// fails only if no key has signed
+		// Verify fails only if no key has signed.
 		signers, _ := envelope.Verify(envelope.PayloadType, national.PublicKeys(keys), 1)
 		return len(signers)
 	}

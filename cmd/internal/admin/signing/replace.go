@@ -9,13 +9,13 @@ func (l *Lifecycle[D]) ReplacePending(raw []byte) (*Progress, error) { return l.
 // Unpublish retracts the last published list and renames its file to *.void. The list must never
 // have reached a node.
 func (l *Lifecycle[D]) Unpublish() error {
-	header := l.rules.Header(l.lastPublished)
+	header := l.kind.Header(l.lastPublished)
 	file := publishedFile(l.dir, header.Epoch, header.Number)
 	if err := os.Rename(file, file+".void"); err != nil {
 		return err
 	}
 
-	lifecycle, err := Load(l.dir, l.rules)
+	lifecycle, err := Load(l.dir, l.kind)
 	if err == nil {
 		*l = *lifecycle
 	}

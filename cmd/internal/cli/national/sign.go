@@ -270,7 +270,7 @@ func (ls *listSigner) signInDirectory(coord *coordinator.Coordinator, file strin
 	if ls.signsThroughNode(nextList.Sequence) {
 		return ls.withSession(func(s *signer.Session) error {
 			return ls.signNewList(s, nextList, &localDraft{preview, func(signed []byte) error {
-				if _, err := coord.Freeze(now, days); err != nil {
+				if _, err := coord.FreezeNextList(now, days); err != nil {
 					return err
 				}
 
