@@ -30,31 +30,31 @@ func (c *collector) checkKnownAnswers() {
 // checkPrecomputedTables reports which code verifies the node's SM2 signatures. The assessor
 // decides whether Hutong's own implementation is acceptable, so neither setting is a gap.
 func (c *collector) checkPrecomputedTables() {
-	p := c.newCheck("algorithms/tables", "SM2 验签的自研实现已关闭，或已在方案中说明", "")
+	check := c.newCheck("algorithms/tables", "SM2 验签的自研实现已关闭，或已在方案中说明", "")
 	if c.cfg.Verify.TablesOff {
-		p.recordSetting(true, "预计算表已关闭（verify.tablesOff）：SM2 验签全部由 gmsm 库完成")
+		check.recordSetting(true, "预计算表已关闭（verify.tablesOff）：SM2 验签全部由 gmsm 库完成")
 		return
 	}
 
-	p.recordManual("预计算表已启用：常用公钥的 SM2 验签使用互通自研的椭圆曲线运算。设置 verify.tablesOff 可将其关闭")
+	check.recordManual("预计算表已启用：常用公钥的 SM2 验签使用互通自研的椭圆曲线运算。设置 verify.tablesOff 可将其关闭")
 }
 
 // listAlgorithms lists each place that uses cryptography. TestOtherAlgorithmsAreDeclared detects
 // any new use of a non-SM algorithm.
-func listAlgorithms(cfg *config.Config) []Algorithm {
+func listAlgorithms(cfg *config.Config) []AlgorithmUse {
 	const (
 		none = "无"
 		tlcp = "TLCP：SM2、SM3、SM4-GCM/CBC"
 		tls  = "TLS：ECDSA P-256 或 RSA、X25519、ML-KEM、AES 或 ChaCha20、SHA-2"
 	)
-	configurable := func(place string, usesSM bool, smAlgorithms, fallback string) Algorithm {
-		return Algorithm{Place: place, Uses: ifElse(usesSM, smAlgorithms, fallback), SM: usesSM}
+	configurableAlgorithm := func(place string, usesSM bool, smAlgorithms, fallback string) AlgorithmUse {
+		return AlgorithmUse{Place: place, Uses: ifElse(usesSM, smAlgorithms, fallback), SM: usesSM}
 	}
 
-	algorithms := []Algorithm{
-		configurable("接口和控制台通道", cfg.API.TLCP != nil, tlcp, ifElse(cfg.API.TLS != nil, tls, none)),
-		configurable("集群通道", cfg.Cluster.TLCP != nil, tlcp, ifElse(cfg.Cluster.TLS != nil, tls, none)),
-		configurable("省际通道外层", cfg.Federation.TLCP != nil, tlcp, none),
+	algorithms := []AlgorithmUse{
+		configurableAlgorithm("接口和控制台通道", cfg.API.TLCP != nil, tlcp, ifElse(cfg.API.TLS != nil, tls, none)),
+		configurableAlgorithm("集群通道", cfg.Cluster.TLCP != nil, tlcp, ifElse(cfg.Cluster.TLS != nil, tls, none)),
+		configurableAlgorithm("省际通道外层", cfg.Federation.TLCP != nil, tlcp, none),
 		{
 			"省际通道内层",
 			"Noise：Ed25519、X25519、ChaCha20-Poly1305、SHA-256",
@@ -65,50 +65,50 @@ func listAlgorithms(cfg *config.Config) []Algorithm {
 		{"状态日志及其中的证照标识", "SM3、HMAC-SM3", true, "日志按设计公开"},
 		{"跨省查询及应答", "SM2、SM4-GCM", true, ""},
 		{"登录、会话", "SM2、SM3、SM4-GCM", true, "静态令牌以 SM3 摘要保存，不属于密码鉴别"},
-		configurable("节点配置", cfg.SourceFile.Verifier != nil, "SM2、SM3", none),
-		configurable("审计日志", cfg.Keys.AuditFile != "", "SM2、SM3、SM4-GCM", none),
-		configurable("状态、Raft 日志、使用记录、备份", len(cfg.Keys.StorageFiles) > 0, "SM4-GCM、HMAC-SM3", none),
+		configurableAlgorithm("节点配置", cfg.SourceFile.Verifier != nil, "SM2、SM3", none),
+		configurableAlgorithm("审计日志", cfg.Keys.AuditFile != "", "SM2、SM3、SM4-GCM", none),
+		configurableAlgorithm("状态、Raft 日志、使用记录、备份", len(cfg.Keys.StorageFiles) > 0, "SM4-GCM、HMAC-SM3", none),
 		{"发布版本", "SM2、SM3", true, "另附的 SHA256SUMS 和镜像摘要不参与验签"},
 		{"副本状态比对、索引、缓存、页面资源摘要", "SHA-256", false, "始终存在，不替代签名"},
 		{"核验证照", "SM2、SM3；RSA、ECDSA、SHA-2", false, "其他签名算法用于获准使用 RSA 的签章文件及其证书链"},
 		{"连接器的数据库通道", "TLS，由数据库驱动程序协商", false, "在签发机关运行（hutong issuer sync），不经过节点"},
 		{"随机数", "操作系统的随机数发生器", false, "未经 GM/T 0005 检测；设备内的密钥由设备生成"},
 	}
-	addIf := func(inUse bool, a Algorithm) {
+	addIf := func(inUse bool, a AlgorithmUse) {
 		if inUse {
 			algorithms = append(algorithms, a)
 		}
 	}
 
-	files := server.SecretFiles(cfg)
+	secretFiles := server.SecretFiles(cfg)
 	usesProtection := func(p keyfile.Protection) bool {
-		return slices.ContainsFunc(files, func(f server.SecretFile) bool { return f.Protection == p })
+		return slices.ContainsFunc(secretFiles, func(f server.SecretFile) bool { return f.Protection == p })
 	}
 
-	addIf(usesProtection(keyfile.ByKeyServer), Algorithm{
+	addIf(usesProtection(keyfile.ByKeyServer), AlgorithmUse{
 		"密钥服务器的文件",
 		"SM4-GCM、HMAC-SM3；PBKDF2-HMAC-SM3 或设备的 SM2",
 		true,
 		"派生密钥和非 SM2 密钥会进入节点内存",
 	})
-	addIf(usesProtection(keyfile.ByPassphrase), Algorithm{
+	addIf(usesProtection(keyfile.ByPassphrase), AlgorithmUse{
 		"口令加密的密钥文件",
 		"PBKDF2-HMAC-SHA256、AES-256-CBC、SM4-GCM",
 		false,
 		"",
 	})
-	addIf(cfg.API.OIDC != nil, Algorithm{"统一身份认证", tls, false, "令牌的签名算法由身份提供方决定"})
-	addIf(cfg.API.Monitor != "", Algorithm{"监控端口", none, false, "仅限本机回环地址"})
+	addIf(cfg.API.OIDC != nil, AlgorithmUse{"统一身份认证", tls, false, "令牌的签名算法由身份提供方决定"})
+	addIf(cfg.API.Monitor != "", AlgorithmUse{"监控端口", none, false, "仅限本机回环地址"})
 	addIf(
 		len(cfg.Stores) > 0,
-		configurable(
+		configurableAlgorithm(
 			"证照库通道",
 			!slices.ContainsFunc(cfg.Stores, func(s config.Store) bool { return s.TLCP == nil }),
 			tlcp,
 			"明文或 TLS",
 		),
 	)
-	addIf(len(cfg.Stores) > 0 || cfg.API.Sharing != nil, Algorithm{
+	addIf(len(cfg.Stores) > 0 || cfg.API.Sharing != nil, AlgorithmUse{
 		"共享接口的报文加密",
 		"SM2、SM4",
 		true,

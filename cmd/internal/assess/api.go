@@ -24,11 +24,11 @@ const apiTimeout = 2 * time.Minute // for all requests together
 // checkLogin checks how people log in, and counts the access entries in force. The report omits
 // their names.
 func (c *collector) checkLogin() {
-	api := c.cfg.API
+	apiCfg := c.cfg.API
 	c.newCheck("login/shown", "已登记的人员用证书登录成功", "").recordManual(
 		"请持证人演示 hutong status members --login FILE，并出示私钥的保管方式",
 	)
-	if api.OIDC != nil {
+	if apiCfg.OIDC != nil {
 		c.newCheck(
 			"login/oidc",
 			"没有使用其他算法的登录途径",
@@ -41,35 +41,35 @@ func (c *collector) checkLogin() {
 		"人员只能用 SM2 证书登录",
 		"运行 hutong province access add --certificate，在 settings.yaml 中设置 api.machineTokensOnly: true，再运行 hutong province publish",
 	)
-	entries := c.settings.Current().Access
-	var certCount, machineCount int
-	for _, entry := range entries {
-		if certificate := entry.EnrolledCertificate(); certificate != nil {
+	principals := c.settingsStore.Current().Access
+	var certCount, machineTokenCount int
+	for _, principal := range principals {
+		if certificate := principal.EnrolledCertificate(); certificate != nil {
 			certCount++
-			c.report.Certificates = append(c.report.Certificates, describeWithoutNames("登录证书", certificate))
-		} else if entry.Machine {
-			machineCount++
+			c.report.Certificates = append(c.report.Certificates, describeCertWithoutNames("登录证书", certificate))
+		} else if principal.Machine {
+			machineTokenCount++
 		}
 	}
 
-	check.recordSetting(api.MachineTokensOnly, "设置 api.machineTokensOnly 为 %t。证书 %d 张，机器令牌 %d 个，人员令牌 %d 个",
-		api.MachineTokensOnly, certCount, machineCount, len(entries)-certCount-machineCount)
+	check.recordSetting(apiCfg.MachineTokensOnly, "设置 api.machineTokensOnly 为 %t。证书 %d 张，机器令牌 %d 个，人员令牌 %d 个",
+		apiCfg.MachineTokensOnly, certCount, machineTokenCount, len(principals)-certCount-machineTokenCount)
 }
 
-// connect connects to the node with the node's own certificates, so that no profile or environment
-// variable can redirect the checks to a different node.
-func (c *collector) connect() (*client.Client, error) {
-	l := listenersOf(c.cfg)[0]
-	if l.tlcp == nil {
+// connectToNode connects to the node with the node's own certificates, so that no profile or
+// environment variable can redirect the checks to a different node.
+func (c *collector) connectToNode() (*client.Client, error) {
+	apiListener := listenersOf(c.cfg)[0]
+	if apiListener.tlcp == nil {
 		return doctor.NewNodeClient(c.cfg, "", connect.Config{})
 	}
 
-	config, err := c.clientConfigFor(l)
+	config, err := c.clientConfigFor(apiListener)
 	if err != nil {
 		return nil, err
 	}
 
-	return connect.NewTLCPClient("https://"+l.address, config)
+	return connect.NewTLCPClient("https://"+apiListener.address, config)
 }
 
 // checkAPI runs the checks that need the running node's HTTP interface.
@@ -85,10 +85,10 @@ func (c *collector) checkAPI(ctx context.Context) {
 		))
 	loginCheck := c.newCheck("login/anonymous", "管理接口拒绝未登录的请求", remedyIncident)
 	listCheck := c.newCheck("lists/national", "国家清单的 SM2 签名可追溯到 nationalPin", remedyIncident)
-	nodeClient, err := c.connect()
+	nodeClient, err := c.connectToNode()
 	if err != nil {
-		loginCheck.skip(errorInChinese(err))
-		listCheck.skip(errorInChinese(err))
+		loginCheck.recordSkipped(errorInChinese(err))
+		listCheck.recordSkipped(errorInChinese(err))
 		return
 	}
 	defer nodeClient.Close()
@@ -98,11 +98,11 @@ func (c *collector) checkAPI(ctx context.Context) {
 	}
 
 	_, err = get("/v1/cluster/members")
-	problem, ok := errors.AsType[*client.ProblemError](err)
-	if err == nil || (ok && problem.Status == http.StatusUnauthorized) {
-		loginCheck.recordObservation(ok, "请求 /v1/cluster/members %s", ifElse(ok, "得到 401", "成功"))
+	problem, isProblem := errors.AsType[*client.ProblemError](err)
+	if err == nil || (isProblem && problem.Status == http.StatusUnauthorized) {
+		loginCheck.recordObservation(isProblem, "请求 /v1/cluster/members %s", ifElse(isProblem, "得到 401", "成功"))
 	} else {
-		loginCheck.skip(unreachablePrefix + errorInChinese(err))
+		loginCheck.recordSkipped(unreachablePrefix + errorInChinese(err))
 	}
 
 	if nationalList := c.checkNationalList(listCheck, get); nationalList != nil {
@@ -116,18 +116,18 @@ func (c *collector) checkAPI(ctx context.Context) {
 func (c *collector) checkNationalList(
 	check pendingCheck,
 	get func(string) ([]byte, error),
-) (newest *national.Document) {
+) (newestList *national.Document) {
 	var successor *national.Document
 	for query := ""; successor == nil || successor.Digest != c.cfg.NationalPinDigest(); query = fmt.Sprint("?sequence=", successor.Sequence-1) {
 		raw, err := get("/v1/national-list" + query)
 		if err != nil {
-			check.skip(errorInChinese(err))
+			check.recordSkipped(errorInChinese(err))
 			return nil
 		}
 
 		doc, err := national.Read(raw)
 		if successor == nil {
-			newest = doc
+			newestList = doc
 		} else if err == nil {
 			err = successor.CheckFollows(doc)
 		}
@@ -143,19 +143,19 @@ func (c *collector) checkNationalList(
 		}
 	}
 
-	return ifElse(check.verifyEnvelope(newest.Raw, national.PayloadType, newest.Keys, newest.Threshold), newest, nil)
+	return ifElse(check.verifyEnvelope(newestList.Raw, national.PayloadType, newestList.Keys, newestList.Threshold), newestList, nil)
 }
 
 func (c *collector) checkTrustListAndHead(nationalList *national.Document, get func(string) ([]byte, error)) {
 	check := c.newCheck("lists/trust", "本省信任清单的 SM2 签名有效", remedyIncident)
 	localEntry, isListed := nationalList.Province(c.cfg.ProvinceCode())
 	if !isListed {
-		check.skip("国家清单中没有本省")
+		check.recordSkipped("国家清单中没有本省")
 		return
 	}
 
 	if raw, err := get("/v1/trust-lists/" + c.cfg.Province); err != nil {
-		check.skip(errorInChinese(err))
+		check.recordSkipped(errorInChinese(err))
 	} else {
 		check.verifyEnvelope(raw, list.PayloadType, localEntry.ListKeys, localEntry.ListThreshold)
 	}
@@ -172,7 +172,7 @@ func (c *collector) checkTrustListAndHead(nationalList *national.Document, get f
 		func(h api.HeadState) bool { return h.Province == localEntry.Code },
 	); err != nil ||
 		i < 0 {
-		check.skip("节点未返回本省的声明")
+		check.recordSkipped("节点未返回本省的声明")
 	} else {
 		check.verifyEnvelope(heads[i].Envelope, head.PayloadType, localEntry.HeadKeys, 1)
 	}
@@ -185,7 +185,7 @@ func (p pendingCheck) verifyEnvelope(raw []byte, payloadType string, keys []nati
 		return false
 	}
 
-	return p.verifyAndTamper(
+	return p.checkTamperDetection(
 		fmt.Sprintf("摘要 %s，门限 %d/%d", envelope.Digest(), threshold, len(keys)),
 		envelope.Payload,
 		len(envelope.Payload)/2,

@@ -41,11 +41,11 @@ type Options struct {
 }
 
 type collector struct {
-	report     *Report
-	cfg        *config.Config
-	settings   *livesettings.Store
-	protector  keyfile.Protector
-	scratchDir string // holds the copies that are tampered with
+	report        *Report
+	cfg           *config.Config
+	settingsStore *livesettings.Store
+	protector     keyfile.Protector
+	scratchDir    string // holds the copies that are tampered with
 }
 
 // Collect examines the node that cfg describes; cfg must come from config.LoadAndVerify. Collect
@@ -68,12 +68,12 @@ func Collect(ctx context.Context, cfg *config.Config, opts Options) (*Report, er
 	defer protector.Close()
 
 	c := &collector{
-		cfg:        cfg,
-		settings:   settings,
-		protector:  protector,
-		scratchDir: scratchDir,
+		cfg:           cfg,
+		settingsStore: settings,
+		protector:     protector,
+		scratchDir:    scratchDir,
 		report: &Report{
-			Notice:        notice,
+			Notice:        reportNotice,
 			Province:      cfg.Province,
 			Node:          cfg.Node,
 			Time:          trust.TimeOf(time.Now()),
@@ -134,14 +134,14 @@ func (p pendingCheck) recordSetting(ok bool, format string, args ...any) {
 	p.record(ifElse(ok, Configured, Gap), false, fmt.Sprintf(format, args...))
 }
 
-func (p pendingCheck) skip(reason string)               { p.record(NotChecked, false, reason) }
+func (p pendingCheck) recordSkipped(reason string)      { p.record(NotChecked, false, reason) }
 func (p pendingCheck) recordManual(instructions string) { p.record(Manual, false, instructions) }
 
-// verifyAndTamper checks that verify accepts data, and that it refuses a copy in which one bit of
-// data[offset] is flipped. If a file cannot be read, the check is skipped.
-func (p pendingCheck) verifyAndTamper(description string, data []byte, offset int, verify func([]byte) error) bool {
+// checkTamperDetection checks that verify accepts data, and that it refuses a copy in which one bit
+// of data[offset] is flipped. If a file cannot be read, the check is skipped.
+func (p pendingCheck) checkTamperDetection(description string, data []byte, offset int, verify func([]byte) error) bool {
 	if err := verify(data); isPathError(err) {
-		p.skip(errorInChinese(err))
+		p.recordSkipped(errorInChinese(err))
 		return false
 	} else if err != nil {
 		p.recordObservation(false, "原件验证失败：%s", errorInChinese(err))
@@ -151,7 +151,7 @@ func (p pendingCheck) verifyAndTamper(description string, data []byte, offset in
 	tampered := slices.Clone(data)
 	tampered[offset] ^= 1
 	if err := verify(tampered); isPathError(err) {
-		p.skip(errorInChinese(err))
+		p.recordSkipped(errorInChinese(err))
 	} else if err == nil {
 		p.recordObservation(false, "改动一位的副本未被拒绝")
 	} else {

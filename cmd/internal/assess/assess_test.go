@@ -118,8 +118,8 @@ func TestProbesDistrustSettings(t *testing.T) {
 		expect(t, name, func(c *collector, p pendingCheck) {
 			c.protector.Passphrase = []byte(tlcpcerttest.Passphrase)
 			c.probeTLCP(t.Context(), l)
-			l.checkRefusal(t.Context(), p, sendTLS)
-			l.checkRefusal(t.Context(), p, sendPlain)
+			l.checkRejectsProtocol(t.Context(), p, sendTLSClientHello)
+			l.checkRejectsProtocol(t.Context(), p, sendPlainHTTP)
 		}, want...)
 	}
 
@@ -152,7 +152,7 @@ func TestProbesDistrustSettings(t *testing.T) {
 func TestVerifierMustAcceptAndRefuse(t *testing.T) {
 	for name, err := range map[string]error{"accepts all": nil, "refuses all": errors.ErrUnsupported} {
 		expect(t, name, func(_ *collector, p pendingCheck) {
-			p.verifyAndTamper("", []byte{0}, 0, func([]byte) error { return err })
+			p.checkTamperDetection("", []byte{0}, 0, func([]byte) error { return err })
 		}, Gap)
 	}
 }
@@ -163,7 +163,7 @@ func TestJudgeCapture(t *testing.T) {
 	}
 
 	of := func(g ...capture.Group) func(*collector, pendingCheck) {
-		return func(c *collector, p pendingCheck) { c.judgeCapture(p, g) }
+		return func(c *collector, p pendingCheck) { c.recordCaptureResult(p, g) }
 	}
 
 	good := group(capture.TLCP, "0xe053", 1)
@@ -178,7 +178,7 @@ func TestJudgeCapture(t *testing.T) {
 func TestJudgeDevice(t *testing.T) {
 	with := func(k Key) func(*collector, pendingCheck) {
 		return func(_ *collector, p pendingCheck) {
-			judgeDevice(p, "device", []Key{{File: "a", Role: keyclient.RoleHead, Made: 1, Index: 2}, k})
+			recordDeviceResult(p, "device", []Key{{File: "a", Role: keyclient.RoleHead, Made: 1, Index: 2}, k})
 		}
 	}
 

@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	remedyIncident = "保留现场，按 docs/zh-CN/operate/runbook.md 查明原因"
-	verifyUnitPath = "/etc/systemd/system/hutong.service.d/hutong-verify.conf"
-	maxCopySize    = 256 << 20
+	remedyIncident     = "保留现场，按 docs/zh-CN/operate/runbook.md 查明原因"
+	verifyUnitPath     = "/etc/systemd/system/hutong.service.d/hutong-verify.conf"
+	maxSampleFileBytes = 256 << 20
 )
 
 func (c *collector) checkProgram(opts Options) {
@@ -39,17 +39,17 @@ func (c *collector) checkProgram(opts Options) {
 
 	check := c.newCheck("program/signature", "程序文件带有发布者的 SM2 签名", "重新安装经 hutong verify-release 验证的版本")
 	if opts.ReleaseKey == nil {
-		check.skip("未提供 --release 和 --release-key")
+		check.recordSkipped("未提供 --release 和 --release-key")
 		return
 	}
 
 	program, err := os.ReadFile(opts.ProgramFile)
 	if err != nil {
-		check.skip(errorInChinese(err))
+		check.recordSkipped(errorInChinese(err))
 		return
 	}
 
-	check.verifyAndTamper(
+	check.checkTamperDetection(
 		fmt.Sprintf("文件 %s（未核对运行中的进程），摘要 %s，发布密钥 %s",
 			opts.ProgramFile, sm3.Sum(program), opts.ReleaseKey.ID()),
 		program,
@@ -62,13 +62,13 @@ func (c *collector) checkProgram(opts Options) {
 }
 
 func (c *collector) checkSignedFiles() {
-	if d := c.settings.Current().Document; d.Number > 0 {
+	if d := c.settingsStore.Current().Document; d.Number > 0 {
 		c.newCheck("files/access", "省级设置（含访问权限）的 SM2 签名有效", remedyIncident).
-			verifyAndTamper(fmt.Sprintf("第 %d 号", d.Number), d.Raw, len(d.Raw)/2, c.settings.CheckSignature)
+			checkTamperDetection(fmt.Sprintf("第 %d 号", d.Number), d.Raw, len(d.Raw)/2, c.settingsStore.CheckSignature)
 	}
 
-	source := c.cfg.SourceFile
-	if source.Verifier == nil {
+	configSource := c.cfg.SourceFile
+	if configSource.Verifier == nil {
 		c.newCheck(
 			"files/signed",
 			"配置带有 SM2 签名",
@@ -78,27 +78,27 @@ func (c *collector) checkSignedFiles() {
 	}
 
 	pinCheck := c.newCheck("files/pin", "配置的签名密钥与固定值一致", "")
-	if source.Pin == "" {
-		pinCheck.skip("未设置环境变量 " + signedfile.PinEnvVar)
+	if configSource.Pin == "" {
+		pinCheck.recordSkipped("未设置环境变量 " + signedfile.PinEnvVar)
 	} else {
-		pinCheck.recordObservation(true, "加载配置时已比对 %s", source.Pin)
+		pinCheck.recordObservation(true, "加载配置时已比对 %s", configSource.Pin)
 	}
 
-	verify := func(p pendingCheck, path, subject string) {
+	checkSignedFile := func(check pendingCheck, path, subject string) {
 		text, err := os.ReadFile(path)
 		if err != nil {
-			p.skip(errorInChinese(err))
+			check.recordSkipped(errorInChinese(err))
 			return
 		}
 
-		p.verifyAndTamper("密钥 "+source.Verifier.KeyID().String(), text, len(text)-1, func(b []byte) error {
-			return source.Verifier.Check(path, subject, b)
+		check.checkTamperDetection("密钥 "+configSource.Verifier.KeyID().String(), text, len(text)-1, func(b []byte) error {
+			return configSource.Verifier.Check(path, subject, b)
 		})
 	}
 
-	verify(
+	checkSignedFile(
 		c.newCheck("files/configuration", "配置及其 CA 文件的 SM2 签名有效", remedyIncident),
-		source.Path,
+		configSource.Path,
 		c.cfg.SignatureSubject(),
 	)
 }
@@ -116,30 +116,30 @@ func (c *collector) checkAuditLog(opts Options) {
 	c.newCheck("audit/on", "记录带签名的审计日志", "").recordSetting(true, "保留 %d 天", c.cfg.AuditSettings().KeepDays)
 	check := c.newCheck("audit/chain", "审计日志的 SM3 链和 SM2 签名有效", remedyIncident)
 	if len(opts.AuditKeys) == 0 {
-		check.skip("未提供 --audit-trust")
+		check.recordSkipped("未提供 --audit-trust")
 		return
 	}
 
-	log, err := server.AuditVerifyConfig(c.cfg, opts.AuditKeys)
+	verifyCfg, err := server.AuditVerifyConfig(c.cfg, opts.AuditKeys)
 	if err != nil {
-		check.skip(errorInChinese(err))
+		check.recordSkipped(errorInChinese(err))
 		return
 	}
 
-	log.Witnesses = append(log.Witnesses, opts.Checkpoints...)
-	report, err := auditlog.Verify(log)
+	verifyCfg.Witnesses = append(verifyCfg.Witnesses, opts.Checkpoints...)
+	report, err := auditlog.Verify(verifyCfg)
 	if err == nil {
 		err = report.Err()
 	}
 
 	switch {
 	case os.IsPermission(err):
-		check.skip(errorInChinese(err))
+		check.recordSkipped(errorInChinese(err))
 	case err != nil:
 		check.recordObservation(false, "%s", errorInChinese(err))
 	case report.Witnessed == 0 ||
 		slices.ContainsFunc(report.Unsigned, func(s auditlog.LineRange) bool { return s.From <= report.Witnessed }):
-		check.skip("未发现篡改，但部分内容没有签名或见证，详见 hutong audit verify")
+		check.recordSkipped("未发现篡改，但部分内容没有签名或见证，详见 hutong audit verify")
 	default:
 		check.recordObservation(
 			true,
@@ -154,32 +154,32 @@ func (c *collector) checkAuditLog(opts Options) {
 			report.Witnessed,
 			len(opts.Checkpoints),
 		)
-		c.tamperWithLog(log)
+		c.checkAuditLogTampering(verifyCfg)
 	}
 }
 
-// tamperWithLog corrupts copies of the newest segment in several ways. Each corruption must cause a
-// finding that the intact copy does not.
-func (c *collector) tamperWithLog(log auditlog.VerifyConfig) {
+// checkAuditLogTampering corrupts copies of the newest segment in several ways. Each corruption
+// must cause a finding that the intact copy does not.
+func (c *collector) checkAuditLogTampering(verifyCfg auditlog.VerifyConfig) {
 	check := c.newCheck("audit/tampering", "审计日志副本的删行、改行和截尾均被发现", remedyIncident)
-	names, _ := fs.Glob(os.DirFS(log.Dir), "*.log")
-	name := slices.Max(append(names, ""))
-	text, err := os.ReadFile(filepath.Join(log.Dir, name))
+	segmentNames, _ := fs.Glob(os.DirFS(verifyCfg.Dir), "*.log")
+	newestSegment := slices.Max(append(segmentNames, ""))
+	text, err := os.ReadFile(filepath.Join(verifyCfg.Dir, newestSegment))
 	lines := slices.Collect(bytes.Lines(text))
 	if err != nil || len(lines) < 3 {
-		check.skip("最新的日志段不可读或不足三行，请稍后重试")
+		check.recordSkipped("最新的日志段不可读或不足三行，请稍后重试")
 		return
 	}
 
-	log.Dir, err = os.MkdirTemp(c.scratchDir, "")
+	verifyCfg.Dir, err = os.MkdirTemp(c.scratchDir, "")
 	hasFinding := func(code auditlog.FindingCode, content []byte) bool {
 		var r *auditlog.Report
 		if err == nil {
-			err = os.WriteFile(filepath.Join(log.Dir, name), content, 0o600)
+			err = os.WriteFile(filepath.Join(verifyCfg.Dir, newestSegment), content, 0o600)
 		}
 
 		if err == nil {
-			r, err = auditlog.Verify(log)
+			r, err = auditlog.Verify(verifyCfg)
 		}
 
 		return err == nil && slices.ContainsFunc(r.Findings, func(f auditlog.Finding) bool { return f.Code == code })
@@ -197,20 +197,20 @@ func (c *collector) tamperWithLog(log auditlog.VerifyConfig) {
 		return hasFinding(code, text) || !hasFinding(code, corruptCopies[code])
 	})
 	if err != nil {
-		check.skip(errorInChinese(err))
+		check.recordSkipped(errorInChinese(err))
 		return
 	}
 
-	check.recordObservation(len(detectedCodes) == len(corruptCopies), "日志段 %s 的三份副本报告 %v", name, detectedCodes)
+	check.recordObservation(len(detectedCodes) == len(corruptCopies), "日志段 %s 的三份副本报告 %v", newestSegment, detectedCodes)
 }
 
 func (c *collector) checkStorage() {
 	check := c.newCheck("storage/headers", "状态和使用记录以 SM4-GCM 密文存储",
 		"hutong province key rotate storage; hutong node encrypt --from-plain")
-	survey, err := node.InspectStorage(c.cfg)
-	plaintextCount := survey.State[cryptfs.PlainKeyID] + survey.Records[cryptfs.PlainKeyID]
+	storageInfo, err := node.InspectStorage(c.cfg)
+	plaintextCount := storageInfo.State[cryptfs.PlainKeyID] + storageInfo.Records[cryptfs.PlainKeyID]
 	fileCount := 0
-	for _, counts := range []cryptfs.KeyCounts{survey.State, survey.Records} {
+	for _, counts := range []cryptfs.KeyCounts{storageInfo.State, storageInfo.Records} {
 		for _, n := range counts {
 			fileCount += n
 		}
@@ -220,15 +220,15 @@ func (c *collector) checkStorage() {
 	case plaintextCount == 0 && len(c.cfg.Keys.StorageFiles) == 0:
 		check.recordSetting(false, "节点没有存储密钥 storage-N.pem")
 	case err != nil:
-		check.skip(errorInChinese(err))
+		check.recordSkipped(errorInChinese(err))
 	case fileCount == 0:
-		check.skip("节点还没有数据文件")
+		check.recordSkipped("节点还没有数据文件")
 	default:
 		check.recordObservation(plaintextCount == 0, "读取 %d 个数据文件的文件头，其中明文 %d 个", fileCount, plaintextCount)
 	}
 
-	if len(survey.Copies) > 0 {
-		c.newCheck("storage/copies", "修复留下的目录不含明文", "").skip("未读取 " + strings.Join(survey.Copies, "、"))
+	if len(storageInfo.Copies) > 0 {
+		c.newCheck("storage/copies", "修复留下的目录不含明文", "").recordSkipped("未读取 " + strings.Join(storageInfo.Copies, "、"))
 	}
 
 	if len(c.cfg.Keys.StorageFiles) == 0 {
@@ -242,13 +242,13 @@ func (c *collector) checkStorage() {
 	databases := node.DatabasesByDir(c.cfg, keys)
 	for _, dir := range slices.Sorted(maps.Keys(databases)) {
 		db := databases[dir]
-		p := c.newCheck("storage/sample-"+db.Name, "数据库 "+db.Name+" 的抽样文件可鉴别", remedyIncident)
+		check := c.newCheck("storage/sample-"+db.Name, "数据库 "+db.Name+" 的抽样文件可鉴别", remedyIncident)
 		if err != nil {
-			p.skip(errorInChinese(err))
+			check.recordSkipped(errorInChinese(err))
 		} else if path := pickSampleFile(dir); path != "" {
-			c.tamperWithData(p, db, path)
+			c.checkDataFileTampering(check, db, path)
 		} else if db.Name == "state" || !c.cfg.Records.Off {
-			p.skip("没有可抽样的文件")
+			check.recordSkipped("没有可抽样的文件")
 		}
 	}
 }
@@ -256,33 +256,33 @@ func (c *collector) checkStorage() {
 // pickSampleFile returns a table file that is old enough to be complete, or else a manifest, or
 // else "".
 func pickSampleFile(dir string) string {
-	var table, manifest string
+	var tablePath, manifestPath string
 	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, _ error) error { // a running node deletes files
 		path := filepath.Join(dir, name)
 		switch info, err := os.Stat(path); {
-		case err != nil || info.Size() > maxCopySize:
+		case err != nil || info.Size() > maxSampleFileBytes:
 		case strings.HasSuffix(name, ".sst") && time.Since(info.ModTime()) > time.Minute:
-			table = cmp.Or(table, path)
+			tablePath = cmp.Or(tablePath, path)
 		case strings.HasPrefix(info.Name(), "MANIFEST-"):
-			manifest = cmp.Or(manifest, path)
+			manifestPath = cmp.Or(manifestPath, path)
 		}
 
 		return nil
 	})
 
-	return cmp.Or(table, manifest)
+	return cmp.Or(tablePath, manifestPath)
 }
 
-func (c *collector) tamperWithData(check pendingCheck, db cryptfs.Database, path string) {
+func (c *collector) checkDataFileTampering(check pendingCheck, db cryptfs.Database, path string) {
 	const tamperOffset = atrest.HeaderSize + 16 // in the first frame
 	data, readErr := os.ReadFile(path)
 	dir, err := os.MkdirTemp(c.scratchDir, "")
 	if readErr != nil || err != nil || len(data) <= tamperOffset {
-		check.skip("无法复制抽样文件，请重试")
+		check.recordSkipped("无法复制抽样文件，请重试")
 		return
 	}
 
-	check.verifyAndTamper(
+	check.checkTamperDetection(
 		fmt.Sprintf("文件 %s，%d 字节", filepath.Base(path), len(data)),
 		data,
 		tamperOffset,

@@ -52,13 +52,13 @@ func (c *collector) checkKeys() {
 		}
 	}
 
-	switch p := c.newCheck("keys/held", "节点的密钥均由密钥服务器保护", "hutong keys import --key-server SOCKET DIR"); {
+	switch check := c.newCheck("keys/held", "节点的密钥均由密钥服务器保护", "hutong keys import --key-server SOCKET DIR"); {
 	case len(unprotectedFiles) > 0:
-		p.recordObservation(false, "未受其保护：%s", strings.Join(unprotectedFiles, "、"))
+		check.recordObservation(false, "未受其保护：%s", strings.Join(unprotectedFiles, "、"))
 	case len(readErrors) > 0:
-		p.skip(strings.Join(readErrors, "；"))
+		check.recordSkipped(strings.Join(readErrors, "；"))
 	default:
-		p.recordObservation(true, "读取 %d 个密钥文件，均为密钥服务器的格式", len(c.report.Keys))
+		check.recordObservation(true, "读取 %d 个密钥文件，均为密钥服务器的格式", len(c.report.Keys))
 	}
 
 	c.newCheck("keys/offline", "离线密钥的生命周期有记录", "").recordManual(
@@ -75,19 +75,19 @@ func (c *collector) checkKeyServer() {
 	}
 
 	usageLogCheck := c.newCheck("keys/record", "密钥使用日志的 HMAC-SM3 链完好", remedyIncident)
-	report, err := c.protector.KeyServer.Report()
+	keyServerReport, err := c.protector.KeyServer.Report()
 	if err != nil {
-		deviceCheck.skip(errorInChinese(err))
-		usageLogCheck.skip(errorInChinese(err))
+		deviceCheck.recordSkipped(errorInChinese(err))
+		usageLogCheck.recordSkipped(errorInChinese(err))
 		return
 	}
 
-	usageLogCheck.recordObservation(report.UsageLog.Problem == "", "密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s",
-		i18n.ZH.FormatTime(report.UsageLog.Since), report.UsageLog.Lines, report.UsageLog.Last, report.UsageLog.Problem)
+	usageLogCheck.recordObservation(keyServerReport.UsageLog.Problem == "", "密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s",
+		i18n.ZH.FormatTime(keyServerReport.UsageLog.Since), keyServerReport.UsageLog.Lines, keyServerReport.UsageLog.Last, keyServerReport.UsageLog.Problem)
 	c.newCheck("keys/roles", "节点不能使用离线密钥", "hutong keys serve --dir DIR --socket SOCKET --roles node").
-		recordObservation(!slices.ContainsFunc(report.Roles, keyclient.Role.IsOffline), "密钥服务器提供的角色：%v", report.Roles)
+		recordObservation(!slices.ContainsFunc(keyServerReport.Roles, keyclient.Role.IsOffline), "密钥服务器提供的角色：%v", keyServerReport.Roles)
 	keys := c.report.Keys
-	for _, k := range report.Keys {
+	for _, k := range keyServerReport.Keys {
 		i := slices.IndexFunc(keys, func(fileKey Key) bool { return fileKey.ID == k.ID })
 		if i < 0 {
 			i = len(keys)
@@ -101,25 +101,25 @@ func (c *collector) checkKeyServer() {
 	}
 
 	c.report.Keys = keys
-	judgeDevice(deviceCheck, report.Device, keys)
+	recordDeviceResult(deviceCheck, keyServerReport.Device, keys)
 }
 
-func judgeDevice(check pendingCheck, device string, keys []Key) {
+func recordDeviceResult(check pendingCheck, deviceName string, keys []Key) {
 	keysInUse := slices.DeleteFunc(slices.Clone(keys), func(k Key) bool { return k.File == "" || k.Role.IsSecret() })
 	switch {
-	case device == "":
+	case deviceName == "":
 		check.recordObservation(false, "密钥服务器以软件运算，没有连接密码设备")
 	case slices.ContainsFunc(keysInUse, func(k Key) bool { return k.Role == "" || (!k.Made.IsZero() && k.Index == 0) }):
-		check.recordObservation(false, "已连接 %s，但部分密钥仍以软件运算，见密钥表", device)
+		check.recordObservation(false, "已连接 %s，但部分密钥仍以软件运算，见密钥表", deviceName)
 	case len(keysInUse) == 0 || slices.ContainsFunc(keysInUse, func(k Key) bool { return k.Made.IsZero() }):
-		check.skip("已连接 " + device + "，但部分密钥尚未登记，见密钥表")
+		check.recordSkipped("已连接 " + deviceName + "，但部分密钥尚未登记，见密钥表")
 	default:
-		check.recordObservation(true, "设备自报为 %s，%d 个密钥有设备索引。未核实设备的认证证书", device, len(keysInUse))
+		check.recordObservation(true, "设备自报为 %s，%d 个密钥有设备索引。未核实设备的认证证书", deviceName, len(keysInUse))
 	}
 }
 
-func describeWithoutNames(place string, cert *certs.Certificate) Certificate {
-	use := ifElse(
+func describeCertWithoutNames(place string, cert *certs.Certificate) Certificate {
+	keyUsage := ifElse(
 		cert.IsCA,
 		"CA",
 		ifElse(cert.KeyUsagePresent && cert.KeyUsage&certs.DigitalSignature == 0, "加密", "签名"),
@@ -127,7 +127,7 @@ func describeWithoutNames(place string, cert *certs.Certificate) Certificate {
 	return Certificate{
 		Place:     place,
 		Algorithm: ifElse(cert.KeyType() == "?", "其他", cert.KeyType()),
-		Use:       use,
+		Use:       keyUsage,
 		NotBefore: cert.NotBefore,
 		NotAfter:  cert.NotAfter,
 		Digest:    cert.Digest(),
@@ -136,7 +136,7 @@ func describeWithoutNames(place string, cert *certs.Certificate) Certificate {
 
 func (c *collector) addCertificates(place string, certificates []*certs.Certificate) {
 	for _, cert := range certificates {
-		entry := describeWithoutNames(place, cert)
+		entry := describeCertWithoutNames(place, cert)
 		entry.Subject = cert.SubjectText
 		entry.Issuer = cert.IssuerText
 		entry.Serial = cert.SerialText
@@ -146,28 +146,28 @@ func (c *collector) addCertificates(place string, certificates []*certs.Certific
 
 // checkCertificates lists and checks the certificates of the node's network channels.
 func (c *collector) checkCertificates() {
-	files := c.cfg.CAFiles()
+	certFiles := c.cfg.CAFiles()
 	for _, l := range listenersOf(c.cfg) {
 		if l.tlcp != nil {
-			files = append(files, l.tlcp.Certificate)
+			certFiles = append(certFiles, l.tlcp.Certificate)
 		}
 	}
 
 	for _, s := range c.cfg.HTTPTLCPConfigs() {
-		files = append(files, s.Certificate)
+		certFiles = append(certFiles, s.Certificate)
 	}
 
 	if t := c.cfg.Cluster.TLS; t != nil {
-		files = append(files, t.CertificateFile)
+		certFiles = append(certFiles, t.CertificateFile)
 	}
 
 	if t := c.cfg.API.TLS; t != nil {
-		files = append(files, t.CertificateFile)
+		certFiles = append(certFiles, t.CertificateFile)
 	}
 
-	files = slices.DeleteFunc(files, func(file string) bool { return file == "" })
-	slices.Sort(files)
-	for _, file := range slices.Compact(files) {
+	certFiles = slices.DeleteFunc(certFiles, func(file string) bool { return file == "" })
+	slices.Sort(certFiles)
+	for _, file := range slices.Compact(certFiles) {
 		certificates, err := tlcpcert.ReadCertificates(file)
 		name := filepath.Base(file)
 		hasNonSM2Key := slices.ContainsFunc(
@@ -180,7 +180,7 @@ func (c *collector) checkCertificates() {
 			ifElse(hasNonSM2Key, remedyEnableTLCP, "hutong province key rotate certificates"),
 		)
 		if err != nil {
-			check.skip(errorInChinese(err))
+			check.recordSkipped(errorInChinese(err))
 			continue
 		}
 

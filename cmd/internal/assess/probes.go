@@ -24,7 +24,7 @@ import (
 
 const (
 	probeTimeout      = 5 * time.Second // for one connection
-	tlcpAlert         = "\x15\x01\x01"  // content type and version of a record
+	tlcpAlertPrefix   = "\x15\x01\x01"  // content type and version of a record
 	remedyEnableTLCP  = "hutong province set tlcp"
 	remedyRestart     = "确认该端口属于本节点，并用当前配置重启节点"
 	unreachablePrefix = "无法判断。节点及其密钥服务器须在运行，且 allow 须包含本机地址："
@@ -36,7 +36,7 @@ type listener struct {
 	id, name, address  string
 	tlcp               *config.TLCP
 	requiresClientCert bool
-	behindGateway      bool // the settings leave TLCP to a separate device
+	isBehindGateway    bool // the settings leave TLCP to a separate device
 }
 
 // listenersOf returns the node's listeners, starting with the API. It omits api.monitor, which is
@@ -60,7 +60,7 @@ func listenersOf(cfg *config.Config) []listener {
 }
 
 func (l listener) dial(ctx context.Context) (net.Conn, error) {
-	// an unspecified host means this machine
+	// An unspecified host means this machine.
 	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", l.address)
 	if err != nil {
 		return nil, err
@@ -73,18 +73,18 @@ func (c *collector) checkListeners(ctx context.Context) {
 	for _, l := range listenersOf(c.cfg) {
 		if l.tlcp != nil {
 			c.probeTLCP(ctx, l)
-			l.checkRefusal(ctx, c.newCheck(l.id+"-tls", l.name+"端口拒绝 TLS", remedyRestart), sendTLS)
-			l.checkRefusal(ctx, c.newCheck(l.id+"-plain", l.name+"端口拒绝明文", remedyRestart), sendPlain)
+			l.checkRejectsProtocol(ctx, c.newCheck(l.id+"-tls", l.name+"端口拒绝 TLS", remedyRestart), sendTLSClientHello)
+			l.checkRejectsProtocol(ctx, c.newCheck(l.id+"-plain", l.name+"端口拒绝明文", remedyRestart), sendPlainHTTP)
 			continue
 		}
 
-		p := c.newCheck(l.id, l.name+"端口只使用 TLCP", remedyEnableTLCP)
-		if reply, _ := l.probe(ctx, sendTLS); reply != "" && !l.behindGateway {
-			p.recordObservation(false, "未配置 TLCP。%s 以%s应答", l.address, protocolOf(reply))
-		} else if l.behindGateway {
-			p.skip("节点自身未配置 TLCP，而是配置了网关。请出示网关的认证证书和网关外侧的抓包，并证明无法绕过网关")
+		check := c.newCheck(l.id, l.name+"端口只使用 TLCP", remedyEnableTLCP)
+		if reply, _ := l.probe(ctx, sendTLSClientHello); reply != "" && !l.isBehindGateway {
+			check.recordObservation(false, "未配置 TLCP。%s 以%s应答", l.address, describeReplyProtocol(reply))
+		} else if l.isBehindGateway {
+			check.recordSkipped("节点自身未配置 TLCP，而是配置了网关。请出示网关的认证证书和网关外侧的抓包，并证明无法绕过网关")
 		} else {
-			p.recordSetting(false, "未配置 TLCP")
+			check.recordSetting(false, "未配置 TLCP")
 		}
 	}
 }
@@ -107,8 +107,8 @@ func (c *collector) clientConfigFor(l listener) (*tlcp.Config, error) {
 	}}
 
 	if l.requiresClientCert {
-		load := func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, c.protector) }
-		files, err := tlcpcert.Open(tlcpcert.Config{Paths: *l.tlcp, SettingName: l.id, LoadKey: load})
+		loadKey := func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, c.protector) }
+		files, err := tlcpcert.Open(tlcpcert.Config{Paths: *l.tlcp, SettingName: l.id, LoadKey: loadKey})
 		if err != nil {
 			return nil, err
 		}
@@ -120,12 +120,12 @@ func (c *collector) clientConfigFor(l listener) (*tlcp.Config, error) {
 }
 
 func (l listener) handshake(ctx context.Context, clientConfig *tlcp.Config, suite tlcp.Suite) error {
-	raw, err := l.dial(ctx)
+	tcpConn, err := l.dial(ctx)
 	if err != nil {
 		return err
 	}
 
-	conn := tlcp.Client(raw, &tlcp.Config{
+	conn := tlcp.Client(tcpConn, &tlcp.Config{
 		Identity:   clientConfig.Identity,
 		VerifyPeer: clientConfig.VerifyPeer,
 		Suites:     []tlcp.Suite{suite},
@@ -139,7 +139,7 @@ func (c *collector) probeTLCP(ctx context.Context, l listener) {
 	check := c.newCheck(l.id, l.name+"端口完成 TLCP 握手", remedyRestart)
 	clientConfig, err := c.clientConfigFor(l)
 	if err != nil {
-		check.skip(errorInChinese(err))
+		check.recordSkipped(errorInChinese(err))
 		return
 	}
 
@@ -153,7 +153,7 @@ func (c *collector) probeTLCP(ctx context.Context, l listener) {
 		check.recordObservation(false, "%s", errorInChinese(err))
 		return
 	case err != nil:
-		check.skip(unreachablePrefix + errorInChinese(err))
+		check.recordSkipped(unreachablePrefix + errorInChinese(err))
 		return
 	}
 
@@ -169,17 +169,17 @@ func (c *collector) probeTLCP(ctx context.Context, l listener) {
 	} else if errors.As(err, new(tlcp.Alert)) {
 		check.recordObservation(true, "%s", errorInChinese(err))
 	} else {
-		check.skip(unreachablePrefix + errorInChinese(err))
+		check.recordSkipped(unreachablePrefix + errorInChinese(err))
 	}
 }
 
-// checkRefusal checks that the listener responds to send with a TLCP alert. Silence proves nothing,
-// because an address filter or a rate limit also closes connections.
-func (l listener) checkRefusal(ctx context.Context, check pendingCheck, send func(net.Conn)) {
+// checkRejectsProtocol checks that the listener responds to send with a TLCP alert. Silence proves
+// nothing, because an address filter or a rate limit also closes connections.
+func (l listener) checkRejectsProtocol(ctx context.Context, check pendingCheck, send func(net.Conn)) {
 	if reply, err := l.probe(ctx, send); err != nil {
-		check.skip(unreachablePrefix + errorInChinese(err))
+		check.recordSkipped(unreachablePrefix + errorInChinese(err))
 	} else {
-		check.recordObservation(strings.HasPrefix(reply, tlcpAlert), "端口以%s应答（% x）", protocolOf(reply), reply)
+		check.recordObservation(strings.HasPrefix(reply, tlcpAlertPrefix), "端口以%s应答（% x）", describeReplyProtocol(reply), reply)
 	}
 }
 
@@ -203,20 +203,20 @@ type writeOnlyConn struct{ net.Conn }
 
 func (writeOnlyConn) Read([]byte) (int, error) { return 0, io.EOF }
 
-// sendPlain sends a plaintext HTTP request. A write error shows up when the response is read.
-func sendPlain(conn net.Conn) { _, _ = conn.Write([]byte("GET /livez HTTP/1.0\r\n\r\n")) }
+// sendPlainHTTP sends a plaintext HTTP request. A write error shows up when the response is read.
+func sendPlainHTTP(conn net.Conn) { _, _ = conn.Write([]byte("GET /livez HTTP/1.0\r\n\r\n")) }
 
-func sendTLS(conn net.Conn) {
+func sendTLSClientHello(conn net.Conn) {
 	_ = tls.Client(writeOnlyConn{conn}, &tls.Config{ServerName: "localhost", MinVersion: tls.VersionTLS10}).Handshake()
 }
 
-func protocolOf(reply string) string {
+func describeReplyProtocol(reply string) string {
 	for prefix, name := range map[string]string{
-		tlcpAlert:    " TLCP 报警",
-		"\x16\x03":   " TLS 握手",
-		"\x15\x03":   " TLS 报警",
-		"HTTP/":      "明文 HTTP ",
-		"\x13/multi": " libp2p 协商",
+		tlcpAlertPrefix: " TLCP 报警",
+		"\x16\x03":      " TLS 握手",
+		"\x15\x03":      " TLS 报警",
+		"HTTP/":         "明文 HTTP ",
+		"\x13/multi":    " libp2p 协商",
 	} {
 		if strings.HasPrefix(reply, prefix) {
 			return name
@@ -247,31 +247,31 @@ func (c *collector) checkCapture(ctx context.Context, file string) error {
 		"查明这些端口的用途。属于节点的端口："+remedyEnableTLCP,
 	)
 	if file == "" {
-		check.skip("未提供 --capture")
+		check.recordSkipped("未提供 --capture")
 		return nil
 	}
 
-	var nodeCerts []trust.Digest
+	var nodeCertDigests []trust.Digest
 	for _, l := range listenersOf(c.cfg) {
 		if l.tlcp == nil {
 			continue
 		}
 
 		if pair, err := tlcpcert.ReadPair(l.tlcp.Certificate); err == nil { // checkCertificates reports the error
-			nodeCerts = append(nodeCerts, pair.SignCert.Digest())
+			nodeCertDigests = append(nodeCertDigests, pair.SignCert.Digest())
 		}
 	}
 
-	summary, err := capture.Read(ctx, file, nodeCerts)
+	summary, err := capture.Read(ctx, file, nodeCertDigests)
 	if err == nil {
 		c.report.Capture = summary
-		c.judgeCapture(check, summary.Groups)
+		c.recordCaptureResult(check, summary.Groups)
 	}
 
 	return err
 }
 
-func (c *collector) judgeCapture(check pendingCheck, groups []capture.Group) {
+func (c *collector) recordCaptureResult(check pendingCheck, groups []capture.Group) {
 	var tlcpCount, nodeCertCount, unknownCount int
 	var noncompliantPorts []int
 	for _, g := range groups {
@@ -279,7 +279,7 @@ func (c *collector) judgeCapture(check pendingCheck, groups []capture.Group) {
 		case g.Protocol == capture.Refused:
 		case g.Protocol == capture.Unknown:
 			unknownCount += g.Connections
-		case g.Protocol == capture.TLCP && strings.HasSuffix(labels[g.Suite], "_SM3"):
+		case g.Protocol == capture.TLCP && strings.HasSuffix(displayLabels[g.Suite], "_SM3"):
 			tlcpCount += g.Connections
 			nodeCertCount += g.Own
 		default:
@@ -291,7 +291,7 @@ func (c *collector) judgeCapture(check pendingCheck, groups []capture.Group) {
 	case len(noncompliantPorts) > 0:
 		check.recordObservation(false, "端口 %v 上有其他协议或套件", slices.Compact(noncompliantPorts))
 	case nodeCertCount == 0:
-		check.skip("抓包中没有带本节点证书的握手。请先开始抓包，再重启节点")
+		check.recordSkipped("抓包中没有带本节点证书的握手。请先开始抓包，再重启节点")
 	default:
 		check.recordObservation(true, "共 %d 个 TLCP 连接，其中 %d 个带本节点的证书", tlcpCount, nodeCertCount)
 	}
@@ -301,6 +301,6 @@ func (c *collector) judgeCapture(check pendingCheck, groups []capture.Group) {
 			"capture/incomplete",
 			"抓包中的每个连接都可判断",
 			"",
-		).skip(fmt.Sprintf("有 %d 个连接缺少开头或服务端的应答", unknownCount))
+		).recordSkipped(fmt.Sprintf("有 %d 个连接缺少开头或服务端的应答", unknownCount))
 	}
 }

@@ -51,9 +51,9 @@ type Item struct {
 	topics   []string
 }
 
-// An Algorithm lists the algorithms used in one place, according to the source code and the
+// An AlgorithmUse lists the algorithms used in one place, according to the source code and the
 // settings.
-type Algorithm struct {
+type AlgorithmUse struct {
 	Place string `json:"place"`
 	Uses  string `json:"uses"`
 	SM    bool   `json:"sm"` // only SM2, SM3 and SM4
@@ -100,13 +100,13 @@ type Report struct {
 	Configuration trust.Digest     `json:"configuration"` // SM3 of the file
 	Items         []Item           `json:"items"`
 	Checks        []Check          `json:"checks"` // by result, high risks first
-	Algorithms    []Algorithm      `json:"algorithms"`
+	Algorithms    []AlgorithmUse   `json:"algorithms"`
 	Certificates  []Certificate    `json:"certificates"`
 	Keys          []Key            `json:"keys"`
 	Capture       *capture.Summary `json:"capture,omitzero"`
 }
 
-var notice = []string{
+var reportNotice = []string{
 	"本报告是自查证据，不是测评结论，不评分，也不表示通过密评。结论只能由商用密码检测机构作出。",
 	"互通没有商用密码产品认证证书。即使密钥在密码机中，TLCP 协议、数据加解密和验签仍由未经认证的软件完成。",
 	"条款编号、要求强度和高风险标记取自二手资料，请以标准正文为准。",
@@ -138,12 +138,12 @@ var (
 func parseItems() (items []Item) {
 	for line := range strings.Lines(strings.ReplaceAll(itemTable, "`", "")) {
 		columns := strings.Split(strings.TrimSpace(line), " | ")
-		force, highRisk := strings.CutSuffix(columns[2], "!")
+		obligationLevel, highRisk := strings.CutSuffix(columns[2], "!")
 		items = append(
 			items,
 			Item{
 				columns[1],
-				force,
+				obligationLevel,
 				highRisk,
 				columns[3],
 				columns[4],
@@ -184,7 +184,7 @@ func (r *Report) linkChecksToItems() {
 	}
 }
 
-var labels = map[any]string{
+var displayLabels = map[any]string{
 	Gap:                   "差距",
 	NotChecked:            "未检查",
 	Manual:                "须人工核查",
@@ -210,7 +210,7 @@ var labels = map[any]string{
 func (r *Report) WriteHTML(w io.Writer) error {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"time":    i18n.ZH.FormatTime,
-		"label":   func(v any) string { return labels[v] },
+		"label":   func(v any) string { return displayLabels[v] },
 		"results": func() []Result { return resultOrder },
 	}).Parse(reportTemplate)).Execute(w, r)
 }
