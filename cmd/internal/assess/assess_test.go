@@ -158,11 +158,11 @@ func TestVerifierMustAcceptAndRefuse(t *testing.T) {
 }
 
 func TestJudgeCapture(t *testing.T) {
-	group := func(p capture.Protocol, suite string, own int) capture.Group {
-		return capture.Group{Kind: capture.Kind{Protocol: p, Suite: suite}, Connections: 1, Own: own}
+	group := func(p capture.Protocol, suite string, own int) capture.ConnectionGroup {
+		return capture.ConnectionGroup{ConnectionKind: capture.ConnectionKind{Protocol: p, Suite: suite}, Connections: 1, Own: own}
 	}
 
-	of := func(g ...capture.Group) func(*collector, pendingCheck) {
+	of := func(g ...capture.ConnectionGroup) func(*collector, pendingCheck) {
 		return func(c *collector, p pendingCheck) { c.recordCaptureResult(p, g) }
 	}
 

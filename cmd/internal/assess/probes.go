@@ -271,7 +271,7 @@ func (c *collector) checkCapture(ctx context.Context, file string) error {
 	return err
 }
 
-func (c *collector) recordCaptureResult(check pendingCheck, groups []capture.Group) {
+func (c *collector) recordCaptureResult(check pendingCheck, groups []capture.ConnectionGroup) {
 	var tlcpCount, nodeCertCount, unknownCount int
 	var noncompliantPorts []int
 	for _, g := range groups {

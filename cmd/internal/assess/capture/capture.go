@@ -48,17 +48,17 @@ var (
 	errTruncatedPackets = errors.New("the capture contains truncated packets; capture again with tcpdump -s 0")
 )
 
-// A Kind is what the connections of a Group have in common.
-type Kind struct {
+// A ConnectionKind is what the connections of a ConnectionGroup have in common.
+type ConnectionKind struct {
 	Port     int      `json:"port"` // of the server; 0 if unknown
 	Protocol Protocol `json:"protocol"`
 	Version  string   `json:"version,omitzero"` // of the ServerHello, such as 0x0101
 	Suite    string   `json:"suite,omitzero"`   // such as 0xe053
 }
 
-// A Group counts the connections of one kind.
-type Group struct {
-	Kind
+// A ConnectionGroup counts the connections of one kind.
+type ConnectionGroup struct {
+	ConnectionKind
 	Connections int      `json:"connections"`
 	Mutual      int      `json:"mutual"`              // connections in which the client sent a CertificateVerify
 	Own         int      `json:"own"`                 // connections that used one of the certificates passed to Read
@@ -67,11 +67,11 @@ type Group struct {
 
 // A Summary describes one file. It omits connections without data.
 type Summary struct {
-	Digest  trust.Digest `json:"digest"` // SM3 of the file
-	From    trust.Time   `json:"from,omitzero"`
-	Packets int          `json:"packets"`
-	NotTCP  int          `json:"notTCP"` // packets that were not examined
-	Groups  []Group      `json:"groups"`
+	Digest  trust.Digest      `json:"digest"` // SM3 of the file
+	From    trust.Time        `json:"from,omitzero"`
+	Packets int               `json:"packets"`
+	NotTCP  int               `json:"notTCP"` // packets that were not examined
+	Groups  []ConnectionGroup `json:"groups"`
 }
 
 var tsharkFields = []string{
@@ -80,10 +80,10 @@ var tsharkFields = []string{
 	"x509af.algorithm.id", "frame.len", "frame.cap_len",
 }
 
-// Read summarizes a pcap or pcapng file of up to 200,000 connections. nodeCerts lists the digests
-// of the certificates that Group.Own counts. Read fails if tshark is missing or cannot read the
-// whole file, or if a packet is truncated.
-func Read(ctx context.Context, path string, nodeCerts []trust.Digest) (*Summary, error) {
+// Read summarizes a pcap or pcapng file of up to 200,000 connections. nodeCertDigests lists the
+// digests of the certificates that ConnectionGroup.Own counts. Read fails if tshark is missing or
+// cannot read the whole file, or if a packet is truncated.
+func Read(ctx context.Context, path string, nodeCertDigests []trust.Digest) (*Summary, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func Read(ctx context.Context, path string, nodeCerts []trust.Digest) (*Summary,
 		return nil, fmt.Errorf("reading %s with tshark: %w", path, err)
 	}
 
-	summary, err := summarize(out, nodeCerts)
+	summary, err := summarize(out, nodeCertDigests)
 	if err != nil {
 		cancel()
 	}
@@ -145,21 +145,21 @@ func (p packet) values(field string) []string {
 	return strings.FieldsFunc(p[field], func(r rune) bool { return r == ',' })
 }
 
-func (p packet) number(field string) int {
+func (p packet) intValue(field string) int {
 	integerPart, _, _ := strings.Cut(p[field], ".")
 	n, _ := strconv.ParseUint(integerPart, 0, 32) // 0 if the field is missing
 	return int(n)
 }
 
-func summarize(lines io.Reader, nodeCerts []trust.Digest) (*Summary, error) {
+func summarize(tsharkOutput io.Reader, nodeCertDigests []trust.Digest) (*Summary, error) {
 	summary := new(Summary)
-	streams := map[string]*Group{}
-	scanner := bufio.NewScanner(lines)
+	connectionsByStream := map[string]*ConnectionGroup{}
+	scanner := bufio.NewScanner(tsharkOutput)
 	scanner.Buffer(nil, maxLineBytes)
 	for scanner.Scan() {
 		values := bytes.Split(scanner.Bytes(), []byte("\t"))
 		pkt := packet{}
-		if len(values) != len(tsharkFields) || len(streams) > maxConnections {
+		if len(values) != len(tsharkFields) || len(connectionsByStream) > maxConnections {
 			return nil, errInvalidOutput
 		}
 
@@ -167,70 +167,70 @@ func summarize(lines io.Reader, nodeCerts []trust.Digest) (*Summary, error) {
 			pkt[f] = string(values[i])
 		}
 
-		// half a ServerHello would count as a different protocol
-		if pkt.number("frame.cap_len") < pkt.number("frame.len") {
+		// Half a ServerHello would count as a different protocol.
+		if pkt.intValue("frame.cap_len") < pkt.intValue("frame.len") {
 			return nil, errTruncatedPackets
 		}
 
 		summary.Packets++
-		summary.From = cmp.Or(summary.From, trust.Time(pkt.number("frame.time_epoch")))
-		id := pkt["tcp.stream"]
-		if id == "" {
+		summary.From = cmp.Or(summary.From, trust.Time(pkt.intValue("frame.time_epoch")))
+		streamID := pkt["tcp.stream"]
+		if streamID == "" {
 			summary.NotTCP++
 			continue
 		}
 
-		if streams[id] == nil {
-			streams[id] = new(Group)
+		if connectionsByStream[streamID] == nil {
+			connectionsByStream[streamID] = new(ConnectionGroup)
 		}
 
-		streams[id].addPacket(pkt, nodeCerts)
+		connectionsByStream[streamID].addPacket(pkt, nodeCertDigests)
 	}
 
-	summary.Groups = groupByKind(streams)
+	summary.Groups = groupByKind(connectionsByStream)
 	return summary, scanner.Err()
 }
 
 // addPacket adds a packet to a group that represents a single connection.
-func (g *Group) addPacket(pkt packet, nodeCerts []trust.Digest) {
+func (g *ConnectionGroup) addPacket(pkt packet, nodeCertDigests []trust.Digest) {
 	const (
 		syn               = 0x02
 		ack               = 0x10
-		alert             = "150101"
+		alertPrefixHex    = "150101"
 		serverHello       = "2"
 		certificateVerify = "15"
 	)
-	if pkt.number("tcp.flags")&(syn|ack) == syn {
-		g.Port = pkt.number("tcp.dstport")
+	if pkt.intValue("tcp.flags")&(syn|ack) == syn {
+		g.Port = pkt.intValue("tcp.dstport")
 	}
 
-	srcPort := pkt.number("tcp.srcport")
-	size := pkt.number("tcp.len")
-	messages := pkt.values("tls.handshake.type")
+	srcPort := pkt.intValue("tcp.srcport")
+	payloadSize := pkt.intValue("tcp.len")
+	handshakeTypes := pkt.values("tls.handshake.type")
 	switch {
-	case size == 0:
+	case payloadSize == 0:
 		return
 	case g.Version != "":
-	case slices.Contains(messages, serverHello):
-		g.Kind = (Kind{srcPort, TLS, pkt["tls.handshake.version"], pkt["tls.handshake.ciphersuite"]})
+	case slices.Contains(handshakeTypes, serverHello):
+		g.ConnectionKind = (ConnectionKind{srcPort, TLS, pkt["tls.handshake.version"], pkt["tls.handshake.ciphersuite"]})
 		if g.Version == "0x0101" {
 			g.Protocol = TLCP
 		}
 	case srcPort != g.Port:
 		g.Protocol = cmp.Or(g.Protocol, Unknown)
-	case g.Protocol != Other && size == alertBytes && strings.HasPrefix(pkt["tcp.payload"], alert):
+	case g.Protocol != Other && payloadSize == alertBytes && strings.HasPrefix(pkt["tcp.payload"], alertPrefixHex):
 		// tshark misses an alert after plaintext
 		g.Protocol = Refused
 	default:
 		g.Protocol = Other
 	}
 
-	if slices.Contains(messages, certificateVerify) {
+	if slices.Contains(handshakeTypes, certificateVerify) {
 		g.Mutual = 1
 	}
 
 	for _, text := range pkt.values("tls.handshake.certificate") {
-		if der, err := hex.DecodeString(text); err == nil && slices.Contains(nodeCerts, sm3.Sum(der)) {
+		if der, err := hex.DecodeString(text); err == nil && slices.Contains(nodeCertDigests, sm3.Sum(der)) {
 			g.Own = 1
 		}
 	}
@@ -238,29 +238,29 @@ func (g *Group) addPacket(pkt packet, nodeCerts []trust.Digest) {
 	g.addAlgorithms(pkt.values("x509af.algorithm.id"))
 }
 
-func (g *Group) addAlgorithms(ids []string) {
+func (g *ConnectionGroup) addAlgorithms(ids []string) {
 	merged := slices.Concat(g.Algorithms, ids)
 	slices.Sort(merged)
 	merged = slices.Compact(merged)
 	g.Algorithms = merged[:min(len(merged), maxAlgorithms)]
 }
 
-func groupByKind(streams map[string]*Group) []Group {
-	groups := map[Kind]Group{}
-	for _, stream := range streams {
-		if g := groups[stream.Kind]; stream.Protocol != "" {
-			g.addAlgorithms(stream.Algorithms)
-			groups[stream.Kind] = Group{
-				stream.Kind,
+func groupByKind(connectionsByStream map[string]*ConnectionGroup) []ConnectionGroup {
+	groups := map[ConnectionKind]ConnectionGroup{}
+	for _, conn := range connectionsByStream {
+		if g := groups[conn.ConnectionKind]; conn.Protocol != "" {
+			g.addAlgorithms(conn.Algorithms)
+			groups[conn.ConnectionKind] = ConnectionGroup{
+				conn.ConnectionKind,
 				g.Connections + 1,
-				g.Mutual + stream.Mutual,
-				g.Own + stream.Own,
+				g.Mutual + conn.Mutual,
+				g.Own + conn.Own,
 				g.Algorithms,
 			}
 		}
 	}
 
-	return slices.SortedFunc(maps.Values(groups), func(a, b Group) int {
+	return slices.SortedFunc(maps.Values(groups), func(a, b ConnectionGroup) int {
 		return cmp.Or(
 			a.Port-b.Port,
 			cmp.Compare(a.Protocol, b.Protocol),
