@@ -92,7 +92,7 @@ func BenchmarkWithoutNode(b *testing.B) {
 				var verify, version []float64
 				for b.Loop() {
 					verify = append(verify, milliseconds(b, cli.ExitIndeterminate, "verify", file, "--lang", language))
-					version = append(version, milliseconds(b, cli.ExitDone, "version", "--lang", language))
+					version = append(version, milliseconds(b, cli.ExitOK, "version", "--lang", language))
 				}
 
 				slices.Sort(verify)

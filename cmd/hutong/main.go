@@ -31,20 +31,20 @@ func main() { os.Exit(cli.Run(newRootCommand(), os.Args[1:], os.Stdin, os.Stdout
 
 func newRootCommand() *cobra.Command {
 	root := cli.Root(slices.Concat(
-		cli.Section("To try it:", trial.DemoCommand()),
-		cli.Section(
+		cli.HelpSection("To try it:", trial.DemoCommand()),
+		cli.HelpSection(
 			"For verifiers:",
 			verify.Command(operate.EvidenceCommand()),
 			verify.QueryCommand(),
 			verify.UseCommand(),
 			verify.LoginCommand(),
 		),
-		cli.Section("For issuing authorities:", issuer.Command(), services.StoreCommand(), services.AdapterCommand()),
-		cli.Section("For provincial operators:",
+		cli.HelpSection("For issuing authorities:", issuer.Command(), services.StoreCommand(), services.AdapterCommand()),
+		cli.HelpSection("For provincial operators:",
 			province.Command(), operate.NodeCommand(), operate.StatusCommand(), operate.DoctorCommand(),
 			operate.ClusterCommand(), operate.BackupCommand()),
-		cli.Section("For national coordinators:", national.Command()),
-		cli.Section("For security officers:",
+		cli.HelpSection("For national coordinators:", national.Command()),
+		cli.HelpSection("For security officers:",
 			security.KeysCommand(), security.AuditCommand(), security.AssessCommand(),
 			security.VerifyReleaseCommand(), trial.SelfTestCommand()),
 		[]*cobra.Command{trial.VersionCommand()},

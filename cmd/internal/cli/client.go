@@ -14,32 +14,32 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// WithNode adds --node and --token-file, and runs action with a client for that node. tokenKind
-// appears in the help.
+// WithNode adds --node and --token-file, and runs action with a client for that node.
+// tokenDescription appears in the help.
 func WithNode(
 	c *cobra.Command,
-	tokenKind string,
-	action func(n *client.Client, token string, args []string) error,
+	tokenDescription string,
+	action func(nodeClient *client.Client, token string, args []string) error,
 ) *cobra.Command {
 	address := NodeFlag(c)
-	tokenFile := TokenFlag(c, tokenKind)
+	tokenFile := TokenFlag(c, tokenDescription)
 	return SetAction(c, func(args []string) error {
 		token, err := ReadToken(*tokenFile)
 		if err != nil {
 			return err
 		}
 
-		n, err := nodeclient.Open(*address)
+		nodeClient, err := nodeclient.Open(*address)
 		if err != nil {
 			return err
 		}
-		defer n.Close()
+		defer nodeClient.Close()
 
 		if isMutating(c) {
-			PrintNode(c, *address)
+			PrintTargetNode(c, *address)
 		}
 
-		return action(n, token, args)
+		return action(nodeClient, token, args)
 	})
 }
 
@@ -60,8 +60,8 @@ func FetchNodeState(ctx context.Context, address string) (api.NodeState, error) 
 }
 
 // FetchNationalList fetches the node's newest national list. It does not verify the signatures.
-func FetchNationalList(ctx context.Context, n *client.Client) (*national.List, error) {
-	raw, err := n.FetchRaw(ctx, "/v1/national-list")
+func FetchNationalList(ctx context.Context, nodeClient *client.Client) (*national.List, error) {
+	raw, err := nodeClient.FetchRaw(ctx, "/v1/national-list")
 	if err != nil {
 		return nil, err
 	}
@@ -75,14 +75,14 @@ func FetchNationalList(ctx context.Context, n *client.Client) (*national.List, e
 }
 
 // ResolveTypeCode returns the code of the credential type that text names: see
-// national.Catalogue.Resolve. It asks n for the catalogue only if text is a name. An empty text
-// stays empty.
-func ResolveTypeCode(ctx context.Context, n *client.Client, text string) (string, error) {
+// national.Catalogue.Resolve. It asks nodeClient for the catalogue only if text is a name. An empty
+// text stays empty.
+func ResolveTypeCode(ctx context.Context, nodeClient *client.Client, text string) (string, error) {
 	if text == "" || national.IsValidType(text) {
 		return text, nil
 	}
 
-	l, err := FetchNationalList(ctx, n)
+	l, err := FetchNationalList(ctx, nodeClient)
 	if err != nil {
 		return "", err
 	}
@@ -93,12 +93,12 @@ func ResolveTypeCode(ctx context.Context, n *client.Client, text string) (string
 // FetchTrustList fetches the province's trust list with the given digest from a node.
 func FetchTrustList(
 	ctx context.Context,
-	node string,
+	nodeAddress string,
 	province trust.Province,
 	digest trust.Digest,
 ) (*list.Document, error) {
 	path := fmt.Sprintf("/v1/trust-lists/%s?digest=%s", province, digest)
-	raw, err := CallNode(node, func(n *client.Client) ([]byte, error) { return n.FetchRaw(ctx, path) })
+	raw, err := CallNode(nodeAddress, func(n *client.Client) ([]byte, error) { return n.FetchRaw(ctx, path) })
 	if err != nil {
 		return nil, err
 	}

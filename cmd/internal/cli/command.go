@@ -35,7 +35,7 @@ func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	}
 
 	g.AddCommand(commands...)
-	makeGroup(g, commands)
+	configureGroup(g, commands)
 	return g
 }
 
@@ -45,14 +45,14 @@ func addCompletionGroup(root *cobra.Command) {
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {
 		if c.Name() == "completion" {
-			makeGroup(c, c.Commands())
+			configureGroup(c, c.Commands())
 		}
 	}
 }
 
-// makeGroup makes group print its help when it is run without arguments, and suggest or list its
-// subcommands when it is given an unknown one.
-func makeGroup(group *cobra.Command, commands []*cobra.Command) {
+// configureGroup makes group print its help when it is run without arguments, and suggest or list
+// its subcommands when it is given an unknown one.
+func configureGroup(group *cobra.Command, commands []*cobra.Command) {
 	var names []string
 	for _, c := range commands {
 		names = append(names, c.Name())
@@ -112,8 +112,8 @@ func findCommandPaths(c *cobra.Command, name string) (paths []string) {
 	return paths
 }
 
-// Section puts commands under a title in the help of their Group.
-func Section(title string, commands ...*cobra.Command) []*cobra.Command {
+// HelpSection puts commands under a title in the help of their Group.
+func HelpSection(title string, commands ...*cobra.Command) []*cobra.Command {
 	for _, c := range commands {
 		c.GroupID = title
 	}
@@ -122,7 +122,7 @@ func Section(title string, commands ...*cobra.Command) []*cobra.Command {
 }
 
 // Command returns a command without an action. The caller adds flags and then sets the action with
-// SetAction, or with one of the WithLock… functions, which also add the flags for the resource that
+// SetAction, or with one of the With… functions, which also add the flags for the resource that
 // they open.
 func Command(use string, args cobra.PositionalArgs, short string) *cobra.Command {
 	return &cobra.Command{Use: use, Args: args, Short: short}

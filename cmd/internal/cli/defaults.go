@@ -53,9 +53,9 @@ func flagOrEnv(c *cobra.Command, name string) string {
 	return f.Value.String()
 }
 
-// OverridingVariables returns the names of the environment variables that are set and take
-// precedence over a profile.
-func OverridingVariables() []string {
+// OverridingEnvVars returns the names of the environment variables that are set and take precedence
+// over a profile.
+func OverridingEnvVars() []string {
 	names := append(slices.Sorted(maps.Values(envVarsByFlag)), TokenVariable)
 	if names = slices.DeleteFunc(names, func(name string) bool { return os.Getenv(name) == "" }); len(names) == 0 {
 		return nil
@@ -105,8 +105,8 @@ type invocation struct {
 
 type foundProfile struct {
 	*profile.Profile
-	path      string
-	untrusted bool // only the current directory vouches for its nodes
+	path        string
+	isUntrusted bool // only the current directory vouches for its nodes
 }
 
 // findProfile returns the profile for c. Anybody can send an archive that contains a profile, so a
@@ -114,26 +114,26 @@ type foundProfile struct {
 // operator's commands.
 func findProfile(c *cobra.Command) (result foundProfile, err error) {
 	_, subcommandPath, _ := strings.Cut(c.CommandPath(), " ")
-	group, _, _ := strings.Cut(subcommandPath, " ")
+	topCommand, _, _ := strings.Cut(subcommandPath, " ")
 	isOperatorCommand := slices.Contains(
 		[]string{"province", "status", "doctor", "assess", "backup", "cluster", "audit"},
-		group,
+		topCommand,
 	)
-	if dir := c.Flags().
-		Lookup("dir"); isOperatorCommand && dir != nil && dir.Changed &&
-		province.IsKeyDir(dir.Value.String()) {
-		result.Profile, result.path, err = profile.Find(dir.Value.String())
+	if dirFlag := c.Flags().
+		Lookup("dir"); isOperatorCommand && dirFlag != nil && dirFlag.Changed &&
+		province.IsKeyDir(dirFlag.Value.String()) {
+		result.Profile, result.path, err = profile.Find(dirFlag.Value.String())
 		return result, err
 	}
 
 	result.Profile, result.path, err = profile.Find()
-	if !isOperatorCommand || !province.IsKeyDir(".") || (err != nil && group != "province") {
+	if !isOperatorCommand || !province.IsKeyDir(".") || (err != nil && topCommand != "province") {
 		return result, err
 	}
 
 	cwdProfile, path, err := profile.Find(".")
 	switch {
-	case group == "province":
+	case topCommand == "province":
 		return foundProfile{cwdProfile, path, false}, err
 	case result.Profile == nil:
 		return foundProfile{cwdProfile, path, true}, err
@@ -147,7 +147,7 @@ func findProfile(c *cobra.Command) (result foundProfile, err error) {
 // checkNodesTrusted fails if the nodes come from a profile that merely happens to be in the current
 // directory. Call it before using a token or a certificate that does not come from the profile.
 func (in *invocation) checkNodesTrusted() error {
-	if f, _ := in.loadProfile(); in.hasExplicitNodes || !f.untrusted || f.Profile == nil {
+	if found, _ := in.loadProfile(); in.hasExplicitNodes || !found.isUntrusted || found.Profile == nil {
 		return nil
 	}
 
@@ -191,7 +191,7 @@ func startInvocation(c *cobra.Command) error {
 		return nil
 	}
 
-	nodes, err := Nodes(c)
+	nodes, err := NodeAddresses(c)
 	switch {
 	case err != nil:
 		return err
@@ -212,23 +212,23 @@ var ErrNoNode = errors.New(
 	"no node is configured; run `hutong use FILE` with a profile from the province's operator, run `hutong use URL`, or pass --node URL",
 )
 
-// Profile returns the profile in effect for the running command and its file, or nil if there is
-// none. It fails like profile.Find.
-func Profile() (p *profile.Profile, path string, err error) {
+// CurrentProfile returns the profile in effect for the running command and its file, or nil if
+// there is none. It fails like profile.Find.
+func CurrentProfile() (p *profile.Profile, path string, err error) {
 	f, err := currentInvocation.Load().loadProfile()
 	return f.Profile, f.path, err
 }
 
-// Nodes returns the node addresses for the running command c, taken from --node, $HUTONG_NODE or
-// the profile. There may be none, and c need not have the flag. Join the addresses with commas to
-// pass them to CallNode or nodeclient.Open. Nodes fails if it needs the profile and the profile is
-// invalid.
-func Nodes(c *cobra.Command) ([]string, error) {
+// NodeAddresses returns the node addresses for the running command c, taken from --node,
+// $HUTONG_NODE or the profile. There may be none, and c need not have the flag. Join the addresses
+// with commas to pass them to CallNode or nodeclient.Open. NodeAddresses fails if it needs the
+// profile and the profile is invalid.
+func NodeAddresses(c *cobra.Command) ([]string, error) {
 	if nodes := SplitList(flagOrEnv(c, "node")); len(nodes) > 0 {
 		return nodes, nil
 	}
 
-	p, _, err := Profile()
+	p, _, err := CurrentProfile()
 	if p == nil {
 		return nil, err
 	}
@@ -239,20 +239,20 @@ func Nodes(c *cobra.Command) ([]string, error) {
 // matchingProfile returns the profile if all nodes of the running command belong to it, and nil
 // otherwise.
 func (in *invocation) matchingProfile() *profile.Profile {
-	if nodes, err := Nodes(in.cmd); err == nil && in.optionalProfile().Owns(strings.Join(nodes, ",")) {
+	if nodes, err := NodeAddresses(in.cmd); err == nil && in.optionalProfile().Owns(strings.Join(nodes, ",")) {
 		return in.optionalProfile()
 	}
 
 	return nil
 }
 
-// NodeUsage is the help text for a --node flag whose default comes from Nodes.
-const NodeUsage = "address of a node; may be repeated (default: $HUTONG_NODE, or the profile)"
+// NodeFlagUsage is the help text for a --node flag whose default comes from NodeAddresses.
+const NodeFlagUsage = "address of a node; may be repeated (default: $HUTONG_NODE, or the profile)"
 
 const takesDefaultAnnotation = "takes-default" // set on --node
 
 // NodeFlag adds --node. The result is a comma-separated list of addresses, and is never empty when
-// the action runs: see Nodes and ErrNoNode.
+// the action runs: see NodeAddresses and ErrNoNode.
 func NodeFlag(c *cobra.Command) *string {
 	addresses := OptionalNodeFlag(c)
 	RequireFlags(c, "node")
@@ -263,7 +263,7 @@ func NodeFlag(c *cobra.Command) *string {
 // Changed only if the user typed it.
 func OptionalNodeFlag(c *cobra.Command) *string {
 	addresses := new(string)
-	nodeclient.AddNodeFlag(c.Flags(), addresses, NodeUsage)
+	nodeclient.AddNodeFlag(c.Flags(), addresses, NodeFlagUsage)
 	c.Flag("node").Annotations = map[string][]string{takesDefaultAnnotation: {"yes"}}
 	return addresses
 }
@@ -271,14 +271,14 @@ func OptionalNodeFlag(c *cobra.Command) *string {
 const mutatingAnnotation = "changes"
 
 // MarkMutating marks c as a command that changes something, and returns c. WithNode,
-// WithStoppedNode and KeyDir then print where the change is made.
+// WithNodeDataAndKeys and KeyDirLoader then print where the change is made.
 func MarkMutating(c *cobra.Command) *cobra.Command { return annotate(c, mutatingAnnotation) }
 
 func isMutating(c *cobra.Command) bool { return c.Annotations[mutatingAnnotation] != "" }
 
-// PrintNode prints to standard error the nodes at which the running command c is about to change
-// something, and the profile that they belong to.
-func PrintNode(c *cobra.Command, addresses string) {
+// PrintTargetNode prints to standard error the nodes at which the running command c is about to
+// change something, and the profile that they belong to.
+func PrintTargetNode(c *cobra.Command, addresses string) {
 	if p := currentInvocation.Load().optionalProfile(); p.Owns(addresses) {
 		Stderr(c).Printf("at %s (profile %s)\n", addresses, p.Name)
 	} else {
@@ -286,8 +286,8 @@ func PrintNode(c *cobra.Command, addresses string) {
 	}
 }
 
-// PrintDir prints to standard error the directory in which c is about to change something.
-func PrintDir(c *cobra.Command, dir string) {
+// PrintTargetDir prints to standard error the directory in which c is about to change something.
+func PrintTargetDir(c *cobra.Command, dir string) {
 	if absolute, err := filepath.Abs(dir); err == nil {
 		dir = absolute
 	}

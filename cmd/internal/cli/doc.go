@@ -6,10 +6,10 @@
 // subpackages do not import each other.
 //
 // A command takes its nodes, CA and token from its flags, then the environment, then a profile: see
-// Nodes and ReadToken.
+// NodeAddresses and ReadToken.
 //
 // Each command has a constructor that creates a Command, adds flags, and sets the action with
-// SetAction or with one of the WithLock… functions. The action prints its result with Emit, and its
+// SetAction or with one of the With… functions. The action prints its result with Emit, and its
 // error determines the exit code: see ExitCode. The examples for all commands are in
 // cmd/hutong/examples.txt.
 package cli

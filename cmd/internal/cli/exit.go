@@ -19,7 +19,7 @@ import (
 
 // The exit codes. docs/reference/settings.md lists them.
 const (
-	ExitDone          = 0 // done, or valid
+	ExitOK            = 0 // done, or valid
 	ExitRefused       = 1 // rejected, or invalid
 	ExitIndeterminate = 2 // could not be decided
 	ExitCouldNotRun   = 3 // usage, files, network, a node that is not ready
@@ -28,10 +28,10 @@ const (
 	// disk or state is bad.
 )
 
-// A ResultError sets the exit code and prints nothing.
-type ResultError int
+// An ExitCodeError sets the exit code and prints nothing.
+type ExitCodeError int
 
-func (ResultError) Error() string { return "" }
+func (ExitCodeError) Error() string { return "" }
 
 // VerdictError returns the exit code of a verdict as an error, or nil for valid.
 func VerdictError(r verdict.Result) error {
@@ -39,26 +39,26 @@ func VerdictError(r verdict.Result) error {
 	case verdict.Valid:
 		return nil
 	case verdict.Invalid:
-		return ResultError(ExitRefused)
+		return ExitCodeError(ExitRefused)
 	case verdict.NotRead:
-		return ResultError(ExitNotRead)
+		return ExitCodeError(ExitNotRead)
 	}
 
-	return ResultError(ExitIndeterminate)
+	return ExitCodeError(ExitIndeterminate)
 }
 
 // ExitCode maps errors to exit codes. The default is ExitCouldNotRun.
 func ExitCode(err error) int {
-	var result ResultError
+	var exitErr ExitCodeError
 	var problem *client.ProblemError
 	var stopErr *consensus.StopError
 	switch {
 	case err == nil:
-		return ExitDone
+		return ExitOK
 	case errors.As(err, &stopErr):
 		return stopErr.Code
-	case errors.As(err, &result):
-		return int(result)
+	case errors.As(err, &exitErr):
+		return int(exitErr)
 	case errors.As(err, &problem):
 		if problem.Status >= 500 ||
 			problem.Status == http.StatusTooManyRequests ||

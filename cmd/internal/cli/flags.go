@@ -35,14 +35,14 @@ func RequireExactlyOne(c *cobra.Command, flags ...string) {
 	c.MarkFlagsMutuallyExclusive(flags...)
 }
 
-// OperatorToken describes an operator's token in the help text of TokenFlag and WithNode.
-const OperatorToken = "an operator's access token"
+// OperatorTokenUsage describes an operator's token in the help text of TokenFlag and WithNode.
+const OperatorTokenUsage = "an operator's access token"
 
-// TokenFlag adds --token-file and the LoginFlags. kind appears in the help. Pass the result to
-// ReadToken.
-func TokenFlag(c *cobra.Command, kind string) *string {
+// TokenFlag adds --token-file and the LoginFlags. tokenDescription appears in the help. Pass the
+// result to ReadToken.
+func TokenFlag(c *cobra.Command, tokenDescription string) *string {
 	LoginFlags(c)
-	return c.Flags().String("token-file", "", "file with "+kind+" (default: $"+TokenVariable+", or the profile)")
+	return c.Flags().String("token-file", "", "file with "+tokenDescription+" (default: $"+TokenVariable+", or the profile)")
 }
 
 // ParsedFlag adds a flag whose text is parsed into *p. If the text is empty, the default applies;

@@ -5,8 +5,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// usesFlagPrefix, followed by the name of a global flag, is an annotation of a command.
-const usesFlagPrefix = "uses-flag-"
+// usesFlagAnnotationPrefix, followed by the name of a global flag, is an annotation of a command.
+const usesFlagAnnotationPrefix = "uses-flag-"
 
 // ShowGlobalFlags lists the named global flags in the help of c.
 //
@@ -15,7 +15,7 @@ const usesFlagPrefix = "uses-flag-"
 // with --node lists all of them, because connecting may need a client key.
 func ShowGlobalFlags(c *cobra.Command, names ...string) {
 	for _, name := range names {
-		annotate(c, usesFlagPrefix+name)
+		annotate(c, usesFlagAnnotationPrefix+name)
 	}
 }
 
@@ -25,7 +25,7 @@ func ShowKeyFlags(c *cobra.Command) { ShowGlobalFlags(c, "passphrase-file", "key
 func usesGlobalFlag(c *cobra.Command, name string) bool {
 	appliesToAll := name == "lang" || name == "output"
 	connectsToNode := c.Flag("node") != nil
-	isDeclared := c.Annotations[usesFlagPrefix+name] != ""
+	isDeclared := c.Annotations[usesFlagAnnotationPrefix+name] != ""
 	return appliesToAll || connectsToNode || isDeclared
 }
 

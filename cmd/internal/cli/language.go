@@ -18,24 +18,25 @@ func Stderr(c *cobra.Command) i18n.Printer { return commandLanguage(c).NewPrinte
 // printError prints the error with which c failed; args is the command line. A translated message
 // is followed by the English original, which is what logs, the manual and other provinces quote.
 func printError(c *cobra.Command, args []string, err error) {
-	english := ErrorMessage(err)
-	if english == "" {
+	englishText := ErrorMessage(err)
+	if englishText == "" {
 		return
 	}
 
-	text := languageFromArgs(args).TranslateMessage(english, append(userValues(c, args), i18n.ErrorPaths(err)...)...)
+	text := languageFromArgs(args).TranslateMessage(englishText, append(userSuppliedValues(c, args), i18n.ErrorPaths(err)...)...)
 	fmt.Fprintln(c.ErrOrStderr(), "hutong:", text)
-	if text != english {
-		fmt.Fprintln(c.ErrOrStderr(), "English:", english)
+	if text != englishText {
+		fmt.Fprintln(c.ErrOrStderr(), "English:", englishText)
 	}
 }
 
-// userValues returns the positional arguments and flag values in args, the command line of c.
-func userValues(c *cobra.Command, args []string) (values []string) {
-	path := strings.Fields(c.CommandPath())[1:]
+// userSuppliedValues returns the positional arguments and flag values in args, the command line of
+// c.
+func userSuppliedValues(c *cobra.Command, args []string) (values []string) {
+	commandWords := strings.Fields(c.CommandPath())[1:]
 	for _, arg := range args {
-		if len(path) > 0 && arg == path[0] {
-			path = path[1:]
+		if len(commandWords) > 0 && arg == commandWords[0] {
+			commandWords = commandWords[1:]
 			continue
 		}
 

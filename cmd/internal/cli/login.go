@@ -23,22 +23,22 @@ import (
 // for its nodes.
 var ErrNoToken = errors.New("no access token")
 
-// An identity says how a command authenticates: with token if it is set, or else with
+// A clientIdentity says how a command authenticates: with token if it is set, or else with
 // loginCertFile, or else with its TLCP certificate.
-type identity struct {
+type clientIdentity struct {
 	token         string // may be wrapped by a key server
 	loginCertFile string
 	audience      string // of signed requests
 	hasTLCPCert   bool
 }
 
-// identity returns the identity to use in the absence of --token-file. In both the environment and
-// the profile, a token takes precedence over a certificate, unless the command does not accept
-// tokens. The profile is used only if the command's nodes belong to it.
-func (in *invocation) identity() identity {
+// resolveIdentity returns the identity to use in the absence of --token-file. In both the
+// environment and the profile, a token takes precedence over a certificate, unless the command does
+// not accept tokens. The profile is used only if the command's nodes belong to it.
+func (in *invocation) resolveIdentity() clientIdentity {
 	c := in.cmd
 	prof := cmp.Or(in.matchingProfile(), new(profile.Profile))
-	id := identity{
+	id := clientIdentity{
 		loginCertFile: flagOrEnv(c, "login"),
 		audience:      cmp.Or(flagOrEnv(c, "login-province"), string(prof.Province)),
 		hasTLCPCert:   cmp.Or(flagOrEnv(c, "tlcp-cert"), prof.TLCPCertificate) != "",
@@ -53,7 +53,7 @@ func (in *invocation) identity() identity {
 
 		// The mirror prefix normally keeps the token from being sent to a mirror. Drop the token if
 		// --node omits the prefix for an address that the profile knows to be a mirror.
-		nodes, _ := Nodes(c)
+		nodes, _ := NodeAddresses(c)
 		if slices.ContainsFunc(nodes, func(a string) bool {
 			return prof.IsMirror(a) && !strings.HasPrefix(a, client.MirrorPrefix)
 		}) {
@@ -69,28 +69,28 @@ func (in *invocation) identity() identity {
 	return id
 }
 
-// ReadToken returns the running command's access token. It takes the token from file, which must be
-// readable only by its owner, or else from the environment, or else from the profile if the
-// command's Nodes belong to the profile. Do not send the token to any other address. If there is
-// only a certificate, ReadToken returns client.ByCertificate.
-func ReadToken(file string) (string, error) {
+// ReadToken returns the running command's access token. It takes the token from tokenFile, which
+// must be readable only by its owner, or else from the environment, or else from the profile if the
+// command's NodeAddresses belong to the profile. Do not send the token to any other address. If
+// there is only a certificate, ReadToken returns client.ByCertificate.
+func ReadToken(tokenFile string) (string, error) {
 	inv := currentInvocation.Load()
-	if inv != nil && cmp.Or(file, os.Getenv(TokenVariable)) != "" {
+	if inv != nil && cmp.Or(tokenFile, os.Getenv(TokenVariable)) != "" {
 		if err := inv.checkNodesTrusted(); err != nil {
 			return "", err
 		}
 	}
 
-	if file != "" {
-		data, err := keyfile.LoadSecret(file, KeyServerProtector())
+	if tokenFile != "" {
+		data, err := keyfile.LoadSecret(tokenFile, KeyServerProtector())
 		if text := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff")); err != nil || text != "" {
 			return text, err
 		}
 
-		return "", fmt.Errorf("%s is empty; specify a file that contains an access token", file)
+		return "", fmt.Errorf("%s is empty; specify a file that contains an access token", tokenFile)
 	}
 
-	switch id := inv.identity(); {
+	switch id := inv.resolveIdentity(); {
 	case strings.TrimSpace(id.token) != "":
 		data, err := keyfile.NewSecretFile(profile.FileName, KeyServerProtector()).Decrypt([]byte(id.token))
 		return strings.TrimSpace(string(data)), err
@@ -127,11 +127,11 @@ func LoginFlags(c *cobra.Command) {
 		"code of the province whose node receives the signed requests (default: $HUTONG_LOGIN_PROVINCE, or the profile)",
 	)
 	c.PreRunE = func(*cobra.Command, []string) error {
-		if nodes, _ := Nodes(c); len(nodes) == 0 || c.Flags().Changed("token-file") {
+		if nodes, _ := NodeAddresses(c); len(nodes) == 0 || c.Flags().Changed("token-file") {
 			return nil
 		}
 
-		id := currentInvocation.Load().identity()
+		id := currentInvocation.Load().resolveIdentity()
 		if id.token != "" || id.loginCertFile == "" {
 			return nil
 		}

@@ -26,7 +26,7 @@ import (
 // ErrorMessage returns the line to print on standard error for err. It rewords errors that come
 // from libraries, and adds a remedy for common errors.
 func ErrorMessage(err error) string {
-	if err == nil || errors.As(err, new(ResultError)) {
+	if err == nil || errors.As(err, new(ExitCodeError)) {
 		return ""
 	}
 
@@ -152,7 +152,7 @@ func remedyFor(err error) error {
 	refusal, _ := trust.AsRefusal(err)
 	pathErr, _ := errors.AsType[*fs.PathError](err)
 	text := err.Error()
-	// Otherwise the command has added a remedy.
+	// If the message does not end with the path error, the command has already added a remedy.
 	isBarePathErr := pathErr != nil && strings.HasSuffix(text, pathErr.Error())
 	switch {
 	case isAlert && alert.IsInternalError():

@@ -19,14 +19,14 @@ import (
 // InstalledConfigPath is the configuration file that the systemd unit uses.
 const InstalledConfigPath = "/etc/hutong/node.yaml"
 
-// ConfigFlag adds --config. Pass the result to ConfigFile.
+// ConfigFlag adds --config. Pass the result to FindConfigFile.
 func ConfigFlag(c *cobra.Command) *string {
 	return c.Flags().
 		String("config", "", "the node's configuration file (default: ./node.yaml, or /etc/hutong/node.yaml)")
 }
 
 // NodeDirFlags adds --config, and --dir with the same meaning as in `node install` and `node run`.
-// Pass the result of the returned function to ConfigFile.
+// Pass the result of the returned function to FindConfigFile.
 func NodeDirFlags(c *cobra.Command) func() string {
 	file := ConfigFlag(c)
 	dir := c.Flags().String("dir", "", "the node's directory, as an alternative to --config")
@@ -46,9 +46,9 @@ var ErrNoConfig = errors.New(
 	"cannot find node.yaml in this directory or in /etc/hutong; specify the node's configuration with --config, or run `hutong node install BUNDLE` first",
 )
 
-// ConfigFile returns flagValue if it is not empty. Otherwise it returns the first of ./node.yaml
-// and InstalledConfigPath that exists, or ErrNoConfig.
-func ConfigFile(flagValue string) (string, error) {
+// FindConfigFile returns flagValue if it is not empty. Otherwise it returns the first of
+// ./node.yaml and InstalledConfigPath that exists, or ErrNoConfig.
+func FindConfigFile(flagValue string) (string, error) {
 	if flagValue != "" {
 		return flagValue, nil
 	}
@@ -57,7 +57,7 @@ func ConfigFile(flagValue string) (string, error) {
 		return "node.yaml", nil
 	}
 
-	// loading will report a permission error
+	// Loading the file will report a permission error.
 	if _, err := os.Lstat(InstalledConfigPath); !errors.Is(err, fs.ErrNotExist) {
 		return InstalledConfigPath, nil
 	}
@@ -65,9 +65,9 @@ func ConfigFile(flagValue string) (string, error) {
 	return "", ErrNoConfig
 }
 
-// LoadConfig loads the configuration that ConfigFile returns, and verifies its signature.
+// LoadConfig loads the configuration that FindConfigFile returns, and verifies its signature.
 func LoadConfig(flagValue string) (*config.Config, error) {
-	path, err := ConfigFile(flagValue)
+	path, err := FindConfigFile(flagValue)
 	if err != nil {
 		return nil, err
 	}
@@ -75,13 +75,13 @@ func LoadConfig(flagValue string) (*config.Config, error) {
 	return config.LoadAndVerify(path)
 }
 
-// WithStoppedNode is WithNodeData for a command that needs the storage keys.
-func WithStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []string) error) *cobra.Command {
-	return WithNodeData(c, unlockStorage, action)
+// WithNodeDataAndKeys is WithNodeData for a command that needs the storage keys.
+func WithNodeDataAndKeys(c *cobra.Command, action func(cfg *config.Config, args []string) error) *cobra.Command {
+	return WithNodeData(c, readStoragePassphrase, action)
 }
 
 // WithNodeData adds NodeDirFlags for a command that works on a stopped node's data directory.
-// unlock, if set, reads the passphrase.
+// readKeyPassphrase, if set, reads the passphrase.
 //
 // The node's user must own every file in that directory. For the installed node, a process running
 // as root therefore switches to the directory's owner before the action, and must have opened
@@ -89,10 +89,10 @@ func WithStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []st
 // belongs to another user.
 func WithNodeData(
 	c *cobra.Command,
-	unlock func(*cobra.Command, *config.Config) error,
+	readKeyPassphrase func(*cobra.Command, *config.Config) error,
 	action func(*config.Config, []string) error,
 ) *cobra.Command {
-	if unlock != nil {
+	if readKeyPassphrase != nil {
 		ShowKeyFlags(c)
 	}
 
@@ -113,8 +113,8 @@ func WithNodeData(
 			err = keydir.CheckOwnerIfRoot(cfg.DataDir)
 		}
 
-		if err == nil && unlock != nil {
-			err = unlock(c, cfg)
+		if err == nil && readKeyPassphrase != nil {
+			err = readKeyPassphrase(c, cfg)
 		}
 
 		if err == nil {
@@ -126,7 +126,7 @@ func WithNodeData(
 		}
 
 		if isMutating(c) {
-			PrintDir(c, cfg.DataDir)
+			PrintTargetDir(c, cfg.DataDir)
 		}
 
 		return action(cfg, args)
@@ -134,8 +134,8 @@ func WithNodeData(
 }
 
 // StorageKeysFlags adds --config and --dir, and returns a function that opens the storage keys:
-// those of --config, or else those of the key directory, or else those of the node that ConfigFile
-// finds. The keys are nil if there are none.
+// those of --config, or else those of the key directory, or else those of the node that
+// FindConfigFile finds. The keys are nil if there are none.
 func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
 	ShowKeyFlags(c)
 	configPath := ConfigFlag(c)
@@ -162,7 +162,7 @@ func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
 		}
 
 		if err == nil {
-			err = unlockStorage(c, cfg)
+			err = readStoragePassphrase(c, cfg)
 		}
 
 		if err != nil {
@@ -173,8 +173,8 @@ func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
 	}
 }
 
-// unlockStorage asks for the passphrase if the storage keys need it.
-func unlockStorage(c *cobra.Command, cfg *config.Config) error {
+// readStoragePassphrase asks for the passphrase if the storage keys need it.
+func readStoragePassphrase(c *cobra.Command, cfg *config.Config) error {
 	if len(cfg.Keys.StorageFiles) == 0 {
 		return nil
 	}

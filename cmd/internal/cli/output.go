@@ -57,7 +57,7 @@ func (t *Table) AddField(label string, value any) { t.AddRow(phrase.Word(label),
 
 // Print writes the rows to w.
 func (t *Table) Print(w i18n.Printer) {
-	var widths []int
+	var columnWidths []int
 	rows := make([][]string, len(t.rows))
 	for n, cells := range t.rows {
 		for _, cell := range cells {
@@ -65,11 +65,11 @@ func (t *Table) Print(w i18n.Printer) {
 		}
 
 		for i, cell := range rows[n][:len(cells)-1] {
-			if i == len(widths) {
-				widths = append(widths, 0)
+			if i == len(columnWidths) {
+				columnWidths = append(columnWidths, 0)
 			}
 
-			widths[i] = max(widths[i], DisplayWidth(cell))
+			columnWidths[i] = max(columnWidths[i], DisplayWidth(cell))
 		}
 	}
 
@@ -77,16 +77,16 @@ func (t *Table) Print(w i18n.Printer) {
 		var line strings.Builder
 		lastColumn := len(row) - 1
 		for i, cell := range row[:lastColumn] {
-			line.WriteString(padRight(cell, widths[i]) + "  ")
+			line.WriteString(padRight(cell, columnWidths[i]) + "  ")
 		}
 
 		indent := DisplayWidth(line.String())
-		parts := row[lastColumn:]
+		lastCellLines := row[lastColumn:]
 		if !t.NoWrap {
-			parts = wrap(row[lastColumn], max(ScreenWidth-indent, 20))
+			lastCellLines = wrapText(row[lastColumn], max(ScreenWidth-indent, 20))
 		}
 
-		for i, part := range parts {
+		for i, part := range lastCellLines {
 			if i > 0 {
 				line.WriteString("\n" + strings.Repeat(" ", indent))
 			}
@@ -99,25 +99,25 @@ func (t *Table) Print(w i18n.Printer) {
 }
 
 // PrintIndented is like Printf. It wraps the text to the screen and indents every line.
-func PrintIndented(w i18n.Printer, spaces int, format string, args ...any) {
-	for _, line := range wrap(w.Sprintf(format, args...), ScreenWidth-spaces) {
-		w.Printf("%s\n", strings.Repeat(" ", spaces)+line)
+func PrintIndented(w i18n.Printer, indent int, format string, args ...any) {
+	for _, line := range wrapText(w.Sprintf(format, args...), ScreenWidth-indent) {
+		w.Printf("%s\n", strings.Repeat(" ", indent)+line)
 	}
 }
 
 // PrintHangingIndent is like PrintIndented, with a hanging indent.
-func PrintHangingIndent(w i18n.Printer, spaces int, format string, args ...any) {
-	for i, line := range wrap(w.Sprintf(format, args...), ScreenWidth-spaces-4) {
+func PrintHangingIndent(w i18n.Printer, indent int, format string, args ...any) {
+	for i, line := range wrapText(w.Sprintf(format, args...), ScreenWidth-indent-4) {
 		if i > 0 {
 			line = "    " + line
 		}
 
-		w.Printf("%s\n", strings.Repeat(" ", spaces)+line)
+		w.Printf("%s\n", strings.Repeat(" ", indent)+line)
 	}
 }
 
-// PreviewWriter returns the stream for previews: standard output, or standard error with -o json.
-func PreviewWriter(c *cobra.Command) i18n.Printer {
+// PreviewPrinter returns the stream for previews: standard output, or standard error with -o json.
+func PreviewPrinter(c *cobra.Command) i18n.Printer {
 	if WantsJSON(c) {
 		return Stderr(c)
 	}
@@ -133,8 +133,8 @@ func Emitf(c *cobra.Command, v any, format string, args ...any) error {
 	return Emit(c, v, func(w i18n.Printer) { w.Printf(format, args...) })
 }
 
-// ResultWord returns the headline of a verdict. An unknown result is indeterminate.
-func ResultWord(r verdict.Result) phrase.Text {
+// VerdictLabel returns the headline of a verdict. An unknown result is indeterminate.
+func VerdictLabel(r verdict.Result) phrase.Text {
 	switch r {
 	case verdict.Valid:
 		return phrase.New("VALID")

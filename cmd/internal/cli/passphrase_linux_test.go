@@ -80,7 +80,7 @@ func TestPassphraseIsAsked(t *testing.T) {
 		root.SetContext(t.Context())
 		root.SetIn(program)
 		root.SetErr(p)
-		got, err := AskPassphrase(root, c.isNew)
+		got, err := ReadPassphrase(root, c.isNew)
 		if string(got) != c.want || (err == nil) != (c.want != "") || len(p.lines) > 0 {
 			t.Errorf("%s: askPassphrase = %q, %v with %d lines not asked for, want %q",
 				c.name, got, err, len(p.lines), c.want)

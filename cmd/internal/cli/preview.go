@@ -56,7 +56,7 @@ func PrintPreview(w i18n.Printer, preview *signing.Preview) {
 // printPaged prints a preview. If a person at a terminal will be asked to sign, it stops after each
 // screen, so that nothing scrolls past unseen.
 func (f *SignFlags) printPaged(c *cobra.Command, print func(i18n.Printer)) error {
-	w := PreviewWriter(c)
+	w := PreviewPrinter(c)
 	height := 0
 	if stdin, ok := c.InOrStdin().(*os.File); ok && !f.assumeYes && term.IsTerminal(int(stdin.Fd())) {
 		if out, ok := w.Out.(*os.File); ok {

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	barInterval  = 250 * time.Millisecond // before a bar appears, and between its updates
-	lineInterval = 10 * time.Second       // before the first plain line, and between lines
+	barUpdateInterval    = 250 * time.Millisecond // before a bar appears, and between its updates
+	progressLineInterval = 10 * time.Second       // before the first plain line, and between lines
 )
 
 // Progress shows on standard error how far a long command has come. On a terminal it draws a bar
@@ -37,10 +37,10 @@ type Progress struct {
 	disabled   bool
 	isTerminal bool
 
-	mu        sync.Mutex
-	step      *progressStep // nil while stopped
-	updatedAt time.Time
-	bar       *progressBar // nil while no bar is drawn
+	mu          sync.Mutex
+	currentStep *progressStep // nil while stopped
+	updatedAt   time.Time
+	bar         *progressBar // nil while no bar is drawn
 }
 
 // NewProgress returns the progress display of c. The caller must call Stop.
@@ -61,13 +61,13 @@ func writesToTerminal(w io.Writer) bool {
 // of 0 means that the total is unknown. The step starts with its first report, replacing the
 // previous step, and starts again if done decreases.
 func (p *Progress) TrackItems(name phrase.Text) (report func(done, total uint64)) {
-	step := &progressStep{name: name, format: formatCount}
+	step := &progressStep{name: name, formatAmount: formatCount}
 	return func(done, total uint64) { p.report(step, done, total) }
 }
 
 // TrackBytes is like TrackItems, for a step that counts bytes.
 func (p *Progress) TrackBytes(name phrase.Text) (report func(done, total uint64)) {
-	step := &progressStep{name: name, format: formatBytes}
+	step := &progressStep{name: name, formatAmount: formatBytes}
 	return func(done, total uint64) { p.report(step, done, total) }
 }
 
@@ -80,13 +80,13 @@ func (p *Progress) report(step *progressStep, done, total uint64) {
 	defer p.mu.Unlock()
 
 	now := time.Now()
-	if p.step == nil {
+	if p.currentStep == nil {
 		p.updatedAt = now
 	}
 
-	if p.step != step || done < step.done {
+	if p.currentStep != step || done < step.done {
 		p.removeBar()
-		p.step = step
+		p.currentStep = step
 		step.startedAt = now
 		step.doneAtStart = done
 	}
@@ -96,14 +96,14 @@ func (p *Progress) report(step *progressStep, done, total uint64) {
 
 	completesBar := p.bar != nil && done == total
 	switch sinceUpdate := now.Sub(p.updatedAt); {
-	case p.isTerminal && (sinceUpdate >= barInterval || completesBar):
+	case p.isTerminal && (sinceUpdate >= barUpdateInterval || completesBar):
 		if p.bar == nil {
 			p.bar = newProgressBar(p.out.Out, p.out.Sprintf("%s", step.name), total > 0)
 		}
 
 		p.bar.update(done, total, p.out.Sprintf("%s", step.summary(now)))
 		p.updatedAt = now
-	case sinceUpdate >= lineInterval:
+	case sinceUpdate >= progressLineInterval:
 		p.out.Printf("%s: %s\n", step.name, step.summary(now))
 		p.updatedAt = now
 	}
@@ -116,7 +116,7 @@ func (p *Progress) Stop() {
 	defer p.mu.Unlock()
 
 	p.removeBar()
-	p.step = nil
+	p.currentStep = nil
 }
 
 func (p *Progress) removeBar() {
@@ -143,9 +143,9 @@ func (p *Progress) Logger(level slog.Level) *slog.Logger {
 
 // A lineWriter passes on only complete lines, because redrawing the bar would erase a partial line.
 type lineWriter struct {
-	progress *Progress
-	out      io.Writer
-	pending  bytes.Buffer // guarded by progress.mu
+	progress    *Progress
+	out         io.Writer
+	partialLine bytes.Buffer // guarded by progress.mu
 }
 
 func (w *lineWriter) Write(text []byte) (int, error) {
@@ -157,8 +157,8 @@ func (w *lineWriter) Write(text []byte) (int, error) {
 		out = bar.container
 	}
 
-	w.pending.Write(text)
-	lines := w.pending.Next(bytes.LastIndexByte(w.pending.Bytes(), '\n') + 1)
+	w.partialLine.Write(text)
+	lines := w.partialLine.Next(bytes.LastIndexByte(w.partialLine.Bytes(), '\n') + 1)
 	if _, err := out.Write(lines); err != nil {
 		return 0, err
 	}
@@ -168,18 +168,18 @@ func (w *lineWriter) Write(text []byte) (int, error) {
 
 // A progressStep is one part of a command's work.
 type progressStep struct {
-	name        phrase.Text
-	format      func(amount float64) string
-	startedAt   time.Time
-	doneAtStart uint64
-	done, total uint64
+	name         phrase.Text
+	formatAmount func(amount float64) string
+	startedAt    time.Time
+	doneAtStart  uint64
+	done, total  uint64
 }
 
 // summary returns the amount that is done, the average rate and, if known, the remaining time.
 func (s *progressStep) summary(now time.Time) phrase.Text {
-	amount := s.format(float64(s.done))
+	amount := s.formatAmount(float64(s.done))
 	if s.total > 0 {
-		amount += "/" + s.format(float64(s.total))
+		amount += "/" + s.formatAmount(float64(s.total))
 	}
 
 	if s.done == s.doneAtStart || !now.After(s.startedAt) {
@@ -188,12 +188,12 @@ func (s *progressStep) summary(now time.Time) phrase.Text {
 
 	rate := float64(s.done-s.doneAtStart) / now.Sub(s.startedAt).Seconds()
 	if s.done >= s.total {
-		return phrase.New("%s, %s/s", amount, s.format(rate))
+		return phrase.New("%s, %s/s", amount, s.formatAmount(rate))
 	}
 
 	seconds := int64(math.Ceil(float64(s.total-s.done) / rate))
 	remaining := fmt.Sprintf("%d:%02d:%02d", seconds/3600, seconds/60%60, seconds%60)
-	return phrase.New("%s, %s/s, %s left", amount, s.format(rate), remaining)
+	return phrase.New("%s, %s/s, %s left", amount, s.formatAmount(rate), remaining)
 }
 
 func formatCount(count float64) string {

@@ -11,10 +11,10 @@ import (
 
 // SignFlags are the flags of every command that signs with an offline key.
 type SignFlags struct {
-	KeyFile      string
-	assumeYes    bool
-	ValidityDays int  // lists only
-	ShowAll      bool // show every change instead of a summary
+	KeyFile        string
+	assumeYes      bool
+	LifetimeDays   int  // lists only
+	ShowAllChanges bool // show every change instead of a summary
 }
 
 // AddSignFlags adds --key and --yes, and --days for a list.
@@ -24,14 +24,15 @@ func AddSignFlags(c *cobra.Command, isList bool) *SignFlags {
 	c.Flags().BoolVar(&f.assumeYes, "yes", false, "sign without asking for confirmation")
 	if isList {
 		c.Flags().
-			IntVar(&f.ValidityDays, "days", signing.DefaultLifetimeDays, "number of days for which the list is valid")
+			IntVar(&f.LifetimeDays, "days", signing.DefaultLifetimeDays, "number of days for which the list is valid")
 	}
 
 	return f
 }
 
-// Approve asks the signer to confirm what has been shown, and returns the passphrase.
-func (f *SignFlags) Approve(c *cobra.Command) (keyfile.Protector, error) {
+// ReadProtectorAndConfirm reads the protector of the keys, and asks the signer to confirm what has
+// been shown.
+func (f *SignFlags) ReadProtectorAndConfirm(c *cobra.Command) (keyfile.Protector, error) {
 	protector, err := ReadProtector(c)
 	if err != nil {
 		return protector, err

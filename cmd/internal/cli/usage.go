@@ -62,25 +62,25 @@ func rewordUsageError(c *cobra.Command, err error) error {
 	}
 
 	if m := requiredFlagsPattern.FindStringSubmatch(text); m != nil {
-		return fmt.Errorf("this command requires %s; see `%s`", flagList(m[1]), helpCommand)
+		return fmt.Errorf("this command requires %s; see `%s`", formatFlagList(m[1]), helpCommand)
 	}
 
 	if m := oneRequiredPattern.FindStringSubmatch(text); m != nil {
-		return fmt.Errorf("this command requires one of %s; see `%s`", flagList(m[1]), helpCommand)
+		return fmt.Errorf("this command requires one of %s; see `%s`", formatFlagList(m[1]), helpCommand)
 	}
 
 	if m := requiredTogetherPattern.FindStringSubmatch(text); m != nil {
-		return fmt.Errorf("%s must be used together; add %s", flagList(m[1]), flagList(m[2]))
+		return fmt.Errorf("%s must be used together; add %s", formatFlagList(m[1]), formatFlagList(m[2]))
 	}
 
 	if m := mutuallyExclusivePattern.FindStringSubmatch(text); m != nil {
-		return fmt.Errorf("%s cannot be used together; specify only one of them", flagList(m[1]))
+		return fmt.Errorf("%s cannot be used together; specify only one of them", formatFlagList(m[1]))
 	}
 
 	return err
 }
 
-func flagList(text string) string {
+func formatFlagList(text string) string {
 	return "--" + strings.Join(flagNamePattern.FindAllString(text, -1), ", --")
 }
 

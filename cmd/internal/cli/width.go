@@ -33,9 +33,9 @@ func padRight(s string, width int) string {
 	return s + strings.Repeat(" ", max(0, width-DisplayWidth(s)))
 }
 
-// wrap breaks s into lines of at most width columns. It prefers to break at a space or next to a
-// wide character.
-func wrap(s string, width int) []string {
+// wrapText breaks s into lines of at most width columns. It prefers to break at a space or next to
+// a wide character.
+func wrapText(s string, width int) []string {
 	var lines []string
 	for DisplayWidth(s) > width {
 		cut := lineBreakOffset(s, width)

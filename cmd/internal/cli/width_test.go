@@ -48,7 +48,7 @@ func TestWrap(t *testing.T) {
 		{"证照 abc", 7, "证照|abc"},
 		{"国", 1, "国"}, // nothing better can be done
 	} {
-		got := strings.Join(wrap(test.text, test.width), "|")
+		got := strings.Join(wrapText(test.text, test.width), "|")
 		if got != test.want {
 			t.Errorf("wrap(%q, %d) = %q, want %q", test.text, test.width, got, test.want)
 		}

@@ -53,13 +53,13 @@ func (d *filesDemo) printFilesAsJSON() error {
 	return nil
 }
 
-func (d *filesDemo) newFileList() *cli.FileList {
+func (d *filesDemo) newFileList() *cli.FileResultPrinter {
 	var names []string
 	for _, f := range d.files {
 		names = append(names, f.path)
 	}
 
-	return cli.NewFileList(d.options.Out, names)
+	return cli.NewFileResultPrinter(d.options.Out, names)
 }
 
 // printObstacles says why none of the files can be enrolled.
@@ -70,7 +70,7 @@ func (d *filesDemo) printObstacles() error {
 
 	lines := d.newFileList()
 	for _, f := range d.files {
-		lines.AddError(f.path, f.obstacle.String())
+		lines.PrintError(f.path, f.obstacle.String())
 	}
 
 	return nil
@@ -86,9 +86,9 @@ func (d *filesDemo) printResults() error {
 	lines := d.newFileList()
 	for _, f := range d.files {
 		if f.verifyErr != nil {
-			lines.AddError(f.path, cli.ErrorMessage(f.verifyErr))
+			lines.PrintError(f.path, cli.ErrorMessage(f.verifyErr))
 		} else {
-			lines.Add(cli.ResultWord(f.verdict.Result), f.path, f.details(out.Language)...)
+			lines.PrintResult(cli.VerdictLabel(f.verdict.Result), f.path, f.details(out.Language)...)
 		}
 	}
 

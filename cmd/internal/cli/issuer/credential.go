@@ -68,7 +68,7 @@ func (f *credentialFlags) parseArgument(c *cobra.Command, args []string) (err er
 	name := identifier.Canonical(args[0])
 	_, identifierErr := identifier.ParseName(name)
 	_, handleErr := parseHandle(args[0])
-	switch isFile := cli.IsFileName(args[0]); {
+	switch isFile := cli.LooksLikeFileName(args[0]); {
 	case identifierErr == nil && keydir.Exists(args[0]):
 		return errors.New("the argument is both an identifier and the name of a file; put --identifier or ./ before it")
 	case !isFile && strings.HasPrefix(args[0], statement.RangePrefix):
@@ -96,8 +96,8 @@ func (f *credentialFlags) parseArgument(c *cobra.Command, args []string) (err er
 // 沪卫证字2026第17号. Such a number contains digits and is neither a file nor a code.
 func isPrintedNumber(argument string) bool {
 	const digits = "0123456789"
-	isCode := cli.IsCredentialText(argument) && strings.Trim(argument, digits) != ""
-	return strings.ContainsAny(argument, digits) && !isCode && !cli.IsFileName(argument)
+	isCode := cli.LooksLikeCredentialText(argument) && strings.Trim(argument, digits) != ""
+	return strings.ContainsAny(argument, digits) && !isCode && !cli.LooksLikeFileName(argument)
 }
 
 // resolve sets the handle or the identifier from the credential's text and returns its province, if

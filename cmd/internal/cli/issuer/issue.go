@@ -120,7 +120,7 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 
 			defer s.node.Close()
 
-			cli.PrintNode(c, *address)
+			cli.PrintTargetNode(c, *address)
 			if err := s.identifyAuthority(c.Context()); err != nil {
 				return err
 			}

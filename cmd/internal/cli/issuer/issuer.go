@@ -22,9 +22,9 @@ import (
 // Command returns `hutong issuer`.
 func Command() *cobra.Command {
 	return cli.Group("issuer", "For an issuing authority: manage credentials and their statuses", slices.Concat(
-		cli.Section("To manage the authority's keys:", newInitCommand(), newRotateCommand()),
-		cli.Section("To issue credentials:", newIssueCommand(), newAffirmCommand(), newCopyCommand()),
-		cli.Section(
+		cli.HelpSection("To manage the authority's keys:", newInitCommand(), newRotateCommand()),
+		cli.HelpSection("To issue credentials:", newIssueCommand(), newAffirmCommand(), newCopyCommand()),
+		cli.HelpSection(
 			"To change statuses:",
 			newStatusChangeCommand(
 				"revoke",
@@ -51,7 +51,7 @@ func Command() *cobra.Command {
 			newRetireCommand(),
 			newResendCommand(),
 		),
-		cli.Section("To inspect:", newShowCommand(), newUsesCommand()),
+		cli.HelpSection("To inspect:", newShowCommand(), newUsesCommand()),
 	)...)
 }
 
@@ -88,7 +88,7 @@ only rewrites the certificate request.`
 	tokenFile := cli.TokenFlag(c, authorityTokenUsage)
 	return cli.SetAction(c, func([]string) (err error) {
 		var issuingAuthority *authority.Authority
-		cli.PrintDir(c, *dir)
+		cli.PrintTargetDir(c, *dir)
 		if authority.IsKeyDir(*dir) {
 			issuingAuthority, err = reopenKeyDir(c, *dir, request)
 		} else if err = completeRequest(c.Context(), &request, *address, *tokenFile); err == nil {
@@ -220,7 +220,7 @@ func newRotateCommand() *cobra.Command {
 			return err
 		}
 
-		cli.PrintDir(c, *dir)
+		cli.PrintTargetDir(c, *dir)
 		protector, err := cli.ReadProtector(c)
 		if err != nil {
 			return err

@@ -91,11 +91,11 @@ func (d *workstation) write(name, text string) {
 func TestInitBesideTheProfile(t *testing.T) {
 	d := newWorkstation(t)
 	d.run("init --authority "+seals, cli.ExitCouldNotRun, "the token belongs to authority "+police)
-	d.run("init", cli.ExitDone, "上海市公安局 ("+police+")")
+	d.run("init", cli.ExitOK, "上海市公安局 ("+police+")")
 	first, _ := authority.Load(".", keyfile.Protector{})
 	for _, lost := range []string{authority.CSRFile, authority.RequestFile} { // the second is an interrupted init
 		_ = os.Remove(lost)
-		d.run("init", cli.ExitDone, "issuer.csr")
+		d.run("init", cli.ExitOK, "issuer.csr")
 		a, err := authority.Load(".", keyfile.Protector{})
 		if err != nil || !a.CredentialKey.Equal(first.CredentialKey) || !keydir.Exists(lost) {
 			t.Fatalf("init without %s: %v; want that file again, and the same key", lost, err)
@@ -103,8 +103,8 @@ func TestInitBesideTheProfile(t *testing.T) {
 	}
 
 	d.run("init --name other", cli.ExitCouldNotRun, "already contains the keys")
-	d.run("issue 11100000000013338W011 --claim 姓名=张三", cli.ExitDone, "HT1:")
-	d.run("show", cli.ExitDone, "The authority signs its own statuses")
+	d.run("issue 11100000000013338W011 --claim 姓名=张三", cli.ExitOK, "HT1:")
+	d.run("show", cli.ExitOK, "The authority signs its own statuses")
 
 	d.listed.Authority = seals
 	for _, line := range []string{
@@ -194,7 +194,7 @@ func TestEachSourceHasItsState(t *testing.T) {
 	all, _ := filepath.Glob("b.sql*" + stateSuffix)
 	d.write(filepath.Join(all[0], "held"), "1-abc\n")
 	d.run("confirm 1-abd", cli.ExitCouldNotRun, "--state")
-	d.run("confirm 1-abc", cli.ExitDone, all[0])
+	d.run("confirm 1-abc", cli.ExitOK, all[0])
 }
 
 func TestImportTellsCRLsFromSeals(t *testing.T) {

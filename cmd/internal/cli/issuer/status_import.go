@@ -67,7 +67,7 @@ func (im *statusImport) run(rows []*statusRow) error {
 	}
 
 	if sendErr == nil && len(im.out.BadRows) > 0 {
-		return cli.ResultError(cli.ExitRefused)
+		return cli.ExitCodeError(cli.ExitRefused)
 	}
 
 	return sendErr

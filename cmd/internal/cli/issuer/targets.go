@@ -180,9 +180,9 @@ func (j *job) run(targets []*target, progress *cli.Progress) error {
 	case j.failedCount > 0 && !j.isBulk:
 		return targets[0].err
 	case j.failedCount > 0:
-		return cli.ResultError(cli.ExitRefused)
+		return cli.ExitCodeError(cli.ExitRefused)
 	case j.ineffectiveCount > 0:
-		return cli.ResultError(cli.ExitIndeterminate)
+		return cli.ExitCodeError(cli.ExitIndeterminate)
 	}
 
 	return nil
@@ -236,7 +236,7 @@ var errUnconfirmed = errors.New("NOT CONFIRMED: the change may or may not be in 
 // printResult prints the result of a target. number is the target's position, starting at 1.
 func (j *job) printResult(t *target, number int) error {
 	name := t.argument
-	if !cli.IsFileName(name) { // never echo a code or an identifier
+	if !cli.LooksLikeFileName(name) { // never echo a code or an identifier
 		name = fmt.Sprint("#", number)
 	}
 

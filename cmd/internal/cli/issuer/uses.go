@@ -84,7 +84,7 @@ func printUsageRecords(w i18n.Printer, uses api.UsagePage) {
 			record.Time,
 			record.Province,
 			record.Requester,
-			cli.ResultWord(record.Result),
+			cli.VerdictLabel(record.Result),
 			strings.Join(details, ", "),
 		)
 	}

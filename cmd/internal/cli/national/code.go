@@ -25,7 +25,7 @@ type codeFlags struct {
 // action changes that province's grant. Otherwise it changes a ministry's code.
 func newSetCodeAction(ws *workspace) action {
 	c := ws.c
-	flags := codeFlags{c: c, readPattern: cli.PatternFlags(c)}
+	flags := codeFlags{c: c, readPattern: cli.CodePatternFlags(c)}
 	for _, name := range []string{"kind", "name", "length", "alphabet"} { // only some actions need them
 		delete(c.Flag(name).Annotations, cobra.BashCompOneRequiredFlag)
 	}
@@ -89,7 +89,7 @@ func (f codeFlags) grantPrefix(coord *coordinator.Coordinator, args []string) er
 		return err
 	}
 
-	if grant.Start, err = cli.PatternStart(c); err != nil {
+	if grant.Start, err = cli.CodePrefixFromFlags(c); err != nil {
 		return err
 	}
 
@@ -118,7 +118,7 @@ func (f codeFlags) withdrawPrefix(coord *coordinator.Coordinator, args []string)
 		return err
 	}
 
-	start, err := cli.PatternStart(c)
+	start, err := cli.CodePrefixFromFlags(c)
 	if err != nil {
 		return err
 	}

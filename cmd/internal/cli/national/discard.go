@@ -40,7 +40,7 @@ func newDiscardCommand() *cobra.Command {
 		}
 
 		return ws.withCoordinator(func(coord *coordinator.Coordinator) error {
-			cli.PrintDir(c, *ws.dir)
+			cli.PrintTargetDir(c, *ws.dir)
 			if err := coord.Discard(*neverPublished); errors.Is(err, signing.ErrFullySigned) {
 				return fmt.Errorf("%w; if you are sure that no node has it, add --never-published", err)
 			} else if err != nil {

@@ -97,7 +97,7 @@ func (ls *listSigner) withSession(action func(*signer.Session) error) error {
 	session.LostKeyPrefixes = ls.lostKeyIDs
 	for _, d := range session.VoidedLists {
 		cli.PrintHangingIndent(
-			cli.PreviewWriter(ls.c),
+			cli.PreviewPrinter(ls.c),
 			0,
 			"! National list %d with digest %s, which you signed, did not take effect. Check whether its changes are still needed.",
 			d.Sequence,
@@ -174,7 +174,7 @@ func (ls *listSigner) signEmergency(session *signer.Session, change coordinator.
 		}
 	}
 
-	doc, err := change.NextList(base, now, ls.flags.ValidityDays)
+	doc, err := change.NextList(base, now, ls.flags.LifetimeDays)
 	switch {
 	case err != nil:
 		return err
@@ -235,7 +235,7 @@ func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Documen
 		return err
 	}
 
-	cli.PrintNode(ls.c, ls.firstNode())
+	cli.PrintTargetNode(ls.c, ls.firstNode())
 	var out []postedList
 	var file string
 	for i, signedList := range signedLists {

@@ -22,8 +22,8 @@ func Command() *cobra.Command {
 		"national",
 		"For the national coordinator: manage the member provinces and their keys",
 		slices.Concat(
-			cli.Section("To set up the federation:", newSignerCommand(), newInitCommand(), newAdmitCommand()),
-			cli.Section(
+			cli.HelpSection("To set up the federation:", newSignerCommand(), newInitCommand(), newAdmitCommand()),
+			cli.HelpSection(
 				"To change the draft:",
 				newMemberCommand(),
 				newCompromisedCommand(),
@@ -33,8 +33,8 @@ func Command() *cobra.Command {
 				newTypesCommand(),
 				newSetCommand(),
 			),
-			cli.Section("To sign and publish:", newShowCommand(), newSignCommand(), newDiscardCommand()),
-			cli.Section("To monitor the members:", newStatusCommand()),
+			cli.HelpSection("To sign and publish:", newShowCommand(), newSignCommand(), newDiscardCommand()),
+			cli.HelpSection("To monitor the members:", newStatusCommand()),
 		)...)
 }
 
@@ -110,7 +110,7 @@ func newInitCommand() *cobra.Command {
 			return err
 		}
 
-		cli.PrintDir(c, *dir)
+		cli.PrintTargetDir(c, *dir)
 		if len(opts.Roots) == 0 {
 			cli.PrintHangingIndent(
 				cli.Stderr(c),

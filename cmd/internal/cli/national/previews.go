@@ -19,7 +19,7 @@ import (
 // printWaitingLists prints a summary of each waiting list.
 func (ls *listSigner) printWaitingLists(waiting []*draft.Draft) {
 	for _, d := range waiting {
-		cli.PrintHangingIndent(cli.PreviewWriter(ls.c), 0, "%s", summarizeDraft(d))
+		cli.PrintHangingIndent(cli.PreviewPrinter(ls.c), 0, "%s", summarizeDraft(d))
 	}
 }
 
@@ -110,7 +110,7 @@ func (ls *listSigner) pinWarnings(step signer.Step) (warnings []phrase.Text) {
 				warnings = append(
 					warnings,
 					phrase.New("The pinned head keeps trust list %d, in which %s",
-						w.List, displayText(cli.PreviewWriter(ls.c), w.Text)),
+						w.List, displayText(cli.PreviewPrinter(ls.c), w.Text)),
 				)
 			}
 		}

@@ -86,7 +86,7 @@ func (w *workspace) publishAndReport(
 	}
 
 	if isUnsent && progress.Complete {
-		return cli.ResultError(cli.ExitIndeterminate)
+		return cli.ExitCodeError(cli.ExitIndeterminate)
 	}
 
 	return nil
@@ -123,7 +123,7 @@ func (w *workspace) checkIncludesDraft(d *national.Document) error {
 // sendList sends the complete list d to a node, and reports whether the node already had it. The
 // coordinator's directory then counts the list as published.
 func (w *workspace) sendList(address string, d *national.Document) (alreadyPresent bool, err error) {
-	cli.PrintNode(w.c, address)
+	cli.PrintTargetNode(w.c, address)
 	alreadyPresent, err = cli.CallNode(address, func(n *client.Client) (bool, error) { return w.sendChain(n, d) })
 	if err == nil && w.coord != nil && w.coord.IsListInProgress(d.Digest) {
 		err = w.coord.MarkPublished()

@@ -216,7 +216,7 @@ func newRootRemoveAction(ws *workspace) action {
 				},
 			)
 
-			out.print(cli.PreviewWriter(c))
+			out.print(cli.PreviewPrinter(c))
 		}
 
 		switch {

@@ -189,15 +189,15 @@ func (ls *listSigner) showAndApprove(preview *signing.Preview) (keyfile.Protecto
 		return keyfile.Protector{}, err
 	}
 
-	return ls.flags.Approve(ls.c)
+	return ls.flags.ReadProtectorAndConfirm(ls.c)
 }
 
 // signInDirectory takes the next step with the coordinator's list. If file is not empty, it names a
 // copy of the list to merge in and keep up to date.
 func (ls *listSigner) signInDirectory(coord *coordinator.Coordinator, file string) error {
-	cli.PrintDir(ls.c, *ls.dir)
+	cli.PrintTargetDir(ls.c, *ls.dir)
 	now := cli.Now()
-	days := ls.flags.ValidityDays
+	days := ls.flags.LifetimeDays
 	if doc := ls.listFromFile; doc != nil {
 		dropped, err := coord.ImportListCopy(doc)
 		ls.printWarnings(dropped)

@@ -25,7 +25,7 @@ func newSignerCommand() *cobra.Command {
 			return err
 		}
 
-		cli.PrintDir(c, *dir)
+		cli.PrintTargetDir(c, *dir)
 		return cli.Emitf(c, s, "key id %s\nKeep %s. Send %s to the coordinator, and compare the id by telephone.\n",
 			s.ID, s.Key, s.Request)
 	})

@@ -24,7 +24,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-var coordinatorDir = cli.KeyDir[*coordinator.Coordinator]{
+var coordinatorDir = cli.KeyDirLoader[*coordinator.Coordinator]{
 	FlagUsage: "the coordinator's or a signer's key directory",
 	Load:      coordinator.Load,
 }
@@ -148,7 +148,7 @@ func (w *workspace) withCoordinator(action func(*coordinator.Coordinator) error)
 // already be at a node, so the change goes into the next list.
 func (w *workspace) editDraft(action func(*coordinator.Coordinator) error) error {
 	return w.withCoordinator(func(coord *coordinator.Coordinator) error {
-		cli.PrintDir(w.c, *w.dir)
+		cli.PrintTargetDir(w.c, *w.dir)
 		if p, err := coord.PendingProgress(); err == nil && p.Complete {
 			if err := coord.MarkPublished(); err != nil {
 				return err
@@ -163,7 +163,7 @@ func (w *workspace) editDraft(action func(*coordinator.Coordinator) error) error
 		d, err := coord.UpdateExchangeFile(cli.Now())
 		if err == nil && d != nil && coord.IsListInProgress(d.Digest) {
 			cli.PrintHangingIndent(
-				cli.PreviewWriter(w.c),
+				cli.PreviewPrinter(w.c),
 				0,
 				"%s contains national list %d, ready for `hutong national sign`",
 				coord.ExchangeFile(),
@@ -195,7 +195,7 @@ func (w *workspace) editDraftWithKeys(
 
 func (w *workspace) printWarnings(notes []phrase.Text) {
 	for _, line := range notes {
-		cli.PrintHangingIndent(cli.PreviewWriter(w.c), 0, "! %s", line)
+		cli.PrintHangingIndent(cli.PreviewPrinter(w.c), 0, "! %s", line)
 	}
 }
 
@@ -276,7 +276,7 @@ func (w *workspace) chooseNode(members []national.Province) error {
 		return nil
 	}
 
-	configuredNodes, err := cli.Nodes(w.c)
+	configuredNodes, err := cli.NodeAddresses(w.c)
 	if w.nodeAddresses = strings.Join(configuredNodes, ","); w.nodeAddresses == "" && oldestMember != nil {
 		w.nodeAddresses = oldestMember.API.URLs[0]
 	}

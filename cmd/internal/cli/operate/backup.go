@@ -46,7 +46,7 @@ func newBackupSaveCommand() *cobra.Command {
 		cobra.ExactArgs(1),
 		"Save a node's entire state to a new file (requires an operator's token)",
 	)
-	return cli.WithNode(c, cli.OperatorToken, func(node *client.Client, token string, args []string) error {
+	return cli.WithNode(c, cli.OperatorTokenUsage, func(node *client.Client, token string, args []string) error {
 		progress := cli.NewProgress(c)
 		report := progress.TrackBytes(phrase.New("downloading"))
 		download := func(w io.Writer) (int64, error) {
@@ -71,7 +71,7 @@ func newBackupSaveCommand() *cobra.Command {
 		cli.Stderr(c).Printf(
 			"The backup can still be restored. Keep it, and save another one when `hutong status members` shows all nodes.\n",
 		)
-		return cli.ResultError(cli.ExitIndeterminate)
+		return cli.ExitCodeError(cli.ExitIndeterminate)
 	})
 }
 
@@ -255,7 +255,7 @@ published data from the other provinces.`
 		return err
 	}
 
-	return cli.WithStoppedNode(cli.MarkMutating(c), func(cfg *config.Config, args []string) (err error) {
+	return cli.WithNodeDataAndKeys(cli.MarkMutating(c), func(cfg *config.Config, args []string) (err error) {
 		defer file.Close()
 
 		opts.CheckNewNode = func(v *registry.View) error { return node.CheckPeerKeyListed(cfg, v, nationalList) }

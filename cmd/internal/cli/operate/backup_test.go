@@ -28,7 +28,7 @@ func TestIncompleteBackupIsWrittenAndReported(t *testing.T) {
 	)
 	defer s.Close()
 
-	for missing, want := range map[string]int{"": cli.ExitDone, "node-2": cli.ExitIndeterminate} {
+	for missing, want := range map[string]int{"": cli.ExitOK, "node-2": cli.ExitIndeterminate} {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			records := &backup.UsageRecords{MissingNodeIDs: missing, Write: func(io.Writer) error { return nil }}
 			trusttest.Must(backup.Write(w, s, backup.Label{Province: "310000", Made: 1_800_000_000}, records, log))

@@ -15,14 +15,14 @@ import (
 // ClusterCommand returns `hutong cluster`.
 func ClusterCommand() *cobra.Command {
 	return cli.Group("cluster", "Manage and repair a cluster", slices.Concat(
-		cli.Section(
+		cli.HelpSection(
 			"To run the cluster:",
 			newClusterTransferLeaderCommand(),
 			newClusterUpgradeCommand(),
 			newClusterRoleCommand(),
 			newClusterFetchCRLsCommand(),
 		),
-		cli.Section("To recover:", newClusterResyncCommand(), newClusterRecoverCommand(), newClusterGiveUpCommand()),
+		cli.HelpSection("To recover:", newClusterResyncCommand(), newClusterRecoverCommand(), newClusterGiveUpCommand()),
 	)...)
 }
 
@@ -47,7 +47,7 @@ func newClusterTransferLeaderCommand() *cobra.Command {
 	)
 	return cli.WithNode(
 		cli.MarkMutating(c),
-		cli.OperatorToken,
+		cli.OperatorTokenUsage,
 		func(n *client.Client, token string, args []string) error {
 			return changeMember(c, n, token, "transfer-leader", api.MemberChange{ID: strings.Join(args, "")})
 		},
@@ -70,7 +70,7 @@ func newClusterRoleCommand() *cobra.Command {
 	)
 	return cli.WithNode(
 		cli.MarkMutating(c),
-		cli.OperatorToken,
+		cli.OperatorTokenUsage,
 		func(n *client.Client, token string, args []string) error {
 			id := args[0]
 			change := roleChanges[args[1]]

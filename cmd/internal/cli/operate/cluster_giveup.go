@@ -22,7 +22,7 @@ func newClusterGiveUpCommand() *cobra.Command {
 	)
 	return cli.WithNode(
 		cli.MarkMutating(c),
-		cli.OperatorToken,
+		cli.OperatorTokenUsage,
 		func(n *client.Client, token string, args []string) error {
 			province, err := trust.ParseProvince(args[0])
 			if err != nil {

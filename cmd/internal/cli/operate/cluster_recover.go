@@ -45,7 +45,7 @@ until it has asked the other provinces what it had published.`
 		"declare that no other province has this province's data, and do not ask them for it",
 	)
 	cli.RequireExactlyOne(c, "inspect", "lost")
-	return cli.WithStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
+	return cli.WithNodeDataAndKeys(c, func(cfg *config.Config, _ []string) (err error) {
 		progress := cli.NewProgress(c)
 		log := progress.Logger(slog.LevelError)
 		if inspect {
@@ -57,7 +57,7 @@ until it has asked the other provinces what it had published.`
 			return cli.Emit(c, inspection, func(w i18n.Printer) { printInspection(w, inspection) })
 		}
 
-		cli.PrintDir(c, cfg.DataDir)
+		cli.PrintTargetDir(c, cfg.DataDir)
 		out := recoverOutput{Kept: cfg.DataDir + ".before-recover"}
 		limit.SetGoMemoryLimit() // for the audit's cache
 		opts.Progress = progress.TrackItems(phrase.New("auditing batches"))

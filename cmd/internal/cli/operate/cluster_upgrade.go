@@ -22,9 +22,9 @@ can still roll back. Take a backup before you finalize. See docs/operate/nodes.m
 		false,
 		"put the new cluster version in force; older releases cannot run afterwards",
 	)
-	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
+	return cli.WithNode(c, cli.OperatorTokenUsage, func(n *client.Client, token string, _ []string) error {
 		if finalize {
-			cli.PrintNode(c, c.Flag("node").Value.String())
+			cli.PrintTargetNode(c, c.Flag("node").Value.String())
 		}
 
 		v, err := n.Upgrade(c.Context(), token, finalize)

@@ -32,7 +32,7 @@ func newClusterFetchCRLsCommand() *cobra.Command {
 		cobra.NoArgs,
 		"Fetch all CRLs now and wait for the results; fail if a CRL cannot be fetched from any of its addresses",
 	)
-	return cli.WithNode(cli.MarkMutating(c), cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
+	return cli.WithNode(cli.MarkMutating(c), cli.OperatorTokenUsage, func(n *client.Client, token string, _ []string) error {
 		state, err := n.FetchCRLs(c.Context(), token)
 		for backoff := delay.NewBackoff(50*time.Millisecond, 5*time.Second); err == nil && countPendingAddresses(state) > 0; {
 			pause := backoff.NextBackOff()

@@ -44,7 +44,7 @@ machine, and otherwise all nodes in the profile. The exit code is 1 if it finds 
 
 		err = cli.Emit(c, report, func(w i18n.Printer) { printFindings(w, report) })
 		if err == nil && report.ProblemCount() > 0 {
-			return cli.ResultError(cli.ExitRefused)
+			return cli.ExitCodeError(cli.ExitRefused)
 		}
 
 		return err
@@ -84,13 +84,13 @@ func printFindings(w i18n.Printer, r *doctor.Report) {
 func doctorTargets(c *cobra.Command, configFile string) (targets []doctor.Options, _ error) {
 	hasNodeFlag := c.Flags().Changed("node")
 	if configFile == "" && !hasNodeFlag && os.Getenv(cli.NodeVariable) == "" {
-		configFile, _ = cli.ConfigFile("") // if there is no configuration, the profile is used
+		configFile, _ = cli.FindConfigFile("") // if there is no configuration, the profile is used
 	}
 
 	nodes := []string{""}
 	if configFile == "" || hasNodeFlag {
 		var err error
-		if nodes, err = cli.Nodes(c); err != nil {
+		if nodes, err = cli.NodeAddresses(c); err != nil {
 			return nil, err
 		} else if len(nodes) == 0 {
 			return nil, errors.New(

@@ -120,7 +120,7 @@ func EvidenceCommand() *cobra.Command {
 			if r, refused := trust.AsRefusal(err); refused {
 				result.Code = r.Code
 				result.Detail = r.Detail
-				resultErr = cli.ResultError(cli.ExitRefused)
+				resultErr = cli.ExitCodeError(cli.ExitRefused)
 			} else if err != nil {
 				return err
 			} else {

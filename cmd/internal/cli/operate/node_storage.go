@@ -47,11 +47,11 @@ How each kind of data is protected at rest:
 			return node.VerifyStorage(cfg)
 		}
 
-		cli.PrintDir(c, cfg.DataDir)
+		cli.PrintTargetDir(c, cfg.DataDir)
 		return node.EncryptStorage(cfg, *fromPlain)
 	}
 
-	return cli.WithStoppedNode(c, func(cfg *config.Config, _ []string) error {
+	return cli.WithNodeDataAndKeys(c, func(cfg *config.Config, _ []string) error {
 		out, err := encryptOrVerify(cfg)
 		if err != nil {
 			return err

@@ -57,7 +57,7 @@ func TestRestoreWarnsOfOldAccess(t *testing.T) {
 			&out,
 		)
 		want := lost != cfg.DataDir
-		if code != cli.ExitDone || strings.Contains(out.String(), "removed since then work again") != want {
+		if code != cli.ExitOK || strings.Contains(out.String(), "removed since then work again") != want {
 			t.Errorf("without %s: exit code %d with %q, want 0 and a warning: %t", lost, code, out.String(), want)
 		}
 	}

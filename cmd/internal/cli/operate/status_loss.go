@@ -65,7 +65,7 @@ func (q *statusQuery) showLoss(n *client.Client) error {
 	}
 
 	if q.acknowledge {
-		cli.PrintNode(q.cmd, q.cmd.Flag("node").Value.String())
+		cli.PrintTargetNode(q.cmd, q.cmd.Flag("node").Value.String())
 		if out.Loss, err = n.AcknowledgeLoss(q.cmd.Context(), token, out.Finished); err != nil {
 			return err
 		}

@@ -33,7 +33,7 @@ func (q *statusQuery) showRecords(n *client.Client) error {
 				return err
 			}
 
-			return cli.ResultError(cli.ExitCouldNotRun)
+			return cli.ExitCodeError(cli.ExitCouldNotRun)
 		case q.wait <= 0 || state.DaysToMove == 0:
 			return show()
 		case time.Now().After(deadline):

@@ -73,7 +73,7 @@ evidence: any proof that a province or the coordinator has contradicted itself.`
 	q := &statusQuery{cmd: c}
 	f := c.Flags()
 	nodes := cli.NodeFlag(c)
-	q.tokenFile = cli.TokenFlag(c, cli.OperatorToken)
+	q.tokenFile = cli.TokenFlag(c, cli.OperatorTokenUsage)
 	f.DurationVar(
 		&q.wait,
 		"wait",
@@ -92,7 +92,7 @@ evidence: any proof that a province or the coordinator has contradicted itself.`
 		false,
 		"for loss: record that you have read the report and informed the authorities",
 	)
-	q.dir = cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
+	q.dir = cli.DirFlag(c, cli.ProvinceKeyDir.FlagUsage)
 	f.StringVar(&q.outFile, "out", "", "for evidence: file to write (default: standard output)")
 	return cli.SetAction(c, func(args []string) error {
 		if len(args) == 0 {

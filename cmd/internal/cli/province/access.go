@@ -99,7 +99,7 @@ func newAccessAddCommand() *cobra.Command {
 		"SM2 certificate to sign in with instead of a token, using TLCP or signed requests",
 	)
 	outFile := c.Flags().String("out", "", "profile to write, or - to print only the token (default: NAME.profile)")
-	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
+	return cli.ProvinceKeyDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		principal, err := readPrincipal()
 		if err != nil {
 			return err
@@ -190,7 +190,7 @@ func withDirOrProfile(
 	c *cobra.Command,
 	action func(p *province.Province, flags *nodeFlags, args []string) error,
 ) *nodeFlags {
-	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
+	dir := cli.DirFlag(c, cli.ProvinceKeyDir.FlagUsage)
 	flags := addNodeFlags(c)
 	cli.SetAction(c, func(args []string) error {
 		if !c.Flags().Changed("dir") && !province.IsKeyDir(*dir) {

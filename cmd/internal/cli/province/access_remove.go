@@ -57,8 +57,8 @@ func newAccessRemoveCommand() *cobra.Command {
 				}
 			}
 
-			cli.PrintDir(c, p.Dir())
-			r.report.addError(cli.ProvinceDir.RunLocked(p.Dir(), r.removeFromDraft))
+			cli.PrintTargetDir(c, p.Dir())
+			r.report.addError(cli.ProvinceKeyDir.RunLocked(p.Dir(), r.removeFromDraft))
 		}
 
 		if r.Removed == 0 && len(r.report.Problems) == 0 {
@@ -93,7 +93,7 @@ func (r *accessRemoval) removeFromDraft(p *province.Province) error {
 		func(e access.Principal) bool { return e.IsOperator() && !r.matches(e) },
 	)
 	r.isLockedOut = r.isLockedOut || !operatorRemains
-	cli.PreviewWriter(r.cmd).Printf("entries removed from the draft: %d\n", removedCount)
+	cli.PreviewPrinter(r.cmd).Printf("entries removed from the draft: %d\n", removedCount)
 
 	lastSettings, err := p.LastSettings()
 	if err != nil {
@@ -126,7 +126,7 @@ func (r *accessRemoval) removeOnNodes(p *province.Province, flags *nodeFlags) er
 		return err
 	}
 
-	cli.PrintNode(r.cmd, flags.addresses)
+	cli.PrintTargetNode(r.cmd, flags.addresses)
 	responses := make([]api.RemovalResponse, len(nodes.nodes))
 	nodes.forEach(func(t *target) {
 		nodes.refreshState(t)

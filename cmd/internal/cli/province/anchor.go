@@ -142,7 +142,7 @@ func newAnchorChangeCommand() *cobra.Command {
 		"start time of the new status (default: now); on its own, corrects the start time of the current status",
 	)
 	readStatusChange := addAnchorStatusFlags(c)
-	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
+	return cli.ProvinceKeyDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		change, err := readStatusChange()
 		if err != nil {
 			return err
@@ -181,7 +181,7 @@ func newAnchorChangeCommand() *cobra.Command {
 			return err
 		}
 
-		cli.PrintChanges(cli.PreviewWriter(c), phrase.New("In the draft:"), changes)
+		cli.PrintChanges(cli.PreviewPrinter(c), phrase.New("In the draft:"), changes)
 		return emitAnchor(c, p, anchor)
 	})
 }

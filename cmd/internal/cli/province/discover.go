@@ -36,7 +36,7 @@ type discoverOutput struct {
 func newAnchorDiscoverCommand() *cobra.Command {
 	c := cli.Command("discover PATH...", cobra.MinimumNArgs(1),
 		"Read existing licences and CA certificates, and write a spreadsheet of the anchors that they need")
-	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
+	dir := cli.DirFlag(c, cli.ProvinceKeyDir.FlagUsage)
 	outFile := c.Flags().
 		String("out", "anchors.csv", "spreadsheet to write; an existing file is kept under a different name")
 	return cli.SetAction(c, func(paths []string) error {
@@ -142,7 +142,7 @@ func newAnchorListCommand() *cobra.Command {
 		cobra.NoArgs,
 		"List the anchors in the draft, with their expiry dates and whether they are published",
 	)
-	return cli.ProvinceDir.WithLock(c, func(p *province.Province, _ []string) error {
+	return cli.ProvinceKeyDir.WithLock(c, func(p *province.Province, _ []string) error {
 		now := cli.Now()
 		anchors, err := p.TrustList.AnchorSummaries(now)
 		if err != nil {

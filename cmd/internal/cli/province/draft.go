@@ -92,7 +92,7 @@ func newDiscardCommand() *cobra.Command {
 	c.MarkFlagsMutuallyExclusive("draft", "never-published", "restore")
 	flags := addNodeFlags(c)
 	oldNode := addOldNodeFlags(c)
-	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
+	return cli.ProvinceKeyDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		switch id := strings.Join(args, ""); {
 		case id != "" && !*resetDraft:
 			return fmt.Errorf(
@@ -217,7 +217,7 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldN
 
 	if listRestored {
 		out = restoreOutput{Number: trustList.Number, Digest: trustList.Digest, Anchors: len(trustList.Anchors)}
-		cli.PreviewWriter(c).
+		cli.PreviewPrinter(c).
 			Printf("the draft has been reset to trust list %d, with %d anchors\n", out.Number, out.Anchors)
 	}
 
@@ -239,7 +239,7 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldN
 		}
 
 		out.Settings = s.Number
-		cli.PreviewWriter(c).
+		cli.PreviewPrinter(c).
 			Printf("access.yaml has been restored from province settings %d; settings.yaml is unchanged\n",
 				s.Number)
 	}

@@ -72,7 +72,7 @@ func (i *anchorImport) importSheet(c *cobra.Command, p *province.Province, conte
 		}
 	}
 
-	printPlan(cli.PreviewWriter(c), p.NationalList.TypeCatalogue(), plan, &out)
+	printPlan(cli.PreviewPrinter(c), p.NationalList.TypeCatalogue(), plan, &out)
 	if out.Unchanged == len(rows) && len(out.Tokens) == 0 {
 		return cli.Emitf(c, out, "nothing to change\n")
 	}

@@ -35,7 +35,7 @@ admission request for the coordinator. CODE is the province's GB/T 2260 code, su
 The nodes serve HTTPS, encrypt their data and keep an audit log. If you omit --host, three
 nodes are configured to run on this machine.`
 	cli.ShowKeyFlags(c)
-	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
+	dir := cli.DirFlag(c, cli.ProvinceKeyDir.FlagUsage)
 	f := c.Flags()
 	f.StringSliceVar(
 		&hosts,
@@ -119,7 +119,7 @@ nodes are configured to run on this machine.`
 			return err
 		}
 
-		cli.PrintDir(c, *dir)
+		cli.PrintTargetDir(c, *dir)
 		p, err := province.Create(*dir, protector, opts)
 		if err != nil {
 			return cli.AsUsageError(err, trust.UnknownProvince)

@@ -37,7 +37,7 @@ both FILE and --node, it also sends the list to that node.`
 		"pin this list in place of the pinned one; use this if the coordinator discarded the pinned list before any node had it",
 	)
 	node := cli.OptionalNodeFlag(c)
-	return cli.ProvinceDir.WithKeys(
+	return cli.ProvinceKeyDir.WithLockAndProtector(
 		cli.MarkMutating(c),
 		func(p *province.Province, protector keyfile.Protector, args []string) error {
 			rawList, err := loadNationalList(c, p, args, *node)
@@ -108,7 +108,7 @@ func loadNationalList(c *cobra.Command, p *province.Province, files []string, no
 }
 
 func sendNationalList(c *cobra.Command, node string, rawList []byte) error {
-	cli.PrintNode(c, node)
+	cli.PrintTargetNode(c, node)
 	_, err := cli.CallNode(node, func(n *client.Client) (api.ListAccepted, error) {
 		return client.RetryWhileBusy(c.Context(), func() (api.ListAccepted, error) {
 			return n.PublishNationalList(c.Context(), rawList)

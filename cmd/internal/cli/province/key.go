@@ -125,7 +125,7 @@ func newKeyRotateCommand() *cobra.Command {
 		nil,
 		"additional host name or IP address of the HTTP interface, such as that of a load balancer",
 	)
-	return cli.ProvinceDir.WithKeys(
+	return cli.ProvinceKeyDir.WithLockAndProtector(
 		cli.MarkMutating(c),
 		func(p *province.Province, protector keyfile.Protector, args []string) error {
 			r.kind = province.KeyKind(args[0])

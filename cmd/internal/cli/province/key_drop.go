@@ -48,7 +48,7 @@ keys of a compromised client or server, or of a removed node.`
 	pairFile := f.String("pair", "", "revoke the certificate pair in this file")
 	node := cli.OptionalNodeFlag(c)
 	c.MarkFlagsMutuallyExclusive("name", "pair")
-	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
+	return cli.ProvinceKeyDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		hasKeyOrNode := len(args) > 0
 		hasPairFlag := *name != "" || *pairFile != ""
 		if hasKeyOrNode == hasPairFlag {

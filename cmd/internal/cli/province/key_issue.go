@@ -30,7 +30,7 @@ func newKeyIssueCommand() *cobra.Command {
 	requestFile := c.Flags().String("request", "", "certify the keys in this request instead of creating new keys")
 	cli.RequireFlags(c, "name", "out")
 	c.MarkFlagsMutuallyExclusive("request", "owner-passphrase-file")
-	return cli.ProvinceDir.WithKeys(
+	return cli.ProvinceKeyDir.WithLockAndProtector(
 		cli.MarkMutating(c),
 		func(p *province.Province, protector keyfile.Protector, _ []string) error {
 			pairSpec := province.CertPairSpec{File: *outFile, Name: *name, Hosts: *hosts, Protector: protector}

@@ -48,7 +48,7 @@ func statusKeyEntry(k province.StatusKey) keyEntry {
 
 func newKeyListCommand() *cobra.Command {
 	c := cli.Command("list", cobra.NoArgs, "Show all keys with their kind, id and state")
-	return cli.ProvinceDir.WithLock(c, func(p *province.Province, _ []string) error {
+	return cli.ProvinceKeyDir.WithLock(c, func(p *province.Province, _ []string) error {
 		entries := listKeyEntries(p)
 		var t cli.Table
 		t.AddHeader("key type", "key id", "state", "held by", "file")

@@ -39,7 +39,7 @@ type clusterCall func(localProvince trust.Province, change func(*membershipClien
 // addClusterFlags adds --node and --token-file.
 func addClusterFlags(c *cobra.Command) clusterCall {
 	addresses := cli.OptionalNodeFlag(c)
-	tokenFile := cli.TokenFlag(c, cli.OperatorToken)
+	tokenFile := cli.TokenFlag(c, cli.OperatorTokenUsage)
 	return func(localProvince trust.Province, change func(*membershipClient) error) error {
 		if *addresses == "" && localProvince == "" {
 			return cli.ErrNoNode
@@ -90,7 +90,7 @@ func addClusterFlags(c *cobra.Command) clusterCall {
 				)
 			}
 
-			cli.PrintNode(c, address)
+			cli.PrintTargetNode(c, address)
 			return change(&membershipClient{c, n, token, clusterNodes})
 		}
 

@@ -44,7 +44,7 @@ func withOptionalKeyDir(
 	action func(*province.Province, keyfile.Protector, []string) error,
 	clusterOnly func([]string) (nodeOutput, error),
 ) *cobra.Command {
-	withKeys := cli.ProvinceDir.WithKeys(cli.MarkMutating(c), action).RunE
+	withKeys := cli.ProvinceKeyDir.WithLockAndProtector(cli.MarkMutating(c), action).RunE
 	return cli.SetAction(c, func(args []string) error {
 		if c.Flags().Changed("dir") || province.IsKeyDir(".") {
 			return withKeys(c, args)
@@ -82,7 +82,7 @@ func (out *nodeOutput) emit(c *cobra.Command, print func(i18n.Printer)) error {
 		return err
 	}
 
-	return cli.ResultError(exitPending)
+	return cli.ExitCodeError(exitPending)
 }
 
 func (out *nodeOutput) printRemainingStep(w i18n.Printer, command string) {

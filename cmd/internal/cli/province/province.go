@@ -14,8 +14,8 @@ func Command() *cobra.Command {
 		"province",
 		"For a province's operator: manage the nodes, the trust list and access tokens",
 		slices.Concat(
-			cli.Section("To set up a province:", newInitCommand(), newJoinCommand(), newPackCommand()),
-			cli.Section("To change the draft:",
+			cli.HelpSection("To set up a province:", newInitCommand(), newJoinCommand(), newPackCommand()),
+			cli.HelpSection("To change the draft:",
 				cli.Group(
 					"anchor",
 					"Manage the listed authorities and their grants",
@@ -32,14 +32,14 @@ func Command() *cobra.Command {
 					newAccessRemoveCommand(),
 				),
 				newSetCommand()),
-			cli.Section(
+			cli.HelpSection(
 				"To put the draft into force:",
 				newShowCommand(),
 				newTryCommand(),
 				newPublishCommand(),
 				newDiscardCommand(),
 			),
-			cli.Section("To change nodes and keys:", newNodeCommand(), newKeyCommand()),
+			cli.HelpSection("To change nodes and keys:", newNodeCommand(), newKeyCommand()),
 		)...,
 	)
 }

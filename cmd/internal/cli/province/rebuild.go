@@ -116,7 +116,7 @@ func importSubjectKeys(c *cobra.Command, p *province.Province, keys []*statuslog
 		return err
 	}
 
-	newBundles.print(cli.PreviewWriter(c))
+	newBundles.print(cli.PreviewPrinter(c))
 	return nil
 }
 

@@ -52,7 +52,7 @@ type nodeReport struct {
 // code.
 func (r *report) addProblem(exitCode int, format string, args ...any) {
 	r.Problems = append(r.Problems, phrase.New(format, args...))
-	if r.exitCode == cli.ExitDone || r.exitCode == exitPending {
+	if r.exitCode == cli.ExitOK || r.exitCode == exitPending {
 		r.exitCode = exitCode
 	}
 }
@@ -295,5 +295,5 @@ func (r *report) reportProblems(c *cobra.Command) error {
 		cli.Stderr(c).Printf("not in force yet: %s\n", problem)
 	}
 
-	return cli.ResultError(r.exitCode)
+	return cli.ExitCodeError(r.exitCode)
 }

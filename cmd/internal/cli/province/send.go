@@ -84,7 +84,7 @@ func (r *publishRun) sendList(trustList *list.Document) error {
 			return err
 		}
 
-		cli.PreviewWriter(r.cmd).Printf("the cluster accepted trust list %d\n", trustList.Number)
+		cli.PreviewPrinter(r.cmd).Printf("the cluster accepted trust list %d\n", trustList.Number)
 	}
 
 	r.docs.list = trustList
@@ -152,7 +152,7 @@ func (r *publishRun) writeFile(f *province.Publication) error {
 	}
 
 	r.File = r.outFile
-	cli.PreviewWriter(r.cmd).Printf("wrote %s\n", r.outFile)
+	cli.PreviewPrinter(r.cmd).Printf("wrote %s\n", r.outFile)
 	if f.PendingList != nil {
 		r.reportMissingSignatures(f, r.outFile)
 	} else {
@@ -279,7 +279,7 @@ func updateKeyDir(dir string, f *province.Publication, change func(*province.Pro
 		return nil
 	}
 
-	return cli.ProvinceDir.RunLocked(dir, func(p *province.Province) error {
+	return cli.ProvinceKeyDir.RunLocked(dir, func(p *province.Province) error {
 		if p.Code != f.Province {
 			return nil
 		}
@@ -318,7 +318,7 @@ func (r *publishRun) signFile(f *province.Publication) error {
 
 	preview := province.PreviewList(f.TrustList, f.PendingList, f.NationalList, cli.Now())
 	if f.TrustList != nil {
-		cli.PrintIndented(cli.PreviewWriter(r.cmd), 0, "Compared with trust list %d, issued %s (%s):",
+		cli.PrintIndented(cli.PreviewPrinter(r.cmd), 0, "Compared with trust list %d, issued %s (%s):",
 			f.TrustList.Number, f.TrustList.Issued, f.TrustList.Digest.Short())
 
 		// Signing again changes nothing if the list has this key's signature.

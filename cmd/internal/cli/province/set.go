@@ -106,7 +106,7 @@ plain-http: serve HTTP without TLS, for use behind a reverse proxy or in a trial
 		nil,
 		"field name, as spelt in the credential; may be repeated; replaces the previous selection",
 	)
-	s.readPattern = cli.PatternFlags(c)
+	s.readPattern = cli.CodePatternFlags(c)
 	c.Flags().StringSliceVar(
 		&s.connections,
 		"connections",
@@ -129,7 +129,7 @@ plain-http: serve HTTP without TLS, for use behind a reverse proxy or in a trial
 		c.ValidArgs = append(c.ValidArgs, t.name)
 	}
 
-	return cli.ProvinceDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
+	return cli.ProvinceKeyDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		i := slices.Index(c.ValidArgs, args[0])
 		if i < 0 {
 			return fmt.Errorf("unknown setting %.40q; valid settings: %s", args[0], strings.Join(c.ValidArgs, ", "))

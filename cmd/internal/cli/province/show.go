@@ -51,7 +51,7 @@ func newShowCommand() *cobra.Command {
 	showAll := c.Flags().Bool("all", false, "show every change, including each new certificate, instead of a summary")
 	offline := c.Flags().Bool("offline", false, "do not contact the nodes")
 	flags := addNodeFlags(c)
-	return cli.ProvinceDir.WithLock(c, func(p *province.Province, _ []string) error {
+	return cli.ProvinceKeyDir.WithLock(c, func(p *province.Province, _ []string) error {
 		draft := p.TrustList.Draft
 		out := &showOutput{
 			Province:      p.Code,

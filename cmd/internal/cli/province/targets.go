@@ -43,7 +43,7 @@ type nodeFlags struct {
 }
 
 func addNodeFlags(c *cobra.Command) *nodeFlags {
-	f := &nodeFlags{tokenFile: cli.TokenFlag(c, cli.OperatorToken)}
+	f := &nodeFlags{tokenFile: cli.TokenFlag(c, cli.OperatorTokenUsage)}
 	nodeclient.AddNodeFlag(
 		c.Flags(),
 		&f.addresses,
@@ -96,9 +96,9 @@ func (f *nodeFlags) openTargets(c *cobra.Command, p *province.Province) (*target
 		flags:     f,
 		readToken: sync.OnceValues(func() (string, error) { return cli.ReadToken(*f.tokenFile) }),
 	}
-	addresses, addressErr := cli.Nodes(c)
-	activeProfile, _, _ := cli.Profile() // cli.Nodes reports the error if the profile is needed
-	fallbackProfile := activeProfile     // for the addresses that activeProfile does not own
+	addresses, addressErr := cli.NodeAddresses(c)
+	activeProfile, _, _ := cli.CurrentProfile() // cli.Nodes reports the error if the profile is needed
+	fallbackProfile := activeProfile            // for the addresses that activeProfile does not own
 	if p != nil {
 		dirProfile, err := p.NewProfile(string(p.Code), "")
 		if err != nil {
@@ -319,7 +319,7 @@ func (s *targetSet) importNationalLists(p *province.Province) error {
 		}
 
 		currentList = next
-		cli.PreviewWriter(s.cmd).Printf("imported national list %d from the nodes\n", currentList.Sequence)
+		cli.PreviewPrinter(s.cmd).Printf("imported national list %d from the nodes\n", currentList.Sequence)
 	}
 
 	return nil

@@ -29,7 +29,7 @@ func newTryCommand() *cobra.Command {
 		cobra.MinimumNArgs(1),
 		"Show how the draft would affect sample credentials (exit code: 0 all pass, 1 the draft causes a regression, 2 some still do not pass, 4 none judged)",
 	)
-	dir := cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
+	dir := cli.DirFlag(c, cli.ProvinceKeyDir.FlagUsage)
 	node := new(string)
 	nodeclient.AddNodeFlag(
 		c.Flags(),
@@ -52,7 +52,7 @@ func newTryCommand() *cobra.Command {
 		}
 
 		// the lock is not held while the samples are judged
-		err := cli.ProvinceDir.RunLocked(*dir, func(p *province.Province) (err error) {
+		err := cli.ProvinceKeyDir.RunLocked(*dir, func(p *province.Province) (err error) {
 			cfg.NationalList = p.NationalList
 			cfg.ListInForce = p.TrustList.LastPublished()
 			cfg.Draft, err = p.TrustList.DraftList(cfg.Now)
@@ -94,11 +94,11 @@ func newTryCommand() *cobra.Command {
 
 		switch {
 		case report.HasRegressions():
-			return cli.ResultError(cli.ExitRefused)
+			return cli.ExitCodeError(cli.ExitRefused)
 		case report.Count(dryrun.StillNotPassing) > 0:
-			return cli.ResultError(cli.ExitIndeterminate)
+			return cli.ExitCodeError(cli.ExitIndeterminate)
 		case report.Count(dryrun.NotJudged) == report.Samples:
-			return cli.ResultError(cli.ExitNotRead)
+			return cli.ExitCodeError(cli.ExitNotRead)
 		}
 
 		return nil

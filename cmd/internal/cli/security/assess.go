@@ -71,9 +71,9 @@ not mean that you have passed the assessment.`
 		case err != nil:
 			return err
 		case len(report.With(assess.Gap)) > 0:
-			return cli.ResultError(cli.ExitRefused)
+			return cli.ExitCodeError(cli.ExitRefused)
 		case len(report.With(assess.NotChecked)) > 0:
-			return cli.ResultError(cli.ExitIndeterminate)
+			return cli.ExitCodeError(cli.ExitIndeterminate)
 		}
 
 		return nil

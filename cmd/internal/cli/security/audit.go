@@ -47,7 +47,7 @@ func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *c
 		"",
 		"the province's audit-keys.pem; do not use the node's copy (default: the file in the key directory)",
 	)
-	cli.DirFlag(c, cli.ProvinceDir.FlagUsage)
+	cli.DirFlag(c, cli.ProvinceKeyDir.FlagUsage)
 	configFile := cli.ConfigFlag(c) // its checkpoint file and key server are the witnesses
 	logDir := c.Flags().String("log", "", "directory with a copy of the audit log, instead of --config")
 	checkpointFiles := c.Flags().StringArray(
@@ -144,7 +144,7 @@ func auditResultError(r *auditlog.Report) error {
 		return err
 	}
 
-	return cli.ResultError(cli.ExitIndeterminate)
+	return cli.ExitCodeError(cli.ExitIndeterminate)
 }
 
 func printAuditReport(w i18n.Printer, r *auditlog.Report) {
@@ -332,7 +332,7 @@ func newAuditCheckpointCommand() *cobra.Command {
 		cobra.NoArgs,
 		"Print a running node's latest segment signature, to be stored on another machine",
 	)
-	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
+	return cli.WithNode(c, cli.OperatorTokenUsage, func(n *client.Client, token string, _ []string) error {
 		checkpoint, err := client.AuditCheckpoint(c.Context(), n, token)
 		if err == nil {
 			checkpoint, err = auditlog.AddFetchTime(checkpoint, cli.Now())

@@ -21,7 +21,7 @@ that is held in a key server cannot be exported.`
 	cli.ShowGlobalFlags(c, "passphrase-file")
 	outFile := cli.RequiredFlag(c, "out", "key file to create")
 	return cli.SetAction(c, func(args []string) error {
-		passphrase, err := cli.AskPassphrase(c, false)
+		passphrase, err := cli.ReadPassphrase(c, false)
 		if err != nil {
 			return err
 		}

@@ -45,7 +45,7 @@ still be decrypted with the passphrase, so destroy them or rotate the keys.`
 		}
 
 		if slices.ContainsFunc(moves, func(m keydir.ImportItem) bool { return m.Encrypted }) {
-			if protector.Passphrase, err = cli.AskPassphrase(c, false); err != nil {
+			if protector.Passphrase, err = cli.ReadPassphrase(c, false); err != nil {
 				return err
 			}
 		}

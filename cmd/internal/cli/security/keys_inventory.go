@@ -35,7 +35,7 @@ func newKeysReportCommand() *cobra.Command {
 			return err
 		}
 
-		return cli.ResultError(cli.ExitRefused)
+		return cli.ExitCodeError(cli.ExitRefused)
 	}
 
 	return cli.SetAction(c, func([]string) error {

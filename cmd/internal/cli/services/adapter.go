@@ -140,7 +140,7 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 		} else if f.Err != nil {
 			r.Result = "broken"
 			r.Why = f.Err.Error()
-			resultErr = cli.ResultError(cli.ExitRefused)
+			resultErr = cli.ExitCodeError(cli.ExitRefused)
 		}
 
 		rules = append(rules, r)

@@ -195,7 +195,7 @@ func newStoreAddCommand() *cobra.Command {
 		"Add sealed OFD originals, replacing those with the same identifiers",
 	)
 	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, files []string) error {
-		cli.PrintDir(c, c.Flag("dir").Value.String())
+		cli.PrintTargetDir(c, c.Flag("dir").Value.String())
 		var addedLicences []query.SearchResult
 		for _, name := range files {
 			var licence *licencestore.Licence
@@ -231,7 +231,7 @@ func newStoreListCommand() *cobra.Command {
 func newStoreRemoveCommand() *cobra.Command {
 	c := cli.Command("remove IDENTIFIER", cobra.ExactArgs(1), "Delete a licence from the store, without revoking it")
 	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, args []string) error {
-		cli.PrintDir(c, c.Flag("dir").Value.String())
+		cli.PrintTargetDir(c, c.Flag("dir").Value.String())
 		if err := s.Remove(args[0]); err != nil {
 			return err
 		}

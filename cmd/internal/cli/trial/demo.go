@@ -103,7 +103,7 @@ machine.`
 		})
 		if errors.Is(err, demo.ErrUnexpectedVerdict) {
 			cli.Stderr(c).Printf("hutong: %v\n", err)
-			return cli.ResultError(cli.ExitRefused)
+			return cli.ExitCodeError(cli.ExitRefused)
 		}
 
 		return err

@@ -41,7 +41,7 @@ func SelfTestCommand() *cobra.Command {
 		"Test cryptography, storage and verdicts on this machine, with temporary nodes on loopback",
 	)
 	return cli.SetAction(c, func([]string) error {
-		if err := demo.SelfTest(c.Context(), cli.PreviewWriter(c)); err != nil {
+		if err := demo.SelfTest(c.Context(), cli.PreviewPrinter(c)); err != nil {
 			return fmt.Errorf("the self-test failed: %w", err)
 		}
 

@@ -40,7 +40,7 @@ func TestLaterNode(t *testing.T) {
 		exit   int
 		shown  string
 	}{
-		{code, nil, cli.ExitDone, "VALID"},
+		{code, nil, cli.ExitOK, "VALID"},
 		{code, map[string]any{"result": "probable"}, cli.ExitIndeterminate, "INDETERMINATE"},
 		{
 			"HT1:",
@@ -62,7 +62,7 @@ func TestLaterNode(t *testing.T) {
 			)
 			if exit != c.exit ||
 				!strings.Contains(strings.ToUpper(out.String()), strings.ToUpper(c.shown)) ||
-				(c.exit != cli.ExitDone && strings.Contains(out.String(), "VALID")) {
+				(c.exit != cli.ExitOK && strings.Contains(out.String(), "VALID")) {
 				t.Errorf("verify %.9s with %v: exit code %d, want %d and %s:\n%s",
 					args[0], c.values, exit, c.exit, c.shown, &out)
 			}

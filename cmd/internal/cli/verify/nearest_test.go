@@ -51,7 +51,7 @@ func TestSeveralAddresses(t *testing.T) {
 			&out,
 			&out,
 		)
-		if (exit == cli.ExitDone) != works {
+		if (exit == cli.ExitOK) != works {
 			t.Errorf("verify %s: exit code %d, want success = %v:\n%s", flags, exit, works, &out)
 		}
 	}

@@ -250,13 +250,13 @@ func emitResponse(c *cobra.Command, resp api.Answer) error {
 		resp.Outcome == query.Limited ||
 		resp.Outcome == query.NotProvided ||
 		resp.Outcome == query.Malformed:
-		return cli.ResultError(cli.ExitCouldNotRun)
+		return cli.ExitCodeError(cli.ExitCouldNotRun)
 	case resp.Outcome == query.NotAllowed || resp.Match == query.Different || query.IsNotInForce(resp.Status):
-		return cli.ResultError(cli.ExitRefused)
+		return cli.ExitCodeError(cli.ExitRefused)
 	case resp.Outcome != query.Answered ||
 		(resp.Status != "" && resp.Status != query.StatusActive) ||
 		(resp.Match != "" && resp.Match != query.Same):
-		return cli.ResultError(cli.ExitIndeterminate)
+		return cli.ExitCodeError(cli.ExitIndeterminate)
 	}
 
 	return nil

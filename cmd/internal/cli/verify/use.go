@@ -63,7 +63,7 @@ profile's token and CA are used only for the profile's own nodes.`
 			return saveProfile(c, args)
 		}
 
-		p, path, err := cli.Profile()
+		p, path, err := cli.CurrentProfile()
 		if err != nil {
 			return err
 		}
@@ -209,7 +209,7 @@ type useOutput struct {
 
 // showProfile prints p, which may be nil, without its token.
 func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
-	out := useOutput{File: path, OverriddenBy: cli.OverridingVariables()}
+	out := useOutput{File: path, OverriddenBy: cli.OverridingEnvVars()}
 	if p != nil {
 		out.Profile = new(*p)
 		out.HasToken = p.Token != ""

@@ -44,7 +44,7 @@ func run(t *testing.T, line string) string {
 
 	c := cli.MarkMutating(cli.Command("backup", cobra.NoArgs, ""))
 	cli.DirFlag(c, "")
-	cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
+	cli.WithNode(c, cli.OperatorTokenUsage, func(n *client.Client, token string, _ []string) error {
 		_, err := n.Snapshot(c.Context(), token, c.OutOrStdout())
 		return err
 	})
@@ -63,7 +63,7 @@ func run(t *testing.T, line string) string {
 func TestProfiles(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	for _, name := range cli.OverridingVariables() {
+	for _, name := range cli.OverridingEnvVars() {
 		t.Setenv(name, "")
 	}
 

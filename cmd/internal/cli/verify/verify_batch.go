@@ -116,11 +116,11 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 
 	cli.Stderr(c).Printf("%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n",
 		summary.Lines, summary.Valid, summary.Invalid, summary.Indeterminate, summary.NotRead, summary.Errors)
-	if summary.worstExitCode == cli.ExitDone {
+	if summary.worstExitCode == cli.ExitOK {
 		return nil
 	}
 
-	return cli.ResultError(summary.worstExitCode)
+	return cli.ExitCodeError(summary.worstExitCode)
 }
 
 // judgeLines streams the lines to a node or to a mirror's folder.
@@ -227,7 +227,7 @@ func printLine(w i18n.Printer, response *api.LineResponse) error {
 		codes = append(codes, string(r.Code))
 	}
 
-	_, err := io.WriteString(w.Out, w.Sprintf("%s: %s %s\n", name, cli.ResultWord(v.Result), strings.Join(codes, ", ")))
+	_, err := io.WriteString(w.Out, w.Sprintf("%s: %s %s\n", name, cli.VerdictLabel(v.Result), strings.Join(codes, ", ")))
 	return err
 }
 

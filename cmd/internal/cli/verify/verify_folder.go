@@ -27,7 +27,7 @@ import (
 // addSourceFlags adds the flags that select a node or a mirror's folder. The command's action must
 // call chooseSource first.
 func (flags *verifyFlags) addSourceFlags(c *cobra.Command) {
-	nodeclient.AddNodeFlag(c.Flags(), &flags.node, cli.NodeUsage)
+	nodeclient.AddNodeFlag(c.Flags(), &flags.node, cli.NodeFlagUsage)
 	c.Flags().StringVar(
 		&flags.registryDir,
 		"registry",
@@ -63,7 +63,7 @@ func (flags *verifyFlags) chooseSource(c *cobra.Command) error {
 		return cli.ErrNoNode
 	}
 
-	nodes, err := cli.Nodes(c)
+	nodes, err := cli.NodeAddresses(c)
 	if flags.node = strings.Join(nodes, ","); err == nil && flags.node == "" {
 		return fmt.Errorf("%w; to verify offline, pass --registry DIR", cli.ErrNoNode)
 	}

@@ -39,7 +39,7 @@ func TestThePhotoIsNotPrinted(t *testing.T) {
 		var out bytes.Buffer
 		args := []string{"verify", format, "--node", node.URL, "-"}
 		exit := clitest.Run(Command(), args, strings.NewReader("https://app.example/1"), &out, &out)
-		if exit != cli.ExitDone || !strings.Contains(out.String(), "某路") || strings.Contains(out.String(), "iVBOR") {
+		if exit != cli.ExitOK || !strings.Contains(out.String(), "某路") || strings.Contains(out.String(), "iVBOR") {
 			t.Errorf("verify %s: exit code %d, want 0 and the fields without the photo:\n%s", format, exit, &out)
 		}
 	}

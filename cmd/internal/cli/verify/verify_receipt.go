@@ -135,7 +135,7 @@ func printReceipt(w i18n.Printer, types national.Catalogue, finding receipt.Find
 	}
 
 	var table cli.Table
-	table.AddField("stated result", cli.ResultWord(r.Result))
+	table.AddField("stated result", cli.VerdictLabel(r.Result))
 	for _, reason := range finding.Reasons {
 		table.AddField("  reason", phrase.New("%s: %s", reason.Code, w.Pick(reason.ZH, reason.EN)))
 	}

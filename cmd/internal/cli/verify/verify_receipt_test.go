@@ -67,8 +67,8 @@ func TestVerifyReceipt(t *testing.T) {
 	envelope := trusttest.Must(dsse.Parse(genuine, len(genuine)))
 	envelope.Payload = bytes.Replace(envelope.Payload, []byte("not-read"), []byte("valid"), 1)
 	altered := trusttest.Must(envelope.Marshal())
-	check(genuine, cli.ExitDone, "NOT READ")
-	check(signed.PNG, cli.ExitDone, "node-1 of 310000")
+	check(genuine, cli.ExitOK, "NOT READ")
+	check(signed.PNG, cli.ExitOK, "node-1 of 310000")
 	check(altered, cli.ExitRefused, "bad-signature")
 	check(genuine[:100], cli.ExitNotRead, "RECEIPT NOT READ")
 
@@ -99,7 +99,7 @@ func TestVerifyReceipt(t *testing.T) {
 	ask(http.StatusServiceUnavailable)
 
 	source = []string{"--registry", dir, "--national", f.NationalLists[0].Digest.String()}
-	check(genuine, cli.ExitDone, "RECEIPT CONFIRMED")
+	check(genuine, cli.ExitOK, "RECEIPT CONFIRMED")
 	check(altered, cli.ExitRefused, "bad-signature")
 
 	// A list that is past its next update may lack a theft.

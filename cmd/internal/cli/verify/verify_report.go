@@ -15,7 +15,7 @@ import (
 
 // printResult prints the headline, and each reason with its advice.
 func printResult(w i18n.Printer, v *verdict.Verdict) {
-	w.Printf("%s\n", cli.ResultWord(v.Result))
+	w.Printf("%s\n", cli.VerdictLabel(v.Result))
 	for _, r := range v.Reasons {
 		printReason(w, r)
 	}

@@ -67,19 +67,19 @@ func filesBelow(folder string) (files []string) {
 	return files
 }
 
-// A FileList prints one line for each of many files as their results arrive, and then a summary.
-// It replaces control characters. It is not safe for concurrent use.
-type FileList struct {
-	out       i18n.Printer
-	nameWidth int
-	results   []string       // translated, in the order of their first appearance
-	counts    map[string]int // by result
+// A FileResultPrinter prints one line for each of many files as their results arrive, and then a
+// summary. It replaces control characters. It is not safe for concurrent use.
+type FileResultPrinter struct {
+	out           i18n.Printer
+	nameWidth     int
+	resultLabels  []string // translated, in the order of their first appearance
+	countsByLabel map[string]int
 }
 
-// NewFileList returns a list whose columns fit the given file names.
-func NewFileList(out i18n.Printer, names []string) *FileList {
+// NewFileResultPrinter returns a printer whose columns fit the given file names.
+func NewFileResultPrinter(out i18n.Printer, names []string) *FileResultPrinter {
 	const maxNameWidth = 48 // a longer name shifts only its own line
-	l := &FileList{out: out, counts: map[string]int{}}
+	l := &FileResultPrinter{out: out, countsByLabel: map[string]int{}}
 	for _, name := range names {
 		l.nameWidth = min(max(l.nameWidth, DisplayWidth(name)), maxNameWidth)
 	}
@@ -87,49 +87,49 @@ func NewFileList(out i18n.Printer, names []string) *FileList {
 	return l
 }
 
-// Add prints the line of one file. The details must already be translated.
-func (l *FileList) Add(result phrase.Text, name string, details ...string) {
-	word := l.out.Sprintf("%s", result)
-	if l.counts[word] == 0 {
-		l.results = append(l.results, word)
+// PrintResult prints the line of one file. The details must already be translated.
+func (p *FileResultPrinter) PrintResult(result phrase.Text, name string, details ...string) {
+	label := p.out.Sprintf("%s", result)
+	if p.countsByLabel[label] == 0 {
+		p.resultLabels = append(p.resultLabels, label)
 	}
 
-	l.counts[word]++
+	p.countsByLabel[label]++
 
 	resultWidth := max( // the longest word differs between the languages
-		DisplayWidth(l.out.Sprintf("%s", ResultWord(verdict.Indeterminate))),
-		DisplayWidth(l.out.Sprintf("%s", ResultWord(verdict.NotRead))),
+		DisplayWidth(p.out.Sprintf("%s", VerdictLabel(verdict.Indeterminate))),
+		DisplayWidth(p.out.Sprintf("%s", VerdictLabel(verdict.NotRead))),
 	)
 	line := padRight(
-		word,
+		label,
 		resultWidth,
 	) + "  " + padRight(
 		name,
-		l.nameWidth,
+		p.nameWidth,
 	) + "  " + strings.Join(
 		details,
-		l.out.Pick("；", "; "),
+		p.out.Pick("；", "; "),
 	)
-	l.out.Printf("%s\n", i18n.Printable(strings.TrimRight(line, " ")))
+	p.out.Printf("%s\n", i18n.Printable(strings.TrimRight(line, " ")))
 }
 
-// AddError prints the line of a file that got no verdict.
-func (l *FileList) AddError(name, message string) {
-	l.Add(phrase.New("NOT VERIFIED"), name, l.out.TranslateMessage(message, name))
+// PrintError prints the line of a file that got no verdict.
+func (p *FileResultPrinter) PrintError(name, message string) {
+	p.PrintResult(phrase.New("NOT VERIFIED"), name, p.out.TranslateMessage(message, name))
 }
 
 // PrintSummary prints how many files had each result, the most frequent result first.
-func (l *FileList) PrintSummary() {
-	slices.SortStableFunc(l.results, func(a, b string) int { return l.counts[b] - l.counts[a] })
+func (p *FileResultPrinter) PrintSummary() {
+	slices.SortStableFunc(p.resultLabels, func(a, b string) int { return p.countsByLabel[b] - p.countsByLabel[a] })
 
 	total := 0
 	var parts []phrase.Text
-	for _, word := range l.results {
-		total += l.counts[word]
-		parts = append(parts, phrase.New("%s %d", strings.ToLower(word), l.counts[word]))
+	for _, label := range p.resultLabels {
+		total += p.countsByLabel[label]
+		parts = append(parts, phrase.New("%s %d", strings.ToLower(label), p.countsByLabel[label]))
 	}
 
-	l.out.Printf("\nFiles: %d (%s)\n", total, phrase.Join(parts...))
+	p.out.Printf("\nFiles: %d (%s)\n", total, phrase.Join(parts...))
 }
 
 // ReasonText returns the code and the message of a reason, in language l.
