@@ -28,23 +28,23 @@ type eventKey struct {
 	effective trust.Time
 }
 
-func keyOf(e statuslog.Event) eventKey { return eventKey{e.Kind, e.Subject, e.Effective} }
+func eventKeyOf(e statuslog.Event) eventKey { return eventKey{e.Kind, e.Subject, e.Effective} }
 
-// packBatches packs the targets that have events into batches, in order. The events of a target
-// stay in the same batch.
-func packBatches(targets []*target) (batches []*batch) {
-	var current *batch
-	for _, t := range withoutErrors(targets) {
+// splitIntoBatches groups the targets that have events into batches, in order. The events of a
+// target stay in the same batch.
+func splitIntoBatches(targets []*target) (batches []*batch) {
+	var currentBatch *batch
+	for _, t := range withoutFailedTargets(targets) {
 		if len(t.events) == 0 {
 			continue
 		}
 
-		if current == nil || !current.canAdd(t) {
-			current = &batch{indexByKey: map[eventKey]int{}}
-			batches = append(batches, current)
+		if currentBatch == nil || !currentBatch.canAdd(t) {
+			currentBatch = &batch{indexByKey: map[eventKey]int{}}
+			batches = append(batches, currentBatch)
 		}
 
-		current.add(t)
+		currentBatch.add(t)
 	}
 
 	return batches
@@ -52,7 +52,7 @@ func packBatches(targets []*target) (batches []*batch) {
 
 func (b *batch) canAdd(t *target) bool {
 	contradicts := func(e statuslog.Event) bool {
-		i, exists := b.indexByKey[keyOf(e)]
+		i, exists := b.indexByKey[eventKeyOf(e)]
 		return exists && !reflect.DeepEqual(b.events[i], e)
 	}
 
@@ -62,27 +62,27 @@ func (b *batch) canAdd(t *target) bool {
 func (b *batch) add(t *target) {
 	b.targets = append(b.targets, t)
 	for _, e := range t.events {
-		if _, exists := b.indexByKey[keyOf(e)]; !exists {
-			b.indexByKey[keyOf(e)] = len(b.events)
+		if _, exists := b.indexByKey[eventKeyOf(e)]; !exists {
+			b.indexByKey[eventKeyOf(e)] = len(b.events)
 			b.events = append(b.events, e)
 		}
 	}
 }
 
-// previewAll returns the previews of each target's events. It refuses a target with an invalid
+// previewTargets returns the previews of each target's events. It refuses a target with an invalid
 // event, for which the node would refuse the whole batch.
-func (s *sender) previewAll(ctx context.Context, targets []*target) (map[*target][]api.EventPreview, error) {
-	byTarget := map[*target][]api.EventPreview{}
-	for _, b := range packBatches(targets) {
-		previews, err := s.preview(ctx, b.events)
+func (s *sender) previewTargets(ctx context.Context, targets []*target) (map[*target][]api.EventPreview, error) {
+	previewsByTarget := map[*target][]api.EventPreview{}
+	for _, b := range splitIntoBatches(targets) {
+		previews, err := s.previewEvents(ctx, b.events)
 		if err != nil {
 			return nil, err
 		}
 
 		for _, t := range b.targets {
 			for _, e := range t.events {
-				preview := previews[b.indexByKey[keyOf(e)]]
-				byTarget[t] = append(byTarget[t], preview)
+				preview := previews[b.indexByKey[eventKeyOf(e)]]
+				previewsByTarget[t] = append(previewsByTarget[t], preview)
 				if preview.Fault != "" {
 					t.err = trust.Refuse(trust.Malformed, "%s", preview.Fault)
 				}
@@ -90,24 +90,24 @@ func (s *sender) previewAll(ctx context.Context, targets []*target) (map[*target
 		}
 	}
 
-	return byTarget, nil
+	return previewsByTarget, nil
 }
 
-// sendAll appends the targets' events to the log. Events that need a second officer are proposed
-// separately, so that they do not delay the others.
-func (s *sender) sendAll(ctx context.Context, targets []*target) error {
+// sendTargetEvents appends the targets' events to the log. Events that need a second officer are
+// proposed separately, so that they do not delay the others.
+func (s *sender) sendTargetEvents(ctx context.Context, targets []*target) error {
 	// A change to a licence must reach the outbox even while the node is down, so it is not
 	// previewed.
-	hasFiles := slices.ContainsFunc(targets, func(t *target) bool { return t.digests != nil })
-	if s.dir != "" && !hasFiles {
+	hasFiles := slices.ContainsFunc(targets, func(t *target) bool { return t.rangeDigests != nil })
+	if s.keyDir != "" && !hasFiles {
 		if s.clusterSigns {
-			return sendBatches(ctx, targets, s.pushUnsigned)
+			return sendBatches(ctx, targets, s.pushUnsignedViaOutbox)
 		}
 
-		return sendBatches(ctx, targets, s.pushSigned)
+		return sendBatches(ctx, targets, s.pushSelfSigned)
 	}
 
-	previews, err := s.previewAll(ctx, targets)
+	previews, err := s.previewTargets(ctx, targets)
 	if err != nil {
 		return err
 	}
@@ -121,11 +121,11 @@ func (s *sender) sendAll(ctx context.Context, targets []*target) error {
 		}
 	}
 
-	if err := sendBatches(ctx, directTargets, s.pushDirectly); err != nil {
+	if err := sendBatches(ctx, directTargets, s.pushWithoutApproval); err != nil {
 		return err
 	}
 
-	return sendBatches(ctx, proposedTargets, s.propose)
+	return sendBatches(ctx, proposedTargets, s.proposeEvents)
 }
 
 // A sendFunc sends events as one batch or proposal. If it signs them, it sets their effective times.
@@ -134,16 +134,16 @@ type sendFunc func(context.Context, []statuslog.Event) (*pushResult, error)
 // sendBatches sends the targets' events in batches, and records the receipt or refusal of each
 // batch on its targets.
 func sendBatches(ctx context.Context, targets []*target, send sendFunc) error {
-	for _, b := range packBatches(targets) {
-		out, err := send(ctx, b.events)
+	for _, b := range splitIntoBatches(targets) {
+		result, err := send(ctx, b.events)
 		if err := recordRefusal(err, b.targets...); err != nil {
 			return err
 		}
 
-		for _, t := range withoutErrors(b.targets) {
-			t.result = new(*out)
-			t.result.Digests = t.digests
-			t.statedEvent.Effective = b.events[b.indexByKey[keyOf(t.events[0])]].Effective
+		for _, t := range withoutFailedTargets(b.targets) {
+			t.result = new(*result)
+			t.result.Digests = t.rangeDigests
+			t.statedEvent.Effective = b.events[b.indexByKey[eventKeyOf(t.events[0])]].Effective
 		}
 	}
 

@@ -43,12 +43,12 @@ func newCopyCommand() *cobra.Command {
 		"expiry date (2026-01-31) or time (2026-01-31 17:00:00) in China Standard Time, at most 90 days ahead (default: in 30 days)",
 	)
 	c.Flags().StringVar(&outFile, "out", "", "file to create; its name must end in .ofd or .pdf")
-	c.Flags().StringVar(&files.dir, "dir", "", keyDirUsage)
-	c.Flags().StringVar(&files.key, "key", "", "encrypted SM2 key file to use instead of --dir")
-	c.Flags().StringVar(&files.certificate, "certificate", "", "the key's certificate (default: the original's)")
-	c.Flags().StringVar(&files.seal, "seal", "", "the electronic seal, in DER format (default: the original's)")
+	c.Flags().StringVar(&files.keyDir, "dir", "", keyDirUsage)
+	c.Flags().StringVar(&files.keyFile, "key", "", "encrypted SM2 key file to use instead of --dir")
+	c.Flags().StringVar(&files.certFile, "certificate", "", "the key's certificate (default: the original's)")
+	c.Flags().StringVar(&files.sealFile, "seal", "", "the electronic seal, in DER format (default: the original's)")
 	c.Flags().StringVar(
-		&files.originalSigners,
+		&files.originalSignersFile,
 		"original-signers",
 		"",
 		"certificates of other keys whose originals may be copied",
@@ -56,16 +56,16 @@ func newCopyCommand() *cobra.Command {
 	fontPaths := cli.FontFlag(c)
 	cli.RequireFlags(c, "cause", "out")
 	return cli.SetAction(c, func(args []string) (err error) {
-		order := copies.Options{
+		opts := copies.Options{
 			Cause:  cause,
 			Format: strings.ToLower(strings.TrimPrefix(filepath.Ext(outFile), ".")),
 			Now:    cli.Now(),
 		}
-		if order.Format != copies.OFD && order.Format != copies.PDF {
+		if opts.Format != copies.OFD && opts.Format != copies.PDF {
 			return errors.New("--out must end in .ofd or .pdf")
 		}
 
-		if order.ExpiresAt, err = parseCopyExpiry(untilText, order.Now); err != nil {
+		if opts.ExpiresAt, err = parseCopyExpiry(untilText, opts.Now); err != nil {
 			return err
 		}
 
@@ -74,34 +74,34 @@ func newCopyCommand() *cobra.Command {
 			return err
 		}
 
-		sealer, err := files.load(c)
+		sealer, err := files.loadSealer(c)
 		if err != nil {
 			return err
 		}
 
-		if order.Format == copies.PDF {
-			order.OnGaps = func(g copies.Gaps) { warnOfGaps(c, g) }
+		if opts.Format == copies.PDF {
+			opts.OnGaps = func(g copies.Gaps) { warnOfRenderingGaps(c, g) }
 			if sealer.Fonts, err = cli.LoadFonts(c, *fontPaths); err != nil {
 				return err
 			}
 		}
 
-		file, err := copies.Make(original, order, sealer)
+		sealedCopy, err := copies.Make(original, opts, sealer)
 		if err != nil {
 			return err
 		}
 
-		if err := writePrivate(outFile, file); err != nil {
+		if err := writePrivateFile(outFile, sealedCopy); err != nil {
 			return err
 		}
 
-		return cli.Emit(c, copyOutput{outFile, order.Format, order.ExpiresAt}, func(w i18n.Printer) {
-			w.Printf("wrote %s, valid until %s\n", outFile, order.ExpiresAt)
+		return cli.Emit(c, copyOutput{outFile, opts.Format, opts.ExpiresAt}, func(w i18n.Printer) {
+			w.Printf("wrote %s, valid until %s\n", outFile, opts.ExpiresAt)
 		})
 	})
 }
 
-func warnOfGaps(c *cobra.Command, gaps copies.Gaps) {
+func warnOfRenderingGaps(c *cobra.Command, gaps copies.Gaps) {
 	if gaps.MissingGlyphCount > 0 {
 		cli.Stderr(c).Printf(
 			"warning: characters not found in any font: %d; the copy shows each as a box with its code point. Add a font with --font\n",
@@ -143,15 +143,15 @@ func parseCopyExpiry(text string, now trust.Time) (trust.Time, error) {
 }
 
 // sealerFiles holds the paths of the files that make up a copies.Sealer.
-type sealerFiles struct{ dir, key, certificate, seal, originalSigners string }
+type sealerFiles struct{ keyDir, keyFile, certFile, sealFile, originalSignersFile string }
 
-func (f sealerFiles) load(c *cobra.Command) (sealer copies.Sealer, err error) {
+func (f sealerFiles) loadSealer(c *cobra.Command) (sealer copies.Sealer, err error) {
 	if sealer, err = f.loadKey(c); err != nil {
 		return sealer, err
 	}
 
-	if f.certificate != "" {
-		chain, err := keydir.ParseFile(f.certificate, certs.ParseFile)
+	if f.certFile != "" {
+		chain, err := keydir.ParseFile(f.certFile, certs.ParseFile)
 		if err != nil {
 			return sealer, err
 		}
@@ -159,26 +159,26 @@ func (f sealerFiles) load(c *cobra.Command) (sealer copies.Sealer, err error) {
 		sealer.Certificate = chain[0].Raw
 	}
 
-	if f.originalSigners != "" {
-		if sealer.OriginalSigners, err = keydir.ParseFile(f.originalSigners, certs.ParseFile); err != nil {
+	if f.originalSignersFile != "" {
+		if sealer.OriginalSigners, err = keydir.ParseFile(f.originalSignersFile, certs.ParseFile); err != nil {
 			return sealer, err
 		}
 	}
 
-	if f.seal != "" {
-		sealer.Seal, err = os.ReadFile(f.seal)
+	if f.sealFile != "" {
+		sealer.Seal, err = os.ReadFile(f.sealFile)
 	}
 
 	return sealer, err
 }
 
 func (f sealerFiles) loadKey(c *cobra.Command) (sealer copies.Sealer, _ error) {
-	if f.dir != "" && f.key != "" {
+	if f.keyDir != "" && f.keyFile != "" {
 		return sealer, errors.New("specify either --dir or --key, not both")
 	}
 
-	if f.key == "" {
-		a, err := loadKeys(c, cmp.Or(f.dir, "."))
+	if f.keyFile == "" {
+		a, err := loadAuthorityWithKeys(c, cmp.Or(f.keyDir, "."))
 		if err != nil {
 			return sealer, err
 		}
@@ -188,7 +188,7 @@ func (f sealerFiles) loadKey(c *cobra.Command) (sealer copies.Sealer, _ error) {
 
 	protector, err := cli.ReadProtector(c)
 	if err == nil {
-		sealer.Key, err = keyfile.LoadSM2(f.key, protector)
+		sealer.Key, err = keyfile.LoadSM2(f.keyFile, protector)
 	}
 
 	return sealer, err

@@ -22,8 +22,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// credentialFlags select one credential.
-type credentialFlags struct {
+// A credentialSelector selects one credential, by flags or by an argument.
+type credentialSelector struct {
 	handle, identifier string
 	text               string // the credential itself; set by parseArgument
 
@@ -32,8 +32,8 @@ type credentialFlags struct {
 
 // addCredentialFlags adds --identifier and --handle. It makes c require exactly one of these: an
 // argument, one of the two flags, or one of otherFlags, which must already exist.
-func addCredentialFlags(c *cobra.Command, otherFlags ...string) *credentialFlags {
-	f := new(credentialFlags)
+func addCredentialFlags(c *cobra.Command, otherFlags ...string) *credentialSelector {
+	f := new(credentialSelector)
 	c.Flags().StringVar(&f.handle, "handle", "", "the credential's status handle, 32 hexadecimal digits")
 	c.Flags().StringVar(&f.identifier, "identifier", "", "the credential's identifier; it is sent only to the node")
 	flags := append([]string{"identifier", "handle"}, otherFlags...)
@@ -60,13 +60,13 @@ func addCredentialFlags(c *cobra.Command, otherFlags ...string) *credentialFlags
 
 // parseArgument interprets the argument, if there is one, as an identifier, or else as the
 // credential's text or file.
-func (f *credentialFlags) parseArgument(c *cobra.Command, args []string) (err error) {
+func (s *credentialSelector) parseArgument(c *cobra.Command, args []string) (err error) {
 	if len(args) == 0 {
 		return nil
 	}
 
-	name := identifier.Canonical(args[0])
-	_, identifierErr := identifier.ParseName(name)
+	canonicalID := identifier.Canonical(args[0])
+	_, identifierErr := identifier.ParseName(canonicalID)
 	_, handleErr := parseHandle(args[0])
 	switch isFile := cli.LooksLikeFileName(args[0]); {
 	case identifierErr == nil && keydir.Exists(args[0]):
@@ -78,15 +78,15 @@ func (f *credentialFlags) parseArgument(c *cobra.Command, args []string) (err er
 	case !isFile &&
 		(identifierErr == nil ||
 			identifier.IsLocalName(args[0]) ||
-			strings.HasPrefix(name, identifier.RootOID+".") ||
+			strings.HasPrefix(canonicalID, identifier.RootOID+".") ||
 			strings.HasPrefix(args[0], identifier.VerbatimPrefix)):
-		f.identifier = args[0]
+		s.identifier = args[0]
 	case !isFile && handleErr == nil:
 		return errors.New("the argument looks like a status handle; put --handle before it")
 	case isPrintedNumber(args[0]):
 		return cli.AsUsageError(statement.ErrLocalNumber, trust.Malformed)
 	default:
-		f.text, err = cli.ReadCredentialArg(c, args[0])
+		s.text, err = cli.ReadCredentialArg(c, args[0])
 	}
 
 	return err
@@ -96,18 +96,18 @@ func (f *credentialFlags) parseArgument(c *cobra.Command, args []string) (err er
 // 沪卫证字2026第17号. Such a number contains digits and is neither a file nor a code.
 func isPrintedNumber(argument string) bool {
 	const digits = "0123456789"
-	isCode := cli.LooksLikeCredentialText(argument) && strings.Trim(argument, digits) != ""
-	return strings.ContainsAny(argument, digits) && !isCode && !cli.LooksLikeFileName(argument)
+	isCredentialText := cli.LooksLikeCredentialText(argument) && strings.Trim(argument, digits) != ""
+	return strings.ContainsAny(argument, digits) && !isCredentialText && !cli.LooksLikeFileName(argument)
 }
 
 // resolve sets the handle or the identifier from the credential's text and returns its province, if
 // it names one. If owner is not nil, resolve rejects the credential of another authority.
-func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, error) {
-	if f.handle != "" || f.identifier != "" {
+func (s *credentialSelector) resolve(owner *authority.Authority) (trust.Province, error) {
+	if s.handle != "" || s.identifier != "" {
 		return "", nil
 	}
 
-	cred, err := parseCredential(owner, f.text)
+	cred, err := parseCredential(owner, s.text)
 	switch {
 	case err != nil:
 		return "", err
@@ -115,10 +115,10 @@ func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, e
 		// The identifier covers every form of the licence, even if the handle does not belong to
 		// it. A code whose identifier cannot be expressed in a request can still be addressed by
 		// its handle.
-		f.identifier = identifier.VerbatimPrefix + cred.Identifier
-		f.validFrom = cred.NotBefore
+		s.identifier = identifier.VerbatimPrefix + cred.Identifier
+		s.validFrom = cred.NotBefore
 	case len(cred.Handle) == statuslog.HandleSize:
-		f.handle = hex.EncodeToString(cred.Handle)
+		s.handle = hex.EncodeToString(cred.Handle)
 	default:
 		return "", errors.New("the credential has neither a status handle nor an identifier")
 	}
@@ -130,17 +130,17 @@ func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, e
 // file does not state its authority, the node's verdict identifies the issuer. Two authorities may
 // use the same number, so another authority's file could otherwise change the status of the wrong
 // licence.
-func (s *sender) resolveOwnCredential(ctx context.Context, f *credentialFlags) error {
-	_, refusal := f.resolve(s.authority)
-	if refusal == nil {
+func (s *sender) resolveOwnCredential(ctx context.Context, selector *credentialSelector) error {
+	_, resolveErr := selector.resolve(s.authority)
+	if resolveErr == nil {
 		return nil
 	}
 
-	if cred, err := formats.Read(f.text, nil); err != nil || !isMissingAuthority(cred) {
-		return refusal
+	if cred, err := formats.Read(selector.text, nil); err != nil || !isMissingAuthority(cred) {
+		return resolveErr
 	}
 
-	v, err := s.node.Verify(ctx, verdict.Request{Credential: f.text})
+	v, err := s.nodeClient.Verify(ctx, verdict.Request{Credential: selector.text})
 	if err != nil {
 		return err
 	}
@@ -153,7 +153,7 @@ func (s *sender) resolveOwnCredential(ctx context.Context, f *credentialFlags) e
 		)
 	}
 
-	_, err = f.resolve(nil)
+	_, err = selector.resolve(nil)
 	return err
 }
 

@@ -26,25 +26,25 @@ func isBareFile(data string) bool {
 
 // newFileReader returns a reader for the authority's sealed files.
 func (s *sender) newFileReader(ctx context.Context) (*signedranges.Reader, error) {
-	d, err := s.fetchTrustList(ctx)
+	trustList, err := s.fetchTrustList(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	return signedranges.NewReader(d.Anchors, s.authority.Authority), nil
+	return signedranges.NewReader(trustList.Anchors, s.authority.Authority), nil
 }
 
 // lookupRanges returns the authority's statements about all digests of the targets.
 func (s *sender) lookupRanges(ctx context.Context, targets []*target) (map[trust.Digest]api.RangeStatus, error) {
 	var digests []trust.Digest
 	for _, t := range targets {
-		digests = append(digests, t.digests...)
+		digests = append(digests, t.rangeDigests...)
 	}
 
 	statusByDigest := map[trust.Digest]api.RangeStatus{}
 	for chunk := range slices.Chunk(digests, api.MaxRanges) {
 		statuses, err := retryWhileBusy(ctx, s.notices, func() ([]api.RangeStatus, error) {
-			return s.node.LookupRanges(ctx, s.token, api.RangesRequest{Ranges: chunk})
+			return s.nodeClient.LookupRanges(ctx, s.token, api.RangesRequest{Ranges: chunk})
 		})
 		if err != nil {
 			return nil, err
@@ -70,23 +70,23 @@ func (s *sender) loadRanges(c *cobra.Command, targets []*target) error {
 		return err
 	}
 
-	s.rangeDigests = map[trust.Subject]trust.Digest{}
+	s.rangeDigestsBySubject = map[trust.Subject]trust.Digest{}
 	for _, t := range targets {
-		for _, digest := range t.digests {
-			r := statusByDigest[digest]
-			s.rangeDigests[r.Subject] = digest
-			t.ranges = append(
-				t.ranges,
-				statement.Range{Subject: r.Subject, FileState: stateOf(r.Statuses), AffirmedTerms: r.Terms},
+		for _, digest := range t.rangeDigests {
+			rangeStatus := statusByDigest[digest]
+			s.rangeDigestsBySubject[rangeStatus.Subject] = digest
+			t.rangeStates = append(
+				t.rangeStates,
+				statement.Range{Subject: rangeStatus.Subject, FileState: stateFromStatuses(rangeStatus.Statuses), AffirmedTerms: rangeStatus.Terms},
 			)
 		}
 
 		affirmedByOther := slices.ContainsFunc(
-			t.digests,
+			t.rangeDigests,
 			func(d trust.Digest) bool { return statusByDigest[d].AffirmedByOther },
 		)
 		if affirmedByOther && t.argument != "" { // --digest has no file
-			if err := recordRefusal(s.checkIssuer(c, t), t); err != nil {
+			if err := recordRefusal(s.checkBareFileIssuer(c, t), t); err != nil {
 				return err
 			}
 		}
@@ -95,16 +95,16 @@ func (s *sender) loadRanges(c *cobra.Command, targets []*target) error {
 	return nil
 }
 
-// checkIssuer refuses a bare file that the node attributes to another authority. Anybody can affirm
-// any digest, so the node needs the file to tell.
-func (s *sender) checkIssuer(c *cobra.Command, t *target) error {
-	text, err := t.readAgain(c)
+// checkBareFileIssuer refuses a bare file that the node attributes to another authority. Anybody
+// can affirm any digest, so the node needs the file to tell.
+func (s *sender) checkBareFileIssuer(c *cobra.Command, t *target) error {
+	text, err := t.rereadContent(c)
 	if err != nil {
 		return err
 	}
 
 	history, err := retryWhileBusy(c.Context(), s.notices, func() (api.History, error) {
-		return s.node.FileHistory(c.Context(), s.token, []byte(text))
+		return s.nodeClient.FileHistory(c.Context(), s.token, []byte(text))
 	})
 	if err != nil {
 		return err
@@ -117,16 +117,16 @@ func (s *sender) checkIssuer(c *cobra.Command, t *target) error {
 	return nil
 }
 
-// withDigests returns a request whose affirmations name their files by digest, so that the node
+// withFileDigests returns a request whose affirmations name their files by digest, so that the node
 // finds earlier affirmations under any subject key.
-func (s *sender) withDigests(request api.Events) api.Events {
+func (s *sender) withFileDigests(request api.Events) api.Events {
 	request.Events = slices.Clone(request.Events)
 	for i, e := range request.Events {
 		if e.Kind != statuslog.KindAffirmation.String() || e.Subject == nil {
 			continue
 		}
 
-		if digest, ok := s.rangeDigests[*e.Subject]; ok {
+		if digest, ok := s.rangeDigestsBySubject[*e.Subject]; ok {
 			request.Events[i].File = digest
 			request.Events[i].Subject = nil
 		}
@@ -135,20 +135,20 @@ func (s *sender) withDigests(request api.Events) api.Events {
 	return request
 }
 
-// fileFlags select a sealed file by its ranges.
-type fileFlags struct {
+// digestFlags select a sealed file by its ranges.
+type digestFlags struct {
 	digests            []trust.Digest
 	allowNeverAffirmed bool
 }
 
-func addFileFlags(c *cobra.Command, isAdverse bool) *fileFlags {
-	f := new(fileFlags)
+func addDigestFlags(c *cobra.Command, isAdverse bool) *digestFlags {
+	f := new(digestFlags)
 	c.Flags().Func(
 		"digest",
 		"SM3 digest of a signed range of the file, as printed by affirm; repeat the flag for each range",
 		func(text string) error {
-			// JSON output shows digests without the prefix. checkKnown catches a checksum of the
-			// whole file.
+			// JSON output shows digests without the prefix. checkDigestsKnown catches a checksum of
+			// the whole file.
 			if !strings.Contains(text, ":") {
 				text = statement.RangePrefix + text
 			}
@@ -176,9 +176,9 @@ func addFileFlags(c *cobra.Command, isAdverse bool) *fileFlags {
 	return f
 }
 
-// checkKnown guards against a mistyped --digest, whose event would not affect any file. ranges
-// holds the state of each digest, if the flag was given.
-func (f *fileFlags) checkKnown(ranges []statement.Range, notices i18n.Printer) error {
+// checkDigestsKnown guards against a mistyped --digest, whose event would not affect any file.
+// ranges holds the state of each digest, if the flag was given.
+func (f *digestFlags) checkDigestsKnown(ranges []statement.Range, notices i18n.Printer) error {
 	if len(f.digests) > 0 && !f.allowNeverAffirmed {
 		if err := statement.CheckRangesKnown(ranges); err != nil {
 			return err

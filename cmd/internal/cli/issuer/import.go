@@ -19,9 +19,9 @@ import (
 )
 
 type importFlags struct {
-	assumeYes       bool
-	doubtsNode      string
-	doubtsTokenFile string
+	assumeYes         bool
+	doubtsNodeAddress string
+	doubtsTokenFile   string
 }
 
 func newImportCommand() *cobra.Command {
@@ -46,7 +46,7 @@ an interruption or with a longer list.`
 	flags := new(importFlags)
 	c.Flags().BoolVar(&flags.assumeYes, "yes", false, "do not ask for confirmation")
 	c.Flags().
-		StringVar(&flags.doubtsNode, "doubts-node", "", "address of the other province's node that listed the statuses in doubt")
+		StringVar(&flags.doubtsNodeAddress, "doubts-node", "", "address of the other province's node that listed the statuses in doubt")
 	c.Flags().StringVar(&flags.doubtsTokenFile, "doubts-token-file", "", "file with an access token for --doubts-node")
 	addOperatorFlag(c)
 	return withAuthority(c, func(s *sender, files []string) error {
@@ -60,16 +60,16 @@ an interruption or with a longer list.`
 				crls[i] = content.crl
 			case len(files) > 1:
 				return fmt.Errorf("%s is not a CRL, so it must be imported on its own", file)
-			case content.statuses != nil:
-				importer := statusImport{sender: s, c: c, flags: flags}
-				return importer.run(content.statuses)
+			case content.statusRows != nil:
+				importer := statusImporter{sender: s, cmd: c, flags: flags}
+				return importer.run(content.statusRows)
 			default:
 				return s.importSeals(c, content.seals, flags.assumeYes)
 			}
 		}
 
-		if s.profileErr != nil { // a CRL names no authority that the node could compare with the token's
-			return s.profileErr
+		if s.authorityProfileErr != nil { // a CRL names no authority that the node could compare with the token's
+			return s.authorityProfileErr
 		}
 
 		return s.importCRLs(c, files, crls)
@@ -77,18 +77,18 @@ an interruption or with a longer list.`
 }
 
 func (s *sender) importCRLs(c *cobra.Command, files []string, crls []*certs.CRL) error {
-	out := make([]*crlOutput, len(files))
+	results := make([]*crlOutput, len(files))
 	for i, file := range files {
 		var err error
-		if out[i], err = importCRL(c, s.node, s.token, crls[i]); err != nil {
+		if results[i], err = importCRL(c, s.nodeClient, s.token, crls[i]); err != nil {
 			return fmt.Errorf("%s: %w", file, err)
 		}
 
-		out[i].File = file
+		results[i].File = file
 	}
 
-	return cli.Emit(c, out, func(w i18n.Printer) {
-		for i, result := range out {
+	return cli.Emit(c, results, func(w i18n.Printer) {
+		for i, result := range results {
 			w.Printf(
 				"%s: CRL %s of %s, valid until %s, %d entries: %d new, %d changed, %d lifted, %d kept, in %d batches\n",
 				result.File,
@@ -143,7 +143,7 @@ type crlOutput struct {
 }
 
 // importCRL sends a CRL repeatedly until the node has logged all of it.
-func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL) (*crlOutput, error) {
+func importCRL(c *cobra.Command, nodeClient *client.Client, token string, crl *certs.CRL) (*crlOutput, error) {
 	out := &crlOutput{
 		Issuer:     crl.IssuerText,
 		Number:     crl.Number,
@@ -153,22 +153,22 @@ func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL)
 		Defects:    append([]string{}, crl.Defects...),
 	}
 	for {
-		part, err := retryWhileBusy(c.Context(), cli.Stderr(c), func() (api.CRLImport, error) {
-			return n.ImportCRL(c.Context(), token, crl.Raw)
+		response, err := retryWhileBusy(c.Context(), cli.Stderr(c), func() (api.CRLImport, error) {
+			return nodeClient.ImportCRL(c.Context(), token, crl.Raw)
 		})
 		if err != nil {
 			return nil, err
 		}
 
-		out.New += part.New
-		out.Changed += part.Changed
-		out.Lifted += part.Lifted
-		out.Kept = part.Kept
-		out.Batches += len(part.Receipts)
+		out.New += response.New
+		out.Changed += response.Changed
+		out.Lifted += response.Lifted
+		out.Kept = response.Kept
+		out.Batches += len(response.Receipts)
 		switch {
-		case part.Complete:
+		case response.Complete:
 			return out, nil
-		case len(part.Receipts) == 0:
+		case len(response.Receipts) == 0:
 			return nil, fmt.Errorf("the node reports an incomplete import but no missing events: %w",
 				client.ErrUnexpectedResponse)
 		}
@@ -177,14 +177,14 @@ func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL)
 
 // importContent is the content of a file to import. At most one field is set.
 type importContent struct {
-	crl      *certs.CRL
-	seals    []authority.EndedSeal
-	statuses []*statusRow
+	crl        *certs.CRL
+	seals      []authority.EndedSeal
+	statusRows []*statusRow
 }
 
 // readImportFile reads a file, and detects its type from the content.
 func readImportFile(file string) (content importContent, _ error) {
-	data, err := readBounded(file, max(2*certs.MaxCRLSize, authority.MaxSealListBytes)) // base64 adds a third
+	data, err := readFileUpTo(file, max(2*certs.MaxCRLSize, authority.MaxSealListBytes)) // base64 adds a third
 	if err != nil {
 		return content, err
 	}
@@ -208,12 +208,12 @@ func readImportFile(file string) (content importContent, _ error) {
 		return content, fmt.Errorf("the file is not a CSV file with a status column, a CRL or a list of seals: %w", err)
 	}
 
-	content.statuses, err = readStatusSheet(data)
+	content.statusRows, err = readStatusSheet(data)
 	return content, err
 }
 
-// readBounded reads a file of at most limit bytes.
-func readBounded(file string, limit int64) ([]byte, error) {
+// readFileUpTo reads a file of at most limit bytes.
+func readFileUpTo(file string, limit int64) ([]byte, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, err

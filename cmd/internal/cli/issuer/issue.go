@@ -39,9 +39,9 @@ type issueOutput struct {
 }
 
 func newIssueCommand() *cobra.Command {
-	var handle, id, pngFile string
-	var register bool
-	var days int
+	var handleHex, licenceID, pngFile string
+	var shouldRegister bool
+	var validityDays int
 	var presentationLifetime time.Duration
 	var claimArgs []string
 	var claims authority.Claims
@@ -52,20 +52,20 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, authorityTokenUsage)
 	c.Flags().StringVar(
-		&id,
+		&licenceID,
 		"identifier",
 		"",
 		"the licence's identifier (证照标识), if it has one, so that all its forms share one status (default: the claim 证照标识)",
 	)
 	c.Flags().BoolVar(
-		&register,
+		&shouldRegister,
 		"register",
 		false,
 		"register the content in the log, so that the credential stays valid if the key is stolen",
 	)
 	addOperatorFlag(c)
 	c.Flags().StringVar(&pngFile, "png", "", "also write the QR code as an image to this new file")
-	c.Flags().IntVar(&days, "days", 365, "number of days until the credential expires; 0 means no expiry")
+	c.Flags().IntVar(&validityDays, "days", 365, "number of days until the credential expires; 0 means no expiry")
 	c.Flags().DurationVar(
 		&presentationLifetime,
 		"presentation",
@@ -73,7 +73,7 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 		"issue a presentation code with this lifetime, such as 5m, instead of a credential",
 	)
 	c.Flags().StringVar(
-		&handle,
+		&handleHex,
 		"handle",
 		"",
 		"status handle of the credential being presented, as 32 hexadecimal digits (default: a new handle)",
@@ -85,18 +85,18 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 			return err
 		}
 
-		if handle != "" {
-			if claims.Handle, err = parseHandle(handle); err != nil {
+		if handleHex != "" {
+			if claims.Handle, err = parseHandle(handleHex); err != nil {
 				return err
 			}
 		}
 
 		claims.IssuedAt = cli.Now()
-		if err := setLifetime(&claims, days, presentationLifetime); err != nil {
+		if err := setLifetime(&claims, validityDays, presentationLifetime); err != nil {
 			return err
 		}
 
-		issuingAuthority, err := loadKeys(c, *dir)
+		issuingAuthority, err := loadAuthorityWithKeys(c, *dir)
 		if err != nil {
 			return err
 		}
@@ -106,28 +106,28 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 		}
 
 		claimedID, _ := credential.FieldValue(claims.Fields, fields.Identifier)
-		if id = cmp.Or(id, claimedID); claimedID != "" && identifier.Canonical(id) != identifier.Canonical(claimedID) {
+		if licenceID = cmp.Or(licenceID, claimedID); claimedID != "" && identifier.Canonical(licenceID) != identifier.Canonical(claimedID) {
 			return errors.New("--identifier does not match the claim 证照标识")
 		}
 
-		s := &sender{dir: *dir, authority: issuingAuthority, keysUnlocked: true, notices: cli.Stderr(c)}
-		shouldDeriveHandle := id != "" && handle == ""
-		shouldSupersede := statement.LicenceVersion(id) > 1 && *address != ""
-		if shouldDeriveHandle || shouldSupersede || register {
-			if s.node, s.token, err = dial(*address, *tokenFile); err != nil {
+		s := &sender{keyDir: *dir, authority: issuingAuthority, keysUnlocked: true, notices: cli.Stderr(c)}
+		shouldDeriveHandle := licenceID != "" && handleHex == ""
+		shouldSupersede := statement.LicenceVersion(licenceID) > 1 && *address != ""
+		if shouldDeriveHandle || shouldSupersede || shouldRegister {
+			if s.nodeClient, s.token, err = openNodeClient(*address, *tokenFile); err != nil {
 				return fmt.Errorf("using an identifier or --register requires a node: %w", err)
 			}
 
-			defer s.node.Close()
+			defer s.nodeClient.Close()
 
 			cli.PrintTargetNode(c, *address)
 			if err := s.identifyAuthority(c.Context()); err != nil {
 				return err
 			}
 
-			// a credential that is never printed must leave nothing in the outbox
-			if s.profileErr != nil {
-				return s.profileErr
+			// A credential that is never printed must leave nothing in the outbox.
+			if s.authorityProfileErr != nil {
+				return s.authorityProfileErr
 			}
 
 			if err := s.chooseSigner(c); err != nil {
@@ -136,17 +136,17 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 		}
 
 		if shouldDeriveHandle {
-			if claims.Handle, err = s.fetchHandle(c.Context(), id); err != nil {
+			if claims.Handle, err = s.fetchHandle(c.Context(), licenceID); err != nil {
 				return err
 			}
 		}
 
-		text, issuedHandle, err := issuingAuthority.Issue(claims)
+		codeText, issuedHandle, err := issuingAuthority.Issue(claims)
 		if err != nil {
 			return err
 		}
 
-		cred, err := formats.Read(text, nil)
+		cred, err := formats.Read(codeText, nil)
 		if err != nil {
 			return err
 		}
@@ -156,35 +156,35 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 			return err
 		}
 
-		issuance.Identifier = id // the code need not show it
+		issuance.Identifier = licenceID // the code need not show it
 		issuance.IssuedEarlier = false
-		if statement.LicenceVersion(id) > 1 && !shouldSupersede {
+		if statement.LicenceVersion(licenceID) > 1 && !shouldSupersede {
 			s.notices.Printf("WARNING: without a node, the lower versions of the licence are not superseded\n")
 		} else if err := s.supersedeLowerVersions(c.Context(), issuance); err != nil {
 			return fmt.Errorf("superseding the lower versions: %w", err)
 		}
 
-		if register {
+		if shouldRegister {
 			if _, err := s.registerIssuances(c, []statuslog.Event{issuance.Event}); err != nil {
 				return err
 			}
 		}
 
 		if pngFile != "" {
-			if err := writePNG(pngFile, text); err != nil {
+			if err := writePNG(pngFile, codeText); err != nil {
 				return err
 			}
 		}
 
 		out := issueOutput{
-			text,
+			codeText,
 			hex.EncodeToString(issuedHandle[:]),
 			claims.IsPresentation,
 			claims.IssuedAt,
 			claims.ExpiresAt,
 			issuance.Subject,
 		}
-		return cli.Emit(c, out, func(w i18n.Printer) { w.Printf("%s\n", text) })
+		return cli.Emit(c, out, func(w i18n.Printer) { w.Printf("%s\n", codeText) })
 	})
 }
 
@@ -206,10 +206,10 @@ func resolveTypeCode(ctx context.Context, addresses, text string) (string, error
 }
 
 // fetchHandle asks the node for the handle of the licence with an identifier.
-func (s *sender) fetchHandle(ctx context.Context, id string) (handle [qrcode.HandleSize]byte, err error) {
-	status, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{
+func (s *sender) fetchHandle(ctx context.Context, licenceID string) (handle [qrcode.HandleSize]byte, err error) {
+	status, err := s.nodeClient.LookupStatus(ctx, s.token, api.StatusRequest{
 		Province:    s.authority.Province,
-		Identifier:  id,
+		Identifier:  licenceID,
 		Consistency: "linearizable",
 	})
 	if err != nil {
@@ -231,11 +231,11 @@ func writePNG(file, text string) error {
 		return err
 	}
 
-	return writePrivate(file, image)
+	return writePrivateFile(file, image)
 }
 
-// writePrivate creates a file that only its owner can read. It fails if the file exists.
-func writePrivate(file string, data []byte) error {
+// writePrivateFile creates a file that only its owner can read. It fails if the file exists.
+func writePrivateFile(file string, data []byte) error {
 	f, err := osfile.Create(file)
 	if err != nil {
 		return err
@@ -245,17 +245,17 @@ func writePrivate(file string, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-func setLifetime(claims *authority.Claims, days int, presentation time.Duration) error {
+func setLifetime(claims *authority.Claims, days int, presentationLifetime time.Duration) error {
 	switch {
 	case days < 0 || days > 100*366:
 		return fmt.Errorf("--days is %d, must be between 0 (no expiry) and %d", days, 100*366)
-	case presentation < 0:
-		return fmt.Errorf("--presentation is %v, must not be negative", presentation)
-	case presentation > qrcode.MaxPresentationLifetime:
-		return fmt.Errorf("--presentation is %v, must be at most %v", presentation, qrcode.MaxPresentationLifetime)
-	case presentation > 0:
+	case presentationLifetime < 0:
+		return fmt.Errorf("--presentation is %v, must not be negative", presentationLifetime)
+	case presentationLifetime > qrcode.MaxPresentationLifetime:
+		return fmt.Errorf("--presentation is %v, must be at most %v", presentationLifetime, qrcode.MaxPresentationLifetime)
+	case presentationLifetime > 0:
 		claims.IsPresentation = true
-		claims.ExpiresAt = claims.IssuedAt.Add(max(presentation, time.Second))
+		claims.ExpiresAt = claims.IssuedAt.Add(max(presentationLifetime, time.Second))
 	case days > 0:
 		claims.ExpiresAt = claims.IssuedAt.Add(time.Duration(days) * 24 * time.Hour)
 	}

@@ -129,7 +129,7 @@ func completeRequest(ctx context.Context, request *authority.Request, addresses,
 		return nil
 	}
 
-	n, token, err := dial(addresses, tokenFile)
+	nodeClient, token, err := openNodeClient(addresses, tokenFile)
 	if errors.Is(err, cli.ErrNoNode) || errors.Is(err, cli.ErrNoToken) {
 		return errors.New(
 			"specify --authority, --name and --province, or first run `hutong use` with the authority's profile",
@@ -138,28 +138,28 @@ func completeRequest(ctx context.Context, request *authority.Request, addresses,
 		return err
 	}
 
-	defer n.Close()
+	defer nodeClient.Close()
 
-	profile, err := n.AuthorityProfile(ctx, token)
+	authorityProfile, err := nodeClient.AuthorityProfile(ctx, token)
 	switch {
 	case err != nil:
 		return fmt.Errorf(
 			"without --authority, --name and --province, the authority's details must come from a node: %w",
 			err,
 		)
-	case flagConflicts(request.Authority, profile.Authority) || flagConflicts(request.Province, profile.Province):
+	case flagConflicts(request.Authority, authorityProfile.Authority) || flagConflicts(request.Province, authorityProfile.Province):
 		return fmt.Errorf(
 			"the token belongs to authority %s in %s; for a different authority, specify --authority, --name and --province",
-			profile.Authority,
-			profile.Province,
+			authorityProfile.Authority,
+			authorityProfile.Province,
 		)
-	case request.Name == "" && profile.Name == "":
+	case request.Name == "" && authorityProfile.Name == "":
 		return errors.New("the authority's name is not in the trust list yet; specify it with --name")
 	}
 
-	request.Authority = profile.Authority
-	request.Province = profile.Province
-	request.Name = cmp.Or(request.Name, profile.Name)
+	request.Authority = authorityProfile.Authority
+	request.Province = authorityProfile.Province
+	request.Name = cmp.Or(request.Name, authorityProfile.Name)
 	return nil
 }
 
@@ -188,26 +188,26 @@ func createKeyDir(c *cobra.Command, dir string, request authority.Request) (*aut
 // reopenKeyDir loads an existing key directory. It fails if the flags in request describe a
 // different authority.
 func reopenKeyDir(c *cobra.Command, dir string, request authority.Request) (*authority.Authority, error) {
-	existing, err := loadKeys(c, dir)
+	existingAuthority, err := loadAuthorityWithKeys(c, dir)
 	if err != nil {
 		return nil, err
 	}
 
-	if flagConflicts(request.Authority, existing.Authority) ||
-		flagConflicts(request.Province, existing.Province) ||
-		flagConflicts(request.Name, existing.Name) ||
-		flagConflicts(request.ID, existing.ID) {
+	if flagConflicts(request.Authority, existingAuthority.Authority) ||
+		flagConflicts(request.Province, existingAuthority.Province) ||
+		flagConflicts(request.Name, existingAuthority.Name) ||
+		flagConflicts(request.ID, existingAuthority.ID) {
 		return nil, fmt.Errorf(
 			"%s already contains the keys of %s (%s) with the id %s; choose a new directory with --dir",
 			dir,
-			existing.Name,
-			existing.Authority,
-			existing.ID,
+			existingAuthority.Name,
+			existingAuthority.Authority,
+			existingAuthority.ID,
 		)
 	}
 
 	cli.Stderr(c).Printf("the keys already exist and are left unchanged\n")
-	return existing, nil
+	return existingAuthority, nil
 }
 
 func newRotateCommand() *cobra.Command {

@@ -140,7 +140,7 @@ func TestArgumentNamesTheCredential(t *testing.T) {
 	d := newWorkstation(t)
 	d.write(licence+".txt", "HT1:FILE")
 	d.write("LOCAL:11100000000013338W011:"+police+":2", "HT1:FILE")
-	for argument, want := range map[string]credentialFlags{
+	for argument, want := range map[string]credentialSelector{
 		licence:          {identifier: licence},
 		"verbatim:A1":    {identifier: "verbatim:A1"},
 		licence + ".txt": {text: "HT1:FILE"},
@@ -149,9 +149,9 @@ func TestArgumentNamesTheCredential(t *testing.T) {
 		handle:           {},
 		"LOCAL:11100000000013338W011:" + police + ":2": {},
 	} {
-		var got credentialFlags
+		var got credentialSelector
 		err := got.parseArgument(new(cobra.Command), []string{argument})
-		if got != want || (err != nil) != (want == credentialFlags{}) {
+		if got != want || (err != nil) != (want == credentialSelector{}) {
 			t.Errorf("read(%s) = %+v, %v, want %+v", argument, got, err, want)
 		}
 	}
@@ -191,7 +191,7 @@ func TestEachSourceHasItsState(t *testing.T) {
 	d.run("sync - --state s", cli.ExitCouldNotRun, "pass --whole")
 	d.run("sync - --whole", cli.ExitCouldNotRun, "--state")
 
-	all, _ := filepath.Glob("b.sql*" + stateSuffix)
+	all, _ := filepath.Glob("b.sql*" + stateDirSuffix)
 	d.write(filepath.Join(all[0], "held"), "1-abc\n")
 	d.run("confirm 1-abd", cli.ExitCouldNotRun, "--state")
 	d.run("confirm 1-abc", cli.ExitOK, all[0])

@@ -20,17 +20,17 @@ func (s *sender) pushOrPropose(
 	previews []api.EventPreview,
 ) (*pushResult, error) {
 	if s.needsApproval(previews) {
-		return s.propose(ctx, events)
+		return s.proposeEvents(ctx, events)
 	}
 
-	return s.pushDirectly(ctx, events)
+	return s.pushWithoutApproval(ctx, events)
 }
 
-// propose is the sendFunc for events that need a second officer.
-func (s *sender) propose(ctx context.Context, events []statuslog.Event) (*pushResult, error) {
-	key := client.NewIdempotencyKey()
+// proposeEvents is the sendFunc for events that need a second officer.
+func (s *sender) proposeEvents(ctx context.Context, events []statuslog.Event) (*pushResult, error) {
+	idempotencyKey := client.NewIdempotencyKey()
 	proposal, err := retryWhileBusy(ctx, s.notices, func() (api.Proposal, error) {
-		return s.node.Propose(ctx, s.token, key, s.withDigests(s.newRequest(events)))
+		return s.nodeClient.Propose(ctx, s.token, idempotencyKey, s.withFileDigests(s.newEventsRequest(events)))
 	})
 	if err != nil {
 		return nil, err
@@ -39,45 +39,46 @@ func (s *sender) propose(ctx context.Context, events []statuslog.Event) (*pushRe
 	return &pushResult{Proposal: &proposal.ID}, nil
 }
 
-// pushDirectly is the sendFunc for events that need no second officer. Requests that the cluster
-// signs bypass the outbox, so they do not need a key directory.
-func (s *sender) pushDirectly(ctx context.Context, events []statuslog.Event) (*pushResult, error) {
+// pushWithoutApproval is the sendFunc for events that need no second officer. Requests that the
+// cluster signs bypass the outbox, so they do not need a key directory.
+func (s *sender) pushWithoutApproval(ctx context.Context, events []statuslog.Event) (*pushResult, error) {
 	if !s.clusterSigns {
-		return s.pushSigned(ctx, events)
+		return s.pushSelfSigned(ctx, events)
 	}
 
-	return s.postAndWait(ctx, client.NewIdempotencyKey(), s.newRequest(events))
+	return s.postAndAwaitReplication(ctx, client.NewIdempotencyKey(), s.newEventsRequest(events))
 }
 
-// postAndWait is postEvents, followed by the wait for replication if the command asks for that.
-func (s *sender) postAndWait(ctx context.Context, idempotencyKey string, request api.Events) (*pushResult, error) {
-	receipt, err := s.postEvents(ctx, idempotencyKey, request)
+// postAndAwaitReplication is postAndArchiveEvents, followed by the wait for replication if the
+// command asks for that.
+func (s *sender) postAndAwaitReplication(ctx context.Context, idempotencyKey string, request api.Events) (*pushResult, error) {
+	receipt, err := s.postAndArchiveEvents(ctx, idempotencyKey, request)
 	if err != nil {
 		return nil, err
 	}
 
-	out := &pushResult{Receipt: receipt}
-	if !s.waitReplicated {
-		return out, nil
+	result := &pushResult{Receipt: receipt}
+	if !s.waitForReplication {
+		return result, nil
 	}
 
 	// The idempotency key is the same, so this request only waits.
-	if _, err := s.node.PushEventsAndWait(ctx, s.token, idempotencyKey, s.withDigests(request)); err != nil {
+	if _, err := s.nodeClient.PushEventsAndWait(ctx, s.token, idempotencyKey, s.withFileDigests(request)); err != nil {
 		s.replicationErr = err
 	} else {
-		out.Published = true
+		result.Published = true
 	}
 
-	return out, nil
+	return result, nil
 }
 
-// pushSigned is the sendFunc of an authority that signs for itself.
-func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event) (*pushResult, error) {
+// pushSelfSigned is the sendFunc of an authority that signs for itself.
+func (s *sender) pushSelfSigned(ctx context.Context, events []statuslog.Event) (*pushResult, error) {
 	var out pushResult
-	send := s.batchPoster(ctx, &out.Receipt)
-	if s.waitReplicated {
+	send := s.newBatchPoster(ctx, &out.Receipt)
+	if s.waitForReplication {
 		send = func(signedBatch []byte) (err error) {
-			out.Receipt, err = s.node.PushBatchAndWait(ctx, s.token, signedBatch)
+			out.Receipt, err = s.nodeClient.PushBatchAndWait(ctx, s.token, signedBatch)
 			out.Published = err == nil
 			s.replicationErr = nil // a province that has this batch has the earlier ones too
 			if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Receipt != nil {
@@ -99,22 +100,22 @@ func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event) (*pus
 		events[i].Effective = cmp.Or(events[i].Effective, now)
 	}
 
-	result, err := s.signAndPush(events, send)
+	batchResult, err := s.signAndPush(events, send)
 	if err != nil {
 		return nil, err
 	}
 
-	out.Resent = result.ResentBatchNumber
+	out.Resent = batchResult.ResentBatchNumber
 	return &out, nil
 }
 
-// pushUnsigned is the sendFunc that asks the cluster to sign, through the outbox. The cluster fills
-// in a zero effective time, so a repeated command makes the same request.
-func (s *sender) pushUnsigned(ctx context.Context, events []statuslog.Event) (*pushResult, error) {
-	var out *pushResult
+// pushUnsignedViaOutbox is the sendFunc that asks the cluster to sign, through the outbox. The
+// cluster fills in a zero effective time, so a repeated command makes the same request.
+func (s *sender) pushUnsignedViaOutbox(ctx context.Context, events []statuslog.Event) (*pushResult, error) {
+	var result *pushResult
 	var nodeErr error
-	resent, err := s.authority.PushEvents(s.newRequest(events).Events, func(key string, request api.Events) error {
-		out, nodeErr = s.postAndWait(ctx, key, request)
+	resent, err := s.authority.PushEvents(s.newEventsRequest(events).Events, func(idempotencyKey string, request api.Events) error {
+		result, nodeErr = s.postAndAwaitReplication(ctx, idempotencyKey, request)
 		return authority.ToSendError(nodeErr)
 	})
 
@@ -126,6 +127,6 @@ func (s *sender) pushUnsigned(ctx context.Context, events []statuslog.Event) (*p
 		return nil, err
 	}
 
-	out.ResentEvents = resent
-	return out, nil
+	result.ResentEvents = resent
+	return result, nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-type resendOutput struct {
+type resendBatchesOutput struct {
 	Before uint64 `json:"before"` // the authority's last batch in the log before resending
 	Last   uint64 `json:"last"`   // the same after resending
 }
@@ -27,37 +27,37 @@ func newResendCommand() *cobra.Command {
 		"Resend the key directory's batches that are missing from the status log, such as after a restore",
 	)
 	return withSender(c, func(s *sender, _ []string) error {
-		if s.dir == "" {
+		if s.keyDir == "" {
 			return errors.New(
 				"cannot resend without the key directory, which records what was sent; specify it with --dir, or submit the changes again",
 			)
 		}
 
-		if s.profileErr != nil {
-			return s.profileErr
+		if s.authorityProfileErr != nil {
+			return s.authorityProfileErr
 		}
 
 		if s.clusterSigns {
 			return s.resendEvents(c)
 		}
 
-		return s.resendBatches(c, s.profile.LastBatch)
+		return s.resendBatches(c, s.authorityProfile.LastBatch)
 	})
 }
 
 // resendBatches resends the batches of an authority that signs for itself. lastLoggedBatch is the
 // number of its last batch in the log.
 func (s *sender) resendBatches(c *cobra.Command, lastLoggedBatch uint64) error {
-	if err := s.authority.ResendBatches(cli.Now(), s.batchPoster(c.Context(), new(api.Receipt))); err != nil {
+	if err := s.authority.ResendBatches(cli.Now(), s.newBatchPoster(c.Context(), new(api.Receipt))); err != nil {
 		return err
 	}
 
-	profile, err := s.node.AuthorityProfile(c.Context(), s.token)
+	authorityProfile, err := s.nodeClient.AuthorityProfile(c.Context(), s.token)
 	if err != nil {
 		return err
 	}
 
-	out := resendOutput{Before: lastLoggedBatch, Last: profile.LastBatch}
+	out := resendBatchesOutput{Before: lastLoggedBatch, Last: authorityProfile.LastBatch}
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		if out.Last > out.Before {
 			w.Printf("batches %d to %d were missing from the log and have been added\n", out.Before+1, out.Last)
@@ -67,36 +67,36 @@ func (s *sender) resendBatches(c *cobra.Command, lastLoggedBatch uint64) error {
 	})
 }
 
-type resentEventsOutput struct {
+type resendEventsOutput struct {
 	Events int `json:"events"`
 }
 
 // resendEvents resends the events of an authority for which the cluster signs.
 func (s *sender) resendEvents(c *cobra.Command) error {
-	sentCount, err := s.authority.ResendEvents(eventLog{c.Context(), s})
+	sentCount, err := s.authority.ResendEvents(resendLog{c.Context(), s})
 	if err != nil && sentCount == 0 {
 		return err
 	}
 
 	return errors.Join(err, cli.Emitf(
 		c,
-		resentEventsOutput{sentCount},
+		resendEventsOutput{sentCount},
 		"events resent: %d. Changes that were made without this directory or approved in the console must be submitted again\n",
 		sentCount,
 	))
 }
 
-// An eventLog implements authority.EventLog for one command.
-type eventLog struct {
+// A resendLog implements authority.EventLog for one command.
+type resendLog struct {
 	ctx context.Context
 	*sender
 }
 
-// Read lists the authority's batches.
-func (l eventLog) ReadBatchDigests() (loggedBatches authority.LoggedBatches, err error) {
+// ReadBatchDigests lists the authority's batches.
+func (l resendLog) ReadBatchDigests() (loggedBatches authority.LoggedBatches, err error) {
 	loggedBatches = authority.LoggedBatches{}
 	for page := (api.AuthorityBatchPage{More: true}); page.More; {
-		if page, err = l.node.AuthorityBatches(l.ctx, l.token, page.Next); err != nil {
+		if page, err = l.nodeClient.AuthorityBatches(l.ctx, l.token, page.Next); err != nil {
 			return loggedBatches, err
 		}
 
@@ -113,7 +113,7 @@ func (l eventLog) ReadBatchDigests() (loggedBatches authority.LoggedBatches, err
 }
 
 // Send posts events and stores the receipt.
-func (l eventLog) Send(key string, request api.Events) (api.Receipt, error) {
+func (l resendLog) Send(idempotencyKey string, request api.Events) (api.Receipt, error) {
 	// Version 1.0.0-rc.2 kept a permanent affirmation without a date, which a node now refuses.
 	request.Events = slices.Clone(request.Events)
 	for i, e := range request.Events {
@@ -122,6 +122,6 @@ func (l eventLog) Send(key string, request api.Events) (api.Receipt, error) {
 		}
 	}
 
-	r, err := l.postUnsigned(l.ctx, key, request)
+	r, err := l.postUnsignedEvents(l.ctx, idempotencyKey, request)
 	return r, authority.ToSendError(err)
 }

@@ -14,58 +14,59 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// maxClockWait is how many seconds a command waits for its event to take effect. An authority that
-// signs dates the event by its own clock, which may be ahead of the node's.
-const maxClockWait trust.Time = 5
+// maxClockWaitSeconds is how many seconds a command waits for its event to take effect. An
+// authority that signs dates the event by its own clock, which may be ahead of the node's.
+const maxClockWaitSeconds trust.Time = 5
 
 // pushResult is the result for one credential.
 type pushResult struct {
 	File string `json:"file,omitzero"` // with multiple credentials: the path, or # and the credential's number
 	api.Receipt
-	// number of an earlier batch that was sent again first
+	// Resent is the number of an earlier batch that was sent again first.
 	Resent uint64 `json:"resent,omitzero"`
-	// earlier events without a receipt were resent
+	// ResentEvents is set if earlier events without a receipt were resent.
 	ResentEvents bool `json:"resentEvents,omitzero"`
-	// another province has the batch; set only with --wait-replicated
+	// Published means that another province has the batch. It is set only with --wait-replicated.
 	Published bool `json:"published,omitzero"`
-	// the credential was already affirmed, and the receipt contains only the state
+	// Unchanged is set if the credential was already affirmed. The receipt then contains only the
+	// state.
 	Unchanged bool `json:"unchanged,omitzero"`
 
 	Proposal *trust.Digest  `json:"proposal,omitzero"` // the events wait for a second officer, and the receipt is empty
 	Digests  []trust.Digest `json:"digests,omitzero"`  // of the signed ranges of a sealed file
 }
 
-// readResults sets the state of each target whose events are in the log. A failure causes only a
-// warning, because the receipts must still be printed.
-func (s *sender) readResults(ctx context.Context, targets []*target) {
+// fillResultStates sets the state of each target whose events are in the log. A failure causes only
+// a warning, because the receipts must still be printed.
+func (s *sender) fillResultStates(ctx context.Context, targets []*target) {
 	var pendingTargets []*target
 	var waitSeconds trust.Time
-	for _, t := range withoutErrors(targets) {
+	for _, t := range withoutFailedTargets(targets) {
 		if t.result == nil || t.result.Proposal != nil {
 			continue
 		}
 
 		// A batch with several events has no state in its receipt, and a file's affirmation may be
 		// under a different subject key from its status.
-		if t.result.State != nil && t.digests == nil {
+		if t.result.State != nil && t.rangeDigests == nil {
 			continue
 		}
 
 		t.result.State = nil
 		pendingTargets = append(pendingTargets, t)
-		if secondsAhead := t.statedEvent.Effective - t.result.Recorded; secondsAhead <= maxClockWait {
+		if secondsAhead := t.statedEvent.Effective - t.result.Recorded; secondsAhead <= maxClockWaitSeconds {
 			waitSeconds = max(waitSeconds, secondsAhead)
 		}
 	}
 
 	time.Sleep(time.Duration(waitSeconds) * time.Second)
-	if err := s.readStates(ctx, pendingTargets); err != nil {
+	if err := s.fetchStates(ctx, pendingTargets); err != nil {
 		s.notices.Printf("the change is in the log, but the resulting status could not be read: %v\n", err)
 	}
 }
 
-func (s *sender) readStates(ctx context.Context, targets []*target) error {
-	ranges, err := s.lookupRanges(ctx, targets)
+func (s *sender) fetchStates(ctx context.Context, targets []*target) error {
+	statusByDigest, err := s.lookupRanges(ctx, targets)
 	if err != nil {
 		return err
 	}
@@ -73,7 +74,7 @@ func (s *sender) readStates(ctx context.Context, targets []*target) error {
 	isAdverse := func(st api.AuthorityStatus) bool { return st.Status != statuslog.StatusValid }
 	for _, t := range targets {
 		var status api.CredentialStatus
-		if t.digests == nil {
+		if t.rangeDigests == nil {
 			request := api.StatusRequest{
 				Handle:     t.licence.handle,
 				Identifier: t.licence.identifier,
@@ -86,9 +87,9 @@ func (s *sender) readStates(ctx context.Context, targets []*target) error {
 
 		// An adverse status on any range applies to the whole file. Otherwise the last range
 		// decides.
-		for _, digest := range t.digests {
-			status.Statuses = ranges[digest].Statuses
-			status.Affirmations = ranges[digest].Affirmations
+		for _, digest := range t.rangeDigests {
+			status.Statuses = statusByDigest[digest].Statuses
+			status.Affirmations = statusByDigest[digest].Affirmations
 			if slices.ContainsFunc(status.Statuses, isAdverse) {
 				break
 			}
@@ -100,8 +101,9 @@ func (s *sender) readStates(ctx context.Context, targets []*target) error {
 	return nil
 }
 
-// hasStatusOf reports whether e has had its effect. An issuance is not meant to change any status.
-func (out *pushResult) hasStatusOf(e statuslog.Event) bool {
+// reflectsEvent reports whether e has had its effect. An issuance is not meant to change any
+// status.
+func (out *pushResult) reflectsEvent(e statuslog.Event) bool {
 	return e.Kind == statuslog.KindIssuance || (out.State != nil && out.State.Status == e.Status)
 }
 
@@ -127,8 +129,8 @@ func (out *pushResult) emit(c *cobra.Command, event statuslog.Event) error {
 			w.Printf("an earlier request had no receipt, so it was resent first; it counts only once\n")
 		}
 
-		out.printResult(w, event)
-		if event.Kind == statuslog.KindAffirmation && out.hasStatusOf(event) {
+		out.printReceipt(w, event)
+		if event.Kind == statuslog.KindAffirmation && out.reflectsEvent(event) {
 			printExpiry(w, event.Expires)
 		}
 
@@ -138,14 +140,14 @@ func (out *pushResult) emit(c *cobra.Command, event statuslog.Event) error {
 	})
 }
 
-// printResult prints the receipt. If the licence does not have the event's status, it also explains
-// why.
-func (out *pushResult) printResult(w i18n.Printer, event statuslog.Event) {
+// printReceipt prints the receipt. If the licence does not have the event's status, it also
+// explains why.
+func (out *pushResult) printReceipt(w i18n.Printer, event statuslog.Event) {
 	switch {
-	case out.hasStatusOf(event):
+	case out.reflectsEvent(event):
 	case out.Unchanged && event.Effective > cli.Now():
 		w.Printf("NOT YET IN FORCE: the affirmation is dated %s\n", event.Effective)
-	case !out.Unchanged && event.Effective > out.Recorded+maxClockWait:
+	case !out.Unchanged && event.Effective > out.Recorded+maxClockWaitSeconds:
 		w.Printf(
 			"NOT YET IN FORCE: the change is dated %s, and the node's time was %s\n",
 			event.Effective,
@@ -158,7 +160,7 @@ func (out *pushResult) printResult(w i18n.Printer, event statuslog.Event) {
 	switch {
 	case out.Unchanged:
 		w.Printf("already affirmed; nothing was changed\n")
-	case !out.hasStatusOf(event):
+	case !out.reflectsEvent(event):
 		w.Printf(
 			"recorded: batch %d is at position %d of the status log of %s\n",
 			out.Number,
@@ -184,7 +186,7 @@ func printExpiry(w i18n.Printer, expiresAt trust.Time) {
 	switch {
 	case expiresAt.IsZero() || expiresAt == statuslog.NoExpiry:
 		w.Printf("expiry date: none (permanent)\n")
-	case expiresAt <= cli.Now()+maxClockWait:
+	case expiresAt <= cli.Now()+maxClockWaitSeconds:
 		// A date that is changed to the past is logged as the next second, so the file may still
 		// have been valid when its state was read.
 		w.Printf("the expiry date stated by the authority has passed\n")

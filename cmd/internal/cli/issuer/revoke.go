@@ -24,12 +24,12 @@ import (
 func newStatusChangeCommand(verb, short string, status statuslog.Status, statusUsage string) *cobra.Command {
 	event := statuslog.Event{Kind: statuslog.KindCredential, Status: status}
 	c := cli.Command(verb+" (FILE | CODE | IDENTIFIER)", nil, short)
-	digestFlags := addFileFlags(c, status != statuslog.StatusValid)
-	credFlags := addCredentialFlags(c, "digest")
+	rangeFlags := addDigestFlags(c, status != statuslog.StatusValid)
+	selector := addCredentialFlags(c, "digest")
 	if status != statuslog.StatusValid {
 		c.Use += "…"
-		checkOne := c.Args
-		c.Args = func(c *cobra.Command, args []string) error { return checkOne(c, args[:min(len(args), 1)]) }
+		checkOneSelector := c.Args
+		c.Args = func(c *cobra.Command, args []string) error { return checkOneSelector(c, args[:min(len(args), 1)]) }
 	}
 
 	c.SetFlagErrorFunc(explainLocalNumberFlag)
@@ -70,23 +70,23 @@ func newStatusChangeCommand(verb, short string, status statuslog.Status, statusU
 			return errors.New("--corrects applies to one credential at a time")
 		}
 
-		s.waitReplicated = *waitReplicated
-		change := &statusChange{
-			sender:     s,
-			c:          c,
-			event:      event,
-			flags:      digestFlags,
-			fileReader: sync.OnceValues(func() (*signedranges.Reader, error) { return s.newFileReader(c.Context()) }),
+		s.waitForReplication = *waitReplicated
+		changer := &statusChanger{
+			sender:         s,
+			cmd:            c,
+			eventTemplate:  event,
+			digestFlags:    rangeFlags,
+			loadFileReader: sync.OnceValues(func() (*signedranges.Reader, error) { return s.newFileReader(c.Context()) }),
 		}
-		changeJob := job{c: c, isBulk: len(args) > 1, read: change.readTarget, apply: change.apply}
-		targets := targetsOf(args)
+		changeJob := targetJob{cmd: c, isBulk: len(args) > 1, readTarget: changer.readTarget, applyGroup: changer.changeStatuses}
+		targets := targetsFromArgs(args)
 		if len(args) == 0 { // the flags name the credential
-			targets = []*target{{licence: *credFlags, digests: digestFlags.digests}}
-			changeJob.read = func(*target) error { return nil }
+			targets = []*target{{licence: *selector, rangeDigests: rangeFlags.digests}}
+			changeJob.readTarget = func(*target) error { return nil }
 		}
 
 		err := changeJob.run(targets, s.newProgress(c))
-		if change.hasAdverseIdentifier && changeJob.doneCount+changeJob.proposedCount > 0 {
+		if changer.hasAdverseIdentifier && changeJob.doneCount+changeJob.proposedCount > 0 {
 			s.warnOfUnlinkedFiles(c.Context())
 		}
 
@@ -111,79 +111,79 @@ func (s *sender) warnOfUnlinkedFiles(ctx context.Context) {
 	}
 }
 
-// A statusChange sets the same status on one or more credentials.
-type statusChange struct {
+// A statusChanger sets the same status on one or more credentials.
+type statusChanger struct {
 	*sender
-	c          *cobra.Command
-	event      statuslog.Event // without a subject
-	flags      *fileFlags
-	fileReader func() (*signedranges.Reader, error) // contacts the node when the first bare file is read
+	cmd            *cobra.Command
+	eventTemplate  statuslog.Event // without a subject
+	digestFlags    *digestFlags
+	loadFileReader func() (*signedranges.Reader, error) // contacts the node when the first bare file is read
 
 	hasAdverseIdentifier bool // a planned statement is adverse and names an identifier
 }
 
 // readTarget determines the identifier, handle or digests of the credential in the target's
 // argument.
-func (ch *statusChange) readTarget(t *target) error {
-	var credFlags credentialFlags
-	if err := credFlags.parseArgument(ch.c, []string{t.argument}); err != nil {
+func (ch *statusChanger) readTarget(t *target) error {
+	var selector credentialSelector
+	if err := selector.parseArgument(ch.cmd, []string{t.argument}); err != nil {
 		return err
 	}
 
-	if !isBareFile(credFlags.text) {
-		err := ch.resolveOwnCredential(ch.c.Context(), &credFlags)
-		t.licence = credentialFlags{
-			handle:     credFlags.handle,
-			identifier: credFlags.identifier,
-			validFrom:  credFlags.validFrom,
+	if !isBareFile(selector.text) {
+		err := ch.resolveOwnCredential(ch.cmd.Context(), &selector)
+		t.licence = credentialSelector{
+			handle:     selector.handle,
+			identifier: selector.identifier,
+			validFrom:  selector.validFrom,
 		}
 		return err
 	}
 
-	reader, err := ch.fileReader()
+	reader, err := ch.loadFileReader()
 	if err != nil {
 		return err
 	}
 
 	// A file that was changed after sealing cannot be affirmed, but its signed ranges can be revoked.
-	_, file, err := reader.ReadIssued(credFlags.text)
+	_, file, err := reader.ReadIssued(selector.text)
 	if err != nil && !errors.Is(err, signedranges.ErrChangedAfterSealing) {
 		return err
 	}
 
-	t.digests = file.Ranges
-	t.cacheText(credFlags.text)
+	t.rangeDigests = file.Ranges
+	t.cacheContent(selector.text)
 	return nil
 }
 
-func (ch *statusChange) apply(group []*target) error {
-	ctx := ch.c.Context()
-	if err := ch.loadRanges(ch.c, group); err != nil {
+func (ch *statusChanger) changeStatuses(targets []*target) error {
+	ctx := ch.cmd.Context()
+	if err := ch.loadRanges(ch.cmd, targets); err != nil {
 		return err
 	}
 
-	for _, t := range withoutErrors(group) {
+	for _, t := range withoutFailedTargets(targets) {
 		if err := recordRefusal(ch.planEvents(ctx, t), t); err != nil {
 			return err
 		}
 	}
 
-	err := ch.sendAll(ctx, group)
-	ch.readResults(ctx, group) // even after an error, for the batches that were sent
+	err := ch.sendTargetEvents(ctx, targets)
+	ch.fillResultStates(ctx, targets) // even after an error, for the batches that were sent
 	return err
 }
 
 // planEvents sets the events of t.
-func (ch *statusChange) planEvents(ctx context.Context, t *target) (err error) {
+func (ch *statusChanger) planEvents(ctx context.Context, t *target) (err error) {
 	statements := []statement.Statement{
-		{Event: ch.event, Identifier: t.licence.identifier, StartsAt: t.licence.validFrom},
+		{Event: ch.eventTemplate, Identifier: t.licence.identifier, StartsAt: t.licence.validFrom},
 	}
-	if t.digests != nil {
-		if err := ch.flags.checkKnown(t.ranges, ch.notices); err != nil {
+	if t.rangeDigests != nil {
+		if err := ch.digestFlags.checkDigestsKnown(t.rangeStates, ch.notices); err != nil {
 			return err
 		}
 
-		if statements, err = statement.ForFile(t.ranges, ch.event); err != nil {
+		if statements, err = statement.ForFile(t.rangeStates, ch.eventTemplate); err != nil {
 			return err
 		}
 	}
@@ -195,23 +195,23 @@ func (ch *statusChange) planEvents(ctx context.Context, t *target) (err error) {
 		}
 	}
 
-	if t.digests == nil {
-		if err := ch.prepareEvent(ctx, &t.licence, &statements[0].Event); err != nil {
+	if t.rangeDigests == nil {
+		if err := ch.resolveEventSubject(ctx, &t.licence, &statements[0].Event); err != nil {
 			return err
 		}
 	}
 
-	t.statedEvent = ch.event
-	t.notes = statement.OtherCopiesWarnings(t.ranges, ch.event.Status)
+	t.statedEvent = ch.eventTemplate
+	t.statementWarnings = statement.OtherCopiesWarnings(t.rangeStates, ch.eventTemplate.Status)
 	t.events, err = ch.expandStatements(ctx, statements...)
 	return err
 }
 
-// prepareEvent sets the event's subject. It fails if the credential has a final status that the
-// event would not change.
-func (s *sender) prepareEvent(ctx context.Context, credFlags *credentialFlags, event *statuslog.Event) (err error) {
-	if credFlags.identifier == "" {
-		handle, err := parseHandle(credFlags.handle)
+// resolveEventSubject sets the event's subject. It fails if the credential has a final status that
+// the event would not change.
+func (s *sender) resolveEventSubject(ctx context.Context, selector *credentialSelector, event *statuslog.Event) (err error) {
+	if selector.identifier == "" {
+		handle, err := parseHandle(selector.handle)
 		if err != nil {
 			return err
 		}
@@ -219,22 +219,22 @@ func (s *sender) prepareEvent(ctx context.Context, credFlags *credentialFlags, e
 		event.Subject = statuslog.HandleSubject(handle[:])
 	}
 
-	if credFlags.identifier != "" {
-		event.Subject, err = s.LookupSubject(ctx, credFlags.identifier)
+	if selector.identifier != "" {
+		event.Subject, err = s.LookupSubject(ctx, selector.identifier)
 	}
 
 	if err != nil || event.Status.IsFinal() || event.Corrects != nil {
 		return err
 	}
 
-	current, err := s.lookupStatus(ctx, api.StatusRequest{Handle: credFlags.handle, Identifier: credFlags.identifier})
+	currentStatus, err := s.lookupStatus(ctx, api.StatusRequest{Handle: selector.handle, Identifier: selector.identifier})
 	if err != nil {
 		return err
 	}
 
-	for _, st := range current.Statuses {
+	for _, st := range currentStatus.Statuses {
 		if st.Authority == s.authority.Authority && st.Status.IsFinal() {
-			return statement.RefuseFinal(stateOf([]api.AuthorityStatus{st}))
+			return statement.RefuseFinal(stateFromStatuses([]api.AuthorityStatus{st}))
 		}
 	}
 

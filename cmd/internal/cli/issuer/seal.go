@@ -16,8 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// sealActions maps the actions of `issuer seal` to the statuses that they state.
-var sealActions = map[string]statuslog.Status{
+// sealStatusByAction maps the actions of `issuer seal` to the statuses that they state.
+var sealStatusByAction = map[string]statuslog.Status{
 	"lost":      statuslog.StatusRevoked,
 	"suspend":   statuslog.StatusSuspended,
 	"reinstate": statuslog.StatusValid,
@@ -26,16 +26,16 @@ var sealActions = map[string]statuslog.Status{
 
 func newSealCommand() *cobra.Command {
 	event := statuslog.Event{Kind: statuslog.KindSeal}
-	var selector sealFlags
+	var selector sealSelector
 	var keepCertificates, assumeYes bool
 	c := cli.Command(
 		"seal (lost | suspend | reinstate | end) (--file FILE | --esid ID)",
 		func(_ *cobra.Command, args []string) error {
-			if len(args) != 1 || sealActions[args[0]] == 0 {
+			if len(args) != 1 || sealStatusByAction[args[0]] == 0 {
 				return errors.New("specify one action: lost, suspend, reinstate or end")
 			}
 
-			if event.Status = sealActions[args[0]]; event.Corrects != nil && event.Status != statuslog.StatusValid {
+			if event.Status = sealStatusByAction[args[0]]; event.Corrects != nil && event.Status != statuslog.StatusValid {
 				return errors.New("--corrects can be used only with reinstate")
 			}
 
@@ -86,7 +86,7 @@ use in the normal way; files that were sealed earlier stay valid.`
 			}
 		}
 
-		previews, err := s.preview(c.Context(), events)
+		previews, err := s.previewEvents(c.Context(), events)
 		if err != nil {
 			return err
 		}
@@ -102,7 +102,7 @@ use in the normal way; files that were sealed earlier stay valid.`
 		}
 
 		out := submitOutput{Events: len(events)}
-		if err := s.submit(c.Context(), events, previews, &out); err != nil {
+		if err := s.submitBatch(c.Context(), events, previews, &out); err != nil {
 			return err
 		}
 
@@ -116,11 +116,11 @@ use in the normal way; files that were sealed earlier stay valid.`
 func withCertificateRevocations(
 	c *cobra.Command,
 	lossEvent statuslog.Event,
-	signers [][]byte,
+	signerCerts [][]byte,
 	assumeYes bool,
 ) ([]statuslog.Event, error) {
 	events := []statuslog.Event{lossEvent}
-	for _, der := range signers {
+	for _, der := range signerCerts {
 		signer, err := certs.Parse(der)
 		if err != nil {
 			continue // no verdict accepts it
@@ -149,32 +149,32 @@ func withCertificateRevocations(
 	return events, cli.Confirm(c, assumeYes, "Revoke them together with the seal?")
 }
 
-// sealFlags select one seal.
-type sealFlags struct{ id, name, file string }
+// A sealSelector holds the flags that select one seal.
+type sealSelector struct{ id, name, file string }
 
 // resolve returns the selected seal. Without a file, only its subject is set.
-func (f *sealFlags) resolve(c *cobra.Command) (seal credential.Seal, err error) {
-	if f.file == "" && f.id == "" {
+func (ss *sealSelector) resolve(c *cobra.Command) (seal credential.Seal, err error) {
+	if ss.file == "" && ss.id == "" {
 		return seal, errors.New("specify the seal with --file or --esid")
 	}
 
-	if f.file == "" {
-		seal.Subject, err = statuslog.ParseSealSubject(f.id, f.name)
+	if ss.file == "" {
+		seal.Subject, err = statuslog.ParseSealSubject(ss.id, ss.name)
 		return seal, cli.AsUsageError(err, trust.Malformed)
 	}
 
-	text, err := cli.ReadCredentialArg(c, f.file)
+	text, err := cli.ReadCredentialArg(c, ss.file)
 	if err != nil {
 		return seal, err
 	}
 
-	seals, err := sealsIn(text)
+	seals, err := parseSeals(text)
 	if err != nil {
 		return seal, err
 	}
 
 	matches := slices.DeleteFunc(slices.Clone(seals), func(s credential.Seal) bool {
-		return (f.id != "" && s.ID != f.id) || (f.name != "" && s.Name != f.name)
+		return (ss.id != "" && s.ID != ss.id) || (ss.name != "" && s.Name != ss.name)
 	})
 	if len(matches) == 0 ||
 		slices.ContainsFunc(matches, func(s credential.Seal) bool { return s.Subject != matches[0].Subject }) {
@@ -189,9 +189,9 @@ func (f *sealFlags) resolve(c *cobra.Command) (seal credential.Seal, err error) 
 	return matches[0], nil
 }
 
-// sealsIn returns the seals of a licence or of a seal file. The Signers of each seal include the
+// parseSeals returns the seals of a licence or of a seal file. The Signers of each seal include the
 // certificate that applied it to the licence, because a seal may list only digests.
-func sealsIn(text string) ([]credential.Seal, error) {
+func parseSeals(text string) ([]credential.Seal, error) {
 	if s, err := eseal.ParseSeal([]byte(text)); err == nil {
 		return []credential.Seal{{
 			Subject: statuslog.SealSubject(s.ID, s.Name),
@@ -206,8 +206,8 @@ func sealsIn(text string) ([]credential.Seal, error) {
 		return nil, fmt.Errorf("the file is neither a seal nor a licence: %w", err)
 	}
 
-	// nobody could tell which seal is meant, and reporting a loss would not revoke the seal's
-	// certificates
+	// From a printout nobody could tell which seal is meant, and reporting a loss would not revoke
+	// the seal's certificates.
 	if cred.IsPrintout {
 		return nil, errors.New("the code on a printout does not identify its seal; specify the licence's file")
 	}

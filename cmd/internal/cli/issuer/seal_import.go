@@ -22,15 +22,15 @@ func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, assum
 
 	s.warnUnlessSealMaker()
 	var out submitOutput
-	events, previews, untypedCount, err := s.missingSealEvents(c, rows, &out)
+	events, previews, missingReasonCount, err := s.missingSealEvents(c, rows, &out)
 	if err != nil {
 		return err
 	}
 
-	if untypedCount > 0 {
+	if missingReasonCount > 0 {
 		cli.Stderr(c).Printf(
 			"%d seals have no invalidType. Their licences will become indeterminate unless there is proof of their age.\n",
-			untypedCount,
+			missingReasonCount,
 		)
 		if err := cli.Confirm(c, assumeYes, "Import them as lost?"); err != nil {
 			return err
@@ -38,7 +38,7 @@ func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, assum
 	}
 
 	for chunk := range slices.Chunk(events, statuslog.MaxEvents) {
-		if err := s.submit(c.Context(), chunk, previews[out.Events:][:len(chunk)], &out); err != nil {
+		if err := s.submitBatch(c.Context(), chunk, previews[out.Events:][:len(chunk)], &out); err != nil {
 			return err
 		}
 
@@ -59,10 +59,10 @@ func (s *sender) missingSealEvents(
 	c *cobra.Command,
 	rows []authority.EndedSeal,
 	out *submitOutput,
-) (events []statuslog.Event, previews []api.EventPreview, untypedCount int, _ error) {
-	reject := func(row int, reason any) {
-		out.BadRows = append(out.BadRows, row)
-		cli.Stderr(c).Printf("row %d: %v\n", row, reason)
+) (events []statuslog.Event, previews []api.EventPreview, missingReasonCount int, _ error) {
+	rejectRow := func(rowNumber int, reason any) {
+		out.BadRows = append(out.BadRows, rowNumber)
+		cli.Stderr(c).Printf("row %d: %v\n", rowNumber, reason)
 	}
 
 	type sealEventKey struct {
@@ -75,7 +75,7 @@ func (s *sender) missingSealEvents(
 		key := sealEventKey{r.Event.Subject, r.Event.Effective}
 		switch i, isDuplicate := indexByKey[key]; {
 		case r.Err != nil:
-			reject(r.RowNumber, r.Err)
+			rejectRow(r.RowNumber, r.Err)
 		case !isDuplicate:
 			indexByKey[key] = len(validRows)
 			validRows = append(validRows, r)
@@ -90,7 +90,7 @@ func (s *sender) missingSealEvents(
 			chunkEvents[i] = chunk[i].Event
 		}
 
-		chunkPreviews, err := s.preview(c.Context(), chunkEvents)
+		chunkPreviews, err := s.previewEvents(c.Context(), chunkEvents)
 		if err != nil {
 			return nil, nil, 0, err
 		}
@@ -98,18 +98,18 @@ func (s *sender) missingSealEvents(
 		for i, p := range chunkPreviews {
 			switch {
 			case p.Fault != "":
-				reject(chunk[i].RowNumber, p.Fault)
+				rejectRow(chunk[i].RowNumber, p.Fault)
 			case p.Logged:
 				out.Known++
 			default:
 				events = append(events, chunkEvents[i])
 				previews = append(previews, p)
 				if chunk[i].IsReasonMissing() {
-					untypedCount++
+					missingReasonCount++
 				}
 			}
 		}
 	}
 
-	return events, previews, untypedCount, nil
+	return events, previews, missingReasonCount, nil
 }

@@ -27,7 +27,7 @@ func TestPrintoutChoosesNoSeal(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if seals, err := sealsIn(code); err == nil || !strings.Contains(err.Error(), "printout") {
+	if seals, err := parseSeals(code); err == nil || !strings.Contains(err.Error(), "printout") {
 		t.Errorf("sealsIn = %d seals, %v, want a refusal", len(seals), err)
 	}
 }

@@ -25,22 +25,22 @@ const authorityTokenUsage = "the authority's access token for its province's nod
 
 // A sender submits an authority's status changes to a node of its province.
 type sender struct {
-	dir          string               // the key directory, or empty
+	keyDir       string               // empty if there is no key directory
 	authority    *authority.Authority // without a key directory, it has only the province, code and name
 	clusterSigns bool                 // if set, the authority's keys are not opened
 	keysUnlocked bool                 // authority was loaded with the protector of its keys
 	notices      i18n.Printer
 
-	node         *client.Client
-	token        string
-	profile      api.AuthorityProfile // what the node says about the authority
-	profileErr   error                // why profile is empty, or nil
-	nationalList *national.List       // fetched for the first receipt
+	nodeClient          *client.Client
+	token               string
+	authorityProfile    api.AuthorityProfile // what the node says about the authority
+	authorityProfileErr error                // why authorityProfile is empty, or nil
+	nationalList        *national.List       // fetched for the first receipt
 
-	waitReplicated bool  // each batch waits until another province has it
-	replicationErr error // why such a wait has failed, or nil
+	waitForReplication bool  // each batch waits until another province has it
+	replicationErr     error // why such a wait has failed, or nil
 
-	rangeDigests map[trust.Subject]trust.Digest // of the files that the command has looked up
+	rangeDigestsBySubject map[trust.Subject]trust.Digest // of the files that the command has looked up
 }
 
 const keyDirUsage = "the authority's key directory (default: the current directory, if it is one)"
@@ -66,7 +66,7 @@ func withAuthority(c *cobra.Command, action func(s *sender, args []string) error
 		cli.MarkMutating(c),
 		authorityTokenUsage,
 		func(n *client.Client, token string, args []string) error {
-			s := &sender{dir: dir(), notices: cli.Stderr(c), node: n, token: token}
+			s := &sender{keyDir: dir(), notices: cli.Stderr(c), nodeClient: n, token: token}
 			if err := s.identifyAuthority(c.Context()); err != nil {
 				return err
 			}
@@ -83,8 +83,8 @@ func (s *sender) newProgress(c *cobra.Command) *cli.Progress {
 	return progress
 }
 
-// dial returns a client and the token, for a command that does not always need a node.
-func dial(addresses, tokenFile string) (*client.Client, string, error) {
+// openNodeClient returns a client and the token, for a command that does not always need a node.
+func openNodeClient(addresses, tokenFile string) (*client.Client, string, error) {
 	if addresses == "" {
 		return nil, "", cli.ErrNoNode
 	}
@@ -125,45 +125,45 @@ func addOperatorFlag(c *cobra.Command) {
 // With a key directory, the node need not respond: a change must reach the outbox even while the
 // node is down, and the node checks each request's authority against the token anyway.
 func (s *sender) identifyAuthority(ctx context.Context) (err error) {
-	if s.dir != "" && s.authority == nil {
-		if s.authority, err = authority.Load(s.dir, keyfile.Protector{}); err != nil {
+	if s.keyDir != "" && s.authority == nil {
+		if s.authority, err = authority.Load(s.keyDir, keyfile.Protector{}); err != nil {
 			return err
 		}
 	}
 
-	profile, err := retryWhileBusy(ctx, s.notices, func() (api.AuthorityProfile, error) {
-		return s.node.AuthorityProfile(ctx, s.token)
+	authorityProfile, err := retryWhileBusy(ctx, s.notices, func() (api.AuthorityProfile, error) {
+		return s.nodeClient.AuthorityProfile(ctx, s.token)
 	})
 
 	switch dirAuthority := s.authority; {
 	case err != nil && (dirAuthority == nil || cli.ExitCode(err) == cli.ExitRefused):
 		return err
 	case err != nil:
-		s.profileErr = err
+		s.authorityProfileErr = err
 	case dirAuthority == nil:
 		s.authority = &authority.Authority{
-			Request: authority.Request{Province: profile.Province, Authority: profile.Authority, Name: profile.Name},
+			Request: authority.Request{Province: authorityProfile.Province, Authority: authorityProfile.Authority, Name: authorityProfile.Name},
 		}
-	case dirAuthority.Province != profile.Province || dirAuthority.Authority != profile.Authority:
+	case dirAuthority.Province != authorityProfile.Province || dirAuthority.Authority != authorityProfile.Authority:
 		return trust.Refuse(
 			trust.UnknownAuthority,
 			"the key directory %s belongs to authority %s in %s, but the token belongs to %s in %s; nothing was sent. "+
 				"Run `hutong use` with the right profile, or specify the right key directory with --dir",
-			s.dir,
+			s.keyDir,
 			dirAuthority.Authority,
 			dirAuthority.Province,
-			profile.Authority,
-			profile.Province,
+			authorityProfile.Authority,
+			authorityProfile.Province,
 		)
 	}
 
-	if s.dir != "" {
-		if err := s.authority.BindSubjectKeys(profile.SubjectKeyDigests); err != nil {
+	if s.keyDir != "" {
+		if err := s.authority.BindSubjectKeys(authorityProfile.SubjectKeyDigests); err != nil {
 			return err
 		}
 	}
 
-	s.profile = profile
+	s.authorityProfile = authorityProfile
 	s.notices.Printf("for authority %s\n", strings.TrimSpace(s.authority.Authority+" "+s.authority.Name))
 	return nil
 }
@@ -171,15 +171,15 @@ func (s *sender) identifyAuthority(ctx context.Context) (err error) {
 // chooseSigner lets the cluster sign if the trust list allows that and the authority has no key
 // directory or no listed status key. Otherwise it reads the passphrase of the directory's keys.
 func (s *sender) chooseSigner(c *cobra.Command) error {
-	if s.dir == "" && !s.profile.Operated {
+	if s.keyDir == "" && !s.authorityProfile.Operated {
 		return fmt.Errorf(
 			"the cluster does not sign for authority %s; run the command in its key directory, or specify that directory with --dir",
 			s.authority.Authority,
 		)
 	}
 
-	if s.clusterSigns = s.dir == "" ||
-		c.Flag("operator").Value.String() == "true"; s.profile.Operated &&
+	if s.clusterSigns = s.keyDir == "" ||
+		c.Flag("operator").Value.String() == "true"; s.authorityProfile.Operated &&
 		!s.clusterSigns {
 		trustList, err := s.fetchTrustList(c.Context())
 		if err != nil {
@@ -195,7 +195,7 @@ func (s *sender) chooseSigner(c *cobra.Command) error {
 		return nil
 	}
 
-	a, err := loadKeys(c, s.dir)
+	a, err := loadAuthorityWithKeys(c, s.keyDir)
 	if err == nil {
 		s.authority = a
 		s.keysUnlocked = true
@@ -204,9 +204,9 @@ func (s *sender) chooseSigner(c *cobra.Command) error {
 	return err
 }
 
-// loadKeys loads a key directory with the protector of its keys. It does not ask for a passphrase
-// if dir is not a key directory.
-func loadKeys(c *cobra.Command, dir string) (*authority.Authority, error) {
+// loadAuthorityWithKeys loads a key directory with the protector of its keys. It does not ask for a
+// passphrase if dir is not a key directory.
+func loadAuthorityWithKeys(c *cobra.Command, dir string) (*authority.Authority, error) {
 	if _, err := authority.Load(dir, keyfile.Protector{}); err != nil {
 		return nil, err
 	}
@@ -221,7 +221,7 @@ func loadKeys(c *cobra.Command, dir string) (*authority.Authority, error) {
 
 // fetchTrustList fetches the trust list in force in the authority's province.
 func (s *sender) fetchTrustList(ctx context.Context) (*list.Document, error) {
-	raw, err := s.node.FetchRaw(ctx, "/v1/trust-lists/"+string(s.authority.Province))
+	raw, err := s.nodeClient.FetchRaw(ctx, "/v1/trust-lists/"+string(s.authority.Province))
 	if err != nil {
 		return nil, fmt.Errorf("reading the trust list: %w", err)
 	}
@@ -232,12 +232,12 @@ func (s *sender) fetchTrustList(ctx context.Context) (*list.Document, error) {
 // signAndPush signs events as the authority's next batch and sends it.
 func (s *sender) signAndPush(events []statuslog.Event, send func([]byte) error) (authority.PushResult, error) {
 	result, err := s.authority.Push(events, cli.Now(), send)
-	s.reportRestored(result)
+	s.reportRestoredBatches(result)
 	return result, err
 }
 
-// batchPoster returns a send function that posts a signed batch and stores the receipt.
-func (s *sender) batchPoster(ctx context.Context, receipt *api.Receipt) func([]byte) error {
+// newBatchPoster returns a send function that posts a signed batch and stores the receipt.
+func (s *sender) newBatchPoster(ctx context.Context, receipt *api.Receipt) func([]byte) error {
 	return func(signedBatch []byte) (err error) {
 		*receipt, err = s.postBatch(ctx, signedBatch)
 		return authority.ToSendError(err)
@@ -245,53 +245,53 @@ func (s *sender) batchPoster(ctx context.Context, receipt *api.Receipt) func([]b
 }
 
 func (s *sender) postBatch(ctx context.Context, signedBatch []byte) (api.Receipt, error) {
-	r, err := retryWhileBusy(
+	receipt, err := retryWhileBusy(
 		ctx,
 		s.notices,
-		func() (api.Receipt, error) { return s.node.PushBatch(ctx, s.token, signedBatch) },
+		func() (api.Receipt, error) { return s.nodeClient.PushBatch(ctx, s.token, signedBatch) },
 	)
 	if err == nil {
-		s.storeReceipt(ctx, &r, signedBatch)
+		s.storeReceipt(ctx, &receipt, signedBatch)
 	}
 
-	return r, err
+	return receipt, err
 }
 
-// postEvents calls postUnsigned, and stores the events for `issuer resend`. Like storeReceipt, it
-// only warns if storing fails.
-func (s *sender) postEvents(ctx context.Context, idempotencyKey string, request api.Events) (api.Receipt, error) {
-	r, err := s.postUnsigned(ctx, idempotencyKey, request)
-	if err == nil && s.dir != "" {
-		if err := s.authority.ArchiveEvents(request.Events, r); err != nil {
-			s.notices.Printf("batch %d was accepted, but cannot be resent after a restore: %v\n", r.Number, err)
+// postAndArchiveEvents calls postUnsignedEvents, and stores the events for `issuer resend`. Like
+// storeReceipt, it only warns if storing fails.
+func (s *sender) postAndArchiveEvents(ctx context.Context, idempotencyKey string, request api.Events) (api.Receipt, error) {
+	receipt, err := s.postUnsignedEvents(ctx, idempotencyKey, request)
+	if err == nil && s.keyDir != "" {
+		if err := s.authority.ArchiveEvents(request.Events, receipt); err != nil {
+			s.notices.Printf("batch %d was accepted, but cannot be resent after a restore: %v\n", receipt.Number, err)
 		}
 	}
 
-	return r, err
+	return receipt, err
 }
 
-// postUnsigned posts events for the cluster to sign.
-func (s *sender) postUnsigned(ctx context.Context, idempotencyKey string, request api.Events) (api.Receipt, error) {
-	r, err := retryWhileBusy(ctx, s.notices, func() (api.Receipt, error) {
-		return s.node.PushEventsOnce(ctx, s.token, idempotencyKey, s.withDigests(request))
+// postUnsignedEvents posts events for the cluster to sign.
+func (s *sender) postUnsignedEvents(ctx context.Context, idempotencyKey string, request api.Events) (api.Receipt, error) {
+	receipt, err := retryWhileBusy(ctx, s.notices, func() (api.Receipt, error) {
+		return s.nodeClient.PushEventsOnce(ctx, s.token, idempotencyKey, s.withFileDigests(request))
 	})
 	if err == nil {
-		s.storeReceipt(ctx, &r, nil)
+		s.storeReceipt(ctx, &receipt, nil)
 	}
 
-	return r, err
+	return receipt, err
 }
 
 // storeReceipt checks and stores a receipt. A failure causes only a warning, because the batch is
 // already in the log and must not be sent again as a new batch.
 func (s *sender) storeReceipt(ctx context.Context, receipt *api.Receipt, signedBatch []byte) {
-	if s.dir == "" {
+	if s.keyDir == "" {
 		return
 	}
 
 	var err error
 	if s.nationalList == nil {
-		s.nationalList, err = cli.FetchNationalList(ctx, s.node)
+		s.nationalList, err = cli.FetchNationalList(ctx, s.nodeClient)
 	}
 
 	if err == nil {
@@ -303,7 +303,7 @@ func (s *sender) storeReceipt(ctx context.Context, receipt *api.Receipt, signedB
 	}
 }
 
-// retryWhileBusy is client.WhileBusy with a notice on the first retry.
+// retryWhileBusy is client.RetryWhileBusy with a notice on the first retry.
 func retryWhileBusy[T any](ctx context.Context, notices i18n.Printer, send func() (T, error)) (T, error) {
 	attempts := 0
 	return client.RetryWhileBusy(ctx, func() (T, error) {
@@ -316,7 +316,7 @@ func retryWhileBusy[T any](ctx context.Context, notices i18n.Printer, send func(
 	})
 }
 
-func (s *sender) reportRestored(result authority.PushResult) {
+func (s *sender) reportRestoredBatches(result authority.PushResult) {
 	for _, number := range result.RestoredBatchNumbers {
 		s.notices.Printf("the cluster had lost batch %d after accepting it; it was sent again\n", number)
 	}
@@ -325,7 +325,7 @@ func (s *sender) reportRestored(result authority.PushResult) {
 // LookupSubject asks the node, which has the subject key, for the subject of an identifier. The key
 // directory never stores identifiers.
 func (s *sender) LookupSubject(ctx context.Context, id string) (trust.Subject, error) {
-	status, err := s.lookupOwnStatus(ctx, api.StatusRequest{Identifier: id})
+	status, err := s.lookupStatusWithSubject(ctx, api.StatusRequest{Identifier: id})
 	return status.Subject, err
 }
 
@@ -335,17 +335,17 @@ func (s *sender) lookupStatus(ctx context.Context, request api.StatusRequest) (a
 	return retryWhileBusy(
 		ctx,
 		s.notices,
-		func() (api.CredentialStatus, error) { return s.node.LookupStatus(ctx, s.token, request) },
+		func() (api.CredentialStatus, error) { return s.nodeClient.LookupStatus(ctx, s.token, request) },
 	)
 }
 
-// lookupOwnStatus returns the authority's own status and subject for an identifier.
-func (s *sender) lookupOwnStatus(ctx context.Context, request api.StatusRequest) (api.CredentialStatus, error) {
+// lookupStatusWithSubject returns the authority's own status and subject for an identifier.
+func (s *sender) lookupStatusWithSubject(ctx context.Context, request api.StatusRequest) (api.CredentialStatus, error) {
 	status, err := s.lookupStatus(ctx, request)
 	if err == nil && status.Subject.IsZero() {
 		err = fmt.Errorf(
 			"the node at %s returned no subject: the token is not an authority's, or the node is in another province",
-			s.node.BaseURL(),
+			s.nodeClient.BaseURL(),
 		)
 	}
 

@@ -52,7 +52,7 @@ the file. After a new epoch, also ask the nodes of other provinces.`
 	dir := keyDirFlag(c)
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, "an access token for that node")
-	doubts := c.Flags().Bool(
+	doubtsFlag := c.Flags().Bool(
 		"doubts",
 		false,
 		"print the statuses that are in doubt, as a CSV file for hutong issuer import",
@@ -63,10 +63,10 @@ the file. After a new epoch, also ask the nodes of other provinces.`
 		"like --doubts, but with the status set to valid in every row; use it if an attacker wrote all these events",
 	)
 	return cli.SetAction(c, func([]string) (err error) {
-		s := &sender{dir: dir(), notices: cli.Stderr(c)}
-		listDoubts := *doubts || *disown
-		if s.dir != "" {
-			if s.authority, err = authority.Load(s.dir, keyfile.Protector{}); err != nil {
+		s := &sender{keyDir: dir(), notices: cli.Stderr(c)}
+		listDoubts := *doubtsFlag || *disown
+		if s.keyDir != "" {
+			if s.authority, err = authority.Load(s.keyDir, keyfile.Protector{}); err != nil {
 				return err
 			}
 
@@ -75,44 +75,44 @@ the file. After a new epoch, also ask the nodes of other provinces.`
 			}
 		}
 
-		if s.node, s.token, err = dial(*address, *tokenFile); err != nil {
+		if s.nodeClient, s.token, err = openNodeClient(*address, *tokenFile); err != nil {
 			return err
 		}
 
-		defer s.node.Close()
+		defer s.nodeClient.Close()
 
-		if s.dir == "" || !listDoubts { // another province's node has doubts too, and its token is not the authority's
+		if s.keyDir == "" || !listDoubts { // another province's node has doubts too, and its token is not the authority's
 			if err := s.identifyAuthority(c.Context()); err != nil {
 				return err
 			}
 		}
 
 		if listDoubts {
-			return printDoubts(c, s.node, s.token, s.authority, *disown)
+			return printStatusesInDoubt(c, s.nodeClient, s.token, s.authority, *disown)
 		}
 
-		return errors.Join(s.showAuthority(c), s.profileErr)
+		return errors.Join(s.showAuthority(c), s.authorityProfileErr)
 	})
 }
 
 func (s *sender) showAuthority(c *cobra.Command) error {
 	a := s.authority
 	out := showOutput{Province: a.Province, Authority: a.Authority, Name: a.Name}
-	if s.dir != "" {
+	if s.keyDir != "" {
 		lastBatch, err := a.LastBatchNumber()
 		if err != nil {
 			return err
 		}
 
-		out.Keys = &keyDirState{s.dir, a.ID, a.RequestDigest, a.StatusKey.ID().Short(), lastBatch, a.HasUnconfirmedChanges()}
+		out.Keys = &keyDirState{s.keyDir, a.ID, a.RequestDigest, a.StatusKey.ID().Short(), lastBatch, a.HasUnconfirmedChanges()}
 	}
 
-	if s.node != nil && s.profileErr == nil {
-		out.Node = &s.profile
+	if s.nodeClient != nil && s.authorityProfileErr == nil {
+		out.Node = &s.authorityProfile
 	}
 
-	if s.profile.Overdue && s.profile.SecondOfficer {
-		proposals, err := s.node.Proposals(c.Context(), s.token)
+	if s.authorityProfile.Overdue && s.authorityProfile.SecondOfficer {
+		proposals, err := s.nodeClient.Proposals(c.Context(), s.token)
 		if err != nil { // listing proposals needs a leader, but the rest of the output is useful without one
 			s.notices.Printf("WARNING: %s\n", err)
 		}
@@ -137,14 +137,14 @@ func (out showOutput) print(w i18n.Printer) {
 		}
 	}
 
-	switch n := out.Node; {
-	case n == nil:
-	case n.Name == "":
+	switch authorityProfile := out.Node; {
+	case authorityProfile == nil:
+	case authorityProfile.Name == "":
 		w.Printf("The authority is not in the trust list yet; ask the province's operator.\n")
-	case n.Operated:
-		w.Printf("The cluster may sign the authority's statuses. Last batch in the log: %d.\n", n.LastBatch)
+	case authorityProfile.Operated:
+		w.Printf("The cluster may sign the authority's statuses. Last batch in the log: %d.\n", authorityProfile.LastBatch)
 	default:
-		w.Printf("The authority signs its own statuses. Last batch in the log: %d.\n", n.LastBatch)
+		w.Printf("The authority signs its own statuses. Last batch in the log: %d.\n", authorityProfile.LastBatch)
 	}
 
 	if out.Node != nil {
@@ -159,9 +159,9 @@ func (out showOutput) print(w i18n.Printer) {
 	}
 }
 
-// printDoubts prints the result of statusimport.ReadDoubts as CSV.
-func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.Authority, disown bool) error {
-	doubts, err := statusimport.ReadDoubts(c.Context(), n, token, a.Province, a.Authority)
+// printStatusesInDoubt prints the result of statusimport.ReadDoubts as CSV.
+func printStatusesInDoubt(c *cobra.Command, nodeClient *client.Client, token string, a *authority.Authority, disown bool) error {
+	doubts, err := statusimport.ReadDoubts(c.Context(), nodeClient, token, a.Province, a.Authority)
 	if err != nil {
 		return err
 	}

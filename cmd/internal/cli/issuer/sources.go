@@ -22,13 +22,13 @@ func newRetireCommand() *cobra.Command {
 source's licences keep the statuses that are in the log.`
 	assumeYes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return withSender(c, func(s *sender, args []string) error {
-		if s.profileErr != nil {
-			return s.profileErr
+		if s.authorityProfileErr != nil {
+			return s.authorityProfileErr
 		}
 
-		name := args[0]
-		if !s.profile.HasSource(name) {
-			return fmt.Errorf("the authority has no source %.40q; `hutong issuer show` lists its sources", name)
+		sourceName := args[0]
+		if !s.authorityProfile.HasSource(sourceName) {
+			return fmt.Errorf("the authority has no source %.40q; `hutong issuer show` lists its sources", sourceName)
 		}
 
 		err := cli.Confirm(
@@ -42,25 +42,25 @@ source's licences keep the statuses that are in the log.`
 
 		var cfg connector.Config
 		s.configureConnector(&cfg)
-		request := s.profile.NewHeartbeat(name, cli.Now().Std())
+		request := s.authorityProfile.NewHeartbeat(sourceName, cli.Now().Std())
 		request.Action = statuslog.RetireSource
-		profile, err := retryWhileBusy(c.Context(), s.notices, func() (api.AuthorityProfile, error) {
+		authorityProfile, err := retryWhileBusy(c.Context(), s.notices, func() (api.AuthorityProfile, error) {
 			return cfg.PushHeartbeat(c.Context(), request)
 		})
 		if err != nil {
 			return err
 		}
 
-		return cli.Emit(c, profile, func(w i18n.Printer) {
-			w.Printf("source %s: retired\n", name)
-			printSources(w, &profile)
+		return cli.Emit(c, authorityProfile, func(w i18n.Printer) {
+			w.Printf("source %s: retired\n", sourceName)
+			printSources(w, &authorityProfile)
 		})
 	})
 }
 
 // printSources prints the state of each source, and what to do if the authority is overdue.
-func printSources(w i18n.Printer, profile *api.AuthorityProfile) {
-	for _, s := range profile.Sources {
+func printSources(w i18n.Printer, authorityProfile *api.AuthorityProfile) {
+	for _, s := range authorityProfile.Sources {
 		switch {
 		case s.AsOf.IsZero():
 			w.Printf("source %s: overdue, no heartbeat counts yet\n", s.Name)
@@ -72,11 +72,11 @@ func printSources(w i18n.Printer, profile *api.AuthorityProfile) {
 	}
 
 	switch {
-	case profile.Overdue && len(profile.Sources) > 1:
+	case authorityProfile.Overdue && len(authorityProfile.Sources) > 1:
 		w.Printf(
 			"No licence of this authority is valid while a source is overdue; start `hutong issuer sync` for that source, or run `hutong issuer retire` if it is no longer used.\n",
 		)
-	case profile.Overdue:
+	case authorityProfile.Overdue:
 		w.Printf(
 			"No licence of this authority is valid until it sends an issuer heartbeat; start `hutong issuer sync`.\n",
 		)

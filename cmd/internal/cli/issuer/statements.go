@@ -36,7 +36,7 @@ func (s *sender) expandStatements(ctx context.Context, statements ...statement.S
 			continue
 		}
 
-		history, err := remoteLog{ctx, s}.entries(stmt.Subject)
+		history, err := remoteLog{ctx, s}.fetchEntries(stmt.Subject)
 		if err != nil {
 			return nil, err
 		}
@@ -65,8 +65,8 @@ type remoteLog struct {
 }
 
 // Lookup implements statement.Log.
-func (l remoteLog) Lookup(name string) (trust.Subject, statuslog.State, error) {
-	status, err := l.lookupOwnStatus(l.ctx, api.StatusRequest{Identifier: name, Consistency: "linearizable"})
+func (l remoteLog) Lookup(licenceID string) (trust.Subject, statuslog.State, error) {
+	status, err := l.lookupStatusWithSubject(l.ctx, api.StatusRequest{Identifier: licenceID, Consistency: "linearizable"})
 	if err != nil || len(status.Statuses) == 0 {
 		return status.Subject, statuslog.State{}, err
 	}
@@ -78,14 +78,14 @@ func (l remoteLog) Lookup(name string) (trust.Subject, statuslog.State, error) {
 // State implements statement.Log. Like a node that expands a request, it folds all events
 // regardless of the current time.
 func (l remoteLog) State(subject trust.Subject) (statuslog.State, error) {
-	entries, err := l.entries(subject)
+	entries, err := l.fetchEntries(subject)
 	return statuslog.Fold(entries, math.MaxInt64), err
 }
 
-// entries returns the authority's events about a licence in log order.
-func (l remoteLog) entries(subject trust.Subject) ([]statuslog.Entry, error) {
+// fetchEntries returns the authority's events about a licence in log order.
+func (l remoteLog) fetchEntries(subject trust.Subject) ([]statuslog.Entry, error) {
 	history, err := retryWhileBusy(l.ctx, l.notices, func() (api.History, error) {
-		return l.node.History(l.ctx, l.token, api.HistoryRequest{Subject: &subject})
+		return l.nodeClient.History(l.ctx, l.token, api.HistoryRequest{Subject: &subject})
 	})
 	if err != nil {
 		return nil, err
@@ -112,9 +112,9 @@ func (l remoteLog) entries(subject trust.Subject) ([]statuslog.Entry, error) {
 	return entries, nil
 }
 
-// stateOf converts the result of an authority's lookup of its own credential, which contains at
-// most one status.
-func stateOf(statuses []api.AuthorityStatus) statuslog.State {
+// stateFromStatuses converts the result of an authority's lookup of its own credential, which
+// contains at most one status.
+func stateFromStatuses(statuses []api.AuthorityStatus) statuslog.State {
 	if len(statuses) == 0 {
 		return statuslog.State{}
 	}
@@ -149,22 +149,22 @@ func (s *sender) supersedeLowerVersions(ctx context.Context, issuance statement.
 		return err
 	}
 
-	previews, err := s.preview(ctx, events[1:])
+	previews, err := s.previewEvents(ctx, events[1:])
 	if err != nil {
 		return err
 	}
 
-	out, err := s.pushOrPropose(ctx, events[1:], previews)
-	if out != nil && out.Proposal != nil {
+	result, err := s.pushOrPropose(ctx, events[1:], previews)
+	if result != nil && result.Proposal != nil {
 		s.notices.Printf(
 			"until a second officer approves proposal %s in the console, the lower versions keep their status, and an adverse status on them leaves this version in doubt\n",
-			out.Proposal.Short(),
+			result.Proposal.Short(),
 		)
-	} else if out != nil {
+	} else if result != nil {
 		s.notices.Printf(
 			"this version has replaced the lower ones: batch %d is at position %d\n",
-			out.Number,
-			out.Position,
+			result.Number,
+			result.Position,
 		)
 	}
 

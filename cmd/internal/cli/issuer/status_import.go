@@ -17,26 +17,26 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A statusImport sends the rows of a spreadsheet of statuses.
-type statusImport struct {
+// A statusImporter sends the rows of a spreadsheet of statuses.
+type statusImporter struct {
 	*sender
-	c     *cobra.Command
+	cmd   *cobra.Command
 	flags *importFlags
 
-	doubts map[string]api.Change
-	out    submitOutput
+	statusesInDoubt map[string]api.Change
+	output          submitOutput
 }
 
 // run checks all rows, asks for confirmation, and sends the rows that change something. A rejected
 // row does not hold back the others.
-func (im *statusImport) run(rows []*statusRow) error {
-	ctx := im.c.Context()
-	if err := im.chooseSigner(im.c); err != nil {
+func (im *statusImporter) run(rows []*statusRow) error {
+	ctx := im.cmd.Context()
+	if err := im.chooseSigner(im.cmd); err != nil {
 		return err
 	}
 
-	if slices.ContainsFunc(rows, func(r *statusRow) bool { return r.bySubject }) {
-		if err := im.loadDoubts(ctx); err != nil {
+	if slices.ContainsFunc(rows, func(r *statusRow) bool { return r.hasExplicitSubject }) {
+		if err := im.fetchStatusesInDoubt(ctx); err != nil {
 			return fmt.Errorf("reading the statuses in doubt: %w", err)
 		}
 	}
@@ -52,58 +52,58 @@ func (im *statusImport) run(rows []*statusRow) error {
 
 	for _, row := range rows {
 		if row.Err != nil {
-			im.out.BadRows = append(im.out.BadRows, row.Number)
+			im.output.BadRows = append(im.output.BadRows, row.Number)
 			im.notices.Printf("row %d: %v\n", row.Number, phrase.Message(cli.ErrorMessage(row.Err)))
 		}
 	}
 
-	if err := im.confirm(changes); err != nil {
+	if err := im.confirmChanges(changes); err != nil {
 		return err
 	}
 
-	sendErr := im.send(ctx, changes)
-	if err := im.out.emit(im.c); err != nil { // even after an error, print the receipts of the batches that were sent
+	sendErr := im.sendChanges(ctx, changes)
+	if err := im.output.emit(im.cmd); err != nil { // even after an error, print the receipts of the batches that were sent
 		return err
 	}
 
-	if sendErr == nil && len(im.out.BadRows) > 0 {
+	if sendErr == nil && len(im.output.BadRows) > 0 {
 		return cli.ExitCodeError(cli.ExitRefused)
 	}
 
 	return sendErr
 }
 
-func (im *statusImport) loadDoubts(ctx context.Context) (err error) {
-	node, token := im.node, im.token
-	if im.flags.doubtsNode != "" {
-		if im.flags.doubtsTokenFile == "" { // dial would send the authority's own token there
+func (im *statusImporter) fetchStatusesInDoubt(ctx context.Context) (err error) {
+	node, token := im.nodeClient, im.token
+	if im.flags.doubtsNodeAddress != "" {
+		if im.flags.doubtsTokenFile == "" { // openNodeClient would send the authority's own token there
 			return errors.New("--doubts-node requires --doubts-token-file")
 		}
 
-		if node, token, err = dial(im.flags.doubtsNode, im.flags.doubtsTokenFile); err != nil {
+		if node, token, err = openNodeClient(im.flags.doubtsNodeAddress, im.flags.doubtsTokenFile); err != nil {
 			return err
 		}
 
 		defer node.Close()
 	}
 
-	im.doubts, err = statusimport.ReadDoubts(ctx, node, token, im.authority.Province, im.authority.Authority)
+	im.statusesInDoubt, err = statusimport.ReadDoubts(ctx, node, token, im.authority.Province, im.authority.Authority)
 	return err
 }
 
 // resolveSuccessors asks the node for the subject of each successor's identifier.
-func (im *statusImport) resolveSuccessors(ctx context.Context, rows []*statusRow) error {
-	progress := cli.NewProgress(im.c)
+func (im *statusImporter) resolveSuccessors(ctx context.Context, rows []*statusRow) error {
+	progress := cli.NewProgress(im.cmd)
 	defer progress.Stop()
 
-	report := progress.TrackItems(phrase.New("looking up successors"))
+	reportProgress := progress.TrackItems(phrase.New("looking up successors"))
 	for i, row := range rows {
-		if row.Err != nil || row.successor == "" {
+		if row.Err != nil || row.successorIdentifier == "" {
 			continue
 		}
 
-		report(uint64(i), uint64(len(rows)))
-		subject, err := im.LookupSubject(ctx, row.successor)
+		reportProgress(uint64(i), uint64(len(rows)))
+		subject, err := im.LookupSubject(ctx, row.successorIdentifier)
 		switch {
 		case err == nil:
 			row.Event.Successor = &statuslog.Link{Province: im.authority.Province, Subject: subject}
@@ -118,8 +118,8 @@ func (im *statusImport) resolveSuccessors(ctx context.Context, rows []*statusRow
 }
 
 // selectChanges returns the rows to send, and sets the error of each row that is rejected.
-func (im *statusImport) selectChanges(ctx context.Context, rows []*statusRow) (changes []*statusimport.Row, err error) {
-	progress := cli.NewProgress(im.c)
+func (im *statusImporter) selectChanges(ctx context.Context, rows []*statusRow) (changes []*statusimport.Row, err error) {
+	progress := cli.NewProgress(im.cmd)
 	defer progress.Stop()
 
 	candidates := make([]*statusimport.Row, len(rows))
@@ -128,54 +128,54 @@ func (im *statusImport) selectChanges(ctx context.Context, rows []*statusRow) (c
 	}
 
 	planner := statusimport.Planner{
-		Client:      im.node,
+		Client:      im.nodeClient,
 		Token:       im.token,
 		Authority:   im.authority.Authority,
-		DoubtsByKey: im.doubts,
+		DoubtsByKey: im.statusesInDoubt,
 		OnProgress:  progress.TrackItems(phrase.New("checking rows")),
 	}
-	changes, im.out.Known, err = planner.Plan(ctx, candidates)
+	changes, im.output.Known, err = planner.Plan(ctx, candidates)
 	return changes, err
 }
 
-// confirm prints the number of changes for each status, and asks whether to send them.
-func (im *statusImport) confirm(changes []*statusimport.Row) error {
+// confirmChanges prints the number of changes for each status, and asks whether to send them.
+func (im *statusImporter) confirmChanges(changes []*statusimport.Row) error {
 	im.notices.Printf("rows to send: %d; already in the log: %d; rejected: %d\n",
-		len(changes), im.out.Known, len(im.out.BadRows))
+		len(changes), im.output.Known, len(im.output.BadRows))
 	if len(changes) == 0 {
 		return nil
 	}
 
-	counts := map[statuslog.Status]int{}
+	countsByStatus := map[statuslog.Status]int{}
 	warnings := map[string]bool{}
 	for _, row := range changes {
-		counts[row.Event.Status]++
+		countsByStatus[row.Event.Status]++
 		for _, warning := range row.Preview.Warnings {
 			warnings[warning] = true
 		}
 	}
 
-	for _, status := range slices.Sorted(maps.Keys(counts)) {
-		im.notices.Printf("  %s: %d\n", im.notices.Pick(status.Chinese(), status.String()), counts[status])
+	for _, status := range slices.Sorted(maps.Keys(countsByStatus)) {
+		im.notices.Printf("  %s: %d\n", im.notices.Pick(status.Chinese(), status.String()), countsByStatus[status])
 	}
 
 	for _, warning := range slices.Sorted(maps.Keys(warnings)) {
 		im.notices.Printf("WARNING: %s\n", phrase.Message(warning))
 	}
 
-	return cli.Confirm(im.c, im.flags.assumeYes, "Send these changes?")
+	return cli.Confirm(im.cmd, im.flags.assumeYes, "Send these changes?")
 }
 
-// send submits the changes with the events that they imply. Changes that need a second officer get
-// batches of their own, so that the others take effect at once.
-func (im *statusImport) send(ctx context.Context, changes []*statusimport.Row) (err error) {
-	progress := im.newProgress(im.c)
+// sendChanges submits the changes with the events that they imply. Changes that need a second
+// officer get batches of their own, so that the others take effect at once.
+func (im *statusImporter) sendChanges(ctx context.Context, changes []*statusimport.Row) (err error) {
+	progress := im.newProgress(im.cmd)
 	defer progress.Stop()
 
-	report := progress.TrackItems(phrase.New("preparing rows"))
+	reportProgress := progress.TrackItems(phrase.New("preparing rows"))
 	var directTargets, proposedTargets []*target
 	for i, row := range changes {
-		report(uint64(i), uint64(len(changes)))
+		reportProgress(uint64(i), uint64(len(changes)))
 		t := &target{events: []statuslog.Event{row.Event}}
 		if row.Preview.Implied > 0 {
 			statements := []statement.Statement{{Event: row.Event, Identifier: row.Identifier}}
@@ -191,23 +191,23 @@ func (im *statusImport) send(ctx context.Context, changes []*statusimport.Row) (
 		}
 	}
 
-	report = progress.TrackItems(phrase.New("sending rows"))
-	sentRows := 0
-	for _, b := range slices.Concat(packBatches(directTargets), packBatches(proposedTargets)) {
+	reportProgress = progress.TrackItems(phrase.New("sending rows"))
+	sentRowCount := 0
+	for _, b := range slices.Concat(splitIntoBatches(directTargets), splitIntoBatches(proposedTargets)) {
 		// The earlier batches may have used up the daily allowance of changes that need no second
 		// officer.
-		previews, err := im.preview(ctx, b.events)
+		previews, err := im.previewEvents(ctx, b.events)
 		if err != nil {
 			return err
 		}
 
-		if err := im.submit(ctx, b.events, previews, &im.out); err != nil {
+		if err := im.submitBatch(ctx, b.events, previews, &im.output); err != nil {
 			return err
 		}
 
-		im.out.Events += len(b.events)
-		sentRows += len(b.targets)
-		report(uint64(sentRows), uint64(len(changes)))
+		im.output.Events += len(b.events)
+		sentRowCount += len(b.targets)
+		reportProgress(uint64(sentRowCount), uint64(len(changes)))
 	}
 
 	return nil

@@ -35,11 +35,11 @@ var statusColumns = []sheet.Column{
 // A statusRow is one row of a spreadsheet of statuses.
 type statusRow struct {
 	statusimport.Row
-	successor string // an identifier whose subject the node supplies, or empty
-	bySubject bool
+	successorIdentifier string // an identifier whose subject the node supplies, or empty
+	hasExplicitSubject  bool
 }
 
-// readStatusSheet parses a CSV file of statuses. An invalid row gets an err, which does not quote
+// readStatusSheet parses a CSV file of statuses. An invalid row gets an Err, which does not quote
 // the row, because a cell may contain personal data.
 func readStatusSheet(data []byte) ([]*statusRow, error) {
 	records, err := sheet.ReadStrict(data, statusColumns, maxStatusRows)
@@ -78,7 +78,7 @@ func (r *statusRow) parse(record sheet.Row) (err error) {
 		)
 	}
 
-	if r.HasStatusValid() && !r.bySubject {
+	if r.HasStatusValid() && !r.hasExplicitSubject {
 		return statement.ErrReinstatesInBulk
 	}
 
@@ -101,11 +101,11 @@ func (r *statusRow) parseTarget(record sheet.Row) (err error) {
 	subjectText := record.Text("subject")
 
 	r.Event.Kind = statuslog.KindCredential
-	r.bySubject = kindText != "" || subjectText != ""
+	r.hasExplicitSubject = kindText != "" || subjectText != ""
 	switch {
-	case r.Identifier != "" && handleText == "" && !r.bySubject:
+	case r.Identifier != "" && handleText == "" && !r.hasExplicitSubject:
 		return nil
-	case r.Identifier == "" && handleText != "" && !r.bySubject:
+	case r.Identifier == "" && handleText != "" && !r.hasExplicitSubject:
 		handle, err := parseHandle(handleText)
 		r.Event.Subject = statuslog.HandleSubject(handle[:])
 		return err
@@ -154,7 +154,7 @@ func (r *statusRow) parseSuccessor(text string) {
 	province, subject, _ := strings.Cut(text, "/")
 	link := statuslog.Link{Province: trust.Province(province)}
 	if err := link.Subject.UnmarshalText([]byte(subject)); err != nil {
-		r.successor = text
+		r.successorIdentifier = text
 		return
 	}
 

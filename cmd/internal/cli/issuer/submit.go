@@ -17,14 +17,14 @@ import (
 // warnUnlessSealMaker warns that the seal events of an authority that is not a seal maker affect
 // only its own licences.
 func (s *sender) warnUnlessSealMaker() {
-	if s.profileErr == nil && !s.profile.SealMaker {
+	if s.authorityProfileErr == nil && !s.authorityProfile.SealMaker {
 		s.notices.Printf(
 			"warning: this authority has no anchor with the role sealMaker, so its statements apply only to the seals that it has used itself\n",
 		)
 	}
 }
 
-func (s *sender) newRequest(events []statuslog.Event) api.Events {
+func (s *sender) newEventsRequest(events []statuslog.Event) api.Events {
 	request := api.Events{Authority: s.authority.Authority}
 	for i := range events {
 		request.Events = append(request.Events, api.EventFromLog(&events[i]))
@@ -33,14 +33,14 @@ func (s *sender) newRequest(events []statuslog.Event) api.Events {
 	return request
 }
 
-// preview returns what each of at most statuslog.MaxEvents events would do.
-func (s *sender) preview(ctx context.Context, events []statuslog.Event) ([]api.EventPreview, error) {
-	return s.previewRequest(ctx, s.withDigests(s.newRequest(events)))
+// previewEvents returns what each of at most statuslog.MaxEvents events would do.
+func (s *sender) previewEvents(ctx context.Context, events []statuslog.Event) ([]api.EventPreview, error) {
+	return s.previewRequest(ctx, s.withFileDigests(s.newEventsRequest(events)))
 }
 
 func (s *sender) previewRequest(ctx context.Context, request api.Events) ([]api.EventPreview, error) {
 	previews, err := retryWhileBusy(ctx, s.notices, func() ([]api.EventPreview, error) {
-		return s.node.Preview(ctx, s.token, request)
+		return s.nodeClient.Preview(ctx, s.token, request)
 	})
 	if err == nil && len(previews) != len(request.Events) {
 		err = fmt.Errorf("the node previewed %d of %d events", len(previews), len(request.Events))
@@ -54,9 +54,9 @@ func (s *sender) needsApproval(previews []api.EventPreview) bool {
 	return s.clusterSigns && slices.ContainsFunc(previews, func(p api.EventPreview) bool { return p.Approval })
 }
 
-// submit sends events as one batch, or proposes them if they need a second officer. It adds the
-// result to out.
-func (s *sender) submit(
+// submitBatch sends events as one batch, or proposes them if they need a second officer. It adds
+// the result to out.
+func (s *sender) submitBatch(
 	ctx context.Context,
 	events []statuslog.Event,
 	previews []api.EventPreview,

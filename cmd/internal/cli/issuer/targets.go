@@ -22,9 +22,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// groupSize is how many credentials are read, sent and reported together. A broken connection
+// targetsPerGroup is how many credentials are read, sent and reported together. A broken connection
 // leaves at most this many unconfirmed.
-const groupSize = 250
+const targetsPerGroup = 250
 
 // A target is one credential in a command that may take many. Reading fills in the fields that
 // identify it, planning fills in its events, and sending fills in its result. Once err is set, the
@@ -32,38 +32,38 @@ const groupSize = 250
 type target struct {
 	argument string
 
-	digests      []trust.Digest    // of the signed ranges of a bare file
-	ranges       []statement.Range // the state of those ranges in the log
-	text         string            // of a bare file that cannot be read twice
-	licence      credentialFlags   // of any other credential
-	issuanceInfo issuanceInfo      // only for `issuer affirm`
+	rangeDigests  []trust.Digest     // rangeDigestsBySubject are the digests of the signed ranges of a bare file.
+	rangeStates   []statement.Range  // the state of those ranges in the log
+	cachedContent string             // only for a bare file that cannot be read twice
+	licence       credentialSelector // identifies any other credential
+	issuanceInfo  issuanceInfo       // only for `issuer affirm`
 
 	statedEvent statuslog.Event   // what the result is compared with
 	events      []statuslog.Event // statedEvent and the events that it implies; empty if there is nothing to send
 
-	result  *pushResult
-	warning phrase.Text // why an affirmed file does not pass verification
-	notes   []string    // warnings of package statement, which do not affect the exit code
-	err     error
+	result              *pushResult
+	verificationWarning phrase.Text // why an affirmed file does not pass verification
+	statementWarnings   []string    // do not affect the exit code
+	err                 error
 }
 
-// cacheText keeps the content of a bare file unless readAgain can get it from the disk.
-func (t *target) cacheText(text string) {
+// cacheContent keeps the content of a bare file unless rereadContent can get it from the disk.
+func (t *target) cacheContent(content string) {
 	if info, err := os.Stat(t.argument); err != nil || !info.Mode().IsRegular() {
-		t.text = text
+		t.cachedContent = content
 	}
 }
 
-func (t *target) readAgain(c *cobra.Command) (string, error) {
-	if t.text != "" {
-		return t.text, nil
+func (t *target) rereadContent(c *cobra.Command) (string, error) {
+	if t.cachedContent != "" {
+		return t.cachedContent, nil
 	}
 
 	return cli.ReadCredentialArg(c, t.argument)
 }
 
-// targetsOf returns a target for each argument.
-func targetsOf(args []string) (targets []*target) {
+// targetsFromArgs returns a target for each argument.
+func targetsFromArgs(args []string) (targets []*target) {
 	for _, argument := range args {
 		targets = append(targets, &target{argument: argument})
 	}
@@ -103,8 +103,8 @@ func targetsInFolder(folder string, notices i18n.Printer) (targets []*target) {
 	return targets
 }
 
-// withoutErrors returns the targets that have not failed.
-func withoutErrors(targets []*target) []*target {
+// withoutFailedTargets returns the targets that have not failed.
+func withoutFailedTargets(targets []*target) []*target {
 	return slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.err != nil })
 }
 
@@ -123,37 +123,37 @@ func recordRefusal(err error, targets ...*target) error {
 	return nil
 }
 
-// A job is one command's work on its targets.
-type job struct {
-	c      *cobra.Command
-	isBulk bool                        // each result is labelled, and a summary is printed
-	read   func(*target) error         // may run concurrently; its error is recorded on the target
-	apply  func(group []*target) error // sets result or err on each target, unless apply itself fails
+// A targetJob is one command's work on its targets.
+type targetJob struct {
+	cmd        *cobra.Command
+	isBulk     bool                        // each result is labelled, and a summary is printed
+	readTarget func(*target) error         // may run concurrently; its error is recorded on the target
+	applyGroup func(group []*target) error // applyGroup sets result or err on each target, unless it returns an error.
 
 	doneCount, proposedCount, ineffectiveCount, failedCount, unconfirmedCount int
 }
 
 // run prints the result of each target as soon as its group is done. Its error carries the exit
 // code of the worst result.
-func (j *job) run(targets []*target, progress *cli.Progress) error {
+func (j *targetJob) run(targets []*target, progress *cli.Progress) error {
 	// The heap holds little besides the files being read. By default, the garbage collector would
 	// run after nearly every file and take a quarter of the time.
 	oldGCPercent := debug.SetGCPercent(300)
 	defer debug.SetGCPercent(oldGCPercent)
 
-	j.c.SetOut(progress.Writer(j.c.OutOrStdout()))
-	j.c.SetErr(progress.Writer(j.c.ErrOrStderr()))
-	report := progress.TrackItems(phrase.New("processing files"))
+	j.cmd.SetOut(progress.Writer(j.cmd.OutOrStdout()))
+	j.cmd.SetErr(progress.Writer(j.cmd.ErrOrStderr()))
+	reportProgress := progress.TrackItems(phrase.New("processing files"))
 	defer progress.Stop()
 
 	var applyErr error
 	printedCount := 0
-	for group := range slices.Chunk(targets, groupSize) {
-		j.readAll(
-			withoutErrors(group),
-			func(started int) { report(uint64(printedCount+started), uint64(len(targets))) },
+	for group := range slices.Chunk(targets, targetsPerGroup) {
+		j.readTargets(
+			withoutFailedTargets(group),
+			func(started int) { reportProgress(uint64(printedCount+started), uint64(len(targets))) },
 		)
-		applyErr = j.apply(withoutErrors(group))
+		applyErr = j.applyGroup(withoutFailedTargets(group))
 		for _, t := range group {
 			printedCount++
 			j.countResult(t)
@@ -188,28 +188,28 @@ func (j *job) run(targets []*target, progress *cli.Progress) error {
 	return nil
 }
 
-// readAll reads the targets on all cores, and reports how many it has started.
-func (j *job) readAll(targets []*target, report func(started int)) {
-	queue := make(chan *target)
+// readTargets reads the targets on all cores, and reports how many it has started.
+func (j *targetJob) readTargets(targets []*target, reportProgress func(started int)) {
+	targetCh := make(chan *target)
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
-			for t := range queue {
-				t.err = j.read(t)
+			for t := range targetCh {
+				t.err = j.readTarget(t)
 			}
 		})
 	}
 
 	for i, t := range targets {
-		queue <- t
-		report(i + 1)
+		targetCh <- t
+		reportProgress(i + 1)
 	}
 
-	close(queue)
+	close(targetCh)
 	workers.Wait()
 }
 
-func (j *job) countResult(t *target) {
+func (j *targetJob) countResult(t *target) {
 	switch {
 	case t.err != nil:
 		j.failedCount++
@@ -217,7 +217,7 @@ func (j *job) countResult(t *target) {
 		j.unconfirmedCount++
 	case t.result.Proposal != nil:
 		j.proposedCount++
-	case !t.result.hasStatusOf(t.statedEvent) || t.warning.Format != "":
+	case !t.result.reflectsEvent(t.statedEvent) || t.verificationWarning.Format != "":
 		j.ineffectiveCount++
 	default:
 		j.doneCount++
@@ -234,7 +234,7 @@ type failedOutput struct {
 var errUnconfirmed = errors.New("NOT CONFIRMED: the change may or may not be in the log; submit it again")
 
 // printResult prints the result of a target. number is the target's position, starting at 1.
-func (j *job) printResult(t *target, number int) error {
+func (j *targetJob) printResult(t *target, number int) error {
 	name := t.argument
 	if !cli.LooksLikeFileName(name) { // never echo a code or an identifier
 		name = fmt.Sprint("#", number)
@@ -245,13 +245,13 @@ func (j *job) printResult(t *target, number int) error {
 			t.result.File = name
 		}
 
-		err := t.result.emit(j.c, t.statedEvent)
-		for _, note := range t.notes {
-			cli.Stderr(j.c).Printf("%s: %s\n", name, phrase.Word(note))
+		err := t.result.emit(j.cmd, t.statedEvent)
+		for _, note := range t.statementWarnings {
+			cli.Stderr(j.cmd).Printf("%s: %s\n", name, phrase.Word(note))
 		}
 
-		if t.warning.Format != "" {
-			cli.Stderr(j.c).Printf("%s: %s\n", name, t.warning)
+		if t.verificationWarning.Format != "" {
+			cli.Stderr(j.cmd).Printf("%s: %s\n", name, t.verificationWarning)
 		}
 
 		return err
@@ -267,12 +267,12 @@ func (j *job) printResult(t *target, number int) error {
 		out.Unconfirmed = true
 	}
 
-	cli.Stderr(j.c).Printf("%s: %s\n", name, phrase.Message(out.Error))
-	return cli.Emit(j.c, out, func(i18n.Printer) {})
+	cli.Stderr(j.cmd).Printf("%s: %s\n", name, phrase.Message(out.Error))
+	return cli.Emit(j.cmd, out, func(i18n.Printer) {})
 }
 
-func (j *job) printSummary(notStartedCount int) {
-	w := cli.Stderr(j.c)
+func (j *targetJob) printSummary(notStartedCount int) {
+	w := cli.Stderr(j.cmd)
 	w.Printf("done: %d; waiting for a second officer: %d; recorded with a different result: %d; failed: %d\n",
 		j.doneCount, j.proposedCount, j.ineffectiveCount, j.failedCount)
 	if j.unconfirmedCount+notStartedCount > 0 {

@@ -20,7 +20,7 @@ import (
 
 func TestBrokenConnectionKeepsOnlyConfirmedResults(t *testing.T) {
 	var targets []*target
-	for i := range 2*groupSize + 7 {
+	for i := range 2*targetsPerGroup + 7 {
 		e := statuslog.Event{Kind: statuslog.KindIssuance, Subject: trust.Subject{byte(i), byte(i >> 8)}}
 		targets = append(
 			targets,
@@ -40,11 +40,11 @@ func TestBrokenConnectionKeepsOnlyConfirmedResults(t *testing.T) {
 
 	var err error
 	c := cli.Command("affirm", cobra.NoArgs, "Affirm")
-	j := job{
-		c:      c,
-		isBulk: true,
-		read:   func(*target) error { return nil },
-		apply:  func(group []*target) error { return sendBatches(t.Context(), group, send) },
+	j := targetJob{
+		cmd:        c,
+		isBulk:     true,
+		readTarget: func(*target) error { return nil },
+		applyGroup: func(group []*target) error { return sendBatches(t.Context(), group, send) },
 	}
 	cli.SetAction(c, func([]string) error {
 		err = j.run(targets, cli.NewProgress(c))
@@ -58,8 +58,8 @@ func TestBrokenConnectionKeepsOnlyConfirmedResults(t *testing.T) {
 	}
 
 	for text, want := range map[string]int{
-		".ofd: affirmed":      groupSize,
-		".ofd: NOT CONFIRMED": groupSize,
+		".ofd: affirmed":      targetsPerGroup,
+		".ofd: NOT CONFIRMED": targetsPerGroup,
 		"not started: 7":      1,
 	} {
 		if got := strings.Count(out.String(), text); got != want {

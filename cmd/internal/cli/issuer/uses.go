@@ -42,7 +42,7 @@ func newUsesCommand() *cobra.Command {
 	})
 }
 
-var gapCauses = map[string]string{
+var gapDescriptionsByCause = map[string]string{
 	"crash":         "a node crashed",
 	"not-written":   "a node could not write them",
 	"not-delivered": "they could not be delivered",
@@ -95,7 +95,7 @@ func printUsageRecords(w i18n.Printer, uses api.UsagePage) {
 	}
 
 	for _, g := range uses.Gaps {
-		cause := phrase.Word(cmp.Or(gapCauses[g.Cause], g.Cause))
+		cause := phrase.Word(cmp.Or(gapDescriptionsByCause[g.Cause], g.Cause))
 		if g.Province == "" {
 			w.Printf("incomplete: records from %s to %s may be missing: %s\n", g.From, g.Until, cause)
 		} else {
