@@ -20,9 +20,9 @@ type action struct {
 // commonFlags are accepted by every action.
 const commonFlags = "dir,node,offline"
 
-// dispatch runs the action that the first argument names. If there are no arguments, it runs the
-// action without a keyword.
-func dispatch(c *cobra.Command, args []string, actions ...action) error {
+// dispatchAction runs the action that the first argument names. If there are no arguments, it runs
+// the action without a keyword.
+func dispatchAction(c *cobra.Command, args []string, actions ...action) error {
 	for _, a := range actions {
 		if a.keyword == "" && len(args) == 0 {
 			return a.validateAndRun(c, nil)
@@ -57,8 +57,8 @@ func (a action) validateAndRun(c *cobra.Command, args []string) (err error) {
 	return a.run(args)
 }
 
-// checkFlagsSet fails unless all the flags are set on the command line.
-func checkFlagsSet(c *cobra.Command, flags ...string) error {
+// checkRequiredFlags fails unless all the flags are set on the command line.
+func checkRequiredFlags(c *cobra.Command, flags ...string) error {
 	for _, name := range flags {
 		if !c.Flags().Changed(name) {
 			return fmt.Errorf("--%s is missing; see `%s --help`", name, c.CommandPath())

@@ -69,9 +69,9 @@ func newAdmitCommand() *cobra.Command {
 			terms.AllowRSA = allowRSA
 		}
 
-		var log *national.LogState
+		var continuedLog *national.LogState
 		if terms.ReplaceAllKeys {
-			if log, err = ws.logToContinue(c.Context(), coord, request); err != nil {
+			if continuedLog, err = ws.logToContinue(c.Context(), coord, request); err != nil {
 				return err
 			}
 		}
@@ -94,13 +94,13 @@ func newAdmitCommand() *cobra.Command {
 			admission.RetiredKeyIDs,
 			nil,
 		}
-		if log != nil {
-			next, err := coord.StartEpoch(entry.Code, *log, cli.Now())
+		if continuedLog != nil {
+			updatedEntry, err := coord.StartEpoch(entry.Code, *continuedLog, cli.Now())
 			if err != nil {
 				return err
 			}
 
-			out.Epoch = &epochOutput{Province: entry.Code, Epoch: next.Epoch, Log: *log}
+			out.Epoch = &epochOutput{Province: entry.Code, Epoch: updatedEntry.Epoch, Log: *continuedLog}
 		}
 
 		return cli.Emit(c, out, func(w i18n.Printer) { printAdmitted(w, out) })
@@ -114,8 +114,8 @@ func newAdmitCommand() *cobra.Command {
 
 		return ws.editDraftWithKeys(
 			(*coordinator.Coordinator).HasOwnRoot,
-			func(f *coordinator.Coordinator, protector keyfile.Protector) error {
-				return admit(f, protector, request)
+			func(coord *coordinator.Coordinator, protector keyfile.Protector) error {
+				return admit(coord, protector, request)
 			},
 		)
 	})
@@ -128,23 +128,23 @@ func (w *workspace) logToContinue(
 	coord *coordinator.Coordinator,
 	request []byte,
 ) (*national.LogState, error) {
-	r, _, err := province.ReadRequest(request)
-	if err != nil || !coord.NeedsNewEpoch(r) {
+	parsedRequest, _, err := province.ReadRequest(request)
+	if err != nil || !coord.NeedsNewEpoch(parsedRequest) {
 		return nil, err
 	}
 
-	nodeLogs, err := fetchNodeLogs(ctx, coord, r.Code, w.otherProvinceNodes([]string{string(r.Code)}), nil)
+	nodeLogs, err := fetchNodeLogs(ctx, coord, parsedRequest.Code, w.otherProvinceNodes([]string{string(parsedRequest.Code)}), nil)
 	if err != nil {
-		return nil, epochRequiredError(r.Code, err)
+		return nil, epochRequiredError(parsedRequest.Code, err)
 	}
 
 	if len(nodeLogs) == 0 {
 		return nil, nil
 	}
 
-	log, err := agreedLog(nodeLogs, r.Code)
+	log, err := agreedLog(nodeLogs, parsedRequest.Code)
 	if err != nil {
-		return nil, epochRequiredError(r.Code, err)
+		return nil, epochRequiredError(parsedRequest.Code, err)
 	}
 
 	return &log, nil

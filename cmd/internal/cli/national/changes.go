@@ -11,8 +11,8 @@ import (
 )
 
 func newShowChangesAction(ws *workspace) action {
-	c := ws.c
-	return action{"changes", 0, 1, "", ws.queryFunc(func(args []string) (err error) {
+	c := ws.cmd
+	return action{"changes", 0, 1, "", ws.newNodeRequestRunner(func(args []string) (err error) {
 		var province trust.Province
 		if len(args) == 1 {
 			if province, err = trust.ParseProvince(args[0]); err != nil {
@@ -36,7 +36,7 @@ func newShowChangesAction(ws *workspace) action {
 func printChanges(w i18n.Printer, changes api.CountryChanges, isSingleMember bool) {
 	w.Printf("%s\n", displayText(w, changes.Summary))
 	if len(changes.Behind) > 0 {
-		cli.PrintHangingIndent(w, 0, "not fully examined yet: %s", joinCodes(changes.Behind))
+		cli.PrintHangingIndent(w, 0, "not fully examined yet: %s", joinProvinceCodes(changes.Behind))
 	}
 
 	for _, warning := range changes.Warnings {
@@ -57,31 +57,31 @@ func printChanges(w i18n.Printer, changes api.CountryChanges, isSingleMember boo
 			w.Printf("  additional warnings of this kind: %d\n", warning.More)
 		}
 
-		if b := warning.Before; b != nil {
-			w.Printf("  introduced by trust list %d; the head before it is %.32s\n", warning.List, b.Digest)
+		if previousHead := warning.Before; previousHead != nil {
+			w.Printf("  introduced by trust list %d; the head before it is %.32s\n", warning.List, previousHead.Digest)
 		} else if warning.List > 0 {
 			w.Printf("  introduced by trust list %d\n", warning.List)
 		}
 	}
 
-	for i, e := range changes.History {
+	for i, entry := range changes.History {
 		if isSingleMember || i == 0 {
 			w.Printf("\n")
 		}
 
 		// In English, the full time with its UTC equivalent would fill most of the line.
-		timeText := w.Pick(w.FormatTime(e.Time), e.Time.Std().Local().Format("2006-01-02 15:04"))
+		timeText := w.Pick(w.FormatTime(entry.Time), entry.Time.Std().Local().Format("2006-01-02 15:04"))
 		cli.PrintHangingIndent(
 			w,
 			0,
 			"%s  %s %s: %s",
 			timeText,
-			e.Province,
-			displayText(w, e.Name),
-			displayText(w, e.Title),
+			entry.Province,
+			displayText(w, entry.Name),
+			displayText(w, entry.Title),
 		)
 		if isSingleMember {
-			printEntry(w, e)
+			printHistoryEntry(w, entry)
 		}
 	}
 
@@ -94,8 +94,8 @@ func printChanges(w i18n.Printer, changes api.CountryChanges, isSingleMember boo
 	}
 }
 
-// printEntry prints the changes of one trust list, and counts the details.
-func printEntry(w i18n.Printer, entry api.HistoryEntry) {
+// printHistoryEntry prints the changes of one trust list, and counts the details.
+func printHistoryEntry(w i18n.Printer, entry api.HistoryEntry) {
 	if len(entry.Rows) == 0 {
 		cli.PrintHangingIndent(w, 2, "only the dates of the list change")
 	}
@@ -138,13 +138,13 @@ func printChangeRow(w i18n.Printer, row api.ChangeRow) {
 		cli.PrintHangingIndent(w, 4, "%s", text)
 	}
 
-	var names []string
+	var typeNames []string
 	for _, name := range row.Types {
-		names = append(names, displayText(w, name))
+		typeNames = append(typeNames, displayText(w, name))
 	}
 
-	if len(names) > 0 {
-		cli.PrintHangingIndent(w, 4, "its types: %s", strings.Join(names, ", "))
+	if len(typeNames) > 0 {
+		cli.PrintHangingIndent(w, 4, "its types: %s", strings.Join(typeNames, ", "))
 	}
 
 	if row.MoreTypes > 0 {

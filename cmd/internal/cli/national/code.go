@@ -13,24 +13,24 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// codeFlags are the flags of `set code`.
-type codeFlags struct {
-	c           *cobra.Command
+// setCodeFlags are the flags of `set code`.
+type setCodeFlags struct {
+	cmd         *cobra.Command
 	readPattern func(id string) (pattern.Pattern, error)
-	app         *string
+	officialApp *string
 	allowShared *bool
 }
 
 // newSetCodeAction returns the action for `set code`. If the argument is a member's code, the
 // action changes that province's grant. Otherwise it changes a ministry's code.
 func newSetCodeAction(ws *workspace) action {
-	c := ws.c
-	flags := codeFlags{c: c, readPattern: cli.CodePatternFlags(c)}
+	c := ws.cmd
+	flags := setCodeFlags{cmd: c, readPattern: cli.CodePatternFlags(c)}
 	for _, name := range []string{"kind", "name", "length", "alphabet"} { // only some actions need them
 		delete(c.Flag(name).Annotations, cobra.BashCompOneRequiredFlag)
 	}
 
-	flags.app = c.Flags().String("app", "", "the official app or site that clerks are told to use")
+	flags.officialApp = c.Flags().String("app", "", "the official app or site that clerks are told to use")
 	flags.allowShared = c.Flags().
 		Bool("shared", false, "grant the prefix even if another member already has all or part of it")
 	remove := c.Flags().
@@ -53,15 +53,15 @@ func newSetCodeAction(ws *workspace) action {
 			var subaction action
 			switch isMember := strings.Trim(args[0], "0123456789") == ""; {
 			case isMember && *remove:
-				subaction = action{allowedFlags: "start,no-start,remove", run: ws.editFunc(flags.withdrawPrefix)}
+				subaction = action{allowedFlags: "start,no-start,remove", run: ws.newDraftEditRunner(flags.withdrawPrefix)}
 			case isMember:
-				subaction = action{allowedFlags: "start,no-start,kind,shared", run: ws.editFunc(flags.grantPrefix)}
+				subaction = action{allowedFlags: "start,no-start,kind,shared", run: ws.newDraftEditRunner(flags.grantPrefix)}
 			case *remove:
-				subaction = action{allowedFlags: "remove", run: ws.editFunc(flags.removeOutsideCode)}
+				subaction = action{allowedFlags: "remove", run: ws.newDraftEditRunner(flags.removeOutsideCode)}
 			default:
 				subaction = action{
 					allowedFlags: "start,no-start,kind,name,length,alphabet,end,app",
-					run:          ws.editFunc(flags.addOutsideCode),
+					run:          ws.newDraftEditRunner(flags.addOutsideCode),
 				}
 			}
 
@@ -77,9 +77,9 @@ type grantOutput struct {
 	Kind     pattern.Kind   `json:"kind,omitzero"` // absent after a withdrawal
 }
 
-func (f codeFlags) grantPrefix(coord *coordinator.Coordinator, args []string) error {
-	c := f.c
-	if err := checkFlagsSet(c, "kind"); err != nil {
+func (f setCodeFlags) grantPrefix(coord *coordinator.Coordinator, args []string) error {
+	c := f.cmd
+	if err := checkRequiredFlags(c, "kind"); err != nil {
 		return err
 	}
 
@@ -111,33 +111,33 @@ func (f codeFlags) grantPrefix(coord *coordinator.Coordinator, args []string) er
 	)
 }
 
-func (f codeFlags) withdrawPrefix(coord *coordinator.Coordinator, args []string) error {
-	c := f.c
+func (f setCodeFlags) withdrawPrefix(coord *coordinator.Coordinator, args []string) error {
+	c := f.cmd
 	province, err := trust.ParseProvince(args[0])
 	if err != nil {
 		return err
 	}
 
-	start, err := cli.CodePrefixFromFlags(c)
+	prefix, err := cli.CodePrefixFromFlags(c)
 	if err != nil {
 		return err
 	}
 
-	if err := coord.WithdrawCodePrefix(province, start, cli.Now()); err != nil {
+	if err := coord.WithdrawCodePrefix(province, prefix, cli.Now()); err != nil {
 		return err
 	}
 
 	return cli.Emitf(
 		c,
-		grantOutput{Province: province, Start: start},
+		grantOutput{Province: province, Start: prefix},
 		"%s loses its grant of %s; sign and publish the draft\n",
-		province, pattern.DescribeStart(start),
+		province, pattern.DescribeStart(prefix),
 	)
 }
 
-func (f codeFlags) addOutsideCode(coord *coordinator.Coordinator, args []string) error {
-	c := f.c
-	if err := checkFlagsSet(c, "name", "length", "alphabet", "kind", "app"); err != nil {
+func (f setCodeFlags) addOutsideCode(coord *coordinator.Coordinator, args []string) error {
+	c := f.cmd
+	if err := checkRequiredFlags(c, "name", "length", "alphabet", "kind", "app"); err != nil {
 		return err
 	}
 
@@ -146,7 +146,7 @@ func (f codeFlags) addOutsideCode(coord *coordinator.Coordinator, args []string)
 		return err
 	}
 
-	out := pattern.OutsideCode{Pattern: p, App: *f.app}
+	out := pattern.OutsideCode{Pattern: p, App: *f.officialApp}
 	if err := coord.AddOutsideCode(out, cli.Now()); err != nil {
 		return err
 	}
@@ -154,8 +154,8 @@ func (f codeFlags) addOutsideCode(coord *coordinator.Coordinator, args []string)
 	return cli.Emitf(c, out, "%s\nThe code is in the draft; sign and publish it.\n", out.Describe())
 }
 
-func (f codeFlags) removeOutsideCode(coord *coordinator.Coordinator, args []string) error {
-	c := f.c
+func (f setCodeFlags) removeOutsideCode(coord *coordinator.Coordinator, args []string) error {
+	c := f.cmd
 	if err := coord.RemoveOutsideCode(args[0], cli.Now()); err != nil {
 		return err
 	}
@@ -173,8 +173,8 @@ type codesOutput struct {
 	Outside []pattern.OutsideCode `json:"outsideCodes"`
 }
 
-func (f codeFlags) listCodes(coord *coordinator.Coordinator) error {
-	c := f.c
+func (f setCodeFlags) listCodes(coord *coordinator.Coordinator) error {
+	c := f.cmd
 	out := codesOutput{Grants: []grantOutput{}, Outside: append([]pattern.OutsideCode{}, coord.Draft.OutsideCodes...)}
 	var t cli.Table
 	for _, p := range coord.Draft.Provinces {

@@ -39,9 +39,9 @@ type compromisedOutput struct {
 	Compromised *national.Compromise `json:"compromised"`
 }
 
-// minHeadPrefix is the number of digits needed to identify a head. An attacker could find a head
+// minHeadPrefixLen is the number of digits needed to identify a head. An attacker could find a head
 // that shares a shorter prefix with an honest head.
-const minHeadPrefix = 16
+const minHeadPrefixLen = 16
 
 func newCompromisedCommand() *cobra.Command {
 	c := cli.Command("compromised CODE [--head DIGEST]", cobra.ExactArgs(1),
@@ -62,36 +62,36 @@ instead pins the head in a separate list and signs that list immediately.`
 			return err
 		}
 
-		// showOrPin shows the history under the lists up to newestList, or calls action with the
+		// showOrPin shows the history under the lists up to newestList, or calls pin with the
 		// chosen head.
-		showOrPin := func(newestList *national.Document, lists coordinator.ListLookup, action func(*head.Document) error) error {
-			heads, err := fetchPastHeads(c.Context(), newestList, lists, ls.nodeAddresses, province)
+		showOrPin := func(newestList *national.Document, lookupList coordinator.ListLookup, pin func(*head.Document) error) error {
+			heads, err := fetchPastHeads(c.Context(), newestList, lookupList, ls.nodeAddresses, province)
 			if err != nil {
 				return err
 			}
 
 			if *headPrefix == "" {
-				return showHistory(c, newestList.Catalogue, ls.nodeAddresses, heads)
+				return showHeadHistory(c, newestList.Catalogue, ls.nodeAddresses, heads)
 			}
 
 			i := slices.IndexFunc(heads, func(h *head.Document) bool {
 				return strings.HasPrefix(h.Digest.String(), *headPrefix)
 			})
-			if i < 0 || len(*headPrefix) < minHeadPrefix {
+			if i < 0 || len(*headPrefix) < minHeadPrefixLen {
 				return fmt.Errorf(
 					"invalid --head %.70q: expected at least %d digits of a digest from one of the history's head lines",
 					*headPrefix,
-					minHeadPrefix,
+					minHeadPrefixLen,
 				)
 			}
 
-			return action(heads[i])
+			return pin(heads[i])
 		}
 
 		ls.excludedProvince = province
 		switch {
 		case *headPrefix == "":
-			return ls.queryFunc(func([]string) error {
+			return ls.newNodeRequestRunner(func([]string) error {
 				if ls.coord != nil {
 					return showOrPin(ls.coord.LastPublished(), ls.coord.PublishedList, nil)
 				}
@@ -104,13 +104,13 @@ instead pins the head in a separate list and signs that list immediately.`
 				return showOrPin(newestList, ls.listSource().chainUpTo(newestList), nil)
 			})(nil)
 		case ls.signsImmediately():
-			return ls.open(func() error {
+			return ls.runInDir(func() error {
 				return ls.withSession(func(s *signer.Session) error {
 					return showOrPin(
 						s.ListInForce,
 						ls.listSource().chainUpTo(s.ListInForce),
 						func(pinnedHead *head.Document) error {
-							return ls.signEmergency(
+							return ls.signEmergencyList(
 								s,
 								coordinator.EmergencySuspension{
 									Province: province,
@@ -158,20 +158,20 @@ func markCompromised(c *cobra.Command, coord *coordinator.Coordinator, pinnedHea
 func fetchPastHeads(
 	ctx context.Context,
 	newestList *national.Document,
-	lists coordinator.ListLookup,
-	node string,
+	lookupList coordinator.ListLookup,
+	nodeAddresses string,
 	province trust.Province,
 ) (heads []*head.Document, _ error) {
 	for skip := 0; ; {
 		path := fmt.Sprintf("/v1/trust-lists/%s/history?skip=%d", province, skip)
-		raw, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.FetchRaw(ctx, path) })
+		raw, err := cli.CallNode(nodeAddresses, func(n *client.Client) ([]byte, error) { return n.FetchRaw(ctx, path) })
 		if err != nil {
 			return nil, err
 		}
 
 		var page api.ListHistory
 		if err := strictjson.UnmarshalResponse(raw, &page); err != nil {
-			return nil, fmt.Errorf("reading the heads of %s: %w", node, err)
+			return nil, fmt.Errorf("reading the heads of %s: %w", nodeAddresses, err)
 		}
 
 		if len(page.Heads) == 0 {
@@ -181,21 +181,21 @@ func fetchPastHeads(
 		skip += len(page.Heads)
 		for _, envelope := range page.Heads {
 			h, err := head.Read(envelope)
-			if err == nil && h.Province == province && coordinator.CheckPastHead(h, newestList, lists) == nil {
+			if err == nil && h.Province == province && coordinator.CheckPastHead(h, newestList, lookupList) == nil {
 				heads = append(heads, h)
 			}
 		}
 	}
 
 	if len(heads) == 0 {
-		return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does", node, province)
+		return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does", nodeAddresses, province)
 	}
 
 	return heads, nil
 }
 
-// showHistory prints each head, preceded by the changes to its trust list.
-func showHistory(c *cobra.Command, types national.Catalogue, node string, heads []*head.Document) error {
+// showHeadHistory prints each head, preceded by the changes to its trust list.
+func showHeadHistory(c *cobra.Command, catalogue national.Catalogue, nodeAddresses string, heads []*head.Document) error {
 	var history []pastHead
 	previousList := &list.Document{}
 	for _, h := range heads {
@@ -207,13 +207,13 @@ func showHistory(c *cobra.Command, types national.Catalogue, node string, heads 
 			TrustList: h.TrustList,
 		}
 		if h.TrustList.Digest != previousList.Digest {
-			d, err := cli.FetchTrustList(c.Context(), node, h.Province, h.TrustList.Digest)
+			trustList, err := cli.FetchTrustList(c.Context(), nodeAddresses, h.Province, h.TrustList.Digest)
 			if err != nil {
 				return err
 			}
 
-			row.Changes = review.LabelTypes(types, review.Compare(&previousList.List, &d.List).Lines())
-			previousList = d
+			row.Changes = review.LabelTypes(catalogue, review.Compare(&previousList.List, &trustList.List).Lines())
+			previousList = trustList
 		}
 
 		history = append(history, row)

@@ -19,12 +19,12 @@ type importCRLOutput struct {
 	NextUpdate trust.Time `json:"nextUpdate"`
 	Entries    int        `json:"entries"`
 	coordinator.CRLImport
-	impact // of all revocations in the draft; empty without a node
+	anchorImpact // of all revocations in the draft; empty without a node
 }
 
 func newRootCRLAction(ws *workspace) action {
-	c := ws.c
-	return action{"crl", 1, 1, "", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
+	c := ws.cmd
+	return action{"crl", 1, 1, "", ws.newDraftEditRunner(func(coord *coordinator.Coordinator, args []string) error {
 		crl, err := keydir.ParseFile(args[0], parseCRL)
 		if err != nil {
 			return err
@@ -49,7 +49,7 @@ func newRootCRLAction(ws *workspace) action {
 				return err
 			}
 
-			out.impact = assessImpact(
+			out.anchorImpact = assessImpact(
 				c.Context(),
 				coord,
 				ws.nodeAddresses,
@@ -97,9 +97,9 @@ func anchorsWithRevokedPath(
 	now trust.Time,
 ) []*list.AcceptedAnchor {
 	entry, _ := nationalList.Province(trustList.Province)
-	e := list.Evaluate(trustList, entry, nationalList.Roots)
-	revoked := e.RevokedAnchors(nationalList, now)
-	return slices.DeleteFunc(e.Anchors, func(a *list.AcceptedAnchor) bool {
+	evaluation := list.Evaluate(trustList, entry, nationalList.Roots)
+	revoked := evaluation.RevokedAnchors(nationalList, now)
+	return slices.DeleteFunc(evaluation.Anchors, func(a *list.AcceptedAnchor) bool {
 		return !slices.ContainsFunc(revoked, func(r list.RefusedAnchor) bool { return r.ID == a.ID })
 	})
 }

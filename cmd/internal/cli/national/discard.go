@@ -31,7 +31,7 @@ func newDiscardCommand() *cobra.Command {
 	return cli.SetAction(c, func(args []string) error {
 		switch {
 		case *revert:
-			return ws.editDraft(func(f *coordinator.Coordinator) error { return revertDraft(c, f, args) })
+			return ws.editDraft(func(coord *coordinator.Coordinator) error { return revertDraft(c, coord, args) })
 		case len(args) > 0:
 			return fmt.Errorf(
 				"discard: %s requires --draft; a list that is being signed can only be discarded as a whole",
@@ -61,7 +61,7 @@ func newDiscardCommand() *cobra.Command {
 }
 
 func revertDraft(c *cobra.Command, coord *coordinator.Coordinator, args []string) error {
-	report := func(line phrase.Text, err error) error {
+	emitUnlessError := func(line phrase.Text, err error) error {
 		if err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ func revertDraft(c *cobra.Command, coord *coordinator.Coordinator, args []string
 	}
 
 	if len(args) == 0 {
-		return report(phrase.New("reverted all changes to the draft"), coord.DiscardDraft(cli.Now()))
+		return emitUnlessError(phrase.New("reverted all changes to the draft"), coord.DiscardDraft(cli.Now()))
 	}
 
 	province, err := trust.ParseProvince(args[0])
@@ -80,10 +80,10 @@ func revertDraft(c *cobra.Command, coord *coordinator.Coordinator, args []string
 
 	publishedEntry, err := coord.DiscardProvinceChanges(province, cli.Now())
 	if publishedEntry == nil {
-		return report(phrase.New("%s was never published and is no longer in the draft", province), err)
+		return emitUnlessError(phrase.New("%s was never published and is no longer in the draft", province), err)
 	}
 
-	return report(
+	return emitUnlessError(
 		phrase.New("%s is reset to the last published list: %s since %s",
 			province, phrase.Word(publishedEntry.Status), publishedEntry.Since),
 		err,

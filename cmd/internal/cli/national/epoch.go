@@ -30,7 +30,7 @@ func (out *epochOutput) printStart(w i18n.Printer) {
 }
 
 func newNewEpochCommand() *cobra.Command {
-	var root string
+	var rootHash string
 	var excludedProvinces []string
 	var targetLog national.LogState
 	c := cli.Command("new-epoch CODE [--size N --root DIGEST]", cobra.ExactArgs(1),
@@ -44,8 +44,8 @@ func newNewEpochCommand() *cobra.Command {
 		"comma-separated provinces that cannot be reached; revocations that only they have are dropped from the log",
 	)
 	c.Flags().Uint64Var(&targetLog.Size, "size", 0, "number of leaves in the agreed log")
-	c.Flags().StringVar(&root, "root", "", "root hash of the agreed log")
-	newEpoch := func(coord *coordinator.Coordinator, province trust.Province) (err error) {
+	c.Flags().StringVar(&rootHash, "root", "", "root hash of the agreed log")
+	startEpoch := func(coord *coordinator.Coordinator, province trust.Province) (err error) {
 		nodes := ws.otherProvinceNodes(append(slices.Clone(excludedProvinces), string(province)))
 		isLogSpecified := c.Flags().Changed("size") || c.Flags().Changed("root")
 		if !isLogSpecified && len(nodes) == 0 {
@@ -53,7 +53,7 @@ func newNewEpochCommand() *cobra.Command {
 		}
 
 		if isLogSpecified {
-			if targetLog.Root, err = trust.ParseDigest(root); err != nil {
+			if targetLog.Root, err = trust.ParseDigest(rootHash); err != nil {
 				return fmt.Errorf("--root: %w", err)
 			}
 		}
@@ -78,15 +78,15 @@ func newNewEpochCommand() *cobra.Command {
 			entry.Code,
 			entry.Epoch,
 			*entry.LogState,
-			slices.DeleteFunc(nodeLogs, func(h nodeLog) bool { return h.Log == targetLog }),
+			slices.DeleteFunc(nodeLogs, func(l nodeLog) bool { return l.Log == targetLog }),
 		}
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			out.printStart(w)
-			for _, h := range out.Differing {
+			for _, differingLog := range out.Differing {
 				w.Printf(
 					"%s has a different log, with %d leaves. It will truncate the leaves that are not in the agreed log.\n",
-					h.Node,
-					h.Log.Size,
+					differingLog.Node,
+					differingLog.Log.Size,
 				)
 			}
 
@@ -107,7 +107,7 @@ func newNewEpochCommand() *cobra.Command {
 			return err
 		}
 
-		return ws.editDraft(func(f *coordinator.Coordinator) error { return newEpoch(f, ws.excludedProvince) })
+		return ws.editDraft(func(coord *coordinator.Coordinator) error { return startEpoch(coord, ws.excludedProvince) })
 	})
 }
 
@@ -156,12 +156,12 @@ func fetchNodeLogs(
 			continue
 		}
 
-		d, err := fetchHead(ctx, coord.CheckHead, node, province)
+		newestHead, err := fetchHead(ctx, coord.CheckHead, node, province)
 		if err != nil {
 			return nil, err
 		}
 
-		logs = append(logs, nodeLog{node, d.Log})
+		logs = append(logs, nodeLog{node, newestHead.Log})
 	}
 
 	var missingProvinces []string

@@ -17,11 +17,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// withAddresses returns members with their HTTP addresses taken from draft, because a province
-// changes its addresses before a list records the change.
-func withAddresses(members, draft []national.Province) []national.Province {
+// withDraftAddresses returns members with their HTTP addresses taken from draftMembers, because a
+// province changes its addresses before a list records the change.
+func withDraftAddresses(members, draftMembers []national.Province) []national.Province {
 	members = slices.Clone(members)
-	for _, d := range draft {
+	for _, d := range draftMembers {
 		if i := slices.IndexFunc(members, func(m national.Province) bool { return m.Code == d.Code }); i >= 0 {
 			members[i].API = d.API
 		}
@@ -30,22 +30,22 @@ func withAddresses(members, draft []national.Province) []national.Province {
 	return members
 }
 
-// catchUp chooses a node and syncs from it. A newer list may suspend that node's province, so
-// catchUp chooses again after it receives a newer list.
-func (w *workspace) catchUp() error {
+// chooseNodeAndSync chooses a node and syncs from it. A newer list may suspend that node's
+// province, so chooseNodeAndSync chooses again after it receives a newer list.
+func (w *workspace) chooseNodeAndSync() error {
 	for {
 		lastList := w.coord.LastPublished()
 		previousNode := w.nodeAddresses
 		members := w.coord.Draft.Provinces
 		if lastList != nil {
-			members = withAddresses(lastList.Provinces, members)
+			members = withDraftAddresses(lastList.Provinces, members)
 		}
 
-		if err := w.chooseNode(members); err != nil || (w.hasProbed && w.nodeAddresses == previousNode) {
+		if err := w.chooseNode(members); err != nil || (w.hasProbedNode && w.nodeAddresses == previousNode) {
 			return err
 		}
 
-		w.hasProbed = false
+		w.hasProbedNode = false
 		w.listInForce = nil
 		w.nodeErr = nil
 		w.syncFromNode()
@@ -73,8 +73,8 @@ func (w *workspace) syncFromNode() {
 // loses as a result.
 func (w *workspace) fetchNewerLists(coord *coordinator.Coordinator, src listSource) error {
 	recordList := func(d *national.Document) error {
-		dropped, err := coord.AdoptList(d)
-		w.printWarnings(dropped)
+		droppedChanges, err := coord.AdoptList(d)
+		w.printWarnings(droppedChanges)
 		return err
 	}
 
@@ -115,8 +115,8 @@ func mergeNodeSignatures(coord *coordinator.Coordinator, src listSource) error {
 
 // A listSource fetches national lists and drafts from a node. It implements signer.Node.
 type listSource struct {
-	ctx  context.Context
-	node string
+	ctx           context.Context
+	nodeAddresses string
 }
 
 func (s listSource) FetchList(number uint64) (*national.Document, error) {
@@ -125,7 +125,7 @@ func (s listSource) FetchList(number uint64) (*national.Document, error) {
 		path += fmt.Sprint("?sequence=", number)
 	}
 
-	raw, err := cli.CallNode(s.node, func(n *client.Client) ([]byte, error) { return n.FetchRaw(s.ctx, path) })
+	raw, err := cli.CallNode(s.nodeAddresses, func(n *client.Client) ([]byte, error) { return n.FetchRaw(s.ctx, path) })
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (s listSource) FetchList(number uint64) (*national.Document, error) {
 const maxDrafts = 36
 
 func (s listSource) FetchDrafts() ([][]byte, error) {
-	return cli.CallNode(s.node, func(n *client.Client) (envelopes [][]byte, _ error) {
+	return cli.CallNode(s.nodeAddresses, func(n *client.Client) (envelopes [][]byte, _ error) {
 		response, err := n.NationalDrafts(s.ctx)
 		if err != nil {
 			return nil, err
@@ -189,11 +189,11 @@ func (s listSource) chainUpTo(newestList *national.Document) coordinator.ListLoo
 	}
 }
 
-// warnIfBehind prints a warning if syncFromNode has failed.
-func (w *workspace) warnIfBehind() {
+// warnIfSyncFailed prints a warning if syncFromNode has failed.
+func (w *workspace) warnIfSyncFailed() {
 	if w.nodeErr != nil {
 		cli.PrintHangingIndent(
-			cli.Stderr(w.c),
+			cli.Stderr(w.cmd),
 			0,
 			"WARNING: this directory may be missing a newer list, because %s failed: %s",
 			w.firstNode(),

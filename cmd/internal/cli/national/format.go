@@ -20,7 +20,7 @@ type formatOutput struct {
 
 func newSetFormatAction(ws *workspace) action {
 	var leaveBehind []string
-	c := ws.c
+	c := ws.cmd
 	c.Flags().StringArrayVar(
 		&leaveBehind,
 		"leave-behind",
@@ -32,7 +32,7 @@ func newSetFormatAction(ws *workspace) action {
 		1,
 		1,
 		"leave-behind",
-		ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
+		ws.newDraftEditRunner(func(coord *coordinator.Coordinator, args []string) error {
 			version, err := strconv.Atoi(args[0])
 			if err != nil {
 				return fmt.Errorf("format: invalid version %.20q", args[0])

@@ -11,10 +11,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// An impact is the effect of a change to the draft on the provinces' published anchors.
-type impact struct {
-	Anchors []affectedAnchor  `json:"anchors"`
-	Unknown []unknownProvince `json:"unknown"`
+// An anchorImpact is the effect of a change to the draft on the provinces' published anchors.
+type anchorImpact struct {
+	Anchors []affectedAnchor     `json:"anchors"`
+	Unknown []unassessedProvince `json:"unknown"`
 }
 
 type affectedAnchor struct {
@@ -23,8 +23,8 @@ type affectedAnchor struct {
 	Name     string         `json:"name"`
 }
 
-// An unknownProvince is a province whose trust list could not be read.
-type unknownProvince struct {
+// An unassessedProvince is a province whose trust list could not be read.
+type unassessedProvince struct {
 	Province trust.Province `json:"province"`
 	Why      string         `json:"why"`
 }
@@ -36,19 +36,19 @@ func assessImpact(
 	coord *coordinator.Coordinator,
 	node string,
 	affectedAnchors func(*list.Document) []*list.AcceptedAnchor,
-) (result impact) {
+) (result anchorImpact) {
 	if coord.LastPublished() == nil {
 		return result
 	}
 
 	for _, p := range coord.LastPublished().Provinces {
-		d, err := fetchCurrentTrustList(ctx, coord, node, p.Code)
+		trustList, err := fetchCurrentTrustList(ctx, coord, node, p.Code)
 		if err != nil {
-			result.Unknown = append(result.Unknown, unknownProvince{p.Code, cli.ErrorMessage(err)})
+			result.Unknown = append(result.Unknown, unassessedProvince{p.Code, cli.ErrorMessage(err)})
 			continue
 		}
 
-		for _, a := range affectedAnchors(d) {
+		for _, a := range affectedAnchors(trustList) {
 			result.Anchors = append(result.Anchors, affectedAnchor{p.Code, a.ID, a.Name})
 		}
 	}
@@ -73,25 +73,25 @@ func fetchCurrentTrustList(
 		return nil, err
 	}
 
-	d, err := cli.FetchTrustList(ctx, node, province, h.TrustList.Digest)
-	if err == nil && d.Province != province {
+	trustList, err := cli.FetchTrustList(ctx, node, province, h.TrustList.Digest)
+	if err == nil && trustList.Province != province {
 		return nil, trust.Refuse(
 			trust.ForeignProvince,
 			"the trust list belongs to %s, expected %s",
-			d.Province,
+			trustList.Province,
 			province,
 		)
 	}
 
-	return d, err
+	return trustList, err
 }
 
-func (m impact) print(w i18n.Printer) {
-	for _, a := range m.Anchors {
+func (ai anchorImpact) print(w i18n.Printer) {
+	for _, a := range ai.Anchors {
 		w.Printf("%s: this affects anchor %s (%s)\n", a.Province, a.ID, a.Name)
 	}
 
-	for _, p := range m.Unknown {
+	for _, p := range ai.Unknown {
 		w.Printf("%s: the effect on its anchors is unknown: %s\n", p.Province, phrase.Message(p.Why))
 	}
 }

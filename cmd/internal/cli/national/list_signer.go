@@ -24,16 +24,16 @@ import (
 // A listSigner signs national lists through a node.
 type listSigner struct {
 	*workspace
-	flags                                        *cli.SignFlags
+	signFlags                                    *cli.SignFlags
 	assumeDiscarded, allowRival, abandonPrevious bool
-	lostKeyIDs                                   []string
-	afterDigest                                  string
+	lostKeyPrefixes                              []string
+	baseDigestPrefix                             string
 }
 
 // addListSignerFlags adds the flags of a signer.
 func addListSignerFlags(c *cobra.Command) *listSigner {
-	ls := &listSigner{workspace: addWorkspaceFlags(c), flags: cli.AddSignFlags(c, true)}
-	ls.keyFlag = &ls.flags.KeyFile
+	ls := &listSigner{workspace: addWorkspaceFlags(c), signFlags: cli.AddSignFlags(c, true)}
+	ls.keyFileFlag = &ls.signFlags.KeyFile
 	c.Flag("key").Usage = "file with the signing key (default: the only one in the directory)"
 	c.Flags().BoolVar(
 		&ls.assumeDiscarded,
@@ -50,7 +50,7 @@ func addListSignerFlags(c *cobra.Command) *listSigner {
 func addEmergencyFlags(c *cobra.Command) *listSigner {
 	ls := addListSignerFlags(c)
 	c.Flags().StringVar(
-		&ls.afterDigest,
+		&ls.baseDigestPrefix,
 		"after",
 		"",
 		"also sign the waiting list whose digest starts with this prefix, and build on that list",
@@ -62,7 +62,7 @@ func addEmergencyFlags(c *cobra.Command) *listSigner {
 // signsImmediately reports whether an emergency change is signed now. Otherwise it goes into the
 // coordinator's draft.
 func (ls *listSigner) signsImmediately() bool {
-	return ls.flags.KeyFile != "" || !coordinator.IsKeyDir(*ls.dir)
+	return ls.signFlags.KeyFile != "" || !coordinator.IsKeyDir(*ls.dir)
 }
 
 // isDiscarded implements signer.DiscardedFunc.
@@ -81,7 +81,7 @@ func (ls *listSigner) withSession(action func(*signer.Session) error) error {
 		return err
 	}
 
-	protector, err := cli.ReadProtector(ls.c)
+	protector, err := cli.ReadProtector(ls.cmd)
 	if err != nil {
 		return err
 	}
@@ -94,10 +94,10 @@ func (ls *listSigner) withSession(action func(*signer.Session) error) error {
 
 	session.ForgetDiscardedFiles(ls.isDiscarded)
 	session.AllowAbandon = ls.abandonPrevious
-	session.LostKeyPrefixes = ls.lostKeyIDs
+	session.LostKeyPrefixes = ls.lostKeyPrefixes
 	for _, d := range session.VoidedLists {
 		cli.PrintHangingIndent(
-			cli.PreviewPrinter(ls.c),
+			cli.PreviewPrinter(ls.cmd),
 			0,
 			"! National list %d with digest %s, which you signed, did not take effect. Check whether its changes are still needed.",
 			d.Sequence,
@@ -108,9 +108,9 @@ func (ls *listSigner) withSession(action func(*signer.Session) error) error {
 	return action(session)
 }
 
-func (ls *listSigner) signWaiting(prefix string) error {
+func (ls *listSigner) signWaitingList(digestPrefix string) error {
 	return ls.withSession(func(session *signer.Session) error {
-		doc, err := session.ChooseList(prefix)
+		doc, err := session.ChooseList(digestPrefix)
 		if errors.Is(err, signer.ErrNoListWaiting) {
 			return fmt.Errorf(
 				"%w, and list %d is in force; use the same node as the first signer; if that node is lost, everyone who has signed must sign again at this node",
@@ -126,15 +126,15 @@ func (ls *listSigner) signWaiting(prefix string) error {
 	})
 }
 
-// A localDraft is the copy of the list being signed that is stored in the coordinator's directory
-// or in a file.
-type localDraft struct {
+// A localListCopy is the copy of the list being signed that is stored in the coordinator's
+// directory or in a file.
+type localListCopy struct {
 	preview *signing.Preview          // may be nil
 	save    func(signed []byte) error // stores the signature
 }
 
 // signNewList signs a list that the node may not have yet.
-func (ls *listSigner) signNewList(session *signer.Session, doc *national.Document, local *localDraft) error {
+func (ls *listSigner) signNewList(session *signer.Session, doc *national.Document, localCopy *localListCopy) error {
 	rivals := session.ConflictingLists(doc)
 	if !ls.allowRival &&
 		((len(rivals) > 0 && session.FindWaitingList(doc.Digest) == nil) || slices.ContainsFunc(rivals, (*draft.Draft).IsEmergency)) {
@@ -146,42 +146,42 @@ func (ls *listSigner) signNewList(session *signer.Session, doc *national.Documen
 	}
 
 	session.IncludeListCopy(doc)
-	return ls.signAndPost(session, doc, local)
+	return ls.signAndPost(session, doc, localCopy)
 }
 
-// signEmergency signs a list that contains an emergency change. It signs or voids another signer's
-// list only if told to.
-func (ls *listSigner) signEmergency(session *signer.Session, change coordinator.EmergencySuspension) (err error) {
-	base := session.EmergencyPredecessor()
+// signEmergencyList signs a list that contains an emergency change. It signs or voids another
+// signer's list only if told to.
+func (ls *listSigner) signEmergencyList(session *signer.Session, change coordinator.EmergencySuspension) (err error) {
+	baseList := session.EmergencyPredecessor()
 	now := cli.Now()
-	if ls.afterDigest != "" {
-		if base, err = session.ChooseList(ls.afterDigest); err != nil {
+	if ls.baseDigestPrefix != "" {
+		if baseList, err = session.ChooseList(ls.baseDigestPrefix); err != nil {
 			return err
 		}
 	}
 
-	for _, w := range session.WaitingLists {
+	for _, waitingList := range session.WaitingLists {
 		// Another signer has already started a list with the same change.
 		if _, err := session.PlanSigning(
-			w.Document,
-		); w.Previous == base.Digest && change.Matches(w) && err == nil &&
+			waitingList.Document,
+		); waitingList.Previous == baseList.Digest && change.Matches(waitingList) && err == nil &&
 			!ls.allowRival {
-			return ls.signAndPost(session, w.Document, nil)
+			return ls.signAndPost(session, waitingList.Document, nil)
 		}
 
-		if w.Issued == now { // only a later list can defeat it
+		if waitingList.Issued == now { // only a later list can defeat it
 			now++
 		}
 	}
 
-	doc, err := change.NextList(base, now, ls.flags.LifetimeDays)
+	doc, err := change.NextList(baseList, now, ls.signFlags.LifetimeDays)
 	switch {
 	case err != nil:
 		return err
-	case doc == nil && base == session.ListInForce:
-		return fmt.Errorf("national list %d already contains this change to %s", base.Sequence, change.Province)
+	case doc == nil && baseList == session.ListInForce:
+		return fmt.Errorf("national list %d already contains this change to %s", baseList.Sequence, change.Province)
 	case doc == nil:
-		return ls.signAndPost(session, base, nil)
+		return ls.signAndPost(session, baseList, nil)
 	}
 
 	if rivals := session.ConflictingLists(doc); len(rivals) > 0 && !ls.allowRival {
@@ -197,50 +197,50 @@ func (ls *listSigner) signEmergency(session *signer.Session, change coordinator.
 }
 
 type postedList struct {
-	Number  uint64        `json:"number"`
-	Digest  trust.Digest  `json:"digest"`
-	Changes []phrase.Text `json:"changes"`
-	Missing int           `json:"missing"`         // signatures
-	InForce bool          `json:"inForce"`         // according to the node
-	Spread  propagation   `json:"spread,omitzero"` // of the last list in force
+	Number  uint64            `json:"number"`
+	Digest  trust.Digest      `json:"digest"`
+	Changes []phrase.Text     `json:"changes"`
+	Missing int               `json:"missing"`         // signatures
+	InForce bool              `json:"inForce"`         // according to the node
+	Spread  propagationStatus `json:"spread,omitzero"` // of the last list in force
 }
 
-// signAndPost shows doc, asks for confirmation, signs it and posts it to the node. local may be
+// signAndPost shows doc, asks for confirmation, signs it and posts it to the node. localCopy may be
 // nil.
-func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Document, local *localDraft) error {
-	plan, err := session.PlanSigning(doc)
+func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Document, localCopy *localListCopy) error {
+	signingSteps, err := session.PlanSigning(doc)
 	if err != nil {
 		return err
 	}
 
-	previews, err := ls.buildPreviews(session, plan, local)
+	previews, err := ls.buildPreviews(session, signingSteps, localCopy)
 	if err != nil {
 		return err
 	}
 
-	if err := ls.flags.ShowPreviews(ls.c, previews...); err != nil {
+	if err := ls.signFlags.ShowPreviews(ls.cmd, previews...); err != nil {
 		return err
 	}
 
-	if err := ls.flags.Confirm(ls.c); err != nil {
+	if err := ls.signFlags.Confirm(ls.cmd); err != nil {
 		return err
 	}
 
-	signedLists, err := session.Sign(plan)
-	if err == nil && local != nil {
-		err = local.save(signedLists[len(signedLists)-1].Raw)
+	signedLists, err := session.Sign(signingSteps)
+	if err == nil && localCopy != nil {
+		err = localCopy.save(signedLists[len(signedLists)-1].Raw)
 	}
 
 	if err != nil {
 		return err
 	}
 
-	cli.PrintTargetNode(ls.c, ls.firstNode())
+	cli.PrintTargetNode(ls.cmd, ls.firstNode())
 	var out []postedList
-	var file string
+	var savedListFile string
 	for i, signedList := range signedLists {
 		state, err := cli.CallNode(ls.firstNode(), func(n *client.Client) (api.NationalDrafts, error) {
-			return n.PostNationalDraft(ls.c.Context(), signedList.Raw)
+			return n.PostNationalDraft(ls.cmd.Context(), signedList.Raw)
 		})
 		if err != nil {
 			return fmt.Errorf(
@@ -271,7 +271,7 @@ func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Documen
 				)
 			}
 
-			if file, err = ls.storeListInForce(nodeList); err != nil {
+			if savedListFile, err = ls.storeListInForce(nodeList); err != nil {
 				return err
 			}
 		}
@@ -287,22 +287,22 @@ func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Documen
 
 	for i, l := range slices.Backward(out) {
 		if l.InForce {
-			out[i].Spread = awaitPropagation(ls.c.Context(), ls.fetchCountry, l.Number)
+			out[i].Spread = awaitPropagation(ls.cmd.Context(), ls.fetchCountryOverview, l.Number)
 			break
 		}
 	}
 
-	err = cli.Emit(ls.c, out, func(w i18n.Printer) {
+	err = cli.Emit(ls.cmd, out, func(w i18n.Printer) {
 		printPostedLists(w, out, ls.firstNode())
-		if file != "" {
-			w.Printf("the list is saved in %s, for any province that is new or has new keys\n", file)
+		if savedListFile != "" {
+			w.Printf("the list is saved in %s, for any province that is new or has new keys\n", savedListFile)
 		}
 	})
-	if err != nil || ls.c.Name() != "sign" { // an emergency list deliberately omits the draft's changes
+	if err != nil || ls.cmd.Name() != "sign" { // an emergency list deliberately omits the draft's changes
 		return err
 	}
 
-	return ls.checkIncludesDraft(doc)
+	return ls.checkIncludesDraftChanges(doc)
 }
 
 // storeListInForce stores a list that has taken effect in the coordinator's or the signer's
@@ -320,9 +320,9 @@ func (ls *listSigner) storeListInForce(d *national.Document) (string, error) {
 	return "", nil
 }
 
-func (ls *listSigner) fetchCountry() (api.Country, error) {
+func (ls *listSigner) fetchCountryOverview() (api.Country, error) {
 	return cli.CallNode(
 		ls.firstNode(),
-		func(n *client.Client) (api.Country, error) { return n.Country(ls.c.Context()) },
+		func(n *client.Client) (api.Country, error) { return n.Country(ls.cmd.Context()) },
 	)
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-type changeOutput struct {
+type statusChangeOutput struct {
 	Province trust.Province    `json:"province"`
 	Status   national.Status   `json:"status"`
 	Since    trust.Time        `json:"since"`
@@ -52,7 +52,7 @@ last head.`
 
 		ls.excludedProvince = province
 		setStatusInDraft := func(status national.Status) func([]string) error {
-			return ls.editFunc(func(coord *coordinator.Coordinator, _ []string) (err error) {
+			return ls.newDraftEditRunner(func(coord *coordinator.Coordinator, _ []string) (err error) {
 				change := coordinator.StatusChange{Status: status, Reason: *reason}
 				if status == national.Withdrawn {
 					if err := ls.checkHasNode(); err != nil {
@@ -69,21 +69,21 @@ last head.`
 					}
 				}
 
-				return changeStatus(c, coord, province, change)
+				return changeMemberStatus(c, coord, province, change)
 			})
 		}
 
 		suspend := action{keyword: "suspend", allowedFlags: "reason", run: setStatusInDraft(national.Suspended)}
 		if ls.signsImmediately() {
 			suspend.allowedFlags = "reason,key,yes,days,discarded,rival,after"
-			suspend.run = ls.queryFunc(func([]string) error {
+			suspend.run = ls.newNodeRequestRunner(func([]string) error {
 				return ls.withSession(func(s *signer.Session) error {
-					return ls.signEmergency(s, coordinator.EmergencySuspension{Province: province, Reason: *reason})
+					return ls.signEmergencyList(s, coordinator.EmergencySuspension{Province: province, Reason: *reason})
 				})
 			})
 		}
 
-		return dispatch(
+		return dispatchAction(
 			c,
 			args[1:],
 			suspend,
@@ -93,18 +93,18 @@ last head.`
 	})
 }
 
-func changeStatus(
+func changeMemberStatus(
 	c *cobra.Command,
 	coord *coordinator.Coordinator,
 	province trust.Province,
 	change coordinator.StatusChange,
 ) error {
-	e, err := coord.ChangeStatus(province, change, cli.Now())
+	entry, err := coord.ChangeStatus(province, change, cli.Now())
 	if err != nil {
 		return err
 	}
 
-	out := changeOutput{e.Code, e.Status, e.Since, e.Reason, e.LastHead}
+	out := statusChangeOutput{entry.Code, entry.Status, entry.Since, entry.Reason, entry.LastHead}
 	return cli.Emitf(c, out, "%s is %s as of %s in the draft; sign and publish the draft\n",
 		out.Province, phrase.Word(out.Status), out.Since)
 }
@@ -117,16 +117,16 @@ func fetchLastHead(
 	province trust.Province,
 ) (lastHead *national.HeadRef, err error) {
 	for _, node := range nodes {
-		if err := checkSuspended(ctx, node, province); err != nil {
+		if err := checkSuspendedAtNode(ctx, node, province); err != nil {
 			return nil, err
 		}
 
-		d, err := fetchHead(ctx, coord.CheckHeadWithDraftKeys, node, province)
+		nodeHead, err := fetchHead(ctx, coord.CheckHeadWithDraftKeys, node, province)
 		if err != nil {
 			return nil, err
 		}
 
-		ref := national.HeadRef{Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest}
+		ref := national.HeadRef{Epoch: nodeHead.Epoch, Sequence: nodeHead.Sequence, Digest: nodeHead.Digest}
 		if lastHead != nil && ref != *lastHead {
 			return nil, trust.Refuse(
 				trust.Contradiction,
@@ -147,9 +147,9 @@ func fetchLastHead(
 	return lastHead, nil
 }
 
-// checkSuspended rejects a node that may still accept heads of the province. The withdrawal must
-// name a head that is still the last one when the list is signed, days later.
-func checkSuspended(ctx context.Context, node string, province trust.Province) error {
+// checkSuspendedAtNode rejects a node that may still accept heads of the province. The withdrawal
+// must name a head that is still the last one when the list is signed, days later.
+func checkSuspendedAtNode(ctx context.Context, node string, province trust.Province) error {
 	state, err := cli.FetchNodeState(ctx, node)
 	if err != nil {
 		return err

@@ -49,7 +49,7 @@ type initOutput struct {
 	Threshold int          `json:"threshold"`
 	Keys      []keyOutput  `json:"keys"`
 	Roots     []rootOutput `json:"roots,omitzero"`  // those of --root
-	Centre    string       `json:"centre,omitzero"` // its key directory
+	Centre    string       `json:"centre,omitzero"` // the centre's key directory
 }
 
 func newInitCommand() *cobra.Command {

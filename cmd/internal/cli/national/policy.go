@@ -13,7 +13,7 @@ import (
 )
 
 func newSetPolicyAction(ws *workspace) action {
-	c := ws.c
+	c := ws.cmd
 	secondsByFlag := map[string]int{}
 	addSecondsFlag := func(name, usage string) {
 		c.Flags().Func(name, usage, func(text string) error {
@@ -32,14 +32,14 @@ func newSetPolicyAction(ws *workspace) action {
 	addSecondsFlag("grace", "how long a verifier may choose to keep accepting stale data")
 	addSecondsFlag("skew", "how far in the future a signed time may be; can be set only for all members")
 	reset := c.Flags().Bool("reset", false, "return the member to the common policy")
-	show := func(coord *coordinator.Coordinator) error {
-		out := policyOf(coord.Draft.Policy, coord.Draft.Provinces)
+	showPolicy := func(coord *coordinator.Coordinator) error {
+		out := newPolicyOutput(coord.Draft.Policy, coord.Draft.Provinces)
 		return cli.Emit(c, out, out.print)
 	}
 
 	return action{"policy", 0, 1, "head-interval,max-head-age,grace,skew,reset", func(args []string) error {
 		if len(secondsByFlag) == 0 && !*reset {
-			return ws.withCoordinator(show)
+			return ws.withCoordinator(showPolicy)
 		}
 
 		return ws.editDraft(func(coord *coordinator.Coordinator) error {
@@ -47,7 +47,7 @@ func newSetPolicyAction(ws *workspace) action {
 				return err
 			}
 
-			return show(coord)
+			return showPolicy(coord)
 		})
 	}}
 }
@@ -66,7 +66,7 @@ func changePolicy(coord *coordinator.Coordinator, args []string, secondsByFlag m
 		return c
 	}
 
-	policy := policyOf(coord.Draft.Policy, coord.Draft.Provinces)
+	policy := newPolicyOutput(coord.Draft.Policy, coord.Draft.Provinces)
 	_, hasSkew := secondsByFlag["skew"]
 	switch {
 	case reset && (len(args) == 0 || len(secondsByFlag) > 0):
@@ -106,7 +106,7 @@ type memberClocks struct {
 	Clocks   national.Clocks `json:"clocks"`
 }
 
-func policyOf(p national.Policy, members []national.Province) policyOutput {
+func newPolicyOutput(p national.Policy, members []national.Province) policyOutput {
 	out := policyOutput{Policy: p}
 	for _, m := range members {
 		if m.Clocks != nil {

@@ -17,44 +17,44 @@ import (
 )
 
 // printWaitingLists prints a summary of each waiting list.
-func (ls *listSigner) printWaitingLists(waiting []*draft.Draft) {
-	for _, d := range waiting {
-		cli.PrintHangingIndent(cli.PreviewPrinter(ls.c), 0, "%s", summarizeDraft(d))
+func (ls *listSigner) printWaitingLists(waitingLists []*draft.Draft) {
+	for _, d := range waitingLists {
+		cli.PrintHangingIndent(cli.PreviewPrinter(ls.cmd), 0, "%s", summarizeDraft(d))
 	}
 }
 
 func summarizeDraft(d *draft.Draft) phrase.Text {
-	if stoppedProvinces := d.EmergencyProvinces(); stoppedProvinces != nil {
+	if suspendedProvinces := d.EmergencyProvinces(); suspendedProvinces != nil {
 		return phrase.New("national list %d, digest %s: an emergency list for %s, signed by %s",
-			d.Sequence, d.Digest.Short(), joinCodes(stoppedProvinces), joinKeys(d.SignedBy))
+			d.Sequence, d.Digest.Short(), joinProvinceCodes(suspendedProvinces), joinKeyIDs(d.SignedBy))
 	}
 
 	return phrase.New("national list %d, digest %s: a routine list, signed by %s",
-		d.Sequence, d.Digest.Short(), joinKeys(d.SignedBy))
+		d.Sequence, d.Digest.Short(), joinKeyIDs(d.SignedBy))
 }
 
-func joinKeys(ids []trust.KeyID) string {
-	var short []string
+func joinKeyIDs(ids []trust.KeyID) string {
+	var shortIDs []string
 	for _, id := range ids {
-		short = append(short, id.Short())
+		shortIDs = append(shortIDs, id.Short())
 	}
 
-	return strings.Join(short, " ")
+	return strings.Join(shortIDs, " ")
 }
 
 func (ls *listSigner) buildPreviews(
 	session *signer.Session,
-	plan []signer.Step,
-	local *localDraft,
+	signingSteps []signer.Step,
+	localCopy *localListCopy,
 ) (previews []*signing.Preview, _ error) {
-	for i, step := range plan {
+	for i, step := range signingSteps {
 		preview, err := coordinator.PreviewListCopy(step.List, step.Predecessor)
 		if err != nil {
 			return nil, err
 		}
 
-		if local != nil && local.preview != nil && i == len(plan)-1 {
-			preview = local.preview
+		if localCopy != nil && localCopy.preview != nil && i == len(signingSteps)-1 {
+			preview = localCopy.preview
 		}
 
 		if session.HasSignedOnlyAsFile(step.List) {
@@ -77,23 +77,23 @@ func (ls *listSigner) buildPreviews(
 			)
 		}
 
-		preview.Warnings = append(preview.Warnings, ls.pinWarnings(step)...)
+		preview.Warnings = append(preview.Warnings, ls.fetchPinnedHeadWarnings(step)...)
 		previews = append(previews, preview)
 	}
 
 	return previews, nil
 }
 
-// pinWarnings asks the node whether a newly pinned head comes after a suspicious change. The result
-// is only advice, so errors are ignored.
-func (ls *listSigner) pinWarnings(step signer.Step) (warnings []phrase.Text) {
+// fetchPinnedHeadWarnings asks the node whether a newly pinned head comes after a suspicious
+// change. The result is only advice, so errors are ignored.
+func (ls *listSigner) fetchPinnedHeadWarnings(step signer.Step) (warnings []phrase.Text) {
 	for _, entry := range step.List.Provinces {
 		previousEntry, wasListed := step.Predecessor.Province(entry.Code)
 		if !wasListed || entry.Compromised == nil || reflect.DeepEqual(entry.Compromised, previousEntry.Compromised) {
 			continue
 		}
 
-		if state, _ := cli.FetchNodeState(ls.c.Context(), ls.firstNode()); state.Province == entry.Code {
+		if state, _ := cli.FetchNodeState(ls.cmd.Context(), ls.firstNode()); state.Province == entry.Code {
 			warnings = append(
 				warnings,
 				phrase.New("This node belongs to %s itself. Use a node of another province.", entry.Code),
@@ -101,16 +101,16 @@ func (ls *listSigner) pinWarnings(step signer.Step) (warnings []phrase.Text) {
 		}
 
 		changes, _ := cli.CallNode(ls.firstNode(), func(n *client.Client) (api.CountryChanges, error) {
-			return n.CountryChanges(ls.c.Context(), entry.Code)
+			return n.CountryChanges(ls.cmd.Context(), entry.Code)
 		})
 
-		for _, w := range changes.Warnings {
-			pin := entry.Compromised.Head
-			if w.Recent && w.Before != nil && w.Before.Epoch == pin.Epoch && w.Before.Sequence < pin.Sequence {
+		for _, warning := range changes.Warnings {
+			pinnedHead := entry.Compromised.Head
+			if warning.Recent && warning.Before != nil && warning.Before.Epoch == pinnedHead.Epoch && warning.Before.Sequence < pinnedHead.Sequence {
 				warnings = append(
 					warnings,
 					phrase.New("The pinned head keeps trust list %d, in which %s",
-						w.List, displayText(cli.PreviewPrinter(ls.c), w.Text)),
+						warning.List, displayText(cli.PreviewPrinter(ls.cmd), warning.Text)),
 				)
 			}
 		}
@@ -119,8 +119,8 @@ func (ls *listSigner) pinWarnings(step signer.Step) (warnings []phrase.Text) {
 	return warnings
 }
 
-func printPostedLists(w i18n.Printer, out []postedList, node string) {
-	for _, l := range out {
+func printPostedLists(w i18n.Printer, lists []postedList, node string) {
+	for _, l := range lists {
 		w.Printf("digest %s\n", l.Digest)
 		switch {
 		case l.InForce:
@@ -133,7 +133,7 @@ func printPostedLists(w i18n.Printer, out []postedList, node string) {
 		}
 	}
 
-	if out[len(out)-1].Missing > 0 {
+	if lists[len(lists)-1].Missing > 0 {
 		w.Printf("The next signer must use the same node: `hutong national sign --node %s`.\n", node)
 		w.Printf("Tell all signers: if they complete a list at another node, it voids this one.\n")
 	}

@@ -15,20 +15,20 @@ import (
 // receiving a list, a province signs a head that names the list.
 const propagationTimeout = 5 * time.Second
 
-// A propagation says whether a list in force would survive the loss of the node's cluster. It
+// A propagationStatus says whether a list in force would survive the loss of the node's cluster. It
 // relies on what the node reports.
-type propagation struct {
+type propagationStatus struct {
 	AlsoAt   trust.Province `json:"alsoAt,omitzero"`   // another province whose head names the list
 	OnlyHere bool           `json:"onlyHere,omitzero"` // there may be other provinces, and none is known to have it
 }
 
 // awaitPropagation waits until the head of another admitted province names the national list with
 // the given number, or a later one. It returns zero if no other province publishes.
-func awaitPropagation(ctx context.Context, fetchCountry func() (api.Country, error), number uint64) propagation {
+func awaitPropagation(ctx context.Context, fetchCountryOverview func() (api.Country, error), number uint64) propagationStatus {
 	for start := time.Now(); ; {
-		state, err := fetchCountry()
-		mayHaveOthers := err != nil
-		for _, m := range state.Members {
+		country, err := fetchCountryOverview()
+		mayHaveOtherProvinces := err != nil
+		for _, m := range country.Members {
 			if m.Local ||
 				m.Issued.IsZero() ||
 				m.Standing == registry.StandingSuspended ||
@@ -36,19 +36,19 @@ func awaitPropagation(ctx context.Context, fetchCountry func() (api.Country, err
 				continue
 			}
 
-			mayHaveOthers = true
+			mayHaveOtherProvinces = true
 			if m.NationalList >= number && m.Holds != registry.ListRival {
-				return propagation{AlsoAt: m.Province}
+				return propagationStatus{AlsoAt: m.Province}
 			}
 		}
 
-		if !mayHaveOthers || time.Since(start) >= propagationTimeout || delay.Sleep(ctx, 200*time.Millisecond) != nil {
-			return propagation{OnlyHere: mayHaveOthers}
+		if !mayHaveOtherProvinces || time.Since(start) >= propagationTimeout || delay.Sleep(ctx, 200*time.Millisecond) != nil {
+			return propagationStatus{OnlyHere: mayHaveOtherProvinces}
 		}
 	}
 }
 
-func (p propagation) print(w i18n.Printer) {
+func (p propagationStatus) print(w i18n.Printer) {
 	if p.AlsoAt != "" {
 		w.Printf("%s has it too\n", p.AlsoAt)
 	} else if p.OnlyHere {

@@ -24,13 +24,13 @@ func TestAwaitSpread(t *testing.T) {
 	for name, test := range map[string]struct {
 		later api.Member // replaces behind after a second
 		err   error
-		want  propagation
+		want  propagationStatus
 	}{
-		"it gets the list":     {later: has, want: propagation{AlsoAt: "330000"}},
-		"it is down":           {later: behind, want: propagation{OnlyHere: true}},
-		"it has a rival":       {later: rival, want: propagation{OnlyHere: true}},
+		"it gets the list":     {later: has, want: propagationStatus{AlsoAt: "330000"}},
+		"it is down":           {later: behind, want: propagationStatus{OnlyHere: true}},
+		"it has a rival":       {later: rival, want: propagationStatus{OnlyHere: true}},
 		"it is not admitted":   {later: suspended},
-		"the node falls quiet": {err: errors.New("connection refused"), want: propagation{OnlyHere: true}},
+		"the node falls quiet": {err: errors.New("connection refused"), want: propagationStatus{OnlyHere: true}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()

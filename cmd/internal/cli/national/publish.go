@@ -15,13 +15,13 @@ import (
 
 type signOutput struct {
 	signing.Progress
-	NextUpdate trust.Time      `json:"nextUpdate"`
-	Changes    []phrase.Text   `json:"changes,omitzero"` // absent if no signature was added
-	File       string          `json:"file"`
-	Nodes      []publishedNode `json:"nodes,omitzero"`
+	NextUpdate trust.Time          `json:"nextUpdate"`
+	Changes    []phrase.Text       `json:"changes,omitzero"` // absent if no signature was added
+	File       string              `json:"file"`
+	Nodes      []nodePublishResult `json:"nodes,omitzero"`
 }
 
-type publishedNode struct {
+type nodePublishResult struct {
 	Node   string `json:"node"`
 	Taken  bool   `json:"taken"`
 	Before bool   `json:"before"` // the node had it already
@@ -47,7 +47,7 @@ func (w *workspace) publishAndReport(
 
 		for _, address := range addresses {
 			alreadyPresent, err := w.sendList(address, doc)
-			result := publishedNode{Node: address, Taken: err == nil, Before: alreadyPresent}
+			result := nodePublishResult{Node: address, Taken: err == nil, Before: alreadyPresent}
 			if err != nil {
 				result.Error = cli.ErrorMessage(err)
 				if sendErr == nil {
@@ -59,7 +59,7 @@ func (w *workspace) publishAndReport(
 		}
 	}
 
-	if err := cli.Emit(w.c, out, out.print); err != nil {
+	if err := cli.Emit(w.cmd, out, out.print); err != nil {
 		return err
 	}
 
@@ -68,7 +68,7 @@ func (w *workspace) publishAndReport(
 			return sendErr
 		}
 
-		return w.checkIncludesDraft(doc)
+		return w.checkIncludesDraftChanges(doc)
 	}
 
 	if sendErr == nil {
@@ -77,11 +77,11 @@ func (w *workspace) publishAndReport(
 
 	isUnsent := sendErr != nil && doc.Sequence > 1 // no node runs before the first list
 	if isUnsent {
-		cli.PrintHangingIndent(cli.Stderr(w.c), 0, "WARNING: the list is only in the file, because %s failed: %s",
+		cli.PrintHangingIndent(cli.Stderr(w.cmd), 0, "WARNING: the list is only in the file, because %s failed: %s",
 			w.firstNode(), phrase.Message(cli.ErrorMessage(sendErr)))
 	}
 
-	if err := w.checkIncludesDraft(doc); err != nil {
+	if err := w.checkIncludesDraftChanges(doc); err != nil {
 		return err
 	}
 
@@ -107,8 +107,8 @@ func (o signOutput) print(w i18n.Printer) {
 	}
 }
 
-// checkIncludesDraft refuses if the coordinator's draft has changes that are missing from d.
-func (w *workspace) checkIncludesDraft(d *national.Document) error {
+// checkIncludesDraftChanges refuses if the coordinator's draft has changes that are missing from d.
+func (w *workspace) checkIncludesDraftChanges(d *national.Document) error {
 	if w.coord == nil || !w.coord.HasDraftChanges() || w.coord.IsListInProgress(d.Digest) {
 		return nil
 	}
@@ -123,8 +123,8 @@ func (w *workspace) checkIncludesDraft(d *national.Document) error {
 // sendList sends the complete list d to a node, and reports whether the node already had it. The
 // coordinator's directory then counts the list as published.
 func (w *workspace) sendList(address string, d *national.Document) (alreadyPresent bool, err error) {
-	cli.PrintTargetNode(w.c, address)
-	alreadyPresent, err = cli.CallNode(address, func(n *client.Client) (bool, error) { return w.sendChain(n, d) })
+	cli.PrintTargetNode(w.cmd, address)
+	alreadyPresent, err = cli.CallNode(address, func(n *client.Client) (bool, error) { return w.sendListChain(n, d) })
 	if err == nil && w.coord != nil && w.coord.IsListInProgress(d.Digest) {
 		err = w.coord.MarkPublished()
 	}
@@ -132,10 +132,10 @@ func (w *workspace) sendList(address string, d *national.Document) (alreadyPrese
 	return alreadyPresent, err
 }
 
-// sendChain sends every list up to newestList, starting after the node's current list or with its
-// pinned list. Only the coordinator has the earlier lists.
-func (w *workspace) sendChain(n *client.Client, newestList *national.Document) (alreadyPresent bool, err error) {
-	state, err := n.Node(w.c.Context())
+// sendListChain sends every list up to newestList, starting after the node's current list or with
+// its pinned list. Only the coordinator has the earlier lists.
+func (w *workspace) sendListChain(n *client.Client, newestList *national.Document) (alreadyPresent bool, err error) {
+	state, err := n.Node(w.cmd.Context())
 	if err != nil {
 		return false, err
 	}
@@ -166,7 +166,7 @@ func (w *workspace) sendChain(n *client.Client, newestList *national.Document) (
 
 	nodeHasList := state.National != nil
 	for i, raw := range chain {
-		_, err := n.PublishNationalList(w.c.Context(), raw)
+		_, err := n.PublishNationalList(w.cmd.Context(), raw)
 		var problem *client.ProblemError
 		if err != nil && !nodeHasList && i < len(chain)-1 && errors.As(err, &problem) &&
 			(problem.Code == string(trust.NotPinned) || problem.Code == string(trust.Rollback)) {

@@ -42,7 +42,7 @@ stays until you remove it.`
 		newRootRemoveAction(ws),
 		newRootReplaceAction(ws),
 	}
-	return cli.SetAction(c, func(args []string) error { return dispatch(c, args, actions...) })
+	return cli.SetAction(c, func(args []string) error { return dispatchAction(c, args, actions...) })
 }
 
 type rootOutput struct {
@@ -55,18 +55,18 @@ type rootOutput struct {
 	Revoked     int          `json:"revoked"`         // certificates
 }
 
-func describeRoots(roots []*certs.Certificate, d *coordinator.Draft) []rootOutput {
+func describeRoots(roots []*certs.Certificate, draft *coordinator.Draft) []rootOutput {
 	out := make([]rootOutput, len(roots))
-	for i, c := range roots {
+	for i, root := range roots {
 		out[i] = rootOutput{
-			Subject:     c.SubjectText,
-			Fingerprint: c.Digest(),
-			NotBefore:   c.NotBefore,
-			NotAfter:    c.NotAfter,
-			Single:      !c.IsCA,
+			Subject:     root.SubjectText,
+			Fingerprint: root.Digest(),
+			NotBefore:   root.NotBefore,
+			NotAfter:    root.NotAfter,
+			Single:      !root.IsCA,
 		}
-		for _, crl := range d.RevokedCertificates {
-			if certs.CanonicalName(crl.Issuer) == c.Subject() {
+		for _, crl := range draft.RevokedCertificates {
+			if certs.CanonicalName(crl.Issuer) == root.Subject() {
 				out[i].CRL = max(out[i].CRL, crl.ThisUpdate)
 				out[i].Revoked = out[i].Revoked + len(crl.Entries)
 			}
@@ -91,9 +91,9 @@ func printRoots(w i18n.Printer, roots []rootOutput) {
 	}
 }
 
-func readRoots(files []string, read func([]byte) ([]*certs.Certificate, error)) (roots []*certs.Certificate, _ error) {
+func readRoots(files []string, parse func([]byte) ([]*certs.Certificate, error)) (roots []*certs.Certificate, _ error) {
 	for _, file := range files {
-		fileRoots, err := keydir.ParseFile(file, read)
+		fileRoots, err := keydir.ParseFile(file, parse)
 		if err != nil {
 			return nil, err
 		}
@@ -105,25 +105,25 @@ func readRoots(files []string, read func([]byte) ([]*certs.Certificate, error)) 
 }
 
 func newRootAddAction(ws *workspace) action {
-	c := ws.c
-	single := c.Flags().Bool(
+	c := ws.cmd
+	trustSingleSigners := c.Flags().Bool(
 		"single",
 		false,
 		"trust individual signers but not their CAs; each file is one signer's certificate, or a spreadsheet of anchors (only rows with consent are used)",
 	)
-	return action{"add", 1, -1, "single", ws.editFunc(func(coord *coordinator.Coordinator, files []string) error {
+	return action{"add", 1, -1, "single", ws.newDraftEditRunner(func(coord *coordinator.Coordinator, files []string) error {
 		var roots []*certs.Certificate
 		for _, file := range files {
-			read := coordinator.ReadRoots
-			if *single && strings.EqualFold(filepath.Ext(file), ".csv") {
-				read = func(sheet []byte) ([]*certs.Certificate, error) {
+			parse := coordinator.ReadRoots
+			if *trustSingleSigners && strings.EqualFold(filepath.Ext(file), ".csv") {
+				parse = func(sheet []byte) ([]*certs.Certificate, error) {
 					return singleSignersInSheet(sheet, coord, cli.Stderr(c))
 				}
-			} else if *single {
-				read = coordinator.ReadSingleSigner
+			} else if *trustSingleSigners {
+				parse = coordinator.ReadSingleSigner
 			}
 
-			fileRoots, err := keydir.ParseFile(file, read)
+			fileRoots, err := keydir.ParseFile(file, parse)
 			if err != nil {
 				return err
 			}
@@ -146,7 +146,7 @@ func newRootAddAction(ws *workspace) action {
 }
 
 func newRootReplaceAction(ws *workspace) action {
-	c := ws.c
+	c := ws.cmd
 	replace := func(coord *coordinator.Coordinator, protector keyfile.Protector) error {
 		root, err := coord.ReplaceRoot(protector, cli.Now())
 		if err != nil {
@@ -171,8 +171,8 @@ func newRootReplaceAction(ws *workspace) action {
 }
 
 func newRootListAction(ws *workspace) action {
-	c := ws.c
-	list := func(coord *coordinator.Coordinator) error {
+	c := ws.cmd
+	listRoots := func(coord *coordinator.Coordinator) error {
 		draftList, err := coord.DraftList(cli.Now())
 		if err != nil {
 			return err
@@ -182,19 +182,19 @@ func newRootListAction(ws *workspace) action {
 		return cli.Emit(c, out, func(w i18n.Printer) { printRoots(w, out) })
 	}
 
-	return action{run: func([]string) error { return ws.withCoordinator(list) }}
+	return action{run: func([]string) error { return ws.withCoordinator(listRoots) }}
 }
 
 type rootRemoveOutput struct {
 	Root rootOutput `json:"root"`
-	impact
+	anchorImpact
 }
 
 func newRootRemoveAction(ws *workspace) action {
-	c := ws.c
+	c := ws.cmd
 	force := c.Flags().
 		Bool("force", false, "remove the root even if anchors would lose their certification path, or if the effect is unknown")
-	return action{"remove", 1, 1, "force", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
+	return action{"remove", 1, 1, "force", ws.newDraftEditRunner(func(coord *coordinator.Coordinator, args []string) error {
 		draftList, err := coord.DraftList(cli.Now())
 		if err != nil {
 			return err
@@ -207,7 +207,7 @@ func newRootRemoveAction(ws *workspace) action {
 
 		out := rootRemoveOutput{Root: describeRoots([]*certs.Certificate{root}, &coord.Draft)[0]}
 		if coord.IsRootPublished(root) {
-			out.impact = assessImpact(
+			out.anchorImpact = assessImpact(
 				c.Context(),
 				coord,
 				ws.nodeAddresses,
@@ -243,18 +243,18 @@ func newRootRemoveAction(ws *workspace) action {
 }
 
 // findRoot returns the root of nationalList that a file or a fingerprint names.
-func findRoot(nationalList *national.Document, name string) (*certs.Certificate, error) {
-	if !keydir.Exists(name) {
-		return coordinator.FindRoot(nationalList, name)
+func findRoot(nationalList *national.Document, fileOrFingerprint string) (*certs.Certificate, error) {
+	if !keydir.Exists(fileOrFingerprint) {
+		return coordinator.FindRoot(nationalList, fileOrFingerprint)
 	}
 
-	certificates, err := keydir.ParseFile(name, certs.ParseFile)
+	certificates, err := keydir.ParseFile(fileOrFingerprint, certs.ParseFile)
 	if err != nil {
 		return nil, err
 	}
 
 	if len(certificates) > 1 {
-		return nil, fmt.Errorf("%s contains %d certificates; remove one root at a time", name, len(certificates))
+		return nil, fmt.Errorf("%s contains %d certificates; remove one root at a time", fileOrFingerprint, len(certificates))
 	}
 
 	return coordinator.FindRoot(nationalList, certificates[0].Digest().String())

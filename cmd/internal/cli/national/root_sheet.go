@@ -32,23 +32,23 @@ func singleSignersInSheet(
 		)
 	}
 
-	var cas []*certs.Certificate
+	var caCerts []*certs.Certificate
 	for _, r := range rows {
 		if r.Err != nil {
 			return nil, fmt.Errorf("row %d %.40q: %w", r.Number, r.Name, r.Err)
 		}
 
 		if r.Certificate.IsCA {
-			cas = append(cas, r.Certificate)
+			caCerts = append(caCerts, r.Certificate)
 		}
 	}
 
-	draft, err := coord.DraftList(cli.Now())
+	draftList, err := coord.DraftList(cli.Now())
 	if err != nil {
 		return nil, err
 	}
 
-	pool := certs.NewPool(draft.Roots, cas)
+	pool := certs.NewPool(draftList.Roots, caCerts)
 	options := certs.PathOptions{FirstIsCertificateIssuer: true}
 	var signers []*certs.Certificate
 	for _, r := range rows {

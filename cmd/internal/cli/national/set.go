@@ -24,5 +24,5 @@ code ID: registers the code of a ministry that has not joined the federation, an
 checks that code.`
 	ws := addWorkspaceFlags(c)
 	actions := []action{newSetPolicyAction(ws), newSetFormatAction(ws), newSetCodeAction(ws)}
-	return cli.SetAction(c, func(args []string) error { return dispatch(c, args, actions...) })
+	return cli.SetAction(c, func(args []string) error { return dispatchAction(c, args, actions...) })
 }

@@ -58,13 +58,13 @@ changes to those lists.`
 		out := showOutput{Drafts: []shownDraft{}}
 		switch {
 		case len(args) == 2, len(args) == 1 && args[0] == "changes":
-			return dispatch(c, args, newShowChangesAction(ws))
+			return dispatchAction(c, args, newShowChangesAction(ws))
 		case len(args) == 1 && *number > 0:
 			return errors.New("--number cannot be used with a file, which contains only one list; omit --number")
 		case len(args) == 1:
 			out.document, err = keydir.ParseFile(args[0], national.Read)
 		default:
-			err = ws.open(func() error { return out.load(ws, *number) })
+			err = ws.runInDir(func() error { return out.load(ws, *number) })
 		}
 
 		if d := out.document; err == nil && d != nil {
@@ -93,7 +93,7 @@ func (o *showOutput) load(ws *workspace, number uint64) error {
 		return ws.nodeErr
 	}
 
-	ws.warnIfBehind()
+	ws.warnIfSyncFailed()
 	return o.loadFromDir(ws.coord, number)
 }
 
@@ -198,7 +198,7 @@ func (o *showOutput) printSummary(w i18n.Printer) {
 	}
 
 	w.Printf("roots: %d, credential types: %d\n\n", len(doc.Roots), len(doc.Catalogue))
-	policyOf(doc.Policy, doc.Provinces).print(w)
+	newPolicyOutput(doc.Policy, doc.Provinces).print(w)
 	w.Printf("\n")
 	var t cli.Table
 	t.AddHeader("member", "status", "epoch", "may grant")

@@ -41,7 +41,7 @@ If FILE is fully signed, the command only sends it to the node. In the coordinat
 it also merges FILE into that directory. If that directory has no signing key, the command
 writes the next list to national.json, even if only its dates change.`
 	ls := addListSignerFlags(c)
-	digest := c.Flags().String(
+	digestPrefix := c.Flags().String(
 		"digest",
 		"",
 		"sign the waiting list whose digest starts with this prefix (default: the most urgent list)",
@@ -53,12 +53,12 @@ writes the next list to national.json, even if only its dates change.`
 		"abandon the list that you signed earlier; the other signers must have abandoned it first",
 	)
 	c.Flags().StringArrayVar(
-		&ls.lostKeyIDs,
+		&ls.lostKeyPrefixes,
 		"lost",
 		nil,
 		"with --abandon: id of a key that has been destroyed and can never sign that list; may be repeated",
 	)
-	previousFile := c.Flags().String(
+	predecessorFile := c.Flags().String(
 		"before",
 		"",
 		"with FILE: file with the previous list, so that only the changes are shown (default: the list stored with the key)",
@@ -66,7 +66,7 @@ writes the next list to national.json, even if only its dates change.`
 	return cli.SetAction(c, func(args []string) (err error) {
 		var file string
 		if len(args) == 1 {
-			if *digest != "" {
+			if *digestPrefix != "" {
 				return errors.New("--digest selects a list at the node and cannot be used with FILE; omit one of them")
 			}
 
@@ -76,15 +76,15 @@ writes the next list to national.json, even if only its dates change.`
 			}
 		}
 
-		return ls.open(func() error {
+		return ls.runInDir(func() error {
 			switch {
-			case ls.coord != nil && *digest == "":
-				return ls.signInDirectory(ls.coord, file)
+			case ls.coord != nil && *digestPrefix == "":
+				return ls.signInCoordinatorDir(ls.coord, file)
 			case file != "":
-				return ls.signFile(file, *previousFile)
+				return ls.signFile(file, *predecessorFile)
 			}
 
-			return ls.signWaiting(*digest)
+			return ls.signWaitingList(*digestPrefix)
 		})
 	})
 }
@@ -101,21 +101,21 @@ func (ls *listSigner) signsThroughNode(number uint64) bool {
 }
 
 // signFile signs a copy of the list outside the coordinator's directory.
-func (ls *listSigner) signFile(file, previousFile string) error {
+func (ls *listSigner) signFile(file, predecessorFile string) error {
 	doc := ls.listFromFile
-	previousList, err := ls.findPredecessor(doc, previousFile)
+	predecessor, err := ls.findPredecessor(doc, predecessorFile)
 	if err != nil {
 		return err
 	}
 
-	progress, err := coordinator.CountSignatures(doc, previousList)
+	progress, err := coordinator.CountSignatures(doc, predecessor)
 	if err != nil {
 		return err
 	}
 
 	keyPath, keyErr := ls.keyFile()
 	// Without its predecessor, a list may look complete and still need one of the previous keys.
-	if progress.Complete && (previousList != nil || doc.Sequence == 1 || keyErr != nil) {
+	if progress.Complete && (predecessor != nil || doc.Sequence == 1 || keyErr != nil) {
 		return ls.publishAndReport(doc, file, progress, nil)
 	}
 
@@ -128,12 +128,12 @@ func (ls *listSigner) signFile(file, previousFile string) error {
 			return ls.signNewList(
 				s,
 				doc,
-				&localDraft{save: func(signed []byte) error { return keydir.WriteFile(file, signed) }},
+				&localListCopy{save: func(signed []byte) error { return keydir.WriteFile(file, signed) }},
 			)
 		})
 	}
 
-	preview, err := coordinator.PreviewListCopy(doc, previousList)
+	preview, err := coordinator.PreviewListCopy(doc, predecessor)
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (ls *listSigner) signFile(file, previousFile string) error {
 		return err
 	}
 
-	signedCopy, err := coordinator.SignListCopy(doc, previousList, keyPath, protector, ls.isDiscarded)
+	signedCopy, err := coordinator.SignListCopy(doc, predecessor, keyPath, protector, ls.isDiscarded)
 	if err == nil {
 		err = keydir.WriteFile(file, signedCopy)
 	}
@@ -157,7 +157,7 @@ func (ls *listSigner) signFile(file, previousFile string) error {
 		return err
 	}
 
-	if progress, err = coordinator.CountSignatures(doc, previousList); err != nil {
+	if progress, err = coordinator.CountSignatures(doc, predecessor); err != nil {
 		return err
 	}
 
@@ -185,22 +185,22 @@ func (ls *listSigner) findPredecessor(d *national.Document, file string) (*natio
 }
 
 func (ls *listSigner) showAndApprove(preview *signing.Preview) (keyfile.Protector, error) {
-	if err := ls.flags.ShowPreviews(ls.c, preview); err != nil {
+	if err := ls.signFlags.ShowPreviews(ls.cmd, preview); err != nil {
 		return keyfile.Protector{}, err
 	}
 
-	return ls.flags.ReadProtectorAndConfirm(ls.c)
+	return ls.signFlags.ReadProtectorAndConfirm(ls.cmd)
 }
 
-// signInDirectory takes the next step with the coordinator's list. If file is not empty, it names a
-// copy of the list to merge in and keep up to date.
-func (ls *listSigner) signInDirectory(coord *coordinator.Coordinator, file string) error {
-	cli.PrintTargetDir(ls.c, *ls.dir)
+// signInCoordinatorDir takes the next step with the coordinator's list. If file is not empty, it
+// names a copy of the list to merge in and keep up to date.
+func (ls *listSigner) signInCoordinatorDir(coord *coordinator.Coordinator, file string) error {
+	cli.PrintTargetDir(ls.cmd, *ls.dir)
 	now := cli.Now()
-	days := ls.flags.LifetimeDays
+	validityDays := ls.signFlags.LifetimeDays
 	if doc := ls.listFromFile; doc != nil {
-		dropped, err := coord.ImportListCopy(doc)
-		ls.printWarnings(dropped)
+		droppedChanges, err := coord.ImportListCopy(doc)
+		ls.printWarnings(droppedChanges)
 		if err != nil {
 			return err
 		}
@@ -214,7 +214,7 @@ func (ls *listSigner) signInDirectory(coord *coordinator.Coordinator, file strin
 		}
 
 		now = doc.Issued
-		days = coordinator.LifetimeDays(doc)
+		validityDays = coordinator.LifetimeDays(doc)
 	}
 
 	if p, err := coord.PendingProgress(); err == nil && p.Complete {
@@ -235,27 +235,27 @@ func (ls *listSigner) signInDirectory(coord *coordinator.Coordinator, file strin
 	keyPath, err := ls.keyFile()
 	switch {
 	case errors.Is(err, errNoKey), err != nil && file != "":
-		return ls.prepareNextList(coord, now, days)
+		return ls.prepareNextList(coord, now, validityDays)
 	case err != nil:
 		return err
 	}
 
-	nextList, err := coord.NextList(now, days)
+	nextList, err := coord.NextList(now, validityDays)
 	if err != nil {
 		return err
 	}
 
-	preview, err := coord.Preview(now, days)
+	preview, err := coord.Preview(now, validityDays)
 	if err != nil {
 		return err
 	}
 
-	copyBack := func(err error) error {
+	updateFileUnlessError := func(err error) error {
 		if err != nil || file == "" {
 			return err
 		}
 
-		signedList, err := coord.NextList(now, days)
+		signedList, err := coord.NextList(now, validityDays)
 		if err != nil {
 			return err
 		}
@@ -263,19 +263,19 @@ func (ls *listSigner) signInDirectory(coord *coordinator.Coordinator, file strin
 		return keydir.WriteFile(file, signedList.Raw)
 	}
 
-	if err := ls.catchUpNode(coord); err != nil {
+	if err := ls.sendMissingLists(coord); err != nil {
 		return err
 	}
 
 	if ls.signsThroughNode(nextList.Sequence) {
 		return ls.withSession(func(s *signer.Session) error {
-			return ls.signNewList(s, nextList, &localDraft{preview, func(signed []byte) error {
-				if _, err := coord.FreezeNextList(now, days); err != nil {
+			return ls.signNewList(s, nextList, &localListCopy{preview, func(signed []byte) error {
+				if _, err := coord.FreezeNextList(now, validityDays); err != nil {
 					return err
 				}
 
 				_, err := coord.MergeSignatures(signed)
-				return copyBack(err)
+				return updateFileUnlessError(err)
 			}})
 		})
 	}
@@ -286,21 +286,21 @@ func (ls *listSigner) signInDirectory(coord *coordinator.Coordinator, file strin
 	}
 
 	coord.AllDiscarded = ls.assumeDiscarded
-	progress, err := coord.Sign(keyPath, protector, now, days)
-	if err := copyBack(err); err != nil {
+	progress, err := coord.Sign(keyPath, protector, now, validityDays)
+	if err := updateFileUnlessError(err); err != nil {
 		return err
 	}
 
-	if nextList, err = coord.NextList(now, days); err != nil {
+	if nextList, err = coord.NextList(now, validityDays); err != nil {
 		return err
 	}
 
 	return ls.publishAndReport(nextList, coord.ExchangeFile(), progress, preview.Changes)
 }
 
-// catchUpNode sends the node the published lists that it is missing, because a node accepts
+// sendMissingLists sends the node the published lists that it is missing, because a node accepts
 // signatures only for the list that follows its current list.
-func (ls *listSigner) catchUpNode(coord *coordinator.Coordinator) (err error) {
+func (ls *listSigner) sendMissingLists(coord *coordinator.Coordinator) (err error) {
 	if lastList := coord.LastPublished(); lastList != nil && ls.probeNode() &&
 		(ls.listInForce == nil || ls.listInForce.Sequence < lastList.Sequence) {
 		if _, ls.nodeErr = ls.sendList(ls.firstNode(), lastList); ls.nodeErr == nil {
@@ -317,7 +317,7 @@ func (ls *listSigner) catchUpNode(coord *coordinator.Coordinator) (err error) {
 
 // prepareNextList writes the next list for signers elsewhere. A recent list needs no successor that
 // only changes its dates.
-func (ls *listSigner) prepareNextList(coord *coordinator.Coordinator, now trust.Time, days int) error {
+func (ls *listSigner) prepareNextList(coord *coordinator.Coordinator, now trust.Time, validityDays int) error {
 	_, err := coord.PendingProgress()
 	if err != nil && ls.listFromFile == nil && !coord.HasDraftChanges() &&
 		coordinator.IsInSigningWindow(coord.LastPublished(), now) &&
@@ -325,7 +325,7 @@ func (ls *listSigner) prepareNextList(coord *coordinator.Coordinator, now trust.
 		return ls.reportWithoutSigning(coord.LastPublished(), coord.PublishedFile(coord.LastPublished().Sequence))
 	}
 
-	d, err := coord.PrepareForSigning(now, days)
+	d, err := coord.PrepareForSigning(now, validityDays)
 	if err != nil {
 		return err
 	}
@@ -336,8 +336,8 @@ func (ls *listSigner) prepareNextList(coord *coordinator.Coordinator, now trust.
 // reportWithoutSigning is publishAndReport for a list in the coordinator's directory to which no
 // signature was added.
 func (ls *listSigner) reportWithoutSigning(d *national.Document, file string) error {
-	previousList, _ := ls.coord.PublishedList(d.Sequence - 1) // nil for the first list
-	p, err := coordinator.CountSignatures(d, previousList)
+	predecessor, _ := ls.coord.PublishedList(d.Sequence - 1) // nil for the first list
+	p, err := coordinator.CountSignatures(d, predecessor)
 	if err != nil {
 		return err
 	}

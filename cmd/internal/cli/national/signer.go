@@ -20,14 +20,14 @@ func newSignerCommand() *cobra.Command {
 			return err
 		}
 
-		s, err := coordinator.CreateSigner(*dir, protector)
+		newSigner, err := coordinator.CreateSigner(*dir, protector)
 		if err != nil {
 			return err
 		}
 
 		cli.PrintTargetDir(c, *dir)
-		return cli.Emitf(c, s, "key id %s\nKeep %s. Send %s to the coordinator, and compare the id by telephone.\n",
-			s.ID, s.Key, s.Request)
+		return cli.Emitf(c, newSigner, "key id %s\nKeep %s. Send %s to the coordinator, and compare the id by telephone.\n",
+			newSigner.ID, newSigner.Key, newSigner.Request)
 	})
 }
 

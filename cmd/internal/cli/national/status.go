@@ -29,7 +29,7 @@ func newStatusCommand() *cobra.Command {
 		"Show the state of all members and any actions that are due, or show one member and its authorities",
 	)
 	ws := addWorkspaceFlags(c)
-	return cli.SetAction(c, ws.queryFunc(func(args []string) error {
+	return cli.SetAction(c, ws.newNodeRequestRunner(func(args []string) error {
 		if len(args) == 0 {
 			country, err := cli.CallNode(ws.nodeAddresses, func(n *client.Client) (api.Country, error) {
 				return n.Country(c.Context())
@@ -85,16 +85,16 @@ func printCountry(w i18n.Printer, country api.Country) {
 	t := cli.Table{NoWrap: true}
 	t.AddHeader("member", "state", "list", "age", "format", "auth.", "uncovered", "overdue")
 	for _, m := range country.Members {
-		a := m.Authorities
+		authorityCounts := m.Authorities
 		t.AddRow(
 			string(m.Province)+" "+cli.Truncate(displayText(w, m.Name), maxNameWidth),
 			displayText(w, m.State),
 			nationalListCell(m),
-			ageCell(m),
+			headAgeCell(m),
 			valueIfKnown(m.FormatVersion > 0, m.FormatVersion),
-			valueIfKnown(m.TrustList > 0, a.Total),
-			valueIfKnown(m.TrustList > 0, a.None),
-			valueIfKnown(m.TrustList > 0, a.Overdue),
+			valueIfKnown(m.TrustList > 0, authorityCounts.Total),
+			valueIfKnown(m.TrustList > 0, authorityCounts.None),
+			valueIfKnown(m.TrustList > 0, authorityCounts.Overdue),
 		)
 	}
 
@@ -102,7 +102,7 @@ func printCountry(w i18n.Printer, country api.Country) {
 	w.Printf("\nNational list %d is valid until %s.\n", country.National.Sequence, country.National.NextUpdate)
 }
 
-var levelWords = map[api.Level]phrase.Text{
+var labelsByLevel = map[api.Level]phrase.Text{
 	api.LevelUnknown: phrase.New("NOW"),
 	api.LevelUrgent:  phrase.New("NOW"),
 	api.LevelWarning: phrase.New("TODAY"),
@@ -112,7 +112,7 @@ var levelWords = map[api.Level]phrase.Text{
 func printDueItems(w i18n.Printer, items []api.DueAction) {
 	for _, item := range items {
 		w.Printf("\n")
-		cli.PrintHangingIndent(w, 0, "%s  %s", levelWords[item.Level], displayText(w, item.Title))
+		cli.PrintHangingIndent(w, 0, "%s  %s", labelsByLevel[item.Level], displayText(w, item.Title))
 		cli.PrintIndented(w, 2, "%s", displayText(w, item.Text))
 		if !item.Since.IsZero() {
 			w.Printf("  since %s\n", item.Since)
@@ -129,8 +129,8 @@ func printDueItems(w i18n.Printer, items []api.DueAction) {
 	}
 }
 
-func valueIfKnown(ok bool, value any) any {
-	if !ok {
+func valueIfKnown(isKnown bool, value any) any {
+	if !isKnown {
 		return "?"
 	}
 
@@ -147,7 +147,7 @@ func nationalListCell(m api.Member) any {
 	return m.NationalList
 }
 
-func ageCell(m api.Member) any {
+func headAgeCell(m api.Member) any {
 	age := time.Duration(m.AgeSeconds) * time.Second
 	if age > time.Hour {
 		return fmt.Sprintf("%.0fh", age.Hours())
@@ -156,14 +156,14 @@ func ageCell(m api.Member) any {
 	return valueIfKnown(!m.Issued.IsZero(), age.String())
 }
 
-var coverageWords = map[string]phrase.Text{"log": phrase.New("status log"), "none": phrase.New("not reported")}
+var labelsByCoverage = map[string]phrase.Text{"log": phrase.New("status log"), "none": phrase.New("not reported")}
 
 func printMember(w i18n.Printer, detail api.MemberDetail) {
 	member := detail.Member
 	w.Printf("%s %s: %s\n", member.Province, displayText(w, member.Name), displayText(w, member.State))
 	var t cli.Table
 	t.AddField("  national list", nationalListCell(member))
-	t.AddField("  age", ageCell(member))
+	t.AddField("  age", headAgeCell(member))
 	t.AddField("  format", valueIfKnown(member.FormatVersion > 0, member.FormatVersion))
 	t.AddField(
 		"  trust list",
@@ -191,7 +191,7 @@ func printMember(w i18n.Printer, detail api.MemberDetail) {
 	t = cli.Table{}
 	t.AddHeader("authority", "revocations", "expires", "name")
 	for _, a := range detail.Authorities {
-		coverage := coverageWords[a.Coverage]
+		coverage := labelsByCoverage[a.Coverage]
 		if a.Overdue {
 			coverage = phrase.New("OVERDUE")
 		}

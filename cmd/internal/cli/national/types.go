@@ -36,12 +36,12 @@ spreadsheet are kept.
 remove CODE: removes a type, unless it is in use or sensitive.`
 	ws := addWorkspaceFlags(c)
 	actions := []action{newTypeListAction(ws), newTypeAddAction(ws), newTypeImportAction(ws), newTypeRemoveAction(ws)}
-	return cli.SetAction(c, func(args []string) error { return dispatch(c, args, actions...) })
+	return cli.SetAction(c, func(args []string) error { return dispatchAction(c, args, actions...) })
 }
 
 func newTypeAddAction(ws *workspace) action {
 	var flagValues national.CredentialType
-	c := ws.c
+	c := ws.cmd
 	c.Flags().StringVar(&flagValues.NameZH, "name", "", "Chinese name of the type")
 	c.Flags().StringVar(&flagValues.NameEN, "name-en", "", "English name of the type")
 	c.Flags().StringVar(&flagValues.DefinedBy, "defined-by", "", "name of the body that defines the type")
@@ -62,10 +62,10 @@ func newTypeAddAction(ws *workspace) action {
 		1,
 		1,
 		"name,name-en,defined-by,sensitive,nationwide",
-		ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
+		ws.newDraftEditRunner(func(coord *coordinator.Coordinator, args []string) error {
 			entry, _ := coord.Draft.Catalogue.Find(args[0])
 			entry.Code = args[0]
-			for flag, set := range map[string]func(){
+			for flag, applyFlag := range map[string]func(){
 				"name":       func() { entry.NameZH = flagValues.NameZH },
 				"name-en":    func() { entry.NameEN = flagValues.NameEN },
 				"defined-by": func() { entry.DefinedBy = flagValues.DefinedBy },
@@ -73,7 +73,7 @@ func newTypeAddAction(ws *workspace) action {
 				"nationwide": func() { entry.Kind = flagValues.Kind },
 			} {
 				if c.Flags().Changed(flag) {
-					set()
+					applyFlag()
 				}
 			}
 
@@ -98,8 +98,8 @@ type typeImportOutput struct {
 }
 
 func newTypeImportAction(ws *workspace) action {
-	c := ws.c
-	return action{"import", 1, 1, "", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
+	c := ws.cmd
+	return action{"import", 1, 1, "", ws.newDraftEditRunner(func(coord *coordinator.Coordinator, args []string) error {
 		oldCatalogue := coord.Draft.Catalogue
 		entries, err := keydir.ParseFile(args[0], func(file []byte) ([]national.CredentialType, error) {
 			return coordinator.ReadCredentialTypes(file, oldCatalogue)
@@ -134,43 +134,43 @@ func newTypeImportAction(ws *workspace) action {
 }
 
 func newTypeRemoveAction(ws *workspace) action {
-	c := ws.c
+	c := ws.cmd
 	force := c.Flags().Bool("force", false, "remove the type even if it is sensitive, is in use, or may be in use")
-	return action{"remove", 1, 1, "force", ws.editFunc(func(coord *coordinator.Coordinator, args []string) error {
-		t, listed := coord.Draft.Catalogue.Find(args[0])
-		if !listed {
+	return action{"remove", 1, 1, "force", ws.newDraftEditRunner(func(coord *coordinator.Coordinator, args []string) error {
+		credentialType, isListed := coord.Draft.Catalogue.Find(args[0])
+		if !isListed {
 			return fmt.Errorf("the draft has no credential type %.40q", args[0])
 		}
 
-		if publishedType, isPublished := coord.LastPublished().TypeCatalogue().Find(t.Code); isPublished && !*force {
-			if err := checkUnused(c.Context(), ws.nodeAddresses, publishedType); err != nil {
+		if publishedType, isPublished := coord.LastPublished().TypeCatalogue().Find(credentialType.Code); isPublished && !*force {
+			if err := checkTypeRemovable(c.Context(), ws.nodeAddresses, publishedType); err != nil {
 				return err
 			}
 		}
 
-		if err := coord.RemoveCredentialType(t.Code, cli.Now()); err != nil {
+		if err := coord.RemoveCredentialType(credentialType.Code, cli.Now()); err != nil {
 			return err
 		}
 
-		return cli.Emitf(c, t, "removed the type %s from the draft; its credentials stay valid\n", t.NameZH)
+		return cli.Emitf(c, credentialType, "removed the type %s from the draft; its credentials stay valid\n", credentialType.NameZH)
 	})}
 }
 
-// checkUnused returns a refusal if a published type is sensitive or may be in use. It trusts the
-// node, because at worst a false response makes the type lose its name.
-func checkUnused(ctx context.Context, node string, t national.CredentialType) error {
-	if t.Sensitive {
+// checkTypeRemovable returns a refusal if a published type is sensitive or may be in use. It trusts
+// the node, because at worst a false response makes the type lose its name.
+func checkTypeRemovable(ctx context.Context, node string, credentialType national.CredentialType) error {
+	if credentialType.Sensitive {
 		return trust.Refuse(
 			trust.Contradiction,
 			"%s is sensitive, and would lose that protection; to accept that, add --force",
-			t.NameZH,
+			credentialType.NameZH,
 		)
 	}
 
 	unknownUseErr := trust.Refuse(
 		trust.Incomplete,
 		"cannot tell whether %s is in use; specify a --node that has all trust lists, or add --force",
-		t.NameZH,
+		credentialType.NameZH,
 	)
 	if node == "" {
 		return unknownUseErr
@@ -182,11 +182,11 @@ func checkUnused(ctx context.Context, node string, t national.CredentialType) er
 	}
 
 	for _, nodeType := range append(nodeTypes.Types, nodeTypes.Uncatalogued...) {
-		if nodeType.Code == t.Code && len(nodeType.IssuedIn) > 0 {
+		if nodeType.Code == credentialType.Code && len(nodeType.IssuedIn) > 0 {
 			return trust.Refuse(
 				trust.Contradiction,
 				"%s is issued in %s, whose verdicts would no longer show the type's name; to accept that, add --force",
-				t.NameZH, joinCodes(nodeType.IssuedIn),
+				credentialType.NameZH, joinProvinceCodes(nodeType.IssuedIn),
 			)
 		}
 	}
@@ -204,11 +204,13 @@ func fetchTypes(ctx context.Context, node string) (api.CredentialTypes, error) {
 	return cli.CallNode(node, func(n *client.Client) (api.CredentialTypes, error) { return n.CredentialTypes(ctx) })
 }
 
-func joinCodes(members []trust.Province) string { return strings.Trim(fmt.Sprint(members), "[]") }
+func joinProvinceCodes(members []trust.Province) string {
+	return strings.Trim(fmt.Sprint(members), "[]")
+}
 
 func newTypeListAction(ws *workspace) action {
-	c := ws.c
-	list := func() error {
+	c := ws.cmd
+	listTypes := func() error {
 		coord := ws.coord
 		if coord == nil || ws.isFlagSet("node") {
 			if err := ws.checkHasNode(); err != nil {
@@ -238,7 +240,7 @@ func newTypeListAction(ws *workspace) action {
 		)
 	}
 
-	return action{run: func([]string) error { return ws.open(list) }}
+	return action{run: func([]string) error { return ws.runInDir(listTypes) }}
 }
 
 func typeName(w i18n.Printer, zh, en string, sensitive bool) phrase.Text {
@@ -251,38 +253,38 @@ func typeName(w i18n.Printer, zh, en string, sensitive bool) phrase.Text {
 }
 
 func printIssuedTypes(w i18n.Printer, nodeTypes api.CredentialTypes) {
-	describeIssuers := func(provinces []trust.Province) phrase.Text {
+	describeIssuingProvinces := func(provinces []trust.Province) phrase.Text {
 		if len(provinces) == 0 || len(provinces) > 4 {
 			return phrase.New("issued in %d of %d", len(provinces), len(nodeTypes.Members))
 		}
 
-		return phrase.New("issued in %s", joinCodes(provinces))
+		return phrase.New("issued in %s", joinProvinceCodes(provinces))
 	}
 
-	var kinds, types cli.Table
+	var kindTable, typeTable cli.Table
 	for _, k := range nodeTypes.Nationwide {
-		state := describeIssuers(k.IssuedIn)
+		state := describeIssuingProvinces(k.IssuedIn)
 		if len(k.Types) == 0 {
 			state = phrase.New("not in the catalogue")
 		}
 
-		kinds.AddRow(w.Pick(k.Name.ZH, k.Name.EN), state)
+		kindTable.AddRow(w.Pick(k.Name.ZH, k.Name.EN), state)
 	}
 
 	for _, t := range nodeTypes.Types {
-		types.AddRow(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), describeIssuers(t.IssuedIn))
+		typeTable.AddRow(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), describeIssuingProvinces(t.IssuedIn))
 		if len(t.OpenedIn) > 0 {
-			types.AddRow("", "", phrase.New("opened in %s", joinCodes(t.OpenedIn)))
+			typeTable.AddRow("", "", phrase.New("opened in %s", joinProvinceCodes(t.OpenedIn)))
 		}
 	}
 
 	for _, t := range nodeTypes.Uncatalogued {
-		types.AddRow(t.Code, phrase.New("not in the catalogue"), describeIssuers(t.IssuedIn))
+		typeTable.AddRow(t.Code, phrase.New("not in the catalogue"), describeIssuingProvinces(t.IssuedIn))
 	}
 
-	kinds.Print(w)
+	kindTable.Print(w)
 	w.Printf("\n")
-	types.Print(w)
+	typeTable.Print(w)
 	if nodeTypes.MoreUncatalogued > 0 {
 		w.Printf("additional types that are not in the catalogue: %d\n", nodeTypes.MoreUncatalogued)
 	}

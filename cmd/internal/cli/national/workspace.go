@@ -35,26 +35,26 @@ const probeTimeout = 5 * time.Second
 
 // A workspace is the directory and the node with which a command works.
 type workspace struct {
-	c             *cobra.Command
+	cmd           *cobra.Command
 	dir           *string
 	offline       bool
 	nodeAddresses string // comma-separated; empty if no node is known
 
-	// A command may set these before open.
-	excludedProvince trust.Province // its nodes are never chosen as the default
-	keyFlag          *string
+	// A command may set these fields before it calls runInDir.
+	excludedProvince trust.Province // The nodes of excludedProvince are never chosen as the default.
+	keyFileFlag      *string
 	listFromFile     *national.Document // the list on the command line
 
-	coord       *coordinator.Coordinator // nil outside a coordinator's directory
-	members     []national.Province      // of the newest known list
-	hasProbed   bool
-	listInForce *national.Document // according to the node; nil if the node has no list or was not reached
-	nodeErr     error              // why the node was not reached, or its lists were not accepted
+	coord         *coordinator.Coordinator // nil outside a coordinator's directory
+	members       []national.Province      // of the newest known list
+	hasProbedNode bool
+	listInForce   *national.Document // according to the node; nil if the node has no list or was not reached
+	nodeErr       error              // why the node was not reached, or its lists were not accepted
 }
 
 // addWorkspaceFlags adds --dir, --node and --offline.
 func addWorkspaceFlags(c *cobra.Command) *workspace {
-	w := &workspace{c: c, dir: cli.DirFlag(c, coordinatorDir.FlagUsage), keyFlag: new(string)}
+	w := &workspace{cmd: c, dir: cli.DirFlag(c, coordinatorDir.FlagUsage), keyFileFlag: new(string)}
 	nodeclient.AddNodeFlag(
 		c.Flags(),
 		&w.nodeAddresses,
@@ -66,7 +66,7 @@ func addWorkspaceFlags(c *cobra.Command) *workspace {
 }
 
 // isFlagSet reports whether a flag is set on the command line.
-func (w *workspace) isFlagSet(flag string) bool { return w.c.Flags().Changed(flag) }
+func (w *workspace) isFlagSet(flag string) bool { return w.cmd.Flags().Changed(flag) }
 
 // firstNode returns the first node address. Drafts stay at one node, so a signer must not fail over
 // to another.
@@ -75,7 +75,7 @@ func (w *workspace) firstNode() string {
 	return address
 }
 
-func (w *workspace) listSource() listSource { return listSource{w.c.Context(), w.firstNode()} }
+func (w *workspace) listSource() listSource { return listSource{w.cmd.Context(), w.firstNode()} }
 
 var errNoNode = errors.New(
 	"no node is configured; copy the newest national.json into this directory, or specify a node with --node",
@@ -90,9 +90,9 @@ func (w *workspace) checkHasNode() error {
 	return nil
 }
 
-// open chooses the node and calls action. In a coordinator's directory it holds the lock, merges in
-// what was signed elsewhere before the action, and updates national.json afterwards.
-func (w *workspace) open(action func() error) error {
+// runInDir chooses the node and calls action. In a coordinator's directory it holds the lock,
+// merges in what was signed elsewhere before the action, and updates national.json afterwards.
+func (w *workspace) runInDir(action func() error) error {
 	if !coordinator.IsKeyDir(*w.dir) {
 		if err := w.chooseNode(w.signerKnownMembers()); err != nil {
 			return err
@@ -112,27 +112,27 @@ func (w *workspace) open(action func() error) error {
 
 	return coordinatorDir.RunLocked(*w.dir, func(coord *coordinator.Coordinator) error {
 		w.coord = coord
-		notes, err := coord.ImportExchangeFile()
-		w.printWarnings(notes)
+		warnings, err := coord.ImportExchangeFile()
+		w.printWarnings(warnings)
 		if err != nil {
 			return err
 		}
 
-		if err := w.catchUp(); err != nil {
+		if err := w.chooseNodeAndSync(); err != nil {
 			return err
 		}
 
 		err = action()
-		_, offerErr := coord.UpdateExchangeFile(cli.Now())
+		_, exchangeFileErr := coord.UpdateExchangeFile(cli.Now())
 		if err != nil {
 			return err
 		}
 
-		return offerErr
+		return exchangeFileErr
 	})
 }
 
-// withCoordinator is open for an action that needs the coordinator's directory.
+// withCoordinator is like runInDir, for an action that needs the coordinator's directory.
 func (w *workspace) withCoordinator(action func(*coordinator.Coordinator) error) error {
 	if !coordinator.IsKeyDir(*w.dir) {
 		return fmt.Errorf(
@@ -141,33 +141,33 @@ func (w *workspace) withCoordinator(action func(*coordinator.Coordinator) error)
 		)
 	}
 
-	return w.open(func() error { return action(w.coord) })
+	return w.runInDir(func() error { return action(w.coord) })
 }
 
 // editDraft is withCoordinator for an action that changes the draft. A fully signed list may
 // already be at a node, so the change goes into the next list.
 func (w *workspace) editDraft(action func(*coordinator.Coordinator) error) error {
 	return w.withCoordinator(func(coord *coordinator.Coordinator) error {
-		cli.PrintTargetDir(w.c, *w.dir)
+		cli.PrintTargetDir(w.cmd, *w.dir)
 		if p, err := coord.PendingProgress(); err == nil && p.Complete {
 			if err := coord.MarkPublished(); err != nil {
 				return err
 			}
 		}
 
-		w.warnIfBehind()
+		w.warnIfSyncFailed()
 		if err := action(coord); err != nil {
 			return err
 		}
 
-		d, err := coord.UpdateExchangeFile(cli.Now())
-		if err == nil && d != nil && coord.IsListInProgress(d.Digest) {
+		exchangeList, err := coord.UpdateExchangeFile(cli.Now())
+		if err == nil && exchangeList != nil && coord.IsListInProgress(exchangeList.Digest) {
 			cli.PrintHangingIndent(
-				cli.PreviewPrinter(w.c),
+				cli.PreviewPrinter(w.cmd),
 				0,
 				"%s contains national list %d, ready for `hutong national sign`",
 				coord.ExchangeFile(),
-				d.Sequence,
+				exchangeList.Sequence,
 			)
 		}
 
@@ -184,7 +184,7 @@ func (w *workspace) editDraftWithKeys(
 	return w.editDraft(func(coord *coordinator.Coordinator) (err error) {
 		var protector keyfile.Protector
 		if needsKey(coord) {
-			if protector, err = cli.ReadProtector(w.c); err != nil {
+			if protector, err = cli.ReadProtector(w.cmd); err != nil {
 				return err
 			}
 		}
@@ -193,9 +193,9 @@ func (w *workspace) editDraftWithKeys(
 	})
 }
 
-func (w *workspace) printWarnings(notes []phrase.Text) {
-	for _, line := range notes {
-		cli.PrintHangingIndent(cli.PreviewPrinter(w.c), 0, "! %s", line)
+func (w *workspace) printWarnings(warnings []phrase.Text) {
+	for _, line := range warnings {
+		cli.PrintHangingIndent(cli.PreviewPrinter(w.cmd), 0, "! %s", line)
 	}
 }
 
@@ -205,8 +205,8 @@ var errNoKey = errors.New(
 
 // keyFile returns the value of --key, or else the only key in the directory.
 func (w *workspace) keyFile() (string, error) {
-	if *w.keyFlag != "" {
-		return *w.keyFlag, nil
+	if *w.keyFileFlag != "" {
+		return *w.keyFileFlag, nil
 	}
 
 	switch files := coordinator.KeyFiles(*w.dir); len(files) {
@@ -224,12 +224,12 @@ func (w *workspace) keyFile() (string, error) {
 
 // signerKnownLists returns the lists that are stored with the signer's key.
 func (w *workspace) signerKnownLists() []*national.Document {
-	key, err := w.keyFile()
+	keyPath, err := w.keyFile()
 	if err != nil {
 		return nil
 	}
 
-	return signer.KnownLists(key)
+	return signer.KnownLists(keyPath)
 }
 
 // signerKnownMembers returns the members in the newest list stored with the signer's key, or else
@@ -276,7 +276,7 @@ func (w *workspace) chooseNode(members []national.Province) error {
 		return nil
 	}
 
-	configuredNodes, err := cli.NodeAddresses(w.c)
+	configuredNodes, err := cli.NodeAddresses(w.cmd)
 	if w.nodeAddresses = strings.Join(configuredNodes, ","); w.nodeAddresses == "" && oldestMember != nil {
 		w.nodeAddresses = oldestMember.API.URLs[0]
 	}
@@ -287,11 +287,11 @@ func (w *workspace) chooseNode(members []national.Province) error {
 // probeNode asks the node for its list, unless it has already been asked, and reports whether the
 // node is usable.
 func (w *workspace) probeNode() bool {
-	if w.nodeAddresses != "" && !w.hasProbed {
-		ctx, cancel := context.WithTimeout(w.c.Context(), probeTimeout)
+	if w.nodeAddresses != "" && !w.hasProbedNode {
+		ctx, cancel := context.WithTimeout(w.cmd.Context(), probeTimeout)
 		defer cancel()
 
-		w.hasProbed = true
+		w.hasProbedNode = true
 		w.listInForce, w.nodeErr = listSource{ctx, w.firstNode()}.FetchList(0)
 		if w.nodeErr != nil { // a node that has no list yet still reports its state
 			if state, err := cli.FetchNodeState(ctx, w.firstNode()); err == nil && state.National == nil {
@@ -303,22 +303,22 @@ func (w *workspace) probeNode() bool {
 	return w.nodeAddresses != "" && w.nodeErr == nil
 }
 
-// editFunc adapts a function that changes the draft for use as action.run.
-func (w *workspace) editFunc(change func(f *coordinator.Coordinator, args []string) error) func([]string) error {
+// newDraftEditRunner adapts a function that changes the draft for use as action.run.
+func (w *workspace) newDraftEditRunner(change func(coord *coordinator.Coordinator, args []string) error) func([]string) error {
 	return func(args []string) error {
-		return w.editDraft(func(f *coordinator.Coordinator) error { return change(f, args) })
+		return w.editDraft(func(coord *coordinator.Coordinator) error { return change(coord, args) })
 	}
 }
 
-// queryFunc adapts a function that queries the node for use as action.run.
-func (w *workspace) queryFunc(query func(args []string) error) func([]string) error {
+// newNodeRequestRunner adapts a function that queries the node for use as action.run.
+func (w *workspace) newNodeRequestRunner(callNode func(args []string) error) func([]string) error {
 	return func(args []string) error {
-		return w.open(func() error {
+		return w.runInDir(func() error {
 			if err := w.checkHasNode(); err != nil {
 				return err
 			}
 
-			return query(args)
+			return callNode(args)
 		})
 	}
 }
