@@ -48,9 +48,9 @@ func newBackupSaveCommand() *cobra.Command {
 	)
 	return cli.WithNode(c, cli.OperatorTokenUsage, func(node *client.Client, token string, args []string) error {
 		progress := cli.NewProgress(c)
-		report := progress.TrackBytes(phrase.New("downloading"))
+		reportProgress := progress.TrackBytes(phrase.New("downloading"))
 		download := func(w io.Writer) (int64, error) {
-			return node.Snapshot(c.Context(), token, &progressWriter{dst: w, report: report})
+			return node.Snapshot(c.Context(), token, &progressWriter{dst: w, reportProgress: reportProgress})
 		}
 
 		label, size, err := backup.Save(store.DiskFS, args[0], download, progress.TrackBytes(phrase.New("verifying")))
@@ -148,21 +148,21 @@ func newBackupInspectCommand() *cobra.Command {
 	})
 }
 
-func inspectBackup(path string, keys *atrest.Keys, report func(done, total uint64)) (out inspectOutput, err error) {
+func inspectBackup(path string, keys *atrest.Keys, reportProgress func(done, total uint64)) (out inspectOutput, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return out, fmt.Errorf("inspecting a backup: %w", err)
 	}
 	defer f.Close()
 
-	dir, err := os.MkdirTemp("", "hutong-backup-")
+	tempDir, err := os.MkdirTemp("", "hutong-backup-")
 	if err != nil {
 		return out, fmt.Errorf("inspecting a backup: %w", err)
 	}
 
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	defer func() { err = errors.Join(err, os.RemoveAll(tempDir)) }()
 
-	label, view, err := backup.Inspect(trackReads(f, report), store.DiskFS, dir, keys)
+	label, view, err := backup.Inspect(withReadProgress(f, reportProgress), store.DiskFS, tempDir, keys)
 	if err != nil {
 		return out, fmt.Errorf("inspecting %s: %w", path, err)
 	}
@@ -177,9 +177,9 @@ func inspectBackup(path string, keys *atrest.Keys, report func(done, total uint6
 
 func inspectProvinces(view *registry.View) []inspectedProvince {
 	provinces := []inspectedProvince{}
-	for _, code := range view.ProvinceCodes() {
-		p := view.Provinces[code]
-		entry := inspectedProvince{Province: code, Local: p.IsLocal, Log: p.Log.Size}
+	for _, province := range view.ProvinceCodes() {
+		p := view.Provinces[province]
+		entry := inspectedProvince{Province: province, Local: p.IsLocal, Log: p.Log.Size}
 		if p.Head != nil {
 			entry.Epoch = p.Head.Epoch
 			entry.Sequence = p.Head.Sequence
@@ -204,7 +204,7 @@ type restoreOutput struct {
 
 func newBackupRestoreCommand() *cobra.Command {
 	var opts repair.RestoreOptions
-	var members []string
+	var memberArgs []string
 	c := cli.Command("restore FILE", cobra.ExactArgs(1),
 		"Restore a stopped node's data directory from a backup; repeat for every node of the lost cluster")
 	c.Long = `Restores a stopped node's data directory from a backup; see docs/operate/backup.md.
@@ -216,7 +216,7 @@ restored cluster with --members, using the same value on each node.
 The cluster starts in recovery: it accepts no events and signs nothing until it has fetched its
 published data from the other provinces.`
 	c.Flags().StringSliceVar(
-		&members,
+		&memberArgs,
 		"members",
 		nil,
 		"comma-separated nodes of the restored cluster, each as ID=HOST:PORT, or just ID to keep the address in the backup",
@@ -234,35 +234,35 @@ published data from the other provinces.`
 		"declare that no other province has this province's data, and do not ask them for it",
 	)
 	c.Flags().BoolVar(&opts.AllowPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
-	listFile := c.Flags().
+	nationalListFile := c.Flags().
 		String("national", "", "file with the signed national list that names this node, if the node has a new id")
 
 	// The files are opened first, because root may then become the node's user.
 	var nationalList *national.Document
-	var file *os.File
+	var backupFile *os.File
 	c.PreRunE = func(_ *cobra.Command, args []string) (err error) {
-		if opts.Members, err = parseMembers(members); err != nil {
+		if opts.Members, err = parseMembers(memberArgs); err != nil {
 			return err
 		}
 
-		if *listFile != "" {
-			if nationalList, err = keydir.ParseFile(*listFile, national.Read); err != nil {
+		if *nationalListFile != "" {
+			if nationalList, err = keydir.ParseFile(*nationalListFile, national.Read); err != nil {
 				return err
 			}
 		}
 
-		file, err = openBackup(args[0])
+		backupFile, err = openBackup(args[0])
 		return err
 	}
 
 	return cli.WithNodeDataAndKeys(cli.MarkMutating(c), func(cfg *config.Config, args []string) (err error) {
-		defer file.Close()
+		defer backupFile.Close()
 
 		opts.CheckNewNode = func(v *registry.View) error { return node.CheckPeerKeyListed(cfg, v, nationalList) }
 		out := restoreOutput{File: args[0], DataDir: cfg.DataDir}
 		progress := cli.NewProgress(c)
-		source := trackReads(file, progress.TrackBytes(phrase.New("restoring")))
-		out.Label, err = node.Restore(cfg, source, opts, progress.Logger(slog.LevelWarn))
+		backupReader := withReadProgress(backupFile, progress.TrackBytes(phrase.New("restoring")))
+		out.Label, err = node.Restore(cfg, backupReader, opts, progress.Logger(slog.LevelWarn))
 		progress.Stop()
 		if err != nil {
 			return fmt.Errorf("restoring %s: %w", args[0], err)

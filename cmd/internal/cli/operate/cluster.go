@@ -31,12 +31,12 @@ type memberChangeOutput struct {
 	Node   string `json:"node,omitzero"`
 }
 
-func changeMember(c *cobra.Command, n *client.Client, token, change string, request api.MemberChange) error {
-	if err := n.ChangeMember(c.Context(), token, change, request); err != nil {
+func changeMember(c *cobra.Command, n *client.Client, token, operation string, request api.MemberChange) error {
+	if err := n.ChangeMember(c.Context(), token, operation, request); err != nil {
 		return err
 	}
 
-	return cli.Emitf(c, memberChangeOutput{change, request.ID}, "done: %s %s\n", change, request.ID)
+	return cli.Emitf(c, memberChangeOutput{operation, request.ID}, "done: %s %s\n", operation, request.ID)
 }
 
 func newClusterTransferLeaderCommand() *cobra.Command {
@@ -54,8 +54,8 @@ func newClusterTransferLeaderCommand() *cobra.Command {
 	)
 }
 
-// roleChanges maps a role to the change that leads to it.
-var roleChanges = map[string]string{"voter": "promote", "non-voter": "demote"}
+// operationsByRole maps a role to the membership operation that leads to it.
+var operationsByRole = map[string]string{"voter": "promote", "non-voter": "demote"}
 
 func newClusterRoleCommand() *cobra.Command {
 	c := cli.Command(
@@ -73,12 +73,12 @@ func newClusterRoleCommand() *cobra.Command {
 		cli.OperatorTokenUsage,
 		func(n *client.Client, token string, args []string) error {
 			id := args[0]
-			change := roleChanges[args[1]]
-			if change == "" {
+			operation := operationsByRole[args[1]]
+			if operation == "" {
 				return fmt.Errorf("invalid role %.20q: must be voter or non-voter", args[1])
 			}
 
-			return changeMember(c, n, token, change, api.MemberChange{ID: id, Force: *force})
+			return changeMember(c, n, token, operation, api.MemberChange{ID: id, Force: *force})
 		},
 	)
 }

@@ -22,7 +22,7 @@ type recoverOutput struct {
 }
 
 func newClusterRecoverCommand() *cobra.Command {
-	var inspect bool
+	var inspectOnly bool
 	var opts repair.RecoverOptions
 	c := cli.Command("recover (--inspect | --lost ID,ID…)", cobra.NoArgs,
 		"Recover from the permanent loss of a majority: inspect a stopped node, or continue with that node alone")
@@ -36,7 +36,7 @@ those, the highest index.
 verified copy of the data directory and keeps the original. The lost ids cannot be reused, so
 add nodes with new ids. The cluster starts in recovery: it accepts no events and signs nothing
 until it has asked the other provinces what it had published.`
-	c.Flags().BoolVar(&inspect, "inspect", false, "only show the end of the node's log and the members of its cluster")
+	c.Flags().BoolVar(&inspectOnly, "inspect", false, "only show the end of the node's log and the members of its cluster")
 	c.Flags().StringSliceVar(&opts.LostIDs, "lost", nil, "ids of all the other nodes, which must never come back")
 	c.Flags().BoolVar(
 		&opts.NoOtherProvince,
@@ -48,7 +48,7 @@ until it has asked the other provinces what it had published.`
 	return cli.WithNodeDataAndKeys(c, func(cfg *config.Config, _ []string) (err error) {
 		progress := cli.NewProgress(c)
 		log := progress.Logger(slog.LevelError)
-		if inspect {
+		if inspectOnly {
 			inspection, err := node.Inspect(cfg, log)
 			if err != nil {
 				return err
@@ -124,8 +124,8 @@ vote and its id.`
 	c.Flags().StringVar(&sourceNodeID, "from", "", "id of the node with the correct state, if no majority agrees")
 	return cli.WithNodeData(cli.MarkMutating(c), cli.ReadNodePassphrase, func(cfg *config.Config, _ []string) error {
 		progress := cli.NewProgress(c)
-		report := progress.TrackBytes(phrase.New("downloading"))
-		result, err := node.Resync(c.Context(), cfg, sourceNodeID, report, progress.Logger(slog.LevelError))
+		reportProgress := progress.TrackBytes(phrase.New("downloading"))
+		result, err := node.Resync(c.Context(), cfg, sourceNodeID, reportProgress, progress.Logger(slog.LevelError))
 		progress.Stop()
 		if err != nil {
 			return err

@@ -44,7 +44,7 @@ func printVersions(w i18n.Printer, v api.Versions) {
 		}
 	}
 
-	if target, err := upgradeTarget(v); err != nil {
+	if target, err := upgradeTargetVersion(v); err != nil {
 		w.Printf("%s\n", err)
 	} else if target > v.InForce {
 		w.Printf("all nodes support cluster version %d; take a backup, then run this command again with --finalize\n",
@@ -52,8 +52,9 @@ func printVersions(w i18n.Printer, v api.Versions) {
 	}
 }
 
-// upgradeTarget applies the cluster's own rule, consensus.Versions.Target, to a response.
-func upgradeTarget(v api.Versions) (uint64, error) {
+// upgradeTargetVersion applies the cluster's own rule, consensus.ClusterVersions.Target, to a
+// response.
+func upgradeTargetVersion(v api.Versions) (uint64, error) {
 	versions := consensus.ClusterVersions{InForce: v.InForce}
 	for _, n := range v.Nodes {
 		versions.Nodes = append(versions.Nodes, consensus.NodeVersion(n))

@@ -17,13 +17,13 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-func (q *statusQuery) showCRLs(n *client.Client) error {
-	state, err := n.CRLs(q.cmd.Context())
+func (r *statusRunner) showCRLs(n *client.Client) error {
+	state, err := n.CRLs(r.cmd.Context())
 	if err != nil {
 		return err
 	}
 
-	return cli.Emit(q.cmd, state, func(w i18n.Printer) { printCRLs(w, state) })
+	return cli.Emit(r.cmd, state, func(w i18n.Printer) { printCRLs(w, state) })
 }
 
 func newClusterFetchCRLsCommand() *cobra.Command {

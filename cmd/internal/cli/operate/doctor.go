@@ -25,14 +25,14 @@ no token.
 Without flags, it examines $HUTONG_NODE if that is set, otherwise the node installed on this
 machine, and otherwise all nodes in the profile. The exit code is 1 if it finds a problem, and
 0 if it finds only warnings.`
-	configFile := cli.NodeDirFlags(c)
+	resolveConfigFile := cli.NodeDirFlags(c)
 	nodeclient.AddNodeFlag(
 		c.Flags(),
 		new(string),
 		"address of a node; may be repeated (default: the address in the configuration)",
 	)
 	return cli.SetAction(c, func([]string) error {
-		targets, err := doctorTargets(c, configFile())
+		targets, err := doctorTargets(c, resolveConfigFile())
 		if err != nil {
 			return err
 		}
@@ -51,16 +51,16 @@ machine, and otherwise all nodes in the profile. The exit code is 1 if it finds 
 	})
 }
 
-func printFindings(w i18n.Printer, r *doctor.Report) {
-	for _, target := range r.Examined {
+func printFindings(w i18n.Printer, report *doctor.Report) {
+	for _, target := range report.Examined {
 		w.Printf("examined %s\n", target)
 	}
 
-	if r.RecordDays > 0 {
-		w.Printf("at the current rate, there is room for %d days of usage records\n", r.RecordDays)
+	if report.RecordDays > 0 {
+		w.Printf("at the current rate, there is room for %d days of usage records\n", report.RecordDays)
 	}
 
-	for _, f := range r.Findings {
+	for _, f := range report.Findings {
 		if f.Level == doctor.LevelProblem {
 			w.Printf("\nPROBLEM [%s]\n", f.Check)
 		} else {
@@ -72,13 +72,13 @@ func printFindings(w i18n.Printer, r *doctor.Report) {
 		}
 
 		// The symptom is an error or a node's warning.
-		symptom := strings.ReplaceAll(w.TranslateMessage(f.Symptom, r.Examined...), "\n", "\n    ")
+		symptom := strings.ReplaceAll(w.TranslateMessage(f.Symptom, report.Examined...), "\n", "\n    ")
 
 		// Lines are not wrapped, so that a command can be copied whole.
 		w.Printf("  symptom: %s\n  who acts: %s\n  remedy: %s\n", symptom, phrase.Message(f.Who), phrase.Word(f.Remedy))
 	}
 
-	w.Printf("\nproblems: %d, warnings: %d\n", r.ProblemCount(), len(r.Findings)-r.ProblemCount())
+	w.Printf("\nproblems: %d, warnings: %d\n", report.ProblemCount(), len(report.Findings)-report.ProblemCount())
 }
 
 func doctorTargets(c *cobra.Command, configFile string) (targets []doctor.Options, _ error) {

@@ -16,8 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func (q *statusQuery) showEvidence(n *client.Client) error {
-	raw, err := n.FetchRaw(q.cmd.Context(), "/v1/federation/evidence")
+func (r *statusRunner) showEvidence(n *client.Client) error {
+	raw, err := n.FetchRaw(r.cmd.Context(), "/v1/federation/evidence")
 	if err != nil {
 		return err
 	}
@@ -27,61 +27,61 @@ func (q *statusQuery) showEvidence(n *client.Client) error {
 		return err
 	}
 
-	if q.outFile == "" {
-		_, err := fmt.Fprintf(q.cmd.OutOrStdout(), "%s\n", strings.TrimSpace(string(raw)))
+	if r.evidenceFile == "" {
+		_, err := fmt.Fprintf(r.cmd.OutOrStdout(), "%s\n", strings.TrimSpace(string(raw)))
 		return err
 	}
 
-	if err := keydir.WriteFile(q.outFile, raw); err != nil {
+	if err := keydir.WriteFile(r.evidenceFile, raw); err != nil {
 		return err
 	}
 
 	return cli.Emitf(
-		q.cmd,
-		evidenceOutput{File: q.outFile, Proofs: len(proofFile.Proofs)},
+		r.cmd,
+		exportEvidenceOutput{File: r.evidenceFile, Proofs: len(proofFile.Proofs)},
 		"wrote %d proofs to %s; `hutong verify evidence` needs only a national list to check them\n",
-		len(proofFile.Proofs), q.outFile,
+		len(proofFile.Proofs), r.evidenceFile,
 	)
 }
 
-type evidenceOutput struct {
+type exportEvidenceOutput struct {
 	File   string `json:"file"`
 	Proofs int    `json:"proofs"`
 }
 
-type verifiedProof struct {
+type proofResult struct {
 	Kind     proof.Kind        `json:"kind"`
 	Province trust.Province    `json:"province,omitzero"`
 	Proved   bool              `json:"proved"`
 	Why      string            `json:"why,omitzero"`
 	Code     trust.RefusalCode `json:"code,omitzero"` // why the proof is invalid
 	Detail   string            `json:"detail,omitzero"`
-	Others   []otherList       `json:"others,omitzero"`
+	Others   []conflictingList `json:"others,omitzero"`
 }
 
-// An otherList is a list in the proof of a fork, other than the list that the user specified.
-type otherList struct {
+// A conflictingList is a list in the proof of a fork, other than the list that the user specified.
+type conflictingList struct {
 	Number  uint64        `json:"number"`
 	Digest  trust.Digest  `json:"digest"`
 	Signers []trust.KeyID `json:"signers"` // among the keys of the given list
 }
 
-func otherLists(p proof.Proof, nationalList *national.Document) (lists []otherList) {
+func conflictingLists(p proof.Proof, nationalList *national.Document) (lists []conflictingList) {
 	for _, raw := range [][]byte{p.A, p.B} {
 		// A head does not parse as a list.
 		if d, err := national.ReadTrusted(raw); err == nil && d.Digest != nationalList.Digest {
 			signers, _ := d.SignersAmong(nationalList.Keys, nationalList.Threshold) // nationalList is well-formed
-			lists = append(lists, otherList{d.Sequence, d.Digest, signers})
+			lists = append(lists, conflictingList{d.Sequence, d.Digest, signers})
 		}
 	}
 
 	return lists
 }
 
-type verifiedEvidence struct {
-	NationalList uint64          `json:"nationalList"`
-	Digest       trust.Digest    `json:"digest"`
-	Proofs       []verifiedProof `json:"proofs"`
+type verifyEvidenceOutput struct {
+	NationalList uint64        `json:"nationalList"`
+	Digest       trust.Digest  `json:"digest"`
+	Proofs       []proofResult `json:"proofs"`
 }
 
 // EvidenceCommand returns `hutong verify evidence`.
@@ -108,14 +108,14 @@ func EvidenceCommand() *cobra.Command {
 			return err
 		}
 
-		out := verifiedEvidence{
+		out := verifyEvidenceOutput{
 			NationalList: nationalList.Sequence,
 			Digest:       nationalList.Digest,
-			Proofs:       []verifiedProof{},
+			Proofs:       []proofResult{},
 		}
 		var resultErr error
 		for _, p := range proofFile.Proofs {
-			result := verifiedProof{Kind: p.Kind, Province: p.Province}
+			result := proofResult{Kind: p.Kind, Province: p.Province}
 			explanation, err := p.Verify(nationalList)
 			if r, refused := trust.AsRefusal(err); refused {
 				result.Code = r.Code
@@ -126,7 +126,7 @@ func EvidenceCommand() *cobra.Command {
 			} else {
 				result.Proved = true
 				result.Why = explanation
-				result.Others = otherLists(p, nationalList)
+				result.Others = conflictingLists(p, nationalList)
 			}
 
 			out.Proofs = append(out.Proofs, result)
@@ -144,22 +144,22 @@ func EvidenceCommand() *cobra.Command {
 // readPinnedList reads a national list and checks its own threshold and, if pin is not empty, its
 // digest.
 func readPinnedList(file, pin string) (*national.Document, error) {
-	n, err := keydir.ParseFile(file, national.Read)
+	nationalList, err := keydir.ParseFile(file, national.Read)
 	if err != nil {
 		return nil, err
 	}
 
-	want := n.Digest
+	expectedDigest := nationalList.Digest
 	if pin != "" {
-		if want, err = trust.ParseDigest(pin); err != nil {
+		if expectedDigest, err = trust.ParseDigest(pin); err != nil {
 			return nil, fmt.Errorf("--pin: %w", err)
 		}
 	}
 
-	return n, n.CheckPinned(want)
+	return nationalList, nationalList.CheckPinned(expectedDigest)
 }
 
-func printProofs(w i18n.Printer, out *verifiedEvidence) {
+func printProofs(w i18n.Printer, out *verifyEvidenceOutput) {
 	w.Printf("checked against national list %d, digest\n  %s\n", out.NationalList, out.Digest)
 	for i, p := range out.Proofs {
 		var signerName any = p.Province

@@ -82,8 +82,8 @@ func addMirrorFlags(c *cobra.Command) mirrorFlagSet {
 	flags.Func(
 		"followers",
 		"address range of the mirrors that may follow this one; may be repeated (default: loopback and private addresses)",
-		func(r string) error {
-			cfg.API.Followers = new(append(*cmp.Or(cfg.API.Followers, new([]string)), r))
+		func(addressRange string) error {
+			cfg.API.Followers = new(append(*cmp.Or(cfg.API.Followers, new([]string)), addressRange))
 			return nil
 		},
 	)
@@ -136,7 +136,7 @@ func (m mirrorFlagSet) buildConfig(dir string) (*config.Config, error) {
 	return m.cfg, m.cfg.FillDefaultsAndCheck()
 }
 
-func checkMirror(c *cobra.Command, cfg *config.Config) error {
+func runMirrorConfigCheck(c *cobra.Command, cfg *config.Config) error {
 	if err := mirror.CheckConfig(cfg); err != nil {
 		return err
 	}

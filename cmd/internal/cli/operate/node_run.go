@@ -55,7 +55,7 @@ or encryption, use a configuration file instead of the other flags.`
 		"",
 		"the node's directory, instead of --config; with --upstream, the mirror's folder (default: hutong-mirror)",
 	)
-	flags := addMirrorFlags(c)
+	mirrorFlags := addMirrorFlags(c)
 	c.Flags().BoolVar(&checkOnly, "check", false, "check the configuration and the files that it refers to, then exit")
 	c.Flags().BoolVar(
 		&syncOnce,
@@ -66,11 +66,11 @@ or encryption, use a configuration file instead of the other flags.`
 	c.MarkFlagsMutuallyExclusive("check", "once")
 	c.MarkFlagsMutuallyExclusive("config", "dir")
 	return cli.SetAction(c, func([]string) error {
-		hangup := make(chan os.Signal, 1)
-		signal.Notify(hangup, syscall.SIGHUP) // first, so that a SIGHUP during startup does not kill the process
-		defer signal.Stop(hangup)
+		sighupCh := make(chan os.Signal, 1)
+		signal.Notify(sighupCh, syscall.SIGHUP) // first, so that a SIGHUP during startup does not kill the process
+		defer signal.Stop(sighupCh)
 
-		cfg, err := loadRunConfig(*configFile, *dir, flags)
+		cfg, err := loadRunConfig(*configFile, *dir, mirrorFlags)
 		if err != nil {
 			return err
 		}
@@ -85,8 +85,8 @@ or encryption, use a configuration file instead of the other flags.`
 			return errors.New("--once applies only to a mirror; omit it to run a node")
 		}
 
-		var level slog.LevelVar
-		if err := level.UnmarshalText([]byte(cfg.Log.Level)); err != nil {
+		var logLevel slog.LevelVar
+		if err := logLevel.UnmarshalText([]byte(cfg.Log.Level)); err != nil {
 			return err
 		}
 
@@ -94,25 +94,25 @@ or encryption, use a configuration file instead of the other flags.`
 		case syncOnce:
 			return syncMirrorOnce(c, mirror.Config{
 				Settings: cfg,
-				Logger:   cli.NewCommandLogger(c, max(level.Level(), slog.LevelWarn)),
+				Logger:   cli.NewCommandLogger(c, max(logLevel.Level(), slog.LevelWarn)),
 			})
 		case checkOnly && cfg.Mirror != nil:
-			return checkMirror(c, cfg)
+			return runMirrorConfigCheck(c, cfg)
 		case checkOnly:
-			return withMissingFileAdvice(cfg, checkNode(c, cfg))
+			return withMissingFileAdvice(cfg, runNodeConfigCheck(c, cfg))
 		}
 
-		return serve(c, cfg, hangup, &level)
+		return serve(c, cfg, sighupCh, &logLevel)
 	})
 }
 
 // loadRunConfig builds the configuration from the mirror flags, or loads it from a file if none of
 // them is set. It sets Go's memory limit first, because some defaults depend on that limit.
-func loadRunConfig(file, dir string, flags mirrorFlagSet) (*config.Config, error) {
+func loadRunConfig(file, dir string, mirrorFlags mirrorFlagSet) (*config.Config, error) {
 	limit.SetGoMemoryLimit()
 
-	if flags.isAnySet() {
-		return flags.buildConfig(dir)
+	if mirrorFlags.isAnySet() {
+		return mirrorFlags.buildConfig(dir)
 	}
 
 	if dir != "" {
@@ -127,8 +127,8 @@ func loadRunConfig(file, dir string, flags mirrorFlagSet) (*config.Config, error
 	return cfg, err
 }
 
-func serve(c *cobra.Command, cfg *config.Config, hangup <-chan os.Signal, level *slog.LevelVar) error {
-	log := cli.NewServiceLogger(c, level)
+func serve(c *cobra.Command, cfg *config.Config, sighupCh <-chan os.Signal, logLevel *slog.LevelVar) error {
+	log := cli.NewServiceLogger(c, logLevel)
 	if cfg.Mirror == nil {
 		log = log.With("node", cfg.Node)
 		if err := cli.ReadNodePassphrase(c, cfg); err != nil {
@@ -139,16 +139,16 @@ func serve(c *cobra.Command, cfg *config.Config, hangup <-chan os.Signal, level 
 	ctx, stop := context.WithCancel(c.Context())
 	defer stop()
 
-	var changes <-chan *config.Config
+	var reloadedConfigCh <-chan *config.Config
 	if cfg.SourceFile.Path != "" {
-		changes = reloadOnSignal(ctx, cfg.SourceFile.Path, hangup, level, log)
+		reloadedConfigCh = reloadOnSignal(ctx, cfg.SourceFile.Path, sighupCh, logLevel, log)
 	}
 
 	if cfg.Mirror != nil {
-		return mirror.Run(ctx, mirror.Config{Settings: cfg, Logger: log}, changes)
+		return mirror.Run(ctx, mirror.Config{Settings: cfg, Logger: log}, reloadedConfigCh)
 	}
 
-	return withMissingFileAdvice(cfg, node.Run(ctx, cfg, log, changes))
+	return withMissingFileAdvice(cfg, node.Run(ctx, cfg, log, reloadedConfigCh))
 }
 
 // withMissingFileAdvice adds advice to err if a file from the node's bundle is missing. These files
@@ -166,7 +166,7 @@ func withMissingFileAdvice(cfg *config.Config, err error) error {
 	return err
 }
 
-func checkNode(c *cobra.Command, cfg *config.Config) error {
+func runNodeConfigCheck(c *cobra.Command, cfg *config.Config) error {
 	file := cfg.SourceFile.Path
 	keysOpened, err := node.Check(cfg)
 	if err != nil {
@@ -199,22 +199,22 @@ func checkNode(c *cobra.Command, cfg *config.Config) error {
 func reloadOnSignal(
 	ctx context.Context,
 	file string,
-	hangup <-chan os.Signal,
-	level *slog.LevelVar,
+	sighupCh <-chan os.Signal,
+	logLevel *slog.LevelVar,
 	log *slog.Logger,
 ) <-chan *config.Config {
-	changes := make(chan *config.Config)
+	reloadedConfigCh := make(chan *config.Config)
 	go func() {
 		for {
 			select {
 			case <-ctx.Done():
 				return
-			case <-hangup:
+			case <-sighupCh:
 			}
 
 			cfg, err := config.LoadAndVerify(file)
 			if err == nil {
-				err = level.UnmarshalText([]byte(cfg.Log.Level))
+				err = logLevel.UnmarshalText([]byte(cfg.Log.Level))
 			}
 
 			if err != nil {
@@ -224,10 +224,10 @@ func reloadOnSignal(
 
 			select {
 			case <-ctx.Done():
-			case changes <- cfg:
+			case reloadedConfigCh <- cfg:
 			}
 		}
 	}()
 
-	return changes
+	return reloadedConfigCh
 }

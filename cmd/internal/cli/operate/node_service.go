@@ -109,7 +109,7 @@ func validateUnitValues(values ...string) error {
 
 // setUp configures the service for an installation and records what it has done in out. keys holds
 // the passphrase or key server that opened the bundle.
-func (s *systemdService) setUp(out *installOutput, keys config.Keys, start bool) (err error) {
+func (s *systemdService) setUp(out *installOutput, keys config.Keys, shouldStart bool) (err error) {
 	if keys.Passphrase != nil {
 		// Opening the encrypted file tests it, and lets the commands for a stopped node work before
 		// the node's first start.
@@ -143,7 +143,7 @@ func (s *systemdService) setUp(out *installOutput, keys config.Keys, start bool)
 		return nil
 	}
 
-	if err := s.runCommand(nil, "systemctl", "daemon-reload"); err != nil || !start {
+	if err := s.runCommand(nil, "systemctl", "daemon-reload"); err != nil || !shouldStart {
 		return err
 	}
 

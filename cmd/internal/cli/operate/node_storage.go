@@ -60,8 +60,8 @@ How each kind of data is protected at rest:
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s is encrypted with SM4-GCM and has been authenticated\n", cfg.DataDir)
 			usedKeys := cryptfs.KeyCounts{}
-			for _, part := range []cryptfs.KeyCounts{out.State, out.RaftLog, out.Records} {
-				maps.Copy(usedKeys, part)
+			for _, keyCounts := range []cryptfs.KeyCounts{out.State, out.RaftLog, out.Records} {
+				maps.Copy(usedKeys, keyCounts)
 			}
 
 			var t cli.Table
@@ -105,7 +105,7 @@ The node recreates it once there is space.`
 		Bool("free-reserve", false, "remove the reserve file to free space on a full disk, then exit")
 	return cli.WithNodeData(cli.MarkMutating(c), nil, func(cfg *config.Config, _ []string) (err error) {
 		if *freeReserveOnly {
-			return freeReserve(c, cfg)
+			return removeReserveFile(c, cfg)
 		}
 
 		result, err := repair.CompactLog(cfg.DataDir)
@@ -135,7 +135,7 @@ type freeReserveOutput struct {
 	FreedBytes int64  `json:"freedBytes"`
 }
 
-func freeReserve(c *cobra.Command, cfg *config.Config) error {
+func removeReserveFile(c *cobra.Command, cfg *config.Config) error {
 	freedBytes, err := disk.FreeReserve(cfg.DataDir)
 	if err != nil {
 		return err

@@ -28,13 +28,13 @@ type nodeStatus struct {
 }
 
 // showNodes shows the state of each node, or its readiness.
-func (q *statusQuery) showNodes(addresses []string) error {
-	if q.readinessOnly {
-		return showReadiness(q.cmd, addresses, q.wait)
+func (r *statusRunner) showNodes(addresses []string) error {
+	if r.readinessOnly {
+		return showReadiness(r.cmd, addresses, r.maxWait)
 	}
 
-	statuses, pollErr := pollNodes(q.cmd.Context(), addresses, q.wait, fetchStatus)
-	err := cli.Emit(q.cmd, statusOutput{statuses}, func(w i18n.Printer) {
+	statuses, pollErr := pollNodes(r.cmd.Context(), addresses, r.maxWait, fetchStatus)
+	err := cli.Emit(r.cmd, statusOutput{statuses}, func(w i18n.Printer) {
 		for _, n := range statuses {
 			if n.State != nil {
 				printNode(w, n)
@@ -50,25 +50,25 @@ func (q *statusQuery) showNodes(addresses []string) error {
 
 func printNode(w i18n.Printer, n nodeStatus) {
 	state := n.State
-	leader := phrase.New("no leader")
+	leaderText := phrase.New("no leader")
 	switch {
 	case state.Leading:
-		leader = phrase.New("leading")
+		leaderText = phrase.New("leading")
 	case state.Leader != "":
-		leader = phrase.New("led by %s", state.Leader)
+		leaderText = phrase.New("led by %s", state.Leader)
 	}
 
 	switch m := state.Mirror; {
 	case m == nil:
-		w.Printf("%s: node %s of %s, %s, %d peers\n", n.Address, state.Node, state.Province, leader, state.Connected)
+		w.Printf("%s: node %s of %s, %s, %d peers\n", n.Address, state.Node, state.Province, leaderText, state.Connected)
 	case m.CatchingUp:
 		w.Printf("%s: a mirror of %s, fetching its first data\n", n.Address, m.Upstream)
 	default:
 		w.Printf("%s: a mirror of %s, with data as of %s\n", n.Address, m.Upstream, m.AsOf)
 	}
 
-	if localProvince := state.SuspendedProvince(); localProvince != nil {
-		cli.PrintHangingIndent(w, 2, "NOT ADMITTED: %s", localProvince.SuspensionText())
+	if suspendedProvince := state.SuspendedProvince(); suspendedProvince != nil {
+		cli.PrintHangingIndent(w, 2, "NOT ADMITTED: %s", suspendedProvince.SuspensionText())
 		cli.PrintHangingIndent(
 			w,
 			2,
@@ -130,11 +130,11 @@ func printNode(w i18n.Printer, n nodeStatus) {
 			"  "+string(p.Province)+" "+cli.Truncate(p.NameZH, 12),
 			phrase.Word(provinceStateText(&p)),
 			p.Sequence,
-			ageText(p.Sequence, p.AgeSeconds),
+			headAgeText(p.Sequence, p.AgeSeconds),
 			p.TrustList,
 			p.Anchors,
 			p.Log.Size,
-			sourceText(p.Local, p.Source),
+			supplyingPeerText(p.Local, p.Source),
 		)
 	}
 
@@ -212,31 +212,31 @@ func provinceStateText(p *api.ProvinceState) string {
 	return p.Freshness
 }
 
-// sourceText abbreviates the id of the peer that supplied the newest data.
-func sourceText(isLocal bool, source string) phrase.Text {
+// supplyingPeerText abbreviates the id of the peer that supplied the newest data.
+func supplyingPeerText(isLocal bool, peerID string) phrase.Text {
 	switch {
 	case isLocal:
 		return phrase.New("local")
-	case source == "":
+	case peerID == "":
 		return phrase.New("-")
 	}
 
-	return phrase.New("…%s", source[max(0, len(source)-5):])
+	return phrase.New("…%s", peerID[max(0, len(peerID)-5):])
 }
 
 // pollNodes calls probe for each node, and retries every 100 ms until probe reports that it is
-// done. All nodes share the single time limit wait. pollNodes returns each node's last result and
-// the first of their errors.
+// done. All nodes share the single time limit maxWait. pollNodes returns each node's last result
+// and the first of their errors.
 func pollNodes[T any](
 	ctx context.Context,
 	addresses []string,
-	wait time.Duration,
+	maxWait time.Duration,
 	probe func(context.Context, string) (T, bool, error),
 ) (results []T, firstErr error) {
-	ctx, cancel := context.WithTimeout(ctx, wait+30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, maxWait+30*time.Second)
 	defer cancel()
 
-	deadline := time.Now().Add(wait)
+	deadline := time.Now().Add(maxWait)
 	for _, address := range addresses {
 		result, done, err := probe(ctx, address)
 		for !done && time.Now().Before(deadline) && ctx.Err() == nil {
@@ -275,8 +275,8 @@ type nodeReadiness struct {
 
 // showReadiness prints each node's readiness checks. It succeeds only if all nodes are ready, so it
 // can serve as a health check.
-func showReadiness(c *cobra.Command, addresses []string, wait time.Duration) error {
-	results, pollErr := pollNodes(c.Context(), addresses, wait, fetchReadiness)
+func showReadiness(c *cobra.Command, addresses []string, maxWait time.Duration) error {
+	results, pollErr := pollNodes(c.Context(), addresses, maxWait, fetchReadiness)
 	err := cli.Emit(c, readyOutput{results}, func(w i18n.Printer) {
 		for _, n := range results {
 			if n.Error == "" {

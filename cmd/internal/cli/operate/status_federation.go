@@ -18,24 +18,24 @@ import (
 
 // showFederation shows the state of each province. It does not need a token, but also shows the
 // peers if a token is available.
-func (q *statusQuery) showFederation(n *client.Client) error {
-	token, err := q.readToken()
+func (r *statusRunner) showFederation(n *client.Client) error {
+	token, err := r.readToken()
 	if err != nil && !errors.Is(err, cli.ErrNoToken) {
 		return err
 	}
 
-	state, err := n.Federation(q.cmd.Context(), token)
+	state, err := n.Federation(r.cmd.Context(), token)
 	problem, ok := errors.AsType[*client.ProblemError](err)
 	if ok && token != "" && (problem.Code == "forbidden" || problem.Code == "unknown-certificate") {
 		// The caller has an authority's profile, or a certificate that is only used to connect.
-		state, err = n.Federation(q.cmd.Context(), "")
+		state, err = n.Federation(r.cmd.Context(), "")
 	}
 
 	if err != nil {
 		return err
 	}
 
-	return cli.Emit(q.cmd, state, func(w i18n.Printer) { printFederation(w, &state) })
+	return cli.Emit(r.cmd, state, func(w i18n.Printer) { printFederation(w, &state) })
 }
 
 func printFederation(w i18n.Printer, state *api.FederationState) {
@@ -44,13 +44,13 @@ func printFederation(w i18n.Printer, state *api.FederationState) {
 		return
 	}
 
-	list := phrase.New("national list %d, %s, next update %s",
+	listSummary := phrase.New("national list %d, %s, next update %s",
 		state.National.Sequence, phrase.Word(state.National.Freshness), state.National.NextUpdate)
 	if state.Contested {
-		list = phrase.Join(list, phrase.New("CONTESTED until the keys that signed the fork are dropped"))
+		listSummary = phrase.Join(listSummary, phrase.New("CONTESTED until the keys that signed the fork are dropped"))
 	}
 
-	w.Printf("%s\n", list)
+	w.Printf("%s\n", listSummary)
 	for _, sequence := range state.Forks {
 		w.Printf("the national list forked at number %d; `hutong status evidence` saves the proof\n", sequence)
 	}
@@ -62,10 +62,10 @@ func printFederation(w i18n.Printer, state *api.FederationState) {
 			string(p.Province)+" "+cli.Truncate(p.NameZH, 12),
 			phrase.Word(p.Standing),
 			headText(p.Epoch, p.Sequence),
-			ageText(p.Sequence, p.AgeSeconds),
+			headAgeText(p.Sequence, p.AgeSeconds),
 			lagText(&p),
 			fmt.Sprint(p.Log.Size),
-			sourceText(p.Local, p.Source),
+			supplyingPeerText(p.Local, p.Source),
 		)
 	}
 
@@ -161,8 +161,8 @@ func provinceProblems(p *api.FederationProvince, newestFormat uint64) (lines []p
 	return lines
 }
 
-// ageText formats the age of a head, with less precision for older heads.
-func ageText(sequence uint64, seconds int64) string {
+// headAgeText formats the age of a head, with less precision for older heads.
+func headAgeText(sequence uint64, seconds int64) string {
 	age := time.Duration(seconds) * time.Second
 	switch {
 	case sequence == 0:

@@ -22,41 +22,41 @@ type lossOutput struct {
 	LostList uint64 `json:"lostList,omitzero"`
 }
 
-func (q *statusQuery) showLoss(n *client.Client) error {
-	token, err := q.readToken()
+func (r *statusRunner) showLoss(n *client.Client) error {
+	token, err := r.readToken()
 	if err != nil {
 		return err
 	}
 
-	p, err := province.Load(*q.dir)
+	keyDir, err := province.Load(*r.keyDir)
 	if err != nil {
 		return err
 	}
 
-	state, err := n.Node(q.cmd.Context())
+	state, err := n.Node(r.cmd.Context())
 	if err != nil {
 		return err
 	}
 
-	if state.Province != p.Code {
+	if state.Province != keyDir.Code {
 		return trust.Refuse(
 			trust.ForeignProvince,
 			"province mismatch: the node belongs to %s, but the key directory belongs to %s",
 			state.Province,
-			p.Code,
+			keyDir.Code,
 		)
 	}
 
-	out := lossOutput{LostList: lostListNumber(p, &state)}
+	out := lossOutput{LostList: lostTrustListNumber(keyDir, &state)}
 	if state.National != nil {
 		out.NationalList = state.National.Sequence
 	}
 
-	if out.Loss, err = n.LossReport(q.cmd.Context(), token); err != nil {
+	if out.Loss, err = n.LossReport(r.cmd.Context(), token); err != nil {
 		return err
 	}
 
-	if q.acknowledge && out.LostList > 0 {
+	if r.acknowledgeLoss && out.LostList > 0 {
 		return trust.Refuse(
 			trust.Incomplete,
 			"the cluster is missing trust list %d; run `hutong province publish` first",
@@ -64,20 +64,20 @@ func (q *statusQuery) showLoss(n *client.Client) error {
 		)
 	}
 
-	if q.acknowledge {
-		cli.PrintTargetNode(q.cmd, q.cmd.Flag("node").Value.String())
-		if out.Loss, err = n.AcknowledgeLoss(q.cmd.Context(), token, out.Finished); err != nil {
+	if r.acknowledgeLoss {
+		cli.PrintTargetNode(r.cmd, r.cmd.Flag("node").Value.String())
+		if out.Loss, err = n.AcknowledgeLoss(r.cmd.Context(), token, out.Finished); err != nil {
 			return err
 		}
 	}
 
-	return cli.Emit(q.cmd, out, out.print)
+	return cli.Emit(r.cmd, out, out.print)
 }
 
-func lostListNumber(p *province.Province, state *api.NodeState) uint64 {
-	lastList := p.TrustList.LastPublished()
+func lostTrustListNumber(keyDir *province.Province, state *api.NodeState) uint64 {
+	lastList := keyDir.TrustList.LastPublished()
 	hasLastList := func(s api.ProvinceState) bool {
-		return s.Province == p.Code &&
+		return s.Province == keyDir.Code &&
 			(s.Epoch > lastList.Epoch || (s.Epoch == lastList.Epoch && s.TrustList >= lastList.Number))
 	}
 	if lastList == nil || slices.ContainsFunc(state.Provinces, hasLastList) {
@@ -157,12 +157,12 @@ func (o lossOutput) print(w i18n.Printer) {
 		)
 	}
 
-	for _, code := range o.Without {
+	for _, provinceCode := range o.Without {
 		cli.PrintHangingIndent(
 			w,
 			0,
 			"The recovery stopped waiting for %s, which may have changes that are missing here.",
-			code,
+			provinceCode,
 		)
 	}
 

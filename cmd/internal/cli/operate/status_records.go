@@ -14,40 +14,40 @@ import (
 
 // showRecords shows how one node stores its records. With --wait, it follows their migration until
 // all of them are in PostgreSQL.
-func (q *statusQuery) showRecords(n *client.Client) error {
-	token, err := q.readToken()
+func (r *statusRunner) showRecords(n *client.Client) error {
+	token, err := r.readToken()
 	if err != nil {
 		return err
 	}
 
-	for shownDays, deadline := 0, time.Now().Add(q.wait); ; {
-		state, err := n.UsageRecordsState(q.cmd.Context(), token)
-		show := func() error { return cli.Emit(q.cmd, state, func(w i18n.Printer) { printRecords(w, state) }) }
+	for lastShownDaysToMove, deadline := 0, time.Now().Add(r.maxWait); ; {
+		state, err := n.UsageRecordsState(r.cmd.Context(), token)
+		emitState := func() error { return cli.Emit(r.cmd, state, func(w i18n.Printer) { printRecords(w, state) }) }
 		switch {
 		case err != nil:
 			return err
-		case q.wait > 0 && !state.Database:
+		case r.maxWait > 0 && !state.Database:
 			return errors.New("records.postgres is not set on this node")
 		case state.DatabaseError != "":
-			if err := show(); err != nil {
+			if err := emitState(); err != nil {
 				return err
 			}
 
 			return cli.ExitCodeError(cli.ExitCouldNotRun)
-		case q.wait <= 0 || state.DaysToMove == 0:
-			return show()
+		case r.maxWait <= 0 || state.DaysToMove == 0:
+			return emitState()
 		case time.Now().After(deadline):
-			if err := show(); err != nil {
+			if err := emitState(); err != nil {
 				return err
 			}
 
 			return errors.New("the records are still being moved; run the command again with a longer --wait")
-		case state.DaysToMove != shownDays:
-			shownDays = state.DaysToMove
-			cli.Stderr(q.cmd).Printf("days not yet moved to PostgreSQL: %d\n", shownDays)
+		case state.DaysToMove != lastShownDaysToMove:
+			lastShownDaysToMove = state.DaysToMove
+			cli.Stderr(r.cmd).Printf("days not yet moved to PostgreSQL: %d\n", lastShownDaysToMove)
 		}
 
-		if err := delay.Sleep(q.cmd.Context(), time.Second); err != nil {
+		if err := delay.Sleep(r.cmd.Context(), time.Second); err != nil {
 			return err
 		}
 	}

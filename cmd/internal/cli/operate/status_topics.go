@@ -16,31 +16,31 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// A statusQuery holds the flags of `hutong status`.
-type statusQuery struct {
-	cmd                        *cobra.Command
-	tokenFile, dir             *string
-	wait                       time.Duration
-	readinessOnly, acknowledge bool
-	outFile                    string
+// A statusRunner holds the flags of `hutong status`.
+type statusRunner struct {
+	cmd                            *cobra.Command
+	tokenFile, keyDir              *string
+	maxWait                        time.Duration
+	readinessOnly, acknowledgeLoss bool
+	evidenceFile                   string
 }
 
 // A statusTopic is an argument of `hutong status`.
 type statusTopic struct {
-	name  string
-	flags []string // the topicFlags that apply to this topic
-	show  func(*statusQuery, *client.Client) error
+	name         string
+	allowedFlags []string // the topicFlags that apply to this topic
+	show         func(*statusRunner, *client.Client) error
 }
 
 var topicFlags = []string{"wait", "ready", "acknowledge", "out"}
 
 var statusTopics = []statusTopic{
-	{"members", nil, (*statusQuery).showMembers},
-	{"federation", nil, (*statusQuery).showFederation},
-	{"crls", nil, (*statusQuery).showCRLs},
-	{"records", []string{"wait"}, (*statusQuery).showRecords},
-	{"loss", []string{"acknowledge"}, (*statusQuery).showLoss},
-	{"evidence", []string{"out"}, (*statusQuery).showEvidence},
+	{"members", nil, (*statusRunner).showMembers},
+	{"federation", nil, (*statusRunner).showFederation},
+	{"crls", nil, (*statusRunner).showCRLs},
+	{"records", []string{"wait"}, (*statusRunner).showRecords},
+	{"loss", []string{"acknowledge"}, (*statusRunner).showLoss},
+	{"evidence", []string{"out"}, (*statusRunner).showEvidence},
 }
 
 // StatusCommand returns `hutong status`.
@@ -70,37 +70,37 @@ evidence: any proof that a province or the coordinator has contradicted itself.`
 		c.ValidArgs = append(c.ValidArgs, t.name)
 	}
 
-	q := &statusQuery{cmd: c}
-	f := c.Flags()
-	nodes := cli.NodeFlag(c)
-	q.tokenFile = cli.TokenFlag(c, cli.OperatorTokenUsage)
-	f.DurationVar(
-		&q.wait,
+	runner := &statusRunner{cmd: c}
+	flags := c.Flags()
+	nodeAddresses := cli.NodeFlag(c)
+	runner.tokenFile = cli.TokenFlag(c, cli.OperatorTokenUsage)
+	flags.DurationVar(
+		&runner.maxWait,
 		"wait",
 		0,
 		"how long to wait for each node to know its leader (with --ready: to be ready; for records: to move them to PostgreSQL)",
 	)
-	f.BoolVar(
-		&q.readinessOnly,
+	flags.BoolVar(
+		&runner.readinessOnly,
 		"ready",
 		false,
 		"show only the readiness checks; exit with code 3 unless all nodes are ready",
 	)
-	f.BoolVar(
-		&q.acknowledge,
+	flags.BoolVar(
+		&runner.acknowledgeLoss,
 		"acknowledge",
 		false,
 		"for loss: record that you have read the report and informed the authorities",
 	)
-	q.dir = cli.DirFlag(c, cli.ProvinceKeyDir.FlagUsage)
-	f.StringVar(&q.outFile, "out", "", "for evidence: file to write (default: standard output)")
+	runner.keyDir = cli.DirFlag(c, cli.ProvinceKeyDir.FlagUsage)
+	flags.StringVar(&runner.evidenceFile, "out", "", "for evidence: file to write (default: standard output)")
 	return cli.SetAction(c, func(args []string) error {
 		if len(args) == 0 {
-			if err := q.checkTopicFlags("wait", "ready"); err != nil {
+			if err := runner.checkTopicFlags("wait", "ready"); err != nil {
 				return err
 			}
 
-			return q.showNodes(strings.Split(*nodes, ","))
+			return runner.showNodes(strings.Split(*nodeAddresses, ","))
 		}
 
 		i := slices.Index(c.ValidArgs, args[0])
@@ -109,24 +109,24 @@ evidence: any proof that a province or the coordinator has contradicted itself.`
 				args[0], strings.Join(c.ValidArgs, ", "))
 		}
 
-		if err := q.checkTopicFlags(statusTopics[i].flags...); err != nil {
+		if err := runner.checkTopicFlags(statusTopics[i].allowedFlags...); err != nil {
 			return err
 		}
 
-		n, err := nodeclient.Open(*nodes)
+		n, err := nodeclient.Open(*nodeAddresses)
 		if err != nil {
 			return err
 		}
 		defer n.Close()
 
-		return statusTopics[i].show(q, n)
+		return statusTopics[i].show(runner, n)
 	})
 }
 
 // checkTopicFlags refuses the flags of other topics, which would otherwise be ignored.
-func (q *statusQuery) checkTopicFlags(allowed ...string) error {
+func (r *statusRunner) checkTopicFlags(allowed ...string) error {
 	for _, name := range topicFlags {
-		if q.cmd.Flags().Changed(name) && !slices.Contains(allowed, name) {
+		if r.cmd.Flags().Changed(name) && !slices.Contains(allowed, name) {
 			return fmt.Errorf("--%s applies only to a different topic; see `hutong status --help`", name)
 		}
 	}
@@ -134,20 +134,20 @@ func (q *statusQuery) checkTopicFlags(allowed ...string) error {
 	return nil
 }
 
-func (q *statusQuery) readToken() (string, error) { return cli.ReadToken(*q.tokenFile) }
+func (r *statusRunner) readToken() (string, error) { return cli.ReadToken(*r.tokenFile) }
 
-func (q *statusQuery) showMembers(n *client.Client) error {
-	token, err := q.readToken()
+func (r *statusRunner) showMembers(n *client.Client) error {
+	token, err := r.readToken()
 	if err != nil {
 		return err
 	}
 
-	nodes, err := n.Members(q.cmd.Context(), token)
+	nodes, err := n.Members(r.cmd.Context(), token)
 	if err != nil {
 		return err
 	}
 
-	return cli.Emit(q.cmd, api.Cluster{Nodes: nodes}, func(w i18n.Printer) { printMembers(w, nodes) })
+	return cli.Emit(r.cmd, api.Cluster{Nodes: nodes}, func(w i18n.Printer) { printMembers(w, nodes) })
 }
 
 func printMembers(w i18n.Printer, nodes []api.ClusterNode) {
