@@ -115,14 +115,14 @@ func newAccessAddCommand() *cobra.Command {
 			return errors.New("the name cannot be used as a file name; specify the profile's file with --out")
 		}
 
-		deliver := func(_ access.Principal, token string) error {
-			nameTaken := *outFile == "" && p.IsProfileInUse(out.Profile)
+		outputProfileOrToken := func(_ access.Principal, token string) error {
+			isProfileFileInUse := *outFile == "" && p.IsProfileInUse(out.Profile)
 			switch {
-			case *outFile == "-" || (nameTaken && token == ""): // a person's certificate needs no second profile
+			case *outFile == "-" || (isProfileFileInUse && token == ""): // a person's certificate needs no second profile
 				out.Profile = ""
 				out.Token = token
 				return nil
-			case nameTaken:
+			case isProfileFileInUse:
 				return fmt.Errorf("%s already exists; specify a different file with --out", out.Profile)
 			}
 
@@ -130,7 +130,7 @@ func newAccessAddCommand() *cobra.Command {
 		}
 
 		if *certFile == "" {
-			if err := access.AddPrincipals(p.AccessFilePath(), []access.Principal{principal}, deliver); err != nil {
+			if err := access.AddPrincipals(p.AccessFilePath(), []access.Principal{principal}, outputProfileOrToken); err != nil {
 				return err
 			}
 		} else {
@@ -138,7 +138,7 @@ func newAccessAddCommand() *cobra.Command {
 				return err
 			}
 
-			if err := deliver(principal, ""); err != nil {
+			if err := outputProfileOrToken(principal, ""); err != nil {
 				return err
 			}
 		}
@@ -183,10 +183,10 @@ func enrolCertificateFile(p *province.Province, principal access.Principal, file
 	return certificate.Digest().String(), p.EnrolCertificate(principal, certificate)
 }
 
-// withDirOrProfile adds --dir and the node flags. It runs action with the key directory, or with a
-// nil p if there is none. It does not lock the directory, because an officer at a prompt may be
+// withKeyDirOrProfile adds --dir and the node flags. It runs action with the key directory, or with
+// a nil p if there is none. It does not lock the directory, because an officer at a prompt may be
 // holding the lock.
-func withDirOrProfile(
+func withKeyDirOrProfile(
 	c *cobra.Command,
 	action func(p *province.Province, flags *nodeFlags, args []string) error,
 ) *nodeFlags {
@@ -210,19 +210,19 @@ func withDirOrProfile(
 
 // The states of an access entry.
 const (
-	stateInForce     = "in-force"
-	stateUnpublished = "unpublished" // added or changed in the draft
-	stateSigned      = "signed"      // in the newest signed settings, but not confirmed by the nodes
-	stateDropped     = "dropped"     // in force, but no longer in the draft
-	stateRemoved     = "removed"     // removed on the nodes, but still in the draft
+	stateInForce           = "in-force"
+	stateUnpublished       = "unpublished" // added or changed in the draft
+	stateSignedUnconfirmed = "signed"      // in the newest signed settings, but not confirmed by the nodes
+	stateDroppedFromDraft  = "dropped"     // in force, but no longer in the draft
+	stateRemovedOnNodes    = "removed"     // removed on the nodes, but still in the draft
 )
 
 var accessStateLabels = map[string]phrase.Text{
-	stateInForce:     phrase.New("in force"),
-	stateUnpublished: phrase.New("not published yet"),
-	stateSigned:      phrase.New("signed, but not confirmed by the nodes"),
-	stateDropped:     phrase.New("still in force, but not in the draft"),
-	stateRemoved:     phrase.New("removed on the nodes"),
+	stateInForce:           phrase.New("in force"),
+	stateUnpublished:       phrase.New("not published yet"),
+	stateSignedUnconfirmed: phrase.New("signed, but not confirmed by the nodes"),
+	stateDroppedFromDraft:  phrase.New("still in force, but not in the draft"),
+	stateRemovedOnNodes:    phrase.New("removed on the nodes"),
 }
 
 type accessEntry struct {
@@ -264,7 +264,7 @@ func newAccessEntry(principal access.Principal, state string) accessEntry {
 
 func newAccessListCommand() *cobra.Command {
 	c := cli.Command("list", cobra.NoArgs, "List the tokens, certificates and mirrors, and whether they are in force")
-	withDirOrProfile(c, func(p *province.Province, flags *nodeFlags, _ []string) error {
+	withKeyDirOrProfile(c, func(p *province.Province, flags *nodeFlags, _ []string) error {
 		entries, err := listAccessEntries(c, p, flags)
 		if err != nil {
 			return err
@@ -292,10 +292,10 @@ func newAccessListCommand() *cobra.Command {
 // listAccessEntries returns the entries in the draft and those in force. If the settings cannot be
 // fetched from the nodes, it compares the draft with the newest signed settings instead.
 func listAccessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (entries []accessEntry, err error) {
-	var draft []access.Principal
+	var draftEntries []access.Principal
 	var lastSettings *settings.SignedDocument
 	if p != nil {
-		if draft, err = access.ListPrincipals(p.AccessFilePath()); err != nil {
+		if draftEntries, err = access.ListPrincipals(p.AccessFilePath()); err != nil {
 			return nil, err
 		}
 
@@ -310,24 +310,24 @@ func listAccessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags)
 	}
 
 	nodesResponded := err == nil
-	listedState := stateInForce
+	stateIfCurrent := stateInForce
 	if !nodesResponded {
-		listedState = stateSigned
+		stateIfCurrent = stateSignedUnconfirmed
 		currentSettings = lastSettings
 	}
 
-	inForce := settings.RemainingEntries(cmp.Or(currentSettings, new(settings.SignedDocument)).Access, removals)
+	currentEntries := settings.RemainingEntries(cmp.Or(currentSettings, new(settings.SignedDocument)).Access, removals)
 	if p == nil {
-		draft = inForce
+		draftEntries = currentEntries
 	}
 
 	entries = []accessEntry{}
-	for _, principal := range draft {
+	for _, principal := range draftEntries {
 		state := stateUnpublished
-		if slices.ContainsFunc(inForce, principal.Equal) {
-			state = listedState
+		if slices.ContainsFunc(currentEntries, principal.Equal) {
+			state = stateIfCurrent
 		} else if slices.ContainsFunc(removals, func(r api.Removal) bool { return r.Entry == principal.EntryID() }) {
-			state = stateRemoved
+			state = stateRemovedOnNodes
 		}
 
 		entries = append(entries, newAccessEntry(principal, state))
@@ -337,10 +337,10 @@ func listAccessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags)
 		return entries, nil // only the nodes can tell that a dropped entry is still in force
 	}
 
-	for _, principal := range inForce {
-		inDraft := slices.ContainsFunc(draft, func(d access.Principal) bool { return d.Digest == principal.Digest })
+	for _, principal := range currentEntries {
+		inDraft := slices.ContainsFunc(draftEntries, func(d access.Principal) bool { return d.Digest == principal.Digest })
 		if !inDraft {
-			entries = append(entries, newAccessEntry(principal, stateDropped))
+			entries = append(entries, newAccessEntry(principal, stateDroppedFromDraft))
 		}
 	}
 
@@ -361,23 +361,23 @@ func fetchSettingsInForce(
 	}
 	defer nodes.close()
 
-	if err := nodes.refreshAll(); err != nil {
+	if err := nodes.refreshStates(); err != nil {
 		return nil, nil, err
 	}
 
-	t := nodes.mostUpToDate()
-	if lastSettings != nil && t.settings().InForce.Matches(api.SettingsStamp{Digest: lastSettings.Digest}) {
+	node := nodes.mostUpToDate()
+	if lastSettings != nil && node.settingsState().InForce.Matches(api.SettingsStamp{Digest: lastSettings.Digest}) {
 		return lastSettings, nil, nil
 	}
 
 	nodeSettings, err := withToken(
 		nodes,
-		func(token string) (api.Settings, error) { return t.Settings(c.Context(), token) },
+		func(token string) (api.Settings, error) { return node.Settings(c.Context(), token) },
 	)
 	if err != nil || nodeSettings.Envelope == nil {
 		return nil, nil, err
 	}
 
-	s, err := settings.Read(nodeSettings.Envelope)
-	return s, nodeSettings.Removals, err
+	signedSettings, err := settings.Read(nodeSettings.Envelope)
+	return signedSettings, nodeSettings.Removals, err
 }

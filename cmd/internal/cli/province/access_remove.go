@@ -23,11 +23,11 @@ type accessRemoval struct {
 	Removed int          `json:"removed"` // number of entries removed from the draft or on the nodes
 	Nodes   []nodeReport `json:"nodes,omitzero"`
 
-	cmd          *cobra.Command
-	nameOrDigest string
-	stamps       []api.SettingsStamp // from the nodes that have removed an entry
-	isLockedOut  bool                // the caller has lost their own access
-	report       report
+	cmd                *cobra.Command
+	nameOrDigest       string
+	stampsAfterRemoval []api.SettingsStamp // from the nodes that have removed an entry
+	isCallerLockedOut  bool                // the caller has lost their own access
+	report             rolloutReport
 }
 
 func newAccessRemoveCommand() *cobra.Command {
@@ -36,7 +36,7 @@ func newAccessRemoveCommand() *cobra.Command {
 		cobra.ExactArgs(1),
 		"Immediately remove tokens and certificates from all nodes, by name or digest (no key or key directory is required)",
 	)
-	withDirOrProfile(c, func(p *province.Province, flags *nodeFlags, args []string) error {
+	withKeyDirOrProfile(c, func(p *province.Province, flags *nodeFlags, args []string) error {
 		r := &accessRemoval{cmd: c, nameOrDigest: args[0]}
 		if p == nil {
 			if err := r.removeOnNodes(nil, flags); err != nil {
@@ -65,20 +65,20 @@ func newAccessRemoveCommand() *cobra.Command {
 			return errors.New("no entry has this name or digest; `hutong province access list` shows the entries")
 		}
 
-		return r.finish()
+		return r.emitResult()
 	}).addWaitFlag(c)
 
 	return c
 }
 
-func (r *accessRemoval) matches(e access.Principal) bool {
+func (r *accessRemoval) matchesEntry(e access.Principal) bool {
 	return e.Name == r.nameOrDigest || e.Digest == r.nameOrDigest
 }
 
 // removeFromDraft removes the entries from access.yaml.
 func (r *accessRemoval) removeFromDraft(p *province.Province) error {
 	entries, err := access.ListPrincipals(p.AccessFilePath())
-	if err != nil || !slices.ContainsFunc(entries, r.matches) {
+	if err != nil || !slices.ContainsFunc(entries, r.matchesEntry) {
 		return err
 	}
 
@@ -90,9 +90,9 @@ func (r *accessRemoval) removeFromDraft(p *province.Province) error {
 	r.Removed = max(r.Removed, removedCount)
 	operatorRemains := slices.ContainsFunc(
 		entries,
-		func(e access.Principal) bool { return e.IsOperator() && !r.matches(e) },
+		func(e access.Principal) bool { return e.IsOperator() && !r.matchesEntry(e) },
 	)
-	r.isLockedOut = r.isLockedOut || !operatorRemains
+	r.isCallerLockedOut = r.isCallerLockedOut || !operatorRemains
 	cli.PreviewPrinter(r.cmd).Printf("entries removed from the draft: %d\n", removedCount)
 
 	lastSettings, err := p.LastSettings()
@@ -100,8 +100,8 @@ func (r *accessRemoval) removeFromDraft(p *province.Province) error {
 		return err
 	}
 
-	unknownToNodes := len(r.stamps) == 0 && len(r.report.Problems) == 0
-	if unknownToNodes && lastSettings != nil && slices.ContainsFunc(lastSettings.Access, r.matches) {
+	unknownToNodes := len(r.stampsAfterRemoval) == 0 && len(r.report.Problems) == 0
+	if unknownToNodes && lastSettings != nil && slices.ContainsFunc(lastSettings.Access, r.matchesEntry) {
 		r.report.addProblem(
 			exitPending,
 			"the entry is in province settings %d, which are signed but have not reached the nodes yet; replace them with `hutong province publish`",
@@ -128,96 +128,96 @@ func (r *accessRemoval) removeOnNodes(p *province.Province, flags *nodeFlags) er
 
 	cli.PrintTargetNode(r.cmd, flags.addresses)
 	responses := make([]api.RemovalResponse, len(nodes.nodes))
-	nodes.forEach(func(t *target) {
+	nodes.forEachReachable(func(t *targetNode) {
 		nodes.refreshState(t)
-		if t.err == nil {
-			ctx, cancel := context.WithTimeout(r.cmd.Context(), max(flags.wait, defaultWait))
+		if t.stateErr == nil {
+			ctx, cancel := context.WithTimeout(r.cmd.Context(), max(flags.maxWait, defaultWait))
 			defer cancel()
-			responses[slices.Index(nodes.nodes, t)], t.refusal = client.RetryWhileBusy(ctx, func() (api.RemovalResponse, error) {
+			responses[slices.Index(nodes.nodes, t)], t.settingsErr = client.RetryWhileBusy(ctx, func() (api.RemovalResponse, error) {
 				return t.RemoveAccess(ctx, token, r.nameOrDigest)
 			})
 		}
 	})
 
 	callerDigest := sm3.Sum([]byte(token)).String()
-	removesCaller := func(x api.Removal) bool { return x.Entry == callerDigest }
+	removesCaller := func(removal api.Removal) bool { return removal.Entry == callerDigest }
 	for _, resp := range responses {
 		if len(resp.Removals) > 0 {
 			r.Removed = max(r.Removed, len(resp.Removals))
-			r.stamps = append(r.stamps, resp.State.InForce)
-			r.isLockedOut = r.isLockedOut || slices.ContainsFunc(resp.Removals, removesCaller)
+			r.stampsAfterRemoval = append(r.stampsAfterRemoval, resp.State.InForce)
+			r.isCallerLockedOut = r.isCallerLockedOut || slices.ContainsFunc(resp.Removals, removesCaller)
 		}
 	}
 
 	// A node may reject the request because the removal of the caller's own token has reached it
 	// first. The node's state then confirms the removal.
-	if len(r.stamps) > 0 {
+	if len(r.stampsAfterRemoval) > 0 {
 		nodes.waitForNodes(r.isConfirmedBy, r.isReflectedIn)
 	}
 
-	r.reportNodes(nodes, p != nil)
+	r.addNodeReports(nodes, p != nil)
 	return nil
 }
 
 func (r *accessRemoval) isReflectedIn(stamp api.SettingsStamp) bool {
-	return slices.ContainsFunc(r.stamps, stamp.Matches)
+	return slices.ContainsFunc(r.stampsAfterRemoval, stamp.Matches)
 }
 
 // isConfirmedBy reports whether t refuses the entries. That includes a node that never had them.
-func (r *accessRemoval) isConfirmedBy(t *target) bool {
-	if t.err != nil {
+func (r *accessRemoval) isConfirmedBy(t *targetNode) bool {
+	if t.stateErr != nil {
 		return false
 	}
 
-	problem, isProblem := errors.AsType[*client.ProblemError](t.refusal)
+	problem, isProblem := errors.AsType[*client.ProblemError](t.settingsErr)
 	neverHadEntries := isProblem && problem.Status == http.StatusNotFound
-	return t.refusal == nil || neverHadEntries || r.isReflectedIn(t.settings().InForce)
+	return t.settingsErr == nil || neverHadEntries || r.isReflectedIn(t.settingsState().InForce)
 }
 
-func (r *accessRemoval) reportNodes(nodes *targetSet, hasKeyDir bool) {
+func (r *accessRemoval) addNodeReports(nodes *targetSet, hasKeyDir bool) {
 	retryAdvice := phrase.New("repeat this command")
 	if hasKeyDir {
 		retryAdvice = phrase.New("repeat this command, or run `hutong province publish`, which needs no token")
 	}
 
-	refusesText := phrase.New("refuses %q", r.nameOrDigest)
+	confirmedText := phrase.New("refuses %q", r.nameOrDigest)
 	unconfirmedText := phrase.New("did not confirm")
 	for _, t := range nodes.nodes {
-		n := nodeReport{Node: t.address, Taken: r.isConfirmedBy(t), summary: refusesText}
-		if !n.Taken {
-			err := t.failure()
-			n.Error = err.Error()
-			n.summary = unconfirmedText
+		entry := nodeReport{Node: t.address, Taken: r.isConfirmedBy(t), summary: confirmedText}
+		if !entry.Taken {
+			err := t.firstError()
+			entry.Error = err.Error()
+			entry.summary = unconfirmedText
 			r.report.addProblem(cli.ExitCode(err), "%s: %s; %s", t.address, errorText(err), retryAdvice)
 		}
 
-		r.report.Nodes = append(r.report.Nodes, n)
+		r.report.Nodes = append(r.report.Nodes, entry)
 	}
 
-	if len(r.stamps) == 0 {
+	if len(r.stampsAfterRemoval) == 0 {
 		return // no node has a removal to pass on
 	}
 
-	for _, peer := range nodes.peers() {
-		n := nodeReport{Node: peer.Name, Mirror: peer.Mirror, Taken: r.isReflectedIn(peer.Has), summary: refusesText}
+	for _, peer := range nodes.indirectPeers() {
+		entry := nodeReport{Node: peer.Name, Mirror: peer.Mirror, Taken: r.isReflectedIn(peer.Has), summary: confirmedText}
 		switch {
-		case n.Taken:
+		case entry.Taken:
 		case peer.Mirror:
-			n.summary = phrase.New("is a mirror, and will learn of the removal with its next report")
+			entry.summary = phrase.New("is a mirror, and will learn of the removal with its next report")
 		default:
-			n.summary = unconfirmedText
+			entry.summary = unconfirmedText
 			r.report.addProblem(cli.ExitCouldNotRun, "%s: %s; %s", peer.Name, unconfirmedText, retryAdvice)
 		}
 
-		r.report.Nodes = append(r.report.Nodes, n)
+		r.report.Nodes = append(r.report.Nodes, entry)
 	}
 }
 
-func (r *accessRemoval) finish() error {
+func (r *accessRemoval) emitResult() error {
 	r.Nodes = r.report.Nodes
 	err := cli.Emit(r.cmd, r, func(w i18n.Printer) {
 		r.report.printNodes(w)
-		if r.isLockedOut {
+		if r.isCallerLockedOut {
 			cli.PrintIndented(
 				w,
 				0,

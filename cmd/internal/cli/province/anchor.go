@@ -107,7 +107,7 @@ func newAnchorChangeCommand() *cobra.Command {
 	cli.ParsedFlag(
 		c,
 		&terms.StatusSigner,
-		parseSigner,
+		parseStatusSigner,
 		"signer",
 		"",
 		"set to operator to let the cluster also sign the authority's status changes",
@@ -115,12 +115,12 @@ func newAnchorChangeCommand() *cobra.Command {
 	cli.ParsedFlag(
 		c,
 		&terms.StatusCoverage,
-		parseCoverage,
+		parseStatusCoverage,
 		"coverage",
 		"",
 		"whether all of the authority's status changes reach the status log from now on: log (yes) or none (no)",
 	)
-	addIntervalFlag(c, &terms.HeartbeatInterval)
+	addHeartbeatIntervalFlag(c, &terms.HeartbeatInterval)
 	c.Flags().BoolVar(&terms.Force, "force", false, "add types even if nodes will reject them or they look misspelt")
 	c.Flags().StringArrayVar(
 		&terms.AddCRLs,
@@ -134,7 +134,7 @@ func newAnchorChangeCommand() *cobra.Command {
 		nil,
 		"address to stop fetching the CRL from; may be repeated",
 	)
-	termFlags := flagNames(c)
+	termFlagNames := definedFlagNames(c)
 	cli.TimeFlag(
 		c,
 		&terms.StatusSince,
@@ -148,7 +148,7 @@ func newAnchorChangeCommand() *cobra.Command {
 			return err
 		}
 
-		switch termFlag := firstSetFlag(c, termFlags); {
+		switch termFlag := firstSetFlag(c, termFlagNames); {
 		case change.Status != "" && termFlag != "":
 			return fmt.Errorf(
 				"--%s changes the terms and cannot be combined with a status change; use separate commands",
@@ -168,11 +168,11 @@ func newAnchorChangeCommand() *cobra.Command {
 			)
 		}
 
-		if err := resolveTypes(p, terms.AddTypes); err != nil {
+		if err := resolveTypeNames(p, terms.AddTypes); err != nil {
 			return err
 		}
 
-		if err := resolveTypes(p, terms.DropTypes); err != nil {
+		if err := resolveTypeNames(p, terms.DropTypes); err != nil {
 			return err
 		}
 
@@ -238,8 +238,8 @@ func addAnchorStatusFlags(c *cobra.Command) func() (province.AnchorStatusChange,
 }
 
 var (
-	parseSigner   = cli.OneOf(list.SignerSelf, list.SignerOperator)
-	parseCoverage = cli.OneOf(list.CoverageLog, list.CoverageNone)
+	parseStatusSigner   = cli.OneOf(list.SignerSelf, list.SignerOperator)
+	parseStatusCoverage = cli.OneOf(list.CoverageLog, list.CoverageNone)
 )
 
 func addRoleFlag(c *cobra.Command, roles *[]list.Role) {
@@ -260,9 +260,9 @@ func addRoleFlag(c *cobra.Command, roles *[]list.Role) {
 	)
 }
 
-// addIntervalFlag adds --interval, an authority's heartbeat interval. Without the flag, *seconds
-// stays nil.
-func addIntervalFlag(c *cobra.Command, seconds **uint32) {
+// addHeartbeatIntervalFlag adds --interval, an authority's heartbeat interval. Without the flag,
+// *seconds stays nil.
+func addHeartbeatIntervalFlag(c *cobra.Command, seconds **uint32) {
 	cli.ParsedFlag(
 		c,
 		seconds,

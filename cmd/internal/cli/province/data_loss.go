@@ -14,7 +14,7 @@ import (
 // wasInForce is true if a node has confirmed a list. Otherwise the list may only have been written
 // to a file.
 func (s *targetSet) checkNoDataLoss(hasPublished, wasInForce bool) error {
-	if !hasPublished || !s.newestListDigest().IsZero() {
+	if !hasPublished || !s.trustListDigestInForce().IsZero() {
 		return nil
 	}
 

@@ -35,8 +35,8 @@ func printPublishReminder(w i18n.Printer, p *province.Province) {
 	w.Printf("Run `hutong province publish` to put this into force.\n")
 }
 
-// resolveTypes replaces each type name in types with its code from the national catalogue.
-func resolveTypes(p *province.Province, types []string) (err error) {
+// resolveTypeNames replaces each type name in types with its code from the national catalogue.
+func resolveTypeNames(p *province.Province, types []string) (err error) {
 	for i := range types {
 		if p.NationalList == nil {
 			return province.ErrNoNationalList
@@ -53,8 +53,8 @@ func resolveTypes(p *province.Province, types []string) (err error) {
 	return nil
 }
 
-// flagNames returns the names of the flags that c has so far.
-func flagNames(c *cobra.Command) (names []string) {
+// definedFlagNames returns the names of the flags that c has so far.
+func definedFlagNames(c *cobra.Command) (names []string) {
 	c.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 	return names
 }
@@ -84,7 +84,7 @@ func newDiscardCommand() *cobra.Command {
 		false,
 		"reset one anchor in the draft, or all anchors, rules and codes, to the last published list",
 	)
-	restore := c.Flags().Bool(
+	restoreFromNodes := c.Flags().Bool(
 		"restore",
 		false,
 		"reset the draft to what is in force on the nodes or, after a compromise, to the last trust list that still counts",
@@ -93,18 +93,18 @@ func newDiscardCommand() *cobra.Command {
 	flags := addNodeFlags(c)
 	oldNode := addOldNodeFlags(c)
 	return cli.ProvinceKeyDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
-		switch id := strings.Join(args, ""); {
-		case id != "" && !*resetDraft:
+		switch anchorID := strings.Join(args, ""); {
+		case anchorID != "" && !*resetDraft:
 			return fmt.Errorf(
 				"discard: %s requires --draft; a trust list that is being signed can only be discarded as a whole",
 				"ANCHOR",
 			)
-		case *restore:
-			return restoreDraft(c, p, flags, oldNode)
+		case *restoreFromNodes:
+			return restoreDraftFromNodes(c, p, flags, oldNode)
 		case *oldNode != (oldNodeFlags{}):
 			return errors.New("--old-node requires --restore")
 		case *resetDraft:
-			return revertDraft(c, p, id)
+			return revertDraftToLastPublished(c, p, anchorID)
 		case *neverPublished:
 			if err := checkNeverPublished(c, p, flags); err != nil {
 				return err
@@ -140,8 +140,8 @@ func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlag
 		return nil
 	}
 
-	nodesResponded := nodes.refreshAll() == nil
-	if nodesResponded && nodes.newestListDigest() == trustList.Digest {
+	nodesResponded := nodes.refreshStates() == nil
+	if nodesResponded && nodes.trustListDigestInForce() == trustList.Digest {
 		return trust.Refuse(
 			trust.Rollback,
 			"trust list %d is in force on the nodes; correct the draft, and run `hutong province publish`",
@@ -152,17 +152,17 @@ func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlag
 	return nil
 }
 
-func revertDraft(c *cobra.Command, p *province.Province, id string) error {
-	if d, progress := p.TrustList.PendingList(); d != nil && progress.Complete {
+func revertDraftToLastPublished(c *cobra.Command, p *province.Province, anchorID string) error {
+	if pendingList, progress := p.TrustList.PendingList(); pendingList != nil && progress.Complete {
 		return fmt.Errorf("%w; send it with `hutong province publish` first", signing.ErrFullySigned)
 	}
 
-	if err := p.TrustList.DiscardAnchorChanges(id, cli.Now()); err != nil {
+	if err := p.TrustList.DiscardAnchorChanges(anchorID, cli.Now()); err != nil {
 		return err
 	}
 
-	if id != "" {
-		return cli.Emitf(c, struct{}{}, "%s has been reset to the last published list\n", id)
+	if anchorID != "" {
+		return cli.Emitf(c, struct{}{}, "%s has been reset to the last published list\n", anchorID)
 	}
 
 	if err := p.TrustList.DiscardRuleChanges(cli.Now()); err != nil {
@@ -179,9 +179,9 @@ type restoreOutput struct {
 	Settings uint64       `json:"settings,omitzero"` // absent if the settings were not reset
 }
 
-// restoreDraft resets those parts of the directory that are behind the nodes, or that a compromise
-// has invalidated.
-func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldNode *oldNodeFlags) error {
+// restoreDraftFromNodes resets those parts of the directory that are behind the nodes, or that a
+// compromise has invalidated.
+func restoreDraftFromNodes(c *cobra.Command, p *province.Province, flags *nodeFlags, oldNode *oldNodeFlags) error {
 	subjectKeys, err := oldNode.loadSubjectKeys()
 	if err != nil {
 		return err
@@ -194,7 +194,7 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldN
 	defer nodes.close()
 
 	nodes.allowAnyProvince = true // after a compromise, the province's own nodes may be down
-	if err := nodes.refreshAll(); err != nil {
+	if err := nodes.refreshStates(); err != nil {
 		return err
 	}
 
@@ -204,13 +204,13 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldN
 
 	var out restoreOutput
 	pinnedDigest := p.TrustList.PinnedListDigest()
-	trustList, err := nodes.fetchTrustList(cmp.Or(pinnedDigest, nodes.newestListDigest()), nil)
+	trustList, err := nodes.fetchTrustList(cmp.Or(pinnedDigest, nodes.trustListDigestInForce()), nil)
 	if err != nil {
 		return err
 	}
 
-	wasOldCopy := isOldCopy(p, trustList)
-	listRestored, err := nodes.restoreList(p, trustList)
+	wasKeyDirOutdated := isKeyDirOutdated(p, trustList)
+	listRestored, err := nodes.restoreTrustList(p, trustList)
 	if err != nil {
 		return err
 	}
@@ -228,20 +228,20 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldN
 
 	// While offline, an old copy of the key directory may have signed settings with higher numbers
 	// than those on the nodes.
-	if wasOldCopy && lastSettings != nil && lastSettings.Digest != nodes.mostUpToDate().settings().InForce.Digest {
+	if wasKeyDirOutdated && lastSettings != nil && lastSettings.Digest != nodes.mostUpToDate().settingsState().InForce.Digest {
 		lastSettings = nil
 	}
 
 	if nodeAhead := nodes.nodeWithNewerSettings(lastSettings); nodeAhead != nil {
-		s, err := restoreSettings(c, p, nodes, nodeAhead)
+		restoredSettings, err := restoreSettings(c, p, nodes, nodeAhead)
 		if err != nil {
 			return err
 		}
 
-		out.Settings = s.Number
+		out.Settings = restoredSettings.Number
 		cli.PreviewPrinter(c).
 			Printf("access.yaml has been restored from province settings %d; settings.yaml is unchanged\n",
-				s.Number)
+				restoredSettings.Number)
 	}
 
 	if subjectKeys != nil {
@@ -252,8 +252,8 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags, oldN
 
 	// This is only a warning, because an urgent list can be published as long as the nodes have the
 	// key.
-	if published := p.TrustList.LastPublished(); published != nil {
-		if err := p.CheckSubjectKeys(published); err != nil {
+	if publishedList := p.TrustList.LastPublished(); publishedList != nil {
+		if err := p.CheckSubjectKeys(publishedList); err != nil {
 			cli.Stderr(c).Printf("warning: %s\n", errorText(err))
 		}
 	}
@@ -274,7 +274,7 @@ func restoreSettings(
 	c *cobra.Command,
 	p *province.Province,
 	nodes *targetSet,
-	nodeAhead *target,
+	nodeAhead *targetNode,
 ) (*settings.SignedDocument, error) {
 	nodeSettings, err := withToken(nodes, func(token string) (api.Settings, error) {
 		return nodeAhead.Settings(c.Context(), token)

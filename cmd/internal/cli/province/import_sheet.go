@@ -20,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-type sheetOutput struct {
+type sheetImportOutput struct {
 	Added     []string `json:"added"`     // ids of anchors
 	Extended  []string `json:"extended"`  // ids of listed anchors that gained types or formats
 	Unchanged int      `json:"unchanged"` // number of rows
@@ -54,7 +54,7 @@ func (i *anchorImport) importSheet(c *cobra.Command, p *province.Province, conte
 		return err
 	}
 
-	out := sheetOutput{Declined: declinedCount}
+	out := sheetImportOutput{Declined: declinedCount}
 	for _, r := range plan.Results {
 		switch {
 		case r.IsNew:
@@ -72,7 +72,7 @@ func (i *anchorImport) importSheet(c *cobra.Command, p *province.Province, conte
 		}
 	}
 
-	printPlan(cli.PreviewPrinter(c), p.NationalList.TypeCatalogue(), plan, &out)
+	printImportPlan(cli.PreviewPrinter(c), p.NationalList.TypeCatalogue(), plan, &out)
 	if out.Unchanged == len(rows) && len(out.Tokens) == 0 {
 		return cli.Emitf(c, out, "nothing to change\n")
 	}
@@ -125,40 +125,40 @@ func reportBadRows(w i18n.Printer, rows []*enrol.Row) error {
 	return nil
 }
 
-// printPlan summarizes an import in a few lines, and then prints what needs attention: wider grants
-// and warnings.
-func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.ImportPlan, out *sheetOutput) {
-	roles := anchorCounts{}
-	types := anchorCounts{}
-	hosts := anchorCounts{}
-	noIntervalCount := 0
+// printImportPlan summarizes an import in a few lines, and then prints what needs attention: wider
+// grants and warnings.
+func printImportPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.ImportPlan, out *sheetImportOutput) {
+	countsByRole := anchorCounts{}
+	countsByType := anchorCounts{}
+	countsByCRLHost := anchorCounts{}
+	noHeartbeatCount := 0
 	for _, r := range plan.Results {
 		if !r.IsNew {
 			continue
 		}
 
 		for _, role := range r.Anchor.Roles {
-			roles[string(role)]++
+			countsByRole[string(role)]++
 		}
 
 		for _, t := range r.Anchor.CredentialTypes {
-			types[catalogue.Label(t)]++
+			countsByType[catalogue.Label(t)]++
 		}
 
 		for _, text := range r.Anchor.CRLs {
 			address, _ := crladdress.Parse(text) // the plan has checked it
-			hosts[address.HostPort]++
+			countsByCRLHost[address.HostPort]++
 		}
 
 		if r.Anchor.HasRole(list.RoleIssuer) && r.Anchor.StatusCoverage.Interval == 0 {
-			noIntervalCount++
+			noHeartbeatCount++
 		}
 	}
 
 	var t cli.Table
-	t.AddField("new anchors", roles.summary())
-	t.AddField("their types", types.summary())
-	t.AddField("their CRL servers", hosts.summary())
+	t.AddField("new anchors", countsByRole.summary())
+	t.AddField("their types", countsByType.summary())
+	t.AddField("their CRL servers", countsByCRLHost.summary())
 	t.AddField("already listed", len(out.Extended)+out.Unchanged)
 	t.AddField("rows without consent", out.Declined)
 	t.AddField("new tokens", len(out.Tokens))
@@ -168,15 +168,15 @@ func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Impo
 			cli.PrintHangingIndent(w, 0, "%s %s gains %s", r.Anchor.ID, r.Anchor.Name, strings.Join(r.AddedGrants, " "))
 		}
 
-		printWarnings(w, &r)
+		printImportWarnings(w, &r)
 	}
 
-	if noIntervalCount > 0 {
+	if noHeartbeatCount > 0 {
 		cli.PrintHangingIndent(
 			w,
 			0,
 			"warning: new issuers without a heartbeat interval: %d; their licences count as valid even if their revocations do not arrive",
-			noIntervalCount,
+			noHeartbeatCount,
 		)
 	}
 }

@@ -126,14 +126,14 @@ nodes are configured to run on this machine.`
 		}
 
 		return cli.Emit(c, provinceInitOutput{*dir, p.Code, p.NameZH, p.RequestDigest, p.Nodes}, func(w i18n.Printer) {
-			printProvince(w, p)
+			printCreatedProvince(w, p)
 		})
 	})
 }
 
 var errInvalidNodeCount = errors.New("--nodes must be from 1 to 9 (use 3 or 5 to tolerate a failure)")
 
-func printProvince(w i18n.Printer, p *province.Province) {
+func printCreatedProvince(w i18n.Printer, p *province.Province) {
 	pathOf := func(name string) string { return filepath.Join(p.Dir(), name) }
 	w.Printf("%s %s, request digest\n  %s\n", p.Code, p.NameZH, p.RequestDigest)
 	for _, n := range p.Nodes {

@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// requiredKeys returns the keys that a node must have as soon as fetchTrustList is in force,
-// identified as in api.NodeState.Keys. fetchTrustList may be nil.
+// requiredKeys returns the keys that a node must have as soon as trustList is in force, identified
+// as in api.NodeState.Keys. trustList may be nil.
 func requiredKeys(trustList *list.Document) (keys []trust.Digest) {
 	if trustList == nil {
 		return nil
@@ -23,8 +23,8 @@ func requiredKeys(trustList *list.Document) (keys []trust.Digest) {
 	return keys
 }
 
-// addedKeys returns the keys that nextList requires and prevList does not.
-func addedKeys(prevList, nextList *list.Document) []trust.Digest {
+// newlyRequiredKeys returns the keys that nextList requires and prevList does not.
+func newlyRequiredKeys(prevList, nextList *list.Document) []trust.Digest {
 	return slices.DeleteFunc(requiredKeys(nextList), func(key trust.Digest) bool {
 		return slices.Contains(requiredKeys(prevList), key)
 	})
@@ -51,8 +51,8 @@ func (s *targetSet) nodeMissingKeys(keys ...trust.Digest) string {
 // checkKeysInstalled refuses a list that would put a key into force before a node has it, because
 // that node would stop responding.
 func (r *publishRun) checkKeysInstalled(trustList *list.Document) error {
-	node := r.nodes.nodeMissingKeys(addedKeys(r.listInForce, trustList)...)
-	if node == "" || r.beforeInstall {
+	nodeID := r.nodes.nodeMissingKeys(newlyRequiredKeys(r.listInForce, trustList)...)
+	if nodeID == "" || r.allowUninstalledKeys {
 		return nil
 	}
 
@@ -66,18 +66,18 @@ func (r *publishRun) checkKeysInstalled(trustList *list.Document) error {
 		trust.NotReady,
 		"%s does not have the new subject or encryption key; install the bundles with `hutong node install`, then publish again; "+
 			"if the trust list cannot wait, such as after a key theft, run the command again with --before-install",
-		node,
+		nodeID,
 	)
 }
 
-// installWarnings tells the signer of nextList which bundles the nodes need.
-func (r *publishRun) installWarnings(lastList, nextList *list.Document) (warnings []phrase.Text) {
+// bundleInstallWarnings tells the signer of nextList which bundles the nodes need.
+func (r *publishRun) bundleInstallWarnings(lastList, nextList *list.Document) (warnings []phrase.Text) {
 	// A node that was not reached may be missing any key that is new since the last list.
-	someUnreached := r.nodes == nil || len(r.nodes.reachable()) < len(r.nodes.nodes)
-	mayMissNewKeys := someUnreached && lastList != nil
+	hasUnreachedNode := r.nodes == nil || len(r.nodes.reachable()) < len(r.nodes.nodes)
+	mayMissNewKeys := hasUnreachedNode && lastList != nil
 
-	keys := addedKeys(lastList, nextList)
-	if len(keys) > 0 && (mayMissNewKeys || r.nodes.nodeMissingKeys(keys...) != "") {
+	newKeys := newlyRequiredKeys(lastList, nextList)
+	if len(newKeys) > 0 && (mayMissNewKeys || r.nodes.nodeMissingKeys(newKeys...) != "") {
 		warnings = append(
 			warnings,
 			phrase.New(
@@ -87,9 +87,9 @@ func (r *publishRun) installWarnings(lastList, nextList *list.Document) (warning
 	}
 
 	if n := len(nextList.OperatorStatusKeys); n > 0 {
-		newestKey := trust.Digest(nextList.OperatorStatusKeys[n-1].Key.ID())
+		newestOperatorKey := trust.Digest(nextList.OperatorStatusKeys[n-1].Key.ID())
 		mayMissNewestKey := mayMissNewKeys && len(lastList.OperatorStatusKeys) < n
-		if mayMissNewestKey || r.nodes.nodeMissingKeys(newestKey) != "" {
+		if mayMissNewestKey || r.nodes.nodeMissingKeys(newestOperatorKey) != "" {
 			warnings = append(
 				warnings,
 				phrase.New(

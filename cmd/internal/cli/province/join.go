@@ -16,10 +16,10 @@ import (
 )
 
 type joinOutput struct {
-	NationalList uint64       `json:"nationalList"`
-	Digest       trust.Digest `json:"digest"` // digest of that national list
-	Pin          trust.Digest `json:"pin"`    // digest of the national list that the cluster starts from
-	Bundles      bundles      `json:"bundles"`
+	NationalList uint64         `json:"nationalList"`
+	Digest       trust.Digest   `json:"digest"` // digest of that national list
+	Pin          trust.Digest   `json:"pin"`    // digest of the national list that the cluster starts from
+	Bundles      writtenBundles `json:"bundles"`
 }
 
 func newJoinCommand() *cobra.Command {
@@ -36,11 +36,11 @@ both FILE and --node, it also sends the list to that node.`
 		false,
 		"pin this list in place of the pinned one; use this if the coordinator discarded the pinned list before any node had it",
 	)
-	node := cli.OptionalNodeFlag(c)
+	nodeAddresses := cli.OptionalNodeFlag(c)
 	return cli.ProvinceKeyDir.WithLockAndProtector(
 		cli.MarkMutating(c),
 		func(p *province.Province, protector keyfile.Protector, args []string) error {
-			rawList, err := loadNationalList(c, p, args, *node)
+			rawList, err := loadNationalList(c, p, args, *nodeAddresses)
 			if err != nil {
 				return err
 			}
@@ -56,13 +56,13 @@ both FILE and --node, it also sends the list to that node.`
 				return err
 			}
 
-			newBundles, err := writeBundles(c, p, protector)
+			newBundles, err := writeOutdatedBundles(c, p, protector)
 			if err != nil {
 				return err
 			}
 
 			if len(args) > 0 && c.Flags().Changed("node") {
-				if err := sendNationalList(c, *node, rawList); err != nil {
+				if err := sendNationalList(c, *nodeAddresses, rawList); err != nil {
 					return err
 				}
 			}
@@ -94,22 +94,22 @@ both FILE and --node, it also sends the list to that node.`
 	)
 }
 
-func loadNationalList(c *cobra.Command, p *province.Province, files []string, node string) ([]byte, error) {
+func loadNationalList(c *cobra.Command, p *province.Province, files []string, nodeAddresses string) ([]byte, error) {
 	switch {
 	case len(files) > 0:
 		return keydir.ReadFile(files[0])
-	case p.NationalList == nil || node == "":
+	case p.NationalList == nil || nodeAddresses == "":
 		return nil, errors.New(
 			"missing national list; specify the file from the coordinator: hutong province join national.json",
 		)
 	}
 
-	return cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.FetchRaw(c.Context(), "/v1/national-list") })
+	return cli.CallNode(nodeAddresses, func(n *client.Client) ([]byte, error) { return n.FetchRaw(c.Context(), "/v1/national-list") })
 }
 
-func sendNationalList(c *cobra.Command, node string, rawList []byte) error {
-	cli.PrintTargetNode(c, node)
-	_, err := cli.CallNode(node, func(n *client.Client) (api.ListAccepted, error) {
+func sendNationalList(c *cobra.Command, nodeAddresses string, rawList []byte) error {
+	cli.PrintTargetNode(c, nodeAddresses)
+	_, err := cli.CallNode(nodeAddresses, func(n *client.Client) (api.ListAccepted, error) {
 		return client.RetryWhileBusy(c.Context(), func() (api.ListAccepted, error) {
 			return n.PublishNationalList(c.Context(), rawList)
 		})

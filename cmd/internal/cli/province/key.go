@@ -75,20 +75,20 @@ type keyOutput struct {
 	ID      string           `json:"id,omitzero"`
 	File    string           `json:"file,omitzero"`    // set only for a new key
 	Request trust.Digest     `json:"request,omitzero"` // digest of the new request, if there is one
-	Bundles bundles          `json:"bundles"`
+	Bundles writtenBundles   `json:"bundles"`
 }
 
 type keyRotation struct {
-	kind          province.KeyKind
-	owner         string // a node or a mirror
-	listThreshold int
-	auditReaders  []*sm2sig.PublicKey
-	hosts         []string
-	hasNewCA      bool // set by run
+	kind            province.KeyKind
+	machineName     string // a node or a mirror
+	listThreshold   int
+	auditReaders    []*sm2sig.PublicKey
+	additionalHosts []string
+	hasNewCA        bool // set by run
 }
 
 func newKeyRotateCommand() *cobra.Command {
-	var r keyRotation
+	var rotation keyRotation
 	c := cli.Command(
 		"rotate KIND [NAME]",
 		cobra.RangeArgs(1, 2),
@@ -106,21 +106,21 @@ func newKeyRotateCommand() *cobra.Command {
   peer NODE      identifies a node to other provinces
   certificates   renews all certificates of nodes and mirrors for two years`
 	c.Flags().IntVar(
-		&r.listThreshold,
+		&rotation.listThreshold,
 		"list-threshold",
 		0,
 		"number of list keys that must sign after this change (default: unchanged)",
 	)
 	cli.ParsedFlag(
 		c,
-		&r.auditReaders,
+		&rotation.auditReaders,
 		auditlog.ReadPublicKeys,
 		"readers",
 		"",
 		"for audit: PEM file with the auditors' SM2 public keys (default: unchanged)",
 	)
 	c.Flags().StringSliceVar(
-		&r.hosts,
+		&rotation.additionalHosts,
 		"host",
 		nil,
 		"additional host name or IP address of the HTTP interface, such as that of a load balancer",
@@ -128,18 +128,18 @@ func newKeyRotateCommand() *cobra.Command {
 	return cli.ProvinceKeyDir.WithLockAndProtector(
 		cli.MarkMutating(c),
 		func(p *province.Province, protector keyfile.Protector, args []string) error {
-			r.kind = province.KeyKind(args[0])
-			r.owner = strings.Join(args[1:], "")
-			if err := r.validate(); err != nil {
+			rotation.kind = province.KeyKind(args[0])
+			rotation.machineName = strings.Join(args[1:], "")
+			if err := rotation.validate(); err != nil {
 				return err
 			}
 
-			out, err := r.run(p, protector)
+			out, err := rotation.run(p, protector)
 			if err != nil {
 				return err
 			}
 
-			if out.Bundles, err = writeBundles(c, p, protector); err != nil {
+			if out.Bundles, err = writeOutdatedBundles(c, p, protector); err != nil {
 				return err
 			}
 
@@ -149,20 +149,20 @@ func newKeyRotateCommand() *cobra.Command {
 				}
 
 				out.Bundles.print(w)
-				switch r.kind {
+				switch rotation.kind {
 				case province.ListKey, province.HeadKey:
-					printKeyRequest(w, p)
+					printRequestForCoordinator(w, p)
 				case province.AuditKey:
-					w.Printf("Give %s to the auditor.\n", p.AuditKeysPath(r.owner))
+					w.Printf("Give %s to the auditor.\n", p.AuditKeysPath(rotation.machineName))
 				case peerKind:
-					printPeerRequest(w, out.Request)
+					printPeerChangeAdvice(w, out.Request)
 				}
 
-				if r.hasNewCA {
+				if rotation.hasNewCA {
 					printEndpointChange(w, p, out.Request)
 				}
 
-				w.Printf("%s\n", stepsAfterRotation[r.kind])
+				w.Printf("%s\n", stepsAfterRotation[rotation.kind])
 			})
 		},
 	)
@@ -178,24 +178,24 @@ func shortID(id string) string {
 	return "…" + id[max(0, len(id)-11):]
 }
 
-func printKeyRequest(w i18n.Printer, p *province.Province) {
+func printRequestForCoordinator(w i18n.Printer, p *province.Province) {
 	w.Printf("request digest\n  %s\n", p.RequestDigest)
 	w.Printf("Send %s to the national coordinator; the change takes effect with a new national list.\n",
 		filepath.Join(p.Dir(), province.RequestFile))
 }
 
 // printEndpointChange explains who must be told that the nodes have new addresses or a new CA.
-func printEndpointChange(w i18n.Printer, p *province.Province, request trust.Digest) {
+func printEndpointChange(w i18n.Printer, p *province.Province, requestDigest trust.Digest) {
 	w.Printf(
 		"Clients will need the addresses and the CA that are now in %s; `hutong province access add` writes profiles that contain them.\n",
 		profile.FileName,
 	)
-	if request.IsZero() {
+	if requestDigest.IsZero() {
 		w.Printf(
 			"The request still contains the old addresses and CA; run this command again when the keys that sign it are available.\n",
 		)
 	} else {
-		printKeyRequest(w, p)
+		printRequestForCoordinator(w, p)
 	}
 }
 
@@ -204,13 +204,13 @@ func (r *keyRotation) validate() error {
 	switch _, ok := stepsAfterRotation[r.kind]; {
 	case !ok:
 		return fmt.Errorf("unknown kind of key %.20q; valid kinds: %s", r.kind, validKindsText)
-	case isKind(peerKind) && r.owner == "":
+	case isKind(peerKind) && r.machineName == "":
 		return errors.New("missing node; usage: hutong province key rotate peer NODE")
-	case r.owner != "" && !isKind(peerKind, province.StorageKey, province.AuditKey):
+	case r.machineName != "" && !isKind(peerKind, province.StorageKey, province.AuditKey):
 		return errors.New("unexpected name: only peer, storage and audit take one")
 	case r.listThreshold != 0 && !isKind(province.ListKey, province.HeadKey),
 		r.auditReaders != nil && !isKind(province.AuditKey),
-		r.hosts != nil && !isKind(certificateKind):
+		r.additionalHosts != nil && !isKind(certificateKind):
 		return errors.New(
 			"--list-threshold applies only to list and head, --readers to audit, and --host to certificates",
 		)
@@ -222,19 +222,19 @@ func (r *keyRotation) validate() error {
 func (r *keyRotation) run(p *province.Province, protector keyfile.Protector) (keyOutput, error) {
 	switch r.kind {
 	case certificateKind:
-		if err := p.RenewCertificates(protector, time.Now(), r.hosts...); err != nil {
+		if err := p.RenewCertificates(protector, time.Now(), r.additionalHosts...); err != nil {
 			return keyOutput{}, err
 		}
 
-		request, wasOutdated, err := p.RefreshRequest(protector)
+		requestDigest, wasOutdated, err := p.RefreshRequest(protector)
 		if err != nil {
 			return keyOutput{}, err
 		}
 
 		r.hasNewCA = wasOutdated
-		return keyOutput{Kind: r.kind, Request: request}, nil
+		return keyOutput{Kind: r.kind, Request: requestDigest}, nil
 	case peerKind:
-		result, err := p.StartPeerRotation(r.owner, protector)
+		result, err := p.StartPeerRotation(r.machineName, protector)
 		if err != nil {
 			return keyOutput{}, err
 		}
@@ -263,7 +263,7 @@ func (r *keyRotation) run(p *province.Province, protector keyfile.Protector) (ke
 		}, nil
 	}
 
-	k, err := p.RotateKey(r.kind, r.owner, protector, cli.Now())
+	newKey, err := p.RotateKey(r.kind, r.machineName, protector, cli.Now())
 	if err != nil {
 		return keyOutput{}, err
 	}
@@ -274,5 +274,5 @@ func (r *keyRotation) run(p *province.Province, protector keyfile.Protector) (ke
 		}
 	}
 
-	return keyOutput{Kind: r.kind, ID: k.ID.String(), File: filepath.Join(p.Dir(), k.File)}, nil
+	return keyOutput{Kind: r.kind, ID: newKey.ID.String(), File: filepath.Join(p.Dir(), newKey.File)}, nil
 }

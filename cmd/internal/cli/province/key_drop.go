@@ -44,13 +44,13 @@ keys of a compromised client or server, or of a removed node.`
 		"",
 		"first log position at which a status key is invalid, such as that of the attacker's first batch, or \"now\" to ask a node",
 	)
-	name := f.String("name", "", "revoke all certificate pairs issued under this name or node id")
+	pairName := f.String("name", "", "revoke all certificate pairs issued under this name or node id")
 	pairFile := f.String("pair", "", "revoke the certificate pair in this file")
-	node := cli.OptionalNodeFlag(c)
+	nodeAddresses := cli.OptionalNodeFlag(c)
 	c.MarkFlagsMutuallyExclusive("name", "pair")
 	return cli.ProvinceKeyDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		hasKeyOrNode := len(args) > 0
-		hasPairFlag := *name != "" || *pairFile != ""
+		hasPairFlag := *pairName != "" || *pairFile != ""
 		if hasKeyOrNode == hasPairFlag {
 			return errors.New(
 				"specify exactly one of a key id, a node, --name or --pair; `hutong province key list` shows the keys",
@@ -58,7 +58,7 @@ keys of a compromised client or server, or of a removed node.`
 		}
 
 		if hasPairFlag {
-			return revokePairs(c, p, *name, *pairFile)
+			return revokeCertPairs(c, p, *pairName, *pairFile)
 		}
 
 		if _, err := p.Node(args[0]); err == nil {
@@ -71,16 +71,16 @@ keys of a compromised client or server, or of a removed node.`
 		}
 
 		if kind == province.StatusKeyKind {
-			return closeStatusKey(c, p, args[0], *untilPosition, *node)
+			return closeStatusKey(c, p, args[0], *untilPosition, *nodeAddresses)
 		}
 
 		change.Role = national.Role(kind)
 		change.DropKeyPrefix = args[0]
-		return dropFromRequest(c, p, change)
+		return dropKeyFromRequest(c, p, change)
 	})
 }
 
-func dropFromRequest(c *cobra.Command, p *province.Province, change province.KeyChange) error {
+func dropKeyFromRequest(c *cobra.Command, p *province.Province, change province.KeyChange) error {
 	protector, err := cli.ReadProtector(c)
 	if err != nil {
 		return err
@@ -97,11 +97,11 @@ func dropFromRequest(c *cobra.Command, p *province.Province, change province.Key
 			Kind:    province.KeyKind(change.Role),
 			ID:      result.KeyID.String(),
 			Request: result.RequestDigest,
-			Bundles: bundles{},
+			Bundles: writtenBundles{},
 		},
 		func(w i18n.Printer) {
 			w.Printf("%s key %s has been dropped from the request\n", phrase.Word(change.Role), result.KeyID.Short())
-			printKeyRequest(w, p)
+			printRequestForCoordinator(w, p)
 			if change.Role == national.RoleHead {
 				cli.PrintHangingIndent(
 					w,
@@ -115,18 +115,18 @@ func dropFromRequest(c *cobra.Command, p *province.Province, change province.Key
 	)
 }
 
-func finishPeerRotation(c *cobra.Command, p *province.Province, node string) error {
+func finishPeerRotation(c *cobra.Command, p *province.Province, nodeID string) error {
 	protector, err := cli.ReadProtector(c)
 	if err != nil {
 		return err
 	}
 
-	result, err := p.FinishPeerRotation(node, protector)
+	result, err := p.FinishPeerRotation(nodeID, protector)
 	if err != nil {
 		return err
 	}
 
-	newBundles, err := writeBundles(c, p, protector)
+	newBundles, err := writeOutdatedBundles(c, p, protector)
 	if err != nil {
 		return err
 	}
@@ -140,12 +140,12 @@ func finishPeerRotation(c *cobra.Command, p *province.Province, node string) err
 			w.Printf(
 				"Once the node is running with its new bundle, run `hutong province publish`; the old peer is then rejected.\n",
 			)
-			printPeerRequest(w, result.RequestDigest)
+			printPeerChangeAdvice(w, result.RequestDigest)
 		},
 	)
 }
 
-func revokePairs(c *cobra.Command, p *province.Province, name, file string) error {
+func revokeCertPairs(c *cobra.Command, p *province.Province, name, file string) error {
 	protector, err := cli.ReadProtector(c)
 	if err != nil {
 		return err
@@ -167,7 +167,7 @@ func revokePairs(c *cobra.Command, p *province.Province, name, file string) erro
 		return err
 	}
 
-	newBundles, err := writeBundles(c, p, protector)
+	newBundles, err := writeOutdatedBundles(c, p, protector)
 	if err != nil {
 		return err
 	}
@@ -186,13 +186,13 @@ func revokePairs(c *cobra.Command, p *province.Province, name, file string) erro
 	})
 }
 
-func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node string) error {
-	untilPosition, err := strconv.ParseUint(position, 10, 64)
+func closeStatusKey(c *cobra.Command, p *province.Province, keyID, positionText, nodeAddresses string) error {
+	untilPosition, err := strconv.ParseUint(positionText, 10, 64)
 	switch {
-	case position == "now" && node == "":
+	case positionText == "now" && nodeAddresses == "":
 		return cli.ErrNoNode
-	case position == "now":
-		if untilPosition, err = fetchNextLogPosition(c.Context(), node, p.Code); err != nil {
+	case positionText == "now":
+		if untilPosition, err = fetchNextLogPosition(c.Context(), nodeAddresses, p.Code); err != nil {
 			return err
 		}
 	case err != nil:
@@ -201,15 +201,15 @@ func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node s
 		)
 	}
 
-	k, err := p.TrustList.CloseStatusKey(id, untilPosition, cli.Now())
+	closedKey, err := p.TrustList.CloseStatusKey(keyID, untilPosition, cli.Now())
 	if err != nil {
 		return err
 	}
 
-	out := statusKeyEntry(*k)
+	out := statusKeyEntry(*closedKey)
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		w.Printf("in the draft, status key %s of %s is valid only before position %d of the status log\n",
-			k.Key.ID().Short(), statusKeyOwner(*k), untilPosition)
+			closedKey.Key.ID().Short(), statusKeyOwner(*closedKey), untilPosition)
 		w.Printf(
 			"Run `hutong province publish` to put this into force. That reverts all changes that the key signed from that position on.\n",
 		)

@@ -35,7 +35,7 @@ func newKeyIssueCommand() *cobra.Command {
 		func(p *province.Province, protector keyfile.Protector, _ []string) error {
 			pairSpec := province.CertPairSpec{File: *outFile, Name: *name, Hosts: *hosts, Protector: protector}
 			if *requestFile != "" {
-				return issueFromRequest(c, p.TLCP(), pairSpec, *requestFile, protector)
+				return issueCertPairFromRequest(c, p.TLCP(), pairSpec, *requestFile, protector)
 			}
 
 			if *ownerPassphraseFile != "" {
@@ -68,9 +68,9 @@ func newKeyIssueCommand() *cobra.Command {
 	)
 }
 
-func issueFromRequest(
+func issueCertPairFromRequest(
 	c *cobra.Command,
-	issuer province.TLCPManager,
+	tlcpManager province.TLCPManager,
 	pairSpec province.CertPairSpec,
 	requestFile string,
 	protector keyfile.Protector,
@@ -81,7 +81,7 @@ func issueFromRequest(
 	}
 
 	pairSpec.Request = &request
-	pair, err := issuer.IssuePair(pairSpec, protector, time.Now())
+	pair, err := tlcpManager.IssuePair(pairSpec, protector, time.Now())
 	if err != nil {
 		return err
 	}

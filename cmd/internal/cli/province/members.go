@@ -31,13 +31,13 @@ type membershipClient struct {
 	members []api.ClusterNode
 }
 
-// A clusterCall calls change with a client for the first node that knows a leader. It returns
+// A membershipRunner calls change with a client for the first node that knows a leader. It returns
 // errNoLeader if there is no such node. localProvince is the province of the key directory, if
 // there is one.
-type clusterCall func(localProvince trust.Province, change func(*membershipClient) error) error
+type membershipRunner func(localProvince trust.Province, change func(*membershipClient) error) error
 
 // addClusterFlags adds --node and --token-file.
-func addClusterFlags(c *cobra.Command) clusterCall {
+func addClusterFlags(c *cobra.Command) membershipRunner {
 	addresses := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, cli.OperatorTokenUsage)
 	return func(localProvince trust.Province, change func(*membershipClient) error) error {
@@ -53,13 +53,13 @@ func addClusterFlags(c *cobra.Command) clusterCall {
 		}
 
 		for address := range strings.SplitSeq(*addresses, ",") {
-			n, err := nodeclient.Open(address)
+			nodeClient, err := nodeclient.Open(address)
 			if err != nil {
 				return err
 			}
-			defer n.Close()
+			defer nodeClient.Close()
 
-			clusterNodes, err := n.Members(c.Context(), token)
+			clusterNodes, err := nodeClient.Members(c.Context(), token)
 			problem, isProblem := errors.AsType[*client.ProblemError](err)
 			isRefusal := isProblem && problem.Status < http.StatusInternalServerError
 			if isRefusal {
@@ -91,7 +91,7 @@ func addClusterFlags(c *cobra.Command) clusterCall {
 			}
 
 			cli.PrintTargetNode(c, address)
-			return change(&membershipClient{c, n, token, clusterNodes})
+			return change(&membershipClient{c, nodeClient, token, clusterNodes})
 		}
 
 		return errNoLeader
@@ -106,25 +106,25 @@ func (m *membershipClient) findMember(id string) (api.ClusterNode, bool) {
 	return api.ClusterNode{}, false
 }
 
-// join adds a non-voter. The join token that the cluster requires is used only for this call.
-func (m *membershipClient) join(req api.Join) error {
+// addMember adds a non-voter. The join token that the cluster requires is used only for this call.
+func (m *membershipClient) addMember(req api.Join) error {
 	if n, ok := m.findMember(req.ID); ok && n.Address == req.Address {
 		return nil
 	}
 
-	token, err := m.client.NewJoinToken(m.cmd.Context(), m.token, 5*time.Minute)
+	joinToken, err := m.client.NewJoinToken(m.cmd.Context(), m.token, 5*time.Minute)
 	if err != nil {
 		return err
 	}
 
 	_, err = client.RetryWhileBusy(m.cmd.Context(), func() ([]api.ClusterNode, error) {
-		return m.client.Join(m.cmd.Context(), token.Token, req)
+		return m.client.Join(m.cmd.Context(), joinToken.Token, req)
 	})
 
 	return err
 }
 
-func (m *membershipClient) move(id, address string) error {
+func (m *membershipClient) moveMember(id, address string) error {
 	if n, ok := m.findMember(id); ok && n.Address == address {
 		return nil
 	}
@@ -132,7 +132,7 @@ func (m *membershipClient) move(id, address string) error {
 	return m.client.ChangeMember(m.cmd.Context(), m.token, "move", api.MemberChange{ID: id, Address: address})
 }
 
-func (m *membershipClient) remove(req api.MemberChange) error {
+func (m *membershipClient) removeMember(req api.MemberChange) error {
 	return m.client.ChangeMember(m.cmd.Context(), m.token, "remove", req)
 }
 
@@ -143,11 +143,12 @@ func (m *membershipClient) removeIfMember(req api.MemberChange) error {
 		return nil
 	}
 
-	return m.remove(req)
+	return m.removeMember(req)
 }
 
-// removeAccess removes a mirror's token. A mirror that was never published has no token to remove.
-func (m *membershipClient) removeAccess(name string) error {
+// removeMirrorAccess removes a mirror's token. A mirror that was never published has no token to
+// remove.
+func (m *membershipClient) removeMirrorAccess(name string) error {
 	_, err := m.client.RemoveAccess(m.cmd.Context(), m.token, name)
 	if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Status == http.StatusNotFound {
 		return nil

@@ -13,23 +13,23 @@ import (
 )
 
 type mirrorOutput struct {
-	Name        string  `json:"name"`
-	Region      string  `json:"region"`
-	Address     string  `json:"address,omitzero"`
-	SubjectKeys bool    `json:"subjectKeys"`
-	Bundles     bundles `json:"bundles"`
+	Name        string         `json:"name"`
+	Region      string         `json:"region"`
+	Address     string         `json:"address,omitzero"`
+	SubjectKeys bool           `json:"subjectKeys"`
+	Bundles     writtenBundles `json:"bundles"`
 }
 
-// mirrorOptions are the flags that describe a mirror.
-type mirrorOptions struct {
-	enabled, allowSubjectKeys bool
-	region                    string
+// mirrorFlags are the flags that describe a mirror.
+type mirrorFlags struct {
+	isMirror, allowSubjectKeys bool
+	region                     string
 }
 
-func addMirrorFlags(c *cobra.Command) *mirrorOptions {
-	opts := new(mirrorOptions)
+func addMirrorFlags(c *cobra.Command) *mirrorFlags {
+	opts := new(mirrorFlags)
 	c.Flags().
-		BoolVar(&opts.enabled, "mirror", false, "admit or change a mirror, which holds none of the province's keys")
+		BoolVar(&opts.isMirror, "mirror", false, "admit or change a mirror, which holds none of the province's keys")
 	c.Flags().StringVar(
 		&opts.region,
 		"region",
@@ -47,7 +47,7 @@ func addMirrorFlags(c *cobra.Command) *mirrorOptions {
 
 // addOrUpdate admits or changes the mirror named in args. Settings that the user does not specify
 // stay unchanged.
-func (o *mirrorOptions) addOrUpdate(
+func (f *mirrorFlags) addOrUpdate(
 	c *cobra.Command,
 	p *province.Province,
 	protector keyfile.Protector,
@@ -60,7 +60,7 @@ func (o *mirrorOptions) addOrUpdate(
 
 	isNew := mirror.Name == ""
 	if c.Flags().Changed("subject-keys") {
-		mirror.SubjectKeys = o.allowSubjectKeys
+		mirror.SubjectKeys = f.allowSubjectKeys
 	} else if stdin, ok := c.InOrStdin().(*os.File); ok && isNew && term.IsTerminal(int(stdin.Fd())) {
 		cli.Stderr(c).Printf(
 			"To judge OFD and PDF files, a mirror needs the subject keys of all provinces. An attacker who compromises the mirror could then test identifiers against the status logs.\n",
@@ -74,7 +74,7 @@ func (o *mirrorOptions) addOrUpdate(
 	}
 
 	if c.Flags().Changed("region") {
-		mirror.Region = o.region
+		mirror.Region = f.region
 	}
 
 	if err := c.Context().Err(); err != nil { // an interrupted prompt is not a "no"
@@ -85,7 +85,7 @@ func (o *mirrorOptions) addOrUpdate(
 		return err
 	}
 
-	newBundles, err := writeBundles(c, p, protector)
+	newBundles, err := writeOutdatedBundles(c, p, protector)
 	if err != nil {
 		return err
 	}
@@ -110,14 +110,14 @@ func (o *mirrorOptions) addOrUpdate(
 }
 
 // removeMirror removes a mirror from the draft, and removes its token on the nodes.
-func removeMirror(c *cobra.Command, p *province.Province, name string, callCluster clusterCall) error {
+func removeMirror(c *cobra.Command, p *province.Province, name string, changeMembership membershipRunner) error {
 	if err := p.RemoveMirror(name); err != nil {
 		return err
 	}
 
-	out := nodeOutput{Node: name}
+	out := nodeChangeOutput{Node: name}
 	if err := out.recordClusterResult(
-		callCluster(p.Code, func(m *membershipClient) error { return m.removeAccess(name) }),
+		changeMembership(p.Code, func(m *membershipClient) error { return m.removeMirrorAccess(name) }),
 	); err != nil {
 		return err
 	}

@@ -29,28 +29,28 @@ func newNodeCommand() *cobra.Command {
 	)
 }
 
-type nodeOutput struct {
-	Node    string       `json:"node"`
-	Address string       `json:"address,omitzero"` // the node's address within the cluster
-	Cluster bool         `json:"cluster"`          // whether the running cluster has applied the change
-	Request trust.Digest `json:"request,omitzero"` // digest of the new request; absent if its keys are offline
-	Bundles bundles      `json:"bundles,omitzero"`
+type nodeChangeOutput struct {
+	Node    string         `json:"node"`
+	Address string         `json:"address,omitzero"` // the node's address within the cluster
+	Cluster bool           `json:"cluster"`          // whether the running cluster has applied the change
+	Request trust.Digest   `json:"request,omitzero"` // digest of the new request; absent if its keys are offline
+	Bundles writtenBundles `json:"bundles,omitzero"`
 }
 
-// withOptionalKeyDir runs action like cli.ProvinceDir.WithKeys. If the current directory is not a
-// key directory, it runs clusterOnly instead.
+// withOptionalKeyDir runs action like cli.ProvinceKeyDir.WithKeys. If the current directory is not
+// a key directory, it runs clusterOnlyAction instead.
 func withOptionalKeyDir(
 	c *cobra.Command,
 	action func(*province.Province, keyfile.Protector, []string) error,
-	clusterOnly func([]string) (nodeOutput, error),
+	clusterOnlyAction func([]string) (nodeChangeOutput, error),
 ) *cobra.Command {
-	withKeys := cli.ProvinceKeyDir.WithLockAndProtector(cli.MarkMutating(c), action).RunE
+	runInKeyDir := cli.ProvinceKeyDir.WithLockAndProtector(cli.MarkMutating(c), action).RunE
 	return cli.SetAction(c, func(args []string) error {
 		if c.Flags().Changed("dir") || province.IsKeyDir(".") {
-			return withKeys(c, args)
+			return runInKeyDir(c, args)
 		}
 
-		out, err := clusterOnly(args)
+		out, err := clusterOnlyAction(args)
 		if err != nil {
 			return err
 		}
@@ -67,7 +67,7 @@ func withOptionalKeyDir(
 
 // recordClusterResult records the result of applying a change to the cluster. If no leader is
 // reachable, it returns nil, so that the key directory is still changed.
-func (out *nodeOutput) recordClusterResult(err error) error {
+func (out *nodeChangeOutput) recordClusterResult(err error) error {
 	out.Cluster = err == nil
 	if errors.Is(err, errNoLeader) {
 		return nil
@@ -77,7 +77,7 @@ func (out *nodeOutput) recordClusterResult(err error) error {
 }
 
 // emit prints the result. It returns exitPending if the cluster has not applied the change yet.
-func (out *nodeOutput) emit(c *cobra.Command, print func(i18n.Printer)) error {
+func (out *nodeChangeOutput) emit(c *cobra.Command, print func(i18n.Printer)) error {
 	if err := cli.Emit(c, out, print); err != nil || out.Cluster {
 		return err
 	}
@@ -85,7 +85,7 @@ func (out *nodeOutput) emit(c *cobra.Command, print func(i18n.Printer)) error {
 	return cli.ExitCodeError(exitPending)
 }
 
-func (out *nodeOutput) printRemainingStep(w i18n.Printer, command string) {
+func (out *nodeChangeOutput) printRemainingStep(w i18n.Printer, command string) {
 	if !out.Cluster {
 		w.Printf(
 			"Only the key directory has changed, because no cluster leader responded. Once there is a leader, run this command here or with the operator's profile:\n  %s\n",
@@ -130,24 +130,24 @@ URL, the mirror serves only its own machine. To change a mirror, run the command
 		c.MarkFlagsMutuallyExclusive("mirror", name)
 	}
 
-	callCluster := addClusterFlags(c)
+	changeMembership := addClusterFlags(c)
 	return withOptionalKeyDir(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
-		if mirrorOpts.enabled {
+		if mirrorOpts.isMirror {
 			return mirrorOpts.addOrUpdate(c, p, protector, args)
 		}
 
-		node, err := addNode(c, p, protector, args, requestedAddrs, *basePort)
+		node, err := findOrAddNode(c, p, protector, args, requestedAddrs, *basePort)
 		if err != nil {
 			return err
 		}
 
-		out := nodeOutput{Node: node.ID, Address: node.MemberAddress()}
-		if out.Bundles, err = writeBundles(c, p, protector); err != nil {
+		out := nodeChangeOutput{Node: node.ID, Address: node.MemberAddress()}
+		if out.Bundles, err = writeOutdatedBundles(c, p, protector); err != nil {
 			return err
 		}
 
-		err = out.recordClusterResult(callCluster(p.Code, func(m *membershipClient) error {
-			return m.join(api.Join{ID: node.ID, Address: node.MemberAddress(), ReadOnly: *readOnly})
+		err = out.recordClusterResult(changeMembership(p.Code, func(m *membershipClient) error {
+			return m.addMember(api.Join{ID: node.ID, Address: node.MemberAddress(), ReadOnly: *readOnly})
 		}))
 		if err != nil {
 			return err
@@ -172,27 +172,27 @@ URL, the mirror serves only its own machine. To change a mirror, run the command
 				"Run `hutong province publish`; other provinces admit the node once a published trust list includes it.\n",
 			)
 		})
-	}, func(args []string) (nodeOutput, error) {
-		if mirrorOpts.enabled || len(args) != 2 || config.CheckAddress(args[1]) != nil {
-			return nodeOutput{}, errors.New(
+	}, func(args []string) (nodeChangeOutput, error) {
+		if mirrorOpts.isMirror || len(args) != 2 || config.CheckAddress(args[1]) != nil {
+			return nodeChangeOutput{}, errors.New(
 				"this is not a key directory; change to the key directory or pass --dir, or update only the cluster with `hutong province node add ID HOST:PORT`",
 			)
 		}
 
 		req := api.Join{ID: args[0], Address: args[1], ReadOnly: *readOnly}
-		return nodeOutput{
+		return nodeChangeOutput{
 				Node:    req.ID,
 				Address: req.Address,
-			}, callCluster(
+			}, changeMembership(
 				"",
-				func(m *membershipClient) error { return m.join(req) },
+				func(m *membershipClient) error { return m.addMember(req) },
 			)
 	})
 }
 
-// addNode returns the node named in args. It creates the node unless an earlier command has already
-// done so.
-func addNode(
+// findOrAddNode returns the node named in args. It creates the node unless an earlier command has
+// already done so.
+func findOrAddNode(
 	c *cobra.Command,
 	p *province.Province,
 	protector keyfile.Protector,
@@ -242,7 +242,7 @@ bundles. The cluster then records the new addresses automatically.
 Outside the key directory, the command updates only the running cluster, and HOST may include a
 port.`
 	basePort := addAddressFlags(c, &newAddrs)
-	callCluster := addClusterFlags(c)
+	changeMembership := addClusterFlags(c)
 	return withOptionalKeyDir(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
 		node, err := p.Node(args[0])
 		if err != nil {
@@ -250,7 +250,7 @@ port.`
 		}
 
 		oldURL := p.NodeURL(node)
-		var out nodeOutput
+		var out nodeChangeOutput
 		if args[1] != node.MemberAddress() { // otherwise only the cluster remains to be updated
 			if node, out.Request, err = moveNode(c, p, protector, node, args[1], newAddrs, *basePort); err != nil {
 				return err
@@ -261,12 +261,12 @@ port.`
 
 		out.Node = node.ID
 		out.Address = node.MemberAddress()
-		if out.Bundles, err = writeBundles(c, p, protector); err != nil {
+		if out.Bundles, err = writeOutdatedBundles(c, p, protector); err != nil {
 			return err
 		}
 
 		err = out.recordClusterResult(
-			callCluster(p.Code, func(m *membershipClient) error { return m.move(node.ID, node.MemberAddress()) }),
+			changeMembership(p.Code, func(m *membershipClient) error { return m.moveMember(node.ID, node.MemberAddress()) }),
 		)
 		if err != nil {
 			return err
@@ -278,11 +278,11 @@ port.`
 			out.printRemainingStep(w, "hutong province node move "+node.ID+" "+node.MemberAddress())
 			w.Printf("Run `hutong province publish` to inform the other provinces.\n")
 			warnOfOldAddress(w, p, oldURL)
-			printPeerRequest(w, out.Request)
+			printPeerChangeAdvice(w, out.Request)
 		})
-	}, func(args []string) (out nodeOutput, err error) {
-		out = nodeOutput{Node: args[0], Address: args[1]}
-		err = callCluster("", func(m *membershipClient) error {
+	}, func(args []string) (out nodeChangeOutput, err error) {
+		out = nodeChangeOutput{Node: args[0], Address: args[1]}
+		err = changeMembership("", func(m *membershipClient) error {
 			if _, _, err := net.SplitHostPort(out.Address); err != nil { // a host alone keeps the node's port
 				n, _ := m.findMember(out.Node)
 				_, port, _ := net.SplitHostPort(n.Address)
@@ -293,7 +293,7 @@ port.`
 				return err
 			}
 
-			return m.move(out.Node, out.Address)
+			return m.moveMember(out.Node, out.Address)
 		})
 
 		return out, err
@@ -345,10 +345,10 @@ mirror loses its token immediately and deletes its subject keys.`
 		false,
 		"remove the node even if it does not respond or has usage records that exist nowhere else",
 	)
-	callCluster := addClusterFlags(c)
+	changeMembership := addClusterFlags(c)
 	return withOptionalKeyDir(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
 		if mirror, _ := p.Mirror(args[0]); mirror.Name != "" || p.HadMirror(args[0]) {
-			return removeMirror(c, p, args[0], callCluster)
+			return removeMirror(c, p, args[0], changeMembership)
 		}
 
 		node, err := p.Node(args[0])
@@ -358,10 +358,10 @@ mirror loses its token immediately and deletes its subject keys.`
 
 		// Change the cluster first, because it may refuse, and the change to the key directory
 		// cannot be undone.
-		out := nodeOutput{Node: node.ID}
+		out := nodeChangeOutput{Node: node.ID}
 		req.ID = node.ID
 		err = out.recordClusterResult(
-			callCluster(p.Code, func(m *membershipClient) error { return m.removeIfMember(req) }),
+			changeMembership(p.Code, func(m *membershipClient) error { return m.removeIfMember(req) }),
 		)
 		if err != nil {
 			return err
@@ -371,7 +371,7 @@ mirror loses its token immediately and deletes its subject keys.`
 			return err
 		}
 
-		if out.Bundles, err = writeBundles(c, p, protector); err != nil {
+		if out.Bundles, err = writeOutdatedBundles(c, p, protector); err != nil {
 			return err
 		}
 
@@ -383,11 +383,11 @@ mirror loses its token immediately and deletes its subject keys.`
 			out.Bundles.print(w)
 			out.printRemainingStep(w, "hutong province node remove "+node.ID)
 			warnOfOldAddress(w, p, p.NodeURL(node))
-			printPeerRequest(w, out.Request)
+			printPeerChangeAdvice(w, out.Request)
 		})
-	}, func(args []string) (nodeOutput, error) {
+	}, func(args []string) (nodeChangeOutput, error) {
 		req.ID = args[0]
-		return nodeOutput{Node: req.ID}, callCluster("", func(m *membershipClient) error { return m.remove(req) })
+		return nodeChangeOutput{Node: req.ID}, changeMembership("", func(m *membershipClient) error { return m.removeMember(req) })
 	})
 }
 
@@ -404,9 +404,9 @@ func warnOfOldAddress(w i18n.Printer, p *province.Province, oldURL string) {
 	w.Printf("  %s\n", strings.Join(p.NodeURLs(), " "))
 }
 
-// printPeerRequest prints the next step after a change of peers.
-func printPeerRequest(w i18n.Printer, request trust.Digest) {
-	if request.IsZero() {
+// printPeerChangeAdvice prints the next step after a change of peers.
+func printPeerChangeAdvice(w i18n.Printer, requestDigest trust.Digest) {
+	if requestDigest.IsZero() {
 		w.Printf(
 			"The national list keeps the old peer until a new request is admitted, but the keys needed to sign a request are not available here.\n",
 		)
@@ -415,6 +415,6 @@ func printPeerRequest(w i18n.Printer, request trust.Digest) {
 
 	w.Printf(
 		"A new request with the digest\n  %s\nlists the current peers; ask the coordinator to admit it with the next national list.\n",
-		request,
+		requestDigest,
 	)
 }

@@ -111,7 +111,7 @@ func importSubjectKeys(c *cobra.Command, p *province.Province, keys []*statuslog
 		return err
 	}
 
-	newBundles, err := writeBundles(c, p, protector)
+	newBundles, err := writeOutdatedBundles(c, p, protector)
 	if err != nil {
 		return err
 	}
@@ -120,9 +120,9 @@ func importSubjectKeys(c *cobra.Command, p *province.Province, keys []*statuslog
 	return nil
 }
 
-// restoreList resets the directory to trustList, which the nodes have, unless the directory is up
-// to date. trustList may be nil.
-func (s *targetSet) restoreList(p *province.Province, trustList *list.Document) (restored bool, _ error) {
+// restoreTrustList resets the directory to trustList, which the nodes have, unless the directory is
+// up to date. trustList may be nil.
+func (s *targetSet) restoreTrustList(p *province.Province, trustList *list.Document) (restored bool, _ error) {
 	switch {
 	case !p.TrustList.PinnedListDigest().IsZero() || p.TrustList.IsBehind(trustList):
 		return true, p.TrustList.RestoreFrom(trustList, cli.Now())

@@ -21,9 +21,9 @@ import (
 // still needed.
 const exitPending = cli.ExitIndeterminate
 
-// A report describes what is in force on each node, and what prevents the draft from being in
-// force.
-type report struct {
+// A rolloutReport describes what is in force on each node, and what prevents the draft from being
+// in force.
+type rolloutReport struct {
 	InForce  bool              `json:"inForce"`
 	Number   uint64            `json:"number"` // of the newest fully signed trust list
 	Digest   trust.Digest      `json:"digest,omitzero"`
@@ -50,7 +50,7 @@ type nodeReport struct {
 
 // addProblem records a reason why the draft is not in force. The first failure decides the exit
 // code.
-func (r *report) addProblem(exitCode int, format string, args ...any) {
+func (r *rolloutReport) addProblem(exitCode int, format string, args ...any) {
 	r.Problems = append(r.Problems, phrase.New(format, args...))
 	if r.exitCode == cli.ExitOK || r.exitCode == exitPending {
 		r.exitCode = exitCode
@@ -58,7 +58,7 @@ func (r *report) addProblem(exitCode int, format string, args ...any) {
 }
 
 // addError records an error, unless it is nil.
-func (r *report) addError(err error) {
+func (r *rolloutReport) addError(err error) {
 	if err != nil {
 		r.addProblem(cli.ExitCode(err), "%s", errorText(err))
 	}
@@ -72,7 +72,7 @@ type expectedDocs struct {
 	settings *settings.SignedDocument
 }
 
-func (d expectedDocs) matchesList(s *targetSet, t *target) bool {
+func (d expectedDocs) matchesTrustList(s *targetSet, t *targetNode) bool {
 	return d.list == nil || s.provinceState(t).TrustListDigest == d.list.Digest
 }
 
@@ -80,12 +80,12 @@ func (d expectedDocs) matchesSettings(stamp api.SettingsStamp) bool {
 	return d.settings == nil || stamp.Digest == d.settings.Digest
 }
 
-// peers returns the mirrors and the cluster members that were not asked directly, each with its
-// most recently reported state.
-func (s *targetSet) peers() (peers []api.SettingsPeer) {
+// indirectPeers returns the mirrors and the cluster members that were not asked directly, each with
+// its most recently reported state.
+func (s *targetSet) indirectPeers() (peers []api.SettingsPeer) {
 	for _, t := range s.reachable() {
-		for _, peer := range t.settings().Peers {
-			wasAsked := slices.ContainsFunc(s.nodes, func(t *target) bool { return t.state.Node == peer.Name })
+		for _, peer := range t.settingsState().Peers {
+			wasAsked := slices.ContainsFunc(s.nodes, func(t *targetNode) bool { return t.state.Node == peer.Name })
 			switch i := slices.IndexFunc(peers, func(p api.SettingsPeer) bool { return p.Name == peer.Name }); {
 			case wasAsked && !peer.Mirror:
 			case i < 0:
@@ -105,9 +105,9 @@ func (s *targetSet) peers() (peers []api.SettingsPeer) {
 
 // waitForDocs waits until the nodes have docs.
 func (s *targetSet) waitForDocs(docs expectedDocs) {
-	isSettled := func(t *target) bool {
-		awaitsReplication := docs.settings != nil && t.refusal == nil && !t.settings().Replicated
-		return docs.matchesList(s, t) && !awaitsReplication
+	isSettled := func(t *targetNode) bool {
+		awaitsReplication := docs.settings != nil && t.settingsErr == nil && !t.settingsState().Replicated
+		return docs.matchesTrustList(s, t) && !awaitsReplication
 	}
 
 	s.waitForNodes(isSettled, docs.matchesSettings)
@@ -116,51 +116,51 @@ func (s *targetSet) waitForDocs(docs expectedDocs) {
 // waitForNodes polls until nodeDone is true for each reachable node, and peerDone is true for every
 // other member that those nodes have heard from. It does not wait for mirrors, which fetch the
 // settings with their next report.
-func (s *targetSet) waitForNodes(nodeDone func(*target) bool, peerDone func(api.SettingsStamp) bool) {
-	nodeLags := func(t *target) bool { return !nodeDone(t) }
+func (s *targetSet) waitForNodes(nodeDone func(*targetNode) bool, peerDone func(api.SettingsStamp) bool) {
+	nodeLags := func(t *targetNode) bool { return !nodeDone(t) }
 	peerLags := func(p api.SettingsPeer) bool { return !p.Mirror && !p.LastContact.IsZero() && !peerDone(p.Has) }
 
 	s.pollUntil(pollInterval, func() bool {
-		if s.refreshAll() != nil {
+		if s.refreshStates() != nil {
 			return true // no node is left to wait for
 		}
 
-		return !slices.ContainsFunc(s.reachable(), nodeLags) && !slices.ContainsFunc(s.peers(), peerLags)
+		return !slices.ContainsFunc(s.reachable(), nodeLags) && !slices.ContainsFunc(s.indirectPeers(), peerLags)
 	})
 }
 
-// compareTargets adds a line for each node and mirror, and a problem for each way in which one of
-// them differs from docs.
-func (r *report) compareTargets(nodes *targetSet, docs expectedDocs) {
+// compareNodesAndPeers adds a line for each node and mirror, and a problem for each way in which
+// one of them differs from docs.
+func (r *rolloutReport) compareNodesAndPeers(nodes *targetSet, docs expectedDocs) {
 	for _, t := range nodes.nodes {
 		r.compareNode(nodes, t, docs)
 	}
 
-	for _, p := range nodes.peers() {
+	for _, p := range nodes.indirectPeers() {
 		r.comparePeer(p, docs)
 	}
 }
 
 // compareNode reports on a node that was asked directly.
-func (r *report) compareNode(nodes *targetSet, t *target, docs expectedDocs) {
-	stamp := t.settings().InForce
+func (r *rolloutReport) compareNode(nodes *targetSet, t *targetNode, docs expectedDocs) {
+	stamp := t.settingsState().InForce
 	entry := nodeReport{
 		Node:      t.address,
 		TrustList: nodes.provinceState(t).TrustList,
 		Settings:  stamp.Number,
-		Taken:     t.err == nil && docs.matchesList(nodes, t) && docs.matchesSettings(stamp),
+		Taken:     t.stateErr == nil && docs.matchesTrustList(nodes, t) && docs.matchesSettings(stamp),
 	}
 	entry.summary = phrase.New("has trust list %d and province settings %d", entry.TrustList, entry.Settings)
 
-	refusedSettings := t.refusal != nil && !docs.matchesSettings(stamp)
+	refusedSettings := t.settingsErr != nil && !docs.matchesSettings(stamp)
 	switch {
-	case t.err != nil || refusedSettings:
-		err := t.failure()
+	case t.stateErr != nil || refusedSettings:
+		err := t.firstError()
 		entry.Error = err.Error()
 		entry.summary = phrase.New("did not confirm")
 
-		isBehind := t.err == nil && stamp.Number >= docs.settings.Number
-		if isBehind { // signing again would raise the number until it overwrites the newer settings
+		areSentSettingsOutdated := t.stateErr == nil && stamp.Number >= docs.settings.Number
+		if areSentSettingsOutdated { // signing again would raise the number until it overwrites the newer settings
 			r.addError(outdatedFileError(err))
 			break
 		}
@@ -172,15 +172,15 @@ func (r *report) compareNode(nodes *targetSet, t *target, docs expectedDocs) {
 			"%s does not have the newest documents; run `hutong province publish`, then `hutong doctor` if that does not help",
 			t.address,
 		)
-	case docs.settings != nil && !t.settings().Replicated:
+	case docs.settings != nil && !t.settingsState().Replicated:
 		r.addProblem(exitPending, "%s has the settings, but the cluster has not replicated them; run `hutong doctor`",
 			t.address)
-	case !t.settings().Restored.IsZero():
+	case !t.settingsState().Restored.IsZero():
 		r.addProblem(
 			exitPending,
 			"%s: %s; run `hutong province publish` in the key directory, with --settings-only if that machine is offline",
 			t.address,
-			phrase.Message(api.RestoredAccessWarning(t.settings().Restored)),
+			phrase.Message(api.RestoredAccessWarning(t.settingsState().Restored)),
 		)
 	}
 
@@ -188,7 +188,7 @@ func (r *report) compareNode(nodes *targetSet, t *target, docs expectedDocs) {
 }
 
 // comparePeer reports on a mirror or a cluster member, based on what the nodes have heard from it.
-func (r *report) comparePeer(peer api.SettingsPeer, docs expectedDocs) {
+func (r *rolloutReport) comparePeer(peer api.SettingsPeer, docs expectedDocs) {
 	entry := nodeReport{
 		Node:     peer.Name,
 		Mirror:   peer.Mirror,
@@ -223,7 +223,7 @@ func (r *report) comparePeer(peer api.SettingsPeer, docs expectedDocs) {
 	r.addNode(entry, peer.Has)
 }
 
-func (r *report) addNode(n nodeReport, stamp api.SettingsStamp) {
+func (r *rolloutReport) addNode(n nodeReport, stamp api.SettingsStamp) {
 	r.Nodes = append(r.Nodes, n)
 	if n.Error == "" && len(stamp.Restart) > 0 {
 		r.addProblem(
@@ -234,13 +234,13 @@ func (r *report) addNode(n nodeReport, stamp api.SettingsStamp) {
 	}
 }
 
-// checkRemovals records a problem if the settings in docs are in force and list entries that were
-// removed on the nodes.
-func (r *report) checkRemovals(nodes *targetSet, docs expectedDocs) {
-	listsRemoved := slices.ContainsFunc(nodes.reachable(), func(t *target) bool {
-		return docs.matchesSettings(t.settings().InForce) && !t.settings().InForce.Removals.IsZero()
+// recordRemovedAccessEntries records a problem if the settings in docs are in force and list
+// entries that were removed on the nodes.
+func (r *rolloutReport) recordRemovedAccessEntries(nodes *targetSet, docs expectedDocs) {
+	hasRemovedEntries := slices.ContainsFunc(nodes.reachable(), func(t *targetNode) bool {
+		return docs.matchesSettings(t.settingsState().InForce) && !t.settingsState().InForce.Removals.IsZero()
 	})
-	if listsRemoved {
+	if hasRemovedEntries {
 		r.addProblem(
 			exitPending,
 			"the settings contain entries that were removed on the nodes and will stay removed; in the key directory, run `hutong province publish` with an operator's profile, or `hutong province access remove NAME` if that machine is offline",
@@ -248,7 +248,7 @@ func (r *report) checkRemovals(nodes *targetSet, docs expectedDocs) {
 	}
 }
 
-func (r *report) setSummary(docs expectedDocs) {
+func (r *rolloutReport) setSummary(docs expectedDocs) {
 	newestList := cmp.Or(docs.list, new(list.Document))
 	r.Number = newestList.Number
 	r.Digest = newestList.Digest
@@ -256,14 +256,14 @@ func (r *report) setSummary(docs expectedDocs) {
 	r.InForce = len(r.Problems) == 0
 }
 
-func (r *report) printNodes(w i18n.Printer) {
+func (r *rolloutReport) printNodes(w i18n.Printer) {
 	for _, n := range r.Nodes {
 		w.Printf("%s %s\n", n.Node, n.summary)
 	}
 }
 
-// finish prints the result of a publication, and returns its exit code.
-func (r *report) finish(c *cobra.Command, docs expectedDocs) error {
+// emitResult prints the result of a publication, and returns its exit code.
+func (r *rolloutReport) emitResult(c *cobra.Command, docs expectedDocs) error {
 	if err := c.Context().Err(); err != nil {
 		return err
 	}
@@ -286,7 +286,7 @@ func (r *report) finish(c *cobra.Command, docs expectedDocs) error {
 }
 
 // reportProblems prints the problems, and returns an error that carries their exit code.
-func (r *report) reportProblems(c *cobra.Command) error {
+func (r *rolloutReport) reportProblems(c *cobra.Command) error {
 	if len(r.Problems) == 0 {
 		return nil
 	}

@@ -21,37 +21,37 @@ import (
 )
 
 // sendSettings sends the settings directly to every node that does not have them, so that they also
-// reach a cluster without a quorum. It fails only if all nodes refuse them with api.LocksOut, in
-// which case the publication continues without settings. Other failures are reported per node.
+// reach a cluster without a quorum. It fails only if all nodes refuse them with api.CodeLocksOut,
+// in which case the publication continues without settings. Other failures are reported per node.
 func (r *publishRun) sendSettings() error {
 	if r.nodes == nil {
 		return nil
 	}
 
 	for _, t := range r.nodes.reachable() {
-		r.hadOtherWork = r.hadOtherWork || !r.docs.matchesSettings(t.settings().InForce)
+		r.hadNonRenewalWork = r.hadNonRenewalWork || !r.signedDocs.matchesSettings(t.settingsState().InForce)
 	}
 
-	r.nodes.forEach(func(t *target) {
-		if !r.docs.matchesSettings(t.settings().InForce) || !t.settings().Replicated {
-			_, t.refusal = client.RetryWhileBusy(r.cmd.Context(), func() (api.SettingsState, error) {
-				return t.PublishSettings(r.cmd.Context(), r.docs.settings.Raw)
+	r.nodes.forEachReachable(func(t *targetNode) {
+		if !r.signedDocs.matchesSettings(t.settingsState().InForce) || !t.settingsState().Replicated {
+			_, t.settingsErr = client.RetryWhileBusy(r.cmd.Context(), func() (api.SettingsState, error) {
+				return t.PublishSettings(r.cmd.Context(), r.signedDocs.settings.Raw)
 			})
 		}
 	})
 
-	var refusal error
+	var lockoutErr error
 	for _, t := range r.nodes.reachable() {
-		problem, isProblem := errors.AsType[*client.ProblemError](t.refusal)
+		problem, isProblem := errors.AsType[*client.ProblemError](t.settingsErr)
 		if !isProblem || problem.Code != string(api.CodeLocksOut) {
 			return nil // this node may have accepted them, and then passes them to the others
 		}
 
-		refusal = t.refusal
+		lockoutErr = t.settingsErr
 	}
 
-	r.docs.settings = nil
-	return refusal
+	r.signedDocs.settings = nil
+	return lockoutErr
 }
 
 // sendNationalList sends a national list if it is newer than the cluster's, since the trust list
@@ -73,12 +73,12 @@ func (r *publishRun) sendNationalList(nationalList *national.Document) error {
 	return nil
 }
 
-// sendList sends trustList unless it is in force.
-func (r *publishRun) sendList(trustList *list.Document) error {
-	if r.nodes.newestListDigest() != trustList.Digest {
-		r.hadOtherWork = true
+// sendTrustList sends trustList unless it is in force.
+func (r *publishRun) sendTrustList(trustList *list.Document) error {
+	if r.nodes.trustListDigestInForce() != trustList.Digest {
+		r.hadNonRenewalWork = true
 		err := r.nodes.submitList(func(n *client.Client) (api.ListAccepted, error) {
-			return r.sendUntilCounted(n, trustList)
+			return r.sendListUntilLogCounted(n, trustList)
 		})
 		if err != nil {
 			return err
@@ -87,7 +87,7 @@ func (r *publishRun) sendList(trustList *list.Document) error {
 		cli.PreviewPrinter(r.cmd).Printf("the cluster accepted trust list %d\n", trustList.Number)
 	}
 
-	r.docs.list = trustList
+	r.signedDocs.list = trustList
 	return nil
 }
 
@@ -95,9 +95,9 @@ func (r *publishRun) sendList(trustList *list.Document) error {
 // log.
 const countingNoticeInterval = 10 * time.Second
 
-// sendUntilCounted sends trustList until the cluster has counted its status log under that list.
-// --wait does not apply, because each request advances the count.
-func (r *publishRun) sendUntilCounted(n *client.Client, trustList *list.Document) (api.ListAccepted, error) {
+// sendListUntilLogCounted sends trustList until the cluster has counted its status log under that
+// list. --wait does not apply, because each request advances the count.
+func (r *publishRun) sendListUntilLogCounted(n *client.Client, trustList *list.Document) (api.ListAccepted, error) {
 	var announcedAt time.Time
 	return n.PublishTrustListUntilCounted(r.cmd.Context(), trustList.Raw, func() {
 		if time.Since(announcedAt) >= countingNoticeInterval {
@@ -115,51 +115,51 @@ func (r *publishRun) publishToFile() error {
 	}
 
 	hadPublished := r.province.TrustList.HasPublishedInEpoch() // before this run's list counts as published
-	for _, run := range []func() error{r.publishSettings, r.publishList} {
-		if err := r.runStep(run); err != nil {
+	for _, step := range []func() error{r.publishSettings, r.publishTrustList} {
+		if err := r.runStep(step); err != nil {
 			return err
 		}
 	}
 
-	file := &province.Publication{
+	publication := &province.Publication{
 		Province:     r.province.Code,
 		NationalList: r.province.NationalList,
-		TrustList:    r.docs.list,
-		Settings:     r.docs.settings,
+		TrustList:    r.signedDocs.list,
+		Settings:     r.signedDocs.settings,
 	}
-	if d, _ := r.province.TrustList.PendingList(); r.province.TrustList.MatchesDraft(d) && !r.settingsOnly {
-		file.PendingList = d
+	if pendingList, _ := r.province.TrustList.PendingList(); r.province.TrustList.MatchesDraft(pendingList) && !r.settingsOnly {
+		publication.PendingList = pendingList
 		if err := r.province.TrustList.MarkPendingSent(); err != nil {
 			return err
 		}
 	}
 
 	if len(r.Problems) > 0 && len(r.Changes) == 0 { // a file of unchanged documents would be mistaken for the draft
-		return r.finish(r.cmd, r.docs)
+		return r.emitResult(r.cmd, r.signedDocs)
 	}
 
-	file.ContinuesEpoch = hadPublished
-	file.SentListDigests = r.province.TrustList.SentListDigests()
-	file.IsPartial = len(r.Problems) > 0
-	r.checkBundles(r.province)
-	return r.writeFile(file)
+	publication.ContinuesEpoch = hadPublished
+	publication.SentListDigests = r.province.TrustList.SentListDigests()
+	publication.IsPartial = len(r.Problems) > 0
+	r.recordStaleBundles(r.province)
+	return r.writePublication(publication)
 }
 
-// writeFile writes f to --out, and reports the remaining steps.
-func (r *publishRun) writeFile(f *province.Publication) error {
-	if err := f.Write(r.outFile); err != nil {
+// writePublication writes publication to --out, and reports the remaining steps.
+func (r *publishRun) writePublication(publication *province.Publication) error {
+	if err := publication.Write(r.outFile); err != nil {
 		return fmt.Errorf("writing %s: %w; run the command again with another --out", r.outFile, err)
 	}
 
 	r.File = r.outFile
 	cli.PreviewPrinter(r.cmd).Printf("wrote %s\n", r.outFile)
-	if f.PendingList != nil {
-		r.reportMissingSignatures(f, r.outFile)
+	if publication.PendingList != nil {
+		r.reportMissingSignatures(publication, r.outFile)
 	} else {
 		r.addProblem(exitPending, "on a machine that can reach the nodes, run `hutong province publish %s`", r.outFile)
 	}
 
-	return r.finish(r.cmd, expectedDocs{f.TrustList, f.Settings})
+	return r.emitResult(r.cmd, expectedDocs{publication.TrustList, publication.Settings})
 }
 
 func (r *publishRun) reportMissingSignatures(f *province.Publication, path string) {
@@ -176,76 +176,76 @@ func (r *publishRun) reportMissingSignatures(f *province.Publication, path strin
 // the directory records any list that was completed elsewhere, and its draft is compared with the
 // file.
 func (r *publishRun) publishFromFile(path, dir string, flags *nodeFlags) error {
-	file, err := province.ReadPublication(path)
+	publication, err := province.ReadPublication(path)
 	if err != nil {
 		return err
 	}
 
-	if r.signFlags.KeyFile != "" && file.PendingList != nil {
-		if err := r.signFile(file); err != nil {
+	if r.signFlags.KeyFile != "" && publication.PendingList != nil {
+		if err := r.signPendingList(publication); err != nil {
 			return err
 		}
 
-		if err := file.Write(cmp.Or(r.outFile, path)); err != nil {
+		if err := publication.Write(cmp.Or(r.outFile, path)); err != nil {
 			return err
 		}
 	}
 
 	var wasInForce bool
-	err = updateKeyDir(dir, file, func(p *province.Province) error {
+	err = updateKeyDirIfMatching(dir, publication, func(p *province.Province) error {
 		wasInForce = p.TrustList.IsLastListConfirmed()
-		return r.compareWithDraft(file, p)
+		return r.compareWithDraft(publication, p)
 	})
 	if err != nil {
 		return err
 	}
 
 	if r.outFile != "" {
-		return r.writeFile(file)
+		return r.writePublication(publication)
 	}
 
-	if err := r.connect(flags, file.Province); err != nil {
+	if err := r.connect(flags, publication.Province); err != nil {
 		return err
 	}
 
 	defer r.nodes.close()
 
-	if err := r.nodes.checkNoDataLoss(file.ContinuesEpoch || wasInForce, wasInForce); err != nil {
+	if err := r.nodes.checkNoDataLoss(publication.ContinuesEpoch || wasInForce, wasInForce); err != nil {
 		return err
 	}
 
 	// Another copy of the file got the signatures.
-	if file.PendingList != nil && r.nodes.newestListDigest() == file.PendingList.Digest {
-		file.TrustList = file.PendingList
-		file.PendingList = nil
+	if publication.PendingList != nil && r.nodes.trustListDigestInForce() == publication.PendingList.Digest {
+		publication.TrustList = publication.PendingList
+		publication.PendingList = nil
 	}
 
-	if file.PendingList != nil {
-		r.reportMissingSignatures(file, path)
+	if publication.PendingList != nil {
+		r.reportMissingSignatures(publication, path)
 	}
 
-	if file.TrustList != nil {
-		if r.listInForce, err = r.nodes.fetchTrustList(r.nodes.newestListDigest(), file.TrustList); err != nil {
+	if publication.TrustList != nil {
+		if r.listInForce, err = r.nodes.fetchTrustList(r.nodes.trustListDigestInForce(), publication.TrustList); err != nil {
 			return err
 		}
 
 		// The key directory is not out of date if it is merely unaware that its own list was
 		// completed elsewhere.
-		isFromSameDir := r.listInForce != nil && slices.Contains(file.SentListDigests, r.listInForce.Digest)
-		if isFromSameDir && r.listInForce.CheckFollows(file.TrustList) == nil {
-			file.TrustList = r.listInForce
+		isFromSameDir := r.listInForce != nil && slices.Contains(publication.SentListDigests, r.listInForce.Digest)
+		if isFromSameDir && r.listInForce.CheckFollows(publication.TrustList) == nil {
+			publication.TrustList = r.listInForce
 		}
 
-		if err := checkFileNotOutdated(file.TrustList, r.listInForce); err != nil {
+		if err := checkFileNotOutdated(publication.TrustList, r.listInForce); err != nil {
 			return err
 		}
 	}
 
-	r.sendFile(file)
+	r.sendPublication(publication)
 	r.addError(
-		updateKeyDir(dir, file, func(p *province.Province) error { return p.TrustList.RecordConfirmed(r.docs.list) }),
+		updateKeyDirIfMatching(dir, publication, func(p *province.Province) error { return p.TrustList.RecordConfirmed(r.signedDocs.list) }),
 	)
-	if file.IsPartial {
+	if publication.IsPartial {
 		r.addProblem(
 			exitPending,
 			"the file contains only part of the draft; run `hutong province publish --out FILE` in the key directory again",
@@ -255,32 +255,32 @@ func (r *publishRun) publishFromFile(path, dir string, flags *nodeFlags) error {
 	return r.awaitConfirmation()
 }
 
-// sendFile sends the documents in f. If a document cannot be sent, it records the error and
-// continues with the next.
-func (r *publishRun) sendFile(f *province.Publication) {
-	r.docs.settings = f.Settings
-	if f.Settings != nil {
+// sendPublication sends the documents in publication. If a document cannot be sent, it records the
+// error and continues with the next.
+func (r *publishRun) sendPublication(publication *province.Publication) {
+	r.signedDocs.settings = publication.Settings
+	if publication.Settings != nil {
 		r.addError(r.sendSettings())
 	}
 
-	r.addError(r.sendNationalList(f.NationalList))
-	if f.TrustList != nil {
-		if err := r.checkKeysInstalled(f.TrustList); err != nil {
+	r.addError(r.sendNationalList(publication.NationalList))
+	if publication.TrustList != nil {
+		if err := r.checkKeysInstalled(publication.TrustList); err != nil {
 			r.addError(err)
-		} else if err := r.sendList(f.TrustList); err != nil {
-			r.addError(fmt.Errorf("sending trust list %d: %w; run `hutong doctor`", f.TrustList.Number, err))
+		} else if err := r.sendTrustList(publication.TrustList); err != nil {
+			r.addError(fmt.Errorf("sending trust list %d: %w; run `hutong doctor`", publication.TrustList.Number, err))
 		}
 	}
 }
 
-// updateKeyDir calls change if dir is the key directory of the province of f.
-func updateKeyDir(dir string, f *province.Publication, change func(*province.Province) error) error {
+// updateKeyDirIfMatching calls change if dir is the key directory of the province of publication.
+func updateKeyDirIfMatching(dir string, publication *province.Publication, change func(*province.Province) error) error {
 	if !province.IsKeyDir(dir) {
 		return nil
 	}
 
 	return cli.ProvinceKeyDir.RunLocked(dir, func(p *province.Province) error {
-		if p.Code != f.Province {
+		if p.Code != publication.Province {
 			return nil
 		}
 
@@ -288,45 +288,45 @@ func updateKeyDir(dir string, f *province.Publication, change func(*province.Pro
 	})
 }
 
-// compareWithDraft records a problem if the draft of p has changed since f was written.
-func (r *publishRun) compareWithDraft(f *province.Publication, p *province.Province) error {
+// compareWithDraft records a problem if the draft of p has changed since publication was written.
+func (r *publishRun) compareWithDraft(publication *province.Publication, p *province.Province) error {
 	draft, err := p.DraftSettings()
 	r.addError(err)
-	if err == nil && !f.IsPartial {
-		settingsChanged := len(province.SettingsChanges(f.Settings, draft)) > 0
-		if settingsChanged || !p.TrustList.MatchesDraft(cmp.Or(f.PendingList, f.TrustList)) {
+	if err == nil && !publication.IsPartial {
+		settingsChanged := len(province.SettingsChanges(publication.Settings, draft)) > 0
+		if settingsChanged || !p.TrustList.MatchesDraft(cmp.Or(publication.PendingList, publication.TrustList)) {
 			r.addProblem(exitPending, "the draft has changes that are not in the file; run `hutong province publish`")
 		}
 	}
 
-	return p.TrustList.RecordFullySigned(f.TrustList)
+	return p.TrustList.RecordFullySigned(publication.TrustList)
 }
 
-// signFile shows the list in f that still needs signatures, and signs it with --key. This machine
-// cannot tell whether the lists that f provides for comparison are genuine, so the signer is told
-// to check them, unless the same key has signed the earlier list.
-func (r *publishRun) signFile(f *province.Publication) error {
-	protector, err := r.protector()
+// signPendingList shows the list in publication that still needs signatures, and signs it with
+// --key. This machine cannot tell whether the lists that publication provides for comparison are
+// genuine, so the signer is told to check them, unless the same key has signed the earlier list.
+func (r *publishRun) signPendingList(publication *province.Publication) error {
+	protector, err := r.readProtector()
 	if err != nil {
 		return err
 	}
 
-	key, err := f.Quorum().OpenKey(r.signFlags.KeyFile, protector)
+	key, err := publication.Quorum().OpenKey(r.signFlags.KeyFile, protector)
 	if err != nil {
 		return err
 	}
 
-	preview := province.PreviewList(f.TrustList, f.PendingList, f.NationalList, cli.Now())
-	if f.TrustList != nil {
+	preview := province.PreviewList(publication.TrustList, publication.PendingList, publication.NationalList, cli.Now())
+	if publication.TrustList != nil {
 		cli.PrintIndented(cli.PreviewPrinter(r.cmd), 0, "Compared with trust list %d, issued %s (%s):",
-			f.TrustList.Number, f.TrustList.Issued, f.TrustList.Digest.Short())
+			publication.TrustList.Number, publication.TrustList.Issued, publication.TrustList.Digest.Short())
 
 		// Signing again changes nothing if the list has this key's signature.
-		signedList, _ := province.AddSignatures(f.TrustList.Raw, []*sm2sig.PrivateKey{key})
-		if !bytes.Equal(signedList, f.TrustList.Raw) {
+		signedList, _ := province.AddSignatures(publication.TrustList.Raw, []*sm2sig.PrivateKey{key})
+		if !bytes.Equal(signedList, publication.TrustList.Raw) {
 			preview.Warnings = append(preview.Warnings,
 				phrase.New("this key did not sign trust list %d; check its digest %s with `hutong province show`",
-					f.TrustList.Number, f.TrustList.Digest))
+					publication.TrustList.Number, publication.TrustList.Digest))
 		}
 	}
 
@@ -334,7 +334,7 @@ func (r *publishRun) signFile(f *province.Publication) error {
 		return err
 	}
 
-	progress, err := f.Sign(key)
+	progress, err := publication.Sign(key)
 	if err != nil {
 		return err
 	}

@@ -19,44 +19,45 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// A setter holds the state of one run of `hutong province set`, including the flags of all topics.
-type setter struct {
-	cmd                *cobra.Command
-	province           *province.Province
-	codeID             string
-	turnOff            bool
-	approvalAbove      uint32
-	types, fields      []string
-	connections, hosts []string
-	readPattern        func(id string) (pattern.Pattern, error)
+// A setRunner holds the state of one run of `hutong province set`, including the flags of all
+// topics.
+type setRunner struct {
+	cmd                        *cobra.Command
+	province                   *province.Province
+	codePatternID              string
+	turnOff                    bool
+	approvalAbove              uint32
+	types, counterFields       []string
+	tlcpConnections, tlcpHosts []string
+	readPattern                func(id string) (pattern.Pattern, error)
 }
 
-// A topic is something that `hutong province set` can change.
-type topic struct {
+// A setTopic is something that `hutong province set` can change.
+type setTopic struct {
 	name          string
-	flags         []string // accepted in addition to --off
+	allowedFlags  []string // accepted in addition to --off
 	requiredFlags []string // unless --off is set; --type is always required
-	run           func(*setter) error
+	run           func(*setRunner) error
 }
 
-var topics = []topic{
-	{"second-officer", []string{"above"}, nil, (*setter).setSecondOfficer},
-	{"complete", []string{"type"}, nil, (*setter).setCompleteTypes},
-	{"counter", []string{"type", "field"}, []string{"field"}, (*setter).setCounterFields},
-	{"open", []string{"type"}, nil, (*setter).setOpenedType},
+var setTopics = []setTopic{
+	{"second-officer", []string{"above"}, nil, (*setRunner).setSecondOfficer},
+	{"complete", []string{"type"}, nil, (*setRunner).setCompleteTypes},
+	{"counter", []string{"type", "field"}, []string{"field"}, (*setRunner).setCounterFields},
+	{"open", []string{"type"}, nil, (*setRunner).setOpenedType},
 	{
 		"code",
 		[]string{"name", "start", "no-start", "end", "length", "alphabet", "kind"},
 		[]string{"name", "length", "alphabet", "kind"},
-		(*setter).setCode,
+		(*setRunner).setCodePattern,
 	},
-	{"tlcp", []string{"connections", "host"}, nil, (*setter).setTLCP},
-	{"signed-configuration", nil, nil, func(s *setter) error {
+	{"tlcp", []string{"connections", "host"}, nil, (*setRunner).setTLCP},
+	{"signed-configuration", nil, nil, func(s *setRunner) error {
 		return s.changeNodeConfig(
 			func(keyfile.Protector) error { return s.province.SetSignedConfiguration(!s.turnOff) },
 		)
 	}},
-	{"plain-http", nil, nil, func(s *setter) error {
+	{"plain-http", nil, nil, func(s *setRunner) error {
 		return s.changeNodeConfig(func(keyfile.Protector) error { return s.province.SetPlainHTTP(!s.turnOff) })
 	}},
 }
@@ -91,7 +92,7 @@ signed-configuration: allow a node to start only if its node.yaml is signed.
 
 plain-http: serve HTTP without TLS, for use behind a reverse proxy or in a trial.`
 	cli.ShowKeyFlags(c)
-	s := &setter{cmd: c}
+	s := &setRunner{cmd: c}
 	c.Flags().Uint32Var(
 		&s.approvalAbove,
 		"above",
@@ -101,31 +102,31 @@ plain-http: serve HTTP without TLS, for use behind a reverse proxy or in a trial
 	c.Flags().
 		StringSliceVar(&s.types, "type", nil, "code or name of a credential type; may be repeated with \"complete\"")
 	c.Flags().StringArrayVar(
-		&s.fields,
+		&s.counterFields,
 		"field",
 		nil,
 		"field name, as spelt in the credential; may be repeated; replaces the previous selection",
 	)
 	s.readPattern = cli.CodePatternFlags(c)
 	c.Flags().StringSliceVar(
-		&s.connections,
+		&s.tlcpConnections,
 		"connections",
 		nil,
 		"connections that use TLCP: api, cluster or federation (default: all)",
 	)
 	c.Flags().StringSliceVar(
-		&s.hosts,
+		&s.tlcpHosts,
 		"host",
 		nil,
 		"additional host names or addresses at which clients reach the nodes over TLCP",
 	)
-	topicFlags := flagNames(c)
+	topicFlags := definedFlagNames(c)
 	for _, name := range topicFlags { // each topic has its own required flags
 		delete(c.Flag(name).Annotations, cobra.BashCompOneRequiredFlag)
 	}
 
 	c.Flags().BoolVar(&s.turnOff, "off", false, "remove the rule or code, or turn off the security option")
-	for _, t := range topics {
+	for _, t := range setTopics {
 		c.ValidArgs = append(c.ValidArgs, t.name)
 	}
 
@@ -136,24 +137,24 @@ plain-http: serve HTTP without TLS, for use behind a reverse proxy or in a trial
 		}
 
 		s.province = p
-		s.codeID = strings.Join(args[1:], "")
-		if err := s.validateArgs(topics[i], topicFlags); err != nil {
+		s.codePatternID = strings.Join(args[1:], "")
+		if err := s.validateArgs(setTopics[i], topicFlags); err != nil {
 			return err
 		}
 
-		if err := resolveTypes(p, s.types); err != nil {
+		if err := resolveTypeNames(p, s.types); err != nil {
 			return err
 		}
 
-		return topics[i].run(s)
+		return setTopics[i].run(s)
 	})
 }
 
 // validateArgs refuses arguments and flags that do not apply to t, and checks that the required
 // ones are present.
-func (s *setter) validateArgs(t topic, topicFlags []string) error {
+func (s *setRunner) validateArgs(t setTopic, topicFlags []string) error {
 	for _, name := range topicFlags {
-		isAllowed := slices.Contains(t.flags, name)
+		isAllowed := slices.Contains(t.allowedFlags, name)
 		isRequired := (isAllowed && name == "type") || (!s.turnOff && slices.Contains(t.requiredFlags, name))
 		isSet := s.cmd.Flags().Changed(name)
 		if name == "type" {
@@ -171,10 +172,10 @@ func (s *setter) validateArgs(t topic, topicFlags []string) error {
 	}
 
 	switch {
-	case t.name == "code" && s.codeID == "":
+	case t.name == "code" && s.codePatternID == "":
 		return errors.New("missing code ID; usage: `hutong province set code ID`")
-	case t.name != "code" && s.codeID != "":
-		return fmt.Errorf("%s takes only flags, not the argument %.40q; see --help", t.name, s.codeID)
+	case t.name != "code" && s.codePatternID != "":
+		return fmt.Errorf("%s takes only flags, not the argument %.40q; see --help", t.name, s.codePatternID)
 	case t.name != "complete" && len(s.types) > 1:
 		return fmt.Errorf("%s takes only one --type; run the command once for each type", t.name)
 	}
@@ -183,7 +184,7 @@ func (s *setter) validateArgs(t topic, topicFlags []string) error {
 }
 
 // emitRules prints the rules that the draft now has.
-func (s *setter) emitRules(result any, rules ...phrase.Text) error {
+func (s *setRunner) emitRules(result any, rules ...phrase.Text) error {
 	return cli.Emit(s.cmd, result, func(w i18n.Printer) {
 		for _, rule := range rules {
 			w.Printf("%s\n", rule)
@@ -193,7 +194,7 @@ func (s *setter) emitRules(result any, rules ...phrase.Text) error {
 	})
 }
 
-func (s *setter) setSecondOfficer() error {
+func (s *setRunner) setSecondOfficer() error {
 	if s.turnOff {
 		s.approvalAbove = 0
 	} else if s.approvalAbove == 0 {
@@ -207,10 +208,10 @@ func (s *setter) setSecondOfficer() error {
 	return s.emitRules(map[string]uint32{"approvalAbove": s.approvalAbove}, review.DescribeApprovalRule(s.approvalAbove))
 }
 
-func (s *setter) setCompleteTypes() error {
+func (s *setRunner) setCompleteTypes() error {
 	var rules []phrase.Text
 	for _, t := range s.types {
-		rules = append(rules, describeCompleteRule(s.province, t, !s.turnOff))
+		rules = append(rules, describeCompleteTypeRule(s.province, t, !s.turnOff))
 	}
 
 	if err := s.province.TrustList.SetTypesComplete(s.types, !s.turnOff, cli.Now()); err != nil {
@@ -222,7 +223,7 @@ func (s *setter) setCompleteTypes() error {
 	}, rules...)
 }
 
-func describeCompleteRule(p *province.Province, typeCode string, enabled bool) phrase.Text {
+func describeCompleteTypeRule(p *province.Province, typeCode string, enabled bool) phrase.Text {
 	if !enabled {
 		return phrase.New(
 			"%s: an unlisted issuer is indeterminate again",
@@ -234,8 +235,8 @@ func describeCompleteRule(p *province.Province, typeCode string, enabled bool) p
 		p.NationalList.TypeCatalogue().Label(typeCode))
 }
 
-func (s *setter) setCounterFields() error {
-	selection := list.CounterFields{Type: s.types[0], Fields: s.fields}
+func (s *setRunner) setCounterFields() error {
+	selection := list.CounterFields{Type: s.types[0], Fields: s.counterFields}
 	if err := s.province.TrustList.SetCounterFields(selection, cli.Now()); err != nil {
 		return err
 	}
@@ -260,18 +261,18 @@ func describeCounterRule(p *province.Province, selection list.CounterFields) phr
 		p.NationalList.TypeCatalogue().Label(selection.Type), strings.Join(selection.Fields, ", "))
 }
 
-func (s *setter) setOpenedType() error {
+func (s *setRunner) setOpenedType() error {
 	if err := s.province.TrustList.SetTypeOpened(s.types[0], !s.turnOff, cli.Now()); err != nil {
 		return err
 	}
 
 	return s.emitRules(
 		map[string][]string{"openedTypes": append([]string{}, s.province.TrustList.Draft.OpenedTypes...)},
-		describeOpenRule(s.province, s.types[0], !s.turnOff),
+		describeOpenedTypeRule(s.province, s.types[0], !s.turnOff),
 	)
 }
 
-func describeOpenRule(p *province.Province, typeCode string, enabled bool) phrase.Text {
+func describeOpenedTypeRule(p *province.Province, typeCode string, enabled bool) phrase.Text {
 	if !enabled {
 		return phrase.New(
 			"%s: closed while the catalogue marks it as sensitive",
@@ -285,33 +286,33 @@ func describeOpenRule(p *province.Province, typeCode string, enabled bool) phras
 	)
 }
 
-func (s *setter) setCode() error {
+func (s *setRunner) setCodePattern() error {
 	if s.turnOff {
-		if err := s.province.TrustList.RemoveCodePattern(s.codeID, cli.Now()); err != nil {
+		if err := s.province.TrustList.RemoveCodePattern(s.codePatternID, cli.Now()); err != nil {
 			return err
 		}
 
 		return s.emitRules(
-			map[string]string{"removed": s.codeID},
-			phrase.New("code %s has been removed from the draft", s.codeID),
+			map[string]string{"removed": s.codePatternID},
+			phrase.New("code %s has been removed from the draft", s.codePatternID),
 		)
 	}
 
-	code, err := s.readPattern(s.codeID)
+	codePattern, err := s.readPattern(s.codePatternID)
 	if err != nil {
 		return err
 	}
 
-	if err := s.province.TrustList.AddCodePattern(code, cli.Now()); err != nil {
+	if err := s.province.TrustList.AddCodePattern(codePattern, cli.Now()); err != nil {
 		return err
 	}
 
-	return s.emitRules(code, code.Describe())
+	return s.emitRules(codePattern, codePattern.Describe())
 }
 
 // changeNodeConfig applies a change that the nodes get with their bundles, and rewrites the
 // bundles.
-func (s *setter) changeNodeConfig(change func(keyfile.Protector) error) error {
+func (s *setRunner) changeNodeConfig(change func(keyfile.Protector) error) error {
 	protector, err := cli.ReadProtector(s.cmd)
 	if err != nil {
 		return err
@@ -321,7 +322,7 @@ func (s *setter) changeNodeConfig(change func(keyfile.Protector) error) error {
 		return err
 	}
 
-	request, wasOutdated, err := s.province.RefreshRequest(protector)
+	requestDigest, wasOutdated, err := s.province.RefreshRequest(protector)
 	if err != nil {
 		return err
 	}
@@ -331,15 +332,15 @@ func (s *setter) changeNodeConfig(change func(keyfile.Protector) error) error {
 	}
 
 	if wasOutdated && !cli.WantsJSON(s.cmd) {
-		printEndpointChange(cli.Stdout(s.cmd), s.province, request)
+		printEndpointChange(cli.Stdout(s.cmd), s.province, requestDigest)
 	}
 
 	return nil
 }
 
-func (s *setter) setTLCP() error {
+func (s *setRunner) setTLCP() error {
 	var connections []province.ConnectionKind
-	for _, name := range s.connections {
+	for _, name := range s.tlcpConnections {
 		connections = append(connections, province.ConnectionKind(name))
 	}
 
@@ -348,6 +349,6 @@ func (s *setter) setTLCP() error {
 	}
 
 	return s.changeNodeConfig(func(protector keyfile.Protector) error {
-		return s.province.SetTLCP(connections, s.hosts, protector, time.Now())
+		return s.province.SetTLCP(connections, s.tlcpHosts, protector, time.Now())
 	})
 }

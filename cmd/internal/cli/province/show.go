@@ -28,16 +28,16 @@ type showOutput struct {
 	CompleteTypes []string             `json:"completeTypes,omitzero"`
 	OpenedTypes   []string             `json:"openedTypes,omitzero"`
 	Counter       []list.CounterFields `json:"counter,omitzero"`
-	Codes         []codeOutput         `json:"codes,omitzero"`
+	Codes         []codePatternOutput  `json:"codes,omitzero"`
 	Profiles      []string             `json:"profiles,omitzero"` // files with other people's tokens, relative to Dir
-	report
+	rolloutReport
 
-	docs            expectedDocs
-	preview         *signing.Preview // of the unpublished changes to the trust list
-	settingsChanges []phrase.Text
+	signedDocs       expectedDocs
+	trustListPreview *signing.Preview // shows the unpublished changes
+	settingsChanges  []phrase.Text
 }
 
-type codeOutput struct {
+type codePatternOutput struct {
 	pattern.Pattern
 	Granted bool `json:"granted"`
 }
@@ -65,7 +65,7 @@ func newShowCommand() *cobra.Command {
 		}
 		out.Dir, _ = filepath.Abs(p.Dir())
 		for _, code := range draft.Codes {
-			out.Codes = append(out.Codes, codeOutput{code, p.TrustList.CheckCodePattern(code) == nil})
+			out.Codes = append(out.Codes, codePatternOutput{code, p.TrustList.CheckCodePattern(code) == nil})
 		}
 
 		switch {
@@ -78,9 +78,9 @@ func newShowCommand() *cobra.Command {
 			out.addError(out.compareDraftAndNodes(c, p, flags))
 		}
 
-		out.setSummary(out.docs)
-		if *showAll && out.preview != nil {
-			out.preview.Summary = nil
+		out.setSummary(out.signedDocs)
+		if *showAll && out.trustListPreview != nil {
+			out.trustListPreview.Summary = nil
 		}
 
 		return cli.Emit(c, out, func(w i18n.Printer) { out.print(w, p) })
@@ -91,42 +91,42 @@ func newShowCommand() *cobra.Command {
 func (o *showOutput) compareDraft(p *province.Province) {
 	var err error
 	o.NationalList = p.NationalList.Sequence
-	o.docs.list = p.TrustList.NewestSignedList()
+	o.signedDocs.list = p.TrustList.NewestSignedList()
 	if _, progress := p.TrustList.PendingList(); progress != nil && !progress.Complete {
 		o.Signing = progress
 	}
 
-	o.docs.settings, err = p.LastSettings()
+	o.signedDocs.settings, err = p.LastSettings()
 	o.addError(err)
 	if draft, err := p.DraftSettings(); err != nil {
 		o.addError(err)
 	} else {
-		o.settingsChanges = province.SettingsChanges(o.docs.settings, draft)
+		o.settingsChanges = province.SettingsChanges(o.signedDocs.settings, draft)
 	}
 
 	o.Changes = o.settingsChanges
-	if !p.TrustList.MatchesDraft(o.docs.list) {
+	if !p.TrustList.MatchesDraft(o.signedDocs.list) {
 		draftList, err := p.TrustList.DraftList(cli.Now())
 		o.addError(err)
 		if err == nil {
-			o.preview = province.PreviewList(
-				cmp.Or(o.docs.list, p.TrustList.LastPublished()),
+			o.trustListPreview = province.PreviewList(
+				cmp.Or(o.signedDocs.list, p.TrustList.LastPublished()),
 				draftList,
 				p.NationalList,
 				cli.Now(),
 			)
-			o.Changes = slices.Concat(o.Changes, o.preview.Changes)
+			o.Changes = slices.Concat(o.Changes, o.trustListPreview.Changes)
 		}
 	}
 
 	switch {
-	case o.preview != nil || len(o.settingsChanges) > 0:
+	case o.trustListPreview != nil || len(o.settingsChanges) > 0:
 		o.addProblem(exitPending, "the draft has changes; run `hutong province publish`")
-	case o.docs.list != nil && province.IsDueForRenewal(o.docs.list, cli.Now()):
+	case o.signedDocs.list != nil && province.IsDueForRenewal(o.signedDocs.list, cli.Now()):
 		o.addProblem(exitPending, "the trust list is due for renewal; run `hutong province publish`")
 	}
 
-	o.checkBundles(p)
+	o.recordStaleBundles(p)
 }
 
 // compareDraftAndNodes calls compareDraft and also checks what the nodes have. It contacts the
@@ -139,11 +139,11 @@ func (o *showOutput) compareDraftAndNodes(c *cobra.Command, p *province.Province
 	}
 	defer nodes.close()
 
-	nodesResponded := nodes.refreshAll() == nil
+	nodesResponded := nodes.refreshStates() == nil
 	if nodesResponded {
-		listInForce, err := nodes.fetchTrustList(nodes.newestListDigest(), p.TrustList.NewestSignedList())
+		listInForce, err := nodes.fetchTrustList(nodes.trustListDigestInForce(), p.TrustList.NewestSignedList())
 		o.addError(err)
-		if isOldCopy(p, listInForce) {
+		if isKeyDirOutdated(p, listInForce) {
 			o.addError(listBehindError(listInForce))
 		}
 
@@ -153,14 +153,14 @@ func (o *showOutput) compareDraftAndNodes(c *cobra.Command, p *province.Province
 
 	o.compareDraft(p)
 	if nodesResponded {
-		if nodeAhead := nodes.nodeWithNewerSettings(o.docs.settings); nodeAhead != nil {
+		if nodeAhead := nodes.nodeWithNewerSettings(o.signedDocs.settings); nodeAhead != nil {
 			o.addError(settingsBehindError(nodeAhead))
 		}
 
-		o.checkRemovals(nodes, o.docs)
+		o.recordRemovedAccessEntries(nodes, o.signedDocs)
 	}
 
-	o.compareTargets(nodes, o.docs)
+	o.compareNodesAndPeers(nodes, o.signedDocs)
 	return nil
 }
 
@@ -170,7 +170,7 @@ func (o *showOutput) print(w i18n.Printer, p *province.Province) {
 	t.AddField("province", string(p.Code)+" "+p.NameZH)
 	t.AddField("request", o.Request.String())
 	t.AddField("national list", o.NationalList)
-	if d := o.docs.list; d != nil {
+	if d := o.signedDocs.list; d != nil {
 		t.AddField("trust list", phrase.New("%d, valid until %s", d.Number, d.NextUpdate))
 		t.AddField("list digest", d.Digest.String())
 	}
@@ -194,9 +194,9 @@ func (o *showOutput) print(w i18n.Printer, p *province.Province) {
 		cli.PrintChanges(w, phrase.New("Unpublished changes to the province settings:"), o.settingsChanges)
 	}
 
-	if o.preview != nil {
+	if o.trustListPreview != nil {
 		w.Printf("Unpublished changes:\n")
-		cli.PrintPreview(w, o.preview)
+		cli.PrintPreview(w, o.trustListPreview)
 	}
 
 	o.printProfiles(w)
@@ -231,11 +231,11 @@ func (o *showOutput) printRules(w i18n.Printer, p *province.Province) {
 	w.Printf("Rules in the draft:\n")
 	rules := []phrase.Text{review.DescribeApprovalRule(o.ApprovalAbove)}
 	for _, t := range o.CompleteTypes {
-		rules = append(rules, describeCompleteRule(p, t, true))
+		rules = append(rules, describeCompleteTypeRule(p, t, true))
 	}
 
 	for _, t := range o.OpenedTypes {
-		rules = append(rules, describeOpenRule(p, t, true))
+		rules = append(rules, describeOpenedTypeRule(p, t, true))
 	}
 
 	for _, selection := range o.Counter {

@@ -28,9 +28,9 @@ const (
 	// defaultWait is long enough for the first election in a cluster whose nodes were started one
 	// after the other.
 	defaultWait = 30 * time.Second
-	// stateTimeout limits a request for a node's state, so that a dead machine does not delay the
-	// others for long.
-	stateTimeout = 5 * time.Second
+	// nodeStateTimeout limits a request for a node's state, so that a dead machine does not delay
+	// the others for long.
+	nodeStateTimeout = 5 * time.Second
 	// pollInterval is the time between polls of a node that has not yet applied a document.
 	pollInterval = 100 * time.Millisecond
 )
@@ -39,7 +39,7 @@ const (
 type nodeFlags struct {
 	addresses string
 	tokenFile *string
-	wait      time.Duration
+	maxWait   time.Duration
 }
 
 func addNodeFlags(c *cobra.Command) *nodeFlags {
@@ -53,36 +53,36 @@ func addNodeFlags(c *cobra.Command) *nodeFlags {
 }
 
 func (f *nodeFlags) addWaitFlag(c *cobra.Command) {
-	c.Flags().DurationVar(&f.wait, "wait", defaultWait, "how long to wait for a leader, and for the nodes to confirm")
+	c.Flags().DurationVar(&f.maxWait, "wait", defaultWait, "how long to wait for a leader, and for the nodes to confirm")
 }
 
-// A target is one node, with the state that it last reported.
-type target struct {
+// A targetNode is one node, with the state that it last reported.
+type targetNode struct {
 	*client.Client
-	address string
-	state   api.NodeState
-	err     error // why the node is no longer contacted
-	refusal error // why the node did not accept the settings; it may still accept a list
+	address     string
+	state       api.NodeState
+	stateErr    error // why the node is no longer contacted
+	settingsErr error // why the node did not accept the settings; it may still accept a list
 }
 
-func (t *target) settings() *api.SettingsState {
+func (t *targetNode) settingsState() *api.SettingsState {
 	return cmp.Or(t.state.Settings, new(api.SettingsState))
 }
 
-// failure returns why t is no longer contacted, or else its refusal, or nil.
-func (t *target) failure() error {
-	if t.err != nil {
-		return t.err
+// firstError returns stateErr if it is set, and otherwise settingsErr, which may be nil.
+func (t *targetNode) firstError() error {
+	if t.stateErr != nil {
+		return t.stateErr
 	}
 
-	return t.refusal
+	return t.settingsErr
 }
 
 // A targetSet holds the nodes that a command talks to. Each node is contacted directly.
 type targetSet struct {
 	cmd              *cobra.Command
 	flags            *nodeFlags
-	nodes            []*target
+	nodes            []*targetNode
 	province         trust.Province // empty if any province is acceptable
 	allowAnyProvince bool           // also accept the nodes of other provinces, which have this province's lists
 	readToken        func() (string, error)
@@ -97,7 +97,7 @@ func (f *nodeFlags) openTargets(c *cobra.Command, p *province.Province) (*target
 		readToken: sync.OnceValues(func() (string, error) { return cli.ReadToken(*f.tokenFile) }),
 	}
 	addresses, addressErr := cli.NodeAddresses(c)
-	activeProfile, _, _ := cli.CurrentProfile() // cli.Nodes reports the error if the profile is needed
+	activeProfile, _, _ := cli.CurrentProfile() // cli.NodeAddresses reports the error if the profile is needed
 	fallbackProfile := activeProfile            // for the addresses that activeProfile does not own
 	if p != nil {
 		dirProfile, err := p.NewProfile(string(p.Code), "")
@@ -144,7 +144,7 @@ func (f *nodeFlags) openTargets(c *cobra.Command, p *province.Province) (*target
 			return nil, err
 		}
 
-		nodes.nodes = append(nodes.nodes, &target{Client: n, address: address})
+		nodes.nodes = append(nodes.nodes, &targetNode{Client: n, address: address})
 	}
 
 	return nodes, nil
@@ -157,12 +157,13 @@ func (s *targetSet) close() {
 }
 
 // reachable returns the nodes that have not failed.
-func (s *targetSet) reachable() []*target {
-	return slices.DeleteFunc(slices.Clone(s.nodes), func(t *target) bool { return t.err != nil })
+func (s *targetSet) reachable() []*targetNode {
+	return slices.DeleteFunc(slices.Clone(s.nodes), func(t *targetNode) bool { return t.stateErr != nil })
 }
 
-// forEach calls fn concurrently for all reachable nodes, and waits for the calls to return.
-func (s *targetSet) forEach(fn func(*target)) {
+// forEachReachable calls fn concurrently for all reachable nodes, and waits for the calls to
+// return.
+func (s *targetSet) forEachReachable(fn func(*targetNode)) {
 	var wg sync.WaitGroup
 	for _, t := range s.reachable() {
 		wg.Go(func() { fn(t) })
@@ -172,28 +173,28 @@ func (s *targetSet) forEach(fn func(*target)) {
 }
 
 // refreshState refreshes the state of t, or sets its error.
-func (s *targetSet) refreshState(t *target) {
-	ctx, cancel := context.WithTimeout(s.cmd.Context(), stateTimeout)
+func (s *targetSet) refreshState(t *targetNode) {
+	ctx, cancel := context.WithTimeout(s.cmd.Context(), nodeStateTimeout)
 	defer cancel()
 
-	t.state, t.err = t.Node(ctx)
+	t.state, t.stateErr = t.Node(ctx)
 	switch {
-	case errors.Is(t.err, context.DeadlineExceeded):
-		t.err = fmt.Errorf("no response within %s; check the machine and the network", stateTimeout)
-	case t.err != nil || s.allowAnyProvince:
+	case errors.Is(t.stateErr, context.DeadlineExceeded):
+		t.stateErr = fmt.Errorf("no response within %s; check the machine and the network", nodeStateTimeout)
+	case t.stateErr != nil || s.allowAnyProvince:
 	case t.state.Kind != api.KindNode:
-		t.err = errors.New("this server is a mirror; specify a node with --node")
+		t.stateErr = errors.New("this server is a mirror; specify a node with --node")
 	case s.province != "" && t.state.Province != s.province:
-		t.err = trust.Refuse(trust.ForeignProvince, "this node belongs to %s; specify a node of %s with --node",
+		t.stateErr = trust.Refuse(trust.ForeignProvince, "this node belongs to %s; specify a node of %s with --node",
 			t.state.Province, s.province)
 	}
 }
 
-// refreshAll asks the nodes for their state. It fails if no node responds.
-func (s *targetSet) refreshAll() error {
-	s.forEach(s.refreshState)
+// refreshStates asks the nodes for their state. It fails if no node responds.
+func (s *targetSet) refreshStates() error {
+	s.forEachReachable(s.refreshState)
 	if len(s.reachable()) == 0 {
-		return fmt.Errorf("asking %s: %w", s.nodes[0].address, s.nodes[0].err)
+		return fmt.Errorf("asking %s: %w", s.nodes[0].address, s.nodes[0].stateErr)
 	}
 
 	return nil
@@ -201,7 +202,7 @@ func (s *targetSet) refreshAll() error {
 
 // pollUntil calls done until it returns true, --wait has elapsed, or the command is interrupted.
 func (s *targetSet) pollUntil(interval time.Duration, done func() bool) {
-	for deadline := time.Now().Add(s.flags.wait); !done() && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(s.flags.maxWait); !done() && time.Now().Before(deadline); {
 		select {
 		case <-time.After(interval):
 		case <-s.cmd.Context().Done():
@@ -214,7 +215,7 @@ func (s *targetSet) pollUntil(interval time.Duration, done func() bool) {
 // one of them accepts or refuses the list.
 func (s *targetSet) submitList(send func(*client.Client) (api.ListAccepted, error)) (err error) {
 	err = cli.ErrNoNode
-	announce := sync.OnceFunc(func() {
+	announceWaitOnce := sync.OnceFunc(func() {
 		cli.Stderr(s.cmd).Printf("waiting for the cluster to elect a leader and become ready\n")
 	})
 
@@ -225,7 +226,7 @@ func (s *targetSet) submitList(send func(*client.Client) (api.ListAccepted, erro
 			}
 		}
 
-		announce()
+		announceWaitOnce()
 		return false
 	})
 
@@ -243,7 +244,7 @@ func withToken[T any](s *targetSet, fn func(token string) (T, error)) (zero T, _
 }
 
 // provinceState returns what t reports about the province.
-func (s *targetSet) provinceState(t *target) api.ProvinceState {
+func (s *targetSet) provinceState(t *targetNode) api.ProvinceState {
 	i := slices.IndexFunc(t.state.Provinces, func(p api.ProvinceState) bool { return p.Province == s.province })
 	if i >= 0 {
 		return t.state.Provinces[i]
@@ -254,15 +255,15 @@ func (s *targetSet) provinceState(t *target) api.ProvinceState {
 
 // mostUpToDate returns the node with the highest applied index. At least one node must be
 // reachable.
-func (s *targetSet) mostUpToDate() *target {
+func (s *targetSet) mostUpToDate() *targetNode {
 	return slices.MaxFunc(
 		s.reachable(),
-		func(a, b *target) int { return cmp.Compare(a.state.Applied, b.state.Applied) },
+		func(a, b *targetNode) int { return cmp.Compare(a.state.Applied, b.state.Applied) },
 	)
 }
 
-// newestListDigest returns the digest of the trust list in force, or zero.
-func (s *targetSet) newestListDigest() trust.Digest {
+// trustListDigestInForce returns the digest of the trust list in force, or zero.
+func (s *targetSet) trustListDigestInForce() trust.Digest {
 	return s.provinceState(s.mostUpToDate()).TrustListDigest
 }
 
@@ -281,17 +282,17 @@ func (s *targetSet) fetchTrustList(digest trust.Digest, knownList *list.Document
 		return nil, err
 	}
 
-	d, err := list.Read(raw)
+	trustList, err := list.Read(raw)
 	if err != nil {
 		return nil, err
 	}
 
-	if d.Digest != digest {
+	if trustList.Digest != digest {
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s",
-			s.province, d.Digest.Short(), digest.Short())
+			s.province, trustList.Digest.Short(), digest.Short())
 	}
 
-	return d, nil
+	return trustList, nil
 }
 
 // importNationalLists imports the nodes' national lists that are newer than the key directory's.
@@ -305,20 +306,20 @@ func (s *targetSet) importNationalLists(p *province.Province) error {
 		return nil
 	}
 
-	t := s.mostUpToDate()
+	node := s.mostUpToDate()
 	currentList := p.NationalList
-	for t.state.National != nil && currentList.Sequence < t.state.National.Sequence {
-		next, err := t.importNextNationalList(s.cmd.Context(), p, currentList)
+	for node.state.National != nil && currentList.Sequence < node.state.National.Sequence {
+		nextList, err := node.importNextNationalList(s.cmd.Context(), p, currentList)
 		if err != nil {
 			return fmt.Errorf(
 				"importing national list %d from %s: %w; get the newest list from the coordinator, and run `hutong province join FILE`",
 				currentList.Sequence+1,
-				t.address,
+				node.address,
 				err,
 			)
 		}
 
-		currentList = next
+		currentList = nextList
 		cli.PreviewPrinter(s.cmd).Printf("imported national list %d from the nodes\n", currentList.Sequence)
 	}
 
@@ -326,7 +327,7 @@ func (s *targetSet) importNationalLists(p *province.Province) error {
 }
 
 // importNextNationalList fetches the national list that follows currentList, and imports it into p.
-func (t *target) importNextNationalList(
+func (t *targetNode) importNextNationalList(
 	ctx context.Context,
 	p *province.Province,
 	currentList *national.Document,
@@ -336,12 +337,12 @@ func (t *target) importNextNationalList(
 		return nil, err
 	}
 
-	next, err := national.Read(raw)
+	nextList, err := national.Read(raw)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := next.CheckFollows(currentList); err != nil {
+	if err := nextList.CheckFollows(currentList); err != nil {
 		return nil, err
 	}
 
@@ -349,18 +350,18 @@ func (t *target) importNextNationalList(
 		return nil, err
 	}
 
-	return next, nil
+	return nextList, nil
 }
 
 // nodeWithNewerSettings returns a node of the province whose settings were signed after
 // lastSettings by another copy of the key directory, or nil if there is none.
-func (s *targetSet) nodeWithNewerSettings(lastSettings *settings.SignedDocument) (nodeAhead *target) {
+func (s *targetSet) nodeWithNewerSettings(lastSettings *settings.SignedDocument) (nodeAhead *targetNode) {
 	lastSettings = cmp.Or(lastSettings, new(settings.SignedDocument))
 	for _, t := range s.reachable() {
-		stamp := t.settings().InForce
+		stamp := t.settingsState().InForce
 		isAhead := t.state.Province == s.province && stamp.Number >= lastSettings.Number &&
 			stamp.Digest != lastSettings.Digest
-		isHighest := nodeAhead == nil || stamp.Number > nodeAhead.settings().InForce.Number
+		isHighest := nodeAhead == nil || stamp.Number > nodeAhead.settingsState().InForce.Number
 		if isAhead && isHighest {
 			nodeAhead = t
 		}

@@ -30,10 +30,10 @@ func newTryCommand() *cobra.Command {
 		"Show how the draft would affect sample credentials (exit code: 0 all pass, 1 the draft causes a regression, 2 some still do not pass, 4 none judged)",
 	)
 	dir := cli.DirFlag(c, cli.ProvinceKeyDir.FlagUsage)
-	node := new(string)
+	nodeAddress := new(string)
 	nodeclient.AddNodeFlag(
 		c.Flags(),
-		node,
+		nodeAddress,
 		"address of a node that must confirm that the key directory's lists are the ones in force",
 	)
 	showAll := c.Flags().Bool("all", false, "show every authority and anchor")
@@ -62,8 +62,8 @@ func newTryCommand() *cobra.Command {
 			return err
 		}
 
-		if *node != "" {
-			if err := checkListsInForce(c.Context(), *node, cfg); err != nil {
+		if *nodeAddress != "" {
+			if err := checkListsInForce(c.Context(), *nodeAddress, cfg); err != nil {
 				return err
 			}
 		}
@@ -178,9 +178,9 @@ func printDryRun(w i18n.Printer, report *dryrun.Report, showAll bool) {
 
 	for groups := report.Groups; len(groups) > 0; {
 		firstGroup := groups[0]
-		n := slices.IndexFunc(groups, func(g dryrun.Group) bool { return !haveSameResult(g, firstGroup) })
-		if n < 0 {
-			n = len(groups)
+		similarCount := slices.IndexFunc(groups, func(g dryrun.Group) bool { return !haveSameResult(g, firstGroup) })
+		if similarCount < 0 {
+			similarCount = len(groups)
 		}
 
 		printedCount := len(report.Groups) - len(groups)
@@ -195,10 +195,10 @@ func printDryRun(w i18n.Printer, report *dryrun.Report, showAll bool) {
 		}
 
 		if showAll || firstGroup.Change != dryrun.StillPasses {
-			printSimilarGroups(w, groups[:n], showAll)
+			printSimilarGroups(w, groups[:similarCount], showAll)
 		}
 
-		groups = groups[n:]
+		groups = groups[similarCount:]
 	}
 
 	if ids := report.UntriedAnchors; len(ids) > 0 {
@@ -259,15 +259,15 @@ func printSimilarGroups(w i18n.Printer, groups []dryrun.Group, showAll bool) {
 			return
 		}
 
-		name := strconv.Quote(group.Example) // the file name is untrusted
+		exampleFile := strconv.Quote(group.Example) // the file name is untrusted
 		if owner := strings.TrimSpace(group.Authority + " " + group.Anchor); owner != "" {
-			cli.PrintHangingIndent(w, 4, "%d from %s, such as %s", group.Count, owner, name)
+			cli.PrintHangingIndent(w, 4, "%d from %s, such as %s", group.Count, owner, exampleFile)
 		} else {
-			cli.PrintHangingIndent(w, 4, "%d, such as %s", group.Count, name)
+			cli.PrintHangingIndent(w, 4, "%d, such as %s", group.Count, exampleFile)
 		}
 
-		for _, text := range group.Correct {
-			cli.PrintHangingIndent(w, 6, "→ %s", text)
+		for _, correction := range group.Correct {
+			cli.PrintHangingIndent(w, 6, "→ %s", correction)
 		}
 	}
 }
