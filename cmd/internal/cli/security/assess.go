@@ -32,7 +32,7 @@ The exit code is 1 if a gap is found, or otherwise 2 if a check could not run. E
 not mean that you have passed the assessment.`
 	cli.ShowKeyFlags(c)
 	outDir := cli.RequiredFlag(c, "out", "directory to create")
-	configFile := cli.NodeDirFlags(c)
+	resolveConfigFile := cli.NodeDirFlags(c)
 	c.Flags().StringVar(&opts.CaptureFile, "capture", "", "pcap or pcapng file of the node's traffic; requires tshark")
 	auditKeysFile := c.Flags().String("audit-trust", "", "the auditor's copy of audit-keys.pem")
 	checkpointFile := c.Flags().String("audit-checkpoint", "", "audit log checkpoint that the auditor has kept")
@@ -45,7 +45,7 @@ not mean that you have passed the assessment.`
 	)
 	c.MarkFlagsRequiredTogether("release", "release-key")
 	return cli.SetAction(c, func([]string) error {
-		cfg, err := cli.LoadConfig(configFile())
+		cfg, err := cli.LoadConfig(resolveConfigFile())
 		if err == nil && cli.PassphraseFile(c) != "" {
 			err = cli.ReadNodePassphrase(c, cfg)
 		}
@@ -99,13 +99,13 @@ func readAssessorFiles(opts *assess.Options, auditKeysFile, checkpointFile, rele
 }
 
 func writeAssessment(dir string, r *assess.Report) error {
-	var page bytes.Buffer
-	data, err := json.MarshalIndent(r, "", "  ")
+	var reportHTML bytes.Buffer
+	reportJSON, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		return err
 	}
 
-	if err := r.WriteHTML(&page); err != nil {
+	if err := r.WriteHTML(&reportHTML); err != nil {
 		return err
 	}
 
@@ -113,11 +113,11 @@ func writeAssessment(dir string, r *assess.Report) error {
 		return err
 	}
 
-	if err := keyfile.WriteNew(filepath.Join(dir, "report.html"), page.Bytes()); err != nil {
+	if err := keyfile.WriteNew(filepath.Join(dir, "report.html"), reportHTML.Bytes()); err != nil {
 		return err
 	}
 
-	return keyfile.WriteNew(filepath.Join(dir, "report.json"), append(data, '\n'))
+	return keyfile.WriteNew(filepath.Join(dir, "report.json"), append(reportJSON, '\n'))
 }
 
 func printAssessment(w i18n.Printer, dir string, r *assess.Report) {

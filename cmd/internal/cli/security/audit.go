@@ -57,7 +57,7 @@ func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *c
 	)
 	c.MarkFlagsMutuallyExclusive("config", "log")
 	return cli.SetAction(c, func([]string) error {
-		if *auditKeysFile = cmp.Or(*auditKeysFile, auditorFile(c, province.AuditKeysFile)); *auditKeysFile == "" {
+		if *auditKeysFile = cmp.Or(*auditKeysFile, findAuditorFile(c, province.AuditKeysFile)); *auditKeysFile == "" {
 			return errors.New(
 				"missing audit keys; run this in the province's key directory, or specify a copy of its audit-keys.pem with --trust",
 			)
@@ -68,7 +68,7 @@ func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *c
 			return err
 		}
 
-		check := auditlog.VerifyConfig{Dir: *logDir, TrustedKeys: keys, Now: cli.Now()}
+		verifyCfg := auditlog.VerifyConfig{Dir: *logDir, TrustedKeys: keys, Now: cli.Now()}
 		if *logDir == "" {
 			cfg, err := cli.LoadConfig(*configFile)
 			if errors.Is(err, cli.ErrNoConfig) {
@@ -81,7 +81,7 @@ func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *c
 				return err
 			}
 
-			if check, err = server.AuditVerifyConfig(cfg, keys); err != nil {
+			if verifyCfg, err = server.AuditVerifyConfig(cfg, keys); err != nil {
 				return err
 			}
 		}
@@ -92,16 +92,16 @@ func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *c
 				return fmt.Errorf("reading %s: %w", path, err)
 			}
 
-			check.Witnesses = append(check.Witnesses, witness)
+			verifyCfg.Witnesses = append(verifyCfg.Witnesses, witness)
 		}
 
-		return action(check)
+		return action(verifyCfg)
 	})
 }
 
-// auditorFile returns the path of a file in --dir, or "" if it is absent. A node's directory is
+// findAuditorFile returns the path of a file in --dir, or "" if it is absent. A node's directory is
 // ignored, because the node is what is being audited.
-func auditorFile(c *cobra.Command, name string) string {
+func findAuditorFile(c *cobra.Command, name string) string {
 	dir := c.Flag("dir").Value.String()
 	if path := filepath.Join(dir, name); keydir.Exists(path) && !keydir.Exists(filepath.Join(dir, config.NodeFile)) {
 		return path
@@ -125,17 +125,17 @@ The exit code is 2 if nothing contradicts the log, but some lines are unsigned o
 confirms it. In that case, try again if the node is running. In an export, rely only on entries
 that are marked as signed.`
 	cli.ShowGlobalFlags(c, "key-server")
-	return withAuditLog(c, func(check auditlog.VerifyConfig) error {
-		r, err := auditlog.Verify(check)
+	return withAuditLog(c, func(verifyCfg auditlog.VerifyConfig) error {
+		report, err := auditlog.Verify(verifyCfg)
 		if err != nil {
 			return err
 		}
 
-		if err := cli.Emit(c, r, func(w i18n.Printer) { printAuditReport(w, r) }); err != nil {
+		if err := cli.Emit(c, report, func(w i18n.Printer) { printAuditReport(w, report) }); err != nil {
 			return err
 		}
 
-		return auditResultError(r)
+		return auditResultError(report)
 	})
 }
 
@@ -180,17 +180,17 @@ func printAuditReport(w i18n.Printer, r *auditlog.Report) {
 // An auditFilter selects entries. Its zero value selects all.
 type auditFilter struct {
 	principal, identifier, handle string
-	subjectKeyFiles, items        []string
+	subjectKeyFiles, aboutItems   []string
 }
 
-// resolveItems adds every name under which the credential may appear to f.items.
-func (f *auditFilter) resolveItems(protector keyfile.Protector) error {
-	for i, item := range f.items {
+// resolveAboutItems adds every name under which the credential may appear to f.aboutItems.
+func (f *auditFilter) resolveAboutItems(protector keyfile.Protector) error {
+	for i, item := range f.aboutItems {
 		kind, value, _ := strings.Cut(item, ":")
-		f.items[i] = auditlog.FormatItem(kind, value)
+		f.aboutItems[i] = auditlog.FormatItem(kind, value)
 	}
 
-	addSubject := func(s trust.Subject) { f.items = append(f.items, "subject:"+hex.EncodeToString(s[:])) }
+	addSubject := func(s trust.Subject) { f.aboutItems = append(f.aboutItems, "subject:"+hex.EncodeToString(s[:])) }
 	if f.handle != "" {
 		handle, err := hex.DecodeString(f.handle)
 		if err != nil || len(handle) != statuslog.HandleSize {
@@ -204,7 +204,7 @@ func (f *auditFilter) resolveItems(protector keyfile.Protector) error {
 		return nil
 	}
 
-	f.items = append(f.items, auditlog.FormatItem("identifier", f.identifier))
+	f.aboutItems = append(f.aboutItems, auditlog.FormatItem("identifier", f.identifier))
 	for _, path := range f.subjectKeyFiles {
 		key, err := keyfile.LoadSubjectKey(path, protector)
 		if err != nil {
@@ -220,7 +220,7 @@ func (f *auditFilter) resolveItems(protector keyfile.Protector) error {
 func (f *auditFilter) matches(e *auditlog.Entry) bool {
 	mentionsItem := func(item string) bool { return slices.Contains(e.About, item) }
 	return (f.principal == "" || f.principal == e.Who) &&
-		(len(f.items) == 0 || slices.ContainsFunc(f.items, mentionsItem))
+		(len(f.aboutItems) == 0 || slices.ContainsFunc(f.aboutItems, mentionsItem))
 }
 
 func newAuditExportCommand() *cobra.Command {
@@ -247,13 +247,13 @@ func newAuditExportCommand() *cobra.Command {
 	)
 	c.Flags().StringVar(&filter.handle, "handle", "", "print only the entries about the credential with this handle")
 	c.Flags().StringArrayVar(
-		&filter.items,
+		&filter.aboutItems,
 		"about",
 		nil,
 		"print only the entries about this item, such as holder:NUMBER; may be repeated",
 	)
-	return withAuditLog(c, func(check auditlog.VerifyConfig) error {
-		if defaultKeyFile := auditorFile(c, province.AuditorKeyFile); len(*keyFiles) == 0 && defaultKeyFile == "" {
+	return withAuditLog(c, func(verifyCfg auditlog.VerifyConfig) error {
+		if defaultKeyFile := findAuditorFile(c, province.AuditorKeyFile); len(*keyFiles) == 0 && defaultKeyFile == "" {
 			return errors.New(
 				"missing auditor's key; run this in the province's key directory, or specify the key with --key",
 			)
@@ -273,25 +273,25 @@ func newAuditExportCommand() *cobra.Command {
 			}
 		}
 
-		if err := filter.resolveItems(protector); err != nil {
+		if err := filter.resolveAboutItems(protector); err != nil {
 			return err
 		}
 
-		return exportAudit(c, check, readerKeys, &filter)
+		return exportAuditLog(c, verifyCfg, readerKeys, &filter)
 	})
 }
 
-func exportAudit(
+func exportAuditLog(
 	c *cobra.Command,
-	check auditlog.VerifyConfig,
+	verifyCfg auditlog.VerifyConfig,
 	readerKeys []*sm2sig.PrivateKey,
 	filter *auditFilter,
 ) error {
 	out := bufio.NewWriter(c.OutOrStdout())
-	summaryCount := 0
-	report, unreadableCount, err := auditlog.Export(check, readerKeys, func(record *auditlog.ExportedEntry) error {
+	omissionEntryCount := 0
+	report, unreadableCount, err := auditlog.Export(verifyCfg, readerKeys, func(record *auditlog.ExportedEntry) error {
 		if record.Entry.Action == auditlog.ActionOmitted {
-			summaryCount++
+			omissionEntryCount++
 		}
 
 		if err := c.Context().Err(); err != nil || !filter.matches(&record.Entry) {
@@ -310,9 +310,9 @@ func exportAudit(
 	}
 
 	printAuditReport(cli.Stderr(c), report)
-	if summaryCount > 0 {
+	if omissionEntryCount > 0 {
 		cli.Stderr(c).
-			Printf("some requests were only counted: see the %d entries with the action \"omitted\"\n", summaryCount)
+			Printf("some requests were only counted: see the %d entries with the action \"omitted\"\n", omissionEntryCount)
 	}
 
 	if unreadableCount > 0 && report.Err() == nil {

@@ -25,11 +25,11 @@ func TestAuditFilter(t *testing.T) {
 	f := auditFilter{
 		principal:       "a",
 		identifier:      "1.2",
-		items:           []string{"holder:9x"},
+		aboutItems:      []string{"holder:9x"},
 		subjectKeyFiles: []string{path},
 		handle:          strings.Repeat("0", 32),
 	}
-	if err := f.resolveItems(protector); err != nil {
+	if err := f.resolveAboutItems(protector); err != nil {
 		t.Fatal(err)
 	}
 

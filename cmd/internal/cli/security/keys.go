@@ -25,8 +25,8 @@ import (
 	"github.com/hutong-project/hutong/node/tools/keyserver/sdf"
 )
 
-// deviceFlags are the flags that have no meaning without --library.
-var deviceFlags = []string{"program", "master-index", "sessions", "device-timeout", "short-decrypt"}
+// deviceFlagNames are the flags that have no meaning without --library.
+var deviceFlagNames = []string{"program", "master-index", "sessions", "device-timeout", "short-decrypt"}
 
 const keyServerDirUsage = "the key server's directory"
 
@@ -96,11 +96,11 @@ imported key for CertShare. No real device has been tested.`
 		"set this if the library's SDF_InternalDecrypt_ECC has no uiAlgID argument",
 	)
 	c.MarkFlagsMutuallyExclusive("from", "library")
-	create := func() error {
-		var settings *sdf.Settings
+	createKeyServer := func() error {
+		var deviceSettings *sdf.Settings
 		if device.Library != "" {
-			settings = &device
-		} else if slices.ContainsFunc(deviceFlags, f.Changed) {
+			deviceSettings = &device
+		} else if slices.ContainsFunc(deviceFlagNames, f.Changed) {
 			return errors.New("the device flags require --library")
 		}
 
@@ -108,22 +108,22 @@ imported key for CertShare. No real device has been tested.`
 			return keyserver.Clone(*sourceDir, *dir)
 		}
 
-		passphrase, err := readKeyServerPassphrase(c, settings == nil)
+		passphrase, err := readKeyServerPassphrase(c, deviceSettings == nil)
 		if err != nil {
 			return err
 		}
 
-		if settings == nil { // a device's PIN is set with the vendor's tool
+		if deviceSettings == nil { // a device's PIN is set with the vendor's tool
 			if err := cli.CheckNewPassphrase(passphrase); err != nil {
 				return err
 			}
 		}
 
-		return keyserver.CreateWithDevice(*dir, passphrase, settings)
+		return keyserver.CreateWithDevice(*dir, passphrase, deviceSettings)
 	}
 
 	return cli.SetAction(c, func([]string) error {
-		if err := create(); err != nil {
+		if err := createKeyServer(); err != nil {
 			return err
 		}
 
@@ -185,7 +185,7 @@ the reports elsewhere.`
 			return err
 		}
 
-		if cfg.DeviceIndexes, err = parseIndexes(*indexes); err != nil {
+		if cfg.DeviceIndexes, err = parseDeviceIndexes(*indexes); err != nil {
 			return err
 		}
 
@@ -220,7 +220,7 @@ func serveKeyServer(ctx context.Context, keyServer *keyserver.Server, socket str
 	return keyServer.Serve(ctx, listener)
 }
 
-func parseIndexes(text string) (indexes []uint32, _ error) {
+func parseDeviceIndexes(text string) (indexes []uint32, _ error) {
 	if text == "" {
 		return nil, nil
 	}
@@ -261,7 +261,7 @@ func withKeyServer(c *cobra.Command, cfg keyserver.Config, action func(*keyserve
 
 // readKeyServerPassphrase does not accept a passphrase file or an environment variable, because
 // either would leave the passphrase in plaintext next to the keys.
-func readKeyServerPassphrase(c *cobra.Command, isNew bool) ([]byte, error) {
+func readKeyServerPassphrase(c *cobra.Command, isNewPassphrase bool) ([]byte, error) {
 	if cli.PassphraseFile(c) != "" {
 		return nil, errKeyServerPassphrase
 	}
@@ -282,20 +282,20 @@ func readKeyServerPassphrase(c *cobra.Command, isNew bool) ([]byte, error) {
 		}
 	}
 
-	return promptKeyServerPassphrase(c, isNew)
+	return promptKeyServerPassphrase(c, isNewPassphrase)
 }
 
 var errKeyServerPassphrase = errors.New(
 	"the key server's passphrase must be 1 to 1024 bytes long and come from a prompt, standard input or the systemd credential keyserver-passphrase",
 )
 
-func promptKeyServerPassphrase(c *cobra.Command, isNew bool) ([]byte, error) {
+func promptKeyServerPassphrase(c *cobra.Command, isNewPassphrase bool) ([]byte, error) {
 	terminal, ok := c.InOrStdin().(*os.File)
 	if !ok || !term.IsTerminal(int(terminal.Fd())) {
 		return cli.ReadInterruptibly(c.Context(), func() ([]byte, error) { return readPassphraseLine(c.InOrStdin()) })
 	}
 
-	if isNew {
+	if isNewPassphrase {
 		return cli.PromptPassphrase(c, terminal, "New passphrase for the key server: ", true, errKeyServerPassphrase)
 	}
 

@@ -44,7 +44,7 @@ func newKeysRequestCommand() *cobra.Command {
 		"",
 		"for signing in: certificate file to write, such as me.pem; the key is written next to it",
 	)
-	days := c.Flags().Int("days", 365, "number of days until the login certificate expires")
+	validityDays := c.Flags().Int("days", 365, "number of days until the login certificate expires")
 	pairFile := c.Flags().String(
 		"pair",
 		"",
@@ -69,7 +69,7 @@ func newKeysRequestCommand() *cobra.Command {
 			return cli.Emitf(c, map[string]string{"request": path, "digest": digest}, sendAdvice, path, digest)
 		}
 
-		certificate, err := login.CreateCertificate(*certFile, *name, *days, protector)
+		certificate, err := login.CreateCertificate(*certFile, *name, *validityDays, protector)
 		if err != nil {
 			return err
 		}

@@ -35,32 +35,32 @@ still be decrypted with the passphrase, so destroy them or rotate the keys.`
 			return errors.New("no key server specified; pass --key-server")
 		}
 
-		moves, err := keydir.PlanImport(args[0], keyclient.Role(*role))
+		importItems, err := keydir.PlanImport(args[0], keyclient.Role(*role))
 		if err != nil {
 			return err
 		}
 
-		for _, m := range moves {
-			fmt.Fprintln(c.ErrOrStderr(), m.File, m.Role)
+		for _, item := range importItems {
+			fmt.Fprintln(c.ErrOrStderr(), item.File, item.Role)
 		}
 
-		if slices.ContainsFunc(moves, func(m keydir.ImportItem) bool { return m.Encrypted }) {
+		if slices.ContainsFunc(importItems, func(item keydir.ImportItem) bool { return item.Encrypted }) {
 			if protector.Passphrase, err = cli.ReadPassphrase(c, false); err != nil {
 				return err
 			}
 		}
 
-		err = cli.Confirm(c, *skipConfirm || len(moves) == 0, "Permanently move these files into the key server?")
+		err = cli.Confirm(c, *skipConfirm || len(importItems) == 0, "Permanently move these files into the key server?")
 		if err != nil {
 			return err
 		}
 
-		if err := keydir.Import(moves, protector); err != nil {
+		if err := keydir.Import(importItems, protector); err != nil {
 			return err
 		}
 
-		return cli.Emit(c, keysImportOutput{moves}, func(w i18n.Printer) {
-			w.Printf("files moved into the key server: %d\n", len(moves))
+		return cli.Emit(c, keysImportOutput{importItems}, func(w i18n.Printer) {
+			w.Printf("files moved into the key server: %d\n", len(importItems))
 		})
 	})
 }

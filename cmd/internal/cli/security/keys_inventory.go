@@ -29,7 +29,7 @@ func newKeysReportCommand() *cobra.Command {
 	socket := c.Flags().String("socket", "", "the key server's Unix socket")
 	dir := c.Flags().String("dir", "", "the directory of a stopped key server")
 	c.MarkFlagsMutuallyExclusive("socket", "dir")
-	show := func(r *keyclient.Report) error {
+	emitReport := func(r *keyclient.Report) error {
 		err := cli.Emit(c, r, func(w i18n.Printer) { printKeyReport(w, r) })
 		if err != nil || r.UsageLog.Problem == "" {
 			return err
@@ -43,16 +43,16 @@ func newKeysReportCommand() *cobra.Command {
 			return withKeyServer(
 				c,
 				stoppedKeyServerConfig(*dir),
-				func(s *keyserver.Server) error { return show(s.Report()) },
+				func(s *keyserver.Server) error { return emitReport(s.Report()) },
 			)
 		}
 
-		path := cmp.Or(*socket, os.Getenv(keyfile.KeyServerEnvVar))
-		if path == "" {
+		socketPath := cmp.Or(*socket, os.Getenv(keyfile.KeyServerEnvVar))
+		if socketPath == "" {
 			return errors.New("specify the key server with --socket or --dir")
 		}
 
-		client := keyclient.New(keyclient.Config{Socket: path})
+		client := keyclient.New(keyclient.Config{Socket: socketPath})
 		defer client.Close()
 
 		r, err := client.Report()
@@ -60,7 +60,7 @@ func newKeysReportCommand() *cobra.Command {
 			return err
 		}
 
-		return show(r)
+		return emitReport(r)
 	})
 }
 
@@ -104,8 +104,8 @@ func printKeyReport(w i18n.Printer, r *keyclient.Report) {
 		r.UsageLog.Since, r.UsageLog.Lines, r.UsageLog.Last)
 }
 
-// withReason adds --dir, --reason and --yes to a command.
-func withReason(
+// withReasonAndConfirmation adds --dir, --reason and --yes to a command.
+func withReasonAndConfirmation(
 	c *cobra.Command,
 	question func() string,
 	run func(cfg keyserver.Config, args []string, reason string) error,
@@ -157,7 +157,7 @@ from --indexes. Otherwise the key server will hand them out again as new keys.`
 		return "Allow a second statement with a number that has already been signed?"
 	}
 
-	return withReason(c, question, func(cfg keyserver.Config, _ []string, reason string) error {
+	return withReasonAndConfirmation(c, question, func(cfg keyserver.Config, _ []string, reason string) error {
 		if *newUsageLog {
 			return startNewUsageLog(c, cfg, reason)
 		}
@@ -222,7 +222,7 @@ func newKeysDestroyCommand() *cobra.Command {
 	}
 
 	question := func() string { return "Destroy the key? Data encrypted with it will become unreadable." }
-	return withReason(c, question, func(cfg keyserver.Config, args []string, reason string) error {
+	return withReasonAndConfirmation(c, question, func(cfg keyserver.Config, args []string, reason string) error {
 		return withKeyServer(c, cfg, func(s *keyserver.Server) error { return destroy(s, args[0], reason) })
 	})
 }

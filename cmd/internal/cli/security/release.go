@@ -27,7 +27,7 @@ func VerifyReleaseCommand() *cobra.Command {
 		"Check the signature and the files of a release before installing it",
 	)
 	keyFile := cli.RequiredFlag(c, "key", "the publisher's public key, obtained separately from the release")
-	program := c.Flags().String("program", "", "check this installed program instead of the files in DIR")
+	programFile := c.Flags().String("program", "", "check this installed program instead of the files in DIR")
 	return cli.SetAction(c, func(args []string) error {
 		key, err := keydir.ParseFile(*keyFile, release.ParseKey)
 		if err != nil {
@@ -40,7 +40,7 @@ func VerifyReleaseCommand() *cobra.Command {
 		}
 		defer dir.Close()
 
-		files, err := verifyFiles(dir.FS(), key, *program)
+		files, err := verifyReleaseFiles(dir.FS(), key, *programFile)
 		if err != nil {
 			return err
 		}
@@ -54,14 +54,14 @@ func VerifyReleaseCommand() *cobra.Command {
 	})
 }
 
-// verifyFiles verifies the files in dir, or only program if it is set, and returns the names that
-// they have in the release.
-func verifyFiles(dir fs.FS, key *sm2sig.PublicKey, program string) ([]string, error) {
-	if program == "" {
+// verifyReleaseFiles verifies the files in dir, or only programFile if it is set, and returns the
+// names that they have in the release.
+func verifyReleaseFiles(dir fs.FS, key *sm2sig.PublicKey, programFile string) ([]string, error) {
+	if programFile == "" {
 		return release.Verify(dir, key)
 	}
 
-	content, err := os.ReadFile(program)
+	content, err := os.ReadFile(programFile)
 	if err != nil {
 		return nil, err
 	}
