@@ -115,9 +115,9 @@ func openAdapter(url, tokenFile, caFile string) (*upstream.Client, error) {
 		return store, err
 	}
 
-	text, err := keydir.ReadFile(caFile)
+	caPEM, err := keydir.ReadFile(caFile)
 	roots := x509.NewCertPool()
-	if err == nil && !roots.AppendCertsFromPEM(text) {
+	if err == nil && !roots.AppendCertsFromPEM(caPEM) {
 		err = errors.New("--ca: the file does not contain a certificate")
 	}
 
@@ -131,7 +131,7 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 		Result string `json:"result"` // kept, broken or not-offered
 		Why    string `json:"why,omitzero"`
 	}
-	var rules []ruleResult
+	var ruleResults []ruleResult
 	var resultErr error
 	for _, f := range findings {
 		r := ruleResult{Rule: f.Rule, Result: "kept"}
@@ -143,11 +143,11 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 			resultErr = cli.ExitCodeError(cli.ExitRefused)
 		}
 
-		rules = append(rules, r)
+		ruleResults = append(ruleResults, r)
 	}
 
-	err := cli.Emit(c, map[string][]ruleResult{"rules": rules}, func(w i18n.Printer) {
-		for i, r := range rules {
+	err := cli.Emit(c, map[string][]ruleResult{"rules": ruleResults}, func(w i18n.Printer) {
+		for i, r := range ruleResults {
 			switch r.Result {
 			case "kept":
 				w.Printf("rule %s: passed\n", r.Rule)

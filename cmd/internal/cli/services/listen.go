@@ -35,7 +35,7 @@ func addTLCPServerFlags(
 			return fallback(address)
 		}
 
-		files, err := tlcpcert.Open(tlcpcert.Config{
+		certFiles, err := tlcpcert.Open(tlcpcert.Config{
 			Paths:        tlcpcert.PathsFor(*pairFile, *caFile),
 			SettingName:  "--tlcp-server-cert",
 			Logger:       cli.NewServiceLogger(c, slog.LevelInfo),
@@ -51,6 +51,6 @@ func addTLCPServerFlags(
 			return nil, err
 		}
 
-		return tlcp.NewListener(l, files.ServerConfig(*caFile != "")), nil
+		return tlcp.NewListener(l, certFiles.ServerConfig(*caFile != "")), nil
 	}
 }

@@ -28,16 +28,17 @@ type serviceSettings struct {
 	coveredFiles []string
 }
 
-// signedSubject identifies the store in its signature and in the names of the signature files.
-const signedSubject = "store"
+// signedServiceName identifies the store in its signature and in the names of the signature files.
+const signedServiceName = "store"
 
-// signedFlags are the flags of `hutong store run` that its signature covers.
-var signedFlags = []string{
+// signedFlagNames are the flags of `hutong store run` that its signature covers.
+var signedFlagNames = []string{
 	"issuer", "font", "tls-certificate", "tls-key", "listen", "tlcp-server-cert", "tlcp-client-ca",
 }
 
 // withSignedSettings adds --sign-with to the fully built store command, and checks the signature
-// before the command runs. The signature covers signedFlags, the CA file and the store's tokens.
+// before the command runs. The signature covers signedFlagNames, the CA file and the store's
+// tokens.
 func withSignedSettings(c *cobra.Command) *cobra.Command {
 	keyFile := c.Flags().String(
 		"sign-with",
@@ -46,17 +47,17 @@ func withSignedSettings(c *cobra.Command) *cobra.Command {
 	)
 	serve := c.RunE
 	return cli.SetAction(c, func(args []string) error {
-		stem := filepath.Join(c.Flag("dir").Value.String(), signedSubject)
+		pathPrefix := filepath.Join(c.Flag("dir").Value.String(), signedServiceName)
 		settings := serviceSettings{
 			coveredFiles: []string{licencestore.NodeTokenFile, licencestore.AdminTokenFile},
 			Config: signedfile.Config{
-				Path:        stem + ".signed",
-				SerialsFile: stem + ".serials",
-				Subject:     signedSubject,
+				Path:        pathPrefix + ".signed",
+				SerialsFile: pathPrefix + ".serials",
+				Subject:     signedServiceName,
 				Pin:         os.Getenv(signedfile.PinEnvVar),
 			},
 		}
-		for _, name := range signedFlags {
+		for _, name := range signedFlagNames {
 			settings.flagsText += fmt.Sprintf("%s: %q\n", name, c.Flag(name).Value)
 		}
 
@@ -100,9 +101,9 @@ func (s serviceSettings) sign(c *cobra.Command, keyFile string) error {
 		return err
 	}
 
-	text, err := signedfile.Sign([]byte(s.flagsText), statement, key)
+	signedText, err := signedfile.Sign([]byte(s.flagsText), statement, key)
 	if err == nil {
-		err = keydir.WriteFile(s.Path, text)
+		err = keydir.WriteFile(s.Path, signedText)
 	}
 
 	if err != nil {
@@ -131,14 +132,14 @@ func (s serviceSettings) enforceSignature(c *cobra.Command) (err error) {
 		)
 	}
 
-	c.SetContext(context.WithValue(c.Context(), verifierKey{}, verifier))
+	c.SetContext(context.WithValue(c.Context(), verifierContextKey{}, verifier))
 	return verifier.Enforce(cli.NewServiceLogger(c, slog.LevelInfo))
 }
 
-type verifierKey struct{}
+type verifierContextKey struct{}
 
 // settingsVerifier returns the verifier of a command that is wrapped by withSignedSettings, or nil.
 func settingsVerifier(c *cobra.Command) *signedfile.Verifier {
-	v, _ := c.Context().Value(verifierKey{}).(*signedfile.Verifier)
+	v, _ := c.Context().Value(verifierContextKey{}).(*signedfile.Verifier)
 	return v
 }

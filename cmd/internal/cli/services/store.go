@@ -86,7 +86,7 @@ remove commands. A running store accepts new files at POST /licences.`
 // address.
 func listenTLSOrLoopback(address, certFile, keyFile string) (net.Listener, error) {
 	if certFile != "" {
-		pair, err := loadTLSPair(certFile, keyFile)
+		pair, err := loadTLSKeyPair(certFile, keyFile)
 		if err != nil {
 			return nil, err
 		}
@@ -108,8 +108,8 @@ func listenTLSOrLoopback(address, certFile, keyFile string) (net.Listener, error
 	return net.Listen("tcp", tcpAddr.String())
 }
 
-// loadTLSPair is like tls.LoadX509KeyPair, but also accepts a key that a key server has wrapped.
-func loadTLSPair(certFile, keyFile string) (tls.Certificate, error) {
+// loadTLSKeyPair is like tls.LoadX509KeyPair, but also accepts a key that a key server has wrapped.
+func loadTLSKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	chain, chainErr := keydir.ReadFile(certFile)
 	keyPEM, err := keydir.ReadFile(keyFile)
 	if keyfile.ProtectionOf(keyPEM) == keyfile.ByKeyServer {
