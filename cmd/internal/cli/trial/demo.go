@@ -60,7 +60,7 @@ machine.`
 		"use TLCP, key servers, certificates, and signed and encrypted files; then tamper with the files",
 	)
 	return cli.SetAction(c, func(paths []string) error {
-		binary, err := os.Executable()
+		executablePath, err := os.Executable()
 		if err != nil {
 			return fmt.Errorf("finding this program: %w", err)
 		}
@@ -76,7 +76,7 @@ machine.`
 			}
 
 			return demo.RunOnFiles(c.Context(), demo.FilesOptions{
-				Binary:   binary,
+				Binary:   executablePath,
 				Paths:    paths,
 				JSON:     asJSON,
 				Serve:    serve,
@@ -93,7 +93,7 @@ machine.`
 		}
 
 		err = demo.Run(c.Context(), demo.Options{
-			Binary:  binary,
+			Binary:  executablePath,
 			GM:      useGM,
 			Format:  outputFormat,
 			Serve:   serve,
