@@ -24,15 +24,15 @@ import (
 
 const requesterTokenUsage = "the requester's access token"
 
-// An operation lists the required and optional flags of one kind of query, apart from the flags
+// An operationSpec lists the required and optional flags of one kind of query, apart from the flags
 // that all operations accept.
-type operation struct {
+type operationSpec struct {
 	name                         query.Operation
 	argCount                     int // not counting the operation's name
 	requiredFlags, optionalFlags []string
 }
 
-var operations = []operation{
+var operationSpecs = []operationSpec{
 	{query.OpStatus, 1, nil, []string{"holder-code", "type", "issuer"}},
 	{query.OpCompare, 1, []string{"field"}, []string{"holder-code", "type", "issuer"}},
 	{query.OpInfo, 1, nil, []string{"holder-code", "type", "issuer", "wanted"}},
@@ -41,20 +41,20 @@ var operations = []operation{
 	{query.OpIdentity, 0, []string{"province", "name", "number", "purpose"}, nil},
 }
 
-// operationFlags are the flags that only some operations take.
-var operationFlags = []string{
+// operationFlagNames are the flags that only some operations take.
+var operationFlagNames = []string{
 	"holder-code", "type", "issuer", "field", "wanted", "out", "format", "until", "name", "number",
 }
 
-// checkOperation checks the arguments and the flags of c against the operation that the first
+// checkOperationArgs checks the arguments and the flags of c against the operation that the first
 // argument names.
-func checkOperation(c *cobra.Command, args []string) error {
-	i := slices.IndexFunc(operations, func(op operation) bool { return len(args) > 0 && string(op.name) == args[0] })
+func checkOperationArgs(c *cobra.Command, args []string) error {
+	i := slices.IndexFunc(operationSpecs, func(op operationSpec) bool { return len(args) > 0 && string(op.name) == args[0] })
 	if i < 0 {
 		return fmt.Errorf("the first argument must be an operation: %s", strings.Join(c.ValidArgs, ", "))
 	}
 
-	op := operations[i]
+	op := operationSpecs[i]
 	switch {
 	case len(args) == 1+op.argCount:
 	case op.argCount == 0:
@@ -64,7 +64,7 @@ func checkOperation(c *cobra.Command, args []string) error {
 			len(args), c.CommandPath()+" "+args[0]+" IDENTIFIER")
 	}
 
-	for _, name := range operationFlags {
+	for _, name := range operationFlagNames {
 		if c.Flags().Changed(name) && !slices.Contains(slices.Concat(op.requiredFlags, op.optionalFlags), name) {
 			return fmt.Errorf("%s does not accept --%s; omit that flag", op.name, name)
 		}
@@ -79,7 +79,7 @@ func QueryCommand() *cobra.Command {
 	var req api.Query
 	c := cli.Command(
 		"query OPERATION [IDENTIFIER]",
-		checkOperation,
+		checkOperationArgs,
 		"Ask a credential's home province for its status, fields or a copy, or check an identity",
 	)
 	c.Long = `Sends a query to a credential's home province. The operations are:
@@ -89,7 +89,7 @@ func QueryCommand() *cobra.Command {
   copy IDENTIFIER --purpose TEXT --out FILE: get an annotated copy (加注件)
   search --province CODE --type TYPE --name NAME --number NUMBER: find a person's credentials of one type; requires the "search" right
   identity --province CODE --name NAME --number NUMBER --purpose TEXT: check whether a name and a number belong to the same person`
-	for _, op := range operations {
+	for _, op := range operationSpecs {
 		c.ValidArgs = append(c.ValidArgs, string(op.name))
 	}
 
@@ -155,7 +155,7 @@ func QueryCommand() *cobra.Command {
 			return err
 		}
 
-		return emitResponse(c, resp)
+		return emitQueryResponse(c, resp)
 	})
 }
 
@@ -191,20 +191,20 @@ func sendQuery(ctx context.Context, n *client.Client, token string, req api.Quer
 		return n.Query(ctx, token, req)
 	}
 
-	out, err := osfile.Create(outFile) // Create the file first, because the query uses up the holder's code.
+	copyFile, err := osfile.Create(outFile) // Create the file first, because the query uses up the holder's code.
 	if err != nil {
 		return api.Answer{}, err
 	}
 
 	resp, err := n.Query(ctx, token, req)
-	err = errors.Join(err, writeOrRemove(out, resp.File))
+	err = errors.Join(err, writeAndCloseOrRemove(copyFile, resp.File))
 	resp.File = nil
 	return resp, err
 }
 
-// writeOrRemove writes data to f and closes it. It removes the file if data is empty or the write
-// fails.
-func writeOrRemove(f *os.File, data []byte) error {
+// writeAndCloseOrRemove writes data to f and closes it. It removes the file if data is empty or the
+// write fails.
+func writeAndCloseOrRemove(f *os.File, data []byte) error {
 	_, err := f.Write(data)
 	if err = errors.Join(err, f.Close()); err != nil || len(data) == 0 {
 		return errors.Join(err, os.Remove(f.Name()))
@@ -224,12 +224,12 @@ var licenceStatusesZH = map[string]string{
 	"unknown":       "未知",
 }
 
-// emitResponse prints the response to a query and returns an error that carries its exit code.
-func emitResponse(c *cobra.Command, resp api.Answer) error {
+// emitQueryResponse prints the response to a query and returns an error that carries its exit code.
+func emitQueryResponse(c *cobra.Command, resp api.Answer) error {
 	err := cli.Emit(c, resp, func(w i18n.Printer) {
 		w.Printf("%s: %s\n", cmp.Or(string(resp.Match), resp.Reason, string(resp.Outcome)), w.Pick(resp.ZH, resp.EN))
 		if resp.Status != "" {
-			w.Printf("status %s\n", statusWord(w, resp.Status))
+			w.Printf("status %s\n", licenceStatusWord(w, resp.Status))
 		}
 
 		for _, name := range slices.Sorted(maps.Keys(resp.Fields)) {

@@ -195,7 +195,7 @@ func forgetProfile(c *cobra.Command) error {
 		return cli.Emitf(c, out, "there is no saved profile\n")
 	}
 
-	path, _ := profile.DefaultPath() // Forget has already checked the path
+	path, _ := profile.DefaultPath() // RemoveDefault has already checked the path
 	return cli.Emitf(c, out, "deleted %s; a token in it stays valid until the operator removes it\n", path)
 }
 

@@ -41,7 +41,7 @@ type batchSummary struct {
 // or, with -o json, every response.
 func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) {
 	lines := c.InOrStdin()
-	size := int64(0)
+	inputSize := int64(0)
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
@@ -55,11 +55,11 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 		}
 
 		lines = f
-		size = info.Size()
+		inputSize = info.Size()
 	}
 
 	input := &countingReader{src: lines}
-	responses, err := judgeLines(c, flags, input)
+	responses, err := startBatchVerification(c, flags, input)
 	if err != nil {
 		return notVerifiedError(err)
 	}
@@ -89,14 +89,14 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 		if cli.WantsJSON(c) {
 			_, err = fmt.Fprintf(out, "%s\n", scanner.Bytes())
 		} else if abortErr == nil {
-			err = printLine(cli.Stdout(c).NewPrinter(out), &response)
+			err = printLineResult(cli.Stdout(c).NewPrinter(out), &response)
 		}
 
 		if err != nil {
 			return err
 		}
 
-		reportProgress(uint64(input.bytesRead.Load()), uint64(size))
+		reportProgress(uint64(input.bytesRead.Load()), uint64(inputSize))
 	}
 
 	progress.Stop()
@@ -123,15 +123,15 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	return cli.ExitCodeError(summary.worstExitCode)
 }
 
-// judgeLines streams the lines to a node or to a mirror's folder.
-func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadCloser, error) {
+// startBatchVerification streams the lines to a node or to a mirror's folder.
+func startBatchVerification(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadCloser, error) {
 	if flags.registryDir == "" {
 		token, err := flags.readToken(c)
 		if err != nil {
 			return nil, err
 		}
 
-		n, err := nodeclient.Open(flags.node)
+		n, err := nodeclient.Open(flags.nodeAddresses)
 		if err != nil {
 			return nil, err
 		}
@@ -139,26 +139,26 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 		return n.VerifyBatchAs(c.Context(), token, flags.request, lines)
 	}
 
-	mirrorData, keys, err := flags.openFolder(c)
+	mirrorData, subjectKeys, err := flags.openMirrorFolder(c)
 	if err != nil {
 		return nil, err
 	}
 
-	responses, out := io.Pipe()
-	records := flags.newDisclosureLog()
+	responses, responseWriter := io.Pipe()
+	disclosures := flags.newDisclosureLog()
 
 	// This is the same verifier that serves POST /v1/verify/batch.
 	verifier := verify.Verifier{
 		View:          mirrorData.View(),
 		StatusReader:  mirrorData.Status(),
-		SubjectKeys:   keys,
+		SubjectKeys:   subjectKeys,
 		Now:           cli.Now,
-		UsageRecorder: records,
+		UsageRecorder: disclosures,
 	}
 	go func() {
-		err := verifier.VerifyLines(c.Context(), flags.request, lines, out)
+		err := verifier.VerifyLines(c.Context(), flags.request, lines, responseWriter)
 		if err == nil {
-			err = records.err()
+			err = disclosures.writeErr()
 		}
 
 		closeErr := mirrorData.Close()
@@ -166,7 +166,7 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 			err = closeErr
 		}
 
-		_ = out.CloseWithError(err)
+		_ = responseWriter.CloseWithError(err)
 	}()
 
 	return responses, nil
@@ -197,11 +197,11 @@ func (s *batchSummary) add(response *api.LineResponse) {
 	}
 }
 
-// printLine prints a result unless it is valid and has no reasons.
-func printLine(w i18n.Printer, response *api.LineResponse) error {
-	name := fmt.Sprint(response.Line)
+// printLineResult prints a result unless it is valid and has no reasons.
+func printLineResult(w i18n.Printer, response *api.LineResponse) error {
+	lineLabel := fmt.Sprint(response.Line)
 	if response.ID != "" {
-		name += " " + string(response.ID)
+		lineLabel += " " + string(response.ID)
 	}
 
 	if response.Verdict == nil {
@@ -213,7 +213,7 @@ func printLine(w i18n.Printer, response *api.LineResponse) error {
 			}
 		}
 
-		_, err := io.WriteString(w.Out, w.Sprintf("%s: NOT VERIFIED %s\n", name, phrase.Message(text)))
+		_, err := io.WriteString(w.Out, w.Sprintf("%s: NOT VERIFIED %s\n", lineLabel, phrase.Message(text)))
 		return err
 	}
 
@@ -222,12 +222,12 @@ func printLine(w i18n.Printer, response *api.LineResponse) error {
 		return nil
 	}
 
-	var codes []string
+	var reasonCodes []string
 	for _, r := range v.Reasons {
-		codes = append(codes, string(r.Code))
+		reasonCodes = append(reasonCodes, string(r.Code))
 	}
 
-	_, err := io.WriteString(w.Out, w.Sprintf("%s: %s %s\n", name, cli.VerdictLabel(v.Result), strings.Join(codes, ", ")))
+	_, err := io.WriteString(w.Out, w.Sprintf("%s: %s %s\n", lineLabel, cli.VerdictLabel(v.Result), strings.Join(reasonCodes, ", ")))
 	return err
 }
 

@@ -24,10 +24,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
-// addSourceFlags adds the flags that select a node or a mirror's folder. The command's action must
-// call chooseSource first.
-func (flags *verifyFlags) addSourceFlags(c *cobra.Command) {
-	nodeclient.AddNodeFlag(c.Flags(), &flags.node, cli.NodeFlagUsage)
+// addNodeOrMirrorFlags adds the flags that select a node or a mirror's folder. The command's action
+// must call chooseNodeOrMirror first.
+func (flags *verifyFlags) addNodeOrMirrorFlags(c *cobra.Command) {
+	nodeclient.AddNodeFlag(c.Flags(), &flags.nodeAddresses, cli.NodeFlagUsage)
 	c.Flags().StringVar(
 		&flags.registryDir,
 		"registry",
@@ -43,8 +43,8 @@ func (flags *verifyFlags) addSourceFlags(c *cobra.Command) {
 	c.MarkFlagsMutuallyExclusive("node", "registry")
 }
 
-// chooseSource determines which nodes to use, unless --registry specifies a mirror's folder.
-func (flags *verifyFlags) chooseSource(c *cobra.Command) error {
+// chooseNodeOrMirror determines which nodes to use, unless --registry specifies a mirror's folder.
+func (flags *verifyFlags) chooseNodeOrMirror(c *cobra.Command) error {
 	if flags.registryDir != "" {
 		return nil
 	}
@@ -64,16 +64,16 @@ func (flags *verifyFlags) chooseSource(c *cobra.Command) error {
 	}
 
 	nodes, err := cli.NodeAddresses(c)
-	if flags.node = strings.Join(nodes, ","); err == nil && flags.node == "" {
+	if flags.nodeAddresses = strings.Join(nodes, ","); err == nil && flags.nodeAddresses == "" {
 		return fmt.Errorf("%w; to verify offline, pass --registry DIR", cli.ErrNoNode)
 	}
 
 	return err
 }
 
-// openFolder opens a mirror's folder and prints the age of its data. Its errors are never refusals,
-// because a bad folder must not look like an invalid credential.
-func (flags *verifyFlags) openFolder(c *cobra.Command) (_ *folder.Registry, _ *subjectKeyring, err error) {
+// openMirrorFolder opens a mirror's folder and prints the age of its data. Its errors are never
+// refusals, because a bad folder must not look like an invalid credential.
+func (flags *verifyFlags) openMirrorFolder(c *cobra.Command) (_ *folder.Registry, _ *subjectKeyring, err error) {
 	var pin trust.Digest
 	if c.Flags().Changed("national") { // an empty variable in a script must not switch the check off
 		if pin, err = trust.ParseDigest(flags.nationalPin); err != nil || pin.IsZero() {
@@ -103,15 +103,15 @@ func (flags *verifyFlags) openFolder(c *cobra.Command) (_ *folder.Registry, _ *s
 	return mirrorData, keys, nil
 }
 
-// openFolderSource implements openSource for a mirror's folder.
-func (flags *verifyFlags) openFolderSource(c *cobra.Command) (verdictSource, func(), error) {
-	mirrorData, keys, err := flags.openFolder(c)
+// openMirrorVerifier implements openVerifier for a mirror's folder.
+func (flags *verifyFlags) openMirrorVerifier(c *cobra.Command) (verifyFunc, func(), error) {
+	mirrorData, subjectKeys, err := flags.openMirrorFolder(c)
 	if err != nil {
 		return nil, nil, err
 	}
 
-	records := flags.newDisclosureLog()
-	return func(ctx context.Context, req verdict.Request, page int) (*verification, error) {
+	disclosures := flags.newDisclosureLog()
+	return func(ctx context.Context, req verdict.Request, page int) (*verificationResult, error) {
 		req.Disclose = req.Disclose || page > 0
 		v := mirrorData.Judge(req.Credential, verdict.Input{
 			Budget:  budget.New(verdict.MaxWork, ctx.Done()),
@@ -119,15 +119,15 @@ func (flags *verifyFlags) openFolderSource(c *cobra.Command) (verdictSource, fun
 			Request: req,
 		})
 		if v.HasFinding(verdict.SubjectKeyMissing) {
-			keys.explainMissingKey(c)
+			subjectKeys.explainMissingKey(c)
 		}
 
-		records.RecordVerdict(v, "")
+		disclosures.RecordVerdict(v, "")
 		if page == 0 {
-			return newVerification(v), records.err()
+			return newVerificationResult(v), disclosures.writeErr()
 		}
 
-		return &verification{Rendering: disclosure.Show(v, page, 0)}, records.err()
+		return &verificationResult{Rendering: disclosure.Show(v, page, 0)}, disclosures.writeErr()
 	}, func() { _ = mirrorData.Close() }, nil // nothing was written
 }
 

@@ -24,20 +24,20 @@ func removePhoto(v *verdict.Verdict) {
 	}
 }
 
-// addHomeRows adds the home province's response about its code to the table.
-func addHomeRows(w i18n.Printer, table *cli.Table, home *verdict.HomeAnswer) {
+// addHomeResponseRows adds the home province's response about its code to the table.
+func addHomeResponseRows(w i18n.Printer, table *cli.Table, homeResponse *verdict.HomeAnswer) {
 	table.AddField(
 		"basis",
 		phrase.New("response from %s to query %s",
-			w.Pick(home.ProvinceZH, cmp.Or(home.ProvinceEN, string(home.Province))), home.Query),
+			w.Pick(homeResponse.ProvinceZH, cmp.Or(homeResponse.ProvinceEN, string(homeResponse.Province))), homeResponse.Query),
 	)
-	if home.Match != "" {
-		table.AddField("  match", string(home.Match))
+	if homeResponse.Match != "" {
+		table.AddField("  match", string(homeResponse.Match))
 	}
 
-	for _, licence := range home.Licences {
+	for _, licence := range homeResponse.Licences {
 		table.AddField("credential", typeName(w, licence.Type, licence.TypeName, licence.TypeNameEN))
-		table.AddField("  status", statusWord(w, licence.Status))
+		table.AddField("  status", licenceStatusWord(w, licence.Status))
 		table.AddField("  issuer", cmp.Or(licence.AuthorityName, licence.Authority))
 		if licence.Holder != "" {
 			table.AddField("  holder", licence.Holder)
@@ -54,6 +54,6 @@ func addHomeRows(w i18n.Printer, table *cli.Table, home *verdict.HomeAnswer) {
 	}
 }
 
-func statusWord(w i18n.Printer, status string) string {
+func licenceStatusWord(w i18n.Printer, status string) string {
 	return w.Pick(cmp.Or(licenceStatusesZH[status], status), status)
 }

@@ -37,9 +37,9 @@ func newVerifyReceiptCommand() *cobra.Command {
 		cobra.ExactArgs(1),
 		"Check a receipt from a file or a photo of its code (exit code: 0 confirmed, 1 refused, 2 indeterminate, 4 not read)",
 	)
-	flags.addSourceFlags(c)
+	flags.addNodeOrMirrorFlags(c)
 	return cli.SetAction(c, func(args []string) error {
-		if err := flags.chooseSource(c); err != nil {
+		if err := flags.chooseNodeOrMirror(c); err != nil {
 			return err
 		}
 
@@ -74,7 +74,7 @@ func newVerifyReceiptCommand() *cobra.Command {
 // knows that a newer one exists.
 func (flags *verifyFlags) checkReceipt(c *cobra.Command, data string) (*receipt.Finding, *national.List, error) {
 	if flags.registryDir == "" {
-		finding, err := cli.CallNode(flags.node, func(n *client.Client) (*receipt.Finding, error) {
+		finding, err := cli.CallNode(flags.nodeAddresses, func(n *client.Client) (*receipt.Finding, error) {
 			return n.CheckReceipt(c.Context(), data)
 		})
 		if err != nil {
@@ -85,7 +85,7 @@ func (flags *verifyFlags) checkReceipt(c *cobra.Command, data string) (*receipt.
 		return finding, nationalList, err
 	}
 
-	mirrorData, _, err := flags.openFolder(c)
+	mirrorData, _, err := flags.openMirrorFolder(c)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -105,7 +105,7 @@ func (flags *verifyFlags) checkReceipt(c *cobra.Command, data string) (*receipt.
 // national list.
 func (flags *verifyFlags) loadNationalList(c *cobra.Command) (*national.List, error) {
 	if flags.registryDir != "" {
-		mirrorData, _, err := flags.openFolder(c)
+		mirrorData, _, err := flags.openMirrorFolder(c)
 		if err != nil {
 			return nil, err
 		}
@@ -113,12 +113,12 @@ func (flags *verifyFlags) loadNationalList(c *cobra.Command) (*national.List, er
 		return &mirrorData.View().National.List, mirrorData.Close()
 	}
 
-	return cli.CallNode(flags.node, func(n *client.Client) (*national.List, error) {
+	return cli.CallNode(flags.nodeAddresses, func(n *client.Client) (*national.List, error) {
 		return cli.FetchNationalList(c.Context(), n)
 	})
 }
 
-func printReceipt(w i18n.Printer, types national.Catalogue, finding receipt.Finding) {
+func printReceipt(w i18n.Printer, catalogue national.Catalogue, finding receipt.Finding) {
 	w.Printf("%s\n", receiptOutcomes[finding.Outcome].headline)
 	if finding.Detail != "" {
 		cli.PrintIndented(w, 2, "%s", phrase.Message(finding.Detail))
@@ -129,48 +129,48 @@ func printReceipt(w i18n.Printer, types national.Catalogue, finding receipt.Find
 			b.Province, b.Number, b.Authority, b.Position, b.Recorded, b.Digest)
 	}
 
-	r := finding.Receipt
-	if r == nil {
+	statedReceipt := finding.Receipt
+	if statedReceipt == nil {
 		return
 	}
 
 	var table cli.Table
-	table.AddField("stated result", cli.VerdictLabel(r.Result))
+	table.AddField("stated result", cli.VerdictLabel(statedReceipt.Result))
 	for _, reason := range finding.Reasons {
 		table.AddField("  reason", phrase.New("%s: %s", reason.Code, w.Pick(reason.ZH, reason.EN)))
 	}
 
-	table.AddField("  as of", r.ValidAt)
-	if r.Credential != (trust.Digest{}) {
-		table.AddField("credential", r.Credential.String())
+	table.AddField("  as of", statedReceipt.ValidAt)
+	if statedReceipt.Credential != (trust.Digest{}) {
+		table.AddField("credential", statedReceipt.Credential.String())
 	}
 
-	if r.Type != "" {
-		table.AddField("  type", r.Type)
+	if statedReceipt.Type != "" {
+		table.AddField("  type", statedReceipt.Type)
 	}
 
-	if r.Issuer != "" {
-		table.AddField("  issuer", string(r.IssuedIn)+": "+r.Issuer)
+	if statedReceipt.Issuer != "" {
+		table.AddField("  issuer", string(statedReceipt.IssuedIn)+": "+statedReceipt.Issuer)
 	}
 
-	if h := r.Home; h != nil {
-		table.AddField("basis", phrase.New("response from %s to query %s", r.IssuedIn, h.Query))
-		if h.Match != "" {
-			table.AddField("  match", string(h.Match)+": "+strings.Join(h.Compared, ", "))
+	if homeResponse := statedReceipt.Home; homeResponse != nil {
+		table.AddField("basis", phrase.New("response from %s to query %s", statedReceipt.IssuedIn, homeResponse.Query))
+		if homeResponse.Match != "" {
+			table.AddField("  match", string(homeResponse.Match)+": "+strings.Join(homeResponse.Compared, ", "))
 		}
 
-		for _, status := range slices.Sorted(maps.Keys(h.Types)) {
-			var names []string
-			for _, code := range h.Types[status] {
-				t, _ := types.Find(code)
-				names = append(names, typeName(w, code, t.NameZH, t.NameEN))
+		for _, status := range slices.Sorted(maps.Keys(homeResponse.Types)) {
+			var typeNames []string
+			for _, code := range homeResponse.Types[status] {
+				t, _ := catalogue.Find(code)
+				typeNames = append(typeNames, typeName(w, code, t.NameZH, t.NameEN))
 			}
 
-			table.AddRow("  "+statusWord(w, status), strings.Join(names, ", "))
+			table.AddRow("  "+licenceStatusWord(w, status), strings.Join(typeNames, ", "))
 		}
 	}
 
-	table.AddField("signed", phrase.New("%s by node %s of %s", r.EvaluatedAt, r.Node, r.Province))
-	table.AddField("evidence", evidenceText(&verdict.Verdict{Evidence: r.Evidence.Evidence()}))
+	table.AddField("signed", phrase.New("%s by node %s of %s", statedReceipt.EvaluatedAt, statedReceipt.Node, statedReceipt.Province))
+	table.AddField("evidence", evidenceText(&verdict.Verdict{Evidence: statedReceipt.Evidence.Evidence()}))
 	table.Print(w)
 }

@@ -23,7 +23,7 @@ type disclosureLog struct {
 }
 
 func (flags *verifyFlags) newDisclosureLog() *disclosureLog {
-	return &disclosureLog{path: cmp.Or(flags.recordPath, filepath.Clean(flags.registryDir)+".disclosures")}
+	return &disclosureLog{path: cmp.Or(flags.disclosureLogPath, filepath.Clean(flags.registryDir)+".disclosures")}
 }
 
 // RecordVerdict implements verify.UsageRecorder. If the record of a disclosure cannot be made
@@ -63,8 +63,8 @@ func (l *disclosureLog) appendRecord(record *disclosure.Record) error {
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-// err returns why a disclosure was withheld, or nil.
-func (l *disclosureLog) err() error {
+// writeErr returns why a disclosure was withheld, or nil.
+func (l *disclosureLog) writeErr() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.firstWriteErr

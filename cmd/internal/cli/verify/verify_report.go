@@ -49,7 +49,7 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	var table cli.Table
 	cred := v.Credential
 	if cred != nil && (cred.Format == pdf.Format || cred.Format == ofd.Format) && cred.Type == "" && cred.Copy == nil {
-		addFileRows(&table, cred)
+		addSealedFileRows(&table, cred)
 		addFieldRows(&table, cred)
 	} else if cred != nil {
 		kind := phrase.New("%s", cred.Format)
@@ -70,14 +70,14 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	}
 
 	if v.Home != nil {
-		addHomeRows(w, &table, v.Home)
+		addHomeResponseRows(w, &table, v.Home)
 	}
 
-	if i := v.Issuer; i != nil {
-		table.AddField("issuer", issuerName(w.Language, i))
+	if issuer := v.Issuer; issuer != nil {
+		table.AddField("issuer", issuerName(w.Language, issuer))
 		table.AddField(
 			"  authority",
-			phrase.New("%s, anchor %s of %s, %s", i.Authority, i.Anchor, i.Province, phrase.Word(i.Status)),
+			phrase.New("%s, anchor %s of %s, %s", issuer.Authority, issuer.Anchor, issuer.Province, phrase.Word(issuer.Status)),
 		)
 	}
 
@@ -86,7 +86,7 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	}
 
 	if a := v.Evidence.Authority; a != nil {
-		table.AddField("  status data", authorityDataText(a))
+		table.AddField("  status data", issuerHeartbeatText(a))
 	}
 
 	if s := v.Successor; s != nil {
@@ -96,17 +96,17 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	table.AddField("as of", v.ValidAt)
 	table.AddField("evidence", evidenceText(v))
 	table.Print(w)
-	var steps cli.Table
+	var stepTable cli.Table
 	for _, check := range v.Checks {
 		outcome := string(check.Outcome)
-		steps.AddRow(
+		stepTable.AddRow(
 			fmt.Sprintf("  %d %s", check.Step, w.Pick(cmp.Or(stepLabelsZH[check.Step], check.Name), check.Name)),
 			w.Pick(cmp.Or(outcomeLabelsZH[check.Outcome], outcome), outcome),
 			check.Code,
 		)
 	}
 
-	steps.Print(w)
+	stepTable.Print(w)
 }
 
 // printableDetail sanitises a message that may quote text from the file, such as the name of one of
@@ -167,9 +167,9 @@ func addClaimedIssuerRows(table *cli.Table, v *verdict.Verdict) {
 	}
 }
 
-// addFileRows describes a sealed file. It shows no type or lifetime that the authority has not
-// stated, because the file may be just a letter.
-func addFileRows(table *cli.Table, cred *verdict.Credential) {
+// addSealedFileRows describes a sealed file. It shows no type or lifetime that the authority has
+// not stated, because the file may be just a letter.
+func addSealedFileRows(table *cli.Table, cred *verdict.Credential) {
 	table.AddField("file", phrase.New("sealed %s; read it to see what it is", cred.Format))
 	if !cred.Issued.IsZero() {
 		table.AddField("  sealed", cred.Issued)
@@ -241,7 +241,7 @@ func validityText(v *verdict.Verdict) phrase.Text {
 	return phrase.Join(append(parts, phrase.New("until %s", cred.Expires))...)
 }
 
-func authorityDataText(a *verdict.AuthorityData) phrase.Text {
+func issuerHeartbeatText(a *verdict.AuthorityData) phrase.Text {
 	interval := phrase.New("heartbeat interval %d s", a.IntervalSeconds)
 	switch {
 	case a.AsOf.IsZero():

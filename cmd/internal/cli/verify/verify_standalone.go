@@ -26,9 +26,10 @@ var nodeOnlyFlags = []string{
 	"purpose", "token-file", "login", "login-province", "cacert", "tlcp-cert", "region", "discover",
 }
 
-// chooseSourceOrNone is like chooseSource, for a command that also works without a source.
-func (flags *verifyFlags) chooseSourceOrNone(c *cobra.Command) error {
-	err := flags.chooseSource(c)
+// chooseNodeMirrorOrStandalone is like chooseNodeOrMirror, for a command that also works without a
+// node or a mirror's folder.
+func (flags *verifyFlags) chooseNodeMirrorOrStandalone(c *cobra.Command) error {
+	err := flags.chooseNodeOrMirror(c)
 	if !errors.Is(err, cli.ErrNoNode) || c.Flags().Changed("node") { // an empty --node was meant to specify a node
 		return err
 	}
@@ -46,8 +47,11 @@ func (flags *verifyFlags) chooseSourceOrNone(c *cobra.Command) error {
 	return nil
 }
 
-// isStandalone reports whether chooseSourceOrNone found neither a node nor a mirror's folder.
-func (flags *verifyFlags) isStandalone() bool { return flags.node == "" && flags.registryDir == "" }
+// isStandalone reports whether chooseNodeMirrorOrStandalone found neither a node nor a mirror's
+// folder.
+func (flags *verifyFlags) isStandalone() bool {
+	return flags.nodeAddresses == "" && flags.registryDir == ""
+}
 
 // loadRoots reads the certificates of --roots. It returns nil if the flag is absent.
 func (flags *verifyFlags) loadRoots(c *cobra.Command) (*inspection.Roots, error) {
@@ -84,16 +88,16 @@ func (flags *verifyFlags) loadRoots(c *cobra.Command) (*inspection.Roots, error)
 	return roots, nil
 }
 
-// newStandaloneSource returns the verdictSource to use when there is neither a node nor a mirror's
-// folder. roots may be nil. The source is safe for concurrent use. It keeps no record of a
-// disclosure, because no issuer is known that the record could name.
-func newStandaloneSource(roots *inspection.Roots) verdictSource {
-	return func(ctx context.Context, req verdict.Request, page int) (*verification, error) {
+// newStandaloneVerifier returns the verifyFunc to use when there is neither a node nor a mirror's
+// folder. roots may be nil. The returned function is safe for concurrent use. It keeps no record of
+// a disclosure, because no issuer is known that the record could name.
+func newStandaloneVerifier(roots *inspection.Roots) verifyFunc {
+	return func(ctx context.Context, req verdict.Request, page int) (*verificationResult, error) {
 		req.Disclose = req.Disclose || page > 0
 		workBudget := budget.New(verdict.MaxWork, ctx.Done())
-		parsed, err := formats.ReadAs(req.Credential, req.As, workBudget)
+		parsedCredential, err := formats.ReadAs(req.Credential, req.As, workBudget)
 		v, report := inspection.Inspect(
-			parsed,
+			parsedCredential,
 			err,
 			verdict.Input{Request: req, Now: cli.Now(), Budget: workBudget},
 			roots,
@@ -104,6 +108,6 @@ func newStandaloneSource(roots *inspection.Roots) verdictSource {
 			showing = disclosure.Show(v, page, 0)
 		}
 
-		return &verification{Rendering: showing, inspection: report, isLocal: true}, nil
+		return &verificationResult{Rendering: showing, inspection: report, isWithoutTrustLists: true}, nil
 	}
 }
