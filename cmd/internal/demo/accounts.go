@@ -13,34 +13,34 @@ import (
 	"github.com/hutong-project/hutong/node/tools/keyserver"
 )
 
-// A vault protects the keys of one party, either with a passphrase or in a key server.
-type vault struct {
+// A keyProtection protects the keys of one party, either with a passphrase or in a key server.
+type keyProtection struct {
 	protector    keyfile.Protector
 	env          []string // gives a child process the same access
 	keyServerDir string
 }
 
-func (w *world) newVault(ctx context.Context, rootDir, name string) (vault, error) {
-	if w.gm == nil {
+func (f *demoFederation) newKeyProtection(ctx context.Context, rootDir, name string) (keyProtection, error) {
+	if f.gm == nil {
 		// The passphrase is random, so a few rounds are enough.
-		protector := keyfile.Protector{Passphrase: []byte(w.passphrase), Rounds: 2048}
-		return vault{
+		protector := keyfile.Protector{Passphrase: []byte(f.passphrase), Rounds: 2048}
+		return keyProtection{
 			protector: protector,
-			env:       []string{keyfile.PassphraseEnvVar + "=" + w.passphrase, keyfile.KeyServerEnvVar + "="},
+			env:       []string{keyfile.PassphraseEnvVar + "=" + f.passphrase, keyfile.KeyServerEnvVar + "="},
 		}, nil
 	}
 
 	dir := filepath.Join(rootDir, "keyservers", name)
-	if err := keyserver.Create(dir, w.gm.passphrase); err != nil {
-		return vault{}, err
+	if err := keyserver.Create(dir, f.gm.passphrase); err != nil {
+		return keyProtection{}, err
 	}
 
-	server, err := w.gm.startKeyServer(ctx, dir, "all")
+	server, err := f.gm.startKeyServer(ctx, dir, "all")
 	if err != nil {
-		return vault{}, err
+		return keyProtection{}, err
 	}
 
-	return vault{
+	return keyProtection{
 		protector:    server.Protector,
 		env:          []string{keyfile.KeyServerEnvVar + "=" + server.Socket},
 		keyServerDir: dir,
@@ -62,20 +62,20 @@ func (a account) withSigner(ctx context.Context) context.Context {
 
 // createAccount gives a person a token or, with Options.GM, a staff number and a certificate for
 // signing requests.
-func (w *world) createAccount(m *member, principal access.Principal) (a account, err error) {
-	if w.gm == nil {
+func (f *demoFederation) createAccount(m *member, principal access.Principal) (a account, err error) {
+	if f.gm == nil {
 		a.token, err = access.AddPrincipal(m.AccessFilePath(), principal)
 		return a, err
 	}
 
-	principal.Name = w.gm.nextStaffNumber()
-	file := m.path(principal.Name + ".pem")
-	certificate, err := login.CreateCertificate(file, principal.Name, loginValidityDays, m.userVault.protector)
+	principal.Name = f.gm.nextStaffNumber()
+	file := m.keyDirPath(principal.Name + ".pem")
+	certificate, err := login.CreateCertificate(file, principal.Name, loginValidityDays, m.userKeys.protector)
 	if err != nil {
 		return a, err
 	}
 
-	if a.signer, err = login.LoadSigner(file, m.Code, m.userVault.protector); err != nil {
+	if a.signer, err = login.LoadSigner(file, m.Code, m.userKeys.protector); err != nil {
 		return a, err
 	}
 
@@ -90,5 +90,5 @@ func (g *gmSetup) nextStaffNumber() string {
 	return fmt.Sprintf("staff-%04d", g.lastStaffNumber)
 }
 
-// path returns the path of a file in the province's key directory.
-func (m *member) path(name string) string { return filepath.Join(m.Dir(), name) }
+// keyDirPath returns the path of a file in the province's key directory.
+func (m *member) keyDirPath(name string) string { return filepath.Join(m.Dir(), name) }

@@ -58,7 +58,7 @@ func serving(t *testing.T) (c ConsoleLine) {
 func TestFirstMinute(t *testing.T) {
 	c := serving(t)
 	phone := browsertest.Open(t, c.Phone)
-	phone.WaitText("#text", appPattern.Start)
+	phone.WaitText("#text", appCodePattern.Start)
 	phone.Audit("demo-phone")
 
 	var token string
@@ -174,8 +174,8 @@ func checkWhoMayEnter(t *testing.T, c ConsoleLine) {
 
 // checkLicence shows the driving licence. The README and the manual have the pictures of these states.
 func checkLicence(t *testing.T, counter *browsertest.Page, c ConsoleLine, state, wantLabels string) {
-	drop(counter, c, filepath.Join(c.Documents, drivingFile))
-	counter.WaitText(".at-once", vehicleClass)
+	drop(counter, c, filepath.Join(c.Documents, drivingLicenceFile))
+	counter.WaitText(".at-once", vehicleClassField)
 	if strings.Contains(counter.Text("#result"), holderName) {
 		t.Error("the name is shown before F2")
 	}
@@ -262,10 +262,10 @@ func checkConsent(t *testing.T, phone, counter *browsertest.Page, c ConsoleLine)
 		{"拒绝", "refused", "持证人没有同意"},
 		{"同意", "agreed", "已收到加注件"},
 	} {
-		drop(counter, c, filepath.Join(c.Documents, drivingFile))
+		drop(counter, c, filepath.Join(c.Documents, drivingLicenceFile))
 		counter.Wait(`document.querySelector(".verdict.ok")`)
 		counter.Press("调取加注件")
-		for _, text := range []string{hallName, drivingTitle, "政务服务事项办理"} {
+		for _, text := range []string{serviceHallName, drivingLicenceTitle, "政务服务事项办理"} {
 			phone.WaitText(".asked", text)
 		}
 

@@ -23,7 +23,7 @@ func (s *story) chapters() []chapter {
 		{s.playSuspension, phrase.New("Zhejiang suspends a credential and reinstates it. The others follow.")},
 		{s.playUsageRecords, phrase.New("Shanghai sees where its credential was used.")},
 		{
-			s.playVisit,
+			s.playCounterScenario,
 			phrase.New("%s of Guangdong lets Shanghai take a copy. A revocation voids the copy.", holderName),
 		},
 	}
@@ -57,7 +57,7 @@ func (s *story) chapters() []chapter {
 	)
 	if s.gm != nil {
 		chapters = append(chapters, chapter{
-			s.playInspection,
+			s.playAssessment,
 			phrase.New("An assessor alters the settings, audit log and data. Each change is detected."),
 		})
 	}

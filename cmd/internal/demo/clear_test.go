@@ -85,8 +85,8 @@ func TestNothingInClear(t *testing.T) {
 			r.inStreams(),
 			holderName,
 			holderNumber,
-			visitPurpose,
-			r.visit.revokedDeedID,
+			queryPurpose,
+			r.scenario.revokedDeedID,
 			"credential",
 			"handle",
 			"machine token",
@@ -131,12 +131,12 @@ func record(t *testing.T, gm bool) *recording {
 		holderName,
 		impostorName,
 		holderNumber,
-		visitPurpose,
-		r.visit.validDeedID,
-		r.visit.revokedDeedID,
+		queryPurpose,
+		r.scenario.validDeedID,
+		r.scenario.revokedDeedID,
 		r.passphrase,
 	)
-	r.secrets.Add("machine token", []byte(r.visit.holdersToken))
+	r.secrets.Add("machine token", []byte(r.scenario.holderPlatformToken))
 
 	// A subject in a status log is public. This credential's status never changes, so its subject
 	// would reveal a use.
@@ -162,7 +162,7 @@ func (r *recording) inStreams() (found []string) {
 
 // checkConnections requires TLCP of each stream, and a suite on each kind of connection.
 func (r *recording) checkConnections(t *testing.T) {
-	connections := map[string]string{r.visit.storeAddress: "store"}
+	connections := map[string]string{r.scenario.storeAddress: "store"}
 	for _, n := range r.Nodes() {
 		c := &n.Config
 		maps.Copy(connections, map[string]string{

@@ -16,8 +16,8 @@ import (
 
 // A ConsoleLine is the last line of --serve --json.
 type ConsoleLine struct {
-	Line        // Step is "console"; At is the province
-	URL  string `json:"url"`
+	StepLine        // Step is "console"; At is the province
+	URL      string `json:"url"`
 	// Phone is the URL of the page that simulates the holder's phone.
 	Phone string `json:"phone,omitempty"`
 	// Documents is the directory of the files to drop on the page.
@@ -27,24 +27,25 @@ type ConsoleLine struct {
 	Tokens string `json:"tokens"`
 }
 
-// writeTokens writes the tokens for signing in to m's console, and those of the visit, into dir.
-func (w *world) writeTokens(m *member, dir string) error {
-	operatorProfile, err := profile.Read(m.path(profile.FileName))
+// writeTokens writes the tokens for signing in to m's console, and those of the counter scenario,
+// into dir.
+func (f *demoFederation) writeTokens(m *member, dir string) error {
+	operatorProfile, err := profile.Read(m.keyDirPath(profile.FileName))
 	if err != nil {
 		return err
 	}
 
 	return errors.Join(
-		keyfile.WriteNew(filepath.Join(dir, "requester.token"), []byte(w.visit.clerk.token+"\n")),
-		keyfile.WriteNew(filepath.Join(dir, "holders.token"), []byte(w.visit.holdersToken+"\n")),
+		keyfile.WriteNew(filepath.Join(dir, "requester.token"), []byte(f.scenario.clerk.token+"\n")),
+		keyfile.WriteNew(filepath.Join(dir, "holders.token"), []byte(f.scenario.holderPlatformToken+"\n")),
 		keyfile.WriteNew(filepath.Join(dir, "operator.token"), []byte(operatorProfile.Token+"\n")),
-		keyfile.WriteNew(filepath.Join(dir, "officer.token"), []byte(m.authority.token+"\n")))
+		keyfile.WriteNew(filepath.Join(dir, "officer.token"), []byte(m.mainIssuer.token+"\n")))
 }
 
 // SharingLine is the line of --serve --json that describes the citizen's title deeds in the store
 // of 广东.
 type SharingLine struct {
-	Line              // Step is "sharing"
+	StepLine          // Step is "sharing"
 	URL        string `json:"url"`  // a node of 上海
 	Home       string `json:"home"` // a node of 广东
 	Identifier string `json:"identifier"`
@@ -56,15 +57,15 @@ type SharingLine struct {
 
 // printSharingRequest prints a GB/T 36906 request that 上海 forwards to 广东.
 func (s *story) printSharingRequest(tokenDir string) error {
-	v := &s.visit
-	url := v.destination.cluster.Nodes[0].Client.BaseURL()
+	scenario := &s.scenario
+	url := scenario.counterProvince.cluster.Nodes[0].Client.BaseURL()
 	if s.format == FormatJSON {
 		return json.NewEncoder(s.out.Out).Encode(SharingLine{
-			Line:       Line{Step: phrase.Word("sharing"), From: string(v.home.Code), At: string(v.destination.Code)},
+			StepLine:   StepLine{Step: phrase.Word("sharing"), From: string(scenario.homeProvince.Code), At: string(scenario.counterProvince.Code)},
 			URL:        url,
-			Home:       v.home.cluster.Nodes[0].Client.BaseURL(),
-			Identifier: v.validDeedID,
-			Revoked:    v.revokedDeedID,
+			Home:       scenario.homeProvince.cluster.Nodes[0].Client.BaseURL(),
+			Identifier: scenario.validDeedID,
+			Revoked:    scenario.revokedDeedID,
 			Type:       typeTitleDeed,
 			Name:       holderName,
 			Number:     holderNumber,
@@ -80,7 +81,7 @@ Send Shanghai a GB/T 36906 query about %s %s from Guangdong:
   curl -s %s/license/national/queryinfo \
     -H "Authorization: Bearer $(cat %s/officer.token)" \
     -d '{"data":{"certificateIdentifier":"%s"}}'
-`, holderName, holderNumber, url, tokenDir, v.validDeedID)
+`, holderName, holderNumber, url, tokenDir, scenario.validDeedID)
 	return nil
 }
 
@@ -98,7 +99,7 @@ func (s *story) withLanguage(pageURL string) string {
 func (s *story) printConsoleGuide(m *member, tokenDir, phoneURL string) error {
 	if s.format == FormatJSON {
 		return json.NewEncoder(s.out.Out).Encode(ConsoleLine{
-			Line:      Line{Step: phrase.Word("console"), At: string(m.Code)},
+			StepLine:  StepLine{Step: phrase.Word("console"), At: string(m.Code)},
 			URL:       m.consoleURL(),
 			Phone:     phoneURL,
 			Documents: s.saveDir,
@@ -122,7 +123,7 @@ Now try it yourself; it takes a minute. Ctrl-C stops the demo.
   3. Drop this file on the counter: %s
   4. Press F2 to see the licence. Ask for a copy, and agree on the phone.
   5. Press "Revoke a licence" there, and see another province refuse it.
-`, s.withLanguage(phoneURL), s.withLanguage(m.consoleURL()), filepath.Join(s.saveDir, drivingFile))
+`, s.withLanguage(phoneURL), s.withLanguage(m.consoleURL()), filepath.Join(s.saveDir, drivingLicenceFile))
 	return nil
 }
 
@@ -133,7 +134,7 @@ func (s *story) printGMCommands(m *member) error {
 	url := "https://" + n.Config.API.Console.Listen + console.Path
 	if s.format == FormatJSON {
 		return json.NewEncoder(s.out.Out).Encode(ConsoleLine{
-			Line:      Line{Step: phrase.Word("console"), At: string(m.Code)},
+			StepLine:  StepLine{Step: phrase.Word("console"), At: string(m.Code)},
 			URL:       url,
 			Documents: s.saveDir,
 		})
@@ -155,7 +156,7 @@ Ctrl-C stops the demo.
 		n.Client.BaseURL(),
 		s.saveDir,
 		n.ConfigFile,
-		m.path(province.AuditKeysFile),
+		m.keyDirPath(province.AuditKeysFile),
 		n.Config.Keys.Server,
 	)
 	return nil

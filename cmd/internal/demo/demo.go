@@ -60,14 +60,14 @@ func Run(ctx context.Context, opts Options) error {
 }
 
 func newStory(opts Options) *story {
-	w := &world{passphrase: rand.Text()}
+	w := &demoFederation{passphrase: rand.Text()}
 	if opts.GM {
 		w.gm = &gmSetup{binary: opts.Binary, passphrase: []byte(w.passphrase)}
 	}
 
 	return &story{
-		world:            w,
-		report:           &report{out: opts.Out, format: opts.Format},
+		demoFederation:   w,
+		stepReporter:     &stepReporter{out: opts.Out, format: opts.Format},
 		validCredentials: map[*member]issuedCredential{},
 		saveDir:          opts.SaveDir,
 	}
@@ -81,7 +81,7 @@ func (s *story) run(ctx context.Context, dir string, opts Options) (err error) {
 		}
 
 		_ = s.Close() // after an interrupt, nodes that are still starting do not exit cleanly
-		_ = s.visit.store.Stop()
+		_ = s.scenario.storeProcess.Stop()
 		if s.gm != nil {
 			// Stop the key servers last, because a node seals its audit log when it stops.
 			_ = localnet.Parallel(s.gm.keyServers, (*localnet.KeyServer).Stop)
@@ -101,14 +101,14 @@ func (s *story) run(ctx context.Context, dir string, opts Options) (err error) {
 	// on the build.
 	defer stopBuilder()
 
-	host := s.members[0] // the story leaves its nodes and its authority intact
-	host.clusterSigns = true
+	consoleProvince := s.members[0] // the story leaves its nodes and its authority intact
+	consoleProvince.clusterSigns = true
 	if opts.Serve {
 		s.saveDir = cmp.Or(opts.SaveDir, filepath.Join(dir, "documents"))
 	}
 
 	if opts.Serve && !opts.GM {
-		if err := s.writeTokens(host, dir); err != nil {
+		if err := s.writeTokens(consoleProvince, dir); err != nil {
 			return err
 		}
 	}
@@ -119,22 +119,22 @@ func (s *story) run(ctx context.Context, dir string, opts Options) (err error) {
 	}
 
 	if err = s.printSummary(time.Since(start)); err == nil && opts.Serve {
-		err = s.serve(ctx, host, dir)
+		err = s.serve(ctx, consoleProvince, dir)
 	} else if !opts.GM && s.format != FormatJSON {
 		s.out.Printf("\nTo try the console in a browser: hutong demo --serve\n")
 	}
 
-	return errors.Join(s.checkOutcome(), err)
+	return errors.Join(s.checkNoUnexpectedVerdicts(), err)
 }
 
 // serve prints what to try, and waits until ctx is done or a process exits.
-func (s *story) serve(ctx context.Context, host *member, tokenDir string) (err error) {
+func (s *story) serve(ctx context.Context, consoleProvince *member, tokenDir string) (err error) {
 	if s.format != FormatShort {
 		s.printNodes()
 	}
 
 	if s.gm != nil {
-		err = s.printGMCommands(host)
+		err = s.printGMCommands(consoleProvince)
 	} else {
 		phoneServer, openErr := s.openPhone(ctx)
 		if openErr != nil {
@@ -143,17 +143,17 @@ func (s *story) serve(ctx context.Context, host *member, tokenDir string) (err e
 
 		defer phoneServer.Close()
 
-		err = errors.Join(s.printSharingRequest(tokenDir), s.printConsoleGuide(host, tokenDir, phoneServer.URL))
+		err = errors.Join(s.printSharingRequest(tokenDir), s.printConsoleGuide(consoleProvince, tokenDir, phoneServer.URL))
 	}
 
 	for err == nil && delay.Sleep(ctx, time.Second) == nil {
-		err = errors.Join(s.CheckAlive(), s.visit.store.CheckAlive())
+		err = errors.Join(s.CheckAlive(), s.scenario.storeProcess.CheckAlive())
 	}
 
 	return err
 }
 
-func (s *story) checkOutcome() error {
+func (s *story) checkNoUnexpectedVerdicts() error {
 	if n := len(s.failedLines); n > 0 {
 		return fmt.Errorf("%w: %d of %d lines", ErrUnexpectedVerdict, n, s.lineCount)
 	}
@@ -163,17 +163,17 @@ func (s *story) checkOutcome() error {
 
 // A SummaryLine is the last line of the story in JSON output.
 type SummaryLine struct {
-	Line          // Step is "summary"; MS is the duration of the story
-	Lines int     `json:"lines"`
-	Wrong int     `json:"wrong"`
-	P50   float64 `json:"p50ms"`   // median delay from an acknowledgement to the verdict in another province
-	Worst float64 `json:"worstms"` // maximum of the same delays
+	StepLine         // Step is "summary"; MS is the duration of the story
+	Lines    int     `json:"lines"`
+	Wrong    int     `json:"wrong"`
+	P50      float64 `json:"p50ms"`   // median delay from an acknowledgement to the verdict in another province
+	Worst    float64 `json:"worstms"` // maximum of the same delays
 }
 
 // A NodeLine is the line of JSON output for a node that --serve keeps running.
 type NodeLine struct {
-	Line        // Step is "serving"; At is the province
-	URL  string `json:"url"`
+	StepLine        // Step is "serving"; At is the province
+	URL      string `json:"url"`
 
 	// The remaining fields are set only with Options.GM.
 	Config string   `json:"config,omitempty"`
@@ -183,11 +183,11 @@ type NodeLine struct {
 
 func (s *story) printSummary(elapsed time.Duration) error {
 	summary := SummaryLine{
-		Line:  Line{Step: phrase.Word("summary"), MS: milliseconds(elapsed)},
-		Lines: s.lineCount,
-		Wrong: len(s.failedLines),
-		P50:   s.percentile(0.5),
-		Worst: s.percentile(1),
+		StepLine: StepLine{Step: phrase.Word("summary"), MS: milliseconds(elapsed)},
+		Lines:    s.lineCount,
+		Wrong:    len(s.failedLines),
+		P50:      s.delayPercentile(0.5),
+		Worst:    s.delayPercentile(1),
 	}
 	switch s.format {
 	case FormatJSON:
@@ -216,7 +216,7 @@ func (s *story) printNodes() {
 			switch {
 			case !n.IsRunning():
 			case s.format == FormatJSON:
-				line := NodeLine{Line: Line{Step: phrase.Word("serving"), At: string(m.Code)}, URL: n.Client.BaseURL()}
+				line := NodeLine{StepLine: StepLine{Step: phrase.Word("serving"), At: string(m.Code)}, URL: n.Client.BaseURL()}
 				if s.gm != nil {
 					line.Config = n.ConfigFile
 					line.Dir = m.Dir()

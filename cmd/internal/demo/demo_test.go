@@ -50,15 +50,15 @@ func TestVerifierIsOfferedOnlyIfItCanBeBuilt(t *testing.T) {
 
 func TestLinesFit80Columns(t *testing.T) {
 	var out bytes.Buffer
-	r := &report{out: i18n.EN.NewPrinter(&out), format: FormatTable}
-	r.addLine(Line{
+	r := &stepReporter{out: i18n.EN.NewPrinter(&out), format: FormatTable}
+	r.addLine(StepLine{
 		Step:     phrase.Word(strings.Repeat("证照", 40)),
 		Verdict:  "indeterminate",
 		Reason:   strings.Repeat("x", 60),
 		Expected: "indeterminate",
 		MS:       12345.6,
 	})
-	r.addLine(Line{Step: phrase.Word("kill -9 330000-1")})
+	r.addLine(StepLine{Step: phrase.Word("kill -9 330000-1")})
 	for line := range strings.Lines(out.String()) {
 		width := 0
 		for _, c := range strings.TrimRight(line, "\n") {
@@ -77,9 +77,9 @@ func TestReportIsInOneLanguage(t *testing.T) {
 		i18n.ZH: "步骤 判定 原因 毫秒 ✓ 上海吊销 无效 expired 1.0",
 	} {
 		var out strings.Builder
-		r := &report{out: language.NewPrinter(&out), format: FormatTable}
+		r := &stepReporter{out: language.NewPrinter(&out), format: FormatTable}
 		r.printColumnHeadings()
-		r.addLine(Line{
+		r.addLine(StepLine{
 			Step:     phrase.New("%s revokes", phrase.Word("Shanghai")),
 			Verdict:  "invalid",
 			Reason:   "expired",
@@ -94,10 +94,10 @@ func TestReportIsInOneLanguage(t *testing.T) {
 
 func TestShortStoryShowsOnlyWrongLines(t *testing.T) {
 	var out strings.Builder
-	r := &report{out: i18n.EN.NewPrinter(&out)}
+	r := &stepReporter{out: i18n.EN.NewPrinter(&out)}
 	r.printHeading("heading")
-	r.addLine(Line{Step: phrase.Word("right"), Verdict: "valid", Expected: "valid"})
-	r.addLine(Line{Step: phrase.Word("wrong"), Verdict: "valid", Expected: "invalid"})
+	r.addLine(StepLine{Step: phrase.Word("right"), Verdict: "valid", Expected: "valid"})
+	r.addLine(StepLine{Step: phrase.Word("wrong"), Verdict: "valid", Expected: "invalid"})
 	r.printChapterSummary(phrase.Word("moral"), false)
 	if got, want := i18n.CatalogueKey(out.String()), "✗ wrong valid 0.0 expected invalid ✗ moral"; got != want {
 		t.Errorf("printed %q, want %q", got, want)
@@ -107,7 +107,7 @@ func TestShortStoryShowsOnlyWrongLines(t *testing.T) {
 func TestMoralsFit80Columns(t *testing.T) {
 	for _, c := range slices.Concat(newStory(Options{}).chapters(), newStory(Options{GM: true}).chapters()) {
 		for _, language := range []i18n.Language{i18n.EN, i18n.ZH} {
-			if line := language.Sprintf("✓ %s", c.summary); !strings.HasPrefix(pad(line, 80), line) {
+			if line := language.Sprintf("✓ %s", c.summary); !strings.HasPrefix(padOrTruncate(line, 80), line) {
 				t.Errorf("a line is wider than 80 columns: %s", line)
 			}
 		}
@@ -116,17 +116,17 @@ func TestMoralsFit80Columns(t *testing.T) {
 
 func TestWrong(t *testing.T) {
 	for _, c := range []struct {
-		line Line
+		line StepLine
 		want bool
 	}{
-		{Line{}, false},
-		{Line{Verdict: "valid", Expected: "valid"}, false},
-		{Line{Verdict: "valid", Reason: "signer-ended-later", Expected: "valid"}, false},
-		{Line{Verdict: "invalid", Expected: "valid"}, true},
-		{Line{Verdict: "", Expected: "valid"}, true},
-		{Line{Verdict: "invalid", Reason: "expired", Expected: "invalid", ExpectedReason: "expired"}, false},
-		{Line{Verdict: "invalid", Reason: "credential-revoked", Expected: "invalid", ExpectedReason: "expired"}, true},
-		{Line{Verdict: "indeterminate", Reason: "expired", Expected: "invalid", ExpectedReason: "expired"}, true},
+		{StepLine{}, false},
+		{StepLine{Verdict: "valid", Expected: "valid"}, false},
+		{StepLine{Verdict: "valid", Reason: "signer-ended-later", Expected: "valid"}, false},
+		{StepLine{Verdict: "invalid", Expected: "valid"}, true},
+		{StepLine{Verdict: "", Expected: "valid"}, true},
+		{StepLine{Verdict: "invalid", Reason: "expired", Expected: "invalid", ExpectedReason: "expired"}, false},
+		{StepLine{Verdict: "invalid", Reason: "credential-revoked", Expected: "invalid", ExpectedReason: "expired"}, true},
+		{StepLine{Verdict: "indeterminate", Reason: "expired", Expected: "invalid", ExpectedReason: "expired"}, true},
 	} {
 		if got := c.line.isUnexpected(); got != c.want {
 			t.Errorf("wrong(%+v) = %v, want %v", c.line, got, c.want)
@@ -136,18 +136,18 @@ func TestWrong(t *testing.T) {
 
 func TestReportCountsWhatDiffers(t *testing.T) {
 	var out bytes.Buffer
-	s := &story{report: &report{out: i18n.EN.NewPrinter(&out), format: FormatJSON}}
-	s.addPropagationLine(Line{Step: phrase.Word("a"), Verdict: "valid", Expected: "valid", MS: 10})
-	if err := s.checkOutcome(); err != nil {
+	s := &story{stepReporter: &stepReporter{out: i18n.EN.NewPrinter(&out), format: FormatJSON}}
+	s.addPropagationLine(StepLine{Step: phrase.Word("a"), Verdict: "valid", Expected: "valid", MS: 10})
+	if err := s.checkNoUnexpectedVerdicts(); err != nil {
 		t.Errorf("outcome after an expected verdict = %v, want nil", err)
 	}
 
-	s.addPropagationLine(Line{Step: phrase.Word("b"), Verdict: "valid", Expected: "invalid", MS: 30})
-	if err := s.checkOutcome(); err == nil {
+	s.addPropagationLine(StepLine{Step: phrase.Word("b"), Verdict: "valid", Expected: "invalid", MS: 30})
+	if err := s.checkNoUnexpectedVerdicts(); err == nil {
 		t.Error("outcome after an unexpected verdict = nil, want an error")
 	}
 
-	if got := s.percentile(1); got != 30 {
+	if got := s.delayPercentile(1); got != 30 {
 		t.Errorf("percentile(1) = %v, want 30", got)
 	}
 

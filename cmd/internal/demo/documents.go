@@ -32,7 +32,7 @@ func (s *story) playDocuments(ctx context.Context) error {
 		return err
 	}
 
-	err = s.judgeRequest(
+	err = s.judgeRequestAndReport(
 		ctx,
 		phrase.New("photo of a code"),
 		home,
@@ -44,7 +44,7 @@ func (s *story) playDocuments(ctx context.Context) error {
 		return err
 	}
 
-	err = s.judgeRequest(
+	err = s.judgeRequestAndReport(
 		ctx,
 		phrase.New("only a link"),
 		home,
@@ -56,7 +56,7 @@ func (s *story) playDocuments(ctx context.Context) error {
 		return err
 	}
 
-	genuine, altered, err := s.sealedDocuments(home)
+	genuine, altered, err := s.sealGenuineAndAltered(home)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (s *story) playDocuments(ctx context.Context) error {
 		return err
 	}
 
-	err = s.judgeRequest(
+	err = s.judgeRequestAndReport(
 		ctx,
 		phrase.New("sealed OFD"),
 		home,
@@ -82,7 +82,7 @@ func (s *story) playDocuments(ctx context.Context) error {
 		return err
 	}
 
-	return s.judgeRequest(
+	return s.judgeRequestAndReport(
 		ctx,
 		phrase.New("OFD, page altered"),
 		home,
@@ -112,17 +112,17 @@ func renderPhoto(text string) (string, error) {
 		return "", err
 	}
 
-	code, err := png.Decode(bytes.NewReader(pngData))
+	codeImage, err := png.Decode(bytes.NewReader(pngData))
 	if err != nil {
 		return "", err
 	}
 
-	size := code.Bounds().Size()
-	desk := image.NewRGBA(image.Rect(0, 0, size.X+400, size.Y+300))
-	draw.Draw(desk, desk.Bounds(), image.NewUniform(color.RGBA{206, 196, 180, 255}), image.Point{}, draw.Src)
-	draw.Draw(desk, code.Bounds().Add(image.Pt(250, 120)), code, image.Point{}, draw.Src)
+	size := codeImage.Bounds().Size()
+	photo := image.NewRGBA(image.Rect(0, 0, size.X+400, size.Y+300))
+	draw.Draw(photo, photo.Bounds(), image.NewUniform(color.RGBA{206, 196, 180, 255}), image.Point{}, draw.Src)
+	draw.Draw(photo, codeImage.Bounds().Add(image.Pt(250, 120)), codeImage, image.Point{}, draw.Src)
 	var b bytes.Buffer
-	if err := jpeg.Encode(&b, desk, &jpeg.Options{Quality: 70}); err != nil {
+	if err := jpeg.Encode(&b, photo, &jpeg.Options{Quality: 70}); err != nil {
 		return "", fmt.Errorf("taking a photo: %w", err)
 	}
 

@@ -23,28 +23,28 @@ import (
 // root.
 const maxSigners = national.MaxRoots - 1
 
-// An enrolment makes the decisions that an operator makes in the spreadsheet of `hutong province
-// anchor discover`, always in the signer's favour. Every certificate is admitted individually, so
-// it needs no chain, and no anchor gets a CRL address, so no node contacts a CA.
-type enrolment struct {
-	home           trust.Province
-	certificates   map[trust.Digest]*certs.Certificate
-	anchorsByID    map[string]*province.AnchorSpec
-	filesByAnchor  map[string][]*userFile
-	authorityNames map[string]string      // by credit code
-	inventedCodes  map[trust.KeyID]string // for signers that state no credit code
+// An enrolmentPlan makes the decisions that an operator makes in the spreadsheet of `hutong
+// province anchor discover`, always in the signer's favour. Every certificate is admitted
+// individually, so it needs no chain, and no anchor gets a CRL address, so no node contacts a CA.
+type enrolmentPlan struct {
+	homeProvince        trust.Province
+	admittedCerts       map[trust.Digest]*certs.Certificate
+	anchorsByID         map[string]*province.AnchorSpec
+	filesByAnchor       map[string][]*userFile
+	authorityNames      map[string]string      // by credit code
+	inventedCreditCodes map[trust.KeyID]string // for signers that state no credit code
 }
 
-// planEnrolment sets the authority of each file whose signers can be enrolled in home. For the
-// other files, it records the obstacle.
-func planEnrolment(home trust.Province, files []*userFile) (*enrolment, error) {
-	e := &enrolment{
-		home:           home,
-		certificates:   map[trust.Digest]*certs.Certificate{},
-		anchorsByID:    map[string]*province.AnchorSpec{},
-		filesByAnchor:  map[string][]*userFile{},
-		authorityNames: map[string]string{},
-		inventedCodes:  map[trust.KeyID]string{},
+// planEnrolment sets the authority of each file whose signers can be enrolled in homeProvince. For
+// the other files, it records the obstacle.
+func planEnrolment(homeProvince trust.Province, files []*userFile) (*enrolmentPlan, error) {
+	e := &enrolmentPlan{
+		homeProvince:        homeProvince,
+		admittedCerts:       map[trust.Digest]*certs.Certificate{},
+		anchorsByID:         map[string]*province.AnchorSpec{},
+		filesByAnchor:       map[string][]*userFile{},
+		authorityNames:      map[string]string{},
+		inventedCreditCodes: map[trust.KeyID]string{},
 	}
 	for _, f := range files {
 		if err := e.addFile(f); err != nil {
@@ -56,7 +56,7 @@ func planEnrolment(home trust.Province, files []*userFile) (*enrolment, error) {
 	// remaining slots.
 	for _, f := range files {
 		for _, signer := range f.signers.Signers {
-			if f.authority != "" && isTimestamper(signer) && e.tryAdmit(signer) {
+			if f.authorityCode != "" && isTimestamper(signer) && e.tryAdmitSigners(signer) {
 				e.addAnchor(f, signer)
 			}
 		}
@@ -67,26 +67,26 @@ func planEnrolment(home trust.Province, files []*userFile) (*enrolment, error) {
 
 func isTimestamper(signer enrol.Signer) bool { return signer.Role == list.RoleTimestamp }
 
-func (e *enrolment) addFile(f *userFile) (err error) {
+func (e *enrolmentPlan) addFile(f *userFile) (err error) {
 	requiredSigners := slices.DeleteFunc(slices.Clone(f.signers.Signers), isTimestamper)
 	if len(requiredSigners) == 0 {
 		return nil
 	}
 
-	if !e.tryAdmit(requiredSigners...) {
+	if !e.tryAdmitSigners(requiredSigners...) {
 		f.obstacle = phrase.New("the demo can enrol at most %d certificates; run it again with fewer files", maxSigners)
 		return nil
 	}
 
 	firstCert := requiredSigners[0].Certificate
-	f.authority = f.signers.Authority
-	if f.authority == "" {
-		if f.authority, err = e.inventCode(firstCert.KeyID()); err != nil {
+	f.authorityCode = f.signers.Authority
+	if f.authorityCode == "" {
+		if f.authorityCode, err = e.inventCreditCode(firstCert.KeyID()); err != nil {
 			return err
 		}
 	}
 
-	e.authorityNames[f.authority] = cmp.Or(e.authorityNames[f.authority], anchorName(firstCert))
+	e.authorityNames[f.authorityCode] = cmp.Or(e.authorityNames[f.authorityCode], anchorName(firstCert))
 	for _, signer := range requiredSigners {
 		e.addAnchor(f, signer)
 	}
@@ -94,9 +94,9 @@ func (e *enrolment) addFile(f *userFile) (err error) {
 	return nil
 }
 
-// tryAdmit adds the certificates of all the signers, or of none if they do not fit.
-func (e *enrolment) tryAdmit(signers ...enrol.Signer) bool {
-	certificates := maps.Clone(e.certificates)
+// tryAdmitSigners adds the certificates of all the signers, or of none if they do not fit.
+func (e *enrolmentPlan) tryAdmitSigners(signers ...enrol.Signer) bool {
+	certificates := maps.Clone(e.admittedCerts)
 	for _, signer := range signers {
 		certificates[signer.Certificate.Digest()] = signer.Certificate
 	}
@@ -105,33 +105,33 @@ func (e *enrolment) tryAdmit(signers ...enrol.Signer) bool {
 		return false
 	}
 
-	e.certificates = certificates
+	e.admittedCerts = certificates
 	return true
 }
 
-// inventCode returns a fictitious credit code, which is the same for all files of a key.
-func (e *enrolment) inventCode(key trust.KeyID) (string, error) {
-	if e.inventedCodes[key] == "" {
-		code, err := identifier.MakeUSCC("11", string(e.home), fmt.Sprintf("XXXX%04d", len(e.inventedCodes)+1))
+// inventCreditCode returns a fictitious credit code, which is the same for all files of a key.
+func (e *enrolmentPlan) inventCreditCode(key trust.KeyID) (string, error) {
+	if e.inventedCreditCodes[key] == "" {
+		code, err := identifier.MakeUSCC("11", string(e.homeProvince), fmt.Sprintf("XXXX%04d", len(e.inventedCreditCodes)+1))
 		if err != nil {
 			return "", err
 		}
 
-		e.inventedCodes[key] = string(code)
+		e.inventedCreditCodes[key] = string(code)
 	}
 
-	return e.inventedCodes[key], nil
+	return e.inventedCreditCodes[key], nil
 }
 
 // addAnchor lists a signer for f. An additional signer counts as a second key of f's authority.
-func (e *enrolment) addAnchor(f *userFile, signer enrol.Signer) {
+func (e *enrolmentPlan) addAnchor(f *userFile, signer enrol.Signer) {
 	certificate := signer.Certificate
 	isIssuer := signer.Role == list.RoleIssuer
 	id := province.ProposeAnchorID(string(signer.Role), certificate)
 	name := anchorName(certificate)
 	if isIssuer {
-		id = province.ProposeAnchorID(f.authority, certificate)
-		name = e.authorityNames[f.authority]
+		id = province.ProposeAnchorID(f.authorityCode, certificate)
+		name = e.authorityNames[f.authorityCode]
 	}
 
 	if e.anchorsByID[id] == nil {
@@ -146,7 +146,7 @@ func (e *enrolment) addAnchor(f *userFile, signer enrol.Signer) {
 	anchor := e.anchorsByID[id]
 	anchor.Formats = union(anchor.Formats, f.signers.Formats)
 	if isIssuer {
-		anchor.Authority = f.authority
+		anchor.Authority = f.authorityCode
 		anchor.Types = union(anchor.Types, f.signers.Types)
 	}
 
@@ -170,19 +170,19 @@ func anchorName(certificate *certs.Certificate) string {
 	return cmp.Or(strings.Join(words, " "), certificate.Digest().Short())
 }
 
-// authorities returns the credit codes of the enrolled authorities, sorted.
-func (e *enrolment) authorities() []string { return slices.Sorted(maps.Keys(e.authorityNames)) }
+// authorityCodes returns the credit codes of the enrolled authorities, sorted.
+func (e *enrolmentPlan) authorityCodes() []string { return slices.Sorted(maps.Keys(e.authorityNames)) }
 
-// terms returns the home province's terms of admission, which allow RSA, all types, and authorities
-// of other provinces.
-func (e *enrolment) terms() coordinator.AdmissionTerms {
-	return coordinator.AdmissionTerms{AllowRSA: new(true), AuthorityPatterns: e.authorities()}
+// admissionTerms returns the home province's terms of admission, which allow RSA, all types, and
+// authorities of other provinces.
+func (e *enrolmentPlan) admissionTerms() coordinator.AdmissionTerms {
+	return coordinator.AdmissionTerms{AllowRSA: new(true), AuthorityPatterns: e.authorityCodes()}
 }
 
 // importAnchors does what `hutong province anchor import --force` does. If an anchor cannot be
 // listed, the error is recorded as the obstacle of its files, and the other anchors are not
 // affected.
-func (e *enrolment) importAnchors(p *province.Province) error {
+func (e *enrolmentPlan) importAnchors(p *province.Province) error {
 	var rows []*enrol.Row
 	for _, id := range slices.Sorted(maps.Keys(e.anchorsByID)) {
 		row := &enrol.Row{AnchorSpec: *e.anchorsByID[id]}

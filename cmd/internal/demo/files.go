@@ -50,24 +50,24 @@ type FilesOptions struct {
 
 // A userFile is one of the user's files. Its content is read whenever it is needed, and never kept.
 type userFile struct {
-	path       string
-	signers    enrol.FileSigners // empty unless the file is an intact sample
-	authority  string            // credit code; empty unless the signers are enrolled
-	obstacle   phrase.Text       // why the file was not enrolled or affirmed
-	isAffirmed bool
-	logSize    uint64 // size of the home province's status log after the affirmation
-	verdict    *verdict.Verdict
-	verifyErr  error // why there is no verdict
+	path                    string
+	signers                 enrol.FileSigners // empty unless the file is an intact sample
+	authorityCode           string            // credit code; empty unless the signers are enrolled
+	obstacle                phrase.Text       // why the file was not enrolled or affirmed
+	isAffirmed              bool
+	logSizeAfterAffirmation uint64 // size of the home province's status log
+	verdict                 *verdict.Verdict
+	verifyErr               error // why there is no verdict
 }
 
 func (f *userFile) extension() string { return strings.TrimPrefix(filepath.Ext(f.path), ".") }
 
 // A filesDemo is the state of RunOnFiles.
 type filesDemo struct {
-	*world
+	*demoFederation
 	options       FilesOptions
 	files         []*userFile
-	enrolment     *enrolment
+	enrolment     *enrolmentPlan
 	officerTokens map[string]string // one per authority, by credit code
 }
 
@@ -80,7 +80,7 @@ type filesDemo struct {
 func RunOnFiles(ctx context.Context, opts FilesOptions) (err error) {
 	defer opts.Progress.Stop()
 
-	d := &filesDemo{world: &world{passphrase: rand.Text()}, options: opts, officerTokens: map[string]string{}}
+	d := &filesDemo{demoFederation: &demoFederation{passphrase: rand.Text()}, options: opts, officerTokens: map[string]string{}}
 	if err := d.readSigners(ctx); err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func RunOnFiles(ctx context.Context, opts FilesOptions) (err error) {
 		return err
 	}
 
-	for _, step := range []func(context.Context) error{d.startFederation, d.awaitSync, d.affirmAll, d.awaitSync, d.verifyAll} {
+	for _, step := range []func(context.Context) error{d.startFederation, d.awaitSync, d.affirmFiles, d.awaitSync, d.verifyFiles} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -129,8 +129,8 @@ func (d *filesDemo) forEachFile(ctx context.Context, step phrase.Text, process f
 
 	const maxWorkers = 4 // limits the files in memory and the requests to a node
 	reportProgress := d.options.Progress.TrackItems(step)
-	var mu sync.Mutex // guards done, and keeps its reports in order
-	var done uint64
+	var mu sync.Mutex // guards doneCount, and keeps its reports in order
+	var doneCount uint64
 	var workers errgroup.Group
 	workers.SetLimit(min(runtime.GOMAXPROCS(0), maxWorkers))
 	for _, f := range d.files {
@@ -144,8 +144,8 @@ func (d *filesDemo) forEachFile(ctx context.Context, step phrase.Text, process f
 			mu.Lock()
 			defer mu.Unlock()
 
-			done++
-			reportProgress(done, uint64(len(d.files)))
+			doneCount++
+			reportProgress(doneCount, uint64(len(d.files)))
 			return ctx.Err()
 		})
 	}
@@ -183,18 +183,18 @@ func (d *filesDemo) readSigners(ctx context.Context) error {
 // startFederation starts the federation, with the signers in the national list and in the home
 // province's trust list.
 func (d *filesDemo) startFederation(ctx context.Context) error {
-	if err := d.admitAll(); err != nil {
+	if err := d.admitProvincesAndSigners(); err != nil {
 		return err
 	}
 
 	home := d.members[filesHomeIndex]
-	for i, code := range d.enrolment.authorities() {
-		officer, err := d.createAccount(home, access.Principal{Name: fmt.Sprint("officer-", i+1), Authority: code})
+	for i, authorityCode := range d.enrolment.authorityCodes() {
+		officer, err := d.createAccount(home, access.Principal{Name: fmt.Sprint("officer-", i+1), Authority: authorityCode})
 		if err != nil {
 			return err
 		}
 
-		d.officerTokens[code] = officer.token
+		d.officerTokens[authorityCode] = officer.token
 	}
 
 	for _, n := range d.Nodes() {
@@ -216,12 +216,12 @@ func (d *filesDemo) startFederation(ctx context.Context) error {
 	return localnet.Parallel(d.members, func(m *member) error { return d.publishList(ctx, m) })
 }
 
-// admitAll signs a national list with the provinces and the signers' certificates.
-func (d *filesDemo) admitAll() error {
+// admitProvincesAndSigners signs a national list with the provinces and the signers' certificates.
+func (d *filesDemo) admitProvincesAndSigners() error {
 	for i, m := range d.members {
 		var terms coordinator.AdmissionTerms
 		if i == filesHomeIndex {
-			terms = d.enrolment.terms()
+			terms = d.enrolment.admissionTerms()
 		}
 
 		if err := d.coordinator.AdmitProvince(m.Province, terms); err != nil {
@@ -229,7 +229,7 @@ func (d *filesDemo) admitAll() error {
 		}
 	}
 
-	if err := d.coordinator.AddRoots(slices.Collect(maps.Values(d.enrolment.certificates)), now()); err != nil {
+	if err := d.coordinator.AddRoots(slices.Collect(maps.Values(d.enrolment.admittedCerts)), now()); err != nil {
 		return err
 	}
 
@@ -246,7 +246,7 @@ func (d *filesDemo) awaitSync(ctx context.Context) error {
 				return err
 			}
 
-			isBehind := i == filesHomeIndex && state.Log.Size < d.logSize()
+			isBehind := i == filesHomeIndex && state.Log.Size < d.expectedLogSize()
 			if isBehind || state.Freshness != "fresh" || state.TrustList == 0 {
 				return fmt.Errorf("province is not in sync: %s %s %s", state.Province, state.Freshness, state.LastError)
 			}
@@ -256,24 +256,24 @@ func (d *filesDemo) awaitSync(ctx context.Context) error {
 	})
 }
 
-// logSize returns how many batches the home province's status log has after the affirmations so
-// far.
-func (d *filesDemo) logSize() (size uint64) {
+// expectedLogSize returns how many batches the home province's status log has after the
+// affirmations so far.
+func (d *filesDemo) expectedLogSize() (size uint64) {
 	for _, f := range d.files {
-		size = max(size, f.logSize)
+		size = max(size, f.logSizeAfterAffirmation)
 	}
 
 	return size
 }
 
-func (d *filesDemo) affirmAll(ctx context.Context) error {
+func (d *filesDemo) affirmFiles(ctx context.Context) error {
 	leader, err := d.members[filesHomeIndex].cluster.WaitForLeader(ctx)
 	if err != nil {
 		return err
 	}
 
 	return d.forEachFile(ctx, phrase.New("affirming the files"), func(f *userFile) {
-		if f.authority == "" {
+		if f.authorityCode == "" {
 			return
 		}
 
@@ -309,7 +309,7 @@ func (d *filesDemo) affirmFile(ctx context.Context, node *client.Client, f *user
 		return err
 	}
 
-	token := d.officerTokens[f.authority]
+	token := d.officerTokens[f.authorityCode]
 	draft, err := node.DraftAffirmation(ctx, token, client.Affirmation{
 		File:      content,
 		Extension: f.extension(),
@@ -319,19 +319,19 @@ func (d *filesDemo) affirmFile(ctx context.Context, node *client.Client, f *user
 		return err
 	}
 
-	receipt, err := node.PushEvents(ctx, token, api.Events{Authority: f.authority, Events: draft.Events})
+	receipt, err := node.PushEvents(ctx, token, api.Events{Authority: f.authorityCode, Events: draft.Events})
 	if err != nil {
 		return err
 	}
 
-	f.logSize = receipt.Position + 1
+	f.logSizeAfterAffirmation = receipt.Position + 1
 	return nil
 }
 
 // errNoSubjectKey is temporary: a node fetches the key after it has accepted the trust list.
 var errNoSubjectKey = errors.New("the node has not received the subject key yet")
 
-func (d *filesDemo) verifyAll(ctx context.Context) error {
+func (d *filesDemo) verifyFiles(ctx context.Context) error {
 	verifier := d.members[filesVerifierIndex].cluster.Nodes[0].Client
 	return d.forEachFile(ctx, phrase.New("verifying"), func(f *userFile) {
 		f.verifyErr = d.retryWhileUnavailable(ctx, func(ctx context.Context) (err error) {
@@ -348,7 +348,7 @@ func verifyFile(ctx context.Context, verifier *client.Client, f *userFile) (*ver
 		return nil, err
 	}
 
-	if err == nil && f.authority == "" {
+	if err == nil && f.authorityCode == "" {
 		_, err = formats.ReadAs(content, f.extension(), budget.New(verdict.MaxWork, ctx.Done()))
 	}
 

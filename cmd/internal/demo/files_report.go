@@ -68,9 +68,9 @@ func (d *filesDemo) printObstacles() error {
 		return d.printFilesAsJSON()
 	}
 
-	lines := d.newFileList()
+	fileList := d.newFileList()
 	for _, f := range d.files {
-		lines.PrintError(f.path, f.obstacle.String())
+		fileList.PrintError(f.path, f.obstacle.String())
 	}
 
 	return nil
@@ -83,24 +83,25 @@ func (d *filesDemo) printResults() error {
 
 	out := d.options.Out
 	out.Printf("Guangdong enrolled the signers and affirmed the intact files. Zhejiang says:\n\n")
-	lines := d.newFileList()
+	fileList := d.newFileList()
 	for _, f := range d.files {
 		if f.verifyErr != nil {
-			lines.PrintError(f.path, cli.ErrorMessage(f.verifyErr))
+			fileList.PrintError(f.path, cli.ErrorMessage(f.verifyErr))
 		} else {
-			lines.PrintResult(cli.VerdictLabel(f.verdict.Result), f.path, f.details(out.Language)...)
+			fileList.PrintResult(cli.VerdictLabel(f.verdict.Result), f.path, f.verdictDetails(out.Language)...)
 		}
 	}
 
-	lines.PrintSummary()
+	fileList.PrintSummary()
 	cli.PrintIndented(out, 0, "%s", out.Translate(console.DemoNoticeEN))
 	return nil
 }
 
 func (f *userFile) isValid() bool { return f.verdict != nil && f.verdict.Result == verdict.Valid }
 
-// details explains the verdict: what the demo assumed about a valid file, or why a file failed.
-func (f *userFile) details(lang i18n.Language) []string {
+// verdictDetails explains the verdict: what the demo assumed about a valid file, or why a file
+// failed.
+func (f *userFile) verdictDetails(lang i18n.Language) []string {
 	v := f.verdict
 	if !f.isValid() {
 		// "The issuer is not enrolled" would leave the user wondering why.
@@ -143,19 +144,19 @@ func (d *filesDemo) serve(ctx context.Context) error {
 
 	homeURL := d.members[filesHomeIndex].counterClient(ctx).BaseURL()
 	counterURL := d.members[filesVerifierIndex].cluster.Nodes[0].Client.BaseURL()
-	desks := []phone.Desk{{Name: "counter", NodeURL: counterURL, GuideScript: phone.FilesGuide}}
-	for code, token := range d.officerTokens {
-		desk := phone.Desk{
-			Name:        code,
+	consoles := []phone.Desk{{Name: "counter", NodeURL: counterURL, GuideScript: phone.FilesGuide}}
+	for authorityCode, token := range d.officerTokens {
+		authorityConsole := phone.Desk{
+			Name:        authorityCode,
 			NodeURL:     homeURL,
 			Page:        "issue.html",
 			Token:       token,
 			GuideScript: phone.FilesGuide,
 		}
-		desks = append(desks, desk)
+		consoles = append(consoles, authorityConsole)
 	}
 
-	server, err := phone.OpenFiles(files, desks)
+	server, err := phone.OpenFiles(files, consoles)
 	if err != nil {
 		return err
 	}
@@ -178,7 +179,7 @@ func (d *filesDemo) serve(ctx context.Context) error {
 func (d *filesDemo) revocableFiles() []phone.File {
 	var validFiles, otherFiles []phone.File
 	for _, f := range d.files {
-		file := phone.File{Name: i18n.Printable(f.path), Path: f.path, Desk: f.authority}
+		file := phone.File{Name: i18n.Printable(f.path), Path: f.path, Desk: f.authorityCode}
 		if f.isAffirmed && f.isValid() {
 			validFiles = append(validFiles, file)
 		} else if f.isAffirmed {

@@ -39,7 +39,7 @@ func (s *story) playFounding(ctx context.Context) (err error) {
 
 		start := time.Now()
 		if err = action(); err == nil {
-			s.addLine(Line{Step: name, At: string(location), MS: milliseconds(time.Since(start))})
+			s.addLine(StepLine{Step: name, At: string(location), MS: milliseconds(time.Since(start))})
 		}
 	}
 
@@ -65,16 +65,16 @@ func (s *story) playFounding(ctx context.Context) (err error) {
 	return err
 }
 
-func (w *world) admitProvince(m *member) error {
+func (f *demoFederation) admitProvince(m *member) error {
 	types := []string{m.typeCode}
-	if m == w.visit.home {
+	if m == f.scenario.homeProvince {
 		types = []string{typeIdentity, typeDriving, m.typeCode}
 	}
 
-	err := w.coordinator.AdmitProvince(m.Province, coordinator.AdmissionTerms{TypePatterns: types})
-	for _, p := range w.patternsOf(m) {
+	err := f.coordinator.AdmitProvince(m.Province, coordinator.AdmissionTerms{TypePatterns: types})
+	for _, p := range f.codePatternsOf(m) {
 		if err == nil {
-			err = w.coordinator.GrantCodePrefix(m.Code, pattern.Grant{Start: p.Start, Kind: p.Kind}, false, now())
+			err = f.coordinator.GrantCodePrefix(m.Code, pattern.Grant{Start: p.Start, Kind: p.Kind}, false, now())
 		}
 	}
 
@@ -94,30 +94,30 @@ var catalogue = national.Catalogue{
 	{Code: typeTitleDeed, NameZH: "不动产权证书", NameEN: "Property title", DefinedBy: "自然资源部"},
 }
 
-func (w *world) signNationalList() (err error) {
-	if err := w.coordinator.PutCredentialTypes(catalogue, now()); err != nil {
+func (f *demoFederation) signNationalList() (err error) {
+	if err := f.coordinator.PutCredentialTypes(catalogue, now()); err != nil {
 		return err
 	}
 
-	_, err = w.coordinator.SignNationalList(nationalListDays)
+	_, err = f.coordinator.SignNationalList(nationalListDays)
 	return err
 }
 
 // configureProvince gives a province the national list, writes its settings and installs its nodes'
 // bundles.
-func (w *world) configureProvince(ctx context.Context, m *member) error {
-	if err := w.coordinator.DeliverNationalList(m.Province); err != nil {
+func (f *demoFederation) configureProvince(ctx context.Context, m *member) error {
+	if err := f.coordinator.DeliverNationalList(m.Province); err != nil {
 		return err
 	}
 
 	var sharedConfig config.Config
 	nodeSettings := founding.YAMLSection{}
-	if err := w.visit.configureSharing(m, &sharedConfig); err != nil {
+	if err := f.scenario.configureSharing(m, &sharedConfig); err != nil {
 		return err
 	}
 
-	if w.gm != nil {
-		if err := w.gm.protectProvince(ctx, m, &sharedConfig, nodeSettings); err != nil {
+	if f.gm != nil {
+		if err := f.gm.protectProvince(ctx, m, &sharedConfig, nodeSettings); err != nil {
 			return err
 		}
 	}
@@ -142,24 +142,24 @@ func (w *world) configureProvince(ctx context.Context, m *member) error {
 }
 
 // startNodes starts the nodes and waits until each node knows its leader.
-func (w *world) startNodes(ctx context.Context) error {
-	for _, m := range w.members {
-		if err := w.configureProvince(ctx, m); err != nil {
+func (f *demoFederation) startNodes(ctx context.Context) error {
+	for _, m := range f.members {
+		if err := f.configureProvince(ctx, m); err != nil {
 			return err
 		}
 	}
 
-	if w.gm != nil {
-		if err := w.gm.protectStore(ctx, &w.visit); err != nil {
+	if f.gm != nil {
+		if err := f.gm.protectStore(ctx, &f.scenario); err != nil {
 			return err
 		}
 	}
 
-	if err := w.Start(); err != nil {
+	if err := f.Start(); err != nil {
 		return err
 	}
 
-	return w.Await(ctx, "to know its leader", localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
+	return f.Await(ctx, "to know its leader", localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
 		state, err := n.Client.Node(ctx)
 		if err == nil && state.Leader == "" {
 			err = errors.New("no leader yet")
@@ -171,10 +171,10 @@ func (w *world) startNodes(ctx context.Context) error {
 
 // publishFirstList publishes the first trust list of m, with the grants of its authorities. The
 // sealed documents of 上海 are not covered by a status log, and their verdicts say so.
-func (w *world) publishFirstList(ctx context.Context, m *member) error {
+func (f *demoFederation) publishFirstList(ctx context.Context, m *member) error {
 	types := []string{m.typeCode}
 	sealedFormats := []string{ofd.Format, pdf.Format}
-	grants := map[*issuer]province.AnchorGrant{m.authority: {Types: types, Formats: []string{qrcode.FormatHT1}}}
+	grants := map[*issuer]province.AnchorGrant{m.mainIssuer: {Types: types, Formats: []string{qrcode.FormatHT1}}}
 	if m.sealer != nil {
 		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealedFormats, StatusCoverage: list.CoverageNone}
 		grants[m.sealMaker] = province.AnchorGrant{
@@ -184,19 +184,19 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 		}
 	}
 
-	if m == w.visit.home {
+	if m == f.scenario.homeProvince {
 		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealedFormats, StatusSigner: list.SignerOperator}
-		grants[w.visit.police] = province.AnchorGrant{
+		grants[f.scenario.policeIssuer] = province.AnchorGrant{
 			Types:   []string{typeIdentity, typeDriving},
 			Formats: sealedFormats,
 		}
-		for _, a := range w.visit.issuers() {
+		for _, a := range f.scenario.issuers() {
 			grants[a.copyMaker] = province.AnchorGrant{Types: grants[a].Types, Roles: []list.Role{list.RoleCopyMaker}}
 		}
 	}
 
 	for grantee, grant := range grants {
-		if m.clusterSigns && grantee == m.authority {
+		if m.clusterSigns && grantee == m.mainIssuer {
 			grant.StatusSigner = list.SignerOperator
 		}
 
@@ -209,15 +209,15 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 		grantee.certificate = anchor.Certificate
 	}
 
-	for _, p := range w.patternsOf(m) {
+	for _, p := range f.codePatternsOf(m) {
 		if err := m.TrustList.AddCodePattern(p, now()); err != nil {
 			return err
 		}
 	}
 
-	if m == w.visit.home {
+	if m == f.scenario.homeProvince {
 		err := m.TrustList.SetCounterFields(
-			list.CounterFields{Type: typeDriving, Fields: []string{vehicleClass}},
+			list.CounterFields{Type: typeDriving, Fields: []string{vehicleClassField}},
 			now(),
 		)
 		if err != nil {
@@ -225,25 +225,25 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 		}
 	}
 
-	return w.publishList(ctx, m)
+	return f.publishList(ctx, m)
 }
 
 // publishList signs and publishes the next trust list of m.
-func (w *world) publishList(ctx context.Context, m *member) error {
+func (f *demoFederation) publishList(ctx context.Context, m *member) error {
 	return m.PublishTrustList(ctx, m.cluster, trustListDays)
 }
 
 // checkInSync returns an error unless n has a trust list and a fresh head of every province.
 func checkInSync(n *localnet.Node, ctx context.Context) error {
-	for _, c := range demoProvinces {
-		switch p, _, err := n.ProvinceState(ctx, c.code); {
+	for _, spec := range demoProvinces {
+		switch state, _, err := n.ProvinceState(ctx, spec.code); {
 		case err != nil:
 			return err
-		case p.Freshness != "fresh" || p.TrustList == 0:
-			return fmt.Errorf("province is not in sync: %s %s %s", p.Province, p.Freshness, p.LastError)
-		case len(p.RefusedAnchors) > 0:
+		case state.Freshness != "fresh" || state.TrustList == 0:
+			return fmt.Errorf("province is not in sync: %s %s %s", state.Province, state.Freshness, state.LastError)
+		case len(state.RefusedAnchors) > 0:
 			return localnet.Permanent(
-				fmt.Errorf("an anchor of %s is rejected: %s", p.Province, p.RefusedAnchors[0].Detail),
+				fmt.Errorf("an anchor of %s is rejected: %s", state.Province, state.RefusedAnchors[0].Detail),
 			)
 		}
 	}

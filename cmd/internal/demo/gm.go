@@ -89,14 +89,14 @@ func (g *gmSetup) runCommand(ctx context.Context, env []string, args ...string) 
 	return string(out), err
 }
 
-// addKeys enables TLCP and signed configurations. It replaces the operator's token with a TLCP
-// certificate.
-func (g *gmSetup) addKeys(m *member) error {
+// enableTLCPAndSignedConfig enables TLCP and signed configurations. It replaces the operator's
+// token with a TLCP certificate.
+func (g *gmSetup) enableTLCPAndSignedConfig(m *member) error {
 	_, tokenErr := access.RemovePrincipals(m.AccessFilePath(), "operator")
 	err := errors.Join(
 		tokenErr,
-		os.Remove(m.path(profile.FileName)),
-		m.SetTLCP(province.ConnectionKinds(), nil, m.provinceVault.protector, time.Now()),
+		os.Remove(m.keyDirPath(profile.FileName)),
+		m.SetTLCP(province.ConnectionKinds(), nil, m.provinceKeys.protector, time.Now()),
 		m.SetSignedConfiguration(true),
 	)
 	// A handshake sends the certificates in the clear, so they name posts rather than people.
@@ -108,7 +108,7 @@ func (g *gmSetup) addKeys(m *member) error {
 		return err
 	}
 
-	certificate, err := login.ReadCertificate(m.path(operatorPairFile))
+	certificate, err := login.ReadCertificate(m.keyDirPath(operatorPairFile))
 	if err != nil {
 		return err
 	}
@@ -121,8 +121,8 @@ func (g *gmSetup) addKeys(m *member) error {
 
 func (m *member) issueTLCPPair(file, name string, hosts ...string) error {
 	_, err := m.TLCP().IssuePair(
-		province.CertPairSpec{File: m.path(file), Name: name, Hosts: hosts, Protector: m.userVault.protector},
-		m.provinceVault.protector,
+		province.CertPairSpec{File: m.keyDirPath(file), Name: name, Hosts: hosts, Protector: m.userKeys.protector},
+		m.provinceKeys.protector,
 		time.Now(),
 	)
 	return err
@@ -131,10 +131,10 @@ func (m *member) issueTLCPPair(file, name string, hosts ...string) error {
 // operatorEnv returns the environment of an operator's commands for n.
 func (m *member) operatorEnv(n *localnet.Node) []string {
 	return append([]string{
-		nodeclient.CAVariable + "=" + m.path(province.TLCPCAFile),
-		nodeclient.CertificateVariable + "=" + m.path(operatorPairFile),
+		nodeclient.CAVariable + "=" + m.keyDirPath(province.TLCPCAFile),
+		nodeclient.CertificateVariable + "=" + m.keyDirPath(operatorPairFile),
 		signedfile.PinEnvVar + "=" + n.ConfigPin,
-	}, m.userVault.env...)
+	}, m.userKeys.env...)
 }
 
 // importSecret copies a plaintext secret into the key directory, where the key server, if there is
@@ -145,7 +145,7 @@ func (m *member) importSecret(sourceFile, name string) error {
 		return err
 	}
 
-	return keyfile.SaveSecret(m.path(name), secret, m.provinceVault.protector)
+	return keyfile.SaveSecret(m.keyDirPath(name), secret, m.provinceKeys.protector)
 }
 
 // protectProvince enables the protections in the shared settings of m and in the settings of each
@@ -156,13 +156,13 @@ func (g *gmSetup) protectProvince(
 	sharedConfig *config.Config,
 	nodeSettings founding.YAMLSection,
 ) error {
-	if err := g.addKeys(m); err != nil {
+	if err := g.enableTLCPAndSignedConfig(m); err != nil {
 		return err
 	}
 
 	counterCerts, err := tlcpcert.Open(tlcpcert.Config{
-		Paths:   tlcpcert.PathsFor(m.path(counterPairFile), m.path(province.TLCPCAFile)),
-		LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, m.userVault.protector) },
+		Paths:   tlcpcert.PathsFor(m.keyDirPath(counterPairFile), m.keyDirPath(province.TLCPCAFile)),
+		LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, m.userKeys.protector) },
 	})
 	if err != nil {
 		return err
@@ -190,8 +190,8 @@ func (g *gmSetup) protectProvince(
 // protectNode gives a node a key server of its own, which cannot open the province's offline keys.
 // It returns the node's settings.
 func (g *gmSetup) protectNode(ctx context.Context, m *member, id string) (founding.YAMLSection, error) {
-	dir := filepath.Join(filepath.Dir(m.provinceVault.keyServerDir), id)
-	if err := keyserver.Clone(m.provinceVault.keyServerDir, dir); err != nil {
+	dir := filepath.Join(filepath.Dir(m.provinceKeys.keyServerDir), id)
+	if err := keyserver.Clone(m.provinceKeys.keyServerDir, dir); err != nil {
 		return nil, err
 	}
 
@@ -212,31 +212,31 @@ func (g *gmSetup) protectNode(ctx context.Context, m *member, id string) (foundi
 	}, nil
 }
 
-func (g *gmSetup) protectStore(ctx context.Context, v *visit) error {
-	home := v.home
+func (g *gmSetup) protectStore(ctx context.Context, scenario *counterScenario) error {
+	home := scenario.homeProvince
 	tokenFiles := []keydir.ImportItem{
-		{File: filepath.Join(v.storeDir, licencestore.NodeTokenFile), Role: keyclient.RoleSecret},
-		{File: filepath.Join(v.storeDir, licencestore.AdminTokenFile), Role: keyclient.RoleSecret},
+		{File: filepath.Join(scenario.storeDir, licencestore.NodeTokenFile), Role: keyclient.RoleSecret},
+		{File: filepath.Join(scenario.storeDir, licencestore.AdminTokenFile), Role: keyclient.RoleSecret},
 	}
 	err := errors.Join(
-		keydir.Import(tokenFiles, home.userVault.protector),
+		keydir.Import(tokenFiles, home.userKeys.protector),
 		home.issueTLCPPair(storePairFile, "store", "127.0.0.1"),
 	)
 	if err != nil {
 		return err
 	}
 
-	v.store.Args = append(
-		v.store.Args,
+	scenario.storeProcess.Args = append(
+		scenario.storeProcess.Args,
 		"--tlcp-server-cert",
-		home.path(storePairFile),
+		home.keyDirPath(storePairFile),
 		"--tlcp-client-ca",
-		home.path(province.TLCPCAFile),
+		home.keyDirPath(province.TLCPCAFile),
 	)
 	out, err := g.runCommand(
 		ctx,
-		home.provinceVault.env,
-		append(slices.Clone(v.store.Args), "--sign-with", home.path("keys/config.pem"))...)
-	_, v.store.ConfigPin, _ = strings.Cut(strings.TrimSpace(out), signedfile.PinEnvVar+"=")
+		home.provinceKeys.env,
+		append(slices.Clone(scenario.storeProcess.Args), "--sign-with", home.keyDirPath("keys/config.pem"))...)
+	_, scenario.storeProcess.ConfigPin, _ = strings.Cut(strings.TrimSpace(out), signedfile.PinEnvVar+"=")
 	return err
 }

@@ -17,7 +17,7 @@ import (
 
 // samples lists the story's files that a newcomer should try, starting with the best.
 var samples = []phone.Sample{
-	{File: drivingFile, Valid: true, ZH: "广东的驾驶证", EN: "a driving licence from Guangdong"},
+	{File: drivingLicenceFile, Valid: true, ZH: "广东的驾驶证", EN: "a driving licence from Guangdong"},
 	{File: "copy.pdf", Valid: true, ZH: "不动产权证的加注件", EN: "an annotated copy of a title deed"},
 	{File: "photo.jpg", Valid: true, ZH: "亮证码的照片", EN: "a photo of a code"},
 	{File: "altered.ofd", ZH: "签章后被改了姓名", EN: "the name was changed after sealing"},
@@ -27,33 +27,33 @@ var samples = []phone.Sample{
 
 // openPhone serves the page that simulates the holder's phone.
 func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
-	v := &s.visit
-	operatorProfile, err := profile.Read(v.destination.path(profile.FileName))
+	scenario := &s.scenario
+	operatorProfile, err := profile.Read(scenario.counterProvince.keyDirPath(profile.FileName))
 	if err != nil {
 		return nil, err
 	}
 
-	shanghaiURL := v.destination.counterClient(ctx).BaseURL()
+	shanghaiURL := scenario.counterProvince.counterClient(ctx).BaseURL()
 	zhejiangURL := s.members[1].counterClient(ctx).BaseURL()
-	guangdongURL := v.home.counterClient(ctx).BaseURL()
+	guangdongURL := scenario.homeProvince.counterClient(ctx).BaseURL()
 	return phone.Open(phone.Config{
 		Holder: holderName,
 		Licences: []phone.Licence{
-			{Title: drivingTitle, Identifier: v.drivingLicenceID},
-			{Title: v.home.typeName, Identifier: v.validDeedID},
+			{Title: drivingLicenceTitle, Identifier: scenario.drivingLicenceID},
+			{Title: scenario.homeProvince.typeName, Identifier: scenario.validDeedID},
 		},
-		Counter:    v.destination.consoleURL(),
-		ClerkToken: v.clerk.token,
+		Counter:    scenario.counterProvince.consoleURL(),
+		ClerkToken: scenario.clerk.token,
 		Samples:    samples,
 		SampleDir:  s.saveDir,
-		Platform:   holderApp{v},
-		NewLicence: v.newLicence,
+		Platform:   holderApp{scenario},
+		NewLicence: scenario.sealNewTitleDeed,
 		Desks: []phone.Desk{
 			{
 				Name:        "authority",
 				NodeURL:     guangdongURL,
 				Page:        "issue.html",
-				Token:       v.home.sealer.token,
+				Token:       scenario.homeProvince.sealer.token,
 				GuideScript: phone.SpecimenGuide,
 			},
 			{Name: "counter", NodeURL: zhejiangURL, GuideScript: phone.SpecimenGuide},
@@ -63,13 +63,13 @@ func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
 	})
 }
 
-// newLicence seals a new title deed. A revocation is final, so the visitor gets a new licence for
-// each attempt, and the samples keep their verdicts.
-func (v *visit) newLicence() ([]byte, error) {
-	serial := v.nextSerial()
+// sealNewTitleDeed seals a new title deed. A revocation is final, so the visitor gets a new licence
+// for each attempt, and the samples keep their verdicts.
+func (s *counterScenario) sealNewTitleDeed() ([]byte, error) {
+	serial := s.nextSerial()
 	address := fmt.Sprintf("示例市示例路%d号", serial)
-	files, err := v.home.sealLicence(
-		licence{v.home.sealer, typeTitleDeed, v.home.typeName, []string{"坐落", address}},
+	files, err := s.homeProvince.sealLicence(
+		licenceSpec{s.homeProvince.sealer, typeTitleDeed, s.homeProvince.typeName, []string{"坐落", address}},
 		serial,
 	)
 	if err != nil {
@@ -81,17 +81,17 @@ func (v *visit) newLicence() ([]byte, error) {
 
 // A holderApp is the holder platform of 广东, which has one user. It implements phone.Platform by
 // making the same calls as a real platform.
-type holderApp struct{ *visit }
+type holderApp struct{ *counterScenario }
 
 func (a holderApp) NewCode(ctx context.Context, identifier string) (string, error) {
-	return a.requestLiveCode(ctx, appPattern, identifier)
+	return a.requestLiveCode(ctx, appCodePattern, identifier)
 }
 
 func (a holderApp) PendingRequests(ctx context.Context) ([]phone.ConsentRequest, error) {
-	pending, err := a.home.counterClient(ctx).Consents(ctx, a.holdersToken, "")
+	pending, err := a.homeProvince.counterClient(ctx).Consents(ctx, a.holderPlatformToken, "")
 	officeNames := map[string]string{
-		string(a.hallCode):                        hallName,
-		a.destination.authority.Request.Authority: a.destination.authority.Request.Name,
+		string(a.hallCreditCode):                       serviceHallName,
+		a.counterProvince.mainIssuer.Request.Authority: a.counterProvince.mainIssuer.Request.Name,
 	}
 	requests := []phone.ConsentRequest{}
 	for _, c := range pending.Consents {
@@ -108,17 +108,17 @@ func (a holderApp) PendingRequests(ctx context.Context) ([]phone.ConsentRequest,
 }
 
 func (a holderApp) Decide(ctx context.Context, id string, granted bool) error {
-	return a.home.counterClient(ctx).DecideConsent(ctx, a.holdersToken, id, api.ConsentDecision{Granted: granted})
+	return a.homeProvince.counterClient(ctx).DecideConsent(ctx, a.holderPlatformToken, id, api.ConsentDecision{Granted: granted})
 }
 
 // requestLiveCode asks the store for a live code that matches the pattern p.
-func (v *visit) requestLiveCode(ctx context.Context, p pattern.Pattern, identifier string) (string, error) {
-	token, err := keyfile.LoadSecret(filepath.Join(v.storeDir, licencestore.AdminTokenFile), v.home.userVault.protector)
+func (s *counterScenario) requestLiveCode(ctx context.Context, p pattern.Pattern, identifier string) (string, error) {
+	token, err := keyfile.LoadSecret(filepath.Join(s.storeDir, licencestore.AdminTokenFile), s.homeProvince.userKeys.protector)
 	if err != nil {
 		return "", err
 	}
 
-	code, err := licencestore.RequestCode(ctx, "http://"+v.storeAddress, string(token), licencestore.CodeRequest{
+	code, err := licencestore.RequestCode(ctx, "http://"+s.storeAddress, string(token), licencestore.CodeRequest{
 		Start:       p.Start,
 		Identifiers: []string{identifier},
 	})

@@ -33,15 +33,15 @@ func (s *story) playMirror(ctx context.Context) error {
 		return fmt.Errorf("starting the mirror: %w", err)
 	}
 
-	s.addLine(Line{Step: phrase.New("the mirror has all data"), At: mirrorRegion, MS: milliseconds(time.Since(start))})
+	s.addLine(StepLine{Step: phrase.New("the mirror has all data"), At: mirrorRegion, MS: milliseconds(time.Since(start))})
 	cred, err := s.issueCredential(home, authority.Claims{})
 	if err != nil {
 		return err
 	}
 
-	judge := func(step phrase.Text, expected outcome) error {
+	expectMirrorVerdict := func(step phrase.Text, expected outcome) error {
 		start := time.Now()
-		line, err := s.pollVerdict(ctx, cred, s.mirror.Client, Line{Step: step, At: mirrorRegion}, expected)
+		line, err := s.pollVerdict(ctx, cred, s.mirror.Client, StepLine{Step: step, At: mirrorRegion}, expected)
 		line.MS = milliseconds(time.Since(start))
 		if err == nil {
 			s.addLine(line)
@@ -50,7 +50,7 @@ func (s *story) playMirror(ctx context.Context) error {
 		return err
 	}
 
-	if err := judge(
+	if err := expectMirrorVerdict(
 		phrase.New("%s %s → mirror", home.displayName, home.credentialLabel),
 		outcome{"valid", ""},
 	); err != nil {
@@ -63,16 +63,16 @@ func (s *story) playMirror(ctx context.Context) error {
 		Status:    statuslog.StatusRevoked,
 		Effective: now(),
 	}
-	if err := s.pushEvent(ctx, home, event); err != nil {
+	if err := s.pushEventWithRetry(ctx, home, event); err != nil {
 		return err
 	}
 
-	return judge(phrase.New("%s revokes → mirror", home.displayName), outcome{"invalid", "credential-revoked"})
+	return expectMirrorVerdict(phrase.New("%s revokes → mirror", home.displayName), outcome{"invalid", "credential-revoked"})
 }
 
 // startMirror admits a mirror to m, starts it and waits until it is ready. The mirror's bundle
 // contains none of the province's keys.
-func (w *world) startMirror(ctx context.Context, m *member) error {
+func (f *demoFederation) startMirror(ctx context.Context, m *member) error {
 	ports, err := freeports.Allocate(1)
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ func (w *world) startMirror(ctx context.Context, m *member) error {
 		Region:  mirrorRegion,
 		Address: fmt.Sprint("http://127.0.0.1:", ports[0]),
 	}
-	if _, err := m.PutMirror(principal, m.provinceVault.protector); err != nil {
+	if _, err := m.PutMirror(principal, m.provinceKeys.protector); err != nil {
 		return err
 	}
 
@@ -94,7 +94,7 @@ func (w *world) startMirror(ctx context.Context, m *member) error {
 
 	mirror := &localnet.Node{
 		Binary: runningNode.Binary,
-		Env:    m.provinceVault.env,
+		Env:    m.provinceKeys.env,
 		Logger: slog.New(slog.DiscardHandler),
 	}
 	if err := m.InstallBundles(map[string]*localnet.Node{mirrorName: mirror}); err != nil {
@@ -102,7 +102,7 @@ func (w *world) startMirror(ctx context.Context, m *member) error {
 	}
 
 	mirror.Config.Mirror.ReportInterval = config.Duration(exchangeInterval)
-	w.mirror = mirror
+	f.mirror = mirror
 	if err := mirror.Start(); err != nil {
 		return err
 	}

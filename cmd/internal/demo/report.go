@@ -10,8 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// A Line is one step of the story. With --json, it is printed as one object with all fields present.
-type Line struct {
+// A StepLine is one step of the story. With --json, it is printed as one object with all fields
+// present.
+type StepLine struct {
 	// Step names the step. In JSON it is always in English.
 	Step phrase.Text `json:"step"`
 	// From is the code of the issuing province.
@@ -36,7 +37,7 @@ type Line struct {
 type outcome struct{ verdict, reason string }
 
 // isUnexpected reports whether the verdict or its reason is unexpected.
-func (l Line) isUnexpected() bool {
+func (l StepLine) isUnexpected() bool {
 	return (l.Expected != "" && l.Verdict != l.Expected) || (l.ExpectedReason != "" && l.Reason != l.ExpectedReason)
 }
 
@@ -50,12 +51,12 @@ const (
 	FormatJSON                // every line, as one object
 )
 
-// A report prints lines immediately and records those with an unexpected result.
-type report struct {
+// A stepReporter prints lines immediately and records those with an unexpected result.
+type stepReporter struct {
 	out         i18n.Printer
 	format      Format
 	lineCount   int
-	failedLines []Line
+	failedLines []StepLine
 	delaysMS    []float64 // from the acknowledgement of a status change to the verdict in another province
 }
 
@@ -66,26 +67,26 @@ const (
 	reasonWidth  = 22
 )
 
-func (r *report) printHeading(text string) {
+func (r *stepReporter) printHeading(text string) {
 	if r.format == FormatTable {
 		r.out.Printf("\n%s\n", r.out.Translate(text))
 	}
 }
 
-func (r *report) printColumnHeadings() {
+func (r *stepReporter) printColumnHeadings() {
 	if r.format == FormatTable {
 		r.out.Printf(
 			"%s %s %s %s\n",
-			pad(r.out.Translate("step"), stepWidth+3),
-			pad(r.out.Translate("verdict"), verdictWidth),
-			pad(r.out.Translate("reason"), reasonWidth),
+			padOrTruncate(r.out.Translate("step"), stepWidth+3),
+			padOrTruncate(r.out.Translate("verdict"), verdictWidth),
+			padOrTruncate(r.out.Translate("reason"), reasonWidth),
 			r.out.Pick("    毫秒", "      ms"),
 		)
 		r.out.Printf("%s\n", strings.Repeat("─", 80))
 	}
 }
 
-func (r *report) addLine(line Line) {
+func (r *stepReporter) addLine(line StepLine) {
 	r.lineCount++
 	if line.isUnexpected() {
 		r.failedLines = append(r.failedLines, line)
@@ -115,14 +116,14 @@ func (r *report) addLine(line Line) {
 	}
 
 	r.out.Printf("%s %s  %s %s %8.1f\n",
-		mark, pad(step, stepWidth), pad(r.out.Translate(line.Verdict), verdictWidth), pad(reason, reasonWidth), line.MS)
+		mark, padOrTruncate(step, stepWidth), padOrTruncate(r.out.Translate(line.Verdict), verdictWidth), padOrTruncate(reason, reasonWidth), line.MS)
 	if line.isUnexpected() {
 		r.out.Printf("  expected %s %s\n", phrase.Word(line.Expected), line.ExpectedReason)
 	}
 }
 
 // printChapterSummary prints the summary of a chapter. It does so only in the short format.
-func (r *report) printChapterSummary(summary phrase.Text, passed bool) {
+func (r *stepReporter) printChapterSummary(summary phrase.Text, passed bool) {
 	if r.format != FormatShort {
 		return
 	}
@@ -136,13 +137,13 @@ func (r *report) printChapterSummary(summary phrase.Text, passed bool) {
 }
 
 // addPropagationLine adds a line and records its duration as a propagation delay.
-func (r *report) addPropagationLine(l Line) {
+func (r *stepReporter) addPropagationLine(l StepLine) {
 	r.delaysMS = append(r.delaysMS, l.MS)
 	r.addLine(l)
 }
 
-// percentile returns the p-quantile of the delays, 0 ≤ p ≤ 1.
-func (r *report) percentile(p float64) float64 {
+// delayPercentile returns the p-quantile of the delays, 0 ≤ p ≤ 1.
+func (r *stepReporter) delayPercentile(p float64) float64 {
 	if len(r.delaysMS) == 0 {
 		return 0
 	}
@@ -151,8 +152,8 @@ func (r *report) percentile(p float64) float64 {
 	return sorted[int(p*float64(len(sorted)-1)+0.5)]
 }
 
-// pad pads or truncates s to width terminal columns.
-func pad(s string, width int) string {
+// padOrTruncate pads or truncates s to width terminal columns.
+func padOrTruncate(s string, width int) string {
 	usedWidth := 0
 	for i, c := range s {
 		w := runeWidth(c)

@@ -18,8 +18,8 @@ import (
 // and after its issuer states a status.
 func (s *story) playSealedPDF(ctx context.Context) error {
 	s.printHeading("A PDF arrives with an application")
-	home := s.visit.home
-	verifier := s.visit.destination
+	home := s.scenario.homeProvince
+	verifier := s.scenario.counterProvince
 	const serial = "第 0001 号"
 	var signedRange []byte
 	file, err := pdfbuild.New(pdfbuild.Page{Lines: []string{home.typeName + "（演示）", serial, holderName}}).Seal(
@@ -36,12 +36,12 @@ func (s *story) playSealedPDF(ctx context.Context) error {
 		return fmt.Errorf("sealing a PDF: %w", err)
 	}
 
-	cred := issuedCredential{home: home, text: string(file.Data)}
+	cred := issuedCredential{homeProvince: home, text: string(file.Data)}
 	if err := s.saveDocument("sealed.pdf", cred.text); err != nil {
 		return err
 	}
 
-	err = s.judge(
+	err = s.judgeAndReport(
 		ctx,
 		phrase.New("sealed PDF, no status"),
 		cred,
@@ -59,7 +59,7 @@ func (s *story) playSealedPDF(ctx context.Context) error {
 			events[0].Expires = statuslog.NoExpiry
 		}
 
-		return s.pushAndAwait(ctx, step, cred, expected, func() error {
+		return s.pushAndAwaitVerdicts(ctx, step, cred, expected, func() error {
 			_, err := home.counterClient(ctx).PushEvents(sealer.withSigner(ctx), sealer.token, api.Events{
 				Authority: sealer.Request.Authority,
 				Events:    events,
@@ -99,10 +99,10 @@ func (s *story) playSealedPDF(ctx context.Context) error {
 			outcome{"indeterminate", "file-rewritten"},
 		},
 	} {
-		if err := s.judge(
+		if err := s.judgeAndReport(
 			ctx,
 			variant.step,
-			issuedCredential{home: home, text: string(variant.file)},
+			issuedCredential{homeProvince: home, text: string(variant.file)},
 			verifier,
 			variant.expected,
 		); err != nil {

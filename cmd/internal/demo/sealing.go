@@ -37,8 +37,8 @@ func (m *member) makeSeal(owner *issuer) ([]byte, error) {
 	return ofdbuild.Sign(info.DER(), makerKey, m.sealMaker.certificate)
 }
 
-// A licence describes one of the holder's licences.
-type licence struct {
+// A licenceSpec describes one of the holder's licences.
+type licenceSpec struct {
 	issuer          *issuer
 	typeCode, title string
 	extraFields     []string // in addition to the fields of every licence; names and values alternate
@@ -46,14 +46,14 @@ type licence struct {
 
 // sealLicence returns a specimen of the licence with the electronic seal of its issuer, an
 // authority of m.
-func (m *member) sealLicence(l licence, serial int) (ofdbuild.Files, error) {
-	licenceIssuer := l.issuer
-	signer, err := licenceIssuer.OpenCredentialKey()
+func (m *member) sealLicence(spec licenceSpec, serial int) (ofdbuild.Files, error) {
+	licenceIssuer := spec.issuer
+	signingKey, err := licenceIssuer.OpenCredentialKey()
 	if err != nil {
 		return nil, err
 	}
 
-	licenceID, err := identifier.NewLicence(l.typeCode, licenceIssuer.Request.Authority, fmt.Sprint(20260000+serial), 1)
+	licenceID, err := identifier.NewLicence(spec.typeCode, licenceIssuer.Request.Authority, fmt.Sprint(20260000+serial), 1)
 	if err != nil {
 		return nil, err
 	}
@@ -64,8 +64,8 @@ func (m *member) sealLicence(l licence, serial int) (ofdbuild.Files, error) {
 	}
 
 	metadata := slices.Concat(
-		[]string{"ZZBS", licenceID.Text(), "证照名称", l.title, "持证主体", holderName, "持证主体代码", holderNumber},
-		l.extraFields,
+		[]string{"ZZBS", licenceID.Text(), "证照名称", spec.title, "持证主体", holderName, "持证主体代码", holderNumber},
+		spec.extraFields,
 		[]string{
 			"证照颁发机构",
 			licenceIssuer.Request.Name,
@@ -75,13 +75,13 @@ func (m *member) sealLicence(l licence, serial int) (ofdbuild.Files, error) {
 			"20991231",
 		},
 	)
-	return specimen.Document(metadata...).Seal(seal, signer, licenceIssuer.certificate, now(), specimen.StampAnnot)
+	return specimen.Document(metadata...).Seal(seal, signingKey, licenceIssuer.certificate, now(), specimen.StampAnnot)
 }
 
-// sealedDocuments returns a document with an electronic seal, and a copy in which the holder's name
-// was changed after sealing.
-func (s *story) sealedDocuments(m *member) (genuine, altered string, err error) {
-	files, err := m.sealLicence(licence{issuer: m.sealer, typeCode: m.typeCode, title: m.typeName}, 1)
+// sealGenuineAndAltered returns a document with an electronic seal, and a copy in which the
+// holder's name was changed after sealing.
+func (s *story) sealGenuineAndAltered(m *member) (genuine, altered string, err error) {
+	files, err := m.sealLicence(licenceSpec{issuer: m.sealer, typeCode: m.typeCode, title: m.typeName}, 1)
 	if err != nil {
 		return "", "", fmt.Errorf("sealing a document: %w", err)
 	}

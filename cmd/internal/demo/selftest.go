@@ -54,5 +54,5 @@ func SelfTest(ctx context.Context, out i18n.Printer) (err error) {
 		}
 	}
 
-	return s.checkOutcome()
+	return s.checkNoUnexpectedVerdicts()
 }

@@ -24,54 +24,56 @@ import (
 const holderNumber = "990000199001010017"
 
 const (
-	hallName     = "示例区政务服务中心"
-	drivingTitle = "机动车驾驶证"
-	drivingFile  = "driving.ofd"
-	vehicleClass = "准驾车型"
+	serviceHallName     = "示例区政务服务中心"
+	drivingLicenceTitle = "机动车驾驶证"
+	drivingLicenceFile  = "driving.ofd"
+	vehicleClassField   = "准驾车型"
 )
 
-// A visit is the setting of the story about a citizen from 广东 at a counter in 上海.
-type visit struct {
-	home, destination          *member
-	police                     *issuer // seals identity cards and driving licences in the home province
-	store                      localnet.Node
-	storeDir, storeAddress     string
-	hallCode                   identifier.USCC // credit code of the service hall that has the counter
-	clerk                      account         // works at the service hall
-	holdersToken               string
-	validDeedID, revokedDeedID string // identifiers of the citizen's two title deeds
-	drivingLicenceID           string
-	licenceTitles              map[string]string // for all licences in the store, by canonical identifier
-	lastSerial                 atomic.Int32
+// A counterScenario is the setting of the story about a citizen from 广东 at a counter in 上海.
+type counterScenario struct {
+	homeProvince, counterProvince *member
+	policeIssuer                  *issuer // seals identity cards and driving licences in the home province
+	storeProcess                  localnet.Node
+	storeDir, storeAddress        string
+	hallCreditCode                identifier.USCC // identifies the service hall that has the counter
+	clerk                         account         // works at the service hall
+	holderPlatformToken           string
+	validDeedID, revokedDeedID    string // identifiers of the citizen's two title deeds
+	drivingLicenceID              string
+	licenceTitles                 map[string]string // for all licences in the store, by canonical identifier
+	lastSerial                    atomic.Int32
 }
 
 // nextSerial numbers the licences that are sealed in the home province. It is safe for concurrent
 // use.
-func (v *visit) nextSerial() int { return int(v.lastSerial.Add(1)) }
+func (s *counterScenario) nextSerial() int { return int(s.lastSerial.Add(1)) }
 
 // issuers returns the authorities whose licences are in the store.
-func (v *visit) issuers() []*issuer { return []*issuer{v.home.sealer, v.police} }
+func (s *counterScenario) issuers() []*issuer {
+	return []*issuer{s.homeProvince.sealer, s.policeIssuer}
+}
 
-// createVisit creates the authorities, the tokens and the empty store.
-func (w *world) createVisit() (err error) {
-	v := &w.visit
-	v.home = w.members[2]
-	v.destination = w.members[0]
-	if v.police, err = w.createIssuer(v.home, 3, "police", "示例市公安局"); err != nil {
+// createCounterScenario creates the authorities, the tokens and the empty store.
+func (f *demoFederation) createCounterScenario() (err error) {
+	scenario := &f.scenario
+	scenario.homeProvince = f.members[2]
+	scenario.counterProvince = f.members[0]
+	if scenario.policeIssuer, err = f.createIssuer(scenario.homeProvince, 3, "police", "示例市公安局"); err != nil {
 		return err
 	}
 
 	var issuerArgs []string
-	for _, a := range v.issuers() {
-		id := a.ID + "-copies"
-		request := a.Request
-		dir := filepath.Join(v.home.Dir(), id)
-		a.copyMaker = new(issuer)
+	for _, licenceIssuer := range scenario.issuers() {
+		id := licenceIssuer.ID + "-copies"
+		request := licenceIssuer.Request
+		dir := filepath.Join(scenario.homeProvince.Dir(), id)
+		licenceIssuer.copyMaker = new(issuer)
 		issuerArgs = append(issuerArgs, "--issuer", dir)
-		a.copyMaker.Authority, err = authority.Create(
+		licenceIssuer.copyMaker.Authority, err = authority.Create(
 			dir,
-			v.home.userVault.protector,
-			v.home.Code,
+			scenario.homeProvince.userKeys.protector,
+			scenario.homeProvince.Code,
 			request.Authority,
 			request.Name,
 			id,
@@ -81,21 +83,21 @@ func (w *world) createVisit() (err error) {
 		}
 	}
 
-	if v.hallCode, err = identifier.MakeUSCC("12", string(v.destination.Code), "00000009"); err != nil {
+	if scenario.hallCreditCode, err = identifier.MakeUSCC("12", string(scenario.counterProvince.Code), "00000009"); err != nil {
 		return err
 	}
 
-	v.clerk, err = w.createAccount(v.destination, access.Principal{
+	scenario.clerk, err = f.createAccount(scenario.counterProvince, access.Principal{
 		Name:   "hall",
 		Role:   access.RoleRequester,
-		Office: string(v.hallCode),
+		Office: string(scenario.hallCreditCode),
 	})
 	if err != nil {
 		return err
 	}
 
-	platform := access.Principal{Name: "holders", Role: access.RoleHolders, Machine: w.gm != nil}
-	if v.holdersToken, err = access.AddPrincipal(v.home.AccessFilePath(), platform); err != nil {
+	platform := access.Principal{Name: "holders", Role: access.RoleHolders, Machine: f.gm != nil}
+	if scenario.holderPlatformToken, err = access.AddPrincipal(scenario.homeProvince.AccessFilePath(), platform); err != nil {
 		return err
 	}
 
@@ -104,48 +106,48 @@ func (w *world) createVisit() (err error) {
 		return err
 	}
 
-	v.storeDir = filepath.Join(v.home.Dir(), "store")
-	v.storeAddress = fmt.Sprint("127.0.0.1:", ports[0])
-	node := v.home.cluster.Nodes[0]
-	v.store = localnet.Node{
+	scenario.storeDir = filepath.Join(scenario.homeProvince.Dir(), "store")
+	scenario.storeAddress = fmt.Sprint("127.0.0.1:", ports[0])
+	node := scenario.homeProvince.cluster.Nodes[0]
+	scenario.storeProcess = localnet.Node{
 		Name:       "store",
-		ConfigFile: v.storeDir,
+		ConfigFile: scenario.storeDir,
 		Binary:     node.Binary,
-		Env:        v.home.userVault.env,
+		Env:        scenario.homeProvince.userKeys.env,
 		Args: append([]string{
-			"store", "run", "--dir", v.storeDir, "--listen", v.storeAddress,
+			"store", "run", "--dir", scenario.storeDir, "--listen", scenario.storeAddress,
 		}, issuerArgs...),
 	}
-	return licencestore.Create(v.storeDir, v.home.userVault.protector)
+	return licencestore.Create(scenario.storeDir, scenario.homeProvince.userKeys.protector)
 }
 
 // configureSharing turns on the sharing interface. The home province also gets its store, and gives
 // the police of 上海 a statutory right of access.
-func (v *visit) configureSharing(m *member, cfg *config.Config) error {
+func (s *counterScenario) configureSharing(m *member, cfg *config.Config) error {
 	cfg.API.Sharing = &config.Sharing{}
-	if m == v.destination {
-		cfg.Services.Offices = map[string]string{string(v.hallCode): hallName}
+	if m == s.counterProvince {
+		cfg.Services.Offices = map[string]string{string(s.hallCreditCode): serviceHallName}
 	}
 
-	if m != v.home {
+	if m != s.homeProvince {
 		return nil
 	}
 
-	cfg.Stores = licencestore.NodeConfig(v.storeDir, "http://"+v.storeAddress, config.AdapterDialect)
-	cfg.Stores[0].Patterns = []string{appPattern.ID, barePattern.ID}
+	cfg.Stores = licencestore.NodeConfig(s.storeDir, "http://"+s.storeAddress, config.AdapterDialect)
+	cfg.Stores[0].Patterns = []string{appCodePattern.ID, unprefixedCodePattern.ID}
 	cfg.Services = config.Services{
 		IdentityType: typeIdentity,
 		Codes: []config.CodeDisclosurePolicy{
-			{Pattern: appPattern.ID, Fields: []string{query.PhotoField}},
-			{Pattern: barePattern.ID, Fields: []string{query.PhotoField}},
+			{Pattern: appCodePattern.ID, Fields: []string{query.PhotoField}},
+			{Pattern: unprefixedCodePattern.ID, Fields: []string{query.PhotoField}},
 		},
 		Rights: []config.QueryPermission{{
-			Province:   string(v.destination.Code),
-			Authority:  v.destination.authority.Request.Authority,
+			Province:   string(s.counterProvince.Code),
+			Authority:  s.counterProvince.mainIssuer.Request.Authority,
 			Operations: []string{"search", "info", "copy"},
 			Law:        "演示 demo",
 		}, {
-			Province:   string(v.destination.Code),
+			Province:   string(s.counterProvince.Code),
 			Authority:  "*",
 			Operations: []string{"identity", "compare"},
 			Law:        "演示 demo",
@@ -157,8 +159,8 @@ func (v *visit) configureSharing(m *member, cfg *config.Config) error {
 // fillStore adds the citizen's identity card, driving licence and two title deeds to the stopped
 // store, and waits until every node can judge them.
 func (s *story) fillStore(ctx context.Context) (err error) {
-	v := &s.visit
-	store, err := licencestore.Open(v.storeDir, v.home.userVault.protector)
+	scenario := &s.scenario
+	store, err := licencestore.Open(scenario.storeDir, scenario.homeProvince.userKeys.protector)
 	if err != nil {
 		return err
 	}
@@ -166,27 +168,27 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, store.Close()) }()
 
 	var file []byte
-	v.licenceTitles = map[string]string{}
+	scenario.licenceTitles = map[string]string{}
 	for _, entry := range []struct {
-		licence
+		licenceSpec
 		identifier *string
 		saveAs     string
 	}{
-		{licence{v.police, typeIdentity, "居民身份证", nil}, new(string), ""},
-		{licence{v.home.sealer, typeTitleDeed, v.home.typeName, []string{"坐落", "示例市示例路1号"}}, &v.revokedDeedID, ""},
-		{licence{v.home.sealer, typeTitleDeed, v.home.typeName, []string{"坐落", "示例市示例路2号"}}, &v.validDeedID, "licence.ofd"},
+		{licenceSpec{scenario.policeIssuer, typeIdentity, "居民身份证", nil}, new(string), ""},
+		{licenceSpec{scenario.homeProvince.sealer, typeTitleDeed, scenario.homeProvince.typeName, []string{"坐落", "示例市示例路1号"}}, &scenario.revokedDeedID, ""},
+		{licenceSpec{scenario.homeProvince.sealer, typeTitleDeed, scenario.homeProvince.typeName, []string{"坐落", "示例市示例路2号"}}, &scenario.validDeedID, "licence.ofd"},
 		{
-			licence{
-				v.police,
+			licenceSpec{
+				scenario.policeIssuer,
 				typeDriving,
-				drivingTitle,
-				[]string{"住址", "示例市示例路2号", "初次领证日期", "20150618", vehicleClass, "C1"},
+				drivingLicenceTitle,
+				[]string{"住址", "示例市示例路2号", "初次领证日期", "20150618", vehicleClassField, "C1"},
 			},
-			&v.drivingLicenceID,
-			drivingFile,
+			&scenario.drivingLicenceID,
+			drivingLicenceFile,
 		},
 	} {
-		files, err := v.home.sealLicence(entry.licence, v.nextSerial())
+		files, err := scenario.homeProvince.sealLicence(entry.licenceSpec, scenario.nextSerial())
 		if err != nil {
 			return err
 		}
@@ -205,10 +207,10 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 		}
 
 		*entry.identifier = storedLicence.Identifier()
-		v.licenceTitles[identifier.Canonical(storedLicence.Identifier())] = entry.title
+		scenario.licenceTitles[identifier.Canonical(storedLicence.Identifier())] = entry.title
 	}
 
-	return s.awaitSubjectKey(ctx, v.home, string(file))
+	return s.awaitSubjectKey(ctx, scenario.homeProvince, string(file))
 }
 
 // awaitSubjectKey waits until a sealed file of m is valid at every node. A node fetches the subject
@@ -229,38 +231,39 @@ func (s *story) awaitSubjectKey(ctx context.Context, m *member, file string) err
 	)
 }
 
-// equipCopyMaker writes a seal and the certificates to the directory of the issuer's copy maker.
-func (v *visit) equipCopyMaker(a *issuer) error {
-	dir := filepath.Join(v.home.Dir(), a.copyMaker.ID)
-	seal, err := v.home.makeSeal(a.copyMaker)
+// writeCopyMakerFiles writes a seal and the certificates to the directory of the issuer's copy
+// maker.
+func (s *counterScenario) writeCopyMakerFiles(licenceIssuer *issuer) error {
+	dir := filepath.Join(s.homeProvince.Dir(), licenceIssuer.copyMaker.ID)
+	seal, err := s.homeProvince.makeSeal(licenceIssuer.copyMaker)
 	if err != nil {
 		return err
 	}
 
 	return errors.Join(
 		keydir.WriteFile(filepath.Join(dir, authority.SealFile), seal),
-		keydir.WriteCertificate(filepath.Join(dir, authority.CertificateFile), a.copyMaker.certificate),
-		keydir.WriteCertificate(filepath.Join(dir, authority.OriginalSignersFile), a.certificate),
+		keydir.WriteCertificate(filepath.Join(dir, authority.CertificateFile), licenceIssuer.copyMaker.certificate),
+		keydir.WriteCertificate(filepath.Join(dir, authority.OriginalSignersFile), licenceIssuer.certificate),
 	)
 }
 
-func (v *visit) startStore(ctx context.Context) error {
-	for _, a := range v.issuers() {
-		if err := v.equipCopyMaker(a); err != nil {
+func (s *counterScenario) startStore(ctx context.Context) error {
+	for _, a := range s.issuers() {
+		if err := s.writeCopyMakerFiles(a); err != nil {
 			return err
 		}
 	}
 
-	if err := v.store.Start(); err != nil {
+	if err := s.storeProcess.Start(); err != nil {
 		return err
 	}
 
 	return localnet.Retry(ctx, "the licence store", localnet.Timeout, func(ctx context.Context) error {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", v.storeAddress)
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.storeAddress)
 		if err != nil {
 			return err
 		}
 
 		return conn.Close()
-	}, &v.store)
+	}, &s.storeProcess)
 }

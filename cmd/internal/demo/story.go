@@ -37,15 +37,15 @@ const holderName = "王𠅤明"
 
 // An issuedCredential is a credential with its province and status handle.
 type issuedCredential struct {
-	home   *member
-	text   string
-	handle []byte
+	homeProvince *member
+	text         string
+	handle       []byte
 }
 
-// A story runs the demo's chapters on a world and reports them.
+// A story runs the demo's chapters on a demoFederation and reports them.
 type story struct {
-	*world
-	*report
+	*demoFederation
+	*stepReporter
 	validCredentials map[*member]issuedCredential // one per province
 	saveDir          string                       // Options.SaveDir
 }
@@ -56,27 +56,27 @@ func (s *story) issueCredential(m *member, claims authority.Claims) (issuedCrede
 	claims.IssuedAt = cmp.Or(claims.IssuedAt, now())
 	claims.ExpiresAt = cmp.Or(claims.ExpiresAt, claims.IssuedAt.Add(10*year))
 	claims.Fields = []credential.Claim{{Name: "证照名称", Value: m.typeName}, {Name: "持证主体", Value: holderName}}
-	text, handle, err := m.authority.Issue(claims)
+	text, handle, err := m.mainIssuer.Issue(claims)
 	if err != nil {
 		return issuedCredential{}, fmt.Errorf("issuing in %s: %w", m.Code, err)
 	}
 
-	return issuedCredential{home: m, text: text, handle: handle[:]}, nil
+	return issuedCredential{homeProvince: m, text: text, handle: handle[:]}, nil
 }
 
-// judge verifies a credential in a province and reports the verdict.
-func (s *story) judge(
+// judgeAndReport verifies a credential in a province and reports the verdict.
+func (s *story) judgeAndReport(
 	ctx context.Context,
 	step phrase.Text,
 	cred issuedCredential,
 	verifier *member,
 	expected outcome,
 ) error {
-	return s.judgeRequest(ctx, step, cred.home, verdict.Request{Credential: cred.text}, verifier, expected)
+	return s.judgeRequestAndReport(ctx, step, cred.homeProvince, verdict.Request{Credential: cred.text}, verifier, expected)
 }
 
-// judgeRequest is like judge, but takes a complete request.
-func (s *story) judgeRequest(
+// judgeRequestAndReport is like judgeAndReport, but takes a complete request.
+func (s *story) judgeRequestAndReport(
 	ctx context.Context,
 	step phrase.Text,
 	home *member,
@@ -84,14 +84,14 @@ func (s *story) judgeRequest(
 	verifier *member,
 	expected outcome,
 ) error {
-	counter := verifier.counterClient(ctx)
+	nodeClient := verifier.counterClient(ctx)
 	start := time.Now()
-	v, err := counter.Verify(ctx, request)
+	v, err := nodeClient.Verify(ctx, request)
 	if err != nil {
 		return fmt.Errorf("verifying at %s: %w", verifier.Code, err)
 	}
 
-	line := Line{
+	line := StepLine{
 		Step:           step,
 		From:           string(home.Code),
 		At:             string(verifier.Code),
@@ -104,7 +104,7 @@ func (s *story) judgeRequest(
 	return nil
 }
 
-func (l *Line) setVerdict(v *verdict.Verdict) {
+func (l *StepLine) setVerdict(v *verdict.Verdict) {
 	l.Verdict = string(v.Result)
 	l.Reason = ""
 	if len(v.Reasons) > 0 {
@@ -123,7 +123,7 @@ func (s *story) playCrossProvince(ctx context.Context) error {
 
 		s.validCredentials[m] = cred
 		for _, verifier := range s.otherMembers(m) {
-			err := s.judge(
+			err := s.judgeAndReport(
 				ctx,
 				phrase.New("%s %s → %s", m.displayName, m.credentialLabel, verifier.displayName),
 				cred,
@@ -145,23 +145,23 @@ func (s *story) playRejections(ctx context.Context) error {
 	shanghai := s.members[0]
 	zhejiang := s.members[1]
 	guangdong := s.members[2]
-	wrongType, err := s.issueCredential(guangdong, authority.Claims{Type: typeIdentity})
+	wrongTypeCred, err := s.issueCredential(guangdong, authority.Claims{Type: typeIdentity})
 	if err != nil {
 		return err
 	}
 
 	expiry := now() - 1
-	expired, err := s.issueCredential(zhejiang, authority.Claims{IssuedAt: now() - 60, ExpiresAt: expiry})
+	expiredCred, err := s.issueCredential(zhejiang, authority.Claims{IssuedAt: now() - 60, ExpiresAt: expiry})
 	if err != nil {
 		return err
 	}
 
-	forged, err := s.issueCredential(shanghai, authority.Claims{IssuedAt: now() - 60, ExpiresAt: expiry})
+	forgedCred, err := s.issueCredential(shanghai, authority.Claims{IssuedAt: now() - 60, ExpiresAt: expiry})
 	if err != nil {
 		return err
 	}
 
-	if forged.text, err = forgeExpiry(forged.text, expiry); err != nil {
+	if forgedCred.text, err = forgeExpiry(forgedCred.text, expiry); err != nil {
 		return err
 	}
 
@@ -171,11 +171,11 @@ func (s *story) playRejections(ctx context.Context) error {
 		verifier *member
 		expected outcome
 	}{
-		{phrase.New("type not granted"), wrongType, shanghai, outcome{"indeterminate", "enrolment-incomplete"}},
-		{phrase.New("past its expiry date"), expired, shanghai, outcome{"invalid", "expired"}},
-		{phrase.New("tampered with"), forged, guangdong, outcome{"invalid", "signature-invalid"}},
+		{phrase.New("type not granted"), wrongTypeCred, shanghai, outcome{"indeterminate", "enrolment-incomplete"}},
+		{phrase.New("past its expiry date"), expiredCred, shanghai, outcome{"invalid", "expired"}},
+		{phrase.New("tampered with"), forgedCred, guangdong, outcome{"invalid", "signature-invalid"}},
 	} {
-		if err := s.judge(ctx, c.step, c.cred, c.verifier, c.expected); err != nil {
+		if err := s.judgeAndReport(ctx, c.step, c.cred, c.verifier, c.expected); err != nil {
 			return err
 		}
 	}
@@ -196,9 +196,9 @@ func forgeExpiry(text string, expiry trust.Time) (string, error) {
 	return qrcode.EncodeBytes(prefix, bytes.Replace(message, encodeCBOR(expiry), encodeCBOR(expiry.Add(year)), 1)), nil
 }
 
-// changeStatus pushes a status change and waits for the expected verdict in every other province.
-// Delays are measured from the acknowledgement.
-func (s *story) changeStatus(
+// changeStatusAndAwaitVerdicts pushes a status change and waits for the expected verdict in every
+// other province. Delays are measured from the acknowledgement.
+func (s *story) changeStatusAndAwaitVerdicts(
 	ctx context.Context,
 	step phrase.Text,
 	cred issuedCredential,
@@ -211,11 +211,12 @@ func (s *story) changeStatus(
 		Status:    status,
 		Effective: now(),
 	}
-	return s.pushAndAwait(ctx, step, cred, expected, func() error { return s.pushEvent(ctx, cred.home, event) })
+	return s.pushAndAwaitVerdicts(ctx, step, cred, expected, func() error { return s.pushEventWithRetry(ctx, cred.homeProvince, event) })
 }
 
-// pushAndAwait is like changeStatus, but the caller supplies the function that pushes the change.
-func (s *story) pushAndAwait(
+// pushAndAwaitVerdicts is like changeStatusAndAwaitVerdicts, but the caller supplies the function
+// that pushes the change.
+func (s *story) pushAndAwaitVerdicts(
 	ctx context.Context,
 	step phrase.Text,
 	cred issuedCredential,
@@ -229,16 +230,16 @@ func (s *story) pushAndAwait(
 
 	acknowledgedAt := time.Now()
 	s.addLine(
-		Line{
+		StepLine{
 			Step: step,
-			From: string(cred.home.Code),
-			At:   string(cred.home.Code),
+			From: string(cred.homeProvince.Code),
+			At:   string(cred.homeProvince.Code),
 			MS:   milliseconds(acknowledgedAt.Sub(start)),
 		},
 	)
 
 	var reportMu sync.Mutex
-	return localnet.Parallel(s.otherMembers(cred.home), func(verifier *member) error {
+	return localnet.Parallel(s.otherMembers(cred.homeProvince), func(verifier *member) error {
 		line, err := s.awaitVerdict(ctx, cred, verifier, expected)
 		line.MS = milliseconds(time.Since(acknowledgedAt))
 		reportMu.Lock()
@@ -259,12 +260,12 @@ func (s *story) awaitVerdict(
 	cred issuedCredential,
 	verifier *member,
 	expected outcome,
-) (Line, error) {
+) (StepLine, error) {
 	return s.pollVerdict(
 		ctx,
 		cred,
 		verifier.counterClient(ctx),
-		Line{Step: phrase.New("  → %s", verifier.displayName), At: string(verifier.Code)},
+		StepLine{Step: phrase.New("  → %s", verifier.displayName), At: string(verifier.Code)},
 		expected,
 	)
 }
@@ -274,15 +275,15 @@ func (s *story) awaitVerdict(
 func (s *story) pollVerdict(
 	ctx context.Context,
 	cred issuedCredential,
-	counter *client.Client,
-	line Line,
+	nodeClient *client.Client,
+	line StepLine,
 	expected outcome,
-) (Line, error) {
-	line.From = string(cred.home.Code)
+) (StepLine, error) {
+	line.From = string(cred.homeProvince.Code)
 	line.Expected = expected.verdict
 	line.ExpectedReason = expected.reason
 	err := s.retry(ctx, "the verdict at "+line.At, propagationTimeout, func(ctx context.Context) error {
-		v, err := counter.Verify(ctx, verdict.Request{Credential: cred.text})
+		v, err := nodeClient.Verify(ctx, verdict.Request{Credential: cred.text})
 		if err != nil {
 			return err
 		}
@@ -301,14 +302,14 @@ func (s *story) pollVerdict(
 	return line, err
 }
 
-// pushEvent sends one event and retries while the province has no leader.
-func (s *story) pushEvent(ctx context.Context, m *member, event statuslog.Event) error {
+// pushEventWithRetry sends one event and retries while the province has no leader.
+func (s *story) pushEventWithRetry(ctx context.Context, m *member, event statuslog.Event) error {
 	return s.retry(
 		ctx,
 		"the cluster of "+string(m.Code)+" to accept a status batch",
 		propagationTimeout,
 		func(ctx context.Context) error {
-			err := m.sendEvent(ctx, event)
+			err := m.pushEvent(ctx, event)
 			if _, refused := trust.AsRefusal(err); refused {
 				return localnet.Permanent(err)
 			}
@@ -346,7 +347,7 @@ func (s *story) issueAndRevoke(ctx context.Context, m *member) error {
 		}
 	}
 
-	return s.changeStatus(
+	return s.changeStatusAndAwaitVerdicts(
 		ctx,
 		phrase.New("%s revokes", m.displayName),
 		cred,
@@ -358,9 +359,9 @@ func (s *story) issueAndRevoke(ctx context.Context, m *member) error {
 func (s *story) playSuspension(ctx context.Context) error {
 	s.printHeading("Suspended and reinstated")
 	cred := s.validCredentials[s.members[1]]
-	err := s.changeStatus(
+	err := s.changeStatusAndAwaitVerdicts(
 		ctx,
-		phrase.New("%s suspends", cred.home.displayName),
+		phrase.New("%s suspends", cred.homeProvince.displayName),
 		cred,
 		statuslog.StatusSuspended,
 		outcome{
@@ -372,9 +373,9 @@ func (s *story) playSuspension(ctx context.Context) error {
 		return err
 	}
 
-	return s.changeStatus(
+	return s.changeStatusAndAwaitVerdicts(
 		ctx,
-		phrase.New("%s reinstates", cred.home.displayName),
+		phrase.New("%s reinstates", cred.homeProvince.displayName),
 		cred,
 		statuslog.StatusValid,
 		outcome{"valid", ""},
@@ -397,8 +398,8 @@ func (s *story) playLeaderFailure(ctx context.Context) error {
 	}
 
 	killedAt := time.Now()
-	s.addLine(Line{Step: phrase.New("kill -9 %s", leader.Name), At: string(m.Code)})
-	err = s.judge(
+	s.addLine(StepLine{Step: phrase.New("kill -9 %s", leader.Name), At: string(m.Code)})
+	err = s.judgeAndReport(
 		ctx,
 		phrase.New("%s still verifies", m.displayName),
 		s.validCredentials[home],
@@ -417,7 +418,7 @@ func (s *story) playLeaderFailure(ctx context.Context) error {
 	}
 
 	s.addLine(
-		Line{
+		StepLine{
 			Step: phrase.New("%s has a new leader", m.displayName),
 			At:   string(m.Code),
 			MS:   milliseconds(time.Since(killedAt)),
@@ -447,7 +448,7 @@ func (s *story) playIssuerWithdrawal(ctx context.Context) error {
 	withdrawnAt := now()
 	start := time.Now()
 	change := province.AnchorStatusChange{Status: list.Withdrawn, EffectiveAt: withdrawnAt, Reason: "demo"}
-	if _, err := home.TrustList.ChangeAnchorStatus(home.authority.ID, change, withdrawnAt); err != nil {
+	if _, err := home.TrustList.ChangeAnchorStatus(home.mainIssuer.ID, change, withdrawnAt); err != nil {
 		return err
 	}
 
@@ -456,8 +457,8 @@ func (s *story) playIssuerWithdrawal(ctx context.Context) error {
 	}
 
 	publishedAt := time.Now()
-	s.addLine(Line{
-		Step: phrase.New("%s withdraws %s", home.displayName, home.authority.ID),
+	s.addLine(StepLine{
+		Step: phrase.New("%s withdraws %s", home.displayName, home.mainIssuer.ID),
 		At:   string(home.Code),
 		MS:   milliseconds(publishedAt.Sub(start)),
 	})
@@ -474,7 +475,7 @@ func (s *story) playIssuerWithdrawal(ctx context.Context) error {
 	line.Step = phrase.New("  issued after → %s", verifier.displayName)
 	line.MS = milliseconds(time.Since(publishedAt))
 	s.addPropagationLine(line)
-	return s.judge(
+	return s.judgeAndReport(
 		ctx,
 		phrase.New("  issued before → %s", verifier.displayName),
 		s.validCredentials[home],

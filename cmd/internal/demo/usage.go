@@ -23,7 +23,7 @@ func (s *story) playUsageRecords(ctx context.Context) error {
 	start := time.Now()
 	err := s.retry(ctx, "the usage records at "+string(home.Code), usageRecordTimeout, func(ctx context.Context) error {
 		response, err := home.counterClient(ctx).
-			UsageRecords(home.authority.withSigner(ctx), home.authority.token, api.UsageRequest{
+			UsageRecords(home.mainIssuer.withSigner(ctx), home.mainIssuer.token, api.UsageRequest{
 				Handle: hex.EncodeToString(cred.handle),
 			})
 		for _, u := range response.Uses {
@@ -43,7 +43,7 @@ func (s *story) playUsageRecords(ctx context.Context) error {
 	}
 
 	for _, verifier := range s.members[1:] {
-		s.addLine(Line{
+		s.addLine(StepLine{
 			Step:     phrase.New("used in %s", verifier.displayName),
 			From:     string(home.Code),
 			At:       string(verifier.Code),

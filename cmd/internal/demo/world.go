@@ -47,14 +47,15 @@ const (
 	typeTitleDeed = "11100000MB03271699001" // 不动产权证
 )
 
-// A world is a federation in one directory. It is created by the same functions that the commands use.
-type world struct {
+// A demoFederation is a federation in one directory. It is created by the same functions that the
+// commands use.
+type demoFederation struct {
 	localnet.Federation
 	passphrase  string   // protects all key files or key servers
 	gm          *gmSetup // nil in the plain demo
 	coordinator *founding.Coordinator
 	members     []*member
-	visit       visit
+	scenario    counterScenario
 	mirror      *localnet.Node // nil until its chapter
 }
 
@@ -62,10 +63,10 @@ type world struct {
 type member struct {
 	*founding.Province
 	cluster                      *localnet.Cluster
-	provinceVault, userVault     vault // userVault protects the keys of the authorities, the staff and the store
+	provinceKeys, userKeys       keyProtection // userKeys protects the keys of the authorities, the staff and the store
 	displayName, credentialLabel phrase.Text
 	typeName, typeCode           string // the type of credential that the province issues
-	authority                    *issuer
+	mainIssuer                   *issuer
 	// clusterSigns is true if the cluster signs the authority's batches, so that an officer can
 	// change a status in the console.
 	clusterSigns bool
@@ -83,16 +84,16 @@ type issuer struct {
 
 // createProvinces creates the coordinator and the provinces with their keys. If binary is set, each
 // node will run as a separate process of that program.
-func (w *world) createProvinces(ctx context.Context, dir, binary string, nodeCount int) error {
-	nationalVault, err := w.newVault(ctx, dir, "national")
+func (f *demoFederation) createProvinces(ctx context.Context, dir, binary string, nodeCount int) error {
+	nationalKeys, err := f.newKeyProtection(ctx, dir, "national")
 	if err != nil {
 		return err
 	}
 
 	options := coordinator.Options{OperatorName: "Hutong demo", NewKeyCount: 3, Threshold: 2}
-	w.coordinator, err = founding.CreateCoordinator(
+	f.coordinator, err = founding.CreateCoordinator(
 		filepath.Join(dir, "national"),
-		nationalVault.protector,
+		nationalKeys.protector,
 		options,
 		now,
 	)
@@ -109,23 +110,23 @@ func (w *world) createProvinces(ctx context.Context, dir, binary string, nodeCou
 			typeName:        spec.typeName,
 			typeCode:        spec.typeCode,
 		}
-		w.members = append(w.members, m)
-		w.Clusters = append(w.Clusters, cluster)
-		if m.provinceVault, err = w.newVault(ctx, dir, string(spec.code)); err != nil {
+		f.members = append(f.members, m)
+		f.Clusters = append(f.Clusters, cluster)
+		if m.provinceKeys, err = f.newKeyProtection(ctx, dir, string(spec.code)); err != nil {
 			return err
 		}
 
-		if m.userVault, err = w.newVault(ctx, dir, string(spec.code)+"-users"); err != nil {
+		if m.userKeys, err = f.newKeyProtection(ctx, dir, string(spec.code)+"-users"); err != nil {
 			return err
 		}
 
 		for range nodeCount {
-			cluster.Nodes = append(cluster.Nodes, &localnet.Node{Binary: binary, Env: m.provinceVault.env})
+			cluster.Nodes = append(cluster.Nodes, &localnet.Node{Binary: binary, Env: m.provinceKeys.env})
 		}
 
-		if m.Province, err = w.coordinator.CreateProvince(
+		if m.Province, err = f.coordinator.CreateProvince(
 			cluster.Dir,
-			m.provinceVault.protector,
+			m.provinceKeys.protector,
 			spec.code,
 			nodeCount,
 		); err != nil {
@@ -137,38 +138,38 @@ func (w *world) createProvinces(ctx context.Context, dir, binary string, nodeCou
 }
 
 // createFederation calls createProvinces and then creates the authorities of the story.
-func (w *world) createFederation(ctx context.Context, dir, binary string, nodeCount int) (err error) {
-	if err := w.createProvinces(ctx, dir, binary, nodeCount); err != nil {
+func (f *demoFederation) createFederation(ctx context.Context, dir, binary string, nodeCount int) (err error) {
+	if err := f.createProvinces(ctx, dir, binary, nodeCount); err != nil {
 		return err
 	}
 
-	for i, m := range w.members {
-		if m.authority, err = w.createIssuer(m, 0, "issuer-1", demoProvinces[i].authorityName); err != nil {
+	for i, m := range f.members {
+		if m.mainIssuer, err = f.createIssuer(m, 0, "issuer-1", demoProvinces[i].authorityName); err != nil {
 			return err
 		}
 	}
 
-	for _, m := range []*member{w.members[0], w.members[2]} {
-		if m.sealer, err = w.createIssuer(m, 1, "issuer-2", "示例市行政审批局"); err != nil {
+	for _, m := range []*member{f.members[0], f.members[2]} {
+		if m.sealer, err = f.createIssuer(m, 1, "issuer-2", "示例市行政审批局"); err != nil {
 			return err
 		}
 
-		if m.sealMaker, err = w.createIssuer(m, 2, "seal-maker", "电子印章制章机构"); err != nil {
+		if m.sealMaker, err = f.createIssuer(m, 2, "seal-maker", "电子印章制章机构"); err != nil {
 			return err
 		}
 	}
 
-	return w.createVisit()
+	return f.createCounterScenario()
 }
 
 // createIssuer creates an authority's directory and account. number must be unique within the province.
-func (w *world) createIssuer(m *member, number int, id, name string) (a *issuer, err error) {
+func (f *demoFederation) createIssuer(m *member, number int, id, name string) (a *issuer, err error) {
 	a = new(issuer)
-	if a.Authority, err = m.CreateAuthority(m.userVault.protector, number, id, name); err != nil {
+	if a.Authority, err = m.CreateAuthority(m.userKeys.protector, number, id, name); err != nil {
 		return nil, err
 	}
 
-	a.account, err = w.createAccount(m, access.Principal{Name: id, Authority: a.Request.Authority})
+	a.account, err = f.createAccount(m, access.Principal{Name: id, Authority: a.Request.Authority})
 	return a, err
 }
 
@@ -181,32 +182,32 @@ func (m *member) counterClient(ctx context.Context) *client.Client {
 }
 
 // retry calls localnet.Retry and has it watch all nodes.
-func (w *world) retry(
+func (f *demoFederation) retry(
 	ctx context.Context,
 	description string,
 	timeout time.Duration,
 	attempt func(context.Context) error,
 ) error {
-	return localnet.Retry(ctx, description, timeout, attempt, w.Nodes()...)
+	return localnet.Retry(ctx, description, timeout, attempt, f.Nodes()...)
 }
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
 
-// sendEvent sends one event of m's authority to m's cluster.
-func (m *member) sendEvent(ctx context.Context, event statuslog.Event) error {
-	counter := m.counterClient(ctx)
-	a := m.authority
+// pushEvent sends one event of m's authority to m's cluster.
+func (m *member) pushEvent(ctx context.Context, event statuslog.Event) error {
+	nodeClient := m.counterClient(ctx)
+	mainIssuer := m.mainIssuer
 	if m.clusterSigns {
 		events := []api.Event{{Subject: &event.Subject, Status: event.Status.String(), Effective: &event.Effective}}
-		_, err := counter.PushEvents(a.withSigner(ctx), a.token, api.Events{
-			Authority: a.Request.Authority,
+		_, err := nodeClient.PushEvents(mainIssuer.withSigner(ctx), mainIssuer.token, api.Events{
+			Authority: mainIssuer.Request.Authority,
 			Events:    events,
 		})
 		return err
 	}
 
-	_, err := a.Push([]statuslog.Event{event}, now(), func(signed []byte) error {
-		_, err := counter.PushBatch(a.withSigner(ctx), a.token, signed)
+	_, err := mainIssuer.Push([]statuslog.Event{event}, now(), func(signed []byte) error {
+		_, err := nodeClient.PushBatch(mainIssuer.withSigner(ctx), mainIssuer.token, signed)
 		return authority.ToSendError(err)
 	})
 

@@ -25,8 +25,8 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// An inspection simulates an assessor at one node. It uses the real commands.
-type inspection struct {
+// assessorSteps runs the steps that simulate an assessor at one node. It uses the real commands.
+type assessorSteps struct {
 	stepRunner
 	member     *member
 	node       *localnet.Node
@@ -35,15 +35,15 @@ type inspection struct {
 
 var outcomeAccepted = outcome{"accepted", ""}
 
-// playInspection signs in at a node of 广东, stops it, tampers with its files, and starts it again.
-func (s *story) playInspection(ctx context.Context) error {
-	m := s.visit.home
-	t := inspection{stepRunner: stepRunner{story: s}, member: m, backupFile: m.path("backup.snapshot")}
+// playAssessment signs in at a node of 广东, stops it, tampers with its files, and starts it again.
+func (s *story) playAssessment(ctx context.Context) error {
+	m := s.scenario.homeProvince
+	steps := assessorSteps{stepRunner: stepRunner{story: s}, member: m, backupFile: m.keyDirPath("backup.snapshot")}
 
 	// Not every node has received usage records.
-	recordsFile := largestFile(m.path(founding.InstallDir), "node-*/data/records/*.log")
-	for _, t.node = range m.cluster.Nodes {
-		if strings.HasPrefix(recordsFile, t.node.DataDir()) {
+	recordsFile := largestFile(m.keyDirPath(founding.InstallDir), "node-*/data/records/*.log")
+	for _, steps.node = range m.cluster.Nodes {
+		if strings.HasPrefix(recordsFile, steps.node.DataDir()) {
 			break
 		}
 	}
@@ -51,42 +51,42 @@ func (s *story) playInspection(ctx context.Context) error {
 	s.printHeading(
 		"Signing in with SM2 certificates over TLCP\n  The access list is signed but not secret, so it uses staff numbers",
 	)
-	t.signIn(ctx)
-	if t.err != nil {
-		return t.err
+	steps.runSignInSteps(ctx)
+	if steps.err != nil {
+		return steps.err
 	}
 
 	s.printHeading("Tampering with the files of a node")
-	t.runStep(phrase.New("stop node %s", t.node.Name), m, outcome{}, func() (outcome, error) {
-		return outcome{}, t.node.Stop()
+	steps.runStep(phrase.New("stop node %s", steps.node.Name), m, outcome{}, func() (outcome, error) {
+		return outcome{}, steps.node.Stop()
 	})
 
-	t.tamperWithSettings(ctx)
-	t.tamperWithAuditLog(ctx)
-	t.tamperWithData(ctx)
-	t.runStep(phrase.New("files restored, node starts"), m, outcomeAccepted, func() (outcome, error) {
-		if err := t.node.Start(); err != nil {
+	steps.tamperWithSettings(ctx)
+	steps.tamperWithAuditLog(ctx)
+	steps.tamperWithData(ctx)
+	steps.runStep(phrase.New("files restored, node starts"), m, outcomeAccepted, func() (outcome, error) {
+		if err := steps.node.Start(); err != nil {
 			return outcome{}, err
 		}
 
-		return outcomeAccepted, s.retry(ctx, "node "+t.node.Name, localnet.Timeout, t.node.CheckReady)
+		return outcomeAccepted, s.retry(ctx, "node "+steps.node.Name, localnet.Timeout, steps.node.CheckReady)
 	})
 
-	return t.err
+	return steps.err
 }
 
-func (t *inspection) signIn(ctx context.Context) {
-	t.expectAccepted(
+func (s *assessorSteps) runSignInSteps(ctx context.Context) {
+	s.expectAccepted(
 		ctx,
 		phrase.New("operator's backup"),
 		"backup",
 		"save",
 		"--node",
-		t.node.Client.BaseURL(),
-		t.backupFile,
+		s.node.Client.BaseURL(),
+		s.backupFile,
 	)
-	t.runStep(phrase.New("not enrolled"), t.member, outcome{"refused", "unknown-certificate"}, func() (outcome, error) {
-		_, err := t.node.Client.Snapshot(ctx, client.ByCertificate, io.Discard)
+	s.runStep(phrase.New("not enrolled"), s.member, outcome{"refused", "unknown-certificate"}, func() (outcome, error) {
+		_, err := s.node.Client.Snapshot(ctx, client.ByCertificate, io.Discard)
 		if p, ok := errors.AsType[*client.ProblemError](err); ok {
 			return outcome{"refused", p.Code}, nil
 		}
@@ -94,10 +94,10 @@ func (t *inspection) signIn(ctx context.Context) {
 		return outcomeAccepted, err
 	})
 
-	t.runStep(phrase.New("console, with SM4-CBC"), t.member, outcomeAccepted, func() (outcome, error) {
-		cbcConfig := *t.node.TLCP
+	s.runStep(phrase.New("console, with SM4-CBC"), s.member, outcomeAccepted, func() (outcome, error) {
+		cbcConfig := *s.node.TLCP
 		cbcConfig.Suites = []tlcp.Suite{tlcp.CBC}
-		browser, err := connect.NewTLCPClient("https://"+t.node.Config.API.Console.Listen, &cbcConfig)
+		browser, err := connect.NewTLCPClient("https://"+s.node.Config.API.Console.Listen, &cbcConfig)
 		if err != nil {
 			return outcome{}, err
 		}
@@ -108,41 +108,41 @@ func (t *inspection) signIn(ctx context.Context) {
 	})
 }
 
-func (t *inspection) tamperWithSettings(ctx context.Context) {
-	t.expectRefused(ctx, []string{"node", "run", "--config", t.node.ConfigFile},
+func (s *assessorSteps) tamperWithSettings(ctx context.Context) {
+	s.expectRefused(ctx, []string{"node", "run", "--config", s.node.ConfigFile},
 		tamperCase{
 			phrase.New("access changed"),
 			"bad-signature",
-			t.node.Config.Path(config.SettingsFile),
-			promoteHolders,
+			s.node.Config.Path(config.SettingsFile),
+			forgeOperatorRole,
 		},
 		tamperCase{
 			phrase.New("configuration changed"),
 			"bad-signature",
-			t.node.ConfigFile,
+			s.node.ConfigFile,
 			replaceFirst("- console", "- api"),
 		},
 		tamperCase{
 			phrase.New("signature removed"),
 			"unsigned",
-			t.node.ConfigFile,
+			s.node.ConfigFile,
 			editLines(func(l [][]byte) [][]byte { return l[1:] }),
 		},
 	)
 }
 
-func (t *inspection) tamperWithAuditLog(ctx context.Context) {
+func (s *assessorSteps) tamperWithAuditLog(ctx context.Context) {
 	verifyArgs := []string{
 		"audit",
 		"verify",
 		"--config",
-		t.node.ConfigFile,
+		s.node.ConfigFile,
 		"--trust",
-		t.member.path(province.AuditKeysFile),
+		s.member.keyDirPath(province.AuditKeysFile),
 	}
-	segment := largestFile(t.node.DataDir()+"-audit", "*.log")
-	t.expectAccepted(ctx, phrase.New("audit log, untouched"), verifyArgs...)
-	t.expectRefused(ctx, verifyArgs,
+	segment := largestFile(s.node.DataDir()+"-audit", "*.log")
+	s.expectAccepted(ctx, phrase.New("audit log, untouched"), verifyArgs...)
+	s.expectRefused(ctx, verifyArgs,
 		tamperCase{
 			phrase.New("  a line removed"),
 			"line-removed",
@@ -159,33 +159,33 @@ func (t *inspection) tamperWithAuditLog(ctx context.Context) {
 	)
 }
 
-func (t *inspection) tamperWithData(ctx context.Context) {
-	verifyArgs := []string{"node", "encrypt", "--verify", "--config", t.node.ConfigFile}
-	t.expectAccepted(ctx, phrase.New("data, untouched"), verifyArgs...)
-	t.expectRefused(
+func (s *assessorSteps) tamperWithData(ctx context.Context) {
+	verifyArgs := []string{"node", "encrypt", "--verify", "--config", s.node.ConfigFile}
+	s.expectAccepted(ctx, phrase.New("data, untouched"), verifyArgs...)
+	s.expectRefused(
 		ctx,
 		verifyArgs,
 		tamperCase{
 			phrase.New("  records changed"),
 			reasonAltered,
-			largestFile(t.node.DataDir(), "records/0*"),
+			largestFile(s.node.DataDir(), "records/0*"),
 			flipBit,
 		},
 		tamperCase{
 			phrase.New("  state changed"),
 			reasonAltered,
-			largestFile(t.node.DataDir(), "state/*/0*"),
+			largestFile(s.node.DataDir(), "state/*/0*"),
 			flipBit,
 		},
 	)
-	inspectArgs := []string{"backup", "inspect", "--config", t.node.ConfigFile, t.backupFile}
-	t.expectAccepted(ctx, phrase.New("backup, untouched"), inspectArgs...)
-	t.expectRefused(ctx, inspectArgs, tamperCase{phrase.New("  backup changed"), reasonAltered, t.backupFile, flipBit})
+	inspectArgs := []string{"backup", "inspect", "--config", s.node.ConfigFile, s.backupFile}
+	s.expectAccepted(ctx, phrase.New("backup, untouched"), inspectArgs...)
+	s.expectRefused(ctx, inspectArgs, tamperCase{phrase.New("  backup changed"), reasonAltered, s.backupFile, flipBit})
 }
 
-func (t *inspection) expectAccepted(ctx context.Context, step phrase.Text, command ...string) {
-	t.runStep(step, t.member, outcomeAccepted, func() (outcome, error) {
-		_, err := t.gm.runCommand(ctx, t.member.operatorEnv(t.node), command...)
+func (s *assessorSteps) expectAccepted(ctx context.Context, step phrase.Text, command ...string) {
+	s.runStep(step, s.member, outcomeAccepted, func() (outcome, error) {
+		_, err := s.gm.runCommand(ctx, s.member.operatorEnv(s.node), command...)
 		return outcomeAccepted, err
 	})
 }
@@ -201,9 +201,9 @@ type tamperCase struct {
 }
 
 // expectRefused applies each change in turn, runs command, and restores the file.
-func (t *inspection) expectRefused(ctx context.Context, command []string, cases ...tamperCase) {
+func (s *assessorSteps) expectRefused(ctx context.Context, command []string, cases ...tamperCase) {
 	for _, c := range cases {
-		t.runStep(c.step, t.member, outcome{"refused", c.reason}, func() (outcome, error) {
+		s.runStep(c.step, s.member, outcome{"refused", c.reason}, func() (outcome, error) {
 			original, err := os.ReadFile(c.file)
 			if err != nil {
 				return outcome{}, err
@@ -213,7 +213,7 @@ func (t *inspection) expectRefused(ctx context.Context, command []string, cases 
 				return outcome{}, err
 			}
 
-			got, err := c.classifyResult(t.gm.runCommand(ctx, t.member.operatorEnv(t.node), command...))
+			got, err := c.classifyResult(s.gm.runCommand(ctx, s.member.operatorEnv(s.node), command...))
 			return got, errors.Join(err, os.WriteFile(c.file, original, 0o600))
 		})
 	}
@@ -239,9 +239,9 @@ func replaceFirst(oldText, newText string) func([]byte) []byte {
 	return func(b []byte) []byte { return bytes.Replace(b, []byte(oldText), []byte(newText), 1) }
 }
 
-// promoteHolders gives the holder platform the operator role in the signed province settings,
+// forgeOperatorRole gives the holder platform the operator role in the signed province settings,
 // without updating the signature.
-func promoteHolders(signed []byte) []byte {
+func forgeOperatorRole(signed []byte) []byte {
 	envelope, err := dsse.Parse(signed, len(signed))
 	if err != nil {
 		return signed // the node then accepts the settings, and the step fails
