@@ -181,7 +181,7 @@ func (s *counterSteps) obtainConsent(ctx context.Context) (code string) {
 	}
 
 	consentQuery.Consent.ID = firstResponse.Consent.ID
-	s.runUnlessFailed(func() error { return holderApp{scenario}.Decide(ctx, consentQuery.Consent.ID, true) })
+	s.runUnlessFailed(func() error { return holderApp{scenario}.DecideConsent(ctx, consentQuery.Consent.ID, true) })
 	s.runStep(
 		phrase.New("confirmed on the phone"),
 		scenario.counterProvince,

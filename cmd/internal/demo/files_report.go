@@ -144,9 +144,9 @@ func (d *filesDemo) serve(ctx context.Context) error {
 
 	homeURL := d.members[filesHomeIndex].counterClient(ctx).BaseURL()
 	counterURL := d.members[filesVerifierIndex].cluster.Nodes[0].Client.BaseURL()
-	consoles := []phone.Desk{{Name: "counter", NodeURL: counterURL, GuideScript: phone.FilesGuide}}
+	consoles := []phone.RoleConsole{{Name: "counter", NodeURL: counterURL, GuideScript: phone.FilesGuide}}
 	for authorityCode, token := range d.officerTokens {
-		authorityConsole := phone.Desk{
+		authorityConsole := phone.RoleConsole{
 			Name:        authorityCode,
 			NodeURL:     homeURL,
 			Page:        "issue.html",

@@ -48,7 +48,7 @@ func (s *story) openPhone(ctx context.Context) (*phone.Server, error) {
 		SampleDir:  s.saveDir,
 		Platform:   holderApp{scenario},
 		NewLicence: scenario.sealNewTitleDeed,
-		Desks: []phone.Desk{
+		Consoles: []phone.RoleConsole{
 			{
 				Name:        "authority",
 				NodeURL:     guangdongURL,
@@ -83,7 +83,7 @@ func (s *counterScenario) sealNewTitleDeed() ([]byte, error) {
 // making the same calls as a real platform.
 type holderApp struct{ *counterScenario }
 
-func (a holderApp) NewCode(ctx context.Context, identifier string) (string, error) {
+func (a holderApp) NewLiveCode(ctx context.Context, identifier string) (string, error) {
 	return a.requestLiveCode(ctx, appCodePattern, identifier)
 }
 
@@ -107,7 +107,7 @@ func (a holderApp) PendingRequests(ctx context.Context) ([]phone.ConsentRequest,
 	return requests, err
 }
 
-func (a holderApp) Decide(ctx context.Context, id string, granted bool) error {
+func (a holderApp) DecideConsent(ctx context.Context, id string, granted bool) error {
 	return a.homeProvince.counterClient(ctx).DecideConsent(ctx, a.holderPlatformToken, id, api.ConsentDecision{Granted: granted})
 }
 

@@ -7,18 +7,18 @@ import (
 	"strconv"
 )
 
-// A File is one of the user's own files, which the user can revoke at its authority's desk.
+// A File is one of the user's own files, which the user can revoke in its authority's RoleConsole.
 type File struct {
 	Name string `json:"name"`
-	Desk string `json:"desk"` // the name of that desk
+	Desk string `json:"desk"` // the name of that RoleConsole
 	Path string `json:"-"`    // read for each request; the server keeps no copy
 }
 
 // OpenFiles is like Open, but for a demo on the user's own files, which has no phone. The server's
-// URL leads to the desk of the first file. files must not be empty, and one desk must be named
-// "counter".
-func OpenFiles(files []File, desks []Desk) (*Server, error) {
-	pages, _ := fs.Sub(static, "static") // the name is valid
+// URL leads to the console of the first file. files must not be empty, and one console must be
+// named "counter".
+func OpenFiles(files []File, consoles []RoleConsole) (*Server, error) {
+	pages, _ := fs.Sub(staticFiles, "static") // the name is valid
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(pages))
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
@@ -36,7 +36,7 @@ func OpenFiles(files []File, desks []Desk) (*Server, error) {
 	}))
 
 	s := new(Server)
-	if err := s.listen(mux, desks); err != nil {
+	if err := s.startServing(mux, consoles); err != nil {
 		return nil, err
 	}
 

@@ -1,7 +1,7 @@
 // Package phone serves the demo's simulation of a citizen's app. The page shows a short-lived QR
 // code, and lets the holder agree to a request for a copy or refuse it. Because a newcomer plays
 // every role, it also offers the sample files, the clerk's token, and a [Desk] for each other role.
-// A demo on the user's own files has only the desks: see [OpenFiles].
+// A demo on the user's own files has only these consoles: see [OpenFiles].
 //
 // A real app authenticates the holder. This page does not, so it listens on loopback only, below a
 // random path that other users and other sites cannot guess. No node serves it.
@@ -27,16 +27,16 @@ import (
 )
 
 //go:embed static
-var static embed.FS
+var staticFiles embed.FS
 
 // A Platform is what the holder's app calls in its home province. Its methods are called concurrently.
 type Platform interface {
-	// NewCode returns a new live code for the licence.
-	NewCode(ctx context.Context, identifier string) (string, error)
+	// NewLiveCode returns a new live code for the licence.
+	NewLiveCode(ctx context.Context, identifier string) (string, error)
 	// PendingRequests returns the requests that await the holder's decision, oldest first.
 	PendingRequests(ctx context.Context) ([]ConsentRequest, error)
-	// Decide stores the holder's decision about a request.
-	Decide(ctx context.Context, id string, granted bool) error
+	// DecideConsent stores the holder's decision about a request.
+	DecideConsent(ctx context.Context, id string, granted bool) error
 }
 
 // A ConsentRequest is a request for consent, with the names that the holder reads.
@@ -62,14 +62,14 @@ type Sample struct {
 
 // Config is what the page shows.
 type Config struct {
-	Holder     string    `json:"holder"`
-	Licences   []Licence `json:"licences"`
-	Counter    string    `json:"counter"` // URL of the check page
-	ClerkToken string    `json:"clerkToken"`
-	Samples    []Sample  `json:"samples"`
-	SampleDir  string    `json:"-"`
-	Platform   Platform  `json:"-"`
-	Desks      []Desk    `json:"-"`
+	Holder     string        `json:"holder"`
+	Licences   []Licence     `json:"licences"`
+	Counter    string        `json:"counter"` // URL of the check page
+	ClerkToken string        `json:"clerkToken"`
+	Samples    []Sample      `json:"samples"`
+	SampleDir  string        `json:"-"`
+	Platform   Platform      `json:"-"`
+	Consoles   []RoleConsole `json:"-"`
 
 	// NewLicence returns an OFD file with a new identifier, for the visitor to revoke. It is called
 	// concurrently.
@@ -88,30 +88,30 @@ type Server struct {
 // Open serves the page on a free port of 127.0.0.1.
 func Open(cfg Config) (*Server, error) {
 	s := &Server{config: cfg}
-	if err := s.listen(s.routes(), cfg.Desks); err != nil {
+	if err := s.startServing(s.routes(), cfg.Consoles); err != nil {
 		return nil, err
 	}
 
 	return s, nil
 }
 
-// listen serves the routes and the desks below a secret path, and sets s.URL.
-func (s *Server) listen(routes http.Handler, desks []Desk) error {
+// startServing serves the routes and the role consoles below a secret path, and sets s.URL.
+func (s *Server) startServing(routes http.Handler, consoles []RoleConsole) error {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return fmt.Errorf("serving the demo's pages: %w", err)
 	}
 
 	const secretLength = 16 // 80 bits
-	base := "/" + strings.ToLower(rand.Text()[:secretLength])
-	s.URL = fmt.Sprintf("http://localhost:%d%s/", listener.Addr().(*net.TCPAddr).Port, base)
+	secretPath := "/" + strings.ToLower(rand.Text()[:secretLength])
+	s.URL = fmt.Sprintf("http://localhost:%d%s/", listener.Addr().(*net.TCPAddr).Port, secretPath)
 	s.done = make(chan struct{})
 
 	mux := http.NewServeMux()
 	mux.Handle("GET "+console.Path, console.New()) // the page uses its style sheet and modules
-	mux.Handle(base+"/", http.StripPrefix(base, withPrivacyHeaders(routes)))
-	for _, desk := range desks {
-		if err := desk.mount(mux, base); err != nil {
+	mux.Handle(secretPath+"/", http.StripPrefix(secretPath, withPrivacyHeaders(routes)))
+	for _, roleConsole := range consoles {
+		if err := roleConsole.mount(mux, secretPath); err != nil {
 			_ = listener.Close()
 			return fmt.Errorf("serving the demo's pages: %w", err)
 		}
@@ -135,7 +135,7 @@ func (s *Server) Close() error {
 }
 
 func (s *Server) routes() http.Handler {
-	files, _ := fs.Sub(static, "static") // the name is valid
+	files, _ := fs.Sub(staticFiles, "static") // the name is valid
 	mux := http.NewServeMux()
 	platform := s.config.Platform
 	mux.Handle("GET /", http.FileServerFS(files))
@@ -148,7 +148,7 @@ func (s *Server) routes() http.Handler {
 	mux.Handle("POST /licences", jsonHandler(func(*http.Request) (any, error) { return s.config.NewLicence() }))
 	for decision, granted := range map[string]bool{"agree": true, "refuse": false} {
 		mux.Handle("POST /requests/{id}/"+decision, jsonHandler(func(r *http.Request) (any, error) {
-			return nil, platform.Decide(r.Context(), r.PathValue("id"), granted)
+			return nil, platform.DecideConsent(r.Context(), r.PathValue("id"), granted)
 		}))
 	}
 
@@ -187,7 +187,7 @@ func jsonHandler(f func(*http.Request) (any, error)) http.HandlerFunc {
 
 // handleNewCode returns a new live code as text and as a PNG.
 func (s *Server) handleNewCode(r *http.Request) (any, error) {
-	text, err := s.config.Platform.NewCode(r.Context(), r.PathValue("identifier"))
+	text, err := s.config.Platform.NewLiveCode(r.Context(), r.PathValue("identifier"))
 	if err != nil {
 		return nil, err
 	}

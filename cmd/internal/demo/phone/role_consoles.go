@@ -11,13 +11,13 @@ import (
 	"github.com/hutong-project/hutong/node/server/console"
 )
 
-// A Desk is a page of a node's console that the visitor can open in a particular role by following
-// a single link.
+// A RoleConsole is a page of a node's console that the visitor can open in a particular role by
+// following a single link.
 //
 // All ports of a host share their cookies. A session at the node's own address would therefore
 // replace the clerk's, and be sent to every other server on localhost. So a reverse proxy serves
-// each desk below the secret path, and restricts the cookie to that desk.
-type Desk struct {
+// each role console below the secret path, and restricts the cookie to that role console.
+type RoleConsole struct {
 	Name        string // the link is NAME/enter
 	NodeURL     string // base URL, plain HTTP
 	Page        string // relative to console.Path; "" is the check page
@@ -31,44 +31,44 @@ const (
 	FilesGuide    = "guide-files.js"    // for OpenFiles
 )
 
-// A deskProxy serves one Desk.
-type deskProxy struct {
-	Desk
-	nodeURL *url.URL
-	path    string // the desk's path in the browser, without a trailing slash
+// A consoleProxy serves one Desk.
+type consoleProxy struct {
+	RoleConsole
+	nodeURL    *url.URL
+	pathPrefix string // the console's path in the browser, without a trailing slash
 }
 
-// mount adds the desk to mux, below the secret path base.
-func (d Desk) mount(mux *http.ServeMux, base string) error {
-	nodeURL, err := url.Parse(d.NodeURL)
+// mount adds the console to mux, below secretPath.
+func (c RoleConsole) mount(mux *http.ServeMux, secretPath string) error {
+	nodeURL, err := url.Parse(c.NodeURL)
 	if err != nil {
 		return err
 	}
 
-	p := deskProxy{Desk: d, nodeURL: nodeURL, path: base + "/" + d.Name}
-	mux.Handle(p.path+"/", p.newHandler(p.forward, p.restrictCookies))
-	if d.Token == "" {
-		mux.Handle("GET "+p.path+"/enter", http.RedirectHandler(p.pagePath(), http.StatusSeeOther))
+	p := consoleProxy{RoleConsole: c, nodeURL: nodeURL, pathPrefix: secretPath + "/" + c.Name}
+	mux.Handle(p.pathPrefix+"/", p.newHandler(p.rewriteForNode, p.restrictCookies))
+	if c.Token == "" {
+		mux.Handle("GET "+p.pathPrefix+"/enter", http.RedirectHandler(p.pagePath(), http.StatusSeeOther))
 	} else {
-		mux.Handle("GET "+p.path+"/enter", p.newHandler(p.signIn, p.redirectToPage))
+		mux.Handle("GET "+p.pathPrefix+"/enter", p.newHandler(p.rewriteAsSignIn, p.redirectToPage))
 	}
 
-	if d.GuideScript != "" {
+	if c.GuideScript != "" {
 		pattern := "GET " + p.pagePath()
-		if d.Page == "" {
+		if c.Page == "" {
 			pattern += "{$}" // match the page only, not the files below it
 		}
 
-		mux.Handle(pattern, p.newHandler(p.fetchPage, p.addGuide))
+		mux.Handle(pattern, p.newHandler(p.rewriteForWholePage, p.injectGuideScript))
 	}
 
 	return nil
 }
 
-func (p deskProxy) pagePath() string { return p.path + console.Path + p.Page }
+func (p consoleProxy) pagePath() string { return p.pathPrefix + console.Path + p.Page }
 
-func (p deskProxy) newHandler(rewrite func(*httputil.ProxyRequest), modify func(*http.Response) error) http.Handler {
-	return http.StripPrefix(p.path, &httputil.ReverseProxy{
+func (p consoleProxy) newHandler(rewrite func(*httputil.ProxyRequest), modify func(*http.Response) error) http.Handler {
+	return http.StripPrefix(p.pathPrefix, &httputil.ReverseProxy{
 		Rewrite:        rewrite,
 		ModifyResponse: modify,
 		// The default would print on the demo's terminal whenever the browser cancels a request.
@@ -78,22 +78,22 @@ func (p deskProxy) newHandler(rewrite func(*httputil.ProxyRequest), modify func(
 	})
 }
 
-// forward keeps the browser's Host and Sec-Fetch-Site, which the node uses to refuse a session to
-// another site or a rebound DNS name.
-func (p deskProxy) forward(r *httputil.ProxyRequest) {
+// rewriteForNode keeps the browser's Host and Sec-Fetch-Site, which the node uses to refuse a
+// session to another site or a rebound DNS name.
+func (p consoleProxy) rewriteForNode(r *httputil.ProxyRequest) {
 	r.SetURL(p.nodeURL)
 	r.Out.Host = r.In.Host
 }
 
-// signIn sends the same request as the console's sign-in form.
-func (p deskProxy) signIn(r *httputil.ProxyRequest) {
-	p.forward(r)
+// rewriteAsSignIn sends the same request as the console's sign-in form.
+func (p consoleProxy) rewriteAsSignIn(r *httputil.ProxyRequest) {
+	p.rewriteForNode(r)
 	r.Out.Method = http.MethodPost
 	r.Out.URL.Path = "/v1/session"
 	r.Out.Header.Set("Authorization", "Bearer "+p.Token)
 }
 
-func (p deskProxy) redirectToPage(response *http.Response) error {
+func (p consoleProxy) redirectToPage(response *http.Response) error {
 	if response.StatusCode == http.StatusOK {
 		response.StatusCode = http.StatusSeeOther
 		response.Header.Set("Location", p.pagePath())
@@ -102,24 +102,25 @@ func (p deskProxy) redirectToPage(response *http.Response) error {
 	return p.restrictCookies(response)
 }
 
-func (p deskProxy) restrictCookies(response *http.Response) error {
+func (p consoleProxy) restrictCookies(response *http.Response) error {
 	cookies := response.Cookies()
 	response.Header.Del("Set-Cookie")
 	for _, cookie := range cookies {
-		cookie.Path = p.path
+		cookie.Path = p.pathPrefix
 		response.Header.Add("Set-Cookie", cookie.String())
 	}
 
 	return nil
 }
 
-// fetchPage drops the headers that would get a compressed or partial page, which addGuide cannot edit.
-func (p deskProxy) fetchPage(r *httputil.ProxyRequest) {
-	p.forward(r)
+// rewriteForWholePage drops the headers that would get a compressed or partial page, which
+// injectGuideScript cannot edit.
+func (p consoleProxy) rewriteForWholePage(r *httputil.ProxyRequest) {
+	p.rewriteForNode(r)
 	clear(r.Out.Header)
 }
 
-func (p deskProxy) addGuide(response *http.Response) error {
+func (p consoleProxy) injectGuideScript(response *http.Response) error {
 	defer response.Body.Close()
 
 	page, err := io.ReadAll(response.Body)
