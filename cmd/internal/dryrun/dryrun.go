@@ -51,31 +51,31 @@ func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
 		return nil, err
 	}
 
-	draft := newSimulation(cfg.NationalList, cfg.Draft, cfg.Now)
-	var inForce *simulation
+	draftSim := newSimulation(cfg.NationalList, cfg.Draft, cfg.Now)
+	var inForceSim *simulation
 
 	// As on a node, a trust list is in force only while its signers are in the national list.
 	if cfg.ListInForce != nil && cfg.ListInForce.CheckSignersListed(entry) == nil {
-		inForce = newSimulation(cfg.NationalList, cfg.ListInForce, cfg.Now)
+		inForceSim = newSimulation(cfg.NationalList, cfg.ListInForce, cfg.Now)
 	}
 
 	var mu sync.Mutex
-	samples := make([]sample, len(files))
-	done := 0
+	samples := make([]judgedSample, len(files))
+	doneCount := 0
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for i, file := range files {
 		group.Go(func() (err error) {
-			if samples[i], err = judgeSample(ctx, cfg.ReadSample, file, inForce, draft); err != nil {
+			if samples[i], err = judgeSample(ctx, cfg.ReadSample, file, inForceSim, draftSim); err != nil {
 				return err
 			}
 
 			mu.Lock()
 			defer mu.Unlock()
 
-			done++
+			doneCount++
 			if cfg.Progress != nil {
-				cfg.Progress(uint64(done), uint64(len(files)))
+				cfg.Progress(uint64(doneCount), uint64(len(files)))
 			}
 
 			return nil
@@ -86,35 +86,35 @@ func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
 		return nil, err
 	}
 
-	return newReport(cfg, inForce, draft, samples), nil
+	return newReport(cfg, inForceSim, draftSim, samples), nil
 }
 
-// A sample is one file, judged under both lists.
-type sample struct {
-	file          string
-	before, after sampleResult
+// A judgedSample is one file, judged under both lists.
+type judgedSample struct {
+	file                       string
+	inForceResult, draftResult sampleResult
 }
 
 func judgeSample(
 	ctx context.Context,
-	read func(string) (string, error),
+	readSample func(string) (string, error),
 	file string,
-	inForce, draft *simulation,
-) (sample, error) {
+	inForceSim, draftSim *simulation,
+) (judgedSample, error) {
 	if err := ctx.Err(); err != nil {
-		return sample{}, err
+		return judgedSample{}, err
 	}
 
-	content, err := read(file)
+	content, err := readSample(file)
 	if _, refused := trust.AsRefusal(err); refused {
-		return sample{file: file, after: unreadResult(err)}, nil
+		return judgedSample{file: file, draftResult: unreadResult(err)}, nil
 	} else if err != nil {
-		return sample{}, err
+		return judgedSample{}, err
 	}
 
-	s := sample{file: file, before: noListResult, after: draft.judge(ctx, file, content)}
-	if inForce != nil && s.after.outcome != Unread {
-		s.before = inForce.judge(ctx, file, content)
+	s := judgedSample{file: file, inForceResult: noListResult, draftResult: draftSim.judge(ctx, file, content)}
+	if inForceSim != nil && s.draftResult.outcome != Unread {
+		s.inForceResult = inForceSim.judge(ctx, file, content)
 	}
 
 	return s, ctx.Err()

@@ -34,11 +34,11 @@ const (
 	StartsPassing   Change = "starts-passing"
 	StillNotPassing Change = "still-not-passing"
 	StillPasses     Change = "still-passes"
-	NotJudged       Change = "not-judged" // Foreign or Unread
+	NotJudged       Change = "not-judged" // OtherProvince or Unread
 )
 
-// Changes lists the changes, worst first.
-var Changes = []Change{StopsPassing, StartsPassing, StillNotPassing, StillPasses, NotJudged}
+// ChangesBySeverity lists the changes, worst first.
+var ChangesBySeverity = []Change{StopsPassing, StartsPassing, StillNotPassing, StillPasses, NotJudged}
 
 // A Report is the result of a dry run.
 type Report struct {
@@ -48,7 +48,7 @@ type Report struct {
 	InForce  *TrustListRef   `json:"inForce,omitzero"` // absent if no trust list is in force
 	National NationalListRef `json:"national"`
 	Samples  int             `json:"samples"`
-	Groups   []Group         `json:"groups"` // sorted as in Changes, then by reasons, then largest first
+	Groups   []Group         `json:"groups"` // sorted as in ChangesBySeverity, then by reasons, then largest first
 
 	RejectedAnchors []RejectedAnchor `json:"rejectedAnchors"` // in the draft
 	UntriedAnchors  []string         `json:"untriedAnchors"`  // new or changed, but not used by any sample
@@ -110,8 +110,8 @@ func (r *Report) HasRegressions() bool {
 		slices.ContainsFunc(r.RejectedAnchors, func(a RejectedAnchor) bool { return !a.Already })
 }
 
-// newReport summarises the judged samples. inForce is nil if no trust list is in force.
-func newReport(cfg Config, inForce, draft *simulation, samples []sample) *Report {
+// newReport summarises the judged samples. inForceSim is nil if no trust list is in force.
+func newReport(cfg Config, inForceSim, draftSim *simulation, samples []judgedSample) *Report {
 	r := &Report{
 		DryRun:   true,
 		Province: cfg.Draft.Province,
@@ -120,29 +120,29 @@ func newReport(cfg Config, inForce, draft *simulation, samples []sample) *Report
 		Groups:   groupSamples(samples),
 	}
 	r.National = NationalListRef{cfg.NationalList.Sequence, cfg.NationalList.Issued}
-	var resultsBefore, resultsAfter []sampleResult
+	var inForceResults, draftResults []sampleResult
 	for _, s := range samples {
-		resultsBefore = append(resultsBefore, s.before)
-		resultsAfter = append(resultsAfter, s.after)
+		inForceResults = append(inForceResults, s.inForceResult)
+		draftResults = append(draftResults, s.draftResult)
 	}
 
 	usedAnchors := map[string]bool{}
 	oldAnchorJSON := map[string]string{}
 	alreadyRejected := map[string]bool{}
-	draft.markUsedAnchors(usedAnchors, resultsAfter)
-	if inForce != nil {
+	draftSim.markUsedAnchors(usedAnchors, draftResults)
+	if inForceSim != nil {
 		r.InForce = &TrustListRef{cfg.ListInForce.Number, cfg.ListInForce.Digest}
-		inForce.markUsedAnchors(usedAnchors, resultsBefore)
+		inForceSim.markUsedAnchors(usedAnchors, inForceResults)
 		for _, a := range cfg.ListInForce.Anchors {
 			oldAnchorJSON[a.ID] = anchorJSON(a)
 		}
 
-		for _, a := range inForce.list.RefusedAnchors {
+		for _, a := range inForceSim.trustList.RefusedAnchors {
 			alreadyRejected[a.ID] = true
 		}
 	}
 
-	for _, a := range draft.list.RefusedAnchors {
+	for _, a := range draftSim.trustList.RefusedAnchors {
 		r.RejectedAnchors = append(r.RejectedAnchors, RejectedAnchor{a, alreadyRejected[a.ID]})
 		usedAnchors[a.ID] = true
 	}
@@ -161,7 +161,7 @@ func anchorJSON(a list.Anchor) string {
 	return string(text)
 }
 
-func groupSamples(samples []sample) []Group {
+func groupSamples(samples []judgedSample) []Group {
 	var groups []Group
 	indexByKey := map[string]int{}
 	countByOutcome := map[string]int{}
@@ -174,7 +174,7 @@ func groupSamples(samples []sample) []Group {
 			groups = append(groups, group)
 		}
 
-		groups[indexByKey[key]].add(s.after)
+		groups[indexByKey[key]].add(s.draftResult)
 		countByOutcome[outcomeKey(group)]++
 	}
 
@@ -184,7 +184,7 @@ func groupSamples(samples []sample) []Group {
 
 	slices.SortStableFunc(groups, func(a, b Group) int {
 		return cmp.Or(
-			slices.Index(Changes, a.Change)-slices.Index(Changes, b.Change),
+			slices.Index(ChangesBySeverity, a.Change)-slices.Index(ChangesBySeverity, b.Change),
 			countByOutcome[outcomeKey(b)]-countByOutcome[outcomeKey(a)],
 			cmp.Compare(outcomeKey(a), outcomeKey(b)),
 			b.Count-a.Count,
@@ -195,14 +195,14 @@ func groupSamples(samples []sample) []Group {
 }
 
 // newGroup returns the empty group to which s belongs.
-func (s sample) newGroup() Group {
+func (s judgedSample) newGroup() Group {
 	g := Group{
-		Before:    s.before.outcome,
-		After:     s.after.outcome,
-		Reasons:   s.after.reasons,
+		Before:    s.inForceResult.outcome,
+		After:     s.draftResult.outcome,
+		Reasons:   s.draftResult.reasons,
 		Example:   s.file,
-		Authority: cmp.Or(s.after.authority, s.before.authority),
-		Anchor:    cmp.Or(s.after.anchorID, s.before.anchorID),
+		Authority: cmp.Or(s.draftResult.authority, s.inForceResult.authority),
+		Anchor:    cmp.Or(s.draftResult.anchorID, s.inForceResult.anchorID),
 	}
 	switch {
 	case g.Before == Passes && g.After == Passes:
@@ -211,7 +211,7 @@ func (s sample) newGroup() Group {
 		g.Change = StopsPassing
 	case g.After == Passes:
 		g.Change = StartsPassing
-		g.Reasons = s.before.reasons
+		g.Reasons = s.inForceResult.reasons
 	case g.After == Unread || g.After == OtherProvince:
 		g.Change = NotJudged
 		g.Before = ""

@@ -23,18 +23,18 @@ import (
 // A simulation is a registry in which one trust list is in force and fresh, the lists of other
 // provinces are empty, and no status has ever changed. It is safe for concurrent use.
 type simulation struct {
-	view *registry.View
-	list *list.Evaluated
-	now  trust.Time
+	view      *registry.View
+	trustList *list.Evaluated
+	now       trust.Time
 }
 
 func newSimulation(nationalList *national.Document, trustList *list.Document, now trust.Time) *simulation {
-	freshNational := *nationalList
-	freshNational.NextUpdate = now
+	freshNationalList := *nationalList
+	freshNationalList.NextUpdate = now
 	s := &simulation{now: now}
 	provinces := map[trust.Province]*registry.Province{}
-	for i := range freshNational.Provinces {
-		entry := &freshNational.Provinces[i]
+	for i := range freshNationalList.Provinces {
+		entry := &freshNationalList.Provinces[i]
 		provinceList := list.Document{List: list.List{Province: entry.Code}}
 		if entry.Code == trustList.Province {
 			provinceList = *trustList
@@ -47,9 +47,9 @@ func newSimulation(nationalList *national.Document, trustList *list.Document, no
 			provinceList.Anchors[i].CRLs = nil
 		}
 
-		evaluatedList := list.Evaluate(&provinceList, entry, freshNational.Roots)
+		evaluatedList := list.Evaluate(&provinceList, entry, freshNationalList.Roots)
 		if entry.Code == trustList.Province {
-			s.list = evaluatedList
+			s.trustList = evaluatedList
 		}
 
 		provinces[entry.Code] = &registry.Province{
@@ -60,7 +60,7 @@ func newSimulation(nationalList *national.Document, trustList *list.Document, no
 		}
 	}
 
-	s.view = registry.NewView(registry.View{National: &freshNational, Provinces: provinces})
+	s.view = registry.NewView(registry.View{National: &freshNationalList, Provinces: provinces})
 	return s
 }
 
@@ -106,7 +106,7 @@ func (s *simulation) judge(ctx context.Context, file, content string) (result sa
 	}
 
 	if cred.SealedDocument != nil {
-		cred.SealedDocument = sealRecorder{cred.SealedDocument, &result.supportingCerts}
+		cred.SealedDocument = sealCertRecorder{cred.SealedDocument, &result.supportingCerts}
 	}
 
 	v := verdict.Judge(s.view, emptyStatusLog{}, cred, input)
@@ -156,7 +156,7 @@ func (s *simulation) judge(ctx context.Context, file, content string) (result sa
 // isMissingNodeData reports whether a finding arises only because the dry run is missing data that
 // a node has.
 func (s *simulation) isMissingNodeData(f verdict.Finding) bool {
-	return f == verdict.FileStatusNotStated || (f == verdict.SubjectKeyMissing && len(s.list.SubjectKeyDigests()) > 0)
+	return f == verdict.FileStatusNotStated || (f == verdict.SubjectKeyMissing && len(s.trustList.SubjectKeyDigests()) > 0)
 }
 
 // isFromOtherProvince reports whether a credential claims to come from another member of the
@@ -167,27 +167,27 @@ func (s *simulation) isFromOtherProvince(c *credential.Credential) bool {
 		home, _ = identifier.HomeProvince(c.Authority)
 	}
 
-	return home != s.list.Province && s.view.Provinces[home] != nil
+	return home != s.trustList.Province && s.view.Provinces[home] != nil
 }
 
-// sealRecorder records the certificates that a list vouches for while a document's seals are
+// sealCertRecorder records the certificates that a list vouches for while a document's seals are
 // checked. This is needed because a verdict names only the issuer.
-type sealRecorder struct {
+type sealCertRecorder struct {
 	credential.SealedDocument
 	certificates *[]*certs.Certificate
 }
 
-func (r sealRecorder) WithLaterSignature(c *credential.Credential, i int) *credential.Credential {
+func (r sealCertRecorder) WithLaterSignature(c *credential.Credential, i int) *credential.Credential {
 	next := r.SealedDocument.WithLaterSignature(c, i)
 	if next != nil {
 		*r.certificates = append(*r.certificates, c.Signer, next.Signer)
-		next.SealedDocument = sealRecorder{next.SealedDocument, r.certificates}
+		next.SealedDocument = sealCertRecorder{next.SealedDocument, r.certificates}
 	}
 
 	return next
 }
 
-func (r sealRecorder) CheckSeals(t credential.SealTrust) []credential.SealFinding {
+func (r sealCertRecorder) CheckSeals(t credential.SealTrust) []credential.SealFinding {
 	if t.JudgeKey == nil { // no anchor covers the issuer
 		return r.SealedDocument.CheckSeals(t)
 	}
@@ -223,7 +223,7 @@ func (s *simulation) markUsedAnchors(usedAnchors map[string]bool, results []samp
 		}
 	}
 
-	for _, a := range s.list.Anchors {
+	for _, a := range s.trustList.Anchors {
 		for _, c := range supportingCerts {
 			usedAnchors[a.ID] = usedAnchors[a.ID] || a.Covers(c)
 		}
@@ -235,7 +235,7 @@ func (s *simulation) markUsedAnchors(usedAnchors map[string]bool, results []samp
 		}
 	}
 
-	for _, a := range s.list.Anchors {
+	for _, a := range s.trustList.Anchors {
 		// A CA with subjects needs a sample of its own.
 		usedAnchors[a.ID] = usedAnchors[a.ID] || (ancestorCAs[a.Certificate.Digest()] && len(a.Subjects) == 0)
 	}
