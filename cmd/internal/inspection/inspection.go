@@ -46,7 +46,7 @@ type Report struct {
 	LaterSigners []string `json:"laterSigners,omitzero"`
 
 	// Expired and NotYetValid compare the file's own dates with the present time. Both are false
-	// unless IsSigned is true, because otherwise anybody may have written those dates.
+	// unless IsFullySigned is true, because otherwise anybody may have written those dates.
 	Expired     bool `json:"expired,omitzero"`
 	NotYetValid bool `json:"notYetValid,omitzero"`
 
@@ -54,12 +54,13 @@ type Report struct {
 	WeakAlgorithm bool `json:"weakAlgorithm,omitzero"`
 	// CertificateNotInForce reports that SignedAt is outside the certificate's validity period.
 	CertificateNotInForce bool `json:"certificateNotInForce,omitzero"`
-	// Chain is present if roots were given and IsSigned is true. It concerns only the first signer.
+	// Chain is present if roots were given and IsFullySigned is true. It concerns only the first
+	// signer.
 	Chain *Chain `json:"chain,omitzero"`
 }
 
-// IsSigned reports whether the whole content is covered by signatures that verify.
-func (r *Report) IsSigned() bool { return r.Integrity == Intact || r.Integrity == SignedAgain }
+// IsFullySigned reports whether the whole content is covered by signatures that verify.
+func (r *Report) IsFullySigned() bool { return r.Integrity == Intact || r.Integrity == SignedAgain }
 
 // Inspect returns the verdict of verdict.JudgeStandalone and a report. parsed and readErr are the
 // results of formats.ReadAs, and roots may be nil. The report is nil unless the input is a sealed
@@ -79,7 +80,7 @@ func Inspect(
 	signedAt := v.Credential.Issued
 	report := &Report{
 		Integrity:     Unconfirmed,
-		Signer:        nameOf(signer),
+		Signer:        certificateName(signer),
 		SignedAt:      signedAt,
 		WeakAlgorithm: parsed.HasUnacceptedAlgorithm,
 		CertificateNotInForce: !parsed.IssuedAt.IsZero() &&
@@ -97,14 +98,14 @@ func Inspect(
 			// JudgeStandalone reads no tagged dates if a different key signed part of the content.
 			// The later signer may shorten the period that the first signer signed, but not extend
 			// it.
-			narrowPeriod(v.Credential, parsed)
-			narrowPeriod(v.Credential, lastCred)
-		} else if coversEverything(v) {
+			narrowValidityPeriod(v.Credential, parsed)
+			narrowValidityPeriod(v.Credential, lastCred)
+		} else if coversAllContent(v) {
 			report.Integrity = Intact
 		}
 	}
 
-	if !report.IsSigned() {
+	if !report.IsFullySigned() {
 		return v, report
 	}
 
@@ -117,8 +118,8 @@ func Inspect(
 	return v, report
 }
 
-// narrowPeriod limits the dates of summary to the period that c states.
-func narrowPeriod(summary *verdict.Credential, c *credential.Credential) {
+// narrowValidityPeriod limits the dates of summary to the period that c states.
+func narrowValidityPeriod(summary *verdict.Credential, c *credential.Credential) {
 	start, expires := c.Period()
 	summary.NotBefore = max(summary.NotBefore, start)
 	if !expires.IsZero() {
@@ -142,7 +143,7 @@ func isAboutCoverage(reason verdict.Reason) bool {
 		reason.Finding == verdict.ContentNotCovered
 }
 
-func coversEverything(v *verdict.Verdict) bool {
+func coversAllContent(v *verdict.Verdict) bool {
 	return !slices.ContainsFunc(v.Reasons, isAboutCoverage)
 }
 
@@ -171,10 +172,10 @@ func laterSigners(
 			return false
 		}
 
-		isCovered = coversEverything(v)
+		isCovered = coversAllContent(v)
 		if next.Signer.KeyID() == firstCred.Signer.KeyID() {
 			names = nil
-		} else if name := nameOf(next.Signer); !slices.Contains(names, name) {
+		} else if name := certificateName(next.Signer); !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 
@@ -187,7 +188,7 @@ func laterSigners(
 	return names, lastCred
 }
 
-func nameOf(c *certs.Certificate) string { return printableName(c.DisplayName()) }
+func certificateName(c *certs.Certificate) string { return printableName(c.DisplayName()) }
 
 func printableName(name string) string {
 	const maxRunes = 64

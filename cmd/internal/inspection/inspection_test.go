@@ -61,7 +61,7 @@ func TestIntegrity(t *testing.T) {
 			}
 
 			isAlarm := func(r verdict.Reason) bool { return r.Outcome != verdict.Passed }
-			if problems := report.Problems(v); slices.ContainsFunc(problems, isAlarm) == report.IsSigned() {
+			if problems := report.Problems(v); slices.ContainsFunc(problems, isAlarm) == report.IsFullySigned() {
 				t.Errorf("Problems = %v for a file that is %s", problems, report.Integrity)
 			}
 		})

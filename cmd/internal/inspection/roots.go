@@ -58,16 +58,16 @@ type Chain struct {
 func (r *Roots) findChain(cred *credential.Credential, input verdict.Input) *Chain {
 	intermediates := slices.Clone(r.intermediates)
 	for _, der := range cred.Chain[1:] {
-		if carried, err := certs.Parse(der); err == nil {
-			intermediates = append(intermediates, carried)
+		if embeddedCert, err := certs.Parse(der); err == nil {
+			intermediates = append(intermediates, embeddedCert)
 		}
 	}
 
 	pool := certs.NewPool(r.roots, intermediates)
 	path, err := pool.FindPath(cred.Signer, certs.PathOptions{}, input.Budget)
 	if err != nil {
-		if top := pool.UntrustedChainTop(cred.Signer); top != nil {
-			return &Chain{MissingIssuer: printableName(top.IssuerText)}
+		if topCert := pool.UntrustedChainTop(cred.Signer); topCert != nil {
+			return &Chain{MissingIssuer: printableName(topCert.IssuerText)}
 		}
 
 		return &Chain{Problem: strings.TrimPrefix(err.Error(), certs.ErrNoPath.Error()+": ")}
@@ -84,7 +84,7 @@ func (r *Roots) findChain(cred *credential.Credential, input verdict.Input) *Cha
 	root := path[len(path)-1]
 	return &Chain{
 		Confirmed:  err == nil && cred.Signer.InForce(signedAt),
-		Root:       nameOf(root),
+		Root:       certificateName(root),
 		RootDigest: root.Digest(),
 	}
 }
