@@ -30,10 +30,10 @@ const (
 // precedence is always flag, environment, profile.
 var envVarsByFlag = map[string]string{
 	"node":           NodeVariable,
-	"cacert":         nodeclient.CAVariable,
-	"tlcp-cert":      nodeclient.CertificateVariable,
-	"region":         nodeclient.RegionVariable,
-	"discover":       nodeclient.DiscoverVariable,
+	"cacert":         nodeclient.CAEnvVar,
+	"tlcp-cert":      nodeclient.CertificateEnvVar,
+	"region":         nodeclient.RegionEnvVar,
+	"discover":       nodeclient.DiscoverEnvVar,
 	"login":          "HUTONG_LOGIN",
 	"login-province": "HUTONG_LOGIN_PROVINCE",
 }

@@ -131,8 +131,8 @@ func (m *member) issueTLCPPair(file, name string, hosts ...string) error {
 // operatorEnv returns the environment of an operator's commands for n.
 func (m *member) operatorEnv(n *localnet.Node) []string {
 	return append([]string{
-		nodeclient.CAVariable + "=" + m.keyDirPath(province.TLCPCAFile),
-		nodeclient.CertificateVariable + "=" + m.keyDirPath(operatorPairFile),
+		nodeclient.CAEnvVar + "=" + m.keyDirPath(province.TLCPCAFile),
+		nodeclient.CertificateEnvVar + "=" + m.keyDirPath(operatorPairFile),
 		signedfile.PinEnvVar + "=" + n.ConfigPin,
 	}, m.userKeys.env...)
 }

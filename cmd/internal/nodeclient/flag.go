@@ -2,10 +2,10 @@ package nodeclient
 
 import "github.com/spf13/pflag"
 
-// AddNodeFlag adds --node to flags. The flag may be repeated, in which case *p holds a
+// AddNodeFlag adds --node to flags. The flag may be repeated, in which case *addresses holds a
 // comma-separated list of addresses, as Open expects.
-func AddNodeFlag(flags *pflag.FlagSet, p *string, usage string) {
-	flags.Var((*addressesValue)(p), "node", usage)
+func AddNodeFlag(flags *pflag.FlagSet, addresses *string, usage string) {
+	flags.Var((*addressesValue)(addresses), "node", usage)
 }
 
 type addressesValue string

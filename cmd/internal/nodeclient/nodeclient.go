@@ -17,10 +17,10 @@ import (
 
 // The environment variables that supply the fields of a connect.Config.
 const (
-	CAVariable          = "HUTONG_CACERT"
-	CertificateVariable = "HUTONG_TLCP_CERT"
-	RegionVariable      = "HUTONG_REGION"
-	DiscoverVariable    = "HUTONG_DISCOVER" // comma-separated
+	CAEnvVar          = "HUTONG_CACERT"
+	CertificateEnvVar = "HUTONG_TLCP_CERT"
+	RegionEnvVar      = "HUTONG_REGION"
+	DiscoverEnvVar    = "HUTONG_DISCOVER" // comma-separated
 )
 
 type settings struct {
@@ -69,16 +69,16 @@ func applyProfile(cfg connect.Config, p *profile.Profile, addresses string) conn
 }
 
 // Open returns a client for one or more addresses, with the settings of ConfigFor. It returns the
-// same errors as connect.Open.
+// same errors as connect.NewClient.
 func Open(addresses string) (*client.Client, error) {
 	s := currentSettings.Load()
 	profiles := append([]*profile.Profile{s.activeProfile()}, s.additionalProfiles...)
-	ownerIndex := max(slices.IndexFunc(profiles, func(p *profile.Profile) bool { return p.Owns(addresses) }), 0)
-	return OpenWithProfile(profiles[ownerIndex], addresses)
+	profileIndex := max(slices.IndexFunc(profiles, func(p *profile.Profile) bool { return p.Owns(addresses) }), 0)
+	return OpenWithProfile(profiles[profileIndex], addresses)
 }
 
-// SetAdditionalProfiles sets the profiles that Open uses for addresses that the profile in effect
-// does not own. Open picks the first profile that owns the addresses.
+// SetAdditionalProfiles sets the profiles that Open uses for addresses that are not in the profile
+// in effect. Open picks the first profile that has all the addresses.
 func SetAdditionalProfiles(profiles []*profile.Profile) {
 	s := *currentSettings.Load()
 	s.additionalProfiles = profiles

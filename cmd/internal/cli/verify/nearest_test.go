@@ -41,8 +41,8 @@ func TestSeveralAddresses(t *testing.T) {
 		"--discover *": false,
 	} {
 		t.Setenv(cli.NodeVariable, places.Replace("mirror:DEAD,LIVE"))
-		t.Setenv(nodeclient.RegionVariable, "")
-		t.Setenv(nodeclient.DiscoverVariable, "")
+		t.Setenv(nodeclient.RegionEnvVar, "")
+		t.Setenv(nodeclient.DiscoverEnvVar, "")
 		var out bytes.Buffer
 		exit := clitest.Run(
 			Command(),
