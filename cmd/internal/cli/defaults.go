@@ -137,7 +137,7 @@ func findProfile(c *cobra.Command) (result foundProfile, err error) {
 		return foundProfile{cwdProfile, path, false}, err
 	case result.Profile == nil:
 		return foundProfile{cwdProfile, path, true}, err
-	case err == nil && cwdProfile != nil && cwdProfile.CA == result.CA && result.Owns(strings.Join(cwdProfile.Nodes, ",")):
+	case err == nil && cwdProfile != nil && cwdProfile.CA == result.CA && result.HasAddresses(strings.Join(cwdProfile.Nodes, ",")):
 		return foundProfile{cwdProfile, path, false}, nil
 	}
 
@@ -239,7 +239,7 @@ func NodeAddresses(c *cobra.Command) ([]string, error) {
 // matchingProfile returns the profile if all nodes of the running command belong to it, and nil
 // otherwise.
 func (in *invocation) matchingProfile() *profile.Profile {
-	if nodes, err := NodeAddresses(in.cmd); err == nil && in.optionalProfile().Owns(strings.Join(nodes, ",")) {
+	if nodes, err := NodeAddresses(in.cmd); err == nil && in.optionalProfile().HasAddresses(strings.Join(nodes, ",")) {
 		return in.optionalProfile()
 	}
 
@@ -279,7 +279,7 @@ func isMutating(c *cobra.Command) bool { return c.Annotations[mutatingAnnotation
 // PrintTargetNode prints to standard error the nodes at which the running command c is about to
 // change something, and the profile that they belong to.
 func PrintTargetNode(c *cobra.Command, addresses string) {
-	if p := currentInvocation.Load().optionalProfile(); p.Owns(addresses) {
+	if p := currentInvocation.Load().optionalProfile(); p.HasAddresses(addresses) {
 		Stderr(c).Printf("at %s (profile %s)\n", addresses, p.Name)
 	} else {
 		Stderr(c).Printf("at node %s\n", addresses)

@@ -78,7 +78,7 @@ func Find(dirs ...string) (*Profile, string, error) {
 			continue // This includes a directory that the user cannot search, as happens after runuser.
 		}
 
-		p, err := read(path, func(info os.FileInfo) error {
+		p, err := readWithCheck(path, func(info os.FileInfo) error {
 			if othersCanWrite(info) {
 				return fmt.Errorf(
 					"%s belongs to another user or is writable by others, so it is not used; "+

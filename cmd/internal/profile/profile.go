@@ -2,8 +2,9 @@
 // every command. A profile is one file with a province's node addresses, their CA, and a token or a
 // certificate (docs/formats/profile.md).
 //
-// A command may be pointed at any other address, and must not send the token there. Profile.Owns
-// tells whether an address belongs to the profile. The package opens no connection.
+// A command may be pointed at any other address, and must not send the token there.
+// Profile.HasAddresses tells whether an address belongs to the profile. The package opens no
+// connection.
 package profile
 
 import (
@@ -58,9 +59,9 @@ type Profile struct {
 	Discover []string `json:"discover,omitzero"` // see client.Config
 }
 
-// Owns reports whether all of the comma-separated addresses are among the profile's nodes. A nil
-// profile owns no address.
-func (p *Profile) Owns(addresses string) bool {
+// HasAddresses reports whether all of the comma-separated addresses are among the profile's nodes.
+// A nil profile has no addresses.
+func (p *Profile) HasAddresses(addresses string) bool {
 	if p == nil {
 		return false
 	}
@@ -116,10 +117,10 @@ func isUnprintable(r rune) bool { return !unicode.IsGraphic(r) }
 // byte order mark, CRLF and any file mode, because profiles travel by mail and USB stick. The error
 // wraps fs.ErrNotExist if there is no file.
 func Read(path string) (*Profile, error) {
-	return read(path, func(os.FileInfo) error { return nil })
+	return readWithCheck(path, func(os.FileInfo) error { return nil })
 }
 
-func read(path string, checkFile func(os.FileInfo) error) (*Profile, error) {
+func readWithCheck(path string, checkFile func(os.FileInfo) error) (*Profile, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
 		return nil, fmt.Errorf("%s is not a profile; ask the province's operator for one", path)
 	}
@@ -154,9 +155,9 @@ func read(path string, checkFile func(os.FileInfo) error) (*Profile, error) {
 		return nil, fmt.Errorf("reading the profile %s: %w; ask the province's operator for a new one", path, err)
 	}
 
-	for _, file := range []*string{&p.TLCPCertificate, &p.Login} {
-		if *file != "" && !filepath.IsAbs(*file) {
-			if *file, err = filepath.Abs(filepath.Join(filepath.Dir(path), *file)); err != nil {
+	for _, certPath := range []*string{&p.TLCPCertificate, &p.Login} {
+		if *certPath != "" && !filepath.IsAbs(*certPath) {
+			if *certPath, err = filepath.Abs(filepath.Join(filepath.Dir(path), *certPath)); err != nil {
 				return nil, err
 			}
 		}

@@ -88,7 +88,7 @@ func TestOwns(t *testing.T) {
 		"https://a:1@b":             false,
 		"https://a:1/other":         false,
 	} {
-		if got := p.Owns(addresses); got != want {
+		if got := p.HasAddresses(addresses); got != want {
 			t.Errorf("Owns(%q) = %v, want %v", addresses, got, want)
 		}
 	}

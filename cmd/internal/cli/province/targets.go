@@ -134,7 +134,7 @@ func (f *nodeFlags) openTargets(c *cobra.Command, p *province.Province) (*target
 
 	for _, address := range addresses {
 		nodeProfile := fallbackProfile
-		if activeProfile.Owns(address) {
+		if activeProfile.HasAddresses(address) {
 			nodeProfile = activeProfile
 		}
 
