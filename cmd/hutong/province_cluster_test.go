@@ -59,7 +59,7 @@ type fakeCluster struct {
 	restored trust.Time
 	mirrors  []api.SettingsPeer
 	keys     []trust.Digest // that the nodes have installed; nil: they do not say
-	locksOut bool           // the nodes refuse all settings with api.LocksOut
+	locksOut bool           // the nodes refuse all settings with api.CodeLocksOut
 }
 
 // newCluster founds a province with two list keys, lists the authority police, and gives the
