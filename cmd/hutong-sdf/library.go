@@ -39,40 +39,40 @@ type (
 
 func (p *numberPair) bytes() []byte { return slices.Concat(p[0][32:], p[1][32:]) }
 
-// A status is the result of a function of the library. 0 is success.
-type status uint32
+// A returnCode is the result of a function of the library. 0 is success.
+type returnCode uint32
 
 // Error implements error.
-func (s status) Error() string { return fmt.Sprintf("%#08x", uint32(s)) }
+func (c returnCode) Error() string { return fmt.Sprintf("%#08x", uint32(c)) }
 
-func (s status) asError(function string) error {
-	if s == 0 {
+func (c returnCode) asError(functionName string) error {
+	if c == 0 {
 		return nil
 	}
 
-	return fmt.Errorf("%s: %w", function, s)
+	return fmt.Errorf("%s: %w", functionName, c)
 }
 
 const (
-	statusCommFail    status = 0x01000003
-	statusHardFail    status = 0x01000004
-	statusKeyNotExist status = 0x01000008
+	codeCommFail    returnCode = 0x01000003
+	codeHardFail    returnCode = 0x01000004
+	codeKeyNotExist returnCode = 0x01000008
 
 	algSM2Encryption = 0x00020800 // SGD_SM2_3 of GM/T 0006
 )
 
 type library struct {
-	openDevice                            func(device *uintptr) status
-	openSession                           func(device uintptr, session *uintptr) status
-	closeDevice, closeSession             func(handle uintptr) status
-	getDeviceInfo                         func(session uintptr, out *deviceInfo) status
-	getAccessRight                        func(session uintptr, index uint32, pin []byte, length uint32) status
-	releaseAccessRight                    func(session uintptr, index uint32) status
-	exportSigningKey, exportEncryptionKey func(session uintptr, index uint32, out *publicKey) status
-	sign                                  func(session uintptr, index uint32, digest []byte, length uint32, out *numberPair) status
+	openDevice                            func(device *uintptr) returnCode
+	openSession                           func(device uintptr, session *uintptr) returnCode
+	closeDevice, closeSession             func(handle uintptr) returnCode
+	getDeviceInfo                         func(session uintptr, out *deviceInfo) returnCode
+	getAccessRight                        func(session uintptr, index uint32, pin []byte, length uint32) returnCode
+	releaseAccessRight                    func(session uintptr, index uint32) returnCode
+	exportSigningKey, exportEncryptionKey func(session uintptr, index uint32, out *publicKey) returnCode
+	sign                                  func(session uintptr, index uint32, digest []byte, length uint32, out *numberPair) returnCode
 	// SDF_InternalDecrypt_ECC is an extension of the 2012 edition, in two forms.
-	decrypt      func(session uintptr, index, algorithm uint32, in *ciphertext, out []byte, length *uint32) status
-	shortDecrypt func(session uintptr, index uint32, in *ciphertext, out []byte, length *uint32) status
+	decrypt                 func(session uintptr, index, algorithm uint32, in *ciphertext, out []byte, length *uint32) returnCode
+	decryptWithoutAlgorithm func(session uintptr, index uint32, in *ciphertext, out []byte, length *uint32) returnCode
 }
 
 func (l *library) load(path string, useShortDecrypt bool) error {
@@ -83,9 +83,9 @@ func (l *library) load(path string, useShortDecrypt bool) error {
 
 	var decrypt any = &l.decrypt
 	if useShortDecrypt {
-		decrypt = &l.shortDecrypt
-		l.decrypt = func(session uintptr, index, _ uint32, in *ciphertext, out []byte, length *uint32) status {
-			return l.shortDecrypt(session, index, in, out, length)
+		decrypt = &l.decryptWithoutAlgorithm
+		l.decrypt = func(session uintptr, index, _ uint32, in *ciphertext, out []byte, length *uint32) returnCode {
+			return l.decryptWithoutAlgorithm(session, index, in, out, length)
 		}
 	}
 
@@ -114,10 +114,10 @@ func (l *library) load(path string, useShortDecrypt bool) error {
 }
 
 type session struct {
-	lib            library
-	device, handle uintptr
-	pin            []byte
-	unlockedKeys   []uint32 // indexes of the keys for which the session holds the access right
+	lib                library
+	device, handle     uintptr
+	pin                []byte
+	unlockedKeyIndexes []uint32 // the session holds the access right for these keys
 }
 
 func openSession(libraryPath string, pin []byte, useShortDecrypt bool) (*session, error) {
@@ -139,7 +139,7 @@ func openSession(libraryPath string, pin []byte, useShortDecrypt bool) (*session
 }
 
 func (s *session) close() {
-	for _, index := range s.unlockedKeys {
+	for _, index := range s.unlockedKeyIndexes {
 		s.lib.releaseAccessRight(s.handle, index)
 	}
 
@@ -155,16 +155,16 @@ func (s *session) handleRequest(request frame.Frame) frame.Frame {
 	}
 
 	keyIndex := binary.BigEndian.Uint32(request.Key)
-	if keyIndex != 0 && !slices.Contains(s.unlockedKeys, keyIndex) {
+	if keyIndex != 0 && !slices.Contains(s.unlockedKeyIndexes, keyIndex) {
 		// The zero byte is for libraries that ignore the length.
-		if result := s.lib.getAccessRight(s.handle, keyIndex, append(s.pin, 0), uint32(len(s.pin))); result != 0 {
+		if code := s.lib.getAccessRight(s.handle, keyIndex, append(s.pin, 0), uint32(len(s.pin))); code != 0 {
 			return failureFrame(
-				s.classifyAccessError(result),
-				fmt.Errorf("SDF_GetPrivateKeyAccessRight(%d): %w", keyIndex, result),
+				s.classifyAccessError(code),
+				fmt.Errorf("SDF_GetPrivateKeyAccessRight(%d): %w", keyIndex, code),
 			)
 		}
 
-		s.unlockedKeys = append(s.unlockedKeys, keyIndex)
+		s.unlockedKeyIndexes = append(s.unlockedKeyIndexes, keyIndex)
 	}
 
 	data, err := s.execute(request.Code, keyIndex, request.Data)
@@ -180,8 +180,8 @@ func (s *session) handleRequest(request frame.Frame) frame.Frame {
 
 // classifyAccessError returns the response code for a denied access. Vendors have their own codes
 // for a wrong PIN, so an unknown code from a working device is taken to mean a wrong PIN.
-func (s *session) classifyAccessError(result status) frame.Code {
-	if result == statusCommFail || result == statusHardFail || result == statusKeyNotExist ||
+func (s *session) classifyAccessError(code returnCode) frame.Code {
+	if code == codeCommFail || code == codeHardFail || code == codeKeyNotExist ||
 		s.lib.getDeviceInfo(s.handle, new(deviceInfo)) != 0 {
 		return frame.Failed
 	}

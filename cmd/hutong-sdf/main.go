@@ -33,22 +33,22 @@ func main() {
 
 	signal.Ignore(os.Interrupt, syscall.SIGTERM)     // the key server closes the pipe, so the session ends cleanly
 	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // a core dump would contain the PIN; these arguments cannot fail
-	requests := os.NewFile(3, "requests")
-	responses := os.NewFile(4, "responses")
-	openRequest, err := frame.Read(requests)
+	requestPipe := os.NewFile(3, "requests")
+	responsePipe := os.NewFile(4, "responses")
+	openRequest, err := frame.Read(requestPipe)
 	if err != nil || openRequest.Code != sdf.OpOpen {
 		os.Exit(3)
 	}
 
 	deviceSession, err := openSession(flag.Arg(0), openRequest.Data, *useShortDecrypt)
 	if err != nil {
-		_ = frame.Write(responses, failureFrame(frame.Failed, err))
+		_ = frame.Write(responsePipe, failureFrame(frame.Failed, err))
 		os.Exit(3)
 	}
 	defer deviceSession.close()
 
-	for response := successFrame(nil); frame.Write(responses, response) == nil; {
-		request, err := frame.Read(requests)
+	for response := successFrame(nil); frame.Write(responsePipe, response) == nil; {
+		request, err := frame.Read(requestPipe)
 		if err != nil {
 			return
 		}
