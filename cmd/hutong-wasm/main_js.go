@@ -16,15 +16,15 @@ import (
 func main() {
 	var e engine
 	js.Global().Set("hutong", map[string]any{
-		"receive": exportFunc(receive),
-		"reopen":  exportFunc(e.reopen),
-		"stage":   exportFunc(e.stage),
-		"commit":  exportFunc(e.commit),
-		"forget":  exportFunc(e.forget),
-		"summary": exportFunc(e.summary),
+		"receive": exportFunc(receiveParts),
+		"reopen":  exportFunc(e.reopenPack),
+		"stage":   exportFunc(e.stagePack),
+		"commit":  exportFunc(e.commitPack),
+		"forget":  exportFunc(e.forgetPack),
+		"summary": exportFunc(e.packSummary),
 		"judge":   exportFunc(e.judge),
-		"sight":   exportFunc(detectCode),
-		"show":    exportFunc(e.show),
+		"sight":   exportFunc(detectBarcode),
+		"show":    exportFunc(e.discloseCredential),
 	})
 	select {}
 }
@@ -34,10 +34,10 @@ type engine struct{ currentPack, stagedPack *pack.Pack }
 
 var errNoPack = trust.Refuse(trust.NotReady, "no offline pack")
 
-// receive stores the parts in {bytes}, a node's response. It returns the signed manifest, the parts
-// that it pins, and how many arrived.
-func receive(arg js.Value) (any, error) {
-	manifest, pinnedParts, receivedParts, err := pack.ReadResponse(bytesOf(arg))
+// receiveParts stores the parts in {bytes}, a node's response. It returns the signed manifest, the
+// parts that it pins, and how many arrived.
+func receiveParts(arg js.Value) (any, error) {
+	manifest, pinnedParts, receivedParts, err := pack.ReadResponse(bytesArg(arg))
 	if err != nil {
 		return nil, err
 	}
@@ -51,10 +51,11 @@ func receive(arg js.Value) (any, error) {
 	return map[string]any{"manifest": manifest, "pinned": pinnedParts, "arrived": len(receivedParts)}, nil
 }
 
-// stage verifies the new manifest in {bytes}, and returns the names in the store that its pack uses.
-func (e *engine) stage(arg js.Value) (any, error) {
+// stagePack verifies the new manifest in {bytes}, and returns the names in the store that its pack
+// uses.
+func (e *engine) stagePack(arg js.Value) (any, error) {
 	e.stagedPack = nil
-	verifiedPack, err := pack.Verify(bytesOf(arg), browserStore{})
+	verifiedPack, err := pack.Verify(bytesArg(arg), browserStore{})
 	if err == nil && e.currentPack != nil {
 		err = verifiedPack.CheckFollows(e.currentPack)
 	}
@@ -67,13 +68,13 @@ func (e *engine) stage(arg js.Value) (any, error) {
 	return verifiedPack.NamesInUse(), nil
 }
 
-// reopen makes the pack whose stored manifest is in {bytes} the current pack.
-func (e *engine) reopen(arg js.Value) (_ any, err error) {
-	e.currentPack, err = pack.Reopen(bytesOf(arg), browserStore{})
+// reopenPack makes the pack whose stored manifest is in {bytes} the current pack.
+func (e *engine) reopenPack(arg js.Value) (_ any, err error) {
+	e.currentPack, err = pack.Reopen(bytesArg(arg), browserStore{})
 	return nil, err
 }
 
-func (e *engine) commit(js.Value) (any, error) {
+func (e *engine) commitPack(js.Value) (any, error) {
 	if e.stagedPack == nil {
 		return nil, errNoPack
 	}
@@ -82,18 +83,18 @@ func (e *engine) commit(js.Value) (any, error) {
 	return nil, nil
 }
 
-func (e *engine) forget(js.Value) (any, error) {
+func (e *engine) forgetPack(js.Value) (any, error) {
 	*e = engine{}
 	return nil, nil
 }
 
-// summary describes the pack at {clock}.
-func (e *engine) summary(arg js.Value) (any, error) {
+// packSummary describes the pack at {clock}.
+func (e *engine) packSummary(arg js.Value) (any, error) {
 	if e.currentPack == nil {
 		return nil, errNoPack
 	}
 
-	return e.currentPack.Summary(clockOf(arg)), nil
+	return e.currentPack.Summary(clockArg(arg)), nil
 }
 
 // judge returns the verdict on {bytes, clock, validAt}. validAt is optional.
@@ -105,9 +106,9 @@ func (e *engine) judge(arg js.Value) (any, error) {
 	return e.judgeCredential(arg, false)
 }
 
-// show returns {shown, record} for {bytes, clock, page}. The page must store the record, if there
-// is one, before it shows anything.
-func (e *engine) show(arg js.Value) (any, error) {
+// discloseCredential returns {shown, record} for {bytes, clock, page}. The page must store the
+// record, if there is one, before it shows anything.
+func (e *engine) discloseCredential(arg js.Value) (any, error) {
 	if e.currentPack == nil {
 		return nil, errNoPack
 	}
@@ -121,23 +122,23 @@ func (e *engine) show(arg js.Value) (any, error) {
 }
 
 func (e *engine) judgeCredential(arg js.Value, disclose bool) (*verdict.Verdict, error) {
-	r := verdict.Request{Credential: string(bytesOf(arg)), AcceptStale: true, Disclose: disclose}
+	r := verdict.Request{Credential: string(bytesArg(arg)), AcceptStale: true, Disclose: disclose}
 	if validAt := arg.Get("validAt"); validAt.Truthy() {
 		r.ValidAt = trust.Time(validAt.Int())
 	}
 
-	return e.currentPack.Judge(r, clockOf(arg))
+	return e.currentPack.Judge(r, clockArg(arg))
 }
 
-// detectCode reports whether the camera's frame in {bytes} shows a code.
-func detectCode(arg js.Value) (any, error) {
-	return formats.DetectQRCodes(bytesOf(arg), budget.New(verdict.MaxWork, nil))
+// detectBarcode reports whether the camera's frame in {bytes} shows a code.
+func detectBarcode(arg js.Value) (any, error) {
+	return formats.DetectQRCodes(bytesArg(arg), budget.New(verdict.MaxWork, nil))
 }
 
-func bytesOf(arg js.Value) []byte { return goBytes(arg.Get("bytes")) }
+func bytesArg(arg js.Value) []byte { return goBytes(arg.Get("bytes")) }
 
-// clockOf reads times in seconds since 1970.
-func clockOf(arg js.Value) pack.Clock {
+// clockArg reads times in seconds since 1970.
+func clockArg(arg js.Value) pack.Clock {
 	readTime := func(name string) trust.Time { return trust.Time(arg.Get("clock").Get(name).Int()) }
 	return pack.Clock{Now: readTime("now"), ReceivedAt: readTime("received"), HighWaterMark: readTime("latest")}
 }
