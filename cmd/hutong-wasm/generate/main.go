@@ -44,7 +44,7 @@ func main() {
 }
 
 func run(dir string, fast bool) error {
-	env, err := goCommand("env", "GOROOT", "GOMOD")
+	env, err := runGo("env", "GOROOT", "GOMOD")
 	if err != nil {
 		return err
 	}
@@ -92,15 +92,15 @@ func buildWasm() ([]byte, error) {
 		args = append(args, "-gcflags="+pattern+"=")
 	}
 
-	if _, err := goCommand(append(args, module+"/cmd/hutong-wasm")...); err != nil {
+	if _, err := runGo(append(args, module+"/cmd/hutong-wasm")...); err != nil {
 		return nil, err
 	}
 
 	return os.ReadFile(out)
 }
 
-// goCommand runs go without the environment variables that would change the program.
-func goCommand(args ...string) (string, error) {
+// runGo runs go without the environment variables that would change the program.
+func runGo(args ...string) (string, error) {
 	cmd := exec.Command("go", args...)
 	cmd.Env = append(os.Environ(), "GOOS=js", "GOARCH=wasm", "CGO_ENABLED=0",
 		"GOFLAGS=-mod=readonly", "GOWORK=off", "GOWASM=", "GOEXPERIMENT=", "GOFIPS140=off")
