@@ -262,7 +262,7 @@ func (r *reader) readExtensions() (extensions []Extension) {
 		entry := list.readSequence(field)
 		ext := Extension{ID: entry.readOID(field)}
 		if entry.nextHasTag(asn1.BOOLEAN) && !entry.rest.ReadASN1Boolean(&ext.Critical) {
-			r.failMalformed("criticality of an extension")
+			r.failMalformed("extension: critical must be a BOOLEAN")
 		}
 
 		ext.Value = entry.readOctets(field)

@@ -40,7 +40,7 @@ func ParseValue(data []byte) (*Value, error) {
 		v.Message = readMessage(r)
 	case r.nextHasTag(asn1.INTEGER):
 		if rs, _ := sm2sig.Normalize(data); rs == nil {
-			r.failMalformed("SM2 signature")
+			r.failMalformed("SM2 signature: expected two valid INTEGERs, r and s")
 		}
 
 		v.BareSignature = data
