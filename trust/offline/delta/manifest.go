@@ -207,7 +207,7 @@ func (p *Province) validate(isBase bool) error {
 		len(p.Edge) > statuslog.MaxPathLength ||
 		len(p.EquivocationProof) > 1 ||
 		len(p.TruncatedDocuments) > MaxTruncatedDocuments:
-		return trust.Refuse(trust.TooLarge, "a field of %s exceeds its limit", p.Code)
+		return trust.Refuse(trust.TooLarge, "a field in the manifest's entry for %s exceeds its limit", p.Code)
 	}
 
 	return nil
@@ -232,7 +232,7 @@ func (p *Province) ParseHead() (headDoc *head.Document, edge []statuslog.Node, e
 		len(edge) != len(p.Edge) ||
 		p.FirstNewLeaf > logSize ||
 		(len(p.Leaves) > 0 && p.FirstNewLeaf+uint64(len(p.Leaves)) != logSize) {
-		return nil, nil, trust.Refuse(trust.Malformed, "the entry of %s does not match its head", p.Code)
+		return nil, nil, trust.Refuse(trust.Malformed, "the manifest's entry for %s does not match its head", p.Code)
 	}
 
 	root := statuslog.EmptyRoot()
