@@ -16,7 +16,7 @@ import (
 // AcceptNationalLists verifies a chain of national lists and proposes the new ones.
 func (v *Verifier) AcceptNationalLists(ctx context.Context, req NationalListsRequest) (state.Reply, error) {
 	if len(req.Chain) == 0 {
-		return state.Reply{}, trust.Refuse(trust.Malformed, "the request is empty")
+		return state.Reply{}, trust.Refuse(trust.Malformed, "the request must contain at least one national list")
 	}
 
 	docs := make([]*national.Document, len(req.Chain))
