@@ -194,7 +194,7 @@ func (c Config) CheckNetwork() error {
 
 	var problems []error
 	if _, _, err := net.SplitHostPort(c.BindAddr); err != nil {
-		problems = append(problems, fmt.Errorf("reading Bind: %w", err))
+		problems = append(problems, fmt.Errorf("invalid bind address: %w", err))
 	}
 
 	for _, m := range c.Members {
