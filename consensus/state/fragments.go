@@ -81,7 +81,7 @@ func addFragment(b *store.Batch, fragment *CommandFragment) (any, error) {
 	}
 
 	if _, nested := body.(*CommandFragment); nested {
-		return nil, fmt.Errorf("command pieces cannot be nested: %w", ErrUnknownCommand)
+		return nil, fmt.Errorf("command fragments cannot be nested: %w", ErrUnknownCommand)
 	}
 
 	return body, nil

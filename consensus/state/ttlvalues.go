@@ -74,7 +74,7 @@ func claimTTLKey(m *Machine, b *store.Batch, cmd *ClaimTTLKey) error {
 	if !claimable || !shortLived || !valueFits {
 		return trust.Refuse(
 			trust.Malformed,
-			"a note must have a known space, a lifetime of at most %d s and a size of 1 to %d bytes",
+			"a short-lived value must have a known namespace, a lifetime of at most %d s and a size of 1 to %d bytes",
 			maxTTL,
 			MaxTTLValueBytes,
 		)
@@ -88,7 +88,7 @@ func claimTTLKey(m *Machine, b *store.Batch, cmd *ClaimTTLKey) error {
 	expired := cmd.Key.ExpiresAt < m.latestTime
 	hasOtherValue := storedValue != nil && !bytes.Equal(storedValue, cmd.Value)
 	if expired || hasOtherValue || cmd.Key.MayBeLost(m.recovery.lossReport) {
-		return trust.Refuse(Conflict, "the note has expired or already has a different value")
+		return trust.Refuse(Conflict, "the short-lived key has expired or already has a different value")
 	}
 
 	b.Set(cmd.Key.storeKey(), cmd.Value)
