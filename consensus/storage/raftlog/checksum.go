@@ -35,10 +35,10 @@ func (l *Log) catchCorruption(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
-			err = disk.NewCorruptionError(l.path, fmt.Errorf("reading its pages: %v", p))
+			err = disk.NewCorruptionError(l.path, fmt.Errorf("reading the database pages: %v", p))
 		} else if errors.Is(err, bbolterrors.ErrIncompatibleValue) {
 			// an entry is marked as a nested bucket, which the log never has
-			err = disk.NewCorruptionError(l.path, fmt.Errorf("reading its pages: %w", err))
+			err = disk.NewCorruptionError(l.path, fmt.Errorf("reading the database pages: %w", err))
 		}
 	}()
 	return f()
