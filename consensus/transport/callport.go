@@ -294,7 +294,7 @@ func (p *CallPort) serveCall(controller *http.ResponseController, r *http.Reques
 		}
 
 		if _, err := io.ReadFull(r.Body, chunk); err != nil {
-			return nil, fmt.Errorf("reading a call: %w", err)
+			return nil, fmt.Errorf("reading the request body: %w", err)
 		}
 
 		rest = rest[len(chunk):]
@@ -307,7 +307,7 @@ func (p *CallPort) serveCall(controller *http.ResponseController, r *http.Reques
 	}
 
 	if _, err := r.Body.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-		return nil, trust.Refuse(trust.Malformed, "a call is longer than its declared length")
+		return nil, trust.Refuse(trust.Malformed, "the request body is longer than its declared length")
 	}
 
 	return p.handlers.Serve(r.Context(), caller.callerID, strings.TrimPrefix(r.URL.Path, "/"), request)

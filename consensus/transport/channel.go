@@ -28,7 +28,7 @@ type SecureChannel interface {
 // Errors that a SecureChannel's handshake wraps, so that the operator gets the right remedy.
 var (
 	// ErrProtocolMismatch is returned when the peer does not speak the SecureChannel's protocol.
-	ErrProtocolMismatch = errors.New("tlcp.connections must include cluster either on all nodes or on none")
+	ErrProtocolMismatch = errors.New("tlcp.connections must include \"cluster\" either on all nodes or on none")
 	// ErrCertificateNotInForce is returned when the peer's certificate is not in force.
 	ErrCertificateNotInForce = errors.New("the peer's certificate is not in force")
 	// ErrKeysUnavailable is returned when either side cannot use its keys.
