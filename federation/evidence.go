@@ -56,7 +56,7 @@ func (f *fetcher) fetchProof(ctx context.Context, source peer.ID, doc *head.Docu
 	}
 
 	if len(response.File) == 0 {
-		return fmt.Errorf("asking %s for a proof: %w", source, ErrNotHeld)
+		return fmt.Errorf("asking %s for a proof of equivocation: %w", source, ErrNotHeld)
 	}
 
 	f.reporter.countFetchedBytes("evidence", len(response.File))

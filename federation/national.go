@@ -125,7 +125,7 @@ func (f *fetcher) extendNationalChainFrom(ctx context.Context, targetSequence ui
 // targetSequence.
 func (f *fetcher) awaitNationalSequence(ctx context.Context, source peer.ID, targetSequence uint64) error {
 	if !f.awaitCondition(ctx, applyTimeout, func() bool { return f.nationalSequence() >= targetSequence }) {
-		return fmt.Errorf("accepting the national list from %s: number %d is still in force",
+		return fmt.Errorf("accepting the national list from %s: list %d is still in force",
 			source, f.nationalSequence())
 	}
 
