@@ -66,12 +66,12 @@ const smallFrameBytes = 16 << 10
 // encode encodes msg. It rejects messages that decode would reject.
 func encode(msg Message) ([]byte, error) {
 	if err := msg.validate(); err != nil {
-		return nil, fmt.Errorf("writing a message: %w", err)
+		return nil, fmt.Errorf("encoding a federation message: %w", err)
 	}
 
 	body, err := encMode.Marshal(msg)
 	if err != nil {
-		return nil, fmt.Errorf("writing a message: %w", err)
+		return nil, fmt.Errorf("encoding a federation message: %w", err)
 	}
 
 	if len(body) > msg.maxSize() {
@@ -88,7 +88,7 @@ func decode(body []byte, msg Message) error {
 	}
 
 	if err := decMode.Unmarshal(body, msg); err != nil {
-		return trust.Refuse(trust.Malformed, "reading a message: %.200s", err)
+		return trust.Refuse(trust.Malformed, "decoding a federation message: %.200s", err)
 	}
 
 	if err := msg.validate(); err != nil {
@@ -101,7 +101,7 @@ func decode(body []byte, msg Message) error {
 	reencoded.Reset()
 	reencoded.Grow(len(body))
 	if err := encMode.MarshalToBuffer(msg, reencoded); err != nil {
-		return trust.Refuse(trust.Malformed, "reading a message: %.200s", err)
+		return trust.Refuse(trust.Malformed, "decoding a federation message: %.200s", err)
 	}
 
 	if !bytes.Equal(reencoded.Bytes(), body) {
