@@ -61,6 +61,6 @@ func (a API) checkListeners(errs *validationErrors) {
 	}
 
 	if a.TLCP == nil {
-		errs.add("tlcp.console", "requires api in tlcp.connections")
+		errs.add("tlcp.console", "requires \"api\" in tlcp.connections")
 	}
 }

@@ -133,7 +133,7 @@ func (f *configFile) toConfig() (*Config, error) {
 
 	cfg.API.RequireClientCertificate = slices.Contains(section.RequireClientCertificate, APIConnection)
 	if len(section.RequireClientCertificate) > 0 && cfg.API.TLCP == nil {
-		errs.add("tlcp.requireClientCertificate", "requires api in tlcp.connections")
+		errs.add("tlcp.requireClientCertificate", "requires \"api\" in tlcp.connections")
 	}
 
 	var consoleTLCP *TLCP
