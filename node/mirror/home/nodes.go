@@ -28,7 +28,7 @@ const (
 
 var (
 	// errUnsent is returned when no byte of a request has left the mirror.
-	errUnsent = errors.New("no connection")
+	errUnsent = errors.New("cannot connect to the node")
 	// errNotAdmitted is returned when a node does not accept the token as a mirror's token.
 	errNotAdmitted = errors.New("the node does not recognise this mirror's token")
 )
