@@ -111,7 +111,7 @@ func (h *handler) handlePage(c *route.Call) error {
 	}
 
 	if only := query.Get("only"); only != "" && only != "doubts" {
-		return trust.Refuse(trust.Malformed, "invalid value for only, must be doubts")
+		return trust.Refuse(trust.Malformed, "the \"only\" parameter must be \"doubts\"")
 	}
 
 	err = route.IgnoreNotSupported(
