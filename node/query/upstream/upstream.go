@@ -77,7 +77,7 @@ func Open(cfg config.Store, protector keyfile.Protector) (_ *Client, err error) 
 
 	if cfg.KeyFile != "" {
 		if c.decryptionKey, err = keyfile.LoadSM2(cfg.KeyFile, protector); err != nil {
-			return nil, fmt.Errorf("reading key: %w", err)
+			return nil, fmt.Errorf("reading the key that decrypts the store's responses: %w", err)
 		}
 	}
 
