@@ -51,7 +51,7 @@ func ParseCheckpoint(text []byte) (Witness, error) {
 
 	var s signaturePayload
 	if strictjson.Unmarshal(envelope.Payload, &s) != nil || s.Number == 0 || s.Number >= 1<<51 {
-		return Witness{}, trust.Refuse(trust.Malformed, "the payload is not an audit signature")
+		return Witness{}, trust.Refuse(trust.Malformed, "the checkpoint's payload is not an audit signature")
 	}
 
 	return Witness{s.Number, envelope.Digest(), envelope, s.Log, 0}, nil
