@@ -60,7 +60,7 @@ func DropRootToOwner(dir string) error {
 	// The user comes last, because only root may change the groups.
 	err = errors.Join(syscall.Setgroups(nil), syscall.Setgid(int(owner.Gid)), syscall.Setuid(int(owner.Uid)))
 	if err != nil {
-		return fmt.Errorf("becoming the owner of %s: %w", dir, err)
+		return fmt.Errorf("switching from root to the user who owns %s: %w", dir, err)
 	}
 
 	return nil
