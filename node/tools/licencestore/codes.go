@@ -68,7 +68,7 @@ func (s *Store) IssueCode(r CodeRequest) (IssuedCode, error) {
 	if len(r.Identifiers) == 0 || len(r.Identifiers) > maxLicencesPerCode || len(r.Start) > query.MaxTextChars {
 		return IssuedCode{}, trust.Refuse(
 			trust.Malformed,
-			"invalid request: must have 1 to %d identifiers, and a start of at most %d bytes",
+			"invalid request: must have 1 to %d identifiers, and \"start\" must be at most %d bytes",
 			maxLicencesPerCode,
 			query.MaxTextChars,
 		)
