@@ -143,7 +143,7 @@ func (p *Planner) isLogged(ctx context.Context, row *Row) (bool, error) {
 }
 
 // ErrChangesExpiry is the error of a row that has an expiry date, unless that date is in doubt.
-var ErrChangesExpiry = errors.New("a bulk action cannot change an expiry date; leave expires empty")
+var ErrChangesExpiry = errors.New("a bulk action cannot change an expiry date; leave the column \"expires\" empty")
 
 var errNotInDoubt = errors.New(
 	"the subject is not in doubt, so its status is left unchanged; if the spreadsheet came from another province's node, specify --doubts-node",
@@ -167,7 +167,7 @@ func (r *Row) validate(doubt api.Change, inDoubt bool) error {
 	case r.Preview.Status != r.Event.Status:
 		return fmt.Errorf("the row would have no effect, because the status stays %s", r.Preview.Status)
 	case r.Preview.Logged && !r.Event.Effective.IsZero() && previousStatus == statuslog.StatusValid && !inDoubt:
-		return errors.New("this change was already sent and has since been lifted; to repeat it, leave effective empty")
+		return errors.New("this change was already sent and has since been lifted; to repeat it, leave the column \"effective\" empty")
 	}
 
 	return nil
