@@ -92,7 +92,7 @@ func readForm(body []byte, boundary string) (req verdict.Request, err error) {
 	}
 
 	if !hasCredential {
-		return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has no part named credential")
+		return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has no part named \"credential\"")
 	}
 
 	return withParameters(req, params)
