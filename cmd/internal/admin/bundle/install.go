@@ -122,7 +122,7 @@ func (in *installation) path(names ...string) string {
 func (in *installation) readFile(name string) ([]byte, error) {
 	if info, err := in.dirRoot.Lstat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > keydir.MaxFileBytes) {
 		return nil, fmt.Errorf(
-			"%s is a link or is not a valid node file; find out who put it there, delete it, and run the command again",
+			"%s is not a regular file, or is too large to be a node's file; find out who put it there, delete it, and run the command again",
 			in.path(name),
 		)
 	}

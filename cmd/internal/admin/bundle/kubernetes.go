@@ -81,7 +81,7 @@ type KubernetesManifest struct {
 // StatefulSet has three or five replicas.
 func ReadKubernetesManifest(text []byte) (*KubernetesManifest, error) {
 	if len(text) > config.MaxFileBytes {
-		return nil, fmt.Errorf("the file exceeds %d bytes", config.MaxFileBytes)
+		return nil, fmt.Errorf("the Kubernetes manifest exceeds %d bytes", config.MaxFileBytes)
 	}
 
 	objectsByKind := map[string][]kubeObject{}
