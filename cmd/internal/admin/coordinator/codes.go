@@ -61,7 +61,7 @@ func (c *Coordinator) WithdrawCodePrefix(province trust.Province, prefix string,
 
 	entry := *oldEntry
 	if entry.CodeStarts = withoutGrant(entry.CodeStarts, prefix); len(entry.CodeStarts) == len(oldEntry.CodeStarts) {
-		return fmt.Errorf("%s has no such grant; see `hutong national set code`", province)
+		return fmt.Errorf("%s has not been granted this code prefix; see `hutong national set code`", province)
 	}
 
 	return c.saveDraft(c.Draft.withProvince(entry), now)
