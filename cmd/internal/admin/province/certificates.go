@@ -99,7 +99,7 @@ func (c *certIssuer) createMissingCAs() error {
 func (p *Province) openTLSCA(file string, protector keyfile.Protector) (*clustertls.CA, error) {
 	certificates, err := keydir.ParseFile(p.path(file), clustertls.ParseCertificates)
 	if err != nil {
-		return nil, fmt.Errorf("opening the CA of the cluster: %w", err)
+		return nil, fmt.Errorf("opening a CA of the province: %w", err)
 	}
 
 	key, err := keyfile.LoadECDSA(p.path("keys/"+file), protector)
@@ -113,7 +113,7 @@ func (p *Province) openTLSCA(file string, protector keyfile.Protector) (*cluster
 		}
 	}
 
-	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s matches the key in %s",
+	return nil, fmt.Errorf("opening a CA of the province: no certificate in %s matches the key in %s",
 		file, "keys/"+file)
 }
 

@@ -34,7 +34,7 @@ func (d *Draft) StatusKeys() (keys []StatusKey) {
 }
 
 var errNoStatusKey = errors.New(
-	"coverage log requires either a status key or the operator as signer. First list the anchor with the signer set to operator, then add the authority's issuer.json with `hutong province anchor import`, and only then change the signer to self",
+	"the status coverage \"log\" requires either a status key or the operator as signer. First list the anchor with the signer set to operator, then add the authority's issuer.json with `hutong province anchor import`, and only then change the signer to self",
 )
 
 func (d *Draft) hasStatusKey(authority string) bool {

@@ -98,7 +98,7 @@ func WritePairRequest(
 	protector keyfile.Protector,
 ) (path string, request tlcpcert.Request, err error) {
 	if name == "" || file == "" {
-		return "", request, errors.New("a request requires a file and a name")
+		return "", request, errors.New("a certificate request must have a file and a name")
 	}
 
 	signKey, encryptKey, err := loadOrCreatePairKeys(file, protector)
@@ -149,7 +149,7 @@ func (t TLCPManager) openPrivateCA(protector keyfile.Protector, now time.Time) (
 		}
 	}
 
-	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s matches the key in %s",
+	return nil, fmt.Errorf("opening a CA of the province: no certificate in %s matches the key in %s",
 		TLCPCAFile, tlcpCAKeyFile)
 }
 
