@@ -76,7 +76,7 @@ func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 
 		// A zero time would look as if the flag had been omitted.
 		if trust.TimeOf(t).IsZero() || t.Format(time.DateTime) == "1970-01-01 00:00:00" {
-			return 0, errors.New("a null date is not allowed; specify the real time or omit the flag")
+			return 0, errors.New("the time must not be zero (1970-01-01 00:00:00); specify the real time or omit the flag")
 		}
 
 		return trust.TimeOf(t), nil
