@@ -93,7 +93,7 @@ func (p *Profile) Validate() error {
 	case p.Name == "" || utf8.RuneCountInString(p.Name) > maxNameRunes || strings.ContainsFunc(p.Name, isUnprintable):
 		return fmt.Errorf("the name must have 1 to %d printable characters", maxNameRunes)
 	case len(p.Nodes) == 0 || slices.ContainsFunc(p.Nodes, func(a string) bool { return strings.Contains(a, ",") }):
-		return errors.New("nodes must have at least one entry, with exactly one address in each")
+		return errors.New("\"nodes\" must have at least one entry, with exactly one address in each")
 	case p.CA != "" && (block == nil || strings.Contains(p.CA, "PRIVATE KEY")):
 		return errors.New("the CA must consist of PEM certificates and must not contain a private key")
 	case strings.ContainsFunc(p.Token, func(r rune) bool { return r <= ' ' || r > '~' }) &&
