@@ -145,7 +145,10 @@ func settingsLog(t *testing.T) consensustest.RecordedLog {
 func keptLog(t *testing.T, name string, bodies ...any) consensustest.RecordedLog {
 	var log []*raft.Log
 	for _, body := range bodies {
-		log = append(log, &raft.Log{Index: uint64(len(log) + 1), Term: 1, Data: consensustest.Must(state.EncodeCommand(body))})
+		log = append(
+			log,
+			&raft.Log{Index: uint64(len(log) + 1), Term: 1, Data: consensustest.Must(state.EncodeCommand(body))},
+		)
 	}
 
 	kept := consensustest.RecordedLog{Name: name}

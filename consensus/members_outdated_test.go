@@ -39,7 +39,11 @@ func TestOutdatedNodeWaits(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		if got := old.View().AppliedIndex; got != at {
-			t.Errorf("the outdated node stands at entry %d, want %d: the backup does not list the rules for more", got, at)
+			t.Errorf(
+				"the outdated node stands at entry %d, want %d: the backup does not list the rules for more",
+				got,
+				at,
+			)
 		}
 
 		age := old.View().NationalAge(consensustest.StartTime)

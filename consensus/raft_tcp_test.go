@@ -73,7 +73,10 @@ func TestThreeNodesOverTCP(t *testing.T) {
 	}
 
 	leader := leaderOf(t, ctx, nodes)
-	if err := insist(ctx, func() error { return nodes[leader].AcceptNationalLists(ctx, w.RawNationalLists()) }); err != nil {
+	if err := insist(
+		ctx,
+		func() error { return nodes[leader].AcceptNationalLists(ctx, w.RawNationalLists()) },
+	); err != nil {
 		t.Fatal(err)
 	}
 
@@ -219,7 +222,10 @@ func TestThreeNodesOverTLS(t *testing.T) {
 	}
 
 	leader := leaderOf(t, ctx, nodes)
-	if err := insist(ctx, func() error { return nodes[leader].AcceptNationalLists(ctx, w.RawNationalLists()) }); err != nil {
+	if err := insist(
+		ctx,
+		func() error { return nodes[leader].AcceptNationalLists(ctx, w.RawNationalLists()) },
+	); err != nil {
 		t.Fatal(err)
 	}
 

@@ -348,7 +348,10 @@ func FuzzCommand(f *testing.F) {
 			t.Fatalf("Encode(Decode(%x)) = %v", b, err)
 		}
 
-		if back, err := state.DecodeCommand(again); err != nil || !bytes.Equal(consensustest.Must(state.EncodeCommand(back)), again) {
+		if back, err := state.DecodeCommand(
+			again,
+		); err != nil ||
+			!bytes.Equal(consensustest.Must(state.EncodeCommand(back)), again) {
 			t.Errorf("Decode(Encode(x)) differs for %x: %v", b, err)
 		}
 	})

@@ -186,7 +186,9 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 		}
 
 		var news any
-		if news, err = d.verifier(c.Pin).VerifyNationalLists(context.Background(), tx, docs); err == nil && news == nil {
+		if news, err = d.verifier(c.Pin).
+			VerifyNationalLists(context.Background(), tx, docs); err == nil &&
+			news == nil {
 			return reply, true
 		}
 

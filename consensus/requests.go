@@ -23,8 +23,18 @@ import (
 //   - what the leader runs.
 var requestSpecs = []requestSpec{
 	// Signed documents. Their handlers verify the signatures.
-	newSpec[accept.NationalListsRequest](1, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AcceptNationalLists)),
-	newSpec[accept.TrustListRequest](2, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).PublishTrustList)),
+	newSpec[accept.NationalListsRequest](
+		1,
+		allowAnyMember,
+		idempotent,
+		verifierHandler((*accept.Verifier).AcceptNationalLists),
+	),
+	newSpec[accept.TrustListRequest](
+		2,
+		allowAnyMember,
+		idempotent,
+		verifierHandler((*accept.Verifier).PublishTrustList),
+	),
 	newSpec[accept.BatchRequest](3, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AppendBatch)),
 	newSpec[accept.UpdateRequest](5, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AcceptUpdate)),
 	newSpec[accept.StageLeavesRequest](6, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).StageLeaves)),
@@ -39,13 +49,28 @@ var requestSpecs = []requestSpec{
 	// Unsigned requests on behalf of an authority.
 	newSpec[leader.EventsRequest](20, authorizeEvents, idempotentWithKey, signAndAppendEvents),
 	newSpec[state.OpenProposal](22, authorizeProposal, idempotent, verifierHandler((*accept.Verifier).OpenProposal)),
-	newSpec[state.DecideProposal](23, authorizeDecision, idempotent, verifierHandler((*accept.Verifier).DecideProposal)),
-	newSpec[statuslog.Heartbeat](25, authorizeHeartbeat, idempotent, verifierHandler((*accept.Verifier).RecordHeartbeat)),
+	newSpec[state.DecideProposal](
+		23,
+		authorizeDecision,
+		idempotent,
+		verifierHandler((*accept.Verifier).DecideProposal),
+	),
+	newSpec[statuslog.Heartbeat](
+		25,
+		authorizeHeartbeat,
+		idempotent,
+		verifierHandler((*accept.Verifier).RecordHeartbeat),
+	),
 
 	// These are triggered by queries from other provinces, so there is no access token. A retried
 	// IncrementCounters counts twice, which is tolerated.
 	newSpec[state.ClaimTTLKey](30, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).ClaimTTLKey)),
-	newSpec[state.IncrementCounters](31, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).IncrementCounters)),
+	newSpec[state.IncrementCounters](
+		31,
+		allowAnyMember,
+		idempotent,
+		verifierHandler((*accept.Verifier).IncrementCounters),
+	),
 	newSpec[state.PutObjection](32, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).PutObjection)),
 
 	// The sending node has verified the document or the operator's token, and every node verifies a
@@ -57,11 +82,31 @@ var requestSpecs = []requestSpec{
 	newSpec[members.PromoteRequest](41, requireOperator, notIdempotent, managerHandler((*members.Manager).Promote)),
 	newSpec[members.DemoteRequest](42, requireOperator, notIdempotent, managerHandler((*members.Manager).Demote)),
 	newSpec[members.RemoveRequest](43, requireOperator, notIdempotent, managerHandler((*members.Manager).Remove)),
-	newSpec[members.TransferLeadershipRequest](44, requireOperator, notIdempotent, managerHandler((*members.Manager).TransferLeadership)),
-	newSpec[members.AddJoinTokenRequest](45, requireOperator, notIdempotent, managerHandler((*members.Manager).AddJoinToken)),
+	newSpec[members.TransferLeadershipRequest](
+		44,
+		requireOperator,
+		notIdempotent,
+		managerHandler((*members.Manager).TransferLeadership),
+	),
+	newSpec[members.AddJoinTokenRequest](
+		45,
+		requireOperator,
+		notIdempotent,
+		managerHandler((*members.Manager).AddJoinToken),
+	),
 	newSpec[members.MoveRequest](46, requireOperator, notIdempotent, managerHandler((*members.Manager).Move)),
-	newSpec[members.FinalizeUpgradeRequest](47, requireOperator, notIdempotent, managerHandler((*members.Manager).FinalizeUpgrade)),
-	newSpec[members.GiveUpRequest](48, requireOperator, notIdempotent, managerHandler((*members.Manager).GiveUpOnProvince)),
+	newSpec[members.FinalizeUpgradeRequest](
+		47,
+		requireOperator,
+		notIdempotent,
+		managerHandler((*members.Manager).FinalizeUpgrade),
+	),
+	newSpec[members.GiveUpRequest](
+		48,
+		requireOperator,
+		notIdempotent,
+		managerHandler((*members.Manager).GiveUpOnProvince),
+	),
 	newSpec[state.AcknowledgeLoss](49, requireOperator, idempotent, managerHandler((*members.Manager).AcknowledgeLoss)),
 
 	// Requests that nodes send on their own behalf.
@@ -83,7 +128,12 @@ type requestSpec struct {
 // error.
 type requestHandler[Q any] func(ctx context.Context, r *Registry, req Q) (state.Reply, error)
 
-func newSpec[Q any](number uint8, authorize authorizer[Q], isIdempotent func(Q) bool, execute requestHandler[Q]) requestSpec {
+func newSpec[Q any](
+	number uint8,
+	authorize authorizer[Q],
+	isIdempotent func(Q) bool,
+	execute requestHandler[Q],
+) requestSpec {
 	return requestSpec{
 		number:   number,
 		bodyType: reflect.TypeFor[Q](),

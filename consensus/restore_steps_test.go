@@ -81,9 +81,16 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 					// After a restore that took effect, another is refused, because it would delete
 					// the node's last own data.
 					err := restoreBackup(cfg, saved)
-					if err != nil && (what != "restored" || !strings.Contains(err.Error(), "has already been restored")) {
+					if err != nil &&
+						(what != "restored" || !strings.Contains(err.Error(), "has already been restored")) {
 						t.Errorf("%s, %s: Restore() again = %v", hit, what, err)
-					} else if what := stateLeft(t, hit, c, m, left); what != "restored" {
+					} else if what := stateLeft(
+						t,
+						hit,
+						c,
+						m,
+						left,
+					); what != "restored" {
 						t.Errorf("%s: after Restore() again the state is %s", hit, what)
 					}
 				}

@@ -66,7 +66,13 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 			harmless := invented("innocent") // another upstream names the same position
 			harmless.Status = statuslog.StatusValid
 			harmless.Expires = statuslog.NoExpiry - 1
-			w.check(r.ImportTruncatedEvents(ctx, code, []statuslog.Entry{invented("again"), invented("innocent"), harmless}))
+			w.check(
+				r.ImportTruncatedEvents(
+					ctx,
+					code,
+					[]statuslog.Entry{invented("again"), invented("innocent"), harmless},
+				),
+			)
 			wantStatus(t, r, "again", statuslog.StatusRevoked)
 			wantStatus(t, r, "innocent", statuslog.StatusInDoubt)
 			if _, after := truncatedOf(r); after == before {

@@ -208,7 +208,12 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 					c.mustAccept(marked)
 					_, err := m.AppendBatch(t.Context(), p.SignBatch(2, lifted("a")))
 					wantCode(t, "a batch in the compromised epoch", err, trust.NotReady)
-					wantCode(t, "the thief's list again", m.PublishTrustList(t.Context(), p.Lists[1].Raw), trust.NotReady)
+					wantCode(
+						t,
+						"the thief's list again",
+						m.PublishTrustList(t.Context(), p.Lists[1].Raw),
+						trust.NotReady,
+					)
 					time.Sleep(time.Minute)
 					checkPinned(t, m, last)
 				}

@@ -107,7 +107,12 @@ func TestSignaturesAreCheckedBeforeKeyProofs(t *testing.T) {
 		format := dsse.Format{PayloadType: national.PayloadType, MaxBytes: national.MaxBytes}
 		for want, signers := range map[trust.RefusalCode]int{trust.ThresholdMissed: 1, trust.BadSignature: 2} {
 			raw := consensustest.Must(format.Sign(payload, c.world.NationalKeys[:signers]...))
-			wantCode(t, "a list with a false key proof", c.leader().AcceptNationalLists(t.Context(), [][]byte{raw}), want)
+			wantCode(
+				t,
+				"a list with a false key proof",
+				c.leader().AcceptNationalLists(t.Context(), [][]byte{raw}),
+				want,
+			)
 		}
 	})
 }

@@ -38,7 +38,10 @@ func withOffice(t *testing.T, test func(office)) {
 		o := office{t, c.follower().Registry}
 		o.want(
 			"publishing the rule",
-			o.PublishTrustList(t.Context(), c.world.Provinces[own].NextList(func(l *list.List) { l.ApprovalAbove = 3 }).Raw),
+			o.PublishTrustList(
+				t.Context(),
+				c.world.Provinces[own].NextList(func(l *list.List) { l.ApprovalAbove = 3 }).Raw,
+			),
 			"",
 		)
 		test(o)

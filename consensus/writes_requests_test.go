@@ -91,7 +91,8 @@ var sampleRequests = []struct {
 	{members.FinalizeUpgradeRequest{}, []string{operatorToken}, false},
 	{state.AcknowledgeLoss{}, []string{operatorToken}, true},
 	{members.GiveUpRequest{}, []string{operatorToken}, false},
-	{members.RegisterDataDirRequest{ID: "n9"}, nil, true}, // no such node confirms it; see TestDirectoryIsConfirmedByItsNode
+	// No such node confirms it; see TestDirectoryIsConfirmedByItsNode.
+	{members.RegisterDataDirRequest{ID: "n9"}, nil, true},
 	{commitIndexRequest{}, allTokens, true},
 }
 

@@ -236,7 +236,12 @@ func (c *catchUpJob) fetchSubtree(ctx context.Context, source peer.ID, task *fet
 	case len(response.Leaves) == 0:
 		return false, fmt.Errorf("asking %s for leaves starting at %d: %w", source, task.start, ErrNotHeld)
 	case response.Level > uint64(task.level):
-		return false, trust.Refuse(trust.Malformed, "subtree level is %d, must be at most %d", response.Level, task.level)
+		return false, trust.Refuse(
+			trust.Malformed,
+			"subtree level is %d, must be at most %d",
+			response.Level,
+			task.level,
+		)
 	}
 
 	subtree := &statuslog.Subtree{
@@ -303,7 +308,10 @@ func (c *catchUpJob) stageLeaves(ctx context.Context, workersDoneCh <-chan struc
 
 		// Stage the verified leaves, so that the next attempt need not fetch them.
 		if len(pendingRun.leaves) > 0 {
-			if err := c.stageRunWithRetry(context.WithoutCancel(ctx), pendingRun.takePrefix(maxStageBytes)); err != nil {
+			if err := c.stageRunWithRetry(
+				context.WithoutCancel(ctx),
+				pendingRun.takePrefix(maxStageBytes),
+			); err != nil {
 				return c.update, err
 			}
 		}

@@ -250,7 +250,12 @@ var exchangeProcessingLimits = wire.Protocol{MaxStreamsPerPeer: 1, MaxStreamsPer
 
 // processExchange handles the result of an exchange: first the national list, then proofs, then
 // heads. It queues the heads and does not wait.
-func (e *exchanger) processExchange(ctx context.Context, source peer.ID, peerSummary *wire.Summary, compactHeads [][]byte) {
+func (e *exchanger) processExchange(
+	ctx context.Context,
+	source peer.ID,
+	peerSummary *wire.Summary,
+	compactHeads [][]byte,
+) {
 	e.fetcher.syncNationalForSummary(ctx, source, peerSummary)
 	if province, ok := e.net.AdmittedSet().ProvinceOf(source); ok {
 		e.pusher.recordSummary(province, e.registry.View(), peerSummary)

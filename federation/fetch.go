@@ -70,7 +70,9 @@ func (f *fetcher) fetchAndAccept(ctx context.Context, cand *headCandidate) headR
 
 	entry, state := lookupProvince(f.registry, cand.head.Province)
 	if entry == nil {
-		return headResultFromErr(trust.Refuse(trust.UnknownProvince, "%s is no longer in the national list", cand.head.Province))
+		return headResultFromErr(
+			trust.Refuse(trust.UnknownProvince, "%s is no longer in the national list", cand.head.Province),
+		)
 	}
 
 	update := registry.Update{Province: entry.Code, Head: cand.head.Raw, VerifiedHead: cand.verifiedHead}
@@ -265,7 +267,12 @@ func (e *fetchError) Error() string {
 
 // fetchLeavesAndAccept completes the update with the leaves from index start onwards and has the
 // registry accept it. It tries the attached leaves first.
-func (f *fetcher) fetchLeavesAndAccept(ctx context.Context, cand *headCandidate, update registry.Update, start uint64) error {
+func (f *fetcher) fetchLeavesAndAccept(
+	ctx context.Context,
+	cand *headCandidate,
+	update registry.Update,
+	start uint64,
+) error {
 	size := cand.head.Log.Size
 	update.FirstLeafIndex = start
 	if start == size {

@@ -122,7 +122,10 @@ func (s *claimSet) checkOnce(source peer.ID, digest trust.Digest, check func() e
 	if code := refusalCode(err); err == nil || (code != "" && code != trust.NotReady) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.settledClaims = append(s.settledClaims[max(0, len(s.settledClaims)+1-maxClaims):], nationalListClaim{source, digest})
+		s.settledClaims = append(
+			s.settledClaims[max(0, len(s.settledClaims)+1-maxClaims):],
+			nationalListClaim{source, digest},
+		)
 	}
 
 	return err

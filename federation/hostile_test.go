@@ -363,7 +363,10 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 
 // receiveRelayed queues a head as if an exchange with source had brought it.
 func (n *Node) receiveRelayed(source peer.ID, raw []byte) *headCandidate {
-	return n.exchanger.receiver.checkAndEnqueue(n.net.Context(), &headCandidate{head: must(head.Read(raw)), sender: source})
+	return n.exchanger.receiver.checkAndEnqueue(
+		n.net.Context(),
+		&headCandidate{head: must(head.Read(raw)), sender: source},
+	)
 }
 
 // An invalid stream of an admitted peer is reset in time and counted. Other peers are still served.

@@ -111,7 +111,11 @@ func (f *fetcher) extendNationalChainFrom(ctx context.Context, targetSequence ui
 			return nil
 		}
 
-		if err := f.fetchAndAcceptNationalLists(ctx, source, wire.NationalRequest{From: currentSequence + 1}); err != nil {
+		if err := f.fetchAndAcceptNationalLists(
+			ctx,
+			source,
+			wire.NationalRequest{From: currentSequence + 1},
+		); err != nil {
 			return err
 		}
 
@@ -143,7 +147,11 @@ func (f *fetcher) fetchAndAcceptNationalLists(ctx context.Context, source peer.I
 }
 
 // requestNationalLists returns at least one unverified list.
-func (f *fetcher) requestNationalLists(ctx context.Context, source peer.ID, request wire.NationalRequest) ([][]byte, error) {
+func (f *fetcher) requestNationalLists(
+	ctx context.Context,
+	source peer.ID,
+	request wire.NationalRequest,
+) ([][]byte, error) {
 	var response wire.NationalResponse
 	if err := f.net.Request(ctx, source, wire.NationalProtocol, &request, &response); err != nil {
 		return nil, err

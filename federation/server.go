@@ -39,7 +39,11 @@ func (s *server) handleNationalLists(
 	return &wire.NationalResponse{Lists: wire.TruncateItems(lists, wire.MaxChainBytes)}, err
 }
 
-func (s *server) handleTrustList(_ context.Context, caller transport.Caller, req *wire.ListRequest) (wire.Message, error) {
+func (s *server) handleTrustList(
+	_ context.Context,
+	caller transport.Caller,
+	req *wire.ListRequest,
+) (wire.Message, error) {
 	raw, err := s.registry.ListEnvelope(req.Province, req.Digest)
 	if err != nil {
 		return nil, err

@@ -95,7 +95,9 @@ func ParseTime(s string) (Time, error) {
 	return t, nil
 }
 
-var errInvalidRFC3339 = errors.New("must be an RFC 3339 time, such as 2026-01-31T08:00:00Z or 2026-01-31T16:00:00+08:00")
+var errInvalidRFC3339 = errors.New(
+	"must be an RFC 3339 time, such as 2026-01-31T08:00:00Z or 2026-01-31T16:00:00+08:00",
+)
 
 // ParseRFC3339 reads any date-time of RFC 3339, section 5.6, in the years 1 to 9999. It drops a
 // fraction, and reads a leap second as the second before it. The error does not quote s.

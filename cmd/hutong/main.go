@@ -39,7 +39,12 @@ func newRootCommand() *cobra.Command {
 			verify.UseCommand(),
 			verify.LoginCommand(),
 		),
-		cli.HelpSection("For issuing authorities:", issuer.Command(), services.StoreCommand(), services.AdapterCommand()),
+		cli.HelpSection(
+			"For issuing authorities:",
+			issuer.Command(),
+			services.StoreCommand(),
+			services.AdapterCommand(),
+		),
 		cli.HelpSection("For provincial operators:",
 			province.Command(), operate.NodeCommand(), operate.StatusCommand(), operate.DoctorCommand(),
 			operate.ClusterCommand(), operate.BackupCommand()),

@@ -24,7 +24,11 @@ func nodeTomorrow() {
 	cfg, err := config.Load(os.Args[1])
 	if err == nil {
 		var n *node.Node
-		n, err = node.OpenWithEnvironment(node.Environment{Clock: tomorrow}, cfg, slog.New(slog.NewJSONHandler(os.Stderr, nil)))
+		n, err = node.OpenWithEnvironment(
+			node.Environment{Clock: tomorrow},
+			cfg,
+			slog.New(slog.NewJSONHandler(os.Stderr, nil)),
+		)
 		if err == nil {
 			err = n.Run(ctx)
 		}

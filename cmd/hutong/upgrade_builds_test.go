@@ -43,7 +43,7 @@ var laterEdits = []struct{ file, after, insert string }{
 	},
 	{"cmd/internal/admin/province/list.go", "undatedList(draft Draft) *list.List {", "draft.Extensions = " + extensions},
 	{"cmd/internal/admin/authority/push.go", "batch := statuslog.Batch{", "Extensions: " + extensions + ","},
-	{"consensus/internal/leader/operator.go", "batch := statuslog.Batch{", "Extensions: " + extensions + ","},
+	{"consensus/internal/leader/eventsigner.go", "batch := statuslog.Batch{", "Extensions: " + extensions + ","},
 	{"node/issuing/batches.go", "statement := receipt.Batch{", "Extensions: " + extensions + ","},
 	{"trust/verdict/receipt/receipt.go", "r := Receipt{", "Extensions: " + extensions + ","},
 	{"consensus/state/version.go", "const MaxClusterVersion = ", "1 + "},

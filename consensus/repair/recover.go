@@ -240,7 +240,11 @@ func (o RecoverOptions) markRecovering(
 	singleNodeConfig raft.Configuration,
 ) error {
 	batch := rep.Store().NewBatch()
-	replica.StoreRaftConfiguration(batch, rep.StateSource().View().AppliedIndex, raft.EncodeConfiguration(singleNodeConfig))
+	replica.StoreRaftConfiguration(
+		batch,
+		rep.StateSource().View().AppliedIndex,
+		raft.EncodeConfiguration(singleNodeConfig),
+	)
 	err := rep.Supervisor().Failure()
 	if err == nil {
 		err = state.MarkSoleSurvivor(batch, cfg.NodeID, o.LostIDs)

@@ -79,7 +79,12 @@ func Resync(
 		defer peers.Disconnect()
 
 		if sourceID == "" {
-			if result.From, err = findMajorityMember(ctx, rep.DivergenceDetector(), cfg.NodeID, replica.Voters(servers)); err != nil {
+			if result.From, err = findMajorityMember(
+				ctx,
+				rep.DivergenceDetector(),
+				cfg.NodeID,
+				replica.Voters(servers),
+			); err != nil {
 				return err
 			}
 		} else if sourceID == cfg.NodeID || !slices.Contains(replica.ServerIDs(peers.Servers()), sourceID) {
@@ -109,7 +114,12 @@ func Resync(
 // findMajorityMember returns a member of the majority, or "" if this node agrees with the majority.
 // Members that are far ahead no longer have a digest of this node's last entry. In that case the
 // latest entry that they have in common decides.
-func findMajorityMember(ctx context.Context, detector *replica.DivergenceDetector, selfID string, voters []string) (string, error) {
+func findMajorityMember(
+	ctx context.Context,
+	detector *replica.DivergenceDetector,
+	selfID string,
+	voters []string,
+) (string, error) {
 	localDigest, err := detector.DigestAt(replica.LatestIndex)
 	if err != nil {
 		return "", err

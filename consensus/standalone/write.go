@@ -25,7 +25,10 @@ type directProposer struct{ registry *Registry }
 
 // VerifyAndCommit implements accept.Proposer. It verifies without a lock, so a large trust list
 // does not delay the heads of other provinces.
-func (p directProposer) VerifyAndCommit(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
+func (p directProposer) VerifyAndCommit(
+	ctx context.Context,
+	verify func(*state.ReadTx) (any, error),
+) (state.Reply, error) {
 	for range maxAttempts {
 		if err := context.Cause(p.registry.runningCtx); err != nil {
 			return state.Reply{}, err

@@ -16,7 +16,8 @@ import (
 
 // A countingState tracks which leaves of a log count under one trust list.
 type countingState struct {
-	facts               *ListFacts             // of the trust list; if nil, there is no list and the counting state stays empty
+	// of the trust list; if nil, there is no list and the counting state stays empty
+	facts               *ListFacts
 	counter             *statuslog.Counter     // created on first use, because many logs are empty and lists are long
 	initialBatchNumbers map[string]uint64      // initial state of counter
 	ignoredLeaves       registry.IgnoredLeaves // append-only: views share its prefixes

@@ -39,7 +39,9 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	counted := *news.LeafCount
 	counted.Root = trust.Digest{1}
 	other.LeafCount = &counted
-	if reply := r.try(&PublishTrustList{Now: later, Basis: basis, Raw: doc.Raw, Metadata: &other}); reply.Outcome != Stale {
+	if reply := r.try(
+		&PublishTrustList{Now: later, Basis: basis, Raw: doc.Raw, Metadata: &other},
+	); reply.Outcome != Stale {
 		t.Errorf("a list that was counted under another log = %+v, want %v", reply, Stale)
 	}
 

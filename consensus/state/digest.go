@@ -206,10 +206,17 @@ func (p *province) appendSummary(buf canonicalBuf) canonicalBuf {
 		p.findingsDigest.sum = canonicalBuf(nil).findings(p.list).sum()
 	}
 
-	buf = buf.text(string(p.code)).flag(p.nationalEntry != nil).number(p.epoch).number(p.log.reservedEndPosition).flag(p.log.diverged)
+	buf = buf.text(string(p.code)).
+		flag(p.nationalEntry != nil).
+		number(p.epoch).
+		number(p.log.reservedEndPosition).
+		flag(p.log.diverged)
 	buf = buf.log(p.log.tree, p.log.end).digest(p.log.counting.ignoredDigest)
 	buf = buf.log(p.log.stagedTree, p.log.stagedEnd).digest(p.log.stagedListDigest)
-	buf = buf.digest(p.findingsDigest.sum).flag(p.omissions != "").flag(p.subjectKeyDropped).digest(p.lastCompleteListDigest)
+	buf = buf.digest(p.findingsDigest.sum).
+		flag(p.omissions != "").
+		flag(p.subjectKeyDropped).
+		digest(p.lastCompleteListDigest)
 	buf = buf.digest(sha256.Sum256(p.pendingHead))
 
 	var documentDigests [5]trust.Digest // zero for a document that is absent

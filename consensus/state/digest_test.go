@@ -245,7 +245,9 @@ func TestMinimumHeadSurvivesRestart(t *testing.T) {
 	basis := VerificationBasis{NationalDigest: w.NationalLists[0].Digest}
 	foreign := w.Provinces[consensustest.ForeignProvince]
 	foreign.NextList(nil)
-	p.apply(&AcceptNationalLists{Now: consensustest.StartTime, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()})
+	p.apply(
+		&AcceptNationalLists{Now: consensustest.StartTime, Pin: basis.NationalDigest, Envelopes: w.RawNationalLists()},
+	)
 	p.apply(&FinishRecovery{
 		Now:          consensustest.StartTime,
 		Basis:        basis,

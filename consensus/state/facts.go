@@ -51,7 +51,10 @@ type storedList struct {
 }
 
 func newStoredList(compressed []byte, f *ListFacts, roots []*certs.Certificate) *storedList {
-	source := list.Source{Read: func() ([]byte, error) { return DecompressList(compressed) }, StorePayload: newCompressedBlocks}
+	source := list.Source{
+		Read:         func() ([]byte, error) { return DecompressList(compressed) },
+		StorePayload: newCompressedBlocks,
+	}
 	return &storedList{list.NewIndexed(source, &f.Summary, &f.Findings, roots), f, compressed}
 }
 

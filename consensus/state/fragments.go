@@ -60,7 +60,10 @@ func addFragment(b *store.Batch, fragment *CommandFragment) (any, error) {
 	}
 
 	if fragment.Index+1 < fragment.Count {
-		b.Set(store.CommandFragmentKey(fragment.Index), encode(storedFragment{CommandDigest: fragment.CommandDigest, Data: fragment.Data}))
+		b.Set(
+			store.CommandFragmentKey(fragment.Index),
+			encode(storedFragment{CommandDigest: fragment.CommandDigest, Data: fragment.Data}),
+		)
 		return nil, nil
 	}
 

@@ -57,7 +57,12 @@ func (p *province) checkCanPrepareHead() error {
 	case p.list == nil:
 		return trust.Refuse(trust.NotReady, "%s has not published a trust list", p.code)
 	case p.list.Epoch != p.nationalEntry.Epoch:
-		return trust.Refuse(trust.NotReady, "%s has not published a trust list in epoch %d", p.code, p.nationalEntry.Epoch)
+		return trust.Refuse(
+			trust.NotReady,
+			"%s has not published a trust list in epoch %d",
+			p.code,
+			p.nationalEntry.Epoch,
+		)
 	case p.log.diverged:
 		return trust.Refuse(
 			trust.NotReady,
@@ -119,7 +124,8 @@ func PendingHead(v store.Reader, province trust.Province) ([]byte, error) {
 // with. If fewer are stored, it returns the number of stored leaves.
 func (p *province) pinnedLogSize() uint64 {
 	switch {
-	case p.nationalEntry != nil && p.nationalEntry.InCompromisedEpoch(): // the log ends at the pinned head, which may not be stored
+	case p.nationalEntry != nil && p.nationalEntry.InCompromisedEpoch():
+		// The log ends at the pinned head, which may not be stored.
 		return p.log.tree.Size()
 	case p.head != nil && p.head.Epoch == p.epoch:
 		return p.head.Log.Size

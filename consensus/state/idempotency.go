@@ -243,7 +243,11 @@ func (k idempotencyKeyRetention) recordKeys(
 	return queue.KeyCount, nil
 }
 
-func (k idempotencyKeyRetention) expireKeys(b *store.Batch, authorityDigest trust.Digest, queue *idempotencyKeyQueue) error {
+func (k idempotencyKeyRetention) expireKeys(
+	b *store.Batch,
+	authorityDigest trust.Digest,
+	queue *idempotencyKeyQueue,
+) error {
 	for expiredCount := 0; queue.OldestSerial < queue.NextSerial; {
 		groupKey := store.IdempotencyQueueEntryKey(authorityDigest, queue.OldestSerial)
 		var oldestGroup idempotencyKeyGroup

@@ -28,7 +28,11 @@ func TestKeysAreBounded(t *testing.T) {
 		defer b.Discard()
 
 		var u idempotencyRecord
-		if found, err = loadOptional(b, store.IdempotencyRecordKey(idempotencyKeyDigest(authority, key)), &u); err != nil {
+		if found, err = loadOptional(
+			b,
+			store.IdempotencyRecordKey(idempotencyKeyDigest(authority, key)),
+			&u,
+		); err != nil {
 			t.Fatal(err)
 		}
 

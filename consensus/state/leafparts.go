@@ -162,7 +162,12 @@ func readEvent(
 
 // eachLeafByPosition calls f with the leaves at the positions [position, endPosition), all of which
 // must exist. The next leaf overwrites raw.
-func eachLeafByPosition(r store.Reader, province trust.Province, position, endPosition uint64, f func(raw []byte) error) error {
+func eachLeafByPosition(
+	r store.Reader,
+	province trust.Province,
+	position, endPosition uint64,
+	f func(raw []byte) error,
+) error {
 	if position == endPosition {
 		return nil
 	}

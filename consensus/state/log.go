@@ -14,13 +14,15 @@ type statusLog struct {
 	tree                *statuslog.Tree
 	end                 logEnd
 	reservedEndPosition uint64 // positions below it are never assigned again; end may be higher
-	diverged            bool   // the national list names a state that the local log does not have; see also missingPinnedLog
+	// The national list names a state that the local log does not have; see also missingPinnedLog.
+	diverged            bool
 	counting            countingState
 	truncatedEventCount uint64 // number of events in the table of truncated events
 
-	stagedTree       *statuslog.Tree // tree plus the leaves that no accepted head pins yet, or nil if there are none
-	stagedEnd        logEnd
-	stagedListDigest trust.Digest // the trust list under which the staged leaves were verified, or zero if there were several
+	stagedTree *statuslog.Tree // tree plus the leaves that no accepted head pins yet, or nil if there are none
+	stagedEnd  logEnd
+	// The trust list under which the staged leaves were verified, or zero if there were several.
+	stagedListDigest trust.Digest
 
 	dirty        bool   // changed by the current entry
 	eventsDigest Digest // of the events that the current entry has stored, or zero

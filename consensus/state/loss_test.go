@@ -23,7 +23,7 @@ func TestEveryKindOfStateDeclaresItsRestore(t *testing.T) {
 	_, section, _ := strings.Cut(read("../DESIGN.md"), "\n## What a restore does to each table\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	kinds := regexp.MustCompile(`(?m)^\t(table\w+) += '`).FindAllStringSubmatch(read("../storage/store/keys.go"), -1)
-	_, spaces, _ := strings.Cut(read("notes.go"), "const (\n\tSpaceCounters")
+	_, spaces, _ := strings.Cut(read("ttlvalues.go"), "const (\n\tSpaceCounters")
 	spaces, _, _ = strings.Cut("\tSpaceCounters"+spaces, "numNoteSpaces")
 	kinds = append(kinds, regexp.MustCompile(`(?m)^\t(\w+)`).FindAllStringSubmatch(spaces, -1)...)
 	if len(kinds) < 30 {

@@ -236,7 +236,12 @@ func (m *Machine) listedProvince(code trust.Province) (*province, error) {
 
 	p := m.provinces[code]
 	if p == nil || p.nationalEntry == nil {
-		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", code, m.nationalChain.list.Sequence)
+		return nil, trust.Refuse(
+			trust.UnknownProvince,
+			"%s is not in national list %d",
+			code,
+			m.nationalChain.list.Sequence,
+		)
 	}
 
 	return p, nil

@@ -25,7 +25,11 @@ var commandDefinitions = []commandDefinition{
 		withProvince((*Machine).listedProvince, (*province).recordEquivocation),
 	),
 	define[AppendEvents](9, preconditions{checkNotRecovering}, (*Machine).appendEvents),
-	define[RecordProof](10, preconditions{checkBasis}, withProvince((*Machine).requireForeign, (*province).recordProof)),
+	define[RecordProof](
+		10,
+		preconditions{checkBasis},
+		withProvince((*Machine).requireForeign, (*province).recordProof),
+	),
 	define[CommandFragment](14, nil, nil), // Machine.apply assembles the command and applies that
 	define[MarkLeavesVerified](15, nil, (*Machine).markLeavesVerified),
 	define[StartRecovery](16, nil, (*Machine).startRecovery),

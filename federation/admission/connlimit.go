@@ -145,7 +145,10 @@ func (l *connLimiter) acquireForGateway(now time.Time) (reservation *connReserva
 		return nil, nil
 	}
 
-	l.pendingGatewayReservations = slices.DeleteFunc(l.pendingGatewayReservations, func(c *connReservation) bool { return !c.isPending })
+	l.pendingGatewayReservations = slices.DeleteFunc(
+		l.pendingGatewayReservations,
+		func(c *connReservation) bool { return !c.isPending },
+	)
 	// This limit lets all peers connect at once, and is below the number of slots that unlisted
 	// addresses leave free.
 	if len(l.pendingGatewayReservations) >= 16+l.peerCount {

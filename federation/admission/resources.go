@@ -52,7 +52,11 @@ const (
 // each rejected connection. The per-address limits apply to loopback addresses only if
 // limitLoopback is set or gateways is not empty, because a local attacker does not need the network
 // to do harm.
-func NewResourceLimiter(limitLoopback bool, gateways GatewayMap, onReject func(reason string)) (*ResourceLimiter, error) {
+func NewResourceLimiter(
+	limitLoopback bool,
+	gateways GatewayMap,
+	onReject func(reason string),
+) (*ResourceLimiter, error) {
 	noLimitFor := func(prefix string) []rcmgr.NetworkPrefixLimit {
 		return []rcmgr.NetworkPrefixLimit{{Network: netip.MustParsePrefix(prefix), ConnCount: math.MaxInt}}
 	}

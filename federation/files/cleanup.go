@@ -125,7 +125,8 @@ func (n *neededFiles) contains(name string) bool {
 
 	parsedName, _ := delta.ParseName(name) // only valid names are listed
 	return slices.ContainsFunc(n.missingSubtrees, func(missingSubtree delta.FileName) bool {
-		return parsedName.Province == missingSubtree.Province && missingSubtree.Node.Start() <= parsedName.Node.Start() &&
+		return parsedName.Province == missingSubtree.Province &&
+			missingSubtree.Node.Start() <= parsedName.Node.Start() &&
 			subtreeEnd(parsedName.Node) <= subtreeEnd(missingSubtree.Node)
 	})
 }

@@ -83,7 +83,12 @@ func buildSubtree(store Store, name delta.FileName) ([]byte, error) {
 
 	var leaves [][]byte
 	if node.Level <= delta.MaxLeafFileLevel {
-		if leaves, err = store.Leaves(name.Province, node.Start(), subtreeEnd(node), delta.MaxSubtreeLeafBytes); err != nil {
+		if leaves, err = store.Leaves(
+			name.Province,
+			node.Start(),
+			subtreeEnd(node),
+			delta.MaxSubtreeLeafBytes,
+		); err != nil {
 			return nil, err
 		}
 

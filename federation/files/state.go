@@ -166,7 +166,11 @@ func readStoredNationalList(r nationalReader, minSequence uint64) ([]byte, *nati
 
 // buildProvinceEntry returns the entry for current. It reuses parts of prevEntry, which is the
 // entry for prev. Both prev and prevEntry may be nil.
-func buildProvinceEntry(store Store, current, prev *registry.Province, prevEntry *provinceEntry) (*provinceEntry, error) {
+func buildProvinceEntry(
+	store Store,
+	current, prev *registry.Province,
+	prevEntry *provinceEntry,
+) (*provinceEntry, error) {
 	entry := new(provinceEntry)
 	if prevEntry != nil {
 		*entry = *prevEntry

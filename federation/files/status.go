@@ -89,7 +89,10 @@ func (f *Follower) Status() Status {
 		}
 	}
 
-	best := slices.MinFunc(f.upstreams, func(a, b *upstream) int { return cmp.Compare(a.healthRank(view), b.healthRank(view)) })
+	best := slices.MinFunc(
+		f.upstreams,
+		func(a, b *upstream) int { return cmp.Compare(a.healthRank(view), b.healthRank(view)) },
+	)
 	status.BestSource = best.source.String()
 	if failure := best.worstFailure(); failure != nil {
 		status.Error = failure.err.Error()

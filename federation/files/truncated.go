@@ -156,7 +156,10 @@ func (j *syncJob) importMergedReports(
 		includedReports = append(includedReports, reports[u])
 	}
 
-	slices.SortStableFunc(includedReports, func(a, b truncationReport) int { return b.estimatedEventBytes - a.estimatedEventBytes })
+	slices.SortStableFunc(
+		includedReports,
+		func(a, b truncationReport) int { return b.estimatedEventBytes - a.estimatedEventBytes },
+	)
 	for ; ; includedReports = includedReports[1:] {
 		events, err := readDistinctEvents(includedReports...)
 		if err != nil {
@@ -164,7 +167,8 @@ func (j *syncJob) importMergedReports(
 		}
 
 		err = importer.ImportTruncatedEvents(ctx, j.province, events)
-		if refusalCode(err) != trust.TooLarge || includedReports[0].estimatedEventBytes <= reports[j.upstream].estimatedEventBytes {
+		if refusalCode(err) != trust.TooLarge ||
+			includedReports[0].estimatedEventBytes <= reports[j.upstream].estimatedEventBytes {
 			return err
 		}
 	}

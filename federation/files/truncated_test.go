@@ -88,7 +88,11 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 					}
 				}
 
-				j := &syncJob{provinceSync: p, upstream: f.upstreams[o.from], manifestEntry: &manifestEntry{head: &head.Document{}}}
+				j := &syncJob{
+					provinceSync:  p,
+					upstream:      f.upstreams[o.from],
+					manifestEntry: &manifestEntry{head: &head.Document{}},
+				}
 				j.head.Log.Size = o.leaves
 				for _, document := range delta.MarshalTruncatedEvents(events) {
 					digest := trust.Digest(sm3.Sum(document))

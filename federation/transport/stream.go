@@ -247,7 +247,12 @@ func (t *Transport) runStream(
 }
 
 // Request sends one request to id and reads the response.
-func (t *Transport) Request(ctx context.Context, id peer.ID, proto wire.Protocol, request, response wire.Message) error {
+func (t *Transport) Request(
+	ctx context.Context,
+	id peer.ID,
+	proto wire.Protocol,
+	request, response wire.Message,
+) error {
 	return t.WithStream(ctx, id, proto, func(s network.Stream) error {
 		r := ResponseReader(s, proto) // before the write, which blocks if the peer does not read
 		if err := wire.Write(s, request); err != nil {

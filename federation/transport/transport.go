@@ -82,7 +82,11 @@ func Open(cfg Config) (t *Transport, err error) {
 		queryBudgets: admission.Budgets{StreamRate: queryRate},
 	}
 	if t.host == nil {
-		if t.resources, err = admission.NewResourceLimiter(cfg.LimitLoopback, cfg.GatewayMap, cfg.OnReject); err != nil {
+		if t.resources, err = admission.NewResourceLimiter(
+			cfg.LimitLoopback,
+			cfg.GatewayMap,
+			cfg.OnReject,
+		); err != nil {
 			return nil, err
 		}
 

@@ -57,7 +57,11 @@ func (c *Config) fileBindings() []fileBinding {
 	}
 
 	if o := c.API.OIDC; o != nil {
-		bindings = append(bindings, optionalFile(&o.ClientSecretFile, OIDCSecretFile), optionalFile(&o.CAFile, OIDCCAFile))
+		bindings = append(
+			bindings,
+			optionalFile(&o.ClientSecretFile, OIDCSecretFile),
+			optionalFile(&o.CAFile, OIDCCAFile),
+		)
 	}
 
 	addTLCPPair := func(t *TLCP, isRequired bool, caBinding fileBinding, connections ...ConnectionKind) {
@@ -271,7 +275,8 @@ func (c *Config) FilePathFields() []*string {
 // CAFiles returns the files that contain trusted CAs, without duplicates.
 func (c *Config) CAFiles() (files []string) {
 	for _, binding := range c.fileBindings() {
-		if *binding.pathField != "" && strings.HasSuffix(binding.candidateNames[0], "-ca.pem") && !slices.Contains(files, *binding.pathField) {
+		if *binding.pathField != "" && strings.HasSuffix(binding.candidateNames[0], "-ca.pem") &&
+			!slices.Contains(files, *binding.pathField) {
 			files = append(files, *binding.pathField)
 		}
 	}

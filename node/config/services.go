@@ -56,7 +56,10 @@ func (s *Services) checkCodes(errs *validationErrors) {
 	for i, policy := range s.Codes {
 		key := fmt.Sprintf("services.codes[%d]", i)
 		if policy.Pattern == "" ||
-			slices.ContainsFunc(s.Codes[:i], func(other CodeDisclosurePolicy) bool { return other.Pattern == policy.Pattern }) {
+			slices.ContainsFunc(
+				s.Codes[:i],
+				func(other CodeDisclosurePolicy) bool { return other.Pattern == policy.Pattern },
+			) {
 			errs.add(
 				key+".pattern",
 				"invalid value %.40q, must be the ID of a pattern that no other entry uses",

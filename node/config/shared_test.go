@@ -51,7 +51,10 @@ func TestShared(t *testing.T) {
 	))
 	cfg := *own
 	again := *own
-	if err := errors.Join(cfg.ApplySharedSettings(shared), again.ApplySharedSettings(trusttest.Must(ParseShared(text)))); err != nil {
+	if err := errors.Join(
+		cfg.ApplySharedSettings(shared),
+		again.ApplySharedSettings(trusttest.Must(ParseShared(text))),
+	); err != nil {
 		t.Fatal(err)
 	}
 

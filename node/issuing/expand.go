@@ -47,7 +47,13 @@ type authorityLog struct {
 }
 
 func (h *Handler) newAuthorityLog(localLog *route.LocalLog, authority string) authorityLog {
-	return authorityLog{localLog, h.SubjectKeys, h.SubjectKeys.NewResolver(localLog, authority), authority, math.MaxUint64}
+	return authorityLog{
+		localLog,
+		h.SubjectKeys,
+		h.SubjectKeys.NewResolver(localLog, authority),
+		authority,
+		math.MaxUint64,
+	}
 }
 
 // Lookup implements statement.Log.
@@ -188,7 +194,12 @@ func (l authorityLog) resolveFile(
 // expandBatch reads the log as it was before that attempt.
 func (l authorityLog) expandBatch(change *statusChange) error {
 	if change.idempotencyKey != "" {
-		priorResult, err := state.LoadPriorResult(l.localLog.ReadTx.StoreReader(), l.localLog.Province, l.authority, change.idempotencyKey)
+		priorResult, err := state.LoadPriorResult(
+			l.localLog.ReadTx.StoreReader(),
+			l.localLog.Province,
+			l.authority,
+			change.idempotencyKey,
+		)
 		if err != nil {
 			return err
 		}

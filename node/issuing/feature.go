@@ -150,7 +150,10 @@ func (r *confirmationRelay) ConfirmationTimes(ctx context.Context, prefix LogPre
 	return confirmationTimes, nil
 }
 
-func (r *confirmationRelay) handleConfirmationsCall(_ context.Context, prefix LogPrefix) (map[trust.Province]int64, error) {
+func (r *confirmationRelay) handleConfirmationsCall(
+	_ context.Context,
+	prefix LogPrefix,
+) (map[trust.Province]int64, error) {
 	confirmationTimes := map[trust.Province]int64{}
 	for province, confirmedAt := range r.federation.Confirmations(prefix.Epoch, prefix.Size) {
 		confirmationTimes[province] = confirmedAt.UnixMilli()

@@ -56,7 +56,10 @@ func newFetching(t *testing.T) *fetching {
 
 	token, digest := access.NewToken()
 	tokens := access.NewTokens(time.Now)
-	tokens.Set(access.SettingsInfo{}, []access.Principal{{Name: "li", Role: access.RoleOperator, Digest: digest.String()}})
+	tokens.Set(
+		access.SettingsInfo{},
+		[]access.Principal{{Name: "li", Role: access.RoleOperator, Digest: digest.String()}},
+	)
 	return &fetching{
 		t:        t,
 		world:    apitest.World{Province: p, Tokens: tokens},
@@ -278,7 +281,11 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 		{name: "a forged CRL", address: f.web.file("/forged", forged), fault: "bad-signature"},
 		{name: "a web page", address: f.web.file("/page", []byte("<html>")), fault: "CRL"},
 		{name: "no file", address: f.web.url + "/none", fault: "404"},
-		{name: "neither protocol", address: ldap([]byte(serversWords+"\r\n\r\n")) + "cn=banner", fault: "not valid LDAP"},
+		{
+			name:    "neither protocol",
+			address: ldap([]byte(serversWords+"\r\n\r\n")) + "cn=banner",
+			fault:   "not valid LDAP",
+		},
 		{name: "no CRL", address: serveBelow(t, "o=empty"), fault: "no CRL"},
 		{name: "no entry", address: ldap(ldapResponse(1, ldapNoSuchObject)) + "cn=none", fault: "no such entry"},
 		{name: "a referral", address: ldap(ldapResponse(1, ldapReferral)) + "cn=moved", fault: "returned a referral"},

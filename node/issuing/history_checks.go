@@ -45,7 +45,12 @@ func (h *Handler) checkAppendable(
 		return nil
 	}
 
-	if _, found, err := state.BatchPosition(localLog.ReadTx.StoreReader(), h.Province, batchDigest); err != nil || found {
+	if _, found, err := state.BatchPosition(
+		localLog.ReadTx.StoreReader(),
+		h.Province,
+		batchDigest,
+	); err != nil ||
+		found {
 		return err
 	}
 

@@ -39,7 +39,11 @@ func (h *Handler) addObstacles(tx *consensus.ReadTx, profile *api.AuthorityProfi
 		profile.Obstacle = api.ObstacleCertificate
 	}
 
-	if deadline := expiry.AuthorityDeadline(trustList, profile.Authority); deadline != nil && deadline.NeedsRenewal(now) {
+	if deadline := expiry.AuthorityDeadline(
+		trustList,
+		profile.Authority,
+	); deadline != nil &&
+		deadline.NeedsRenewal(now) {
 		profile.CertificateEnds = deadline.ExpiresAt
 	}
 }

@@ -80,7 +80,11 @@ type signedRangeHistory struct {
 	affirmations  []statuslog.Entry
 }
 
-func (h *Handler) readRangeHistory(localLog *route.LocalLog, authority string, digest trust.Digest) (r signedRangeHistory, err error) {
+func (h *Handler) readRangeHistory(
+	localLog *route.LocalLog,
+	authority string,
+	digest trust.Digest,
+) (r signedRangeHistory, err error) {
 	if r.subjects, err = h.SubjectKeys.FileSubjects(localLog.View, h.Province, digest); err != nil {
 		return r, err
 	}

@@ -252,7 +252,10 @@ func (h *Handler) inDoubtStatuses(
 }
 
 // findLowerVersionCausingDoubt applies statement.FindDoubtSource to one authority's events in log.
-func (h *Handler) findLowerVersionCausingDoubt(log *registry.Log, authority, id string) (statement.VersionState, error) {
+func (h *Handler) findLowerVersionCausingDoubt(
+	log *registry.Log,
+	authority, id string,
+) (statement.VersionState, error) {
 	return statement.FindDoubtSource(id, func(lowerID string) (statuslog.State, error) {
 		entries, err := h.eventsForIdentifier(log, authority, lowerID)
 		return statuslog.Fold(entries, log.Now).ApplyExpiry(log.Now), err

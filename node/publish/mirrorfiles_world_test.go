@@ -188,7 +188,9 @@ func (w *world) site() *site {
 }
 
 func (s *site) restartPublisher() {
-	s.publisher = files.NewPublisher(files.PublisherConfig{Registry: mirrorfiles.NewStore(s.ViewSource), Clock: s.w.clock})
+	s.publisher = files.NewPublisher(
+		files.PublisherConfig{Registry: mirrorfiles.NewStore(s.ViewSource), Clock: s.w.clock},
+	)
 	s.w.run(s.publisher.Run)
 }
 

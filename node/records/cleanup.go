@@ -105,7 +105,12 @@ func (m *Manager) removeExpired(ctx context.Context) (err error) {
 
 	for _, p := range partitionsOf(stats) {
 		if err = m.saveLastExpiredDay(p.Kind, lastExpiredDay[p.Kind]); err == nil {
-			err = m.removeRows(ctx, p, func(bucket local.Bucket) bool { return bucket.Day <= lastExpiredDay[p.Kind] }, nil)
+			err = m.removeRows(
+				ctx,
+				p,
+				func(bucket local.Bucket) bool { return bucket.Day <= lastExpiredDay[p.Kind] },
+				nil,
+			)
 		}
 
 		if err != nil {
@@ -145,7 +150,12 @@ func (m *Manager) evictToFit(ctx context.Context, kind row.Kind) error {
 			return err
 		}
 
-		err := m.removeRows(ctx, kind.PartitionOf(victim.Day), func(bucket local.Bucket) bool { return bucket == victim }, nil)
+		err := m.removeRows(
+			ctx,
+			kind.PartitionOf(victim.Day),
+			func(bucket local.Bucket) bool { return bucket == victim },
+			nil,
+		)
 		if err != nil {
 			return err
 		}

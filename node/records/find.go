@@ -155,7 +155,12 @@ func (m *Manager) mergeResult(result *FindResult, storeResult row.Result) {
 
 		result.Gaps = append(
 			result.Gaps,
-			api.UsageGap{From: gapPeriod.start, Until: gapPeriod.end, Province: gapRecord.VerifierProvince, Cause: cause},
+			api.UsageGap{
+				From:     gapPeriod.start,
+				Until:    gapPeriod.end,
+				Province: gapRecord.VerifierProvince,
+				Cause:    cause,
+			},
 		)
 	}
 

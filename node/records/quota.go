@@ -26,7 +26,11 @@ type quotaTracker struct {
 
 // tryCharge charges the records to their senders. It returns false if one of their senders has
 // already reached the quota.
-func (t *quotaTracker) tryCharge(records []wire.UsageRecord, senderOf func(*wire.UsageRecord) string, quota int64) bool {
+func (t *quotaTracker) tryCharge(
+	records []wire.UsageRecord,
+	senderOf func(*wire.UsageRecord) string,
+	quota int64,
+) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 

@@ -121,7 +121,10 @@ func (m *Manager) isBatchExpired(records []wire.UsageRecord) bool {
 		records,
 		func(u wire.UsageRecord) bool { return u.Time >= m.retentionStart(row.KindVerdict) },
 	) &&
-		slices.ContainsFunc(records, func(u wire.UsageRecord) bool { return !isGap(u) || u.Time < m.retentionStart(row.KindGap) })
+		slices.ContainsFunc(
+			records,
+			func(u wire.UsageRecord) bool { return !isGap(u) || u.Time < m.retentionStart(row.KindGap) },
+		)
 }
 
 // dropBatches drops the batches of a delivery queue that shouldDrop selects, and queues a gap in

@@ -44,9 +44,12 @@ type SignInService struct {
 // which uses s to check forwarded sessions.
 func (s *SignInService) Feature() feature.Feature {
 	return feature.Feature{
-		Step:  "setting up sessions",
-		Open:  s.open,
-		Calls: []feature.CallHandler{feature.NewCallHandler(callSignOut, s.handleSignOutExchange), feature.NewCallHandler(callSpendNonce, s.handleSpendNonce)},
+		Step: "setting up sessions",
+		Open: s.open,
+		Calls: []feature.CallHandler{
+			feature.NewCallHandler(callSignOut, s.handleSignOutExchange),
+			feature.NewCallHandler(callSpendNonce, s.handleSpendNonce),
+		},
 		Run: func(ctx context.Context) error {
 			return feature.Poll(ctx, signOutSyncInterval, func(ctx context.Context) bool {
 				s.exchangeSignOuts(ctx)
@@ -129,7 +132,10 @@ func (s *SignInService) exchangeSignOuts(ctx context.Context) {
 	)
 }
 
-func (s *SignInService) handleSignOutExchange(_ context.Context, remoteSignOuts session.SignOuts) (session.SignOuts, error) {
+func (s *SignInService) handleSignOutExchange(
+	_ context.Context,
+	remoteSignOuts session.SignOuts,
+) (session.SignOuts, error) {
 	err := s.RecordSignOuts(remoteSignOuts)
 	return s.SignOuts(), err
 }

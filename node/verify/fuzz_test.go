@@ -49,8 +49,11 @@ func FuzzReadVerify(f *testing.F) {
 			}
 
 			if p, log := route.ProblemOf(err); log || (p.Status != 400 && p.Status != 413 && p.Status != 415) {
-				t.Errorf("parseVerifyRequest = %v, want a refusal as malformed, too large or of the media type, got status %d",
-					err, p.Status)
+				t.Errorf(
+					"parseVerifyRequest = %v, want a refusal as malformed, too large or of the media type, got status %d",
+					err,
+					p.Status,
+				)
 			}
 
 			return

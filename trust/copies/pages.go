@@ -71,7 +71,11 @@ func watermarkPage(doc *pdfdraw.Document, page *pdfdraw.Page, area box, watermar
 			-fontSize * doc.WidthInEms(line) / 2,
 			watermarkLeading * fontSize * float64(i-len(lines)/2),
 		}
-		page.WriteTransformedText(lineMatrix.Then(area.watermarkMatrix()), draw.Color{R: 0.78, G: 0.12, B: 0.12, A: 0.43}, line)
+		page.WriteTransformedText(
+			lineMatrix.Then(area.watermarkMatrix()),
+			draw.Color{R: 0.78, G: 0.12, B: 0.12, A: 0.43},
+			line,
+		)
 	}
 }
 

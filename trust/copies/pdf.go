@@ -45,7 +45,12 @@ func makePDF(
 		return nil, err
 	}
 
-	notes := notesWriter{opts: opts, items: items, issuerName: issuerName(items, lockingSig), authorityCode: claims.Authority}
+	notes := notesWriter{
+		opts:          opts,
+		items:         items,
+		issuerName:    issuerName(items, lockingSig),
+		authorityCode: claims.Authority,
+	}
 	if notes.qrCode, err = encodePrintoutQRCode(claims, sealer); err != nil {
 		return nil, err
 	}
@@ -75,7 +80,10 @@ func sealPDF(doc *pdfdraw.Document, signature pdfbuild.Signature) ([]byte, error
 		fmt.Sprintf("/Lang(zh-CN)/AcroForm<</SigFlags 3/Fields[%d 0 R]>>", fieldObjectNumber),
 		fmt.Sprintf("/Annots[%d 0 R]", fieldObjectNumber),
 	)
-	objects[fieldObjectNumber] = fmt.Sprintf("<</Type/Annot/Subtype/Widget/FT/Sig/T(Seal)/V %d 0 R/F 132/Rect[0 0 0 0]>>", valueObjectNumber)
+	objects[fieldObjectNumber] = fmt.Sprintf(
+		"<</Type/Annot/Subtype/Widget/FT/Sig/T(Seal)/V %d 0 R/F 132/Rect[0 0 0 0]>>",
+		valueObjectNumber,
+	)
 	f, err := pdfbuild.File{}.Sign(objects, valueObjectNumber, signature)
 	return f.Data, err
 }
@@ -83,7 +91,11 @@ func sealPDF(doc *pdfdraw.Document, signature pdfbuild.Signature) ([]byte, error
 // signPDFBytes returns the seal signature of a PDF's signed bytes, if it passes the checks that
 // need no anchors.
 func (s Sealer) signPDFBytes(signedBytes []byte, now trust.Time) ([]byte, error) {
-	signedValue, err := ofdbuild.Sign(ofdbuild.EncodeToSign(s.Seal, now, signedBytes, pdf.CopyMarker), s.Key, s.Certificate)
+	signedValue, err := ofdbuild.Sign(
+		ofdbuild.EncodeToSign(s.Seal, now, signedBytes, pdf.CopyMarker),
+		s.Key,
+		s.Certificate,
+	)
 	if err != nil {
 		return nil, err
 	}

@@ -78,7 +78,11 @@ func (f *font) advance(index sfnt.GlyphIndex) float64 {
 		return 0
 	}
 
-	return float64(bigEndian.Uint16(f.hmtxEntries[min(4*int(index), len(f.hmtxEntries)&^3-4):])) / float64(f.UnitsPerEm())
+	return float64(
+		bigEndian.Uint16(f.hmtxEntries[min(4*int(index), len(f.hmtxEntries)&^3-4):]),
+	) / float64(
+		f.UnitsPerEm(),
+	)
 }
 
 // outline returns a glyph in ems. It is nil for glyph 0, which stands for a missing character, and
@@ -134,11 +138,15 @@ func (f *font) outline(index sfnt.GlyphIndex) (p Path) {
 // and replaces the other tables, which the subsets in real files omit or get wrong.
 func readFont(data []byte, b *budget.Budget) *font {
 	// Charge for the maximum number of glyphs, because a few bytes can name them all.
-	if len(data) < 12 || b.Charge(len(data), 2*budget.CostPerScannedPixel) != nil || b.Charge(0x10000, budget.CostPerByte) != nil {
+	if len(data) < 12 || b.Charge(len(data), 2*budget.CostPerScannedPixel) != nil ||
+		b.Charge(0x10000, budget.CostPerByte) != nil {
 		return nil
 	}
 
-	f := &font{reader: &meteredReader{budget: b, maxBytesPerGlyph: maxTrueTypeReadBytes}, outlines: map[sfnt.GlyphIndex]Path{}}
+	f := &font{
+		reader:   &meteredReader{budget: b, maxBytesPerGlyph: maxTrueTypeReadBytes},
+		outlines: map[sfnt.GlyphIndex]Path{},
+	}
 	tables := readSFNTTables(data)
 	if data[0] == 1 { // the version of CFF
 		var glyphCount int

@@ -68,7 +68,12 @@ func (r *pageRenderer) chargeSegments(n int) bool {
 // no size, and Incomplete if its file is missing, unsigned or unreadable.
 func (d *Document) RenderPage(pageNumber int) (*Page, error) {
 	if pageNumber < 1 || pageNumber > len(d.pageRefs) {
-		return nil, trust.Refuse(trust.Malformed, "invalid page number %d, must be 1 to %d", pageNumber, len(d.pageRefs))
+		return nil, trust.Refuse(
+			trust.Malformed,
+			"invalid page number %d, must be 1 to %d",
+			pageNumber,
+			len(d.pageRefs),
+		)
 	}
 
 	renderer := &pageRenderer{

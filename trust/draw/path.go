@@ -70,7 +70,14 @@ func (p Path) appendQuadratic(operands []float64) Path {
 	x, y := p.currentPoint()
 	return append(p, Segment{
 		Curve,
-		[]float64{(x + 2*operands[0]) / 3, (y + 2*operands[1]) / 3, (operands[2] + 2*operands[0]) / 3, (operands[3] + 2*operands[1]) / 3, operands[2], operands[3]},
+		[]float64{
+			(x + 2*operands[0]) / 3,
+			(y + 2*operands[1]) / 3,
+			(operands[2] + 2*operands[0]) / 3,
+			(operands[3] + 2*operands[1]) / 3,
+			operands[2],
+			operands[3],
+		},
 	})
 }
 

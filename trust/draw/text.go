@@ -276,7 +276,11 @@ func (t *typesetter) addCell(cell textCell, matrix Matrix, hasDeltas bool) (widt
 			t.recordOmission(omissionFont)
 		}
 
-		g := Glyph{Chars: string(char), Matrix: translation(width, 0).Then(matrix), Width: t.textRun.Family.charWidth(char)}
+		g := Glyph{
+			Chars:  string(char),
+			Matrix: translation(width, 0).Then(matrix),
+			Width:  t.textRun.Family.charWidth(char),
+		}
 		width += g.Width
 		if hasDeltas && t.textRun.Family > Courier { // the steps are those of a proportional font
 			g.Width = 1

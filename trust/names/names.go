@@ -117,7 +117,8 @@ func mayBeSame(statedName, storedName []letter) bool {
 				continue
 			}
 
-			if statedLetter == storedLetter || (statedLetter.isUnknown() && storedLetter.isRare()) || (storedLetter.isUnknown() && !statedLetter.isASCII()) {
+			if statedLetter == storedLetter || (statedLetter.isUnknown() && storedLetter.isRare()) ||
+				(storedLetter.isUnknown() && !statedLetter.isASCII()) {
 				prefixesMatch[i+1][j+1] = true
 			}
 

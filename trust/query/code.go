@@ -120,8 +120,13 @@ func (l *DisclosedLicence) validate() error {
 
 	_, usccErr := identifier.ParseUSCC(l.Authority)
 	_, hasHomeProvince := identifier.HomeProvince(l.Authority)
-	isRegionBasedCode := hasHomeProvince && characters.ConsistsOf(l.Authority, characters.Digits+characters.Upper, MaxTextChars)
-	if err := checkField(usccErr == nil || isRegionBasedCode, "authority", "a unified social credit code or a region code"); err != nil {
+	isRegionBasedCode := hasHomeProvince &&
+		characters.ConsistsOf(l.Authority, characters.Digits+characters.Upper, MaxTextChars)
+	if err := checkField(
+		usccErr == nil || isRegionBasedCode,
+		"authority",
+		"a unified social credit code or a region code",
+	); err != nil {
 		return err
 	}
 

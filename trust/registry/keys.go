@@ -55,7 +55,8 @@ func (p *Province) ListedKey(cert *certs.Certificate) (key ListedKey) {
 
 	for refusedAnchor := range selection.RefusedAnchors() {
 		isDuplicate := func(c *certs.Certificate) bool { return c.Digest() == refusedAnchor.Certificate.Digest() }
-		if addIfSameKey(refusedAnchor.Entry, refusedAnchor.Certificate) && !slices.ContainsFunc(key.RefusedCertificates, isDuplicate) {
+		if addIfSameKey(refusedAnchor.Entry, refusedAnchor.Certificate) &&
+			!slices.ContainsFunc(key.RefusedCertificates, isDuplicate) {
 			key.RefusedCertificates = append(key.RefusedCertificates, refusedAnchor.Certificate)
 		}
 	}

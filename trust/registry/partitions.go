@@ -138,7 +138,8 @@ func markForeignAddresses(partitions []*CRLPartition) {
 			point := crladdress.PointOf(address)
 			bothAreDirectoryEntries := point.IsDirectoryEntry() &&
 				slices.ContainsFunc(p.points, crladdress.Point.IsDirectoryEntry)
-			if !slices.Contains(p.points, point) && (bothAreDirectoryEntries || claimedPoints[partitionID{p.CA, point}]) {
+			if !slices.Contains(p.points, point) &&
+				(bothAreDirectoryEntries || claimedPoints[partitionID{p.CA, point}]) {
 				p.ForeignAddresses = append(p.ForeignAddresses, address)
 			}
 		}

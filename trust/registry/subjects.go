@@ -19,7 +19,11 @@ func (p *Province) Subjects(keys SubjectKeys, licenceID string) (subjects []trus
 		slices.Reverse(keyDigests) // a code keeps its handle across a rotation, so the oldest key stays in use
 	}
 
-	return p.deriveSubjects(keys, keyDigests, func(k *statuslog.SubjectKey) trust.Subject { return k.Subject(licenceID) })
+	return p.deriveSubjects(
+		keys,
+		keyDigests,
+		func(k *statuslog.SubjectKey) trust.Subject { return k.Subject(licenceID) },
+	)
 }
 
 // FileSubjects is like Subjects, but for the SM3 digest of a signed range of a sealed file. The

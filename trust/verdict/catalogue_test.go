@@ -112,7 +112,13 @@ func TestTheCatalogueNamesWhatAHomeShows(t *testing.T) {
 		DefinedBy: "公安部",
 	})
 	shown := func(code, name string) query.DisclosedLicence {
-		return query.DisclosedLicence{Type: code, TypeName: name, TypeNameEN: "Passport", Authority: "440100", Status: "active"}
+		return query.DisclosedLicence{
+			Type:       code,
+			TypeName:   name,
+			TypeNameEN: "Passport",
+			Authority:  "440100",
+			Status:     "active",
+		}
 	}
 
 	body := query.CodeAnswer{

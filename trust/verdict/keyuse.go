@@ -356,7 +356,14 @@ func (j *judgement) judgeOtherListingsOfKey(v *Verdict, use *keyUse, key registr
 				authority,
 			)
 			if suggestsCompromise(state.Status) {
-				j.judgeStatusAtSigning(v, &use.signingContext, findings, "the key, according to "+authority, entries, state)
+				j.judgeStatusAtSigning(
+					v,
+					&use.signingContext,
+					findings,
+					"the key, according to "+authority,
+					entries,
+					state,
+				)
 			}
 		}
 	}
@@ -387,7 +394,10 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, pathIndex int) {
 
 	switch neededAt := min(j.validAt, cert.NotAfter); {
 	case latestCRL == nil && partition != nil:
-		v.report(CRLNotLoaded, fmt.Sprintf("certificate %d of the path: no CRL has been received from its CA", pathIndex+1))
+		v.report(
+			CRLNotLoaded,
+			fmt.Sprintf("certificate %d of the path: no CRL has been received from its CA", pathIndex+1),
+		)
 	case len(use.path) == 1 && !cert.IsCA:
 		// No operator can have this CRL fetched, so a warning would be permanent.
 		if cert.HasCRLPoints() {

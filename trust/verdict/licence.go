@@ -77,7 +77,10 @@ func (l *licence) statusLookups(p *registry.Province, keys registry.SubjectKeys)
 		lookups.primarySubjects, lookups.missingKeyCount = p.FileSubjects(keys, l.file.IssuerRangeDigest)
 		for _, r := range slices.Backward(l.file.Ranges) { // a file can be truncated to an earlier revision
 			subjects, _ := p.FileSubjects(keys, r.Digest)
-			lookups.rangeLookups = append(lookups.rangeLookups, statusLookup{kind: statuslog.KindFile, subjects: subjects})
+			lookups.rangeLookups = append(
+				lookups.rangeLookups,
+				statusLookup{kind: statuslog.KindFile, subjects: subjects},
+			)
 		}
 	} else if l.identifier != "" {
 		lookups.primarySubjects, lookups.missingKeyCount = p.Subjects(keys, l.identifier)

@@ -18,7 +18,8 @@ import (
 func (j *judgement) judgeUnderSigners(signers, allSigners []signer) *Verdict {
 	signers = j.preferGranted(signers)
 	verdicts := judgeUnderEachSigner(signers, j.judgeUnderSigner)
-	if j.cred.IsFileWithoutIdentifier() { // a bare file names no authority, so every authority's statement about it counts
+	// A bare file names no authority, so every authority's statement about it counts.
+	if j.cred.IsFileWithoutIdentifier() {
 		otherSigners := slices.DeleteFunc(slices.Clone(allSigners), func(s signer) bool {
 			return !s.anchor.HasRole(list.RoleIssuer) || slices.ContainsFunc(signers, s.sameAuthority)
 		})
@@ -95,7 +96,12 @@ func (j *judgement) preferGranted(signers []signer) (grantedSigners []signer) {
 		return grantedSigners
 	}
 
-	if relevantSigners := slices.DeleteFunc(slices.Clone(signers), j.isListedForOtherAuthority); len(relevantSigners) > 0 {
+	if relevantSigners := slices.DeleteFunc(
+		slices.Clone(signers),
+		j.isListedForOtherAuthority,
+	); len(
+		relevantSigners,
+	) > 0 {
 		return relevantSigners
 	}
 

@@ -217,7 +217,10 @@ func (c *claimedOrigin) authoritiesIn(province trust.Province) (authorities []st
 }
 
 func (c *claimedOrigin) toClaimed(cred *credential.Credential) *ClaimedIssuer {
-	claimed := &ClaimedIssuer{Authority: sanitizeText(cmp.Or(cred.Authority, c.signerCreditCode)), ChainsToRoot: c.chainsToRoot}
+	claimed := &ClaimedIssuer{
+		Authority:    sanitizeText(cmp.Or(cred.Authority, c.signerCreditCode)),
+		ChainsToRoot: c.chainsToRoot,
+	}
 	if c.signerCert != nil {
 		claimed.Name = sanitizeText(c.signerCert.DisplayName())
 		claimed.CertifiedBy = sanitizeText(c.signerCert.IssuerText)

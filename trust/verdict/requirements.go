@@ -46,7 +46,8 @@ func (v *Verdict) judgeRequirements(cred *credential.Credential, req Request) {
 	var signedType, issuerProvince string
 	if v.isIntact() {
 		issuerProvince = string(v.Issuer.Province)
-		if !cred.IsFileWithoutIdentifier() { // anybody may have written the metadata of a file that was handed in for sealing
+		// anybody may have written the metadata of a file that was handed in for sealing
+		if !cred.IsFileWithoutIdentifier() {
 			holders = signedHolders(cred.Fields)
 			signedType = cred.Type
 		}

@@ -52,7 +52,10 @@ func (j *judgement) certificateStates(
 		nationalRevocation, isListed := j.view.National.Revocation(cert)
 		if isListed && (nationalRevocation.Since <= j.validAt || nationalRevocation.Reason.MayBeCompromise()) {
 			// The entry comes from a root's CRL, so it is judged as the event that an import would log.
-			event := statuslog.Event{Status: revocation.StatusOf(nationalRevocation.Reason), SourceStatusCode: nationalRevocation.Reason.String()}
+			event := statuslog.Event{
+				Status:           revocation.StatusOf(nationalRevocation.Reason),
+				SourceStatusCode: nationalRevocation.Reason.String(),
+			}
 			entries := []statuslog.Entry{{Authority: statuslog.CRLAuthority, Event: event}}
 			if !yield(entries, statuslog.State{Status: event.Status, Since: nationalRevocation.Since}) {
 				return

@@ -63,7 +63,13 @@ func (j *judgement) sealAuthorities(issuer *signer, seal *credential.Seal) []str
 	authorities := []string{issuer.anchor.Authority}
 	addOwner := func(c *certs.Certificate, role list.Role) {
 		for _, t := range [...]trust.Time{j.issuedAt, j.input.Now} {
-			if owner := certificateOwner(issuer.province, c, role, t); owner != "" && !slices.Contains(authorities, owner) {
+			if owner := certificateOwner(
+				issuer.province,
+				c,
+				role,
+				t,
+			); owner != "" &&
+				!slices.Contains(authorities, owner) {
 				authorities = append(authorities, owner)
 			}
 		}
@@ -120,7 +126,9 @@ func (j *judgement) sealContext(issuer *signer, seal *credential.Seal, signingCt
 
 	signingCtx.signedAt = seal.SealedAt
 	signingCtx.isUndated = false
-	if stampedAt := additionalSeal.StampedAt(func() credential.SealTrust { return j.sealTrust(issuer) }); stampedAt != 0 {
+	if stampedAt := additionalSeal.StampedAt(
+		func() credential.SealTrust { return j.sealTrust(issuer) },
+	); stampedAt != 0 {
 		signingCtx.signedAt = stampedAt
 		signingCtx.provenAt = stampedAt
 	}

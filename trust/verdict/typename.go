@@ -48,7 +48,11 @@ func (v *Verdict) setTypeNameFromFields(nationalList *national.Document, claims 
 
 	summary := v.Credential
 	name := TypeName(claims)
-	if otherType, collides := nationalList.NameCollision(summary.Type, name); collides && v.Outcome(StepGrant) == Passed {
+	if otherType, collides := nationalList.NameCollision(
+		summary.Type,
+		name,
+	); collides &&
+		v.Outcome(StepGrant) == Passed {
 		v.report(
 			TypeNameMismatch,
 			"the credential has the name of "+typeLabel(

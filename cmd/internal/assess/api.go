@@ -143,7 +143,11 @@ func (c *collector) checkNationalList(
 		}
 	}
 
-	return ifElse(check.verifyEnvelope(newestList.Raw, national.PayloadType, newestList.Keys, newestList.Threshold), newestList, nil)
+	return ifElse(
+		check.verifyEnvelope(newestList.Raw, national.PayloadType, newestList.Keys, newestList.Threshold),
+		newestList,
+		nil,
+	)
 }
 
 func (c *collector) checkTrustListAndHead(nationalList *national.Document, get func(string) ([]byte, error)) {

@@ -139,7 +139,12 @@ func (p pendingCheck) recordManual(instructions string) { p.record(Manual, false
 
 // checkTamperDetection checks that verify accepts data, and that it refuses a copy in which one bit
 // of data[offset] is flipped. If a file cannot be read, the check is skipped.
-func (p pendingCheck) checkTamperDetection(description string, data []byte, offset int, verify func([]byte) error) bool {
+func (p pendingCheck) checkTamperDetection(
+	description string,
+	data []byte,
+	offset int,
+	verify func([]byte) error,
+) bool {
 	if err := verify(data); isPathError(err) {
 		p.recordSkipped(errorInChinese(err))
 		return false

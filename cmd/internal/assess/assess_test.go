@@ -159,7 +159,11 @@ func TestVerifierMustAcceptAndRefuse(t *testing.T) {
 
 func TestJudgeCapture(t *testing.T) {
 	group := func(p capture.Protocol, suite string, own int) capture.ConnectionGroup {
-		return capture.ConnectionGroup{ConnectionKind: capture.ConnectionKind{Protocol: p, Suite: suite}, Connections: 1, Own: own}
+		return capture.ConnectionGroup{
+			ConnectionKind: capture.ConnectionKind{Protocol: p, Suite: suite},
+			Connections:    1,
+			Own:            own,
+		}
 	}
 
 	of := func(g ...capture.ConnectionGroup) func(*collector, pendingCheck) {

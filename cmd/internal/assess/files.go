@@ -91,9 +91,14 @@ func (c *collector) checkSignedFiles() {
 			return
 		}
 
-		check.checkTamperDetection("密钥 "+configSource.Verifier.KeyID().String(), text, len(text)-1, func(b []byte) error {
-			return configSource.Verifier.Check(path, subject, b)
-		})
+		check.checkTamperDetection(
+			"密钥 "+configSource.Verifier.KeyID().String(),
+			text,
+			len(text)-1,
+			func(b []byte) error {
+				return configSource.Verifier.Check(path, subject, b)
+			},
+		)
 	}
 
 	checkSignedFile(

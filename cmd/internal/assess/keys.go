@@ -82,8 +82,16 @@ func (c *collector) checkKeyServer() {
 		return
 	}
 
-	usageLogCheck.recordObservation(keyServerReport.UsageLog.Problem == "", "密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s",
-		i18n.ZH.FormatTime(keyServerReport.UsageLog.Since), keyServerReport.UsageLog.Lines, keyServerReport.UsageLog.Last, keyServerReport.UsageLog.Problem)
+	usageLogCheck.recordObservation(
+		keyServerReport.UsageLog.Problem == "",
+		"密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s",
+		i18n.ZH.FormatTime(
+			keyServerReport.UsageLog.Since,
+		),
+		keyServerReport.UsageLog.Lines,
+		keyServerReport.UsageLog.Last,
+		keyServerReport.UsageLog.Problem,
+	)
 	c.newCheck("keys/roles", "节点不能使用离线密钥", "hutong keys serve --dir DIR --socket SOCKET --roles node").
 		recordObservation(!slices.ContainsFunc(keyServerReport.Roles, keyclient.Role.IsOffline), "密钥服务器提供的角色：%v", keyServerReport.Roles)
 	keys := c.report.Keys

@@ -179,7 +179,12 @@ func (l listener) checkRejectsProtocol(ctx context.Context, check pendingCheck, 
 	if reply, err := l.probe(ctx, send); err != nil {
 		check.recordSkipped(unreachablePrefix + errorInChinese(err))
 	} else {
-		check.recordObservation(strings.HasPrefix(reply, tlcpAlertPrefix), "端口以%s应答（% x）", describeReplyProtocol(reply), reply)
+		check.recordObservation(
+			strings.HasPrefix(reply, tlcpAlertPrefix),
+			"端口以%s应答（% x）",
+			describeReplyProtocol(reply),
+			reply,
+		)
 	}
 }
 

@@ -42,7 +42,8 @@ const OperatorTokenUsage = "an operator's access token"
 // result to ReadToken.
 func TokenFlag(c *cobra.Command, tokenDescription string) *string {
 	LoginFlags(c)
-	return c.Flags().String("token-file", "", "file with "+tokenDescription+" (default: $"+TokenVariable+", or the profile)")
+	return c.Flags().
+		String("token-file", "", "file with "+tokenDescription+" (default: $"+TokenVariable+", or the profile)")
 }
 
 // ParsedFlag adds a flag whose text is parsed into *p. If the text is empty, the default applies;
@@ -76,7 +77,9 @@ func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 
 		// A zero time would look as if the flag had been omitted.
 		if trust.TimeOf(t).IsZero() || t.Format(time.DateTime) == "1970-01-01 00:00:00" {
-			return 0, errors.New("the time must not be zero (1970-01-01 00:00:00); specify the real time or omit the flag")
+			return 0, errors.New(
+				"the time must not be zero (1970-01-01 00:00:00); specify the real time or omit the flag",
+			)
 		}
 
 		return trust.TimeOf(t), nil

@@ -23,7 +23,9 @@ func printError(c *cobra.Command, args []string, err error) {
 		return
 	}
 
-	text := languageFromArgs(args).TranslateMessage(englishText, append(userSuppliedValues(c, args), i18n.ErrorPaths(err)...)...)
+	text := languageFromArgs(
+		args,
+	).TranslateMessage(englishText, append(userSuppliedValues(c, args), i18n.ErrorPaths(err)...)...)
 	fmt.Fprintln(c.ErrOrStderr(), "hutong:", text)
 	if text != englishText {
 		fmt.Fprintln(c.ErrOrStderr(), "English:", englishText)

@@ -47,8 +47,20 @@ func (s *story) playLiveCodes(ctx context.Context) error {
 	steps := counterSteps{stepRunner: stepRunner{story: s}}
 	request := steps.showCode(ctx, appCodePattern, scenario.validDeedID)
 	steps.scanCode(ctx, phrase.New("scanned, not signed in"), "", request, outcome{"indeterminate", "code-needs-home"})
-	steps.scanCode(ctx, phrase.New("scanned by the clerk"), scenario.clerk.token, request, outcome{"valid", "home-confirmed"})
-	steps.scanCode(ctx, phrase.New("scanned again"), scenario.clerk.token, request, outcome{"indeterminate", "code-needs-refresh"})
+	steps.scanCode(
+		ctx,
+		phrase.New("scanned by the clerk"),
+		scenario.clerk.token,
+		request,
+		outcome{"valid", "home-confirmed"},
+	)
+	steps.scanCode(
+		ctx,
+		phrase.New("scanned again"),
+		scenario.clerk.token,
+		request,
+		outcome{"indeterminate", "code-needs-refresh"},
+	)
 	steps.scanCode(
 		ctx,
 		phrase.New("code of the revoked deed"),
@@ -65,7 +77,13 @@ func (s *story) playLiveCodes(ctx context.Context) error {
 		outcome{"indeterminate", "code-ambiguous"},
 	)
 	request.Province = string(scenario.homeProvince.Code)
-	steps.scanCode(ctx, phrase.New("the clerk picks Guangdong"), scenario.clerk.token, request, outcome{"valid", "home-confirmed"})
+	steps.scanCode(
+		ctx,
+		phrase.New("the clerk picks Guangdong"),
+		scenario.clerk.token,
+		request,
+		outcome{"valid", "home-confirmed"},
+	)
 	return steps.err
 }
 

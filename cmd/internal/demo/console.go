@@ -61,7 +61,11 @@ func (s *story) printSharingRequest(tokenDir string) error {
 	url := scenario.counterProvince.cluster.Nodes[0].Client.BaseURL()
 	if s.format == FormatJSON {
 		return json.NewEncoder(s.out.Out).Encode(SharingLine{
-			StepLine:   StepLine{Step: phrase.Word("sharing"), From: string(scenario.homeProvince.Code), At: string(scenario.counterProvince.Code)},
+			StepLine: StepLine{
+				Step: phrase.Word("sharing"),
+				From: string(scenario.homeProvince.Code),
+				At:   string(scenario.counterProvince.Code),
+			},
 			URL:        url,
 			Home:       scenario.homeProvince.cluster.Nodes[0].Client.BaseURL(),
 			Identifier: scenario.validDeedID,

@@ -34,13 +34,18 @@ func (s *story) playCounterScenario(ctx context.Context) error {
 	s.printHeading("A citizen from Guangdong at a counter in Shanghai")
 	scenario := &s.scenario
 	steps := counterSteps{stepRunner: stepRunner{story: s}}
-	steps.runStep(phrase.New("Guangdong's licence store runs"), scenario.homeProvince, outcome{}, func() (outcome, error) {
-		if err := s.fillStore(ctx); err != nil {
-			return outcome{}, err
-		}
+	steps.runStep(
+		phrase.New("Guangdong's licence store runs"),
+		scenario.homeProvince,
+		outcome{},
+		func() (outcome, error) {
+			if err := s.fillStore(ctx); err != nil {
+				return outcome{}, err
+			}
 
-		return outcome{}, scenario.startStore(ctx)
-	})
+			return outcome{}, scenario.startStore(ctx)
+		},
+	)
 
 	steps.checkIdentity(ctx, phrase.New("identity check"), holderName, query.Same)
 	steps.checkIdentity(ctx, phrase.New("with a different name"), impostorName, query.Different)
@@ -51,8 +56,16 @@ func (s *story) playCounterScenario(ctx context.Context) error {
 	formats := []string{"ofd", "pdf"}
 	for _, copyQuery.Format = range formats {
 		copyQuery.HolderCode = steps.obtainConsent(ctx)
-		response := steps.sendQuery(ctx, phrase.New("%s copy archived", copyQuery.Format), copyQuery, outcome{"answered", ""})
-		copiesByFormat[copyQuery.Format] = issuedCredential{homeProvince: scenario.homeProvince, text: string(response.File)}
+		response := steps.sendQuery(
+			ctx,
+			phrase.New("%s copy archived", copyQuery.Format),
+			copyQuery,
+			outcome{"answered", ""},
+		)
+		copiesByFormat[copyQuery.Format] = issuedCredential{
+			homeProvince: scenario.homeProvince,
+			text:         string(response.File),
+		}
 	}
 
 	steps.sendQuery(ctx, phrase.New("code used again"), copyQuery, outcome{"not-allowed", "code-used"})
@@ -70,17 +83,22 @@ func (s *story) playCounterScenario(ctx context.Context) error {
 		steps.runUnlessFailed(func() error { return s.saveCopy(ctx, format) })
 	}
 
-	steps.runStep(phrase.New("holder sees usage records"), scenario.homeProvince, outcome{"complete", ""}, func() (outcome, error) {
-		return outcome{
-				"complete",
-				"",
-			}, s.retry(
-				ctx,
-				"the holder's usage records",
-				usageRecordTimeout,
-				steps.checkUsageRecords,
-			)
-	})
+	steps.runStep(
+		phrase.New("holder sees usage records"),
+		scenario.homeProvince,
+		outcome{"complete", ""},
+		func() (outcome, error) {
+			return outcome{
+					"complete",
+					"",
+				}, s.retry(
+					ctx,
+					"the holder's usage records",
+					usageRecordTimeout,
+					steps.checkUsageRecords,
+				)
+		},
+	)
 
 	steps.runStep(phrase.New("Guangdong revokes the deed"), scenario.homeProvince, outcome{}, func() (outcome, error) {
 		sealer := scenario.homeProvince.sealer
@@ -150,16 +168,28 @@ func outcomeOf(response api.Answer) outcome {
 func (s *counterSteps) checkIdentity(ctx context.Context, step phrase.Text, name string, want query.Match) {
 	scenario := &s.scenario
 	s.runStep(step, scenario.counterProvince, outcome{string(want), ""}, func() (outcome, error) {
-		check := api.IdentityCheck{Province: scenario.homeProvince.Code, Name: name, Number: holderNumber, Purpose: queryPurpose}
-		response, err := scenario.counterProvince.counterClient(ctx).CheckIdentity(scenario.clerk.withSigner(ctx), scenario.clerk.token, check)
+		check := api.IdentityCheck{
+			Province: scenario.homeProvince.Code,
+			Name:     name,
+			Number:   holderNumber,
+			Purpose:  queryPurpose,
+		}
+		response, err := scenario.counterProvince.counterClient(ctx).
+			CheckIdentity(scenario.clerk.withSigner(ctx), scenario.clerk.token, check)
 		return outcomeOf(response), err
 	})
 }
 
-func (s *counterSteps) sendQuery(ctx context.Context, step phrase.Text, q api.Query, want outcome) (response api.Answer) {
+func (s *counterSteps) sendQuery(
+	ctx context.Context,
+	step phrase.Text,
+	q api.Query,
+	want outcome,
+) (response api.Answer) {
 	scenario := &s.scenario
 	s.runStep(step, scenario.counterProvince, want, func() (_ outcome, err error) {
-		response, err = scenario.counterProvince.counterClient(ctx).Query(scenario.clerk.withSigner(ctx), scenario.clerk.token, q)
+		response, err = scenario.counterProvince.counterClient(ctx).
+			Query(scenario.clerk.withSigner(ctx), scenario.clerk.token, q)
 		return outcomeOf(response), err
 	})
 
@@ -174,7 +204,12 @@ func (s *counterSteps) sendQuery(ctx context.Context, step phrase.Text, q api.Qu
 // returns the holder's code.
 func (s *counterSteps) obtainConsent(ctx context.Context) (code string) {
 	scenario := &s.scenario
-	consentQuery := api.Query{Operation: query.OpConsent, Province: scenario.homeProvince.Code, Identifier: scenario.revokedDeedID, Purpose: queryPurpose}
+	consentQuery := api.Query{
+		Operation:  query.OpConsent,
+		Province:   scenario.homeProvince.Code,
+		Identifier: scenario.revokedDeedID,
+		Purpose:    queryPurpose,
+	}
 	firstResponse := s.sendQuery(ctx, phrase.New("ask the holder"), consentQuery, outcome{query.ConsentPending, ""})
 	if firstResponse.Consent == nil {
 		return ""
@@ -188,7 +223,8 @@ func (s *counterSteps) obtainConsent(ctx context.Context) (code string) {
 		outcome{query.ConsentGranted, ""},
 		func() (got outcome, err error) {
 			err = s.retry(ctx, "the holder's code", propagationTimeout, func(ctx context.Context) error {
-				response, err := scenario.counterProvince.counterClient(ctx).Query(scenario.clerk.withSigner(ctx), scenario.clerk.token, consentQuery)
+				response, err := scenario.counterProvince.counterClient(ctx).
+					Query(scenario.clerk.withSigner(ctx), scenario.clerk.token, consentQuery)
 				got = outcomeOf(response)
 				if err != nil {
 					return err
@@ -213,7 +249,8 @@ func (s *counterSteps) obtainConsent(ctx context.Context) (code string) {
 // verification in 浙江.
 func (s *counterSteps) checkUsageRecords(ctx context.Context) error {
 	scenario := &s.scenario
-	response, err := scenario.homeProvince.counterClient(ctx).UsageRecords(ctx, scenario.holderPlatformToken, api.UsageRequest{Identifier: scenario.revokedDeedID})
+	response, err := scenario.homeProvince.counterClient(ctx).
+		UsageRecords(ctx, scenario.holderPlatformToken, api.UsageRequest{Identifier: scenario.revokedDeedID})
 	if err != nil {
 		return err
 	}

@@ -143,7 +143,10 @@ func (s *story) serve(ctx context.Context, consoleProvince *member, tokenDir str
 
 		defer phoneServer.Close()
 
-		err = errors.Join(s.printSharingRequest(tokenDir), s.printConsoleGuide(consoleProvince, tokenDir, phoneServer.URL))
+		err = errors.Join(
+			s.printSharingRequest(tokenDir),
+			s.printConsoleGuide(consoleProvince, tokenDir, phoneServer.URL),
+		)
 	}
 
 	for err == nil && delay.Sleep(ctx, time.Second) == nil {
@@ -216,7 +219,10 @@ func (s *story) printNodes() {
 			switch {
 			case !n.IsRunning():
 			case s.format == FormatJSON:
-				line := NodeLine{StepLine: StepLine{Step: phrase.Word("serving"), At: string(m.Code)}, URL: n.Client.BaseURL()}
+				line := NodeLine{
+					StepLine: StepLine{Step: phrase.Word("serving"), At: string(m.Code)},
+					URL:      n.Client.BaseURL(),
+				}
 				if s.gm != nil {
 					line.Config = n.ConfigFile
 					line.Dir = m.Dir()

@@ -80,7 +80,11 @@ type filesDemo struct {
 func RunOnFiles(ctx context.Context, opts FilesOptions) (err error) {
 	defer opts.Progress.Stop()
 
-	d := &filesDemo{demoFederation: &demoFederation{passphrase: rand.Text()}, options: opts, officerTokens: map[string]string{}}
+	d := &filesDemo{
+		demoFederation: &demoFederation{passphrase: rand.Text()},
+		options:        opts,
+		officerTokens:  map[string]string{},
+	}
 	if err := d.readSigners(ctx); err != nil {
 		return err
 	}
@@ -189,7 +193,10 @@ func (d *filesDemo) startFederation(ctx context.Context) error {
 
 	home := d.members[filesHomeIndex]
 	for i, authorityCode := range d.enrolment.authorityCodes() {
-		officer, err := d.createAccount(home, access.Principal{Name: fmt.Sprint("officer-", i+1), Authority: authorityCode})
+		officer, err := d.createAccount(
+			home,
+			access.Principal{Name: fmt.Sprint("officer-", i+1), Authority: authorityCode},
+		)
 		if err != nil {
 			return err
 		}

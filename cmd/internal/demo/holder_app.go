@@ -108,12 +108,16 @@ func (a holderApp) PendingRequests(ctx context.Context) ([]phone.ConsentRequest,
 }
 
 func (a holderApp) DecideConsent(ctx context.Context, id string, granted bool) error {
-	return a.homeProvince.counterClient(ctx).DecideConsent(ctx, a.holderPlatformToken, id, api.ConsentDecision{Granted: granted})
+	return a.homeProvince.counterClient(ctx).
+		DecideConsent(ctx, a.holderPlatformToken, id, api.ConsentDecision{Granted: granted})
 }
 
 // requestLiveCode asks the store for a live code that matches the pattern p.
 func (s *counterScenario) requestLiveCode(ctx context.Context, p pattern.Pattern, identifier string) (string, error) {
-	token, err := keyfile.LoadSecret(filepath.Join(s.storeDir, licencestore.AdminTokenFile), s.homeProvince.userKeys.protector)
+	token, err := keyfile.LoadSecret(
+		filepath.Join(s.storeDir, licencestore.AdminTokenFile),
+		s.homeProvince.userKeys.protector,
+	)
 	if err != nil {
 		return "", err
 	}

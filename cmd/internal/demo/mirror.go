@@ -33,7 +33,9 @@ func (s *story) playMirror(ctx context.Context) error {
 		return fmt.Errorf("starting the mirror: %w", err)
 	}
 
-	s.addLine(StepLine{Step: phrase.New("the mirror has all data"), At: mirrorRegion, MS: milliseconds(time.Since(start))})
+	s.addLine(
+		StepLine{Step: phrase.New("the mirror has all data"), At: mirrorRegion, MS: milliseconds(time.Since(start))},
+	)
 	cred, err := s.issueCredential(home, authority.Claims{})
 	if err != nil {
 		return err
@@ -67,7 +69,10 @@ func (s *story) playMirror(ctx context.Context) error {
 		return err
 	}
 
-	return expectMirrorVerdict(phrase.New("%s revokes → mirror", home.displayName), outcome{"invalid", "credential-revoked"})
+	return expectMirrorVerdict(
+		phrase.New("%s revokes → mirror", home.displayName),
+		outcome{"invalid", "credential-revoked"},
+	)
 }
 
 // startMirror admits a mirror to m, starts it and waits until it is ready. The mirror's bundle

@@ -115,8 +115,14 @@ func (r *stepReporter) addLine(line StepLine) {
 		reason = r.out.Translate(reason)
 	}
 
-	r.out.Printf("%s %s  %s %s %8.1f\n",
-		mark, padOrTruncate(step, stepWidth), padOrTruncate(r.out.Translate(line.Verdict), verdictWidth), padOrTruncate(reason, reasonWidth), line.MS)
+	r.out.Printf(
+		"%s %s  %s %s %8.1f\n",
+		mark,
+		padOrTruncate(step, stepWidth),
+		padOrTruncate(r.out.Translate(line.Verdict), verdictWidth),
+		padOrTruncate(reason, reasonWidth),
+		line.MS,
+	)
 	if line.isUnexpected() {
 		r.out.Printf("  expected %s %s\n", phrase.Word(line.Expected), line.ExpectedReason)
 	}

@@ -53,7 +53,12 @@ func (m *member) sealLicence(spec licenceSpec, serial int) (ofdbuild.Files, erro
 		return nil, err
 	}
 
-	licenceID, err := identifier.NewLicence(spec.typeCode, licenceIssuer.Request.Authority, fmt.Sprint(20260000+serial), 1)
+	licenceID, err := identifier.NewLicence(
+		spec.typeCode,
+		licenceIssuer.Request.Authority,
+		fmt.Sprint(20260000+serial),
+		1,
+	)
 	if err != nil {
 		return nil, err
 	}

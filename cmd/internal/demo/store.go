@@ -83,7 +83,11 @@ func (f *demoFederation) createCounterScenario() (err error) {
 		}
 	}
 
-	if scenario.hallCreditCode, err = identifier.MakeUSCC("12", string(scenario.counterProvince.Code), "00000009"); err != nil {
+	if scenario.hallCreditCode, err = identifier.MakeUSCC(
+		"12",
+		string(scenario.counterProvince.Code),
+		"00000009",
+	); err != nil {
 		return err
 	}
 
@@ -97,7 +101,10 @@ func (f *demoFederation) createCounterScenario() (err error) {
 	}
 
 	platform := access.Principal{Name: "holders", Role: access.RoleHolders, Machine: f.gm != nil}
-	if scenario.holderPlatformToken, err = access.AddPrincipal(scenario.homeProvince.AccessFilePath(), platform); err != nil {
+	if scenario.holderPlatformToken, err = access.AddPrincipal(
+		scenario.homeProvince.AccessFilePath(),
+		platform,
+	); err != nil {
 		return err
 	}
 

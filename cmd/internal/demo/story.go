@@ -72,7 +72,14 @@ func (s *story) judgeAndReport(
 	verifier *member,
 	expected outcome,
 ) error {
-	return s.judgeRequestAndReport(ctx, step, cred.homeProvince, verdict.Request{Credential: cred.text}, verifier, expected)
+	return s.judgeRequestAndReport(
+		ctx,
+		step,
+		cred.homeProvince,
+		verdict.Request{Credential: cred.text},
+		verifier,
+		expected,
+	)
 }
 
 // judgeRequestAndReport is like judgeAndReport, but takes a complete request.
@@ -211,7 +218,13 @@ func (s *story) changeStatusAndAwaitVerdicts(
 		Status:    status,
 		Effective: now(),
 	}
-	return s.pushAndAwaitVerdicts(ctx, step, cred, expected, func() error { return s.pushEventWithRetry(ctx, cred.homeProvince, event) })
+	return s.pushAndAwaitVerdicts(
+		ctx,
+		step,
+		cred,
+		expected,
+		func() error { return s.pushEventWithRetry(ctx, cred.homeProvince, event) },
+	)
 }
 
 // pushAndAwaitVerdicts is like changeStatusAndAwaitVerdicts, but the caller supplies the function

@@ -156,7 +156,8 @@ func (s *simulation) judge(ctx context.Context, file, content string) (result sa
 // isMissingNodeData reports whether a finding arises only because the dry run is missing data that
 // a node has.
 func (s *simulation) isMissingNodeData(f verdict.Finding) bool {
-	return f == verdict.FileStatusNotStated || (f == verdict.SubjectKeyMissing && len(s.trustList.SubjectKeyDigests()) > 0)
+	return f == verdict.FileStatusNotStated ||
+		(f == verdict.SubjectKeyMissing && len(s.trustList.SubjectKeyDigests()) > 0)
 }
 
 // isFromOtherProvince reports whether a credential claims to come from another member of the

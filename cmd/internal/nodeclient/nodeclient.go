@@ -73,7 +73,10 @@ func applyProfile(cfg connect.Config, p *profile.Profile, addresses string) conn
 func Open(addresses string) (*client.Client, error) {
 	s := currentSettings.Load()
 	profiles := append([]*profile.Profile{s.activeProfile()}, s.additionalProfiles...)
-	profileIndex := max(slices.IndexFunc(profiles, func(p *profile.Profile) bool { return p.HasAddresses(addresses) }), 0)
+	profileIndex := max(
+		slices.IndexFunc(profiles, func(p *profile.Profile) bool { return p.HasAddresses(addresses) }),
+		0,
+	)
 	return OpenWithProfile(profiles[profileIndex], addresses)
 }
 

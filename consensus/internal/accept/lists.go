@@ -27,7 +27,10 @@ func (v *Verifier) AcceptNationalLists(ctx context.Context, req NationalListsReq
 		}
 	}
 
-	return v.cfg.Proposer.VerifyAndCommit(ctx, func(tx *state.ReadTx) (any, error) { return v.VerifyNationalLists(ctx, tx, docs) })
+	return v.cfg.Proposer.VerifyAndCommit(
+		ctx,
+		func(tx *state.ReadTx) (any, error) { return v.VerifyNationalLists(ctx, tx, docs) },
+	)
 }
 
 // VerifyNationalLists returns the command that accepts the new lists of a chain or records a fork,

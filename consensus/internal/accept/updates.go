@@ -69,7 +69,10 @@ func (v *Verifier) acceptUpdate(ctx context.Context, update *parsedUpdate) error
 		return err
 	}
 
-	_, err := v.cfg.Proposer.VerifyAndCommit(ctx, func(tx *state.ReadTx) (any, error) { return v.verifyUpdate(ctx, tx, update) })
+	_, err := v.cfg.Proposer.VerifyAndCommit(
+		ctx,
+		func(tx *state.ReadTx) (any, error) { return v.verifyUpdate(ctx, tx, update) },
+	)
 	if err != nil {
 		return err
 	}

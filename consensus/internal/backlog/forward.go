@@ -47,7 +47,11 @@ func (l *ForwardLimiter) Acquire(ctx context.Context, w Write) (release func(), 
 	class := writeClass{w.authority, w.rank()}
 	isOnlyWriteInClass := l.adjustWriteCount(class, 1) == 1
 	isNextInOrder := l.enqueue(&w)
-	slotPool := l.acquireSlot(ctx, isOnlyWriteInClass && isNextInOrder, class.rank == rankSmallRevocation && isNextInOrder)
+	slotPool := l.acquireSlot(
+		ctx,
+		isOnlyWriteInClass && isNextInOrder,
+		class.rank == rankSmallRevocation && isNextInOrder,
+	)
 	l.dequeue(&w)
 	if slotPool == nil {
 		l.adjustWriteCount(class, -1)

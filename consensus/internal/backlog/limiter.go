@@ -282,7 +282,8 @@ func (l *Limiter) ConfirmationDelay() (longest time.Duration) {
 
 // Status describes the backlog.
 type Status struct {
-	Bytes, LimitBytes int           // bytes admitted but unconfirmed, and their limit (0 if there are no other provinces)
+	// bytes admitted but unconfirmed, and their limit (0 if there are no other provinces)
+	Bytes, LimitBytes int
 	WaitingCount      int           // writes that are waiting for admission
 	RefusedCount      uint64        // writes refused since startup
 	Age               time.Duration // age of the oldest unconfirmed write

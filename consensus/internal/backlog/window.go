@@ -109,7 +109,8 @@ func (w *window) adjustTotals(write Write, sign int) {
 // write does not: it costs the receivers nothing, and would widen the window beyond what they can
 // accept.
 func (w *window) track(write unconfirmedWrite) bool {
-	if w.progress.ProvinceCount == 0 || write.leafIndex < w.progress.ConfirmedLogSize || w.unconfirmedPositions[write.logPosition] {
+	if w.progress.ProvinceCount == 0 || write.leafIndex < w.progress.ConfirmedLogSize ||
+		w.unconfirmedPositions[write.logPosition] {
 		return false
 	}
 

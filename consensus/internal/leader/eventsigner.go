@@ -80,7 +80,9 @@ func (s *EventSigner) Append(ctx context.Context, req EventsRequest) (state.Repl
 		return state.ReplyFromRefusal(trust.Refuse(trust.NotReady, "the leader has no operator key"))
 	}
 
-	if clockProblem := s.proposer.clockMonitor.PeerSkewProblem(s.proposer.replica.StateSource().View()); clockProblem != "" {
+	if clockProblem := s.proposer.clockMonitor.PeerSkewProblem(
+		s.proposer.replica.StateSource().View(),
+	); clockProblem != "" {
 		return state.ReplyFromRefusal(trust.Refuse(trust.NotReady, "%s", clockProblem))
 	}
 
@@ -128,7 +130,10 @@ var keyReusedReply = state.Reply{
 func groupIntoParts(writes []*queuedWrite) (parts []*batchPart) {
 	partsByKey := map[string]*batchPart{}
 	for _, w := range writes {
-		part := &batchPart{state.BatchPart{IdempotencyKey: w.idempotencyKey, EventCount: uint32(len(w.events))}, []*queuedWrite{w}}
+		part := &batchPart{
+			state.BatchPart{IdempotencyKey: w.idempotencyKey, EventCount: uint32(len(w.events))},
+			[]*queuedWrite{w},
+		}
 		if w.idempotencyKey != "" {
 			part.RequestDigest = eventsDigest(w.events)
 		}

@@ -159,7 +159,12 @@ func (s *headSigner) nextHeadDue(tx *state.ReadTx, province *registry.Province) 
 
 	// The spacing is also at least half the time that the other provinces recently took to confirm
 	// a write.
-	minWait := max(s.headSpacing, min(s.backlogLimiter.ConfirmationDelay()/2, overloadHeadSpacing)) - time.Since(s.lastAttemptAt)
+	minWait := max(
+		s.headSpacing,
+		min(s.backlogLimiter.ConfirmationDelay()/2, overloadHeadSpacing),
+	) - time.Since(
+		s.lastAttemptAt,
+	)
 	// checked first, because the read below visits every earlier payload in the memtable
 	if isHeadOutdated(tx.View, province) {
 		return key, minWait

@@ -233,7 +233,8 @@ func (p *Proposer) proposeFragments(ctx context.Context, command []byte) (reply 
 		}
 
 		reply, err = p.replica.Apply(ctx, entry)
-		if fragment.Index+1 < fragment.Count && errors.Is(err, state.ErrUnknownOutcome) { // only the last fragment has an effect
+		// Only the last fragment has an effect.
+		if fragment.Index+1 < fragment.Count && errors.Is(err, state.ErrUnknownOutcome) {
 			err = fmt.Errorf("%w: fragment %d of %d of a large write: %v",
 				state.ErrNoLeader, fragment.Index+1, fragment.Count, err)
 		}

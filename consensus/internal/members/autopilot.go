@@ -28,7 +28,9 @@ func (m *Manager) RunAutopilot(ctx context.Context) {
 			ctx:         ctx,
 			lastReports: map[string]timedReport{},
 		},
-		autopilot.WithPromoter(&promoter{isDisabled: m.cfg.Autopilot.Disabled, registrations: m.memberRecords.Registrations}),
+		autopilot.WithPromoter(
+			&promoter{isDisabled: m.cfg.Autopilot.Disabled, registrations: m.memberRecords.Registrations},
+		),
 		autopilot.WithReconcileInterval(min(autopilot.DefaultReconcileInterval, m.cfg.Autopilot.StabilizationTime)),
 		autopilot.WithLogger(transport.NewRaftLogger(m.cfg.Logger)),
 	)

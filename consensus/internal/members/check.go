@@ -46,7 +46,11 @@ func (n *Network) Run(ctx context.Context) error {
 
 	n.replica.Supervisor().Go(func() error { return n.logUnreachable(ctx) })
 	n.replica.Supervisor().Go(func() error { return n.keepVoterConnectionsOpen(ctx) })
-	checkBackoff := backoff.ExponentialBackOff{InitialInterval: minCheckBackoff, MaxInterval: membershipCheckTimeout, Multiplier: 2}
+	checkBackoff := backoff.ExponentialBackOff{
+		InitialInterval: minCheckBackoff,
+		MaxInterval:     membershipCheckTimeout,
+		Multiplier:      2,
+	}
 	for loggedFounders := ""; ; {
 		pendingFounders, err := n.checkMembership(ctx)
 		if err != nil {
@@ -57,7 +61,11 @@ func (n *Network) Run(ctx context.Context) error {
 			n.cfg.Logger.Warn("cannot remove a member's previous address from the disk", "error", err)
 		}
 
-		if pendingList := strings.Join(pendingFounders, ", "); pendingList != loggedFounders && !n.cfg.DataDir.Identity().Admitted {
+		if pendingList := strings.Join(
+			pendingFounders,
+			", ",
+		); pendingList != loggedFounders &&
+			!n.cfg.DataDir.Identity().Admitted {
 			n.cfg.Logger.Info("this node is waiting to be admitted", "has_not_met", pendingList)
 			loggedFounders = pendingList
 		}

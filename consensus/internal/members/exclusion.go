@@ -45,7 +45,11 @@ var errIsolated = errors.New("this node is not participating in its cluster")
 // countExclusionVotes evaluates the results of a membership check. It returns the exit code on
 // which a majority of the voters agrees, or else whether the node is isolated. Members that are
 // unreachable or undecided abstain.
-func countExclusionVotes(selfID string, voters []string, results map[string]handshakeResult) (exitCode int, isIsolated bool) {
+func countExclusionVotes(
+	selfID string,
+	voters []string,
+	results map[string]handshakeResult,
+) (exitCode int, isIsolated bool) {
 	acceptCount := 0
 	votesByExitCode := map[int]int{}
 	for _, id := range voters {
@@ -89,7 +93,12 @@ func (n *Network) checkExclusion(results map[string]handshakeResult) error {
 		// the same identity.
 		isIsolated = true
 	} else if exitCode != 0 {
-		return newExclusionError(exitCode, "a majority of the %d voters excludes this node: %s", len(voters), reasonsText)
+		return newExclusionError(
+			exitCode,
+			"a majority of the %d voters excludes this node: %s",
+			len(voters),
+			reasonsText,
+		)
 	}
 
 	switch newState := (exclusionState{reasonsText, isIsolated}); {

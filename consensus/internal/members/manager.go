@@ -36,7 +36,14 @@ type Manager struct {
 
 // NewManager returns the Manager of a replica.
 func NewManager(cfg replica.Config, rep *replica.Replica, proposer *leader.Proposer, monitor *Monitor) *Manager {
-	return &Manager{cfg, rep, NewRecordReader(rep.StateSource(), cfg.Logger), proposer, monitor, semaphore.NewWeighted(1)}
+	return &Manager{
+		cfg,
+		rep,
+		NewRecordReader(rep.StateSource(), cfg.Logger),
+		proposer,
+		monitor,
+		semaphore.NewWeighted(1),
+	}
 }
 
 // Join checks the join token and adds a non-voter.
@@ -209,7 +216,10 @@ func (m *Manager) join(ctx context.Context, tokenDigest trust.Digest, member Joi
 		)
 	}
 
-	err := m.commit(ctx, &state.EnrollMember{Now: m.cfg.Now(), TokenDigest: tokenDigest, Member: record, IsReader: member.ReadOnly})
+	err := m.commit(
+		ctx,
+		&state.EnrollMember{Now: m.cfg.Now(), TokenDigest: tokenDigest, Member: record, IsReader: member.ReadOnly},
+	)
 	if err != nil {
 		return err
 	}
@@ -314,7 +324,8 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 	server, err := m.replica.Server(id)
 	if err != nil {
 		// If a leader failed between the two steps of a removal, the second one is still to be done.
-		if record, hasRecord := m.memberRecords.Members()[id]; record.Removed || (!hasRecord && configuredAddress == "") {
+		if record, hasRecord := m.memberRecords.Members()[id]; record.Removed ||
+			(!hasRecord && configuredAddress == "") {
 			return err
 		}
 	} else {

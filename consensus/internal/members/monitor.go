@@ -61,7 +61,12 @@ type Monitor struct {
 
 // NewMonitor returns a Monitor and registers its calls.
 func NewMonitor(cfg replica.Config, rep *replica.Replica, network *Network) *Monitor {
-	m := &Monitor{cfg: cfg, replica: rep, network: network, memberRecords: NewRecordReader(rep.StateSource(), cfg.Logger)}
+	m := &Monitor{
+		cfg:           cfg,
+		replica:       rep,
+		network:       network,
+		memberRecords: NewRecordReader(rep.StateSource(), cfg.Logger),
+	}
 	transport.Handle(
 		rep.Endpoint().Handlers(),
 		callProgressReport,
@@ -213,7 +218,8 @@ func (m *Monitor) HasMember(id string) bool {
 func (m *Monitor) OtherMembers() (link transport.Link, ids []string) {
 	for _, s := range m.replica.Servers() {
 		id := string(s.ID)
-		if id != m.cfg.NodeID && (s.Suffrage == raft.Voter || !m.memberRecords.Registrations()[id].Incarnation.IsZero()) {
+		if id != m.cfg.NodeID &&
+			(s.Suffrage == raft.Voter || !m.memberRecords.Registrations()[id].Incarnation.IsZero()) {
 			ids = append(ids, id)
 		}
 	}

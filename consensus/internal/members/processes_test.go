@@ -59,7 +59,8 @@ func TestStalledHandshakesAreNoDuplicate(t *testing.T) {
 	p.observeAndDetectDuplicate("n1", old, p.currentSequence())
 	frozen := p.currentSequence()
 	for i := range 3 {
-		if p.observeAndDetectDuplicate("n1", restarted, p.currentSequence()) || p.observeAndDetectDuplicate("n1", old, frozen) {
+		if p.observeAndDetectDuplicate("n1", restarted, p.currentSequence()) ||
+			p.observeAndDetectDuplicate("n1", old, frozen) {
 			t.Fatalf("observe() = true after %d stalled handshakes, want false", i)
 		}
 	}

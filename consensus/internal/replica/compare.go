@@ -126,10 +126,16 @@ func (dd *DivergenceDetector) PollDigests(
 		ctx,
 		WithoutIDs(voters, dd.replica.cfg.NodeID),
 		func(ctx context.Context, id string) (state.EntryDigest, error) {
-			remote, err := transport.Invoke[state.EntryDigest](ctx, dd.replica.endpoint, id, callStateDigest, digestRequest{
-				Index:  local.Index,
-				Digest: local.Digest,
-			})
+			remote, err := transport.Invoke[state.EntryDigest](
+				ctx,
+				dd.replica.endpoint,
+				id,
+				callStateDigest,
+				digestRequest{
+					Index:  local.Index,
+					Digest: local.Digest,
+				},
+			)
 			expected := local
 			switch {
 			case err != nil:
@@ -215,7 +221,11 @@ func (dd *DivergenceDetector) resolveMismatch(ctx context.Context, voters []stri
 
 // describeFirstDifference bisects the stored digests, up to a known mismatch, and describes the
 // first entry at which this node and the member id differ.
-func (dd *DivergenceDetector) describeFirstDifference(ctx context.Context, id string, mismatch state.EntryDigest) string {
+func (dd *DivergenceDetector) describeFirstDifference(
+	ctx context.Context,
+	id string,
+	mismatch state.EntryDigest,
+) string {
 	isExact := mismatch.Index < state.RetainedDigestCount // otherwise a match must be found first
 	for low := uint64(0); low+1 < mismatch.Index; {
 		middle := low + (mismatch.Index-low)/2

@@ -42,7 +42,8 @@ type Replica struct {
 	raftNode         atomic.Pointer[raft.Raft] // set by Start
 	writeSlots       chan struct{}             // one element for each write in flight
 	queuedWriteCount atomic.Int64              // writes that wait for a slot
-	readyTerm        atomic.Uint64             // the last term in which this node, as leader, applied an entry of that term
+	// The last term in which this node, as leader, applied an entry of that term.
+	readyTerm atomic.Uint64
 
 	// For VerifyLeader.
 	verifyLeaderCount  atomic.Uint64 // number of calls so far

@@ -146,7 +146,10 @@ func (a *Auditor) auditLeaf(
 // reports an error.
 func (a *Auditor) appendLeaf(v *store.View, province trust.Province, raw []byte) error {
 	var completedNodes []statuslog.Node
-	a.progress.verifiedTree.AppendWithVisitor(raw, func(n statuslog.Node) { completedNodes = append(completedNodes, n) })
+	a.progress.verifiedTree.AppendWithVisitor(
+		raw,
+		func(n statuslog.Node) { completedNodes = append(completedNodes, n) },
+	)
 	for _, n := range completedNodes {
 		if state.CheckStoredTreeNode(v, province, n) == nil {
 			continue

@@ -56,7 +56,11 @@ func (d Database) isDataFile(path string) bool {
 // newWriter takes ownership of the new file f, which is or will be at path, and encrypts what is
 // written to it.
 func (d Database) newWriter(f vfs.File, path string) (vfs.File, error) {
-	w := &encryptingFile{File: f, encryptor: d.Keys.NewWriter(f, d.encryptionPurpose(path)), isJournal: d.isJournal(path)}
+	w := &encryptingFile{
+		File:      f,
+		encryptor: d.Keys.NewWriter(f, d.encryptionPurpose(path)),
+		isJournal: d.isJournal(path),
+	}
 	if w.isJournal { // a crash must not leave frames behind a torn header
 		if err := w.Sync(); err != nil {
 			return nil, errors.Join(err, f.Close())

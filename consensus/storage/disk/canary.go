@@ -114,7 +114,11 @@ func (c *Canary) Run(ctx context.Context) error {
 // awaitWrite waits for a write until the timeout plus a short grace period, because the timer can
 // fire first after the process was suspended. The grace period also applies when ctx is done, so
 // that no write outlives Run on a healthy disk.
-func (c *Canary) awaitWrite(ctx context.Context, resultCh <-chan error, timeout time.Duration) (finished bool, err error) {
+func (c *Canary) awaitWrite(
+	ctx context.Context,
+	resultCh <-chan error,
+	timeout time.Duration,
+) (finished bool, err error) {
 	select {
 	case err = <-resultCh:
 		return true, err

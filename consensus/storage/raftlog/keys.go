@@ -39,5 +39,7 @@ func appendPadding(records []*raft.Log, index uint64) []*raft.Log {
 
 // deleteEntries deletes the entries from low to high inclusive, with their padding.
 func (l *Log) deleteEntries(low, high uint64) error {
-	return l.catchCorruption(func() error { return l.bolt.DeleteRange(entryKey(low), entryKey(min(high, maxIndex)+1)-1) })
+	return l.catchCorruption(
+		func() error { return l.bolt.DeleteRange(entryKey(low), entryKey(min(high, maxIndex)+1)-1) },
+	)
 }

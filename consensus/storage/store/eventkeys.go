@@ -18,8 +18,9 @@ const (
 	orderedSubjectBytes = 5
 	hashedSubjectBytes  = 6
 
-	kindPrefixLen         = 1 + provinceSize + 1
-	eventPrefixLen        = kindPrefixLen + orderedSubjectBytes + hashedSubjectBytes // the part that the bloom filters see
+	kindPrefixLen = 1 + provinceSize + 1
+	// The part that the bloom filters see.
+	eventPrefixLen        = kindPrefixLen + orderedSubjectBytes + hashedSubjectBytes
 	authorityChecksumSize = 3
 	maxEventKeyLen        = eventPrefixLen + authorityChecksumSize + 9 + 2
 )
@@ -61,7 +62,10 @@ type EventKeyBuilder struct {
 // NewEventKeyBuilder returns the EventKeyBuilder of an authority's leaf at a position.
 func NewEventKeyBuilder(p trust.Province, authority string, position uint64) EventKeyBuilder {
 	positionSize := (bits.Len64(position) + 7) / 8
-	leafSuffix := append(appendAuthorityChecksum(make([]byte, 0, authorityChecksumSize+9), authority), byte(positionSize))
+	leafSuffix := append(
+		appendAuthorityChecksum(make([]byte, 0, authorityChecksumSize+9), authority),
+		byte(positionSize),
+	)
 	for i := positionSize - 1; i >= 0; i-- {
 		leafSuffix = append(leafSuffix, byte(position>>(8*i)))
 	}
@@ -101,7 +105,10 @@ func EventPrefixEnd(prefix []byte) []byte {
 // EventRange returns the key range of a province's events of one kind, beginning with the
 // SubjectPrefixOf of start. kind must be below 255.
 func EventRange(p trust.Province, kind uint8, start trust.Subject) (lower, upper []byte) {
-	return EventPrefix(p, kind, start)[:kindPrefixLen+orderedSubjectBytes], append(provincePrefix(tableEvent, p), kind+1)
+	return EventPrefix(p, kind, start)[:kindPrefixLen+orderedSubjectBytes], append(
+		provincePrefix(tableEvent, p),
+		kind+1,
+	)
 }
 
 // EventPosition returns the position and index that an event's key ends with.

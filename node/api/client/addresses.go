@@ -122,7 +122,8 @@ func (a allowlist) allows(scheme, baseURL string) bool {
 func (p *endpointPool) applyAddressList(listOrigin *endpoint, list api.AddressList, now time.Time) {
 	isFromNode := listOrigin.isNode()
 	expiresAt := time.Unix(int64(list.Expires), 0)
-	if !listOrigin.isConfigured || !expiresAt.After(now) || (!isFromNode && p.isListFromNode && p.listExpiresAt.After(now)) {
+	if !listOrigin.isConfigured || !expiresAt.After(now) ||
+		(!isFromNode && p.isListFromNode && p.listExpiresAt.After(now)) {
 		return
 	}
 

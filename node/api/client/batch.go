@@ -144,7 +144,11 @@ func (b *batchVerification) sendChunk(ctx context.Context, chunk []byte) error {
 		retry:       retryReadOnly,
 	}
 	for start := time.Now(); ; {
-		err := b.client.doWithFailover(ctx, r, func(ctx context.Context, ep *endpoint) error { return b.sendPendingLines(ctx, ep, r) })
+		err := b.client.doWithFailover(
+			ctx,
+			r,
+			func(ctx context.Context, ep *endpoint) error { return b.sendPendingLines(ctx, ep, r) },
+		)
 		if err := b.flushResponses(true); err != nil || len(b.pendingLines) == 0 {
 			return err
 		}
@@ -192,7 +196,12 @@ func (b *batchVerification) sendPendingLines(ctx context.Context, ep *endpoint, 
 
 		responseTail, ok := cutLineNumber(response, i+1)
 		if !ok {
-			return fmt.Errorf("calling %s: %w: no response to line %d", ep.baseURL, ErrUnexpectedResponse, b.writtenResponseCount+1)
+			return fmt.Errorf(
+				"calling %s: %w: no response to line %d",
+				ep.baseURL,
+				ErrUnexpectedResponse,
+				b.writtenResponseCount+1,
+			)
 		}
 
 		if cause := abortCause(response); cause != nil {
@@ -244,7 +253,12 @@ func cutLineNumber(response []byte, number int) (rest []byte, ok bool) {
 // is not final, unless includeNonFinal is set.
 func (b *batchVerification) flushResponses(includeNonFinal bool) error {
 	for ; len(b.pendingLines) > 0 && b.pendingLines[0].responseTail != nil && (includeNonFinal || b.pendingLines[0].isFinal); b.pendingLines = b.pendingLines[1:] {
-		if _, err := fmt.Fprintf(b.out, `{"line":%d,%s`, b.writtenResponseCount+1, b.pendingLines[0].responseTail); err != nil {
+		if _, err := fmt.Fprintf(
+			b.out,
+			`{"line":%d,%s`,
+			b.writtenResponseCount+1,
+			b.pendingLines[0].responseTail,
+		); err != nil {
 			return err
 		}
 
@@ -258,7 +272,8 @@ func (b *batchVerification) flushResponses(includeNonFinal bool) error {
 // fresh.
 func lineQuality(response []byte) responseQuality {
 	var r api.LineResponse
-	isFreshWithoutAdvice := !bytes.Contains(response, []byte(`"advice"`)) && !bytes.Contains(response, []byte(`"notFresh"`))
+	isFreshWithoutAdvice := !bytes.Contains(response, []byte(`"advice"`)) &&
+		!bytes.Contains(response, []byte(`"notFresh"`))
 	if isFreshWithoutAdvice || strictjson.UnmarshalResponse(response, &r) != nil {
 		return verdictQuality(nil)
 	}

@@ -183,7 +183,13 @@ func (c *Client) ShowPage(
 	pageNumber int,
 ) (*disclosure.Rendering, error) {
 	r := newVerifyRequest("/v1/verify/pages/"+strconv.Itoa(pageNumber), token, req)
-	out, err := callVerify(ctx, c, r, req, func(s *disclosure.Rendering) responseQuality { return verdictQuality(s.Verdict) })
+	out, err := callVerify(
+		ctx,
+		c,
+		r,
+		req,
+		func(s *disclosure.Rendering) responseQuality { return verdictQuality(s.Verdict) },
+	)
 	for i, page := range out.Pages {
 		// a node does not send a bare PDF back
 		if page.PDF == nil && page.PDFBytes > 0 && page.PDFBytes <= len(req.Credential) {
@@ -199,9 +205,15 @@ func (c *Client) ShowPage(
 // the code not-ready.
 func (c *Client) CheckReceipt(ctx context.Context, input string) (*receipt.Finding, error) {
 	req := verdict.Request{Credential: input}
-	return callVerify(ctx, c, newVerifyRequest("/v1/receipts/check", "", req), req, func(*receipt.Finding) responseQuality {
-		return responseQuality{grade: gradeDecided}
-	})
+	return callVerify(
+		ctx,
+		c,
+		newVerifyRequest("/v1/receipts/check", "", req),
+		req,
+		func(*receipt.Finding) responseQuality {
+			return responseQuality{grade: gradeDecided}
+		},
+	)
 }
 
 // callVerify is callWithFallback for a request that carries verifyReq.

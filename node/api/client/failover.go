@@ -88,10 +88,14 @@ func (c *Client) doWithFailover(ctx context.Context, r request, attempt attemptF
 	}
 
 	f := &failoverCall{
-		client:            c,
-		pool:              c.pool,
-		request:           r,
-		endpointSelection: endpointSelection{target: r.target, startedAt: time.Now(), probeTimeout: c.pool.probeTimeout},
+		client:  c,
+		pool:    c.pool,
+		request: r,
+		endpointSelection: endpointSelection{
+			target:       r.target,
+			startedAt:    time.Now(),
+			probeTimeout: c.pool.probeTimeout,
+		},
 	}
 	if r.token != "" && r.target == anyEndpoint {
 		f.target = anyNode
@@ -233,7 +237,11 @@ func (f *failoverCall) isEndpointSpecific(p api.Problem) bool {
 
 // tryWithWatchdog runs one attempt, and aborts it if the endpoint hangs. unsent means that the
 // attempt failed before there was a connection.
-func (f *failoverCall) tryWithWatchdog(ctx context.Context, ep *endpoint, attempt attemptFunc) (unsent bool, err error) {
+func (f *failoverCall) tryWithWatchdog(
+	ctx context.Context,
+	ep *endpoint,
+	attempt attemptFunc,
+) (unsent bool, err error) {
 	ctx, uploadWatchdog := f.client.watchUpload(ctx, f.request)
 	defer uploadWatchdog.Stop()
 

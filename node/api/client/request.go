@@ -45,7 +45,12 @@ func call[T any](ctx context.Context, c *Client, r request) (T, error) {
 
 // callWithFallback is like call, but tries additional endpoints while the response is not final. If
 // no response is final, it returns the best one.
-func callWithFallback[T any](ctx context.Context, c *Client, r request, qualityOf func(*T) responseQuality) (out T, err error) {
+func callWithFallback[T any](
+	ctx context.Context,
+	c *Client,
+	r request,
+	qualityOf func(*T) responseQuality,
+) (out T, err error) {
 	if r, err = r.withEncodedBody(); err != nil {
 		return out, err
 	}

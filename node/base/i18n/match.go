@@ -330,7 +330,8 @@ func (m *messageMatcher) fillPattern(p *pattern, args []string) translation {
 
 			isUnknownProse := strings.Count(args[n], " ") > 1 && argTranslation.matchedLetters == 0 &&
 				countLetters(args[n]) > len(args[n])/2
-			if isUnknownProse && p.letterCount < minDistinctiveLetters && !p.en.isClause(n) && !p.en.isOperationTarget(n) {
+			if isUnknownProse && p.letterCount < minDistinctiveLetters && !p.en.isClause(n) &&
+				!p.en.isOperationTarget(n) {
 				return translation{}
 			}
 		}

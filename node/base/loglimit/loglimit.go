@@ -132,7 +132,11 @@ func (t *repeatTracker) allow(key string, now time.Time) (shouldLog bool, omitte
 		}
 
 		state = &repeatState{
-			suppressionBackoff: backoff.ExponentialBackOff{InitialInterval: minSuppressionPeriod, MaxInterval: maxSuppressionPeriod, Multiplier: 2},
+			suppressionBackoff: backoff.ExponentialBackOff{
+				InitialInterval: minSuppressionPeriod,
+				MaxInterval:     maxSuppressionPeriod,
+				Multiplier:      2,
+			},
 		}
 		t.statesByKey[key] = state
 	case now.Sub(state.lastLoggedAt) < state.suppressionPeriod && !now.Before(state.lastLoggedAt):

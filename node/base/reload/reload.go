@@ -75,7 +75,8 @@ func (t *Throttle) Start() { t.lastCheckedAt.Store(new(time.Now())) }
 // Do calls check if the last check ended at least a MinCheckInterval ago. Checks never overlap, so
 // check may use a FileWatcher without a lock.
 func (t *Throttle) Do(check func()) {
-	if lastCheckedAt := t.lastCheckedAt.Load(); lastCheckedAt != nil && time.Since(*lastCheckedAt) >= MinCheckInterval &&
+	if lastCheckedAt := t.lastCheckedAt.Load(); lastCheckedAt != nil &&
+		time.Since(*lastCheckedAt) >= MinCheckInterval &&
 		t.lastCheckedAt.CompareAndSwap(lastCheckedAt, nil) {
 		defer t.Start()
 		check()

@@ -131,7 +131,10 @@ func firstExtraGrantTime(baseline, anchor *list.Anchor, cutoff trust.Time) (trus
 	slices.Sort(periodStarts)
 	for _, t := range slices.Compact(periodStarts) {
 		baselineStatus, _, _ := baseline.StatusAt(t)
-		if anchorStatus, _, _ := anchor.StatusAt(t); t < cutoff && anchorStatus == list.Granted && baselineStatus != list.Granted {
+		if anchorStatus, _, _ := anchor.StatusAt(
+			t,
+		); t < cutoff && anchorStatus == list.Granted &&
+			baselineStatus != list.Granted {
 			return t, true
 		}
 	}

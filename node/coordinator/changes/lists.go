@@ -157,7 +157,10 @@ func (e *memberExaminer) findSuspiciousChanges(
 
 	findings = append(findings, findRetroactiveChanges(oldList, newList, publishedAt)...)
 
-	invalidatedCount, firstLeaf, err := e.countInvalidatedLeaves(ctx, newStatusKeyChange(oldList.Signers(), newList.Signers()))
+	invalidatedCount, firstLeaf, err := e.countInvalidatedLeaves(
+		ctx,
+		newStatusKeyChange(oldList.Signers(), newList.Signers()),
+	)
 	if invalidatedCount > 0 {
 		findings = slices.Insert(findings, 0, finding{api.WarnClosedKey, phrase.New(
 			"status key %s of %s is closed from log position %d onwards; logged batches that no longer count: %d",

@@ -54,7 +54,10 @@ func rankChanges(rows []review.Row) (rankedChanges []rankedChange) {
 		}
 	}
 
-	slices.SortStableFunc(rankedChanges, func(a, b rankedChange) int { return cmp.Or(a.priority-b.priority, a.indexInGroup-b.indexInGroup) })
+	slices.SortStableFunc(
+		rankedChanges,
+		func(a, b rankedChange) int { return cmp.Or(a.priority-b.priority, a.indexInGroup-b.indexInGroup) },
+	)
 
 	return rankedChanges
 }

@@ -180,7 +180,13 @@ func (w *Watcher) examineNext(ctx context.Context, province trust.Province, sche
 		return false
 	}
 
-	examiner := memberExaminer{view: tx.View, db: tx.StoreReader(), member: member, memberRecord: oldRecord.clone(), now: w.now()}
+	examiner := memberExaminer{
+		view:         tx.View,
+		db:           tx.StoreReader(),
+		member:       member,
+		memberRecord: oldRecord.clone(),
+		now:          w.now(),
+	}
 	err := errors.Join(examiner.examineNextList(ctx), examiner.examineNextLeaves())
 	examiner.trackBacklog(schedule)
 	if err == nil && (examiner.hasNewEntries || start.Sub(schedule.savedAt) > saveInterval) {

@@ -29,7 +29,12 @@ func (m *memberAssessment) addFinding(p *problemType, startedAt, deadline trust.
 	m.findings = append(m.findings, finding{p, p.level, startedAt, deadline})
 }
 
-func examineMember(view *registry.View, province *registry.Province, formatVersion uint64, now trust.Time) *memberAssessment {
+func examineMember(
+	view *registry.View,
+	province *registry.Province,
+	formatVersion uint64,
+	now trust.Time,
+) *memberAssessment {
 	m := &memberAssessment{Member: api.Member{
 		Province:      province.Code,
 		Name:          api.Sentence{ZH: province.Entry.NameZH, EN: province.Entry.NameEN},

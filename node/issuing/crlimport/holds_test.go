@@ -36,10 +36,11 @@ func TestHoldsReadOnlyNewLeaves(t *testing.T) {
 		defer tx.Close()
 
 		var got []byte
-		err := trusttest.Must(Open(tx, holds, now)).ForEachCertificate(func(s trust.Subject, _ []statuslog.Entry) error {
-			got = append(got, s[0])
-			return nil
-		})
+		err := trusttest.Must(Open(tx, holds, now)).
+			ForEachCertificate(func(s trust.Subject, _ []statuslog.Entry) error {
+				got = append(got, s[0])
+				return nil
+			})
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("%s: Certificates() = %v, %v, want %v", when, got, err, want)
 		}

@@ -129,7 +129,8 @@ func describePartition(partition *registry.CRLPartition, results map[targetID]fe
 
 	for _, address := range advertisedAddresses {
 		isSamePoint := func(other string) bool { return crladdress.PointOf(other) == crladdress.PointOf(address) }
-		if !slices.ContainsFunc(partition.Addresses, isSamePoint) && !slices.ContainsFunc(report.Unlisted, isSamePoint) {
+		if !slices.ContainsFunc(partition.Addresses, isSamePoint) &&
+			!slices.ContainsFunc(report.Unlisted, isSamePoint) {
 			report.Unlisted = append(report.Unlisted, replaceUnprintable(address))
 		}
 	}

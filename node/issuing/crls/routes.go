@@ -127,7 +127,10 @@ func (s *scheduler) handleReport(c *route.Call, fetchNow bool) error {
 	return c.WriteJSON(api.CRLs{Leader: leader, Partitions: partitions})
 }
 
-func (s *scheduler) askLeaderForResults(ctx context.Context, fetchNow bool) (leader string, results leaderResults, err error) {
+func (s *scheduler) askLeaderForResults(
+	ctx context.Context,
+	fetchNow bool,
+) (leader string, results leaderResults, err error) {
 	leader, _, isLeader := s.host.Registry.Leader()
 	switch {
 	case leader == "":

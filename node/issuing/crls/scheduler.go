@@ -276,7 +276,8 @@ func (s *scheduler) recordAttempt(target fetchTarget, fetchNowCount int, importe
 		state.succeededAt = now
 		state.errorText = ""
 		state.consecutiveFailures = 0
-		state.nextFetchAt = time.Now().Add(refreshDelay(cmp.Or(imported.delta, imported.complete), now, s.refreshInterval))
+		state.nextFetchAt = time.Now().
+			Add(refreshDelay(cmp.Or(imported.delta, imported.complete), now, s.refreshInterval))
 	} else {
 		state.errorText = formatError(err)
 		state.nextFetchAt = time.Now().Add(state.recordFailure(s.refreshInterval))

@@ -77,7 +77,13 @@ var (
 		"Accept-Language",
 		"Sec-Fetch-Site",
 	}
-	relayedResponseHeaders = []string{"Content-Type", "Content-Length", "Content-Language", "Retry-After", "Www-Authenticate"}
+	relayedResponseHeaders = []string{
+		"Content-Type",
+		"Content-Length",
+		"Content-Language",
+		"Retry-After",
+		"Www-Authenticate",
+	}
 )
 
 // Routes returns the routes that a mirror relays: queries, objections, and the sessions with which
@@ -95,7 +101,8 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 		routes[i].Policy = requireAuthHeaders
 	}
 
-	for _, rt := range httpapi.BuiltinRoutes() { // their policies check the browser's connection, which only the mirror sees
+	// their policies check the browser's connection, which only the mirror sees
+	for _, rt := range httpapi.BuiltinRoutes() {
 		if strings.Contains(rt.Pattern, "/v1/session") && !strings.Contains(rt.Pattern, "/oidc") {
 			routes = append(routes, rt)
 		}

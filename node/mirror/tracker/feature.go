@@ -43,7 +43,10 @@ func (t *Tracker) Feature(cfg FeatureConfig) feature.Feature {
 		},
 		Routes: func(s *route.Shared) []route.Route { return t.routes(s, cfg) },
 		Calls: []feature.CallHandler{
-			feature.NewCallHandler(callMirrorReports, func(context.Context, bool) ([]byte, error) { return t.Marshal() }),
+			feature.NewCallHandler(
+				callMirrorReports,
+				func(context.Context, bool) ([]byte, error) { return t.Marshal() },
+			),
 		},
 		Run: t.Run,
 	}

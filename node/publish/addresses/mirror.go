@@ -74,7 +74,10 @@ func (m *mirrorService) refreshList(ctx context.Context) bool {
 	var newestList api.AddressList
 	for _, source := range m.sources {
 		ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-		if list, err := source.Addresses(ctx); err == nil && m.hasValidExpiry(&list) && list.Expires > newestList.Expires {
+		if list, err := source.Addresses(
+			ctx,
+		); err == nil && m.hasValidExpiry(&list) &&
+			list.Expires > newestList.Expires {
 			newestList = api.AddressList{Expires: list.Expires, Addresses: list.Addresses}
 		}
 

@@ -51,7 +51,10 @@ func parseCursor(text string) (c cursor, err error) {
 		c.eventsRead < 0 ||
 		c.eventsRead > allEventsRead ||
 		(c.checksum == 0 && c.eventsRead != 0) {
-		return c, trust.Refuse(trust.Malformed, "the \"after\" parameter must be the value of \"next\" from an earlier page")
+		return c, trust.Refuse(
+			trust.Malformed,
+			"the \"after\" parameter must be the value of \"next\" from an earlier page",
+		)
 	}
 
 	return c, nil

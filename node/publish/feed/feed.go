@@ -48,7 +48,12 @@ func (l *Log) Page(cursorText string, limit int) (*api.ChangePage, error) {
 		cur = cursor{}
 	}
 
-	builder := pageBuilder{log: l, histories: map[historyKey][]statuslog.Entry{}, changes: []api.Change{}, maxChanges: limit}
+	builder := pageBuilder{
+		log:        l,
+		histories:  map[historyKey][]statuslog.Entry{},
+		changes:    []api.Change{},
+		maxChanges: limit,
+	}
 	truncatedEventsRead := l.province.TruncatedEventCount
 	if cur.checksum == 0 {
 		if truncatedEventsRead, err = builder.addTruncatedEvents(cur.position); err != nil {

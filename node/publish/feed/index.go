@@ -210,15 +210,20 @@ func (a *authorityIndex) loadOrBuildTags(log indexedLog, segment uint64) (tags [
 	}
 
 	content, err := os.ReadFile(a.segmentPath(segment))
-	isUsable := err == nil && len(content) > tagsSize && bytes.Equal(content[tagsSize:], segmentTrailer(content[:tagsSize], root))
+	isUsable := err == nil && len(content) > tagsSize &&
+		bytes.Equal(content[tagsSize:], segmentTrailer(content[:tagsSize], root))
 	if isUsable {
 		return content[:tagsSize], segmentFileWork, nil
 	}
 
-	err = log.eachAuthority(segment*leavesPerSegment, (segment+1)*leavesPerSegment, func(_ uint64, authority string) error {
-		tags = binary.BigEndian.AppendUint32(tags, authorityTag(authority))
-		return nil
-	})
+	err = log.eachAuthority(
+		segment*leavesPerSegment,
+		(segment+1)*leavesPerSegment,
+		func(_ uint64, authority string) error {
+			tags = binary.BigEndian.AppendUint32(tags, authorityTag(authority))
+			return nil
+		},
+	)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -78,7 +78,9 @@ func TestSearchSkipsOtherAuthorities(t *testing.T) {
 		few = sparseTail + 12
 		all = sparseSegments*leavesPerSegment + few
 	)
-	log := &sparseLog{own: []uint64{0, 1, 2, leavesPerSegment - 1, leavesPerSegment, sparseSegments*leavesPerSegment + 3}}
+	log := &sparseLog{
+		own: []uint64{0, 1, 2, leavesPerSegment - 1, leavesPerSegment, sparseSegments*leavesPerSegment + 3},
+	}
 	x := &authorityIndex{dir: t.TempDir(), logger: slog.New(slog.DiscardHandler)}
 	start := func() {
 		for segment := range uint64(sparseSegments) {

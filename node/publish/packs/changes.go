@@ -51,7 +51,11 @@ const (
 
 // subjectRange returns the range of a subject in sorted changes.
 func subjectRange(sorted []membershipChange, id subjectID) (start, end int) {
-	start, _ = slices.BinarySearchFunc(sorted, id, func(c membershipChange, id subjectID) int { return c.id.compare(id) })
+	start, _ = slices.BinarySearchFunc(
+		sorted,
+		id,
+		func(c membershipChange, id subjectID) int { return c.id.compare(id) },
+	)
 	end = start
 	for end < len(sorted) && sorted[end].id == id {
 		end++

@@ -112,7 +112,11 @@ func (m *Maker) Make(ctx context.Context, req *api.PackRequest) ([]byte, error) 
 
 // buildManifest builds the manifest for a request, and passes each of its parts to m.partCollector.
 func (m *Maker) buildManifest(tx *state.ReadTx, req *api.PackRequest) (*pack.Manifest, error) {
-	manifest := &pack.Manifest{Version: pack.FormatVersion, Signer: m.cfg.LocalProvince, IsContested: tx.View.IsContested}
+	manifest := &pack.Manifest{
+		Version:     pack.FormatVersion,
+		Signer:      m.cfg.LocalProvince,
+		IsContested: tx.View.IsContested,
+	}
 	chain, err := m.nationalChain(req.NationalList, tx.View.National.Sequence)
 	if err != nil {
 		return nil, err
@@ -221,7 +225,11 @@ func (m *Maker) nationalChain(firstSequence, lastSequence uint64) ([][]byte, err
 
 // buildProvinceEntry returns a province's entry in the manifest. It returns nil if the node has no
 // usable data for the province, or knows none of the selected authorities.
-func (m *Maker) buildProvinceEntry(tx *state.ReadTx, province trust.Province, authorities []string) (*pack.Province, error) {
+func (m *Maker) buildProvinceEntry(
+	tx *state.ReadTx,
+	province trust.Province,
+	authorities []string,
+) (*pack.Province, error) {
 	entry, _, err := tx.View.Member(province)
 	if err != nil {
 		return nil, err

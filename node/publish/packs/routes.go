@@ -121,7 +121,11 @@ func (h *handler) handleDownload(c *route.Call) error {
 	c.W.Header().Set("Content-Type", pack.MediaType)
 	c.W.Header().Set("Content-Length", strconv.Itoa(len(raw)))
 	c.W.Header().Set("Cache-Control", "no-store")
-	out := c.NewDuplexStream(ctx, cancel, func(int) { h.sendSlots.RecordProgress(slot, route.DownloadChunkBytes/bytesPerProgressUnit) })
+	out := c.NewDuplexStream(
+		ctx,
+		cancel,
+		func(int) { h.sendSlots.RecordProgress(slot, route.DownloadChunkBytes/bytesPerProgressUnit) },
+	)
 	defer context.AfterFunc(ctx, out.Interrupt)()
 
 	for chunk := range slices.Chunk(raw, route.DownloadChunkBytes) {

@@ -32,8 +32,9 @@ type encodedSets struct {
 	crls            []pack.CRL
 	unfilteredParts statusParts // for all authorities
 
-	packLifetime          trust.Time // seconds for which a pack can make a credential valid
-	validFrom, validUntil trust.Time // Throughout [validFrom, validUntil), the same expiry dates fall within packLifetime.
+	packLifetime trust.Time // seconds for which a pack can make a credential valid
+	// Throughout [validFrom, validUntil), the same expiry dates fall within packLifetime.
+	validFrom, validUntil trust.Time
 	changeCount           int
 
 	rawHead     []byte          // the newest head whose log they cover
@@ -55,7 +56,8 @@ func (m *Maker) prepareSets(tx *state.ReadTx, publishedState *registry.Province,
 	packLifetime := trust.Time(clocks.MaxHeadAge+clocks.Grace) + trust.Time(maxReuseTime/time.Second)
 
 	cachedSets := scan.cachedSets
-	isCurrent := cachedSets != nil && !isScanUnfinished && !scan.hasChanged && cachedSets.packLifetime == packLifetime &&
+	isCurrent := cachedSets != nil && !isScanUnfinished && !scan.hasChanged &&
+		cachedSets.packLifetime == packLifetime &&
 		cachedSets.validFrom <= now &&
 		now < cachedSets.validUntil
 	isReusable := cachedSets != nil && cachedSets.listDigests == listDigests

@@ -87,10 +87,13 @@ func (s *Service) Feature(mirrorSettings func() []api.SettingsPeer) feature.Feat
 		},
 		Routes: s.routes,
 		Calls: []feature.CallHandler{
-			feature.NewCallHandler(callSettings, func(_ context.Context, req exchangeRequest) (api.SettingsStamp, error) {
-				s.mergeSettings(req.Envelope, req.Removals)
-				return s.localStore.Current().Stamp, nil
-			}),
+			feature.NewCallHandler(
+				callSettings,
+				func(_ context.Context, req exchangeRequest) (api.SettingsStamp, error) {
+					s.mergeSettings(req.Envelope, req.Removals)
+					return s.localStore.Current().Stamp, nil
+				},
+			),
 		},
 		Run: func(ctx context.Context) error {
 			return feature.RunAll(ctx, s.runReconcileLoop, s.runProposeLoop, s.runExchangeLoop)
@@ -130,7 +133,10 @@ func (s *Service) reconcile() error {
 	case err != nil:
 		return err
 	case prev == nil || comparison.clusterWriteCount != prev.clusterWriteCount:
-		s.mergeSettings(comparison.clusterSettings.DocumentBy(s.localStore.SignerID()).Raw, comparison.clusterSettings.Removals)
+		s.mergeSettings(
+			comparison.clusterSettings.DocumentBy(s.localStore.SignerID()).Raw,
+			comparison.clusterSettings.Removals,
+		)
 	case prev.localSnapshot == s.localStore.Current():
 		return nil
 	default:
@@ -233,11 +239,20 @@ func (s *Service) exchangeSettings(ctx context.Context, sendCopy bool) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 
-	feature.CallAllMembers(ctx, s.host.Members, callSettings, req, func(memberID string, stamp api.SettingsStamp, err error) {
-		if err == nil { // after an error, the next round tries again
-			s.memberSettingsByID.Store(memberID, api.SettingsPeer{Name: memberID, LastContact: s.host.Now(), Has: stamp})
-		}
-	})
+	feature.CallAllMembers(
+		ctx,
+		s.host.Members,
+		callSettings,
+		req,
+		func(memberID string, stamp api.SettingsStamp, err error) {
+			if err == nil { // after an error, the next round tries again
+				s.memberSettingsByID.Store(
+					memberID,
+					api.SettingsPeer{Name: memberID, LastContact: s.host.Now(), Has: stamp},
+				)
+			}
+		},
+	)
 }
 
 func (s *Service) runExchangeLoop(ctx context.Context) error {

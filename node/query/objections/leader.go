@@ -145,7 +145,8 @@ func (s *Service) runMaintenance(ctx context.Context) error {
 			counts.add(side, "open", isOpen(r.state()))
 			counts.add(side, "overdue", s.isOverdue(r))
 			counts.add(side, "flag-pending", r.FlagPending)
-			if id := r.Filing.Claim.Identifier; side == sideHome && (r.FlagPending || marksCredentialDisputed(r.state())) {
+			if id := r.Filing.Claim.Identifier; side == sideHome &&
+				(r.FlagPending || marksCredentialDisputed(r.state())) {
 				recordsByCredential[id] = append(recordsByCredential[id], r)
 			}
 		}

@@ -226,7 +226,10 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 	w.want(file("C", "1", "x"), state.QuotaUsed)
 	o := w.home.all(w.police)[0]
 	w.want(
-		errors.Join(w.decide(o, api.Decision{State: api.ObjectionRefused, Note: "x"}), w.away.syncAllWithHomes(t.Context())),
+		errors.Join(
+			w.decide(o, api.Decision{State: api.ObjectionRefused, Note: "x"}),
+			w.away.syncAllWithHomes(t.Context()),
+		),
 		"",
 	)
 	for _, w.now = range []trust.Time{o.Due, o.Due + 1, o.Due + 180*day} {

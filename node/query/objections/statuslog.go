@@ -186,7 +186,9 @@ func (statementLog) State(trust.Subject) (statuslog.State, error) {
 
 // credentialHistory returns the subjects and events of a credential. The first subject is the one
 // to use for new events.
-func (s *Service) credentialHistory(issuer, credentialID string) (subjects []trust.Subject, entries []statuslog.Entry, err error) {
+func (s *Service) credentialHistory(
+	issuer, credentialID string,
+) (subjects []trust.Subject, entries []statuslog.Entry, err error) {
 	if subjects, err = s.credentialSubjects(credentialID); err != nil {
 		return nil, nil, err
 	}

@@ -50,7 +50,11 @@ func (h *Home) answerConsent(ctx context.Context, q *query.Query) (a query.Answe
 
 	q.Holder = query.Holder{} // the per-identifier limit keeps the holder's phone from being flooded
 	return h.guessLimiter.run(ctx, q, func(ctx context.Context) (query.Answer, error) {
-		key := state.TTLKey{Space: state.NamespaceConsentRequests, ExpiresAt: h.cfg.Now() + holderCodeLifetime, Name: randomID()}
+		key := state.TTLKey{
+			Space:     state.NamespaceConsentRequests,
+			ExpiresAt: h.cfg.Now() + holderCodeLifetime,
+			Name:      randomID(),
+		}
 		pending := api.PendingConsent{
 			ID:         fmt.Sprintf("%08x%x", uint32(key.ExpiresAt), key.Name),
 			Expires:    key.ExpiresAt,

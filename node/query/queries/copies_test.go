@@ -17,7 +17,9 @@ import (
 
 func TestBothNodesCheckCopies(t *testing.T) {
 	f := newFixture(t)
-	f.cfg.Settings().Rights = []config.QueryPermission{{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}}}
+	f.cfg.Settings().Rights = []config.QueryPermission{
+		{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}},
+	}
 	f.restart()
 	police := ofdtest.Identity{Certificate: f.police.Certificate, Key: f.police.Key}
 	forger := ofdtest.NewAuthority(t, f.police.Code).Signer
@@ -78,7 +80,9 @@ func TestBothNodesCheckCopies(t *testing.T) {
 
 func TestFilesInMemoryAreBounded(t *testing.T) {
 	f := newFixture(t)
-	f.cfg.Settings().Rights = []config.QueryPermission{{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}}}
+	f.cfg.Settings().Rights = []config.QueryPermission{
+		{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}},
+	}
 	synctest.Test(t, func(t *testing.T) {
 		f.restart()
 		var fetched atomic.Int32

@@ -135,7 +135,11 @@ func (in *responder) findViaAdapter(
 		in.credentials = append(in.credentials, c)
 		results = append(
 			results,
-			query.SearchResult{Identifier: c.Text(), LocalName: licence.LocalName(), Name: licence.Fields[dialect.FieldTitle]},
+			query.SearchResult{
+				Identifier: c.Text(),
+				LocalName:  licence.LocalName(),
+				Name:       licence.Fields[dialect.FieldTitle],
+			},
 		)
 	}
 

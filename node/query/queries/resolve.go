@@ -92,7 +92,10 @@ func (in *responder) answerScannedCode(ctx context.Context) (query.Answer, error
 
 	cr := codeResponder{responder: in, request: request, isLiveCode: codePattern.Kind == pattern.Live}
 	policies := in.cfg.Settings().Codes
-	if i := slices.IndexFunc(policies, func(c config.CodeDisclosurePolicy) bool { return c.Pattern == codePattern.ID }); i >= 0 {
+	if i := slices.IndexFunc(
+		policies,
+		func(c config.CodeDisclosurePolicy) bool { return c.Pattern == codePattern.ID },
+	); i >= 0 {
 		cr.releasePolicy = policies[i]
 	}
 
@@ -199,7 +202,9 @@ func (r *codeResponder) resolveAndAnswer(ctx context.Context) (answer query.Answ
 
 // filterMatching returns the licences that match the type and the holder in the query. The match is
 // empty if the query specifies neither.
-func (r *codeResponder) filterMatching(creds []credentialWithStatus) (match query.Match, matchingCreds []credentialWithStatus) {
+func (r *codeResponder) filterMatching(
+	creds []credentialWithStatus,
+) (match query.Match, matchingCreds []credentialWithStatus) {
 	if r.query.Type+r.query.Holder.Name+r.query.Holder.Number == "" {
 		return "", creds
 	}

@@ -397,7 +397,9 @@ func TestClosedTypesStayClosed(t *testing.T) {
 	d.wantShown("beside an open one", d.about(liveCode), "answered active:示**")
 	d.show(sensitive)
 	d.wantShown("alone", d.about(liveCode), "right-needed")
-	d.cfg.Settings().Codes = []config.CodeDisclosurePolicy{{Pattern: "app", Types: []string{closedType}, MatchOnly: true}}
+	d.cfg.Settings().Codes = []config.CodeDisclosurePolicy{
+		{Pattern: "app", Types: []string{closedType}, MatchOnly: true},
+	}
 	d.restart()
 	d.wantShown("opened", typed, "same active:")
 	d.wantShown("opened for another pattern", d.about(printedCode), "not-found")

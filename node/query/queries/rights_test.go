@@ -88,7 +88,14 @@ func (f *fixture) mark(credentialType string, sensitive, opened bool) {
 
 func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 	f := newFixture(t)
-	operations := []query.Operation{query.OpStatus, query.OpCompare, query.OpSearch, query.OpInfo, query.OpCopy, query.OpIdentity}
+	operations := []query.Operation{
+		query.OpStatus,
+		query.OpCompare,
+		query.OpSearch,
+		query.OpInfo,
+		query.OpCopy,
+		query.OpIdentity,
+	}
 	const all = "status compare search info copy identity"
 	toAll := rightTo(strings.Fields(all)...)
 	named := rightTo(strings.Fields(all)...)

@@ -49,11 +49,20 @@ func (in *responder) answerSearch(ctx context.Context) (answer query.Answer, err
 // findByNameAndNumber searches a store that requires the holder's name. A "not found" from that
 // store may mean that the name is wrong, so misses are limited per number.
 func (in *responder) findByNameAndNumber(ctx context.Context) (results []query.SearchResult, _ error) {
-	limiterQuery := query.Query{Operation: opSearchWithName, From: in.query.From, Type: in.query.Type, Holder: in.query.Holder}
-	_, err := in.homeService.guessLimiter.run(ctx, &limiterQuery, func(ctx context.Context) (_ query.Answer, err error) {
-		results, err = in.findByHolder(ctx, in.query.Type, in.query.Holder)
-		return query.Answer{}, err
-	})
+	limiterQuery := query.Query{
+		Operation: opSearchWithName,
+		From:      in.query.From,
+		Type:      in.query.Type,
+		Holder:    in.query.Holder,
+	}
+	_, err := in.homeService.guessLimiter.run(
+		ctx,
+		&limiterQuery,
+		func(ctx context.Context) (_ query.Answer, err error) {
+			results, err = in.findByHolder(ctx, in.query.Type, in.query.Holder)
+			return query.Answer{}, err
+		},
+	)
 
 	return results, err
 }
@@ -111,7 +120,11 @@ func (in *responder) filterByName(
 // compareHolder compares the query's holder with the holders of a credential that was found by
 // number. The match is empty if the store withholds the name, or if getting the name requires a
 // call to the store and canCallStore is false.
-func (in *responder) compareHolder(ctx context.Context, cred credentialWithStatus, canCallStore bool) (query.Match, error) {
+func (in *responder) compareHolder(
+	ctx context.Context,
+	cred credentialWithStatus,
+	canCallStore bool,
+) (query.Match, error) {
 	if cred.storeRecord == nil && !canCallStore {
 		return "", nil
 	}

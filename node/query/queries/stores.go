@@ -41,7 +41,12 @@ func newLimitedStores(stores []Store) (limitedStores []*limitedStore) {
 		limitedStores = append(limitedStores, &limitedStore{
 			s,
 			slots.New(
-				slots.Limits{SharedSlots: maxCalls, MaxSlots: maxCalls, MaxWaiters: maxStoreWaiters, MaxWait: maxStoreWait},
+				slots.Limits{
+					SharedSlots: maxCalls,
+					MaxSlots:    maxCalls,
+					MaxWaiters:  maxStoreWaiters,
+					MaxWait:     maxStoreWait,
+				},
 			),
 		})
 	}

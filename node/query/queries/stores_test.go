@@ -245,7 +245,9 @@ func TestRefusedQueriesLockNobodyOut(t *testing.T) {
 	f := newFixture(t)
 	s := f.withLibrary()
 	f.cfg.Settings().OpenTypes = nil
-	f.cfg.Settings().Rights = []config.QueryPermission{{Province: "*", Authority: string(hall), Operations: []string{"compare"}}}
+	f.cfg.Settings().Rights = []config.QueryPermission{
+		{Province: "*", Authority: string(hall), Operations: []string{"compare"}},
+	}
 	f.restart()
 	s.before = func(adapter.FindRequest) { t.Error("the store was asked for an office without a right") }
 	for range 2 * defaultMissesPerPerson {

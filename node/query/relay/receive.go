@@ -31,7 +31,11 @@ func (r *Relay) Receive(ctx context.Context, request *query.Message) (*query.Mes
 	return reply, err
 }
 
-func (r *Relay) decryptAndAnswer(ctx context.Context, view *registry.View, request *query.Message) (*query.Message, error) {
+func (r *Relay) decryptAndAnswer(
+	ctx context.Context,
+	view *registry.View,
+	request *query.Message,
+) (*query.Message, error) {
 	if request.Recipient != r.cfg.LocalProvince {
 		return nil, trust.Refuse(
 			trust.ForeignProvince,

@@ -187,7 +187,10 @@ var errKeysNotListed = trust.Refuse(
 
 // trustLists returns the trust lists of both ends of a query. Expired data is refused, because it
 // may name a stolen key.
-func (r *Relay) trustLists(view *registry.View, from, to trust.Province) (requesterList, homeList *list.List, err error) {
+func (r *Relay) trustLists(
+	view *registry.View,
+	from, to trust.Province,
+) (requesterList, homeList *list.List, err error) {
 	var lists [2]*list.List
 	for i, province := range []trust.Province{from, to} {
 		entry, p, err := view.Member(province)

@@ -81,7 +81,13 @@ func (w *world) Ask(context.Context, query.Query) query.Answer {
 }
 
 func newQuery(home trust.Province) query.Query {
-	return query.Query{ID: query.NewID(), Time: trust.TimeOf(time.Now()), From: sh, Home: home, Operation: query.OpStatus}
+	return query.Query{
+		ID:        query.NewID(),
+		Time:      trust.TimeOf(time.Now()),
+		From:      sh,
+		Home:      home,
+		Operation: query.OpStatus,
+	}
 }
 
 func TestOutcomes(t *testing.T) {

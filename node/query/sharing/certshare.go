@@ -112,7 +112,10 @@ func listByHolder(x *exchange, q query.Query, newItem func(id string, a query.An
 	searchQuery.Operation = query.OpSearch
 	searchQuery.HolderCode = ""
 	searchQuery.Type = x.takeRequired("certTypeCode")
-	searchQuery.Holder = query.Holder{Number: x.takeRequired("holderCode"), NumberType: x.takeRequired("holderTypeCode")}
+	searchQuery.Holder = query.Holder{
+		Number:     x.takeRequired("holderCode"),
+		NumberType: x.takeRequired("holderTypeCode"),
+	}
 	searchAnswer, err := x.ask(searchQuery)
 	if err != nil {
 		return nil, err

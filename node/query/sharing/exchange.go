@@ -157,7 +157,8 @@ func (e *exchange) authenticateToken(token string) bool {
 
 // takeMember removes a member from the data and returns it.
 func (e *exchange) takeMember(name string) any {
-	if misspelling, ok := misspellings[name]; ok && e.unreadMembers[name] == nil && e.unreadMembers[misspelling] != nil {
+	if misspelling, ok := misspellings[name]; ok && e.unreadMembers[name] == nil &&
+		e.unreadMembers[misspelling] != nil {
 		e.reader.RecordOddityIf("misspelt-member", true)
 		name = misspelling
 	}
@@ -206,7 +207,10 @@ func (e *exchange) readQuery(op query.Operation) query.Query {
 		Clerk:      e.takeText("clerk"),
 		Matter:     query.Matter{Code: e.takeText("itemCode"), Name: e.takeText("itemName")},
 		Case:       e.takeText("businessCode"),
-		Purpose:    cmp.Or(e.reader.Purpose(e.takeMember("certificateCopyCause")), e.reader.Purpose(e.takeMember("useCause"))),
+		Purpose: cmp.Or(
+			e.reader.Purpose(e.takeMember("certificateCopyCause")),
+			e.reader.Purpose(e.takeMember("useCause")),
+		),
 	}
 	if op == query.OpCopy || op == query.OpConsent || op == query.OpCode {
 		q.Purpose = e.purposeOrDefault(q)

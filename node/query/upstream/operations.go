@@ -220,7 +220,12 @@ func matchFields(claimedFields, storedFields map[string]string) query.Match {
 		byLongName[dialect.LongName(name)] = value
 	}
 
-	return dialect.MatchLicence(query.Holder{}, byLongName, names.SplitHolders(dialect.HolderFromFields(storedFields)), storedFields)
+	return dialect.MatchLicence(
+		query.Holder{},
+		byLongName,
+		names.SplitHolders(dialect.HolderFromFields(storedFields)),
+		storedFields,
+	)
 }
 
 func (s *Client) fetchCopy(ctx context.Context, q *query.Query) query.Answer {

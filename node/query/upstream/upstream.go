@@ -220,7 +220,12 @@ type storeResponse struct {
 	body    []byte
 }
 
-func (s *Client) postDialectRequest(ctx context.Context, operation string, data map[string]string, limit int) (storeResponse, error) {
+func (s *Client) postDialectRequest(
+	ctx context.Context,
+	operation string,
+	data map[string]string,
+	limit int,
+) (storeResponse, error) {
 	maps.DeleteFunc(data, func(_, value string) bool { return value == "" })
 	head := map[string]string{"accessId": cmp.Or(s.cfg.AccessID, query.NewID()), "accessToken": s.currentToken()}
 	body, _ := json.Marshal(dialect.Object{"head": head, "data": data}) // only strings

@@ -201,7 +201,11 @@ func (s *Store) Find(ctx context.Context, collector *row.Collector) error {
 
 // ReadPage returns at most limit rows of a kind that follow a cursor, and the next cursor. Pass an
 // empty cursor for the first page. After the last row, the returned cursor is empty.
-func (s *Store) ReadPage(kind row.Kind, cursor []byte, limit int) (records []wire.UsageRecord, nextCursor []byte, _ error) {
+func (s *Store) ReadPage(
+	kind row.Kind,
+	cursor []byte,
+	limit int,
+) (records []wire.UsageRecord, nextCursor []byte, _ error) {
 	var parseErr error
 	prefix := []byte{prefixRows, byte(kind)}
 	err := s.scan(slices.Concat(prefix, cursor), []byte{prefixRows, byte(kind) + 1}, func(key, value []byte) bool {

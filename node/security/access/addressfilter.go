@@ -153,7 +153,10 @@ func (f *AddressFilter) limiterFor(rules *filterRules, addr netip.Addr, now time
 // evictClients drops the clients not seen for a minute, or all clients if that frees nothing. A
 // flood of addresses therefore gains at most a fresh burst. The caller holds mu.
 func (f *AddressFilter) evictClients(now time.Time) {
-	maps.DeleteFunc(f.limitersByNetwork, func(_ netip.Prefix, c *clientLimiter) bool { return now.Sub(c.lastSeenAt) > time.Minute })
+	maps.DeleteFunc(
+		f.limitersByNetwork,
+		func(_ netip.Prefix, c *clientLimiter) bool { return now.Sub(c.lastSeenAt) > time.Minute },
+	)
 	if len(f.limitersByNetwork) >= maxClients {
 		clear(f.limitersByNetwork)
 	}

@@ -22,7 +22,13 @@ func (t *Tokens) SetObserver(f func(PrincipalsChange)) {
 func (t *Tokens) notifyObserver(prev map[string]Principal) {
 	if t.observer != nil {
 		s := t.current.Load()
-		t.observer(PrincipalsChange{s.SettingsInfo, difference(s.principalsByDigest, prev), difference(prev, s.principalsByDigest)})
+		t.observer(
+			PrincipalsChange{
+				s.SettingsInfo,
+				difference(s.principalsByDigest, prev),
+				difference(prev, s.principalsByDigest),
+			},
+		)
 	}
 }
 

@@ -63,7 +63,8 @@ func (f *flusher) runPeriodicTasks(elapsedSeconds int) {
 	freeBytes := f.cfg.FreeBytes()
 	f.mu.Lock()
 	f.freeBytes = freeBytes
-	isFlushDue := f.pendingBatch.hasAuthenticatedEntry || f.state.Unwritable || elapsedSeconds%anonymousFlushSeconds == 0
+	isFlushDue := f.pendingBatch.hasAuthenticatedEntry || f.state.Unwritable ||
+		elapsedSeconds%anonymousFlushSeconds == 0
 	f.mu.Unlock()
 	if isFlushDue {
 		f.flush()

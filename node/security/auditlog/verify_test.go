@@ -123,7 +123,9 @@ func TestCheckpointOfAnotherNode(t *testing.T) {
 	for _, name := range []string{s.cfg.LogName, ""} {
 		for _, number := range []uint64{5, 12, 99} {
 			other := must(
-				ParseCheckpoint(must(signatureFormat.Sign(mustMarshal(signaturePayload{"310000/b", number, w.chainHash}), s.key))),
+				ParseCheckpoint(
+					must(signatureFormat.Sign(mustMarshal(signaturePayload{"310000/b", number, w.chainHash}), s.key)),
+				),
 			)
 			other.fetchedAt = w.header.Time
 			c := s.check()

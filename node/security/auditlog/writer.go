@@ -250,7 +250,10 @@ func (w *writer) flush() (err error) {
 // sign adds a signature and returns it. There must be no pending lines, or a crash could leave the
 // key server's high-water mark ahead of the disk.
 func (w *writer) sign() ([]byte, error) {
-	envelope, err := signatureFormat.Sign(mustMarshal(signaturePayload{w.cfg.LogName, w.lastLine, w.chainHash}), w.cfg.SigningKey)
+	envelope, err := signatureFormat.Sign(
+		mustMarshal(signaturePayload{w.cfg.LogName, w.lastLine, w.chainHash}),
+		w.cfg.SigningKey,
+	)
 	if err == nil {
 		w.addLine(kindSignature, envelope)
 	}

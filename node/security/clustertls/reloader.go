@@ -134,8 +134,12 @@ func (r *Reloader) Deadlines() []expiry.Deadline {
 
 	r.reloadIfChanged()
 	deadlines := []expiry.Deadline{
-		r.newDeadline(expiry.KindClusterCertificate, r.certificate.Leaf, "certificate of "+r.cfg.NodeID+" in its cluster",
-			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart"),
+		r.newDeadline(
+			expiry.KindClusterCertificate,
+			r.certificate.Leaf,
+			"certificate of "+r.cfg.NodeID+" in its cluster",
+			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart",
+		),
 	}
 
 	// Only the CA that expires last matters: the others are being replaced.

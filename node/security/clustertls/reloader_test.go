@@ -211,7 +211,8 @@ func TestEndedCertificate(t *testing.T) {
 	}
 
 	all := opened.Deadlines()
-	if len(all) != 2 || !all[0].NeedsRenewal(trust.TimeOf(time.Now())) || all[1].NeedsRenewal(trust.TimeOf(time.Now())) {
+	if len(all) != 2 || !all[0].NeedsRenewal(trust.TimeOf(time.Now())) ||
+		all[1].NeedsRenewal(trust.TimeOf(time.Now())) {
 		t.Errorf("Deadlines() = %+v, want the certificate due and the CA not", all)
 	}
 

@@ -115,7 +115,8 @@ func Parse(fileName string, text []byte) (*Statement, error) {
 	payload, _ := base64.StdEncoding.DecodeString(encodedPayload)
 	signature, _ := base64.StdEncoding.DecodeString(encodedSignature)
 	var statement Statement
-	if signatureLine(payload, signature) != string(firstLine) || strictjson.Unmarshal(payload, &statement) != nil || statement.Key == nil ||
+	if signatureLine(payload, signature) != string(firstLine) || strictjson.Unmarshal(payload, &statement) != nil ||
+		statement.Key == nil ||
 		!statement.Key.VerifyRaw(dsse.PAE(PayloadType, payload), signature) ||
 		statement.Digest != sm3.Sum(body) {
 		return nil, fileChangedError(fileName)

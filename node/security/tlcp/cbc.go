@@ -113,7 +113,11 @@ func (c *cbc) decrypt(header *macHeader, body []byte) ([]byte, bool) {
 	}
 
 	c.startHash(c.innerKey[:], header.withLength(plaintextLen), body[:minPlaintextLen])
-	innerDigest := c.finishHashConstantTime(hashBlockSize+len(header)+minPlaintextLen, body[minPlaintextLen:maxPlaintextLen], plaintextLen-minPlaintextLen)
+	innerDigest := c.finishHashConstantTime(
+		hashBlockSize+len(header)+minPlaintextLen,
+		body[minPlaintextLen:maxPlaintextLen],
+		plaintextLen-minPlaintextLen,
+	)
 	if paddingOK&subtle.ConstantTimeCompare(
 		receivedMAC[:],
 		c.startHash(c.outerKey[:], innerDigest).Sum(c.sum[:0]),

@@ -53,11 +53,21 @@ func marshalClientHello(random []byte, suites []Suite) []byte {
 		suiteList = binary.BigEndian.AppendUint16(suiteList, uint16(suite))
 	}
 
-	return slices.Concat([]byte{protocolVersion >> 8, protocolVersion & 0xff}, random, []byte{0}, vector16(suiteList), []byte{1, 0})
+	return slices.Concat(
+		[]byte{protocolVersion >> 8, protocolVersion & 0xff},
+		random,
+		[]byte{0},
+		vector16(suiteList),
+		[]byte{1, 0},
+	)
 }
 
 func marshalServerHello(random []byte, suite Suite) []byte {
-	return slices.Concat([]byte{protocolVersion >> 8, protocolVersion & 0xff}, random, []byte{0, byte(suite >> 8), byte(suite), 0})
+	return slices.Concat(
+		[]byte{protocolVersion >> 8, protocolVersion & 0xff},
+		random,
+		[]byte{0, byte(suite >> 8), byte(suite), 0},
+	)
 }
 
 // readHelloStart reads version, random and session ID.
@@ -102,7 +112,8 @@ func parseClientHello(s cryptobyte.String) (random []byte, suites []Suite, err e
 
 	var suiteList, compressionMethods cryptobyte.String
 	if !s.ReadUint16LengthPrefixed(&suiteList) || len(suiteList)%2 != 0 || !s.ReadUint8LengthPrefixed(&compressionMethods) ||
-		!slices.Contains(compressionMethods, 0) || !hasOnlyExtensions(s) {
+		!slices.Contains(compressionMethods, 0) ||
+		!hasOnlyExtensions(s) {
 		return nil, nil, errMalformed
 	}
 

@@ -187,7 +187,9 @@ func TestBadRecordsEndTheConnection(t *testing.T) {
 				next(recordApplicationData)
 			case "made into two":
 				body := next(recordApplicationData)[recordHeaderSize:]
-				bad = append(plainRecord(recordApplicationData, body[:16]...), plainRecord(recordApplicationData, body[16:]...)...)
+				bad = append(
+					plainRecord(recordApplicationData, body[:16]...),
+					plainRecord(recordApplicationData, body[16:]...)...)
 			case "forged close_notify":
 				bad = plainRecord(recordAlert, alertLevelWarning, 0)
 			case "renegotiation":
@@ -242,7 +244,11 @@ func FuzzRecord(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, input []byte) {
 		for _, suite := range bothSuites {
-			if got, err := readerOf(keys(suite), input).readRecord(recordApplicationData); err == nil && string(got) != "hello" {
+			if got, err := readerOf(
+				keys(suite),
+				input,
+			).readRecord(recordApplicationData); err == nil &&
+				string(got) != "hello" {
 				t.Errorf("%v accepts the forgery %q", suite, got)
 			}
 

@@ -83,11 +83,13 @@ type Config struct {
 
 // A Reloader provides the latest usable content of the TLCP files. It is safe for concurrent use.
 type Reloader struct {
-	cfg               Config
-	keyUseQueue       *limit.FairQueue
-	content           atomic.Pointer[fileContent]
-	refreshThrottle   reload.Throttle
-	watch             *reload.FileWatcher // watch and the fields below are used only by the refresh call that refreshThrottle lets through.
+	cfg             Config
+	keyUseQueue     *limit.FairQueue
+	content         atomic.Pointer[fileContent]
+	refreshThrottle reload.Throttle
+	// watch and the fields below are used only by the refresh call that refreshThrottle lets
+	// through.
+	watch             *reload.FileWatcher
 	awaitsCASignature bool
 	retryAt           time.Time // when to read unchanged files again, because the key server was unavailable
 }
@@ -107,7 +109,11 @@ func Open(cfg Config) (*Reloader, error) {
 		paths = append(paths, *path)
 	}
 
-	r := &Reloader{cfg: cfg, keyUseQueue: limit.NewFairQueue(maxConcurrentKeyUses), watch: reload.NewFileWatcher(paths...)}
+	r := &Reloader{
+		cfg:         cfg,
+		keyUseQueue: limit.NewFairQueue(maxConcurrentKeyUses),
+		watch:       reload.NewFileWatcher(paths...),
+	}
 	_, _ = r.watch.Changed() // load reports a missing file
 	if err := r.load(); err != nil {
 		return nil, err

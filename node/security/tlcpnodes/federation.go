@@ -53,7 +53,11 @@ func OpenFederation(
 }
 
 // Secure implements admission.SecureChannel.
-func (f *FederationChannel) Secure(rawConn net.Conn, isServer bool, onVerified func(trust.Province)) admission.SecureConn {
+func (f *FederationChannel) Secure(
+	rawConn net.Conn,
+	isServer bool,
+	onVerified func(trust.Province),
+) admission.SecureConn {
 	cfg := f.ClientConfig()
 	cfg.Authorities = nil // the trusted CAs depend on the peer's province
 	cfg.VerifyPeer = func(p *tlcp.Peer) error {
@@ -126,7 +130,11 @@ func (f *FederationChannel) verifyPeer(peer *tlcp.Peer, peerIsServer bool, now t
 	// A private CA has no CAs below it, so its name says whose nodes it may certify. Paths match
 	// issuers by their canonical name, which is in lower case, so this check must read the same form.
 	issuerName := nameAttribute([]byte(peer.SignCert.Issuer()), oidCommonName)
-	if caProvince, isPrivateCA := strings.CutPrefix(issuerName, PrivateCAPrefix); isPrivateCA && caProvince != string(province) {
+	if caProvince, isPrivateCA := strings.CutPrefix(
+		issuerName,
+		PrivateCAPrefix,
+	); isPrivateCA &&
+		caProvince != string(province) {
 		return "", fmt.Errorf("the private CA of %.20q cannot certify a node of %s", caProvince, province)
 	}
 

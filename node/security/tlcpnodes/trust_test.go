@@ -187,7 +187,11 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 		)
 		_, err := f.verifyPeer(disguised, true, time.Now())
 		if err == nil || !strings.Contains(err.Error(), "cannot certify") {
-			t.Errorf("verifyPeer(a node of 310000 with the issuer %q) = %v, want a refusal of the private CA", name, err)
+			t.Errorf(
+				"verifyPeer(a node of 310000 with the issuer %q) = %v, want a refusal of the private CA",
+				name,
+				err,
+			)
 		}
 	}
 }

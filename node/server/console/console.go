@@ -77,7 +77,9 @@ func NewWithBuilder(port string) *Handler {
 	// Reading an embedded file system cannot fail.
 	_ = fs.WalkDir(staticFS, "static", func(name string, _ fs.DirEntry, _ error) error {
 		if mediaTypes[path.Ext(name)] != "" {
-			h.assetLoaders[Path+strings.TrimPrefix(name, "static/")] = sync.OnceValue(func() asset { return loadAsset(name) })
+			h.assetLoaders[Path+strings.TrimPrefix(name, "static/")] = sync.OnceValue(
+				func() asset { return loadAsset(name) },
+			)
 		}
 
 		return nil

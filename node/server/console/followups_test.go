@@ -24,7 +24,9 @@ const localType = "11990000000000001G001"
 // her search; 浙江 lets her only copy.
 func TestFollowUps(t *testing.T) {
 	open := func(c *config.Config) {
-		c.Services.Rights = []config.QueryPermission{{Province: "*", Authority: "*", Operations: []string{"search"}, Law: "test"}}
+		c.Services.Rights = []config.QueryPermission{
+			{Province: "*", Authority: "*", Operations: []string{"search"}, Law: "test"},
+		}
 		c.Services.Codes = []config.CodeDisclosurePolicy{{Pattern: "app", HolderCode: []string{"copy"}}}
 	}
 

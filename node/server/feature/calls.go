@@ -20,7 +20,10 @@ type CallHandler struct {
 
 // NewCallHandler returns a CallHandler that serves calls of the given kind with handle. Only
 // cluster members can make the call. Requests and responses are CBOR; see transport.Handle.
-func NewCallHandler[Request, Response any](kind string, handle func(context.Context, Request) (Response, error)) CallHandler {
+func NewCallHandler[Request, Response any](
+	kind string,
+	handle func(context.Context, Request) (Response, error),
+) CallHandler {
 	return CallHandler{func(t *transport.HandlerTable, admit func(string) error) {
 		transport.Handle(t, kind, func(ctx context.Context, senderID string, request Request) (zero Response, _ error) {
 			if err := admit(senderID); err != nil {

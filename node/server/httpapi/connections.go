@@ -24,7 +24,8 @@ const (
 // lock others out.
 type connLimiter struct {
 	maxConns, maxConnsPerAddress int
-	proxies                      access.TrustedProxies // exempt from maxConnsPerAddress, because they carry many clients
+	// exempt from maxConnsPerAddress, because they carry many clients
+	proxies access.TrustedProxies
 
 	mu             sync.Mutex
 	openConns      map[net.Conn]*trackedConn

@@ -77,7 +77,11 @@ func TestFloodOfBodies(t *testing.T) {
 			api.MaxFileBytes,
 			f.Shared.VerifyBodyQuota,
 		},
-		{apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONMediaType}, list.MaxBytes, f.Shared.ListBodyQuota},
+		{
+			apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONMediaType},
+			list.MaxBytes,
+			f.Shared.ListBodyQuota,
+		},
 		{
 			apitest.Request{Path: apitest.BatchesPath, ContentType: api.BatchMediaType, Token: w.SigningIssuerToken},
 			statuslog.MaxBatchBytes,

@@ -33,7 +33,10 @@ func (h *sessionHandler) withOIDCQueue(handle func(*route.Call) error) func(*rou
 }
 
 func (h *sessionHandler) handleOIDCBegin(c *route.Call) error {
-	providerURL, attemptState, err := h.oidc.BeginSignIn(c.R.Context(), fmt.Sprintf("%.20s", c.R.URL.Query().Get("role")))
+	providerURL, attemptState, err := h.oidc.BeginSignIn(
+		c.R.Context(),
+		fmt.Sprintf("%.20s", c.R.URL.Query().Get("role")),
+	)
 	if err != nil {
 		return redirectWithOutcome(c, err)
 	}

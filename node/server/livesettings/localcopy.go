@@ -141,10 +141,15 @@ func readLocalCopy(path string) (storedCopy localCopy, _ error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		return storedCopy, fmt.Errorf("reading the local copy of the province settings: %w; run this as the node's user", err)
+		return storedCopy, fmt.Errorf(
+			"reading the local copy of the province settings: %w; run this as the node's user",
+			err,
+		)
 	case strictjson.Unmarshal(raw, &storedCopy) != nil:
-		return storedCopy, fmt.Errorf("%s is corrupt; delete it, and the other nodes will supply the province settings again",
-			path)
+		return storedCopy, fmt.Errorf(
+			"%s is corrupt; delete it, and the other nodes will supply the province settings again",
+			path,
+		)
 	}
 
 	return storedCopy, nil
@@ -169,7 +174,9 @@ func (s *Store) saveLocked() error {
 	}
 
 	snapshot := s.Current()
-	raw, err := strictjson.Marshal(localCopy{s.localCopyCreatedAt, snapshot.Document.Raw, RemovalsToAPI(snapshot.Removals)})
+	raw, err := strictjson.Marshal(
+		localCopy{s.localCopyCreatedAt, snapshot.Document.Raw, RemovalsToAPI(snapshot.Removals)},
+	)
 	if err == nil {
 		err = atomicfile.Replace(LocalCopyPath(s.baseConfig), raw, func(string) error { return nil })
 	}

@@ -53,7 +53,12 @@ func newDoubtMonitor(registryReader *state.ViewSource, factory promauto.Factory,
 		Name: "hutong_statuses_in_doubt",
 		Help: "Subjects with an adverse event that no longer counts and that the authority has not settled.",
 	}, []string{"province"})
-	return &doubtMonitor{registryReader: registryReader, gauge: gauge, log: log, countsByProvince: map[trust.Province]doubtCount{}}
+	return &doubtMonitor{
+		registryReader:   registryReader,
+		gauge:            gauge,
+		log:              log,
+		countsByProvince: map[trust.Province]doubtCount{},
+	}
 }
 
 func (m *doubtMonitor) run(ctx context.Context) error {
@@ -91,7 +96,8 @@ func (m *doubtMonitor) recount(ctx context.Context) error {
 			doubtInputs{p.List.Digest, p.Entry.Epoch, p.TruncatedEventCount, len(p.IgnoredLeaves)},
 			p.Log.Root,
 		}
-		if newCount.inputs != prevCount.inputs || (prevCount.subjectCount > 0 && newCount.logRoot != prevCount.logRoot) {
+		if newCount.inputs != prevCount.inputs ||
+			(prevCount.subjectCount > 0 && newCount.logRoot != prevCount.logRoot) {
 			if newCount.subjectCount, err = state.CountSubjectsInDoubt(db, p, ctx.Err); err != nil {
 				return err
 			}

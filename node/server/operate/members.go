@@ -164,7 +164,10 @@ func (h *Handler) handleCreateJoinToken(c *route.Call) error {
 		return err
 	}
 
-	if maxSeconds := int64(consensus.MaxJoinTokenLifetime / time.Second); request.Seconds < 1 || request.Seconds > maxSeconds {
+	if maxSeconds := int64(
+		consensus.MaxJoinTokenLifetime / time.Second,
+	); request.Seconds < 1 ||
+		request.Seconds > maxSeconds {
 		return trust.Refuse(trust.Malformed, "seconds: must be between 1 and %d", maxSeconds)
 	}
 

@@ -27,5 +27,9 @@ func (h *Handler) mirrorChecks(v *registry.View) []readinessCheck {
 		}
 	}
 
-	return []readinessCheck{caughtUpCheck, {name: "clock", failure: h.clockDoubtReason(v)}, nationalListCheck(v, h.Now())}
+	return []readinessCheck{
+		caughtUpCheck,
+		{name: "clock", failure: h.clockDoubtReason(v)},
+		nationalListCheck(v, h.Now()),
+	}
 }

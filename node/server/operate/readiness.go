@@ -98,7 +98,12 @@ func (c readinessCheck) failed() bool { return c.failure != "" }
 
 // writeReadinessDetails writes the checks, then warnings [!] and information [i]. Only the checks
 // affect readiness: one stale province must not stop a service counter from working.
-func (h *Handler) writeReadinessDetails(ctx context.Context, w io.Writer, view *registry.View, checks []readinessCheck) {
+func (h *Handler) writeReadinessDetails(
+	ctx context.Context,
+	w io.Writer,
+	view *registry.View,
+	checks []readinessCheck,
+) {
 	for _, c := range checks {
 		if c.failure == "" {
 			fmt.Fprintf(w, "[+] %s ok\n", c.name)

@@ -121,7 +121,13 @@ func (r *Reporter) WriteBackup(w io.Writer) (backup.Label, error) {
 	defer cancel()
 
 	// A member that misses this call learns of the next backup.
-	feature.CallAllMembers(ctx, r.host.Members, callBackupSent, r.backupWriter.State().Bytes, func(string, bool, error) {})
+	feature.CallAllMembers(
+		ctx,
+		r.host.Members,
+		callBackupSent,
+		r.backupWriter.State().Bytes,
+		func(string, bool, error) {},
+	)
 	return label, nil
 }
 

@@ -33,7 +33,9 @@ func NewGuard(s *Shared, authenticator access.Authenticator, log *slog.Logger) *
 // RecordRefusal records a request that reached no route.
 func (g *Guard) RecordRefusal(r *http.Request, action string, status int) {
 	if g.auditLog != nil {
-		g.auditLog.Add(auditlog.Entry{Action: action, Outcome: strconv.Itoa(status), Refused: true, Address: r.RemoteAddr})
+		g.auditLog.Add(
+			auditlog.Entry{Action: action, Outcome: strconv.Itoa(status), Refused: true, Address: r.RemoteAddr},
+		)
 	}
 }
 

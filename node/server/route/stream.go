@@ -74,7 +74,11 @@ type DuplexStream struct {
 // NewDuplexStream returns a DuplexStream for the call. A failed write calls cancel, and a
 // successful one calls onDelivered. The caller must arrange for Interrupt to be called when ctx is
 // done.
-func (c *Call) NewDuplexStream(ctx context.Context, cancel context.CancelCauseFunc, onDelivered func(lines int)) *DuplexStream {
+func (c *Call) NewDuplexStream(
+	ctx context.Context,
+	cancel context.CancelCauseFunc,
+	onDelivered func(lines int),
+) *DuplexStream {
 	return &DuplexStream{
 		w:           c.W,
 		body:        c.R.Body,

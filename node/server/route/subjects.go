@@ -42,7 +42,11 @@ func (k SubjectKeyring) ForProvince(v *registry.View, province trust.Province) (
 
 // IdentifierSubjects returns the possible subjects of an identifier, starting with the one for its
 // first event.
-func (k SubjectKeyring) IdentifierSubjects(v *registry.View, province trust.Province, id string) ([]trust.Subject, error) {
+func (k SubjectKeyring) IdentifierSubjects(
+	v *registry.View,
+	province trust.Province,
+	id string,
+) ([]trust.Subject, error) {
 	if err := identifier.Check(id); err != nil {
 		return nil, err
 	}

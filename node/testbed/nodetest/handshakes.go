@@ -145,7 +145,9 @@ func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *Feder
 		return nil, err
 	}
 
-	p.SetAdmittedPeers(admission.DerivePeerSet(&registry.View{National: f.National()}, cfg.ProvinceCode(), p.Host().ID()))
+	p.SetAdmittedPeers(
+		admission.DerivePeerSet(&registry.View{National: f.National()}, cfg.ProvinceCode(), p.Host().ID()),
+	)
 	return p, nil
 }
 

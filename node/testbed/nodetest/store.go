@@ -106,7 +106,9 @@ func (s *Store) start(
 	cfg.Stores = licencestore.NodeConfig(dir, s.URL, dialect)
 	cfg.Services.IdentityType = LicenceType
 	cfg.Services.OpenTypes = []string{LicenceType}
-	cfg.Services.Rights = []config.QueryPermission{{Province: "*", Authority: "*", Operations: []string{"identity"}, Law: "test"}}
+	cfg.Services.Rights = []config.QueryPermission{
+		{Province: "*", Authority: "*", Operations: []string{"identity"}, Law: "test"},
+	}
 	return nil
 }
 

@@ -145,7 +145,8 @@ func (p *Province) WaitForHead(ctx context.Context) error {
 		changed := p.Registry.Changed()
 		v := p.Registry.View()
 		localProvince := v.Provinces[Code]
-		if localProvince != nil && localProvince.List != nil && localProvince.Head != nil && localProvince.Head.TrustList.Digest == localProvince.List.Digest &&
+		if localProvince != nil && localProvince.List != nil && localProvince.Head != nil &&
+			localProvince.Head.TrustList.Digest == localProvince.List.Digest &&
 			localProvince.Head.Head.Log.Size == localProvince.Log.Size &&
 			localProvince.Head.NationalList.Digest == v.National.Digest {
 			return nil

@@ -58,7 +58,11 @@ func TestUsesComeHome(t *testing.T) {
 			t.Errorf("another authority sees %+v, %v, want nothing", uses.Uses, err)
 		}
 
-		_, err := p.there.Client.UsageRecords(ctx, p.bureau.Token, api.UsageRequest{Province: home, Handle: query.Handle})
+		_, err := p.there.Client.UsageRecords(
+			ctx,
+			p.bureau.Token,
+			api.UsageRequest{Province: home, Handle: query.Handle},
+		)
 		if err == nil {
 			t.Error("the other province shows uses of a credential that is not its own")
 		}
@@ -77,7 +81,10 @@ func TestUsesComeHome(t *testing.T) {
 
 		err = nodetest.WaitUntil(ctx, "another authority's look has a record", func() (bool, error) {
 			uses, err := p.here.Client.UsageRecords(ctx, p.police.Token, query)
-			return slices.ContainsFunc(uses.Uses, func(u api.UsageRecord) bool { return u.Requester == p.hospital.Code }), err
+			return slices.ContainsFunc(
+				uses.Uses,
+				func(u api.UsageRecord) bool { return u.Requester == p.hospital.Code },
+			), err
 		})
 		if err != nil {
 			t.Error(err)

@@ -277,7 +277,10 @@ func TestSettingsCannotLockOutTheirSender(t *testing.T) {
 			store := trusttest.Must(livesettings.Open(cfg, nil, nil)) // as after a restart
 			before := store.Current()
 
-			_, err := store.Accept(trusttest.Must(n.SignSettings()), store.Config().API.Proxies().ResolveClient(received))
+			_, err := store.Accept(
+				trusttest.Must(n.SignSettings()),
+				store.Config().API.Proxies().ResolveClient(received),
+			)
 			if step.lockedOut == "" {
 				m.must(err)
 				continue

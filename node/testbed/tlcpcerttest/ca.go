@@ -63,7 +63,10 @@ func Write(ca *tlcpcert.CA, s tlcpcert.Subject, p tlcpcert.Paths) error {
 	protector := keyfile.WithPassphrase(Passphrase)
 	protector.Rounds = 1 // the real number would take most of a test's time
 	return errors.Join(
-		keyfile.WriteNew(p.Certificate, trusttest.Must(ca.IssuePair(s, signKey.Public(), encryptKey.Public(), time.Now()))),
+		keyfile.WriteNew(
+			p.Certificate,
+			trusttest.Must(ca.IssuePair(s, signKey.Public(), encryptKey.Public(), time.Now())),
+		),
 		keyfile.SaveSM2(p.SignKey, keyclient.RoleTLCPSign, signKey, protector),
 		keyfile.SaveSM2(p.EncryptKey, keyclient.RoleTLCPEncrypt, encryptKey, protector),
 	)

@@ -181,7 +181,11 @@ func firstLoad(o *office) {
 
 	o.database.Query = "SELECT id AS identifier, id AS status FROM " + o.table
 	if _, err := o.try(); !errors.Is(err, connector.ErrUnmappedStatus) || strings.Contains(err.Error(), "1.2.156") {
-		o.Errorf("RunPass() with the wrong column = %v, want %v and none of its values", err, connector.ErrUnmappedStatus)
+		o.Errorf(
+			"RunPass() with the wrong column = %v, want %v and none of its values",
+			err,
+			connector.ErrUnmappedStatus,
+		)
 	}
 
 	o.database.Query = right
@@ -216,9 +220,17 @@ func massChanges(o *office) {
 	o.sql("DELETE FROM $T")
 	o.until(c, "an empty table is held", held)
 	o.insert(0, 50)
-	o.until(c, "half a table is held", func(out connector.PassOutcome) bool { return held(out) && out.Hold.Missing == 50 })
+	o.until(
+		c,
+		"half a table is held",
+		func(out connector.PassOutcome) bool { return held(out) && out.Hold.Missing == 50 },
+	)
 	o.set("吊销", "n = 0")
-	o.until(c, "one revocation passes the hold", func(out connector.PassOutcome) bool { return held(out) && out.Sent == 1 })
+	o.until(
+		c,
+		"one revocation passes the hold",
+		func(out connector.PassOutcome) bool { return held(out) && out.Sent == 1 },
+	)
 	o.insert(50, 100)
 	o.until(c, "the table is whole again", free)
 

@@ -102,7 +102,11 @@ type comparedAt struct {
 	at time.Time
 }
 
-func (c comparedAt) Read(ctx context.Context, since time.Time, each func(*source.Row) error) (source.ReadResult, error) {
+func (c comparedAt) Read(
+	ctx context.Context,
+	since time.Time,
+	each func(*source.Row) error,
+) (source.ReadResult, error) {
 	result, err := c.Source.Read(ctx, since, each)
 	if since.IsZero() {
 		result.AsOf = c.at
@@ -122,7 +126,8 @@ func restoredInPlace(o *office) {
 	o.once(0, false)
 	o.wantReport("older")
 	dropped := string(must(os.ReadFile(filepath.Join(o.cfg.StateDir, connector.DroppedStatusesFile))))
-	if strings.Count(dropped, ",revoked,") != 40 || !strings.Contains(o.log.String(), "have disappeared from the table") {
+	if strings.Count(dropped, ",revoked,") != 40 ||
+		!strings.Contains(o.log.String(), "have disappeared from the table") {
 		o.Errorf("want a warning and 40 dropped revocations, got:\n%s", dropped)
 	}
 

@@ -146,7 +146,11 @@ func (c *Connector) storeBatchPage(page *api.AuthorityBatchPage) error {
 }
 
 // loadAuthority fetches the authority's details under the given trust list.
-func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, trustListDigest trust.Digest) (err error) {
+func (c *Connector) loadAuthority(
+	ctx context.Context,
+	province trust.Province,
+	trustListDigest trust.Digest,
+) (err error) {
 	nodeClient := c.cfg.Client
 	token := c.cfg.Token
 	a := &authorityInfo{
@@ -305,5 +309,9 @@ func (cfg *Config) PushHeartbeat(ctx context.Context, heartbeat api.IssuerHeartb
 }
 
 func (c *Connector) fetchAuthorityProfile(ctx context.Context) (api.AuthorityProfile, error) {
-	return callWithRetry(ctx, c, func() (api.AuthorityProfile, error) { return c.cfg.Client.AuthorityProfile(ctx, c.cfg.Token) })
+	return callWithRetry(
+		ctx,
+		c,
+		func() (api.AuthorityProfile, error) { return c.cfg.Client.AuthorityProfile(ctx, c.cfg.Token) },
+	)
 }

@@ -42,7 +42,11 @@ func (v *storeView) effectOf(r *row, e *statuslog.Event, now trust.Time) rowEffe
 	if e != nil && e.Status == statuslog.StatusLapsed {
 		// Many licences expire on the same day. The limit has already seen that expiry, so the
 		// status adds nothing.
-		if reconciled := v.lookupRow(tableReconciled, r.key); reconciled != nil && hasExpired(reconciled.expiresAt, now) {
+		if reconciled := v.lookupRow(
+			tableReconciled,
+			r.key,
+		); reconciled != nil &&
+			hasExpired(reconciled.expiresAt, now) {
 			return rowEffect{}
 		}
 	}
@@ -117,10 +121,17 @@ func (c *Connector) applyMassChangeLimit(ctx context.Context, v *storeView, now 
 	// A row that changes gets a later pass. So the rows up to a pass are among those that the
 	// person saw.
 	passText, _, _ := strings.Cut(confirmedCode, "-")
-	if pass, _ := strconv.ParseUint(passText, 10, 64); confirmedCode == c.massChangeConfirmationCode(pass) && pass > s.Cleared {
+	if pass, _ := strconv.ParseUint(
+		passText,
+		10,
+		64,
+	); confirmedCode == c.massChangeConfirmationCode(pass) &&
+		pass > s.Cleared {
 		s.ChangeBudget = ChangeBudget{Cleared: pass, Held: s.Held, Adverse: s.Adverse}
 		s.Rows = rowCount
-	} else if confirmedCode == c.unnamedRowsConfirmationCode(pass) {
+	} else if confirmedCode == c.unnamedRowsConfirmationCode(
+		pass,
+	) {
 		s.UnnamedConfirmed = max(s.UnnamedConfirmed, pass)
 	}
 
@@ -251,7 +262,11 @@ func (c *Connector) reconcile(ctx context.Context, sourceHold *Hold) (err error)
 	switch {
 	case err != nil || outcome.Hold != nil:
 	case unnamedRowCount > 0: // the log may be missing a revocation
-		outcome.Hold = &Hold{Code: c.unnamedRowsConfirmationCode(latestUnnamedPass), Rows: c.lastComparison.rowCount, Unnamed: unnamedRowCount}
+		outcome.Hold = &Hold{
+			Code:    c.unnamedRowsConfirmationCode(latestUnnamedPass),
+			Rows:    c.lastComparison.rowCount,
+			Unnamed: unnamedRowCount,
+		}
 		err = c.recordHold(outcome.Hold)
 	case sourceHold != nil:
 		outcome.Hold = sourceHold

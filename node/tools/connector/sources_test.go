@@ -24,7 +24,9 @@ func TestASourceOwnsOnlyItsEvents(t *testing.T) {
 				}
 
 				for _, reader := range names {
-					e := &statuslog.Entry{Event: statuslog.Event{SourceStatusCode: statusCodeForHistory(logged, reader)}}
+					e := &statuslog.Entry{
+						Event: statuslog.Event{SourceStatusCode: statusCodeForHistory(logged, reader)},
+					}
 					if isFromConnector(e) != (reader == writer) || isFromOtherSource(e) != (reader != writer) {
 						t.Errorf("%s reads the code %q of %s as %q", reader, logged, writer, e.SourceStatusCode)
 					}

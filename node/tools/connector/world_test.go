@@ -220,7 +220,11 @@ func (o *office) loseState() {
 }
 
 // until makes passes until a condition holds.
-func (o *office) until(c *connector.Connector, what string, done func(connector.PassOutcome) bool) (out connector.PassOutcome) {
+func (o *office) until(
+	c *connector.Connector,
+	what string,
+	done func(connector.PassOutcome) bool,
+) (out connector.PassOutcome) {
 	o.Helper()
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()

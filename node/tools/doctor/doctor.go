@@ -74,7 +74,10 @@ func (r *Report) ProblemCount() (n int) {
 type advice struct{ who, remedy string }
 
 func (r *Report) addFinding(level Level, checkName, symptom string, a advice) {
-	r.Findings = append(r.Findings, Finding{Level: level, Check: checkName, Symptom: symptom, Who: a.who, Remedy: a.remedy})
+	r.Findings = append(
+		r.Findings,
+		Finding{Level: level, Check: checkName, Symptom: symptom, Who: a.who, Remedy: a.remedy},
+	)
 }
 
 func levelForUrgency(urgent bool) Level {

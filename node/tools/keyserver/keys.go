@@ -122,7 +122,8 @@ func (s *Server) loadKey(keyFile *keyclient.WrappedKey, caller string) (*loadedK
 	}
 
 	plaintext, err := cipher.Decrypt(keyFile.Ciphertext, keyFile.Header())
-	if err != nil || strictjson.Unmarshal(plaintext, &k.keyFileContent) != nil || (k.Origin.Index != 0 && s.device == nil) {
+	if err != nil || strictjson.Unmarshal(plaintext, &k.keyFileContent) != nil ||
+		(k.Origin.Index != 0 && s.device == nil) {
 		return nil, errForeignKeyFile
 	}
 
@@ -199,7 +200,11 @@ func refuseOperation(role keyclient.Role, code frame.Code) error {
 }
 
 // setKeyMaterial sets the key material of keyFile and content.
-func (s *Server) setKeyMaterial(request frame.Frame, keyFile *keyclient.WrappedKey, content *keyFileContent) (err error) {
+func (s *Server) setKeyMaterial(
+	request frame.Frame,
+	keyFile *keyclient.WrappedKey,
+	content *keyFileContent,
+) (err error) {
 	var private *sm2sig.PrivateKey
 	switch {
 	case request.Code == frame.Wrap:

@@ -134,7 +134,9 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 	}
 
 	h.Stop()
-	disk := append(must(keyclient.ParseWrappedKey(file)).Ciphertext, must(keyclient.ParseWrappedKey(wrapped)).Ciphertext...)
+	disk := append(
+		must(keyclient.ParseWrappedKey(file)).Ciphertext,
+		must(keyclient.ParseWrappedKey(wrapped)).Ciphertext...)
 	want(t, "walking", filepath.WalkDir(h.Dir, func(path string, d fs.DirEntry, err error) error {
 		if !d.IsDir() {
 			disk = append(disk, must(os.ReadFile(path))...)

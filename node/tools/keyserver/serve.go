@@ -29,8 +29,13 @@ const (
 // Listen creates a socket that the process's user and group may use. It replaces the socket of a
 // key server that has died.
 func Listen(socketPath string) (net.Listener, error) {
-	if socketPath == "" || socketPath[0] == '@' || len(socketPath) > maxSocketPathBytes { // an abstract socket has no permissions
-		return nil, fmt.Errorf("invalid socket %q: must be a file path of at most %d bytes", socketPath, maxSocketPathBytes)
+	// An abstract socket has no permissions.
+	if socketPath == "" || socketPath[0] == '@' || len(socketPath) > maxSocketPathBytes {
+		return nil, fmt.Errorf(
+			"invalid socket %q: must be a file path of at most %d bytes",
+			socketPath,
+			maxSocketPathBytes,
+		)
 	}
 
 	if info, err := os.Lstat(socketPath); err == nil && info.Mode().Type() == fs.ModeSocket {

@@ -98,7 +98,8 @@ func (s *Store) findLicences(q *query.Query) (licences []*Licence, err error) {
 		return []*Licence{l}, err
 	}
 
-	if names.IsPartialNumber(holderNumber) { // a masked number is the key of everyone whose number is masked the same way
+	// A masked number is the key of everyone whose number is masked the same way.
+	if names.IsPartialNumber(holderNumber) {
 		return nil, nil
 	}
 

@@ -291,7 +291,10 @@ func TestChangesSurviveARestart(t *testing.T) {
 func FuzzReadLicence(f *testing.F) {
 	f.Add(original(1, number, "长期"))
 	f.Fuzz(func(t *testing.T, file []byte) {
-		if l, err := parseLicenceFile(file); err == nil && l.matchQuery(&query.Query{Fields: l.Fields}) == query.Different {
+		if l, err := parseLicenceFile(
+			file,
+		); err == nil &&
+			l.matchQuery(&query.Query{Fields: l.Fields}) == query.Different {
 			t.Error("a licence differs from itself")
 		}
 	})

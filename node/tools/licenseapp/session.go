@@ -114,7 +114,12 @@ func (a *Adapter) acquireToken(ctx context.Context, staleToken string) (string, 
 
 // callWithToken sends an authenticated request. It retries once if the store refuses the token,
 // because the request has then had no effect.
-func (a *Adapter) callWithToken(ctx context.Context, path string, query url.Values, body any) (resp responseEnvelope, err error) {
+func (a *Adapter) callWithToken(
+	ctx context.Context,
+	path string,
+	query url.Values,
+	body any,
+) (resp responseEnvelope, err error) {
 	var token string
 	for range 2 {
 		if token, err = a.acquireToken(ctx, token); err != nil {
@@ -132,7 +137,12 @@ func (a *Adapter) callWithToken(ctx context.Context, path string, query url.Valu
 }
 
 // send makes a POST request with body, or a GET request if body is nil.
-func (a *Adapter) send(ctx context.Context, path string, query url.Values, body any) (result responseEnvelope, _ error) {
+func (a *Adapter) send(
+	ctx context.Context,
+	path string,
+	query url.Values,
+	body any,
+) (result responseEnvelope, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 

@@ -176,7 +176,10 @@ func (x *extractor) addMessages(n ast.Node, parts []string, isPrinted bool, loca
 		if wordPattern.MatchString(plainText) && !nonProsePattern.MatchString(key) &&
 			!chinesePattern.MatchString(plainText) {
 			pos := x.fileSet.Position(n.Pos())
-			x.messages = append(x.messages, message{key, fmt.Sprintf("%s:%d%s", pos.Filename, pos.Line, locationSuffix)})
+			x.messages = append(
+				x.messages,
+				message{key, fmt.Sprintf("%s:%d%s", pos.Filename, pos.Line, locationSuffix)},
+			)
 		}
 	}
 }

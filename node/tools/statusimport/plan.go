@@ -167,7 +167,9 @@ func (r *Row) validate(doubt api.Change, inDoubt bool) error {
 	case r.Preview.Status != r.Event.Status:
 		return fmt.Errorf("the row would have no effect, because the status stays %s", r.Preview.Status)
 	case r.Preview.Logged && !r.Event.Effective.IsZero() && previousStatus == statuslog.StatusValid && !inDoubt:
-		return errors.New("this change was already sent and has since been lifted; to repeat it, leave the column \"effective\" empty")
+		return errors.New(
+			"this change was already sent and has since been lifted; to repeat it, leave the column \"effective\" empty",
+		)
 	}
 
 	return nil

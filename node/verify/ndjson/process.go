@@ -63,7 +63,11 @@ func Process(ctx context.Context, in io.Reader, out io.Writer, handler Handler) 
 			}
 
 			if endErr != nil && endErr != io.EOF {
-				c.responses = handler.AppendAbortResponse(c.firstLineNumber+uint64(len(c.lineEnds)), endErr, c.responses)
+				c.responses = handler.AppendAbortResponse(
+					c.firstLineNumber+uint64(len(c.lineEnds)),
+					endErr,
+					c.responses,
+				)
 			}
 
 			c.done <- struct{}{}

@@ -236,7 +236,12 @@ func (c *Cache) claimDueKeys(view *registry.View) map[trust.Province][]trust.Dig
 }
 
 // fetchProvinceKeys fetches keys of one province and then marks the province as no longer busy.
-func (c *Cache) fetchProvinceKeys(ctx context.Context, fetcher Fetcher, province trust.Province, digests []trust.Digest) {
+func (c *Cache) fetchProvinceKeys(
+	ctx context.Context,
+	fetcher Fetcher,
+	province trust.Province,
+	digests []trust.Digest,
+) {
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentFetches)
 	for _, digest := range digests {

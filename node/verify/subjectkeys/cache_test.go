@@ -89,7 +89,11 @@ type source struct {
 	asked int
 }
 
-func (s *source) FetchSubjectKey(_ context.Context, code trust.Province, d trust.Digest) (*statuslog.SubjectKey, error) {
+func (s *source) FetchSubjectKey(
+	_ context.Context,
+	code trust.Province,
+	d trust.Digest,
+) (*statuslog.SubjectKey, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -249,7 +253,11 @@ func TestInvalidStoredKeys(t *testing.T) {
 // stalling is a Fetcher that responds only for the province there.
 type stalling struct{ *source }
 
-func (s stalling) FetchSubjectKey(ctx context.Context, code trust.Province, d trust.Digest) (*statuslog.SubjectKey, error) {
+func (s stalling) FetchSubjectKey(
+	ctx context.Context,
+	code trust.Province,
+	d trust.Digest,
+) (*statuslog.SubjectKey, error) {
 	if code != there {
 		<-ctx.Done()
 	}

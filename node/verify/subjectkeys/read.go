@@ -30,7 +30,11 @@ type Reader struct {
 // NewReader returns a Reader of dir, which need not exist. It calls getProtector at most once, and
 // only for a key that is stored, so getProtector may prompt.
 func NewReader(dir string, getProtector func() (keyfile.Protector, error)) *Reader {
-	return &Reader{dir: dir, getProtector: sync.OnceValues(getProtector), keys: map[trust.Digest]*statuslog.SubjectKey{}}
+	return &Reader{
+		dir:          dir,
+		getProtector: sync.OnceValues(getProtector),
+		keys:         map[trust.Digest]*statuslog.SubjectKey{},
+	}
 }
 
 // SubjectKey returns the key with the given SM3, or nil if it is absent or unreadable.

@@ -57,7 +57,12 @@ func (d *SignedData) Algorithm(cert *certs.Certificate) (certs.Algorithm, error)
 // describeUnacceptedAlgorithm names the key and the digest of a signature that is not accepted. It
 // adds the signature scheme where those two alone would read like an accepted algorithm.
 func (d *SignedData) describeUnacceptedAlgorithm(cert *certs.Certificate) string {
-	digest := cmp.Or(d.digestAlgorithm, digests.LookupOID(d.signatureOID).Digest, digests.Algorithm(d.signatureOID), digests.SM3)
+	digest := cmp.Or(
+		d.digestAlgorithm,
+		digests.LookupOID(d.signatureOID).Digest,
+		digests.Algorithm(d.signatureOID),
+		digests.SM3,
+	)
 	name := fmt.Sprintf("%s/%.32s", cert.KeyType(), digest)
 	if rest, isRSA := strings.CutPrefix(name, "RSA-"); isRSA && d.signatureOID == oidRSAPSS {
 		return "RSA-PSS-" + rest

@@ -125,7 +125,8 @@ func (m *Message) readCertificates(list reader) {
 		switch {
 		case n == maxMessageCerts:
 			list.failTooLarge("more than %d certificates in a signed message", maxMessageCerts)
-		case list.nextHasTag(contextTag(1)), list.nextHasTag(contextTag(2)): // timestamping devices add attribute certificates
+		case list.nextHasTag(contextTag(1)), list.nextHasTag(contextTag(2)):
+			// timestamping devices add attribute certificates
 			list.enter(asn1.Tag(list.rest[0]), "certificates")
 		default:
 			_, certificate := list.readElement(asn1.SEQUENCE, "certificates")
@@ -191,7 +192,11 @@ func (m *Message) readSignedAttributes(r reader, raw []byte) {
 		values := attribute.enter(asn1.SET, "attribute values")
 		attribute.expectEnd("attribute")
 		if seenTypes[attributeType] || len(seenTypes) == maxAttributes {
-			r.failMalformed("authenticatedAttributes: duplicate %s, or more than %d attributes", attributeType, maxAttributes)
+			r.failMalformed(
+				"authenticatedAttributes: duplicate %s, or more than %d attributes",
+				attributeType,
+				maxAttributes,
+			)
 		}
 
 		seenTypes[attributeType] = true

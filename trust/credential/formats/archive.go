@@ -92,7 +92,8 @@ func extractEntry(archiveData string, entry *zip.File, b *budget.Budget) (string
 
 	corruptErr := trust.Refuse(trust.Malformed, "the archive that contains the OFD file is corrupt or encrypted")
 	start, err := entry.DataOffset()
-	if err != nil || start < 0 || start > int64(len(archiveData)) || entry.CompressedSize64 > uint64(int64(len(archiveData))-start) {
+	if err != nil || start < 0 || start > int64(len(archiveData)) ||
+		entry.CompressedSize64 > uint64(int64(len(archiveData))-start) {
 		return "", corruptErr
 	}
 

@@ -111,7 +111,9 @@ func unsupportedTextError(text string) error {
 	switch {
 	case text == "":
 		return credential.NotCredentialError("nothing was received (没有收到内容)")
-	case strings.HasPrefix(lowerPrefix, "http://"), strings.HasPrefix(lowerPrefix, "https://"), strings.HasPrefix(lowerPrefix, "www."):
+	case strings.HasPrefix(lowerPrefix, "http://"),
+		strings.HasPrefix(lowerPrefix, "https://"),
+		strings.HasPrefix(lowerPrefix, "www."):
 		return credential.NotCredentialError("a web address (网址)")
 	case strings.HasPrefix(text, "<"):
 		return credential.NotCredentialError("a web page or XML (网页或 XML)")

@@ -212,7 +212,8 @@ func TestFormEncoded(t *testing.T) {
 
 	lost := func(s string) string { return strings.ReplaceAll(s, "+", " ") }
 	c, err := Read(lost(in64(sealed)), nil)
-	if err != nil || !slices.ContainsFunc(c.Defects, func(d credential.Defect) bool { return d.Code == DefectBase64Blanks }) {
+	if err != nil ||
+		!slices.ContainsFunc(c.Defects, func(d credential.Defect) bool { return d.Code == DefectBase64Blanks }) {
 		t.Errorf("a signed file: Read = %+v, %v, want it with the defect %s", c, err, DefectBase64Blanks)
 	}
 

@@ -53,7 +53,10 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 	}
 
 	addDefectIf(strings.Join(parts[:5], ".") != RootOID, WrongRoot)
-	addDefectIf(len(typeCode) != typeCodeLength || !isBase36(typeCode) || !isDigits(typeCode[usccLength:]), MalformedType)
+	addDefectIf(
+		len(typeCode) != typeCodeLength || !isBase36(typeCode) || !isDigits(typeCode[usccLength:]),
+		MalformedType,
+	)
 	addDefectIf(len(typeCode) == typeCodeLength && !isFullyValidUSCC(typeCode[:usccLength]), TypeAuthorityUSCCFails)
 	switch {
 	case len(issuer) > maxIssuerLength || !isBase36(issuer):

@@ -118,7 +118,10 @@ func (c *cache) observeFile(e *entry, holder string) {
 	defer c.mu.Unlock()
 
 	if c.youngFiles[e.key] == nil && c.recordHolder(e.digest[:], holder) {
-		c.putFile(e.key, &cachedFile{compressed: bytes.Clone(e.compressed), data: bytes.Clone(e.data), digest: e.digest})
+		c.putFile(
+			e.key,
+			&cachedFile{compressed: bytes.Clone(e.compressed), data: bytes.Clone(e.data), digest: e.digest},
+		)
 	}
 }
 

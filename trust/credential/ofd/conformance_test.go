@@ -156,7 +156,11 @@ func TestConformanceOFDFiles(t *testing.T) {
 			if err == nil {
 				checkStreamed(t, data, p)
 				r, err = p.Verify(
-					sealcheck.TrustOptions{Now: longAfter, JudgeKey: ofdtest.AcceptWhileInForce, CandidateSigners: pinned},
+					sealcheck.TrustOptions{
+						Now:              longAfter,
+						JudgeKey:         ofdtest.AcceptWhileInForce,
+						CandidateSigners: pinned,
+					},
 				)
 			}
 

@@ -118,7 +118,11 @@ func (p *Package) compareReferences(info *signedInfo) (results referenceResults)
 		return results
 	}
 
-	results = referenceResults{digestAlgorithm: algorithm, coveredFiles: make(map[string]bool), alteredFiles: make(map[string]bool)}
+	results = referenceResults{
+		digestAlgorithm: algorithm,
+		coveredFiles:    make(map[string]bool),
+		alteredFiles:    make(map[string]bool),
+	}
 	for _, ref := range info.references {
 		if p.budget.Charge(1, budget.CostPerElement) != nil {
 			return results

@@ -173,7 +173,8 @@ func checkBaseSignatures(signatures []*signatureState) {
 			if base != v && base.ID == v.listEntry.baseSignatureID {
 				outcome = base.Outcome()
 				coverageOutcome, checked := v.StepOutcome(sealcheck.StepCoverage)
-				if checked && coverageOutcome == sealcheck.Passed && v.isValidAndUnaltered() && base.wasOnlyAppendedTo() {
+				if checked && coverageOutcome == sealcheck.Passed && v.isValidAndUnaltered() &&
+					base.wasOnlyAppendedTo() {
 					outcome = sealcheck.Passed
 				}
 			}

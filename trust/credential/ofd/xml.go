@@ -57,7 +57,12 @@ func scanXML(data []byte, b *budget.Budget, description string, onStart, onEnd f
 // ScanPage parses an XML file of a document's pages as strictly as the files that the verifier
 // reads. Only an element's text may be longer: real licences have paths of 172 KB. Names are local,
 // and the text is not trimmed. The error is a trust.Refusal or a budget error.
-func ScanPage(data []byte, b *budget.Budget, onStart func(name string, attrs []xml.Attr), onEnd func(text string)) error {
+func ScanPage(
+	data []byte,
+	b *budget.Budget,
+	onStart func(name string, attrs []xml.Attr),
+	onEnd func(text string),
+) error {
 	return scanXMLWithTextLimit(data, b, "a file of the page", maxXMLBytes, func(e *element) error {
 		onStart(string(e.name()), e.attrs)
 		return nil

@@ -75,7 +75,8 @@ func readCentralDirectory(file []byte, b *budget.Budget) ([]zipHeader, error) {
 	entryCount := uint64(u16(endRecord[10:]))
 	dirSize := uint64(u32(endRecord[12:]))
 	dirStart := uint64(u32(endRecord[16:]))
-	if locatorOffset := endOffset - zip64LocatorSize; locatorOffset >= 0 && bytes.HasPrefix(file[locatorOffset:], []byte("PK\x06\x07")) {
+	if locatorOffset := endOffset - zip64LocatorSize; locatorOffset >= 0 &&
+		bytes.HasPrefix(file[locatorOffset:], []byte("PK\x06\x07")) {
 		if endOffset, entryCount, dirSize, dirStart, err = readZip64End(
 			file[:locatorOffset+zip64LocatorSize],
 			entryCount,
@@ -138,7 +139,10 @@ func readCentralDirectory(file []byte, b *budget.Budget) ([]zipHeader, error) {
 // readZip64End reads the zip64 end record, whose locator is at the end of data, and returns its
 // offset and values. The values must match those of the ordinary end record, except for zip64
 // markers.
-func readZip64End(data []byte, entryCount, dirSize, dirStart uint64) (endOffset int, count64, size64, start64 uint64, err error) {
+func readZip64End(
+	data []byte,
+	entryCount, dirSize, dirStart uint64,
+) (endOffset int, count64, size64, start64 uint64, err error) {
 	locator := data[len(data)-zip64LocatorSize:]
 	offset := binary.LittleEndian.Uint64(locator[8:])
 	locatorOffset := uint64(len(data) - zip64LocatorSize)
@@ -154,7 +158,8 @@ func readZip64End(data []byte, entryCount, dirSize, dirStart uint64) (endOffset 
 	agree := func(narrow, sentinel, wide uint64) bool { return narrow == sentinel || narrow == wide }
 	if !bytes.HasPrefix(endRecord, []byte("PK\x06\x06")) || binary.LittleEndian.Uint64(endRecord[4:]) != uint64(len(endRecord)-12) ||
 		u32(endRecord[16:]) != 0 || u32(endRecord[20:]) != 0 || binary.LittleEndian.Uint64(endRecord[24:]) != count64 ||
-		!agree(entryCount, 0xffff, count64) || !agree(dirSize, zip64Sentinel, size64) ||
+		!agree(entryCount, 0xffff, count64) ||
+		!agree(dirSize, zip64Sentinel, size64) ||
 		!agree(dirStart, zip64Sentinel, start64) {
 		return 0, 0, 0, 0, malformedError("the zip64 end record is corrupt or contradicts the end record")
 	}

@@ -44,7 +44,10 @@ func (r *reader) setCopyClaims(cred *credential.Credential, issuerSig signature)
 		// An update can supply another dictionary around the same value.
 		revisionSigs := findSignatures(r.file[:issuerSig.end], r.budget).signatures
 		issuerSig.copyFields = nil
-		if i := slices.IndexFunc(revisionSigs, func(s signature) bool { return s.signedSpan == issuerSig.signedSpan }); i >= 0 {
+		if i := slices.IndexFunc(
+			revisionSigs,
+			func(s signature) bool { return s.signedSpan == issuerSig.signedSpan },
+		); i >= 0 {
 			issuerSig.copyFields = revisionSigs[i].copyFields
 		}
 	}

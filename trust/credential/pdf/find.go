@@ -57,7 +57,10 @@ func findSignatures(file []byte, b *budget.Budget) *signatureWalker {
 }
 
 // resolveAs returns o as a T, or the zero T.
-func resolveAs[T int64 | objects.Name | objects.String | objects.Array | objects.Dict](w *signatureWalker, o objects.Object) T {
+func resolveAs[T int64 | objects.Name | objects.String | objects.Array | objects.Dict](
+	w *signatureWalker,
+	o objects.Object,
+) T {
 	v, err := objects.ResolveAs[T](w.file, o)
 	if w.corruptionErr == nil {
 		w.corruptionErr = err

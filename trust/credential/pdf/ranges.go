@@ -33,7 +33,9 @@ type signedSpan struct{ gapStart, gapEnd, end int }
 // that form.
 func spanFromByteRange(byteRange [4]int64) (signedSpan, bool) {
 	const limit = 1 << 30
-	if byteRange[0] != 0 || byteRange[1] <= 0 || byteRange[2] <= byteRange[1] || byteRange[2] > limit || byteRange[3] <= 0 || byteRange[3] >= limit {
+	if byteRange[0] != 0 || byteRange[1] <= 0 || byteRange[2] <= byteRange[1] || byteRange[2] > limit ||
+		byteRange[3] <= 0 ||
+		byteRange[3] >= limit {
 		return signedSpan{}, false
 	}
 

@@ -83,9 +83,11 @@ func (r *reader) read() (*credential.Credential, error) {
 	for _, s := range slices.Backward(spans) {
 		if s.end < len(r.file) && s.hasHexDelimiters(r.file) && !walker.hasSignature(s) {
 			revisionWalker := findSignatures(r.file[:s.end], r.budget)
-			walker.signatures = append(walker.signatures, slices.DeleteFunc(revisionWalker.signatures, func(e signature) bool {
-				return walker.hasSignature(e.signedSpan)
-			})...)
+			walker.signatures = append(
+				walker.signatures,
+				slices.DeleteFunc(revisionWalker.signatures, func(e signature) bool {
+					return walker.hasSignature(e.signedSpan)
+				})...)
 		}
 	}
 

@@ -189,7 +189,9 @@ func TestIssuerIsWhoSignedFirst(t *testing.T) {
 		}
 
 		issuer := got.Signer.KeyID()
-		got = got.WithLastIssuerSignature(func(next *credential.Credential) bool { return next.Signer.KeyID() == issuer })
+		got = got.WithLastIssuerSignature(
+			func(next *credential.Credential) bool { return next.Signer.KeyID() == issuer },
+		)
 		if got.File.SealedSize != len(c.sealed.Data) ||
 			len(got.File.Ranges) != c.ranges ||
 			got.File.Ranges[0].End != len(one.Data) {

@@ -32,7 +32,8 @@ func inspectImage(data []byte) (imageFile, error) {
 			len(data), MaxBytes)
 	}
 
-	f := imageFile{data: data, costPerPixel: 2*budget.CostPerDecodedPixel + 2*budget.CostPerScannedPixel} // assumes four 16-bit channels
+	// assumes four 16-bit channels
+	f := imageFile{data: data, costPerPixel: 2*budget.CostPerDecodedPixel + 2*budget.CostPerScannedPixel}
 	decodeConfig := jpeg.DecodeConfig
 	switch MediaType(data) {
 	case PNG:

@@ -44,7 +44,8 @@ func (t *thresholdedImage) findFrames(corners []corner, charge chargeFunc) (fram
 			for k, downLeg := range legs {
 				shorterLength := min(rightLeg.lengthInModules, downLeg.lengthInModules)
 				longerLength := max(rightLeg.lengthInModules, downLeg.lengthInModules)
-				if shorterLength < 11 || longerLength > min(185, 1.25*shorterLength) { // codes have legs of 14 to 170 modules
+				// codes have legs of 14 to 170 modules
+				if shorterLength < 11 || longerLength > min(185, 1.25*shorterLength) {
 					continue
 				}
 
@@ -108,7 +109,10 @@ func (t *thresholdedImage) measureLegs(corners []corner) [][]leg {
 			pitchB := t.modulePitch(b, direction)
 			if pitchA > 0 && pitchB > 0 {
 				lengthInModules := distance / math.Sqrt(pitchA*pitchB)
-				isBlocked := slices.ContainsFunc(t.corners, func(c corner) bool { return c.liesBetween(a, b, direction) })
+				isBlocked := slices.ContainsFunc(
+					t.corners,
+					func(c corner) bool { return c.liesBetween(a, b, direction) },
+				)
 				legs[i][j] = leg{lengthInModules, math.Sqrt(pitchA / pitchB), cmplx.Log(line), isBlocked}
 				legs[j][i] = leg{lengthInModules, math.Sqrt(pitchB / pitchA), cmplx.Log(-line), isBlocked}
 			}

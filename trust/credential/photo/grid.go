@@ -120,7 +120,11 @@ func (g *grid) unwrapPhases(phases, strengths []float32) {
 // measureSize returns the number of modules along a side of the code. If the assumed size is wrong,
 // the drift that accumulates between the corners equals the error.
 func (g *grid) measureSize(d drift) float64 {
-	return float64(g.modulesPerSide) - float64(d[0][g.cellIndex(g.modulesPerSide-4, 3)]+d[1][g.cellIndex(3, g.modulesPerSide-4)])/2
+	return float64(
+		g.modulesPerSide,
+	) - float64(
+		d[0][g.cellIndex(g.modulesPerSide-4, 3)]+d[1][g.cellIndex(3, g.modulesPerSide-4)],
+	)/2
 }
 
 // zeroDrift returns the drift of flat paper.

@@ -60,7 +60,10 @@ func (s *codeSearch) scanAllScales(g grayImage) {
 	views := []scaledView{{coarse: g, fine: g, scaleToFine: 1, scaleToFullImage: scaleToFullImage}}
 	for g.longerSide() > 400 && min(g.width, g.height) > 64 {
 		scaleToFullImage *= 2
-		views = append(views, scaledView{coarse: g.halve(), fine: g, scaleToFine: 2, scaleToFullImage: scaleToFullImage})
+		views = append(
+			views,
+			scaledView{coarse: g.halve(), fine: g, scaleToFine: 2, scaleToFullImage: scaleToFullImage},
+		)
 		g = views[len(views)-1].coarse
 	}
 
@@ -203,7 +206,10 @@ func (s *codeSearch) selectText() (string, error) {
 	case len(texts) > 1:
 		var multipleCodesErr credential.MultipleForeignCodesError
 		for _, text := range texts {
-			multipleCodesErr = append(multipleCodesErr, credential.NewForeignCodeError(text, credential.ErrUnknownFormat))
+			multipleCodesErr = append(
+				multipleCodesErr,
+				credential.NewForeignCodeError(text, credential.ErrUnknownFormat),
+			)
 		}
 
 		return "", multipleCodesErr

@@ -67,7 +67,8 @@ func (s *Signature) IsIntact() bool {
 		case StepContent, StepReferences:
 			return c.Outcome != Passed && c.Code != CodeAppendedAfterSigning
 		case StepSealMaker:
-			return c.Code == CodeCertificateMalformed || c.Code == CodeMakerSignatureInvalid || c.Code == CodeAlgorithmUnsupported
+			return c.Code == CodeCertificateMalformed || c.Code == CodeMakerSignatureInvalid ||
+				c.Code == CodeAlgorithmUnsupported
 		case StepSealSigner, StepSealFile:
 			return c.Outcome == Failed
 		}

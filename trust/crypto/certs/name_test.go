@@ -31,7 +31,11 @@ func TestSameName(t *testing.T) {
 		{"no string", sequence(part(6, 4, "CN"), unit), false},
 		{"no name", []byte{1}, false},
 	} {
-		if got := certs.SameNameIgnoringOrder(name, c.other); got != c.want || certs.SameNameIgnoringOrder(c.other, name) != c.want {
+		if got := certs.SameNameIgnoringOrder(
+			name,
+			c.other,
+		); got != c.want ||
+			certs.SameNameIgnoringOrder(c.other, name) != c.want {
 			t.Errorf("SameName(%s) = %v, want %v", c.what, got, c.want)
 		}
 	}

@@ -21,7 +21,8 @@ func list(authorities ...authority) (all []*certs.Certificate) {
 
 // pathTo searches a new pool and ignores dates.
 func pathTo(leaf *certs.Certificate, others, roots []*certs.Certificate) ([]*certs.Certificate, error) {
-	return certs.NewPool(roots, others).FindPath(leaf, certs.PathOptions{}, budget.New(512*budget.CostPerSignature, nil))
+	return certs.NewPool(roots, others).
+		FindPath(leaf, certs.PathOptions{}, budget.New(512*budget.CostPerSignature, nil))
 }
 
 func TestPath(t *testing.T) {

@@ -84,7 +84,8 @@ func readSPKI(spki cryptobyte.String) (key publicKey, defect string, err error) 
 		key.sm2, err = sm2sig.FromPoint(keyBytes)
 	case algorithmOID == oidEC && hasNamedCurve && curvesByOID[curve.String()] != nil:
 		key.ec, err = ecdsa.ParseUncompressedPublicKey(curvesByOID[curve.String()], keyBytes)
-	case algorithmOID == oidSM2Curve, algorithmOID == oidSM2Signature: // instead of id-ecPublicKey with a curve parameter
+	case algorithmOID == oidSM2Curve, algorithmOID == oidSM2Signature:
+		// instead of id-ecPublicKey with a curve parameter
 		defect = "public key names the SM2 curve as its algorithm"
 		key.sm2, err = sm2sig.FromPoint(keyBytes)
 	default:

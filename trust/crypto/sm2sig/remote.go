@@ -57,7 +57,12 @@ func (k *PrivateKey) decryptRemote(ciphertext []byte, order CiphertextOrder) ([]
 
 	message, err := k.remote.Decrypt(ciphertext)
 	if err == nil && len(message) != plaintextSize {
-		return nil, fmt.Errorf("%w: it returned %d bytes of plaintext, expected %d", ErrUnavailable, len(message), plaintextSize)
+		return nil, fmt.Errorf(
+			"%w: it returned %d bytes of plaintext, expected %d",
+			ErrUnavailable,
+			len(message),
+			plaintextSize,
+		)
 	}
 
 	return message, err

@@ -110,7 +110,8 @@ func TestAccept(t *testing.T) {
 	}
 
 	tables.SetKeys(nil)
-	if got := tables.Stats(); got.KnownKeyCount != 0 || got.TableCount != 0 || got.UsedBytes != 0 || tabled(keys) != "----" {
+	if got := tables.Stats(); got.KnownKeyCount != 0 || got.TableCount != 0 || got.UsedBytes != 0 ||
+		tabled(keys) != "----" {
 		t.Errorf("after all keys went: %+v, %s", got, tabled(keys))
 	}
 

@@ -123,7 +123,8 @@ func PointOfDN(dn string) Point {
 func (a Address) DescendantAddress(dn string) (string, bool) {
 	baseRDNs := splitDN(a.DN)
 	entryRDNs := splitDN(dn)
-	if a.URL != "" || len(entryRDNs) <= len(baseRDNs) || !slices.Equal(baseRDNs, entryRDNs[len(entryRDNs)-len(baseRDNs):]) {
+	if a.URL != "" || len(entryRDNs) <= len(baseRDNs) ||
+		!slices.Equal(baseRDNs, entryRDNs[len(entryRDNs)-len(baseRDNs):]) {
 		return "", false
 	}
 

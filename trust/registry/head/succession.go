@@ -44,7 +44,12 @@ func (d *Document) CheckFollows(
 	probe.Record(probe.StepSuccession, d.envelope.Payload)
 	switch {
 	case d.Province != nationalEntry.Code:
-		return trust.Refuse(trust.ForeignProvince, "the head belongs to %s, expected %s", d.Province, nationalEntry.Code)
+		return trust.Refuse(
+			trust.ForeignProvince,
+			"the head belongs to %s, expected %s",
+			d.Province,
+			nationalEntry.Code,
+		)
 	case d.Epoch != nationalEntry.Epoch:
 		return trust.Refuse(
 			trust.WrongEpoch,

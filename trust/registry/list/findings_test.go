@@ -117,7 +117,12 @@ func TestHeldListThatIsDamaged(t *testing.T) {
 		}
 
 		if e := held.LoadAll(); len(e.Anchors) > 0 || held.CorruptionErr() == nil {
-			t.Errorf("%s: %d anchors, CorruptionErr() = %v; want none, and why", name, len(e.Anchors), held.CorruptionErr())
+			t.Errorf(
+				"%s: %d anchors, CorruptionErr() = %v; want none, and why",
+				name,
+				len(e.Anchors),
+				held.CorruptionErr(),
+			)
 		}
 	}
 }

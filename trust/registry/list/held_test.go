@@ -43,7 +43,9 @@ func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
 
 	registry.NewView(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
 	unknown := &credential.Credential{KID: []byte("12345678")}
-	_ = slices.Collect(p.CandidateAnchors(registry.AnchorSearch{Credential: unknown, IssuerNames: []certs.Name{"nobody"}}))
+	_ = slices.Collect(
+		p.CandidateAnchors(registry.AnchorSearch{Credential: unknown, IssuerNames: []certs.Name{"nobody"}}),
+	)
 	p.FindRefusedAnchor(unknown, nil)
 	p.CAs("nobody")
 	p.HasAuthority("nobody")

@@ -73,7 +73,13 @@ func (e *Evaluated) ToIndexed() *Indexed {
 		AcceptedCount: uint64(len(e.Anchors)),
 		RefusedCount:  uint64(len(e.RefusedAnchors)),
 	}
-	findings.Outcomes = appendIndex(anchorOutcomes.encode(), &e.List, certificates, make([]strictjson.Span, len(certificates)), nil)
+	findings.Outcomes = appendIndex(
+		anchorOutcomes.encode(),
+		&e.List,
+		certificates,
+		make([]strictjson.Span, len(certificates)),
+		nil,
+	)
 	indexedList := NewIndexed(
 		Source{Read: func() ([]byte, error) { return e.Raw, nil }},
 		e.Summary(),

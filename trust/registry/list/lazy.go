@@ -36,7 +36,10 @@ type deferralTracker struct {
 
 // newDeferralTracker returns a tracker for one list. The tracker defers nothing if the work budget
 // might not suffice for all signatures, because each check would then affect the later anchors.
-func newDeferralTracker(certificates, roots, intermediates []*certs.Certificate, workBudget *budget.Budget) deferralTracker {
+func newDeferralTracker(
+	certificates, roots, intermediates []*certs.Certificate,
+	workBudget *budget.Budget,
+) deferralTracker {
 	tracker := deferralTracker{map[certs.Name]map[trust.KeyID]bool{}, roots}
 	cas := slices.Concat(roots, intermediates)
 	for _, ca := range cas {
@@ -50,7 +53,9 @@ func newDeferralTracker(certificates, roots, intermediates []*certs.Certificate,
 	var worstCaseWork budget.Work
 	for _, c := range certificates {
 		if c != nil {
-			worstCaseWork += budget.Work(len(tracker.unusedKeysByCA[c.Issuer()])) * (budget.CostPerElement + budget.CostPerSignature)
+			worstCaseWork += budget.Work(
+				len(tracker.unusedKeysByCA[c.Issuer()]),
+			) * (budget.CostPerElement + budget.CostPerSignature)
 		}
 	}
 

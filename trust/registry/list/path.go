@@ -146,7 +146,10 @@ func (a *AcceptedAnchor) CheckNotRevoked(
 
 // findCompromisedCerts returns the certificates of path, and their Renewals, whose key nationalList
 // reports as compromised.
-func (a *AcceptedAnchor) findCompromisedCerts(nationalList *national.Document, path []*certs.Certificate) []*certs.Certificate {
+func (a *AcceptedAnchor) findCompromisedCerts(
+	nationalList *national.Document,
+	path []*certs.Certificate,
+) []*certs.Certificate {
 	var compromisedCerts []*certs.Certificate
 	for _, pathCert := range path {
 		for _, c := range a.Renewals(pathCert) {

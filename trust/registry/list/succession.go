@@ -12,7 +12,12 @@ import (
 // Refusals: ForeignProvince, WrongEpoch, ThresholdMissed.
 func (d *Document) CheckSigned(nationalEntry *national.Province) error {
 	if d.Province != nationalEntry.Code {
-		return trust.Refuse(trust.ForeignProvince, "the trust list belongs to %s, expected %s", d.Province, nationalEntry.Code)
+		return trust.Refuse(
+			trust.ForeignProvince,
+			"the trust list belongs to %s, expected %s",
+			d.Province,
+			nationalEntry.Code,
+		)
 	}
 
 	if d.Epoch != nationalEntry.Epoch {
@@ -97,7 +102,11 @@ func (d *Document) CheckKeepsHistory(prev *Document) error {
 		oldAnchor := &prev.Anchors[i]
 		newAnchor, ok := anchorsByID[oldAnchor.ID]
 		if !ok {
-			return trust.Refuse(trust.WrongSuccession, "%s was removed; withdraw the anchor instead", oldAnchor.fieldPath())
+			return trust.Refuse(
+				trust.WrongSuccession,
+				"%s was removed; withdraw the anchor instead",
+				oldAnchor.fieldPath(),
+			)
 		}
 
 		if err := newAnchor.validateUpdate(oldAnchor); err != nil {

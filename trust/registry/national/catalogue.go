@@ -197,7 +197,8 @@ func (d *Document) NameCollision(code, name string) (otherType CredentialType, c
 
 	normalisedName := normaliseName(name)
 	i, ok := d.typeIndexByName[normalisedName]
-	if !ok || normalisedName == normaliseName(declaredType.NameZH) || normalisedName == normaliseName(declaredType.NameEN) {
+	if !ok || normalisedName == normaliseName(declaredType.NameZH) ||
+		normalisedName == normaliseName(declaredType.NameEN) {
 		return otherType, false
 	}
 

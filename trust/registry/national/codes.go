@@ -19,7 +19,10 @@ func (l *List) MembersWithOverlappingStart(member trust.Province, start string) 
 
 	for i := range l.Provinces {
 		p := &l.Provinces[i]
-		if slices.ContainsFunc(p.CodeStarts, func(g pattern.Grant) bool { return pattern.StartsOverlap(g.Start, start) }) {
+		if slices.ContainsFunc(
+			p.CodeStarts,
+			func(g pattern.Grant) bool { return pattern.StartsOverlap(g.Start, start) },
+		) {
 			members = append(members, p.Code)
 		}
 	}

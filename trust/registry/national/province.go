@@ -186,7 +186,11 @@ func (p *Province) checkGrants(nationalList *List) error {
 
 	for i, algorithm := range p.Algorithms {
 		if algorithm != string(certs.SM2) && algorithm != string(certs.RS256) {
-			return trust.BadField(p.fieldPath()+".algorithms", "unknown algorithm %.20q, expected SM2 or RS256", algorithm)
+			return trust.BadField(
+				p.fieldPath()+".algorithms",
+				"unknown algorithm %.20q, expected SM2 or RS256",
+				algorithm,
+			)
 		}
 
 		if slices.Contains(p.Algorithms[:i], algorithm) {

@@ -149,7 +149,13 @@ func (p *Province) checkFollows(oldEntry *Province) error {
 		return trust.Refuse(trust.WrongSuccession, "%s: history must keep all earlier statuses, including %s since %s",
 			p.fieldPath(), oldEntry.Status, oldEntry.Since)
 	case p.Epoch < oldEntry.Epoch:
-		return trust.Refuse(trust.Rollback, "%s: epoch is %d, must be at least %d", p.fieldPath(), p.Epoch, oldEntry.Epoch)
+		return trust.Refuse(
+			trust.Rollback,
+			"%s: epoch is %d, must be at least %d",
+			p.fieldPath(),
+			p.Epoch,
+			oldEntry.Epoch,
+		)
 	case p.Epoch == oldEntry.Epoch && !equalOptional(p.LogState, oldEntry.LogState):
 		return trust.Refuse(trust.WrongSuccession, "%s: logState cannot change within epoch %d", p.fieldPath(), p.Epoch)
 	case oldEntry.LastHead != nil && !equalOptional(p.LastHead, oldEntry.LastHead):

@@ -57,7 +57,10 @@ func (d *Difference) compareAnchor(old, new *list.Anchor) {
 	if addedAddresses := subtract(new.CRLs, old.CRLs); len(addedAddresses) > 0 {
 		cert, _ := certs.Parse(new.Certificate) // nodes reject an anchor with an unreadable certificate
 		foreignAddresses := d.recordForeignCRLs(anchorID, cert, addedAddresses)
-		d.recordTechnicalChange(riskNone, anchorID, phrase.DiffSets("CRL address", nil, subtract(addedAddresses, foreignAddresses))...)
+		d.recordTechnicalChange(
+			riskNone,
+			anchorID,
+			phrase.DiffSets("CRL address", nil, subtract(addedAddresses, foreignAddresses))...)
 	}
 }
 
@@ -136,7 +139,11 @@ func (d *Difference) compareStatuses(old, new *list.Anchor) {
 				phrase.New("status: %s → %s", periodText(oldPeriods[i]), periodText(newPeriods[i])),
 			)
 		case oldPeriods[i].Reason != newPeriods[i].Reason:
-			d.recordChange(riskNone, anchorID, phrase.New("reason: %s → %s", oldPeriods[i].Reason, newPeriods[i].Reason))
+			d.recordChange(
+				riskNone,
+				anchorID,
+				phrase.New("reason: %s → %s", oldPeriods[i].Reason, newPeriods[i].Reason),
+			)
 		}
 	}
 

@@ -146,7 +146,11 @@ func Compare(old, new *list.List) *Difference {
 	oldLimit := old.ApprovalAbove
 	newLimit := new.ApprovalAbove
 	if oldLimit != 0 && (newLimit == 0 || newLimit > oldLimit) {
-		diff.recordChange(riskFewerApprovals, "", phrase.New("%s; the limit was %d", DescribeApprovalRule(newLimit), oldLimit))
+		diff.recordChange(
+			riskFewerApprovals,
+			"",
+			phrase.New("%s; the limit was %d", DescribeApprovalRule(newLimit), oldLimit),
+		)
 	} else if newLimit != oldLimit {
 		diff.recordChange(riskNone, "", DescribeApprovalRule(newLimit))
 	}

@@ -115,7 +115,10 @@ func (c *CheckedCRL) RecordServingAddress(address string, log Log) error {
 			continue
 		}
 
-		if _, isBelow := baseAddress.DescendantAddress(parsedAddress.DN); isBelow && !slices.Contains(points, baseAddress.Point()) {
+		if _, isBelow := baseAddress.DescendantAddress(
+			parsedAddress.DN,
+		); isBelow &&
+			!slices.Contains(points, baseAddress.Point()) {
 			points = append(points, baseAddress.Point())
 		}
 	}

@@ -189,6 +189,7 @@ func StaysSuperseded(e statuslog.Event, name string, lookup LookupFunc) (bool, e
 
 	// A version that was issued by mistake is undone by giving it a final status, and then
 	// correcting the event that superseded this version.
-	undoesReplacement := replacement.IsFinal && state.Status == statuslog.StatusSuperseded && state.Entry.Ref == *e.Corrects
+	undoesReplacement := replacement.IsFinal && state.Status == statuslog.StatusSuperseded &&
+		state.Entry.Ref == *e.Corrects
 	return !undoesReplacement, nil
 }

@@ -290,7 +290,8 @@ func correctedIndexes(entries []Entry, asOf trust.Time) map[int]bool {
 			return e.Ref.Compare(ref)
 		})
 
-		for targetIndex < i && entries[targetIndex].Void { // a leaf that an epoch truncated may share its position with one that counts
+		// A leaf that an epoch truncated may share its position with one that counts.
+		for targetIndex < i && entries[targetIndex].Void {
 			targetIndex++
 		}
 

@@ -202,7 +202,11 @@ func (e *Event) checkLinks(homeProvince trust.Province, eventIndex int) error {
 		case link.Subject.IsZero():
 			return trust.Refuse(trust.Malformed, "invalid link in event %d: the subject is all zeros", eventIndex)
 		case link.Province == homeProvince && link.Subject == e.Subject:
-			return trust.Refuse(trust.Malformed, "invalid link in event %d: it points to the event's own subject", eventIndex)
+			return trust.Refuse(
+				trust.Malformed,
+				"invalid link in event %d: it points to the event's own subject",
+				eventIndex,
+			)
 		}
 	}
 

@@ -73,7 +73,13 @@ func Create(
 	province trust.Province,
 	authority, name, anchorID string,
 ) (*Authority, error) {
-	request := Request{Version: keydir.RequestVersion, Province: province, Authority: authority, Name: name, ID: anchorID}
+	request := Request{
+		Version:   keydir.RequestVersion,
+		Province:  province,
+		Authority: authority,
+		Name:      name,
+		ID:        anchorID,
+	}
 	if err := request.validate(); err != nil {
 		return nil, err
 	}
@@ -139,7 +145,11 @@ func Load(dir string, protector keyfile.Protector) (*Authority, error) {
 
 // newKeyLoader returns a function that loads a key once and checks that it matches the public key
 // in the request.
-func newKeyLoader(path string, protector keyfile.Protector, expectedKey *sm2sig.PublicKey) func() (*sm2sig.PrivateKey, error) {
+func newKeyLoader(
+	path string,
+	protector keyfile.Protector,
+	expectedKey *sm2sig.PublicKey,
+) func() (*sm2sig.PrivateKey, error) {
 	return sync.OnceValues(func() (*sm2sig.PrivateKey, error) {
 		key, err := keyfile.LoadSM2(path, protector)
 		if err != nil {

@@ -138,7 +138,12 @@ func TestKeysAreGuarded(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, _, err := wrong.Issue(authority.Claims{Type: licence, IssuedAt: now}); !errors.Is(err, sm2sig.ErrWrongPassphrase) {
+	if _, _, err := wrong.Issue(
+		authority.Claims{Type: licence, IssuedAt: now},
+	); !errors.Is(
+		err,
+		sm2sig.ErrWrongPassphrase,
+	) {
 		t.Errorf("Issue with a wrong passphrase = %v, want ErrPassphrase", err)
 	}
 

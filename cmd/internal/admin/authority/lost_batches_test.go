@@ -44,7 +44,12 @@ func TestPushRestoresWhatTheClusterLost(t *testing.T) {
 		}
 
 		if want := []uint64{1, 2, 3}[left:]; !reflect.DeepEqual(done.RestoredBatchNumbers, want) {
-			t.Errorf("Push to a cluster with %d of 3 batches restored %v, want %v", left, done.RestoredBatchNumbers, want)
+			t.Errorf(
+				"Push to a cluster with %d of 3 batches restored %v, want %v",
+				left,
+				done.RestoredBatchNumbers,
+				want,
+			)
 		}
 
 		again, err := a.Push(revocation(5, now), now, c.send)

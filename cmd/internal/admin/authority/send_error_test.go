@@ -80,7 +80,12 @@ func TestRefusedStatementIsKept(t *testing.T) {
 		t.Errorf("the refused batch: %v, want it as it was", err)
 	}
 
-	if done, err := a.Push(revocation(3, now), now, c.send); err != nil || done.ResentBatchNumber != 0 || len(c.taken) != 1 {
+	if done, err := a.Push(
+		revocation(3, now),
+		now,
+		c.send,
+	); err != nil || done.ResentBatchNumber != 0 ||
+		len(c.taken) != 1 {
 		t.Errorf("Push afterwards = %+v, %v with %d taken, want it alone", done, err, len(c.taken))
 	}
 }
@@ -96,7 +101,12 @@ func TestWrongSenderOfSomethingNew(t *testing.T) {
 		t.Fatal("Push with a wrong token = nil, want the refusal")
 	}
 
-	if done, err := a.Push(revocation(1, now), now, c.send); err != nil || done.ResentBatchNumber != 0 || len(c.taken) != 1 {
+	if done, err := a.Push(
+		revocation(1, now),
+		now,
+		c.send,
+	); err != nil || done.ResentBatchNumber != 0 ||
+		len(c.taken) != 1 {
 		t.Errorf("Push with the right token = %+v, %v with %d taken, want it sent once", done, err, len(c.taken))
 	}
 }

@@ -120,7 +120,10 @@ func (in *installation) path(names ...string) string {
 
 // readFile returns the content of a file in Dir. It does not follow links.
 func (in *installation) readFile(name string) ([]byte, error) {
-	if info, err := in.dirRoot.Lstat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > keydir.MaxFileBytes) {
+	if info, err := in.dirRoot.Lstat(
+		name,
+	); err == nil &&
+		(!info.Mode().IsRegular() || info.Size() > keydir.MaxFileBytes) {
 		return nil, fmt.Errorf(
 			"%s is not a regular file, or is too large to be a node's file; find out who put it there, delete it, and run the command again",
 			in.path(name),

@@ -104,7 +104,14 @@ func (c *Coordinator) RemoveOutsideCode(id string, now trust.Time) error {
 	}
 
 	draft := c.Draft
-	if draft.OutsideCodes = withoutOutsideCode(draft.OutsideCodes, id); len(draft.OutsideCodes) == len(c.Draft.OutsideCodes) {
+	if draft.OutsideCodes = withoutOutsideCode(
+		draft.OutsideCodes,
+		id,
+	); len(
+		draft.OutsideCodes,
+	) == len(
+		c.Draft.OutsideCodes,
+	) {
 		return fmt.Errorf("the draft has no code with id %.32q", id)
 	}
 

@@ -59,7 +59,11 @@ func (s EmergencySuspension) applyTo(entry national.Province, now trust.Time) na
 // NextList returns the unsigned list that follows prev and makes only this change, or nil if prev
 // already includes the change. Refusals: UnknownProvince and those of
 // national.Document.CheckFollowsTrusted.
-func (s EmergencySuspension) NextList(prev *national.Document, now trust.Time, lifetimeDays int) (*national.Document, error) {
+func (s EmergencySuspension) NextList(
+	prev *national.Document,
+	now trust.Time,
+	lifetimeDays int,
+) (*national.Document, error) {
 	oldEntry, isListed := prev.Province(s.Province)
 	if !isListed {
 		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the national list; admit it first", s.Province)

@@ -182,7 +182,12 @@ func populateKeyDir(dir string, protector keyfile.Protector, opts Options) error
 		return err
 	}
 
-	der, err := issueRootCertificate(opts.OperatorName+national.TrialRootName, opts.OperatorName, rootKey, opts.RootNotBefore)
+	der, err := issueRootCertificate(
+		opts.OperatorName+national.TrialRootName,
+		opts.OperatorName,
+		rootKey,
+		opts.RootNotBefore,
+	)
 	if err != nil {
 		return err
 	}

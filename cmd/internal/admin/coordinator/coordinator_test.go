@@ -342,7 +342,15 @@ func TestSignRefuses(t *testing.T) {
 		t.Errorf("Sign(root key) = %v, want %s", err, trust.UnknownKey)
 	}
 
-	if _, err := c.Sign(c.KeyFile(0), keyfile.WithPassphrase("wrong"), now, 30); !errors.Is(err, sm2sig.ErrWrongPassphrase) {
+	if _, err := c.Sign(
+		c.KeyFile(0),
+		keyfile.WithPassphrase("wrong"),
+		now,
+		30,
+	); !errors.Is(
+		err,
+		sm2sig.ErrWrongPassphrase,
+	) {
 		t.Errorf("Sign(wrong passphrase) = %v, want ErrPassphrase", err)
 	}
 
@@ -367,7 +375,12 @@ func TestSignRefuses(t *testing.T) {
 		t.Errorf("Create over a directory = %v, want ErrNotEmpty", err)
 	}
 
-	_, err = coordinator.Create(dir+"2", protector, coordinator.Options{OperatorName: "x", NewKeyCount: 2, Threshold: 3}, now)
+	_, err = coordinator.Create(
+		dir+"2",
+		protector,
+		coordinator.Options{OperatorName: "x", NewKeyCount: 2, Threshold: 3},
+		now,
+	)
 	if err == nil {
 		t.Error("Create(3 of 2) = nil, want an error")
 	}

@@ -154,7 +154,10 @@ func TestOwnRootIsRemoved(t *testing.T) {
 	take()
 	enable := func() error {
 		p := trusttest.Must(province.Load(dir))
-		trusttest.Must(0, p.SetTLCP([]province.ConnectionKind{province.FederationConnection}, nil, protector, now.Std()))
+		trusttest.Must(
+			0,
+			p.SetTLCP([]province.ConnectionKind{province.FederationConnection}, nil, protector, now.Std()),
+		)
 		_, err := p.WriteBundles(protector, now.Std(), nil)
 		return err
 	}

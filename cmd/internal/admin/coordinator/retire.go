@@ -44,7 +44,8 @@ func (c *Coordinator) computeRetiredKeys(
 			}
 
 			formerKeys = append(formerKeys, national.Key{Key: k.Key})
-			if isPublishedHeadKey(k.Key) && terms.ReplaceAllKeys { // even if an earlier admission has retired it in the draft
+			// even if an earlier admission has retired it in the draft
+			if isPublishedHeadKey(k.Key) && terms.ReplaceAllKeys {
 				continue
 			}
 
@@ -61,7 +62,10 @@ func (c *Coordinator) computeRetiredKeys(
 			return nil, nil, err
 		}
 
-		retiredKeys = slices.DeleteFunc(retiredKeys, func(k national.RetiredKey) bool { return k.Key.Equal(formerKeys[index].Key) })
+		retiredKeys = slices.DeleteFunc(
+			retiredKeys,
+			func(k national.RetiredKey) bool { return k.Key.Equal(formerKeys[index].Key) },
+		)
 		reportedIDs = slices.DeleteFunc(
 			reportedIDs,
 			func(id trust.KeyID) bool { return id == formerKeys[index].Key.ID() },

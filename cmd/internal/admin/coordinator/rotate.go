@@ -32,7 +32,11 @@ type KeyRotationResult struct {
 // RotateKeys changes the coordinator's keys in the draft. It keeps the files of dropped keys,
 // because the old threshold still needs them. It changes nothing if the threshold is unreachable
 // (Contradiction) or an id is unknown (UnknownKey).
-func (c *Coordinator) RotateKeys(rotation KeyRotation, protector keyfile.Protector, now trust.Time) (*KeyRotationResult, error) {
+func (c *Coordinator) RotateKeys(
+	rotation KeyRotation,
+	protector keyfile.Protector,
+	now trust.Time,
+) (*KeyRotationResult, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}

@@ -153,8 +153,11 @@ func (b *rowBuilder) addSignerRow(signer signerID, stats *signerStats) *Row {
 		FirstSignedAt: stats.firstSignedAt,
 		LastSignedAt:  stats.lastSignedAt,
 		AnchorSpec: province.AnchorSpec{
-			Certificate:  cert,
-			ID:           province.ProposeAnchorID(cmp.Or(anchorIDPrefixesByRole[signer.role], signer.authority, string(signer.role)), cert),
+			Certificate: cert,
+			ID: province.ProposeAnchorID(
+				cmp.Or(anchorIDPrefixesByRole[signer.role], signer.authority, string(signer.role)),
+				cert,
+			),
 			Name:         province.ProposeAnchorName(cert, signer.role),
 			Authority:    signer.authority,
 			CRLAddresses: b.keyDir.TrustList.UsableCRLAddresses(cert),

@@ -43,14 +43,22 @@ func (p *Province) WriteSettings(cfg *config.Config, settingsByNodeID YAMLSectio
 // entry in nodesByBundle. A node that has no configuration yet is prepared to start; a running one
 // only gets the files.
 func (p *Province) InstallBundles(nodesByBundle map[string]*localnet.Node) error {
-	bundles, err := p.WriteBundles(p.protector, time.Now(), func(name string) bool { return nodesByBundle[name] != nil })
+	bundles, err := p.WriteBundles(
+		p.protector,
+		time.Now(),
+		func(name string) bool { return nodesByBundle[name] != nil },
+	)
 	if err != nil {
 		return err
 	}
 
 	for _, packedBundle := range bundles {
 		if n := nodesByBundle[packedBundle.Name]; n != nil {
-			if err := installBundle(packedBundle, filepath.Join(p.Dir(), InstallDir, packedBundle.Name), n); err != nil {
+			if err := installBundle(
+				packedBundle,
+				filepath.Join(p.Dir(), InstallDir, packedBundle.Name),
+				n,
+			); err != nil {
 				return err
 			}
 		}

@@ -79,7 +79,11 @@ func (p *Province) bundleInputPaths(m machine) (map[string]string, error) {
 	)
 }
 
-func (p *Province) addMatchingFiles(pathsByName map[string]string, folder string, isWanted func(name string) bool) error {
+func (p *Province) addMatchingFiles(
+	pathsByName map[string]string,
+	folder string,
+	isWanted func(name string) bool,
+) error {
 	entries, err := os.ReadDir(p.path(folder))
 	for _, e := range entries {
 		if config.IsKnownFile(e.Name()) && isWanted(e.Name()) {
@@ -212,12 +216,19 @@ func (c *bundleContents) signConfig(key *sm2sig.PrivateKey) (pin string, err err
 	statement := signedfile.Statement{Subject: (&config.Config{Node: c.id}).SignatureSubject(), Serial: c.Serial}
 	for _, name := range slices.Sorted(maps.Keys(c.Files)) {
 		if strings.HasSuffix(name, "-ca.pem") {
-			statement.Files = append(statement.Files, signedfile.CoveredFile{Path: name, Digest: sm3.Sum(c.Files[name])})
+			statement.Files = append(
+				statement.Files,
+				signedfile.CoveredFile{Path: name, Digest: sm3.Sum(c.Files[name])},
+			)
 		} else if name == config.HTTPSCertificateFile || config.StorageKey.Number(name)+config.AuditKey.Number(name) > 0 {
 			statement.Required = append(statement.Required, name)
 		}
 	}
 
 	c.Files[config.NodeFile], err = signedfile.Sign(c.Files[config.NodeFile], statement, key)
-	return signedfile.Pin{KeyID: key.Public().ID(), MinSerial: statement.Serial, Subject: statement.Subject}.String(), err
+	return signedfile.Pin{
+		KeyID:     key.Public().ID(),
+		MinSerial: statement.Serial,
+		Subject:   statement.Subject,
+	}.String(), err
 }

@@ -101,7 +101,10 @@ func (l *TrustList) checkNoDependentAnchors(caAnchor *list.Anchor, now trust.Tim
 	var dependentIDs []string
 	for _, a := range evaluationWithCA.Anchors {
 		if a.Status == list.Granted &&
-			slices.ContainsFunc(evaluationWithoutCA.RefusedAnchors, func(r list.RefusedAnchor) bool { return r.ID == a.ID }) {
+			slices.ContainsFunc(
+				evaluationWithoutCA.RefusedAnchors,
+				func(r list.RefusedAnchor) bool { return r.ID == a.ID },
+			) {
 			dependentIDs = append(dependentIDs, a.ID)
 		}
 	}

@@ -300,7 +300,10 @@ func (c *certIssuer) createHTTPSKey(m machine, certFile, keyFile string) (*ecdsa
 		return nil, err
 	}
 
-	encryptedKey, err := protector.EncryptSecret(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+	encryptedKey, err := protector.EncryptSecret(
+		keyFile,
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}),
+	)
 	if err != nil {
 		return nil, err
 	}

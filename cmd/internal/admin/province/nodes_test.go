@@ -312,7 +312,10 @@ func TestListenAndAdvertisedAddresses(t *testing.T) {
 
 			packed := trusttest.Must(w.province.WriteBundles(protector, time.Now(), nil))
 			cfg := trusttest.Must(config.Parse(trusttest.Must(bundle.Open(packed[0].File)).Files[config.NodeFile]))
-			got := strings.Join([]string{cfg.LocalMember().Address, cfg.Cluster.Listen, cfg.API.Listen, cfg.API.URL}, ",")
+			got := strings.Join(
+				[]string{cfg.LocalMember().Address, cfg.Cluster.Listen, cfg.API.Listen, cfg.API.URL},
+				",",
+			)
 			if got != test.want {
 				t.Errorf("addresses = %s, want %s", got, test.want)
 			}

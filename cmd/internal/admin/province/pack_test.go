@@ -225,7 +225,10 @@ func TestBundleOfAMirror(t *testing.T) {
 
 func TestKubernetes(t *testing.T) {
 	hosts := []string{"10.31.0.1", "10.31.0.2", "10.31.0.3"}
-	w := newWorld(t, province.Options{NodeAddresses: trusttest.Must(province.LayOutNodes(hosts, province.DefaultBasePort, 0))})
+	w := newWorld(
+		t,
+		province.Options{NodeAddresses: trusttest.Must(province.LayOutNodes(hosts, province.DefaultBasePort, 0))},
+	)
 	w.join()
 	manifest := string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/hutong.yaml")))
 	p := w.province
@@ -275,7 +278,10 @@ func TestKubernetes(t *testing.T) {
 
 func TestCreateAmongOtherFiles(t *testing.T) {
 	dir := t.TempDir()
-	o := province.Options{Code: shanghai, NodeAddresses: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 0))}
+	o := province.Options{
+		Code:          shanghai,
+		NodeAddresses: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 0)),
+	}
 	for _, name := range []string{config.NationalFile, province.RequestFile} {
 		trusttest.Must(0, os.WriteFile(filepath.Join(dir, name), []byte("unrelated"), 0o600))
 	}

@@ -111,7 +111,12 @@ func (p *Province) createPeerKey(
 
 // saveNodeAndRequest signs a request that has node at index i, and then stores the node. If a key
 // cannot be decrypted, nothing changes.
-func (p *Province) saveNodeAndRequest(i int, node Node, keyFile string, protector keyfile.Protector) (*NodeUpdate, error) {
+func (p *Province) saveNodeAndRequest(
+	i int,
+	node Node,
+	keyFile string,
+	protector keyfile.Protector,
+) (*NodeUpdate, error) {
 	update := &NodeUpdate{Node: node, KeyFile: p.path(keyFile)}
 	return update, p.updateState(func(s *State) (err error) {
 		s.Nodes[i] = node

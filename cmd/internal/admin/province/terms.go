@@ -30,7 +30,11 @@ type AnchorTermsChange struct {
 // ChangeAnchorTerms changes an anchor's grant in the draft. It returns one line per change, with
 // the effect on existing credentials. It fails if nodes would reject the result or if a status
 // would be lost.
-func (l *TrustList) ChangeAnchorTerms(id string, terms AnchorTermsChange, now trust.Time) (*list.Anchor, []phrase.Text, error) {
+func (l *TrustList) ChangeAnchorTerms(
+	id string,
+	terms AnchorTermsChange,
+	now trust.Time,
+) (*list.Anchor, []phrase.Text, error) {
 	if err := l.checkHasNationalList(); err != nil {
 		return nil, nil, err
 	}

@@ -42,7 +42,11 @@ func TestAnchorTerms(t *testing.T) {
 			changes, err)
 	}
 
-	_, _, err = w.province.TrustList.ChangeAnchorTerms("police", province.AnchorTermsChange{StatusSigner: list.SignerSelf}, now+1)
+	_, _, err = w.province.TrustList.ChangeAnchorTerms(
+		"police",
+		province.AnchorTermsChange{StatusSigner: list.SignerSelf},
+		now+1,
+	)
 	if codeOf(err) != trust.WrongSuccession {
 		t.Errorf("AnchorTerms(signer self) = %v, want %s", err, trust.WrongSuccession)
 	}
@@ -91,7 +95,11 @@ func TestBorrowedNames(t *testing.T) {
 	}{{"公安局", 0}, {"上海市公安局", 0}, {"浙江省公安厅", 1}} {
 		name := test.name
 		want := test.want
-		if _, _, err := w.province.TrustList.ChangeAnchorTerms("police", province.AnchorTermsChange{Name: name}, now); err != nil {
+		if _, _, err := w.province.TrustList.ChangeAnchorTerms(
+			"police",
+			province.AnchorTermsChange{Name: name},
+			now,
+		); err != nil {
 			t.Fatal(err)
 		}
 

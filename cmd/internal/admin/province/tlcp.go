@@ -39,7 +39,12 @@ func (p *Province) TLCP() TLCPManager { return TLCPManager{p} }
 // SetTLCP makes exactly the given connections use TLCP; the others use TLS, and the federation uses
 // only Noise. hosts are additional names for the HTTP interface, such as a load balancer's, and are
 // added to the earlier ones. Call WriteBundles afterwards, which issues the pairs.
-func (p *Province) SetTLCP(connections []ConnectionKind, hosts []string, protector keyfile.Protector, now time.Time) error {
+func (p *Province) SetTLCP(
+	connections []ConnectionKind,
+	hosts []string,
+	protector keyfile.Protector,
+	now time.Time,
+) error {
 	if err := validateConnections(connections); err != nil {
 		return err
 	}

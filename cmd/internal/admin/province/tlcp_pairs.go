@@ -112,7 +112,13 @@ func WritePairRequest(
 	}
 
 	path = strings.TrimSuffix(file, ".pem") + "-request.pem"
-	return path, tlcpcert.Request{SignKey: signKey.Public(), EncryptKey: encryptKey.Public()}, keydir.WriteFile(path, text)
+	return path, tlcpcert.Request{
+			SignKey:    signKey.Public(),
+			EncryptKey: encryptKey.Public(),
+		}, keydir.WriteFile(
+			path,
+			text,
+		)
 }
 
 // openPrivateCA opens the CA of TLCPCAFile, and creates it if that file is missing.

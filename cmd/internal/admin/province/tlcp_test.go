@@ -17,7 +17,10 @@ import (
 )
 
 func TestPairsFollowTheNodes(t *testing.T) {
-	w := newWorld(t, province.Options{NodeAddresses: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))})
+	w := newWorld(
+		t,
+		province.Options{NodeAddresses: trusttest.Must(province.LayOutNodes([]string{"10.0.0.1"}, 7100, 1))},
+	)
 	w.join()
 	c := w.province
 	err := c.SetTLCP([]province.ConnectionKind{province.APIConnection}, nil, keyfile.WithPassphrase("wrong"), now.Std())

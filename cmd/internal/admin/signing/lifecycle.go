@@ -210,7 +210,12 @@ func (l *Lifecycle[D]) Preview(now trust.Time, lifetimeDays int) (*Preview, erro
 
 // Sign adds the signature of the key in keyFile. The first signature freezes the list, so later
 // calls ignore now and lifetimeDays. A key outside the quorum is rejected with UnknownKey.
-func (l *Lifecycle[D]) Sign(keyFile string, protector keyfile.Protector, now trust.Time, lifetimeDays int) (*Progress, error) {
+func (l *Lifecycle[D]) Sign(
+	keyFile string,
+	protector keyfile.Protector,
+	now trust.Time,
+	lifetimeDays int,
+) (*Progress, error) {
 	doc, quorum, err := l.nextListAndQuorum(now, lifetimeDays)
 	if err != nil {
 		return nil, err

@@ -77,7 +77,11 @@ func (s *sender) loadRanges(c *cobra.Command, targets []*target) error {
 			s.rangeDigestsBySubject[rangeStatus.Subject] = digest
 			t.rangeStates = append(
 				t.rangeStates,
-				statement.Range{Subject: rangeStatus.Subject, FileState: stateFromStatuses(rangeStatus.Statuses), AffirmedTerms: rangeStatus.Terms},
+				statement.Range{
+					Subject:       rangeStatus.Subject,
+					FileState:     stateFromStatuses(rangeStatus.Statuses),
+					AffirmedTerms: rangeStatus.Terms,
+				},
 			)
 		}
 

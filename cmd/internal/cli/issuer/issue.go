@@ -106,7 +106,11 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 		}
 
 		claimedID, _ := credential.FieldValue(claims.Fields, fields.Identifier)
-		if licenceID = cmp.Or(licenceID, claimedID); claimedID != "" && identifier.Canonical(licenceID) != identifier.Canonical(claimedID) {
+		if licenceID = cmp.Or(
+			licenceID,
+			claimedID,
+		); claimedID != "" &&
+			identifier.Canonical(licenceID) != identifier.Canonical(claimedID) {
 			return errors.New("--identifier does not match the claim 证照标识")
 		}
 
@@ -252,7 +256,11 @@ func setLifetime(claims *authority.Claims, days int, presentationLifetime time.D
 	case presentationLifetime < 0:
 		return fmt.Errorf("--presentation is %v, must not be negative", presentationLifetime)
 	case presentationLifetime > qrcode.MaxPresentationLifetime:
-		return fmt.Errorf("--presentation is %v, must be at most %v", presentationLifetime, qrcode.MaxPresentationLifetime)
+		return fmt.Errorf(
+			"--presentation is %v, must be at most %v",
+			presentationLifetime,
+			qrcode.MaxPresentationLifetime,
+		)
 	case presentationLifetime > 0:
 		claims.IsPresentation = true
 		claims.ExpiresAt = claims.IssuedAt.Add(max(presentationLifetime, time.Second))

@@ -51,7 +51,11 @@ func (s *sender) pushWithoutApproval(ctx context.Context, events []statuslog.Eve
 
 // postAndAwaitReplication is postAndArchiveEvents, followed by the wait for replication if the
 // command asks for that.
-func (s *sender) postAndAwaitReplication(ctx context.Context, idempotencyKey string, request api.Events) (*pushResult, error) {
+func (s *sender) postAndAwaitReplication(
+	ctx context.Context,
+	idempotencyKey string,
+	request api.Events,
+) (*pushResult, error) {
 	receipt, err := s.postAndArchiveEvents(ctx, idempotencyKey, request)
 	if err != nil {
 		return nil, err
@@ -114,10 +118,13 @@ func (s *sender) pushSelfSigned(ctx context.Context, events []statuslog.Event) (
 func (s *sender) pushUnsignedViaOutbox(ctx context.Context, events []statuslog.Event) (*pushResult, error) {
 	var result *pushResult
 	var nodeErr error
-	resent, err := s.authority.PushEvents(s.newEventsRequest(events).Events, func(idempotencyKey string, request api.Events) error {
-		result, nodeErr = s.postAndAwaitReplication(ctx, idempotencyKey, request)
-		return authority.ToSendError(nodeErr)
-	})
+	resent, err := s.authority.PushEvents(
+		s.newEventsRequest(events).Events,
+		func(idempotencyKey string, request api.Events) error {
+			result, nodeErr = s.postAndAwaitReplication(ctx, idempotencyKey, request)
+			return authority.ToSendError(nodeErr)
+		},
+	)
 
 	if _, refused := trust.AsRefusal(err); refused && nodeErr != nil {
 		return nil, nodeErr

@@ -72,13 +72,20 @@ func newStatusChangeCommand(verb, short string, status statuslog.Status, statusU
 
 		s.waitForReplication = *waitReplicated
 		changer := &statusChanger{
-			sender:         s,
-			cmd:            c,
-			eventTemplate:  event,
-			digestFlags:    rangeFlags,
-			loadFileReader: sync.OnceValues(func() (*signedranges.Reader, error) { return s.newFileReader(c.Context()) }),
+			sender:        s,
+			cmd:           c,
+			eventTemplate: event,
+			digestFlags:   rangeFlags,
+			loadFileReader: sync.OnceValues(
+				func() (*signedranges.Reader, error) { return s.newFileReader(c.Context()) },
+			),
 		}
-		changeJob := targetJob{cmd: c, isBulk: len(args) > 1, readTarget: changer.readTarget, applyGroup: changer.changeStatuses}
+		changeJob := targetJob{
+			cmd:        c,
+			isBulk:     len(args) > 1,
+			readTarget: changer.readTarget,
+			applyGroup: changer.changeStatuses,
+		}
 		targets := targetsFromArgs(args)
 		if len(args) == 0 { // the flags name the credential
 			targets = []*target{{licence: *selector, rangeDigests: rangeFlags.digests}}
@@ -209,7 +216,11 @@ func (ch *statusChanger) planEvents(ctx context.Context, t *target) (err error) 
 
 // resolveEventSubject sets the event's subject. It fails if the credential has a final status that
 // the event would not change.
-func (s *sender) resolveEventSubject(ctx context.Context, selector *credentialSelector, event *statuslog.Event) (err error) {
+func (s *sender) resolveEventSubject(
+	ctx context.Context,
+	selector *credentialSelector,
+	event *statuslog.Event,
+) (err error) {
 	if selector.identifier == "" {
 		handle, err := parseHandle(selector.handle)
 		if err != nil {
@@ -227,7 +238,10 @@ func (s *sender) resolveEventSubject(ctx context.Context, selector *credentialSe
 		return err
 	}
 
-	currentStatus, err := s.lookupStatus(ctx, api.StatusRequest{Handle: selector.handle, Identifier: selector.identifier})
+	currentStatus, err := s.lookupStatus(
+		ctx,
+		api.StatusRequest{Handle: selector.handle, Identifier: selector.identifier},
+	)
 	if err != nil {
 		return err
 	}

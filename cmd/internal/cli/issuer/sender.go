@@ -142,7 +142,11 @@ func (s *sender) identifyAuthority(ctx context.Context) (err error) {
 		s.authorityProfileErr = err
 	case dirAuthority == nil:
 		s.authority = &authority.Authority{
-			Request: authority.Request{Province: authorityProfile.Province, Authority: authorityProfile.Authority, Name: authorityProfile.Name},
+			Request: authority.Request{
+				Province:  authorityProfile.Province,
+				Authority: authorityProfile.Authority,
+				Name:      authorityProfile.Name,
+			},
 		}
 	case dirAuthority.Province != authorityProfile.Province || dirAuthority.Authority != authorityProfile.Authority:
 		return trust.Refuse(
@@ -259,7 +263,11 @@ func (s *sender) postBatch(ctx context.Context, signedBatch []byte) (api.Receipt
 
 // postAndArchiveEvents calls postUnsignedEvents, and stores the events for `issuer resend`. Like
 // storeReceipt, it only warns if storing fails.
-func (s *sender) postAndArchiveEvents(ctx context.Context, idempotencyKey string, request api.Events) (api.Receipt, error) {
+func (s *sender) postAndArchiveEvents(
+	ctx context.Context,
+	idempotencyKey string,
+	request api.Events,
+) (api.Receipt, error) {
 	receipt, err := s.postUnsignedEvents(ctx, idempotencyKey, request)
 	if err == nil && s.keyDir != "" {
 		if err := s.authority.ArchiveEvents(request.Events, receipt); err != nil {
@@ -271,7 +279,11 @@ func (s *sender) postAndArchiveEvents(ctx context.Context, idempotencyKey string
 }
 
 // postUnsignedEvents posts events for the cluster to sign.
-func (s *sender) postUnsignedEvents(ctx context.Context, idempotencyKey string, request api.Events) (api.Receipt, error) {
+func (s *sender) postUnsignedEvents(
+	ctx context.Context,
+	idempotencyKey string,
+	request api.Events,
+) (api.Receipt, error) {
 	receipt, err := retryWhileBusy(ctx, s.notices, func() (api.Receipt, error) {
 		return s.nodeClient.PushEventsOnce(ctx, s.token, idempotencyKey, s.withFileDigests(request))
 	})

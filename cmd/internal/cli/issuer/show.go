@@ -81,7 +81,8 @@ the file. After a new epoch, also ask the nodes of other provinces.`
 
 		defer s.nodeClient.Close()
 
-		if s.keyDir == "" || !listDoubts { // another province's node has doubts too, and its token is not the authority's
+		// Another province's node has doubts too, and its token is not the authority's.
+		if s.keyDir == "" || !listDoubts {
 			if err := s.identifyAuthority(c.Context()); err != nil {
 				return err
 			}
@@ -104,7 +105,14 @@ func (s *sender) showAuthority(c *cobra.Command) error {
 			return err
 		}
 
-		out.Keys = &keyDirState{s.keyDir, a.ID, a.RequestDigest, a.StatusKey.ID().Short(), lastBatch, a.HasUnconfirmedChanges()}
+		out.Keys = &keyDirState{
+			s.keyDir,
+			a.ID,
+			a.RequestDigest,
+			a.StatusKey.ID().Short(),
+			lastBatch,
+			a.HasUnconfirmedChanges(),
+		}
 	}
 
 	if s.nodeClient != nil && s.authorityProfileErr == nil {
@@ -142,7 +150,10 @@ func (out showOutput) print(w i18n.Printer) {
 	case authorityProfile.Name == "":
 		w.Printf("The authority is not in the trust list yet; ask the province's operator.\n")
 	case authorityProfile.Operated:
-		w.Printf("The cluster may sign the authority's statuses. Last batch in the log: %d.\n", authorityProfile.LastBatch)
+		w.Printf(
+			"The cluster may sign the authority's statuses. Last batch in the log: %d.\n",
+			authorityProfile.LastBatch,
+		)
 	default:
 		w.Printf("The authority signs its own statuses. Last batch in the log: %d.\n", authorityProfile.LastBatch)
 	}
@@ -160,7 +171,13 @@ func (out showOutput) print(w i18n.Printer) {
 }
 
 // printStatusesInDoubt prints the result of statusimport.ReadDoubts as CSV.
-func printStatusesInDoubt(c *cobra.Command, nodeClient *client.Client, token string, a *authority.Authority, disown bool) error {
+func printStatusesInDoubt(
+	c *cobra.Command,
+	nodeClient *client.Client,
+	token string,
+	a *authority.Authority,
+	disown bool,
+) error {
 	doubts, err := statusimport.ReadDoubts(c.Context(), nodeClient, token, a.Province, a.Authority)
 	if err != nil {
 		return err

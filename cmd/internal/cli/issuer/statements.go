@@ -66,7 +66,10 @@ type remoteLog struct {
 
 // Lookup implements statement.Log.
 func (l remoteLog) Lookup(licenceID string) (trust.Subject, statuslog.State, error) {
-	status, err := l.lookupStatusWithSubject(l.ctx, api.StatusRequest{Identifier: licenceID, Consistency: "linearizable"})
+	status, err := l.lookupStatusWithSubject(
+		l.ctx,
+		api.StatusRequest{Identifier: licenceID, Consistency: "linearizable"},
+	)
 	if err != nil || len(status.Statuses) == 0 {
 		return status.Subject, statuslog.State{}, err
 	}

@@ -62,7 +62,8 @@ func (im *statusImporter) run(rows []*statusRow) error {
 	}
 
 	sendErr := im.sendChanges(ctx, changes)
-	if err := im.output.emit(im.cmd); err != nil { // even after an error, print the receipts of the batches that were sent
+	// even after an error, print the receipts of the batches that were sent
+	if err := im.output.emit(im.cmd); err != nil {
 		return err
 	}
 
@@ -118,7 +119,10 @@ func (im *statusImporter) resolveSuccessors(ctx context.Context, rows []*statusR
 }
 
 // selectChanges returns the rows to send, and sets the error of each row that is rejected.
-func (im *statusImporter) selectChanges(ctx context.Context, rows []*statusRow) (changes []*statusimport.Row, err error) {
+func (im *statusImporter) selectChanges(
+	ctx context.Context,
+	rows []*statusRow,
+) (changes []*statusimport.Row, err error) {
 	progress := cli.NewProgress(im.cmd)
 	defer progress.Stop()
 

@@ -133,7 +133,13 @@ func (w *workspace) logToContinue(
 		return nil, err
 	}
 
-	nodeLogs, err := fetchNodeLogs(ctx, coord, parsedRequest.Code, w.otherProvinceNodes([]string{string(parsedRequest.Code)}), nil)
+	nodeLogs, err := fetchNodeLogs(
+		ctx,
+		coord,
+		parsedRequest.Code,
+		w.otherProvinceNodes([]string{string(parsedRequest.Code)}),
+		nil,
+	)
 	if err != nil {
 		return nil, epochRequiredError(parsedRequest.Code, err)
 	}

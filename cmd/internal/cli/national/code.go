@@ -53,9 +53,15 @@ func newSetCodeAction(ws *workspace) action {
 			var subaction action
 			switch isMember := strings.Trim(args[0], "0123456789") == ""; {
 			case isMember && *remove:
-				subaction = action{allowedFlags: "start,no-start,remove", run: ws.newDraftEditRunner(flags.withdrawPrefix)}
+				subaction = action{
+					allowedFlags: "start,no-start,remove",
+					run:          ws.newDraftEditRunner(flags.withdrawPrefix),
+				}
 			case isMember:
-				subaction = action{allowedFlags: "start,no-start,kind,shared", run: ws.newDraftEditRunner(flags.grantPrefix)}
+				subaction = action{
+					allowedFlags: "start,no-start,kind,shared",
+					run:          ws.newDraftEditRunner(flags.grantPrefix),
+				}
 			case *remove:
 				subaction = action{allowedFlags: "remove", run: ws.newDraftEditRunner(flags.removeOutsideCode)}
 			default:

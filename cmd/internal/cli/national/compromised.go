@@ -188,14 +188,24 @@ func fetchPastHeads(
 	}
 
 	if len(heads) == 0 {
-		return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does", nodeAddresses, province)
+		return nil, trust.Refuse(
+			trust.UnknownProvince,
+			"%s has no head of %s; ask a node that does",
+			nodeAddresses,
+			province,
+		)
 	}
 
 	return heads, nil
 }
 
 // showHeadHistory prints each head, preceded by the changes to its trust list.
-func showHeadHistory(c *cobra.Command, catalogue national.Catalogue, nodeAddresses string, heads []*head.Document) error {
+func showHeadHistory(
+	c *cobra.Command,
+	catalogue national.Catalogue,
+	nodeAddresses string,
+	heads []*head.Document,
+) error {
 	var history []pastHead
 	previousList := &list.Document{}
 	for _, h := range heads {

@@ -107,7 +107,9 @@ func newNewEpochCommand() *cobra.Command {
 			return err
 		}
 
-		return ws.editDraft(func(coord *coordinator.Coordinator) error { return startEpoch(coord, ws.excludedProvince) })
+		return ws.editDraft(
+			func(coord *coordinator.Coordinator) error { return startEpoch(coord, ws.excludedProvince) },
+		)
 	})
 }
 

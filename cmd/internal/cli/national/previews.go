@@ -106,7 +106,8 @@ func (ls *listSigner) fetchPinnedHeadWarnings(step signer.Step) (warnings []phra
 
 		for _, warning := range changes.Warnings {
 			pinnedHead := entry.Compromised.Head
-			if warning.Recent && warning.Before != nil && warning.Before.Epoch == pinnedHead.Epoch && warning.Before.Sequence < pinnedHead.Sequence {
+			if warning.Recent && warning.Before != nil && warning.Before.Epoch == pinnedHead.Epoch &&
+				warning.Before.Sequence < pinnedHead.Sequence {
 				warnings = append(
 					warnings,
 					phrase.New("The pinned head keeps trust list %d, in which %s",

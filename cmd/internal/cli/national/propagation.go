@@ -24,7 +24,11 @@ type propagationStatus struct {
 
 // awaitPropagation waits until the head of another admitted province names the national list with
 // the given number, or a later one. It returns zero if no other province publishes.
-func awaitPropagation(ctx context.Context, fetchCountryOverview func() (api.Country, error), number uint64) propagationStatus {
+func awaitPropagation(
+	ctx context.Context,
+	fetchCountryOverview func() (api.Country, error),
+	number uint64,
+) propagationStatus {
 	for start := time.Now(); ; {
 		country, err := fetchCountryOverview()
 		mayHaveOtherProvinces := err != nil
@@ -42,7 +46,8 @@ func awaitPropagation(ctx context.Context, fetchCountryOverview func() (api.Coun
 			}
 		}
 
-		if !mayHaveOtherProvinces || time.Since(start) >= propagationTimeout || delay.Sleep(ctx, 200*time.Millisecond) != nil {
+		if !mayHaveOtherProvinces || time.Since(start) >= propagationTimeout ||
+			delay.Sleep(ctx, 200*time.Millisecond) != nil {
 			return propagationStatus{OnlyHere: mayHaveOtherProvinces}
 		}
 	}

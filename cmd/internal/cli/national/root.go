@@ -111,38 +111,44 @@ func newRootAddAction(ws *workspace) action {
 		false,
 		"trust individual signers but not their CAs; each file is one signer's certificate, or a spreadsheet of anchors (only rows with consent are used)",
 	)
-	return action{"add", 1, -1, "single", ws.newDraftEditRunner(func(coord *coordinator.Coordinator, files []string) error {
-		var roots []*certs.Certificate
-		for _, file := range files {
-			parse := coordinator.ReadRoots
-			if *trustSingleSigners && strings.EqualFold(filepath.Ext(file), ".csv") {
-				parse = func(sheet []byte) ([]*certs.Certificate, error) {
-					return singleSignersInSheet(sheet, coord, cli.Stderr(c))
+	return action{
+		"add",
+		1,
+		-1,
+		"single",
+		ws.newDraftEditRunner(func(coord *coordinator.Coordinator, files []string) error {
+			var roots []*certs.Certificate
+			for _, file := range files {
+				parse := coordinator.ReadRoots
+				if *trustSingleSigners && strings.EqualFold(filepath.Ext(file), ".csv") {
+					parse = func(sheet []byte) ([]*certs.Certificate, error) {
+						return singleSignersInSheet(sheet, coord, cli.Stderr(c))
+					}
+				} else if *trustSingleSigners {
+					parse = coordinator.ReadSingleSigner
 				}
-			} else if *trustSingleSigners {
-				parse = coordinator.ReadSingleSigner
+
+				fileRoots, err := keydir.ParseFile(file, parse)
+				if err != nil {
+					return err
+				}
+
+				roots = append(roots, fileRoots...)
 			}
 
-			fileRoots, err := keydir.ParseFile(file, parse)
-			if err != nil {
+			if err := coord.AddRoots(roots, cli.Now()); err != nil {
 				return err
 			}
 
-			roots = append(roots, fileRoots...)
-		}
-
-		if err := coord.AddRoots(roots, cli.Now()); err != nil {
-			return err
-		}
-
-		out := describeRoots(roots, &coord.Draft)
-		return cli.Emit(c, out, func(w i18n.Printer) {
-			printRoots(w, out)
-			w.Printf(
-				"Compare each fingerprint with the one that the root's owner publishes. Then sign and publish the draft.\n",
-			)
-		})
-	})}
+			out := describeRoots(roots, &coord.Draft)
+			return cli.Emit(c, out, func(w i18n.Printer) {
+				printRoots(w, out)
+				w.Printf(
+					"Compare each fingerprint with the one that the root's owner publishes. Then sign and publish the draft.\n",
+				)
+			})
+		}),
+	}
 }
 
 func newRootReplaceAction(ws *workspace) action {
@@ -194,52 +200,63 @@ func newRootRemoveAction(ws *workspace) action {
 	c := ws.cmd
 	force := c.Flags().
 		Bool("force", false, "remove the root even if anchors would lose their certification path, or if the effect is unknown")
-	return action{"remove", 1, 1, "force", ws.newDraftEditRunner(func(coord *coordinator.Coordinator, args []string) error {
-		draftList, err := coord.DraftList(cli.Now())
-		if err != nil {
-			return err
-		}
+	return action{
+		"remove",
+		1,
+		1,
+		"force",
+		ws.newDraftEditRunner(func(coord *coordinator.Coordinator, args []string) error {
+			draftList, err := coord.DraftList(cli.Now())
+			if err != nil {
+				return err
+			}
 
-		root, err := findRoot(draftList, args[0])
-		if err != nil {
-			return err
-		}
+			root, err := findRoot(draftList, args[0])
+			if err != nil {
+				return err
+			}
 
-		out := rootRemoveOutput{Root: describeRoots([]*certs.Certificate{root}, &coord.Draft)[0]}
-		if coord.IsRootPublished(root) {
-			out.anchorImpact = assessImpact(
-				c.Context(),
-				coord,
-				ws.nodeAddresses,
-				func(d *list.Document) []*list.AcceptedAnchor {
-					return coordinator.DependentAnchors(d, draftList, root)
-				},
+			out := rootRemoveOutput{Root: describeRoots([]*certs.Certificate{root}, &coord.Draft)[0]}
+			if coord.IsRootPublished(root) {
+				out.anchorImpact = assessImpact(
+					c.Context(),
+					coord,
+					ws.nodeAddresses,
+					func(d *list.Document) []*list.AcceptedAnchor {
+						return coordinator.DependentAnchors(d, draftList, root)
+					},
+				)
+
+				out.print(cli.PreviewPrinter(c))
+			}
+
+			switch {
+			case *force:
+			case len(out.Anchors) > 0:
+				return trust.Refuse(
+					trust.NotChained,
+					"%d anchors would lose their certification path, and none of their credentials would stay valid; to accept that, add --force",
+					len(out.Anchors),
+				)
+			case len(out.Unknown) > 0:
+				return trust.Refuse(
+					trust.Incomplete,
+					"cannot tell whether anchors depend on the root; specify a --node that has all trust lists, or add --force",
+				)
+			}
+
+			if err := coord.RemoveRoot(root, cli.Now()); err != nil {
+				return err
+			}
+
+			return cli.Emitf(
+				c,
+				out,
+				"removed the root %s from the draft; sign and publish the draft\n",
+				root.SubjectText,
 			)
-
-			out.print(cli.PreviewPrinter(c))
-		}
-
-		switch {
-		case *force:
-		case len(out.Anchors) > 0:
-			return trust.Refuse(
-				trust.NotChained,
-				"%d anchors would lose their certification path, and none of their credentials would stay valid; to accept that, add --force",
-				len(out.Anchors),
-			)
-		case len(out.Unknown) > 0:
-			return trust.Refuse(
-				trust.Incomplete,
-				"cannot tell whether anchors depend on the root; specify a --node that has all trust lists, or add --force",
-			)
-		}
-
-		if err := coord.RemoveRoot(root, cli.Now()); err != nil {
-			return err
-		}
-
-		return cli.Emitf(c, out, "removed the root %s from the draft; sign and publish the draft\n", root.SubjectText)
-	})}
+		}),
+	}
 }
 
 // findRoot returns the root of nationalList that a file or a fingerprint names.
@@ -254,7 +271,11 @@ func findRoot(nationalList *national.Document, fileOrFingerprint string) (*certs
 	}
 
 	if len(certificates) > 1 {
-		return nil, fmt.Errorf("%s contains %d certificates; remove one root at a time", fileOrFingerprint, len(certificates))
+		return nil, fmt.Errorf(
+			"%s contains %d certificates; remove one root at a time",
+			fileOrFingerprint,
+			len(certificates),
+		)
 	}
 
 	return coordinator.FindRoot(nationalList, certificates[0].Digest().String())

@@ -136,24 +136,38 @@ func newTypeImportAction(ws *workspace) action {
 func newTypeRemoveAction(ws *workspace) action {
 	c := ws.cmd
 	force := c.Flags().Bool("force", false, "remove the type even if it is sensitive, is in use, or may be in use")
-	return action{"remove", 1, 1, "force", ws.newDraftEditRunner(func(coord *coordinator.Coordinator, args []string) error {
-		credentialType, isListed := coord.Draft.Catalogue.Find(args[0])
-		if !isListed {
-			return fmt.Errorf("the draft has no credential type %.40q", args[0])
-		}
+	return action{
+		"remove",
+		1,
+		1,
+		"force",
+		ws.newDraftEditRunner(func(coord *coordinator.Coordinator, args []string) error {
+			credentialType, isListed := coord.Draft.Catalogue.Find(args[0])
+			if !isListed {
+				return fmt.Errorf("the draft has no credential type %.40q", args[0])
+			}
 
-		if publishedType, isPublished := coord.LastPublished().TypeCatalogue().Find(credentialType.Code); isPublished && !*force {
-			if err := checkTypeRemovable(c.Context(), ws.nodeAddresses, publishedType); err != nil {
+			if publishedType, isPublished := coord.LastPublished().
+				TypeCatalogue().
+				Find(credentialType.Code); isPublished &&
+				!*force {
+				if err := checkTypeRemovable(c.Context(), ws.nodeAddresses, publishedType); err != nil {
+					return err
+				}
+			}
+
+			if err := coord.RemoveCredentialType(credentialType.Code, cli.Now()); err != nil {
 				return err
 			}
-		}
 
-		if err := coord.RemoveCredentialType(credentialType.Code, cli.Now()); err != nil {
-			return err
-		}
-
-		return cli.Emitf(c, credentialType, "removed the type %s from the draft; its credentials stay valid\n", credentialType.NameZH)
-	})}
+			return cli.Emitf(
+				c,
+				credentialType,
+				"removed the type %s from the draft; its credentials stay valid\n",
+				credentialType.NameZH,
+			)
+		}),
+	}
 }
 
 // checkTypeRemovable returns a refusal if a published type is sensitive or may be in use. It trusts

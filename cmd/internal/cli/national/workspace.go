@@ -304,7 +304,9 @@ func (w *workspace) probeNode() bool {
 }
 
 // newDraftEditRunner adapts a function that changes the draft for use as action.run.
-func (w *workspace) newDraftEditRunner(change func(coord *coordinator.Coordinator, args []string) error) func([]string) error {
+func (w *workspace) newDraftEditRunner(
+	change func(coord *coordinator.Coordinator, args []string) error,
+) func([]string) error {
 	return func(args []string) error {
 		return w.editDraft(func(coord *coordinator.Coordinator) error { return change(coord, args) })
 	}

@@ -148,7 +148,11 @@ func newBackupInspectCommand() *cobra.Command {
 	})
 }
 
-func inspectBackup(path string, keys *atrest.Keys, reportProgress func(done, total uint64)) (out inspectOutput, err error) {
+func inspectBackup(
+	path string,
+	keys *atrest.Keys,
+	reportProgress func(done, total uint64),
+) (out inspectOutput, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return out, fmt.Errorf("inspecting a backup: %w", err)
@@ -167,7 +171,12 @@ func inspectBackup(path string, keys *atrest.Keys, reportProgress func(done, tot
 		return out, fmt.Errorf("inspecting %s: %w", path, err)
 	}
 
-	out = inspectOutput{File: path, FormatVersion: backup.FormatVersion, Label: label, Provinces: inspectProvinces(view)}
+	out = inspectOutput{
+		File:          path,
+		FormatVersion: backup.FormatVersion,
+		Label:         label,
+		Provinces:     inspectProvinces(view),
+	}
 	if view.National != nil {
 		out.National = view.National.Sequence
 	}

@@ -22,7 +22,12 @@ func ClusterCommand() *cobra.Command {
 			newClusterRoleCommand(),
 			newClusterFetchCRLsCommand(),
 		),
-		cli.HelpSection("To recover:", newClusterResyncCommand(), newClusterRecoverCommand(), newClusterGiveUpCommand()),
+		cli.HelpSection(
+			"To recover:",
+			newClusterResyncCommand(),
+			newClusterRecoverCommand(),
+			newClusterGiveUpCommand(),
+		),
 	)...)
 }
 

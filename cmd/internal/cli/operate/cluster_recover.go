@@ -36,7 +36,8 @@ those, the highest index.
 verified copy of the data directory and keeps the original. The lost ids cannot be reused, so
 add nodes with new ids. The cluster starts in recovery: it accepts no events and signs nothing
 until it has asked the other provinces what it had published.`
-	c.Flags().BoolVar(&inspectOnly, "inspect", false, "only show the end of the node's log and the members of its cluster")
+	c.Flags().
+		BoolVar(&inspectOnly, "inspect", false, "only show the end of the node's log and the members of its cluster")
 	c.Flags().StringSliceVar(&opts.LostIDs, "lost", nil, "ids of all the other nodes, which must never come back")
 	c.Flags().BoolVar(
 		&opts.NoOtherProvince,

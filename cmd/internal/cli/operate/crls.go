@@ -32,31 +32,35 @@ func newClusterFetchCRLsCommand() *cobra.Command {
 		cobra.NoArgs,
 		"Fetch all CRLs now and wait for the results; fail if a CRL cannot be fetched from any of its addresses",
 	)
-	return cli.WithNode(cli.MarkMutating(c), cli.OperatorTokenUsage, func(n *client.Client, token string, _ []string) error {
-		state, err := n.FetchCRLs(c.Context(), token)
-		for backoff := delay.NewBackoff(50*time.Millisecond, 5*time.Second); err == nil && countPendingAddresses(state) > 0; {
-			pause := backoff.NextBackOff()
-			if pause > time.Second {
-				cli.Stderr(c).Printf("waiting for %d addresses\n", countPendingAddresses(state))
+	return cli.WithNode(
+		cli.MarkMutating(c),
+		cli.OperatorTokenUsage,
+		func(n *client.Client, token string, _ []string) error {
+			state, err := n.FetchCRLs(c.Context(), token)
+			for backoff := delay.NewBackoff(50*time.Millisecond, 5*time.Second); err == nil && countPendingAddresses(state) > 0; {
+				pause := backoff.NextBackOff()
+				if pause > time.Second {
+					cli.Stderr(c).Printf("waiting for %d addresses\n", countPendingAddresses(state))
+				}
+
+				if err := delay.Sleep(c.Context(), pause); err != nil {
+					return err
+				}
+
+				state, err = n.CRLs(c.Context())
 			}
 
-			if err := delay.Sleep(c.Context(), pause); err != nil {
+			if err != nil {
 				return err
 			}
 
-			state, err = n.CRLs(c.Context())
-		}
+			if err := cli.Emit(c, state, func(w i18n.Printer) { printCRLs(w, state) }); err != nil {
+				return err
+			}
 
-		if err != nil {
-			return err
-		}
-
-		if err := cli.Emit(c, state, func(w i18n.Printer) { printCRLs(w, state) }); err != nil {
-			return err
-		}
-
-		return checkCRLsFetched(state)
-	})
+			return checkCRLsFetched(state)
+		},
+	)
 }
 
 func countPendingAddresses(state api.CRLs) (n int) {

@@ -40,7 +40,8 @@ How each kind of data is protected at rest:
   drafts of the national list, history of trust lists: not encrypted; no personal data
   file names, sizes and times, Raft term and vote: not encrypted`
 	fromPlain := c.Flags().Bool("from-plain", false, "accept unencrypted data, whose origin cannot be verified")
-	verifyOnly := c.Flags().Bool("verify", false, "only check the authenticity of the state, the Raft log and the usage records")
+	verifyOnly := c.Flags().
+		Bool("verify", false, "only check the authenticity of the state, the Raft log and the usage records")
 	c.MarkFlagsMutuallyExclusive("from-plain", "verify")
 	encryptOrVerify := func(cfg *config.Config) (node.StorageReport, error) {
 		if *verifyOnly {

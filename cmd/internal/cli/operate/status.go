@@ -60,7 +60,14 @@ func printNode(w i18n.Printer, n nodeStatus) {
 
 	switch m := state.Mirror; {
 	case m == nil:
-		w.Printf("%s: node %s of %s, %s, %d peers\n", n.Address, state.Node, state.Province, leaderText, state.Connected)
+		w.Printf(
+			"%s: node %s of %s, %s, %d peers\n",
+			n.Address,
+			state.Node,
+			state.Province,
+			leaderText,
+			state.Connected,
+		)
 	case m.CatchingUp:
 		w.Printf("%s: a mirror of %s, fetching its first data\n", n.Address, m.Upstream)
 	default:

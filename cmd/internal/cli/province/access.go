@@ -118,7 +118,8 @@ func newAccessAddCommand() *cobra.Command {
 		outputProfileOrToken := func(_ access.Principal, token string) error {
 			isProfileFileInUse := *outFile == "" && p.IsProfileInUse(out.Profile)
 			switch {
-			case *outFile == "-" || (isProfileFileInUse && token == ""): // a person's certificate needs no second profile
+			case *outFile == "-" || (isProfileFileInUse && token == ""):
+				// A person's certificate needs no second profile.
 				out.Profile = ""
 				out.Token = token
 				return nil
@@ -130,7 +131,11 @@ func newAccessAddCommand() *cobra.Command {
 		}
 
 		if *certFile == "" {
-			if err := access.AddPrincipals(p.AccessFilePath(), []access.Principal{principal}, outputProfileOrToken); err != nil {
+			if err := access.AddPrincipals(
+				p.AccessFilePath(),
+				[]access.Principal{principal},
+				outputProfileOrToken,
+			); err != nil {
 				return err
 			}
 		} else {
@@ -338,7 +343,10 @@ func listAccessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags)
 	}
 
 	for _, principal := range currentEntries {
-		inDraft := slices.ContainsFunc(draftEntries, func(d access.Principal) bool { return d.Digest == principal.Digest })
+		inDraft := slices.ContainsFunc(
+			draftEntries,
+			func(d access.Principal) bool { return d.Digest == principal.Digest },
+		)
 		if !inDraft {
 			entries = append(entries, newAccessEntry(principal, stateDroppedFromDraft))
 		}

@@ -133,9 +133,12 @@ func (r *accessRemoval) removeOnNodes(p *province.Province, flags *nodeFlags) er
 		if t.stateErr == nil {
 			ctx, cancel := context.WithTimeout(r.cmd.Context(), max(flags.maxWait, defaultWait))
 			defer cancel()
-			responses[slices.Index(nodes.nodes, t)], t.settingsErr = client.RetryWhileBusy(ctx, func() (api.RemovalResponse, error) {
-				return t.RemoveAccess(ctx, token, r.nameOrDigest)
-			})
+			responses[slices.Index(nodes.nodes, t)], t.settingsErr = client.RetryWhileBusy(
+				ctx,
+				func() (api.RemovalResponse, error) {
+					return t.RemoveAccess(ctx, token, r.nameOrDigest)
+				},
+			)
 		}
 	})
 
@@ -199,7 +202,12 @@ func (r *accessRemoval) addNodeReports(nodes *targetSet, hasKeyDir bool) {
 	}
 
 	for _, peer := range nodes.indirectPeers() {
-		entry := nodeReport{Node: peer.Name, Mirror: peer.Mirror, Taken: r.isReflectedIn(peer.Has), summary: confirmedText}
+		entry := nodeReport{
+			Node:    peer.Name,
+			Mirror:  peer.Mirror,
+			Taken:   r.isReflectedIn(peer.Has),
+			summary: confirmedText,
+		}
 		switch {
 		case entry.Taken:
 		case peer.Mirror:

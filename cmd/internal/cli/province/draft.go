@@ -228,7 +228,8 @@ func restoreDraftFromNodes(c *cobra.Command, p *province.Province, flags *nodeFl
 
 	// While offline, an old copy of the key directory may have signed settings with higher numbers
 	// than those on the nodes.
-	if wasKeyDirOutdated && lastSettings != nil && lastSettings.Digest != nodes.mostUpToDate().settingsState().InForce.Digest {
+	if wasKeyDirOutdated && lastSettings != nil &&
+		lastSettings.Digest != nodes.mostUpToDate().settingsState().InForce.Digest {
 		lastSettings = nil
 	}
 

@@ -104,7 +104,10 @@ func loadNationalList(c *cobra.Command, p *province.Province, files []string, no
 		)
 	}
 
-	return cli.CallNode(nodeAddresses, func(n *client.Client) ([]byte, error) { return n.FetchRaw(c.Context(), "/v1/national-list") })
+	return cli.CallNode(
+		nodeAddresses,
+		func(n *client.Client) ([]byte, error) { return n.FetchRaw(c.Context(), "/v1/national-list") },
+	)
 }
 
 func sendNationalList(c *cobra.Command, nodeAddresses string, rawList []byte) error {

@@ -266,7 +266,10 @@ port.`
 		}
 
 		err = out.recordClusterResult(
-			changeMembership(p.Code, func(m *membershipClient) error { return m.moveMember(node.ID, node.MemberAddress()) }),
+			changeMembership(
+				p.Code,
+				func(m *membershipClient) error { return m.moveMember(node.ID, node.MemberAddress()) },
+			),
 		)
 		if err != nil {
 			return err
@@ -387,7 +390,12 @@ mirror loses its token immediately and deletes its subject keys.`
 		})
 	}, func(args []string) (nodeChangeOutput, error) {
 		req.ID = args[0]
-		return nodeChangeOutput{Node: req.ID}, changeMembership("", func(m *membershipClient) error { return m.removeMember(req) })
+		return nodeChangeOutput{
+				Node: req.ID,
+			}, changeMembership(
+				"",
+				func(m *membershipClient) error { return m.removeMember(req) },
+			)
 	})
 }
 

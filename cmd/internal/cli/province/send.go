@@ -127,7 +127,8 @@ func (r *publishRun) publishToFile() error {
 		TrustList:    r.signedDocs.list,
 		Settings:     r.signedDocs.settings,
 	}
-	if pendingList, _ := r.province.TrustList.PendingList(); r.province.TrustList.MatchesDraft(pendingList) && !r.settingsOnly {
+	if pendingList, _ := r.province.TrustList.PendingList(); r.province.TrustList.MatchesDraft(pendingList) &&
+		!r.settingsOnly {
 		publication.PendingList = pendingList
 		if err := r.province.TrustList.MarkPendingSent(); err != nil {
 			return err
@@ -225,7 +226,10 @@ func (r *publishRun) publishFromFile(path, dir string, flags *nodeFlags) error {
 	}
 
 	if publication.TrustList != nil {
-		if r.listInForce, err = r.nodes.fetchTrustList(r.nodes.trustListDigestInForce(), publication.TrustList); err != nil {
+		if r.listInForce, err = r.nodes.fetchTrustList(
+			r.nodes.trustListDigestInForce(),
+			publication.TrustList,
+		); err != nil {
 			return err
 		}
 
@@ -243,7 +247,11 @@ func (r *publishRun) publishFromFile(path, dir string, flags *nodeFlags) error {
 
 	r.sendPublication(publication)
 	r.addError(
-		updateKeyDirIfMatching(dir, publication, func(p *province.Province) error { return p.TrustList.RecordConfirmed(r.signedDocs.list) }),
+		updateKeyDirIfMatching(
+			dir,
+			publication,
+			func(p *province.Province) error { return p.TrustList.RecordConfirmed(r.signedDocs.list) },
+		),
 	)
 	if publication.IsPartial {
 		r.addProblem(
@@ -274,7 +282,11 @@ func (r *publishRun) sendPublication(publication *province.Publication) {
 }
 
 // updateKeyDirIfMatching calls change if dir is the key directory of the province of publication.
-func updateKeyDirIfMatching(dir string, publication *province.Publication, change func(*province.Province) error) error {
+func updateKeyDirIfMatching(
+	dir string,
+	publication *province.Publication,
+	change func(*province.Province) error,
+) error {
 	if !province.IsKeyDir(dir) {
 		return nil
 	}

@@ -205,7 +205,10 @@ func (s *setRunner) setSecondOfficer() error {
 		return err
 	}
 
-	return s.emitRules(map[string]uint32{"approvalAbove": s.approvalAbove}, review.DescribeApprovalRule(s.approvalAbove))
+	return s.emitRules(
+		map[string]uint32{"approvalAbove": s.approvalAbove},
+		review.DescribeApprovalRule(s.approvalAbove),
+	)
 }
 
 func (s *setRunner) setCompleteTypes() error {

@@ -53,7 +53,8 @@ func addNodeFlags(c *cobra.Command) *nodeFlags {
 }
 
 func (f *nodeFlags) addWaitFlag(c *cobra.Command) {
-	c.Flags().DurationVar(&f.maxWait, "wait", defaultWait, "how long to wait for a leader, and for the nodes to confirm")
+	c.Flags().
+		DurationVar(&f.maxWait, "wait", defaultWait, "how long to wait for a leader, and for the nodes to confirm")
 }
 
 // A targetNode is one node, with the state that it last reported.
@@ -277,7 +278,8 @@ func (s *targetSet) fetchTrustList(digest trust.Digest, knownList *list.Document
 		return knownList, nil
 	}
 
-	raw, err := s.mostUpToDate().FetchRaw(s.cmd.Context(), fmt.Sprintf("/v1/trust-lists/%s?digest=%s", s.province, digest))
+	raw, err := s.mostUpToDate().
+		FetchRaw(s.cmd.Context(), fmt.Sprintf("/v1/trust-lists/%s?digest=%s", s.province, digest))
 	if err != nil {
 		return nil, err
 	}

@@ -223,7 +223,10 @@ func newStoreListCommand() *cobra.Command {
 			return err
 		}
 
-		slices.SortFunc(licences, func(a, b query.SearchResult) int { return strings.Compare(a.Identifier, b.Identifier) })
+		slices.SortFunc(
+			licences,
+			func(a, b query.SearchResult) int { return strings.Compare(a.Identifier, b.Identifier) },
+		)
 		return emitLicences(c, licences)
 	})
 }

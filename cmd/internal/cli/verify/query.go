@@ -49,7 +49,10 @@ var operationFlagNames = []string{
 // checkOperationArgs checks the arguments and the flags of c against the operation that the first
 // argument names.
 func checkOperationArgs(c *cobra.Command, args []string) error {
-	i := slices.IndexFunc(operationSpecs, func(op operationSpec) bool { return len(args) > 0 && string(op.name) == args[0] })
+	i := slices.IndexFunc(
+		operationSpecs,
+		func(op operationSpec) bool { return len(args) > 0 && string(op.name) == args[0] },
+	)
 	if i < 0 {
 		return fmt.Errorf("the first argument must be an operation: %s", strings.Join(c.ValidArgs, ", "))
 	}

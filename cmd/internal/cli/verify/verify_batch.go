@@ -227,7 +227,10 @@ func printLineResult(w i18n.Printer, response *api.LineResponse) error {
 		reasonCodes = append(reasonCodes, string(r.Code))
 	}
 
-	_, err := io.WriteString(w.Out, w.Sprintf("%s: %s %s\n", lineLabel, cli.VerdictLabel(v.Result), strings.Join(reasonCodes, ", ")))
+	_, err := io.WriteString(
+		w.Out,
+		w.Sprintf("%s: %s %s\n", lineLabel, cli.VerdictLabel(v.Result), strings.Join(reasonCodes, ", ")),
+	)
 	return err
 }
 

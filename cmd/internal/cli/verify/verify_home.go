@@ -28,8 +28,14 @@ func removePhoto(v *verdict.Verdict) {
 func addHomeResponseRows(w i18n.Printer, table *cli.Table, homeResponse *verdict.HomeAnswer) {
 	table.AddField(
 		"basis",
-		phrase.New("response from %s to query %s",
-			w.Pick(homeResponse.ProvinceZH, cmp.Or(homeResponse.ProvinceEN, string(homeResponse.Province))), homeResponse.Query),
+		phrase.New(
+			"response from %s to query %s",
+			w.Pick(
+				homeResponse.ProvinceZH,
+				cmp.Or(homeResponse.ProvinceEN, string(homeResponse.Province)),
+			),
+			homeResponse.Query,
+		),
 	)
 	if homeResponse.Match != "" {
 		table.AddField("  match", string(homeResponse.Match))

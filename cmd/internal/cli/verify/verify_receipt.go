@@ -170,7 +170,10 @@ func printReceipt(w i18n.Printer, catalogue national.Catalogue, finding receipt.
 		}
 	}
 
-	table.AddField("signed", phrase.New("%s by node %s of %s", statedReceipt.EvaluatedAt, statedReceipt.Node, statedReceipt.Province))
+	table.AddField(
+		"signed",
+		phrase.New("%s by node %s of %s", statedReceipt.EvaluatedAt, statedReceipt.Node, statedReceipt.Province),
+	)
 	table.AddField("evidence", evidenceText(&verdict.Verdict{Evidence: statedReceipt.Evidence.Evidence()}))
 	table.Print(w)
 }

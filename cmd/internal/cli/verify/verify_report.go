@@ -77,7 +77,13 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 		table.AddField("issuer", issuerName(w.Language, issuer))
 		table.AddField(
 			"  authority",
-			phrase.New("%s, anchor %s of %s, %s", issuer.Authority, issuer.Anchor, issuer.Province, phrase.Word(issuer.Status)),
+			phrase.New(
+				"%s, anchor %s of %s, %s",
+				issuer.Authority,
+				issuer.Anchor,
+				issuer.Province,
+				phrase.Word(issuer.Status),
+			),
 		)
 	}
 

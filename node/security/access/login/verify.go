@@ -68,8 +68,12 @@ func (v *Verifier) Verify(r *http.Request, client netip.Prefix) (certDigest trus
 	case err != nil:
 		return certDigest, err
 	case sig.audience != v.cfg.Audience:
-		return certDigest, trust.Refuse(api.CodeWrongAudience, "the request is signed for %s, but this node belongs to %s",
-			sig.audience, v.cfg.Audience)
+		return certDigest, trust.Refuse(
+			api.CodeWrongAudience,
+			"the request is signed for %s, but this node belongs to %s",
+			sig.audience,
+			v.cfg.Audience,
+		)
 	case !sig.isWithinWindow(now):
 		return certDigest, wrongTimeError(now)
 	case r.ContentLength == 0 && r.Header.Get(api.DigestHeader) != api.ContentDigest(sm3.Sum()):

@@ -136,7 +136,9 @@ func (m *Manager) StartWithIdentity(id Identity, preferredRole string) (Session,
 		return Session{}, err
 	}
 
-	return m.issueTicket(ticketClaims{Name: id.Name, DisplayName: id.DisplayName, Group: binding.Group, Started: m.cfg.Clock()})
+	return m.issueTicket(
+		ticketClaims{Name: id.Name, DisplayName: id.DisplayName, Group: binding.Group, Started: m.cfg.Clock()},
+	)
 }
 
 // Renew returns s with a new ticket that lasts for IdleTimeout, within MaxLifetime. It returns

@@ -45,7 +45,12 @@ func SignRequest(payloadType string, request any, keys ...*sm2sig.PrivateKey) ([
 // ReadRequest parses the output of SignRequest into request and returns its digest. It then calls
 // listKeys and requires a signature by each key. Refusals: TooLarge, Malformed, Contradiction,
 // BadSignature.
-func ReadRequest(raw []byte, payloadType string, request any, listKeys func() []*sm2sig.PublicKey) (trust.Digest, error) {
+func ReadRequest(
+	raw []byte,
+	payloadType string,
+	request any,
+	listKeys func() []*sm2sig.PublicKey,
+) (trust.Digest, error) {
 	if len(raw) > MaxRequestBytes {
 		return trust.Digest{}, trust.Refuse(trust.TooLarge, "request: size is %d bytes, must be at most %d",
 			len(raw), MaxRequestBytes)

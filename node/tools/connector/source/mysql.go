@@ -110,7 +110,8 @@ func (m mysqlConn) runQuery(
 	}
 
 	var utcOffsetSeconds int // the LIMIT overrides sql_select_limit
-	err = tx.QueryRowContext(ctx, "SELECT TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW()) LIMIT 1").Scan(&utcOffsetSeconds)
+	err = tx.QueryRowContext(ctx, "SELECT TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW()) LIMIT 1").
+		Scan(&utcOffsetSeconds)
 	if err != nil {
 		return err
 	}

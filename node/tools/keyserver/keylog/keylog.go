@@ -147,7 +147,10 @@ func createLog(cfg Config) error {
 		return err
 	}
 
-	if _, err := cfg.writeSingleLineFile(extentFile, extent{1, 1, firstLine.endOffset, firstLine.checkValue}); err != nil {
+	if _, err := cfg.writeSingleLineFile(
+		extentFile,
+		extent{1, 1, firstLine.endOffset, firstLine.checkValue},
+	); err != nil {
 		return err
 	}
 

@@ -102,7 +102,13 @@ func Sign(content []byte, key *sm2sig.PrivateKey, certificate []byte) ([]byte, e
 // it to Sign.
 func EncodeToSign(seal []byte, signedAt trust.Time, data []byte, propertyInfo string) []byte {
 	sum := sm3.Sum(data)
-	return der.Sequence(der.Int(4), seal, der.GeneralizedTime(signedAt), der.BitString(sum[:]), der.IA5String(propertyInfo))
+	return der.Sequence(
+		der.Int(4),
+		seal,
+		der.GeneralizedTime(signedAt),
+		der.BitString(sum[:]),
+		der.IA5String(propertyInfo),
+	)
 }
 
 // Seal returns the package with a v4 signature that uses seal and covers every file but the

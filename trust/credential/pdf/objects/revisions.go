@@ -26,7 +26,8 @@ func (f *File) EndsRevision(end int) bool {
 
 	s := scanner{data: tail, pos: keywordOffset + len(startxref)}
 	offset, err := s.readUnsigned()
-	return err == nil && f.sectionOffsets[offset] && offset < end && string(bytes.Trim(tail[s.pos:], whiteSpace)) == eofMarker
+	return err == nil && f.sectionOffsets[offset] && offset < end &&
+		string(bytes.Trim(tail[s.pos:], whiteSpace)) == eofMarker
 }
 
 // PreviousRevision returns the longest prefix of data that excludes the last "startxref" and ends

@@ -89,7 +89,9 @@ func (f File) Sign(objects Objects, sigObject int, sig Signature) (File, error) 
 	}
 
 	copy(f.Data[placeholderStart+len("/ByteRange"):], fmt.Sprint(byteRange))
-	signature, err := sig.Sign(slices.Concat(f.Data[byteRange[0]:byteRange[0]+byteRange[1]], f.Data[byteRange[2]:byteRange[2]+byteRange[3]]))
+	signature, err := sig.Sign(
+		slices.Concat(f.Data[byteRange[0]:byteRange[0]+byteRange[1]], f.Data[byteRange[2]:byteRange[2]+byteRange[3]]),
+	)
 	if err != nil {
 		return File{}, fmt.Errorf("signing the PDF: %w", err)
 	}

@@ -68,7 +68,11 @@ func TestMuPDFShowsTheElements(t *testing.T) {
 		"page.pdf",
 	)
 	render.Dir = t.TempDir()
-	err := os.WriteFile(filepath.Join(render.Dir, "page.pdf"), pdfbuild.File{}.AppendRevision(d.Finish("", "")).Data, 0o600)
+	err := os.WriteFile(
+		filepath.Join(render.Dir, "page.pdf"),
+		pdfbuild.File{}.AppendRevision(d.Finish("", "")).Data,
+		0o600,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,7 +44,13 @@ func wantRefused(t *testing.T, what any, k *Keys, file []byte, want error) {
 
 func TestRoundTrip(t *testing.T) {
 	k := newKeys()
-	sizes := []int{maxFramePlaintext - 1, maxFramePlaintext, maxFramePlaintext + 1, 16 * maxFramePlaintext, 40*maxFramePlaintext + 7}
+	sizes := []int{
+		maxFramePlaintext - 1,
+		maxFramePlaintext,
+		maxFramePlaintext + 1,
+		16 * maxFramePlaintext,
+		40*maxFramePlaintext + 7,
+	}
 	for n := range 300 {
 		sizes = append(sizes, n)
 	}
