@@ -62,7 +62,7 @@ type Config struct {
 	AdvertiseAddr string // host:port at which the other nodes reach this node
 	LocalProvince trust.Province
 	Credentials   Credentials // for TLS
-	// SecureChannel replaces TLS. Without SecureChannel and Credentials, the port uses plain TCP,
+	// SecureChannel replaces TLS. Without Channel and Credentials, the port uses plain TCP,
 	// which is for nodes on one machine.
 	SecureChannel SecureChannel
 	Members       MembersFunc

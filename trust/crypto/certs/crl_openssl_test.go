@@ -45,7 +45,7 @@ issuingDistributionPoint = critical,@users
 onlyuser = TRUE
 `
 
-// We parse and verify CRLAddresses that OpenSSL creates with each algorithm.
+// We parse and verify CRLs that OpenSSL creates with each algorithm.
 func TestOpenSSLMakesCRLs(t *testing.T) {
 	openssl := tier.RequireTool(t, "openssl")
 	want := []certs.RevokedEntry{ // OpenSSL sorts them

@@ -406,7 +406,7 @@ func TestParseCRLRejects(t *testing.T) {
 	}
 }
 
-// TestParseCRLPart covers the partitioned CRLAddresses of large CAs.
+// TestParseCRLPart covers the partitioned CRLs of large CAs.
 func TestParseCRLPart(t *testing.T) {
 	ca := testCA(t)
 	point := element(0xa0, element(0xa0, element(0x86, []byte("ldap://ca.example/cn=crl17"))))

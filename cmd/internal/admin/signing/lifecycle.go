@@ -242,7 +242,7 @@ func (l *Lifecycle[D]) Sign(
 // machine. A copy of a different list is rejected with Contradiction.
 func (l *Lifecycle[D]) MergeSignatures(signedCopy []byte) (*Progress, error) {
 	if l.pendingList == nil {
-		return nil, fmt.Errorf("%w here, so this copy is outdated; start again with `prepare`", ErrNothingPending)
+		return nil, fmt.Errorf("%w here, so this copy is outdated; start signing again", ErrNothingPending)
 	}
 
 	if _, err := l.kind.Parse(signedCopy); err != nil {
