@@ -322,6 +322,14 @@ var unlistedRows = []row{
 		w.paper(unenrolled, by)
 		w.revokeCertificate(shanghai, statuslog.CRLAuthority, by.Certificate)
 	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
+	{"unlisted certificate whose CA was revoked without a reason", func(w *world) {
+		w.paper(unenrolled, certified("局", unenrolled))
+		w.rootRevokes(keys().ca, certs.Unspecified, issued-day)
+	}, verdict.Indeterminate, inDoubt},
+	{"unlisted certificate whose CA was compromised", func(w *world) {
+		w.paper(unenrolled, certified("局", unenrolled))
+		w.rootRevokes(keys().ca, certs.CACompromise, issued-day)
+	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
 	{"revoked licence under an unknown key", func(w *world) {
 		w.codeOfNewKey(shanghai, police)
 		w.state(statuslog.StatusRevoked, issued)

@@ -164,3 +164,33 @@ func TestNames(t *testing.T) {
 		}
 	}
 }
+
+// Rule V13 applies to the CA of an unlisted issuer as it does to the CA of a listed issuer.
+func TestOutsiderUnderRevokedCA(t *testing.T) {
+	noReason := &Fact{Kind: RootCRL, Status: "revoked", EffectiveAt: 1, NoReason: true}
+	stolen := &Fact{Kind: RootCRL, Status: "revoked", EffectiveAt: 1}
+	onHold := &Fact{Kind: RootCRL, Status: "suspended", EffectiveAt: 1}
+	complete := &Fact{Kind: Completeness, Status: "stated"}
+
+	for _, row := range []struct {
+		name     string
+		outsider Outsider
+		facts    []*Fact
+		want     Answer
+	}{
+		{"renewed, no reason", Renewed, []*Fact{noReason}, Unknown},
+		{"renewed, no reason, complete list", Renewed, []*Fact{noReason, complete}, Unknown},
+		{"renewed, no reason and then stolen", Renewed, []*Fact{noReason, stolen}, Invalid},
+		{"renewed, on hold", Renewed, []*Fact{onHold}, Invalid},
+		{"unenrolled, no reason", Unenrolled, []*Fact{noReason}, Unknown},
+		{"unenrolled, no reason, complete list", Unenrolled, []*Fact{noReason, complete}, Invalid},
+		{"unenrolled, stolen", Unenrolled, []*Fact{stolen}, Invalid},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			c := Credential{Licence: "licence", Outsider: row.outsider, IssuedAt: 5}
+			if got := judge(c, ScopeSealed, row.facts, 10); got != row.want {
+				t.Errorf("judge = %s, want %s", got, row.want)
+			}
+		})
+	}
+}

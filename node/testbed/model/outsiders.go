@@ -27,7 +27,7 @@ func judgeOutsider(c Credential, factsByKind *[kindCount][]*Fact) Answer {
 	switch {
 	case c.Outsider == Stranger:
 		return Unknown
-	case (c.Outsider == Unenrolled || c.Outsider == Renewed) && judgeCertificate(c, factsByKind[RootCRL]) == Invalid:
+	case (c.Outsider == Unenrolled || c.Outsider == Renewed) && judgeCA(c, factsByKind[RootCRL]) == Invalid:
 		return Invalid
 	case isAdmitted && (!isListed || c.Outsider == Impostor) && lastStatusIs(factsByKind[Completeness], "stated"):
 		return Invalid
