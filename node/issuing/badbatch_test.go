@@ -96,7 +96,7 @@ func TestBadBatches(t *testing.T) {
 			"from-future",
 			"event 1",
 		},
-		{"the second event has a null date", nullDate, 400, "malformed", "effective is before"},
+		{"the second event has a null date", nullDate, 400, "malformed", "time is before 1970-01-02"},
 		{
 			"the second event says the same of the same",
 			events(func(e []api.Event) { e[1].Handle = handle }),

@@ -65,7 +65,7 @@ func CheckThreshold(e *dsse.Envelope, payloadType string, keys []Key, threshold 
 	if errors.As(err, &thresholdErr) {
 		return trust.Refuse(
 			trust.ThresholdMissed,
-			"threshold not met: %d valid signatures from %s, need %d",
+			"found %d valid signatures from %s, need %d",
 			thresholdErr.Got,
 			keysLabel,
 			thresholdErr.Want,
