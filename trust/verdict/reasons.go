@@ -62,11 +62,18 @@ func (d *codeDefinition) addDefaultFinding(step Step) Finding {
 // Reason returns the reason that reports f, without a detail.
 func (f Finding) Reason() Reason { return reasonsByFinding[f] }
 
+// renamedCodes maps the codes in receipts and usage records of 1.0.0-rc.2 to their current names.
+var renamedCodes = map[Code]Code{
+	"demand-not-met":      "requirement-not-met",
+	"demand-not-compared": "requirement-not-checked",
+	"no-code":             "no-qr-code",
+}
+
 // CodeMessages returns the Chinese and English messages of a code, and whether the code exists. The
 // messages are for receipts and records, which keep only codes; a Reason has the more exact
 // messages of its finding.
 func CodeMessages(code Code) (zh, en string, ok bool) {
-	d, ok := definitionsByCode[code]
+	d, ok := definitionsByCode[cmp.Or(renamedCodes[code], code)]
 	if !ok {
 		return "", "", false
 	}
