@@ -422,20 +422,27 @@ function renderDetails(verdict) {
   );
 }
 
+// The members of a verdict that may hold personal data. During an upgrade, the last two can come
+// from a node that still runs 1.0.0-rc.2.
+const personalMembers = [
+  "fields",
+  "tags",
+  "identifier",
+  "counterFields",
+  "cause",
+  "licences",
+  "claimed",
+  "face",
+  "counter",
+];
+
 // Copies a verdict without personal data. navigator.clipboard would need HTTPS.
 function copyToClipboard(verdict) {
   document.oncopy = (event) => {
     event.preventDefault();
     event.clipboardData.setData(
       "text/plain",
-      JSON.stringify(
-        verdict,
-        (key, value) =>
-          ["fields", "tags", "identifier", "counterFields", "cause", "licences", "claimed"].includes(key)
-            ? undefined
-            : value,
-        2
-      )
+      JSON.stringify(verdict, (key, value) => (personalMembers.includes(key) ? undefined : value), 2)
     );
   };
 
