@@ -190,7 +190,7 @@ func (r *release) codes() {
 		}
 	}
 
-	for _, name := range []string{"ExitDone", "ExitRefused", "ExitIndeterminate", "ExitCouldNotRun", "ExitNotRead"} {
+	for _, name := range []string{"ExitOK", "ExitRefused", "ExitIndeterminate", "ExitCouldNotRun", "ExitNotRead"} {
 		r.add("exit code %s is %s", types.ExprString(r.value("cmd/internal/cli."+name)), name)
 	}
 }

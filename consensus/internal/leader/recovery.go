@@ -58,7 +58,7 @@ func (r *Recoverer) checkPeersForLostHeads(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, peerCheckTimeout)
 	defer cancel()
 
-	for _, report := range r.cfg.Federation.RequestHeads(ctx, true) {
+	for _, report := range r.cfg.Federation.QueryHeads(ctx, true) {
 		for _, raw := range report.Heads {
 			h, err := head.Read(raw)
 			if err != nil {
@@ -148,7 +148,7 @@ func (r *Recoverer) runRound(ctx context.Context, tx *state.ReadTx) time.Duratio
 	var headReports []replica.HeadReport
 	if r.cfg.Federation != nil {
 		requestCtx, cancel := context.WithTimeout(ctx, headRequestTimeout)
-		headReports = r.cfg.Federation.RequestHeads(requestCtx, false)
+		headReports = r.cfg.Federation.QueryHeads(requestCtx, false)
 		cancel()
 	}
 

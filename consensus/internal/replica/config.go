@@ -314,11 +314,11 @@ func (c Config) RaftConfig() *raft.Config {
 // Federation gives access to the clusters of other provinces, which store what this cluster has
 // published.
 type Federation interface {
-	// RequestHeads asks peers of other provinces for their heads and returns the responses that
+	// QueryHeads asks peers of other provinces for their heads and returns the responses that
 	// arrive before ctx is done. It asks the connected peers and, unless connectedOnly is true, a
 	// peer of every other province. It also fetches missing data in the background and passes it to
 	// AcceptUpdate or StageLeaves.
-	RequestHeads(ctx context.Context, connectedOnly bool) []HeadReport
+	QueryHeads(ctx context.Context, connectedOnly bool) []HeadReport
 }
 
 // A HeadReport is the response of one peer.
