@@ -414,7 +414,7 @@ func TestWritesAreRefused(t *testing.T) {
 
 		foreignList := c.world.NextNational(func(l *national.List) {})
 		if err := m.AcceptNationalLists(t.Context(), [][]byte{foreignList.Raw}); codeOf(err) != trust.NotPinned {
-			t.Errorf("AcceptNational(not the pinned one) = %v, want %s", err, trust.NotPinned)
+			t.Errorf("AcceptNationalLists(not the pinned one) = %v, want %s", err, trust.NotPinned)
 		}
 
 		c.begin()
@@ -481,7 +481,7 @@ func TestWritesAreRefused(t *testing.T) {
 		var number *BatchNumberError
 		_, err := m.AppendBatch(t.Context(), batch(p.StatusKey(), func(b *statuslog.Batch) { b.Number = 7 }))
 		if !errors.As(err, &number) || number.Expected != 1 {
-			t.Errorf("AppendBatch(number 7) = %v, want a NumberError that expects 1", err)
+			t.Errorf("AppendBatch(number 7) = %v, want a BatchNumberError that expects 1", err)
 		}
 
 		_, err = m.AppendEvents(t.Context(), consensustest.Police, []statuslog.Event{consensustest.Revocation("a")})

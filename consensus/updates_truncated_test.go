@@ -51,7 +51,7 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 
 	n, err := state.CountSubjectsInDoubt(consensustest.Must(d.StoreView()), p, t.Context().Err)
 	if all != nil || err != nil || n != len(handles)+1 {
-		t.Errorf("CountDoubts() = %d, errors %v, %v; want %d", n, all, err, len(handles)+1)
+		t.Errorf("CountSubjectsInDoubt() = %d, errors %v, %v; want %d", n, all, err, len(handles)+1)
 	}
 
 	for way, subjects := range found {

@@ -38,7 +38,7 @@ func revokedNow(name string) []statuslog.Event {
 func checkOnce(t *testing.T, what string, got Receipt, err error, want Receipt) {
 	t.Helper()
 	if err != nil {
-		t.Fatalf("%s: AppendOnce(repeated) = %v, want the receipt %+v", what, err, want)
+		t.Fatalf("%s: AppendEventsOnce(repeated) = %v, want the receipt %+v", what, err, want)
 	}
 
 	if got.RaftIndex < want.RaftIndex {
@@ -47,7 +47,7 @@ func checkOnce(t *testing.T, what string, got Receipt, err error, want Receipt) 
 
 	got.RaftIndex = want.RaftIndex
 	if got != want {
-		t.Errorf("%s: AppendOnce(repeated) = %+v, want %+v", what, got, want)
+		t.Errorf("%s: AppendEventsOnce(repeated) = %+v, want %+v", what, got, want)
 	}
 }
 
@@ -270,7 +270,7 @@ func TestOnceAfterALostResponse(t *testing.T) {
 		lose = 2
 		r, err := f.once(t, "lost", "a")
 		if err != nil || lose != 0 {
-			t.Fatalf("AppendOnce() = %+v, %v with %d answers still to lose, want a receipt after two", r, err, lose)
+			t.Fatalf("AppendEventsOnce() = %+v, %v with %d answers still to lose, want a receipt after two", r, err, lose)
 		}
 
 		if n := len(f.told(t, "a")); n != 1 {
@@ -279,7 +279,7 @@ func TestOnceAfterALostResponse(t *testing.T) {
 
 		lose = 1
 		if _, err := f.once(t, "", "b"); !errors.Is(err, ErrUnknownOutcome) {
-			t.Errorf("AppendOnce(no key) = %v, want ErrUnknownOutcome", err)
+			t.Errorf("AppendEventsOnce(no key) = %v, want ErrUnknownOutcome", err)
 		}
 	})
 }
@@ -469,7 +469,7 @@ func TestKeysAreForgotten(t *testing.T) {
 
 		anew, err := m.once(t, "old", "a")
 		if err != nil || anew.Position == first.Position {
-			t.Errorf("AppendOnce(a forgotten key) = %+v, %v, want another receipt than %+v", anew, err, first)
+			t.Errorf("AppendEventsOnce(a forgotten key) = %+v, %v, want another receipt than %+v", anew, err, first)
 		}
 	})
 }

@@ -65,7 +65,7 @@ func TestForkOfTheNationalListIsPassedOn(t *testing.T) {
 		honest, other := forked(w)
 		w.acceptNational(sh, honest)
 		if err := w.at[sh].reg.AcceptNationalLists(t.Context(), other); refusalCode(err) != trust.Equivocation {
-			t.Fatalf("AcceptNational(other branch) = %v, want %s", err, trust.Equivocation)
+			t.Fatalf("AcceptNationalLists(other branch) = %v, want %s", err, trust.Equivocation)
 		}
 
 		w.startAll()

@@ -19,7 +19,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	names := regexp.MustCompile(`counter\(\s*"([a-z_]+)"`).FindAllStringSubmatch(string(code), -1)
+	names := regexp.MustCompile(`newCounter\(\s*"([a-z_]+)"`).FindAllStringSubmatch(string(code), -1)
 	if len(names) == 0 {
 		t.Fatal("found no metric in federation/metrics.go: the test looks for the wrong thing")
 	}

@@ -30,29 +30,29 @@ func TestSummaryHasEveryField(t *testing.T) {
 
 	changes := map[string]func(p *province){
 		"code":        func(p *province) { p.code = "330000" },
-		"entry":       func(p *province) { p.nationalEntry = &national.Province{} },
+		"nationalEntry":       func(p *province) { p.nationalEntry = &national.Province{} },
 		"epoch":       func(p *province) { p.epoch++ },
 		"tree":        func(p *province) { p.log.tree = longer() },
 		"end":         func(p *province) { p.log.end.RecordedAt++ },
-		"staged":      func(p *province) { p.log.stagedTree.Append([]byte{2}) },
+		"stagedTree":      func(p *province) { p.log.stagedTree.Append([]byte{2}) },
 		"stagedEnd":   func(p *province) { p.log.stagedEnd.Position++ },
-		"stagedList":  func(p *province) { p.log.stagedListDigest = digest },
+		"stagedListDigest":  func(p *province) { p.log.stagedListDigest = digest },
 		"diverged":    func(p *province) { p.log.diverged = true },
-		"reservedEnd": func(p *province) { p.log.reservedEndPosition++ },
+		"reservedEndPosition": func(p *province) { p.log.reservedEndPosition++ },
 		"list": func(p *province) {
 			p.list = newStoredList(nil, &ListFacts{Summary: list.Summary{Digest: digest}}, nil)
 		},
 		"omissions":         func(p *province) { p.omissions = "an anchor" },
 		"subjectKeyDropped": func(p *province) { p.subjectKeyDropped = true },
-		"lastCompleteList":  func(p *province) { p.lastCompleteListDigest = digest },
+		"lastCompleteListDigest":  func(p *province) { p.lastCompleteListDigest = digest },
 		"head":              func(p *province) { p.head = &head.Document{Digest: digest} },
 		"minHead":           func(p *province) { p.minHead = &head.Document{Digest: digest} },
 		"pendingHead":       func(p *province) { p.pendingHead = []byte{1} },
-		"evidence": func(p *province) {
+		"equivocation": func(p *province) {
 			p.equivocation = &registry.Evidence{A: &head.Document{Digest: digest}, B: &head.Document{}}
 		},
 		"ignoredDigest": func(p *province) { p.log.counting.ignoredDigest = Digest{7} },
-		"leafCount":     func(p *province) { p.log.counting.ignoredDigest = Digest{7} },
+		"counting":     func(p *province) { p.log.counting.ignoredDigest = Digest{7} },
 	}
 
 	other := map[string]string{
@@ -61,12 +61,12 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"isLocal":           "it follows from the entry",
 		"facts":             "those of the list",
 		"counter":           "it follows from the list, the log and the leaf count's sum",
-		"initialNumbers":    "the same",
+		"initialBatchNumbers":    "the same",
 		"ignoredLeaves":     "the leaf count's sum covers it",
-		"headEntryIndex":    "which entry that was is no decision",
-		"pendingEntryIndex": "the same",
+		"headRaftIndex":    "which entry that was is no decision",
+		"pendingHeadRaftIndex": "the same",
 		"heartbeats":        "the next head has the issuer heartbeats, and the outcome of one shows the generation",
-		"truncatedCount":    "it follows from the national lists and the logs that they truncated",
+		"truncatedEventCount":    "it follows from the national lists and the logs that they truncated",
 		"dirty":             "when to make the summary",
 		"viewStale":         "when to make a view",
 		"digest":            "the summary",

@@ -16,15 +16,15 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A new table or space of notes fails this test until consensus/DESIGN.md says what a restore does
+// A new table or TTL namespace fails this test until consensus/DESIGN.md says what a restore does
 // to it.
 func TestEveryKindOfStateDeclaresItsRestore(t *testing.T) {
 	read := func(path string) string { return string(trusttest.Must(os.ReadFile(path))) }
 	_, section, _ := strings.Cut(read("../DESIGN.md"), "\n## What a restore does to each table\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	kinds := regexp.MustCompile(`(?m)^\t(table\w+) += '`).FindAllStringSubmatch(read("../storage/store/keys.go"), -1)
-	_, spaces, _ := strings.Cut(read("ttlvalues.go"), "const (\n\tSpaceCounters")
-	spaces, _, _ = strings.Cut("\tSpaceCounters"+spaces, "numNoteSpaces")
+	_, spaces, _ := strings.Cut(read("ttlvalues.go"), "const (\n\tNamespaceCounters")
+	spaces, _, _ = strings.Cut("\tNamespaceCounters"+spaces, "numTTLNamespaces")
 	kinds = append(kinds, regexp.MustCompile(`(?m)^\t(\w+)`).FindAllStringSubmatch(spaces, -1)...)
 	if len(kinds) < 30 {
 		t.Fatalf("found %d kinds of state: the test looks for the wrong thing", len(kinds))

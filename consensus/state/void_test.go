@@ -49,7 +49,7 @@ func TestEventsOfAClosedKey(t *testing.T) {
 	// The plain valid is not void, and a file without an affirmation has no state to doubt.
 	v, p := r.read()
 	if got, err := CountSubjectsInDoubt(v, p, func() error { return nil }); err != nil || got != 2 {
-		t.Errorf("CountDoubts() = %d, %v, want 2", got, err)
+		t.Errorf("CountSubjectsInDoubt() = %d, %v, want 2", got, err)
 	}
 
 	// Otherwise a repeated request would get a receipt for events that do not count.

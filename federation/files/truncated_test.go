@@ -102,7 +102,7 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 
 				err := j.importTruncatedEvents(t.Context(), held)
 				if err != nil && (o.from != hostile || refusalCode(err) != trust.TooLarge) {
-					t.Fatalf("offer %d: importTruncated() = %v", n, err)
+					t.Fatalf("offer %d: importTruncatedEvents() = %v", n, err)
 				}
 
 				if o.from == honest {

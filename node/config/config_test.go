@@ -71,14 +71,14 @@ func TestRefusals(t *testing.T) {
 		{"bad level", "level: info", "level: loud", "log.level"},
 		{"a constant", "  id: ", "  heartbeat: 1s\n  id: ", "heartbeat"},
 		{"an unknown connection", "# tlcp:", "tlcp: {connections: [raft]}", "tlcp.connections"},
-		{"a console without TLCP", "# tlcp:", "tlcp: {console: ':8200'}", "tlcp.console: requires api"},
+		{"a console without TLCP", "# tlcp:", "tlcp: {console: ':8200'}", `tlcp.console: requires "api"`},
 		{
 			"a console on the API's port",
 			"# tlcp:",
 			"tlcp: {connections: [api], console: '10.31.0.1:8100'}",
 			"also appears in api.listen",
 		},
-		{"client certificates without TLCP", "# tlcp:", "tlcp: {requireClientCertificate: [api]}", "requires api"},
+		{"client certificates without TLCP", "# tlcp:", "tlcp: {requireClientCertificate: [api]}", `requires "api"`},
 		{"a monitor for all", "# monitor: 127.0.0.1", "monitor: 0.0.0.0", "api.monitor"},
 		{"second document", "\nlog:\n", "\n---\nlog:\n", "more than one"},
 	} {

@@ -36,7 +36,7 @@ func TestMirror(t *testing.T) {
 	}
 
 	if got := cfg.PrecomputedTableBytes(); got != 64<<20 {
-		t.Errorf("with 400 MiB, TableBudget() = %d, want 64 MiB", got)
+		t.Errorf("with 400 MiB, PrecomputedTableBytes() = %d, want 64 MiB", got)
 	}
 }
 

@@ -169,7 +169,7 @@ func (d drafting) testFile(t *testing.T) {
 	} {
 		got := describeDraft(issuing.DraftForFile(d.states, issuing.PresentFile(c.ranges), suspension))
 		if got != c.want {
-			t.Errorf("%s: draftForFile() = %q, want %q", name, got, c.want)
+			t.Errorf("%s: draftFileStatusChange() = %q, want %q", name, got, c.want)
 		}
 	}
 }
@@ -197,7 +197,7 @@ func (d drafting) testLicence(t *testing.T) {
 		p := issuing.PresentLicence(c.licence, d.subject(t, c.licence))
 		got := describeDraft(issuing.DraftForLicence(d.states, p, c.event))
 		if got != c.want {
-			t.Errorf("%s: draftForLicence() = %q, want %q", name, got, c.want)
+			t.Errorf("%s: draftLicenceStatusChange() = %q, want %q", name, got, c.want)
 		}
 	}
 }

@@ -131,7 +131,7 @@ func TestImpliedEvents(t *testing.T) {
 			{path: apitest.BatchesPath, revision: outdated, want: "history has changed"},
 			{path: apitest.BatchesPath, key: "h", revision: outdated, want: "a revision must have exactly one event"},
 			{path: proposals, revision: outdated, want: "history has changed"},
-			{path: proposals, number: 1, want: "number is not allowed"},
+			{path: proposals, number: 1, want: "is not allowed in a proposal"},
 			{path: proposals, want: "needs a revision"},
 		} {
 			in := of(api.Event{Identifier: id("H", 1), Status: "suspended"})

@@ -52,7 +52,7 @@ func TestProvince(t *testing.T) {
 
 	raw := p.NextNational()
 	if err := p.Registry.AcceptNationalLists(ctx, [][]byte{raw}); err != nil {
-		t.Errorf("AcceptNational(next) = %v, want nil", err)
+		t.Errorf("AcceptNationalLists(next) = %v, want nil", err)
 	}
 }
 

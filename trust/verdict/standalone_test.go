@@ -57,7 +57,7 @@ func TestJudgeAlone(t *testing.T) {
 		t.Run(r.name, func(t *testing.T) {
 			v := judgeAlone(string(r.input), verdict.Request{Disclose: true})
 			if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) || v.HasDisclosure() != r.disclosed {
-				t.Errorf("JudgeAlone = %s %v, disclosed %v; want %s %v, %v",
+				t.Errorf("JudgeStandalone = %s %v, disclosed %v; want %s %v, %v",
 					v.Result, findingsOf(v), v.HasDisclosure(), r.want, r.codes, r.disclosed)
 			}
 

@@ -82,7 +82,7 @@ func TestPassphraseIsAsked(t *testing.T) {
 		root.SetErr(p)
 		got, err := ReadPassphrase(root, c.isNew)
 		if string(got) != c.want || (err == nil) != (c.want != "") || len(p.lines) > 0 {
-			t.Errorf("%s: askPassphrase = %q, %v with %d lines not asked for, want %q",
+			t.Errorf("%s: readPassphrase = %q, %v with %d lines not asked for, want %q",
 				c.name, got, err, len(p.lines), c.want)
 		}
 	}

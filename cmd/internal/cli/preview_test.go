@@ -114,7 +114,7 @@ func TestInScreens(t *testing.T) {
 		c.SetIn(strings.NewReader(keys))
 		err := paginate(c, i18n.EN.NewPrinter(&out), strings.Repeat("change\n", 10), 6)
 		if got := strings.Count(out.String(), "change"); got != want || (err == io.EOF) != (want < 10) {
-			t.Errorf("inScreens(%q) shows %d lines and returns %v, want %d", keys, got, err, want)
+			t.Errorf("paginate(%q) shows %d lines and returns %v, want %d", keys, got, err, want)
 		}
 	}
 }

@@ -146,10 +146,10 @@ var harmless = map[string]string{
 	"(*trust/budget.Budget).Err":                      "apply's budgets cannot be canceled",
 	"trust/crypto/certs.pssHashes":                    "fills another map",
 	"consensus/state.DecompressList":                  "decompression is deterministic (RFC 8878); apply passes this function on without calling it",
-	"consensus/state.newBlocks":                       "the blocks stay in memory; apply passes this function on without calling it",
+	"consensus/state.newCompressedBlocks":                       "the blocks stay in memory; apply passes this function on without calling it",
 	"trust/encoding/strictjson.appendValue":           "only command output has floats; signed formats have none",
 	"trust/encoding/strictjson.appendFloat":           "only command output has floats; signed formats have none",
-	"(*trust/encoding/strictjson.scanner).readNumber": "accepts only integers",
+	"(*trust/encoding/strictjson.scanner).decodeNumber": "accepts only integers",
 }
 
 // TestApplyRestsOnStateAndCommand checks that the replicated state depends only on the log. Code

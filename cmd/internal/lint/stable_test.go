@@ -43,7 +43,7 @@ var stableFormats = map[string]string{
 	"head":          "trust/registry/head.Head",
 	"compact-head":  "trust/registry/head.compactHead",
 	"evidence":      "trust/registry/evidence.File",
-	"batch":         "trust/status/statuslog.sign1",
+	"batch":         "trust/status/statuslog.coseSign1",
 	"batch-header":  "trust/status/statuslog.protectedHeaders",
 	"batch-payload": "trust/status/statuslog.wireBatch",
 	"leaf":          "trust/status/statuslog.wireLeaf",

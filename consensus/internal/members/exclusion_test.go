@@ -51,12 +51,12 @@ func TestCountVotes(t *testing.T) {
 		}
 
 		if stop, apart := countExclusionVotes("n1", voters, answers); stop != test.stop || apart != test.apart {
-			t.Errorf("%s: countVotes() = %d, %v, want %d, %v", test.name, stop, apart, test.stop, test.apart)
+			t.Errorf("%s: countExclusionVotes() = %d, %v, want %d, %v", test.name, stop, apart, test.stop, test.apart)
 		}
 
 		answers["n9"] = handshakeResult{Status: no} // non-voters are ignored
 		if stop, apart := countExclusionVotes("n1", voters, answers); stop != test.stop || apart != test.apart {
-			t.Errorf("%s, and a node without a vote excludes: countVotes() = %d, %v, want %d, %v",
+			t.Errorf("%s, and a node without a vote excludes: countExclusionVotes() = %d, %v, want %d, %v",
 				test.name, stop, apart, test.stop, test.apart)
 		}
 	}

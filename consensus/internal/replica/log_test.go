@@ -22,7 +22,7 @@ func TestFoundingAgainNeedsAnUntouchedLog(t *testing.T) {
 		}
 
 		if has, err := isBootstrapped(logs, raft.NewInmemSnapshotStore()); !has || err != nil {
-			t.Errorf("hasMembers(%s) = %v, %v, want true", what, has, err)
+			t.Errorf("isBootstrapped(%s) = %v, %v, want true", what, has, err)
 		}
 	}
 }

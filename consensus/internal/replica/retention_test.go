@@ -117,7 +117,7 @@ func TestPins(t *testing.T) {
 
 			time.Sleep(c.wait)
 			if got := s.lastDeletableIndex(last); got != c.want {
-				t.Errorf("lastDeletable(%s) = %d, want %d", name, got, c.want)
+				t.Errorf("lastDeletableIndex(%s) = %d, want %d", name, got, c.want)
 			}
 		})
 	}

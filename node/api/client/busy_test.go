@@ -23,7 +23,7 @@ func TestWhileBusy(t *testing.T) {
 				return calls, nil
 			})
 			if got < c.least || got > c.most || (err == nil) != (got > c.failures) {
-				t.Errorf("WhileBusy(%+v) = %d calls, %v", c, got, err)
+				t.Errorf("RetryWhileBusy(%+v) = %d calls, %v", c, got, err)
 			}
 		})
 	}

@@ -22,13 +22,13 @@ import (
 // here.
 var classes = map[string]string{
 	"any address, repeated": "Verify VerifyBatch CheckReceipt Status StatusAt",
-	"any node, repeated": "VerifyAs VerifyBatchAs ShowPage LookupStatus Uses OwnBatches SubjectKeys Proposals Proposal CRLs Profile Preview Consents " +
+	"any node, repeated": "VerifyAs VerifyBatchAs ShowPage LookupStatus UsageRecords AuthorityBatches SubjectKeys Proposals Proposal CRLs AuthorityProfile Preview Consents " +
 		"Page List Find History FileHistory DraftAffirmation LookupRanges CountryChanges CredentialTypes Settings " + // reads
-		"PushBatch PushPublished PushEvents PushEventsOnce PushEventsPublished PushNumbered ImportCRL PublishNational PublishList FetchCRLs PushHeartbeat " +
-		"PublishListUntilCounted PushSignedHeartbeat Propose File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once
+		"PushBatch PushBatchAndWait PushEvents PushEventsOnce PushEventsAndWait PushNumberedEvents ImportCRL PublishNationalList PublishTrustList FetchCRLs PushHeartbeat " +
+		"PublishTrustListUntilCounted PushSignedHeartbeat Propose File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once
 	"any node, only if unsent": "Query CheckIdentity HolderCode NewJoinToken Join ChangeMember Import",
-	"the first node": "NationalDrafts NationalDraft PostNationalDraft Node Ready Raw Addresses Federation Country CountryMember Members Upgrade Records Loss AcknowledgeLoss " +
-		"Snapshot Export AuditCheckpoint ConsoleCode",
+	"the first node": "NationalDrafts NationalDraft PostNationalDraft Node Ready FetchRaw Addresses Federation Country CountryMember Members Upgrade UsageRecordsState LossReport AcknowledgeLoss " +
+		"Snapshot Export AuditCheckpoint ConsoleSignInCode",
 }
 
 // exportedCalls returns the names of the exported functions and methods that take a context and can
@@ -40,7 +40,7 @@ func exportedCalls() (names []string) {
 			if !ok ||
 				!f.Name.IsExported() ||
 				strings.HasSuffix(path, "_test.go") ||
-				f.Name.Name == "WhileBusy" ||
+				f.Name.Name == "RetryWhileBusy" ||
 				f.Name.Name == "WithSigner" {
 				continue
 			}
@@ -56,7 +56,7 @@ func exportedCalls() (names []string) {
 
 // invoke makes the call of this name with plausible arguments.
 func invoke(ctx context.Context, c *Client, name string) {
-	f := reflect.ValueOf(map[string]any{"AuditCheckpoint": AuditCheckpoint, "ConsoleCode": ConsoleSignInCode}[name])
+	f := reflect.ValueOf(map[string]any{"AuditCheckpoint": AuditCheckpoint, "ConsoleSignInCode": ConsoleSignInCode}[name])
 	for _, receiver := range []any{c, Feed{Client: c, Token: "token"}, ObjectionClient{Client: c, Token: "token"}} {
 		if m := reflect.ValueOf(receiver).MethodByName(name); m.IsValid() {
 			f = m

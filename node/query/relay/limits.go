@@ -9,7 +9,7 @@ import (
 )
 
 // Limits on one node's in-flight queries. The queries to any one home province stay within
-// wire.QueryProtocol.PerPeer.
+// wire.QueryProtocol.MaxStreamsPerPeer.
 const (
 	maxSlotsPerHome      = 512  // allows 2,560 queries a second if the store takes 200 ms
 	reservedSlotsPerHome = 64   // the part of those slots that no other home province can take

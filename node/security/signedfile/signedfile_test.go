@@ -116,7 +116,7 @@ func TestCoveredFile(t *testing.T) {
 	check := func(path, content string, want bool) {
 		t.Helper()
 		if err := v.CheckCoveredFile(path, []byte(content)); (err == nil) != want {
-			t.Errorf("CheckCovered(%s, %s) = %v, want success: %v", path, content, err, want)
+			t.Errorf("CheckCoveredFile(%s, %s) = %v, want success: %v", path, content, err, want)
 		}
 	}
 

@@ -209,7 +209,7 @@ func TestAbsentKeysAreNoRejection(t *testing.T) {
 	go func() { server <- c.Secure(b, true, nil).HandshakeContext(t.Context()) }()
 	for _, err := range []error{c.Secure(a, false, nil).HandshakeContext(t.Context()), <-server} {
 		if !errors.Is(err, transport.ErrKeysUnavailable) || errors.Is(err, transport.ErrHandshakeRejected) {
-			t.Errorf("HandshakeContext() = %v, want only ErrNoKeys", err)
+			t.Errorf("HandshakeContext() = %v, want only ErrKeysUnavailable", err)
 		}
 	}
 }

@@ -23,7 +23,7 @@ func TestWaitPublished(t *testing.T) {
 		for _, n := range p.Clusters[0].Nodes { // one leads, two follow
 			receipt, err := n.Client.PushBatchAndWait(ctx, p.police.Token, batch())
 			if err != nil {
-				t.Fatalf("PushPublished at %s = %v, want a receipt", n.Name, err)
+				t.Fatalf("PushBatchAndWait at %s = %v, want a receipt", n.Name, err)
 			}
 
 			state, err := p.there.Client.Node(ctx)
@@ -33,7 +33,7 @@ func TestWaitPublished(t *testing.T) {
 
 			for _, held := range state.Provinces {
 				if held.Province == home && held.Log.Size <= receipt.Position {
-					t.Errorf("after PushPublished at %s the other province holds %d leaves, want more than %d",
+					t.Errorf("after PushBatchAndWait at %s the other province holds %d leaves, want more than %d",
 						n.Name, held.Log.Size, receipt.Position)
 				}
 			}

@@ -168,7 +168,7 @@ func TestConformanceCitizenNumbers(t *testing.T) {
 			ProvinceOK: c.ProvinceKnown,
 		}
 		if got := identifier.CheckCitizenNumber(c.Number); got != want {
-			t.Errorf("CheckCitizen = %+v, want %+v: %s", got, want, c.Why)
+			t.Errorf("CheckCitizenNumber = %+v, want %+v: %s", got, want, c.Why)
 		}
 
 		n, err := identifier.ParseCitizenNumber(c.Number)

@@ -36,7 +36,7 @@ func TestSameName(t *testing.T) {
 			c.other,
 		); got != c.want ||
 			certs.SameNameIgnoringOrder(c.other, name) != c.want {
-			t.Errorf("SameName(%s) = %v, want %v", c.what, got, c.want)
+			t.Errorf("SameNameIgnoringOrder(%s) = %v, want %v", c.what, got, c.want)
 		}
 	}
 

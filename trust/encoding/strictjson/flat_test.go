@@ -50,19 +50,19 @@ func FuzzReadFlat(f *testing.F) {
 		got, err := ReadFlatObject(text, before)
 		v, want := ReadValue(text)
 		if (err == nil) != (want == nil && v.Kind == Object) {
-			t.Fatalf("ReadFlat(%q) = %v, ReadValue = %v %q", text, err, want, v.Kind)
+			t.Fatalf("ReadFlatObject(%q) = %v, ReadValue = %v %q", text, err, want, v.Kind)
 		}
 
 		if err != nil {
 			if len(got) != 1 {
-				t.Errorf("ReadFlat(%q) returned members with an error", text)
+				t.Errorf("ReadFlatObject(%q) returned members with an error", text)
 			}
 
 			return
 		}
 
 		if !reflect.DeepEqual(got[1:], append([]Member{}, v.Members...)) {
-			t.Errorf("ReadFlat(%q) = %v, ReadValue has %v", text, got[1:], v.Members)
+			t.Errorf("ReadFlatObject(%q) = %v, ReadValue has %v", text, got[1:], v.Members)
 		}
 	})
 }

@@ -20,7 +20,7 @@ func TestManyMembers(t *testing.T) {
 		}
 
 		if members, err := ReadFlatObject([]byte(text), nil); err != nil || len(members) != n {
-			t.Errorf("%d members: ReadFlat = %d, %v", n, len(members), err)
+			t.Errorf("%d members: ReadFlatObject = %d, %v", n, len(members), err)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func FuzzUnmarshalVersion(f *testing.F) {
 		}
 
 		if got != want {
-			f.Errorf("UnmarshalVersion(%s) = %q, want %q", text, got, want)
+			f.Errorf("UnmarshalVersioned(%s) = %q, want %q", text, got, want)
 		}
 
 		f.Add([]byte(text))
@@ -41,7 +41,7 @@ func FuzzUnmarshalVersion(f *testing.F) {
 		err := strictjson.UnmarshalVersioned("x", data, 1, &got)
 		plain := strictjson.Unmarshal(data, &want)
 		if (err == nil) != (plain == nil && want.Version == 1) {
-			t.Errorf("UnmarshalVersion(%q) = %v, but Unmarshal gives version %d, %v", data, err, want.Version, plain)
+			t.Errorf("UnmarshalVersioned(%q) = %v, but Unmarshal gives version %d, %v", data, err, want.Version, plain)
 		}
 	})
 }

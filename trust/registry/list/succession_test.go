@@ -113,7 +113,7 @@ func TestCheckTime(t *testing.T) {
 		want trust.RefusalCode
 	}{{start, ""}, {start - 60, ""}, {start - 61, trust.FromFuture}, {start + 4000*day, ""}} {
 		if err := d.CheckNotFromFuture(test.now, 60); codeOf(err) != test.want {
-			t.Errorf("CheckTime(issued %+d s, 60) = %v, want %q", test.now-start, err, test.want)
+			t.Errorf("CheckNotFromFuture(issued %+d s, 60) = %v, want %q", test.now-start, err, test.want)
 		}
 	}
 }

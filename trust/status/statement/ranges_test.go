@@ -60,7 +60,7 @@ func TestCopyWarnings(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got := statement.OtherCopiesWarnings([]statement.Range{{}, {AffirmedTerms: c.terms}}, c.status)
 			if !slices.Equal(got, c.want) {
-				t.Errorf("CopyWarnings() = %q, want %q", got, c.want)
+				t.Errorf("OtherCopiesWarnings() = %q, want %q", got, c.want)
 			}
 		})
 	}

@@ -666,8 +666,8 @@ func TestCheckTime(t *testing.T) {
 func TestCheckPosition(t *testing.T) {
 	b := &Batch{Events: []Event{{}, {Corrects: &EventRef{Position: 9}}}}
 	if err := b.CheckCorrectsOnlyEarlier(10); err != nil {
-		t.Errorf("CheckPosition(10) of a correction of 9 = %v, want no error", err)
+		t.Errorf("CheckCorrectsOnlyEarlier(10) of a correction of 9 = %v, want no error", err)
 	}
 
-	checkRefusal(t, "CheckPosition(9) of a correction of 9", b.CheckCorrectsOnlyEarlier(9), trust.Malformed, "event 1")
+	checkRefusal(t, "CheckCorrectsOnlyEarlier(9) of a correction of 9", b.CheckCorrectsOnlyEarlier(9), trust.Malformed, "event 1")
 }

@@ -159,7 +159,7 @@ func TestCounterNumbers(t *testing.T) {
 
 			if c.NextBatchNumber("A") != 11 || c.NextBatchNumber("C") != 1 {
 				t.Errorf(
-					"NextNumber(A), NextNumber(C) = %d, %d, want 11, 1",
+					"NextBatchNumber(A), NextBatchNumber(C) = %d, %d, want 11, 1",
 					c.NextBatchNumber("A"),
 					c.NextBatchNumber("C"),
 				)

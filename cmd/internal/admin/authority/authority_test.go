@@ -144,7 +144,7 @@ func TestKeysAreGuarded(t *testing.T) {
 		err,
 		sm2sig.ErrWrongPassphrase,
 	) {
-		t.Errorf("Issue with a wrong passphrase = %v, want ErrPassphrase", err)
+		t.Errorf("Issue with a wrong passphrase = %v, want ErrWrongPassphrase", err)
 	}
 
 	if err := os.Chmod(filepath.Join(dir, "keys/credential.pem"), 0o644); err != nil {
@@ -271,7 +271,7 @@ func TestPushFollowsTheExpectedNumber(t *testing.T) {
 	always := func([]byte) error { return &authority.BatchNumberError{ExpectedNumber: 9} }
 	var expected *authority.BatchNumberError
 	if _, err := a.Push(revocation(2, now), now, always); !errors.As(err, &expected) {
-		t.Errorf("Push to a cluster that always wants another number = %v, want an ExpectedError after one try", err)
+		t.Errorf("Push to a cluster that always wants another number = %v, want an BatchNumberError after one try", err)
 	}
 }
 

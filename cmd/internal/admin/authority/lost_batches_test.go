@@ -203,12 +203,12 @@ func TestPushAs(t *testing.T) {
 	c.taken = c.taken[:1:1]
 	done, err := a.PushNumbered(2, revocation(4, now), now, c.send)
 	if err == nil || !reflect.DeepEqual(done.RestoredBatchNumbers, []uint64{2, 3}) || len(c.taken) != 3 {
-		t.Fatalf("PushAs(2) = %+v, %v with %d taken, want the lost batches restored and a refusal",
+		t.Fatalf("PushNumbered(2) = %+v, %v with %d taken, want the lost batches restored and a refusal",
 			done, err, len(c.taken))
 	}
 
 	if _, err := a.PushNumbered(4, revocation(4, now), now, c.send); err != nil || len(c.taken) != 4 {
-		t.Errorf("PushAs(4) = %v with %d taken, want 4", err, len(c.taken))
+		t.Errorf("PushNumbered(4) = %v with %d taken, want 4", err, len(c.taken))
 	}
 
 	if done, err := a.Push(
@@ -217,6 +217,6 @@ func TestPushAs(t *testing.T) {
 		c.send,
 	); err != nil || done.BatchNumber != 5 ||
 		done.ResentBatchNumber != 0 {
-		t.Errorf("Push after PushAs = %+v, %v, want number 5 and an empty outbox", done, err)
+		t.Errorf("Push after PushNumbered = %+v, %v, want number 5 and an empty outbox", done, err)
 	}
 }

@@ -45,12 +45,12 @@ func TestOnlyAProofOfTheSentBatchIsKept(t *testing.T) {
 		trust.UnknownKey:     a.SaveReceipt(&r, batch, &stranger.NextNational(nil).List),
 	} {
 		if got, refused := trust.AsRefusal(err); !refused || got.Code != want {
-			t.Errorf("KeepReceipt() = %v, want %s", err, want)
+			t.Errorf("SaveReceipt() = %v, want %s", err, want)
 		}
 	}
 
 	if a.SaveReceipt(&moved, batch, &before) == nil {
-		t.Error("KeepReceipt() accepts a statement about another position")
+		t.Error("SaveReceipt() accepts a statement about another position")
 	}
 
 	kept := func() int { return len(trusttest.Must(filepath.Glob(filepath.Join(a.dir, "receipts", "*")))) }
@@ -59,6 +59,6 @@ func TestOnlyAProofOfTheSentBatchIsKept(t *testing.T) {
 	}
 
 	if err := a.SaveReceipt(&r, batch, &before); err != nil || kept() != 1 {
-		t.Errorf("KeepReceipt() = %v with %d files, want one", err, kept())
+		t.Errorf("SaveReceipt() = %v with %d files, want one", err, kept())
 	}
 }

@@ -34,7 +34,7 @@ func TestNewStatusKeySignsOutbox(t *testing.T) {
 	}
 
 	if a.StatusKey.Equal(old.StatusKey) || !a.CredentialKey.Equal(old.CredentialKey) {
-		t.Error("NewStatusKey: want another status key and the same credential key")
+		t.Error("RotateStatusKey: want another status key and the same credential key")
 	}
 
 	c.a = a
@@ -44,7 +44,7 @@ func TestNewStatusKeySignsOutbox(t *testing.T) {
 	}
 
 	if _, err := wrong.Push(revocation(2, now), now, c.sendPresent); !errors.Is(err, sm2sig.ErrWrongPassphrase) {
-		t.Errorf("Push with a wrong passphrase = %v, want ErrPassphrase", err)
+		t.Errorf("Push with a wrong passphrase = %v, want ErrWrongPassphrase", err)
 	}
 
 	done, err := a.Push(revocation(2, now), now, c.sendPresent)

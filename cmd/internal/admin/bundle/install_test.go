@@ -290,7 +290,7 @@ func TestLostFileStopsTheNode(t *testing.T) {
 	file := filepath.Join(at.Dir, config.NodeFile)
 	_, err := config.LoadAndVerify(file)
 	if err == nil || !strings.Contains(err.Error(), "storage-1.pem is missing from the installed bundle") {
-		t.Errorf("LoadChecked() = %v, want the missing file named", err)
+		t.Errorf("LoadAndVerify() = %v, want the missing file named", err)
 	}
 
 	trusttest.Must(b.Install(at))

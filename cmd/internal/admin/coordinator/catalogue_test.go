@@ -26,7 +26,7 @@ func TestReadTypes(t *testing.T) {
 		trusttest.Must(simplifiedchinese.GBK.NewEncoder().String(typesCSV)),
 	} {
 		if got, err := coordinator.ReadCredentialTypes([]byte(file), known); err != nil || !slices.Equal(got, want) {
-			t.Errorf("ReadTypes(%q) = %v, %v, want %v", file, got, err, want)
+			t.Errorf("ReadCredentialTypes(%q) = %v, %v, want %v", file, got, err, want)
 		}
 	}
 
@@ -44,7 +44,7 @@ func TestReadTypes(t *testing.T) {
 	} {
 		got, err := coordinator.ReadCredentialTypes([]byte(file), nil)
 		if got != nil || err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("ReadTypes(%q) = %v, %v, want an error with %q", file, got, err, want)
+			t.Errorf("ReadCredentialTypes(%q) = %v, %v, want an error with %q", file, got, err, want)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func FuzzReadTypes(f *testing.F) {
 		entries, err := coordinator.ReadCredentialTypes(file, nil)
 		for _, entry := range entries {
 			if entry.Check() != nil {
-				t.Errorf("ReadTypes returned %v", entry)
+				t.Errorf("ReadCredentialTypes returned %v", entry)
 			}
 		}
 

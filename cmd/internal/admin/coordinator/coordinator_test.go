@@ -120,7 +120,7 @@ func TestFirstList(t *testing.T) {
 	}
 
 	if _, err := c.ListToPublish(); codeOf(err) != trust.ThresholdMissed {
-		t.Errorf("ToPublish with 1 of 2 signatures = %v, want %s", err, trust.ThresholdMissed)
+		t.Errorf("ListToPublish with 1 of 2 signatures = %v, want %s", err, trust.ThresholdMissed)
 	}
 
 	again, err := c.Sign(c.KeyFile(0), protector, now+5, signing.DefaultLifetimeDays)
@@ -173,7 +173,7 @@ func TestSuccession(t *testing.T) {
 	}
 
 	if err := c.Discard(false); !errors.Is(err, signing.ErrFullySigned) {
-		t.Errorf("Discard of a complete list = %v, want ErrComplete", err)
+		t.Errorf("Discard of a complete list = %v, want ErrFullySigned", err)
 	}
 
 	first, err := c.ListToPublish()
@@ -351,7 +351,7 @@ func TestSignRefuses(t *testing.T) {
 		err,
 		sm2sig.ErrWrongPassphrase,
 	) {
-		t.Errorf("Sign(wrong passphrase) = %v, want ErrPassphrase", err)
+		t.Errorf("Sign(wrong passphrase) = %v, want ErrWrongPassphrase", err)
 	}
 
 	if err := os.Chmod(c.KeyFile(0), 0o640); err != nil {

@@ -44,7 +44,7 @@ func TestPublishedInterrupted(t *testing.T) {
 	}
 
 	if d, err := c.ListToPublish(); err != nil || d.Sequence != 1 {
-		t.Errorf("ToPublish() = %v, want list 1 as published", err)
+		t.Errorf("ListToPublish() = %v, want list 1 as published", err)
 	}
 
 	if s := sign(t, c, 2, now+1); s.Number != 2 || !s.Complete {
@@ -125,15 +125,15 @@ func TestDiscardDraft(t *testing.T) {
 	mistakes()
 	e, err := c.DiscardProvinceChanges("310000", now+2)
 	if err != nil || e.Status != national.Admitted || e.Epoch != 1 || len(e.History) > 0 {
-		t.Errorf("DiscardChanges(310000) = %+v, %v, want the entry as published", e, err)
+		t.Errorf("DiscardProvinceChanges(310000) = %+v, %v, want the entry as published", e, err)
 	}
 
 	if e, err := c.DiscardProvinceChanges("440000", now+2); err != nil || e != nil {
-		t.Errorf("DiscardChanges(440000) = %+v, %v, want none: it was never published", e, err)
+		t.Errorf("DiscardProvinceChanges(440000) = %+v, %v, want none: it was never published", e, err)
 	}
 
 	if _, err := c.DiscardProvinceChanges("440000", now+2); codeOf(err) != trust.UnknownProvince {
-		t.Errorf("DiscardChanges(440000) again = %v, want %s", err, trust.UnknownProvince)
+		t.Errorf("DiscardProvinceChanges(440000) again = %v, want %s", err, trust.UnknownProvince)
 	}
 
 	got := changes()

@@ -17,7 +17,7 @@ func TestRaiseFormat(t *testing.T) {
 	}
 
 	if err := c.RaiseFormatVersion(1, nil, now); codeOf(err) != trust.Rollback {
-		t.Errorf("RaiseFormat(1) = %v, want %s", err, trust.Rollback)
+		t.Errorf("RaiseFormatVersion(1) = %v, want %s", err, trust.Rollback)
 	}
 
 	if err := c.RaiseFormatVersion(2, []trust.Province{"330000"}, now); err != nil {

@@ -66,7 +66,7 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 		}
 
 		if _, err := c.ListToPublish(); codeOf(err) != step.refusedToLeave {
-			t.Errorf("ToPublish() after %s = %v, want %q", filepath.Base(step.file), err, step.refusedToLeave)
+			t.Errorf("ListToPublish() after %s = %v, want %q", filepath.Base(step.file), err, step.refusedToLeave)
 		}
 	}
 
@@ -94,7 +94,7 @@ func TestNewEpoch(t *testing.T) {
 	for _, state := range []national.LogState{empty, stands} {
 		e, err := c.StartEpoch("310000", state, now+1)
 		if err != nil || e.Epoch != 2 || *e.LogState != state {
-			t.Fatalf("NewEpoch() = %+v, %v, want epoch 2 with the state named last", e, err)
+			t.Fatalf("StartEpoch() = %+v, %v, want epoch 2 with the state named last", e, err)
 		}
 	}
 
@@ -104,12 +104,12 @@ func TestNewEpoch(t *testing.T) {
 	}
 
 	if e, err := c.StartEpoch("310000", stands, now+2); err != nil || e.Epoch != 3 {
-		t.Errorf("NewEpoch() after publishing = %+v, %v, want epoch 3", e, err)
+		t.Errorf("StartEpoch() after publishing = %+v, %v, want epoch 3", e, err)
 	}
 
 	_, err := c.StartEpoch("310000", national.LogState{Size: 1, Root: statuslog.EmptyRoot()}, now+2)
 	if codeOf(err) != trust.Contradiction {
-		t.Errorf("NewEpoch(a state that no log has) = %v, want %s", err, trust.Contradiction)
+		t.Errorf("StartEpoch(a state that no log has) = %v, want %s", err, trust.Contradiction)
 	}
 }
 

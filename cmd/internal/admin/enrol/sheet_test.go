@@ -71,7 +71,7 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 	written := EncodeSheet([]*Row{want}, i18n.ZH)
 	if !bytes.HasPrefix(written, []byte(byteOrderMark+"同意,")) ||
 		!bytes.Contains(written, []byte(",'"+allDigits+",")) {
-		t.Errorf("WriteSheet = %.300q, want a byte order mark, Chinese names and a protected code", written)
+		t.Errorf("EncodeSheet = %.300q, want a byte order mark, Chinese names and a protected code", written)
 	}
 
 	cells := cellsOf(t, written)

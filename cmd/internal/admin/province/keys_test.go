@@ -52,7 +52,7 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 	}
 
 	if _, err := w.province.StartPeerRotation("310000-1", protector); err == nil {
-		t.Fatal("RotatePeer with a list key that others can read = nil, want an error")
+		t.Fatal("StartPeerRotation with a list key that others can read = nil, want an error")
 	}
 
 	if err := os.Chmod(key, 0o600); err != nil {
@@ -68,7 +68,7 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 		return p.ID == r.Node.NextPeer
 	})
 	if r.RequestDigest != w.province.RequestDigest || !named {
-		t.Errorf("RotatePeer = request %s that names the new peer: %t, want %s and true",
+		t.Errorf("StartPeerRotation = request %s that names the new peer: %t, want %s and true",
 			r.RequestDigest, named, w.province.RequestDigest)
 	}
 
@@ -78,7 +78,7 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 	}
 
 	if r, err = w.province.StartPeerRotation("310000-2", protector); err != nil || !r.RequestDigest.IsZero() {
-		t.Errorf("RotatePeer without a list key = request %s, %v, want none and no error", r.RequestDigest, err)
+		t.Errorf("StartPeerRotation without a list key = request %s, %v, want none and no error", r.RequestDigest, err)
 	}
 }
 

@@ -60,7 +60,7 @@ func TestRepin(t *testing.T) {
 
 	list := instead("b*")
 	if _, err := w.province.ImportNationalList(list); codeOf(err) != trust.NotPinned {
-		t.Errorf("ImportNational(a list in place of the pinned one) = %v, want %s", err, trust.NotPinned)
+		t.Errorf("ImportNationalList(a list in place of the pinned one) = %v, want %s", err, trust.NotPinned)
 	}
 
 	d := trusttest.Must(w.province.RepinNationalList(list))
@@ -131,7 +131,7 @@ func TestRemoveNode(t *testing.T) {
 	}
 
 	if _, err := p.StartPeerRotation(gone.ID, protector); err == nil {
-		t.Error("RotatePeer() of the node that is gone = nil, want an error")
+		t.Error("StartPeerRotation() of the node that is gone = nil, want an error")
 	}
 
 	written := w.install()

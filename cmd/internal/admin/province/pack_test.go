@@ -77,7 +77,7 @@ func TestContentOfABundle(t *testing.T) {
 	}
 
 	if got := w.province.UnusedSettingsSections(); !slices.Equal(got, []string{"typo"}) {
-		t.Errorf("UnusedSettings() = %q, want typo", got)
+		t.Errorf("UnusedSettingsSections() = %q, want typo", got)
 	}
 
 	cfg.Keys.Passphrase = protector.Passphrase
@@ -109,7 +109,7 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	secret := p.Keys[slices.IndexFunc(p.Keys, func(k province.Key) bool { return k.Kind == province.SecretKey })]
 	_, err := p.DroppableKeyKind(secret.ID.Short())
 	if err == nil || !strings.Contains(err.Error(), "secret-1.pem out of the key directory") {
-		t.Errorf("DroppableKind(the old secret) = %v, want the advice to move its file", err)
+		t.Errorf("DroppableKeyKind(the old secret) = %v, want the advice to move its file", err)
 	}
 
 	trusttest.Must(0, os.Remove(filepath.Join(p.Dir(), "keys/secret-1.pem"))) // destroyed

@@ -164,7 +164,7 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	}
 
 	if _, err := w.province.TrustList.ListToPublish(); codeOf(err) != trust.ThresholdMissed {
-		t.Errorf("ToPublish with 1 of 2 = %v, want %s", err, trust.ThresholdMissed)
+		t.Errorf("ListToPublish with 1 of 2 = %v, want %s", err, trust.ThresholdMissed)
 	}
 
 	d := w.sign(1, now)
@@ -203,7 +203,7 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 	raw, _ := w.issuer("police")
 	_, err := w.province.TrustList.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
 	if !errors.Is(err, province.ErrNoNationalList) {
-		t.Errorf("AnchorAdd without a national list = %v, want ErrNoNational", err)
+		t.Errorf("AnchorAdd without a national list = %v, want ErrNoNationalList", err)
 	}
 
 	w.join()
@@ -305,7 +305,7 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	first := w.sign(1, now)
 	_, err = w.province.TrustList.ChangeAnchorStatus("nobody", province.AnchorStatusChange{Status: list.Withdrawn}, now)
 	if err == nil || !strings.Contains(err.Error(), "police") {
-		t.Errorf("AnchorChange(nobody) = %v, want an error that names the ids there are", err)
+		t.Errorf("AnchorStatusChange(nobody) = %v, want an error that names the ids there are", err)
 	}
 
 	if _, err := w.province.TrustList.ChangeAnchorStatus(
@@ -313,7 +313,7 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 		province.AnchorStatusChange{Status: list.Granted},
 		now,
 	); err == nil {
-		t.Error("AnchorChange(granted → granted) = nil, want an error")
+		t.Error("AnchorStatusChange(granted → granted) = nil, want an error")
 	}
 
 	_, err = w.province.TrustList.ChangeAnchorStatus("police", province.AnchorStatusChange{
@@ -321,7 +321,7 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 		EffectiveAt: now - 1000,
 	}, now)
 	if err == nil {
-		t.Error("AnchorChange(since the grant itself) = nil, want an error")
+		t.Error("AnchorStatusChange(since the grant itself) = nil, want an error")
 	}
 
 	for _, c := range []province.AnchorStatusChange{
@@ -372,12 +372,12 @@ func TestListLifecycle(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	_, err := w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now, 7)
 	if !errors.Is(err, province.ErrNoNationalList) {
-		t.Errorf("ListSign without a national list = %v, want ErrNoNational", err)
+		t.Errorf("ListSign without a national list = %v, want ErrNoNationalList", err)
 	}
 
 	w.join()
 	if _, err := w.province.TrustList.ListToPublish(); !errors.Is(err, signing.ErrNothingPending) {
-		t.Errorf("ToPublish of nothing = %v, want ErrNothingPending", err)
+		t.Errorf("ListToPublish of nothing = %v, want ErrNothingPending", err)
 	}
 
 	_, err = w.province.TrustList.Sign(filepath.Join(w.province.Dir(), "keys/head-1.pem"), protector, now, 7)
@@ -405,7 +405,7 @@ func TestListLifecycle(t *testing.T) {
 	}
 
 	if err := p.TrustList.Discard(false); !errors.Is(err, signing.ErrFullySigned) {
-		t.Errorf("Discard(complete) = %v, want ErrComplete", err)
+		t.Errorf("Discard(complete) = %v, want ErrFullySigned", err)
 	}
 
 	if err := p.TrustList.Discard(true); err != nil {

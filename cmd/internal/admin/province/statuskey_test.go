@@ -71,7 +71,7 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 
 	after := w.sign(1, now+1)
 	if err := after.CheckKeepsHistory(before); err != nil {
-		t.Errorf("CheckKeeps = %v, want no error", err)
+		t.Errorf("CheckKeepsHistory = %v, want no error", err)
 	}
 
 	got := after.OperatorStatusKeys

@@ -38,7 +38,7 @@ func TestAnchorTerms(t *testing.T) {
 	if err != nil || len(changes) != 3 || !slices.ContainsFunc(trusttest.English(changes), func(s string) bool {
 		return strings.Contains(s, "− type "+licence+": such credentials that it has already issued")
 	}) {
-		t.Errorf("AnchorTerms = %q, %v, want three changes, one of them with what becomes of issued credentials",
+		t.Errorf("AnchorTermsChange = %q, %v, want three changes, one of them with what becomes of issued credentials",
 			changes, err)
 	}
 
@@ -48,7 +48,7 @@ func TestAnchorTerms(t *testing.T) {
 		now+1,
 	)
 	if codeOf(err) != trust.WrongSuccession {
-		t.Errorf("AnchorTerms(signer self) = %v, want %s", err, trust.WrongSuccession)
+		t.Errorf("AnchorTermsChange(signer self) = %v, want %s", err, trust.WrongSuccession)
 	}
 
 	if err := w.province.TrustList.DiscardAnchorChanges("police", now+1); err != nil {
@@ -71,7 +71,7 @@ func TestAnchorTerms(t *testing.T) {
 
 	_, _, err = w.province.TrustList.ChangeAnchorTerms("police", province.AnchorTermsChange{Name: "x"}, now+1)
 	if err != nil || w.province.TrustList.MatchesDraft(w.province.TrustList.NewestSignedList()) {
-		t.Errorf("ChangeTerms while a list is being signed = %v, want a draft that differs from that list", err)
+		t.Errorf("ChangeAnchorTerms while a list is being signed = %v, want a draft that differs from that list", err)
 	}
 }
 

@@ -117,11 +117,11 @@ func (t TLCPManager) IssuedPairs(name string) ([]*tlcp.Peer, error) {
 // A RevocationResult is the result of TLCPManager.Revoke.
 type RevocationResult struct {
 	Keys    []trust.KeyID `json:"keys"`
-	Removed []string      `json:"removed,omitzero"` // names of the deleted entries of TokensFile
+	Removed []string      `json:"removed,omitzero"` // names of the deleted entries of AccessFile
 }
 
 // Revoke lists the keys of pairs as revoked in TLCPCAFile. It also deletes their entries from
-// TokensFile, because a signed request needs no handshake. It refuses a key that a current node
+// AccessFile, because a signed request needs no handshake. It refuses a key that a current node
 // uses. It needs no private key, and is safe to retry.
 func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result RevocationResult, err error) {
 	for _, pair := range pairs {
@@ -170,7 +170,7 @@ func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result RevocationResult, err er
 	return result, keydir.WriteFile(caFile, updatedCAPEM)
 }
 
-// EnrolCertificate calls access.EnrolCertificate on TokensFile. It refuses a key that
+// EnrolCertificate calls access.EnrolCertificate on AccessFile. It refuses a key that
 // TLCPManager.Revoke has listed, in any certificate.
 func (p *Province) EnrolCertificate(principal access.Principal, cert *certs.Certificate) error {
 	if err := checkNotRevoked(p.dir, principal.Name, cert.CanonicalKeyID()); err != nil {

@@ -281,7 +281,7 @@ func TestChoose(t *testing.T) {
 	}
 
 	if _, err := choose(zhao); !errors.Is(err, signer.ErrNoListWaiting) {
-		t.Errorf("Choose() = %v, want ErrNothingWaits", err)
+		t.Errorf("Choose() = %v, want ErrNoListWaiting", err)
 	}
 
 	emergency := c.SignSuccessor(c.first, func(l *national.List) {
@@ -294,7 +294,7 @@ func TestChoose(t *testing.T) {
 	c.want("", c.sign(wang, c.silent(), c.list(c.first, 5)))
 	c.want("", c.sign(zhao, c.silent(), c.list(c.first, 6)))
 	if _, err := choose(li); !errors.Is(err, signer.ErrSeveralListsWaiting) {
-		t.Errorf("Choose() = %v, want ErrSeveralWait", err)
+		t.Errorf("Choose() = %v, want ErrSeveralListsWaiting", err)
 	}
 
 	c.want("", c.sign(li, c.silent(), emergency))

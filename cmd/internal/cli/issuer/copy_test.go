@@ -13,6 +13,6 @@ func TestCopyExpiryReadsAPrintedTime(t *testing.T) {
 	const want = trust.Time(1_800_000_000)
 	text := i18n.ZH.FormatTime(want)
 	if got, err := parseCopyExpiry(text, 0); got != want {
-		t.Errorf("copyExpiry(%s) = %s, %v, want %s", text, got, err, want)
+		t.Errorf("parseCopyExpiry(%s) = %s, %v, want %s", text, got, err, want)
 	}
 }

@@ -28,6 +28,6 @@ func TestPrintoutChoosesNoSeal(t *testing.T) {
 	}
 
 	if seals, err := parseSeals(code); err == nil || !strings.Contains(err.Error(), "printout") {
-		t.Errorf("sealsIn = %d seals, %v, want a refusal", len(seals), err)
+		t.Errorf("parseSeals = %d seals, %v, want a refusal", len(seals), err)
 	}
 }

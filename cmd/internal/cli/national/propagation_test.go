@@ -42,7 +42,7 @@ func TestAwaitSpread(t *testing.T) {
 				return api.Country{Members: []api.Member{own, test.later}}, test.err
 			}, 2)
 			if got != test.want {
-				t.Errorf("%s: awaitSpread() = %+v, want %+v", name, got, test.want)
+				t.Errorf("%s: awaitPropagation() = %+v, want %+v", name, got, test.want)
 			}
 		})
 	}

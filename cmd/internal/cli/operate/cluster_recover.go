@@ -118,8 +118,8 @@ func newClusterResyncCommand() *cobra.Command {
 	c.Long = `Repairs a node that stopped with exit code 81 because its state diverged from the majority, or
 a cluster whose nodes disagree with no majority; see docs/operate/nodes.md.
 
-This node must be stopped and the others must be running. First install the same version of
-hutong as on the other nodes. The command copies the state that a majority of all voters agree
+This node must be stopped and the others must be running. First install the same version
+of hutong as on the other nodes. The command copies the state that a majority of all voters agree
 on, or the state of the node that you specify with --from. This node keeps its Raft log, its
 vote and its id.`
 	c.Flags().StringVar(&sourceNodeID, "from", "", "id of the node with the correct state, if no majority agrees")

@@ -87,7 +87,7 @@ func TestFitsUnit(t *testing.T) {
 		"/home/li/data":        false,
 	} {
 		if err := validateUnitValues(config.InstallDataDir, value); (err == nil) != want {
-			t.Errorf("fitsUnit(%q) = %v, want it accepted: %t", value, err, want)
+			t.Errorf("validateUnitValues(%q) = %v, want it accepted: %t", value, err, want)
 		}
 	}
 }

@@ -37,7 +37,7 @@ type nodeChangeOutput struct {
 	Bundles writtenBundles `json:"bundles,omitzero"`
 }
 
-// withOptionalKeyDir runs action like cli.ProvinceKeyDir.WithKeys. If the current directory is not
+// withOptionalKeyDir runs action like cli.ProvinceKeyDir.WithLockAndProtector. If the current directory is not
 // a key directory, it runs clusterOnlyAction instead.
 func withOptionalKeyDir(
 	c *cobra.Command,

@@ -67,7 +67,7 @@ func TestCheckUser(t *testing.T) {
 	} {
 		err := keydir.CheckOwnerIfRoot(test.dir)
 		if (err != nil) != test.refused || (err != nil && !strings.Contains(err.Error(), "runuser -u 54321 --")) {
-			t.Errorf("CheckUser(%s) = %v, want refused: %v", test.dir, err, test.refused)
+			t.Errorf("CheckOwnerIfRoot(%s) = %v, want refused: %v", test.dir, err, test.refused)
 		}
 	}
 }

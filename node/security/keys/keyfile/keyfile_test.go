@@ -36,7 +36,7 @@ func TestSM2RoundTrip(t *testing.T) {
 	}
 
 	if _, err := LoadSM2(path, WithPassphrase("other")); !errors.Is(err, sm2sig.ErrWrongPassphrase) {
-		t.Errorf("LoadSM2 with a wrong passphrase = %v, want ErrPassphrase", err)
+		t.Errorf("LoadSM2 with a wrong passphrase = %v, want ErrWrongPassphrase", err)
 	}
 }
 
@@ -80,7 +80,7 @@ func TestIdentityRoundTrip(t *testing.T) {
 	}
 
 	if _, err := LoadPeerKey(path, "a", WithPassphrase("other")); err == nil {
-		t.Error("LoadIdentity with a wrong passphrase = nil, want an error")
+		t.Error("LoadPeerKey with a wrong passphrase = nil, want an error")
 	}
 
 	sm2 := filepath.Join(t.TempDir(), "sm2.pem")
@@ -94,7 +94,7 @@ func TestIdentityRoundTrip(t *testing.T) {
 	}
 
 	if _, err := LoadPeerKey(sm2, "a", WithPassphrase("secret")); err == nil {
-		t.Error("LoadIdentity of an SM2 key = nil, want an error")
+		t.Error("LoadPeerKey of an SM2 key = nil, want an error")
 	}
 }
 

@@ -33,7 +33,7 @@ func TestSubjectKeyFile(t *testing.T) {
 	}
 
 	if _, err := LoadPeerKey(path, "a", protector); err == nil {
-		t.Error("LoadIdentity of a subject key = no error")
+		t.Error("LoadPeerKey of a subject key = no error")
 	}
 
 	data, err := os.ReadFile(path)

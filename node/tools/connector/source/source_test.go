@@ -124,9 +124,9 @@ func TestFile(t *testing.T) {
 
 func TestColumnsOfFiles(t *testing.T) {
 	for header, want := range map[string]string{
-		"licence,file,status":      "the column expires is missing",
-		"identifier,digest,status": "the column expires is missing",
-		"file,status,expires":      "the column licence is missing",
+		"licence,file,status":      `the column "expires" is missing`,
+		"identifier,digest,status": `the column "expires" is missing`,
+		"file,status,expires":      `the column "licence" is missing`,
 		"licence,status,expires":   "a required column is missing",
 		"licence,content,status":   "mount the bucket",
 		`{"content":"JVBERi0"}`:    "mount the bucket",

@@ -211,7 +211,7 @@ func TestInverse(t *testing.T) {
 func TestFromBytes(t *testing.T) {
 	for _, n := range edges(bigP) {
 		if z, ok := elementFromBytes(n.FillBytes(make([]byte, 32))); !ok || valueOf(&z).Cmp(n) != 0 {
-			t.Errorf("fromBytes(%x) = %x, %v, want the same, true", n, valueOf(&z), ok)
+			t.Errorf("elementFromBytes(%x) = %x, %v, want the same, true", n, valueOf(&z), ok)
 		}
 	}
 
@@ -226,7 +226,7 @@ func TestFromBytes(t *testing.T) {
 		}
 
 		if _, ok := elementFromBytes(raw); ok {
-			t.Errorf("fromBytes(%s) = true, want false: not below p", in)
+			t.Errorf("elementFromBytes(%s) = true, want false: not below p", in)
 		}
 	}
 }
