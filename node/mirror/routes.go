@@ -121,8 +121,8 @@ type registryReader struct {
 // Leader implements route.RegistryReader.
 func (registryReader) Leader() (id, address string, isLeader bool) { return "", "", false }
 
-// CaughtUp implements route.RegistryReader.
-func (r registryReader) CaughtUp() bool { return r.mirror.caughtUp.Load() }
+// HasCaughtUp implements route.RegistryReader.
+func (r registryReader) HasCaughtUp() bool { return r.mirror.caughtUp.Load() }
 
 // ClockInDoubt implements server.AuditRegistry.
 func (r registryReader) ClockInDoubt() bool { return r.mirror.clockWatch.ClockInDoubt() }
@@ -130,7 +130,7 @@ func (r registryReader) ClockInDoubt() bool { return r.mirror.clockWatch.ClockIn
 // Linearize always fails. It is called for requests that require a linearizable read, and for every
 // request until the mirror has caught up.
 func (r registryReader) Linearize(context.Context) error {
-	if !r.CaughtUp() {
+	if !r.HasCaughtUp() {
 		return errCatchingUp
 	}
 
