@@ -41,7 +41,11 @@ var laterEdits = []struct{ file, after, insert string }{
 		"prev *national.Document, now trust.Time, days int) (*national.Document, error) {",
 		"d.Extensions = " + extensions,
 	},
-	{"cmd/internal/admin/province/list.go", "undatedList(draft Draft) *list.List {", "draft.Extensions = " + extensions},
+	{
+		"cmd/internal/admin/province/list.go",
+		"undatedList(draft Draft) *list.List {",
+		"draft.Extensions = " + extensions,
+	},
 	{"cmd/internal/admin/authority/push.go", "batch := statuslog.Batch{", "Extensions: " + extensions + ","},
 	{"consensus/internal/leader/eventsigner.go", "batch := statuslog.Batch{", "Extensions: " + extensions + ","},
 	{"node/issuing/batches.go", "statement := receipt.Batch{", "Extensions: " + extensions + ","},

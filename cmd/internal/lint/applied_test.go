@@ -138,17 +138,17 @@ var forbidden = map[string]string{
 
 // harmless maps exempt functions to the reason why their results are deterministic.
 var harmless = map[string]string{
-	"trust/encoding/strictjson.appendMap":             "sorts",
-	"(*trust/status/statuslog.Kind).UnmarshalText":    "names are unique",
-	"consensus/state.byKey":                           "no two are equal",
-	"(*trust/crypto/sm2sig.Tables).wakeUp":            "randomness affects only the speed",
-	"trust/crypto/certs.canonicalRDN":                 "equal ones are the same bytes",
-	"(*trust/budget.Budget).Err":                      "apply's budgets cannot be canceled",
-	"trust/crypto/certs.pssHashes":                    "fills another map",
-	"consensus/state.DecompressList":                  "decompression is deterministic (RFC 8878); apply passes this function on without calling it",
-	"consensus/state.newCompressedBlocks":                       "the blocks stay in memory; apply passes this function on without calling it",
-	"trust/encoding/strictjson.appendValue":           "only command output has floats; signed formats have none",
-	"trust/encoding/strictjson.appendFloat":           "only command output has floats; signed formats have none",
+	"trust/encoding/strictjson.appendMap":               "sorts",
+	"(*trust/status/statuslog.Kind).UnmarshalText":      "names are unique",
+	"consensus/state.byKey":                             "no two are equal",
+	"(*trust/crypto/sm2sig.Tables).wakeUp":              "randomness affects only the speed",
+	"trust/crypto/certs.canonicalRDN":                   "equal ones are the same bytes",
+	"(*trust/budget.Budget).Err":                        "apply's budgets cannot be canceled",
+	"trust/crypto/certs.pssHashes":                      "fills another map",
+	"consensus/state.DecompressList":                    "decompression is deterministic (RFC 8878); apply passes this function on without calling it",
+	"consensus/state.newCompressedBlocks":               "the blocks stay in memory; apply passes this function on without calling it",
+	"trust/encoding/strictjson.appendValue":             "only command output has floats; signed formats have none",
+	"trust/encoding/strictjson.appendFloat":             "only command output has floats; signed formats have none",
 	"(*trust/encoding/strictjson.scanner).decodeNumber": "accepts only integers",
 }
 

@@ -56,7 +56,9 @@ func exportedCalls() (names []string) {
 
 // invoke makes the call of this name with plausible arguments.
 func invoke(ctx context.Context, c *Client, name string) {
-	f := reflect.ValueOf(map[string]any{"AuditCheckpoint": AuditCheckpoint, "ConsoleSignInCode": ConsoleSignInCode}[name])
+	f := reflect.ValueOf(
+		map[string]any{"AuditCheckpoint": AuditCheckpoint, "ConsoleSignInCode": ConsoleSignInCode}[name],
+	)
 	for _, receiver := range []any{c, Feed{Client: c, Token: "token"}, ObjectionClient{Client: c, Token: "token"}} {
 		if m := reflect.ValueOf(receiver).MethodByName(name); m.IsValid() {
 			f = m

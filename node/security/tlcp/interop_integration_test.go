@@ -88,7 +88,12 @@ func TestConformanceTongsuosPairs(t *testing.T) {
 				read(sign+"_sign"),
 				read(encrypt+"_enc"),
 			); (err == nil) != (sign == encrypt) {
-				t.Errorf("checkCertificatePair(%s_sign, %s_enc) = %v, want success only for one owner", sign, encrypt, err)
+				t.Errorf(
+					"checkCertificatePair(%s_sign, %s_enc) = %v, want success only for one owner",
+					sign,
+					encrypt,
+					err,
+				)
 			}
 		}
 	}

@@ -111,7 +111,8 @@ func parseClientHello(s cryptobyte.String) (random []byte, suites []Suite, err e
 	}
 
 	var suiteList, compressionMethods cryptobyte.String
-	if !s.ReadUint16LengthPrefixed(&suiteList) || len(suiteList)%2 != 0 || !s.ReadUint8LengthPrefixed(&compressionMethods) ||
+	if !s.ReadUint16LengthPrefixed(&suiteList) || len(suiteList)%2 != 0 ||
+		!s.ReadUint8LengthPrefixed(&compressionMethods) ||
 		!slices.Contains(compressionMethods, 0) ||
 		!hasOnlyExtensions(s) {
 		return nil, nil, errMalformed
