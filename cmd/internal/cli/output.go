@@ -55,6 +55,9 @@ func (t *Table) AddHeader(labels ...string) {
 // AddField adds a row with a label, which is translated, and its value.
 func (t *Table) AddField(label string, value any) { t.AddRow(phrase.Word(label), value) }
 
+// minLastColumnWidth is wide enough for a reason code, which must not be split.
+const minLastColumnWidth = 26
+
 // Print writes the rows to w.
 func (t *Table) Print(w i18n.Printer) {
 	var columnWidths []int
@@ -83,7 +86,7 @@ func (t *Table) Print(w i18n.Printer) {
 		indent := DisplayWidth(line.String())
 		lastCellLines := row[lastColumn:]
 		if !t.NoWrap {
-			lastCellLines = wrapText(row[lastColumn], max(ScreenWidth-indent, 20))
+			lastCellLines = wrapText(row[lastColumn], max(ScreenWidth-indent, minLastColumnWidth))
 		}
 
 		for i, part := range lastCellLines {

@@ -140,7 +140,7 @@ func (dd *DivergenceDetector) PollDigests(
 			switch {
 			case err != nil:
 			case remote.Index == 0 || remote.Index > local.Index:
-				err = fmt.Errorf("the member has no digest for entry %d", local.Index)
+				err = fmt.Errorf("the cluster member has no state digest for Raft entry %d", local.Index)
 			case remote.Index < local.Index:
 				expected, err = dd.DigestAt(remote.Index)
 			}

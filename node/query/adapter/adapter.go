@@ -40,7 +40,7 @@ type Adapter interface {
 // Permanent errors, which retrying the call does not fix.
 var (
 	ErrNotOffered  = errors.New("the adapter does not offer this call")
-	ErrRefused     = errors.New("the store refused the request")
+	ErrRefused     = errors.New("the licence store refused the request")
 	ErrBadResponse = errors.New("the response violates the adapter contract")
 )
 

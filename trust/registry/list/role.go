@@ -54,7 +54,7 @@ func (a *AcceptedAnchor) checkRole(role Role) error {
 
 	if needsSM2 && cert.SM2Key() == nil {
 		return errors.New(
-			"seals and the formats HT1 and OFD require an SM2 key, and timestamps require an SM2 or RSA key",
+			"seals and the HT1 and OFD formats require an SM2 key, and timestamps require an SM2 or RSA key",
 		)
 	}
 

@@ -65,7 +65,7 @@ func CheckThreshold(e *dsse.Envelope, payloadType string, keys []Key, threshold 
 	if errors.As(err, &thresholdErr) {
 		return trust.Refuse(
 			trust.ThresholdMissed,
-			"found %d valid signatures from %s, need %d",
+			"valid signatures: %d from %s, but the threshold is %d",
 			thresholdErr.Got,
 			keysLabel,
 			thresholdErr.Want,

@@ -119,7 +119,7 @@ func writeWithBackup(path string, content []byte) (backupPath string, err error)
 }
 
 func (out discoverOutput) print(w i18n.Printer) {
-	w.Printf("files: %d, licences among them that verify: %d\n", out.Files, out.Licences)
+	w.Printf("files read: %d; licences with a valid signature: %d\n", out.Files, out.Licences)
 	for _, s := range out.Skipped {
 		cli.PrintHangingIndent(w, 2, "%d skipped, such as %q: %s", s.Files, s.Example, s.Reason)
 	}
