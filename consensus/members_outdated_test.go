@@ -28,13 +28,13 @@ func TestOutdatedNodeWaits(t *testing.T) {
 		at := old.View().AppliedIndex
 		err := old.PublishTrustList(t.Context(), c.world.Provinces[own].NextList(nil).Raw)
 		if codeOf(err) != trust.NotReady {
-			t.Errorf("PublishList() on an outdated node = %v, want %s", err, trust.NotReady)
+			t.Errorf("PublishTrustList() on an outdated node = %v, want %s", err, trust.NotReady)
 		}
 
 		c.eventually("a leader that takes writes", func() bool { return c.leader() != old })
 		newer := c.leader()
 		if err := newer.PublishTrustList(t.Context(), c.world.Provinces[own].NextList(nil).Raw); err != nil {
-			t.Fatalf("PublishList() beside an outdated node = %v", err)
+			t.Fatalf("PublishTrustList() beside an outdated node = %v", err)
 		}
 
 		time.Sleep(time.Minute)

@@ -102,7 +102,7 @@ func (s *splitCluster) part() {
 	second := s.world.Provinces[own].NextList(nil)
 	if err := s.leader().PublishTrustList(s.t.Context(), second.Raw); err != nil && !errors.Is(err, ErrStopped) {
 		if _, refused := trust.AsRefusal(err); !refused {
-			s.t.Fatalf("PublishList() = %v, want the leader's own decision", err)
+			s.t.Fatalf("PublishTrustList() = %v, want the leader's own decision", err)
 		}
 	}
 }
@@ -123,7 +123,7 @@ func (s *splitCluster) stopped() (ids []string) {
 		var stop *StopError
 		if err := n.replica.Supervisor().Failure(); errors.As(err, &stop) && stop.Code == ExitDiverged {
 			ids = append(ids, n.id)
-			if !strings.Contains(err.Error(), "(command PublishList)") {
+			if !strings.Contains(err.Error(), "(command PublishTrustList)") {
 				s.t.Errorf("%s stopped: %v, want the entry and the command that it decided otherwise", n.id, err)
 			}
 		} else if err != nil {
@@ -216,7 +216,7 @@ func TestNoMajority(t *testing.T) {
 					t.Errorf("%v stopped, want that nobody does without a majority", ids)
 				}
 
-				if text := s.nodes[0].View().SplitReason; !strings.Contains(text, "(command PublishList)") {
+				if text := s.nodes[0].View().SplitReason; !strings.Contains(text, "(command PublishTrustList)") {
 					t.Errorf("the split is told as %q, want the entry and the command", text)
 				}
 

@@ -265,7 +265,7 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 
 		_, err := m.AppendBatch(t.Context(), p.SignBatch(2, consensustest.Revocation("b")))
 		wantCode(t, "AppendBatch()", err, trust.WrongSuccession)
-		wantCode(t, "PublishList()", m.PublishTrustList(t.Context(), p.NextList(nil).Raw), trust.WrongSuccession)
+		wantCode(t, "PublishTrustList()", m.PublishTrustList(t.Context(), p.NextList(nil).Raw), trust.WrongSuccession)
 	})
 }
 

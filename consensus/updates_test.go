@@ -491,11 +491,11 @@ func TestWritesAreRefused(t *testing.T) {
 
 		err = m.PublishTrustList(t.Context(), c.world.Provinces[foreign].NextList(nil).Raw)
 		if codeOf(err) != trust.ForeignProvince {
-			t.Errorf("PublishList(of another province) = %v, want %s", err, trust.ForeignProvince)
+			t.Errorf("PublishTrustList(of another province) = %v, want %s", err, trust.ForeignProvince)
 		}
 
 		if err := m.PublishTrustList(t.Context(), p.Lists[0].Raw); err != nil {
-			t.Errorf("PublishList(the one in force) = %v, want no error", err)
+			t.Errorf("PublishTrustList(the one in force) = %v, want no error", err)
 		}
 
 		l := p.Lists[0].List
@@ -504,7 +504,7 @@ func TestWritesAreRefused(t *testing.T) {
 		l.Anchors = l.Anchors[:1]
 		err = m.PublishTrustList(t.Context(), consensustest.Must(l.Sign(p.ListKey())))
 		if codeOf(err) != trust.WrongSuccession {
-			t.Errorf("PublishList(without an anchor that was there) = %v, want %s", err, trust.WrongSuccession)
+			t.Errorf("PublishTrustList(without an anchor that was there) = %v, want %s", err, trust.WrongSuccession)
 		}
 
 		if got := m.View().Provinces[own].Log.Size; got != 0 {
@@ -527,7 +527,7 @@ func TestOlderListIsRefused(t *testing.T) {
 		}
 
 		if err := m.PublishTrustList(t.Context(), p.Lists[0].Raw); codeOf(err) != trust.Rollback {
-			t.Errorf("PublishList(the list before) = %v, want %s", err, trust.Rollback)
+			t.Errorf("PublishTrustList(the list before) = %v, want %s", err, trust.Rollback)
 		}
 
 		p = c.world.Provinces[foreign]

@@ -42,7 +42,7 @@ func TestLongCountOfOwnLog(t *testing.T) {
 		wantCounting := func() {
 			t.Helper()
 			if err := c.follower().PublishTrustList(t.Context(), next.Raw); !errors.Is(err, ErrCountInProgress) {
-				t.Fatalf("PublishList() = %v, want %v", err, ErrCountInProgress)
+				t.Fatalf("PublishTrustList() = %v, want %v", err, ErrCountInProgress)
 			}
 
 			if got := c.leader().View().Provinces[own].List.Number; got != old.Number {
@@ -62,7 +62,7 @@ func TestLongCountOfOwnLog(t *testing.T) {
 			revoke()
 			wantCounting()
 			if err := c.leader().PublishTrustList(t.Context(), p.Lists[0].Raw); codeOf(err) != trust.Rollback {
-				t.Fatalf("PublishList(an old list) = %v, want %s", err, trust.Rollback)
+				t.Fatalf("PublishTrustList(an old list) = %v, want %s", err, trust.Rollback)
 			}
 		}
 

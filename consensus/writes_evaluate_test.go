@@ -39,7 +39,7 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 		stranger.Previous = next.Digest
 		err := f.PublishTrustList(t.Context(), consensustest.Must(stranger.Sign(consensustest.Key("a stranger"))))
 		if codeOf(err) != trust.ThresholdMissed {
-			t.Errorf("PublishList(a list that nobody listed signed) = %v, want %s", err, trust.ThresholdMissed)
+			t.Errorf("PublishTrustList(a list that nobody listed signed) = %v, want %s", err, trust.ThresholdMissed)
 		}
 	})
 }

@@ -53,7 +53,7 @@ func TestListThatEmptiesItselfIsShown(t *testing.T) {
 		own := c.world.Provinces[own]
 		empty := own.NextList(func(l *list.List) { l.Anchors = nil })
 		if got := codeOf(c.leader().PublishTrustList(t.Context(), empty.Raw)); got != trust.WrongSuccession {
-			t.Errorf("PublishList(own list without anchors) = %q, want %q", got, trust.WrongSuccession)
+			t.Errorf("PublishTrustList(own list without anchors) = %q, want %q", got, trust.WrongSuccession)
 		}
 	})
 }

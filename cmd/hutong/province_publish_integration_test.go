@@ -76,7 +76,7 @@ func TestUnknownTypeAdvisesJoin(t *testing.T) {
 	newCluster(t, 1).run(
 		3,
 		"anchor import --dir sh police/issuer.json --type 机动车驾驶证",
-		"missing credential type is named",
+		"no credential type is named",
 		"`hutong province join`",
 	)
 }

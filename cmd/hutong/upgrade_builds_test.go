@@ -38,7 +38,7 @@ var laterEdits = []struct{ file, after, insert string }{
 	},
 	{
 		"cmd/internal/admin/coordinator/sign.go",
-		"prev *national.Document, now trust.Time, days int) (*national.Document, error) {",
+		"prev *national.Document, now trust.Time, lifetimeDays int) (*national.Document, error) {",
 		"d.Extensions = " + extensions,
 	},
 	{
@@ -74,9 +74,9 @@ import (
 )
 
 func init() {
-	d := definitionOf(&AddToken{})
+	d := definitionOf(&AddJoinToken{})
 	d.checks = append(d.checks, func(m *Machine, _ store.Reader, body any) error {
-		if c := body.(*AddToken); m.clusterVersion == MaxClusterVersion && c.ExpiresAt > c.Now+3600 {
+		if c := body.(*AddJoinToken); m.clusterVersion == MaxClusterVersion && c.ExpiresAt > c.Now+3600 {
 			return trust.Refuse(trust.BadToken, "the rule of the later release")
 		}
 		return nil

@@ -104,7 +104,11 @@ func (p *Proposer) VerifyAndCommit(ctx context.Context, verify func(*state.ReadT
 		}
 	}
 
-	return state.Reply{}, fmt.Errorf("%w: concurrent changes to the registry interrupted all %d attempts", state.ErrBusy, maxAttempts)
+	return state.Reply{}, fmt.Errorf(
+		"%w: concurrent changes to the registry interrupted all %d attempts",
+		state.ErrBusy,
+		maxAttempts,
+	)
 }
 
 // proposeGrouped is Propose, but status batches share an entry and foreign heads share an fsync.

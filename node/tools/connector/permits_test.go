@@ -186,7 +186,7 @@ func withoutExpiryColumn(o *permitOffice) {
 
 	o.addRow(1, o.a, pastDate)
 	o.selectColumns("pdf AS file")
-	if _, err := o.try(); err == nil || !strings.Contains(err.Error(), "expires is missing") {
+	if _, err := o.try(); err == nil || !strings.Contains(err.Error(), `"expires" is missing`) {
 		o.Errorf("RunPass() = %v, want an error that names the column", err)
 	}
 

@@ -95,9 +95,9 @@ func TestAdapterAndItsCheck(t *testing.T) {
 	}
 
 	for want, c := range map[string][]string{
-		"another admin.token": {"wrong", id(1)},
-		"no licence with":     {admin, id(9)},
-		"the same holder":     {admin, id(1), id(3)},
+		"a different admin.token": {"wrong", id(1)},
+		"no licence with":         {admin, id(9)},
+		"the same holder":         {admin, id(1), id(3)},
 	} {
 		if _, err := newCode(c[0], c[1:]...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("RequestCode = %v, want %q", err, want)

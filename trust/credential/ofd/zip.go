@@ -157,7 +157,8 @@ func readZip64End(
 	start64 = binary.LittleEndian.Uint64(endRecord[48:])
 	agree := func(narrow, sentinel, wide uint64) bool { return narrow == sentinel || narrow == wide }
 	if !bytes.HasPrefix(endRecord, []byte("PK\x06\x06")) || binary.LittleEndian.Uint64(endRecord[4:]) != uint64(len(endRecord)-12) ||
-		u32(endRecord[16:]) != 0 || u32(endRecord[20:]) != 0 ||
+		u32(endRecord[16:]) != 0 ||
+		u32(endRecord[20:]) != 0 ||
 		binary.LittleEndian.Uint64(endRecord[24:]) != count64 ||
 		!agree(entryCount, 0xffff, count64) ||
 		!agree(dirSize, zip64Sentinel, size64) ||

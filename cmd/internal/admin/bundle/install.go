@@ -125,7 +125,7 @@ func (in *installation) readFile(name string) ([]byte, error) {
 	); err == nil &&
 		(!info.Mode().IsRegular() || info.Size() > keydir.MaxFileBytes) {
 		return nil, fmt.Errorf(
-			"%s is not a regular file, or is too large to be a node's file; find out who put it there, delete it, and run the command again",
+			"%s is a link or a special file, or is too large to be a node's file; find out who put it there, delete it, and run the command again",
 			in.path(name),
 		)
 	}

@@ -165,7 +165,7 @@ func (w *workspace) editDraft(action func(*coordinator.Coordinator) error) error
 			cli.PrintHangingIndent(
 				cli.PreviewPrinter(w.cmd),
 				0,
-				"%s contains national list %d, ready for `hutong national sign`",
+				"%s has national list %d, ready for `hutong national sign`",
 				coord.ExchangeFile(),
 				exchangeList.Sequence,
 			)
