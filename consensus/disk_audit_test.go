@@ -150,7 +150,11 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		"an event": {func(*cluster, *node) []byte {
 			return store.EventKey(own, uint8(statuslog.KindCredential), subject, consensustest.Police, 1, 0)
 		}, 0, "leaf 1 of the log of 310000: stored event 0"},
-		"the first national list": {func(*cluster, *node) []byte { return store.NationalListKey(1) }, 300, "national list"},
+		"the first national list": {
+			func(*cluster, *node) []byte { return store.NationalListKey(1) },
+			300,
+			"national list",
+		},
 		"an old trust list": {func(c *cluster, m *node) []byte {
 			return store.TrustListKey(own, m.View().Provinces[own].List.Previous)
 		}, 40, "trust list"},

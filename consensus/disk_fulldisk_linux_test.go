@@ -133,7 +133,9 @@ func fillDisk(dir string) {
 	ctx := context.Background()
 
 	// the parent ends this in time
-	for err = r.AcceptNationalLists(ctx, w.RawNationalLists()); errors.Is(err, ErrNoLeader); err = r.AcceptNationalLists(ctx, w.RawNationalLists()) {
+	err = r.AcceptNationalLists(ctx, w.RawNationalLists())
+	for errors.Is(err, ErrNoLeader) {
+		err = r.AcceptNationalLists(ctx, w.RawNationalLists())
 	}
 
 	if err != nil {

@@ -312,10 +312,8 @@ func TestJoiningNodeMakesNoCluster(t *testing.T) {
 			}
 
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-			if _, err := m.AppendBatch(
-				ctx,
-				c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a")),
-			); err == nil {
+			signedBatch := c.world.Provinces[own].SignBatch(1, consensustest.Revocation("a"))
+			if _, err := m.AppendBatch(ctx, signedBatch); err == nil {
 				t.Error("a node that never joined took a batch")
 			}
 

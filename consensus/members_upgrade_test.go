@@ -132,10 +132,8 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 			old := c.follower()
 			leader := c.leader()
 			c.stop(old)
-			if _, err := leader.leader.Proposer.Commit(
-				t.Context(),
-				&state.RaiseClusterVersion{Version: nextVersion},
-			); err != nil {
+			raiseVersion := &state.RaiseClusterVersion{Version: nextVersion}
+			if _, err := leader.leader.Proposer.Commit(t.Context(), raiseVersion); err != nil {
 				t.Fatal(err)
 			}
 

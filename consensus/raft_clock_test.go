@@ -33,7 +33,9 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
 			all.set(cfg)
 			clock := all[cfg.NodeID]
-			cfg.PeerClockOffset = func() (time.Duration, bool) { return -time.Duration(clock.ahead.Load()), known.Load() }
+			cfg.PeerClockOffset = func() (time.Duration, bool) {
+				return -time.Duration(clock.ahead.Load()), known.Load()
+			}
 		})
 
 		c.begin()

@@ -73,10 +73,8 @@ func TestThreeNodesOverTCP(t *testing.T) {
 	}
 
 	leader := leaderOf(t, ctx, nodes)
-	if err := insist(
-		ctx,
-		func() error { return nodes[leader].AcceptNationalLists(ctx, w.RawNationalLists()) },
-	); err != nil {
+	acceptLists := func() error { return nodes[leader].AcceptNationalLists(ctx, w.RawNationalLists()) }
+	if err := insist(ctx, acceptLists); err != nil {
 		t.Fatal(err)
 	}
 
@@ -222,10 +220,8 @@ func TestThreeNodesOverTLS(t *testing.T) {
 	}
 
 	leader := leaderOf(t, ctx, nodes)
-	if err := insist(
-		ctx,
-		func() error { return nodes[leader].AcceptNationalLists(ctx, w.RawNationalLists()) },
-	); err != nil {
+	acceptLists := func() error { return nodes[leader].AcceptNationalLists(ctx, w.RawNationalLists()) }
+	if err := insist(ctx, acceptLists); err != nil {
 		t.Fatal(err)
 	}
 

@@ -160,7 +160,9 @@ func differ(a, b *registry.View) string {
 	switch {
 	case (a.National == nil) != (b.National == nil) || (a.National != nil && a.National.Digest != b.National.Digest):
 		return "national list"
-	case a.IsContested != b.IsContested || a.LatestCommandTime != b.LatestCommandTime || a.AppliedIndex != b.AppliedIndex:
+	case a.IsContested != b.IsContested ||
+		a.LatestCommandTime != b.LatestCommandTime ||
+		a.AppliedIndex != b.AppliedIndex:
 		return "contested, newest or applied"
 	case !reflect.DeepEqual(a.Recovery, b.Recovery):
 		return "unsettled"

@@ -353,7 +353,8 @@ func TestRandomCommands(t *testing.T) {
 	for _, body := range []any{
 		&state.AcceptNationalLists{}, &state.PublishTrustList{}, &state.AppendBatches{}, &state.PrepareHead{},
 		&state.SignHead{}, &state.AcceptUpdate{}, &state.StageLeaves{}, &state.RecordEquivocation{},
-		&state.StartRecovery{}, &state.FinishRecovery{}, &state.AddJoinToken{}, &state.EnrollMember{}, &state.RemoveMember{},
+		&state.StartRecovery{}, &state.FinishRecovery{}, &state.AddJoinToken{}, &state.EnrollMember{},
+		&state.RemoveMember{},
 	} {
 		if seen[fmt.Sprintf("%T true", body)] == 0 {
 			t.Errorf("of %d commands no %T was applied: the test shows nothing of it", total, body)

@@ -84,13 +84,10 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 					if err != nil &&
 						(what != "restored" || !strings.Contains(err.Error(), "has already been restored")) {
 						t.Errorf("%s, %s: Restore() again = %v", hit, what, err)
-					} else if what := stateLeft(
-						t,
-						hit,
-						c,
-						m,
-						left,
-					); what != "restored" {
+						continue
+					}
+
+					if what := stateLeft(t, hit, c, m, left); what != "restored" {
 						t.Errorf("%s: after Restore() again the state is %s", hit, what)
 					}
 				}

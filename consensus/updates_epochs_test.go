@@ -136,12 +136,8 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, err := m.AppendBatch(
-			t.Context(),
-			p.SignBatch(2, consensustest.Revocation("b")),
-		); codeOf(
-			err,
-		) != trust.NotReady {
+		secondBatch := p.SignBatch(2, consensustest.Revocation("b"))
+		if _, err := m.AppendBatch(t.Context(), secondBatch); codeOf(err) != trust.NotReady {
 			t.Errorf("AppendBatch() = %v, want %s", err, trust.NotReady)
 		}
 

@@ -55,7 +55,10 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 	}
 
 	for way, subjects := range found {
-		lacks := func(handle string) bool { return !slices.Contains(subjects, consensustest.Revocation(handle).Subject) }
+		lacks := func(handle string) bool {
+			return !slices.Contains(subjects, consensustest.Revocation(handle).Subject)
+		}
+
 		if len(subjects) != len(handles) || slices.ContainsFunc(handles, lacks) {
 			t.Errorf("%s finds %d credentials in doubt, want %q", way, len(subjects), handles)
 		}

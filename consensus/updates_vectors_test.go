@@ -205,10 +205,8 @@ func (r *vectorReader) anchor(p *registry.Province, id string) vectorAnswer {
 			return vectorAnswer{Result: vector.Counts}
 		}
 
-		if i := slices.IndexFunc(
-			e.RefusedAnchors,
-			func(a list.RefusedAnchor) bool { return a.Entry.ID == id },
-		); i >= 0 {
+		hasID := func(a list.RefusedAnchor) bool { return a.Entry.ID == id }
+		if i := slices.IndexFunc(e.RefusedAnchors, hasID); i >= 0 {
 			r.t.Log(e.RefusedAnchors[i].Detail)
 			return vectorAnswer{Result: vector.Rejected, Reason: string(e.RefusedAnchors[i].Code)}
 		}

@@ -57,7 +57,12 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 				trust.BadToken,
 			},
 			{"an issuer heartbeat without a token", heartbeat, "", trust.BadToken},
-			{"a join token", members.AddJoinTokenRequest{Token: trust.Digest{1}, ExpiresAt: now() + 60}, "", trust.BadToken},
+			{
+				"a join token",
+				members.AddJoinTokenRequest{Token: trust.Digest{1}, ExpiresAt: now() + 60},
+				"",
+				trust.BadToken,
+			},
 			{"the removal of a node", removal, "", trust.BadToken},
 			{
 				"the removal of a node, with an authority's token",
@@ -87,7 +92,12 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 				"token of " + consensustest.Labour,
 				trust.Malformed,
 			},
-			{"an oversized note", state.ClaimTTLKey{Value: make([]byte, 2*state.MaxTTLValueBytes)}, "", trust.Malformed},
+			{
+				"an oversized note",
+				state.ClaimTTLKey{Value: make([]byte, 2*state.MaxTTLValueBytes)},
+				"",
+				trust.Malformed,
+			},
 		} {
 			reply, err := forwardOnce(
 				WithAccessToken(t.Context(), test.token),
@@ -108,7 +118,10 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		rawHeartbeat := consensustest.Must(transport.Marshal(heartbeat))
 		command := consensustest.Must(state.EncodeCommand(&state.AppendBatches{Now: now(), Batches: [][]byte{forged}}))
 		for name, e := range map[string]forwardRequest{
-			"an issuer heartbeat disguised as a join": {SpecNumber: numberOf(members.JoinRequest{}), Body: rawHeartbeat},
+			"an issuer heartbeat disguised as a join": {
+				SpecNumber: numberOf(members.JoinRequest{}),
+				Body:       rawHeartbeat,
+			},
 			"an issuer heartbeat disguised as a registration": {
 				SpecNumber: numberOf(members.RegisterDataDirRequest{}),
 				Body:       rawHeartbeat,

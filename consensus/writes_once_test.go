@@ -81,24 +81,14 @@ func TestAppendOnce(t *testing.T) {
 			t.Errorf("AppendEventsOnce(a key of 65 bytes) = %v, want %s", err, trust.Malformed)
 		}
 
-		if _, err := f.AppendEventsOnce(
-			t.Context(),
-			consensustest.Labour,
-			"empty",
-			nil,
-		); codeOf(
-			err,
-		) != trust.Malformed {
+		_, err = f.AppendEventsOnce(t.Context(), consensustest.Labour, "empty", nil)
+		if codeOf(err) != trust.Malformed {
 			t.Errorf("AppendEventsOnce(no events) = %v, want %s", err, trust.Malformed)
 		}
 
 		key := strings.Repeat("k", 64)
-		if first, err = f.once(
-			t,
-			key,
-			"a",
-		); err != nil || first.FirstEvent != 0 || first.EventCount != 1 ||
-			first.Number != 1 {
+		first, err = f.once(t, key, "a")
+		if err != nil || first.FirstEvent != 0 || first.EventCount != 1 || first.Number != 1 {
 			t.Fatalf("AppendEventsOnce() = %+v, %v, want event 0 of batch 1", first, err)
 		}
 
@@ -117,14 +107,8 @@ func TestAppendOnce(t *testing.T) {
 
 		late := revokedNow("b")
 		late[0].Effective = now() + 3600
-		if _, err := f.AppendEventsOnce(
-			t.Context(),
-			consensustest.Labour,
-			"late",
-			late,
-		); codeOf(
-			err,
-		) != trust.FromFuture {
+		_, err = f.AppendEventsOnce(t.Context(), consensustest.Labour, "late", late)
+		if codeOf(err) != trust.FromFuture {
 			t.Errorf("AppendEventsOnce(from the future) = %v, want %s", err, trust.FromFuture)
 		}
 

@@ -308,10 +308,8 @@ func (c *catchUpJob) stageLeaves(ctx context.Context, workersDoneCh <-chan struc
 
 		// Stage the verified leaves, so that the next attempt need not fetch them.
 		if len(pendingRun.leaves) > 0 {
-			if err := c.stageRunWithRetry(
-				context.WithoutCancel(ctx),
-				pendingRun.takePrefix(maxStageBytes),
-			); err != nil {
+			err := c.stageRunWithRetry(context.WithoutCancel(ctx), pendingRun.takePrefix(maxStageBytes))
+			if err != nil {
 				return c.update, err
 			}
 		}

@@ -157,11 +157,8 @@ func (e *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.Exchang
 			return err
 		}
 
-		if err := wire.Read(
-			transport.ResponseReader(stream, wire.ExchangeProtocol),
-			stream.Scope(),
-			&response,
-		); err != nil {
+		responseReader := transport.ResponseReader(stream, wire.ExchangeProtocol)
+		if err := wire.Read(responseReader, stream.Scope(), &response); err != nil {
 			return err
 		}
 
@@ -172,10 +169,8 @@ func (e *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.Exchang
 			p.ClockSampledAt = time.Now()
 		})
 
-		if err := wire.Write(
-			stream,
-			&wire.ExchangeRest{Heads: headsToSend(e.registry.View(), &response.Summary)},
-		); err != nil {
+		exchangeRest := &wire.ExchangeRest{Heads: headsToSend(e.registry.View(), &response.Summary)}
+		if err := wire.Write(stream, exchangeRest); err != nil {
 			return err
 		}
 
@@ -311,10 +306,8 @@ func (e *exchanger) exchangeWithRandomPeers(ctx context.Context) {
 	for _, province := range targets[:min(len(targets), provincesPerExchange)] {
 		ids := admittedSet.PeerIDsByProvince[province]
 		id := ids[rand.IntN(len(ids))]
-		if i := slices.IndexFunc(
-			ids,
-			func(id peer.ID) bool { return e.net.PeerState(id).MaxFormatVersion == 0 },
-		); i >= 0 {
+		hasUnknownFormat := func(id peer.ID) bool { return e.net.PeerState(id).MaxFormatVersion == 0 }
+		if i := slices.IndexFunc(ids, hasUnknownFormat); i >= 0 {
 			id = ids[i] // prefer a peer whose format version is unknown
 		}
 

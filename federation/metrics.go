@@ -106,11 +106,21 @@ func (statusCollector) Describe(out chan<- *prometheus.Desc) {
 
 func (c statusCollector) Collect(out chan<- prometheus.Metric) {
 	for _, o := range c.node.PeerClockOffsets() {
-		out <- prometheus.MustNewConstMetric(clockOffsetDesc, prometheus.GaugeValue, o.Offset.Seconds(), o.Peer.String())
+		out <- prometheus.MustNewConstMetric(
+			clockOffsetDesc,
+			prometheus.GaugeValue,
+			o.Offset.Seconds(),
+			o.Peer.String(),
+		)
 	}
 
 	for province, leafCount := range c.node.unconfirmedLeafCounts() {
-		out <- prometheus.MustNewConstMetric(unconfirmedLeavesDesc, prometheus.GaugeValue, float64(leafCount), string(province))
+		out <- prometheus.MustNewConstMetric(
+			unconfirmedLeavesDesc,
+			prometheus.GaugeValue,
+			float64(leafCount),
+			string(province),
+		)
 	}
 
 	for _, s := range c.node.Status() {

@@ -111,11 +111,8 @@ func (f *fetcher) extendNationalChainFrom(ctx context.Context, targetSequence ui
 			return nil
 		}
 
-		if err := f.fetchAndAcceptNationalLists(
-			ctx,
-			source,
-			wire.NationalRequest{From: currentSequence + 1},
-		); err != nil {
+		request := wire.NationalRequest{From: currentSequence + 1}
+		if err := f.fetchAndAcceptNationalLists(ctx, source, request); err != nil {
 			return err
 		}
 

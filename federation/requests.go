@@ -88,13 +88,8 @@ func (n *Node) SendUsageRecords(
 	err = fmt.Errorf("%s has no admitted peer", homeProvince)
 	for _, id := range n.net.PeersOf(homeProvince) {
 		var response wire.UsageResponse
-		if err = n.net.Request(
-			ctx,
-			id,
-			wire.UsageProtocol,
-			&wire.UsageRequest{Records: records},
-			&response,
-		); err == nil {
+		err = n.net.Request(ctx, id, wire.UsageProtocol, &wire.UsageRequest{Records: records}, &response)
+		if err == nil {
 			return int(response.StoredCount), nil
 		}
 

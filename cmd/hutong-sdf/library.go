@@ -69,9 +69,12 @@ type library struct {
 	getAccessRight                        func(session uintptr, index uint32, pin []byte, length uint32) returnCode
 	releaseAccessRight                    func(session uintptr, index uint32) returnCode
 	exportSigningKey, exportEncryptionKey func(session uintptr, index uint32, out *publicKey) returnCode
-	sign                                  func(session uintptr, index uint32, digest []byte, length uint32, out *numberPair) returnCode
+
+	sign func(session uintptr, index uint32, digest []byte, length uint32, out *numberPair) returnCode
+
 	// SDF_InternalDecrypt_ECC is an extension of the 2012 edition, in two forms.
-	decrypt                 func(session uintptr, index, algorithm uint32, in *ciphertext, out []byte, length *uint32) returnCode
+	decrypt func(session uintptr, index, algorithm uint32, in *ciphertext, out []byte, length *uint32) returnCode
+
 	decryptWithoutAlgorithm func(session uintptr, index uint32, in *ciphertext, out []byte, length *uint32) returnCode
 }
 

@@ -37,10 +37,8 @@ func EncryptLog(cfg replica.Config, allowPlain bool) error {
 		return err
 	}
 
-	if err = errors.Join(
-		raftlog.EncryptedLog{Log: file, Keys: cfg.StorageKeys}.Encrypt(allowPlain),
-		file.Close(),
-	); err == nil {
+	err = errors.Join(raftlog.EncryptedLog{Log: file, Keys: cfg.StorageKeys}.Encrypt(allowPlain), file.Close())
+	if err == nil {
 		_, err = raftlog.Compact(replica.LogPath(cfg.Dir))
 	}
 

@@ -462,10 +462,14 @@ func describeRollback(current, next *registry.View) string {
 		case oldProvince.Head != nil &&
 			(newProvince.Head == nil ||
 				newProvince.Head.Epoch < oldProvince.Head.Epoch ||
-				(newProvince.Head.Epoch == oldProvince.Head.Epoch && newProvince.Head.Sequence < oldProvince.Head.Sequence)):
+				(newProvince.Head.Epoch == oldProvince.Head.Epoch &&
+					newProvince.Head.Sequence < oldProvince.Head.Sequence)):
 			return fmt.Sprintf("the backup would roll the head of %s back to before number %d of epoch %d",
 				code, oldProvince.Head.Sequence, oldProvince.Head.Epoch)
-		case oldProvince.List != nil && (newProvince.List == nil || (newProvince.List.Epoch == oldProvince.List.Epoch && newProvince.List.Number < oldProvince.List.Number)):
+		case oldProvince.List != nil &&
+			(newProvince.List == nil ||
+				(newProvince.List.Epoch == oldProvince.List.Epoch &&
+					newProvince.List.Number < oldProvince.List.Number)):
 			return fmt.Sprintf(
 				"the backup would roll the trust list of %s back to before version %d",
 				code,

@@ -79,12 +79,8 @@ func Resync(
 		defer peers.Disconnect()
 
 		if sourceID == "" {
-			if result.From, err = findMajorityMember(
-				ctx,
-				rep.DivergenceDetector(),
-				cfg.NodeID,
-				replica.Voters(servers),
-			); err != nil {
+			result.From, err = findMajorityMember(ctx, rep.DivergenceDetector(), cfg.NodeID, replica.Voters(servers))
+			if err != nil {
 				return err
 			}
 		} else if sourceID == cfg.NodeID || !slices.Contains(replica.ServerIDs(peers.Servers()), sourceID) {

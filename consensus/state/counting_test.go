@@ -39,9 +39,8 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	counted := *news.LeafCount
 	counted.Root = trust.Digest{1}
 	other.LeafCount = &counted
-	if reply := r.try(
-		&PublishTrustList{Now: later, Basis: basis, Raw: doc.Raw, Metadata: &other},
-	); reply.Outcome != Stale {
+	staleCommand := &PublishTrustList{Now: later, Basis: basis, Raw: doc.Raw, Metadata: &other}
+	if reply := r.try(staleCommand); reply.Outcome != Stale {
 		t.Errorf("a list that was counted under another log = %+v, want %v", reply, Stale)
 	}
 

@@ -128,9 +128,8 @@ func TestListThatWasComparedWithAnotherIsStale(t *testing.T) {
 	entry, _ := r.world.National().Province(consensustest.LocalProvince)
 	facts := &ListMetadata{Facts: *EvaluateList(next, entry, r.world.National().Roots), PreviousDigest: trust.Digest{1}}
 
-	if got := r.try(
-		&PublishTrustList{Now: later, Basis: r.basis(), Raw: next.Raw, Metadata: facts},
-	); got.Outcome != Stale {
+	got := r.try(&PublishTrustList{Now: later, Basis: r.basis(), Raw: next.Raw, Metadata: facts})
+	if got.Outcome != Stale {
 		t.Errorf("Apply() = %+v, want a stale outcome", got)
 	}
 }

@@ -204,7 +204,11 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 				l.Provinces[0].LogState = new(r.own().Head.Log)
 			})
 
-			r.apply(&AcceptNationalLists{Now: later + 1, PreviousDigest: r.basis().NationalDigest, Envelopes: [][]byte{next.Raw}})
+			r.apply(&AcceptNationalLists{
+				Now:            later + 1,
+				PreviousDigest: r.basis().NationalDigest,
+				Envelopes:      [][]byte{next.Raw},
+			})
 		}, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -28,11 +28,8 @@ func TestKeysAreBounded(t *testing.T) {
 		defer b.Discard()
 
 		var u idempotencyRecord
-		if found, err = loadOptional(
-			b,
-			store.IdempotencyRecordKey(idempotencyKeyDigest(authority, key)),
-			&u,
-		); err != nil {
+		found, err = loadOptional(b, store.IdempotencyRecordKey(idempotencyKeyDigest(authority, key)), &u)
+		if err != nil {
 			t.Fatal(err)
 		}
 

@@ -258,12 +258,8 @@ func EachLeaf(r store.Reader, province trust.Province, from, to uint64, f func(r
 		return nil
 	}
 
-	if err := scanRecords(
-		r,
-		store.LeafMetadataKey(province, from),
-		store.LeafMetadataKey(province, to),
-		addToRun,
-	); err != nil {
+	err := scanRecords(r, store.LeafMetadataKey(province, from), store.LeafMetadataKey(province, to), addToRun)
+	if err != nil {
 		return err
 	}
 

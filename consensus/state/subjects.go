@@ -40,12 +40,14 @@ func EachSubject(
 	err = eachEventGroup(v, p.Code, kind, start, func(keys [][]byte) error {
 		return readEventGroup(v, p, keys, func(entries []statuslog.Entry) error {
 			subject := entries[0].Subject
-			for ; len(pendingSubjects) > 0 && bytes.Compare(pendingSubjects[0][:], subject[:]) <= 0; pendingSubjects = pendingSubjects[1:] {
-				if pendingSubjects[0] == subject {
+			for len(pendingSubjects) > 0 && bytes.Compare(pendingSubjects[0][:], subject[:]) <= 0 {
+				pendingSubject := pendingSubjects[0]
+				pendingSubjects = pendingSubjects[1:]
+				if pendingSubject == subject {
 					continue
 				}
 
-				if err := emitSubject(pendingSubjects[0], nil); err != nil {
+				if err := emitSubject(pendingSubject, nil); err != nil {
 					return err
 				}
 			}

@@ -88,12 +88,8 @@ func readSubtree(
 
 	fittingLevel := statuslog.LargestSubtreeLevel(start, start+uint64(len(leaves)), level)
 	subtree := &statuslog.Subtree{Level: fittingLevel, Index: start >> fittingLevel, Leaves: leaves[:1<<fittingLevel]}
-	if subtree.Path, err = statuslog.SubtreePath(
-		subtree.Level,
-		subtree.Index,
-		size,
-		logStore{province}.treeNodeReader(v),
-	); err != nil {
+	subtree.Path, err = statuslog.SubtreePath(subtree.Level, subtree.Index, size, logStore{province}.treeNodeReader(v))
+	if err != nil {
 		return nil, fmt.Errorf(
 			"reading the path of leaves %d to %d of %s: %w",
 			subtree.Start(),

@@ -130,10 +130,8 @@ func CommandTime(body any) trust.Time { return commandField[trust.Time](body, "N
 
 // definitionOf returns nil unless body points to a command.
 func definitionOf(body any) *commandDefinition {
-	if i := slices.IndexFunc(
-		commandDefinitions,
-		func(d commandDefinition) bool { return d.bodyType == reflect.TypeOf(body) },
-	); i >= 0 {
+	matchesBody := func(d commandDefinition) bool { return d.bodyType == reflect.TypeOf(body) }
+	if i := slices.IndexFunc(commandDefinitions, matchesBody); i >= 0 {
 		return &commandDefinitions[i]
 	}
 

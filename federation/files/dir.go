@@ -317,7 +317,9 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 func (d *Directory) readBase(f *listedFile) (*delta.Manifest, error) {
 	info, err := os.Lstat(filepath.Join(d.path, f.fileName))
 	if err != nil ||
-		(f.infoAtFailure != nil && info.Size() == f.infoAtFailure.Size() && info.ModTime().Equal(f.infoAtFailure.ModTime())) {
+		(f.infoAtFailure != nil &&
+			info.Size() == f.infoAtFailure.Size() &&
+			info.ModTime().Equal(f.infoAtFailure.ModTime())) {
 		return nil, ErrMissing
 	}
 

@@ -89,7 +89,9 @@ func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 				"status %d: the upstream must list this address in api.allow, and also in api.followers unless a token is sent",
 				status,
 			)
-		case status != http.StatusTooManyRequests || attempt == maxRateLimitRetries || delay.Sleep(ctx, rateLimitDelay) != nil:
+		case status != http.StatusTooManyRequests ||
+			attempt == maxRateLimitRetries ||
+			delay.Sleep(ctx, rateLimitDelay) != nil:
 			return nil, fmt.Errorf("status %d (%s)", status, http.StatusText(status))
 		}
 	}

@@ -130,7 +130,12 @@ func (j *syncJob) stagePinnedLog(ctx context.Context, storedState *registry.Prov
 		return nil
 	}
 
-	for size, root := range map[uint64]trust.Digest{storedState.Log.Size: storedState.Log.Root, pinnedLog.Size: pinnedLog.Root} {
+	rootsBySize := map[uint64]trust.Digest{
+		storedState.Log.Size: storedState.Log.Root,
+		pinnedLog.Size:       pinnedLog.Root,
+	}
+
+	for size, root := range rootsBySize {
 		if tree, err := remote.subtreeRoots(ctx).Tree(0, size); err != nil || tree.Root() != root {
 			return err
 		}

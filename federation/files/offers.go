@@ -72,7 +72,8 @@ func (o *provinceOffer) addEntry(next *manifestEntry) {
 	if n := len(o.pendingEntries); n > 0 && next.hasAllLeavesInline() {
 		prev := o.pendingEntries[n-1]
 		if prev.hasAllLeavesInline() && prev.head.Log.Size == next.FirstNewLeaf &&
-			prev.head.Epoch == next.head.Epoch && prev.Leaves.TotalBytes()+next.Leaves.TotalBytes() <= maxOfferInlineBytes {
+			prev.head.Epoch == next.head.Epoch &&
+			prev.Leaves.TotalBytes()+next.Leaves.TotalBytes() <= maxOfferInlineBytes {
 			merged := *next
 			merged.FirstNewLeaf = prev.FirstNewLeaf
 			merged.Leaves = slices.Concat(prev.Leaves, next.Leaves)

@@ -83,12 +83,8 @@ func buildSubtree(store Store, name delta.FileName) ([]byte, error) {
 
 	var leaves [][]byte
 	if node.Level <= delta.MaxLeafFileLevel {
-		if leaves, err = store.Leaves(
-			name.Province,
-			node.Start(),
-			subtreeEnd(node),
-			delta.MaxSubtreeLeafBytes,
-		); err != nil {
+		leaves, err = store.Leaves(name.Province, node.Start(), subtreeEnd(node), delta.MaxSubtreeLeafBytes)
+		if err != nil {
 			return nil, err
 		}
 

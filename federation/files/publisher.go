@@ -238,7 +238,8 @@ func (p *Publisher) publishRevision(prev, current *registryState) {
 	}
 
 	firstRetained := len(revisions)
-	for size := len(newRevision.deltaFile); firstRetained > 0 && len(revisions)-firstRetained < maxRetainedDeltas-1; firstRetained-- {
+	size := len(newRevision.deltaFile)
+	for ; firstRetained > 0 && len(revisions)-firstRetained < maxRetainedDeltas-1; firstRetained-- {
 		if size += len(revisions[firstRetained-1].deltaFile); size > maxRetainedBytes {
 			break
 		}

@@ -146,9 +146,13 @@ func (j *syncJob) acceptEntry(ctx context.Context) error {
 		return err
 	}
 
+	checkFollows := func() error {
+		return newHead.CheckFollows(storedState.Head, nationalEntry, trust.TimeOf(j.cfg.Clock()), view.National.Policy)
+	}
+
 	switch {
 	case isStored || storedState.Equivocation != nil || precedesConsistently(newHead, storedState.Head):
-	case newHead.CheckFollows(storedState.Head, nationalEntry, trust.TimeOf(j.cfg.Clock()), view.National.Policy) != nil:
+	case checkFollows() != nil:
 		// The registry reports the reason and records any contradiction.
 		err = j.cfg.Registry.AcceptUpdate(ctx, j.update)
 	default:

@@ -60,10 +60,8 @@ func (w *PartWalker) WalkParts(
 		}
 
 		nameOf := func(n statuslog.Node) string { return delta.SubtreeName(p.Code, n) }
-		if err := (&subtreeWalk{w, src, nameOf, p.FirstNewLeaf + uint64(len(p.Leaves)), visit}).visitSubtrees(
-			ctx,
-			edge,
-		); err != nil {
+		walk := &subtreeWalk{w, src, nameOf, p.FirstNewLeaf + uint64(len(p.Leaves)), visit}
+		if err := walk.visitSubtrees(ctx, edge); err != nil {
 			return err
 		}
 	}

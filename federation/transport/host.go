@@ -46,8 +46,9 @@ func newHost(cfg Config, gater *admission.Gater, resources *admission.ResourceLi
 	bandwidthCounter := bandwidthcounter.NewBandwidthCounter()
 	cfg.Registerer.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) {
 		totals := bandwidthCounter.GetBandwidthTotals()
-		out <- prometheus.MustNewConstMetric(wireBytesDesc, prometheus.CounterValue, float64(totals.TotalOut), "sent")
-		out <- prometheus.MustNewConstMetric(wireBytesDesc, prometheus.CounterValue, float64(totals.TotalIn), "received")
+		sent, received := float64(totals.TotalOut), float64(totals.TotalIn)
+		out <- prometheus.MustNewConstMetric(wireBytesDesc, prometheus.CounterValue, sent, "sent")
+		out <- prometheus.MustNewConstMetric(wireBytesDesc, prometheus.CounterValue, received, "received")
 	}))
 
 	rcmgr.MustRegisterWith(cfg.Registerer)

@@ -82,11 +82,8 @@ func Open(cfg Config) (t *Transport, err error) {
 		queryBudgets: admission.Budgets{StreamRate: queryRate},
 	}
 	if t.host == nil {
-		if t.resources, err = admission.NewResourceLimiter(
-			cfg.LimitLoopback,
-			cfg.GatewayMap,
-			cfg.OnReject,
-		); err != nil {
+		t.resources, err = admission.NewResourceLimiter(cfg.LimitLoopback, cfg.GatewayMap, cfg.OnReject)
+		if err != nil {
 			return nil, err
 		}
 

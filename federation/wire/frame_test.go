@@ -182,7 +182,10 @@ func TestMessagesAreChecked(t *testing.T) {
 		"answer 0":                 &PushResponse{},
 		"answer 5":                 &PushResponse{Outcome: 5},
 		"answer with odd code":     &PushResponse{Outcome: OutcomeRefused, Code: "No Way"},
-		"answer with long detail":  &PushResponse{Outcome: OutcomeRefused, Detail: strings.Repeat("x", MaxDetailBytes+1)},
+		"answer with long detail": &PushResponse{
+			Outcome: OutcomeRefused,
+			Detail:  strings.Repeat("x", MaxDetailBytes+1),
+		},
 		"summary out of order": &Summary{
 			Provinces: []ProvinceSummary{{Province: "330000"}, {Province: "310000"}},
 		},
@@ -219,28 +222,50 @@ func TestMessagesAreChecked(t *testing.T) {
 		"no query":                     &QueryRequest{},
 		"neither answer nor refusal":   &QueryResponse{},
 		"answer and refusal":           &QueryResponse{Answer: []byte{1}, Refusal: trust.Expired},
-		"too many uses":                &UsageRequest{Records: slices.Repeat([]UsageRecord{sampleUse}, MaxUsageRecords+1)},
-		"use without a time":           &UsageRequest{Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Time = 0 })}},
-		"use before 1970":              &UsageRequest{Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Time = -1 })}},
-		"use without a result":         &UsageRequest{Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Result = 0 })}},
-		"use with result 4":            &UsageRequest{Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Result = 4 })}},
-		"use of nobody's credential":   &UsageRequest{Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Authority = "" })}},
+		"too many uses": &UsageRequest{
+			Records: slices.Repeat([]UsageRecord{sampleUse}, MaxUsageRecords+1),
+		},
+		"use without a time": &UsageRequest{
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Time = 0 })},
+		},
+		"use before 1970": &UsageRequest{
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Time = -1 })},
+		},
+		"use without a result": &UsageRequest{
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Result = 0 })},
+		},
+		"use with result 4": &UsageRequest{
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Result = 4 })},
+		},
+		"use of nobody's credential": &UsageRequest{
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Authority = "" })},
+		},
 		"use of no subject": &UsageRequest{
 			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Subject = trust.Subject{} })},
 		},
 		"use with a long requester": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Requester = strings.Repeat("x", maxAuthorityBytes+1) })},
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) {
+				u.Requester = strings.Repeat("x", maxAuthorityBytes+1)
+			})},
 		},
-		"use at no province":   &UsageRequest{Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.VerifierProvince = "" })}},
-		"use of no province's": &UsageRequest{Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.HomeProvince = "x" })}},
+		"use at no province": &UsageRequest{
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.VerifierProvince = "" })},
+		},
+		"use of no province's": &UsageRequest{
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.HomeProvince = "x" })},
+		},
 		"use with an odd reason": &UsageRequest{
 			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Reasons = []string{"张三"} })},
 		},
 		"use with a long purpose": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Purpose = strings.Repeat("x", maxPurposeBytes+1) })},
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) {
+				u.Purpose = strings.Repeat("x", maxPurposeBytes+1)
+			})},
 		},
 		"use with many reasons": &UsageRequest{
-			Records: []UsageRecord{changedUse(func(u *UsageRecord) { u.Reasons = slices.Repeat([]string{"expired"}, MaxUsageReasons+1) })},
+			Records: []UsageRecord{changedUse(func(u *UsageRecord) {
+				u.Reasons = slices.Repeat([]string{"expired"}, MaxUsageReasons+1)
+			})},
 		},
 		"more kept than were sent": &UsageResponse{StoredCount: MaxUsageRecords + 1},
 	} {
@@ -374,8 +399,12 @@ func TestBadUseQueries(t *testing.T) {
 		"query about no subject":    {HomeProvince: "310000", Limit: 1},
 		"query about many subjects": {HomeProvince: "310000", Limit: 1, Subjects: make([]trust.Subject, maxSubjects+1)},
 		"query for no uses":         {HomeProvince: "310000", Subjects: make([]trust.Subject, 1)},
-		"query for too many uses":   {HomeProvince: "310000", Subjects: make([]trust.Subject, 1), Limit: MaxUsageRecords + 1},
-		"query about nobody's":      {Subjects: make([]trust.Subject, 1), Limit: 1},
+		"query for too many uses": {
+			HomeProvince: "310000",
+			Subjects:     make([]trust.Subject, 1),
+			Limit:        MaxUsageRecords + 1,
+		},
+		"query about nobody's": {Subjects: make([]trust.Subject, 1), Limit: 1},
 		"query from a large time": {
 			HomeProvince: "310000",
 			Subjects:     make([]trust.Subject, 1),

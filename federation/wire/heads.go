@@ -17,7 +17,12 @@ const (
 
 // String returns the name of a valid outcome.
 func (o Outcome) String() string {
-	return [...]string{OutcomeAccepted: "accepted", OutcomeAlreadyHave: "have", OutcomeRefused: "refused", OutcomeRetry: "retry"}[o]
+	return [...]string{
+		OutcomeAccepted:    "accepted",
+		OutcomeAlreadyHave: "have",
+		OutcomeRefused:     "refused",
+		OutcomeRetry:       "retry",
+	}[o]
 }
 
 // A Push carries a head of the sender's province. List and Leaves are optional and save the

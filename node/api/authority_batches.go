@@ -24,8 +24,10 @@ type AuthorityBatchPage struct {
 type AuthorityBatch struct {
 	Position uint64     `json:"position"`
 	Recorded trust.Time `json:"recorded"`
-	Void     bool       `json:"void,omitzero"` // whether the batch no longer counts; if so, its adverse events, expiry dates and links are void
-	Signed   []byte     `json:"signed"`        // the signed batch; see docs/spec.md
+	// whether the batch no longer counts; if so, its adverse events, expiry dates and links are
+	// void
+	Void   bool   `json:"void,omitzero"`
+	Signed []byte `json:"signed"` // the signed batch; see docs/spec.md
 }
 
 // Entries parses the batch and returns the entries that take part in a fold. It does not verify the

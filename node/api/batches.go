@@ -20,7 +20,8 @@ type Receipt struct {
 	Index     uint64         `json:"index"`  // the Raft index; a node that has applied this index has the batch
 	Digest    trust.Digest   `json:"digest"` // the SM3 digest of the signed batch
 	First     uint32         `json:"first"`  // the index of the request's first event within the batch
-	Count     uint32         `json:"count"`  // the number of events in the request, plus the implied events that follow them
+	// the number of events in the request, plus the implied events that follow them
+	Count uint32 `json:"count"`
 	// State is the current status of the licence or file, which may differ from the status in the
 	// event. It is returned only for a request with a single event, and is absent if the node
 	// cannot read its log at the moment.
@@ -69,10 +70,11 @@ type Event struct {
 	Subject *trust.Subject `json:"subject,omitzero"`
 	// the new status, as an English word, a Chinese word or a certState code; for a seal, lost, 挂失,
 	// 停用 and ended are also accepted
-	Status           string      `json:"status"`
-	Reason           string      `json:"reason,omitzero"`
-	SourceStatusCode string      `json:"sourceStatusCode,omitzero"`
-	Effective        *trust.Time `json:"effective,omitzero"` // when the change takes effect; defaults to the time at which the cluster signs it
+	Status           string `json:"status"`
+	Reason           string `json:"reason,omitzero"`
+	SourceStatusCode string `json:"sourceStatusCode,omitzero"`
+	// when the change takes effect; defaults to the time at which the cluster signs it
+	Effective *trust.Time `json:"effective,omitzero"`
 	// the last valid second; required in an affirmation, where 9999-12-31T23:59:59Z means permanent
 	Expires   trust.Time `json:"expires,omitzero"`
 	Successor *Link      `json:"successor,omitzero"`
@@ -86,8 +88,9 @@ type Event struct {
 
 // A SealName names an electronic seal (电子印章).
 type SealName struct {
-	ID   string `json:"id"`            // the seal's esID
-	Name string `json:"name,omitzero"` // the name as it appears in the seal; required unless the esID is a 14-digit seal code
+	ID string `json:"id"` // the seal's esID
+	// the name as it appears in the seal; required unless the esID is a 14-digit seal code
+	Name string `json:"name,omitzero"`
 }
 
 // A Link identifies the successor of a credential after a transfer or a re-issue.
@@ -116,7 +119,8 @@ type CRLImport struct {
 	Entries    int          `json:"entries"`
 	Defects    []string     `json:"defects"` // tolerated deviations from the format
 
-	New      int  `json:"new"`      // the number of certificates in this response that were neither revoked nor on hold before
+	// the number of certificates in this response that were neither revoked nor on hold before
+	New      int  `json:"new"`
 	Changed  int  `json:"changed"`  // the number of certificates whose status became worse
 	Lifted   int  `json:"lifted"`   // the number of certificates whose hold was lifted
 	Kept     int  `json:"kept"`     // the number of certificates that keep a worse status from the log

@@ -107,7 +107,8 @@ const EnvelopeMediaType = "application/vnd.dsse.envelope.v1+json"
 
 // A StatusDraft contains the events needed to make one change to a file's status.
 type StatusDraft struct {
-	Events   []Event      `json:"events"`   // the events to send in one batch or proposal; empty if the log already reflects the change
+	// the events to send in one batch or proposal; empty if the log already reflects the change
+	Events   []Event      `json:"events"`
 	Revision trust.Digest `json:"revision"` // the revision of the file's history
 	// the resulting expiry date when a file without an identifier is affirmed; see Event.Expires
 	Expires trust.Time `json:"expires,omitzero"`
@@ -117,7 +118,8 @@ type StatusDraft struct {
 
 // An EventPreview describes what one event would do if it were appended now, on its own.
 type EventPreview struct {
-	Fault   string        `json:"fault,omitzero"` // why the event would be rejected; if this is set, the other fields are absent
+	// why the event would be rejected; if this is set, the other fields are absent
+	Fault   string        `json:"fault,omitzero"`
 	Subject trust.Subject `json:"subject,omitzero"`
 	// the subject's status before the event, whatever its expiry date; absent if it has none
 	Previous statuslog.Status `json:"previous,omitzero"`

@@ -25,10 +25,11 @@ type Country struct {
 	Province trust.Province `json:"province"` // the province of the responding node
 	Level    Level          `json:"level"`    // LevelUnknown, or else the highest level in Due
 	Headline Sentence       `json:"headline"`
-	Summary  Sentence       `json:"summary"`               // the line below the headline
-	National *CountryList   `json:"nationalList,omitzero"` // the national list in force; absent until the node has accepted one
-	Due      []DueAction    `json:"due"`                   // the actions that are due, most urgent first
-	Members  []Member       `json:"members"`               // all members, sorted by code
+	Summary  Sentence       `json:"summary"` // the line below the headline
+	// the national list in force; absent until the node has accepted one
+	National *CountryList `json:"nationalList,omitzero"`
+	Due      []DueAction  `json:"due"`     // the actions that are due, most urgent first
+	Members  []Member     `json:"members"` // all members, sorted by code
 }
 
 // A CountryList describes the national list in force at the node.
@@ -37,10 +38,12 @@ type CountryList struct {
 	Digest        trust.Digest `json:"digest"`
 	Issued        trust.Time   `json:"issued"`
 	NextUpdate    trust.Time   `json:"nextUpdate"`
-	FormatVersion int          `json:"formatVersion"`  // the format version in force
-	Contested     bool         `json:"contested"`      // whether the keys that signed a fork can still sign national lists
-	Forks         []uint64     `json:"forks,omitzero"` // the sequence numbers at which the national list is proven to have forked
-	Roots         []RootExpiry `json:"roots"`          // the national roots, earliest expiry first
+	FormatVersion int          `json:"formatVersion"` // the format version in force
+	// whether the keys that signed a fork can still sign national lists
+	Contested bool `json:"contested"`
+	// the sequence numbers at which the national list is proven to have forked
+	Forks []uint64     `json:"forks,omitzero"`
+	Roots []RootExpiry `json:"roots"` // the national roots, earliest expiry first
 }
 
 // A RootExpiry is the expiry of a national root.
@@ -79,9 +82,10 @@ type Member struct {
 	NationalList uint64 `json:"nationalList"`
 	// Holds compares the member's national list with the node's: same, older, newer, rival (same
 	// number, different content) or unknown.
-	Holds      registry.ListComparison `json:"holds"`
-	Issued     trust.Time              `json:"issued,omitzero"` // when the member's newest head was issued; absent if there is no head
-	AgeSeconds int64                   `json:"ageSeconds"`      // the age of the member's newest head
+	Holds registry.ListComparison `json:"holds"`
+	// when the member's newest head was issued; absent if there is no head
+	Issued     trust.Time `json:"issued,omitzero"`
+	AgeSeconds int64      `json:"ageSeconds"` // the age of the member's newest head
 	// FormatVersion is the newest format version that can be read by all of the member's nodes and
 	// mirrors that have been heard from, or 0 if unknown.
 	FormatVersion uint64 `json:"formatVersion"`
@@ -130,9 +134,10 @@ type MemberDetail struct {
 	// Authorities is a page of the member's authorities, starting at the zero-based offset `from`.
 	// Those with an overdue heartbeat come first, then those that are expiring, then those without
 	// coverage.
-	Authorities    []MemberAuthority `json:"authorities"`
-	Next           int               `json:"next,omitzero"` // the value of `from` for the next page; absent on the last page
-	RefusedAnchors []RefusedAnchor   `json:"refusedAnchors"`
+	Authorities []MemberAuthority `json:"authorities"`
+	// the value of `from` for the next page; absent on the last page
+	Next           int             `json:"next,omitzero"`
+	RefusedAnchors []RefusedAnchor `json:"refusedAnchors"`
 }
 
 // A MemberAuthority is one authority in a member's trust list.

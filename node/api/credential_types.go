@@ -35,8 +35,10 @@ type TypeMember struct {
 
 // A NationwideKind is one of the ten kinds of credential that all provinces should recognize.
 type NationwideKind struct {
-	Name     Sentence         `json:"name"`
-	Types    []string         `json:"types"`    // the codes of the matching entries in CredentialTypes.Types; empty if the kind is not in the catalogue
+	Name Sentence `json:"name"`
+	// the codes of the matching entries in CredentialTypes.Types; empty if the kind is not in the
+	// catalogue
+	Types    []string         `json:"types"`
 	IssuedIn []trust.Province `json:"issuedIn"` // the members that issue any of these types, sorted by code
 }
 

@@ -19,13 +19,15 @@ type CRLs struct {
 // A CRLPartition is one CRL that the trust list names, with its addresses and those of its delta
 // CRL.
 type CRLPartition struct {
-	Issuer     string       `json:"issuer"`  // the CA's name, for display
-	Anchors    []string     `json:"anchors"` // the ids of the anchors that the CRL covers
-	Health     CRLHealth    `json:"health"`
-	ThisUpdate trust.Time   `json:"thisUpdate,omitzero"` // the issue time of the CRL in the log; absent if no CRL has arrived
-	NextUpdate trust.Time   `json:"nextUpdate,omitzero"`
-	GraceEnds  trust.Time   `json:"graceEnds,omitzero"` // the end of the grace period, after which verdicts are indeterminate
-	Addresses  []CRLAddress `json:"addresses"`
+	Issuer  string    `json:"issuer"`  // the CA's name, for display
+	Anchors []string  `json:"anchors"` // the ids of the anchors that the CRL covers
+	Health  CRLHealth `json:"health"`
+	// the issue time of the CRL in the log; absent if no CRL has arrived
+	ThisUpdate trust.Time `json:"thisUpdate,omitzero"`
+	NextUpdate trust.Time `json:"nextUpdate,omitzero"`
+	// the end of the grace period, after which verdicts are indeterminate
+	GraceEnds trust.Time   `json:"graceEnds,omitzero"`
+	Addresses []CRLAddress `json:"addresses"`
 
 	// the next update time of the last delta CRL in the log, if any
 	DeltaNextUpdate trust.Time `json:"deltaNextUpdate,omitzero"`
@@ -73,10 +75,11 @@ type CRLAddress struct {
 	Address     string     `json:"address"`
 	LastSuccess trust.Time `json:"lastSuccess,omitzero"`
 	LastAttempt trust.Time `json:"lastAttempt,omitzero"`
-	Error       string     `json:"error,omitzero"`    // why the last attempt failed
-	Pending     bool       `json:"pending,omitzero"`  // true if the address has not been tried yet, or not since an operator requested a fetch
-	Complete    bool       `json:"complete,omitzero"` // whether the last attempt returned a complete CRL
-	Delta       bool       `json:"delta,omitzero"`    // whether the last attempt returned a delta CRL
+	Error       string     `json:"error,omitzero"` // why the last attempt failed
+	// true if the address has not been tried yet, or not since an operator requested a fetch
+	Pending  bool `json:"pending,omitzero"`
+	Complete bool `json:"complete,omitzero"` // whether the last attempt returned a complete CRL
+	Delta    bool `json:"delta,omitzero"`    // whether the last attempt returned a delta CRL
 }
 
 // A CRLHealth says what the state of a CRL partition means for verdicts.

@@ -7,8 +7,9 @@ import "github.com/hutong-project/hutong/trust"
 // /v1/national-drafts/{digest} returns the envelope of one draft. A signer trusts only the envelope
 // (docs/formats/national-drafts.md).
 type NationalDrafts struct {
-	InForce uint64          `json:"inForce"` // number of this node's national list; 0 if it has none
-	Drafts  []NationalDraft `json:"drafts"`  // the drafts, sorted by number; among drafts with the same number, emergencies come first
+	InForce uint64 `json:"inForce"` // number of this node's national list; 0 if it has none
+	// the drafts, sorted by number; among drafts with the same number, emergencies come first
+	Drafts []NationalDraft `json:"drafts"`
 }
 
 // A NationalDraft is a national list that at least one of the coordinator's keys has signed, and

@@ -36,7 +36,7 @@ func ExampleVerifyURLQuery() {
 }
 
 // Package client signs by itself. Sign is for a program that builds its own requests.
-func ExampleSigner_Sign() {
+func ExampleRequestSigner_Sign() {
 	// a real program loads a key whose certificate the operator has enrolled
 	key := trusttest.NewKey()
 	now := time.Now()

@@ -38,15 +38,16 @@ type Change struct {
 	Event statuslog.Status `json:"event"`
 	// whether the event no longer counts; if so, either Status is in doubt, or InDoubtAfter or
 	// LinkInDoubt is set
-	Void             bool             `json:"void,omitzero"`
-	Reason           string           `json:"reason,omitzero"`
-	SourceStatusCode string           `json:"sourceStatusCode,omitzero"`
-	Effective        trust.Time       `json:"effective"`
-	Recorded         trust.Time       `json:"recorded"`
-	Status           statuslog.Status `json:"status,omitzero"` // the status in force after this event; absent if unknown
-	Since            trust.Time       `json:"since,omitzero"`
-	Expires          trust.Time       `json:"expires,omitzero"`
-	Successor        *Replacement     `json:"successor,omitzero"`
+	Void             bool       `json:"void,omitzero"`
+	Reason           string     `json:"reason,omitzero"`
+	SourceStatusCode string     `json:"sourceStatusCode,omitzero"`
+	Effective        trust.Time `json:"effective"`
+	Recorded         trust.Time `json:"recorded"`
+	// the status in force after this event; absent if unknown
+	Status    statuslog.Status `json:"status,omitzero"`
+	Since     trust.Time       `json:"since,omitzero"`
+	Expires   trust.Time       `json:"expires,omitzero"`
+	Successor *Replacement     `json:"successor,omitzero"`
 	// the linked licence, for an affirmation or for the credential that an affirmation names; the
 	// file also has the status of this credential
 	Licence *trust.Subject `json:"licence,omitzero"`

@@ -29,6 +29,7 @@ type PackRequest struct {
 
 // A PackChoice selects a province for an offline pack.
 type PackChoice struct {
-	Province    trust.Province `json:"province"`
-	Authorities []string       `json:"authorities,omitzero"` // the authorities whose revocations to include; defaults to all
+	Province trust.Province `json:"province"`
+	// the authorities whose revocations to include; defaults to all
+	Authorities []string `json:"authorities,omitzero"`
 }

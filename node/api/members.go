@@ -50,7 +50,8 @@ type Join struct {
 
 // A MemberChange is a request to change one member.
 type MemberChange struct {
-	ID    string `json:"id"`             // the member's id; for transfer-leader, an empty id selects the most up-to-date node
+	// the member's id; for transfer-leader, an empty id selects the most up-to-date node
+	ID    string `json:"id"`
 	Force bool   `json:"force,omitzero"` // proceed even if the node is behind or no majority would remain reachable
 
 	// for remove: proceed even if the node has the only copy of some usage records

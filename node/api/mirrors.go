@@ -25,13 +25,16 @@ func HasAuthHeaders(r *http.Request) bool {
 // A MirrorReport is what a mirror regularly tells a home node. The node computes the lag, so the
 // mirror's clock does not matter.
 type MirrorReport struct {
-	Release        string        `json:"release"`       // the release that the mirror runs, such as 1.0.0; at most 64 bytes
-	FormatVersion  uint64        `json:"formatVersion"` // the newest format version that the mirror can read; at least 1
-	Heads          []MirrorHead  `json:"heads"`
-	NationalList   uint64        `json:"nationalList,omitzero"` // the number of the national list in force
-	WaitingSeconds int64         `json:"waitingSeconds"`        // the age of the oldest undelivered usage record
-	RecordsLost    uint64        `json:"recordsLost"`           // the number of usage records lost since the mirror started
-	Settings       SettingsStamp `json:"settings,omitzero"`
+	// the release that the mirror runs, such as 1.0.0; at most 64 bytes
+	Release string `json:"release"`
+	// the newest format version that the mirror can read; at least 1
+	FormatVersion  uint64       `json:"formatVersion"`
+	Heads          []MirrorHead `json:"heads"`
+	NationalList   uint64       `json:"nationalList,omitzero"` // the number of the national list in force
+	WaitingSeconds int64        `json:"waitingSeconds"`        // the age of the oldest undelivered usage record
+	// the number of usage records lost since the mirror started
+	RecordsLost uint64        `json:"recordsLost"`
+	Settings    SettingsStamp `json:"settings,omitzero"`
 }
 
 // A MirrorHead names the newest head that a mirror holds of a province.
@@ -45,9 +48,11 @@ type MirrorHead struct {
 
 // A MirrorGrant is the response to a MirrorReport or a MirrorCopy.
 type MirrorGrant struct {
-	SubjectKeys bool             `json:"subjectKeys"`        // whether the mirror may hold subject keys; if false, it deletes the keys that it has
+	// whether the mirror may hold subject keys; if false, it deletes the keys that it has
+	SubjectKeys bool             `json:"subjectKeys"`
 	Recovered   *RecoveredExtent `json:"recovered,omitzero"` // present while the cluster is recovering
-	Settings    SettingsStamp    `json:"settings,omitzero"`  // identifies the node's province settings; the mirror fetches them if its own differ
+	// identifies the node's province settings; the mirror fetches them if its own differ
+	Settings SettingsStamp `json:"settings,omitzero"`
 }
 
 // UsageDeliveryResponse is the response to a mirror's delivery of usage records.
@@ -69,16 +74,18 @@ const (
 // An AdmittedMirror is what a cluster knows about one of its mirrors. All figures are those of the
 // last report.
 type AdmittedMirror struct {
-	Name           string       `json:"name"`
-	Region         string       `json:"region"`
-	Health         MirrorHealth `json:"health"`
-	LastContact    trust.Time   `json:"lastContact,omitzero"` // when the mirror last reported; absent if no node has received a report
-	Release        string       `json:"release,omitzero"`     // see MirrorReport.Release
-	FormatVersion  uint64       `json:"formatVersion,omitzero"`
-	LagSeconds     int64        `json:"lagSeconds"`     // how far the mirror is behind the node, for the province in which it lags most
-	Lacking        int          `json:"lacking"`        // the number of provinces for which the mirror has no head
-	WaitingSeconds int64        `json:"waitingSeconds"` // see MirrorReport.WaitingSeconds
-	RecordsLost    uint64       `json:"recordsLost"`
+	Name   string       `json:"name"`
+	Region string       `json:"region"`
+	Health MirrorHealth `json:"health"`
+	// when the mirror last reported; absent if no node has received a report
+	LastContact   trust.Time `json:"lastContact,omitzero"`
+	Release       string     `json:"release,omitzero"` // see MirrorReport.Release
+	FormatVersion uint64     `json:"formatVersion,omitzero"`
+	// how far the mirror is behind the node, for the province in which it lags most
+	LagSeconds     int64  `json:"lagSeconds"`
+	Lacking        int    `json:"lacking"`        // the number of provinces for which the mirror has no head
+	WaitingSeconds int64  `json:"waitingSeconds"` // see MirrorReport.WaitingSeconds
+	RecordsLost    uint64 `json:"recordsLost"`
 }
 
 // maxRecordWaitSeconds is how long usage records may wait at a mirror that is still reporting.

@@ -30,7 +30,8 @@ type Decision struct {
 	State     ObjectionState `json:"state"`
 	Note      string         `json:"note,omitzero"`      // for the filer; required for refused, upheld and unsettled
 	Successor string         `json:"successor,omitzero"` // the new identifier; required if State is corrected
-	Supersede bool           `json:"supersede,omitzero"` // if State is corrected, makes the cluster log the final status superseded
+	// if State is corrected, makes the cluster log the final status superseded
+	Supersede bool `json:"supersede,omitzero"`
 }
 
 // An ObjectionStep is an entry in the history of an objection.
@@ -68,6 +69,7 @@ type Objection struct {
 // An ObjectionPage is a part of a caller's objections, newest first.
 type ObjectionPage struct {
 	Objections []Objection  `json:"objections"`
-	Next       trust.Digest `json:"next,omitzero"`       // the cursor to pass as `before` to get the next page
-	Unreadable int          `json:"unreadable,omitzero"` // the number of objections omitted from this page because the node does not have their key
+	Next       trust.Digest `json:"next,omitzero"` // the cursor to pass as `before` to get the next page
+	// the number of objections omitted from this page because the node does not have their key
+	Unreadable int `json:"unreadable,omitzero"`
 }

@@ -91,7 +91,8 @@ type HolderCodeRequest struct {
 	Authority  string          `json:"authority"`          // the requester's unified social credit code (统一社会信用代码)
 	Purpose    string          `json:"purpose"`            // the purpose, which the query must repeat exactly
 	Operation  query.Operation `json:"operation,omitzero"` // info or copy; by default either is allowed
-	CopyDays   int             `json:"copyDays,omitzero"`  // the maximum lifetime of a copy in days, from 1 to 90; defaults to 30
+	// the maximum lifetime of a copy in days, from 1 to 90; defaults to 30
+	CopyDays int `json:"copyDays,omitzero"`
 }
 
 // A HolderCode authorizes one query.
@@ -103,7 +104,8 @@ type HolderCode struct {
 // Consents is a page of undecided consent requests, oldest first.
 type Consents struct {
 	Consents []PendingConsent `json:"consents"`
-	Next     string           `json:"next,omitzero"` // the cursor to pass as `after` to get the next page; present if there may be more
+	// the cursor to pass as `after` to get the next page; present if there may be more
+	Next string `json:"next,omitzero"`
 }
 
 // A PendingConsent is a request that the holder platform shows to the holder.

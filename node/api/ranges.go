@@ -17,9 +17,11 @@ type RangesRequest struct {
 // A RangeStatus contains the calling authority's own statements about one signed range. It is not a
 // verdict, and says nothing about the signer or the issuer's heartbeat.
 type RangeStatus struct {
-	Subject      trust.Subject     `json:"subject"`        // the subject to use in events about the range
-	Statuses     []AuthorityStatus `json:"statuses"`       // the range's status, as in a status lookup; at most one entry
-	Affirmations []AuthorityStatus `json:"affirmations"`   // the range's affirmation, as in a status lookup; at most one entry
+	Subject trust.Subject `json:"subject"` // the subject to use in events about the range
+	// the range's status, as in a status lookup; at most one entry
+	Statuses []AuthorityStatus `json:"statuses"`
+	// the range's affirmation, as in a status lookup; at most one entry
+	Affirmations []AuthorityStatus `json:"affirmations"`
 	Terms        *statement.Terms  `json:"terms,omitzero"` // present if the range was affirmed
 	// whether another authority has affirmed the range; only the file's history shows whether that
 	// authority is the file's issuer

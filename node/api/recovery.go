@@ -31,8 +31,10 @@ func (r *RecoveredExtent) NeedsHead(h MirrorHead) bool {
 // the mirror.
 type MirrorCopy struct {
 	NationalList []byte `json:"nationalList,omitzero"` // the envelope of a national list
-	Head         []byte `json:"head,omitzero"`         // the envelope of a head; absent for leaves that the national list pins
-	TrustList    []byte `json:"trustList,omitzero"`    // the envelope of the trust list that Head pins, unless the cluster already has it
+	// the envelope of a head; absent for leaves that the national list pins
+	Head []byte `json:"head,omitzero"`
+	// the envelope of the trust list that Head pins, unless the cluster already has it
+	TrustList []byte `json:"trustList,omitzero"`
 
 	// Level and Index identify the subtree that Leaves contains. Path is its inclusion path in the
 	// pinned log (RFC 6962, section 2.1.1).

@@ -127,6 +127,7 @@ type RemovalRequest struct {
 
 // RemovalResponse is the response to a RemovalRequest.
 type RemovalResponse struct {
-	Removals []Removal     `json:"removals"` // the removals of all matching entries, including entries that had already been removed
+	// the removals of all matching entries, including entries that had already been removed
+	Removals []Removal     `json:"removals"`
 	State    SettingsState `json:"state"`
 }

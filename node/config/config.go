@@ -94,7 +94,8 @@ type Autopilot struct {
 	Off                  bool     `yaml:"off,omitempty" scope:"shared"` // only `hutong cluster role` promotes
 	LastContactThreshold Duration `yaml:"-"`                            // maximum time since contact with the leader
 	MaxTrailingEntries   uint64   `yaml:"-"`                            // how far a healthy node may lag behind
-	StabilizationTime    Duration `yaml:"-"`                            // how long a node must have been healthy to get a vote
+	// StabilizationTime is how long a node must have been healthy to get a vote.
+	StabilizationTime Duration `yaml:"-"`
 }
 
 // TLS names the files for mutual authentication of the members. They are reloaded when they change.

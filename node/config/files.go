@@ -263,7 +263,8 @@ func (c *Config) FilePathFields() []*string {
 		fields = append(fields, binding.pathField)
 	}
 
-	for _, keys := range [][]string{k.HeadFiles, k.EarlierSecretFiles, k.EncryptionFiles, k.StorageFiles, k.SubjectFiles} {
+	keyLists := [][]string{k.HeadFiles, k.EarlierSecretFiles, k.EncryptionFiles, k.StorageFiles, k.SubjectFiles}
+	for _, keys := range keyLists {
 		for i := range keys {
 			fields = append(fields, &keys[i])
 		}

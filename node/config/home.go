@@ -38,7 +38,10 @@ func (m *Mirror) checkHomeNodes(errs *validationErrors) {
 // TokenFileFor returns the file with the token for an upstream, or "". The mirror's own token goes only
 // to a home node, because any other upstream could use it to forge records or fetch subject keys.
 func (m *Mirror) TokenFileFor(upstream string) string {
-	matchesUpstream := func(home string) bool { return strings.TrimRight(home, "/") == strings.TrimRight(upstream, "/") }
+	matchesUpstream := func(home string) bool {
+		return strings.TrimRight(home, "/") == strings.TrimRight(upstream, "/")
+	}
+
 	if m.TokenFile != "" && slices.ContainsFunc(m.Home, matchesUpstream) {
 		return m.TokenFile
 	}

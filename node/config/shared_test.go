@@ -51,11 +51,12 @@ func TestShared(t *testing.T) {
 	))
 	cfg := *own
 	again := *own
-	if err := errors.Join(
+	applyErr := errors.Join(
 		cfg.ApplySharedSettings(shared),
 		again.ApplySharedSettings(trusttest.Must(ParseShared(text))),
-	); err != nil {
-		t.Fatal(err)
+	)
+	if applyErr != nil {
+		t.Fatal(applyErr)
 	}
 
 	if differ := cfg.SharedSettings().Differences(again.SharedSettings()); len(differ) > 0 {

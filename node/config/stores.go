@@ -83,7 +83,8 @@ func (s *Store) Covers(credentialType, issuer string) bool {
 func (s *Store) coversStore(other *Store) bool {
 	includes := func(superset, subset []string) bool {
 		return len(superset) == 0 ||
-			(len(subset) > 0 && !slices.ContainsFunc(subset, func(item string) bool { return !slices.Contains(superset, item) }))
+			(len(subset) > 0 &&
+				!slices.ContainsFunc(subset, func(item string) bool { return !slices.Contains(superset, item) }))
 	}
 
 	return includes(s.Types, other.Types) && includes(s.Authorities, other.Authorities)

@@ -226,13 +226,14 @@ func (h *Handler) appendBatch(c *route.Call) (noReceipt consensus.Receipt, _ *st
 			return noReceipt, nil, err
 		}
 
-		if err := h.checkAppendable(
+		err = h.checkAppendable(
 			ctx,
 			c.Principal.Authority,
 			change.expandedEvents,
 			trust.Digest{},
 			change.idempotencyKey,
-		); err != nil {
+		)
+		if err != nil {
 			return noReceipt, nil, err
 		}
 

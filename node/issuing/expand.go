@@ -84,10 +84,8 @@ func (l authorityLog) foldState(kind statuslog.Kind, subjects ...trust.Subject) 
 // order.
 func (l authorityLog) readEntries(kind statuslog.Kind, subjects ...trust.Subject) ([]statuslog.Entry, error) {
 	entries, err := l.localLog.Events(l.authority, kind, subjects...)
-	if i := slices.IndexFunc(
-		entries,
-		func(e statuslog.Entry) bool { return e.Ref.Position >= l.cutoffPosition },
-	); i >= 0 {
+	isCutOff := func(e statuslog.Entry) bool { return e.Ref.Position >= l.cutoffPosition }
+	if i := slices.IndexFunc(entries, isCutOff); i >= 0 {
 		entries = entries[:i]
 	}
 

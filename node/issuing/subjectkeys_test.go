@@ -160,7 +160,12 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 		},
 		{"no identifier", k.asked("", k.SigningIssuerToken), http.StatusBadRequest, "malformed"},
 		{"blank in the identifier", k.asked("a b", k.SigningIssuerToken), http.StatusBadRequest, "malformed"},
-		{"too long an identifier", k.asked(strings.Repeat("1", 257), k.SigningIssuerToken), http.StatusBadRequest, "malformed"},
+		{
+			"too long an identifier",
+			k.asked(strings.Repeat("1", 257), k.SigningIssuerToken),
+			http.StatusBadRequest,
+			"malformed",
+		},
 		{"blank in an event's identifier", k.said("a b", "revoked"), http.StatusBadRequest, "malformed"},
 		{
 			"handle and identifier",

@@ -112,7 +112,9 @@ func (m *Mirror) newHTTPClient(address string) (*http.Client, error) {
 		Protector:       func() (keyfile.Protector, error) { return m.server.Protector, nil },
 	}
 	if network := m.server.Network; network != nil {
-		connectCfg.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) }
+		connectCfg.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
+			return network.Dial(ctx, address)
+		}
 	}
 
 	transport, err := connect.NewTransport(address, connectCfg)
@@ -173,9 +175,7 @@ func (m *Mirror) watchCatchUp(ctx context.Context) error {
 			}
 
 			log.Info("the mirror has fetched its initial data and now gives verdicts", "upstream", status.BestSource)
-		} else if time.Since(
-			lastLoggedAt,
-		) >= progressLogInterval {
+		} else if time.Since(lastLoggedAt) >= progressLogInterval {
 			lastLoggedAt = time.Now()
 			logProgress(log, status)
 		}

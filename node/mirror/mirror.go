@@ -73,7 +73,9 @@ func open(cfg Config, listFeatures func(*Mirror) []feature.Feature) (*Mirror, er
 		Close:                  m.Close,
 		CloseAfterFeaturesExit: true, // a closed registry shows an empty view, which the follower does not expect
 		ProbeLiveness:          func() { m.State() },
-		LogAttrs:               func() []any { return []any{"dir", m.cfg.DataDir, "upstreams", m.cfg.Mirror.Upstreams} },
+		LogAttrs: func() []any {
+			return []any{"dir", m.cfg.DataDir, "upstreams", m.cfg.Mirror.Upstreams}
+		},
 	})
 	if err := m.server.OpenSettings(); err != nil {
 		return nil, err

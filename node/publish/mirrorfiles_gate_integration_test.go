@@ -22,7 +22,14 @@ func TestEveryFaultOfAGateHeals(t *testing.T) {
 			30 * time.Minute,
 		},
 		"and moves": {
-			filestest.GateConfig{Seed: 2, LossRate: 0.15, RepeatRate: 0.3, DelayRate: 0.3, TruncateRate: 0.15, MovesFiles: true},
+			filestest.GateConfig{
+				Seed:         2,
+				LossRate:     0.15,
+				RepeatRate:   0.3,
+				DelayRate:    0.3,
+				TruncateRate: 0.15,
+				MovesFiles:   true,
+			},
 			30 * time.Minute,
 		},
 	} {

@@ -144,9 +144,8 @@ func (m *Manager) evictToFit(ctx context.Context, kind row.Kind) error {
 		}
 
 		verifier, _, _ := strings.Cut(victim.Sender, "/")
-		if err := m.persistGaps(
-			m.newGapRecords(trust.Province(verifier), m.cfg.LocalProvince, wholeDay(victim.Day), gapEvicted),
-		); err != nil {
+		gapRecords := m.newGapRecords(trust.Province(verifier), m.cfg.LocalProvince, wholeDay(victim.Day), gapEvicted)
+		if err := m.persistGaps(gapRecords); err != nil {
 			return err
 		}
 

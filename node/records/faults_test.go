@@ -171,10 +171,8 @@ func TestDamagedStore(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if _, err := d.Receive(
-			t.Context(),
-			[]wire.UsageRecord{told(zj, one, 1, trust.TimeOf(time.Now()))},
-		); err != nil {
+		firstBatch := []wire.UsageRecord{told(zj, one, 1, trust.TimeOf(time.Now()))}
+		if _, err := d.Receive(t.Context(), firstBatch); err != nil {
 			t.Fatal(err)
 		}
 

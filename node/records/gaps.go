@@ -57,10 +57,9 @@ func isGap(u wire.UsageRecord) bool { return u.Subject == row.GapSubject }
 
 // newGapRecords returns a gap record for each day of p. On a mirror, verifier is empty.
 func (m *Manager) newGapRecords(verifier, home trust.Province, p period, cause string) (records []wire.UsageRecord) {
-	for start, end := max(p.start, m.retentionStart(row.KindGap), 1), min(
-		p.end,
-		m.now().Add(maxClockSkew),
-	); start <= end; start = row.DayOf(start).LastSecond() + 1 {
+	first := max(p.start, m.retentionStart(row.KindGap), 1)
+	end := min(p.end, m.now().Add(maxClockSkew))
+	for start := first; start <= end; start = row.DayOf(start).LastSecond() + 1 {
 		u := encodeGap(cmp.Or(verifier, home), home, period{start, min(end, row.DayOf(start).LastSecond())}, cause)
 		_, _ = rand.Read(u.ID[:])
 		records = append(records, u)
@@ -167,7 +166,8 @@ func mergeGaps(gaps []api.UsageGap, bounds period) []api.UsageGap {
 		return cmp.Or(cmp.Compare(a.Province, b.Province), cmp.Compare(a.Cause, b.Cause), cmp.Compare(a.From, b.From))
 	})
 
-	for maxDistance := trust.Time(1); maxDistance == 1 || (len(gaps) > maxGapsPerResult && maxDistance < 1<<32); maxDistance *= 16 {
+	tooMany := func() bool { return len(gaps) > maxGapsPerResult }
+	for maxDistance := trust.Time(1); maxDistance == 1 || (tooMany() && maxDistance < 1<<32); maxDistance *= 16 {
 		var merged []api.UsageGap
 		for _, g := range gaps {
 			last := len(merged) - 1

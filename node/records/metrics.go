@@ -121,7 +121,10 @@ func (m *Manager) State() api.RecordsState {
 // storeSummary.OldestByHome. The capacity in days is based on the busiest day of the past week.
 func (m *Manager) refreshStats() (oldestByHome map[trust.Province]trust.Time, _ error) {
 	oldestByHome = map[trust.Province]trust.Time{}
-	updateOldest := func(home trust.Province, t trust.Time) { oldestByHome[home] = min(cmp.Or(oldestByHome[home], t), t) }
+	updateOldest := func(home trust.Province, t trust.Time) {
+		oldestByHome[home] = min(cmp.Or(oldestByHome[home], t), t)
+	}
+
 	queues, err := m.store.OldestByQueue()
 	for q, t := range queues {
 		updateOldest(q.Home, t)

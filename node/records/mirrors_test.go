@@ -84,7 +84,9 @@ func TestMirrorForgesNothing(t *testing.T) {
 	now := trust.TimeOf(time.Now())
 	node := open(t, sh, listed)
 	for name, change := range map[string]func(*wire.UsageRecord){
-		"a query":             func(u *wire.UsageRecord) { u.Reasons = []string{"query", "1", "copy", "answered", "law"} },
+		"a query": func(u *wire.UsageRecord) {
+			u.Reasons = []string{"query", "1", "copy", "answered", "law"}
+		},
 		"an office":           func(u *wire.UsageRecord) { u.Requester = welfare },
 		"a matter":            func(u *wire.UsageRecord) { u.Matter = "x" },
 		"a purpose":           func(u *wire.UsageRecord) { u.Purpose = "x" },

@@ -148,8 +148,8 @@ func (s *SignInService) spendNonce(ctx context.Context, nonce login.Nonce) error
 
 	_, err := feature.CallMember[bool](ctx, s.host.Members, nonce.NodeID(), callSpendNonce, nonce)
 	refusal, isRefusal := trust.AsRefusal(err)
-	if err == nil ||
-		(isRefusal && slices.Contains([]trust.RefusalCode{api.CodeReplayed, api.CodeWrongTime, api.CodeLoginLimited}, refusal.Code)) {
+	passedOnCodes := []trust.RefusalCode{api.CodeReplayed, api.CodeWrongTime, api.CodeLoginLimited}
+	if err == nil || (isRefusal && slices.Contains(passedOnCodes, refusal.Code)) {
 		return err
 	}
 

@@ -46,7 +46,8 @@ func (h *Handler) queryHomeProvince(
 	switch {
 	case !req.ValidAt.IsZero():
 		return nil, errValidAtUnsupported
-	case view.CodePatterns().ContainsLiveCode(loggedText) || (codePattern.Kind == pattern.Live && strings.Contains(loggedText, code)):
+	case view.CodePatterns().ContainsLiveCode(loggedText) ||
+		(codePattern.Kind == pattern.Live && strings.Contains(loggedText, code)):
 		return nil, errLiveCodeInParameter
 	}
 

@@ -241,11 +241,17 @@ func TestCopyHidesNothingOfItsOriginal(t *testing.T) {
 			nil,
 		},
 		"stamped after the seal's end": {
-			plain.Sign(t, signing(own, ofdtest.SignedAt+1, &ofdtest.Stamp{Signer: a.Maker, Time: ofdtest.SignedAt + 2})),
+			plain.Sign(
+				t,
+				signing(own, ofdtest.SignedAt+1, &ofdtest.Stamp{Signer: a.Maker, Time: ofdtest.SignedAt + 2}),
+			),
 			ErrInvalidOriginal,
 		},
 		"sealed just after its end": {plain.Sign(t, signing(own, ofdtest.SignedAt-1, nil)), ErrInvalidOriginal},
-		"another key signed first":  {plain.Sign(t, cosigning).Sign(t, signing(own, ofdtest.NotAfter, nil)), ErrInvalidOriginal},
+		"another key signed first": {
+			plain.Sign(t, cosigning).Sign(t, signing(own, ofdtest.NotAfter, nil)),
+			ErrInvalidOriginal,
+		},
 	} {
 		if _, err := Make(row.files.Zip(t), order, s); !errors.Is(err, row.want) {
 			t.Errorf("%s: Make = %v, want %v", name, err, row.want)

@@ -68,9 +68,11 @@ func (x *province) signing(by, maker ofdtest.Identity, picture []byte, except ..
 		Picture:   ofdbuild.Picture{Type: "PNG", Data: picture},
 	}
 	return ofdtest.SignOptions{
-		Value:       ofdtest.Value{Form: ofdtest.FormV4, Signer: by, Seal: seal.Make(x), Time: now},
-		Stamps:      []string{stamp},
-		ShouldCover: func(name string) bool { return name != ofdbuild.SignatureListFile && !slices.Contains(except, name) },
+		Value:  ofdtest.Value{Form: ofdtest.FormV4, Signer: by, Seal: seal.Make(x), Time: now},
+		Stamps: []string{stamp},
+		ShouldCover: func(name string) bool {
+			return name != ofdbuild.SignatureListFile && !slices.Contains(except, name)
+		},
 	}
 }
 

@@ -55,7 +55,8 @@ func isPlaceholder(name []letter) bool {
 // names cannot vary them.
 func Key(name string) string {
 	var key strings.Builder
-	for _, l := range slices.CompactFunc(splitLetters(name), func(a, b letter) bool { return a.isUnknown() && b.isUnknown() }) {
+	bothUnknown := func(a, b letter) bool { return a.isUnknown() && b.isUnknown() }
+	for _, l := range slices.CompactFunc(splitLetters(name), bothUnknown) {
 		if l.isUnknown() {
 			l = lostLetter
 		}

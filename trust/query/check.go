@@ -152,11 +152,8 @@ func (a *Answer) Check() error {
 		return err
 	}
 
-	if err := checkField(
-		isValidReasonOrStatus(a.Reason) && isValidReasonOrStatus(a.Status),
-		"reason, status",
-		"at most 64 characters from [a-z0-9-]",
-	); err != nil {
+	areValid := isValidReasonOrStatus(a.Reason) && isValidReasonOrStatus(a.Status)
+	if err := checkField(areValid, "reason, status", "at most 64 characters from [a-z0-9-]"); err != nil {
 		return err
 	}
 

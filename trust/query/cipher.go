@@ -269,10 +269,8 @@ func (c *Cipher) unwrapKey(h *header) (*sm4.Cipher, error) {
 }
 
 func (c *Cipher) findDecryptionKey(id trust.KeyID) *sm2sig.PrivateKey {
-	if i := slices.IndexFunc(
-		c.decryptionKeys,
-		func(k *sm2sig.PrivateKey) bool { return k.Public().ID() == id },
-	); i >= 0 {
+	hasID := func(k *sm2sig.PrivateKey) bool { return k.Public().ID() == id }
+	if i := slices.IndexFunc(c.decryptionKeys, hasID); i >= 0 {
 		return c.decryptionKeys[i]
 	}
 

@@ -24,9 +24,10 @@ const (
 // A CodeRequest is the Body of an OpCode query. A live code is a bearer secret: it must never be
 // logged, stored or sent twice.
 type CodeRequest struct {
-	Code     []byte `json:"code"`              // as scanned
-	Pattern  string `json:"pattern"`           // the pattern's ID in the home province's trust list
-	Disclose bool   `json:"disclose,omitzero"` // also asks for the fields that the requester's right to info queries allows
+	Code    []byte `json:"code"`    // as scanned
+	Pattern string `json:"pattern"` // the pattern's ID in the home province's trust list
+	// also asks for the fields that the requester's right to info queries allows
+	Disclose bool `json:"disclose,omitzero"`
 }
 
 // ToQuery returns a copy of q with the operation OpCode and r as its body.
@@ -122,11 +123,8 @@ func (l *DisclosedLicence) validate() error {
 	_, hasHomeProvince := identifier.HomeProvince(l.Authority)
 	isRegionBasedCode := hasHomeProvince &&
 		characters.ConsistsOf(l.Authority, characters.Digits+characters.Upper, MaxTextChars)
-	if err := checkField(
-		usccErr == nil || isRegionBasedCode,
-		"authority",
-		"a unified social credit code or a region code",
-	); err != nil {
+	isKnownForm := usccErr == nil || isRegionBasedCode
+	if err := checkField(isKnownForm, "authority", "a unified social credit code or a region code"); err != nil {
 		return err
 	}
 

@@ -14,22 +14,25 @@ type Loss struct {
 	Since trust.Time `json:"since"`
 	// UnpublishedSince is the time of the last head that the cluster has recovered. Later status
 	// changes and trust lists may be lost.
-	UnpublishedSince trust.Time       `json:"unpublishedSince"`
-	From             Extent           `json:"from"`             // when the recovery began
-	To               Extent           `json:"to"`               // when it ended
-	Without          []trust.Province `json:"without,omitzero"` // provinces that the operator gave up waiting for; they may have more data
-	Mirrors          []string         `json:"mirrors,omitzero"` // mirrors that did not report, or did not deliver what they reported
-	Acknowledged     trust.Time       `json:"acknowledged,omitzero"`
-	By               string           `json:"by,omitzero"` // the operator who acknowledged it
+	UnpublishedSince trust.Time `json:"unpublishedSince"`
+	From             Extent     `json:"from"` // when the recovery began
+	To               Extent     `json:"to"`   // when it ended
+	// provinces that the operator gave up waiting for; they may have more data
+	Without []trust.Province `json:"without,omitzero"`
+	// mirrors that did not report, or did not deliver what they reported
+	Mirrors      []string   `json:"mirrors,omitzero"`
+	Acknowledged trust.Time `json:"acknowledged,omitzero"`
+	By           string     `json:"by,omitzero"` // the operator who acknowledged it
 }
 
 // An Extent describes how far the local province's data reaches. Without a head, only Batches may
 // be set.
 type Extent struct {
-	_          struct{}     `cbor:",toarray"`
-	Epoch      uint64       `json:"epoch"`
-	Head       uint64       `json:"head"`
-	Issued     trust.Time   `json:"issued,omitzero"` // when the head was issued; the head pins leaves, trustList and listDigest
+	_     struct{} `cbor:",toarray"`
+	Epoch uint64   `json:"epoch"`
+	Head  uint64   `json:"head"`
+	// when the head was issued; the head pins leaves, trustList and listDigest
+	Issued     trust.Time   `json:"issued,omitzero"`
 	Leaves     uint64       `json:"leaves"`
 	TrustList  uint64       `json:"trustList"`
 	ListDigest trust.Digest `json:"listDigest,omitzero"`

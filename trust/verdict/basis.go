@@ -20,16 +20,18 @@ const (
 
 // A HomeAnswer is what the home province said about one of its codes. It never contains the code.
 type HomeAnswer struct {
-	Query      string                   `json:"query"` // the query's ID, as in the holder's usage record
-	Province   trust.Province           `json:"province"`
-	ProvinceZH string                   `json:"provinceZh"`
-	ProvinceEN string                   `json:"provinceEn"`
-	Pattern    string                   `json:"pattern"`
-	Name       string                   `json:"name"`              // the name of the pattern, such as 随申码
-	Printed    bool                     `json:"printed,omitzero"`  // anybody can copy or compute the code
-	Compared   []string                 `json:"compared,omitzero"` // what the request stated: name, number, type
-	Match      query.Match              `json:"match,omitzero"`    // how the stated values compare with the licences: same, different or cannot-tell
-	Licences   []query.DisclosedLicence `json:"licences,omitzero"` // the licences that the home province releases; personal data
+	Query      string         `json:"query"` // the query's ID, as in the holder's usage record
+	Province   trust.Province `json:"province"`
+	ProvinceZH string         `json:"provinceZh"`
+	ProvinceEN string         `json:"provinceEn"`
+	Pattern    string         `json:"pattern"`
+	Name       string         `json:"name"`              // the name of the pattern, such as 随申码
+	Printed    bool           `json:"printed,omitzero"`  // anybody can copy or compute the code
+	Compared   []string       `json:"compared,omitzero"` // what the request stated: name, number, type
+	// how the stated values compare with the licences: same, different or cannot-tell
+	Match query.Match `json:"match,omitzero"`
+	// the licences that the home province releases; personal data
+	Licences []query.DisclosedLicence `json:"licences,omitzero"`
 }
 
 // findingsByHomeStatus maps the statuses in a home province's response that mean "not in force" to
@@ -92,7 +94,9 @@ func JudgeHomeAnswer(view *registry.View, input Input, home HomeAnswer, q *query
 		home.Licences = licences
 		v.judgeHomeLicences()
 
-		isPhotoOmitted := func(l query.DisclosedLicence) bool { return l.PhotoOmitted && l.Status == query.StatusActive }
+		isPhotoOmitted := func(l query.DisclosedLicence) bool {
+			return l.PhotoOmitted && l.Status == query.StatusActive
+		}
 		if slices.ContainsFunc(licences, isPhotoOmitted) {
 			v.report(PhotoOmitted, "")
 		}

@@ -58,7 +58,8 @@ func codeTables(pick func(zh, en string) string) string {
 	}
 	var b strings.Builder
 	var outcome verdict.Outcome
-	for _, r := range slices.CompactFunc(verdict.AllReasons(), func(a, b verdict.Reason) bool { return a.Code == b.Code }) {
+	sameCode := func(a, b verdict.Reason) bool { return a.Code == b.Code }
+	for _, r := range slices.CompactFunc(verdict.AllReasons(), sameCode) {
 		if r.Outcome != outcome {
 			outcome = r.Outcome
 			fmt.Fprintf(&b, "\n## %s\n\n%s\n|---|---|---|\n",

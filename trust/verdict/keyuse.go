@@ -265,7 +265,9 @@ func (j *judgement) judgeCompromise(v *Verdict, use *keyUse, listedKeys []regist
 	// The position alone proves nothing. The log may reach it only after the compromise, if the log
 	// was still empty or lost batches in a restore, or if the operator specified too high a number.
 	compromisedAt := earliestAnchor.CompromisedSince
-	precedesCompromise := func(e statuslog.Entry) bool { return e.Ref.Position <= lastTrustedIndex && e.Recorded < compromisedAt }
+	precedesCompromise := func(e statuslog.Entry) bool {
+		return e.Ref.Position <= lastTrustedIndex && e.Recorded < compromisedAt
+	}
 
 	finding := KeyCompromisedUnproven
 	switch {

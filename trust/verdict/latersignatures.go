@@ -66,11 +66,8 @@ func judgeSignatures(
 		v := judgeOneSignature(view, statusReader, nextRevision, input)
 		mayBeOtherIssuer := firstStatedVerdict != nil && !sameSoleIssuer(firstStatedVerdict, v)
 		firstStatedVerdict = cmp.Or(firstStatedVerdict, verdictIfStated(nextRevision, v))
-		if newReasons := v.problemsNotIn(
-			rejudgeForRange(nextRevision, *lastRevision, lastVerdict),
-		); len(
-			newReasons,
-		) > 0 {
+		newReasons := v.problemsNotIn(rejudgeForRange(nextRevision, *lastRevision, lastVerdict))
+		if len(newReasons) > 0 {
 			problems = append(problems, string(newReasons[0].Finding))
 			return false
 		}

@@ -96,12 +96,8 @@ func (j *judgement) preferGranted(signers []signer) (grantedSigners []signer) {
 		return grantedSigners
 	}
 
-	if relevantSigners := slices.DeleteFunc(
-		slices.Clone(signers),
-		j.isListedForOtherAuthority,
-	); len(
-		relevantSigners,
-	) > 0 {
+	relevantSigners := slices.DeleteFunc(slices.Clone(signers), j.isListedForOtherAuthority)
+	if len(relevantSigners) > 0 {
 		return relevantSigners
 	}
 

@@ -22,11 +22,13 @@ type ClaimedIssuer struct {
 	// certify companies and persons.
 	ChainsToRoot bool `json:"chainsToRoot"`
 
-	Name        string `json:"name,omitzero"`        // the common name of the carried certificate; absent if there is no certificate
+	// the common name of the carried certificate; absent if there is no certificate
+	Name        string `json:"name,omitzero"`
 	Authority   string `json:"authority,omitzero"`   // the authority code in the credential, or else in its certificate
 	Seal        string `json:"seal,omitzero"`        // the name of the electronic seal
 	CertifiedBy string `json:"certifiedBy,omitzero"` // the issuer that the certificate names
-	LastSigner  string `json:"lastSigner,omitzero"`  // the name in the file's last signature, if that signature uses a different key
+	// the name in the file's last signature, if that signature uses a different key
+	LastSigner string `json:"lastSigner,omitzero"`
 }
 
 // A claimedOrigin describes where a credential claims to come from, when no anchor covers it.

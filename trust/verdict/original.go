@@ -90,7 +90,8 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	}
 
 	signers = originalJudgement.preferGranted(signers)
-	for _, issuedAt := range slices.Compact([]trust.Time{original.IssuedAt, cmp.Or(original.StampedAt, original.IssuedAt)}) {
+	issueTimes := slices.Compact([]trust.Time{original.IssuedAt, cmp.Or(original.StampedAt, original.IssuedAt)})
+	for _, issuedAt := range issueTimes {
 		originalJudgement.issuedAt = issuedAt
 		for _, originalVerdict := range judgeUnderEachSigner(signers, originalJudgement.judgeOriginalSigner) {
 			v.mergeProblems(originalVerdict.Reasons, "the original's signature: %s")

@@ -94,13 +94,8 @@ func (j *judgement) findTimestamper(
 		}
 
 		timestamper := &signer{anchor: a, province: issuer.province, path: a.Path}
-		if status, _ := j.partyKeyStatusUnder(
-			timestamper,
-			issuer,
-			list.RoleTimestamp,
-			signingCtx,
-			stampedAt,
-		); status == credential.KeyGood {
+		status, _ := j.partyKeyStatusUnder(timestamper, issuer, list.RoleTimestamp, signingCtx, stampedAt)
+		if status == credential.KeyGood {
 			return a.Certificate
 		}
 	}

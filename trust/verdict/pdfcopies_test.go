@@ -127,8 +127,12 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 		"a grant of PDF alone": {sealed(entry, pdf.CopyMarker), []string{"PDF"}, verdict.FormatNotGranted},
 		"the fields alone":     {sealed(entry, "PDF"), []string{"OFD", "PDF"}, verdict.FileStatusNotStated},
 		"no fields":            {sealed("", pdf.CopyMarker), []string{"OFD", "PDF"}, verdict.Malformed},
-		"a reference":          {sealed("/HutongCopy 1 0 R", pdf.CopyMarker), []string{"OFD", "PDF"}, verdict.Malformed},
-		"the fields twice":     {sealed(entry+entry, pdf.CopyMarker), []string{"OFD", "PDF"}, verdict.Malformed},
+		"a reference": {
+			sealed("/HutongCopy 1 0 R", pdf.CopyMarker),
+			[]string{"OFD", "PDF"},
+			verdict.Malformed,
+		},
+		"the fields twice": {sealed(entry+entry, pdf.CopyMarker), []string{"OFD", "PDF"}, verdict.Malformed},
 		"no original": {
 			sealed(entry[:bytes.LastIndexByte([]byte(entry[:len(entry)-2]), '\n')]+"]", pdf.CopyMarker),
 			[]string{"OFD"},

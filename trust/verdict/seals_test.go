@@ -220,7 +220,12 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 		"two roots":                   {twoRoots, false, nil, verdict.Indeterminate},
 		"the other root":              {twoRoots, false, rootAt("Doc_0/Old.bin"), verdict.Indeterminate},
 		"a page as the root":          {base, false, rootAt(pageFile), verdict.Indeterminate},
-		"two files of metadata":       {base.WithFile("CustomDatas.xml", metadata("20200101")), true, nil, verdict.NotRead},
+		"two files of metadata": {
+			base.WithFile("CustomDatas.xml", metadata("20200101")),
+			true,
+			nil,
+			verdict.NotRead,
+		},
 		"a page moved": {base, true, func(f ofdtest.Files) ofdtest.Files {
 			return f.WithFile("Doc_0/Signs/Sign_0/"+pageFile, f.Data(pageFile)).WithoutFile(pageFile)
 		}, verdict.Invalid},

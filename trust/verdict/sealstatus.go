@@ -126,9 +126,8 @@ func (j *judgement) sealContext(issuer *signer, seal *credential.Seal, signingCt
 
 	signingCtx.signedAt = seal.SealedAt
 	signingCtx.isUndated = false
-	if stampedAt := additionalSeal.StampedAt(
-		func() credential.SealTrust { return j.sealTrust(issuer) },
-	); stampedAt != 0 {
+	issuerSealTrust := func() credential.SealTrust { return j.sealTrust(issuer) }
+	if stampedAt := additionalSeal.StampedAt(issuerSealTrust); stampedAt != 0 {
 		signingCtx.signedAt = stampedAt
 		signingCtx.provenAt = stampedAt
 	}

@@ -254,7 +254,9 @@ func TestWhoJudgesACosigner(t *testing.T) {
 
 				files := ofdtest.Document("证照类型代码", residence)
 				sign := func(by ofdtest.Identity, omitted string) {
-					cover := func(name string) bool { return name != ofdbuild.SignatureListFile && path.Base(name) != omitted }
+					cover := func(name string) bool {
+						return name != ofdbuild.SignatureListFile && path.Base(name) != omitted
+					}
 					files = files.Sign(t, ofdtest.SignOptions{
 						Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: by, Time: issued},
 						ShouldCover: cover,

@@ -107,7 +107,8 @@ func (j *judgement) judgeStatusAtSigning(
 			v.report(proven, detail+"; a timestamp proves that the signature is older")
 		case j.hasLoggedIssuance(signingCtx, func(e statuslog.Entry) bool { return e.Recorded < state.Since }):
 			v.report(proven, detail+"; the log has an earlier issuance of this content")
-		case revocation.IsRevokedWithoutReason(entries) && j.hasLoggedIssuance(signingCtx, func(statuslog.Entry) bool { return true }):
+		case revocation.IsRevokedWithoutReason(entries) &&
+			j.hasLoggedIssuance(signingCtx, func(statuslog.Entry) bool { return true }):
 			// CAs list replaced certificates without a reason, and the authority learns of it only
 			// afterwards.
 			v.report(proven, detail+"; the CA gives no reason, and the authority has affirmed this content")

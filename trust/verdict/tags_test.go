@@ -18,8 +18,10 @@ import (
 // signedByPolice signs all files but the signature list and the named ones.
 func signedByPolice(t *testing.T, files ofdtest.Files, unsigned ...string) ofdtest.Files {
 	return files.Sign(t, ofdtest.SignOptions{
-		Value:       ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued},
-		ShouldCover: func(name string) bool { return name != ofdbuild.SignatureListFile && !slices.Contains(unsigned, name) },
+		Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: policeHolder(), Time: issued},
+		ShouldCover: func(name string) bool {
+			return name != ofdbuild.SignatureListFile && !slices.Contains(unsigned, name)
+		},
 	})
 }
 

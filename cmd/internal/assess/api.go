@@ -118,7 +118,8 @@ func (c *collector) checkNationalList(
 	get func(string) ([]byte, error),
 ) (newestList *national.Document) {
 	var successor *national.Document
-	for query := ""; successor == nil || successor.Digest != c.cfg.NationalPinDigest(); query = fmt.Sprint("?sequence=", successor.Sequence-1) {
+	hasReachedPin := func() bool { return successor != nil && successor.Digest == c.cfg.NationalPinDigest() }
+	for query := ""; !hasReachedPin(); query = fmt.Sprint("?sequence=", successor.Sequence-1) {
 		raw, err := get("/v1/national-list" + query)
 		if err != nil {
 			check.recordSkipped(errorInChinese(err))
@@ -171,11 +172,8 @@ func (c *collector) checkTrustListAndHead(nationalList *national.Document, get f
 		err = json.Unmarshal(raw, &heads)
 	}
 
-	if i := slices.IndexFunc(
-		heads,
-		func(h api.HeadState) bool { return h.Province == localEntry.Code },
-	); err != nil ||
-		i < 0 {
+	isLocalHead := func(h api.HeadState) bool { return h.Province == localEntry.Code }
+	if i := slices.IndexFunc(heads, isLocalHead); err != nil || i < 0 {
 		check.recordSkipped("节点未返回本省的声明")
 	} else {
 		check.verifyEnvelope(heads[i].Envelope, head.PayloadType, localEntry.HeadKeys, 1)

@@ -93,7 +93,11 @@ func (c *collector) checkKeyServer() {
 		keyServerReport.UsageLog.Problem,
 	)
 	c.newCheck("keys/roles", "节点不能使用离线密钥", "hutong keys serve --dir DIR --socket SOCKET --roles node").
-		recordObservation(!slices.ContainsFunc(keyServerReport.Roles, keyclient.Role.IsOffline), "密钥服务器提供的角色：%v", keyServerReport.Roles)
+		recordObservation(
+			!slices.ContainsFunc(keyServerReport.Roles, keyclient.Role.IsOffline),
+			"密钥服务器提供的角色：%v",
+			keyServerReport.Roles,
+		)
 	keys := c.report.Keys
 	for _, k := range keyServerReport.Keys {
 		i := slices.IndexFunc(keys, func(fileKey Key) bool { return fileKey.ID == k.ID })

@@ -137,7 +137,10 @@ func findProfile(c *cobra.Command) (result foundProfile, err error) {
 		return foundProfile{cwdProfile, path, false}, err
 	case result.Profile == nil:
 		return foundProfile{cwdProfile, path, true}, err
-	case err == nil && cwdProfile != nil && cwdProfile.CA == result.CA && result.HasAddresses(strings.Join(cwdProfile.Nodes, ",")):
+	case err == nil &&
+		cwdProfile != nil &&
+		cwdProfile.CA == result.CA &&
+		result.HasAddresses(strings.Join(cwdProfile.Nodes, ",")):
 		return foundProfile{cwdProfile, path, false}, nil
 	}
 

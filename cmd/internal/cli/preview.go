@@ -78,10 +78,8 @@ func paginate(c *cobra.Command, w i18n.Printer, text string, height int) error {
 		w.Printf("%s", strings.Join(lines[:pageSize], ""))
 		lines = lines[pageSize:]
 		w.Printf("%d more lines; press Enter", len(lines))
-		if _, err := ReadInterruptibly(
-			c.Context(),
-			func() (string, error) { return stdin.ReadString('\n') },
-		); err != nil {
+		_, err := ReadInterruptibly(c.Context(), func() (string, error) { return stdin.ReadString('\n') })
+		if err != nil {
 			return err
 		}
 	}

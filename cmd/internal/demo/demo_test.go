@@ -125,7 +125,10 @@ func TestWrong(t *testing.T) {
 		{StepLine{Verdict: "invalid", Expected: "valid"}, true},
 		{StepLine{Verdict: "", Expected: "valid"}, true},
 		{StepLine{Verdict: "invalid", Reason: "expired", Expected: "invalid", ExpectedReason: "expired"}, false},
-		{StepLine{Verdict: "invalid", Reason: "credential-revoked", Expected: "invalid", ExpectedReason: "expired"}, true},
+		{
+			StepLine{Verdict: "invalid", Reason: "credential-revoked", Expected: "invalid", ExpectedReason: "expired"},
+			true,
+		},
 		{StepLine{Verdict: "indeterminate", Reason: "expired", Expected: "invalid", ExpectedReason: "expired"}, true},
 	} {
 		if got := c.line.isUnexpected(); got != c.want {

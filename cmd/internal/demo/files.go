@@ -112,7 +112,14 @@ func RunOnFiles(ctx context.Context, opts FilesOptions) (err error) {
 		return err
 	}
 
-	for _, step := range []func(context.Context) error{d.startFederation, d.awaitSync, d.affirmFiles, d.awaitSync, d.verifyFiles} {
+	fileSteps := []func(context.Context) error{
+		d.startFederation,
+		d.awaitSync,
+		d.affirmFiles,
+		d.awaitSync,
+		d.verifyFiles,
+	}
+	for _, step := range fileSteps {
 		if err := step(ctx); err != nil {
 			return err
 		}

@@ -100,11 +100,8 @@ func (g *gmSetup) enableTLCPAndSignedConfig(m *member) error {
 		m.SetSignedConfiguration(true),
 	)
 	// A handshake sends the certificates in the clear, so they name posts rather than people.
-	if err := errors.Join(
-		err,
-		m.issueTLCPPair(counterPairFile, "counter"),
-		m.issueTLCPPair(operatorPairFile, "operator"),
-	); err != nil {
+	err = errors.Join(err, m.issueTLCPPair(counterPairFile, "counter"), m.issueTLCPPair(operatorPairFile, "operator"))
+	if err != nil {
 		return err
 	}
 

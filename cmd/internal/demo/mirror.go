@@ -52,10 +52,8 @@ func (s *story) playMirror(ctx context.Context) error {
 		return err
 	}
 
-	if err := expectMirrorVerdict(
-		phrase.New("%s %s → mirror", home.displayName, home.credentialLabel),
-		outcome{"valid", ""},
-	); err != nil {
+	mirrorStep := phrase.New("%s %s → mirror", home.displayName, home.credentialLabel)
+	if err := expectMirrorVerdict(mirrorStep, outcome{"valid", ""}); err != nil {
 		return err
 	}
 

@@ -68,12 +68,8 @@ func (s *story) playSealedPDF(ctx context.Context) error {
 		})
 	}
 
-	if err := pushStatus(
-		phrase.New("%s affirms it", home.displayName),
-		"affirmation",
-		"valid",
-		outcome{"valid", ""},
-	); err != nil {
+	affirmStep := phrase.New("%s affirms it", home.displayName)
+	if err := pushStatus(affirmStep, "affirmation", "valid", outcome{"valid", ""}); err != nil {
 		return err
 	}
 
@@ -99,13 +95,8 @@ func (s *story) playSealedPDF(ctx context.Context) error {
 			outcome{"indeterminate", "file-rewritten"},
 		},
 	} {
-		if err := s.judgeAndReport(
-			ctx,
-			variant.step,
-			issuedCredential{homeProvince: home, text: string(variant.file)},
-			verifier,
-			variant.expected,
-		); err != nil {
+		variantCred := issuedCredential{homeProvince: home, text: string(variant.file)}
+		if err := s.judgeAndReport(ctx, variant.step, variantCred, verifier, variant.expected); err != nil {
 			return err
 		}
 	}

@@ -83,11 +83,8 @@ func (f *demoFederation) createCounterScenario() (err error) {
 		}
 	}
 
-	if scenario.hallCreditCode, err = identifier.MakeUSCC(
-		"12",
-		string(scenario.counterProvince.Code),
-		"00000009",
-	); err != nil {
+	scenario.hallCreditCode, err = identifier.MakeUSCC("12", string(scenario.counterProvince.Code), "00000009")
+	if err != nil {
 		return err
 	}
 
@@ -101,10 +98,8 @@ func (f *demoFederation) createCounterScenario() (err error) {
 	}
 
 	platform := access.Principal{Name: "holders", Role: access.RoleHolders, Machine: f.gm != nil}
-	if scenario.holderPlatformToken, err = access.AddPrincipal(
-		scenario.homeProvince.AccessFilePath(),
-		platform,
-	); err != nil {
+	scenario.holderPlatformToken, err = access.AddPrincipal(scenario.homeProvince.AccessFilePath(), platform)
+	if err != nil {
 		return err
 	}
 
@@ -182,8 +177,26 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 		saveAs     string
 	}{
 		{licenceSpec{scenario.policeIssuer, typeIdentity, "居民身份证", nil}, new(string), ""},
-		{licenceSpec{scenario.homeProvince.sealer, typeTitleDeed, scenario.homeProvince.typeName, []string{"坐落", "示例市示例路1号"}}, &scenario.revokedDeedID, ""},
-		{licenceSpec{scenario.homeProvince.sealer, typeTitleDeed, scenario.homeProvince.typeName, []string{"坐落", "示例市示例路2号"}}, &scenario.validDeedID, "licence.ofd"},
+		{
+			licenceSpec{
+				scenario.homeProvince.sealer,
+				typeTitleDeed,
+				scenario.homeProvince.typeName,
+				[]string{"坐落", "示例市示例路1号"},
+			},
+			&scenario.revokedDeedID,
+			"",
+		},
+		{
+			licenceSpec{
+				scenario.homeProvince.sealer,
+				typeTitleDeed,
+				scenario.homeProvince.typeName,
+				[]string{"坐落", "示例市示例路2号"},
+			},
+			&scenario.validDeedID,
+			"licence.ofd",
+		},
 		{
 			licenceSpec{
 				scenario.policeIssuer,

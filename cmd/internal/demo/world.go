@@ -124,12 +124,8 @@ func (f *demoFederation) createProvinces(ctx context.Context, dir, binary string
 			cluster.Nodes = append(cluster.Nodes, &localnet.Node{Binary: binary, Env: m.provinceKeys.env})
 		}
 
-		if m.Province, err = f.coordinator.CreateProvince(
-			cluster.Dir,
-			m.provinceKeys.protector,
-			spec.code,
-			nodeCount,
-		); err != nil {
+		m.Province, err = f.coordinator.CreateProvince(cluster.Dir, m.provinceKeys.protector, spec.code, nodeCount)
+		if err != nil {
 			return err
 		}
 	}

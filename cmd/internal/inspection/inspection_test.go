@@ -131,8 +131,20 @@ func TestChain(t *testing.T) {
 		{"self-signed signer", namesake, holders{root}, nil, false},
 		{"CA certified after signing", below(lateCA), holders{lateCA, root}, nil, true},
 		{"CA expired before signing", below(expiredCA), holders{expiredCA, root}, nil, false},
-		{"signer expired since", issue(root, "Signer", ofdtest.NotBefore, ofdtest.SignedAt+1), holders{root}, nil, true},
-		{"signer certified after signing", issue(root, "Signer", ofdtest.Now, ofdtest.NotAfter), holders{root}, nil, false},
+		{
+			"signer expired since",
+			issue(root, "Signer", ofdtest.NotBefore, ofdtest.SignedAt+1),
+			holders{root},
+			nil,
+			true,
+		},
+		{
+			"signer certified after signing",
+			issue(root, "Signer", ofdtest.Now, ofdtest.NotAfter),
+			holders{root},
+			nil,
+			false,
+		},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			var given []*certs.Certificate

@@ -38,7 +38,9 @@ func TestProfileSelectsTLCP(t *testing.T) {
 	} {
 		Configure(
 			connect.Config{
-				Protector: func() (keyfile.Protector, error) { return keyfile.WithPassphrase(tlcpcerttest.Passphrase), nil },
+				Protector: func() (keyfile.Protector, error) {
+					return keyfile.WithPassphrase(tlcpcerttest.Passphrase), nil
+				},
 			},
 			func() *profile.Profile {
 				return &profile.Profile{Nodes: []string{test.node}, CA: string(test.ca), TLCPCertificate: pair}

@@ -301,7 +301,10 @@ func firstBatch(code trust.RefusalCode, name, description string, f func(*batchD
 }
 
 func cborEncoding() []definition {
-	editPayload := func(f func(payload []byte) []byte) func(*batchDraft) { return func(b *batchDraft) { b.rewrite = f } }
+	editPayload := func(f func(payload []byte) []byte) func(*batchDraft) {
+		return func(b *batchDraft) { b.rewrite = f }
+	}
+
 	replaceBytes := func(old, replacement string) func(*batchDraft) {
 		return editPayload(func(payload []byte) []byte { return mustReplace(payload, old, replacement) })
 	}

@@ -16,7 +16,11 @@ func equivocationVectors() []definition {
 
 func contradictingHeads() []definition {
 	// thirdHead offers head 2, which pins trust list 2 and a revocation, and then an edited head.
-	thirdHead := func(code trust.RefusalCode, name, description, standing string, edits func(w *world) edit) definition {
+	thirdHead := func(
+		code trust.RefusalCode,
+		name, description, standing string,
+		edits func(w *world) edit,
+	) definition {
 		return defineCase(code, name, description, func(w *world) {
 			w.offerDefaults()
 			w.signList()

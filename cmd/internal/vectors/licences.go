@@ -15,7 +15,10 @@ func licenceVectors() []definition {
 
 func licenceDates() []definition {
 	expiresAt := func(expiry trust.Time) func(*scenario) { return func(s *scenario) { s.code.expiresAt = expiry } }
-	validFrom := func(notBefore trust.Time) func(*scenario) { return func(s *scenario) { s.code.notBefore = notBefore } }
+	validFrom := func(notBefore trust.Time) func(*scenario) {
+		return func(s *scenario) { s.code.notBefore = notBefore }
+	}
+
 	presentationUntil := func(expiry trust.Time) func(*scenario) {
 		return func(s *scenario) {
 			s.code.kind = 1
@@ -94,7 +97,10 @@ func licenceDates() []definition {
 }
 
 func licenceStatuses() []definition {
-	withStatus := func(status statuslog.Status) func(*scenario) { return func(s *scenario) { s.log(dayEvent(status, 8)) } }
+	withStatus := func(status statuslog.Status) func(*scenario) {
+		return func(s *scenario) { s.log(dayEvent(status, 8)) }
+	}
+
 	suspendedFor := func(age trust.Time) func(*scenario) {
 		return func(s *scenario) {
 			withStatus(statusSuspended)(s)

@@ -298,7 +298,12 @@ func voidEvents() []definition {
 
 	// voidRevocation logs a void revocation, effective on day 5, between two lists of events that
 	// count.
-	voidRevocation := func(before, after []statuslog.Event, validAt trust.Time, status string, since trust.Time) func(*world) {
+	voidRevocation := func(
+		before, after []statuslog.Event,
+		validAt trust.Time,
+		status string,
+		since trust.Time,
+	) func(*world) {
 		return func(w *world) {
 			for _, e := range before {
 				w.log(e)
@@ -333,7 +338,12 @@ func voidEvents() []definition {
 	renewal := withExpiry(onDay(20), dayEvent(statusValid, 8))
 
 	// voidExpiry logs expiryEvent as a void event between two lists of events that count.
-	voidExpiry := func(before, after []statuslog.Event, validAt trust.Time, status string, since trust.Time) func(*world) {
+	voidExpiry := func(
+		before, after []statuslog.Event,
+		validAt trust.Time,
+		status string,
+		since trust.Time,
+	) func(*world) {
 		return func(w *world) {
 			for _, e := range before {
 				w.log(e)
@@ -620,7 +630,13 @@ func longHistories() []definition {
 		w.log(append(events, lastEvent)...)
 	}
 
-	wantAfterMany := func(n int, lastStatus statuslog.Status, validAt trust.Time, status string, since trust.Time) func(*world) {
+	wantAfterMany := func(
+		n int,
+		lastStatus statuslog.Status,
+		validAt trust.Time,
+		status string,
+		since trust.Time,
+	) func(*world) {
 		return func(w *world) {
 			logMany(w, n, dayEvent(lastStatus, 5))
 			wantStateAt(validAt, status, since)(w)

@@ -113,7 +113,9 @@ func checkLeaves(counterFor counterLookup, leaves [][]byte) ([]checkedLeaf, erro
 	workerCount := min(runtime.GOMAXPROCS(0), 1+len(leaves)/leavesPerWorker)
 	errs := make([]error, workerCount)
 	checkWorkerShare := func(worker int) {
-		for i := worker * len(leaves) / workerCount; i < (worker+1)*len(leaves)/workerCount && errs[worker] == nil; i++ {
+		shareStart := worker * len(leaves) / workerCount
+		shareEnd := (worker + 1) * len(leaves) / workerCount
+		for i := shareStart; i < shareEnd && errs[worker] == nil; i++ {
 			results[i], errs[worker] = checkLeaf(counterFor, leaves[i])
 		}
 	}

@@ -80,9 +80,8 @@ func (s *EventSigner) Append(ctx context.Context, req EventsRequest) (state.Repl
 		return state.ReplyFromRefusal(trust.Refuse(trust.NotReady, "the leader has no operator key"))
 	}
 
-	if clockProblem := s.proposer.clockMonitor.PeerSkewProblem(
-		s.proposer.replica.StateSource().View(),
-	); clockProblem != "" {
+	clockProblem := s.proposer.clockMonitor.PeerSkewProblem(s.proposer.replica.StateSource().View())
+	if clockProblem != "" {
 		return state.ReplyFromRefusal(trust.Refuse(trust.NotReady, "%s", clockProblem))
 	}
 

@@ -64,7 +64,9 @@ func (r *Recoverer) describeAwaitedProvinces(
 			lastHeadTime,
 		)
 	case view.OtherProvinceCount() == 0 &&
-		!slices.ContainsFunc(view.Recovery.SkippedProvinces, func(code trust.Province) bool { return code != view.LocalProvince }):
+		!slices.ContainsFunc(view.Recovery.SkippedProvinces, func(code trust.Province) bool {
+			return code != view.LocalProvince
+		}):
 		return "the national list contains no other admitted province; restore with --no-other-province to confirm that there is none"
 	}
 

@@ -85,7 +85,8 @@ func (n *Network) evaluateHello(remote hello, startSequence uint64) handshakeRes
 			n.addressBook.resolve(server),
 			addr,
 		)
-	case remote.IsFounding && localIdentity.Founding && !remote.IsAdmitted && knownIncarnation.IsZero() && remote.Origin != localIdentity.Origin:
+	case remote.IsFounding && localIdentity.Founding && !remote.IsAdmitted &&
+		knownIncarnation.IsZero() && remote.Origin != localIdentity.Origin:
 		return handshakeResultf(
 			statusUnknownNode,
 			"%s and %s were not restored from the same backup with the same options; restore the same file on all nodes",

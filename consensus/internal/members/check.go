@@ -31,12 +31,8 @@ func (n *Network) Run(ctx context.Context) error {
 	}
 
 	otherIDs := replica.WithoutIDs(replica.ServerIDs(n.cfg.Servers()), n.cfg.NodeID)
-	if removedIDs := slices.DeleteFunc(
-		otherIDs,
-		func(id string) bool { return !n.memberRecords.IsRemoved(id) },
-	); len(
-		removedIDs,
-	) > 0 {
+	removedIDs := slices.DeleteFunc(otherIDs, func(id string) bool { return !n.memberRecords.IsRemoved(id) })
+	if len(removedIDs) > 0 {
 		n.cfg.Logger.Warn(
 			"the configuration names nodes that were removed from the cluster; they are ignored",
 			"members", strings.Join(removedIDs, ", "),
@@ -61,11 +57,8 @@ func (n *Network) Run(ctx context.Context) error {
 			n.cfg.Logger.Warn("cannot remove a member's previous address from the disk", "error", err)
 		}
 
-		if pendingList := strings.Join(
-			pendingFounders,
-			", ",
-		); pendingList != loggedFounders &&
-			!n.cfg.DataDir.Identity().Admitted {
+		pendingList := strings.Join(pendingFounders, ", ")
+		if pendingList != loggedFounders && !n.cfg.DataDir.Identity().Admitted {
 			n.cfg.Logger.Info("this node is waiting to be admitted", "has_not_met", pendingList)
 			loggedFounders = pendingList
 		}

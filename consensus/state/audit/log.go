@@ -66,7 +66,8 @@ func (a *Auditor) auditChunk(
 
 	chunkStartedAt := time.Now()
 	endIndex := min(log.Tree.Size(), a.progress.verifiedTree.Size()+maxChunkLeaves)
-	for index := a.progress.verifiedTree.Size(); index < endIndex && time.Since(chunkStartedAt) < maxChunkDuration; index++ {
+	startIndex := a.progress.verifiedTree.Size()
+	for index := startIndex; index < endIndex && time.Since(chunkStartedAt) < maxChunkDuration; index++ {
 		leafStartedAt := time.Now()
 		if err := a.auditLeaf(v, province, index, statusKeys); err != nil {
 			return false, err

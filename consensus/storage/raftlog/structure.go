@@ -230,14 +230,10 @@ func (s *structureChecker) checkElements(
 		} else {
 			keyOffset = uint64(le.Uint32(element[4:]))
 			keySize = uint64(le.Uint32(element[8:]))
-			if err := s.checkValue(
-				pageName,
-				readRange,
-				le.Uint32(element),
-				elementOffset+keyOffset+keySize,
-				uint64(le.Uint32(element[12:])),
-				depth,
-			); err != nil {
+			valueOffset := elementOffset + keyOffset + keySize
+			valueSize := uint64(le.Uint32(element[12:]))
+			err := s.checkValue(pageName, readRange, le.Uint32(element), valueOffset, valueSize, depth)
+			if err != nil {
 				return err
 			}
 		}

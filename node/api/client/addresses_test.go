@@ -119,15 +119,23 @@ func TestStrangerGetsNothing(t *testing.T) {
 	}
 
 	for name, c := range map[string]*Client{
-		"outside the fence": open(t, Config{DiscoveryAllowlist: loopback}, newNode(t).names(time.Hour, outside).does(resets)),
+		"outside the fence": open(
+			t,
+			Config{DiscoveryAllowlist: loopback},
+			newNode(t).names(time.Hour, outside).does(resets),
+		),
 		"no discovery": open(
 			t,
 			Config{},
 			newNode(t).names(time.Hour, inside).does(resets),
 			newNode(t).does(resets),
 		),
-		"an expired list": open(t, Config{DiscoveryAllowlist: loopback}, newNode(t).names(-time.Hour, inside).does(resets)),
-		"a redirect":      open(t, Config{HTTP: &http.Client{}}, newNode(t).does(redirects)),
+		"an expired list": open(
+			t,
+			Config{DiscoveryAllowlist: loopback},
+			newNode(t).names(-time.Hour, inside).does(resets),
+		),
+		"a redirect": open(t, Config{HTTP: &http.Client{}}, newNode(t).does(redirects)),
 		"named by a discovered mirror": open(t, Config{DiscoveryAllowlist: loopback},
 			newMirror(t).names(time.Hour, api.Address{
 				URL: newNode(t).names(time.Hour, inside).does(resets).URL,

@@ -252,13 +252,13 @@ func cutLineNumber(response []byte, number int) (rest []byte, ok bool) {
 // flushResponses writes the responses that are next in order. It stops at the first response that
 // is not final, unless includeNonFinal is set.
 func (b *batchVerification) flushResponses(includeNonFinal bool) error {
-	for ; len(b.pendingLines) > 0 && b.pendingLines[0].responseTail != nil && (includeNonFinal || b.pendingLines[0].isFinal); b.pendingLines = b.pendingLines[1:] {
-		if _, err := fmt.Fprintf(
-			b.out,
-			`{"line":%d,%s`,
-			b.writtenResponseCount+1,
-			b.pendingLines[0].responseTail,
-		); err != nil {
+	for ; len(b.pendingLines) > 0; b.pendingLines = b.pendingLines[1:] {
+		next := b.pendingLines[0]
+		if next.responseTail == nil || (!includeNonFinal && !next.isFinal) {
+			break
+		}
+
+		if _, err := fmt.Fprintf(b.out, `{"line":%d,%s`, b.writtenResponseCount+1, next.responseTail); err != nil {
 			return err
 		}
 

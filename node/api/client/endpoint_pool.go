@@ -107,7 +107,8 @@ func (p *endpointPool) pickEndpoint(ctx context.Context, s *endpointSelection) (
 		now := time.Now()
 		ep := p.bestCandidate(s, now)
 		switch {
-		case ep == nil && !s.onlyFresh && p.listExpiresAt.Before(now) && len(p.probeCancels) > 0 && !p.allowlist.isEmpty():
+		case ep == nil && !s.onlyFresh && p.listExpiresAt.Before(now) &&
+			len(p.probeCancels) > 0 && !p.allowlist.isEmpty():
 			// a list may be on its way
 		case ep == nil:
 			return nil, nil
@@ -178,7 +179,8 @@ func (p *endpointPool) hasOneEndpoint() bool {
 
 // primaryEndpoint returns the endpoint that receives the calls that are about one particular node.
 func (p *endpointPool) primaryEndpoint() *endpoint {
-	return p.configuredEndpoints[max(0, slices.IndexFunc(p.configuredEndpoints, func(ep *endpoint) bool { return !ep.isTreatedAsMirror }))]
+	firstNode := slices.IndexFunc(p.configuredEndpoints, func(ep *endpoint) bool { return !ep.isTreatedAsMirror })
+	return p.configuredEndpoints[max(0, firstNode)]
 }
 
 func (p *endpointPool) bestCandidate(s *endpointSelection, now time.Time) (best *endpoint) {

@@ -166,7 +166,8 @@ func canIssue(a *list.AcceptedAnchor) bool { return a.Status == list.Granted && 
 // AuthorityDeadline returns the deadline of the certificate under which an authority can issue
 // longest, or nil if it has none.
 func AuthorityDeadline(trustList *list.Indexed, authority string) (latest *Deadline) {
-	for a := range trustList.Select(list.ByAuthority(authority)).WithFlags(list.RoleIssuer.Flag()).ExpiringBetween(0, math.MaxInt64) {
+	issuers := trustList.Select(list.ByAuthority(authority)).WithFlags(list.RoleIssuer.Flag())
+	for a := range issuers.ExpiringBetween(0, math.MaxInt64) {
 		if a.Authority == authority && canIssue(a) {
 			latest = deadlineOfAnchor(a)
 		}

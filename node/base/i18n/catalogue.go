@@ -175,7 +175,10 @@ var verbSyntax = regexp.MustCompile(`%%|%([-+#0-9.]*)(?:\[([0-9]+)\])?[a-zA-Z]`)
 func parseFormat(text string) (f parsedFormat) {
 	literalStart := 0
 	argNumber := 0
-	addLiteral := func(end int) { f.literals = append(f.literals, strings.ReplaceAll(text[literalStart:end], "%%", "%")) }
+	addLiteral := func(end int) {
+		f.literals = append(f.literals, strings.ReplaceAll(text[literalStart:end], "%%", "%"))
+	}
+
 	for _, match := range verbSyntax.FindAllStringSubmatchIndex(text, -1) {
 		letter := text[match[1]-1]
 		if letter == '%' {

@@ -36,7 +36,8 @@ func (l Language) TranslateMessage(text string, verbatimNames ...string) string 
 	}
 
 	var maskPairs, unmaskPairs []string
-	for i, name := range slices.SortedFunc(slices.Values(verbatimNames), func(a, b string) int { return len(b) - len(a) }) {
+	longestFirst := slices.SortedFunc(slices.Values(verbatimNames), func(a, b string) int { return len(b) - len(a) })
+	for i, name := range longestFirst {
 		mask := "\x00" + strconv.Itoa(i) + "\x00"
 		unmaskPairs = append(unmaskPairs, mask, name)
 		if strings.Contains(strings.TrimSpace(name), " ") {

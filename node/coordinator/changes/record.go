@@ -29,7 +29,9 @@ var warningKinds = []api.WarningKind{
 // A memberRecord is what the node has found out about one member, and how far it has read. One file
 // holds both, so a crash only repeats work.
 type memberRecord struct {
-	Epoch  uint64            `json:"epoch"` // Epoch, List and Digest identify the last trust list that was examined. Epoch is 0 if there is none.
+	// Epoch, List and Digest identify the last trust list that was examined. Epoch is 0 if there
+	// is none.
+	Epoch  uint64            `json:"epoch"`
 	List   uint64            `json:"list"`
 	Digest trust.Digest      `json:"digest,omitzero"`
 	Log    revocationCounter `json:"log"`

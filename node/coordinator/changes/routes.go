@@ -156,7 +156,10 @@ func isResolved(w api.ChangeWarning, entry *national.Province) bool {
 	compromise := entry.Compromised
 	rollbackPoint := w.Before
 	return entry.Status == national.Withdrawn ||
-		(compromise != nil && rollbackPoint != nil && compromise.Head.Epoch == rollbackPoint.Epoch && compromise.Head.Sequence <= rollbackPoint.Sequence)
+		(compromise != nil &&
+			rollbackPoint != nil &&
+			compromise.Head.Epoch == rollbackPoint.Epoch &&
+			compromise.Head.Sequence <= rollbackPoint.Sequence)
 }
 
 func selectMembers(view *registry.View, provinceFilter trust.Province) (members []*registry.Province) {

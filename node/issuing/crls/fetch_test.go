@@ -134,7 +134,12 @@ func TestHostileServers(t *testing.T) {
 				t,
 				once(der.Sequence(
 					der.Int(1),
-					der.Element(0x65, der.Element(0x0a, []byte{50}), der.OctetString(nil), der.OctetString([]byte("SECRET"))),
+					der.Element(
+						0x65,
+						der.Element(0x0a, []byte{50}),
+						der.OctetString(nil),
+						der.OctetString([]byte("SECRET")),
+					),
 				)),
 			),
 			"result 50",
@@ -210,7 +215,11 @@ func TestSchedule(t *testing.T) {
 		}
 	}
 
-	for failures, most := range map[int]time.Duration{1: initialRetryDelay, 2: 2 * initialRetryDelay, 1000: maxRetryDelay} {
+	for failures, most := range map[int]time.Duration{
+		1:    initialRetryDelay,
+		2:    2 * initialRetryDelay,
+		1000: maxRetryDelay,
+	} {
 		var a fetchState
 		for range failures - 1 {
 			a.recordFailure(day)

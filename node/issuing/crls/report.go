@@ -268,6 +268,11 @@ func (c metricsCollector) Collect(out chan<- prometheus.Metric) {
 	}
 
 	for _, s := range api.CRLHealthValues {
-		out <- prometheus.MustNewConstMetric(partitionsMetric, prometheus.GaugeValue, float64(countsByHealth[s]), string(s))
+		out <- prometheus.MustNewConstMetric(
+			partitionsMetric,
+			prometheus.GaugeValue,
+			float64(countsByHealth[s]),
+			string(s),
+		)
 	}
 }

@@ -134,7 +134,8 @@ func (w *world) wantVerdict(id string, result verdict.Result, code verdict.Findi
 		last, err = w.visitor().Client.Verify(w.ctx, verdict.Request{Credential: w.licences[id]})
 		return err == nil &&
 			last.Result == result &&
-			((code == "" && !last.HasFinding(verdict.CRLStale) && !last.HasFinding(verdict.CRLNotChecked)) || last.HasFinding(code)), nil
+			((code == "" && !last.HasFinding(verdict.CRLStale) && !last.HasFinding(verdict.CRLNotChecked)) ||
+				last.HasFinding(code)), nil
 	})
 	if err != nil {
 		w.Fatalf("the verdict on %s = %+v, want %s %s", id, last, result, code)

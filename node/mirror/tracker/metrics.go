@@ -35,7 +35,13 @@ var (
 
 // Describe implements prometheus.Collector.
 func (t *Tracker) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{lastContactDesc, lagDesc, missingProvincesDesc, recordsWaitingDesc, recordsLostDesc} {
+	for _, d := range []*prometheus.Desc{
+		lastContactDesc,
+		lagDesc,
+		missingProvincesDesc,
+		recordsWaitingDesc,
+		recordsLostDesc,
+	} {
 		ch <- d
 	}
 }

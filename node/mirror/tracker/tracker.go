@@ -111,10 +111,8 @@ func (t *Tracker) RecordReport(name string, report *api.MirrorReport) {
 	if view.Recovery != nil {
 		stored.Recovery = view.Recovery.StartedAt
 		stored.NationalList = report.NationalList
-		if i := slices.IndexFunc(
-			report.Heads,
-			func(h api.MirrorHead) bool { return h.Province == view.LocalProvince },
-		); i >= 0 {
+		isLocal := func(h api.MirrorHead) bool { return h.Province == view.LocalProvince }
+		if i := slices.IndexFunc(report.Heads, isLocal); i >= 0 {
 			stored.Own = report.Heads[i]
 		}
 	}

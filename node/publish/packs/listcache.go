@@ -67,10 +67,8 @@ func (m *Maker) compressAndCacheList(province trust.Province, digest trust.Diges
 	// Charge afterwards, which stops only the next list, so that every request makes progress.
 	_ = m.requestBudget.Charge(len(raw), compressByteCost)
 	m.listCache[province] = cachedList{digest, pack.RefOf(content)}
-	if err := errors.Join(
-		os.MkdirAll(m.cfg.ListCacheDir, 0o700),
-		os.WriteFile(m.cacheFile(province), content, 0o600),
-	); err != nil {
+	err = errors.Join(os.MkdirAll(m.cfg.ListCacheDir, 0o700), os.WriteFile(m.cacheFile(province), content, 0o600))
+	if err != nil {
 		m.cfg.Logger.Warn("cannot cache a compressed trust list for offline packs", "province", province, "error", err)
 	}
 

@@ -119,10 +119,8 @@ func (s *scanStep) syncLog() error {
 		*s.logScan = *newLogScan()
 	}
 
-	if position := firstDifferingPosition(
-		s.ignoredLeaves,
-		s.appliedState.IgnoredLeaves,
-	); position < s.logInfo.NextPosition {
+	position := firstDifferingPosition(s.ignoredLeaves, s.appliedState.IgnoredLeaves)
+	if position < s.logInfo.NextPosition {
 		index, _, err := state.LeafAtPosition(s.tx.StoreReader(), s.appliedState, position)
 		if err != nil {
 			return err

@@ -14,13 +14,14 @@ import (
 // A Licence is a record in a licence store. It contains all of the licence's numbers, regardless of
 // which one was used to look it up.
 type Licence struct {
-	Identifier  string            `json:"identifier,omitempty"`  // GB/T 36904
-	LocalNumber string            `json:"localNumber,omitempty"` // assigned by the province
-	Authority   string            `json:"authority"`             // the issuer's credit code
-	Type        string            `json:"type"`                  // GB/T 36902
-	Holders     []query.Holder    `json:"holders"`               // several for a shared title
-	Fields      map[string]string `json:"fields,omitempty"`      // keyed by the GB/T 36903 long name, where there is one
-	Status      string            `json:"status"`                // as in query.Answer
+	Identifier  string         `json:"identifier,omitempty"`  // GB/T 36904
+	LocalNumber string         `json:"localNumber,omitempty"` // assigned by the province
+	Authority   string         `json:"authority"`             // the issuer's credit code
+	Type        string         `json:"type"`                  // GB/T 36902
+	Holders     []query.Holder `json:"holders"`               // several for a shared title
+	// Fields is keyed by the GB/T 36903 long name, where there is one.
+	Fields map[string]string `json:"fields,omitempty"`
+	Status string            `json:"status"` // as in query.Answer
 }
 
 // Names returns the licence's identifier and its local name, omitting whichever is missing. A

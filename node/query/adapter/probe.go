@@ -134,7 +134,10 @@ func (p Probe) findOne(ctx context.Context, r FindRequest) (Licence, error) {
 // checkContainsSample checks that licences contains the sample, with all its numbers and the same
 // status.
 func checkContainsSample(sample Licence, licences ...Licence) error {
-	matchesSample := func(l Licence) bool { return slices.Equal(l.Names(), sample.Names()) && l.Status == sample.Status }
+	matchesSample := func(l Licence) bool {
+		return slices.Equal(l.Names(), sample.Names()) && l.Status == sample.Status
+	}
+
 	return errorUnless(
 		slices.ContainsFunc(licences, matchesSample),
 		errors.New("the sample is missing from the response, or has different numbers or a different status"),

@@ -52,7 +52,8 @@ func parseProgress(body []byte) (p progress, ok bool) {
 // and the filer, so nobody can read another filer's objection or take its ID.
 func (s *Service) newRecord(filingProvince trust.Province, filer string, f filing) (*record, error) {
 	if filer != HolderPlatformFiler &&
-		(filer == "" || !characters.ConsistsOf(filer, characters.Digits+characters.Upper, statuslog.MaxAuthorityBytes)) {
+		(filer == "" ||
+			!characters.ConsistsOf(filer, characters.Digits+characters.Upper, statuslog.MaxAuthorityBytes)) {
 		return nil, trust.BadField("authority", "must be the code of an authority")
 	}
 

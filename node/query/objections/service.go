@@ -241,7 +241,12 @@ func (s *Service) decideOnce(
 	case !s.isIssuer(caller, r):
 		return zero, ErrNotFound
 	case slices.ContainsFunc(r.Steps[1:], func(step api.ObjectionStep) bool {
-		return step == api.ObjectionStep{State: decision.State, Time: step.Time, Note: decision.Note, Successor: decision.Successor}
+		return step == api.ObjectionStep{
+			State:     decision.State,
+			Time:      step.Time,
+			Note:      decision.Note,
+			Successor: decision.Successor,
+		}
 	}):
 		return s.toAPI(caller, r), nil
 	case decision.State == api.ObjectionFiled || !canTransition(r.state(), decision.State):

@@ -127,7 +127,9 @@ func (s *Service) ensureSuperseded(ctx context.Context, r *record, decision api.
 
 	currentState := statuslog.Fold(entries, endOfTime)
 	switch successorLink := currentState.Successor; {
-	case successorLink != nil && successorLink.Province == s.cfg.LocalProvince && slices.Contains(successorSubjects, successorLink.Subject):
+	case successorLink != nil &&
+		successorLink.Province == s.cfg.LocalProvince &&
+		slices.Contains(successorSubjects, successorLink.Subject):
 		return nil
 	case successorLink == nil &&
 		currentState.Status == statuslog.StatusSuperseded &&

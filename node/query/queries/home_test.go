@@ -113,7 +113,10 @@ func TestRights(t *testing.T) {
 	}
 
 	f.want(f.query(query.OpSearch), "answered")
-	for i, want := range []RecordedQuery{{q.ID, "info", "not-allowed", legalBasisNone}, {q.ID, "info", "answered", legalBasisLaw}} {
+	for i, want := range []RecordedQuery{
+		{q.ID, "info", "not-allowed", legalBasisNone},
+		{q.ID, "info", "answered", legalBasisLaw},
+	} {
 		if got, _ := RecordedQueryOf(&f.uses[i]); got != want || f.uses[i].Subject != f.key.Subject(f.id) {
 			t.Errorf("record %d = %+v, want %+v", i, f.uses[i], want)
 		}

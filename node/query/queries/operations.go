@@ -118,11 +118,8 @@ func (in *responder) answerCopy(ctx context.Context) (answer query.Answer, err e
 
 	defer in.homeService.copySlots.Release(1)
 
-	if answer, err = in.askStore(
-		ctx,
-		cred,
-		query.Query{Operation: query.OpCopy, Format: q.Format, Until: q.Until},
-	); err != nil {
+	answer, err = in.askStore(ctx, cred, query.Query{Operation: query.OpCopy, Format: q.Format, Until: q.Until})
+	if err != nil {
 		return answer, err
 	}
 

@@ -92,10 +92,8 @@ func (in *responder) answerScannedCode(ctx context.Context) (query.Answer, error
 
 	cr := codeResponder{responder: in, request: request, isLiveCode: codePattern.Kind == pattern.Live}
 	policies := in.cfg.Settings().Codes
-	if i := slices.IndexFunc(
-		policies,
-		func(c config.CodeDisclosurePolicy) bool { return c.Pattern == codePattern.ID },
-	); i >= 0 {
+	matchesPattern := func(c config.CodeDisclosurePolicy) bool { return c.Pattern == codePattern.ID }
+	if i := slices.IndexFunc(policies, matchesPattern); i >= 0 {
 		cr.releasePolicy = policies[i]
 	}
 

@@ -12,7 +12,11 @@ func TestQueriesGetOneSpellingOfTheIdentifier(t *testing.T) {
 	const rootless = "11100000000013338W011.11430000006122244L.20230000403.001.U"
 	for _, q := range []query.Query{
 		{Operation: query.OpStatus, Identifier: strings.ToLower(rootless)},
-		{Operation: query.OpCompare, Identifier: rootless, Fields: map[string]string{"ZZBS": strings.ToLower(rootless)}},
+		{
+			Operation:  query.OpCompare,
+			Identifier: rootless,
+			Fields:     map[string]string{"ZZBS": strings.ToLower(rootless)},
+		},
 	} {
 		if err := Normalize(&q); err != nil || q.Identifier != identifier.RootOID+"."+rootless {
 			t.Errorf("normalize(%s) = %q, %v, want the whole identifier in upper case", q.Operation, q.Identifier, err)

@@ -119,7 +119,8 @@ func (p *Pool) cancelWait(state *provinceState, grantCh chan struct{}) bool {
 
 func (p *Pool) canTakeSlot(state *provinceState) bool {
 	return state.slotsInUse < p.limits.ReservedSlots ||
-		(state.slotsInUse < p.limits.MaxSlots && state.slotsInUse-p.limits.ReservedSlots < maxBorrowedPerFree*p.freeSharedSlots)
+		(state.slotsInUse < p.limits.MaxSlots &&
+			state.slotsInUse-p.limits.ReservedSlots < maxBorrowedPerFree*p.freeSharedSlots)
 }
 
 func (p *Pool) takeSlot(state *provinceState) {
@@ -148,7 +149,9 @@ func (p *Pool) release(state *provinceState) {
 		for _, candidate := range p.provinces {
 			if len(candidate.waiters) > 0 &&
 				p.canTakeSlot(candidate) &&
-				(next == nil || candidate.slotsInUse < next.slotsInUse || (candidate.slotsInUse == next.slotsInUse && candidate.lastGrantSeq < next.lastGrantSeq)) {
+				(next == nil ||
+					candidate.slotsInUse < next.slotsInUse ||
+					(candidate.slotsInUse == next.slotsInUse && candidate.lastGrantSeq < next.lastGrantSeq)) {
 				next = candidate
 			}
 		}

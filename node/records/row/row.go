@@ -43,8 +43,14 @@ func KeyAt(subject trust.Subject, p wire.UsagePosition) (k Key) {
 func AppendValue(b []byte, u *wire.UsageRecord) []byte {
 	b = append(b, byte(u.Result))
 	for _, text := range [...]string{
-		u.Requester, u.Authority, string(u.VerifierProvince), string(u.HomeProvince), strings.Join(u.Reasons, " "), u.Matter,
-		u.Case, u.Purpose,
+		u.Requester,
+		u.Authority,
+		string(u.VerifierProvince),
+		string(u.HomeProvince),
+		strings.Join(u.Reasons, " "),
+		u.Matter,
+		u.Case,
+		u.Purpose,
 	} {
 		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 	}

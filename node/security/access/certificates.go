@@ -93,10 +93,13 @@ func EnrolCertificate(path string, principal Principal, cert *certs.Certificate)
 	for _, p := range file.Tokens {
 		switch {
 		case p.Digest == principal.Digest,
-			p.Name != principal.Name && p.enrolledCert != nil && p.enrolledCert.CanonicalKeyID() == cert.CanonicalKeyID():
+			p.Name != principal.Name &&
+				p.enrolledCert != nil &&
+				p.enrolledCert.CanonicalKeyID() == cert.CanonicalKeyID():
 			return fmt.Errorf("this certificate or its key is already enrolled as %q", p.Name)
 		case p.Name == principal.Name &&
-			(cmp.Or(p.Role, RoleAuthority) != cmp.Or(principal.Role, RoleAuthority) || p.RequesterCode() != principal.RequesterCode()):
+			(cmp.Or(p.Role, RoleAuthority) != cmp.Or(principal.Role, RoleAuthority) ||
+				p.RequesterCode() != principal.RequesterCode()):
 			return fmt.Errorf("%q already exists with a different role or authority; choose another name", p.Name)
 		}
 	}

@@ -32,5 +32,6 @@ func ChooseRoleBinding(bindings []RoleBinding, groups []string, preferredRole st
 		return RoleBinding{}, ErrNoRole
 	}
 
-	return candidates[max(0, slices.IndexFunc(candidates, func(g RoleBinding) bool { return g.Role == preferredRole }))], nil
+	preferredIndex := slices.IndexFunc(candidates, func(g RoleBinding) bool { return g.Role == preferredRole })
+	return candidates[max(0, preferredIndex)], nil
 }

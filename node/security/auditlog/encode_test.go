@@ -59,7 +59,8 @@ func TestUnpackRejects(t *testing.T) {
 		"digest in digits":  with("\x02w", "\x41"+strings.Repeat("a", 64)),
 		"split elsewhere":   with("h:", ":h"),
 		"too many items":    with("81\x01", "81\x82\x04"+strings.Repeat("\x04\x01", maxAboutItems+1)),
-		"too many entries":  exampleBlock + strings.Repeat("\x00\x04\x04\x04\x04\x04\x01\x04\x01\x00", targetBlockBytes/10),
+		"too many entries": exampleBlock +
+			strings.Repeat("\x00\x04\x04\x04\x04\x04\x01\x04\x01\x00", targetBlockBytes/10),
 	} {
 		if got := new(blockDecoder).decodeBlock(2, []byte(block)); got != nil {
 			t.Errorf("unpack(%s) = %d entries, want none", name, len(got))

@@ -95,7 +95,10 @@ func Open(cfg Config) (*Log, error) {
 		return nil, err
 	}
 
-	newDailyQuota := func(bytes int64) *rate.Limiter { return rate.NewLimiter(rate.Limit(bytes)/(24*3600), int(bytes/2)) }
+	newDailyQuota := func(bytes int64) *rate.Limiter {
+		return rate.NewLimiter(rate.Limit(bytes)/(24*3600), int(bytes/2))
+	}
+
 	l := &Log{
 		cfg:                   cfg,
 		anonymousLookupQuota:  newDailyQuota(cfg.AnonymousBytesPerDay * 3 / 4),

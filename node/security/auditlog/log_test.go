@@ -87,9 +87,8 @@ func (s *site) Sign(message []byte) ([]byte, error) {
 		return nil, sm2sig.ErrUnavailable
 	}
 
-	if old := s.mark.Swap(
-		&Witness{LineNumber: stated.Number, Digest: stated.digest()},
-	); stated.Number <= old.LineNumber {
+	old := s.mark.Swap(&Witness{LineNumber: stated.Number, Digest: stated.digest()})
+	if stated.Number <= old.LineNumber {
 		s.t.Errorf("asked to sign line %d after line %d", stated.Number, old.LineNumber)
 	}
 

@@ -78,7 +78,8 @@ type Report struct {
 	// MinRetention ago.
 	ExpiredCheckpoints uint64 `json:"expiredCheckpoints"`
 
-	Findings []Finding `json:"findings,omitempty"` // the first finding in each segment, and any about the start or end of the log
+	// Findings lists the first finding in each segment, and any about the start or end of the log.
+	Findings []Finding `json:"findings,omitempty"`
 	Crashes  []Crash   `json:"crashes,omitempty"`
 	// Unsigned lists the lines that their process never signed. Anyone could have written them.
 	Unsigned []LineRange `json:"unsigned,omitempty"`

@@ -91,7 +91,12 @@ func (l *Log) Collect(out chan<- prometheus.Metric) {
 		float64(s.OmittedAnonymous),
 		"anonymous",
 	)
-	out <- prometheus.MustNewConstMetric(omittedMetric, prometheus.CounterValue, float64(s.OmittedAuthenticated), "named")
+	out <- prometheus.MustNewConstMetric(
+		omittedMetric,
+		prometheus.CounterValue,
+		float64(s.OmittedAuthenticated),
+		"named",
+	)
 	for _, p := range s.problems() {
 		var value float64
 		if p.present {

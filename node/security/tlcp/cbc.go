@@ -118,10 +118,8 @@ func (c *cbc) decrypt(header *macHeader, body []byte) ([]byte, bool) {
 		body[minPlaintextLen:maxPlaintextLen],
 		plaintextLen-minPlaintextLen,
 	)
-	if paddingOK&subtle.ConstantTimeCompare(
-		receivedMAC[:],
-		c.startHash(c.outerKey[:], innerDigest).Sum(c.sum[:0]),
-	) != 1 {
+	expectedMAC := c.startHash(c.outerKey[:], innerDigest).Sum(c.sum[:0])
+	if paddingOK&subtle.ConstantTimeCompare(receivedMAC[:], expectedMAC) != 1 {
 		return nil, false
 	}
 

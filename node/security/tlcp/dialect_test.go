@@ -28,9 +28,13 @@ func TestOneClientCertificate(t *testing.T) {
 			true,
 			errIncompletePair,
 		},
-		"a CA":            {&Identity{SignCert: root.cert, SignKey: root.key}, true, errIncompletePair},
-		"without its key": {&Identity{SignCert: clientID.SignCert, SignKey: serverID.SignKey}, true, errInvalidSignature},
-		"of another CA":   {keyPair{}.identity("client"), true, certs.ErrNoPath},
+		"a CA": {&Identity{SignCert: root.cert, SignKey: root.key}, true, errIncompletePair},
+		"without its key": {
+			&Identity{SignCert: clientID.SignCert, SignKey: serverID.SignKey},
+			true,
+			errInvalidSignature,
+		},
+		"of another CA": {keyPair{}.identity("client"), true, certs.ErrNoPath},
 	} {
 		a, b := sockets(t)
 		cc, sc := configs()

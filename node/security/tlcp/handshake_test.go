@@ -75,7 +75,12 @@ func TestPeerCertificates(t *testing.T) {
 		"intermediate CA":    {below(sub), ""},
 		"CA between the two": {oldOrder, ""},
 		"swapped": {
-			&Identity{SignCert: good.EncryptCert, SignKey: good.EncryptKey, EncryptCert: good.SignCert, EncryptKey: good.SignKey},
+			&Identity{
+				SignCert:    good.EncryptCert,
+				SignKey:     good.EncryptKey,
+				EncryptCert: good.SignCert,
+				EncryptKey:  good.SignKey,
+			},
 			"swapped",
 		},
 		"one and its CA": {
@@ -216,7 +221,11 @@ func TestBadMessages(t *testing.T) {
 			message(typeClientHello, marshalClientHello(random, []Suite{0xc02f, 0xe011, 0xe019})),
 			errNoCommonSuite,
 		},
-		"foreign suite chosen":        {true, message(typeServerHello, marshalServerHello(random, 0xc02f)), errNoCommonSuite},
+		"foreign suite chosen": {
+			true,
+			message(typeServerHello, marshalServerHello(random, 0xc02f)),
+			errNoCommonSuite,
+		},
 		"client with one certificate": {false, slices.Concat(hello, one), errIncompletePair},
 		"server with one certificate": {true, slices.Concat(answer, one), errIncompletePair},
 		"server with none": {
@@ -232,16 +241,24 @@ func TestBadMessages(t *testing.T) {
 			errUnexpectedMessage,
 		},
 		"early ChangeCipherSpec": {true, slices.Concat(answer, change), errUnexpectedMessage},
-		"early data":             {false, slices.Concat(hello, plainRecord(recordApplicationData, 1)), errUnexpectedMessage},
+		"early data": {
+			false,
+			slices.Concat(hello, plainRecord(recordApplicationData, 1)),
+			errUnexpectedMessage,
+		},
 		"trailing byte": {
 			false,
 			message(typeClientHello, append(marshalClientHello(random, bothSuites), 0)),
 			errMalformed,
 		},
-		"huge message":     {false, plainRecord(recordHandshake, typeClientHello, 1, 0, 0), errTooLarge},
-		"huge record":      {false, []byte{recordHandshake, 1, 1, 0xff, 0xff}, errTooLarge},
-		"empty record":     {false, plainRecord(recordHandshake), errUnexpectedMessage},
-		"endless warnings": {false, bytes.Repeat(plainRecord(recordAlert, alertLevelWarning, 90), 100), errUnexpectedMessage},
+		"huge message": {false, plainRecord(recordHandshake, typeClientHello, 1, 0, 0), errTooLarge},
+		"huge record":  {false, []byte{recordHandshake, 1, 1, 0xff, 0xff}, errTooLarge},
+		"empty record": {false, plainRecord(recordHandshake), errUnexpectedMessage},
+		"endless warnings": {
+			false,
+			bytes.Repeat(plainRecord(recordAlert, alertLevelWarning, 90), 100),
+			errUnexpectedMessage,
+		},
 	} {
 		if err := play(tt.toClient, tt.input); !errors.Is(err, tt.want) {
 			t.Errorf("%s: Handshake() = %v, want %v", name, err, tt.want)

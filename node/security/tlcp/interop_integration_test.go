@@ -84,10 +84,8 @@ func TestConformanceTongsuosPairs(t *testing.T) {
 
 	for _, sign := range []string{"server", "client"} {
 		for _, encrypt := range []string{"server", "client"} {
-			if err := checkCertificatePair(
-				read(sign+"_sign"),
-				read(encrypt+"_enc"),
-			); (err == nil) != (sign == encrypt) {
+			err := checkCertificatePair(read(sign+"_sign"), read(encrypt+"_enc"))
+			if (err == nil) != (sign == encrypt) {
 				t.Errorf(
 					"checkCertificatePair(%s_sign, %s_enc) = %v, want success only for one owner",
 					sign,

@@ -18,7 +18,8 @@ func TestParseRequest(t *testing.T) {
 		t.Fatalf("ParseRequest() = %v, %v, want both keys", r, err)
 	}
 
-	if other := (tlcpcert.Request{SignKey: r.SignKey, EncryptKey: trusttest.NewKey().Public()}); other.Digest() == r.Digest() {
+	rekeyed := tlcpcert.Request{SignKey: r.SignKey, EncryptKey: trusttest.NewKey().Public()}
+	if rekeyed.Digest() == r.Digest() {
 		t.Error("Digest() does not cover the encryption key")
 	}
 

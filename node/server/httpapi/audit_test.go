@@ -141,7 +141,13 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 		{apitest.Request{Path: "/livez"}, "", 200, "", ""},
 		{revoke, "begin", 503, "begin/operated/ add/operated/503", "problem:audit-unavailable"},
 		{post(apitest.VerifyPath, "text/plain", "", text), "begin", 200, "add//valid", subject},
-		{post(apitest.VerifyPath+"/pages/1", "text/plain", w.SigningIssuerToken, text), "", 200, "add/own/valid", disclosed},
+		{
+			post(apitest.VerifyPath+"/pages/1", "text/plain", w.SigningIssuerToken, text),
+			"",
+			200,
+			"add/own/valid",
+			disclosed,
+		},
 		{
 			post(apitest.VerifyPath+"/pages/1?receipt=true", "text/plain", w.SigningIssuerToken, text),
 			"",
@@ -168,7 +174,13 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 			subject,
 		},
 		{post(revoke.Path, route.JSONMediaType, "wrong", ""), "", 401, "add//401", ""},
-		{apitest.Request{Path: "/v1/audit/checkpoint", Token: w.SigningIssuerToken}, "", 403, "add/own/403", "problem:forbidden"},
+		{
+			apitest.Request{Path: "/v1/audit/checkpoint", Token: w.SigningIssuerToken},
+			"",
+			403,
+			"add/own/403",
+			"problem:forbidden",
+		},
 		{revoke, "commit", 503, "begin/operated/ commit/operated/200", subject},
 		{revoke, "", 200, "begin/operated/ commit/operated/200", subject},
 		{replay, "", 200, "begin// commit//200", "document:" + w.RegistryState().NationalDigest},
@@ -209,7 +221,10 @@ func TestAuditNamesWhatARequestNames(t *testing.T) {
 	f := w.NewServerWith(t, func(c *apitest.Config) {
 		c.AuditLog = log
 		c.IssuingConfig.Proposals = w.Registry
-		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route { return queries.Routes(f.Shared, silentSender{}, nil) }
+		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route {
+			return queries.Routes(f.Shared, silentSender{}, nil)
+		}
+
 	})
 
 	id := strings.ToLower(apitest.LicenceID)

@@ -218,13 +218,21 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a text for a boolean",
-			post(apitest.VerifyPath, route.JSONMediaType, `{"credential":`+quoted+`,"disclose":"`+apitest.PersonalData+`"}`),
+			post(
+				apitest.VerifyPath,
+				route.JSONMediaType,
+				`{"credential":`+quoted+`,"disclose":"`+apitest.PersonalData+`"}`,
+			),
 			400,
 			"malformed",
 		},
 		{
 			"a time that is none, in JSON",
-			post(apitest.VerifyPath, route.JSONMediaType, `{"credential":`+quoted+`,"validAt":"`+apitest.PersonalData+`"}`),
+			post(
+				apitest.VerifyPath,
+				route.JSONMediaType,
+				`{"credential":`+quoted+`,"validAt":"`+apitest.PersonalData+`"}`,
+			),
 			400,
 			"malformed",
 		},
@@ -235,7 +243,12 @@ func TestBadInput(t *testing.T) {
 			"malformed",
 		},
 		{"two values", post(apitest.VerifyPath, route.JSONMediaType, `{"credential":`+quoted+`}{}`), 400, "malformed"},
-		{"cut off", post(apitest.VerifyPath, route.JSONMediaType, `{"credential":"`+apitest.PersonalData), 400, "malformed"},
+		{
+			"cut off",
+			post(apitest.VerifyPath, route.JSONMediaType, `{"credential":"`+apitest.PersonalData),
+			400,
+			"malformed",
+		},
 		{"broken UTF-8", post(apitest.VerifyPath, route.JSONMediaType, "{\"credential\":\"\xff\"}"), 400, "malformed"},
 		{
 			"deep nesting",
@@ -249,22 +262,42 @@ func TestBadInput(t *testing.T) {
 		},
 
 		{"no token", pushed("", api.BatchMediaType, string(foreign)), 401, "unauthorized"},
-		{"an unknown token", pushed("ht_"+apitest.PersonalData, api.BatchMediaType, string(foreign)), 401, "unauthorized"},
+		{
+			"an unknown token",
+			pushed("ht_"+apitest.PersonalData, api.BatchMediaType, string(foreign)),
+			401,
+			"unauthorized",
+		},
 		{
 			"another authority's token, signed batch",
 			pushed(w.SigningIssuerToken, api.BatchMediaType, string(foreign)),
 			403,
 			"forbidden",
 		},
-		{"another authority's token, events", pushed(w.SigningIssuerToken, route.JSONMediaType, events(event)), 403, "forbidden"},
+		{
+			"another authority's token, events",
+			pushed(w.SigningIssuerToken, route.JSONMediaType, events(event)),
+			403,
+			"forbidden",
+		},
 		{
 			"a token without a body's media type",
 			pushed(w.OperatedIssuerToken, "", events(event)),
 			415,
 			"unsupported-media-type",
 		},
-		{"a batch as text", pushed(w.OperatedIssuerToken, apitest.TextType, string(foreign)), 415, "unsupported-media-type"},
-		{"a batch over 1 MiB", pushed(w.OperatedIssuerToken, api.BatchMediaType, strings.Repeat("x", 1<<20+1)), 413, "too-large"},
+		{
+			"a batch as text",
+			pushed(w.OperatedIssuerToken, apitest.TextType, string(foreign)),
+			415,
+			"unsupported-media-type",
+		},
+		{
+			"a batch over 1 MiB",
+			pushed(w.OperatedIssuerToken, api.BatchMediaType, strings.Repeat("x", 1<<20+1)),
+			413,
+			"too-large",
+		},
 		{
 			"events over 1 MiB",
 			pushed(w.OperatedIssuerToken, route.JSONMediaType, events(strings.Repeat(" ", 1<<20))),
@@ -273,7 +306,12 @@ func TestBadInput(t *testing.T) {
 		},
 		{"no batch", pushed(w.OperatedIssuerToken, api.BatchMediaType, apitest.PersonalData), 400, "malformed"},
 		{"an empty batch", pushed(w.OperatedIssuerToken, api.BatchMediaType, ""), 400, "malformed"},
-		{"a key that nobody lists", pushed(w.OperatedIssuerToken, api.BatchMediaType, string(foreign)), 403, "unknown-key"},
+		{
+			"a key that nobody lists",
+			pushed(w.OperatedIssuerToken, api.BatchMediaType, string(foreign)),
+			403,
+			"unknown-key",
+		},
 		{"no events", pushed(w.OperatedIssuerToken, route.JSONMediaType, events("")), 400, "malformed"},
 		{"4,097 events", pushed(w.OperatedIssuerToken, route.JSONMediaType, events(many)), 400, "malformed"},
 		{
@@ -288,13 +326,21 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a handle that is an identifier",
-			pushed(w.OperatedIssuerToken, route.JSONMediaType, events(`{"handle":"`+apitest.PersonalData+`","status":"revoked"}`)),
+			pushed(
+				w.OperatedIssuerToken,
+				route.JSONMediaType,
+				events(`{"handle":"`+apitest.PersonalData+`","status":"revoked"}`),
+			),
 			400,
 			"malformed",
 		},
 		{
 			"a subject that is an identifier",
-			pushed(w.OperatedIssuerToken, route.JSONMediaType, events(`{"subject":"`+apitest.PersonalData+`","status":"revoked"}`)),
+			pushed(
+				w.OperatedIssuerToken,
+				route.JSONMediaType,
+				events(`{"subject":"`+apitest.PersonalData+`","status":"revoked"}`),
+			),
 			400,
 			"malformed",
 		},
@@ -332,7 +378,9 @@ func TestBadInput(t *testing.T) {
 			pushed(
 				w.OperatedIssuerToken,
 				route.JSONMediaType,
-				events(`{"kind":"`+apitest.PersonalData+`","handle":"`+strings.Repeat("ab", 16)+`","status":"revoked"}`),
+				events(
+					`{"kind":"`+apitest.PersonalData+`","handle":"`+strings.Repeat("ab", 16)+`","status":"revoked"}`,
+				),
 			),
 			400,
 			"malformed",
@@ -355,7 +403,9 @@ func TestBadInput(t *testing.T) {
 			pushed(
 				w.OperatedIssuerToken,
 				route.JSONMediaType,
-				events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"revoked","name":"`+apitest.PersonalData+`"}`),
+				events(
+					`{"handle":"`+strings.Repeat("ab", 16)+`","status":"revoked","name":"`+apitest.PersonalData+`"}`,
+				),
 			),
 			400,
 			"malformed",
@@ -374,7 +424,11 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"events of one that signs itself",
-			pushed(w.SigningIssuerToken, route.JSONMediaType, fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.SigningIssuer.Code, event)),
+			pushed(
+				w.SigningIssuerToken,
+				route.JSONMediaType,
+				fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.SigningIssuer.Code, event),
+			),
 			403,
 			"unknown-key",
 		},
@@ -412,7 +466,12 @@ func TestBadInput(t *testing.T) {
 			400,
 			"malformed",
 		},
-		{"a trust list that is none", post("/v1/trust-lists", route.JSONMediaType, apitest.PersonalData), 400, "malformed"},
+		{
+			"a trust list that is none",
+			post("/v1/trust-lists", route.JSONMediaType, apitest.PersonalData),
+			400,
+			"malformed",
+		},
 		{
 			"a trust list for a national one",
 			post("/v1/national-list", route.JSONMediaType, string(nextList)),
@@ -456,7 +515,11 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a demand on a receipt",
-			post("/v1/receipts/check", route.JSONMediaType, `{"credential":"HR1:","holderName":"`+apitest.PersonalData+`"}`),
+			post(
+				"/v1/receipts/check",
+				route.JSONMediaType,
+				`{"credential":"HR1:","holderName":"`+apitest.PersonalData+`"}`,
+			),
 			400,
 			"malformed",
 		},

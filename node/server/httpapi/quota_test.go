@@ -56,8 +56,14 @@ func TestOverload(t *testing.T) {
 			apitest.Request{Path: apitest.BatchesPath, ContentType: route.JSONMediaType, Token: operated, Body: events},
 			f.Shared.TokenBodyQuota,
 		},
-		{apitest.Request{Path: "/v1/national-list", ContentType: route.JSONMediaType, Body: national}, f.Shared.ListBodyQuota},
-		{apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONMediaType, Body: list}, f.Shared.ListBodyQuota},
+		{
+			apitest.Request{Path: "/v1/national-list", ContentType: route.JSONMediaType, Body: national},
+			f.Shared.ListBodyQuota,
+		},
+		{
+			apitest.Request{Path: "/v1/trust-lists", ContentType: route.JSONMediaType, Body: list},
+			f.Shared.ListBodyQuota,
+		},
 		{
 			apitest.Request{
 				Path:        "/v1/cluster/join-tokens",
@@ -67,9 +73,33 @@ func TestOverload(t *testing.T) {
 			},
 			nil,
 		},
-		{apitest.Request{Path: "/v1/cluster/promote", ContentType: route.JSONMediaType, Token: operator, Body: `{"id":"n2"}`}, nil},
-		{apitest.Request{Path: "/v1/cluster/demote", ContentType: route.JSONMediaType, Token: operator, Body: `{"id":"n2"}`}, nil},
-		{apitest.Request{Path: "/v1/cluster/remove", ContentType: route.JSONMediaType, Token: operator, Body: `{"id":"n2"}`}, nil},
+		{
+			apitest.Request{
+				Path:        "/v1/cluster/promote",
+				ContentType: route.JSONMediaType,
+				Token:       operator,
+				Body:        `{"id":"n2"}`,
+			},
+			nil,
+		},
+		{
+			apitest.Request{
+				Path:        "/v1/cluster/demote",
+				ContentType: route.JSONMediaType,
+				Token:       operator,
+				Body:        `{"id":"n2"}`,
+			},
+			nil,
+		},
+		{
+			apitest.Request{
+				Path:        "/v1/cluster/remove",
+				ContentType: route.JSONMediaType,
+				Token:       operator,
+				Body:        `{"id":"n2"}`,
+			},
+			nil,
+		},
 		{
 			apitest.Request{
 				Path:        "/v1/cluster/transfer-leader",

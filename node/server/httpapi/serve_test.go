@@ -34,7 +34,12 @@ func TestVerifyForms(t *testing.T) {
 		face bool
 		want verdict.Result
 	}{
-		{"text", apitest.Request{Path: apitest.VerifyPath, ContentType: apitest.TextType, Body: good}, false, verdict.Valid},
+		{
+			"text",
+			apitest.Request{Path: apitest.VerifyPath, ContentType: apitest.TextType, Body: good},
+			false,
+			verdict.Valid,
+		},
 		{
 			"text with a charset",
 			apitest.Request{Path: apitest.VerifyPath, ContentType: "Text/Plain; charset=utf-8", Body: good},
@@ -130,7 +135,11 @@ func TestVerifyForms(t *testing.T) {
 		},
 		{
 			"a sharing interface's answer, disclose",
-			apitest.Request{Path: apitest.VerifyPath + "?disclose=true", ContentType: route.JSONMediaType, Body: shared},
+			apitest.Request{
+				Path:        apitest.VerifyPath + "?disclose=true",
+				ContentType: route.JSONMediaType,
+				Body:        shared,
+			},
 			true,
 			verdict.Valid,
 		},

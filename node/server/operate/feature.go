@@ -38,7 +38,10 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 		},
 		Calls: []feature.CallHandler{feature.NewCallHandler(callPeerClaims, h.handlePeerClaims)},
 		Run: func(ctx context.Context) error {
-			watchDeadlines := func(ctx context.Context) error { return expiry.Watch(ctx, cfg.Deadlines, host.Now, host.Log) }
+			watchDeadlines := func(ctx context.Context) error {
+				return expiry.Watch(ctx, cfg.Deadlines, host.Now, host.Log)
+			}
+
 			if host.Registry == nil { // a mirror publishes nothing
 				return watchDeadlines(ctx)
 			}

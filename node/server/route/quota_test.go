@@ -34,8 +34,9 @@ func (w *watched) Read(b []byte) (int, error) {
 func TestQuotaCoversBody(t *testing.T) {
 	const limit = 1 << 20
 	for _, size := range []int{
-		0, 1, initialBufferBytes - 1, initialBufferBytes, initialBufferBytes + 1, 3 * initialBufferBytes, limit - 1, limit,
-		limit + 1,
+		0, 1,
+		initialBufferBytes - 1, initialBufferBytes, initialBufferBytes + 1, 3 * initialBufferBytes,
+		limit - 1, limit, limit + 1,
 	} {
 		for _, announced := range []bool{true, false} {
 			b := NewBodyQuota(4*limit, limit+limit/2+1) // one body and the half that it outgrew

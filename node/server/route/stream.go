@@ -28,9 +28,8 @@ func (d *DownloadWriter) Write(b []byte) (int, error) {
 		return 0, err
 	}
 
-	if err := IgnoreNotSupported(
-		http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(WriteTimeout)),
-	); err != nil {
+	controller := http.NewResponseController(d.w)
+	if err := IgnoreNotSupported(controller.SetWriteDeadline(time.Now().Add(WriteTimeout))); err != nil {
 		return 0, err
 	}
 

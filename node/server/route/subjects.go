@@ -170,7 +170,8 @@ func EventSubject(event *api.Event, kind statuslog.Kind, resolver SubjectResolve
 		return subject, errors.New(
 			"file: allowed only in an event of kind file or affirmation, which must have exactly one of file and subject",
 		)
-	case event.Seal != nil && kind == statuslog.KindSeal && event.Subject == nil && event.Handle == "" && event.Identifier == "":
+	case event.Seal != nil && kind == statuslog.KindSeal &&
+		event.Subject == nil && event.Handle == "" && event.Identifier == "":
 		return statuslog.ParseSealSubject(event.Seal.ID, event.Seal.Name)
 	case event.Seal != nil, kind == statuslog.KindSeal && event.Subject == nil:
 		return subject, errors.New(

@@ -83,7 +83,10 @@ func (s *TestServer) build(cfg Config) {
 
 	shared := route.NewShared(cfg.sharedConfig)
 	s.Shared = shared
-	cfg.OperateConfig.Deadlines = func() []expiry.Deadline { return expiry.Deadlines(shared.Registry.View(), shared.Now()) }
+	cfg.OperateConfig.Deadlines = func() []expiry.Deadline {
+		return expiry.Deadlines(shared.Registry.View(), shared.Now())
+	}
+
 	s.VerifyHandler = verify.New(shared, cfg.VerifyConfig)
 	cfg.IssuingConfig.Verifier = s.VerifyHandler
 	s.IssuingHandler = issuing.New(shared, cfg.IssuingConfig)

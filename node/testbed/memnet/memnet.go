@@ -171,7 +171,14 @@ func (h *Host) Dial(_ context.Context, address string) (net.Conn, error) {
 		remoteAddr: l.Addr(),
 	}
 	n.conns[c] = true
-	l.acceptQueue <- &conn{localHost: l.host, remoteHost: h, readPipe: toServer, writePipe: toClient, localAddr: l.Addr(), remoteAddr: local}
+	l.acceptQueue <- &conn{
+		localHost:  l.host,
+		remoteHost: h,
+		readPipe:   toServer,
+		writePipe:  toClient,
+		localAddr:  l.Addr(),
+		remoteAddr: local,
+	}
 	return c, nil
 }
 

@@ -154,7 +154,12 @@ func TestNames(t *testing.T) {
 		},
 		{"a linked file", file, []*Fact{link, next}, Invalid},
 		{"a file without its link", file, []*Fact{next}, Valid},
-		{"a file's revocation", old, []*Fact{{Subject: file.Licence, Status: "revoked", PassesTo: old.Licence}}, Invalid},
+		{
+			"a file's revocation",
+			old,
+			[]*Fact{{Subject: file.Licence, Status: "revoked", PassesTo: old.Licence}},
+			Invalid,
+		},
 		{"an end", old, []*Fact{ends(1, 5), event(old.Licence, "valid")}, Invalid},
 		{"a renewal", old, []*Fact{ends(1, 5), ends(6, 20)}, Valid},
 		{"a renewal that is older than the end", old, []*Fact{ends(2, 5), ends(1, 20)}, Invalid},

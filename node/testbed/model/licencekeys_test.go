@@ -53,10 +53,11 @@ func (w *world) newCopy() bool {
 	w.listFile(regenerated, original, 0)
 	w.ask(regenerated, cheapEndpoints)
 
+	showsSameLicence := func(l *licence) bool { return l.truth.ShownLicence == original.truth.ShownLicence }
 	if w.chance("the table suspends and reinstates", 40) {
 		w.writeRow(regenerated, model.Row{Status: "suspended"})
 		w.writeRow(regenerated, model.Row{Status: "valid"})
-	} else if d := w.draftEvent(func(l *licence) bool { return l.truth.ShownLicence == original.truth.ShownLicence }); d != nil {
+	} else if d := w.draftEvent(showsSameLicence); d != nil {
 		w.submit(d)
 	}
 

@@ -98,10 +98,8 @@ func (f *Federation) addCluster(plan Plan, clusterPlan ClusterPlan) error {
 
 	if clusterPlan.HasSubjectKey {
 		sharedConfig.Keys.SubjectFiles = []string{filepath.Join(cluster.Dir, "subject.pem")}
-		if f.SubjectKeys[province.Code], err = keyfile.CreateSubjectKey(
-			sharedConfig.Keys.SubjectFiles[0],
-			Protector,
-		); err != nil {
+		f.SubjectKeys[province.Code], err = keyfile.CreateSubjectKey(sharedConfig.Keys.SubjectFiles[0], Protector)
+		if err != nil {
 			return err
 		}
 	}

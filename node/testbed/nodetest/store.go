@@ -117,8 +117,8 @@ func (s *Store) start(
 func (s *Store) Issue(name, number string, extraFiles ...ofdbuild.File) (id string, file []byte, err error) {
 	authority := s.Authority
 	now := trust.TimeOf(time.Now())
-	id = trusttest.Must(identifier.NewLicence(LicenceType, authority.Code, fmt.Sprintf("TEST%012d", s.serial.Add(1)), 1)).
-		Text()
+	serialText := fmt.Sprintf("TEST%012d", s.serial.Add(1))
+	id = trusttest.Must(identifier.NewLicence(LicenceType, authority.Code, serialText, 1)).Text()
 	info := ofdbuild.SealInfo{
 		Version:   4,
 		Name:      "测试专用章",

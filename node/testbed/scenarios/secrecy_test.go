@@ -200,8 +200,8 @@ func TestStrayCodes(t *testing.T) {
 			post("/CertShare/queryCertInfoByQRcode", object{"data": object{"qrcode": text, "useCause": "办事"}}, "")
 		}
 
-		signed, _ := f.Provinces[home].AddAuthority(trusttest.AuthorityConfig{ID: "police", Types: []string{"licence"}}).
-			Issue()
+		policeConfig := trusttest.AuthorityConfig{ID: "police", Types: []string{"licence"}}
+		signed, _ := f.Provinces[home].AddAuthority(policeConfig).Issue()
 		post(
 			"/CertShare/queryCertInfoByQRcode",
 			object{"data": object{"qrcode": signed, "useCause": "办事"}},

@@ -102,7 +102,12 @@ func TestStartRefused(t *testing.T) {
 		{"a wrong passphrase", content(cfg.Keys.PassphraseFile, "another\n"), nil, "passphrase"},
 		{"a head key that is none", content(head, "not a key\n"), nil, head},
 		{"no head key", content(head, ""), nil, head},
-		{"a peer key that is none", content(cfg.Federation.IdentityFile, "not a key\n"), nil, cfg.Federation.IdentityFile},
+		{
+			"a peer key that is none",
+			content(cfg.Federation.IdentityFile, "not a key\n"),
+			nil,
+			cfg.Federation.IdentityFile,
+		},
 		{"an unknown key in the configuration", edited(n, "cluster:", "datadir: x\ncluster:"), nil, "datadir"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

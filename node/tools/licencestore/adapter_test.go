@@ -70,7 +70,9 @@ func TestAdapterAndItsCheck(t *testing.T) {
 			}
 		},
 		"unknown-code good-code": func(p *adapter.Probe) { p.Adapter = flawed{Adapter: node, state: adapter.CodeUsed} },
-		"good-code used-code":    func(p *adapter.Probe) { p.Adapter = flawed{Adapter: node, state: adapter.CodeUnknown} },
+		"good-code used-code": func(p *adapter.Probe) {
+			p.Adapter = flawed{Adapter: node, state: adapter.CodeUnknown}
+		},
 	} {
 		code := must(newCode(admin, id(1), id(2)))
 		p := adapter.Probe{

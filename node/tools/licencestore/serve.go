@@ -46,8 +46,10 @@ func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 
 	mux := http.NewServeMux()
 	mux.Handle("/", sharing.New(sharing.Config{
-		Sender:       queryHandler{s, log},
-		Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{Name: "node"}, isNodeToken(token) },
+		Sender: queryHandler{s, log},
+		Authenticate: func(token string) (sharing.Client, bool) {
+			return sharing.Client{Name: "node"}, isNodeToken(token)
+		},
 	}))
 	mux.Handle("/adapter/", http.StripPrefix("/adapter", adapter.Handler(queryHandler{s, log}, isNodeToken, log)))
 	registerAdminRoute := func(pattern string, handle http.HandlerFunc) {

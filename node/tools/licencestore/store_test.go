@@ -152,7 +152,10 @@ func TestBothDialects(t *testing.T) {
 				"answered",
 			},
 			{
-				query.Query{Operation: query.OpSearch, Holder: query.Holder{Number: names.NumberKey("330106600101234")}},
+				query.Query{
+					Operation: query.OpSearch,
+					Holder:    query.Holder{Number: names.NumberKey("330106600101234")},
+				},
 				"not-found",
 			},
 			{
@@ -182,7 +185,10 @@ func TestBothDialects(t *testing.T) {
 				},
 				"different",
 			},
-			{query.Query{Operation: query.OpCompare, Identifier: id(1), Fields: fields{"colour": "red"}}, "cannot-tell"},
+			{
+				query.Query{Operation: query.OpCompare, Identifier: id(1), Fields: fields{"colour": "red"}},
+				"cannot-tell",
+			},
 			{query.Query{Operation: query.OpCopy, Identifier: id(1), Format: "ofd"}, "answered"},
 			{query.Query{Operation: query.OpCopy, Identifier: id(1), Format: "pdf"}, "answered"},
 		} {
@@ -221,7 +227,12 @@ func TestTokensAndUploads(t *testing.T) {
 		{"/licences", AdminTokenFile, []byte("<html>"), "not a sealed OFD"},
 		{"/licences", AdminTokenFile, make([]byte, MaxFileBytes+1), "exceeds"},
 		{"/licences", AdminTokenFile, must(sealed("持证主体", name).Zip()), "no valid identifier"},
-		{"/licences", AdminTokenFile, must(sealed("ZZBS", id(1), "持证主体", "甲", "CZZT", "乙").Zip()), "conflicting values"},
+		{
+			"/licences",
+			AdminTokenFile,
+			must(sealed("ZZBS", id(1), "持证主体", "甲", "CZZT", "乙").Zip()),
+			"conflicting values",
+		},
 		{
 			"/licences",
 			AdminTokenFile,
@@ -261,11 +272,8 @@ func TestChangesSurviveARestart(t *testing.T) {
 
 	s = must(Open(s.dir, protector))
 	for holder, want := range map[string]int{"before": 0, number: 2} {
-		if found := must(
-			s.findLicences(&query.Query{Type: kind, Holder: query.Holder{Number: holder}}),
-		); len(
-			found,
-		) != want {
+		found := must(s.findLicences(&query.Query{Type: kind, Holder: query.Holder{Number: holder}}))
+		if len(found) != want {
 			t.Errorf("holder %s has %d licences, want %d", holder, len(found), want)
 		}
 	}

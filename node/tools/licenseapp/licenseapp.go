@@ -97,10 +97,9 @@ func (a *Adapter) Find(ctx context.Context, req adapter.FindRequest) (adapter.Fi
 			return result, err
 		}
 
+		wantedHolder := query.Holder{Number: req.Holder.Number, NumberType: req.Holder.NumberType}
 		if (req.Authority == "" || req.Authority == licence.Authority) &&
-			licence.MatchHolder(
-				query.Holder{Number: req.Holder.Number, NumberType: req.Holder.NumberType},
-			) != query.Different {
+			licence.MatchHolder(wantedHolder) != query.Different {
 			result.Licences = append(result.Licences, licence)
 		}
 	}

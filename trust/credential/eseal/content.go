@@ -57,7 +57,8 @@ func (c *Content) hasDigest(algorithm digests.Algorithm, want []byte, signer *ce
 	}
 
 	return bytes.Equal(c.sum(algorithm), want) ||
-		(algorithm == digests.SM3 && signer != nil && signer.SM2Key() != nil && c.hasDigestWithZ(signer.SM2Key().Z(), want))
+		(algorithm == digests.SM3 && signer != nil && signer.SM2Key() != nil &&
+			c.hasDigestWithZ(signer.SM2Key().Z(), want))
 }
 
 // hasDigestWithZ reports whether want is SM3(z ‖ content).

@@ -315,7 +315,8 @@ func TestParseTimeText(t *testing.T) {
 
 func corpus(f *testing.F) *ofdtest.Authority {
 	a := ofdtest.NewAuthority(f, "")
-	for _, form := range []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormV5, ofdtest.FormMessage, ofdtest.FormBare} {
+	allForms := []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormV5, ofdtest.FormMessage, ofdtest.FormBare}
+	for _, form := range allForms {
 		v := ofdtest.Value{Form: form, Signer: a.Signer, WithAttributes: true, Timestamp: []byte{1}}
 		if form == ofdtest.FormV1 {
 			v.Timestamp = nil

@@ -227,7 +227,8 @@ func (m *Message) IsSigner(cert *certs.Certificate) bool {
 
 	certSerial := cert.SerialDER[2:]
 	messageSerial := m.Serial
-	for len(messageSerial) > 1 && ((messageSerial[0] == 0 && messageSerial[1] < 0x80) || (messageSerial[0] == 0xff && messageSerial[1] >= 0x80)) {
+	for len(messageSerial) > 1 &&
+		((messageSerial[0] == 0 && messageSerial[1] < 0x80) || (messageSerial[0] == 0xff && messageSerial[1] >= 0x80)) {
 		messageSerial = messageSerial[1:]
 	}
 

@@ -75,11 +75,8 @@ func TestDates(t *testing.T) {
 		}
 
 		for _, text := range texts {
-			if got := show(
-				ParseStart(text, trust.ChinaZone),
-			) + " " + show(
-				ParseExpiry(text, trust.ChinaZone),
-			); got != want {
+			got := show(ParseStart(text, trust.ChinaZone)) + " " + show(ParseExpiry(text, trust.ChinaZone))
+			if got != want {
 				t.Errorf("Start and End of %q = %s, want %s", text, got, want)
 			}
 		}

@@ -29,11 +29,9 @@ func TestArchiveCompressionMethod(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if _, err := extractFromArchive(
-			file.String(),
-			budget.New(1<<30, nil),
-		); (err == nil) != (method == zip.Deflate) {
-			t.Errorf("extractFromArchive() with method %d = %v, want only Deflate accepted", method, err)
+		_, extractErr := extractFromArchive(file.String(), budget.New(1<<30, nil))
+		if (extractErr == nil) != (method == zip.Deflate) {
+			t.Errorf("extractFromArchive() with method %d = %v, want only Deflate accepted", method, extractErr)
 		}
 	}
 }

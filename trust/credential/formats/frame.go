@@ -16,7 +16,9 @@ const MaxFrameBytes = 1 << 20
 // A Detection says whether a frame of a live camera is worth a verdict. It says nothing about a
 // credential.
 type Detection struct {
-	Codes string `json:"codes"` // Codes is "none", "one" for a code that Read can judge or explain, or "several" for more than one credential.
+	// Codes is "none", "one" for a code that Read can judge or explain, or "several" for more than
+	// one credential.
+	Codes string `json:"codes"`
 }
 
 // DetectQRCodes looks for QR codes in a JPEG frame, as Read does. A frame that exhausts b is

@@ -9,7 +9,7 @@ const (
 	WrongRoot           Defect = "wrong-root"            // the root is not 1.2.156.3005.2
 	MalformedType       Defect = "malformed-type"        // not 18 characters and 3 digits
 	MalformedIssuer     Defect = "malformed-issuer"      // empty, too long, or has characters other than 0-9 A-Z
-	MalformedSerial     Defect = "malformed-serial"      // empty, over 64 characters, or has characters other than 0-9 A-Z
+	MalformedSerial     Defect = "malformed-serial"      // empty, over 64 characters, or has any other than 0-9 A-Z
 	SeparatorInSerial   Defect = "separator-in-serial"   // an underscore or hyphen, which some systems write
 	MalformedVersion    Defect = "malformed-version"     // not three digits
 	VersionZero         Defect = "version-000"           // versions start at 001

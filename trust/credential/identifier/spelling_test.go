@@ -28,7 +28,8 @@ func TestOtherTextsAreNoIdentifier(t *testing.T) {
 	const mistyped = "11100000000013338W011.11430000006122244L.20230000404.001.U"
 	for _, text := range []string{
 		"", "JY23101010000002", "4.403E+17", mistyped, RootOID + "." + mistyped,
-		VerbatimPrefix, VerbatimPrefix + "Q R", VerbatimPrefix + "许可", VerbatimPrefix + strings.Repeat("Q", maxLicenceLength+1),
+		VerbatimPrefix, VerbatimPrefix + "Q R", VerbatimPrefix + "许可",
+		VerbatimPrefix + strings.Repeat("Q", maxLicenceLength+1),
 	} {
 		form := "expected a 证照标识"
 		if strings.HasPrefix(text, VerbatimPrefix) {

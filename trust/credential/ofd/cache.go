@@ -200,10 +200,9 @@ func (e *entry) load(h *zipHeader, archive []byte) error {
 		}
 
 		// Different compressors produce different bytes, so also look for the uncompressed data.
-		if cached = sharedCache.findFile(
-			e.key,
-			func(candidate *cachedFile) bool { return bytes.Equal(candidate.data, data) },
-		); cached == nil {
+		hasSameData := func(candidate *cachedFile) bool { return bytes.Equal(candidate.data, data) }
+		cached = sharedCache.findFile(e.key, hasSameData)
+		if cached == nil {
 			e.data = data
 			if h.method == methodDeflated && !h.hasTail {
 				e.compressed = compressed

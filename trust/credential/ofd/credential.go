@@ -65,7 +65,8 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	}
 
 	if metadata != nil &&
-		(metadata.describesLicence() || metadata.HasFatalDefect() || pkgAnalysis.signatures[issuerIndex].xml.references.coveredFiles[metadata.File]) {
+		(metadata.describesLicence() || metadata.HasFatalDefect() ||
+			pkgAnalysis.signatures[issuerIndex].xml.references.coveredFiles[metadata.File]) {
 		if err := metadata.SetClaims(cred); err != nil {
 			return nil, err
 		}

@@ -15,7 +15,8 @@ import (
 // form. A mutant may pass only if it parses to the same values and reports an additional defect.
 func TestMutations(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	for _, form := range []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormV5, ofdtest.FormMessage, ofdtest.FormBare} {
+	allForms := []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormV5, ofdtest.FormMessage, ofdtest.FormBare}
+	for _, form := range allForms {
 		t.Run(form, func(t *testing.T) {
 			v := value(t, a, form)
 			v.WithAttributes = true
@@ -63,7 +64,8 @@ func TestMutations(t *testing.T) {
 // TestTruncations cuts the SignedValue at every length.
 func TestTruncations(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	for _, form := range []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormV5, ofdtest.FormMessage, ofdtest.FormBare} {
+	allForms := []string{ofdtest.FormV1, ofdtest.FormV4, ofdtest.FormV5, ofdtest.FormMessage, ofdtest.FormBare}
+	for _, form := range allForms {
 		files := ofdtest.Document().Sign(t, ofdtest.SignOptions{Value: value(t, a, form)})
 		const name = "Doc_0/Signs/Sign_0/SignedValue.dat"
 		whole := files.Data(name)

@@ -95,10 +95,20 @@ func TestOpenRejects(t *testing.T) {
 			trust.Malformed,
 			"OFD.xml is missing",
 		},
-		{"a zip in a zip", ofdtest.Files{{Name: "inner.ofd", Data: packed}}.Zip(t), trust.Malformed, "OFD.xml is missing"},
+		{
+			"a zip in a zip",
+			ofdtest.Files{{Name: "inner.ofd", Data: packed}}.Zip(t),
+			trust.Malformed,
+			"OFD.xml is missing",
+		},
 		{"two files of one path", twice.Zip(t), trust.Malformed, "two entries have the path"},
 		{"two OFD.xml", twoEntries.Zip(t), trust.Malformed, "two entries have the path"},
-		{"two OFD.xml by letter case", good.WithFile("ofd.XML", nil).Zip(t), trust.Malformed, "differ only in letter case"},
+		{
+			"two OFD.xml by letter case",
+			good.WithFile("ofd.XML", nil).Zip(t),
+			trust.Malformed,
+			"differ only in letter case",
+		},
 		{
 			"letter case of a folder",
 			good.WithFile("DOC_0/document.xml", nil).Zip(t),
@@ -304,7 +314,11 @@ func TestXMLRejects(t *testing.T) {
 			),
 			"a document version that is missing from the package",
 		},
-		{"list that is not there", strings.Replace(entry, "Signatures.xml", "Signature.xml", 1), "missing from the package"},
+		{
+			"list that is not there",
+			strings.Replace(entry, "Signatures.xml", "Signature.xml", 1),
+			"missing from the package",
+		},
 		{
 			"two roots of the document",
 			strings.Replace(entry, "<ofd:DocRoot>", "<ofd:DocRoot>Doc_0/PublicRes.xml</ofd:DocRoot><ofd:DocRoot>", 1),

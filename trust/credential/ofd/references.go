@@ -86,7 +86,9 @@ func (s *signatureState) checkReferences(later *laterSignatures, signatureListFi
 	case len(s.AlteredFiles) == 0:
 		s.RecordPass(sealcheck.StepReferences)
 	case later.hasAny &&
-		!slices.ContainsFunc(s.AlteredFiles, func(file string) bool { return file != entryFile && !signatureListFiles[file] }):
+		!slices.ContainsFunc(s.AlteredFiles, func(file string) bool {
+			return file != entryFile && !signatureListFiles[file]
+		}):
 		s.Record(
 			sealcheck.StepReferences,
 			sealcheck.Unknown,

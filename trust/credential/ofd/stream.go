@@ -40,7 +40,8 @@ func (h *zipHeader) readLocalHeader(body []byte, b *budget.Budget) error {
 
 	extraFields := localHeader[localHeaderSize+nameLength : localHeaderSize+nameLength+extraLength]
 	switch {
-	case !bytes.Equal(localHeader[localHeaderSize:localHeaderSize+nameLength], h.rawName) || u16(localHeader[8:]) != h.method:
+	case !bytes.Equal(localHeader[localHeaderSize:localHeaderSize+nameLength], h.rawName) ||
+		u16(localHeader[8:]) != h.method:
 		return malformedError("the entry %.64q does not match its local header", h.name)
 	case hasConflictingPath(extraFields, h.name):
 		return malformedError("the entry %.64q has a different path in its extra fields", h.name)

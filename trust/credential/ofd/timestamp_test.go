@@ -40,7 +40,11 @@ func TestTimeStamp(t *testing.T) {
 			trust: func(tr *sealcheck.TrustOptions) { tr.FindTimestamper = nil },
 			code:  sealcheck.CodeStampNotCounted,
 		},
-		{name: "not trusted then", stamp: ofdtest.Stamp{Signer: tsa, Time: at + 10}, code: sealcheck.CodeStampNotCounted},
+		{
+			name:  "not trusted then",
+			stamp: ofdtest.Stamp{Signer: tsa, Time: at + 10},
+			code:  sealcheck.CodeStampNotCounted,
+		},
 		{
 			name:  "from the future",
 			stamp: ofdtest.Stamp{Signer: tsa, Time: ofdtest.Now + day},
@@ -61,7 +65,11 @@ func TestTimeStamp(t *testing.T) {
 			stamp: ofdtest.Stamp{Signer: tsa, WrongDigest: true},
 			code:  sealcheck.CodeStampNotCounted,
 		},
-		{name: "time without a zone", stamp: ofdtest.Stamp{Signer: tsa, OmitZone: true}, code: sealcheck.CodeStampNotCounted},
+		{
+			name:  "time without a zone",
+			stamp: ofdtest.Stamp{Signer: tsa, OmitZone: true},
+			code:  sealcheck.CodeStampNotCounted,
+		},
 		{
 			name:  "something after it",
 			stamp: ofdtest.Stamp{Signer: tsa, TrailingFields: []byte{4, 1, 1}},
@@ -120,7 +128,11 @@ func TestTimeStamp(t *testing.T) {
 func FuzzTimeStamp(f *testing.F) {
 	tsa := ofdtest.NewAuthority(f, "").Signer
 	value := []byte("value")
-	for _, s := range []ofdtest.Stamp{{Signer: tsa}, {Signer: tsa, WrapInResponse: true}, {Signer: tsa, TrailingFields: []byte{1, 1, 0xff}}} {
+	for _, s := range []ofdtest.Stamp{
+		{Signer: tsa},
+		{Signer: tsa, WrapInResponse: true},
+		{Signer: tsa, TrailingFields: []byte{1, 1, 0xff}},
+	} {
 		s.Time = ofdtest.SignedAt
 		f.Add(s.Make(f, value))
 	}

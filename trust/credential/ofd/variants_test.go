@@ -154,7 +154,8 @@ func TestVariants(t *testing.T) {
 			name: "files of the signing tool",
 			after: all(
 				func(f ofdtest.Files) ofdtest.Files { return f.WithFile(folder+"signFilePaths.dat", []byte("x")) },
-				func(f ofdtest.Files) ofdtest.Files { return f.WithFile("Doc_0/Signs/signFilePaths.dat", []byte("x")) }),
+				func(f ofdtest.Files) ofdtest.Files { return f.WithFile("Doc_0/Signs/signFilePaths.dat", []byte("x")) },
+			),
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -108,24 +108,32 @@ func TestFormsPass(t *testing.T) {
 		{
 			name: "v1 extensions",
 			form: "v1",
-			s:    ofdtest.SignOptions{Value: sealed(ofdtest.Seal{ExtensionCount: 2}, ofdtest.Value{Form: ofdtest.FormV1})},
+			s: ofdtest.SignOptions{
+				Value: sealed(ofdtest.Seal{ExtensionCount: 2}, ofdtest.Value{Form: ofdtest.FormV1}),
+			},
 		},
 		{
 			name:   "v4 raw signature",
 			form:   "v4",
 			defect: "raw-signature",
-			s:      ofdtest.SignOptions{Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.FormV4, RawSignature: true})},
+			s: ofdtest.SignOptions{
+				Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.FormV4, RawSignature: true}),
+			},
 		},
 		{
 			name:   "v4 raw seal",
 			form:   "v4",
 			defect: "seal: raw-signature",
-			s:      ofdtest.SignOptions{Value: sealed(ofdtest.Seal{RawSignature: true}, ofdtest.Value{Form: ofdtest.FormV4})},
+			s: ofdtest.SignOptions{
+				Value: sealed(ofdtest.Seal{RawSignature: true}, ofdtest.Value{Form: ofdtest.FormV4}),
+			},
 		},
 		{
 			name: "v4 digests",
 			form: "v4",
-			s:    ofdtest.SignOptions{Value: sealed(ofdtest.Seal{ListDigests: true}, ofdtest.Value{Form: ofdtest.FormV4})},
+			s: ofdtest.SignOptions{
+				Value: sealed(ofdtest.Seal{ListDigests: true}, ofdtest.Value{Form: ofdtest.FormV4}),
+			},
 		},
 		{
 			name: "v4 several signers",
@@ -166,12 +174,23 @@ func TestFormsPass(t *testing.T) {
 				}),
 			},
 		},
-		{name: "seal file", form: "v4", s: ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4), SealFile: bytes.Clone}},
-		{name: "CheckMethod SM3", form: "v4", s: ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4), CheckMethod: "SM3"}},
+		{
+			name: "seal file",
+			form: "v4",
+			s:    ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4), SealFile: bytes.Clone},
+		},
+		{
+			name: "CheckMethod SM3",
+			form: "v4",
+			s:    ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4), CheckMethod: "SM3"},
+		},
 		{
 			name: "relative references",
 			form: "v4",
-			s:    ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4), FormatReference: func(n string) string { return n }},
+			s: ofdtest.SignOptions{
+				Value:           value(t, a, ofdtest.FormV4),
+				FormatReference: func(n string) string { return n },
+			},
 		},
 		{
 			name: "local time",
@@ -229,7 +248,9 @@ func TestFormsPass(t *testing.T) {
 			name:   "bare raw",
 			form:   "bare",
 			defect: "raw-signature",
-			s:      ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormBare, Signer: a.Signer, RawSignature: true}},
+			s: ofdtest.SignOptions{
+				Value: ofdtest.Value{Form: ofdtest.FormBare, Signer: a.Signer, RawSignature: true},
+			},
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -521,8 +542,10 @@ func TestFlow(t *testing.T) {
 			code: sealcheck.CodeSignerUnknown,
 		},
 		{
-			name:  "message over other content",
-			s:     ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: a.Signer, WithAttributes: true}},
+			name: "message over other content",
+			s: ofdtest.SignOptions{
+				Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: a.Signer, WithAttributes: true},
+			},
 			after: edit("Doc_0/Signs/Sign_0/Signature.xml"),
 			step:  sealcheck.StepContent,
 			want:  sealcheck.Failed,

@@ -77,12 +77,13 @@ func readCentralDirectory(file []byte, b *budget.Budget) ([]zipHeader, error) {
 	dirStart := uint64(u32(endRecord[16:]))
 	if locatorOffset := endOffset - zip64LocatorSize; locatorOffset >= 0 &&
 		bytes.HasPrefix(file[locatorOffset:], []byte("PK\x06\x07")) {
-		if endOffset, entryCount, dirSize, dirStart, err = readZip64End(
+		endOffset, entryCount, dirSize, dirStart, err = readZip64End(
 			file[:locatorOffset+zip64LocatorSize],
 			entryCount,
 			dirSize,
 			dirStart,
-		); err != nil {
+		)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -156,7 +157,8 @@ func readZip64End(
 	size64 = binary.LittleEndian.Uint64(endRecord[40:])
 	start64 = binary.LittleEndian.Uint64(endRecord[48:])
 	agree := func(narrow, sentinel, wide uint64) bool { return narrow == sentinel || narrow == wide }
-	if !bytes.HasPrefix(endRecord, []byte("PK\x06\x06")) || binary.LittleEndian.Uint64(endRecord[4:]) != uint64(len(endRecord)-12) ||
+	if !bytes.HasPrefix(endRecord, []byte("PK\x06\x06")) ||
+		binary.LittleEndian.Uint64(endRecord[4:]) != uint64(len(endRecord)-12) ||
 		u32(endRecord[16:]) != 0 ||
 		u32(endRecord[20:]) != 0 ||
 		binary.LittleEndian.Uint64(endRecord[24:]) != count64 ||

@@ -44,10 +44,8 @@ func (r *reader) setCopyClaims(cred *credential.Credential, issuerSig signature)
 		// An update can supply another dictionary around the same value.
 		revisionSigs := findSignatures(r.file[:issuerSig.end], r.budget).signatures
 		issuerSig.copyFields = nil
-		if i := slices.IndexFunc(
-			revisionSigs,
-			func(s signature) bool { return s.signedSpan == issuerSig.signedSpan },
-		); i >= 0 {
+		hasSameSpan := func(s signature) bool { return s.signedSpan == issuerSig.signedSpan }
+		if i := slices.IndexFunc(revisionSigs, hasSameSpan); i >= 0 {
 			issuerSig.copyFields = revisionSigs[i].copyFields
 		}
 	}

@@ -51,7 +51,8 @@ func (f frame) readCode(src grayImage, charge chargeFunc) string {
 		}
 
 		sizeDiff := f.estimatedSize - float64(size)
-		for _, nextSize := range []int{measuredSize, nearestValidSize(f.estimatedSize + sizeDiff + math.Copysign(2, sizeDiff))} {
+		alternativeSize := nearestValidSize(f.estimatedSize + sizeDiff + math.Copysign(2, sizeDiff))
+		for _, nextSize := range []int{measuredSize, alternativeSize} {
 			if periodicity > minPeriodicity && !slices.Contains(sizes, nextSize) {
 				sizes = append(sizes, nextSize)
 			}

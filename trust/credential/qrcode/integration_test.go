@@ -32,9 +32,12 @@ func TestHT1EveryBitCounts(t *testing.T) {
 		data []byte
 		text func([]byte) string
 	}{
-		"COSE":             {cose, func(b []byte) string { return qrcodetest.Pack(b) }},
-		"COSE, not packed": {cose, func(b []byte) string { return "HT1:" + qrcodetest.Base45(appendZlibStored(nil, b)) }},
-		"zlib":             {packed, func(b []byte) string { return "HT1:" + qrcodetest.Base45(b) }},
+		"COSE": {cose, func(b []byte) string { return qrcodetest.Pack(b) }},
+		"COSE, not packed": {
+			cose,
+			func(b []byte) string { return "HT1:" + qrcodetest.Base45(appendZlibStored(nil, b)) },
+		},
+		"zlib": {packed, func(b []byte) string { return "HT1:" + qrcodetest.Base45(b) }},
 	} {
 		if !passes(layer.text(layer.data), public) {
 			t.Fatalf("%s: the unchanged code does not pass", name)

@@ -101,9 +101,17 @@ func TestInflateLimit(t *testing.T) {
 	for _, test := range []struct {
 		size int
 		ok   bool
-	}{{0, true}, {1, true}, {MaxInflatedSize - 1, true}, {MaxInflatedSize, true}, {MaxInflatedSize + 1, false}, {65535, false}} {
+	}{
+		{0, true},
+		{1, true},
+		{MaxInflatedSize - 1, true},
+		{MaxInflatedSize, true},
+		{MaxInflatedSize + 1, false},
+		{65535, false},
+	} {
 		data := bytes.Repeat([]byte{7}, test.size)
-		for name, packed := range map[string][]byte{"stored": appendZlibStored(nil, data), "deflated": deflated(t, data)} {
+		packings := map[string][]byte{"stored": appendZlibStored(nil, data), "deflated": deflated(t, data)}
+		for name, packed := range packings {
 			got, err := (&inflater{compressed: packed}).inflate()
 			if (err == nil) != test.ok || (test.ok && !bytes.Equal(got, data)) {
 				t.Errorf("inflating %d bytes, %s = %d bytes, %v, want ok = %v", test.size, name, len(got), err, test.ok)

@@ -73,16 +73,17 @@ const (
 	CodePartiallyCovered       Code = "partially-covered"
 	CodeMakerSignatureInvalid  Code = "maker-signature-invalid"
 	CodeSealNotInForce         Code = "seal-not-in-force"
-	CodeTimeZoneUnclear        Code = "time-zone-unclear" // the seal was not in force, by at most credential.TimeZoneSkew
-	CodeSealExpiredSince       Code = "seal-expired-since"
-	CodeSignerNotListed        Code = "signer-not-in-seal"
-	CodeSignerListUnreadable   Code = "signer-list-unreadable"
-	CodeSealFileDiffers        Code = "seal-file-differs"
-	CodeSealFileMissing        Code = "seal-file-missing"
-	CodeStamped                Code = "stamped"
-	CodeStampNotCounted        Code = "stamp-not-counted" // malformed, or from an untrusted authority
-	CodeStampInvalid           Code = "stamp-invalid"     // wrong imprint or invalid signature
-	CodeBaseNotGood            Code = "base-not-good"
+	// the seal was not in force, by at most credential.TimeZoneSkew
+	CodeTimeZoneUnclear      Code = "time-zone-unclear"
+	CodeSealExpiredSince     Code = "seal-expired-since"
+	CodeSignerNotListed      Code = "signer-not-in-seal"
+	CodeSignerListUnreadable Code = "signer-list-unreadable"
+	CodeSealFileDiffers      Code = "seal-file-differs"
+	CodeSealFileMissing      Code = "seal-file-missing"
+	CodeStamped              Code = "stamped"
+	CodeStampNotCounted      Code = "stamp-not-counted" // malformed, or from an untrusted authority
+	CodeStampInvalid         Code = "stamp-invalid"     // wrong imprint or invalid signature
+	CodeBaseNotGood          Code = "base-not-good"
 )
 
 // A Check is a finding about a step. If a step has several, the worst applies. A passed check may

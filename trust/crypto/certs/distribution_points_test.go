@@ -65,9 +65,8 @@ func FuzzCRLPoints(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, value []byte) {
-		if got := (&Certificate{RawIssuer: country, rawCRLDistributionPoints: value}).CRLPoints(); len(
-			got,
-		) > 2*maxPointNames {
+		cert := &Certificate{RawIssuer: country, rawCRLDistributionPoints: value}
+		if got := cert.CRLPoints(); len(got) > 2*maxPointNames {
 			t.Errorf("CRLPoints() has %d points", len(got))
 		}
 	})

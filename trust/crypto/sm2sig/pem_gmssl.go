@@ -61,7 +61,12 @@ func (k *PrivateKey) keyInfoWithCurve() ([]byte, error) {
 		Scalar  []byte
 		Curve   asn1.ObjectIdentifier `asn1:"explicit,tag:0"`
 		Point   asn1.BitString        `asn1:"explicit,tag:1"`
-	}{1, k.localKey.D.FillBytes(make([]byte, 32)), oidSM2Curve, asn1.BitString{Bytes: point, BitLength: 8 * len(point)}})
+	}{
+		1,
+		k.localKey.D.FillBytes(make([]byte, 32)),
+		oidSM2Curve,
+		asn1.BitString{Bytes: point, BitLength: 8 * len(point)},
+	})
 	if err != nil {
 		return nil, err
 	}

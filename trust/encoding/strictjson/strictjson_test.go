@@ -136,7 +136,11 @@ func TestRefuses(t *testing.T) {
 		{"missing deep inside", minimal(`,` + strings.Replace(self, `"name":"n",`, ``, 1)), "self.name: missing"},
 		{"empty object", `{}`, "version: missing"},
 		// null.
-		{"null number", strings.Replace(minimal(``), `"sequence":0`, `"sequence":null`, 1), "sequence: must not be null"},
+		{
+			"null number",
+			strings.Replace(minimal(``), `"sequence":0`, `"sequence":null`, 1),
+			"sequence: must not be null",
+		},
 		{"null list", strings.Replace(minimal(``), `[]`, `null`, 1), "provinces: must not be null"},
 		{"null pointer", minimal(`,"contact":null`), "contact: must not be null"},
 		{"null in a list", strings.Replace(minimal(``), `[]`, `[null]`, 1), "provinces[0]: must not be null"},
@@ -164,7 +168,11 @@ func TestRefuses(t *testing.T) {
 		{"list for a string", strings.Replace(minimal(``), `"n"`, `["n"]`, 1), "name: got a list, expected a string"},
 		{"list for an object", minimal(`,"contact":[]`), "contact: got a list, expected an object"},
 		{"number for an object", minimal(`,"contact":1`), "contact: got a number, expected an object"},
-		{"boolean for a list", strings.Replace(minimal(``), `[]`, `true`, 1), "provinces: got a boolean, expected a list"},
+		{
+			"boolean for a list",
+			strings.Replace(minimal(``), `[]`, `true`, 1),
+			"provinces: got a boolean, expected a list",
+		},
 		{"object for a text", strings.Replace(minimal(``), `"2026-11-22T08:00:00Z"`, `{}`, 1), "issued: got an object"},
 		{"number for a text", strings.Replace(minimal(``), `"2026-11-22T08:00:00Z"`, `1`, 1), "issued: "},
 		{
@@ -189,7 +197,11 @@ func TestRefuses(t *testing.T) {
 		{"incomplete surrogate pair", strings.Replace(minimal(``), `"n"`, `"\ud800"`, 1), "surrogate"},
 		{"control character", strings.Replace(minimal(``), `"n"`, "\"\x01\"", 1), "byte"},
 		{"bad UTF-8 in a name", minimal(",\"\xff\":1"), "UTF-8"},
-		{"33 levels", minimal(`,"any":` + strings.Repeat("[", 32) + strings.Repeat("]", 32)), "nesting exceeds 32 levels"},
+		{
+			"33 levels",
+			minimal(`,"any":` + strings.Repeat("[", 32) + strings.Repeat("]", 32)),
+			"nesting exceeds 32 levels",
+		},
 		{"33 levels of a type", deep(33), "nesting exceeds 32 levels"},
 		{"a million brackets", strings.Repeat("[", 1_000_000), "expected an object"},
 		{

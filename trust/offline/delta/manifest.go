@@ -152,7 +152,8 @@ func (m *Manifest) validate() error {
 	case chain == nil && m.IsBase:
 		return trust.Refuse(trust.Malformed, "the base is missing the national lists")
 	case chain != nil &&
-		(chain.FirstSequence == 0 || chain.FirstSequence > statuslog.MaxNumber || len(chain.Lists) == 0 || len(chain.Lists) > MaxNationalLists ||
+		(chain.FirstSequence == 0 || chain.FirstSequence > statuslog.MaxNumber ||
+			len(chain.Lists) == 0 || len(chain.Lists) > MaxNationalLists ||
 			len(chain.PayloadDigests) != len(chain.Lists) || len(chain.ConflictingLists) > MaxConflictingLists):
 		return trust.Refuse(
 			trust.Malformed,

@@ -73,7 +73,8 @@ func ReadSubtree(node statuslog.Node, raw []byte) (*Subtree, error) {
 
 	switch rootCount := uint64(len(subtree.Roots)); {
 	case rootCount == 0 && uint64(len(subtree.Leaves)) == 1<<node.Level:
-	case len(subtree.Leaves) > 0 || rootCount < 2 || rootCount > 1<<min(MaxLevelsPerFile, node.Level) || bits.OnesCount64(rootCount) != 1:
+	case len(subtree.Leaves) > 0 ||
+		rootCount < 2 || rootCount > 1<<min(MaxLevelsPerFile, node.Level) || bits.OnesCount64(rootCount) != 1:
 		return nil, trust.Refuse(trust.Malformed, "invalid subtree: level %d cannot have %d leaves and %d roots",
 			node.Level, len(subtree.Leaves), rootCount)
 	}

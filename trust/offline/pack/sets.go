@@ -161,8 +161,9 @@ func splitIntoLayers(changes []membershipChange, endTimes []uint32) []Set {
 		memberCount := int32(0)
 		for i, endTime := range endTimes {
 			wasMember := memberCount > 0
-			for ; len(changes) > 0 && changes[0].prefix == prefix && changes[0].changedAt <= endTime; changes = changes[1:] {
+			for len(changes) > 0 && changes[0].prefix == prefix && changes[0].changedAt <= endTime {
 				memberCount += changes[0].delta
+				changes = changes[1:]
 			}
 
 			switch isMember := memberCount > 0; {

@@ -105,7 +105,8 @@ func (s statusReader) Events(
 	if state == nil ||
 		authority == "" ||
 		kind.HasFileSubject() ||
-		(kind == statuslog.KindCredential && len(state.Authorities) > 0 && !slices.Contains(state.Authorities, authority)) {
+		(kind == statuslog.KindCredential &&
+			len(state.Authorities) > 0 && !slices.Contains(state.Authorities, authority)) {
 		return nil, verdict.ErrNotKnownOffline
 	}
 

@@ -35,9 +35,10 @@ type Kind string
 
 // The kinds of proof.
 const (
-	KindHeads         Kind = "heads"         // two heads of one epoch: see head.Contradicts
-	KindLeaves        Kind = "leaves"        // two heads of one epoch whose logs hold different leaves at one index
-	KindNationalLists Kind = "nationalLists" // two national lists of different chains: see national.Document.Contradicts
+	KindHeads  Kind = "heads"  // two heads of one epoch: see head.Contradicts
+	KindLeaves Kind = "leaves" // two heads of one epoch whose logs hold different leaves at one index
+	// two national lists of different chains: see national.Document.Contradicts
+	KindNationalLists Kind = "nationalLists"
 )
 
 // A File holds proofs.

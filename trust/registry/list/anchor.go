@@ -44,13 +44,9 @@ func (a *Anchor) validate() error {
 		return err
 	}
 
-	if err := checkSet(
-		path+".credentialTypes",
-		a.CredentialTypes,
-		MaxCredentialTypes,
-		national.IsValidType,
-	); err != nil {
-		return err
+	typesErr := checkSet(path+".credentialTypes", a.CredentialTypes, MaxCredentialTypes, national.IsValidType)
+	if typesErr != nil {
+		return typesErr
 	}
 
 	if err := checkSet(path+".formats", a.Formats, MaxFormats, isValidFormat); err != nil {

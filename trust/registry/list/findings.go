@@ -105,7 +105,15 @@ func InputDigest(nationalEntry *national.Province, roots []*certs.Certificate) t
 		Types       []string
 		Authorities []string
 		Roots       []trust.Digest
-	}{nationalEntry.Code, nil, nationalEntry.ListThreshold, nationalEntry.Algorithms, nationalEntry.Types, nationalEntry.Authorities, nil}
+	}{
+		nationalEntry.Code,
+		nil,
+		nationalEntry.ListThreshold,
+		nationalEntry.Algorithms,
+		nationalEntry.Types,
+		nationalEntry.Authorities,
+		nil,
+	}
 	for _, k := range nationalEntry.ListKeys {
 		inputs.Keys = append(inputs.Keys, k.Key.ID())
 	}

@@ -206,7 +206,9 @@ func (o *outcomes) validate() error {
 		}
 	}
 
-	isInvalidChain := func(n int32) bool { return n < 0 || int(n) >= len(o.Chains) || len(o.Chains[n].Certificates) == 0 }
+	isInvalidChain := func(n int32) bool {
+		return n < 0 || int(n) >= len(o.Chains) || len(o.Chains[n].Certificates) == 0
+	}
 	if len(refusals) > 0 || slices.ContainsFunc(o.IssuingChains, isInvalidChain) {
 		return errors.New("the outcomes are inconsistent")
 	}

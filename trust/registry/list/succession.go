@@ -140,7 +140,9 @@ func (a *Anchor) validateUpdate(old *Anchor) error {
 		)
 	case a.Authority != old.Authority:
 		return trust.Refuse(trust.WrongSuccession, "%s: an anchor's authority cannot change", a.fieldPath())
-	case len(newPeriods) < len(oldPeriods) || !slices.Equal(newPeriods[:lastIndex], oldPeriods[:lastIndex]) || newPeriods[lastIndex].Status != oldPeriods[lastIndex].Status:
+	case len(newPeriods) < len(oldPeriods) ||
+		!slices.Equal(newPeriods[:lastIndex], oldPeriods[:lastIndex]) ||
+		newPeriods[lastIndex].Status != oldPeriods[lastIndex].Status:
 		return trust.Refuse(trust.WrongSuccession, "%s: history must keep all earlier statuses, including %s since %s",
 			a.fieldPath(), old.Status, old.Since)
 	case !old.CompromisedSince.IsZero() && a.CompromisedSince.IsZero():

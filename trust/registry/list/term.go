@@ -105,7 +105,8 @@ func (a *Anchor) indexTerms(cert *certs.Certificate, seenCodeTypes map[string]bo
 
 	keyID := cert.KeyID()
 	terms = append(terms, ByKey(keyID[:]), BySubjectName(cert.Subject()), BySerial(cert))
-	for _, text := range slices.Concat(a.Subjects, []string{a.Name, cert.OrganizationCode(), cert.SubjectDigest().String()}) {
+	aliases := slices.Concat(a.Subjects, []string{a.Name, cert.OrganizationCode(), cert.SubjectDigest().String()})
+	for _, text := range aliases {
 		if text != "" {
 			terms = append(terms, ByAlias(text))
 		}

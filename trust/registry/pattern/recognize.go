@@ -203,7 +203,8 @@ func isConcatenated(claims []claim, code, start string) bool {
 	return slices.ContainsFunc(claims, func(c claim) bool {
 		claimedStart := c.Pattern.Start
 		return c.Pattern.Kind == Live &&
-			((isDistinctiveStart(claimedStart) && strings.Contains(rest, foldKeyboardInput(claimedStart))) || (c.matches(firstHalf) && code[len(firstHalf):] == firstHalf))
+			((isDistinctiveStart(claimedStart) && strings.Contains(rest, foldKeyboardInput(claimedStart))) ||
+				(c.matches(firstHalf) && code[len(firstHalf):] == firstHalf))
 	})
 }
 

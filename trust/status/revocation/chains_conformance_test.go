@@ -67,11 +67,8 @@ func (c *chainCase) answer() error {
 	// Any certificate that chains to the same roots may sign CRLs under its name.
 	anchors := []*list.AcceptedAnchor{{Anchor: list.Anchor{Authority: police}, Path: path}}
 	for _, ca := range others {
-		if above, err := pool.FindPath(
-			ca,
-			certs.PathOptions{InForceAt: c.at, FirstIsCertificateIssuer: true},
-			nil,
-		); err == nil {
+		pathOptions := certs.PathOptions{InForceAt: c.at, FirstIsCertificateIssuer: true}
+		if above, err := pool.FindPath(ca, pathOptions, nil); err == nil {
 			anchors = append(anchors, &list.AcceptedAnchor{Anchor: list.Anchor{Authority: police}, Path: above})
 		}
 	}

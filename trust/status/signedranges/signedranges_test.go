@@ -131,9 +131,12 @@ func TestReadIssued(t *testing.T) {
 		"another issuer":         {namesOther, signedranges.ErrIssuerMismatch},
 		"changed, signed again":  {reissued.Sign(t, byOwn), nil},
 		"changed, countersigned": {reissued.Sign(t, byOther), signedranges.ErrAltered},
-		"with SHA-1":             {ofdtest.Document("ZZBS", "1").Sign(t, withSHA1), signedranges.ErrAlgorithmNotAccepted},
-		"bare":                   {bare, nil},
-		"bare and extended":      {bare.WithFile("Doc_0/more.xml", nil), signedranges.ErrChangedAfterSealing},
+		"with SHA-1": {
+			ofdtest.Document("ZZBS", "1").Sign(t, withSHA1),
+			signedranges.ErrAlgorithmNotAccepted,
+		},
+		"bare":              {bare, nil},
+		"bare and extended": {bare.WithFile("Doc_0/more.xml", nil), signedranges.ErrChangedAfterSealing},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, _, err := r.ReadIssued(string(c.files.Zip(t))); !errors.Is(err, c.want) {

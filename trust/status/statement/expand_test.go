@@ -233,7 +233,8 @@ func TestTooManyVersions(t *testing.T) {
 }
 
 func TestImpliedEventsMustFitIntoTheBatch(t *testing.T) {
-	for stated, want := range map[int]error{statuslog.MaxEvents - 1: nil, statuslog.MaxEvents: statement.ErrTooManyEvents} {
+	wantByCount := map[int]error{statuslog.MaxEvents - 1: nil, statuslog.MaxEvents: statement.ErrTooManyEvents}
+	for stated, want := range wantByCount {
 		t.Run(fmt.Sprintf("%d statements", stated), func(t *testing.T) {
 			l := new(log)
 			all := make([]statement.Statement, stated)

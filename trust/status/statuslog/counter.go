@@ -20,9 +20,11 @@ const (
 	NoKey              IgnoreReason = "no-key"               // the authority has no status key with this id
 	OperatorNotAllowed IgnoreReason = "operator-not-allowed" // no anchor of the authority lets the operator sign
 	NoOperatorKey      IgnoreReason = "no-operator-key"      // no operator status key has this id
-	OutsideSpan        IgnoreReason = "outside-span"         // the key is listed, but none of its spans contains the position
-	NotVerified        IgnoreReason = "not-verified"         // the signature is invalid; the caller of CountLeaf detects this
-	NumberNotAbove     IgnoreReason = "number-not-above"     // at or below the number of the last leaf that counted
+	// the key is listed, but none of its spans contains the position
+	OutsideSpan IgnoreReason = "outside-span"
+	// the signature is invalid; the caller of CountLeaf detects this
+	NotVerified    IgnoreReason = "not-verified"
+	NumberNotAbove IgnoreReason = "number-not-above" // at or below the number of the last leaf that counted
 )
 
 // LeafMeta is the input of a Counter: a leaf's position and the header of its batch.

@@ -60,8 +60,9 @@ type Heartbeat struct {
 	// Generation is the generation that the authority's profile showed before the authority last
 	// compared its whole source with the log.
 	Generation uint64     `json:"generation"`
-	Time       trust.Time `json:"time"`  // when the read of the source began
-	Batch      uint64     `json:"batch"` // the highest batch number for which the sender has a receipt, or 0 if there is none
+	Time       trust.Time `json:"time"` // when the read of the source began
+	// the highest batch number for which the sender has a receipt, or 0 if there is none
+	Batch uint64 `json:"batch"`
 
 	Action SourceAction `json:"action,omitzero"` // announce or retire; absent in an ordinary heartbeat
 	// Instance is a fencing token. A sender that replaces another sender uses a higher value, and

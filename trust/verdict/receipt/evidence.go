@@ -8,7 +8,8 @@ import (
 // PastEvidence names the data behind a receipt's verdict. It has the members that Evidence
 // had when format version 1 was defined.
 type PastEvidence struct {
-	NationalList uint64         `json:"nationalList,omitzero"` // the national list's sequence number; present in every signed receipt
+	// the national list's sequence number; present in every signed receipt
+	NationalList uint64         `json:"nationalList,omitzero"`
 	TrustList    *PastList      `json:"trustList,omitzero"`
 	Head         *PastHead      `json:"head,omitzero"`
 	Log          *PastLog       `json:"log,omitzero"`
@@ -35,9 +36,10 @@ type PastLog struct {
 
 // A PastAuthority says how recent the issuing authority's heartbeat was.
 type PastAuthority struct {
-	IntervalSeconds uint32     `json:"intervalSeconds"`     // the authority's heartbeat interval
-	AsOf            trust.Time `json:"asOf,omitzero"`       // the time up to which the log had all of the authority's changes
-	AgeSeconds      *int64     `json:"ageSeconds,omitzero"` // the age of asOf at evaluatedAt
+	IntervalSeconds uint32 `json:"intervalSeconds"` // the authority's heartbeat interval
+	// the time up to which the log had all of the authority's changes
+	AsOf       trust.Time `json:"asOf,omitzero"`
+	AgeSeconds *int64     `json:"ageSeconds,omitzero"` // the age of asOf at evaluatedAt
 }
 
 // newPastEvidence converts a verdict's evidence. It stops compiling when one of the converted types

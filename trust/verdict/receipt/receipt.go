@@ -49,8 +49,9 @@ type Receipt struct {
 	Result      verdict.Result `json:"result"`
 	Reasons     []verdict.Code `json:"reasons,omitzero"`
 	Credential  trust.Digest   `json:"credential,omitzero"` // absent if nothing was read
-	Type        string         `json:"type,omitzero"`       // the type's name in the verdict; absent if there is no issuer
-	IssuedIn    trust.Province `json:"issuedIn,omitzero"`
+	// the type's name in the verdict; absent if there is no issuer
+	Type     string         `json:"type,omitzero"`
+	IssuedIn trust.Province `json:"issuedIn,omitzero"`
 	// the issuer's name in the trust list
 	Issuer string `json:"issuer,omitzero"`
 	// present if the result is based on a response from the province IssuedIn
@@ -63,7 +64,8 @@ type Receipt struct {
 // Home identifies the response about a province's own code. It has neither the code nor a digest of
 // it, because short codes can be guessed.
 type Home struct {
-	Query    string              `json:"query"` // the query's ID; the home province's usage record links it to the credentials
+	// the query's ID; the home province's usage record links it to the credentials
+	Query    string              `json:"query"`
 	Pattern  string              `json:"pattern"`
 	Compared []string            `json:"compared,omitzero"`
 	Match    query.Match         `json:"match,omitzero"`
@@ -158,10 +160,8 @@ func allowedSigningKeys(nationalList *national.List, province trust.Province) []
 
 // provinceEntry returns the province's entry, or the zero value.
 func provinceEntry(nationalList *national.List, province trust.Province) national.Province {
-	if i := slices.IndexFunc(
-		nationalList.Provinces,
-		func(p national.Province) bool { return p.Code == province },
-	); i >= 0 {
+	isProvince := func(p national.Province) bool { return p.Code == province }
+	if i := slices.IndexFunc(nationalList.Provinces, isProvince); i >= 0 {
 		return nationalList.Provinces[i]
 	}
 
@@ -221,12 +221,8 @@ func parse(data []byte) (*Document, error) {
 	}
 
 	doc := &Document{envelope: envelope}
-	if err := strictjson.UnmarshalVersioned(
-		receiptFormat.Name,
-		envelope.Payload,
-		FormatVersion,
-		&doc.Receipt,
-	); err != nil {
+	err = strictjson.UnmarshalVersioned(receiptFormat.Name, envelope.Payload, FormatVersion, &doc.Receipt)
+	if err != nil {
 		return nil, err
 	}
 

@@ -115,11 +115,8 @@ func (r *ageRun) startMirror(ctx context.Context) error {
 	}
 
 	const operation = "new mirror (linear)"
-	if err := r.measure(
-		operation,
-		r.node,
-		func() error { return r.measureStart(ctx, operation, r.mirror) },
-	); err != nil {
+	startMirror := func() error { return r.measureStart(ctx, operation, r.mirror) }
+	if err := r.measure(operation, r.node, startMirror); err != nil {
 		return err
 	}
 

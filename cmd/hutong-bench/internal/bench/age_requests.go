@@ -164,7 +164,8 @@ func (r *ageRun) awaitPack(ctx context.Context, revokedText string) error {
 
 		r.packParts = parts
 		judgedAt := now()
-		for code, want := range map[string]verdict.Result{revokedText: verdict.Indeterminate, validText: verdict.Valid} {
+		wantByCode := map[string]verdict.Result{revokedText: verdict.Indeterminate, validText: verdict.Valid}
+		for code, want := range wantByCode {
 			v, err := verifiedPack.Judge(
 				verdict.Request{Credential: code},
 				pack.Clock{Now: judgedAt, ReceivedAt: judgedAt, HighWaterMark: judgedAt},

@@ -38,13 +38,8 @@ func measureCatchUp(ctx context.Context, eventCount int, opts FederationOptions)
 		receiver := f.Clusters[1]
 		senders := f.Provinces[receiver.Province].Authorities
 		opts.Progress(fmt.Sprintf("%d local events in batches of %d", result.Events, smallBatchSize))
-		if result.LocalBulk, err = w.measureThroughput(
-			ctx,
-			receiver,
-			senders,
-			result.Events,
-			smallBatchSize,
-		); err != nil {
+		result.LocalBulk, err = w.measureThroughput(ctx, receiver, senders, result.Events, smallBatchSize)
+		if err != nil {
 			return err
 		}
 
@@ -76,13 +71,8 @@ func (c *CatchUpResult) measure(ctx context.Context, f *nodetest.Federation, w *
 		return err
 	}
 
-	if _, err := w.measureThroughput(
-		ctx,
-		source,
-		f.Provinces[source.Province].Authorities,
-		c.Events,
-		batchSize,
-	); err != nil {
+	sourceAuthorities := f.Provinces[source.Province].Authorities
+	if _, err := w.measureThroughput(ctx, source, sourceAuthorities, c.Events, batchSize); err != nil {
 		return err
 	}
 

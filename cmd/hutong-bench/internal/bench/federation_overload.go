@@ -343,9 +343,8 @@ func (f *flood) run(ctx context.Context, firstAuthority int, duration time.Durat
 		c := f.federation.Clusters[i%len(f.federation.Clusters)]
 		a := f.federation.Provinces[c.Province].Authorities[firstAuthority+i/len(f.federation.Clusters)]
 		group.Go(func() error {
-			for dueAt := time.Now().Add(
-				gap * time.Duration(i),
-			); delay.Sleep(ctx, time.Until(dueAt)) == nil; dueAt = dueAt.Add(gap * time.Duration(writerCount)) {
+			dueAt := time.Now().Add(gap * time.Duration(i))
+			for ; delay.Sleep(ctx, time.Until(dueAt)) == nil; dueAt = dueAt.Add(gap * time.Duration(writerCount)) {
 				if err := f.send(ctx, c.Nodes[0].Client, a); err != nil && ctx.Err() == nil {
 					return err
 				}

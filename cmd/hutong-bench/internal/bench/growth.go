@@ -101,11 +101,12 @@ func MeasureGrowth(ctx context.Context, opts GrowthOptions) (*GrowthReport, erro
 	}
 
 	if len(opts.EventCounts) > 0 {
-		if err := withFixture(
+		err := withFixture(
 			ctx,
 			fixtureIssuers,
 			func(fix *fixture) error { return report.measureEvents(ctx, fix, opts) },
-		); err != nil {
+		)
+		if err != nil {
 			return nil, fmt.Errorf("measuring status events: %w", err)
 		}
 	}

@@ -86,11 +86,12 @@ func (r *VerifyReport) measureLicences(
 ) (err error) {
 	r.Figures.Licences = map[LicenceMix]FormatFigures{}
 	for _, mix := range licenceMixes {
-		if r.Figures.Licences[mix], *r.Ratios.forMix(mix), err = fix.measureDocuments(
+		r.Figures.Licences[mix], *r.Ratios.forMix(mix), err = fix.measureDocuments(
 			ctx,
 			seals.makeLicences(mix),
 			duration,
-		); err != nil {
+		)
+		if err != nil {
 			return fmt.Errorf("measuring licences, %s: %w", mix, err)
 		}
 	}

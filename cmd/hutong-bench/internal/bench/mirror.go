@@ -119,9 +119,14 @@ func (m *mirrorRun) run(ctx context.Context, dir string) (err error) {
 		name string
 		run  func(context.Context) error
 	}{
-		{"an idle node", m.startNode}, {"the download of the lists", m.fetchLists},
-		{"writing the events", m.writeEvents}, {"the download of the events", m.fetchEvents}, {"verdicts", m.measureVerdicts},
-		{"first verdicts", m.measureFirstVerdicts}, {"revocations", m.measureRevocations}, {"idle followers", m.measureIdle},
+		{"an idle node", m.startNode},
+		{"the download of the lists", m.fetchLists},
+		{"writing the events", m.writeEvents},
+		{"the download of the events", m.fetchEvents},
+		{"verdicts", m.measureVerdicts},
+		{"first verdicts", m.measureFirstVerdicts},
+		{"revocations", m.measureRevocations},
+		{"idle followers", m.measureIdle},
 	} {
 		m.options.Progress(stage.name)
 		if err := stage.run(ctx); err != nil {
@@ -356,9 +361,8 @@ func (m *mirrorRun) measureFirstVerdicts(ctx context.Context) (err error) {
 		return StartupCost{median(wall), median(cpu)}, nil
 	}
 
-	if m.Restart, err = measureMedian(
-		func() (StartupCost, error) { return measureRestart(ctx, m.mirror, m.busyCodes[0]) },
-	); err != nil {
+	m.Restart, err = measureMedian(func() (StartupCost, error) { return measureRestart(ctx, m.mirror, m.busyCodes[0]) })
+	if err != nil {
 		return err
 	}
 

@@ -178,12 +178,8 @@ func (r *registryRun) writeBulk(ctx context.Context) (err error) {
 		}
 	}()
 
-	if f.Bulk, err = r.measureThroughput(
-		ctx,
-		r.signers[:bulkSenders],
-		eventCount-eventCount/2,
-		statuslog.MaxEvents,
-	); err != nil {
+	f.Bulk, err = r.measureThroughput(ctx, r.signers[:bulkSenders], eventCount-eventCount/2, statuslog.MaxEvents)
+	if err != nil {
 		return err
 	}
 

@@ -77,7 +77,8 @@ func (s *syncRun) measureAffirm(ctx context.Context, archiveDir string) error {
 	home := s.Provinces[sample.Code]
 	secondAuthority := home.Authorities[1]
 	draft := home.DraftList()
-	sharedAnchor := draft.Anchors[slices.IndexFunc(draft.Anchors, func(a list.Anchor) bool { return a.ID == s.authority.ID })]
+	anchorIndex := slices.IndexFunc(draft.Anchors, func(a list.Anchor) bool { return a.ID == s.authority.ID })
+	sharedAnchor := draft.Anchors[anchorIndex]
 	sharedAnchor.ID = "shared"
 	sharedAnchor.Authority = secondAuthority.Code
 	sharedAnchor.StatusCoverage.Interval = 0

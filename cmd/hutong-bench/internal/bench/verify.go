@@ -89,9 +89,8 @@ func MeasureVerification(ctx context.Context, duration time.Duration, format str
 	r := &VerifyReport{Bench: "verify", Figures: VerifyFigures{Cores: coreCount(), Seconds: duration.Seconds()}}
 	return r, withFixture(ctx, fixtureIssuers, func(fix *fixture) error {
 		if format == "" {
-			if err := fix.withServer(
-				func(srv *server) error { return r.measureCodes(ctx, fix, srv, duration) },
-			); err != nil {
+			err := fix.withServer(func(srv *server) error { return r.measureCodes(ctx, fix, srv, duration) })
+			if err != nil {
 				return fmt.Errorf("measuring codes: %w", err)
 			}
 		}
@@ -134,18 +133,8 @@ func (r *VerifyReport) measureCodes(ctx context.Context, fix *fixture, srv *serv
 		batch         = knownKeys.newBatchWorkload()
 		batchHTTP     = srv.newBatchWorkload(fix.validCodes)
 	)
-	if err := runAlternately(
-		ctx,
-		duration,
-		raw,
-		signatureOnly,
-		inProcess,
-		overHTTP,
-		oneKey,
-		manyKeys,
-		batch,
-		batchHTTP,
-	); err != nil {
+	err = runAlternately(ctx, duration, raw, signatureOnly, inProcess, overHTTP, oneKey, manyKeys, batch, batchHTTP)
+	if err != nil {
 		return err
 	}
 

@@ -389,7 +389,8 @@ func TestCheckFinds(t *testing.T) {
 			h.writes[7].node = 0
 		}, "without a restart"},
 		{"a node forgets what it acknowledged", func(h *history, e *finalLog) {
-			h.reads = append(h.reads, read{node: 0, boot: 1, calledAt: 3, returnedAt: 5, handle: handle{4}, root: root(0)})
+			forgetfulRead := read{node: 0, boot: 1, calledAt: 3, returnedAt: 5, handle: handle{4}, root: root(0)}
+			h.reads = append(h.reads, forgetfulRead)
 		}, "acknowledged position 0"},
 		{
 			"an unexpected response",
@@ -483,7 +484,11 @@ func TestCheckCoverage(t *testing.T) {
 	for _, c := range []struct {
 		before, after int
 		want          bool
-	}{{minOperations, minOperations, true}, {minOperations - 1, minOperations, false}, {minOperations, minOperations - 1, false}} {
+	}{
+		{minOperations, minOperations, true},
+		{minOperations - 1, minOperations, false},
+		{minOperations, minOperations - 1, false},
+	} {
 		if err := checkLoad(c.before, c.after); (err == nil) != c.want {
 			t.Errorf("loaded(%d, %d) = %v, want void %v", c.before, c.after, err, !c.want)
 		}

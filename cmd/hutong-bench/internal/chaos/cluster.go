@@ -114,10 +114,8 @@ func (c *cluster) start(ctx context.Context) (err error) {
 
 	if opts.FullDisk {
 		c.smallDiskNode().Config.DataDir = filepath.Join("disk", "data") // a node refuses a mount point
-		if c.unmount, err = netlab.MountSmallDisk(
-			filepath.Dir(c.smallDiskNode().DataDir()),
-			smallDiskBytes,
-		); err != nil {
+		c.unmount, err = netlab.MountSmallDisk(filepath.Dir(c.smallDiskNode().DataDir()), smallDiskBytes)
+		if err != nil {
 			return err
 		}
 	}

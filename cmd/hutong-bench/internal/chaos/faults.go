@@ -34,9 +34,10 @@ const (
 	faultNarrowLink faultKind = "narrow"  // a node's links are limited to 10 Mbit/s
 
 	faultClockJump faultKind = "jump" // a node's clock is wrong by minutes or hours
-	faultLie       faultKind = "lie"  // an attacker with a node's certificate sends false handshakes, requests and responses
-	faultDataLoss  faultKind = "loss" // all nodes lose their data and are restored from a backup at other addresses
-	faultFullDisk  faultKind = "full" // a node's disk fills up, so the node exits; it restarts after space is freed
+	// An attacker with a node's certificate sends false handshakes, requests and responses.
+	faultLie      faultKind = "lie"
+	faultDataLoss faultKind = "loss" // all nodes lose their data and are restored from a backup at other addresses
+	faultFullDisk faultKind = "full" // a node's disk fills up, so the node exits; it restarts after space is freed
 
 	faultSlowDisk faultKind = "slow-disk" // each sync of a node is delayed
 )

@@ -126,11 +126,19 @@ func (l *liar) sendFalseHandshakes(n *node, honestHello hello) (attempts []lieAt
 		falsify     func(*hello)
 		wantErr     error
 	}{
-		{"a different data directory", func(msg *hello) { msg.Incarnation = state.Incarnation(newHandle()) }, handshakeRejection(resultWiped)},
+		{
+			"a different data directory",
+			func(msg *hello) { msg.Incarnation = state.Incarnation(newHandle()) },
+			handshakeRejection(resultWiped),
+		},
 		{"a different cluster", func(msg *hello) { msg.Cluster[0]++ }, handshakeRejection(resultStranger)},
 		// This ID contradicts the certificate, so the handshake gets no reply.
 		{"a different node ID", func(msg *hello) { msg.ID = n.Config.Node }, io.EOF},
-		{"a different address", func(msg *hello) { msg.Address = "192.0.2.1:7000" }, handshakeRejection(resultElsewhere)},
+		{
+			"a different address",
+			func(msg *hello) { msg.Address = "192.0.2.1:7000" },
+			handshakeRejection(resultElsewhere),
+		},
 	} {
 		falseHello := honestHello
 		variant.falsify(&falseHello)

@@ -10,7 +10,17 @@ import (
 
 // disruptNetwork degrades or cuts links for a while. The fault counts only if it affected a packet.
 func (t *injector) disruptNetwork(ctx context.Context) error {
-	kind := []faultKind{faultCut, faultCut, faultSplit, faultOneWay, faultOneWay, faultSlowLink, faultLossyLink, faultNarrowLink}[t.rng.IntN(8)]
+	weightedKinds := []faultKind{
+		faultCut,
+		faultCut,
+		faultSplit,
+		faultOneWay,
+		faultOneWay,
+		faultSlowLink,
+		faultLossyLink,
+		faultNarrowLink,
+	}
+	kind := weightedKinds[t.rng.IntN(8)]
 	n, isLeader := t.pickVictim(ctx)
 	type direction struct{ from, to *node }
 	var inbound, outbound []direction

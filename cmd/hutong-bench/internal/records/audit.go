@@ -56,7 +56,8 @@ func measureAuditEntryBytes(ctx context.Context, dir string, withIdentifiers boo
 	}
 	defer log.Close()
 
-	for random := rand.New(rand.NewPCG(1, 1)); elapsedSeconds.Load() < auditEntryCount/entriesPerSecond; elapsedSeconds.Add(1) {
+	random := rand.New(rand.NewPCG(1, 1))
+	for ; elapsedSeconds.Load() < auditEntryCount/entriesPerSecond; elapsedSeconds.Add(1) {
 		if err := ctx.Err(); err != nil {
 			return 0, err
 		}

@@ -200,12 +200,8 @@ func (w *world) issueAndPush(ctx context.Context, m *member) error {
 
 	w.withLock(func() {
 		w.credentials = append(w.credentials, newCredentials...)
-		if m.suspendedCredentials = append(
-			m.suspendedCredentials,
-			newCredentials[len(newCredentials)-1],
-		); len(
-			m.suspendedCredentials,
-		) > shortDays {
+		m.suspendedCredentials = append(m.suspendedCredentials, newCredentials[len(newCredentials)-1])
+		if len(m.suspendedCredentials) > shortDays {
 			m.suspendedCredentials[0].nextStatus = statuslog.StatusValid
 			events = append(events, newEvent(m.suspendedCredentials[0]))
 			m.suspendedCredentials = m.suspendedCredentials[1:]

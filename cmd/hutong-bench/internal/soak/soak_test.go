@@ -24,13 +24,25 @@ func TestResults(t *testing.T) {
 		from member
 		want string
 	}{
-		"valid":      {trackedCredential{expiresAt: 9, status: good, nextStatus: good}, member{}, "[valid]"},
-		"expired":    {trackedCredential{expiresAt: 4, status: good, nextStatus: good}, member{}, "[invalid]"},
-		"forged":     {trackedCredential{expiresAt: 9, status: good, nextStatus: good, isForged: true}, member{}, "[invalid]"},
-		"spreading":  {trackedCredential{expiresAt: 9, status: good, nextStatus: revoked}, member{}, "[valid invalid]"},
-		"revoked":    {trackedCredential{expiresAt: 9, status: revoked, nextStatus: revoked}, member{}, "[invalid]"},
-		"six days":   {trackedCredential{expiresAt: 9, status: good, nextStatus: good}, member{lostOnDay: 14}, "[valid]"},
-		"eight days": {trackedCredential{expiresAt: 9, status: good, nextStatus: good}, member{lostOnDay: 12}, "[indeterminate]"},
+		"valid":   {trackedCredential{expiresAt: 9, status: good, nextStatus: good}, member{}, "[valid]"},
+		"expired": {trackedCredential{expiresAt: 4, status: good, nextStatus: good}, member{}, "[invalid]"},
+		"forged": {
+			trackedCredential{expiresAt: 9, status: good, nextStatus: good, isForged: true},
+			member{},
+			"[invalid]",
+		},
+		"spreading": {trackedCredential{expiresAt: 9, status: good, nextStatus: revoked}, member{}, "[valid invalid]"},
+		"revoked":   {trackedCredential{expiresAt: 9, status: revoked, nextStatus: revoked}, member{}, "[invalid]"},
+		"six days": {
+			trackedCredential{expiresAt: 9, status: good, nextStatus: good},
+			member{lostOnDay: 14},
+			"[valid]",
+		},
+		"eight days": {
+			trackedCredential{expiresAt: 9, status: good, nextStatus: good},
+			member{lostOnDay: 12},
+			"[indeterminate]",
+		},
 		"recovering": {
 			trackedCredential{expiresAt: 9, status: revoked, nextStatus: revoked},
 			member{isRecovering: true},

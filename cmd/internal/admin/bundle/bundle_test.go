@@ -103,7 +103,9 @@ func TestBinding(t *testing.T) {
 		"no binding":          "",
 		"the genuine binding": genuine,
 		"a binding in clear":  bindingText(forger.Public()),
-		"another passphrase":  trusttest.Must(NewMirrorEncrypter(keyfile.WithPassphrase("guessed")).CreateBinding(forger.Public())),
+		"another passphrase": trusttest.Must(
+			NewMirrorEncrypter(keyfile.WithPassphrase("guessed")).CreateBinding(forger.Public()),
+		),
 	} {
 		b.Binding = binding
 		if b.CheckBinding(protector) == nil {

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	containerAPIAddr     = "0.0.0.0:8100" // the same for all nodes, because the pods of a StatefulSet share their probes
+	// The same for all nodes, because the pods of a StatefulSet share their probes.
+	containerAPIAddr     = "0.0.0.0:8100"
 	containerConsoleAddr = "0.0.0.0:8101"
 	containerMonitorAddr = "127.0.0.1:8102" // for the probes, whichever protocol the API speaks
 	containerDrainPeriod = config.Duration(5 * time.Second)

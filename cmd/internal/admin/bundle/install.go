@@ -104,7 +104,13 @@ func (b *Bundle) Install(target Target) (result InstallResult, err error) {
 	defer inst.dirRoot.RemoveAll(stagingDir)
 
 	for _, step := range []func() error{
-		inst.checkManifest, inst.stageFiles, inst.checkDataDir, inst.checkStagedConfig, inst.backUpLocalFiles, inst.createDataHome, inst.commitStagedFiles,
+		inst.checkManifest,
+		inst.stageFiles,
+		inst.checkDataDir,
+		inst.checkStagedConfig,
+		inst.backUpLocalFiles,
+		inst.createDataHome,
+		inst.commitStagedFiles,
 	} {
 		if err := step(); err != nil {
 			return result, err
@@ -120,10 +126,8 @@ func (in *installation) path(names ...string) string {
 
 // readFile returns the content of a file in Dir. It does not follow links.
 func (in *installation) readFile(name string) ([]byte, error) {
-	if info, err := in.dirRoot.Lstat(
-		name,
-	); err == nil &&
-		(!info.Mode().IsRegular() || info.Size() > keydir.MaxFileBytes) {
+	info, err := in.dirRoot.Lstat(name)
+	if err == nil && (!info.Mode().IsRegular() || info.Size() > keydir.MaxFileBytes) {
 		return nil, fmt.Errorf(
 			"%s is a link or a special file, or is too large to be a node's file; find out who put it there, delete it, and run the command again",
 			in.path(name),

@@ -144,7 +144,8 @@ func (in *installation) checkDataDir() error {
 	// The node itself reports a directory whose identity cannot be read.
 	identity, err := datadir.ReadIdentity(store.DiskFS, in.DataDir)
 	if err == nil &&
-		(in.Mirror != (identity.Node == "") || (!in.Mirror && (identity.Node != in.Node || identity.Province != in.Province))) {
+		(in.Mirror != (identity.Node == "") ||
+			(!in.Mirror && (identity.Node != in.Node || identity.Province != in.Province))) {
 		return trust.Refuse(
 			trust.NotPinned,
 			"the bundle is for %s, but %s contains the data of a different node; install the right bundle, or move the data elsewhere",

@@ -78,11 +78,8 @@ func (c *Coordinator) Admit(
 	oldEntry := c.draftEntry(request.Code)
 	result.WasInDraft = oldEntry != nil
 	result.Entry = buildEntry(request, oldEntry, terms)
-	if result.Entry.RetiredHeadKeys, result.RetiredKeyIDs, err = c.computeRetiredKeys(
-		oldEntry,
-		&result.Entry,
-		terms,
-	); err != nil {
+	result.Entry.RetiredHeadKeys, result.RetiredKeyIDs, err = c.computeRetiredKeys(oldEntry, &result.Entry, terms)
+	if err != nil {
 		return nil, err
 	}
 
@@ -94,13 +91,8 @@ func (c *Coordinator) Admit(
 	}
 
 	result.Entry.CAKey = nil
-	if result.Entry.CACertificate, err = c.ensureCACertificate(
-		request,
-		existingCert,
-		protector,
-		terms.MemberSince,
-		now,
-	); err != nil {
+	result.Entry.CACertificate, err = c.ensureCACertificate(request, existingCert, protector, terms.MemberSince, now)
+	if err != nil {
 		return nil, err
 	}
 

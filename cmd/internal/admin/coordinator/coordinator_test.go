@@ -290,15 +290,9 @@ func TestAdmitAgainKeepsThePast(t *testing.T) {
 	}
 
 	replacement := request(t, "310000")
-	if _, err := c.Admit(
-		replacement,
-		coordinator.AdmissionTerms{},
-		protector,
-		now,
-	); codeOf(
-		err,
-	) != trust.WrongSuccession {
-		t.Errorf("Admit(keys that share none) = %v, want %s", err, trust.WrongSuccession)
+	_, admitErr := c.Admit(replacement, coordinator.AdmissionTerms{}, protector, now)
+	if codeOf(admitErr) != trust.WrongSuccession {
+		t.Errorf("Admit(keys that share none) = %v, want %s", admitErr, trust.WrongSuccession)
 	}
 
 	other, err := c.Admit(replacement, coordinator.AdmissionTerms{ReplaceAllKeys: true}, protector, now)
@@ -342,15 +336,8 @@ func TestSignRefuses(t *testing.T) {
 		t.Errorf("Sign(root key) = %v, want %s", err, trust.UnknownKey)
 	}
 
-	if _, err := c.Sign(
-		c.KeyFile(0),
-		keyfile.WithPassphrase("wrong"),
-		now,
-		30,
-	); !errors.Is(
-		err,
-		sm2sig.ErrWrongPassphrase,
-	) {
+	wrongProtector := keyfile.WithPassphrase("wrong")
+	if _, err := c.Sign(c.KeyFile(0), wrongProtector, now, 30); !errors.Is(err, sm2sig.ErrWrongPassphrase) {
 		t.Errorf("Sign(wrong passphrase) = %v, want ErrWrongPassphrase", err)
 	}
 

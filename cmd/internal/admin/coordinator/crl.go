@@ -112,16 +112,18 @@ func mergeCRL(storedCRL *national.RootCRL, crl *certs.CRL) *CRLImport {
 	for _, oldEntry := range storedCRL.Entries {
 		newEntry, isStillListed := entriesBySerial[oldEntry.Serial]
 		switch {
-		case !isStillListed && oldEntry.Reason == certs.CertificateHold && !crl.IsDelta && crl.ThisUpdate > storedCRL.ThisUpdate:
+		case !isStillListed &&
+			oldEntry.Reason == certs.CertificateHold &&
+			!crl.IsDelta &&
+			crl.ThisUpdate > storedCRL.ThisUpdate:
 			result.Lifted++
 		case !isStillListed:
 			entriesBySerial[oldEntry.Serial] = oldEntry
 			result.Kept++
 		default:
 			result.New--
-			if entriesBySerial[oldEntry.Serial] = oldEntry.Merge(
-				newEntry,
-			); entriesBySerial[oldEntry.Serial] != oldEntry {
+			entriesBySerial[oldEntry.Serial] = oldEntry.Merge(newEntry)
+			if entriesBySerial[oldEntry.Serial] != oldEntry {
 				result.Changed++
 			} else if newEntry != oldEntry {
 				result.Kept++

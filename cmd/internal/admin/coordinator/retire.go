@@ -28,7 +28,10 @@ func (c *Coordinator) computeRetiredKeys(
 	var formerKeys []national.Key // the keys that terms.StolenKeyPrefixes may name
 	if oldEntry != nil {
 		publishedEntry := c.publishedEntry(oldEntry.Code)
-		isPublishedHeadKey := func(key *sm2sig.PublicKey) bool { return publishedEntry != nil && hasKey(publishedEntry.HeadKeys, key) }
+		isPublishedHeadKey := func(key *sm2sig.PublicKey) bool {
+			return publishedEntry != nil && hasKey(publishedEntry.HeadKeys, key)
+		}
+
 		candidates := slices.Clone(oldEntry.RetiredHeadKeys)
 		for _, k := range oldEntry.HeadKeys {
 			if isPublishedHeadKey(k.Key) && !oldEntry.InCompromisedEpoch() {

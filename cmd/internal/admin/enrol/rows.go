@@ -209,7 +209,8 @@ func (r *Row) parseAnchorSpec(record sheet.Row) error {
 		r.Roles = append(r.Roles, list.Role(role))
 	}
 
-	for address := range strings.FieldsFuncSeq(record.Text("crls"), func(c rune) bool { return c == '|' || c == '\n' }) {
+	isSeparator := func(c rune) bool { return c == '|' || c == '\n' }
+	for address := range strings.FieldsFuncSeq(record.Text("crls"), isSeparator) {
 		if address = strings.TrimSpace(address); address != "" {
 			r.CRLAddresses = append(r.CRLAddresses, address)
 		}
@@ -242,10 +243,8 @@ func (r *Row) parseStatusTerms(record sheet.Row) error {
 	interval, err := time.ParseDuration(
 		cmp.Or(record.Text("interval"), formatInterval(province.DefaultHeartbeatInterval)),
 	)
-	if r.HeartbeatInterval = uint32(
-		interval / time.Second,
-	); err != nil ||
-		interval != time.Duration(r.HeartbeatInterval)*time.Second {
+	r.HeartbeatInterval = uint32(interval / time.Second)
+	if err != nil || interval != time.Duration(r.HeartbeatInterval)*time.Second {
 		return fmt.Errorf("column interval: invalid value %.20q, expected a duration such as 15m or 2h, or 0 for none",
 			record.Text("interval"))
 	}

@@ -54,11 +54,8 @@ func (p *Province) InstallBundles(nodesByBundle map[string]*localnet.Node) error
 
 	for _, packedBundle := range bundles {
 		if n := nodesByBundle[packedBundle.Name]; n != nil {
-			if err := installBundle(
-				packedBundle,
-				filepath.Join(p.Dir(), InstallDir, packedBundle.Name),
-				n,
-			); err != nil {
+			targetDir := filepath.Join(p.Dir(), InstallDir, packedBundle.Name)
+			if err := installBundle(packedBundle, targetDir, n); err != nil {
 				return err
 			}
 		}

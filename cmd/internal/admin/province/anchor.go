@@ -177,7 +177,9 @@ func (l *TrustList) validateNewAnchor(request *authority.Request, grant AnchorGr
 	case grant.StatusSigner != "" && grant.StatusSigner != list.SignerSelf && grant.StatusSigner != list.SignerOperator:
 		return fmt.Errorf("adding an anchor: invalid signer %.20q, must be %s or %s",
 			grant.StatusSigner, list.SignerSelf, list.SignerOperator)
-	case grant.StatusCoverage != "" && grant.StatusCoverage != list.CoverageLog && grant.StatusCoverage != list.CoverageNone:
+	case grant.StatusCoverage != "" &&
+		grant.StatusCoverage != list.CoverageLog &&
+		grant.StatusCoverage != list.CoverageNone:
 		return fmt.Errorf("adding an anchor: invalid coverage %.20q, must be %s or %s",
 			grant.StatusCoverage, list.CoverageLog, list.CoverageNone)
 	}

@@ -41,7 +41,8 @@ type AnchorSummary struct {
 	Stage        AnchorStage     `json:"stage"`
 	NeedsRenewal bool            `json:"needsRenewal"`         // see list.Indexed.ExpiringBefore
 	StolenKeyOf  string          `json:"stolenKeyOf,omitzero"` // the id of a compromised anchor with the same key
-	Problem      string          `json:"problem,omitzero"`     // why nodes reject the anchor, or why it can never pass verification
+	// Why nodes reject the anchor, or why it can never pass verification.
+	Problem string `json:"problem,omitzero"`
 }
 
 // AnchorSummaries describes the anchors of the draft, in the order of their ids.
@@ -58,7 +59,8 @@ func (l *TrustList) AnchorSummaries(now trust.Time) ([]AnchorSummary, error) {
 	doc := evaluation.Document
 	problemsByID := map[string]string{}
 	expiringIDs := map[string]bool{}
-	for _, r := range slices.Concat(evaluation.RefusedAnchors, evaluation.RevokedAnchors(l.membership.NationalList, now)) {
+	revokedAnchors := evaluation.RevokedAnchors(l.membership.NationalList, now)
+	for _, r := range slices.Concat(evaluation.RefusedAnchors, revokedAnchors) {
 		problemsByID[r.ID] = trust.Refuse(r.Code, "%s", r.Detail).Error()
 	}
 

@@ -220,7 +220,8 @@ func (c *bundleContents) signConfig(key *sm2sig.PrivateKey) (pin string, err err
 				statement.Files,
 				signedfile.CoveredFile{Path: name, Digest: sm3.Sum(c.Files[name])},
 			)
-		} else if name == config.HTTPSCertificateFile || config.StorageKey.Number(name)+config.AuditKey.Number(name) > 0 {
+		} else if name == config.HTTPSCertificateFile ||
+			config.StorageKey.Number(name)+config.AuditKey.Number(name) > 0 {
 			statement.Required = append(statement.Required, name)
 		}
 	}

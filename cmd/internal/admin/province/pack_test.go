@@ -234,10 +234,8 @@ func TestKubernetes(t *testing.T) {
 	p := w.province
 	secrets := func(manifest string) (err error) {
 		w.write("hutong.yaml", manifest)
-		if err = p.SetPlacement(
-			province.Placement{Kubernetes: filepath.Join(p.Dir(), "hutong.yaml")},
-			nil,
-		); err == nil {
+		err = p.SetPlacement(province.Placement{Kubernetes: filepath.Join(p.Dir(), "hutong.yaml")}, nil)
+		if err == nil {
 			w.install()
 			_, err = p.WriteKubernetesSecrets()
 		}

@@ -308,11 +308,8 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 		t.Errorf("AnchorStatusChange(nobody) = %v, want an error that names the ids there are", err)
 	}
 
-	if _, err := w.province.TrustList.ChangeAnchorStatus(
-		"police",
-		province.AnchorStatusChange{Status: list.Granted},
-		now,
-	); err == nil {
+	_, err = w.province.TrustList.ChangeAnchorStatus("police", province.AnchorStatusChange{Status: list.Granted}, now)
+	if err == nil {
 		t.Error("AnchorStatusChange(granted → granted) = nil, want an error")
 	}
 
@@ -341,11 +338,8 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	}
 
 	second := w.sign(1, now)
-	if err := errors.Join(
-		second.CheckFollows(first),
-		second.CheckKeepsHistory(first),
-	); err != nil ||
-		second.Number != 2 {
+	err = errors.Join(second.CheckFollows(first), second.CheckKeepsHistory(first))
+	if err != nil || second.Number != 2 {
 		t.Errorf("list %d after list 1 = %v, want a list 2 that follows and keeps", second.Number, err)
 	}
 
@@ -547,10 +541,8 @@ func TestNodesHaveCertificates(t *testing.T) {
 			)
 		}
 
-		if err := w.province.RenewCertificates(
-			protector,
-			time.Now().Add(time.Duration(i+1)*10*time.Minute),
-		); err != nil {
+		renewedAt := time.Now().Add(time.Duration(i+1) * 10 * time.Minute)
+		if err := w.province.RenewCertificates(protector, renewedAt); err != nil {
 			t.Fatal(err)
 		}
 

@@ -135,7 +135,9 @@ func (file *publicationFile) parse() (publication *Publication, ok bool) {
 
 	entry, isListed := publication.NationalList.Province(publication.Province)
 	return publication, isListed && (publication.TrustList == nil || publication.TrustList.CheckSigned(entry) == nil) &&
-		(publication.PendingList == nil || (publication.PendingList.Province == publication.Province && publication.PendingList.CheckFollows(publication.TrustList) == nil))
+		(publication.PendingList == nil ||
+			(publication.PendingList.Province == publication.Province &&
+				publication.PendingList.CheckFollows(publication.TrustList) == nil))
 }
 
 // Quorum returns the keys that must sign the list.

@@ -39,11 +39,8 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 		}
 		pool := certs.NewPool(roots, []*certs.Certificate{renewed})
 		old := trusttest.Must(certs.Parse(first))
-		if _, err := pool.FindPath(
-			old,
-			certs.PathOptions{InForceAt: now, FirstIsCertificateIssuer: true},
-			nil,
-		); err != nil {
+		atFounding := certs.PathOptions{InForceAt: now, FirstIsCertificateIssuer: true}
+		if _, err := pool.FindPath(old, atFounding, nil); err != nil {
 			t.Errorf("Path(the old CA, at the founding) = %v", err)
 		}
 

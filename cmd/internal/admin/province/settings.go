@@ -167,10 +167,8 @@ func (p *Province) RestoreSettings(nodeSettings api.Settings) (*settings.SignedD
 		return nil, err
 	}
 
-	if err := access.WriteTokenFile(
-		p.AccessFilePath(),
-		settings.RemainingEntries(signedSettings.Access, nodeSettings.Removals),
-	); err != nil {
+	remainingEntries := settings.RemainingEntries(signedSettings.Access, nodeSettings.Removals)
+	if err := access.WriteTokenFile(p.AccessFilePath(), remainingEntries); err != nil {
 		return nil, err
 	}
 
@@ -249,7 +247,11 @@ func DescribeAccess(principal access.Principal) string {
 	for _, flag := range []struct {
 		isSet bool
 		name  string
-	}{{principal.Certificate != "", "certificate"}, {principal.Machine, "machine"}, {principal.SubjectKeys, "subjectKeys"}} {
+	}{
+		{principal.Certificate != "", "certificate"},
+		{principal.Machine, "machine"},
+		{principal.SubjectKeys, "subjectKeys"},
+	} {
 		if flag.isSet {
 			parts = append(parts, flag.name)
 		}

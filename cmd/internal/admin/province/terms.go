@@ -56,12 +56,8 @@ func (l *TrustList) ChangeAnchorTerms(
 		return nil, nil, err
 	}
 
-	if anchor.CredentialTypes, err = applySetChanges(
-		"type",
-		anchor.CredentialTypes,
-		terms.AddTypes,
-		terms.DropTypes,
-	); err != nil {
+	anchor.CredentialTypes, err = applySetChanges("type", anchor.CredentialTypes, terms.AddTypes, terms.DropTypes)
+	if err != nil {
 		return nil, nil, err
 	}
 

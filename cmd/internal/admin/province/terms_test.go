@@ -60,12 +60,8 @@ func TestAnchorTerms(t *testing.T) {
 		t.Errorf("Preview after all was taken back: %v, %v, want no changes", preview, err)
 	}
 
-	if _, err := w.province.TrustList.Sign(
-		w.province.ListKeyFile(0),
-		protector,
-		now+1,
-		signing.DefaultLifetimeDays,
-	); err != nil {
+	_, err = w.province.TrustList.Sign(w.province.ListKeyFile(0), protector, now+1, signing.DefaultLifetimeDays)
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -95,11 +91,8 @@ func TestBorrowedNames(t *testing.T) {
 	}{{"公安局", 0}, {"上海市公安局", 0}, {"浙江省公安厅", 1}} {
 		name := test.name
 		want := test.want
-		if _, _, err := w.province.TrustList.ChangeAnchorTerms(
-			"police",
-			province.AnchorTermsChange{Name: name},
-			now,
-		); err != nil {
+		_, _, err := w.province.TrustList.ChangeAnchorTerms("police", province.AnchorTermsChange{Name: name}, now)
+		if err != nil {
 			t.Fatal(err)
 		}
 

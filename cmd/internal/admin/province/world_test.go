@@ -185,12 +185,8 @@ func (w *world) issuer(id string) ([]byte, *authority.Authority) {
 func (w *world) sign(n int, at trust.Time) *list.Document {
 	w.t.Helper()
 	for i := range n {
-		if _, err := w.province.TrustList.Sign(
-			w.province.ListKeyFile(i),
-			protector,
-			at,
-			signing.DefaultLifetimeDays,
-		); err != nil {
+		_, err := w.province.TrustList.Sign(w.province.ListKeyFile(i), protector, at, signing.DefaultLifetimeDays)
+		if err != nil {
 			w.t.Fatal(err)
 		}
 	}

@@ -169,7 +169,10 @@ func (s *Session) refreshWaitingLists() {
 		envelopes = append(envelopes, e.Raw)
 	}
 
-	isFromFuture := func(d *national.Document) bool { return d.CheckNotFromFuture(s.now, s.ListInForce.Policy.Skew) != nil }
+	isFromFuture := func(d *national.Document) bool {
+		return d.CheckNotFromFuture(s.now, s.ListInForce.Policy.Skew) != nil
+	}
+
 	s.WaitingLists = slices.DeleteFunc(draft.Collect(s.ListInForce, envelopes), func(d *draft.Draft) bool {
 		return isFromFuture(d.Document)
 	})
@@ -257,9 +260,8 @@ func (s *Session) ChooseList(digestPrefix string) (*national.Document, error) {
 // EmergencyPredecessor returns the list that an emergency list from this key must follow: the next
 // list if the key has signed it, and otherwise the list in force.
 func (s *Session) EmergencyPredecessor() *national.Document {
-	if d := s.firstWaitingList(
-		func(d *draft.Draft) bool { return d.Previous == s.ListInForce.Digest && s.HasSigned(d) },
-	); d != nil {
+	isSignedSuccessor := func(d *draft.Draft) bool { return d.Previous == s.ListInForce.Digest && s.HasSigned(d) }
+	if d := s.firstWaitingList(isSignedSuccessor); d != nil {
 		return d.Document
 	}
 
@@ -359,7 +361,8 @@ func (s *Session) checkMaySign(prev, doc *national.Document) error {
 	for _, entry := range entries {
 		switch {
 		case entry.Previous != doc.Previous || entry.Digest == doc.Digest:
-		case draft.Compare(doc, entry.Document) > 0 && draft.CannotComplete(entry.Document, prev, s.WaitingLists, s.lostKeyIDs(prev)):
+		case draft.Compare(doc, entry.Document) > 0 &&
+			draft.CannotComplete(entry.Document, prev, s.WaitingLists, s.lostKeyIDs(prev)):
 			if !s.AllowAbandon { // a stolen key could appear to give up that list, and then complete it anyway
 				return trust.Refuse(
 					trust.Equivocation,

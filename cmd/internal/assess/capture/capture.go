@@ -212,7 +212,12 @@ func (g *ConnectionGroup) addPacket(pkt packet, nodeCertDigests []trust.Digest) 
 		return
 	case g.Version != "":
 	case slices.Contains(handshakeTypes, serverHello):
-		g.ConnectionKind = (ConnectionKind{srcPort, TLS, pkt["tls.handshake.version"], pkt["tls.handshake.ciphersuite"]})
+		g.ConnectionKind = ConnectionKind{
+			srcPort,
+			TLS,
+			pkt["tls.handshake.version"],
+			pkt["tls.handshake.ciphersuite"],
+		}
 		if g.Version == "0x0101" {
 			g.Protocol = TLCP
 		}

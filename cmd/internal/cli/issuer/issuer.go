@@ -147,7 +147,8 @@ func completeRequest(ctx context.Context, request *authority.Request, addresses,
 			"without --authority, --name and --province, the authority's details must come from a node: %w",
 			err,
 		)
-	case flagConflicts(request.Authority, authorityProfile.Authority) || flagConflicts(request.Province, authorityProfile.Province):
+	case flagConflicts(request.Authority, authorityProfile.Authority) ||
+		flagConflicts(request.Province, authorityProfile.Province):
 		return fmt.Errorf(
 			"the token belongs to authority %s in %s; for a different authority, specify --authority, --name and --province",
 			authorityProfile.Authority,

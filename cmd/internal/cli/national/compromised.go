@@ -64,7 +64,11 @@ instead pins the head in a separate list and signs that list immediately.`
 
 		// showOrPin shows the history under the lists up to newestList, or calls pin with the
 		// chosen head.
-		showOrPin := func(newestList *national.Document, lookupList coordinator.ListLookup, pin func(*head.Document) error) error {
+		showOrPin := func(
+			newestList *national.Document,
+			lookupList coordinator.ListLookup,
+			pin func(*head.Document) error,
+		) error {
 			heads, err := fetchPastHeads(c.Context(), newestList, lookupList, ls.nodeAddresses, province)
 			if err != nil {
 				return err

@@ -137,7 +137,8 @@ type localListCopy struct {
 func (ls *listSigner) signNewList(session *signer.Session, doc *national.Document, localCopy *localListCopy) error {
 	rivals := session.ConflictingLists(doc)
 	if !ls.allowRival &&
-		((len(rivals) > 0 && session.FindWaitingList(doc.Digest) == nil) || slices.ContainsFunc(rivals, (*draft.Draft).IsEmergency)) {
+		((len(rivals) > 0 && session.FindWaitingList(doc.Digest) == nil) ||
+			slices.ContainsFunc(rivals, (*draft.Draft).IsEmergency)) {
 		ls.printWaitingLists(rivals)
 		return trust.Refuse(
 			trust.Contradiction,
@@ -162,10 +163,8 @@ func (ls *listSigner) signEmergencyList(session *signer.Session, change coordina
 
 	for _, waitingList := range session.WaitingLists {
 		// Another signer has already started a list with the same change.
-		if _, err := session.PlanSigning(
-			waitingList.Document,
-		); waitingList.Previous == baseList.Digest && change.Matches(waitingList) && err == nil &&
-			!ls.allowRival {
+		_, err := session.PlanSigning(waitingList.Document)
+		if waitingList.Previous == baseList.Digest && change.Matches(waitingList) && err == nil && !ls.allowRival {
 			return ls.signAndPost(session, waitingList.Document, nil)
 		}
 

@@ -59,12 +59,13 @@ last head.`
 						return err
 					}
 
-					if change.LastHead, err = fetchLastHead(
+					change.LastHead, err = fetchLastHead(
 						c.Context(),
 						coord,
 						strings.Split(ls.nodeAddresses, ","),
 						province,
-					); err != nil {
+					)
+					if err != nil {
 						return err
 					}
 				}

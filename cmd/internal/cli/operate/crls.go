@@ -37,7 +37,8 @@ func newClusterFetchCRLsCommand() *cobra.Command {
 		cli.OperatorTokenUsage,
 		func(n *client.Client, token string, _ []string) error {
 			state, err := n.FetchCRLs(c.Context(), token)
-			for backoff := delay.NewBackoff(50*time.Millisecond, 5*time.Second); err == nil && countPendingAddresses(state) > 0; {
+			backoff := delay.NewBackoff(50*time.Millisecond, 5*time.Second)
+			for err == nil && countPendingAddresses(state) > 0 {
 				pause := backoff.NextBackOff()
 				if pause > time.Second {
 					cli.Stderr(c).Printf("waiting for %d addresses\n", countPendingAddresses(state))

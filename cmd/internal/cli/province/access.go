@@ -131,11 +131,8 @@ func newAccessAddCommand() *cobra.Command {
 		}
 
 		if *certFile == "" {
-			if err := access.AddPrincipals(
-				p.AccessFilePath(),
-				[]access.Principal{principal},
-				outputProfileOrToken,
-			); err != nil {
+			err := access.AddPrincipals(p.AccessFilePath(), []access.Principal{principal}, outputProfileOrToken)
+			if err != nil {
 				return err
 			}
 		} else {

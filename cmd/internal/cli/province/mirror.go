@@ -116,9 +116,8 @@ func removeMirror(c *cobra.Command, p *province.Province, name string, changeMem
 	}
 
 	out := nodeChangeOutput{Node: name}
-	if err := out.recordClusterResult(
-		changeMembership(p.Code, func(m *membershipClient) error { return m.removeMirrorAccess(name) }),
-	); err != nil {
+	removalErr := changeMembership(p.Code, func(m *membershipClient) error { return m.removeMirrorAccess(name) })
+	if err := out.recordClusterResult(removalErr); err != nil {
 		return err
 	}
 

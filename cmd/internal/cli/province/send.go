@@ -226,10 +226,8 @@ func (r *publishRun) publishFromFile(path, dir string, flags *nodeFlags) error {
 	}
 
 	if publication.TrustList != nil {
-		if r.listInForce, err = r.nodes.fetchTrustList(
-			r.nodes.trustListDigestInForce(),
-			publication.TrustList,
-		); err != nil {
+		r.listInForce, err = r.nodes.fetchTrustList(r.nodes.trustListDigestInForce(), publication.TrustList)
+		if err != nil {
 			return err
 		}
 

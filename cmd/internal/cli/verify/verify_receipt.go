@@ -57,11 +57,8 @@ func newVerifyReceiptCommand() *cobra.Command {
 			finding.Outcome = receipt.Indeterminate
 		}
 
-		if err := cli.Emit(
-			c,
-			finding,
-			func(w i18n.Printer) { printReceipt(w, nationalList.Catalogue, *finding) },
-		); err != nil {
+		printFinding := func(w i18n.Printer) { printReceipt(w, nationalList.Catalogue, *finding) }
+		if err := cli.Emit(c, finding, printFinding); err != nil {
 			return err
 		}
 

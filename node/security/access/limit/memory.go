@@ -43,7 +43,10 @@ func cgroupMemoryLimit(root fs.FS) int64 {
 	for line := range strings.Lines(string(groups)) {
 		_, rest, _ := strings.Cut(strings.TrimSpace(line), ":")
 		controller, group, _ := strings.Cut(rest, ":")
-		limitFiles := map[string][]string{"": {"memory.max", "memory.high"}, "memory": {"memory.limit_in_bytes"}}[controller]
+		limitFiles := map[string][]string{
+			"":       {"memory.max", "memory.high"},
+			"memory": {"memory.limit_in_bytes"},
+		}[controller]
 		for _, name := range limitFiles {
 			for dir := path.Join("/", group); ; dir = path.Dir(dir) {
 				// A container sees only some levels of the hierarchy.

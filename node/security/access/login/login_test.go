@@ -101,10 +101,16 @@ func TestRefusals(t *testing.T) {
 		change func()
 		want   trust.RefusalCode
 	}{
-		"unchanged":       {func() {}, ""},
-		"last second":     {func() { f.now = f.now.Add(api.SignatureWindowSeconds * time.Second) }, ""},
-		"late":            {func() { f.now = f.now.Add((api.SignatureWindowSeconds + 1) * time.Second) }, api.CodeWrongTime},
-		"early":           {func() { f.now = f.now.Add(-(api.SignatureWindowSeconds + 1) * time.Second) }, api.CodeWrongTime},
+		"unchanged":   {func() {}, ""},
+		"last second": {func() { f.now = f.now.Add(api.SignatureWindowSeconds * time.Second) }, ""},
+		"late": {
+			func() { f.now = f.now.Add((api.SignatureWindowSeconds + 1) * time.Second) },
+			api.CodeWrongTime,
+		},
+		"early": {
+			func() { f.now = f.now.Add(-(api.SignatureWindowSeconds + 1) * time.Second) },
+			api.CodeWrongTime,
+		},
 		"method":          {func() { r.Method = "GET" }, api.CodeWrongSignature},
 		"path":            {func() { r.URL.Path += "x" }, api.CodeWrongSignature},
 		"query":           {func() { r.URL.RawQuery = "" }, api.CodeWrongSignature},

@@ -176,8 +176,8 @@ func (m *Manager) VerifyTicket(ticket string) (Session, error) {
 		return Session{}, ErrSessionEnded
 	}
 
-	userID := sm3.Sum([]byte(cmp.Or(principal.Role, access.RoleAuthority) + "\n" + principal.Authority + "\n" + principal.Name)).
-		String()
+	userKey := cmp.Or(principal.Role, access.RoleAuthority) + "\n" + principal.Authority + "\n" + principal.Name
+	userID := sm3.Sum([]byte(userKey)).String()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 

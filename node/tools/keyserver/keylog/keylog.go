@@ -147,10 +147,8 @@ func createLog(cfg Config) error {
 		return err
 	}
 
-	if _, err := cfg.writeSingleLineFile(
-		extentFile,
-		extent{1, 1, firstLine.endOffset, firstLine.checkValue},
-	); err != nil {
+	firstExtent := extent{1, 1, firstLine.endOffset, firstLine.checkValue}
+	if _, err := cfg.writeSingleLineFile(extentFile, firstExtent); err != nil {
 		return err
 	}
 

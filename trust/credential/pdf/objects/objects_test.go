@@ -316,11 +316,8 @@ func TestWorkIsCharged(t *testing.T) {
 	}
 
 	scan := pdfbuild.New(pdfbuild.Page{PaddingBytes: 10 * size})
-	if _, err := read(
-		string(scan.Data),
-		pdfbuild.PictureObject,
-		budget.New(size*budget.CostPerByte/10, nil),
-	); err != nil {
+	smallBudget := budget.New(size*budget.CostPerByte/10, nil)
+	if _, err := read(string(scan.Data), pdfbuild.PictureObject, smallBudget); err != nil {
 		t.Errorf("reading a picture's dictionary = %v, want its data to cost nothing", err)
 	}
 }

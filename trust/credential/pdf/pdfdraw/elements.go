@@ -115,9 +115,8 @@ func renderingMode(paint draw.Paint) int {
 
 func (p *Page) drawShape(path draw.Path, paint draw.Paint) {
 	p.writePath(path)
-	p.writeOp(
-		[...]string{"f" + fillRuleSuffix(paint.EvenOdd), "S", "B" + fillRuleSuffix(paint.EvenOdd), "n"}[renderingMode(paint)],
-	)
+	paintOps := [...]string{"f" + fillRuleSuffix(paint.EvenOdd), "S", "B" + fillRuleSuffix(paint.EvenOdd), "n"}
+	p.writeOp(paintOps[renderingMode(paint)])
 }
 
 // drawText draws t. Glyph outlines that the licence embeds are drawn as shapes, and their

@@ -75,10 +75,8 @@ func (a *decryptingReaderAt) ReadAt(b []byte, offset int64) (total int, err erro
 	for total < len(b) {
 		if len(pendingFrames) == 0 {
 			frameCount := int64(skipBytes+len(b)-total+maxFramePlaintext-1) / maxFramePlaintext
-			if pendingFrames, err = a.readFull(
-				buf[:min(frameCount*fullFrameSize, int64(len(buf)), a.markerOffset-frameOffset)],
-				frameOffset,
-			); err != nil {
+			readSize := min(frameCount*fullFrameSize, int64(len(buf)), a.markerOffset-frameOffset)
+			if pendingFrames, err = a.readFull(buf[:readSize], frameOffset); err != nil {
 				return total, err
 			}
 		}

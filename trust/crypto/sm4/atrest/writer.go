@@ -35,8 +35,11 @@ func (w *Writer) Write(b []byte) (total int, _ error) {
 		total += len(part)
 		if len(part) == maxFramePlaintext {
 			w.appendFrame(part)
-		} else if w.pendingPlaintext = append(w.pendingPlaintext, part...); len(w.pendingPlaintext) == maxFramePlaintext {
-			w.endFrame()
+		} else {
+			w.pendingPlaintext = append(w.pendingPlaintext, part...)
+			if len(w.pendingPlaintext) == maxFramePlaintext {
+				w.endFrame()
+			}
 		}
 
 		if len(w.pendingFrames) >= ioBufferSize {
