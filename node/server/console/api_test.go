@@ -14,7 +14,7 @@ func TestAPIReference(t *testing.T) {
 	p := browsertest.Open(t, browsertest.URL(f.Nodes()[0], "api.html#post-verify"))
 	p.WaitText("details[open]", "application/ofd")
 	p.WaitText("details[open] summary", "（稳定）")
-	p.WaitText("details[open]", "The time to judge at.")
+	p.WaitText("details[open]", "The time at which to judge the credential.")
 
 	// Every operation and type has an entry, and every link leads to one.
 	p.Wait(`await fetch("/v1/openapi.json").then((r) => r.json()).then((d) => d.openapi === "3.1.0" &&
