@@ -224,7 +224,6 @@ func TestAuditNamesWhatARequestNames(t *testing.T) {
 		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route {
 			return queries.Routes(f.Shared, silentSender{}, nil)
 		}
-
 	})
 
 	id := strings.ToLower(apitest.LicenceID)

@@ -192,7 +192,7 @@ func (r *Row) parseAnchorSpec(record sheet.Row) error {
 
 	if strings.Contains(r.Name, "??") || r.Name == "#NAME?" {
 		return fmt.Errorf(
-			"the spreadsheet program has changed the name column to %.40q; type it again and save as CSV UTF-8",
+			"column name: the spreadsheet program has changed the name to %.40q; type it again and save as CSV UTF-8",
 			r.Name,
 		)
 	}
