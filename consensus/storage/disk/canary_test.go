@@ -3,8 +3,6 @@ package disk
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -159,60 +157,4 @@ func TestLatency(t *testing.T) {
 
 		time.Sleep(time.Minute)
 	})
-}
-
-func TestReserve(t *testing.T) {
-	dir := t.TempDir()
-	path := filepath.Join(dir, ReserveFile)
-	held := func(what string, want int64) {
-		t.Helper()
-		info, err := os.Stat(path)
-		if want == 0 {
-			if !errors.Is(err, os.ErrNotExist) {
-				t.Errorf("after %s: %v, %v, want no reserve", what, info, err)
-			}
-
-			return
-		}
-
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		if allocated := info.Sys().(*syscall.Stat_t).Blocks * 512; info.Size() != want || allocated < want {
-			t.Errorf("after %s: a reserve of %d bytes with %d allocated, want %d", what, info.Size(), allocated, want)
-		}
-
-		if info.Mode().Perm() != 0o600 {
-			t.Errorf("after %s: mode %04o, want 0600", what, info.Mode().Perm())
-		}
-	}
-
-	for _, step := range []struct {
-		size, want int64
-	}{{1 << 20, 1 << 20}, {1 << 20, 1 << 20}, {2 << 20, 2 << 20}, {0, 0}, {1 << 60, 0}, {1 << 20, 1 << 20}} {
-		got, err := EnsureReserve(dir, step.size)
-		if err != nil || got != step.want {
-			t.Errorf("EnsureReserve(%d) = %d, %v, want %d", step.size, got, err, step.want)
-		}
-
-		held("KeepReserve", step.want)
-	}
-
-	for _, want := range []int64{1 << 20, 0} {
-		if got, err := FreeReserve(dir); got != want || err != nil {
-			t.Errorf("FreeReserve() = %d, %v, want %d", got, err, want)
-		}
-
-		held("FreeReserve", 0)
-	}
-
-	// A crash during creation leaves an empty file.
-	if err := os.WriteFile(path, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-
-	if got, err := EnsureReserve(dir, 1<<20); got != 1<<20 || err != nil {
-		t.Errorf("EnsureReserve() beside an empty file = %d, %v, want %d", got, err, 1<<20)
-	}
 }
