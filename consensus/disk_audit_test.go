@@ -284,7 +284,7 @@ func TestAuditOfOneLog(t *testing.T) {
 
 		auditor := audit.New(audit.Config{OpenView: m.replica.Store().View, Pin: m.cfg.Pin, SignatureRate: 1000})
 		if err := auditor.AuditOnce(t.Context(), own, nil); err != nil {
-			t.Errorf("Check(the own province) = %v, want nil", err)
+			t.Errorf("Check(the local province) = %v, want nil", err)
 		}
 
 		if err := auditor.AuditOnce(t.Context(), consensustest.ForeignProvince, nil); err == nil {

@@ -177,7 +177,7 @@ func (l *diskRun) acknowledged(number uint64) {
 	}
 }
 
-// see notes the own head that the node shows.
+// see notes the local head that the node shows.
 func (l *diskRun) see(r *Registry) {
 	d := r.ReadTx()
 	defer d.Close()

@@ -23,7 +23,7 @@ import (
 var keep = flag.Bool(
 	"keep",
 	false,
-	"make the kept logs of consensus/state anew, after a deliberate change of what commands do",
+	"make the kept logs of consensus/state again, after a deliberate change of what commands do",
 )
 
 // edges are texts and addresses near the edge of what is allowed, on which toolchains and their
@@ -45,7 +45,7 @@ var edges = map[string]func(*list.List){
 // ./consensus -run TestKeepLogs -keep
 func TestKeepLogs(t *testing.T) {
 	if !*keep {
-		t.Skip("run with -keep to make them anew")
+		t.Skip("run with -keep to make them again")
 	}
 
 	var all []consensustest.RecordedLog

@@ -354,7 +354,7 @@ func (c *cluster) checkHeads() int {
 	return len(c.heads)
 }
 
-// begin accepts the national list and publishes the own trust list, through any node.
+// begin accepts the national list and publishes the local trust list, through any node.
 func (c *cluster) begin() {
 	c.t.Helper()
 	m := c.leader()

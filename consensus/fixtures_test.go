@@ -35,7 +35,7 @@ func (j *jumpingClock) now() time.Time { return time.Now().Add(time.Duration(j.a
 
 func (j *jumpingClock) jump(d time.Duration) { j.ahead.Add(int64(d)) }
 
-// growOwn appends five batches to the own log and publishes them. It calls before when four are
+// growOwn appends five batches to the local log and publishes them. It calls before when four are
 // published.
 func growOwn(c *cluster, before func(*node)) {
 	c.t.Helper()

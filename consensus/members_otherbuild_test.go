@@ -129,7 +129,7 @@ func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
 
 		world.serve(d)
 		_ = m.AcceptUpdate(t.Context(), registry.Update{Province: own, Head: world.own.Head.Raw}) // starts the recovery
-		d.eventually("the own log", func() bool { return logOf(m, own) == world.own.Head.Log })
+		d.eventually("the local log", func() bool { return logOf(m, own) == world.own.Head.Log })
 		d.awaitRecovery()
 		receipt := d.push(2, "second")
 		if receipt.Position != 1 || d.published().View().Provinces[own].Head.Sequence <= world.own.Head.Sequence {

@@ -276,11 +276,11 @@ func (d *driver) appendBatches(t *rapid.T) {
 	}
 
 	if ready && uint64(len(d.now_.leaves[own])) != size {
-		t.Fatalf("the own log has %d leaves, want %d", len(d.now_.leaves[own]), size)
+		t.Fatalf("the local log has %d leaves, want %d", len(d.now_.leaves[own]), size)
 	}
 }
 
-// diverged reports whether the coordinator named another log than the own one.
+// diverged reports whether the coordinator named another log than the local one.
 func (d *driver) diverged() bool {
 	entry, ok := d.view().National.Province(own)
 	q := d.view().Provinces[own]

@@ -315,7 +315,7 @@ func rootOf(leaves [][]byte) trust.Digest {
 	}
 }
 
-// agree fails if two signed heads of the own province conflict.
+// agree fails if two signed heads of the local province conflict.
 func agree(t *rapid.T, heads []*head.Document, h *head.Document) {
 	for _, g := range heads {
 		if g.Epoch != h.Epoch || g.Digest == h.Digest {

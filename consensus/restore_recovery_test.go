@@ -421,7 +421,7 @@ func TestPeerShowsALostHead(t *testing.T) {
 		e.nodes[0].cfg.Federation = nil
 		_ = e.leader().AcceptUpdate(t.Context(), registry.Update{Province: consensustest.LocalProvince, Head: lost.Raw})
 		if e.leader().View().Recovery == nil {
-			t.Fatal("a head that contradicts the own one leaves the cluster settled, want it unsettled")
+			t.Fatal("a head that contradicts the local one leaves the cluster settled, want it unsettled")
 		}
 	})
 }

@@ -135,7 +135,7 @@ func TestRestoreRefuses(t *testing.T) {
 
 		c.stop(m)
 
-		m.logs = raft.NewInmemStore() // which Restore makes anew on a disk
+		m.logs = raft.NewInmemStore() // which Restore makes again on a disk
 		_, err := repair.Restore(config(func(*Config) {}), bytes.NewReader(saved), repair.RestoreOptions{
 			Force:           true,
 			NoOtherProvince: true,

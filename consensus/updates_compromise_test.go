@@ -324,13 +324,13 @@ func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 	})
 }
 
-// afterRecovery returns the own province once it has published again.
+// afterRecovery returns the local province once it has published again.
 func (c *cluster) afterRecovery() *registry.Province {
 	c.awaitRecovery()
 	return c.published().View().Provinces[own]
 }
 
-// A peer presents the pinned head of the own province, which the cluster does not remember. The
+// A peer presents the pinned head of the local province, which the cluster does not remember. The
 // recovery ends all the same.
 func TestRecoveryBesideAPinnedHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

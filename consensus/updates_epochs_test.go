@@ -31,7 +31,7 @@ func (c *cluster) newEpoch(code trust.Province, state national.LogState) {
 	}
 }
 
-// A new epoch truncates the own log to the state that the coordinator names. Later batches are
+// A new epoch truncates the local log to the state that the coordinator names. Later batches are
 // appended again at their positions, which corrections name, and head numbers restart.
 func TestNewEpochTruncatesTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -151,13 +151,13 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 		}
 
 		if !m.View().Provinces[own].HasDiverged {
-			t.Error("Diverged of the own province = false, want true: operators have to see it")
+			t.Error("Diverged of the local province = false, want true: operators have to see it")
 		}
 
 		// Another epoch that names the actual log resolves it.
 		c.newEpoch(own, before)
 		if m.View().Provinces[own].HasDiverged {
-			t.Error("Diverged after an epoch that names the own log = true, want false")
+			t.Error("Diverged after an epoch that names the local log = true, want false")
 		}
 
 		err = m.PublishTrustList(t.Context(), p.NextList(func(l *list.List) {

@@ -99,7 +99,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 }
 
 // A proof from another cluster is accepted whichever head of the epoch is stored, and stops further
-// heads. It is rejected if it concerns the own province or another epoch, or if no head is stored.
+// heads. It is rejected if it concerns the local province or another epoch, or if no head is stored.
 func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -154,7 +154,7 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 				A:        otherEpoch(func(*head.Head) {}),
 				B:        otherEpoch(func(h *head.Head) { h.Issued++ }),
 			}, trust.WrongEpoch},
-			"the own province": {
+			"the local province": {
 				evidence.Proof{Kind: evidence.KindHeads, Province: own, A: first.Raw, B: second},
 				trust.ForeignProvince,
 			},

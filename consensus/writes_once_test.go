@@ -393,7 +393,7 @@ func TestOnceSurvives(t *testing.T) {
 		c.start(m)
 		c.awaitRecovery()
 		again, err := m.once(t, "kept", "a")
-		first.RaftIndex = 0 // the Raft log began anew
+		first.RaftIndex = 0 // the Raft log began again
 		checkOnce(t, "after a restore", again, err, first)
 		if n := len(m.told(t, "a")); n != 1 {
 			t.Errorf("%d events after a restore, want 1", n)
@@ -456,9 +456,9 @@ func TestKeysAreForgotten(t *testing.T) {
 			t.Errorf("%d keys in %d rows of the queue, want 3 in 4", keys, queue)
 		}
 
-		anew, err := m.once(t, "old", "a")
-		if err != nil || anew.Position == first.Position {
-			t.Errorf("AppendEventsOnce(a forgotten key) = %+v, %v, want another receipt than %+v", anew, err, first)
+		repeated, err := m.once(t, "old", "a")
+		if err != nil || repeated.Position == first.Position {
+			t.Errorf("AppendEventsOnce(a forgotten key) = %+v, %v, want another receipt than %+v", repeated, err, first)
 		}
 	})
 }

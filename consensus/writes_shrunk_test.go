@@ -11,7 +11,7 @@ import (
 )
 
 // A signed foreign trust list that drops its entries is accepted, and flagged on every node until a
-// list restores them. The own cluster would not publish such a list.
+// list restores them. The local cluster would not publish such a list.
 func TestListThatEmptiesItselfIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

@@ -68,7 +68,7 @@ func TestAdmission(t *testing.T) {
 
 	if _, ok := admission.DerivePeerSet(reg.View(), zj, ids[zj]).ProvinceOf(day); ok {
 		t.Error(
-			"a node that was removed from the own cluster is admitted since a list still names it, want it rejected",
+			"a node that was removed from the local cluster is admitted since a list still names it, want it rejected",
 		)
 	}
 

@@ -511,7 +511,7 @@ func (r *fakeRegistry) answerLog(q *wire.LogRequest) wire.Message {
 	return &wire.LogResponse{}
 }
 
-// setList signs and accepts the own province's next trust list; a head follows with signHead.
+// setList signs and accepts the local province's next trust list; a head follows with signHead.
 func (r *fakeRegistry) setList(edit func(*list.List)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -534,7 +534,7 @@ func (r *fakeRegistry) setList(edit func(*list.List)) {
 	r.change(r.own, func(p *registry.Province) { p.List = evaluated })
 }
 
-// signHead appends leaves to the own log and signs the next head.
+// signHead appends leaves to the local log and signs the next head.
 func (r *fakeRegistry) signHead(leaves ...[]byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -553,7 +553,7 @@ func (r *fakeRegistry) signHead(leaves ...[]byte) {
 	})
 }
 
-// forget truncates the own log to size leaves and keeps the head.
+// forget truncates the local log to size leaves and keeps the head.
 func (r *fakeRegistry) forget(size int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -570,7 +570,7 @@ func (r *fakeRegistry) forget(size int) {
 	maps.DeleteFunc(r.nodes, func(at fakeNode, _ trust.Digest) bool { return at.province == r.own })
 }
 
-// nextHead returns what the own province would sign now; the caller holds mu.
+// nextHead returns what the local province would sign now; the caller holds mu.
 func (r *fakeRegistry) nextHead() head.Head {
 	held := r.view.Provinces[r.own]
 	tree := r.trees[r.own]

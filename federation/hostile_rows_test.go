@@ -69,7 +69,7 @@ func signatureRows() []hostileRow {
 			h.Province = zj
 			x.pushHead(issueHead(h, gd))
 		})(refusedWith(trust.ForeignProvince)),
-		row("another province's head under the own key, told", func(x *hostile) {
+		row("another province's head under the local key, told", func(x *hostile) {
 			h := x.next()
 			h.Province = zj
 			x.tell(wire.Summary{}, issueHead(h, gd))

@@ -81,7 +81,7 @@ func TestListWithRevokedKeysAdmitsNobody(t *testing.T) {
 	}{
 		{"a node of the disowned list", idOf("of a thief"), false},
 		{"the province's entry peer", w.at[zj].id, true},
-		{"a node of the own disowned list", idOf("of sh"), false},
+		{"a node of the local disowned list", idOf("of sh"), false},
 	} {
 		if got := admits(test.id); got != test.want {
 			t.Errorf("%s is admitted = %v, want %v", test.who, got, test.want)
@@ -115,7 +115,7 @@ func TestOwnNodeIsNoOtherProvince(t *testing.T) {
 }
 
 // Another province's trust list names two of our nodes that no own list names. They admit each other,
-// but neither speaks for the own province, so a push between them is refused and confirms nothing.
+// but neither speaks for the local province, so a push between them is refused and confirms nothing.
 func TestUnlistedOwnNodesDoNotConfirm(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)

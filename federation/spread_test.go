@@ -431,7 +431,7 @@ func TestStatus(t *testing.T) {
 		}
 
 		if !all[1].IsLocal || all[1].HeadAge >= 0 {
-			t.Errorf("status of the own province = %+v, want local and without a head", all[1])
+			t.Errorf("status of the local province = %+v, want local and without a head", all[1])
 		}
 
 		if p := all[2].Peers[0]; p.Connected || p.LastError == "" {

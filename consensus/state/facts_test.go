@@ -105,7 +105,7 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	got := v.Provinces[own].List
 	if got.InputDigest != again.Findings.InputDigest || got.AcceptedCount != again.Findings.AcceptedCount ||
 		got.RefusedCount == 0 {
-		t.Errorf("%d anchors count and %d do not, want %d and %d, as the leader found out anew",
+		t.Errorf("%d anchors count and %d do not, want %d and %d, as the leader found out again",
 			got.AcceptedCount, got.RefusedCount, again.Findings.AcceptedCount, again.Findings.RefusedCount)
 	}
 

@@ -60,7 +60,7 @@ func (c *peekCounter) WithValue(key []byte, f func([]byte) error) error {
 	return c.Reader.WithValue(key, f)
 }
 
-// Thousands of subjects share their first 24 bytes. Each look-up is exact and reads one part, and
+// Thousands of subjects share their first 24 bytes. Each lookup is exact and reads one part, and
 // each leaf comes back unchanged.
 func TestLeavesInParts(t *testing.T) {
 	r := newReplicas(t, 1, 0)
@@ -171,7 +171,7 @@ func TestSubjectsWithOneKey(t *testing.T) {
 	}
 }
 
-// A look-up reads only the start and the end of a long history. The missing part in its middle
+// A lookup reads only the start and the end of a long history. The missing part in its middle
 // would be an error.
 func TestLongHistoryIsNotRead(t *testing.T) {
 	r := newReplicas(t, 1, 0)

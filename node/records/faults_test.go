@@ -196,10 +196,10 @@ func TestDamagedStore(t *testing.T) {
 			}
 		}
 
-		anew := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		kept, err = anew.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 3, trust.TimeOf(time.Now()))})
+		recreated := open(t, sh, func(cfg *Config) { cfg.FS = fs })
+		kept, err = recreated.Receive(t.Context(), []wire.UsageRecord{told(zj, one, 3, trust.TimeOf(time.Now()))})
 		if kept != 1 || err != nil {
-			t.Errorf("Take of a store begun anew = %d, %v\n%s", kept, err, anew.log)
+			t.Errorf("Take of a recreated store = %d, %v\n%s", kept, err, recreated.log)
 		}
 
 		if _, err := fs.Stat("records.damaged"); err != nil {
@@ -211,8 +211,8 @@ func TestDamagedStore(t *testing.T) {
 		for _, c := range []struct {
 			at    trust.Time
 			there bool
-		}{{now.Add(anew.cfg.VerdictRetention) - 1, true}, {now.Add(anew.cfg.VerdictRetention), false}} {
-			if err := anew.store.ExpireCorruptCopy(c.at.Add(-anew.cfg.VerdictRetention)); err != nil {
+		}{{now.Add(recreated.cfg.VerdictRetention) - 1, true}, {now.Add(recreated.cfg.VerdictRetention), false}} {
+			if err := recreated.store.ExpireCorruptCopy(c.at.Add(-recreated.cfg.VerdictRetention)); err != nil {
 				t.Fatal(err)
 			}
 

@@ -110,10 +110,10 @@ func TestForgeries(t *testing.T) {
 		err  error
 		want trust.RefusalCode
 	}{
-		"opened by a third party":      {open(third, m, requester.list), trust.ForeignProvince},
-		"opened without the key":       {open(newParty("820000"), m, requester.list), trust.UnknownKey},
-		"signed anew by a third party": {open(home, trusttest.Must(ReadMessage(stolen)), third.list), trust.Malformed},
-		"signed with a closed key":     {open(home, m, closed), trust.UnknownKey},
+		"opened by a third party":       {open(third, m, requester.list), trust.ForeignProvince},
+		"opened without the key":        {open(newParty("820000"), m, requester.list), trust.UnknownKey},
+		"signed again by a third party": {open(home, trusttest.Must(ReadMessage(stolen)), third.list), trust.Malformed},
+		"signed with a closed key":      {open(home, m, closed), trust.UnknownKey},
 		"another requester inside": {
 			open(home, trusttest.Must(third.encryptAndSign(sample(), trust.Digest{}, home.list)), third.list),
 			trust.ForeignProvince,

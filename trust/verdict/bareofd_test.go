@@ -73,8 +73,8 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 			verdict.Indeterminate,
 			codes{verdict.FileStatusNotStated},
 		},
-		"affirmed":                  {sign(), affirmed, nil, verdict.Valid, nil},
-		"affirmed, and packed anew": {sign(), affirmed, repacked, verdict.Valid, nil},
+		"affirmed":                   {sign(), affirmed, nil, verdict.Valid, nil},
+		"affirmed, and packed again": {sign(), affirmed, repacked, verdict.Valid, nil},
 		"affirmed, and another signs": {
 			sign(),
 			affirmed,
@@ -90,7 +90,7 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 			codes{verdict.FileStatusNotStated},
 		},
 		"revoked": {sign(), revoked, nil, verdict.Invalid, codes{verdict.CredentialRevoked}},
-		"revoked, and packed anew": {
+		"revoked, and packed again": {
 			sign(),
 			revoked,
 			repacked,

@@ -42,7 +42,7 @@ var failClosedRows = []row{
 	}, verdict.Indeterminate, codes{verdict.TooManyCandidates}},
 }
 
-// An interceptedLog calls before ahead of each look-up, which fails if before does.
+// An interceptedLog calls before ahead of each lookup, which fails if before does.
 type interceptedLog struct {
 	*logs
 	before func(authority string) error

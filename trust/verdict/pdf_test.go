@@ -208,7 +208,7 @@ var pdfRows = func() []row {
 			codes{verdict.ContentAltered},
 		},
 		{
-			"affirmed, and saved anew",
+			"affirmed, and saved again",
 			shownPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.Rewrite(f.Data) }),
 			open,
 			codes{verdict.FileRewritten},

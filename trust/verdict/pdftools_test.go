@@ -57,7 +57,7 @@ func (dir workshop) world(t *testing.T, algorithm, affirmed string) *world {
 	return w
 }
 
-// rewriters save in.pdf anew as out.pdf.
+// rewriters save in.pdf again as out.pdf.
 var rewriters = map[string]verdict.Finding{
 	"qpdf in.pdf out.pdf":                                       verdict.FileRewritten,
 	"qpdf --linearize in.pdf out.pdf":                           verdict.FileRewritten,

@@ -60,7 +60,7 @@ var unreadableRows = []struct {
 		verdict.NotRead,
 		verdict.Unsigned,
 	},
-	{"a PDF that was saved anew", credential.ErrRewritten, verdict.Indeterminate, verdict.FileRewritten},
+	{"a PDF that was saved again", credential.ErrRewritten, verdict.Indeterminate, verdict.FileRewritten},
 	{"an encrypted PDF", credential.ErrEncrypted, verdict.NotRead, verdict.FileEncrypted},
 	{"a bare RSA signature", credential.ErrBareRSA, verdict.Indeterminate, verdict.AlgorithmNotAccepted},
 	{

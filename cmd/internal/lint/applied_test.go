@@ -125,7 +125,7 @@ var forbidden = map[string]string{
 	"encoding/asn1.Unmarshal":         parsing + "; use cryptobyte",
 	"os":                              "the environment, the disk and the process are this node's alone",
 	"runtime":                         "it depends on the machine",
-	"hash/maphash":                    "it is seeded anew in each process",
+	"hash/maphash":                    "it is seeded again in each process",
 	"math/rand":                       "random values differ between nodes",
 	"math/rand/v2":                    "random values differ between nodes",
 	"crypto/rand":                     "random values differ between nodes",

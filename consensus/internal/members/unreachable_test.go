@@ -27,7 +27,7 @@ func TestRemedyFitsTheReason(t *testing.T) {
 		want        string
 	}{
 		{"the other's certificate ended", ca.Issue(n1, nil), ca.Issue(n2, expired), remedyExpiredCertificate},
-		{"the own certificate ended", ca.Issue(n1, expired), ca.Issue(n2, nil), remedyExpiredCertificate},
+		{"the local certificate ended", ca.Issue(n1, expired), ca.Issue(n2, nil), remedyExpiredCertificate},
 		{"left out", ca.Issue(n1, nil), ca.Issue(n2, nil), remedyRefused},
 	} {
 		members := []raft.Server{

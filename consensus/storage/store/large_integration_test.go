@@ -48,7 +48,7 @@ func TestSmallCacheStillCaches(t *testing.T) {
 	}
 }
 
-// One filter for this many keys would be larger than a shard, and every look-up would read it again.
+// One filter for this many keys would be larger than a shard, and every lookup would read it again.
 func TestFiltersStayInTheCache(t *testing.T) {
 	const (
 		events = 1_800_000
@@ -86,7 +86,7 @@ func TestFiltersStayInTheCache(t *testing.T) {
 
 	ask()
 	if _, missed := blocksRead(s, ask); missed > asked/100 {
-		t.Errorf("repeating %d look-ups missed the cache %d times, want hardly ever", asked, missed)
+		t.Errorf("repeating %d lookups missed the cache %d times, want hardly ever", asked, missed)
 	}
 }
 

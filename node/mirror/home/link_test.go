@@ -149,7 +149,7 @@ func (c *city) tokenOpensNothing(t *testing.T) {
 	}
 
 	_, err := c.node.Client.LookupStatus(c.ctx, c.token, api.StatusRequest{Province: province, Identifier: c.id})
-	wantProblem(t, "a look-up by identifier", err, "forbidden")
+	wantProblem(t, "a lookup by identifier", err, "forbidden")
 }
 
 func (c *city) query() api.Query {

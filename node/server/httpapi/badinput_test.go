@@ -498,7 +498,7 @@ func TestBadInput(t *testing.T) {
 		},
 		{"a parameter that cannot be read", apitest.Request{Path: "/v1/national-list?sequence=77;"}, 400, "malformed"},
 		{
-			"a query beside a look-up in JSON",
+			"a query beside a lookup in JSON",
 			post(
 				"/v1/credentials/status?consistency=linearizable",
 				route.JSONMediaType,

@@ -60,7 +60,7 @@ func TestReady(t *testing.T) {
 		{"nothing had of one other", without("330000"), "a", ""},
 		{"nothing had of both others", without("330000", "440000"), "a", "federation"},
 		{"stale trust lists of both others", listsUntil(now-1, "330000", "440000"), "a", ""},
-		{"the own head old", issued(now-maxAge-1, "310000"), "a", ""},
+		{"the local head old", issued(now-maxAge-1, "310000"), "a", ""},
 		{"no others", func(v *registry.View) {
 			delete(v.Provinces, "330000")
 			delete(v.Provinces, "440000")

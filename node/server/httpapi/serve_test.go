@@ -416,7 +416,7 @@ func TestShow(t *testing.T) {
 		heads[0].Province != sample.Code ||
 		heads[0].Freshness != "fresh" ||
 		!strings.Contains(string(heads[0].Envelope), `"payload"`) {
-		t.Errorf("heads %+v, want the own one with its envelope", heads)
+		t.Errorf("heads %+v, want the local one with its envelope", heads)
 	}
 
 	for path, want := range map[string]string{"/livez": "ok\n", "/readyz": "ready\n", "/metrics": "hutong_x 1\n"} {

@@ -130,7 +130,7 @@ func TestOneAuthorityOwnsAnIdentifier(t *testing.T) {
 		w.refused("an event about another's identifier", err, "malformed")
 		lookUp := api.StatusRequest{Province: home, Identifier: id}
 		_, err = w.n.Client.LookupStatus(w.ctx, w.b.Token, lookUp)
-		w.refused("a look-up of it", err, "unknown-authority")
+		w.refused("a lookup of it", err, "unknown-authority")
 
 		claims := w.b.Claims()
 		copy(

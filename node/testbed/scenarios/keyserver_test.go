@@ -211,7 +211,7 @@ func TestLeaderWithoutKeyServerHandsOver(t *testing.T) {
 	}
 }
 
-// awaitHeads waits for two more heads of the own province.
+// awaitHeads waits for two more heads of the local province.
 func awaitHeads(t *testing.T, ctx context.Context, n *nodetest.Node) {
 	t.Helper()
 	seen := map[uint64]bool{}

@@ -158,7 +158,7 @@ func TestChain(t *testing.T) {
 		byIdentifier := `{"province": "310000", "identifier": "1.2.156.3005.2.1"}`
 		got, code := w.problemOf(far, http.MethodPost, "/v1/credentials/status", byIdentifier)
 		if code != api.CodeNodeOnly {
-			t.Errorf("a look-up by identifier = %d %s, want %s", got, code, api.CodeNodeOnly)
+			t.Errorf("a lookup by identifier = %d %s, want %s", got, code, api.CodeNodeOnly)
 		}
 
 		for _, path := range []string{

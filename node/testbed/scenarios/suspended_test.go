@@ -41,7 +41,7 @@ func TestSuspendedProvinceRaisesItsAlert(t *testing.T) {
 					[]byte(`hutong_suspended_timestamp_seconds{reason="audit",status="suspended"}`),
 				)
 				if err != nil || !excluded || own != (c.Province == home) {
-					t.Errorf("metrics of %s: %s is not admitted: %v; the own province is suspended: %v; error %v",
+					t.Errorf("metrics of %s: %s is not admitted: %v; the local province is suspended: %v; error %v",
 						n.Name, home, excluded, own, err)
 				}
 			}

@@ -201,7 +201,7 @@ func TestCache(t *testing.T) {
 		b.name()
 		later(3 * time.Second)
 		if k.SubjectKey(one.Digest()) != nil || k.SubjectKey(own.Digest()) == nil {
-			t.Error("want the key that no list names forgotten, and the own one kept")
+			t.Error("want the key that no list names forgotten, and the local one kept")
 		}
 
 		stop()

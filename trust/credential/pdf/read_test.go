@@ -135,7 +135,7 @@ func TestReadRejects(t *testing.T) {
 			),
 			unsigned,
 		},
-		"saved anew": {pdftest.Rewrite(good), rewritten},
+		"saved again": {pdftest.Rewrite(good), rewritten},
 		"a range that starts late": {ranged(func(r *[4]int) {
 			r[0]++
 			r[1]--

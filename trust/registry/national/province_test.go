@@ -77,7 +77,7 @@ func TestClocks(t *testing.T) {
 	own := national.Clocks{HeadInterval: 1, MaxHeadAge: 2}
 	p(l, "330000").Clocks = &own
 	if got := p(l, "330000").EffectiveClocks(l.Policy); got != own {
-		t.Errorf("EffectiveClocks() = %v, want the own %v", got, own)
+		t.Errorf("EffectiveClocks() = %v, want its own %v", got, own)
 	}
 }
 

@@ -234,7 +234,7 @@ func TestDangerousChanges(t *testing.T) {
 			then(a, list.Granted)
 			then(a, list.Suspended)
 		}), riskRegrant, "suspended → granted"},
-		"a stolen key anew": {
+		"a stolen key again": {
 			add(2, certificateFor(2, 0), asItIs),
 			riskRegrant,
 			"has the key of anchor a",

@@ -169,7 +169,7 @@ func TestCounterNumbers(t *testing.T) {
 }
 
 // TestClosingASpanUndoesAThief: a thief's batch with a huge number blocks the authority until the
-// list closes the span of the stolen key before it; counted anew, the authority's later batches are
+// list closes the span of the stolen key before it; counted again, the authority's later batches are
 // all there.
 func TestClosingASpanUndoesAThief(t *testing.T) {
 	stolen := newKey(t).Public()

@@ -75,7 +75,7 @@ func (r *ageRun) measureAllSamples(ctx context.Context) error {
 	for _, n := range r.servers() {
 		operation := fmt.Sprint(2*agedSampleCount, " verdicts")
 		if n == r.node {
-			operation += fmt.Sprint(" and ", agedSampleCount, " look-ups of files")
+			operation += fmt.Sprint(" and ", agedSampleCount, " lookups of files")
 		}
 
 		if err := r.measure(operation, n, func() error { return r.checkSamples(ctx, n, agedSampleCount) }); err != nil {

@@ -281,7 +281,7 @@ func (r *GrowthReport) Print(w io.Writer) {
 				row.Events, row.Microseconds, row.OverRaw, row.P50, row.P99, row.Disk, row.Memory)
 		}
 
-		fmt.Fprintf(w, "%12s %12s %9s %9s %9s\n", "events", "look-up µs", "p99 µs", "fill s", "peak MiB")
+		fmt.Fprintf(w, "%12s %12s %9s %9s %9s\n", "events", "lookup µs", "p99 µs", "fill s", "peak MiB")
 		for _, row := range rows {
 			fmt.Fprintf(w, "%12d %12.0f %9.0f %9.1f %9d\n",
 				row.Events, row.PresentP50, row.PresentP99, row.FillSeconds, row.Peak)

@@ -120,7 +120,7 @@ func MeasureRegistry(ctx context.Context, opts RegistryOptions) (*RegistryReport
 			{"one writer", run.writeSequentially},
 			{"single events", run.writeSingles},
 			{"memory and restart", run.measureRestart},
-			{"look-ups", run.measureLookups},
+			{"lookups", run.measureLookups},
 			{"snapshot", run.measureSnapshot},
 		} {
 			opts.Progress(stage.name)
@@ -390,9 +390,9 @@ func (r *RegistryReport) Print(w io.Writer) {
 	printRate(fmt.Sprintf("events in batches of %d, %d authorities", statuslog.MaxEvents, f.BulkSenders), f.Bulk)
 	printRate(fmt.Sprintf("events in batches of %d, %d authorities", smallBatchSize, f.BulkSenders), f.SmallBulk)
 	fmt.Fprintf(w, "%-43s %9.0f %9.1f %7.1f\n",
-		"look-ups of a subject with an event", f.PresentRate, f.PresentP50, f.PresentP99)
+		"lookups of a subject with an event", f.PresentRate, f.PresentP50, f.PresentP99)
 	fmt.Fprintf(w, "%-43s %9.0f %9.1f %7.1f\n",
-		"look-ups of a subject without an event", f.AbsentRate, f.AbsentP50, f.AbsentP99)
+		"lookups of a subject without an event", f.AbsentRate, f.AbsentP50, f.AbsentP99)
 	fmt.Fprintf(w, "\n%-43s %9.0f, at most %.0f\n", "memory of a node, MiB", f.RSS, f.PeakRSS)
 	fmt.Fprintf(w, "%-43s %9.0f, of which state %.0f\n",
 		"bytes per event in the data directory", f.BytesPerEvent, f.StateBytes)

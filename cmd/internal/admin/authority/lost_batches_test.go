@@ -126,7 +126,7 @@ func TestLostBatchesOfAClosedKey(t *testing.T) {
 	done, err := a.Push(revocation(4, now), now, c.sendPresent)
 	if err != nil || done.BatchNumber != 4 || !reflect.DeepEqual(done.RestoredBatchNumbers, []uint64{2, 3}) ||
 		len(c.taken) != 4 {
-		t.Fatalf("Push = %+v, %v with %d taken, want 2 and 3 signed anew, then 4", done, err, len(c.taken))
+		t.Fatalf("Push = %+v, %v with %d taken, want 2 and 3 signed again, then 4", done, err, len(c.taken))
 	}
 
 	batch, err := statuslog.ReadBatch(c.taken[1])

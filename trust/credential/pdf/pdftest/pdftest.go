@@ -86,5 +86,5 @@ func Alter(file []byte) []byte {
 
 // Rewrite returns file with everything after its first line moved, as if a tool had saved it again.
 func Rewrite(file []byte) []byte {
-	return bytes.Replace(file, []byte("\n"), []byte("\n%saved anew\n"), 1)
+	return bytes.Replace(file, []byte("\n"), []byte("\n%saved again\n"), 1)
 }
