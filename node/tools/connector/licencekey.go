@@ -1,9 +1,11 @@
 package connector
 
 import (
+	"regexp"
 	"slices"
 
 	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -19,6 +21,29 @@ import (
 // officer cannot name a key and so could not correct them. It keeps a row for each key only to
 // report an officer's status that contradicts the table, and to lift a suspension; see
 // replacementProblem.
+
+// roundedNumberPattern matches a long number that a spreadsheet has rounded, such as 1.23457E+17.
+var roundedNumberPattern = regexp.MustCompile(`^\d(\.\d+)?[Ee]\+\d+$`)
+
+// isEmptyCell reports whether text is empty or stands for a missing value. Exports from MySQL and
+// PostgreSQL write NULL as \N.
+func isEmptyCell(text string) bool {
+	return text == `\N` || fields.IsEmpty(text)
+}
+
+// isUsableLicenceKey reports whether text can identify one licence. Unrelated licences would share
+// a placeholder or a rounded number, so that revoking one of them would revoke them all.
+func isUsableLicenceKey(text string) bool {
+	return !isEmptyCell(text) && !roundedNumberPattern.MatchString(text)
+}
+
+// namesLicence reports whether sourceRow has a name for its licence that takes precedence over a
+// licence key.
+func namesLicence(sourceRow *source.Row) bool {
+	return !isEmptyCell(sourceRow.Fields[source.ColumnIdentifier]) ||
+		!isEmptyCell(sourceRow.Fields[source.ColumnHandle]) ||
+		!isEmptyCell(sourceRow.Fields[source.ColumnSubject])
+}
 
 // parseLicenceKey returns the row for the licence key of sourceRow. The parser must have a subject
 // key.

@@ -76,6 +76,10 @@ func testPermits(t *testing.T, db *servers.Database, program string) {
 		"renewals and archiving are not mass changes": manyRenewals,
 		"an officer's identifier replaces the key":    officerAddsIdentifier,
 		"the table's identifier replaces the key":     tableAddsIdentifier,
+		"a new identifier escapes no revocation":      identifierAfterRevocation,
+		"a key's suspension ends under an identifier": identifierDuringSuspension,
+		"a placeholder is not a key":                  placeholderKeys,
+		"a placeholder is not an identifier":          placeholderIdentifier,
 		"a mistyped year affects one licence":         mistypedYear,
 		"the copy that was suspended is reinstated":   reinstateOtherCopy,
 	})
@@ -297,6 +301,64 @@ func tableAddsIdentifier(o *permitOffice) {
 	o.once(0, false)
 	o.runIssuer(0, "revoke", o.id(1))
 	o.wantVerdict("credential-revoked", o.a, o.b)
+}
+
+func identifierAfterRevocation(o *permitOffice) {
+	o.selectColumns("id AS identifier, pdf AS file, expires")
+	o.addRow(1, o.a, futureDate)
+	o.once(1, false)
+	o.runIssuer(0, "revoke", o.save(o.a))
+
+	o.sql("UPDATE $T SET id = '%s'", o.id(1))
+	o.replaceFile(1, o.b)
+	must(o.try())
+	o.wantReport("by-person", "final")
+	o.wantVerdict("credential-revoked", o.a)
+	o.wantVerdict("file-status-not-stated", o.b)
+}
+
+func identifierDuringSuspension(o *permitOffice) {
+	o.selectColumns("id AS identifier, pdf AS file, expires, changed")
+	o.addRow(1, o.a, futureDate)
+	o.once(1, false)
+	o.runIssuer(0, "suspend", o.save(o.a))
+
+	o.addRow(1, o.b, futureDate)
+	o.sql("UPDATE $T SET id = '%s'", o.id(1))
+	must(o.try())
+	o.wantVerdict("credential-suspended", o.a)
+	o.wantVerdict("file-status-not-stated", o.b)
+
+	o.set("暂扣", "n = 1")
+	must(o.try())
+	o.set("正常", "n = 1")
+	must(o.try())
+	must(o.try()) // the files can be linked to the identifier once the key's suspension has ended
+	o.wantVerdict("valid", o.a, o.b)
+
+	o.runIssuer(0, "revoke", o.id(1))
+	o.wantVerdict("credential-revoked", o.a, o.b)
+}
+
+func placeholderKeys(o *permitOffice) {
+	o.database.Query = "SELECT id AS licence, zt AS status, pdf AS file, expires FROM " + o.table
+	keys := []string{"123457E17", "1.23457E+17", "NULL", "无"}
+	files := o.addPermits(len(keys))
+	for i, key := range keys {
+		o.sql("UPDATE $T SET id = '%s' WHERE pdf = '%s'", key, o.save(files[i]))
+	}
+
+	o.once(1, false)
+	o.wantVerdict("valid", files[0])
+	o.wantVerdict("file-status-not-stated", files[1:]...)
+	o.wantReport("no-key")
+}
+
+func placeholderIdentifier(o *permitOffice) {
+	o.selectColumns("'NULL' AS identifier, pdf AS file, expires")
+	o.addRow(1, o.a, futureDate)
+	o.once(1, false)
+	o.wantVerdict("valid", o.a)
 }
 
 func mistypedYear(o *permitOffice) {
