@@ -110,9 +110,20 @@ func (f figures) add(path string, value any) {
 		}
 	case []any:
 		for i, v := range value {
-			f.add(fmt.Sprint(path, ".", i), v)
+			f.add(path+"."+rowLabel(v, i), v)
 		}
 	}
+}
+
+// rowLabel returns the name of a row, or its index if it has no name. A named row may have a
+// different index in another build.
+func rowLabel(row any, index int) string {
+	members, _ := row.(map[string]any)
+	if name, ok := members["name"].(string); ok {
+		return name
+	}
+
+	return fmt.Sprint(index)
 }
 
 // A bulkMeter measures the CPU time that the nodes of the registry benchmark use for the bulk

@@ -47,8 +47,9 @@ func TestParseFigures(t *testing.T) {
 	for text, want := range map[string]figures{
 		`{"figures":{"a":1,"b":{"c":2}},"ratios":{"a":3}}`:                        {"a": 1, "b.c": 2, "ratios.a": 3},
 		`{"bench":"federation","spreads":[{"a":1},{"a":2}],"catchups":[{"b":3}]}`: {"spreads.0.a": 1, "spreads.1.a": 2},
-		`{"bench":"verify"}`: nil,
-		`Usage:`:             nil,
+		`{"things":[{"name":"PDF","cpu_s":1}]}`:                                   {"things.PDF.cpu_s": 1},
+		`{"bench":"verify"}`:                                                      nil,
+		`Usage:`:                                                                  nil,
 	} {
 		if got, err := parseFigures([]byte(text)); !maps.Equal(got, want) || (err != nil) != (want == nil) {
 			t.Errorf("parseFigures(%s) = %v, %v, want %v", text, got, err, want)

@@ -152,8 +152,12 @@ func readLeaves(dir string) (leaves [][]byte, err error) {
 	defer view.Close()
 
 	statusLog, found, err := state.LoadLog(view, localProvince)
-	if err != nil || !found {
-		return nil, fmt.Errorf("reading the log of %s (found: %v): %w", localProvince, found, err)
+	if err != nil {
+		return nil, fmt.Errorf("reading the log of %s: %w", localProvince, err)
+	}
+
+	if !found {
+		return nil, fmt.Errorf("the log of %s is missing", localProvince)
 	}
 
 	size := statusLog.Tree.Size()
