@@ -199,3 +199,26 @@ func TestOutsiderUnderRevokedCA(t *testing.T) {
 		})
 	}
 }
+
+func TestLaterRevisionOfExpiredFile(t *testing.T) {
+	granted := &Fact{Kind: Standing, Status: "granted"}
+	expired := &Fact{Kind: Affirmation, Subject: "first", Status: "valid", Expires: 5}
+	renewed := &Fact{Kind: Affirmation, Subject: "second", Status: "valid"}
+
+	for _, row := range []struct {
+		name     string
+		isShared bool
+		facts    []*Fact
+		want     Answer
+	}{
+		{"unshared key", false, []*Fact{granted, expired}, Unknown},
+		{"shared key", true, []*Fact{granted, expired}, Unknown | Invalid},
+		{"shared key, never affirmed", true, []*Fact{granted}, Unknown},
+		{"shared key, renewed", true, []*Fact{granted, expired, renewed}, Valid},
+	} {
+		c := Credential{Licence: "second", EarlierRevision: "first", IsFile: true, SharesCertificate: row.isShared}
+		if got := judge(c, ScopeSealed, row.facts, 10); got != row.want {
+			t.Errorf("%s: judge = %s, want %s", row.name, got, row.want)
+		}
+	}
+}

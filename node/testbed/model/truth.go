@@ -153,6 +153,8 @@ func (f *Fact) concerns(c Credential, scope Scope) bool {
 	case f.Subject == SealOf(c.Anchor), f.Kind == RootCRL && f.Subject == c.Province && c.HasOtherCA:
 		// The province's CA has certified the seal's maker.
 		return scope >= ScopeSealed
+	case f.Kind == Affirmation && f.Subject == c.EarlierRevision:
+		return c.SharesCertificate // see judge
 	}
 
 	return f.Subject == c.Licence ||
@@ -202,6 +204,16 @@ func judge(c Credential, scope Scope, facts []*Fact, now int64) Answer {
 
 	if (c.IsFile && len(c.affirmations) == 0) || scope == ScopeExtended {
 		answer = worst(answer, Unknown)
+	}
+
+	// A seal under a shared key may be another authority's until the issuer affirms its revision.
+	// The verdict is then about the earlier revision, as it is for a stranger's seal. See "Later
+	// signatures" in docs/formats/signed-values.md.
+	if c.SharesCertificate && c.EarlierRevision != "" && len(c.affirmations) == 0 {
+		earlier := c
+		earlier.Licence = c.EarlierRevision
+		earlier.EarlierRevision = ""
+		answer |= worst(answer, judgeNames(earlier, nonVoidFacts, now))
 	}
 
 	if c.IsForged {
