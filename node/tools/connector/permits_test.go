@@ -311,6 +311,9 @@ func identifierAfterRevocation(o *permitOffice) {
 
 	o.sql("UPDATE $T SET id = '%s'", o.id(1))
 	o.replaceFile(1, o.b)
+
+	// A duplicate row without the key must not hide the key.
+	o.database.Query += " UNION ALL SELECT NULL, zt, id, pdf, expires FROM " + o.table
 	must(o.try())
 	o.wantReport("by-person", "final")
 	o.wantVerdict("credential-revoked", o.a)
