@@ -6,6 +6,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -79,6 +80,10 @@ func (w *world) changeHeartbeats() bool {
 
 // loseSource has a second source report once, while the first goes on, and then retires it.
 func (w *world) loseSource(a *authority) {
+	if w.entry(a.home).Status == national.Withdrawn {
+		return // a withdrawn province refuses every heartbeat
+	}
+
 	var profile api.AuthorityProfile
 	answer := w.call(running(a.home.nodes)[0], request{route: "GET /v1/authority", token: a.Token}, &profile)
 	if answer.ok() && profile.Interval == 0 {
