@@ -47,7 +47,9 @@ func uploadWithStalledPages(p *browsertest.Page, link *line, path string) {
 func inBothLanguages(t *testing.T, test func(t *testing.T, language string, setup browsertest.Action)) {
 	for _, language := range []string{"zh", "en"} {
 		t.Run(language, func(t *testing.T) {
-			test(t, language, browsertest.PreloadScript(fmt.Sprintf(`localStorage.setItem("language", %q);`, language)))
+			// Firefox also runs the script in documents without an origin, which have no storage.
+			script := fmt.Sprintf(`if (window.origin !== "null") localStorage.setItem("language", %q);`, language)
+			test(t, language, browsertest.PreloadScript(script))
 		})
 	}
 }
