@@ -208,6 +208,7 @@ func (c *Connector) loadAuthority(
 	}
 
 	c.authority = a
+	c.store.subjectKeys.Store(&a.subjectKeys)
 	c.store.Authority = string(province) + " " + a.Authority
 	return nil
 }

@@ -159,7 +159,7 @@ func (n *nodeless) writeAsOfficer(file source.File) string {
 
 		e := statuslog.Event{
 			Kind:      r.key.kind(),
-			Subject:   r.key.subject(),
+			Subject:   r.allSubjects()[0],
 			Status:    r.status,
 			Effective: now,
 			Expires:   r.expiresAt,
@@ -373,6 +373,35 @@ func TestEarlierProposals(t *testing.T) {
 			if got := o.proposalProblem(&outboxItem{event: proposed, row: &row{firstSeenPass: c.pass}}); got != c.want {
 				t.Errorf("proposalProblem(%s in pass %d) after one that is %v = %s, want %s",
 					c.status, c.pass, c.stage, got, c.want)
+			}
+		})
+	}
+}
+
+// An officer suspends a licence under a subject key that is newer than the last read of its row. The
+// suspension must survive the row's deletion and its return.
+func TestRowDeletedAfterKeyRotation(t *testing.T) {
+	columns := []string{"expires", "digest"}
+	for name, rowFormat := range map[string]string{
+		"identifier": "a,%s,never",
+		"file":       "?,%s,never," + rangeText(1),
+	} {
+		t.Run(name, func(t *testing.T) {
+			const otherRow = "b,valid,never "
+			n := newNodeless(t)
+			wholeTable := otherRow + fmt.Sprintf(rowFormat, "valid")
+			n.step(columns, wholeTable)
+
+			n.authority = testParser(2, 1).authorityInfo
+			n.store.subjectKeys.Store(&n.authority.subjectKeys)
+			n.step(columns, "officer "+fmt.Sprintf(rowFormat, "suspended"))
+
+			if got, want := n.step(columns, otherRow), "[missing]"; got != want {
+				t.Errorf("after the deletion: %q, want %q", got, want)
+			}
+
+			if got, want := n.step(columns, wholeTable), "[by-person]"; got != want {
+				t.Errorf("after the row's return: %q, want %q", got, want)
 			}
 		})
 	}
