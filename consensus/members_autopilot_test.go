@@ -147,6 +147,45 @@ func TestAutopilotWatches(t *testing.T) {
 	})
 }
 
+// A node's health is dated from its last change, and not from the time when the leader first saw the
+// node. A node that returns after a long absence must therefore stay healthy before it is promoted.
+func TestHealthIsDatedFromItsLastChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, founded)
+		c.begin()
+		newNode := c.joinNode("n4", 1, false)
+		c.disconnect(newNode)
+		time.Sleep(65 * time.Second) // halfway between two of autopilot's rounds of promotion
+
+		checkHealthChange := func(id string, wantHealthy bool) {
+			t.Helper()
+			changedAt := time.Now()
+			var health *NodeHealth
+			c.eventually("the health of "+id+" changes", func() bool {
+				member, _ := c.leader().member(t, id)
+				health = member.Health
+				return health != nil && health.Healthy == wantHealthy
+			})
+
+			if health.StableSince.Before(changedAt) {
+				t.Errorf("StableSince of %s = %v, want %v or later", id, health.StableSince, changedAt)
+			}
+		}
+
+		rejoinedAt := time.Now()
+		c.join(newNode)
+		checkHealthChange(newNode.id, true)
+		c.eventually("n4 is promoted", func() bool { return c.votes(newNode.id) })
+		if got, want := time.Since(rejoinedAt), 10*time.Second; got < want {
+			t.Errorf("n4 was promoted %v after its return, want at least %v of fake time", got, want)
+		}
+
+		follower := c.follower()
+		c.disconnect(follower)
+		checkHealthChange(follower.id, false)
+	})
+}
+
 // No node is promoted while autopilot is off.
 func TestAutopilotOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -71,16 +71,24 @@ func (d *autopilotDelegate) AutopilotConfig() *autopilot.Config {
 	}
 }
 
-// NotifyState stores s and logs changes of health. A new member is logged only if it is unhealthy.
+// NotifyState dates and logs changes of health, and stores s. A new member is logged only if it is
+// unhealthy.
 func (d *autopilotDelegate) NotifyState(s *autopilot.State) {
-	old := d.monitor.autopilotState.Swap(s)
+	old := d.monitor.autopilotState.Load()
 	for id, server := range s.Servers {
 		wasHealthy := old == nil || old.Servers[id] == nil || old.Servers[id].Health.Healthy
-		if wasHealthy != server.Health.Healthy {
-			d.cfg.Logger.Warn("the health of a node changed", "member", string(id), "healthy", server.Health.Healthy,
-				"last_contact", server.Stats.LastContact, "last_index", server.Stats.LastIndex)
+		if wasHealthy == server.Health.Healthy {
+			continue
 		}
+
+		// raft-autopilot v0.3.0 sets StableSince only when it first sees a server. It calls this
+		// method before anybody else can read s, and copies the time into its later states.
+		server.Health.StableSince = time.Now()
+		d.cfg.Logger.Warn("the health of a node changed", "member", string(id), "healthy", server.Health.Healthy,
+			"last_contact", server.Stats.LastContact, "last_index", server.Stats.LastIndex)
 	}
+
+	d.monitor.autopilotState.Store(s)
 }
 
 // FetchServerStats polls the members. For an unreachable member it ages the last report, which
