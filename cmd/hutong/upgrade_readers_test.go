@@ -39,10 +39,6 @@ type issued struct {
 func (u *upgrade) compareReaders(when, writer string) {
 	u.t.Log("comparing the readers:", when)
 	nodes := u.shanghai.Nodes
-	if !u.canReadLogState(writer, nodes[2]) {
-		writer = u.later // as the changelog instructs
-	}
-
 	u.run(writer, "national", "sign", "--dir", "national", "--yes", "--node", nodes[2].URL())
 	u.run(writer, "province", "publish", "--dir", "shanghai", "--yes")
 	var revoked []verdict.Request
@@ -98,7 +94,7 @@ func (u *upgrade) compareReaders(when, writer string) {
 			}
 
 			u.compareVerdicts(filepath.Base(program)+" at "+n.Name, out, newHead, false)
-			u.checkStatus(program, n)
+			u.run(program, "status", "--node", n.URL())
 		}
 	}
 
@@ -113,6 +109,7 @@ func (u *upgrade) compareReaders(when, writer string) {
 		for _, program := range []string{u.old, u.later} {
 			for _, line := range []string{
 				"status members --token-file operator.token",
+				"status federation --token-file operator.token",
 				"status evidence --out evidence.json",
 				"issuer show --dir police --token-file police.token",
 				"verify --batch " + files[0],
@@ -123,32 +120,8 @@ func (u *upgrade) compareReaders(when, writer string) {
 				}
 			}
 
-			u.checkStatus(program, n, "federation", "--token-file", "operator.token")
 			u.run(program, "verify", "evidence", "evidence.json", "--national-list", "national/national.json")
 		}
-	}
-}
-
-// canReadLogState reports whether program can parse n's description of a status log. The commands
-// of 1.0.0-rc.2 require the member notCounting, which 1.0.0 renamed without an alias.
-func (u *upgrade) canReadLogState(program string, n *localnet.Node) bool {
-	return program == n.Binary || !strings.Contains(u.run(program, "version"), "1.0.0-rc.2")
-}
-
-// checkStatus runs `hutong status` against n. If program cannot parse the response, it must fail
-// with the error that the changelog quotes.
-func (u *upgrade) checkStatus(program string, n *localnet.Node, args ...string) {
-	u.t.Helper()
-	args = slices.Concat([]string{"status"}, args, []string{"--node", n.URL()})
-	_, err := u.try(u.t.Context(), program, args...)
-	if u.canReadLogState(program, n) {
-		u.must(err)
-		return
-	}
-
-	const want = "notCounting: missing"
-	if err == nil || !strings.Contains(err.Error(), want) {
-		u.t.Errorf("%s %v = %v, want an error with %q", filepath.Base(program), args, err, want)
 	}
 }
 
