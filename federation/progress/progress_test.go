@@ -1,0 +1,59 @@
+package progress
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A slowLink carries bytesPerSecond until its context is done.
+type slowLink struct {
+	ctx            context.Context
+	bytesPerSecond int
+}
+
+func (l slowLink) Write(p []byte) (int, error) {
+	select {
+	case <-time.After(time.Duration(len(p)) * time.Second / time.Duration(l.bytesPerSecond)):
+		return len(p), nil
+	case <-l.ctx.Done():
+		return 0, context.Cause(l.ctx)
+	}
+}
+
+func (l slowLink) Read(p []byte) (int, error) { return l.Write(p[:min(len(p), 1000)]) }
+
+func TestTimeoutRestartsAfterEachStep(t *testing.T) {
+	const size = 20 * Step
+
+	transfers := map[string]func(*Meter, slowLink) error{
+		"read": func(m *Meter, link slowLink) error {
+			_, err := io.ReadFull(m.Reader(link), make([]byte, size))
+			return err
+		},
+		"one large write": func(m *Meter, link slowLink) error {
+			_, err := bytes.NewReader(make([]byte, size)).WriteTo(m.Writer(link))
+			return err
+		},
+	}
+	for name, transfer := range transfers {
+		for bytesPerSecond, wantErr := range map[int]error{Step / 9: nil, Step / 11: ErrStalled} {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, meter, cancel := WithTimeout(t.Context(), 10*time.Second)
+				defer cancel()
+
+				if err := transfer(meter, slowLink{ctx, bytesPerSecond}); !errors.Is(err, wantErr) {
+					t.Errorf("%s at %d bytes per second = %v, want %v", name, bytesPerSecond, err, wantErr)
+				}
+
+				if wantErr == nil && meter.Total() != size {
+					t.Errorf("%s: Total() = %d, want %d", name, meter.Total(), size)
+				}
+			})
+		}
+	}
+}
