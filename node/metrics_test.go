@@ -24,16 +24,6 @@ func TestMetricsAreDocumented(t *testing.T) {
 		t.Fatal("found no metric in federation/metrics.go: the test looks for the wrong thing")
 	}
 
-	known, err := os.ReadFile("server/knownkeys/manager.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	whole := regexp.MustCompile(`"(hutong_known_[a-z_]+)"`).FindAllStringSubmatch(string(known), -1)
-	if len(whole) == 0 {
-		t.Fatal("found no metric in knownkeys/manager.go: the test looks for the wrong thing")
-	}
-
 	uses, err := os.ReadFile("records/metrics.go")
 	if err != nil {
 		t.Fatal(err)
@@ -44,8 +34,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 		t.Fatal("found no metric in records/metrics.go: the test looks for the wrong thing")
 	}
 
-	whole = append(whole, ofUses...)
-	for _, name := range append(whole, []string{"", "hutong_clock_offset_seconds"}) {
+	for _, name := range append(ofUses, []string{"", "hutong_clock_offset_seconds"}) {
 		if !strings.Contains(string(page), "`"+name[1]+"`") {
 			t.Errorf("docs/reference/metrics.md does not list %s", name[1])
 		}

@@ -318,8 +318,8 @@ func (m *mirrorRun) measureRates(
 
 	measure := func() error { return runUntil(len(codes)) }
 	if duration > 0 {
-		const passes = 3 // a key gets its table after 64 verifications
-		if err := runUntil(passes * len(codes)); err != nil {
+		// A first pass loads the anchors of all codes.
+		if err := runUntil(len(codes)); err != nil {
 			return VerdictRates{}, err
 		}
 

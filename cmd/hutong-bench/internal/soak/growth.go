@@ -42,8 +42,6 @@ var gauges = []gauge{
 	{"open files: other", openOthers, 1, 15, 0},
 	// two databases, each with two memtables of 16 MiB and a cache of 8 MiB
 	{"heap: Pebble's, KiB", heapPebble, 1024, 0, 80 << 10},
-	// five new authorities with two keys each, and a margin for sampling
-	{"heap: key tables, KiB", heapKeyTables, 1024, 11 * 256, 0},
 	// three connections to and from each of two members, with 256 KiB each
 	{"heap: Raft's, KiB", heapRaft, 1024, 0, 4 << 10},
 	{"heap: other, KiB", heapOthers, 1024, 1 << 10, 0},

@@ -93,10 +93,8 @@ func TestGrowthByPart(t *testing.T) {
 		last  map[string]int // the fourth quarter; the others are zero
 		fails bool
 	}{
-		"new authorities": {map[string]int{heapKeyTables: 2560}, false},
 		"full memtables":  {map[string]int{heapPebble: 64 << 10, openSSTables: 20}, false},
 		"leaked objects":  {map[string]int{heapOthers: 1200}, true},
-		"leaked tables":   {map[string]int{heapKeyTables: 3072}, true},
 		"leaked sockets":  {map[string]int{openOthers: 16}, true},
 		"pinned memtable": {map[string]int{heapPebble: 96 << 10}, true},
 	} {

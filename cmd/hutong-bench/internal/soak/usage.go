@@ -12,12 +12,11 @@ import (
 
 // The parts of a process's open files and of its live heap.
 const (
-	openSSTables  = "open_tables" // Pebble's sstables
-	openOthers    = "open_others"
-	heapPebble    = "heap_pebble" // memtables and block caches
-	heapKeyTables = "heap_tables" // for verifying under known keys
-	heapRaft      = "heap_raft"   // buffers of connections
-	heapOthers    = "heap_others"
+	openSSTables = "open_tables" // Pebble's sstables
+	openOthers   = "open_others"
+	heapPebble   = "heap_pebble" // memtables and block caches
+	heapRaft     = "heap_raft"   // buffers of connections
+	heapOthers   = "heap_others"
 )
 
 // handleUsage writes a line with the name and the size of each part.
@@ -78,8 +77,6 @@ func heapPart(stack []uintptr) string {
 		case strings.Contains(f.Function, "pebble/v2/internal/manual."),
 			strings.Contains(f.Function, "pebble/v2/internal/cache."):
 			return heapPebble
-		case strings.Contains(f.Function, "sm2sig/fixedbase.newTable"):
-			return heapKeyTables
 		case strings.Contains(f.Function, "raft.(*NetworkTransport)") && strings.HasPrefix(callee, "bufio.New"):
 			return heapRaft
 		}
