@@ -14,7 +14,7 @@ type Code string
 // A Finding is the exact cause of a reason, such as a revoked certificate or a lost seal. Findings that
 // lead the same person to the same action share a Code, and differ in their step and messages. The
 // rules of this package decide by findings, so regrouping the codes cannot change a result. Findings
-// may change between releases, and a node of 1.0.0-rc.1 sends none, so a client compares the Code.
+// may change between releases, so a client compares the Code.
 type Finding string
 
 // The tables that codes.go fills. They are read-only after package initialization.
@@ -62,18 +62,11 @@ func (d *codeDefinition) addDefaultFinding(step Step) Finding {
 // Reason returns the reason that reports f, without a detail.
 func (f Finding) Reason() Reason { return reasonsByFinding[f] }
 
-// renamedCodes maps the codes in receipts and usage records of 1.0.0-rc.2 to their current names.
-var renamedCodes = map[Code]Code{
-	"demand-not-met":      "requirement-not-met",
-	"demand-not-compared": "requirement-not-checked",
-	"no-code":             "no-qr-code",
-}
-
 // CodeMessages returns the Chinese and English messages of a code, and whether the code exists. The
 // messages are for receipts and records, which keep only codes; a Reason has the more exact
 // messages of its finding.
 func CodeMessages(code Code) (zh, en string, ok bool) {
-	d, ok := definitionsByCode[cmp.Or(renamedCodes[code], code)]
+	d, ok := definitionsByCode[code]
 	if !ok {
 		return "", "", false
 	}

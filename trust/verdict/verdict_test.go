@@ -273,12 +273,6 @@ func TestCodes(t *testing.T) {
 		t.Errorf("AllReasons() has %d findings with %d messages, want each once", len(all), len(zhSeen))
 	}
 
-	for _, oldCode := range []verdict.Code{"demand-not-met", "demand-not-compared", "no-code"} {
-		if _, _, ok := verdict.CodeMessages(oldCode); !ok {
-			t.Errorf("CodeMessages(%q) found nothing, but existing receipts have this code", oldCode)
-		}
-	}
-
 	if _, _, ok := verdict.CodeMessages("nobody"); ok {
 		t.Error("Message of an unknown code is there")
 	}

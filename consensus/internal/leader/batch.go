@@ -34,7 +34,7 @@ func VerifyBatch(
 		return zero, err
 	}
 
-	// The state machine omits this check, because replicas running earlier builds would diverge.
+	// Only new batches get this check. A batch that a head has pinned must stay readable.
 	if err := batch.CheckNewDates(); err != nil {
 		return zero, err
 	}

@@ -196,10 +196,6 @@ func addSealedFileRows(table *cli.Table, cred *verdict.Credential) {
 
 // issuerName puts the province first, because the issuer's own name may suggest another province.
 func issuerName(l i18n.Language, i *verdict.Issuer) string {
-	if i.ProvinceZH == "" { // older nodes omit it
-		return string(i.Province) + ": " + i.Name
-	}
-
 	return l.Pick(i.ProvinceZH, cmp.Or(i.ProvinceEN, i.ProvinceZH)) + ": " + i.Name
 }
 

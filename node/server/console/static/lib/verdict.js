@@ -422,19 +422,8 @@ function renderDetails(verdict) {
   );
 }
 
-// The members of a verdict that may hold personal data. During an upgrade, the last two can come
-// from a node that still runs 1.0.0-rc.2.
-const personalMembers = [
-  "fields",
-  "tags",
-  "identifier",
-  "counterFields",
-  "cause",
-  "licences",
-  "claimed",
-  "face",
-  "counter",
-];
+// The members of a verdict that may hold personal data.
+const personalMembers = ["fields", "tags", "identifier", "counterFields", "cause", "licences", "claimed"];
 
 // Copies a verdict without personal data. navigator.clipboard would need HTTPS.
 function copyToClipboard(verdict) {
