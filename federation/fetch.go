@@ -44,8 +44,9 @@ type listQuota struct {
 var errListQuotaExceeded = errors.New("the province exceeded its quota of trust lists for the last minute")
 
 // listByteRate limits the bytes of one province's trust lists. Every node stores each list forever,
-// and the holder of the list keys could sign 16 MiB with every head.
-var listByteRate = admission.RateWithMinuteBurst(1 << 20)
+// and the holder of the list keys could sign 128 MiB with every head. The burst lets a province
+// publish a list of that size and correct it twice.
+var listByteRate = admission.Rate{PerSecond: 1 << 20, Burst: 3 * list.MaxBytes}
 
 // signatureSearchInterval is the minimum time between searches for a better signed copy of a trust
 // list.

@@ -15,7 +15,7 @@ const CommandVersion = 1
 
 // Limits of a command. A trust list must fit into one command; leaves can be split.
 const (
-	MaxCommandBytes      = 24 << 20 // a list of 16 MiB and its metadata
+	MaxCommandBytes      = 64 << 20 // a compressed list and its metadata
 	MaxBatchesPerCommand = 256
 )
 

@@ -15,9 +15,9 @@ import (
 
 // Limits of the province settings.
 const (
-	MaxSettingsBytes = 2 << 20
+	MaxSettingsBytes = 16 << 20
 	// MaxRemovals is twice the number of entries that a document may have.
-	MaxRemovals = 1 << 14
+	MaxRemovals = 100_000
 	// MaxRemovalTextBytes bounds each text of a Removal, in bytes.
 	MaxRemovalTextBytes = 128
 	// maxSettingsSigners lets the nodes change their settings key one by one.

@@ -26,8 +26,11 @@ const (
 	MaxConnsPerKind = 128
 	// maxCallerConns bounds the connections from one member.
 	maxCallerConns = 4 * MaxConnsPerKind
-	// maxCallerBytes bounds the requests of one member that are in progress.
+	// maxCallerBytes bounds the requests of one member that are in progress, except large ones.
 	maxCallerBytes = 32 << 20
+	// largeRequestBytes is the size above which a request is large. The large requests of a member
+	// share MaxRequestBytes, so that a trust list that waits for its turn delays no revocation.
+	largeRequestBytes = 4 << 20
 	// idleTimeout is how long the caller keeps an idle connection. The listener keeps it longer, so
 	// that no call races with its close.
 	idleTimeout = time.Minute
@@ -53,7 +56,7 @@ type CallPort struct {
 }
 
 // A callerQuota bounds the connections and the request bytes of one calling member.
-type callerQuota struct{ conns, bytes *semaphore.Weighted }
+type callerQuota struct{ conns, bytes, largeBytes *semaphore.Weighted }
 
 // NewCallPort serves handlers on the connections given to ServeConn, and dials other members with
 // dialMember. The CallPort sends only the kinds of calls that have a handler.
@@ -195,7 +198,11 @@ func (p *CallPort) ServeConn(conn net.Conn, callerID string) error {
 	p.mu.Lock()
 	quota := p.quotasByMember[callerID]
 	if quota == nil {
-		quota = &callerQuota{conns: semaphore.NewWeighted(maxCallerConns), bytes: semaphore.NewWeighted(maxCallerBytes)}
+		quota = &callerQuota{
+			conns:      semaphore.NewWeighted(maxCallerConns),
+			bytes:      semaphore.NewWeighted(maxCallerBytes),
+			largeBytes: semaphore.NewWeighted(MaxRequestBytes),
+		}
 		p.quotasByMember[callerID] = quota
 	}
 
@@ -280,11 +287,16 @@ func (p *CallPort) serveCall(controller *http.ResponseController, r *http.Reques
 		)
 	}
 
-	if err := caller.quota.bytes.Acquire(r.Context(), r.ContentLength); err != nil {
+	byteQuota := caller.quota.bytes
+	if r.ContentLength > largeRequestBytes {
+		byteQuota = caller.quota.largeBytes
+	}
+
+	if err := byteQuota.Acquire(r.Context(), r.ContentLength); err != nil {
 		return nil, err
 	}
 
-	defer caller.quota.bytes.Release(r.ContentLength)
+	defer byteQuota.Release(r.ContentLength)
 
 	request := make([]byte, r.ContentLength)
 	for rest := request; len(rest) > 0; {

@@ -327,7 +327,7 @@ def trust_list(data):
     """Parses and validates a trust list (T1, T2). The result also has `status_keys`,
     `subject_keys`, and the heartbeat `intervals` by authority (F5).
     """
-    doc = _parse_signed(data, "trust-list", 16 << 20, TRUST_LIST)
+    doc = _parse_signed(data, "trust-list", 128 << 20, TRUST_LIST)
     doc.status_keys = doc.operatorStatusKeys + [k for anchor in doc.anchors for k in anchor.statusKeys]
     doc.subject_keys = [d for d in (*(doc.earlierSubjectKeys or ()), doc.subjectKeyDigest) if d]
     doc.intervals = {}
@@ -348,10 +348,7 @@ def trust_list(data):
         all(k.until is None or k.start < k.until for k in doc.status_keys), "T2: a status key has an empty span"
     )
     require(distinct(doc.subject_keys), "T1: duplicate subject key")
-    require(
-        len(doc.intervals) <= 2048 and len({url for a in doc.anchors for url in a.crls or ()}) <= 4096,
-        "T1: too many heartbeat intervals or CRLs",
-    )
+    require(len(doc.intervals) <= 2048, "T1: too many heartbeat intervals")
     return doc
 
 

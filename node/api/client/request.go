@@ -35,7 +35,7 @@ const (
 	noTimeout           = -1
 	defaultProbeTimeout = 500 * time.Millisecond
 
-	defaultMaxResponseBytes = 64 << 20 // does not apply to streamed responses
+	defaultMaxResponseBytes = 256 << 20 // does not apply to streamed responses
 )
 
 // call sends r and decodes its JSON response.

@@ -23,7 +23,7 @@ const (
 	callTimeout = 10 * time.Second
 	// maxCallResponseBytes limits the response to such a call. The largest response holds the
 	// province settings and their removals.
-	maxCallResponseBytes = 16 << 20
+	maxCallResponseBytes = 80 << 20
 )
 
 var (

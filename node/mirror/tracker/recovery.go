@@ -96,9 +96,13 @@ func (t *Tracker) AwaitedMirrors(view *registry.View) (names []string) {
 	return names
 }
 
+// maxCopyBodyBytes has room for a trust list in base64, and for the national lists and leaves that
+// come with it.
+const maxCopyBodyBytes = list.MaxBytes/3*4 + 16<<20
+
 func (h handler) handleRecoveryCopy(c *route.Call) error {
 	var mirrorCopy api.MirrorCopy
-	if err := c.ReadJSON(h.ListBodyQuota, list.MaxBytes, &mirrorCopy); err != nil {
+	if err := c.ReadJSON(h.ListBodyQuota, maxCopyBodyBytes, &mirrorCopy); err != nil {
 		return err
 	}
 

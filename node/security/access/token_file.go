@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 
 	"github.com/goccy/go-yaml"
 
@@ -21,8 +20,8 @@ type tokenFile struct {
 	Tokens []Principal `yaml:"tokens"`
 }
 
-// maxTokenFileBytes is the size limit of the file: about 8,000 tokens or 1,000 certificates.
-const maxTokenFileBytes = 1 << 20
+// maxTokenFileBytes is the size limit of the file: about 100,000 tokens or 15,000 certificates.
+const maxTokenFileBytes = 16 << 20
 
 // The file must end with YAML's end-of-document marker, which reveals truncation between two
 // tokens. Only emptyTokenFile is valid without it.
@@ -117,8 +116,13 @@ func AddPrincipals(path string, principals []Principal, deliver func(principal P
 		}
 	}
 
+	usedNames := make(map[string]bool, len(file.Tokens))
+	for _, p := range file.Tokens {
+		usedNames[p.Name] = true
+	}
+
 	for _, principal := range principals {
-		if slices.ContainsFunc(file.Tokens, func(p Principal) bool { return p.Name == principal.Name }) {
+		if usedNames[principal.Name] {
 			return fmt.Errorf("adding a token: the name %q is already in use; choose another name", principal.Name)
 		}
 	}

@@ -19,13 +19,13 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// The version, the DSSE payload type and the limits. An envelope holds about 8,000 tokens or 1,000
-// certificates.
+// The version, the DSSE payload type and the limits. An envelope holds MaxAccessEntries tokens, or
+// about 10,000 certificates.
 const (
 	Version          = 1
 	PayloadType      = "application/vnd.hutong.settings+json"
-	MaxBytes         = 2 << 20
-	MaxAccessEntries = 1 << 13
+	MaxBytes         = 16 << 20
+	MaxAccessEntries = 50_000
 )
 
 var envelopeFormat = dsse.Format{Name: "province settings", PayloadType: PayloadType, MaxBytes: MaxBytes}

@@ -21,7 +21,7 @@ import (
 // fits the largest body of the kind, and two of the largest files.
 const (
 	tokenBodyQuotaBytes  = 64 << 20
-	listBodyQuotaBytes   = 128 << 20
+	listBodyQuotaBytes   = 1 << 30
 	verifyBodyQuotaBytes = 160 << 20
 )
 

@@ -75,7 +75,7 @@ func NewShared(cfg Config) *Shared {
 		clock:           cfg.Clock,
 		isFresh:         cfg.IsFresh,
 		TokenBodyQuota:  NewBodyQuota(tokenBodyQuotaBytes, tokenBodyQuotaBytes/4),
-		ListBodyQuota:   NewBodyQuota(listBodyQuotaBytes, listBodyQuotaBytes/4),
+		ListBodyQuota:   NewMemoryCappedBodyQuota(listBodyQuotaBytes),
 		VerifyBodyQuota: NewMemoryCappedBodyQuota(verifyBodyQuotaBytes),
 	}
 	s.ShutdownCtx, s.cancelShutdownCtx = context.WithCancel(context.Background())

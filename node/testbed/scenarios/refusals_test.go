@@ -422,7 +422,7 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
 			400,
 			"malformed",
 		},
-		{"over 16 MiB", func() error {
+		{"over 128 MiB", func() error {
 			return post(ctx, p.here, "/v1/trust-lists", "", "application/json", make([]byte, list.MaxBytes+1))
 		}, 413, "too-large"},
 	})

@@ -68,7 +68,6 @@ func (l *List) validate() error {
 	}
 
 	fieldPathsByKey := make(map[trust.KeyID]string)
-	crlAddresses := map[string]bool{}
 	if err := checkStatusKeys("operatorStatusKeys", l.OperatorStatusKeys, fieldPathsByKey); err != nil {
 		return err
 	}
@@ -91,7 +90,7 @@ func (l *List) validate() error {
 			return err
 		}
 
-		if err := anchor.checkCRLs(crlAddresses); err != nil {
+		if err := anchor.checkCRLs(); err != nil {
 			return err
 		}
 	}

@@ -10,15 +10,11 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 )
 
-// Limits of the addresses of CRLs.
-const (
-	MaxCRLs         = 8     // of one anchor
-	MaxCRLAddresses = 4_096 // distinct addresses across all anchors; the province's leader fetches each one
-)
+// MaxCRLs is the maximum number of CRL addresses of one anchor.
+const MaxCRLs = 8
 
-// checkCRLs checks the anchor's CRL addresses and adds them to seenAddresses, which holds those of
-// the earlier anchors.
-func (a *Anchor) checkCRLs(seenAddresses map[string]bool) error {
+// checkCRLs checks the anchor's CRL addresses.
+func (a *Anchor) checkCRLs() error {
 	if len(a.CRLs) > MaxCRLs {
 		return trust.BadField(a.fieldPath()+".crls", "has %d entries, must have at most %d", len(a.CRLs), MaxCRLs)
 	}
@@ -31,12 +27,6 @@ func (a *Anchor) checkCRLs(seenAddresses map[string]bool) error {
 
 		if slices.Contains(a.CRLs[:i], address) {
 			return trust.BadField(path, "%.100q appears twice", address)
-		}
-
-		seenAddresses[address] = true
-		if len(seenAddresses) > MaxCRLAddresses {
-			return trust.BadField(path, "too many addresses: %d including those of earlier anchors, must be at most %d",
-				len(seenAddresses), MaxCRLAddresses)
 		}
 	}
 

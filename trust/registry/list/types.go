@@ -14,7 +14,7 @@ const PayloadType = "application/vnd.hutong.trust-list+json"
 const FormatVersion = 1
 
 // MaxBytes is the size limit of an enveloped trust list.
-const MaxBytes = 16 << 20
+const MaxBytes = 128 << 20
 
 // A List states which authority of a province may issue which credential type under which certificate.
 type List struct {

@@ -20,8 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// maxRows is roughly the number of anchors that fit into a trust list.
-const maxRows = 12_000
+// maxRows is the number of anchors that a trust list may have.
+const maxRows = list.MaxAnchors
 
 var errTooManyRows = fmt.Errorf("too many rows (more than %d); a trust list cannot hold that many anchors", maxRows)
 

@@ -94,7 +94,7 @@ func (p *Province) receivedListFile(sequence uint64) string {
 func (p *Province) nationalListsAfter(pinnedList *national.Document) map[string][]byte {
 	const maxLists = 500 // half the files of a bundle
 
-	remainingBytes := keydir.MaxFileBytes / 2
+	remainingBytes := 16 << 20
 	if p.Placement.Kubernetes != "" {
 		remainingBytes = 128<<10 - len(pinnedList.Raw) // kubectl apply keeps a Secret's base64 within 256 KiB
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/node/base/atomicfile"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/settings"
 	"github.com/hutong-project/hutong/trust"
@@ -18,9 +17,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// maxPublicationBytes limits the size of a Publication's file, which contains four documents in
-// base64.
-const maxPublicationBytes = 4 * keydir.MaxFileBytes
+// maxPublicationBytes limits the size of a Publication's file, which contains two trust lists
+// and two smaller documents in base64.
+const maxPublicationBytes = 3 * list.MaxBytes
 
 // A Publication carries signed documents from an offline key directory to the nodes. It contains no
 // secrets, and the nodes verify each document, so anybody may carry it.

@@ -29,8 +29,9 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// MaxFileBytes bounds every file in a key directory. The largest is a trust list in its envelope.
-const MaxFileBytes = 32 << 20
+// MaxFileBytes bounds every file in a key directory. The largest are a trust list in its envelope,
+// which has up to 128 MiB, and its indented draft.
+const MaxFileBytes = 256 << 20
 
 // ErrNotEmpty is returned when the directory to create already has files.
 var ErrNotEmpty = errors.New("the directory is not empty; choose a new directory")
@@ -69,16 +70,25 @@ func ReadFile(path string) ([]byte, error) {
 	}
 	defer f.Close()
 
-	data, err := io.ReadAll(io.LimitReader(f, MaxFileBytes+1))
+	info, err := f.Stat()
 	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", path, err)
+		return nil, err
 	}
 
-	if len(data) > MaxFileBytes {
+	// The size is only a hint: the file may be a pipe, or may still be growing.
+	var content bytes.Buffer
+	if info.Size() <= MaxFileBytes {
+		content.Grow(int(info.Size()) + bytes.MinRead)
+		if _, err := content.ReadFrom(io.LimitReader(f, MaxFileBytes+1)); err != nil {
+			return nil, fmt.Errorf("reading %s: %w", path, err)
+		}
+	}
+
+	if max(info.Size(), int64(content.Len())) > MaxFileBytes {
 		return nil, fmt.Errorf("reading %s: file size exceeds %d bytes", path, MaxFileBytes)
 	}
 
-	return data, nil
+	return content.Bytes(), nil
 }
 
 // WriteFile atomically creates or replaces the file at path, keeping its owner and mode. It rejects
