@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/standalone"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -143,15 +143,15 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 	w.wantRefusal("one event too many for a head that lacks the repetition", err, trust.TooLarge)
 
 	got, _ := truncatedOf(r)
-	documents := delta.MarshalTruncatedEvents(got)
-	if len(got) != state.MaxReportedEvents || len(documents) != delta.MaxTruncatedDocuments {
+	documents := mirrorfile.MarshalTruncatedEvents(got)
+	if len(got) != state.MaxReportedEvents || len(documents) != mirrorfile.MaxTruncatedDocuments {
 		t.Fatalf(
 			"TruncatedEvents() has %d events in %d documents; want all but the repeated one, which fill a manifest",
 			len(got), len(documents),
 		)
 	}
 
-	got, err = delta.ReadTruncatedEvents(documents[0])
+	got, err = mirrorfile.ReadTruncatedEvents(documents[0])
 	w.check(err)
 
 	last := got[len(got)-1]

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/delay"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -59,7 +59,7 @@ func (d *Directory) RunCleanup(ctx context.Context, log *slog.Logger) error {
 type neededFiles struct {
 	childrenByPart map[string][]statuslog.Node // has a key for every needed file; only subtrees have children
 	// subtrees that have not arrived, so that any file within them may be needed
-	missingSubtrees []delta.FileName
+	missingSubtrees []mirrorfile.FileName
 }
 
 // filesNeededBy returns the files that a base needs. base may be nil. It reads only the subtrees
@@ -67,7 +67,7 @@ type neededFiles struct {
 func filesNeededBy(
 	ctx context.Context,
 	src Source,
-	base *delta.Manifest,
+	base *mirrorfile.Manifest,
 	knownChildren map[string][]statuslog.Node,
 ) *neededFiles {
 	needed := &neededFiles{childrenByPart: map[string][]statuslog.Node{}}
@@ -81,12 +81,12 @@ func filesNeededBy(
 		p := &base.Provinces[i]
 		documentDigests = append(documentDigests, p.DocumentDigests()...)
 		if _, edge, err := p.ParseHead(); err == nil {
-			needed.addSubtrees(ctx, src, delta.FileName{Kind: delta.KindSubtree, Province: p.Code}, edge, knownChildren)
+			needed.addSubtrees(ctx, src, mirrorfile.FileName{Kind: mirrorfile.KindSubtree, Province: p.Code}, edge, knownChildren)
 		}
 	}
 
 	for _, digest := range documentDigests {
-		needed.childrenByPart[delta.DocumentName(digest)] = nil
+		needed.childrenByPart[mirrorfile.DocumentName(digest)] = nil
 	}
 
 	return needed
@@ -95,15 +95,15 @@ func filesNeededBy(
 func (n *neededFiles) addSubtrees(
 	ctx context.Context,
 	src Source,
-	name delta.FileName,
+	name mirrorfile.FileName,
 	nodes []statuslog.Node,
 	knownChildren map[string][]statuslog.Node,
 ) {
 	for _, name.Node = range nodes {
 		children, ok := knownChildren[name.String()]
 		if !ok {
-			s, err := fetchAndParse(ctx, src, name.String(), func(raw []byte) (*delta.Subtree, error) {
-				return delta.ReadSubtree(name.Node, raw)
+			s, err := fetchAndParse(ctx, src, name.String(), func(raw []byte) (*mirrorfile.Subtree, error) {
+				return mirrorfile.ReadSubtree(name.Node, raw)
 			})
 			if err != nil {
 				n.missingSubtrees = append(n.missingSubtrees, name)
@@ -123,8 +123,8 @@ func (n *neededFiles) contains(name string) bool {
 		return true
 	}
 
-	parsedName, _ := delta.ParseName(name) // only valid names are listed
-	return slices.ContainsFunc(n.missingSubtrees, func(missingSubtree delta.FileName) bool {
+	parsedName, _ := mirrorfile.ParseName(name) // only valid names are listed
+	return slices.ContainsFunc(n.missingSubtrees, func(missingSubtree mirrorfile.FileName) bool {
 		return parsedName.Province == missingSubtree.Province &&
 			missingSubtree.Node.Start() <= parsedName.Node.Start() &&
 			subtreeEnd(parsedName.Node) <= subtreeEnd(missingSubtree.Node)

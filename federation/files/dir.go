@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 )
 
 const (
@@ -40,8 +40,8 @@ type Directory struct {
 	files               map[string]*listedFile
 	copiesByContentName map[string][]*listedFile // in order of arrival
 	scanCount           uint64
-	lastArrivalAt       time.Time       // zero if no file has arrived since the first scan
-	currentBase         *delta.Manifest // the base that the pointer names
+	lastArrivalAt       time.Time            // zero if no file has arrived since the first scan
+	currentBase         *mirrorfile.Manifest // the base that the pointer names
 	baseChosenAt        time.Time
 	// unsupportedVersionErr is the refusal of the last base that had a different format version. A
 	// base is read only once, so the error is kept for later calls.
@@ -72,22 +72,22 @@ func (d *Directory) String() string { return d.path }
 // ErrMissing or the read error. It builds the pointer from the bases that have arrived, because a
 // gate might not overwrite files.
 func (d *Directory) Fetch(ctx context.Context, name string) ([]byte, error) {
-	parsedName, err := delta.ParseName(name)
+	parsedName, err := mirrorfile.ParseName(name)
 	if err != nil {
 		return nil, err
 	}
 
-	if parsedName.Kind == delta.KindPointer {
+	if parsedName.Kind == mirrorfile.KindPointer {
 		base, err := d.newestBase(ctx)
 		if err != nil {
 			return nil, err
 		}
 
-		return (&delta.Pointer{Series: base.Series, BaseNumber: base.Number, WrittenAt: base.WrittenAt}).Marshal(), nil
+		return (&mirrorfile.Pointer{Series: base.Series, BaseNumber: base.Number, WrittenAt: base.WrittenAt}).Marshal(), nil
 	}
 
 	raw, err := d.readIntact(name, name)
-	if err == nil || parsedName.Kind == delta.KindDelta { // a delta has no copies
+	if err == nil || parsedName.Kind == mirrorfile.KindDelta { // a delta has no copies
 		return raw, err
 	}
 
@@ -110,7 +110,7 @@ func (d *Directory) Fetch(ctx context.Context, name string) ([]byte, error) {
 
 // readIntact returns the content of the file fileName if it is an intact copy of contentName.
 func (d *Directory) readIntact(fileName, contentName string) ([]byte, error) {
-	parsedName, err := delta.ParseName(contentName)
+	parsedName, err := mirrorfile.ParseName(contentName)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (d *Directory) readIntact(fileName, contentName string) ([]byte, error) {
 
 	// A file with a different format version counts as intact. Its parser will report both versions
 	// and the remedy.
-	if err := delta.CheckFile(contentName, raw); err != nil && !trust.IsUnsupportedVersion(err) {
+	if err := mirrorfile.CheckFile(contentName, raw); err != nil && !trust.IsUnsupportedVersion(err) {
 		return nil, fmt.Errorf("%w: the file is incomplete or corrupt", ErrMissing)
 	}
 
@@ -169,7 +169,7 @@ func readRegularFile(path string, limit int) ([]byte, error) {
 
 // parseContentName parses fileName after removing any copy prefix. ok is false for the pointer and
 // for names that do not belong to the format.
-func parseContentName(fileName string) (n delta.FileName, ok bool) {
+func parseContentName(fileName string) (n mirrorfile.FileName, ok bool) {
 	if rest, isCopy := strings.CutPrefix(fileName, copyPrefix); isCopy {
 		number, name, _ := strings.Cut(rest, "-")
 		fileName = name
@@ -178,8 +178,8 @@ func parseContentName(fileName string) (n delta.FileName, ok bool) {
 		}
 	}
 
-	n, err := delta.ParseName(fileName)
-	return n, err == nil && n.Kind != delta.KindPointer
+	n, err := mirrorfile.ParseName(fileName)
+	return n, err == nil && n.Kind != mirrorfile.KindPointer
 }
 
 // scan lists the directory and brings files and copiesByContentName up to date. The caller holds
@@ -246,7 +246,7 @@ func (d *Directory) recordFile(fileName string, now time.Time) {
 		contentName:  n.String(),
 		arrivedAt:    now,
 		lastSeenScan: d.scanCount,
-		isUnreadBase: n.Kind == delta.KindBase,
+		isUnreadBase: n.Kind == mirrorfile.KindBase,
 	}
 	d.files[fileName] = f
 	d.copiesByContentName[f.contentName] = append(d.copiesByContentName[f.contentName], f)
@@ -256,7 +256,7 @@ func (d *Directory) recordFile(fileName string, now time.Time) {
 }
 
 // newestBase returns the base to start from.
-func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
+func (d *Directory) newestBase(ctx context.Context) (*mirrorfile.Manifest, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -272,7 +272,7 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 		}
 	}
 
-	var newest *delta.Manifest
+	var newest *mirrorfile.Manifest
 	var readErr error
 	for _, f := range d.files {
 		if !f.isUnreadBase || ctx.Err() != nil {
@@ -314,7 +314,7 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 }
 
 // readBase reads an unread base, unless it was corrupt and has not changed since.
-func (d *Directory) readBase(f *listedFile) (*delta.Manifest, error) {
+func (d *Directory) readBase(f *listedFile) (*mirrorfile.Manifest, error) {
 	info, err := os.Lstat(filepath.Join(d.path, f.fileName))
 	if err != nil ||
 		(f.infoAtFailure != nil &&
@@ -334,11 +334,11 @@ func (d *Directory) readBase(f *listedFile) (*delta.Manifest, error) {
 
 	f.isUnreadBase = false
 	f.infoAtFailure = nil
-	return delta.ReadManifest(raw)
+	return mirrorfile.ReadManifest(raw)
 }
 
 // isNewerBase reports whether base a claims to be newer than b, which may be nil.
-func isNewerBase(a, b *delta.Manifest) bool {
+func isNewerBase(a, b *mirrorfile.Manifest) bool {
 	switch {
 	case b == nil:
 		return true

@@ -12,13 +12,13 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 )
 
 func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 	document := []byte("a signed list")
-	name := delta.DocumentName(sm3.Sum(document))
-	good := delta.MarshalDocument(document)
+	name := mirrorfile.DocumentName(sm3.Sum(document))
+	good := mirrorfile.MarshalDocument(document)
 	elsewhere := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(elsewhere, good, 0o600); err != nil {
 		t.Fatal(err)
@@ -37,8 +37,8 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 		for _, file := range []string{
 			name,
 			"again-9-" + name,
-			delta.BaseName(delta.Series{}, 1),
-			delta.PointerName,
+			mirrorfile.BaseName(mirrorfile.Series{}, 1),
+			mirrorfile.PointerName,
 			"junk\n",
 		} {
 			if err := put(filepath.Join(dir, file)); err != nil {
@@ -47,7 +47,7 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 		}
 
 		d := NewDirectory(dir)
-		for _, wanted := range []string{name, delta.PointerName} {
+		for _, wanted := range []string{name, mirrorfile.PointerName} {
 			if _, err := d.Fetch(t.Context(), wanted); !errors.Is(err, ErrMissing) {
 				t.Errorf("%s: Fetch(%s) = %v, want ErrMissing", what, wanted, err)
 			}
@@ -69,22 +69,22 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 
 // A subtree that has not arrived may need any file within it, and no other.
 func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
-	subtree := func(province trust.Province, level uint, index uint64) delta.FileName {
-		n := delta.FileName{Kind: delta.KindSubtree, Province: province}
+	subtree := func(province trust.Province, level uint, index uint64) mirrorfile.FileName {
+		n := mirrorfile.FileName{Kind: mirrorfile.KindSubtree, Province: province}
 		n.Node.Level = level
 		n.Node.Index = index
 		return n
 	}
 
-	n := neededFiles{missingSubtrees: []delta.FileName{subtree("310000", 4, 1)}}
-	for name, want := range map[delta.FileName]bool{
-		subtree("310000", 4, 1):    true,
-		subtree("310000", 0, 16):   true,
-		subtree("310000", 0, 31):   true,
-		subtree("310000", 0, 15):   false,
-		subtree("310000", 0, 32):   false,
-		subtree("330000", 0, 16):   false,
-		{Kind: delta.KindDocument}: false,
+	n := neededFiles{missingSubtrees: []mirrorfile.FileName{subtree("310000", 4, 1)}}
+	for name, want := range map[mirrorfile.FileName]bool{
+		subtree("310000", 4, 1):         true,
+		subtree("310000", 0, 16):        true,
+		subtree("310000", 0, 31):        true,
+		subtree("310000", 0, 15):        false,
+		subtree("310000", 0, 32):        false,
+		subtree("330000", 0, 16):        false,
+		{Kind: mirrorfile.KindDocument}: false,
 	} {
 		if got := n.contains(name.String()); got != want {
 			t.Errorf("contains(%s) = %v, want %v", name, got, want)
@@ -93,7 +93,7 @@ func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
 }
 
 func FuzzNameInADirectory(f *testing.F) {
-	f.Add("again-17-" + delta.BaseName(delta.Series{1}, 2))
+	f.Add("again-17-" + mirrorfile.BaseName(mirrorfile.Series{1}, 2))
 	f.Fuzz(func(t *testing.T, file string) {
 		n, ok := parseContentName(file)
 		if ok && (filepath.Base(file) != file || !bytes.HasSuffix([]byte(file), []byte(n.String()))) {

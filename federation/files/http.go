@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/delay"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 )
 
 // URLPath is where nodes and mirrors serve the files.
@@ -70,7 +70,7 @@ func (s *httpSource) String() string {
 func (s *httpSource) lastPublisherInfo() publisherInfo { return *s.lastInfo.Load() }
 
 func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
-	parsedName, err := delta.ParseName(name)
+	parsedName, err := mirrorfile.ParseName(name)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 	}
 }
 
-func (s *httpSource) get(ctx context.Context, name delta.FileName) (raw []byte, status int, err error) {
+func (s *httpSource) get(ctx context.Context, name mirrorfile.FileName) (raw []byte, status int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
@@ -150,7 +150,7 @@ func (s *httpSource) get(ctx context.Context, name delta.FileName) (raw []byte, 
 
 // ServeHTTP serves the file that the last element of the path names, to anybody.
 func (p *Publisher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	name, err := delta.ParseName(path.Base(r.URL.Path))
+	name, err := mirrorfile.ParseName(path.Base(r.URL.Path))
 	var raw []byte
 	if err == nil {
 		raw, err = p.Fetch(r.Context(), name.String())
@@ -171,11 +171,11 @@ func (p *Publisher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // SetResponseHeaders sets the headers for a response that carries a file of size bytes.
-func SetResponseHeaders(h http.Header, name delta.FileName, size int) {
+func SetResponseHeaders(h http.Header, name mirrorfile.FileName, size int) {
 	h.Set("Content-Type", MediaType)
 	h.Set("Content-Length", strconv.Itoa(size))
 	h.Set("Cache-Control", "max-age=31536000, immutable")
-	if name.Kind == delta.KindPointer {
+	if name.Kind == mirrorfile.KindPointer {
 		h.Set("Cache-Control", "no-store")
 	}
 }

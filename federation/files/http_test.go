@@ -11,7 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/files"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 )
 
 type roundTrip func(*http.Request) (*http.Response, error)
@@ -53,8 +53,8 @@ func TestEndlessResponsesEnd(t *testing.T) {
 				"https://upstream.example",
 				client,
 				"",
-			).Fetch(t.Context(), delta.BaseName(delta.Series{}, 1))
-			if err == nil || body.read > delta.MaxManifestBytes+64<<10 {
+			).Fetch(t.Context(), mirrorfile.BaseName(mirrorfile.Series{}, 1))
+			if err == nil || body.read > mirrorfile.MaxManifestBytes+64<<10 {
 				t.Errorf("%s: Fetch() = %d bytes, %v after reading %d; want an error within the limit",
 					name, len(raw), err, body.read)
 			}
@@ -63,7 +63,7 @@ func TestEndlessResponsesEnd(t *testing.T) {
 }
 
 func TestStatusesOfAnUpstream(t *testing.T) {
-	name := delta.DocumentName(trust.Digest{})
+	name := mirrorfile.DocumentName(trust.Digest{})
 	for _, test := range []struct {
 		statuses []int
 		want     string // in the error

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -213,7 +213,7 @@ type remoteLog struct {
 
 type loadedSubtree struct {
 	statuslog.Node
-	file *delta.Subtree
+	file *mirrorfile.Subtree
 }
 
 func (j *syncJob) newRemoteLog() *remoteLog { return &remoteLog{syncJob: j} }
@@ -229,9 +229,9 @@ func (r *remoteLog) descendToLevel(ctx context.Context, leafIndex uint64, level 
 		}
 
 		if depth == len(r.descentPath) || r.descentPath[depth].Node != n {
-			name := delta.SubtreeName(r.province, n)
-			file, err := fetchAndParse(ctx, r, name, func(raw []byte) (*delta.Subtree, error) {
-				return delta.ReadSubtree(n, raw)
+			name := mirrorfile.SubtreeName(r.province, n)
+			file, err := fetchAndParse(ctx, r, name, func(raw []byte) (*mirrorfile.Subtree, error) {
+				return mirrorfile.ReadSubtree(n, raw)
 			})
 			if err != nil {
 				return loadedSubtree{}, err
@@ -248,7 +248,7 @@ func (r *remoteLog) descendToLevel(ctx context.Context, leafIndex uint64, level 
 }
 
 // leavesFrom returns at least one leaf starting at index, which must be in the log.
-func (r *remoteLog) leavesFrom(ctx context.Context, index uint64) (delta.Leaves, error) {
+func (r *remoteLog) leavesFrom(ctx context.Context, index uint64) (mirrorfile.Leaves, error) {
 	s, err := r.descendToLevel(ctx, index, -1)
 	if err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 
@@ -34,13 +34,13 @@ var errSourceSlow = errors.New("the upstream is too slow; trying another upstrea
 // A manifestEntry is the entry of a province in one manifest, or in several that follow each other.
 // It is immutable.
 type manifestEntry struct {
-	delta.Province
+	mirrorfile.Province
 	head     *head.Document   // not verified
 	edge     []statuslog.Node // the edge of the log that head pins
-	parseErr error            // from delta.Province.ParseHead; if set, head is nil
+	parseErr error            // from mirrorfile.Province.ParseHead; if set, head is nil
 }
 
-func newManifestEntry(p delta.Province) *manifestEntry {
+func newManifestEntry(p mirrorfile.Province) *manifestEntry {
 	entry := &manifestEntry{Province: p}
 	entry.head, entry.edge, entry.parseErr = p.ParseHead()
 	return entry

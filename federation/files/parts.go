@@ -8,14 +8,14 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // buildPart returns the file of a part. It checks the file against its name, because the registry
 // may change meanwhile.
-func buildPart(store Store, revisions []*revision, name delta.FileName) ([]byte, error) {
-	if name.Kind == delta.KindSubtree {
+func buildPart(store Store, revisions []*revision, name mirrorfile.FileName) ([]byte, error) {
+	if name.Kind == mirrorfile.KindSubtree {
 		return buildSubtree(store, name)
 	}
 
@@ -33,7 +33,7 @@ func buildPart(store Store, revisions []*revision, name delta.FileName) ([]byte,
 			break // the document has been replaced
 		}
 
-		return delta.MarshalDocument(document), nil
+		return mirrorfile.MarshalDocument(document), nil
 	}
 
 	return nil, ErrMissing
@@ -69,9 +69,9 @@ func (s *registryState) readDocument(store Store, digest trust.Digest) ([]byte, 
 
 // buildSubtree returns the file of a subtree. It depends only on the leaves, so all publishers
 // produce the same file.
-func buildSubtree(store Store, name delta.FileName) ([]byte, error) {
+func buildSubtree(store Store, name mirrorfile.FileName) ([]byte, error) {
 	node := name.Node
-	file := new(delta.Subtree)
+	file := new(mirrorfile.Subtree)
 	root, err := store.SubtreeRoot(name.Province, node.Level, node.Index)
 	if err != nil {
 		return nil, err
@@ -82,8 +82,8 @@ func buildSubtree(store Store, name delta.FileName) ([]byte, error) {
 	}
 
 	var leaves [][]byte
-	if node.Level <= delta.MaxLeafFileLevel {
-		leaves, err = store.Leaves(name.Province, node.Start(), subtreeEnd(node), delta.MaxSubtreeLeafBytes)
+	if node.Level <= mirrorfile.MaxLeafFileLevel {
+		leaves, err = store.Leaves(name.Province, node.Start(), subtreeEnd(node), mirrorfile.MaxSubtreeLeafBytes)
 		if err != nil {
 			return nil, err
 		}
@@ -96,7 +96,7 @@ func buildSubtree(store Store, name delta.FileName) ([]byte, error) {
 	if uint64(len(leaves)) == 1<<node.Level {
 		file.Leaves = leaves
 	} else {
-		childLevel := (node.Level - 1) / delta.MaxLevelsPerFile * delta.MaxLevelsPerFile
+		childLevel := (node.Level - 1) / mirrorfile.MaxLevelsPerFile * mirrorfile.MaxLevelsPerFile
 		if childLevel == 0 {
 			childLevel = uint(bits.Len(uint(len(leaves))) - 1)
 		}

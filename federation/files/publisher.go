@@ -12,7 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -77,7 +77,7 @@ type PublisherConfig struct {
 // until the first file is fetched. It is safe for concurrent use.
 type Publisher struct {
 	cfg              PublisherConfig
-	series           delta.Series
+	series           mirrorfile.Series
 	firstFetchCh     chan struct{} // closed by the first Fetch
 	signalFirstFetch func()
 	stoppedCh        chan struct{} // closed when Run returns
@@ -252,8 +252,8 @@ func (p *Publisher) publishRevision(prev, current *registryState) {
 	p.notifyChanged()
 }
 
-func (p *Publisher) newManifest(rev *revision) *delta.Manifest {
-	return &delta.Manifest{Version: delta.FormatVersion, Series: p.series, Number: rev.number, WrittenAt: rev.writtenAt}
+func (p *Publisher) newManifest(rev *revision) *mirrorfile.Manifest {
+	return &mirrorfile.Manifest{Version: mirrorfile.FormatVersion, Series: p.series, Number: rev.number, WrittenAt: rev.writtenAt}
 }
 
 func (p *Publisher) setScanErr(err error) {
@@ -323,8 +323,8 @@ func (p *Publisher) awaitRevision(ctx context.Context, number uint64) ([]*revisi
 // Fetch implements Source. It waits up to 4 s for the next delta. It may return ErrMissing,
 // ErrNoNewDelta, ErrNotReady or an error from the Store.
 func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
-	parsedName, err := delta.ParseName(name)
-	isManifest := parsedName.Kind == delta.KindBase || parsedName.Kind == delta.KindDelta
+	parsedName, err := mirrorfile.ParseName(name)
+	isManifest := parsedName.Kind == mirrorfile.KindBase || parsedName.Kind == mirrorfile.KindDelta
 	if err != nil || (isManifest && parsedName.Series != p.series) {
 		return nil, ErrMissing
 	}
@@ -333,7 +333,7 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case parsedName.Kind == delta.KindPointer:
+	case parsedName.Kind == mirrorfile.KindPointer:
 		return p.buildPointer(ctx)
 	case !isManifest:
 		return p.partCache.getOrBuild(
@@ -341,12 +341,12 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 			name,
 			func() ([]byte, error) { return buildPart(p.cfg.Registry, revisions, parsedName) },
 		)
-	case parsedName.Number < revisions[0].number || (parsedName.Kind == delta.KindDelta && parsedName.Number == 0):
+	case parsedName.Number < revisions[0].number || (parsedName.Kind == mirrorfile.KindDelta && parsedName.Number == 0):
 		return nil, ErrMissing
 	}
 
 	rev := revisions[parsedName.Number-revisions[0].number]
-	if parsedName.Kind == delta.KindDelta {
+	if parsedName.Kind == mirrorfile.KindDelta {
 		return rev.deltaFile, nil
 	}
 
@@ -368,7 +368,7 @@ func (p *Publisher) buildPointer(ctx context.Context) ([]byte, error) {
 	}
 
 	revisions, _, _ := p.snapshot()
-	return (&delta.Pointer{
+	return (&mirrorfile.Pointer{
 		Series:     p.series,
 		BaseNumber: revisions[len(revisions)-1].number,
 		WrittenAt:  trust.TimeOf(p.cfg.Clock()),

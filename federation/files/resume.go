@@ -4,7 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -15,13 +15,13 @@ import (
 
 // maxRootsFileBytes exceeds the size of any subtree's file that has roots, which take 34 bytes
 // each.
-const maxRootsFileBytes = 64 << delta.MaxLevelsPerFile
+const maxRootsFileBytes = 64 << mirrorfile.MaxLevelsPerFile
 
 // canDeferCheck reports whether Run may assume, without reading it, that a part in the directory is
 // a file of leaves.
 func (w *Writer) canDeferCheck(partName string) bool {
-	n, err := delta.ParseName(partName)
-	mayHaveLeaves := err == nil && n.Kind == delta.KindSubtree && n.Node.Level <= delta.MaxLeafFileLevel
+	n, err := mirrorfile.ParseName(partName)
+	mayHaveLeaves := err == nil && n.Kind == mirrorfile.KindSubtree && n.Node.Level <= mirrorfile.MaxLeafFileLevel
 	if !w.isContinuous || !mayHaveLeaves {
 		return false
 	}
@@ -31,7 +31,7 @@ func (w *Writer) canDeferCheck(partName string) bool {
 }
 
 // storedChildren returns the children of a subtree if they can be determined from the directory. To
-// determine them, the source would read up to delta.MaxSubtreeLeafBytes of the log, even for a file
+// determine them, the source would read up to mirrorfile.MaxSubtreeLeafBytes of the log, even for a file
 // of roots.
 func (w *Writer) storedChildren(partName string, n statuslog.Node) (children []statuslog.Node, ok bool) {
 	if w.canDeferCheck(partName) {
@@ -43,7 +43,7 @@ func (w *Writer) storedChildren(partName string, n statuslog.Node) (children []s
 		return nil, false
 	}
 
-	subtree, err := delta.ReadSubtree(n, raw)
+	subtree, err := mirrorfile.ReadSubtree(n, raw)
 	if err != nil {
 		return nil, false
 	}

@@ -24,7 +24,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 )
 
 // A Source delivers files by name. It must be safe for concurrent use.
@@ -80,18 +80,18 @@ func fetchAndParse[T any](
 	return result, nil
 }
 
-func fetchManifest(ctx context.Context, s Source, name string) (*delta.Manifest, error) {
+func fetchManifest(ctx context.Context, s Source, name string) (*mirrorfile.Manifest, error) {
 	return fetchAndParse(
 		ctx,
 		s,
 		name,
-		func(raw []byte) (*delta.Manifest, error) { return delta.ReadNamedManifest(name, raw) },
+		func(raw []byte) (*mirrorfile.Manifest, error) { return mirrorfile.ReadNamedManifest(name, raw) },
 	)
 }
 
 func fetchDocument(ctx context.Context, s Source, digest trust.Digest) ([]byte, error) {
-	return fetchAndParse(ctx, s, delta.DocumentName(digest), func(raw []byte) ([]byte, error) {
-		return delta.ReadDocument(digest, raw)
+	return fetchAndParse(ctx, s, mirrorfile.DocumentName(digest), func(raw []byte) ([]byte, error) {
+		return mirrorfile.ReadDocument(digest, raw)
 	})
 }
 

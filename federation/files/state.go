@@ -7,7 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/registry/head"
@@ -27,14 +27,14 @@ type registryState struct {
 
 // A nationalChain describes the national lists.
 type nationalChain struct {
-	delta.NationalChain
+	mirrorfile.NationalChain
 	rivalForks []registry.Fork // one for each of NationalChain.ConflictingLists
 	forkCount  int             // number of forks in the view
 }
 
 // A provinceEntry describes one province.
 type provinceEntry struct {
-	delta.Province
+	mirrorfile.Province
 	head                  *head.Document
 	proofFile             []byte
 	rawTruncatedDocuments [][]byte
@@ -105,7 +105,7 @@ func (s *registryState) entryFor(province trust.Province) *provinceEntry {
 func buildNationalChain(store Store, view *registry.View, prev *nationalChain) (*nationalChain, error) {
 	chain := &nationalChain{
 		forkCount:  len(view.Forks),
-		rivalForks: view.Forks[max(0, len(view.Forks)-delta.MaxConflictingLists):],
+		rivalForks: view.Forks[max(0, len(view.Forks)-mirrorfile.MaxConflictingLists):],
 	}
 	if prev != nil {
 		if prev.forkCount == chain.forkCount &&
@@ -126,7 +126,7 @@ func buildNationalChain(store Store, view *registry.View, prev *nationalChain) (
 
 		chain.Lists = append(chain.Lists, sm3.Sum(raw))
 		chain.PayloadDigests = append(chain.PayloadDigests, doc.Digest)
-		excess := max(0, len(chain.Lists)-delta.MaxNationalLists)
+		excess := max(0, len(chain.Lists)-mirrorfile.MaxNationalLists)
 		chain.Lists = chain.Lists[excess:]
 		chain.PayloadDigests = chain.PayloadDigests[excess:]
 		chain.FirstSequence = doc.Sequence + 1 - uint64(len(chain.Lists))
@@ -218,7 +218,7 @@ func (e *provinceEntry) fillTrustList(s Store, p *registry.Province) error {
 
 func (e *provinceEntry) fillLogEdge(s Store, p *registry.Province) error {
 	e.Edge = nil
-	for _, n := range delta.EdgeOf(p.Head.Log.Size) {
+	for _, n := range mirrorfile.EdgeOf(p.Head.Log.Size) {
 		root, err := s.SubtreeRoot(p.Code, n.Level, n.Index)
 		if err != nil {
 			return err
@@ -242,7 +242,7 @@ func (e *provinceEntry) fillEquivocationProof(_ Store, p *registry.Province) (er
 			Version: evidence.FormatVersion,
 			Proofs:  []evidence.Proof{p.Equivocation.Proof()},
 		}).Marshal()
-		e.EquivocationProof = delta.Digests{sm3.Sum(e.proofFile)}
+		e.EquivocationProof = mirrorfile.Digests{sm3.Sum(e.proofFile)}
 	}
 
 	return err
@@ -262,7 +262,7 @@ func (e *provinceEntry) fillTruncatedEvents(s Store, p *registry.Province) error
 	}
 
 	e.TruncatedDocuments = nil
-	e.rawTruncatedDocuments = delta.MarshalTruncatedEvents(events)
+	e.rawTruncatedDocuments = mirrorfile.MarshalTruncatedEvents(events)
 	e.truncatedVersion = version
 	for _, document := range e.rawTruncatedDocuments {
 		e.TruncatedDocuments = append(e.TruncatedDocuments, sm3.Sum(document))
@@ -305,12 +305,12 @@ func (s *registryState) changeKindSince(prev *registryState) (kind changeKind) {
 func (s *registryState) deltaSince(
 	store Store,
 	prev *registryState,
-) (chain *delta.NationalChain, provinces []delta.Province) {
+) (chain *mirrorfile.NationalChain, provinces []mirrorfile.Province) {
 	if s.national != prev.national {
 		chain = &s.national.NationalChain
 	}
 
-	remainingBytes := delta.MaxInlineBytes
+	remainingBytes := mirrorfile.MaxInlineBytes
 	for _, entry := range s.provinces {
 		prevEntry := prev.entryFor(entry.Code)
 		deltaEntry := entry.Province
@@ -323,10 +323,10 @@ func (s *registryState) deltaSince(
 			deltaEntry.FirstNewLeaf = min(prevEntry.head.Log.Size, log.Size)
 		}
 
-		if count := log.Size - deltaEntry.FirstNewLeaf; count > 0 && count <= delta.MaxArrayElements {
+		if count := log.Size - deltaEntry.FirstNewLeaf; count > 0 && count <= mirrorfile.MaxArrayElements {
 			// After an error the followers fetch subtrees.
 			leaves, _ := store.Leaves(entry.Code, deltaEntry.FirstNewLeaf, log.Size, remainingBytes)
-			if size := delta.Leaves(leaves).TotalBytes(); uint64(len(leaves)) == count && size <= remainingBytes {
+			if size := mirrorfile.Leaves(leaves).TotalBytes(); uint64(len(leaves)) == count && size <= remainingBytes {
 				deltaEntry.Leaves = leaves
 				remainingBytes -= size
 			}

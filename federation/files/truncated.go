@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -28,7 +28,7 @@ const maxTruncatedBytes = 32 << 20
 // A truncationReport has the truncated events that one source names for a province.
 type truncationReport struct {
 	isFromSource bool // if false, these are the events that the registry had at startup
-	digests      delta.Digests
+	digests      mirrorfile.Digests
 	documents    [][]byte
 	// prevDocuments is the source's report for the log that the registry holds, and is kept while
 	// that log is shorter than the source's. A report may omit events that its log restates, so
@@ -84,7 +84,7 @@ func (j *syncJob) importTruncatedEvents(ctx context.Context, storedState *regist
 		}
 
 		initialReport := truncationReport{
-			documents:           delta.MarshalTruncatedEvents(storedEvents),
+			documents:           mirrorfile.MarshalTruncatedEvents(storedEvents),
 			estimatedEventBytes: estimateEventBytes(storedEvents),
 		}
 		j.truncationReports = map[*upstream]truncationReport{}
@@ -188,7 +188,7 @@ func readDistinctEvents(reports ...truncationReport) ([]statuslog.Entry, error) 
 	}
 	seen := map[eventKey]bool{}
 	for _, document := range documents {
-		events, err := delta.ReadTruncatedEvents(document)
+		events, err := mirrorfile.ReadTruncatedEvents(document)
 		if err != nil {
 			return nil, err
 		}

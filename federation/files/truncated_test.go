@@ -8,7 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -94,10 +94,10 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 					manifestEntry: &manifestEntry{head: &head.Document{}},
 				}
 				j.head.Log.Size = o.leaves
-				for _, document := range delta.MarshalTruncatedEvents(events) {
+				for _, document := range mirrorfile.MarshalTruncatedEvents(events) {
 					digest := trust.Digest(sm3.Sum(document))
 					j.TruncatedDocuments = append(j.TruncatedDocuments, digest)
-					j.upstream.source.(reportFiles)[delta.DocumentName(digest)] = delta.MarshalDocument(document)
+					j.upstream.source.(reportFiles)[mirrorfile.DocumentName(digest)] = mirrorfile.MarshalDocument(document)
 				}
 
 				err := j.importTruncatedEvents(t.Context(), held)

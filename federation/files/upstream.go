@@ -12,7 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -35,10 +35,10 @@ type upstream struct {
 	truncationReportBytes atomic.Int64  // total size of the source's truncation reports for all provinces
 
 	// Owned by the goroutine that reads the source.
-	lastManifest         *delta.Manifest // nil before the first base
+	lastManifest         *mirrorfile.Manifest // nil before the first base
 	lastManifestAt       time.Time
-	lastPointer          delta.Pointer        // points to the base that was read last
-	pendingNationalChain *delta.NationalChain // nil once it is accepted
+	lastPointer          mirrorfile.Pointer        // points to the base that was read last
+	pendingNationalChain *mirrorfile.NationalChain // nil once it is accepted
 
 	// Guarded by Follower.mu.
 	offers                 map[trust.Province]*provinceOffer
@@ -123,10 +123,10 @@ func (u *upstream) processNextManifest(ctx context.Context) (hasAdvanced bool, e
 	return manifest != nil, err
 }
 
-func (u *upstream) fetchNextManifest(ctx context.Context) (*delta.Manifest, error) {
+func (u *upstream) fetchNextManifest(ctx context.Context) (*mirrorfile.Manifest, error) {
 	var corruptionErr error
 	if u.lastManifest != nil {
-		m, err := fetchManifest(ctx, u.source, delta.DeltaName(u.lastManifest.Series, u.lastManifest.Number+1))
+		m, err := fetchManifest(ctx, u.source, mirrorfile.DeltaName(u.lastManifest.Series, u.lastManifest.Number+1))
 		if errors.Is(err, ErrNoNewDelta) && !u.isFailing() {
 			return nil, nil // the publisher has nothing newer, so the pointer cannot help
 		} else if errors.Is(err, errCorrupt) {
@@ -136,7 +136,7 @@ func (u *upstream) fetchNextManifest(ctx context.Context) (*delta.Manifest, erro
 		}
 	}
 
-	pointer, err := fetchAndParse(ctx, u.source, delta.PointerName, delta.ReadPointer)
+	pointer, err := fetchAndParse(ctx, u.source, mirrorfile.PointerName, mirrorfile.ReadPointer)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (u *upstream) fetchNextManifest(ctx context.Context) (*delta.Manifest, erro
 		return nil, corruptionErr
 	}
 
-	m, err := fetchManifest(ctx, u.source, delta.BaseName(pointer.Series, pointer.BaseNumber))
+	m, err := fetchManifest(ctx, u.source, mirrorfile.BaseName(pointer.Series, pointer.BaseNumber))
 	if err == nil {
 		u.lastPointer = *pointer
 	}
@@ -154,7 +154,7 @@ func (u *upstream) fetchNextManifest(ctx context.Context) (*delta.Manifest, erro
 }
 
 // shouldReadBase reports whether to read a base when the next delta is not there.
-func (u *upstream) shouldReadBase(pointer *delta.Pointer) bool {
+func (u *upstream) shouldReadBase(pointer *mirrorfile.Pointer) bool {
 	switch {
 	case u.lastManifest == nil:
 		return true
@@ -179,12 +179,12 @@ func (u *upstream) isFailing() bool {
 }
 
 // addOffers passes the entries of manifest to their provinces. The caller holds mu.
-func (u *upstream) addOffers(manifest *delta.Manifest) error {
+func (u *upstream) addOffers(manifest *mirrorfile.Manifest) error {
 	if manifest.IsBase { // a base replaces all earlier offers
 		for _, o := range u.offers {
 			o.pendingEntries = nil
 			o.baseGeneration++
-			if !slices.ContainsFunc(manifest.Provinces, func(p delta.Province) bool { return p.Code == o.province }) {
+			if !slices.ContainsFunc(manifest.Provinces, func(p mirrorfile.Province) bool { return p.Code == o.province }) {
 				u.removeOffer(o)
 			}
 		}
@@ -274,7 +274,7 @@ func (u *upstream) tryAcceptPendingChain(ctx context.Context) {
 }
 
 // acceptNationalChain accepts the lists that the registry is missing, and the proofs of forks.
-func (u *upstream) acceptNationalChain(ctx context.Context, chain *delta.NationalChain) error {
+func (u *upstream) acceptNationalChain(ctx context.Context, chain *mirrorfile.NationalChain) error {
 	firstMissing, err := u.firstMissingList(chain)
 	if err != nil {
 		return err
@@ -307,7 +307,7 @@ func (u *upstream) acceptNationalList(ctx context.Context, digest trust.Digest) 
 
 // firstMissingList returns the index of the first list in chain that the registry is missing. If
 // the chains have forked, that list proves the fork.
-func (u *upstream) firstMissingList(chain *delta.NationalChain) (int, error) {
+func (u *upstream) firstMissingList(chain *mirrorfile.NationalChain) (int, error) {
 	currentList := u.cfg.Registry.View().National
 	if currentList == nil {
 		if i := slices.Index(chain.PayloadDigests, u.cfg.PinnedNationalDigest); i >= 0 {

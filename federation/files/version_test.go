@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 )
 
 // A sourceOfOneFile returns the same bytes under every name.
@@ -24,7 +24,7 @@ func TestUpstreamOfAnotherFormatVersion(t *testing.T) {
 		1: "format version 1 is from 1.0.0-rc.1, but this program reads only version 2",
 		3: "format version is 3, but this program reads only version 2; install a newer release",
 	} {
-		base := delta.Manifest{Version: version, Number: 1, IsBase: true}
+		base := mirrorfile.Manifest{Version: version, Number: 1, IsBase: true}
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, base.FileName()), base.Marshal(), 0o600); err != nil {
 			t.Fatal(err)
@@ -32,7 +32,7 @@ func TestUpstreamOfAnotherFormatVersion(t *testing.T) {
 
 		directory := NewDirectory(dir)
 		for range 2 {
-			_, err := directory.Fetch(t.Context(), delta.PointerName)
+			_, err := directory.Fetch(t.Context(), mirrorfile.PointerName)
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("Fetch(a directory of version %d) = %v, want %q", version, err, want)
 			}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -29,14 +29,14 @@ func (w *PartWalker) forget(name string) {
 func (w *PartWalker) WalkParts(
 	ctx context.Context,
 	src Source,
-	manifest *delta.Manifest,
+	manifest *mirrorfile.Manifest,
 	visit func(name string, fetch func() ([]byte, error)) error,
 ) error {
 	if manifest.IsBase || w.childrenByPart == nil {
 		w.childrenByPart, w.prevChildrenByPart = map[string][]statuslog.Node{}, w.childrenByPart
 	}
 
-	var documentDigests delta.Digests
+	var documentDigests mirrorfile.Digests
 	if manifest.National != nil {
 		documentDigests = slices.Concat(manifest.National.Lists, manifest.National.ConflictingLists)
 	}
@@ -46,7 +46,7 @@ func (w *PartWalker) WalkParts(
 	}
 
 	for _, digest := range documentDigests {
-		name := delta.DocumentName(digest)
+		name := mirrorfile.DocumentName(digest)
 		if err := visit(name, func() ([]byte, error) { return src.Fetch(ctx, name) }); err != nil {
 			return err
 		}
@@ -59,7 +59,7 @@ func (w *PartWalker) WalkParts(
 			return err
 		}
 
-		nameOf := func(n statuslog.Node) string { return delta.SubtreeName(p.Code, n) }
+		nameOf := func(n statuslog.Node) string { return mirrorfile.SubtreeName(p.Code, n) }
 		walk := &subtreeWalk{w, src, nameOf, p.FirstNewLeaf + uint64(len(p.Leaves)), visit}
 		if err := walk.visitSubtrees(ctx, edge); err != nil {
 			return err
@@ -96,9 +96,9 @@ func (w *subtreeWalk) visitSubtrees(ctx context.Context, nodes []statuslog.Node)
 		}
 
 		if !isKnown {
-			s, err := fetchAndParse(ctx, w.src, name, func(raw []byte) (*delta.Subtree, error) {
+			s, err := fetchAndParse(ctx, w.src, name, func(raw []byte) (*mirrorfile.Subtree, error) {
 				fetchFile = func() ([]byte, error) { return raw, nil }
-				return delta.ReadSubtree(n, raw)
+				return mirrorfile.ReadSubtree(n, raw)
 			})
 			if err != nil {
 				return err

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 )
 
 // DefaultResendRate is the default of WriterConfig.ResendRate.
@@ -48,7 +48,7 @@ type Writer struct {
 	isContinuous bool // Run was called; WriteOnce has no later chance to check a file
 
 	// lastBase is the base that was written most recently.
-	lastBase delta.FileName
+	lastBase mirrorfile.FileName
 	// nextDeltaNumber is the number of the next delta to write, or 0 to wait for a base.
 	nextDeltaNumber uint64
 	// sentFiles holds the base, its parts and the parts of later deltas. A gate may have moved the
@@ -146,12 +146,12 @@ func (w *Writer) syncDir() error {
 // writeBase writes the newest base if it has changed. The parts are written first and the pointer
 // last.
 func (w *Writer) writeBase(ctx context.Context, now time.Time) error {
-	pointer, err := fetchAndParse(ctx, w.cfg.Source, delta.PointerName, delta.ReadPointer)
+	pointer, err := fetchAndParse(ctx, w.cfg.Source, mirrorfile.PointerName, mirrorfile.ReadPointer)
 	if err != nil {
 		return err
 	}
 
-	base := delta.FileName{Kind: delta.KindBase, Series: pointer.Series, Number: pointer.BaseNumber}
+	base := mirrorfile.FileName{Kind: mirrorfile.KindBase, Series: pointer.Series, Number: pointer.BaseNumber}
 	if base != w.lastBase {
 		if err := os.MkdirAll(w.cfg.Dir, 0o755); err != nil {
 			return err
@@ -159,7 +159,7 @@ func (w *Writer) writeBase(ctx context.Context, now time.Time) error {
 
 		neededNames, err := w.writeManifest(ctx, base.String(), now)
 		if err == nil {
-			err = w.writeFile(delta.PointerName, pointer.Marshal())
+			err = w.writeFile(mirrorfile.PointerName, pointer.Marshal())
 		}
 
 		if err != nil {
@@ -185,7 +185,7 @@ func (w *Writer) writeDeltas(ctx context.Context, deadline time.Time) (err error
 	defer cancel()
 
 	for w.nextDeltaNumber != 0 && waitCtx.Err() == nil {
-		name := delta.DeltaName(w.lastBase.Series, w.nextDeltaNumber)
+		name := mirrorfile.DeltaName(w.lastBase.Series, w.nextDeltaNumber)
 		if _, err = w.cfg.Source.Fetch(waitCtx, name); err != nil && waitCtx.Err() != nil {
 			return nil
 		} else if err == nil {

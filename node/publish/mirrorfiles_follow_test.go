@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/federation/files"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -86,7 +86,7 @@ func TestOnceRightAfterAChangeHasIt(t *testing.T) {
 func TestRequestsForThePointerCauseNoDelta(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		base := func() uint64 {
-			return must(delta.ReadPointer(must(w.origin.publisher.Fetch(t.Context(), delta.PointerName)))).BaseNumber
+			return must(mirrorfile.ReadPointer(must(w.origin.publisher.Fetch(t.Context(), mirrorfile.PointerName)))).BaseNumber
 		}
 
 		first := base()
@@ -236,7 +236,7 @@ func TestANewEpochWhileAway(t *testing.T) {
 		withoutTruncated := new(tap).set(
 			w.origin.publisher,
 			func(_ context.Context, _ string, raw []byte) ([]byte, error) {
-				if m, err := delta.ReadManifest(raw); err == nil {
+				if m, err := mirrorfile.ReadManifest(raw); err == nil {
 					m.Provinces[0].TruncatedDocuments[0][0]++
 					return m.Marshal(), nil
 				}
@@ -259,7 +259,7 @@ func TestANewEpochWhileAway(t *testing.T) {
 
 		// A source that omits the events does not end the doubt while another has reported them, or
 		// has yet to answer.
-		omitting := new(tap).set(w.origin.publisher, forging(func(p *delta.Province) { p.TruncatedDocuments = nil }))
+		omitting := new(tap).set(w.origin.publisher, forging(func(p *mirrorfile.Province) { p.TruncatedDocuments = nil }))
 		witness := new(tap).set(new(memoryDir), nil)
 		away.follow(witness, omitting)
 		for _, answer := range []files.Source{new(memoryDir), w.origin.publisher} {

@@ -20,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/federation/files/filestest"
 	"github.com/hutong-project/hutong/node/publish/mirrorfiles"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -239,17 +239,17 @@ func TestForgedBaseDoesNotLast(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBorder(t)
 			pointer := trusttest.Must(
-				delta.ReadPointer(trusttest.Must(b.publisher.Fetch(t.Context(), delta.PointerName))),
+				mirrorfile.ReadPointer(trusttest.Must(b.publisher.Fetch(t.Context(), mirrorfile.PointerName))),
 			)
 			forged := trusttest.Must(
-				delta.ReadManifest(
-					trusttest.Must(b.publisher.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.BaseNumber))),
+				mirrorfile.ReadManifest(
+					trusttest.Must(b.publisher.Fetch(t.Context(), mirrorfile.BaseName(pointer.Series, pointer.BaseNumber))),
 				),
 			)
 			forged.Number = 1 << 50
 			forged.WrittenAt = forged.WrittenAt + 1<<30
 			if !sameSeries {
-				forged.Series = delta.Series{1}
+				forged.Series = mirrorfile.Series{1}
 			}
 
 			b.check(os.WriteFile(filepath.Join(b.in, forged.FileName()), forged.Marshal(), 0o600))
@@ -323,13 +323,13 @@ func TestRestartedWriterPublishesBeforeItChecksTheLog(t *testing.T) {
 		}
 
 		damage()
-		b.check(os.Remove(filepath.Join(b.out, delta.PointerName)))
+		b.check(os.Remove(filepath.Join(b.out, mirrorfile.PointerName)))
 
 		source := &subtreeCounter{Source: b.publisher}
 		b.start(files.NewWriter(files.WriterConfig{Dir: b.out, Source: source}).Run)
 		time.Sleep(time.Second)
 
-		published := slices.Contains(names(b.out), delta.PointerName)
+		published := slices.Contains(names(b.out), mirrorfile.PointerName)
 		if fetched := source.fetched.Load(); !published || fetched != 0 {
 			t.Errorf("published = %t after %d subtrees were fetched, want true after none", published, fetched)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/federation/files"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -20,9 +20,9 @@ import (
 type change = func(ctx context.Context, name string, raw []byte) ([]byte, error)
 
 // forging edits the entries of every base and delta, and gives the file a right checksum.
-func forging(edit func(*delta.Province)) change {
+func forging(edit func(*mirrorfile.Province)) change {
 	return func(_ context.Context, _ string, raw []byte) ([]byte, error) {
-		m, err := delta.ReadManifest(raw)
+		m, err := mirrorfile.ReadManifest(raw)
 		if err != nil {
 			return raw, nil
 		}
@@ -48,12 +48,12 @@ func flipping(suffix string) change {
 func TestAChangedDeltaIsMadeUpFor(t *testing.T) {
 	for name, lie := range map[string]change{
 		"one byte": flipping(".delta"),
-		"one byte of a leaf, with a new checksum": forging(func(p *delta.Province) {
+		"one byte of a leaf, with a new checksum": forging(func(p *mirrorfile.Province) {
 			for _, leaf := range p.Leaves {
 				leaf[len(leaf)/2] ^= 1
 			}
 		}),
-		"no leaves, but it says all": forging(func(p *delta.Province) {
+		"no leaves, but it says all": forging(func(p *mirrorfile.Province) {
 			p.FirstNewLeaf += uint64(len(p.Leaves))
 			p.Leaves = nil
 		}),
@@ -79,15 +79,15 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 		"a changed subtree":  {flipping(".log"), "corrupt"},
 		"a changed document": {flipping(".doc"), "corrupt"},
 		"a forged head": {
-			forging(func(p *delta.Province) { p.Head[len(p.Head)-1] ^= 1 }),
+			forging(func(p *mirrorfile.Province) { p.Head[len(p.Head)-1] ^= 1 }),
 			string(trust.BadSignature),
 		},
 		"another edge": {
-			forging(func(p *delta.Province) { p.Edge[0][0] ^= 1 }),
+			forging(func(p *mirrorfile.Province) { p.Edge[0][0] ^= 1 }),
 			string(trust.RootMismatch),
 		},
 		"invented truncated events": {
-			forging(func(p *delta.Province) { p.TruncatedDocuments = delta.Digests{p.TrustList} }),
+			forging(func(p *mirrorfile.Province) { p.TruncatedDocuments = mirrorfile.Digests{p.TrustList} }),
 			"first epoch",
 		},
 		"dead": {
@@ -144,10 +144,10 @@ func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
 
 		never := trust.Digest{1}
 		liar := &stalling{
-			name: delta.DocumentName(never),
-			Source: new(tap).set(w.origin.publisher, forging(func(p *delta.Province) {
+			name: mirrorfile.DocumentName(never),
+			Source: new(tap).set(w.origin.publisher, forging(func(p *mirrorfile.Province) {
 				if slices.Contains(codes, p.Code) {
-					p.EquivocationProof = delta.Digests{never}
+					p.EquivocationProof = mirrorfile.Digests{never}
 				}
 			})),
 		}
@@ -296,14 +296,14 @@ func TestAForgedBaseDoesNotHoldTheFollower(t *testing.T) {
 		dir := new(memoryDir)
 		m := w.site()
 		dir.put(w, true)
-		pointer := must(delta.ReadPointer(must(dir.Fetch(t.Context(), delta.PointerName))))
+		pointer := must(mirrorfile.ReadPointer(must(dir.Fetch(t.Context(), mirrorfile.PointerName))))
 		base := must(
-			delta.ReadManifest(must(dir.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.BaseNumber)))),
+			mirrorfile.ReadManifest(must(dir.Fetch(t.Context(), mirrorfile.BaseName(pointer.Series, pointer.BaseNumber)))),
 		)
 		base.Number = 1 << 50
 		pointer.BaseNumber = 1 << 50
 		dir.files.Store(base.FileName(), base.Marshal())
-		dir.files.Store(delta.PointerName, pointer.Marshal())
+		dir.files.Store(mirrorfile.PointerName, pointer.Marshal())
 		m.follow(dir)
 		w.revoke(w.a, "a")
 		dir.put(w, true)
@@ -338,18 +338,18 @@ func TestANameKeepsItsContent(t *testing.T) {
 		m := w.site()
 		w.check(m.once(w.origin.publisher))
 		for name, want := range dir.files.Range {
-			n := must(delta.ParseName(name.(string)))
+			n := must(mirrorfile.ParseName(name.(string)))
 			got, err := w.origin.publisher.Fetch(t.Context(), n.String())
-			if n.Kind != delta.KindPointer && string(got) != string(want.([]byte)) {
+			if n.Kind != mirrorfile.KindPointer && string(got) != string(want.([]byte)) {
 				t.Errorf("%s has changed: %v", n, err)
 			}
 
 			switch got, err := m.publisher.Fetch(t.Context(), n.String()); n.Kind {
-			case delta.KindBase, delta.KindDelta:
+			case mirrorfile.KindBase, mirrorfile.KindDelta:
 				if !errors.Is(err, files.ErrMissing) {
 					t.Errorf("another publisher has %s: %v", n, err)
 				}
-			case delta.KindDocument, delta.KindSubtree:
+			case mirrorfile.KindDocument, mirrorfile.KindSubtree:
 				if string(got) != string(want.([]byte)) {
 					t.Errorf("%s differs at another publisher: %v", n, err)
 				}

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/node/testbed/sample"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 )
 
 func serve(t *testing.T, w *apitest.World, followers *[]string) *apitest.TestServer {
@@ -46,7 +46,7 @@ func TestWhoMayRead(t *testing.T) {
 		{&[]string{}, "127.0.0.1", "", http.StatusUnauthorized},
 	} {
 		f := serve(t, w, test.followers)
-		for name, want := range map[string]int{delta.PointerName: http.StatusOK, "other": http.StatusNotFound} {
+		for name, want := range map[string]int{mirrorfile.PointerName: http.StatusOK, "other": http.StatusNotFound} {
 			r := httptest.NewRequest(http.MethodGet, files.URLPath+name, nil)
 			out := httptest.NewRecorder()
 			r.RemoteAddr = test.from + ":1"
@@ -81,7 +81,7 @@ func TestAnUnknownProxyOpensNothing(t *testing.T) {
 		{"10.0.0.1", "X-Forwarded-For", "10.0.0.2, 192.0.2.1, 10.0.0.2", http.StatusUnauthorized},
 		{"10.0.0.1", "X-Forwarded-For", "10.0.0.2", http.StatusOK},
 	} {
-		r := httptest.NewRequest(http.MethodGet, files.URLPath+delta.PointerName, nil)
+		r := httptest.NewRequest(http.MethodGet, files.URLPath+mirrorfile.PointerName, nil)
 		out := httptest.NewRecorder()
 		r.RemoteAddr = test.from + ":1"
 		r.Header.Set(test.header, test.value)
@@ -106,17 +106,17 @@ func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 		return out.Body.Bytes()
 	}
 
-	p := must(delta.ReadPointer(get(closed, delta.PointerName, http.StatusOK, "private, no-store")))
-	get(closed, delta.BaseName(p.Series, p.BaseNumber), http.StatusOK, "private, max-age=31536000, immutable")
-	get(open, delta.BaseName(p.Series, p.BaseNumber), http.StatusNotFound, "no-store")
-	p = must(delta.ReadPointer(get(open, delta.PointerName, http.StatusOK, "no-store")))
-	get(open, delta.BaseName(p.Series, p.BaseNumber), http.StatusOK, "max-age=31536000, immutable")
-	get(open, delta.DeltaName(p.Series, p.BaseNumber+1000), http.StatusNotFound, "no-store")
+	p := must(mirrorfile.ReadPointer(get(closed, mirrorfile.PointerName, http.StatusOK, "private, no-store")))
+	get(closed, mirrorfile.BaseName(p.Series, p.BaseNumber), http.StatusOK, "private, max-age=31536000, immutable")
+	get(open, mirrorfile.BaseName(p.Series, p.BaseNumber), http.StatusNotFound, "no-store")
+	p = must(mirrorfile.ReadPointer(get(open, mirrorfile.PointerName, http.StatusOK, "no-store")))
+	get(open, mirrorfile.BaseName(p.Series, p.BaseNumber), http.StatusOK, "max-age=31536000, immutable")
+	get(open, mirrorfile.DeltaName(p.Series, p.BaseNumber+1000), http.StatusNotFound, "no-store")
 
 	// A shutdown ends the wait. The province may sign a head meanwhile.
 	open.Shared.SignalShutdown()
 	for n, status := p.BaseNumber+1, http.StatusOK; status != http.StatusNoContent; n++ {
-		out := open.Send(apitest.Request{Path: files.URLPath + delta.DeltaName(p.Series, n)})
+		out := open.Send(apitest.Request{Path: files.URLPath + mirrorfile.DeltaName(p.Series, n)})
 		status = out.Code
 		if status != http.StatusOK &&
 			(status != http.StatusNoContent || out.Header().Get("Cache-Control") != "no-store") {

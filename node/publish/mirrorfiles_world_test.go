@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/federation/files"
 	"github.com/hutong-project/hutong/node/publish/mirrorfiles"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -320,23 +320,23 @@ func (s *memoryDir) put(w *world, base bool) {
 	pass(3 * time.Second)
 	ctx := w.t.Context()
 	from := w.origin.publisher
-	pointer := must(from.Fetch(ctx, delta.PointerName))
-	p := must(delta.ReadPointer(pointer))
-	name := delta.DeltaName(p.Series, p.BaseNumber)
+	pointer := must(from.Fetch(ctx, mirrorfile.PointerName))
+	p := must(mirrorfile.ReadPointer(pointer))
+	name := mirrorfile.DeltaName(p.Series, p.BaseNumber)
 	if base {
-		name = delta.BaseName(p.Series, p.BaseNumber)
-		defer s.files.Store(delta.PointerName, pointer)
+		name = mirrorfile.BaseName(p.Series, p.BaseNumber)
+		defer s.files.Store(mirrorfile.PointerName, pointer)
 	}
 
 	raw := must(from.Fetch(ctx, name))
 	w.check(s.walker.WalkParts(
 		ctx,
 		from,
-		must(delta.ReadManifest(raw)),
+		must(mirrorfile.ReadManifest(raw)),
 		func(name string, fetch func() ([]byte, error)) error {
 			part, err := fetch()
 			s.files.Store(name, part)
-			return cmp.Or(err, delta.CheckFile(name, part))
+			return cmp.Or(err, mirrorfile.CheckFile(name, part))
 		},
 	))
 

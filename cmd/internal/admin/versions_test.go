@@ -21,7 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -67,8 +67,8 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 		"head":          errOf(head.Read(enveloped(head.PayloadType))),
 		"status batch":  errOf(statuslog.ReadBatch(batch)),
 		"evidence":      errOf(evidence.Read(text)),
-		"pointer":       errOf(delta.ReadPointer(summed)),
-		"delta":         errOf(delta.ReadManifest(summed)),
+		"pointer":       errOf(mirrorfile.ReadPointer(summed)),
+		"delta":         errOf(mirrorfile.ReadManifest(summed)),
 		"settings":      errOf(settings.Read(enveloped(settings.PayloadType))),
 		"bundle":        errOf(bundle.ReadManifest(enveloped(bundle.PayloadType))),
 		"publication":   errOf(province.ReadPublication(file)),

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -28,32 +28,32 @@ type Province struct {
 
 // A Base holds the files of a base and its parts.
 type Base struct {
-	Manifest delta.Manifest
+	Manifest mirrorfile.Manifest
 	parts    map[string][]byte
 }
 
 // NewBase returns a base with one province. Its number is the sequence of the head.
 func NewBase(province Province) *Base {
 	b := &Base{parts: map[string][]byte{}}
-	entry := delta.Province{
+	entry := mirrorfile.Province{
 		Code:      province.Head.Province,
 		Head:      province.Head.MarshalCompact(),
 		TrustList: b.addDocument(province.List),
 	}
-	for _, n := range delta.EdgeOf(uint64(len(province.Leaves))) {
+	for _, n := range mirrorfile.EdgeOf(uint64(len(province.Leaves))) {
 		entry.Edge = append(entry.Edge, b.addSubtree(province, n))
 	}
 
-	b.Manifest = delta.Manifest{
-		Version:   delta.FormatVersion,
+	b.Manifest = mirrorfile.Manifest{
+		Version:   mirrorfile.FormatVersion,
 		Number:    province.Head.Sequence,
 		IsBase:    true,
 		WrittenAt: province.Head.Issued,
-		Provinces: []delta.Province{entry},
-		National: &delta.NationalChain{
+		Provinces: []mirrorfile.Province{entry},
+		National: &mirrorfile.NationalChain{
 			FirstSequence:  province.National.Sequence,
-			Lists:          delta.Digests{b.addDocument(province.National.Raw)},
-			PayloadDigests: delta.Digests{province.National.Digest},
+			Lists:          mirrorfile.Digests{b.addDocument(province.National.Raw)},
+			PayloadDigests: mirrorfile.Digests{province.National.Digest},
 		},
 	}
 	return b
@@ -61,13 +61,13 @@ func NewBase(province Province) *Base {
 
 func (b *Base) addDocument(raw []byte) trust.Digest {
 	digest := sm3.Sum(raw)
-	b.parts[delta.DocumentName(digest)] = delta.MarshalDocument(raw)
+	b.parts[mirrorfile.DocumentName(digest)] = mirrorfile.MarshalDocument(raw)
 	return digest
 }
 
 func (b *Base) addSubtree(province Province, n statuslog.Node) trust.Digest {
-	var file delta.Subtree
-	run := delta.Leaves(province.Leaves[n.Start() : n.Start()+1<<n.Level])
+	var file mirrorfile.Subtree
+	run := mirrorfile.Leaves(province.Leaves[n.Start() : n.Start()+1<<n.Level])
 	if n.Level == 0 || (n.Level <= maxRunLevel && run.TotalBytes() <= maxRunBytes) {
 		file.Leaves = run
 	} else {
@@ -80,7 +80,7 @@ func (b *Base) addSubtree(province Province, n statuslog.Node) trust.Digest {
 	}
 
 	n.Hash = file.RootAt(n, n.Level, n.Index)
-	b.parts[delta.SubtreeName(province.Head.Province, n)] = file.Marshal()
+	b.parts[mirrorfile.SubtreeName(province.Head.Province, n)] = file.Marshal()
 	return n.Hash
 }
 

@@ -25,7 +25,7 @@ import (
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/node/server/route"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 )
 
 // maxConcurrentSends is how many parts and bases may be held in memory for clients at a time.
@@ -69,7 +69,7 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 	// The audit log records who starts to follow. Each follower then reads a delta every few seconds.
 	return []route.Route{
 		{
-			Pattern:            "GET " + files.URLPath + delta.PointerName,
+			Pattern:            "GET " + files.URLPath + mirrorfile.PointerName,
 			Policy:             s.AdmitFollower,
 			Audit:              route.AuditLookup,
 			Class:              route.OtherEndpoint,
@@ -127,7 +127,7 @@ type handler struct {
 
 func (h *handler) handleFile(c *route.Call) error {
 	c.W.Header().Set("Cache-Control", "no-store")
-	name, err := delta.ParseName(c.R.URL.Path[len(files.URLPath):])
+	name, err := mirrorfile.ParseName(c.R.URL.Path[len(files.URLPath):])
 	if err != nil {
 		return route.NotFound("No such resource")
 	}
@@ -136,7 +136,7 @@ func (h *handler) handleFile(c *route.Call) error {
 	defer cancel()
 	defer context.AfterFunc(h.ShutdownCtx, cancel)()
 
-	if name.Kind != delta.KindDelta && name.Kind != delta.KindPointer { // all clients share the bytes of a delta
+	if name.Kind != mirrorfile.KindDelta && name.Kind != mirrorfile.KindPointer { // all clients share the bytes of a delta
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeout(ctx, route.QueueTimeout)
 		defer stop()
@@ -174,7 +174,7 @@ func (h *handler) handleFile(c *route.Call) error {
 	return nil
 }
 
-func (h *handler) sendFile(c *route.Call, name delta.FileName, raw []byte) {
+func (h *handler) sendFile(c *route.Call, name mirrorfile.FileName, raw []byte) {
 	files.SetResponseHeaders(c.W.Header(), name, len(raw))
 	if !h.isListedFollower(c.R) { // a shared cache must not serve a response that required a token
 		c.W.Header().Set("Cache-Control", "private, "+c.W.Header().Get("Cache-Control"))

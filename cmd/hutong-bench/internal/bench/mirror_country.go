@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/sample"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -38,8 +38,8 @@ type country struct {
 	busyCodes      []*document // codes of the busy issuers
 	anchorCodes    []*document // one code of each anchor
 
-	mu   sync.Mutex     // also guards the heads and logs of otherProvinces
-	base delta.Manifest // the latest base in the inbox
+	mu   sync.Mutex          // also guards the heads and logs of otherProvinces
+	base mirrorfile.Manifest // the latest base in the inbox
 }
 
 // newCountry writes the node's files, and makes the lists. Every anchor has its own keys and
@@ -169,8 +169,8 @@ func (c *country) signHead(i int) error {
 	entry.FirstNewLeaf = c.otherProvinces[i].Tree.Size()
 	deltaManifest.IsBase = false
 	deltaManifest.National = nil
-	deltaManifest.Provinces = []delta.Province{entry}
-	write := func(m *delta.Manifest) error {
+	deltaManifest.Provinces = []mirrorfile.Province{entry}
+	write := func(m *mirrorfile.Manifest) error {
 		return os.WriteFile(filepath.Join(c.inboxDir, m.FileName()), m.Marshal(), 0o600)
 	}
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/federation/files"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -149,14 +149,14 @@ func simulateFollower(ctx context.Context, upstream string, deltaCount *atomic.I
 	defer client.CloseIdleConnections()
 
 	source := files.NewHTTPSource(upstream, client, "")
-	var pointer *delta.Pointer
-	raw, err := source.Fetch(ctx, delta.PointerName)
+	var pointer *mirrorfile.Pointer
+	raw, err := source.Fetch(ctx, mirrorfile.PointerName)
 	if err == nil {
-		pointer, err = delta.ReadPointer(raw)
+		pointer, err = mirrorfile.ReadPointer(raw)
 	}
 
 	for err == nil || (errors.Is(err, files.ErrMissing) && pointer != nil) {
-		if _, err = source.Fetch(ctx, delta.DeltaName(pointer.Series, pointer.BaseNumber+1)); err == nil {
+		if _, err = source.Fetch(ctx, mirrorfile.DeltaName(pointer.Series, pointer.BaseNumber+1)); err == nil {
 			pointer.BaseNumber++
 			deltaCount.Add(1)
 		}

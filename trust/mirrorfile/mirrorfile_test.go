@@ -1,4 +1,4 @@
-package delta_test
+package mirrorfile_test
 
 import (
 	"bytes"
@@ -12,14 +12,14 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
-	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var series = delta.Series{0x5e, 15: 1}
+var series = mirrorfile.Series{0x5e, 15: 1}
 
-func leaves(n int) (all delta.Leaves, root trust.Digest) {
+func leaves(n int) (all mirrorfile.Leaves, root trust.Digest) {
 	tree := statuslog.NewTree()
 	for i := range n {
 		all = append(all, bytes.Repeat([]byte{byte(i)}, 64))
@@ -29,19 +29,19 @@ func leaves(n int) (all delta.Leaves, root trust.Digest) {
 	return all, tree.Root()
 }
 
-func manifest() *delta.Manifest {
+func manifest() *mirrorfile.Manifest {
 	one, _ := leaves(1)
-	return &delta.Manifest{
-		Version:   delta.FormatVersion,
+	return &mirrorfile.Manifest{
+		Version:   mirrorfile.FormatVersion,
 		Series:    series,
 		Number:    7,
 		WrittenAt: 1,
-		National: &delta.NationalChain{
+		National: &mirrorfile.NationalChain{
 			FirstSequence:  1,
-			Lists:          delta.Digests{{1}},
-			PayloadDigests: delta.Digests{{2}},
+			Lists:          mirrorfile.Digests{{1}},
+			PayloadDigests: mirrorfile.Digests{{2}},
 		},
-		Provinces: []delta.Province{
+		Provinces: []mirrorfile.Province{
 			{Code: "310000", Head: []byte("head"), FirstNewLeaf: 2, Leaves: one},
 			{Code: "820000"},
 		},
@@ -52,21 +52,21 @@ func manifest() *delta.Manifest {
 func samples() map[string][]byte {
 	four, root := leaves(4)
 	node := statuslog.Node{Level: 2, Hash: root}
-	inner := &delta.Subtree{Leaves: four}
+	inner := &mirrorfile.Subtree{Leaves: four}
 	return map[string][]byte{
-		delta.PointerName:                           (&delta.Pointer{Series: series, BaseNumber: 7}).Marshal(),
-		manifest().FileName():                       manifest().Marshal(),
-		delta.DocumentName(sm3.Sum([]byte("text"))): delta.MarshalDocument([]byte("text")),
-		delta.SubtreeName("310000", node):           inner.Marshal(),
-		delta.SubtreeName("820000", node): (&delta.Subtree{
-			Roots: delta.Digests{inner.RootAt(node, 1, 0), inner.RootAt(node, 1, 1)},
+		mirrorfile.PointerName:                           (&mirrorfile.Pointer{Series: series, BaseNumber: 7}).Marshal(),
+		manifest().FileName():                            manifest().Marshal(),
+		mirrorfile.DocumentName(sm3.Sum([]byte("text"))): mirrorfile.MarshalDocument([]byte("text")),
+		mirrorfile.SubtreeName("310000", node):           inner.Marshal(),
+		mirrorfile.SubtreeName("820000", node): (&mirrorfile.Subtree{
+			Roots: mirrorfile.Digests{inner.RootAt(node, 1, 0), inner.RootAt(node, 1, 1)},
 		}).Marshal(),
 	}
 }
 
 func TestEveryDamageIsNoticed(t *testing.T) {
 	for name, raw := range samples() {
-		if err := delta.CheckFile(name, raw); err != nil {
+		if err := mirrorfile.CheckFile(name, raw); err != nil {
 			t.Fatalf("CheckFile(%s) = %v", name, err)
 		}
 
@@ -74,51 +74,51 @@ func TestEveryDamageIsNoticed(t *testing.T) {
 			changed := slices.Clone(raw)
 			changed[i] ^= 1
 			framing := strings.HasSuffix(name, ".doc") && i < 10 // gzip's header has fields without meaning
-			if delta.CheckFile(name, raw[:i]) == nil || (!framing && delta.CheckFile(name, changed) == nil) {
+			if mirrorfile.CheckFile(name, raw[:i]) == nil || (!framing && mirrorfile.CheckFile(name, changed) == nil) {
 				t.Errorf("CheckFile(%s) accepts damage at byte %d", name, i)
 			}
 		}
 
 		for other := range samples() {
-			if !strings.HasSuffix(other, ".log") && other != name && delta.CheckFile(other, raw) == nil {
+			if !strings.HasSuffix(other, ".log") && other != name && mirrorfile.CheckFile(other, raw) == nil {
 				t.Errorf("CheckFile(%s) accepts the content of %s", other, name)
 			}
 		}
 
-		if delta.CheckFile(name, append(raw, 0)) == nil {
+		if mirrorfile.CheckFile(name, append(raw, 0)) == nil {
 			t.Errorf("CheckFile(%s) accepts a further byte", name)
 		}
 	}
 
-	if delta.CheckFile(delta.DeltaName(series, 8), manifest().Marshal()) == nil {
+	if mirrorfile.CheckFile(mirrorfile.DeltaName(series, 8), manifest().Marshal()) == nil {
 		t.Error("Check accepts delta 7 as delta 8")
 	}
 }
 
 func TestRejectedManifests(t *testing.T) {
-	for name, change := range map[string]func(*delta.Manifest){
-		"another version":         func(m *delta.Manifest) { m.Version++ },
-		"a number without a next": func(m *delta.Manifest) { m.Number = statuslog.MaxNumber },
-		"a base with leaves":      func(m *delta.Manifest) { m.IsBase = true },
-		"a base without lists": func(m *delta.Manifest) {
+	for name, change := range map[string]func(*mirrorfile.Manifest){
+		"another version":         func(m *mirrorfile.Manifest) { m.Version++ },
+		"a number without a next": func(m *mirrorfile.Manifest) { m.Number = statuslog.MaxNumber },
+		"a base with leaves":      func(m *mirrorfile.Manifest) { m.IsBase = true },
+		"a base without lists": func(m *mirrorfile.Manifest) {
 			m.IsBase = true
 			m.National = nil
 			m.Provinces = nil
 		},
-		"a list without payload": func(m *delta.Manifest) { m.National.PayloadDigests = nil },
-		"no lists":               func(m *delta.Manifest) { m.National = &delta.NationalChain{FirstSequence: 1} },
-		"a province twice":       func(m *delta.Manifest) { m.Provinces[1].Code = "310000" },
-		"a path as province":     func(m *delta.Manifest) { m.Provinces[0].Code = "../x" },
-		"a tiny leaf":            func(m *delta.Manifest) { m.Provinces[0].Leaves[0] = nil },
-		"too many leaves": func(m *delta.Manifest) {
-			m.Provinces[0].Leaves[0] = make([]byte, delta.MaxInlineBytes+1)
+		"a list without payload": func(m *mirrorfile.Manifest) { m.National.PayloadDigests = nil },
+		"no lists":               func(m *mirrorfile.Manifest) { m.National = &mirrorfile.NationalChain{FirstSequence: 1} },
+		"a province twice":       func(m *mirrorfile.Manifest) { m.Provinces[1].Code = "310000" },
+		"a path as province":     func(m *mirrorfile.Manifest) { m.Provinces[0].Code = "../x" },
+		"a tiny leaf":            func(m *mirrorfile.Manifest) { m.Provinces[0].Leaves[0] = nil },
+		"too many leaves": func(m *mirrorfile.Manifest) {
+			m.Provinces[0].Leaves[0] = make([]byte, mirrorfile.MaxInlineBytes+1)
 		},
-		"two proofs":  func(m *delta.Manifest) { m.Provinces[0].EquivocationProof = make(delta.Digests, 2) },
-		"a huge head": func(m *delta.Manifest) { m.Provinces[0].Head = make([]byte, 1<<20) },
+		"two proofs":  func(m *mirrorfile.Manifest) { m.Provinces[0].EquivocationProof = make(mirrorfile.Digests, 2) },
+		"a huge head": func(m *mirrorfile.Manifest) { m.Provinces[0].Head = make([]byte, 1<<20) },
 	} {
 		m := manifest()
 		change(m)
-		if _, err := delta.ReadManifest(m.Marshal()); err == nil {
+		if _, err := mirrorfile.ReadManifest(m.Marshal()); err == nil {
 			t.Errorf("ReadManifest accepts %s", name)
 		}
 	}
@@ -126,7 +126,7 @@ func TestRejectedManifests(t *testing.T) {
 	raw := manifest().Marshal()
 	long := slices.Concat(raw[:1], []byte{0x18}, raw[1:len(raw)-trust.HashSize])
 	sum := sm3.Sum(long)
-	if _, err := delta.ReadManifest(append(long, sum[:]...)); err == nil {
+	if _, err := mirrorfile.ReadManifest(append(long, sum[:]...)); err == nil {
 		t.Error("ReadManifest accepts a number that is not in its shortest form")
 	}
 }
@@ -150,15 +150,15 @@ func TestRejectedNames(t *testing.T) {
 		"310000-53-0-" + d + ".log",
 		"310000-52-2-" + d + ".log",
 	} {
-		if _, err := delta.ParseName(name); err == nil {
+		if _, err := mirrorfile.ParseName(name); err == nil {
 			t.Errorf("ParseName accepts %q", name)
 		}
 	}
 }
 
 func TestADocumentCannotInflateWithoutBound(t *testing.T) {
-	huge := make([]byte, delta.MaxDocumentBytes+1)
-	_, err := delta.ReadDocument(trust.Digest{}, delta.MarshalDocument(huge))
+	huge := make([]byte, mirrorfile.MaxDocumentBytes+1)
+	_, err := mirrorfile.ReadDocument(trust.Digest{}, mirrorfile.MarshalDocument(huge))
 	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.TooLarge {
 		t.Errorf("ReadDocument() = %v, want %s", err, trust.TooLarge)
 	}
@@ -176,21 +176,21 @@ func TestAnEntryMustFitItsHead(t *testing.T) {
 		p.Tree.Append(leaf)
 	}
 
-	good := delta.Province{
+	good := mirrorfile.Province{
 		Code: p.Code,
 		Head: p.NextHead(w.Now(), nil).MarshalCompact(),
-		Edge: delta.Digests{left, statuslog.LeafHash(three[2])},
+		Edge: mirrorfile.Digests{left, statuslog.LeafHash(three[2])},
 	}
 	if _, edge, err := good.ParseHead(); err != nil || edge[1] != (statuslog.Node{Index: 2, Hash: good.Edge[1]}) {
 		t.Fatalf("ParseHead() = %v, %v; want leaf 2 as the second subtree", edge, err)
 	}
 
-	for name, change := range map[string]func(*delta.Province){
-		"another province":      func(p *delta.Province) { p.Code = "330000" },
-		"a short edge":          func(p *delta.Province) { p.Edge = p.Edge[:1] },
-		"another edge":          func(p *delta.Province) { p.Edge = delta.Digests{p.Edge[1], p.Edge[0]} },
-		"leaves beyond the log": func(p *delta.Province) { p.FirstNewLeaf = 4 },
-		"too few leaves":        func(p *delta.Province) { p.Leaves = three[:2] },
+	for name, change := range map[string]func(*mirrorfile.Province){
+		"another province":      func(p *mirrorfile.Province) { p.Code = "330000" },
+		"a short edge":          func(p *mirrorfile.Province) { p.Edge = p.Edge[:1] },
+		"another edge":          func(p *mirrorfile.Province) { p.Edge = mirrorfile.Digests{p.Edge[1], p.Edge[0]} },
+		"leaves beyond the log": func(p *mirrorfile.Province) { p.FirstNewLeaf = 4 },
+		"too few leaves":        func(p *mirrorfile.Province) { p.Leaves = three[:2] },
 	} {
 		bad := good
 		change(&bad)
@@ -215,8 +215,8 @@ var truncated = []statuslog.Entry{{
 }}
 
 func TestTruncatedEventsRoundTrip(t *testing.T) {
-	documents := delta.MarshalTruncatedEvents(slices.Repeat(truncated, delta.MaxArrayElements+1))
-	if got, err := delta.ReadTruncatedEvents(documents[1]); err != nil || !reflect.DeepEqual(got, truncated) {
+	documents := mirrorfile.MarshalTruncatedEvents(slices.Repeat(truncated, mirrorfile.MaxArrayElements+1))
+	if got, err := mirrorfile.ReadTruncatedEvents(documents[1]); err != nil || !reflect.DeepEqual(got, truncated) {
 		t.Errorf("ReadTruncatedEvents() = %v, %v; want %v", got, err, truncated)
 	}
 }
@@ -224,7 +224,7 @@ func TestTruncatedEventsRoundTrip(t *testing.T) {
 // TestFormatPage checks that each example of the page is an intact file of its name, and that the
 // delta has what the page says.
 func TestFormatPage(t *testing.T) {
-	page := trusttest.Must(os.ReadFile("../../../docs/formats/files.md"))
+	page := trusttest.Must(os.ReadFile("../../docs/formats/files.md"))
 	examples := regexp.MustCompile("(?s)```text example\n(\\S+)\n(.*?)```").FindAllSubmatch(page, -1)
 	if len(examples) != 3 {
 		t.Fatalf("%d examples, want 3", len(examples))
@@ -233,11 +233,11 @@ func TestFormatPage(t *testing.T) {
 	for _, example := range examples {
 		name := string(example[1])
 		raw := trusttest.Must(hex.DecodeString(regexp.MustCompile(`#.*|\s`).ReplaceAllString(string(example[2]), "")))
-		if err := delta.CheckFile(name, raw); err != nil {
+		if err := mirrorfile.CheckFile(name, raw); err != nil {
 			t.Errorf("CheckFile(%s) = %v", name, err)
 		}
 
-		if m, err := delta.ReadManifest(raw); err == nil {
+		if m, err := mirrorfile.ReadManifest(raw); err == nil {
 			if h, _, err := m.Provinces[0].ParseHead(); err != nil || h.Log.Size != 2 {
 				t.Errorf("ParseHead() = %v, %v; want a head that pins two leaves", h, err)
 			}
@@ -250,22 +250,22 @@ func FuzzFile(f *testing.F) {
 		f.Add(name, raw)
 	}
 
-	f.Add("", delta.MarshalTruncatedEvents(truncated)[0])
+	f.Add("", mirrorfile.MarshalTruncatedEvents(truncated)[0])
 	f.Add("", manifest().Marshal()[:len(manifest().Marshal())-trust.HashSize])
 	f.Fuzz(func(t *testing.T, name string, raw []byte) {
-		_ = delta.CheckFile(name, raw)
-		events, err := delta.ReadTruncatedEvents(raw)
-		if err == nil && len(events) > 0 && !bytes.Equal(delta.MarshalTruncatedEvents(events)[0], raw) {
+		_ = mirrorfile.CheckFile(name, raw)
+		events, err := mirrorfile.ReadTruncatedEvents(raw)
+		if err == nil && len(events) > 0 && !bytes.Equal(mirrorfile.MarshalTruncatedEvents(events)[0], raw) {
 			t.Error("truncated events have two encodings")
 		}
 
 		sum := sm3.Sum(raw)
 		raw = slices.Concat(raw, sum[:])
-		if p, err := delta.ReadPointer(raw); err == nil && !bytes.Equal(p.Marshal(), raw) {
+		if p, err := mirrorfile.ReadPointer(raw); err == nil && !bytes.Equal(p.Marshal(), raw) {
 			t.Error("a pointer has two encodings")
 		}
 
-		if m, err := delta.ReadManifest(raw); err == nil {
+		if m, err := mirrorfile.ReadManifest(raw); err == nil {
 			for i := range m.Provinces {
 				_, _, _ = m.Provinces[i].ParseHead()
 			}

@@ -1,4 +1,4 @@
-// Package delta implements the files from which a mirror, a read-only verifier outside the
+// Package mirrorfile implements the files from which a mirror, a read-only verifier outside the
 // clusters, follows the signed data. As plain files they can be served by any web server or carried
 // across an air gap.
 //
@@ -9,7 +9,7 @@
 // The files have no signature of their own. This package only tells whether a file is intact. The
 // reader must still verify every document in it as if it came from an untrusted peer.
 // docs/formats/files.md specifies the format.
-package delta
+package mirrorfile
 
 import (
 	"encoding/hex"

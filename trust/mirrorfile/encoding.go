@@ -1,4 +1,4 @@
-package delta
+package mirrorfile
 
 import (
 	"bytes"
@@ -30,7 +30,7 @@ var (
 
 func must[T any](v T, err error) T {
 	if err != nil {
-		panic(fmt.Sprintf("delta: %v", err)) // the options and the types are constant
+		panic(fmt.Sprintf("mirrorfile: %v", err)) // the options and the types are constant
 	}
 
 	return v
