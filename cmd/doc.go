@@ -1,4 +1,4 @@
 // Package cmd groups the programs. hutong contains the node and every command that a user types.
-// hutong-sdf talks to a cryptographic device for the key server, hutong-wasm is the verdict code
-// for browsers, and hutong-bench measures and injects faults.
+// hutong-sdf talks to a cryptographic device for the key server, and hutong-bench measures and
+// injects faults.
 package cmd

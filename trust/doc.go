@@ -9,7 +9,7 @@
 // credentials, and package verdict judges one against that data.
 //
 // The rules take bytes and a time and return values, without network, disk or clock. A node, a
-// mirror and a phone therefore reach the same result from the same data.
+// mirror and the command line therefore reach the same result from the same data.
 //
 // A Refusal is the error for input that breaks a rule; its code names the rule. Digest, KeyID and
 // Subject are distinct types, so that one 32-byte value cannot be passed for another.

@@ -30,7 +30,6 @@ Steps:
   national   renew the national list
   revoke     revoke a code, and wait for its verdict
   verdicts   check codes and files from all over the log
-  pack       fetch an offline pack, and update it after a revocation
   compare    read an authority's own batches, as a connector's comparison does
   console    read the data that the console's pages show
   doctor     run hutong doctor

@@ -166,9 +166,8 @@ func buildLater(t *testing.T) (program string) {
 }
 
 // buildOld builds the commit that lastRelease names. While no release can run beside this source,
-// that file does not exist, and HEAD takes its place. verifier is the directory with the offline
-// page's WebAssembly program.
-func buildOld(t *testing.T) (program, verifier string) {
+// that file does not exist, and HEAD takes its place.
+func buildOld(t *testing.T) string {
 	version := ""
 	commit := "HEAD"
 	if text, err := os.ReadFile(filepath.Join(sourceRoot, lastRelease)); !errors.Is(err, fs.ErrNotExist) {
@@ -190,17 +189,15 @@ func buildOld(t *testing.T) (program, verifier string) {
 	}
 
 	dir := t.TempDir()
-	program = filepath.Join(dir, "hutong-old")
-	verifier = filepath.Join(dir, "verifier")
+	program := filepath.Join(dir, "hutong-old")
 	runIn(t, sourceRoot, "git", "archive", "--prefix=source/", "-o", filepath.Join(dir, "source.tar"), commit)
 	runIn(t, dir, "tar", "-xf", "source.tar")
 	runIn(t, filepath.Join(dir, "source"), "go", "build", "-ldflags=-s -w", "-o", program, "./cmd/hutong")
-	runIn(t, filepath.Join(dir, "source"), "go", "run", "./cmd/hutong-wasm/generate", "-fast", "-o", verifier)
 	if version != "" {
 		checkVersion(t, program, version)
 	}
 
-	return program, verifier
+	return program
 }
 
 func checkVersion(t *testing.T, program, want string) {

@@ -18,7 +18,6 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/trusttest"
-	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 const (
@@ -35,8 +34,6 @@ type upgrade struct {
 	t          *testing.T
 	dir        string // the working directory of all commands
 	old, later string // the two programs
-	verifier   string // the old release's; see buildOld
-	nodeJS     string
 
 	shanghai         *localnet.Cluster
 	zhejiang, mirror *localnet.Node
@@ -50,10 +47,9 @@ func foundUpgrade(t *testing.T) *upgrade {
 	u := &upgrade{
 		t:        t,
 		dir:      t.TempDir(),
-		nodeJS:   tier.RequireTool(t, "node"),
 		shanghai: &localnet.Cluster{Province: "310000"},
 	}
-	u.old, u.verifier = buildOld(t)
+	u.old = buildOld(t)
 	u.later = buildLater(t)
 	t.Cleanup(func() {
 		if err := localnet.Parallel(u.servers, (*localnet.Node).Stop); err != nil {

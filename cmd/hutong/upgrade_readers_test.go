@@ -31,8 +31,8 @@ type issued struct {
 }
 
 // compareReaders lets writer publish new lists, and both releases issue and revoke. When all
-// servers have that data, it asks each of them with the commands of both releases, and the offline
-// page. No verdict is asked for twice.
+// servers have that data, it asks each of them with the commands of both releases. No verdict is
+// asked for twice.
 //
 // It also checks that the later release's documents and responses have the addition. Otherwise the
 // old readers would prove nothing.
@@ -93,14 +93,10 @@ func (u *upgrade) compareReaders(when, writer string) {
 				u.t.Fatalf("verifying at %s: %v, want the exit code of an invalid credential", n.Name, err)
 			}
 
-			u.compareVerdicts(filepath.Base(program)+" at "+n.Name, out, newHead, false)
+			u.compareVerdicts(filepath.Base(program)+" at "+n.Name, out, newHead)
 			u.run(program, "status", "--node", n.URL())
 		}
 	}
-
-	script := trusttest.Must(filepath.Abs("testdata/offline-page.js"))
-	out := u.run(u.nodeJS, slices.Concat([]string{script, u.verifier, nodes[0].URL(), "phone.json"}, files)...)
-	u.compareVerdicts("the offline page", out, newHead, true)
 
 	for _, n := range []*localnet.Node{nodes[0], nodes[2]} { // they differ during an upgrade
 		var signed api.SignedVerdict
@@ -186,7 +182,7 @@ func (u *upgrade) headAt(n *localnet.Node) *head.Document {
 
 // compareVerdicts checks a reader's output, which has the form of `hutong verify -o json` for all
 // credentials. Verdicts on Shanghai's credentials must rest on since or a later head.
-func (u *upgrade) compareVerdicts(reader, output string, since *head.Document, offline bool) {
+func (u *upgrade) compareVerdicts(reader, output string, since *head.Document) {
 	var out struct {
 		Answers []struct{ Verdict *verdict.Verdict }
 	}
@@ -210,15 +206,11 @@ func (u *upgrade) compareVerdicts(reader, output string, since *head.Document, o
 			c.first = findings
 		}
 
-		same := findings == c.first
-		if c.revoked && offline { // a pack never makes a credential invalid
-			want = verdict.Indeterminate
-			same = len(v.Reasons) == 1 && v.Reasons[0].Code == verdict.StatusMayHaveChanged.Reason().Code
-		} else if c.revoked {
+		if c.revoked {
 			want = verdict.Invalid
 		}
 
-		if v.Result != want || !same {
+		if v.Result != want || findings != c.first {
 			u.t.Errorf("%s on %s: %s, want %s; the first verdict was %s", reader, c.file, findings, want, c.first)
 		} else if e := v.Evidence; v.Issuer.Province == since.Province &&
 			(e.Head.Sequence < since.Sequence ||

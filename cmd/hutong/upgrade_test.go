@@ -22,7 +22,7 @@ import (
 
 // TestRollingUpgrade mixes the last release with a later one, which is this source with the additions
 // of laterEdits. It upgrades the three nodes of a province under load, goes back, upgrades again and
-// finalizes, as in docs/operate/nodes.md. The province's mirror, a second province and the offline page
+// finalizes, as in docs/operate/nodes.md. The province's mirror and a second province
 // keep the old release, and the commands of both releases are used throughout.
 func TestRollingUpgrade(t *testing.T) {
 	u := foundUpgrade(t)

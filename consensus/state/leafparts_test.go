@@ -254,7 +254,7 @@ func FuzzReadPart(f *testing.F) {
 	})
 }
 
-// A scan that skipped a leaf would omit its revocations from an offline pack.
+// A scan that skipped a leaf would miss its revocations.
 func TestMissingLeafMetadataIsAnError(t *testing.T) {
 	for index := range uint64(3) {
 		t.Run(fmt.Sprintf("leaf %d", index), func(t *testing.T) {
@@ -266,8 +266,8 @@ func TestMissingLeafMetadataIsAnError(t *testing.T) {
 			}
 
 			v, p := r.read()
-			if EachBatchFrom(v, p, 0, func(*statuslog.SignedBatch) error { return nil }) == nil {
-				t.Errorf("EachBatchFrom() without the metadata of leaf %d succeeds, want an error", index)
+			if EachLeaf(v, p.Code, 0, p.Log.Size, func([]byte) error { return nil }) == nil {
+				t.Errorf("EachLeaf() without the metadata of leaf %d succeeds, want an error", index)
 			}
 		})
 	}

@@ -67,8 +67,13 @@ func TestRecoveryAppendsOnlyWhatTheLostHeadLacks(t *testing.T) {
 
 	var numbers []uint64
 	v, p := r.read()
-	err := EachBatchFrom(v, p, 0, func(s *statuslog.SignedBatch) error {
-		numbers = append(numbers, s.Number)
+	err := EachLeaf(v, p.Code, 0, p.Log.Size, func(raw []byte) error {
+		_, batch, err := parseLeaf(raw)
+		if err != nil {
+			return err
+		}
+
+		numbers = append(numbers, batch.Number)
 		return nil
 	})
 	if want := []uint64{1, 2, 3}; err != nil || !slices.Equal(numbers, want) {

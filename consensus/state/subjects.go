@@ -131,25 +131,6 @@ func readEventGroup(
 	return nil
 }
 
-// EachBatchFrom calls f with the batch of each leaf of p's log starting at index, whether the leaf
-// counts or not, until f returns an error. A missing leaf is an error. f must not retain the batch.
-func EachBatchFrom(v store.Reader, p *registry.Province, index uint64, f func(*statuslog.SignedBatch) error) error {
-	err := EachLeaf(v, p.Code, index, p.Log.Size, func(raw []byte) error {
-		_, signedBatch, err := parseLeaf(raw)
-		if err != nil {
-			return asFatal(err)
-		}
-
-		index++
-		return f(signedBatch)
-	})
-	if err == nil && index != p.Log.Size {
-		return fmt.Errorf("the database has %d leaves of %s, expected %d", index, p.Code, p.Log.Size)
-	}
-
-	return err
-}
-
 // LogExtends reports whether p's log begins with all leaves of an earlier one. It costs a few
 // lookups, however long the log is.
 func LogExtends(v store.Reader, p *registry.Province, earlierLog registry.LogInfo) (bool, error) {

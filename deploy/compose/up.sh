@@ -90,8 +90,7 @@ image() {
   if [ -n "${HUTONG_BINARY:-}" ]; then
     cp "$HUTONG_BINARY" "$dir/image/hutong"
   else
-    (cd "$root" && go generate ./cmd/hutong-wasm &&
-      CGO_ENABLED=0 go build -tags verifier -trimpath -ldflags='-s -w' -o "$dir/image/hutong" ./cmd/hutong)
+    (cd "$root" && CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o "$dir/image/hutong" ./cmd/hutong)
   fi
   chmod 755 "$dir/image/hutong"
   docker build -q --build-arg "UID=${HUTONG_USER%:*}" -t "$HUTONG_IMAGE" -f "$here/../Dockerfile" "$dir/image" >/dev/null

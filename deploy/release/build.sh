@@ -35,12 +35,11 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
   cp deploy/release/vulnerabilities.txt "$work/out/hutong-$version-vulnerabilities.txt"
   tar -c -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX "$manual" |
     gzip -n >"$work/out/$manual.tar.gz"
-  go generate ./cmd/hutong-wasm # the verifier build tag requires these generated files
   for arch in ${RELEASE_ARCHES:-amd64 arm64 loong64}; do
     binary=$work/out/hutong-${version:?}-linux-$arch
     tags=
     [ "$arch" != loong64 ] || tags=purego # gmsm's assembly runs LASX instructions at start-up, which not every Loongson has
-    GOOS=linux GOARCH=$arch go build -tags="verifier${tags:+,$tags}" -ldflags="-s -w -X $names.Version=$version -X $names.Commit=$commit" -o "$binary" ./cmd/hutong
+    GOOS=linux GOARCH=$arch go build -tags="$tags" -ldflags="-s -w -X $names.Version=$version -X $names.Commit=$commit" -o "$binary" ./cmd/hutong
     GOOS=linux GOARCH=$arch go build -tags="$tags" -ldflags="-s -w" -o "$binary-sdf" ./cmd/hutong-sdf
     "$work/package" -version "$version" -arch "$arch" -time "$SOURCE_DATE_EPOCH" -binary "$binary"
   done

@@ -37,10 +37,9 @@ type goPackage struct {
 	}
 }
 
-// listComponents returns the components of hutong, of the WebAssembly verifier inside it, and of
-// hutong-sdf. Hutong comes first, and the others are sorted by path. It fails if a binary was built
-// from modules that differ from those of the source tree, or if the licence of a component is not
-// allowed.
+// listComponents returns the components of hutong and hutong-sdf. Hutong comes first, and the
+// others are sorted by path. It fails if a binary was built from modules that differ from those of
+// the source tree, or if the licence of a component is not allowed.
 func (b build) listComponents() ([]*component, error) {
 	env, err := runGo(nil, "env", "GOROOT", "GOVERSION")
 	if err != nil {
@@ -49,12 +48,7 @@ func (b build) listComponents() ([]*component, error) {
 
 	goroot, goVersion, _ := strings.Cut(strings.TrimSpace(string(env)), "\n")
 
-	// debug/buildinfo does not read WebAssembly, so only the source tree describes the verifier.
-	packages, err := listPackages([]string{"GOOS=js", "GOARCH=wasm"}, "./cmd/hutong-wasm")
-	if err != nil {
-		return nil, err
-	}
-
+	var packages []goPackage
 	for _, binary := range []string{b.binary, b.binary + "-sdf"} {
 		binaryPackages, err := linkedPackages(binary, goVersion)
 		if err != nil {

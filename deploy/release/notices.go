@@ -15,10 +15,10 @@ const noticesPath = "/usr/share/doc/hutong/copyright"
 const noticesIntroduction = `Licences and notices for Hutong %[1]s, linux/%[2]s
 互通 %[1]s（linux/%[2]s）的许可证与声明
 
-The programs hutong and hutong-sdf, and the verifier for browsers inside hutong, contain the parts below.
-"stdlib" is Go's standard library and runtime, with wasm_exec.js. Pass this file on with every copy.
-程序 hutong、hutong-sdf 以及 hutong 内置的浏览器核验程序包含下列组件。
-“stdlib”指 Go 的标准库和运行时，含 wasm_exec.js。分发任何副本时，请附上本文件。
+The programs hutong and hutong-sdf contain the parts below.
+"stdlib" is Go's standard library and runtime. Pass this file on with every copy.
+程序 hutong 和 hutong-sdf 包含下列组件。
+“stdlib”指 Go 的标准库和运行时。分发任何副本时，请附上本文件。
 
 `
 

@@ -49,7 +49,6 @@ statement() {
   echo "此后公布的漏洞不在检查范围内。列出某个漏洞，不表示互通调用了受影响的代码。"
   echo
   GOBIN=$work go install "$scanner" # `go run` would replace the exit code
-  # The verifier for browsers uses only modules that hutong also uses.
   GOOS=linux "$work/govulncheck" -db "$database" -scan package -show verbose ./cmd/hutong ./cmd/hutong-sdf || code=$?
   [[ $code -eq 0 || $code -eq 3 ]] # 3 means findings
 }

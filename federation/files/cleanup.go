@@ -81,7 +81,13 @@ func filesNeededBy(
 		p := &base.Provinces[i]
 		documentDigests = append(documentDigests, p.DocumentDigests()...)
 		if _, edge, err := p.ParseHead(); err == nil {
-			needed.addSubtrees(ctx, src, mirrorfile.FileName{Kind: mirrorfile.KindSubtree, Province: p.Code}, edge, knownChildren)
+			needed.addSubtrees(
+				ctx,
+				src,
+				mirrorfile.FileName{Kind: mirrorfile.KindSubtree, Province: p.Code},
+				edge,
+				knownChildren,
+			)
 		}
 	}
 

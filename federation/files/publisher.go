@@ -253,7 +253,12 @@ func (p *Publisher) publishRevision(prev, current *registryState) {
 }
 
 func (p *Publisher) newManifest(rev *revision) *mirrorfile.Manifest {
-	return &mirrorfile.Manifest{Version: mirrorfile.FormatVersion, Series: p.series, Number: rev.number, WrittenAt: rev.writtenAt}
+	return &mirrorfile.Manifest{
+		Version:   mirrorfile.FormatVersion,
+		Series:    p.series,
+		Number:    rev.number,
+		WrittenAt: rev.writtenAt,
+	}
 }
 
 func (p *Publisher) setScanErr(err error) {

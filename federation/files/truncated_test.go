@@ -97,7 +97,9 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 				for _, document := range mirrorfile.MarshalTruncatedEvents(events) {
 					digest := trust.Digest(sm3.Sum(document))
 					j.TruncatedDocuments = append(j.TruncatedDocuments, digest)
-					j.upstream.source.(reportFiles)[mirrorfile.DocumentName(digest)] = mirrorfile.MarshalDocument(document)
+					j.upstream.source.(reportFiles)[mirrorfile.DocumentName(digest)] = mirrorfile.MarshalDocument(
+						document,
+					)
 				}
 
 				err := j.importTruncatedEvents(t.Context(), held)

@@ -184,7 +184,10 @@ func (u *upstream) addOffers(manifest *mirrorfile.Manifest) error {
 		for _, o := range u.offers {
 			o.pendingEntries = nil
 			o.baseGeneration++
-			if !slices.ContainsFunc(manifest.Provinces, func(p mirrorfile.Province) bool { return p.Code == o.province }) {
+			if !slices.ContainsFunc(
+				manifest.Provinces,
+				func(p mirrorfile.Province) bool { return p.Code == o.province },
+			) {
 				u.removeOffer(o)
 			}
 		}

@@ -16,20 +16,3 @@ type ListAccepted struct {
 type ListHistory struct {
 	Heads [][]byte `json:"heads"` // the envelopes of the heads, oldest first; empty after the last page
 }
-
-// A PackRequest selects the content of an offline pack.
-type PackRequest struct {
-	Provinces []PackChoice `json:"provinces"`
-	// the sequence number of the national list that the client trusts; the pack continues the chain
-	// from there
-	NationalList uint64 `json:"nationalList,omitzero"`
-	// the digests of the parts that the client already has, which the response leaves out
-	Have []trust.Digest `json:"have,omitzero"`
-}
-
-// A PackChoice selects a province for an offline pack.
-type PackChoice struct {
-	Province trust.Province `json:"province"`
-	// the authorities whose revocations to include; defaults to all
-	Authorities []string `json:"authorities,omitzero"`
-}

@@ -86,7 +86,9 @@ func TestOnceRightAfterAChangeHasIt(t *testing.T) {
 func TestRequestsForThePointerCauseNoDelta(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		base := func() uint64 {
-			return must(mirrorfile.ReadPointer(must(w.origin.publisher.Fetch(t.Context(), mirrorfile.PointerName)))).BaseNumber
+			return must(
+				mirrorfile.ReadPointer(must(w.origin.publisher.Fetch(t.Context(), mirrorfile.PointerName))),
+			).BaseNumber
 		}
 
 		first := base()
@@ -259,7 +261,9 @@ func TestANewEpochWhileAway(t *testing.T) {
 
 		// A source that omits the events does not end the doubt while another has reported them, or
 		// has yet to answer.
-		omitting := new(tap).set(w.origin.publisher, forging(func(p *mirrorfile.Province) { p.TruncatedDocuments = nil }))
+		omitting := new(
+			tap,
+		).set(w.origin.publisher, forging(func(p *mirrorfile.Province) { p.TruncatedDocuments = nil }))
 		witness := new(tap).set(new(memoryDir), nil)
 		away.follow(witness, omitting)
 		for _, answer := range []files.Source{new(memoryDir), w.origin.publisher} {

@@ -243,7 +243,9 @@ func TestForgedBaseDoesNotLast(t *testing.T) {
 			)
 			forged := trusttest.Must(
 				mirrorfile.ReadManifest(
-					trusttest.Must(b.publisher.Fetch(t.Context(), mirrorfile.BaseName(pointer.Series, pointer.BaseNumber))),
+					trusttest.Must(
+						b.publisher.Fetch(t.Context(), mirrorfile.BaseName(pointer.Series, pointer.BaseNumber)),
+					),
 				),
 			)
 			forged.Number = 1 << 50

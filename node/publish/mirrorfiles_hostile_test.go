@@ -298,7 +298,9 @@ func TestAForgedBaseDoesNotHoldTheFollower(t *testing.T) {
 		dir.put(w, true)
 		pointer := must(mirrorfile.ReadPointer(must(dir.Fetch(t.Context(), mirrorfile.PointerName))))
 		base := must(
-			mirrorfile.ReadManifest(must(dir.Fetch(t.Context(), mirrorfile.BaseName(pointer.Series, pointer.BaseNumber)))),
+			mirrorfile.ReadManifest(
+				must(dir.Fetch(t.Context(), mirrorfile.BaseName(pointer.Series, pointer.BaseNumber))),
+			),
 		)
 		base.Number = 1 << 50
 		pointer.BaseNumber = 1 << 50

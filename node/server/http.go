@@ -34,7 +34,7 @@ func (s *Server) openHTTP(configure func(*route.Config, *httpapi.Config)) {
 		routeCfg.AuditLog = s.AuditLog
 	}
 
-	consoleHandler := console.NewWithBuilder(os.Getenv(console.BuilderPortEnvVar))
+	consoleHandler := console.New()
 	if os.Getenv(console.DemoNoticeEnvVar) != "" {
 		consoleHandler.AddDemoNotice()
 	}

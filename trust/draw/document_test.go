@@ -15,8 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/draw"
-	"github.com/hutong-project/hutong/trust/offline/pack"
-	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -30,7 +29,7 @@ const (
 // A province lists two issuers and a maker of seals.
 type province struct {
 	*testing.T
-	pack                  *pack.Pack
+	view                  *registry.View
 	issuer, second, maker ofdtest.Identity
 	stranger              *ofdtest.Authority
 }
@@ -50,10 +49,17 @@ func newProvince(t *testing.T) *province {
 	x.issuer = listed("issuer", list.RoleIssuer)
 	x.second = listed("second", list.RoleIssuer)
 	x.maker = listed("maker", list.RoleSealMaker)
-	w.NextNational(nil)
-	parts := pack.Parts{}
-	manifest := packtest.NewManifest(w, parts, p)
-	x.pack = must(pack.Verify(must(manifest.Sign(p.HeadKey())), packtest.Store(parts)))
+	nationalList := w.NextNational(nil)
+	entry := &nationalList.Provinces[0]
+	x.view = registry.NewView(registry.View{
+		National: nationalList,
+		Provinces: map[trust.Province]*registry.Province{p.Code: {
+			Code:  p.Code,
+			Entry: entry,
+			List:  list.NewLazyIndexed(p.NextList(nil), entry, nationalList.Roots),
+			Head:  p.NextHead(now, nil),
+		}},
+	})
 	return x
 }
 
@@ -81,11 +87,8 @@ func (x *province) issue(f ofdtest.Files, except ...string) ofdtest.Files {
 }
 
 func (x *province) judge(f ofdtest.Files) (*credential.Credential, *verdict.Verdict) {
-	file := f.Zip(x)
-	return must(ofd.Read(file, nil)), must(x.pack.Judge(
-		verdict.Request{Credential: string(file)},
-		pack.Clock{Now: now, ReceivedAt: now},
-	))
+	c := must(ofd.Read(f.Zip(x), nil))
+	return c, verdict.Judge(x.view, nil, c, verdict.Input{Now: now})
 }
 
 func (x *province) page(f ofdtest.Files) (*draw.Page, error) {
@@ -260,12 +263,12 @@ func TestReasonsAboutSeals(t *testing.T) {
 	x := newProvince(t)
 	c, v := x.judge(x.issue(document("", "")))
 	for code, want := range map[verdict.Finding]int{
-		verdict.SealLost:             0,
-		verdict.SealSuspended:        0,
-		verdict.SealNotInForce:       0,
-		verdict.SealMakerRevoked:     0,
-		verdict.TimestampInvalid:     0,
-		verdict.StatusMayHaveChanged: 1,
+		verdict.SealLost:          0,
+		verdict.SealSuspended:     0,
+		verdict.SealNotInForce:    0,
+		verdict.SealMakerRevoked:  0,
+		verdict.TimestampInvalid:  0,
+		verdict.StatusUnavailable: 1,
 	} {
 		v.Reasons = []verdict.Reason{code.Reason()}
 		if got := seals(must(must(draw.Open(c, v, nil)).RenderPage(1))); got != want {

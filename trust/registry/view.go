@@ -138,9 +138,6 @@ type LogInfo struct {
 	// NextPosition is the lowest position that the next leaf may have. It exceeds Size if a new
 	// epoch removed leaves.
 	NextPosition uint64
-	// HistoryFrom is the earliest time that the status data covers. Only an offline pack sets it;
-	// zero means the whole past.
-	HistoryFrom trust.Time
 }
 
 // IgnoredLeaves lists the leaves that do not count, by ascending position. It can be long, so Views

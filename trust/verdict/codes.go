@@ -782,12 +782,6 @@ var (
 		"证照的状态编号与其证照标识不符",
 		"The credential's status handle does not match its identifier.",
 	)
-	HistoryNotHeld = statusUnknown.addFinding(
-		"history-not-held",
-		StepStatus,
-		"离线包不含其生成之前的状态记录",
-		"The offline pack has no status history from before it was created.",
-	)
 	ProvinceSuspendedLater = statusUnknown.addFinding(
 		"province-suspended-later",
 		StepStatus,
@@ -871,22 +865,6 @@ var (
 		"证书机构的吊销列表已超过宽限期，证书现状不明",
 		"The CA's latest revocation list is past its grace period, so the certificate's current status is unknown.",
 	)
-
-	StatusMayHaveChanged = defineCode(
-		"status-may-have-changed",
-		Unknown,
-		"证照状态可能有变，需要联网核验",
-		"The credential's status may have changed and must be checked online.",
-		adviceCheckOnline,
-	).addDefaultFinding(StepStatus)
-
-	NotKnownOffline = defineCode(
-		"not-known-offline",
-		Unknown,
-		"离线时无法得知该证照的状态",
-		"The credential's status cannot be determined offline.",
-		adviceCheckOnline,
-	).addDefaultFinding(StepStatus)
 
 	ValidAtInFuture = defineCode(
 		"valid-at-in-future",
@@ -1517,10 +1495,6 @@ var (
 	adviceRetryLater = Advice{
 		"请稍后再试。急需办理时，请向签发机关核实。",
 		"Try again later. If the matter is urgent, check with the issuing authority.",
-	}
-	adviceCheckOnline = Advice{
-		"请联网核验，或请能联网的同事代查。不要仅凭这个结果认定证照无效。",
-		"Check the credential online, or ask a colleague with a network connection to check it for you. Do not treat it as invalid on this result alone.",
 	}
 	adviceAskOperator = Advice{
 		"问题在本节点，不在证照，请勿因此拒绝持证人。请联系本节点的运维人员，其间用其他办法核实。",

@@ -1,6 +1,6 @@
-// Package verdict judges a parsed credential as valid, invalid or indeterminate. Nodes, mirrors,
-// the command line and the offline page all call Judge, so they give the same answer from the same
-// data. A wrong "valid" lets a forgery through, and a wrong "invalid" accuses an honest holder.
+// Package verdict judges a parsed credential as valid, invalid or indeterminate. Nodes, mirrors
+// and the command line all call Judge, so they give the same answer from the same data.
+// A wrong "valid" lets a forgery through, and a wrong "invalid" accuses an honest holder.
 // Whatever cannot be established either way, such as the status under an outdated head, is
 // therefore indeterminate. Input that cannot be parsed as a credential gets a fourth result,
 // not-read. A verdict lists its reasons, steps and evidence, so that it can be reproduced.

@@ -240,10 +240,6 @@ var fileStatusRows = func() []row {
 			verdict.Indeterminate,
 			codes{verdict.SubjectKeyMissing},
 		},
-		{"offline", asFile(affirmed, func(w *world) {
-			w.q.SubjectKeys = nil
-			w.q.Offline = true
-		}), verdict.Indeterminate, codes{verdict.NotKnownOffline}},
 		{
 			"a range cannot be read",
 			asFile(

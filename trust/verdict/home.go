@@ -56,12 +56,6 @@ func (s *signerSearch) preferHomeProvince(
 	return signers, "", ""
 }
 
-// isInSoleHomeProvince reports whether the province of match is the only one whose anchors can
-// decide the verdict.
-func (s *signerSearch) isInSoleHomeProvince(match *signer) bool {
-	return s.cred.Province != "" || slices.Equal(s.homeProvincesOf(match), []trust.Province{match.anchor.Province})
-}
-
 // homeProvincesOf returns the homes of the credential's authority, or else of the certificate's
 // owner, or else of the anchor's authority. The result is empty if the home is unknown.
 func (s *signerSearch) homeProvincesOf(match *signer) []trust.Province {

@@ -119,10 +119,6 @@ var identifierRows = []row{
 		verdict.Indeterminate,
 		codes{verdict.SubjectKeyMissing},
 	},
-	{"offline", func(w *world) {
-		identified(onlyOne, nil)(w)
-		w.q.Offline = true
-	}, verdict.Indeterminate, codes{verdict.NotKnownOffline}},
 	{"another key held", identified(onlyOne, onlyTwo), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
 	{"no key named", identified(nil, onlyOne), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
 	{"no key held and no coverage", func(w *world) {

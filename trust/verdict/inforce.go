@@ -63,7 +63,7 @@ func (j *judgement) judgeLicence(v *Verdict, p *registry.Province, lic *licence)
 	j.judgeHeartbeat(v, &log, log.HeartbeatState(lic.authority))
 	hasStatus, err := j.judgeStatuses(v, &log, lic, &lookups)
 	if err != nil {
-		v.report(statusErrorFinding(err), "")
+		v.report(StatusUnavailable, "")
 		return
 	}
 
@@ -75,13 +75,7 @@ func (j *judgement) judgeLicence(v *Verdict, p *registry.Province, lic *licence)
 		v.report(ValidAtInFuture, fmt.Sprintf("requested time %s, now %s", j.validAt, j.input.Now))
 	}
 
-	if j.validAt < p.Log.HistoryFrom {
-		v.report(HistoryNotHeld, fmt.Sprintf("requested time %s, history starts at %s", j.validAt, p.Log.HistoryFrom))
-	}
-
-	if lookups.missingKeyCount > 0 && j.input.Offline {
-		v.report(NotKnownOffline, "looking up the status requires a subject key, which only nodes have")
-	} else if lookups.missingKeyCount > 0 { // whatever the coverage, the log may have a revocation under that key
+	if lookups.missingKeyCount > 0 { // whatever the coverage, the log may have a revocation under that key
 		v.report(
 			SubjectKeyMissing,
 			fmt.Sprintf("%d subject keys of %s are not available here", lookups.missingKeyCount, p.Code),

@@ -67,10 +67,7 @@ var nameRows = func() []row {
 		w.say(shanghai, police, 0, *statement.PinEvent(one.Subject(licenceID), statuslog.State{}))
 	}
 
-	offline := func(w *world) {
-		w.q.SubjectKeys = nil
-		w.q.Offline = true
-	}
+	withoutSubjectKeys := func(w *world) { w.q.SubjectKeys = nil }
 
 	return []row{
 		{"its printed number is another credential's identifier", inOrder(file, revoked), verdict.Valid, nil},
@@ -80,7 +77,7 @@ var nameRows = func() []row {
 			verdict.Indeterminate,
 			codes{verdict.VersionNotStated},
 		},
-		{"a printed number needs no subject key", inOrder(code, offline), verdict.Valid, nil},
+		{"a printed number needs no subject key", inOrder(code, withoutSubjectKeys), verdict.Valid, nil},
 		{
 			"a file with only a printed number",
 			ofdShowing("ZZLXDM", residence, "证照编号", "L0001"),

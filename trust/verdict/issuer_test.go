@@ -325,18 +325,6 @@ var severalIssuersRows = []row{
 		w.c.Province = ""
 		w.c.Authority = ""
 	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
-	{"no province and two homes, offline", func(w *world) {
-		w.police().Authority = ministry
-		w.province(shanghai).Authorities = []string{ministry}
-		w.province(zhejiang).Authorities = []string{ministry}
-		w.c.Province = ""
-		w.c.Authority = ministry
-		w.q.Offline = true
-	}, verdict.Indeterminate, codes{verdict.NotKnownOffline}},
-	{"no province and one home, offline", func(w *world) {
-		w.c.Province = ""
-		w.q.Offline = true
-	}, verdict.Valid, nil},
 	{"no province, another one ended before", func(w *world) {
 		twin(w)
 		preferGoodStanding(w.province(zhejiang), national.Withdrawn, issued)

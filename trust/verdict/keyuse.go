@@ -288,14 +288,8 @@ func (j *judgement) judgeCompromise(v *Verdict, use *keyUse, listedKeys []regist
 // judgeCompromiseInOtherProvinces applies compromises of the signer's key that other provinces
 // report. One platform may serve several provinces, and an attacker with its key would choose a
 // province that has reported nothing. Any province can list a public key, so such a report leaves
-// the verdict undecided. An offline pack omits most trust lists, and has a set of their compromised
-// keys instead.
+// the verdict undecided.
 func (j *judgement) judgeCompromiseInOtherProvinces(v *Verdict, use *keyUse) {
-	if j.input.Offline {
-		// This call reports a finding if the key is in the set.
-		j.readCertificateState(v, use, trust.Subject(use.path[0].CanonicalKeyID()), CompromisedKeysAuthority)
-	}
-
 	for _, province := range j.view.ProvinceCodes() {
 		p := j.view.Provinces[province]
 		if p == use.province || !p.List.HasAnyFlag(list.FlagCompromised) || !p.HasUsableList() {

@@ -428,7 +428,6 @@ func defects() []defect {
 			not:    logless,
 			before: anchorIs(func(a *list.Anchor, t at) { a.StatusCoverage.Since = t }),
 		},
-		{name: "status history starts", timed: true, before: func(w *world, _ *column) { w.historyFrom = moment }},
 		{
 			name:   "no statuses are published",
 			before: func(w *world, f *column) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} },

@@ -96,14 +96,6 @@ func judgeRecognizedCode(view *registry.View, err error, input Input) *Verdict {
 	if home, ok := recognition.SelectHome(trust.Province(input.Province), input.Pattern); ok {
 		finding = unsentCodeFinding(home)
 		recognition.Candidates = []pattern.Candidate{home}
-
-		// Without its trust list, a pack cannot tell that the province does not serve the code.
-		p := listedProvince(view, home.Province)
-		outsidePack := input.Offline && p != nil && p.List == nil
-		if outsidePack && finding == CodeNotServed {
-			finding = unsentCodeFinding(pattern.Candidate{Pattern: home.Pattern, MaySend: true})
-		}
-
 		v.markPassed(StepStructure)
 	}
 

@@ -91,7 +91,7 @@ func (j *judgement) readCertificateState(
 
 	entries, err := use.log.Events(authority, statuslog.KindCertificate, subject)
 	if err != nil {
-		v.reportOnce(statusErrorFinding(err), "")
+		v.reportOnce(StatusUnavailable, "")
 	}
 
 	if len(entries) == 0 {
@@ -103,7 +103,7 @@ func (j *judgement) readCertificateState(
 
 // otherAuthoritiesWithEvents returns the authorities, other than use.authorities, that list cert
 // and may have events about it. There may be thousands, so a single lookup filters out the
-// authorities without events. An offline pack does not support that lookup.
+// authorities without events.
 func otherAuthoritiesWithEvents(use *keyUse, cert registry.ListedCertificate) (authorities []string) {
 	hasNoOtherAuthority := len(cert.Authorities) == 1 && slices.Contains(use.authorities, cert.Authorities[0])
 	if !use.isLogOpen || hasNoOtherAuthority {

@@ -45,7 +45,7 @@ func (j *judgement) judgeSealStatuses(v *Verdict, issuer *signer, issuerCtx sign
 
 			entries, err := issuerCtx.log.Events(authority, statuslog.KindSeal, seal.Subject)
 			if err != nil {
-				v.reportOnce(statusErrorFinding(err), "")
+				v.reportOnce(StatusUnavailable, "")
 			} else if len(entries) > 0 {
 				sealCtx := j.sealContext(issuer, seal, issuerCtx)
 				state := j.sealState(entries, issuerCtx.log.Now, seal.SealedAt, sealCtx.signedAt)

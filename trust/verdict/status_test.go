@@ -37,12 +37,6 @@ var statusRows = []row{
 		w.void()
 	}, verdict.Indeterminate, codes{verdict.StatusInDoubt}},
 	{"other", is(statuslog.StatusOther), verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
-	{"in a set of an offline pack", func(w *world) {
-		w.q.Offline = true
-		w.log.broken = map[subjectOf]error{
-			{shanghai, statuslog.KindCredential, credentialSubject()}: verdict.ErrMaybeRevoked,
-		}
-	}, verdict.Indeterminate, codes{verdict.StatusMayHaveChanged}},
 
 	{
 		"revoked a second after the requested time",
@@ -143,18 +137,6 @@ var statusRows = []row{
 		w.breakLog(shanghai, statuslog.KindCredential, credentialSubject())
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	}, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
-	{"asked about the first second that is held", func(w *world) { w.historyFrom = now }, verdict.Valid, nil},
-	{
-		"asked about a second before",
-		func(w *world) { w.historyFrom = now + 1 },
-		verdict.Indeterminate,
-		codes{verdict.HistoryNotHeld},
-	},
-	{"asked about a second before, a final status is known", func(w *world) {
-		w.historyFrom = now + 1
-		is(statuslog.StatusRevoked)(w)
-	},
-		verdict.Invalid, codes{verdict.CredentialRevoked, verdict.HistoryNotHeld}},
 	{"asked about now and skew", func(w *world) { w.q.ValidAt = now + 60 }, verdict.Valid, nil},
 	{
 		"asked about a second beyond skew",

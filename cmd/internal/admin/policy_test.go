@@ -16,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
-	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -65,7 +64,6 @@ func samples() (all []sample) {
 	add("head", "", must(national.NewKey(key, national.RoleHead, "310000")))
 	for payloadType, roles := range map[string]string{
 		receipt.PayloadType:                       "head",
-		pack.MediaType:                            "head",
 		"application/vnd.hutong.feed+json":        "head",
 		province.RequestType:                      "list head ca",
 		authority.RequestType:                     "credential status",

@@ -93,14 +93,6 @@ func (s *story) run(ctx context.Context, dir string, opts Options) (err error) {
 		return err
 	}
 
-	stopBuilder, err := s.startVerifierBuilder(opts)
-	if err != nil {
-		return err
-	}
-	// Stop the builder before the nodes, which would otherwise wait for any request that is blocked
-	// on the build.
-	defer stopBuilder()
-
 	consoleProvince := s.members[0] // the story leaves its nodes and its authority intact
 	consoleProvince.clusterSigns = true
 	if opts.Serve {

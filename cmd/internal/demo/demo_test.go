@@ -10,43 +10,11 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/base/i18n"
-	"github.com/hutong-project/hutong/node/server/console"
-	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
-
-// A node that is told of a builder links to the offline page.
-func TestVerifierIsOfferedOnlyIfItCanBeBuilt(t *testing.T) {
-	for _, row := range []struct {
-		name    string
-		prepare func(*testing.T)
-		want    bool
-	}{
-		{"in a clone", func(*testing.T) {}, !console.HasOfflineVerifier()},
-		{"elsewhere", func(t *testing.T) { t.Chdir(t.TempDir()) }, false},
-		{"without Go", func(t *testing.T) { t.Setenv("PATH", t.TempDir()) }, false},
-	} {
-		t.Run(row.name, func(t *testing.T) {
-			row.prepare(t)
-			n := new(localnet.Node)
-			s := newStory(Options{})
-			s.Clusters = []*localnet.Cluster{{Nodes: []*localnet.Node{n}}}
-
-			stop, err := s.startVerifierBuilder(Options{Serve: true})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer stop()
-
-			if got := len(n.Env) > 0; got != row.want {
-				t.Errorf("the node has a builder: %t, want %t", got, row.want)
-			}
-		})
-	}
-}
 
 func TestLinesFit80Columns(t *testing.T) {
 	var out bytes.Buffer

@@ -274,7 +274,7 @@ func TestRevokingOwnFiles(t *testing.T) {
 			revokeOpenFile(p, language, "pdf")
 
 			base, _, _ := strings.Cut(link, "?")
-			for page := range strings.FieldsSeq("check issue operate country services signin api patrol") {
+			for page := range strings.FieldsSeq("check issue operate country services signin api") {
 				p.Navigate(base + "counter/console/" + page + ".html")
 				p.WaitText(".demo-notice", text(console.DemoNoticeZH, console.DemoNoticeEN))
 			}

@@ -240,11 +240,6 @@ func TestWhatShips(t *testing.T) {
 			}
 		}
 
-		if slices.Contains(strings.Fields(imports), module+"/node/testbed/builder") &&
-			name != module+"/cmd/internal/demo" {
-			t.Errorf("%s imports the builder: only the demo may run the Go tool", name)
-		}
-
 		own := strings.HasPrefix(name, module+"/")
 		if own && (strings.HasSuffix(name, "test") || slices.Contains(strings.Fields(imports), "testing")) {
 			t.Errorf("the program imports %s, which is for tests", name)

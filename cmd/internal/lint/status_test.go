@@ -12,11 +12,10 @@ import (
 // rawReaders maps the functions that read events without knowing whether the log is complete to the
 // files that may call them.
 var rawReaders = map[string][]string{
-	"(trust/registry.StatusReader).Events":     {"registry/log.go"},
-	"(*consensus/state.ReadTx).Events":         nil,
-	"(trust/offline/pack.statusReader).Events": nil,
-	// doubts.go never finds a valid status, and a pack is made only of logs that were checked
-	"consensus/state.Events": {"state/readtx.go", "state/doubts.go", "packs/scan.go"},
+	"(trust/registry.StatusReader).Events": {"registry/log.go"},
+	"(*consensus/state.ReadTx).Events":     nil,
+	// doubts.go never finds a valid status
+	"consensus/state.Events": {"state/readtx.go", "state/doubts.go"},
 	// These scan a whole log. Their callers have checked it first.
 	"(*consensus/state.ReadTx).EachSubject": {"crlimport/holds.go"},
 	"consensus/state.EachSubject":           {"state/readtx.go"},

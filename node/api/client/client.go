@@ -15,7 +15,7 @@
 // The package reads no file and no environment variable, and has no settings outside [Config]. It
 // trusts the server that it calls: it verifies neither verdicts nor the signed files that it
 // downloads. To verify without trusting a node, use package
-// [github.com/hutong-project/hutong/trust/offline].
+// [github.com/hutong-project/hutong/node/mirror/folder].
 package client
 
 import (

@@ -93,7 +93,6 @@ func TestDeltaCRLs(t *testing.T) {
 	}
 
 	want("only-delta", api.CRLNotLoaded, "the complete CRL", verdict.Indeterminate, verdict.CRLNotLoaded)
-	w.wantPack("by-the-crl", 0, verdict.CRLNotChecked)
 
 	empty := w.ca.with(isDelta).crl("", 2, nil)
 	files.Store("1-delta", empty)

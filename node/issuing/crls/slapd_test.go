@@ -21,8 +21,6 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
-	"github.com/hutong-project/hutong/trust/offline/pack"
-	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -293,30 +291,8 @@ func TestSlapd(t *testing.T) {
 	w.wantVerdict("chinese", verdict.Invalid, verdict.CertificateRevoked)
 	w.wantHealth(fetch(chineseDN, w.ca.crl("", 951, nil)), "chinese", api.CRLFailing, "wrong CRL partition")
 
-	w.wantPack("other", 3*time.Hour, verdict.CRLStale)
 	w.wantMetrics(fmt.Sprintf(`hutong_crl_last_success_timestamp_seconds{address=%q} 0`, w.slapd.URL("cn=moved,c=cn")))
 	w.wantMetrics(fmt.Sprintf(`hutong_crl_next_update_timestamp_seconds{address=%q}`, w.slapd.URL(chineseDN)))
-}
-
-// wantPack judges a licence by an offline pack, some time after its download.
-func (w *world) wantPack(id string, later time.Duration, code verdict.Finding) {
-	request := fmt.Sprintf(`{"provinces":[{"province":%q}]}`, home)
-	response := trusttest.Must(http.Post(
-		"http://"+w.visitor().APIAddress()+"/v1/offline-pack",
-		"application/json",
-		strings.NewReader(request),
-	))
-	p := packtest.MustOpenBody(response.Body)
-	now := trust.TimeOf(time.Now())
-	for after, want := range map[time.Duration]bool{0: false, later: true} {
-		v := trusttest.Must(p.Judge(verdict.Request{Credential: w.licences[id], AcceptStale: true}, pack.Clock{
-			Now:        now.Add(after),
-			ReceivedAt: now,
-		}))
-		if v.HasFinding(code) != want {
-			w.Errorf("offline after %s: %+v, want %s: %v", after, v, code, want)
-		}
-	}
 }
 
 // wantMetrics checks that exactly one node has a sample.

@@ -136,7 +136,8 @@ func (h *handler) handleFile(c *route.Call) error {
 	defer cancel()
 	defer context.AfterFunc(h.ShutdownCtx, cancel)()
 
-	if name.Kind != mirrorfile.KindDelta && name.Kind != mirrorfile.KindPointer { // all clients share the bytes of a delta
+	if name.Kind != mirrorfile.KindDelta &&
+		name.Kind != mirrorfile.KindPointer { // all clients share the bytes of a delta
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeout(ctx, route.QueueTimeout)
 		defer stop()

@@ -67,19 +67,17 @@ func cameraScene(texts ...string) image.Image { return scene(1280, 720, 480, tex
 
 func TestCamera(t *testing.T) {
 	c := newCounter(t)
-	run := func(name, page string, test func(*testing.T, *browsertest.Page)) {
+	run := func(name string, test func(*testing.T, *browsertest.Page)) {
 		t.Run(name, func(t *testing.T) {
-			p := browsertest.Open(t, browsertest.URL(c.node, page), browsertest.PreloadScript(cameraScript))
+			p := browsertest.Open(t, browsertest.URL(c.node, ""), browsertest.PreloadScript(cameraScript))
 			p.SetCameraImage(cameraScene())
 			test(t, p)
 		})
 	}
 
-	run("reads", "", c.testCameraReads)
-	run("stops", "", testCameraStops)
-	run("fails", "", c.testCameraFails)
-	browsertest.BuildVerifier(t)
-	run("offline", "patrol.html", c.testCameraOffline)
+	run("reads", c.testCameraReads)
+	run("stops", testCameraStops)
+	run("fails", c.testCameraFails)
 }
 
 func (c *counter) testCameraReads(t *testing.T, p *browsertest.Page) {
@@ -148,21 +146,6 @@ func (c *counter) testCameraFails(_ *testing.T, p *browsertest.Page) {
 	p.WaitText(".camera", "没有加密")
 	p.WaitText(".camera button", "拍照")
 	p.Audit("camera-insecure")
-}
-
-func (c *counter) testCameraOffline(t *testing.T, p *browsertest.Page) {
-	browsertest.Only(t, "film a code", browsertest.Chromium, browsertest.Chromium87)
-	patrolPhone{p}.save("下载到本机")
-	p.AllowCamera()
-	p.Press("摄像头扫码")
-	p.WaitText(".camera", "拿稳")
-	p.Audit("camera-offline")
-	p.SendKeys(kb.Escape)
-	p.Wait(cameraIsOff)
-	p.SetCameraImage(cameraScene(c.valid))
-	p.Press("摄像头扫码")
-	p.WaitText(".verdict.ok", "有效")
-	p.Wait(cameraIsOff + " && sent.length === 0")
 }
 
 // TestSmallCopyFirst lists the width of each picture that the page sends for a verdict and then for

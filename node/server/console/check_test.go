@@ -55,7 +55,7 @@ func TestCheck(t *testing.T) {
 }
 
 func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
-	p.WaitText(".log", "离线核验")
+	p.WaitText(".log", "设置与帮助")
 	p.Audit("check-waiting")
 	for _, row := range []struct{ state, code, selector, text string }{
 		{"forged", c.forged, ".verdict.no .say", "系统没能确认"},
@@ -458,7 +458,7 @@ func (c *counter) testOutage(t *testing.T, p *browsertest.Page) {
 	counterPaste(p, c.valid)
 	p.WaitText(".verdict.open", "没有送到")
 	p.WaitText(".notice.no", "连不上核验服务")
-	p.Audit("check-offline")
+	p.Audit("check-disconnected")
 	if err := c.node.Start(); err != nil {
 		t.Fatal(err)
 	}

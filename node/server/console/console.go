@@ -15,10 +15,8 @@ import (
 	"io/fs"
 	"net/http"
 	"path"
-	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hutong-project/hutong/node/server/negotiate"
@@ -28,8 +26,8 @@ import (
 const Path = "/console/"
 
 // ContentSecurityPolicy is the Content-Security-Policy of every response.
-const ContentSecurityPolicy = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src 'self' blob:; connect-src 'self'; " +
-	"frame-src blob:; manifest-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+const ContentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; connect-src 'self'; " +
+	"frame-src blob:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 //go:embed static
 var staticFS embed.FS
@@ -37,42 +35,28 @@ var staticFS embed.FS
 // mediaTypes replaces package mime, whose answers depend on the host. Files with other extensions
 // are not served.
 var mediaTypes = map[string]string{
-	".html":        "text/html; charset=utf-8",
-	".css":         "text/css; charset=utf-8",
-	".js":          "text/javascript; charset=utf-8",
-	".json":        "application/json",
-	".webmanifest": "application/manifest+json",
-	".svg":         "image/svg+xml",
-	".png":         "image/png",
-	".wasm":        "application/wasm",
+	".html": "text/html; charset=utf-8",
+	".css":  "text/css; charset=utf-8",
+	".js":   "text/javascript; charset=utf-8",
+	".json": "application/json",
+	".svg":  "image/svg+xml",
+	".png":  "image/png",
 }
 
 // An asset is an embedded file that is ready to be sent.
 type asset struct {
 	content, gzipped []byte
-	brotli           []byte // if set, the only encoding available; browsers accept it over HTTPS
 	etag             string
 }
 
 // A Handler serves the files below Path. It is safe for concurrent use.
 type Handler struct {
 	assetLoaders map[string]func() asset // by URL path; each file is compressed once, at its first request
-
-	builderPort uint16                      // port on loopback, or 0
-	fetchedPage atomic.Pointer[offlinePage] // nil until the builder has delivered the verifier
 }
 
 // New returns a handler for the embedded files.
-func New() *Handler { return NewWithBuilder("") }
-
-// NewWithBuilder is New for a node of the demo. If this program does not contain the verifier, the
-// handler fetches it from a port on loopback when the offline page first needs it. Any text other
-// than a port number means that there is no builder.
-func NewWithBuilder(port string) *Handler {
+func New() *Handler {
 	h := &Handler{assetLoaders: map[string]func() asset{}}
-	if number, err := strconv.ParseUint(port, 10, 16); err == nil {
-		h.builderPort = uint16(number)
-	}
 
 	// Reading an embedded file system cannot fail.
 	_ = fs.WalkDir(staticFS, "static", func(name string, _ fs.DirEntry, _ error) error {
@@ -84,10 +68,6 @@ func NewWithBuilder(port string) *Handler {
 
 		return nil
 	})
-
-	if !HasOfflineVerifier() && h.builderPort == 0 {
-		h.hideOfflineLinks()
-	}
 
 	return h
 }
@@ -104,12 +84,8 @@ func newAsset(content []byte) asset {
 	w, _ := gzip.NewWriterLevel(&gzipped, gzip.BestCompression)
 	_, _ = w.Write(content)
 	_ = w.Close()
-	return asset{content: content, gzipped: gzipped.Bytes(), etag: etagOf(content)}
-}
-
-func etagOf(content []byte) string {
 	sum := sha256.Sum256(content)
-	return fmt.Sprintf(`W/"%x"`, sum[:8])
+	return asset{content: content, gzipped: gzipped.Bytes(), etag: fmt.Sprintf(`W/"%x"`, sum[:8])}
 }
 
 // ServeHTTP sends a file. Browsers must revalidate their copies, so they load the new pages after
@@ -121,32 +97,18 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		urlPath += "check.html"
 	}
 
-	if needsVerifier(urlPath) {
-		h.serveVerifier(w, r)
-		return
-	}
-
 	load, ok := h.assetLoaders[urlPath]
 	if !ok {
 		http.Error(w, "没有这个页面。No such page.", http.StatusNotFound)
 		return
 	}
 
-	h.sendAsset(w, r, urlPath, load())
-}
-
-func (h *Handler) sendAsset(w http.ResponseWriter, r *http.Request, urlPath string, a asset) {
-	w.Header().Set(VersionHeader, h.currentOfflinePage().version)
+	a := load()
 	w.Header().Set("Content-Type", mediaTypes[path.Ext(urlPath)])
 	w.Header().Set("ETag", a.etag)
 	w.Header().Set("Vary", "Accept-Encoding")
 	body := a.content
-	if a.brotli != nil {
-		// The server's usual deadline is too short for megabytes on a mobile network.
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(5 * time.Minute))
-		w.Header().Set("Content-Encoding", "br")
-		body = a.brotli
-	} else if negotiate.AcceptsGzip(r) {
+	if negotiate.AcceptsGzip(r) {
 		w.Header().Set("Content-Encoding", "gzip")
 		body = a.gzipped
 	}

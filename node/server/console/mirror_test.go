@@ -32,7 +32,7 @@ func TestCheckPageOnAMirror(t *testing.T) {
 	p.WaitText(".verdict.ok", "上海市公安局")
 	var shown string
 	p.Eval(`document.body.innerText`, &shown)
-	for _, offer := range []string{"打印回执", "离线核验", "登录", "按姓名和号码查找"} {
+	for _, offer := range []string{"打印回执", "登录", "按姓名和号码查找"} {
 		if strings.Contains(shown, offer) {
 			t.Errorf("the page offers %s", offer)
 		}

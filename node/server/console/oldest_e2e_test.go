@@ -36,15 +36,3 @@ func TestTooOld(t *testing.T) {
 
 	p.Audit("too-old")
 }
-
-func TestWithoutWebAssembly(t *testing.T) {
-	server := httptest.NewServer(console.New())
-	t.Cleanup(server.Close)
-	p := browsertest.Open(
-		t,
-		server.URL+console.Path+"patrol.html",
-		browsertest.PreloadScript("delete window.WebAssembly;"),
-	)
-	p.WaitText("#result", "没有 WebAssembly")
-	p.Audit("patrol-no-webassembly")
-}

@@ -9,9 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/network"
-
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
@@ -19,13 +16,13 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/openidtest"
 	"github.com/hutong-project/hutong/node/testbed/servers"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // TestUnderAPath opens every page through nginx with the shipped configuration, at /hutong/.
 func TestUnderAPath(t *testing.T) {
 	browsertest.Require(t)
-	browsertest.BuildVerifier(t)
 	provider := openidtest.Start(t)
 	port := trusttest.Must(freeports.Allocate(1))[0]
 	base := fmt.Sprintf("https://%s:%d/hutong", browsertest.RemoteHost, port)
@@ -62,7 +59,7 @@ func TestUnderAPath(t *testing.T) {
 	)
 	code, _ := police.Issue()
 
-	p := patrolPhone{browsertest.Open(t, base)}
+	p := browsertest.Open(t, base)
 	open := func(page string) {
 		t.Helper()
 		p.Wait(
@@ -73,7 +70,7 @@ func TestUnderAPath(t *testing.T) {
 	}
 
 	p.WaitText(".node.ok", "节点")
-	p.Upload("input[type=file]", patrolPhoto(t, code))
+	p.Upload("input[type=file]", counterFile(t, t.TempDir(), "code.png", trusttest.Must(qrcode.RenderPNG(code))))
 	p.WaitText(".verdict.ok", "有效")
 
 	open("api.html#post-verify")
@@ -94,19 +91,9 @@ func TestUnderAPath(t *testing.T) {
 	open("services.html#objections")
 	p.WaitText("#main", "异议")
 
-	open("patrol.html")
-	p.save("下载到本机")
-	p.WaitText("#installed", "没有网络也能打开")
+	open("check.html")
 	log := string(trusttest.Must(os.ReadFile(nginx.AccessLogFile)))
 	if !strings.Contains(log, "/hutong/console/signin.html 200") || strings.Count(log, "/oidc/callback 303") != 1 {
 		t.Errorf("nginx has logged\n%s\nwant a sign-in through it", log)
 	}
-
-	if err := nginx.Close(); err != nil {
-		t.Fatal(err)
-	}
-
-	p.Run(browsertest.Command(network.ClearBrowserCache, cdp.Empty{}))
-	open("patrol.html")
-	p.scan(code, "ok", "")
 }

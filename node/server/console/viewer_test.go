@@ -54,7 +54,7 @@ func newGallery(t testing.TB) *gallery {
 	draft.Counter = []list.CounterFields{{Type: driving, Fields: []string{"准驾车型"}}}
 	for i := range draft.Anchors {
 		switch a := &draft.Anchors[i]; a.ID {
-		case police.ID: // without a log, a pack can call its licences valid
+		case police.ID: // without a log, a file needs no status to be valid
 			a.Name = "上海市公安局"
 			a.Formats = []string{"HT1", "OFD", "PDF"}
 			a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
@@ -140,23 +140,22 @@ func TestViewer(t *testing.T) {
 		return p
 	}
 
-	t.Run("pages", func(t *testing.T) { g.testPages(t, open(t), "#files", "check") })
+	t.Run("pages", func(t *testing.T) { g.testPages(t, open(t)) })
 	t.Run("pdf", func(t *testing.T) { g.testPDF(t, open(t)) })
 	t.Run("tags", func(t *testing.T) { g.testTags(t, open(t)) })
 	t.Run("judged again", func(t *testing.T) { g.testJudgedAgain(t, open(t)) })
-	t.Run("offline", g.testOffline)
 }
 
-// testPages is the same on both pages. It discloses two pages.
-func (g *gallery) testPages(t *testing.T, p *browsertest.Page, input, prefix string) {
-	p.Upload(input, g.licence)
+// testPages discloses two pages.
+func (g *gallery) testPages(t *testing.T, p *browsertest.Page) {
+	p.Upload("#files", g.licence)
 	p.WaitText(".verdict.ok .at-once", "C1E")
 	p.WaitText(".do", "按“查看证照”")
 	if strings.Contains(p.Text("body"), counterHolder) {
 		t.Error("the name is shown before F2")
 	}
 
-	p.Audit(prefix + "-at-once")
+	p.Audit("check-at-once")
 	p.SendKeys(kb.F2)
 	p.Wait(pageDrawn)
 	p.WaitText(".viewer .signed", counterHolder)
@@ -172,14 +171,14 @@ func (g *gallery) testPages(t *testing.T, p *browsertest.Page, input, prefix str
 	}
 
 	p.Wait(`!document.querySelector(".viewer .notice")`)
-	p.Audit(prefix + "-page")
+	p.Audit("check-page")
 	p.Press("放大")
 	p.Wait(`document.querySelector("hutong-sheet").scrollLeft > 0`)
-	p.Audit(prefix + "-page-zoomed")
+	p.Audit("check-page-zoomed")
 	p.SendKeys(kb.PageDown)
 	p.WaitText(".viewer .notice", "未知类型的对象")
 	p.Wait(pageDrawn)
-	p.Audit(prefix + "-page-omitted")
+	p.Audit("check-page-omitted")
 	p.Press("上一页")
 	p.WaitText(".viewer", "1 / 2")
 
@@ -188,7 +187,7 @@ func (g *gallery) testPages(t *testing.T, p *browsertest.Page, input, prefix str
 		{ const real = URL.revokeObjectURL; URL.revokeObjectURL = (address) => real(address, freed.push(address)); }`,
 		nil,
 	)
-	p.Upload(input, g.altered)
+	p.Upload("#files", g.altered)
 	p.WaitText(".verdict.no", "不一致")
 	p.SendKeys(kb.F2)
 	p.Wait(`freed.includes(shown) && !document.querySelector(".viewer, .at-once") && !audit.find("button", "查看证照")`)
@@ -291,49 +290,6 @@ func (g *gallery) testJudgedAgain(t *testing.T, p *browsertest.Page) {
 	p.WaitText(".verdict.no .viewer", counterHolder)
 }
 
-func (g *gallery) testOffline(t *testing.T) {
-	address := browsertest.URL(g.node, "patrol.html")
-	p := openPatrol(t, address)
-	p.save("下载到本机")
-	p.WaitText("#installed", "没有网络也能打开")
-	if err := g.node.Stop(); err != nil {
-		t.Fatal(err)
-	}
-
-	ready := func() {
-		p.Navigate(address)
-		p.Wait(`!document.querySelector(".scan").hidden`)
-	}
-
-	ready()
-	g.testPages(t, p.Page, "#file", "patrol")
-
-	ready()
-	p.Press("查看记录")
-	p.WaitText("#records", "共查看 2 次")
-	p.Audit("patrol-records")
-	p.Eval(
-		`URL.createObjectURL = (blob) => ((window.saved = blob), ""); HTMLAnchorElement.prototype.click = () => {}`,
-		nil,
-	)
-	p.Press("导出全部记录")
-	p.Wait("window.saved")
-	var saved string
-	p.Eval("saved.text()", &saved)
-	if strings.Count(saved, `"issuer":"上海市公安局"`) != 2 ||
-		strings.Contains(saved, counterHolder) ||
-		strings.Contains(saved, "C1E") {
-		t.Errorf("the export is %s, want two records without fields", saved)
-	}
-
-	// Without its record, nothing is shown.
-	p.Eval(`IDBObjectStore.prototype.add = function () { this.transaction.abort(); }`, nil)
-	p.Upload("#file", g.licence)
-	p.WaitText(".verdict.ok", "查看证照")
-	p.SendKeys(kb.F2)
-	p.WaitText(".viewer .notice", "现在不能显示")
-}
-
 // pageTimer sets window.latency to the milliseconds from F2 until the frame with the page has been
 // drawn.
 const pageTimer = `{
@@ -346,27 +302,19 @@ const pageTimer = `{
 // BenchmarkPage measures the time from the key to a licence's page. The goal is 300 ms.
 func BenchmarkPage(b *testing.B) {
 	g := newGallery(b)
-	measure := func(b *testing.B, p *browsertest.Page, input string) {
-		p.Eval(pageTimer, nil)
-		var times []float64
-		for b.Loop() {
-			p.SendKeys(kb.Escape)
-			p.Upload(input, g.licence)
-			p.WaitText(".verdict.ok", "查看证照")
-			p.SendKeys(kb.F2)
-			p.Wait("latency")
-			var ms float64
-			p.Eval("latency", &ms)
-			times = append(times, ms)
-		}
-
-		reportTimes(b, times)
+	p := browsertest.Open(b, browsertest.URL(g.node, ""))
+	p.Eval(pageTimer, nil)
+	var times []float64
+	for b.Loop() {
+		p.SendKeys(kb.Escape)
+		p.Upload("#files", g.licence)
+		p.WaitText(".verdict.ok", "查看证照")
+		p.SendKeys(kb.F2)
+		p.Wait("latency")
+		var ms float64
+		p.Eval("latency", &ms)
+		times = append(times, ms)
 	}
 
-	b.Run("online", func(b *testing.B) { measure(b, browsertest.Open(b, browsertest.URL(g.node, "")), "#files") })
-	b.Run("offline", func(b *testing.B) {
-		p := openPatrol(b, browsertest.URL(g.node, "patrol.html"))
-		p.save("下载到本机")
-		measure(b, p.Page, "#file")
-	})
+	reportTimes(b, times)
 }

@@ -7,11 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/publish/feed"
-	"github.com/hutong-project/hutong/node/publish/packs"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
@@ -174,14 +172,8 @@ func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 	f := w.NewServerWith(t, func(c *apitest.Config) {
 		c.RegistryReader = recovering{w.Registry}
 		c.HeadKeys = []*sm2sig.PrivateKey{w.HeadKey()}
-		maker := packs.New(packs.Config{
-			LocalProvince: sample.Code,
-			HeadKeys:      c.HeadKeys,
-			Clock:         time.Now,
-			Source:        recovering{w.Registry},
-		})
 		c.ExtraRoutes = func(f *apitest.TestServer) []route.Route {
-			return append(packs.Routes(f.Shared, maker.Make), feed.Feature().Routes(f.Shared)...)
+			return feed.Feature().Routes(f.Shared)
 		}
 	})
 
@@ -194,12 +186,6 @@ func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 		{Method: http.MethodPost, Path: "/v1/verify/receipt", ContentType: "text/plain", Body: text},
 		{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:])},
 		{Path: "/v1/feed/" + string(sample.Code), Token: w.SigningIssuerToken},
-		{
-			Method:      http.MethodPost,
-			Path:        "/v1/offline-pack",
-			ContentType: route.JSONMediaType,
-			Body:        `{"provinces":[{"province":"` + string(sample.Code) + `"}]}`,
-		},
 	} {
 		got := f.Send(r)
 		if got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), "recovering") {

@@ -407,7 +407,7 @@ func (d document) parameter(pattern, name string) documented {
 
 // openAPITags groups the routes. A route belongs to the first group that matches its path.
 var openAPITags = []struct{ zh, en, paths string }{
-	{"核验", "Verification", "^/v1/(verify|offline)"},
+	{"核验", "Verification", "^/v1/verify"},
 	{"跨省服务", "Services", "^/v1/(queries|identity|holder|consents|objections)"},
 	{"现有共享接口", "GB/T 36906 and CertShare", "^/(license|CertShare|ChannelVerify|gb)/"},
 	{"证照状态", "Credential status", "^/v1/(credentials|status|feed|crls|subject|approval|proposal|authorit)"},

@@ -41,8 +41,7 @@ func Main(m *testing.M) {
 	os.Exit(code)
 }
 
-// Require calls tier.RequireTool for the chosen browser, and prepares the offline page's verifier
-// for the nodes that start afterwards.
+// Require calls tier.RequireTool for the chosen browser.
 func Require(t testing.TB) {
 	t.Helper()
 	switch Browser(*browserFlag) {
@@ -52,10 +51,6 @@ func Require(t testing.TB) {
 		tier.RequireTool(t, "/usr/lib/python3/dist-packages/PyQt5/QtWebEngineWidgets.abi3.so")
 	case Firefox:
 		tier.RequireTool(t, "firefox-esr")
-	}
-
-	if _, err := verifierBuilder(); err != nil {
-		t.Fatal(err)
 	}
 }
 

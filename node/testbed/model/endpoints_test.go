@@ -40,7 +40,6 @@ type source int
 const (
 	ownState  source = iota // the node's current state
 	homeState               // that of a node of the licence's province
-	dated                   // a document with a date
 )
 
 // A site says who has an endpoint.
@@ -143,14 +142,6 @@ var endpoints = []*endpoint{
 	{name: "history by ranges", routes: []string{"POST /v1/credentials/history"}, serves: ownFile, ask: askFileStatus},
 	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
 	{name: "feed", routes: []string{"GET /v1/feed/{province}"}, at: everywhere, ask: askFeed},
-	{
-		name:         "offline pack",
-		routes:       []string{"POST /v1/offline-pack"},
-		scope:        model.ScopeVerdict,
-		source:       dated,
-		neverInvalid: true,
-		ask:          askPack,
-	},
 	{
 		name:   "mirror's folder",
 		routes: []string{folderRoute},

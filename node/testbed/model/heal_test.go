@@ -46,7 +46,6 @@ func (w *world) heal() {
 	}
 
 	w.notef("all heals")
-	w.readings.Clear() // bounds the memory
 	w.divide(func(*member) int { return 1 })
 	w.start(w.nodes()...)
 	admitted := where(w.provinces, w.admitted)

@@ -90,7 +90,7 @@ func TestModel(t *testing.T) {
 			t.Errorf("%s has never said valid at a mirror", d.name)
 		}
 
-		takesPDF := d.scope == model.ScopeVerdict && d.serves == nil && !d.neverInvalid
+		takesPDF := d.scope == model.ScopeVerdict && d.serves == nil
 		if takesPDF && *totalSteps**allEndpoints >= 200*100 &&
 			counts.counts[[3]string{"endpoints, about a PDF", d.name, "valid"}] == 0 {
 			t.Errorf("%s has never called a PDF valid", d.name)

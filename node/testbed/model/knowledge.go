@@ -204,8 +204,7 @@ type Statement struct {
 	// what the credential's province had acknowledged before that second.
 	AsOf int64
 	// IsLive is true if the endpoint reads the node's current state. It must then know what the
-	// node must know. The other endpoints hand out dated documents, or relay the answer of another
-	// cluster.
+	// node must know. The other endpoints relay the answer of another cluster.
 	IsLive bool
 	// EventsOnly is true if valid means only that the log has nothing against the credential,
 	// whatever its authority has yet to report.

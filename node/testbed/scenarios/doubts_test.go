@@ -17,8 +17,6 @@ import (
 	"github.com/hutong-project/hutong/node/mirror/folder"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/pack"
-	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -81,7 +79,6 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 		inDoubt := func() {
 			t.Helper()
 			becomes(t, ctx, there, text, verdict.Indeterminate, verdict.StatusInDoubt)
-			now := trust.TimeOf(time.Now())
 			got := trusttest.Must(there.Client.Status(ctx, home, hex.EncodeToString(handle[:]))).Statuses
 			if len(got) != 1 || got[0].Status != statuslog.StatusInDoubt {
 				t.Errorf("Status() = %+v, want in doubt", got)
@@ -101,16 +98,6 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 				return doubtsByFolder(ctx, f, there, dir, text)
 			}))
 
-			response := trusttest.Must(there.HTTP.Post(
-				there.Client.BaseURL()+"/v1/offline-pack",
-				"application/json",
-				strings.NewReader(`{"provinces":[{"province":"`+string(home)+`"}]}`),
-			))
-			packed := trusttest.Must(packtest.MustOpenBody(response.Body).Judge(
-				verdict.Request{Credential: text},
-				pack.Clock{Now: now, ReceivedAt: now},
-			))
-			wants(t, "pack", packed, verdict.Indeterminate, verdict.StatusMayHaveChanged)
 			alarm(true)
 		}
 

@@ -27,7 +27,6 @@ func TestFeaturesThatAreOff(t *testing.T) {
 			"/license/national/query": http.StatusNotFound,
 			"/v1/objections":          http.StatusUnauthorized,
 			"/v1/queries":             http.StatusUnauthorized,
-			"/v1/offline-pack":        http.StatusBadRequest,
 		} {
 			resp, err := f.HTTP.Post(
 				"http://"+f.Clusters[0].Nodes[0].APIAddress()+path,

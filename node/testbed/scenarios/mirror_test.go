@@ -143,7 +143,6 @@ func TestChain(t *testing.T) {
 			"GET " + status + "&index=1",
 			"POST /v1/status-batches",
 			"POST /v1/national-list",
-			"POST /v1/offline-pack",
 			"GET /v1/authority/batches",
 			"GET /v1/snapshot",
 			"POST /CertShare/x",

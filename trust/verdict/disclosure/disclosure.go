@@ -2,8 +2,8 @@
 // disclosure for the verifier's own record.
 //
 // A page shows everything about the holder, so a verdict hands over the file only where the rule in
-// package verdict allows it. This package decides nothing. Nodes, the command line and the offline
-// page all call Show, so they show the same content.
+// package verdict allows it. This package decides nothing. Nodes and the command line both
+// call Show, so they show the same content.
 package disclosure
 
 import (

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/node/testbed/localnet"
-	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -37,7 +36,7 @@ const (
 	agedNodeMemory   = 8e9
 	agedMirrorMemory = 2e9
 
-	routineSteps = "mirror publish national revoke compare console doctor theft old-theft publish restart pack"
+	routineSteps = "mirror publish national revoke compare console doctor theft old-theft publish restart"
 	largeSteps   = "verdicts " + routineSteps + " verdicts restore replace"
 )
 
@@ -52,7 +51,6 @@ var ageSteps = map[string]struct {
 	"national":  {run: (*ageRun).renewNationalList},
 	"revoke":    {run: (*ageRun).measureRevocation},
 	"verdicts":  {run: (*ageRun).measureAllSamples},
-	"pack":      {run: (*ageRun).updatePack},
 	"compare":   {run: (*ageRun).readAuthorityBatches},
 	"console":   {run: (*ageRun).readConsole},
 	"doctor":    {run: (*ageRun).runDoctor},
@@ -143,10 +141,9 @@ func MeasureAge(ctx context.Context, opts AgeOptions) (*AgeReport, error) {
 // An ageRun takes one log through the steps.
 type ageRun struct {
 	*agedProvince
-	options   AgeOptions
-	cgroups   []cgroup       // to remove at the end
-	mirror    *localnet.Node // nil while there is none
-	packParts pack.Parts     // the simulated phone's offline pack; nil before the first download
+	options AgeOptions
+	cgroups []cgroup       // to remove at the end
+	mirror  *localnet.Node // nil while there is none
 
 	operations       []string // in the order of their first measurement
 	costsByOperation map[string][]AgeCost

@@ -90,7 +90,6 @@ func (r *ageRun) restartAll(ctx context.Context) error {
 		}
 	}
 
-	r.packParts = nil // after a restart, the next pack counts as a first pack again
 	return nil
 }
 
@@ -151,7 +150,6 @@ func (r *ageRun) backUpAndRestore(ctx context.Context) error {
 		return err
 	}
 
-	r.packParts = nil
 	if err := r.measureStart(ctx, "start after the restore", r.node); err != nil {
 		return err
 	}

@@ -1,9 +1,7 @@
 package bench
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,9 +10,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
-	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/offline/pack"
-	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -118,75 +113,9 @@ func (r *ageRun) measureRevocation(ctx context.Context) error {
 	})
 }
 
-// updatePack measures an update of the offline pack. The measurement includes the revocation, since
-// a node may start to build the pack as soon as the log changes.
-func (r *ageRun) updatePack(ctx context.Context) error {
-	if r.packParts == nil {
-		err := r.measure("first pack (linear)", r.node, func() error {
-			return r.awaitPack(ctx, r.sampleCode(0))
-		})
-		if err != nil {
-			return err
-		}
-
-		r.awaitIdle(ctx)
-	}
-
-	return r.measure("revocation and updated pack", r.node, func() error {
-		revocation, err := r.revokeNewCode(ctx, r.localProvince.Authorities[0])
-		if err != nil {
-			return err
-		}
-
-		return r.awaitPack(ctx, revocation.code)
-	})
-}
-
-// awaitPack downloads packs, as a phone does, until a pack judges the revoked code indeterminate
-// and a new code valid. A pack never judges the revoked code invalid, because its sets have false
-// positives.
-func (r *ageRun) awaitPack(ctx context.Context, revokedText string) error {
-	validText, _ := r.localProvince.Authorities[0].Issue()
-	fetch := func(knownParts []trust.Digest) ([]byte, error) {
-		body := must(
-			json.Marshal(
-				api.PackRequest{Provinces: []api.PackChoice{{Province: r.localProvince.Code}}, Have: knownParts},
-			),
-		)
-		return r.callAsOperator(ctx, http.MethodPost, "/v1/offline-pack", bytes.NewReader(body))
-	}
-
-	return r.await(ctx, "a pack", r.node, func() error {
-		verifiedPack, parts, err := packtest.Download(r.packParts, fetch)
-		if err != nil {
-			return err
-		}
-
-		r.packParts = parts
-		judgedAt := now()
-		wantByCode := map[string]verdict.Result{revokedText: verdict.Indeterminate, validText: verdict.Valid}
-		for code, want := range wantByCode {
-			v, err := verifiedPack.Judge(
-				verdict.Request{Credential: code},
-				pack.Clock{Now: judgedAt, ReceivedAt: judgedAt, HighWaterMark: judgedAt},
-			)
-			if err != nil {
-				return err
-			}
-
-			if v.Result != want {
-				return fmt.Errorf("the pack's verdict is %s %v, expected %s", v.Result, v.Reasons, want)
-			}
-		}
-
-		return nil
-	})
-}
-
-// callAsOperator calls the node as its operator, for endpoints that only browsers use.
-func (r *ageRun) callAsOperator(ctx context.Context, method, path string, body io.Reader) ([]byte, error) {
-	request := must(http.NewRequestWithContext(ctx, method, r.node.URL()+path, body))
-	request.Header.Set("Content-Type", "application/json")
+// getAsOperator reads from the node as its operator, for endpoints that only browsers use.
+func (r *ageRun) getAsOperator(ctx context.Context, path string) ([]byte, error) {
+	request := must(http.NewRequestWithContext(ctx, http.MethodGet, r.node.URL()+path, nil))
 	request.Header.Set("Authorization", "Bearer "+r.Operator)
 	response, err := r.node.HTTP.Do(request)
 	if err != nil {
@@ -196,7 +125,7 @@ func (r *ageRun) callAsOperator(ctx context.Context, method, path string, body i
 
 	responseBody, err := io.ReadAll(response.Body)
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s %s: %s: %.400s", method, path, response.Status, responseBody)
+		return nil, fmt.Errorf("GET %s: %s: %.400s", path, response.Status, responseBody)
 	}
 
 	return responseBody, err
@@ -247,7 +176,7 @@ func (r *ageRun) readConsole(ctx context.Context) error {
 	}
 	return r.measure("pages of the console", r.node, func() error {
 		for _, path := range paths {
-			if _, err := r.callAsOperator(ctx, http.MethodGet, "/v1/"+path, nil); err != nil {
+			if _, err := r.getAsOperator(ctx, "/v1/"+path); err != nil {
 				return err
 			}
 		}

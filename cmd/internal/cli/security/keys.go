@@ -145,7 +145,7 @@ input. The socket is accessible to the server's own user and group.
 
 A key's role determines what it may do. The key server checks what kind of statement it signs,
 not whether it is true. The node roles are:
-  head                           signs heads, receipts, offline packs and the province's request
+  head                           signs heads, receipts and the province's request
   operator                       signs status batches, queries and responses
   audit                          signs segments of the audit log
   encryption                     decrypts queries and responses

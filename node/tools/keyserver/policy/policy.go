@@ -26,7 +26,7 @@ var signableKindsByRole = map[keyclient.Role][]string{
 	keyclient.RoleRoot:       {"certificate", "crl"},
 	keyclient.RoleList:       {"trust-list", "province-request", "key-proof-list"},
 	keyclient.RoleCA:         {"certificate", "crl", "province-request"},
-	keyclient.RoleHead:       {"head", "receipt", "feed", "offline-pack", "province-request", "key-proof-head"},
+	keyclient.RoleHead:       {"head", "receipt", "feed", "province-request", "key-proof-head"},
 	keyclient.RoleOperator:   {"status-batch", "encrypted-message"},
 	keyclient.RoleCredential: {"code", "seal", "sealed-file", "issuer-request", "certificate-request"},
 	keyclient.RoleStatus:     {"status-batch", "issuer-heartbeat", "issuer-request"},

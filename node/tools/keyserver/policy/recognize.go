@@ -26,7 +26,6 @@ var (
 		"application/vnd.hutong.batch-receipt+json":    "receipt",
 		"application/vnd.hutong.receipt+json":          "receipt",
 		"application/vnd.hutong.feed+json":             "feed",
-		"application/vnd.hutong.offline-pack+cbor":     "offline-pack",
 		"application/vnd.hutong.province-request+json": "province-request",
 		"application/vnd.hutong.issuer-request+json":   "issuer-request",
 		"application/vnd.hutong.issuer-heartbeat+json": "issuer-heartbeat",

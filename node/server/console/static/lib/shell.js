@@ -30,7 +30,7 @@ let currentPage = {};
  */
 export const node = { state: null, ready: false, unreachableSince: null };
 
-/** Reports whether a mirror serves the page. A mirror cannot sign receipts or offline packs. */
+/** Reports whether a mirror serves the page. A mirror cannot sign receipts. */
 export const isMirror = () => Boolean(node.state?.mirror);
 
 /** Reports whether anybody can sign in here. A mirror needs a home node for that. */

@@ -1,5 +1,5 @@
-// Shows a verdict, in the JSON form of POST /v1/verify. It makes no requests, so it also serves the
-// offline page. Reasons and advice come with the verdict, from the table in trust/verdict.
+// Shows a verdict, in the JSON form of POST /v1/verify. Reasons and advice come with the verdict,
+// from the table in trust/verdict.
 
 import { button, fill, h, statusIcon } from "./dom.js";
 import { fieldRow } from "./fields.js";

@@ -1,5 +1,4 @@
-// Shows the verified licence's pages and its signed fields. It makes no requests, so it serves the
-// check page and the offline page.
+// Shows the verified licence's pages and its signed fields.
 
 import { $, button, download, fill, h, notice } from "./dom.js";
 import { fieldRow, sortClaims } from "./fields.js";

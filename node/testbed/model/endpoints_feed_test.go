@@ -1,25 +1,15 @@
 package model_test
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
-	"github.com/fxamacker/cbor/v2"
-
-	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/encoding/dsse"
-	"github.com/hutong-project/hutong/trust/offline/pack"
-	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// These endpoints hand out a copy of the data, from which the reader judges: the feed and offline
-// packs.
+// The feed hands out a copy of the data, from which the reader judges.
 
 // A feedReader keeps a table as docs/formats/http.md describes. It computes the subjects of its
 // licences anew only after a reset.
@@ -177,57 +167,4 @@ func (v *visit) compareDoubts(reader *feedReader) error {
 
 	v.listsDoubts = len(doubts) > 0
 	return nil
-}
-
-// A reading is a pack that has been verified. Nodes that agree hand out the same content, so they
-// share the reading.
-type reading func() (judge func(credential string) *verdict.Verdict, err error)
-
-// judgeBy judges a form by a document. read runs only if the content is new.
-func (v *visit) judgeBy(f form, content []byte, read reading) {
-	shared, _ := v.readings.LoadOrStore(sha256.Sum256(content), reading(sync.OnceValues(read)))
-	if judge, err := shared.(reading)(); err != nil {
-		v.detail += " " + err.Error()
-	} else {
-		v.hearVerdict(judge(string(f.data)))
-	}
-}
-
-func askPack(v *visit) {
-	f := v.choose(v.licence.forms)
-
-	// A phone has no subject keys, and a pack does not say what has happened to a certificate.
-	v.excused = v.Scope >= model.ScopeSealed ||
-		slices.ContainsFunc(v.truth.Facts(), func(f *model.Fact) bool {
-			return (f.Subject == v.licence.anchor.id || f.Subject == v.licence.truth.Key) &&
-				f.Kind.Record() == model.StatusLog
-		})
-
-	// Nor does it have dates, so it refers to a node for a licence that ends while the pack may be
-	// in use.
-	lastUse := int64(now()) + maxHeadAge + int64(v.National().Policy.Clocks.Grace) + hour
-	v.excused = v.excused ||
-		v.truth.HealedAnswers(v.node.truth, v.licence.truth, model.ScopeStatus, lastUse)&model.Invalid != 0
-	r := v.send(request{body: object{"provinces": []object{{"province": v.licence.home().Code}}}}, nil)
-	if !r.ok() {
-		return
-	}
-
-	var content pack.Manifest
-	manifest, _, _, err := pack.ReadResponse(r.body)
-	check(err)
-	check(cbor.Unmarshal(must(dsse.Parse(manifest, pack.MaxManifestBytes)).Payload, &content))
-	content.Signer = ""
-	content.IssuedAt = 0
-	v.judgeBy(f, must(cbor.Marshal(content)), func() (func(string) *verdict.Verdict, error) {
-		verified, err := packtest.Open(r.body)
-		received := now()
-		return func(credential string) *verdict.Verdict {
-			return must(verified.Judge(verdict.Request{Credential: credential}, pack.Clock{
-				Now:           now(),
-				ReceivedAt:    received,
-				HighWaterMark: now(),
-			}))
-		}, err
-	})
 }

@@ -1,5 +1,0 @@
-//go:build integration
-
-package packs
-
-const MaxPacks = maxConcurrentSends
