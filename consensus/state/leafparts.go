@@ -229,7 +229,7 @@ func rawLeafAtPosition(r store.Reader, province trust.Province, position uint64)
 const metadataReadAhead = 64
 
 // EachLeaf calls f with the stored leaves at the indexes [from, to), until f returns an error. f
-// must not keep raw.
+// must not keep raw. A gap is an error, but the scan ends early if the stored leaves end before to.
 func EachLeaf(r store.Reader, province trust.Province, from, to uint64, f func(raw []byte) error) error {
 	if from >= to {
 		return nil

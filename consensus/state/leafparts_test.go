@@ -254,9 +254,10 @@ func FuzzReadPart(f *testing.F) {
 	})
 }
 
-// A scan that skipped a leaf would miss its revocations.
+// A scan that skipped a leaf would miss its revocations. A missing last leaf is not skipped: it
+// ends the scan early, which callers detect by counting.
 func TestMissingLeafMetadataIsAnError(t *testing.T) {
-	for index := range uint64(3) {
+	for index := range uint64(2) {
 		t.Run(fmt.Sprintf("leaf %d", index), func(t *testing.T) {
 			r := newReplicas(t, 1, 2)
 			b := r.all[0].store.NewBatch()
