@@ -32,8 +32,9 @@ func (r *Registry) PublishNationalLists(ctx context.Context, chain [][]byte) (in
 	return index, nil
 }
 
-// PublishTrustList puts a trust list of this province in force. It is idempotent. Refusals: those
-// of package list, ForeignProvince and NotReady. After ErrCountInProgress, call it again.
+// PublishTrustList puts a trust list of this province in force. A large list must be in the form of
+// list.Compress. It is idempotent. Refusals: those of package list, ForeignProvince and NotReady.
+// After ErrCountInProgress, call it again.
 func (r *Registry) PublishTrustList(ctx context.Context, raw []byte) error {
 	_, err := r.PublishTrustListWithIndex(ctx, raw)
 	return err

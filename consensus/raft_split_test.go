@@ -39,7 +39,7 @@ func startSplit(t *testing.T, nodes int, reasons map[string]trust.RefusalCode) *
 		reason := reasons[cfg.NodeID]
 		cfg.CommandFilter = func(command any) error {
 			c, publishes := command.(*state.PublishTrustList)
-			if !publishes || reason == "" || consensustest.Must(state.ReadList(c.Raw)).Number < 2 {
+			if !publishes || reason == "" || consensustest.Must(list.ReadCompressed(c.Raw)).Number < 2 {
 				return nil
 			}
 

@@ -197,10 +197,10 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 		}
 	case *state.PublishTrustList:
 		c.VerifiedIndexes, c.Metadata, err = d.newList(tx, c.Raw)
-		c.Raw = state.CompressList(c.Raw)
+		c.Raw = consensustest.Must(list.CompressEnvelope(c.Raw))
 	case *state.AcceptUpdate:
 		c.VerifiedIndexes, c.Metadata, err = d.newList(tx, c.List)
-		c.List = state.CompressList(c.List)
+		c.List = consensustest.Must(list.CompressEnvelope(c.List))
 	}
 
 	refusal, refused := trust.AsRefusal(err)

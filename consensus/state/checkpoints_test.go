@@ -103,7 +103,7 @@ func (l *countedLog) publish(d *list.Document, verified []uint64) {
 	n := &ListMetadata{Facts: *l.factsOf(d)}
 	n.LeafCount = consensustest.Must(CountLeaves(l.reading, l.held(), &n.Facts, verified))
 	l.must(l.log.setVerified(l.b, verified))
-	l.must(l.setList(l.b, CompressList(d.Raw), n, nil))
+	l.must(l.setList(l.b, d.Compressed(), n, nil))
 	l.doc = d
 }
 

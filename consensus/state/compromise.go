@@ -194,19 +194,15 @@ func truncateToPinnedLog(b *store.Batch, p *province, target national.LogState) 
 	return log.rewindLocal(b, target) // keeps the log and marks it as diverged
 }
 
-// PinnedList returns the trust list that entry.Compromised pins, or nil if the cluster never stored it.
-func PinnedList(r store.Reader, entry *national.Province) (*list.Document, error) {
-	return loadDocument(r, store.TrustListKey(entry.Code, entry.Compromised.TrustList), ReadList)
-}
-
-// loadPinnedList is PinnedList in the stored form, without findings.
+// loadPinnedList returns the trust list that entry.Compromised pins, without findings, or nil if the
+// cluster never stored it.
 func loadPinnedList(r store.Reader, entry *national.Province) (*storedList, error) {
 	raw, err := r.Load(store.TrustListKey(entry.Code, entry.Compromised.TrustList))
 	if err != nil || raw == nil {
 		return nil, err
 	}
 
-	d, err := ReadList(raw)
+	d, err := list.ReadCompressed(raw)
 	if err != nil {
 		return nil, asFatal(err)
 	}

@@ -67,7 +67,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r.apply(&PublishTrustList{Now: later, Basis: basis, Raw: CompressList(doc.Raw), Metadata: news})
+	r.apply(&PublishTrustList{Now: later, Basis: basis, Raw: doc.Compressed(), Metadata: news})
 	not := m.View().Provinces[code].IgnoredLeaves
 	if len(not) != int(held.Log.Size)-4+1 || not[0].Position != 4 {
 		t.Errorf("%v do not count, want those from position 4 to the new one", not)

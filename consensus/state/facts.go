@@ -47,12 +47,12 @@ type ListMetadata struct {
 type storedList struct {
 	*list.Indexed
 	facts              *ListFacts
-	compressedEnvelope []byte // see CompressList
+	compressedEnvelope []byte // see list.Compress
 }
 
 func newStoredList(compressed []byte, f *ListFacts, roots []*certs.Certificate) *storedList {
 	source := list.Source{
-		Read:         func() ([]byte, error) { return DecompressList(compressed) },
+		Read:         func() ([]byte, error) { return compressed, nil },
 		StorePayload: newCompressedBlocks,
 	}
 	return &storedList{list.NewIndexed(source, &f.Summary, &f.Findings, roots), f, compressed}
@@ -103,13 +103,44 @@ func CheckListFacts(stored, recomputed *ListFacts) error {
 	return stored.Findings.CheckEqual(&recomputed.Findings)
 }
 
-// LastCompleteList returns the envelope of a province's last list that omitted nothing. It applies
-// only if the list in force has shrunk.
-func LastCompleteList(v store.Reader, province trust.Province) ([]byte, error) {
+// LastCompleteList returns a province's last list that omitted nothing. It applies only if
+// the list in force has shrunk.
+func LastCompleteList(v store.Reader, province trust.Province) (*list.Document, error) {
 	var r provinceRecord
 	if err := loadRequired(v, store.ProvinceKey(province), &r); err != nil {
 		return nil, err
 	}
 
-	return ListEnvelope(v, province, r.LastCompleteList)
+	compressed, err := CompressedList(v, province, r.LastCompleteList)
+	if err != nil {
+		return nil, err
+	}
+
+	return list.ReadCompressed(compressed)
+}
+
+// CompressedList returns a trust list in the form of list.Compress, or nil if it is not stored. All
+// accepted lists are kept.
+func CompressedList(v store.Reader, province trust.Province, digest trust.Digest) ([]byte, error) {
+	compressed, err := v.Load(store.TrustListKey(province, digest))
+	if err != nil {
+		return nil, fmt.Errorf("reading trust list %s of %s: %w", digest.Short(), province, err)
+	}
+
+	return compressed, nil
+}
+
+// ListEnvelope returns the envelope of a trust list as JSON, or nil if it is not stored.
+func ListEnvelope(v store.Reader, province trust.Province, digest trust.Digest) ([]byte, error) {
+	raw, err := CompressedList(v, province, digest)
+	if err != nil {
+		return nil, err
+	}
+
+	// The error is not wrapped, because a refusal would blame the caller for the stored data.
+	if raw, err = list.Expand(raw); err != nil {
+		return nil, fmt.Errorf("reading trust list %s of %s: %v", digest.Short(), province, err)
+	}
+
+	return raw, nil
 }

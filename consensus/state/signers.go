@@ -118,7 +118,7 @@ func (s logStore) firstDifferenceFrom(r store.Reader, listDigest trust.Digest, n
 		return FirstSignerDifference(old, next), nil
 	}
 
-	d, err := loadDocument(r, store.TrustListKey(s.province, listDigest), ReadList)
+	d, err := loadDocument(r, store.TrustListKey(s.province, listDigest), list.ReadCompressed)
 	if err != nil || d == nil {
 		return 0, err
 	}

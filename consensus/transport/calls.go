@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// MaxRequestBytes bounds a request: the largest trust list, with leaves and framing.
-	MaxRequestBytes = 136 << 20
+	// MaxRequestBytes bounds a request: the largest command of the registry and its framing.
+	MaxRequestBytes = 64<<20 + 1<<10
 	// maxResponseBytes bounds the response to a call. A full page of usage records must fit.
 	maxResponseBytes = 4 << 20
 )

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // A syncJob is one attempt to accept what one source offers for a province. It is also the Source
@@ -183,9 +184,14 @@ func precedesConsistently(h, storedHead *head.Document) bool {
 	return !contradicts
 }
 
-func (j *syncJob) acceptHead(ctx context.Context, storedState *registry.Province) (err error) {
+func (j *syncJob) acceptHead(ctx context.Context, storedState *registry.Province) error {
 	if storedState.List == nil || storedState.List.Digest != j.head.TrustList.Digest || storedState.ListKeysRevoked {
-		if j.update.List, err = fetchDocument(ctx, j, j.TrustList); err != nil {
+		raw, err := fetchDocument(ctx, j, j.TrustList)
+		if err != nil {
+			return err
+		}
+
+		if j.update.List, err = list.CompressEnvelope(raw); err != nil {
 			return err
 		}
 	}

@@ -46,6 +46,8 @@ type SettingsPeer struct {
 type SettingsState struct {
 	InForce SettingsStamp `json:"inForce"`
 	Issued  trust.Time    `json:"issued,omitzero"`
+	Entries int           `json:"entries,omitzero"` // access entries in the document
+	Bytes   int           `json:"bytes,omitzero"`   // size of the document's envelope
 	// whether the cluster's replicated state has the document and all removals; false on a mirror
 	Replicated bool `json:"replicated"`
 	// Restored is the date of the backup from which the cluster was restored, if no node's own copy

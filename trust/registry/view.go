@@ -204,7 +204,7 @@ type Update struct {
 	// VerifiedHead is the result of this node's checks of Head, or nil. It is never sent to another
 	// node.
 	VerifiedHead   *head.Verified
-	List           []byte // the envelope; nil means the stored list
+	List           []byte // the envelope, preferably after list.Compress; nil means the stored list
 	FirstLeafIndex uint64 // log index of Leaves[0]
 	Leaves         [][]byte
 }
@@ -225,7 +225,7 @@ func (u *Update) ReadList() (*list.Document, error) {
 		return nil, nil
 	}
 
-	return list.Read(u.List)
+	return list.ReadCompressed(u.List)
 }
 
 // NewView returns a copy of v and adds a lazily filled list cache to each Province that needs one.

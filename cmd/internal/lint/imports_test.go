@@ -72,7 +72,7 @@ var importers = map[string][]string{
 	},
 	"github.com/go-sql-driver/mysql":      {"node/tools/connector/source", "node/testbed/servers"},
 	"go.etcd.io/bbolt":                    {"consensus"},
-	"github.com/klauspost/compress":       {"consensus", "node/testbed/nodetest", "trust/credential/ofd"},
+	"github.com/klauspost/compress":       {"consensus", "node/testbed/nodetest", "trust/credential/ofd", "trust/registry/list"},
 	"github.com/libp2p/go-libp2p":         {"federation", "node"},
 	"github.com/transparency-dev/merkle":  {"trust/status/statuslog"},
 	"github.com/veraison/go-cose":         {"trust"},

@@ -7,54 +7,69 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// listEvaluator evaluates one trust list at a time, to leave the other cores free. It caches the
-// findings, because several nodes forward the same list and commands are retried.
-type listEvaluator struct {
-	sem        chan struct{}                 // full while a list is being evaluated
-	cache      map[findingsKey]list.Findings // guarded by sem
-	cacheOrder []findingsKey                 // keys of cache, oldest first
+// cachedFindings are the findings that were last computed for a province. They are kept because
+// commands are retried.
+type cachedFindings struct {
+	listDigest trust.Digest
+	findings   list.Findings
 }
 
-// A findingsKey identifies a list and the inputs of its evaluation.
-type findingsKey struct{ listDigest, inputDigest trust.Digest }
-
-// maxCachedFindings is the size of the cache. It exceeds the number of provinces.
-const maxCachedFindings = 64
-
-// evaluate returns the findings for a trust list under a national list.
-func (e *listEvaluator) evaluate(
+// evaluate returns the findings for a trust list under a national list. comparison may be nil. Small
+// lists are evaluated one at a time, to leave the other cores free; a large list already has its
+// turn.
+func (v *Verifier) evaluate(
 	ctx context.Context,
 	doc *list.Document,
+	comparison *list.Comparison,
 	entry *national.Province,
-	nationalList *national.Document,
+	roots []*certs.Certificate,
 ) (list.Findings, error) {
-	select {
-	case e.sem <- struct{}{}:
-		defer func() { <-e.sem }()
-	case <-ctx.Done():
-		return list.Findings{}, fmt.Errorf("%w: another trust list is being evaluated: %v", state.ErrBusy, ctx.Err())
+	if value, ok := v.findingsByProvince.Load(entry.Code); ok {
+		cached := *value.(*cachedFindings)
+		if cached.listDigest == doc.Digest && cached.findings.InputDigest == list.InputDigest(entry, roots) {
+			// Copies of one list differ in their signatures.
+			cached.findings.ListKeysRevoked = doc.CheckSignersListed(entry) != nil
+			return cached.findings, nil
+		}
 	}
 
-	key := findingsKey{doc.Digest, list.InputDigest(entry, nationalList.Roots)}
-	if findings, ok := e.cache[key]; ok {
-		findings.ListKeysRevoked = doc.CheckSignersListed(entry) != nil // copies of one list differ in their signatures
-		return findings, nil
+	if list.SizeOf(doc.Compressed()) <= largeListBytes {
+		release, err := acquire(ctx, v.smallListSem)
+		if err != nil {
+			return list.Findings{}, err
+		}
+		defer release()
 	}
 
-	findings := list.ComputeFindings(doc, entry, nationalList.Roots)
-	if len(e.cacheOrder) == maxCachedFindings {
-		delete(e.cache, e.cacheOrder[0])
-		e.cacheOrder = e.cacheOrder[1:]
+	var findings list.Findings
+	if comparison != nil {
+		findings = comparison.ComputeFindings(entry, roots)
+	} else {
+		findings = list.ComputeFindings(doc, entry, roots)
 	}
 
-	e.cache[key] = findings
-	e.cacheOrder = append(e.cacheOrder, key)
+	v.findingsByProvince.Store(entry.Code, &cachedFindings{doc.Digest, findings})
 	return findings, nil
+}
+
+// compareWithStored compares doc with the province's list in force. It returns nil if there is none.
+func compareWithStored(doc *list.Document, province *registry.Province) (*list.Comparison, error) {
+	if province.List == nil {
+		return nil, nil
+	}
+
+	comparison, err := doc.CompareWith(province.List)
+	if err != nil {
+		return nil, fmt.Errorf("reading the trust list of %s: %v", province.Code, err)
+	}
+
+	return comparison, nil
 }
 
 // EvaluateNewList computes everything that the state machine needs to know about a trust list.
@@ -68,7 +83,12 @@ func (v *Verifier) EvaluateNewList(
 	doc *list.Document,
 	verifiedIndexes []uint64,
 ) (*state.ListMetadata, error) {
-	findings, err := v.listEvaluator.evaluate(ctx, doc, province.Entry, tx.View.National)
+	comparison, err := compareWithStored(doc, province)
+	if err != nil {
+		return nil, err
+	}
+
+	findings, err := v.evaluate(ctx, doc, comparison, province.Entry, tx.View.National.Roots)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +100,7 @@ func (v *Verifier) EvaluateNewList(
 			return metadata, nil
 		}
 
-		if err := recordOmissions(tx, province, doc, metadata); err != nil {
+		if err := recordOmissions(tx, province, doc, comparison, metadata); err != nil {
 			return nil, err
 		}
 
@@ -133,44 +153,39 @@ func recordOmissions(
 	tx *state.ReadTx,
 	province *registry.Province,
 	doc *list.Document,
+	comparison *list.Comparison,
 	metadata *state.ListMetadata,
 ) error {
-	storedList, err := list.Read(province.List.ReadRaw())
-	if err != nil {
-		if corruptionErr := province.List.CorruptionErr(); corruptionErr != nil {
-			err = corruptionErr
-		}
-
-		return fmt.Errorf("reading the trust list of %s: %v", province.Code, err)
-	}
-
-	if refusal, hasOmissions := trust.AsRefusal(doc.CheckKeepsHistory(storedList)); hasOmissions {
+	if refusal, hasOmissions := trust.AsRefusal(comparison.CheckKeepsHistory()); hasOmissions {
 		metadata.OmittedFromPrevious = refusal.Detail
 	}
 
-	lastCompleteList := storedList
+	omitted := metadata.OmittedFromPrevious
+	lastCompleteList := &list.Document{List: *province.List.WithoutAnchors(), Digest: province.List.Digest}
 	if province.DroppedEntries != "" {
-		raw, err := state.LastCompleteList(tx.StoreReader(), province.Code)
-		if err != nil {
-			return err
-		}
-
-		if lastCompleteList, err = list.Read(raw); err != nil {
+		var err error
+		if lastCompleteList, err = state.LastCompleteList(tx.StoreReader(), province.Code); err != nil {
 			return fmt.Errorf("reading an earlier trust list of %s: %v", province.Code, err)
 		}
+
+		omitted = ""
+		if refusal, hasOmissions := trust.AsRefusal(doc.CheckKeepsHistory(lastCompleteList)); hasOmissions {
+			omitted = refusal.Detail
+		}
 	}
 
-	if refusal, hasOmissions := trust.AsRefusal(doc.CheckKeepsHistory(lastCompleteList)); hasOmissions {
-		metadata.OmittedFromComplete = fmt.Sprintf(
-			"trust list %d against %d: %s",
-			doc.Number,
-			lastCompleteList.Number,
-			refusal.Detail,
-		)
-		metadata.LastCompleteList = lastCompleteList.Digest
-		metadata.SubjectKeyDropped = doc.CheckKeepsSubjectKeys(&lastCompleteList.List) != nil
+	if omitted == "" {
+		return nil
 	}
 
+	metadata.OmittedFromComplete = fmt.Sprintf(
+		"trust list %d against %d: %s",
+		doc.Number,
+		lastCompleteList.Number,
+		omitted,
+	)
+	metadata.LastCompleteList = lastCompleteList.Digest
+	metadata.SubjectKeyDropped = doc.CheckKeepsSubjectKeys(&lastCompleteList.List) != nil
 	return nil
 }
 
@@ -180,42 +195,75 @@ func (v *Verifier) reevaluateLists(
 	tx *state.ReadTx,
 	nationalList *national.Document,
 ) (results []state.UpdatedFindings, err error) {
-	for _, province := range tx.View.ProvinceCodes() {
-		storedList := tx.View.Provinces[province].List
-		var doc *list.Document
-		entry, isListed := nationalList.Province(province)
-		switch {
-		case !isListed:
-		case entry.InCompromisedEpoch():
-			if doc, err = state.PinnedList(tx.StoreReader(), entry); err != nil {
-				return nil, err
-			}
-		case storedList != nil && storedList.InputDigest != list.InputDigest(entry, nationalList.Roots):
-			if doc, err = list.Read(storedList.ReadRaw()); err != nil {
-				if corruptionErr := storedList.CorruptionErr(); corruptionErr != nil {
-					err = corruptionErr
-				}
-
-				return nil, fmt.Errorf("reading the trust list of %s: %v", province, err)
-			}
-		}
-
-		if doc == nil {
+	for _, code := range tx.View.ProvinceCodes() {
+		entry, isListed := nationalList.Province(code)
+		if !isListed {
 			continue
 		}
 
-		findings, err := v.listEvaluator.evaluate(ctx, doc, entry, nationalList)
+		result, err := v.reevaluateList(ctx, tx, entry, nationalList.Roots)
 		if err != nil {
 			return nil, err
 		}
 
-		// The indexes of all lists would not fit into a command.
-		if storedList != nil && storedList.Digest == doc.Digest {
-			findings = findings.WithoutIndex()
+		if result != nil {
+			results = append(results, *result)
 		}
-
-		results = append(results, state.UpdatedFindings{Province: province, ListDigest: doc.Digest, Findings: findings})
 	}
 
 	return results, nil
+}
+
+// reevaluateList returns the new findings for one province, or nil if it needs none.
+func (v *Verifier) reevaluateList(
+	ctx context.Context,
+	tx *state.ReadTx,
+	entry *national.Province,
+	roots []*certs.Certificate,
+) (*state.UpdatedFindings, error) {
+	province := tx.View.Provinces[entry.Code]
+	var compressed []byte
+	var err error
+	switch {
+	case entry.InCompromisedEpoch():
+		compressed, err = state.CompressedList(tx.StoreReader(), entry.Code, entry.Compromised.TrustList)
+	case province.List != nil && province.List.InputDigest != list.InputDigest(entry, roots):
+		compressed, err = state.CompressedList(tx.StoreReader(), entry.Code, province.List.Digest)
+	}
+
+	if err != nil {
+		return nil, err
+	}
+
+	if compressed == nil {
+		return nil, nil
+	}
+
+	release, err := v.awaitTurn(ctx, list.SizeOf(compressed))
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+
+	doc, err := list.ReadCompressed(compressed)
+	if err != nil {
+		return nil, fmt.Errorf("reading the trust list of %s: %v", entry.Code, err)
+	}
+
+	comparison, err := compareWithStored(doc, province)
+	if err != nil {
+		return nil, err
+	}
+
+	findings, err := v.evaluate(ctx, doc, comparison, entry, roots)
+	if err != nil {
+		return nil, err
+	}
+
+	// The indexes of all lists would not fit into a command.
+	if province.List != nil && province.List.Digest == doc.Digest {
+		findings = findings.WithoutIndex()
+	}
+
+	return &state.UpdatedFindings{Province: entry.Code, ListDigest: doc.Digest, Findings: findings}, nil
 }

@@ -67,7 +67,7 @@ func (v *Verifier) verifyLeaves(
 type pinnedList struct {
 	Digest       trust.Digest
 	storedList   *list.Indexed
-	receivedList *list.Document
+	receivedKeys *statuslog.Counter // the status keys of a list that came with the head
 }
 
 // A counterLookup returns a counter that knows at least the status keys of an authority and of the
@@ -77,9 +77,8 @@ type counterLookup func(authority string) *statuslog.Counter
 // counterLookup returns a lookup for the list's keys. For a stored list, the lookup loads only the
 // anchors of the authorities that it is asked about.
 func (l *pinnedList) counterLookup() counterLookup {
-	if l.receivedList != nil {
-		counter := statuslog.NewCounter(&l.receivedList.List)
-		return func(string) *statuslog.Counter { return counter }
+	if l.receivedKeys != nil {
+		return func(string) *statuslog.Counter { return l.receivedKeys }
 	}
 
 	var countersByAuthority sync.Map
@@ -96,8 +95,8 @@ func (l *pinnedList) counterLookup() counterLookup {
 
 // fullCounter returns a counter that knows all of the list's status keys. It loads the whole list.
 func (l *pinnedList) fullCounter() (*statuslog.Counter, error) {
-	if l.receivedList != nil {
-		return statuslog.NewCounter(&l.receivedList.List), nil
+	if l.receivedKeys != nil {
+		return l.receivedKeys, nil
 	}
 
 	return statuslog.NewCounter(&l.storedList.LoadAll().List), l.storedList.CorruptionErr()

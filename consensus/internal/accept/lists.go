@@ -135,10 +135,11 @@ func isSameNationalList(raw []byte, doc *national.Document) bool {
 
 // PublishTrustList verifies and evaluates a trust list and proposes it.
 func (v *Verifier) PublishTrustList(ctx context.Context, req TrustListRequest) (state.Reply, error) {
-	doc, err := list.Read(req.Raw)
+	doc, release, err := v.readList(ctx, req.Raw)
 	if err != nil {
 		return state.Reply{}, err
 	}
+	defer release()
 
 	return v.cfg.Proposer.VerifyAndCommit(ctx, func(tx *state.ReadTx) (any, error) {
 		entry, province, err := tx.View.Member(doc.Province)
@@ -158,12 +159,16 @@ func (v *Verifier) PublishTrustList(ctx context.Context, req TrustListRequest) (
 			return nil, err
 		}
 
+		if err := doc.CheckCompressedSize(); err != nil {
+			return nil, err
+		}
+
 		basis, verifiedIndexes, err := v.ReverifyStoredLeaves(tx, province, doc)
 		if err != nil {
 			return nil, err
 		}
 
-		command := &state.PublishTrustList{Now: v.cfg.Now(), Basis: basis, Raw: state.CompressList(req.Raw)}
+		command := &state.PublishTrustList{Now: v.cfg.Now(), Basis: basis, Raw: doc.Compressed()}
 		if command.Metadata, err = v.EvaluateNewList(ctx, tx, province, doc, verifiedIndexes); err != nil {
 			return nil, err
 		}

@@ -32,7 +32,7 @@ func SplitNationalChain(chain [][]byte) (requests []NationalListsRequest) {
 // TrustListRequest asks to put a trust list of the local province in force.
 type TrustListRequest struct {
 	_   struct{} `cbor:",toarray"`
-	Raw []byte
+	Raw []byte   // see list.ReadCompressed
 }
 
 // BatchRequest asks to append an authority's signed batch.

@@ -8,13 +8,14 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // StageLeaves verifies the head, the trust list and the leaves of an update, and proposes the
 // leaves. No head is needed for leaves of the local log that the national list pins.
 func (v *Verifier) StageLeaves(ctx context.Context, req StageLeavesRequest) (state.Reply, error) {
 	if len(req.Head) > 0 {
-		return state.Reply{}, v.withParsedUpdate(ctx, UpdateRequest(req), nil, v.stageLeaves)
+		return state.Reply{}, v.withParsedUpdate(ctx, UpdateRequest(req), v.stageLeavesOfHead)
 	}
 
 	unlock, err := v.LockProvince(ctx, req.Province)
@@ -24,6 +25,18 @@ func (v *Verifier) StageLeaves(ctx context.Context, req StageLeavesRequest) (sta
 	defer unlock()
 
 	return state.Reply{}, v.stageLeaves(ctx, &parsedUpdate{Update: UpdateRequest(req).toUpdate()})
+}
+
+func (v *Verifier) stageLeavesOfHead(ctx context.Context, update *parsedUpdate) error {
+	if v.lookUpCheckedList(v.cfg.Source.View(), update.head) == nil {
+		release, err := v.parseList(ctx, update)
+		if err != nil {
+			return err
+		}
+		defer release()
+	}
+
+	return v.stageLeaves(ctx, update)
 }
 
 func (v *Verifier) stageLeaves(ctx context.Context, update *parsedUpdate) error {
@@ -169,7 +182,7 @@ func (v *Verifier) verifyPinningDocument(
 				update.Province,
 			)
 		case province.List == nil:
-			return province, &pinnedList{receivedList: new(list.Document)}, nil
+			return province, &pinnedList{receivedKeys: statuslog.NewCounter(new(list.List))}, nil
 		}
 
 		return province, &pinnedList{Digest: province.List.Digest, storedList: province.List}, nil
@@ -184,7 +197,7 @@ func (v *Verifier) verifyPinningDocument(
 		return nil, nil, trust.Refuse(trust.Equivocation, "the head contradicts the accepted head")
 	}
 
-	trustList, err := v.verifyPinnedList(tx, province, update.head, update.list)
+	trustList, err := v.verifyPinnedList(tx, province, update)
 	return province, trustList, err
 }
 

@@ -20,16 +20,14 @@ import (
 // A head of the local province that the cluster does not have shows that the cluster has lost data,
 // so such a head first starts a recovery.
 func (v *Verifier) AcceptUpdate(ctx context.Context, req UpdateRequest) (state.Reply, error) {
-	return state.Reply{}, v.withParsedUpdate(ctx, req, v.cfg.RecoverIfHeadLost, v.acceptUpdate)
+	return state.Reply{}, v.withParsedUpdate(ctx, req, v.acceptUpdate)
 }
 
-// withParsedUpdate parses an update and calls process. It calls onHead, which may be nil, before it
-// parses the trust list. Updates of one province run one at a time, because otherwise their staged
-// leaves would mix.
+// withParsedUpdate parses the head of an update and calls process. Updates of one province run one
+// at a time, because otherwise their staged leaves would mix.
 func (v *Verifier) withParsedUpdate(
 	ctx context.Context,
 	req UpdateRequest,
-	onHead func(context.Context, *head.Document) error,
 	process func(context.Context, *parsedUpdate) error,
 ) error {
 	unlock, err := v.LockProvince(ctx, req.Province)
@@ -43,16 +41,6 @@ func (v *Verifier) withParsedUpdate(
 		return err
 	}
 
-	if onHead != nil {
-		if err := onHead(ctx, update.head); err != nil {
-			return err
-		}
-	}
-
-	if update.list, err = update.ReadList(); err != nil {
-		return err
-	}
-
 	return process(ctx, update)
 }
 
@@ -61,15 +49,43 @@ func (v *Verifier) withParsedUpdate(
 type parsedUpdate struct {
 	registry.Update
 	head *head.Document // nil if the national list pins the leaves
-	list *list.Document // nil if the update has no list
+	list *list.Document // nil if the update has no list, or if it need not be parsed
+}
+
+// parseList parses the update's list, if it has one. Unless it fails, the caller must call release.
+func (v *Verifier) parseList(ctx context.Context, update *parsedUpdate) (release func(), err error) {
+	if update.List == nil {
+		return func() {}, nil
+	}
+
+	update.list, release, err = v.readList(ctx, update.List)
+	return release, err
 }
 
 func (v *Verifier) acceptUpdate(ctx context.Context, update *parsedUpdate) error {
+	if v.cfg.RecoverIfHeadLost != nil {
+		if err := v.cfg.RecoverIfHeadLost(ctx, update.head); err != nil {
+			return err
+		}
+	}
+
+	// Every node of the cluster may forward the same update. The list is not used again (rule H5).
+	if p := v.cfg.Source.View().Provinces[update.Province]; p != nil && p.Head != nil &&
+		p.Head.Digest == update.head.Digest {
+		update.List = nil
+	}
+
+	release, err := v.parseList(ctx, update)
+	if err != nil {
+		return err
+	}
+	defer release()
+
 	if err := v.stageExcessLeaves(ctx, update); err != nil {
 		return err
 	}
 
-	_, err := v.cfg.Proposer.VerifyAndCommit(
+	_, err = v.cfg.Proposer.VerifyAndCommit(
 		ctx,
 		func(tx *state.ReadTx) (any, error) { return v.verifyUpdate(ctx, tx, update) },
 	)
@@ -77,6 +93,7 @@ func (v *Verifier) acceptUpdate(ctx context.Context, update *parsedUpdate) error
 		return err
 	}
 
+	v.checkedListsByProvince.Delete(update.Province)
 	return v.checkNoEquivocation(update.head)
 }
 
@@ -131,7 +148,7 @@ func (v *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *p
 		return nil, nil
 	}
 
-	trustList, err := v.verifyPinnedList(tx, province, headDoc, listDoc)
+	trustList, err := v.verifyPinnedList(tx, province, update)
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +180,7 @@ func (v *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *p
 		StagedList: tail.storedLog.StagedListDigest,
 	}
 	if listDoc != nil {
-		command.List = state.CompressList(update.List)
+		command.List = listDoc.Compressed()
 		if command.Metadata, err = v.EvaluateNewList(ctx, tx, province, listDoc, verifiedIndexes); err != nil {
 			return nil, err
 		}
@@ -226,15 +243,15 @@ func (v *Verifier) verifyHead(
 	return province, nil, err
 }
 
-// verifyPinnedList returns the list that the head pins. It verifies listDoc, or uses the stored
-// list if listDoc is nil.
+// verifyPinnedList returns the list that the head pins. It verifies the update's list, or uses the
+// stored list if the update has none.
 func (v *Verifier) verifyPinnedList(
 	tx *state.ReadTx,
 	province *registry.Province,
-	headDoc *head.Document,
-	listDoc *list.Document,
+	update *parsedUpdate,
 ) (*pinnedList, error) {
-	if listDoc == nil {
+	headDoc := update.head
+	if update.List == nil && update.list == nil {
 		if province.List == nil || province.List.Digest != headDoc.TrustList.Digest {
 			return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), which is not stored",
 				province.Code, headDoc.TrustList.Number, headDoc.TrustList.Digest.Short())
@@ -243,28 +260,79 @@ func (v *Verifier) verifyPinnedList(
 		return &pinnedList{Digest: province.List.Digest, storedList: province.List}, nil
 	}
 
-	if listDoc.Digest != headDoc.TrustList.Digest {
+	checked, err := v.checkReceivedList(tx.View, province, update)
+	if err != nil {
+		return nil, err
+	}
+
+	if province.List != nil {
+		if err := checked.summary.CheckFollows(&province.List.Summary); err != nil {
+			return nil, err
+		}
+	}
+
+	if err := checked.summary.CheckNotFromFuture(v.cfg.Now(), tx.View.National.Policy.Skew); err != nil {
+		return nil, err
+	}
+
+	return &pinnedList{Digest: checked.summary.Digest, receivedKeys: checked.keys}, nil
+}
+
+// A checkedList holds what is needed to stage leaves under a received trust list. A catch-up sends
+// the list with every few megabytes of leaves, and it is parsed only the first time.
+type checkedList struct {
+	nationalDigest trust.Digest // of the national list under which the signatures were checked
+	summary        *list.Summary
+	keys           *statuslog.Counter
+}
+
+// lookUpCheckedList returns the list that h pins if its signatures were checked under the national
+// list in force, and otherwise nil.
+func (v *Verifier) lookUpCheckedList(view *registry.View, h *head.Document) *checkedList {
+	value, ok := v.checkedListsByProvince.Load(h.Province)
+	if !ok {
+		return nil
+	}
+
+	checked := value.(*checkedList)
+	if checked.summary.Digest != h.TrustList.Digest || checked.nationalDigest != view.National.Digest {
+		return nil
+	}
+
+	return checked
+}
+
+// checkReceivedList checks the digest and the signatures of the update's list.
+func (v *Verifier) checkReceivedList(
+	view *registry.View,
+	province *registry.Province,
+	update *parsedUpdate,
+) (*checkedList, error) {
+	checked := v.lookUpCheckedList(view, update.head)
+	listDoc := update.list
+	if listDoc == nil {
+		if checked == nil {
+			return nil, fmt.Errorf("%w: the national list changed during the write", state.ErrBusy)
+		}
+
+		return checked, nil
+	}
+
+	if pinnedDigest := update.head.TrustList.Digest; listDoc.Digest != pinnedDigest {
 		return nil, trust.Refuse(trust.DigestMismatch, "the trust list of %s has digest %s, but the head pins %s",
-			province.Code, listDoc.Digest.Short(), headDoc.TrustList.Digest.Short())
+			province.Code, listDoc.Digest.Short(), pinnedDigest.Short())
 	}
 
 	if err := listDoc.CheckSigned(province.Entry); err != nil {
 		return nil, err
 	}
 
-	if province.List != nil {
-		if err := listDoc.Summary().CheckFollows(&province.List.Summary); err != nil {
-			return nil, err
-		}
+	if checked == nil {
+		checked = &checkedList{view.National.Digest, listDoc.Summary(), statuslog.NewCounter(&listDoc.List)}
+		v.checkedListsByProvince.Store(province.Code, checked)
 	}
 
-	return &pinnedList{
-			Digest:       listDoc.Digest,
-			receivedList: listDoc,
-		}, listDoc.CheckNotFromFuture(
-			v.cfg.Now(),
-			tx.View.National.Policy.Skew,
-		)
+	return checked, nil
 }
 
 // A logTail is the part of an update that is not stored yet.

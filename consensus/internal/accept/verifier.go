@@ -22,7 +22,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/head"
-	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // A Proposer submits commands to the state machine. It must be safe for concurrent use.
@@ -56,15 +55,21 @@ type Verifier struct {
 
 	updateLocks             sync.Map // province → chan struct{}, which is full while an update is being accepted
 	countProgressByProvince sync.Map // province → *state.CountProgress
-	listEvaluator           listEvaluator
-	unauthenticatedQuota    unauthenticatedQuota
-	badLeaves               state.BadLeafCache
+	checkedListsByProvince  sync.Map // province → *checkedList, while its leaves are being staged
+	findingsByProvince      sync.Map // province → *cachedFindings
+
+	largeListSem chan struct{} // full while a large trust list is in memory; see awaitTurn
+	smallListSem chan struct{} // full while a small trust list is being evaluated
+
+	unauthenticatedQuota unauthenticatedQuota
+	badLeaves            state.BadLeafCache
 }
 
 // New returns a verifier.
 func New(cfg Config) *Verifier {
 	return &Verifier{
-		cfg:           cfg,
-		listEvaluator: listEvaluator{sem: make(chan struct{}, 1), cache: map[findingsKey]list.Findings{}},
+		cfg:          cfg,
+		largeListSem: make(chan struct{}, 1),
+		smallListSem: make(chan struct{}, 1),
 	}
 }

@@ -26,6 +26,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -68,12 +69,22 @@ type Auditor struct {
 	progressLoggedAt time.Time
 	pendingPause     time.Duration // pause earned by past work and not yet taken
 
+	verifiedLists      listSet
+	listsWithKnownKeys listSet
+	statusKeys         map[statusKeyID]*sm2sig.PublicKey // those of listsWithKnownKeys
+
 	signatureCount, passCount atomic.Uint64
 }
 
 // New returns an auditor. Run starts it.
 func New(cfg Config) *Auditor {
-	return &Auditor{cfg: cfg, limiter: rate.NewLimiter(rate.Limit(cfg.SignatureRate), max(cfg.SignatureRate/10, 64))}
+	return &Auditor{
+		cfg:                cfg,
+		limiter:            rate.NewLimiter(rate.Limit(cfg.SignatureRate), max(cfg.SignatureRate/10, 64)),
+		verifiedLists:      listSet{},
+		listsWithKnownKeys: listSet{},
+		statusKeys:         map[statusKeyID]*sm2sig.PublicKey{},
+	}
 }
 
 // SignatureCount returns how many signatures were verified since the start.

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"time"
 
@@ -32,14 +33,14 @@ func checkAgainstAnyEntry(entries []*national.Province, check func(*national.Pro
 	return firstErr
 }
 
-// auditTrustLists verifies every stored trust list of the province.
+// auditTrustLists verifies the stored trust lists of the province.
 func (a *Auditor) auditTrustLists(
 	ctx context.Context,
 	v *store.View,
 	province trust.Province,
 	entries []*national.Province,
 ) error {
-	return eachList(v, province, func(l *list.Document) error {
+	return eachNewList(v, province, a.verifiedLists, func(l *list.Document) error {
 		if err := checkAgainstAnyEntry(entries, l.CheckSigned); err != nil {
 			return newVerificationError(err, "trust list %d of %s (%s)", l.Number, province, l.Digest.Short())
 		}
@@ -48,12 +49,23 @@ func (a *Auditor) auditTrustLists(
 	})
 }
 
-// eachList calls f with each current or past trust list of a province.
-func eachList(v *store.View, province trust.Province, f func(*list.Document) error) error {
+// A listSet identifies stored trust lists by the SHA-256 of their key and their stored bytes.
+type listSet map[[sha256.Size]byte]bool
+
+// eachNewList calls f with each current or past trust list of a province that is not in seen, and
+// adds the list to seen if f succeeds. A large province adds hundreds of lists a year, which take a
+// second each to parse. A list whose bytes have changed on disk counts as new.
+func eachNewList(v *store.View, province trust.Province, seen listSet, f func(*list.Document) error) error {
 	var callbackErr error
 	lower, upper := store.TrustListRange(province)
 	err := v.Scan(lower, upper, func(key, raw []byte) error {
-		doc, err := state.ReadList(raw)
+		storedDigest := sha256.Sum256(raw)
+		id := sha256.Sum256(append(storedDigest[:], key...))
+		if seen[id] {
+			return nil
+		}
+
+		doc, err := list.ReadCompressed(raw)
 		if err != nil {
 			callbackErr = newVerificationError(err, "a trust list of %s", province)
 			return callbackErr
@@ -71,6 +83,7 @@ func eachList(v *store.View, province trust.Province, f func(*list.Document) err
 		}
 
 		callbackErr = f(doc)
+		seen[id] = callbackErr == nil
 		return callbackErr
 	})
 	if err != nil && callbackErr == nil {
@@ -120,18 +133,27 @@ func (a *Auditor) auditHeads(
 	return nil
 }
 
-// loadStatusKeys returns the status keys of all stored trust lists of the province.
-func loadStatusKeys(v *store.View, province trust.Province) (map[trust.KeyID]*sm2sig.PublicKey, error) {
-	keys := map[trust.KeyID]*sm2sig.PublicKey{}
-	err := eachList(v, province, func(l *list.Document) error {
+// statusKey returns the key with this ID from any stored trust list of the province, or nil. It
+// reads lists only if it does not know the key yet.
+func (a *Auditor) statusKey(v *store.View, province trust.Province, id trust.KeyID) (*sm2sig.PublicKey, error) {
+	if key := a.statusKeys[statusKeyID{province, id}]; key != nil {
+		return key, nil
+	}
+
+	err := eachNewList(v, province, a.listsWithKnownKeys, func(l *list.Document) error {
 		for _, key := range l.AllStatusKeys() {
-			keys[key.ID()] = key
+			a.statusKeys[statusKeyID{province, key.ID()}] = key
 		}
 
 		return nil
 	})
 
-	return keys, err
+	return a.statusKeys[statusKeyID{province, id}], err
+}
+
+type statusKeyID struct {
+	province trust.Province
+	keyID    trust.KeyID
 }
 
 // auditFindings re-evaluates a province's trust list in force and compares the result with the
@@ -167,7 +189,7 @@ func (a *Auditor) auditFindings(
 	}
 
 	startedAt := time.Now()
-	doc, err := state.ReadList(raw)
+	doc, err := list.ReadCompressed(raw)
 	if err != nil {
 		return wrapErr(err)
 	}

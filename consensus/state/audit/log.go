@@ -8,7 +8,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -22,14 +21,13 @@ const (
 // auditLog audits a province's leaves, resuming from the saved progress, and then checks their
 // root. It calls onProgress, which may be nil, between chunks.
 func (a *Auditor) auditLog(ctx context.Context, province trust.Province, onProgress func(done, total uint64)) error {
-	var statusKeys map[trust.KeyID]*sm2sig.PublicKey
 	for {
 		v, err := a.cfg.OpenView()
 		if err != nil {
 			return err
 		}
 
-		done, err := a.auditChunk(ctx, v, province, &statusKeys)
+		done, err := a.auditChunk(ctx, v, province)
 		v.Close()
 		if err != nil || done {
 			return err
@@ -42,12 +40,7 @@ func (a *Auditor) auditLog(ctx context.Context, province trust.Province, onProgr
 }
 
 // auditChunk audits the next chunk and reports whether it was the last.
-func (a *Auditor) auditChunk(
-	ctx context.Context,
-	v *store.View,
-	province trust.Province,
-	statusKeys *map[trust.KeyID]*sm2sig.PublicKey,
-) (done bool, err error) {
+func (a *Auditor) auditChunk(ctx context.Context, v *store.View, province trust.Province) (done bool, err error) {
 	log, ok, err := state.LoadLog(v, province)
 	if err != nil {
 		return false, newVerificationError(err, "the record of %s", province)
@@ -58,18 +51,12 @@ func (a *Auditor) auditChunk(
 	}
 
 	a.progress.syncWithLog(log)
-	if *statusKeys == nil {
-		if *statusKeys, err = loadStatusKeys(v, province); err != nil {
-			return false, err
-		}
-	}
-
 	chunkStartedAt := time.Now()
 	endIndex := min(log.Tree.Size(), a.progress.verifiedTree.Size()+maxChunkLeaves)
 	startIndex := a.progress.verifiedTree.Size()
 	for index := startIndex; index < endIndex && time.Since(chunkStartedAt) < maxChunkDuration; index++ {
 		leafStartedAt := time.Now()
-		if err := a.auditLeaf(v, province, index, statusKeys); err != nil {
+		if err := a.auditLeaf(v, province, index); err != nil {
 			return false, err
 		}
 
@@ -90,12 +77,7 @@ func (a *Auditor) auditChunk(
 }
 
 // auditLeaf verifies one leaf, adds it to the tree and checks the stored roots above it.
-func (a *Auditor) auditLeaf(
-	v *store.View,
-	province trust.Province,
-	index uint64,
-	statusKeys *map[trust.KeyID]*sm2sig.PublicKey,
-) error {
+func (a *Auditor) auditLeaf(v *store.View, province trust.Province, index uint64) error {
 	leafDescription := fmt.Sprintf("leaf %d of the log of %s", index, province)
 	raw, err := state.RawLeaf(v, province, index)
 	if err != nil {
@@ -108,13 +90,9 @@ func (a *Auditor) auditLeaf(
 	}
 
 	if isMarkedVerified {
-		key := (*statusKeys)[signedBatch.KeyID]
-		if key == nil { // a new list may have been accepted since the keys were read
-			if *statusKeys, err = loadStatusKeys(v, province); err != nil {
-				return err
-			}
-
-			key = (*statusKeys)[signedBatch.KeyID]
+		key, err := a.statusKey(v, province, signedBatch.KeyID)
+		if err != nil {
+			return err
 		}
 
 		switch {

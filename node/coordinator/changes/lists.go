@@ -69,12 +69,7 @@ func (e *memberExaminer) examineNextList(ctx context.Context) error {
 		listHead = e.member.Head
 	}
 
-	oldList, err := e.readList(e.previousListDigest(listHead))
-	if err != nil {
-		return err
-	}
-
-	newList, err := e.readList(listHead.TrustList.Digest)
+	oldList, newList, err := e.readLists(e.previousListDigest(listHead), listHead.TrustList.Digest)
 	if err != nil {
 		return err
 	}
@@ -127,20 +122,34 @@ func (e *memberExaminer) previousListDigest(h *head.Document) trust.Digest {
 	return e.Digest
 }
 
-// readList returns a stored list, or an empty one if the cluster does not have it. It bypasses the
-// cache of anchors.
-func (e *memberExaminer) readList(digest trust.Digest) (*list.List, error) {
-	raw, err := state.ListEnvelope(e.db, e.member.Code, digest)
-	if err != nil || raw == nil {
-		return new(list.List), err
-	}
-
-	d, err := list.Read(raw)
+// readLists returns two stored lists, with an empty list for one that the cluster does not have. It
+// bypasses the cache of anchors, and parses the anchors that both lists have only once.
+func (e *memberExaminer) readLists(oldDigest, newDigest trust.Digest) (oldList, newList *list.List, _ error) {
+	compressedNew, err := state.CompressedList(e.db, e.member.Code, newDigest)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 
-	return &d.List, nil
+	newDoc := new(list.Document)
+	if compressedNew != nil {
+		if newDoc, err = list.ReadCompressed(compressedNew); err != nil {
+			return nil, nil, err
+		}
+	}
+
+	compressedOld, err := state.CompressedList(e.db, e.member.Code, oldDigest)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	oldList = new(list.List)
+	if compressedOld != nil {
+		if oldList, err = newDoc.ReadSimilar(compressedOld); err != nil {
+			return nil, nil, err
+		}
+	}
+
+	return oldList, new(newDoc.List), nil // the copy lets the payload be freed
 }
 
 // findSuspiciousChanges returns what looks wrong in a list published at the given time. A member's

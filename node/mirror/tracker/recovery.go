@@ -138,7 +138,13 @@ func acceptRecoveryCopy(ctx context.Context, reg Registry, mirrorCopy *api.Mirro
 		return err
 	}
 
-	update := registry.Update{Province: view.LocalProvince, Head: mirrorCopy.Head, List: mirrorCopy.TrustList}
+	update := registry.Update{Province: view.LocalProvince, Head: mirrorCopy.Head}
+	if len(mirrorCopy.TrustList) > 0 {
+		if update.List, err = list.CompressEnvelope(mirrorCopy.TrustList); err != nil {
+			return err
+		}
+	}
+
 	targetLog := localProvince.MissingLog
 	if len(mirrorCopy.Head) > 0 || targetLog == nil {
 		h, err := head.Read(mirrorCopy.Head)

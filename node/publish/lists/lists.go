@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -181,15 +182,33 @@ func (h *Handler) handlePublishTrustList(c *route.Call) error {
 	ctx, cancel := c.ProposalContext()
 	defer cancel()
 
-	doc, err := list.Read(raw)
+	compressed, accepted, err := compressTrustList(raw)
 	if err != nil {
 		return err
 	}
 
-	index, err := h.publisher.PublishTrustListWithIndex(ctx, raw)
+	index, err := h.publisher.PublishTrustListWithIndex(ctx, compressed)
 	if err != nil {
 		return err
 	}
 
-	return c.WriteJSON(api.ListAccepted{Digest: doc.Digest, Number: doc.List.Number, Index: index})
+	accepted.Index = index
+	return c.WriteJSON(accepted)
+}
+
+// compressTrustList returns the compressed form of a list, and the response for the case that the
+// registry accepts it. It does not parse the anchors, which the leader does for one large list at a
+// time.
+func compressTrustList(raw []byte) ([]byte, api.ListAccepted, error) {
+	envelope, err := list.ParseEnvelope(raw)
+	if err != nil {
+		return nil, api.ListAccepted{}, err
+	}
+
+	var header struct {
+		Number uint64 `json:"version"`
+	}
+	_ = strictjson.UnmarshalResponse(envelope.Payload, &header) // if this fails, the registry refuses the list
+
+	return list.Compress(envelope), api.ListAccepted{Digest: envelope.Digest(), Number: header.Number}, nil
 }

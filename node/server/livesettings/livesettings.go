@@ -367,5 +367,10 @@ func RemovalsFromAPI(removals []api.Removal) (converted []state.Removal) {
 // State describes the settings in force, without what only a cluster knows.
 func (s *Store) State() api.SettingsState {
 	snapshot := s.Current()
-	return api.SettingsState{InForce: snapshot.Stamp, Issued: snapshot.Document.Issued}
+	return api.SettingsState{
+		InForce: snapshot.Stamp,
+		Issued:  snapshot.Document.Issued,
+		Entries: len(snapshot.Document.Access),
+		Bytes:   len(snapshot.Document.Raw),
+	}
 }

@@ -40,6 +40,7 @@ func (r *Report) checkSettings(nodeID string, settings *api.SettingsState, isMir
 		return
 	}
 
+	r.checkSettingsSize(settings)
 	for _, text := range settings.MismatchWarnings() {
 		r.addFinding(
 			LevelProblem,

@@ -263,6 +263,7 @@ func (r *Report) checkProvince(p *api.ProvinceState) {
 
 	if p.Local {
 		r.addRefusedAnchorFindings(p.Province, p.RefusedAnchors)
+		r.checkListSize(p.TrustListSize)
 	}
 
 	r.addOverdueHeartbeatFinding(p.Overdue)

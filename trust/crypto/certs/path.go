@@ -36,6 +36,9 @@ type PathOptions struct {
 	// SignedBy, if not nil, is a CA whose key is known to have signed the certificate. The
 	// signature is not verified again.
 	SignedBy *Certificate
+	// KnownSigner, if not zero, is the CanonicalKeyID of a key that is known to have signed the
+	// certificate. It only saves time: the search, its result and its charges are the same without.
+	KnownSigner trust.KeyID
 }
 
 // FindPath returns a shortest path from c to a root, starting with c, by the rules of docs/spec.md.
@@ -75,11 +78,15 @@ func (p *Pool) FindPath(c *Certificate, opts PathOptions, b *budget.Budget) ([]*
 
 // issuerOf is Pool.issuerOf for a search that started at leaf.
 func (s *pathSearch) issuerOf(c, leaf *Certificate, b *budget.Budget) (*issuerGroup, error) {
-	if ca := s.options.SignedBy; ca != nil && c == leaf {
+	if c != leaf {
+		return s.pool.issuerOf(c, trust.KeyID{}, b)
+	}
+
+	if ca := s.options.SignedBy; ca != nil {
 		return s.pool.issuers[issuerID{c.issuer, ca.key.id}], nil
 	}
 
-	return s.pool.issuerOf(c, b)
+	return s.pool.issuerOf(c, s.options.KnownSigner, b)
 }
 
 // initialSteps returns the starting steps, or a starting step that is already a root.

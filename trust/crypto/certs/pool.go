@@ -145,15 +145,15 @@ func (p *Pool) Freeze() { p.frozen = true }
 
 // issuerOf returns the issuer in the pool that signed c, or nil. It charges budget.CostPerElement
 // for each candidate and budget.CostPerSignature for each verification. It returns only errors from
-// b.
-func (p *Pool) issuerOf(c *Certificate, b *budget.Budget) (*issuerGroup, error) {
+// b. For knownSigner, see PathOptions.
+func (p *Pool) issuerOf(c *Certificate, knownSigner trust.KeyID, b *budget.Budget) (*issuerGroup, error) {
 	if issuerKeyID, ok := p.signerByCert[c.digest]; ok || p.frozen {
 		return p.issuers[issuerID{c.issuer, issuerKeyID}], nil
 	}
 
 	hintedIssuer := p.issuersByKeyHint[string(c.issuer)+string(c.AuthorityKeyID)]
 	if hintedIssuer != nil {
-		if signed, err := p.isSignedBy(c, hintedIssuer, b); signed || err != nil {
+		if signed, err := p.isSignedBy(c, hintedIssuer, knownSigner, b); signed || err != nil {
 			return hintedIssuer, err
 		}
 	}
@@ -163,7 +163,7 @@ func (p *Pool) issuerOf(c *Certificate, b *budget.Budget) (*issuerGroup, error) 
 			continue
 		}
 
-		if signed, err := p.isSignedBy(c, candidate, b); signed || err != nil {
+		if signed, err := p.isSignedBy(c, candidate, knownSigner, b); signed || err != nil {
 			return candidate, err
 		}
 	}
@@ -172,7 +172,12 @@ func (p *Pool) issuerOf(c *Certificate, b *budget.Budget) (*issuerGroup, error) 
 	return nil, nil
 }
 
-func (p *Pool) isSignedBy(c *Certificate, candidate *issuerGroup, b *budget.Budget) (bool, error) {
+func (p *Pool) isSignedBy(
+	c *Certificate,
+	candidate *issuerGroup,
+	knownSigner trust.KeyID,
+	b *budget.Budget,
+) (bool, error) {
 	if err := b.Charge(1, budget.CostPerElement); err != nil {
 		return false, err
 	}
@@ -183,9 +188,10 @@ func (p *Pool) isSignedBy(c *Certificate, candidate *issuerGroup, b *budget.Budg
 	}
 
 	var err error
+	isKnown := !knownSigner.IsZero() && knownSigner == ca.key.id
 	isSigned := p.cache.verifyCached(cacheKey{kindCertificate, c.digest, ca.key.id}, func() bool {
 		err = b.Charge(1, budget.CostPerSignature)
-		return err == nil && c.VerifiesUnder(ca)
+		return err == nil && (isKnown || c.VerifiesUnder(ca))
 	})
 	if isSigned {
 		p.signerByCert[c.digest] = candidate.keyID

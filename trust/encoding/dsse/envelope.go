@@ -62,7 +62,7 @@ func Parse(data []byte, maxBytes int) (*Envelope, error) {
 		return nil, fmt.Errorf("reading an envelope: %w", err)
 	}
 
-	if err := e.validate(); err != nil {
+	if err := e.Validate(); err != nil {
 		return nil, fmt.Errorf("reading an envelope: %w", err)
 	}
 
@@ -71,14 +71,15 @@ func Parse(data []byte, maxBytes int) (*Envelope, error) {
 
 // Marshal returns the JSON form. It rejects the same envelopes as Parse.
 func (e *Envelope) Marshal() ([]byte, error) {
-	if err := e.validate(); err != nil {
+	if err := e.Validate(); err != nil {
 		return nil, fmt.Errorf("writing an envelope: %w", err)
 	}
 
 	return strictjson.Marshal(e)
 }
 
-func (e *Envelope) validate() error {
+// Validate checks the sizes and counts that Parse and Marshal require.
+func (e *Envelope) Validate() error {
 	switch {
 	case e.PayloadType == "" || len(e.PayloadType) > maxPayloadTypeBytes:
 		return fmt.Errorf("payloadType: size is %d bytes, must be 1 to %d", len(e.PayloadType), maxPayloadTypeBytes)
@@ -97,7 +98,12 @@ func (e *Envelope) Digest() trust.Digest { return sm3.Sum(e.Payload) }
 // PAE returns the DSSE v1 pre-authentication encoding, which is what is signed:
 // "DSSEv1" SP LEN(type) SP type SP LEN(payload) SP payload, with lengths in bytes as decimal digits.
 func PAE(payloadType string, payload []byte) []byte {
-	return append(fmt.Appendf(nil, "DSSEv1 %d %s %d ", len(payloadType), payloadType, len(payload)), payload...)
+	return append(paePrefix(payloadType, payload), payload...)
+}
+
+// paePrefix returns the part of PAE that precedes the payload.
+func paePrefix(payloadType string, payload []byte) []byte {
+	return fmt.Appendf(nil, "DSSEv1 %d %s %d ", len(payloadType), payloadType, len(payload))
 }
 
 // Sign adds k's signature and removes earlier ones with k's id. On failure the envelope is unchanged.

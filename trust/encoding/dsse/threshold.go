@@ -61,10 +61,10 @@ func (e *Envelope) Verify(
 	}
 
 	hasSigned := make(map[trust.KeyID]bool, len(keysByID))
-	pae := PAE(e.PayloadType, e.Payload)
+	prefix := paePrefix(e.PayloadType, e.Payload)
 	for _, s := range e.Signatures {
 		key, ok := keysByID[s.KeyID]
-		if ok && !hasSigned[key.ID()] && key.Verify(pae, s.Sig) {
+		if ok && !hasSigned[key.ID()] && key.VerifyParts(prefix, e.Payload, s.Sig) {
 			hasSigned[key.ID()] = true
 		}
 	}

@@ -13,11 +13,11 @@ import (
 const EvaluateWork = maxEvaluationWork
 
 func EvaluateWithin(d *Document, entry *national.Province, roots []*certs.Certificate, work *budget.Budget) *Evaluated {
-	return evaluate(d, entry, roots, work, false)
+	return evaluate(d, entry, roots, evaluationOptions{workBudget: work})
 }
 
 func SurveyWithin(d *Document, entry *national.Province, roots []*certs.Certificate, work *budget.Budget) Findings {
-	return evaluate(d, entry, roots, work, true).buildFindings(entry)
+	return evaluate(d, entry, roots, evaluationOptions{workBudget: work, isLazy: true}).buildFindings(entry)
 }
 
 // Unverified counts the signatures that h's findings leave open.

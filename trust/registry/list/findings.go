@@ -54,11 +54,7 @@ func (e *Evaluated) buildFindings(nationalEntry *national.Province) Findings {
 		panic(fmt.Sprintf("list: indexing a list: %v", err)) // Read has parsed it
 	}
 
-	spans, err := strictjson.ItemSpans(e.envelope.Payload, "anchors")
-	if err != nil {
-		panic(fmt.Sprintf("list: indexing a list: %v", err)) // Read has parsed it
-	}
-
+	spans := e.envelope.anchorSpans()
 	anchorOutcomes, certificates := e.buildOutcomes()
 	return Findings{
 		Version:         FindingsVersion,

@@ -14,14 +14,15 @@ import (
 // only the CAs and one end entity under each of their keys. An Indexed verifies the other anchors
 // on first use, with the same results as Evaluate. AcceptedCount includes those unverified anchors.
 func ComputeFindingsLazily(d *Document, nationalEntry *national.Province, roots []*certs.Certificate) Findings {
-	return evaluate(d, nationalEntry, roots, budget.New(maxEvaluationWork, nil), true).buildFindings(nationalEntry)
+	options := evaluationOptions{workBudget: budget.New(maxEvaluationWork, nil), isLazy: true}
+	return evaluate(d, nationalEntry, roots, options).buildFindings(nationalEntry)
 }
 
 // NewLazyIndexed returns d as an Indexed whose anchors are verified on first use (see
-// ComputeFindingsLazily). It keeps d.Raw and nothing else of d.
+// ComputeFindingsLazily). It keeps the envelope and nothing else of d.
 func NewLazyIndexed(d *Document, nationalEntry *national.Province, roots []*certs.Certificate) *Indexed {
 	findings := ComputeFindingsLazily(d, nationalEntry, roots)
-	raw := d.Raw
+	raw := d.transmittedOrCompressed()
 	return NewIndexed(Source{Read: func() ([]byte, error) { return raw, nil }}, d.Summary(), &findings, roots)
 }
 

@@ -3,8 +3,10 @@ package list
 import (
 	"bytes"
 	"slices"
+	"strconv"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -37,8 +39,28 @@ func (d *Document) CheckSigned(nationalEntry *national.Province) error {
 // still listed. It ignores the epoch, because the previous epoch's list applies until a new one
 // arrives.
 func (d *Document) CheckSignersListed(nationalEntry *national.Province) error {
+	// Each signature hashes the whole payload, and a node checks them at several steps.
+	quorum := strconv.Itoa(nationalEntry.ListThreshold)
+	for _, k := range nationalEntry.ListKeys {
+		quorum += " " + k.Key.ID().String()
+	}
+
+	if met := d.envelope.metQuorum.Load(); met != nil && *met == quorum {
+		return nil
+	}
+
+	if err := CheckSignatures(d.envelope.Envelope, nationalEntry); err != nil {
+		return err
+	}
+
+	d.envelope.metQuorum.Store(&quorum)
+	return nil
+}
+
+// CheckSignatures is Document.CheckSignersListed for a list that has not been parsed.
+func CheckSignatures(envelope *dsse.Envelope, nationalEntry *national.Province) error {
 	return national.CheckThreshold(
-		d.envelope,
+		envelope,
 		PayloadType,
 		nationalEntry.ListKeys,
 		nationalEntry.ListThreshold,

@@ -3,6 +3,7 @@ package review
 import (
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -20,27 +21,42 @@ type addedAnchor struct {
 
 // An anchorIndex finds the anchors of the earlier list that a new anchor resembles.
 type anchorIndex struct {
-	byID             map[string]*list.Anchor
-	byAuthority      map[string][]*list.Anchor
-	inactiveIDsByKey map[trust.KeyID]string // suspended, withdrawn or compromised anchors
+	byID        map[string]*list.Anchor
+	byAuthority map[string][]*list.Anchor
+	// inactiveIDsByKey returns the suspended, withdrawn or compromised anchors. It parses their
+	// certificates when it is first called.
+	inactiveIDsByKey func() map[trust.KeyID]string
 }
 
 func indexAnchors(anchors []list.Anchor) anchorIndex {
-	index := anchorIndex{map[string]*list.Anchor{}, map[string][]*list.Anchor{}, map[trust.KeyID]string{}}
+	index := anchorIndex{
+		byID:             make(map[string]*list.Anchor, len(anchors)),
+		byAuthority:      map[string][]*list.Anchor{},
+		inactiveIDsByKey: sync.OnceValue(func() map[trust.KeyID]string { return indexInactiveAnchors(anchors) }),
+	}
 	for i := range anchors {
 		a := &anchors[i]
 		index.byID[a.ID] = a
 		index.byAuthority[a.Authority] = append(index.byAuthority[a.Authority], a)
+	}
+
+	return index
+}
+
+func indexInactiveAnchors(anchors []list.Anchor) map[trust.KeyID]string {
+	idsByKey := map[trust.KeyID]string{}
+	for i := range anchors {
+		a := &anchors[i]
 		if a.Status == list.Granted && a.CompromisedSince.IsZero() {
 			continue
 		}
 
 		if c, err := certs.Parse(a.Certificate); err == nil {
-			index.inactiveIDsByKey[c.CanonicalKeyID()] = a.ID
+			idsByKey[c.CanonicalKeyID()] = a.ID
 		}
 	}
 
-	return index
+	return idsByKey
 }
 
 // recordNewAnchor records a new anchor and its risks. A grant that starts in the past is not a risk
@@ -59,7 +75,7 @@ func (d *Difference) recordNewAnchor(anchor *list.Anchor, oldIndex anchorIndex) 
 			)
 		}
 
-		if id := oldIndex.inactiveIDsByKey[cert.CanonicalKeyID()]; id != "" {
+		if id := oldIndex.inactiveIDsByKey()[cert.CanonicalKeyID()]; id != "" {
 			d.recordChange(riskRegrant, anchor.ID, phrase.New("has the key of anchor %s", id))
 		}
 	}

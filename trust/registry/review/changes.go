@@ -2,6 +2,7 @@ package review
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -114,17 +115,19 @@ func (d *Difference) Lines() (lines []phrase.Text) {
 
 // Compare returns the changes from old to new. For a province's first list, pass an empty list as
 // old.
-func Compare(old, new *list.List) *Difference {
+func Compare(old, new *list.List) *Difference { return compare(old, new, indexAnchors(old.Anchors)) }
+
+func compare(old, new *list.List, oldIndex anchorIndex) *Difference {
 	diff := &Difference{}
-	oldIndex := indexAnchors(old.Anchors)
 	inNewList := map[string]bool{}
 	for i := range new.Anchors {
 		a := &new.Anchors[i]
 		inNewList[a.ID] = true
-		if oldIndex.byID[a.ID] != nil {
-			diff.compareAnchor(oldIndex.byID[a.ID], a)
-		} else {
+		switch oldAnchor := oldIndex.byID[a.ID]; {
+		case oldAnchor == nil:
 			diff.recordNewAnchor(a, oldIndex)
+		case !reflect.DeepEqual(oldAnchor, a): // describing an anchor takes much longer
+			diff.compareAnchor(oldAnchor, a)
 		}
 	}
 

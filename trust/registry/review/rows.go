@@ -31,7 +31,7 @@ func (i RowItem) IsDangerous() bool { return i.Danger.Format != "" }
 func Rows(old, new *list.List) []Row {
 	oldIndex := indexAnchors(old.Anchors)
 	newIndex := indexAnchors(new.Anchors)
-	diff := Compare(old, new)
+	diff := compare(old, new, oldIndex)
 
 	var items []RowItem
 	for _, c := range diff.changes {
@@ -39,15 +39,24 @@ func Rows(old, new *list.List) []Row {
 	}
 
 	rowsByAuthority := map[string]Row{}
-	for _, index := range []anchorIndex{oldIndex, newIndex} { // a removed authority keeps its types
-		for authority, anchors := range index.byAuthority {
-			rowsByAuthority[authority] = emptyRow(oldIndex.byAuthority[authority], anchors)
+	rowOf := func(authority string) Row {
+		row, ok := rowsByAuthority[authority]
+		anchors := newIndex.byAuthority[authority]
+		if len(anchors) == 0 {
+			anchors = oldIndex.byAuthority[authority] // a removed authority keeps its types
 		}
+
+		if !ok && len(anchors) > 0 {
+			row = emptyRow(oldIndex.byAuthority[authority], anchors)
+			rowsByAuthority[authority] = row
+		}
+
+		return row
 	}
 
 	for _, a := range diff.addedAnchors {
 		isKnownAuthority := len(oldIndex.byAuthority[a.Authority]) > 0
-		items = append(items, a.toItems(rowsByAuthority[a.Authority].Name, isKnownAuthority)...)
+		items = append(items, a.toItems(rowOf(a.Authority).Name, isKnownAuthority)...)
 	}
 
 	authorityOf := func(i RowItem) string {
@@ -62,7 +71,7 @@ func Rows(old, new *list.List) []Row {
 
 	var rows []Row
 	for _, group := range groupBy(items, authorityOf) {
-		row := rowsByAuthority[authorityOf(group[0])]
+		row := rowOf(authorityOf(group[0]))
 		row.Items = group
 		if row.Authority == "" && group[0].IsDangerous() {
 			rows = slices.Insert(rows, 0, row)

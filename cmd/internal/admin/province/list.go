@@ -242,16 +242,7 @@ func (l *TrustList) buildList(draft Draft, now trust.Time, lifetimeDays int) (*l
 	}
 
 	nextList.NextUpdate = nextList.Issued.Add(time.Duration(lifetimeDays) * 24 * time.Hour)
-	return newUnsignedDocument(nextList)
-}
-
-func newUnsignedDocument(l *list.List) (*list.Document, error) {
-	raw, err := l.Sign()
-	if err != nil {
-		return nil, err
-	}
-
-	return list.Read(raw)
+	return nextList.Draft()
 }
 
 // MatchesDraft reports whether doc, which may be nil, is in the current epoch and differs from the
@@ -266,7 +257,7 @@ func (l *TrustList) MatchesDraft(doc *list.Document) bool {
 	draftList.Previous = doc.Previous
 	draftList.Issued = doc.Issued
 	draftList.NextUpdate = doc.NextUpdate
-	draftDoc, err := newUnsignedDocument(draftList)
+	draftDoc, err := draftList.Draft()
 	return err == nil && draftDoc.Digest == doc.Digest
 }
 

@@ -1,0 +1,60 @@
+package doctor
+
+import (
+	"fmt"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/settings"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// limitWarningPercent is the share of a limit from which doctor warns.
+const limitWarningPercent = 80
+
+var (
+	adviceListSize = advice{
+		whoListSigners,
+		"Published anchors cannot be removed, so add fewer. An anchor for an authority's CA covers every renewed certificate: see `--subject` of `hutong province anchor import`.",
+	}
+	adviceSettingsSize = advice{
+		whoOperator,
+		"Find unused entries with `hutong province access list`, and remove them with `hutong province access remove`.",
+	}
+)
+
+func isNearLimit(used, limit int) bool { return int64(used)*100 >= int64(limit)*limitWarningPercent }
+
+// checkListSize warns about each limit that the province's own trust list is approaching.
+func (r *Report) checkListSize(size *api.TrustListSize) {
+	if size == nil {
+		return
+	}
+
+	warn := func(symptom string) { r.addFinding(LevelWarning, "limit", symptom, adviceListSize) }
+	if isNearLimit(size.Anchors, list.MaxAnchors) {
+		warn(fmt.Sprintf("the trust list has %d anchors, and the limit is %d", size.Anchors, list.MaxAnchors))
+	}
+
+	if isNearLimit(size.Bytes, list.MaxBytes) {
+		warn(fmt.Sprintf("the trust list has %d MiB, and the limit is %d MiB", size.Bytes>>20, list.MaxBytes>>20))
+	}
+
+	if isNearLimit(size.CompressedBytes, list.MaxCompressedBytes) {
+		warn(fmt.Sprintf("the trust list compresses to %d MiB, and the limit is %d MiB",
+			size.CompressedBytes>>20, list.MaxCompressedBytes>>20))
+	}
+}
+
+// checkSettingsSize warns about each limit that the province settings are approaching.
+func (r *Report) checkSettingsSize(state *api.SettingsState) {
+	warn := func(symptom string) { r.addFinding(LevelWarning, "limit", symptom, adviceSettingsSize) }
+	if isNearLimit(state.Entries, settings.MaxAccessEntries) {
+		warn(fmt.Sprintf("the province settings have %d access entries, and the limit is %d",
+			state.Entries, settings.MaxAccessEntries))
+	}
+
+	if isNearLimit(state.Bytes, settings.MaxBytes) {
+		warn(fmt.Sprintf("the province settings have %d MiB, and the limit is %d MiB",
+			state.Bytes>>20, settings.MaxBytes>>20))
+	}
+}

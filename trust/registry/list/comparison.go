@@ -1,0 +1,170 @@
+package list
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// A Comparison relates a list to an accepted list of the same province, so that the work for the
+// anchors that they share is not repeated. A new list usually changes a few of many thousand.
+type Comparison struct {
+	doc *Document
+	// changedPart is the accepted list with only those anchors that doc has changed or removed.
+	changedPart *Document
+	// knownSigners has, for each anchor of doc, the first CA key in the path that was found for the
+	// same certificate in the accepted list, or zero.
+	knownSigners []trust.KeyID
+}
+
+// CompareWith compares d with prev, byte by byte. It parses only the anchors of prev that differ,
+// and its CAs. An error means that prev is corrupt.
+func (d *Document) CompareWith(prev *Indexed) (*Comparison, error) {
+	table := prev.loadTable()
+	if table == nil {
+		return nil, prev.CorruptionErr()
+	}
+
+	comparison, err := d.compareWith(prev, table)
+	prev.recordLoadErr(err)
+	return comparison, prev.CorruptionErr()
+}
+
+func (d *Document) compareWith(prev *Indexed, table *findingsTable) (*Comparison, error) {
+	payload, err := prev.readPayload()
+	if err != nil {
+		return nil, err
+	}
+
+	oldJSON := func(pos uint32) []byte {
+		row := table.rowAt(pos)
+		return payload[min(row.Start, len(payload)):min(row.End, len(payload))]
+	}
+
+	cas, err := table.resolveCAs(prev.roots, func(pos uint32) (*certs.Certificate, error) {
+		var a Anchor
+		if err := strictjson.Unmarshal(oldJSON(pos), &a); err != nil {
+			return nil, fmt.Errorf("reading anchor %d: %w", pos, err)
+		}
+
+		return certs.Parse(a.Certificate)
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	c := &Comparison{
+		doc:          d,
+		changedPart:  &Document{List: *prev.WithoutAnchors(), Digest: prev.Digest},
+		knownSigners: make([]trust.KeyID, len(d.Anchors)),
+	}
+	c.changedPart.Anchors = nil
+
+	matcher := anchorMatcher{doc: d}
+	for oldPos, outcome := range table.ByAnchor {
+		old, newPos, err := matcher.match(oldJSON(uint32(oldPos)))
+		if err != nil {
+			return nil, fmt.Errorf("reading anchor %d: %w", oldPos, err)
+		}
+
+		if newPos < 0 || old != &d.Anchors[newPos] {
+			c.changedPart.Anchors = append(c.changedPart.Anchors, *old)
+		}
+
+		hasSameCertificate := newPos >= 0 && bytes.Equal(old.Certificate, d.Anchors[newPos].Certificate)
+		if hasSameCertificate && outcome >= 0 && len(cas.chains[outcome]) > 0 {
+			c.knownSigners[newPos] = cas.chains[outcome][0].CanonicalKeyID()
+		}
+	}
+
+	return c, nil
+}
+
+// An anchorMatcher finds the anchors of another list in doc. Both lists ascend by ID, so an
+// unchanged anchor is usually the one after the last match.
+type anchorMatcher struct {
+	doc     *Document
+	nextPos int
+}
+
+// match returns the anchor that anchorJSON encodes, and the position of its ID in doc, or -1. If doc
+// has the same bytes at the expected position, it returns doc's anchor and parses nothing.
+func (m *anchorMatcher) match(anchorJSON []byte) (_ *Anchor, pos int, _ error) {
+	anchors := m.doc.Anchors
+	if pos = m.nextPos; pos < len(anchors) && bytes.Equal(anchorJSON, m.doc.anchorJSON(pos)) {
+		m.nextPos++
+		return &anchors[pos], pos, nil
+	}
+
+	anchor := new(Anchor)
+	if err := strictjson.Unmarshal(anchorJSON, anchor); err != nil {
+		return nil, 0, err
+	}
+
+	pos, isListed := slices.BinarySearchFunc(anchors, anchor.ID, func(a Anchor, id string) int {
+		return cmp.Compare(a.ID, id)
+	})
+	if !isListed {
+		m.nextPos = pos
+		return anchor, -1, nil
+	}
+
+	m.nextPos = pos + 1
+	return anchor, pos, nil
+}
+
+// ReadSimilar parses a compressed list that a cluster has accepted, and does not validate it again.
+// It parses only the anchors that d does not have; the others share their memory with d.
+func (d *Document) ReadSimilar(compressed []byte) (*List, error) {
+	envelope, err := Decompress(compressed)
+	if err != nil {
+		return nil, err
+	}
+
+	payload := envelope.Payload
+	spans, err := strictjson.ItemSpans(payload, "anchors")
+	if err != nil {
+		return nil, err
+	}
+
+	headerJSON := payload
+	if len(spans) > 0 {
+		headerJSON = slices.Concat(payload[:spans[0].Start], payload[spans[len(spans)-1].End:])
+	}
+
+	l := new(List)
+	if err := strictjson.Unmarshal(headerJSON, l); err != nil {
+		return nil, err
+	}
+
+	l.Anchors = make([]Anchor, len(spans))
+	matcher := anchorMatcher{doc: d}
+	for pos, span := range spans {
+		anchor, _, err := matcher.match(payload[span.Start:span.End])
+		if err != nil {
+			return nil, fmt.Errorf("reading anchor %d: %w", pos, err)
+		}
+
+		l.Anchors[pos] = *anchor
+	}
+
+	return l, nil
+}
+
+// CheckKeepsHistory is Document.CheckKeepsHistory for the two lists.
+func (c *Comparison) CheckKeepsHistory() error { return c.doc.CheckKeepsHistory(c.changedPart) }
+
+// ComputeFindings returns the same bytes as the function ComputeFindings, but does not verify the
+// signatures of end entities that were verified for the accepted list. Whether a key signed a
+// certificate does not depend on the national list, so that may have changed too.
+func (c *Comparison) ComputeFindings(nationalEntry *national.Province, roots []*certs.Certificate) Findings {
+	options := evaluationOptions{workBudget: budget.New(maxEvaluationWork, nil), knownSigners: c.knownSigners}
+	return evaluate(c.doc, nationalEntry, roots, options).buildFindings(nationalEntry)
+}

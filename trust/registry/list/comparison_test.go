@@ -1,0 +1,97 @@
+package list_test
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// successor returns the sample's next list, in which random anchors are added, removed or changed.
+func (s *sample) successor(t testing.TB) *list.Document {
+	l := next(s.doc)
+	l.Anchors = slices.Clone(s.doc.Anchors)
+	for range s.IntN(4) {
+		pos := s.IntN(len(l.Anchors))
+		switch s.IntN(5) {
+		case 0:
+			l.Anchors = slices.Delete(l.Anchors, pos, pos+1)
+		case 1:
+			l.Anchors[pos].Name = "renamed"
+		case 2:
+			l.Anchors[pos] = s.anchor(l.Anchors[pos].ID, oneOf(s, s.certificates...))
+		default:
+			id := fmt.Sprintf("%s-%d", l.Anchors[pos].ID, s.Uint32())
+			l.Anchors = append(l.Anchors, s.anchor(id, oneOf(s, s.certificates...)))
+		}
+	}
+
+	slices.SortFunc(l.Anchors, func(a, b list.Anchor) int { return strings.Compare(a.ID, b.ID) })
+	return signed(t, l, 0, 1)
+}
+
+// Each node's audit evaluates a list from scratch, and must find what the leader found.
+func TestComparisonGivesTheSameResults(t *testing.T) {
+	for seed := range uint64(6) {
+		s := newSample(t, seed)
+		prev := s.hold(list.ComputeFindings(s.doc, s.entry, s.roots), nil)
+		for range 4 {
+			doc := s.successor(t)
+			roots := oneOf(s, s.roots, s.roots, s.roots[1:], s.roots[:2])
+			comparison := must(doc.CompareWith(prev))
+			got := comparison.ComputeFindings(s.entry, roots)
+			if want := list.ComputeFindings(doc, s.entry, roots); !reflect.DeepEqual(got, want) {
+				t.Errorf("seed %d: the findings differ: %v", seed, got.CheckEqual(&want))
+			}
+
+			if l := must(doc.ReadSimilar(s.doc.Compressed())); !reflect.DeepEqual(l, &s.doc.List) {
+				t.Errorf("seed %d: ReadSimilar() differs from Read()", seed)
+			}
+
+			gotErr := comparison.CheckKeepsHistory()
+			if wantErr := doc.CheckKeepsHistory(s.doc); !reflect.DeepEqual(gotErr, wantErr) {
+				t.Errorf("seed %d: CheckKeepsHistory() = %v, want %v", seed, gotErr, wantErr)
+			}
+		}
+	}
+}
+
+// The test plants a forged certificate under findings that accept it. Only a comparison that does
+// not verify the signature again can keep accepting it, and only for exactly that certificate.
+func TestComparisonVerifiesOnlyNewCertificates(t *testing.T) {
+	roots := []*certs.Certificate{root()}
+	genuine := list.Evaluate(signed(t, list1(), 0, 1), entry(), roots)
+	endEntity := list.FindFirst(slices.Values(genuine.Anchors), func(a *list.AcceptedAnchor) bool {
+		return !a.Certificate.IsCA
+	})
+	forge := func(change byte) *list.Document {
+		l := list1()
+		a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == endEntity.ID })]
+		a.Certificate = slices.Clone(a.Certificate)
+		a.Certificate[len(a.Certificate)-1] += change
+		return signed(t, l, 0, 1)
+	}
+
+	findings := list.ComputeFindings(genuine.Document, entry(), roots)
+	planted := forge(1)
+	prev := list.NewIndexed(reading(planted.Raw), planted.Summary(), &findings, roots)
+	for change, want := range map[byte]uint64{1: findings.AcceptedCount, 2: findings.AcceptedCount - 1} {
+		got := must(forge(change).CompareWith(prev)).ComputeFindings(entry(), roots)
+		if got.AcceptedCount != want {
+			t.Errorf("forgery %d: %d anchors count, want %d", change, got.AcceptedCount, want)
+		}
+	}
+}
+
+func TestComparisonWithCorruptList(t *testing.T) {
+	s := newSample(t, 0)
+	findings := list.ComputeFindings(s.doc, s.entry, s.roots)
+	prev := list.NewIndexed(reading(signed(t, list1(), 0, 1).Raw), s.doc.Summary(), &findings, s.roots)
+	if _, err := s.doc.CompareWith(prev); err == nil {
+		t.Error("CompareWith(a list with the wrong payload) succeeded")
+	}
+}

@@ -1,0 +1,173 @@
+package list
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+)
+
+// A node keeps a list in compressed form from the moment it has checked the envelope: in memory, in
+// calls to its leader, in the Raft log and on disk. That form is about a sixth of the envelope. It
+// is a CBOR array of the signatures, followed by one zstd frame (RFC 8878) of the payload, and it
+// never leaves a cluster.
+
+// A compressedSignature is a dsse.Signature in the compressed form.
+type compressedSignature struct {
+	_     struct{} `cbor:",toarray"`
+	KeyID string
+	Sig   []byte
+}
+
+const (
+	// maxPayloadBytes is the size of the payload whose base64 has MaxBytes.
+	maxPayloadBytes = MaxBytes / 4 * 3
+	// maxSignatureBytes exceeds the size of a key ID and an SM2 signature together.
+	maxSignatureBytes = 160
+)
+
+// ParseEnvelope parses the envelope of a list, as transmitted. It neither parses the payload nor
+// verifies a signature. Refusals: TooLarge, Malformed.
+func ParseEnvelope(raw []byte) (*dsse.Envelope, error) { return envelopeFormat.Parse(raw) }
+
+// Compress returns the compressed form of an envelope. It drops signatures that are too long to be
+// valid, because anybody who relays a list can add them.
+func Compress(envelope *dsse.Envelope) []byte {
+	signatures := []compressedSignature{}
+	for _, s := range envelope.Signatures {
+		if len(s.KeyID)+len(s.Sig) <= maxSignatureBytes {
+			signatures = append(signatures, compressedSignature{KeyID: s.KeyID, Sig: s.Sig})
+		}
+	}
+
+	header, err := encoder.Marshal(signatures)
+	if err != nil {
+		panic(fmt.Sprintf("list: compressing a list: %v", err)) // no field can fail
+	}
+
+	// MaxCompressedBytes relies on these being the options with which a list is sent to a province.
+	writer, err := zstd.NewWriter(
+		nil,
+		zstd.WithEncoderConcurrency(1),
+		zstd.WithSingleSegment(true),
+		zstd.WithWindowSize(1<<20),
+	)
+	if err != nil {
+		panic(fmt.Sprintf("list: compressing a list: %v", err)) // the options are constant
+	}
+	defer writer.Close()
+
+	return bytes.Clone(writer.EncodeAll(envelope.Payload, header)) // cloning drops the spare capacity
+}
+
+// isCompressed reports whether data starts like a CBOR array, which no JSON text does.
+func isCompressed(data []byte) bool {
+	const majorTypeArray = 4
+	return len(data) > 0 && data[0]>>5 == majorTypeArray
+}
+
+// Decompress reverses Compress. Like all functions that take the compressed form, it also takes an
+// envelope as transmitted. Refusals: TooLarge, Malformed.
+func Decompress(data []byte) (*dsse.Envelope, error) {
+	if !isCompressed(data) {
+		return ParseEnvelope(data)
+	}
+
+	var signatures []compressedSignature
+	frame, err := decoder.UnmarshalFirst(data, &signatures)
+	if err != nil {
+		return nil, trust.BadField(envelopeFormat.Name, "%v", err)
+	}
+
+	reader, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxPayloadBytes))
+	if err != nil {
+		panic(fmt.Sprintf("list: decompressing a list: %v", err)) // the options are constant
+	}
+	defer reader.Close()
+
+	envelope := &dsse.Envelope{PayloadType: PayloadType}
+	if envelope.Payload, err = reader.DecodeAll(frame, nil); err != nil {
+		return nil, trust.BadField(envelopeFormat.Name, "%v", err)
+	}
+
+	for _, s := range signatures {
+		envelope.Signatures = append(envelope.Signatures, dsse.Signature{KeyID: s.KeyID, Sig: s.Sig})
+	}
+
+	if err := envelope.Validate(); err != nil {
+		return nil, trust.BadField(envelopeFormat.Name, "%v", err)
+	}
+
+	return envelope, nil
+}
+
+// Expand returns the envelope of a compressed list as JSON, for transmission.
+func Expand(data []byte) ([]byte, error) {
+	if !isCompressed(data) {
+		return data, nil
+	}
+
+	envelope, err := Decompress(data)
+	if err != nil {
+		return nil, err
+	}
+
+	return envelope.Marshal()
+}
+
+// ReadCompressed is Read for the compressed form. The result has no Raw, which would take more
+// memory than the payload.
+func ReadCompressed(data []byte) (*Document, error) {
+	envelope, err := Decompress(data)
+	if err != nil {
+		return nil, err
+	}
+
+	doc, err := readEnvelope(envelope)
+	if err != nil {
+		return nil, err
+	}
+
+	if isCompressed(data) {
+		doc.envelope.compressed = func() []byte { return data }
+	}
+
+	return doc, nil
+}
+
+// Compressed returns the compressed form of d, which is computed at most once.
+func (d *Document) Compressed() []byte { return d.envelope.compressed() }
+
+// SizeOf returns the size in bytes that the envelope of a compressed list has with the maximum
+// number of signatures, without decompressing it. For an envelope as transmitted, or for corrupt
+// data, it returns len(data).
+func SizeOf(data []byte) int {
+	if !isCompressed(data) {
+		return len(data)
+	}
+
+	frame, err := decoder.UnmarshalFirst(data, new([]compressedSignature))
+	if err != nil {
+		return len(data)
+	}
+
+	var header zstd.Header
+	if err := header.Decode(frame); err != nil || !header.HasFCS {
+		return MaxBytes // Compress always states the size, so assume the worst
+	}
+
+	return signedSize(int(min(header.FrameContentSize, MaxBytes)))
+}
+
+// CompressEnvelope is ParseEnvelope followed by Compress.
+func CompressEnvelope(raw []byte) ([]byte, error) {
+	envelope, err := ParseEnvelope(raw)
+	if err != nil {
+		return nil, err
+	}
+
+	return Compress(envelope), nil
+}

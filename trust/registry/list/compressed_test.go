@@ -1,0 +1,102 @@
+package list_test
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+func TestCompressRoundTrip(t *testing.T) {
+	doc := newSample(t, 0).doc
+	compressed := doc.Compressed()
+	if len(compressed) > len(doc.Raw)/2 {
+		t.Errorf("Compressed() has %d of %d bytes, want at most half", len(compressed), len(doc.Raw))
+	}
+
+	for name, data := range map[string][]byte{"compressed": compressed, "as transmitted": doc.Raw} {
+		if raw, err := list.Expand(data); err != nil || !bytes.Equal(raw, doc.Raw) {
+			t.Errorf("Expand(%s) = %d bytes, %v, want the envelope", name, len(raw), err)
+		}
+
+		again := must(list.ReadCompressed(data))
+		if err := again.CheckSigned(entry()); err != nil || again.Digest != doc.Digest {
+			t.Errorf("ReadCompressed(%s) = %s, signed: %v, want %s", name, again.Digest, err, doc.Digest)
+		}
+
+		if size := list.SizeOf(data); size < len(doc.Raw) || size > len(doc.Raw)+16<<10 {
+			t.Errorf("SizeOf(%s) = %d, want slightly more than %d", name, size, len(doc.Raw))
+		}
+	}
+
+	if _, err := list.Read(compressed); codeOf(err) != trust.Malformed {
+		t.Errorf("Read(compressed) = %v, want %s: outside input is never compressed", err, trust.Malformed)
+	}
+}
+
+// A relay must not be able to inflate a list beyond what a cluster can store.
+func TestCompressDropsOversizedSignatures(t *testing.T) {
+	doc := signed(t, list1(), 0, 1)
+	envelope := must(list.ParseEnvelope(doc.Raw))
+	envelope.Signatures = append(envelope.Signatures, dsse.Signature{KeyID: strings.Repeat("x", 1<<10)})
+	if got := list.Compress(envelope); !bytes.Equal(got, doc.Compressed()) {
+		t.Errorf("Compress() = %d bytes, want the %d bytes without that signature", len(got), len(doc.Compressed()))
+	}
+}
+
+func TestDecompressRejects(t *testing.T) {
+	compressed := signed(t, list1(), 0, 1).Compressed()
+	half := list.Compress(&dsse.Envelope{Payload: make([]byte, list.MaxBytes/4*3/2+1)})
+	for name, data := range map[string][]byte{
+		"truncated":           compressed[:len(compressed)-1],
+		"only its beginning":  compressed[:4],
+		"a wrong checksum":    append(slices.Clone(compressed[:len(compressed)-1]), compressed[len(compressed)-1]+1),
+		"no payload":          list.Compress(new(dsse.Envelope)),
+		"too large in total":  slices.Concat(half, half[1:]),
+		"too many signatures": list.Compress(&dsse.Envelope{Payload: []byte("x"), Signatures: make([]dsse.Signature, 65)}),
+	} {
+		if _, err := list.Decompress(data); codeOf(err) != trust.Malformed {
+			t.Errorf("Decompress(%s) = %v, want %s", name, err, trust.Malformed)
+		}
+	}
+}
+
+func FuzzDecompress(f *testing.F) {
+	f.Add(signed(f, list1(), 0, 1).Compressed())
+	f.Fuzz(func(t *testing.T, data []byte) {
+		list.SizeOf(data)
+		envelope, err := list.Decompress(data)
+		if err != nil {
+			return
+		}
+
+		if again, err := list.Decompress(list.Compress(envelope)); err != nil ||
+			!bytes.Equal(again.Payload, envelope.Payload) {
+			t.Errorf("Decompress(Compress(e)) fails or has a different payload: %v", err)
+		}
+	})
+}
+
+// The signatures are checked again when the national list changes the keys or the threshold.
+func TestSignatureCheckDependsOnTheEntry(t *testing.T) {
+	doc := signed(t, list1(), 0)
+	oneSigner := entry()
+	oneSigner.ListThreshold = 1
+	higherThreshold := entry()
+	droppedKey := entry()
+	droppedKey.ListThreshold = 1
+	droppedKey.ListKeys = droppedKey.ListKeys[1:]
+	if err := doc.CheckSigned(oneSigner); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, err := range []error{doc.CheckSigned(higherThreshold), doc.CheckSigned(droppedKey)} {
+		if codeOf(err) != trust.ThresholdMissed {
+			t.Errorf("CheckSigned(a changed entry) = %v, want %s", err, trust.ThresholdMissed)
+		}
+	}
+}
