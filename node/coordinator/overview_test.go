@@ -56,7 +56,7 @@ func newScene() *scene {
 			Entry:   entry,
 			IsLocal: code == own,
 			Head:    p.NextHead(start, nil),
-			List:    list.NewIndexed(source, d.Summary(), new(list.ComputeFindingsLazily(d, entry, n.Roots)), n.Roots),
+			List:    list.NewIndexed(source, d.Summary(), new(list.ComputeFindings(d, entry, n.Roots)), n.Roots),
 		}
 	}
 

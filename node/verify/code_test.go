@@ -39,7 +39,7 @@ func viewWithCodes(w *apitest.World, patterns ...pattern.Pattern) *registry.View
 	raw := w.TrustList(1, trust.Digest{}, func(l *list.List) { l.Codes = patterns })
 	own := *held.Provinces[sample.Code]
 	own.Entry = entry
-	own.List = list.NewLazyIndexed(trusttest.Must(list.Read(raw)), entry, doc.Roots)
+	own.List = list.Evaluate(trusttest.Must(list.Read(raw)), entry, doc.Roots).ToIndexed()
 	return registry.NewView(registry.View{
 		LocalProvince: sample.Code,
 		National:      doc,

@@ -56,7 +56,7 @@ func newProvince(t *testing.T) *province {
 		Provinces: map[trust.Province]*registry.Province{p.Code: {
 			Code:  p.Code,
 			Entry: entry,
-			List:  list.NewLazyIndexed(p.NextList(nil), entry, nationalList.Roots),
+			List:  list.Evaluate(p.NextList(nil), entry, nationalList.Roots).ToIndexed(),
 			Head:  p.NextHead(now, nil),
 		}},
 	})

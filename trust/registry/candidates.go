@@ -87,10 +87,9 @@ func (p *Province) MayShareSigner(s AnchorSearch) bool {
 
 // CountCandidateAnchors returns how many anchors CandidateAnchors would parse. It uses only the
 // index, so that no credential or province can make a verifier parse a whole list. The count
-// includes anchors whose hint merely has the same index term. In a surveyed list, a count above
-// limit may be an overestimate.
-func (p *Province) CountCandidateAnchors(s AnchorSearch, limit int) int {
-	return p.selectCoveringCAs(s).Union(p.selectDirectSigners(s)).CountAccepted(limit)
+// includes anchors whose hint merely has the same index term.
+func (p *Province) CountCandidateAnchors(s AnchorSearch) int {
+	return p.selectCoveringCAs(s).Union(p.selectDirectSigners(s)).CountAccepted()
 }
 
 // allowsAnchor reports whether c names either this anchor or no anchor at all.

@@ -43,7 +43,10 @@ func TestExtensions(t *testing.T) {
 				return nil, err
 			}
 
-			return list.NewLazyIndexed(trusttest.Must(list.Read(raw)), entry, n.Roots).WithoutAnchors().Extensions, nil
+			return list.Evaluate(trusttest.Must(list.Read(raw)), entry, n.Roots).
+				ToIndexed().
+				WithoutAnchors().
+				Extensions, nil
 		},
 		"head between peers": func(e trust.Extensions) (trust.Extensions, error) {
 			next := h.Head

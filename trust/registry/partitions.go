@@ -225,7 +225,7 @@ func (l *listCache) findPartitionAtPoint(target partitionID) (id partitionID, fo
 		return target, true
 	}
 
-	if firstAnchor != nil || l.trustList.Select(list.ByCRLAddress(target.ca, target.point)).CountAccepted(0) > 0 {
+	if firstAnchor != nil || l.trustList.Select(list.ByCRLAddress(target.ca, target.point)).CountAccepted() > 0 {
 		id, found = l.partitionsByPoint()[target]
 	}
 

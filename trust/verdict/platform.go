@@ -26,7 +26,7 @@ func (j *judgement) chooseAuthorities(p *registry.Province, search registry.Anch
 	// Any authority can log any subject, but only one that lists the signer has a say.
 	filterBySigner := func(authorities ...string) []string {
 		return slices.DeleteFunc(authorities, func(authority string) bool {
-			return p.CountCandidateAnchors(search.WithAuthorities(authority), 0) == 0
+			return p.CountCandidateAnchors(search.WithAuthorities(authority)) == 0
 		})
 	}
 
@@ -99,7 +99,7 @@ func (j *judgement) authoritiesWithEvents(p *registry.Province, lookups ...statu
 // authorities if it can, so that the verdict does not present one as the issuer. It returns nil if
 // all must be tried.
 func (j *judgement) chooseSampleAuthorities(p *registry.Province, search registry.AnchorSearch) (authorities []string) {
-	if p.CountCandidateAnchors(search, maxUninvolvedAnchors) <= maxUninvolvedAnchors {
+	if p.CountCandidateAnchors(search) <= maxUninvolvedAnchors {
 		return nil
 	}
 

@@ -135,7 +135,11 @@ func BenchmarkPlatform(b *testing.B) {
 		w := newPlatform(b, n)
 		w.adjust = func(v *registry.View) { // as on a node, with the usual cache
 			p := v.Provinces[shanghai]
-			p.List = list.NewLazyIndexed(must(list.Read(p.List.ReadRaw())), p.Entry, v.National.Roots)
+			raw := p.List.ReadRaw()
+			d := must(list.Read(raw))
+			findings := list.ComputeFindings(d, p.Entry, v.National.Roots)
+			source := list.Source{Read: func() ([]byte, error) { return raw, nil }}
+			p.List = list.NewIndexed(source, d.Summary(), &findings, v.National.Roots)
 		}
 
 		view := w.view()

@@ -90,7 +90,7 @@ func (h *Handler) federationProvince(
 		FormatVersion:  h.lowestFormatVersion(view, p, syncState.Peers),
 		RefusedAnchors: state.RefusedAnchors,
 		EndingAnchors:  expiringAnchors(p, now),
-		NotCovered:     p.List.SelectByFlags(list.FlagNoStatusCoverage).CountAccepted(0),
+		NotCovered:     p.List.SelectByFlags(list.FlagNoStatusCoverage).CountAccepted(),
 		Refusals:       syncState.Refusals,
 		LastError:      syncState.LastError,
 		LastErrorAt:    syncState.LastErrorAt,

@@ -92,7 +92,7 @@ func TestCountCoversWhatASearchParses(t *testing.T) {
 	})
 
 	for name, c := range map[string]*crowd{"behind a collision": behindCollision, "as CAs": asCAs} {
-		counted := c.CountCandidateAnchors(search, 128)
+		counted := c.CountCandidateAnchors(search)
 		_ = slices.Collect(c.CandidateAnchors(search))
 		if c.parsed > counted {
 			t.Errorf("the key is listed %s: %d anchors were parsed, but %d counted", name, c.parsed, counted)

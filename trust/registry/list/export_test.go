@@ -16,21 +16,6 @@ func EvaluateWithin(d *Document, entry *national.Province, roots []*certs.Certif
 	return evaluate(d, entry, roots, evaluationOptions{workBudget: work})
 }
 
-func SurveyWithin(d *Document, entry *national.Province, roots []*certs.Certificate, work *budget.Budget) Findings {
-	return evaluate(d, entry, roots, evaluationOptions{workBudget: work, isLazy: true}).buildFindings(entry)
-}
-
-// Unverified counts the signatures that h's findings leave open.
-func (h *Indexed) Unverified() (n int) {
-	for _, outcome := range h.loadTable().ByAnchor {
-		if outcome == outcomeUnverified {
-			n++
-		}
-	}
-
-	return n
-}
-
 // Cached counts the parsed anchors of h.
 func (h *Indexed) Cached() (n int) {
 	for at := range h.loadTable().slots {

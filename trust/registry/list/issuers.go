@@ -16,8 +16,7 @@ type Issuer struct {
 
 // Issuers returns the authorities that may issue, in ascending order of Term. It reads only the
 // index, in time proportional to the number of anchors. Two authorities with the same Term, a hash
-// of 43 bits, are treated as one. Anchors whose verification ComputeFindingsLazily has deferred are
-// omitted. h may be nil.
+// of 43 bits, are treated as one. h may be nil.
 func (h *Indexed) Issuers() []Issuer {
 	table := h.loadTable()
 	if table == nil {

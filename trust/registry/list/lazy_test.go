@@ -4,7 +4,6 @@ package list_test
 
 import (
 	"fmt"
-	"math"
 	"reflect"
 	"slices"
 	"sync"
@@ -19,18 +18,15 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Every search of a stored or surveyed list finds what a walk over the evaluated list finds, also
+// Every search of a stored list finds what a walk over the evaluated list finds, also
 // from several goroutines, and also with room for one anchor.
 func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
-	unverified := 0
-	forged := 0
 	tiny := list.NewCache(1)
 	for seed := range uint64(18) {
 		s := newSample(t, seed)
 		e := list.Evaluate(s.doc, s.entry, s.roots)
 		found := list.ComputeFindings(s.doc, s.entry, s.roots)
-		surveyed := list.ComputeFindingsLazily(s.doc, s.entry, s.roots)
-		helds := map[string]*list.Indexed{"stored": s.hold(found, nil), "surveyed": s.hold(surveyed, nil)}
+		helds := map[string]*list.Indexed{"stored": s.hold(found, nil)}
 		if seed < 2 {
 			helds["stored, room for one"] = s.hold(found, tiny)
 		}
@@ -49,13 +45,6 @@ func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
 		if h := helds["stored, room for one"]; h != nil && h.Cached() > 1 {
 			t.Errorf("seed %d: %d anchors are in a cache for one", seed, h.Cached())
 		}
-
-		unverified = unverified + helds["surveyed"].Unverified()
-		forged = forged + int(found.RefusedCount-surveyed.RefusedCount)
-	}
-
-	if unverified < 20 || forged == 0 {
-		t.Errorf("surveys left %d signatures open, %d of them bad; want 20, and some bad ones", unverified, forged)
 	}
 }
 
@@ -91,7 +80,7 @@ func (c comparison) finds(what string, s list.Selection, wanted func(*list.Accep
 // exactly checks that a selection has no others.
 func (c comparison) exactly(what string, s list.Selection, wanted func(*list.AcceptedAnchor) bool) {
 	c.same(what, idsWhere(slices.Collect(s.Anchors()), nil), idsWhere(c.e.Anchors, wanted))
-	c.same("the number of "+what, s.CountAccepted(math.MaxInt), len(idsWhere(c.e.Anchors, wanted)))
+	c.same("the number of "+what, s.CountAccepted(), len(idsWhere(c.e.Anchors, wanted)))
 }
 
 func digests(all []*certs.Certificate) (short []string) {
@@ -258,12 +247,11 @@ func (c comparison) candidates(carried *certs.Certificate, cred *credential.Cred
 	search := registry.AnchorSearch{Credential: cred, IssuerNames: []certs.Name{carried.Issuer()}}
 	c.same("Candidates", idsWhere(slices.Collect(c.p.CandidateAnchors(search)), nil), want)
 	if len(cred.KID) == list.KeyHintSize+1 { // it fits no key, but the index knows only its start
-		c.same("CountCandidates is not too low", c.p.CountCandidateAnchors(search, 128) >= len(want), true)
+		c.same("CountCandidates is not too low", c.p.CountCandidateAnchors(search) >= len(want), true)
 		return
 	}
 
-	c.same("CountCandidates", c.p.CountCandidateAnchors(search, 128), len(want))
-	c.same("more than one candidate", c.p.CountCandidateAnchors(search, 1) > 1, len(want) > 1)
+	c.same("CountCandidates", c.p.CountCandidateAnchors(search), len(want))
 }
 
 // partitionOf is the rule of CRLPartitionOf as a walk over all anchors and partitions.

@@ -15,20 +15,16 @@ import (
 // outcomes are the part of Findings that depends on the national list. They number certificates as
 // the list's anchors followed by the national roots.
 type outcomes struct {
-	_             struct{}         `cbor:",toarray"`
-	ByAnchor      []int32          // an index into Chains, outcomeRefused or outcomeUnverified
-	Refusals      []refusedOutcome // in the order of the list
-	Chains        []caChain        // distinct, in order of appearance
-	IssuingChains []int32          // indexes of the Chains above end entities
-	RefusedCAs    []uint32         // the distinct CA certificates of refused anchors
-	CANames       []Term           // BySubjectName of the certificates in Chains and RefusedCAs, ascending
+	_          struct{}         `cbor:",toarray"`
+	ByAnchor   []int32          // an index into Chains, or outcomeRefused
+	Refusals   []refusedOutcome // in the order of the list
+	Chains     []caChain        // distinct, in order of appearance
+	RefusedCAs []uint32         // the distinct CA certificates of refused anchors
+	CANames    []Term           // BySubjectName of the certificates in Chains and RefusedCAs, ascending
 }
 
-// The outcomes of anchors without a chain.
-const (
-	outcomeRefused    = -1
-	outcomeUnverified = -2 // see ComputeFindingsLazily
-)
+// outcomeRefused is the outcome of an anchor without a chain.
+const outcomeRefused = -1
 
 // A caChain holds the CAs of a path: the whole path, except for an end entity at its start.
 type caChain struct {
@@ -111,7 +107,6 @@ func (e *Evaluated) buildOutcomes() (*outcomes, []*certs.Certificate) {
 		}
 	}
 
-	recorder.IssuingChains = deduplicate(recorder.IssuingChains)
 	recorder.RefusedCAs = deduplicate(recorder.RefusedCAs)
 	recorder.CANames = deduplicate(recorder.CANames)
 	slices.Sort(recorder.CANames)
@@ -137,11 +132,6 @@ type outcomeRecorder struct {
 }
 
 func (r *outcomeRecorder) recordAccepted(anchor *AcceptedAnchor) {
-	if anchor.isUnverified {
-		r.ByAnchor = append(r.ByAnchor, outcomeUnverified)
-		return
-	}
-
 	chain := caChain{ExpiresAt: math.MaxInt64}
 	chainKey := []byte(nil)
 	for _, ca := range anchor.pathCAs() {
@@ -161,9 +151,6 @@ func (r *outcomeRecorder) recordAccepted(anchor *AcceptedAnchor) {
 	}
 
 	r.ByAnchor = append(r.ByAnchor, chainIndex)
-	if !anchor.Certificate.IsCA && len(anchor.Path) > 1 {
-		r.IssuingChains = append(r.IssuingChains, chainIndex)
-	}
 }
 
 func (r *outcomeRecorder) recordRefused(a *RefusedAnchor) {
@@ -195,7 +182,7 @@ func (o *outcomes) encode() []byte {
 func (o *outcomes) validate() error {
 	refusals := o.Refusals
 	for pos, outcome := range o.ByAnchor {
-		if outcome < outcomeUnverified ||
+		if outcome < outcomeRefused ||
 			int(outcome) >= len(o.Chains) ||
 			(outcome == outcomeRefused && (len(refusals) == 0 || refusals[0].Anchor != uint32(pos))) {
 			return fmt.Errorf("anchor %d has no outcome", pos)
@@ -206,10 +193,7 @@ func (o *outcomes) validate() error {
 		}
 	}
 
-	isInvalidChain := func(n int32) bool {
-		return n < 0 || int(n) >= len(o.Chains) || len(o.Chains[n].Certificates) == 0
-	}
-	if len(refusals) > 0 || slices.ContainsFunc(o.IssuingChains, isInvalidChain) {
+	if len(refusals) > 0 {
 		return errors.New("the outcomes are inconsistent")
 	}
 

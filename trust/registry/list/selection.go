@@ -76,7 +76,7 @@ func (h *Indexed) SelectUnderCA(match func(*certs.Certificate) bool) Selection {
 	}
 
 	for pos, outcome := range t.ByAnchor {
-		if outcome == outcomeUnverified || (outcome >= 0 && slices.ContainsFunc(cas.chains[outcome], match)) {
+		if outcome != outcomeRefused && slices.ContainsFunc(cas.chains[outcome], match) {
 			s.positions = append(s.positions, uint32(pos))
 		}
 	}
@@ -121,26 +121,21 @@ func (s Selection) Union(other Selection) Selection {
 	return Selection{s.trustList, slices.Compact(positions)}
 }
 
-// CountAccepted returns the number of accepted anchors in s. It loads only the anchors whose
-// signature check ComputeFindingsLazily has deferred, and only until the count exceeds limit. It
-// assumes that the remaining unverified anchors are accepted.
-func (s Selection) CountAccepted(limit int) int {
+// CountAccepted returns the number of accepted anchors in s. It does not load them.
+func (s Selection) CountAccepted() int {
 	t := s.trustList.loadTable()
-	acceptedCount := 0
-	unverifiedCount := 0
+	if t == nil {
+		return 0
+	}
+
+	count := 0
 	for _, pos := range s.positions {
-		switch {
-		case t == nil || t.ByAnchor[pos] == outcomeRefused:
-		case t.ByAnchor[pos] != outcomeUnverified:
-			acceptedCount++
-		case acceptedCount > limit:
-			unverifiedCount++
-		case s.trustList.anchorAt(pos).acceptedAnchor != nil:
-			acceptedCount++
+		if t.ByAnchor[pos] != outcomeRefused {
+			count++
 		}
 	}
 
-	return acceptedCount + unverifiedCount
+	return count
 }
 
 // Anchors yields the anchors that count. The caller must not modify them.
