@@ -77,10 +77,6 @@ func EventFromLog(event *statuslog.Event) Event {
 		out.Effective = &event.Effective
 	}
 
-	if event.Kind == statuslog.KindAffirmation && event.Expires.IsZero() {
-		out.Expires = statuslog.NoExpiry // see statement.LoggedExpiry
-	}
-
 	if event.Corrects != nil {
 		out.Corrects = &Position{Position: event.Corrects.Position, Index: event.Corrects.Index}
 	}

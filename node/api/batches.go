@@ -75,7 +75,8 @@ type Event struct {
 	SourceStatusCode string `json:"sourceStatusCode,omitzero"`
 	// when the change takes effect; defaults to the time at which the cluster signs it
 	Effective *trust.Time `json:"effective,omitzero"`
-	// the last valid second; required in an affirmation, where 9999-12-31T23:59:59Z means permanent
+	// the last valid second, or 9999-12-31T23:59:59Z for permanent; required in an affirmation, unless
+	// the file is already affirmed without a date
 	Expires   trust.Time `json:"expires,omitzero"`
 	Successor *Link      `json:"successor,omitzero"`
 	Corrects  *Position  `json:"corrects,omitzero"`

@@ -110,7 +110,7 @@ func rangeWith(status statuslog.Status) statement.Range {
 }
 
 func (d drafting) testAffirmation(t *testing.T) {
-	affirmed := statement.Range{AffirmedTerms: new(statement.Terms)}
+	affirmed := statement.Range{AffirmedTerms: &statement.Terms{Expires: statuslog.NoExpiry}}
 	end := trusttest.Must(statement.ParseExpiry("2090-01-01", trust.ChinaZone))
 	for name, c := range map[string]struct {
 		ranges []statement.Range
@@ -188,11 +188,7 @@ func (d drafting) testLicence(t *testing.T) {
 		"replaced":    {d.licence("V", 1), revocation, "refused"},
 		"correction":  {d.licence("N", 1), correction, "refused"},
 		"lifts final": {d.licence("R", 1), statuslog.Event{Status: statuslog.StatusValid}, "refused"},
-		"also final": {
-			d.licence("R", 1),
-			statuslog.Event{Status: statuslog.StatusRescinded},
-			"rescinded by identifier",
-		},
+		"also final":  {d.licence("R", 1), statuslog.Event{Status: statuslog.StatusRescinded}, "refused"},
 	} {
 		p := issuing.PresentLicence(c.licence, d.subject(t, c.licence))
 		got := describeDraft(issuing.DraftForLicence(d.states, p, c.event))

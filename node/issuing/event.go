@@ -8,7 +8,6 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -78,12 +77,6 @@ func toLogEvent(requestEvent *api.Event, resolver route.SubjectResolver) (event 
 	event.Reason = requestEvent.Reason
 	event.SourceStatusCode = requestEvent.SourceStatusCode
 	event.Expires = requestEvent.Expires
-	if event.Kind == statuslog.KindAffirmation {
-		if event.Expires, err = statement.LoggedExpiry(requestEvent.Expires); err != nil {
-			return event, err
-		}
-	}
-
 	event.Licence = requestEvent.Licence
 	if requestEvent.Effective != nil {
 		// Databases export a null date as 1970-01-01. From here on zero means "now", which would

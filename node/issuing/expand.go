@@ -103,6 +103,10 @@ func (l authorityLog) expandChange(change *statusChange) (err error) {
 			return eventError(i, err)
 		}
 
+		if err := l.checkExpiryStated(requestEvent, statements[i].Event); err != nil {
+			return eventError(i, err)
+		}
+
 		if requestEvent.File == (trust.Digest{}) {
 			continue
 		}
@@ -152,6 +156,32 @@ func (l authorityLog) checkCorrection(stmt statement.Statement) error {
 	}
 
 	return statement.CheckCorrection(stmt.Event, history)
+}
+
+// checkExpiryStated applies statement.CheckExpiryStated to the event that requestEvent stands for.
+func (l authorityLog) checkExpiryStated(requestEvent *api.Event, event statuslog.Event) (err error) {
+	if !isUndatedAffirmation(*requestEvent) {
+		return nil
+	}
+
+	subjects := []trust.Subject{event.Subject}
+	if requestEvent.File != (trust.Digest{}) {
+		subjects, err = l.subjectKeys.FileSubjects(l.localLog.View, l.localLog.Province.Code, requestEvent.File)
+		if err != nil {
+			return err
+		}
+	}
+
+	history, err := l.readEntries(statuslog.KindAffirmation, subjects...)
+	if err != nil {
+		return err
+	}
+
+	return statement.CheckExpiryStated(event, history)
+}
+
+func isUndatedAffirmation(e api.Event) bool {
+	return e.Kind == statuslog.KindAffirmation.String() && e.Expires.IsZero()
 }
 
 // resolveFile completes a statement whose request names a file by its digest, and returns the

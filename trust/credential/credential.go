@@ -40,8 +40,8 @@ type Credential struct {
 	// and must not appear in logs, metrics or errors.
 	Identifier string
 
-	// IssuedAt, NotBefore and ExpiresAt are zero if absent. A credential without ExpiresAt never
-	// expires (长期), unless Tags state a date; see Period.
+	// IssuedAt, NotBefore and ExpiresAt are zero if absent. A code without ExpiresAt never expires
+	// (长期). A sealed file without it may have a date elsewhere; see Period.
 	IssuedAt, NotBefore, ExpiresAt trust.Time
 
 	// CopyExpiresAt is the expiry of an annotated copy (加注件), which the credential itself may

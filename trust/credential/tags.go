@@ -3,7 +3,7 @@ package credential
 import "github.com/hutong-project/hutong/trust"
 
 // Tags are the signed custom tags (自定义标引) of an OFD file. A tag gives a name to text on a page.
-// Tags can only shorten the period of validity. They never supply the identifier, type, authority,
+// Tags cannot extend the period of validity. They never supply the identifier, type, authority,
 // holder or signing time that a verdict uses.
 //
 // The methods parse the file on demand and are safe for concurrent use. Each has its own fixed work
@@ -11,6 +11,9 @@ import "github.com/hutong-project/hutong/trust"
 type Tags interface {
 	// Period returns the first and last second of validity. Each is zero if no tag states it.
 	Period() (notBefore, expiresAt trust.Time)
+
+	// IsPermanent reports whether a tag declares that the licence never expires (长期).
+	IsPermanent() bool
 
 	// Fields returns the tagged fields in the order of the file. Names may repeat.
 	Fields() []Claim

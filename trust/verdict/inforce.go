@@ -96,11 +96,12 @@ func (j *judgement) judgeLicence(v *Verdict, p *registry.Province, lic *licence)
 }
 
 // judgePeriod judges the dates that the licence states. Both dates are inclusive, and the start may
-// be ahead by the allowed clock skew. A licence without an expiry date is permanent (长期). See rule
-// V10.
+// be ahead by the allowed clock skew. See rule V10.
 func (j *judgement) judgePeriod(v *Verdict, lic *licence) {
 	startsAt := lic.startsAt
 	expiresAt := lic.expiresAt
+	isPermanent := lic.isPermanent
+	isExpiryUnreadable := false
 	for _, claim := range lic.fields {
 		switch fields.Lookup(claim.Name) {
 		case fields.StartDate:
@@ -112,7 +113,9 @@ func (j *judgement) judgePeriod(v *Verdict, lic *licence) {
 		case fields.ExpiryDate:
 			t, ok := fields.ParseExpiry(claim.Value, trust.ChinaZone)
 			expiresAt = earliestNonZero(expiresAt, t)
+			isPermanent = isPermanent || fields.IsPermanent(claim.Value)
 			if !ok && lic.expiresAt.IsZero() {
+				isExpiryUnreadable = true
 				v.report(DateUnreadable, "the expiry date")
 			}
 		}
@@ -123,16 +126,27 @@ func (j *judgement) judgePeriod(v *Verdict, lic *licence) {
 	}
 
 	j.judgeExpiry(v, expiresAt)
+	if isPermanent && !isExpiryUnreadable {
+		v.markPermanent()
+	}
 }
 
 // judgeExpiry judges an expiry date that the licence or the log states. expiresAt may be zero.
 func (j *judgement) judgeExpiry(v *Verdict, expiresAt trust.Time) {
 	if c := v.Credential; c != nil {
 		c.Expires = earliestNonZero(c.Expires, expiresAt)
+		c.Permanent = c.Permanent && c.Expires.IsZero()
 	}
 
 	if !expiresAt.IsZero() && j.validAt > expiresAt && !j.clockInDoubt {
 		v.reportOnce(Expired, fmt.Sprintf("valid until %s, requested time %s", expiresAt, j.validAt))
+	}
+}
+
+// markPermanent records that the licence never expires, unless another source states a date.
+func (v *Verdict) markPermanent() {
+	if c := v.Credential; c != nil {
+		c.Permanent = c.Expires.IsZero()
 	}
 }
 
@@ -314,6 +328,10 @@ func (j *judgement) judgeLoggedState(v *Verdict, log *registry.Log, lic *licence
 	switch {
 	case state.Status == statuslog.StatusValid || state.Status == statuslog.StatusExpired:
 		j.judgeExpiry(v, state.Expires)
+		if state.StatedExpiry() == statuslog.NoExpiry {
+			v.markPermanent()
+		}
+
 		return
 	case state.Status == statuslog.StatusInDoubt && lic.file != nil && state.Entry == state.VoidLinkEntry:
 		// The doubt is about which licence the file belongs to.

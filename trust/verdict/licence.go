@@ -25,6 +25,7 @@ type licence struct {
 
 	startsAt, expiresAt trust.Time         // zero if the format has no such date
 	fields              []credential.Claim // may state additional dates
+	isPermanent         bool               // a tag or the format declares 长期; a date elsewhere prevails
 }
 
 // licenceOf returns the licence that a credential shows, assuming that anchor has issued it.
@@ -42,6 +43,9 @@ func licenceOf(cred *credential.Credential, anchor *list.Anchor) *licence {
 	if !cred.IsPresentation { // a presentation code's expiry applies to the code, not to the licence
 		lic.expiresAt = expiresAt
 	}
+
+	// By its format, a code without an expiry date is permanent. A sealed file has to say so.
+	lic.isPermanent = cred.SealedDocument == nil || (cred.Tags != nil && cred.Tags.IsPermanent())
 
 	if cred.IsFileWithoutIdentifier() {
 		lic.file = cred.File

@@ -36,10 +36,10 @@ func newOFDWorld(t *testing.T) *world {
 // 1.0.0-rc.2 called such a licence valid years after that date, and did not say that it knew no date.
 func TestTaggedDates(t *testing.T) {
 	const (
-		past      = "2026年05月31日"
-		today     = "2026年06月01日"
-		future    = "2044年02月01日"
-		permanent = trust.Time(0)
+		past    = "2026年05月31日"
+		today   = "2026年06月01日"
+		future  = "2044年02月01日"
+		undated = trust.Time(0)
 	)
 	tagged := func(name, value string, metadata ...string) ofdtest.Files {
 		return signedByPolice(t, ofdtest.Document(metadata...).WithTags(name, value))
@@ -54,28 +54,28 @@ func TestTaggedDates(t *testing.T) {
 		result        verdict.Result
 		findings      codes
 	}{
-		"on its last day":          {tagged("有效期至", today), permanent, verdict.Valid, nil},
-		"expired":                  {tagged("有效期至", past), permanent, verdict.Invalid, expired},
-		"not yet valid":            {tagged("有效期自", future), permanent, verdict.Invalid, codes{verdict.NotYetValid}},
+		"on its last day":          {tagged("有效期至", today), undated, verdict.Valid, nil},
+		"expired":                  {tagged("有效期至", past), undated, verdict.Invalid, expired},
+		"not yet valid":            {tagged("有效期自", future), undated, verdict.Invalid, codes{verdict.NotYetValid}},
 		"a later date in the log":  {tagged("有效期至", past), end, verdict.Invalid, expired},
 		"an earlier one":           {tagged("有效期至", future), now - 1, verdict.Invalid, expired},
-		"a later date in metadata": {tagged("有效期至", past, "有效期至", future), permanent, verdict.Invalid, expired},
-		"expired by metadata":      {tagged("有效期至", future, "有效期至", past), permanent, verdict.Invalid, expired},
-		"an incomplete date":       {tagged("有效期至", "2020年"), permanent, verdict.Valid, noExpiry},
-		"excessive tags":           {signedByPolice(t, costly.Tags(30_000)), permanent, verdict.Valid, noExpiry},
-		"no date anywhere":         {signedByPolice(t, ofdtest.Document()), permanent, verdict.Valid, noExpiry},
+		"a later date in metadata": {tagged("有效期至", past, "有效期至", future), undated, verdict.Invalid, expired},
+		"expired by metadata":      {tagged("有效期至", future, "有效期至", past), undated, verdict.Invalid, expired},
+		"an incomplete date":       {tagged("有效期至", "2020年"), undated, verdict.Valid, noExpiry},
+		"excessive tags":           {signedByPolice(t, costly.Tags(30_000)), undated, verdict.Valid, noExpiry},
+		"no date anywhere":         {signedByPolice(t, ofdtest.Document()), undated, verdict.Valid, noExpiry},
 		"a date only in the log":   {signedByPolice(t, ofdtest.Document()), end, verdict.Valid, nil},
 		"an unsigned tag": {
-			unsignedTag, permanent, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ExpiryNotStated},
+			unsignedTag, undated, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ExpiryNotStated},
 		},
-		"covered by a second signature": {signedByPolice(t, unsignedTag), permanent, verdict.Invalid, expired},
+		"covered by a second signature": {signedByPolice(t, unsignedTag), undated, verdict.Invalid, expired},
 		"an unsigned part was added after the second signature": {
 			signedByPolice(t, unsignedTag).WithFile("CustomTag.xml", []byte("<a/>")),
-			permanent, verdict.Invalid, codes{verdict.Expired, verdict.ContentNotCovered},
+			undated, verdict.Invalid, codes{verdict.Expired, verdict.ContentNotCovered},
 		},
 		"an unsigned part was added": {
 			tagged("有效期至", past).WithFile("CustomTag.xml", []byte("<a/>")),
-			permanent, verdict.Invalid, codes{verdict.Expired, verdict.ContentNotCovered},
+			undated, verdict.Invalid, codes{verdict.Expired, verdict.ContentNotCovered},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -96,6 +96,63 @@ func TestTaggedDates(t *testing.T) {
 			v.WithholdDisclosure()
 			if !reflect.DeepEqual(v, undisclosed) {
 				t.Errorf("withheld verdict = %+v, want that without disclosure, %+v", v, undisclosed)
+			}
+		})
+	}
+}
+
+func TestPermanentMustBeStated(t *testing.T) {
+	const (
+		permanent = "permanent"
+		unknown   = "unknown"
+		dated     = "dated"
+	)
+	bare := ofdtest.Document
+	identifier := newCopying(t, copies.OFD).c.Identifier
+	identified := func(metadata ...string) ofdtest.Files {
+		return ofdtest.Document(append([]string{"证照标识", identifier}, metadata...)...)
+	}
+
+	for name, row := range map[string]struct {
+		files        ofdtest.Files
+		loggedExpiry trust.Time // of the affirmation, which counts only for a bare file
+		want         string
+	}{
+		"an undated affirmation":     {bare(), 0, unknown},
+		"a permanent affirmation":    {bare(), statuslog.NoExpiry, permanent},
+		"a date in the file":         {bare("有效期至", "20440201"), statuslog.NoExpiry, dated},
+		"a date in the log":          {bare("有效期至", "长期"), end, dated},
+		"an identifier and no date":  {identified(), 0, unknown},
+		"a placeholder":              {identified("有效期至", "1900-01-01"), 0, unknown},
+		"长期 in the metadata":         {identified("有效期至", "长期"), 0, permanent},
+		"the year 9999":              {identified("有效期至", "99991231"), 0, permanent},
+		"长期 in a tag":                {identified().WithTags("有效期至", "长期"), 0, permanent},
+		"长期 and a tagged date":       {identified("有效期至", "长期").WithTags("有效期至", "20440201"), 0, dated},
+		"a tag that is not readable": {identified().WithTags("有效期至", "二〇二三年十一月一日"), 0, unknown},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newOFDWorld(t)
+			files := signedByPolice(t, row.files)
+			fileEvent(police, rangeOfSignature(files, 0), statuslog.Event{
+				Kind:    statuslog.KindAffirmation,
+				Status:  statuslog.StatusValid,
+				Expires: row.loggedExpiry,
+			})(w)
+
+			v := w.present(files.Zip(t))
+			var got []string
+			for answer, isGiven := range map[string]bool{
+				permanent: v.Credential.Permanent,
+				unknown:   v.HasFinding(verdict.ExpiryNotStated),
+				dated:     !v.Credential.Expires.IsZero(),
+			} {
+				if isGiven {
+					got = append(got, answer)
+				}
+			}
+
+			if v.Result != verdict.Valid || !slices.Equal(got, []string{row.want}) {
+				t.Errorf("verdict = %s %v, %v, want valid and %s", v.Result, allFindingsOf(v), got, row.want)
 			}
 		})
 	}

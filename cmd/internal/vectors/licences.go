@@ -89,6 +89,8 @@ func licenceDates() []definition {
 		refused("V10-face-not-yet-valid", "The face begins tomorrow.", wantInvalid("not-yet-valid", func(s *scenario) {
 			s.addField("有效期自", "2027-01-16")
 		})),
+		refused("V10-face-pinyin-expired", "The field jzyxq ends the licence yesterday.",
+			wantInvalid("expired", func(s *scenario) { s.addField("jzyxq", "2027-01-14") })),
 		refused("V10-not-yet-issued", "The time of issue is a second more than skew after the requested time.",
 			wantInvalid("not-yet-valid", func(s *scenario) { s.query.ValidAt = timeOfIssue - defaultSkew - 1 })),
 		refused("V10-face-unreadable", "The end on the face is no date, and the code has no exp.",

@@ -99,15 +99,24 @@ func sealedOFDs() []definition {
 		return showLicence(func(s *scenario, _ ofdtest.Files) { s.log(e) })
 	}
 	withSealStatus := func(status statuslog.Status, since trust.Time) func(*scenario) {
-		return withEvent(eventAbout(statuslog.KindSeal, subjectOfSeal(sealCode), status, since))
+		event := eventAbout(statuslog.KindSeal, subjectOfSeal(sealCode), status, since)
+		return showLicence(func(s *scenario, _ ofdtest.Files) { s.log(event) }, "有效期截止日期", "长期")
 	}
 
 	return []definition{
 		passes(
 			"V1-ofd-valid",
 			"A listed issuer has sealed an OFD licence with an identifier.",
-			wantValid(showLicence(nil)),
+			wantValid(showLicence(nil, "有效期截止日期", "长期")),
 		),
+		passes("V10-ofd-undated", "Neither the file nor the log states an expiry date.",
+			wantNote("expiry-not-stated", showLicence(nil))),
+		passes("V10-ofd-placeholder", "The expiry date in the metadata is a placeholder.",
+			wantNote("expiry-not-stated", showLicence(nil, "有效期截止日期", "1900-01-01"))),
+		passes("V10-ofd-permanent-in-log", "The file states no expiry date, and the log declares it permanent.",
+			wantValid(withEvent(
+				withExpiry(lastSecond, identifierEvent(newSubjectKey, defaultIdentifier, statusValid, onDay(8))),
+			))),
 		refused(
 			"V1-ofd-unsigned",
 			"The OFD file has no signature.",
@@ -246,6 +255,15 @@ func sealedPDFs() []definition {
 			"The page was changed after sealing.",
 			wantInvalid("signature-invalid", showChanged(pdftest.Alter)),
 		),
+		passes("V10-pdf-permanent", "The latest affirmation declares the file permanent.",
+			wantValid(showAffirmed(func(s *scenario, file trust.Subject) {
+				s.log(withExpiry(lastSecond, affirmationOf(file)))
+			}))),
+		passes("V10-pdf-no-longer-permanent", "An affirmation without a date follows a permanent one.",
+			wantNote("expiry-not-stated", showAffirmed(func(s *scenario, file trust.Subject) {
+				s.log(withExpiry(lastSecond, affirmationOf(file)))
+				s.log(affirmationOf(file))
+			}))),
 		refused(
 			"V10-pdf-expired",
 			"The latest affirmation ended a second before now.",

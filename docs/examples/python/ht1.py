@@ -29,8 +29,8 @@ from signatures import Sign1
 
 BASE45 = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:"
 IDENTIFIER = "证照标识", "电子证照标识", "certificateidentifier", "certidentifier", "zzbs"
-START = "证照有效期起始日期", "有效期起始日期", "有效期自", "有效期起", "有效起始日期", "certificateeffectivedate", "zzyxqqsrq"
-END = "证照有效期截止日期", "有效期截止日期", "有效期至", "有效期止", "有效截止日期", "有效期限至", "certificateexpiringdate", "zzyxqjzrq"
+START = "证照有效期起始日期 有效期起始日期 有效期自 有效期起 有效起始日期 certificateeffectivedate zzyxqqsrq ksyxq".split()
+END = "证照有效期截止日期 有效期截止日期 有效期至 有效期止 有效截止日期 有效期限至 certificateexpiringdate zzyxqjzrq jzyxq".split()
 PLACEHOLDER = re.compile(r"[\s/／_＿\-\u2010-\u2015－]*|无|空|暂无|null|\(null\)|nil|none|n/a|undefined", re.IGNORECASE)
 CONTROLS = r"\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069"
 TIME, CODE = number(1, MAX_TIME), matching("[!-~]{1,64}")

@@ -90,7 +90,7 @@ var queryDocs = map[string]map[string]queryDoc{
 			"The last valid day in Beijing, a time, or `never` (长期). A first affirmation needs it unless the file states a date.",
 		),
 		"many":     typed[bool]("The file is one of several: refuses to reinstate it or to change its expiry date."),
-		"unlisted": typed[bool]("Allows changing a connector's expiry date, because no table lists the file any more."),
+		"unlisted": typed[bool]("Marks the file as one that no connector's table lists, so that it needs no row."),
 		"corrects": typed[uint64]("The position in the status log of the batch that is corrected."),
 		"as":       asInVerify,
 	},

@@ -22,7 +22,6 @@ import (
 	rows "github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
-	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -401,7 +400,7 @@ func (t tap) stateEvent(e *api.Event) (about *licence, _ *model.Fact, wrong erro
 		l.drafts++
 		f.Kind = model.Affirmation
 		f.Subject = l.truth.Licence
-		f.Expires = int64(must(statement.LoggedExpiry(e.Expires)))
+		f.Expires = affirmedExpiry(e)
 		f.LinksLicence = true // every row of a file has an identifier or a licence key
 		row, wrong = t.findCause(l, f)
 		if l.hasLicenceKey() && e.Licence != nil {

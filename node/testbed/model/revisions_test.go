@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // The operations about a file that its issuer seals again. Anybody can cut the later revision back to
@@ -115,7 +115,7 @@ func (w *world) draftOfAffirmation(l *licence, e api.Event) *draft {
 			Subject:      l.truth.Licence,
 			Status:       "valid",
 			EffectiveAt:  int64(now()),
-			Expires:      int64(must(statement.LoggedExpiry(e.Expires))),
+			Expires:      affirmedExpiry(e),
 			LinksLicence: l.earlier != nil && w.linked(l.earlier), // a new revision must inherit the link
 		},
 	}
@@ -128,4 +128,13 @@ func (w *world) draftOfAffirmation(l *licence, e api.Event) *draft {
 	}
 
 	return d
+}
+
+// affirmedExpiry returns the expiry date of an affirmation as a model.Fact has it.
+func affirmedExpiry(e api.Event) int64 {
+	if e.Expires == statuslog.NoExpiry {
+		return 0
+	}
+
+	return int64(e.Expires)
 }

@@ -72,7 +72,7 @@ func (n *nodeless) Append(_ context.Context, number uint64, events []statuslog.E
 			text = e.Kind.String() + "-" + text
 		}
 
-		if !e.Expires.IsZero() {
+		if !e.Expires.IsZero() && (e.Kind != statuslog.KindAffirmation || e.Expires != statuslog.NoExpiry) {
 			text += "+end"
 		}
 

@@ -42,14 +42,36 @@ func ParseCopyExpiry(text string, zone *time.Location) (t trust.Time, ok bool) {
 	return parseDate(text, zone, CopyExpiry)
 }
 
-func parseDate(text string, zone *time.Location, field Field) (trust.Time, bool) {
+// IsPermanent reports whether the text of an expiry date declares that the licence never expires: a
+// word such as 长期, or a date in the year 9999. An empty text or a placeholder declares nothing.
+func IsPermanent(text string) bool {
 	text = strings.TrimSpace(text)
-	switch strings.ToLower(text) {
-	case "长期", "长期有效", "永久", "永久有效", "终身", "终身有效", "无固定期限", "l", "infinity", "-infinity":
-		return 0, true
+	if isPermanentWord(text) {
+		return true
 	}
 
-	if IsEmpty(text) || placeholderDatePattern.MatchString(text) {
+	// 10000-01-01 is the end of 9999 in UTC, as a database prints it in Beijing.
+	if !strings.HasPrefix(text, "9999") && !strings.HasPrefix(text, "10000-") {
+		return false
+	}
+
+	_, ok := ParseExpiry(strings.ToUpper(text), time.UTC)
+	return ok
+}
+
+func isPermanentWord(text string) bool {
+	switch strings.ToLower(text) {
+	case "长期", "长期有效", "永久", "永久有效", "终身", "终身有效", "无固定期限", "l", "infinity":
+		return true
+	}
+
+	return false
+}
+
+func parseDate(text string, zone *time.Location, field Field) (trust.Time, bool) {
+	text = strings.TrimSpace(text)
+	isPlaceholder := IsEmpty(text) || strings.EqualFold(text, "-infinity")
+	if isPermanentWord(text) || isPlaceholder || placeholderDatePattern.MatchString(text) {
 		return 0, true
 	}
 

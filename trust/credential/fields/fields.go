@@ -54,11 +54,11 @@ var namesByField = [...][]string{
 	IssueDate:      {"certificateIssuedDate", "证照颁发日期", "zzbfrq"},
 	StartDate: {
 		"certificateEffectiveDate", "证照有效期起始日期", "zzyxqqsrq", "有效期起始日期", "有效期自", "有效期起",
-		"有效起始日期",
+		"有效起始日期", "ksyxq",
 	},
 	ExpiryDate: {
 		"certificateExpiringDate", "证照有效期截止日期", "zzyxqjzrq", "有效期截止日期", "有效期至", "有效期止",
-		"有效截止日期", "有效期限至",
+		"有效截止日期", "有效期限至", "jzyxq",
 	},
 	CopyCause: {"certificateCopyCause", "加注件制作事由", "jzjzzsy"},
 	CopyExpiry: {

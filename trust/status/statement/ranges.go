@@ -68,8 +68,8 @@ func CheckRangesKnown(ranges []Range) error {
 }
 
 // OtherCopiesWarnings returns a warning, in English, if an adverse status for the file with these
-// ranges does not affect other copies of its licence. A superseded file gets no warning, because
-// that status is meant for one copy only.
+// ranges does not affect other copies of its licence, or if EndsOtherCopies is true. A superseded
+// file gets no warning, because that status is meant for one copy only.
 func OtherCopiesWarnings(ranges []Range, status statuslog.Status) []string {
 	switch {
 	case len(ranges) == 0 || !isAdverse(status) || status == statuslog.StatusSuperseded:
@@ -78,9 +78,19 @@ func OtherCopiesWarnings(ranges []Range, status statuslog.Status) []string {
 		return []string{WarnNeverAffirmed}
 	case !slices.ContainsFunc(ranges, func(r Range) bool { return r.linkedLicence() != nil }):
 		return []string{WarnOnlyThisFile}
+	case EndsOtherCopies(ranges, status):
+		return []string{WarnAllCopies}
 	}
 
 	return nil
+}
+
+// EndsOtherCopies reports whether a status that is commonly given to a returned copy would pass from
+// the file with these ranges to its licence, and so to a renewed copy. The log has no index from a
+// licence to its files, so the writer cannot tell whether there is such a copy.
+func EndsOtherCopies(ranges []Range, status statuslog.Status) bool {
+	return (status == statuslog.StatusCancelled || status == statuslog.StatusLapsed) &&
+		slices.ContainsFunc(ranges, func(r Range) bool { return r.linkedLicence() != nil })
 }
 
 // WarnOnlyLinkedFiles is the warning of IdentifierWarnings.

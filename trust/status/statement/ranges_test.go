@@ -51,11 +51,12 @@ func TestCopyWarnings(t *testing.T) {
 		status statuslog.Status
 		want   []string
 	}{
-		"never affirmed": {nil, statuslog.StatusRevoked, []string{statement.WarnNeverAffirmed}},
-		"not linked":     {&statement.Terms{}, statuslog.StatusSuspended, []string{statement.WarnOnlyThisFile}},
-		"linked":         {linked, statuslog.StatusRevoked, nil},
-		"superseded":     {&statement.Terms{}, statuslog.StatusSuperseded, nil},
-		"reinstated":     {&statement.Terms{}, statuslog.StatusValid, nil},
+		"never affirmed":       {nil, statuslog.StatusRevoked, []string{statement.WarnNeverAffirmed}},
+		"not linked":           {&statement.Terms{}, statuslog.StatusSuspended, []string{statement.WarnOnlyThisFile}},
+		"linked":               {linked, statuslog.StatusRevoked, nil},
+		"linked and cancelled": {linked, statuslog.StatusCancelled, []string{statement.WarnAllCopies}},
+		"superseded":           {&statement.Terms{}, statuslog.StatusSuperseded, nil},
+		"reinstated":           {&statement.Terms{}, statuslog.StatusValid, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := statement.OtherCopiesWarnings([]statement.Range{{}, {AffirmedTerms: c.terms}}, c.status)

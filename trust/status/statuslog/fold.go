@@ -7,8 +7,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// NoExpiry, 9999-12-31T23:59:59Z, is the Expires of a valid event that renews a licence as 长期. An
-// event without Expires keeps the previous expiry date.
+// NoExpiry, 9999-12-31T23:59:59Z, is the Expires of a valid event that declares a licence or a file
+// permanent (长期). An affirmation without Expires says that the date is unknown. Any other event
+// without Expires keeps the previous expiry date.
 const NoExpiry = maxTime
 
 // A State is the status of one subject at one time, according to one authority.
@@ -23,7 +24,7 @@ type State struct {
 	// does not reverse the status.
 	HasMultipleFinal bool
 	// Expires is the expiry date of the deciding final event, or else of the latest affirmation or
-	// valid event that has one. Zero means 长期 (permanent) or unknown.
+	// valid event that has one. Zero means 长期 (permanent) or unknown; see StatedExpiry.
 	Expires trust.Time
 	// Entry points to the deciding event in the slice passed to Fold. It is nil if Status is zero.
 	Entry *Entry
@@ -179,6 +180,16 @@ func (s State) ApplyExpiry(asOf trust.Time) State {
 	}
 
 	return s
+}
+
+// StatedExpiry returns the expiry date as ExpiryEntry states it: NoExpiry if the subject was declared
+// permanent, and zero if no date is known.
+func (s State) StatedExpiry() trust.Time {
+	if s.ExpiryEntry == nil {
+		return 0
+	}
+
+	return s.ExpiryEntry.Expires
 }
 
 // DoubtEntry returns the void entry that leaves the subject in doubt, now or after the entry's

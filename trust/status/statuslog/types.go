@@ -51,7 +51,7 @@ type Event struct {
 	SourceStatusCode string `cbor:"SourceCode"`
 
 	Effective trust.Time // may be in the past, and at most skew in the future
-	// Expires is the credential's expiry date, or zero for 长期 (permanent) or unknown. For a CRL, it
+	// Expires is the credential's expiry date, NoExpiry for 长期, or zero if not stated. For a CRL, it
 	// is the time of the next update.
 	Expires   trust.Time
 	Successor *Link     // set for a 转出 (transfer) or a re-issue

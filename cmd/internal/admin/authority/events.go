@@ -4,13 +4,11 @@ import (
 	"errors"
 	"path/filepath"
 	"reflect"
-	"slices"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/status/statement"
 )
 
 const outboxEventsFile = "outbox/events.json"
@@ -39,16 +37,10 @@ func (b storedBody) toAPI() api.Events {
 // first and sets resent; the cluster counts the request only once. If the next call has the same
 // events, it sends nothing else. It may omit the implied events at the end, because the log now
 // contains them.
-//
-// An affirmation without an expiry date is rejected with statement.ErrExpiryMissing.
 func (a *Authority) PushEvents(
 	events []api.Event,
 	send func(idempotencyKey string, body api.Events) error,
 ) (resent bool, err error) {
-	if slices.ContainsFunc(events, isUndatedAffirmation) {
-		return false, statement.ErrExpiryMissing
-	}
-
 	unlock, err := a.lock()
 	if err != nil {
 		return false, err

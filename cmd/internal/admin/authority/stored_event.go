@@ -3,7 +3,6 @@ package authority
 import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // A storedEvent is an api.Event as the key directory stores it. It has its own JSON names, so that
@@ -39,16 +38,7 @@ func toAPIEvents(stored []storedEvent) []api.Event {
 	events := make([]api.Event, len(stored))
 	for i, event := range stored {
 		events[i] = api.Event(event)
-
-		// 1.0.0-rc.2 stored a permanent affirmation without a date. PushEvents no longer stores one.
-		if isUndatedAffirmation(events[i]) {
-			events[i].Expires = statuslog.NoExpiry
-		}
 	}
 
 	return events
-}
-
-func isUndatedAffirmation(event api.Event) bool {
-	return event.Kind == statuslog.KindAffirmation.String() && event.Expires.IsZero()
 }

@@ -1,14 +1,11 @@
 package authority_test
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/trust/status/statement"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // The key directory stores the API's sourceStatusCode under the name sourceCode.
@@ -29,27 +26,20 @@ func TestStoredEventsKeepTheirEncoding(t *testing.T) {
 	}
 }
 
-// An undated affirmation that 1.0.0-rc.2 stored is permanent, but a new one is an error.
-func TestUndatedAffirmation(t *testing.T) {
+// An affirmation without a date says that the date is unknown, so a retry must not make it permanent.
+func TestUndatedAffirmationStaysUndated(t *testing.T) {
 	a, dir := create(t)
-	var sent []api.Event
-	send := func(_ string, body api.Events) error {
-		sent = append(sent, body.Events...)
-		return nil
-	}
-
-	_, err := a.PushEvents([]api.Event{{Kind: "affirmation", Status: "valid"}}, send)
-	if !errors.Is(err, statement.ErrExpiryMissing) || len(sent) > 0 {
-		t.Fatalf("PushEvents() = %v and sent %+v, want ErrExpiryMissing and nothing sent", err, sent)
-	}
-
 	const stored = `{"key":"k","events":{"authority":"a","events":[{"kind":"affirmation","status":"valid"}]}}`
 	if err := os.WriteFile(filepath.Join(dir, "outbox", "events.json"), []byte(stored), 0o600); err != nil {
 		t.Fatal(err)
 	}
 
-	_, err = a.PushEvents(nil, send)
-	if err != nil || len(sent) != 1 || sent[0].Expires != statuslog.NoExpiry {
-		t.Errorf("PushEvents() = %v and sent %+v, want one permanent affirmation", err, sent)
+	var sent []api.Event
+	_, err := a.PushEvents(nil, func(_ string, body api.Events) error {
+		sent = append(sent, body.Events...)
+		return nil
+	})
+	if err != nil || len(sent) != 1 || !sent[0].Expires.IsZero() {
+		t.Errorf("PushEvents() = %v and sent %+v, want one affirmation without a date", err, sent)
 	}
 }

@@ -3,7 +3,6 @@ package issuer
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
-	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 type resendBatchesOutput struct {
@@ -114,14 +112,6 @@ func (l resendLog) ReadBatchDigests() (loggedBatches authority.LoggedBatches, er
 
 // Send posts events and stores the receipt.
 func (l resendLog) Send(idempotencyKey string, request api.Events) (api.Receipt, error) {
-	// Version 1.0.0-rc.2 kept a permanent affirmation without a date, which a node now refuses.
-	request.Events = slices.Clone(request.Events)
-	for i, e := range request.Events {
-		if e.Kind == statuslog.KindAffirmation.String() && e.Expires.IsZero() {
-			request.Events[i].Expires = statuslog.NoExpiry
-		}
-	}
-
 	r, err := l.postUnsignedEvents(l.ctx, idempotencyKey, request)
 	return r, authority.ToSendError(err)
 }

@@ -28,8 +28,8 @@ type pushResult struct {
 	ResentEvents bool `json:"resentEvents,omitzero"`
 	// Published means that another province has the batch. It is set only with --wait-replicated.
 	Published bool `json:"published,omitzero"`
-	// Unchanged is set if the credential was already affirmed. The receipt then contains only the
-	// state.
+	// Unchanged is set if the credential was already affirmed, or already had the final status. The
+	// receipt then contains only the state.
 	Unchanged bool `json:"unchanged,omitzero"`
 
 	Proposal *trust.Digest  `json:"proposal,omitzero"` // the events wait for a second officer, and the receipt is empty
@@ -158,6 +158,8 @@ func (out *pushResult) printReceipt(w i18n.Printer, event statuslog.Event) {
 	}
 
 	switch {
+	case out.Unchanged && event.Status.IsFinal():
+		w.Printf("already %s; nothing was sent\n", w.Pick(event.Status.Chinese(), event.Status.String()))
 	case out.Unchanged:
 		w.Printf("already affirmed; nothing was changed\n")
 	case !out.reflectsEvent(event):
@@ -184,7 +186,9 @@ func (out *pushResult) printReceipt(w i18n.Printer, event statuslog.Event) {
 // mistake and sees a date that was taken from the file.
 func printExpiry(w i18n.Printer, expiresAt trust.Time) {
 	switch {
-	case expiresAt.IsZero() || expiresAt == statuslog.NoExpiry:
+	case expiresAt.IsZero():
+		w.Printf("expiry date: not known; to state it, affirm this file by itself with --expires\n")
+	case expiresAt == statuslog.NoExpiry:
 		w.Printf("expiry date: none (permanent)\n")
 	case expiresAt <= cli.Now()+maxClockWaitSeconds:
 		// A date that is changed to the past is logged as the next second, so the file may still

@@ -79,6 +79,7 @@ func newStatusChangeCommand(verb, short string, status statuslog.Status, statusU
 			loadFileReader: sync.OnceValues(
 				func() (*signedranges.Reader, error) { return s.newFileReader(c.Context()) },
 			),
+			confirmAllCopies: sync.OnceValue(func() error { return confirmOnTerminal(c, statement.WarnAllCopies) }),
 		}
 		changeJob := targetJob{
 			cmd:        c,
@@ -126,7 +127,8 @@ type statusChanger struct {
 	digestFlags    *digestFlags
 	loadFileReader func() (*signedranges.Reader, error) // contacts the node when the first bare file is read
 
-	hasAdverseIdentifier bool // a planned statement is adverse and names an identifier
+	confirmAllCopies     func() error // asks at most once
+	hasAdverseIdentifier bool         // a planned statement is adverse and names an identifier
 }
 
 // readTarget determines the identifier, handle or digests of the credential in the target's
@@ -193,6 +195,10 @@ func (ch *statusChanger) planEvents(ctx context.Context, t *target) (err error) 
 		if statements, err = statement.ForFile(t.rangeStates, ch.eventTemplate); err != nil {
 			return err
 		}
+
+		if len(statements) == 0 {
+			return ch.skipRepeatedStatus(t)
+		}
 	}
 
 	for _, stmt := range statements {
@@ -206,6 +212,21 @@ func (ch *statusChanger) planEvents(ctx context.Context, t *target) (err error) 
 		if err := ch.resolveEventSubject(ctx, &t.licence, &statements[0].Event); err != nil {
 			return err
 		}
+
+		isRepeated, err := ch.checkFinalStatus(ctx, &t.licence)
+		if err != nil {
+			return err
+		}
+
+		if isRepeated {
+			return ch.skipRepeatedStatus(t)
+		}
+	}
+
+	if statement.EndsOtherCopies(t.rangeStates, ch.eventTemplate.Status) {
+		if err := ch.confirmAllCopies(); err != nil {
+			return err
+		}
 	}
 
 	t.statedEvent = ch.eventTemplate
@@ -214,45 +235,79 @@ func (ch *statusChanger) planEvents(ctx context.Context, t *target) (err error) 
 	return err
 }
 
-// resolveEventSubject sets the event's subject. It fails if the credential has a final status that
-// the event would not change.
+// skipRepeatedStatus completes a target that already has the final status. Each repetition would need
+// its own correction.
+func (ch *statusChanger) skipRepeatedStatus(t *target) error {
+	if ch.waitForReplication {
+		return trust.Refuse(
+			trust.Contradiction,
+			"the credential already has this status, so nothing was sent and there is nothing to wait for; verify it at a node of another province",
+		)
+	}
+
+	t.statedEvent = ch.eventTemplate
+	t.result = &pushResult{Unchanged: true, Digests: t.rangeDigests}
+	return nil
+}
+
+// resolveEventSubject sets the event's subject.
 func (s *sender) resolveEventSubject(
 	ctx context.Context,
 	selector *credentialSelector,
 	event *statuslog.Event,
 ) (err error) {
-	if selector.identifier == "" {
-		handle, err := parseHandle(selector.handle)
-		if err != nil {
-			return err
-		}
-
-		event.Subject = statuslog.HandleSubject(handle[:])
-	}
-
 	if selector.identifier != "" {
 		event.Subject, err = s.LookupSubject(ctx, selector.identifier)
-	}
-
-	if err != nil || event.Status.IsFinal() || event.Corrects != nil {
 		return err
 	}
 
-	currentStatus, err := s.lookupStatus(
-		ctx,
-		api.StatusRequest{Handle: selector.handle, Identifier: selector.identifier},
-	)
+	handle, err := parseHandle(selector.handle)
 	if err != nil {
 		return err
 	}
 
-	for _, st := range currentStatus.Statuses {
-		if st.Authority == s.authority.Authority && st.Status.IsFinal() {
-			return statement.RefuseFinal(stateFromStatuses([]api.AuthorityStatus{st}))
-		}
+	event.Subject = statuslog.HandleSubject(handle[:])
+	return nil
+}
+
+// checkFinalStatus reports whether the licence already has the final status that the command states.
+// It refuses the change if the licence has a different final status. Neither applies to a correction.
+func (ch *statusChanger) checkFinalStatus(
+	ctx context.Context,
+	selector *credentialSelector,
+) (isRepeated bool, _ error) {
+	event := ch.eventTemplate
+	isFinal := event.Status.IsFinal()
+
+	// If the command repeats a request that is still in the outbox, the outbox sends it only once.
+	mayBeRetry := isFinal && ch.keyDir != "" && ch.authority.HasUnconfirmedChanges()
+	if event.Corrects != nil || mayBeRetry {
+		return false, nil
 	}
 
-	return nil
+	request := api.StatusRequest{Handle: selector.handle, Identifier: selector.identifier}
+	if isFinal { // a node that lags behind a correction must not suppress a new revocation
+		request.Consistency = "linearizable"
+	}
+
+	currentStatus, err := ch.lookupStatus(ctx, request)
+	if err != nil && isFinal && ch.keyDir != "" {
+		return false, nil // a revocation must reach the outbox even while the node is down
+	}
+
+	if err != nil {
+		return false, err
+	}
+
+	state := currentStatus.DecidingStatus(ch.authority.Authority)
+	switch {
+	case state == nil || !state.Status.IsFinal():
+		return false, nil
+	case state.Status == event.Status:
+		return true, nil
+	}
+
+	return false, statement.RefuseFinal(stateFromStatuses([]api.AuthorityStatus{*state}))
 }
 
 func parseStatus(name string) (statuslog.Status, error) {

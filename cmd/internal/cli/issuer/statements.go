@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"math"
+	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"golang.org/x/term"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
@@ -25,6 +27,17 @@ func explainLocalNumberFlag(_ *cobra.Command, err error) error {
 	}
 
 	return err
+}
+
+// confirmOnTerminal shows a warning and asks whether to continue, if a person is at the terminal. A
+// script continues, and gets the warning with its result.
+func confirmOnTerminal(c *cobra.Command, warning string) error {
+	if stdin, ok := c.InOrStdin().(*os.File); !ok || !term.IsTerminal(int(stdin.Fd())) {
+		return nil
+	}
+
+	cli.Stderr(c).Printf("WARNING: %s\n", phrase.Word(warning))
+	return cli.Confirm(c, false, "Send the change anyway?")
 }
 
 // expandStatements returns the events of the statements, followed by the events that they imply. It

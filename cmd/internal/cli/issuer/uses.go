@@ -2,6 +2,7 @@ package issuer
 
 import (
 	"cmp"
+	"context"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
@@ -27,7 +29,13 @@ func newUsesCommand() *cobra.Command {
 			return err
 		}
 
-		if request.Province, err = credFlags.resolve(nil); err != nil {
+		if isBareFile(credFlags.text) {
+			request.Subject, err = lookupFileSubject(c.Context(), n, token, credFlags.text)
+		} else {
+			request.Province, err = credFlags.resolve(nil)
+		}
+
+		if err != nil {
 			return err
 		}
 
@@ -40,6 +48,23 @@ func newUsesCommand() *cobra.Command {
 
 		return cli.Emit(c, uses, func(w i18n.Printer) { printUsageRecords(w, uses) })
 	})
+}
+
+// lookupFileSubject returns the subject of a bare file that the token's authority has sealed.
+func lookupFileSubject(ctx context.Context, n *client.Client, token, file string) (trust.Subject, error) {
+	history, err := n.FileHistory(ctx, token, []byte(file))
+	if err != nil {
+		return trust.Subject{}, err
+	}
+
+	if history.Subject.IsZero() {
+		return trust.Subject{}, trust.Refuse(
+			trust.UnknownAuthority,
+			"the file is not recognized as issued by this authority; only its issuer can list the checks of a file without an identifier",
+		)
+	}
+
+	return history.Subject, nil
 }
 
 var gapDescriptionsByCause = map[string]string{

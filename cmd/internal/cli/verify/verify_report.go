@@ -49,7 +49,7 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	var table cli.Table
 	cred := v.Credential
 	if cred != nil && (cred.Format == pdf.Format || cred.Format == ofd.Format) && cred.Type == "" && cred.Copy == nil {
-		addSealedFileRows(&table, cred)
+		addSealedFileRows(&table, v)
 		addFieldRows(&table, cred)
 	} else if cred != nil {
 		kind := phrase.New("%s", cred.Format)
@@ -175,14 +175,15 @@ func addClaimedIssuerRows(table *cli.Table, v *verdict.Verdict) {
 
 // addSealedFileRows describes a sealed file. It shows no type or lifetime that the authority has
 // not stated, because the file may be just a letter.
-func addSealedFileRows(table *cli.Table, cred *verdict.Credential) {
+func addSealedFileRows(table *cli.Table, v *verdict.Verdict) {
+	cred := v.Credential
 	table.AddField("file", phrase.New("sealed %s; read it to see what it is", cred.Format))
 	if !cred.Issued.IsZero() {
 		table.AddField("  sealed", cred.Issued)
 	}
 
-	if !cred.Expires.IsZero() {
-		table.AddField("  validity", phrase.New("until %s", cred.Expires))
+	if !cred.Expires.IsZero() || cred.Permanent || v.HasFinding(verdict.ExpiryNotStated) {
+		table.AddField("  validity", expiryText(cred))
 	}
 
 	if cred.SealedBytes != 0 {
@@ -232,15 +233,18 @@ func validityText(v *verdict.Verdict) phrase.Text {
 		parts = append(parts, phrase.New("from %s", cred.NotBefore))
 	}
 
-	if v.HasFinding(verdict.ExpiryNotStated) {
-		return phrase.Join(parts...)
+	return phrase.Join(append(parts, expiryText(cred))...)
+}
+
+func expiryText(cred *verdict.Credential) phrase.Text {
+	switch {
+	case !cred.Expires.IsZero():
+		return phrase.New("until %s", cred.Expires)
+	case cred.Permanent:
+		return phrase.New("permanent (declared by the issuer)")
 	}
 
-	if cred.Expires.IsZero() {
-		return phrase.Join(append(parts, phrase.New("no expiry"))...)
-	}
-
-	return phrase.Join(append(parts, phrase.New("until %s", cred.Expires))...)
+	return phrase.New("expiry date not known; check the date on the document")
 }
 
 func issuerHeartbeatText(a *verdict.AuthorityData) phrase.Text {
