@@ -17,6 +17,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/testbed/browsertest"
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust"
@@ -26,6 +27,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -476,6 +478,145 @@ func (f *folderTest) rejectConnectorProposal() {
 	f.press("退回", "Reject")
 	f.page.WaitText("h1", f.text("已退回", "Rejected"))
 	f.page.WaitText(".notice", f.text("改正那一行之前", "until its row is corrected"))
+}
+
+// pasteCells pastes rows of a spreadsheet as Excel does, together with a picture of them.
+func (f *folderTest) pasteCells(rows ...string) {
+	f.page.Wait(`document.querySelector("td .date")`)
+	f.page.Eval(fmt.Sprintf(`{
+		const event = new Event("paste", { bubbles: true, cancelable: true });
+		event.clipboardData = { getData: () => %q, files: [new File(["picture"], "image.png")] };
+		document.activeElement.dispatchEvent(event);
+	}`, strings.Join(rows, "\r\n")+"\r\n"), nil)
+}
+
+// TestFirstArchive follows the guide for an archive that has revoked permits and a spreadsheet of
+// dates. The authority connects its database afterwards.
+func TestFirstArchive(t *testing.T) {
+	for _, language := range []string{"zh", "en"} {
+		t.Run(language, func(t *testing.T) {
+			f := newFolderTest(t, language)
+			f.page = f.signInAt("http://"+f.here.APIAddress(), "li")
+			f.revokeBeforeAffirming()
+			f.pasteDates()
+			f.cancelLinkedCopy()
+			f.affirmBesideConnector()
+			f.checkPermanentFile()
+		})
+	}
+}
+
+func (f *folderTest) revokeBeforeAffirming() {
+	f.savePDF("Revoked permit", "revoked.pdf")
+	f.savePDF("Permit in force", "affirmed.pdf")
+	f.choose(f.page, "affirmed.pdf", "revoked.pdf")
+	fillEmptyDates(f.page, "2099-01-01")
+	clickOn(f.page, `[aria-label="revoked.pdf"]`)
+	f.see("unticked", "取消勾选不会留下记录", "Unticking records nothing")
+	confirmChange(f.page)
+	f.page.Wait(`document.querySelector(".files.whole")`)
+	f.see("unticked-results", "办理暂扣、吊销或注销", "suspend, revoke or cancel it")
+
+	f.press("继续办理", "Continue with the list")
+	clickOn(f.page, "#revoke")
+	clickOn(f.page, `[aria-label="revoked.pdf"]`)
+	confirmChange(f.page)
+	f.see("revoked-unaffirmed", "2 份文件，1 份已吊销", "1 of 2 files revoked")
+}
+
+func (f *folderTest) pasteDates() {
+	names := []string{"dated.pdf", "permanent.pdf", "typed.pdf", "twin.pdf", "twice.pdf", "far.pdf"}
+	for _, name := range names {
+		f.savePDF("Permit "+name, name)
+	}
+
+	f.saveOFD("twin.ofd", ofdtest.Document("备注", "twin"))
+	f.choose(f.page, append(names, "twin.ofd", "affirmed.pdf", "revoked.pdf")...)
+	f.page.Fill(dateField("typed.pdf"), "2097-01-01")
+	f.pasteCells(
+		"文件名\t有效期至",
+		"DATED.pdf\t2098/6/30",
+		"permanent\t长期",
+		"far.pdf\t2231/6/30",
+		"typed.pdf\t2096/1/1",
+		"affirmed.pdf\t2096/1/1",
+		"revoked.pdf\t2096/1/1",
+		"twin\t2096/1/1",
+		"twice.pdf\t2096/1/1",
+		"twice.pdf\t2095/1/1",
+		"twin.pdf\t2020/1/1\t2096/1/1",
+	)
+	wantRow(f.page, "far.pdf", f.text("请核对年份", "check the year"))
+	f.page.WaitText("#main", f.text("（已忽略 1 项）：文件名", "No such file (1 ignored): 文件名"))
+	f.page.WaitText("#main", f.text("扩展名（已忽略 1 项）：twin", "the extension (1 ignored): twin"))
+	f.see("pasted", "已填入 3 个日期", "Dates filled in: 3")
+	confirmChange(f.page)
+	f.page.WaitText("h1", f.text("5 份已确认签发", "5 of 9 files affirmed"))
+	f.wantElsewhere(verdict.Valid, "dated.pdf", "permanent.pdf", "typed.pdf", "far.pdf")
+	f.wantElsewhere(verdict.Indeterminate, "twin.pdf", "twin.ofd", "twice.pdf")
+	f.wantElsewhere(verdict.Invalid, "revoked.pdf")
+	f.wantExpiry("dated.pdf", "2098-06-30")
+	f.wantExpiry("typed.pdf", "2097-01-01")
+	f.wantExpiry("affirmed.pdf", "2099-01-01")
+}
+
+func (f *folderTest) cancelLinkedCopy() {
+	f.savePDF("Linked permit", "linked.pdf")
+	affirmation := client.Affirmation{File: string(f.files["linked.pdf"]), Expires: "2099-01-01"}
+	draft := trusttest.Must(f.here.Client.DraftAffirmation(f.Context(), f.police.Token, affirmation))
+	draft.Events[0].Identifier = f.identifier
+	request := api.Events{Authority: f.police.Code, Events: draft.Events}
+	trusttest.Must(f.here.Client.PushEvents(f.Context(), f.police.Token, request))
+
+	f.choose(f.page, "linked.pdf")
+	f.press("吊销、注销", "Revoke, cancel")
+	clickOn(f.page, "#cancelled")
+	f.see("cancel-linked", "包括延续后换发的新证", "including a renewed one")
+}
+
+func (f *folderTest) affirmBesideConnector() {
+	f.publish(func(l *list.List) {
+		for i := range l.Anchors {
+			if l.Anchors[i].Authority == f.police.Code {
+				l.Anchors[i].StatusCoverage.Interval = 3600
+			}
+		}
+	})
+	f.heartbeat(0)
+
+	f.choose(f.page, "twin.pdf", "dated.pdf")
+	fillEmptyDates(f.page, "2099-01-01")
+	wantRow(f.page, "twin.pdf", f.text("请加入数据表", "add it to the table"))
+	f.see("connector", "1 份文件不会发出", "1 file will not be sent, because your authority has a connector")
+	clickOn(f.page, "#unlisted")
+	f.see("unlisted", "标记为表外文件。", "Marked as unlisted.")
+	confirmChange(f.page)
+	f.page.WaitText("h1", f.text("2 份已确认签发", "2 of 2 files affirmed"))
+	for _, name := range []string{"twin.pdf", "dated.pdf"} {
+		history := trusttest.Must(f.here.Client.FileHistory(f.Context(), f.police.Token, f.files[name]))
+		if got := history.Terms.SourceStatusCode; got != statement.UnlistedStatusCode {
+			f.Errorf("the source status code of %s = %q, want unlisted", name, got)
+		}
+	}
+}
+
+// checkPermanentFile reads a declared and an unknown expiry date at a counter, and on its receipts.
+func (f *folderTest) checkPermanentFile() {
+	p := browsertest.Open(f.T, "http://"+f.here.APIAddress()+"/console/check.html?lang="+f.language)
+	f.save("licence.ofd", f.files["licence.ofd"])
+	for name, want := range map[string]string{
+		"permanent.pdf": f.text("长期（签发机关声明）", "Permanent (declared by the issuer)"),
+		"licence.ofd":   f.text("未掌握，请核对证面日期", "Not known; check the date on the document"),
+	} {
+		p.Upload("#files", filepath.Join(f.dir, name))
+		p.WaitText(".verdict.ok .facts", want)
+		p.Wait(`!document.querySelector(".caution")`)
+		p.Audit("check-validity-" + name + "-" + f.language)
+		p.SendKeys(kb.F8)
+		p.WaitText(".receipt", want)
+		p.Audit("receipt-validity-" + name + "-" + f.language)
+		p.SendKeys(kb.Escape)
+	}
 }
 
 func TestFolderFollowsChangeByDigest(t *testing.T) {

@@ -7,7 +7,8 @@ import {
   actionableReasons,
   credentialTypeOf,
   describeEvidence,
-  expiryNoteOf,
+  describeMissingExpiry,
+  explainsMissingExpiry,
   explainVerdict,
   isUntypedFile,
   provinceOf,
@@ -30,9 +31,7 @@ function renderQRCode(base64) {
 export function renderReceipt({ verdict, province, node, envelope, png }, onClose) {
   const { kind, label } = resultStyleOf(verdict);
   const definition = (name, value) => value && [h("dt", name), h("dd", value)];
-  const warnings = verdict.result === "valid"
-    ? [...actionableReasons(verdict), expiryNoteOf(verdict)].filter(Boolean).map(reasonSentence)
-    : [];
+  const warnings = verdict.result === "valid" ? actionableReasons(verdict).map(reasonSentence) : [];
   return h(
     "article.receipt",
     h(
@@ -55,6 +54,7 @@ export function renderReceipt({ verdict, province, node, envelope, png }, onClos
         t("签发机关", "Issued by"),
         verdict.issuer ? `${provinceOf(verdict)} · ${verdict.issuer.name}` : provinceOf(verdict)
       ),
+      definition(t("有效期", "Validity"), explainsMissingExpiry(verdict) && describeMissingExpiry(verdict.credential)),
       definition(
         t(isUntypedFile(verdict) ? "文件摘要" : "证照摘要", "Digest"),
         verdict.credential && h("span.mono", verdict.credential.digest.slice(0, 16).match(/..../g).join(" "))

@@ -12,7 +12,7 @@ import { counterView, loadPage, lookUp } from "./lookup.js";
 import { callAPI, profile } from "./requests.js";
 import { breadcrumb, currentScreen, navigate, replaceScreen, screenHeader, workspace } from "./screen.js";
 import { searchForm } from "./search.js";
-import { Worklist } from "./worklist.js";
+import { isMissingFromTable, Worklist } from "./worklist.js";
 
 /** Shows the credential that query names. */
 export async function credentialScreen({ page, show, signal }, query) {
@@ -144,8 +144,9 @@ function actionButtons(credential) {
   }
 
   const mayAffirm = credential.query.file && !credential.refusal;
-  const affirmLabel = credential.ranges && credential.currentEvent ? t("修改有效期", "Change the expiry date") : affirmVerb;
-  const affirmButton = credential.ranges && !credential.currentEvent ? primaryButton : button;
+  const needsAffirmation = !credential.currentEvent || isMissingFromTable(credential);
+  const affirmLabel = credential.ranges && !needsAffirmation ? t("修改有效期", "Change the expiry date") : affirmVerb;
+  const affirmButton = credential.ranges && needsAffirmation ? primaryButton : button;
   return [
     mayAffirm && affirmButton(affirmLabel, () => navigate("list", new Worklist([credential.query]))),
     status === statuses.valid

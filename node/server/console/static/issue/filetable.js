@@ -4,7 +4,7 @@
 import { $, button, fill, h, statusIcon } from "../lib/dom.js";
 import { t } from "../lib/text.js";
 import { actionableReasons, credentialTypeOf, localizedText, resultStyleOf } from "../lib/verdict.js";
-import { describeLoggedStatus, expiryText, formatCount, formatISODate, hasPassed } from "./labels.js";
+import { describeLoggedStatus, expiryText, formatCount, formatISODate, hasPassed, isImplausible } from "./labels.js";
 import { linkButton, navigate } from "./screen.js";
 import { bulkChanges, knownExpiry } from "./worklist.js";
 
@@ -94,6 +94,10 @@ export const skippedRemark = (reason) => ({ kind: "no", content: [h("b", t("不�
 /** The remarks on the rows that are not sent, by the state of their plan. */
 export const skipRemarks = {
   unselected: { kind: "unread", content: t("未勾选，不办理", "Skipped: not selected") },
+  needsTableRow: {
+    kind: "open",
+    content: t("不办理：请加入数据表，或标记为表外文件", "Skipped: add it to the table, or mark it as unlisted"),
+  },
   missingDate: { kind: "open", content: t("缺少有效期，不办理", "Skipped: no expiry date") },
   unreadableDate: { kind: "no", content: t("日期无法识别，不办理", "Skipped: invalid date") },
   parsing: { kind: "unread", content: t("正在识别日期…", "Checking the date…") },
@@ -105,12 +109,16 @@ function plannedRemark(list, { credential }, { state, refusal, expires, isCapped
   }
 
   if (list.change === bulkChanges.affirm && credential.terms && !expires) {
-    return { kind: "paper", content: t("此前已确认，期限不变", "Already affirmed; expiry date unchanged") };
+    const content = list.isUnlisted
+      ? t("标记为表外文件，期限不变", "Mark as unlisted; expiry date unchanged")
+      : t("此前已确认，期限不变", "Already affirmed; expiry date unchanged");
+    return { kind: "paper", content };
   }
 
   const cautions = [
     isCapped && t("以文件载明的期限为准", "the date stated in the file applies"),
     hasPassed(expires) && t("已过期", "expired"),
+    isImplausible(expires) && t("在 100 年以后，请核对年份", "over 100 years away, so check the year"),
     credential.unattributed && t("共用证书，签发机关不明", "shared certificate, issuer unknown"),
   ].filter(Boolean);
   const parts = [list.change.verb, expires && expiryText(expires), ...cautions];

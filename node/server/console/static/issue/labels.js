@@ -91,6 +91,10 @@ export const permanentExpiry = "9999-12-31T23:59:59Z";
 /** Reports whether an expiry date, which may be absent, is in the past. */
 export const hasPassed = (expires) => Date.parse(expires) < Date.now();
 
+/** Reports whether an expiry date, which may be absent, is over a century away: statement.IsImplausibleExpiry. */
+export const isImplausible = (expires) =>
+  expires !== permanentExpiry && Date.parse(expires) > Date.now() + 36525 * 86_400_000;
+
 /** Describes an expiry date: "until 22 Nov 2031". */
 export const expiryText = (expires) =>
   expires === permanentExpiry ? t("长期有效", "permanent") : t("有效期至 ", "until ") + formatDate(expires);

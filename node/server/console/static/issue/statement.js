@@ -63,7 +63,7 @@ export const identifierNotice = () =>
 /** Reports whether a credential is a sealed file of which no revision was ever affirmed. */
 export const wasNeverAffirmed = ({ ranges, terms }) => Boolean(ranges && !terms);
 
-/** Creates the notice that says which copies an adverse event about credentials does not affect, if any. */
+/** Creates the notice that says which copies an adverse event about credentials affects, if that is not obvious. */
 export function scopeNotice(credentials, { status }) {
   if (status === "valid") {
     return null;
@@ -80,6 +80,16 @@ export function scopeNotice(credentials, { status }) {
       t(
         "如果是重新生成的，持证人手里的那份不受影响，可能仍然有效。请用当初发出的文件，或台账中的摘要办理。",
         "If a file was regenerated, the holder's copy is not affected and may remain valid. Use the file that was originally issued, or its digests from your ledger."
+      )
+    );
+  }
+
+  if (status === "cancelled" && credentials.some(({ terms }) => terms?.licence)) {
+    return notice(
+      "no",
+      t(
+        "注销的是整个证照：同一证照的其他文件也会失效，包括延续后换发的新证。如果只是收回旧证，请打开该文件，选择“仅作废这份文件”。",
+        "This cancels the whole licence, with every other copy of it, including a renewed one. If an old copy was handed back, open that file and choose “Withdraw only this copy”."
       )
     );
   }

@@ -11,7 +11,7 @@
 
 import { t } from "../lib/text.js";
 import { localizedText } from "../lib/verdict.js";
-import { affirmVerb, explainError, formatFileCount, formatISODate, permanentExpiry, statuses } from "./labels.js";
+import { affirmVerb, explainError, formatFileCount, formatISODate, statuses } from "./labels.js";
 import { examineFile, forEachWithProgress, hasStatus, refreshStatus } from "./lookup.js";
 import { callAPI, profile, retryUntilSettled } from "./requests.js";
 
@@ -39,10 +39,11 @@ export const bulkChanges = {
 const maxFullyVerified = 20;
 
 /** Returns the expiry date that the log or the file itself states, the earlier of the two, or undefined. */
-export function knownExpiry({ terms, fileExpires }) {
-  const loggedExpiry = terms && (terms.expires ?? permanentExpiry);
-  return [loggedExpiry, fileExpires].filter(Boolean).sort()[0];
-}
+export const knownExpiry = ({ terms, fileExpires }) => [terms?.expires, fileExpires].filter(Boolean).sort()[0];
+
+/** Reports whether a connector has reported that its table has no row for a file. */
+export const isMissingFromTable = ({ currentEvent }) =>
+  currentEvent?.event.status === "other" && /^sync(@.*)?:missing$/.test(currentEvent.event.sourceStatusCode);
 
 /** Reports whether the verdict on a credential is the one that event should lead to. */
 export function verdictMatchesEvent(credential, event) {
@@ -75,6 +76,8 @@ export class Worklist {
   rows;
   change = bulkChanges.affirm;
   reason = "";
+  /** Whether the officer states that no connector's table lists the files. */
+  isUnlisted = false;
   /** The row that last had the focus. */
   activeRow = null;
   /** Whether the screen shows the results of the last change. */
@@ -206,6 +209,19 @@ export class Worklist {
     return this.change === bulkChanges.affirm && credential.refusal;
   }
 
+  /** Whether the officer can mark the files as unlisted, which matters only if a connector is in use. */
+  get offersUnlisted() {
+    const isAffected = ({ credential }) => credential?.ranges && (profile.sources || isMissingFromTable(credential));
+    return profile.operated && this.change === bulkChanges.affirm && this.rows.some(isAffected);
+  }
+
+  // A connector would undo the affirmation of such a file. The node refuses it too.
+  #needsTableRow({ credential }) {
+    const isFirstAffirmation = credential.ranges && !credential.terms;
+    const isUnaccounted = (profile.sources && isFirstAffirmation) || isMissingFromTable(credential);
+    return this.change === bulkChanges.affirm && !this.isUnlisted && isUnaccounted;
+  }
+
   /** Reports whether the officer may enter a row's date. */
   acceptsDate(row) {
     const isAffirmable = profile.operated && this.change === bulkChanges.affirm && !this.refusalOf(row);
@@ -235,16 +251,28 @@ export class Worklist {
   /** Parses the dates that were typed since the last call, and then calls onParsed() if there were any. */
   async parseDates(onParsed) {
     const texts = new Set(this.rows.map((row) => row.typedDate).filter((text) => text && !this.#parsedDates.has(text)));
-    if (texts.size > 0) {
-      await Promise.all([...texts].map((text) => this.parseDate(text)));
-      onParsed();
+    if (texts.size === 0) {
+      return;
     }
+
+    // Pasted columns may have thousands of different dates.
+    const queue = texts.values(); // shared by the workers
+    const worker = async () => {
+      for (const text of queue) {
+        if (!this.#parsedDates.has(text)) {
+          await this.parseDate(text);
+        }
+      }
+    };
+
+    await Promise.all([worker(), worker(), worker(), worker()]);
+    onParsed();
   }
 
   /**
    * Returns what confirming would do with a row. state is refused (with refusal), unselected,
-   * missingDate, unreadableDate, parsing or ready. A ready row that takes a date has expires, and
-   * isCapped if the file states an earlier date than the one that was typed.
+   * needsTableRow, missingDate, unreadableDate, parsing or ready. A ready row that takes a date has
+   * expires, and isCapped if the file states an earlier date than the one that was typed.
    */
   planOf(row) {
     const refusal = this.refusalOf(row);
@@ -254,6 +282,10 @@ export class Worklist {
 
     if (!this.selection.has(row)) {
       return { state: "unselected" };
+    }
+
+    if (this.#needsTableRow(row)) {
+      return { state: "needsTableRow" };
     }
 
     if (!this.acceptsDate(row)) {

@@ -271,6 +271,15 @@ function suggestedWording(verdict) {
 
 const renderFact = (name, value, note) => h("div", h("dt", name), h("dd", value, note && h("small", note)));
 
+/** Says whether a credential without an expiry date was declared permanent, or its date is not known. */
+export const describeMissingExpiry = ({ permanent }) =>
+  permanent
+    ? t("长期（签发机关声明）", "Permanent (declared by the issuer)")
+    : t("未掌握，请核对证面日期", "Not known; check the date on the document");
+
+/** Reports whether a verdict says that its credential is permanent, or that no expiry date is known. */
+export const explainsMissingExpiry = (verdict) => Boolean(verdict.credential?.permanent || expiryNoteOf(verdict));
+
 function renderDateFact(verdict) {
   const { credential, statusSince, evaluatedAt } = verdict;
   if (statusSince) {
@@ -288,7 +297,7 @@ function renderDateFact(verdict) {
   }
 
   if (!credential.expires) {
-    return renderFact(t("有效期", "Expires"), expiryNoteOf(verdict) ? t("不明", "unknown") : t("长期", "never"), issued);
+    return renderFact(t("有效期", "Validity"), describeMissingExpiry(credential), issued);
   }
 
   return credential.presentation
@@ -314,7 +323,7 @@ function renderFacts(verdict) {
       ),
       renderFact(t("盖章机构", "Sealed by"), verdict.issuer.name, province),
       renderFact(t("签章时间", "Sealed"), issued ? formatDate(issued) : "–"),
-      (verdict.statusSince || expires) && renderDateFact(verdict)
+      (verdict.statusSince || expires || explainsMissingExpiry(verdict)) && renderDateFact(verdict)
     );
   }
 
