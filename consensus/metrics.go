@@ -94,6 +94,11 @@ var metricDefinitions = []struct{ name, labels, help string }{
 		"authority",
 		"1 while the heartbeat of an authority of the local province is overdue.",
 	},
+	{
+		"heartbeats_omitted",
+		"province",
+		"Authorities of the local province that are on time, but that its heads report as overdue for lack of space.",
+	},
 	{"equivocation", "province", "1 while the province has contradicted itself in its epoch."},
 }
 
@@ -183,15 +188,18 @@ func collectHeartbeats(emit emitFunc, view *registry.View, province *registry.Pr
 	}
 
 	emit("authorities_heartbeat_overdue", float64(len(view.OverdueHeartbeats(province))), string(province.Code))
-	if province.Code == view.LocalProvince {
-		for _, interval := range province.List.HeartbeatIntervals {
-			emit(
-				"authority_heartbeat_overdue",
-				boolToFloat(view.HeartbeatState(province, interval.Authority).Overdue),
-				interval.Authority,
-			)
-		}
+	if province.Code != view.LocalProvince {
+		return
 	}
+
+	intervals := province.List.HeartbeatIntervals
+	for _, interval := range intervals {
+		isOverdue := view.HeartbeatState(province, interval.Authority).Overdue
+		emit("authority_heartbeat_overdue", boolToFloat(isOverdue), interval.Authority)
+	}
+
+	_, omittedCount := registry.HeartbeatRunsAt(view.LatestCommandTime, intervals, province.LocalHeartbeats)
+	emit("heartbeats_omitted", float64(omittedCount), string(province.Code))
 }
 
 func boolToFloat(b bool) float64 {

@@ -50,7 +50,7 @@ func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 			t.Helper()
 			time.Sleep(wait)
 			h := o.View().Provinces[own].Head
-			if got := h.HeartbeatTimes[0].IsOverdueAt(interval, h.Issued); got != overdue || h.Sequence != start+heads {
+			if got := !h.HeartbeatRuns[0].IsOnTime; got != overdue || h.Sequence != start+heads {
 				t.Fatalf("%d heads, overdue %t; want %d, overdue %t", h.Sequence-start, got, heads, overdue)
 			}
 		}

@@ -30,9 +30,9 @@ type RecordHeartbeat struct {
 type heartbeatState struct {
 	facts         *ListFacts // of the trust list that perAuthority belongs to, or nil
 	ignoredDigest Digest     // countingState.ignoredDigest under that list
-	// perAuthority has one element for each heartbeat interval. Views share the slice, so it is
-	// never modified.
-	perAuthority       []registry.LocalHeartbeats
+	// perAuthority has one element for each heartbeat interval. Views share the slice and its
+	// elements, so neither is ever modified. A heartbeat copies only the pointers.
+	perAuthority       []*registry.LocalHeartbeats
 	mayHaveLostBatches bool // the current entry may have removed batches from the log
 }
 
@@ -135,7 +135,7 @@ func (p *province) loadHeartbeats(r store.Reader) error {
 			return fmt.Errorf("reading the issuer heartbeats of %s: %w", interval.Authority, err)
 		}
 
-		p.heartbeats.perAuthority = append(p.heartbeats.perAuthority, record.toHeartbeats())
+		p.heartbeats.perAuthority = append(p.heartbeats.perAuthority, new(record.toHeartbeats()))
 	}
 
 	return nil
@@ -163,7 +163,7 @@ func (m *Machine) recordHeartbeat(b *store.Batch, cmd *RecordHeartbeat) error {
 		)
 	}
 
-	heartbeats := p.heartbeats.perAuthority[authorityIndex]
+	heartbeats := *p.heartbeats.perAuthority[authorityIndex]
 	sources, err := cmd.applyTo(b, slices.Clone(heartbeats.Sources))
 	if err != nil || slices.Equal(sources, heartbeats.Sources) {
 		return err
@@ -172,7 +172,7 @@ func (m *Machine) recordHeartbeat(b *store.Batch, cmd *RecordHeartbeat) error {
 	setHeartbeatSources(&heartbeats, sources)
 	putHeartbeats(b, heartbeat.Authority, heartbeats)
 	p.heartbeats.perAuthority = slices.Clone(p.heartbeats.perAuthority)
-	p.heartbeats.perAuthority[authorityIndex] = heartbeats
+	p.heartbeats.perAuthority[authorityIndex] = &heartbeats
 	p.viewStale = true
 	return nil
 }
@@ -343,7 +343,7 @@ func (p *province) reconcileHeartbeats(b *store.Batch, now trust.Time) error {
 
 	oldByAuthority := map[string]registry.LocalHeartbeats{}
 	for i, interval := range oldState.intervals() {
-		oldByAuthority[interval.Authority] = oldState.perAuthority[i]
+		oldByAuthority[interval.Authority] = *oldState.perAuthority[i]
 	}
 
 	p.heartbeats.perAuthority = nil
@@ -368,10 +368,10 @@ func (p *province) reconcileHeartbeats(b *store.Batch, now trust.Time) error {
 			// A restored cluster has lost its latest generation numbers, but the current time
 			// exceeds them.
 			heartbeats.Generation = max(uint64(now), heartbeats.Generation+1)
+			putHeartbeats(b, interval.Authority, heartbeats)
 		}
 
-		putHeartbeats(b, interval.Authority, heartbeats)
-		p.heartbeats.perAuthority = append(p.heartbeats.perAuthority, heartbeats)
+		p.heartbeats.perAuthority = append(p.heartbeats.perAuthority, &heartbeats)
 	}
 
 	return nil
@@ -383,7 +383,8 @@ func (p *province) clearFutureHeartbeats(b *store.Batch, now trust.Time) {
 	p.heartbeats.perAuthority = slices.Clone(p.heartbeats.perAuthority)
 	p.viewStale = true
 	for i, interval := range p.heartbeats.intervals() {
-		heartbeats := &p.heartbeats.perAuthority[i]
+		heartbeats := new(*p.heartbeats.perAuthority[i])
+		p.heartbeats.perAuthority[i] = heartbeats
 		resetHeartbeatTimes(heartbeats, func(t *head.HeartbeatTimes) {
 			if t.LatestAt > now {
 				t.LatestAt = 0
@@ -441,10 +442,6 @@ func keysByAuthority(f *ListFacts) (map[string][]byte, error) {
 
 // encodeHeartbeats returns the field Heartbeats of the province's next head.
 func (p *province) encodeHeartbeats(issuedAt trust.Time) []byte {
-	times := make([]head.HeartbeatTimes, len(p.list.HeartbeatIntervals))
-	for i, s := range p.heartbeats.perAuthority {
-		times[i] = s.HeartbeatTimes
-	}
-
-	return head.EncodeHeartbeats(issuedAt, times)
+	runs, _ := registry.HeartbeatRunsAt(issuedAt, p.list.HeartbeatIntervals, p.heartbeats.perAuthority)
+	return runs.Encode(issuedAt)
 }

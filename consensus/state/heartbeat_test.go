@@ -118,12 +118,17 @@ func TestHeartbeatsReachTheHead(t *testing.T) {
 		abroad := *r.own()
 		abroad.LocalHeartbeats = nil
 		got := r.all[0].View().HeartbeatState(&abroad, police)
-		if got != r.heartbeat(police) ||
-			got.FirstAt != later+10 ||
-			got.LatestAt != later+10 ||
-			got.Overdue != (at == later+71) {
-			t.Errorf("by the head of %s: %+v, and at home %+v; want the leader's time of the first heartbeat",
-				at, got, r.heartbeat(police))
+		want := r.heartbeat(police)
+		if want.FirstAt != later+10 || want.LatestAt != later+10 || want.Overdue != (at == later+71) {
+			t.Errorf("at home at %s: %+v, want the leader's time of the first heartbeat", at, want)
+		}
+
+		if want.Overdue {
+			want.FirstAt = 0 // a head states it only for an authority that is on time
+		}
+
+		if got != want {
+			t.Errorf("by the head of %s: %+v, want %+v", at, got, want)
 		}
 	}
 }

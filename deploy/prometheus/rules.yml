@@ -76,6 +76,12 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "An authority has stopped reporting. Its credentials are indeterminate.", summary_zh: "某签发机关心跳超时，其证照无法判定。"}
 
+      - alert: HutongHeartbeatsOmitted
+        expr: min by (job, province) (hutong_heartbeats_omitted) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Heads have no room for all heartbeats. Other provinces treat some punctual authorities as overdue.", summary_zh: "声明容纳不下全部心跳，部分按时报送的机关在外省被视为心跳超时。"}
+
       - alert: HutongAnchorsRefused
         expr: min by (job, province) (hutong_anchors_refused) > 0 unless on (job, province) hutong_province_admitted == 0
         for: 1m

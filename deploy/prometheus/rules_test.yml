@@ -113,6 +113,16 @@ tests:
             exp_annotations: {summary: "An authority has stopped reporting. Its credentials are indeterminate.", summary_zh: "某签发机关心跳超时，其证照无法判定。"}
   - interval: 1m
     input_series:
+      - {series: 'hutong_heartbeats_omitted{job="hutong", instance="a", province="310000"}', values: 0x59 900x60}
+    alert_rule_test:
+      - {alertname: HutongHeartbeatsOmitted, eval_time: 59m}
+      - alertname: HutongHeartbeatsOmitted
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, province: "310000", severity: critical}
+            exp_annotations: {summary: "Heads have no room for all heartbeats. Other provinces treat some punctual authorities as overdue.", summary_zh: "声明容纳不下全部心跳，部分按时报送的机关在外省被视为心跳超时。"}
+  - interval: 1m
+    input_series:
       - {series: 'hutong_anchors_refused{job="hutong", instance="a", province="310000"}', values: 0x59 2x60}
     alert_rule_test:
       - {alertname: HutongAnchorsRefused, eval_time: 59m}

@@ -150,5 +150,6 @@ type MemberAuthority struct {
 	Ending    bool       `json:"ending,omitzero"`
 	Interval  uint32     `json:"interval,omitzero"` // the authority's heartbeat interval, in seconds
 	Overdue   bool       `json:"overdue,omitzero"`
-	AsOf      trust.Time `json:"asOf,omitzero"` // the time of the authority's latest heartbeat
+	// the authority's latest heartbeat is not older than this; exact only in the node's own province
+	AsOf trust.Time `json:"asOf,omitzero"`
 }

@@ -108,6 +108,13 @@ func TestHeartbeats(t *testing.T) {
 		t.Errorf("profile after a heartbeat = %+v", profile)
 	}
 
+	var firstHeartbeats []api.FirstHeartbeat
+	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/first-heartbeats"}), &firstHeartbeats)
+	if len(firstHeartbeats) != 1 || firstHeartbeats[0].Authority != operated.Authority ||
+		firstHeartbeats[0].Time < operated.Time {
+		t.Errorf("first heartbeats = %+v, want only that of %s", firstHeartbeats, operated.Authority)
+	}
+
 	var state api.NodeState
 	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/node"}), &state)
 	want := []api.OverdueAuthority{

@@ -11,6 +11,8 @@ import (
 // interval.
 type HeartbeatState struct {
 	list.HeartbeatInterval
+	// Outside the home cluster these times come from a head, so the true latest heartbeat may be
+	// later and the true first heartbeat earlier.
 	head.HeartbeatTimes
 	// Overdue is true if the authority has sent no heartbeat that counts, or if its latest
 	// heartbeat is older than its interval. Its revocations may then be missing from the log. Time
@@ -95,42 +97,68 @@ func (v *View) OverdueHeartbeats(p *Province) (states []HeartbeatState) {
 		return nil
 	}
 
-	for i := range p.List.HeartbeatIntervals {
-		if state := v.heartbeatStateAt(p, i); state.Overdue {
-			states = append(states, state)
+	// Every status lookup calls this, so it builds the states of overdue authorities only.
+	if p.LocalHeartbeats == nil && p.hasHeadWithHeartbeats() {
+		start := 0
+		for _, run := range p.Head.HeartbeatRuns {
+			for i := start; i < run.End && !run.IsOnTime; i++ {
+				states = append(states, v.heartbeatStateAt(p, i))
+			}
+
+			start = run.End
+		}
+
+		return states
+	}
+
+	intervals := p.List.HeartbeatIntervals
+	for i := range intervals {
+		if p.LocalHeartbeats == nil || p.LocalHeartbeats[i].IsOverdueAt(intervals[i].Interval, v.LatestCommandTime) {
+			states = append(states, v.heartbeatStateAt(p, i))
 		}
 	}
 
 	return states
 }
 
+// hasHeadWithHeartbeats reports whether the runs of p's head describe the authorities of p's trust
+// list.
+func (p *Province) hasHeadWithHeartbeats() bool {
+	return p.Head != nil && p.Head.TrustList.Digest == p.List.Digest &&
+		p.Head.HeartbeatRuns.AuthorityCount() == len(p.List.HeartbeatIntervals)
+}
+
 // heartbeatStateAt returns the state of the authority at index i of the trust list's heartbeat
 // intervals.
 func (v *View) heartbeatStateAt(p *Province, i int) HeartbeatState {
 	state := HeartbeatState{HeartbeatInterval: p.List.HeartbeatIntervals[i]}
-	asOf := v.LatestCommandTime
-	if p.LocalHeartbeats != nil { // the local list and log may be ahead of the head
+	switch {
+	case p.LocalHeartbeats != nil: // the local list and log may be ahead of the head
 		state.HeartbeatTimes = p.LocalHeartbeats[i].HeartbeatTimes
-	} else if times := p.HeartbeatsInHead(); times != nil {
-		state.HeartbeatTimes = times[i]
-		asOf = p.Head.Issued
+		state.FirstAt = max(state.FirstAt, state.Since) // as in other provinces (rule F5)
+		state.Overdue = state.IsOverdueAt(state.Interval, v.LatestCommandTime)
+	case p.hasHeadWithHeartbeats():
+		state.HeartbeatTimes, state.Overdue = p.Head.Heartbeat(p.List.HeartbeatIntervals, i)
+	default:
+		state.Overdue = true
 	}
 
-	state.Overdue = state.IsOverdueAt(state.Interval, asOf)
 	return state
 }
 
-// HeartbeatsInHead returns the issuer heartbeats in p's head, one for each heartbeat interval of
-// p's trust list. It returns nil if the head has none that match that list.
-func (p *Province) HeartbeatsInHead() []head.HeartbeatTimes {
-	if p.Head == nil ||
-		p.List == nil ||
-		p.Head.TrustList.Digest != p.List.Digest ||
-		len(p.Head.HeartbeatTimes) != len(p.List.HeartbeatIntervals) {
-		return nil
+// HeartbeatRunsAt calls head.NewHeartbeatRuns with the times of heartbeats, which has one element
+// for each of intervals.
+func HeartbeatRunsAt(
+	issuedAt trust.Time,
+	intervals []list.HeartbeatInterval,
+	heartbeats []*LocalHeartbeats,
+) (runs head.HeartbeatRuns, omittedCount int) {
+	times := make([]head.HeartbeatTimes, len(intervals))
+	for i, h := range heartbeats {
+		times[i] = h.HeartbeatTimes
 	}
 
-	return p.Head.HeartbeatTimes
+	return head.NewHeartbeatRuns(issuedAt, intervals, times)
 }
 
 // HeartbeatState returns the heartbeat state of an authority. Unless the authority is overdue, the

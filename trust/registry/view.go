@@ -123,7 +123,7 @@ type Province struct {
 	SubjectKeyDropped bool
 	// LocalHeartbeats has one element for each of List.HeartbeatIntervals. It is set only for the
 	// cluster's own province; read it through View.HeartbeatState.
-	LocalHeartbeats []LocalHeartbeats
+	LocalHeartbeats []*LocalHeartbeats
 	// LastBatchNumbers has the number of each authority's last batch that counts. It is set only if
 	// IsLocal.
 	LastBatchNumbers map[string]uint64

@@ -1,6 +1,7 @@
 package verdict_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
@@ -17,7 +18,8 @@ func (w *world) setInterval(times ...head.HeartbeatTimes) {
 	w.adjust = func(v *registry.View) {
 		p := v.Provinces[shanghai]
 		p.Head.TrustList.Digest = p.List.Digest
-		p.Head.HeartbeatTimes = times
+		intervals := slices.Repeat(p.List.HeartbeatIntervals[:1], len(times))
+		p.Head.HeartbeatRuns, _ = head.NewHeartbeatRuns(p.Head.Issued, intervals, times)
 	}
 }
 
@@ -115,8 +117,9 @@ func TestVerdictHasTheAgeOfTheAuthority(t *testing.T) {
 		t.Errorf("without an interval, Evidence.Authority = %+v, want nil", got)
 	}
 
+	// The head is 10 s old, and says only that the heartbeat was on time.
 	w.heartbeatAgo(45)
-	if got := w.judge().Evidence.Authority; got.IntervalSeconds != 60 || got.AsOf != now-55 || *got.AgeSeconds != 55 {
-		t.Errorf("Evidence.Authority = %+v, want an interval of 60 s and an age of 55 s", got)
+	if got := w.judge().Evidence.Authority; got.IntervalSeconds != 60 || got.AsOf != now-70 || *got.AgeSeconds != 70 {
+		t.Errorf("Evidence.Authority = %+v, want an interval of 60 s and an age of 70 s", got)
 	}
 }

@@ -19,8 +19,9 @@ import (
 type AuthorityData struct {
 	// The authority's heartbeat interval.
 	IntervalSeconds uint32 `json:"intervalSeconds"`
-	// The time up to which the log has all of the authority's changes. Absent before its first
-	// heartbeat.
+	// A time up to which the log has all of the authority's changes. Absent before its first
+	// heartbeat. Only the nodes of the authority's own province know the latest such time. Elsewhere
+	// this is a lower bound: for an authority that is on time, one interval before the head.
 	AsOf trust.Time `json:"asOf,omitzero"`
 	// The age of asOf at evaluatedAt. Absent if asOf is absent or the clock is in doubt.
 	AgeSeconds *int64 `json:"ageSeconds,omitzero"`

@@ -110,7 +110,8 @@ func licenceOfRecord(p *registry.Province, record StoreRecord) *licence {
 // authorityIssuesType reports whether p lists an authority as an issuer of the type.
 func authorityIssuesType(p *registry.Province, authority, credentialType string) bool {
 	issuesType := func(a *list.AcceptedAnchor) bool { return a.Authority == authority && a.IssuesType(credentialType) }
-	return list.FindFirst(p.List.Select(list.ByAuthority(authority)).Anchors(), issuesType) != nil
+	candidates := p.List.Select(list.ByAuthority(authority)).WithTerms(list.ByType(credentialType))
+	return list.FindFirst(candidates.Anchors(), issuesType) != nil
 }
 
 // mostSevereStatus translates the findings of judgeLicence and the province's standing into one

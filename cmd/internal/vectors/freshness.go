@@ -291,55 +291,65 @@ func issuerHeartbeats() []definition {
 		s.anchor().StatusCoverage.Interval = 60
 	}
 
+	// The licence has the state valid, so only the first heartbeat limits the requested time. Of the
+	// authority's three anchors, the one with the earliest coverage has no interval.
+	askAbout := func(validAt, firstInRun trust.Time) func(*scenario) {
+		return func(s *scenario) {
+			s.log(dayEvent(statusValid, 8))
+			s.setHeartbeats(60, firstInRun, start)
+			s.anchor().StatusCoverage.Since = onDay(11)
+			former := s.addAnchor("police-old", defaultAuthority, s.certify(s.Root, "former signer"))
+			former.Status = "withdrawn"
+			former.StatusCoverage.Since = onDay(10)
+			former.StatusCoverage.Interval = 60
+			other := s.addAnchor("police-other", defaultAuthority, s.certify(s.Root, "other signer"))
+			other.StatusCoverage.Since = onDay(1)
+			s.query.ValidAt = validAt
+		}
+	}
+
+	withRuns := func(runs ...[]byte) func(*scenario) {
+		return func(s *scenario) {
+			addSecondAuthority(s)
+			s.heartbeats = slices.Concat(runs...)
+		}
+	}
+
 	return []definition{
 		passes(
 			"F5-in-time",
-			"The latest heartbeat is exactly one interval before the head, and longer before now.",
+			"The authority is on time, and the head is older than the authority's interval.",
 			wantValid(func(s *scenario) {
 				s.setHeartbeats(60, start-day, start-60)
 				s.publish()
 				s.clock += defaultMaxHeadAge
 			}),
 		),
-		passes(
-			"F5-order",
-			"The entries are in the order of the authorities' codes, and the other authority has no times.",
-			wantValid(func(s *scenario) {
-				addSecondAuthority(s)
-				s.heartbeats = slices.Concat([]byte{0}, heartbeatEntry(start-day, start))
-			}),
-		),
-		refused("F5-overdue", "The latest heartbeat is a second more than one interval before the head.",
-			wantUnknown(overdue, func(s *scenario) { s.setHeartbeats(60, start-day, start-61) })),
-		refused("F5-no-times", "The authority's entry is 0.", wantUnknown(overdue, func(s *scenario) {
-			s.anchor().StatusCoverage.Interval = 60
-			s.heartbeats = []byte{0}
-		})),
-		refused(
-			"F5-too-few-entries",
-			"Two authorities have an interval, and the head has one entry.",
+		passes("F5-one-run", "One run without a time says that both authorities are on time.",
+			wantValid(withRuns(onTimeRun(2, 0)))),
+		passes("F5-order", "The runs are in the order of the authorities' codes, and the other authority is overdue.",
+			wantValid(withRuns(overdueRun(1, 0), onTimeRun(1, 0)))),
+		refused("F5-overdue", "The authority's run is overdue, although its time is that of the head.",
+			wantUnknown(overdue, withRuns(onTimeRun(1, 0), overdueRun(1, start)))),
+		refused("F5-no-times", "The authority's run is overdue and has no time.",
+			wantUnknown(overdue, withRuns(overdueRun(2, 0)))),
+		refused("F5-no-runs", "Two authorities have an interval, and the head has no heartbeats.",
+			wantUnknown(overdue, addSecondAuthority)),
+		refused("F5-too-few-authorities", "Two authorities have an interval, and the runs have one.",
 			wantUnknown(overdue, func(s *scenario) {
-				addSecondAuthority(s)
-				s.heartbeats = heartbeatEntry(start-day, start)
-			}),
-		),
-		refused(
-			"F5-too-many-entries",
-			"One authority has an interval, and the head has two entries.",
-			wantUnknown(overdue, func(s *scenario) {
-				s.setHeartbeats(60, start-day, start)
-				s.heartbeats = slices.Repeat(s.heartbeats, 2)
-			}),
-		),
-		refused(
-			"F5-shortest-interval",
-			"A withdrawn anchor of the authority has a shorter interval, by which it is overdue.",
-			wantUnknown(overdue, func(s *scenario) {
-				s.setHeartbeats(3600, start-day, start-61)
-				a := s.addAnchor("police-old", defaultAuthority, s.certify(s.Root, "former signer"))
-				a.Status = "withdrawn"
-				a.StatusCoverage.Interval = 60
-			}),
-		),
+				withRuns(onTimeRun(1, 0))(s)
+				s.NewAnchors[1].Authority = "11310000ZZ0000000A" // the run would be that of the default authority
+			})),
+		refused("F5-too-many-authorities", "Two authorities have an interval, and the runs have three.",
+			wantUnknown(overdue, withRuns(onTimeRun(3, 0)))),
+		passes("F5-first-from-list",
+			"The run has no time. The requested time is the earliest start of coverage among the anchors with an interval.",
+			wantValid(askAbout(onDay(10), 0))),
+		refused("F5-before-first-from-list",
+			"The run has no time. The requested time is a second before the coverage of every anchor with an interval.",
+			wantUnknown("status-unknown", askAbout(onDay(10)-1, 0))),
+		refused("F5-list-later-than-run",
+			"The requested time is after the run's time, but before the coverage of every anchor with an interval.",
+			wantUnknown("status-unknown", askAbout(onDay(10)-1, onDay(9)))),
 	}
 }

@@ -194,6 +194,17 @@ func licenceStatuses() []definition {
 			wantUnknown("enrolment-incomplete", silentFor(60+defaultGrace+1)),
 		),
 		refused(
+			"F5-shortest-interval",
+			"As in V11-suspended-long-overdue, but only by the shorter interval of a withdrawn anchor of the authority.",
+			wantUnknown("enrolment-incomplete", func(s *scenario) {
+				silentFor(60 + defaultGrace + 1)(s)
+				s.anchor().StatusCoverage.Interval = 3600
+				former := s.addAnchor("police-old", defaultAuthority, s.certify(s.Root, "former signer"))
+				former.Status = "withdrawn"
+				former.StatusCoverage.Interval = 60
+			}),
+		),
+		refused(
 			"V11-transfer-with-successor",
 			"The licence is transferred, and its successor is valid in the other province.",
 			wantUnknown("transfer-pending", transfer),

@@ -202,12 +202,26 @@ func (s *scenario) addIdentifier(id string) {
 // that the first head reports for it.
 func (s *scenario) setHeartbeats(interval uint32, firstAt, latestAt trust.Time) {
 	s.anchor().StatusCoverage.Interval = interval
-	s.heartbeats = heartbeatEntry(firstAt, latestAt)
+	s.heartbeats = onTimeRun(1, firstAt)
+	if start-latestAt > trust.Time(interval) {
+		s.heartbeats = overdueRun(1, latestAt)
+	}
 }
 
-// heartbeatEntry returns an entry of heartbeats for a head that is issued at start.
-func heartbeatEntry(firstAt, latestAt trust.Time) []byte {
-	return binary.AppendUvarint(binary.AppendUvarint(nil, uint64(start-latestAt+1)), uint64(start-firstAt))
+// onTimeRun returns a run of punctual authorities. firstAt may be zero.
+func onTimeRun(count uint64, firstAt trust.Time) []byte { return heartbeatRun(2*count+1, firstAt) }
+
+// overdueRun returns a run of overdue authorities. latestAt may be zero.
+func overdueRun(count uint64, latestAt trust.Time) []byte { return heartbeatRun(2*count, latestAt) }
+
+// heartbeatRun encodes a run for a head that is issued at start.
+func heartbeatRun(countAndFlag uint64, t trust.Time) []byte {
+	var age uint64
+	if !t.IsZero() {
+		age = uint64(start - t + 1)
+	}
+
+	return binary.AppendUvarint(binary.AppendUvarint(nil, countAndFlag), age)
 }
 
 // issuanceEvent signs the code, and returns the event that records its issuance.

@@ -28,6 +28,12 @@ const (
 	// costs every receiver a signature and a Raft entry.
 	overloadHeadSpacing = 2 * time.Second
 
+	// heartbeatCheckSpacing, times the number of authorities with a heartbeat interval, is the
+	// shortest time between two comparisons of the head with their heartbeats. Among 10,000
+	// authorities, some become overdue or recover all the time. They then cause at most one head
+	// every ten seconds.
+	heartbeatCheckSpacing = time.Millisecond
+
 	idleWait = time.Minute
 )
 
@@ -38,13 +44,14 @@ type headSigner struct {
 	attemptsWG    sync.WaitGroup
 	attemptDoneCh chan struct{}
 
-	lastAttemptAt      time.Time
-	headSpacing        time.Duration
-	spacingBackoff     backoff.BackOff // without jitter, because only the leader signs
-	loggedObstacle     string
-	loggedFailure      string
-	attemptResultCh    chan error // result of the attempt in progress; nil if there is none
-	keyServerDownSince time.Time  // when the key server began to fail every attempt, or zero
+	lastAttemptAt        time.Time
+	lastHeartbeatCheckAt time.Time
+	headSpacing          time.Duration
+	spacingBackoff       backoff.BackOff // without jitter, because only the leader signs
+	loggedObstacle       string
+	loggedFailure        string
+	attemptResultCh      chan error // result of the attempt in progress; nil if there is none
+	keyServerDownSince   time.Time  // when the key server began to fail every attempt, or zero
 }
 
 // newHeadSigner returns a signer for one period of leadership.
@@ -174,31 +181,38 @@ func (s *headSigner) nextHeadDue(tx *state.ReadTx, province *registry.Province) 
 		return key, minWait
 	}
 
+	if minWait > 0 {
+		return key, minWait
+	}
+
 	headInterval := time.Duration(province.Entry.EffectiveClocks(tx.View.National.Policy).HeadInterval) * time.Second
 	headAge := s.cfg.Clock().Sub(province.Head.Issued.Std())
-	return key, max(minWait, min(headInterval-headAge, timeUntilOverdueStatusChanges(province, s.cfg.Clock())))
+	return key, min(headInterval-headAge, s.checkHeartbeats(province))
 }
 
-// timeUntilOverdueStatusChanges returns how long the province's head remains accurate about which
-// authorities are overdue, assuming that no issuer heartbeat arrives. Heartbeats that do not change
-// this wait for the next regular head.
-func timeUntilOverdueStatusChanges(province *registry.Province, now time.Time) time.Duration {
-	wait := time.Duration(math.MaxInt64)
-	publishedHeartbeats := province.HeartbeatsInHead()
-	if len(publishedHeartbeats) != len(province.LocalHeartbeats) {
+// checkHeartbeats returns 0 if the province's head is wrong about which authorities are overdue, and
+// otherwise the time until the next check. Heartbeats that do not change who is overdue wait for the
+// next regular head.
+func (s *headSigner) checkHeartbeats(province *registry.Province) time.Duration {
+	intervals := province.List.HeartbeatIntervals
+	spacing := time.Duration(len(intervals)) * heartbeatCheckSpacing
+	if wait := spacing - time.Since(s.lastHeartbeatCheckAt); wait > 0 {
 		return wait
 	}
 
+	s.lastHeartbeatCheckAt = time.Now()
+	now := s.cfg.Clock()
 	checkTime := max(trust.TimeOf(now), province.Head.Issued)
-	for i, heartbeat := range province.LocalHeartbeats {
-		interval := province.List.HeartbeatIntervals[i].Interval
-		isOverdue := heartbeat.IsOverdueAt(interval, checkTime)
-		if isOverdue != publishedHeartbeats[i].IsOverdueAt(interval, province.Head.Issued) ||
-			heartbeat.LatestAt.IsZero() != publishedHeartbeats[i].LatestAt.IsZero() {
-			return 0
-		}
 
-		if !isOverdue {
+	// Compare with what a new head would say, which is not the truth if the head has too little space.
+	runs, _ := registry.HeartbeatRunsAt(checkTime, intervals, province.LocalHeartbeats)
+	if !runs.HasSameStates(province.Head.HeartbeatRuns) {
+		return 0
+	}
+
+	wait := time.Duration(math.MaxInt64)
+	for i, heartbeat := range province.LocalHeartbeats {
+		if interval := intervals[i].Interval; !heartbeat.IsOverdueAt(interval, checkTime) {
 			wait = min(wait, (heartbeat.LatestAt + trust.Time(interval) + 1).Std().Sub(now))
 		}
 	}

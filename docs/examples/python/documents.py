@@ -3,7 +3,6 @@ evidence file, receipts.
 """
 
 import re
-from itertools import islice
 
 import sm2
 from certificates import canonical_name, certificate
@@ -325,16 +324,18 @@ def _check_anchor(anchor):
 
 def trust_list(data):
     """Parses and validates a trust list (T1, T2). The result also has `status_keys`,
-    `subject_keys`, and the heartbeat `intervals` by authority (F5).
+    `subject_keys`, and by authority the heartbeat `intervals` and `covered_since` (F5).
     """
     doc = _parse_signed(data, "trust-list", 128 << 20, TRUST_LIST)
     doc.status_keys = doc.operatorStatusKeys + [k for anchor in doc.anchors for k in anchor.statusKeys]
     doc.subject_keys = [d for d in (*(doc.earlierSubjectKeys or ()), doc.subjectKeyDigest) if d]
-    doc.intervals = {}
+    doc.intervals, doc.covered_since = {}, {}
     for anchor in doc.anchors:
         _check_anchor(anchor)
         if interval := anchor.statusCoverage.interval:
             doc.intervals[anchor.authority] = min(interval, doc.intervals.get(anchor.authority, interval))
+            since = anchor.statusCoverage.since
+            doc.covered_since[anchor.authority] = min(since, doc.covered_since.get(anchor.authority, since))
 
     _require_consistent(
         doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.version == 1),
@@ -348,7 +349,6 @@ def trust_list(data):
         all(k.until is None or k.start < k.until for k in doc.status_keys), "T2: a status key has an empty span"
     )
     require(distinct(doc.subject_keys), "T1: duplicate subject key")
-    require(len(doc.intervals) <= 2048, "T1: too many heartbeat intervals")
     return doc
 
 
@@ -380,17 +380,19 @@ def _leb128(data):
 
 
 def head(data):
-    """Parses and validates a head (H1). The result also has `beats`, which holds (first, latest) or
-    None for each entry of `heartbeats`.
+    """Parses and validates a head (H1). The result also has `runs`, which holds (count, on time,
+    time or None) for each run of `heartbeats`.
     """
     doc = _parse_signed(data, "head", 48 << 10, HEAD)
-    doc.beats, numbers = [], _leb128(doc.heartbeats or b"")
-    for age in numbers:
-        times = [doc.issued - n for n in (*islice(numbers, 1), age - 1)] if age else None
-        require(times is None or len(times) == 2 and min(times) > 0, "H1: invalid heartbeats")
-        doc.beats.append(times)
+    numbers = list(_leb128(doc.heartbeats or b""))
+    require(len(numbers) % 2 == 0, "H1: truncated run")
+    doc.runs = []
+    for number, age in zip(numbers[::2], numbers[1::2]):
+        count, on_time = divmod(number, 2)
+        require(count >= 1 and (age == 0 or age <= doc.issued), "H1: invalid run")
+        doc.runs.append((count, bool(on_time), doc.issued - age + 1 if age else None))
 
-    require(len(doc.beats) <= 2048, "H1: too many heartbeats")
+    require(sum(count for count, _, _ in doc.runs) <= 100_000, "H1: too many authorities")
     _check_log_state(doc.log)
     return doc
 

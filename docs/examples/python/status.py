@@ -90,8 +90,8 @@ def licence(v):
     handles = claims.identifier and province.handles(claims.identifier)
     subjects = [subject_of("handle", handle) for handle in (claims.handle, *(handles or ()))]
     state = province.log.state(authority, "credential", subjects, v.valid_at)
-    overdue, times = province.overdue(authority), province.heartbeat(authority)
-    silent = overdue and times and times[1] + province.trust.intervals[authority] + province.clocks.grace < v.now
+    overdue, first, latest = province.heartbeat(authority)
+    silent = latest and latest + province.trust.intervals[authority] + province.clocks.grace < v.now
     status = state.status if state else "valid"
     if status == "expired":
         yield (UNKNOWN, 7, "clock-in-doubt") if v.clock_in_doubt else (FAILED, 7, "expired")
@@ -112,7 +112,7 @@ def licence(v):
             "verifier-not-ready",
         ),
         (overdue, "status-not-reported"),
-        (times and v.valid_at < min(v.now, times[0]), "status-unknown"),
+        (first and v.valid_at < min(v.now, first), "status-unknown"),
         (v.valid_at > v.now + v.skew, "valid-at-in-future"),
         (handles and claims.handle not in handles, "status-unknown"),
         (unstated and coverage.since and v.valid_at < coverage.since, "status-unknown"),

@@ -152,13 +152,20 @@ class Province:
         return "equivocating" if self.stored.equivocated else self.freshness
 
     def heartbeat(self, authority):
-        """Returns the times of the authority's first and latest heartbeats, or None (F5)."""
+        """Returns whether the authority is overdue, its first heartbeat if it is on time, and its latest
+        heartbeat if it is overdue (F5). A time that is not known is None.
+        """
         authorities = sorted(self.trust.intervals, key=str.encode)
-        return (
-            dict(zip(authorities, self.head.beats)).get(authority) if len(authorities) == len(self.head.beats) else None
-        )
+        if authority not in authorities:
+            return False, None, None
 
-    def overdue(self, authority):
-        """Reports whether the authority's heartbeat is overdue (F5)."""
-        interval, times = self.trust.intervals.get(authority), self.heartbeat(authority)
-        return interval is not None and (not times or times[1] < self.head.issued - interval)
+        runs = [(on_time, time) for count, on_time, time in self.head.runs for _ in range(count)]
+        if len(runs) != len(authorities):
+            return True, None, None
+
+        on_time, time = runs[authorities.index(authority)]
+        if not on_time:
+            return True, None, time
+
+        since = self.trust.covered_since[authority]
+        return False, max(since, time or since), None

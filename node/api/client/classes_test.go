@@ -28,7 +28,7 @@ var classes = map[string]string{
 		"PublishTrustListUntilCounted PushSignedHeartbeat Propose File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once
 	"any node, only if unsent": "Query CheckIdentity HolderCode NewJoinToken Join ChangeMember Import",
 	"the first node": "NationalDrafts NationalDraft PostNationalDraft Node Ready FetchRaw Addresses Federation Country CountryMember Members Upgrade UsageRecordsState LossReport AcknowledgeLoss " +
-		"Snapshot Export AuditCheckpoint ConsoleSignInCode",
+		"FirstHeartbeats Snapshot Export AuditCheckpoint ConsoleSignInCode",
 }
 
 // exportedCalls returns the names of the exported functions and methods that take a context and can

@@ -44,3 +44,9 @@ func (c *Client) PushSignedHeartbeat(ctx context.Context, token string, envelope
 	}
 	return call[api.AuthorityProfile](ctx, c, r)
 }
+
+// FirstHeartbeats returns the first heartbeats of the province's authorities that are later than
+// the start of their coverage in the trust list, in ascending order of authority.
+func (c *Client) FirstHeartbeats(ctx context.Context) ([]api.FirstHeartbeat, error) {
+	return call[[]api.FirstHeartbeat](ctx, c, request{path: "/v1/first-heartbeats", target: firstNode})
+}

@@ -89,6 +89,16 @@ func (h *Handler) Routes() []route.Route {
 			Response:  []api.HeadState{},
 		},
 		{
+			Pattern:   "GET /v1/first-heartbeats",
+			Policy:    route.Anyone,
+			Audit:     route.AuditLookup,
+			Class:     route.OtherEndpoint,
+			Handle:    h.handleFirstHeartbeats,
+			SummaryZH: "晚于状态覆盖起始时间的首次心跳",
+			SummaryEN: "First heartbeats that are later than the start of coverage in the trust list",
+			Response:  []api.FirstHeartbeat{},
+		},
+		{
 			Pattern:   "GET /v1/federation",
 			Policy:    route.AnonymousOrOperator,
 			Audit:     route.AuditLookup,

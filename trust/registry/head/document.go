@@ -18,9 +18,9 @@ var envelopeFormat = dsse.Format{Name: "head", PayloadType: PayloadType, MaxByte
 // for concurrent use.
 type Document struct {
 	Head
-	Digest         trust.Digest     // SM3 digest of the payload as received
-	Raw            []byte           // the envelope as received
-	HeartbeatTimes []HeartbeatTimes // Heartbeats, decoded
+	Digest        trust.Digest  // SM3 digest of the payload as received
+	Raw           []byte        // the envelope as received
+	HeartbeatRuns HeartbeatRuns // Heartbeats, decoded
 
 	envelope dsse.Envelope
 }
@@ -33,13 +33,13 @@ func Read(raw []byte) (*Document, error) {
 		return nil, err
 	}
 
-	times, _ := h.decodeHeartbeats() // ReadPayload has checked them
+	runs, _ := h.decodeHeartbeats() // ReadPayload has checked them
 	return &Document{
-		Head:           *h,
-		HeartbeatTimes: times,
-		Digest:         envelope.Digest(),
-		Raw:            bytes.Clone(raw),
-		envelope:       *envelope,
+		Head:          *h,
+		HeartbeatRuns: runs,
+		Digest:        envelope.Digest(),
+		Raw:           bytes.Clone(raw),
+		envelope:      *envelope,
 	}, nil
 }
 

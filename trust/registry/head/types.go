@@ -11,8 +11,7 @@ const PayloadType = "application/vnd.hutong.head+json"
 // FormatVersion is the only payload version that this package reads and writes.
 const FormatVersion = 1
 
-// MaxBytes is the maximum size of a head in its envelope. The issuer heartbeats of
-// list.MaxHeartbeatIntervals authorities need up to 36 KiB.
+// MaxBytes is the maximum size of a head in its envelope.
 const MaxBytes = 48 << 10
 
 // A Head pins a province's trust list and status log and proves that the province is alive.
@@ -25,7 +24,7 @@ type Head struct {
 	TrustList    ListRef           `json:"trustList"`
 	Log          national.LogState `json:"log"`
 	NationalList NationalRef       `json:"nationalList"`         // the newest that the signer has accepted
-	Heartbeats   []byte            `json:"heartbeats,omitempty"` // see EncodeHeartbeats
+	Heartbeats   []byte            `json:"heartbeats,omitempty"` // see HeartbeatRuns
 	Extensions   trust.Extensions  `json:"extensions,omitzero"`
 }
 

@@ -99,7 +99,7 @@ func (l *List) validate() error {
 		return trust.InconsistentField("encryptionKey", "also appears in %s", fieldPathsByKey[k.ID()])
 	}
 
-	return l.checkHeartbeatIntervals()
+	return nil
 }
 
 func (l *List) checkHeader() error {

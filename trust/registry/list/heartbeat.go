@@ -9,9 +9,8 @@ import (
 
 // Limits of heartbeat intervals, which are in seconds.
 const (
-	MinHeartbeatSeconds   = 3
-	MaxHeartbeatSeconds   = 31 * 24 * 3600
-	MaxHeartbeatIntervals = 2048 // authorities of one list; each takes a few bytes in every head
+	MinHeartbeatSeconds = 3
+	MaxHeartbeatSeconds = 31 * 24 * 3600
 )
 
 // A HeartbeatInterval says that an authority's latest heartbeat must never be older than Interval
@@ -20,6 +19,7 @@ type HeartbeatInterval struct {
 	_         struct{} `cbor:",toarray"`
 	Authority string
 	Interval  uint32
+	Since     trust.Time // the earliest start of coverage among the authority's anchors with an interval
 }
 
 // HeartbeatIntervals returns one heartbeat interval for each authority that has one, in ascending
@@ -27,20 +27,26 @@ type HeartbeatInterval struct {
 // whatever their status, so the heartbeat interval does not depend on the certificate that signed a
 // credential.
 func (l *List) HeartbeatIntervals() (intervals []HeartbeatInterval) {
+	indexByAuthority := map[string]int{}
 	for i := range l.Anchors {
-		if a := &l.Anchors[i]; a.StatusCoverage.Interval > 0 {
-			intervals = append(
-				intervals,
-				HeartbeatInterval{Authority: a.Authority, Interval: a.StatusCoverage.Interval},
-			)
+		authority, coverage := l.Anchors[i].Authority, &l.Anchors[i].StatusCoverage
+		if coverage.Interval == 0 {
+			continue
 		}
+
+		if index, found := indexByAuthority[authority]; found {
+			intervals[index].Interval = min(intervals[index].Interval, coverage.Interval)
+			intervals[index].Since = min(intervals[index].Since, coverage.Since)
+			continue
+		}
+
+		indexByAuthority[authority] = len(intervals)
+		interval := HeartbeatInterval{Authority: authority, Interval: coverage.Interval, Since: coverage.Since}
+		intervals = append(intervals, interval)
 	}
 
-	slices.SortStableFunc(intervals, func(a, b HeartbeatInterval) int {
-		return cmp.Or(cmp.Compare(a.Authority, b.Authority), cmp.Compare(a.Interval, b.Interval))
-	})
-
-	return slices.CompactFunc(intervals, func(a, b HeartbeatInterval) bool { return a.Authority == b.Authority })
+	slices.SortFunc(intervals, func(a, b HeartbeatInterval) int { return cmp.Compare(a.Authority, b.Authority) })
+	return intervals
 }
 
 // HeartbeatIndex returns the index of an authority's heartbeat interval in s.HeartbeatIntervals.
@@ -48,13 +54,4 @@ func (s *Summary) HeartbeatIndex(authority string) (index int, found bool) {
 	return slices.BinarySearchFunc(s.HeartbeatIntervals, authority, func(p HeartbeatInterval, code string) int {
 		return cmp.Compare(p.Authority, code)
 	})
-}
-
-func (l *List) checkHeartbeatIntervals() error {
-	if n := len(l.HeartbeatIntervals()); n > MaxHeartbeatIntervals {
-		return trust.BadField("anchors", "%d authorities have a heartbeat interval, but the limit is %d",
-			n, MaxHeartbeatIntervals)
-	}
-
-	return nil
 }

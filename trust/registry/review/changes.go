@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
@@ -120,17 +121,24 @@ func Compare(old, new *list.List) *Difference { return compare(old, new, indexAn
 func compare(old, new *list.List, oldIndex anchorIndex) *Difference {
 	diff := &Difference{}
 	inNewList := map[string]bool{}
+	var raisedStarts []trust.Time
 	for i := range new.Anchors {
 		a := &new.Anchors[i]
 		inNewList[a.ID] = true
 		switch oldAnchor := oldIndex.byID[a.ID]; {
 		case oldAnchor == nil:
 			diff.recordNewAnchor(a, oldIndex)
+		case isRaisedCoverageStart(oldAnchor.StatusCoverage, a.StatusCoverage, new.Issued):
+			raisedStarts = append(raisedStarts, a.StatusCoverage.Since)
+			raisedAnchor := *oldAnchor
+			raisedAnchor.StatusCoverage.Since = a.StatusCoverage.Since
+			diff.compareAnchor(&raisedAnchor, a)
 		case !reflect.DeepEqual(oldAnchor, a): // describing an anchor takes much longer
 			diff.compareAnchor(oldAnchor, a)
 		}
 	}
 
+	diff.recordRaisedCoverageStarts(raisedStarts)
 	for _, a := range old.Anchors {
 		if !inNewList[a.ID] {
 			diff.recordChange(riskAnchorIdentity, a.ID, phrase.New("is removed, which no node will accept"))

@@ -381,3 +381,36 @@ func TestOneRowForEachAuthority(t *testing.T) {
 		t.Errorf("the second row = %v, want both names and both types", row)
 	}
 }
+
+func TestRaisedCoverageStartsTakeOneLine(t *testing.T) {
+	listWith := func(since trust.Time, interval uint32) *list.List {
+		l := fullList()
+		l.Issued = 5000
+		l.Anchors = slices.Repeat(l.Anchors, 3)
+		for i := range l.Anchors {
+			l.Anchors[i].ID = fmt.Sprint("a", i)
+			l.Anchors[i].StatusCoverage.Since = since + trust.Time(i)
+			l.Anchors[i].StatusCoverage.Interval = interval
+		}
+
+		return l
+	}
+
+	for name, c := range map[string]struct {
+		old, new  *list.List
+		wantLines int
+		wantRisk  risk
+	}{
+		"raised":                 {listWith(1000, 600), listWith(2000, 600), 1, riskNone},
+		"lowered":                {listWith(2000, 600), listWith(1000, 600), 3, riskCoverage},
+		"raised into the future": {listWith(1000, 600), listWith(5001, 600), 3, riskCoverage},
+		"without an interval":    {listWith(1000, 0), listWith(2000, 0), 3, riskCoverage},
+		"with a longer interval": {listWith(1000, 600), listWith(2000, 900), 4, riskCoverage},
+	} {
+		diff := Compare(c.old, c.new)
+		if len(diff.changes) != c.wantLines || diff.changes[0].risk != c.wantRisk {
+			t.Errorf("%s: Compare() = %v, want %d lines, the first with risk %d",
+				name, diff.Lines(), c.wantLines, c.wantRisk)
+		}
+	}
+}

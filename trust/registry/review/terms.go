@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
@@ -85,4 +86,22 @@ func describeIntervalChange(interval uint32) phrase.Text {
 
 	return phrase.New("must send a heartbeat every %s: without one, no credential of its authority is valid",
 		time.Duration(interval)*time.Second)
+}
+
+// isRaisedCoverageStart reports whether the start of coverage has moved as it does after an
+// authority's first heartbeat. Such a move makes nothing valid, and affects no verdict about the
+// present.
+func isRaisedCoverageStart(old, new list.Coverage, issuedAt trust.Time) bool {
+	return old.Interval > 0 && new.Interval > 0 && old.Since < new.Since && new.Since <= issuedAt
+}
+
+// recordRaisedCoverageStarts records one change for all anchors, because there may be thousands.
+func (d *Difference) recordRaisedCoverageStarts(starts []trust.Time) {
+	if len(starts) == 0 {
+		return
+	}
+
+	d.recordChange(riskNone, "", phrase.New(
+		"anchors whose status coverage starts later, normally at their first heartbeat: %d (%s)",
+		len(starts), formatDateRange(starts)))
 }

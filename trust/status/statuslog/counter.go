@@ -56,6 +56,7 @@ type Counter struct {
 	keys             map[signerID]listedKey
 	operatorAllowed  map[string]bool // by authority: whether the operator may sign for it
 	lastBatchNumbers map[string]uint64
+	sharedNumbers    map[string]uint64 // the last result of LastBatchNumbers; nil once it is outdated
 }
 
 // signerID identifies a key of an authority, or of the operator if authority is empty.
@@ -230,12 +231,20 @@ func (c *Counter) CountLeaf(leaf LeafMeta) (counts bool, reason IgnoreReason) {
 	}
 
 	c.lastBatchNumbers[leaf.Authority] = leaf.Number
+	c.sharedNumbers = nil
 	return true, NotIgnored
 }
 
 // LastBatchNumbers returns the number of each authority's last counting leaf. Together with the
-// list, this is the whole state of a counter.
-func (c *Counter) LastBatchNumbers() map[string]uint64 { return maps.Clone(c.lastBatchNumbers) }
+// list, this is the whole state of a counter. The result never changes, and the caller must not
+// modify it. It is copied again only after another leaf has counted.
+func (c *Counter) LastBatchNumbers() map[string]uint64 {
+	if c.sharedNumbers == nil {
+		c.sharedNumbers = maps.Clone(c.lastBatchNumbers)
+	}
+
+	return c.sharedNumbers
+}
 
 // NextBatchNumber returns the number that the authority's next batch should have.
 func (c *Counter) NextBatchNumber(authority string) uint64 { return c.lastBatchNumbers[authority] + 1 }

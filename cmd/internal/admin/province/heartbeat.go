@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/review"
@@ -24,6 +26,36 @@ func setHeartbeatInterval(anchors []list.Anchor, anchor *list.Anchor, interval u
 	}
 
 	return changes
+}
+
+// RaiseCoverageStarts moves the start of coverage of each anchor with a heartbeat interval forward
+// to its authority's first heartbeat. Verdicts about earlier times are indeterminate anyway, and
+// heads need not state a time that the list has (rule F5 of docs/spec.md).
+//
+// It changes the draft only in memory, until SignWith stores it. It does nothing while a list with
+// the draft's content is being signed, because that list would lose its signatures.
+func (l *TrustList) RaiseCoverageStarts(firstHeartbeats []api.FirstHeartbeat, now trust.Time) {
+	if pendingList, _ := l.PendingList(); l.MatchesDraft(pendingList) {
+		return
+	}
+
+	firstByAuthority := map[string]trust.Time{}
+	for _, first := range firstHeartbeats {
+		if first.Time <= now { // coverage that starts in the future would make current verdicts indeterminate
+			firstByAuthority[first.Authority] = first.Time
+		}
+	}
+
+	anchors := slices.Clone(l.Draft.Anchors) // a published list may share the slice
+	for i := range anchors {
+		coverage := &anchors[i].StatusCoverage
+		if firstAt := firstByAuthority[anchors[i].Authority]; coverage.Interval > 0 && firstAt > coverage.Since {
+			coverage.Since = firstAt
+			l.isDraftUnsaved = true
+		}
+	}
+
+	l.Draft.Anchors = anchors
 }
 
 // DefaultHeartbeatInterval is the heartbeat interval of a new issuer, in seconds. It ensures that

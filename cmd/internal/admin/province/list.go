@@ -24,10 +24,11 @@ type TrustList struct {
 	*signing.Lifecycle[list.Document]
 	Draft Draft
 
-	dir        string
-	membership *Membership
-	peers      func() []national.Peer
-	sentRecord sentListRecord
+	dir            string
+	membership     *Membership
+	peers          func() []national.Peer
+	sentRecord     sentListRecord
+	isDraftUnsaved bool // see RaiseCoverageStarts
 }
 
 func loadTrustList(dir string, membership *Membership, peers func() []national.Peer) (trustList *TrustList, err error) {
@@ -168,11 +169,16 @@ func (l *TrustList) saveDraft(d Draft, now trust.Time) error {
 		return err
 	}
 
+	return l.writeDraft(d)
+}
+
+func (l *TrustList) writeDraft(d Draft) error {
 	if err := keydir.WriteJSON(filepath.Join(l.dir, draftFile), d); err != nil {
 		return err
 	}
 
 	l.Draft = d
+	l.isDraftUnsaved = false
 	return nil
 }
 

@@ -132,6 +132,12 @@ func (l *TrustList) SignWith(doc *list.Document, keys []*sm2sig.PrivateKey) (*si
 		return nil, fmt.Errorf("signing trust list %d: %w", doc.Number, signing.ErrFullySigned)
 	}
 
+	if l.isDraftUnsaved {
+		if err := l.writeDraft(l.Draft); err != nil {
+			return nil, err
+		}
+	}
+
 	return l.ReplacePending(signedList)
 }
 

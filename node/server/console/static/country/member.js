@@ -144,7 +144,7 @@ function authoritySheet({ member, authorities, next }, offset) {
     t("名称", "Name"),
     t("代码", "Code"),
     t("吊销信息", "Revocations"),
-    t("最近心跳", "Last issuer heartbeat"),
+    t("最近心跳不早于", "Last heartbeat at or after"),
     t("证书到期", "Certificate expires"),
   ];
   const describeHeartbeat = (authority) => [

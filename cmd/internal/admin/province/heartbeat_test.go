@@ -1,0 +1,53 @@
+package province_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestRaiseCoverageStarts(t *testing.T) {
+	w := newWorld(t, province.Options{}, licence)
+	w.join()
+	request, _ := w.issuer("police")
+	grant := province.AnchorGrant{Types: []string{licence}, StatusCoverage: list.CoverageLog, HeartbeatInterval: 900}
+	trustList := w.province.TrustList
+	if _, err := trustList.AddAnchor(request, grant, protector, now); err != nil {
+		t.Fatal(err)
+	}
+
+	published := w.sign(1, now)
+	police := slices.IndexFunc(published.Anchors, func(a list.Anchor) bool { return a.ID == "police" })
+	raise := func(firstAt, want trust.Time) {
+		t.Helper()
+		first := api.FirstHeartbeat{Authority: published.Anchors[police].Authority, Time: firstAt}
+		trustList.RaiseCoverageStarts([]api.FirstHeartbeat{first}, now+100)
+		if got := trustList.Draft.Anchors[police].StatusCoverage.Since; got != want {
+			t.Fatalf("after a first heartbeat at %s, the coverage starts at %s, want %s", firstAt, got, want)
+		}
+	}
+
+	wantStored := func(want trust.Time) {
+		t.Helper()
+		stored := trusttest.Must(province.Load(w.province.Dir())).TrustList.Draft
+		if got := stored.Anchors[police].StatusCoverage.Since; got != want {
+			t.Fatalf("the stored coverage starts at %s, want %s", got, want)
+		}
+	}
+
+	raise(now-1, now)
+	raise(now+101, now) // in the future
+	raise(now+50, now+50)
+	wantStored(now)
+
+	next := trusttest.Must(trustList.ListToSign(now+100, signing.DefaultLifetimeDays))
+	trusttest.Must(trustList.SignWith(next, nil))
+	wantStored(now + 50)
+	raise(now+60, now+50) // the next officer must find the same list
+}
