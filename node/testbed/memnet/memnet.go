@@ -2,9 +2,10 @@
 // The fake clock advances only while all goroutines of the test (its bubble) wait for each other,
 // so a goroutine that waits on a real socket would stop it.
 //
-// Connections behave like TCP without delay or loss, and a write never blocks, except after
-// DialUnbuffered. An address is an IP address and a port; there are no names. All methods are safe
-// for concurrent use. A Network must not be shared between bubbles.
+// Connections behave like TCP without loss. They have no delay, except after Host.SetLink, and a
+// write never blocks, except after DialUnbuffered. An address is an IP address and a port; there
+// are no names. All methods are safe for concurrent use. A Network must not be shared between
+// bubbles.
 package memnet
 
 import (
@@ -73,11 +74,16 @@ func (n *Network) NewUnstartedServer(h http.Handler) *httptest.Server {
 // A Host is one machine. It implements the network of node.Environment.
 type Host struct {
 	Network *Network
-	side    int // guarded by Network.mu
+	hasLink bool // false for the Network's own Listen and Dial
+
+	// Guarded by Network.mu.
+	side               int
+	link               Link
+	sending, receiving direction
 }
 
 // NewHost returns a host on side 1.
-func (n *Network) NewHost() *Host { return &Host{Network: n, side: 1} }
+func (n *Network) NewHost() *Host { return &Host{Network: n, hasLink: true, side: 1} }
 
 // Side returns the host's side of a network partition. Hosts reach each other if they are on the
 // same side, or if one is on side 0.
@@ -103,8 +109,8 @@ func (n *Network) Partition(sides map[*Host]int) {
 
 	for c := range n.conns {
 		if !c.localHost.canReach(c.remoteHost) {
-			c.readPipe.close()
-			c.writePipe.close()
+			c.readPipe.abort()
+			c.writePipe.abort()
 			delete(n.conns, c)
 		}
 	}
