@@ -76,6 +76,8 @@ the receipt to the last node's verdict, idle and at 1,000 events per second nati
 measures the traffic and CPU time per event. It then compares a province's catch-up rate with
 its own write rate.
 
+With --link-mbits or --latency, the provinces use a simulated network without packet loss.
+
 1,000,000 events need about 2 GB in the temporary directory (TMPDIR). The files are removed at
 the end.`,
 		Example: "  hutong-bench federation --provinces 4,8,16,34 --events 1000000,5000000",
@@ -91,12 +93,16 @@ the end.`,
 		0,
 		"disk.cacheMiB during the catch-up; a small cache exposes other memory growth (default: the node's)",
 	)
+	c.Flags().IntVar(&opts.LinkMbits, "link-mbits", 0, "speed of each province's link, in Mbit/s (default: no limit)")
+	c.Flags().DurationVar(&opts.Latency, "latency", 0, "one-way delay between two provinces")
 	overloadDuration := c.Flags().Duration(
 		"overload",
 		0,
 		"run an overload test instead: offer twice the measured capacity for this long, and time revocations and recovery",
 	)
 	batchSize := c.Flags().Int("batch", 32, "with --overload: number of events in each batch of the load")
+	c.MarkFlagsMutuallyExclusive("overload", "link-mbits")
+	c.MarkFlagsMutuallyExclusive("overload", "latency")
 	return withMeasurement(c, func(ctx context.Context) (report, error) {
 		if *overloadDuration != 0 {
 			return bench.MeasureOverload(ctx, bench.OverloadOptions{

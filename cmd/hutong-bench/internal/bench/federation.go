@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -23,6 +24,8 @@ type FederationOptions struct {
 	EventCounts    []int              // catch-up sizes to measure
 	SingleEvents   int                // single-event batches in each catch-up
 	CacheMiB       int                // per node during the catch-up; 0 means the default
+	LinkMbits      int                // speed of each province's link, in Mbit/s; 0 means no limit
+	Latency        time.Duration      // one-way delay between two provinces
 	Progress       func(stage string) // also receives intermediate figures, in case a long run is interrupted
 }
 
@@ -47,7 +50,20 @@ func (o FederationOptions) validate() error {
 		return err
 	}
 
+	if err := validateRange("link-mbits", 0, 100_000, o.LinkMbits); err != nil {
+		return err
+	}
+
+	if o.Latency < 0 || o.Latency > time.Second {
+		return fmt.Errorf("--latency is %v, must be between 0s and 1s", o.Latency)
+	}
+
 	return validateRange("cache-mib", 8, 1<<16, cmp.Or(o.CacheMiB, 8))
+}
+
+// link returns the link of each province. A path consists of two links.
+func (o FederationOptions) link() memnet.Link {
+	return memnet.Link{BitsPerSecond: int64(o.LinkMbits) * 1e6, Latency: o.Latency / 2}
 }
 
 // MaxProvinces is the number of provinces in GB/T 2260.
@@ -84,8 +100,8 @@ type FederationRatios struct {
 	CatchUpSingles float64 `json:"catchup_singles_over_local"`
 }
 
-// MeasureFederation measures single-node provinces that run in this process, with real disks and
-// TCP on loopback.
+// MeasureFederation measures single-node provinces that run in this process, with real disks. They
+// use TCP on loopback, or an in-memory network if opts has a link speed or a latency.
 func MeasureFederation(ctx context.Context, opts FederationOptions) (*FederationReport, error) {
 	if err := opts.validate(); err != nil {
 		return nil, err
@@ -133,12 +149,29 @@ func MeasureFederation(ctx context.Context, opts FederationOptions) (*Federation
 	return report, nil
 }
 
-// withProvinces calls use with the first n provinces, once every node is connected to all others
-// and has all lists. cacheMiB is per node; 0 means the default.
-func withProvinces(ctx context.Context, n, authorityCount, cacheMiB int, use func(*nodetest.Federation) error) error {
-	return withConnectedFederation(ctx, planProvinces(n, authorityCount, cacheMiB), use)
+// withLinkedProvinces is like withConnectedFederation, but gives each node the link. The zero link
+// means TCP on loopback.
+func withLinkedProvinces(
+	ctx context.Context,
+	plan nodetest.Plan,
+	link memnet.Link,
+	use func(*nodetest.Federation) error,
+) error {
+	if link == (memnet.Link{}) {
+		return withConnectedFederation(ctx, plan, use)
+	}
+
+	plan.Network = memnet.New()
+	return withConnectedFederation(ctx, plan, func(f *nodetest.Federation) error {
+		for _, node := range f.Nodes() {
+			node.Host.SetLink(link)
+		}
+
+		return use(f)
+	})
 }
 
+// planProvinces plans the first n provinces. cacheMiB is per node; 0 means the default.
 func planProvinces(n, authorityCount, cacheMiB int) nodetest.Plan {
 	configure := func(cfg *config.Config) {
 		// The nodes split one node's audit budget. Otherwise 34 audits would use a whole core.
@@ -159,6 +192,7 @@ func planProvinces(n, authorityCount, cacheMiB int) nodetest.Plan {
 	return plan
 }
 
+// withConnectedFederation calls use once every node is connected to all others and has all lists.
 func withConnectedFederation(ctx context.Context, plan nodetest.Plan, use func(*nodetest.Federation) error) error {
 	return withFederation(ctx, plan, func(f *nodetest.Federation) error {
 		ctx, cancel := context.WithTimeout(ctx, syncTimeout)

@@ -33,7 +33,8 @@ func (c *CatchUpResult) singlesRatioToLocal() float64 { return round(c.BulkSingl
 func measureCatchUp(ctx context.Context, eventCount int, opts FederationOptions) (*CatchUpResult, error) {
 	result := &CatchUpResult{Events: eventCount / smallBatchSize * smallBatchSize, Singles: opts.SingleEvents}
 	opts.Progress("two provinces for the catch-up")
-	return result, withProvinces(ctx, 2, bulkSenders, opts.CacheMiB, func(f *nodetest.Federation) (err error) {
+	plan := planProvinces(2, bulkSenders, opts.CacheMiB)
+	return result, withLinkedProvinces(ctx, plan, opts.link(), func(f *nodetest.Federation) (err error) {
 		w := new(writer)
 		receiver := f.Clusters[1]
 		senders := f.Provinces[receiver.Province].Authorities

@@ -105,7 +105,7 @@ func MeasureOverload(ctx context.Context, opts OverloadOptions) (*OverloadReport
 		r.Figures = &OverloadResult{Provinces: n}
 		r.Rows = append(r.Rows, r.Figures)
 		opts.Progress(fmt.Sprintf("%d provinces, start-up", n))
-		err := withProvinces(ctx, n, 1+2*floodWriters, 0, func(f *nodetest.Federation) error {
+		err := withConnectedFederation(ctx, planProvinces(n, 1+2*floodWriters, 0), func(f *nodetest.Federation) error {
 			return r.Figures.measure(ctx, f, opts)
 		})
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
@@ -19,14 +20,20 @@ import (
 )
 
 const (
-	sampleTimeout      = time.Minute            // for one revocation to reach all nodes
-	maxConcurrentPolls = 4                      // limits the cost of polling and still finds the last node
-	counterLag         = 2 * time.Second        // libp2p updates its byte counters once per second
-	samplePause        = 700 * time.Millisecond // lets each sample start in a quiet province
+	sampleTimeout = time.Minute            // for one revocation to reach all nodes
+	counterLag    = 2 * time.Second        // libp2p updates its byte counters once per second
+	samplePause   = 700 * time.Millisecond // lets each sample start in a quiet province
 
 	// CPU time is measured for cpuWindowPerSample times the number of samples, up to maxCPUWindow.
 	cpuWindowPerSample = 300 * time.Millisecond
 	maxCPUWindow       = 6 * time.Second
+)
+
+// At most maxConcurrentPolls nodes are polled at a time, so that polling takes little CPU time from
+// the nodes. The limit ends after pollLimitPeriod; see pollAll.
+const (
+	maxConcurrentPolls = 4
+	pollLimitPeriod    = 500 * time.Millisecond
 )
 
 // Indexes into the authorities of each province.
@@ -74,7 +81,8 @@ func measurePropagation(ctx context.Context, n int, opts FederationOptions) (*Pr
 	result := &PropagationResult{Provinces: n, Samples: opts.Samples}
 	opts.Progress(fmt.Sprintf("%d provinces, start-up", n))
 	start := time.Now()
-	return result, withProvinces(ctx, n, 2, 0, func(f *nodetest.Federation) (err error) {
+	plan := planProvinces(n, 2, 0)
+	return result, withLinkedProvinces(ctx, plan, opts.link(), func(f *nodetest.Federation) (err error) {
 		result.InSync = round(time.Since(start).Seconds(), 1)
 		opts.Progress(fmt.Sprintf("%d provinces, revocations, idle", n))
 		if result.idleLatencies, err = timeRevocations(ctx, f, opts.Samples); err != nil {
@@ -176,24 +184,43 @@ func timeRevocation(ctx context.Context, f *nodetest.Federation, home *localnet.
 	}
 
 	acknowledgedAt := time.Now()
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(maxConcurrentPolls)
-	for _, n := range f.Nodes() {
-		group.Go(func() error {
-			// Poll the status, which is cheaper than a verdict.
-			return nodetest.WaitUntil(ctx, n.Name+" has the revocation", func() (bool, error) {
-				s, err := n.Client.Status(ctx, authority.Province, hex.EncodeToString(handle[:]))
-				if err != nil || len(s.Statuses) == 0 {
-					return false, err
-				}
+	err = pollAll(ctx, f.Nodes(), func(ctx context.Context, n *localnet.Node) error {
+		// Poll the status, which is cheaper than a verdict.
+		return nodetest.WaitUntil(ctx, n.Name+" has the revocation", func() (bool, error) {
+			s, err := n.Client.Status(ctx, authority.Province, hex.EncodeToString(handle[:]))
+			if err != nil || len(s.Statuses) == 0 {
+				return false, err
+			}
 
-				return true, expect(n, verdict.Invalid)
-			})
+			return true, expect(n, verdict.Invalid)
+		})
+	})
+
+	return time.Since(acknowledgedAt), err
+}
+
+// pollAll calls poll for each node, and returns the first error. It starts with a few nodes at a
+// time, and polls all remaining nodes at once after pollLimitPeriod. While the cores are saturated,
+// a request can take most of a second. Polling 34 nodes in turn would then take over ten seconds,
+// long after the revocation has arrived everywhere.
+func pollAll(ctx context.Context, nodes []*localnet.Node, poll func(context.Context, *localnet.Node) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	limitCtx, cancel := context.WithTimeout(ctx, pollLimitPeriod)
+	defer cancel()
+
+	slots := semaphore.NewWeighted(maxConcurrentPolls)
+	for _, n := range nodes {
+		hasSlot := slots.Acquire(limitCtx, 1) == nil
+		group.Go(func() error {
+			if hasSlot {
+				defer slots.Release(1)
+			}
+
+			return poll(ctx, n)
 		})
 	}
 
-	err = group.Wait()
-	return time.Since(acknowledgedAt), err
+	return group.Wait()
 }
 
 // measureUnderLoad takes samples under load, and then measures the CPU time of the load alone,

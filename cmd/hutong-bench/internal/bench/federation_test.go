@@ -3,8 +3,13 @@
 package bench
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
 func TestMetric(t *testing.T) {
@@ -15,6 +20,32 @@ func TestMetric(t *testing.T) {
 
 	if _, err := parseMetric(text, "a"); err == nil {
 		t.Error("metric(a name without its labels) = nil, want an error")
+	}
+}
+
+// Slow polls overlap, so that their durations do not add up to a false stall.
+func TestSlowPollsOverlap(t *testing.T) {
+	nodes := make([]*localnet.Node, MaxProvinces)
+	wantByDuration := map[time.Duration]int32{time.Millisecond: maxConcurrentPolls, time.Second: MaxProvinces}
+	for pollDuration, want := range wantByDuration {
+		synctest.Test(t, func(t *testing.T) {
+			var running atomic.Int32
+			var reachedWant atomic.Bool
+			err := pollAll(t.Context(), nodes, func(context.Context, *localnet.Node) error {
+				defer running.Add(-1)
+				if got := running.Add(1); got > want {
+					t.Errorf("%d polls of %v run at once, want at most %d", got, pollDuration, want)
+				} else if got == want {
+					reachedWant.Store(true)
+				}
+
+				time.Sleep(pollDuration)
+				return nil
+			})
+			if err != nil || !reachedWant.Load() {
+				t.Errorf("pollAll() = %v, and never ran %d polls of %v at once", err, want, pollDuration)
+			}
+		})
 	}
 }
 
