@@ -101,7 +101,7 @@ func TestSourcesAreInOrder(t *testing.T) {
 			return all
 		}
 
-		if got, want := n.net.FetchSourcesFor(zj, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
+		if got, want := n.net.FetchSourcesFor(zj, w.at[gd].id), ids(zj, gd, sc); !slices.Equal(got, want) {
 			t.Errorf("sources = %v, want %v", got, want)
 		}
 
@@ -111,7 +111,7 @@ func TestSourcesAreInOrder(t *testing.T) {
 		}
 
 		later(transport.ProbationPeriod)
-		if got, want := n.net.FetchSourcesFor(zj, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
+		if got, want := n.net.FetchSourcesFor(zj, w.at[gd].id), ids(zj, gd, sc); !slices.Equal(got, want) {
 			t.Errorf("sources a minute after blame = %v, want %v", got, want)
 		}
 	})

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -19,310 +18,165 @@ import (
 )
 
 const (
-	// maxWorkers bounds the concurrent subtree requests for one log.
-	maxWorkers = 4
-	// maxStageBytes bounds the leaves of one StageLeaves call, which the registry splits and
-	// pipelines. maxFinalUpdateBytes bounds the leaves of the update that accepts the head.
-	maxStageBytes       = 8 << 20
+	// maxFinalUpdateBytes bounds the leaves of the update that accepts the head. More than that are
+	// staged.
 	maxFinalUpdateBytes = 2 << 20
 	// minPartialResponseBytes is the minimum size of a partial response. It stops a source from
 	// sending single leaves.
 	minPartialResponseBytes = wire.MaxLeavesBytes / 4
-	// A source is dropped after maxSourceFailures consecutive network errors, sourceRetryDelay
-	// apart.
-	maxSourceFailures = 3
-	sourceRetryDelay  = 500 * time.Millisecond
 )
 
-// A catchUpJob fetches the leaves between the registry's log and the log that a head pins. Workers
-// fetch subtrees from several sources and verify each against the pinned root. Contiguous leaves
-// are staged in log order, and the last ones go into the update that accepts the head.
+// A catchUpJob fetches the leaves between the registry's log and the log that a head pins. It
+// fetches one subtree at a time, in log order, and verifies it against the pinned root. Parallel
+// requests would only compete for a slow link. The registry stages each subtree while the next one
+// is fetched, and the last leaves go into the update that accepts the head.
 type catchUpJob struct {
 	fetcher         *fetcher
 	update          registry.Update // has the head and the list, if any, but no leaves
 	pinnedLog       national.LogState
 	storedLog       registry.LogInfo // including staged leaves; the root is zero if unknown
-	scheduler       *subtreeScheduler
 	progressTracker *catchUpTracker
-	hasDiverged     atomic.Bool // the stored leaves are not a prefix of the pinned log
-	workers         sync.WaitGroup
-
-	mu                    sync.Mutex
-	workerCount           int
-	secondWorkerRequested map[peer.ID]bool
-	lastSourceErr         error // why the last source was dropped
-	droppedSourceCount    int
 }
 
 // errLogDiverged is returned when the stored and staged leaves are not a prefix of the log that a
 // head pins.
 var errLogDiverged = errors.New("the stored leaves belong to a different log")
 
-// run fetches from the sources in order and returns the update with the last leaves. If no source
-// has the missing leaves, it stages the contiguous ones and returns a *fetchError.
-func (c *catchUpJob) run(ctx context.Context, sources []peer.ID) (registry.Update, error) {
-	c.scheduler = newSubtreeScheduler(c.storedLog.Size, c.pinnedLog.Size, c.fetcher.subtreeSlotsCh)
-	c.secondWorkerRequested = make(map[peer.ID]bool)
+// run fetches the leaves and returns the update with the last of them. sender is the peer that sent
+// the head, and may be empty. If no source has the missing leaves, run stages those that it has
+// received and returns a *fetchError.
+func (c *catchUpJob) run(ctx context.Context, sender peer.ID) (registry.Update, error) {
 	c.progressTracker = &catchUpTracker{
 		progress: CatchUpProgress{StoredLeaves: c.storedLog.Size, TotalLeaves: c.pinnedLog.Size, StartedAt: time.Now()},
 	}
 	c.fetcher.reporter.setCatchUp(c.update.Province, c.progressTracker)
 	defer c.fetcher.reporter.setCatchUp(c.update.Province, nil)
 
+	var fetching sync.WaitGroup
+	defer fetching.Wait()
+
 	fetchCtx, cancel := context.WithCancel(ctx)
-	sourceCh := make(chan peer.ID, len(sources))
-	for _, id := range sources {
-		sourceCh <- id
-	}
+	defer cancel()
 
-	close(sourceCh)
-	for range min(maxWorkers, len(sources)) {
-		c.startWorker(func() {
-			for id := range sourceCh {
-				c.fetchFromSource(fetchCtx, id)
-			}
-		})
-	}
-
-	workersDoneCh := make(chan struct{})
-	go func() {
-		c.workers.Wait()
-		close(workersDoneCh)
-	}()
-
-	update, err := c.stageLeaves(ctx, workersDoneCh)
-	cancel()
-	<-workersDoneCh
-	c.scheduler.discardBuffered()
-	switch {
-	case c.hasDiverged.Load():
-		return update, errLogDiverged
-	case errors.Is(err, errLeavesMissing):
-		return update, &fetchError{
-			dataKind:    "status log",
-			province:    c.update.Province,
-			lastErr:     c.lastSourceErr,
-			sourceCount: c.droppedSourceCount,
-		}
-	}
-
-	return update, err
-}
-
-// startWorker starts a worker unless the limit is reached.
-func (c *catchUpJob) startWorker(work func()) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	if c.workerCount == maxWorkers {
-		return
-	}
-
-	c.workerCount++
-	c.workers.Go(func() {
-		work()
-		c.mu.Lock()
-		defer c.mu.Unlock()
-
-		c.workerCount--
+	var fetchErr error // set before leavesCh is closed
+	leavesCh := make(chan [][]byte)
+	fetching.Go(func() {
+		defer close(leavesCh)
+		fetchErr = c.fetchLeaves(fetchCtx, sender, leavesCh)
 	})
-}
 
-// isLastWorker reports whether only one worker is left.
-func (c *catchUpJob) isLastWorker() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.workerCount == 1
-}
-
-// addSecondWorker is called after a valid response. It starts a second worker for the source, if a
-// worker is free.
-func (c *catchUpJob) addSecondWorker(ctx context.Context, id peer.ID) {
-	c.mu.Lock()
-	alreadyRequested := c.secondWorkerRequested[id]
-	c.secondWorkerRequested[id] = true
-	c.mu.Unlock()
-	if !alreadyRequested {
-		c.startWorker(func() { c.fetchFromSource(ctx, id) })
-	}
-}
-
-// recordDroppedSource records why a source was dropped.
-func (c *catchUpJob) recordDroppedSource(err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	c.lastSourceErr = err
-	c.droppedSourceCount++
-}
-
-// fetchFromSource fetches from one source until no subtree is left to fetch or the source is
-// dropped.
-func (c *catchUpJob) fetchFromSource(ctx context.Context, source peer.ID) {
-	consecutiveFailures := 0
-	for {
-		task, changedCh := c.scheduler.nextTask(time.Now())
-		if task == nil {
-			if c.scheduler.isDone() || c.waitForWork(ctx, changedCh) != nil {
-				return
-			}
-
+	pending := c.update
+	pending.FirstLeafIndex = c.storedLog.Size
+	for leaves := range leavesCh {
+		pending.Leaves = append(pending.Leaves, leaves...)
+		if totalBytes(pending.Leaves) <= maxFinalUpdateBytes {
 			continue
 		}
 
-		isUndersized, err := c.fetchSubtree(ctx, source, task)
-		if err == nil {
-			consecutiveFailures = 0
-			if isUndersized && !c.isLastWorker() {
-				err := fmt.Errorf("asking %s for leaves starting at %d: the response is too small: %w",
-					source, task.start, ErrNotHeld)
-				c.fetcher.reporter.blameSource(source, c.update.Province, err)
-				c.recordDroppedSource(err)
-				return
-			}
-
-			c.addSecondWorker(ctx, source)
-			continue
+		if err := c.stageWithRetry(ctx, pending); err != nil {
+			return c.update, err
 		}
 
-		c.scheduler.failTask(task)
-		if ctx.Err() != nil {
-			return
-		}
+		pending.FirstLeafIndex += uint64(len(pending.Leaves))
+		pending.Leaves = nil
+	}
 
-		c.fetcher.reporter.blameSource(source, c.update.Province, err)
-		_, refused := trust.AsRefusal(err)
-		consecutiveFailures++
-		if refused || errors.Is(err, ErrNotHeld) || consecutiveFailures == maxSourceFailures {
-			c.recordDroppedSource(err)
-			return
-		}
-
-		if delay.Sleep(ctx, sourceRetryDelay) != nil {
-			return
+	if fetchErr != nil && len(pending.Leaves) > 0 { // so that the next attempt need not fetch them again
+		if err := c.stageWithRetry(context.WithoutCancel(ctx), pending); err != nil {
+			return c.update, err
 		}
 	}
+
+	return pending, fetchErr
 }
 
-// waitForWork waits until there may be something to fetch.
-func (c *catchUpJob) waitForWork(ctx context.Context, changedCh <-chan struct{}) error {
-	select {
-	case <-changedCh:
-	case <-time.After(subtreeHedgeDelay / 4): // a task may be due for a second source
-	case <-ctx.Done():
+// fetchLeaves sends the missing leaves to leavesCh, one verified subtree at a time.
+func (c *catchUpJob) fetchLeaves(ctx context.Context, sender peer.ID, leavesCh chan<- [][]byte) error {
+	sources := c.fetcher.newSourceQueue("status log", c.update.Province, sender)
+	for start := c.storedLog.Size; start < c.pinnedLog.Size; {
+		var subtree fetchedSubtree
+		err := sources.tryEach(ctx, func(source peer.ID) (err error) {
+			subtree, err = c.fetchSubtree(ctx, source, start)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+
+		isFirstSubtree := start == c.storedLog.Size
+		if isFirstSubtree && start > 0 && !c.storedLog.Root.IsZero() && subtree.prefixRoot != c.storedLog.Root {
+			return errLogDiverged
+		}
+
+		if subtree.isSourceSlow {
+			sources.moveToBack()
+		}
+
+		select {
+		case leavesCh <- subtree.leaves:
+			start += uint64(len(subtree.leaves))
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 
-	return ctx.Err()
+	return nil
 }
 
-// fetchSubtree requests the leaves of a task from one source and passes them to the scheduler. A
-// refusal means that the source sent invalid data. isUndersized reports whether the response was
-// partial and smaller than minPartialResponseBytes.
-func (c *catchUpJob) fetchSubtree(ctx context.Context, source peer.ID, task *fetchTask) (isUndersized bool, err error) {
-	request := &wire.LogRequest{
-		Province: c.update.Province,
-		Size:     c.pinnedLog.Size,
-		Level:    uint64(task.level),
-		Index:    task.start >> task.level,
-	}
+// A fetchedSubtree is a subtree that leads to the pinned root.
+type fetchedSubtree struct {
+	leaves     [][]byte
+	prefixRoot trust.Digest // root of all earlier leaves
+	// isSourceSlow is set if other sources should be tried first: the response was undersized, or
+	// a relay needed longer than one timeout for it.
+	isSourceSlow bool
+}
+
+// fetchSubtree requests the largest subtree that begins at the leaf start. A refusal means that the
+// source sent invalid data.
+func (c *catchUpJob) fetchSubtree(ctx context.Context, source peer.ID, start uint64) (fetchedSubtree, error) {
+	province := c.update.Province
+	level := uint64(statuslog.LargestSubtreeLevel(start, c.pinnedLog.Size, wire.MaxLevel))
+	request := &wire.LogRequest{Province: province, Size: c.pinnedLog.Size, Level: level, Index: start >> level}
+	requestedAt := time.Now()
 	var response wire.LogResponse
-	if err := c.fetcher.net.Request(ctx, source, wire.LogProtocol, request, &response); err != nil {
-		return false, err
+	if err := c.fetcher.requestData(ctx, source, province, wire.LogProtocol, request, &response); err != nil {
+		return fetchedSubtree{}, err
 	}
 
 	byteCount := totalBytes(response.Leaves)
 	c.fetcher.reporter.countFetchedBytes("log", byteCount)
-	switch {
-	case len(response.Leaves) == 0:
-		return false, fmt.Errorf("asking %s for leaves starting at %d: %w", source, task.start, ErrNotHeld)
-	case response.Level > uint64(task.level):
-		return false, trust.Refuse(
-			trust.Malformed,
-			"subtree level is %d, must be at most %d",
-			response.Level,
-			task.level,
-		)
+	if len(response.Leaves) == 0 {
+		return fetchedSubtree{}, fmt.Errorf("asking %s for leaves starting at %d: %w", source, start, ErrNotHeld)
+	}
+
+	if response.Level > level {
+		return fetchedSubtree{}, trust.Refuse(trust.Malformed, "subtree level is %d, must be at most %d",
+			response.Level, level)
 	}
 
 	subtree := &statuslog.Subtree{
 		Level:  uint(response.Level),
-		Index:  task.start >> response.Level,
+		Index:  start >> response.Level,
 		Leaves: response.Leaves,
 		Path:   response.Path,
 	}
 	prefixTree, err := subtree.Verify(c.pinnedLog.Size, c.pinnedLog.Root)
 	if err != nil {
-		return false, err
+		return fetchedSubtree{}, err
 	}
 
-	if subtree.Start() == c.storedLog.Size && subtree.Start() > 0 && !c.storedLog.Root.IsZero() &&
-		prefixTree.Root() != c.storedLog.Root {
-		c.hasDiverged.Store(true)
-		c.scheduler.dropUnassignedSpans()
-		return false, nil
-	}
-
-	if c.scheduler.completeTask(task, subtree, byteCount) {
-		c.progressTracker.recordReceived(source, len(response.Leaves))
-	}
-
-	return subtree.Level < task.level && byteCount < minPartialResponseBytes, nil
+	c.progressTracker.recordReceived(source, len(response.Leaves))
+	isUndersized := response.Level < level && byteCount < minPartialResponseBytes
+	isSlowRelay := c.fetcher.isRelay(source, province) && time.Since(requestedAt) > wire.LogProtocol.Timeout
+	return fetchedSubtree{
+		leaves:       response.Leaves,
+		prefixRoot:   prefixTree.Root(),
+		isSourceSlow: isUndersized || isSlowRelay,
+	}, nil
 }
 
-// errLeavesMissing is returned when leaves are missing and no source is left.
-var errLeavesMissing = errors.New("leaves are missing")
-
-// stageLeaves passes runs of leaves to the registry while the workers fetch more. It returns the
-// update with the last run.
-func (c *catchUpJob) stageLeaves(ctx context.Context, workersDoneCh <-chan struct{}) (registry.Update, error) {
-	pendingRun := leafRun{start: c.storedLog.Size}
-	for {
-		changedCh := c.scheduler.drainInto(&pendingRun, maxStageBytes)
-		switch {
-		case c.hasDiverged.Load():
-			return c.update, errLogDiverged
-		case pendingRun.end() == c.pinnedLog.Size && pendingRun.byteCount <= maxFinalUpdateBytes:
-			finalUpdate := c.update
-			finalUpdate.FirstLeafIndex = pendingRun.start
-			finalUpdate.Leaves = pendingRun.leaves
-			return finalUpdate, nil
-		case pendingRun.byteCount >= wire.MaxLeavesBytes || pendingRun.end() == c.pinnedLog.Size:
-			if err := c.stageRunWithRetry(ctx, pendingRun.takePrefix(maxStageBytes)); err != nil {
-				return c.update, err
-			}
-
-			continue
-		}
-
-		select {
-		case <-changedCh:
-			continue
-		case <-ctx.Done():
-		case <-workersDoneCh:
-			prevEnd := pendingRun.end()
-			c.scheduler.drainInto(&pendingRun, maxStageBytes)
-			if pendingRun.end() > prevEnd {
-				continue // The last worker delivered a subtree just before it exited.
-			}
-		}
-
-		// Stage the verified leaves, so that the next attempt need not fetch them.
-		if len(pendingRun.leaves) > 0 {
-			err := c.stageRunWithRetry(context.WithoutCancel(ctx), pendingRun.takePrefix(maxStageBytes))
-			if err != nil {
-				return c.update, err
-			}
-		}
-
-		if ctx.Err() != nil {
-			return c.update, ctx.Err()
-		}
-
-		return c.update, errLeavesMissing
-	}
-}
-
-// Staging a run is retried up to maxStageRetries times with exponential backoff, because the
+// Staging is retried up to maxStageRetries times with exponential backoff, because the
 // cluster may briefly have no leader.
 const (
 	maxStageRetries = 4
@@ -330,15 +184,12 @@ const (
 	maxStageBackoff = 2 * time.Second
 )
 
-func (c *catchUpJob) stageRunWithRetry(ctx context.Context, run leafRun) error {
-	partialUpdate := c.update
-	partialUpdate.FirstLeafIndex = run.start
-	partialUpdate.Leaves = run.leaves
+func (c *catchUpJob) stageWithRetry(ctx context.Context, partialUpdate registry.Update) error {
 	backoff := delay.NewBackoff(minStageBackoff, maxStageBackoff)
 	for attempt := 0; ; attempt++ {
 		err := c.fetcher.registry.StageLeaves(ctx, partialUpdate)
 		if err == nil {
-			c.progressTracker.recordStaged(run.end())
+			c.progressTracker.recordStaged(partialUpdate.FirstLeafIndex + uint64(len(partialUpdate.Leaves)))
 			return nil
 		}
 

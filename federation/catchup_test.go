@@ -125,6 +125,14 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 
 		a.at[hb].swallow(wire.LogProtocol)
 		a.at[sh].start()
+		answerWith(a.at[sh], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+			if q.Index == 0 {
+				q.Level = 0 // an undersized response, so that all the bad peers get their turn
+			}
+
+			return a.truth.answerLog(q)
+		})
+
 		a.late.start()
 		later(time.Second)
 		c := a.begin(gd)
@@ -144,15 +152,15 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 			t.Errorf("the honest source was blamed: %s", page.LastError)
 		}
 
-		if got := a.late.counted("refusals_total", "code=root-mismatch"); got < 1 || got > 2 {
-			t.Errorf("root mismatches = %d, want one for each of two liars at most", got)
+		if got := a.late.counted("refusals_total", "code=root-mismatch"); got != 2 {
+			t.Errorf("root mismatches = %d, want one for each of two liars", got)
 		}
 
-		// The waste is at most three false subtrees, plus those requested from two sources.
+		// The waste is at most one false subtree from each liar.
 		fetched := a.late.counted("fetched_bytes_total", "kind=log")
 		log := totalBytes(a.truth.leaves[sh])
-		if fetched > log+8*wire.MaxLeavesBytes {
-			t.Errorf("fetched %d bytes of leaves for a log of %d, want at most 8 subtrees more", fetched, log)
+		if fetched > log+2*wire.MaxLeavesBytes {
+			t.Errorf("fetched %d bytes of leaves for a log of %d, want at most 2 subtrees more", fetched, log)
 		}
 
 		if r := a.late.reg; r.largest > maxStageBytes {
@@ -161,27 +169,21 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 	})
 }
 
-// All peers that have the log share the work.
-func TestCatchUpAsksSeveralPeers(t *testing.T) {
+// The whole log comes from the province itself, once, even if a relay sent the head.
+func TestCatchUpPrefersTheProvince(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		a := away(t, manyLeaves(20_000, 800))
 		for _, code := range a.order {
 			a.at[code].start()
 		}
 
+		must(a.mn.ConnectPeers(a.late.id, a.at[sh].id))
 		later(time.Second)
 		c := a.begin(gd)
 		<-c.done
 		a.holds(zj, sh)
-		served := a.serves()
-		if len(served) < 2 {
-			t.Errorf("leaves handed out = %v, want by several provinces", served)
-		}
-
-		for code, n := range served {
-			if n == 20_000 {
-				t.Errorf("%s handed out the whole log", code)
-			}
+		if served := a.serves(); len(served) != 1 || served[sh] != 20_000 {
+			t.Errorf("leaves served = %v, want 20000 by %s alone", served, sh)
 		}
 	})
 }
@@ -339,8 +341,8 @@ func TestSourceWithShortResponses(t *testing.T) {
 		c := a.begin(gd)
 		<-c.done
 		a.holds(zj, sh)
-		if asked := asked.Load(); asked > 20 {
-			t.Errorf("a source that doles out leaves was asked %d times, want few", asked)
+		if asked := asked.Load(); asked != 1 {
+			t.Errorf("a source that doles out leaves was asked %d times, want once", asked)
 		}
 	})
 }

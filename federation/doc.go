@@ -10,7 +10,7 @@
 // compares summaries with random peers, which repairs missed pushes. The receiver checks and queues
 // incoming heads. The fetcher downloads the national list, trust list and leaves that a head
 // depends on, in that order. The server responds to the fetchers of other provinces. Packages wire,
-// admission and transport provide the layers below these parts.
+// listpatch, admission and transport provide the layers below these parts.
 //
 // Only listed peers of other provinces are served. All input is bounded in size, time, memory and
 // number before it is parsed, and a slow or lying peer cannot delay other provinces. A peer's data

@@ -172,7 +172,7 @@ func (f *fetcher) remoteLogSide(ctx context.Context, source peer.ID, doc *head.D
 		FetchLeaf: func(index uint64) (statuslog.Inclusion, error) {
 			request := &wire.LogRequest{Province: doc.Province, Size: doc.Log.Size, Index: index}
 			var response wire.LogResponse
-			if err := f.net.Request(ctx, source, wire.LogProtocol, request, &response); err != nil {
+			if err := f.requestData(ctx, source, doc.Province, wire.LogProtocol, request, &response); err != nil {
 				return statuslog.Inclusion{}, err
 			}
 

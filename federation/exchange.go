@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -26,7 +25,7 @@ import (
 const (
 	// provincesPerExchange is the number of random provinces in each periodic exchange.
 	provincesPerExchange = 2
-	// maxParallelExchanges bounds the concurrent exchanges when all provinces are asked.
+	// maxParallelExchanges bounds the provinces that are asked at a time when all are asked.
 	maxParallelExchanges = 8
 	// linearizeTimeout bounds the wait for the local cluster's leader before responding to a
 	// recovering peer.
@@ -45,8 +44,8 @@ type exchanger struct {
 	log                 *slog.Logger
 	mirrorFormatVersion func() uint64 // see Config
 
-	processingLimiter       admission.StreamLimiter // inbound exchanges that are still being processed
-	isRandomExchangeRunning atomic.Bool
+	processingLimiter admission.StreamLimiter // inbound exchanges that are still being processed
+	randomExchanges   sync.Map                // has a trust.Province as a key while a periodic exchange with it runs
 }
 
 // localSummary is like summarizeView, but announces only a format version that the province's
@@ -290,20 +289,17 @@ func (e *exchanger) isInEquivocatedEpoch(doc *head.Document) bool {
 	return state != nil && state.Equivocation != nil && state.Head != nil && state.Head.Epoch == doc.Epoch
 }
 
-// exchangeWithRandomPeers exchanges with one peer each of a few random provinces. It does nothing
-// while the previous call is running.
-func (e *exchanger) exchangeWithRandomPeers(ctx context.Context) {
-	if !e.isRandomExchangeRunning.CompareAndSwap(false, true) {
-		return
-	}
-
-	defer e.isRandomExchangeRunning.Store(false)
-
+// startRandomExchanges starts an exchange with one peer each of a few random provinces. It skips a
+// province whose previous exchange is still running, so a slow peer delays only its own province.
+func (e *exchanger) startRandomExchanges() {
 	admittedSet := e.net.AdmittedSet()
 	targets := slices.Clone(admittedSet.TargetProvinces)
 	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
-	var group sync.WaitGroup
 	for _, province := range targets[:min(len(targets), provincesPerExchange)] {
+		if _, isRunning := e.randomExchanges.LoadOrStore(province, true); isRunning {
+			continue
+		}
+
 		ids := admittedSet.PeerIDsByProvince[province]
 		id := ids[rand.IntN(len(ids))]
 		hasUnknownFormat := func(id peer.ID) bool { return e.net.PeerState(id).MaxFormatVersion == 0 }
@@ -311,10 +307,11 @@ func (e *exchanger) exchangeWithRandomPeers(ctx context.Context) {
 			id = ids[i] // prefer a peer whose format version is unknown
 		}
 
-		group.Go(func() { e.exchangeAndProcess(ctx, province, id) })
+		e.net.Go(func() {
+			defer e.randomExchanges.Delete(province)
+			e.exchangeAndProcess(e.net.Context(), province, id)
+		})
 	}
-
-	group.Wait()
 }
 
 // exchangeWithAll exchanges with every connected peer, and with one peer of each unconnected
@@ -328,12 +325,16 @@ func (e *exchanger) exchangeWithAll(ctx context.Context) {
 			ids = allPeers[:1]
 		}
 
-		for _, id := range ids {
-			group.Go(func() error {
-				e.exchangeAndProcess(ctx, province, id)
-				return nil
-			})
-		}
+		// A province takes one place in the group, however many slow peers it has.
+		group.Go(func() error {
+			var exchanges sync.WaitGroup
+			for _, id := range ids {
+				exchanges.Go(func() { e.exchangeAndProcess(ctx, province, id) })
+			}
+
+			exchanges.Wait()
+			return nil
+		})
 	}
 
 	_ = group.Wait()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/hutong-project/hutong/federation/admission"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/head"
@@ -62,6 +63,23 @@ func relayRows() []hostileRow {
 				h.Log.Root = trust.Digest{6}
 			}))
 		})(refusedWith(trust.RootMismatch)),
+		row("a patch that yields a different list", func(x *hostile) {
+			answerWith(x.c, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
+				return wholeList(x.c.reg.View().Provinces[gd].List.ReadRaw())
+			})
+
+			x.pinUnknownList()
+		})(refusedWith(trust.DigestMismatch)),
+		row("invalid patches with every head", func(x *hostile) {
+			answerWith(x.c, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
+				return &wire.ListResponse{Patch: []byte{1}}
+			})
+
+			for range 20 {
+				x.pinUnknownList()
+				time.Sleep(time.Second)
+			}
+		})(turnedWith(admission.ReasonOverBudget)),
 		row("a list that never ends", func(x *hostile) {
 			x.c.host.SetStreamHandler(wire.ListProtocol.ID, func(s network.Stream) {
 				_, _ = s.Write([]byte{1, 0, 0, 0}) // 16 MiB are announced, and zeros follow without an end
@@ -99,8 +117,9 @@ func relayRows() []hostileRow {
 		row("a query that is not even read", func(x *hostile) {
 			x.c.host.SetStreamHandler(wire.ListProtocol.ID, func(network.Stream) {})
 			x.pinUnknownList()
-			if x.w.at[sh].counted("heads_total", "outcome=retry") == 0 {
-				x.t.Errorf("a peer that does not read held up its own province for longer than a push lasts")
+			time.Sleep(wire.ListProtocol.FirstByteTimeout - acceptTimeout + time.Second)
+			if !x.w.at[sh].node.net.IsBlamed(x.c.id) {
+				x.t.Errorf("a request to a peer that does not read outlasted the first-byte timeout")
 			}
 		})("heads_total", "outcome=retry"),
 		row("silence", func(x *hostile) {

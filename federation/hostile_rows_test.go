@@ -121,7 +121,7 @@ func signatureRows() []hostileRow {
 					h.TrustList = head.ListRef{Number: x.held.TrustList.Number + 1, Digest: theirs.Digest}
 				}),
 			})
-		})(refusedWith(trust.ForeignProvince)),
+		})(refusedWith(trust.ThresholdMissed)),
 		row("another trust list than the head pins [snapshot_hash_mismatch]", func(x *hostile) {
 			held := x.c.reg.View().Provinces[gd].List
 			x.push(wire.Push{

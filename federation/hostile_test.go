@@ -9,7 +9,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/hutong-project/hutong/federation/admission"
+	"github.com/hutong-project/hutong/federation/listpatch"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/head"
@@ -49,8 +49,13 @@ func answerWith[Q any, M interface {
 // asked for leaves.
 func (c *cluster) serveListsOf(truth *fakeRegistry) {
 	answerWith(c, wire.ListProtocol, func(q *wire.ListRequest) wire.Message {
-		return &wire.ListResponse{List: must(truth.ListEnvelope(q.Province, q.Digest))}
+		return &wire.ListResponse{Patch: must((&listPatcher{store: truth}).makePatch(q)).raw}
 	})
+}
+
+// wholeList returns a response that contains the whole envelope raw.
+func wholeList(raw []byte) *wire.ListResponse {
+	return &wire.ListResponse{Patch: must(listpatch.Make(nil, must(listFormat.Parse(raw))))}
 }
 
 // anchorNamed returns an invalid anchor that only pads a list.
@@ -242,19 +247,19 @@ func TestLyingSource(t *testing.T) {
 		},
 		"another list": func(liar *cluster, truth *fakeRegistry) {
 			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
-				return &wire.ListResponse{List: other(truth)}
+				return wholeList(other(truth))
 			})
 		},
 		"list without signatures": func(liar *cluster, truth *fakeRegistry) {
 			l := truth.View().Provinces[sh].List.LoadAll().List
 			bare := must(l.Sign())
 			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
-				return &wire.ListResponse{List: bare}
+				return wholeList(bare)
 			})
 		},
 		"garbage for a list": func(liar *cluster, truth *fakeRegistry) {
 			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
-				return &wire.ListResponse{List: []byte("{}")}
+				return &wire.ListResponse{Patch: []byte("{}")}
 			})
 		},
 		"silence": func(liar *cluster, truth *fakeRegistry) {
@@ -284,12 +289,6 @@ func TestLyingSource(t *testing.T) {
 				lie(liar, w.at[sh].reg)
 				w.at[sh].start()
 				w.at[zj].start()
-				answerWith(w.at[sh], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
-					// if the honest source wins the race for the leaves, the liar is asked as well
-					time.Sleep(subtreeHedgeDelay * 3 / 2)
-					return w.at[sh].reg.answerLog(q)
-				})
-
 				later(time.Second)
 				doc := w.at[sh].reg.View().Provinces[sh].Head
 				go func() {
@@ -301,7 +300,7 @@ func TestLyingSource(t *testing.T) {
 					})
 				}()
 
-				later(15 * time.Second) // a silent peer times out twice: for the list and for the leaves
+				later(wire.ListProtocol.FirstByteTimeout + time.Second)
 				w.holds(zj, sh)
 				if w.at[zj].node.net.PeerState(liar.id).BlamedAt.IsZero() {
 					t.Error("the liar was not blamed")
@@ -335,10 +334,9 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 
 		w.linkAll()
 		liar.serveListsOf(truth)
-		var lied atomic.Bool // two workers may ask the liar
 		answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 			m := truth.answerLog(q).(*wire.LogResponse)
-			if q.Index == 0 && !lied.Swap(true) {
+			if q.Index == 0 {
 				m.Leaves = slices.Clone(m.Leaves)
 				m.Leaves[1] = leaf(77, 1000<<10)
 			}
@@ -348,7 +346,7 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 
 		w.at[sh].start()
 		w.at[zj].start()
-		w.disconnect(sh, zj) // the sources race for the first leaves, and the liar must win
+		w.disconnect(sh, zj) // so that the liar is asked first
 		r := w.at[zj].node.receiveRelayed(liar.id, truth.View().Provinces[sh].Head.Raw)
 		synctest.Wait()
 		w.linkAll()

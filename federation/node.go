@@ -68,7 +68,6 @@ func New(cfg Config) (*Node, error) {
 		reporter:       reporter,
 		log:            log,
 		nationalLockCh: make(chan struct{}, 1),
-		subtreeSlotsCh: make(chan struct{}, sharedSubtreeSlots),
 	}
 	receiver := &headReceiver{registry: reg, net: net, fetcher: fetcher, reporter: reporter, clock: cfg.Clock, log: log}
 	pusher := newPusher(reg, net, reporter, log)
@@ -87,6 +86,7 @@ func New(cfg Config) (*Node, error) {
 		localProvince: cfg.LocalProvince,
 		registry:      reg,
 		net:           net,
+		patcher:       &listPatcher{store: reg},
 		subjectKeys:   cfg.SubjectKeys,
 		usageRecords:  cfg.UsageRecords,
 	}
@@ -176,7 +176,7 @@ func (n *Node) Run(ctx context.Context) error {
 		case <-exchangeTimer.C:
 			exchangeTimer.Reset(withJitter(n.cfg.ExchangeInterval))
 			if isLeader {
-				n.net.Go(func() { n.exchanger.exchangeWithRandomPeers(transportCtx) })
+				n.exchanger.startRandomExchanges()
 			}
 		}
 	}

@@ -48,7 +48,7 @@ func (f *fetcher) fetchPinnedLog(ctx context.Context, localState *registry.Provi
 	finalUpdate := job.update
 	err := errLogDiverged
 	if job.storedLog.Size < job.pinnedLog.Size {
-		finalUpdate, err = job.run(ctx, f.net.FetchSourcesFor(localState.Code, ""))
+		finalUpdate, err = job.run(ctx, "")
 	}
 
 	switch {

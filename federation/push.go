@@ -29,6 +29,7 @@ type pusher struct {
 	targets                map[trust.Province]*pushTarget
 	confirmedHead          *head.Document // the highest local head that another province holds; may be nil
 	cachedPush             preparedPush   // the most recently prepared push
+	oversizedList          trust.Digest   // the latest local trust list that was too large to attach
 	confirmedHeadChangedCh chan struct{}  // closed and replaced when confirmedHead changes
 }
 
@@ -292,15 +293,36 @@ type preparedPush struct {
 	message  func() *wire.Push
 }
 
+// attachableList returns the trust list that doc pins, or nil if it cannot be attached. It
+// remembers a list that is too large, so as not to load that list for every head.
+func (p *pusher) attachableList(doc *head.Document) []byte {
+	p.mu.Lock()
+	isOversized := p.oversizedList == doc.TrustList.Digest
+	p.mu.Unlock()
+	if isOversized {
+		return nil
+	}
+
+	raw, err := p.registry.ListEnvelope(doc.Province, doc.TrustList.Digest)
+	if err != nil {
+		return nil // the target fetches the list
+	}
+
+	if len(raw) <= maxPushedListBytes {
+		return raw
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.oversizedList = doc.TrustList.Digest
+	return nil
+}
+
 func (p *pusher) buildMessage(doc *head.Document, estimate targetStateEstimate) *wire.Push {
 	msg := &wire.Push{Head: doc.MarshalCompact()}
 	if estimate.listDigest != doc.TrustList.Digest {
-		raw, err := p.registry.ListEnvelope(doc.Province, doc.TrustList.Digest)
-		if err != nil || len(raw) > maxPushedListBytes {
-			return msg
-		}
-
-		msg.List = raw
+		msg.List = p.attachableList(doc)
 	}
 
 	missingCount := doc.Log.Size - min(estimate.logSize, doc.Log.Size)

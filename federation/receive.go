@@ -123,11 +123,8 @@ func (r *headReceiver) receivePush(ctx context.Context, caller transport.Caller,
 	// Only the signing cluster may push a head; others relay it by exchange. Otherwise a peer could
 	// delay a province by pushing its heads and stalling the fetches.
 	province := doc.Province
-	if entry, _ := lookupProvince(
-		r.registry,
-		province,
-	); entry != nil &&
-		!r.net.AdmittedSet().IsPeerOf(caller.ID, province) {
+	entry, _ := lookupProvince(r.registry, province)
+	if entry != nil && r.fetcher.isRelay(caller.ID, province) {
 		err := trust.Refuse(
 			trust.ForeignProvince,
 			"a head of %s cannot be pushed by a peer of %s",
@@ -136,6 +133,10 @@ func (r *headReceiver) receivePush(ctx context.Context, caller transport.Caller,
 		)
 		r.reporter.recordError(caller.Province, err)
 		return headResultFromErr(err)
+	}
+
+	if entry != nil {
+		r.fetcher.interruptRelay(province, caller.ID)
 	}
 
 	cand := r.checkAndEnqueue(ctx, &headCandidate{head: doc, sender: caller.ID, push: push})

@@ -17,6 +17,7 @@ type server struct {
 	localProvince trust.Province
 	registry      Registry
 	net           *transport.Transport
+	patcher       *listPatcher
 	subjectKeys   registry.SubjectKeys // may be nil
 	usageRecords  UsageRecordStore     // may be nil
 }
@@ -39,17 +40,20 @@ func (s *server) handleNationalLists(
 	return &wire.NationalResponse{Lists: wire.TruncateItems(lists, wire.MaxChainBytes)}, err
 }
 
+// handleTrustList charges the peer for the whole list, because even a tiny patch takes that much
+// work.
 func (s *server) handleTrustList(
-	_ context.Context,
+	ctx context.Context,
 	caller transport.Caller,
 	req *wire.ListRequest,
 ) (wire.Message, error) {
-	raw, err := s.registry.ListEnvelope(req.Province, req.Digest)
+	patch, err := s.patcher.patchFor(ctx, caller.Province, req)
 	if err != nil {
 		return nil, err
 	}
 
-	return &wire.ListResponse{List: raw}, wire.ReserveMemory(caller.Scope, len(raw))
+	s.net.ChargeBytes(caller, patch.listBytes)
+	return &wire.ListResponse{Patch: patch.raw}, wire.ReserveMemory(caller.Scope, len(patch.raw))
 }
 
 func (s *server) handleLog(_ context.Context, caller transport.Caller, req *wire.LogRequest) (wire.Message, error) {

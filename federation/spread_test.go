@@ -12,7 +12,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
-	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -188,6 +187,9 @@ func TestRivalNationalListIsShown(t *testing.T) {
 		}
 	})
 }
+
+// maxStageBytes is the most that one call passes to the registry: a subtree and the leaves before it.
+const maxStageBytes = maxFinalUpdateBytes + wire.MaxLeavesBytes
 
 // A log larger than one call is staged in pieces that stay within the bound.
 func TestLargeLogIsStaged(t *testing.T) {
@@ -440,23 +442,24 @@ func TestStatus(t *testing.T) {
 	})
 }
 
-// A trust list too large for a push is fetched from the pusher.
+// A trust list too large for a push is fetched from the pusher, and the next one as a small patch.
 func TestLargeListIsFetched(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
-		w.at[sh].reg.setList(func(l *list.List) {
-			for i := range 200 {
-				l.Anchors = append(l.Anchors, anchorNamed(i))
-			}
-		})
-
 		w.startAll()
 		later(time.Second)
-		w.at[sh].reg.signHead()
-		later(time.Second)
-		w.holds(zj, sh)
-		if got := w.at[zj].counted("fetched_bytes_total", "kind=list"); got <= maxPushedListBytes {
-			t.Errorf("fetched %d bytes of list, want more than the %d that fit into a push", got, maxPushedListBytes)
+		publish := func(anchorCount int) (fetchedBytes int) {
+			before := w.at[zj].counted("fetched_bytes_total", "kind=list")
+			w.at[sh].setLargeList(anchorCount)
+			w.at[sh].reg.signHead()
+			later(time.Second)
+			w.holds(zj, sh)
+			return w.at[zj].counted("fetched_bytes_total", "kind=list") - before
+		}
+
+		first := publish(200)
+		if second := publish(201); second == 0 || second > first/2 {
+			t.Errorf("fetched %d bytes for a list and %d for one more anchor, want at most half", first, second)
 		}
 	})
 }

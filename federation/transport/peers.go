@@ -118,19 +118,32 @@ func (t *Transport) ConnectedPeersOf(province trust.Province) []peer.ID {
 }
 
 // FetchSourcesFor returns the peers to ask for the data that a province's head pins. The order is:
-// the sender of the head, the peers of the province, random connected peers, random other peers.
-// Recently blamed peers are last.
+// the province's connected peers, the sender of the head, the province's other peers, random
+// connected peers, random other peers. Recently blamed peers are last, but are not displaced by
+// random peers, which may not have the data.
 func (t *Transport) FetchSourcesFor(province trust.Province, sender peer.ID) []peer.ID {
 	admittedSet := t.AdmittedSet()
+	ownPeers := admittedSet.PeerIDsByProvince[province]
+	firstPeers := append(t.ConnectedPeersOf(province), sender)
+	if slices.Contains(ownPeers, sender) {
+		firstPeers = slices.Insert(firstPeers, 0, sender)
+	}
+
 	allPeers := slices.Collect(maps.Keys(admittedSet.Peers))
 	rand.Shuffle(len(allPeers), func(i, j int) { allPeers[i], allPeers[j] = allPeers[j], allPeers[i] })
 	connectedPeers, otherPeers := partitionPeers(allPeers, t.IsConnected)
-	ids := slices.Concat([]peer.ID{sender}, admittedSet.PeerIDsByProvince[province], connectedPeers, otherPeers)
-	blamedPeers, unblamedPeers := partitionPeers(
-		ids,
-		func(id peer.ID) bool { return time.Since(t.PeerState(id).BlamedAt) < ProbationPeriod },
-	)
-	return t.limitSources(append(unblamedPeers, blamedPeers...))
+	randomPeers := t.withBlamedLast(slices.Concat(connectedPeers, otherPeers))
+	return t.withBlamedLast(t.limitSources(slices.Concat(firstPeers, ownPeers, randomPeers)))
+}
+
+// IsBlamed reports whether the peer was blamed within ProbationPeriod.
+func (t *Transport) IsBlamed(id peer.ID) bool {
+	return time.Since(t.PeerState(id).BlamedAt) < ProbationPeriod
+}
+
+func (t *Transport) withBlamedLast(ids []peer.ID) []peer.ID {
+	blamedPeers, otherPeers := partitionPeers(ids, t.IsBlamed)
+	return append(otherPeers, blamedPeers...)
 }
 
 // SubjectKeySources returns the peers to ask for a province's subject key: its own peers, then

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 
 	"github.com/hutong-project/hutong/federation/admission"
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -114,13 +114,12 @@ func (t *Transport) serveStream(proto wire.Protocol, stream network.Stream, hand
 
 	defer release()
 
-	ctx, cancel := context.WithTimeout(t.ctx, proto.Timeout)
+	ctx, meter, cancel := withStreamTimeout(t.ctx, proto)
 	defer cancel()
 	defer resetWhenDone(ctx, stream)()
 
-	metered := &meteredStream{Stream: stream}
-	err := handler(ctx, caller, metered)
-	budgets.ChargeBytes(budgetPeerID, caller.Account, metered.byteCount, time.Now())
+	err := handler(ctx, caller, t.meterStream(stream, meter))
+	budgets.ChargeBytes(budgetPeerID, caller.Account, meter.Total(), time.Now())
 	if err != nil {
 		rejectReason = rejectionReason(ctx, err)
 		t.log.Debug("resetting a stream",
@@ -131,6 +130,21 @@ func (t *Transport) serveStream(proto wire.Protocol, stream network.Stream, hand
 	_ = stream.Close()
 	t.recordStreamResult(id, nil)
 	return ""
+}
+
+// ChargeBytes charges an admitted caller for work that is worth more bytes than its stream carries.
+func (t *Transport) ChargeBytes(caller Caller, byteCount int) {
+	t.budgets.ChargeBytes(caller.ID, caller.Account, int64(byteCount), time.Now())
+}
+
+// withStreamTimeout returns the context of a stream, and the meter that restarts its timeout.
+func withStreamTimeout(ctx context.Context, proto wire.Protocol) (_ context.Context, _ *progress.Meter, cancel func()) {
+	if proto.ID != wire.QueryProtocol.ID {
+		return progress.WithTimeout(ctx, proto.Timeout)
+	}
+
+	ctx, cancel = context.WithTimeout(ctx, proto.Timeout)
+	return ctx, progress.NewMeter(func() {}), cancel
 }
 
 func rejectionReason(ctx context.Context, err error) string {
@@ -145,19 +159,20 @@ func rejectionReason(ctx context.Context, err error) string {
 	switch {
 	case errors.Is(err, wire.ErrBusy):
 		return admission.ReasonBusy
-	case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+	case errors.Is(context.Cause(ctx), context.DeadlineExceeded):
 		return admission.ReasonSlow
 	}
 
 	return admission.ReasonBroken
 }
 
-// resetWhenDone resets s when ctx is done. It also sets the deadline on s, because a reset may
-// block on a stalled connection.
+// resetWhenDone resets s when ctx is done. It first ends pending reads and writes with a deadline,
+// because a reset may block on a stalled connection.
 func resetWhenDone(ctx context.Context, s network.Stream) (stop func() bool) {
-	deadline, _ := ctx.Deadline()
-	_ = s.SetDeadline(deadline)
-	return context.AfterFunc(ctx, func() { _ = s.Reset() })
+	return context.AfterFunc(ctx, func() {
+		_ = s.SetDeadline(time.Now())
+		_ = s.Reset()
+	})
 }
 
 // WithStream opens a stream to id, calls fn with it, and records whether the peer responded. ctx
@@ -175,7 +190,7 @@ func (t *Transport) WithStream(
 
 	defer t.activeWork.Done()
 
-	ctx, cancel := context.WithTimeout(ctx, proto.Timeout)
+	ctx, meter, cancel := withStreamTimeout(ctx, proto)
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
 
@@ -190,7 +205,11 @@ func (t *Transport) WithStream(
 		return fmt.Errorf("calling %s: peer is not admitted", id)
 	}
 
-	err := t.runStream(ctx, id, proto, fn)
+	err := t.runStream(ctx, id, proto, func(s network.Stream) error { return fn(t.meterStream(s, meter)) })
+	if err != nil && errors.Is(context.Cause(ctx), progress.ErrStalled) {
+		err = progress.ErrStalled // err may say that ctx was cancelled, which would excuse the peer
+	}
+
 	if errors.Is(err, ErrHandshakeFailed) && t.AdmittedSet().Peers[id] != nil {
 		t.log.Warn("a province cannot be reached", "province", province, "why", ErrHandshakeFailed.Error())
 	}
@@ -287,20 +306,27 @@ func (r firstByteReader) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
-// A meteredStream counts the bytes read and written.
+// A meteredStream reports the bytes that it reads and writes to a progress.Meter.
 type meteredStream struct {
 	network.Stream
-	byteCount int64 // owned by the goroutine that serves the stream
+	reader io.Reader
+	writer io.Writer
 }
 
-func (m *meteredStream) Read(p []byte) (int, error) {
-	n, err := m.Stream.Read(p)
-	m.byteCount += int64(n)
-	return n, err
+func newMeteredStream(s network.Stream, meter *progress.Meter) *meteredStream {
+	return &meteredStream{s, meter.Reader(s), meter.Writer(s)}
 }
 
-func (m *meteredStream) Write(p []byte) (int, error) {
-	n, err := m.Stream.Write(p)
-	m.byteCount += int64(n)
-	return n, err
+func (m *meteredStream) Read(p []byte) (int, error)  { return m.reader.Read(p) }
+func (m *meteredStream) Write(p []byte) (int, error) { return m.writer.Write(p) }
+
+// meterStream makes s report to meter. The stream of a peer that is not admitted also restarts the
+// timeout of its connection; see CloseUnadmittedConns.
+func (t *Transport) meterStream(s network.Stream, meter *progress.Meter) network.Stream {
+	conn := s.Conn()
+	if t.AdmittedSet().Peers[conn.RemotePeer()] == nil {
+		s = newMeteredStream(s, progress.NewMeter(func() { t.recordOfferProgress(conn) }))
+	}
+
+	return newMeteredStream(s, meter)
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/multiformats/go-multiaddr"
@@ -68,18 +69,22 @@ type Transport struct {
 	mu         sync.Mutex
 	activeWork sync.WaitGroup // grows only until ctx is canceled
 	peerStates map[peer.ID]PeerState
+	// offerProgressAt holds, by connection id, when the stream of a peer that is not admitted last
+	// completed a progress.Step.
+	offerProgressAt map[string]time.Time
 }
 
 // Open starts listening. It rejects all peers until SetAdmittedPeers is called.
 func Open(cfg Config) (t *Transport, err error) {
 	t = &Transport{
-		host:         cfg.Host,
-		gater:        admission.NewGater(cfg.AllowedRanges, cfg.OnReject),
-		log:          cfg.Logger,
-		onReject:     cfg.OnReject,
-		gateways:     cfg.GatewayMap,
-		peerStates:   make(map[peer.ID]PeerState),
-		queryBudgets: admission.Budgets{StreamRate: queryRate},
+		host:            cfg.Host,
+		gater:           admission.NewGater(cfg.AllowedRanges, cfg.OnReject),
+		log:             cfg.Logger,
+		onReject:        cfg.OnReject,
+		gateways:        cfg.GatewayMap,
+		peerStates:      make(map[peer.ID]PeerState),
+		offerProgressAt: make(map[string]time.Time),
+		queryBudgets:    admission.Budgets{StreamRate: queryRate},
 	}
 	if t.host == nil {
 		t.resources, err = admission.NewResourceLimiter(cfg.LimitLoopback, cfg.GatewayMap, cfg.OnReject)
@@ -188,18 +193,34 @@ func (t *Transport) SetAdmittedPeers(newSet *admission.PeerSet) {
 
 // CloseUnadmittedConns closes the connections of peers that are not admitted. Such a peer may have
 // connected while SetAdmittedPeers was running. A connection for an offer of the national list
-// stays open for the duration of one offer.
+// has the timeout of an offer, which restarts while the offer makes progress.
 func (t *Transport) CloseUnadmittedConns() {
+	hasTimedOut := func(since time.Time) bool { return time.Since(since) > wire.OfferProtocol.Timeout }
+	t.mu.Lock()
+	maps.DeleteFunc(t.offerProgressAt, func(_ string, at time.Time) bool { return hasTimedOut(at) })
+	progressingConns := maps.Clone(t.offerProgressAt)
+	t.mu.Unlock()
+
 	for _, c := range t.host.Network().Conns() {
 		admittedSet := t.AdmittedSet()
 		id := c.RemotePeer()
+		if admittedSet.Peers[id] != nil {
+			continue
+		}
+
 		stat := c.Stat()
-		if admittedSet.Peers[id] == nil &&
-			(!admittedSet.CanConnect(id, stat.Direction) || time.Since(stat.Opened) > wire.OfferProtocol.Timeout) {
+		_, isProgressing := progressingConns[c.ID()]
+		if !admittedSet.CanConnect(id, stat.Direction) || (hasTimedOut(stat.Opened) && !isProgressing) {
 			t.log.Debug("disconnecting a peer that is not admitted", "peer", id)
 			_ = c.Close()
 		}
 	}
+}
+
+func (t *Transport) recordOfferProgress(c network.Conn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.offerProgressAt[c.ID()] = time.Now()
 }
 
 func (t *Transport) disconnectUnlessAdmitted(id peer.ID) {

@@ -2,7 +2,6 @@ package wire
 
 import (
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -31,28 +30,28 @@ func (r *NationalResponse) validate() error {
 	return checkItemSizes("national list", r.Lists, national.MaxBytes)
 }
 
-// A ListRequest asks for one trust list.
+// A ListRequest asks for one trust list, as a patch of a list that the requester has.
 type ListRequest struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
 	Digest   trust.Digest
+	Base     trust.Digest // zero if the requester has no list of the province
 }
 
-func (*ListRequest) maxSize() int { return 64 }
+func (*ListRequest) maxSize() int { return 96 }
 
 func (r *ListRequest) validate() error { return checkProvince(r.Province) }
 
-// A ListResponse contains the list's envelope, or nothing if the peer does not have the list.
+// A ListResponse contains a patch in the format of package listpatch, or nothing if the peer does
+// not have the list.
 type ListResponse struct {
-	_    struct{} `cbor:",toarray"`
-	List []byte
+	_     struct{} `cbor:",toarray"`
+	Patch []byte
 }
 
-func (*ListResponse) maxSize() int { return list.MaxBytes + cborOverhead }
+func (*ListResponse) maxSize() int { return maxListResponseBytes }
 
-func (*ListResponse) validate() error {
-	return nil
-}
+func (*ListResponse) validate() error { return nil }
 
 // A LogRequest asks for the leaves [Index·2^Level, (Index+1)·2^Level) of a province's log, and for
 // their inclusion path in the tree of the first Size leaves.

@@ -154,7 +154,7 @@ func Read(r io.Reader, scope Scope, msg Message) error {
 		return trust.Refuse(trust.TooLarge, "frame is %d bytes, must be between 1 and %d", size, msg.maxSize())
 	}
 
-	if err := ReserveMemory(scope, frameCopies*int(size)); err != nil {
+	if err := ReserveMemory(scope, int(size)); err != nil {
 		return err
 	}
 
@@ -165,6 +165,11 @@ func Read(r io.Reader, scope Scope, msg Message) error {
 		}
 
 		return fmt.Errorf("reading a frame of %d bytes: %w", size, err)
+	}
+
+	// The other copies are reserved only now, so that slow streams do not hold that memory.
+	if err := ReserveMemory(scope, (frameCopies-1)*int(size)); err != nil {
+		return err
 	}
 
 	return decode(body, msg)

@@ -53,8 +53,11 @@ var samples = []struct {
 	{&Offer{Sequence: 7, Digest: trust.Digest{0xaa}}, "82075820aa" + strings.Repeat("00", 31)},
 	{&NationalRequest{From: 3}, "82035820" + strings.Repeat("00", 32)},
 	{&NationalResponse{Lists: [][]byte{{1}, {2}}}, "818241014102"},
-	{&ListRequest{Province: "820000", Digest: trust.Digest{1}}, "8266383230303030582001" + strings.Repeat("00", 31)},
-	{&ListResponse{List: []byte{1}}, "814101"},
+	{
+		&ListRequest{Province: "820000", Digest: trust.Digest{1}, Base: trust.Digest{2}},
+		"8366383230303030582001" + strings.Repeat("00", 31) + "582002" + strings.Repeat("00", 31),
+	},
+	{&ListResponse{Patch: []byte{1}}, "814101"},
 	{&LogRequest{Province: "310000", Size: 300, Level: 5, Index: 2}, "8466333130303030" + "19012c0502"},
 	{
 		&LogResponse{Level: 1, Leaves: [][]byte{{1}, {2}}, Path: []trust.Digest{{0xcc}}},

@@ -19,6 +19,9 @@ const (
 	maxInteger       = 1<<53 - 1 // value of any number, as in the signed formats
 	cborOverhead     = 1 << 10   // CBOR around the byte strings of a message
 
+	// maxListResponseBytes leaves room for the largest compressed trust list that a cluster
+	// publishes.
+	maxListResponseBytes = 32 << 20
 	// maxLeafBytes is the size of the largest status batch with its position and time.
 	maxLeafBytes = statuslog.MaxBatchBytes + 32
 	// MaxLevel is the level of the largest subtree in a LogRequest. It has MaxElements leaves.

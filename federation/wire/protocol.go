@@ -20,7 +20,8 @@ import (
 // A Protocol is a libp2p protocol and the limits on its streams.
 type Protocol struct {
 	ID protocol.ID
-	// Timeout bounds the lifetime of a stream on both sides.
+	// Timeout is how long a stream may take for each progress.Step bytes, on both sides. For
+	// QueryProtocol it bounds the whole stream, because a clerk is waiting.
 	Timeout time.Duration
 	// FirstByteTimeout bounds the wait for the first byte of the response, so that a silent peer is
 	// replaced early. Zero means Timeout.
@@ -73,7 +74,7 @@ var (
 	ExchangeProtocol   = Protocol{"/hutong/exchange/2", 10 * time.Second, 4 * time.Second, 2, 8}
 	NationalProtocol   = Protocol{"/hutong/national/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	OfferProtocol      = Protocol{"/hutong/offer/1", 20 * time.Second, 4 * time.Second, 2, 8}
-	ListProtocol       = Protocol{"/hutong/list/1", 30 * time.Second, 4 * time.Second, 2, 8}
+	ListProtocol       = Protocol{"/hutong/list/2", 30 * time.Second, 15 * time.Second, 2, 8}
 	LogProtocol        = Protocol{"/hutong/log/2", 20 * time.Second, 4 * time.Second, 4, 16}
 	EvidenceProtocol   = Protocol{"/hutong/evidence/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	SubjectKeyProtocol = Protocol{"/hutong/subject-key/1", 10 * time.Second, 4 * time.Second, 2, 8}

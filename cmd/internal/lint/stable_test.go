@@ -40,6 +40,7 @@ var stableFormats = map[string]string{
 	"envelope":      "trust/encoding/dsse.Envelope",
 	"national-list": "trust/registry/national.List",
 	"trust-list":    "trust/registry/list.List",
+	"list-patch":    "federation/listpatch.patch",
 	"head":          "trust/registry/head.Head",
 	"compact-head":  "trust/registry/head.compactHead",
 	"evidence":      "trust/registry/evidence.File",

@@ -1,0 +1,297 @@
+package federation
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+
+	"github.com/hutong-project/hutong/federation/delay"
+	"github.com/hutong-project/hutong/federation/progress"
+	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// writeSlowly writes a frame, with a pause before each progress.Step bytes except the first.
+func writeSlowly(ctx context.Context, s network.Stream, msg wire.Message, pause time.Duration) error {
+	var frame bytes.Buffer
+	if err := wire.Write(&frame, msg); err != nil {
+		return err
+	}
+
+	for {
+		if _, err := s.Write(frame.Next(progress.Step)); err != nil || frame.Len() == 0 {
+			return err
+		}
+
+		if err := delay.Sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
+// trickleLog makes a running node serve the log of truth just fast enough to avoid the timeout. It
+// returns the number of requests.
+func (c *cluster) trickleLog(truth *fakeRegistry) *atomic.Int32 {
+	requestCount := new(atomic.Int32)
+	c.node.net.Serve(wire.LogProtocol, func(ctx context.Context, from transport.Caller, s network.Stream) error {
+		var request wire.LogRequest
+		if err := wire.Read(s, from.Scope, &request); err != nil {
+			return err
+		}
+
+		requestCount.Add(1)
+		return writeSlowly(ctx, s, truth.answerLog(&request), wire.LogProtocol.Timeout-time.Second)
+	})
+
+	return requestCount
+}
+
+// startWithRelays starts four provinces that do not push. 广东 and 四川 have the log of 上海. 浙江
+// does not have the log, and is not connected to 上海.
+func startWithRelays(t *testing.T, leaves [][]byte) *world {
+	w := newWorld(t, sh, zj, gd, sc)
+	w.at[sh].reg.signHead(leaves...)
+	for _, c := range w.at {
+		c.reg.setLeading(false)
+	}
+
+	w.startAll()
+	for _, relay := range []trust.Province{gd, sc} {
+		<-w.at[relay].node.receiveRelayed(w.at[sh].id, w.at[sh].reg.View().Provinces[sh].Head.Raw).done
+	}
+
+	w.disconnect(sh, zj)
+	return w
+}
+
+// relayHead gives 浙江 the head of 上海 as if 广东 had relayed it.
+func (w *world) relayHead() *headCandidate {
+	return w.at[zj].node.receiveRelayed(w.at[gd].id, w.at[gd].reg.View().Provinces[sh].Head.Raw)
+}
+
+func TestPushInterruptsTricklingRelay(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := startWithRelays(t, manyLeaves(16, 100<<10))
+		w.at[gd].trickleLog(w.at[sh].reg)
+		w.relayHead()
+		later(time.Minute)
+		w.holdsNone(zj, sh)
+
+		w.linkAll()
+		w.at[sh].reg.signHead(leaf(16, 10))
+		w.at[sh].reg.setLeading(true)
+		later(time.Second)
+		w.holds(zj, sh)
+	})
+}
+
+// Pushes of a province that cannot serve its log must not stop a slow relay from finishing.
+func TestFailingProvinceDoesNotInterruptRelay(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := startWithRelays(t, manyLeaves(2, 70<<10))
+		for _, relay := range []trust.Province{gd, sc} {
+			w.at[relay].trickleLog(w.at[sh].reg)
+		}
+
+		w.at[sh].node.net.Serve(wire.LogProtocol, func(context.Context, transport.Caller, network.Stream) error {
+			return errors.New("the disk has failed")
+		})
+
+		cand := w.relayHead()
+		later(time.Second)
+		w.linkAll()
+		for range 20 {
+			_, _ = w.at[sh].try(w.at[zj], wire.HeadProtocol, func(s network.Stream) {
+				_ = wire.Write(s, &wire.Push{Head: cand.head.Raw})
+			})
+
+			if w.at[zj].node.exchanger.fetcher.hasHead(cand.head) {
+				return
+			}
+		}
+
+		t.Error("the head was never accepted")
+	})
+}
+
+// A response that takes many timeouts is accepted, but the next subtree comes from a different relay.
+func TestSlowRelayIsLeft(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := startWithRelays(t, manyLeaves(7, 100<<10)) // three subtrees
+		requestCount := w.at[gd].trickleLog(w.at[sh].reg)
+		<-w.relayHead().done
+		w.holds(zj, sh)
+		if got := requestCount.Load(); got != 1 {
+			t.Errorf("the slow relay got %d requests, want 1", got)
+		}
+
+		got := w.at[zj].counted("fetched_bytes_total", "kind=log")
+		if want := totalBytes(w.at[sh].reg.leaves[sh]); got != want {
+			t.Errorf("fetched %d bytes of leaves, want %d", got, want)
+		}
+	})
+}
+
+// While one peer trickles an exchange, the periodic exchanges with other provinces continue.
+func TestTricklingExchangeDelaysNoOtherProvince(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t, sh, zj, gd)
+		w.at[sh].reg.setLeading(false)
+		w.at[gd].reg.setLeading(false)
+		w.startAll()
+		response := &wire.ExchangeResponse{Heads: slices.Repeat([][]byte{make([]byte, 40<<10)}, 25)}
+		trickle := func(ctx context.Context, from transport.Caller, s network.Stream) error {
+			if err := wire.Read(s, from.Scope, new(wire.Summary)); err != nil {
+				return err
+			}
+
+			return writeSlowly(ctx, s, response, wire.ExchangeProtocol.Timeout-time.Second)
+		}
+
+		w.at[gd].node.net.Serve(wire.ExchangeProtocol, trickle)
+		later(2 * DefaultExchangeInterval)
+		w.at[sh].reg.signHead(leaf(0, 10))
+		later(2 * DefaultExchangeInterval)
+		w.holds(zj, sh)
+	})
+}
+
+// A query has a fixed timeout. Other streams may last as long as they make progress.
+func TestOnlyQueriesHaveATotalTimeout(t *testing.T) {
+	for proto, wantErr := range map[wire.Protocol]bool{wire.QueryProtocol: true, wire.EvidenceProtocol: false} {
+		bubble(t, func(t *testing.T) {
+			w := newWorld(t, sh, zj)
+			w.startAll()
+			w.at[sh].node.net.Serve(proto, func(ctx context.Context, from transport.Caller, s network.Stream) error {
+				if err := wire.Read(s, from.Scope, new(wire.Offer)); err != nil {
+					return err
+				}
+
+				return writeSlowly(ctx, s, &wire.EvidenceResponse{File: make([]byte, 10*progress.Step)}, 5*time.Second)
+			})
+
+			later(time.Second)
+			requester := w.at[zj].node.net
+			err := requester.Request(t.Context(), w.at[sh].id, proto, new(wire.Offer), new(wire.EvidenceResponse))
+			if (err != nil) != wantErr {
+				t.Errorf("a response of %s over 50 s: error = %v, want an error: %t", proto.ID, err, wantErr)
+			}
+		})
+	}
+}
+
+// A node without a national list keeps the connection of an unlisted peer only while that peer's
+// offer makes progress.
+func TestUnlistedConnectionLastsWhileItProgresses(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t, sh, zj)
+		newNode := w.at[zj]
+		newNode.reg.empty(w.National())
+		newNode.start()
+		stranger := w.unlisted("stranger")
+		w.linkAll()
+		var writeErr error
+		_, _ = stranger.try(newNode, wire.OfferProtocol, func(s network.Stream) {
+			_ = wire.Write(s, &wire.Offer{Sequence: 1})
+			_ = wire.Read(s, s.Scope(), new(wire.Offer))
+			lists := &wire.NationalResponse{Lists: [][]byte{make([]byte, 5*progress.Step)}}
+			writeErr = writeSlowly(t.Context(), s, lists, wire.OfferProtocol.Timeout-time.Second)
+		})
+
+		if got := newNode.counted("fetched_bytes_total", "kind=national"); writeErr != nil || got != 5*progress.Step {
+			t.Errorf("a slow offer delivered %d bytes, %v; want %d", got, writeErr, 5*progress.Step)
+		}
+
+		later(wire.OfferProtocol.Timeout + 2*sweepInterval)
+		if newNode.node.net.IsConnected(stranger.id) {
+			t.Error("the idle connection is still open")
+		}
+	})
+}
+
+// setLargeList publishes a list that is too large to attach to a push.
+func (c *cluster) setLargeList(anchorCount int) {
+	c.reg.setList(func(l *list.List) {
+		l.Anchors = nil
+		for i := range anchorCount {
+			l.Anchors = append(l.Anchors, anchorNamed(i))
+		}
+	})
+}
+
+// A blockingStore holds up the loading of one province's lists, and counts those loads.
+type blockingStore struct {
+	Store
+	blockedProvince trust.Province
+	releaseCh       chan struct{}
+	blockedLoads    atomic.Int32
+}
+
+func (s *blockingStore) ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error) {
+	if province == s.blockedProvince && !digest.IsZero() {
+		s.blockedLoads.Add(1)
+		<-s.releaseCh
+	}
+
+	return s.Store.ListEnvelope(province, digest)
+}
+
+func TestPatcherSharesWorkAndIsolatesProvinces(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		reg := newWorld(t, sh).at[sh].reg
+		store := &blockingStore{Store: reg, blockedProvince: gd, releaseCh: make(chan struct{})}
+		defer close(store.releaseCh)
+
+		patcher := &listPatcher{store: store}
+		for _, request := range []struct {
+			requester trust.Province
+			digest    trust.Digest
+		}{{gd, trust.Digest{1}}, {sc, trust.Digest{1}}, {gd, trust.Digest{2}}} {
+			listRequest := &wire.ListRequest{Province: gd, Digest: request.digest}
+			go func() { _, _ = patcher.patchFor(t.Context(), request.requester, listRequest) }()
+			later(0)
+		}
+
+		if got := store.blockedLoads.Load(); got != 1 {
+			t.Errorf("%d lists are being loaded, want 1: one request shares it, and one waits for its turn", got)
+		}
+
+		request := &wire.ListRequest{Province: sh, Digest: reg.View().Provinces[sh].List.Digest}
+		if patch, err := patcher.patchFor(t.Context(), zj, request); err != nil || len(patch.raw) == 0 {
+			t.Errorf("patchFor() of another province = %d bytes, %v; want a patch", len(patch.raw), err)
+		}
+	})
+}
+
+// The source charges the whole list for a tiny patch.
+func TestPatchIsChargedAsWholeList(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t, sh, zj)
+		w.at[sh].setLargeList(200)
+		w.at[sh].reg.setLeading(false)
+		w.at[zj].reg.setLeading(false)
+		w.startAll()
+		source := w.at[sh].node.net
+		const burstBytes = 960 << 20
+		account := source.AdmittedSet().Peers[w.at[zj].id].Account
+		source.ChargeBytes(transport.Caller{ID: w.at[zj].id, Account: account}, burstBytes-100<<10)
+
+		digest := w.at[sh].reg.View().Provinces[sh].List.Digest
+		request := &wire.ListRequest{Province: sh, Digest: digest, Base: digest}
+		for i, wantErr := range []bool{false, true} {
+			requester := w.at[zj].node.net
+			err := requester.Request(t.Context(), w.at[sh].id, wire.ListProtocol, request, new(wire.ListResponse))
+			if (err != nil) != wantErr {
+				t.Errorf("request %d with 100 KiB of budget left: error = %v, want an error: %t", i+1, err, wantErr)
+			}
+		}
+	})
+}

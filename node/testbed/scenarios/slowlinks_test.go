@@ -1,0 +1,184 @@
+//go:build integration
+
+package scenarios_test
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// slowLinkPlan returns three provinces with one authority each. They sign and exchange heads at the
+// default intervals, so that idle traffic does not hide the bytes of a transfer.
+func slowLinkPlan() nodetest.Plan {
+	plan := nodetest.Plan{Policy: national.DefaultPolicy()}
+	for _, province := range []trust.Province{"310000", "330000", "440000"} {
+		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{
+			Province:    province,
+			Authorities: []trusttest.AuthorityConfig{{ID: "police", Types: []string{"licence"}}},
+			Configure: func(cfg *config.Config) {
+				cfg.Federation.ExchangeInterval = config.Duration(10 * time.Second)
+			},
+		})
+	}
+
+	return plan
+}
+
+func slowLink(kbits int64) memnet.Link {
+	return memnet.Link{BitsPerSecond: kbits * 1000, Latency: 15 * time.Millisecond}
+}
+
+// revokeMany appends batches of revocations to the log of a cluster, and returns their size in bytes.
+func revokeMany(t *testing.T, ctx context.Context, f *nodetest.Federation, cluster, batchCount int) (size int64) {
+	t.Helper()
+	authority := f.Provinces[f.Clusters[cluster].Province].Authorities[0]
+	for range batchCount {
+		events := make([]statuslog.Event, 1000)
+		for i := range events {
+			var handle trusttest.Handle
+			rand.Read(handle[:])
+			events[i] = trusttest.Event(handle, statuslog.StatusRevoked)
+		}
+
+		batch := authority.NextBatch(events...)
+		if _, err := f.Clusters[cluster].Nodes[0].Client.PushBatch(ctx, authority.Token, batch); err != nil {
+			t.Fatal(err)
+		}
+
+		size += int64(len(batch))
+	}
+
+	return size
+}
+
+// awaitLog waits until node has the whole log of a cluster.
+func awaitLog(t *testing.T, ctx context.Context, f *nodetest.Federation, node *nodetest.Node, cluster int) {
+	t.Helper()
+	source := f.Clusters[cluster]
+	want, _, err := source.Nodes[0].ProvinceState(ctx, source.Province)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for {
+		got, _, err := node.ProvinceState(ctx, source.Province)
+		if err != nil {
+			t.Fatalf("waiting until %s has the log of %s: %v", node.Name, source.Province, err)
+		}
+
+		if got.Log.Size == want.Log.Size {
+			return
+		}
+
+		time.Sleep(time.Second)
+	}
+}
+
+// The first list needs longer than a timeout to cross the link, and is sent only once. One more
+// anchor then costs a fraction of the list.
+func TestPublicationOverSlowLink(t *testing.T) {
+	t.Parallel()
+	nodetest.Run(t, slowLinkPlan(), func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
+		publisher := f.Nodes()[0]
+		province := f.Provinces[f.Clusters[0].Province]
+		publisher.Host.SetLink(slowLink(100))
+		publish := func(anchorCount int) (shareOfList float64) {
+			for range anchorCount {
+				id := fmt.Sprintf("bureau-%04d", len(province.Authorities))
+				province.AddAuthority(trusttest.AuthorityConfig{ID: id, Types: []string{"licence"}})
+			}
+
+			sentBefore, _ := publisher.Host.Traffic()
+			if err := f.Publish(ctx, province.DraftList()); err != nil {
+				t.Fatal(err)
+			}
+
+			receivers := f.Nodes()[1:]
+			for _, node := range receivers {
+				if err := f.WaitForLists(ctx, node); err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			sent, _ := publisher.Host.Traffic()
+			listBytes := len(province.Lists[len(province.Lists)-1].Raw)
+			return float64(sent-sentBefore) / float64(len(receivers)*listBytes)
+		}
+
+		if got := publish(1000); got > 0.3 {
+			t.Errorf("a new list cost %.3f times its size for each province, want at most 0.3", got)
+		}
+
+		if got := publish(1); got > 0.02 {
+			t.Errorf("one more anchor cost %.3f times the list for each province, want at most 0.02", got)
+		}
+	})
+}
+
+// Each subtree needs longer than a timeout to cross the link, and none is sent twice.
+func TestCatchUpOverSlowLink(t *testing.T) {
+	t.Parallel()
+	nodetest.Run(t, slowLinkPlan(), func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
+		returning := f.Nodes()[2]
+		if err := returning.Stop(); err != nil {
+			t.Fatal(err)
+		}
+
+		logBytes := revokeMany(t, ctx, f, 0, 16) + revokeMany(t, ctx, f, 1, 16)
+		time.Sleep(10 * time.Second) // for the heads and their pushes
+		returning.Host.SetLink(slowLink(300))
+		_, receivedBefore := returning.Host.Traffic()
+		if err := returning.Start(); err != nil {
+			t.Fatal(err)
+		}
+
+		awaitLog(t, ctx, f, returning, 0)
+		awaitLog(t, ctx, f, returning, 1)
+		_, received := returning.Host.Traffic()
+		if got := received - receivedBefore; got < logBytes || got > logBytes*5/4 {
+			t.Errorf("received %d bytes for logs of %d, want 1 to 1.25 times as many", got, logBytes)
+		}
+	})
+}
+
+// A node fetches a log from a slow relay while the log's province is unreachable. It leaves the
+// relay in the middle of a subtree as soon as that province pushes a head.
+func TestTricklingRelayIsLeftForTheProvince(t *testing.T) {
+	t.Parallel()
+	nodetest.Run(t, slowLinkPlan(), func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
+		relay := f.Nodes()[1]
+		receiver := f.Nodes()[2]
+		f.Network.Partition(map[*memnet.Host]int{receiver.Host: 2})
+		logBytes := revokeMany(t, ctx, f, 0, 16)
+		awaitLog(t, ctx, f, relay, 0)
+
+		relay.Host.SetLink(slowLink(80))
+		sentBefore, _ := relay.Host.Traffic()
+		f.Network.Partition(map[*memnet.Host]int{relay.Host: 0})
+		err := nodetest.WaitUntil(ctx, "the relay is sending the log", func() (bool, error) {
+			sent, _ := relay.Host.Traffic()
+			return sent-sentBefore > logBytes/4, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		f.Network.Partition(map[*memnet.Host]int{receiver.Host: 1})
+		revokeMany(t, ctx, f, 0, 1)
+		awaitLog(t, ctx, f, receiver, 0)
+		if sent, _ := relay.Host.Traffic(); sent-sentBefore > logBytes/2 {
+			t.Errorf("the relay sent %d bytes of a log of %d, want at most half", sent-sentBefore, logBytes)
+		}
+	})
+}
