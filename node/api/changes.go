@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -27,6 +28,11 @@ type AuthorityProfile struct {
 	// the SM3 digest of each subject key in the trust list, newest first; a province that is set up
 	// again from scratch has different keys
 	SubjectKeyDigests []trust.Digest `json:"subjectKeyDigests,omitempty"`
+	// the digest of the trust list in force; only in the response to GET /v1/authority
+	TrustList trust.Digest `json:"trustList,omitzero"`
+	// the authority's anchors as that list has them, in any status and including refused ones; only
+	// in the response to GET /v1/authority
+	Anchors []list.Anchor `json:"anchors,omitzero"`
 	// why the authority's licences currently do not pass verification; only in the response to GET
 	// /v1/authority
 	Obstacle Obstacle `json:"obstacle,omitzero"`

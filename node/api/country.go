@@ -135,6 +135,8 @@ type MemberDetail struct {
 	// Those with an overdue heartbeat come first, then those that are expiring, then those without
 	// coverage.
 	Authorities []MemberAuthority `json:"authorities"`
+	// the number of authorities that match `search`, on all pages together
+	Matches int `json:"matches"`
 	// the value of `from` for the next page; absent on the last page
 	Next           int             `json:"next,omitzero"`
 	RefusedAnchors []RefusedAnchor `json:"refusedAnchors"`

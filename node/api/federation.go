@@ -39,10 +39,14 @@ type FederationProvince struct {
 	Diverged bool `json:"diverged"`
 	// entries of an earlier trust list that the current one omits
 	Shrunk string `json:"shrunk,omitzero"`
-	// rejected anchors
+	// the first 20 rejected anchors
 	RefusedAnchors []RefusedAnchor `json:"refusedAnchors"`
-	// anchors whose certificates expire within 30 days or have expired
+	// the number of all rejected anchors
+	RefusedCount int `json:"refusedCount,omitzero"`
+	// the first 20 anchors whose certificates expire within 30 days or have expired
 	EndingAnchors []ExpiringAnchor `json:"endingAnchors"`
+	// the number of all such anchors
+	EndingCount int `json:"endingCount,omitzero"`
 	// number of anchors whose status changes no log records
 	NotCovered int `json:"notCovered"`
 	// how often the province's data has been rejected since this node started, by reason

@@ -75,16 +75,12 @@ func (p *Province) CodeHandle(keys SubjectKeys, licenceID string) (handle [statu
 	return handle, false
 }
 
+// mayIssueAsCode reports whether an anchor may issue the licence's type in a format with a handle.
+// Withdrawn and refused anchors count, because their codes exist.
 func (p *Province) mayIssueAsCode(licenceID string) bool {
 	licence, _, err := identifier.ParseLicence(identifier.Canonical(licenceID))
 	issuesCodes := func(a *list.Anchor) bool { return a.IssuesCodes(licence.Type) }
 	return err == nil && list.FindFirst(p.List.Select(list.ByCodeType(licence.Type)).Entries(), issuesCodes) != nil
-}
-
-// MayIssueTypeAsCode reports whether an anchor may issue a credential type in a format with a
-// handle. Withdrawn and refused anchors count, because their codes exist.
-func MayIssueTypeAsCode(anchors []list.Anchor, credentialType string) bool {
-	return slices.ContainsFunc(anchors, func(a list.Anchor) bool { return a.IssuesCodes(credentialType) })
 }
 
 func lookupSubjectKey(keys SubjectKeys, digest trust.Digest) *statuslog.SubjectKey {

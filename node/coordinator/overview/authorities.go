@@ -3,7 +3,6 @@ package overview
 import (
 	"cmp"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -70,24 +69,12 @@ func (a *authority) coverage() string {
 	return "log"
 }
 
-// An authorityLabelCache keeps the codes and names of the authorities that have been requested, so
-// that no caller can make the node read an anchor twice. It covers at most one trust list per
-// member. The zero value is ready to use.
-type authorityLabelCache struct {
-	mu         sync.Mutex // held while anchors are read, so that anonymous callers occupy one core at most
-	byProvince map[trust.Province]*listLabels
-}
+// fillDetail adds the refused anchors to detail, and the page that starts at offset among the
+// authorities that match words. The member must be in view's national list.
+func (h *handler) fillDetail(detail *api.MemberDetail, view *registry.View, words []string, offset int) {
+	h.detailMu.Lock()
+	defer h.detailMu.Unlock()
 
-type listLabels struct {
-	listDigest, inputDigest trust.Digest
-	byTerm                  map[list.Term]authorityLabel
-}
-
-type authorityLabel struct{ code, name string }
-
-// fillDetail adds the page of authorities that starts at offset, and the refused anchors, to
-// detail. The member must be in view's national list.
-func (l *authorityLabelCache) fillDetail(detail *api.MemberDetail, view *registry.View, offset int) {
 	detail.Authorities = []api.MemberAuthority{}
 	detail.RefusedAnchors = []api.RefusedAnchor{}
 	province := provinceStateOf(view, detail.Member.Province)
@@ -95,7 +82,15 @@ func (l *authorityLabelCache) fillDetail(detail *api.MemberDetail, view *registr
 		return
 	}
 
-	authorities := authoritiesOf(view, province, detail.Now)
+	directory := province.List.Directory()
+	if directory == nil { // the list is corrupt
+		return
+	}
+
+	authorities := slices.DeleteFunc(authoritiesOf(view, province, detail.Now), func(a authority) bool {
+		return !directory[a.LastExpiringPos].Matches(words)
+	})
+	detail.Matches = len(authorities)
 	slices.SortFunc(authorities, func(a, b authority) int {
 		return cmp.Or(
 			boolToInt(b.isOverdue)-boolToInt(a.isOverdue),
@@ -112,12 +107,12 @@ func (l *authorityLabelCache) fillDetail(detail *api.MemberDetail, view *registr
 		detail.Next = offset + api.MaxAuthoritiesPerPage
 	}
 
-	for i, label := range l.loadLabels(province, page) {
-		a := &page[i]
-		heartbeat := view.HeartbeatState(province, label.code)
+	for _, a := range page {
+		anchor := &directory[a.LastExpiringPos]
+		heartbeat := view.HeartbeatState(province, anchor.Authority)
 		detail.Authorities = append(detail.Authorities, api.MemberAuthority{
-			Authority: label.code,
-			Name:      label.name,
+			Authority: anchor.Authority,
+			Name:      anchor.Name,
 			Anchors:   a.AnchorCount,
 			Coverage:  a.coverage(),
 			Until:     a.ExpiresAt,
@@ -135,37 +130,4 @@ func (l *authorityLabelCache) fillDetail(detail *api.MemberDetail, view *registr
 			api.RefusedAnchor{ID: r.ID, Code: string(r.Code), Detail: r.Detail},
 		)
 	}
-}
-
-// loadLabels returns the label of each of the province's authorities in page. It stops early if the
-// trust list is corrupt.
-func (l *authorityLabelCache) loadLabels(province *registry.Province, page []authority) (labels []authorityLabel) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-
-	if l.byProvince == nil {
-		l.byProvince = map[trust.Province]*listLabels{}
-	}
-
-	cacheEntry := l.byProvince[province.Code]
-	if cacheEntry == nil || cacheEntry.listDigest != province.List.Digest ||
-		cacheEntry.inputDigest != province.List.InputDigest {
-		cacheEntry = &listLabels{province.List.Digest, province.List.InputDigest, map[list.Term]authorityLabel{}}
-		l.byProvince[province.Code] = cacheEntry
-	}
-
-	for _, a := range page {
-		if _, found := cacheEntry.byTerm[a.Term]; !found {
-			anchor := province.List.LastExpiringAnchor(a.Issuer)
-			if anchor == nil {
-				break
-			}
-
-			cacheEntry.byTerm[a.Term] = authorityLabel{anchor.Authority, anchor.Name}
-		}
-
-		labels = append(labels, cacheEntry.byTerm[a.Term])
-	}
-
-	return labels
 }

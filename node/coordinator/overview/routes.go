@@ -57,7 +57,7 @@ func Feature(c Config) feature.Feature {
 			Handle:             h.handleMember,
 			SummaryZH:          "某成员的状况及其签发机关",
 			SummaryEN:          "The state of one member and its authorities",
-			AllowedQueryParams: "from",
+			AllowedQueryParams: "from search",
 			Response:           api.MemberDetail{},
 		}}
 	}}
@@ -65,8 +65,9 @@ func Feature(c Config) feature.Feature {
 
 type handler struct {
 	*route.Shared
-	cfg    Config
-	labels authorityLabelCache
+	cfg Config
+
+	detailMu sync.Mutex // held while a member is described, so that anonymous callers occupy one core at most
 
 	mu           sync.Mutex // held while the state is built, so that concurrent callers build it only once
 	appliedIndex uint64     // of the View that cachedState was built from
@@ -118,6 +119,11 @@ func (h *handler) handleMember(c *route.Call) error {
 		}
 	}
 
+	words, err := c.SearchWords()
+	if err != nil {
+		return err
+	}
+
 	view := h.Registry.View()
 	state, _, err := h.currentState(view)
 	if err != nil {
@@ -136,7 +142,7 @@ func (h *handler) handleMember(c *route.Call) error {
 		}
 	}
 
-	h.labels.fillDetail(&detail, view, int(offset))
+	h.fillDetail(&detail, view, words, int(offset))
 	for i := range detail.RefusedAnchors {
 		route.Translate(c.W, c.R, &detail.RefusedAnchors[i].Detail)
 	}

@@ -42,7 +42,8 @@ var queryDocs = map[string]map[string]queryDoc{
 		"province": typed[trust.Province]("Selects one member, with all that the node keeps of it."),
 	},
 	"GET /v1/country/members/{province}": {
-		"from": typed[uint64]("The position of the first authority to list, counted from 0."),
+		"from":   typed[uint64]("The position of the first authority to list, counted from 0."),
+		"search": typed[string]("Up to 8 words, each of which must occur in the authority's name, code or anchor ID."),
 	},
 	"GET /v1/credential-types": {
 		"issuers": typed[bool]("Whether to say which members issue each type; the default is true."),
@@ -96,6 +97,9 @@ var queryDocs = map[string]map[string]queryDoc{
 	},
 	"GET /v1/trust-lists/{province}": {
 		"digest": typed[trust.Digest]("Selects a list by its digest; the default is the present list."),
+	},
+	"GET /v1/trust-lists/{province}/anchors": {
+		"search": typed[string]("Up to 8 words, each of which must occur in the anchor's ID, name or authority code."),
 	},
 	"GET /v1/trust-lists/{province}/history": {
 		"skip": typed[uint64]("The number of heads that earlier pages have returned; the default is 0."),

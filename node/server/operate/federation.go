@@ -89,12 +89,13 @@ func (h *Handler) federationProvince(
 		Holds:          state.Holds,
 		FormatVersion:  h.lowestFormatVersion(view, p, syncState.Peers),
 		RefusedAnchors: state.RefusedAnchors,
-		EndingAnchors:  expiringAnchors(p, now),
+		RefusedCount:   state.RefusedCount,
 		NotCovered:     p.List.SelectByFlags(list.FlagNoStatusCoverage).CountAccepted(),
 		Refusals:       syncState.Refusals,
 		LastError:      syncState.LastError,
 		LastErrorAt:    syncState.LastErrorAt,
 	}
+	entry.EndingAnchors, entry.EndingCount = expiringAnchors(p, now)
 	if isOperator {
 		entry.Source = syncState.Source
 		entry.LastPush = syncState.LastPush
@@ -140,17 +141,20 @@ func (h *Handler) lowestFormatVersion(v *registry.View, p *registry.Province, pe
 	return lowest
 }
 
-func expiringAnchors(p *registry.Province, now trust.Time) []api.ExpiringAnchor {
-	anchors := []api.ExpiringAnchor{}
+// expiringAnchors describes the first anchors whose certificates need renewal, and counts all of
+// them.
+func expiringAnchors(p *registry.Province, now trust.Time) (first []api.ExpiringAnchor, count int) {
+	first = []api.ExpiringAnchor{}
 	if p.List == nil {
-		return anchors
+		return first, 0
 	}
 
-	for _, a := range p.List.ExpiringBefore(now.Add(list.ExpiryWarningPeriod)) {
-		anchors = append(anchors, api.ExpiringAnchor{ID: a.ID, NotAfter: a.ExpiresAt()})
+	warnings := p.List.ExpiryWarnings(now.Add(list.ExpiryWarningPeriod))
+	for _, w := range warnings[:min(len(warnings), api.MaxProblemsPerProvince)] {
+		first = append(first, api.ExpiringAnchor{ID: w.ID, NotAfter: w.ExpiresAt})
 	}
 
-	return anchors
+	return first, len(warnings)
 }
 
 // handleEvidence responds with the stored proofs of equivocation (docs/spec.md).

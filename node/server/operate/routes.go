@@ -52,9 +52,10 @@ type Config struct {
 // A Handler reports on the node and changes its cluster. The zero value is ready for Feature.
 type Handler struct {
 	*route.Shared
-	cfg      Config
-	keyIDs   []trust.Digest
-	backupMu sync.Mutex // allows one backup at a time
+	cfg         Config
+	keyIDs      []trust.Digest
+	backupMu    sync.Mutex // allows one backup at a time
+	directoryMu sync.Mutex // see respondFromDirectory
 
 	cachedPeerClaims atomic.Pointer[peerClaims]
 	isRunning        atomic.Bool // Shared and cfg are set
@@ -77,6 +78,37 @@ func (h *Handler) Routes() []route.Route {
 			SummaryZH: "各省信任清单的状态",
 			SummaryEN: "State of each province's trust list",
 			Response:  []api.ProvinceState{},
+		},
+		{
+			Pattern:            "GET /v1/trust-lists/{province}/anchors",
+			Policy:             route.Anyone,
+			Audit:              route.AuditLookup,
+			Class:              route.OtherEndpoint,
+			Handle:             h.handleSearchAnchors,
+			SummaryZH:          "查找某省的信任锚",
+			SummaryEN:          "Search a province's anchors",
+			AllowedQueryParams: "search",
+			Response:           api.AnchorSearch{},
+		},
+		{
+			Pattern:   "GET /v1/trust-lists/{province}/authorities",
+			Policy:    route.Anyone,
+			Audit:     route.AuditLookup,
+			Class:     route.OtherEndpoint,
+			Handle:    h.handleListedAuthorities,
+			SummaryZH: "某省信任清单中的机关代码",
+			SummaryEN: "The authorities in a province's trust list",
+			Response:  api.ListedAuthorities{},
+		},
+		{
+			Pattern:   "GET /v1/trust-lists/{province}/types",
+			Policy:    route.Anyone,
+			Audit:     route.AuditLookup,
+			Class:     route.OtherEndpoint,
+			Handle:    h.handleListedTypes,
+			SummaryZH: "某省信任清单中的证照类型",
+			SummaryEN: "The credential types in a province's trust list",
+			Response:  api.ListedTypes{},
 		},
 		{
 			Pattern:   "GET /v1/heads",

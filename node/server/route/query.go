@@ -50,3 +50,16 @@ func RestoreOffsetSign(value string) string {
 
 	return withSign
 }
+
+// maxSearchWords limits the work of one search, which compares each word with every entry.
+const maxSearchWords = 8
+
+// SearchWords returns the words of the query parameter search, in lower case.
+func (c *Call) SearchWords() ([]string, error) {
+	words := strings.Fields(strings.ToLower(c.R.URL.Query().Get("search")))
+	if len(words) > maxSearchWords {
+		return nil, trust.Refuse(trust.Malformed, "search must have at most %d words", maxSearchWords)
+	}
+
+	return words, nil
+}

@@ -314,8 +314,8 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 	}
 
-	if strings.HasPrefix(r.URL.Path, "/v1/trust-lists/") {
-		return t.readList(r)
+	if r.URL.Path == "/v1/authority" {
+		return t.readProfile(r)
 	}
 
 	if r.URL.Path != "/v1/status-batches" {
@@ -449,8 +449,8 @@ func (t tap) findCause(l *licence, f model.Fact) (model.Row, error) {
 	return row, err
 }
 
-// readList passes on the request for a trust list, and notes its anchors.
-func (t tap) readList(r *http.Request) (*http.Response, error) {
+// readProfile passes on the request for a trust list, and notes its anchors.
+func (t tap) readProfile(r *http.Request) (*http.Response, error) {
 	response, err := t.client.RoundTrip(r)
 	if err != nil || response.StatusCode != http.StatusOK {
 		return response, err
@@ -461,7 +461,9 @@ func (t tap) readList(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 
-	t.by.table.anchors = must(list.Read(raw)).Anchors
+	var profile api.AuthorityProfile
+	check(json.Unmarshal(raw, &profile))
+	t.by.table.anchors = profile.Anchors
 	response.Body = io.NopCloser(bytes.NewReader(raw))
 	return response, nil
 }

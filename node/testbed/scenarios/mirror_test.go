@@ -162,6 +162,7 @@ func TestChain(t *testing.T) {
 
 		for _, path := range []string{
 			status, "/v1/national-list", "/v1/credential-types", "/v1/country", "/v1/country/members/310000",
+			"/v1/trust-lists/310000/anchors", "/v1/trust-lists/310000/authorities", "/v1/trust-lists/310000/types",
 			"/v1/trust-lists", "/v1/trust-lists/310000", "/v1/heads", "/livez", "/metrics", "/console/",
 		} {
 			if got, code := w.problemOf(far, http.MethodGet, path, ""); got != http.StatusOK {

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hutong-project/hutong/federation/delay"
@@ -22,16 +23,20 @@ import (
 )
 
 // An authorityInfo is what the node says about the token's authority under one trust list. It is
-// immutable.
+// immutable, except for listedAuthorities.
 type authorityInfo struct {
 	api.AuthorityProfile
-	province          trust.Province
-	trustListDigest   trust.Digest
-	anchors           []list.Anchor
-	listedAuthorities map[string]bool         // the codes of the province's authorities
-	grantedTypes      map[string]bool         // the codes of the credential types that its anchors may issue
-	subjectKeys       []*statuslog.SubjectKey // the current key first
-	rangeReader       *signedranges.Reader
+	province     trust.Province
+	grantedTypes map[string]bool         // the codes of the credential types that its anchors may issue
+	subjectKeys  []*statuslog.SubjectKey // the current key first
+	rangeReader  *signedranges.Reader
+
+	// codeTypes holds the types that any anchor of the province may issue as codes. It only selects
+	// among subject keys, so it is empty unless there are several.
+	codeTypes map[string]bool
+	// listedAuthorities holds the sorted codes of the province's authorities. Few sources have rows of
+	// other authorities, so it is nil until isAuthorityListed needs it.
+	listedAuthorities atomic.Pointer[[]string]
 }
 
 // retryTimeout is how long one request is retried while the node responds with 429 or 503.
@@ -76,8 +81,8 @@ func (c *Connector) refreshLogCopy(ctx context.Context) (changed bool, _ error) 
 		}
 
 		// After a reset the profile has a new generation, and may be missing sources.
-		if c.authority == nil || c.authority.trustListDigest != page.TrustList || page.Reset != "" {
-			if err := c.loadAuthority(ctx, page.Province, page.TrustList); err != nil {
+		if c.authority == nil || c.authority.TrustList != page.TrustList || page.Reset != "" {
+			if err := c.loadAuthority(ctx); err != nil {
 				return changed, err
 			}
 		}
@@ -145,50 +150,31 @@ func (c *Connector) storeBatchPage(page *api.AuthorityBatchPage) error {
 	return err
 }
 
-// loadAuthority fetches the authority's details under the given trust list.
-func (c *Connector) loadAuthority(
-	ctx context.Context,
-	province trust.Province,
-	trustListDigest trust.Digest,
-) (err error) {
-	nodeClient := c.cfg.Client
-	token := c.cfg.Token
+// loadAuthority fetches the authority's details under the trust list in force.
+func (c *Connector) loadAuthority(ctx context.Context) error {
+	profile, err := c.fetchAuthorityProfile(ctx)
+	if err != nil {
+		return err
+	}
+
 	a := &authorityInfo{
-		province:          province,
-		trustListDigest:   trustListDigest,
-		listedAuthorities: map[string]bool{},
-		grantedTypes:      map[string]bool{},
+		AuthorityProfile: profile,
+		province:         profile.Province,
+		grantedTypes:     map[string]bool{},
+		rangeReader:      signedranges.NewReader(profile.Anchors, profile.Authority),
 	}
-	a.AuthorityProfile, err = c.fetchAuthorityProfile(ctx)
-	if err != nil {
-		return err
-	}
-
-	rawTrustList, err := callWithRetry(ctx, c, func() ([]byte, error) {
-		return nodeClient.FetchRaw(ctx, fmt.Sprintf("/v1/trust-lists/%s?digest=%s", province, trustListDigest))
-	})
-	if err != nil {
-		return fmt.Errorf("reading the trust list: %w", err)
-	}
-
-	trustList, err := list.Read(rawTrustList)
-	if err != nil {
-		return err
-	}
-
-	a.anchors = trustList.Anchors
-	a.rangeReader = signedranges.NewReader(trustList.Anchors, a.Authority)
-	for i := range a.anchors {
-		anchor := &a.anchors[i]
-		a.listedAuthorities[anchor.Authority] = true
-		if anchor.Authority == a.Authority && anchor.HasRole(list.RoleIssuer) {
+	for _, anchor := range a.Anchors {
+		if anchor.HasRole(list.RoleIssuer) {
 			for _, code := range anchor.CredentialTypes {
 				a.grantedTypes[code] = true
 			}
 		}
 	}
 
-	keys, err := callWithRetry(ctx, c, func() (api.SubjectKeys, error) { return nodeClient.SubjectKeys(ctx, token) })
+	keys, err := callWithRetry(ctx, c, func() (api.SubjectKeys, error) {
+		return c.cfg.Client.SubjectKeys(ctx, c.cfg.Token)
+	})
+
 	if err != nil && !hasProblemCode(err, route.ErrNoSubjectKey.Code) {
 		return err
 	}
@@ -207,10 +193,50 @@ func (c *Connector) loadAuthority(
 		return err
 	}
 
+	if len(a.subjectKeys) > 1 {
+		if a.codeTypes, err = c.fetchCodeTypes(ctx, a.province); err != nil {
+			return err
+		}
+	}
+
 	c.authority = a
 	c.store.subjectKeys.Store(&a.subjectKeys)
-	c.store.Authority = string(province) + " " + a.Authority
+	c.store.Authority = string(a.province) + " " + a.Authority
 	return nil
+}
+
+func (c *Connector) fetchCodeTypes(ctx context.Context, province trust.Province) (map[string]bool, error) {
+	listed, err := callWithRetry(ctx, c, func() (api.ListedTypes, error) {
+		return c.cfg.Client.ListedTypes(ctx, province)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("reading the province's credential types: %w", err)
+	}
+
+	codeTypes := map[string]bool{}
+	for _, t := range listed.Types {
+		codeTypes[t.Code] = t.IssuedAsCode
+	}
+
+	return codeTypes, nil
+}
+
+// isAuthorityListed reports whether the province's trust list has an anchor for the authority with
+// this code. It asks the node once for each a.
+func (c *Connector) isAuthorityListed(ctx context.Context, a *authorityInfo, code string) (bool, error) {
+	if a.listedAuthorities.Load() == nil {
+		listed, err := callWithRetry(ctx, c, func() (api.ListedAuthorities, error) {
+			return c.cfg.Client.ListedAuthorities(ctx, a.province)
+		})
+		if err != nil {
+			return false, fmt.Errorf("reading the province's authorities: %w", err)
+		}
+
+		a.listedAuthorities.Store(&listed.Authorities)
+	}
+
+	_, isListed := slices.BinarySearch(*a.listedAuthorities.Load(), code)
+	return isListed, nil
 }
 
 func (c *Connector) checkAuthority(a *authorityInfo) error {
@@ -222,7 +248,7 @@ func (c *Connector) checkAuthority(a *authorityInfo) error {
 			c.store.Authority,
 			qualifiedName,
 		)
-	case !a.listedAuthorities[a.Authority]:
+	case len(a.Anchors) == 0:
 		return fmt.Errorf("the trust list has no anchor for the authority %s", a.Authority)
 	case c.cfg.Signer == nil && !a.Operated:
 		return fmt.Errorf("the authority %s signs its own batches; specify its key directory with --dir", a.Authority)
@@ -238,13 +264,11 @@ func (a *authorityInfo) checkHeartbeatInterval() error {
 		return nil
 	}
 
-	// checkAuthority has ensured that there is such an anchor.
-	i := slices.IndexFunc(a.anchors, func(e list.Anchor) bool { return e.Authority == a.Authority })
 	return fmt.Errorf(
 		"the trust list has no heartbeat interval for the authority %s, so its licences would stay valid if the connector stopped; "+
 			"the province's operator must run `hutong province anchor change %s --interval 15m`, and then `hutong province publish`",
 		a.Authority,
-		a.anchors[i].ID,
+		a.Anchors[0].ID, // checkAuthority has ensured that there is an anchor
 	)
 }
 

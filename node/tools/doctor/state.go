@@ -266,7 +266,16 @@ func (r *Report) checkProvince(p *api.ProvinceState) {
 		r.checkListSize(p.TrustListSize)
 	}
 
-	r.addOverdueHeartbeatFinding(p.Overdue)
+	if omitted := p.RefusedCount - len(p.RefusedAnchors); p.Local && omitted > 0 {
+		r.addFinding(
+			LevelProblem,
+			"anchor",
+			fmt.Sprintf("%d more anchors are rejected", omitted),
+			advice{whoListSigners, "`hutong province anchor list` shows every anchor, and why it is rejected."},
+		)
+	}
+
+	r.addOverdueHeartbeatFinding(p.Overdue, p.OverdueCount)
 }
 
 // addRefusedAnchorFindings reports each rejected anchor. A replaced CA certificate is reported
@@ -303,7 +312,7 @@ func (r *Report) addRefusedAnchorFindings(province trust.Province, anchors []api
 
 // addOverdueHeartbeatFinding reports all overdue authorities in one finding, because one cause
 // often affects hundreds.
-func (r *Report) addOverdueHeartbeatFinding(authorities []api.OverdueAuthority) {
+func (r *Report) addOverdueHeartbeatFinding(authorities []api.OverdueAuthority, count int) {
 	if len(authorities) == 0 {
 		return
 	}
@@ -323,10 +332,10 @@ func (r *Report) addOverdueHeartbeatFinding(authorities []api.OverdueAuthority) 
 		LevelProblem,
 		"heartbeat",
 		fmt.Sprintf("authorities with an overdue heartbeat: %d, including %s; their credentials are indeterminate",
-			len(authorities), strings.Join(names, ", ")),
+			count, strings.Join(names, ", ")),
 		advice{
 			whoAuthority,
-			"Start the connector, or whichever program reports the statuses. If it is already running, read its log: a change may be waiting for `hutong issuer confirm`. `hutong status -o json` lists all overdue authorities.",
+			"Start the connector, or whichever program reports the statuses. If it is already running, read its log: a change may be waiting for `hutong issuer confirm`. In the console, the province's page lists the overdue authorities.",
 		},
 	)
 }

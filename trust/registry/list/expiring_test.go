@@ -3,6 +3,7 @@ package list_test
 import (
 	"testing"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
@@ -29,6 +30,13 @@ func TestExpiring(t *testing.T) {
 	got := e.ToIndexed().ExpiringBefore(first + 1)
 	if len(got) == 0 {
 		t.Fatal("ExpiringBefore(a second later) = no anchor, want the first that ends")
+	}
+
+	indexed := e.ToIndexed()
+	for _, deadline := range []trust.Time{first, first + 1, first + 1, first} { // a cached result must not go stale
+		if got, want := indexed.ExpiryWarnings(deadline), indexed.ExpiringBefore(deadline); len(got) != len(want) {
+			t.Errorf("ExpiryWarnings(%s) = %v, want %d anchors", deadline, got, len(want))
+		}
 	}
 
 	for i := range l.Anchors {

@@ -10,8 +10,9 @@ type Issuer struct {
 	AnchorCount int
 	// HasUncoveredAnchor is true if the status log does not cover one of the anchors.
 	HasUncoveredAnchor bool
-
-	lastExpiringPos uint32 // position of the anchor that expires at ExpiresAt
+	// LastExpiringPos is the position, in the list and its Directory, of the anchor that expires at
+	// ExpiresAt.
+	LastExpiringPos uint32
 }
 
 // Issuers returns the authorities that may issue, in ascending order of Term. It reads only the
@@ -46,7 +47,7 @@ func (h *Indexed) Issuers() []Issuer {
 		); issuer.AnchorCount == 0 ||
 			expiresAt > issuer.ExpiresAt {
 			issuer.ExpiresAt = expiresAt
-			issuer.lastExpiringPos = pos
+			issuer.LastExpiringPos = pos
 		}
 
 		issuer.AnchorCount++
@@ -54,17 +55,4 @@ func (h *Indexed) Issuers() []Issuer {
 	}
 
 	return issuers
-}
-
-// LastExpiringAnchor returns the anchor of issuer that expires last, or nil if the list is corrupt.
-// issuer must come from Issuers. The method parses no certificate and does not change the cache.
-func (h *Indexed) LastExpiringAnchor(issuer Issuer) *Anchor {
-	t := h.loadTable()
-	if t == nil {
-		return nil
-	}
-
-	a, err := h.readAnchorEntry(t, issuer.lastExpiringPos)
-	h.recordLoadErr(err)
-	return a
 }

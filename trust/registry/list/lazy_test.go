@@ -194,7 +194,9 @@ func (c comparison) texts() {
 			return a.IssuesCodes(name)
 		})
 
-		c.same("ByCodes", first != nil, registry.MayIssueTypeAsCode(c.doc.List.Anchors, name))
+		c.same("ByCodes", first != nil, slices.ContainsFunc(c.doc.List.Anchors, func(a list.Anchor) bool {
+			return a.IssuesCodes(name)
+		}))
 	}
 }
 

@@ -18,6 +18,9 @@ type reportCache struct {
 	refusalsOnce     sync.Once
 	refusals         []RefusedAnchor
 	anchorsToCorrect atomic.Pointer[anchorsToCorrectCache]
+	expiryWarnings   atomic.Pointer[expiryWarningsCache]
+	directoryOnce    sync.Once
+	directory        []DirectoryEntry
 }
 
 // An anchorsToCorrectCache is the result of AnchorsToCorrect under one national list in one hour.
@@ -130,6 +133,36 @@ func (h *Indexed) ExpiringBefore(deadline trust.Time) (anchors []*AcceptedAnchor
 
 	slices.SortFunc(anchors, func(a, b *AcceptedAnchor) int { return strings.Compare(a.ID, b.ID) })
 	return anchors
+}
+
+// An ExpiryWarning names an anchor that ExpiringBefore reports.
+type ExpiryWarning struct {
+	ID        string
+	ExpiresAt trust.Time // see AcceptedAnchor.ExpiresAt
+}
+
+// An expiryWarningsCache is the result of ExpiryWarnings for every deadline before which
+// candidateCount of the monitored anchors expire.
+type expiryWarningsCache struct {
+	candidateCount int
+	warnings       []ExpiryWarning
+}
+
+// ExpiryWarnings is ExpiringBefore for callers that poll. It parses anchors only when the deadline
+// has passed another anchor's expiry. The result must not be modified.
+func (h *Indexed) ExpiryWarnings(deadline trust.Time) []ExpiryWarning {
+	candidates := h.SelectByFlags(FlagExpiryMonitored).sortedByExpiry(math.MinInt64, deadline)
+	if cache := h.expiryWarnings.Load(); cache != nil && cache.candidateCount == len(candidates.positions) {
+		return cache.warnings
+	}
+
+	var warnings []ExpiryWarning
+	for _, a := range h.ExpiringBefore(deadline) {
+		warnings = append(warnings, ExpiryWarning{strings.Clone(a.ID), a.ExpiresAt()})
+	}
+
+	h.expiryWarnings.Store(&expiryWarningsCache{len(candidates.positions), warnings})
+	return warnings
 }
 
 // isRenewedBy reports whether next has a later certificate for the same subject and every grant

@@ -200,6 +200,12 @@ func FindFirst[T any](values iter.Seq[*T], match func(*T) bool) *T {
 
 // ExpiringBetween yields the accepted anchors that expire in [startTime, endTime), earliest first.
 func (s Selection) ExpiringBetween(startTime, endTime trust.Time) iter.Seq[*AcceptedAnchor] {
+	return s.sortedByExpiry(startTime, endTime).Anchors()
+}
+
+// sortedByExpiry returns the anchors of ExpiringBetween. Unlike in other selections, their positions
+// do not ascend.
+func (s Selection) sortedByExpiry(startTime, endTime trust.Time) Selection {
 	expiryByPos := map[uint32]trust.Time{}
 	selection := s.filter(func(t *findingsTable, pos uint32) bool {
 		switch outcome := t.ByAnchor[pos]; {
@@ -223,5 +229,5 @@ func (s Selection) ExpiringBetween(startTime, endTime trust.Time) iter.Seq[*Acce
 		selection.positions,
 		func(a, b uint32) int { return cmp.Compare(expiryByPos[a], expiryByPos[b]) },
 	)
-	return selection.Anchors()
+	return selection
 }

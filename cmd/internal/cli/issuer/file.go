@@ -26,12 +26,12 @@ func isBareFile(data string) bool {
 
 // newFileReader returns a reader for the authority's sealed files.
 func (s *sender) newFileReader(ctx context.Context) (*signedranges.Reader, error) {
-	trustList, err := s.fetchTrustList(ctx)
+	anchors, err := s.anchors(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	return signedranges.NewReader(trustList.Anchors, s.authority.Authority), nil
+	return signedranges.NewReader(anchors, s.authority.Authority), nil
 }
 
 // lookupRanges returns the authority's statements about all digests of the targets.

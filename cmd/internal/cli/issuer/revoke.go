@@ -106,12 +106,12 @@ func newStatusChangeCommand(verb, short string, status statuslog.Status, statusU
 	})
 }
 
-// warnOfUnlinkedFiles prints statement.IdentifierWarnings. The change has already been sent, so an
-// unreadable trust list does not fail the command, and the warning is then printed to be safe.
+// warnOfUnlinkedFiles prints statement.IdentifierWarnings. The change has already been sent, so the
+// command does not fail if the anchors cannot be read. The warning is then printed to be safe.
 func (s *sender) warnOfUnlinkedFiles(ctx context.Context) {
 	warnings := []string{statement.WarnOnlyLinkedFiles}
-	if trustList, err := s.fetchTrustList(ctx); err == nil {
-		warnings = statement.IdentifierWarnings(trustList.Anchors, s.authority.Authority)
+	if anchors, err := s.anchors(ctx); err == nil {
+		warnings = statement.IdentifierWarnings(anchors, s.authority.Authority)
 	}
 
 	for _, warning := range warnings {

@@ -182,19 +182,12 @@ func (s *sender) chooseSigner(c *cobra.Command) error {
 		)
 	}
 
-	if s.clusterSigns = s.keyDir == "" ||
-		c.Flag("operator").Value.String() == "true"; s.authorityProfile.Operated &&
-		!s.clusterSigns {
-		trustList, err := s.fetchTrustList(c.Context())
-		if err != nil {
-			return err
-		}
-
-		s.clusterSigns = !slices.ContainsFunc(trustList.Anchors, func(a list.Anchor) bool {
-			return a.Authority == s.authority.Authority && len(a.StatusKeys) > 0
-		})
-	}
-
+	hasStatusKey := slices.ContainsFunc(
+		s.authorityProfile.Anchors,
+		func(a list.Anchor) bool { return len(a.StatusKeys) > 0 },
+	)
+	s.clusterSigns = s.keyDir == "" || c.Flag("operator").Value.String() == "true" ||
+		(s.authorityProfile.Operated && !hasStatusKey)
 	if s.clusterSigns || s.keysUnlocked {
 		return nil
 	}
@@ -223,14 +216,19 @@ func loadAuthorityWithKeys(c *cobra.Command, dir string) (*authority.Authority, 
 	return authority.Load(dir, protector)
 }
 
-// fetchTrustList fetches the trust list in force in the authority's province.
-func (s *sender) fetchTrustList(ctx context.Context) (*list.Document, error) {
-	raw, err := s.nodeClient.FetchRaw(ctx, "/v1/trust-lists/"+string(s.authority.Province))
-	if err != nil {
-		return nil, fmt.Errorf("reading the trust list: %w", err)
+// anchors returns the authority's anchors in the trust list. It asks the node again if the node did
+// not respond when the command started.
+func (s *sender) anchors(ctx context.Context) ([]list.Anchor, error) {
+	if s.authorityProfileErr == nil {
+		return s.authorityProfile.Anchors, nil
 	}
 
-	return list.Read(raw)
+	profile, err := s.nodeClient.AuthorityProfile(ctx, s.token)
+	if err != nil {
+		return nil, fmt.Errorf("reading the authority's anchors: %w", err)
+	}
+
+	return profile.Anchors, nil
 }
 
 // signAndPush signs events as the authority's next batch and sends it.

@@ -160,6 +160,10 @@ func printNode(w i18n.Printer, n nodeStatus) {
 			)
 		}
 
+		if omitted := p.RefusedCount - len(p.RefusedAnchors); omitted > 0 {
+			cli.PrintHangingIndent(w, 2, "%s: %s", p.Province, phrase.New("%d more anchors are rejected", omitted))
+		}
+
 		if p.Holds == registry.ListOlder && p.IsAdmitted() {
 			cli.PrintHangingIndent(
 				w,

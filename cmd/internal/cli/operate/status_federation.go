@@ -141,8 +141,16 @@ func provinceProblems(p *api.FederationProvince, newestFormat uint64) (lines []p
 		lines = append(lines, phrase.New("anchor %s is rejected: %s: %s", r.ID, r.Code, phrase.Message(r.Detail)))
 	}
 
+	if omitted := p.RefusedCount - len(p.RefusedAnchors); omitted > 0 {
+		lines = append(lines, phrase.New("%d more anchors are rejected", omitted))
+	}
+
 	for _, e := range p.EndingAnchors {
 		lines = append(lines, phrase.New("the certificate of anchor %s expires %s", e.ID, e.NotAfter))
+	}
+
+	if omitted := p.EndingCount - len(p.EndingAnchors); omitted > 0 {
+		lines = append(lines, phrase.New("the certificates of %d more anchors expire within 30 days", omitted))
 	}
 
 	for _, peer := range p.Peers {

@@ -1,7 +1,7 @@
 // The screen for one member: its tasks, its state, the evidence against it, its authorities and its
 // history.
 
-import { definitionList, formatCount, headline, redraw, sheet, tableHeader } from "../lib/dashboard.js";
+import { definitionList, formatCount, headline, redraw, searchBox, sheet, tableHeader } from "../lib/dashboard.js";
 import { h, statusIcon } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
 import { formatAge, formatDate, formatDayAndTime, formatDuration, t } from "../lib/text.js";
@@ -139,7 +139,7 @@ const problemSheet = (title, items) =>
     h("ul.story", items.map(([text, note]) => h("li", statusIcon("no"), h("b", text), h("span", note))))
   );
 
-function authoritySheet({ member, authorities, next }, offset) {
+function authorityTable({ member, authorities, matches, next }, offset, showPage) {
   const headings = [
     t("名称", "Name"),
     t("代码", "Code"),
@@ -164,41 +164,50 @@ function authoritySheet({ member, authorities, next }, offset) {
         h("td", { "data-h": headings[i + 2] }, cell)
       )
     );
-  if (authorities.length === 0) {
-    return sheet(
-      t("签发机关", "Authorities"),
-      null,
-      emptyMessage(
-        member.trustList
-          ? t("没有签发机关。", "This member has no authorities.")
-          : t("本节点没有它的信任清单。", "This node does not have the member's trust list.")
-      )
-    );
+  if (!member.trustList) {
+    return emptyMessage(t("本节点没有它的信任清单。", "This node does not have the member's trust list."));
   }
 
-  const end = offset + authorities.length;
-  const range = `${formatCount(offset + 1)}–${formatCount(end)} / ${formatCount(member.authorities.total)}`;
-  return sheet(
-    t("签发机关", "Authorities"),
-    muted(
+  if (member.authorities.total === 0) {
+    return emptyMessage(t("没有签发机关。", "This member has no authorities."));
+  }
+
+  if (authorities.length === 0) {
+    return emptyMessage(t("没有符合条件的签发机关。", "No authority matches the search."));
+  }
+
+  const range = `${formatCount(offset + 1)}–${formatCount(offset + authorities.length)} / ${formatCount(matches)}`;
+  const pageLink = (from, text) => [
+    " · ",
+    h("button.link", { type: "button", "data-key": text, onclick: () => showPage(from) }, text),
+  ];
+  return [
+    h(
+      "p.inside.muted",
       t("有问题的在上面 · ", "problems listed first · "),
       range,
-      next && [" · ", h("a", { href: `#member=${member.province}&from=${next}` }, t("下一页", "Next page"))]
+      offset > 0 && pageLink(0, t("第一页", "First page")),
+      next && pageLink(next, t("下一页", "Next page"))
     ),
-    h("table.stack", tableHeader(...headings), h("tbody", authorities.map(renderRow)))
-  );
+    h("table.stack", tableHeader(...headings), h("tbody", authorities.map(renderRow))),
+  ];
 }
 
-/**
- * Creates the screen. query contains "member", and optionally "from", an offset into the list of
- * authorities.
- */
+/** Creates the screen. query contains "member". */
 export function memberScreen(query) {
-  const [code, offset] = [query.get("member"), Number(query.get("from")) || 0];
-  const [leftColumn, rightColumn, table] = [h("div.part"), h("div.part"), h("div.part")];
+  const code = query.get("member");
+  const [leftColumn, rightColumn, table] = [h("div.part"), h("div.part"), h("div")];
+  const finder = searchBox(() => showPage(0));
+  let offset = 0;
+
+  function showPage(from) {
+    offset = from;
+    statePanel.load();
+  }
+
   const statePanel = createPanel(
     t("该成员的现状", "the member's state"),
-    () => fetchJSON(`country/members/${code}?from=${offset}`),
+    () => fetchJSON(`country/members/${code}?from=${offset}&search=${encodeURIComponent(finder.value())}`),
     (detail) => {
       const { member, now } = detail;
       redraw(
@@ -211,7 +220,7 @@ export function memberScreen(query) {
         problemSheet(t("被拒绝的信任锚", "Refused anchors"), detail.refusedAnchors.map((a) => [a.id, a.detail]))
       );
       redraw(rightColumn, stateSheet(member, now));
-      redraw(table, authoritySheet(detail, offset));
+      redraw(table, authorityTable(detail, offset, showPage));
       return headline(
         iconByLevel[member.level],
         localizedText(member.name) + t("：", ": ") + localizedText(member.state),
@@ -230,7 +239,7 @@ export function memberScreen(query) {
       "div.parts",
       statePanel.element,
       h("div.ops", h("div", leftColumn, historyPanel.element), h("div", rightColumn)),
-      table
+      sheet(t("签发机关", "Authorities"), finder.element, table)
     ),
     panels: [statePanel, historyPanel],
   };

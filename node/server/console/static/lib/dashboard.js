@@ -12,6 +12,21 @@ export const tableHeader = (...names) => h("thead", h("tr", names.map((name) => 
 export const scrollRegion = (label, table) =>
   h("div.scroll", { tabindex: 0, role: "region", "aria-label": label }, table);
 
+/** Creates a search box. It calls onSearch when the user has stopped typing; read the text with value(). */
+export function searchBox(onSearch) {
+  let timer;
+  const oninput = () => {
+    clearTimeout(timer);
+    timer = setTimeout(onSearch, 300);
+  };
+  const input = h("input", { type: "search", maxlength: 100, oninput });
+  return {
+    element: h("label.find", t("查找 ", "Find "), input),
+    // The node accepts at most eight words.
+    value: () => input.value.trim().split(/\s+/).slice(0, 8).join(" "),
+  };
+}
+
 /** Lists [name, value] pairs, except those without a value. */
 export const definitionList = (...rows) =>
   h("dl.pairs", rows.filter(([, value]) => value).map(([name, value]) => [h("dt", name), h("dd", value)]));

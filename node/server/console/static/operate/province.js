@@ -1,6 +1,15 @@
 // One province: its standing, what to do, and its issuing authorities.
 
-import { definitionList, formatCount, headline, scrollRegion, sheet, tableHeader } from "../lib/dashboard.js";
+import { api } from "../lib/api.js";
+import {
+  definitionList,
+  formatCount,
+  headline,
+  scrollRegion,
+  searchBox,
+  sheet,
+  tableHeader,
+} from "../lib/dashboard.js";
 import { fill, h, statusIcon } from "../lib/dom.js";
 import { formatDate, formatDayAndTime, t } from "../lib/text.js";
 import { typeNamesByCode } from "../lib/types.js";
@@ -8,8 +17,6 @@ import { breadcrumb, formatEntryCount } from "./components.js";
 import { fetchSignedList } from "./data.js";
 import { describeStanding, describeSuspension } from "./standing.js";
 import { overdueSources, overdueTask, renewalTasks } from "./tasks.js";
-
-const maxRows = 200;
 
 const statusLabels = {
   admitted: t("已接入", "admitted"),
@@ -68,7 +75,7 @@ function* recommendedSteps(data, province) {
   }
 }
 
-function provinceFacts(province, trustList, entry) {
+function provinceFacts(province, search, entry) {
   const { have: fetchedEntries, of: totalEntries } = province.catchUp ?? {};
   const fetchingLabel = t("正在接收日志", "Fetching the log");
   return definitionList(
@@ -89,10 +96,10 @@ function provinceFacts(province, trustList, entry) {
     ],
     [
       t("信任清单", "Trust list"),
-      trustList &&
+      search &&
         t(
-          `第 ${trustList.version} 号，${formatDate(trustList.nextUpdate)}前有效`,
-          `no. ${trustList.version}, until ${formatDate(trustList.nextUpdate)}`
+          `第 ${search.trustList} 号，${formatDate(search.nextUpdate)}前有效`,
+          `no. ${search.trustList}, until ${formatDate(search.nextUpdate)}`
         ),
     ],
     [t("状态日志", "Status log"), formatEntryCount(province.log.size)],
@@ -111,22 +118,10 @@ function provinceFacts(province, trustList, entry) {
   );
 }
 
-// Returns the end of a base64 certificate's Validity (RFC 5280, 4.1.2.5), for display only.
-function certificateExpiry(certificate) {
-  const [, digits] =
-    /\x30[\x1e\x20\x22](?:\x17\x0d|\x18\x0f)\d+Z(?:\x17\x0d|\x18\x0f)(\d{12}|\d{14})Z/.exec(atob(certificate)) ?? [];
-  if (!digits) {
-    return "–";
-  }
-
-  return formatDate(
-    digits.padStart(14, digits < "5" ? "20" : "19").replace(/(....)(..)(..)(..)(..)(..)/, "$1-$2-$3T$4:$5:$6Z")
-  );
-}
-
-function anchorRow(anchor, refusal, overdue, typeNames) {
+function anchorRow(anchor, typeNames) {
+  const { refusal, overdue } = anchor;
   const cell = (i, text) => h("td", { "data-h": headings[i] }, text);
-  const expiryCell = cell(4, certificateExpiry(anchor.certificate));
+  const expiryCell = cell(4, anchor.notAfter ? formatDate(anchor.notAfter) : "–");
   if (refusal) {
     return h(
       "tr.no",
@@ -163,7 +158,7 @@ function anchorRow(anchor, refusal, overdue, typeNames) {
       anchor.credentialTypes.length === 0
         ? "–"
         : overdueText ??
-            (anchor.statusCoverage.kind === "log"
+            (anchor.coverage === "log"
               ? t("状态日志", "status log")
               : t("不发布，核验查不到吊销", "none: checks cannot detect revocations"))
     ),
@@ -171,20 +166,39 @@ function anchorRow(anchor, refusal, overdue, typeNames) {
   );
 }
 
+function describeOmissions({ anchors, matches, total }) {
+  if (matches === 0 && total > 0) {
+    return t("没有符合条件的信任锚。", "No anchor matches the search.");
+  }
+
+  return (
+    matches > anchors.length &&
+    t(
+      `共 ${formatCount(matches)} 个，只显示前 ${anchors.length} 个。请按名称或代码查找。`,
+      `Showing the first ${anchors.length} of ${formatCount(matches)}. Search by name or code.`
+    )
+  );
+}
+
+// Returns a text that changes when the table of anchors must be loaded again.
+const anchorsVersion = (province) =>
+  JSON.stringify([province?.trustListDigest, province?.refusedCount, province?.overdueCount, province?.overdue]);
+
 export function provinceScreen(code) {
   const [headlineArea, title, tableBody] = [h("div.part"), h("span"), h("tbody")];
-  const searchInput = h("input", { type: "search", oninput: () => render() });
+  const finder = searchBox(loadAnchors);
   const element = h(
     "div.page",
     breadcrumb(),
     headlineArea,
     sheet(
       title,
-      h("label.find", t("查找 ", "Find "), searchInput),
+      finder.element,
       scrollRegion(headings[1], h("table.stack", tableHeader(...headings), tableBody))
     )
   );
-  let data, province, trustList, nationalList;
+  let data, province, search, nationalList;
+  let latestRequestID = 0;
 
   function render() {
     if (!province) {
@@ -204,50 +218,48 @@ export function provinceScreen(code) {
         sheet(
           t("现状", "State"),
           null,
-          h("div.pad", provinceFacts(province, trustList, nationalList?.provinces.find((entry) => entry.code === code)))
+          h("div.pad", provinceFacts(province, search, nationalList?.provinces.find((entry) => entry.code === code)))
         )
       )
     );
-    if (!trustList) {
+    if (!search) {
+      fill(tableBody);
       return fill(title, t("还没有读到信任清单", "The trust list has not been loaded yet"));
     }
 
-    const refusalsByAnchor = new Map(province.refusedAnchors?.map((r) => [r.id, r]));
+    const { refusedCount } = province;
     fill(
       title,
-      t(`签发机关 ${trustList.anchors.length} 个`, `Authorities: ${trustList.anchors.length}`),
-      refusalsByAnchor.size > 0 && t(`，其中 ${refusalsByAnchor.size} 个未被接受`, `, ${refusalsByAnchor.size} refused`)
+      t(`信任锚 ${formatCount(search.total)} 个`, `Anchors: ${formatCount(search.total)}`),
+      refusedCount > 0 && t(`，其中 ${refusedCount} 个未被接受`, `, ${refusedCount} refused`)
     );
-    const overdue = new Map(province.overdue?.map((standing) => [standing.authority, standing]));
     const typeNames = typeNamesByCode(nationalList?.catalogue);
-    const matchingAnchors = trustList.anchors
-      .filter((a) => `${a.name} ${a.id} ${a.authority}`.toLowerCase().includes(searchInput.value.trim().toLowerCase()))
-      .sort((a, b) =>
-        refusalsByAnchor.has(b.id) - refusalsByAnchor.has(a.id) || overdue.has(b.authority) - overdue.has(a.authority));
+    const note = describeOmissions(search);
     fill(
       tableBody,
-      matchingAnchors
-        .slice(0, maxRows)
-        .map((a) => anchorRow(a, refusalsByAnchor.get(a.id), overdue.get(a.authority), typeNames)),
-      matchingAnchors.length > maxRows &&
-        h(
-          "tr",
-          h(
-            "td",
-            { colspan: 5 },
-            t(`只显示前 ${maxRows} 个，请用查找。`, `Only the first ${maxRows} are shown. Search to narrow the list.`)
-          )
-        )
+      search.anchors.map((anchor) => anchorRow(anchor, typeNames)),
+      note && h("tr", h("td", { colspan: 5 }, note))
     );
   }
 
-  // The lists are large, so they are fetched only when they have changed.
+  // The node searches, because a large province's trust list has tens of megabytes.
+  async function loadAnchors() {
+    const requestID = ++latestRequestID;
+    const path = `../v1/trust-lists/${code}/anchors?search=${encodeURIComponent(finder.value())}`;
+    const result = await api(path, { timeout: 30_000 }).catch(() => null);
+    if (requestID === latestRequestID) {
+      search = result;
+      render();
+    }
+  }
+
   async function update(newData) {
+    const oldVersion = anchorsVersion(province);
     data = newData;
     province = data.provinces.find((q) => q.province === code);
     render();
-    if (province?.trustList && (trustList?.version !== province.trustList || trustList.epoch !== province.epoch)) {
-      trustList = await fetchSignedList(`trust-lists/${code}`).catch(() => null);
+    if (province?.trustList && (!search || anchorsVersion(province) !== oldVersion)) {
+      await loadAnchors();
     }
 
     if (nationalList?.sequence !== data.node.nationalList?.sequence) {

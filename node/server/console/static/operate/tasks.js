@@ -118,11 +118,11 @@ export function overdueSources({ sources }) {
 }
 
 /** Returns the task for a province whose issuer heartbeats are overdue. It names the first ten. */
-export function overdueTask({ province, overdue }) {
+export function overdueTask({ province, overdue, overdueCount }) {
   const withSources = (a) => a.name + overdueSources(a);
   const names = overdue.slice(0, 10).map(withSources).join(t("、", ", ")) + (overdue.length > 10 ? " …" : "");
   return {
-    title: t(`${overdue.length} 个签发机关心跳超时`, `Authorities with an overdue heartbeat: ${overdue.length}`),
+    title: t(`${overdueCount} 个签发机关心跳超时`, `Authorities with an overdue heartbeat: ${overdueCount}`),
     text: t(`其证照“无法判定”。请联系：${names}`, `Their credentials are indeterminate. Contact ${names}`),
     href: `#province=${province}`,
   };
@@ -161,7 +161,7 @@ function* provinceTasks(data) {
       yield overdueTask(province);
     }
 
-    const refusedCount = province.local && province.refusedAnchors?.length;
+    const refusedCount = province.local && province.refusedCount;
     if (refusedCount) {
       yield {
         title: t(`${refusedCount} 个签发机关未被接受`, `Refused authorities: ${refusedCount}`),

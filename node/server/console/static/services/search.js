@@ -25,13 +25,10 @@ import {
 // issuer. They are only suggestions, so nothing is verified.
 async function fetchGrantedTypes(province, typeNames) {
   try {
-    const { payload } = await callAPI(`trust-lists/${province}`);
-    const { anchors } = JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(payload), (c) => c.charCodeAt(0))));
-    return anchors.flatMap((anchor) =>
-      anchor.credentialTypes
-        .filter((code) => code.length === 21)
-        .map((code) => [code, typeNames.get(code) ?? `${anchor.name} · ${code}`])
-    );
+    const { types } = await callAPI(`trust-lists/${province}/types`);
+    return types
+      .filter(({ code }) => code.length === 21)
+      .map(({ code, issuer }) => [code, typeNames.get(code) ?? `${issuer} · ${code}`]);
   } catch {
     return [];
   }

@@ -1,0 +1,119 @@
+package issuing_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// TestTrustListWithoutDownload covers the routes from which commands, connectors and pages learn
+// what they need of a trust list.
+func TestTrustListWithoutDownload(t *testing.T) {
+	const brokenCount = api.MaxAnchorsPerSearch + 1
+
+	k := newKeyed(t)
+	server := k.NewServer(t)
+	err := k.Publish(t.Context(), func(l *list.List) {
+		for i := range brokenCount { // these are refused, because their certificates cannot be parsed
+			anchor := trusttest.BareAnchor(fmt.Sprintf("zz-%03d", i), []byte{0x30, byte(i)})
+			anchor.Name = fmt.Sprintf("第%d区 Bureau", i)
+			anchor.CredentialTypes = []string{"permit"}
+			anchor.Formats = []string{"OFD"}
+			l.Anchors = append(l.Anchors, anchor)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	get := func(path string, response any) {
+		t.Helper()
+		apitest.ReadJSON(t, server.Send(apitest.Request{Path: path, Token: k.OperatedIssuerToken}), response)
+	}
+	trustList := k.Registry.View().Provinces["310000"].List
+	anchors := trustList.LoadAll().List.Anchors
+
+	t.Run("an authority gets only its own anchors", func(t *testing.T) {
+		var profile api.AuthorityProfile
+		get("/v1/authority", &profile)
+		want := slices.DeleteFunc(slices.Clone(anchors), func(a list.Anchor) bool {
+			return a.Authority != k.OperatedIssuer.Code
+		})
+		if len(want) == 0 || !reflect.DeepEqual(profile.Anchors, want) || profile.TrustList != trustList.Digest {
+			t.Errorf("the profile has %+v of list %s, want %+v of %s",
+				profile.Anchors, profile.TrustList, want, trustList.Digest)
+		}
+	})
+
+	t.Run("search", func(t *testing.T) {
+		for _, c := range []struct {
+			text        string
+			wantMatches int
+			wantFirstID string
+		}{
+			{"", len(anchors), "zz-000"}, // refused anchors come first
+			{"bureau", brokenCount, "zz-000"},
+			{"BUREAU  第17区", 1, "zz-017"},
+			{"zz-200", 1, "zz-200"},
+			{k.OperatedIssuer.Code, 1, k.OperatedIssuer.ID},
+			{"bureau nowhere", 0, ""},
+		} {
+			var got api.AnchorSearch
+			get("/v1/trust-lists/310000/anchors?search="+url.QueryEscape(c.text), &got)
+			if got.Total != len(anchors) || got.Matches != c.wantMatches ||
+				len(got.Anchors) != min(c.wantMatches, api.MaxAnchorsPerSearch) {
+				t.Fatalf("searching for %q returned %d of %d matches among %d anchors, want %d matches",
+					c.text, len(got.Anchors), got.Matches, got.Total, c.wantMatches)
+			}
+
+			if c.wantMatches == 0 {
+				continue
+			}
+
+			first := got.Anchors[0]
+			if first.ID != c.wantFirstID || (first.Refusal != nil) != strings.HasPrefix(first.ID, "zz-") {
+				t.Errorf("searching for %q returned %+v first, want %s", c.text, first, c.wantFirstID)
+			}
+		}
+
+		tooLong := apitest.Request{Path: "/v1/trust-lists/310000/anchors?search=" + strings.Repeat("a+", 9)}
+		apitest.WantProblem(t, server.Send(tooLong).Result(), http.StatusBadRequest, "malformed")
+	})
+
+	t.Run("authorities and types", func(t *testing.T) {
+		var authorities api.ListedAuthorities
+		get("/v1/trust-lists/310000/authorities", &authorities)
+		var types api.ListedTypes
+		get("/v1/trust-lists/310000/types", &types)
+		for _, anchor := range anchors {
+			if _, found := slices.BinarySearch(authorities.Authorities, anchor.Authority); !found {
+				t.Errorf("the authorities do not include %s", anchor.Authority)
+			}
+
+			for _, code := range anchor.CredentialTypes {
+				i := slices.IndexFunc(types.Types, func(listed api.ListedType) bool { return listed.Code == code })
+				if i < 0 || types.Types[i].IssuedAsCode != anchor.IssuesCodes(code) {
+					t.Fatalf("the types are %+v, want %s as anchor %s issues it", types.Types, code, anchor.ID)
+				}
+			}
+		}
+	})
+
+	t.Run("polled states count what they omit", func(t *testing.T) {
+		var states []api.ProvinceState
+		get("/v1/trust-lists", &states)
+		if got := states[0]; len(got.RefusedAnchors) != api.MaxProblemsPerProvince || got.RefusedCount != brokenCount {
+			t.Errorf("the state names %d of %d refused anchors, want %d of %d",
+				len(got.RefusedAnchors), got.RefusedCount, api.MaxProblemsPerProvince, brokenCount)
+		}
+	})
+}
