@@ -187,6 +187,7 @@ func forwardToLeader(
 		return state.Reply{}, err
 	}
 
+	ctx = transport.WaitWhileProcessing(ctx) // only ctx limits a write, as it does on the leader itself
 	token, _ := ctx.Value(accessTokenKey{}).(string)
 	resp, err := transport.Invoke[forwardResponse](ctx, link, leaderID, callForward, forwardRequest{
 		SpecNumber:  spec.number,

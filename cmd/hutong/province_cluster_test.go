@@ -55,7 +55,6 @@ type fakeCluster struct {
 		down     bool
 		restart  []string
 	}
-	counting int // number of further lists that are answered with "counting"
 	restored trust.Time
 	mirrors  []api.SettingsPeer
 	keys     []trust.Digest // that the nodes have installed; nil: they do not say
@@ -253,9 +252,6 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 		return http.StatusOK, f.nationals[trusttest.Must(strconv.Atoi(r.FormValue("sequence")))-1].Raw
 	case route == "GET /v1/trust-lists/310000":
 		return http.StatusOK, f.list().Raw
-	case route == "POST /v1/trust-lists" && f.counting > 0:
-		f.counting--
-		return http.StatusServiceUnavailable, "counting"
 	case route == "POST /v1/trust-lists":
 		d := trusttest.Must(list.Read(body))
 		if refusal, is := trust.AsRefusal(cmp.Or(d.CheckSigned(&newest.Provinces[0]), d.CheckFollows(f.list()))); is {

@@ -35,13 +35,6 @@ func TestPublishSignsWhatTheDraftChanges(t *testing.T) {
 	f.run(0, "show --dir sh", "The draft is in force")
 }
 
-func TestPublishWaitsForALongCount(t *testing.T) {
-	f := newCluster(t, 1)
-	f.change(func() { f.counting = 20 })
-	f.run(0, publish+" --wait 1ms", "waiting for the cluster to count the status log")
-	f.inForce(1, list.Granted)
-}
-
 func TestPublishIsNotStoppedByFaultySettings(t *testing.T) {
 	f := newCluster(t, 1)
 	f.run(0, publish)

@@ -10,12 +10,15 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptrace"
+	"net/textproto"
 	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -34,10 +37,8 @@ const (
 	// idleTimeout is how long the caller keeps an idle connection. The listener keeps it longer, so
 	// that no call races with its close.
 	idleTimeout = time.Minute
-	// callTimeout bounds a call, in addition to its transfer time at minBandwidth.
+	// callTimeout is how long a call may make no progress. See also WaitWhileProcessing.
 	callTimeout = 30 * time.Second
-	// minBandwidth is the slowest link, in bytes per second, that carries a call of any size.
-	minBandwidth = 128 << 10
 )
 
 // A CallPort is the Link of a running cluster. It sends calls as HTTP/1.1 over mutually
@@ -117,6 +118,15 @@ func (p *CallPort) Close(timeout time.Duration) {
 	}
 }
 
+// WaitWhileProcessing returns a context for a call whose handler may work for any time. The called
+// node reports after each StepTimeout that the handler is still running, and each report restarts the
+// call's timeout.
+func WaitWhileProcessing(ctx context.Context) context.Context {
+	return context.WithValue(ctx, waitWhileProcessingKey{}, true)
+}
+
+type waitWhileProcessingKey struct{}
+
 // Call implements Link.
 func (p *CallPort) Call(ctx context.Context, memberID, kind string, request []byte) ([]byte, error) {
 	httpTransport := p.transportsByKind[kind]
@@ -124,8 +134,17 @@ func (p *CallPort) Call(ctx context.Context, memberID, kind string, request []by
 		return nil, fmt.Errorf("%w: unknown call %q", ErrNotReached, kind)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(len(request)/minBandwidth)*time.Second)
+	ctx, meter, cancel := progress.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
+	if ctx.Value(waitWhileProcessingKey{}) != nil {
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+			Got1xxResponse: func(int, textproto.MIMEHeader) error {
+				meter.KeepAlive()
+				return nil
+			},
+		})
+	}
 
 	req, err := http.NewRequestWithContext(
 		ctx,
@@ -137,13 +156,18 @@ func (p *CallPort) Call(ctx context.Context, memberID, kind string, request []by
 		return nil, fmt.Errorf("%w: %v", ErrNotReached, err)
 	}
 
+	if len(request) > progress.Step { // net/http sends a plain bytes.Reader together with the header
+		req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(meter.Reader(bytes.NewReader(request))), nil }
+		req.Body, _ = req.GetBody()
+	}
+
 	resp, err := httpTransport.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
 
-	response, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
+	response, err := io.ReadAll(meter.Reader(io.LimitReader(resp.Body, maxResponseBytes+1)))
 	switch {
 	case err != nil:
 		return nil, err
@@ -255,7 +279,7 @@ func (l connListener) Addr() net.Addr { return &net.TCPAddr{} }
 // ServeHTTP serves one call.
 func (p *CallPort) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	caller := r.Context().Value(callerConnKey{}).(*callerConn)
-	response, err := p.serveCall(http.NewResponseController(w), r, caller)
+	response, err := p.serveCall(w, r, caller)
 	status := http.StatusOK
 	w.Header().Set("Content-Type", "application/cbor")
 	if refusal, refused := trust.AsRefusal(err); refused {
@@ -267,12 +291,45 @@ func (p *CallPort) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		response = []byte(err.Error())
 	}
 
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(callTimeout))
+	restartTimeout := func() { restartWriteTimeout(w) }
+	restartTimeout()
 	w.WriteHeader(status)
-	_, _ = w.Write(response) // the caller sees the failure itself
+	_, _ = progress.NewMeter(restartTimeout).Writer(w).Write(response) // the caller sees the failure itself
 }
 
-func (p *CallPort) serveCall(controller *http.ResponseController, r *http.Request, caller *callerConn) ([]byte, error) {
+func restartWriteTimeout(w http.ResponseWriter) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(callTimeout))
+}
+
+// reportProcessing sends the interim status 102 after each StepTimeout, until stop is called. Nothing
+// else may use w meanwhile.
+func reportProcessing(w http.ResponseWriter) (stop func()) {
+	stopCh := make(chan struct{})
+	stoppedCh := make(chan struct{})
+	timer := time.AfterFunc(StepTimeout, func() { // most calls return earlier, and need no goroutine
+		defer close(stoppedCh)
+		for {
+			restartWriteTimeout(w)
+			w.WriteHeader(http.StatusProcessing)
+			select {
+			case <-time.After(StepTimeout):
+			case <-stopCh:
+				return
+			}
+		}
+	})
+
+	return func() {
+		close(stopCh)
+		if !timer.Stop() {
+			<-stoppedCh
+		}
+	}
+}
+
+func (p *CallPort) serveCall(w http.ResponseWriter, r *http.Request, caller *callerConn) ([]byte, error) {
+	controller := http.NewResponseController(w)
+
 	// also bounds draining the body after a refusal
 	if err := controller.SetReadDeadline(time.Now().Add(StepTimeout)); err != nil {
 		return nil, err
@@ -299,17 +356,10 @@ func (p *CallPort) serveCall(controller *http.ResponseController, r *http.Reques
 	defer byteQuota.Release(r.ContentLength)
 
 	request := make([]byte, r.ContentLength)
-	for rest := request; len(rest) > 0; {
-		chunk := rest[:min(len(rest), chunkBytes)]
-		if err := controller.SetReadDeadline(time.Now().Add(StepTimeout)); err != nil {
-			return nil, err
-		}
-
-		if _, err := io.ReadFull(r.Body, chunk); err != nil {
-			return nil, fmt.Errorf("reading the request body: %w", err)
-		}
-
-		rest = rest[len(chunk):]
+	restartTimeout := func() { _ = controller.SetReadDeadline(time.Now().Add(StepTimeout)) }
+	restartTimeout()
+	if _, err := io.ReadFull(progress.NewMeter(restartTimeout).Reader(r.Body), request); err != nil {
+		return nil, fmt.Errorf("reading the request body: %w", err)
 	}
 
 	// From here on the server reads in the background to detect cancellation, however long the
@@ -322,5 +372,6 @@ func (p *CallPort) serveCall(controller *http.ResponseController, r *http.Reques
 		return nil, trust.Refuse(trust.Malformed, "the request body is longer than its declared length")
 	}
 
+	defer reportProcessing(w)()
 	return p.handlers.Serve(r.Context(), caller.callerID, strings.TrimPrefix(r.URL.Path, "/"), request)
 }

@@ -28,6 +28,7 @@ type callers struct {
 	caller, port *CallPort
 	dialled      atomic.Int32
 	down         atomic.Bool
+	timePerByte  atomic.Int64 // in nanoseconds, in each direction
 }
 
 func newCallers(t *testing.T, answer func(ctx context.Context, from string, q word) (word, error)) *callers {
@@ -43,8 +44,8 @@ func newCallers(t *testing.T, answer func(ctx context.Context, from string, q wo
 
 		c.dialled.Add(1)
 		near, far := net.Pipe()
-		go c.port.ServeConn(far, "n1")
-		return near, nil
+		go c.port.ServeConn(slowConn{far, &c.timePerByte}, "n1")
+		return slowConn{near, &c.timePerByte}, nil
 	}, log)
 
 	t.Cleanup(func() {
@@ -53,6 +54,17 @@ func newCallers(t *testing.T, answer func(ctx context.Context, from string, q wo
 	})
 
 	return c
+}
+
+// A slowConn waits before it writes.
+type slowConn struct {
+	net.Conn
+	timePerByte *atomic.Int64
+}
+
+func (c slowConn) Write(b []byte) (int, error) {
+	time.Sleep(time.Duration(len(b)) * time.Duration(c.timePerByte.Load()))
+	return c.Conn.Write(b)
 }
 
 func (c *callers) say(ctx context.Context, text string) (string, error) {
@@ -149,6 +161,45 @@ func TestCallEndsWithItsCaller(t *testing.T) {
 		}
 
 		<-ended
+	})
+}
+
+func TestCallOnASlowLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCallers(t, func(_ context.Context, _ string, q word) (word, error) { return q, nil })
+		text := strings.Repeat("x", 2<<20)
+		c.timePerByte.Store(int64(8 * time.Second / 100_000)) // 100 kbit/s
+		if got, err := c.say(t.Context(), text); err != nil || got != text {
+			t.Errorf("say(2 MiB) at 100 kbit/s = %d bytes, %v, want all of them", len(got), err)
+		}
+
+		c.timePerByte.Store(int64(8 * time.Second / 10_000))
+		if _, err := c.say(t.Context(), text); err == nil {
+			t.Error("say(2 MiB) at 10 kbit/s succeeded, want an error")
+		}
+
+		time.Sleep(5 * time.Minute) // for the last write
+	})
+}
+
+func TestWaitWhileProcessing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCallers(t, func(_ context.Context, _ string, q word) (word, error) {
+			time.Sleep(10 * callTimeout)
+			return q, nil
+		})
+
+		ctx := WaitWhileProcessing(t.Context())
+		if got, err := c.say(ctx, "list"); err != nil || got != "list" {
+			t.Errorf("say() to a member that works for long = %q, %v, want its response", got, err)
+		}
+
+		time.AfterFunc(callTimeout, func() { c.timePerByte.Store(int64(time.Minute)) })
+		if _, err := c.say(ctx, "list"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("say() to a member that falls silent = %v, want a timeout", err)
+		}
+
+		time.Sleep(24 * time.Hour) // for the last write
 	})
 }
 

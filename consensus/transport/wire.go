@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
+
+	"github.com/hutong-project/hutong/federation/progress"
 )
 
 const (
@@ -11,7 +13,7 @@ const (
 	// response. For snapshots it applies per 256 KiB.
 	StepTimeout = 10 * time.Second
 	// chunkBytes is how much a link must carry within StepTimeout.
-	chunkBytes = 64 << 10
+	chunkBytes = progress.Step
 )
 
 var (

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/delay"
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/trust/mirrorfile"
 )
 
@@ -27,17 +28,14 @@ const NotFreshHeader = "Hutong-Not-Fresh"
 const MediaType = "application/octet-stream"
 
 const (
-	// A response must deliver minProgressBytes in each stallTimeout, which exceeds
+	// A response must deliver progress.Step bytes in each stallTimeout, which exceeds
 	// stateWaitTimeout.
-	stallTimeout     = stateWaitTimeout + 10*time.Second
-	minProgressBytes = 64 << 10
+	stallTimeout = stateWaitTimeout + 10*time.Second
 
 	// A rate-limited request is retried up to maxRateLimitRetries times, rateLimitDelay apart.
 	maxRateLimitRetries = 8
 	rateLimitDelay      = 250 * time.Millisecond
 )
-
-var errStalled = errors.New("the upstream is responding too slowly")
 
 type httpSource struct {
 	baseURL, token string
@@ -98,11 +96,8 @@ func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 }
 
 func (s *httpSource) get(ctx context.Context, name mirrorfile.FileName) (raw []byte, status int, err error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-
-	stallTimer := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
-	defer stallTimer.Stop()
+	ctx, meter, cancel := progress.WithTimeout(ctx, stallTimeout)
+	defer cancel()
 
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.baseURL+URLPath+name.String(), nil)
 	if err != nil {
@@ -135,17 +130,12 @@ func (s *httpSource) get(ctx context.Context, name mirrorfile.FileName) (raw []b
 		return nil, response.StatusCode, nil
 	}
 
-	for len(raw) <= name.MaxBytes() {
-		chunk, err := io.ReadAll(io.LimitReader(response.Body, minProgressBytes))
-		raw = append(raw, chunk...)
-		if err != nil || len(chunk) < minProgressBytes {
-			return raw, http.StatusOK, err
-		}
-
-		stallTimer.Reset(stallTimeout)
+	raw, err = io.ReadAll(meter.Reader(io.LimitReader(response.Body, int64(name.MaxBytes())+1)))
+	if len(raw) > name.MaxBytes() {
+		return nil, 0, fmt.Errorf("%w: size exceeds %d bytes", errCorrupt, name.MaxBytes())
 	}
 
-	return nil, 0, fmt.Errorf("%w: size exceeds %d bytes", errCorrupt, name.MaxBytes())
+	return raw, http.StatusOK, err
 }
 
 // ServeHTTP serves the file that the last element of the path names, to anybody.

@@ -26,6 +26,8 @@ const (
 	minSourceTimeout = 2 * time.Second
 	// maxSourceTimeout bounds how long a source that stalls holds up a province.
 	maxSourceTimeout = 4 * time.Minute
+	// overtimeStepTimeout is how long each progress.Step bytes may take after maxSourceTimeout.
+	overtimeStepTimeout = 10 * time.Second
 )
 
 // errSourceSlow ends the turn of a source.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
@@ -87,7 +88,7 @@ func (j *syncJob) Fetch(ctx context.Context, name string) ([]byte, error) {
 	}
 
 	startedAt := time.Now()
-	ctx, cancel := context.WithTimeoutCause(ctx, j.sourceTimeout-j.fetchDuration, errSourceSlow)
+	ctx, cancel := j.limitTurn(ctx)
 	defer cancel()
 
 	raw, err := j.upstream.source.Fetch(ctx, name)
@@ -97,6 +98,25 @@ func (j *syncJob) Fetch(ctx context.Context, name string) ([]byte, error) {
 	}
 
 	return raw, err
+}
+
+// limitTurn returns a context that is cancelled with errSourceSlow when the upstream's turn is over.
+// Once the turns have reached their longest, no upstream is fast, and a turn continues for as long as
+// it makes progress. Otherwise a large file would never arrive over a slow link.
+func (j *syncJob) limitTurn(ctx context.Context) (context.Context, context.CancelFunc) {
+	endsAt := time.Now().Add(j.sourceTimeout - j.fetchDuration)
+	if j.sourceTimeout < maxSourceTimeout {
+		return context.WithDeadlineCause(ctx, endsAt, errSourceSlow)
+	}
+
+	timeLeft := func() time.Duration { return max(time.Until(endsAt), overtimeStepTimeout) }
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(timeLeft(), func() { cancel(errSourceSlow) })
+	ctx, _ = progress.WithMeter(ctx, func() { timer.Reset(timeLeft()) })
+	return ctx, func() {
+		timer.Stop()
+		cancel(nil)
+	}
 }
 
 // storedState returns the registry's state of the province, or nil if the province is not in the

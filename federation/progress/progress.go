@@ -5,6 +5,8 @@
 // completes on a link that carries one step per timeout, while a peer that stalls or trickles data
 // is cut off. The package does not limit a transfer's size: callers must do that themselves.
 //
+// The package imports nothing from this module, so consensus may use it too.
+//
 // See "Timeouts" in docs/formats/federation.md.
 package progress
 
@@ -28,7 +30,10 @@ var ErrStalled = fmt.Errorf("transfer stalled: %w", context.DeadlineExceeded)
 type Meter struct {
 	restartTimeout func()
 	total          atomic.Int64
+	outer          *Meter // counts the same bytes; may be nil
 }
+
+type meterKey struct{}
 
 // NewMeter returns a Meter that calls restartTimeout whenever its total passes a multiple of Step.
 // Use it where the timeout is a connection's deadline, and WithTimeout where it is a context.
@@ -36,18 +41,36 @@ func NewMeter(restartTimeout func()) *Meter {
 	return &Meter{restartTimeout: restartTimeout}
 }
 
+// WithMeter returns a context that carries a new Meter, so that the code which moves the bytes can
+// find it with FromContext. The bytes also count for the Meter of parent, if there is one.
+func WithMeter(parent context.Context, restartTimeout func()) (context.Context, *Meter) {
+	meter := NewMeter(restartTimeout)
+	meter.outer, _ = parent.Value(meterKey{}).(*Meter)
+	return context.WithValue(parent, meterKey{}, meter), meter
+}
+
+// FromContext returns the innermost Meter that ctx carries, or else a Meter that restarts nothing.
+func FromContext(ctx context.Context) *Meter {
+	if meter, ok := ctx.Value(meterKey{}).(*Meter); ok {
+		return meter
+	}
+
+	return NewMeter(func() {})
+}
+
 // WithTimeout returns a context that is cancelled with the cause ErrStalled when timeout passes
-// without the Meter completing a step. The caller must call cancel when the transfer ends.
+// without the Meter completing a step. The context carries the Meter, as with WithMeter. The caller
+// must call cancel when the transfer ends.
 func WithTimeout(parent context.Context, timeout time.Duration) (_ context.Context, _ *Meter, cancel func()) {
 	ctx, cancelWithCause := context.WithCancelCause(parent)
 	timer := time.AfterFunc(timeout, func() { cancelWithCause(ErrStalled) })
-	meter := NewMeter(func() {
+	meteredCtx, meter := WithMeter(ctx, func() {
 		if ctx.Err() == nil {
 			timer.Reset(timeout)
 		}
 	})
 
-	return ctx, meter, func() {
+	return meteredCtx, meter, func() {
 		cancelWithCause(nil)
 		timer.Stop()
 	}
@@ -57,6 +80,18 @@ func WithTimeout(parent context.Context, timeout time.Duration) (_ context.Conte
 func (m *Meter) Add(n int) {
 	total := m.total.Add(int64(n))
 	if total/Step > (total-int64(n))/Step {
+		m.restartTimeout()
+	}
+
+	if m.outer != nil {
+		m.outer.Add(n)
+	}
+}
+
+// KeepAlive restarts the timeout without counting any bytes. Call it when a trusted peer has shown
+// that it is still working on the request.
+func (m *Meter) KeepAlive() {
+	for ; m != nil; m = m.outer {
 		m.restartTimeout()
 	}
 }

@@ -57,3 +57,32 @@ func TestTimeoutRestartsAfterEachStep(t *testing.T) {
 		}
 	}
 }
+
+func TestProgressRestartsOuterTimeouts(t *testing.T) {
+	for name, report := range map[string]func(*Meter){
+		"a step":     func(m *Meter) { m.Add(Step) },
+		"keep-alive": (*Meter).KeepAlive,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			outerCtx, _, cancelOuter := WithTimeout(t.Context(), 10*time.Second)
+			defer cancelOuter()
+
+			ctx, _, cancel := WithTimeout(outerCtx, time.Minute)
+			defer cancel()
+
+			for range 10 {
+				time.Sleep(9 * time.Second)
+				report(FromContext(ctx))
+			}
+
+			if ctx.Err() != nil {
+				t.Errorf("%s every 9 s: %v, want no timeout", name, context.Cause(ctx))
+			}
+
+			time.Sleep(11 * time.Second)
+			if err := context.Cause(ctx); !errors.Is(err, ErrStalled) {
+				t.Errorf("11 s after %s: %v, want %v", name, err, ErrStalled)
+			}
+		})
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/security/connect"
@@ -19,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-const apiTimeout = 2 * time.Minute // for all requests together
+const apiTimeout = 2 * time.Minute // for all requests together, unless a download makes progress
 
 // checkLogin checks how people log in, and counts the access entries in force. The report omits
 // their names.
@@ -74,7 +75,7 @@ func (c *collector) connectToNode() (*client.Client, error) {
 
 // checkAPI runs the checks that need the running node's HTTP interface.
 func (c *collector) checkAPI(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
+	ctx, _, cancel := progress.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 
 	c.newCheck("batches/signer", "状态变更由签发机关自己签名", "").recordManual("请抽查已签名的批次。" +

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -17,6 +18,8 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 	"golang.org/x/term"
 
+	"github.com/hutong-project/hutong/federation/delay"
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
@@ -69,6 +72,56 @@ func (p *Progress) TrackItems(name phrase.Text) (report func(done, total uint64)
 func (p *Progress) TrackBytes(name phrase.Text) (report func(done, total uint64)) {
 	step := &progressStep{name: name, formatAmount: formatBytes}
 	return func(done, total uint64) { p.report(step, done, total) }
+}
+
+// ShowWait shows a step that cannot count its work, with the time that it has taken so far. The caller
+// must call stop before it prints anything else.
+func ShowWait(c *cobra.Command, name phrase.Text) (stop func()) {
+	display := NewProgress(c)
+	step := &progressStep{name: name}
+	return display.poll(func() { display.report(step, 0, 0) })
+}
+
+// A Transfer describes the upload or download of a call to a node.
+type Transfer struct {
+	Name       phrase.Text
+	TotalBytes int         // 0 if unknown
+	Afterwards phrase.Text // what the command waits for once TotalBytes have been sent
+}
+
+// ShowTransfer shows the progress of the calls that are made with the returned context. The caller
+// must call stop before it prints anything else.
+func ShowTransfer(c *cobra.Command, t Transfer) (_ context.Context, stop func()) {
+	ctx, meter := progress.WithMeter(c.Context(), func() {})
+	display := NewProgress(c)
+	reportBytes := display.TrackBytes(t.Name)
+	waitStep := &progressStep{name: t.Afterwards}
+	return ctx, display.poll(func() {
+		if t.TotalBytes > 0 && (t.TotalBytes <= progress.Step || meter.Total() >= int64(t.TotalBytes)) {
+			display.report(waitStep, 0, 0)
+			return
+		}
+
+		reportBytes(uint64(meter.Total()), uint64(t.TotalBytes))
+	})
+}
+
+// poll calls report now and then regularly, until stop is called. stop also stops the display.
+func (p *Progress) poll(report func()) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var poller sync.WaitGroup
+	report()
+	poller.Go(func() {
+		for delay.Sleep(ctx, barUpdateInterval) == nil {
+			report()
+		}
+	})
+
+	return func() {
+		cancel()
+		poller.Wait()
+		p.Stop()
+	}
 }
 
 func (p *Progress) report(step *progressStep, done, total uint64) {
@@ -169,7 +222,7 @@ func (w *lineWriter) Write(text []byte) (int, error) {
 // A progressStep is one part of a command's work.
 type progressStep struct {
 	name         phrase.Text
-	formatAmount func(amount float64) string
+	formatAmount func(amount float64) string // nil for a step that shows only its duration
 	startedAt    time.Time
 	doneAtStart  uint64
 	done, total  uint64
@@ -177,6 +230,10 @@ type progressStep struct {
 
 // summary returns the amount that is done, the average rate and, if known, the remaining time.
 func (s *progressStep) summary(now time.Time) phrase.Text {
+	if s.formatAmount == nil {
+		return phrase.New("%s", formatSeconds(int64(now.Sub(s.startedAt).Seconds())))
+	}
+
 	amount := s.formatAmount(float64(s.done))
 	if s.total > 0 {
 		amount += "/" + s.formatAmount(float64(s.total))
@@ -191,9 +248,12 @@ func (s *progressStep) summary(now time.Time) phrase.Text {
 		return phrase.New("%s, %s/s", amount, s.formatAmount(rate))
 	}
 
-	seconds := int64(math.Ceil(float64(s.total-s.done) / rate))
-	remaining := fmt.Sprintf("%d:%02d:%02d", seconds/3600, seconds/60%60, seconds%60)
+	remaining := formatSeconds(int64(math.Ceil(float64(s.total-s.done) / rate)))
 	return phrase.New("%s, %s/s, %s left", amount, s.formatAmount(rate), remaining)
+}
+
+func formatSeconds(seconds int64) string {
+	return fmt.Sprintf("%d:%02d:%02d", seconds/3600, seconds/60%60, seconds%60)
 }
 
 func formatCount(count float64) string {

@@ -33,6 +33,10 @@ var layers = map[string][]string{
 	"deploy":     {"deploy", "node", "trust"},
 }
 
+// sharedRule is the one package of federation that consensus may import. It holds the timeout rule of
+// all transfers, and imports nothing from this module.
+const sharedRule = "federation/progress"
+
 // nodeOrder lists the directories of node from top to bottom. "" stands for the files of node
 // itself. Outside tests, a directory imports only itself and those after it.
 var nodeOrder = []string{
@@ -170,7 +174,8 @@ func checkFile(t *testing.T, path string) error {
 			}
 
 			target, _, _ := strings.Cut(rest, "/")
-			if !slices.Contains(allowed, target) {
+			isSharedRule := layer == "consensus" && rest == sharedRule
+			if dir == sharedRule || (!slices.Contains(allowed, target) && !isSharedRule) {
 				t.Errorf("%s imports %s: %s may import %v", path, name, layer, allowed)
 			}
 

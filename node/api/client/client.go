@@ -3,10 +3,10 @@
 //
 // A credential that fails a check is a verdict, not an error. An error is a [*ProblemError] if the
 // node refused the request, wraps [ErrUnexpectedResponse] if the server is not a node, and
-// otherwise comes from the connection or the context. A call takes at most 30 seconds and reads at
-// most 64 MiB unless its comment says otherwise. With a body of more than [api.UploadChunkBytes],
-// the time limit applies to each address separately, and excludes the time during which the upload
-// makes progress. If the upload stalls, the error wraps [api.ErrUploadStalled].
+// otherwise comes from the connection or the context. Unless its comment says otherwise, a call
+// reads at most 256 MiB, and fails after 30 seconds in which less than 64 KiB was transferred. With
+// a body of more than 64 KiB, that limit applies to each address separately. If the upload stalls,
+// the error wraps [api.ErrUploadStalled].
 //
 // A node of a later release may send members and values that this release does not know. The client
 // ignores such members. It passes an unknown result, outcome, standing or code on unchanged, so
@@ -353,41 +353,26 @@ func (c *Client) ImportCRL(ctx context.Context, token string, der []byte) (api.C
 	return call[api.CRLImport](ctx, c, r)
 }
 
-// PublishNationalList submits a national list.
+// PublishNationalList submits a national list. It waits like PublishTrustList.
 func (c *Client) PublishNationalList(ctx context.Context, envelope []byte) (api.ListAccepted, error) {
 	return call[api.ListAccepted](ctx, c, request{
-		path:  "/v1/national-list",
-		body:  bytes.NewReader(envelope),
-		retry: retryIdempotent,
+		path:        "/v1/national-list",
+		isLongWrite: true,
+		body:        bytes.NewReader(envelope),
+		retry:       retryIdempotent,
 	})
 }
 
-// PublishTrustList submits a trust list. The node must belong to the list's province.
+// PublishTrustList submits a trust list. The node must belong to the list's province. A large
+// list or a long status log can take minutes, so the call waits for as long as the node responds to
+// probes.
 func (c *Client) PublishTrustList(ctx context.Context, envelope []byte) (api.ListAccepted, error) {
 	return call[api.ListAccepted](ctx, c, request{
-		path:  "/v1/trust-lists",
-		body:  bytes.NewReader(envelope),
-		retry: retryIdempotent,
+		path:        "/v1/trust-lists",
+		isLongWrite: true,
+		body:        bytes.NewReader(envelope),
+		retry:       retryIdempotent,
 	})
-}
-
-// PublishTrustListUntilCounted repeats PublishTrustList until the cluster has counted its status
-// log under the list. Each request advances the count, so there is no pause and no limit but ctx.
-// It calls onRetry before each retry.
-func (c *Client) PublishTrustListUntilCounted(
-	ctx context.Context,
-	envelope []byte,
-	onRetry func(),
-) (api.ListAccepted, error) {
-	for {
-		accepted, err := c.PublishTrustList(ctx, envelope)
-		problem, isProblem := errors.AsType[*ProblemError](err)
-		if !isProblem || problem.Code != "counting" {
-			return accepted, err
-		}
-
-		onRetry()
-	}
 }
 
 // Node returns the state of the first node.
@@ -446,6 +431,9 @@ func (c *Client) FetchRaw(ctx context.Context, path string) ([]byte, error) {
 func (c *Client) Ready(ctx context.Context) (ready bool, text string, err error) {
 	ep := c.pool.primaryEndpoint()
 	r := request{path: "/readyz?verbose"}
+	ctx, watchdog := api.WatchRequest(ctx, c.timeLimit(r))
+	defer watchdog.Stop()
+
 	resp, err := c.send(ctx, ep, r)
 	if err != nil {
 		return false, "", err

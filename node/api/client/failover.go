@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/api"
 )
 
@@ -56,7 +57,6 @@ var (
 // endpoint might not return.
 var noEffectCodes = []string{
 	"no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable",
-	"counting",
 }
 
 // An attemptFunc sends a request to one address and reads the whole response.
@@ -71,8 +71,8 @@ func (c *Client) doWithFailover(ctx context.Context, r request, attempt attemptF
 	}
 
 	if c.pool.hasOneEndpoint() || (r.target == firstNode && r.token == "") {
-		ctx, uploadWatchdog := c.watchUpload(ctx, r)
-		defer uploadWatchdog.Stop()
+		ctx, watchdog := api.WatchRequest(ctx, c.timeLimit(r))
+		defer watchdog.Stop()
 
 		if err := attempt(ctx, c.pool.primaryEndpoint()); !errors.Is(err, errMissingData) {
 			return err
@@ -81,16 +81,22 @@ func (c *Client) doWithFailover(ctx context.Context, r request, attempt attemptF
 		return nil
 	}
 
+	deadline, _ := ctx.Deadline()
 	if limit := c.timeLimit(r); limit > 0 && !r.hasLargeBody() {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, limit)
+		var cancel func()
+		ctx, _, cancel = progress.WithTimeout(ctx, limit)
 		defer cancel()
+
+		if deadline.IsZero() || time.Until(deadline) > limit {
+			deadline = time.Now().Add(limit)
+		}
 	}
 
 	f := &failoverCall{
-		client:  c,
-		pool:    c.pool,
-		request: r,
+		client:   c,
+		pool:     c.pool,
+		request:  r,
+		deadline: deadline,
 		endpointSelection: endpointSelection{
 			target:       r.target,
 			startedAt:    time.Now(),
@@ -101,7 +107,7 @@ func (c *Client) doWithFailover(ctx context.Context, r request, attempt attemptF
 		f.target = anyNode
 	}
 
-	if deadline, ok := ctx.Deadline(); ok {
+	if !deadline.IsZero() {
 		f.probeTimeout = min(f.probeTimeout, time.Until(deadline)/8)
 	}
 
@@ -111,9 +117,10 @@ func (c *Client) doWithFailover(ctx context.Context, r request, attempt attemptF
 // A failoverCall is one call of a client with several addresses.
 type failoverCall struct {
 	endpointSelection
-	client  *Client
-	pool    *endpointPool
-	request request
+	client   *Client
+	pool     *endpointPool
+	request  request
+	deadline time.Time // when the call ends unless a response makes progress; zero if there is no limit
 
 	hasFallbackResponse  bool
 	missingDataNodeCount int   // number of nodes that responded but were missing data
@@ -141,7 +148,7 @@ func (f *failoverCall) run(ctx context.Context, attempt attemptFunc) error {
 		f.hasResponse = f.hasFallbackResponse || f.firstProblemErr != nil
 	}
 
-	return f.finalErr(fmt.Errorf("calling a node: %w", ctx.Err()))
+	return f.finalErr(fmt.Errorf("calling a node: %w", context.Cause(ctx)))
 }
 
 // noEndpointErr returns the most specific error once no address is left to try.
@@ -209,7 +216,7 @@ func (f *failoverCall) recordFailure(ep *endpoint, unsent bool, err error) bool 
 			f.firstProblemErr = err
 		}
 
-		if problem.Status != http.StatusMisdirectedRequest && problem.Code != "busy" && problem.Code != "counting" {
+		if problem.Status != http.StatusMisdirectedRequest && problem.Code != "busy" {
 			f.pool.demote(ep, healthStale, nil)
 		}
 	default:
@@ -242,8 +249,8 @@ func (f *failoverCall) tryWithWatchdog(
 	ep *endpoint,
 	attempt attemptFunc,
 ) (unsent bool, err error) {
-	ctx, uploadWatchdog := f.client.watchUpload(ctx, f.request)
-	defer uploadWatchdog.Stop()
+	ctx, watchdog := api.WatchRequest(ctx, f.client.timeLimit(f.request))
+	defer watchdog.Stop()
 
 	ctx, abort := context.WithCancelCause(ctx)
 	var hasDialled, hasConnected atomic.Bool // a transport that reports neither proves nothing
@@ -256,9 +263,9 @@ func (f *failoverCall) tryWithWatchdog(
 	timer := time.AfterFunc(f.probeTimeout, func() {
 		defer close(watchdogDoneCh)
 		f.runWatchdog(ctx, ep, func(cause error) {
-			// An upload that saturates the network link delays the probes too, and would be no
+			// A transfer that saturates the network link delays the probes too, and would be no
 			// faster to another address.
-			if !uploadWatchdog.IsInTransit() && (f.request.retry != retryIfUnsent || isUnsent()) &&
+			if !watchdog.IsInTransit() && (f.request.retry != retryIfUnsent || isUnsent()) &&
 				f.pool.hasAlternative(&f.endpointSelection, ep) {
 				abort(cause)
 			}
@@ -284,8 +291,8 @@ func (f *failoverCall) tryWithWatchdog(
 // avoids sending a large file or a long poll twice.
 func (f *failoverCall) runWatchdog(ctx context.Context, ep *endpoint, giveUp func(cause error)) {
 	var halfTimeoutCh <-chan time.Time
-	if deadline, ok := ctx.Deadline(); ok {
-		halfTimeoutCh = time.After((time.Until(deadline) + f.request.longPollWait) / 2)
+	if remaining := time.Until(f.deadline); remaining > 0 {
+		halfTimeoutCh = time.After((remaining + f.request.longPollWait) / 2)
 	}
 
 	for pause := f.probeTimeout; ; pause = min(2*pause, 8*f.probeTimeout) {

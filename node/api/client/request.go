@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
@@ -22,8 +24,9 @@ type request struct {
 	jsonBody         any           // encoded as the body; alternative to body and contentType
 	body             *bytes.Reader // never read: each attempt reads a copy
 	contentType      string        // default: application/json
-	timeout          time.Duration // including the response body; default: defaultTimeout
+	timeout          time.Duration // restarts while a body makes progress; default: defaultTimeout
 	longPollWait     time.Duration // the part of timeout for which a healthy node may be silent
+	isLongWrite      bool          // the node may work for any time; see keepAliveWhileResponsive
 	maxResponseBytes int64         // defaults to defaultMaxResponseBytes
 
 	target requestTarget
@@ -107,12 +110,46 @@ func (c *Client) callRaw(ctx context.Context, r request) (body []byte, err error
 }
 
 func (c *Client) readFromEndpoint(ctx context.Context, ep *endpoint, r request) ([]byte, error) {
+	if r.isLongWrite {
+		defer c.keepAliveWhileResponsive(ctx, ep)()
+	}
+
 	body, err := c.openResponse(ctx, ep, r)
 	if err != nil {
 		return nil, err
 	}
 
 	return readAndClose(ep, r, body)
+}
+
+// keepAliveInterval is the time between the probes of keepAliveWhileResponsive.
+const keepAliveInterval = 5 * time.Second
+
+// keepAliveWhileResponsive probes ep until stop is called, and restarts the timeouts of ctx whenever
+// the node responds. A call therefore waits for a node that is working, but not for one that is frozen
+// or unreachable.
+func (c *Client) keepAliveWhileResponsive(ctx context.Context, ep *endpoint) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var prober sync.WaitGroup
+	prober.Go(func() {
+		for {
+			select {
+			case <-time.After(keepAliveInterval):
+			case <-ctx.Done():
+				return
+			}
+
+			_, _, err := c.fetchAddressList(ctx, ep)
+			if _, isProblem := errors.AsType[*ProblemError](err); err == nil || isProblem {
+				progress.FromContext(ctx).KeepAlive()
+			}
+		}
+	})
+
+	return func() {
+		cancel()
+		prober.Wait()
+	}
 }
 
 // download sends r to the first node and copies the response body to w.
@@ -147,19 +184,9 @@ func (r request) withEncodedBody() (request, error) {
 	return r, err
 }
 
-// hasLargeBody reports whether the body exceeds one upload chunk. If so, the time limit applies to
-// each attempt separately, and excludes the time during which the upload makes progress.
-func (r request) hasLargeBody() bool { return r.body != nil && r.body.Size() > api.UploadChunkBytes }
-
-// watchUpload returns the context of one attempt. A request without a large body gets its time
-// limit from Client.doWithFailover and Client.send.
-func (c *Client) watchUpload(ctx context.Context, r request) (context.Context, *api.UploadWatchdog) {
-	if !r.hasLargeBody() {
-		return api.WatchUpload(ctx, 0)
-	}
-
-	return api.WatchUpload(ctx, c.timeLimit(r))
-}
+// hasLargeBody reports whether the body exceeds one step. If so, the time limit applies to each
+// attempt separately.
+func (r request) hasLargeBody() bool { return r.body != nil && r.body.Size() > progress.Step }
 
 // newBodyReader returns a new reader of the body, which is nil if there is none.
 func (r request) newBodyReader() io.Reader {
@@ -238,6 +265,7 @@ func openResponseOnce(ctx context.Context, c *Client, ep *endpoint, r request) (
 	return nil, &ProblemError{problem}
 }
 
+// send sends r once. ctx must limit the time.
 func (c *Client) send(ctx context.Context, ep *endpoint, r request) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, ep.baseURL+r.path, r.newBodyReader())
 	if err != nil {
@@ -262,16 +290,13 @@ func (c *Client) send(ctx context.Context, ep *endpoint, r request) (*http.Respo
 		return nil, err
 	}
 
-	client := c.httpClient
-	if !api.TrackUpload(req) {
-		client.Timeout = c.timeLimit(r)
-	}
-
-	resp, err := client.Do(req)
+	api.TrackUpload(req)
+	resp, err := c.httpClient.Do(req)
 	if err != nil {
 		return nil, fmt.Errorf("calling a node: %w", err)
 	}
 
+	api.TrackResponse(ctx, resp)
 	return resp, nil
 }
 

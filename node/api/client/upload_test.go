@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/trust"
@@ -129,4 +130,70 @@ func TestFileOverTheLimitIsNotSent(t *testing.T) {
 	if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.TooLarge || node.contacts() > 0 {
 		t.Errorf("Verify() = %v after %d requests, want too-large and none", err, node.contacts())
 	}
+}
+
+// sendsSlowly responds with stepCount steps, and pauses before each.
+func sendsSlowly(stepCount int, pause time.Duration) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		for range stepCount {
+			select {
+			case <-time.After(pause):
+			case <-r.Context().Done():
+				return
+			}
+
+			_, _ = w.Write(make([]byte, progress.Step))
+			_ = http.NewResponseController(w).Flush()
+		}
+	}
+}
+
+func TestDownloadIsTimedByItsProgress(t *testing.T) {
+	const stepCount = 20
+
+	inFakeTime(t, func(t *testing.T) {
+		slow := newNode(t).does(sendsSlowly(stepCount, 5*time.Second))
+		spare := newNode(t)
+		for _, addresses := range []string{slow.URL, slow.URL + "," + spare.URL} {
+			c := openWith(t, network.DialContext, addresses)
+			settle(t, c)
+			raw, err := c.FetchRaw(t.Context(), "/v1/trust-lists/310000")
+			if err != nil || len(raw) != stepCount*progress.Step || spare.called() > 0 {
+				t.Errorf("FetchRaw() from %s = %d bytes, %v, want the whole list from the first", addresses, len(raw), err)
+			}
+		}
+
+		trickling := newNode(t).does(sendsSlowly(stepCount, defaultTimeout+time.Second))
+		_, err := openWith(t, network.DialContext, trickling.URL).FetchRaw(t.Context(), "/v1/trust-lists/310000")
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("FetchRaw() from a node that trickles = %v, want %v", err, context.DeadlineExceeded)
+		}
+	})
+}
+
+func TestPublishWaitsWhileTheNodeResponds(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		working := newNode(t).does(func(w http.ResponseWriter, r *http.Request) {
+			time.Sleep(10 * defaultTimeout)
+			says(200, `{"digest":"`+trust.Digest{1}.String()+`","number":7,"index":9}`)(w, r)
+		})
+		spare := newNode(t)
+		for _, addresses := range []string{working.URL, working.URL + "," + spare.URL} {
+			c := openWith(t, network.DialContext, addresses)
+			settle(t, c)
+			accepted, err := c.PublishTrustList(t.Context(), []byte("{}"))
+			if err != nil || accepted.Number != 7 || spare.called() > 0 {
+				t.Errorf("PublishTrustList() to %s = %+v, %v, want the first node's response", addresses, accepted, err)
+			}
+		}
+
+		frozen := newNode(t).does(hangs)
+		time.AfterFunc(time.Minute, func() { frozen.with(func() { frozen.delay = time.Hour }) })
+		_, err := openWith(t, network.DialContext, frozen.URL).PublishTrustList(t.Context(), []byte("{}"))
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("PublishTrustList() to a node that freezes = %v, want %v", err, context.DeadlineExceeded)
+		}
+
+		time.Sleep(time.Hour) // for the last probe
+	})
 }

@@ -1,6 +1,7 @@
 package drafts
 
 import (
+	"context"
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -95,10 +96,9 @@ func (h handler) handlePostDraft(c *route.Call) error {
 		return err
 	}
 
-	ctx, cancel := c.ProposalContext()
-	defer cancel()
-
-	if err := h.manager.SubmitDraft(ctx, raw); err != nil {
+	// The last signature publishes the list, which may evaluate every trust list again.
+	err = c.RunLongWrite(h.ShutdownCtx, func(ctx context.Context) error { return h.manager.SubmitDraft(ctx, raw) })
+	if err != nil {
 		return err
 	}
 

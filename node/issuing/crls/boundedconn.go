@@ -8,6 +8,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -15,7 +16,7 @@ import (
 const (
 	maxElements        = 4_096   // an entry with one CRL has 9
 	maxDepth           = 6       // the CRL's value is at depth 6
-	largeResponseBytes = 1 << 20 // above this, only one response is decoded at a time
+	largeResponseBytes = 1 << 20 // above this, only one message is decoded at a time
 )
 
 // Parts of a BER tag (X.690, 8.1.2).
@@ -70,15 +71,23 @@ func (c *boundedConn) finish() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
+	c.releaseSemaphore()
+	return c.refusal
+}
+
+// releaseSemaphore releases the semaphore if c holds it. The caller holds mu.
+func (c *boundedConn) releaseSemaphore() {
 	if c.holdsSemaphore {
 		<-c.largeResponseSemaphore
+		c.holdsSemaphore = false
 	}
-
-	return c.refusal
 }
 
 // readMessage reads and checks one message.
 func (c *boundedConn) readMessage() error {
+	// The previous message has been decoded. A slow server must not keep other fetches waiting.
+	c.releaseSemaphore()
+
 	var header bytes.Buffer
 	tag, length, err := readBERHeader(io.TeeReader(c.Conn, &header))
 	switch {
@@ -95,7 +104,7 @@ func (c *boundedConn) readMessage() error {
 	}
 
 	message := append(header.Bytes(), make([]byte, length)...)
-	if _, err := io.ReadFull(c.Conn, message[header.Len():]); err != nil {
+	if _, err := io.ReadFull(progress.FromContext(c.ctx).Reader(c.Conn), message[header.Len():]); err != nil {
 		return err
 	}
 
@@ -105,7 +114,7 @@ func (c *boundedConn) readMessage() error {
 	}
 
 	c.byteCount += len(message)
-	if c.byteCount > largeResponseBytes && !c.holdsSemaphore {
+	if c.byteCount > largeResponseBytes {
 		select {
 		case c.largeResponseSemaphore <- struct{}{}:
 			c.holdsSemaphore = true

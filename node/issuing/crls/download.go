@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/security/outbound"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -154,8 +155,8 @@ func sanitiseError(ctx context.Context, err error) error {
 	return errBadResponse
 }
 
-// download downloads at most limit bytes. accept lists media types. ctx must have a deadline. No
-// error quotes the server.
+// download downloads at most limit bytes. accept lists media types. ctx must come from
+// progress.WithTimeout. No error quotes the server.
 func download(ctx context.Context, client *http.Client, address, accept string, limit int) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -173,7 +174,7 @@ func download(ctx context.Context, client *http.Client, address, accept string, 
 		return nil, fmt.Errorf("fetching %s: unexpected HTTP status %d, expected 200", address, resp.StatusCode)
 	}
 
-	raw, err := io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
+	raw, err := io.ReadAll(progress.FromContext(ctx).Reader(io.LimitReader(resp.Body, int64(limit)+1)))
 	if err != nil {
 		return nil, sanitiseError(ctx, err)
 	}

@@ -4,16 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 )
 
 // Limits of one fetch.
 const (
-	fetchTimeout     = time.Minute               // from the DNS lookup to the last byte
+	fetchTimeout     = time.Minute               // restarts after each progress.Step bytes
 	maxResponseBytes = certs.MaxCRLSize + 64<<10 // with room for LDAP's envelope
 )
 
@@ -26,7 +28,7 @@ type fetchedCRL struct {
 
 // A fetcher downloads CRLs. It is safe for concurrent use.
 type fetcher struct {
-	dialer                 restrictedDialer
+	dial                   func(ctx context.Context, network, address string) (net.Conn, error)
 	client                 *http.Client
 	timeout                time.Duration
 	largeResponseSemaphore chan struct{} // held while a large LDAP response is decoded
@@ -34,7 +36,7 @@ type fetcher struct {
 
 func newFetcher(dialer restrictedDialer, timeout time.Duration) *fetcher {
 	return &fetcher{
-		dialer:                 dialer,
+		dial:                   dialer.Dial,
 		client:                 dialer.NewHTTPClient(),
 		timeout:                timeout,
 		largeResponseSemaphore: make(chan struct{}, 1),
@@ -66,12 +68,12 @@ func (f *fetcher) fetchWithTimeout(
 	address crladdress.Address,
 	fetch func(context.Context, crladdress.Address) ([]fetchedCRL, error),
 ) ([]fetchedCRL, error) {
-	ctx, cancel := context.WithTimeout(ctx, f.timeout)
+	ctx, _, cancel := progress.WithTimeout(ctx, f.timeout)
 	defer cancel()
 
 	crls, err := fetch(ctx, address)
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return nil, fmt.Errorf("the server did not send a complete response within %s", f.timeout)
+	if err != nil && errors.Is(context.Cause(ctx), progress.ErrStalled) {
+		return nil, fmt.Errorf("the server sent less than 64 KiB in %s", f.timeout)
 	}
 
 	return crls, err

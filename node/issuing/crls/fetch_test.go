@@ -5,16 +5,21 @@ package crls
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
@@ -166,8 +171,57 @@ func TestServerHangs(t *testing.T) {
 	for _, scheme := range []string{"ldap", "http"} {
 		address := scheme + strings.TrimPrefix(serve(t, once(nil)), "ldap")
 		err := fetchFrom(t, restrictedDialer{AllowedRanges: loopbackRanges}, 50*time.Millisecond, address)
-		if err == nil || !strings.Contains(err.Error(), "within 50ms") {
+		if err == nil || !strings.Contains(err.Error(), "in 50ms") {
 			t.Errorf("fetch(%s) = %v, want a timeout", address, err)
+		}
+	}
+}
+
+func TestFetchIsTimedByItsProgress(t *testing.T) {
+	content := make([]byte, 10*progress.Step) // not a CRL, which is only noticed once all of it has arrived
+	searchDone := der.Sequence(
+		der.Int(1),
+		der.Element(0x65, der.Element(0x0a, []byte{0}), der.OctetString(nil), der.OctetString(nil)),
+	)
+	responses := map[string][]byte{
+		"http": fmt.Appendf(nil, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(content), content),
+		"ldap": append(entryMessage(der.OctetString(content)), searchDone...),
+	}
+	var collector crlCollector
+	collector.add(fetchedCRL{}, content)
+
+	for scheme, response := range responses {
+		for pause, want := range map[time.Duration]string{
+			fetchTimeout / 10: collector.firstErr.Error(),
+			fetchTimeout / 2:  "less than 64 KiB",
+		} {
+			synctest.Test(t, func(t *testing.T) {
+				network := memnet.New()
+				listener := trusttest.Must(network.Listen("127.0.0.1:0"))
+				defer listener.Close()
+
+				go func() {
+					conn := trusttest.Must(listener.Accept())
+					defer conn.Close()
+
+					_, _ = conn.Read(make([]byte, 1024))
+					for piece := range slices.Chunk(response, progress.Step/4) {
+						_, _ = conn.Write(piece)
+						time.Sleep(pause)
+					}
+				}()
+
+				f := newFetcher(restrictedDialer{}, fetchTimeout)
+				f.dial = network.DialContext
+				f.client = &http.Client{Transport: &http.Transport{DialContext: network.DialContext}}
+				path := map[string]string{"http": "/crl", "ldap": "/cn=crl1,c=cn"}[scheme]
+				address := trusttest.Must(crladdress.Parse(scheme + "://" + listener.Addr().String() + path))
+				if _, err := f.fetch(t.Context(), address); err == nil || !strings.Contains(err.Error(), want) {
+					t.Errorf("fetching over %s with 16 KiB every %s = %v, want %q", scheme, pause, err, want)
+				}
+
+				time.Sleep(time.Hour) // for the rest of the response
+			})
 		}
 	}
 }

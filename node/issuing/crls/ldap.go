@@ -35,7 +35,7 @@ var (
 // fetchLDAP reads the CRLs of an entry anonymously. If the entry has none, it is only a base, and
 // fetchLDAP searches below it.
 func (f *fetcher) fetchLDAP(ctx context.Context, address crladdress.Address) (_ []fetchedCRL, err error) {
-	rawConn, err := f.dialer.Dial(ctx, "tcp", address.HostPort)
+	rawConn, err := f.dial(ctx, "tcp", address.HostPort)
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ import (
 const (
 	// connectTimeout is how long one node may take to accept a connection before the next is tried.
 	connectTimeout = 3 * time.Second
-	// callTimeout bounds one of the mirror's own calls to one node.
+	// callTimeout is how long one of the mirror's own calls to one node may make no progress.
 	callTimeout = 10 * time.Second
 	// maxCallResponseBytes limits the response to such a call. The largest response holds the
 	// province settings and their removals.
@@ -73,7 +73,12 @@ func (n Node) send(ctx context.Context, r request) (*http.Response, error) {
 		return nil, fmt.Errorf("%w: %w", errUnsent, err)
 	}
 
-	return resp, err
+	if err != nil {
+		return nil, err
+	}
+
+	api.TrackResponse(ctx, resp)
+	return resp, nil
 }
 
 // A nodePool holds the home nodes. It is safe for concurrent use.
@@ -120,8 +125,8 @@ func (l *Link) call(ctx context.Context, path, contentType string, body []byte) 
 }
 
 func (n Node) call(ctx context.Context, r request) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
+	ctx, watchdog := api.WatchRequest(ctx, callTimeout)
+	defer watchdog.Stop()
 
 	resp, err := n.send(ctx, r)
 	if err != nil {

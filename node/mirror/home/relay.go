@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// relayTimeout leaves time to respond to a client that waits for route.WriteTimeout. The time
-	// spent uploading a file to the node is added to it.
+	// relayTimeout leaves time to respond to a client that waits for route.WriteTimeout. It
+	// restarts while the request or the response makes progress.
 	relayTimeout = route.WriteTimeout - 3*time.Second
 	// maxRelayedResponseBytes limits a relayed response, which is streamed without being buffered.
 	maxRelayedResponseBytes = 64 << 20
@@ -178,7 +178,7 @@ func (l *Link) Forward(c *route.Call, body []byte) error {
 		c.W.Header().Set("Cache-Control", "no-store")
 		c.W.WriteHeader(resp.StatusCode)
 		// The client will notice a truncated response.
-		_, _ = io.Copy(c.W, io.LimitReader(resp.Body, maxRelayedResponseBytes))
+		_, _ = io.Copy(route.NewProgressWriter(c.W), io.LimitReader(resp.Body, maxRelayedResponseBytes))
 		return nil
 	})
 }
@@ -198,8 +198,8 @@ func (l *Link) relay(c *route.Call, body []byte, handleResponse func(*http.Respo
 		return errSecondHop
 	}
 
-	ctx, uploadWatcher := api.WatchUpload(c.R.Context(), relayTimeout)
-	defer uploadWatcher.Stop()
+	ctx, watchdog := api.WatchRequest(c.R.Context(), relayTimeout)
+	defer watchdog.Stop()
 
 	r := request{c.R.Method, c.R.URL.RequestURI(), relayedHeader(c.R), body}
 	relayErr := errHomeUnreachable

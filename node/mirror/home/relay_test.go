@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/httpapi"
@@ -266,4 +267,35 @@ func TestLaterHomeNode(t *testing.T) {
 	if _, err := l.call(t.Context(), "/refused", "", nil); !errors.Is(err, errNotAdmitted) {
 		t.Errorf("call(refused) = %v, want errNotAdmitted", err)
 	}
+}
+
+func TestSlowResponseOfANode(t *testing.T) {
+	const stepCount = 20
+
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		node := network.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			for range stepCount {
+				time.Sleep(callTimeout / 2)
+				_, _ = w.Write(make([]byte, progress.Step))
+				_ = http.NewResponseController(w).Flush()
+			}
+		}))
+
+		node.Start()
+		defer node.Close()
+
+		link := &http.Transport{DialContext: network.DialContext}
+		node.Client().Transport = link
+		handler := front(t, &fakeNode{Server: node})
+		relayed := send(handler, "POST", "https://mirror/v1/queries", "Authorization", "Bearer ht_office")
+		if got := relayed.Body.Len(); got != stepCount*progress.Step {
+			t.Errorf("the mirror relayed %d bytes, want %d", got, stepCount*progress.Step)
+		}
+
+		body, err := Node{node.URL, link}.call(t.Context(), request{http.MethodGet, "/", http.Header{}, nil})
+		if err != nil || len(body) != stepCount*progress.Step {
+			t.Errorf("the mirror's own call = %d bytes, %v, want %d", len(body), err, stepCount*progress.Step)
+		}
+	})
 }

@@ -3,8 +3,10 @@ package lists
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strconv"
 
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
@@ -64,26 +66,10 @@ func (h *Handler) handleGetTrustList(c *route.Call) error {
 		return route.NotFound("This node has no trust list for that province")
 	}
 
-	if c.RespondIfNotModified(member.List.Digest.String()) {
-		return nil
-	}
-
-	raw, release, err := h.sharedLists.acquire(province, member.List.Digest, func() ([]byte, error) {
+	return h.sendTrustList(c, listID{province, member.List.Digest}, func() ([]byte, error) {
 		raw := member.List.ReadRaw()
 		return raw, member.List.CorruptionErr()
 	})
-
-	defer release()
-
-	if err != nil {
-		return err
-	}
-
-	if raw == nil { // The result was shared with a request by digest that began before the list arrived.
-		return route.NotFound("This node has no trust list for that province")
-	}
-
-	return c.Write(route.JSONMediaType, raw)
 }
 
 // writeTrustListByDigest responds with any trust list that the cluster has stored.
@@ -93,23 +79,38 @@ func (h *Handler) writeTrustListByDigest(c *route.Call, province trust.Province,
 		return trust.Refuse(trust.Malformed, "digest must be the digest of a trust list")
 	}
 
-	raw, release, err := h.sharedLists.acquire(province, digest, func() ([]byte, error) {
+	return h.sendTrustList(c, listID{province, digest}, func() ([]byte, error) {
 		tx := h.Registry.ReadTx()
 		defer tx.Close()
-		return state.ListEnvelope(tx.StoreReader(), province, digest)
+
+		raw, err := state.ListEnvelope(tx.StoreReader(), province, digest)
+		if err != nil {
+			return nil, err
+		}
+
+		if raw == nil {
+			return nil, route.NotFound("This node has no such trust list")
+		}
+
+		return raw, nil
 	})
+}
 
-	defer release()
+// sendTrustList responds with the list that read returns, byte for byte. Its digest is the entity tag.
+func (h *Handler) sendTrustList(c *route.Call, id listID, read func() ([]byte, error)) error {
+	if c.RespondIfNotModified(id.digest.String()) {
+		return nil
+	}
 
+	trustList, err := h.sharedLists.acquire(c.R, id, read)
 	if err != nil {
+		c.W.Header().Del("ETag")
 		return err
 	}
+	defer h.sharedLists.release(trustList)
 
-	if raw == nil {
-		return route.NotFound("This node has no such trust list")
-	}
-
-	return writeEnvelope(c, digest, raw)
+	trustList.Send(c.W, route.JSONMediaType)
+	return nil
 }
 
 // historyPageSize is the number of heads in a ListHistory.
@@ -157,15 +158,16 @@ func (h *Handler) handlePublishNationalList(c *route.Call) error {
 		return err
 	}
 
-	ctx, cancel := c.ProposalContext()
-	defer cancel()
-
 	doc, err := national.ReadTrusted(raw) // the leader verifies the key proofs, after the signatures
 	if err != nil {
 		return err
 	}
 
-	index, err := h.publisher.PublishNationalLists(ctx, [][]byte{raw})
+	var index uint64
+	err = c.RunLongWrite(h.ShutdownCtx, func(ctx context.Context) (err error) {
+		index, err = h.publisher.PublishNationalLists(ctx, [][]byte{raw}) // may evaluate every trust list again
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -179,15 +181,24 @@ func (h *Handler) handlePublishTrustList(c *route.Call) error {
 		return err
 	}
 
-	ctx, cancel := c.ProposalContext()
-	defer cancel()
-
 	compressed, accepted, err := compressTrustList(raw)
 	if err != nil {
 		return err
 	}
 
-	index, err := h.publisher.PublishTrustListWithIndex(ctx, compressed)
+	var index uint64
+	err = c.RunLongWrite(h.ShutdownCtx, func(ctx context.Context) (err error) {
+		for {
+			index, err = h.publisher.PublishTrustListWithIndex(ctx, compressed)
+			if !errors.Is(err, consensus.ErrCountInProgress) { // each call advances the count
+				return err
+			}
+
+			if ctx.Err() != nil {
+				return consensus.ErrClosed // or the client has gone, and reads no response
+			}
+		}
+	})
 	if err != nil {
 		return err
 	}

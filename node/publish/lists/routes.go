@@ -21,7 +21,11 @@ type Handler struct {
 
 // New returns a Handler.
 func New(s *route.Shared, publisher Publisher) *Handler {
-	return &Handler{Shared: s, publisher: publisher}
+	return &Handler{
+		Shared:      s,
+		publisher:   publisher,
+		sharedLists: sharedLists{quota: s.ResponseQuota, byID: map[listID]*sharedList{}},
+	}
 }
 
 // Feature serves the signed lists. At a mirror only the read-only routes work.

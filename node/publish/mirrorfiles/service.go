@@ -20,6 +20,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/limit"
 	"github.com/hutong-project/hutong/node/server/feature"
@@ -182,7 +183,7 @@ func (h *handler) sendFile(c *route.Call, name mirrorfile.FileName, raw []byte) 
 	}
 
 	out := c.NewDownloadWriter()
-	for chunk := range slices.Chunk(raw, route.DownloadChunkBytes) {
+	for chunk := range slices.Chunk(raw, progress.Step) {
 		if _, err := out.Write(chunk); err != nil || h.ShutdownCtx.Err() != nil {
 			return // the client will see that the file is truncated
 		}

@@ -137,7 +137,12 @@ func (s *Service) propagateChange(ctx context.Context, changeErr error) error {
 
 	var group sync.WaitGroup
 	group.Go(func() { s.exchangeSettings(ctx, true) })
-	if err := s.proposeUnreplicated(ctx); err != nil {
+
+	// If the settings are too large to replicate in this time, runProposeLoop does it without a limit.
+	proposeCtx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+
+	if err := s.proposeUnreplicated(proposeCtx); err != nil {
 		s.log.Warn("the province settings are not replicated yet", "error", err)
 	}
 

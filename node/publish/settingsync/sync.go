@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/federation/delay"
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/livesettings"
@@ -32,8 +33,8 @@ const (
 
 	minReconcileInterval = 100 * time.Millisecond // every entry of the Raft log wakes the reader
 	exchangeInterval     = 5 * time.Second        // while nothing changes
-	exchangeTimeout      = time.Second            // for a member to respond
-	proposeTimeout       = 3 * time.Second        // for the cluster to commit
+	exchangeTimeout      = time.Second            // for a member to respond, or a copy to make progress
+	proposeTimeout       = 3 * time.Second        // how long a request waits for the cluster to commit
 
 	// mirrorDelaySeconds is how long a mirror may take to follow a change. Mirrors report every ten
 	// seconds.
@@ -207,9 +208,6 @@ func (s *Service) proposeUnreplicated(ctx context.Context) error {
 		return state.ErrNoLeader
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
-	defer cancel()
-
 	return errors.Join(s.host.Registry.PutSettings(ctx, command), s.reconcile())
 }
 
@@ -236,7 +234,7 @@ func (s *Service) exchangeSettings(ctx context.Context, sendCopy bool) {
 		req.Removals = snapshot.Removals
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
+	ctx, _, cancel := progress.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 
 	feature.CallAllMembers(

@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/federation/delay"
+	"github.com/hutong-project/hutong/federation/progress"
 )
 
 // callTimeout bounds a call to another node.
@@ -61,9 +62,9 @@ func (m Members) IsRemoved(id string) bool {
 	return m.Registry.HasCaughtUp() && !m.Registry.Cluster().HasMember(id)
 }
 
-// Call implements transport.Link. It waits for at most 4 seconds.
+// Call implements transport.Link. It waits for at most 4 seconds without progress.
 func (m Members) Call(ctx context.Context, nodeID, kind string, request []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, _, cancel := progress.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
 	link, _ := m.Registry.Cluster().OtherMembers()

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/query/sharing"
@@ -82,7 +83,7 @@ func (s *uploadServer) download(host byte) (n int64) {
 	resp := trusttest.Must(s.line(host, 1000).Get("http://node/v1/large"))
 	defer resp.Body.Close()
 	for {
-		got, err := io.CopyN(io.Discard, resp.Body, route.DownloadChunkBytes)
+		got, err := io.CopyN(io.Discard, resp.Body, progress.Step)
 		n += got
 		if err != nil {
 			return n
@@ -181,7 +182,7 @@ func TestStalledUpload(t *testing.T) {
 			"/v1/trust-lists":              api.CodeUploadStalled,
 			"/license/national/verifyfile": `"status":"2","message":"服务超时：上传停滞`,
 		} {
-			for _, piece := range []int{0, api.UploadChunkBytes / 4} {
+			for _, piece := range []int{0, progress.Step / 4} {
 				status, got := s.post(s.dial(1), path, 1<<20, 512<<10, piece)
 				if status != http.StatusRequestTimeout || !strings.Contains(got, want) {
 					t.Errorf("%s in pieces of %d bytes = %d %s, want 408 with %s", path, piece, status, got, want)
@@ -219,8 +220,8 @@ func TestSlowSendersYield(t *testing.T) {
 					s.dial(host),
 					"/v1/verify",
 					size,
-					size-20*api.UploadChunkBytes,
-					api.UploadChunkBytes,
+					size-20*progress.Step,
+					progress.Step,
 				)
 				statuses <- status
 			})

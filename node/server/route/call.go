@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/login"
@@ -24,8 +25,8 @@ const MaxSmallBodyBytes = 64 << 10
 
 // Time limits of a request. Reading and proposing together fit into WriteTimeout.
 const (
-	// ReadTimeout applies to the header and the first api.UploadChunkBytes of the body, and then to
-	// each additional chunk.
+	// ReadTimeout and WriteTimeout start with the request, and restart after each progress.Step
+	// bytes of a body.
 	ReadTimeout    = 10 * time.Second
 	WriteTimeout   = 30 * time.Second
 	ProposeTimeout = 10 * time.Second // for the cluster to commit a write
@@ -46,6 +47,7 @@ type Call struct {
 	Reservation *Reservation
 	Audit       *AuditRecorder // nil without an audit log
 
+	responseQuota *BodyQuota
 	authenticator access.Authenticator
 	auditBodyFunc func(*Call, any) // see Route.AuditBody
 }
@@ -69,7 +71,7 @@ func (c *Call) ReadBody(quota *BodyQuota, limit int64) ([]byte, error) {
 	c.Reservation = quota.NewReservation(c.R)
 	body, err := c.Reservation.readBody(c.W, c.R, limit)
 	// The caller may have lost its access since the policy was checked.
-	if err == nil && len(body) >= api.UploadChunkBytes {
+	if err == nil && len(body) >= progress.Step {
 		err = c.NewAccessCheck()()
 	}
 
@@ -128,9 +130,36 @@ func (c *Call) ProposalContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(c.R.Context(), ProposeTimeout)
 }
 
+// RunLongWrite calls write without a time limit, for a write whose work grows with its input, such as
+// a list. The context is done when the client disconnects or shutdownCtx is done. The response then
+// gets a new WriteTimeout.
+func (c *Call) RunLongWrite(shutdownCtx context.Context, write func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(c.R.Context())
+	defer cancel()
+	defer context.AfterFunc(shutdownCtx, cancel)()
+
+	controller := http.NewResponseController(c.W)
+	_ = controller.SetWriteDeadline(time.Time{}) // fails only without a real connection
+	defer func() { _ = controller.SetWriteDeadline(time.Now().Add(WriteTimeout)) }()
+
+	return write(ctx)
+}
+
 // Write sends a 200 response. It always returns nil: after a failed write there is no client to
 // report to.
+//
+// A large body has no overall time limit, and is charged to Shared.ResponseQuota meanwhile. If that
+// is full, the body must be sent within the request's WriteTimeout. It is not refused, because the
+// request may already have taken effect.
 func (c *Call) Write(contentType string, body []byte) error {
+	if len(body) > progress.Step {
+		if held, err := c.responseQuota.Hold(c.R, body); err == nil {
+			defer held.Release()
+			held.Send(c.W, contentType)
+			return nil
+		}
+	}
+
 	c.W.Header().Set("Content-Type", contentType)
 	_, _ = c.W.Write(body)
 	return nil

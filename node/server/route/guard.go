@@ -17,6 +17,7 @@ import (
 type Guard struct {
 	authenticator access.Authenticator
 	log           *slog.Logger
+	responseQuota *BodyQuota
 	metrics       *Metrics // may be nil
 	auditLog      AuditLog // nil records nothing
 	// committedAnonymousChanges has a key for each change that a document or ticket authorized.
@@ -27,7 +28,13 @@ type Guard struct {
 
 // NewGuard returns the Guard of a server.
 func NewGuard(s *Shared, authenticator access.Authenticator, log *slog.Logger) *Guard {
-	return &Guard{authenticator: authenticator, log: log, metrics: s.Metrics, auditLog: s.AuditLog}
+	return &Guard{
+		authenticator: authenticator,
+		log:           log,
+		responseQuota: s.ResponseQuota,
+		metrics:       s.Metrics,
+		auditLog:      s.AuditLog,
+	}
 }
 
 // RecordRefusal records a request that reached no route.
@@ -42,7 +49,7 @@ func (g *Guard) RecordRefusal(r *http.Request, action string, status int) {
 // Handler returns the handler that serves rt.
 func (g *Guard) Handler(rt Route) http.HandlerFunc {
 	return g.metrics.instrument(func(w http.ResponseWriter, r *http.Request) {
-		g.serveWithAudit(&Call{W: w, R: r, Log: g.log, authenticator: g.authenticator}, &rt)
+		g.serveWithAudit(&Call{W: w, R: r, Log: g.log, authenticator: g.authenticator, responseQuota: g.responseQuota}, &rt)
 	})
 }
 

@@ -112,10 +112,6 @@ var errorResponses = []struct {
 	{consensus.ErrUnknownOutcome, errUnknownOutcome},
 	{consensus.ErrNoLeader, Unavailable("no-leader", "The cluster has no leader; try again")},
 	{consensus.ErrBusy, Unavailable("busy", "Too many requests are in progress; try again")},
-	{
-		consensus.ErrCountInProgress,
-		Unavailable("counting", "The status log is being counted; send the trust list again"),
-	},
 	{consensus.ErrClosed, Unavailable("stopping", "The node is stopping")},
 	{consensus.ErrStopped, Unavailable("stopping", "The node has stopped itself")},
 	{sm2sig.ErrUnavailable, Unavailable("not-ready", "The key server is unavailable; try again")},

@@ -12,8 +12,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // Memory quotas for bodies in flight, separate so that one kind cannot crowd out another: requests
@@ -24,6 +25,10 @@ const (
 	listBodyQuotaBytes   = 1 << 30
 	verifyBodyQuotaBytes = 160 << 20
 )
+
+// responseBytesPerAddress is the part of Shared.ResponseQuota that one address may use. It fits the
+// largest trust list together with other responses.
+const responseBytesPerAddress = list.MaxBytes + 32<<20
 
 // ordinaryShareBytes is the memory that an office needs for two or three sealed files at once, in
 // bytes.
@@ -218,16 +223,20 @@ func (c *Reservation) releaseLocked() {
 	c.usedBytes = 0
 }
 
-// readBody reads a body. The server's deadlines apply to the first api.UploadChunkBytes, and each
-// chunk renews them.
+// readBody reads a body. The server's deadlines apply to the first progress.Step bytes, and each
+// step renews them.
 func (c *Reservation) readBody(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, err error) {
 	if r.ContentLength >= 0 {
 		limit = min(limit, r.ContentLength) // net/http never delivers more
 	}
 
-	reader := http.MaxBytesReader(w, r.Body, limit)
 	controller := http.NewResponseController(w)
 	upload := transfer{controller.SetReadDeadline, time.Now()}
+	meter := progress.NewMeter(func() {
+		c.extendDeadline(upload, ReadTimeout)
+		_ = controller.SetWriteDeadline(time.Now().Add(WriteTimeout))
+	})
+	reader := meter.Reader(http.MaxBytesReader(w, r.Body, limit))
 	defer func() {
 		if c.endTransfer() {
 			body = nil
@@ -235,13 +244,7 @@ func (c *Reservation) readBody(w http.ResponseWriter, r *http.Request, limit int
 		}
 	}()
 
-	for creditedChunks := 0; ; {
-		if chunks := len(body) / api.UploadChunkBytes; chunks > creditedChunks {
-			creditedChunks = chunks
-			c.extendDeadline(upload, ReadTimeout)
-			_ = controller.SetWriteDeadline(time.Now().Add(WriteTimeout))
-		}
-
+	for {
 		if len(body) == cap(body) {
 			if body, err = c.growBuffer(body, int(limit)+1); err != nil { // one extra byte to detect the end
 				return nil, err
@@ -251,6 +254,11 @@ func (c *Reservation) readBody(w http.ResponseWriter, r *http.Request, limit int
 		n, err := reader.Read(body[len(body):cap(body)])
 		body = body[:len(body)+n]
 		if err == io.EOF {
+			// net/http now reads in the background, and would mistake a timeout for a disconnect.
+			if !c.endTransfer() {
+				_ = controller.SetReadDeadline(time.Time{})
+			}
+
 			return body, nil
 		}
 
@@ -261,8 +269,8 @@ func (c *Reservation) readBody(w http.ResponseWriter, r *http.Request, limit int
 }
 
 // WriteResponse writes a response that may be much larger than its request, and charges it to the
-// reservation. The client has WriteTimeout for each DownloadChunkBytes. WriteResponse fails like
-// Add, and only before it has written anything.
+// reservation. The client has WriteTimeout for each progress.Step bytes. WriteResponse fails like
+// Reserve, and only before it has written anything.
 func (c *Reservation) WriteResponse(w http.ResponseWriter, body []byte) error {
 	if err := c.Reserve(len(body)); err != nil {
 		return err
@@ -272,13 +280,9 @@ func (c *Reservation) WriteResponse(w http.ResponseWriter, body []byte) error {
 
 	w.Header().Set("Content-Length", strconv.Itoa(len(body))) // so that the client notices an eviction
 	download := transfer{http.NewResponseController(w).SetWriteDeadline, time.Now()}
-	for chunk := range slices.Chunk(body, DownloadChunkBytes) {
-		c.extendDeadline(download, WriteTimeout)
-		if _, err := w.Write(chunk); err != nil {
-			break // there is no client to report to
-		}
-	}
-
+	restartTimeout := func() { c.extendDeadline(download, WriteTimeout) }
+	restartTimeout()
+	_, _ = progress.NewMeter(restartTimeout).Writer(w).Write(body) // there is no client to report to
 	return nil
 }
 

@@ -40,6 +40,8 @@ type Shared struct {
 	// The memory quotas for bodies in flight: for requests with a token, for signed lists, and for
 	// credentials to verify or look up.
 	TokenBodyQuota, ListBodyQuota, VerifyBodyQuota *BodyQuota
+	// ResponseQuota limits the memory of the large responses that clients are reading.
+	ResponseQuota *BodyQuota
 
 	// ShutdownCtx is cancelled when the server begins to shut down. A handler that waits must watch
 	// it.
@@ -77,6 +79,7 @@ func NewShared(cfg Config) *Shared {
 		TokenBodyQuota:  NewBodyQuota(tokenBodyQuotaBytes, tokenBodyQuotaBytes/4),
 		ListBodyQuota:   NewMemoryCappedBodyQuota(listBodyQuotaBytes),
 		VerifyBodyQuota: NewMemoryCappedBodyQuota(verifyBodyQuotaBytes),
+		ResponseQuota:   NewBodyQuota(2*responseBytesPerAddress, responseBytesPerAddress),
 	}
 	s.ShutdownCtx, s.cancelShutdownCtx = context.WithCancel(context.Background())
 	return s

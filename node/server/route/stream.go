@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A DownloadWriter renews the write deadline for every write, so that a large response may take
-// long but a stalled client may not. It fails once the caller has lost its access.
+// A DownloadWriter writes a response that the node produces piece by piece, so that the response may
+// take long but a stalled client may not. It fails once the caller has lost its access.
 type DownloadWriter struct {
 	w            http.ResponseWriter
 	checkAccess  func() error
@@ -28,12 +28,7 @@ func (d *DownloadWriter) Write(b []byte) (int, error) {
 		return 0, err
 	}
 
-	controller := http.NewResponseController(d.w)
-	if err := IgnoreNotSupported(controller.SetWriteDeadline(time.Now().Add(WriteTimeout))); err != nil {
-		return 0, err
-	}
-
-	n, err := d.w.Write(b)
+	n, err := NewProgressWriter(d.w).Write(b) // the time that the node took for b does not count
 	d.BytesWritten += int64(n)
 	return n, err
 }
@@ -47,10 +42,6 @@ func IgnoreNotSupported(err error) error {
 
 	return err
 }
-
-// DownloadChunkBytes is the number of bytes of a download that a client must read within
-// WriteTimeout.
-const DownloadChunkBytes = 64 << 10
 
 // drainTimeout is the time a client has to read the remaining responses after the node ends its batch.
 const drainTimeout = time.Second

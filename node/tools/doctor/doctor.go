@@ -37,7 +37,7 @@ const (
 	whoAuthority     = "the issuing authority"
 )
 
-// nodeTimeout bounds all requests to the node together.
+// nodeTimeout bounds all requests to the node together, unless a download makes progress.
 const nodeTimeout = 15 * time.Second
 
 // A Finding is one thing that is wrong.

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/connect"
@@ -31,7 +32,7 @@ func (r *Report) checkRunningNode(ctx context.Context, cfg *config.Config, opts 
 	defer nodeClient.Close()
 
 	r.Examined = append(r.Examined, nodeClient.BaseURL())
-	requestCtx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	requestCtx, _, cancel := progress.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 
 	state, err := nodeClient.Node(requestCtx)

@@ -33,7 +33,7 @@ func (r *ageRun) publishTrustList(ctx context.Context, operation string, draft *
 	signedList := r.localProvince.RecordList(must(draft.Sign(must(sm2sig.FromScalar(r.ListKey)))))
 	var recordChanges func()
 	err := r.measurePublication(ctx, operation, func() error {
-		_, err := r.node.Client.PublishTrustListUntilCounted(ctx, signedList.Raw, func() {})
+		_, err := r.node.Client.PublishTrustList(ctx, signedList.Raw)
 		return err
 	}, func() { recordChanges = r.startMeter(operation+": coordinator's changes", r.node) })
 	if err != nil {

@@ -2,7 +2,6 @@ package national
 
 import (
 	"cmp"
-	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/cmd/internal/profile"
+	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -288,7 +288,7 @@ func (w *workspace) chooseNode(members []national.Province) error {
 // node is usable.
 func (w *workspace) probeNode() bool {
 	if w.nodeAddresses != "" && !w.hasProbedNode {
-		ctx, cancel := context.WithTimeout(w.cmd.Context(), probeTimeout)
+		ctx, _, cancel := progress.WithTimeout(w.cmd.Context(), probeTimeout)
 		defer cancel()
 
 		w.hasProbedNode = true

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
@@ -78,7 +77,7 @@ func (r *publishRun) sendTrustList(trustList *list.Document) error {
 	if r.nodes.trustListDigestInForce() != trustList.Digest {
 		r.hadNonRenewalWork = true
 		err := r.nodes.submitList(func(n *client.Client) (api.ListAccepted, error) {
-			return r.sendListUntilLogCounted(n, trustList)
+			return r.uploadTrustList(n, trustList)
 		})
 		if err != nil {
 			return err
@@ -91,21 +90,17 @@ func (r *publishRun) sendTrustList(trustList *list.Document) error {
 	return nil
 }
 
-// countingNoticeInterval is the time between progress messages while the cluster counts its status
-// log.
-const countingNoticeInterval = 10 * time.Second
-
-// sendListUntilLogCounted sends trustList until the cluster has counted its status log under that
-// list. --wait does not apply, because each request advances the count.
-func (r *publishRun) sendListUntilLogCounted(n *client.Client, trustList *list.Document) (api.ListAccepted, error) {
-	var announcedAt time.Time
-	return n.PublishTrustListUntilCounted(r.cmd.Context(), trustList.Raw, func() {
-		if time.Since(announcedAt) >= countingNoticeInterval {
-			cli.Stderr(r.cmd).
-				Printf("waiting for the cluster to count the status log under trust list %d\n", trustList.Number)
-			announcedAt = time.Now()
-		}
+// uploadTrustList sends trustList and shows the progress. --wait does not apply while the node is
+// working on the list.
+func (r *publishRun) uploadTrustList(n *client.Client, trustList *list.Document) (api.ListAccepted, error) {
+	ctx, stop := cli.ShowTransfer(r.cmd, cli.Transfer{
+		Name:       phrase.New("sending trust list %d", trustList.Number),
+		TotalBytes: len(trustList.Raw),
+		Afterwards: phrase.New("waiting for the cluster to check trust list %d", trustList.Number),
 	})
+	defer stop()
+
+	return n.PublishTrustList(ctx, trustList.Raw)
 }
 
 // publishToFile signs the documents offline and writes them to --out.

@@ -25,10 +25,31 @@ export function timeoutSignal(ms) {
   return controller.signal;
 }
 
+// A response has no overall time limit: its timeout restarts after this many bytes.
+const stepBytes = 64 * 1024;
+
+// Returns the text of a response, and calls onStep after each stepBytes.
+async function readText(response, onStep) {
+  const reader = response.body.getReader();
+  const decoder = new TextDecoder();
+  let text = "";
+  let bytesInStep = 0;
+  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    text += decoder.decode(chunk.value, { stream: true });
+    bytesInStep += chunk.value.length;
+    if (bytesInStep >= stepBytes) {
+      bytesInStep %= stepBytes;
+      onStep();
+    }
+  }
+
+  return text + decoder.decode();
+}
+
 /**
  * Sends a request and returns its JSON body, or null for status 204. It throws an APIError unless
- * the status is 2xx. The options are those of fetch, and: json, a value to POST; timeout, in
- * milliseconds; send, a replacement for fetch.
+ * the status is 2xx. The options are those of fetch, and: json, a value to POST; timeout, the
+ * milliseconds without progress; send, a replacement for fetch.
  */
 export async function api(path, { json, timeout, send = fetch, ...init } = {}) {
   if (json !== undefined) {
@@ -41,15 +62,22 @@ export async function api(path, { json, timeout, send = fetch, ...init } = {}) {
   }
 
   init.headers = { "Accept-Language": language, ...init.headers };
+  const controller = new AbortController();
+  let timer;
+  const restartTimeout = () => {
+    clearTimeout(timer);
+    timer = timeout && setTimeout(() => controller.abort(), timeout);
+  };
   if (timeout) {
-    init.signal = timeoutSignal(timeout);
+    init.signal = controller.signal;
+    restartTimeout();
   }
 
   let response;
   try {
     response = await send(path, init);
     if (response.ok) {
-      return response.status === 204 ? null : await response.json();
+      return response.status === 204 ? null : JSON.parse(await readText(response, restartTimeout));
     }
   } catch {
     throw new APIError(0);

@@ -21,8 +21,7 @@ final class Failover {
      * endpoint may succeed.
      */
     private static final List<String> NO_EFFECT_CODES = Arrays.asList(
-        "no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable",
-        "counting");
+        "no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable");
 
     private final EndpointPool pool;
     private final Request request;

@@ -1,0 +1,145 @@
+package httpapi_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/federation/progress"
+	"github.com/hutong-project/hutong/node/publish/lists"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const documentBytes = 20 * progress.Step
+
+// withDownloadServer runs a server in fake time. GET /v1/document responds with documentBytes.
+func withDownloadServer(t *testing.T, publisher lists.Publisher, test func(*testing.T, *uploadServer)) {
+	w := apitest.Open(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := &uploadServer{listener: trusttest.Must(memnet.New().Listen("127.0.0.1:0"))}
+		s.TestServer = w.NewServerWith(t, func(c *apitest.Config) {
+			c.Lists = publisher
+			c.ExtraRoutes = func(server *apitest.TestServer) []route.Route {
+				server.Shared.ResponseQuota = route.NewBodyQuota(3*documentBytes, 2*documentBytes)
+				document := largeResponse(server)
+				document.Pattern = "GET /v1/document"
+				document.Handle = func(c *route.Call) error { return c.Write("text/plain", zeros[:documentBytes]) }
+				return []route.Route{document}
+			}
+		})
+
+		servedCh := make(chan error)
+		go func() { servedCh <- s.Serve(s.listener) }()
+		test(t, s)
+		if err := errors.Join(s.Shutdown(context.Background()), <-servedCh); err != nil {
+			t.Error(err)
+		}
+
+		if usedBytes, _ := s.Shared.ResponseQuota.Usage(); usedBytes != 0 {
+			t.Errorf("%d bytes of responses are held at the end, want none", usedBytes)
+		}
+
+		time.Sleep(time.Minute) // for the last pause of a slow connection
+	})
+}
+
+// isDocumentComplete reads the document with a pause after each step, and reports whether all of it
+// arrived.
+func (s *uploadServer) isDocumentComplete(host byte, pause time.Duration) bool {
+	resp := trusttest.Must(s.line(host, 1_000_000).Get("http://node/v1/document"))
+	defer resp.Body.Close()
+
+	for range documentBytes / progress.Step {
+		if _, err := io.CopyN(io.Discard, resp.Body, progress.Step); err != nil {
+			return false
+		}
+
+		time.Sleep(pause)
+	}
+
+	return true
+}
+
+func TestResponseIsTimedByItsProgress(t *testing.T) {
+	withDownloadServer(t, nil, func(t *testing.T, s *uploadServer) {
+		for pause, want := range map[time.Duration]bool{route.WriteTimeout / 2: true, 2 * route.WriteTimeout: false} {
+			if got := s.isDocumentComplete(1, pause); got != want {
+				t.Errorf("with %s for each step, the response is complete: %t, want %t", pause, got, want)
+			}
+		}
+	})
+}
+
+// Slow readers hold no more than the quota for longer than WriteTimeout, and one address cannot keep
+// the quota from another.
+func TestSlowReadersAreLimited(t *testing.T) {
+	const pause = route.WriteTimeout / 3
+
+	withDownloadServer(t, nil, func(t *testing.T, s *uploadServer) {
+		hosts := []byte{1, 1, 1, 2, 3}
+		isComplete := make([]bool, len(hosts))
+		var readers sync.WaitGroup
+		for i, host := range hosts {
+			readers.Go(func() { isComplete[i] = s.isDocumentComplete(host, pause) })
+			time.Sleep(time.Second)
+		}
+
+		readers.Wait()
+		if isComplete[2] {
+			t.Error("a response beyond the address's quota got more time, want it cut off")
+		}
+
+		if isComplete[0] == isComplete[1] || !isComplete[3] || !isComplete[4] {
+			t.Errorf("the complete responses of the hosts %v are %v, want one for each host", hosts, isComplete)
+		}
+	})
+}
+
+// A slowPublisher needs several long calls to count the status log.
+type slowPublisher struct {
+	lists.Publisher
+	callsLeft int
+}
+
+func (p *slowPublisher) PublishTrustListWithIndex(ctx context.Context, _ []byte) (uint64, error) {
+	select {
+	case <-time.After(2 * route.WriteTimeout):
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+
+	p.callsLeft--
+	if p.callsLeft > 0 {
+		return 0, consensus.ErrCountInProgress
+	}
+
+	return 1, nil
+}
+
+func TestPublicationHasNoTimeLimit(t *testing.T) {
+	raw := apitest.Open(t).TrustList(1, trust.Digest{}, nil)
+	raw = append(raw, bytes.Repeat([]byte(" "), progress.Step-len(raw))...) // its last byte restarts the timeouts
+	publisher := &slowPublisher{callsLeft: 3}
+	withDownloadServer(t, publisher, func(t *testing.T, s *uploadServer) {
+		resp, err := s.line(1, 1000).Post("http://node/v1/trust-lists", route.JSONMediaType, bytes.NewReader(raw))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+
+		if body, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK || publisher.callsLeft > 0 {
+			t.Errorf("publishing = %s %s with %d calls left, want 200", resp.Status, body, publisher.callsLeft)
+		}
+	})
+}
