@@ -2,8 +2,8 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"net/url"
+	"strconv"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
@@ -16,7 +16,14 @@ func (c *Client) Country(ctx context.Context) (api.Country, error) {
 
 // CountryMember returns the state of one member with a page of its authorities. offset is 0, or the
 // previous page's Next.
-func (c *Client) CountryMember(ctx context.Context, province trust.Province, offset int) (api.MemberDetail, error) {
-	path := fmt.Sprintf("/v1/country/members/%s?from=%d", url.PathEscape(string(province)), offset)
+// If search is not empty, the page has only authorities whose name or code contains each of its words.
+func (c *Client) CountryMember(
+	ctx context.Context,
+	province trust.Province,
+	search string,
+	offset int,
+) (api.MemberDetail, error) {
+	query := url.Values{"from": {strconv.Itoa(offset)}, "search": {search}}
+	path := "/v1/country/members/" + url.PathEscape(string(province)) + "?" + query.Encode()
 	return call[api.MemberDetail](ctx, c, request{path: path, target: firstNode})
 }

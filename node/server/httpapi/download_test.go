@@ -138,7 +138,8 @@ func TestPublicationHasNoTimeLimit(t *testing.T) {
 		}
 		defer resp.Body.Close()
 
-		if body, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK || publisher.callsLeft > 0 {
+		body, _ := io.ReadAll(resp.Body)
+		if resp.StatusCode != http.StatusOK || publisher.callsLeft > 0 {
 			t.Errorf("publishing = %s %s with %d calls left, want 200", resp.Status, body, publisher.callsLeft)
 		}
 	})

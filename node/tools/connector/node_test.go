@@ -3,6 +3,8 @@ package connector
 import (
 	"strings"
 	"testing"
+
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 func TestCheckAuthority(t *testing.T) {
@@ -22,6 +24,10 @@ func TestCheckAuthority(t *testing.T) {
 			a := testParser().authorityInfo
 			a.Authority = c.ofToken
 			a.Operated = c.operated
+			if c.ofToken != stranger {
+				a.Anchors = []list.Anchor{{Authority: c.ofToken}}
+			}
+
 			connector := Connector{store: &store{syncState: syncState{Authority: c.ofState}}}
 			err := connector.checkAuthority(a)
 			if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {

@@ -99,7 +99,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	file := filepath.Join(dir, first.Code+".profile")
 	err = cmp.Or(
 		os.WriteFile(file, []byte("ht_left"), 0o644),
-		w.p.CreateAuthorityProfiles(dir, must(w.p.AuthoritiesWithoutToken(plan))),
+		w.p.CreateAuthorityProfiles(dir, must(w.p.AuthoritiesWithoutToken(plan)), func(int) {}),
 	)
 	if err != nil {
 		t.Fatal(err)

@@ -230,7 +230,7 @@ func (l *TrustList) ChangeAnchorStatus(id string, change AnchorStatusChange, now
 	switch {
 	case anchor == nil:
 		return nil, fmt.Errorf("changing an anchor: unknown id %.70q; ids in the draft: %s",
-			id, strings.Join(draft.anchorIDs(), " "))
+			id, draft.describeAnchorIDs())
 	case anchor.Status == change.Status && change.CompromisedSince.IsZero():
 		return nil, fmt.Errorf(
 			"changing anchor %s: the anchor has already been %s since %s",
@@ -293,14 +293,32 @@ func (d *Draft) AnchorsSharingKey(anchor *list.Anchor) (ids []string) {
 // anchorsWithStolenKey maps the id of each anchor without a record of theft to the id of a
 // compromised anchor that has the same key.
 func (d Draft) anchorsWithStolenKey() map[string]string {
+	compromisedIDsByKey := map[trust.KeyID]string{}
+	for i := range d.Anchors {
+		anchor := &d.Anchors[i]
+		if anchor.CompromisedSince.IsZero() {
+			continue
+		}
+
+		if cert, err := certs.Parse(anchor.Certificate); err == nil {
+			compromisedIDsByKey[cert.CanonicalKeyID()] = anchor.ID
+		}
+	}
+
+	if len(compromisedIDsByKey) == 0 {
+		return nil
+	}
+
 	compromisedIDsByAnchor := map[string]string{}
 	for i := range d.Anchors {
-		if a := &d.Anchors[i]; !a.CompromisedSince.IsZero() {
-			for _, id := range d.AnchorsSharingKey(a) {
-				if d.findAnchor(id).CompromisedSince.IsZero() {
-					compromisedIDsByAnchor[id] = a.ID
-				}
-			}
+		anchor := &d.Anchors[i]
+		cert, err := certs.Parse(anchor.Certificate)
+		if err != nil || !anchor.CompromisedSince.IsZero() {
+			continue
+		}
+
+		if id, isStolen := compromisedIDsByKey[cert.CanonicalKeyID()]; isStolen {
+			compromisedIDsByAnchor[anchor.ID] = id
 		}
 	}
 

@@ -53,13 +53,42 @@ func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.Accepte
 	}
 }
 
-// reviewAgainstDraft compares a new anchor with those that have the same key.
-func (l *TrustList) reviewAgainstDraft(result *ImportResult, cert *certs.Certificate) {
-	for i := range l.Draft.Anchors {
-		switch a := &l.Draft.Anchors[i]; {
-		case !a.CompromisedSince.IsZero() && bytes.Contains(a.Certificate, cert.RawSPKI):
+// A draftIndex lets an import compare each of thousands of new anchors with the draft, without
+// reading the whole draft each time.
+type draftIndex struct {
+	anchorsByCertificate map[string][]*list.Anchor // by DER
+	compromisedAnchors   []*list.Anchor
+	hasStatusKey         map[string]bool // by authority
+}
+
+func indexDraft(d *Draft) *draftIndex {
+	index := &draftIndex{anchorsByCertificate: map[string][]*list.Anchor{}, hasStatusKey: map[string]bool{}}
+	for i := range d.Anchors {
+		anchor := &d.Anchors[i]
+		der := string(anchor.Certificate)
+		index.anchorsByCertificate[der] = append(index.anchorsByCertificate[der], anchor)
+		if !anchor.CompromisedSince.IsZero() {
+			index.compromisedAnchors = append(index.compromisedAnchors, anchor)
+		}
+
+		if len(anchor.StatusKeys) > 0 {
+			index.hasStatusKey[anchor.Authority] = true
+		}
+	}
+
+	return index
+}
+
+// reviewNewAnchor compares a new anchor with those that have the same key.
+func (x *draftIndex) reviewNewAnchor(result *ImportResult, cert *certs.Certificate) {
+	for _, a := range x.compromisedAnchors {
+		if bytes.Contains(a.Certificate, cert.RawSPKI) {
 			result.rejectUnlessForced(newCompromisedKeyError(a))
-		case bytes.Equal(a.Certificate, cert.Raw) && slices.ContainsFunc(a.Roles, result.Anchor.HasRole):
+		}
+	}
+
+	for _, a := range x.anchorsByCertificate[string(cert.Raw)] {
+		if a.CompromisedSince.IsZero() && slices.ContainsFunc(a.Roles, result.Anchor.HasRole) {
 			result.Warnings = append(result.Warnings, phrase.New("the certificate is also listed as %s", a.ID))
 		}
 	}

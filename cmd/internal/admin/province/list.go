@@ -1,10 +1,11 @@
 package province
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sort"
+	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
@@ -12,6 +13,8 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
@@ -100,31 +103,39 @@ func (d Draft) clone() Draft {
 	return d
 }
 
+// searchAnchor returns the index that the anchor with this id has or would have.
+func (d *Draft) searchAnchor(id string) (index int, found bool) {
+	return sort.Find(len(d.Anchors), func(i int) int { return strings.Compare(id, d.Anchors[i].ID) })
+}
+
 func (d *Draft) findAnchor(id string) *list.Anchor {
-	for i := range d.Anchors {
-		if d.Anchors[i].ID == id {
-			return &d.Anchors[i]
-		}
+	index, found := d.searchAnchor(id)
+	if !found {
+		return nil
 	}
 
-	return nil
+	return &d.Anchors[index]
 }
 
 func (d *Draft) insertAnchor(anchor list.Anchor) {
-	index, _ := slices.BinarySearchFunc(d.Anchors, anchor.ID, func(x list.Anchor, id string) int {
-		return cmp.Compare(x.ID, id)
-	})
-
+	index, _ := d.searchAnchor(anchor.ID)
 	d.Anchors = slices.Insert(d.Anchors, index, anchor)
 }
 
-func (d *Draft) anchorIDs() []string {
-	ids := make([]string, len(d.Anchors))
-	for i := range d.Anchors {
-		ids[i] = d.Anchors[i].ID
+// describeAnchorIDs lists the first ids of the draft, for an error message.
+func (d *Draft) describeAnchorIDs() string {
+	const maxShown = 20
+
+	var ids []string
+	for _, anchor := range d.Anchors[:min(len(d.Anchors), maxShown)] {
+		ids = append(ids, anchor.ID)
 	}
 
-	return ids
+	if len(d.Anchors) > maxShown {
+		ids = append(ids, "…")
+	}
+
+	return strings.Join(ids, " ")
 }
 
 // SetApprovalThreshold sets list.List.ApprovalAbove in the draft.
@@ -263,8 +274,8 @@ func (l *TrustList) MatchesDraft(doc *list.Document) bool {
 	draftList.Previous = doc.Previous
 	draftList.Issued = doc.Issued
 	draftList.NextUpdate = doc.NextUpdate
-	draftDoc, err := draftList.Draft()
-	return err == nil && draftDoc.Digest == doc.Digest
+	payload, err := strictjson.Marshal(draftList) // not validated, because doc is valid if they are equal
+	return err == nil && sm3.Sum(payload) == doc.Digest
 }
 
 // checkHasNationalList fails unless there is a national list to check grants against.

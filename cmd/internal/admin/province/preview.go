@@ -16,6 +16,9 @@ import (
 // maxExpiryWarnings is the number of expiring certificates that a preview lists by name.
 const maxExpiryWarnings = 4
 
+// maxRefusalWarnings is the number of rejected anchors that a preview lists by name.
+const maxRefusalWarnings = 20
+
 // previewList calls PreviewList with the last published list.
 func (l *TrustList) previewList(doc *list.Document, now trust.Time) *signing.Preview {
 	return PreviewList(l.LastPublished(), doc, l.membership.NationalList, now)
@@ -49,7 +52,13 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 	}
 
 	evaluation := list.Evaluate(doc, entry, nationalList.Roots)
-	for _, r := range evaluation.RefusedAnchors {
+	for i, r := range evaluation.RefusedAnchors {
+		if i == maxRefusalWarnings {
+			warn("every node will reject %d more anchors; `hutong province anchor list` shows them",
+				len(evaluation.RefusedAnchors)-i)
+			break
+		}
+
 		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, phrase.Message(r.Detail))
 	}
 

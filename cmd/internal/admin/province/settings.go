@@ -206,9 +206,13 @@ func principalsByEntryID(principals []access.Principal) map[string]access.Princi
 	return m
 }
 
+// maxShownImportedEntries is the number of imported tokens that SettingsChanges lists by name.
+const maxShownImportedEntries = 20
+
 // SettingsChanges describes how doc differs from prev, which may be nil. The result is empty if
 // they have the same content.
-func SettingsChanges(prev *settings.SignedDocument, doc settings.Document) (changes []phrase.Text) {
+// Unless showAll is set, one line stands for the entries that a large import has added.
+func SettingsChanges(prev *settings.SignedDocument, doc settings.Document, showAll bool) (changes []phrase.Text) {
 	oldSettings := cmp.Or(prev, new(settings.SignedDocument))
 	oldEntries := principalsByEntryID(oldSettings.Access)
 	newEntries := principalsByEntryID(doc.Access)
@@ -218,12 +222,35 @@ func SettingsChanges(prev *settings.SignedDocument, doc settings.Document) (chan
 		}
 	}
 
+	hadAccess := map[string]bool{}
+	for _, e := range oldSettings.Access {
+		hadAccess[e.Authority] = true
+	}
+
+	var importedEntries []phrase.Text
 	for _, e := range doc.Access {
-		if !e.Equal(oldEntries[e.EntryID()]) {
-			changes = append(changes, phrase.New("+ access for %s", DescribeAccess(e)))
+		if e.Equal(oldEntries[e.EntryID()]) {
+			continue
+		}
+
+		line := phrase.New("+ access for %s", DescribeAccess(e))
+		imported := importedPrincipal(e.Authority)
+		imported.Digest = e.Digest
+		if e.Equal(imported) && !hadAccess[e.Authority] {
+			importedEntries = append(importedEntries, line)
+		} else {
+			changes = append(changes, line)
 		}
 	}
 
+	if len(importedEntries) > maxShownImportedEntries && !showAll {
+		importedEntries = []phrase.Text{phrase.New(
+			"+ a first token for the program of each of %d authorities; pass --all to list them",
+			len(importedEntries),
+		)}
+	}
+
+	changes = append(changes, importedEntries...)
 	if oldSettings.Shared != doc.Shared {
 		changes = append(changes, phrase.New("settings.yaml changes:"))
 		for _, line := range diffYAMLLines(oldSettings.Shared, doc.Shared) {

@@ -43,7 +43,7 @@ func (l *TrustList) ChangeAnchorTerms(
 	anchor := draft.findAnchor(id)
 	if anchor == nil {
 		return nil, nil, fmt.Errorf("changing an anchor: unknown id %.70q; ids in the draft: %s",
-			id, strings.Join(draft.anchorIDs(), " "))
+			id, draft.describeAnchorIDs())
 	}
 
 	oldAnchor := *anchor
@@ -180,7 +180,7 @@ func (l *TrustList) DiscardAnchorChanges(id string, now trust.Time) error {
 	draft := l.Draft.clone()
 	draft.Anchors = slices.DeleteFunc(draft.Anchors, func(a list.Anchor) bool { return id == "" || a.ID == id })
 	if id != "" && len(draft.Anchors) == len(l.Draft.Anchors) {
-		return fmt.Errorf("unknown anchor id %.70q; valid ids: %s", id, strings.Join(draft.anchorIDs(), " "))
+		return fmt.Errorf("unknown anchor id %.70q; valid ids: %s", id, draft.describeAnchorIDs())
 	}
 
 	if l.LastPublished() != nil {

@@ -24,13 +24,18 @@ func (p *Province) AuthoritiesWithoutToken(plan *ImportPlan) (authorities []stri
 		return nil, err
 	}
 
+	hasToken := map[string]bool{}
+	for _, principal := range principals {
+		if principal.Machine || principal.Name == principal.Authority {
+			hasToken[principal.Authority] = true
+		}
+	}
+
 	for _, r := range plan.Results {
 		anchor := &r.Anchor
 		reportsStatuses := anchor.StatusSigner == list.SignerOperator || anchor.StatusCoverage.Kind == list.CoverageLog
-		hasToken := slices.ContainsFunc(principals, func(e access.Principal) bool {
-			return e.Authority == anchor.Authority && (e.Machine || e.Name == anchor.Authority)
-		})
-		if reportsStatuses && anchor.Status == list.Granted && review.IsCreditCode(anchor.Authority) && !hasToken {
+		if reportsStatuses && anchor.Status == list.Granted && review.IsCreditCode(anchor.Authority) &&
+			!hasToken[anchor.Authority] {
 			authorities = append(authorities, anchor.Authority)
 		}
 	}
@@ -42,7 +47,8 @@ func (p *Province) AuthoritiesWithoutToken(plan *ImportPlan) (authorities []stri
 // CreateAuthorityProfiles creates a machine's token for each authority, in dir/CODE.profile. The
 // files are durable before access.yaml names their digests, so the caller can retry after a crash.
 // An existing file is never reused, because its token may have been removed after a leak.
-func (p *Province) CreateAuthorityProfiles(dir string, authorities []string) error {
+// onProgress is called with the number of files written so far.
+func (p *Province) CreateAuthorityProfiles(dir string, authorities []string, onProgress func(done int)) error {
 	if len(authorities) == 0 {
 		return nil
 	}
@@ -53,12 +59,20 @@ func (p *Province) CreateAuthorityProfiles(dir string, authorities []string) err
 
 	principals := make([]access.Principal, len(authorities))
 	for i, code := range authorities {
-		principals[i] = access.Principal{Name: code, Authority: code, Machine: true}
+		principals[i] = importedPrincipal(code)
 	}
 
+	writtenCount := 0
 	return access.AddPrincipals(p.AccessFilePath(), principals, func(principal access.Principal, token string) error {
+		onProgress(writtenCount)
+		writtenCount++
 		return p.WriteProfile(filepath.Join(dir, principal.Authority+".profile"), principal.Name, token)
 	})
+}
+
+// importedPrincipal returns the access entry that an import creates for an authority, without a digest.
+func importedPrincipal(authority string) access.Principal {
+	return access.Principal{Name: authority, Authority: authority, Machine: true}
 }
 
 // WriteProfile writes a profile for the province's nodes, including token unless it is empty.

@@ -2,6 +2,7 @@ package national
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,9 +25,9 @@ func displayText(w i18n.Printer, s api.Sentence) string { return i18n.Printable(
 
 func newStatusCommand() *cobra.Command {
 	c := cli.Command(
-		"status [CODE]",
-		cobra.MaximumNArgs(1),
-		"Show the state of all members and any actions that are due, or show one member and its authorities",
+		"status [CODE [WORD...]]",
+		cobra.ArbitraryArgs,
+		"Show the state of all members and any actions that are due, or show one member and its authorities, or those whose name or code contains every word",
 	)
 	ws := addWorkspaceFlags(c)
 	return cli.SetAction(c, ws.newNodeRequestRunner(func(args []string) error {
@@ -47,19 +48,7 @@ func newStatusCommand() *cobra.Command {
 		}
 
 		member, err := cli.CallNode(ws.nodeAddresses, func(n *client.Client) (api.MemberDetail, error) {
-			detail, err := n.CountryMember(c.Context(), province, 0)
-			for page := detail; err == nil &&
-				detail.Next == len(detail.Authorities) &&
-				detail.Next > 0 &&
-				detail.Next < maxAuthorities; detail.Next = page.Next {
-				page, err = n.CountryMember(c.Context(), province, detail.Next)
-				detail.Authorities = append(detail.Authorities, page.Authorities...)
-				if len(page.Authorities) == 0 {
-					break
-				}
-			}
-
-			return detail, err
+			return fetchMember(c, n, province, strings.Join(args[1:], " "))
 		})
 		if err != nil {
 			return err
@@ -67,6 +56,31 @@ func newStatusCommand() *cobra.Command {
 
 		return cli.Emit(c, member, func(w i18n.Printer) { printMember(w, member) })
 	}))
+}
+
+// fetchMember returns a member with the authorities that match search. For JSON output it fetches all
+// of them, and otherwise only the first page, which has those with problems.
+func fetchMember(c *cobra.Command, n *client.Client, province trust.Province, search string) (api.MemberDetail, error) {
+	detail, err := n.CountryMember(c.Context(), province, search, 0)
+	if err != nil || !cli.WantsJSON(c) {
+		return detail, err
+	}
+
+	for detail.Next > 0 && detail.Next == len(detail.Authorities) && detail.Next < maxAuthorities {
+		page, err := n.CountryMember(c.Context(), province, search, detail.Next)
+		if err != nil {
+			return detail, err
+		}
+
+		if len(page.Authorities) == 0 {
+			break
+		}
+
+		detail.Authorities = append(detail.Authorities, page.Authorities...)
+		detail.Next = page.Next
+	}
+
+	return detail, nil
 }
 
 // maxAuthorities stops the paging if a node keeps inventing authorities.
@@ -201,4 +215,8 @@ func printMember(w i18n.Printer, detail api.MemberDetail) {
 	}
 
 	t.Print(w)
+	if omitted := detail.Matches - len(detail.Authorities); omitted > 0 {
+		w.Printf("%d more authorities are not shown; add words of a name or code to search, or pass `-o json`\n",
+			omitted)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -138,16 +139,24 @@ func (out discoverOutput) print(w i18n.Printer) {
 
 func newAnchorListCommand() *cobra.Command {
 	c := cli.Command(
-		"list",
-		cobra.NoArgs,
-		"List the anchors in the draft, with their expiry dates and whether they are published",
+		"list [WORD...]",
+		cobra.ArbitraryArgs,
+		"List the anchors in the draft, or those whose id, name or authority code contains every word, with their expiry dates and whether they are published",
 	)
-	return cli.ProvinceKeyDir.WithLock(c, func(p *province.Province, _ []string) error {
+	return cli.ProvinceKeyDir.WithLock(c, func(p *province.Province, args []string) error {
 		now := cli.Now()
+		stopWait := cli.ShowWait(c, phrase.New("checking %d anchors", len(p.TrustList.Draft.Anchors)))
 		anchors, err := p.TrustList.AnchorSummaries(now)
+		stopWait()
 		if err != nil {
 			return err
 		}
+
+		words := strings.Fields(strings.ToLower(strings.Join(args, " ")))
+		anchors = slices.DeleteFunc(anchors, func(a province.AnchorSummary) bool {
+			entry := list.DirectoryEntry{ID: a.ID, Name: a.Name, Authority: a.Authority}
+			return !entry.Matches(words)
+		})
 
 		return cli.Emit(c, map[string][]province.AnchorSummary{"anchors": anchors}, func(w i18n.Printer) {
 			var t cli.Table

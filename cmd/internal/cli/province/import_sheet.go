@@ -45,7 +45,9 @@ func (i *anchorImport) importSheet(c *cobra.Command, p *province.Province, conte
 	}
 
 	now := cli.Now()
+	stopWait := cli.ShowWait(c, phrase.New("checking %d rows against the draft", len(rows)))
 	plan, err := enrol.PlanImport(p.TrustList, rows, now)
+	stopWait()
 	if err != nil {
 		return err
 	}
@@ -72,7 +74,7 @@ func (i *anchorImport) importSheet(c *cobra.Command, p *province.Province, conte
 		}
 	}
 
-	printImportPlan(cli.PreviewPrinter(c), p.NationalList.TypeCatalogue(), plan, &out)
+	i.printPlan(cli.PreviewPrinter(c), p.NationalList.TypeCatalogue(), plan, &out)
 	if out.Unchanged == len(rows) && len(out.Tokens) == 0 {
 		return cli.Emitf(c, out, "nothing to change\n")
 	}
@@ -81,11 +83,20 @@ func (i *anchorImport) importSheet(c *cobra.Command, p *province.Province, conte
 		return err
 	}
 
-	if err := plan.Save(now); err != nil {
+	stopWait = cli.ShowWait(c, phrase.New("saving the draft"))
+	err = plan.Save(now)
+	stopWait()
+	if err != nil {
 		return err
 	}
 
-	if err := p.CreateAuthorityProfiles(i.profileDir, out.Tokens); err != nil {
+	display := cli.NewProgress(c)
+	report := display.TrackItems(phrase.New("writing profiles"))
+	err = p.CreateAuthorityProfiles(i.profileDir, out.Tokens, func(done int) {
+		report(uint64(done), uint64(len(out.Tokens)))
+	})
+	display.Stop()
+	if err != nil {
 		return err
 	}
 
@@ -125,9 +136,14 @@ func reportBadRows(w i18n.Printer, rows []*enrol.Row) error {
 	return nil
 }
 
-// printImportPlan summarizes an import in a few lines, and then prints what needs attention: wider
+// printPlan summarizes an import in a few lines, and then prints what needs attention: wider
 // grants and warnings.
-func printImportPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.ImportPlan, out *sheetImportOutput) {
+func (i *anchorImport) printPlan(
+	w i18n.Printer,
+	catalogue national.Catalogue,
+	plan *province.ImportPlan,
+	out *sheetImportOutput,
+) {
 	countsByRole := anchorCounts{}
 	countsByType := anchorCounts{}
 	countsByCRLHost := anchorCounts{}
@@ -167,10 +183,9 @@ func printImportPlan(w i18n.Printer, catalogue national.Catalogue, plan *provinc
 		if len(r.AddedGrants) > 0 {
 			cli.PrintHangingIndent(w, 0, "%s %s gains %s", r.Anchor.ID, r.Anchor.Name, strings.Join(r.AddedGrants, " "))
 		}
-
-		printImportWarnings(w, &r)
 	}
 
+	i.printWarnings(w, plan)
 	if noHeartbeatCount > 0 {
 		cli.PrintHangingIndent(
 			w,
@@ -178,6 +193,30 @@ func printImportPlan(w i18n.Printer, catalogue national.Catalogue, plan *provinc
 			"warning: new issuers without a heartbeat interval: %d; their licences count as valid even if their revocations do not arrive",
 			noHeartbeatCount,
 		)
+	}
+}
+
+// maxWarningsOfOneKind limits the warnings of an import that have the same wording, so that
+// thousands of one kind do not hide the only one of another.
+const maxWarningsOfOneKind = 10
+
+func (i *anchorImport) printWarnings(w i18n.Printer, plan *province.ImportPlan) {
+	countsByWording := map[string]int{}
+	omittedCount := 0
+	for _, r := range plan.Results {
+		for _, warning := range slices.Concat(r.Notes, r.Warnings) {
+			countsByWording[warning.Format]++
+			if countsByWording[warning.Format] > maxWarningsOfOneKind && !i.showAll {
+				omittedCount++
+				continue
+			}
+
+			printImportWarning(w, &r.Anchor, warning)
+		}
+	}
+
+	if omittedCount > 0 {
+		w.Printf("warning: %d more warnings like these are not shown; pass --all to see them\n", omittedCount)
 	}
 }
 

@@ -298,7 +298,7 @@ func (r *publishRun) compareWithDraft(publication *province.Publication, p *prov
 	draft, err := p.DraftSettings()
 	r.addError(err)
 	if err == nil && !publication.IsPartial {
-		settingsChanged := len(province.SettingsChanges(publication.Settings, draft)) > 0
+		settingsChanged := len(province.SettingsChanges(publication.Settings, draft, false)) > 0
 		if settingsChanged || !p.TrustList.MatchesDraft(cmp.Or(publication.PendingList, publication.TrustList)) {
 			r.addProblem(exitPending, "the draft has changes that are not in the file; run `hutong province publish`")
 		}
@@ -321,7 +321,7 @@ func (r *publishRun) signPendingList(publication *province.Publication) error {
 		return err
 	}
 
-	preview := province.PreviewList(publication.TrustList, publication.PendingList, publication.NationalList, cli.Now())
+	preview := previewList(r.cmd, publication.TrustList, publication.PendingList, publication.NationalList)
 	if publication.TrustList != nil {
 		cli.PrintIndented(cli.PreviewPrinter(r.cmd), 0, "Compared with trust list %d, issued %s (%s):",
 			publication.TrustList.Number, publication.TrustList.Issued, publication.TrustList.Digest.Short())

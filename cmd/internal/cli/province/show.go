@@ -32,6 +32,7 @@ type showOutput struct {
 	Profiles      []string             `json:"profiles,omitzero"` // files with other people's tokens, relative to Dir
 	rolloutReport
 
+	showAll          bool
 	signedDocs       expectedDocs
 	trustListPreview *signing.Preview // shows the unpublished changes
 	settingsChanges  []phrase.Text
@@ -62,6 +63,7 @@ func newShowCommand() *cobra.Command {
 			OpenedTypes:   draft.OpenedTypes,
 			Counter:       draft.Counter,
 			Profiles:      p.LeftoverProfiles(),
+			showAll:       *showAll || cli.WantsJSON(c),
 		}
 		out.Dir, _ = filepath.Abs(p.Dir())
 		for _, code := range draft.Codes {
@@ -72,7 +74,7 @@ func newShowCommand() *cobra.Command {
 		case p.NationalList == nil:
 			out.addError(province.ErrNoNationalList)
 		case *offline:
-			out.compareDraft(p)
+			out.compareDraft(c, p)
 			out.addProblem(exitPending, "the nodes were not contacted")
 		default:
 			out.addError(out.compareDraftAndNodes(c, p, flags))
@@ -88,7 +90,7 @@ func newShowCommand() *cobra.Command {
 }
 
 // compareDraft finds the differences between the draft and the newest signed documents.
-func (o *showOutput) compareDraft(p *province.Province) {
+func (o *showOutput) compareDraft(c *cobra.Command, p *province.Province) {
 	var err error
 	o.NationalList = p.NationalList.Sequence
 	o.signedDocs.list = p.TrustList.NewestSignedList()
@@ -101,7 +103,7 @@ func (o *showOutput) compareDraft(p *province.Province) {
 	if draft, err := p.DraftSettings(); err != nil {
 		o.addError(err)
 	} else {
-		o.settingsChanges = province.SettingsChanges(o.signedDocs.settings, draft)
+		o.settingsChanges = province.SettingsChanges(o.signedDocs.settings, draft, o.showAll)
 	}
 
 	o.Changes = o.settingsChanges
@@ -109,12 +111,8 @@ func (o *showOutput) compareDraft(p *province.Province) {
 		draftList, err := p.TrustList.DraftList(cli.Now())
 		o.addError(err)
 		if err == nil {
-			o.trustListPreview = province.PreviewList(
-				cmp.Or(o.signedDocs.list, p.TrustList.LastPublished()),
-				draftList,
-				p.NationalList,
-				cli.Now(),
-			)
+			prevList := cmp.Or(o.signedDocs.list, p.TrustList.LastPublished())
+			o.trustListPreview = previewList(c, prevList, draftList, p.NationalList)
 			o.Changes = slices.Concat(o.Changes, o.trustListPreview.Changes)
 		}
 	}
@@ -134,7 +132,7 @@ func (o *showOutput) compareDraft(p *province.Province) {
 func (o *showOutput) compareDraftAndNodes(c *cobra.Command, p *province.Province, flags *nodeFlags) error {
 	nodes, err := flags.openTargets(c, p)
 	if err != nil {
-		o.compareDraft(p)
+		o.compareDraft(c, p)
 		return err
 	}
 	defer nodes.close()
@@ -151,7 +149,7 @@ func (o *showOutput) compareDraftAndNodes(c *cobra.Command, p *province.Province
 		o.addError(nodes.checkNoDataLoss(p.TrustList.HasPublishedInEpoch(), p.TrustList.IsLastListConfirmed()))
 	}
 
-	o.compareDraft(p)
+	o.compareDraft(c, p)
 	if nodesResponded {
 		if nodeAhead := nodes.nodeWithNewerSettings(o.signedDocs.settings); nodeAhead != nil {
 			o.addError(settingsBehindError(nodeAhead))

@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/security/settings"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -278,8 +279,9 @@ func (s *targetSet) fetchTrustList(digest trust.Digest, knownList *list.Document
 		return knownList, nil
 	}
 
-	raw, err := s.mostUpToDate().
-		FetchRaw(s.cmd.Context(), fmt.Sprintf("/v1/trust-lists/%s?digest=%s", s.province, digest))
+	ctx, stop := cli.ShowTransfer(s.cmd, cli.Transfer{Name: phrase.New("downloading the trust list")})
+	raw, err := s.mostUpToDate().FetchRaw(ctx, fmt.Sprintf("/v1/trust-lists/%s?digest=%s", s.province, digest))
+	stop()
 	if err != nil {
 		return nil, err
 	}
