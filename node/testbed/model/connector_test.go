@@ -400,7 +400,7 @@ func (t tap) stateEvent(e *api.Event) (about *licence, _ *model.Fact, wrong erro
 		l.drafts++
 		f.Kind = model.Affirmation
 		f.Subject = l.truth.Licence
-		f.Expires = affirmedExpiry(e)
+		f.Expires = affirmedExpiry(*e)
 		f.LinksLicence = true // every row of a file has an identifier or a licence key
 		row, wrong = t.findCause(l, f)
 		if l.hasLicenceKey() && e.Licence != nil {
