@@ -23,6 +23,9 @@ type State struct {
 	// HasMultipleFinal is true if the subject has more than one final event, so that one correction
 	// does not reverse the status.
 	HasMultipleFinal bool
+	// HasSeveralCauses is true if the adverse events since the subject was last valid, apart from
+	// final ones, differ in their source status codes. That includes backdated events.
+	HasSeveralCauses bool
 	// Expires is the expiry date of the deciding final event, or else of the latest affirmation or
 	// valid event that has one. Zero means 长期 (permanent) or unknown; see StatedExpiry.
 	Expires trust.Time
@@ -67,6 +70,7 @@ func Fold(entries []Entry, asOf trust.Time) State {
 		lastLicenceLink  *Entry // the last affirmation that names a licence
 		successor        *Link
 		hasMultipleFinal bool
+		hasSeveralCauses bool
 	)
 
 	isCorrected := correctedIndexes(entries, asOf)
@@ -82,6 +86,10 @@ func Fold(entries []Entry, asOf trust.Time) State {
 
 		if e.Licence != nil {
 			lastLicenceLink = e
+		}
+
+		if currentEntry != nil && currentEntry.Status != StatusValid && e.Status != StatusValid && !e.Status.IsFinal() {
+			hasSeveralCauses = hasSeveralCauses || e.SourceStatusCode != currentEntry.SourceStatusCode
 		}
 
 		switch {
@@ -100,6 +108,7 @@ func Fold(entries []Entry, asOf trust.Time) State {
 			continue
 		case currentEntry == nil || e.isOverflowMarker() || e.replaces(currentEntry):
 			currentEntry = e
+			hasSeveralCauses = hasSeveralCauses && e.Status != StatusValid
 			if e.Status == StatusValid && finalEntry == nil {
 				successor = nil
 			}
@@ -114,6 +123,7 @@ func Fold(entries []Entry, asOf trust.Time) State {
 
 	state := State{
 		HasMultipleFinal: hasMultipleFinal,
+		HasSeveralCauses: hasSeveralCauses,
 		ExpiryEntry:      expiryEntry,
 		Successor:        successor,
 		VoidLinkEntry:    findVoidLink(entries, lastLicenceLink, currentEntry),
