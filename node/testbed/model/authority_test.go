@@ -93,7 +93,7 @@ type draft struct {
 // draftEvent returns an event about some genuine licence whose cluster is running, or nil.
 func (w *world) draftEvent(keep func(*licence) bool) *draft {
 	l := w.someLicence(func(l *licence) bool {
-		isReachKnown := (l.shows == nil || w.linked(l)) && (!l.hasLicenceKey() || w.truth.IsCertain(l.truth))
+		isReachKnown := l.shows == nil || w.linked(l)
 		return l.drafts < maxEvents && len(running(l.home().nodes)) > 0 && keep(l) && isReachKnown
 	})
 	if l == nil {
@@ -166,7 +166,7 @@ func (w *world) correction() bool {
 	}
 
 	d := w.draftEvent(func(l *licence) bool {
-		return l.shows == nil && !l.hasLicenceKey() && slices.ContainsFunc(l.events, final)
+		return l.shows == nil && slices.ContainsFunc(l.events, final)
 	})
 	if d == nil {
 		return false

@@ -179,6 +179,7 @@ type visit struct {
 	inDoubt bool // the status look-up has found a void event
 	excused bool // the endpoint cannot answer this query even if all is healed
 
+	responded   bool  // the endpoint has given a verdict or a status, even an undecided one
 	listsDoubts bool  // the feed with only=doubts was compared, and was not empty
 	failure     error // the endpoint has contradicted itself
 }
@@ -275,12 +276,9 @@ func (v *visit) cases() (names []string) {
 		end, renewed = e.fact.Expires, end != 0 && end < int64(now()) && e.fact.Expires > end
 	}
 
-	isAffirmed := func(file *licence) bool { return file != nil && v.truth.LastAffirmation(file.truth.Licence) != nil }
-	isAdverse := func(name string) bool { return v.truth.StatusOf(name) != "valid" }
 	for name, applies := range map[string]bool{
 		v.form:                        v.form != "",
 		"another holder":              v.WrongRequirement,
-		"an old version in a table":   l.higher != nil && l.higher.tabled,
 		"an old version":              l.higher != nil,
 		"a version without events":    l.lower != nil && l.drafts == 0 && !v.NoIdentifier,
 		"a new version":               l.lower != nil,
@@ -291,12 +289,6 @@ func (v *visit) cases() (names []string) {
 		"a stolen shared key":         l.anchor.twin != nil && l.anchor.stolen,
 		"a second CA":                 l.anchor.otherCA,
 		"a feed with doubts":          v.listsDoubts,
-
-		"a regenerated file": l.isRegenerated,
-		"a status through a licence key": l.isRegenerated && isAdverse(l.truth.ShownLicence) &&
-			!isAdverse(l.truth.Licence),
-		"the earlier of two affirmed revisions": isAffirmed(l.later) && isAffirmed(l),
-		"the later of two affirmed revisions":   isAffirmed(l.earlier) && isAffirmed(l),
 	} {
 		if applies {
 			names = append(names, name)
@@ -355,6 +347,7 @@ type judgement struct {
 var results = map[string]model.Answer{"valid": model.Valid, "invalid": model.Invalid}
 
 func (v *visit) hear(j judgement) {
+	v.responded = j.Result != ""
 	if a, ok := results[j.Result]; ok {
 		v.Answer = a
 	}
@@ -379,6 +372,7 @@ func (v *visit) hearVerdict(in *verdict.Verdict) {
 // hearStatus records a status of the log or of a query. The empty status means that the log has no
 // event.
 func (v *visit) hearStatus(status string, fresh bool) {
+	v.responded = true
 	v.detail += " " + status
 	if a := answerOf(status); a == model.Invalid {
 		v.Answer = a

@@ -27,6 +27,9 @@ func isLinked(file string, facts []*Fact) bool {
 	return slices.ContainsFunc(facts, func(f *Fact) bool { return f.Subject == file && f.LinksLicence })
 }
 
+// IsLinked reports whether an affirmation of a file names its licence.
+func (w *World) IsLinked(file string) bool { return isLinked(file, w.facts) }
+
 // IsCertain reports whether the log is known to have exactly the stated facts about a file, its
 // earlier revision and its licence. Only then can the model predict what a writer derives from them.
 func (w *World) IsCertain(c Credential) bool {
@@ -48,17 +51,36 @@ func (w *World) StatusOf(name string) string {
 }
 
 // PassesOn reports whether an officer's status for the file c, effective now, also applies to its
-// licence key. IsCertain must be true of c.
+// licence or licence key. IsCertain must be true of c.
 func (w *World) PassesOn(c Credential, status string) bool {
 	fileStatus := w.StatusOf(c.Licence)
 	keyStatus := w.StatusOf(c.ShownLicence)
+	keyEvents := eventsUnder(c.ShownLicence, w.facts)
 	switch {
 	case !isLinked(c.Licence, w.facts), IsFinal(keyStatus):
 		return false
 	case status == "superseded", fileStatus == "superseded": // a replaced file does not stand for its licence
 		return false
-	case status == "valid", status == keyStatus: // a file lifts or repeats only a status that it has itself
-		return keyStatus != "valid" && keyStatus == fileStatus
+	case status == "valid": // a file lifts only a status that it has itself
+		return keyStatus != "valid" && keyStatus == fileStatus && isOnlyFromFiles(keyEvents)
+	case status == keyStatus: // and repeats only such a status, if a file has passed it on
+		return keyStatus == fileStatus && fold(keyEvents).PassesTo != ""
+	}
+
+	return true
+}
+
+// isOnlyFromFiles reports whether files have passed on every event against a licence since it was
+// last valid, apart from final ones.
+func isOnlyFromFiles(events []*Fact) bool {
+	for i, e := range slices.Backward(events) {
+		if fold(events[:i+1]).Status == "valid" {
+			break
+		}
+
+		if e.Status != "valid" && !IsFinal(e.Status) && e.PassesTo == "" {
+			return false
+		}
 	}
 
 	return true

@@ -20,13 +20,6 @@ const extendedPDF = "extended PDF"
 // newPDF seals a PDF under a, and then perhaps with a further key of its authority.
 func (w *world) newPDF(a *anchor, twoKeys bool) *licence {
 	l := w.newLicence(a, now(), false, false)
-	l.truth.ShownLicence = "the key of " + l.truth.Licence
-	w.sealPDF(l, pdfbuild.New(pdfbuild.Page{Lines: []string{l.truth.Licence}}), twoKeys)
-	return l
-}
-
-// sealPDF makes the forms of l by sealing content.
-func (w *world) sealPDF(l *licence, content pdfbuild.File, twoKeys bool) {
 	seal := func(f pdfbuild.File, by *anchor) pdfbuild.File {
 		value := ofdtest.Value{
 			Form:   ofdtest.FormV4,
@@ -37,7 +30,7 @@ func (w *world) sealPDF(l *licence, content pdfbuild.File, twoKeys bool) {
 		return pdftest.Seal(w.rapid, f, pdftest.SignatureSpec{Value: value})
 	}
 
-	file := seal(content, l.anchor)
+	file := seal(pdfbuild.New(pdfbuild.Page{Lines: []string{l.truth.Licence}}), a)
 	format := pdf.Format
 	if twoKeys {
 		file = seal(file, l.authority().spare)
@@ -46,7 +39,6 @@ func (w *world) sealPDF(l *licence, content pdfbuild.File, twoKeys bool) {
 
 	data := file.Data
 	from, to := pdftest.ContentsRange(data)
-	l.pdf = file
 	l.truth.IsFile = true
 	l.signed = sm3.Sum(data[:from], data[to:])
 	l.forms = []form{
@@ -58,6 +50,7 @@ func (w *world) sealPDF(l *licence, content pdfbuild.File, twoKeys bool) {
 	l.forms = append(l.forms, form{pdfStranger, seal(file, w.stranger(l)).Data})
 	w.notef("%s, as %s", l, format)
 	w.touch(l)
+	return l
 }
 
 func (w *world) issuePDF() bool { return w.issuePDFUnder(pick(w, "anchor", w.someProvince().anchors)) }

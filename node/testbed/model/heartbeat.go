@@ -71,7 +71,8 @@ func (w *World) WhenOverdue(c Credential, healedAnswer Answer, now int64) Answer
 	}
 
 	if slices.ContainsFunc(w.facts, func(f *Fact) bool {
-		return (f.Subject == c.Licence || f.Subject == c.ShownLicence) && f.Status == "suspended"
+		return slices.Contains([]string{c.Licence, c.ShownLicence, c.EarlierRevision}, f.Subject) &&
+			f.Status == "suspended"
 	}) {
 		healedAnswer |= Unknown
 	}

@@ -31,24 +31,19 @@ var either = []model.Answer{model.Valid, model.Invalid}
 
 // requiredCases are the answers that a long run must have seen. The names are those of visit.cases.
 var requiredCases = map[string][]model.Answer{
-	"an old version":                        either,
-	"a new version":                         either,
-	"a file that shows a licence":           either,
-	"an end that has passed":                {model.Invalid},
-	"a regenerated file":                    either,
-	"a status through a licence key":        {model.Invalid},
-	"the earlier of two affirmed revisions": either,
-	"the later of two affirmed revisions":   either,
-	"a renewal":                             {model.Valid},
-	"a shared certificate":                  either,
-	"a stolen shared key":                   {model.Unknown},
-	"a second CA":                           {model.Valid},
-	"an old version in a table":             {model.Invalid},
-	"another holder":                        {model.Unknown},
-	ofdTwoKeys:                              either,
-	ofdStranger:                             either,
-	pdfTwoKeys:                              either,
-	pdfStranger:                             {model.Unknown, model.Invalid},
+	"an old version":              either,
+	"a new version":               either,
+	"a file that shows a licence": either,
+	"an end that has passed":      {model.Invalid},
+	"a renewal":                   {model.Valid},
+	"a shared certificate":        either,
+	"a stolen shared key":         {model.Unknown},
+	"a second CA":                 {model.Valid},
+	"another holder":              {model.Unknown},
+	ofdTwoKeys:                    either,
+	ofdStranger:                   either,
+	pdfTwoKeys:                    either,
+	pdfStranger:                   {model.Unknown, model.Invalid},
 }
 
 // TestModel drives a federation through random histories, and checks every endpoint against the
@@ -75,6 +70,10 @@ func TestModel(t *testing.T) {
 		t.Error("no removed token was tried")
 	}
 
+	if *totalSteps >= 2000 && *only+*without == "" && counts.counts[crashesWithLoss] == 0 {
+		t.Error("no crash has lost a write")
+	}
+
 	for _, d := range endpoints {
 		for _, route := range d.routes {
 			route = d.name + ": " + route
@@ -96,6 +95,31 @@ func TestModel(t *testing.T) {
 			t.Errorf("%s has never called a PDF valid", d.name)
 		}
 	}
+}
+
+// TestCrashesAndEmptyMirrors runs operations that the short run of TestModel may not reach.
+func TestCrashesAndEmptyMirrors(t *testing.T) {
+	checkOnce(t)
+	rapid.Check(t, func(r *rapid.T) {
+		w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
+		failure := w.live(t, func() {
+			p := w.mirrors[0].home
+			w.issueUnder(p.anchors[0], true, false)
+			l := w.recent[0]
+			w.stateStatus(l, "revoked")
+			w.crash(p.nodes...)
+			w.calm = false
+			w.healAndExpect()
+
+			w.crashMirrorAfterAnswer(w.mirrors[0], l)
+			w.askEmptyMirror(w.mirrors[1])
+			w.calm = false
+			w.healAndExpect()
+		})
+		if failure != nil || w.outcomes.counts[crashesWithLoss] == 0 {
+			t.Errorf("the history ends with %v after%s", failure, w.outcomes)
+		}
+	})
 }
 
 // TestRemovedTokenStaysRemoved restores a backup that still has the token, and restarts the nodes.

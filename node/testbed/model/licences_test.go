@@ -15,7 +15,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
-	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -37,10 +36,6 @@ type licence struct {
 	lower, higher *licence // the adjacent versions; may be nil
 	file, shows   *licence // a PDF that shows this licence, or the reverse; may be nil
 	tabled        bool     // a connector's table has had it
-
-	pdf            pdfbuild.File // zero unless it is a PDF
-	earlier, later *licence      // the revisions of a PDF that was sealed again; may be nil
-	isRegenerated  bool          // an older PDF has the same licence key
 
 	events []loggedEvent
 	drafts int // events, logged or not

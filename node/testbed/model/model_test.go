@@ -58,8 +58,6 @@ var operations = []operation{
 	{"hearsay", 10, (*world).hearsay},
 	{"new-version", 25, (*world).newVersion},
 	{"link-file", 15, (*world).linkFile},
-	{"new-copy", 25, (*world).newCopy},
-	{"new-revision", 25, (*world).newRevision},
 	{"proposal", 20, (*world).proposal},
 	{"approval", 30, (*world).approval},
 	{"connector", 30, (*world).synchronize},
@@ -98,6 +96,7 @@ var operations = []operation{
 	{"stop", 15, (*world).stopNode},
 	{"start", 50, (*world).startNode},
 	{"restart", 12, (*world).restartNode},
+	{"crash", 25, (*world).crashNodes},
 	{"lose-subject-keys", 6, (*world).loseSubjectKeys},
 	{"partition", 30, (*world).partition},
 	{"reconnect", 15, (*world).reconnect},
@@ -106,6 +105,7 @@ var operations = []operation{
 	{"new-epoch-and-restore", 5, (*world).restoreAfterNewEpoch},
 	{"recover", 3, (*world).recoverNode},
 	{"restart-mirror", 12, (*world).restartMirror},
+	{"crash-mirror", 12, (*world).crashMirror},
 	{"mirror-away", 10, (*world).mirrorAway},
 	{"mirror-ahead", 5, (*world).mirrorAhead},
 	{"replace-mirror", 8, (*world).replaceMirror},
@@ -113,6 +113,7 @@ var operations = []operation{
 
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
+	trackSyncs()
 	os.Exit(m.Run())
 }
 
@@ -124,14 +125,30 @@ func checkOnce(t *testing.T) {
 		"rapid.nofailfile": "true",
 		"rapid.shrinktime": "0s",
 	} {
-		before := flag.Lookup(name).Value.String()
-		t.Cleanup(func() { check(flag.Set(name, before)) })
-		check(flag.Set(name, value))
+		setFlag(t, name, value)
 	}
 
 	if testing.Short() {
 		check(flag.Set("rapid.checks", "5")) // rapid divides by five
 	}
+}
+
+// setFlag sets a flag until the end of the test.
+func setFlag(t *testing.T, name, value string) {
+	before := flag.Lookup(name).Value.String()
+	t.Cleanup(func() { check(flag.Set(name, before)) })
+	check(flag.Set(name, value))
+}
+
+// memoryDir creates a directory in memory, where fsync is free, if the system has such a place. The
+// caller removes it.
+func memoryDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("/dev/shm", "hutong-model")
+	if err != nil {
+		return t.TempDir()
+	}
+
+	return dir
 }
 
 // TestShortHistory is a sample of TestModel, with a seed that its default run does not reach.
@@ -190,10 +207,7 @@ func (w *world) notef(format string, args ...any) {
 
 // live runs one history in a bubble, and returns what ended it early.
 func (w *world) live(t *testing.T, history func()) (failed any) {
-	dir, err := os.MkdirTemp("/dev/shm", "hutong-model") // memory, where fsync is free
-	if err != nil {
-		dir = t.TempDir()
-	}
+	dir := memoryDir(t)
 	defer os.RemoveAll(dir)
 
 	if *nodeLogs {

@@ -31,7 +31,7 @@ func eventsUnder(name string, facts []*Fact) (events []*Fact) {
 				events = append(events, &Fact{Status: "superseded", EffectiveAt: max(f.EffectiveAt, e.EffectiveAt)})
 			}
 		case f.PassesTo == name:
-			events = append(events, &Fact{Status: f.Status, EffectiveAt: f.EffectiveAt})
+			events = append(events, &Fact{Status: f.Status, EffectiveAt: f.EffectiveAt, PassesTo: name})
 		default:
 			events = append(events, &Fact{Status: "superseded", EffectiveAt: f.EffectiveAt})
 		}

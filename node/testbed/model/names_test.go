@@ -2,7 +2,6 @@ package model_test
 
 import (
 	"slices"
-	"time"
 
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -10,12 +9,14 @@ import (
 
 // The operations that give a licence further names: a new version and a linked file. Their
 // authorities are operated, because one that signs its own batches has to state each name itself.
+// TestRules covers the rules for such names. These operations exist for the other status endpoints,
+// each of which has to follow the names itself.
 
 const maxVersions = 3
 
 // related reports whether a statement about l may imply events under another name, or the reverse.
 func (l *licence) related() bool {
-	return l.higher != nil || l.lower != nil || l.file != nil || l.shows != nil || l.hasLicenceKey()
+	return l.higher != nil || l.lower != nil || l.file != nil || l.shows != nil
 }
 
 // lowerVersions returns the names of the versions below l.
@@ -32,12 +33,12 @@ func (l *licence) lowerVersions() (names []string) {
 func (w *world) toRelate(keep func(*licence) bool) *licence {
 	return w.someLicence(func(l *licence) bool {
 		return l.identifier != "" && l.authority().Operated && len(running(l.home().nodes)) > 0 && keep(l) &&
-			!slices.ContainsFunc(w.proposals, func(p *proposal) bool { return p.licence == l })
+			!l.tabled && !slices.ContainsFunc(w.proposals, func(p *proposal) bool { return p.licence == l })
 	})
 }
 
 // newVersion issues the next version of a licence under any key of its authority, and then mostly
-// states a status for it, by hand or in a table.
+// states a status for it.
 func (w *world) newVersion() bool {
 	old := w.toRelate(func(l *licence) bool {
 		return l.higher == nil && len(l.lowerVersions()) < maxVersions-1
@@ -63,8 +64,6 @@ func (w *world) newVersion() bool {
 
 	switch {
 	case w.chance("unstated", 15):
-	case l.fitsTable() && w.chance("in a table", 40):
-		w.changeTable(l)
 	case w.chance("never active", 25):
 		w.stateStatus(l, "not-active")
 		w.stateStatus(l, "revoked")
@@ -111,10 +110,9 @@ func (w *world) relateCorrection(d *draft) bool {
 	return certain
 }
 
-// linkFile issues a licence as a PDF too. The affirmation names the licence, by hand or from a row
-// that has both.
+// linkFile issues a licence as a PDF too. The affirmation names the licence.
 func (w *world) linkFile() bool {
-	l := w.toRelate(func(l *licence) bool { return l.file == nil && l.lower == nil && !l.tabled })
+	l := w.toRelate(func(l *licence) bool { return l.file == nil && l.lower == nil })
 	if l == nil {
 		return false
 	}
@@ -124,12 +122,7 @@ func (w *world) linkFile() bool {
 	file.truth.ShownLicence = l.truth.Licence
 	l.file = file
 	w.notef("it shows %s", l)
-	if l.fitsTable() && w.chance("in a table", 30) {
-		w.changeTable(l)
-	} else {
-		w.speakOfPDF(l.authority(), file, model.Affirmation, "valid")
-	}
-
+	w.speakOfPDF(l.authority(), file, model.Affirmation, "valid")
 	w.touch(l)
 	if d := w.draftEvent(func(other *licence) bool { return other == l || other == file }); d != nil {
 		w.submit(d)
@@ -156,14 +149,6 @@ func (w *world) relate(d *draft) {
 	case l.shows != nil:
 		f.Status = "revoked"
 		f.PassesTo = l.truth.ShownLicence
-	case l.hasLicenceKey():
-		time.Sleep(time.Second) // the event is later than all others
-		f.EffectiveAt = int64(now())
-		f.PassesTo = ""
-		if w.truth.PassesOn(l.truth, f.Status) {
-			f.PassesTo = l.truth.ShownLicence
-		}
-
 	case f.Status == "not-active":
 		f.Supersedes = nil
 	case d.name["identifier"] != nil:

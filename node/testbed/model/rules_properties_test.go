@@ -1,0 +1,215 @@
+package model_test
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// The model judges the events in the log, so it misses a wrong event that looks justified. These two
+// properties are stated in terms of what people did, and use none of the model's rules:
+//
+//  1. Whatever the authority last recorded as revoked, suspended or expired is not valid.
+//  2. One ordinary row never makes other licences indeterminate.
+//
+// Each exception is a case in docs/reference/limits.md.
+
+// authorityRecords is what the people of the authority believe that they have recorded. The maps
+// have the names of documents as keys, unless a comment says otherwise.
+type authorityRecords struct {
+	officerStatuses map[string]*model.Fact // adverse statuses that nobody has lifted
+	officerExpiries map[string]*model.Fact // expiry dates that nobody has changed
+
+	reportedRows map[string]tableRow // as of the last complete pass, unless an officer has overruled them
+	reportedAt   int64
+	lastReadRows map[string]tableRow // includes deleted rows
+
+	changedFamilies map[string]bool // by family: its rows or statuses were changed since the last complete pass
+	wasValid        map[string]bool // at the last verdict that was decisive or followed a change
+
+	// unapproved holds the connector's proposals that were not approved, by their ID.
+	unapproved      map[trust.Digest][]connectorFact
+	hasJustSynced   bool // the connector has run in this step
+	hasJustFinished bool // that pass was complete
+}
+
+func newAuthorityRecords() *authorityRecords {
+	return &authorityRecords{
+		officerStatuses: map[string]*model.Fact{},
+		officerExpiries: map[string]*model.Fact{},
+		lastReadRows:    map[string]tableRow{},
+		changedFamilies: map[string]bool{},
+		wasValid:        map[string]bool{"bystander": true},
+		unapproved:      map[trust.Digest][]connectorFact{},
+	}
+}
+
+// noteOfficer records a statement of an officer that the registry has accepted.
+func (r *authorityRecords) noteOfficer(s *simulation, f *model.Fact) {
+	// An officer overrules the table until the connector runs again.
+	if f.Status == "valid" || f.Corrects != nil {
+		family := s.familyOf(f.Subject)
+		maps.DeleteFunc(r.reportedRows, func(name string, _ tableRow) bool { return s.familyOf(name) == family })
+	}
+
+	statesExpiry := f.Kind == model.Affirmation || (f.Status == "valid" && f.Expires != 0)
+	if statesExpiry {
+		r.officerExpiries[f.Subject] = f
+	}
+
+	previous := r.officerStatuses[f.Subject]
+	switch {
+	case f.Kind == model.Affirmation:
+	case previous != nil && previous != f.Corrects && model.IsFinal(previous.Status):
+	case f.Status != "valid":
+		r.officerStatuses[f.Subject] = f
+	case previous != nil && f.EffectiveAt >= previous.EffectiveAt:
+		delete(r.officerStatuses, f.Subject)
+	}
+}
+
+// notePass records that the connector has read the table.
+func (r *authorityRecords) notePass(s *simulation, isComplete bool) {
+	r.hasJustSynced = true
+	r.hasJustFinished = isComplete
+	for name, row := range s.table.rows {
+		if row == r.lastReadRows[name] {
+			continue
+		}
+
+		for previousName, previous := range r.lastReadRows {
+			if s.isSameLicence(name, previousName) {
+				r.noteChangedRow(s, name, previous, row)
+			}
+		}
+	}
+
+	maps.Copy(r.lastReadRows, s.table.rows)
+	if isComplete {
+		r.reportedRows = maps.Clone(s.table.rows)
+		r.reportedAt = int64(now())
+		return
+	}
+
+	// An incomplete pass may have sent any of the changes.
+	maps.DeleteFunc(r.reportedRows, func(name string, row tableRow) bool { return s.table.rows[name] != row })
+}
+
+// noteChangedRow drops what an officer has recorded if the table has overruled it. A table lifts a
+// suspension by showing it and then ending it, and renews a licence by changing its date.
+func (r *authorityRecords) noteChangedRow(s *simulation, name string, previous, row tableRow) {
+	if previous.Status != "valid" && row.Status == "valid" {
+		maps.DeleteFunc(r.officerStatuses, func(other string, f *model.Fact) bool {
+			return s.isSameLicence(name, other) && !model.IsFinal(f.Status)
+		})
+	}
+
+	if previous.Expires != row.Expires {
+		maps.DeleteFunc(r.officerExpiries, func(other string, _ *model.Fact) bool {
+			return s.isSameLicence(name, other)
+		})
+	}
+}
+
+// isSameLicence reports whether two documents are forms of one version of one licence.
+func (c *cast) isSameLicence(a, b string) bool {
+	return c.document(a).identifier == c.document(b).identifier
+}
+
+func (r *authorityRecords) finishStep() {
+	if r.hasJustFinished {
+		clear(r.changedFamilies)
+	}
+
+	r.hasJustSynced = false
+	r.hasJustFinished = false
+}
+
+// checkProperties returns an error if got, the answer about d, violates a property.
+func (s *simulation) checkProperties(d *document, got model.Answer) error {
+	r := s.records
+	if got == model.Valid {
+		err := errors.Join(
+			s.checkNotRestricted(d.name),
+			s.checkNotRestricted(d.truth.EarlierRevision),
+			s.checkNotExpired(d.name),
+		)
+		if err != nil {
+			return err
+		}
+	}
+
+	if got != model.Unknown || r.changedFamilies[d.family] {
+		r.wasValid[d.name] = got == model.Valid
+		return nil
+	}
+
+	if r.wasValid[d.name] && r.hasJustSynced && !s.mayWithholdHeartbeat() {
+		return errors.New("it was valid, the connector is running, and only other licences have changed")
+	}
+
+	return nil
+}
+
+// checkNotRestricted returns an error if the authority's last record about a document is adverse.
+func (s *simulation) checkNotRestricted(name string) error {
+	r := s.records
+	if f := r.officerStatuses[name]; f != nil {
+		return fmt.Errorf("an officer last recorded %s as %s", name, f.Status)
+	}
+
+	row, isReported := r.reportedRows[rowName(name)]
+	isReported = isReported && (name != "licence-pdf" || row.hasPDF)
+	if isReported && row.Status != "valid" {
+		return fmt.Errorf("the table last recorded %s as %s", name, row.Status)
+	}
+
+	return nil
+}
+
+// checkNotExpired returns an error if the last expiry date that the authority recorded has passed.
+func (s *simulation) checkNotExpired(name string) error {
+	r := s.records
+	if f := r.officerExpiries[name]; f != nil && passed(f.Expires) {
+		return fmt.Errorf("an officer last recorded that %s expires at %s", name, trust.Time(f.Expires))
+	}
+
+	row, isReported := r.reportedRows[rowName(name)]
+	if !isReported || (name == "licence-pdf" && !row.hasPDF) || row.Expires == 0 {
+		return nil
+	}
+
+	// Without heartbeats, nothing shows that the connector stopped before the date was due, or that
+	// the date awaits approval.
+	isDue := r.reportedAt > row.Expires
+	if s.registry.trustList.ApprovalAbove == 0 {
+		isDue = r.reportedAt+int64(trusttest.Day) >= row.Expires
+	}
+
+	if (isDue || s.hasHeartbeatInterval()) && passed(max(row.Expires, r.reportedAt+1)) {
+		return fmt.Errorf("the table last recorded that %s expires at %s", name, trust.Time(row.Expires))
+	}
+
+	return nil
+}
+
+// mayWithholdHeartbeat reports whether the connector awaits an approval for which it may make all
+// licences indeterminate: an expiry date, a new link, or a change beyond the daily allowance.
+func (s *simulation) mayWithholdHeartbeat() bool {
+	for _, facts := range s.records.unapproved {
+		if s.registry.trustList.ApprovalAbove == smallAllowance {
+			return true
+		}
+
+		if slices.ContainsFunc(facts, func(f connectorFact) bool { return f.Expires != 0 || f.LinksLicence }) {
+			return true
+		}
+	}
+
+	return false
+}

@@ -1,0 +1,259 @@
+package model_test
+
+import (
+	"fmt"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// stepInterval is the time between two steps. An expiry date in the past takes two seconds to apply,
+// because an event cannot expire before it takes effect.
+const stepInterval = 3 * time.Second
+
+// A simulation is one run of a history: an authority with a table, a connector and two officers,
+// its province's registry, and the model of what they have stated. It lives in one synctest bubble.
+type simulation struct {
+	*cast
+	registry *directRegistry
+	table    *ruleTable
+	truth    model.World
+	node     *model.Node
+	records  *authorityRecords
+	outcomes *outcomes
+
+	startedAt trust.Time
+	proposals []*ruleProposal                    // the undecided ones, the oldest first
+	positions map[*model.Fact]statuslog.EventRef // of the events about licences
+
+	namesToJudge map[string]bool // the documents with these names, or related to them, are judged after the step
+}
+
+// runRules runs a history. It returns the number of steps that it began, and the first failure.
+func runRules(t *testing.T, history []ruleStep, counts *outcomes) (stepCount int, err error) {
+	c := loadCast(t)
+	dir := memoryDir(t)
+	defer os.RemoveAll(dir)
+
+	synctest.Test(t, func(*testing.T) {
+		defer func() {
+			switch r := recover().(type) {
+			case nil:
+			case failure:
+				err = fmt.Errorf("%s", r)
+			default:
+				err = fmt.Errorf("%v\n%s", r, debug.Stack())
+			}
+		}()
+
+		s := newSimulation(c, dir, counts)
+		defer s.registry.close()
+		defer s.table.closeConnector()
+
+		for _, step := range history {
+			stepCount++
+			counts.steps++
+			s.runStep(step)
+		}
+	})
+
+	return stepCount, err
+}
+
+func newSimulation(c *cast, dir string, counts *outcomes) *simulation {
+	s := &simulation{
+		cast:         c,
+		registry:     openDirectRegistry(c),
+		table:        newRuleTable(c, dir),
+		records:      newAuthorityRecords(),
+		outcomes:     counts,
+		startedAt:    now(),
+		positions:    map[*model.Fact]statuslog.EventRef{},
+		namesToJudge: map[string]bool{},
+	}
+	s.node = s.truth.AddNode(rulesProvince)
+	s.state(model.Fact{
+		Kind:        model.Standing,
+		Subject:     c.authority.ID,
+		Status:      "granted",
+		EffectiveAt: int64(c.authority.Certificate.NotBefore),
+	})
+	return s
+}
+
+func (s *simulation) failf(format string, args ...any) { panic(failure(fmt.Sprintf(format, args...))) }
+
+func (s *simulation) runStep(step ruleStep) {
+	if step.words[len(step.words)-1] != "same-second" {
+		s.sleep(stepInterval)
+	}
+
+	step.operation.run(s, step.words)
+	for _, d := range s.documents {
+		if slices.ContainsFunc(d.relatedNames(), func(name string) bool { return s.namesToJudge[name] }) {
+			s.checkVerdict(d)
+		}
+	}
+
+	clear(s.namesToJudge)
+	s.records.finishStep()
+}
+
+// sleep lets time pass. The province goes on signing heads.
+func (s *simulation) sleep(d time.Duration) {
+	if d <= time.Minute {
+		time.Sleep(d)
+	} else {
+		// Pebble has tickers, which would fire millions of times.
+		s.table.closeConnector()
+		s.registry.close()
+		time.Sleep(d)
+		s.registry.open()
+	}
+
+	s.registry.signHeadIfDue()
+}
+
+// touch records that the authority has acted on a document.
+func (s *simulation) touch(name string) {
+	s.namesToJudge[name] = true
+	s.records.changedFamilies[s.familyOf(name)] = true
+}
+
+func (s *simulation) judgeAll() {
+	for _, d := range s.documents {
+		s.namesToJudge[d.name] = true
+	}
+}
+
+// state tells the model about a fact that the registry has accepted.
+func (s *simulation) state(f model.Fact) *model.Fact {
+	f.Province = rulesProvince
+	stated := s.truth.StateFact(f)
+	s.truth.Acknowledge(stated, rulesProvince, int64(now()))
+	s.truth.CatchUp(s.node)
+	for _, name := range slices.Concat([]string{f.Subject, f.PassesTo}, f.Supersedes) {
+		s.namesToJudge[name] = name != ""
+	}
+
+	return stated
+}
+
+// checkVerdict compares the verdict on d with the properties and with the model.
+func (s *simulation) checkVerdict(d *document) {
+	tx := s.registry.ReadTx()
+	defer tx.Close()
+
+	input := verdict.Input{Now: now(), SubjectKeys: s.subjectKeys, Budget: budget.New(verdict.MaxWork, nil)}
+	v := verdict.Judge(tx.View, tx, d.parsed, input)
+	got, isKnown := results[string(v.Result)]
+	if !isKnown {
+		got = model.Unknown
+	}
+
+	s.outcomes.add("verdicts", d.name, got.String())
+	if err := s.checkProperties(d, got); err != nil {
+		s.failf("The verdict on %s is %s, but %v.", d.name, describeVerdict(v), err)
+	}
+
+	want := s.truth.HealedAnswers(s.node, d.truth, model.ScopeSealed, int64(now()))
+	if want = s.truth.WhenOverdue(d.truth, want, int64(now())); got&want == 0 {
+		s.failf("The verdict on %s is %s, but the model says %s.", d.name, describeVerdict(v), want)
+	}
+}
+
+func describeVerdict(v *verdict.Verdict) string {
+	var reasons []string
+	for _, r := range v.Reasons {
+		reasons = append(reasons, fmt.Sprint(r.Code))
+	}
+
+	return fmt.Sprint(v.Result, " ", reasons)
+}
+
+// parseDuration is like time.ParseDuration, but also accepts a number of days.
+func parseDuration(word string) time.Duration {
+	if days, isInDays := strings.CutSuffix(word, "d"); isInDays {
+		return 24 * must(time.ParseDuration(days+"h"))
+	}
+
+	return must(time.ParseDuration(word))
+}
+
+// expiryDate converts a word of rowExpiry or officerExpiry to a time. 0 means that there is none.
+func expiryDate(word string) int64 {
+	switch lifetime, isDate := strings.CutPrefix(word, "until-"); {
+	case !isDate:
+		return 0
+	case lifetime == "yesterday":
+		return int64(now() - trusttest.Day)
+	default:
+		return int64(now().Add(parseDuration(lifetime)))
+	}
+}
+
+// wait lets time pass. If the connector is down, it misses its heartbeats.
+func (s *simulation) wait(words []string) {
+	d := parseDuration(words[0])
+	if now().Add(d) > s.startedAt+year-trusttest.Day {
+		return // the lists would expire
+	}
+
+	s.sleep(d)
+	s.syncUnless(words[1])
+	s.judgeAll()
+}
+
+func (s *simulation) rotateSubjectKey([]string) {
+	keyCount := len(s.registry.trustList.SubjectKeyDigests())
+	if keyCount == len(s.subjectKeys) {
+		return
+	}
+
+	s.registry.changeList(func(l *list.List) {
+		l.EarlierSubjectKeys = append(slices.Clip(l.EarlierSubjectKeys), l.SubjectKeyDigest)
+		l.SubjectKeyDigest = s.subjectKeys[keyCount].Digest()
+	})
+	s.judgeAll()
+}
+
+// The daily allowances of changes without a second officer. No history reaches the large one.
+const (
+	smallAllowance = 3
+	largeAllowance = 1000
+)
+
+func (s *simulation) requireSecondOfficer(words []string) {
+	s.registry.changeList(func(l *list.List) {
+		l.ApprovalAbove = largeAllowance
+		if words[0] == "small-allowance" {
+			l.ApprovalAbove = smallAllowance
+		}
+	})
+}
+
+func (s *simulation) hasHeartbeatInterval() bool {
+	return s.registry.trustList.Anchors[0].StatusCoverage.Interval != 0
+}
+
+func (s *simulation) requireHeartbeats([]string) {
+	if s.hasHeartbeatInterval() {
+		return
+	}
+
+	s.registry.changeList(func(l *list.List) { l.Anchors[0].StatusCoverage.Interval = model.HeartbeatIntervalSeconds })
+	s.state(model.Fact{Kind: model.HeartbeatInterval, Subject: s.authority.Code, Status: "made"})
+	s.judgeAll()
+}

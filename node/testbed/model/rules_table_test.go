@@ -1,0 +1,439 @@
+package model_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/testbed/model"
+	"github.com/hutong-project/hutong/node/tools/connector"
+	rows "github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A tableRow is a row of the authority's table.
+type tableRow struct {
+	model.Row
+	isUndated bool // the column expires is empty, rather than 长期
+	hasPDF    bool // the row of the licence also names licence-pdf
+}
+
+// A ruleTable is the authority's table, with its connector. The maps have the names of documents as
+// keys. licence-pdf is in the row of licence.
+type ruleTable struct {
+	cast     *cast
+	rows     map[string]tableRow
+	backup   map[string]tableRow   // each row before its last change
+	readRows map[string][]tableRow // what the passes have read, in order
+	seenRows map[string]bool       // by a complete pass with the present state directory
+	causes   map[*model.Fact]int64 // see model.World.CheckFromTable
+
+	// dir is the connector's state directory, and the only thing that a history keeps in files.
+	dir       string
+	connector *connector.Connector // nil until the first pass with that directory
+}
+
+func newRuleTable(c *cast, dir string) *ruleTable {
+	return &ruleTable{
+		cast:     c,
+		rows:     map[string]tableRow{"bystander": {Row: model.Row{Status: "valid", ChangedAt: int64(now())}}},
+		backup:   map[string]tableRow{},
+		readRows: map[string][]tableRow{},
+		seenRows: map[string]bool{},
+		causes:   map[*model.Fact]int64{},
+		dir:      dir,
+	}
+}
+
+// rowName returns the name of the row that has the document.
+func rowName(documentName string) string { return strings.TrimSuffix(documentName, "-pdf") }
+
+// replaces reports whether a row supersedes the lower versions of its licence.
+func replaces(row model.Row) bool { return row.Status != "" && row.Status != "gibberish" }
+
+// passed reports whether an expiry date has passed. 0 means that there is none.
+func passed(expiresAt int64) bool { return expiresAt != 0 && expiresAt < int64(now()) }
+
+// Read implements connector.Source.
+func (t *ruleTable) Read(_ context.Context, _ time.Time, visit func(*rows.Row) error) (rows.ReadResult, error) {
+	for _, name := range slices.Sorted(maps.Keys(t.rows)) {
+		if err := visit(t.toSourceRow(t.cast.document(name), t.rows[name])); err != nil {
+			return rows.ReadResult{}, err
+		}
+	}
+
+	return rows.ReadResult{AsOf: time.Now()}, nil
+}
+
+func (t *ruleTable) toSourceRow(d *document, row tableRow) *rows.Row {
+	formatTime := func(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(time.RFC3339) }
+	r := &rows.Row{HasChangedColumn: true}
+	r.Fields[rows.ColumnIdentifier] = d.identifier
+	r.Fields[rows.ColumnStatus] = row.Status
+	r.Fields[rows.ColumnChangedAt] = formatTime(row.ChangedAt)
+	if d.identifier == "" {
+		r.Fields[rows.ColumnLicenceKey] = permitKey
+	}
+
+	if row.hasPDF {
+		d = t.cast.document("licence-pdf")
+	}
+
+	for _, digest := range d.ranges {
+		r.Fields[rows.ColumnDigest] += statement.RangePrefix + digest.String() + " "
+	}
+
+	if row.Expires != 0 {
+		r.Fields[rows.ColumnExpires] = formatTime(row.Expires)
+	} else if !row.isUndated {
+		r.Fields[rows.ColumnExpires] = "长期"
+	}
+
+	if row.Effective != 0 {
+		r.Fields[rows.ColumnEffective] = formatTime(row.Effective)
+	}
+
+	return r
+}
+
+func (t *ruleTable) closeConnector() {
+	if t.connector != nil {
+		check(t.connector.Close())
+		t.connector = nil
+	}
+}
+
+// setRow replaces a row, or deletes it if it has no status.
+func (s *simulation) setRow(name string, row tableRow) {
+	if previous, exists := s.table.rows[name]; exists {
+		s.table.backup[name] = previous
+	}
+
+	s.table.rows[name] = row
+	if row.Status == "" {
+		delete(s.table.rows, name)
+	}
+
+	s.touch(name)
+}
+
+func newTableRow(status, expiry string) tableRow {
+	return tableRow{
+		Row:       model.Row{Status: status, ChangedAt: int64(now()), Expires: expiryDate(expiry)},
+		isUndated: expiry == "undated",
+	}
+}
+
+// writeRow inserts or replaces a row. Once the row of the licence names its PDF, it keeps it.
+func (s *simulation) writeRow(words []string) {
+	name := rowName(words[0])
+	row := newTableRow(words[1], words[2])
+	row.hasPDF = words[0] == "licence-pdf" || s.table.backup[name].hasPDF || s.table.rows[name].hasPDF
+	if words[3] == "backdated" {
+		row.Effective = row.ChangedAt - 60
+	}
+
+	s.setRow(name, row)
+	s.syncUnless(words[4])
+}
+
+// renewRow changes only the expiry date of a row.
+func (s *simulation) renewRow(words []string) {
+	row, exists := s.table.rows[rowName(words[0])]
+	if !exists {
+		return
+	}
+
+	row.Expires = expiryDate(words[1])
+	row.isUndated = false
+	row.ChangedAt = int64(now())
+	s.setRow(rowName(words[0]), row)
+	s.syncUnless(words[2])
+}
+
+func (s *simulation) deleteRow(words []string) {
+	if _, exists := s.table.rows[rowName(words[0])]; exists {
+		s.setRow(rowName(words[0]), tableRow{})
+		s.syncUnless(words[1])
+	}
+}
+
+// restoreRow undoes the last change of a row, including its time of change.
+func (s *simulation) restoreRow(words []string) {
+	if row, exists := s.table.backup[rowName(words[0])]; exists {
+		s.setRow(rowName(words[0]), row)
+		s.syncUnless(words[1])
+	}
+}
+
+// replaceFile puts a regenerated or resealed file into the row of the permit.
+func (s *simulation) replaceFile(words []string) {
+	for _, d := range s.documents {
+		if d.family == "permit" && d.name != words[0] {
+			s.setRow(d.name, tableRow{})
+		}
+	}
+
+	s.setRow(words[0], newTableRow("valid", words[1]))
+	s.syncUnless(words[2])
+}
+
+func (s *simulation) loseConnectorState([]string) {
+	s.table.closeConnector()
+	check(os.RemoveAll(s.table.dir))
+	clear(s.table.seenRows)
+}
+
+// syncUnless runs the connector, unless the word of maybeUnsynced says that it is down.
+func (s *simulation) syncUnless(word string) {
+	if word != "unsynced" {
+		s.sync(nil)
+	}
+}
+
+// sync runs one pass of the connector, and checks what it has sent and what it has left out.
+func (s *simulation) sync([]string) {
+	t := s.table
+	for name, row := range t.rows {
+		t.readRows[name] = append(t.readRows[name], row)
+	}
+
+	outcome, err := s.runPass()
+	sentHeartbeat := false
+	for _, write := range s.registry.takeAccepted() {
+		switch write := write.(type) {
+		case loggedBatch:
+			s.stateConnectorFacts(s.checkConnectorEvents(write.events), write)
+		case *state.OpenProposal:
+			s.addConnectorProposal(write)
+		case statuslog.Heartbeat:
+			if write.Action == "" {
+				s.truth.RecordHeartbeat(s.authority.Code, int64(now()))
+				sentHeartbeat = true
+			}
+		}
+	}
+
+	switch {
+	case errors.Is(err, connector.ErrUnmappedStatus):
+		s.outcomes.add("passes", "refused", "run")
+		return
+	case err != nil:
+		s.failf("The connector fails: %v.", err)
+	}
+
+	// A heartbeat promises what a complete pass does, whatever the connector says about itself.
+	isComplete := sentHeartbeat || (outcome.Hold == nil && outcome.Urgent == 0)
+	s.records.notePass(s, isComplete)
+	if !isComplete {
+		s.outcomes.add("passes", "incomplete", "run")
+		return
+	}
+
+	s.outcomes.add("passes", "complete", "run")
+	s.checkRowsReflected()
+}
+
+// runPass runs a pass. A person confirms that a new state directory replaces the lost one.
+func (s *simulation) runPass() (connector.PassOutcome, error) {
+	t := s.table
+	if t.connector == nil {
+		t.connector = must(connector.Open(connector.Config{
+			Client:           must(client.New("http://node", client.Config{HTTP: &http.Client{Transport: s.registry}})),
+			Token:            connectorToken,
+			Source:           t,
+			StateDir:         t.dir,
+			Log:              discardLogs,
+			DailyChangeLimit: largeAllowance, // in so small a table, three deleted rows would be a mass change
+		}))
+	}
+
+	outcome, err := t.connector.RunPass(context.Background())
+	if err != nil || outcome.Hold == nil || !outcome.Hold.Replaces {
+		return outcome, err
+	}
+
+	check(connector.ConfirmHold(t.dir, outcome.Hold.Code))
+	return t.connector.RunPass(context.Background())
+}
+
+// A connectorFact is an event of the connector in the terms of the model.
+type connectorFact struct {
+	model.Fact
+	index int       // in its batch
+	cause model.Row // the row that justifies it
+}
+
+// checkConnectorEvents converts events of the connector, and fails unless the table justifies them.
+func (s *simulation) checkConnectorEvents(events []statuslog.Event) (facts []connectorFact) {
+	for i, e := range events {
+		if e.Effective == statuslog.MinEffectiveTime && e.Expires.IsZero() {
+			continue // the event only fixes the subject of a licence
+		}
+
+		f := model.Fact{
+			Kind:         model.Event,
+			Subject:      s.namesBySubject[e.Subject],
+			Status:       e.Status.String(),
+			EffectiveAt:  int64(e.Effective),
+			Expires:      int64(e.Expires),
+			LinksLicence: e.Licence != nil,
+		}
+		if e.Kind == statuslog.KindAffirmation {
+			f.Kind = model.Affirmation
+			f.Expires = affirmedExpiry(e.Expires)
+		}
+
+		if f.Subject == "" {
+			s.failf("The connector states %s about an unknown subject.", e.Status)
+		}
+
+		if e.Licence != nil && s.namesBySubject[*e.Licence] != s.document(f.Subject).truth.ShownLicence {
+			s.failf("The connector links %s to the wrong licence.", f.Subject)
+		}
+
+		cause, err := s.findCause(f)
+		if err != nil {
+			s.failf("The connector states %q, but the model says that %v.", describe(&f), err)
+		}
+
+		facts = append(facts, connectorFact{f, i, cause})
+	}
+
+	return facts
+}
+
+func (s *simulation) stateConnectorFacts(facts []connectorFact, batch loggedBatch) {
+	for _, f := range facts {
+		stated := s.state(f.Fact)
+		s.positions[stated] = statuslog.EventRef{Position: batch.position, Index: uint32(f.index)}
+		s.table.causes[stated] = 0
+		if f.cause.Status != "valid" {
+			s.table.causes[stated] = f.cause.ChangedAt
+		}
+	}
+}
+
+// findCause returns a row that justifies an event of the connector, or else the model's objection.
+func (s *simulation) findCause(f model.Fact) (row model.Row, err error) {
+	t := s.table
+	checkRow := func(name string) error {
+		row = t.modelRow(name)
+		row.IsLaterVersion = name == "licence-v2"
+		return s.truth.CheckFromTable(f, row, t.causes)
+	}
+
+	switch {
+	case f.Subject == permitKey:
+		// The connector may only lift an officer's status, for which any file's row will do.
+		if f.Status != "valid" || f.Expires != 0 {
+			return row, errors.New("a licence key takes neither an adverse status nor an expiry date")
+		}
+
+		if checkRow("permit") == nil || checkRow("permit-copy") == nil {
+			return row, nil
+		}
+
+		err = checkRow("permit-resealed")
+		return row, err
+	case f.Subject == "licence" && f.Status == "superseded" && replaces(t.rows["licence-v2"].Row):
+		row = model.Row{Status: f.Status}
+		return row, s.truth.CheckFromTable(f, row, t.causes)
+	}
+
+	err = checkRow(rowName(f.Subject))
+	if f.Subject != "permit" {
+		return row, err
+	}
+
+	// The row of the resealed file is about the first revision too. Contradictory rows state no
+	// status, so "other" ends when the contradiction does.
+	if laterRow, exists := t.rows["permit-resealed"]; exists && f.Status == "other" && laterRow.Status != row.Status {
+		return model.Row{}, err
+	}
+
+	if err == nil {
+		return row, nil
+	}
+
+	if err = checkRow("permit-resealed"); err == nil && f.Kind == model.Affirmation {
+		err = s.truth.CheckRestriction(s.document("permit").truth, f)
+	}
+
+	return row, err
+}
+
+// modelRow returns a row together with what the connector may remember of it.
+func (t *ruleTable) modelRow(name string) model.Row {
+	row, exists := t.rows[name]
+	isValidSince := row.Status == "valid"
+	for _, earlier := range slices.Backward(t.readRows[name]) {
+		if !exists && passed(earlier.Expires) {
+			row.Expires = max(row.Expires, earlier.Expires)
+		}
+
+		// Restoring an older valid row does not take back a reinstatement.
+		isValidSince = isValidSince && earlier.Status == "valid"
+		if isValidSince {
+			row.ChangedAt = max(row.ChangedAt, earlier.ChangedAt)
+		}
+	}
+
+	return row.Row
+}
+
+// checkRowsReflected fails unless the log has all that the rows say against their documents.
+func (s *simulation) checkRowsReflected() {
+	t := s.table
+	for name := range t.rows {
+		t.seenRows[name] = true
+	}
+
+	for _, d := range s.documents {
+		if !t.seenRows[d.name] {
+			continue
+		}
+
+		row, exists := t.rows[d.name]
+		wasArchived := !exists && passed(t.readRows[d.name][len(t.readRows[d.name])-1].Expires)
+		followsLaterRevision := !exists && d.name == "permit" && t.readRows["permit-resealed"] != nil
+		if wasArchived || followsLaterRevision {
+			continue // the connector forgets an expired licence without a row, and an officer may renew it
+		}
+
+		s.checkReflected(d, d.name, row.Row)
+		if d.name == "licence-v2" && replaces(row.Row) && !s.truth.IsRestored("licence", d.name) {
+			s.checkReflected(s.document("licence"), d.name, model.Row{Status: "superseded"})
+		}
+
+		if d.name == "permit-resealed" && exists && s.truth.LastAffirmation("permit") != nil {
+			s.checkReflected(s.document("permit"), d.name, row.Row)
+		}
+	}
+}
+
+func (s *simulation) checkReflected(d *document, nameOfRow string, row model.Row) {
+	isUnaffirmed := d.truth.IsFile && s.truth.LastAffirmation(d.name) == nil
+	if !isUnaffirmed && !s.truth.Reflects(s.node, d.truth, row, int64(now())) {
+		s.failf("After a complete pass the log leaves %s valid, but by the row of %s it is %s.",
+			d.name, nameOfRow, describeRow(row))
+	}
+}
+
+// describeRow returns why a row is not in force.
+func describeRow(row model.Row) string {
+	if row.Status == "valid" {
+		return "expired"
+	}
+
+	return cmp.Or(row.Status, "missing")
+}
