@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/issuing"
 	"github.com/hutong-project/hutong/node/publish/feed"
-	"github.com/hutong-project/hutong/node/publish/lists"
 	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -85,7 +85,7 @@ func openDirectRegistry(c *cast) *directRegistry {
 	for _, rt := range slices.Concat(
 		issuing.New(shared, issuing.Config{StatusLog: r, Proposals: r, Heartbeats: r}).Routes(),
 		feed.Feature().Routes(shared),
-		lists.New(shared, nil).Routes(),
+		operate.New(shared, operate.Config{}).Routes(),
 	) {
 		r.mux.Handle(rt.Pattern, guard.Handler(rt))
 	}
