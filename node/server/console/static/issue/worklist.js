@@ -111,7 +111,7 @@ export class Worklist {
 
   /** The number of dates that were typed and have not been sent. */
   get unsentDates() {
-    return this.rows.filter((row) => row.typedDate && !this.#hasFixedDate(row)).length;
+    return this.rows.filter((row) => row.typedDate && !this.#hasFixedDate(row) && !row.credential?.refusal).length;
   }
 
   /**
