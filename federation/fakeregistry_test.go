@@ -184,10 +184,10 @@ func (r *fakeRegistry) NationalChain(from uint64, maxBytes int) ([][]byte, error
 }
 
 func (r *fakeRegistry) ConflictingListEnvelope(digest trust.Digest) ([]byte, error) {
-	return r.ListEnvelope("", digest)
+	return r.CompressedList("", digest)
 }
 
-func (r *fakeRegistry) ListEnvelope(_ trust.Province, digest trust.Digest) ([]byte, error) {
+func (r *fakeRegistry) CompressedList(_ trust.Province, digest trust.Digest) ([]byte, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.lists[digest], nil
@@ -299,7 +299,7 @@ func (r *fakeRegistry) AcceptUpdate(ctx context.Context, u registry.Update) erro
 
 	evaluated := held.List
 	if u.List != nil {
-		read, err := list.Read(u.List)
+		read, err := list.Read(must(list.Expand(u.List)))
 		if err != nil {
 			return err
 		}

@@ -55,7 +55,7 @@ func (c *cluster) serveListsOf(truth *fakeRegistry) {
 
 // wholeList returns a response that contains the whole envelope raw.
 func wholeList(raw []byte) *wire.ListResponse {
-	return &wire.ListResponse{Patch: must(listpatch.Make(nil, must(listFormat.Parse(raw))))}
+	return &wire.ListResponse{Patch: must(listpatch.Make(nil, must(list.ParseEnvelope(raw))))}
 }
 
 // anchorNamed returns an invalid anchor that only pads a list.

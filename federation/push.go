@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // A pusher sends the newest local head to the other provinces. Each target has its own goroutine,
@@ -303,12 +304,13 @@ func (p *pusher) attachableList(doc *head.Document) []byte {
 		return nil
 	}
 
-	raw, err := p.registry.ListEnvelope(doc.Province, doc.TrustList.Digest)
+	compressed, err := p.registry.CompressedList(doc.Province, doc.TrustList.Digest)
 	if err != nil {
 		return nil // the target fetches the list
 	}
 
-	if len(raw) <= maxPushedListBytes {
+	if list.SizeOf(compressed) <= maxPushedListBytes {
+		raw, _ := list.Expand(compressed) // nil after an error
 		return raw
 	}
 

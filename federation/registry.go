@@ -32,8 +32,9 @@ type Store interface {
 	// ConflictingListEnvelope returns the envelope of the national list that one of View.Forks
 	// names.
 	ConflictingListEnvelope(digest trust.Digest) ([]byte, error)
-	// ListEnvelope returns the envelope of the province's trust list with that digest.
-	ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error)
+	// CompressedList returns the province's trust list with that digest, in a form that
+	// list.Decompress reads.
+	CompressedList(province trust.Province, digest trust.Digest) ([]byte, error)
 	// Leaves returns a prefix of the leaves [from, to) of the province's log, up to maxBytes but at
 	// least one.
 	Leaves(province trust.Province, from, to uint64, maxBytes int) ([][]byte, error)

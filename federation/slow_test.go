@@ -235,13 +235,13 @@ type blockingStore struct {
 	blockedLoads    atomic.Int32
 }
 
-func (s *blockingStore) ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error) {
+func (s *blockingStore) CompressedList(province trust.Province, digest trust.Digest) ([]byte, error) {
 	if province == s.blockedProvince && !digest.IsZero() {
 		s.blockedLoads.Add(1)
 		<-s.releaseCh
 	}
 
-	return s.Store.ListEnvelope(province, digest)
+	return s.Store.CompressedList(province, digest)
 }
 
 func TestPatcherSharesWorkAndIsolatesProvinces(t *testing.T) {

@@ -18,10 +18,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// listFormat reads the envelope of a trust list. The federation never parses the payload, which is
-// expensive and which the registry parses anyway.
-var listFormat = dsse.Format{Name: "trust list", PayloadType: list.PayloadType, MaxBytes: list.MaxBytes}
-
 // A listQuota limits the trust lists that are fetched for one province.
 type listQuota struct {
 	byteBucket            admission.TokenBucket
@@ -72,7 +68,7 @@ func (f *fetcher) fetchTrustListIfNeeded(
 		}
 
 		raw, err = f.fetchTrustList(ctx, cand, entry, request)
-		quota.byteBucket.Charge(listByteRate, float64(len(raw)), time.Now())
+		quota.byteBucket.Charge(listByteRate, float64(list.SizeOf(raw)), time.Now())
 	case state.ListKeysRevoked && !time.Now().Before(quota.nextSignatureSearchAt):
 		quota.nextSignatureSearchAt = time.Now().Add(signatureSearchInterval)
 		raw = f.findBetterSignedList(ctx, cand, entry, request)
@@ -81,9 +77,9 @@ func (f *fetcher) fetchTrustListIfNeeded(
 	return raw, err
 }
 
-// fetchTrustList returns the envelope of the trust list that cand pins: the attached one, or the
-// first valid one from a source. It checks the digest and the signatures itself, in order to
-// identify a lying source.
+// fetchTrustList returns the trust list that cand pins, for registry.Update.List: the attached one,
+// or the first valid one from a source. It checks the digest and the signatures itself, in order to
+// identify a lying source. It leaves the expensive parsing of the payload to the registry.
 func (f *fetcher) fetchTrustList(
 	ctx context.Context,
 	cand *headCandidate,
@@ -143,7 +139,7 @@ func (f *fetcher) fetchTrustListFrom(
 		return nil, err
 	}
 
-	return envelope.Marshal()
+	return list.Compress(envelope), nil
 }
 
 // findBetterSignedList looks for a copy of the stored trust list that is signed by keys that are
@@ -169,7 +165,7 @@ func (f *fetcher) findBetterSignedList(
 }
 
 func checkAttachedList(raw []byte, expectedDigest trust.Digest, entry *national.Province) error {
-	envelope, err := listFormat.Parse(raw)
+	envelope, err := list.ParseEnvelope(raw)
 	if err != nil {
 		return err
 	}
@@ -189,14 +185,14 @@ func checkListSignatures(envelope *dsse.Envelope, entry *national.Province) erro
 
 // loadList returns a stored trust list. If the list is not stored, the envelope has no payload.
 func loadList(store Store, province trust.Province, digest trust.Digest) (*dsse.Envelope, error) {
-	raw, err := store.ListEnvelope(province, digest)
+	compressed, err := store.CompressedList(province, digest)
 	if err != nil {
 		return nil, err
 	}
 
-	if len(raw) == 0 {
+	if len(compressed) == 0 {
 		return new(dsse.Envelope), nil
 	}
 
-	return listFormat.Parse(raw)
+	return list.Decompress(compressed)
 }

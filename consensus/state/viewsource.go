@@ -146,6 +146,13 @@ func (s *ViewSource) ListEnvelope(province trust.Province, digest trust.Digest) 
 	return ListEnvelope(tx.StoreReader(), province, digest)
 }
 
+// CompressedList is like ListEnvelope, but returns the form of list.Compress.
+func (s *ViewSource) CompressedList(province trust.Province, digest trust.Digest) ([]byte, error) {
+	tx := s.ReadTx()
+	defer tx.Close()
+	return CompressedList(tx.StoreReader(), province, digest)
+}
+
 // Leaves returns the accepted leaves at [from, to), up to maxBytes. The first one may exceed the limit.
 func (s *ViewSource) Leaves(code trust.Province, from, to uint64, maxBytes int) ([][]byte, error) {
 	tx := s.ReadTx()

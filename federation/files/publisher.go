@@ -54,6 +54,7 @@ type Store interface {
 	Changed() <-chan struct{}
 	NationalChain(firstSequence uint64, maxBytes int) ([][]byte, error)
 	ConflictingListEnvelope(digest trust.Digest) ([]byte, error)
+	// ListEnvelope returns the envelope of the province's trust list with that digest.
 	ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error)
 	Leaves(province trust.Province, from, to uint64, maxBytes int) ([][]byte, error)
 	// SubtreeRoot returns the root of the leaves from index·2^level to the next such index.

@@ -25,8 +25,8 @@ import (
 const (
 	// maxPieces bounds the pieces of a patch. It allows one for each of list.MaxAnchors.
 	maxPieces = 1 << 17
-	// maxPayloadBytes is the size at which a payload's base64 alone fills an envelope.
-	maxPayloadBytes = list.MaxBytes / 4 * 3
+	// maxPayloadBytes leaves room in the envelope for the payload's base64 and all signatures.
+	maxPayloadBytes = (list.MaxBytes - 16<<10) / 4 * 3
 	// maxSignatureBytes is the size of the longest SM2 signature in DER.
 	maxSignatureBytes = 72
 )

@@ -145,7 +145,7 @@ func (p *fakeProvinces) NationalChain(firstSequence uint64, _ int) ([][]byte, er
 	return slices.Clone(p.nationalChain[min(firstSequence-1, uint64(len(p.nationalChain))):]), nil
 }
 
-func (p *fakeProvinces) ListEnvelope(_ trust.Province, digest trust.Digest) ([]byte, error) {
+func (p *fakeProvinces) CompressedList(_ trust.Province, digest trust.Digest) ([]byte, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.listsByDigest[digest], nil
