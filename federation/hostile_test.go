@@ -18,6 +18,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/admission"
 	"github.com/hutong-project/hutong/federation/listpatch"
+	"github.com/hutong-project/hutong/federation/transport"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/head"
@@ -290,6 +291,7 @@ func TestLyingSource(t *testing.T) {
 				w.at[sh].start()
 				w.at[zj].start()
 				later(time.Second)
+				w.at[zj].node.assumeUnreachable(sh)
 				doc := w.at[sh].reg.View().Provinces[sh].Head
 				go func() {
 					_, _ = liar.try(w.at[zj], wire.ExchangeProtocol, func(s network.Stream) {
@@ -359,8 +361,17 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 	})
 }
 
-// receiveRelayed queues a head as if an exchange with source had brought it.
+// assumeUnreachable makes the node prefer relays to a province's peers, unless they are connected.
+func (n *Node) assumeUnreachable(province trust.Province) {
+	for _, id := range n.net.PeersOf(province) {
+		n.net.UpdatePeerState(id, func(p *transport.PeerState) { p.LastFailureAt = time.Now() })
+	}
+}
+
+// receiveRelayed queues a head as if an exchange with source had brought it, after a failed attempt
+// to reach the head's province.
 func (n *Node) receiveRelayed(source peer.ID, raw []byte) *headCandidate {
+	n.assumeUnreachable(must(head.Read(raw)).Province)
 	return n.exchanger.receiver.checkAndEnqueue(
 		n.net.Context(),
 		&headCandidate{head: must(head.Read(raw)), sender: source},

@@ -77,6 +77,22 @@ func (w *world) relayHead() *headCandidate {
 	return w.at[zj].node.receiveRelayed(w.at[gd].id, w.at[gd].reg.View().Provinces[sh].Head.Raw)
 }
 
+// A node that has not yet tried to reach a province asks that province before a relay.
+func TestUntriedProvinceComesBeforeRelay(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := startWithRelays(t, manyLeaves(1, 10))
+		node := w.at[zj].node
+		if got := node.net.FetchSourcesFor(sh, w.at[gd].id)[0]; got != w.at[sh].id {
+			t.Errorf("first source = %s, want the province's own peer", got)
+		}
+
+		node.assumeUnreachable(sh)
+		if got := node.net.FetchSourcesFor(sh, w.at[gd].id)[0]; got != w.at[gd].id {
+			t.Errorf("first source after a failure = %s, want the relay", got)
+		}
+	})
+}
+
 func TestPushInterruptsTricklingRelay(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := startWithRelays(t, manyLeaves(16, 100<<10))

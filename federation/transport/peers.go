@@ -118,13 +118,21 @@ func (t *Transport) ConnectedPeersOf(province trust.Province) []peer.ID {
 }
 
 // FetchSourcesFor returns the peers to ask for the data that a province's head pins. The order is:
-// the province's connected peers, the sender of the head, the province's other peers, random
-// connected peers, random other peers. Recently blamed peers are last, but are not displaced by
-// random peers, which may not have the data.
+// the province's peers that seem reachable, the sender of the head, the province's other peers,
+// random connected peers, random other peers. Recently blamed peers are last, but are not displaced
+// by random peers, which may not have the data.
 func (t *Transport) FetchSourcesFor(province trust.Province, sender peer.ID) []peer.ID {
 	admittedSet := t.AdmittedSet()
 	ownPeers := admittedSet.PeerIDsByProvince[province]
-	firstPeers := append(t.ConnectedPeersOf(province), sender)
+
+	// A node that has just started is still connecting. If it began with a relay, the province's
+	// next push would make it discard a partly received response.
+	notFailedPeers, _ := partitionPeers(ownPeers, func(id peer.ID) bool {
+		p := t.PeerState(id)
+		return !p.LastFailureAt.After(p.LastSuccessAt)
+	})
+
+	firstPeers := slices.Concat(t.ConnectedPeersOf(province), notFailedPeers, []peer.ID{sender})
 	if slices.Contains(ownPeers, sender) {
 		firstPeers = slices.Insert(firstPeers, 0, sender)
 	}
