@@ -65,6 +65,7 @@ func startHealthWatcher(r *Registry) *healthWatcher {
 		SignatureRate: max(cfg.AuditRate, 1),
 		MaxDutyCycle:  cfg.AuditCPUShare,
 		Interval:      cfg.AuditInterval,
+		ListTurns:     &rep.StateSource().ListTurns,
 		Logger:        cfg.Logger,
 	})
 	supervisor := rep.Supervisor()

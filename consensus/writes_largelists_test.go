@@ -30,7 +30,7 @@ func TestOneLargeListAtATime(t *testing.T) {
 	large := list.Compress(envelope)
 
 	synctest.Test(t, func(t *testing.T) {
-		verifier := accept.New(accept.Config{Proposer: slowProposer{}})
+		verifier := accept.New(accept.Config{Source: new(state.ViewSource), Proposer: slowProposer{}})
 		publish := func(compressed []byte) error {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()

@@ -97,6 +97,7 @@ func (r *Registry) runAudit(ctx context.Context) {
 		SignatureRate: 500,
 		MaxDutyCycle:  0.03,
 		Interval:      6 * time.Hour,
+		ListTurns:     &r.ListTurns,
 		Logger:        r.cfg.Logger,
 	})
 	if err := auditor.Run(ctx); err != nil {

@@ -44,6 +44,7 @@ func (p *Publisher) Publish(appliedView *registry.View, storeView *store.View) e
 const (
 	manyAnchorsThreshold = 20_000
 	manyAnchorsGCPercent = 40
+	typicalAnchorBytes   = 1_700 // in the envelope
 )
 
 func tuneGC(v *registry.View) {

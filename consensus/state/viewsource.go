@@ -15,6 +15,9 @@ import (
 // A ViewSource provides the read transactions of one node. Its other read methods use the newest
 // read transaction. It is safe for concurrent use.
 type ViewSource struct {
+	// ListTurns is shared by everything that parses the trust lists of this registry.
+	ListTurns ListTurns
+
 	localProvince trust.Province
 	deriveViews   func(applied *registry.View) (local, published *registry.View)
 

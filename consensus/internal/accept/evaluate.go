@@ -39,12 +39,14 @@ func (v *Verifier) evaluate(
 		}
 	}
 
-	if list.SizeOf(doc.Compressed()) <= largeListBytes {
-		release, err := acquire(ctx, v.smallListSem)
-		if err != nil {
-			return list.Findings{}, err
+	if list.SizeOf(doc.Compressed()) <= state.LargeListBytes {
+		select {
+		case v.smallListSem <- struct{}{}:
+			defer func() { <-v.smallListSem }()
+		case <-ctx.Done():
+			return list.Findings{}, fmt.Errorf("%w: another trust list is being evaluated: %v",
+				state.ErrBusy, ctx.Err())
 		}
-		defer release()
 	}
 
 	var findings list.Findings
@@ -239,7 +241,7 @@ func (v *Verifier) reevaluateList(
 		return nil, nil
 	}
 
-	release, err := v.awaitTurn(ctx, list.SizeOf(compressed))
+	release, err := v.cfg.Source.ListTurns.Await(ctx, list.SizeOf(compressed))
 	if err != nil {
 		return nil, err
 	}

@@ -215,3 +215,18 @@ func (v *Verifier) markExcessLeavesVerified(
 
 	return verifiedIndexes, nil
 }
+
+// readList parses a compressed list in its turn. Unless it fails, the caller must call release.
+func (v *Verifier) readList(ctx context.Context, compressed []byte) (_ *list.Document, release func(), err error) {
+	if release, err = v.cfg.Source.ListTurns.Await(ctx, list.SizeOf(compressed)); err != nil {
+		return nil, nil, err
+	}
+
+	doc, err := list.ReadCompressed(compressed)
+	if err != nil {
+		release()
+		return nil, nil, err
+	}
+
+	return doc, release, nil
+}

@@ -58,7 +58,6 @@ type Verifier struct {
 	checkedListsByProvince  sync.Map // province → *checkedList, while its leaves are being staged
 	findingsByProvince      sync.Map // province → *cachedFindings
 
-	largeListSem chan struct{} // full while a large trust list is in memory; see awaitTurn
 	smallListSem chan struct{} // full while a small trust list is being evaluated
 
 	unauthenticatedQuota unauthenticatedQuota
@@ -67,9 +66,5 @@ type Verifier struct {
 
 // New returns a verifier.
 func New(cfg Config) *Verifier {
-	return &Verifier{
-		cfg:          cfg,
-		largeListSem: make(chan struct{}, 1),
-		smallListSem: make(chan struct{}, 1),
-	}
+	return &Verifier{cfg: cfg, smallListSem: make(chan struct{}, 1)}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/time/rate"
 
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -52,10 +53,11 @@ type Config struct {
 	OpenView      func() (*store.View, error) // returns the current state; the audit closes it
 	Pin           trust.Digest                // of the first national list
 	FS            vfs.FS
-	Dir           string        // directory of the progress file
-	SignatureRate int           // maximum signatures per second
-	MaxDutyCycle  float64       // maximum fraction of time spent working; 0 means no limit
-	Interval      time.Duration // pause between passes
+	Dir           string           // directory of the progress file
+	SignatureRate int              // maximum signatures per second
+	MaxDutyCycle  float64          // maximum fraction of time spent working; 0 means no limit
+	Interval      time.Duration    // pause between passes
+	ListTurns     *state.ListTurns // may be nil
 	Logger        *slog.Logger
 }
 

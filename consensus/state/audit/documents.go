@@ -40,7 +40,7 @@ func (a *Auditor) auditTrustLists(
 	province trust.Province,
 	entries []*national.Province,
 ) error {
-	return eachNewList(v, province, a.verifiedLists, func(l *list.Document) error {
+	return a.eachNewList(ctx, v, province, a.verifiedLists, func(l *list.Document) error {
 		if err := checkAgainstAnyEntry(entries, l.CheckSigned); err != nil {
 			return newVerificationError(err, "trust list %d of %s (%s)", l.Number, province, l.Digest.Short())
 		}
@@ -55,7 +55,13 @@ type listSet map[[sha256.Size]byte]bool
 // eachNewList calls f with each current or past trust list of a province that is not in seen, and
 // adds the list to seen if f succeeds. A large province adds hundreds of lists a year, which take a
 // second each to parse. A list whose bytes have changed on disk counts as new.
-func eachNewList(v *store.View, province trust.Province, seen listSet, f func(*list.Document) error) error {
+func (a *Auditor) eachNewList(
+	ctx context.Context,
+	v *store.View,
+	province trust.Province,
+	seen listSet,
+	f func(*list.Document) error,
+) error {
 	var callbackErr error
 	lower, upper := store.TrustListRange(province)
 	err := v.Scan(lower, upper, func(key, raw []byte) error {
@@ -64,6 +70,13 @@ func eachNewList(v *store.View, province trust.Province, seen listSet, f func(*l
 		if seen[id] {
 			return nil
 		}
+
+		release, err := a.cfg.ListTurns.Await(ctx, list.SizeOf(raw))
+		if err != nil {
+			callbackErr = err
+			return err
+		}
+		defer release()
 
 		doc, err := list.ReadCompressed(raw)
 		if err != nil {
@@ -135,12 +148,17 @@ func (a *Auditor) auditHeads(
 
 // statusKey returns the key with this ID from any stored trust list of the province, or nil. It
 // reads lists only if it does not know the key yet.
-func (a *Auditor) statusKey(v *store.View, province trust.Province, id trust.KeyID) (*sm2sig.PublicKey, error) {
+func (a *Auditor) statusKey(
+	ctx context.Context,
+	v *store.View,
+	province trust.Province,
+	id trust.KeyID,
+) (*sm2sig.PublicKey, error) {
 	if key := a.statusKeys[statusKeyID{province, id}]; key != nil {
 		return key, nil
 	}
 
-	err := eachNewList(v, province, a.listsWithKnownKeys, func(l *list.Document) error {
+	err := a.eachNewList(ctx, v, province, a.listsWithKnownKeys, func(l *list.Document) error {
 		for _, key := range l.AllStatusKeys() {
 			a.statusKeys[statusKeyID{province, key.ID()}] = key
 		}
@@ -188,13 +206,15 @@ func (a *Auditor) auditFindings(
 		return wrapErr(errors.New("the trust list is missing"))
 	}
 
-	startedAt := time.Now()
-	doc, err := list.ReadCompressed(raw)
+	release, err := a.cfg.ListTurns.Await(ctx, list.SizeOf(raw))
 	if err != nil {
-		return wrapErr(err)
+		return err
 	}
 
-	if err := state.CheckListFacts(storedFacts, state.EvaluateList(doc, entry, nationalList.Roots)); err != nil {
+	startedAt := time.Now()
+	err = checkFacts(storedFacts, raw, entry, nationalList)
+	release()
+	if err != nil {
 		return wrapErr(err)
 	}
 
@@ -202,5 +222,20 @@ func (a *Auditor) auditFindings(
 		return err
 	}
 
-	return a.chargeSignatures(ctx, len(doc.List.Anchors))
+	return a.chargeSignatures(ctx, int(storedFacts.Findings.AcceptedCount+storedFacts.Findings.RefusedCount))
+}
+
+// checkFacts evaluates a compressed list without reusing any earlier result.
+func checkFacts(
+	storedFacts *state.ListFacts,
+	compressed []byte,
+	entry *national.Province,
+	nationalList *national.Document,
+) error {
+	doc, err := list.ReadCompressed(compressed)
+	if err != nil {
+		return err
+	}
+
+	return state.CheckListFacts(storedFacts, state.EvaluateList(doc, entry, nationalList.Roots))
 }

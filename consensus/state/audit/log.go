@@ -56,7 +56,7 @@ func (a *Auditor) auditChunk(ctx context.Context, v *store.View, province trust.
 	startIndex := a.progress.verifiedTree.Size()
 	for index := startIndex; index < endIndex && time.Since(chunkStartedAt) < maxChunkDuration; index++ {
 		leafStartedAt := time.Now()
-		if err := a.auditLeaf(v, province, index); err != nil {
+		if err := a.auditLeaf(ctx, v, province, index); err != nil {
 			return false, err
 		}
 
@@ -77,7 +77,7 @@ func (a *Auditor) auditChunk(ctx context.Context, v *store.View, province trust.
 }
 
 // auditLeaf verifies one leaf, adds it to the tree and checks the stored roots above it.
-func (a *Auditor) auditLeaf(v *store.View, province trust.Province, index uint64) error {
+func (a *Auditor) auditLeaf(ctx context.Context, v *store.View, province trust.Province, index uint64) error {
 	leafDescription := fmt.Sprintf("leaf %d of the log of %s", index, province)
 	raw, err := state.RawLeaf(v, province, index)
 	if err != nil {
@@ -90,7 +90,7 @@ func (a *Auditor) auditLeaf(v *store.View, province trust.Province, index uint64
 	}
 
 	if isMarkedVerified {
-		key, err := a.statusKey(v, province, signedBatch.KeyID)
+		key, err := a.statusKey(ctx, v, province, signedBatch.KeyID)
 		if err != nil {
 			return err
 		}

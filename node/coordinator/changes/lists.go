@@ -23,6 +23,7 @@ type memberExaminer struct {
 	*memberRecord
 	view          *registry.View
 	db            store.Reader
+	listTurns     *state.ListTurns
 	member        *registry.Province
 	now           trust.Time
 	hasNewEntries bool // the record has a new history entry or warning
@@ -69,11 +70,6 @@ func (e *memberExaminer) examineNextList(ctx context.Context) error {
 		listHead = e.member.Head
 	}
 
-	oldList, newList, err := e.readLists(e.previousListDigest(listHead), listHead.TrustList.Digest)
-	if err != nil {
-		return err
-	}
-
 	entry := api.HistoryEntry{
 		Province: listHead.Province,
 		Epoch:    listHead.Epoch,
@@ -95,6 +91,11 @@ func (e *memberExaminer) examineNextList(ctx context.Context) error {
 		}
 	}
 
+	oldList, newList, err := e.compareLists(ctx, e.previousListDigest(listHead), &entry)
+	if err != nil {
+		return err
+	}
+
 	findings, err := e.findSuspiciousChanges(ctx, oldList, newList, listHead.Issued)
 	if err != nil {
 		return err
@@ -102,7 +103,6 @@ func (e *memberExaminer) examineNextList(ctx context.Context) error {
 
 	entry.Title = toSentence(entryTitle(entry, oldList))
 	entry.Warnings = len(findings)
-	entry.Rows, entry.Omitted = toAPIRows(review.Rows(oldList, newList), e.view.Catalogue())
 	e.raiseWarnings(findings, entry)
 	e.addHistoryEntry(entry)
 	e.Epoch = entry.Epoch
@@ -122,13 +122,24 @@ func (e *memberExaminer) previousListDigest(h *head.Document) trust.Digest {
 	return e.Digest
 }
 
-// readLists returns two stored lists, with an empty list for one that the cluster does not have. It
-// bypasses the cache of anchors, and parses the anchors that both lists have only once.
-func (e *memberExaminer) readLists(oldDigest, newDigest trust.Digest) (oldList, newList *list.List, _ error) {
-	compressedNew, err := state.CompressedList(e.db, e.member.Code, newDigest)
+// compareLists fills in the rows of entry, and returns the earlier list and that of entry. A list
+// that the cluster does not have is empty. It bypasses the cache of anchors, and parses the anchors
+// that both lists have only once.
+func (e *memberExaminer) compareLists(
+	ctx context.Context,
+	oldDigest trust.Digest,
+	entry *api.HistoryEntry,
+) (oldList, newList *list.List, _ error) {
+	compressedNew, err := state.CompressedList(e.db, e.member.Code, entry.Digest)
 	if err != nil {
 		return nil, nil, err
 	}
+
+	release, err := e.listTurns.Await(ctx, list.SizeOf(compressedNew))
+	if err != nil {
+		return nil, nil, err
+	}
+	defer release()
 
 	newDoc := new(list.Document)
 	if compressedNew != nil {
@@ -149,7 +160,9 @@ func (e *memberExaminer) readLists(oldDigest, newDigest trust.Digest) (oldList, 
 		}
 	}
 
-	return oldList, new(newDoc.List), nil // the copy lets the payload be freed
+	newList = new(newDoc.List) // the copy lets the payload be freed
+	entry.Rows, entry.Omitted = toAPIRows(review.Rows(oldList, newList), e.view.Catalogue())
+	return oldList, newList, nil
 }
 
 // findSuspiciousChanges returns what looks wrong in a list published at the given time. A member's

@@ -183,6 +183,7 @@ func (w *Watcher) examineNext(ctx context.Context, province trust.Province, sche
 	examiner := memberExaminer{
 		view:         tx.View,
 		db:           tx.StoreReader(),
+		listTurns:    &w.registry.ListTurns,
 		member:       member,
 		memberRecord: oldRecord.clone(),
 		now:          w.now(),

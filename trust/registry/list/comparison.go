@@ -16,12 +16,16 @@ import (
 // A Comparison relates a list to an accepted list of the same province, so that the work for the
 // anchors that they share is not repeated. A new list usually changes a few of many thousand.
 type Comparison struct {
-	doc *Document
+	doc     *Document
+	maxWork budget.Work // maxEvaluationWork, except in tests
 	// changedPart is the accepted list with only those anchors that doc has changed or removed.
 	changedPart *Document
-	// knownSigners has, for each anchor of doc, the first CA key in the path that was found for the
-	// same certificate in the accepted list, or zero.
+	// knownSigners has, for each anchor of doc, the key that signed the same end entity in the
+	// accepted list, or zero.
 	knownSigners []trust.KeyID
+
+	prevInputDigest trust.Digest
+	represented     *representedAnchors // valid only under prevInputDigest
 }
 
 // CompareWith compares d with prev, byte by byte. It parses only the anchors of prev that differ,
@@ -61,26 +65,43 @@ func (d *Document) compareWith(prev *Indexed, table *findingsTable) (*Comparison
 	}
 
 	c := &Comparison{
-		doc:          d,
-		changedPart:  &Document{List: *prev.WithoutAnchors(), Digest: prev.Digest},
-		knownSigners: make([]trust.KeyID, len(d.Anchors)),
+		doc:             d,
+		maxWork:         maxEvaluationWork,
+		changedPart:     &Document{List: *prev.WithoutAnchors(), Digest: prev.Digest},
+		knownSigners:    make([]trust.KeyID, len(d.Anchors)),
+		prevInputDigest: prev.InputDigest,
+		represented:     &representedAnchors{prevTable: table, byPos: make([]representedAnchor, len(d.Anchors))},
 	}
 	c.changedPart.Anchors = nil
 
 	matcher := anchorMatcher{doc: d}
+	representativesByChain := map[int32]uint32{}
 	for oldPos, outcome := range table.ByAnchor {
 		old, newPos, err := matcher.match(oldJSON(uint32(oldPos)))
 		if err != nil {
 			return nil, fmt.Errorf("reading anchor %d: %w", oldPos, err)
 		}
 
-		if newPos < 0 || old != &d.Anchors[newPos] {
+		isUnchanged := newPos >= 0 && old == &d.Anchors[newPos]
+		if !isUnchanged {
 			c.changedPart.Anchors = append(c.changedPart.Anchors, *old)
 		}
 
 		hasSameCertificate := newPos >= 0 && bytes.Equal(old.Certificate, d.Anchors[newPos].Certificate)
-		if hasSameCertificate && outcome >= 0 && len(cas.chains[outcome]) > 0 {
-			c.knownSigners[newPos] = cas.chains[outcome][0].CanonicalKeyID()
+		if !hasSameCertificate || outcome < 0 || !table.flags[oldPos].isEndEntity() || len(cas.chains[outcome]) == 0 {
+			continue
+		}
+
+		issuer := cas.chains[outcome][0]
+		c.knownSigners[newPos] = issuer.CanonicalKeyID()
+		if !isUnchanged || issuer.SM2Key() == nil {
+			continue
+		}
+
+		if representative, ok := representativesByChain[outcome]; ok {
+			c.represented.byPos[newPos] = representedAnchor{true, representative, uint32(oldPos)}
+		} else {
+			representativesByChain[outcome] = uint32(newPos)
 		}
 	}
 
@@ -165,6 +186,12 @@ func (c *Comparison) CheckKeepsHistory() error { return c.doc.CheckKeepsHistory(
 // signatures of end entities that were verified for the accepted list. Whether a key signed a
 // certificate does not depend on the national list, so that may have changed too.
 func (c *Comparison) ComputeFindings(nationalEntry *national.Province, roots []*certs.Certificate) Findings {
-	options := evaluationOptions{workBudget: budget.New(maxEvaluationWork, nil), knownSigners: c.knownSigners}
+	if InputDigest(nationalEntry, roots) == c.prevInputDigest {
+		if findings, ok := c.findingsFromRepresentatives(nationalEntry, roots); ok {
+			return findings
+		}
+	}
+
+	options := evaluationOptions{workBudget: budget.New(c.maxWork, nil), knownSigners: c.knownSigners}
 	return evaluate(c.doc, nationalEntry, roots, options).buildFindings(nationalEntry)
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
@@ -14,6 +16,8 @@ import (
 // successor returns the sample's next list, in which random anchors are added, removed or changed.
 func (s *sample) successor(t testing.TB) *list.Document {
 	l := next(s.doc)
+	l.Issued += oneOf[trust.Time](s, 0, 45) * day // some certificates are then no longer monitored
+	l.NextUpdate = l.Issued + day
 	l.Anchors = slices.Clone(s.doc.Anchors)
 	for range s.IntN(4) {
 		pos := s.IntN(len(l.Anchors))
@@ -36,15 +40,22 @@ func (s *sample) successor(t testing.TB) *list.Document {
 
 // Each node's audit evaluates a list from scratch, and must find what the leader found.
 func TestComparisonGivesTheSameResults(t *testing.T) {
-	for seed := range uint64(6) {
+	shortcutCount := 0
+	for seed := range uint64(8) {
 		s := newSample(t, seed)
 		prev := s.hold(list.ComputeFindings(s.doc, s.entry, s.roots), nil)
 		for range 4 {
 			doc := s.successor(t)
 			roots := oneOf(s, s.roots, s.roots, s.roots[1:], s.roots[:2])
 			comparison := must(doc.CompareWith(prev))
+			work := oneOf(s, list.EvaluateWork, list.EvaluateWork, budget.Work(s.IntN(60))*budget.CostPerSignature)
+			comparison.SetMaxWork(work)
+			if comparison.UsesRepresentatives(s.entry, roots) {
+				shortcutCount++
+			}
+
 			got := comparison.ComputeFindings(s.entry, roots)
-			if want := list.ComputeFindings(doc, s.entry, roots); !reflect.DeepEqual(got, want) {
+			if want := list.FindingsWithin(doc, s.entry, roots, work); !reflect.DeepEqual(got, want) {
 				t.Errorf("seed %d: the findings differ: %v", seed, got.CheckEqual(&want))
 			}
 
@@ -57,6 +68,10 @@ func TestComparisonGivesTheSameResults(t *testing.T) {
 				t.Errorf("seed %d: CheckKeepsHistory() = %v, want %v", seed, gotErr, wantErr)
 			}
 		}
+	}
+
+	if shortcutCount == 0 {
+		t.Error("no comparison used representatives")
 	}
 }
 

@@ -34,3 +34,18 @@ func (h *Indexed) Collide(at int, t Term) {
 	i := sort.Search(len(x.terms)/termSize, func(i int) bool { return x.termAt(i) >= t })
 	x.terms = slices.Insert(slices.Clone(x.terms), i*termSize, byteOrder.AppendUint64(nil, uint64(t))...)
 }
+
+// SetMaxWork replaces the work budget of a comparison.
+func (c *Comparison) SetMaxWork(work budget.Work) { c.maxWork = work }
+
+// UsesRepresentatives reports whether ComputeFindings leaves some certificates unparsed.
+func (c *Comparison) UsesRepresentatives(entry *national.Province, roots []*certs.Certificate) bool {
+	_, ok := c.findingsFromRepresentatives(entry, roots)
+	return ok && InputDigest(entry, roots) == c.prevInputDigest &&
+		slices.ContainsFunc(c.represented.byPos, func(a representedAnchor) bool { return a.isRepresented })
+}
+
+// FindingsWithin is ComputeFindings with a different work budget.
+func FindingsWithin(d *Document, entry *national.Province, roots []*certs.Certificate, work budget.Work) Findings {
+	return EvaluateWithin(d, entry, roots, budget.New(work, nil)).buildFindings(entry)
+}

@@ -63,7 +63,7 @@ func (e *Evaluated) buildFindings(nationalEntry *national.Province) Findings {
 		AcceptedCount:   uint64(len(e.Anchors)),
 		RefusedCount:    uint64(len(e.RefusedAnchors)),
 		// Cloning drops the spare capacity.
-		Outcomes: bytes.Clone(appendIndex(anchorOutcomes.encode(), &e.List, certificates, spans, headerJSON)),
+		Outcomes: bytes.Clone(e.appendIndex(anchorOutcomes.encode(), certificates, spans, headerJSON)),
 	}
 }
 

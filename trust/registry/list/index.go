@@ -54,26 +54,35 @@ func (x *index) rowAt(pos uint32) indexRow {
 	}
 }
 
-// appendIndex appends the index of l to b. certificates holds the parsed certificate of each
+// appendIndex appends the index of e to b. certificates holds the parsed certificate of each
 // anchor, or nil where parsing failed.
-func appendIndex(
+func (e *Evaluated) appendIndex(
 	b []byte,
-	l *List,
 	certificates []*certs.Certificate,
 	spans []strictjson.Span,
 	headerJSON []byte,
 ) []byte {
-	var terms []Term
+	l := &e.List
+	terms := e.represented.copyTerms()
 	seenCodeTypes := map[string]bool{}
 	for i, c := range certificates {
 		a := &l.Anchors[i]
-		row := indexRow{Span: spans[i], flags: a.indexFlags(c, l), listedAt: a.GrantedSince()}
-		if c != nil {
-			row.notAfter = c.NotAfter
+		anchorTerms := a.codeTypeTerms(seenCodeTypes)
+		var row indexRow
+		if e.represented.has(i) {
+			row = e.represented.rowAt(i, l)
+		} else {
+			row = indexRow{flags: a.indexFlags(c, l), listedAt: a.GrantedSince()}
+			if c != nil {
+				row.notAfter = c.NotAfter
+			}
+
+			anchorTerms = append(anchorTerms, a.indexTerms(c)...)
 		}
 
+		row.Span = spans[i]
 		b = row.appendTo(b)
-		for _, t := range a.indexTerms(c, seenCodeTypes) {
+		for _, t := range anchorTerms {
 			terms = append(terms, t|Term(i))
 		}
 	}

@@ -109,9 +109,9 @@ func (h *Indexed) AnchorsToCorrect(nationalList *national.Document, now trust.Ti
 const ExpiryWarningPeriod = 30 * 24 * time.Hour
 
 // isExpiryMonitored reports whether the anchor is granted and, in a list issued at issuedAt, is not
-// listed merely for old credentials.
-func (a *AcceptedAnchor) isExpiryMonitored(issuedAt trust.Time) bool {
-	return a.Status == Granted && a.Certificate.NotAfter.Add(ExpiryWarningPeriod) >= issuedAt
+// listed merely for old credentials. notAfter is that of its certificate.
+func (a *Anchor) isExpiryMonitored(notAfter, issuedAt trust.Time) bool {
+	return a.Status == Granted && notAfter.Add(ExpiryWarningPeriod) >= issuedAt
 }
 
 // ExpiringBefore returns, in list order, the granted anchors with a certificate in their path that

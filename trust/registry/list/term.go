@@ -37,6 +37,8 @@ func newTerm[T ~string | ~[]byte](kind uint64, parts ...T) Term {
 	return Term(kind<<(64-kindBits) | h>>kindBits&^positionMask)
 }
 
+func (t Term) kind() uint64 { return uint64(t) >> (64 - kindBits) }
+
 // ByID finds the anchor with this id.
 func ByID(id string) Term { return newTerm(0, id) }
 
@@ -86,17 +88,26 @@ func (a *Anchor) IssuesCodes(credentialType string) bool {
 	return a.IssuesType(credentialType) && a.AllowsFormat("HT1")
 }
 
-// indexTerms returns the terms under which an anchor is indexed. cert is its certificate, or nil if
-// that cannot be parsed. seenCodeTypes holds the types for which an earlier anchor already has the
-// term ByCodeType.
-func (a *Anchor) indexTerms(cert *certs.Certificate, seenCodeTypes map[string]bool) []Term {
-	terms := []Term{ByID(a.ID), ByAuthority(a.Authority), ByCertificate(sm3.Sum(a.Certificate))}
+// codeTypeTerms returns an anchor's terms of ByCodeType. seenCodeTypes holds the types for which an
+// earlier anchor already has that term.
+func (a *Anchor) codeTypeTerms(seenCodeTypes map[string]bool) (terms []Term) {
 	for _, t := range a.CredentialTypes {
-		terms = append(terms, ByType(t))
 		if !seenCodeTypes[t] && a.HasRole(RoleIssuer) && a.AllowsFormat("HT1") {
 			seenCodeTypes[t] = true
 			terms = append(terms, ByCodeType(t))
 		}
+	}
+
+	return terms
+}
+
+// indexTerms returns the other terms under which an anchor is indexed. They and indexFlags must not
+// depend on the rest of the list, or representedAnchors must compute them again. cert is the
+// anchor's certificate, or nil if that cannot be parsed.
+func (a *Anchor) indexTerms(cert *certs.Certificate) []Term {
+	terms := []Term{ByID(a.ID), ByAuthority(a.Authority), ByCertificate(sm3.Sum(a.Certificate))}
+	for _, t := range a.CredentialTypes {
+		terms = append(terms, ByType(t))
 	}
 
 	if cert == nil {
@@ -174,6 +185,6 @@ func (a *Anchor) indexFlags(cert *certs.Certificate, trustList *List) (flags Fla
 	setIf(FlagHasCRLs, len(a.CRLs) > 0)
 	setIf(FlagNoStatusCoverage, a.Status == Granted && a.StatusCoverage.Kind == CoverageNone)
 	setIf(FlagCompromised, !a.CompromisedSince.IsZero())
-	setIf(FlagExpiryMonitored, anchor.isExpiryMonitored(trustList.Issued))
+	setIf(FlagExpiryMonitored, a.isExpiryMonitored(cert.NotAfter, trustList.Issued))
 	return flags
 }
