@@ -18,6 +18,10 @@ type ChangePage struct {
 	Standing registry.Standing `json:"standing"`
 	// authorities whose heartbeat is overdue; the log may be missing their changes
 	Overdue []string `json:"overdue,omitzero"`
+	// the authorities that list all their licences, each with the time from which a licence without
+	// a row is not known to be in force; if present, it replaces the previous value, and a reset
+	// discards that value
+	Positive map[string]trust.Time `json:"positive,omitzero"`
 	// if present, discard all rows of the province first; the page restarts the log
 	Reset   Reset    `json:"reset,omitzero"`
 	Changes []Change `json:"changes"`

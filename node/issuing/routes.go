@@ -68,7 +68,7 @@ func (h *Handler) Routes() []route.Route {
 			Handle:             h.handleGetStatus,
 			SummaryZH:          "查询证照状态",
 			SummaryEN:          "Look up a credential's status",
-			AllowedQueryParams: "province handle consistency index",
+			AllowedQueryParams: "province handle authority consistency index",
 			Response:           api.CredentialStatus{},
 		},
 		{ // a lookup by identifier needs a token

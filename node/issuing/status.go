@@ -1,6 +1,7 @@
 package issuing
 
 import (
+	"cmp"
 	"encoding/hex"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -22,7 +24,11 @@ var errOtherProvince = route.Forbidden(
 
 func (h *Handler) handleGetStatus(c *route.Call) (err error) {
 	query := c.R.URL.Query()
-	req := api.StatusRequest{Handle: query.Get("handle"), Consistency: query.Get("consistency")}
+	req := api.StatusRequest{
+		Handle:      query.Get("handle"),
+		Authority:   query.Get("authority"),
+		Consistency: query.Get("consistency"),
+	}
 	auditBody(c, &req)
 	if req.Province, err = trust.ParseProvince(query.Get("province")); err != nil {
 		return route.Malformed("", err)
@@ -89,6 +95,10 @@ func (h *Handler) lookupByHandle(c *route.Call, req api.StatusRequest, unknownPr
 		return err
 	}
 
+	if out.Unlisted, err = isUnlisted(&statusLog, req.Authority, subject); err != nil {
+		return err
+	}
+
 	return c.WriteJSON(out)
 }
 
@@ -134,6 +144,13 @@ func (h *Handler) lookupByIdentifierOrFile(c *route.Call, req api.StatusRequest,
 	}
 
 	out.Statuses = append(out.Statuses, inDoubtStatuses...)
+	if kind == statuslog.KindCredential {
+		name, _ := identifier.ParseName(identifier.Canonical(req.Identifier)) // no issuer after an error
+		issuer := cmp.Or(authority, req.Authority, name.Issuer)
+		if out.Unlisted, err = isUnlisted(&statusLog, issuer, subjects...); err != nil {
+			return err
+		}
+	}
 
 	// An authority also learns the subject for its next event, and the handle for its codes.
 	if authority != "" {
@@ -148,6 +165,22 @@ func (h *Handler) lookupByIdentifierOrFile(c *route.Call, req api.StatusRequest,
 	}
 
 	return c.WriteJSON(out)
+}
+
+// isUnlisted reports whether an issuer has positive coverage, and has stated nothing about the
+// licence with these subjects (rule V12 of docs/spec.md). issuer is empty if it is unknown.
+func isUnlisted(log *registry.Log, issuer string, subjects ...trust.Subject) (bool, error) {
+	coverage := list.Coverage{PositiveSince: log.Province.List.PositiveSince(issuer)}
+	if !coverage.IsPositiveAt(log.Now) {
+		return false, nil
+	}
+
+	entries, err := log.Events(issuer, statuslog.KindCredential, subjects...)
+	if err != nil {
+		return false, err
+	}
+
+	return statement.IsUnstated(statuslog.Fold(entries, log.Now).ApplyExpiry(log.Now)), nil
 }
 
 // beginLookup returns a ReadTx with the requested consistency, which the caller must close. It

@@ -3,6 +3,7 @@ package publish_test
 import (
 	"context"
 	"net/http"
+	"reflect"
 	"sync"
 	"testing"
 
@@ -13,6 +14,9 @@ import (
 	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/sample"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -163,4 +167,42 @@ func TestFeedRejections(t *testing.T) {
 			"unauthorized",
 		)
 	}
+}
+
+func TestFeedNamesPositiveAuthoritiesOncePerTrustList(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.NewServerWith(t, apitest.WithFeature(t, feed.Feature(), w.NewFeatureHost()))
+	cursor := ""
+	wantPositive := func(want map[string]trust.Time) {
+		t.Helper()
+		var page api.ChangePage
+		request := apitest.Request{Path: "/v1/feed/310000?after=" + cursor, Token: w.SigningIssuerToken}
+		apitest.ReadJSON(t, f.Send(request), &page)
+		if !reflect.DeepEqual(page.Positive, want) {
+			t.Errorf("positive = %#v, want %#v", page.Positive, want)
+		}
+
+		cursor = page.Next
+	}
+
+	publish := func(since trust.Time) {
+		last := w.Registry.View().Provinces[sample.Code].List
+		raw := w.TrustList(last.Number+1, last.Digest, func(l *list.List) {
+			for i := range l.Anchors {
+				if l.Anchors[i].Authority == w.OperatedIssuer.Code {
+					l.Anchors[i].StatusCoverage.PositiveSince = since
+				}
+			}
+		})
+		trusttest.Must(0, w.Registry.PublishTrustList(t.Context(), raw))
+	}
+
+	const since trust.Time = 2_000_000_000
+	wantPositive(nil)
+	publish(since)
+	wantPositive(map[string]trust.Time{w.OperatedIssuer.Code: since})
+	wantPositive(nil)
+	publish(0)
+	wantPositive(map[string]trust.Time{})
+	wantPositive(nil)
 }

@@ -770,6 +770,12 @@ var (
 		"状态日志不涵盖所查询的时间",
 		"The status log does not cover the requested time.",
 	)
+	LicenceNotListed = statusUnknown.addFinding(
+		"licence-not-listed",
+		StepStatus,
+		"颁发机构会登记其全部证照，但尚未登记本证照；本证照可能刚刚签发，也可能已经失效",
+		"The issuing authority lists all its licences, but has not listed this one. The licence may simply be new, or it may no longer be in force.",
+	)
 	StatusSubjectMissing = statusUnknown.addFinding(
 		"status-subject-missing",
 		StepStatus,

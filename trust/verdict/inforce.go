@@ -91,8 +91,11 @@ func (j *judgement) judgeLicence(v *Verdict, p *registry.Province, lic *licence)
 		v.report(IdentifierNotLinked, "")
 	}
 
+	// A listing does not say that the licence was never suspended before the coverage began.
 	if !hasStatus {
 		j.judgeCoverage(v, p, lic, &lookups)
+	} else if lic.isOnlyListed && j.validAt < lic.coverage.Since {
+		j.reportNotCovered(v, lic)
 	}
 }
 
@@ -198,23 +201,20 @@ func (j *judgement) judgeStatuses(
 		}
 
 		isPrimary := i == 0
-		hasState := state.Status != 0
-		if isPrimary && !hasState {
+		if isPrimary && state.Status == 0 {
 			if err := j.judgeLowerVersions(v, log, lic); err != nil {
 				return false, err
 			}
 		}
 
-		// Rule V12: an event that only pins the subject for a file does not count as a state.
-		isValid := state.Status == statuslog.StatusValid
-		onlyPinned := isValid && statement.IsPin(state.Entry) && state.Expires.IsZero()
-		if !hasState || onlyPinned {
+		if statement.IsUnstated(state) {
 			continue
 		}
 
 		// A "valid" under another name does not show that the log covers this licence.
-		if isPrimary || !isValid {
+		if isValid := state.Status == statuslog.StatusValid; isPrimary || !isValid {
 			hasStatus = true
+			lic.isOnlyListed = isValid && lic.file == nil && state.Since == statuslog.MinEffectiveTime
 			if v.Evidence.Log != nil {
 				v.Evidence.Log.Position = new(state.Entry.Ref.Position)
 			}
@@ -269,11 +269,20 @@ func (j *judgement) lookUpState(log *registry.Log, lic *licence, lookup statusLo
 	}
 
 	state, err := log.State(entries, j.validAt)
-	if lic.isAuthorityUnlisted && !isFromSoleIssuer(log.Province, lic.credentialType, entries) {
+	if lic.isAuthorityUnlisted && !isFromSoleIssuer(log.Province, lic.credentialType, entries) &&
+		!hasOnlyCurrentListings(entries, j.validAt) {
 		state = uncertainState(entries)
 	}
 
 	return state, err
+}
+
+// hasOnlyCurrentListings reports whether all entries are listings that have not expired at the time
+// asOf. They say nothing against the licence, whichever authority has issued it.
+func hasOnlyCurrentListings(entries []statuslog.Entry, asOf trust.Time) bool {
+	return !slices.ContainsFunc(entries, func(e statuslog.Entry) bool {
+		return e.Void || !statement.IsListing(&e.Event) || (!e.Expires.IsZero() && e.Expires < asOf)
+	})
 }
 
 // uncertainState returns the state "other" for entries that may not all be the issuer's. Any of
@@ -362,7 +371,8 @@ func (j *judgement) judgeLoggedState(v *Verdict, log *registry.Log, lic *licence
 
 // judgeCoverage judges a licence without events. A province declares coverage from a date only if
 // the log includes all earlier revocations, so from that date the absence of events means valid.
-// That never holds for a bare file: an authority seals letters too, and they are in no table.
+// That never holds for a bare file: an authority seals letters too, and they are in no table. Nor
+// does it hold under positive coverage, where the authority lists every licence.
 func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, lic *licence, lookups *licenceLookups) {
 	switch coverage := lic.coverage; {
 	case lic.file != nil:
@@ -370,12 +380,22 @@ func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, lic *licence
 	case coverage.Kind == list.CoverageNone:
 		v.report(StatusNotPublished, "")
 	case coverage.Kind != list.CoverageLog || j.validAt < coverage.Since:
-		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", coverage.Since, j.validAt))
+		j.reportNotCovered(v, lic)
 	case lic.identifier != "" && len(p.List.SubjectKeyDigests()) == 0 && lookups.missingKeyCount == 0:
 		v.report(SubjectKeyMissing, fmt.Sprintf("the trust list of %s names no subject key", p.Code))
 	case lic.identifier == "" && len(lookups.primarySubjects) == 0:
 		v.report(StatusSubjectMissing, "")
 	}
+
+	// Without a subject key, the verifier cannot tell whether the licence is listed.
+	isPositive := lic.coverage.IsPositiveAt(max(j.validAt, j.input.Now))
+	if isPositive && lic.file == nil && lookups.missingKeyCount == 0 {
+		v.report(LicenceNotListed, "")
+	}
+}
+
+func (j *judgement) reportNotCovered(v *Verdict, lic *licence) {
+	v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", lic.coverage.Since, j.validAt))
 }
 
 // isPastGrace reports whether the evidence is so old that a suspension may have been lifted since.

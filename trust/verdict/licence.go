@@ -26,6 +26,8 @@ type licence struct {
 	startsAt, expiresAt trust.Time         // zero if the format has no such date
 	fields              []credential.Claim // may state additional dates
 	isPermanent         bool               // a tag or the format declares 长期; a date elsewhere prevails
+
+	isOnlyListed bool // set by judgeStatuses if the licence is valid by a listing; see statement.IsListing
 }
 
 // licenceOf returns the licence that a credential shows, assuming that anchor has issued it.

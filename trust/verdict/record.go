@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/query"
@@ -25,7 +26,7 @@ type StoreRecord struct {
 // A RecordStatus is the status of a StoreRecord before the licence store's own status is taken into
 // account.
 type RecordStatus struct {
-	Status string  // as in query.Answer; empty if the dates allow it and a current log has no event
+	Status string  // as in query.Answer; empty if the dates allow it and a current log has at most a listing
 	Reason Finding // the finding that decided Status; may be empty
 }
 
@@ -75,7 +76,7 @@ func JudgeRecord(
 		return RecordStatus{}, errors.New("the status log cannot be read")
 	}
 
-	return mostSevereStatus(v, log.Standing), nil
+	return mostSevereStatus(v, lic, log.Standing), nil
 }
 
 // licenceOfRecord returns the licence that a record of province p describes.
@@ -86,8 +87,12 @@ func licenceOfRecord(p *registry.Province, record StoreRecord) *licence {
 		isAuthorityUnlisted: !p.HasAuthority(record.Name.Issuer),
 		identifier:          record.Name.Text(),
 		// The store is responsible for what the log does not cover.
-		coverage: list.Coverage{Kind: list.CoverageLog},
+		coverage: list.Coverage{Kind: list.CoverageLog, PositiveSince: p.List.PositiveSince(record.Name.Issuer)},
 	}
+	if lic.isAuthorityUnlisted {
+		lic.coverage.PositiveSince = positiveSinceOfType(p, lic.credentialType)
+	}
+
 	if record.Name.LocalNumber() != "" { // the log has no status under a local name
 		lic.identifier = ""
 		lic.coverage = list.Coverage{Kind: list.CoverageNone}
@@ -107,6 +112,24 @@ func licenceOfRecord(p *registry.Province, record StoreRecord) *licence {
 	return lic
 }
 
+// positiveSinceOfType returns the time from which all issuers of a type have positive coverage, or
+// zero.
+func positiveSinceOfType(p *registry.Province, credentialType string) (since trust.Time) {
+	for a := range p.List.Select(list.ByType(credentialType)).Anchors() {
+		if !a.IssuesType(credentialType) {
+			continue
+		}
+
+		if a.StatusCoverage.PositiveSince.IsZero() {
+			return 0
+		}
+
+		since = max(since, a.StatusCoverage.PositiveSince)
+	}
+
+	return since
+}
+
 // authorityIssuesType reports whether p lists an authority as an issuer of the type.
 func authorityIssuesType(p *registry.Province, authority, credentialType string) bool {
 	issuesType := func(a *list.AcceptedAnchor) bool { return a.Authority == authority && a.IssuesType(credentialType) }
@@ -116,11 +139,13 @@ func authorityIssuesType(p *registry.Province, authority, credentialType string)
 
 // mostSevereStatus translates the findings of judgeLicence and the province's standing into one
 // status.
-func mostSevereStatus(v *Verdict, standing registry.Standing) RecordStatus {
+func mostSevereStatus(v *Verdict, lic *licence, standing registry.Standing) RecordStatus {
 	var result RecordStatus
 	if standing != registry.StandingFresh {
 		result.Status = query.StatusUnknown
-	} else if v.Evidence.Log.Position != nil { // the log states a status; an adverse one has a finding
+	} else if v.Evidence.Log.Position != nil && !lic.isOnlyListed {
+		// The log states a status, and an adverse one has a finding. A listing is no statement that
+		// could contradict a store's revocation.
 		result.Status = query.StatusActive
 	}
 

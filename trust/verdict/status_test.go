@@ -25,6 +25,9 @@ func graceEnds(w *world) { w.age(300 + 86400 + 1) }
 
 var statusRows = []row{
 	{"valid", is(statuslog.StatusValid), verdict.Valid, nil},
+	{"positive coverage, not listed", positiveFrom(now), verdict.Indeterminate, codes{verdict.LicenceNotListed}},
+	{"positive coverage, listed", steps(positiveFrom(now), withListing), verdict.Valid, nil},
+	{"positive coverage starts later", positiveFrom(now + 1), verdict.Valid, nil},
 	{"suspended", is(statuslog.StatusSuspended), verdict.Invalid, codes{verdict.CredentialSuspended}},
 	{"rescinded", is(statuslog.StatusRescinded), verdict.Invalid, codes{verdict.CredentialRescinded}},
 	{"cancelled", is(statuslog.StatusCancelled), verdict.Invalid, codes{verdict.CredentialCancelled}},

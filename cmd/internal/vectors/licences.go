@@ -332,6 +332,19 @@ func absentEvents() []definition {
 		return func(s *scenario) { s.anchor().StatusCoverage.Since = since }
 	}
 
+	positiveFrom := func(since trust.Time, events ...statuslog.Event) func(*scenario) {
+		return func(s *scenario) {
+			s.anchor().StatusCoverage.PositiveSince = since
+			for _, e := range events {
+				s.log(e)
+			}
+		}
+	}
+
+	listing := event(statusValid, statuslog.MinEffectiveTime)
+	pin := listing
+	pin.SourceStatusCode = "of-file"
+
 	noCoverage := func(s *scenario) { s.anchor().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }
 	return []definition{
 		passes(
@@ -423,6 +436,50 @@ func absentEvents() []definition {
 			"V12-before-coverage",
 			"The coverage begins a second after now, and the licence has no state.",
 			wantUnknown(unknown, coveredFrom(start+1)),
+		),
+		refused(
+			"V12-listed-before-coverage",
+			"The coverage begins a second after now, and the licence is valid since 1970-01-02.",
+			wantUnknown(unknown, func(s *scenario) {
+				coveredFrom(start + 1)(s)
+				s.log(listing)
+			}),
+		),
+		passes(
+			"V12-positive-later",
+			"The licence has no state, and positiveSince is a second after now.",
+			wantValid(positiveFrom(start+1)),
+		),
+		passes(
+			"V12-positive-listed",
+			"positiveSince is now, and the licence is valid since 1970-01-02.",
+			wantValid(positiveFrom(start, listing)),
+		),
+		refused(
+			"V12-positive-unlisted",
+			"The licence has no state, and positiveSince is now.",
+			wantUnknown(unknown, positiveFrom(start)),
+		),
+		refused(
+			"V12-positive-only-linked",
+			"positiveSince is now, and the licence's only event fixes the subject for a file.",
+			wantUnknown(unknown, positiveFrom(start, pin)),
+		),
+		refused(
+			"V12-positive-past",
+			"The licence has no state, positiveSince is now, and the requested time is earlier.",
+			wantUnknown(unknown, func(s *scenario) {
+				positiveFrom(start)(s)
+				validAt(onDay(10))(s)
+			}),
+		),
+		refused(
+			"V12-positive-requested",
+			"The licence has no state, and both positiveSince and the requested time are a second after now.",
+			wantUnknown(unknown, func(s *scenario) {
+				positiveFrom(start + 1)(s)
+				validAt(start + 1)(s)
+			}),
 		),
 	}
 }

@@ -286,6 +286,17 @@ func licenceExpiries() []definition {
 		refused("L9-tie", "Of two ends with one effective time, the last in the log counts.",
 			wantStateAt(0, "expired", expiry+1, withExpiry(onDay(20), dayEvent(statusValid, 1)), expiryEvent)),
 		refused(
+			"L9-tie-of-listings",
+			"Of two ends since 1970-01-02, the earlier counts, although it is not the last in the log.",
+			wantStateAt(
+				0,
+				"expired",
+				expiry+1,
+				withExpiry(expiry, event(statusValid, statuslog.MinEffectiveTime)),
+				withExpiry(lastSecond, event(statusValid, statuslog.MinEffectiveTime)),
+			),
+		),
+		refused(
 			"L9-suspended",
 			"A suspended licence stays suspended after its end.",
 			wantStateAt(0, "suspended", onDay(5), expiryEvent, dayEvent(statusSuspended, 5)),

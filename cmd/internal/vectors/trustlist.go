@@ -153,6 +153,12 @@ func listContradictions() []definition {
 		),
 		firstList(
 			contradiction,
+			"T2-positive-coverage",
+			"The coverage none has a positiveSince.",
+			setAnchor("statusCoverage", map[string]any{"kind": "none", "positiveSince": start}),
+		),
+		firstList(
+			contradiction,
 			"T2-copy-maker",
 			"A copyMaker has the statusSigner operator.",
 			onlyRole(list.RoleCopyMaker),

@@ -268,7 +268,9 @@ ANCHOR = record(
         "lastTrustedIndex?": number(),
         "statusKeys": STATUS_KEYS,
         "statusSigner": one_of("self", "operator"),
-        "statusCoverage": record({"kind": one_of("log", "none"), "since?": time, "interval?": number(3, 2678400)}),
+        "statusCoverage": record(
+            {"kind": one_of("log", "none"), "since?": time, "interval?": number(3, 2678400), "positiveSince?": time}
+        ),
         "crls?": unique(non_empty_string, 1, 8),
     }
 )
@@ -301,7 +303,7 @@ def _check_anchor(anchor):
     """Checks that an anchor is consistent (T2)."""
     coverage = anchor.statusCoverage
     _require_consistent(
-        coverage.since if coverage.kind == "log" else not (coverage.since or coverage.interval),
+        coverage.since if coverage.kind == "log" else not (coverage.since or coverage.interval or coverage.positiveSince),
         "T2: invalid statusCoverage",
     )
     _require_consistent(is_increasing(since for _, since, _ in periods(anchor)), "T2: periods are out of order")

@@ -105,8 +105,11 @@ def licence(v):
         yield UNKNOWN, 8, "status-unknown"
 
     unstated = not state or _only_links(state)
+    only_listed = state and (state.status, state.since) == ("valid", UNDATED)
+    is_key_missing = claims.identifier and province.is_key_missing
+    is_positive = coverage.positiveSince and max(v.now, v.valid_at) >= coverage.positiveSince
     cases = (
-        (claims.identifier and province.is_key_missing, "verifier-not-ready"),
+        (is_key_missing, "verifier-not-ready"),
         (
             unstated and claims.identifier and coverage.kind == "log" and not province.trust.subject_keys,
             "verifier-not-ready",
@@ -115,7 +118,8 @@ def licence(v):
         (first and v.valid_at < min(v.now, first), "status-unknown"),
         (v.valid_at > v.now + v.skew, "valid-at-in-future"),
         (handles and claims.handle not in handles, "status-unknown"),
-        (unstated and coverage.since and v.valid_at < coverage.since, "status-unknown"),
+        ((unstated or only_listed) and coverage.since and v.valid_at < coverage.since, "status-unknown"),
+        (unstated and is_positive and not is_key_missing, "status-unknown"),
     )
     yield from ((UNKNOWN, 8, code) for applies, code in cases if applies)
     if unstated and coverage.kind == "none":

@@ -207,6 +207,12 @@ def settles(event, void):
 State = namedtuple("State", "status since event remaining", defaults=(None, ()))
 
 
+def _expiry_rank(event):
+    """L9: of the events that set an end, the one with the highest rank counts."""
+    is_listing = event.kind == "credential" and event.effective == UNDATED
+    return event.effective, -event.expires if is_listing else 0
+
+
 def state_of(history, void, valid_at):
     """L5 to L10 and L12: the state at a time, or None."""
     counts = Counter(e.subject for e in history)
@@ -233,7 +239,7 @@ def state_of(history, void, valid_at):
             if event.status != "valid" and event.effective <= valid_at and not (deciding and settles(deciding, event)):
                 return State("in-doubt", event.effective, event, events)
 
-        expiry_event = max(filter(_sets_expiry, reversed(events)), key=lambda e: e.effective, default=None)  # L9
+        expiry_event = max(filter(_sets_expiry, reversed(events)), key=_expiry_rank, default=None)  # L9
         if expiry_event and expiry_event.expires and valid_at > expiry_event.expires != MAX_TIME:
             return State("expired", expiry_event.expires + 1, deciding, events)
 

@@ -21,6 +21,7 @@ type cursor struct {
 	eventsRead   int    // how many of the leaf's events the reader has, or allEventsRead
 	checksum     uint64 // see cursorAt; 0 before the first leaf
 	truncationID uint64 // see Log.truncationID
+	positiveID   uint64 // see Log.positiveID
 }
 
 const (
@@ -34,6 +35,10 @@ func (c cursor) String() string {
 		text += fmt.Sprintf("-%x", c.truncationID)
 	}
 
+	if c.positiveID != 0 {
+		text += fmt.Sprintf("_%x", c.positiveID)
+	}
+
 	return text
 }
 
@@ -42,8 +47,11 @@ func parseCursor(text string) (c cursor, err error) {
 		return c, nil
 	}
 
-	mainPart, truncationPart, _ := strings.Cut(text, "-")
-	c.truncationID, _ = strconv.ParseUint(truncationPart, 16, 64) // An invalid value fails the round-trip check below.
+	// An invalid value in either optional part fails the round-trip check below.
+	mainPart, positivePart, _ := strings.Cut(text, "_")
+	mainPart, truncationPart, _ := strings.Cut(mainPart, "-")
+	c.positiveID, _ = strconv.ParseUint(positivePart, 16, 64)
+	c.truncationID, _ = strconv.ParseUint(truncationPart, 16, 64)
 	_, err = fmt.Sscanf(mainPart, cursorFormat, &c.epoch, &c.subjectKeyCount, &c.position, &c.eventsRead, &c.checksum)
 	if err != nil ||
 		c.String() != text ||

@@ -85,10 +85,17 @@ func (l *Log) Page(cursorText string, limit int) (*api.ChangePage, error) {
 		nextCursor.position = truncatedEventsRead
 	}
 
+	var positiveAuthorities map[string]trust.Time
+	nextCursor.positiveID = l.positiveID()
+	if nextCursor.positiveID != cur.positiveID {
+		positiveAuthorities = l.province.List.PositiveAuthorities()
+	}
+
 	return &api.ChangePage{
 		Province: l.province.Code,
 		Standing: l.standing,
 		Overdue:  l.overdueAuthorities,
+		Positive: positiveAuthorities,
 		Reset:    resetReason,
 		Changes:  builder.changes,
 		Next:     nextCursor.String(),

@@ -31,6 +31,17 @@ type Log struct {
 // reports them, and when the national list pins a compromised epoch.
 func (l *Log) truncationID() uint64 { return l.truncationReportDigest + l.province.TruncatedEventCount }
 
+// positiveID identifies the trust list if it has positive coverage, and is otherwise 0. A page names
+// the authorities with positive coverage only if this value differs from the cursor's, because
+// there may be thousands of them.
+func (l *Log) positiveID() uint64 {
+	if !l.province.List.HasPositiveCoverage() {
+		return 0
+	}
+
+	return binary.BigEndian.Uint64(l.province.List.Digest[:]) | 1
+}
+
 type leafReader interface {
 	leafAtIndex(index uint64) (*statuslog.Leaf, error)
 	// leafAtPosition returns a nil leaf if the log does not have the position.

@@ -137,7 +137,7 @@ func (h *handler) handlePage(c *route.Call) error {
 			return err
 		}
 
-		if len(page.Changes) > 0 || page.More || page.Reset != "" || ctx.Err() != nil {
+		if len(page.Changes) > 0 || page.More || page.Reset != "" || page.Positive != nil || ctx.Err() != nil {
 			return c.WritePrivateJSON(page)
 		}
 

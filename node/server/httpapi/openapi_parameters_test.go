@@ -54,6 +54,7 @@ var queryDocs = map[string]map[string]queryDoc{
 	"GET /v1/credentials/status": {
 		"province":    typed[trust.Province]("The issuing province; a request without it is refused."),
 		"handle":      typed[string]("The status handle in 32 hexadecimal digits; a request without it is refused."),
+		"authority":   typed[string]("The code of the issuer; without it, the response never has `unlisted`."),
 		"consistency": asInVerify,
 		"index":       asInVerify,
 	},

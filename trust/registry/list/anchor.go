@@ -170,6 +170,11 @@ func (a *Anchor) checkStatusReporting() error {
 		return trust.InconsistentField(a.fieldPath()+".statusCoverage", "since is required when the kind is log")
 	case coverage.Kind == CoverageNone && !coverage.Since.IsZero():
 		return trust.InconsistentField(a.fieldPath()+".statusCoverage", "since must not be set when the kind is none")
+	case coverage.Kind == CoverageNone && !coverage.PositiveSince.IsZero():
+		return trust.InconsistentField(
+			a.fieldPath()+".statusCoverage",
+			"positiveSince must not be set when the kind is none",
+		)
 	case coverage.Kind == CoverageNone && coverage.Interval != 0:
 		return trust.InconsistentField(
 			a.fieldPath()+".statusCoverage",

@@ -150,6 +150,7 @@ const (
 	flagRoleSealMaker
 	flagRoleTimestamp
 	FlagCompromised // it has CompromisedSince
+	flagPositiveCoverage
 )
 
 var roleFlags = map[Role]Flags{
@@ -167,6 +168,10 @@ func (r Role) Flag() Flags { return roleFlags[r] }
 func (a *Anchor) indexFlags(cert *certs.Certificate, trustList *List) (flags Flags) {
 	for _, r := range a.Roles {
 		flags |= r.Flag()
+	}
+
+	if !a.StatusCoverage.PositiveSince.IsZero() {
+		flags |= flagPositiveCoverage
 	}
 
 	if cert == nil {

@@ -96,6 +96,15 @@ type Coverage struct {
 	// Interval is the authority's heartbeat interval, in seconds: its latest heartbeat must never
 	// be older than this. Zero means that no heartbeats are required.
 	Interval uint32 `json:"interval,omitzero"`
+	// PositiveSince is the start of positive coverage: from then on the log has an event for every
+	// licence, so a licence without one is not known to be in force. Writers start to list licences
+	// as soon as it is set. It is allowed only with CoverageLog.
+	PositiveSince trust.Time `json:"positiveSince,omitzero"`
+}
+
+// IsPositiveAt reports whether positive coverage has started at the time t.
+func (c Coverage) IsPositiveAt(t trust.Time) bool {
+	return !c.PositiveSince.IsZero() && t >= c.PositiveSince
 }
 
 // CoverageKind is log or none.

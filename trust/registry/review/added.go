@@ -115,7 +115,7 @@ func (d *Difference) compareWithSameAuthority(anchor *list.Anchor, siblings []*l
 		oldCoverage := old.StatusCoverage
 		newCoverage := anchor.StatusCoverage
 		return (oldCoverage.Kind == list.CoverageLog && newCoverage.Kind != oldCoverage.Kind) ||
-			isWeakerInterval(oldCoverage, newCoverage)
+			isWeakerInterval(oldCoverage, newCoverage) || isWeakerPositive(oldCoverage, newCoverage)
 	}
 
 	if i := slices.IndexFunc(siblings, isWeakerThan); i >= 0 && anchor.HasRole(list.RoleIssuer) {
@@ -192,6 +192,10 @@ func (a addedAnchor) grantLines() []phrase.Text {
 
 	if a.StatusCoverage.Interval != 0 {
 		parts = append(parts, intervalText(a.StatusCoverage))
+	}
+
+	if !a.StatusCoverage.PositiveSince.IsZero() {
+		parts = append(parts, positiveText(a.StatusCoverage))
 	}
 
 	return parts

@@ -184,6 +184,25 @@ func (d *Difference) compareCoverage(anchorID string, old, new list.Coverage) {
 			d.recordChange(riskNone, anchorID, describeIntervalChange(new.Interval))
 		}
 	}
+
+	if isWeakerPositive(old, new) {
+		d.recordChange(riskCoverage, anchorID, phrase.New("%s; previously: %s", positiveText(new), positiveText(old)))
+	} else if old.PositiveSince != new.PositiveSince {
+		d.recordChange(riskNone, anchorID, positiveText(new))
+	}
+}
+
+// isWeakerPositive reports whether new ends or postpones the positive coverage of old.
+func isWeakerPositive(old, new list.Coverage) bool {
+	return !old.PositiveSince.IsZero() && !new.IsPositiveAt(old.PositiveSince)
+}
+
+func positiveText(c list.Coverage) phrase.Text {
+	if c.PositiveSince.IsZero() {
+		return phrase.New("a licence that the authority has not listed counts as valid")
+	}
+
+	return phrase.New("from %s, a licence that the authority has not listed is indeterminate", c.PositiveSince)
 }
 
 // isWeakerInterval reports whether an authority may go longer without a heartbeat under new than

@@ -22,7 +22,7 @@ func LicenceKeySubject(oldestKey *statuslog.SubjectKey, authority, source, licen
 	return subject
 }
 
-// isLicenceKey reports whether link, which may be nil, is a result of LicenceKeySubject.
-func isLicenceKey(link *trust.Subject) bool {
+// IsLicenceKey reports whether link, which may be nil, is a result of LicenceKeySubject.
+func IsLicenceKey(link *trust.Subject) bool {
 	return link != nil && bytes.HasSuffix(link[:], []byte(licenceKeySuffix))
 }

@@ -68,7 +68,7 @@ func (r Range) isAccountedFor() bool {
 		return false
 	}
 
-	namesIdentifier := r.AffirmedTerms.Licence != nil && !isLicenceKey(r.AffirmedTerms.Licence)
+	namesIdentifier := r.AffirmedTerms.Licence != nil && !IsLicenceKey(r.AffirmedTerms.Licence)
 	return r.isFromTable() || namesIdentifier || r.AffirmedTerms.SourceStatusCode == UnlistedStatusCode
 }
 

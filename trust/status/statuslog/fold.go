@@ -80,7 +80,7 @@ func Fold(entries []Entry, asOf trust.Time) State {
 			continue // rules L5, L10 and L6
 		}
 
-		if e.statesExpiry() && (expiryEntry == nil || e.Effective >= expiryEntry.Effective) {
+		if e.statesExpiry() && (expiryEntry == nil || e.replacesExpiry(expiryEntry)) {
 			expiryEntry = e
 		}
 
@@ -174,6 +174,20 @@ func Fold(entries []Entry, asOf trust.Time) State {
 // final. A backdated event does so only if it ends a valid status (rule L8).
 func (e *Entry) replaces(prev *Entry) bool {
 	return e.Effective >= prev.Effective || (prev.Status == StatusValid && e.Status != StatusValid)
+}
+
+// replacesExpiry reports whether the expiry date of e applies in place of that of an event that was
+// logged before it (rule L9).
+//
+// A licence's event since MinEffectiveTime never extends a date. A cluster accepts such an event
+// without a second officer if its subject has no date yet, and cannot tell whether the licence has
+// a date under another subject key.
+func (e *Entry) replacesExpiry(prev *Entry) bool {
+	if e.Kind == KindCredential && e.Effective == MinEffectiveTime && e.Expires > prev.Expires {
+		return false
+	}
+
+	return e.Effective >= prev.Effective
 }
 
 // ApplyExpiry returns s with its expiry dates evaluated at asOf. A valid subject becomes

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/node/testbed/pkitest"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
@@ -150,5 +151,50 @@ func TestOpenSSLIssuesACRL(t *testing.T) {
 		!crl.Scope.Covers(w.Authorities[1].Certificate, w.Authorities[1].Certificate.CRLPoints()) ||
 		crl.Scope.Covers(w.Authorities[0].Certificate, w.Authorities[0].Certificate.CRLPoints()) {
 		t.Errorf("CRL = %+v, %v, want one entry, and only its partition covered", crl, err)
+	}
+}
+
+func TestPositiveCoverageOfNewAuthorities(t *testing.T) {
+	w := newWorld(t)
+	police := w.Issue(pkitest.Profile{Name: "示例", Code: w.CreditCode("11", 7)})
+	w.seal("card", pkitest.Licence{Signer: police, Type: "11100000000013127D001"})
+	_, rows := w.discover()
+	first, second := w.Authorities[0], w.Authorities[1]
+	if !w.rowOf(rows, first, "").PositiveCoverage || w.rowOf(rows, police, "").PositiveCoverage {
+		t.Fatal("positive coverage is not proposed for licences, or is proposed for identity cards")
+	}
+
+	// The operator knows that the second authority has no connector.
+	w.rowOf(rows, second, "").HeartbeatInterval = 0
+	startsAt := now() + province.DefaultHeartbeatInterval + 24*3600
+	if _, _, err := w.load(rows); err != nil {
+		t.Fatal(err)
+	}
+
+	positiveSince := func(code string) trust.Time { return list.PositiveSince(w.p.TrustList.Draft.Anchors, code) }
+	since := positiveSince(first.Code)
+	if since < startsAt || !positiveSince(second.Code).IsZero() {
+		t.Fatalf("positiveSince = %s and %s, want %s and zero", since, positiveSince(second.Code), startsAt)
+	}
+
+	// A new certificate inherits the authority's setting, whatever its row says.
+	next := w.Issue(pkitest.Profile{Name: first.Name, Code: first.Code})
+	w.seal("next", pkitest.Licence{Signer: next})
+	_, rows = w.discover()
+	w.rowOf(rows, next, "").PositiveCoverage = false
+	w.rowOf(rows, next, "").HasConsent = true
+	if _, _, err := w.load(rows); err != nil {
+		t.Fatal(err)
+	}
+
+	var starts []trust.Time
+	for _, a := range w.p.TrustList.Draft.Anchors {
+		if a.Authority == first.Code {
+			starts = append(starts, a.StatusCoverage.PositiveSince)
+		}
+	}
+
+	if !slices.Equal(starts, []trust.Time{since, since}) {
+		t.Errorf("the authority's anchors have positive coverage from %v, want %s for both", starts, since)
 	}
 }

@@ -46,6 +46,7 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 		rowsBySigner[signer] = builder.addSignerRow(signer, stats)
 	}
 
+	s.proposePositiveCoverage(keyDir.TrustList, rowsBySigner)
 	for _, cert := range s.certificates {
 		isNewCA := cert.IsCA && builder.caRowsByDigest[cert.Digest()] == nil
 		isSameCert := func(root *certs.Certificate) bool { return root.Digest() == cert.Digest() }
@@ -96,6 +97,43 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 	})
 
 	return builder.rows, nil
+}
+
+// identityCardType is the type code of the resident identity card (居民身份证).
+const identityCardType = "11100000000013127D001"
+
+// proposePositiveCoverage proposes positive coverage for each new authority that seals files with
+// identifiers and has a heartbeat interval. It leaves out authorities that issue HT1 codes or
+// identity cards, because every node in the country would store tens of millions of listings.
+func (s *Survey) proposePositiveCoverage(trustList *province.TrustList, rowsBySigner map[signerID]*Row) {
+	isExcluded := map[string]bool{}
+	isEligible := map[string]bool{}
+	for signer, row := range rowsBySigner {
+		if signer.role != list.RoleIssuer {
+			continue
+		}
+
+		if slices.Contains(row.Formats, "HT1") || slices.Contains(row.Types, identityCardType) {
+			isExcluded[row.Authority] = true
+		}
+
+		if s.statsBySigner[signer].hasIdentifiers && row.HeartbeatInterval > 0 {
+			isEligible[row.Authority] = true
+		}
+	}
+
+	starts := trustList.Draft.PositiveStarts()
+	for signer, row := range rowsBySigner {
+		if signer.role != list.RoleIssuer {
+			continue
+		}
+
+		if since, isListed := starts[row.Authority]; isListed {
+			row.PositiveCoverage = !since.IsZero()
+		} else {
+			row.PositiveCoverage = isEligible[row.Authority] && !isExcluded[row.Authority] && row.HeartbeatInterval > 0
+		}
+	}
 }
 
 // findRenewals returns the rows of the unlisted, unrevoked certificates that have the name and key

@@ -68,6 +68,7 @@ var columns = []column{
 	{"signer", "状态签署方", false, func(r *Row) any { return string(cmp.Or(r.StatusSigner, list.SignerSelf)) }},
 	{"coverage", "状态覆盖", false, func(r *Row) any { return string(cmp.Or(r.StatusCoverage, list.CoverageNone)) }},
 	{"interval", "心跳间隔", false, func(r *Row) any { return formatInterval(r.HeartbeatInterval) }},
+	{"positive", "全量登记", false, func(r *Row) any { return yesOrEmpty(r.PositiveCoverage) }},
 	{"crls", "CRL地址", false, func(r *Row) any { return strings.Join(r.CRLAddresses, " | ") }},
 	{"id", "编号", false, func(r *Row) any { return r.ID }},
 	{"subject", "证书主体", true, func(r *Row) any { return r.Certificate.SubjectText }},
@@ -76,7 +77,7 @@ var columns = []column{
 	{"certificate", "证书", false, func(r *Row) any { return base64.StdEncoding.EncodeToString(r.Certificate.Raw) }},
 }
 
-// consentByWord maps the lower-case words allowed in the consent column to their meaning.
+// consentByWord maps the lower-case words allowed in a yes-or-no column to their meaning.
 var consentByWord = map[string]bool{
 	"yes": true,
 	"y":   true,
@@ -226,8 +227,8 @@ func (r *Row) parseAnchorSpec(record sheet.Row) error {
 	return nil
 }
 
-// parseStatusTerms reads the signer, the coverage and the interval. For an issuer, empty cells
-// default to what Survey.ProposeRows proposes.
+// parseStatusTerms reads the signer, the coverage, the interval and the column positive. For an
+// issuer, the first three default to what Survey.ProposeRows proposes.
 func (r *Row) parseStatusTerms(record sheet.Row) error {
 	r.StatusSigner = list.SignerKind(record.Text("signer"))
 	r.StatusCoverage = list.CoverageKind(record.Text("coverage"))
@@ -247,6 +248,11 @@ func (r *Row) parseStatusTerms(record sheet.Row) error {
 	if err != nil || interval != time.Duration(r.HeartbeatInterval)*time.Second {
 		return fmt.Errorf("column interval: invalid value %.20q, expected a duration such as 15m or 2h, or 0 for none",
 			record.Text("interval"))
+	}
+
+	var ok bool
+	if r.PositiveCoverage, ok = consentByWord[strings.ToLower(record.Text("positive"))]; !ok {
+		return fmt.Errorf("column positive: invalid value %.20q, must be yes, no or empty", record.Text("positive"))
 	}
 
 	return nil

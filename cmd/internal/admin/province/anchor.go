@@ -141,6 +141,7 @@ func (l *TrustList) AddAnchor(
 	}
 
 	restrictCopyMaker(&anchor)
+	inheritPositiveCoverage(&anchor, l.Draft.PositiveStarts())
 	draft := l.Draft.clone()
 	l.ensureCAAnchor(&draft, grantedAt)
 	draft.insertAnchor(anchor)

@@ -6,26 +6,70 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
-	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
 // setHeartbeatInterval sets the interval, in seconds, of anchor and of its authority's other
-// anchors that the log covers, because the shortest of their intervals would apply. It returns the
-// changes to the other anchors.
-func setHeartbeatInterval(anchors []list.Anchor, anchor *list.Anchor, interval uint32) (changes []phrase.Text) {
+// anchors that the log covers, because the shortest of their intervals would apply.
+func setHeartbeatInterval(anchors []list.Anchor, anchor *list.Anchor, interval uint32) {
 	anchor.StatusCoverage.Interval = interval
 	for i := range anchors {
 		if sibling := &anchors[i]; sibling.Authority == anchor.Authority &&
 			sibling.StatusCoverage.Kind == list.CoverageLog {
-			oldSibling := *sibling
 			sibling.StatusCoverage.Interval = interval
-			changes = append(changes, review.AnchorChanges(&oldSibling, sibling)...)
+		}
+	}
+}
+
+// positiveCoverageStart returns when new positive coverage starts: after one heartbeat interval and
+// a day, so that the list can be published and every source can list its licences first.
+func positiveCoverageStart(interval uint32, now trust.Time) trust.Time {
+	return now + trust.Time(interval) + 24*3600
+}
+
+// PositiveStarts maps each authority with an anchor that the log covers to the start of its positive
+// coverage, which is zero if it has none.
+func (d *Draft) PositiveStarts() map[string]trust.Time {
+	starts := map[string]trust.Time{}
+	for i := range d.Anchors {
+		a := &d.Anchors[i]
+		since := starts[a.Authority]
+		if a.StatusCoverage.Kind == list.CoverageLog && (since.IsZero() || a.StatusCoverage.IsPositiveAt(since)) {
+			starts[a.Authority] = a.StatusCoverage.PositiveSince
 		}
 	}
 
-	return changes
+	return starts
+}
+
+// setPositiveCoverage turns positive coverage on or off for all anchors of an authority that the
+// log covers. An authority that already has positive coverage keeps its start.
+func setPositiveCoverage(anchors []list.Anchor, authority string, isPositive bool, now trust.Time) {
+	var coverages []*list.Coverage
+	var longestInterval uint32
+	for i := range anchors {
+		if a := &anchors[i]; a.Authority == authority && a.StatusCoverage.Kind == list.CoverageLog {
+			coverages = append(coverages, &a.StatusCoverage)
+			longestInterval = max(longestInterval, a.StatusCoverage.Interval)
+		}
+	}
+
+	var since trust.Time
+	if isPositive {
+		since = cmp.Or(list.PositiveSince(anchors, authority), positiveCoverageStart(longestInterval, now))
+	}
+
+	for _, coverage := range coverages {
+		coverage.PositiveSince = since
+	}
+}
+
+// inheritPositiveCoverage gives anchor the positive coverage of its authority, given the result of
+// Draft.PositiveStarts. Otherwise a new certificate would make unlisted licences valid.
+func inheritPositiveCoverage(anchor *list.Anchor, starts map[string]trust.Time) {
+	if anchor.StatusCoverage.Kind == list.CoverageLog {
+		anchor.StatusCoverage.PositiveSince = starts[anchor.Authority]
+	}
 }
 
 // RaiseCoverageStarts moves the start of coverage of each anchor with a heartbeat interval forward

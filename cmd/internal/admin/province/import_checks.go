@@ -58,11 +58,13 @@ func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.Accepte
 type draftIndex struct {
 	anchorsByCertificate map[string][]*list.Anchor // by DER
 	compromisedAnchors   []*list.Anchor
-	hasStatusKey         map[string]bool // by authority
+	hasStatusKey         map[string]bool       // by authority
+	positiveStarts       map[string]trust.Time // see Draft.PositiveStarts
 }
 
 func indexDraft(d *Draft) *draftIndex {
 	index := &draftIndex{anchorsByCertificate: map[string][]*list.Anchor{}, hasStatusKey: map[string]bool{}}
+	index.positiveStarts = d.PositiveStarts()
 	for i := range d.Anchors {
 		anchor := &d.Anchors[i]
 		der := string(anchor.Certificate)

@@ -23,6 +23,7 @@ type AnchorTermsChange struct {
 	StatusSigner            list.SignerKind
 	StatusCoverage          list.CoverageKind
 	HeartbeatInterval       *uint32  // in seconds, for the whole authority; 0 removes the interval
+	PositiveCoverage        *bool    // for the whole authority
 	AddCRLs, DropCRLs       []string // addresses
 	Force                   bool     // add types that the national list does not grant, or that look misspelt
 }
@@ -79,6 +80,7 @@ func (l *TrustList) ChangeAnchorTerms(
 		anchor.StatusCoverage = list.Coverage{Kind: terms.StatusCoverage}
 		if terms.StatusCoverage == list.CoverageLog {
 			anchor.StatusCoverage.Since = now
+			inheritPositiveCoverage(anchor, l.Draft.PositiveStarts())
 		}
 	}
 
@@ -94,12 +96,25 @@ func (l *TrustList) ChangeAnchorTerms(
 		anchor.CRLs = nil // so that the field is omitted from the list
 	}
 
-	var siblingChanges []phrase.Text
 	if terms.HeartbeatInterval != nil {
-		siblingChanges = setHeartbeatInterval(draft.Anchors, anchor, *terms.HeartbeatInterval)
+		setHeartbeatInterval(draft.Anchors, anchor, *terms.HeartbeatInterval)
 	}
 
-	changes := append(review.AnchorChanges(&oldAnchor, anchor), siblingChanges...)
+	if terms.PositiveCoverage != nil {
+		if anchor.StatusCoverage.Kind != list.CoverageLog {
+			return nil, nil, fmt.Errorf("changing anchor %s: --positive requires --coverage log", id)
+		}
+
+		setPositiveCoverage(draft.Anchors, anchor.Authority, *terms.PositiveCoverage, now)
+	}
+
+	changes := review.AnchorChanges(&oldAnchor, anchor)
+	for i := range draft.Anchors {
+		if sibling := &draft.Anchors[i]; sibling != anchor && sibling.Authority == anchor.Authority {
+			changes = append(changes, review.AnchorChanges(&l.Draft.Anchors[i], sibling)...)
+		}
+	}
+
 	if len(changes) == 0 {
 		return nil, nil, fmt.Errorf("changing anchor %s: there is nothing to change", id)
 	}

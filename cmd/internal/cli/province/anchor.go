@@ -121,6 +121,11 @@ func newAnchorChangeCommand() *cobra.Command {
 		"whether all of the authority's status changes reach the status log from now on: log (yes) or none (no)",
 	)
 	addHeartbeatIntervalFlag(c, &terms.HeartbeatInterval)
+	isPositive := c.Flags().Bool(
+		"positive",
+		false,
+		"the authority lists all its licences, so an unlisted one is indeterminate; starts after one heartbeat interval plus a day; --positive=false ends it",
+	)
 	c.Flags().BoolVar(&terms.Force, "force", false, "add types even if nodes will reject them or they look misspelt")
 	c.Flags().StringArrayVar(
 		&terms.AddCRLs,
@@ -174,6 +179,10 @@ func newAnchorChangeCommand() *cobra.Command {
 
 		if err := resolveTypeNames(p, terms.DropTypes); err != nil {
 			return err
+		}
+
+		if c.Flags().Changed("positive") {
+			terms.PositiveCoverage = isPositive
 		}
 
 		anchor, changes, err := p.TrustList.ChangeAnchorTerms(args[0], terms, cli.Now())

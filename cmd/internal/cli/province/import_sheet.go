@@ -148,6 +148,7 @@ func (i *anchorImport) printPlan(
 	countsByType := anchorCounts{}
 	countsByCRLHost := anchorCounts{}
 	noHeartbeatCount := 0
+	positiveCount := 0
 	for _, r := range plan.Results {
 		if !r.IsNew {
 			continue
@@ -169,6 +170,10 @@ func (i *anchorImport) printPlan(
 		if r.Anchor.HasRole(list.RoleIssuer) && r.Anchor.StatusCoverage.Interval == 0 {
 			noHeartbeatCount++
 		}
+
+		if r.Anchor.HasRole(list.RoleIssuer) && !r.Anchor.StatusCoverage.PositiveSince.IsZero() {
+			positiveCount++
+		}
 	}
 
 	var t cli.Table
@@ -186,6 +191,15 @@ func (i *anchorImport) printPlan(
 	}
 
 	i.printWarnings(w, plan)
+	if positiveCount > 0 {
+		cli.PrintHangingIndent(
+			w,
+			0,
+			"new issuers with positive coverage: %d; they must run a connector, because a licence that it has not listed will be indeterminate",
+			positiveCount,
+		)
+	}
+
 	if noHeartbeatCount > 0 {
 		cli.PrintHangingIndent(
 			w,
