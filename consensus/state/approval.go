@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -19,11 +20,12 @@ const ApprovalRequired trust.RefusalCode = "approval-required"
 // NeedsApproval reports whether e needs a second officer even if it is the day's only change, in a
 // province that requires approvals. An event about a certificate or a seal affects all credentials
 // under it. A correction undoes a final status, and a credential's expiry date decides how long
-// responses to queries report the credential as valid.
+// responses to queries report the credential as valid. Only its first date is exempt.
 //
 // history contains the authority's counting and void entries with the kind and subject of e, in log
-// order. It matters only if e is an affirmation or an entry is void.
-func NeedsApproval(e statuslog.Event, history []statuslog.Entry) bool {
+// order. It matters only if e has the status valid or an entry is void. subjectKeyCount is the
+// number of the province's subject keys.
+func NeedsApproval(e statuslog.Event, history []statuslog.Entry, subjectKeyCount int) bool {
 	switch {
 	case e.Status.IsFinal() || e.Corrects != nil:
 		return true
@@ -32,10 +34,36 @@ func NeedsApproval(e statuslog.Event, history []statuslog.Entry) bool {
 	case e.Kind == statuslog.KindAffirmation:
 		return len(history) > 0 && changesAffirmation(e, history)
 	case e.Kind == statuslog.KindCredential:
-		return !e.Expires.IsZero()
+		// With several keys, the licence may have a date under another subject, which the cluster
+		// cannot find. Only a listing is sure not to extend that date.
+		mayExtendOtherDate := subjectKeyCount > 1 && !statement.IsListing(&e)
+		return !e.Expires.IsZero() && (mayExtendOtherDate || !statesFirstTerms(e, history))
 	}
 
 	return e.Kind != statuslog.KindFile
+}
+
+// statesFirstTerms reports whether e, an event about a licence, is valid and is either the first
+// statement about that licence, or the first expiry date of a valid licence.
+func statesFirstTerms(e statuslog.Event, history []statuslog.Entry) bool {
+	s := statuslog.Fold(history, math.MaxInt64)
+	if e.Status != statuslog.StatusValid || s.ExpiryEntry != nil || s.DoubtEntry() != nil {
+		return false
+	}
+
+	return statement.IsUnstated(s) || (s.Status == statuslog.StatusValid && !e.Expires.IsZero())
+}
+
+// minExpiryNotice is how far ahead a first expiry date must be to stay outside the daily allowance.
+// Without it, one person could end all of an authority's licences at once.
+const minExpiryNotice trust.Time = 7 * 24 * 3600
+
+// IsExemptFromAllowance reports whether e does not count towards the daily allowance. That is true
+// of a licence's first listing, and of a listing with its first expiry date, unless the date is
+// near. history is as for NeedsApproval.
+func IsExemptFromAllowance(e statuslog.Event, history []statuslog.Entry, now trust.Time) bool {
+	givesNotice := e.Expires.IsZero() || e.Expires >= now+minExpiryNotice
+	return statement.IsListing(&e) && givesNotice && statesFirstTerms(e, history)
 }
 
 func isVoidFinal(e statuslog.Entry) bool { return e.Void && e.Status.IsFinal() }
@@ -131,7 +159,8 @@ func (p *province) checkBatchWithoutProposal(
 	changes := slices.DeleteFunc(slices.Clone(signedBatch.Events), func(e statuslog.Event) bool {
 		return e.Kind == statuslog.KindIssuance
 	})
-	if err := p.checkNoneNeedsApproval(b, signedBatch.Authority, changes); err != nil {
+	changeCount, err := p.countUnapprovedChanges(b, signedBatch.Authority, changes, now)
+	if err != nil {
 		return nil, err
 	}
 
@@ -140,8 +169,8 @@ func (p *province) checkBatchWithoutProposal(
 		return nil, err
 	}
 
-	count := dailyEventCount{Day: beijingDay(now), EventCount: previousCount + len(changes)}
-	if count.EventCount > dailyLimit {
+	count := dailyEventCount{Day: beijingDay(now), EventCount: previousCount + changeCount}
+	if changeCount > 0 && count.EventCount > dailyLimit {
 		return nil, trust.Refuse(
 			ApprovalRequired,
 			"more than %d changes a day require a second officer's approval, and today's count is already %d; propose the change in the console",
@@ -153,35 +182,56 @@ func (p *province) checkBatchWithoutProposal(
 	return func(Receipt) { b.Set(unapprovedCountKey(signedBatch.Authority), encode(count)) }, nil
 }
 
-// checkNoneNeedsApproval returns a refusal if any of the events needs approval.
-func (p *province) checkNoneNeedsApproval(b *store.Batch, authority string, events []statuslog.Event) (err error) {
+// countUnapprovedChanges returns how many of the events count towards the daily allowance. It
+// returns a refusal if any of them needs approval.
+func (p *province) countUnapprovedChanges(
+	b *store.Batch,
+	authority string,
+	events []statuslog.Event,
+	now trust.Time,
+) (count int, err error) {
 	mayHaveVoidEntries := len(p.log.counting.ignoredLeaves) > 0 || p.log.truncatedEventCount > 0
+	subjectKeyCount := len(p.list.SubjectKeyDigests())
+	earlierInBatch := map[trust.Subject][]statuslog.Entry{} // about licences; a batch has only one first date for each
 	for _, e := range events {
 		var history []statuslog.Entry
-		if mayHaveVoidEntries || e.Kind == statuslog.KindAffirmation {
+		if mayHaveVoidEntries || e.Status == statuslog.StatusValid {
 			if history, err = p.priorEntries(b, authority, e); err != nil {
-				return err
+				return 0, err
 			}
 		}
 
-		if !NeedsApproval(e, history) {
-			continue
+		if e.Kind == statuslog.KindCredential {
+			history = append(history, earlierInBatch[e.Subject]...)
+			entry := statuslog.Entry{Ref: statuslog.EventRef{Position: statuslog.MaxNumber}, Recorded: now, Event: e}
+			earlierInBatch[e.Subject] = append(earlierInBatch[e.Subject], entry)
 		}
 
-		if slices.ContainsFunc(history, isVoidFinal) {
-			return trust.Refuse(
-				ApprovalRequired,
-				"changes to this credential require a second officer's approval because one of its final statuses was voided; propose the change in the console",
-			)
+		if NeedsApproval(e, history, subjectKeyCount) {
+			return 0, newApprovalRequiredError(history)
 		}
 
+		if !IsExemptFromAllowance(e, history, now) {
+			count++
+		}
+	}
+
+	return count, nil
+}
+
+// newApprovalRequiredError returns the refusal of an event that needs approval, given its history.
+func newApprovalRequiredError(history []statuslog.Entry) error {
+	if slices.ContainsFunc(history, isVoidFinal) {
 		return trust.Refuse(
 			ApprovalRequired,
-			"a second officer must approve a final status, a correction, an expiry date, a change of a file's licence, or a change to a certificate or seal; propose the change in the console",
+			"changes to this credential require a second officer's approval because one of its final statuses was voided; propose the change in the console",
 		)
 	}
 
-	return nil
+	return trust.Refuse(
+		ApprovalRequired,
+		"a second officer must approve a final status, a correction, an expiry date, a change of a file's licence, or a change to a certificate or seal; propose the change in the console",
+	)
 }
 
 // priorEntries returns the authority's counting and void entries with the kind and subject of

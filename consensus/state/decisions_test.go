@@ -194,7 +194,7 @@ func TestVoidFinalStatusNeedsApproval(t *testing.T) {
 	} {
 		t.Run(status.String(), func(t *testing.T) {
 			history := []statuslog.Entry{{Void: true, Event: statuslog.Event{Kind: valid.Kind, Status: status}}}
-			if got := NeedsApproval(valid, history); got != want {
+			if got := NeedsApproval(valid, history, 1); got != want {
 				t.Errorf("NeedsApproval(valid after a void %v) = %t, want %t", status, got, want)
 			}
 		})

@@ -242,4 +242,50 @@ func TestImpliedEvents(t *testing.T) {
 		push("", of(permanentAffirmation(file, "")))
 		push("", of(permanentAffirmation(trust.Digest{10}, id("G", 1))))
 	})
+
+	t.Run("an officer cannot escape approval with a listing", func(t *testing.T) {
+		for _, effectiveAt := range []*trust.Time{nil, new(statuslog.MinEffectiveTime)} {
+			e := api.Event{Identifier: id("K", 1), Status: "valid", Effective: effectiveAt, Expires: statuslog.NoExpiry}
+			response := f.Send(post(apitest.BatchesPath, "", of(e))).Result()
+			apitest.WantProblem(t, response, http.StatusForbidden, "approval-required")
+		}
+	})
+
+	t.Run("lookups under positive coverage", func(t *testing.T) {
+		last := k.Registry.View().Provinces[sample.Code].List
+		err := k.Registry.PublishTrustList(t.Context(), k.TrustList(last.Number+1, last.Digest, func(l *list.List) {
+			l.SubjectKeyDigest = k.two.Digest()
+			l.EarlierSubjectKeys = []trust.Digest{k.one.Digest()}
+			for i := range l.Anchors {
+				if l.Anchors[i].Authority == k.OperatedIssuer.Code {
+					l.Anchors[i].StatusCoverage.PositiveSince = l.Issued
+				}
+			}
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		listing := api.Event{Identifier: id("L", 1), Status: "valid", Effective: new(statuslog.MinEffectiveTime)}
+		push("", of(listing))
+		handle := strings.Repeat("ab", statuslog.HandleSize)
+		for name, c := range map[string]struct {
+			request api.StatusRequest
+			want    bool
+		}{
+			"no event":                   {api.StatusRequest{Identifier: id("M", 1)}, true},
+			"only a linked file":         {api.StatusRequest{Identifier: id("G", 1)}, true},
+			"listed":                     {api.StatusRequest{Identifier: id("L", 1)}, false},
+			"suspended":                  {api.StatusRequest{Identifier: id("J", 1)}, false},
+			"a handle":                   {api.StatusRequest{Handle: handle, Authority: k.OperatedIssuer.Code}, true},
+			"a handle of another issuer": {api.StatusRequest{Handle: handle, Authority: k.SigningIssuer.Code}, false},
+		} {
+			var got api.CredentialStatus
+			c.request.Province = sample.Code
+			apitest.ReadJSON(t, f.Send(post(apitest.StatusPath, "", c.request)), &got)
+			if got.Unlisted != c.want {
+				t.Errorf("%s: unlisted = %t, want %t", name, got.Unlisted, c.want)
+			}
+		}
+	})
 }

@@ -109,7 +109,7 @@ func (w *world) pass(a *authority, dir string) {
 	defer cancel()
 
 	out, err := c.RunPass(ctx)
-	if h := out.Hold; err == nil && h != nil && (h.Replaces || h.LacksTypes) {
+	if h := out.Hold; err == nil && h != nil && (h.Replaces || h.LacksTypes || h.WithoutRow > 0) {
 		check(connector.ConfirmHold(dir, h.Code))
 		out, err = c.RunPass(ctx)
 	}

@@ -38,6 +38,45 @@ var shrunkHistories = map[string]string{
 		officer licence suspended
 		delete-row licence
 		row licence valid`,
+
+	"an archive is affirmed before the table is connected": `
+		affirm permit until-40d
+		affirm permit-copy permanent unlisted
+		sync
+		affirm permit until-40d unlisted
+		sync`,
+
+	"a row is deleted while the state directory is lost": `
+		row permit valid
+		lose-connector-state
+		replace-file permit-copy
+		row permit-copy revoked`,
+
+	"an officer reinstates a file whose expired row was deleted": `
+		row permit suspended
+		rotate-subject-key
+		row permit valid
+		row permit gibberish until-1h
+		wait 2h
+		delete-row permit
+		officer permit valid
+		sync`,
+
+	"positive coverage reaches linked and reinstated licences": `
+		affirm licence-pdf permanent
+		positive-coverage 0s
+		officer licence valid
+		sync
+		row licence valid undated
+		renew-row licence permanent`,
+
+	"an ordinary expiry needs no second officer, even with several keys": `
+		require-second-officer
+		require-heartbeats
+		rotate-subject-key
+		row licence valid until-40d
+		wait 30h
+		wait 45d`,
 }
 
 func TestShrunkHistories(t *testing.T) {

@@ -177,7 +177,7 @@ func (s *simulation) correct(words []string) {
 }
 
 // affirm has an officer affirm a PDF by hand. The node also drafts the events that restrict an
-// earlier revision.
+// earlier revision, and that end a connector's report of a missing row.
 func (s *simulation) affirm(words []string) {
 	d := s.document(words[0])
 	expires := expiryDate(words[1])
@@ -186,17 +186,33 @@ func (s *simulation) affirm(words []string) {
 		date = time.Unix(expires, 0).UTC().Format(time.RFC3339)
 	}
 
-	events := s.draft(d, "kind=affirmation&status=valid&unlisted=true&expires="+date)
+	query := "kind=affirmation&status=valid&expires=" + date
+	if words[2] == "unlisted" {
+		query += "&unlisted=true"
+	}
+
+	events := s.draft(d, query)
 	var facts []model.Fact
 	for i, e := range events {
 		revision := s.revisionOf(e)
 		if e.Kind == statuslog.KindFile.String() { // it ends the status of a file whose row is missing
-			facts = append(facts, model.Fact{Kind: model.Event, Subject: revision.name, Status: e.Status})
+			if status := s.truth.StatusOf(revision.name); status != "other" {
+				s.failf("The draft for %s reinstates %s, which is %s.", d.name, revision.name, status)
+			}
+
+			f := model.Fact{Kind: model.Event, Subject: revision.name, Status: e.Status}
+			if s.truth.PassesOn(revision.truth, f.Status) {
+				f.PassesTo = revision.truth.ShownLicence
+			}
+
+			facts = append(facts, f)
 			continue
 		}
 
 		f := model.Fact{
 			Kind:         model.Affirmation,
+			IsPermanent:  e.Expires == statuslog.NoExpiry,
+			IsUnlisted:   e.SourceStatusCode == "unlisted",
 			Subject:      revision.name,
 			Status:       "valid",
 			Expires:      affirmedExpiry(e.Expires),
@@ -239,7 +255,19 @@ func (s *simulation) addConnectorProposal(proposed *state.OpenProposal) {
 	}
 
 	facts := s.checkConnectorEvents(proposed.Events)
+	for _, f := range facts {
+		isListing := f.Kind == model.Event && f.Status == "valid" && f.EffectiveAt == model.ListingTime
+		if isListing && s.registry.trustList.ApprovalAbove == largeAllowance {
+			s.failf("The listing or the first expiry date of %s needs a second officer.", f.Subject)
+		}
+	}
+
+	lossCount := s.table.lossCount
 	p := &ruleProposal{id: id, onApproved: func(batch loggedBatch) {
+		for _, f := range facts {
+			s.table.lateApprovals[f.Subject] = s.table.lossCount > lossCount
+		}
+
 		s.stateConnectorFacts(facts, batch)
 		delete(s.records.unapproved, id)
 	}}

@@ -144,7 +144,9 @@ func (s *simulation) checkProperties(d *document, got model.Answer) error {
 		}
 	}
 
-	if got != model.Unknown || r.changedFamilies[d.family] {
+	// Positive coverage starts at a time, and not with a change.
+	isUnlisted := d.identifier != "" && s.coverage().IsPositiveAt(now()) && !s.hasRow(rowName(d.name))
+	if got != model.Unknown || r.changedFamilies[d.family] || isUnlisted {
 		r.wasValid[d.name] = got == model.Valid
 		return nil
 	}
@@ -188,7 +190,7 @@ func (s *simulation) checkNotExpired(name string) error {
 	// the date awaits approval.
 	isDue := r.reportedAt > row.Expires
 	if s.registry.trustList.ApprovalAbove == 0 {
-		isDue = r.reportedAt+int64(trusttest.Day) >= row.Expires
+		isDue = r.reportedAt+32*int64(trusttest.Day) >= row.Expires
 	}
 
 	if (isDue || s.hasHeartbeatInterval()) && passed(max(row.Expires, r.reportedAt+1)) {

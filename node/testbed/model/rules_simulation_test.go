@@ -172,6 +172,10 @@ func (s *simulation) checkVerdict(d *document) {
 	if want = s.truth.WhenOverdue(d.truth, want, int64(now())); got&want == 0 {
 		s.failf("The verdict on %s is %s, but the model says %s.", d.name, describeVerdict(v), want)
 	}
+
+	if got == model.Valid {
+		s.checkExpiryShown(d, v)
+	}
 }
 
 func describeVerdict(v *verdict.Verdict) string {
@@ -245,7 +249,7 @@ func (s *simulation) requireSecondOfficer(words []string) {
 }
 
 func (s *simulation) hasHeartbeatInterval() bool {
-	return s.registry.trustList.Anchors[0].StatusCoverage.Interval != 0
+	return s.coverage().Interval != 0
 }
 
 func (s *simulation) requireHeartbeats([]string) {
@@ -256,4 +260,38 @@ func (s *simulation) requireHeartbeats([]string) {
 	s.registry.changeList(func(l *list.List) { l.Anchors[0].StatusCoverage.Interval = model.HeartbeatIntervalSeconds })
 	s.state(model.Fact{Kind: model.HeartbeatInterval, Subject: s.authority.Code, Status: "made"})
 	s.judgeAll()
+}
+
+func (s *simulation) coverage() list.Coverage { return s.registry.trustList.Anchors[0].StatusCoverage }
+
+// setPositiveCoverage starts positive coverage after a duration, or ends it.
+func (s *simulation) setPositiveCoverage(words []string) {
+	f := model.Fact{Kind: model.PositiveCoverage, Subject: s.authority.Code, Status: "dropped"}
+	if words[0] != "off" {
+		f.Status = "made"
+		f.EffectiveAt = int64(now().Add(parseDuration(words[0])))
+	}
+
+	s.registry.changeList(func(l *list.List) { l.Anchors[0].StatusCoverage.PositiveSince = trust.Time(f.EffectiveAt) })
+	s.state(f)
+	s.syncUnless(words[1])
+	s.judgeAll()
+}
+
+// checkExpiryShown compares what a valid verdict says about the expiry date with the model.
+func (s *simulation) checkExpiryShown(d *document, v *verdict.Verdict) {
+	got := int64(v.Credential.Expires)
+	if v.Credential.Permanent {
+		got = model.Forever
+	}
+
+	want := s.truth.StatedExpiry(d.truth)
+	if got != want || v.HasFinding(verdict.ExpiryNotStated) != (want == 0) {
+		s.failf("The verdict on %s is %s with the expiry %d, but the model says %d.",
+			d.name, describeVerdict(v), got, want)
+	}
+
+	if want == 0 || want == model.Forever {
+		s.outcomes.add("valid without a date", fmt.Sprint("permanent: ", want != 0), "run")
+	}
 }

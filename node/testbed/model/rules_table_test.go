@@ -37,6 +37,11 @@ type ruleTable struct {
 	seenRows map[string]bool       // by a complete pass with the present state directory
 	causes   map[*model.Fact]int64 // see model.World.CheckFromTable
 
+	// lateApprovals holds the documents with a change that a lost state directory had proposed, and that
+	// was approved afterwards. See docs/reference/limits.md.
+	lateApprovals map[string]bool
+	lossCount     int // of state directories
+
 	// dir is the connector's state directory, and the only thing that a history keeps in files.
 	dir       string
 	connector *connector.Connector // nil until the first pass with that directory
@@ -51,6 +56,8 @@ func newRuleTable(c *cast, dir string) *ruleTable {
 		seenRows: map[string]bool{},
 		causes:   map[*model.Fact]int64{},
 		dir:      dir,
+
+		lateApprovals: map[string]bool{},
 	}
 }
 
@@ -191,6 +198,8 @@ func (s *simulation) loseConnectorState([]string) {
 	s.table.closeConnector()
 	check(os.RemoveAll(s.table.dir))
 	clear(s.table.seenRows)
+	clear(s.table.lateApprovals)
+	s.table.lossCount++
 }
 
 // syncUnless runs the connector, unless the word of maybeUnsynced says that it is down.
@@ -241,9 +250,11 @@ func (s *simulation) sync([]string) {
 
 	s.outcomes.add("passes", "complete", "run")
 	s.checkRowsReflected()
+	s.checkNothingValidWithoutRow()
 }
 
-// runPass runs a pass. A person confirms that a new state directory replaces the lost one.
+// runPass runs a pass. A person confirms that a new state directory replaces the lost one, and that
+// files without a row become indeterminate.
 func (s *simulation) runPass() (connector.PassOutcome, error) {
 	t := s.table
 	if t.connector == nil {
@@ -258,7 +269,7 @@ func (s *simulation) runPass() (connector.PassOutcome, error) {
 	}
 
 	outcome, err := t.connector.RunPass(context.Background())
-	if err != nil || outcome.Hold == nil || !outcome.Hold.Replaces {
+	if err != nil || outcome.Hold == nil || (!outcome.Hold.Replaces && outcome.Hold.WithoutRow == 0) {
 		return outcome, err
 	}
 
@@ -276,7 +287,7 @@ type connectorFact struct {
 // checkConnectorEvents converts events of the connector, and fails unless the table justifies them.
 func (s *simulation) checkConnectorEvents(events []statuslog.Event) (facts []connectorFact) {
 	for i, e := range events {
-		if e.Effective == statuslog.MinEffectiveTime && e.Expires.IsZero() {
+		if e.SourceStatusCode == "of-file" {
 			continue // the event only fixes the subject of a licence
 		}
 
@@ -291,6 +302,7 @@ func (s *simulation) checkConnectorEvents(events []statuslog.Event) (facts []con
 		if e.Kind == statuslog.KindAffirmation {
 			f.Kind = model.Affirmation
 			f.Expires = affirmedExpiry(e.Expires)
+			f.IsPermanent = e.Expires == statuslog.NoExpiry
 		}
 
 		if f.Subject == "" {
@@ -299,6 +311,14 @@ func (s *simulation) checkConnectorEvents(events []statuslog.Event) (facts []con
 
 		if e.Licence != nil && s.namesBySubject[*e.Licence] != s.document(f.Subject).truth.ShownLicence {
 			s.failf("The connector links %s to the wrong licence.", f.Subject)
+		}
+
+		if e.Expires == statuslog.NoExpiry && !s.isDeclaredPermanent(f.Subject) {
+			s.failf("The connector states that %s is permanent, but nobody has said so.", f.Subject)
+		}
+
+		if f.Status == "other" && s.isMarkedUnlisted(f.Subject) && !s.hasRow(f.Subject) {
+			s.failf("The connector misses the row of %s, which an officer has marked as unlisted.", f.Subject)
 		}
 
 		cause, err := s.findCause(f)
@@ -329,6 +349,7 @@ func (s *simulation) findCause(f model.Fact) (row model.Row, err error) {
 	checkRow := func(name string) error {
 		row = t.modelRow(name)
 		row.IsLaterVersion = name == "licence-v2"
+		row.MustBeListed = !s.coverage().PositiveSince.IsZero()
 		return s.truth.CheckFromTable(f, row, t.causes)
 	}
 
@@ -399,7 +420,7 @@ func (s *simulation) checkRowsReflected() {
 	}
 
 	for _, d := range s.documents {
-		if !t.seenRows[d.name] {
+		if !t.seenRows[d.name] || (s.isMarkedUnlisted(d.name) && !s.hasRow(d.name)) {
 			continue
 		}
 
@@ -436,4 +457,53 @@ func describeRow(row model.Row) string {
 	}
 
 	return cmp.Or(row.Status, "missing")
+}
+
+// hasRow reports whether a row of the table is about a document. The row of a resealed file is about
+// its earlier revision too.
+func (s *simulation) hasRow(name string) bool {
+	row, exists := s.table.rows[rowName(name)]
+	if name == "permit" && !exists {
+		return s.hasRow("permit-resealed")
+	}
+
+	return exists && (name != "licence-pdf" || row.hasPDF)
+}
+
+func (s *simulation) isMarkedUnlisted(name string) bool {
+	affirmation := s.truth.LastAffirmation(name)
+	return affirmation != nil && affirmation.IsUnlisted
+}
+
+// isDeclaredPermanent reports whether a row or the log says 长期 about some form of a document's
+// licence.
+func (s *simulation) isDeclaredPermanent(name string) bool {
+	return slices.ContainsFunc(s.documents, func(d *document) bool {
+		row, exists := s.table.rows[d.name]
+		isPermanentRow := exists && row.Expires == 0 && !row.isUndated
+		return s.isSameLicence(name, d.name) && (isPermanentRow || s.truth.StatedExpiry(d.truth) == model.Forever)
+	})
+}
+
+// checkNothingValidWithoutRow fails if a complete pass has left a document valid that needs a row.
+func (s *simulation) checkNothingValidWithoutRow() {
+	for _, d := range s.documents {
+		name := d.name
+		needsRow := s.coverage().IsPositiveAt(now())
+		switch {
+		case d.identifier != "" && s.truth.IsLinked(name):
+			name = d.truth.ShownLicence // the file follows the row of its identifier
+		case d.truth.IsFile:
+			needsRow = !s.isMarkedUnlisted(name)
+		}
+
+		if !needsRow || s.hasRow(name) || s.table.lateApprovals[name] {
+			continue
+		}
+
+		s.outcomes.add("documents without a row", d.name, "run")
+		if s.truth.HealedAnswers(s.node, d.truth, model.ScopeSealed, int64(now())+2) == model.Valid {
+			s.failf("After a complete pass %s is valid, although it has no row.", d.name)
+		}
+	}
 }

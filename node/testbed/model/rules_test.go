@@ -80,13 +80,14 @@ var ruleOperations = []ruleOperation{
 	{"lose-connector-state", 1, nil, (*simulation).loseConnectorState},
 
 	{"officer", 20, []choice{anyDocument, officerStatus, maybeBackdated}, (*simulation).stateStatus},
-	{"affirm", 5, []choice{anyFile, officerExpiry}, (*simulation).affirm},
+	{"affirm", 7, []choice{anyFile, officerExpiry, {"", "unlisted"}}, (*simulation).affirm},
 	{"set-expiry", 3, []choice{anyLicence, futureExpiry}, (*simulation).setExpiry},
 	{"correct", 2, []choice{anyLicence, {"valid", "suspended"}}, (*simulation).correct},
 	{"decide", 7, []choice{{"approve", "approve", "approve", "reject"}}, (*simulation).decide},
 
 	{"require-second-officer", 2, []choice{{"", "", "small-allowance"}}, (*simulation).requireSecondOfficer},
 	{"require-heartbeats", 2, nil, (*simulation).requireHeartbeats},
+	{"positive-coverage", 2, []choice{{"0s", "1h", "0s", "off"}, maybeUnsynced}, (*simulation).setPositiveCoverage},
 	{"rotate-subject-key", 3, nil, (*simulation).rotateSubjectKey},
 	{"wait", 5, []choice{{"1m", "1m", "2h", "2h", "30h", "3d", "45d"}, maybeUnsynced}, (*simulation).wait},
 }

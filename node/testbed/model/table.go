@@ -13,6 +13,7 @@ type Row struct {
 
 	Effective      int64 // when an adverse status began, which may be long before ChangedAt; 0 if it does not say
 	IsLaterVersion bool  // the row is about a version above 1, which needs an event even if it is valid
+	MustBeListed   bool  // the authority has positive coverage, now or from a later time
 }
 
 // CheckFromTable returns an error if a connector must not append the event f, given the licence's
@@ -50,6 +51,11 @@ func (w *World) CheckFromTable(f Fact, row Row, causes map[*Fact]int64) error {
 		return errors.New("a person has renewed the licence since the end of its deleted row")
 	case f.Status == "valid" && f.Expires != 0 && f.Expires != expiryEvent.Expires && (e == nil || e.Status == "valid"):
 		// The event is an expiry or a renewal.
+	case e == nil && f.Status == "valid" && row.MustBeListed && f.EffectiveAt == ListingTime:
+		// The event lists the licence.
+	case row.Status == "" && f.Status == "other" && f.EffectiveAt == ListingTime:
+		// Without a row, the connector cannot see the events under other subject keys. This event is
+		// too early to replace any of them that is adverse.
 	case e == nil && f.Status == "valid" && !row.IsLaterVersion, e != nil && e.Status == f.Status:
 		return errors.New("that status is in force already")
 	case e == nil || e.Status == "valid":

@@ -82,6 +82,7 @@ const (
 	Standing                      // an anchor; granted, suspended or withdrawn
 	Compromise                    // a key
 	Completeness                  // a province; stated or dropped: it has listed all issuers
+	PositiveCoverage              // an authority; made or dropped: from the effective time, it lists all its licences
 	HeartbeatInterval             // an authority; made or dropped
 	Grant                         // an authority; granted, or refused because its anchors claim too much
 	Membership                    // a province; admitted, suspended or withdrawn
@@ -127,6 +128,8 @@ type Fact struct {
 	Supersedes   []string // the lower versions of the licence that the statement names
 	PassesTo     string   // for an event about a file: the licence that the file shows
 	LinksLicence bool     // for an affirmation: it names the licence that the file shows
+	IsPermanent  bool     // for an affirmation without an expiry: it says 长期; otherwise the date is unknown
+	IsUnlisted   bool     // for an affirmation: an officer says that the file is in no table
 	NoReason     bool     // for a revocation by a CA or a root: its entry gives no reason
 
 	propagation
@@ -202,7 +205,9 @@ func judge(c Credential, scope Scope, facts []*Fact, now int64) Answer {
 		answer = worst(answer, step)
 	}
 
-	if (c.IsFile && len(c.affirmations) == 0) || scope == ScopeExtended {
+	isUnlisted := !c.IsFile && len(eventsUnder(c.Licence, nonVoidFacts)) == 0 &&
+		isPositive(factsByKind[PositiveCoverage], now)
+	if (c.IsFile && len(c.affirmations) == 0) || isUnlisted || scope == ScopeExtended {
 		answer = worst(answer, Unknown)
 	}
 
@@ -221,6 +226,31 @@ func judge(c Credential, scope Scope, facts []*Fact, now int64) Answer {
 	}
 
 	return answer
+}
+
+// isPositive reports whether an authority with these facts about its coverage lists all its licences.
+func isPositive(coverage []*Fact, now int64) bool {
+	return lastStatusIs(coverage, "made") && coverage[len(coverage)-1].EffectiveAt <= now
+}
+
+// ListingTime is the effective time of a listing, which says only that a licence exists, and
+// possibly when it expires.
+const ListingTime = 24 * 3600
+
+// Forever is the expiry of an event that declares a licence permanent.
+const Forever = 253402300799
+
+// StatedExpiry returns the expiry date that the log states for c itself: Forever if c was declared
+// permanent, and 0 if no date is known.
+func (w *World) StatedExpiry(c Credential) int64 {
+	switch affirmation := w.LastAffirmation(c.Licence); {
+	case affirmation == nil:
+		return lastExpiry(eventsUnder(c.Licence, w.facts)).Expires
+	case affirmation.IsPermanent:
+		return Forever
+	default:
+		return affirmation.Expires
+	}
 }
 
 // IsFinal reports whether only a correction ends a status.
@@ -251,11 +281,13 @@ func fold(events []*Fact) (decidingEvent *Fact) {
 }
 
 // lastExpiry returns the event that states the licence's expiry, or a zero fact. Among the valid
-// events with an expiry, the one with the latest effective time decides.
+// events with an expiry, the one with the latest effective time decides. A listing never extends
+// a date.
 func lastExpiry(events []*Fact) *Fact {
 	result := new(Fact)
 	for _, e := range events {
-		if e.Status == "valid" && e.Expires != 0 && e.EffectiveAt >= result.EffectiveAt {
+		isExtendingListing := e.EffectiveAt == ListingTime && Outlasts(e.Expires, result.Expires)
+		if e.Status == "valid" && e.Expires != 0 && e.EffectiveAt >= result.EffectiveAt && !isExtendingListing {
 			result = e
 		}
 	}

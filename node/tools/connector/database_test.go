@@ -274,7 +274,7 @@ func restored(o *office) {
 	o.loseState()
 	o.sql("UPDATE $T SET changed = %s WHERE n = 1", unknownTime)
 	o.once(0, false)
-	o.wantReport("by-person", "final", "older")
+	o.wantReport("by-person", "final", "missing", "older")
 }
 
 // rebuilt loses the state directory, and the table returns to a backup from before two suspensions.

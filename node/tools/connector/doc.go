@@ -1,7 +1,8 @@
 // Package connector copies the statuses of an authority's licences (valid, suspended, revoked, …)
 // from the authority's own table into the province's status log, and keeps the two equal. A licence
 // that has no event in the log counts as in force, so a revocation that is not copied lets a
-// revoked licence pass.
+// revoked licence pass. With positive coverage, the connector lists every valid licence instead, and
+// a licence without an event is indeterminate.
 //
 // The connector is a reconciler. In its state directory it keeps a copy of the authority's events
 // and a copy of the table, so its memory does not grow with the table. Each pass updates both
@@ -14,6 +15,8 @@
 // valid is called adverse, and to lift one is to make the licence valid again.
 //   - A row that is missing, contradictory or unreadable gives its licence the adverse status
 //     "other" (see decideEvent).
+//   - So does an affirmed file that never had a row, unless an officer has linked it to an identifier
+//     or marked it as unlisted (see orphanFinder).
 //   - A row lifts a suspension only if it became valid after the suspension (see
 //     replacementProblem).
 //   - A final status, such as revoked, is never lifted.

@@ -202,6 +202,7 @@ func (c *Connector) loadAuthority(ctx context.Context) error {
 	c.authority = a
 	c.store.subjectKeys.Store(&a.subjectKeys)
 	c.store.Authority = string(a.province) + " " + a.Authority
+	c.store.positiveSince.Store(int64(list.PositiveSince(a.Anchors, a.Authority)))
 	return nil
 }
 

@@ -242,7 +242,7 @@ func tableTakesOverDate(o *permitOffice) {
 	otherPermits := o.addPermits(1)
 	o.once(1, false)
 	o.wantVerdict("valid", otherPermits...)
-	o.runIssuer(0, "affirm", o.save(o.a), "--expires", futureDate)
+	o.runIssuer(0, "affirm", o.save(o.a), "--unlisted", "--expires", futureDate)
 	officerShortensDate(o)
 }
 
@@ -250,7 +250,7 @@ func tableLinksEarlierRevision(o *permitOffice) {
 	o.addRow(1, o.b, futureDate)
 	o.once(1, false)
 	o.wantVerdict("valid", o.b)
-	o.runIssuer(0, "affirm", o.save(o.a), "--expires", futureDate)
+	o.runIssuer(0, "affirm", o.save(o.a), "--unlisted", "--expires", futureDate)
 	o.addRow(1, o.sealAgain(o.a), futureDate)
 	o.once(2, false)
 
@@ -398,7 +398,7 @@ func revocationReachesNewCopy(o *permitOffice) {
 	thirdCopy := o.pdf(3)
 	o.loseState()
 	o.replaceFile(1, thirdCopy)
-	o.once(1, false)
+	o.once(1, true) // the second copy has lost its row
 	o.wantVerdict("credential-revoked", thirdCopy)
 }
 
@@ -462,7 +462,7 @@ func listOfChanges(o *permitOffice) {
 func wholeFileChecksums(o *permitOffice) {
 	o.addRow(2, o.b, futureDate)
 	o.loadLongAgo(1)
-	o.runIssuer(2, "affirm", o.save(o.a), "--expires", futureDate) // it reports the overdue heartbeat
+	o.runIssuer(2, "affirm", o.save(o.a), "--unlisted", "--expires", futureDate) // it reports the overdue heartbeat
 
 	o.sql("INSERT INTO $T (n, id, zt) VALUES (1, '%s', '吊销')", sm3.Sum(o.a.Data))
 	o.selectColumns("pdf AS file, id AS digest, expires")

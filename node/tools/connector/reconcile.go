@@ -137,7 +137,7 @@ func (c *Connector) applyMassChangeLimit(ctx context.Context, v *storeView, now 
 
 	var counts pendingCounts
 	for r := range v.rows(tablePending) {
-		if r.firstSeenPass > s.Cleared && !r.isLicenceKey() && !r.isObsolete(trust.TimeOf(now)) {
+		if r.firstSeenPass > s.Cleared && !r.isLicenceKey() && !r.isOrphan && !r.isObsolete(trust.TimeOf(now)) {
 			e, problem := v.decideEvent(r, v.rowHistory(r), trust.TimeOf(now))
 			counts.add(r, v.effectOf(r, e, trust.TimeOf(now)), problem, &s.ChangeBudget)
 		}
@@ -224,7 +224,7 @@ func (c *Connector) unnamedRowsConfirmationCode(pass uint64) string {
 //
 // An adverse row that names no recognizable licence cannot be turned into an event, so the log may
 // be missing a revocation. It causes a Hold, which withholds the issuer heartbeat until a person
-// repairs or confirms the row. So does sourceHold, which may be nil.
+// repairs or confirms the row. So do sourceHold, which may be nil, and holdOrphans.
 func (c *Connector) reconcile(ctx context.Context, sourceHold *Hold) (err error) {
 	o, err := c.newOutbox(ctx)
 	if err != nil {
@@ -237,6 +237,11 @@ func (c *Connector) reconcile(ctx context.Context, sourceHold *Hold) (err error)
 	defer func() { err = errors.Join(err, o.view.close()) }()
 
 	if outcome.Hold, err = c.applyMassChangeLimit(ctx, o.view, now); err != nil {
+		return err
+	}
+
+	orphanHold, err := c.holdOrphans()
+	if err != nil {
 		return err
 	}
 
@@ -268,8 +273,8 @@ func (c *Connector) reconcile(ctx context.Context, sourceHold *Hold) (err error)
 			Unnamed: unnamedRowCount,
 		}
 		err = c.recordHold(outcome.Hold)
-	case sourceHold != nil:
-		outcome.Hold = sourceHold
+	case sourceHold != nil || orphanHold != nil:
+		outcome.Hold = cmp.Or(sourceHold, orphanHold)
 		err = c.recordHold(outcome.Hold)
 	default:
 		err = c.clearHold()
@@ -381,6 +386,10 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 		e, problem := v.decideEvent(r, h, now)
 		isCleared := r.firstSeenPass <= s.Cleared ||
 			(s.allowsAdverse(r.firstSeenPass) && v.effectOf(r, e, now).isAdverse)
+		if r.isOrphan {
+			isCleared = s.OrphansConfirmed
+		}
+
 		switch {
 		case v.err != nil:
 			return v.err

@@ -71,7 +71,13 @@ func (c *Connector) registerSource(ctx context.Context) (*Hold, error) {
 	hold.Replaces = hold.TakenOver || (s.Source == "" && profile.HasSource(c.cfg.SourceName))
 	absentTypes := c.absentTypes()
 	hold.LacksTypes = len(absentTypes) > 0
-	hold.Code = c.confirmationCode(fmt.Sprintln("source", c.cfg.SourceName, hold.Replaces, absentTypes))
+	if hold.Replaces { // one confirmation covers the replacement and the rows that it has lost
+		hold.WithoutRow = c.unconfirmedOrphanCount()
+	}
+
+	hold.Code = c.confirmationCode(
+		fmt.Sprintln("source", c.cfg.SourceName, hold.Replaces, absentTypes, hold.WithoutRow),
+	)
 	if hold.TakenOver { // an earlier confirmation must not take the source back
 		hold.Code = c.confirmationCode(fmt.Sprintln(hold.Code, s.Instance))
 	}
@@ -82,6 +88,7 @@ func (c *Connector) registerSource(ctx context.Context) (*Hold, error) {
 		return nil, err
 	case confirmedCode == hold.Code:
 		s.TypesChecked = s.TypesChecked || hold.LacksTypes
+		s.OrphansConfirmed = s.OrphansConfirmed || hold.Replaces
 		hold = nil
 	case hold.Replaces:
 		return hold, nil

@@ -1,0 +1,247 @@
+package connector
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+var fileColumns = []string{"expires", "digest", "licence"}
+
+// fileRow returns the valid row of the made-up file n, for fileColumns.
+func fileRow(n byte) string { return fmt.Sprintf("?,valid,2999-01-01,%s,key%d ", rangeText(n), n) }
+
+// appendEvent appends another writer's event to the copy of the log. It takes effect now by default.
+func (n *nodeless) appendEvent(e statuslog.Event) {
+	if e.Effective.IsZero() {
+		e.Effective = trust.TimeOf(time.Now())
+	}
+
+	trusttest.Must(0, n.Append(n.t.Context(), n.store.Number+1, []statuslog.Event{e}))
+}
+
+// fileEvent returns a valid event about the made-up file, under the newest subject key.
+func (n *nodeless) fileEvent(kind statuslog.Kind, file byte, sourceStatusCode string) statuslog.Event {
+	return statuslog.Event{
+		Kind:             kind,
+		Subject:          n.authority.subjectKeys[0].FileSubject(trust.Digest{file}),
+		Status:           statuslog.StatusValid,
+		SourceStatusCode: sourceStatusCode,
+	}
+}
+
+func (n *nodeless) affirm(file byte, sourceStatusCode string) {
+	n.appendEvent(n.fileEvent(statuslog.KindAffirmation, file, sourceStatusCode))
+}
+
+func (n *nodeless) licenceSubject(letter rune) trust.Subject {
+	licence := trusttest.Must(identifier.NewLicence(licenceType, own, fmt.Sprint(letter), 1))
+	return n.authority.subjectKeys[0].Subject(licence.Text())
+}
+
+func (n *nodeless) rotateSubjectKey() {
+	n.authority = testParser(2, 1).authorityInfo
+	n.store.subjectKeys.Store(&n.authority.subjectKeys)
+}
+
+// loseState keeps only the copy of the log, as a new state directory would have it.
+func (n *nodeless) loseState() {
+	w := n.store.newWriteBatch()
+	for _, table := range []byte{tablePending, tableReconciled, tableProblems} {
+		w.clearTable(table)
+	}
+
+	n.store.syncState = syncState{Number: n.store.Number}
+	trusttest.Must(0, w.commit(false))
+}
+
+// expect runs a step, and checks its result.
+func (n *nodeless) expect(columns []string, rows, want string) {
+	n.t.Helper()
+	if got := n.step(columns, rows); got != want {
+		n.t.Fatalf("step(%s) = %q, want %q", rows, got, want)
+	}
+}
+
+func TestArchiveAffirmedBeforeTheTable(t *testing.T) {
+	n := newNodeless(t)
+	n.affirm(2, "")
+	n.affirm(3, "")
+	n.expect(fileColumns, fileRow(1), "affirmation-valid+end [held] [missing]")
+	if n.hold.WithoutRow != 2 {
+		t.Errorf("the hold counts %d files without a row, want 2", n.hold.WithoutRow)
+	}
+
+	n.affirm(3, statement.UnlistedStatusCode)
+	n.expect(fileColumns, "confirm "+fileRow(1), "file-other [missing]")
+	n.expect(fileColumns, fileRow(1), "[missing]")
+
+	// A reinstatement does not account for the file, but a row does.
+	n.appendEvent(n.fileEvent(statuslog.KindFile, 2, ""))
+	n.expect(fileColumns, fileRow(1), "file-other [missing]")
+	n.expect(fileColumns, fileRow(1)+fileRow(2), "affirmation-valid+end file-valid")
+	n.expect(fileColumns, fileRow(1)+fileRow(2), "")
+}
+
+func TestConfirmationDoesNotCoverMoreOrphans(t *testing.T) {
+	n := newNodeless(t)
+	n.affirm(2, "")
+	n.expect(fileColumns, fileRow(1), "affirmation-valid+end [held] [missing]")
+	n.affirm(3, "")
+	n.expect(fileColumns, "confirm "+fileRow(1), "[held] [missing]")
+	n.expect(fileColumns, "confirm "+fileRow(1), "file-other file-other [missing]")
+}
+
+func TestFileAffirmedBesideTheTable(t *testing.T) {
+	licenceKey := statement.LicenceKeySubject(testParser(1).subjectKeys[0], own, statuslog.DefaultSource, "1")
+	for name, c := range map[string]struct {
+		edit func(*statuslog.Event)
+		want string
+	}{
+		"by hand":                  {func(*statuslog.Event) {}, "file-other [missing]"},
+		"linked to a licence key":  {func(e *statuslog.Event) { e.Licence = &licenceKey }, "file-other [missing]"},
+		"linked to an identifier":  {func(e *statuslog.Event) { e.Licence = &trust.Subject{1} }, ""},
+		"marked":                   {func(e *statuslog.Event) { e.SourceStatusCode = "unlisted" }, ""},
+		"by another source":        {func(e *statuslog.Event) { e.SourceStatusCode = "sync@drugs" }, ""},
+		"by another unnamed table": {func(e *statuslog.Event) { e.SourceStatusCode = "sync" }, ""},
+		"expired":                  {func(e *statuslog.Event) { e.Effective, e.Expires = 1e6, 2e6 }, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNodeless(t)
+			n.expect(fileColumns, fileRow(1), "affirmation-valid+end")
+			affirmation := n.fileEvent(statuslog.KindAffirmation, 2, "")
+			c.edit(&affirmation)
+			n.appendEvent(affirmation)
+			n.expect(fileColumns, fileRow(1), c.want)
+		})
+	}
+}
+
+func TestRowDeletedWhileTheStateWasLost(t *testing.T) {
+	n := newNodeless(t)
+	n.expect(fileColumns, fileRow(1)+fileRow(2), "affirmation-valid+end affirmation-valid+end")
+	n.loseState()
+	n.expect(fileColumns, fileRow(1), "[held] [missing]")
+	n.expect(fileColumns, "confirm "+fileRow(1), "file-other [missing]")
+	n.expect(fileColumns, fileRow(1), "[missing]")
+}
+
+func TestUnlistedMarkReleasesADeletedRow(t *testing.T) {
+	n := newNodeless(t)
+	n.expect(fileColumns, fileRow(1)+fileRow(2), "affirmation-valid+end affirmation-valid+end")
+	n.expect(fileColumns, fileRow(1), "file-other [missing]")
+	n.affirm(2, statement.UnlistedStatusCode)
+	n.appendEvent(n.fileEvent(statuslog.KindFile, 2, ""))
+	n.expect(fileColumns, fileRow(1), "")
+
+	// The file loses its mark when its row returns.
+	n.expect(fileColumns, fileRow(1)+fileRow(2), "affirmation-valid+end")
+	n.expect(fileColumns, fileRow(1), "file-other [missing]")
+}
+
+func TestOrphansAfterKeyRotation(t *testing.T) {
+	n := newNodeless(t)
+	n.expect(fileColumns, fileRow(1), "affirmation-valid+end")
+	n.affirm(3, "")
+	n.rotateSubjectKey()
+
+	// The affirmation of file 2 is under another subject than the key of its row.
+	n.affirm(2, "")
+	suspension := n.fileEvent(statuslog.KindFile, 3, "")
+	suspension.Status = statuslog.StatusSuspended
+	n.appendEvent(suspension)
+	n.expect(fileColumns, fileRow(1), "file-other file-other [missing]")
+
+	// The report about file 3 has not replaced its suspension, which its row therefore cannot lift.
+	wholeTable := fileRow(1) + fileRow(2) + fileRow(3)
+	n.expect(fileColumns, wholeTable, "affirmation-valid+end affirmation-valid+end file-valid [by-person]")
+	n.expect(fileColumns, wholeTable, "[by-person]")
+}
+
+func TestPositiveCoverage(t *testing.T) {
+	columns := []string{"expires"}
+	now := trust.TimeOf(time.Now())
+	n := newNodeless(t)
+	table := "a,valid,2999-01-01 b,valid,长期 c,valid d,suspended"
+	n.expect(columns, table, "suspended")
+
+	// Officers have linked a file to e and reinstated f. Neither has a row.
+	n.appendEvent(*statement.PinEvent(n.licenceSubject('e'), statuslog.State{}))
+	n.step(columns, "officer f,valid")
+	n.expect(columns, table, "")
+
+	n.store.positiveSince.Store(int64(now + 3600))
+	n.expect(columns, table, "valid valid+end valid+end")
+	v := n.store.newView()
+	for letter, want := range map[rune]trust.Time{'b': statuslog.NoExpiry, 'c': 0} {
+		e := v.historyOf(statuslog.KindCredential, n.licenceSubject(letter)).entries[0]
+		if !statement.IsListing(&e.Event) || e.Expires != want {
+			t.Errorf("the event of %c = %+v, want a listing that expires at %d", letter, e.Event, want)
+		}
+	}
+
+	v.close()
+	n.expect(columns, table, "")
+
+	n.store.positiveSince.Store(int64(now))
+	n.expect(columns, table, "other other [missing]")
+	n.expect(columns, table+" ef,valid", "valid valid")
+
+	// A new or changed date is written at once.
+	table = "a,valid,2998-01-01 bc,valid,长期 d,suspended ef,valid"
+	n.expect(columns, table, "valid+end valid+end")
+	n.expect(columns, table, "")
+}
+
+func TestFirstDateIsAListing(t *testing.T) {
+	inDays := func(days int) string { return time.Now().AddDate(0, 0, days).Format(time.DateOnly) }
+	n := newNodeless(t)
+	n.expect([]string{"expires"}, "a,valid,"+inDays(30)+" b,valid,"+inDays(34), "valid+end")
+	n.expect([]string{"expires"}, "a,valid,"+inDays(400)+" b,valid,"+inDays(34), "valid+end")
+
+	v := n.store.newView()
+	defer v.close()
+
+	entries := v.historyOf(statuslog.KindCredential, n.licenceSubject('a')).entries
+	if !statement.IsListing(&entries[0].Event) || statement.IsListing(&entries[1].Event) {
+		t.Errorf("the events = %+v, want a listing and then a renewal that is not one", entries)
+	}
+}
+
+func TestFileSuppliesItsIdentifier(t *testing.T) {
+	id := trusttest.Must(identifier.NewLicence(licenceType, own, "1", 1)).Text()
+	otherID := trusttest.Must(identifier.NewLicence(licenceType, own, "2", 1)).Text()
+	for name, c := range map[string]struct{ inRow, inFile, want string }{
+		"only in the file": {"", id, id},
+		"in both":          {id, id, id},
+		"they differ":      {otherID, id, otherID + " " + id},
+		"irregular":        {"", "A-17", "verbatim:A-17"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var sourceRow source.Row
+			sourceRow.Fields[source.ColumnIdentifier] = c.inRow
+			sourceRow.Fields[source.ColumnLicenceKey] = "1"
+			sourceRow.Fields[source.ColumnStatus] = "revoked"
+
+			var names []string
+			err := testParser(1).expandRow(&sourceRow, &sealedFile{identifier: c.inFile}, func(r row) error {
+				if r.status == statuslog.StatusRevoked && r.key.kind() == statuslog.KindCredential && r.flaw == 0 {
+					names = append(names, r.name)
+				}
+
+				return nil
+			})
+			if got := strings.Join(names, " "); err != nil || got != c.want {
+				t.Errorf("expandRow() revokes %q, %v, want %q", got, err, c.want)
+			}
+		})
+	}
+}
