@@ -6,6 +6,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // A KeyDirLoader loads the key directory of a role.
@@ -21,7 +22,7 @@ var ProvinceKeyDir = KeyDirLoader[*province.Province]{FlagUsage: "the province's
 func DirFlag(c *cobra.Command, usage string) *string { return c.Flags().String("dir", ".", usage) }
 
 // RunLocked locks and loads dir, and calls action.
-func (k KeyDirLoader[T]) RunLocked(dir string, action func(T) error) error {
+func (k KeyDirLoader[T]) RunLocked(c *cobra.Command, dir string, action func(T) error) error {
 	if !keydir.Exists(dir) {
 		_, err := k.Load(dir) // the error names the command that creates the directory
 		return err
@@ -33,7 +34,9 @@ func (k KeyDirLoader[T]) RunLocked(dir string, action func(T) error) error {
 	}
 	defer unlock()
 
+	stopWait := ShowWait(c, phrase.New("reading the key directory"))
 	contents, err := k.Load(dir)
+	stopWait()
 	if err != nil {
 		return err
 	}
@@ -48,7 +51,7 @@ func (k KeyDirLoader[T]) announceAndRunLocked(c *cobra.Command, dir string, acti
 		PrintTargetDir(c, dir)
 	}
 
-	return k.RunLocked(dir, action)
+	return k.RunLocked(c, dir, action)
 }
 
 // WithLock adds --dir and runs action while that directory is locked.

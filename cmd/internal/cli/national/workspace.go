@@ -110,7 +110,7 @@ func (w *workspace) runInDir(action func() error) error {
 		return err
 	}
 
-	return coordinatorDir.RunLocked(*w.dir, func(coord *coordinator.Coordinator) error {
+	return coordinatorDir.RunLocked(w.cmd, *w.dir, func(coord *coordinator.Coordinator) error {
 		w.coord = coord
 		warnings, err := coord.ImportExchangeFile()
 		w.printWarnings(warnings)

@@ -58,7 +58,7 @@ func newAccessRemoveCommand() *cobra.Command {
 			}
 
 			cli.PrintTargetDir(c, p.Dir())
-			r.report.addError(cli.ProvinceKeyDir.RunLocked(p.Dir(), r.removeFromDraft))
+			r.report.addError(cli.ProvinceKeyDir.RunLocked(r.cmd, p.Dir(), r.removeFromDraft))
 		}
 
 		if r.Removed == 0 && len(r.report.Problems) == 0 {

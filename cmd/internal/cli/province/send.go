@@ -188,7 +188,7 @@ func (r *publishRun) publishFromFile(path, dir string, flags *nodeFlags) error {
 	}
 
 	var wasInForce bool
-	err = updateKeyDirIfMatching(dir, publication, func(p *province.Province) error {
+	err = r.updateKeyDirIfMatching(dir, publication, func(p *province.Province) error {
 		wasInForce = p.TrustList.IsLastListConfirmed()
 		return r.compareWithDraft(publication, p)
 	})
@@ -240,7 +240,7 @@ func (r *publishRun) publishFromFile(path, dir string, flags *nodeFlags) error {
 
 	r.sendPublication(publication)
 	r.addError(
-		updateKeyDirIfMatching(
+		r.updateKeyDirIfMatching(
 			dir,
 			publication,
 			func(p *province.Province) error { return p.TrustList.RecordConfirmed(r.signedDocs.list) },
@@ -275,7 +275,7 @@ func (r *publishRun) sendPublication(publication *province.Publication) {
 }
 
 // updateKeyDirIfMatching calls change if dir is the key directory of the province of publication.
-func updateKeyDirIfMatching(
+func (r *publishRun) updateKeyDirIfMatching(
 	dir string,
 	publication *province.Publication,
 	change func(*province.Province) error,
@@ -284,7 +284,7 @@ func updateKeyDirIfMatching(
 		return nil
 	}
 
-	return cli.ProvinceKeyDir.RunLocked(dir, func(p *province.Province) error {
+	return cli.ProvinceKeyDir.RunLocked(r.cmd, dir, func(p *province.Province) error {
 		if p.Code != publication.Province {
 			return nil
 		}

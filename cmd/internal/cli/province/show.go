@@ -98,6 +98,7 @@ func (o *showOutput) compareDraft(c *cobra.Command, p *province.Province) {
 		o.Signing = progress
 	}
 
+	stopWait := cli.ShowWait(c, phrase.New("comparing the draft with what was signed"))
 	o.signedDocs.settings, err = p.LastSettings()
 	o.addError(err)
 	if draft, err := p.DraftSettings(); err != nil {
@@ -107,7 +108,9 @@ func (o *showOutput) compareDraft(c *cobra.Command, p *province.Province) {
 	}
 
 	o.Changes = o.settingsChanges
-	if !p.TrustList.MatchesDraft(o.signedDocs.list) {
+	isUnchanged := p.TrustList.MatchesDraft(o.signedDocs.list)
+	stopWait()
+	if !isUnchanged {
 		draftList, err := p.TrustList.DraftList(cli.Now())
 		o.addError(err)
 		if err == nil {

@@ -52,7 +52,7 @@ func newTryCommand() *cobra.Command {
 		}
 
 		// the lock is not held while the samples are judged
-		err := cli.ProvinceKeyDir.RunLocked(*dir, func(p *province.Province) (err error) {
+		err := cli.ProvinceKeyDir.RunLocked(c, *dir, func(p *province.Province) (err error) {
 			cfg.NationalList = p.NationalList
 			cfg.ListInForce = p.TrustList.LastPublished()
 			cfg.Draft, err = p.TrustList.DraftList(cfg.Now)
