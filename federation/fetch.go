@@ -24,6 +24,7 @@ type fetcher struct {
 	log      *slog.Logger
 
 	nationalLockCh      chan struct{} // lock for walking the national chain
+	largePatchLockCh    chan struct{} // see isLargePatch
 	nationalListClaims  claimSet      // national lists from other chains that have already been investigated
 	listQuotas          provinceTable[listQuota]
 	relayRequests       provinceTable[context.CancelCauseFunc] // cancels the latest request to a relay

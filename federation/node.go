@@ -63,11 +63,12 @@ func New(cfg Config) (*Node, error) {
 
 	reporter := &statusReporter{registry: reg, net: net, metrics: nodeMetrics, clock: cfg.Clock, log: log}
 	fetcher := &fetcher{
-		registry:       reg,
-		net:            net,
-		reporter:       reporter,
-		log:            log,
-		nationalLockCh: make(chan struct{}, 1),
+		registry:         reg,
+		net:              net,
+		reporter:         reporter,
+		log:              log,
+		nationalLockCh:   make(chan struct{}, 1),
+		largePatchLockCh: make(chan struct{}, 1),
 	}
 	receiver := &headReceiver{registry: reg, net: net, fetcher: fetcher, reporter: reporter, clock: cfg.Clock, log: log}
 	pusher := newPusher(reg, net, reporter, log)

@@ -119,6 +119,15 @@ func (f *fetcher) fetchTrustListFrom(
 	}
 
 	f.reporter.countFetchedBytes("list", len(response.Patch))
+	if f.isLargePatch(response.Patch, entry.Code) {
+		select {
+		case f.largePatchLockCh <- struct{}{}:
+			defer func() { <-f.largePatchLockCh }()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+
 	base, err := loadList(f.registry, entry.Code, request.Base)
 	if err != nil {
 		return nil, err
@@ -140,6 +149,23 @@ func (f *fetcher) fetchTrustListFrom(
 	}
 
 	return list.Compress(envelope), nil
+}
+
+// isLargePatch reports whether a patch, or the stored list to which it applies, holds more than about
+// 2,500 anchors. Such patches are applied one at a time, to bound the memory. Their downloads do not
+// wait.
+func (f *fetcher) isLargePatch(patch []byte, province trust.Province) bool {
+	const (
+		largePatchBytes = 512 << 10
+		largeBaseBytes  = 4 << 20
+	)
+
+	baseBytes := 0
+	if _, state := lookupProvince(f.registry, province); state != nil && state.List != nil {
+		baseBytes, _ = state.List.Size()
+	}
+
+	return len(patch) > largePatchBytes || baseBytes > largeBaseBytes
 }
 
 // findBetterSignedList looks for a copy of the stored trust list that is signed by keys that are
