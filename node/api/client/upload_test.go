@@ -159,7 +159,7 @@ func TestDownloadIsTimedByItsProgress(t *testing.T) {
 			settle(t, c)
 			raw, err := c.FetchRaw(t.Context(), "/v1/trust-lists/310000")
 			if err != nil || len(raw) != stepCount*progress.Step || spare.called() > 0 {
-				t.Errorf("FetchRaw() from %s = %d bytes, %v, want the whole list from the first", addresses, len(raw), err)
+				t.Errorf("FetchRaw() from %s = %d bytes, %v, want all from the first", addresses, len(raw), err)
 			}
 		}
 

@@ -82,7 +82,7 @@ func (h *Handler) handleSearchAnchors(c *route.Call) error {
 		return err
 	}
 
-	return h.respondFromDirectory(c, func(view *registry.View, p *registry.Province, entries []list.DirectoryEntry) any {
+	search := func(view *registry.View, p *registry.Province, entries []list.DirectoryEntry) any {
 		result := searchAnchors(view, p, entries, words, h.Now())
 		for _, anchor := range result.Anchors {
 			if anchor.Refusal != nil {
@@ -91,7 +91,9 @@ func (h *Handler) handleSearchAnchors(c *route.Call) error {
 		}
 
 		return result
-	})
+	}
+
+	return h.respondFromDirectory(c, search)
 }
 
 func searchAnchors(

@@ -49,7 +49,8 @@ func (g *Guard) RecordRefusal(r *http.Request, action string, status int) {
 // Handler returns the handler that serves rt.
 func (g *Guard) Handler(rt Route) http.HandlerFunc {
 	return g.metrics.instrument(func(w http.ResponseWriter, r *http.Request) {
-		g.serveWithAudit(&Call{W: w, R: r, Log: g.log, authenticator: g.authenticator, responseQuota: g.responseQuota}, &rt)
+		call := &Call{W: w, R: r, Log: g.log, authenticator: g.authenticator, responseQuota: g.responseQuota}
+		g.serveWithAudit(call, &rt)
 	})
 }
 

@@ -102,7 +102,12 @@ func TestFindings(t *testing.T) {
 			"problem anchor " + whoListSigners,
 		},
 		"overdue authorities": {
-			province(state{Freshness: "fresh", Local: true, Overdue: make([]api.OverdueAuthority, 20), OverdueCount: 200}),
+			province(state{
+				Freshness:    "fresh",
+				Local:        true,
+				Overdue:      make([]api.OverdueAuthority, 20),
+				OverdueCount: 200,
+			}),
 			"problem heartbeat " + whoAuthority,
 		},
 		"not due":           {deadline("trust-list", 30, false), ""},
