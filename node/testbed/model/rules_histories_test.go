@@ -32,6 +32,16 @@ var shrunkHistories = map[string]string{
 		officer licence-pdf other
 		officer licence-pdf valid`,
 
+	"a backdated reinstatement changes the expiry date": `
+		row licence valid until-1h
+		row licence suspended backdated
+		row licence valid until-yesterday backdated`,
+
+	"an undone replacement does not count as a suspension in the table": `
+		row licence-v2 revoked
+		correct licence suspended
+		row licence valid`,
+
 	"a deleted row keeps a suspension under a new subject key": `
 		row licence valid
 		rotate-subject-key
