@@ -71,7 +71,7 @@ func (w *World) WhenOverdue(c Credential, healedAnswer Answer, now int64) Answer
 	}
 
 	if slices.ContainsFunc(w.facts, func(f *Fact) bool {
-		return slices.Contains([]string{c.Licence, c.ShownLicence, c.EarlierRevision}, f.Subject) &&
+		return slices.ContainsFunc([]string{c.Licence, c.ShownLicence, c.EarlierRevision}, f.reaches) &&
 			f.Status == "suspended"
 	}) {
 		healedAnswer |= Unknown

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -47,8 +48,12 @@ func (s *simulation) post(token, path string, body, out any) (refusalCode string
 	var problem api.Problem
 	check(json.Unmarshal(response.Body.Bytes(), &problem))
 	s.outcomes.add("refusals of officers", problem.Code, "run")
-	if !slices.Contains([]trust.RefusalCode{trust.Contradiction, state.Conflict, state.ApprovalRequired},
-		trust.RefusalCode(problem.Code)) {
+	expectedCodes := []trust.RefusalCode{trust.Contradiction, state.Conflict, state.ApprovalRequired}
+	if token == secondOfficerToken {
+		expectedCodes = append(expectedCodes, trust.Malformed) // the proposed expiry date has passed
+	}
+
+	if !slices.Contains(expectedCodes, trust.RefusalCode(problem.Code)) {
 		s.failf("POST %s fails with %s: %s.", path, problem.Code, problem.Detail)
 	}
 
@@ -263,10 +268,17 @@ func (s *simulation) addConnectorProposal(proposed *state.OpenProposal) {
 	}
 
 	lossCount := s.table.lossCount
+	proposedRows := maps.Clone(s.table.rows)
 	p := &ruleProposal{id: id, onApproved: func(batch loggedBatch) {
 		for _, f := range facts {
 			s.table.lateApprovals[f.Subject] = s.table.lossCount > lossCount
 		}
+
+		// The connector cannot withdraw a proposal whose row has changed again. If it is approved, it
+		// overrules the table until the next pass: see docs/reference/limits.md.
+		maps.DeleteFunc(s.records.reportedRows, func(name string, row tableRow) bool {
+			return row != proposedRows[name]
+		})
 
 		s.stateConnectorFacts(facts, batch)
 		delete(s.records.unapproved, id)
