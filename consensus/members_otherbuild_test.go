@@ -21,13 +21,13 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-const newerFormat = "format version is 3, but this program reads only version 2; install a newer release"
+const newerFormat = "format version is 4, but this program reads only version 3; install a newer release"
 
 // A data directory of a later format is rejected with one line before anything is opened.
 func TestNewerDataDirectoryIsRejected(t *testing.T) {
 	cfg := onDisk(t, consensustest.NewWorld(), filepath.Join(t.TempDir(), "node"))
 	consensustest.Must(replica.ClaimDataDir(cfg))
-	err := os.WriteFile(filepath.Join(cfg.Dir, "identity.json"), []byte(`{"unknown":1,"format":3}`), 0o600)
+	err := os.WriteFile(filepath.Join(cfg.Dir, "identity.json"), []byte(`{"unknown":1,"format":4}`), 0o600)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestNewerDataDirectoryIsRejected(t *testing.T) {
 	if !errors.Is(err, ErrWrongDir) ||
 		strings.Contains(err.Error(), "\n") ||
 		!strings.Contains(err.Error(), newerFormat) {
-		t.Errorf("Open(format 3) = %v, want ErrWrongDir and a remedy on one line", err)
+		t.Errorf("Open(format 4) = %v, want ErrWrongDir and a remedy on one line", err)
 	}
 
 	if files := consensustest.Must(os.ReadDir(cfg.Dir)); len(files) != 1 {
@@ -53,14 +53,14 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 		cfg.FS = vfs.NewMem()
 		cfg.LogStore = raft.NewInmemStore()
 		err := consensustest.Must(replica.ClaimDataDir(cfg)).
-			UpdateIdentity(func(id *datadir.Identity) { id.Format = 3 })
+			UpdateIdentity(func(id *datadir.Identity) { id.Format = 4 })
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		_, err = repair.Restore(cfg, bytes.NewReader(backupOf(t, m)), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, datadir.ErrUnsupportedFormat) {
-			t.Errorf("Restore(over format 3) = %v, want ErrFormat", err)
+			t.Errorf("Restore(over format 4) = %v, want ErrFormat", err)
 		}
 
 		if _, err := datadir.ReadIdentity(cfg.FS, cfg.Dir); !errors.Is(err, datadir.ErrUnsupportedFormat) {
@@ -91,17 +91,17 @@ func TestNewerBackupIsRejected(t *testing.T) {
 		}
 
 		newer := backupOf(t, m)
-		newer[15] = 3
+		newer[15] = 4
 		_, err = repair.Restore(cfg, bytes.NewReader(newer), repair.RestoreOptions{})
 		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), newerFormat) {
-			t.Errorf("Restore(format 3) = %v, want ErrInvalid, the format and a remedy", err)
+			t.Errorf("Restore(format 4) = %v, want ErrInvalid, the format and a remedy", err)
 		}
 
 		older := backupOf(t, m)
-		older[15] = 1
+		older[15] = 2
 		_, err = repair.Restore(cfg, bytes.NewReader(older), repair.RestoreOptions{Force: true})
-		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "format version 1 is from 1.0.0-rc.1") {
-			t.Errorf("Restore(format 1) = %v, want ErrInvalid and the release that wrote it", err)
+		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "2 is from a release candidate") {
+			t.Errorf("Restore(format 2) = %v, want ErrInvalid and the release that wrote it", err)
 		}
 
 		if left := names(t, cfg.FS); len(left) > 0 {

@@ -205,7 +205,7 @@ func TestOpenRefuses(t *testing.T) {
 		"damaged identity": func(c *Config) {
 			c.Dir = filepath.Join(t.TempDir(), "damaged")
 			os.Mkdir(c.Dir, 0o700)
-			os.WriteFile(filepath.Join(c.Dir, "identity.json"), []byte(`{"format":2}`), 0o600)
+			os.WriteFile(filepath.Join(c.Dir, "identity.json"), []byte(`{"format":3}`), 0o600)
 		},
 	} {
 		cfg := good

@@ -275,8 +275,8 @@ func TestUndecidedHeadComesAgain(t *testing.T) {
 
 func TestPeerOfAnotherProtocolVersion(t *testing.T) {
 	for served, want := range map[protocol.ID]string{
-		"/hutong/exchange/1": "only version 1 of this protocol, but this node uses version 2; the peer runs 1.0.0-rc.1",
-		"/hutong/exchange/3": "only version 3 of this protocol, but this node uses version 2; install a newer release",
+		"/hutong/exchange/2": "only version 2 of this protocol, but this node uses version 3; the peer runs a release candidate",
+		"/hutong/exchange/4": "only version 4 of this protocol, but this node uses version 3; install a newer release",
 	} {
 		bubble(t, func(t *testing.T) {
 			w := newWorld(t, sh, zj)

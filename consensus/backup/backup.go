@@ -15,7 +15,7 @@
 // The label is readable without any key, so that whoever finds a file can tell whose it is. Numbers
 // are big-endian, and sizes in bytes.
 //
-//	16  "HUTONGBACKUP", 0, 0, 0, 2; the last byte is the format version
+//	16  "HUTONGBACKUP", 0, 0, 0, 3; the last byte is the format version
 //	 4  length of the label, at most 4096
 //	 …  the label, in JSON
 //	32  SM3 of everything before
@@ -53,17 +53,17 @@ import (
 
 // A backup file has the following layout, with numbers in big-endian order:
 //
-//	magic "HUTONGBACKUP\x00\x00\x00\x02" (16 bytes; the last one is the format's version)
+//	magic "HUTONGBACKUP\x00\x00\x00\x03" (16 bytes; the last one is the format's version)
 //	length of the label (4), the label (JSON), SM3 of everything before (32)
 //	if the label says so, usage records; see Records
 //	a snapshot archive of consensus/storage/store, which ends with its own SM3
 //
 // If the label names a storage key, the archive is an encrypted stream whose purpose contains the
 // label.
-const backupMagic = "HUTONGBACKUP\x00\x00\x00\x02"
+const backupMagic = "HUTONGBACKUP\x00\x00\x00\x03"
 
 // FormatVersion is the version of the format that is written and read.
-const FormatVersion = 2
+const FormatVersion = 3
 
 const maxLabelBytes = 4 << 10
 

@@ -33,7 +33,7 @@ const (
 	identityFile = "identity.json"
 	// identityFormat is the format of the whole directory. A change within a major release raises
 	// Identity.Version instead.
-	identityFormat   = 2
+	identityFormat   = 3
 	maxIdentityBytes = 4 << 10
 )
 

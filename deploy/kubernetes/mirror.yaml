@@ -29,7 +29,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: hutong
-          image: hutong:1.0.0-rc.3
+          image: hutong:1.0.0-dev
           args: [node, run, --config, /etc/hutong/node.yaml]
           ports:
             - {name: https, containerPort: 8100}

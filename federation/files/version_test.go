@@ -21,8 +21,8 @@ func (s sourceOfOneFile) String() string                                { return
 // remedy, however often the mirror asks.
 func TestUpstreamOfAnotherFormatVersion(t *testing.T) {
 	for version, want := range map[uint64]string{
-		1: "format version 1 is from 1.0.0-rc.1, but this program reads only version 2",
-		3: "format version is 3, but this program reads only version 2; install a newer release",
+		2: "format version 2 is from a release candidate of 1.0.0, but this program reads only version 3",
+		4: "format version is 4, but this program reads only version 3; install a newer release",
 	} {
 		base := mirrorfile.Manifest{Version: version, Number: 1, IsBase: true}
 		dir := t.TempDir()

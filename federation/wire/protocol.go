@@ -57,7 +57,7 @@ func (p Protocol) CheckPeerVersion(peerProtocols []protocol.ID) error {
 		)
 	case peerVersion > 0 && peerVersion < localVersion:
 		return fmt.Errorf(
-			"the peer serves only version %d of this protocol, but this node uses version %d; the peer runs 1.0.0-rc.1, whose revocations this release would miss; set up the federation again with a single release",
+			"the peer serves only version %d of this protocol, but this node uses version %d; the peer runs a release candidate of 1.0.0; set up the federation again with a single release",
 			peerVersion,
 			localVersion,
 		)
@@ -67,11 +67,10 @@ func (p Protocol) CheckPeerVersion(peerProtocols []protocol.ID) error {
 }
 
 // These are the protocols between provinces. An incompatible change gets a new version number. The
-// protocols that carry heads or leaves had version 1 in 1.0.0-rc.1, whose status logs this release
-// must not adopt; see trust.CheckVersion.
+// lower numbers belong to the release candidates, whose heads and logs this release would misread.
 var (
-	HeadProtocol       = Protocol{"/hutong/head/2", 15 * time.Second, 0, 8, 16}
-	ExchangeProtocol   = Protocol{"/hutong/exchange/2", 10 * time.Second, 4 * time.Second, 2, 8}
+	HeadProtocol       = Protocol{"/hutong/head/3", 15 * time.Second, 0, 8, 16}
+	ExchangeProtocol   = Protocol{"/hutong/exchange/3", 10 * time.Second, 4 * time.Second, 2, 8}
 	NationalProtocol   = Protocol{"/hutong/national/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	OfferProtocol      = Protocol{"/hutong/offer/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	ListProtocol       = Protocol{"/hutong/list/2", 30 * time.Second, 15 * time.Second, 2, 8}

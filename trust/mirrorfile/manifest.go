@@ -11,7 +11,7 @@ import (
 )
 
 // FormatVersion is the only version of the files that this package reads and writes.
-const FormatVersion = 2
+const FormatVersion = 3
 
 // Limits of a manifest.
 const (

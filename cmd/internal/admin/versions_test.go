@@ -35,13 +35,13 @@ func errOf[T any](_ T, err error) error { return err }
 // Each reader names both versions and the remedy, although the data has an unknown member and lacks
 // all others.
 func TestLaterVersionsAreRefused(t *testing.T) {
-	text := []byte(`{"unknown":1,"formatVersion":3}`)
+	text := []byte(`{"unknown":1,"formatVersion":4}`)
 	enveloped := func(payloadType string) []byte { return trusttest.Must(dsse.New(payloadType, text).Marshal()) }
 	encode := func(v any) []byte {
 		return trusttest.Must(trusttest.Must(cbor.CoreDetEncOptions().EncMode()).Marshal(v))
 	}
 
-	array := encode([]any{3, "unknown"})
+	array := encode([]any{4, "unknown"})
 	sum := sm3.Sum(array)
 	summed := slices.Concat(array, sum[:])
 	batch := encode(cbor.Tag{
@@ -49,7 +49,7 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 		Content: []any{
 			encode(map[int]any{1: statuslog.Algorithm, 4: sum[:], 16: statuslog.PayloadType}),
 			struct{}{},
-			encode(map[int]int{1: 3, 99: 0}),
+			encode(map[int]int{1: 4, 99: 0}),
 			make([]byte, 64),
 		},
 	})
@@ -75,12 +75,12 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 		"key directory": errOf(province.Load(dir)),
 		"wrapped key": errOf(keyclient.ParseWrappedKey(pem.EncodeToMemory(&pem.Block{
 			Type:  "HUTONG WRAPPED KEY",
-			Bytes: []byte{3},
+			Bytes: []byte{4},
 		}))),
 		"request of a province":   ofProvince,
 		"request of an authority": ofAuthority,
 	} {
-		want := regexp.MustCompile("version is 3, but this program reads only version [12]; install a newer release$")
+		want := regexp.MustCompile("version is 4, but this program reads only version [13]; install a newer release$")
 		if !want.MatchString(fmt.Sprint(err)) || !strings.Contains(err.Error(), string(trust.UnsupportedVersion)) {
 			t.Errorf("%s: %v, want %s and %q", name, err, trust.UnsupportedVersion, want)
 		}
@@ -89,15 +89,15 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 
 // An authority that kept its key directory would resend its old batches to a new federation, where
 // they revoke nothing.
-func TestKeyDirectoryOfTheFirstCandidateIsRefused(t *testing.T) {
+func TestKeyDirectoryOfReleaseCandidateIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	request := trusttest.Must(dsse.New(authority.RequestType, []byte(`{"formatVersion":1}`)).Marshal())
+	request := trusttest.Must(dsse.New(authority.RequestType, []byte(`{"formatVersion":2}`)).Marshal())
 	if err := os.WriteFile(filepath.Join(dir, authority.RequestFile), request, 0o600); err != nil {
 		t.Fatal(err)
 	}
 
 	_, err := authority.Load(dir, keyfile.Protector{})
-	want := "format version 1 is from 1.0.0-rc.1, but this program reads only version 2"
+	want := "format version 2 is from a release candidate of 1.0.0, but this program reads only version 3"
 	if !strings.Contains(fmt.Sprint(err), want) || !strings.Contains(err.Error(), "set up the federation again") {
 		t.Errorf("Load() = %v, want %q and the remedy", err, want)
 	}

@@ -23,7 +23,7 @@ import (
 
 const (
 	// protocolVersion changes whenever nodes of two builds can no longer form a cluster.
-	protocolVersion = 2
+	protocolVersion = 3
 	maxFrameBytes   = 1 << 10
 )
 

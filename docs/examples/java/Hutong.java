@@ -72,7 +72,7 @@ final class Hutong {
         save(state);
         // Codes and ids need no JSON escaping. This example assumes that the name contains no quotes.
         byte[] payload = """
-            {"formatVersion":2,"province":"%s","authority":"%s","name":"%s","id":"%s","credentialKey":"%s","statusKey":"%s"}"""
+            {"formatVersion":3,"province":"%s","authority":"%s","name":"%s","id":"%s","credentialKey":"%s","statusKey":"%s"}"""
             .formatted(
                 province,
                 authority,

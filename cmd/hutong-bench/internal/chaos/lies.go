@@ -23,7 +23,7 @@ import (
 
 // The liar has its own copy of the cluster protocol, as an attacker would. The self-test in
 // liar_selftest.go fails when the copy is outdated.
-const protocolVersion = 2
+const protocolVersion = 3
 
 // Numbers of forwarded requests; see consensus/requests.go.
 const (

@@ -11,10 +11,10 @@ import (
 )
 
 // RequestVersion is the formatVersion of every request. The key directory of a province or an
-// authority holds its request, so the version check also refuses a key directory from 1.0.0-rc.1. A
-// new federation would accept the batches stored in such a directory, but they name licences under
-// the old subject key and would revoke nothing.
-const RequestVersion = 2
+// authority holds its request, so the version check also refuses a release candidate's key
+// directory. A new federation would accept the batches stored in such a directory, but they name
+// licences under the old subject key and would revoke nothing.
+const RequestVersion = 3
 
 // MaxRequestBytes bounds a request in its envelope.
 const MaxRequestBytes = 1 << 20
