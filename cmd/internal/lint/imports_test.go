@@ -68,6 +68,7 @@ var importers = map[string][]string{
 		"node/tools/licencestore",
 		"node/tools/connector",
 		"node/testbed/nodetest",
+		"node/testbed/model",
 	},
 	"github.com/jackc/pgx": {
 		"node/records/postgres",
@@ -80,6 +81,7 @@ var importers = map[string][]string{
 		"consensus",
 		"federation/listpatch",
 		"node/testbed/nodetest",
+		"node/testbed/model",
 		"trust/credential/ofd",
 		"trust/registry/list",
 	},
