@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -181,7 +182,7 @@ func (h *Handler) handlePublishTrustList(c *route.Call) error {
 		return err
 	}
 
-	compressed, accepted, err := compressTrustList(raw)
+	compressed, accepted, err := compressTrustList(raw, h.Registry.View(), h.Province)
 	if err != nil {
 		return err
 	}
@@ -209,11 +210,23 @@ func (h *Handler) handlePublishTrustList(c *route.Call) error {
 
 // compressTrustList returns the compressed form of a list, and the response for the case that the
 // registry accepts it. It does not parse the anchors, which the leader does for one large list at a
-// time.
-func compressTrustList(raw []byte) ([]byte, api.ListAccepted, error) {
+// time. Anybody may send a list, so a large one must be signed by the list keys of province before it
+// may take that turn.
+func compressTrustList(raw []byte, view *registry.View, province trust.Province) ([]byte, api.ListAccepted, error) {
 	envelope, err := list.ParseEnvelope(raw)
 	if err != nil {
 		return nil, api.ListAccepted{}, err
+	}
+
+	if len(raw) > state.LargeListBytes {
+		entry, _, err := view.Member(province)
+		if err != nil {
+			return nil, api.ListAccepted{}, err
+		}
+
+		if err := list.CheckSignatures(envelope, entry); err != nil {
+			return nil, api.ListAccepted{}, err
+		}
 	}
 
 	var header struct {
