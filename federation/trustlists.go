@@ -145,6 +145,12 @@ func (f *fetcher) fetchTrustListFrom(
 	}
 
 	if err := checkListSignatures(envelope, entry); err != nil {
+		// The head key alone can pin such a list. A search for signatures is not charged, because it
+		// fails until the province publishes a new list, and must not use up the quota for that list.
+		if !f.isRelay(source, entry.Code) && request.Base != request.Digest {
+			f.quotaFor(entry.Code).byteBucket.Charge(listByteRate, float64(len(envelope.Payload)), time.Now())
+		}
+
 		return nil, err
 	}
 
@@ -155,17 +161,14 @@ func (f *fetcher) fetchTrustListFrom(
 // 2,500 anchors. Such patches are applied one at a time, to bound the memory. Their downloads do not
 // wait.
 func (f *fetcher) isLargePatch(patch []byte, province trust.Province) bool {
-	const (
-		largePatchBytes = 512 << 10
-		largeBaseBytes  = 4 << 20
-	)
+	const largeBytes = 4 << 20
 
 	baseBytes := 0
 	if _, state := lookupProvince(f.registry, province); state != nil && state.List != nil {
 		baseBytes, _ = state.List.Size()
 	}
 
-	return len(patch) > largePatchBytes || baseBytes > largeBaseBytes
+	return listpatch.ContentSize(patch) > largeBytes || baseBytes > largeBytes
 }
 
 // findBetterSignedList looks for a copy of the stored trust list that is signed by keys that are

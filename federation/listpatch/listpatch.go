@@ -132,6 +132,17 @@ func Apply(base, rawPatch []byte, digest trust.Digest) (*dsse.Envelope, error) {
 	return envelope, nil
 }
 
+// ContentSize returns the number of bytes to which Apply may decompress a patch. It reads only the
+// frame's header, and returns 0 if that is malformed.
+func ContentSize(rawPatch []byte) uint64 {
+	var header zstd.Header
+	if err := header.Decode(rawPatch); err != nil {
+		return 0
+	}
+
+	return header.FrameContentSize
+}
+
 func decode(rawPatch []byte) (*patch, error) {
 	content, err := decompress(rawPatch)
 	if err != nil {
