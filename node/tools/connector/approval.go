@@ -3,6 +3,8 @@ package connector
 import (
 	"cmp"
 	"context"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/state"
@@ -31,6 +33,28 @@ func (o *outbox) leavesWronglyValid(item *outboxItem, now trust.Time) bool {
 		e.Expires < cmp.Or(logState.Expires, statuslog.NoExpiry)
 	addsLink := e.Licence != nil // until then, the licence's status does not reach the file
 	return e.Status != statuslog.StatusValid || expiresSooner || addsLink
+}
+
+// canOmitExpiry reports whether e reinstates a licence, and can do so without its expiry date, which
+// would need approval. That is so if history already has the date, or if it has none and a later
+// comparison must write the date in time for a heartbeat. interval is the heartbeat interval, or 0.
+func canOmitExpiry(e *statuslog.Event, history []statuslog.Entry, interval, now trust.Time) bool {
+	if e.Kind != statuslog.KindCredential || e.Status != statuslog.StatusValid || e.Expires.IsZero() {
+		return false
+	}
+
+	logState := statuslog.Fold(history, math.MaxInt64)
+	isReinstatement := logState.Entry != nil && logState.Status != statuslog.StatusValid
+	if !isReinstatement || slices.ContainsFunc(history, func(entry statuslog.Entry) bool { return entry.Void }) {
+		return false
+	}
+
+	if logState.ExpiryEntry != nil {
+		return logState.StatedExpiry() == e.Expires
+	}
+
+	hasRoomForDate := statuslog.HistoryLength(history) < statuslog.MaxHistory-2
+	return hasRoomForDate && interval > 0 && e.Expires > now+interval+24*3600
 }
 
 // sendInterimStatuses gives the status "other" to each valid licence whose final status needs
