@@ -269,12 +269,27 @@ func (j *judgement) lookUpState(log *registry.Log, lic *licence, lookup statusLo
 	}
 
 	state, err := log.State(entries, j.validAt)
-	if lic.isAuthorityUnlisted && !isFromSoleIssuer(log.Province, lic.credentialType, entries) &&
-		!hasOnlyCurrentListings(entries, j.validAt) {
-		state = uncertainState(entries)
+	if !lic.isAuthorityUnlisted || isFromSoleIssuer(log.Province, lic.credentialType, entries) {
+		return state, err
 	}
 
+	isRenewed := state.Status == statuslog.StatusValid && isListingWithNewDates(entries)
+	if !isRenewed && !hasOnlyCurrentListings(entries, j.validAt) {
+		return uncertainState(entries), err
+	}
+
+	// The writer may not be the issuer, so its renewal says no more than a listing.
+	state.Since = statuslog.MinEffectiveTime
 	return state, err
+}
+
+// isListingWithNewDates reports whether the entries are one authority's listing, followed only by
+// that authority's changes of the expiry date.
+func isListingWithNewDates(entries []statuslog.Entry) bool {
+	first := &entries[0]
+	return statement.IsListing(&first.Event) && !slices.ContainsFunc(entries, func(e statuslog.Entry) bool {
+		return e.Void || e.Status != statuslog.StatusValid || e.Authority != first.Authority
+	})
 }
 
 // hasOnlyCurrentListings reports whether all entries are listings that have not expired at the time

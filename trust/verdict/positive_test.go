@@ -37,6 +37,16 @@ func TestRecordUnderPositiveCoverage(t *testing.T) {
 			})
 		}
 	}
+	renewal := func(expiresAt trust.Time) change {
+		return steps(listing(region, now-day), func(w *world) {
+			w.say(shanghai, police, 2, statuslog.Event{
+				Subject:   one.Subject(identifierOf(region)),
+				Status:    statuslog.StatusValid,
+				Effective: now - 2*day,
+				Expires:   expiresAt,
+			})
+		})
+	}
 	onlyPoliceIsPositive := func(w *world) { w.anchor(shanghai, "second").StatusCoverage.PositiveSince = 0 }
 
 	for name, c := range map[string]struct {
@@ -53,6 +63,9 @@ func TestRecordUnderPositiveCoverage(t *testing.T) {
 		"unknown issuer, not listed":         {region, steps(), active, unknown},
 		"unknown issuer, listed":             {region, listing(region, now+day), active, active},
 		"unknown issuer, expired":            {region, listing(region, now-1), active, unknown},
+		"unknown issuer, renewed":            {region, renewal(now + day), active, active},
+		"unknown issuer, renewed, revoked":   {region, renewal(now + day), revoked, revoked},
+		"unknown issuer, renewed, expired":   {region, renewal(now - 1), active, unknown},
 		"unknown issuer may not be positive": {region, onlyPoliceIsPositive, active, active},
 	} {
 		t.Run(name, func(t *testing.T) {
