@@ -266,6 +266,7 @@ func TestRevokingOwnFiles(t *testing.T) {
 			p.Eval(`{ const menu = document.querySelector("#demo-file");
 				menu.selectedIndex = 1; menu.dispatchEvent(new Event("change")); }`, nil)
 			p.Wait(`document.querySelector(".verdict.ok")`)
+			p.WaitText("body", text("文件载明或演示假定", "or assumed by the demo"))
 			p.Press(text("打印回执", "Print a receipt"))
 			p.Wait(`document.querySelector(".receipt")`)
 			checkPrintedReceipt(t, p, text("本演示信任", "This demo trusts"))

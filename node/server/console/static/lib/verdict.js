@@ -272,10 +272,16 @@ function suggestedWording(verdict) {
 const renderFact = (name, value, note) => h("div", h("dt", name), h("dd", value, note && h("small", note)));
 
 /** Says whether a credential without an expiry date was declared permanent, or its date is not known. */
-export const describeMissingExpiry = ({ permanent }) =>
-  permanent
-    ? t("长期（签发机关声明）", "Permanent (declared by the issuer)")
-    : t("未掌握，请核对证面日期", "Not known; check the date on the document");
+export function describeMissingExpiry({ permanent }) {
+  if (!permanent) {
+    return t("未掌握，请核对证面日期", "Not known; check the date on the document");
+  }
+
+  // A demo on the user's own files affirms every undated file as permanent.
+  return document.querySelector(".demo-notice")
+    ? t("长期（文件载明或演示假定）", "Permanent (stated in the file, or assumed by the demo)")
+    : t("长期（签发机关声明）", "Permanent (declared by the issuer)");
+}
 
 /** Reports whether a verdict says that its credential is permanent, or that no expiry date is known. */
 export const explainsMissingExpiry = (verdict) => Boolean(verdict.credential?.permanent || expiryNoteOf(verdict));
