@@ -60,20 +60,20 @@ func (e *Envelope) Verify(
 			threshold, len(keysByID), len(keysByID))
 	}
 
-	hasSigned := make(map[trust.KeyID]bool, len(keysByID))
-	prefix := paePrefix(e.PayloadType, e.Payload)
+	// Anybody can add false signatures, so a large payload is hashed once per key, not per signature.
+	sigsByKeyID := make(map[string][][]byte, len(e.Signatures))
 	for _, s := range e.Signatures {
-		key, ok := keysByID[s.KeyID]
-		if ok && !hasSigned[key.ID()] && key.VerifyParts(prefix, e.Payload, s.Sig) {
-			hasSigned[key.ID()] = true
-		}
+		sigsByKeyID[s.KeyID] = append(sigsByKeyID[s.KeyID], s.Sig)
 	}
 
+	prefix := paePrefix(e.PayloadType, e.Payload)
 	for _, key := range keys {
-		if hasSigned[key.ID()] {
+		id := key.ID().String()
+		if key.VerifyAny(prefix, e.Payload, sigsByKeyID[id]...) {
 			signers = append(signers, key.ID())
-			delete(hasSigned, key.ID()) // report a duplicate key once
 		}
+
+		delete(sigsByKeyID, id) // count a duplicate key once
 	}
 
 	if len(signers) < threshold {

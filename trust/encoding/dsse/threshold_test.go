@@ -147,6 +147,26 @@ func TestVerify(t *testing.T) {
 	}
 }
 
+func TestVerifyFindsSignatureAfterFalseOnes(t *testing.T) {
+	key := generate(t)
+	keys := []*sm2sig.PublicKey{key.Public()}
+	other := dsse.New(exampleType, []byte("other"))
+	sign(t, other, key)
+	e := dsse.New(exampleType, []byte("p"))
+	sign(t, e, key)
+	genuine := e.Signatures[0]
+
+	e.Signatures = slices.Repeat(other.Signatures, dsse.MaxSignatures-1)
+	if _, err := e.Verify(exampleType, keys, 1); err == nil {
+		t.Error("Verify() of false signatures = nil, want an error")
+	}
+
+	e.Signatures = append(e.Signatures, genuine)
+	if _, err := e.Verify(exampleType, keys, 1); err != nil {
+		t.Errorf("Verify() with a genuine last signature = %v, want nil", err)
+	}
+}
+
 func TestVerifyRefusesContradictions(t *testing.T) {
 	a := generate(t)
 	b := generate(t)
