@@ -40,6 +40,7 @@ func newNodeless(t *testing.T) *nodeless {
 	t.Cleanup(func() { db.Close() })
 
 	dir := t.TempDir()
+	trusttest.Must(0, ensureStateVersion(dir))
 	n := &nodeless{t: t}
 	n.Connector = &Connector{
 		cfg: Config{
