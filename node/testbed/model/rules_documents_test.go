@@ -81,7 +81,7 @@ func newCast() *cast {
 	c.nationalList = w.NextNational(func(l *national.List) { l.NextUpdate = l.Issued + year })
 
 	// The keys are fixed, because subjects decide the order in which a connector sends events.
-	for i := range byte(3) {
+	for i := range byte(5) {
 		secret := bytes.Repeat([]byte{i + 1}, statuslog.SubjectKeySize)
 		c.subjectKeys = append(c.subjectKeys, must(statuslog.ReadSubjectKey(secret)))
 	}

@@ -52,6 +52,8 @@ type directRegistry struct {
 	// accepted holds a loggedBatch, a *state.OpenProposal or a statuslog.Heartbeat for each write that
 	// has taken effect since the last call of takeAccepted.
 	accepted []any
+	// refusedProposal is the last proposal that conflicted with an open one, or nil.
+	refusedProposal *state.OpenProposal
 }
 
 type loggedBatch struct {
@@ -231,6 +233,7 @@ func (r *directRegistry) appendEvents(
 func (r *directRegistry) OpenProposal(_ context.Context, proposal *state.OpenProposal) error {
 	proposal.Now = now()
 	if _, err := r.apply(proposal); err != nil {
+		r.refusedProposal = proposal
 		return err
 	}
 

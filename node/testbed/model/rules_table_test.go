@@ -216,6 +216,7 @@ func (s *simulation) sync([]string) {
 		t.readRows[name] = append(t.readRows[name], row)
 	}
 
+	s.registry.refusedProposal = nil
 	outcome, err := s.runPass()
 	sentHeartbeat := false
 	for _, write := range s.registry.takeAccepted() {
@@ -230,6 +231,10 @@ func (s *simulation) sync([]string) {
 				sentHeartbeat = true
 			}
 		}
+	}
+
+	if p := s.registry.refusedProposal; p != nil { // these changes await approval too
+		s.records.unapproved[p.ID()] = s.checkConnectorEvents(p.Events)
 	}
 
 	switch {

@@ -74,7 +74,7 @@ var ruleOperations = []ruleOperation{
 	{"sync", 4, nil, (*simulation).sync},
 	{"row", 30, []choice{anyDocument, rowStatus, rowExpiry, maybeBackdated, maybeUnsynced}, (*simulation).writeRow},
 	{"renew-row", 5, []choice{anyDocument, officerExpiry, maybeUnsynced}, (*simulation).renewRow},
-	{"delete-row", 8, []choice{anyDocument, maybeUnsynced}, (*simulation).deleteRow},
+	{"delete-row", 11, []choice{anyDocument, maybeUnsynced}, (*simulation).deleteRow},
 	{"restore-row", 3, []choice{anyDocument, maybeUnsynced}, (*simulation).restoreRow},
 	{"replace-file", 3, []choice{newFile, rowExpiry, maybeUnsynced}, (*simulation).replaceFile},
 	{"lose-connector-state", 1, nil, (*simulation).loseConnectorState},
@@ -88,7 +88,7 @@ var ruleOperations = []ruleOperation{
 	{"require-second-officer", 2, []choice{{"", "", "small-allowance"}}, (*simulation).requireSecondOfficer},
 	{"require-heartbeats", 2, nil, (*simulation).requireHeartbeats},
 	{"positive-coverage", 2, []choice{{"0s", "1h", "0s", "off"}, maybeUnsynced}, (*simulation).setPositiveCoverage},
-	{"rotate-subject-key", 3, nil, (*simulation).rotateSubjectKey},
+	{"rotate-subject-key", 7, nil, (*simulation).rotateSubjectKey},
 	{"wait", 5, []choice{{"1m", "1m", "2h", "2h", "30h", "3d", "45d"}, maybeUnsynced}, (*simulation).wait},
 }
 
@@ -152,11 +152,24 @@ var operationUrn = func() (urn []*ruleOperation) {
 // limit of the log, which the model does not know.
 const maxHistorySteps = 50
 
+// drawHistory draws a history that is mostly about one document, and in which the connector may be
+// down most of the time. Long chains of related steps would otherwise be too rare.
 func drawHistory(r *rapid.T) (history []ruleStep) {
+	favourites := []string{rapid.SampledFrom(anyDocument).Draw(r, "document")}
+	if rapid.Bool().Draw(r, "connector mostly down") {
+		favourites = append(favourites, "unsynced")
+	}
+
 	r.Repeat(map[string]func(*rapid.T){"step": func(r *rapid.T) {
 		step := ruleStep{operation: rapid.SampledFrom(operationUrn).Draw(r, "operation")}
 		for _, c := range step.operation.choices() {
-			step.words = append(step.words, rapid.SampledFrom(c).Draw(r, "word"))
+			word := rapid.SampledFrom(c).Draw(r, "word")
+			i := slices.IndexFunc(favourites, func(favourite string) bool { return slices.Contains(c, favourite) })
+			if rapid.Bool().Draw(r, "favourite") && i >= 0 {
+				word = favourites[i]
+			}
+
+			step.words = append(step.words, word)
 		}
 
 		history = append(history, step)
