@@ -195,7 +195,7 @@ func (i *anchorImport) printPlan(
 		cli.PrintHangingIndent(
 			w,
 			0,
-			"new issuers with positive coverage: %d; they must run a connector, because a licence that it has not listed will be indeterminate",
+			"new issuers with positive coverage: %d; they must run a connector, because all their licences are indeterminate until its first heartbeat; a licence that it has not listed becomes indeterminate one heartbeat interval plus a day from now",
 			positiveCount,
 		)
 	}
