@@ -256,7 +256,7 @@ func issuerHeartbeatText(a *verdict.AuthorityData) phrase.Text {
 		return phrase.Join(phrase.New("as of %s", a.AsOf), interval)
 	}
 
-	return phrase.Join(phrase.New("as of %s (%d s old)", a.AsOf, *a.AgeSeconds), interval)
+	return phrase.Join(phrase.New("as of %s or later (at most %d s old)", a.AsOf, *a.AgeSeconds), interval)
 }
 
 func evidenceText(v *verdict.Verdict) phrase.Text {
