@@ -92,7 +92,7 @@ var adviceByDeadline = map[expiry.Kind]advice{
 	expiry.KindHead:         adviceSignHeads,
 	expiry.KindAnchor: {
 		whoAuthority,
-		"Run `hutong issuer init`. The province then adds the new key with `hutong province anchor import`, and signs and publishes the trust list.",
+		"Get a renewed certificate from the CA; the province adds it with `hutong province anchor import --renews` and publishes. If the province issued the certificate, run `hutong issuer init` instead. Only the first certificate to expire is reported; `hutong province anchor list` shows every expiry date.",
 	},
 	expiry.KindClusterCertificate: {
 		whoOperator,
