@@ -114,10 +114,11 @@ func (h *Handler) handleGetProposal(c *route.Call) error {
 }
 
 // newDecisionHandler returns the handler that moves a proposal to newStatus. The state machine
-// enforces who may do so, and that only one decision takes effect.
+// enforces who may do so, and that only one decision takes effect. A program may only withdraw its
+// own proposal.
 func (h *Handler) newDecisionHandler(newStatus state.ProposalStatus) func(*route.Call) error {
 	return func(c *route.Call) error {
-		if c.Principal.Machine {
+		if c.Principal.Machine && newStatus != state.ProposalRejected {
 			return session.ErrPersonRequired
 		}
 
@@ -127,8 +128,13 @@ func (h *Handler) newDecisionHandler(newStatus state.ProposalStatus) func(*route
 		}
 
 		// An unknown ID gets "not found" before anything is sent to the cluster.
-		if _, _, err := h.loadProposal(c, id); err != nil {
+		proposal, _, err := h.loadProposal(c, id)
+		if err != nil {
 			return err
+		}
+
+		if c.Principal.Machine && !proposal.Proposer.Is(OfficerOf(c.Principal)) {
+			return session.ErrPersonRequired
 		}
 
 		ctx, cancel := c.ProposalContext()

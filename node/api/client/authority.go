@@ -73,6 +73,18 @@ func (c *Client) Propose(ctx context.Context, token, key string, events api.Even
 	})
 }
 
+// WithdrawProposal withdraws a pending proposal of the token's owner, and returns it with the stage
+// rejected. If it is no longer pending or rejected, the error is a *ProblemError with the code
+// conflict.
+func (c *Client) WithdrawProposal(ctx context.Context, token string, id trust.Digest) (api.Proposal, error) {
+	return call[api.Proposal](ctx, c, request{
+		path:     "/v1/status-proposals/" + id.String() + "/reject",
+		token:    token,
+		jsonBody: struct{}{},
+		retry:    retryIdempotent,
+	})
+}
+
 // Proposals returns the proposals of the token's authority, the newest first, each with only its
 // first event.
 func (c *Client) Proposals(ctx context.Context, token string) ([]api.Proposal, error) {

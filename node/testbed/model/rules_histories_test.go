@@ -42,6 +42,58 @@ var shrunkHistories = map[string]string{
 		correct licence suspended
 		row licence valid`,
 
+	"a renewal is withdrawn when a new version replaces the licence": `
+		row licence valid until-yesterday
+		require-second-officer
+		row licence valid
+		row licence-v2 valid
+		row licence suspended
+		decide approve`,
+
+	"a renewal is withdrawn when the licence is revoked": `
+		row licence valid until-yesterday
+		require-second-officer
+		row licence valid
+		row licence revoked
+		decide approve`,
+
+	"a renewal is withdrawn when the table takes it back": `
+		row licence valid until-yesterday
+		require-second-officer
+		row licence valid
+		restore-row licence
+		decide approve`,
+
+	"the renewal of a file is withdrawn when the table takes it back": `
+		row permit valid until-yesterday
+		require-second-officer
+		row permit valid
+		restore-row permit
+		decide approve`,
+
+	"a renewal is replaced when its date is corrected": `
+		row licence valid until-yesterday
+		require-second-officer
+		row licence valid
+		renew-row licence until-1h
+		wait 2h
+		decide approve`,
+
+	"a reinstatement is withdrawn when the licence is suspended again": `
+		row licence suspended
+		require-second-officer
+		row licence valid until-2d
+		row licence suspended
+		decide approve`,
+
+	"a new state directory withdraws the reinstatement of a revoked licence": `
+		row licence suspended
+		require-second-officer
+		row licence valid until-2d
+		lose-connector-state
+		row licence revoked
+		decide approve`,
+
 	"a deleted row keeps a suspension under a new subject key": `
 		row licence valid
 		rotate-subject-key

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -268,17 +267,10 @@ func (s *simulation) addConnectorProposal(proposed *state.OpenProposal) {
 	}
 
 	lossCount := s.table.lossCount
-	proposedRows := maps.Clone(s.table.rows)
 	p := &ruleProposal{id: id, onApproved: func(batch loggedBatch) {
 		for _, f := range facts {
 			s.table.lateApprovals[f.Subject] = s.table.lossCount > lossCount
 		}
-
-		// The connector cannot withdraw a proposal whose row has changed again. If it is approved, it
-		// overrules the table until the next pass: see docs/reference/limits.md.
-		maps.DeleteFunc(s.records.reportedRows, func(name string, row tableRow) bool {
-			return row != proposedRows[name]
-		})
 
 		s.stateConnectorFacts(facts, batch)
 		delete(s.records.unapproved, id)
@@ -289,6 +281,13 @@ func (s *simulation) addConnectorProposal(proposed *state.OpenProposal) {
 
 	s.records.unapproved[id] = facts
 	s.proposals = append(s.proposals, p)
+}
+
+// noteWithdrawal forgets a proposal that the connector has withdrawn.
+func (s *simulation) noteWithdrawal(id trust.Digest) {
+	s.outcomes.add("proposals", "withdrawn", "run")
+	s.proposals = slices.DeleteFunc(s.proposals, func(p *ruleProposal) bool { return p.id == id })
+	delete(s.records.unapproved, id)
 }
 
 // decide has the second officer approve or reject the oldest proposal.

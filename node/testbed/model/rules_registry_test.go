@@ -49,8 +49,8 @@ type directRegistry struct {
 	mux       *http.ServeMux
 	trustList *list.Document
 
-	// accepted holds a loggedBatch, a *state.OpenProposal or a statuslog.Heartbeat for each write that
-	// has taken effect since the last call of takeAccepted.
+	// accepted holds a loggedBatch, a *state.OpenProposal, a withdrawal or a statuslog.Heartbeat for each
+	// write that has taken effect since the last call of takeAccepted.
 	accepted []any
 	// refusedProposal is the last proposal that conflicted with an open one, or nil.
 	refusedProposal *state.OpenProposal
@@ -60,6 +60,9 @@ type loggedBatch struct {
 	position uint64
 	events   []statuslog.Event
 }
+
+// A withdrawal is the connector's rejection of its own proposal.
+type withdrawal struct{ id trust.Digest }
 
 func openDirectRegistry(c *cast) *directRegistry {
 	r := &directRegistry{cast: c, fs: vfs.NewMem(), mux: http.NewServeMux()}
@@ -243,8 +246,15 @@ func (r *directRegistry) OpenProposal(_ context.Context, proposal *state.OpenPro
 
 func (r *directRegistry) DecideProposal(_ context.Context, decision *state.DecideProposal) error {
 	decision.Now = now()
-	_, err := r.apply(decision)
-	return err
+	if _, err := r.apply(decision); err != nil {
+		return err
+	}
+
+	if decision.Officer.Name == connectorToken {
+		r.accepted = append(r.accepted, withdrawal{decision.ID})
+	}
+
+	return nil
 }
 
 func (r *directRegistry) RecordHeartbeat(_ context.Context, heartbeat statuslog.Heartbeat) error {

@@ -225,6 +225,8 @@ func (s *simulation) sync([]string) {
 			s.stateConnectorFacts(s.checkConnectorEvents(write.events), write)
 		case *state.OpenProposal:
 			s.addConnectorProposal(write)
+		case withdrawal:
+			s.noteWithdrawal(write.id)
 		case statuslog.Heartbeat:
 			if write.Action == "" {
 				s.truth.RecordHeartbeat(s.authority.Code, int64(now()))

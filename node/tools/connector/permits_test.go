@@ -4,6 +4,7 @@ package connector_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -93,6 +95,7 @@ func testPermits(t *testing.T, db *servers.Database, program string) {
 		"new permits delay no suspension":    newPermitsWait,
 		"a proposed row is deleted":          proposedRowDeleted,
 		"a renewal waits":                    renewalWaits,
+		"one of two renewals is taken back":  renewalTakenBack,
 		"a due expiry waits":                 dueExpiryWaits,
 		"another program is not exempt":      otherProgramProposes,
 	})
@@ -586,6 +589,38 @@ func renewalWaits(o *permitOffice) {
 	o.wantVerdict("expired", o.a)
 	o.decide("approve")
 	o.wantVerdict("valid", o.a)
+}
+
+// renewalTakenBack has a proposal with two renewals, of which only one is still wanted.
+func renewalTakenBack(o *permitOffice) {
+	o.addRow(1, o.a, pastDate)
+	o.addRow(2, o.b, pastDate)
+	o.once(2, false)
+	o.sql("UPDATE $T SET expires = '长期'")
+	o.once(0, false)
+	o.sql("UPDATE $T SET expires = '%s' WHERE n = 1", pastDate)
+	o.once(0, false)
+	o.once(0, false)
+	o.wantReport("unapproved")
+
+	proposals := must(o.node.Proposals(o.Context(), o.Token))
+	if len(proposals) != 2 {
+		o.Errorf("the connector has made %d proposals, want 2", len(proposals))
+	}
+
+	o.decide("approve")
+	o.wantVerdict("expired", o.a)
+	o.wantVerdict("valid", o.b)
+
+	// A program cannot reject an officer's proposal.
+	officersProposal := must(o.node.Propose(o.Context(), o.Token, "by-hand", api.Events{
+		Authority: o.Code,
+		Events:    []api.Event{{Identifier: o.id(1), Status: "revoked"}},
+	}))
+	_, err := o.node.WithdrawProposal(o.Context(), o.cfg.Token, officersProposal.ID)
+	if problem, ok := errors.AsType[*client.ProblemError](err); !ok || problem.Code != "machine" {
+		o.Errorf("WithdrawProposal(an officer's proposal) = %v, want the problem machine", err)
+	}
 }
 
 // dueExpiryWaits has a row with two events, of which only the reinstatement needs no approval.

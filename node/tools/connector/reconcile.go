@@ -236,6 +236,10 @@ func (c *Connector) reconcile(ctx context.Context, sourceHold *Hold) (err error)
 	o.view = c.store.newView()
 	defer func() { err = errors.Join(err, o.view.close()) }()
 
+	if err := o.withdrawOutdatedProposals(ctx, trust.TimeOf(now)); err != nil {
+		return err
+	}
+
 	if outcome.Hold, err = c.applyMassChangeLimit(ctx, o.view, now); err != nil {
 		return err
 	}
