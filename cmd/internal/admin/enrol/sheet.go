@@ -60,7 +60,9 @@ func readCSV(file []byte) ([]sheet.Row, error) {
 	var importColumns []sheet.Column
 	for _, c := range columns {
 		if !c.isInformational {
-			importColumns = append(importColumns, sheet.Column{NameEN: c.nameEN, NameZH: c.nameZH})
+			// Positive coverage is off by default, so a spreadsheet that never asks for it needs no such column.
+			column := sheet.Column{NameEN: c.nameEN, NameZH: c.nameZH, Optional: c.nameEN == "positive"}
+			importColumns = append(importColumns, column)
 		}
 	}
 
