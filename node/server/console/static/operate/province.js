@@ -153,17 +153,18 @@ function anchorRow(anchor, typeNames) {
         .join(", ") ||
         "–"
     ),
-    cell(
-      3,
-      anchor.credentialTypes.length === 0
-        ? "–"
-        : overdueText ??
-            (anchor.coverage === "log"
-              ? t("状态日志", "status log")
-              : t("不发布，核验查不到吊销", "none: checks cannot detect revocations"))
-    ),
+    cell(3, overdueText ?? describeCoverage(anchor)),
     expiryCell
   );
+}
+
+// An issuer of files without an identifier has no credential types, but does have a status log.
+function describeCoverage({ coverage, credentialTypes }) {
+  if (coverage === "log") {
+    return t("状态日志", "status log");
+  }
+
+  return credentialTypes.length === 0 ? "–" : t("不发布，核验查不到吊销", "none: checks cannot detect revocations");
 }
 
 function describeOmissions({ anchors, matches, total }) {
