@@ -108,6 +108,13 @@ var shrunkHistories = map[string]string{
 		affirm permit until-40d unlisted
 		sync`,
 
+	"a reinstated licence needs a row after its deleted row has expired": `
+		row licence suspended until-1h
+		delete-row licence
+		positive-coverage 0s
+		officer licence valid
+		wait 2h`,
+
 	"a row is deleted while the state directory is lost": `
 		row permit valid
 		lose-connector-state

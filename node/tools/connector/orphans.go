@@ -233,6 +233,22 @@ func (v *storeView) needsRow(h history, logState statuslog.State, now trust.Time
 	return logState.Licence == nil || statement.IsLicenceKey(logState.Licence)
 }
 
+// outlivesRow reports whether an officer keeps a licence valid that needs a row, although its row r
+// is obsolete. The licence would become an orphan, but only in the comparison after the one that
+// forgets r.
+func (v *storeView) outlivesRow(r *row, h history, now trust.Time) bool {
+	if r.key.kind() != statuslog.KindCredential {
+		return false // for files, see keepUntilLoggedExpiry
+	}
+
+	logState := h.foldState()
+	if logState.Entry == nil || isFromConnector(logState.Entry) || hasExpired(logState.Expires, now) {
+		return false
+	}
+
+	return logState.Status == statuslog.StatusValid && v.needsRow(h, logState, now)
+}
+
 // isMarkedUnlisted reports whether e, which may be nil, is an officer's affirmation of a file that
 // is in no table.
 func isMarkedUnlisted(e *statuslog.Entry) bool {
