@@ -37,6 +37,8 @@ type workstation struct {
 	mu       sync.Mutex
 	listed   api.AuthorityProfile
 	rejected []string // paths
+
+	responses map[string]any // by path; these requests are not rejected
 }
 
 func newWorkstation(t *testing.T) *workstation {
@@ -44,6 +46,12 @@ func newWorkstation(t *testing.T) *workstation {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
+
+		if response, exists := d.responses[r.URL.Path]; exists {
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(response)
+			return
+		}
 
 		if r.URL.Path != "/v1/authority" {
 			d.rejected = append(d.rejected, r.URL.Path)
