@@ -1,7 +1,6 @@
 package issuer
 
 import (
-	"cmp"
 	"encoding/csv"
 	"errors"
 	"maps"
@@ -183,6 +182,7 @@ func printStatusesInDoubt(
 		return err
 	}
 
+	undatedCount := 0
 	rows := [][]string{{"kind", "subject", "status", "effective", "expires"}}
 	for _, key := range slices.Sorted(maps.Keys(doubts)) {
 		doubt := doubts[key]
@@ -194,8 +194,12 @@ func printStatusesInDoubt(
 			row[2] = valid
 			row[3] = max(doubt.Effective, cli.Now()).String()
 		case expiresAt.IsZero():
+		case disown && doubt.Expires.IsZero(): // only the officer may declare the licence permanent
+			row[2] = valid
+			row[3] = cli.Now().String()
+			undatedCount++
 		case disown: // restate the expiry date in force, unless it has passed
-			if expiresAt = cmp.Or(doubt.Expires, statuslog.NoExpiry); expiresAt <= cli.Now() {
+			if expiresAt = doubt.Expires; expiresAt <= cli.Now() {
 				continue
 			}
 
@@ -209,6 +213,13 @@ func printStatusesInDoubt(
 		}
 
 		rows = append(rows, row)
+	}
+
+	if undatedCount > 0 {
+		cli.Stderr(c).Printf(
+			"Rows that need a date in the column \"expires\": %d. Enter the last valid day, or 长期 (never) for a permanent licence; `hutong issuer import` names these rows.\n",
+			undatedCount,
+		)
 	}
 
 	return csv.NewWriter(c.OutOrStdout()).WriteAll(rows)
