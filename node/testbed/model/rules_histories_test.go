@@ -131,6 +131,19 @@ var shrunkHistories = map[string]string{
 		officer permit valid
 		sync`,
 
+	"an expired version that was held back is not valid when the penalty ends": `
+		officer licence suspended
+		row licence-v2 valid until-yesterday
+		officer licence other
+		sync`,
+
+	"a version that was held back expires while the connector is down": `
+		officer licence suspended
+		row licence-v2 valid until-1h
+		officer licence other
+		wait 2h unsynced
+		sync`,
+
 	"positive coverage reaches linked and reinstated licences": `
 		affirm licence-pdf permanent
 		positive-coverage 0s

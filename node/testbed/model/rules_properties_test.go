@@ -57,11 +57,6 @@ func (r *authorityRecords) noteOfficer(s *simulation, f *model.Fact) {
 		maps.DeleteFunc(r.reportedRows, func(name string, _ tableRow) bool { return s.familyOf(name) == family })
 	}
 
-	// The connector sends nothing about a version while an officer's penalty on a lower one lasts.
-	if f.Subject == "licence" || f.PassesTo == "licence" {
-		delete(r.reportedRows, "licence-v2")
-	}
-
 	statesExpiry := f.Kind == model.Affirmation || (f.Status == "valid" && f.Expires != 0)
 	if statesExpiry {
 		r.officerExpiries[f.Subject] = f

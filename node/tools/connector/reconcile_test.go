@@ -285,6 +285,18 @@ func TestVersionsOfALicence(t *testing.T) {
 			{"a2,valid", "superseded valid"},
 		},
 	}.run(t)
+
+	stories{
+		"a held version waits for its date": {
+			{"officer a,suspended", "suspended"},
+			{"a2,valid,2999-01-01", "[by-person]"},
+			{"a2,valid,2020-01-01", "other [by-person]"},
+			{"a2,valid,2999-01-01", "[by-person]"},
+			{"a2,valid,2020-01-01", "[by-person]"},
+			{"officer a,valid", "valid"},
+			{"a2,valid,2020-01-01", "superseded valid+end"},
+		},
+	}.run(t, "expires")
 }
 
 func TestEndsAndFiles(t *testing.T) {
