@@ -115,6 +115,13 @@ var shrunkHistories = map[string]string{
 		officer licence valid
 		wait 2h`,
 
+	"an officer affirms a resealed file whose row has the earlier revision": `
+		row permit valid
+		affirm permit-resealed permanent
+		sync
+		renew-row permit until-1h
+		wait 2h`,
+
 	"a row is deleted while the state directory is lost": `
 		row permit valid
 		lose-connector-state

@@ -30,6 +30,12 @@ var (
 		trust.Contradiction,
 		"the connector found no row for the file; add the file to the table, or affirm it as unlisted (--unlisted) if its licence is in force and no table has it",
 	)
+	// ErrRevisionNotInTable is returned for the first affirmation of a later revision of a table's
+	// file. A connector knows only the ranges of the file in its row.
+	ErrRevisionNotInTable = trust.Refuse(
+		trust.Contradiction,
+		"the earlier revision of the file comes from the authority's table, and a new expiry date there would not reach this revision; put this file into the licence's row instead",
+	)
 	// ErrUnlistedInBulk is returned if an affirmation of many files would take a file away from its
 	// table. A table may have dropped the row because the licence was cancelled.
 	ErrUnlistedInBulk = trust.Refuse(
@@ -38,7 +44,8 @@ var (
 	)
 )
 
-// checkAccountedFor refuses an affirmation after which a connector would report the file as missing.
+// checkAccountedFor refuses an affirmation after which a connector would report the file as missing,
+// or would mistake it for the file of a row.
 func (a Affirmation) checkAccountedFor(ranges []Range) error {
 	isFromTable := slices.ContainsFunc(ranges, Range.isFromTable)
 	isNewRevision := ranges[len(ranges)-1].AffirmedTerms == nil
@@ -49,11 +56,24 @@ func (a Affirmation) checkAccountedFor(ranges []Range) error {
 		return nil
 	case slices.ContainsFunc(ranges, Range.isMissingFromTable):
 		return ErrMissingFromTable
+	case isNewRevision && lastAffirmedRange(ranges).isFromTable():
+		return ErrRevisionNotInTable
 	case a.HasSource && isNewRevision && !slices.ContainsFunc(ranges, Range.isAccountedFor):
 		return ErrAffirmInTable
 	}
 
 	return nil
+}
+
+// lastAffirmedRange returns the range whose terms a new revision inherits, or the zero Range.
+func lastAffirmedRange(ranges []Range) Range {
+	for _, r := range slices.Backward(ranges) {
+		if r.AffirmedTerms != nil {
+			return r
+		}
+	}
+
+	return Range{}
 }
 
 // isFromTable reports whether a connector wrote the range's deciding affirmation.
@@ -62,7 +82,7 @@ func (r Range) isFromTable() bool {
 }
 
 // isAccountedFor reports whether the range's affirmation comes from a table, names an identifier or
-// is marked as unlisted. A later revision of the file inherits all three.
+// is marked as unlisted.
 func (r Range) isAccountedFor() bool {
 	if r.AffirmedTerms == nil {
 		return false

@@ -57,6 +57,11 @@ func TestAffirmingBesideConnector(t *testing.T) {
 		"dropped, unlisted":   {ranges{dropped}, unlisted, "affirmation:unlisted file:", nil},
 		"dropped, bulk":       {ranges{dropped}, unlistedInBulk, "", statement.ErrUnlistedInBulk},
 		"dropped, identifier": {ranges{dropped}, given{Identifier: "1"}, "", statement.ErrMissingFromTable},
+
+		"resealed":             {ranges{inTable, {}}, given{}, "", statement.ErrRevisionNotInTable},
+		"resealed, identifier": {ranges{inTable, {}}, given{Identifier: "1"}, "", statement.ErrRevisionNotInTable},
+		"resealed, unlisted":   {ranges{inTable, {}}, unlisted, "affirmation:unlisted affirmation:unlisted", nil},
+		"resealed, marked":     {ranges{inTable, marked, {}}, given{}, "affirmation:unlisted", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.given.HasSource = true
