@@ -502,7 +502,7 @@ func TestNewerNodeIsRejected(t *testing.T) {
 
 	nonce := [16]byte{7}
 	hello := []any{
-		3, 2, cfg.ClusterID(), "n2", cfg.MemberAddress("n2"), state.Incarnation{9}, [16]byte{8}, true, false, nonce,
+		4, 2, cfg.ClusterID(), "n2", cfg.MemberAddress("n2"), state.Incarnation{9}, [16]byte{8}, true, false, nonce,
 	}
 	var reply [5]any
 	err := cmp.Or(sendFrame(conn, hello), readFrame(conn, &reply))
@@ -517,7 +517,7 @@ func TestNewerNodeIsRejected(t *testing.T) {
 
 	want := (handshakeResult{
 		Answer: 2,
-		Text:   `"n2" uses cluster protocol 3, but n1 uses 2: install the same version of hutong on all nodes`,
+		Text:   `"n2" uses cluster protocol 4, but n1 uses 3: install the same version of hutong on all nodes`,
 	})
 	if got != want {
 		t.Errorf("result = %+v, want %+v", got, want)

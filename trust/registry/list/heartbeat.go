@@ -45,7 +45,7 @@ func (l *List) HeartbeatIntervals() (intervals []HeartbeatInterval) {
 		intervals = append(intervals, interval)
 	}
 
-	slices.SortFunc(intervals, func(a, b HeartbeatInterval) int { return cmp.Compare(a.Authority, b.Authority) })
+	slices.SortStableFunc(intervals, func(a, b HeartbeatInterval) int { return cmp.Compare(a.Authority, b.Authority) })
 	return intervals
 }
 
