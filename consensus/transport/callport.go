@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 const (

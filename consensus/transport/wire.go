@@ -5,7 +5,7 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
-	"github.com/hutong-project/hutong/federation/progress"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 const (

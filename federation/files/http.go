@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/delay"
-	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/trust/mirrorfile"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 // URLPath is where nodes and mirrors serve the files.

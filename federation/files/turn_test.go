@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hutong-project/hutong/federation/progress"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 func TestOnlyTheLongestTurnIsExtendedByProgress(t *testing.T) {

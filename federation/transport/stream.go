@@ -13,9 +13,9 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 
 	"github.com/hutong-project/hutong/federation/admission"
-	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 // ErrHandshakeFailed is returned when a peer accepts a TCP connection but the security handshake

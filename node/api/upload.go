@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/trust/credential/photo"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 // MaxFileBytes is the size limit, in bytes, of a file to verify, including any wrapping. The OFD

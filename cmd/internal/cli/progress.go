@@ -19,9 +19,9 @@ import (
 	"golang.org/x/term"
 
 	"github.com/hutong-project/hutong/federation/delay"
-	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 const (

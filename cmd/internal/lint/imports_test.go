@@ -33,10 +33,6 @@ var layers = map[string][]string{
 	"deploy":     {"deploy", "node", "trust"},
 }
 
-// sharedRule is the one package of federation that consensus may import. It holds the timeout rule of
-// all transfers, and imports nothing from this module.
-const sharedRule = "federation/progress"
-
 // nodeOrder lists the directories of node from top to bottom. "" stands for the files of node
 // itself. Outside tests, a directory imports only itself and those after it.
 var nodeOrder = []string{
@@ -81,7 +77,6 @@ var importers = map[string][]string{
 		"consensus",
 		"federation/listpatch",
 		"node/testbed/nodetest",
-		"node/testbed/model",
 		"trust/credential/ofd",
 		"trust/registry/list",
 	},
@@ -176,8 +171,7 @@ func checkFile(t *testing.T, path string) error {
 			}
 
 			target, _, _ := strings.Cut(rest, "/")
-			isSharedRule := layer == "consensus" && rest == sharedRule
-			if dir == sharedRule || (!slices.Contains(allowed, target) && !isSharedRule) {
+			if !slices.Contains(allowed, target) {
 				t.Errorf("%s imports %s: %s may import %v", path, name, layer, allowed)
 			}
 

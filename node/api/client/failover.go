@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 // A requestTarget says which addresses may get a request.

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 // A request describes one HTTP request. It is a POST if it has a body, and a GET otherwise.

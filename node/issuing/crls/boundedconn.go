@@ -8,8 +8,8 @@ import (
 	"net"
 	"sync"
 
-	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 // Limits on all the LDAP messages of one connection, in addition to maxResponseBytes.

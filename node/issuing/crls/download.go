@@ -16,9 +16,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/security/outbound"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 // Limits of one download.

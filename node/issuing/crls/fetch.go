@@ -8,9 +8,9 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 // Limits of one fetch.

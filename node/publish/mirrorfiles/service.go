@@ -20,13 +20,13 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/federation/files"
-	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/limit"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust/mirrorfile"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 // maxConcurrentSends is how many parts and bases may be held in memory for clients at a time.

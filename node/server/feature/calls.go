@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/federation/delay"
-	"github.com/hutong-project/hutong/federation/progress"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 // callTimeout bounds a call to another node.

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/publish/lists"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/progress"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 

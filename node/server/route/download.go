@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hutong-project/hutong/federation/progress"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 // NewProgressWriter returns a writer for a response of any size. The client has WriteTimeout for

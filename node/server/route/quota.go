@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/trust/progress"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 

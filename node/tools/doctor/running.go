@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hutong-project/hutong/federation/progress"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/connect"
@@ -21,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/progress"
 )
 
 // checkRunningNode checks the running node and reports whether it responds. cfg may be nil.
