@@ -38,7 +38,7 @@ func TestManyTokens(t *testing.T) {
 	}
 
 	before := must(os.ReadFile(path))
-	add(10_000)
+	add(150_000)
 	if err := saveTokenFile(path, file); err == nil || !strings.Contains(err.Error(), "nothing was changed") {
 		t.Errorf("writeTokens(%d tokens) = %v, want an error", len(file.Tokens), err)
 	}

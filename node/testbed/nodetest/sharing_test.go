@@ -131,7 +131,7 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 	data["fileType"] = "pdf"
 	judge(must(base64.StdEncoding.DecodeString(call(0, "/CertShare/downloadFile", content))), purpose+".*", "0")
 	judge(copied, purpose+".*", "0")
-	judge(original, "文件验证通过", "0")
+	judge(original, "文件验证通过；系统未掌握此文件的有效期截止日期", "0")
 	judge(renamed(original), "", "1")
 	data["certificate"] = original
 	data["certificateHolderName"] = clerk

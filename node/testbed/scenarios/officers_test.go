@@ -262,7 +262,6 @@ func (o officers) approval() uint64 {
 		{Status: "superseded"},
 		{Kind: "certificate", Status: "suspended"},
 		{Status: "valid", Corrects: &api.Position{}},
-		{Status: "valid", Expires: trust.TimeOf(time.Now().Add(time.Hour))},
 	} {
 		e.Subject = &h.Subject
 		in := api.Events{
@@ -271,6 +270,13 @@ func (o officers) approval() uint64 {
 		}
 		o.li.want("approval-required", "status-batches", in, nil)
 	}
+
+	// A licence's first date needs no approval, but a renewal does.
+	expiry := api.Event{Subject: &trust.Subject{0xe1}, Status: "valid", Expires: trust.TimeOf(time.Now().AddDate(0, 0, 20))}
+	o.li.want("ok", "status-batches", api.Events{Authority: o.authority.Code, Events: []api.Event{expiry}}, nil)
+	expiry.Expires = expiry.Expires.Add(time.Hour)
+	renewal := api.Events{Authority: o.authority.Code, Events: []api.Event{expiry}}
+	o.li.want("approval-required", "status-batches", renewal, nil)
 
 	path := o.propose(o.change(h, "revoked"))
 	o.wang.want("ok", "status-proposals", o.change(h, "revoked"), nil) // a repetition leaves li the proposer

@@ -158,6 +158,14 @@ func (o *permitOffice) runIssuer(wantCode int, args ...string) string {
 	return string(output)
 }
 
+// suspendByHand suspends a file as an officer, and returns once the next second has begun. Only a row
+// that changes in a later second can lift the suspension.
+func (o *permitOffice) suspendByHand(file pdfbuild.File) {
+	o.Helper()
+	o.runIssuer(0, "suspend", o.save(file))
+	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
+}
+
 // loadLongAgo makes a pass whose heartbeat is already overdue. No licence is valid until the
 // cluster accepts a later heartbeat.
 func (o *permitOffice) loadLongAgo(sent int) {
@@ -327,7 +335,7 @@ func identifierDuringSuspension(o *permitOffice) {
 	o.selectColumns("id AS identifier, pdf AS file, expires, changed")
 	o.addRow(1, o.a, futureDate)
 	o.once(1, false)
-	o.runIssuer(0, "suspend", o.save(o.a))
+	o.suspendByHand(o.a)
 
 	o.addRow(1, o.b, futureDate)
 	o.sql("UPDATE $T SET id = '%s'", o.id(1))
@@ -379,7 +387,7 @@ func reinstateOtherCopy(o *permitOffice) {
 	o.addRow(1, o.a, futureDate)
 	o.addRow(1, o.b, futureDate)
 	o.once(2, false)
-	o.runIssuer(0, "suspend", o.save(o.a))
+	o.suspendByHand(o.a)
 	if got := o.runIssuer(1, "reinstate", o.save(o.b)); !strings.Contains(got, "reinstate that copy") {
 		o.Errorf("the refusal is %q, want advice to reinstate the other copy", got)
 	}
@@ -410,7 +418,7 @@ func suspensionReachesNewCopy(o *permitOffice) {
 	o.set("superseded", "n = 1")
 	o.addRow(1, o.a, futureDate)
 	o.once(2, false)
-	o.runIssuer(0, "suspend", o.save(o.a))
+	o.suspendByHand(o.a)
 
 	const currentRow = "zt <> 'superseded'"
 	o.sql("UPDATE $T SET pdf = '%s' WHERE %s", o.save(o.b), currentRow)
@@ -454,7 +462,7 @@ func officerCorrectsTable(o *permitOffice) {
 func listOfChanges(o *permitOffice) {
 	o.addRow(1, o.a, futureDate)
 	o.once(1, false)
-	o.runIssuer(0, "suspend", o.save(o.a))
+	o.suspendByHand(o.a)
 
 	list := filepath.Join(o.dir, "list.csv")
 	must(0, os.WriteFile(list, []byte("licence,status,expires,file\n1,valid,never,"+o.save(o.a)), 0o600))
@@ -539,7 +547,7 @@ func fixedBeforeApproval(o *permitOffice) {
 func suspensionOutlastsRejection(o *permitOffice) {
 	o.addRow(1, o.a, futureDate)
 	o.once(1, false)
-	o.runIssuer(0, "suspend", o.save(o.a))
+	o.suspendByHand(o.a)
 	o.set("注销", "n = 1")
 	o.once(0, false)
 	o.decide("reject")
