@@ -16,8 +16,8 @@ const maxLibraryModules = 15
 func TestLibraryStaysSmall(t *testing.T) {
 	t.Chdir(repository)
 	for dir, beyondTrust := range map[string][]string{
-		"node/api":        {"node/api", sharedRule},
-		"node/api/client": {"node/api", "node/api/client", sharedRule},
+		"node/api":        {"node/api"},
+		"node/api/client": {"node/api", "node/api/client"},
 		"trust/verdict":   nil,
 	} {
 		const form = `{{if .Module}}{{.ImportPath}} {{.Module.Path}} {{join .Imports " "}}{{end}}`
