@@ -40,6 +40,7 @@ func (p *listPatcher) patchFor(
 	if err := turn.Acquire(ctx, 1); err != nil {
 		return madePatch{}, err
 	}
+
 	defer turn.Release(1)
 
 	key := fmt.Sprint(req.Province, req.Digest, req.Base)

@@ -83,7 +83,8 @@ func (d *Directory) Fetch(ctx context.Context, name string) ([]byte, error) {
 			return nil, err
 		}
 
-		return (&mirrorfile.Pointer{Series: base.Series, BaseNumber: base.Number, WrittenAt: base.WrittenAt}).Marshal(), nil
+		pointer := &mirrorfile.Pointer{Series: base.Series, BaseNumber: base.Number, WrittenAt: base.WrittenAt}
+		return pointer.Marshal(), nil
 	}
 
 	raw, err := d.readIntact(name, name)

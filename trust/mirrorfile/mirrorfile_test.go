@@ -53,8 +53,9 @@ func samples() map[string][]byte {
 	four, root := leaves(4)
 	node := statuslog.Node{Level: 2, Hash: root}
 	inner := &mirrorfile.Subtree{Leaves: four}
+	pointer := &mirrorfile.Pointer{Series: series, BaseNumber: 7}
 	return map[string][]byte{
-		mirrorfile.PointerName:                           (&mirrorfile.Pointer{Series: series, BaseNumber: 7}).Marshal(),
+		mirrorfile.PointerName:                           pointer.Marshal(),
 		manifest().FileName():                            manifest().Marshal(),
 		mirrorfile.DocumentName(sm3.Sum([]byte("text"))): mirrorfile.MarshalDocument([]byte("text")),
 		mirrorfile.SubtreeName("310000", node):           inner.Marshal(),
@@ -106,10 +107,12 @@ func TestRejectedManifests(t *testing.T) {
 			m.Provinces = nil
 		},
 		"a list without payload": func(m *mirrorfile.Manifest) { m.National.PayloadDigests = nil },
-		"no lists":               func(m *mirrorfile.Manifest) { m.National = &mirrorfile.NationalChain{FirstSequence: 1} },
-		"a province twice":       func(m *mirrorfile.Manifest) { m.Provinces[1].Code = "310000" },
-		"a path as province":     func(m *mirrorfile.Manifest) { m.Provinces[0].Code = "../x" },
-		"a tiny leaf":            func(m *mirrorfile.Manifest) { m.Provinces[0].Leaves[0] = nil },
+		"no lists": func(m *mirrorfile.Manifest) {
+			m.National = &mirrorfile.NationalChain{FirstSequence: 1}
+		},
+		"a province twice":   func(m *mirrorfile.Manifest) { m.Provinces[1].Code = "310000" },
+		"a path as province": func(m *mirrorfile.Manifest) { m.Provinces[0].Code = "../x" },
+		"a tiny leaf":        func(m *mirrorfile.Manifest) { m.Provinces[0].Leaves[0] = nil },
 		"too many leaves": func(m *mirrorfile.Manifest) {
 			m.Provinces[0].Leaves[0] = make([]byte, mirrorfile.MaxInlineBytes+1)
 		},

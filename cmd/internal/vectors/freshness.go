@@ -342,9 +342,11 @@ func issuerHeartbeats() []definition {
 			})),
 		refused("F5-too-many-authorities", "Two authorities have an interval, and the runs have three.",
 			wantUnknown(overdue, withRuns(onTimeRun(3, 0)))),
-		passes("F5-first-from-list",
+		passes(
+			"F5-first-from-list",
 			"The run has no time. The requested time is the earliest start of coverage among the anchors with an interval.",
-			wantValid(askAbout(onDay(10), 0))),
+			wantValid(askAbout(onDay(10), 0)),
+		),
 		refused("F5-before-first-from-list",
 			"The run has no time. The requested time is a second before the coverage of every anchor with an interval.",
 			wantUnknown("status-unknown", askAbout(onDay(10)-1, 0))),

@@ -272,7 +272,8 @@ func (o officers) approval() uint64 {
 	}
 
 	// A licence's first date needs no approval, but a renewal does.
-	expiry := api.Event{Subject: &trust.Subject{0xe1}, Status: "valid", Expires: trust.TimeOf(time.Now().AddDate(0, 0, 20))}
+	expiresAt := trust.TimeOf(time.Now().AddDate(0, 0, 20))
+	expiry := api.Event{Subject: &trust.Subject{0xe1}, Status: "valid", Expires: expiresAt}
 	o.li.want("ok", "status-batches", api.Events{Authority: o.authority.Code, Events: []api.Event{expiry}}, nil)
 	expiry.Expires = expiry.Expires.Add(time.Hour)
 	renewal := api.Events{Authority: o.authority.Code, Events: []api.Event{expiry}}

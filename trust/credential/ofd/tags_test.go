@@ -76,15 +76,18 @@ func TestTags(t *testing.T) {
 		files ofdtest.Files
 		want  string
 	}{
-		"no tags":           {ofdtest.Document(), ""},
-		"a permit":          {permit, all},
-		"a start":           {tagged("有效期自", "20260101"), "有效期自=20260101, from 2026-01-01 00:00:00"},
-		"a spaced date":     {tagged("有效期至", `2031 年\0x00204 月 1 日`), "有效期至=2031 年 4 月 1 日, " + until},
-		"a partial date":    {tagged("有效期至", "2031年04月"), "有效期至=2031年04月"},
-		"permanent":         {tagged("有效期至", "长期"), "有效期至=长期"},
-		"a duration":        {tagged("有效期限", "20310401"), "有效期限=20310401"},
-		"a repeated name":   {tagged("有效期至", "20310401", "有效期至", "20320401"), "有效期至=20310401, 有效期至=20320401"},
-		"equal repetitions": {tagged("jzyxq", "20310401", "jzyxq", "20310401"), "jzyxq=20310401, jzyxq=20310401, " + until},
+		"no tags":         {ofdtest.Document(), ""},
+		"a permit":        {permit, all},
+		"a start":         {tagged("有效期自", "20260101"), "有效期自=20260101, from 2026-01-01 00:00:00"},
+		"a spaced date":   {tagged("有效期至", `2031 年\0x00204 月 1 日`), "有效期至=2031 年 4 月 1 日, " + until},
+		"a partial date":  {tagged("有效期至", "2031年04月"), "有效期至=2031年04月"},
+		"permanent":       {tagged("有效期至", "长期"), "有效期至=长期"},
+		"a duration":      {tagged("有效期限", "20310401"), "有效期限=20310401"},
+		"a repeated name": {tagged("有效期至", "20310401", "有效期至", "20320401"), "有效期至=20310401, 有效期至=20320401"},
+		"equal repetitions": {
+			tagged("jzyxq", "20310401", "jzyxq", "20310401"),
+			"jzyxq=20310401, jzyxq=20310401, " + until,
+		},
 		"a start in pinyin": {tagged("ksyxq", "20260101"), "ksyxq=20260101, from 2026-01-01 00:00:00"},
 		"two names":         {tagged("有效期止", "20310401", "有效期至", "20320401"), "有效期止=20310401, 有效期至=20320401, " + until},
 		"an empty prefix":   {tagged(":证号", "A"), "证号=A"},

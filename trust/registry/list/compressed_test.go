@@ -52,12 +52,14 @@ func TestDecompressRejects(t *testing.T) {
 	compressed := signed(t, list1(), 0, 1).Compressed()
 	half := list.Compress(&dsse.Envelope{Payload: make([]byte, list.MaxBytes/4*3/2+1)})
 	for name, data := range map[string][]byte{
-		"truncated":           compressed[:len(compressed)-1],
-		"only its beginning":  compressed[:4],
-		"a wrong checksum":    append(slices.Clone(compressed[:len(compressed)-1]), compressed[len(compressed)-1]+1),
-		"no payload":          list.Compress(new(dsse.Envelope)),
-		"too large in total":  slices.Concat(half, half[1:]),
-		"too many signatures": list.Compress(&dsse.Envelope{Payload: []byte("x"), Signatures: make([]dsse.Signature, 65)}),
+		"truncated":          compressed[:len(compressed)-1],
+		"only its beginning": compressed[:4],
+		"a wrong checksum":   append(slices.Clone(compressed[:len(compressed)-1]), compressed[len(compressed)-1]+1),
+		"no payload":         list.Compress(new(dsse.Envelope)),
+		"too large in total": slices.Concat(half, half[1:]),
+		"too many signatures": list.Compress(
+			&dsse.Envelope{Payload: []byte("x"), Signatures: make([]dsse.Signature, 65)},
+		),
 	} {
 		if _, err := list.Decompress(data); codeOf(err) != trust.Malformed {
 			t.Errorf("Decompress(%s) = %v, want %s", name, err, trust.Malformed)
