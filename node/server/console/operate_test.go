@@ -181,11 +181,13 @@ func TestOperateStates(t *testing.T) {
 		operateShows(p, "province-"+standing, want)
 	}
 
-	province(`overdue: [{ authority: "x", name: "贵州省公安厅", interval: 60, sources: ["drugs"] }]`)
+	province(`overdueCount: 1, overdue: [{ authority: "x", name: "贵州省公安厅", interval: 60, sources: ["drugs"] }]`)
 	operateShows(p, "province-overdue", "贵州省公安厅（数据源 drugs）")
-	province(
-		`catchUp: { have: 1000, of: 4000 }, refusedAnchors: [{ id: "police", code: "over-claim", detail: "<b>markup</b>" }]`,
+	edit(
+		"/v1/trust-lists/520000/anchors?search=",
+		`b.anchors[1].refusal = { id: "police", code: "over-claim", detail: "<b>markup</b>" }`,
 	)
+	province(`catchUp: { have: 1000, of: 4000 }, refusedCount: 1`)
 	operateShows(p, "province-fetching", "<b>markup</b>")
 	p.WaitText(".pairs", "1,000 / 4,000")
 	p.Press("English")
