@@ -138,6 +138,16 @@ var shrunkHistories = map[string]string{
 		officer permit valid
 		sync`,
 
+	"an officer reinstates a replaced file after the state directory is lost": `
+		row permit valid
+		rotate-subject-key
+		row licence valid
+		replace-file permit-copy
+		lose-connector-state
+		row licence valid
+		officer permit valid
+		delete-row licence`,
+
 	"an expired version that was held back is not valid when the penalty ends": `
 		officer licence suspended
 		row licence-v2 valid until-yesterday
