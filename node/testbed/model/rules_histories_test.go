@@ -169,6 +169,49 @@ var shrunkHistories = map[string]string{
 		row licence valid undated
 		renew-row licence permanent`,
 
+	"an officer's proposed affirmation does not hold back the table's date": `
+		row permit valid
+		require-second-officer
+		affirm permit until-1h unlisted
+		row permit valid until-yesterday
+		require-heartbeats
+		wait 1m`,
+
+	"an officer's proposed affirmation does not hold back a date that becomes due": `
+		row permit valid
+		renew-row permit until-1h unsynced
+		require-second-officer
+		require-heartbeats
+		affirm permit until-1h unlisted
+		wait 2h`,
+
+	"an officer reinstates a file whose revocation awaits approval": `
+		require-second-officer
+		row permit revoked
+		officer permit valid
+		require-heartbeats
+		wait 1m
+		decide approve
+		sync
+		decide approve`,
+
+	"an officer and the table revoke a licence before either is approved": `
+		row licence valid
+		require-second-officer
+		require-heartbeats
+		officer licence revoked
+		row licence revoked
+		wait 2h`,
+
+	"an officer reinstates a licence whose revocation was rejected": `
+		row licence valid
+		require-second-officer
+		require-heartbeats
+		row licence revoked
+		decide reject
+		officer licence valid
+		wait 2h`,
+
 	"an ordinary expiry needs no second officer, even with several keys": `
 		require-second-officer
 		require-heartbeats

@@ -107,3 +107,42 @@ func (o *outbox) sendInterimStatuses(ctx context.Context, items []outboxItem) er
 
 	return nil
 }
+
+// hasLostInterimStatus reports whether the item is a final status, and its licence is valid again
+// after an interim status. Unless that status is repeated, the heartbeat has to be withheld.
+func (o *outbox) hasLostInterimStatus(item *outboxItem) bool {
+	if !item.event.Status.IsFinal() || !o.leavesWronglyValid(item, trust.TimeOf(time.Now())) {
+		return false
+	}
+
+	h := o.view.historyOf(item.event.Kind, item.event.Subject)
+	return slices.ContainsFunc(h.entries, func(e statuslog.Entry) bool {
+		return e.SourceStatusCode == connectorStatusCode(ProblemUnapproved.String())
+	})
+}
+
+func (o *outbox) enqueueInterimStatus(ctx context.Context, item outboxItem) error {
+	o.interimQueue.items = append(o.interimQueue.items, item)
+	if len(o.interimQueue.items) < maxInterimBatch {
+		return nil
+	}
+
+	return o.flushInterimQueue(ctx)
+}
+
+// maxInterimBatch keeps a batch of repeated interim statuses far below the limits of a batch.
+const maxInterimBatch = 100
+
+// flushInterimQueue repeats interim statuses. It proposes nothing, because an earlier proposal holds
+// each item back.
+func (o *outbox) flushInterimQueue(ctx context.Context) error {
+	items := o.interimQueue.items
+	o.interimQueue.items = nil
+
+	err := o.sendInterimStatuses(ctx, items)
+	for i := 0; i < len(items) && err == nil; i++ {
+		err = o.onItemDone(&items[i], o.proposalProblem(&items[i]))
+	}
+
+	return err
+}

@@ -361,7 +361,7 @@ func TestEarlierProposals(t *testing.T) {
 		Subject: placeholderKey.subject(),
 		Status:  statuslog.StatusValid,
 	}
-	p := api.Proposal{ID: trust.Digest{1}, Events: []api.Event{api.EventFromLog(&e)}}
+	p := api.Proposal{ID: trust.Digest{1}, Own: true, Events: []api.Event{api.EventFromLog(&e)}}
 	trusttest.Must(0, n.recordProposal(&p))
 
 	for _, c := range []struct {
