@@ -81,6 +81,9 @@ func requireAllSubjects(subjects []trust.Subject, missingKeyCount int) ([]trust.
 
 // SubjectInUse returns the subject that the authority has already used for a credential, so that
 // the subject survives a key rotation. Otherwise it returns the first subject.
+//
+// A file's first status gets the subject of its affirmation. A connector that has no row for the file
+// knows only that subject, and would otherwise miss a reinstatement.
 func SubjectInUse(
 	log *registry.Log,
 	authority string,
@@ -100,6 +103,10 @@ func SubjectInUse(
 		if len(entries) > 0 {
 			return subject, nil
 		}
+	}
+
+	if kind == statuslog.KindFile {
+		return SubjectInUse(log, authority, statuslog.KindAffirmation, subjects)
 	}
 
 	return subjects[0], nil

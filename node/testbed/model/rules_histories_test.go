@@ -122,6 +122,23 @@ var shrunkHistories = map[string]string{
 		renew-row permit until-1h
 		wait 2h`,
 
+	"a file without a row is suspended and reinstated after a key rotation": `
+		affirm permit permanent
+		rotate-subject-key
+		officer permit suspended
+		sync
+		officer permit valid
+		sync`,
+
+	"a file loses its row and is reinstated after a key rotation": `
+		row permit valid
+		rotate-subject-key
+		officer permit suspended
+		lose-connector-state
+		delete-row permit
+		officer permit valid
+		sync`,
+
 	"a row is deleted while the state directory is lost": `
 		row permit valid
 		lose-connector-state
