@@ -117,3 +117,25 @@ func TestCommandTable(t *testing.T) {
 		}
 	}
 }
+
+// The compiler cannot tell that a command with a time is missing its proposedAt method.
+func TestCommandTime(t *testing.T) {
+	for _, def := range commandDefinitions {
+		body := reflect.New(def.bodyType.Elem())
+		var want trust.Time
+		if now := body.Elem().FieldByName("Now"); now.IsValid() {
+			want = 946684800
+			now.Set(reflect.ValueOf(want))
+		}
+
+		_, isTimed := body.Interface().(timedCommand)
+		if hasNow := want != 0; isTimed != hasNow {
+			t.Errorf("%s: has a proposedAt method = %t, has a field Now = %t, want both or neither",
+				def.kind, isTimed, hasNow)
+		}
+
+		if got := CommandTime(body.Interface()); got != want {
+			t.Errorf("CommandTime(%s) = %d, want %d", def.kind, got, want)
+		}
+	}
+}

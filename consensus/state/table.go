@@ -8,78 +8,79 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// commandDefinitions gives each command's type, number, checks and effect. Apply runs the checks in
+// commandDefinitions gives each command's type, number, effect and checks. Apply runs the checks in
 // order, then the effect, which may still reject the command. The numbers are stored in the Raft
 // log and must never be reused.
 var commandDefinitions = []commandDefinition{
-	define[AcceptNationalLists](1, nil, (*Machine).acceptNationalLists),
-	define[PublishTrustList](2, preconditions{checkBasis}, (*Machine).publishTrustList),
-	define[AppendBatches](3, preconditions{checkBatchCount, checkNotRecovering}, (*Machine).appendBatches),
-	define[PrepareHead](4, preconditions{checkNotRecovering}, (*Machine).prepareHead),
-	define[SignHead](5, preconditions{checkNotRecovering, checkBasis}, (*Machine).acceptSignedHead),
-	define[AcceptUpdate](6, preconditions{checkBasis}, (*Machine).acceptUpdate),
-	define[StageLeaves](7, nil, (*Machine).stageLeaves),
-	define[RecordEquivocation](
-		8,
-		preconditions{checkBasis},
-		withProvince((*Machine).listedProvince, (*province).recordEquivocation),
-	),
-	define[AppendEvents](9, preconditions{checkNotRecovering}, (*Machine).appendEvents),
-	define[RecordProof](
-		10,
-		preconditions{checkBasis},
-		withProvince((*Machine).requireForeign, (*province).recordProof),
-	),
-	define[CommandFragment](14, nil, nil), // Machine.apply assembles the command and applies that
-	define[MarkLeavesVerified](15, nil, (*Machine).markLeavesVerified),
-	define[StartRecovery](16, nil, (*Machine).startRecovery),
-	define[FinishRecovery](17, nil, (*Machine).finishRecovery),
-	define[GiveUp](20, nil, giveUpOnProvince),
-	define[AcknowledgeLoss](21, preconditions{checkNotRecovering}, acknowledgeLoss),
-	define[AddJoinToken](24, nil, withMemberStore(memberStore.addJoinToken)),
-	define[EnrollMember](25, nil, withMemberStore(memberStore.enroll)),
-	define[RemoveMember](26, nil, withMemberStore(memberStore.markRemoved)),
-	define[RegisterDataDir](27, preconditions{checkNotRemoved}, withMemberStore(memberStore.registerDataDir)),
-	define[SetReadOnly](28, preconditions{checkNotRemoved}, withMemberStore(memberStore.setReadOnly)),
-	define[ResetTime](29, nil, (*Machine).resetTime),
-	define[MoveMember](30, preconditions{checkNotRemoved}, withMemberStore(memberStore.move)),
-	define[RaiseClusterVersion](31, nil, (*Machine).raiseClusterVersion),
-	define[OpenProposal](40, preconditions{checkNotRecovering}, openProposal),
-	define[DecideProposal](41, preconditions{checkNotRecovering}, decideProposal),
-	define[RecordHeartbeat](45, preconditions{checkNotRecovering}, (*Machine).recordHeartbeat),
-	define[ClaimTTLKey](50, preconditions{checkNotRecovering}, claimTTLKey),
-	define[IncrementCounters](51, preconditions{checkNotRecovering}, incrementCounters),
-	define[PutObjection](55, preconditions{checkNotRecovering}, putObjection),
-	define[PutSettings](60, nil, putSettings),
+	define[*AcceptNationalLists](1, (*Machine).acceptNationalLists),
+	define[*PublishTrustList](2, (*Machine).publishTrustList, checkBasis),
+	define[*AppendBatches](3, (*Machine).appendBatches, checkBatchCount, checkNotRecovering),
+	define[*PrepareHead](4, (*Machine).prepareHead, checkNotRecovering),
+	define[*SignHead](5, (*Machine).acceptSignedHead, checkNotRecovering, checkBasis),
+	define[*AcceptUpdate](6, (*Machine).acceptUpdate, checkBasis),
+	define[*StageLeaves](7, (*Machine).stageLeaves),
+	define[*RecordEquivocation](8, withProvince((*Machine).listedProvince, (*province).recordEquivocation), checkBasis),
+	define[*AppendEvents](9, (*Machine).appendEvents, checkNotRecovering),
+	define[*RecordProof](10, withProvince((*Machine).requireForeign, (*province).recordProof), checkBasis),
+	define[*CommandFragment](14, nil), // Machine.apply assembles the command and applies that
+	define[*MarkLeavesVerified](15, (*Machine).markLeavesVerified),
+	define[*StartRecovery](16, (*Machine).startRecovery),
+	define[*FinishRecovery](17, (*Machine).finishRecovery),
+	define[*GiveUp](20, giveUpOnProvince),
+	define[*AcknowledgeLoss](21, acknowledgeLoss, checkNotRecovering),
+	define[*AddJoinToken](24, withMemberStore(memberStore.addJoinToken)),
+	define[*EnrollMember](25, withMemberStore(memberStore.enroll)),
+	define[*RemoveMember](26, withMemberStore(memberStore.markRemoved)),
+	define[*RegisterDataDir](27, withMemberStore(memberStore.registerDataDir), checkNotRemoved),
+	define[*SetReadOnly](28, withMemberStore(memberStore.setReadOnly), checkNotRemoved),
+	define[*ResetTime](29, (*Machine).resetTime),
+	define[*MoveMember](30, withMemberStore(memberStore.move), checkNotRemoved),
+	define[*RaiseClusterVersion](31, (*Machine).raiseClusterVersion),
+	define[*OpenProposal](40, openProposal, checkNotRecovering),
+	define[*DecideProposal](41, decideProposal, checkNotRecovering),
+	define[*RecordHeartbeat](45, (*Machine).recordHeartbeat, checkNotRecovering),
+	define[*ClaimTTLKey](50, claimTTLKey, checkNotRecovering),
+	define[*IncrementCounters](51, incrementCounters, checkNotRecovering),
+	define[*PutObjection](55, putObjection, checkNotRecovering),
+	define[*PutSettings](60, putSettings),
 }
 
 // A commandDefinition is one row of the table.
 type commandDefinition struct {
 	kind     CommandKind
 	bodyType reflect.Type // pointer to the command's struct
-	checks   preconditions
-	apply    func(m *Machine, b *store.Batch, body any) error
+	checks   []precondition[any]
+	apply    applyFunc[any]
 }
 
-// preconditions are the checks that a command must pass. They do not change the state.
-type preconditions []func(m *Machine, r store.Reader, body any) error
+// A precondition is a check that a command of type C must pass. It does not change the state.
+type precondition[C any] func(*Machine, store.Reader, C) error
 
-type applyFunc[C any] func(*Machine, *store.Batch, *C) error
+type applyFunc[C any] func(*Machine, *store.Batch, C) error
 
-func define[C any](kind CommandKind, checks preconditions, apply applyFunc[C]) commandDefinition {
-	return commandDefinition{kind, reflect.TypeFor[*C](), checks, func(m *Machine, b *store.Batch, body any) error {
-		return apply(m, b, body.(*C))
-	}}
+// define returns the row for a command. C is the pointer to the command's struct.
+func define[C any](kind CommandKind, apply applyFunc[C], checks ...precondition[C]) commandDefinition {
+	def := commandDefinition{
+		kind:     kind,
+		bodyType: reflect.TypeFor[C](),
+		apply:    func(m *Machine, b *store.Batch, body any) error { return apply(m, b, body.(C)) },
+	}
+	for _, check := range checks {
+		checkBody := func(m *Machine, r store.Reader, body any) error { return check(m, r, body.(C)) }
+		def.checks = append(def.checks, checkBody)
+	}
+
+	return def
 }
 
-// withProvince applies a command to the province in its Province field, if findProvince accepts
-// that province.
-func withProvince[C any](
+// withProvince applies a command to the province that it names, if findProvince accepts that
+// province.
+func withProvince[C provinceCommand](
 	findProvince func(*Machine, trust.Province) (*province, error),
-	apply func(*province, *store.Batch, *C) error,
+	apply func(*province, *store.Batch, C) error,
 ) applyFunc[C] {
-	return func(m *Machine, b *store.Batch, c *C) error {
-		p, err := findProvince(m, commandField[trust.Province](c, "Province"))
+	return func(m *Machine, b *store.Batch, c C) error {
+		p, err := findProvince(m, c.provinceCode())
 		if err != nil {
 			return err
 		}
@@ -88,45 +89,38 @@ func withProvince[C any](
 	}
 }
 
-func withMemberStore[C any](apply func(memberStore, *C) error) applyFunc[C] {
-	return func(m *Machine, b *store.Batch, c *C) error { return apply(memberStore{b, m.latestTime}, c) }
+func withMemberStore[C any](apply func(memberStore, C) error) applyFunc[C] {
+	return func(m *Machine, b *store.Batch, c C) error { return apply(memberStore{b, m.latestTime}, c) }
 }
 
-func checkBasis(m *Machine, _ store.Reader, body any) error {
-	return m.nationalChain.checkBasis(commandField[VerificationBasis](body, "Basis"))
+func checkBasis[C verifiedCommand](m *Machine, _ store.Reader, c C) error {
+	return m.nationalChain.checkBasis(c.verificationBasis())
 }
 
-func checkNotRecovering(m *Machine, _ store.Reader, _ any) error { return m.recovery.checkInactive() }
+func checkNotRecovering[C any](m *Machine, _ store.Reader, _ C) error {
+	return m.recovery.checkInactive()
+}
 
-func checkBatchCount(_ *Machine, _ store.Reader, body any) error {
-	if n := len(body.(*AppendBatches).Batches); n > MaxBatchesPerCommand {
+func checkBatchCount(_ *Machine, _ store.Reader, c *AppendBatches) error {
+	if n := len(c.Batches); n > MaxBatchesPerCommand {
 		return trust.Refuse(trust.TooLarge, "the command has %d batches, must have at most %d", n, MaxBatchesPerCommand)
 	}
 
 	return nil
 }
 
-func checkNotRemoved(_ *Machine, r store.Reader, body any) error {
+func checkNotRemoved[C memberCommand](_ *Machine, r store.Reader, c C) error {
 	var m Member
-	if _, err := loadOptional(r, store.MemberKey(commandField[string](body, "ID")), &m); err != nil || !m.Removed {
+	if _, err := loadOptional(r, store.MemberKey(c.memberID()), &m); err != nil {
 		return err
 	}
 
-	return trust.Refuse(trust.UnknownMember, "%s was removed", m.ID)
-}
-
-// commandField returns the named field of a command, or zero if the command has no such field. The
-// fields Now, Basis, Province and ID are found this way, so they must keep their names.
-func commandField[T any](body any, name string) (value T) {
-	if f := reflect.Indirect(reflect.ValueOf(body)).FieldByName(name); f.IsValid() {
-		value = f.Interface().(T)
+	if m.Removed {
+		return trust.Refuse(trust.UnknownMember, "%s was removed", m.ID)
 	}
 
-	return value
+	return nil
 }
-
-// CommandTime returns the proposer's time in a command, or 0 if the command carries none.
-func CommandTime(body any) trust.Time { return commandField[trust.Time](body, "Now") }
 
 // definitionOf returns nil unless body points to a command.
 func definitionOf(body any) *commandDefinition {
