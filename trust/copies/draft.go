@@ -135,11 +135,8 @@ func (d *draft) seal(items []ofd.MetadataItem, sealer Sealer, now trust.Time) ([
 		return nil, err
 	}
 
-	if _, report, err := openAndVerify(
-		file,
-		now,
-	); err != nil || len(report.Signatures) != 1 ||
-		!isLockingSignature(&report.Signatures[0]) {
+	_, report, err := openAndVerify(file, now)
+	if err != nil || len(report.Signatures) != 1 || !isLockingSignature(&report.Signatures[0]) {
 		return nil, ErrInvalidSealer
 	}
 

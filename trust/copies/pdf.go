@@ -102,12 +102,12 @@ func (s Sealer) signPDFBytes(signedBytes []byte, now trust.Time) ([]byte, error)
 
 	workBudget := budget.New(verdict.MaxWork, nil)
 	signature, err := sealcheck.Read(signedValue, eseal.NewContent(workBudget, signedBytes), now, workBudget)
-	if err != nil ||
-		!passesSteps(
-			signature.Verify(sealcheck.TrustOptions{Now: now}, false),
-			sealcheck.StepSignature,
-			sealcheck.StepContent,
-		) {
+	if err != nil {
+		return nil, ErrInvalidSealer
+	}
+
+	report := signature.Verify(sealcheck.TrustOptions{Now: now}, false)
+	if !passesSteps(report, sealcheck.StepSignature, sealcheck.StepContent) {
 		return nil, ErrInvalidSealer
 	}
 

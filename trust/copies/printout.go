@@ -20,9 +20,13 @@ import (
 
 // claimsOf returns what a verifier will read from the copy with this metadata.
 func claimsOf(items []ofd.MetadataItem, now trust.Time, sealer Sealer) (*credential.Credential, error) {
-	seal, sealErr := eseal.ParseSeal(sealer.Seal)
+	seal, err := eseal.ParseSeal(sealer.Seal)
+	if err != nil {
+		return nil, ErrInvalidSealer
+	}
+
 	signer, err := certs.Parse(sealer.Certificate)
-	if err != nil || sealErr != nil {
+	if err != nil {
 		return nil, ErrInvalidSealer
 	}
 

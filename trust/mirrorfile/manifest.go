@@ -133,11 +133,15 @@ func ReadManifest(raw []byte) (*Manifest, error) {
 // ReadNamedManifest is ReadManifest for a file that must have the given name.
 func ReadNamedManifest(name string, raw []byte) (*Manifest, error) {
 	m, err := ReadManifest(raw)
-	if err == nil && m.FileName() != name {
+	if err != nil {
+		return m, err
+	}
+
+	if m.FileName() != name {
 		return nil, trust.Refuse(trust.DigestMismatch, "file name mismatch: the content belongs to %s", m.FileName())
 	}
 
-	return m, err
+	return m, nil
 }
 
 func (m *Manifest) validate() error {

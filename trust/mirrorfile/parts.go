@@ -32,11 +32,7 @@ func MarshalDocument(document []byte) []byte {
 
 // ReadDocument returns the document in a file. Refusals: TooLarge, DigestMismatch.
 func ReadDocument(digest trust.Digest, raw []byte) (document []byte, err error) {
-	r, err := gzip.NewReader(bytes.NewReader(raw))
-	if err == nil {
-		document, err = io.ReadAll(io.LimitReader(r, MaxDocumentBytes+1))
-	}
-
+	document, err = decompressDocument(raw)
 	switch {
 	case err != nil:
 		return nil, trust.Refuse(trust.DigestMismatch, "the file is truncated or corrupt: %v", err)
@@ -47,6 +43,16 @@ func ReadDocument(digest trust.Digest, raw []byte) (document []byte, err error) 
 	}
 
 	return document, nil
+}
+
+// decompressDocument returns at most one byte more than MaxDocumentBytes.
+func decompressDocument(raw []byte) ([]byte, error) {
+	r, err := gzip.NewReader(bytes.NewReader(raw))
+	if err != nil {
+		return nil, err
+	}
+
+	return io.ReadAll(io.LimitReader(r, MaxDocumentBytes+1))
 }
 
 // A Subtree is the file of a perfect subtree of a status log. Exactly one field is set.

@@ -31,7 +31,7 @@ func (l *Log) IsMissingDeltaCRL(
 ) (isMissing bool, err error) {
 	latestEvent := func(s trust.Subject) *statuslog.Entry {
 		e, readErr := l.NewestCRL([]trust.Subject{s})
-		if err == nil {
+		if err == nil { // keep the first error
 			err = readErr
 		}
 

@@ -145,13 +145,15 @@ func (l *Log) Events(
 		}
 
 		entries, err := l.store.Events(l.Province.Code, authority, kind, subject)
-		if err == nil {
-			err = l.budget.Charge(len(entries), budget.CostPerLookup)
+		if err != nil {
+			return nil, err
+		}
+
+		if err := l.budget.Charge(len(entries), budget.CostPerLookup); err != nil {
+			return nil, err
 		}
 
 		switch {
-		case err != nil:
-			return nil, err
 		case len(events) == 0:
 			events = entries
 		case len(entries) > 0:

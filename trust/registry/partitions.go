@@ -268,8 +268,12 @@ func (l *listCache) buildPartitionsByPoint() map[partitionID]partitionID {
 // is the CA's complete CRL.
 func (l *Log) CRLOf(p *CRLPartition, ca certs.Name) (event *statuslog.Entry, err error) {
 	if p != nil {
-		if event, err = l.NewestCRL(p.CRLSubjects); err != nil || event != nil {
+		if event, err = l.NewestCRL(p.CRLSubjects); err != nil {
 			return event, err
+		}
+
+		if event != nil {
+			return event, nil
 		}
 	}
 

@@ -174,9 +174,12 @@ func (s *segmentReader) readSegment(mode *decoder.Mode) (err error) {
 		s.flushPendingBytes()
 		s.text, err = decoder.DecodedBitStreamParser_decodeKanjiSegment(s.bits, s.text, count)
 	default:
-		for ; count > 0 && err == nil; count-- {
-			var b int
-			b, err = s.bits.ReadBits(8)
+		for range count {
+			b, err := s.bits.ReadBits(8)
+			if err != nil {
+				return err
+			}
+
 			s.pendingBytes = append(s.pendingBytes, byte(b))
 		}
 	}

@@ -29,8 +29,13 @@ func (r *inflater) inflate() ([]byte, error) {
 		return nil, stageErrorf(StageCompression, "the zlib stream requires a preset dictionary")
 	}
 
-	if data, ok, err := readStoredBlock(r.compressed); ok || err != nil {
+	data, isStored, err := readStoredBlock(r.compressed)
+	if err != nil {
 		return data, err
+	}
+
+	if isStored {
+		return data, nil // the data was not compressed
 	}
 
 	r.source.Reset(r.compressed)
@@ -83,11 +88,12 @@ func (r *inflater) resetReader() (err error) {
 
 	// If NewReader fails, r.zlibReader stays nil and the next call retries.
 	stream, err := zlib.NewReader(&r.source)
-	if err == nil {
-		r.zlibReader = stream
+	if err != nil {
+		return err
 	}
 
-	return err
+	r.zlibReader = stream
+	return nil
 }
 
 const (

@@ -35,13 +35,17 @@ func NewRemote(public *PublicKey, remote Remote) *PrivateKey {
 func (k *PrivateKey) Remote() Remote { return k.remote }
 
 func (k *PrivateKey) signRemote(message []byte) ([]byte, error) {
-	rs, err := k.remote.Sign(message)
-	if err == nil && !k.public.VerifyRaw(message, rs) {
-		err = fmt.Errorf("%w: it returned an invalid signature", ErrUnavailable)
+	fail := func(err error) ([]byte, error) {
+		return nil, fmt.Errorf("signing with key %s: %w", k.public.ID().Short(), err)
 	}
 
+	rs, err := k.remote.Sign(message)
 	if err != nil {
-		return nil, fmt.Errorf("signing with key %s: %w", k.public.ID().Short(), err)
+		return fail(err)
+	}
+
+	if !k.public.VerifyRaw(message, rs) {
+		return fail(fmt.Errorf("%w: it returned an invalid signature", ErrUnavailable))
 	}
 
 	return appendDER(nil, (*[RawSignatureSize]byte)(rs)), nil
@@ -56,7 +60,11 @@ func (k *PrivateKey) decryptRemote(ciphertext []byte, order CiphertextOrder) ([]
 	}
 
 	message, err := k.remote.Decrypt(ciphertext)
-	if err == nil && len(message) != plaintextSize {
+	if err != nil {
+		return message, err
+	}
+
+	if len(message) != plaintextSize {
 		return nil, fmt.Errorf(
 			"%w: it returned %d bytes of plaintext, expected %d",
 			ErrUnavailable,
@@ -65,7 +73,7 @@ func (k *PrivateKey) decryptRemote(ciphertext []byte, order CiphertextOrder) ([]
 		)
 	}
 
-	return message, err
+	return message, nil
 }
 
 // Scalar returns the secret as 32 big-endian bytes, so that a key server can wrap it. It fails for

@@ -205,12 +205,15 @@ func (s *scanner) decodeStruct(info *typeInfo, v reflect.Value) error {
 		seen[i] = true
 		sf := &info.fields[i]
 		field := v.FieldByIndex(sf.index)
-		err := s.decodeValue(sf.info, field)
-		if err == nil && s.isCoreFormat && (sf.omitZero || sf.omitEmpty) && isEmpty(field) {
+		if err := s.decodeValue(sf.info, field); err != nil {
+			return err
+		}
+
+		if s.isCoreFormat && (sf.omitZero || sf.omitEmpty) && isEmpty(field) {
 			return s.errorf("must not be empty; omit the field instead")
 		}
 
-		return err
+		return nil
 	})
 	if err != nil {
 		return err

@@ -53,12 +53,11 @@ func unmarshal(s scanner, v any) error {
 	}
 
 	value := reflect.New(target.Type().Elem()).Elem()
-	err := s.decodeValue(typeInfoOf(value.Type()), value)
-	if err == nil {
-		err = s.expectEnd()
+	if err := s.decodeValue(typeInfoOf(value.Type()), value); err != nil {
+		return fmt.Errorf("reading JSON: %w", err)
 	}
 
-	if err != nil {
+	if err := s.expectEnd(); err != nil {
 		return fmt.Errorf("reading JSON: %w", err)
 	}
 

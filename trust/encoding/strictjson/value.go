@@ -55,11 +55,11 @@ type Member struct {
 func ReadValue(data []byte) (Value, error) {
 	s := scanner{text: data}
 	v, err := s.readValue()
-	if err == nil {
-		err = s.expectEnd()
+	if err != nil {
+		return Value{}, fmt.Errorf("reading JSON: %w", err)
 	}
 
-	if err != nil {
+	if err := s.expectEnd(); err != nil {
 		return Value{}, fmt.Errorf("reading JSON: %w", err)
 	}
 

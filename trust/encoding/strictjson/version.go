@@ -29,13 +29,13 @@ func unmarshalVersioned(docName string, s scanner, supportedVersion uint64, v an
 		}
 	}
 
-	err := unmarshal(s, v)
-	if err == nil { // otherwise err already describes the first problem
-		err = versionErr
+	// The error from unmarshal takes precedence, because it describes the first problem.
+	if err := unmarshal(s, v); err != nil {
+		return trust.BadField(docName, "%v", err)
 	}
 
-	if err != nil {
-		return trust.BadField(docName, "%v", err)
+	if versionErr != nil {
+		return trust.BadField(docName, "%v", versionErr)
 	}
 
 	return nil
@@ -64,15 +64,16 @@ func readFormatVersion(data []byte) (version uint64, err error) {
 		return errVersionFound
 	})
 
-	switch {
-	case errors.Is(err, errVersionFound):
+	if errors.Is(err, errVersionFound) {
 		return version, nil
-	case err == nil:
-		s.path = append(s.path, pathStep{[]byte("formatVersion"), -1})
-		err = s.errorf("missing")
 	}
 
-	return 0, err
+	if err != nil {
+		return 0, err
+	}
+
+	s.path = append(s.path, pathStep{[]byte("formatVersion"), -1})
+	return 0, s.errorf("missing")
 }
 
 // skipValueLenient consumes any value. Unlike skipValue, it checks only the syntax, and so

@@ -46,9 +46,13 @@ func (a *Anchor) crlPoints(c *certs.Certificate) []crladdress.Point {
 
 	for _, certAddress := range slices.Concat(c.CRLAddressGroups()...) {
 		baseAddress, err := crladdress.Parse(certAddress)
+		if err != nil {
+			continue
+		}
+
 		for _, address := range a.CRLs {
 			parsedAddress, _ := crladdress.Parse(address)
-			if _, isBelow := baseAddress.DescendantAddress(parsedAddress.DN); err == nil && isBelow {
+			if _, isBelow := baseAddress.DescendantAddress(parsedAddress.DN); isBelow {
 				return []crladdress.Point{parsedAddress.Point()}
 			}
 		}

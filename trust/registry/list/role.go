@@ -62,11 +62,7 @@ func (a *AcceptedAnchor) checkRole(role Role) error {
 		return cert.CheckCanSignIgnoringUsage() // a verdict only notes an unusual key usage or an expiry
 	}
 
-	err := cert.CheckCanSign(signingUse)
-	if err == nil {
-		err = certs.CheckPath(a.Path, certs.PathOptions{Use: signingUse})
-	}
-
+	err := a.checkCanSign(signingUse)
 	if role == RoleIssuer &&
 		a.IsSingleSigner() &&
 		(errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)) {
@@ -74,4 +70,13 @@ func (a *AcceptedAnchor) checkRole(role Role) error {
 	}
 
 	return err
+}
+
+// checkCanSign checks that the anchor's certificate and its path both allow a use.
+func (a *AcceptedAnchor) checkCanSign(use certs.Use) error {
+	if err := a.Certificate.CheckCanSign(use); err != nil {
+		return err
+	}
+
+	return certs.CheckPath(a.Path, certs.PathOptions{Use: use})
 }

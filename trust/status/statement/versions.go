@@ -178,8 +178,12 @@ func StaysSuperseded(e statuslog.Event, name string, lookup LookupFunc) (bool, e
 	}
 
 	replacement, err := findReplacement(name, lookup)
-	if err != nil || replacement.Version == 0 {
+	if err != nil {
 		return false, err
+	}
+
+	if replacement.Version == 0 {
+		return false, nil // no later version has replaced this one
 	}
 
 	state, err := lookup(name)

@@ -209,8 +209,12 @@ func (v *Vector) Path(name string) string {
 func ReadAll(dir fs.FS) (map[string]*Vector, error) {
 	vectorsByPath := map[string]*Vector{}
 	err := fs.WalkDir(dir, ".", func(file string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || file == "README.md" {
+		if err != nil {
 			return err
+		}
+
+		if entry.IsDir() || file == "README.md" {
+			return nil
 		}
 
 		data, err := fs.ReadFile(dir, file)
@@ -231,9 +235,13 @@ func ReadAll(dir fs.FS) (map[string]*Vector, error) {
 		vectorsByPath[file] = v
 		return nil
 	})
-	if err == nil && len(vectorsByPath) == 0 {
-		err = errors.New("no vectors found")
+	if err != nil {
+		return vectorsByPath, err
 	}
 
-	return vectorsByPath, err
+	if len(vectorsByPath) == 0 {
+		return vectorsByPath, errors.New("no vectors found")
+	}
+
+	return vectorsByPath, nil
 }

@@ -39,15 +39,24 @@ func (f *frameReader) nextFrame() ([]byte, error) {
 // It cannot detect a forgery.
 func VerifyChecksums(r io.Reader) error {
 	frames, header, err := readHeader(r)
-	if err == nil {
-		_, err = KeyIDFromHeader(header)
+	if err != nil {
+		return err
 	}
 
-	for frame := []byte(nil); err == nil && len(frame) != markerSize; {
-		frame, err = frames.nextFrame()
+	if _, err := KeyIDFromHeader(header); err != nil {
+		return err
 	}
 
-	return err
+	for {
+		frame, err := frames.nextFrame()
+		if err != nil {
+			return err
+		}
+
+		if len(frame) == markerSize {
+			return nil // the marker ends the stream
+		}
+	}
 }
 
 // NewReader decrypts a stream in constant memory. The stream is complete only when Read returns
@@ -99,11 +108,15 @@ func (r *decryptingReader) decryptNextFrame() ([]byte, error) {
 	}
 
 	plaintext, err := r.key.decryptFrame(frame, offset)
-	if err == nil && len(plaintext) == 0 {
-		err = io.EOF
+	if err != nil {
+		return plaintext, err
 	}
 
-	return plaintext, err
+	if len(plaintext) == 0 {
+		return plaintext, io.EOF
+	}
+
+	return plaintext, nil
 }
 
 // Decrypt reverses Encrypt. The error wraps ErrMissingKey, ErrNotEncrypted or ErrAltered.
