@@ -159,19 +159,29 @@ func asStatusWrite(req any) (w backlog.Write, ok bool) {
 // catchUp retries until this node has applied the leader's commit index. It returns false if ctx is
 // done or the node shuts down first.
 func (r *Registry) catchUp(ctx context.Context) bool {
-	spec, _ := specFor(commitIndexRequest{})
 	for {
-		attemptCtx, cancel := context.WithTimeout(ctx, r.cfg.Timeout()+time.Second)
-		reply, err := r.submitOnce(attemptCtx, spec, commitIndexRequest{})
-		if err == nil {
-			err = r.WaitApplied(attemptCtx, reply.Index)
+		if err := r.catchUpOnce(ctx); err == nil {
+			return true
 		}
 
-		cancel()
-		if err == nil || !r.replica.Supervisor().Sleep(ctx, leaderPollInterval) {
-			return err == nil
+		if !r.replica.Supervisor().Sleep(ctx, leaderPollInterval) {
+			return false
 		}
 	}
+}
+
+// catchUpOnce asks the leader for its commit index, and waits until this node has applied it.
+func (r *Registry) catchUpOnce(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout()+time.Second)
+	defer cancel()
+
+	spec, _ := specFor(commitIndexRequest{})
+	reply, err := r.submitOnce(ctx, spec, commitIndexRequest{})
+	if err != nil {
+		return err
+	}
+
+	return r.WaitApplied(ctx, reply.Index)
 }
 
 // forwardToLeader sends req to the leader once, with the access token from ctx.

@@ -23,16 +23,21 @@ func Open(cfg Config) (*Registry, error) {
 		return nil, err
 	}
 
-	r, err := newRegistry(cfg)
-	if err == nil {
-		if err = startRegistry(r); err == nil {
-			return r, nil
-		}
-
-		r.Close()
+	fail := func(err error) (*Registry, error) {
+		return nil, fmt.Errorf("opening the registry of %s: %w", cfg.LocalProvince, replica.WithRemedy(err))
 	}
 
-	return nil, fmt.Errorf("opening the registry of %s: %w", cfg.LocalProvince, replica.WithRemedy(err))
+	r, err := newRegistry(cfg)
+	if err != nil {
+		return fail(err)
+	}
+
+	if err := startRegistry(r); err != nil {
+		r.Close()
+		return fail(err)
+	}
+
+	return r, nil
 }
 
 // newRegistry opens the files and connects the parts. It starts nothing.
@@ -43,11 +48,12 @@ func newRegistry(cfg Config) (*Registry, error) {
 	}
 
 	rep := replica.New(cfg)
-	if err = rep.Open(dir); err == nil {
-		err = rep.CheckLog()
+	if err := rep.Open(dir); err != nil {
+		rep.Close(nil)
+		return nil, err
 	}
 
-	if err != nil {
+	if err := rep.CheckLog(); err != nil {
 		rep.Close(nil)
 		return nil, err
 	}

@@ -133,11 +133,12 @@ func (r *Registry) Linearize(ctx context.Context) error {
 		return err
 	}
 
-	if err = r.WaitApplied(ctx, reply.Index); err == nil {
-		r.replica.MarkCaughtUp()
+	if err := r.WaitApplied(ctx, reply.Index); err != nil {
+		return err
 	}
 
-	return err
+	r.replica.MarkCaughtUp()
+	return nil
 }
 
 // WriteBackup writes a backup of the applied state; see backup.Write.

@@ -225,9 +225,11 @@ type commitIndexRequest struct {
 // the caller would wait for it in vain. The reply therefore names the last entry up to that index
 // that does reach the state machine.
 func readCommitIndex(ctx context.Context, r *Registry, _ commitIndexRequest) (reply state.Reply, err error) {
-	if reply.Index, err = r.replica.CommitIndex(ctx); err == nil {
-		reply.Index, err = r.replica.Log().LastApplicableIndex(reply.Index, r.View().AppliedIndex)
+	reply.Index, err = r.replica.CommitIndex(ctx)
+	if err != nil {
+		return reply, err
 	}
 
+	reply.Index, err = r.replica.Log().LastApplicableIndex(reply.Index, r.View().AppliedIndex)
 	return reply, err
 }

@@ -114,24 +114,31 @@ func Write(w io.Writer, db *store.Store, label Label, records *UsageRecords, log
 		label.RecordsMissing = records.MissingNodeIDs
 	}
 
-	rawLabel, err := label.encode()
-	if err == nil {
-		_, err = w.Write(rawLabel)
-	}
-
-	if err == nil && records != nil {
-		err = records.writeTo(w, db.Keys(), rawLabel)
-	}
-
-	if err == nil {
-		err = writeArchive(w, checkpoint, db.Keys(), rawLabel)
-	}
-
-	if err != nil {
+	if err := writeParts(w, label, records, checkpoint, db.Keys()); err != nil {
 		return label, fmt.Errorf("writing a backup: %w", err)
 	}
 
 	return label, nil
+}
+
+// writeParts writes the label, the usage records unless they are nil, and the archive.
+func writeParts(w io.Writer, label Label, records *UsageRecords, cp *store.Checkpoint, keys *atrest.Keys) error {
+	rawLabel, err := label.encode()
+	if err != nil {
+		return err
+	}
+
+	if _, err := w.Write(rawLabel); err != nil {
+		return err
+	}
+
+	if records != nil {
+		if err := records.writeTo(w, keys, rawLabel); err != nil {
+			return err
+		}
+	}
+
+	return writeArchive(w, cp, keys, rawLabel)
 }
 
 func writeArchive(w io.Writer, checkpoint *store.Checkpoint, keys *atrest.Keys, rawLabel []byte) error {
@@ -156,29 +163,32 @@ func archivePurpose(rawLabel []byte) string { return "backup/" + string(rawLabel
 func Open(r io.Reader, keys *atrest.Keys, allowPlain bool) (Label, io.Reader, error) {
 	var rawLabel bytes.Buffer
 	label, err := ReadLabel(io.TeeReader(r, &rawLabel))
-	if err == nil {
-		err = skipRecords(r, label)
+	if err != nil {
+		return label, r, err
 	}
 
-	switch {
-	case err != nil:
-	case label.StorageKey != "":
-		if r, err = keys.NewReader(
-			r,
-			archivePurpose(rawLabel.Bytes()),
-		); err != nil &&
-			!errors.Is(err, atrest.ErrMissingKey) {
-			err = fmt.Errorf("%w: %w", ErrInvalid, err)
+	if err := skipRecords(r, label); err != nil {
+		return label, r, err
+	}
+
+	if label.StorageKey != "" {
+		r, err = keys.NewReader(r, archivePurpose(rawLabel.Bytes()))
+		if err != nil && !errors.Is(err, atrest.ErrMissingKey) {
+			return label, r, fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
-	case keys != nil && !allowPlain:
-		err = fmt.Errorf(
+
+		return label, r, err
+	}
+
+	if keys != nil && !allowPlain {
+		return label, r, fmt.Errorf(
 			"%w: %w; if the backup predates the key and you trust its origin, restore it with --from-plain",
 			ErrInvalid,
 			atrest.ErrNotEncrypted,
 		)
 	}
 
-	return label, r, err
+	return label, r, nil
 }
 
 func (l Label) encode() ([]byte, error) {
@@ -235,11 +245,11 @@ func ReadLabel(r io.Reader) (label Label, err error) {
 // detects accidental corruption but not forgery.
 func Verify(r io.Reader) (Label, error) {
 	label, err := ReadLabel(r)
-	if err == nil {
-		err = skipRecords(r, label)
+	if err != nil {
+		return label, err
 	}
 
-	if err != nil {
+	if err := skipRecords(r, label); err != nil {
 		return label, err
 	}
 
@@ -252,11 +262,12 @@ func Verify(r io.Reader) (Label, error) {
 	}
 
 	header, err := store.VerifyArchive(r)
-	if err == nil && (header.Cluster != label.Cluster || header.Index != label.Index || header.Term != label.Term) {
-		err = errors.New("the label does not match the archive")
+	if err != nil {
+		return label, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
 
-	if err != nil {
+	if header.Cluster != label.Cluster || header.Index != label.Index || header.Term != label.Term {
+		err := errors.New("the label does not match the archive")
 		return label, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
 

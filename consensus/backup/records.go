@@ -25,20 +25,10 @@ type UsageRecords struct {
 
 func recordsPurpose(rawLabel []byte) string { return "backup-records/" + string(rawLabel) }
 
-func (r *UsageRecords) writeTo(w io.Writer, keys *atrest.Keys, rawLabel []byte) (err error) {
+func (r *UsageRecords) writeTo(w io.Writer, keys *atrest.Keys, rawLabel []byte) error {
 	hasher := sm3.New()
 	chunks := bufio.NewWriterSize(io.MultiWriter(hasher, chunkWriter{w}), 1<<16)
-	if keys == nil {
-		err = r.Write(chunks)
-	} else {
-		encrypter := keys.NewWriter(chunks, recordsPurpose(rawLabel))
-		err = r.Write(encrypter)
-		if err == nil {
-			err = encrypter.Close()
-		}
-	}
-
-	if err != nil {
+	if err := r.writeContent(chunks, keys, rawLabel); err != nil {
 		return err
 	}
 
@@ -46,8 +36,22 @@ func (r *UsageRecords) writeTo(w io.Writer, keys *atrest.Keys, rawLabel []byte) 
 		return err
 	}
 
-	_, err = w.Write(hasher.Sum(make([]byte, 4)))
+	_, err := w.Write(hasher.Sum(make([]byte, 4)))
 	return err
+}
+
+// writeContent writes the records to w, encrypted unless keys is nil.
+func (r *UsageRecords) writeContent(w io.Writer, keys *atrest.Keys, rawLabel []byte) error {
+	if keys == nil {
+		return r.Write(w)
+	}
+
+	encrypter := keys.NewWriter(w, recordsPurpose(rawLabel))
+	if err := r.Write(encrypter); err != nil {
+		return err
+	}
+
+	return encrypter.Close()
 }
 
 // A chunkWriter turns each write into one chunk. Writes must not be empty.
@@ -69,28 +73,36 @@ type chunkReader struct {
 	err            error
 }
 
-func (c *chunkReader) Read(b []byte) (n int, _ error) {
-	if c.err == nil && c.remainingBytes == 0 {
-		c.err = c.nextChunk()
+func (c *chunkReader) Read(b []byte) (int, error) {
+	if c.err != nil {
+		return 0, c.err
 	}
 
-	if c.err == nil {
-		b = b[:min(uint64(len(b)), uint64(c.remainingBytes))]
-		if c.err = c.readFull(b); c.err == nil {
-			n = len(b)
-			c.remainingBytes -= uint32(len(b))
-			c.hasher.Write(b)
+	if c.remainingBytes == 0 {
+		if c.err = c.nextChunk(); c.err != nil {
+			return 0, c.err
 		}
 	}
 
-	return n, c.err
+	b = b[:min(uint64(len(b)), uint64(c.remainingBytes))]
+	if c.err = c.readFull(b); c.err != nil {
+		return 0, c.err
+	}
+
+	c.remainingBytes -= uint32(len(b))
+	c.hasher.Write(b)
+	return len(b), nil
 }
 
 func (c *chunkReader) nextChunk() error {
 	var length [4]byte
-	err := c.readFull(length[:])
-	if c.remainingBytes = binary.BigEndian.Uint32(length[:]); err != nil || c.remainingBytes > 0 {
+	if err := c.readFull(length[:]); err != nil {
 		return err
+	}
+
+	c.remainingBytes = binary.BigEndian.Uint32(length[:])
+	if c.remainingBytes > 0 {
+		return nil // only the last chunk is empty
 	}
 
 	wantDigest := make([]byte, c.hasher.Size())
@@ -133,8 +145,12 @@ func skipRecords(r io.Reader, l Label) error {
 func OpenRecords(r io.Reader, keys *atrest.Keys) (io.Reader, error) {
 	var rawLabel bytes.Buffer
 	label, err := ReadLabel(io.TeeReader(r, &rawLabel))
-	if err != nil || !label.Records {
+	if err != nil {
 		return nil, err
+	}
+
+	if !label.Records {
+		return nil, nil
 	}
 
 	chunks := &chunkReader{r: r, hasher: sm3.New()}

@@ -35,29 +35,35 @@ func Save(
 		return fail(err)
 	}
 
-	size, err = writeBackup(f)
-	if err == nil {
-		err = f.Sync()
-	}
-
-	if err = errors.Join(err, f.Close()); err == nil {
-		label, err = verifyFile(fsys, tempPath, uint64(size), onProgress)
-	}
-
-	if err == nil {
-		err = fsys.Link(tempPath, path)
-	}
-
-	err = errors.Join(err, fsys.Remove(tempPath))
-	if err == nil {
-		err = store.SyncDir(fsys, store.ParentDir(fsys, path))
-	}
-
+	size, err = writeAndClose(f, writeBackup)
 	if err != nil {
+		return fail(errors.Join(err, fsys.Remove(tempPath)))
+	}
+
+	label, err = verifyFile(fsys, tempPath, uint64(size), onProgress)
+	if err != nil {
+		return fail(errors.Join(err, fsys.Remove(tempPath)))
+	}
+
+	if err := errors.Join(fsys.Link(tempPath, path), fsys.Remove(tempPath)); err != nil {
+		return fail(err)
+	}
+
+	if err := store.SyncDir(fsys, store.ParentDir(fsys, path)); err != nil {
 		return fail(err)
 	}
 
 	return label, size, nil
+}
+
+// writeAndClose fills f with write and syncs it. It closes f even after an error.
+func writeAndClose(f vfs.File, write func(io.Writer) (int64, error)) (int64, error) {
+	size, err := write(f)
+	if err != nil {
+		return size, errors.Join(err, f.Close())
+	}
+
+	return size, errors.Join(f.Sync(), f.Close())
 }
 
 func verifyFile(fsys vfs.FS, path string, size uint64, onProgress func(read, total uint64)) (Label, error) {

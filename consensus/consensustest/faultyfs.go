@@ -62,12 +62,15 @@ func (fs *FaultyFS) runOp(kind, path string, apply func() error) error {
 		return fmt.Errorf("%s: %w", op, ErrInjected)
 	}
 
-	err := apply()
-	if err == nil && fault == FailAfter {
-		err = fmt.Errorf("%s: %w", op, ErrInjected)
+	if err := apply(); err != nil {
+		return err
 	}
 
-	return err
+	if fault == FailAfter {
+		return fmt.Errorf("%s: %w", op, ErrInjected)
+	}
+
+	return nil
 }
 
 func (fs *FaultyFS) openFile(kind, path string, open func() (vfs.File, error)) (vfs.File, error) {

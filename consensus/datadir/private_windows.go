@@ -12,11 +12,12 @@ import (
 // and authorities.
 func checkPrivate(dir string) error {
 	d, err := os.Open(dir)
-	if err == nil {
-		defer d.Close()
-		err = osfile.CheckACL(d)
+	if err != nil {
+		return fmt.Errorf("checking the data directory: %w", err)
 	}
+	defer d.Close()
 
+	err = osfile.CheckACL(d)
 	if errors.Is(err, osfile.ErrNotPrivate) {
 		return fmt.Errorf("%w: %s: %w", ErrWrongDir, dir, err)
 	} else if err != nil {

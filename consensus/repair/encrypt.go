@@ -38,10 +38,11 @@ func EncryptLog(cfg replica.Config, allowPlain bool) error {
 	}
 
 	err = errors.Join(raftlog.EncryptedLog{Log: file, Keys: cfg.StorageKeys}.Encrypt(allowPlain), file.Close())
-	if err == nil {
-		_, err = raftlog.Compact(replica.LogPath(cfg.Dir))
+	if err != nil {
+		return err
 	}
 
+	_, err = raftlog.Compact(replica.LogPath(cfg.Dir))
 	return err
 }
 

@@ -57,12 +57,7 @@ func inspect(cfg replica.Config, f func([]raft.Server) error) (Inspection, error
 		)
 	}
 
-	var raftLog *raftlog.Log
-	meta, err := readState(cfg, replica.ReadSnapshotMeta)
-	if err == nil {
-		raftLog, err = raftlog.Open(replica.LogPath(cfg.Dir))
-	}
-
+	meta, raftLog, err := openRaftState(cfg)
 	if isInUse(err) {
 		return inspection, fmt.Errorf("%w: the node in %s is running; stop it first", ErrRecoverRefused, cfg.Dir)
 	}
@@ -79,6 +74,18 @@ func inspect(cfg replica.Config, f func([]raft.Server) error) (Inspection, error
 	}
 
 	return inspection, f(servers)
+}
+
+// openRaftState reads the state's snapshot metadata and opens the Raft log, which the caller must
+// close.
+func openRaftState(cfg replica.Config) (*raft.SnapshotMeta, *raftlog.Log, error) {
+	meta, err := readState(cfg, replica.ReadSnapshotMeta)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	raftLog, err := raftlog.Open(replica.LogPath(cfg.Dir))
+	return meta, raftLog, err
 }
 
 // load fills in the inspection from the log and from meta, which describes the state and may be

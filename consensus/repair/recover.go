@@ -156,15 +156,18 @@ func checkOthersStopped(ctx context.Context, selfID string, servers []raft.Serve
 				return
 			}
 
-			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", string(server.Address)); err == nil {
-				_ = conn.Close()
-				errs[i] = fmt.Errorf(
-					"%w: something is still listening at %s, the address of %s; stop that node first, or use it if its cluster works",
-					refusalErr,
-					server.Address,
-					server.ID,
-				)
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", string(server.Address))
+			if err != nil {
+				return // nothing is listening, as expected
 			}
+
+			_ = conn.Close()
+			errs[i] = fmt.Errorf(
+				"%w: something is still listening at %s, the address of %s; stop that node first, or use it if its cluster works",
+				refusalErr,
+				server.Address,
+				server.ID,
+			)
 		})
 	}
 
@@ -208,11 +211,11 @@ func recoverCopy(ctx context.Context, srcDir string, cfg replica.Config, opts Re
 			offlineTransport,
 			singleNodeConfig,
 		)
-		if err == nil {
-			err = rep.Supervisor().Failure()
+		if err != nil {
+			return err
 		}
 
-		if err != nil {
+		if err := rep.Supervisor().Failure(); err != nil {
 			return err
 		}
 
@@ -245,12 +248,12 @@ func (o RecoverOptions) markRecovering(
 		rep.StateSource().View().AppliedIndex,
 		raft.EncodeConfiguration(singleNodeConfig),
 	)
-	err := rep.Supervisor().Failure()
-	if err == nil {
-		err = state.MarkSoleSurvivor(batch, cfg.NodeID, o.LostIDs)
+	if err := rep.Supervisor().Failure(); err != nil {
+		batch.Discard()
+		return err
 	}
 
-	if err != nil {
+	if err := state.MarkSoleSurvivor(batch, cfg.NodeID, o.LostIDs); err != nil {
 		batch.Discard()
 		return err
 	}
@@ -312,11 +315,14 @@ func checkRecoveredNodeStarts(ctx context.Context, cfg replica.Config, offlineTr
 			return ctx.Err()
 		}
 
-		err := rep.Barrier(ctx)
-		if err == nil && rep.StateSource().View().Recovery == nil {
-			err = errors.New("the state is not marked as recovering")
+		if err := rep.Barrier(ctx); err != nil {
+			return err
 		}
 
-		return err
+		if rep.StateSource().View().Recovery == nil {
+			return errors.New("the state is not marked as recovering")
+		}
+
+		return nil
 	})
 }

@@ -65,11 +65,11 @@ func withReplica(cfg replica.Config, f func(*replica.Replica, *datadir.Dir) erro
 	// If the disk fails, the node's previous state is still intact.
 	cfg.Exit = func(code int) { panic(fmt.Sprintf("the disk failed, exit code %d", code)) }
 	rep := replica.New(cfg)
-	if err = rep.Open(dir); err == nil {
-		err = f(rep, dir)
+	if err := rep.Open(dir); err != nil {
+		return errors.Join(err, rep.Close(nil))
 	}
 
-	return errors.Join(err, rep.Close(nil))
+	return errors.Join(f(rep, dir), rep.Close(nil))
 }
 
 // readState opens only the state and returns what f reads from it.
@@ -108,15 +108,20 @@ func CompactLog(dir string) (sizes raftlog.CompactResult, err error) {
 		return sizes, err
 	}
 
-	lock, err := store.Lock(store.DiskFS, filepath.Join(dir, "state"))
-	if err == nil {
-		sizes, err = raftlog.Compact(replica.LogPath(dir))
-		err = errors.Join(err, lock.Close())
-	}
-
+	sizes, err = lockAndCompactLog(dir)
 	if isInUse(err) {
 		return sizes, fmt.Errorf("compacting the Raft log in %s: %w", dir, ErrNodeRunning)
 	}
 
 	return sizes, replica.WithRemedy(err)
+}
+
+func lockAndCompactLog(dir string) (raftlog.CompactResult, error) {
+	lock, err := store.Lock(store.DiskFS, filepath.Join(dir, "state"))
+	if err != nil {
+		return raftlog.CompactResult{}, err
+	}
+
+	sizes, err := raftlog.Compact(replica.LogPath(dir))
+	return sizes, errors.Join(err, lock.Close())
 }

@@ -76,21 +76,21 @@ func Restore(cfg replica.Config, file io.Reader, opts RestoreOptions) (label bac
 	}
 	defer unlock()
 
-	err = opts.buildDataDir(newCfg, file, label)
-	existingNames, listErr := fsys.List(cfg.Dir)
-	if err == nil && !errors.Is(listErr, fs.ErrNotExist) {
-		err = listErr
+	abandon := func(err error) (backup.Label, error) { return label, errors.Join(err, fsys.RemoveAll(newCfg.Dir)) }
+	if err := opts.buildDataDir(newCfg, file, label); err != nil {
+		return abandon(err)
 	}
 
-	if err == nil && len(existingNames) > 0 {
-		err = opts.checkExistingDir(cfg, newCfg, existingNames)
-	}
-
-	if err != nil {
-		return label, errors.Join(err, fsys.RemoveAll(newCfg.Dir))
+	existingNames, err := fsys.List(cfg.Dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return abandon(err)
 	}
 
 	if len(existingNames) > 0 {
+		if err := opts.checkExistingDir(cfg, newCfg, existingNames); err != nil {
+			return abandon(err)
+		}
+
 		if err := replaceDir(fsys, cfg.Dir, cfg.Dir+datadir.BeforeRestoreSuffix); err != nil {
 			return label, fmt.Errorf("restoring a backup: %w", err)
 		}
@@ -165,25 +165,17 @@ func (o RestoreOptions) buildDataDir(cfg replica.Config, file io.Reader, label b
 		return err
 	}
 
-	var origin trust.Digest
-	if err = recordClusterVersion(cfg, dir, db); err == nil {
-		err = o.markRecovering(cfg, db, label)
-	}
-
-	if err == nil {
-		origin, err = o.originDigest(db, label)
-	}
-
+	origin, err := o.prepareState(cfg, dir, db, label)
 	if err := errors.Join(err, db.Close()); err != nil {
 		return err
 	}
 
 	log, err := replica.OpenLog(cfg)
-	if err == nil {
-		err = errors.Join(log.RaiseTerm(label.Term), log.Close())
+	if err != nil {
+		return fmt.Errorf("creating the Raft log of the restored state: %w", err)
 	}
 
-	if err != nil {
+	if err := errors.Join(log.RaiseTerm(label.Term), log.Close()); err != nil {
 		return fmt.Errorf("creating the Raft log of the restored state: %w", err)
 	}
 
@@ -193,6 +185,25 @@ func (o RestoreOptions) buildDataDir(cfg replica.Config, file io.Reader, label b
 		id.Founding = true
 		id.Origin = origin
 	})
+}
+
+// prepareState turns an unpacked backup into the state of a restored node, and returns the result
+// of originDigest.
+func (o RestoreOptions) prepareState(
+	cfg replica.Config,
+	dir *datadir.Dir,
+	db *store.Store,
+	label backup.Label,
+) (trust.Digest, error) {
+	if err := recordClusterVersion(cfg, dir, db); err != nil {
+		return trust.Digest{}, err
+	}
+
+	if err := o.markRecovering(cfg, db, label); err != nil {
+		return trust.Digest{}, err
+	}
+
+	return o.originDigest(db, label)
 }
 
 // originDigest returns a digest of everything that determines the restored state in db: the backup,
@@ -249,30 +260,7 @@ func (o RestoreOptions) markRecovering(cfg replica.Config, db *store.Store, labe
 
 	batch := db.NewBatch()
 	replica.StoreRaftConfiguration(batch, label.Index, raft.EncodeConfiguration(newConfig))
-	err = state.MarkRecovering(
-		batch,
-		view,
-		label.Made,
-		fmt.Sprintf("its state was restored from a backup of %s", label.Made),
-		o.NoOtherProvince,
-	)
-	if err == nil {
-		err = state.MarkSettingsRestored(batch, label.Made)
-	}
-
-	if err == nil {
-		err = state.ClearIncarnations(batch)
-	}
-
-	if err == nil {
-		err = checkNotRemoved(batch, replica.ServerIDs(newConfig.Servers))
-	}
-
-	if err == nil {
-		err = state.MarkMembersRemoved(batch, droppedIDs)
-	}
-
-	if err != nil {
+	if err := o.markRestored(batch, view, label, replica.ServerIDs(newConfig.Servers), droppedIDs); err != nil {
 		batch.Discard()
 		return err
 	}
@@ -282,6 +270,33 @@ func (o RestoreOptions) markRecovering(cfg replica.Config, db *store.Store, labe
 	}
 
 	return db.Sync()
+}
+
+// markRestored records in batch that the state comes from a backup, and which members remain.
+func (o RestoreOptions) markRestored(
+	batch *store.Batch,
+	view *registry.View,
+	label backup.Label,
+	memberIDs, droppedIDs []string,
+) error {
+	reason := fmt.Sprintf("its state was restored from a backup of %s", label.Made)
+	if err := state.MarkRecovering(batch, view, label.Made, reason, o.NoOtherProvince); err != nil {
+		return err
+	}
+
+	if err := state.MarkSettingsRestored(batch, label.Made); err != nil {
+		return err
+	}
+
+	if err := state.ClearIncarnations(batch); err != nil {
+		return err
+	}
+
+	if err := checkNotRemoved(batch, memberIDs); err != nil {
+		return err
+	}
+
+	return state.MarkMembersRemoved(batch, droppedIDs)
 }
 
 // checkLocalNodeListed requires this node to be among servers, at its configured address.
@@ -402,7 +417,8 @@ func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []str
 		return err
 	}
 
-	if err == nil && !dir.Identity().Origin.IsZero() && !dir.Identity().Admitted {
+	isUnusedRestore := err == nil && !dir.Identity().Origin.IsZero() && !dir.Identity().Admitted
+	if isUnusedRestore {
 		originalDir := cfg.Dir + datadir.BeforeRestoreSuffix // holds the last data that this node really had
 		if _, err := cfg.FileSystem().Stat(originalDir); err == nil {
 			return fmt.Errorf(

@@ -170,11 +170,12 @@ func fetchState(ctx context.Context, rep *replica.Replica, sourceID string, prog
 			callStateChunk,
 			stateRequest{Offset: offset},
 		)
-		if err == nil {
-			_, err = archive.Write(resp.Piece)
+		if err != nil {
+			archive.Discard()
+			return err
 		}
 
-		if err != nil {
+		if _, err := archive.Write(resp.Piece); err != nil {
 			archive.Discard()
 			return err
 		}
@@ -191,17 +192,7 @@ func fetchState(ctx context.Context, rep *replica.Replica, sourceID string, prog
 		return err
 	}
 
-	firstIndex, err := rep.Log().FirstIndex()
-	if err == nil && firstIndex > header.Index+1 {
-		err = fmt.Errorf("%w: the source node is only at entry %d, but the local Raft log begins at entry %d",
-			ErrResyncRefused, header.Index, firstIndex)
-	}
-
-	if err == nil {
-		err = rep.Log().RaiseTerm(header.Term)
-	}
-
-	if err != nil {
+	if err := prepareLogForState(rep.Log(), header); err != nil {
 		archive.Discard()
 		return err
 	}
@@ -211,6 +202,21 @@ func fetchState(ctx context.Context, rep *replica.Replica, sourceID string, prog
 	}
 
 	return rep.CheckLog()
+}
+
+// prepareLogForState checks that the log leaves no gap after a fetched state, and raises its term.
+func prepareLogForState(log *replica.Log, header store.ArchiveHeader) error {
+	firstIndex, err := log.FirstIndex()
+	if err != nil {
+		return err
+	}
+
+	if firstIndex > header.Index+1 {
+		return fmt.Errorf("%w: the source node is only at entry %d, but the local Raft log begins at entry %d",
+			ErrResyncRefused, header.Index, firstIndex)
+	}
+
+	return log.RaiseTerm(header.Term)
 }
 
 // ServeState lets a running node send its state to one resyncing member at a time. stop releases an

@@ -88,8 +88,12 @@ func (r *Registry) importTruncatedEvents(ctx context.Context, province trust.Pro
 	tx := r.ReadTx()
 	isStored, err := report.IsStored(tx.StoreReader())
 	tx.Close()
-	if isStored || err != nil {
+	if err != nil {
 		return err
+	}
+
+	if isStored {
+		return nil
 	}
 
 	reply, err := r.writeEntry((*store.Batch).CommitDurably, func(b *store.Batch, index uint64) (state.Reply, error) {

@@ -139,10 +139,12 @@ func (r *Registry) open() error {
 		r.mode = modeAwaitingSpace
 		storeCfg := r.cfg.storeConfig()
 		storeCfg.OnCorruption = r.exitOnDiskFailureAsync
-		if err := r.adoptStore(store.OpenReadOnly(storeCfg)); err == nil && r.checkFreeSpace() != nil {
-			return nil
-		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		switch err := r.adoptStore(store.OpenReadOnly(storeCfg)); {
+		case errors.Is(err, fs.ErrNotExist): // there is no database to read yet
+		case err != nil:
 			return err
+		case r.checkFreeSpace() != nil:
+			return nil // serve the stored state until there is space
 		}
 	}
 
@@ -161,9 +163,17 @@ func (r *Registry) tryOpenWithNewPin() bool {
 	oldIdentity := r.cfg.identity()
 	oldIdentity.Pin = storedIdentity.Pin
 	dir, err := datadir.Load(r.cfg.FS, r.cfg.dataDir(), oldIdentity)
-	// The database's lock ensures that no mirror is running.
-	if err != nil || r.openWritable() != nil || r.machine.View().National != nil {
+	if err != nil {
 		return false
+	}
+
+	// The database's lock ensures that no mirror is running.
+	if err := r.openWritable(); err != nil {
+		return false
+	}
+
+	if r.machine.View().National != nil {
+		return false // the old pin has been used
 	}
 
 	return dir.UpdateIdentity(func(id *datadir.Identity) { id.Pin = r.cfg.Pin }) == nil

@@ -41,8 +41,12 @@ func (p directProposer) VerifyAndCommit(
 		tx := p.registry.ReadTx()
 		command, err := verify(tx)
 		tx.Close()
-		if err != nil || command == nil {
+		if err != nil {
 			return state.Reply{}, err
+		}
+
+		if command == nil {
+			return state.Reply{}, nil // nothing to apply
 		}
 
 		reply, err := p.registry.apply(command)
@@ -102,11 +106,14 @@ func (r *Registry) writeEntry(
 	reply, err := fillBatch(b, r.machine.AppliedIndex()+1)
 	if err != nil {
 		b.Discard()
-	} else if err = commit(b); err == nil {
-		err = r.publish()
+		return state.Reply{}, r.stop(err)
 	}
 
-	if err != nil {
+	if err := commit(b); err != nil {
+		return state.Reply{}, r.stop(err)
+	}
+
+	if err := r.publish(); err != nil {
 		return state.Reply{}, r.stop(err)
 	}
 
@@ -127,8 +134,12 @@ func (r *Registry) prepareWrite() error {
 		return err
 	}
 
-	if err := r.checkFreeSpace(); err != nil || r.mode == modeWritable {
+	if err := r.checkFreeSpace(); err != nil {
 		return err
+	}
+
+	if r.mode == modeWritable {
+		return nil
 	}
 
 	if err := r.openWritable(); err != nil {

@@ -98,8 +98,12 @@ func unapprovedCountKey(authority string) []byte { return store.MetaKey("unappro
 // officer on the Beijing calendar day that contains now.
 func UnapprovedEventCount(r store.Reader, authority string, now trust.Time) (int, error) {
 	var count dailyEventCount
-	if _, err := loadOptional(r, unapprovedCountKey(authority), &count); err != nil || count.Day != beijingDay(now) {
+	if _, err := loadOptional(r, unapprovedCountKey(authority), &count); err != nil {
 		return 0, err
+	}
+
+	if count.Day != beijingDay(now) {
+		return 0, nil // the count is from a different day
 	}
 
 	return count.EventCount, nil
@@ -297,8 +301,12 @@ func (p *province) checkMatchesApprovedProposal(
 	}
 
 	historyDigest, err := p.historyDigest(b, signedBatch.Authority, events)
-	if err != nil || historyDigest == proposal.HistoryDigest {
+	if err != nil {
 		return err
+	}
+
+	if historyDigest == proposal.HistoryDigest {
+		return nil // the statuses have not changed since the proposal was made
 	}
 
 	proposal.setStatus(b, signedBatch.Authority, ProposalOutdated)

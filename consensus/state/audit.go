@@ -25,13 +25,22 @@ type StoredLog struct {
 // LoadLog returns a province's log. For an unknown province the log is empty and ok is false.
 func LoadLog(v store.Reader, province trust.Province) (l StoredLog, ok bool, err error) {
 	var r provinceRecord
-	if found, err := loadOptional(v, store.ProvinceKey(province), &r); err != nil || !found {
+	found, err := loadOptional(v, store.ProvinceKey(province), &r)
+	if err != nil {
 		return StoredLog{Tree: statuslog.NewTree()}, false, asFatal(err)
+	}
+
+	if !found {
+		return StoredLog{Tree: statuslog.NewTree()}, false, nil
 	}
 
 	l = StoredLog{Epoch: r.Epoch, StagedListDigest: r.StagedList, db: logStore{province}}
 	l.Tree, l.StagedTree, err = r.decodeTrees()
-	return l, err == nil, asFatal(err)
+	if err != nil {
+		return l, false, asFatal(err)
+	}
+
+	return l, true, nil
 }
 
 // TreeAt returns the tree of the first size leaves, which may include staged ones. The leaves must
@@ -74,15 +83,20 @@ func CheckStoredLeaf(
 	}
 
 	checkValue := func(label string, n int, key, want []byte) {
-		matches := false
-		if err == nil {
-			err = r.WithValue(key, func(storedValue []byte) error {
-				matches = bytes.Equal(storedValue, want)
-				return nil
-			})
+		if err != nil {
+			return // keep the first error
 		}
 
-		if err == nil && !matches {
+		matches := false
+		err = r.WithValue(key, func(storedValue []byte) error {
+			matches = bytes.Equal(storedValue, want)
+			return nil
+		})
+		if err != nil {
+			return
+		}
+
+		if !matches {
 			err = fmt.Errorf("stored %s %d does not match the leaf", label, n)
 		}
 	}
@@ -106,15 +120,19 @@ func CheckStoredTreeNode(v store.Reader, province trust.Province, want statuslog
 	}
 
 	storedHash, err := logStore{province}.treeNodeReader(v)(want.Level, want.Index)
-	if err == nil && storedHash != want.Hash {
-		err = fmt.Errorf(
+	if err != nil {
+		return err
+	}
+
+	if storedHash != want.Hash {
+		return fmt.Errorf(
 			"hash mismatch: the stored hash is %s, but the leaves hash to %s",
 			storedHash.Short(),
 			want.Hash.Short(),
 		)
 	}
 
-	return err
+	return nil
 }
 
 // EquivocationHeads returns the heads in a province's stored proofs of equivocation, from all

@@ -67,8 +67,13 @@ func (p *province) appendBatch(
 	now trust.Time,
 	skew time.Duration,
 ) (Receipt, error) {
-	if priorReceipt, found, err := p.log.db().findReceipt(b, signedBatch.Digest); err != nil || found {
+	priorReceipt, found, err := p.log.db().findReceipt(b, signedBatch.Digest)
+	if err != nil {
 		return priorReceipt, err
+	}
+
+	if found {
+		return priorReceipt, nil
 	}
 
 	if err := p.checkBatch(signedBatch, now, skew); err != nil {

@@ -133,8 +133,13 @@ func (s logStore) newestCheckpoint(
 			continue
 		}
 
-		if ok, err := isUsable(checkpoint); ok || err != nil {
+		ok, err := isUsable(checkpoint)
+		if err != nil {
 			return checkpoint, err
+		}
+
+		if ok {
+			return checkpoint, nil
 		}
 	}
 
@@ -148,7 +153,11 @@ func (s logStore) coversPrefix(r store.Reader, c *CountingRecord, size uint64) (
 	}
 
 	tree, err := s.loadTree(r, c.Size)
-	return err == nil && tree.Root() == c.Root, err
+	if err != nil {
+		return false, err
+	}
+
+	return tree.Root() == c.Root, nil
 }
 
 // A countResumer finds the point from which a log can be counted under a trust list.
@@ -186,8 +195,13 @@ func (r *countResumer) resume(progressCheckpoint *countCheckpoint) (_ countingSt
 // canReuse reports whether counting the checkpoint's leaves under the new trust list would
 // reproduce the checkpoint.
 func (r *countResumer) canReuse(checkpoint *countCheckpoint) (bool, error) {
-	if ok, err := r.db.coversPrefix(r.reader, &checkpoint.LeafCount, r.logSize); !ok {
+	isPrefix, err := r.db.coversPrefix(r.reader, &checkpoint.LeafCount, r.logSize)
+	if err != nil {
 		return false, err
+	}
+
+	if !isPrefix {
+		return false, nil
 	}
 
 	differencePosition, err := r.firstDifference(checkpoint.ListDigest)
@@ -198,8 +212,12 @@ func (r *countResumer) canReuse(checkpoint *countCheckpoint) (bool, error) {
 	if differencePosition != NoSignerDifference { // the checkpoint must end before the two lists differ
 		var lastLeaf leafMetadata
 		err := loadRequired(r.reader, r.db.metadataKey(checkpoint.LeafCount.Size-1), &lastLeaf)
-		if err != nil || lastLeaf.Position >= differencePosition {
+		if err != nil {
 			return false, err
+		}
+
+		if lastLeaf.Position >= differencePosition {
+			return false, nil
 		}
 	}
 
@@ -247,18 +265,26 @@ func (r *countResumer) hasSameIgnoreReasons(record *CountingRecord) (bool, error
 		func(index uint64, metadata *leafMetadata) error {
 			metadata.Verified = metadata.Verified || r.newlyVerified[index]
 			reason, err := counting.judgeNext(metadata)
-			if err == nil && reason != ignoredLeaves.Reason(metadata.Position) {
+			if err != nil {
+				return err
+			}
+
+			if reason != ignoredLeaves.Reason(metadata.Position) {
 				return errStopScan
 			}
 
-			return err
+			return nil
 		},
 	)
 	if err == errStopScan {
 		return false, nil
 	}
 
-	return err == nil, err
+	if err != nil {
+		return false, err
+	}
+
+	return true, nil
 }
 
 // positionsToRecheck returns the positions of the ignored leaves that must be read in order to

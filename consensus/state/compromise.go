@@ -198,8 +198,12 @@ func truncateToPinnedLog(b *store.Batch, p *province, target national.LogState) 
 // cluster never stored it.
 func loadPinnedList(r store.Reader, entry *national.Province) (*storedList, error) {
 	raw, err := r.Load(store.TrustListKey(entry.Code, entry.Compromised.TrustList))
-	if err != nil || raw == nil {
+	if err != nil {
 		return nil, err
+	}
+
+	if raw == nil {
+		return nil, nil
 	}
 
 	d, err := list.ReadCompressed(raw)

@@ -300,11 +300,15 @@ func (l *statusLog) checkCountingRecord(r store.Reader, c *CountingRecord) error
 	}
 
 	ok, err := l.hasPrefix(r, national.LogState{Size: c.Size, Root: c.Root})
-	if err == nil && !ok {
+	if err != nil {
+		return err
+	}
+
+	if !ok {
 		return errStale
 	}
 
-	return err
+	return nil
 }
 
 // toLeafCount is the inverse of leafCount.toRecord.

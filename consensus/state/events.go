@@ -66,8 +66,11 @@ func loggedEvents(
 	collector := historyCollector{view: v, province: p, authority: authority, kind: kind, subject: subject}
 	err := v.ScanPrefix(prefix, collector.add)
 	for err == errStopScan {
-		err = collector.replaceWithOverflow()
-		if err == nil && authority == "" { // continue with the next authority
+		if err = collector.replaceWithOverflow(); err != nil {
+			break
+		}
+
+		if authority == "" { // continue with the next authority
 			err = v.Scan(store.EventPrefixEnd(collector.prefix), store.EventPrefixEnd(prefix), collector.add)
 		}
 	}
@@ -129,8 +132,12 @@ func (h *historyCollector) add(key, _ []byte) error {
 // subjects and authorities can have keys with the same prefix.
 func (h *historyCollector) readMatchingEvent(key []byte) (e statuslog.Entry, found bool, err error) {
 	e, found, err = visibleEvent(h.view, h.province, key)
-	if err != nil || !found {
+	if err != nil {
 		return e, false, err
+	}
+
+	if !found {
+		return e, false, nil
 	}
 
 	authorityMatches := h.authority == "" || e.Authority == h.authority
@@ -184,8 +191,12 @@ func (h *historyCollector) replaceWithOverflow() error {
 // visibleEvent reads one event of p's log. ok is false unless the event counts or is void.
 func visibleEvent(r store.Reader, p *registry.Province, key []byte) (e statuslog.Entry, ok bool, err error) {
 	e, ok, err = readEvent(r, p.Code, key, func(position uint64) bool { return isLeafHidden(p, position) })
-	if err != nil || !ok {
+	if err != nil {
 		return e, false, err
+	}
+
+	if !ok {
+		return e, false, nil
 	}
 
 	e.Void = p.IgnoredLeaves.Contains(e.Ref.Position) // rule L10 of docs/spec.md

@@ -76,8 +76,12 @@ func (l *storedList) withFindings(f *list.Findings, roots []*certs.Certificate) 
 // LoadListFacts returns the facts about a province's trust list in force, or nil.
 func LoadListFacts(r store.Reader, province trust.Province) (*ListFacts, error) {
 	raw, err := r.Load(store.ListFactsKey(province))
-	if err != nil || raw == nil {
+	if err != nil {
 		return nil, err
+	}
+
+	if raw == nil {
+		return nil, nil
 	}
 
 	f := new(ListFacts)

@@ -70,12 +70,16 @@ func (n *nationalChain) isContested() bool {
 // loadForkProof returns the two lists of a fork.
 func loadForkProof(r store.Reader, f registry.Fork) (proof evidence.Proof, err error) {
 	proof.Kind = evidence.KindNationalLists
-	if proof.A, err = r.Load(store.NationalListKey(f.Sequence)); err == nil {
-		proof.B, err = r.Load(store.ConflictingListKey(f.Rival))
+	fail := func(err error) (evidence.Proof, error) {
+		return proof, fmt.Errorf("reading the fork of national list %d: %w", f.Sequence, err)
 	}
 
-	if err != nil {
-		return proof, fmt.Errorf("reading the fork of national list %d: %w", f.Sequence, err)
+	if proof.A, err = r.Load(store.NationalListKey(f.Sequence)); err != nil {
+		return fail(err)
+	}
+
+	if proof.B, err = r.Load(store.ConflictingListKey(f.Rival)); err != nil {
+		return fail(err)
 	}
 
 	return proof, nil

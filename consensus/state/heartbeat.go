@@ -165,8 +165,12 @@ func (m *Machine) recordHeartbeat(b *store.Batch, cmd *RecordHeartbeat) error {
 
 	heartbeats := *p.heartbeats.perAuthority[authorityIndex]
 	sources, err := cmd.applyTo(b, slices.Clone(heartbeats.Sources))
-	if err != nil || slices.Equal(sources, heartbeats.Sources) {
+	if err != nil {
 		return err
+	}
+
+	if slices.Equal(sources, heartbeats.Sources) {
+		return nil // the heartbeat changes nothing
 	}
 
 	setHeartbeatSources(&heartbeats, sources)

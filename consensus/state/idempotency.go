@@ -85,13 +85,21 @@ func loadPriorResult(
 ) (*PriorResult, error) {
 	var record idempotencyRecord
 	found, err := loadOptional(r, store.IdempotencyRecordKey(idempotencyKeyDigest(authority, key)), &record)
-	if err != nil || !found {
+	if err != nil {
 		return nil, err
 	}
 
+	if !found {
+		return nil, nil // the key has not been used
+	}
+
 	receipt, inLog, err := db.findReceipt(r, record.BatchDigest)
-	if err != nil || !inLog || ignoredLeaves.Contains(receipt.Position) {
+	if err != nil {
 		return nil, err
+	}
+
+	if !inLog || ignoredLeaves.Contains(receipt.Position) {
+		return nil, nil // the earlier request no longer has an effect
 	}
 
 	receipt.FirstEvent = record.FirstEvent

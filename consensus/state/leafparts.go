@@ -131,8 +131,12 @@ func readEvent(
 	isHidden func(position uint64) bool,
 ) (entry statuslog.Entry, ok bool, err error) {
 	position, index, err := store.EventPosition(key)
-	if err != nil || isHidden(position) {
+	if err != nil {
 		return entry, false, err
+	}
+
+	if isHidden(position) {
+		return entry, false, nil
 	}
 
 	err = r.WithValue(store.LeafPartKey(province, position, uint8(index/eventsPerPart)), func(value []byte) error {
@@ -208,11 +212,15 @@ func eachLeafByPosition(
 			return err
 		},
 	)
-	if err == nil && position != endPosition {
+	if err != nil {
+		return err
+	}
+
+	if position != endPosition {
 		return missingPartErr()
 	}
 
-	return err
+	return nil
 }
 
 // rawLeafAtPosition returns the bytes of the leaf at a position, which must exist.

@@ -101,12 +101,16 @@ func (l *statusLog) append(
 	l.tree.AppendWithVisitor(raw, l.db().treeNodeWriter(b))
 	l.end = endAfter(leaf)
 	metadata := newLeafMetadata(signedBatch, leaf.Position, verified)
-	err := l.counting.addLeaf(&metadata)
-	if err == nil && l.tree.Size()%checkpointInterval == 0 {
-		err = l.saveCheckpoint(b, l.tree)
+	receipt := newReceipt(index, leaf, signedBatch)
+	if err := l.counting.addLeaf(&metadata); err != nil {
+		return receipt, err
 	}
 
-	return newReceipt(index, leaf, signedBatch), err
+	if l.tree.Size()%checkpointInterval == 0 {
+		return receipt, l.saveCheckpoint(b, l.tree)
+	}
+
+	return receipt, nil
 }
 
 // truncate deletes all but the first size leaves. There must be at least one leaf to delete.
@@ -146,7 +150,11 @@ func (l *statusLog) hasPrefix(r store.Reader, s national.LogState) (bool, error)
 	}
 
 	tree, err := l.db().loadTree(r, s.Size)
-	return err == nil && tree.Root() == s.Root, err
+	if err != nil {
+		return false, err
+	}
+
+	return tree.Root() == s.Root, nil
 }
 
 // rewindLocal returns the local log to the state that the coordinator named, and saves the later

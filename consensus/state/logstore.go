@@ -94,8 +94,12 @@ func (s logStore) loadBatch(r store.Reader, index uint64) (statuslog.Leaf, *stat
 // long the log is.
 func (s logStore) loadPrefix(r store.Reader, size uint64) (*statuslog.Tree, logEnd, error) {
 	tree, err := s.loadTree(r, size)
-	if err != nil || size == 0 {
+	if err != nil {
 		return tree, logEnd{}, err
+	}
+
+	if size == 0 {
+		return tree, logEnd{}, nil // there is no last leaf
 	}
 
 	lastLeaf, err := s.loadLeaf(r, size-1)
@@ -113,11 +117,15 @@ func (s logStore) eachMetadata(r store.Reader, from, to uint64, f func(index uin
 		index++
 		return f(index-1, k)
 	})
-	if err == nil && index != to {
-		err = fmt.Errorf("the leaf metadata of %s in the database ends at index %d, expected %d", s.province, index, to)
+	if err != nil {
+		return err
 	}
 
-	return err
+	if index != to {
+		return fmt.Errorf("the leaf metadata of %s in the database ends at index %d, expected %d", s.province, index, to)
+	}
+
+	return nil
 }
 
 // maxScanGap is the distance up to which scanning to a leaf is cheaper than searching for it.
@@ -192,13 +200,21 @@ const unknownSize = 1<<64 - 1
 // that batch.
 func (s logStore) findReceipt(r store.Reader, digest trust.Digest) (Receipt, bool, error) {
 	position, found, err := BatchPosition(r, s.province, digest)
-	if err != nil || !found {
+	if err != nil {
 		return Receipt{}, false, err
 	}
 
+	if !found {
+		return Receipt{}, false, nil
+	}
+
 	index, metadata, err := s.findByPosition(r, position, 0, unknownSize)
-	if err != nil || metadata == nil {
+	if err != nil {
 		return Receipt{}, false, err
+	}
+
+	if metadata == nil {
+		return Receipt{}, false, nil
 	}
 
 	leaf, signedBatch, err := s.loadBatch(r, index)
@@ -264,8 +280,12 @@ func EachLeafMeta(
 func LeafAtPosition(r store.Reader, p *registry.Province, position uint64) (index uint64, _ *statuslog.Leaf, _ error) {
 	s := logStore{p.Code}
 	index, metadata, err := s.findByPosition(r, position, 0, p.Log.Size)
-	if err != nil || metadata == nil {
+	if err != nil {
 		return 0, nil, err
+	}
+
+	if metadata == nil {
+		return 0, nil, nil
 	}
 
 	leaf, err := s.loadLeaf(r, index)

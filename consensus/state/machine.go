@@ -190,8 +190,12 @@ func (m *Machine) apply(b *store.Batch, body any) error {
 
 	if fragment, ok := body.(*CommandFragment); ok {
 		assembledCommand, err := addFragment(b, fragment)
-		if err != nil || assembledCommand == nil {
+		if err != nil {
 			return err
+		}
+
+		if assembledCommand == nil {
+			return nil // more fragments follow
 		}
 
 		return m.apply(b, assembledCommand)
@@ -250,29 +254,37 @@ func (m *Machine) listedProvince(code trust.Province) (*province, error) {
 // requireLocal is like listedProvince, but accepts only the local province.
 func (m *Machine) requireLocal(code trust.Province) (*province, error) {
 	p, err := m.listedProvince(code)
-	if err == nil && !p.isLocal {
-		err = trust.Refuse(
+	if err != nil {
+		return p, err
+	}
+
+	if !p.isLocal {
+		return p, trust.Refuse(
 			trust.ForeignProvince,
 			"the heads of %s are signed by that province's cluster, but this is the cluster of %s",
 			code, m.localProvince,
 		)
 	}
 
-	return p, err
+	return p, nil
 }
 
 // requireForeign is like listedProvince, but refuses the local province.
 func (m *Machine) requireForeign(code trust.Province) (*province, error) {
 	p, err := m.listedProvince(code)
-	if err == nil && p.isLocal {
-		err = trust.Refuse(
+	if err != nil {
+		return p, err
+	}
+
+	if p.isLocal {
+		return p, trust.Refuse(
 			trust.ForeignProvince,
 			"the heads of %s are signed by this cluster and cannot be accepted from elsewhere",
 			code,
 		)
 	}
 
-	return p, err
+	return p, nil
 }
 
 // addProvince adds an empty province.

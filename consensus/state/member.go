@@ -94,9 +94,13 @@ func (s memberStore) addJoinToken(cmd *AddJoinToken) error {
 		return err
 	}
 
-	// The command may be a retry, and a node may have used the token since.
-	if raw, err := s.batch.Load(store.JoinTokenKey(cmd.TokenDigest)); err != nil || raw != nil {
+	storedToken, err := s.batch.Load(store.JoinTokenKey(cmd.TokenDigest))
+	if err != nil {
 		return err
+	}
+
+	if storedToken != nil {
+		return nil // the command is a retry, and a node may have used the token since
 	}
 
 	if usableCount >= maxJoinTokens {
@@ -188,8 +192,13 @@ func (s memberStore) enroll(cmd *EnrollMember) error {
 
 func (s memberStore) move(c *MoveMember) error {
 	var m Member
-	if found, err := loadOptional(s.batch, store.MemberKey(c.ID), &m); err != nil || !found {
+	found, err := loadOptional(s.batch, store.MemberKey(c.ID), &m)
+	if err != nil {
 		return err
+	}
+
+	if !found {
+		return nil // there is no record to update
 	}
 
 	m.Address = c.Address

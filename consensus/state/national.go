@@ -22,8 +22,13 @@ type nationalChain struct {
 
 func (n *nationalChain) load(v *store.View) (err error) {
 	var sequence uint64
-	if found, err := loadOptional(v, nationalSequenceKey, &sequence); err != nil || !found {
+	found, err := loadOptional(v, nationalSequenceKey, &sequence)
+	if err != nil {
 		return err
+	}
+
+	if !found {
+		return nil // no national list has been accepted
 	}
 
 	if n.list, err = loadDocument(v, store.NationalListKey(sequence), national.ReadTrusted); err != nil {

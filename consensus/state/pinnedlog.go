@@ -54,8 +54,13 @@ func (p *province) prepareLogForEpoch(b *store.Batch, target national.LogState) 
 		}
 	}
 
-	if hasTargetPrefix, err := log.hasPrefix(b, target); err != nil || hasTargetPrefix {
+	hasTargetPrefix, err := log.hasPrefix(b, target)
+	if err != nil {
 		return err
+	}
+
+	if hasTargetPrefix {
+		return nil // the leaves lead to target, so they stay
 	}
 
 	return log.moveToUnpublished(b, publishedSize)
@@ -82,8 +87,12 @@ func (l *statusLog) promoteStaged(b *store.Batch, target national.LogState) erro
 	}
 
 	tree, end, err := l.db().loadPrefix(b, target.Size)
-	if err != nil || tree.Root() != target.Root {
+	if err != nil {
 		return err
+	}
+
+	if tree.Root() != target.Root {
+		return nil // the staged leaves belong to a different log
 	}
 
 	oldSize := l.tree.Size()

@@ -249,8 +249,13 @@ func LoadProposal(
 	id trust.Digest,
 ) (p *Proposal, events []statuslog.Event, err error) {
 	p = new(Proposal)
-	if found, err := loadOptional(r, store.ProposalKey(sm3.Sum([]byte(authority)), id), p); err != nil || !found {
+	found, err := loadOptional(r, store.ProposalKey(sm3.Sum([]byte(authority)), id), p)
+	if err != nil {
 		return nil, nil, err
+	}
+
+	if !found {
+		return nil, nil, nil
 	}
 
 	_, err = loadOptional(r, store.ProposalEventsKey(id), &events)

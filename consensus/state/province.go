@@ -30,10 +30,15 @@ type provinceRecord struct {
 }
 
 func (r *provinceRecord) decodeTrees() (tree, stagedTree *statuslog.Tree, err error) {
-	if tree, err = statuslog.UnmarshalTree(r.Tree); err == nil && len(r.StagedTree) > 0 {
-		stagedTree, err = statuslog.UnmarshalTree(r.StagedTree)
+	if tree, err = statuslog.UnmarshalTree(r.Tree); err != nil {
+		return tree, nil, err
 	}
 
+	if len(r.StagedTree) == 0 {
+		return tree, nil, nil
+	}
+
+	stagedTree, err = statuslog.UnmarshalTree(r.StagedTree)
 	return tree, stagedTree, err
 }
 
@@ -187,8 +192,13 @@ func (p *province) loadHeads(v *store.View) (err error) {
 	}
 
 	var proof proofRecord
-	if found, err := loadOptional(v, store.EvidenceKey(p.code), &proof); err != nil || !found {
+	found, err := loadOptional(v, store.EvidenceKey(p.code), &proof)
+	if err != nil {
 		return err
+	}
+
+	if !found {
+		return nil // the province has not equivocated
 	}
 
 	p.equivocation, err = proof.toEvidence()

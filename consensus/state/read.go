@@ -15,8 +15,12 @@ var errStopScan = errors.New("enough")
 // loadOptional decodes the value of key into v and reports whether the key exists.
 func loadOptional(r store.Reader, key []byte, v any) (bool, error) {
 	raw, err := r.Load(key)
-	if err != nil || raw == nil {
+	if err != nil {
 		return false, err
+	}
+
+	if raw == nil {
+		return false, nil
 	}
 
 	return true, decode(raw, v)
@@ -25,18 +29,26 @@ func loadOptional(r store.Reader, key []byte, v any) (bool, error) {
 // loadRequired is loadOptional for a key that must exist.
 func loadRequired(r store.Reader, key []byte, v any) error {
 	found, err := loadOptional(r, key, v)
-	if err == nil && !found {
-		err = fmt.Errorf("key %q is missing from the database", key)
+	if err != nil {
+		return err
 	}
 
-	return err
+	if !found {
+		return fmt.Errorf("key %q is missing from the database", key)
+	}
+
+	return nil
 }
 
 // loadDocument parses the value of key with parse. It returns nil if the key is absent.
 func loadDocument[D any](r store.Reader, key []byte, parse func([]byte) (*D, error)) (*D, error) {
 	raw, err := r.Load(key)
-	if err != nil || raw == nil {
+	if err != nil {
 		return nil, err
+	}
+
+	if raw == nil {
+		return nil, nil
 	}
 
 	d, err := parse(raw)

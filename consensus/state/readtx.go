@@ -186,11 +186,12 @@ func (tx *ReadTx) StoreView() (*store.View, error) {
 // StoreReader is StoreView for callers that only load and scan. After Close, each read fails with
 // ErrClosed.
 func (tx *ReadTx) StoreReader() store.Reader {
-	if v, err := tx.StoreView(); err == nil {
-		return v
+	v, err := tx.StoreView()
+	if err != nil {
+		return closedStore{}
 	}
 
-	return closedStore{}
+	return v
 }
 
 type closedStore struct{}

@@ -138,15 +138,19 @@ func (m *Machine) provinceForUpdate(code trust.Province) (*province, error) {
 	}
 
 	p, err := m.listedProvince(code)
-	if err == nil && p.isLocal && p.log.tree.Size() != p.pinnedLogSize() {
-		err = trust.Refuse(
+	if err != nil {
+		return p, err
+	}
+
+	if p.isLocal && p.log.tree.Size() != p.pinnedLogSize() {
+		return p, trust.Refuse(
 			trust.NotReady,
 			"the leaves of %s beyond its last head have not been moved out of the log yet",
 			code,
 		)
 	}
 
-	return p, err
+	return p, nil
 }
 
 // checkMinHead rejects a head that is older than, or contradicts, the highest head of the province

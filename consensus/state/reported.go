@@ -110,10 +110,12 @@ func (r *TruncationReport) IsStored(v store.Reader) (bool, error) {
 // Apply.
 func (m *Machine) ApplyTruncationReport(b *store.Batch, index, term uint64, r *TruncationReport) (Reply, error) {
 	reply, err := ReplyFromRefusal(m.replaceReportedEvents(b, r))
-	if err == nil {
-		err = m.finishEntry(b, index, term, 0, r.digest, &reply)
+	if err != nil {
+		reply.Index = index
+		return reply, err
 	}
 
+	err = m.finishEntry(b, index, term, 0, r.digest, &reply)
 	reply.Index = index
 	return reply, err
 }

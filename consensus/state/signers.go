@@ -119,8 +119,12 @@ func (s logStore) firstDifferenceFrom(r store.Reader, listDigest trust.Digest, n
 	}
 
 	d, err := loadDocument(r, store.TrustListKey(s.province, listDigest), list.ReadCompressed)
-	if err != nil || d == nil {
+	if err != nil {
 		return 0, err
+	}
+
+	if d == nil {
+		return 0, nil // the list is not stored
 	}
 
 	return FirstSignerDifference(d.Signers(), next), nil

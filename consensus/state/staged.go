@@ -137,8 +137,12 @@ func (l *statusLog) dropSomeStaged(b *store.Batch) (done bool, err error) {
 func (l *statusLog) dropAllStaged(b *store.Batch) error {
 	for {
 		done, err := l.dropSomeStaged(b)
-		if err != nil || done {
+		if err != nil {
 			return err
+		}
+
+		if done {
+			return nil
 		}
 	}
 }

@@ -27,10 +27,15 @@ func EachSubject(
 		return err
 	}
 
+	fail := func(err error) error { return fmt.Errorf("reading the events of %s of kind %s: %w", p.Code, kind, err) }
 	emitSubject := func(subject trust.Subject, loggedEntries []statuslog.Entry) error {
 		entries, err := mergeTruncatedEvents(v, p, "", kind, subject, loggedEntries)
-		if err != nil || len(entries) == 0 || bytes.Compare(subject[:], start[:]) < 0 {
+		if err != nil {
 			return err
+		}
+
+		if len(entries) == 0 || bytes.Compare(subject[:], start[:]) < 0 {
+			return nil
 		}
 
 		return f(subject, entries)
@@ -55,13 +60,14 @@ func EachSubject(
 			return emitSubject(subject, entries)
 		})
 	})
-
-	for ; err == nil && len(pendingSubjects) > 0; pendingSubjects = pendingSubjects[1:] {
-		err = emitSubject(pendingSubjects[0], nil)
+	if err != nil {
+		return fail(err)
 	}
 
-	if err != nil {
-		return fmt.Errorf("reading the events of %s of kind %s: %w", p.Code, kind, err)
+	for _, subject := range pendingSubjects {
+		if err := emitSubject(subject, nil); err != nil {
+			return fail(err)
+		}
 	}
 
 	return nil
@@ -86,8 +92,12 @@ func eachEventGroup(
 		keys = append(keys, bytes.Clone(key))
 		return err
 	})
-	if err != nil || len(keys) == 0 {
+	if err != nil {
 		return err
+	}
+
+	if len(keys) == 0 {
+		return nil // the range has no events
 	}
 
 	return f(keys)
@@ -143,5 +153,9 @@ func LogExtends(v store.Reader, p *registry.Province, earlierLog registry.LogInf
 	}
 
 	tree, err := logStore{p.Code}.loadTree(v, earlierLog.Size)
-	return err == nil && tree.Root() == earlierLog.Root, err
+	if err != nil {
+		return false, err
+	}
+
+	return tree.Root() == earlierLog.Root, nil
 }

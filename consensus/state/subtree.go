@@ -39,21 +39,26 @@ func (s logStore) treeNodeReader(r store.Reader) statuslog.NodeLookup {
 				tree.Append(raw)
 				return nil
 			})
-			if err == nil && tree.Size() != 1<<level {
-				err = fmt.Errorf("the database has %d leaves of %s starting at index %d, expected %d",
+			if err != nil {
+				return tree.Root(), err
+			}
+
+			if tree.Size() != 1<<level {
+				return tree.Root(), fmt.Errorf("the database has %d leaves of %s starting at index %d, expected %d",
 					tree.Size(), s.province, index<<level, 1<<level)
 			}
 
-			return tree.Root(), err
+			return tree.Root(), nil
 		}
 
 		raw, err := r.Load(store.TreeNodeKey(s.province, level, index))
-		if err == nil && len(raw) != trust.HashSize {
-			err = fmt.Errorf("subtree root %d at level %d of %s is missing from the database", index, level, s.province)
-		}
-
 		if err != nil {
 			return trust.Digest{}, err
+		}
+
+		if len(raw) != trust.HashSize {
+			return trust.Digest{}, fmt.Errorf("subtree root %d at level %d of %s is missing from the database",
+				index, level, s.province)
 		}
 
 		return trust.Digest(raw), nil
@@ -82,8 +87,12 @@ func readSubtree(
 
 	start := index << level
 	leaves, err := Leaves(v, province, start, min(start+1<<level, size), maxBytes)
-	if err != nil || len(leaves) == 0 {
+	if err != nil {
 		return nil, err
+	}
+
+	if len(leaves) == 0 {
+		return nil, nil
 	}
 
 	fittingLevel := statuslog.LargestSubtreeLevel(start, start+uint64(len(leaves)), level)

@@ -227,8 +227,12 @@ func mergeTruncatedEvents(
 	}
 
 	truncatedEntries, err := loadTruncatedEntries(r, p.Code, authority, kind, subject)
-	if err != nil || len(truncatedEntries) == 0 {
+	if err != nil {
 		return loggedEntries, err
+	}
+
+	if len(truncatedEntries) == 0 {
+		return loggedEntries, nil
 	}
 
 	entries := slices.Clip(loggedEntries)

@@ -124,8 +124,12 @@ func incrementCounters(m *Machine, b *store.Batch, cmd *IncrementCounters) error
 func sweepExpiredValues(b *store.Batch, now trust.Time) error {
 	var lastSweepMinute int64
 	minute := int64(now) / 60
-	if _, err := loadOptional(b, lastSweepKey, &lastSweepMinute); err != nil || lastSweepMinute == minute {
+	if _, err := loadOptional(b, lastSweepKey, &lastSweepMinute); err != nil {
 		return err
+	}
+
+	if lastSweepMinute == minute {
+		return nil // already swept in this minute
 	}
 
 	for namespace := range numTTLNamespaces {

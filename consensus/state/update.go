@@ -185,8 +185,13 @@ func (l *statusLog) prepareExtension(
 ) (*logExtension, error) {
 	baseTree, end := l.treeWithStaged()
 	if l.stagedTree != nil && h.Log.Size < l.stagedTree.Size() {
-		if extension, err := l.extensionWithinStaged(b, h); extension != nil || err != nil {
+		extension, err := l.extensionWithinStaged(b, h)
+		if err != nil {
 			return extension, err
+		}
+
+		if extension != nil {
+			return extension, nil
 		}
 	}
 

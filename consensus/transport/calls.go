@@ -110,12 +110,16 @@ func (t *HandlerTable) Serve(ctx context.Context, callerID, kind string, request
 	}
 
 	response, err := handle(ctx, callerID, request)
-	if err == nil && len(response) > maxResponseBytes {
+	if err != nil {
+		return response, err
+	}
+
+	if len(response) > maxResponseBytes {
 		return nil, fmt.Errorf("the response to call %q is %d bytes, must be at most %d",
 			kind, len(response), maxResponseBytes)
 	}
 
-	return response, err
+	return response, nil
 }
 
 // An Endpoint is a node's HandlerTable together with its Link, which may be set after the handlers
@@ -163,11 +167,14 @@ func Poll[Resp any](
 	results := map[string]Resp{}
 	for _, id := range ids {
 		wg.Go(func() {
-			if resp, err := callMember(ctx, id); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				results[id] = resp
+			resp, err := callMember(ctx, id)
+			if err != nil {
+				return
 			}
+
+			mu.Lock()
+			defer mu.Unlock()
+			results[id] = resp
 		})
 	}
 

@@ -73,11 +73,12 @@ func (m *mutualTLSLayer) Dial(ctx context.Context, addr raft.ServerAddress) (net
 
 		return nil
 	})
-	if err == nil {
-		err = conn.HandshakeContext(ctx)
+	if err != nil {
+		rawConn.Close()
+		return nil, fmt.Errorf("connecting to %s: %w", expectedID, err)
 	}
 
-	if err != nil {
+	if err := conn.HandshakeContext(ctx); err != nil {
 		rawConn.Close()
 		return nil, fmt.Errorf("connecting to %s: %w", expectedID, err)
 	}

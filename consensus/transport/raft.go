@@ -63,13 +63,16 @@ func sendInParts(
 		sentCount += len(part.Entries)
 		part.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(sentCount))
 		accepted, err := send(&part)
-		if err != nil ||
-			!accepted ||
-			sentCount == len(req.Entries) ||
-			len(req.Entries) < minBurstEntries ||
-			time.Since(start) >= maxBurstDuration {
+		if err != nil {
 			req.Entries = req.Entries[:sentCount]
 			return err
+		}
+
+		isComplete := sentCount == len(req.Entries)
+		isBurstOver := len(req.Entries) < minBurstEntries || time.Since(start) >= maxBurstDuration
+		if !accepted || isComplete || isBurstOver {
+			req.Entries = req.Entries[:sentCount]
+			return nil // Raft handles the response, and sends any remaining entries later
 		}
 
 		part.PrevLogEntry = req.Entries[sentCount-1].Index

@@ -183,23 +183,32 @@ func (c *outboundConn) SetDeadline(t time.Time) error {
 
 // Write implements net.Conn.
 func (c *outboundConn) Write(b []byte) (sentBytes int, err error) {
-	for err == nil && sentBytes < len(b) {
-		stepDeadline := time.Now().Add(StepTimeout)
-		switch {
-		case c.minDeadline.IsZero():
-			err = c.Conn.SetWriteDeadline(stepDeadline)
-		case stepDeadline.After(c.minDeadline):
-			err = c.Conn.SetDeadline(stepDeadline)
+	for sentBytes < len(b) {
+		if err := c.extendDeadline(); err != nil {
+			return sentBytes, err
 		}
 
-		if err == nil {
-			var n int
-			n, err = c.Conn.Write(b[sentBytes:min(len(b), sentBytes+chunkBytes)])
-			sentBytes += n
+		n, err := c.Conn.Write(b[sentBytes:min(len(b), sentBytes+chunkBytes)])
+		sentBytes += n
+		if err != nil {
+			return sentBytes, err
 		}
 	}
 
-	return sentBytes, err
+	return sentBytes, nil
+}
+
+// extendDeadline allows StepTimeout for the next chunk, without shortening minDeadline.
+func (c *outboundConn) extendDeadline() error {
+	stepDeadline := time.Now().Add(StepTimeout)
+	switch {
+	case c.minDeadline.IsZero():
+		return c.Conn.SetWriteDeadline(stepDeadline)
+	case stepDeadline.After(c.minDeadline):
+		return c.Conn.SetDeadline(stepDeadline)
+	}
+
+	return nil
 }
 
 // Close implements net.Conn.

@@ -19,8 +19,12 @@ func (v *Verifier) AcceptProof(ctx context.Context, proof evidence.Proof) (state
 			return nil, err
 		}
 
-		if err := checkProof(tx.View.National, entry, province, &proof); err != nil || province.Equivocation != nil {
+		if err := checkProof(tx.View.National, entry, province, &proof); err != nil {
 			return nil, err
+		}
+
+		if province.Equivocation != nil {
+			return nil, nil // one proof is enough
 		}
 
 		return state.NewRecordProof(v.cfg.Now(), state.VerificationBasisOf(tx.View), &proof), nil

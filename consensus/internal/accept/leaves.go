@@ -38,12 +38,15 @@ func (v *Verifier) verifyLeaves(
 	}
 
 	checkedLeaves, err := checkLeaves(trustList.counterLookup(), leaves)
-	if err == nil && trustList.storedList != nil {
-		err = trustList.storedList.CorruptionErr() // an unreadable key must not cause a revocation to be ignored
-	}
-
 	if err != nil {
 		return nil, err
+	}
+
+	if trustList.storedList != nil {
+		// An unreadable key must not cause a revocation to be ignored.
+		if err := trustList.storedList.CorruptionErr(); err != nil {
+			return nil, err
+		}
 	}
 
 	if headDoc != nil {

@@ -103,15 +103,15 @@ func (v *Verifier) checkSuccessor(prev, doc *national.Document) (err error) {
 // without being stored, unless it is the first fork that contests the list in force.
 func provesFork(tx *state.ReadTx, doc *national.Document) (bool, error) {
 	fork, err := state.FindFork(tx.StoreReader(), tx.View.National, doc)
-	if err != nil || fork == nil {
+	if err != nil {
 		return false, err
 	}
 
-	predecessor, err := state.LoadNationalList(tx.StoreReader(), doc.Sequence-1)
-	if err == nil && predecessor == nil { // the fork is at the cluster's first list
-		predecessor, err = state.LoadNationalList(tx.StoreReader(), doc.Sequence)
+	if fork == nil {
+		return false, nil
 	}
 
+	predecessor, err := loadForkPredecessor(tx, doc.Sequence)
 	if err != nil {
 		return false, fmt.Errorf("reading national list %d: %w", doc.Sequence-1, err)
 	}
@@ -126,6 +126,20 @@ func provesFork(tx *state.ReadTx, doc *national.Document) (bool, error) {
 	}
 
 	return true, doc.CheckKeyProofs()
+}
+
+// loadForkPredecessor returns the national list whose keys must have signed a fork at sequence.
+func loadForkPredecessor(tx *state.ReadTx, sequence uint64) (*national.Document, error) {
+	predecessor, err := state.LoadNationalList(tx.StoreReader(), sequence-1)
+	if err != nil {
+		return nil, err
+	}
+
+	if predecessor == nil { // the fork is at the cluster's first list
+		return state.LoadNationalList(tx.StoreReader(), sequence)
+	}
+
+	return predecessor, nil
 }
 
 func isSameNationalList(raw []byte, doc *national.Document) bool {

@@ -54,11 +54,11 @@ func (v *Verifier) dropStagedLeaves(ctx context.Context, update *parsedUpdate) e
 		reply, err := v.cfg.Proposer.VerifyAndCommit(ctx, func(tx *state.ReadTx) (any, error) {
 			return v.verifyChunk(tx, update, update.FirstLeafIndex, nil)
 		})
-		if err == nil {
-			err = v.cfg.Source.WaitApplied(ctx, reply.Index)
+		if err != nil {
+			return err
 		}
 
-		if err != nil {
+		if err := v.cfg.Source.WaitApplied(ctx, reply.Index); err != nil {
 			return err
 		}
 

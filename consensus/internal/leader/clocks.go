@@ -163,11 +163,8 @@ func (c *ClockMonitor) checkTimestamp(command any) error {
 		return nil
 	}
 
-	if age := time.Duration(
-		c.cfg.Now()-timestamp,
-	) * time.Second; age.Abs() > clockTolerance(
-		c.replica.StateSource().View(),
-	) {
+	age := time.Duration(c.cfg.Now()-timestamp) * time.Second
+	if age.Abs() > clockTolerance(c.replica.StateSource().View()) {
 		return fmt.Errorf("%w: the leader's clock jumped by %s during the write", state.ErrNoLeader, age)
 	}
 
@@ -225,12 +222,13 @@ func (c *ClockMonitor) pollMembers(ctx context.Context) {
 			sentAt := time.Now()
 			localTime := c.cfg.Clock()
 			resp, err := transport.Invoke[clockResponse](ctx, c.replica.Endpoint(), id, callClock, transport.Empty{})
-			if err == nil {
-				c.readings.record(id, time.UnixMilli(resp.UnixMilli), localTime, sentAt, time.Now())
-				c.judgeClock()
+			if err != nil {
+				return resp, err
 			}
 
-			return resp, err
+			c.readings.record(id, time.UnixMilli(resp.UnixMilli), localTime, sentAt, time.Now())
+			c.judgeClock()
+			return resp, nil
 		},
 	)
 }

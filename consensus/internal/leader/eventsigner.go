@@ -208,7 +208,8 @@ func (s *EventSigner) flush(authority string, parts []*batchPart) {
 func (s *EventSigner) flushNumbered(authority string, parts []*batchPart, number uint64) {
 	for _, p := range parts {
 		reply, err := s.appendNumbered(authority, []*batchPart{p}, number)
-		if err != nil || len(reply.Receipts) != 1 {
+		isRefused := len(reply.Receipts) != 1
+		if err != nil || isRefused {
 			failParts([]*batchPart{p}, reply, err)
 			continue
 		}
@@ -235,12 +236,7 @@ func (s *EventSigner) finishIfDuplicate(authority string, part *batchPart) bool 
 	tx := s.proposer.replica.StateSource().ReadTx()
 	defer tx.Close()
 
-	var priorResult *state.PriorResult
-	db, err := tx.StoreView()
-	if local := tx.View.Provinces[s.cfg.LocalProvince]; err == nil && local != nil {
-		priorResult, err = state.LoadPriorResult(db, local, authority, part.IdempotencyKey)
-	}
-
+	priorResult, err := s.loadPriorResult(tx, authority, part.IdempotencyKey)
 	switch {
 	case err != nil:
 		finishWrites(part.writes, state.Reply{}, err)
@@ -258,6 +254,21 @@ func (s *EventSigner) finishIfDuplicate(authority string, part *batchPart) bool 
 	}
 
 	return true
+}
+
+// loadPriorResult returns the result of an earlier request with the same idempotency key, or nil.
+func (s *EventSigner) loadPriorResult(tx *state.ReadTx, authority, key string) (*state.PriorResult, error) {
+	db, err := tx.StoreView()
+	if err != nil {
+		return nil, err
+	}
+
+	local := tx.View.Provinces[s.cfg.LocalProvince]
+	if local == nil {
+		return nil, nil
+	}
+
+	return state.LoadPriorResult(db, local, authority, key)
 }
 
 // appendNumbered signs the parts as the authority's batch with the given number and proposes it.

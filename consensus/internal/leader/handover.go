@@ -45,8 +45,12 @@ func (l *leaderLoop) maybeHandOverLeadership(ctx context.Context, keyServerDownt
 			"error",
 			err,
 		)
-		if err == nil || !l.replica.IsLeader() {
+		if err == nil {
 			return
+		}
+
+		if !l.replica.IsLeader() {
+			return // the transfer failed, but this node has lost the leadership anyway
 		}
 	}
 }

@@ -177,7 +177,12 @@ func (s *headSigner) nextHeadDue(tx *state.ReadTx, province *registry.Province) 
 		return key, minWait
 	}
 
-	if pending, err := s.pendingPayload(tx); err != nil || pending != nil {
+	pending, err := s.pendingPayload(tx)
+	if err != nil {
+		return key, minWait // signHead repeats the read and reports the error
+	}
+
+	if pending != nil {
 		return key, minWait
 	}
 
@@ -279,8 +284,13 @@ func (s *headSigner) signHead(ctx context.Context, key *sm2sig.PrivateKey) error
 	}
 
 	if payload == nil {
-		if payload, payloadIndex, err = s.commitPayload(ctx); err != nil || payload == nil {
+		payload, payloadIndex, err = s.commitPayload(ctx)
+		if err != nil {
 			return err
+		}
+
+		if payload == nil {
+			return nil // no head is waiting for a signature
 		}
 	}
 

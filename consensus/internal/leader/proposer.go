@@ -86,8 +86,12 @@ func (p *Proposer) VerifyAndCommit(ctx context.Context, verify func(*state.ReadT
 			continue
 		}
 
-		if err != nil || command == nil {
+		if err != nil {
 			return state.Reply{}, err
+		}
+
+		if command == nil {
+			return state.Reply{}, nil // nothing to propose
 		}
 
 		reply, err := p.proposeGrouped(ctx, command)
@@ -243,8 +247,12 @@ func (p *Proposer) proposeFragments(ctx context.Context, command []byte) (reply 
 				state.ErrNoLeader, fragment.Index+1, fragment.Count, err)
 		}
 
-		if err != nil || reply.Outcome != state.Applied {
+		if err != nil {
 			return reply, err
+		}
+
+		if reply.Outcome != state.Applied {
+			return reply, nil // the reply says why the fragment was not applied
 		}
 	}
 

@@ -115,8 +115,12 @@ func (r *Recoverer) RecoverIfHeadLost(ctx context.Context, headDoc *head.Documen
 // heads, so their absence does not prove a loss.
 func (r *Recoverer) isLostHead(view *registry.View, headDoc *head.Document) bool {
 	entry, province, err := view.Member(headDoc.Province)
-	if err != nil || !province.IsLocal || headDoc.Epoch != entry.Epoch || entry.InCompromisedEpoch() ||
-		headDoc.CheckSigned(entry) != nil {
+	if err != nil {
+		return false
+	}
+
+	isOwnCurrentEpoch := province.IsLocal && headDoc.Epoch == entry.Epoch
+	if !isOwnCurrentEpoch || entry.InCompromisedEpoch() || headDoc.CheckSigned(entry) != nil {
 		return false
 	}
 
@@ -251,7 +255,11 @@ func (r *Recoverer) Evaluate(view *registry.View, headReports []replica.HeadRepo
 		hasResponded[report.Province] = hasResponded[report.Province] || !report.IsLagging
 		for _, raw := range report.Heads {
 			headDoc, err := head.Read(raw)
-			if err != nil || isLocalAndCompromised(view, headDoc.Province) {
+			if err != nil {
+				continue
+			}
+
+			if isLocalAndCompromised(view, headDoc.Province) {
 				continue
 			}
 
@@ -287,8 +295,11 @@ func (r *Recoverer) Evaluate(view *registry.View, headReports []replica.HeadRepo
 				return findings
 			}
 
-			if err == nil &&
-				(highestHeads[headDoc.Province] == nil || highestHeads[headDoc.Province].Sequence < headDoc.Sequence) {
+			if err != nil {
+				continue
+			}
+
+			if highest := highestHeads[headDoc.Province]; highest == nil || highest.Sequence < headDoc.Sequence {
 				highestHeads[headDoc.Province] = headDoc
 			}
 		}
@@ -345,7 +356,11 @@ func isLocalAndCompromised(v *registry.View, province trust.Province) bool {
 // up on its sender.
 func mayUseDroppedKey(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
-	if err != nil || !p.IsLocal || h.Epoch != entry.Epoch {
+	if err != nil {
+		return false
+	}
+
+	if !p.IsLocal || h.Epoch != entry.Epoch {
 		return false
 	}
 
@@ -357,7 +372,11 @@ func mayUseDroppedKey(v *registry.View, h *head.Document) bool {
 // can supply them. The head's key may have been replaced, so the claim is not verified.
 func pinsTruncatedLeaves(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
-	if err != nil || h.Province != v.LocalProvince || h.Epoch >= entry.Epoch || entry.LogState == nil {
+	if err != nil {
+		return false
+	}
+
+	if h.Province != v.LocalProvince || h.Epoch >= entry.Epoch || entry.LogState == nil {
 		return false
 	}
 
@@ -373,7 +392,11 @@ func NewerNationalSequence(view *registry.View, headReports []replica.HeadReport
 	for _, report := range headReports {
 		for _, raw := range report.Heads {
 			headDoc, err := head.Read(raw)
-			if err != nil || headDoc.NationalList.Sequence <= view.National.Sequence {
+			if err != nil {
+				continue
+			}
+
+			if headDoc.NationalList.Sequence <= view.National.Sequence {
 				continue
 			}
 
@@ -418,7 +441,11 @@ var errHeadAlreadyStored = errors.New("the head is already stored")
 // otherHead, and if so, how.
 func (r *Recoverer) findConflict(view *registry.View, headDoc, otherHead *head.Document) (string, bool) {
 	entry, p, err := view.Member(headDoc.Province)
-	if err != nil || !p.IsLocal || headDoc.Epoch != entry.Epoch || headDoc.CheckSigned(entry) != nil {
+	if err != nil {
+		return "", false
+	}
+
+	if !p.IsLocal || headDoc.Epoch != entry.Epoch || headDoc.CheckSigned(entry) != nil {
 		return "", false
 	}
 

@@ -49,14 +49,9 @@ type addressChange struct {
 // load reads the stored addresses before Raft starts. If the file is corrupt, uncommitted moves are
 // forgotten.
 func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
-	raw, err := dir.ReadFile(addressesFile, maxAddressesBytes)
+	contents, err := readStoredAddresses(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
-	}
-
-	var contents storedAddresses
-	if err == nil {
-		err = strictjson.Unmarshal(raw, &contents)
 	}
 
 	if err != nil {
@@ -66,6 +61,17 @@ func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
 	}
 
 	a.contents = contents
+}
+
+func readStoredAddresses(dir *datadir.Dir) (storedAddresses, error) {
+	var contents storedAddresses
+	raw, err := dir.ReadFile(addressesFile, maxAddressesBytes)
+	if err != nil {
+		return contents, err
+	}
+
+	err = strictjson.Unmarshal(raw, &contents)
+	return contents, err
 }
 
 // detectAddressChanges compares the configuration with that of the last start and returns the new
@@ -111,17 +117,18 @@ func (a *addressBook) detectAddressChanges(
 }
 
 func (a storedAddresses) write(dir *datadir.Dir) error {
+	fail := func(err error) error { return fmt.Errorf("storing the addresses of the members: %w", err) }
 	raw, err := strictjson.Marshal(a)
-	if err == nil && len(raw) > maxAddressesBytes {
-		err = fmt.Errorf("size is %d bytes, must be at most %d", len(raw), maxAddressesBytes)
-	}
-
-	if err == nil {
-		err = dir.WriteFile(addressesFile, raw)
-	}
-
 	if err != nil {
-		return fmt.Errorf("storing the addresses of the members: %w", err)
+		return fail(err)
+	}
+
+	if len(raw) > maxAddressesBytes {
+		return fail(fmt.Errorf("size is %d bytes, must be at most %d", len(raw), maxAddressesBytes))
+	}
+
+	if err := dir.WriteFile(addressesFile, raw); err != nil {
+		return fail(err)
 	}
 
 	return nil

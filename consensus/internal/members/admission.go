@@ -58,7 +58,9 @@ func (n *Network) evaluateHello(remote hello, startSequence uint64) handshakeRes
 	localIdentity := n.cfg.DataDir.Identity()
 	knownIncarnation := n.incarnationOf(remote.ID)
 	addr := raft.ServerAddress(remote.Address)
-	switch server, err := replica.FindServer(n.raftServers(), remote.ID); {
+	server, err := replica.FindServer(n.raftServers(), remote.ID)
+	isInRaftConfig := err == nil
+	switch {
 	case remote.Version != protocolVersion:
 		return handshakeResultf(
 			statusUnknownNode,
@@ -77,7 +79,7 @@ func (n *Network) evaluateHello(remote hello, startSequence uint64) handshakeRes
 		return handshakeResultf(statusRemoved, "%s was removed from the cluster", remote.ID)
 	case !slices.Contains(replica.ServerIDs(n.Servers()), remote.ID):
 		return handshakeResultf(statusUnknownNode, "%.100q is not a member of the cluster", remote.ID)
-	case err == nil && !n.addressBook.mayBeAt(server, addr) && remote.ConfigIndex <= n.raftConfigIndex():
+	case isInRaftConfig && !n.addressBook.mayBeAt(server, addr) && remote.ConfigIndex <= n.raftConfigIndex():
 		return handshakeResultf(
 			statusWrongAddress,
 			"the cluster expects %s at %s, but this process claims to be at %.100q",

@@ -108,10 +108,11 @@ func newNonce() (n [16]byte) {
 
 func sendFrame(w io.Writer, v any) error {
 	body, err := transport.Marshal(v)
-	if err == nil {
-		_, err = w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(body))), body...))
+	if err != nil {
+		return err
 	}
 
+	_, err = w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(body))), body...))
 	return err
 }
 
@@ -166,13 +167,14 @@ func readHello(r io.Reader) (msg hello, err error) {
 
 	if msg.Version == protocolVersion {
 		err = transport.Unmarshal(raw, &msg)
-	} else {
-		err = transport.Unmarshal(fields[3], &msg.ID)
-		if err == nil {
-			err = transport.Unmarshal(fields[9], &msg.Nonce)
-		}
+		return msg, err
 	}
 
+	if err := transport.Unmarshal(fields[3], &msg.ID); err != nil {
+		return msg, err
+	}
+
+	err = transport.Unmarshal(fields[9], &msg.Nonce)
 	return msg, err
 }
 
@@ -379,9 +381,13 @@ func (c *inboundConn) Read(b []byte) (int, error) {
 	}
 
 	n, err := c.Conn.Read(b)
-	if err == nil && !c.network.IsParticipating() { // checked afterwards, because the read may block for a long time
+	if err != nil {
+		return n, err
+	}
+
+	if !c.network.IsParticipating() { // checked afterwards, because the read may block for a long time
 		return 0, io.EOF
 	}
 
-	return n, err
+	return n, nil
 }

@@ -149,13 +149,14 @@ func (m *Manager) checkJoin(ctx context.Context, req JoinRequest) error {
 		return err
 	}
 
-	err := m.replica.VerifyLeader(ctx)
-	if err == nil && !m.proposer.IsReady() { // the previous leader may have issued the token
-		err = m.replica.Barrier(ctx)
+	if err := m.replica.VerifyLeader(ctx); err != nil {
+		return err
 	}
 
-	if err != nil {
-		return err
+	if !m.proposer.IsReady() { // the previous leader may have issued the token
+		if err := m.replica.Barrier(ctx); err != nil {
+			return err
+		}
 	}
 
 	tx := m.replica.StateSource().ReadTx()
@@ -167,11 +168,15 @@ func (m *Manager) checkJoin(ctx context.Context, req JoinRequest) error {
 	}
 
 	raw, err := db.Load(store.JoinTokenKey(req.Token))
-	if err == nil && raw == nil {
-		err = trust.Refuse(trust.BadToken, "unknown join token: it was not issued by this cluster")
+	if err != nil {
+		return err
 	}
 
-	return err
+	if raw == nil {
+		return trust.Refuse(trust.BadToken, "unknown join token: it was not issued by this cluster")
+	}
+
+	return nil
 }
 
 func (m *Manager) checkAddress(address string) error {
@@ -253,8 +258,12 @@ func (m *Manager) move(ctx context.Context, id, address string) error {
 
 func (m *Manager) promote(ctx context.Context, id string, force bool) error {
 	server, err := m.replica.Server(id)
-	if err != nil || server.Suffrage == raft.Voter {
+	if err != nil {
 		return err
+	}
+
+	if server.Suffrage == raft.Voter {
+		return nil // already a voter
 	}
 
 	if !force {
@@ -296,8 +305,12 @@ func (m *Manager) autoPromote(ctx context.Context, id string) error {
 
 func (m *Manager) demote(ctx context.Context, id string, force bool) error {
 	server, err := m.replica.Server(id)
-	if err != nil || server.Suffrage != raft.Voter {
+	if err != nil {
 		return err
+	}
+
+	if server.Suffrage != raft.Voter {
+		return nil // already without a vote
 	}
 
 	if err := m.prepareVoterRemoval(ctx, id, force); err != nil {

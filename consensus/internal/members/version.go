@@ -68,10 +68,11 @@ func (m *Monitor) Versions(ctx context.Context) (versions ClusterVersions, err e
 	defer tx.Close()
 
 	db, err := tx.StoreView()
-	if err == nil {
-		versions.InForce, err = state.ClusterVersion(db)
+	if err != nil {
+		return versions, err
 	}
 
+	versions.InForce, err = state.ClusterVersion(db)
 	return versions, err
 }
 

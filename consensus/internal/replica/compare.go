@@ -39,11 +39,15 @@ func (dd *DivergenceDetector) handleDigestRequest(
 
 	_ = dd.replica.stateSource.WaitApplied(ctx, req.Index)
 	localDigest, err := dd.DigestAt(req.Index)
-	if err == nil && localDigest.Index == req.Index && localDigest.Digest == req.Digest {
+	if err != nil {
+		return localDigest, err
+	}
+
+	if localDigest.Index == req.Index && localDigest.Digest == req.Digest {
 		dd.recordMatch(callerID, req.Index)
 	}
 
-	return localDigest, err
+	return localDigest, nil
 }
 
 // DigestAt returns this node's digest at an entry, or at its last applied entry if that is earlier.
@@ -88,15 +92,19 @@ func (dd *DivergenceDetector) CompareDigests(ctx context.Context, index uint64) 
 	voters := dd.replica.Voters()
 	dd.update(func() { dd.voters = voters })
 	localDigest, err := dd.DigestAt(index)
-	if err != nil || localDigest.Index == 0 {
+	if err != nil {
 		return
+	}
+
+	if localDigest.Index == 0 {
+		return // no digest is stored yet
 	}
 
 	matchCount := 0
 	firstMismatchIndex := LatestIndex
 	for _, remote := range dd.PollDigests(ctx, voters, localDigest) {
 		switch expected, err := dd.DigestAt(remote.Index); {
-		case err != nil || expected.Index != remote.Index:
+		case err != nil, expected.Index != remote.Index: // this node has no digest to compare with
 		case expected.Digest != remote.Digest:
 			firstMismatchIndex = min(firstMismatchIndex, remote.Index)
 		default:
@@ -160,8 +168,12 @@ func (dd *DivergenceDetector) PollDigests(
 // the majority and stops if it is not. Without a majority it waits for an operator.
 func (dd *DivergenceDetector) resolveMismatch(ctx context.Context, voters []string, index uint64) {
 	localDigest, err := dd.DigestAt(index)
-	if err != nil || localDigest.Index != index {
+	if err != nil {
 		return
+	}
+
+	if localDigest.Index != index {
+		return // this node has no digest of that entry
 	}
 
 	digests := dd.PollDigests(ctx, voters, localDigest)

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -35,11 +36,11 @@ func (f *FSM) load() error {
 	defer db.Close()
 
 	version, err := state.ClusterVersion(db)
-	if err == nil {
-		err = f.recordClusterVersion(version)
+	if err != nil {
+		return err
 	}
 
-	if err != nil {
+	if err := f.recordClusterVersion(version); err != nil {
 		return err
 	}
 
@@ -97,12 +98,7 @@ func (f *FSM) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 // entries that were applied before a restart. If an entry cannot be applied, nothing is written,
 // all entries fail, and the node stops.
 func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
-	replies := make([]any, len(logs))
-	err := f.replica.supervisor.Failure()
-	if err == nil {
-		err = f.apply(logs, replies)
-	}
-
+	replies, err := f.apply(logs)
 	if err != nil {
 		f.fail(f.replica.supervisor.ExitIfDiskError(err))
 		return slices.Repeat([]any{state.ErrStopped}, len(logs))
@@ -111,9 +107,39 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	return replies
 }
 
-func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
+// apply applies and commits the entries, and returns a reply for each.
+func (f *FSM) apply(logs []*raft.Log) ([]any, error) {
+	if err := f.replica.supervisor.Failure(); err != nil {
+		return nil, err
+	}
+
 	batch := f.replica.store.NewBatch()
-	changed := false
+	replies, changed, err := f.applyToBatch(batch, logs)
+	if err != nil {
+		batch.Discard()
+		return nil, err
+	}
+
+	if !changed {
+		batch.Discard()
+		return replies, nil // all entries were skipped
+	}
+
+	if err := batch.Commit(); err != nil {
+		return nil, err
+	}
+
+	f.publish()
+	if f.retention == nil || f.machine.AppliedIndex() != logs[len(logs)-1].Index {
+		return replies, nil
+	}
+
+	return replies, f.retention.recordApplied(logs)
+}
+
+// applyToBatch writes the effects of the entries to batch. changed is false if it skipped them all.
+func (f *FSM) applyToBatch(batch *store.Batch, logs []*raft.Log) (replies []any, changed bool, err error) {
+	replies = make([]any, len(logs))
 	for i, entry := range logs {
 		switch {
 		case entry.Index <= f.machine.AppliedIndex():
@@ -129,32 +155,18 @@ func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
 			replies[i], err = f.machine.Apply(batch, entry.Index, entry.Term, entry.Data)
 		}
 
-		if err == nil {
-			err = f.recordClusterVersion(f.machine.ClusterVersion())
+		if err != nil {
+			return nil, false, err
 		}
 
-		if err != nil {
-			break
+		if err := f.recordClusterVersion(f.machine.ClusterVersion()); err != nil {
+			return nil, false, err
 		}
 
 		changed = true
 	}
 
-	if err != nil || !changed {
-		batch.Discard()
-		return err
-	}
-
-	if err = batch.Commit(); err != nil {
-		return err
-	}
-
-	f.publish()
-	if f.retention == nil || f.machine.AppliedIndex() != logs[len(logs)-1].Index {
-		return nil
-	}
-
-	return f.retention.recordApplied(logs)
+	return replies, changed, nil
 }
 
 // Snapshot returns a snapshot that syncs the state when Raft persists it. It fails on an outdated
@@ -200,8 +212,12 @@ func (f *FSM) Restore(archive io.ReadCloser) error {
 	f.replica.cfg.Logger.Info("restored the state from a snapshot",
 		"applied", f.machine.AppliedIndex(), "duration", time.Since(start))
 	index, term, err := f.replica.store.LastApplied()
-	if err != nil || f.retention == nil {
+	if err != nil {
 		return err
+	}
+
+	if f.retention == nil {
+		return nil
 	}
 
 	return f.retention.log.onSnapshotInstalled(index, term)

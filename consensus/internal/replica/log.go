@@ -33,10 +33,12 @@ func readUint64(s raft.StableStore, key []byte) (uint64, error) {
 
 // LogBounds returns the first and the last index of a log.
 func LogBounds(s raft.LogStore) (first, last uint64, err error) {
-	if first, err = s.FirstIndex(); err == nil {
-		last, err = s.LastIndex()
+	first, err = s.FirstIndex()
+	if err != nil {
+		return first, last, err
 	}
 
+	last, err = s.LastIndex()
 	return first, last, err
 }
 
@@ -102,8 +104,12 @@ func (l *Log) Close() error {
 // would. The vote is unchanged.
 func (l *Log) RaiseTerm(term uint64) error {
 	currentTerm, err := readUint64(l, keyCurrentTerm)
-	if err != nil || currentTerm >= term {
+	if err != nil {
 		return err
+	}
+
+	if currentTerm >= term {
+		return nil // a term never decreases
 	}
 
 	return l.SetUint64(keyCurrentTerm, term)
@@ -189,12 +195,16 @@ func (l *Log) clearIfInconsistent(appliedIndex, appliedTerm, lastIndex uint64) (
 	if lastIndex >= appliedIndex {
 		var entry raft.Log
 		err := l.GetLog(appliedIndex, &entry)
-		if errors.Is(err, raft.ErrLogNotFound) || (err == nil && entry.Term == appliedTerm) {
-			return lastIndex, nil
+		if errors.Is(err, raft.ErrLogNotFound) {
+			return lastIndex, nil // the log begins after the applied entry
 		}
 
 		if err != nil {
 			return 0, fmt.Errorf("reading the Raft log: %w", err)
+		}
+
+		if entry.Term == appliedTerm {
+			return lastIndex, nil
 		}
 	}
 
@@ -213,21 +223,34 @@ func bootstrap(
 	snapshots raft.SnapshotStore,
 	raftTransport raft.Transport,
 ) error {
-	exists, err := raft.HasExistingState(logs, logs, snapshots)
-	if err == nil && exists && !hasRun {
-		if exists, err = isBootstrapped(logs, snapshots); err == nil && !exists {
-			err = logs.SetUint64(keyCurrentTerm, 0)
+	fail := func(err error) error { return fmt.Errorf("bootstrapping the cluster: %w", err) }
+	hasState, err := raft.HasExistingState(logs, logs, snapshots)
+	if err != nil {
+		return fail(err)
+	}
+
+	if hasState && hasRun {
+		return nil
+	}
+
+	if hasState {
+		isComplete, err := isBootstrapped(logs, snapshots)
+		if err != nil {
+			return fail(err)
+		}
+
+		if isComplete {
+			return nil
+		}
+
+		if err := logs.SetUint64(keyCurrentTerm, 0); err != nil {
+			return fail(err)
 		}
 	}
 
-	if err == nil && !exists {
-		err = raft.BootstrapCluster(
-			cfg.RaftConfig(), logs, logs, snapshots, raftTransport, raft.Configuration{Servers: cfg.Founders()},
-		)
-	}
-
-	if err != nil {
-		return fmt.Errorf("bootstrapping the cluster: %w", err)
+	founders := raft.Configuration{Servers: cfg.Founders()}
+	if err := raft.BootstrapCluster(cfg.RaftConfig(), logs, logs, snapshots, raftTransport, founders); err != nil {
+		return fail(err)
 	}
 
 	return nil
@@ -285,8 +308,12 @@ func (f *failStopLog) onSnapshotInstalled(index, term uint64) error {
 	}
 
 	first, last, err := LogBounds(f)
-	if err != nil || first == 0 {
+	if err != nil {
 		return f.failOnWriteError(err)
+	}
+
+	if first == 0 {
+		return nil // the log is empty
 	}
 
 	if last > index {
@@ -317,14 +344,18 @@ func (f *failStopLog) GetLog(index uint64, l *raft.Log) error {
 	}
 
 	err := f.LogStore.GetLog(index, l)
-	if err == nil {
-		f.pins.advance(l, f.LogStore)
-	} else if !errors.Is(err, raft.ErrLogNotFound) {
-		err = fmt.Errorf("reading the Raft log: %w", err)
-		f.onFailure(err)
+	if errors.Is(err, raft.ErrLogNotFound) {
+		return err
 	}
 
-	return err
+	if err != nil {
+		err = fmt.Errorf("reading the Raft log: %w", err)
+		f.onFailure(err)
+		return err
+	}
+
+	f.pins.advance(l, f.LogStore)
+	return nil
 }
 
 // StoreLog implements raft.LogStore.

@@ -85,11 +85,15 @@ func newDivergedError(reason string) error {
 // StopError if the node has diverged.
 func ClaimDataDir(cfg Config) (*datadir.Dir, error) {
 	dir, err := datadir.Claim(cfg.FileSystem(), cfg.Dir, cfg.Identity())
-	if err == nil && dir.Identity().Diverged != "" {
+	if err != nil {
+		return dir, err
+	}
+
+	if dir.Identity().Diverged != "" {
 		return nil, newDivergedError(dir.Identity().Diverged)
 	}
 
-	return dir, err
+	return dir, nil
 }
 
 // Open opens the state and the Raft log in dir. The caller must call Close even after an error.
@@ -174,12 +178,14 @@ func (r *Replica) Start(raftTransport raft.Transport) error {
 	}
 
 	term, err := readUint64(log, keyCurrentTerm)
-	if err == nil && term > 0 {
-		err = r.dataDir.UpdateIdentity(func(id *datadir.Identity) { id.Begun = true })
-	}
-
 	if err != nil {
 		return err
+	}
+
+	if term > 0 {
+		if err := r.dataDir.UpdateIdentity(func(id *datadir.Identity) { id.Begun = true }); err != nil {
+			return err
+		}
 	}
 
 	r.fsm.retention = &logRetention{log: log, maxBytes: r.cfg.MaxLogBytes, syncState: r.snapshots.syncState}

@@ -75,8 +75,12 @@ func ReadSnapshotMeta(s *store.Store) (*raft.SnapshotMeta, error) {
 	defer view.Close()
 
 	index, term, err := view.LastApplied()
-	if err != nil || index == 0 {
+	if err != nil {
 		return nil, err
+	}
+
+	if index == 0 {
+		return nil, nil // no entry has been applied
 	}
 
 	storedConfiguration, err := view.Load(raftConfigurationKey)
@@ -169,12 +173,12 @@ func (s *SnapshotStore) Stats() (installCount uint64, syncedAt *time.Time) {
 
 // syncState makes the state durable.
 func (s *SnapshotStore) syncState() error {
-	err := s.store.Sync()
-	if err == nil {
-		s.markSynced()
+	if err := s.store.Sync(); err != nil {
+		return err
 	}
 
-	return err
+	s.markSynced()
+	return nil
 }
 
 func (s *SnapshotStore) markSynced() { s.syncedAt.Store(new(s.clock())) }

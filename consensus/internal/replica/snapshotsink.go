@@ -115,13 +115,7 @@ func (s *snapshotSink) Close() error {
 	}
 
 	s.snapshots.pendingTransfer.Store(s.withPhase("verifying"))
-	header, err := s.archive.Finish()
-	if err == nil && (header.Index != s.meta.Index || header.Term != s.meta.Term) {
-		s.archive.Discard()
-		err = fmt.Errorf("the leader announced entry %d of term %d, but its archive is at entry %d of term %d",
-			s.meta.Index, s.meta.Term, header.Index, header.Term)
-	}
-
+	header, err := s.finishArchive()
 	if err != nil {
 		s.snapshots.pendingTransfer.Store(nil)
 		s.archive = nil
@@ -131,6 +125,23 @@ func (s *snapshotSink) Close() error {
 	s.snapshots.pendingTransfer.Store(s.withPhase("installing"))
 	s.snapshots.log.Info("received and verified a snapshot", "entry", header.Index, "bytes", header.Size)
 	return nil
+}
+
+// finishArchive verifies the archive and compares it with the leader's announcement. After an error
+// the archive has been discarded.
+func (s *snapshotSink) finishArchive() (store.ArchiveHeader, error) {
+	header, err := s.archive.Finish()
+	if err != nil {
+		return header, err
+	}
+
+	if header.Index != s.meta.Index || header.Term != s.meta.Term {
+		s.archive.Discard()
+		return header, fmt.Errorf("the leader announced entry %d of term %d, but its archive is at entry %d of term %d",
+			s.meta.Index, s.meta.Term, header.Index, header.Term)
+	}
+
+	return header, nil
 }
 
 // Cancel discards the archive.

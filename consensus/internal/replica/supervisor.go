@@ -87,14 +87,17 @@ func (s *Supervisor) BeginTask() (done func(), err error) {
 // Go runs f as a task in a new goroutine, unless Drain has begun. If f returns an error, the node
 // stops.
 func (s *Supervisor) Go(f func() error) {
-	if done, err := s.BeginTask(); err == nil {
-		go func() {
-			defer done()
-			if err := f(); err != nil {
-				s.fail(err)
-			}
-		}()
+	done, err := s.BeginTask()
+	if err != nil {
+		return
 	}
+
+	go func() {
+		defer done()
+		if err := f(); err != nil {
+			s.fail(err)
+		}
+	}()
 }
 
 // Drain rejects new tasks and waits for the running ones. It must precede the shutdown of Raft,

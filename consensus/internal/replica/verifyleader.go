@@ -28,12 +28,15 @@ func (t stampingTransport) AppendEntries(
 	resp *raft.AppendEntriesResponse,
 ) error {
 	stamp := heartbeatStamp{req.Term, t.replica.verifyLeaderCount.Load()}
-	err := t.fullTransport.AppendEntries(id, target, req, resp)
-	if err == nil && resp.Success && isHeartbeat(req) {
+	if err := t.fullTransport.AppendEntries(id, target, req, resp); err != nil {
+		return err
+	}
+
+	if resp.Success && isHeartbeat(req) {
 		t.replica.acceptedHeartbeats.Store(string(id), stamp)
 	}
 
-	return err
+	return nil
 }
 
 func isHeartbeat(req *raft.AppendEntriesRequest) bool {
@@ -54,9 +57,12 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 func (r *Replica) VerifyLeader(ctx context.Context) error {
 	callNumber := r.verifyLeaderCount.Add(1)
 	for attempt := 0; ; attempt++ {
-		err := r.Await(ctx, (*raft.Raft).VerifyLeader)
-		if err != nil || r.hasQuorumSince(heartbeatStamp{r.Raft().CurrentTerm(), callNumber}) {
+		if err := r.Await(ctx, (*raft.Raft).VerifyLeader); err != nil {
 			return wrapNoLeader(err)
+		}
+
+		if r.hasQuorumSince(heartbeatStamp{r.Raft().CurrentTerm(), callNumber}) {
+			return nil
 		}
 
 		if attempt > 0 {

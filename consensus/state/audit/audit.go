@@ -266,17 +266,7 @@ func (a *Auditor) auditNationalChain(
 			return newVerificationError(err, "the national list after number %d", sequenceOf(latestList))
 		}
 
-		if latestList == nil {
-			err = doc.CheckPinned(a.cfg.Pin)
-		} else {
-			err = doc.CheckFollows(latestList)
-		}
-
-		if err == nil && string(key) != string(store.NationalListKey(doc.Sequence)) {
-			err = errors.New("the list is stored under the wrong number")
-		}
-
-		if err != nil {
+		if err := a.checkNationalList(key, doc, latestList); err != nil {
 			return newVerificationError(err, "national list %d", doc.Sequence)
 		}
 
@@ -301,6 +291,26 @@ func (a *Auditor) auditNationalChain(
 	}
 
 	return entriesByProvince, latestList, err
+}
+
+// checkNationalList verifies the list that is stored under key. prev is nil for the first list.
+func (a *Auditor) checkNationalList(key []byte, doc, prev *national.Document) error {
+	var err error
+	if prev == nil {
+		err = doc.CheckPinned(a.cfg.Pin)
+	} else {
+		err = doc.CheckFollows(prev)
+	}
+
+	if err != nil {
+		return err
+	}
+
+	if string(key) != string(store.NationalListKey(doc.Sequence)) {
+		return errors.New("the list is stored under the wrong number")
+	}
+
+	return nil
 }
 
 func sequenceOf(d *national.Document) uint64 {

@@ -183,8 +183,12 @@ func (a *Auditor) auditFindings(
 	nationalList *national.Document,
 ) error {
 	storedFacts, err := state.LoadListFacts(v, province)
-	if err != nil || storedFacts == nil || nationalList == nil {
+	if err != nil {
 		return err
+	}
+
+	if storedFacts == nil || nationalList == nil {
+		return nil // there are no findings to audit
 	}
 
 	entry, listed := nationalList.Province(province)

@@ -29,8 +29,12 @@ func (a *Auditor) auditLog(ctx context.Context, province trust.Province, onProgr
 
 		done, err := a.auditChunk(ctx, v, province)
 		v.Close()
-		if err != nil || done {
+		if err != nil {
 			return err
+		}
+
+		if done {
+			return nil
 		}
 
 		if onProgress != nil {
@@ -134,18 +138,23 @@ func (a *Auditor) appendLeaf(v *store.View, province trust.Province, raw []byte)
 			continue
 		}
 
-		rebuiltTree, err := buildTree(v, province, n.Start(), n.Start()+1<<n.Level)
-		if err == nil {
-			n.Hash = rebuiltTree.Root()
-			err = state.CheckStoredTreeNode(v, province, n)
-		}
-
-		if err != nil {
+		if err := recheckTreeNode(v, province, n); err != nil {
 			return newVerificationError(err, "subtree root %d at level %d of the log of %s", n.Index, n.Level, province)
 		}
 	}
 
 	return nil
+}
+
+// recheckTreeNode compares a stored subtree root with the leaves that are now stored below it.
+func recheckTreeNode(v *store.View, province trust.Province, n statuslog.Node) error {
+	rebuiltTree, err := buildTree(v, province, n.Start(), n.Start()+1<<n.Level)
+	if err != nil {
+		return err
+	}
+
+	n.Hash = rebuiltTree.Root()
+	return state.CheckStoredTreeNode(v, province, n)
 }
 
 // buildTree returns the tree of the leaves at [from, to) alone.
@@ -155,11 +164,16 @@ func buildTree(v *store.View, province trust.Province, from, to uint64) (*status
 		tree.Append(raw)
 		return nil
 	})
-	if err == nil && tree.Size() != to-from {
-		err = fmt.Errorf("the database has %d leaves starting at index %d, expected %d", tree.Size(), from, to-from)
+	if err != nil {
+		return tree, err
 	}
 
-	return tree, err
+	if tree.Size() != to-from {
+		return tree, fmt.Errorf("the database has %d leaves starting at index %d, expected %d",
+			tree.Size(), from, to-from)
+	}
+
+	return tree, nil
 }
 
 // checkRoot compares the computed root with the tree that heads are made from. A new epoch may have
@@ -170,18 +184,15 @@ func (a *Auditor) checkRoot(v *store.View, province trust.Province, log state.St
 		return nil
 	}
 
+	fail := func(err error) error { return newVerificationError(err, "the tree of the log of %s", province) }
 	rebuiltTree, err := buildTree(v, province, 0, log.Tree.Size())
-	if err == nil && rebuiltTree.Root() != log.Tree.Root() {
-		err = fmt.Errorf(
-			"the root of %d leaves is %s, expected %s",
-			rebuiltTree.Size(),
-			rebuiltTree.Root().Short(),
-			log.Tree.Root().Short(),
-		)
+	if err != nil {
+		return fail(err)
 	}
 
-	if err != nil {
-		return newVerificationError(err, "the tree of the log of %s", province)
+	if rebuiltTree.Root() != log.Tree.Root() {
+		return fail(fmt.Errorf("the root of %d leaves is %s, expected %s",
+			rebuiltTree.Size(), rebuiltTree.Root().Short(), log.Tree.Root().Short()))
 	}
 
 	return nil

@@ -49,14 +49,9 @@ func (p *progress) syncWithLog(log state.StoredLog) {
 // loadProgress returns the saved progress. It starts over if the file is missing or corrupt,
 // because a corrupt tree would cause a false alarm.
 func (a *Auditor) loadProgress() progress {
-	raw, err := store.ReadChecksummed(a.cfg.FS, a.cfg.FS.PathJoin(a.cfg.Dir, progressFile), maxProgressBytes)
+	p, err := a.readProgress()
 	if errors.Is(err, fs.ErrNotExist) {
 		return progress{}
-	}
-
-	var p progress
-	if err == nil {
-		err = strictjson.Unmarshal(raw, &p)
 	}
 
 	if err != nil {
@@ -65,6 +60,17 @@ func (a *Auditor) loadProgress() progress {
 	}
 
 	return p
+}
+
+func (a *Auditor) readProgress() (progress, error) {
+	var p progress
+	raw, err := store.ReadChecksummed(a.cfg.FS, a.cfg.FS.PathJoin(a.cfg.Dir, progressFile), maxProgressBytes)
+	if err != nil {
+		return p, err
+	}
+
+	err = strictjson.Unmarshal(raw, &p)
+	return p, err
 }
 
 // recordProgress saves and logs the progress of a background pass when either is due.
@@ -91,12 +97,16 @@ func (a *Auditor) saveProgress() {
 		}
 	}
 
-	raw, err := strictjson.Marshal(p)
-	if err == nil {
-		err = store.WriteChecksummed(a.cfg.FS, a.cfg.Dir, progressFile, raw)
-	}
-
-	if err != nil {
+	if err := a.writeProgress(p); err != nil {
 		a.cfg.Logger.Warn("cannot save the audit progress", "error", err)
 	}
+}
+
+func (a *Auditor) writeProgress(p progress) error {
+	raw, err := strictjson.Marshal(p)
+	if err != nil {
+		return err
+	}
+
+	return store.WriteChecksummed(a.cfg.FS, a.cfg.Dir, progressFile, raw)
 }

@@ -105,8 +105,12 @@ func (e *encryptedFS) Unwrap() vfs.FS { return e.FS }
 
 func (e *encryptedFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := e.FS.Create(path, c)
-	if err != nil || !e.db.isDataFile(path) {
+	if err != nil {
 		return f, err
+	}
+
+	if !e.db.isDataFile(path) {
+		return f, nil // only data files are encrypted
 	}
 
 	return e.db.newWriter(f, path)
@@ -127,8 +131,12 @@ func (e *encryptedFS) OpenReadWrite(string, vfs.DiskWriteCategory, ...vfs.OpenOp
 
 func (e *encryptedFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := e.FS.Open(path, opts...)
-	if err != nil || !e.db.isDataFile(path) {
+	if err != nil {
 		return f, err
+	}
+
+	if !e.db.isDataFile(path) {
+		return f, nil // only data files are encrypted
 	}
 
 	plaintext, err := e.db.openPlaintext(f, path)
@@ -142,8 +150,12 @@ func (e *encryptedFS) Open(path string, opts ...vfs.OpenOption) (vfs.File, error
 
 func (e *encryptedFS) Stat(path string) (vfs.FileInfo, error) {
 	info, err := e.FS.Stat(path)
-	if err != nil || info.IsDir() || !e.db.isDataFile(path) {
+	if err != nil {
 		return info, err
+	}
+
+	if info.IsDir() || !e.db.isDataFile(path) {
+		return info, nil
 	}
 
 	if !e.db.isJournal(path) {

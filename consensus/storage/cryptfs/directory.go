@@ -50,8 +50,13 @@ func (d Database) walkHeaders(dir string, f func(path string, header []byte) err
 
 func (d Database) walkPath(path string, f func(path string, header []byte) error) error {
 	if !d.isDataFile(path) {
-		if info, err := d.BaseFS.Stat(path); err != nil || !info.IsDir() {
+		info, err := d.BaseFS.Stat(path)
+		if err != nil {
 			return err
+		}
+
+		if !info.IsDir() {
+			return nil // neither a data file nor a directory that could contain one
 		}
 
 		return d.walkHeaders(path, f)
@@ -141,11 +146,11 @@ func (d Database) rewriteFile(srcFS vfs.FS, path string) error {
 	dir := d.BaseFS.PathDir(path)
 	tmpPath := d.BaseFS.PathJoin(dir, "temporary.000000.dbtmp") // Pebble removes a leftover of this name
 	f, err := d.BaseFS.Create(tmpPath, vfs.WriteCategoryUnspecified)
-	if err == nil {
-		f, err = d.newWriter(f, path)
+	if err != nil {
+		return err
 	}
 
-	if err != nil {
+	if f, err = d.newWriter(f, path); err != nil {
 		return err
 	}
 

@@ -20,11 +20,15 @@ type encryptingFile struct {
 func (f *encryptingFile) Write(b []byte) (int, error) {
 	n, err := f.encryptor.Write(b)
 	f.plaintextSize += int64(n)
-	if err == nil && f.isJournal {
-		err = f.encryptor.Flush()
+	if err != nil {
+		return n, err
 	}
 
-	return n, err
+	if f.isJournal {
+		return n, f.encryptor.Flush()
+	}
+
+	return n, nil
 }
 
 func (f *encryptingFile) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupported }

@@ -200,9 +200,9 @@ func WriteSynced(fs vfs.FS, path string, content io.Reader) error {
 		return err
 	}
 
-	if _, err = io.Copy(f, content); err == nil {
-		err = f.Sync()
+	if _, err := io.Copy(f, content); err != nil {
+		return errors.Join(err, f.Close())
 	}
 
-	return errors.Join(err, f.Close())
+	return errors.Join(f.Sync(), f.Close())
 }

@@ -54,12 +54,7 @@ func EnsureReserve(dir string, size int64) (int64, error) {
 
 // FreeReserve removes the reserve, if any, and returns the freed bytes.
 func FreeReserve(dir string) (int64, error) {
-	path := filepath.Join(dir, ReserveFile)
-	size, err := fileSize(path)
-	if err == nil {
-		err = os.Remove(path)
-	}
-
+	size, err := removeFile(filepath.Join(dir, ReserveFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
@@ -69,6 +64,16 @@ func FreeReserve(dir string) (int64, error) {
 	}
 
 	return size, nil
+}
+
+// removeFile removes a file and returns the size that it had.
+func removeFile(path string) (int64, error) {
+	size, err := fileSize(path)
+	if err != nil {
+		return 0, err
+	}
+
+	return size, os.Remove(path)
 }
 
 func fileSize(path string) (int64, error) {
@@ -90,12 +95,11 @@ func createReserve(path string, size int64) error {
 		return err
 	}
 
-	err = allocate(f, size)
-	if err == nil {
-		err = f.Sync()
+	if err := allocate(f, size); err != nil {
+		return errors.Join(err, f.Close())
 	}
 
-	return errors.Join(err, f.Close())
+	return errors.Join(f.Sync(), f.Close())
 }
 
 // writeZeros writes zeros, for file systems without fallocate.

@@ -12,19 +12,19 @@ import (
 // Create creates a private file and opens it for reading and writing. It fails if the file exists.
 func Create(path string) (*os.File, error) {
 	name, attributes, err := privateCreateArgs(path, "")
-	var handle windows.Handle
-	if err == nil {
-		handle, err = windows.CreateFile(
-			name,
-			windows.GENERIC_READ|windows.GENERIC_WRITE,
-			windows.FILE_SHARE_READ|windows.FILE_SHARE_WRITE,
-			attributes,
-			windows.CREATE_NEW,
-			windows.FILE_ATTRIBUTE_NORMAL|windows.FILE_FLAG_OPEN_REPARSE_POINT,
-			0,
-		)
+	if err != nil {
+		return nil, &os.PathError{Op: "open", Path: path, Err: err}
 	}
 
+	handle, err := windows.CreateFile(
+		name,
+		windows.GENERIC_READ|windows.GENERIC_WRITE,
+		windows.FILE_SHARE_READ|windows.FILE_SHARE_WRITE,
+		attributes,
+		windows.CREATE_NEW,
+		windows.FILE_ATTRIBUTE_NORMAL|windows.FILE_FLAG_OPEN_REPARSE_POINT,
+		0,
+	)
 	if err != nil {
 		return nil, &os.PathError{Op: "open", Path: path, Err: err}
 	}
@@ -34,11 +34,11 @@ func Create(path string) (*os.File, error) {
 
 func mkdir(path string) error {
 	name, attributes, err := privateCreateArgs(path, "OICI") // its contents inherit the access control list
-	if err == nil {
-		err = windows.CreateDirectory(name, attributes)
+	if err != nil {
+		return &os.PathError{Op: "mkdir", Path: path, Err: err}
 	}
 
-	if err != nil {
+	if err := windows.CreateDirectory(name, attributes); err != nil {
 		return &os.PathError{Op: "mkdir", Path: path, Err: err}
 	}
 

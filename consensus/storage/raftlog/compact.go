@@ -50,43 +50,41 @@ func Compact(path string) (result CompactResult, err error) {
 		return result, err
 	}
 
-	copySummary, err := l.copyTo(compactionPath(path))
-	if err == nil && copySummary != result.Summary {
-		err = fmt.Errorf(
-			"the copy has %d records from %d to %d with digest %s, expected %d from %d to %d with digest %s",
-			copySummary.RecordCount,
-			copySummary.FirstIndex,
-			copySummary.LastIndex,
-			copySummary.Digest.Short(),
-			result.Summary.RecordCount,
-			result.Summary.FirstIndex,
-			result.Summary.LastIndex,
-			result.Summary.Digest.Short(),
-		)
-	}
-
-	if err == nil {
-		err = beforeCompactStep("rename")
-	}
-
-	if err == nil {
-		err = os.Rename(compactionPath(path), path)
-	}
-
-	if err == nil {
-		err = beforeCompactStep("sync")
-	}
-
-	if err == nil {
-		err = syncParent(path)
-	}
-
-	if err != nil {
+	if err := l.replaceWithCopy(result.Summary); err != nil {
 		return result, fmt.Errorf("compacting the Raft log: %w", err)
 	}
 
 	result.BytesAfter, err = fileSize(path)
 	return result, err
+}
+
+// replaceWithCopy copies the log, and renames the copy over the log if the copy has the summary want.
+func (l *Log) replaceWithCopy(want Summary) error {
+	got, err := l.copyTo(compactionPath(l.path))
+	if err != nil {
+		return err
+	}
+
+	if got != want {
+		return fmt.Errorf(
+			"the copy has %d records from %d to %d with digest %s, expected %d from %d to %d with digest %s",
+			got.RecordCount, got.FirstIndex, got.LastIndex, got.Digest.Short(),
+			want.RecordCount, want.FirstIndex, want.LastIndex, want.Digest.Short())
+	}
+
+	if err := beforeCompactStep("rename"); err != nil {
+		return err
+	}
+
+	if err := os.Rename(compactionPath(l.path), l.path); err != nil {
+		return err
+	}
+
+	if err := beforeCompactStep("sync"); err != nil {
+		return err
+	}
+
+	return syncParent(l.path)
 }
 
 func fileSize(path string) (int64, error) {
@@ -215,26 +213,26 @@ func (l *Log) copyTo(path string) (summary Summary, err error) {
 			return err
 		}
 
-		err = bbolt.Compact(dst, src, maxCompactTxBytes)
-		if err == nil {
-			err = dst.Sync()
+		if err := bbolt.Compact(dst, src, maxCompactTxBytes); err != nil {
+			return errors.Join(err, dst.Close())
 		}
 
-		return errors.Join(err, dst.Close())
+		return errors.Join(dst.Sync(), dst.Close())
 	})
-	if err == nil {
-		err = beforeCompactStep("verify")
+	if err != nil {
+		return summary, err
 	}
 
-	if err == nil {
-		err = checkStructure(path)
+	if err := beforeCompactStep("verify"); err != nil {
+		return summary, err
 	}
 
-	if err == nil {
-		err = l.withReadOnlyDB(path, func(db *bbolt.DB) error {
-			return summarize(db, &summary, func(uint64) {})
-		})
+	if err := checkStructure(path); err != nil {
+		return summary, err
 	}
 
+	err = l.withReadOnlyDB(path, func(db *bbolt.DB) error {
+		return summarize(db, &summary, func(uint64) {})
+	})
 	return summary, err
 }

@@ -56,16 +56,27 @@ func (l EncryptedLog) StoreLogs(entries []*raft.Log) error {
 // eachStoredEntry calls f with every entry as it is stored.
 func (l EncryptedLog) eachStoredEntry(f func(*raft.Log) error) error {
 	firstIndex, err := l.FirstIndex()
-	for index := firstIndex; err == nil && index > 0 && index <= l.lastIndex.Load(); index++ {
+	if err != nil {
+		return err
+	}
+
+	for index := firstIndex; index > 0 && index <= l.lastIndex.Load(); index++ {
 		e := new(raft.Log)
-		if err = l.readEntry(index, e); err == nil {
-			err = f(e)
-		} else if errors.Is(err, raft.ErrLogNotFound) { // a snapshot may leave a gap
-			err = nil
+		err := l.readEntry(index, e)
+		if errors.Is(err, raft.ErrLogNotFound) {
+			continue // a snapshot may leave a gap
+		}
+
+		if err != nil {
+			return err
+		}
+
+		if err := f(e); err != nil {
+			return err
 		}
 	}
 
-	return err
+	return nil
 }
 
 // Verify authenticates and counts all entries. Without keys it only checks that the last entry is

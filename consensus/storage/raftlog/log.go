@@ -55,7 +55,7 @@ func openLog(path string, syncWrites bool) (*Log, error) {
 		return nil, fmt.Errorf("inspecting %s: %w", path, err)
 	}
 
-	if err == nil && info.Size() > 0 {
+	if hasContent := err == nil && info.Size() > 0; hasContent {
 		if err := checkStructure(path); err != nil {
 			return nil, err
 		}

@@ -58,18 +58,25 @@ func checkStructure(path string) error {
 	}
 
 	checker := &structureChecker{file: f, fileSize: uint64(info.Size()), seenPages: map[uint64]bool{}}
-	err = checker.loadHeaders()
-	if err == nil {
-		err = checker.checkPage(checker.header.rootPage, nil, nil, 0)
+	if err := checker.checkFile(); err != nil {
+		return disk.NewCorruptionError(path, err)
+	}
+
+	return nil
+}
+
+func (c *structureChecker) checkFile() error {
+	if err := c.loadHeaders(); err != nil {
+		return err
+	}
+
+	if err := c.checkPage(c.header.rootPage, nil, nil, 0); err != nil {
+		return err
 	}
 
 	// raft-boltdb would create missing buckets again, and the node would forget its vote.
-	if err == nil && checker.bucketCount == 0 && checker.header.txID > 1 {
-		err = fmt.Errorf("the file has no buckets after %d transactions", checker.header.txID)
-	}
-
-	if err != nil {
-		return disk.NewCorruptionError(path, err)
+	if c.bucketCount == 0 && c.header.txID > 1 {
+		return fmt.Errorf("the file has no buckets after %d transactions", c.header.txID)
 	}
 
 	return nil

@@ -181,13 +181,12 @@ func (d *digestReader) eachFile(f func(name string, content io.Reader) error) er
 		}
 
 		content := &io.LimitedReader{R: d, N: int64(size)}
-		err := f(name, content)
-		if err == nil && content.N > 0 {
-			err = io.ErrUnexpectedEOF
+		if err := f(name, content); err != nil {
+			return fmt.Errorf("file %.255q of %d bytes: %w", name, size, err)
 		}
 
-		if err != nil {
-			return fmt.Errorf("file %.255q of %d bytes: %w", name, size, err)
+		if content.N > 0 {
+			return fmt.Errorf("file %.255q of %d bytes: %w", name, size, io.ErrUnexpectedEOF)
 		}
 	}
 

@@ -36,28 +36,34 @@ type Reader interface {
 
 // Set writes a value.
 func (b *Batch) Set(key, value []byte) {
-	if b.err == nil {
-		b.writtenTables[key[0]] = true
-		b.err = batchOf(b).Set(key, value, nil)
+	if b.err != nil {
+		return
 	}
+
+	b.writtenTables[key[0]] = true
+	b.err = batchOf(b).Set(key, value, nil)
 }
 
 // Delete removes a key.
 func (b *Batch) Delete(key []byte) {
-	if b.err == nil {
-		b.writtenTables[key[0]] = true
-		b.indexKeysForRange(key, key)
-		b.err = batchOf(b).Delete(key, nil)
+	if b.err != nil {
+		return
 	}
+
+	b.writtenTables[key[0]] = true
+	b.indexKeysForRange(key, key)
+	b.err = batchOf(b).Delete(key, nil)
 }
 
 // DeleteRange removes all keys in [lower, upper).
 func (b *Batch) DeleteRange(lower, upper []byte) {
-	if b.err == nil {
-		b.writtenTables[lower[0]] = true
-		b.indexKeysForRange(lower, upper)
-		b.err = batchOf(b).DeleteRange(lower, upper, nil)
+	if b.err != nil {
+		return
 	}
+
+	b.writtenTables[lower[0]] = true
+	b.indexKeysForRange(lower, upper)
+	b.err = batchOf(b).DeleteRange(lower, upper, nil)
 }
 
 // TakeWrittenTables returns the first bytes of the keys that were written or removed since the last
@@ -93,8 +99,12 @@ func (b *Batch) Load(key []byte) ([]byte, error) {
 // WithValue implements Reader. It sees the batch's own writes.
 func (b *Batch) WithValue(key []byte, f func(value []byte) error) error {
 	value, err := b.Load(key)
-	if err != nil || value == nil {
+	if err != nil {
 		return err
+	}
+
+	if value == nil {
+		return nil // the key is absent
 	}
 
 	return f(value)
@@ -209,19 +219,16 @@ func iterate(
 	}
 
 	for ok := seekStart(iter); ok; ok = advance(iter) {
-		if err = f(iter.Key(), iter.Value()); err != nil {
-			break
+		if err := f(iter.Key(), iter.Value()); err != nil {
+			iter.Close()
+			return wrapCorruption(err)
 		}
 	}
 
-	if err == nil {
-		err = iter.Error()
-	}
-
-	closeErr := iter.Close()
-	if err != nil {
+	if err := iter.Error(); err != nil {
+		iter.Close()
 		return wrapCorruption(err)
 	}
 
-	return wrapCorruption(closeErr)
+	return wrapCorruption(iter.Close())
 }

@@ -46,11 +46,12 @@ func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 		return nil, fmt.Errorf("creating a checkpoint: %w", err)
 	}
 
-	if err = dbOf(view.handle).Checkpoint(dir, pebble.WithFlushedWAL()); err == nil {
-		err = checkpoint.loadMetadata(keys)
+	if err := dbOf(view.handle).Checkpoint(dir, pebble.WithFlushedWAL()); err != nil {
+		checkpoint.Remove()
+		return nil, fmt.Errorf("creating a checkpoint: %w", err)
 	}
 
-	if err != nil {
+	if err := checkpoint.loadMetadata(keys); err != nil {
 		checkpoint.Remove()
 		return nil, fmt.Errorf("creating a checkpoint: %w", err)
 	}
@@ -68,23 +69,30 @@ func (c *Checkpoint) loadMetadata(keys [][]byte) error {
 		return err
 	}
 
-	c.header.Index, c.header.Term, err = loadLastApplied(db)
+	if err := c.loadValues(db, keys); err != nil {
+		db.Close()
+		return err
+	}
+
+	if err := db.Close(); err != nil {
+		return err
+	}
+
+	return c.measureArchive()
+}
+
+func (c *Checkpoint) loadValues(db *pebble.DB, keys [][]byte) (err error) {
+	if c.header.Index, c.header.Term, err = loadLastApplied(db); err != nil {
+		return err
+	}
+
 	for _, key := range keys {
-		if err == nil {
-			c.values[string(key)], err = load(db, key)
+		if c.values[string(key)], err = load(db, key); err != nil {
+			return err
 		}
 	}
 
-	closeErr := db.Close()
-	if err == nil {
-		err = closeErr
-	}
-
-	if err == nil {
-		err = c.measureArchive()
-	}
-
-	return err
+	return nil
 }
 
 // measureArchive lists the files and computes the size of the archive.
@@ -134,19 +142,24 @@ func (c *Checkpoint) WriteTo(w io.Writer) (int64, error) {
 	var sum trust.Digest
 	out.hasher.Sum(sum[:0])
 	out.Write(sum[:])
-	if out.err == nil && out.bytesWritten != int64(c.header.Size) {
-		out.err = fmt.Errorf("size is %d bytes, expected %d", out.bytesWritten, c.header.Size)
-	}
-
-	if out.err == nil {
-		out.err = out.w.Flush()
-	}
-
-	if out.err != nil {
-		return out.bytesWritten, fmt.Errorf("writing an archive: %w", out.err)
+	if err := out.finish(int64(c.header.Size)); err != nil {
+		return out.bytesWritten, fmt.Errorf("writing an archive: %w", err)
 	}
 
 	return out.bytesWritten, nil
+}
+
+// finish flushes the archive, unless a write has failed or the size differs from wantSize.
+func (d *digestWriter) finish(wantSize int64) error {
+	if d.err != nil {
+		return d.err
+	}
+
+	if d.bytesWritten != wantSize {
+		return fmt.Errorf("size is %d bytes, expected %d", d.bytesWritten, wantSize)
+	}
+
+	return d.w.Flush()
 }
 
 func (c *Checkpoint) writeFile(out *digestWriter, name string) error {
@@ -166,11 +179,15 @@ func (c *Checkpoint) writeFile(out *digestWriter, name string) error {
 	fileHeader = append(fileHeader, name...)
 	out.Write(binary.BigEndian.AppendUint64(fileHeader, uint64(info.Size())))
 	n, err := io.Copy(out, f)
-	if err == nil && n != info.Size() {
-		err = fmt.Errorf("size is %d bytes, expected %d", n, info.Size())
+	if err != nil {
+		return err
 	}
 
-	return err
+	if n != info.Size() {
+		return fmt.Errorf("size is %d bytes, expected %d", n, info.Size())
+	}
+
+	return nil
 }
 
 // Reader returns the archive as a stream. Closing it removes the checkpoint.

@@ -127,11 +127,15 @@ func (s *Store) computeFileChecksum(dbNumber uint64, name string) (fileChecksum,
 func checksum(r io.Reader, size int64) (uint32, error) {
 	h := crc32.New(castagnoli)
 	n, err := io.Copy(h, io.LimitReader(r, size))
-	if err == nil && n != size {
-		err = fmt.Errorf("size is %d bytes, expected %d", n, size)
+	if err != nil {
+		return h.Sum32(), err
 	}
 
-	return h.Sum32(), err
+	if n != size {
+		return h.Sum32(), fmt.Errorf("size is %d bytes, expected %d", n, size)
+	}
+
+	return h.Sum32(), nil
 }
 
 // verifyChecksums compares the database with the last checksums. It accepts a checksum file that is
@@ -216,9 +220,13 @@ func verifyFileChecksum(fs vfs.FS, path string, want fileChecksum, isDBClosed bo
 	}
 
 	sum, err := checksum(f, want.Size)
-	if err == nil && sum != want.Sum {
-		err = fmt.Errorf("checksum mismatch in the first %d bytes: got %08x, expected %08x", want.Size, sum, want.Sum)
+	if err != nil {
+		return err
 	}
 
-	return err
+	if sum != want.Sum {
+		return fmt.Errorf("checksum mismatch in the first %d bytes: got %08x, expected %08x", want.Size, sum, want.Sum)
+	}
+
+	return nil
 }

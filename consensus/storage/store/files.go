@@ -73,16 +73,15 @@ func (fs privateFS) restrictMode(name string) func(vfs.File, error) (vfs.File, e
 // WriteFile replaces a small file atomically and durably.
 func WriteFile(fs vfs.FS, dir, name string, content []byte) error {
 	tmpPath := fs.PathJoin(dir, name+".new")
-	err := disk.WriteSynced(fs, tmpPath, bytes.NewReader(content))
-	if err == nil {
-		err = fs.Rename(tmpPath, fs.PathJoin(dir, name))
+	if err := disk.WriteSynced(fs, tmpPath, bytes.NewReader(content)); err != nil {
+		return fmt.Errorf("writing %s: %w", name, err)
 	}
 
-	if err == nil {
-		err = SyncDir(fs, dir)
+	if err := fs.Rename(tmpPath, fs.PathJoin(dir, name)); err != nil {
+		return fmt.Errorf("writing %s: %w", name, err)
 	}
 
-	if err != nil {
+	if err := SyncDir(fs, dir); err != nil {
 		return fmt.Errorf("writing %s: %w", name, err)
 	}
 
@@ -98,21 +97,25 @@ func ReadFile(fs vfs.FS, name string, limit int64) ([]byte, error) {
 	defer f.Close()
 
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if err == nil && int64(len(b)) > limit {
-		err = fmt.Errorf("reading %s: the file exceeds %d bytes", name, limit)
+	if err != nil {
+		return b, err
 	}
 
-	return b, err
+	if int64(len(b)) > limit {
+		return b, fmt.Errorf("reading %s: the file exceeds %d bytes", name, limit)
+	}
+
+	return b, nil
 }
 
 // SyncDir makes the creation, renaming and removal of files in a directory durable.
 func SyncDir(fs vfs.FS, dir string) error {
 	d, err := fs.OpenDir(dir)
-	if err == nil {
-		err = errors.Join(d.Sync(), d.Close())
+	if err != nil {
+		return fmt.Errorf("syncing the directory %s: %w", dir, err)
 	}
 
-	if err != nil {
+	if err := errors.Join(d.Sync(), d.Close()); err != nil {
 		return fmt.Errorf("syncing the directory %s: %w", dir, err)
 	}
 
@@ -132,8 +135,12 @@ func ParentDir(fs vfs.FS, dir string) string {
 // MakeDir durably creates a directory and any missing parents.
 func MakeDir(fs vfs.FS, dir string) error {
 	parent := ParentDir(fs, dir)
-	if _, err := fs.Stat(dir); err == nil || parent == dir {
-		return nil
+	if _, err := fs.Stat(dir); err == nil {
+		return nil // the directory exists
+	}
+
+	if parent == dir {
+		return nil // a root cannot be created
 	}
 
 	if parent != "" {
@@ -245,12 +252,12 @@ func copyFile(fs vfs.FS, src, dst string) error {
 	}
 
 	srcFile, err := fs.Open(src)
-	if err == nil {
-		defer srcFile.Close()
-		err = disk.WriteSynced(fs, dst, srcFile)
-	}
-
 	if err != nil {
+		return fmt.Errorf("copying %s: %w", src, err)
+	}
+	defer srcFile.Close()
+
+	if err := disk.WriteSynced(fs, dst, srcFile); err != nil {
 		return fmt.Errorf("copying %s: %w", src, err)
 	}
 

@@ -70,25 +70,30 @@ func (in *IncomingArchive) Progress() (received, total uint64) {
 func (in *IncomingArchive) Finish() (ArchiveHeader, error) {
 	in.pipe.Close()
 	<-in.done
-	err := in.err
-	if err == nil && in.receivedBytes.Load() != in.header.Size {
-		err = fmt.Errorf("received %d bytes, but the archive header states %d", in.receivedBytes.Load(), in.header.Size)
-	}
-
-	if err == nil {
-		in.db, err = openDB(in.store, in.dbNumber, true)
-	}
-
-	if err == nil {
-		err = checkRestored(dbOf(in.db), in.header)
-	}
-
-	if err != nil {
+	if err := in.openAndCheck(); err != nil {
 		in.Discard()
 		return in.header, fmt.Errorf("restoring the state: %w", err)
 	}
 
 	return in.header, nil
+}
+
+// openAndCheck opens the database of an archive that has been unpacked, and compares it with the
+// header.
+func (in *IncomingArchive) openAndCheck() (err error) {
+	if in.err != nil {
+		return in.err
+	}
+
+	if receivedBytes := in.receivedBytes.Load(); receivedBytes != in.header.Size {
+		return fmt.Errorf("received %d bytes, but the archive header states %d", receivedBytes, in.header.Size)
+	}
+
+	if in.db, err = openDB(in.store, in.dbNumber, true); err != nil {
+		return err
+	}
+
+	return checkRestored(dbOf(in.db), in.header)
 }
 
 // Discard removes the received data. It does nothing after Install.
@@ -168,12 +173,16 @@ func (s *Store) RestoreCount() int {
 
 func checkRestored(db *pebble.DB, header ArchiveHeader) error {
 	index, term, err := loadLastApplied(db)
-	if err == nil && (index != header.Index || term != header.Term) {
-		err = fmt.Errorf("the archive header states entry %d of term %d, but its database is at entry %d of term %d",
+	if err != nil {
+		return err
+	}
+
+	if index != header.Index || term != header.Term {
+		return fmt.Errorf("the archive header states entry %d of term %d, but its database is at entry %d of term %d",
 			header.Index, header.Term, index, term)
 	}
 
-	return err
+	return nil
 }
 
 // unpack extracts the archive and syncs its files. It does not change CURRENT.

@@ -13,50 +13,63 @@ import (
 // keys in ascending order. IngestSorted ingests them as tables of the usual size into the last
 // level, which gives a fully compacted layout at a tenth of the cost. Concurrent calls need
 // disjoint key ranges and different names.
-func (s *Store) IngestSorted(name string, generate func(put func(key, value []byte))) (err error) {
+func (s *Store) IngestSorted(name string, generate func(put func(key, value []byte))) error {
 	db := dbOf(s.db)
 	opts := newPebbleOptions(s)
 	opts.EnsureDefaults()
 	var paths []string
 	var w *sstable.Writer
-	finishTable := func() {
-		if w != nil {
-			closeErr := w.Close()
-			if err == nil {
-				err = closeErr
-			}
-
-			w = nil
+	finishTable := func() error {
+		if w == nil {
+			return nil
 		}
+
+		err := w.Close()
+		w = nil
+		return err
 	}
 
-	generate(func(key, value []byte) {
-		if w == nil && err == nil {
-			paths = append(paths, s.cfg.FS.PathJoin(s.cfg.Dir, fmt.Sprint(name, "-", len(paths))))
-			var file vfs.File
-			if file, err = s.cfg.FS.Create(paths[len(paths)-1], vfs.WriteCategoryUnspecified); err == nil {
-				w = sstable.NewWriter(
-					objstorageprovider.NewFileWritable(file),
-					opts.MakeWriterOptions(len(opts.Levels)-1, db.TableFormat()),
-				)
+	put := func(key, value []byte) error {
+		if w == nil {
+			path := s.cfg.FS.PathJoin(s.cfg.Dir, fmt.Sprint(name, "-", len(paths)))
+			file, err := s.cfg.FS.Create(path, vfs.WriteCategoryUnspecified)
+			if err != nil {
+				return err
 			}
+
+			paths = append(paths, path)
+			writerOpts := opts.MakeWriterOptions(len(opts.Levels)-1, db.TableFormat())
+			w = sstable.NewWriter(objstorageprovider.NewFileWritable(file), writerOpts)
 		}
 
-		if err == nil {
-			err = w.Set(key, value)
+		if err := w.Set(key, value); err != nil {
+			return err
 		}
 
-		if err == nil && w.Raw().EstimatedSize() >= sstableSize {
-			finishTable()
+		if w.Raw().EstimatedSize() >= sstableSize {
+			return finishTable()
+		}
+
+		return nil
+	}
+
+	var putErr error
+	generate(func(key, value []byte) {
+		if putErr == nil { // generate cannot be stopped, so the keys after an error are ignored
+			putErr = put(key, value)
 		}
 	})
 
-	finishTable()
-	if err == nil {
-		err = db.Ingest(context.Background(), paths)
+	finishErr := finishTable()
+	if putErr != nil {
+		return fmt.Errorf("filling the state: %w", putErr)
 	}
 
-	if err != nil {
+	if finishErr != nil {
+		return fmt.Errorf("filling the state: %w", finishErr)
+	}
+
+	if err := db.Ingest(context.Background(), paths); err != nil {
 		return fmt.Errorf("filling the state: %w", err)
 	}
 

@@ -93,23 +93,26 @@ func (v *View) scanWithPool(prefix []byte, onlyFirst bool, f func(key, value []b
 	}
 
 	for ok := seekPrefix(iter, prefix, v.skipFilters); ok && bytes.HasPrefix(iter.Key(), prefix); ok = iter.Next() {
-		if err = f(iter.Key(), iter.Value()); err != nil || onlyFirst {
+		if err := f(iter.Key(), iter.Value()); err != nil {
+			slot.clear()
+			return wrapCorruption(err)
+		}
+
+		if onlyFirst {
 			break
 		}
 	}
 
-	if err == nil {
-		err = iter.Error()
+	if err := iter.Error(); err != nil {
+		slot.clear()
+		return wrapCorruption(err)
 	}
 
-	if err != nil || !isPooled {
-		clearErr := slot.clear()
-		if err == nil {
-			err = clearErr
-		}
+	if isPooled {
+		return nil // the iterator stays open for the next scan
 	}
 
-	return wrapCorruption(err)
+	return wrapCorruption(slot.clear())
 }
 
 // seekPrefix is like iter.SeekPrefixGE. If skipFilters is set, it visits the same keys without

@@ -91,11 +91,7 @@ func newFrozenFS(baseFS vfs.FS, dir string) (*frozenFS, error) {
 
 	for range freezeAttempts {
 		f := &frozenFS{FS: baseFS, namesByDir: map[string][]string{}, files: map[string]pinnedFile{}}
-		err := f.pinDir(dir)
-		if err == nil {
-			err = f.checkUnchanged()
-		}
-
+		err := f.freeze(dir)
 		if err == nil {
 			return f, nil
 		}
@@ -109,6 +105,15 @@ func newFrozenFS(baseFS vfs.FS, dir string) (*frozenFS, error) {
 	}
 
 	return nil, errFilesChanging
+}
+
+// freeze pins the files below dir, and checks that none has changed meanwhile.
+func (f *frozenFS) freeze(dir string) error {
+	if err := f.pinDir(dir); err != nil {
+		return err
+	}
+
+	return f.checkUnchanged()
 }
 
 // pinDir opens the files below dir. Checksum files come before the manifests that they cover, and

@@ -205,14 +205,18 @@ func (s *Store) createFirstDB() error {
 	exists := false
 	for _, name := range names {
 		number, err := strconv.ParseUint(name, 10, 64)
-		if err == nil && number != firstDBNumber {
+		if err != nil {
+			continue // not a database
+		}
+
+		if number != firstDBNumber {
 			return disk.NewCorruptionError(
 				s.cfg.FS.PathJoin(s.cfg.Dir, currentFile),
 				fmt.Errorf("the file is missing, but database %s exists", name),
 			)
 		}
 
-		exists = exists || err == nil
+		exists = true
 	}
 
 	if !exists {
@@ -347,12 +351,8 @@ func openDB(s *Store, dbNumber uint64, shouldVerify bool) (_ *dbHandle, err erro
 	opts.Cache = pebble.NewCache(cacheSize)
 	defer opts.Cache.Unref() // the database has its own reference
 
-	var db *pebble.DB
 	opts.ErrorIfNotExists = true // see createFirstDB
-	if err = checkWALGaps(s, path); err == nil {
-		db, err = pebbledb.Open(path, opts, s.cfg.CompactionDelay)
-	}
-
+	db, err := openWithoutWALGaps(s, path, opts)
 	if err != nil && shouldVerify && !isSystemError(err) && !disk.IsCorrupt(err) {
 		err = disk.NewCorruptionError(path, err)
 	}
@@ -362,6 +362,15 @@ func openDB(s *Store, dbNumber uint64, shouldVerify bool) (_ *dbHandle, err erro
 	}
 
 	return newDBHandle(db, filterCapacity(cacheSize, opts.MemTableSize))
+}
+
+// openWithoutWALGaps opens a database if it passes checkWALGaps.
+func openWithoutWALGaps(s *Store, path string, opts *pebble.Options) (*pebble.DB, error) {
+	if err := checkWALGaps(s, path); err != nil {
+		return nil, err
+	}
+
+	return pebbledb.Open(path, opts, s.cfg.CompactionDelay)
 }
 
 // isSystemError reports whether err is due to the environment, such as a lock, a full disk or

@@ -26,14 +26,21 @@ import (
 // logPreviousApplied writes the current applied index and term to the write-ahead log. It does not
 // change the state.
 func (b *Batch) logPreviousApplied() {
-	if b.err == nil && b.store.cfg.Keys != nil {
-		appliedValue, err := b.Load(lastAppliedKey)
-		if err == nil {
-			err = batchOf(b).LogData(appliedValue, nil)
-		}
-
-		b.err = err
+	if b.err != nil {
+		return
 	}
+
+	if b.store.cfg.Keys == nil {
+		return // only an encrypted store is checked for gaps
+	}
+
+	appliedValue, err := b.Load(lastAppliedKey)
+	if err != nil {
+		b.err = err
+		return
+	}
+
+	b.err = batchOf(b).LogData(appliedValue, nil)
 }
 
 // checkWALGaps returns a disk.CorruptionError unless the write-ahead logs in dir continue the
@@ -59,11 +66,17 @@ func checkWALGaps(s *Store, dir string) error {
 	}
 
 	logs, err := wal.Scan(wal.Dir{FS: s.cfg.FS, Dirname: dir})
-	for i := 0; err == nil && i < len(logs); i++ {
-		appliedIndex, err = scanWAL(logs[i], appliedIndex)
+	if err != nil {
+		return err
 	}
 
-	return err
+	for _, log := range logs {
+		if appliedIndex, err = scanWAL(log, appliedIndex); err != nil {
+			return err
+		}
+	}
+
+	return nil
 }
 
 // scanWAL returns the applied index after a log. The tables may already contain the log.
@@ -71,12 +84,7 @@ func scanWAL(log wal.LogicalLog, appliedIndex uint64) (uint64, error) {
 	r := log.OpenForRead()
 	defer r.Close()
 	for {
-		var batch []byte
-		recordReader, _, err := r.NextRecord()
-		if err == nil {
-			batch, err = io.ReadAll(recordReader)
-		}
-
+		batch, err := readWALRecord(r)
 		if errors.Is(err, io.EOF) || record.IsInvalidRecord(err) { // Pebble decides whether a crash explains the end
 			return appliedIndex, nil
 		} else if err != nil {
@@ -102,6 +110,15 @@ func scanWAL(log wal.LogicalLog, appliedIndex uint64) (uint64, error) {
 			}
 		}
 	}
+}
+
+func readWALRecord(r wal.Reader) ([]byte, error) {
+	recordReader, _, err := r.NextRecord()
+	if err != nil {
+		return nil, err
+	}
+
+	return io.ReadAll(recordReader)
 }
 
 // decodeAppliedIndex returns the index in a value of lastAppliedKey, or 0 for none.

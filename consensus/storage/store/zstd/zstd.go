@@ -56,9 +56,13 @@ func (c *codec) DecompressInto(dst, src []byte) (_ int, err error) {
 	}
 
 	out, err := c.decoder.DecodeAll(src, dst[:0:len(dst)])
-	if err == nil && len(out) > len(dst) {
-		err = fmt.Errorf("decompressed size is %d bytes, must be at most %d", len(out), len(dst))
+	if err != nil {
+		return len(out), err
 	}
 
-	return len(out), err
+	if len(out) > len(dst) {
+		return len(out), fmt.Errorf("decompressed size is %d bytes, must be at most %d", len(out), len(dst))
+	}
+
+	return len(out), nil
 }
