@@ -104,7 +104,8 @@ func (c *catchUpJob) fetchLeaves(ctx context.Context, sender peer.ID, leavesCh c
 		}
 
 		isFirstSubtree := start == c.storedLog.Size
-		if isFirstSubtree && start > 0 && !c.storedLog.Root.IsZero() && subtree.prefixRoot != c.storedLog.Root {
+		hasStoredRoot := c.storedLog.Size > 0 && !c.storedLog.Root.IsZero()
+		if isFirstSubtree && hasStoredRoot && subtree.prefixRoot != c.storedLog.Root {
 			return errLogDiverged
 		}
 
@@ -193,10 +194,12 @@ func (c *catchUpJob) stageWithRetry(ctx context.Context, partialUpdate registry.
 			return nil
 		}
 
-		if refusalCode(err) != "" ||
-			attempt == maxStageRetries ||
-			delay.Sleep(c.fetcher.net.Context(), backoff.NextBackOff()) != nil {
+		if refusalCode(err) != "" || attempt == maxStageRetries {
 			return wrapStagingError(c.update.Province, err)
+		}
+
+		if delay.Sleep(c.fetcher.net.Context(), backoff.NextBackOff()) != nil {
+			return wrapStagingError(c.update.Province, err) // the node is shutting down
 		}
 	}
 }

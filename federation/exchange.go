@@ -342,9 +342,13 @@ func (e *exchanger) exchangeWithAll(ctx context.Context) {
 
 func (e *exchanger) exchangeAndProcess(ctx context.Context, province trust.Province, id peer.ID) {
 	response, err := e.exchangeWith(ctx, id)
-	if err == nil {
-		e.processExchange(ctx, id, &response.Summary, response.Heads)
-	} else if ctx.Err() == nil {
-		e.log.Debug("exchanging heads with a peer", "province", province, "error", err)
+	if err != nil {
+		if ctx.Err() == nil {
+			e.log.Debug("exchanging heads with a peer", "province", province, "error", err)
+		}
+
+		return
 	}
+
+	e.processExchange(ctx, id, &response.Summary, response.Heads)
 }

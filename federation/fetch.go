@@ -115,7 +115,11 @@ func (f *fetcher) fetchLeavesAndAccept(
 		fullUpdate := update
 		fullUpdate.Leaves = leaves
 		err := f.acceptUpdate(ctx, fullUpdate)
-		if err == nil || !isCausedByLeaves(err) {
+		if err == nil {
+			return nil
+		}
+
+		if !isCausedByLeaves(err) {
 			return err
 		}
 
@@ -129,7 +133,8 @@ func (f *fetcher) fetchLeavesAndAccept(
 
 	baseLog := logToExtend(state, start)
 	err := f.catchUp(ctx, cand, update, baseLog)
-	if baseLog.Size > start && (errors.Is(err, errLogDiverged) || refusalCode(err) == trust.RootMismatch) {
+	isDifferentLog := errors.Is(err, errLogDiverged) || refusalCode(err) == trust.RootMismatch
+	if hasStagedLeaves := baseLog.Size > start; hasStagedLeaves && isDifferentLog {
 		// The fetched leaves match the pinned root, so the staged ones are at fault.
 		f.log.Warn("dropping staged leaves that do not belong to the pinned log",
 			"province", update.Province, "leaves", baseLog.Size)

@@ -28,12 +28,21 @@ func (f *fetcher) hasNationalList(ref head.NationalRef) bool {
 	}
 
 	chain, err := f.registry.NationalChain(ref.Sequence, 1)
-	if err != nil || len(chain) == 0 {
+	if err != nil {
+		return true
+	}
+
+	if len(chain) == 0 {
 		return true
 	}
 
 	doc, err := national.ReadTrusted(chain[0])
-	return err != nil || doc.Sequence != ref.Sequence || doc.Digest == ref.Digest
+	if err != nil {
+		return true
+	}
+
+	precedesFirstList := doc.Sequence != ref.Sequence
+	return precedesFirstList || doc.Digest == ref.Digest
 }
 
 // findNationalFork finds the source's first national list, up to lastSequence, that differs from
@@ -119,7 +128,9 @@ func (s *claimSet) checkOnce(source peer.ID, digest trust.Digest, check func() e
 	}
 
 	err := check()
-	if code := refusalCode(err); err == nil || (code != "" && code != trust.NotReady) {
+	code := refusalCode(err)
+	isFinalRefusal := code != "" && code != trust.NotReady
+	if err == nil || isFinalRefusal {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.settledClaims = append(

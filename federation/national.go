@@ -55,8 +55,13 @@ func (f *fetcher) reconcileNationalChain(ctx context.Context, ref head.NationalR
 		err = f.extendNationalChain(ctx, ref.Sequence, sources)
 	}
 
-	if (err != nil && (refusalCode(err) == "" || refusalCode(err) == trust.Equivocation)) || f.hasNationalList(ref) {
+	// Any other refusal may mean that the sources follow a different chain.
+	if err != nil && (refusalCode(err) == "" || refusalCode(err) == trust.Equivocation) {
 		return err
+	}
+
+	if f.hasNationalList(ref) {
+		return err // there is no fork to find
 	}
 
 	for _, source := range sources {
@@ -67,7 +72,7 @@ func (f *fetcher) reconcileNationalChain(ctx context.Context, ref head.NationalR
 			return forkErr
 		}
 
-		if err == nil {
+		if err == nil { // keep the first error
 			err = forkErr
 		}
 	}
@@ -82,8 +87,13 @@ func (f *fetcher) extendNationalChain(ctx context.Context, targetSequence uint64
 
 	var lastErr error
 	for _, source := range sources {
-		if lastErr = f.extendNationalChainFrom(ctx, targetSequence, source); lastErr == nil || ctx.Err() != nil {
-			return lastErr
+		lastErr = f.extendNationalChainFrom(ctx, targetSequence, source)
+		if lastErr == nil {
+			return nil
+		}
+
+		if ctx.Err() != nil {
+			break
 		}
 	}
 
@@ -203,16 +213,16 @@ func (f *fetcher) syncNationalForSummary(ctx context.Context, source peer.ID, pe
 		return
 	}
 
-	err := f.reconcileNationalChain(
-		ctx,
-		head.NationalRef{Sequence: peerSummary.NationalSequence, Digest: peerSummary.NationalDigest},
-		[]peer.ID{source},
-	)
-	if err == nil { // a cluster that is behind would accept a rival as its next list
-		err = f.fetchRivalList(ctx, source, peerSummary.Rivals)
-	}
-
-	if err != nil {
+	if err := f.followSummary(ctx, source, peerSummary); err != nil {
 		f.log.Info("national list not accepted", "peer", source, "number", peerSummary.NationalSequence, "error", err)
 	}
+}
+
+func (f *fetcher) followSummary(ctx context.Context, source peer.ID, peerSummary *wire.Summary) error {
+	ref := head.NationalRef{Sequence: peerSummary.NationalSequence, Digest: peerSummary.NationalDigest}
+	if err := f.reconcileNationalChain(ctx, ref, []peer.ID{source}); err != nil {
+		return err // a cluster that is behind would accept a rival as its next list
+	}
+
+	return f.fetchRivalList(ctx, source, peerSummary.Rivals)
 }

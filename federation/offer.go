@@ -119,8 +119,12 @@ func (o *nationalListOfferer) sendOffer(stream network.Stream, list *national.Do
 
 	for lastSentSequence := uint64(0); ; {
 		var peerListRef wire.Offer
-		if err := wire.Read(r, stream.Scope(), &peerListRef); err != nil || peerListRef.Sequence >= list.Sequence {
+		if err := wire.Read(r, stream.Scope(), &peerListRef); err != nil {
 			return err
+		}
+
+		if peerListRef.Sequence >= list.Sequence {
+			return nil // the peer is up to date
 		}
 
 		if peerListRef.Sequence < lastSentSequence {
@@ -142,8 +146,12 @@ func (o *nationalListOfferer) sendOffer(stream network.Stream, list *national.Do
 			lists = wire.TruncateItems(chain, wire.MaxChainBytes)
 		}
 
-		if err := wire.Write(stream, &wire.NationalResponse{Lists: lists}); err != nil || len(lists) == 0 {
+		if err := wire.Write(stream, &wire.NationalResponse{Lists: lists}); err != nil {
 			return err
+		}
+
+		if len(lists) == 0 {
+			return nil // this cluster has no list that the peer can use
 		}
 
 		lastSentSequence = firstSequence + uint64(len(lists)) - 1
@@ -199,13 +207,21 @@ func (o *nationalListOfferer) handleOffer(ctx context.Context, caller transport.
 			localListRef.Digest = list.Digest
 		}
 
-		if err := wire.Write(stream, &localListRef); err != nil || localListRef.Sequence >= offer.Sequence {
+		if err := wire.Write(stream, &localListRef); err != nil {
 			return err
 		}
 
+		if localListRef.Sequence >= offer.Sequence {
+			return nil // this cluster is up to date
+		}
+
 		var response wire.NationalResponse
-		if err := wire.Read(stream, caller.Scope, &response); err != nil || len(response.Lists) == 0 {
+		if err := wire.Read(stream, caller.Scope, &response); err != nil {
 			return err
+		}
+
+		if len(response.Lists) == 0 {
+			return nil // the peer has no list that this cluster can use
 		}
 
 		f.reporter.countFetchedBytes("national", totalBytes(response.Lists))
@@ -233,11 +249,11 @@ func (o *nationalListOfferer) handleOffer(ctx context.Context, caller transport.
 // listens to unlisted peers.
 func (o *nationalListOfferer) acceptPinnedList(ctx context.Context, raw []byte) (sequence uint64, err error) {
 	list, err := national.ReadTrusted(raw)
-	if err == nil {
-		err = list.CheckPinned(o.pinnedNationalDigest)
+	if err != nil {
+		return 0, err
 	}
 
-	if err != nil {
+	if err := list.CheckPinned(o.pinnedNationalDigest); err != nil {
 		return 0, err
 	}
 

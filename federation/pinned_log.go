@@ -54,8 +54,10 @@ func (f *fetcher) fetchPinnedLog(ctx context.Context, localState *registry.Provi
 	switch {
 	case errors.Is(err, errLogDiverged) && localState.StagedLog.Size > 0:
 		return f.registry.StageLeaves(ctx, job.update)
-	case err != nil || len(finalUpdate.Leaves) == 0:
+	case err != nil:
 		return err
+	case len(finalUpdate.Leaves) == 0:
+		return nil // the job has staged all leaves
 	}
 
 	return f.registry.StageLeaves(ctx, finalUpdate)

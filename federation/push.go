@@ -334,7 +334,11 @@ func (p *pusher) buildMessage(doc *head.Document, estimate targetStateEstimate) 
 
 	remainingBytes := wire.MaxAttachedBytes - len(msg.List)
 	leaves, err := p.registry.Leaves(doc.Province, estimate.logSize, doc.Log.Size, remainingBytes)
-	if err == nil && uint64(len(leaves)) == missingCount && totalBytes(leaves) <= remainingBytes {
+	if err != nil {
+		return msg // the target fetches the leaves itself
+	}
+
+	if uint64(len(leaves)) == missingCount && totalBytes(leaves) <= remainingBytes {
 		msg.From = estimate.logSize
 		msg.Leaves = leaves
 	}

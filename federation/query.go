@@ -33,15 +33,15 @@ func (n *Node) ServeQueries(handler func(context.Context, *query.Message) (*quer
 			}
 
 			response, err := handler(ctx, request)
-			if err == nil {
-				return &wire.QueryResponse{Answer: response.Raw}, wire.ReserveMemory(caller.Scope, len(response.Raw))
-			}
-
 			if refusal, ok := trust.AsRefusal(err); ok {
 				return &wire.QueryResponse{Refusal: refusal.Code}, nil
 			}
 
-			return &wire.QueryResponse{Refusal: trust.NotReady}, nil
+			if err != nil {
+				return &wire.QueryResponse{Refusal: trust.NotReady}, nil
+			}
+
+			return &wire.QueryResponse{Answer: response.Raw}, wire.ReserveMemory(caller.Scope, len(response.Raw))
 		},
 	)
 }

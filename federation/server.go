@@ -62,8 +62,12 @@ func (s *server) handleLog(_ context.Context, caller transport.Caller, req *wire
 	}
 
 	subtree, err := s.registry.Subtree(req.Province, req.Size, uint(req.Level), req.Index, wire.MaxLeavesBytes)
-	if err != nil || subtree == nil {
+	if err != nil {
 		return &wire.LogResponse{}, err
+	}
+
+	if subtree == nil {
+		return &wire.LogResponse{}, nil // this node does not have the leaves
 	}
 
 	return &wire.LogResponse{Level: uint64(subtree.Level), Leaves: subtree.Leaves, Path: subtree.Path}, nil

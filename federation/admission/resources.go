@@ -208,12 +208,12 @@ type inboundScope struct {
 
 // SetPeer is called after the handshake, once the Gater has accepted the peer.
 func (s *inboundScope) SetPeer(id peer.ID) error {
-	err := s.ConnManagementScope.SetPeer(id)
-	if err == nil {
-		s.reservation.markAuthenticated()
+	if err := s.ConnManagementScope.SetPeer(id); err != nil {
+		return err
 	}
 
-	return err
+	s.reservation.markAuthenticated()
+	return nil
 }
 
 // Done releases the connection; libp2p may call it more than once.

@@ -162,8 +162,12 @@ func DerivePeerSet(view *registry.View, localProvince trust.Province, localID pe
 func (s *PeerSet) addListedPeers(peers []national.Peer, province trust.Province, deniedIDs map[peer.ID]bool) {
 	for _, listedPeer := range peers[:min(len(peers), maxPeersPerList)] {
 		id, err := peer.Decode(listedPeer.ID)
-		if err != nil || deniedIDs[id] {
+		if err != nil {
 			continue // an invalid ID does not affect the other peers
+		}
+
+		if deniedIDs[id] {
+			continue
 		}
 
 		var addrs []multiaddr.Multiaddr

@@ -174,7 +174,11 @@ func (s *sweeper) sweep(ctx context.Context, isNeeded func(name string) bool, re
 
 		for _, f := range oldCopies {
 			removeErr := os.Remove(filepath.Join(s.dir.path, f.fileName))
-			if err == nil && !errors.Is(removeErr, fs.ErrNotExist) {
+			if errors.Is(removeErr, fs.ErrNotExist) {
+				continue
+			}
+
+			if err == nil { // keep the first error, and still try the other files
 				err = removeErr
 			}
 		}

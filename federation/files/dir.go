@@ -88,8 +88,12 @@ func (d *Directory) Fetch(ctx context.Context, name string) ([]byte, error) {
 	}
 
 	raw, err := d.readIntact(name, name)
-	if err == nil || parsedName.Kind == mirrorfile.KindDelta { // a delta has no copies
-		return raw, err
+	if err == nil {
+		return raw, nil
+	}
+
+	if parsedName.Kind == mirrorfile.KindDelta {
+		return raw, err // a delta has no copies
 	}
 
 	d.mu.Lock()
@@ -97,8 +101,13 @@ func (d *Directory) Fetch(ctx context.Context, name string) ([]byte, error) {
 	copies := slices.Clone(d.copiesByContentName[name])
 	d.mu.Unlock()
 	for _, c := range slices.Backward(copies) {
-		if raw, err := d.readIntact(c.fileName, name); err == nil || ctx.Err() != nil {
+		raw, err := d.readIntact(c.fileName, name)
+		if ctx.Err() != nil {
 			return raw, ctx.Err()
+		}
+
+		if err == nil {
+			return raw, nil
 		}
 	}
 
@@ -194,22 +203,25 @@ func (d *Directory) scan(ctx context.Context) error {
 
 	d.scanCount++
 	now := time.Now()
-	for err == nil {
-		var entries []fs.DirEntry
-		entries, err = dir.ReadDir(1024)
+	for {
+		entries, err := dir.ReadDir(1024)
 		for _, e := range entries {
 			if e.Type().IsRegular() {
 				d.recordFile(e.Name(), now)
 			}
 		}
 
-		if err == nil {
-			err = ctx.Err()
+		if errors.Is(err, io.EOF) {
+			break
 		}
-	}
 
-	if !errors.Is(err, io.EOF) {
-		return err
+		if err != nil {
+			return err
+		}
+
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 	}
 
 	for fileName, f := range d.files {
@@ -317,11 +329,13 @@ func (d *Directory) newestBase(ctx context.Context) (*mirrorfile.Manifest, error
 // readBase reads an unread base, unless it was corrupt and has not changed since.
 func (d *Directory) readBase(f *listedFile) (*mirrorfile.Manifest, error) {
 	info, err := os.Lstat(filepath.Join(d.path, f.fileName))
-	if err != nil ||
-		(f.infoAtFailure != nil &&
-			info.Size() == f.infoAtFailure.Size() &&
-			info.ModTime().Equal(f.infoAtFailure.ModTime())) {
+	if err != nil {
 		return nil, ErrMissing
+	}
+
+	failed := f.infoAtFailure
+	if failed != nil && info.Size() == failed.Size() && info.ModTime().Equal(failed.ModTime()) {
+		return nil, ErrMissing // still corrupt
 	}
 
 	raw, err := d.readIntact(f.fileName, f.contentName)

@@ -76,8 +76,10 @@ func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 	for attempt := 0; ; attempt++ {
 		raw, status, err := s.get(ctx, parsedName)
 		switch {
-		case err != nil || status == http.StatusOK:
+		case err != nil:
 			return raw, err
+		case status == http.StatusOK:
+			return raw, nil
 		case status == http.StatusNoContent:
 			return nil, ErrNoNewDelta
 		case status == http.StatusNotFound:
@@ -140,20 +142,21 @@ func (s *httpSource) get(ctx context.Context, name mirrorfile.FileName) (raw []b
 
 // ServeHTTP serves the file that the last element of the path names, to anybody.
 func (p *Publisher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Cache-Control", "no-store")
 	name, err := mirrorfile.ParseName(path.Base(r.URL.Path))
-	var raw []byte
-	if err == nil {
-		raw, err = p.Fetch(r.Context(), name.String())
+	if err != nil {
+		w.WriteHeader(http.StatusNotFound)
+		return
 	}
 
-	w.Header().Set("Cache-Control", "no-store")
+	raw, err := p.Fetch(r.Context(), name.String())
 	switch {
 	case err == nil:
 		SetResponseHeaders(w.Header(), name, len(raw))
 		_, _ = w.Write(raw)
 	case errors.Is(err, ErrNoNewDelta):
 		w.WriteHeader(http.StatusNoContent)
-	case errors.Is(err, ErrMissing) || name.Kind == 0:
+	case errors.Is(err, ErrMissing):
 		w.WriteHeader(http.StatusNotFound)
 	default:
 		w.WriteHeader(http.StatusServiceUnavailable)

@@ -136,8 +136,13 @@ func (j *syncJob) stagePinnedLog(ctx context.Context, storedState *registry.Prov
 	}
 
 	for size, root := range rootsBySize {
-		if tree, err := remote.subtreeRoots(ctx).Tree(0, size); err != nil || tree.Root() != root {
+		tree, err := remote.subtreeRoots(ctx).Tree(0, size)
+		if err != nil {
 			return err
+		}
+
+		if tree.Root() != root {
+			return nil // this source has a different log
 		}
 	}
 
@@ -192,8 +197,12 @@ func (j *syncJob) proveLogFork(ctx context.Context, remote *remoteLog, storedSta
 	}
 
 	fork, err := statuslog.FindFork(localSide, remoteSide)
-	if err != nil || fork == nil {
+	if err != nil {
 		return err
+	}
+
+	if fork == nil {
+		return nil // one log extends the other
 	}
 
 	forkEvidence := registry.Evidence{A: storedState.Head, B: j.head, Fork: fork}
@@ -261,8 +270,12 @@ func (r *remoteLog) leavesFrom(ctx context.Context, index uint64) (mirrorfile.Le
 func (r *remoteLog) subtreeRoots(ctx context.Context) statuslog.NodeLookup {
 	return func(level uint, index uint64) (trust.Digest, error) {
 		s, err := r.descendToLevel(ctx, index<<level, int(level))
-		if err != nil || s.file == nil {
+		if err != nil {
 			return s.Hash, err
+		}
+
+		if s.file == nil {
+			return s.Hash, nil
 		}
 
 		return s.file.RootAt(s.Node, level, index), nil

@@ -331,8 +331,12 @@ func (p *Publisher) awaitRevision(ctx context.Context, number uint64) ([]*revisi
 func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 	parsedName, err := mirrorfile.ParseName(name)
 	isManifest := parsedName.Kind == mirrorfile.KindBase || parsedName.Kind == mirrorfile.KindDelta
-	if err != nil || (isManifest && parsedName.Series != p.series) {
+	if err != nil {
 		return nil, ErrMissing
+	}
+
+	if isManifest && parsedName.Series != p.series {
+		return nil, ErrMissing // a different series of manifests
 	}
 
 	revisions, err := p.awaitRevision(ctx, parsedName.Number)

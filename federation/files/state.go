@@ -208,12 +208,16 @@ func buildProvinceEntry(
 
 func (e *provinceEntry) fillTrustList(s Store, p *registry.Province) error {
 	raw, err := s.ListEnvelope(p.Code, p.Head.TrustList.Digest)
-	if err == nil && raw == nil {
+	if err != nil {
+		return err
+	}
+
+	if raw == nil {
 		return errRegistryChanged
 	}
 
 	e.TrustList = sm3.Sum(raw)
-	return err
+	return nil
 }
 
 func (e *provinceEntry) fillLogEdge(s Store, p *registry.Province) error {
@@ -250,8 +254,12 @@ func (e *provinceEntry) fillEquivocationProof(_ Store, p *registry.Province) (er
 
 func (e *provinceEntry) fillTruncatedEvents(s Store, p *registry.Province) error {
 	version, err := s.TruncatedVersion(p.Code)
-	if err != nil || version == e.truncatedVersion {
+	if err != nil {
 		return err
+	}
+
+	if version == e.truncatedVersion {
+		return nil // the events have not changed
 	}
 
 	events, err := s.TruncatedEvents(p.Code, p.Head.Log.Size)

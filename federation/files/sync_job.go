@@ -32,25 +32,33 @@ type syncJob struct {
 	update registry.Update // the entry's head, with its trust list if the registry is missing it
 }
 
-func (j *syncJob) run(ctx context.Context, entries []*manifestEntry) (err error) {
+// run accepts the entries in order, and returns the result of the last one that it tries.
+func (j *syncJob) run(ctx context.Context, entries []*manifestEntry) error {
 	j.startedAt = time.Now()
-	for _, j.manifestEntry = range entries {
-		err = j.acceptEntry(ctx)
-		if j.isUpstreamSlow || ctx.Err() != nil {
-			if err == nil {
-				err = ctx.Err()
-			}
-
-			if err == nil {
-				err = errSourceSlow
-			}
-
-			break
-		}
-	}
-
+	err := j.acceptEntries(ctx, entries)
 	if j.holdsSlot {
 		<-j.upstream.fetchSlotsCh
+	}
+
+	return err
+}
+
+func (j *syncJob) acceptEntries(ctx context.Context, entries []*manifestEntry) (err error) {
+	for _, j.manifestEntry = range entries {
+		err = j.acceptEntry(ctx)
+		if !j.isUpstreamSlow && ctx.Err() == nil {
+			continue // a later entry may succeed even if this one has failed
+		}
+
+		if err != nil {
+			return err
+		}
+
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+
+		return errSourceSlow
 	}
 
 	return err
@@ -177,10 +185,12 @@ func (j *syncJob) acceptEntry(ctx context.Context) error {
 		// The registry reports the reason and records any contradiction.
 		err = j.cfg.Registry.AcceptUpdate(ctx, j.update)
 	default:
-		if err = j.acceptHead(ctx, storedState); err == nil {
-			j.resetSourceTimeout()
-			err = j.importTruncatedEvents(ctx, j.storedState()) // The source's earlier report can now be dropped.
+		if err = j.acceptHead(ctx, storedState); err != nil {
+			break
 		}
+
+		j.resetSourceTimeout()
+		err = j.importTruncatedEvents(ctx, j.storedState()) // The source's earlier report can now be dropped.
 	}
 
 	// No head is accepted after the proof.

@@ -131,12 +131,13 @@ func (j *syncJob) importTruncatedEvents(ctx context.Context, storedState *regist
 	report.estimatedEventBytes = estimateEventBytes(events)
 	reports := maps.Clone(j.truncationReports)
 	reports[j.upstream] = report
-	if err = j.importMergedReports(ctx, importer, reports); err == nil {
-		j.truncationReports = reports
-		j.upstream.truncationReportBytes.Add(totalBytes(report.documents, report.prevDocuments) - replacedBytes)
+	if err := j.importMergedReports(ctx, importer, reports); err != nil {
+		return err
 	}
 
-	return err
+	j.truncationReports = reports
+	j.upstream.truncationReportBytes.Add(totalBytes(report.documents, report.prevDocuments) - replacedBytes)
+	return nil
 }
 
 // importMergedReports imports the events of all reports. A stale source's report may have events

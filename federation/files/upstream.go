@@ -146,11 +146,12 @@ func (u *upstream) fetchNextManifest(ctx context.Context) (*mirrorfile.Manifest,
 	}
 
 	m, err := fetchManifest(ctx, u.source, mirrorfile.BaseName(pointer.Series, pointer.BaseNumber))
-	if err == nil {
-		u.lastPointer = *pointer
+	if err != nil {
+		return m, err
 	}
 
-	return m, err
+	u.lastPointer = *pointer
+	return m, nil
 }
 
 // shouldReadBase reports whether to read a base when the next delta is not there.

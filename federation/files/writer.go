@@ -78,16 +78,15 @@ func NewWriter(cfg WriterConfig) *Writer {
 // WriteOnce writes the newest base and the parts that the directory is missing, and then deletes
 // all other files of the format. If it fails, an earlier base remains usable.
 func (w *Writer) WriteOnce(ctx context.Context) error {
-	err := w.writeBase(ctx, time.Now())
-	if err == nil {
-		err = w.syncDir()
+	if err := w.writeBase(ctx, time.Now()); err != nil {
+		return fmt.Errorf("publishing to %s: %w", w.cfg.Dir, err)
 	}
 
-	if err == nil {
-		err = w.sweeper.sweep(ctx, w.isNeeded, 0)
+	if err := w.syncDir(); err != nil {
+		return fmt.Errorf("publishing to %s: %w", w.cfg.Dir, err)
 	}
 
-	if err != nil {
+	if err := w.sweeper.sweep(ctx, w.isNeeded, 0); err != nil {
 		return fmt.Errorf("publishing to %s: %w", w.cfg.Dir, err)
 	}
 
@@ -158,11 +157,11 @@ func (w *Writer) writeBase(ctx context.Context, now time.Time) error {
 		}
 
 		neededNames, err := w.writeManifest(ctx, base.String(), now)
-		if err == nil {
-			err = w.writeFile(mirrorfile.PointerName, pointer.Marshal())
+		if err != nil {
+			return err
 		}
 
-		if err != nil {
+		if err := w.writeFile(mirrorfile.PointerName, pointer.Marshal()); err != nil {
 			return err
 		}
 
@@ -186,16 +185,22 @@ func (w *Writer) writeDeltas(ctx context.Context, deadline time.Time) (err error
 
 	for w.nextDeltaNumber != 0 && waitCtx.Err() == nil {
 		name := mirrorfile.DeltaName(w.lastBase.Series, w.nextDeltaNumber)
-		if _, err = w.cfg.Source.Fetch(waitCtx, name); err != nil && waitCtx.Err() != nil {
-			return nil
-		} else if err == nil {
-			_, err = w.writeManifest(ctx, name, time.Now())
+		_, err = w.cfg.Source.Fetch(waitCtx, name)
+		if err != nil && waitCtx.Err() != nil {
+			return nil // no new delta appeared before the deadline
+		}
+
+		if err != nil {
+			w.nextDeltaNumber = 0
+			break
+		}
+
+		if _, err = w.writeManifest(ctx, name, time.Now()); err != nil {
+			w.nextDeltaNumber = 0
+			break
 		}
 
 		w.nextDeltaNumber++
-		if err != nil {
-			w.nextDeltaNumber = 0
-		}
 	}
 
 	<-waitCtx.Done()
@@ -228,11 +233,11 @@ func (w *Writer) writeManifest(ctx context.Context, name string, now time.Time) 
 
 		if _, err := w.sweeper.dir.readIntact(partName, partName); err != nil { // otherwise an earlier run wrote it
 			raw, err := fetch()
-			if err == nil {
-				err = w.writeFile(partName, raw)
+			if err != nil {
+				return err
 			}
 
-			if err != nil {
+			if err := w.writeFile(partName, raw); err != nil {
 				return err
 			}
 		}
@@ -263,24 +268,23 @@ func (w *Writer) resendDueFiles(ctx context.Context, now time.Time) error {
 	)
 	slices.SortStableFunc(recentFiles, func(a, b *sentFile) int { return b.firstSentAt.Compare(a.firstSentAt) })
 	for i, file := range slices.Concat(recentFiles, allFiles) {
-		isDue := now.Sub(
-			file.lastSentAt,
-		) >= min(
-			max(file.lastSentAt.Sub(file.firstSentAt), baseInterval),
-			maxResendInterval,
-		)
-		if !isDue || w.resendBudgetBytes <= 0 || (i < len(recentFiles) && w.resendBudgetBytes <= bytesPerInterval/2) {
+		resendInterval := min(max(file.lastSentAt.Sub(file.firstSentAt), baseInterval), maxResendInterval)
+		isDue := now.Sub(file.lastSentAt) >= resendInterval
+		isRecentShareSpent := i < len(recentFiles) && w.resendBudgetBytes <= bytesPerInterval/2
+		if !isDue || w.resendBudgetBytes <= 0 || isRecentShareSpent {
 			continue
 		}
 
 		raw, err := w.cfg.Source.Fetch(ctx, file.name)
 		if errors.Is(err, ErrMissing) {
 			continue // the next base no longer names it
-		} else if err == nil {
-			err = w.writeFile(fmt.Sprintf("%s%d-%s", copyPrefix, now.Unix(), file.name), raw)
 		}
 
 		if err != nil {
+			return err
+		}
+
+		if err := w.writeFile(fmt.Sprintf("%s%d-%s", copyPrefix, now.Unix(), file.name), raw); err != nil {
 			return err
 		}
 

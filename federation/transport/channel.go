@@ -57,8 +57,12 @@ func (u tlcpUpgrader) wrapConn(rawConn manet.Conn, isServer bool) manet.Conn {
 	conn.Conn = secureConn
 	conn.handshake = sync.OnceValue(func() error {
 		err := secureConn.Handshake()
-		// On a server, io.EOF is just a port check.
-		if err == nil || errors.Is(err, net.ErrClosed) || (isServer && errors.Is(err, io.EOF)) {
+		if err == nil {
+			return nil
+		}
+
+		isPortCheck := isServer && errors.Is(err, io.EOF)
+		if isPortCheck || errors.Is(err, net.ErrClosed) {
 			return err
 		}
 

@@ -61,11 +61,11 @@ func newHost(cfg Config, gater *admission.Gater, resources *admission.ResourceLi
 	}
 
 	transport, err := newTCPTransport(cfg, gater, resources)
-	if err == nil {
-		err = peerSwarm.AddTransport(transport)
+	if err != nil {
+		return nil, errors.Join(err, peerSwarm.Close())
 	}
 
-	if err != nil {
+	if err := peerSwarm.AddTransport(transport); err != nil {
 		return nil, errors.Join(err, peerSwarm.Close())
 	}
 

@@ -46,11 +46,12 @@ func (t *networkTransport) Dial(
 	}
 
 	conn, err := manet.WrapNetConn(rawConn)
-	var scope network.ConnManagementScope
-	if err == nil {
-		scope, err = t.resources.OpenConnection(network.DirOutbound, true, remoteAddr)
+	if err != nil {
+		_ = rawConn.Close()
+		return nil, err
 	}
 
+	scope, err := t.resources.OpenConnection(network.DirOutbound, true, remoteAddr)
 	if err != nil {
 		_ = rawConn.Close()
 		return nil, err

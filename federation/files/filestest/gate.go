@@ -120,20 +120,34 @@ func (g *Gate) collectNewFiles() error {
 			continue
 		}
 
-		data, err := os.ReadFile(path)
-		if err == nil && g.cfg.MovesFiles {
-			err = os.Remove(path)
+		data, err := g.takeFile(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // the sender deletes old files
 		}
 
-		if err == nil {
-			g.send(name, data)
-		} else if !errors.Is(err, fs.ErrNotExist) { // the sender deletes old files
+		if err != nil {
 			return err
 		}
+
+		g.send(name, data)
 	}
 
 	g.seenNames = seenNames
 	return nil
+}
+
+// takeFile reads a file, and removes it if the gate moves files.
+func (g *Gate) takeFile(path string) ([]byte, error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+
+	if g.cfg.MovesFiles {
+		return data, os.Remove(path)
+	}
+
+	return data, nil
 }
 
 func (g *Gate) send(name string, data []byte) {
