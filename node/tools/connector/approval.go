@@ -88,8 +88,12 @@ func (o *outbox) sendInterimStatuses(ctx context.Context, items []outboxItem) er
 		}
 	}
 
-	if len(interimItems) == 0 || o.view.err != nil {
+	if o.view.err != nil {
 		return o.view.err
+	}
+
+	if len(interimItems) == 0 {
+		return nil
 	}
 
 	err := o.appendBatch(ctx, interimItems)
@@ -139,10 +143,15 @@ func (o *outbox) flushInterimQueue(ctx context.Context) error {
 	items := o.interimQueue.items
 	o.interimQueue.items = nil
 
-	err := o.sendInterimStatuses(ctx, items)
-	for i := 0; i < len(items) && err == nil; i++ {
-		err = o.onItemDone(&items[i], o.proposalProblem(&items[i]))
+	if err := o.sendInterimStatuses(ctx, items); err != nil {
+		return err
 	}
 
-	return err
+	for i := range items {
+		if err := o.onItemDone(&items[i], o.proposalProblem(&items[i])); err != nil {
+			return err
+		}
+	}
+
+	return nil
 }

@@ -18,11 +18,8 @@ func (c *Connector) switchToStateCopy() error {
 		return err
 	}
 
-	confirmedCode, err := os.ReadFile(filepath.Join(c.storeDir, confirmedCodeFile))
-	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, confirmedCodeFile), confirmedCode, 0o600)
-	}
-
+	// The file does not exist until somebody confirms a hold.
+	err := copyConfirmedCode(c.storeDir, dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -37,6 +34,15 @@ func (c *Connector) switchToStateCopy() error {
 	c.storeDir = dir
 	c.sentByStatus = map[string]int{}
 	return nil
+}
+
+func copyConfirmedCode(srcDir, dstDir string) error {
+	confirmedCode, err := os.ReadFile(filepath.Join(srcDir, confirmedCodeFile))
+	if err != nil {
+		return err
+	}
+
+	return os.WriteFile(filepath.Join(dstDir, confirmedCodeFile), confirmedCode, 0o600)
 }
 
 // reportDryRunEvents counts events as if they were sent, and adds them to the report.

@@ -267,9 +267,12 @@ func (c *Connector) reconcile(ctx context.Context, sourceHold *Hold) (err error)
 
 		return updatedView.close()
 	})
+	if err != nil {
+		return err
+	}
 
 	switch {
-	case err != nil || outcome.Hold != nil:
+	case outcome.Hold != nil: // the mass-change limit has recorded its own hold
 	case unnamedRowCount > 0: // the log may be missing a revocation
 		outcome.Hold = &Hold{
 			Code:    c.unnamedRowsConfirmationCode(latestUnnamedPass),
