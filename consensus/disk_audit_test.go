@@ -288,7 +288,7 @@ func TestAuditOfOneLog(t *testing.T) {
 		}
 
 		if err := auditor.AuditOnce(t.Context(), consensustest.ForeignProvince, nil); err == nil {
-			t.Error("Check(the damaged province) = nil, want a fault")
+			t.Error("Check(the corrupt province) = nil, want a fault")
 		}
 	})
 }

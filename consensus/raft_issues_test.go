@@ -47,7 +47,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 			}
 
 			if first, _ := next.logs.FirstIndex(); first > before+1 {
-				break // the entries that the old leader lacks were truncated
+				break // the entries that the old leader is missing were truncated
 			}
 		}
 
@@ -67,7 +67,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 
 		c.checkEqual()
 		if n, _ := old.replica.Snapshots().Stats(); n != 1 {
-			t.Errorf("snapshots after a further entry = %d, want 1", n)
+			t.Errorf("snapshots after an additional entry = %d, want 1", n)
 		}
 
 		c.stop(old)

@@ -208,7 +208,7 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 		took := time.Since(start)
 		line := time.Duration(entries*size) * time.Second / (10_000_000 / 8)
 		if took > 2*line {
-			t.Errorf("catching up with %d MiB over 10 Mbit/s took %s, want at most %s, twice what the line needs",
+			t.Errorf("catching up with %d MiB over 10 Mbit/s took %s, want at most %s, twice what the link needs",
 				entries*size>>20, took, 2*line)
 		}
 

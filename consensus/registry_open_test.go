@@ -202,8 +202,8 @@ func TestOpenRefuses(t *testing.T) {
 				t.Fatal(err)
 			}
 		},
-		"damaged identity": func(c *Config) {
-			c.Dir = filepath.Join(t.TempDir(), "damaged")
+		"corrupt identity": func(c *Config) {
+			c.Dir = filepath.Join(t.TempDir(), "corrupt")
 			os.Mkdir(c.Dir, 0o700)
 			os.WriteFile(filepath.Join(c.Dir, "identity.json"), []byte(`{"format":3}`), 0o600)
 		},
@@ -272,7 +272,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 }
 
 // A state that is older than the start of its Raft log is rejected, because it would permanently
-// lack entries.
+// be missing entries.
 func TestStateBehindTheLogIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) { cfg.TrailingLogs = 1 })

@@ -247,7 +247,7 @@ func (d *driver) recordEquivocation(t *rapid.T) {
 	}
 }
 
-// unsettle presents an own head that has one leaf more than the cluster.
+// unsettle presents a local head that has one leaf more than the cluster.
 func (d *driver) unsettle(t *rapid.T) {
 	v := d.view()
 	if v.National == nil {
@@ -307,7 +307,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	d.lostList = q.List.ReadRaw()
 	d.propose(&state.StartRecovery{Now: d.tick(t, 0), Basis: d.basis(own), Head: lost.Raw}, applied)
 	if d.view().Recovery == nil {
-		t.Fatalf("head %d of the local province was shown, which the cluster lacks, and it is settled", lost.Sequence)
+		t.Fatalf("head %d of the local province was shown, which the cluster is missing, and it is settled", lost.Sequence)
 	}
 
 	agree(t, d.signed[own], lost)

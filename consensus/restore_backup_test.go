@@ -91,7 +91,7 @@ func must(t *testing.T, list func(string) ([]string, error), dir string) []strin
 }
 
 // Every changed, missing or added byte of a backup is detected.
-func TestDamagedBackup(t *testing.T) {
+func TestCorruptBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()

@@ -188,7 +188,7 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 	})
 }
 
-// A follower that is cut off from its cluster may lack the head that its province confirmed, so its
+// A follower that is cut off from its cluster may be missing the head that its province confirmed, so its
 // answer does not end a recovery.
 func TestRecoveryDoesNotCountALaggingPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -208,7 +208,7 @@ func TestRecoveryDoesNotCountALaggingPeer(t *testing.T) {
 	})
 }
 
-// answering is the provinces that respond, without any head that the cluster lacks.
+// answering is the provinces that respond, without any head that the cluster is missing.
 type answering []trust.Province
 
 func (a answering) QueryHeads(context.Context, bool) (all []HeadReport) {

@@ -54,7 +54,7 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 	})
 }
 
-// A foreign, damaged or older backup leaves the directory unchanged.
+// A foreign, corrupt or older backup leaves the directory unchanged.
 func TestRestoreRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

@@ -65,7 +65,7 @@ func TestMirrorFinishesALongCount(t *testing.T) {
 	wantStatus(t, r, "c", statuslog.StatusRevoked)
 }
 
-func TestAnotherFederationIsRefused(t *testing.T) {
+func TestADifferentFederationIsRefused(t *testing.T) {
 	w := newWorld(t)
 	w.cfg.Pin[0] ^= 1
 	r := must(standalone.Open(w.cfg))

@@ -211,7 +211,7 @@ func TestMistypedPinIsCorrected(t *testing.T) {
 	w.check(must(standalone.OpenReadOnly(w.cfg.Dir, w.cfg)).Close())
 }
 
-func TestDamagedFilesOfAMirror(t *testing.T) {
+func TestCorruptFilesOfAMirror(t *testing.T) {
 	for _, pattern := range []string{"CURRENT", "CHECKSUMS", "*/MANIFEST-*", "*/*.log", "*/*.sst"} {
 		t.Run(pattern, func(t *testing.T) {
 			w := newWorld(t)

@@ -140,7 +140,7 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 	tx := r.ReadTx()
 	_, err := tx.TruncatedEvents(code, before)
 	tx.Close()
-	w.wantRefusal("one event too many for a head that lacks the repetition", err, trust.TooLarge)
+	w.wantRefusal("one event too many for a head that is missing the repetition", err, trust.TooLarge)
 
 	got, _ := truncatedOf(r)
 	documents := mirrorfile.MarshalTruncatedEvents(got)

@@ -58,7 +58,7 @@ func (c *cluster) afterCompromise(pinned *list.Document) (*national.Document, *l
 	return n, consensustest.Must(list.Read(consensustest.Must(l.Sign(consensustest.Key("new list")))))
 }
 
-func thiefsAnchor(l *list.List) {
+func attackersAnchor(l *list.List) {
 	a := l.Anchors[len(l.Anchors)-1]
 	a.ID = "thief"
 	a.StatusKeys = []list.StatusKey{{Key: consensustest.Key("thief").Public()}}
@@ -99,10 +99,10 @@ func checkStatus(t *testing.T, m *node, p trust.Province, handle string, want st
 
 func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 	for name, seen := range map[string]struct{ honest, thief bool }{
-		"accepted both":                  {true, true},
-		"accepted only the thief's head": {false, true},
-		"stopped at the pinned head":     {true, false},
-		"joins later":                    {},
+		"accepted both":                     {true, true},
+		"accepted only the attacker's head": {false, true},
+		"stopped at the pinned head":        {true, false},
+		"joins later":                       {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -126,11 +126,11 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				honest := update(p, pinned, 0)
 				accept(honest, seen.honest)
 				p.Append(now(), p.SignBatch(2, lifted("a"), suspended("later"), lifted("later")))
-				forged := p.NextList(thiefsAnchor)
+				forged := p.NextList(attackersAnchor)
 				p.NextHead(now(), nil)
 				thief := update(p, forged, 0)
 				accept(thief, seen.thief)
-				if seen.thief { // the thief also equivocates, which stops the acceptance of heads
+				if seen.thief { // the attacker also equivocates, which stops the acceptance of heads
 					p.NextHead(now()+1, func(h *head.Head) { h.Sequence-- })
 					wantCode(
 						t,
@@ -146,12 +146,12 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 						t.Errorf("state without the pinned head = %+v, want no list and no head", held)
 					}
 
-					wantCode(t, "the thief's head", c.leader().AcceptUpdate(t.Context(), thief), trust.WrongSuccession)
+					wantCode(t, "the forged head", c.leader().AcceptUpdate(t.Context(), thief), trust.WrongSuccession)
 					accept(honest, true)
 				}
 
 				checkPinned(t, c.leader(), last)
-				wantCode(t, "the thief's head", c.leader().AcceptUpdate(t.Context(), thief), trust.WrongSuccession)
+				wantCode(t, "the forged head", c.leader().AcceptUpdate(t.Context(), thief), trust.WrongSuccession)
 				c.mustAccept(c.world.NextNational(nil))
 				c.stop(c.nodes[0])
 				c.start(c.nodes[0])
@@ -174,7 +174,7 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				}
 
 				checkStatus(t, c.leader(), foreign, "a", statuslog.StatusSuspended)
-				if seen.thief { // the suspension may be honest, and the lift the thief's
+				if seen.thief { // the suspension may be honest, and the lift the attacker's
 					checkStatus(t, c.leader(), foreign, "later", statuslog.StatusInDoubt)
 				}
 			})
@@ -182,9 +182,9 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 	}
 }
 
-// The thief used the province's own cluster. Its next epoch must neither append those leaves again
+// The attacker used the province's own cluster. Its next epoch must neither append those leaves again
 // nor demand those anchors.
-func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
+func TestCompromiseRollsBackTheLocalProvince(t *testing.T) {
 	for name, atOnce := range map[string]bool{"one list at a time": false, "both lists at once": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -200,7 +200,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 					t.Context(),
 					p.SignBatch(2, lifted("a"), suspended("later"), lifted("later")),
 				))
-				consensustest.Must(m.PublishTrustListWithIndex(t.Context(), p.NextList(thiefsAnchor).Raw))
+				consensustest.Must(m.PublishTrustListWithIndex(t.Context(), p.NextList(attackersAnchor).Raw))
 				c.published()
 
 				marked := c.compromised(last)
@@ -210,7 +210,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 					wantCode(t, "a batch in the compromised epoch", err, trust.NotReady)
 					wantCode(
 						t,
-						"the thief's list again",
+						"the attacker's list again",
 						m.PublishTrustList(t.Context(), p.Lists[1].Raw),
 						trust.NotReady,
 					)
@@ -237,7 +237,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 				checkStatus(t, m, own, "a", statuslog.StatusSuspended)
 				checkStatus(t, m, own, "later", statuslog.StatusInDoubt)
 				if receipt := c.push(2, "b"); receipt.Position != 2 {
-					t.Errorf("position of the next batch = %d, want 2: the thief's is not used again", receipt.Position)
+					t.Errorf("position of the next batch = %d, want 2: the attacker's is not used again", receipt.Position)
 				}
 
 				c.stop(c.nodes[2])
@@ -283,7 +283,7 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 		})
 
 		world.hold(t, c.leader())
-		c.push(2, "the thief's")
+		c.push(2, "the attacker's")
 		c.published()
 		c.mustAccept(c.compromised(world.own.Head))
 		c.stop(c.nodes[0])

@@ -115,7 +115,7 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 }
 
 // An unknown log state visibly stops appends and heads, and no data is lost.
-func TestNewEpochWithAnotherLogStops(t *testing.T) {
+func TestNewEpochWithADifferentLogStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()

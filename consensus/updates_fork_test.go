@@ -187,7 +187,7 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 		time.Sleep(time.Second)
 		p.NextHead(now(), nil)
 		if got := codeOf(m.AcceptUpdate(t.Context(), update(p, nil, 1))); got != trust.Equivocation {
-			t.Errorf("AcceptUpdate(a further head) = %q, want %q", got, trust.Equivocation)
+			t.Errorf("AcceptUpdate(an additional head) = %q, want %q", got, trust.Equivocation)
 		}
 	})
 }

@@ -65,7 +65,7 @@ func TestNationalForkIsKeptAtAnySequence(t *testing.T) {
 		c.checkForks("after a partly signed list", 0, false)
 
 		wantCode(t, "a rival of an earlier list", c.accept(two), trust.Equivocation)
-		wantCode(t, "a further rival of that list", c.accept(branch(w.NationalLists[0], "third")), trust.Equivocation)
+		wantCode(t, "a second rival of that list", c.accept(branch(w.NationalLists[0], "third")), trust.Equivocation)
 		c.checkForks("after two rivals of list 2", 1, true)
 		wantCode(
 			t,

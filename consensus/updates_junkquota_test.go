@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A thief of the head key can fill a log with unsigned or repeated leaves, so a quota limits them.
+// An attacker with the head key can fill a log with unsigned or repeated leaves, so a quota limits them.
 // Leaves that an authority signed are accepted even if they no longer have an effect.
 func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 	kept := accept.UnauthenticatedQuotaBytes
@@ -45,7 +45,7 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 		want trust.RefusalCode
 	}{
 		{
-			"leaves of the thief's own key",
+			"leaves of the attacker's own key",
 			func(p *consensustest.Province, i int) []byte { return batch(p, "thief", i) },
 			trust.UnauthenticatedLeaves,
 		},

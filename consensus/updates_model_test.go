@@ -103,7 +103,7 @@ func newModel(t *testing.T) *model {
 		h.Issued += 2
 	}), two, 2, true)
 
-	// Attacks by a thief of the head key and by any peer.
+	// Attacks by an attacker with the head key and by any peer.
 	update("another head 2", sign(second.Head, func(h *head.Head) { h.Issued++ }), two, 2, false)
 	update("head 3 with the list before", sign(second.Head, func(h *head.Head) {
 		h.Sequence = 3

@@ -210,12 +210,12 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 				checkEvents(t, m, foreign, consensustest.Revocation("22"), 0)
 				if recorded < 0 {
 					if v.StagedLog.Size != 0 {
-						t.Errorf("staged = %d leaves, want none: they are older than the head that lacks them",
+						t.Errorf("staged = %d leaves, want none: they are older than the head that is missing them",
 							v.StagedLog.Size)
 					}
 
 					if got := codeOf(m.AcceptUpdate(t.Context(), stretch(u, p, 21, 31))); got != trust.Rollback {
-						t.Errorf("AcceptUpdate(leaves older than the head that lacked them) = %q, want %q",
+						t.Errorf("AcceptUpdate(leaves older than the head that was missing them) = %q, want %q",
 							got, trust.Rollback)
 					}
 
@@ -238,7 +238,7 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 }
 
 // Staged leaves of a false log are deleted completely when the true one arrives.
-func TestStagedLeavesOfAnotherLogAreDeleted(t *testing.T) {
+func TestStagedLeavesOfADifferentLogAreDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()

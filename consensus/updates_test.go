@@ -254,7 +254,7 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 			},
 		},
 		{
-			"leaf older than the head that lacked it",
+			"leaf older than the head that was missing it",
 			trust.Rollback,
 			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
 				return withLeaf(p, u, p.Heads[0].Issued-1)

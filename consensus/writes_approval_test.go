@@ -135,7 +135,7 @@ func TestApprovalFollowsTheReachOfAChange(t *testing.T) {
 	})
 }
 
-func TestOnePersonIsNoSecondOfficer(t *testing.T) {
+func TestOnePersonIsNotASecondOfficer(t *testing.T) {
 	withOffice(t, func(o office) {
 		events := changes(statuslog.StatusRevoked, 1)
 		id := o.propose(events)

@@ -18,7 +18,7 @@ func countThreeLeavesPerCall(t *testing.T) {
 }
 
 // During a long count the leader is lost, revocations arrive, and somebody replays an old list.
-func TestLongCountOfOwnLog(t *testing.T) {
+func TestLongCountOfLocalLog(t *testing.T) {
 	countThreeLeavesPerCall(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

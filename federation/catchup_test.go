@@ -266,7 +266,7 @@ func TestCatchUpResumes(t *testing.T) {
 }
 
 // If a province replaces its log, the staged leaves are dropped and the new log is fetched.
-func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
+func TestStagedLeavesOfADifferentLogAreDropped(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		a := away(t, manyLeaves(9000, 1000))
 		for _, code := range []trust.Province{sh, gd, zj} {
@@ -295,7 +295,7 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 }
 
 // The same where a part of the log is held already.
-func TestStagedLeavesOfAnotherLogAreDroppedBehindAHead(t *testing.T) {
+func TestStagedLeavesOfADifferentLogAreDroppedBehindAHead(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		w.startAll()

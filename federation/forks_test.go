@@ -78,7 +78,7 @@ func TestForkOfTheNationalListIsPassedOn(t *testing.T) {
 }
 
 // The peer's summary shows nothing unusual. Its head names a list of another branch.
-func TestHeadThatNamesAnotherListRevealsTheFork(t *testing.T) {
+func TestHeadThatNamesADifferentListRevealsTheFork(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		honest, other := forked(w)

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Peers report the heads that this cluster lacks. During recovery its own head is fetched like a
+// Peers report the heads that this cluster is missing. During recovery its own head is fetched like a
 // foreign one.
 func TestQueryHeads(t *testing.T) {
 	bubble(t, func(t *testing.T) {

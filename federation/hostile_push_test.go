@@ -273,7 +273,7 @@ func TestUndecidedHeadComesAgain(t *testing.T) {
 	})
 }
 
-func TestPeerOfAnotherProtocolVersion(t *testing.T) {
+func TestPeerWithADifferentProtocolVersion(t *testing.T) {
 	for served, want := range map[protocol.ID]string{
 		"/hutong/exchange/2": "only version 2 of this protocol, but this node uses version 3; the peer runs a release candidate",
 		"/hutong/exchange/4": "only version 4 of this protocol, but this node uses version 3; install a newer release",

@@ -520,7 +520,7 @@ func TestPageNamesTheProtocols(t *testing.T) {
 	raw := must(os.ReadFile("../docs/formats/federation.md"))
 	for _, c := range protocols {
 		if !strings.Contains(string(raw), string(c.ID)) {
-			t.Errorf("docs/formats/federation.md lacks %s", c.ID)
+			t.Errorf("docs/formats/federation.md is missing %s", c.ID)
 		}
 	}
 }

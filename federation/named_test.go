@@ -59,11 +59,11 @@ func TestNamingAnothersNodeTakesNothing(t *testing.T) {
 func TestListWithRevokedKeysAdmitsNobody(t *testing.T) {
 	w := newWorld(t, sh, zj)
 	w.names(sh, sh, idOf("of sh"))
-	w.names(sh, zj, idOf("of a thief"))
+	w.names(sh, zj, idOf("of an attacker"))
 	admits := func(id peer.ID) bool {
 		return admission.DerivePeerSet(w.at[sh].reg.View(), sh, w.at[sh].id).Peers[id] != nil
 	}
-	if !admits(idOf("of a thief")) {
+	if !admits(idOf("of an attacker")) {
 		t.Fatal("a node of a trust list is not admitted")
 	}
 
@@ -79,7 +79,7 @@ func TestListWithRevokedKeysAdmitsNobody(t *testing.T) {
 		id   peer.ID
 		want bool
 	}{
-		{"a node of the disowned list", idOf("of a thief"), false},
+		{"a node of the disowned list", idOf("of an attacker"), false},
 		{"the province's entry peer", w.at[zj].id, true},
 		{"a node of the local disowned list", idOf("of sh"), false},
 	} {
@@ -90,7 +90,7 @@ func TestListWithRevokedKeysAdmitsNobody(t *testing.T) {
 }
 
 // Another province's trust list names one of our nodes. That node must not confirm publication.
-func TestOwnNodeIsNoOtherProvince(t *testing.T) {
+func TestLocalNodeIsNotAnotherProvince(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		sibling := w.unlisted("sibling")
@@ -116,7 +116,7 @@ func TestOwnNodeIsNoOtherProvince(t *testing.T) {
 
 // Another province's trust list names two of our nodes that no own list names. They admit each other,
 // but neither speaks for the local province, so a push between them is refused and confirms nothing.
-func TestUnlistedOwnNodesDoNotConfirm(t *testing.T) {
+func TestUnlistedLocalNodesDoNotConfirm(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		a := w.unlisted("a")

@@ -144,7 +144,7 @@ func TestSuspendedProvinceIsTold(t *testing.T) {
 	})
 }
 
-// A thief keeps the offer's connection open and opens streams on it. It also asks for the same list
+// An attacker keeps the offer's connection open and opens streams on it. It also asks for the same list
 // again and again.
 func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
 	bubble(t, func(t *testing.T) {

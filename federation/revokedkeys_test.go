@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A cluster holds a copy of a list that lacks the new key's signature. When the old key is revoked,
+// A cluster holds a copy of a list that is missing the new key's signature. When the old key is revoked,
 // it fetches a complete copy. If there is none, it still accepts heads and blames no peer.
 func TestCompleteCopyIsFetched(t *testing.T) {
 	for _, exists := range []bool{true, false} {

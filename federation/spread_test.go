@@ -342,8 +342,8 @@ func TestEquivocationIsPassedOn(t *testing.T) {
 	})
 }
 
-// If a peer holds an own head that the registry lost, the registry is told.
-func TestLostOwnHeadIsReported(t *testing.T) {
+// If a peer holds a local head that the registry lost, the registry is told.
+func TestLostLocalHeadIsReported(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		w.startAll()

@@ -58,7 +58,7 @@ func TestJourneysAreShort(t *testing.T) {
 
 		for _, line := range journey.lines {
 			if !slices.Contains(commandsOn(day, "hutong "), line) {
-				t.Errorf("no test runs %q, because the first day lacks it", line)
+				t.Errorf("no test runs %q, because the first day is missing it", line)
 			}
 		}
 	}

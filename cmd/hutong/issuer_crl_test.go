@@ -86,6 +86,6 @@ func revokedEntry(ts *testscript.TestScript, reason, file string, now trust.Time
 		}
 	}
 
-	ts.Fatalf("%s is no reason of a CRL", reason)
+	ts.Fatalf("%s is not a CRL reason", reason)
 	return certs.RevokedEntry{}
 }

@@ -161,7 +161,7 @@ func (n *names) addGo(text []byte, hasFlags bool) {
 // the federation's counters.
 const metricPrefix = "hutong_federation_"
 
-// faults describes the names in a page that the product lacks.
+// faults describes the names in a page that the product is missing.
 func (n *names) faults(page string) (faults []string) {
 	for _, m := range routeName.FindAllStringSubmatch(strings.ReplaceAll(page, domainPrefix, ""), -1) {
 		if !slices.ContainsFunc(n.routes, func(route string) bool { return servesRoute(route, m[1], m[2]) }) {

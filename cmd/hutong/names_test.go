@@ -119,7 +119,7 @@ func subcommand(c *cobra.Command, name string) *cobra.Command {
 	return nil
 }
 
-// wrongName describes the first of words that c lacks, or returns "". Unless they are code, a
+// wrongName describes the first of words that c is missing, or returns "". Unless they are code, a
 // sentence may continue after the command.
 func wrongName(c *cobra.Command, words []string, code bool) string {
 	if words[0] == "help" || words[0] == "completion" { // cobra adds them when it runs

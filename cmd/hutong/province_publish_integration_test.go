@@ -24,7 +24,7 @@ func TestPublishFailsWhileANodeDiffers(t *testing.T) {
 
 	f.run(2, publish, "needs a restart to apply records")
 	if !f.admits(1, "li") {
-		t.Error("the node that came back lacks the settings")
+		t.Error("the node that came back is missing the settings")
 	}
 
 	f.inForce(1, list.Granted)
@@ -152,7 +152,7 @@ func TestPublishWithTwoOfficers(t *testing.T) {
 		t.Error("access waits for the second officer")
 	}
 
-	// The second officer must not complete a list that lacks the withdrawal.
+	// The second officer must not complete a list that is missing the withdrawal.
 	f.run(0, withdraw, "does not include this change")
 	f.run(2, publish+second, "this replaces trust list 2", "1 of 2 signatures")
 	f.inForce(1, list.Granted)

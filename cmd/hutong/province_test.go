@@ -254,7 +254,7 @@ func serveMembers(t *testing.T, members []api.ClusterNode, sent *atomic.Value) s
 	return server.URL
 }
 
-func TestProvinceSendsOnlyTheChangesThatTheClusterLacks(t *testing.T) {
+func TestProvinceSendsOnlyMissingChanges(t *testing.T) {
 	foundKeyDirectory(t)
 	t.Setenv(cli.TokenVariable, "token")
 

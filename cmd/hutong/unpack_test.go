@@ -82,7 +82,7 @@ func providePassphrase(ts *testscript.TestScript, dir string, b *bundle.Bundle, 
 	}
 }
 
-// lastSettings signs the draft of a key directory's settings with the highest number, as the thief
+// lastSettings signs the draft of a key directory's settings with the highest number, as the attacker
 // of its config key would.
 func lastSettings(ts *testscript.TestScript, _ bool, args []string) {
 	p, err := province.Load(ts.MkAbs(args[0]))

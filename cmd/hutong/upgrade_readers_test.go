@@ -266,7 +266,7 @@ func haveRevoked(ctx context.Context, n *localnet.Node, credentials []verdict.Re
 	for i, in := range credentials {
 		v, err := n.Client.Verify(ctx, verdict.Request{Credential: in.Credential})
 		if err != nil || v.Result != verdict.Invalid {
-			return fmt.Errorf("%s lacks revocation %d: %v", n.Name, i, err)
+			return fmt.Errorf("%s is missing revocation %d: %v", n.Name, i, err)
 		}
 	}
 

@@ -70,7 +70,7 @@ func TestEncryptedBackup(t *testing.T) {
 		t.Errorf("Verify(changed) = %v, want ErrInvalid", err)
 	}
 
-	// A member without the key accepts the archive as a snapshot, unless it is damaged.
+	// A member without the key accepts the archive as a snapshot, unless it is corrupt.
 	trusttest.Must(Unpack(bytes.NewReader(archive), label, store.Config{FS: vfs.NewMem(), Dir: "state"})).Close()
 	archive[len(archive)/2] ^= 1
 	if _, err := store.VerifyArchive(bytes.NewReader(archive)); err == nil {
@@ -133,7 +133,7 @@ func TestRecordsInABackup(t *testing.T) {
 		changed[len(records)/2] ^= 1
 		for _, bad := range [][]byte{changed, file[:len(records)/2]} {
 			if _, _, err := Open(bytes.NewReader(bad), keys, false); !errors.Is(err, ErrInvalid) {
-				t.Errorf("Open(%d damaged bytes) = %v, want ErrInvalid", len(bad), err)
+				t.Errorf("Open(%d corrupt bytes) = %v, want ErrInvalid", len(bad), err)
 			}
 		}
 	}

@@ -190,9 +190,9 @@ func TestResumedCountEqualsFullScan(t *testing.T) {
 				lists := l.world.Provinces[l.code].Lists
 				pinned := lists[random.IntN(len(lists))]
 				l.must(l.setList(l.b, pinned.Raw, &ListMetadata{Facts: *l.factsOf(pinned)}, nil))
-			case 2: // a restart with a damaged checkpoint
+			case 2: // a restart with a corrupt checkpoint
 				all := consensustest.Must(l.log.db().listCheckpoints(l.b))
-				l.b.Set(all[random.IntN(len(all))].key, []byte("damaged"))
+				l.b.Set(all[random.IntN(len(all))].key, []byte("corrupt"))
 				l.must(l.log.loadCountingState(l.b))
 			default:
 				l.publish(l.randomList(random), []uint64{random.Uint64N(size)})
@@ -294,7 +294,7 @@ func TestSpanClosesAtEveryPosition(t *testing.T) {
 	}
 }
 
-func TestCheckpointOfAnotherLogIsIgnored(t *testing.T) {
+func TestCheckpointOfADifferentLogIsIgnored(t *testing.T) {
 	l := newCountedLog(t)
 	l.grow(2 * int(checkpointInterval))
 	newest := consensustest.Must(l.log.db().listCheckpoints(l.b))[0]

@@ -231,7 +231,7 @@ func TestLastPieceAppliesTheCommand(t *testing.T) {
 	}
 }
 
-func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
+func TestStagedLeavesOfADifferentLogAreDropped(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	own := r.world.Provinces[consensustest.LocalProvince]
 	leaf := func(position uint64, handle string) []byte {

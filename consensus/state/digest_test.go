@@ -63,7 +63,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"counter":              "it follows from the list, the log and the leaf count's sum",
 		"initialBatchNumbers":  "the same",
 		"ignoredLeaves":        "the leaf count's sum covers it",
-		"headRaftIndex":        "which entry that was is no decision",
+		"headRaftIndex":        "which entry that was is not a decision",
 		"pendingHeadRaftIndex": "the same",
 		"heartbeats":           "the next head has the issuer heartbeats, and the outcome of one shows the generation",
 		"truncatedEventCount":  "it follows from the national lists and the logs that they truncated",

@@ -103,7 +103,7 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 	}
 }
 
-// A restart reads only the leaves after the leaf count's last checkpoint. It ignores a damaged
+// A restart reads only the leaves after the leaf count's last checkpoint. It ignores a corrupt
 // checkpoint.
 func TestRestartCountsFewLeaves(t *testing.T) {
 	const code = consensustest.LocalProvince
@@ -138,7 +138,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 	m.reload()
 	r.issueHead(later + 1)
 	if m.Digest() != r.all[1].Digest() {
-		t.Error("a node that started with a damaged count counts otherwise than one that did not start")
+		t.Error("a node that started with a corrupt count counts otherwise than one that did not start")
 	}
 
 	change(func(b *store.Batch) {

@@ -248,7 +248,7 @@ func FuzzReadPart(f *testing.F) {
 		if p, err := parseLeafPart(value); err == nil {
 			e, err := p.parseEntry(statuslog.EventRef{Index: index})
 			if err == nil && !bytes.Contains(p.leafBytes, e.Subject[:]) {
-				t.Errorf("parseEntry() = subject %s, which the part lacks", e.Subject)
+				t.Errorf("parseEntry() = subject %s, which the part is missing", e.Subject)
 			}
 		}
 	})

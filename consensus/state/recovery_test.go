@@ -27,7 +27,7 @@ func inNextEpoch(h *head.Head) { h.Epoch++ }
 func issuedLater(h *head.Head) { h.Issued++ }
 
 // The cluster has lost its head 2. It had appended that head's last batch again, and one further.
-func TestRecoveryAppendsOnlyWhatTheLostHeadLacks(t *testing.T) {
+func TestRecoveryAppendsOnlyWhatTheLostHeadIsMissing(t *testing.T) {
 	const now = later + 10
 	r := newReplicas(t, 1, 0)
 	own := r.world.Provinces[consensustest.LocalProvince]

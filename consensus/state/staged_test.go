@@ -46,7 +46,7 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 }
 
 // The signatures of staged leaves were verified under the keys of one trust list.
-func TestLeavesStagedUnderAnotherListAreStale(t *testing.T) {
+func TestLeavesStagedUnderADifferentListAreStale(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	p := r.world.Provinces[consensustest.ForeignProvince]
 	doc := p.NextList(nil)

@@ -152,7 +152,7 @@ func TestMutualRefuses(t *testing.T) {
 }
 
 // The certificate must belong to the member at the dialed address.
-func TestMutualRefusesAnotherMember(t *testing.T) {
+func TestMutualRefusesADifferentMember(t *testing.T) {
 	ca := consensustest.NewCA()
 	var members []raft.Server
 	n1 := end(t, ca.Issue(NodeURI(own, "n1"), nil), &members)

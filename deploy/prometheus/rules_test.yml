@@ -411,7 +411,7 @@ tests:
           - exp_labels: {job: hutong, mirror: full, severity: warning}
             exp_annotations: {summary: "A mirror cannot deliver its usage records.", summary_zh: "有镜像节点的用证记录无法送达。"}
 
-  - name: records of use
+  - name: usage records
     interval: 1m
     input_series:
       - {series: 'hutong_use_records_lost_total{instance="a",reason="disk"}', values: 0x59 9x60}

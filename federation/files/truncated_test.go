@@ -114,7 +114,7 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 
 			for _, e := range want {
 				if !slices.ContainsFunc(stored.events, func(s statuslog.Entry) bool { return s.Subject == e.Subject }) {
-					t.Fatalf("the registry has %d events, and lacks one of the honest source", len(stored.events))
+					t.Fatalf("the registry has %d events, and is missing one of the honest source", len(stored.events))
 				}
 			}
 		})

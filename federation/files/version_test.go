@@ -17,9 +17,9 @@ type sourceOfOneFile []byte
 func (s sourceOfOneFile) Fetch(context.Context, string) ([]byte, error) { return s, nil }
 func (s sourceOfOneFile) String() string                                { return "upstream" }
 
-// An upstream of another release is not damaged or late, so its operator needs the versions and the
+// An upstream of another release is not corrupt or late, so its operator needs the versions and the
 // remedy, however often the mirror asks.
-func TestUpstreamOfAnotherFormatVersion(t *testing.T) {
+func TestUpstreamWithADifferentFormatVersion(t *testing.T) {
 	for version, want := range map[uint64]string{
 		2: "format version 2 is from a release candidate of 1.0.0, but this program reads only version 3",
 		4: "format version is 4, but this program reads only version 3; install a newer release",
@@ -40,7 +40,7 @@ func TestUpstreamOfAnotherFormatVersion(t *testing.T) {
 
 		_, err := fetchManifest(t.Context(), sourceOfOneFile(base.Marshal()), base.FileName())
 		if err == nil || errors.Is(err, errCorrupt) || !strings.Contains(err.Error(), want) {
-			t.Errorf("fetchManifest(version %d) = %v, want %q and no damage", version, err, want)
+			t.Errorf("fetchManifest(version %d) = %v, want %q and no corruption", version, err, want)
 		}
 	}
 }

@@ -115,11 +115,11 @@ func TestPageHasTheBytes(t *testing.T) {
 	page := strings.NewReplacer(" ", "", "\n", "").Replace(string(raw))
 	for _, s := range samples {
 		if !strings.Contains(page, s.want) {
-			t.Errorf("docs/formats/federation.md lacks the bytes of %T: %s", s.m, s.want)
+			t.Errorf("docs/formats/federation.md is missing the bytes of %T: %s", s.m, s.want)
 		}
 
 		if limit := grouped(s.m.maxSize()); !strings.Contains(string(raw), "at most "+limit+" bytes") {
-			t.Errorf("docs/formats/federation.md lacks the limit of %T: %s bytes", s.m, limit)
+			t.Errorf("docs/formats/federation.md is missing the limit of %T: %s bytes", s.m, limit)
 		}
 	}
 }

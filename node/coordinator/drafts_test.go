@@ -219,7 +219,7 @@ func TestSlotKeepsTheLatestList(t *testing.T) {
 
 	n.open()
 	n.mustPost(earlier, key, 1, 1)
-	want("over a damaged file", earlier)
+	want("over a corrupt file", earlier)
 }
 
 func TestObsoleteSlotsAreDeleted(t *testing.T) {

@@ -65,7 +65,7 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 	}
 
 	if _, p := push("further", all[0]); p.Code != issuing.CodeTooManyEvents {
-		t.Errorf("a further event = %+v, want %s", p, issuing.CodeTooManyEvents)
+		t.Errorf("an additional event = %+v, want %s", p, issuing.CodeTooManyEvents)
 	}
 
 	if status, p := push("final", api.Event{Handle: all[0].Handle, Status: "revoked"}); status != http.StatusOK {
@@ -77,7 +77,7 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 	}
 }
 
-func TestACorrectionOfAnEndStatesAnEnd(t *testing.T) {
+func TestACorrectionOfAnExpiryStatesAnExpiry(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.NewServer(t)
 	_, handle := w.OperatedIssuer.Issue()

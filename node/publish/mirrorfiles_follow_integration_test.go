@@ -46,7 +46,7 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 		s := f.Status()
 		if !s.IsInitialLoadDone || !s.SyncedAt.IsZero() || len(s.ProvinceErrors) != 1 ||
 			!strings.Contains(s.ProvinceErrors[w.a.Code], "corrupt") {
-			t.Errorf("Status() = %+v, want one damaged province", s)
+			t.Errorf("Status() = %+v, want one corrupt province", s)
 		}
 
 		w.origin.restartPublisher()

@@ -140,7 +140,7 @@ func (b *border) agree(within time.Duration) {
 		return p != nil && p.Head != nil && p.Head.Digest == want.Digest
 	})
 	if err != nil {
-		b.t.Fatalf("the inner registry lacks head %d after %v; the directory has %q",
+		b.t.Fatalf("the inner registry is missing head %d after %v; the directory has %q",
 			want.Sequence, within, names(b.in))
 	}
 }
@@ -321,7 +321,7 @@ func TestRestartedWriterPublishesBeforeItChecksTheLog(t *testing.T) {
 		damage()
 		b.check(b.writer(0).WriteOnce(t.Context()))
 		if !intact() {
-			t.Error("Once has left a damaged part")
+			t.Error("Once has left a corrupt part")
 		}
 
 		damage()
@@ -338,7 +338,7 @@ func TestRestartedWriterPublishesBeforeItChecksTheLog(t *testing.T) {
 
 		time.Sleep(10 * time.Second)
 		if !intact() {
-			t.Error("Run has left a damaged part")
+			t.Error("Run has left a corrupt part")
 		}
 	})
 }

@@ -199,7 +199,7 @@ func TestOldDataChangesNothing(t *testing.T) {
 	})
 }
 
-func TestAnotherFederationIsRefused(t *testing.T) {
+func TestADifferentFederationIsRefused(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		other := &world{World: trusttest.NewWorld(trusttest.Config{Time: consensustest.StartTime}), t: t}
 		other.a = &province{w: other, Province: other.Admit(w.a.Code)}
@@ -256,7 +256,7 @@ func TestForksAreProvedAndPassedOn(t *testing.T) {
 				behind := w.site()
 				w.check(behind.once(m.publisher))
 				if v := behind.View(); v.Provinces[w.a.Code].Equivocation == nil || !behind.has(w.a, w.b)() {
-					t.Error("a follower of the witness lacks the proof or the first head")
+					t.Error("a follower of the witness is missing the proof or the first head")
 				}
 
 				behind.wantStatus(w.a, "x", 0)

@@ -339,7 +339,7 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 		var file bytes.Buffer
 		part := c.at("a").Backup(t.Context())
 		if err := part.Write(&file); err != nil || part.MissingNodeIDs != "c" {
-			t.Fatalf("the backup lacks %q, %v, want c", part.MissingNodeIDs, err)
+			t.Fatalf("the backup is missing %q, %v, want c", part.MissingNodeIDs, err)
 		}
 
 		cfg := Config{Dir: "records", LocalProvince: sh, Logger: discard, FS: vfs.NewMem()}

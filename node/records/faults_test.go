@@ -165,9 +165,9 @@ func TestMoreThanTheDiskTakes(t *testing.T) {
 	})
 }
 
-// A damaged store is moved aside, and one with a system error is left alone. The node starts in
+// A corrupt store is moved aside, and one with a system error is left alone. The node starts in
 // both cases.
-func TestDamagedStore(t *testing.T) {
+func TestCorruptStore(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
@@ -203,7 +203,7 @@ func TestDamagedStore(t *testing.T) {
 		}
 
 		if _, err := fs.Stat("records.damaged"); err != nil {
-			t.Errorf("the damaged store is not aside: %v", err)
+			t.Errorf("the corrupt store is not aside: %v", err)
 		}
 
 		// It expires with its newest record.
@@ -217,7 +217,7 @@ func TestDamagedStore(t *testing.T) {
 			}
 
 			if _, err := fs.Stat("records.damaged"); (err == nil) != c.there {
-				t.Errorf("the damaged store after %v: %v, want it there: %t", c.at.Sub(now), err, c.there)
+				t.Errorf("the corrupt store after %v: %v, want it there: %t", c.at.Sub(now), err, c.there)
 			}
 		}
 	})

@@ -84,9 +84,9 @@ func TestMirrorNamesOnlyItsOwnGaps(t *testing.T) {
 	}
 }
 
-// A damaged block of Pebble costs the store, and leaves a gap. Not in a bubble: a failed store is
+// A corrupt block of Pebble costs the store, and leaves a gap. Not in a bubble: a failed store is
 // never closed.
-func TestDamagedBlock(t *testing.T) {
+func TestCorruptBlock(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	now := present()
 	d := open(t, sh, func(c *Config) {

@@ -155,7 +155,7 @@ func (h *history) heal() {
 	later(40 * time.Second)
 }
 
-// check asks every running node of the home, and returns how many records the last one lacked.
+// check asks every running node of the home, and returns how many records the last one was missing.
 func (h *history) check(delivered bool) (lacking int) {
 	for id, d := range h.clusters[0].running {
 		a := d.find(one)

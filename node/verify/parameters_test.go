@@ -88,8 +88,8 @@ func TestVerifyText(t *testing.T) {
 	}
 }
 
-// TestDemandsOnEveryRoute sends a photo with the Go client, which must keep the holder out of the URL.
-func TestDemandsOnEveryRoute(t *testing.T) {
+// TestRequirementsOnEveryRoute sends a photo with the Go client, which must keep the holder out of the URL.
+func TestRequirementsOnEveryRoute(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.NewServer(t)
 	*f.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}

@@ -48,7 +48,7 @@ func TestReceiptsQueueWithFiles(t *testing.T) {
 	}
 }
 
-func TestAReceiptIsNoCredential(t *testing.T) {
+func TestAReceiptIsNotACredential(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.NewServer(t)
 	*f.VerifyHandler.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}

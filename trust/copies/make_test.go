@@ -172,7 +172,7 @@ func TestEveryPageIsMarked(t *testing.T) {
 	} {
 		for _, text := range texts {
 			if data, _ := p.File("/" + path); !bytes.Contains(data, []byte(text)) {
-				t.Errorf("%s lacks %q", path, text)
+				t.Errorf("%s is missing %q", path, text)
 			}
 		}
 	}

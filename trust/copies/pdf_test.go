@@ -20,7 +20,7 @@ func asPDF(o Options) Options {
 	return o
 }
 
-// pdfOf returns the PDF copy of a document, and what it lacks.
+// pdfOf returns the PDF copy of a document, and what it is missing.
 func pdfOf(s Sealer, f ofdbuild.Files, o Options) (file []byte, gaps Gaps) {
 	o.OnGaps = func(g Gaps) { gaps = g }
 	file = must(Make(must(issue(s, f).Zip()), asPDF(o), s))
@@ -61,7 +61,7 @@ func TestPDFStatesTheLicenceAndHidesTheOriginal(t *testing.T) {
 func TestPDFReportsItsGaps(t *testing.T) {
 	s := newSealer(t, 4)
 	if _, gaps := pdfOf(s, document(), order); gaps.MissingGlyphCount == 0 || gaps.NoQRCode {
-		t.Errorf("without fonts: gaps = %+v, want stand-ins and a code", gaps)
+		t.Errorf("without fonts: gaps = %+v, want substitute glyphs and a code", gaps)
 	}
 
 	_, gaps := pdfOf(s, document().WithFile(ofdbuild.PageFile, []byte("<")), order)

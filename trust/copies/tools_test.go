@@ -69,7 +69,7 @@ func TestPDFInOtherPrograms(t *testing.T) {
 	dir.write(t, "copy.pdf", must(Make(original.Zip(t), o, Sealer{Key: a.Signer.Key, Fonts: set})))
 	dir.write(t, "fonts.conf", []byte("<fontconfig/>"))
 	if gaps.MissingGlyphCount != 1 || gaps.OmissionCodes != nil || gaps.NoQRCode {
-		t.Errorf("gaps = %+v, want one stand-in", gaps)
+		t.Errorf("gaps = %+v, want one substitute glyph", gaps)
 	}
 
 	onLicence := []string{holder, "王\ue000明", "示例执业证"}
@@ -85,7 +85,7 @@ func TestPDFInOtherPrograms(t *testing.T) {
 		out := strings.Join(strings.Fields(dir.run(t, line)), "")
 		for _, text := range texts {
 			if !strings.Contains(out, text) {
-				t.Errorf("%s lacks %q:\n%s", line, text, out)
+				t.Errorf("%s is missing %q:\n%s", line, text, out)
 			}
 		}
 	}

@@ -131,7 +131,7 @@ func TestHarmlessOnceDrawn(t *testing.T) {
 	}
 }
 
-// A spent budget is an error wherever it happens, never a page that lacks something.
+// A spent budget is an error wherever it happens, never a page that is missing something.
 func TestBudget(t *testing.T) {
 	file := annotated(document(label(3, "AB")+photo+line, "")).WithFile(fontFile, goRegular).Zip(t)
 	drawn := func(b *budget.Budget) error {
@@ -180,7 +180,7 @@ func FuzzPage(f *testing.F) {
 	f.Fuzz(func(t *testing.T, which int, data []byte) {
 		_, err := firstPage(t, files.WithFile(names[uint(which)%uint(len(names))], data))
 		if err != nil && refusal(err) == "" {
-			t.Errorf("the error %v is no refusal", err)
+			t.Errorf("the error %v is not a refusal", err)
 		}
 	})
 }

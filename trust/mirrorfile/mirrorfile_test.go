@@ -65,7 +65,7 @@ func samples() map[string][]byte {
 	}
 }
 
-func TestEveryDamageIsNoticed(t *testing.T) {
+func TestEveryCorruptionIsDetected(t *testing.T) {
 	for name, raw := range samples() {
 		if err := mirrorfile.CheckFile(name, raw); err != nil {
 			t.Fatalf("CheckFile(%s) = %v", name, err)
@@ -76,7 +76,7 @@ func TestEveryDamageIsNoticed(t *testing.T) {
 			changed[i] ^= 1
 			framing := strings.HasSuffix(name, ".doc") && i < 10 // gzip's header has fields without meaning
 			if mirrorfile.CheckFile(name, raw[:i]) == nil || (!framing && mirrorfile.CheckFile(name, changed) == nil) {
-				t.Errorf("CheckFile(%s) accepts damage at byte %d", name, i)
+				t.Errorf("CheckFile(%s) accepts corruption at byte %d", name, i)
 			}
 		}
 
@@ -87,7 +87,7 @@ func TestEveryDamageIsNoticed(t *testing.T) {
 		}
 
 		if mirrorfile.CheckFile(name, append(raw, 0)) == nil {
-			t.Errorf("CheckFile(%s) accepts a further byte", name)
+			t.Errorf("CheckFile(%s) accepts an additional byte", name)
 		}
 	}
 

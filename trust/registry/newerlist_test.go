@@ -44,7 +44,7 @@ func TestNewerList(t *testing.T) {
 		{"two of four", country(4, 1, 2), nil, 9},
 		{"two of six are a third, not more", country(6, 1, 2), nil, 0},
 		{"three of six", country(6, 1, 2, 3), nil, 9},
-		{"the local cluster is no other province", country(4, 0, 1), nil, 0},
+		{"the local cluster is not another province", country(4, 0, 1), nil, 0},
 		{
 			"two lists with one number",
 			country(4, 1, 2),

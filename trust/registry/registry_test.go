@@ -573,6 +573,6 @@ func TestReadHead(t *testing.T) {
 
 	u.Head = []byte("no head")
 	if _, err := u.ReadHead(); err == nil {
-		t.Error("ReadHead() of bytes that are no head = nil, want a refusal")
+		t.Error("ReadHead() of bytes that are not a head = nil, want a refusal")
 	}
 }

@@ -157,7 +157,7 @@ var algorithmRows = []row{
 }
 
 // Nobody signs the name of the algorithm, so a holder can change it.
-func TestAnotherAlgorithmHidesNothing(t *testing.T) {
+func TestADifferentAlgorithmHidesNothing(t *testing.T) {
 	for want, change := range map[verdict.Finding]func(*world){
 		verdict.CredentialRevoked: func(w *world) {
 			w.c.Handle = handle[:]

@@ -307,13 +307,13 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 			verdict.Indeterminate,
 			verdict.RoleNotGranted,
 		},
-		"a type that it lacks": {
+		"a type that it is missing": {
 			good,
 			func(w *world) { w.anchor(shanghai, "ca").CredentialTypes = []string{} },
 			verdict.Indeterminate,
 			verdict.TypeNotGranted,
 		},
-		"a type that the issuer lacks": {
+		"a type that the issuer is missing": {
 			good,
 			func(w *world) { w.police().CredentialTypes = []string{} },
 			verdict.Indeterminate,

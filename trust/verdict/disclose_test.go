@@ -93,10 +93,10 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 	}
 }
 
-func TestWhatAThiefMayHaveSignedIsNotShown(t *testing.T) {
+func TestWhatAnAttackerMayHaveSignedIsNotShown(t *testing.T) {
 	for code, change := range map[verdict.Finding]func(*world){
 		verdict.KeyCompromised:         func(w *world) { compromise(w, issued) },
-		verdict.KeyCompromisedUnproven: func(w *world) { compromise(w, issued+1) }, // a thief backdates
+		verdict.KeyCompromisedUnproven: func(w *world) { compromise(w, issued+1) }, // an attacker backdates
 		verdict.AuthorityMismatch:      func(w *world) { w.c.Authority = cityHall },
 		verdict.KeyCompromisedLater: func(w *world) {
 			compromise(w, issued+1)
@@ -124,7 +124,7 @@ func TestWhatAThiefMayHaveSignedIsNotShown(t *testing.T) {
 	}
 }
 
-func TestAPageThatIsNotDrawnIsSaid(t *testing.T) {
+func TestAPageThatIsNotDrawnIsReported(t *testing.T) {
 	for _, r := range []struct {
 		name  string
 		page  int

@@ -63,7 +63,7 @@ func (l interceptedLog) Events(
 
 // "Platforms" in docs/formats/signed-values.md: all authorities are tried if the log cannot tell
 // which of them have events.
-func TestPlatformWithoutALookUpAcrossAuthorities(t *testing.T) {
+func TestPlatformWithoutALookupAcrossAuthorities(t *testing.T) {
 	w := newPlatform(t, 6)
 	view := w.view()
 	issuer := tenant(5)
@@ -117,7 +117,7 @@ func TestPlatformWithoutALookUpAcrossAuthorities(t *testing.T) {
 	}
 }
 
-func TestListThatIsFoundDamagedDuringTheSteps(t *testing.T) {
+func TestListThatIsFoundCorruptDuringTheSteps(t *testing.T) {
 	w := newWorld(t)
 	view := w.view()
 	p := view.Provinces[shanghai]
@@ -126,7 +126,7 @@ func TestListThatIsFoundDamagedDuringTheSteps(t *testing.T) {
 	source := list.Source{Read: func() ([]byte, error) { return raw, damage }}
 	p.List = list.NewIndexed(source, &p.List.Summary, &p.List.Findings, view.National.Roots)
 	if v := verdict.Judge(view, &w.log, w.c, w.q); v.Result != verdict.Valid {
-		t.Fatalf("Judge() before the damage = %s %v, want valid", v.Result, findingsOf(v))
+		t.Fatalf("Judge() before the corruption = %s %v, want valid", v.Result, findingsOf(v))
 	}
 
 	// The log is first read after the signer has been found.

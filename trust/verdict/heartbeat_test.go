@@ -48,7 +48,7 @@ var heartbeatRows = []row{
 		nil,
 	},
 	{"no heartbeat yet", func(w *world) { w.setInterval(head.HeartbeatTimes{}) }, verdict.Indeterminate, notLoaded},
-	{"the head lacks heartbeats", func(w *world) { w.setInterval() }, verdict.Indeterminate, notLoaded},
+	{"the head is missing heartbeats", func(w *world) { w.setInterval() }, verdict.Indeterminate, notLoaded},
 	{"the head has too many heartbeats", func(w *world) {
 		s := head.HeartbeatTimes{FirstAt: 1, LatestAt: now}
 		w.setInterval(s, s)

@@ -155,7 +155,7 @@ var endRows = func() []row {
 	}
 }()
 
-func TestPlaceholderIsNoIdentifier(t *testing.T) {
+func TestPlaceholderIsNotAnIdentifier(t *testing.T) {
 	for name, text := range map[string]string{
 		"Chinese for none": "无",
 		"null":             "null",

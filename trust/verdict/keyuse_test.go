@@ -57,7 +57,7 @@ var allParties = map[string]party{
 		return w.anchor(shanghai, "the-library")
 	},
 		func() *sm2sig.PrivateKey { return keys().harbourKey }, verdict.OtherSignatureRevoked},
-	"time stamper": {func(w *world) *list.Anchor {
+	"timestamp authority": {func(w *world) *list.Anchor {
 		stampedAt(issued, plainStamp)(w)
 		return w.anchor(shanghai, "stamper")
 	},
@@ -453,7 +453,7 @@ func TestCarriedCACastsNoDoubt(t *testing.T) {
 	}
 }
 
-func TestCopyOfAPlatformsPaperIsNoForgery(t *testing.T) {
+func TestCopyOfAPlatformsPaperIsNotAForgery(t *testing.T) {
 	k := keys()
 	c := &copying{world: newWorld(t)}
 	c.sealed(plain)
@@ -504,8 +504,8 @@ func TestCopyIsNoBetterThanEitherSeal(t *testing.T) {
 			verdict.Invalid,
 		},
 		"the original's maker is not listed": {func(w *world) { drop(w, "second") }, verdict.Indeterminate},
-		"a time stamp":                       {stampedAt(issued+2*day, plainStamp), verdict.Valid},
-		"a time stamp after the seal's end": {
+		"a timestamp":                        {stampedAt(issued+2*day, plainStamp), verdict.Valid},
+		"a timestamp after the seal's end": {
 			steps(stampedAt(issued+2*day, plainStamp), sealIs(sealEnded, issued+day)),
 			verdict.Invalid,
 		},

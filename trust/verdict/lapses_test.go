@@ -64,7 +64,7 @@ var lapseRows = []row{
 		stolen(w.anchor(shanghai, "second"))
 	},
 		verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
-	{"listed time stamper without the usage", func(w *world) {
+	{"listed timestamp authority without the usage", func(w *world) {
 		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.Signer.Certificate = holderOf(keys().harbour) })(w)
 		w.anchor(shanghai, "stamper").Certificate = keys().harbour
 	}, verdict.Valid, codes{verdict.Timestamped, verdict.StatusNotPublished}},

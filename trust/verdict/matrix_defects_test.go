@@ -215,7 +215,7 @@ func defects() []defect {
 			make: carrying(func(k *keyring) [][]byte { return [][]byte{k.unlisted} }),
 		},
 		{
-			name: "signer under a CA that is no anchor",
+			name: "signer under a CA that is not an anchor",
 			make: carrying(func(k *keyring) [][]byte { return [][]byte{k.foreignLeaf} }),
 		},
 		{name: "signer is its own issuer", make: carrying(func(*keyring) [][]byte { return [][]byte{ownIssuer()} })},

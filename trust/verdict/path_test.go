@@ -62,7 +62,7 @@ var pathRows = []row{
 		"1.3.6.1.5.5.7.3.9",
 	),
 	purposeRow(
-		"certificate for time stamps",
+		"certificate for timestamps",
 		verdict.Indeterminate,
 		codes{verdict.CertificateMayNotSign},
 		certs.Timestamping,

@@ -21,7 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func TestCopyDamagedInTransport(t *testing.T) {
+func TestCopyCorruptedInTransport(t *testing.T) {
 	c := newCopying(t, copies.PDF)
 	files := map[string][]byte{
 		"line break appended": append(bytes.Clone(c.copy), "\r\n"...),
@@ -190,7 +190,7 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 			verdict.CredentialRevoked,
 		},
 		"ended": {func(w *world) { w.q.Now += 31 * day }, verdict.Invalid, verdict.CopyEnded},
-		"a type that it lacks": {
+		"a type that it is missing": {
 			func(w *world) { w.anchor(shanghai, "ca").CredentialTypes = []string{} },
 			verdict.Indeterminate,
 			verdict.TypeNotGranted,

@@ -139,7 +139,7 @@ func TestHostilePDFs(t *testing.T) {
 		}
 
 		if layout != pdfbuild.LayoutTable {
-			all["a damaged object stream"] = hostile{edited("/First", "/Burst"), verdict.Malformed}
+			all["a corrupt object stream"] = hostile{edited("/First", "/Burst"), verdict.Malformed}
 		}
 
 		for name, update := range map[string]pdfbuild.Objects{

@@ -43,7 +43,7 @@ func (dir workshop) write(t *testing.T, name string, data []byte) {
 	}
 }
 
-// world lists the signer and the time stamper of SignPDF.java for "SM2" or "RSA", and affirms a file.
+// world lists the signer and the timestamp authority of SignPDF.java for "SM2" or "RSA", and affirms a file.
 func (dir workshop) world(t *testing.T, algorithm, affirmed string) *world {
 	w := affirmingPDF(t, dir.read(affirmed))
 	w.national.Roots = append(w.national.Roots, dir.read(algorithm+"-root.der"))

@@ -252,7 +252,7 @@ var scanRows = map[string]struct {
 	"after a number":      {number + appCode, nil, verdict.SeveralCredentials, "", 0},
 	"before an address":   {appCode + "https://other.example/1", loosen, verdict.SeveralCredentials, "", 0},
 	"before a credential": {appCode + "HT1:ABC", loosen, verdict.NotACredential, "", 0},
-	"a damaged HT1":       {"ht1:" + secret, nil, verdict.BadBase45, "", 0},
+	"a corrupt HT1":       {"ht1:" + secret, nil, verdict.BadBase45, "", 0},
 	"HT1 after a key":     {"xHT1:" + secret, nil, verdict.NotAQRPayload, "", 0},
 	"HT1 in base64": {
 		base64.StdEncoding.EncodeToString([]byte("HT1:" + secret)),

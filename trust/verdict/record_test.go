@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// If the list lacks the issuer in an identifier, the events of all authorities are read together.
+// If the list is missing the issuer in an identifier, the events of all authorities are read together.
 // Only the type's one issuer may lift a suspension among them.
 func TestOnlyTheSoleIssuerLiftsASuspension(t *testing.T) {
 	unlisted := string(must(identifier.MakeUSCC("11", "310000", "00000009")))
@@ -57,7 +57,7 @@ func TestRecordAboveSuspendedVersion(t *testing.T) {
 	}
 }
 
-// If the list lacks the issuer, no event about the lower version is known to decide, so a penalty
+// If the list is missing the issuer, no event about the lower version is known to decide, so a penalty
 // counts wherever it stands among them.
 func TestRecordOfUnlistedIssuerAboveRevokedVersion(t *testing.T) {
 	unlisted := string(must(identifier.MakeUSCC("11", "310000", "00000009")))

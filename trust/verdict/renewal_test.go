@@ -51,7 +51,7 @@ var renewalRows = []row{
 		a.Status = list.Suspended
 		a.Since = issued - day
 	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
-	{"the renewal is revoked, so a thief may have chosen the time", func(w *world) {
+	{"the renewal is revoked, so an attacker may have chosen the time", func(w *world) {
 		endCertificate(w, sameKey(w, issued+day, end+day).Certificate, statuslog.StatusRevoked, issued+2*day)
 	}, verdict.Indeterminate, codes{verdict.KeyInDoubt}},
 	{"the key of an earlier certificate is compromised", func(w *world) {

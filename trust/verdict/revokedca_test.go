@@ -188,7 +188,7 @@ var revokedCARows = []row{
 		codes{verdict.SealMakerRevoked, verdict.StatusNotPublished},
 	},
 	{"a namesake of that CA", makerCAs(true), verdict.Valid, codes{verdict.StatusNotPublished}},
-	{"above the time stamper", func(w *world) {
+	{"above the timestamp authority", func(w *world) {
 		k := keys()
 		c := certify("stamper", k.harbourKey, k.ca, k.caKey, func(t *certs.Template) {
 			t.ExtendedKeyUsage = []string{certs.Timestamping}

@@ -164,7 +164,7 @@ func sharedMaker(revokedBy string) func(*world) {
 
 func plainStamp(*ofdtest.Stamp) {}
 
-// stampedAt is a sealed document with a time stamp, by an anchor "stamper" of another authority.
+// stampedAt is a sealed document with a timestamp, by an anchor "stamper" of another authority.
 func stampedAt(at trust.Time, change func(*ofdtest.Stamp)) func(*world) {
 	return func(w *world) {
 		k := keys()
@@ -393,7 +393,7 @@ var sealRows = []row{
 		w.sealed(plain)
 		w.aboutMaker(statuslog.StatusCancelled, grant+1)
 	}, verdict.Valid, codes{verdict.StatusNotPublished}},
-	{"maker revoked after the seal, which a thief may have backdated", func(w *world) {
+	{"maker revoked after the seal, which an attacker may have backdated", func(w *world) {
 		w.sealed(plain)
 		w.aboutMaker(statuslog.StatusRevoked, issued)
 	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
@@ -436,7 +436,7 @@ var sealRows = []row{
 		w.say(shanghai, library, 0, revokedLongAgo(k.unlisted))
 		w.say(shanghai, library, 1, revokedLongAgo(k.ca.Raw))
 	}, verdict.Valid, codes{verdict.StatusNotPublished}},
-	{"time stamp by an authority that a CRL has revoked", func(w *world) {
+	{"timestamp by an authority that a CRL has revoked", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		w.say(shanghai, statuslog.CRLAuthority, 0, certificateEvent(keys().stamper))
 	}, verdict.Valid, codes{verdict.TimestampIgnored, verdict.StatusNotPublished}},
@@ -482,38 +482,38 @@ var sealRows = []row{
 		codes{verdict.TimeZoneUnclear, verdict.StatusNotPublished},
 	},
 	{
-		"time stamp",
+		"timestamp",
 		stampedAt(issued+3600, plainStamp),
 		verdict.Valid,
 		codes{verdict.Timestamped, verdict.StatusNotPublished},
 	},
-	{"time stamp by nobody", func(w *world) {
+	{"timestamp by nobody", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		w.anchor(shanghai, "stamper").Roles = []list.Role{list.RoleIssuer}
 	}, verdict.Valid, codes{verdict.TimestampIgnored, verdict.StatusNotPublished}},
 	{
-		"time stamp over something else",
+		"timestamp over something else",
 		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.StampedBytes = []byte("x") }),
 		verdict.Invalid,
 		codes{verdict.TimestampInvalid, verdict.StatusNotPublished},
 	},
-	{"key compromised after the time stamp", func(w *world) {
+	{"key compromised after the timestamp", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		compromise(w, issued+7200)
 	}, verdict.Valid, codes{verdict.KeyCompromisedStamped, verdict.Timestamped, verdict.StatusNotPublished}},
-	{"time stamp, the signer's certificate revoked later", func(w *world) {
+	{"timestamp, the signer's certificate revoked later", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		e := certificateEvent(w.police().Certificate)
 		e.Effective = issued + 7200
 		w.say(shanghai, police, 0, e)
 	}, verdict.Valid, codes{verdict.Timestamped, verdict.CertificateRevokedLater, verdict.StatusNotPublished}},
-	{"time stamp, the signer's certificate revoked before it", func(w *world) {
+	{"timestamp, the signer's certificate revoked before it", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		e := certificateEvent(w.police().Certificate)
 		e.Effective = issued + 1800
 		w.say(shanghai, police, 0, e)
 	}, verdict.Invalid, codes{verdict.CertificateRevoked, verdict.Timestamped, verdict.StatusNotPublished}},
-	{"key compromised between the signer's time and the time stamp", func(w *world) {
+	{"key compromised between the signer's time and the timestamp", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		compromise(w, issued+1800)
 	}, verdict.Invalid, codes{verdict.KeyCompromised, verdict.Timestamped, verdict.StatusNotPublished}},

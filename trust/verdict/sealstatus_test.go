@@ -431,7 +431,7 @@ var sealStatusRows = []row{
 	sealRow("a copy of what was registered before the loss", verdict.Valid, codes{verdict.AnnotatedCopy},
 		sealedPlainly, registeredAt(police, issued), copied, sealIs(sealLost, moment)),
 
-	// Only the certificate's revocation stops a thief who leaves the seal out.
+	// Only the certificate's revocation stops an attacker who leaves the seal out.
 	sealRow(
 		"a lost seal is left out",
 		verdict.Valid,

@@ -148,7 +148,7 @@ func TestSharedKeyRenews(t *testing.T) {
 }
 
 // Another province lists the first key too, and only it knows that the key was withdrawn. Nothing
-// that the second signature mends hides that.
+// that the second signature fixes hides that.
 func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 	notList := func(name string) bool { return name != ofdbuild.SignatureListFile }
 	for name, row := range map[string]struct {

@@ -80,7 +80,7 @@ func TestRSANeedsNoGrantWithoutLists(t *testing.T) {
 	}
 }
 
-// checkSameFacts compares the verdict on a file alone with that under lists that lack its issuer.
+// checkSameFacts compares the verdict on a file alone with that under lists that are missing its issuer.
 func checkSameFacts(t *testing.T, file string) {
 	t.Helper()
 	got := factsOf(judgeAlone(file, verdict.Request{}))

@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// unenrolled is an authority of Shanghai that its list lacks. The province of stranger has not joined.
+// unenrolled is an authority of Shanghai that its list is missing. The province of stranger has not joined.
 var unenrolled = string(must(identifier.MakeUSCC("11", "310000", "00000009")))
 
 // certified returns a signer with a new key, whose certificate the test CA issued.
@@ -344,7 +344,7 @@ var unlistedRows = []row{
 		w.paper(unenrolled, certified("局", unenrolled))
 		w.adjust = func(v *registry.View) { v.Provinces[shanghai].DroppedEntries = "anchor x was removed" }
 	}, verdict.Indeterminate, inDoubt},
-	{"the home has discarded a thief's entries", func(w *world) {
+	{"the home has discarded an attacker's entries", func(w *world) {
 		w.codeOfNewKey(shanghai, unenrolled)
 		w.adjust = func(v *registry.View) { v.Provinces[shanghai].Entry.Compromised = &national.Compromise{} }
 	}, verdict.Indeterminate, inDoubt},

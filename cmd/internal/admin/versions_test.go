@@ -32,7 +32,7 @@ import (
 
 func errOf[T any](_ T, err error) error { return err }
 
-// Each reader names both versions and the remedy, although the data has an unknown member and lacks
+// Each reader names both versions and the remedy, although the data has an unknown member and is missing
 // all others.
 func TestLaterVersionsAreRefused(t *testing.T) {
 	text := []byte(`{"unknown":1,"formatVersion":4}`)

@@ -19,7 +19,7 @@ func TestArchitecture(t *testing.T) {
 	t.Run("the store hides Pebble's types", func(t *testing.T) { // see consensus/storage/store/opaque.go
 		store := program.packages[module+"/consensus/storage/store"]
 		if store == nil {
-			t.Fatal("the program lacks the package: the test looks in the wrong place")
+			t.Fatal("the program is missing the package: the test looks in the wrong place")
 		}
 
 		for _, o := range program.info.Defs {

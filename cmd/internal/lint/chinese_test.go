@@ -80,13 +80,13 @@ func TestTranslationFaults(t *testing.T) {
 		en, zh string
 		want   int
 	}{
-		"translated":    {en, zh, 0},
-		"rewrapped":     {strings.Replace(en, " for", "\n  for", 1), zh, 0},
-		"stale":         {en + "Then start.", zh, 1},
-		"untranslated":  {en, stampOf(en) + en, 1},
-		"other name":    {en, strings.Replace(zh, "ready", "live", 1), 1},
-		"other command": {en, strings.Replace(zh, "now", "all", 1), 1},
-		"further item":  {en, zh + "- 启动\n", 1},
+		"translated":      {en, zh, 0},
+		"rewrapped":       {strings.Replace(en, " for", "\n  for", 1), zh, 0},
+		"stale":           {en + "Then start.", zh, 1},
+		"untranslated":    {en, stampOf(en) + en, 1},
+		"other name":      {en, strings.Replace(zh, "ready", "live", 1), 1},
+		"other command":   {en, strings.Replace(zh, "now", "all", 1), 1},
+		"additional item": {en, zh + "- 启动\n", 1},
 	} {
 		if got := translationFaults(c.en, c.zh); len(got) != c.want {
 			t.Errorf("%s: got faults %q, want %d", name, got, c.want)
@@ -137,7 +137,7 @@ func translationFaults(en, zh string) (faults []string) {
 	translated := codeIn(zh)
 	for _, code := range codeIn(en) {
 		if !slices.Contains(translated, code) {
-			faults = append(faults, "lacks "+code)
+			faults = append(faults, "is missing "+code)
 		}
 	}
 

@@ -30,7 +30,7 @@ func TestWhoseClockIsUsed(t *testing.T) {
 		{"nobody was heard yet", ahead{"a": 0}, 3, 0, false, ""},
 		{"one is away, the others agree", ahead{"a": 0, "c": time.Second}, 3, 0, false, "a"},
 		{"three clocks, three times", ahead{"a": 0, "b": 10 * m, "c": -10 * m}, 3, 0, false, ""},
-		{"two of four are no majority", ahead{"a": 0, "b": 0, "c": m, "d": m}, 4, 0, false, ""},
+		{"two of four are not a majority", ahead{"a": 0, "b": 0, "c": m, "d": m}, 4, 0, false, ""},
 		{"a majority outweighs the other provinces", ahead{"a": 0, "b": 0, "c": 0}, 3, 10 * m, true, "a"},
 		{"a node alone", ahead{"a": 0}, 1, 0, false, "a"},
 		{"a node alone, contradicted", ahead{"a": 0}, 1, 31 * time.Second, true, ""},

@@ -52,7 +52,7 @@ func TestProcesses(t *testing.T) {
 }
 
 // A node that was frozen while another restarted completes its handshakes with both runs in any order.
-func TestStalledHandshakesAreNoDuplicate(t *testing.T) {
+func TestStalledHandshakesAreNotDuplicates(t *testing.T) {
 	var p processTracker
 	old := processID{1}
 	restarted := processID{2}

@@ -20,7 +20,7 @@ import (
 
 // The test flips bits in many bytes of a small file, including all of bbolt's structures, and
 // truncates it at many sizes.
-func TestDamagedLog(t *testing.T) {
+func TestCorruptLog(t *testing.T) {
 	path, content := sample(t, 5)
 	const high = 6
 	refused := 0
@@ -35,7 +35,7 @@ func TestDamagedLog(t *testing.T) {
 		bad := bytes.Clone(content)
 		bad[at] ^= 1 << random.IntN(8)
 		tried++
-		if checkDamaged(t, fmt.Sprintf("a bit flipped in byte %d", at), path, bad, high) {
+		if checkCorrupt(t, fmt.Sprintf("a bit flipped in byte %d", at), path, bad, high) {
 			refused++
 		}
 	}
@@ -45,15 +45,15 @@ func TestDamagedLog(t *testing.T) {
 	}
 
 	for size := 1; size < len(content); size += 4093 {
-		if !checkDamaged(t, fmt.Sprintf("%d of %d bytes", size, len(content)), path, content[:size], high) &&
+		if !checkCorrupt(t, fmt.Sprintf("%d of %d bytes", size, len(content)), path, content[:size], high) &&
 			size < len(content)/2 {
 			t.Errorf("a file cut to %d of %d bytes was taken", size, len(content))
 		}
 	}
 }
 
-// checkDamaged requires that a damaged file is rejected by name or returns only correct data.
-func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) (refused bool) {
+// checkCorrupt requires that a corrupt file is rejected by name or returns only correct data.
+func checkCorrupt(t *testing.T, what, path string, content []byte, high uint64) (refused bool) {
 	t.Helper()
 	if err := os.WriteFile(path, content, 0o600); err != nil {
 		t.Fatal(err)
@@ -62,7 +62,7 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 	l, err := openLog(path, false)
 	if err != nil {
 		if !disk.IsCorrupt(err) || !strings.Contains(err.Error(), path) {
-			t.Errorf("Open(%s) = %v, want a damaged file with its name", what, err)
+			t.Errorf("Open(%s) = %v, want a corrupt file with its name", what, err)
 		}
 
 		return true
@@ -98,7 +98,7 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 			refused = true
 		} else if !errors.Is(err, raft.ErrLogNotFound) {
 			// a leader then sends a snapshot, and a node that needs the entry reports an error
-			t.Errorf("GetLog(%d) with %s = %v, want the entry or a damaged file", index, what, err)
+			t.Errorf("GetLog(%d) with %s = %v, want the entry or a corrupt file", index, what, err)
 		}
 	}
 

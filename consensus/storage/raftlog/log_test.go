@@ -209,7 +209,7 @@ func TestLogWithoutChecksumsIsRefused(t *testing.T) {
 	}
 
 	if _, err := Open(path); !disk.IsCorrupt(err) {
-		t.Errorf("Open(a log without checksums) = %v, want a damaged file", err)
+		t.Errorf("Open(a log without checksums) = %v, want a corrupt file", err)
 	}
 }
 
@@ -237,7 +237,7 @@ func TestLogWithHiddenRecordsIsRefused(t *testing.T) {
 		}
 
 		if _, err := Open(path); !disk.IsCorrupt(err) {
-			t.Errorf("Open(%s) = %v, want a damaged file", name, err)
+			t.Errorf("Open(%s) = %v, want a corrupt file", name, err)
 		}
 	}
 }
@@ -272,7 +272,7 @@ func TestLogWithoutTermAndEntriesIsNew(t *testing.T) {
 	}
 
 	if _, err := Open(path); !disk.IsCorrupt(err) {
-		t.Errorf("Open(a term without an end record) = %v, want a damaged file", err)
+		t.Errorf("Open(a term without an end record) = %v, want a corrupt file", err)
 	}
 }
 
@@ -292,13 +292,13 @@ func TestLogOfALaterFormatIsRefused(t *testing.T) {
 		_, err := Open(path)
 		want := "format version is 2, but this program reads only version 1"
 		if err == nil || disk.IsCorrupt(err) || !strings.Contains(err.Error(), want) {
-			t.Errorf("Open() = %v, want %q and no damage", err, want)
+			t.Errorf("Open() = %v, want %q and no corruption", err, want)
 		}
 	}
 }
 
-// Compact finds a damaged entry before copying and leaves the file unchanged.
-func TestCompactRefusesDamage(t *testing.T) {
+// Compact finds a corrupt entry before copying and leaves the file unchanged.
+func TestCompactRefusesCorruption(t *testing.T) {
 	path, content := sample(t, 12)
 	bad := bytes.Clone(content)
 	at := bytes.LastIndex(bad, bytes.Repeat([]byte{5}, 2000)) // inside of the data of entry 5
@@ -308,7 +308,7 @@ func TestCompactRefusesDamage(t *testing.T) {
 	}
 
 	if _, err := Compact(path); !disk.IsCorrupt(err) {
-		t.Errorf("Compact(a damaged log) = %v, want that", err)
+		t.Errorf("Compact(a corrupt log) = %v, want that", err)
 	}
 
 	if now, err := os.ReadFile(path); err != nil || len(now) != len(bad) {

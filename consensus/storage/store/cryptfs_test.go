@@ -140,7 +140,7 @@ func TestEncryptResumesAfterACrash(t *testing.T) {
 	d := cryptfs.Database{BaseFS: mem, Keys: keys, Name: "test"}
 	for _, err := range []error{read(d, rows), d.Encrypt("/db", false)} {
 		if !errors.Is(err, atrest.ErrNotEncrypted) || disk.IsCorrupt(err) {
-			t.Errorf("plain files: %v, want ErrNotEncrypted and no damage", err)
+			t.Errorf("plain files: %v, want ErrNotEncrypted and no corruption", err)
 		}
 	}
 
@@ -152,7 +152,7 @@ func TestEncryptResumesAfterACrash(t *testing.T) {
 	}).Encrypt("/db", true))
 
 	if err := read(cryptfs.Database{BaseFS: mem}, rows); !errors.Is(err, atrest.ErrMissingKey) || disk.IsCorrupt(err) {
-		t.Errorf("without keys: %v, want ErrMissingKey and no damage", err)
+		t.Errorf("without keys: %v, want ErrMissingKey and no corruption", err)
 	}
 
 	must(0, read(d, rows))

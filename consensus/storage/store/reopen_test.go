@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A crash at any point while reopening a cleanly closed store is not mistaken for damage at the
+// A crash at any point while reopening a cleanly closed store is not mistaken for corruption at the
 // next start.
 func TestCrashWhileOpeningAgain(t *testing.T) {
 	const entries = 20

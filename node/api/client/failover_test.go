@@ -343,7 +343,7 @@ func TestRefusalDoesNotHideAnUnknownOutcome(t *testing.T) {
 }
 
 func TestBatchFailsOver(t *testing.T) {
-	// The site answers each line with its text as the id. It lacks data for "old", is not fresh for
+	// The site answers each line with its text as the id. It is missing data for "old", is not fresh for
 	// "late", and dies at "fatal".
 	batchSite := func(weak bool) *site {
 		return newMirror(t).does(func(w http.ResponseWriter, r *http.Request) {

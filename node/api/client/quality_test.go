@@ -7,7 +7,7 @@ import (
 )
 
 // A misspelt code would make the client keep a verdict that another address could improve.
-func TestLackCodesExist(t *testing.T) {
+func TestMissingDataCodesExist(t *testing.T) {
 	for _, code := range missingDataCodes {
 		if _, _, ok := verdict.CodeMessages(code); !ok {
 			t.Errorf("no reason has the code %s", code)

@@ -118,7 +118,7 @@ func TestCatalogue(t *testing.T) {
 
 		for _, value := range values {
 			if !strings.Contains(got, value) {
-				t.Errorf("%s: Message(%q) = %q, which lacks %s", e.Location, text, got, value)
+				t.Errorf("%s: Message(%q) = %q, which is missing %s", e.Location, text, got, value)
 			}
 		}
 	}

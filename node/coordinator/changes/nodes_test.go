@@ -175,7 +175,7 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 		metrics, err := c.other.Client.FetchRaw(c.ctx, "/metrics")
 		want := `hutong_change_warnings{kind="foreign-name",province="310000"} 1`
 		if err != nil || !strings.Contains(string(metrics), want) {
-			t.Errorf("the metrics lack %s: %v", want, err)
+			t.Errorf("the metrics are missing %s: %v", want, err)
 		}
 
 		c.check(nodetest.WaitUntil(c.ctx, "the warning is due", func() (bool, error) {

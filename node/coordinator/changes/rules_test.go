@@ -107,7 +107,7 @@ func TestForeignNames(t *testing.T) {
 			},
 			granted: []string{ministry},
 		},
-		"an outside time stamper": {change: func(a *list.Anchor) {
+		"an outside timestamp authority": {change: func(a *list.Anchor) {
 			a.Name = "杭州市时间戳公司"
 			a.Authority = other
 			a.Roles = stamper

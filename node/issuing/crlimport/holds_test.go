@@ -54,7 +54,7 @@ func TestHoldsReadOnlyNewLeaves(t *testing.T) {
 	clear(holds.subjects)
 	add(3, statuslog.StatusSuspended)
 	add(4, statuslog.StatusRevoked)
-	check("after further leaves", 3)
+	check("after additional leaves", 3)
 
 	for name, change := range map[string]func(*registry.Province){
 		"a closed key":  func(was *registry.Province) { was.IgnoredLeaves = registry.IgnoredLeaves{{Position: 1}} },

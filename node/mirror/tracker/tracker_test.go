@@ -33,13 +33,13 @@ func TestLag(t *testing.T) {
 		seconds int64
 		lacking int
 	}{
-		"the same":         {head(2, 9, 998), 0, 0},
-		"ahead":            {head(2, 10, 999), 0, 0},
-		"a later epoch":    {head(3, 1, 999), 0, 0},
-		"lacks the newest": {head(2, 8, 938), 2, 0},
-		"lacks two":        {head(2, 7, 878), 122, 0},
-		"an earlier epoch": {head(1, 50, 500), 500, 0},
-		"nothing":          {nil, 0, 1},
+		"the same":              {head(2, 9, 998), 0, 0},
+		"ahead":                 {head(2, 10, 999), 0, 0},
+		"a later epoch":         {head(3, 1, 999), 0, 0},
+		"is missing the newest": {head(2, 8, 938), 2, 0},
+		"is missing two":        {head(2, 7, 878), 122, 0},
+		"an earlier epoch":      {head(1, 50, 500), 500, 0},
+		"nothing":               {nil, 0, 1},
 	} {
 		if seconds, lacking := computeLag(
 			head(2, 9, 998),
@@ -47,7 +47,7 @@ func TestLag(t *testing.T) {
 			now,
 		); seconds != c.seconds ||
 			lacking != c.lacking {
-			t.Errorf("%s: lag = %d s, %d lacking, want %d, %d", name, seconds, lacking, c.seconds, c.lacking)
+			t.Errorf("%s: lag = %d s, %d missing, want %d, %d", name, seconds, lacking, c.seconds, c.lacking)
 		}
 	}
 }

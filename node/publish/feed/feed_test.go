@@ -147,7 +147,7 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 	}
 }
 
-func TestVoidEndIsInTheRow(t *testing.T) {
+func TestVoidExpiryIsInTheRow(t *testing.T) {
 	m := newMemory(0)
 	end := statuslog.Event{
 		Kind:      statuslog.KindCredential,
@@ -279,7 +279,7 @@ func TestDisputesHaveTheirOwnRow(t *testing.T) {
 	}
 }
 
-func TestIssuancesAreNoChanges(t *testing.T) {
+func TestIssuancesAreNotChanges(t *testing.T) {
 	m := newMemory(1)
 	e := statuslog.Event{
 		Kind:      statuslog.KindIssuance,

@@ -100,7 +100,7 @@ func TestSearchSkipsOtherAuthorities(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		checkSearch(t, "with a damaged file", x, log, leavesPerSegment+few)
+		checkSearch(t, "with a corrupt file", x, log, leavesPerSegment+few)
 	}
 
 	log.own = []uint64{3, 5 * leavesPerSegment}

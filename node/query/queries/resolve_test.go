@@ -174,7 +174,7 @@ func TestACodeReleasesTheStatusAndAMaskedName(t *testing.T) {
 	}
 
 	if len(d.uses) != 1 || strings.Join(d.uses[0].Reasons, " ") != "query "+q.ID+" code answered holder-code" {
-		t.Errorf("the records of use = %+v, want one of this query", d.uses)
+		t.Errorf("the usage records = %+v, want one of this query", d.uses)
 	}
 }
 
@@ -558,14 +558,14 @@ func TestGuessesAreLimitedHoweverTheResolverRefusesThem(t *testing.T) {
 	}
 }
 
-func TestAGoodCodeWithoutTheTypeIsNoGuess(t *testing.T) {
+func TestAGoodCodeWithoutTheTypeIsNotAGuess(t *testing.T) {
 	d := newCodeFixture(t)
 	d.cfg.Settings().MissesPerRequester = 2
 	d.restart()
 	q := d.about(liveCode)
 	q.Type = titleType
 	for range 3 {
-		d.wantShown("the holder lacks the type", q, "different")
+		d.wantShown("the holder is missing the type", q, "different")
 	}
 }
 

@@ -127,13 +127,13 @@ func TestOutcomes(t *testing.T) {
 			ReasonNoHomeKey,
 			0,
 		},
-		"requester lacks its key": {
+		"requester is missing its key": {
 			func() { w.relays[sh].cfg.Cipher = query.NewCipher(sh, nil) },
 			query.NotProvided,
 			ReasonNoLocalKey,
 			0,
 		},
-		"home lacks its key": {
+		"home is missing its key": {
 			func() { w.relays[gd].cfg.Cipher = query.NewCipher(gd, nil) },
 			query.TryLater,
 			ReasonRefused,

@@ -191,13 +191,13 @@ func TestRenewedFilesAreLoaded(t *testing.T) {
 
 	f.certify(id, until)
 	if got := serialOf(t, opened); got == second {
-		t.Error("the certificate that mends the fault is not used")
+		t.Error("the certificate that fixes the fault is not used")
 	}
 }
 
 // A node with an expired certificate starts, logs it and loads the renewed one. An expired
 // certificate never replaces a valid one.
-func TestEndedCertificate(t *testing.T) {
+func TestExpiredCertificate(t *testing.T) {
 	f := newFiles(t)
 	f.certify(id, time.Now().Add(-time.Minute))
 	opened := f.open()

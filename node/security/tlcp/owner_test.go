@@ -53,12 +53,12 @@ func TestPairWithTwoNames(t *testing.T) {
 			root,
 			ErrOwnerMismatch,
 		},
-		"another server":        {named("O", "a sign"), named("O", "b enc"), root, ErrOwnerMismatch},
-		"another number":        {named("O", "sign 1"), named("O", "enc 2"), root, ErrOwnerMismatch},
-		"the roles swapped":     {named("O", "a enc"), named("O", "a sign"), root, ErrOwnerMismatch},
-		"another organization":  {named("O", "a sign", "a"), named("P", "a enc", "a"), root, ErrOwnerMismatch},
-		"another issuer":        {named("O", "a sign", "a"), named("O", "a enc", "a"), other, ErrOwnerMismatch},
-		"a further common name": {named("O", "a sign"), twoNames, root, ErrOwnerMismatch},
+		"another server":            {named("O", "a sign"), named("O", "b enc"), root, ErrOwnerMismatch},
+		"another number":            {named("O", "sign 1"), named("O", "enc 2"), root, ErrOwnerMismatch},
+		"the roles swapped":         {named("O", "a enc"), named("O", "a sign"), root, ErrOwnerMismatch},
+		"another organization":      {named("O", "a sign", "a"), named("P", "a enc", "a"), root, ErrOwnerMismatch},
+		"another issuer":            {named("O", "a sign", "a"), named("O", "a enc", "a"), other, ErrOwnerMismatch},
+		"an additional common name": {named("O", "a sign"), twoNames, root, ErrOwnerMismatch},
 	} {
 		s := root.issue("", smx509.KeyUsageDigitalSignature, c.sign)
 		e := c.issuer.issue("", smx509.KeyUsageKeyEncipherment, c.encrypt)

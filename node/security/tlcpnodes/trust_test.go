@@ -123,7 +123,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	}
 }
 
-func TestOpenChecksTheOwnPair(t *testing.T) {
+func TestOpenChecksTheLocalPair(t *testing.T) {
 	ca := tlcpcerttest.New(t)
 	cfg := tlcpcert.Config{Paths: ca.Issue(t, NodeSubject("310000", "n1")), LoadKey: tlcpcerttest.LoadKey}
 	for _, c := range []struct {
@@ -201,7 +201,7 @@ type absentKeyServer struct{ sm2sig.Remote }
 func (absentKeyServer) Sign([]byte) ([]byte, error) { return nil, sm2sig.ErrUnavailable }
 
 // The remedy for a rejected node is to replace it.
-func TestAbsentKeysAreNoRejection(t *testing.T) {
+func TestAbsentKeysAreNotARejection(t *testing.T) {
 	c := &ClusterChannel{tlcpcerttest.New(t).Open(t, NodeSubject("310000", "n1"))}
 	c.Identity().SignKey = sm2sig.NewRemote(c.Identity().SignKey.Public(), absentKeyServer{})
 	a, b := net.Pipe()

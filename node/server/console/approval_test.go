@@ -54,7 +54,7 @@ func TestSummaryShowsALineWhateverItsRow(t *testing.T) {
 		"0000 1111", "a certificate", "0000 2222", "71/5", "0000 3333", "520000 …0000 9876", "2031",
 	} {
 		if !strings.Contains(string(out), want) {
-			t.Errorf("the summary lacks %q:\n%s", want, out)
+			t.Errorf("the summary is missing %q:\n%s", want, out)
 		}
 	}
 }

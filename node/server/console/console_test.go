@@ -66,8 +66,8 @@ func TestScriptsParseNoMarkup(t *testing.T) {
 	}
 }
 
-// TestNotesAreNoWarnings checks the codes by which the page recognizes a reason that needs no action.
-func TestNotesAreNoWarnings(t *testing.T) {
+// TestNotesAreNotWarnings checks the codes by which the page recognizes a reason that needs no action.
+func TestNotesAreNotWarnings(t *testing.T) {
 	doNothing := verdict.Timestamped.Reason().Advice
 	var codes []string
 	for _, r := range verdict.AllReasons() {
@@ -78,7 +78,7 @@ func TestNotesAreNoWarnings(t *testing.T) {
 
 	want := "const informationalCodes = [" + strings.Join(slices.Compact(codes), ", ") + "];"
 	if !strings.Contains(string(trusttest.Must(os.ReadFile("static/lib/verdict.js"))), want) {
-		t.Errorf("lib/verdict.js lacks the line %s", want)
+		t.Errorf("lib/verdict.js is missing the line %s", want)
 	}
 }
 

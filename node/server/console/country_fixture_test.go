@@ -31,12 +31,12 @@ const (
 // A country has 34 members. Shanghai has a real node, and the test signs for the others.
 type country struct {
 	*nodetest.Federation
-	node     *nodetest.Node
-	standIns []trust.Province
+	node          *nodetest.Node
+	fakeProvinces []trust.Province
 }
 
 func newCountry(t *testing.T) *country {
-	standIns := slices.DeleteFunc(identifier.Provinces(), func(p trust.Province) bool {
+	fakeProvinces := slices.DeleteFunc(identifier.Provinces(), func(p trust.Province) bool {
 		return p == shanghai || p == identifier.CentralBodies
 	})
 
@@ -47,10 +47,10 @@ func newCountry(t *testing.T) *country {
 	policy.Clocks.MaxHeadAge = 3600
 	f := browsertest.Start(t, nodetest.Plan{
 		Clusters:      []nodetest.ClusterPlan{{Province: shanghai}},
-		FakeProvinces: standIns,
+		FakeProvinces: fakeProvinces,
 		Policy:        policy,
 	})
-	c := &country{Federation: f, node: f.Nodes()[0], standIns: standIns}
+	c := &country{Federation: f, node: f.Nodes()[0], fakeProvinces: fakeProvinces}
 	c.NextNational(func(l *national.List) {
 		l.Catalogue = national.Catalogue{
 			{
@@ -77,7 +77,7 @@ func newCountry(t *testing.T) *country {
 	})
 
 	c.publishNational(t)
-	for i, code := range append([]trust.Province{shanghai}, standIns...) {
+	for i, code := range append([]trust.Province{shanghai}, fakeProvinces...) {
 		p := c.Provinces[code]
 		p.ListLifetime = 60 * trusttest.Day
 		c.grant(p, "police", p.Entry.NameZH+"公安局", "test-driving")
@@ -127,7 +127,7 @@ func (c *country) waitLists(t *testing.T) {
 	}
 }
 
-// publishNational publishes the latest national list. All stand-ins but those in except then sign a
+// publishNational publishes the latest national list. All fake provinces but those in except then sign a
 // head that names it.
 func (c *country) publishNational(t *testing.T, except ...trust.Province) {
 	t.Helper()
@@ -135,7 +135,7 @@ func (c *country) publishNational(t *testing.T, except ...trust.Province) {
 		t.Fatal(err)
 	}
 
-	for _, code := range c.standIns {
+	for _, code := range c.fakeProvinces {
 		if !slices.Contains(except, code) {
 			c.SignHead(c.Provinces[code], nil)
 		}

@@ -144,7 +144,7 @@ func (c *country) testFrozen(t *testing.T, p *browsertest.Page) {
 	countryShows(p, ".state", "34 个成员中，34 个持有")
 }
 
-// A thief lists a ministry in Guangdong. The page warns, and names the head to which the
+// An attacker lists a ministry in Guangdong. The page warns, and names the head to which the
 // coordinator then goes back.
 func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	stolen := c.Provinces[guangdong]

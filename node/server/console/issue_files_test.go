@@ -425,7 +425,7 @@ func (a *archive) badDrafts() {
 	}
 }
 
-// endingCertificate follows a further authority from before its enrolment to its suspension.
+// endingCertificate follows an additional authority from before its enrolment to its suspension.
 func (a *archive) endingCertificate() {
 	const day = 24 * 60 * 60
 	now := a.f.Now()

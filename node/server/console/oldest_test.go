@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// tooNew lists, by file extension, what Chromium 86 lacks, each with an example. The browser tests
+// tooNew lists, by file extension, what Chromium 86 is missing, each with an example. The browser tests
 // run in Chromium 87 and reach only some lines. Properties that a browser can ignore without harm,
 // such as accent-color, are allowed.
 var tooNew = map[string][]struct{ pattern, example string }{
@@ -83,7 +83,7 @@ func TestFilesNeedNoNewerBrowser(t *testing.T) {
 
 			for name, text := range code {
 				if filepath.Ext(name) == extension && pattern.MatchString(text) {
-					t.Errorf("%s has %q, which Chromium 86 lacks", name, pattern.FindString(text))
+					t.Errorf("%s has %q, which Chromium 86 is missing", name, pattern.FindString(text))
 				}
 			}
 		}

@@ -14,7 +14,7 @@ func TestExampleIsServed(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.NewServerWith(t, apitest.WithFeature(t, anchors.Feature(), w.NewFeatureHost()))
 
-	// not f.Send, because openapi.json lacks the example
+	// not f.Send, because openapi.json is missing the example
 	get := func(province, token string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest(http.MethodGet, "/v1/trust-lists/"+province+"/count", nil)
 		out := httptest.NewRecorder()

@@ -66,7 +66,7 @@ func TestReadyAsksTheNode(t *testing.T) {
 	}
 }
 
-// An own head from the future is reported, and the node stays ready.
+// A local head from the future is reported, and the node stays ready.
 func TestWarnings(t *testing.T) {
 	const now = trust.Time(1_800_000_000)
 	w := apitest.Open(t)

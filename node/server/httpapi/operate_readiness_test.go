@@ -74,7 +74,7 @@ func TestReady(t *testing.T) {
 			v.Provinces["330000"].Entry.Status = national.Withdrawn
 			v.Provinces["440000"].Entry.Status = national.Suspended
 		}, "a", ""},
-		{"an own clock in one entry", func(v *registry.View) {
+		{"a local clock in one entry", func(v *registry.View) {
 			issued(now-maxAge-1, "330000", "440000")(v)
 			clocks := policy.Clocks
 			clocks.MaxHeadAge++

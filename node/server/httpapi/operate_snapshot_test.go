@@ -80,7 +80,7 @@ func (b fakeBackups) WriteBackup(w io.Writer) (backup.Label, error) {
 	return backup.Label{}, nil
 }
 
-// stateBackups writes backups without records of use.
+// stateBackups writes backups without usage records.
 type stateBackups struct{ registry *consensus.Registry }
 
 func (b stateBackups) WriteBackup(w io.Writer) (backup.Label, error) {

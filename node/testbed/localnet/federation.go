@@ -74,7 +74,7 @@ func (f *Federation) AwaitNational(ctx context.Context, sequence uint64) error {
 	return f.Await(ctx, "to receive the national list", Timeout, func(n *Node, ctx context.Context) error {
 		state, err := n.Client.Node(ctx)
 		if err == nil && (state.National == nil || state.National.Sequence < sequence) {
-			err = fmt.Errorf("it lacks national list %d", sequence)
+			err = fmt.Errorf("it is missing national list %d", sequence)
 		}
 
 		return err

@@ -161,7 +161,7 @@ func (w *world) signNational(p *province, change func(*national.Province)) {
 	})
 }
 
-// sendNational sends n the national lists that it lacks.
+// sendNational sends n the national lists that it is missing.
 func (w *world) sendNational(n *member) {
 	s, ok := w.stateOf(n)
 	if !ok {

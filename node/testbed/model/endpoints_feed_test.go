@@ -12,7 +12,7 @@ import (
 // The feed hands out a copy of the data, from which the reader judges.
 
 // A feedReader keeps a table as docs/formats/http.md describes. It computes the subjects of its
-// licences anew only after a reset.
+// licences again only after a reset.
 type feedReader struct {
 	cursor string
 	keys   []*statuslog.SubjectKey

@@ -64,7 +64,7 @@ var endpoints = []*endpoint{
 		ask:    askBatch,
 	},
 	{
-		name:   "status look-up",
+		name:   "status lookup",
 		routes: []string{"GET /v1/credentials/status", "POST /v1/credentials/status"},
 		at:     everywhere,
 		ask:    askStatus,
@@ -176,7 +176,7 @@ type visit struct {
 
 	form    string // empty unless the endpoint is shown one
 	detail  string
-	inDoubt bool // the status look-up has found a void event
+	inDoubt bool // the status lookup has found a void event
 	excused bool // the endpoint cannot answer this query even if all is healed
 
 	responded   bool  // the endpoint has given a verdict or a status, even an undecided one

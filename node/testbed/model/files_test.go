@@ -17,7 +17,7 @@ import (
 // extendedPDF names the form with bytes after the signature.
 const extendedPDF = "extended PDF"
 
-// newPDF seals a PDF under a, and then perhaps with a further key of its authority.
+// newPDF seals a PDF under a, and then perhaps with an additional key of its authority.
 func (w *world) newPDF(a *anchor, twoKeys bool) *licence {
 	l := w.newLicence(a, now(), false, false)
 	seal := func(f pdfbuild.File, by *anchor) pdfbuild.File {

@@ -139,11 +139,11 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 			case !s.Leading:
 			case s.National == nil || s.National.Digest != w.National().Digest:
 				w.sendNational(n)
-				why = n.name + " lacks the national list"
+				why = n.name + " is missing the national list"
 			case own.TrustListDigest != p.list().Digest &&
 				(s.Recovering == "" || own.TrustList == 0 || own.Epoch != p.list().Epoch):
 				w.sendList(n)
-				why = n.name + " lacks its trust list"
+				why = n.name + " is missing its trust list"
 			case s.Recovering != "":
 				// the others have all that it had
 				if out := w.outcast(); out != nil && strings.Contains(s.Recovering, out.name()) {
@@ -177,7 +177,7 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 	return why
 }
 
-// behind returns what n lacks of the logs and lists of the admitted provinces, or "".
+// behind returns what n is missing of the logs and lists of the admitted provinces, or "".
 func (w *world) behind(n *member, s api.NodeState, admitted []*province, logs map[*province]api.LogState) string {
 	for _, p := range admitted {
 		got := provinceIn(s, p)

@@ -31,15 +31,15 @@ func newAnchor(id string, of *authority, ca *trusttest.CA) *anchor {
 	return a
 }
 
-// secondCA lists a further key of an authority, which the national root has certified in place of
+// secondCA lists an additional key of an authority, which the national root has certified in place of
 // the province's CA.
 func (w *world) secondCA() bool {
 	a := w.listAnchor(pick(w, "authority", w.someProvince().authorities), now(), w.Root)
 	return w.issueUnder(a, true, true)
 }
 
-// shareCertificate lists a platform's certificate for two authorities, and issues under it. Often a
-// thief has the key soon after.
+// shareCertificate lists a platform's certificate for two authorities, and issues under it. Often an
+// attacker has the key soon after.
 func (w *world) shareCertificate() bool {
 	p := w.someProvince()
 	key := trusttest.NewKey()
@@ -75,9 +75,9 @@ func (w *world) shareCertificate() bool {
 
 // The names of the forms with a second signature.
 const (
-	ofdTwoKeys  = "OFD with a further key of the issuer"
+	ofdTwoKeys  = "OFD with an additional key of the issuer"
 	ofdStranger = "OFD with a stranger's later seal"
-	pdfTwoKeys  = "PDF with a further key of the issuer"
+	pdfTwoKeys  = "PDF with an additional key of the issuer"
 	pdfStranger = "PDF with a stranger's later seal"
 )
 

@@ -204,7 +204,7 @@ func (l *licence) subjects(keys []*statuslog.SubjectKey) []trust.Subject {
 	return all
 }
 
-// forge returns a thief's copy of l for another holder. It has the same handle and identifier, and
+// forge returns an attacker's copy of l for another holder. It has the same handle and identifier, and
 // claims the same age.
 func (w *world) forge(l *licence) *licence {
 	forged := *l

@@ -27,7 +27,7 @@ var (
 	allEndpoints = flag.Int(
 		"all-endpoints",
 		100,
-		"percentage of the steps after which all endpoints are asked; otherwise verify, batch and status look-up",
+		"percentage of the steps after which all endpoints are asked; otherwise verify, batch and status lookup",
 	)
 	nodeLogs = flag.Bool("logs", false, "print the history and the nodes' logs as they happen")
 )

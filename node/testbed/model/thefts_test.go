@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// anchorTheft has a thief forge a licence with a stolen key.
+// anchorTheft has an attacker forge a licence with a stolen key.
 func (w *world) anchorTheft() bool {
 	l := w.someLicence(func(l *licence) bool {
 		return !l.anchor.stolen && !l.truth.IsFile && len(l.events) > 0 && w.admitted(l.home())
@@ -23,7 +23,7 @@ func (w *world) anchorTheft() bool {
 	return l != nil
 }
 
-// steal has a thief forge l with its key. The province then lists the key as compromised, but only
+// steal has an attacker forge l with its key. The province then lists the key as compromised, but only
 // at one anchor: if the certificate is shared, at the other authority's.
 func (w *world) steal(l *licence) {
 	a := l.anchor
@@ -36,7 +36,7 @@ func (w *world) steal(l *licence) {
 	}
 
 	w.touch(w.forge(l))
-	w.notef("a thief has the key of %s, and makes %s", a.id, w.recent[0])
+	w.notef("an attacker has the key of %s, and makes %s", a.id, w.recent[0])
 	w.state(l.home(), model.Compromise, a.keyName(), "", now())
 	w.publishList(l.home(), func(next *list.List) {
 		e := entryIn(next, a.id)
@@ -57,8 +57,8 @@ func (w *world) stealProvince() (*province, []*model.Fact) {
 	return w.stealKeysOf(w.someProvince())
 }
 
-// stealKeysOf has a thief with a province's keys list a backdated anchor, issue under it, and
-// declare a licence valid. It returns the province and the thief's statements.
+// stealKeysOf has an attacker with a province's keys list a backdated anchor, issue under it, and
+// declare a licence valid. It returns the province and the attacker's statements.
 func (w *world) stealKeysOf(p *province) (*province, []*model.Fact) {
 	w.heal()
 	honest := len(w.truth.Facts())
@@ -75,7 +75,7 @@ func (w *world) stealKeysOf(p *province) (*province, []*model.Fact) {
 	l := w.newLicence(a, now()-50*trusttest.Day, true, true)
 	l.truth.IsForged = true
 	l.sign()
-	w.notef("a thief has listed %s, and makes %s", a.id, l)
+	w.notef("an attacker has listed %s, and makes %s", a.id, l)
 	w.touchProvince(p)
 	w.touch(l)
 	w.calm = false
@@ -92,7 +92,7 @@ func (w *world) provinceTheft() bool {
 	return p != nil
 }
 
-// compromised has the coordinator answer a theft with a pin. Sometimes the thief also destroys the
+// compromised has the coordinator answer a theft with a pin. Sometimes the attacker also destroys the
 // cluster.
 func (w *world) compromised() bool {
 	p, stolen := w.stealProvince()

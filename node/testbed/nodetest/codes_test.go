@@ -75,7 +75,7 @@ func (s *scanning) everyEndpoint() {
 	l := s.want(token, q, valid).Home.Licences[0]
 	s.photo = l.Fields[query.PhotoField]
 	if s.photo == "" {
-		s.Fatal("the verdict lacks the holder's photo")
+		s.Fatal("the verdict is missing the holder's photo")
 	}
 
 	s.ask(api.Query{Operation: query.OpInfo, Identifier: l.Identifier, HolderCode: l.HolderCode}, query.Answered)
@@ -152,7 +152,7 @@ func (s *scanning) receipt() {
 
 	uses := s.http(s.home, "POST", "/v1/credentials/uses", s.store.HoldersToken, fmt.Sprintf(`{"identifier":%q}`, s.id))
 	if !strings.Contains(string(uses), r.Home.Query) {
-		s.Errorf("the holder's records lack query %s: %s", r.Home.Query, uses)
+		s.Errorf("the holder's records are missing query %s: %s", r.Home.Query, uses)
 	}
 }
 

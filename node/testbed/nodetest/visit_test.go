@@ -136,7 +136,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 
 	if len(search.ForTexts(v.requester.Code).InDir(t, records)) == 0 ||
 		len(search.ForTexts(purpose).InDir(t, records)) == 0 {
-		t.Error("the search misses the requester or the purpose in the records of use")
+		t.Error("the search misses the requester or the purpose in the usage records")
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 )
 
 // mountDisk mounts a file system as mkfs leaves it: open to all, and with lost+found.
-// Its size is only a limit; the records of use refuse a small disk.
+// Its size is only a limit; the usage records refuse a small disk.
 func mountDisk(t *testing.T, flags uintptr) string {
 	dir := trusttest.Must(filepath.EvalSymlinks(t.TempDir()))
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", flags, "size=16g,mode=0755"); err != nil {

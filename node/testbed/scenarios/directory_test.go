@@ -26,7 +26,7 @@ import (
 
 // A revocation is in no backup, and the only other province never answers. A memory stick gives it
 // back to the restored cluster, also after the coordinator has ended the epoch of the stick's head.
-func TestRecoveryTakesOwnDataFromADirectory(t *testing.T) {
+func TestRecoveryTakesItsOwnDataFromADirectory(t *testing.T) {
 	t.Run("the same epoch", func(t *testing.T) { recoverFromADirectory(t, false) })
 	t.Run("a new epoch", func(t *testing.T) { recoverFromADirectory(t, true) })
 }

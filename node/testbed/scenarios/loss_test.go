@@ -56,7 +56,7 @@ func TestLosingACluster(t *testing.T) {
 
 		l.survived = l.heldByOthers(ctx)
 		if had := old.Provinces[home].Log.Size; had+10 > l.survived {
-			t.Errorf("the backup has %d of %d leaves that others hold, want it to lack some", had, l.survived)
+			t.Errorf("the backup has %d of %d leaves that others hold, want it to be missing some", had, l.survived)
 		}
 
 		l.restore(saved)
@@ -212,7 +212,7 @@ func (l *loss) keep(receipt api.Receipt, signed []byte, err error) {
 	l.taken = append(l.taken, taken{receipt.Position, signed})
 }
 
-// load pushes batches until ctx ends. A batch that was not taken is sent again before the next one.
+// load pushes batches until ctx is done. A batch that was not taken is sent again before the next one.
 func (l *loss) load(ctx context.Context) {
 	for ctx.Err() == nil {
 		l.pushing <- struct{}{}
@@ -232,7 +232,7 @@ func (l *loss) load(ctx context.Context) {
 	}
 }
 
-// insist pushes a batch until it is answered, by a receipt or a refusal, or ctx ends.
+// insist pushes a batch until it is answered, by a receipt or a refusal, or ctx is done.
 func (l *loss) insist(ctx context.Context, signed []byte) (receipt api.Receipt, err error) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -301,7 +301,7 @@ func (l *loss) restore(backup []byte) {
 	}
 }
 
-// watch collects every head of the province that any running node shows, until ctx ends.
+// watch collects every head of the province that any running node shows, until ctx is done.
 func (l *loss) watch(ctx context.Context) {
 	l.heads = map[trust.Digest]*head.Document{}
 	for _, c := range l.f.Clusters {

@@ -223,7 +223,7 @@ func TestStolenSettingsKeyIsReplaced(t *testing.T) {
 			d.Access = nil
 		})))
 
-		m.wantToken("under the thief's document", m.duty, false, n)
+		m.wantToken("under the attacker's document", m.duty, false, n)
 		n.Settings.Key = trusttest.NewKey()
 		m.must(n.Stop(), n.PublishSettings(), n.Configure())
 		m.settle()

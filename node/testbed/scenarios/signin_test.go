@@ -161,7 +161,7 @@ func TestHTTPS(t *testing.T) {
 			defer resp.Body.Close()
 
 			if body, _ := io.ReadAll(resp.Body); !strings.Contains(string(body), `what="api-certificate"`) {
-				return errors.New("the metrics lack the certificate's expiry")
+				return errors.New("the metrics are missing the certificate's expiry")
 			}
 
 			return nil

@@ -98,7 +98,7 @@ func TestStartRefused(t *testing.T) {
 			cfg.Keys.PassphraseFile,
 		},
 		{"province settings that are none", content(cfg.Path(config.SettingsFile), "{}"), nil, "hutong province pack"},
-		{"a damaged copy of the province settings", content(livesettings.LocalCopyPath(cfg), "{"), nil, "delete it"},
+		{"a corrupt copy of the province settings", content(livesettings.LocalCopyPath(cfg), "{"), nil, "delete it"},
 		{"a wrong passphrase", content(cfg.Keys.PassphraseFile, "another\n"), nil, "passphrase"},
 		{"a head key that is none", content(head, "not a key\n"), nil, head},
 		{"no head key", content(head, ""), nil, head},

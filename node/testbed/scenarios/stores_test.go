@@ -141,7 +141,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 			if !slices.ContainsFunc(page.Uses, func(u api.UsageRecord) bool {
 				return u.Operation == "copy" && u.Purpose == q.Purpose && u.Matter == "M1" && u.Case == q.Case
 			}) {
-				t.Errorf("the records of use are %+v, %v, want the copy with its purpose, matter and case",
+				t.Errorf("the usage records are %+v, %v, want the copy with its purpose, matter and case",
 					page.Uses, err)
 			}
 		}

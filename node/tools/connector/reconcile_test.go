@@ -86,7 +86,7 @@ func (n *nodeless) Append(_ context.Context, number uint64, events []statuslog.E
 
 // fileOf returns a source with the columns identifier, status and extra. The rows are separated by
 // spaces. Each starts with letters, one for each licence that has this row; "a2" is the second
-// version of a, and "?" is no identifier. A "+" stands for a space inside a field. Unless extra has
+// version of a, and "?" is not an identifier. A "+" stands for a space inside a field. Unless extra has
 // the column licence, all rows have the same licence key.
 func fileOf(extra []string, rows string) source.File {
 	addsKey := !slices.Contains(extra, "licence")
@@ -299,7 +299,7 @@ func TestVersionsOfALicence(t *testing.T) {
 	}.run(t, "expires")
 }
 
-func TestEndsAndFiles(t *testing.T) {
+func TestExpiryDatesAndFiles(t *testing.T) {
 	digest := rangeText(1)
 	stories{
 		"an end is sent when it is due": {

@@ -31,7 +31,7 @@ func TestJSONWithoutTheMemberRenewsNothing(t *testing.T) {
 	}
 }
 
-func TestATableExtendsAPersonsEndAfterShowingIt(t *testing.T) {
+func TestATableExtendsAPersonsExpiryAfterShowingIt(t *testing.T) {
 	stories{
 		"its own end is edited": {
 			{"officer a,valid,2020-01-01", "valid+end"},

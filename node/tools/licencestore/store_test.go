@@ -106,7 +106,7 @@ func TestBothDialects(t *testing.T) {
 
 	// a shop's registration number
 	must(s.Add(must(sealed("ZZBS", id(6), "CZZTDM", "330106600101234", "CZZTDMLXDM", "099").Zip())))
-	if err := s.db.Set(s.dbKey(tableLicence, id(3)), []byte("damaged"), nil); err != nil {
+	if err := s.db.Set(s.dbKey(tableLicence, id(3)), []byte("corrupt"), nil); err != nil {
 		t.Fatal(err)
 	}
 

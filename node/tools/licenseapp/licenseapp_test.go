@@ -28,9 +28,9 @@ var (
 	use    = adapter.Usage{Matter: query.Matter{Code: "M1", Name: "示例事项"}, Case: "C1"}
 )
 
-// A standIn is the library as its clients' code describes it, with one shared title. No real
+// A fakeLibrary is the library as its clients' code describes it, with one shared title. No real
 // library was available.
-type standIn struct {
+type fakeLibrary struct {
 	mu            sync.Mutex
 	licence       map[string]string
 	token         string
@@ -38,7 +38,7 @@ type standIn struct {
 	closed        bool // refuses logins
 }
 
-func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *fakeLibrary) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -87,8 +87,8 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(out)
 }
 
-func start(t *testing.T) (*standIn, *Adapter) {
-	s := &standIn{licence: map[string]string{
+func start(t *testing.T) (*fakeLibrary, *Adapter) {
+	s := &fakeLibrary{licence: map[string]string{
 		"license_code":         localNumber,
 		"license_item_code":    "100",
 		"license_status":       "ISSUED",

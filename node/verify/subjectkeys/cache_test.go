@@ -246,7 +246,7 @@ func TestInvalidStoredKeys(t *testing.T) {
 
 	k.DeleteFetched()
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
-		t.Errorf("files left = %v, %v, want the one that is no key's", left, err)
+		t.Errorf("files left = %v, %v, want the one that does not belong to a key", left, err)
 	}
 }
 

@@ -91,7 +91,7 @@ func TestParseSealRejects(t *testing.T) {
 			false,
 		},
 		{"header version 6", makeSeal(ofdtest.Seal{Version: 6}), false},
-		{"info is no SEQUENCE", makeSeal(ofdtest.Seal{Version: 4, Info: []byte{4, 0}}), false},
+		{"info is not a SEQUENCE", makeSeal(ofdtest.Seal{Version: 4, Info: []byte{4, 0}}), false},
 		{"too many extensions", makeSeal(ofdtest.Seal{Version: 4, ExtensionCount: 257}), true},
 		{"too many signers", func() []byte {
 			return rewrap(t, v4, func(e [][]byte) [][]byte {

@@ -38,7 +38,7 @@ func TestMediaType(t *testing.T) {
 	}
 }
 
-// Read distinguishes other input from damaged credentials.
+// Read distinguishes other input from corrupt credentials.
 func TestReadOthers(t *testing.T) {
 	if _, err := Read("\x30\x82\x01\x00", nil); !errors.Is(err, credential.ErrUnknownFormat) {
 		t.Errorf("Read of DER = %v, want %v", err, credential.ErrUnknownFormat)

@@ -232,11 +232,11 @@ func TestFormEncoded(t *testing.T) {
 	}
 
 	if _, err := Read(lost(in64(file[:len(file)/2])), nil); err == nil || errors.Is(err, credential.ErrUnsigned) {
-		t.Errorf("half a file: Read = %v, want that it is damaged", err)
+		t.Errorf("half a file: Read = %v, want that it is corrupt", err)
 	}
 }
 
-// Read rejects unrelated, damaged and ambiguous input.
+// Read rejects unrelated, corrupt and ambiguous input.
 func TestReadRejects(t *testing.T) {
 	code, file := samples(t)
 	other, _ := samples(t)

@@ -24,7 +24,7 @@ func TestSpellingsOfOneIdentifier(t *testing.T) {
 	}
 }
 
-func TestOtherTextsAreNoIdentifier(t *testing.T) {
+func TestOtherTextsAreNotIdentifiers(t *testing.T) {
 	const mistyped = "11100000000013338W011.11430000006122244L.20230000404.001.U"
 	for _, text := range []string{
 		"", "JY23101010000002", "4.403E+17", mistyped, RootOID + "." + mistyped,

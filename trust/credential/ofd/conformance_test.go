@@ -116,7 +116,7 @@ func readPEM(t *testing.T, dir, name string) *certs.Certificate {
 }
 
 // TestConformanceOFDFiles compares each step for every OFD file with expected.json. It pins the
-// available signer and maker certificates, because their CA lacks keyCertSign (see
+// available signer and maker certificates, because their CA is missing keyCertSign (see
 // TestConformanceOFDStrictChain).
 func TestConformanceOFDFiles(t *testing.T) {
 	dir, all := readSamples(t)
@@ -165,7 +165,7 @@ func TestConformanceOFDFiles(t *testing.T) {
 			}
 
 			if err != nil && (f.Verdict == "unsigned" || f.Verdict == "tampered") {
-				t.Logf("rejected, which is no pass: %v", err)
+				t.Logf("rejected, which is not a pass: %v", err)
 				return
 			}
 

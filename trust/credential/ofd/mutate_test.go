@@ -23,7 +23,7 @@ func TestMutations(t *testing.T) {
 			files := ofdtest.Document("ZZBH", "1").Sign(t, ofdtest.SignOptions{Value: v})
 			tr := trusting(a)
 			if form != ofdtest.FormBare {
-				tr.CandidateSigners = nil // a supplied certificate would replace a damaged one
+				tr.CandidateSigners = nil // a supplied certificate would replace a corrupt one
 			}
 
 			good := verify(t, files.Zip(t), tr)

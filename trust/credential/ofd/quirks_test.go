@@ -28,7 +28,7 @@ func endingInZero(xml []byte) []byte {
 	}
 }
 
-// Non-standard BIT STRINGs pass with a defect, even if a digest, signature or time stamp lost its
+// Non-standard BIT STRINGs pass with a defect, even if a digest, signature or timestamp lost its
 // trailing zeros.
 func TestBitStrings(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")

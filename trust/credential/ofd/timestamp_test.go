@@ -12,7 +12,7 @@ import (
 
 // A trusted stamp sets the signing time. A malformed or untrusted one has no effect. A wrong
 // imprint or signature fails.
-func TestTimeStamp(t *testing.T) {
+func TestTimestamp(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	tsa := a.Issue(t, certs.Template{CommonName: "Test TSA", NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter})
 	stranger := ofdtest.NewAuthority(t, "").Signer
@@ -125,7 +125,7 @@ func TestTimeStamp(t *testing.T) {
 }
 
 // Parsing never panics, and no forged token verifies.
-func FuzzTimeStamp(f *testing.F) {
+func FuzzTimestamp(f *testing.F) {
 	tsa := ofdtest.NewAuthority(f, "").Signer
 	value := []byte("value")
 	for _, s := range []ofdtest.Stamp{
@@ -149,8 +149,8 @@ func FuzzTimeStamp(f *testing.F) {
 	})
 }
 
-// TestTimeStampMutated flips every byte of a good stamp: it never gives another time.
-func TestTimeStampMutated(t *testing.T) {
+// TestTimestampMutated flips every byte of a good stamp: it never gives another time.
+func TestTimestampMutated(t *testing.T) {
 	tsa := ofdtest.NewAuthority(t, "").Signer
 	value := []byte("value")
 	der := ofdtest.Stamp{Signer: tsa, Time: ofdtest.SignedAt}.Make(t, value)

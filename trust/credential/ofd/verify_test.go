@@ -148,7 +148,7 @@ func TestFormsPass(t *testing.T) {
 			},
 		},
 		{
-			name:   "v4 time stamp",
+			name:   "v4 timestamp",
 			form:   "v4",
 			defect: "time-stamp-unproved",
 			s: ofdtest.SignOptions{
@@ -156,7 +156,7 @@ func TestFormsPass(t *testing.T) {
 			},
 		},
 		{
-			name:   "v5 seal time stamp",
+			name:   "v5 seal timestamp",
 			form:   "v5",
 			defect: "seal: time-stamp-unproved",
 			s: ofdtest.SignOptions{
@@ -626,9 +626,9 @@ func TestFlow(t *testing.T) {
 	}
 }
 
-// A v1 signature may contain a time stamp as its time, which is used but reported as unproved. If
+// A v1 signature may contain a timestamp as its time, which is used but reported as unproved. If
 // it is unreadable, the XML time applies.
-func TestTimeStampInV1(t *testing.T) {
+func TestTimestampInV1(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	info := func(b *cryptobyte.Builder) {
 		b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {

@@ -50,7 +50,7 @@ func TestReadFindsTheSignature(t *testing.T) {
 			AnnotationOnly: true,
 			ExtraObjects:   objects{pdfbuild.PagesObject: "<</Type/Pages/Kids[2 0 R 3 0 R 2 0 R]>>"},
 		},
-		"a damaged page beside it": {
+		"a corrupt page beside it": {
 			AnnotationOnly: true,
 			ExtraObjects:   objects{pdfbuild.PagesObject: "<</Type/Pages/Kids[30 0 R 3 0 R]>>", 30: "<</A"},
 		},
@@ -65,7 +65,7 @@ func TestReadFindsTheSignature(t *testing.T) {
 		},
 	} {
 		for _, layout := range []pdfbuild.Layout{pdfbuild.LayoutTable, pdfbuild.LayoutStreams, pdfbuild.LayoutHybrid} {
-			if layout != pdfbuild.LayoutTable && strings.Contains(name, "damaged") {
+			if layout != pdfbuild.LayoutTable && strings.Contains(name, "corrupt") {
 				continue
 			}
 
@@ -126,7 +126,7 @@ func TestReadRejects(t *testing.T) {
 			field:                  "<<>>",
 			pdfbuild.CatalogObject: fmt.Sprintf("<</Pages 2 0 R/Perms<</UR3 %d 0 R>>>>", value),
 		}}).Data, unsigned},
-		"a document time stamp": {
+		"a document timestamp": {
 			bytes.Replace(
 				seal(plain, pdfbuild.Signature{ExtraEntries: "/X/12345678"}).Data,
 				[]byte("/Type/Sig/Filter/Adobe.PPKLite"),
@@ -153,7 +153,7 @@ func TestReadRejects(t *testing.T) {
 			"has a duplicate key",
 		},
 		"cut short": {good[:len(good)-40], "truncated"},
-		"a value that is no signature": {
+		"a value that is not a signature": {
 			pdftest.ReplaceSignature(good, func([]byte) []byte { return []byte{0x30, 1, 5} }),
 			"the signature of the PDF",
 		},

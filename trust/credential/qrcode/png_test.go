@@ -33,7 +33,7 @@ func TestPNG(t *testing.T) {
 
 		image, err := png.Decode(bytes.NewReader(data))
 		if err != nil {
-			t.Errorf("RenderPNG(%s) is no image: %v", test.name, err)
+			t.Errorf("RenderPNG(%s) is not an image: %v", test.name, err)
 			continue
 		}
 

@@ -54,7 +54,7 @@ func TestConformanceValuesOfPDFs(t *testing.T) {
 
 			if token, over := s.ParsedValue.TimestampToken(); token != nil {
 				if stamp, err := eseal.ParseTimestamp(token); err != nil || !stamp.Covers(over) {
-					t.Errorf("%s: its time stamp is not read (%v), or covers something else", name, err)
+					t.Errorf("%s: its timestamp is not read (%v), or covers something else", name, err)
 				}
 			}
 		}

@@ -55,7 +55,7 @@ func (w workshop) run(args string) []byte {
 	return out
 }
 
-// withStamp returns a message of ofdtest with a time stamp as an unsigned attribute. It uses
+// withStamp returns a message of ofdtest with a timestamp as an unsigned attribute. It uses
 // indefinite lengths, as streaming signers do.
 func withStamp(t *testing.T, message []byte, stamp func(signature []byte) []byte) []byte {
 	v, err := eseal.ParseValue(message)
@@ -142,7 +142,7 @@ func TestOpenSSLSigns(t *testing.T) {
 	}
 }
 
-func TestTimeStampAttribute(t *testing.T) {
+func TestTimestampAttribute(t *testing.T) {
 	w := newWorkshop(t)
 	a := ofdtest.NewAuthority(t, "")
 	w.write("tsa.cnf", []byte(stamperConfig))

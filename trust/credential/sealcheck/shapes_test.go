@@ -69,7 +69,7 @@ func shapes(t testing.TB) map[string][]byte {
 	for name, v := range map[string]ofdtest.Value{
 		"seal":        {Form: ofdtest.FormV4},
 		"seal with Z": {Form: ofdtest.FormV4, DataHash: withZ[:], Property: "[0 5 9 25]"},
-		"seal with Z and a time stamp": {
+		"seal with Z and a timestamp": {
 			Form:     ofdtest.FormV4,
 			DataHash: withZ[:],
 			Stamp:    &ofdtest.Stamp{Signer: a.Maker, Time: ofdtest.SignedAt},

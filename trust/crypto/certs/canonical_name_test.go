@@ -81,7 +81,7 @@ func TestNameOf(t *testing.T) {
 		{"no break", sequence(part(12, "a\u00a0b")), sequence(part(12, "a b")), false},
 		{"GBK, whose second bytes look like letters", sequence(part(12, "\xc4A")), sequence(part(12, "\xc4a")), false},
 		{"half a surrogate", sequence(part(30, "\xd8\x40")), sequence(part(12, "\ufffd")), false},
-		{"bytes that are no string", sequence(part(4, "A")), sequence(part(4, "a")), false},
+		{"bytes that are not a string", sequence(part(4, "A")), sequence(part(4, "a")), false},
 		{"malformed", []byte{0x30, 1}, []byte{0x30, 2}, false},
 	} {
 		if got := certs.CanonicalName(c.a) == certs.CanonicalName(c.b); got != c.same {

@@ -339,7 +339,7 @@ func TestConformanceOtherAlgorithms(t *testing.T) {
 	t.Logf("%d certificates read", read)
 }
 
-// The demonstration root of the OFD files has cA but lacks keyCertSign: its key verifies the
+// The demonstration root of the OFD files has cA but is missing keyCertSign: its key verifies the
 // children, and no path is built through it.
 func TestConformanceRootWithoutCertSign(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "ofd")

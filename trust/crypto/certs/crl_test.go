@@ -433,7 +433,7 @@ func wantRefused(t *testing.T, name string, err error, code trust.RefusalCode, d
 	}
 }
 
-// TestCRLBytes covers damaged DER and PEM framing.
+// TestCRLBytes covers corrupt DER and PEM framing.
 func TestCRLBytes(t *testing.T) {
 	ca := testCA(t)
 	crafted := plainCRL(ca)

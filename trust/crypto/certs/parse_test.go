@@ -84,7 +84,7 @@ func TestParseRejects(t *testing.T) {
 		"negative path length": func(c *crafted) {
 			c.extensions = []extension{{"2.5.29.19", true, sequence([]byte{1, 1, 0xff}, []byte{2, 1, 0xff})}}
 		},
-		"keyUsage that is no BIT STRING": func(c *crafted) {
+		"keyUsage that is not a BIT STRING": func(c *crafted) {
 			c.extensions = []extension{{"2.5.29.15", true, []byte{4, 2, 7, 0x80}}}
 		},
 		"bytes after keyUsage": func(c *crafted) {
@@ -456,12 +456,12 @@ func TestParsePEM(t *testing.T) {
 		"nothing":       "",
 		"text":          "no certificate here",
 		"key beside it": one + block("PRIVATE KEY", []byte{1, 2, 3}),
-		"damaged second": one + strings.Replace(two, "MII", "M!I", 1) +
+		"corrupt second": one + strings.Replace(two, "MII", "M!I", 1) +
 			strings.Replace(two, "-----END", "----END", 1),
-		"cut off":                one + two[:len(two)/2],
-		"damaged between":        strings.Replace(one, "\n", "\n!", 2) + two,
-		"content that is no DER": one + block("CERTIFICATE", []byte("hello")),
-		"too large":              one + strings.Repeat(" ", certs.MaxPEMSize),
+		"cut off":                 one + two[:len(two)/2],
+		"corrupt between":         strings.Replace(one, "\n", "\n!", 2) + two,
+		"content that is not DER": one + block("CERTIFICATE", []byte("hello")),
+		"too large":               one + strings.Repeat(" ", certs.MaxPEMSize),
 	} {
 		if all, err := certs.ParsePEM([]byte(file)); err == nil {
 			t.Errorf("ParsePEM of a file with %s = %d certificates, want an error", name, len(all))

@@ -66,7 +66,7 @@ func TestPrintable(t *testing.T) {
 
 	for _, r := range []rune{-1, utf8.MaxRune + 1, 0xd800} {
 		if characters.IsPrintable(r) {
-			t.Errorf("IsPrintable(%#x) = true, want false: it is no character", r)
+			t.Errorf("IsPrintable(%#x) = true, want false: it is not a character", r)
 		}
 	}
 

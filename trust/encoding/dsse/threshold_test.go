@@ -191,7 +191,7 @@ func TestVerifyRefusesContradictions(t *testing.T) {
 		signers, err := e.Verify(exampleType, c.keys, c.threshold)
 		var few *dsse.ThresholdError
 		if err == nil || signers != nil || errors.As(err, &few) || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: Verify = %v, %v, want an error with %q that is no ThresholdError",
+			t.Errorf("%s: Verify = %v, %v, want an error with %q that is not a ThresholdError",
 				c.name, signers, err, c.want)
 		}
 	}

@@ -132,7 +132,7 @@ func TestReadIsStrict(t *testing.T) {
 
 	replace := func(old, new string) []byte {
 		if strings.Count(payload, old) == 0 {
-			t.Fatalf("the payload lacks %q, want it there to be replaced", old)
+			t.Fatalf("the payload is missing %q, want it there to be replaced", old)
 		}
 
 		return enveloped(head.PayloadType, strings.Replace(payload, old, new, 1))

@@ -74,7 +74,7 @@ func TestNotChainedNamesTheMissingIssuer(t *testing.T) {
 	}
 }
 
-func TestToMendOmitsWithdrawnAnchorsAndIsCached(t *testing.T) {
+func TestAnchorsToFixOmitWithdrawnAnchorsAndAreCached(t *testing.T) {
 	l := list1()
 	l.Anchors = l.Anchors[1:] // without their CA
 	a := &l.Anchors[0]

@@ -316,7 +316,7 @@ func TestStatusSigners(t *testing.T) {
 		{"open span", 22, self, false, 1 << 50, "", false},
 		{"operator", 20, "hospital", true, 7, "", false},
 		{"operator for an authority that signs itself", 20, self, true, 7, trust.UnknownKey, false},
-		{"operator's key as an own one", 20, "hospital", false, 7, trust.UnknownKey, false},
+		{"operator's key as the authority's own", 20, "hospital", false, 7, trust.UnknownKey, false},
 		{"own key as the operator's", 21, self, true, 7, trust.UnknownKey, false},
 		{"another authority's key", 21, "hospital", false, 7, trust.UnknownKey, false},
 		{"a stranger", 40, self, false, 7, trust.UnknownKey, false},

@@ -101,8 +101,8 @@ func TestGrounds(t *testing.T) {
 	}
 }
 
-// A stored list that cannot be loaded has no anchors and reports the damage.
-func TestHeldListThatIsDamaged(t *testing.T) {
+// A stored list that cannot be loaded has no anchors and reports the corruption.
+func TestHeldListThatIsCorrupt(t *testing.T) {
 	d := signed(t, list1(), 0, 1)
 	f := list.ComputeFindings(d, entry(), []*certs.Certificate{root()})
 	other := f

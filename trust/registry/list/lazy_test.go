@@ -149,7 +149,7 @@ func (c comparison) lists() {
 
 	got := idsWhere(slices.Collect(h.SelectByFlags(list.RoleIssuer.Flag()).ExpiringBetween(start, start+30*day)), nil)
 	c.same("Ending", slices.Sorted(slices.Values(got)), idsWhere(c.e.Anchors, ending))
-	c.same("Damage", h.CorruptionErr(), nil)
+	c.same("CorruptionErr", h.CorruptionErr(), nil)
 }
 
 func (c comparison) texts() {

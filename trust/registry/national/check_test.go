@@ -178,7 +178,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"no list key", malformed, "listKeys", func(l *national.List) { p(l, "310000").ListKeys = nil }},
 		{"no head key", malformed, "headKeys", func(l *national.List) { p(l, "310000").HeadKeys = nil }},
 
-		{"root that is no certificate", malformed, "roots[0]", func(l *national.List) { l.Roots[0] = []byte{0x30, 0} }},
+		{"root is not a certificate", malformed, "roots[0]", func(l *national.List) { l.Roots[0] = []byte{0x30, 0} }},
 		{"root twice", malformed, "roots[1]", func(l *national.List) { l.Roots = append(l.Roots, l.Roots[0]) }},
 		{"too many roots", malformed, "roots", func(l *national.List) {
 			l.Roots = make([][]byte, national.MaxRoots+1)

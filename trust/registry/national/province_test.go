@@ -112,7 +112,7 @@ func TestDiff(t *testing.T) {
 		"440000 epoch: 1",
 	} {
 		if !slices.Contains(got, want) {
-			t.Errorf("Diff() lacks %q, got\n%s", want, strings.Join(got, "\n"))
+			t.Errorf("Diff() is missing %q, got\n%s", want, strings.Join(got, "\n"))
 		}
 	}
 

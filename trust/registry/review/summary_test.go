@@ -216,7 +216,7 @@ func TestDangerousChanges(t *testing.T) {
 			riskCASubjects,
 			"anchor b + subject victim",
 		},
-		"a further subject": {
+		"an additional subject": {
 			edit(func(a *list.Anchor) { a.Subjects = []string{"s", "victim"} }),
 			riskCASubjects,
 			"victim",

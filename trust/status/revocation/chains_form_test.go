@@ -64,7 +64,7 @@ func oddForm(c *x509.Certificate) bool {
 		(isRSA && key.N.BitLen()%8 != 0)
 }
 
-// oddAuthorityKey: a key identifier alone, not critical; only a root may lack it.
+// oddAuthorityKey: a key identifier alone, not critical; only a root may be missing it.
 func oddAuthorityKey(c *x509.Certificate, selfSigned bool) bool {
 	value, critical, ok := extensionOf(c, 2, 5, 29, 35)
 	if !ok {
@@ -80,7 +80,7 @@ func oddAuthorityKey(c *x509.Certificate, selfSigned bool) bool {
 		(selfSigned && !bytes.Equal(fields[0].Bytes, c.SubjectKeyId))
 }
 
-// oddList reports whether a CRL lacks its number, or has it critical.
+// oddList reports whether a CRL is missing its number, or has it critical.
 func oddList(der []byte) bool {
 	list, err := x509.ParseRevocationList(der)
 	return err != nil || list.Number == nil || slices.ContainsFunc(list.Extensions, func(e pkix.Extension) bool {

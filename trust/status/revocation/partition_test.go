@@ -190,7 +190,7 @@ func TestUnnamedCRLMustKeepARevokedAnchor(t *testing.T) {
 	}
 
 	if _, err := w.fetch(p, w.make(w.template(now-hour))); err == nil {
-		t.Error("CheckFetched accepts a CRL that lacks the revoked anchor")
+		t.Error("CheckFetched accepts a CRL that is missing the revoked anchor")
 	}
 }
 

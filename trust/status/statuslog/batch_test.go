@@ -411,7 +411,7 @@ func TestEventRules(t *testing.T) {
 			if !strings.Contains(tt.name, "UTF-8") {
 				checkRefusal(t, "ReadBatch", readErr, tt.code, tt.says)
 			} else if readErr == nil {
-				t.Error("ReadBatch of text that is no UTF-8 = nil, want a refusal")
+				t.Error("ReadBatch of text that is not UTF-8 = nil, want a refusal")
 			}
 		})
 	}

@@ -168,10 +168,10 @@ func TestCounterNumbers(t *testing.T) {
 	}
 }
 
-// TestClosingASpanUndoesAThief: a thief's batch with a huge number blocks the authority until the
+// TestClosingASpanUndoesAnAttackersBatch: an attacker's batch with a huge number blocks the authority until the
 // list closes the span of the stolen key before it; counted again, the authority's later batches are
 // all there.
-func TestClosingASpanUndoesAThief(t *testing.T) {
+func TestClosingASpanUndoesAnAttackersBatch(t *testing.T) {
 	stolen := newKey(t).Public()
 	fresh := newKey(t).Public()
 	l := &list.List{

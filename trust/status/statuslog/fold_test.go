@@ -347,7 +347,7 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 	}
 }
 
-// A key can be stolen after its certificate was renewed. Only revoked stops the thief's backdated
+// A key can be stolen after its certificate was renewed. Only revoked stops the attacker's backdated
 // signatures.
 func TestRevokedCertificatePrevails(t *testing.T) {
 	for kind, want := range map[Kind]Status{KindCertificate: StatusRevoked, KindCredential: StatusSuperseded} {
@@ -363,7 +363,7 @@ func TestRevokedCertificatePrevails(t *testing.T) {
 	}
 }
 
-func TestRenewalWithoutAnEnd(t *testing.T) {
+func TestRenewalWithoutAnExpiry(t *testing.T) {
 	var entries []Entry
 	for i, step := range []struct{ expires, want trust.Time }{{50, 50}, {0, 50}, {NoExpiry, 0}, {60, 60}} {
 		entries = append(entries, Entry{

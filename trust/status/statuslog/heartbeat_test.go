@@ -60,7 +60,7 @@ func TestHeartbeatPageHasThePayload(t *testing.T) {
 	))
 	page := trusttest.Must(os.ReadFile("../../../docs/formats/issuer-heartbeat.md"))
 	if !strings.Contains(string(page), string(e.Payload)) {
-		t.Errorf("the page lacks the payload %s", e.Payload)
+		t.Errorf("the page is missing the payload %s", e.Payload)
 	}
 }
 

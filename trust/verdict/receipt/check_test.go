@@ -53,7 +53,7 @@ func TestCheck(t *testing.T) {
 	edited := func(t *testing.T, signed []byte, old, new string) string {
 		e := trusttest.Must(dsse.Parse(signed, len(signed)))
 		if !bytes.Contains(e.Payload, []byte(old)) {
-			t.Fatalf("the payload %s lacks %s", e.Payload, old)
+			t.Fatalf("the payload %s is missing %s", e.Payload, old)
 		}
 
 		payload := bytes.Replace(e.Payload, []byte(old), []byte(new), 1)

@@ -2,7 +2,7 @@
 // certificates, and writes to the working directory:
 //   ALGORITHM-{root,signer,stamper}.der, for SM2 and RSA
 //   ALGORITHM-{plain,direct,stamped,twice}.pdf: with signed attributes, without them,
-//     with a time stamp, and signed twice
+//     with a timestamp, and signed twice
 //   unsigned.pdf, and from SM2-plain.pdf: saved.pdf, updated.pdf and encrypted.pdf
 //   protected-{pdfbox,itext}.pdf: given an owner password, and then signed with SM2 by that library
 // The argument is the time of signing, in seconds since 1970.

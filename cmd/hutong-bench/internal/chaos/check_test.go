@@ -370,7 +370,7 @@ func TestCheckFinds(t *testing.T) {
 		}, "present true"},
 		{"a node shows an event twice", func(h *history, e *finalLog) { h.reads[0].eventCount = 2 }, "2 times"},
 		{
-			"a node has applied an index and lacks its write",
+			"a node has applied an index and is missing its write",
 			func(h *history, e *finalLog) { h.reads[2].appliedIndex = 11 },
 			"has applied index 11",
 		},

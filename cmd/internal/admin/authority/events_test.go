@@ -14,7 +14,7 @@ import (
 // request is not resent.
 func TestPushEvents(t *testing.T) {
 	a, dir := create(t)
-	lost := errors.New("the line broke")
+	lost := errors.New("the connection broke")
 	refused := trust.Refuse(trust.FromFuture, "no")
 	type sent struct {
 		key    string

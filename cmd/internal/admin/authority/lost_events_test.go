@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-var errLine = errors.New("the line broke")
+var errLine = errors.New("the connection broke")
 
 // An eventLog counts each key once, and rejects the reason "rejected".
 type eventLog struct {

@@ -70,7 +70,7 @@ func TestReadRefuses(t *testing.T) {
 		"half":               whole[:len(whole)/2],
 		"a changed file":     changed(func(b *Bundle) { b.Files["node.yaml"] = []byte("c") }),
 		"a missing file":     changed(func(b *Bundle) { delete(b.Files, "peer.pem") }),
-		"a further file":     changed(func(b *Bundle) { b.Files["https.pem"] = nil }),
+		"an additional file": changed(func(b *Bundle) { b.Files["https.pem"] = nil }),
 		"no manifest":        changed(func(b *Bundle) { delete(b.Files, ManifestFile) }),
 		"a repeated file":    after(tar.Header{Name: "node.yaml"}),
 		"a link":             after(tar.Header{Name: "link", Typeflag: tar.TypeSymlink, Linkname: "/etc"}),

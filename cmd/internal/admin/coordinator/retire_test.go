@@ -76,7 +76,7 @@ func TestRetiredHeadKeys(t *testing.T) {
 		}
 	}
 
-	// The thief of the present keys may have the earlier ones too, so the coordinator is told of those.
+	// The attacker with the present keys may have the earlier ones too, so the coordinator is told of those.
 	if a := admit(t, c, onlyNew); len(a.RetiredKeyIDs) > 0 {
 		t.Errorf("a routine Admit() names %v as retired, want none", a.RetiredKeyIDs)
 	}

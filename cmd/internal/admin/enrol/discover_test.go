@@ -279,7 +279,7 @@ func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 	}
 
 	if b.HasConsent || !strings.Contains(remarks(b), "second key") || strings.Contains(remarks(a), "second key") {
-		t.Errorf("rows = %+v and %+v, want only the second marked as a further signer, without consent", a, b)
+		t.Errorf("rows = %+v and %+v, want only the second marked as an additional signer, without consent", a, b)
 	}
 }
 

@@ -108,7 +108,7 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	}
 }
 
-func TestDiscoverDemandsWhatACertificateLacks(t *testing.T) {
+func TestDiscoverRequiresWhatIsMissingFromACertificate(t *testing.T) {
 	w := newWorld(t)
 	code := w.CreditCode("11", 7)
 	for _, c := range []struct {

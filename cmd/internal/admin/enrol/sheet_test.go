@@ -125,7 +125,7 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 	}
 }
 
-func TestDamagedCellsAreReportedByRow(t *testing.T) {
+func TestCorruptCellsAreReportedByRow(t *testing.T) {
 	cells := cellsOf(t, EncodeSheet([]*Row{sampleRow(t)}, i18n.EN))
 	cells[1][slices.Index(cells[0], "remarks")] = "two\nlines"
 	for _, c := range []struct{ column, cell, says string }{
@@ -171,7 +171,7 @@ func TestDamagedCellsAreReportedByRow(t *testing.T) {
 	}
 }
 
-func TestNamesAreNoFormulas(t *testing.T) {
+func TestNamesAreNotFormulas(t *testing.T) {
 	r := sampleRow(t)
 	for _, r.Name = range []string{"=cmd|'/c calc'!A1", "+1", "-1", "@SUM(1)", "'a", "1131E12"} {
 		file := EncodeSheet([]*Row{r}, i18n.EN)
@@ -190,7 +190,7 @@ func FuzzReadSheet(f *testing.F) {
 		rows, _, _ := ReadSheet(file)
 		for _, r := range rows {
 			if r.Err == nil && (!r.HasConsent || r.Certificate == nil) {
-				t.Errorf("row %d has no fault, but lacks consent or a certificate", r.Number)
+				t.Errorf("row %d has no fault, but is missing consent or a certificate", r.Number)
 			}
 		}
 	})

@@ -177,7 +177,7 @@ func TestNoOrderCompletesTwoLists(t *testing.T) {
 	}
 }
 
-func TestNodeShowsAnotherChain(t *testing.T) {
+func TestNodeShowsADifferentChain(t *testing.T) {
 	c := newCountry(t)
 	second := c.list(c.first, 1)
 	rival := c.list(c.first, 2)
@@ -257,7 +257,7 @@ func TestFilesAndNodesShareOneMemory(t *testing.T) {
 	c.want("", err)
 }
 
-// Without its memory a key still refuses what the node shows that it has signed. A damaged memory
+// Without its memory a key still refuses what the node shows that it has signed. A corrupt memory
 // stops it.
 func TestLostMemory(t *testing.T) {
 	c := newCountry(t)
@@ -265,7 +265,7 @@ func TestLostMemory(t *testing.T) {
 	file := strings.TrimSuffix(c.files[wang], "pem") + "memory/memory.json"
 	c.want("", os.Truncate(file, 10))
 	if err := c.sign(wang, c.silent(), c.list(c.first, 2)); err == nil {
-		t.Error("a key with a damaged memory has signed")
+		t.Error("a key with a corrupt memory has signed")
 	}
 
 	c.want("", os.Remove(file))

@@ -138,7 +138,7 @@ func TestInitBesideTheProfile(t *testing.T) {
 	d.run("show --node http://127.0.0.1:1", cli.ExitCouldNotRun, "run `hutong issuer resend`")
 }
 
-func TestARequestAloneIsNoKeyDirectory(t *testing.T) {
+func TestARequestAloneIsNotAKeyDirectory(t *testing.T) {
 	d := newWorkstation(t)
 	d.write(authority.RequestFile, "{}")
 	d.run("revoke --handle "+handle, cli.ExitCouldNotRun, "the cluster does not sign for authority "+police)

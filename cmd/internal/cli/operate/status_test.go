@@ -57,7 +57,7 @@ func TestStatusFitsTheScreen(t *testing.T) {
 		"last error",
 	} {
 		if !strings.Contains(b.String(), want) {
-			t.Errorf("the table lacks %q:\n%s", want, b.String())
+			t.Errorf("the table is missing %q:\n%s", want, b.String())
 		}
 	}
 }

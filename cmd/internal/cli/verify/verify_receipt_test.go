@@ -102,7 +102,7 @@ func TestVerifyReceipt(t *testing.T) {
 	check(genuine, cli.ExitOK, "RECEIPT CONFIRMED")
 	check(altered, cli.ExitRefused, "bad-signature")
 
-	// A list that is past its next update may lack a theft.
+	// A list that is past its next update may be missing a theft.
 	f.NextNational(func(l *national.List) {
 		l.Provinces[0].HeadKeys = listed
 		l.NextUpdate = l.Issued + 1

@@ -58,7 +58,7 @@ func TestVerdictFitsTheScreen(t *testing.T) {
 	clitest.CheckWidth(t, b.String())
 	for _, want := range []string{"INDETERMINATE\n", "file-status-not-stated", "presentation code", "position"} {
 		if !strings.Contains(b.String(), want) {
-			t.Errorf("the table lacks %q:\n%s", want, b.String())
+			t.Errorf("the table is missing %q:\n%s", want, b.String())
 		}
 	}
 }
@@ -73,7 +73,7 @@ func TestClaimsAreNotTranslated(t *testing.T) {
 	})
 	for _, want := range []string{"\n证照", "address  no leader"} {
 		if !strings.Contains(b.String(), want) {
-			t.Errorf("the table lacks %q:\n%s", want, &b)
+			t.Errorf("the table is missing %q:\n%s", want, &b)
 		}
 	}
 }

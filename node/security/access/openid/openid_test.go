@@ -83,7 +83,7 @@ func TestUnusableKeysDoNotSpoilTheKeySet(t *testing.T) {
 		})
 
 		if _, _, err := f.finish(t); err != nil {
-			t.Errorf("Finish() with the further key %s = %v", other, err)
+			t.Errorf("Finish() with the additional key %s = %v", other, err)
 		}
 	}
 }
@@ -208,7 +208,7 @@ func TestFinishRejects(t *testing.T) {
 	}
 }
 
-// TestEachCauseIsExplained reads the causes from the source, so that a new one cannot lack its texts.
+// TestEachCauseIsExplained reads the causes from the source, so that a new one cannot be missing its texts.
 func TestEachCauseIsExplained(t *testing.T) {
 	read := func(path string) string {
 		text, err := os.ReadFile(path)
@@ -228,7 +228,7 @@ func TestEachCauseIsExplained(t *testing.T) {
 	manual := read("../../../../docs/operate/routine.md")
 	for _, c := range causes {
 		if !regexp.MustCompile(`\n  "?`+c[1]+`"?: `).MatchString(page) || !strings.Contains(manual, "`"+c[1]+"`") {
-			t.Errorf("the sign-in page or the manual lacks the cause %s", c[1])
+			t.Errorf("the sign-in page or the manual is missing the cause %s", c[1])
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func TestCertificateEnds(t *testing.T) {
+func TestCertificateExpires(t *testing.T) {
 	for _, want := range []error{access.ErrCertificateExpired, access.ErrUnknownCertificate} {
 		synctest.Test(t, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "access.yaml")

@@ -32,7 +32,7 @@ func TestWidened(t *testing.T) {
 	dot := u.AddGlyph('.')
 	wide := u.WidenGlyph(dot, .5)
 	if wide.Advance != .5 || wide.Code == dot.Code || u.WidenGlyph(dot, .51) != wide || u.WidenGlyph(dot, .2) != dot {
-		t.Errorf("WidenGlyph(%v, 0.5) = %v, want one further glyph of that advance, and none for a narrower cell",
+		t.Errorf("WidenGlyph(%v, 0.5) = %v, want one additional glyph of that advance, and none for a narrower cell",
 			dot, wide)
 	}
 }

@@ -201,7 +201,7 @@ func TestPredictors(t *testing.T) {
 	}
 }
 
-func TestDamageElsewhereIsTolerated(t *testing.T) {
+func TestCorruptionElsewhereIsTolerated(t *testing.T) {
 	file := with("/Whole", "<</Length 99999/Filter/FlateDecode>>stream\nbroken", "<<(")
 	for number, damaged := range map[int]bool{1: false, 2: false, 3: true} {
 		if _, err := read(file, number, nil); (err != nil) != damaged {
@@ -261,7 +261,7 @@ func rejections() map[string]rejection {
 		"beyond the stream":      {packed(pdfbuild.Stream("/N 1/First 40", "1 0 5")), "is not in object stream"},
 		"a billion objects":      {packed(pdfbuild.Stream("/N 1000000000/First 4", "1 0 5")), "values"},
 		"other filter":           {packed(pdfbuild.Stream("/N 1/First 4/Filter/LZWDecode", "1 0 5")), "filter other"},
-		"damaged stream":         {flated("", deflate("1 0 5")[:5]), "is corrupt"},
+		"corrupt stream":         {flated("", deflate("1 0 5")[:5]), "is corrupt"},
 		"no columns":             {flated("/DecodeParms<</Predictor 2/Columns 0>>", deflate("1 0 5")), "predictor"},
 		"half a row": {
 			flated("/DecodeParms<</Predictor 12/Columns 9>>", deflate("\x001 0 5")),

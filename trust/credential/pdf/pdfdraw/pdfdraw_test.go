@@ -17,7 +17,7 @@ func square(x, y, side float64) draw.Path {
 	}
 }
 
-func TestDamagedPictureIsReported(t *testing.T) {
+func TestCorruptPictureIsReported(t *testing.T) {
 	broken := &draw.Picture{Image: &draw.Image{Type: "png", Data: []byte("\x89PNG"), Width: 1, Height: 1}, Alpha: 1}
 	if New(nil).AddPage(10, 10).Draw([]draw.Element{&draw.Group{Elements: []draw.Element{broken}}}, nil) {
 		t.Error("Draw = true, want false")
@@ -30,11 +30,12 @@ func TestEmbeddedGlyphKeepsItsCharacter(t *testing.T) {
 	page := d.AddPage(10, 10)
 	page.Draw([]draw.Element{&draw.Text{Glyphs: []draw.Glyph{{Chars: "𠅤", Outline: square(0, -1, 1), Width: 1}}}}, nil)
 	if !bytes.Contains(page.content.Bytes(), []byte("3 Tr<0001>Tj")) || d.MissingGlyphCount() != 0 {
-		t.Errorf("%d stand-ins and the content %q, want none and invisible text", d.MissingGlyphCount(), &page.content)
+		t.Errorf("%d substitute glyphs and the content %q, want none and invisible text",
+			d.MissingGlyphCount(), &page.content)
 	}
 
 	page.WriteText(0, 0, 1, "𠅤𠅤")
 	if d.MissingGlyphCount() != 1 {
-		t.Errorf("%d stand-ins once the box is shown, want 1", d.MissingGlyphCount())
+		t.Errorf("%d substitute glyphs once the box is shown, want 1", d.MissingGlyphCount())
 	}
 }

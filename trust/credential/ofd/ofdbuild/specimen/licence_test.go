@@ -88,7 +88,7 @@ func TestSpecimenIsDrawnInFull(t *testing.T) {
 		"the seal's 章": "&#31456;",
 	} {
 		if !bytes.Contains(svg, []byte(part)) {
-			t.Errorf("the page lacks %s", what)
+			t.Errorf("the page is missing %s", what)
 		}
 	}
 }

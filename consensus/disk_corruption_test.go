@@ -104,8 +104,8 @@ func readAll(t *testing.T, fs vfs.FS, path string) []byte {
 	return b
 }
 
-// damages returns damaged variants of a file: removed, truncated, one bit flipped.
-func damages(content []byte) map[string][]byte {
+// corruptVariants returns corrupt variants of a file: removed, truncated, one bit flipped.
+func corruptVariants(content []byte) map[string][]byte {
 	all := map[string][]byte{"missing": nil}
 	cuts := 4
 	flips := 8
@@ -134,9 +134,9 @@ func damages(content []byte) map[string][]byte {
 	return all
 }
 
-// For every damaged file, the node either keeps its state or names the file and a remedy, at the
+// For every corrupt file, the node either keeps its state or names the file and a remedy, at the
 // start or at the first read.
-func TestDamagedFiles(t *testing.T) {
+func TestCorruptFiles(t *testing.T) {
 	for _, crashed := range []bool{false, true} {
 		t.Run(fmt.Sprintf("crashed=%v", crashed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -154,8 +154,8 @@ func TestDamagedFiles(t *testing.T) {
 						continue // they are empty
 					}
 
-					for what, content := range damages(readAll(t, left.fs, path)) {
-						outcome := c.damaged(left, path, what, content)
+					for what, content := range corruptVariants(readAll(t, left.fs, path)) {
+						outcome := c.startWithCorruptFile(left, path, what, content)
 						outcomes[outcome]++
 						if testing.Verbose() {
 							t.Log(path, what, outcome)
@@ -164,7 +164,7 @@ func TestDamagedFiles(t *testing.T) {
 				}
 
 				if outcomes["refused"] < 50 || outcomes["unaffected"] < 10 {
-					t.Errorf("of the damages %v, want some of each: the test shows nothing", outcomes)
+					t.Errorf("outcomes = %v, want some of each: the test shows nothing", outcomes)
 				}
 
 				t.Log(outcomes)
@@ -173,8 +173,8 @@ func TestDamagedFiles(t *testing.T) {
 	}
 }
 
-// damaged starts a node with one damaged file.
-func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) string {
+// startWithCorruptFile starts a node with one corrupt file.
+func (c *cluster) startWithCorruptFile(left *stoppedNode, path, what string, content []byte) string {
 	t := c.t
 	fs := left.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 	if content == nil {
@@ -236,7 +236,7 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 				path, what, exit.Load(), r.replica.Supervisor().Failure(), ExitCorruptState)
 		}
 
-		return "stopped" // the block is only read after the start; see TestDamagedBlock in package store
+		return "stopped" // the block is only read after the start; see TestCorruptBlock in package store
 	case err != nil:
 		t.Errorf("with %s %s reading gave %v, and the process did not end", path, what, err)
 	case digest.String() != left.digest:

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A credential issued in one province is valid in the other, and so is one of a stand-in.
+// A credential issued in one province is valid in the other, and so is one of a fake province.
 func TestTwoProvinces(t *testing.T) {
 	t.Parallel()
 	police := trusttest.AuthorityConfig{ID: "police", Types: []string{"licence"}}

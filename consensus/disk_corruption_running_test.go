@@ -14,9 +14,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// If a table is damaged under a running node, a read returns the truth or an error, never a false
-// absence. The process exits with the code and remedy for damaged files.
-func TestDamageUnderARunningNode(t *testing.T) {
+// If a table is corrupt under a running node, a read returns the truth or an error, never a false
+// absence. The process exits with the code and remedy for corrupt files.
+func TestCorruptionUnderARunningNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const batches = 60
 		a := newAiling()
@@ -44,7 +44,7 @@ func TestDamageUnderARunningNode(t *testing.T) {
 		}
 
 		if tables == 0 {
-			t.Fatal("there is no table to damage")
+			t.Fatal("there is no table to corrupt")
 		}
 
 		d := m.ReadTx()

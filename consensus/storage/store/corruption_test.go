@@ -16,7 +16,7 @@ import (
 
 // A corrupt table block never reads as "absent". The read fails, and Config.OnCorruption receives
 // the file name.
-func TestDamagedBlock(t *testing.T) {
+func TestCorruptBlock(t *testing.T) {
 	fs := vfs.NewMem()
 	s := openAt(t, fs)
 	random := rand.New(rand.NewPCG(1, 1))
@@ -85,7 +85,7 @@ func TestDamagedBlock(t *testing.T) {
 		},
 	})
 	if err != nil {
-		t.Fatalf("Open(a table with a damaged block) = %v, want it open until the block is read", err)
+		t.Fatalf("Open(a table with a corrupt block) = %v, want it open until the block is read", err)
 	}
 	defer s.Close()
 
@@ -105,7 +105,7 @@ func TestDamagedBlock(t *testing.T) {
 		if err != nil {
 			failed++
 			if !disk.IsCorrupt(err) || !strings.Contains(err.Error(), table) {
-				t.Errorf("Load(%d) = %v, want a damaged file with the name %s", i, err, table)
+				t.Errorf("Load(%d) = %v, want a corrupt file with the name %s", i, err, table)
 			}
 		}
 	}
@@ -115,10 +115,10 @@ func TestDamagedBlock(t *testing.T) {
 	}
 
 	if err := v.Scan(nil, nil, func(_, _ []byte) error { return nil }); !disk.IsCorrupt(err) {
-		t.Errorf("Scan() = %v, want a damaged file", err)
+		t.Errorf("Scan() = %v, want a corrupt file", err)
 	}
 
 	if err := <-told; !strings.Contains(err.Error(), table) {
-		t.Errorf("Damaged was told %v, want the name %s", err, table)
+		t.Errorf("OnCorruption was called with %v, want the name %s", err, table)
 	}
 }
