@@ -90,7 +90,8 @@ func firstMissingLeaf(doc *head.Document, entry *national.Province, state *regis
 	}
 
 	start := state.Log.Size
-	if state.Head != nil && state.Head.Epoch != doc.Epoch && entry.LogState != nil {
+	startsNewEpoch := state.Head != nil && state.Head.Epoch != doc.Epoch
+	if startsNewEpoch && entry.LogState != nil {
 		start = min(start, entry.LogState.Size)
 	}
 
@@ -187,7 +188,8 @@ func (f *fetcher) catchUp(
 // head's log size.
 func attachedLeaves(cand *headCandidate, start uint64) [][]byte {
 	push := cand.push
-	if len(push.Leaves) == 0 || push.From > start || push.From+uint64(len(push.Leaves)) != cand.head.Log.Size {
+	coversMissingLeaves := push.From <= start && push.From+uint64(len(push.Leaves)) == cand.head.Log.Size
+	if len(push.Leaves) == 0 || !coversMissingLeaves {
 		return nil
 	}
 

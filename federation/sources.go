@@ -80,7 +80,8 @@ func (q *sourceQueue) recordFailure(source peer.ID, err error) {
 	}
 
 	_, hasFailedBefore := q.failedAt[source]
-	if !hasFailedBefore && !isNotHeld && refusalCode(err) == "" {
+	isNetworkErr := !isNotHeld && refusalCode(err) == ""
+	if isNetworkErr && !hasFailedBefore {
 		q.failedAt[source] = time.Now()
 		q.moveToBack()
 		return
