@@ -85,8 +85,12 @@ func restoreUsageRecords(cfg records.Config, backupFile io.ReadSeeker) error {
 	}
 
 	backupRecords, err := backup.OpenRecords(backupFile, cfg.StorageKeys)
-	if err != nil || backupRecords == nil {
+	if err != nil {
 		return err
+	}
+
+	if backupRecords == nil {
+		return nil // the backup has no usage records
 	}
 
 	return records.Restore(cfg, backupRecords)

@@ -105,10 +105,12 @@ func InspectStorage(cfg *config.Config) (report StorageReport, err error) {
 		}
 	}
 
-	if report.State, err = stateDB.CountByKey(stateDB.dir); err == nil {
-		report.Records, err = recordsDB.CountByKey(recordsDB.dir)
+	report.State, err = stateDB.CountByKey(stateDB.dir)
+	if err != nil {
+		return report, err
 	}
 
+	report.Records, err = recordsDB.CountByKey(recordsDB.dir)
 	return report, err
 }
 

@@ -84,11 +84,11 @@ func (c *Config) SerialsFile() string { return filepath.Clean(c.DataDir) + ".ser
 // LoadAndVerify is Load followed by CheckSignature.
 func LoadAndVerify(path string) (*Config, error) {
 	cfg, err := Load(path)
-	if err == nil {
-		err = cfg.CheckSignature()
+	if err != nil {
+		return nil, err
 	}
 
-	if err != nil {
+	if err := cfg.CheckSignature(); err != nil {
 		return nil, err
 	}
 
@@ -103,11 +103,11 @@ func (c *Config) ReadRoots(settingName, file string) (*x509.CertPool, error) {
 	}
 
 	text, err := os.ReadFile(file)
-	if err == nil {
-		err = c.SourceFile.Verifier.CheckCoveredFile(file, text)
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", settingName, err)
 	}
 
-	if err != nil {
+	if err := c.SourceFile.Verifier.CheckCoveredFile(file, text); err != nil {
 		return nil, fmt.Errorf("reading %s: %w", settingName, err)
 	}
 

@@ -174,8 +174,12 @@ func (h *Handler) newDecisionHandler(newStatus state.ProposalStatus) func(*route
 // recorded or as outdated.
 func (h *Handler) appendIfApproved(ctx context.Context, c *route.Call, decision state.DecideProposal) error {
 	proposal, events, err := h.loadProposal(c, decision.ID)
-	if err != nil || proposal.Status != state.ProposalApproved {
+	if err != nil {
 		return err
+	}
+
+	if proposal.Status != state.ProposalApproved {
+		return nil
 	}
 
 	receipt, err := h.cfg.StatusLog.AppendEventsOnce(ctx, decision.Authority, decision.ID.String(), events)
@@ -196,11 +200,15 @@ func (h *Handler) loadProposal(c *route.Call, id trust.Digest) (*state.Proposal,
 	defer tx.Close()
 
 	p, events, err := state.LoadProposal(tx.StoreReader(), c.Principal.Authority, id)
-	if err == nil && p == nil {
-		err = route.NotFound("This authority has no such proposal")
+	if err != nil {
+		return p, events, err
 	}
 
-	return p, events, err
+	if p == nil {
+		return p, events, route.NotFound("This authority has no such proposal")
+	}
+
+	return p, events, nil
 }
 
 func (h *Handler) respondWithProposal(c *route.Call, id trust.Digest, warnings ...string) error {

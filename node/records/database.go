@@ -98,8 +98,12 @@ func (m *Manager) reconcileWithDatabase(ctx context.Context) error {
 	}
 
 	dbWriteCount, err := m.cfg.Database.WriteCount(ctx, m.currentSummary().StoreID)
-	if err != nil || dbWriteCount >= m.dbWriteHistory.WriteCount {
+	if err != nil {
 		return err
+	}
+
+	if dbWriteCount >= m.dbWriteHistory.WriteCount {
+		return nil // no write has been lost
 	}
 
 	m.cfg.Logger.Error("PostgreSQL has lost usage records; lookups report the affected days as gaps",

@@ -58,16 +58,20 @@ func (m *Manager) deliverQueue(ctx context.Context, queue local.QueueID, deliver
 
 			return !hasMore
 		})
-		if err != nil || len(records) == 0 {
+		if err != nil {
 			return err
 		}
 
-		storedCount, err := deliverer.SendUsageRecords(ctx, queue.Home, records)
-		if err == nil {
-			err = m.store.Dequeue(batches)
+		if len(records) == 0 {
+			return nil // nothing is queued
 		}
 
+		storedCount, err := deliverer.SendUsageRecords(ctx, queue.Home, records)
 		if err != nil {
+			return err
+		}
+
+		if err := m.store.Dequeue(batches); err != nil {
 			return err
 		}
 
@@ -144,8 +148,12 @@ func (m *Manager) dropBatches(queue local.QueueID, reason string, shouldDrop fun
 
 		return true
 	})
-	if err != nil || len(batches) == 0 {
+	if err != nil {
 		return err
+	}
+
+	if len(batches) == 0 {
+		return nil // nothing is queued
 	}
 
 	lostPeriod.end = row.DayOf(lostPeriod.end).LastSecond() // the batches may include gaps, which end with their day

@@ -32,8 +32,12 @@ type AuditRegistry interface {
 // OpenAuditLog opens the audit log, if there is a key for it. The registry must be open: its lock
 // keeps a second process away from the log.
 func (s *Server) OpenAuditLog(r AuditRegistry) error {
-	if err := s.Config.CheckAuditSettings(); err != nil || s.Keys.Audit == nil {
+	if err := s.Config.CheckAuditSettings(); err != nil {
 		return err
+	}
+
+	if s.Keys.Audit == nil {
+		return nil // the node keeps no audit log
 	}
 
 	mark, err := auditHighWaterMark(s.Config)
@@ -80,8 +84,12 @@ func (s *Server) OpenAuditLog(r AuditRegistry) error {
 // audit key is not in a key server.
 func auditHighWaterMark(cfg *config.Config) (witness auditlog.Witness, err error) {
 	keyFileContent, err := os.ReadFile(cfg.Keys.AuditFile)
-	if err != nil || !keyclient.IsWrappedKey(keyFileContent) {
+	if err != nil {
 		return witness, err
+	}
+
+	if !keyclient.IsWrappedKey(keyFileContent) {
+		return witness, nil
 	}
 
 	keyServer := keyclient.New(keyclient.Config{Socket: KeyServerSocket(cfg)})

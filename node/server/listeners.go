@@ -145,11 +145,15 @@ func (s *Server) OpenExtraListeners() (err error) {
 		)
 	}
 
-	if err == nil && s.Config.API.Monitor != "" {
-		err = listen(s.Config.API.Monitor, (*httpapi.Server).ServeMonitor)
+	if err != nil {
+		return err
 	}
 
-	return err
+	if s.Config.API.Monitor != "" {
+		return listen(s.Config.API.Monitor, (*httpapi.Server).ServeMonitor)
+	}
+
+	return nil
 }
 
 func (s *Server) closeListeners() error {

@@ -130,8 +130,12 @@ func (s *draftSnapshot) verifyDraft(envelope *dsse.Envelope, key *sm2sig.PublicK
 	}
 
 	doc, err := national.ReadTrusted(raw)
-	if err != nil || doc.Sequence == s.listInForce.Sequence+2 { // its predecessor may arrive later
+	if err != nil {
 		return doc, err
+	}
+
+	if doc.Sequence == s.listInForce.Sequence+2 { // its predecessor may arrive later
+		return doc, nil
 	}
 
 	if doc.Sequence == s.listInForce.Sequence {
@@ -201,11 +205,11 @@ func (m *Manager) addSignatures(
 		}
 
 		doc, err := snap.verifyDraft(envelope, key)
-		if err == nil {
-			err = m.storeSignature(snap, doc, key)
+		if err != nil {
+			return true, err
 		}
 
-		if err != nil {
+		if err := m.storeSignature(snap, doc, key); err != nil {
 			return true, err
 		}
 	}

@@ -135,8 +135,12 @@ func (n Node) call(ctx context.Context, r request) ([]byte, error) {
 	defer resp.Body.Close()
 
 	respBody, err := io.ReadAll(io.LimitReader(resp.Body, maxCallResponseBytes))
-	if err != nil || resp.StatusCode == http.StatusOK {
+	if err != nil {
 		return respBody, err
+	}
+
+	if resp.StatusCode == http.StatusOK {
+		return respBody, nil
 	}
 
 	var problem api.Problem
@@ -150,10 +154,11 @@ func (n Node) call(ctx context.Context, r request) ([]byte, error) {
 // callJSON is like call, with JSON in both directions.
 func (l *Link) callJSON(ctx context.Context, path string, in, out any) error {
 	body, err := strictjson.Marshal(in)
-	if err == nil {
-		body, err = l.call(ctx, path, route.JSONMediaType, body)
+	if err != nil {
+		return err
 	}
 
+	body, err = l.call(ctx, path, route.JSONMediaType, body)
 	if err != nil {
 		return err
 	}

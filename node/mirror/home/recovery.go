@@ -30,8 +30,12 @@ type Store interface {
 func (l *Link) sendRecoveryCopies(ctx context.Context, progress *api.RecoveredExtent) error {
 	for progress != nil {
 		mirrorCopy, err := nextRecoveryCopy(l.cfg.Store, progress)
-		if err != nil || mirrorCopy == nil {
+		if err != nil {
 			return err
+		}
+
+		if mirrorCopy == nil {
+			return nil
 		}
 
 		var grant api.MirrorGrant
@@ -57,8 +61,12 @@ func nextRecoveryCopy(store Store, progress *api.RecoveredExtent) (_ *api.Mirror
 	mirrorCopy := new(api.MirrorCopy)
 	if view.National != nil && view.National.Sequence > progress.NationalList {
 		lists, err := store.NationalChain(progress.NationalList+1, 1)
-		if err != nil || len(lists) == 0 {
+		if err != nil {
 			return nil, err
+		}
+
+		if len(lists) == 0 {
+			return nil, nil
 		}
 
 		return &api.MirrorCopy{NationalList: lists[0]}, nil
@@ -76,8 +84,12 @@ func nextRecoveryCopy(store Store, progress *api.RecoveredExtent) (_ *api.Mirror
 			mirrorCopy.TrustList, err = store.ListEnvelope(province.Code, province.Head.TrustList.Digest)
 		}
 
-		if err != nil || progress.Leaves >= targetLogSize {
+		if err != nil {
 			return mirrorCopy, err
+		}
+
+		if progress.Leaves >= targetLogSize {
+			return mirrorCopy, nil
 		}
 	case progress.Leaves >= targetLogSize:
 		return nil, nil
@@ -85,8 +97,12 @@ func nextRecoveryCopy(store Store, progress *api.RecoveredExtent) (_ *api.Mirror
 
 	level := statuslog.LargestSubtreeLevel(progress.Leaves, targetLogSize, maxCopyLevel)
 	subtree, err := store.Subtree(province.Code, targetLogSize, level, progress.Leaves>>level, maxCopyBytes)
-	if err != nil || subtree == nil {
+	if err != nil {
 		return nil, err
+	}
+
+	if subtree == nil {
+		return nil, nil
 	}
 
 	mirrorCopy.Level = uint64(subtree.Level)

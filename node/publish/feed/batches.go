@@ -118,10 +118,8 @@ func (l *Log) batchesOf(
 				return err
 			}
 
-			if reason := province.IgnoredLeaves.Reason(
-				leaf.Position,
-			); reason == statuslog.NotIgnored ||
-				reason.VoidsEntries() {
+			reason := province.IgnoredLeaves.Reason(leaf.Position)
+			if reason == statuslog.NotIgnored || reason.VoidsEntries() {
 				page.Batches = append(page.Batches, api.AuthorityBatch{
 					Position: leaf.Position,
 					Recorded: leaf.Recorded,

@@ -53,12 +53,10 @@ func parseCursor(text string) (c cursor, err error) {
 	c.positiveID, _ = strconv.ParseUint(positivePart, 16, 64)
 	c.truncationID, _ = strconv.ParseUint(truncationPart, 16, 64)
 	_, err = fmt.Sscanf(mainPart, cursorFormat, &c.epoch, &c.subjectKeyCount, &c.position, &c.eventsRead, &c.checksum)
-	if err != nil ||
-		c.String() != text ||
-		c.epoch == 0 ||
-		c.eventsRead < 0 ||
-		c.eventsRead > allEventsRead ||
-		(c.checksum == 0 && c.eventsRead != 0) {
+	isCanonical := err == nil && c.String() == text
+	isInRange := c.epoch != 0 && c.eventsRead >= 0 && c.eventsRead <= allEventsRead
+	isMissingChecksum := c.checksum == 0 && c.eventsRead != 0
+	if !isCanonical || !isInRange || isMissingChecksum {
 		return c, trust.Refuse(
 			trust.Malformed,
 			"the \"after\" parameter must be the value of \"next\" from an earlier page",

@@ -189,8 +189,9 @@ func (b *pageBuilder) addLeafEvents(leaf *statuslog.Leaf, skip int) (int, error)
 	}
 
 	for i, entry := range batch.Entries(leaf.Position, leaf.Recorded) {
-		if i < skip || entry.Kind == statuslog.KindCRL || entry.Kind == statuslog.KindIssuance ||
-			(isVoid && !entry.CanBeVoid()) {
+		isStatusChange := entry.Kind != statuslog.KindCRL && entry.Kind != statuslog.KindIssuance
+		hasNoEffect := isVoid && !entry.CanBeVoid()
+		if i < skip || !isStatusChange || hasNoEffect {
 			continue
 		}
 
@@ -209,7 +210,9 @@ func (b *pageBuilder) addLeafEvents(leaf *statuslog.Leaf, skip int) (int, error)
 		}
 
 		entry.Void = isVoid
-		if !isVoid || (newState.DoubtEntry() != nil && newState.DoubtEntry().IsAdverse() == entry.IsAdverse()) {
+		doubtEntry := newState.DoubtEntry()
+		agreesWithDoubt := doubtEntry != nil && doubtEntry.IsAdverse() == entry.IsAdverse()
+		if !isVoid || agreesWithDoubt {
 			b.addChange(&entry, newState)
 		}
 	}

@@ -137,13 +137,14 @@ func (h *handler) handlePage(c *route.Call) error {
 			return err
 		}
 
-		if len(page.Changes) > 0 || page.More || page.Reset != "" || page.Positive != nil || ctx.Err() != nil {
+		hasNews := len(page.Changes) > 0 || page.More || page.Reset != "" || page.Positive != nil
+		if isWaitOver := ctx.Err() != nil; hasNews || isWaitOver {
 			return c.WritePrivateJSON(page)
 		}
 
 		// A View shares the provinces that did not change.
-		for changedCh := h.Registry.Changed(); ctx.Err() == nil &&
-			h.Registry.View().Provinces[province] == oldState; changedCh = h.Registry.Changed() {
+		isUnchanged := func() bool { return h.Registry.View().Provinces[province] == oldState }
+		for changedCh := h.Registry.Changed(); ctx.Err() == nil && isUnchanged(); changedCh = h.Registry.Changed() {
 			select {
 			case <-changedCh:
 			case <-ctx.Done():
@@ -156,11 +157,16 @@ func (h *handler) handlePage(c *route.Call) error {
 // may be from a node that is further ahead.
 func (h *handler) readPage(c *route.Call, pageSize int) (*api.ChangePage, error) {
 	page, err := h.readPageWithConsistency(c, "", pageSize)
-	if err == nil && !h.isMirror && page.Reset != "" && page.Reset != api.ResetStart {
+	if err != nil {
+		return page, err
+	}
+
+	discardsCursor := page.Reset != "" && page.Reset != api.ResetStart
+	if discardsCursor && !h.isMirror {
 		return h.readPageWithConsistency(c, route.Linearizable, pageSize)
 	}
 
-	return page, err
+	return page, nil
 }
 
 func (h *handler) readPageWithConsistency(c *route.Call, consistency string, pageSize int) (*api.ChangePage, error) {

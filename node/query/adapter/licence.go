@@ -123,8 +123,12 @@ func (r *Resolution) Check() error {
 	}
 
 	err := checkLicences(r.Licences)
-	if err != nil || len(r.Licences) < 2 || slices.ContainsFunc(r.Licences[0].Holders, holdsAllLicences) {
+	if err != nil {
 		return err
+	}
+
+	if len(r.Licences) < 2 || slices.ContainsFunc(r.Licences[0].Holders, holdsAllLicences) {
+		return nil
 	}
 
 	return contractError("holders", "one person who holds all the licences that the code shows")

@@ -158,10 +158,11 @@ func (s *Service) ensureSuperseded(ctx context.Context, r *record, decision api.
 			Successor: &statuslog.Link{Province: s.cfg.LocalProvince, Subject: successorSubjects[0]},
 		},
 	}}, statementLog{s, r.Issuer}, s.cfg.Now())
-	if err == nil {
-		_, err = s.cfg.StatusLog.AppendEventsOnce(ctx, r.Issuer, r.id.String(), events)
+	if err != nil {
+		return err
 	}
 
+	_, err = s.cfg.StatusLog.AppendEventsOnce(ctx, r.Issuer, r.id.String(), events)
 	return err
 }
 

@@ -51,12 +51,11 @@ func (h *Home) Collector() prometheus.Collector { return h.answerCounter }
 
 // Ask answers a query. The caller must have authenticated q.From.
 func (h *Home) Ask(ctx context.Context, q query.Query) query.Answer {
-	err := Normalize(&q)
-	if err == nil {
-		err = checkQuery(&q)
+	if err := Normalize(&q); err != nil {
+		return h.cfg.finalAnswer(&q, query.Answer{}, err)
 	}
 
-	if err != nil {
+	if err := checkQuery(&q); err != nil {
 		return h.cfg.finalAnswer(&q, query.Answer{}, err)
 	}
 

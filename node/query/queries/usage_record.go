@@ -70,11 +70,15 @@ func (in *responder) recordUsage(answer *query.Answer) error {
 	}
 
 	storedCount, err := in.cfg.UsageRecorder.StoreQueryRecords(records)
-	if err == nil && storedCount != len(records) {
+	if err != nil {
+		return err
+	}
+
+	if storedCount != len(records) {
 		return errUnavailable
 	}
 
-	return err
+	return nil
 }
 
 func truncateUsageText(text string) string {

@@ -47,8 +47,12 @@ func withEncryption(run operationFunc) operationFunc {
 		}
 
 		data, err := run(x)
-		if err != nil || encodedKey == "" {
+		if err != nil {
 			return data, err
+		}
+
+		if encodedKey == "" {
+			return data, nil
 		}
 
 		key, err := encodedKey.Parse()

@@ -105,10 +105,11 @@ func sendConsentQuery(x *exchange, q query.Query, r query.ConsentRequest) (s que
 	}
 
 	a, err := x.ask(q)
-	if err == nil {
-		err = json.Unmarshal(a.Body, &s)
+	if err != nil {
+		return s, err
 	}
 
+	err = json.Unmarshal(a.Body, &s)
 	return s, err
 }
 

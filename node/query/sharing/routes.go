@@ -41,10 +41,11 @@ func resourcesOf(c *route.Call, verifier *verify.Handler) RequestResources {
 			}
 
 			body, err := c.ReadBody(verifier.VerifyBodyQuota, limit)
-			if err == nil {
-				err = c.Reservation.Reserve(2 * len(body)) // for the parser's buffer and the decoded text
+			if err != nil {
+				return body, err
 			}
 
+			err = c.Reservation.Reserve(2 * len(body)) // for the parser's buffer and the decoded text
 			return body, err
 		},
 		Verify: func(ctx context.Context, authority string, req verdict.Request) (*verdict.Verdict, error) {

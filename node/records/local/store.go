@@ -78,8 +78,12 @@ func Open(fileStorage cryptfs.Database, dir string, log *slog.Logger) *Store {
 // Close closes the store and must be the last call. Pass true for clean if this run has written
 // either every record or a gap for it.
 func (s *Store) Close(clean bool) error {
-	if err := s.close(); err != nil || !clean {
+	if err := s.close(); err != nil {
 		return err
+	}
+
+	if !clean {
+		return nil // without the marker, the next run reports a gap
 	}
 
 	// If the marker cannot be created, the next run reports a gap.

@@ -96,8 +96,12 @@ func ensurePartition(ctx context.Context, tx pgx.Tx, p row.Partition) error {
 		),
 	} {
 		var exists bool
-		if err := tx.QueryRow(ctx, `SELECT to_regclass($1) IS NOT NULL`, table).Scan(&exists); err != nil || exists {
+		if err := tx.QueryRow(ctx, `SELECT to_regclass($1) IS NOT NULL`, table).Scan(&exists); err != nil {
 			return err
+		}
+
+		if exists {
+			return nil
 		}
 
 		if _, err := tx.Exec(ctx, statement); err != nil {
@@ -117,13 +121,14 @@ func copyDirect(ctx context.Context, tx pgx.Tx, table string, rows pgx.CopyFromS
 // copySkippingDuplicates is slower than copyDirect, but skips the rows that the table already has.
 func copySkippingDuplicates(ctx context.Context, tx pgx.Tx, table string, rows pgx.CopyFromSource) error {
 	_, err := tx.Exec(ctx, `CREATE TEMPORARY TABLE hutong_incoming (LIKE hutong_records) ON COMMIT DROP`)
-	if err == nil {
-		err = copyDirect(ctx, tx, "hutong_incoming", rows)
+	if err != nil {
+		return err
 	}
 
-	if err == nil {
-		_, err = tx.Exec(ctx, `INSERT INTO `+table+` SELECT * FROM hutong_incoming ORDER BY 1 ON CONFLICT DO NOTHING`)
+	if err := copyDirect(ctx, tx, "hutong_incoming", rows); err != nil {
+		return err
 	}
 
+	_, err = tx.Exec(ctx, `INSERT INTO `+table+` SELECT * FROM hutong_incoming ORDER BY 1 ON CONFLICT DO NOTHING`)
 	return err
 }

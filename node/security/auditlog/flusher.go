@@ -189,8 +189,12 @@ func (f *flusher) summarizeOmitted() {
 func (f *flusher) expireSegments() error {
 	expiredSegments, err := f.writer.announceExpiry()
 	f.flush()
-	if err != nil || !f.writer.endsWithSignature || len(f.writer.pendingLines) > 0 {
+	if err != nil {
 		return err
+	}
+
+	if !f.writer.endsWithSignature || len(f.writer.pendingLines) > 0 {
+		return nil // the announcement must be signed and written before anything is deleted
 	}
 
 	for _, segment := range expiredSegments {

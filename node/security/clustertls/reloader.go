@@ -57,11 +57,11 @@ var _ transport.Credentials = (*Reloader)(nil)
 func Open(cfg Config) (*Reloader, error) {
 	f := &Reloader{cfg: cfg, watch: reload.NewFileWatcher(cfg.CertificateFile, cfg.KeyFile, cfg.CAFile)}
 	_, err := f.watch.Changed()
-	if err == nil {
-		err = f.load()
+	if err != nil {
+		return nil, fmt.Errorf("opening the certificate of node %s: %w", cfg.NodeID, err)
 	}
 
-	if err != nil {
+	if err := f.load(); err != nil {
 		return nil, fmt.Errorf("opening the certificate of node %s: %w", cfg.NodeID, err)
 	}
 

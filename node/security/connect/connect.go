@@ -125,11 +125,12 @@ func (cfg Config) tlsConfig() (*tls.Config, error) {
 	caPEM := cfg.CAPEM
 	if cfg.CAFile != "" {
 		var err error
-		if caPEM, err = os.ReadFile(cfg.CAFile); err == nil {
-			err = cfg.FileVerifier.CheckCoveredFile(cfg.CAFile, caPEM)
+		caPEM, err = os.ReadFile(cfg.CAFile)
+		if err != nil {
+			return nil, fmt.Errorf("reading the trusted certificates: %w", err)
 		}
 
-		if err != nil {
+		if err := cfg.FileVerifier.CheckCoveredFile(cfg.CAFile, caPEM); err != nil {
 			return nil, fmt.Errorf("reading the trusted certificates: %w", err)
 		}
 	}

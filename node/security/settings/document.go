@@ -59,10 +59,11 @@ func Sign(d Document, key *sm2sig.PrivateKey) ([]byte, error) {
 	}
 
 	raw, err := envelopeFormat.Sign(payload, key)
-	if err == nil {
-		_, err = envelopeFormat.Parse(raw) // the size limit applies to the envelope
+	if err != nil {
+		return raw, err
 	}
 
+	_, err = envelopeFormat.Parse(raw) // the size limit applies to the envelope
 	return raw, err
 }
 

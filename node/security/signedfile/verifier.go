@@ -250,10 +250,11 @@ func (v *Verifier) storeSerials(serials []fileSerial) error {
 
 func readSerials(path string) (s serialState, err error) {
 	text, err := readFileLimited(path)
-	if err == nil {
-		err = strictjson.Unmarshal(text, &s)
+	if err != nil {
+		return s, err
 	}
 
+	err = strictjson.Unmarshal(text, &s)
 	return s, err
 }
 

@@ -204,17 +204,27 @@ func parsePeer(rawCerts [][]byte, allowSignCertOnly bool) (*Peer, error) {
 // verifyPeer parses and checks the certificates of a Certificate message.
 func (h *handshake) verifyPeer(rawCerts [][]byte) (*Peer, error) {
 	peer, err := parsePeer(rawCerts, !h.isClient && h.config.OneClientCertificate)
-	if err == nil && (h.config.Authorities != nil || h.config.VerifyPeer == nil) {
-		err = h.caPool.Verify(peer, h.isClient, h.config.now())
+	if err != nil {
+		return peer, err
 	}
 
-	if err == nil && h.isClient && h.config.ServerName != "" {
-		err = peer.VerifyHostname(h.config.ServerName)
+	if h.config.Authorities != nil || h.config.VerifyPeer == nil {
+		if err := h.caPool.Verify(peer, h.isClient, h.config.now()); err != nil {
+			return peer, err
+		}
 	}
 
-	if err == nil && h.config.VerifyPeer != nil {
-		err = h.config.VerifyPeer(peer)
+	if h.isClient && h.config.ServerName != "" {
+		if err := peer.VerifyHostname(h.config.ServerName); err != nil {
+			return peer, err
+		}
 	}
 
-	return peer, err
+	if h.config.VerifyPeer != nil {
+		if err := h.config.VerifyPeer(peer); err != nil {
+			return peer, err
+		}
+	}
+
+	return peer, nil
 }

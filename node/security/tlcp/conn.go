@@ -101,8 +101,12 @@ func (c *Conn) State() State {
 // A stream that ends inside a record gives io.ErrUnexpectedEOF. As in crypto/tls, one that ends between
 // records gives io.EOF even without close_notify, so the application must frame its messages.
 func (c *Conn) Read(b []byte) (int, error) {
-	if err := c.Handshake(); err != nil || len(b) == 0 {
+	if err := c.Handshake(); err != nil {
 		return 0, err
+	}
+
+	if len(b) == 0 {
+		return 0, nil
 	}
 
 	c.in.Lock()

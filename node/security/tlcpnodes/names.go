@@ -75,7 +75,11 @@ func CommonNameOf(c *certs.Certificate) string { return nameAttribute(c.RawSubje
 // checkNodeName returns an error unless the pair names the given node.
 func checkNodeName(pair *tlcp.Peer, province trust.Province, nodeID string) error {
 	gotProvince, gotNodeID, err := nodeOf(pair)
-	if err == nil && (gotProvince != province || gotNodeID != nodeID) {
+	if err != nil {
+		return err
+	}
+
+	if gotProvince != province || gotNodeID != nodeID {
 		return fmt.Errorf(
 			"node mismatch: the certificate pair is for %.100q, expected %s",
 			NodeSubject(gotProvince, gotNodeID).Name,
@@ -83,7 +87,7 @@ func checkNodeName(pair *tlcp.Peer, province trust.Province, nodeID string) erro
 		)
 	}
 
-	return err
+	return nil
 }
 
 func pairOf(id *tlcp.Identity) *tlcp.Peer {

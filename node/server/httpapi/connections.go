@@ -62,8 +62,12 @@ type limitedListener struct {
 func (l limitedListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
-		if err != nil || l.limiter.admit(conn) {
+		if err != nil {
 			return conn, err
+		}
+
+		if l.limiter.admit(conn) {
+			return conn, nil
 		}
 
 		_ = conn.Close()

@@ -34,12 +34,12 @@ func (h *sessionHandler) certificateToBearer(r *http.Request) *http.Request {
 	}
 
 	r = r.Clone(r.Context())
-	var ticket string
 	certDigest, err := h.authenticateCertificate(r)
-	if err == nil {
-		ticket, err = h.sessions.IssueRequestTicket(certDigest)
+	if err != nil {
+		return route.WithFailedLogin(r, err, claimedCertDigest(r))
 	}
 
+	ticket, err := h.sessions.IssueRequestTicket(certDigest)
 	if err != nil {
 		return route.WithFailedLogin(r, err, claimedCertDigest(r))
 	}

@@ -148,10 +148,11 @@ func (h *sessionHandler) handleSignIn(c *route.Call) error {
 
 func (h *sessionHandler) handleRenew(c *route.Call) error {
 	s, err := h.currentSession(c.R)
-	if err == nil {
-		s, err = h.sessions.Renew(s)
+	if err != nil {
+		return err
 	}
 
+	s, err = h.sessions.Renew(s)
 	if err != nil {
 		return err
 	}

@@ -70,13 +70,15 @@ func (c *Call) ReadBody(quota *BodyQuota, limit int64) ([]byte, error) {
 
 	c.Reservation = quota.NewReservation(c.R)
 	body, err := c.Reservation.readBody(c.W, c.R, limit)
-	// The caller may have lost its access since the policy was checked.
-	if err == nil && len(body) >= progress.Step {
-		err = c.NewAccessCheck()()
-	}
-
 	if err != nil {
 		return nil, err
+	}
+
+	// The caller may have lost its access since the policy was checked.
+	if len(body) >= progress.Step {
+		if err := c.NewAccessCheck()(); err != nil {
+			return nil, err
+		}
 	}
 
 	return body, nil

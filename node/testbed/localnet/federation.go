@@ -73,11 +73,15 @@ func (f *Federation) Await(
 func (f *Federation) AwaitNational(ctx context.Context, sequence uint64) error {
 	return f.Await(ctx, "to receive the national list", Timeout, func(n *Node, ctx context.Context) error {
 		state, err := n.Client.Node(ctx)
-		if err == nil && (state.National == nil || state.National.Sequence < sequence) {
-			err = fmt.Errorf("it is missing national list %d", sequence)
+		if err != nil {
+			return err
 		}
 
-		return err
+		if state.National == nil || state.National.Sequence < sequence {
+			return fmt.Errorf("it is missing national list %d", sequence)
+		}
+
+		return nil
 	})
 }
 

@@ -335,11 +335,15 @@ func (n *Node) exitError(r *nodeRun) error {
 // CheckReady returns an error unless the node reports that it is ready.
 func (n *Node) CheckReady(ctx context.Context) error {
 	ready, text, err := n.Client.Ready(ctx)
-	if err == nil && !ready {
-		err = fmt.Errorf("node %s is not ready: %s", n.Name, strings.TrimSpace(text))
+	if err != nil {
+		return err
 	}
 
-	return err
+	if !ready {
+		return fmt.Errorf("node %s is not ready: %s", n.Name, strings.TrimSpace(text))
+	}
+
+	return nil
 }
 
 // ProvinceState returns the node's state of a province and its applied Raft index. It fails if the

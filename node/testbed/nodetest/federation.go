@@ -161,11 +161,11 @@ func Start(ctx context.Context, plan Plan) (*Federation, error) {
 		return nil, err
 	}
 
-	if err = f.Start(); err == nil {
-		err = f.PublishNational(ctx)
+	if err := f.Start(); err != nil {
+		return nil, errors.Join(err, f.Close())
 	}
 
-	if err != nil {
+	if err := f.PublishNational(ctx); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 
@@ -249,8 +249,13 @@ func (f *Federation) WaitForLists(ctx context.Context, n *Node) error {
 // stops at the first error.
 func WaitUntil(ctx context.Context, description string, condition func() (bool, error)) error {
 	for tick := time.Tick(20 * time.Millisecond); ; {
-		if done, err := condition(); err != nil || done {
+		done, err := condition()
+		if err != nil {
 			return err
+		}
+
+		if done {
+			return nil
 		}
 
 		select {

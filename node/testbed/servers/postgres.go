@@ -48,11 +48,11 @@ func StartPostgreSQL(ctx context.Context) (*Database, error) {
 		os.WriteFile(passwordFile, []byte(DatabasePassword), 0o644),
 		dropRootPrivileges(dir, initCmd, serverCmd),
 	)
-	if err == nil {
-		err = runInitCommand(initCmd)
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 
-	if err != nil {
+	if err := runInitCommand(initCmd); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 

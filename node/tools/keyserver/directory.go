@@ -90,11 +90,19 @@ func (f *masterKeyFile) openWrapper(passphrase []byte) (keyWrapper, *sdf.Device,
 }
 
 func (f *masterKeyFile) unwrapKeys(w keyWrapper) (m masterKeys, err error) {
-	if m.node, err = w.Unwrap(f.Node); err == nil && f.Offline != nil {
-		m.offline, err = w.Unwrap(f.Offline)
+	m.node, err = w.Unwrap(f.Node)
+	if err != nil {
+		return m, err
 	}
 
-	return m, err
+	if f.Offline != nil {
+		m.offline, err = w.Unwrap(f.Offline)
+		if err != nil {
+			return m, err
+		}
+	}
+
+	return m, nil
 }
 
 // wrap returns the masterKeyFile for m. deviceSettings is nil for a software key server.
@@ -114,11 +122,19 @@ func (m masterKeys) wrap(passphrase []byte, deviceSettings *sdf.Settings) (*mast
 		defer device.Close()
 	}
 
-	if f.Node, err = w.Wrap(m.node); err == nil && m.offline != nil {
-		f.Offline, err = w.Wrap(m.offline)
+	f.Node, err = w.Wrap(m.node)
+	if err != nil {
+		return f, err
 	}
 
-	return f, err
+	if m.offline != nil {
+		f.Offline, err = w.Wrap(m.offline)
+		if err != nil {
+			return f, err
+		}
+	}
+
+	return f, nil
 }
 
 func readMasterKeyFile(path string) (*masterKeyFile, error) {
@@ -129,12 +145,12 @@ func readMasterKeyFile(path string) (*masterKeyFile, error) {
 	defer file.Close()
 
 	data, err := io.ReadAll(io.LimitReader(file, 16<<10))
-	f := new(masterKeyFile)
-	if err == nil {
-		err = strictjson.UnmarshalVersioned(masterKeyFileName, data, 1, f)
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
 
-	if err != nil {
+	f := new(masterKeyFile)
+	if err := strictjson.UnmarshalVersioned(masterKeyFileName, data, 1, f); err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
 

@@ -174,12 +174,15 @@ func (s *Server) createKey(request frame.Frame, entry *keylog.Entry) ([]byte, er
 		Imported: request.Code != frame.Generate,
 	}}
 	err := s.setKeyMaterial(request, &keyFile, &content)
-	if err == nil && s.device != nil {
-		content.Secret, err = s.device.Wrap(content.Secret)
-	}
-
 	if err != nil {
 		return nil, err
+	}
+
+	if s.device != nil {
+		content.Secret, err = s.device.Wrap(content.Secret)
+		if err != nil {
+			return nil, err
+		}
 	}
 
 	plaintext, err := strictjson.Marshal(content)
@@ -258,8 +261,12 @@ func (s *Server) findUnusedDeviceKey(role keyclient.Role) (uint32, *sm2sig.Publi
 		}
 
 		public, err := s.device.PublicKey(index, policy.IsEncryptionRole(role))
-		if err != nil || !s.usageLog.HasKey(public.ID()) {
+		if err != nil {
 			return index, public, err
+		}
+
+		if !s.usageLog.HasKey(public.ID()) {
+			return index, public, nil
 		}
 	}
 

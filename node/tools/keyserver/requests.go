@@ -171,9 +171,13 @@ func (s *Server) checkKeyAvailable(keyFile *keyclient.WrappedKey, key *loadedKey
 	}
 
 	public, err := s.device.PublicKey(key.Origin.Index, policy.IsEncryptionRole(keyFile.Role))
-	if err == nil && !public.Equal(keyFile.PublicKey) {
+	if err != nil {
+		return err
+	}
+
+	if !public.Equal(keyFile.PublicKey) {
 		return fmt.Errorf("key mismatch: index %d of the device holds a different key", key.Origin.Index)
 	}
 
-	return err
+	return nil
 }

@@ -40,8 +40,12 @@ func (s *Server) openUsageLog() error {
 		return fmt.Errorf("%w: %s is missing; put it back, or see `hutong keys repair --help`", keylog.ErrCorrupt, path)
 	}
 
-	if s.usageLog, err = s.masterKeys.openUsageLog(s.cfg.Dir, s.cfg.UsageLogMiB); err != nil || reason == "" {
+	if s.usageLog, err = s.masterKeys.openUsageLog(s.cfg.Dir, s.cfg.UsageLogMiB); err != nil {
 		return err
+	}
+
+	if reason == "" {
+		return nil
 	}
 
 	return s.usageLog.Append(keylog.Entry{Op: "new-usage-log", By: currentUserAtHost(), Reason: reason})

@@ -126,11 +126,11 @@ func (a *Adapter) fetchRecords(ctx context.Context, r *adapter.FindRequest) (all
 		request["page_index"] = page
 		var pageRecords []licenceRecord
 		resp, err := a.callWithToken(ctx, "license/auth", url.Values{}, request)
-		if err == nil {
-			err = resp.decodeData(&pageRecords)
+		if err != nil {
+			return nil, err
 		}
 
-		if err != nil {
+		if err := resp.decodeData(&pageRecords); err != nil {
 			return nil, err
 		}
 

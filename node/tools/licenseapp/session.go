@@ -128,8 +128,12 @@ func (a *Adapter) callWithToken(
 
 		query.Set("access_token", token)
 		resp, err = a.send(ctx, path, query, body)
-		if err != nil || (!resp.unauthorized && !resp.hasErrorContaining("token", "令牌", "登录")) {
+		if err != nil {
 			return resp, err
+		}
+
+		if !resp.unauthorized && !resp.hasErrorContaining("token", "令牌", "登录") {
+			return resp, nil // the store accepted the token
 		}
 	}
 

@@ -78,9 +78,13 @@ func (r *Reader) Err() error {
 
 func loadKey(path string, digest trust.Digest, protector keyfile.Protector) (*statuslog.SubjectKey, error) {
 	key, err := keyfile.LoadSubjectKey(path, protector)
-	if err == nil && key.Digest() != digest {
+	if err != nil {
+		return key, err
+	}
+
+	if key.Digest() != digest {
 		return nil, errors.New("the key does not match the file name")
 	}
 
-	return key, err
+	return key, nil
 }

@@ -41,11 +41,11 @@ func CreateCertificate(path, name string, days int, protector keyfile.Protector)
 		NotAfter:   trust.TimeOf(now.AddDate(0, 0, days)),
 	}
 	der, err := certs.CreateSelfSigned(rand.Reader, template, key)
-	if err == nil {
-		err = keyfile.WriteNew(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	if err != nil {
+		return nil, errors.Join(err, os.Remove(KeyFile(path)))
 	}
 
-	if err != nil {
+	if err := keyfile.WriteNew(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})); err != nil {
 		return nil, errors.Join(err, os.Remove(KeyFile(path)))
 	}
 

@@ -52,10 +52,11 @@ func (m *Manager) LoadSignOuts() error {
 
 func readSignOuts(file string) (signOuts SignOuts, _ error) {
 	text, err := os.ReadFile(file)
-	if err == nil {
-		err = json.Unmarshal(text, &signOuts)
+	if err != nil {
+		return signOuts, err
 	}
 
+	err = json.Unmarshal(text, &signOuts)
 	return signOuts, err
 }
 

@@ -79,8 +79,12 @@ func nonRootOwner(dir string) (*syscall.Stat_t, string, error) {
 		info, err = os.Stat(dir)
 	}
 
-	if err != nil || info.Sys().(*syscall.Stat_t).Uid == 0 {
+	if err != nil {
 		return nil, dir, err
+	}
+
+	if info.Sys().(*syscall.Stat_t).Uid == 0 {
+		return nil, dir, nil
 	}
 
 	return info.Sys().(*syscall.Stat_t), dir, nil

@@ -35,11 +35,16 @@ func SignRequest(payloadType string, request any, keys ...*sm2sig.PrivateKey) ([
 	}
 
 	raw, err := envelope.Marshal()
-	if err == nil && len(raw) > MaxRequestBytes {
-		err = trust.Refuse(trust.TooLarge, "request: size is %d bytes, must be at most %d", len(raw), MaxRequestBytes)
+	if err != nil {
+		return raw, err
 	}
 
-	return raw, err
+	if len(raw) > MaxRequestBytes {
+		return raw, trust.Refuse(trust.TooLarge, "request: size is %d bytes, must be at most %d",
+			len(raw), MaxRequestBytes)
+	}
+
+	return raw, nil
 }
 
 // ReadRequest parses the output of SignRequest into request and returns its digest. It then calls

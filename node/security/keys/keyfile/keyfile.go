@@ -108,10 +108,11 @@ func readAndDecrypt[K any](path string, protector Protector, decrypt func(data [
 		)
 	}
 
-	if err = protector.checkCanOpen(data); err == nil {
-		key, err = decrypt(data)
+	if err := protector.checkCanOpen(data); err != nil {
+		return key, fmt.Errorf("opening key file %s: %w", path, err)
 	}
 
+	key, err = decrypt(data)
 	if err != nil {
 		return key, fmt.Errorf("opening key file %s: %w", path, err)
 	}

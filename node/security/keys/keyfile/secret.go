@@ -54,10 +54,11 @@ func (s *SecretFile) Decrypt(file []byte) (content []byte, err error) {
 		return cached.content, nil
 	}
 
-	if err = s.protector.checkCanOpen(file); err == nil {
-		content, err = s.protector.decryptSecret(file)
+	if err := s.protector.checkCanOpen(file); err != nil {
+		return nil, fmt.Errorf("opening key file %s: %w", s.path, err)
 	}
 
+	content, err = s.protector.decryptSecret(file)
 	if err != nil {
 		return nil, fmt.Errorf("opening key file %s: %w", s.path, err)
 	}

@@ -148,8 +148,12 @@ func suffixesStartingWith(data []byte, magic string) func(func([]byte) bool) {
 func (s *Search) InDir(t *testing.T, dir string) map[string][]string {
 	namesByFile := map[string][]string{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || !d.Type().IsRegular() {
+		if err != nil {
 			return err
+		}
+
+		if !d.Type().IsRegular() {
+			return nil
 		}
 
 		data := must(os.ReadFile(path))

@@ -287,8 +287,12 @@ func (l *Log) Flush() error {
 		return syncErr
 	}
 
-	if err != nil || writtenExtent == l.savedExtent {
+	if err != nil {
 		return err
+	}
+
+	if writtenExtent == l.savedExtent {
+		return nil // the extent is already saved
 	}
 
 	if writtenExtent.Size >= l.cfg.MaxFileBytes {

@@ -85,10 +85,11 @@ func (d *Device) PublicKey(index uint32, forEncryption bool) (key *sm2sig.Public
 
 	err = d.withSession(index, func(s *session) error {
 		point, err := s.call(newRequest(op, index, nil))
-		if err == nil {
-			key, err = sm2sig.FromPoint(point)
+		if err != nil {
+			return err
 		}
 
+		key, err = sm2sig.FromPoint(point)
 		return err
 	})
 
@@ -147,11 +148,15 @@ func (d *Device) Decrypt(index uint32, public *sm2sig.PublicKey, ciphertext []by
 			return sm2sig.ErrDecryption
 		}
 
-		if err == nil && len(message) != plaintextLen {
+		if err != nil {
+			return err
+		}
+
+		if len(message) != plaintextLen {
 			return errKeyMismatch
 		}
 
-		return err
+		return nil
 	})
 
 	return message, err
@@ -165,11 +170,15 @@ func (s *session) probeDecryption(index uint32, public *sm2sig.PublicKey) error 
 	}
 
 	got, err := s.call(newRequest(OpDecrypt, index, ciphertext))
-	if err == nil && !bytes.Equal(got, want) {
+	if err != nil {
+		return err
+	}
+
+	if !bytes.Equal(got, want) {
 		return errKeyMismatch
 	}
 
-	return err
+	return nil
 }
 
 // Wrap encrypts secret with SM4-GCM under a new key, and that key with SM2 to the master index. It

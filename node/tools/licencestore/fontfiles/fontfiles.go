@@ -69,11 +69,11 @@ func readInstalledFonts() (files [][]byte) {
 
 func readFont(path string) ([]byte, error) {
 	file, err := os.ReadFile(path)
-	if err == nil {
-		_, err = fonts.New(file)
+	if err != nil {
+		return nil, fmt.Errorf("reading the font %s: %w", path, err)
 	}
 
-	if err != nil {
+	if _, err := fonts.New(file); err != nil {
 		return nil, fmt.Errorf("reading the font %s: %w", path, err)
 	}
 
