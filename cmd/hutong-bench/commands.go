@@ -158,11 +158,11 @@ writes of the registry benchmark are run.`,
 	return withMeasurement(c, func(ctx context.Context) (_ report, err error) {
 		for _, line := range opts.Benchmarks { // Validate all benchmarks up front, because each runs for minutes.
 			command, flags, err := newRootCommand().Find(strings.Fields(line))
-			if err == nil {
-				err = command.ParseFlags(flags)
+			if err != nil {
+				return nil, fmt.Errorf("--bench %q: %w", line, err)
 			}
 
-			if err != nil {
+			if err := command.ParseFlags(flags); err != nil {
 				return nil, fmt.Errorf("--bench %q: %w", line, err)
 			}
 		}

@@ -97,10 +97,11 @@ func withMeasurement(c *cobra.Command, measure func(context.Context) (report, er
 		}
 
 		text, err := strictjson.Marshal(r)
-		if err == nil {
-			_, err = fmt.Printf("%s\n", text)
+		if err != nil {
+			return err
 		}
 
+		_, err = fmt.Printf("%s\n", text)
 		return err
 	}
 

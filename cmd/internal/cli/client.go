@@ -104,10 +104,14 @@ func FetchTrustList(
 	}
 
 	doc, err := list.Read(raw)
-	if err == nil && doc.Digest != digest {
+	if err != nil {
+		return doc, err
+	}
+
+	if doc.Digest != digest {
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, but the head pins %s",
 			province, doc.Digest.Short(), digest.Short())
 	}
 
-	return doc, err
+	return doc, nil
 }

@@ -113,15 +113,17 @@ func WithNodeData(
 			err = keydir.CheckOwnerIfRoot(cfg.DataDir)
 		}
 
-		if err == nil && readKeyPassphrase != nil {
-			err = readKeyPassphrase(c, cfg)
-		}
-
-		if err == nil {
-			err = keydir.DropRootToOwner(cfg.DataDir)
-		}
-
 		if err != nil {
+			return err
+		}
+
+		if readKeyPassphrase != nil {
+			if err := readKeyPassphrase(c, cfg); err != nil {
+				return err
+			}
+		}
+
+		if err := keydir.DropRootToOwner(cfg.DataDir); err != nil {
 			return err
 		}
 
@@ -164,11 +166,11 @@ func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
 			return nil, nil
 		}
 
-		if err == nil {
-			err = readStoragePassphrase(c, cfg)
+		if err != nil {
+			return nil, err
 		}
 
-		if err != nil {
+		if err := readStoragePassphrase(c, cfg); err != nil {
 			return nil, err
 		}
 

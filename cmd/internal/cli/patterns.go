@@ -70,10 +70,12 @@ func CodePatternFlags(c *cobra.Command) func(id string) (pattern.Pattern, error)
 			maxText = minText
 		}
 
-		if codePattern.MinLength, err = strconv.Atoi(minText); err == nil {
-			codePattern.MaxLength, err = strconv.Atoi(maxText)
+		codePattern.MinLength, err = strconv.Atoi(minText)
+		if err != nil {
+			return codePattern, errors.New("--length must be a number such as 63, or a range such as 100-400")
 		}
 
+		codePattern.MaxLength, err = strconv.Atoi(maxText)
 		if err != nil {
 			return codePattern, errors.New("--length must be a number such as 63, or a range such as 100-400")
 		}

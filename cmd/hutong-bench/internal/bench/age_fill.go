@@ -77,8 +77,12 @@ func (f *logFiller) fill(ctx context.Context, dir string) (err error) {
 // writeEvents appends the events in [from, to), and returns the growth of dir in bytes per event.
 func (f *logFiller) writeEvents(ctx context.Context, dir string, from, to int) (float64, error) {
 	sizeBefore, err := flushedBytes(dir)
-	if err != nil || from == to {
+	if err != nil {
 		return 0, err
+	}
+
+	if from == to {
+		return 0, nil // there is nothing to write
 	}
 
 	stateStore, err := store.Open(

@@ -52,8 +52,12 @@ func (r *ageRun) checkSample(ctx context.Context, n *localnet.Node, eventIndex i
 		checkVerdict(ctx, n, r.sampleCode(eventIndex), expectRevoked),
 		checkVerdict(ctx, n, validCode, func(v *verdict.Verdict) error { return expectValid(v, "") }),
 	)
-	if err != nil || n == r.mirror { // the mirror has no subject key, so it cannot look up a file
+	if err != nil {
 		return err
+	}
+
+	if n == r.mirror { // the mirror has no subject key, so it cannot look up a file
+		return nil
 	}
 
 	request := api.StatusRequest{Province: r.localProvince.Code, File: sampleFileDigest(eventIndex + 1)}

@@ -66,10 +66,11 @@ func (p etcdProgram) run(ctx context.Context, args []string) (results figures, e
 		var h2c http.Protocols
 		h2c.SetUnencryptedHTTP2(true)
 		c := &etcdClient{grpc: &http.Client{Transport: &http.Transport{Protocols: &h2c}, Timeout: localnet.Timeout}}
-		if err = c.findLeader(ctx, addresses[:clusterSize]); err == nil {
-			results, err = c.measure(ctx, *events)
+		if err := c.findLeader(ctx, addresses[:clusterSize]); err != nil {
+			return err
 		}
 
+		results, err = c.measure(ctx, *events)
 		return err
 	})
 
@@ -183,11 +184,15 @@ func (c *etcdClient) measure(ctx context.Context, events int) (figures, error) {
 	results["commit_p50_us"], results["commit_p99_us"] = commitLatencies.percentiles(time.Microsecond, 0)
 	var rangeResponse struct{ Count string }
 	err := c.query(ctx, "/v3/kv/range", `{"key":"AA==","range_end":"AA==","count_only":true}`, &rangeResponse)
-	if err == nil && rangeResponse.Count != fmt.Sprint(c.keyCount) {
-		err = fmt.Errorf("%w: etcd has %q keys, expected %d", errWrongResult, rangeResponse.Count, c.keyCount)
+	if err != nil {
+		return results, err
 	}
 
-	return results, err
+	if rangeResponse.Count != fmt.Sprint(c.keyCount) {
+		return results, fmt.Errorf("%w: etcd has %q keys, expected %d", errWrongResult, rangeResponse.Count, c.keyCount)
+	}
+
+	return results, nil
 }
 
 type etcdRequest struct {
@@ -235,10 +240,14 @@ func (c *etcdClient) send(ctx context.Context, call etcdRequest) error {
 	}
 	defer response.Body.Close()
 
-	if _, err = io.Copy(io.Discard, response.Body); err == nil && response.Trailer.Get("Grpc-Status") != "0" {
-		err = fmt.Errorf("writing to etcd: %s",
+	if _, err := io.Copy(io.Discard, response.Body); err != nil {
+		return err
+	}
+
+	if response.Trailer.Get("Grpc-Status") != "0" {
+		return fmt.Errorf("writing to etcd: %s",
 			cmp.Or(response.Trailer.Get("Grpc-Message"), response.Header.Get("Grpc-Message"), response.Status))
 	}
 
-	return err
+	return nil
 }

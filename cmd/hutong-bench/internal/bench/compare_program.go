@@ -52,11 +52,11 @@ func (p benchProgram) run(ctx context.Context, args []string) (figures, error) {
 	cmd.Stdout = &out
 	cmd.WaitDelay = time.Minute
 	stderr, err := cmd.StderrPipe()
-	if err == nil {
-		err = cmd.Start()
+	if err != nil {
+		return nil, err
 	}
 
-	if err != nil {
+	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
 

@@ -139,11 +139,11 @@ func timeRevocations(ctx context.Context, f *nodetest.Federation, count int) (du
 	for i := range count {
 		c := f.Clusters[i%len(f.Clusters)]
 		d, err := timeRevocation(ctx, f, c)
-		if err == nil {
-			err = delay.Sleep(ctx, samplePause)
+		if err != nil {
+			return nil, fmt.Errorf("timing a revocation in %s: %w", c.Province, err)
 		}
 
-		if err != nil {
+		if err := delay.Sleep(ctx, samplePause); err != nil {
 			return nil, fmt.Errorf("timing a revocation in %s: %w", c.Province, err)
 		}
 
@@ -163,11 +163,15 @@ func timeRevocation(ctx context.Context, f *nodetest.Federation, home *localnet.
 	text, handle := authority.Issue()
 	expect := func(n *localnet.Node, want verdict.Result) error {
 		v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
-		if err == nil && v.Result != want {
-			err = fmt.Errorf("%w: %s %v at %s, expected %s", errWrongResult, v.Result, v.Reasons, n.Name, want)
+		if err != nil {
+			return err
 		}
 
-		return err
+		if v.Result != want {
+			return fmt.Errorf("%w: %s %v at %s, expected %s", errWrongResult, v.Result, v.Reasons, n.Name, want)
+		}
+
+		return nil
 	}
 
 	if err := expect(home.Nodes[0], verdict.Valid); err != nil {
@@ -188,8 +192,12 @@ func timeRevocation(ctx context.Context, f *nodetest.Federation, home *localnet.
 		// Poll the status, which is cheaper than a verdict.
 		return nodetest.WaitUntil(ctx, n.Name+" has the revocation", func() (bool, error) {
 			s, err := n.Client.Status(ctx, authority.Province, hex.EncodeToString(handle[:]))
-			if err != nil || len(s.Statuses) == 0 {
+			if err != nil {
 				return false, err
+			}
+
+			if len(s.Statuses) == 0 {
+				return false, nil
 			}
 
 			return true, expect(n, verdict.Invalid)

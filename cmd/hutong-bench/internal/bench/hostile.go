@@ -131,11 +131,16 @@ func (h *hostileRun) measure(ctx context.Context, kind attackKind) (row HostileR
 	firstAttack := kind.build(h)
 	row = HostileRow{Name: kind.name, Bytes: firstAttack.size}
 	row.CPU, err = h.measureCPU(func() (err error) {
-		if row.Outcome, err = firstAttack.run(ctx); err == nil && kind.isReplicated {
-			err = h.waitApplied(ctx)
+		row.Outcome, err = firstAttack.run(ctx)
+		if err != nil {
+			return err
 		}
 
-		return err
+		if kind.isReplicated {
+			return h.waitApplied(ctx)
+		}
+
+		return nil
 	})
 	if err != nil {
 		return row, err
@@ -165,11 +170,15 @@ func (h *hostileRun) waitApplied(ctx context.Context) error {
 
 	return h.Await(ctx, "to catch up", localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
 		state, err := n.Client.Node(ctx)
-		if err == nil && state.Applied < leader.Applied {
-			err = errors.New("the node is behind the leader")
+		if err != nil {
+			return err
 		}
 
-		return err
+		if state.Applied < leader.Applied {
+			return errors.New("the node is behind the leader")
+		}
+
+		return nil
 	})
 }
 
@@ -187,8 +196,12 @@ func (h *hostileRun) measureLatencies(
 				start := time.Now()
 				err := request()
 				*maxLatency = max(*maxLatency, round(milliseconds(time.Since(start)), 1))
-				if err != nil || done.Load() {
+				if err != nil {
 					return err
+				}
+
+				if done.Load() {
+					return nil
 				}
 			}
 		})

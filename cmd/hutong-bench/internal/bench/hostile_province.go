@@ -93,11 +93,15 @@ func remoteProvinceAttacks(change func(*attacker)) func(*hostileRun) attack {
 
 			return "accepted", localnet.Retry(ctx, "the attacker's head", time.Minute, func(ctx context.Context) error {
 				provinceState, _, err := h.localCluster.Nodes[0].ProvinceState(ctx, hostileProvince)
-				if err == nil && provinceState.Sequence < update.Head.Sequence {
-					err = fmt.Errorf("the node has head %d, expected %d", provinceState.Sequence, update.Head.Sequence)
+				if err != nil {
+					return err
 				}
 
-				return err
+				if provinceState.Sequence < update.Head.Sequence {
+					return fmt.Errorf("the node has head %d, expected %d", provinceState.Sequence, update.Head.Sequence)
+				}
+
+				return nil
 			})
 		}}
 	}

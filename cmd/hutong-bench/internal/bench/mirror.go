@@ -269,10 +269,12 @@ func (m *mirrorRun) measureVerdicts(ctx context.Context) error {
 	err := (&server{address: m.node.APIAddress()}).withClients(func(node *server) error {
 		return (&server{address: m.mirror.APIAddress()}).withClients(func(mirror *server) (err error) {
 			servers := [2]*server{node, mirror}
-			if m.Cold, err = m.measureRates(ctx, servers, m.anchorCodes, 0); err == nil {
-				m.Busy, err = m.measureRates(ctx, servers, m.busyCodes, m.options.Duration)
+			m.Cold, err = m.measureRates(ctx, servers, m.anchorCodes, 0)
+			if err != nil {
+				return err
 			}
 
+			m.Busy, err = m.measureRates(ctx, servers, m.busyCodes, m.options.Duration)
 			return err
 		})
 	})

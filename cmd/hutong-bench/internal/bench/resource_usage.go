@@ -79,8 +79,12 @@ func childPIDs(parent int) (pids []int) {
 // diskBytes returns the total size of the files below a directory.
 func diskBytes(dir string) (total int64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
+		if err != nil {
 			return err
+		}
+
+		if d.IsDir() {
+			return nil
 		}
 
 		info, err := d.Info()

@@ -220,10 +220,11 @@ func (c *cluster) waitForAgreement(ctx context.Context) (agreed agreedState, err
 // faults do not affect them.
 func (n *node) configure() error {
 	err := n.Configure()
-	if err == nil {
-		n.Client, err = connect.NewClient(n.Client.BaseURL(), connect.Config{Dial: n.host.Dial})
+	if err != nil {
+		return err
 	}
 
+	n.Client, err = connect.NewClient(n.Client.BaseURL(), connect.Config{Dial: n.host.Dial})
 	return err
 }
 

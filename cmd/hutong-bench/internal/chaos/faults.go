@@ -140,8 +140,12 @@ func (t *injector) signalNode(ctx context.Context) error {
 		return t.freezeNode(ctx, n, isLeader)
 	case faultStop:
 		// A process that is not serving yet may not handle SIGTERM yet.
-		if err := n.waitServing(ctx); err != nil || ctx.Err() != nil {
+		if err := n.waitServing(ctx); err != nil {
 			return err
+		}
+
+		if ctx.Err() != nil {
+			return nil // the run is over
 		}
 
 		terminate = n.Stop

@@ -93,12 +93,16 @@ func (c *cluster) readFinalLog(h *history, agreed agreedState) (finalLog, error)
 	}
 
 	final, err := parseFinalLog(longestLog, h)
-	if err == nil && final.roots[agreed.log.Size] != agreed.log.Root {
-		err = fmt.Errorf("%w: the root of %d batches is %s, but all nodes had reported %s",
+	if err != nil {
+		return final, err
+	}
+
+	if final.roots[agreed.log.Size] != agreed.log.Root {
+		return final, fmt.Errorf("%w: the root of %d batches is %s, but all nodes had reported %s",
 			ErrViolation, agreed.log.Size, final.roots[agreed.log.Size], agreed.log.Root)
 	}
 
-	return final, err
+	return final, nil
 }
 
 func parseFinalLog(leaves [][]byte, h *history) (final finalLog, err error) {
@@ -165,9 +169,13 @@ func readLeaves(dir string) (leaves [][]byte, err error) {
 		leaves = append(leaves, bytes.Clone(raw))
 		return nil
 	})
-	if err == nil && uint64(len(leaves)) != size {
-		err = fmt.Errorf("the database has %d leaves, expected %d", len(leaves), size)
+	if err != nil {
+		return leaves, err
 	}
 
-	return leaves, err
+	if uint64(len(leaves)) != size {
+		return leaves, fmt.Errorf("the database has %d leaves, expected %d", len(leaves), size)
+	}
+
+	return leaves, nil
 }

@@ -139,8 +139,12 @@ func (l *liar) relay(conn net.Conn) error {
 	defer backend.Close()
 
 	purpose, result, err := l.relayHandshake(peer, backend)
-	if err != nil || result != resultWelcome {
+	if err != nil {
 		return err
+	}
+
+	if result != resultWelcome {
+		return nil
 	}
 
 	conn.SetDeadline(time.Time{})

@@ -113,15 +113,15 @@ func configureDevice(name string, address net.IP) error {
 
 	ioctl := func(request uint, fill func(*unix.Ifreq) error) error {
 		r, err := unix.NewIfreq(name)
-		if err == nil {
-			err = fill(r)
+		if err != nil {
+			return err
 		}
 
-		if err == nil {
-			err = unix.IoctlIfreq(socket, request, r)
+		if err := fill(r); err != nil {
+			return err
 		}
 
-		return err
+		return unix.IoctlIfreq(socket, request, r)
 	}
 
 	if address != nil {

@@ -25,10 +25,12 @@ const (
 // headers.
 func (r *Report) measureAudit(ctx context.Context, opts Options, dir string) (err error) {
 	opts.Progress("the audit log")
-	if r.AuditBytes, err = measureAuditEntryBytes(ctx, filepath.Join(dir, "subjects"), false); err == nil {
-		r.AuditIdentifierBytes, err = measureAuditEntryBytes(ctx, filepath.Join(dir, "identifiers"), true)
+	r.AuditBytes, err = measureAuditEntryBytes(ctx, filepath.Join(dir, "subjects"), false)
+	if err != nil {
+		return err
 	}
 
+	r.AuditIdentifierBytes, err = measureAuditEntryBytes(ctx, filepath.Join(dir, "identifiers"), true)
 	return err
 }
 

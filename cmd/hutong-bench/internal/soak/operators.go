@@ -142,8 +142,12 @@ func (m *member) checkSignIn(ctx context.Context) error {
 	m.cookies = cookies
 	oldSessionWorks, _, oldSessionErr := m.callSessionEndpoint(ctx, http.MethodGet, oldCookies)
 	newSessionWorks, _, err := m.callSessionEndpoint(ctx, http.MethodGet, cookies)
-	if err = errors.Join(err, oldSessionErr); err == nil && (oldSessionWorks || !newSessionWorks) {
-		err = fmt.Errorf(
+	if err := errors.Join(err, oldSessionErr); err != nil {
+		return err
+	}
+
+	if oldSessionWorks || !newSessionWorks {
+		return fmt.Errorf(
 			"console of %s: only the new session must be signed in (old session: %t, new session: %t)",
 			m.Code,
 			oldSessionWorks,
@@ -151,7 +155,7 @@ func (m *member) checkSignIn(ctx context.Context) error {
 		)
 	}
 
-	return err
+	return nil
 }
 
 func (m *member) callSessionEndpoint(

@@ -157,8 +157,12 @@ func (a *Authority) archiveBatch(number uint64, signedBatch []byte) error {
 	path := archivedBatchFile(a.dir, number)
 	if keydir.Exists(path) {
 		existingBatch, err := keydir.ReadFile(path)
-		if err != nil || bytes.Equal(existingBatch, signedBatch) {
+		if err != nil {
 			return err
+		}
+
+		if bytes.Equal(existingBatch, signedBatch) {
+			return nil // the batch is already saved
 		}
 
 		sum := sm3.Sum(existingBatch)

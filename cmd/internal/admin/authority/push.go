@@ -91,12 +91,14 @@ func (a *Authority) PushNumbered(
 	}
 
 	lastNumber, err := a.LastBatchNumber()
-	if err == nil && lastNumber >= number { // either the caller or the cluster is behind
-		_, err = a.resendForReceipt(lastNumber, sendWithRecovery)
-	}
-
 	if err != nil {
 		return result, err
+	}
+
+	if lastNumber >= number { // either the caller or the cluster is behind
+		if _, err := a.resendForReceipt(lastNumber, sendWithRecovery); err != nil {
+			return result, err
+		}
 	}
 
 	signedBatch, err := a.SignBatch(events, number, now)
@@ -123,8 +125,12 @@ func (a *Authority) ResendBatches(now trust.Time, send func(signed []byte) error
 	}
 
 	lastNumber, err := a.LastBatchNumber()
-	if err != nil || lastNumber == 0 {
+	if err != nil {
 		return err
+	}
+
+	if lastNumber == 0 {
+		return nil // no batch has been signed
 	}
 
 	return a.resendArchivedBatch(lastNumber, now, send)

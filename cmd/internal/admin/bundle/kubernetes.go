@@ -175,11 +175,11 @@ func (m *KubernetesManifest) MarshalSecrets(bundles []*Bundle) ([]byte, error) {
 		name := m.statefulSet.Metadata.Name + "-mirror-" + b.Name
 		if !b.Mirror {
 			cfg, err := config.Parse(b.Files[config.NodeFile])
-			if err == nil {
-				err = m.checkNodeResources(b, cfg)
+			if err != nil {
+				return nil, err
 			}
 
-			if err != nil {
+			if err := m.checkNodeResources(b, cfg); err != nil {
 				return nil, err
 			}
 

@@ -21,8 +21,12 @@ func NewMissingSubjectKeyError(digest trust.Digest) error {
 // of a key directory give different keys the same file name.
 func CheckKeepsSubjectKeys(dir string, stagedPaths []string, protector keyfile.Protector) error {
 	installedPaths, err := config.SubjectKey.ListFiles(dir)
-	if err != nil || len(installedPaths) == 0 {
+	if err != nil {
 		return err
+	}
+
+	if len(installedPaths) == 0 {
+		return nil
 	}
 
 	stagedDigests := map[trust.Digest]bool{}

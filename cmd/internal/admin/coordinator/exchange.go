@@ -53,8 +53,13 @@ func (c *Coordinator) listToSign(now trust.Time, lifetimeDays int) (*national.Do
 	}
 
 	for ; ; now++ {
-		if d, err := c.buildNextList(c.Draft, now, lifetimeDays); err != nil || !c.IsDiscarded(d.Digest) {
+		d, err := c.buildNextList(c.Draft, now, lifetimeDays)
+		if err != nil {
 			return d, err
+		}
+
+		if !c.IsDiscarded(d.Digest) {
+			return d, nil
 		}
 	}
 }
@@ -181,8 +186,12 @@ func (c *Coordinator) importDraftCopy(doc *national.Document) error {
 		return err
 	}
 
-	if err := keydir.WriteFile(c.ExchangeFile(), doc.Raw); err != nil || progress.Signatures+progress.Before == 0 {
+	if err := keydir.WriteFile(c.ExchangeFile(), doc.Raw); err != nil {
 		return err
+	}
+
+	if progress.Signatures+progress.Before == 0 {
+		return nil
 	}
 
 	if _, err := c.FreezeNextList(doc.Issued, LifetimeDays(doc)); err != nil {

@@ -96,10 +96,11 @@ func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (
 		key,
 		caNotBefore(now, now),
 	)
-	if err == nil {
-		err = c.setOwnRoot(der, now)
+	if err != nil {
+		return c.ownRoot, err
 	}
 
+	err = c.setOwnRoot(der, now)
 	return c.ownRoot, err
 }
 

@@ -70,14 +70,22 @@ func installBundle(packedBundle province.PackedBundle, dir string, node *localne
 		return err
 	}
 
-	if err := b.Unpack(dir); err != nil || node.ConfigFile != "" {
+	if err := b.Unpack(dir); err != nil {
 		return err
+	}
+
+	if node.ConfigFile != "" {
+		return nil
 	}
 
 	node.ConfigFile = filepath.Join(dir, config.NodeFile)
 	node.ConfigPin = packedBundle.Pin
-	if err := node.Load(); err != nil || packedBundle.Passphrase == "" {
+	if err := node.Load(); err != nil {
 		return err
+	}
+
+	if packedBundle.Passphrase == "" {
+		return nil
 	}
 
 	node.Config.Keys.Passphrase = []byte(packedBundle.Passphrase) // for a node that runs in this process

@@ -88,12 +88,17 @@ func (c *certIssuer) createMissingCAs() error {
 		return err
 	}
 
-	err := create(HTTPSCAFile, &c.openHTTPSCA, clustertls.NewServerCA)
-	if err == nil && len(c.province.TLCPConnections) > 0 && !keydir.Exists(c.province.path(TLCPCAFile)) {
-		_, err = c.openPrivateCA()
+	if err := create(HTTPSCAFile, &c.openHTTPSCA, clustertls.NewServerCA); err != nil {
+		return err
 	}
 
-	return err
+	if len(c.province.TLCPConnections) > 0 && !keydir.Exists(c.province.path(TLCPCAFile)) {
+		if _, err := c.openPrivateCA(); err != nil {
+			return err
+		}
+	}
+
+	return nil
 }
 
 func (p *Province) openTLSCA(file string, protector keyfile.Protector) (*clustertls.CA, error) {
@@ -233,12 +238,15 @@ func (c *certIssuer) ensureHTTPSCert(m machine, renew bool) error {
 	}
 
 	ca, err := c.openHTTPSCA()
-	if err == nil && publicKey == nil {
-		publicKey, err = c.createHTTPSKey(m, certFile, keyFile)
-	}
-
 	if err != nil {
 		return err
+	}
+
+	if publicKey == nil {
+		publicKey, err = c.createHTTPSKey(m, certFile, keyFile)
+		if err != nil {
+			return err
+		}
 	}
 
 	certPEM, err := ca.IssueServerCertificate(m.id, hosts, publicKey, c.now, c.notAfter())
@@ -352,8 +360,12 @@ func (c *certIssuer) ensureTLCPPair(m machine, fileName string, subject tlcpcert
 	}
 
 	ca, err := openCA()
-	if err != nil || (hasPairAndKeys && oldPair.SignCert.Issuer() != ca.Certificate.Subject()) {
+	if err != nil {
 		return err
+	}
+
+	if hasPairAndKeys && oldPair.SignCert.Issuer() != ca.Certificate.Subject() {
+		return nil // a different CA issued the pair, and must renew it
 	}
 
 	if hasPairAndKeys { // the keys may have a passphrase of their own

@@ -303,8 +303,12 @@ func (l *TrustList) buildValidatedList(now trust.Time, lifetimeDays int) (*list.
 		return nil, err
 	}
 
-	if err := admission.CheckDialable("peers", doc.Peers); err != nil || l.LastPublished() == nil {
+	if err := admission.CheckDialable("peers", doc.Peers); err != nil {
 		return doc, err
+	}
+
+	if l.LastPublished() == nil {
+		return doc, nil // the first list has no predecessor to compare with
 	}
 
 	if err := doc.CheckFollows(l.LastPublished()); err != nil {

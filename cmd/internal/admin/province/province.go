@@ -116,10 +116,11 @@ func Load(dir string) (*Province, error) {
 	}
 
 	err := p.loadRequest(p.Code)
-	if err == nil {
-		p.TrustList, err = loadTrustList(dir, p.Membership, p.State.peers)
+	if err != nil {
+		return nil, fmt.Errorf("loading %s: %w", dir, keydir.WithRemedy(err, ""))
 	}
 
+	p.TrustList, err = loadTrustList(dir, p.Membership, p.State.peers)
 	if err != nil {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.WithRemedy(err, ""))
 	}

@@ -117,8 +117,12 @@ func (p *Province) signUpdatedRequest(state *State, protector keyfile.Protector)
 // HTTP interface. digest is zero if they still match, or if the request's keys are offline.
 func (p *Province) RefreshRequest(protector keyfile.Protector) (digest trust.Digest, wasOutdated bool, err error) {
 	var freshRequest Request
-	if err := p.fillEndpoints(&freshRequest, p.dir); err != nil || reflect.DeepEqual(freshRequest.API, p.Request.API) {
+	if err := p.fillEndpoints(&freshRequest, p.dir); err != nil {
 		return digest, false, err
+	}
+
+	if reflect.DeepEqual(freshRequest.API, p.Request.API) {
+		return digest, false, nil // the addresses have not changed
 	}
 
 	digest, err = p.signUpdatedRequest(&p.State, protector)

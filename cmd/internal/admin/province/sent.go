@@ -166,8 +166,12 @@ func (l *TrustList) DropSignedList(neverPublished bool) (err error) {
 		err = l.Discard(neverPublished)
 	}
 
-	if err != nil || !neverPublished {
+	if err != nil {
 		return err
+	}
+
+	if !neverPublished {
+		return nil
 	}
 
 	return l.saveSentLists(

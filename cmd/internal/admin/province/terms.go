@@ -120,12 +120,14 @@ func (l *TrustList) ChangeAnchorTerms(
 	}
 
 	nextList, err := l.buildList(draft, now, signing.DefaultLifetimeDays)
-	if err == nil && l.LastPublished() != nil {
-		err = nextList.CheckKeepsHistory(l.LastPublished())
-	}
-
 	if err != nil {
 		return nil, nil, err
+	}
+
+	if l.LastPublished() != nil {
+		if err := nextList.CheckKeepsHistory(l.LastPublished()); err != nil {
+			return nil, nil, err
+		}
 	}
 
 	if (terms.StatusSigner != "" || terms.StatusCoverage != "") &&

@@ -188,10 +188,12 @@ func loadOrCreatePairKeys(
 	protector keyfile.Protector,
 ) (signKey, encryptKey *sm2sig.PrivateKey, err error) {
 	paths := tlcpcert.PathsFor(file, "")
-	if signKey, err = loadOrCreateKey(paths.SignKey, keyclient.RoleTLCPSign, protector); err == nil {
-		encryptKey, err = loadOrCreateKey(paths.EncryptKey, keyclient.RoleTLCPEncrypt, protector)
+	signKey, err = loadOrCreateKey(paths.SignKey, keyclient.RoleTLCPSign, protector)
+	if err != nil {
+		return signKey, encryptKey, err
 	}
 
+	encryptKey, err = loadOrCreateKey(paths.EncryptKey, keyclient.RoleTLCPEncrypt, protector)
 	return signKey, encryptKey, err
 }
 

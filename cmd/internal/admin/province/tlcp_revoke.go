@@ -107,11 +107,16 @@ func (t TLCPManager) IssuedPairs(name string) ([]*tlcp.Peer, error) {
 	pairs = slices.DeleteFunc(pairs, func(p *tlcp.Peer) bool {
 		return !slices.Contains(names, tlcpnodes.CommonNameOf(p.SignCert))
 	})
-	if err == nil && len(pairs) == 0 {
-		err = fmt.Errorf("%s has no certificate pair named %.100q", filepath.Join(t.province.dir, issuedPairsDir), name)
+	if err != nil {
+		return pairs, err
 	}
 
-	return pairs, err
+	if len(pairs) == 0 {
+		return pairs, fmt.Errorf("%s has no certificate pair named %.100q",
+			filepath.Join(t.province.dir, issuedPairsDir), name)
+	}
+
+	return pairs, nil
 }
 
 // A RevocationResult is the result of TLCPManager.Revoke.

@@ -97,12 +97,15 @@ type Lifecycle[D any] struct {
 func Load[D any](dir string, kind ListKind[D]) (*Lifecycle[D], error) {
 	lifecycle := &Lifecycle[D]{kind: kind, dir: dir}
 	epoch, number, err := newestPublished(dir)
-	if err == nil && number > 0 {
-		lifecycle.lastPublished, err = lifecycle.ReadPublished(epoch, number)
-	}
-
 	if err != nil {
 		return nil, err
+	}
+
+	if number > 0 {
+		lifecycle.lastPublished, err = lifecycle.ReadPublished(epoch, number)
+		if err != nil {
+			return nil, err
+		}
 	}
 
 	if !keydir.Exists(lifecycle.pendingFile()) {
@@ -227,12 +230,14 @@ func (l *Lifecycle[D]) Sign(
 	}
 
 	raw, err := AddSignature(l.kind.Header(doc).Raw, key)
-	if err == nil && l.kind.OnSign != nil {
-		err = l.kind.OnSign(keyFile, raw)
-	}
-
 	if err != nil {
 		return nil, err
+	}
+
+	if l.kind.OnSign != nil {
+		if err := l.kind.OnSign(keyFile, raw); err != nil {
+			return nil, err
+		}
 	}
 
 	return l.savePending(raw)
@@ -346,11 +351,11 @@ func (l *Lifecycle[D]) ListToPublish() (*D, error) {
 	}
 
 	progress, err := l.PendingProgress()
-	if err == nil {
-		err = progress.checkComplete(l.kind.Name, l.kind.ParentCommand)
+	if err != nil {
+		return nil, err
 	}
 
-	if err != nil {
+	if err := progress.checkComplete(l.kind.Name, l.kind.ParentCommand); err != nil {
 		return nil, err
 	}
 

@@ -106,8 +106,12 @@ func findSignature(envelope *dsse.Envelope, key *sm2sig.PublicKey) int {
 // has already signed.
 func AddSignature(raw []byte, key *sm2sig.PrivateKey) ([]byte, error) {
 	envelope, err := dsse.Parse(raw, keydir.MaxFileBytes)
-	if err != nil || findSignature(envelope, key.Public()) >= 0 {
+	if err != nil {
 		return raw, err
+	}
+
+	if findSignature(envelope, key.Public()) >= 0 {
+		return raw, nil // the key has already signed
 	}
 
 	if err := envelope.Sign(key); err != nil {

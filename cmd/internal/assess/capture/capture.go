@@ -107,11 +107,11 @@ func Read(ctx context.Context, path string, nodeCertDigests []trust.Digest) (*Su
 	cmd.Stdin = io.TeeReader(file, hash)
 	cmd.Env = []string{"HOME=/nonexistent"}
 	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
+	if err != nil {
+		return nil, fmt.Errorf("reading %s with tshark: %w", path, err)
 	}
 
-	if err != nil {
+	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("reading %s with tshark: %w", path, err)
 	}
 

@@ -187,9 +187,10 @@ func (f sealerFiles) loadKey(c *cobra.Command) (sealer copies.Sealer, _ error) {
 	}
 
 	protector, err := cli.ReadProtector(c)
-	if err == nil {
-		sealer.Key, err = keyfile.LoadSM2(f.keyFile, protector)
+	if err != nil {
+		return sealer, err
 	}
 
+	sealer.Key, err = keyfile.LoadSM2(f.keyFile, protector)
 	return sealer, err
 }

@@ -221,9 +221,13 @@ func readFileUpTo(file string, limit int64) ([]byte, error) {
 	defer f.Close()
 
 	data, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if err == nil && int64(len(data)) > limit {
+	if err != nil {
+		return data, err
+	}
+
+	if int64(len(data)) > limit {
 		return nil, trust.Refuse(trust.TooLarge, "%s exceeds %d bytes", file, limit)
 	}
 
-	return data, err
+	return data, nil
 }

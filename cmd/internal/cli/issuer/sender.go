@@ -360,12 +360,16 @@ func (s *sender) lookupStatus(ctx context.Context, request api.StatusRequest) (a
 // lookupStatusWithSubject returns the authority's own status and subject for an identifier.
 func (s *sender) lookupStatusWithSubject(ctx context.Context, request api.StatusRequest) (api.CredentialStatus, error) {
 	status, err := s.lookupStatus(ctx, request)
-	if err == nil && status.Subject.IsZero() {
-		err = fmt.Errorf(
+	if err != nil {
+		return status, err
+	}
+
+	if status.Subject.IsZero() {
+		return status, fmt.Errorf(
 			"the node at %s returned no subject: the token is not an authority's, or the node is in another province",
 			s.nodeClient.BaseURL(),
 		)
 	}
 
-	return status, err
+	return status, nil
 }

@@ -83,8 +83,12 @@ func (l remoteLog) Lookup(licenceID string) (trust.Subject, statuslog.State, err
 		l.ctx,
 		api.StatusRequest{Identifier: licenceID, Consistency: "linearizable"},
 	)
-	if err != nil || len(status.Statuses) == 0 {
+	if err != nil {
 		return status.Subject, statuslog.State{}, err
+	}
+
+	if len(status.Statuses) == 0 {
+		return status.Subject, statuslog.State{}, nil
 	}
 
 	state, err := l.State(status.Subject)
@@ -161,8 +165,12 @@ func (s *sender) supersedeLowerVersions(ctx context.Context, issuance statement.
 	}
 
 	events, err := s.expandStatements(ctx, issuance)
-	if err != nil || len(events) == 1 {
+	if err != nil {
 		return err
+	}
+
+	if len(events) == 1 {
+		return nil
 	}
 
 	previews, err := s.previewEvents(ctx, events[1:])

@@ -42,11 +42,15 @@ func (s *sender) previewRequest(ctx context.Context, request api.Events) ([]api.
 	previews, err := retryWhileBusy(ctx, s.notices, func() ([]api.EventPreview, error) {
 		return s.nodeClient.Preview(ctx, s.token, request)
 	})
-	if err == nil && len(previews) != len(request.Events) {
-		err = fmt.Errorf("the node previewed %d of %d events", len(previews), len(request.Events))
+	if err != nil {
+		return previews, err
 	}
 
-	return previews, err
+	if len(previews) != len(request.Events) {
+		return previews, fmt.Errorf("the node previewed %d of %d events", len(previews), len(request.Events))
+	}
+
+	return previews, nil
 }
 
 // needsApproval reports whether the events with these previews must be proposed.

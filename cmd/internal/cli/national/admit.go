@@ -129,8 +129,12 @@ func (w *workspace) logToContinue(
 	request []byte,
 ) (*national.LogState, error) {
 	parsedRequest, _, err := province.ReadRequest(request)
-	if err != nil || !coord.NeedsNewEpoch(parsedRequest) {
+	if err != nil {
 		return nil, err
+	}
+
+	if !coord.NeedsNewEpoch(parsedRequest) {
+		return nil, nil
 	}
 
 	nodeLogs, err := fetchNodeLogs(

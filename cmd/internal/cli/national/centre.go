@@ -53,10 +53,11 @@ func (o *centreOptions) createCoordinator(
 	}
 
 	nodes, err := province.LayOutNodes(o.hosts, o.basePort, o.nodeCount)
-	if err == nil {
-		err = keydir.Create(o.dir) // so that a mistake leaves no coordinator behind
+	if err != nil {
+		return nil, err
 	}
 
+	err = keydir.Create(o.dir) // so that a mistake leaves no coordinator behind
 	if err != nil {
 		return nil, err
 	}
@@ -72,9 +73,10 @@ func (o *centreOptions) createCoordinator(
 	}
 
 	request, err := keydir.ReadFile(filepath.Join(o.dir, province.RequestFile))
-	if err == nil {
-		_, err = coord.Admit(request, coordinator.AdmissionTerms{}, protector, cli.Now())
+	if err != nil {
+		return coord, err
 	}
 
+	_, err = coord.Admit(request, coordinator.AdmissionTerms{}, protector, cli.Now())
 	return coord, err
 }

@@ -41,8 +41,12 @@ func (w *workspace) chooseNodeAndSync() error {
 			members = withDraftAddresses(lastList.Provinces, members)
 		}
 
-		if err := w.chooseNode(members); err != nil || (w.hasProbedNode && w.nodeAddresses == previousNode) {
+		if err := w.chooseNode(members); err != nil {
 			return err
+		}
+
+		if w.hasProbedNode && w.nodeAddresses == previousNode {
+			return nil
 		}
 
 		w.hasProbedNode = false

@@ -74,7 +74,11 @@ func fetchCurrentTrustList(
 	}
 
 	trustList, err := cli.FetchTrustList(ctx, node, province, h.TrustList.Digest)
-	if err == nil && trustList.Province != province {
+	if err != nil {
+		return trustList, err
+	}
+
+	if trustList.Province != province {
 		return nil, trust.Refuse(
 			trust.ForeignProvince,
 			"the trust list belongs to %s, expected %s",
@@ -83,7 +87,7 @@ func fetchCurrentTrustList(
 		)
 	}
 
-	return trustList, err
+	return trustList, nil
 }
 
 func (ai anchorImpact) print(w i18n.Printer) {

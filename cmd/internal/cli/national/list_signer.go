@@ -226,12 +226,14 @@ func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Documen
 	}
 
 	signedLists, err := session.Sign(signingSteps)
-	if err == nil && localCopy != nil {
-		err = localCopy.save(signedLists[len(signedLists)-1].Raw)
-	}
-
 	if err != nil {
 		return err
+	}
+
+	if localCopy != nil {
+		if err := localCopy.save(signedLists[len(signedLists)-1].Raw); err != nil {
+			return err
+		}
 	}
 
 	cli.PrintTargetNode(ls.cmd, ls.firstNode())
@@ -297,8 +299,12 @@ func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Documen
 			w.Printf("the list is saved in %s, for any province that is new or has new keys\n", savedListFile)
 		}
 	})
-	if err != nil || ls.cmd.Name() != "sign" { // an emergency list deliberately omits the draft's changes
+	if err != nil {
 		return err
+	}
+
+	if ls.cmd.Name() != "sign" { // an emergency list deliberately omits the draft's changes
+		return nil
 	}
 
 	return ls.checkIncludesDraftChanges(doc)

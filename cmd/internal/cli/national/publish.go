@@ -125,11 +125,17 @@ func (w *workspace) checkIncludesDraftChanges(d *national.Document) error {
 func (w *workspace) sendList(address string, d *national.Document) (alreadyPresent bool, err error) {
 	cli.PrintTargetNode(w.cmd, address)
 	alreadyPresent, err = cli.CallNode(address, func(n *client.Client) (bool, error) { return w.sendListChain(n, d) })
-	if err == nil && w.coord != nil && w.coord.IsListInProgress(d.Digest) {
-		err = w.coord.MarkPublished()
+	if err != nil {
+		return alreadyPresent, err
 	}
 
-	return alreadyPresent, err
+	if w.coord != nil && w.coord.IsListInProgress(d.Digest) {
+		if err := w.coord.MarkPublished(); err != nil {
+			return alreadyPresent, err
+		}
+	}
+
+	return alreadyPresent, nil
 }
 
 // sendListChain sends every list up to newestList, starting after the node's current list or with

@@ -135,8 +135,12 @@ func (o *showOutput) loadFromDir(coord *coordinator.Coordinator, number uint64) 
 }
 
 func (o *showOutput) loadFromNode(src listSource, number uint64) (err error) {
-	if o.document, err = src.FetchList(number); err != nil || number > 0 {
+	if o.document, err = src.FetchList(number); err != nil {
 		return err
+	}
+
+	if number > 0 {
+		return nil
 	}
 
 	envelopes, err := src.FetchDrafts()

@@ -144,11 +144,11 @@ func (ls *listSigner) signFile(file, predecessorFile string) error {
 	}
 
 	signedCopy, err := coordinator.SignListCopy(doc, predecessor, keyPath, protector, ls.isDiscarded)
-	if err == nil {
-		err = keydir.WriteFile(file, signedCopy)
+	if err != nil {
+		return err
 	}
 
-	if err != nil {
+	if err := keydir.WriteFile(file, signedCopy); err != nil {
 		return err
 	}
 
@@ -251,8 +251,12 @@ func (ls *listSigner) signInCoordinatorDir(coord *coordinator.Coordinator, file 
 	}
 
 	updateFileUnlessError := func(err error) error {
-		if err != nil || file == "" {
+		if err != nil {
 			return err
+		}
+
+		if file == "" {
+			return nil
 		}
 
 		signedList, err := coord.NextList(now, validityDays)

@@ -62,8 +62,12 @@ func newBackupSaveCommand() *cobra.Command {
 		out := saveOutput{args[0], size, label}
 		err = cli.Emitf(c, out, "%s: %d bytes, the state of %s at entry %d\n",
 			out.File, out.Bytes, out.Province, out.Index)
-		if err != nil || label.RecordsMissing == "" {
+		if err != nil {
 			return err
+		}
+
+		if label.RecordsMissing == "" {
+			return nil
 		}
 
 		cli.Stderr(c).Printf("incomplete: the backup is missing the query records of %s, which did not respond\n",

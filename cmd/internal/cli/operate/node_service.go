@@ -143,8 +143,12 @@ func (s *systemdService) setUp(out *installOutput, keys config.Keys, shouldStart
 		return nil
 	}
 
-	if err := s.runCommand(nil, "systemctl", "daemon-reload"); err != nil || !shouldStart {
+	if err := s.runCommand(nil, "systemctl", "daemon-reload"); err != nil {
 		return err
+	}
+
+	if !shouldStart {
+		return nil
 	}
 
 	for _, verb := range []string{"enable", "restart"} {

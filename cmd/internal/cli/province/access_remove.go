@@ -78,8 +78,12 @@ func (r *accessRemoval) matchesEntry(e access.Principal) bool {
 // removeFromDraft removes the entries from access.yaml.
 func (r *accessRemoval) removeFromDraft(p *province.Province) error {
 	entries, err := access.ListPrincipals(p.AccessFilePath())
-	if err != nil || !slices.ContainsFunc(entries, r.matchesEntry) {
+	if err != nil {
 		return err
+	}
+
+	if !slices.ContainsFunc(entries, r.matchesEntry) {
+		return nil
 	}
 
 	removedCount, err := access.RemovePrincipals(p.AccessFilePath(), r.nameOrDigest)

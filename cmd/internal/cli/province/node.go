@@ -78,8 +78,12 @@ func (out *nodeChangeOutput) recordClusterResult(err error) error {
 
 // emit prints the result. It returns exitPending if the cluster has not applied the change yet.
 func (out *nodeChangeOutput) emit(c *cobra.Command, print func(i18n.Printer)) error {
-	if err := cli.Emit(c, out, print); err != nil || out.Cluster {
+	if err := cli.Emit(c, out, print); err != nil {
 		return err
+	}
+
+	if out.Cluster {
+		return nil
 	}
 
 	return cli.ExitCodeError(exitPending)
@@ -210,8 +214,12 @@ func findOrAddNode(
 		return node, errors.New("unexpected arguments: a node takes only its host; to add a mirror, pass --mirror")
 	}
 
-	if err != nil || alreadyAdded {
+	if err != nil {
 		return node, err
+	}
+
+	if alreadyAdded {
+		return node, nil
 	}
 
 	if _, err := p.Node(args[0]); err == nil {

@@ -46,15 +46,17 @@ not mean that you have passed the assessment.`
 	c.MarkFlagsRequiredTogether("release", "release-key")
 	return cli.SetAction(c, func([]string) error {
 		cfg, err := cli.LoadConfig(resolveConfigFile())
-		if err == nil && cli.PassphraseFile(c) != "" {
-			err = cli.ReadNodePassphrase(c, cfg)
-		}
-
-		if err == nil {
-			err = readAssessorFiles(&opts, *auditKeysFile, *checkpointFile, *releaseKeyFile)
-		}
-
 		if err != nil {
+			return err
+		}
+
+		if cli.PassphraseFile(c) != "" {
+			if err := cli.ReadNodePassphrase(c, cfg); err != nil {
+				return err
+			}
+		}
+
+		if err := readAssessorFiles(&opts, *auditKeysFile, *checkpointFile, *releaseKeyFile); err != nil {
 			return err
 		}
 
@@ -82,20 +84,33 @@ not mean that you have passed the assessment.`
 
 func readAssessorFiles(opts *assess.Options, auditKeysFile, checkpointFile, releaseKeyFile string) (err error) {
 	opts.ProgramFile, err = os.Executable()
-	if err == nil && auditKeysFile != "" {
-		opts.AuditKeys, err = auditlog.ReadPublicKeys(auditKeysFile)
+	if err != nil {
+		return err
 	}
 
-	if err == nil && checkpointFile != "" {
+	if auditKeysFile != "" {
+		opts.AuditKeys, err = auditlog.ReadPublicKeys(auditKeysFile)
+		if err != nil {
+			return err
+		}
+	}
+
+	if checkpointFile != "" {
 		opts.Checkpoints = make([]auditlog.Witness, 1)
 		opts.Checkpoints[0], err = auditlog.ReadCheckpoint(checkpointFile)
+		if err != nil {
+			return err
+		}
 	}
 
-	if err == nil && releaseKeyFile != "" {
+	if releaseKeyFile != "" {
 		opts.ReleaseKey, err = keydir.ParseFile(releaseKeyFile, release.ParseKey)
+		if err != nil {
+			return err
+		}
 	}
 
-	return err
+	return nil
 }
 
 func writeAssessment(dir string, r *assess.Report) error {

@@ -140,8 +140,12 @@ that are marked as signed.`
 }
 
 func auditResultError(r *auditlog.Report) error {
-	if err := r.Err(); err != nil || r.IsProven() {
+	if err := r.Err(); err != nil {
 		return err
+	}
+
+	if r.IsProven() {
+		return nil
 	}
 
 	return cli.ExitCodeError(cli.ExitIndeterminate)
@@ -294,15 +298,20 @@ func exportAuditLog(
 			omissionEntryCount++
 		}
 
-		if err := c.Context().Err(); err != nil || !filter.matches(&record.Entry) {
+		if err := c.Context().Err(); err != nil {
 			return err
 		}
 
-		text, err := strictjson.Marshal(record)
-		if err == nil {
-			_, err = out.Write(append(text, '\n'))
+		if !filter.matches(&record.Entry) {
+			return nil
 		}
 
+		text, err := strictjson.Marshal(record)
+		if err != nil {
+			return err
+		}
+
+		_, err = out.Write(append(text, '\n'))
 		return err
 	})
 	if err := errors.Join(err, out.Flush()); err != nil {
@@ -334,14 +343,16 @@ func newAuditCheckpointCommand() *cobra.Command {
 	)
 	return cli.WithNode(c, cli.OperatorTokenUsage, func(n *client.Client, token string, _ []string) error {
 		checkpoint, err := client.AuditCheckpoint(c.Context(), n, token)
-		if err == nil {
-			checkpoint, err = auditlog.AddFetchTime(checkpoint, cli.Now())
+		if err != nil {
+			return err
 		}
 
-		if err == nil {
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n", checkpoint)
+		checkpoint, err = auditlog.AddFetchTime(checkpoint, cli.Now())
+		if err != nil {
+			return err
 		}
 
+		_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n", checkpoint)
 		return err
 	})
 }

@@ -31,8 +31,12 @@ func newKeysReportCommand() *cobra.Command {
 	c.MarkFlagsMutuallyExclusive("socket", "dir")
 	emitReport := func(r *keyclient.Report) error {
 		err := cli.Emit(c, r, func(w i18n.Printer) { printKeyReport(w, r) })
-		if err != nil || r.UsageLog.Problem == "" {
+		if err != nil {
 			return err
+		}
+
+		if r.UsageLog.Problem == "" {
+			return nil
 		}
 
 		return cli.ExitCodeError(cli.ExitRefused)

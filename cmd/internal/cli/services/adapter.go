@@ -111,8 +111,12 @@ func openAdapter(url, tokenFile, caFile string) (*upstream.Client, error) {
 		config.Store{Dialect: config.AdapterDialect, Address: url, TokenFile: tokenFile},
 		cli.KeyServerProtector(),
 	)
-	if err != nil || caFile == "" {
+	if err != nil {
 		return store, err
+	}
+
+	if caFile == "" {
+		return store, nil
 	}
 
 	caPEM, err := keydir.ReadFile(caFile)
@@ -202,11 +206,11 @@ a real licence store.`
 		}
 
 		var cfg licenseapp.Config
-		var storeAdapter *licenseapp.Adapter
-		if err = strictjson.Unmarshal(settingsJSON, &cfg); err == nil {
-			storeAdapter, err = licenseapp.New(cfg)
+		if err := strictjson.Unmarshal(settingsJSON, &cfg); err != nil {
+			return fmt.Errorf("%s: %w", *settingsFile, err)
 		}
 
+		storeAdapter, err := licenseapp.New(cfg)
 		if err != nil {
 			return fmt.Errorf("%s: %w", *settingsFile, err)
 		}

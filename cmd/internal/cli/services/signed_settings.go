@@ -102,11 +102,11 @@ func (s serviceSettings) sign(c *cobra.Command, keyFile string) error {
 	}
 
 	signedText, err := signedfile.Sign([]byte(s.flagsText), statement, key)
-	if err == nil {
-		err = keydir.WriteFile(s.Path, signedText)
+	if err != nil {
+		return err
 	}
 
-	if err != nil {
+	if err := keydir.WriteFile(s.Path, signedText); err != nil {
 		return err
 	}
 

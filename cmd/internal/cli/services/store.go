@@ -198,12 +198,12 @@ func newStoreAddCommand() *cobra.Command {
 		cli.PrintTargetDir(c, c.Flag("dir").Value.String())
 		var addedLicences []query.SearchResult
 		for _, name := range files {
-			var licence *licencestore.Licence
 			content, err := keydir.ReadFile(name)
-			if err == nil {
-				licence, err = s.Add(content)
+			if err != nil {
+				return fmt.Errorf("adding %s (%d files already added): %w", name, len(addedLicences), err)
 			}
 
+			licence, err := s.Add(content)
 			if err != nil {
 				return fmt.Errorf("adding %s (%d files already added): %w", name, len(addedLicences), err)
 			}
