@@ -95,7 +95,7 @@ func (c *catchUpJob) fetchLeaves(ctx context.Context, sender peer.ID, leavesCh c
 	sources := c.fetcher.newSourceQueue("status log", c.update.Province, sender)
 	for start := c.storedLog.Size; start < c.pinnedLog.Size; {
 		var subtree fetchedSubtree
-		err := sources.tryEach(ctx, func(source peer.ID) (err error) {
+		err := sources.tryEach(ctx, func(ctx context.Context, source peer.ID) (err error) {
 			subtree, err = c.fetchSubtree(ctx, source, start)
 			return err
 		})

@@ -50,7 +50,7 @@ func answerWith[Q any, M interface {
 // asked for leaves.
 func (c *cluster) serveListsOf(truth *fakeRegistry) {
 	answerWith(c, wire.ListProtocol, func(q *wire.ListRequest) wire.Message {
-		return &wire.ListResponse{Patch: must((&listPatcher{store: truth}).makePatch(q)).raw}
+		return &wire.ListResponse{Patch: must(newListPatcher(truth).makePatch(q)).raw}
 	})
 }
 

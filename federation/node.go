@@ -87,7 +87,7 @@ func New(cfg Config) (*Node, error) {
 		localProvince: cfg.LocalProvince,
 		registry:      reg,
 		net:           net,
-		patcher:       &listPatcher{store: reg},
+		patcher:       newListPatcher(reg),
 		subjectKeys:   cfg.SubjectKeys,
 		usageRecords:  cfg.UsageRecords,
 	}

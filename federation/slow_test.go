@@ -156,6 +156,31 @@ func TestSlowRelayIsLeft(t *testing.T) {
 	})
 }
 
+// A relay that needs longer than its turn for one response is left. If all relays are that slow, the
+// turns grow until one of them finishes.
+func TestRelayTurnsGrow(t *testing.T) {
+	for name, test := range map[string]struct {
+		slowRelays []trust.Province
+		within     time.Duration
+	}{
+		"one slow relay":   {[]trust.Province{gd}, firstRelayTurn + time.Minute},
+		"only slow relays": {[]trust.Province{gd, sc}, 4 * firstRelayTurn},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				w := startWithRelays(t, manyLeaves(16, 120<<10)) // one subtree, which trickles for over 9 minutes
+				for _, relay := range test.slowRelays {
+					w.at[relay].trickleLog(w.at[sh].reg)
+				}
+
+				w.relayHead()
+				later(test.within)
+				w.holds(zj, sh)
+			})
+		})
+	}
+}
+
 // While one peer trickles an exchange, the periodic exchanges with other provinces continue.
 func TestTricklingExchangeDelaysNoOtherProvince(t *testing.T) {
 	bubble(t, func(t *testing.T) {
@@ -266,7 +291,7 @@ func TestPatcherSharesWorkAndIsolatesProvinces(t *testing.T) {
 		store := &blockingStore{Store: reg, blockedProvince: gd, releaseCh: make(chan struct{})}
 		defer close(store.releaseCh)
 
-		patcher := &listPatcher{store: store}
+		patcher := newListPatcher(store)
 		for _, request := range []struct {
 			requester trust.Province
 			digest    trust.Digest
@@ -283,6 +308,32 @@ func TestPatcherSharesWorkAndIsolatesProvinces(t *testing.T) {
 		request := &wire.ListRequest{Province: sh, Digest: reg.View().Provinces[sh].List.Digest}
 		if patch, err := patcher.patchFor(t.Context(), zj, request); err != nil || len(patch.raw) == 0 {
 			t.Errorf("patchFor() of another province = %d bytes, %v; want a patch", len(patch.raw), err)
+		}
+	})
+}
+
+func TestPatcherWaitsForMemory(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		reg := newWorld(t, sh).at[sh].reg
+		patcher := newListPatcher(reg)
+		patcher.memory.TryAcquire(maxPatchingBytes) // as if other provinces were getting large lists
+
+		var isDone atomic.Bool
+		go func() {
+			request := &wire.ListRequest{Province: sh, Digest: reg.View().Provinces[sh].List.Digest}
+			_, err := patcher.patchFor(t.Context(), zj, request)
+			isDone.Store(err == nil)
+		}()
+
+		later(time.Second)
+		if isDone.Load() {
+			t.Error("a patch was made beyond the memory limit")
+		}
+
+		patcher.memory.Release(maxPatchingBytes)
+		later(time.Second)
+		if !isDone.Load() {
+			t.Error("no patch was made after the memory became free")
 		}
 	})
 }

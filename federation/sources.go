@@ -17,38 +17,51 @@ import (
 // sourceRetryDelay is the pause before a source is asked again after a network error.
 const sourceRetryDelay = 500 * time.Millisecond
 
+// firstRelayTurn is how long a relay may take for one response while other sources remain. A relay that
+// sends just enough to avoid the timeout could otherwise withhold the trust list of an unreachable
+// province for hours. The turn doubles whenever it runs out, so an honest transfer on a slow link
+// still completes.
+const firstRelayTurn = 5 * time.Minute
+
+var errRelayTurnOver = errors.New("the relay's turn is over")
+
+// A fetchFunc requests data from one source and verifies the response.
+type fetchFunc func(ctx context.Context, source peer.ID) error
+
 // A sourceQueue holds the peers to ask for the data that a province's head pins, in order. It is
 // not safe for concurrent use.
 type sourceQueue struct {
-	fetcher  *fetcher
-	province trust.Province
-	sender   peer.ID // of the head; may be empty
-	ids      []peer.ID
-	failedAt map[peer.ID]time.Time // for sources whose latest request had a network error
-	failures fetchError
+	fetcher   *fetcher
+	province  trust.Province
+	sender    peer.ID // of the head; may be empty
+	ids       []peer.ID
+	failedAt  map[peer.ID]time.Time // for sources whose latest request had a network error
+	failures  fetchError
+	relayTurn time.Duration // see firstRelayTurn
 }
 
 func (f *fetcher) newSourceQueue(dataKind string, province trust.Province, sender peer.ID) *sourceQueue {
 	return &sourceQueue{
-		fetcher:  f,
-		province: province,
-		sender:   sender,
-		ids:      f.net.FetchSourcesFor(province, sender),
-		failedAt: make(map[peer.ID]time.Time),
-		failures: fetchError{dataKind: dataKind, province: province},
+		fetcher:   f,
+		province:  province,
+		sender:    sender,
+		ids:       f.net.FetchSourcesFor(province, sender),
+		failedAt:  make(map[peer.ID]time.Time),
+		failures:  fetchError{dataKind: dataKind, province: province},
+		relayTurn: firstRelayTurn,
 	}
 }
 
 // tryEach calls fetch for one source after another, until it succeeds. That source stays at the
 // front of the queue. If no source is left, tryEach returns a *fetchError.
-func (q *sourceQueue) tryEach(ctx context.Context, fetch func(source peer.ID) error) error {
+func (q *sourceQueue) tryEach(ctx context.Context, fetch fetchFunc) error {
 	for len(q.ids) > 0 {
 		source := q.ids[0]
 		if failedAt, ok := q.failedAt[source]; ok {
 			_ = delay.Sleep(ctx, sourceRetryDelay-time.Since(failedAt)) // fetch checks ctx
 		}
 
-		err := fetch(source)
+		err := q.fetchWithinTurn(ctx, source, fetch)
 		if err == nil {
 			delete(q.failedAt, source)
 			return nil
@@ -64,10 +77,34 @@ func (q *sourceQueue) tryEach(ctx context.Context, fetch func(source peer.ID) er
 			continue
 		}
 
+		if errors.Is(err, errRelayTurnOver) {
+			q.relayTurn *= 2
+			q.moveToBack()
+			continue
+		}
+
 		q.recordFailure(source, err)
 	}
 
 	return &q.failures
+}
+
+// fetchWithinTurn calls fetch. It returns errRelayTurnOver if source is a relay that takes too long.
+func (q *sourceQueue) fetchWithinTurn(ctx context.Context, source peer.ID, fetch fetchFunc) error {
+	if len(q.ids) == 1 || !q.fetcher.isRelay(source, q.province) {
+		return fetch(ctx, source)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, q.relayTurn)
+	defer cancel()
+
+	turnEndsAt, _ := ctx.Deadline()
+	err := fetch(ctx, source)
+	if err != nil && !time.Now().Before(turnEndsAt) { // the stream's deadline may expire before ctx is done
+		return errRelayTurnOver
+	}
+
+	return err
 }
 
 // recordFailure drops the current source. After a single network error the source only moves to the

@@ -95,7 +95,8 @@ func (f *fetcher) fetchTrustList(
 		f.reporter.blameSource(cand.sender, entry.Code, err)
 	}
 
-	err = f.newSourceQueue("trust list", entry.Code, cand.sender).tryEach(ctx, func(source peer.ID) (err error) {
+	sources := f.newSourceQueue("trust list", entry.Code, cand.sender)
+	err = sources.tryEach(ctx, func(ctx context.Context, source peer.ID) (err error) {
 		raw, err = f.fetchTrustListFrom(ctx, source, entry, request)
 		return err
 	})
@@ -219,6 +220,11 @@ func loadList(store Store, province trust.Province, digest trust.Digest) (*dsse.
 		return nil, err
 	}
 
+	return decompressList(compressed)
+}
+
+// decompressList is list.Decompress, except that no data gives an envelope without a payload.
+func decompressList(compressed []byte) (*dsse.Envelope, error) {
 	if len(compressed) == 0 {
 		return new(dsse.Envelope), nil
 	}
