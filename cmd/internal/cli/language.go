@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/node/base/i18n"
-	"github.com/hutong-project/hutong/node/base/loglimit"
 )
 
 // Stdout and Stderr return the streams for text that people read.
@@ -52,15 +51,6 @@ func userSuppliedValues(c *cobra.Command, args []string) (values []string) {
 	}
 
 	return values
-}
-
-// NewServiceLogger returns a JSON logger for a command that serves until it is stopped.
-func NewServiceLogger(c *cobra.Command, level slog.Leveler) *slog.Logger {
-	return slog.New(
-		loglimit.New(
-			commandLanguage(c).LogHandler(slog.NewJSONHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: level})),
-		),
-	)
 }
 
 // NewCommandLogger returns a text logger for a command that a person waits for.

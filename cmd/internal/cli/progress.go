@@ -51,11 +51,12 @@ func NewProgress(c *cobra.Command) *Progress {
 	return &Progress{
 		out:        Stderr(c),
 		disabled:   WantsJSON(c),
-		isTerminal: writesToTerminal(c.ErrOrStderr()) && os.Getenv("TERM") != "dumb",
+		isTerminal: WritesToTerminal(c.ErrOrStderr()) && os.Getenv("TERM") != "dumb",
 	}
 }
 
-func writesToTerminal(w io.Writer) bool {
+// WritesToTerminal reports whether w is a terminal.
+func WritesToTerminal(w io.Writer) bool {
 	file, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(file.Fd()))
 }
@@ -182,7 +183,7 @@ func (p *Progress) removeBar() {
 // Writer returns the writer to use in place of w while the display is running. If w is the terminal
 // that shows the bar, each line appears above the bar as soon as the line is complete.
 func (p *Progress) Writer(w io.Writer) io.Writer {
-	if p.disabled || !p.isTerminal || !writesToTerminal(w) {
+	if p.disabled || !p.isTerminal || !WritesToTerminal(w) {
 		return w
 	}
 

@@ -43,6 +43,7 @@ func Run(root *cobra.Command, args []string, stdin io.Reader, stdout, stderr io.
 
 	err = rewordUsageError(c, err)
 	printError(c, args, err)
+	flushStderr(c)
 	return ExitCode(err)
 }
 

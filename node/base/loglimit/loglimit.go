@@ -1,5 +1,5 @@
-// Package loglimit is a slog.Handler that keeps a persistent problem, such as an unreachable peer,
-// from flooding the log.
+// Package loglimit bounds the cost of logging. Buffer keeps a stalled reader of the log from stalling
+// the process. Handler keeps a persistent problem, such as an unreachable peer, from flooding the log.
 //
 // The first occurrence of a warning or error is logged at once. Repeats are then dropped for a
 // period that doubles up to 16 minutes, and the next one that is logged says how many were omitted.
