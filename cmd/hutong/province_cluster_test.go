@@ -37,6 +37,8 @@ const (
 	licence    = "11100000000013338W011"
 
 	nextPosition = 7 // in the status log of a fakeCluster
+
+	slowRequestCount = 9 // see fakeCluster.hasSlowDisk
 )
 
 // A fakeCluster is two nodes that share their lists and removals, and check lists as nodes do. Each
@@ -56,9 +58,13 @@ type fakeCluster struct {
 		restart  []string
 	}
 	restored trust.Time
-	mirrors  []api.SettingsPeer
-	keys     []trust.Digest // that the nodes have installed; nil: they do not say
-	locksOut bool           // the nodes refuse all settings with api.CodeLocksOut
+	// With a slow disk, the first request for the state after new settings hangs, and the restore is
+	// cleared only after a few more requests.
+	hasSlowDisk  bool
+	slowRequests int // the number of such requests that remain
+	mirrors      []api.SettingsPeer
+	keys         []trust.Digest // that the nodes have installed; nil: they do not say
+	locksOut     bool           // the nodes refuse all settings with api.CodeLocksOut
 }
 
 // newCluster founds a province with two list keys, lists the authority police, and gives the
@@ -199,7 +205,29 @@ func (f *fakeCluster) state(i int) api.SettingsState {
 	return api.SettingsState{InForce: stamp, Replicated: true, Restored: f.restored, Peers: f.mirrors}
 }
 
+// countSlowRequest counts a request for a node's state, and reports whether it hangs.
+func (f *fakeCluster) countSlowRequest() (hangs bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if f.slowRequests == 0 {
+		return false
+	}
+
+	f.slowRequests--
+	if f.slowRequests == 0 {
+		f.restored = 0
+	}
+
+	return f.slowRequests == slowRequestCount-1
+}
+
 func (f *fakeCluster) serve(i int, w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == "/v1/node" && f.countSlowRequest() {
+		<-r.Context().Done()
+		return
+	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
@@ -269,7 +297,12 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 		}
 
 		f.nodes[i].settings = s
-		f.restored = 0
+		if f.hasSlowDisk {
+			f.slowRequests = slowRequestCount
+		} else {
+			f.restored = 0
+		}
+
 		return http.StatusOK, f.state(i)
 	case !operator:
 		return http.StatusUnauthorized, "unauthorized"

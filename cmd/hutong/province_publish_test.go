@@ -166,6 +166,10 @@ func TestAccessRemove(t *testing.T) {
 	f.run(3, "access remove zhao", "repeat this command")
 	f.change(func() { f.nodes[1].down = false })
 	f.run(0, "access list --dir sh", "in force", "removed on the nodes", "not published yet")
+	if out := f.run(0, "access list --dir sh ZHAO", `"zhao"`); strings.Contains(out, `"li"`) {
+		t.Errorf("access list ZHAO = %s, want only zhao", out)
+	}
+
 	f.run(0, publish, `"zhao" has been dropped from the draft`)
 
 	f.run(0, "access remove --dir sh li", "--operator --out hutong.profile")

@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -103,6 +104,7 @@ func (s *stage) person(name string) *person {
 				"HUTONG_LANG=en",
 				"XDG_CONFIG_HOME=" + dir + "-config",
 				"GOCOVERDIR=" + os.Getenv("GOCOVERDIR"),
+				config.TuningVariable + "=diskLimit=2m", // other tests share the disk
 			},
 		}
 		if s.arrive != nil {

@@ -79,10 +79,12 @@ func intern[T ~string](text T) T { return unique.Make(text).Value() }
 // Matches reports whether each of words, which must be in lower case, occurs in the entry's ID, name
 // or authority code, in any case. Every entry matches if there are no words.
 func (e *DirectoryEntry) Matches(words []string) bool {
-	if len(words) == 0 {
-		return true
-	}
+	return len(words) == 0 || ContainsWords(e.ID+" "+e.Name+" "+e.Authority, words)
+}
 
-	text := strings.ToLower(e.ID + " " + e.Name + " " + e.Authority)
+// ContainsWords reports whether each of words, which must be in lower case, occurs in text, in any
+// case.
+func ContainsWords(text string, words []string) bool {
+	text = strings.ToLower(text)
 	return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(text, word) })
 }

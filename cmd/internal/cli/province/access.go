@@ -265,12 +265,17 @@ func newAccessEntry(principal access.Principal, state string) accessEntry {
 }
 
 func newAccessListCommand() *cobra.Command {
-	c := cli.Command("list", cobra.NoArgs, "List the tokens, certificates and mirrors, and whether they are in force")
-	withKeyDirOrProfile(c, func(p *province.Province, flags *nodeFlags, _ []string) error {
+	c := cli.Command("list [WORD...]", cobra.ArbitraryArgs,
+		"List the tokens, certificates and mirrors, or those whose name, role or authority code contains every word, and whether they are in force")
+	withKeyDirOrProfile(c, func(p *province.Province, flags *nodeFlags, args []string) error {
 		entries, err := listAccessEntries(c, p, flags)
 		if err != nil {
 			return err
 		}
+
+		entries = slices.DeleteFunc(entries, func(e accessEntry) bool {
+			return !matchesSearch(args, e.Name, e.Role, e.Authority)
+		})
 
 		return cli.Emit(c, map[string][]accessEntry{"entries": entries}, func(w i18n.Printer) {
 			for _, e := range entries {
@@ -323,10 +328,11 @@ func listAccessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags)
 		draftEntries = currentEntries
 	}
 
+	currentByDigest := indexByDigest(currentEntries)
 	entries = []accessEntry{}
 	for _, principal := range draftEntries {
 		state := stateUnpublished
-		if slices.ContainsFunc(currentEntries, principal.Equal) {
+		if slices.ContainsFunc(currentByDigest[principal.Digest], principal.Equal) {
 			state = stateIfCurrent
 		} else if slices.ContainsFunc(removals, func(r api.Removal) bool { return r.Entry == principal.EntryID() }) {
 			state = stateRemovedOnNodes
@@ -339,17 +345,23 @@ func listAccessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags)
 		return entries, nil // only the nodes can tell that a dropped entry is still in force
 	}
 
+	draftByDigest := indexByDigest(draftEntries)
 	for _, principal := range currentEntries {
-		inDraft := slices.ContainsFunc(
-			draftEntries,
-			func(d access.Principal) bool { return d.Digest == principal.Digest },
-		)
-		if !inDraft {
+		if len(draftByDigest[principal.Digest]) == 0 {
 			entries = append(entries, newAccessEntry(principal, stateDroppedFromDraft))
 		}
 	}
 
 	return entries, nil
+}
+
+func indexByDigest(principals []access.Principal) map[string][]access.Principal {
+	byDigest := make(map[string][]access.Principal, len(principals))
+	for _, principal := range principals {
+		byDigest[principal.Digest] = append(byDigest[principal.Digest], principal)
+	}
+
+	return byDigest
 }
 
 // fetchSettingsInForce returns a node's settings and removals. It does not need a token if the node

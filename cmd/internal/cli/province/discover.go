@@ -137,6 +137,12 @@ func (out discoverOutput) print(w i18n.Printer) {
 	w.Printf("Check every row, then run `hutong province anchor import %s`.\n", out.File)
 }
 
+// matchesSearch reports whether every word in args occurs in one of the fields, in any case.
+func matchesSearch(args []string, fields ...string) bool {
+	words := strings.Fields(strings.ToLower(strings.Join(args, " ")))
+	return list.ContainsWords(strings.Join(fields, " "), words)
+}
+
 func newAnchorListCommand() *cobra.Command {
 	c := cli.Command(
 		"list [WORD...]",
@@ -152,10 +158,8 @@ func newAnchorListCommand() *cobra.Command {
 			return err
 		}
 
-		words := strings.Fields(strings.ToLower(strings.Join(args, " ")))
 		anchors = slices.DeleteFunc(anchors, func(a province.AnchorSummary) bool {
-			entry := list.DirectoryEntry{ID: a.ID, Name: a.Name, Authority: a.Authority}
-			return !entry.Matches(words)
+			return !matchesSearch(args, a.ID, a.Name, a.Authority)
 		})
 
 		return cli.Emit(c, map[string][]province.AnchorSummary{"anchors": anchors}, func(w i18n.Printer) {

@@ -106,8 +106,9 @@ func (s *targetSet) indirectPeers() (peers []api.SettingsPeer) {
 // waitForDocs waits until the nodes have docs.
 func (s *targetSet) waitForDocs(docs expectedDocs) {
 	isSettled := func(t *targetNode) bool {
-		awaitsReplication := docs.settings != nil && t.settingsErr == nil && !t.settingsState().Replicated
-		return docs.matchesTrustList(s, t) && !awaitsReplication
+		hasAcceptedSettings := docs.settings != nil && t.settingsErr == nil
+		isApplyingSettings := !t.settingsState().Replicated || !t.settingsState().Restored.IsZero()
+		return docs.matchesTrustList(s, t) && !(hasAcceptedSettings && isApplyingSettings)
 	}
 
 	s.waitForNodes(isSettled, docs.matchesSettings)
@@ -115,14 +116,23 @@ func (s *targetSet) waitForDocs(docs expectedDocs) {
 
 // waitForNodes polls until nodeDone is true for each reachable node, and peerDone is true for every
 // other member that those nodes have heard from. It does not wait for mirrors, which fetch the
-// settings with their next report.
+// settings with their next report. A node that times out is asked again, because it was reachable a
+// moment ago and may only have a slow disk.
 func (s *targetSet) waitForNodes(nodeDone func(*targetNode) bool, peerDone func(api.SettingsStamp) bool) {
 	nodeLags := func(t *targetNode) bool { return !nodeDone(t) }
 	peerLags := func(p api.SettingsPeer) bool { return !p.Mirror && !p.LastContact.IsZero() && !peerDone(p.Has) }
 
+	awaitedNodes := s.reachable()
 	s.pollUntil(pollInterval, func() bool {
-		if s.refreshStates() != nil {
-			return true // no node is left to wait for
+		for _, t := range awaitedNodes {
+			if t.timedOut {
+				t.stateErr = nil
+			}
+		}
+
+		s.forEachReachable(s.refreshState)
+		if slices.ContainsFunc(awaitedNodes, func(t *targetNode) bool { return t.timedOut }) {
+			return false
 		}
 
 		return !slices.ContainsFunc(s.reachable(), nodeLags) && !slices.ContainsFunc(s.indirectPeers(), peerLags)

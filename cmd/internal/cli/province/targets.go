@@ -64,6 +64,7 @@ type targetNode struct {
 	address     string
 	state       api.NodeState
 	stateErr    error // why the node is no longer contacted
+	timedOut    bool  // whether stateErr is a timeout
 	settingsErr error // why the node did not accept the settings; it may still accept a list
 }
 
@@ -180,8 +181,9 @@ func (s *targetSet) refreshState(t *targetNode) {
 	defer cancel()
 
 	t.state, t.stateErr = t.Node(ctx)
+	t.timedOut = errors.Is(t.stateErr, context.DeadlineExceeded)
 	switch {
-	case errors.Is(t.stateErr, context.DeadlineExceeded):
+	case t.timedOut:
 		t.stateErr = fmt.Errorf("no response within %s; check the machine and the network", nodeStateTimeout)
 	case t.stateErr != nil || s.allowAnyProvince:
 	case t.state.Kind != api.KindNode:
