@@ -43,6 +43,11 @@ func (r *Report) checkListSize(size *api.TrustListSize) {
 		warn(fmt.Sprintf("the trust list compresses to %d MiB, and the limit is %d MiB",
 			size.CompressedBytes>>20, list.MaxCompressedBytes>>20))
 	}
+
+	if isNearLimit(size.SignatureChecks, list.MaxSignatureChecks) {
+		warn(fmt.Sprintf("the trust list may need up to %d signature checks, and the limit is %d",
+			size.SignatureChecks, list.MaxSignatureChecks))
+	}
 }
 
 // checkSettingsSize warns about each limit that the province settings are approaching.

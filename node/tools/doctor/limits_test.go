@@ -23,6 +23,7 @@ func TestWarnsNearLimits(t *testing.T) {
 		"anchors":        {list: api.TrustListSize{Anchors: 80_000}, want: "the limit is 100000"},
 		"list bytes":     {list: api.TrustListSize{Bytes: 103 << 20}, want: "the limit is 128 MiB"},
 		"compressed":     {list: api.TrustListSize{CompressedBytes: 24 << 20}, want: "the limit is 30 MiB"},
+		"signatures":     {list: api.TrustListSize{SignatureChecks: 160_000}, want: "the limit is 200000"},
 		"entries":        {settings: api.SettingsState{Entries: 40_000}, want: "the limit is 50000"},
 		"settings bytes": {settings: api.SettingsState{Bytes: 13 << 20}, want: "the limit is 16 MiB"},
 	} {

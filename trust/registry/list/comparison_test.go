@@ -1,6 +1,7 @@
 package list_test
 
 import (
+	"crypto/rand"
 	"fmt"
 	"reflect"
 	"slices"
@@ -99,6 +100,26 @@ func TestComparisonVerifiesOnlyNewCertificates(t *testing.T) {
 		if got.AcceptedCount != want {
 			t.Errorf("forgery %d: %d anchors count, want %d", change, got.AcceptedCount, want)
 		}
+	}
+}
+
+func TestSignatureChecksCountEachKeyOfACA(t *testing.T) {
+	roots := []*certs.Certificate{root()}
+	checksOf := func(l *list.List) int {
+		return list.Evaluate(signed(t, l, 0, 1), entry(), roots).ToIndexed().SignatureChecks()
+	}
+
+	l := list1()
+	if got := checksOf(l); got != len(l.Anchors) {
+		t.Errorf("SignatureChecks() = %d, want one for each of %d anchors", got, len(l.Anchors))
+	}
+
+	// The issuer of the anchor "leaf" gets a second key.
+	template := certs.Template{CommonName: "CA below", IsCA: true, PathLen: -1, NotBefore: start, NotAfter: start + day}
+	rekeyedCA := must(certs.Issue(rand.Reader, template, key(15).Public(), must(certs.Parse(pkiOnce().ca)), key(11)))
+	l.Anchors = append(l.Anchors, anchor("rekeyed", rekeyedCA))
+	if got, want := checksOf(l), len(l.Anchors)+1; got != want {
+		t.Errorf("SignatureChecks() with a second key = %d, want %d", got, want)
 	}
 }
 

@@ -79,3 +79,28 @@ func (h *Indexed) Size() (envelopeBytes, storedBytes int) {
 	h.recordLoadErr(err)
 	return SizeOf(data), len(data)
 }
+
+// SignatureChecks estimates how many of MaxSignatureChecks the list can need. An anchor that does not
+// identify its issuer's key is checked against each listed key of that CA, so the estimate counts all
+// of those keys for an accepted end entity, and one check for any other anchor. It parses only the CAs.
+func (h *Indexed) SignatureChecks() int {
+	cas := h.loadCAs()
+	table := h.loadTable()
+	if table == nil {
+		return 0
+	}
+
+	keysByName := groupKeysByName(cas.certificates)
+	checks := 0
+	for pos, outcome := range table.ByAnchor {
+		isEndEntityWithCA := outcome != outcomeRefused && table.flags[pos].isEndEntity() && len(cas.chains[outcome]) > 0
+		if !isEndEntityWithCA {
+			checks++
+			continue
+		}
+
+		checks += len(keysByName[cas.chains[outcome][0].Subject()])
+	}
+
+	return checks
+}

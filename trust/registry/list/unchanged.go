@@ -56,15 +56,7 @@ func (c *Comparison) findingsFromRepresentatives(
 // chargeWorstCase charges the most that the represented anchors could cost in a full evaluation:
 // one signature for each key of their issuer's name.
 func (r *representedAnchors) chargeWorstCase(certificates, cas []*certs.Certificate, b *budget.Budget) error {
-	keysByName := map[certs.Name]map[trust.KeyID]bool{}
-	for _, ca := range cas {
-		if keysByName[ca.Subject()] == nil {
-			keysByName[ca.Subject()] = map[trust.KeyID]bool{}
-		}
-
-		keysByName[ca.Subject()][ca.CanonicalKeyID()] = true
-	}
-
+	keysByName := groupKeysByName(cas)
 	for _, a := range r.byPos {
 		if !a.isRepresented {
 			continue
@@ -82,6 +74,20 @@ func (r *representedAnchors) chargeWorstCase(certificates, cas []*certs.Certific
 	}
 
 	return nil
+}
+
+// groupKeysByName returns the distinct keys of each CA.
+func groupKeysByName(cas []*certs.Certificate) map[certs.Name]map[trust.KeyID]bool {
+	keysByName := map[certs.Name]map[trust.KeyID]bool{}
+	for _, ca := range cas {
+		if keysByName[ca.Subject()] == nil {
+			keysByName[ca.Subject()] = map[trust.KeyID]bool{}
+		}
+
+		keysByName[ca.Subject()][ca.CanonicalKeyID()] = true
+	}
+
+	return keysByName
 }
 
 // rowAt returns the index row of the represented anchor at pos in l, without its span.
