@@ -7,6 +7,10 @@ import "time"
 // pages of other origins. Such pages cannot send the header.
 const LoginHeader = "Hutong-Login"
 
+// TokenIgnoredHeader, with the value true, is set in the response to a verification whose access
+// token is unknown or is not a requester's. The verdict is the same, but its usage record is anonymous.
+const TokenIgnoredHeader = "Hutong-Token-Ignored"
+
 // A Challenge is the first part of the nonce of a signed request. All nodes of the cluster accept
 // it for as long as the node that issued it keeps running.
 type Challenge struct {

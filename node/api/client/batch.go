@@ -136,12 +136,12 @@ func (b *batchVerification) sendChunk(ctx context.Context, chunk []byte) error {
 	}
 
 	r := request{
-		path:        b.path,
-		token:       b.token,
-		contentType: api.NDJSONMediaType,
-		timeout:     noTimeout,
-		target:      b.target,
-		retry:       retryReadOnly,
+		path:          b.path,
+		token:         b.token,
+		contentType:   api.NDJSONMediaType,
+		isLongRunning: true,
+		target:        b.target,
+		retry:         retryReadOnly,
 	}
 	for start := time.Now(); ; {
 		err := b.client.doWithFailover(

@@ -41,7 +41,7 @@ func exportedCalls() (names []string) {
 				!f.Name.IsExported() ||
 				strings.HasSuffix(path, "_test.go") ||
 				f.Name.Name == "RetryWhileBusy" ||
-				f.Name.Name == "WithSigner" {
+				(f.Recv == nil && strings.HasPrefix(f.Name.Name, "With")) {
 				continue
 			}
 

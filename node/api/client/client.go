@@ -356,10 +356,10 @@ func (c *Client) ImportCRL(ctx context.Context, token string, der []byte) (api.C
 // PublishNationalList submits a national list. It waits like PublishTrustList.
 func (c *Client) PublishNationalList(ctx context.Context, envelope []byte) (api.ListAccepted, error) {
 	return call[api.ListAccepted](ctx, c, request{
-		path:        "/v1/national-list",
-		isLongWrite: true,
-		body:        bytes.NewReader(envelope),
-		retry:       retryIdempotent,
+		path:          "/v1/national-list",
+		isLongRunning: true,
+		body:          bytes.NewReader(envelope),
+		retry:         retryIdempotent,
 	})
 }
 
@@ -368,10 +368,10 @@ func (c *Client) PublishNationalList(ctx context.Context, envelope []byte) (api.
 // probes.
 func (c *Client) PublishTrustList(ctx context.Context, envelope []byte) (api.ListAccepted, error) {
 	return call[api.ListAccepted](ctx, c, request{
-		path:        "/v1/trust-lists",
-		isLongWrite: true,
-		body:        bytes.NewReader(envelope),
-		retry:       retryIdempotent,
+		path:          "/v1/trust-lists",
+		isLongRunning: true,
+		body:          bytes.NewReader(envelope),
+		retry:         retryIdempotent,
 	})
 }
 
@@ -386,10 +386,10 @@ func (c *Client) Federation(ctx context.Context, token string) (api.FederationSt
 	return call[api.FederationState](ctx, c, request{path: "/v1/federation", token: token, target: firstNode})
 }
 
-// Snapshot writes a backup to w, without a time limit, and returns its size. Only verifying the
-// backup's digest proves it complete.
+// Snapshot writes a backup to w and returns its size. It waits like PublishTrustList. Only verifying
+// the backup's digest proves it complete.
 func (c *Client) Snapshot(ctx context.Context, token string, w io.Writer) (int64, error) {
-	return download(ctx, c, request{path: "/v1/snapshot", token: token, timeout: noTimeout}, w)
+	return download(ctx, c, request{path: "/v1/snapshot", token: token, isLongRunning: true}, w)
 }
 
 // Status looks up a credential by its status handle (32 hexadecimal digits).

@@ -70,6 +70,10 @@ func (c *Client) doWithFailover(ctx context.Context, r request, attempt attemptF
 		return ErrNoNode
 	}
 
+	if r.isLongRunning {
+		attempt = c.withKeepAlive(attempt)
+	}
+
 	if c.pool.hasOneEndpoint() || (r.target == firstNode && r.token == "") {
 		ctx, watchdog := api.WatchRequest(ctx, c.timeLimit(r))
 		defer watchdog.Stop()

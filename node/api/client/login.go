@@ -26,6 +26,21 @@ func WithSigner(ctx context.Context, s *api.RequestSigner) context.Context {
 	return context.WithValue(ctx, signerKey{}, s)
 }
 
+type tokenIgnoredKey struct{}
+
+// WithTokenIgnoredHook returns a context in which a verification calls hook if the node has ignored
+// its access token; see api.TokenIgnoredHeader. hook may be called concurrently.
+func WithTokenIgnoredHook(ctx context.Context, hook func()) context.Context {
+	return context.WithValue(ctx, tokenIgnoredKey{}, hook)
+}
+
+func reportIgnoredToken(ctx context.Context, resp *http.Response) {
+	hook, hasHook := ctx.Value(tokenIgnoredKey{}).(func())
+	if hasHook && resp.Header.Get(api.TokenIgnoredHeader) != "" {
+		hook()
+	}
+}
+
 func (c *Client) signerFor(ctx context.Context) *api.RequestSigner {
 	s, _ := ctx.Value(signerKey{}).(*api.RequestSigner)
 	return cmp.Or(s, c.signer)

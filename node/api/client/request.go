@@ -26,7 +26,7 @@ type request struct {
 	contentType      string        // default: application/json
 	timeout          time.Duration // restarts while a body makes progress; default: defaultTimeout
 	longPollWait     time.Duration // the part of timeout for which a healthy node may be silent
-	isLongWrite      bool          // the node may work for any time; see keepAliveWhileResponsive
+	isLongRunning    bool          // the node may work for any time; see keepAliveWhileResponsive
 	maxResponseBytes int64         // defaults to defaultMaxResponseBytes
 
 	target requestTarget
@@ -35,7 +35,6 @@ type request struct {
 
 const (
 	defaultTimeout      = 30 * time.Second
-	noTimeout           = -1
 	defaultProbeTimeout = 500 * time.Millisecond
 
 	defaultMaxResponseBytes = 256 << 20 // does not apply to streamed responses
@@ -110,16 +109,22 @@ func (c *Client) callRaw(ctx context.Context, r request) (body []byte, err error
 }
 
 func (c *Client) readFromEndpoint(ctx context.Context, ep *endpoint, r request) ([]byte, error) {
-	if r.isLongWrite {
-		defer c.keepAliveWhileResponsive(ctx, ep)()
-	}
-
 	body, err := c.openResponse(ctx, ep, r)
 	if err != nil {
 		return nil, err
 	}
 
 	return readAndClose(ep, r, body)
+}
+
+// withKeepAlive returns an attempt that does not time out while its node responds to probes.
+func (c *Client) withKeepAlive(attempt attemptFunc) attemptFunc {
+	return func(ctx context.Context, ep *endpoint) error {
+		stop := c.keepAliveWhileResponsive(ctx, ep)
+		defer stop()
+
+		return attempt(ctx, ep)
+	}
 }
 
 // keepAliveInterval is the time between the probes of keepAliveWhileResponsive.
@@ -225,6 +230,7 @@ func openResponseOnce(ctx context.Context, c *Client, ep *endpoint, r request) (
 	}
 
 	if resp.StatusCode == http.StatusOK {
+		reportIgnoredToken(ctx, resp)
 		return resp.Body, nil
 	}
 
@@ -300,7 +306,7 @@ func (c *Client) send(ctx context.Context, ep *endpoint, r request) (*http.Respo
 	return resp, nil
 }
 
-// timeLimit returns the time limit of r, or 0 if it has none.
+// timeLimit returns how long r may make no progress, or 0 if Config.HTTP has a negative timeout.
 func (c *Client) timeLimit(r request) time.Duration {
 	return max(cmp.Or(c.httpClient.Timeout, r.timeout, defaultTimeout), 0)
 }

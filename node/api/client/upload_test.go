@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"strings"
@@ -169,6 +170,32 @@ func TestDownloadIsTimedByItsProgress(t *testing.T) {
 			t.Errorf("FetchRaw() from a node that trickles = %v, want %v", err, context.DeadlineExceeded)
 		}
 	})
+}
+
+func TestStreamsEndWhenTheNodeFreezes(t *testing.T) {
+	for name, call := range map[string]func(context.Context, *Client) error{
+		"Snapshot": func(ctx context.Context, c *Client) error {
+			_, err := c.Snapshot(ctx, "", io.Discard)
+			return err
+		},
+		"VerifyBatch": func(ctx context.Context, c *Client) error {
+			_, err := c.VerifyBatch(ctx, verdict.Request{}, strings.NewReader("HT1:\n"))
+			return err
+		},
+	} {
+		inFakeTime(t, func(t *testing.T) {
+			node := newNode(t).does(hangs)
+			freeze := time.AfterFunc(10*defaultTimeout, func() { node.with(func() { node.delay = time.Hour }) })
+			err := call(t.Context(), openWith(t, network.DialContext, node.URL))
+			if freeze.Stop() {
+				t.Errorf("%s() = %v while the node was still responding to probes", name, err)
+			} else if !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("%s() = %v, want %v", name, err, context.DeadlineExceeded)
+			}
+
+			time.Sleep(time.Hour) // for the last probe
+		})
+	}
 }
 
 func TestPublishWaitsWhileTheNodeResponds(t *testing.T) {
