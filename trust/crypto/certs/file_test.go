@@ -25,6 +25,11 @@ func TestParseFile(t *testing.T) {
 			signedData,
 			element(0xa0, sequence([]byte{2, 1, 1, 0x31, 0}, sequence(), element(0xa0, a.Raw))),
 		),
+		// Microsoft's certificate service is reported to write this, and OpenSSL and the JDK read it.
+		"a bundle labelled as a certificate": pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: sequence(
+			signedData,
+			element(0xa0, sequence([]byte{2, 1, 1, 0x31, 0}, sequence(), element(0xa0, a.Raw))),
+		)}),
 		"a bundle of indefinite length": slices.Concat([]byte{0x30, 0x80}, signedData,
 			[]byte("\xa0\x80\x30\x80\x02\x01\x01\x31\x00\x30\x80\x05\x00\x00\x00\xa0\x80"), a.Raw, make([]byte, 8)),
 		"DER":             a.Raw,

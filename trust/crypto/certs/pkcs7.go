@@ -23,14 +23,16 @@ var signedDataOIDs = []string{
 
 var errInvalidPKCS7 = errors.New("parsing a PKCS #7 bundle: the bundle is malformed or has no certificate")
 
-// findPKCS7 returns the PKCS #7 message in content, as in a .p7b file, or nil if there is none.
+// findPKCS7 returns the PKCS #7 message in content, as in a .p7b file, or nil if there is none. The
+// content of a PEM block decides, because some CAs label a bundle CERTIFICATE.
 func findPKCS7(content []byte, form fileForm) []byte {
 	if form == formPEM {
-		if block, _ := pem.Decode(content); block != nil && (block.Type == "PKCS7" || block.Type == "CMS") {
-			return block.Bytes
+		block, _ := pem.Decode(content)
+		if block == nil {
+			return nil
 		}
 
-		return nil
+		content = block.Bytes
 	}
 
 	if slices.ContainsFunc(signedDataOIDs, func(oid string) bool {
