@@ -15,7 +15,8 @@ type Tags interface {
 	// IsPermanent reports whether a tag declares that the licence never expires (长期).
 	IsPermanent() bool
 
-	// Fields returns the tagged fields in the order of the file. Names may repeat.
+	// Fields returns the tagged fields in the order of the file, each name once. It omits a name
+	// whose tags have different values.
 	Fields() []Claim
 }
 

@@ -83,10 +83,12 @@ func TestTags(t *testing.T) {
 		"a partial date":  {tagged("有效期至", "2031年04月"), "有效期至=2031年04月"},
 		"permanent":       {tagged("有效期至", "长期"), "有效期至=长期"},
 		"a duration":      {tagged("有效期限", "20310401"), "有效期限=20310401"},
-		"a repeated name": {tagged("有效期至", "20310401", "有效期至", "20320401"), "有效期至=20310401, 有效期至=20320401"},
+		"a repeated name": {tagged("有效期至", "20310401", "有效期至", "20320401"), ""},
+		// A licence of 2022-11-10 lists the parts of that date as 2022, 10 and 11.
+		"a date in parts": {tagged("颁发日期", "2022", "颁发日期", "10", "证号", "A", "颁发日期", "11"), "证号=A"},
 		"equal repetitions": {
 			tagged("jzyxq", "20310401", "jzyxq", "20310401"),
-			"jzyxq=20310401, jzyxq=20310401, " + until,
+			"jzyxq=20310401, " + until,
 		},
 		"a start in pinyin": {tagged("ksyxq", "20260101"), "ksyxq=20260101, from 2026-01-01 00:00:00"},
 		"two names":         {tagged("有效期止", "20310401", "有效期至", "20320401"), "有效期止=20310401, 有效期至=20320401, " + until},
