@@ -38,25 +38,30 @@ func strangersFiles(ts *testscript.TestScript, _ bool, _ []string) {
 		signedAgain = pdftest.Seal(t, signedAgain, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer}})
 	}
 
+	weakLetter := signedBy(ofdtest.NewRSA(t, "Weak", 1024))
+	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
+	copiedSeal := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Maker, Seal: seal}}
 	hostile := certs.Template{CommonName: "\x1b" + controls, NotBefore: ofdtest.NotBefore, NotAfter: ofdtest.NotAfter}
 	for name, content := range map[string][]byte{
-		"intact.ofd":      licence.Zip(t),
-		"changed.ofd":     licence.WithFile(ofdbuild.PageFile, []byte("<Page/>")).Zip(t),
-		"hostile.ofd":     a.Specimen(t, "持证主体", controls, controls, "x").Zip(t),
-		"intact.pdf":      letter,
-		"changed.pdf":     pdftest.Alter(letter),
-		"changed-rsa.pdf": pdftest.Alter(rsaLetter),
-		"rsa.pdf":         rsaLetter,
-		"weak.pdf":        signedBy(ofdtest.NewRSA(t, "Weak", 1024)),
-		"twice.pdf":       signedAgain.Data,
-		"expired.ofd":     a.Specimen(t, "证照有效期截止日期", "20250601").Zip(t),
-		"root.cer":        a.CA.Certificate.Raw,
-		"signer.cer":      a.Signer.Certificate.Raw,
-		"longer.pdf":      slices.Concat(letter, []byte("more")),
-		"rewritten.pdf":   pdftest.Rewrite(letter),
-		"unsigned.pdf":    pdftest.Document().Data,
-		"forged.pdf":      signedBy(ofdtest.Identity{Certificate: a.Signer.Certificate, Key: a.Maker.Key}),
-		"hostile.pdf":     signedBy(a.Issue(t, hostile)),
+		"intact.ofd":       licence.Zip(t),
+		"changed.ofd":      licence.WithFile(ofdbuild.PageFile, []byte("<Page/>")).Zip(t),
+		"hostile.ofd":      a.Specimen(t, "持证主体", controls, controls, "x").Zip(t),
+		"intact.pdf":       letter,
+		"changed.pdf":      pdftest.Alter(letter),
+		"changed-rsa.pdf":  pdftest.Alter(rsaLetter),
+		"rsa.pdf":          rsaLetter,
+		"weak.pdf":         weakLetter,
+		"changed-weak.pdf": pdftest.Alter(weakLetter),
+		"copied-seal.ofd":  ofdtest.Document().Sign(t, copiedSeal).Zip(t),
+		"twice.pdf":        signedAgain.Data,
+		"expired.ofd":      a.Specimen(t, "证照有效期截止日期", "20250601").Zip(t),
+		"root.cer":         a.CA.Certificate.Raw,
+		"signer.cer":       a.Signer.Certificate.Raw,
+		"longer.pdf":       slices.Concat(letter, []byte("more")),
+		"rewritten.pdf":    pdftest.Rewrite(letter),
+		"unsigned.pdf":     pdftest.Document().Data,
+		"forged.pdf":       signedBy(ofdtest.Identity{Certificate: a.Signer.Certificate, Key: a.Maker.Key}),
+		"hostile.pdf":      signedBy(a.Issue(t, hostile)),
 	} {
 		ts.Check(os.WriteFile(ts.MkAbs(name), content, 0o600))
 	}

@@ -67,15 +67,20 @@ type Credential struct {
 	Chain [][]byte
 
 	// HasUnacceptedAlgorithm reports that the issuer's signature, its seal or its references use an
-	// algorithm that is never accepted. Such a document is neither intact nor known to be altered.
+	// algorithm that is never accepted. Such a document is never valid and cannot be affirmed.
 	HasUnacceptedAlgorithm bool
+	// Examination is what the format's parser found out about a signature whose Algorithm is never
+	// accepted. It is NotExamined for any other signature.
+	Examination Examination
 
 	// Signer is Chain[0] if the format's parser has already parsed it, and nil otherwise.
 	Signer *certs.Certificate
 
 	// Message is the exact signed bytes (the Sig_structure for COSE). Signature is raw r ‖ s for
-	// SM2, and as in PKCS #1 for RSA.
+	// SM2, and as in PKCS #1 for RSA. Use VerifiesUnder to verify them.
 	Message, Signature []byte
+	// HashedMessage replaces Message if the signature is made directly over the range of a PDF.
+	HashedMessage *HashedMessage
 
 	// SealedDocument performs the additional checks of a sealed document. It is nil for other
 	// formats.
@@ -104,6 +109,42 @@ type Credential struct {
 	// files of the OFD package, or the range, value and later bytes of a PDF.
 	Digest trust.Digest
 }
+
+// A HashedMessage stands for signed bytes that are too long to copy for each signature of a file.
+type HashedMessage struct {
+	SM3 trust.Digest
+	// SignedDigest is the input of certs.Certificate.VerifyDigest for the credential's Signer and
+	// Algorithm. It is nil if that algorithm is not accepted.
+	SignedDigest []byte
+}
+
+// VerifiesUnder reports whether the signature is valid under the key of cert, with an accepted
+// algorithm.
+func (c *Credential) VerifiesUnder(cert *certs.Certificate) bool {
+	algorithm := certs.Algorithm(c.Algorithm)
+	if c.HashedMessage == nil {
+		return cert.Verify(algorithm, c.Message, c.Signature)
+	}
+
+	// An SM2 digest depends on the key.
+	return cert.CanonicalKeyID() == c.Signer.CanonicalKeyID() &&
+		cert.VerifyDigest(algorithm, c.HashedMessage.SignedDigest, c.Signature)
+}
+
+// An Examination says how a signature that can never be valid compares with the signed content,
+// under the certificate that the document carries. No value counts in the document's favour.
+type Examination int
+
+// The results of an examination.
+const (
+	NotExamined Examination = iota // the form, algorithm or key is not supported, so nothing is known
+	Mismatch                       // the content or the signature was altered
+	WeakMatch                      // they match, but the algorithm, key or form is obsolete
+	StrongMatch                    // they match under RSA-PSS or ECDSA, which no list can grant
+)
+
+// IsMatch reports whether the signature matches the content.
+func (e Examination) IsMatch() bool { return e == WeakMatch || e == StrongMatch }
 
 // An Original names the signer, signing time and content of the document from which a copy was made.
 type Original struct {

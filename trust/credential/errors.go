@@ -46,9 +46,6 @@ func (f UnacceptedFormError) Unwrap() error {
 	return &trust.Refusal{Code: trust.Malformed, Detail: f.Error()}
 }
 
-// ErrBareRSA is returned for the signature of a PDF with the /SubFilter adbe.x509.rsa_sha1.
-const ErrBareRSA = UnacceptedFormError("a bare RSA signature (adbe.x509.rsa_sha1)")
-
 // Errors for a readable image that does not show exactly one code. They imply nothing about the
 // credential.
 var (
@@ -62,6 +59,9 @@ var (
 	ErrUnknownFormat       = errors.New("the input is not an OFD file, a PDF file, or the text or image of a QR code")
 	ErrMultipleCredentials = errors.New("the input contains more than one credential")
 )
+
+// ErrInvoiceCode is returned for the QR code of a tax invoice, which is public and has no signature.
+var ErrInvoiceCode = errors.New("the QR code of a tax invoice has no signature")
 
 // Errors for a PDF whose signature cannot be checked. They imply nothing about its content.
 var (

@@ -23,6 +23,10 @@ type SealedDocument interface {
 	// its argument only if there is a timestamp.
 	StampedAt(func() SealTrust) trust.Time
 
+	// UnverifiedTimestamp returns the time that a timestamp on the issuer's signature states, or 0.
+	// Anybody can add such a timestamp.
+	UnverifiedTimestamp() trust.Time
+
 	// Parties returns the other certificates whose signatures in the document verify. It consults
 	// no trust list. If a timestamp does not include its certificate, the certificate is looked up
 	// in knownCerts. intact is false if the issuer's signature or seal does not verify, if content
@@ -77,6 +81,8 @@ type Seal struct {
 	Maker     *certs.Certificate // nil if unreadable
 	CreatedAt trust.Time         // as stated by Maker
 	SealedAt  trust.Time         // as stated by the signer; 0 if absent
+
+	NotBefore, NotAfter trust.Time // the seal's validity period; zero for a seal that a copy only names
 
 	Additional *AdditionalSeal // nil for the seal of the issuer's signature
 }
@@ -179,6 +185,8 @@ const (
 	ContentNotCovered SealCode = "content-not-covered"
 	// Undecided: the document uses unsupported digests or features.
 	ContentUndecided SealCode = "content-undecided"
+	// Undecided: the references use an obsolete digest, such as SHA-1.
+	AlgorithmWeak SealCode = "algorithm-weak"
 	// Undecided: the seal maker cannot be checked.
 	SealUndecided SealCode = "seal-undecided"
 	// Passes with a note: the timestamp sets the signing time.

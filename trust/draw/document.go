@@ -3,7 +3,6 @@ package draw
 import (
 	"errors"
 	"path"
-	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
@@ -48,9 +47,8 @@ func Open(c *credential.Credential, v *verdict.Verdict, b *budget.Budget) (*Docu
 		return nil, ErrNotJudged
 	}
 
-	// Only verdict.JudgeStandalone hands over the file of an unlisted signer. Its seals are not
-	// drawn.
-	isListed := v.Issuer != nil && hasPassed(v, verdict.StepSignature)
+	// Only verdict.JudgeStandalone hands over the file of an unlisted signer.
+	isListed := v.Issuer != nil && v.Outcome(verdict.StepSignature) == verdict.Passed
 	if !isListed && v.Document() == nil {
 		return nil, ErrNotJudged
 	}
@@ -62,6 +60,7 @@ func Open(c *credential.Credential, v *verdict.Verdict, b *budget.Budget) (*Docu
 
 	issuerSealsOK, otherSealsOK := sealsPassed(v)
 	for _, s := range doc.stamps {
+		s.isMakerUnchecked = !isListed
 		if (s.IsByIssuer && !issuerSealsOK) || (!s.IsByIssuer && !otherSealsOK) {
 			s.Picture = nil
 		}
@@ -83,23 +82,18 @@ func OpenTrusted(file []byte, b *budget.Budget) (*Document, error) {
 	return openSigned(c.WithLastIssuerSignature(func(*credential.Credential) bool { return true }), b)
 }
 
-func hasPassed(v *verdict.Verdict, step verdict.Step) bool {
-	return slices.ContainsFunc(v.Checks, func(c verdict.Check) bool {
-		return c.Step == step && c.Outcome == verdict.Passed
-	})
+// hasProblem reports whether a step failed or was undecided. Without a trust list some steps are
+// skipped, which is not a finding against a seal.
+func hasProblem(v *verdict.Verdict, step verdict.Step) bool {
+	outcome := v.Outcome(step)
+	return outcome != verdict.Passed && outcome != verdict.Skipped
 }
 
 // sealsPassed reports whether v accepts the issuer's seals, and those of the older signatures. A
 // verdict does not say which of the others is at fault, so they pass or fail together.
 func sealsPassed(v *verdict.Verdict) (issuerSealsOK, otherSealsOK bool) {
-	issuerSealsOK = hasPassed(v, verdict.StepChain) &&
-		hasPassed(v, verdict.StepStanding) &&
-		!slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool {
-			return r.Outcome != verdict.Passed &&
-				(strings.HasPrefix(string(r.Finding), "seal-") || r.Finding == verdict.TimestampInvalid)
-		})
-
-	return issuerSealsOK, issuerSealsOK && hasPassed(v, verdict.StepFormat)
+	issuerSealsOK = !hasProblem(v, verdict.StepChain) && !hasProblem(v, verdict.StepStanding) && !v.HasSealProblem()
+	return issuerSealsOK, issuerSealsOK && !hasProblem(v, verdict.StepFormat)
 }
 
 func openSigned(c *credential.Credential, b *budget.Budget) (*Document, error) {

@@ -192,6 +192,60 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 	}
 }
 
+// Real banks' forms reserve a place with a picture that names no file, and some real documents name
+// a list of annotations that is in neither the package nor the signature.
+func TestContentThatNeverExistedIsNotMissing(t *testing.T) {
+	x := newProvince(t)
+	f := document(label(1, "甲")+photo, "")
+	for name, files := range map[string]ofdtest.Files{
+		"a picture without a file":      document(`<ImageObject ResourceID="7"/>`, `<MultiMedia ID="7"/>`),
+		"a picture with an absent file": f.WithoutFile(photoFile),
+		"an absent list of annotations": annotated(f).WithoutFile("Doc_0/Annots.xml").WithoutFile("Doc_0/Annot.xml"),
+		"absent annotations of a page":  annotated(f).WithoutFile("Doc_0/Annot.xml"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := codes(must(x.page(x.issue(files)))); got != "" {
+				t.Errorf("omitted %q, want nothing", got)
+			}
+		})
+	}
+}
+
+// Without a trust list, the steps that would check a seal's maker are skipped. That was once
+// reported as a failed seal, for 29 of 39 genuine files.
+func TestSealsWithoutTrustList(t *testing.T) {
+	x := newProvince(t)
+	genuine := x.signing(x.issuer, x.maker, grey(2, 2))
+	copied := x.signing(x.issuer, x.maker, grey(2, 2), "OFD.xml") // whoever signs the metadata is the issuer
+	copied.Value.Signer = x.stranger.Signer
+	expired := genuine
+	expired.Value.Seal = ofdtest.Seal{
+		Version:  4,
+		Maker:    x.maker,
+		Signers:  [][]byte{x.issuer.Certificate.Raw},
+		NotAfter: ofdtest.SignedAt,
+	}.Make(t)
+	f := document("", "").WithFile("OFD.xml", ofdtest.Document("证照标识", "1").Data("OFD.xml"))
+	for name, row := range map[string]struct {
+		files   ofdtest.Files
+		seals   int
+		omitted string
+	}{
+		"genuine":               {f.Sign(t, genuine), 1, "seal-maker-not-checked"},
+		"expired":               {f.Sign(t, expired), 0, "seal-not-passed"},
+		"copied by a co-signer": {f.Sign(t, copied).Sign(t, genuine), 1, "seal-maker-not-checked seal-not-passed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := must(ofd.Read(row.files.Zip(t), nil))
+			v := verdict.JudgeStandalone(c, nil, verdict.Input{Now: now, Request: verdict.Request{Disclose: true}})
+			p := must(must(draw.Open(c, v, nil)).RenderPage(1))
+			if seals(p) != row.seals || codes(p) != row.omitted {
+				t.Errorf("%d seals, omitted %q; want %d, %q", seals(p), codes(p), row.seals, row.omitted)
+			}
+		})
+	}
+}
+
 func TestRefusedFiles(t *testing.T) {
 	x := newProvince(t)
 	f := document(label(1, "甲"), "")

@@ -85,7 +85,13 @@ func (r *pageRenderer) drawImageObject(n *xmlNode, state drawState) []Element {
 		return nil
 	}
 
-	file, data := r.resourceFile(r.resource("MultiMedia", n.attr("ResourceID")).find("MediaFile"))
+	resource := r.resource("MultiMedia", n.attr("ResourceID"))
+	fileRef := resource.find("MediaFile")
+	if resource != nil && r.view.IsAbsent(fileRef.trimmedText()) { // a form may reserve a place like this
+		return nil
+	}
+
+	file, data := r.resourceFile(fileRef)
 	if _, seen := r.images[file]; !seen {
 		r.images[file] = readImage(data, r.budget)
 	}

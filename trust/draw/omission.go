@@ -1,7 +1,7 @@
 package draw
 
-// An Omission describes something that is missing from a page, or is shown differently than the
-// file intends. It contains no text from the file.
+// An Omission describes something that is missing from a page, is shown differently than the file
+// intends, or is shown without having been checked. It contains no text from the file.
 type Omission struct {
 	Code string `json:"code"` // stable
 	ZH   string `json:"zh"`
@@ -20,6 +20,11 @@ var (
 		"seal-not-passed",
 		"有印章未通过核验，未予显示。",
 		"A seal did not pass the checks. It is not shown.",
+	}
+	omissionSealMakerNotChecked = Omission{
+		"seal-maker-not-checked",
+		"印章已显示，但未检查其制章者。任何人都可以制作任意图案的印章。",
+		"The seal is shown, but its maker was not checked. Anybody can make a seal with any picture.",
 	}
 	omissionLaterSignature = Omission{"later-signature", "文件中有签发之后另加的签章或签名，不能认定为签发机构所加，未予显示。",
 		"The file has a later seal or signature that does not count as the issuer's. It is not shown."}
@@ -62,6 +67,7 @@ func AllOmissions() []Omission {
 		omissionUnsignedPart,
 		omissionMissingPart,
 		omissionSealNotPassed,
+		omissionSealMakerNotChecked,
 		omissionLaterSignature,
 		omissionSealPicture,
 		omissionImage,

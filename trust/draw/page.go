@@ -164,7 +164,8 @@ func (r *pageRenderer) drawTemplates(page *xmlNode, foreground bool, state drawS
 		}
 
 		content := r.chargeNode(r.loadXML(template, template.attr("BaseLoc")))
-		if content == nil || content.find("Template") != nil {
+		isAbsent := template != nil && r.view.IsAbsent(template.attr("BaseLoc"))
+		if (content == nil && !isAbsent) || content.find("Template") != nil {
 			r.recordOmission(omissionMissingPart)
 		}
 
@@ -197,7 +198,7 @@ func (r *pageRenderer) drawLayers(page *xmlNode, state drawState) (elements []El
 func (r *pageRenderer) drawAnnotations(pageID string, state drawState) (elements []Element) {
 	ref := r.chargeNode(r.root).find("Annotations")
 	annotationIndex := r.chargeNode(r.loadXML(ref, ref.trimmedText()))
-	if annotationIndex == nil && ref.trimmedText() != "" {
+	if annotationIndex == nil && !r.view.IsAbsent(ref.trimmedText()) {
 		r.recordOmission(omissionMissingPart)
 	}
 
@@ -206,8 +207,9 @@ func (r *pageRenderer) drawAnnotations(pageID string, state drawState) (elements
 			continue
 		}
 
-		pageAnnotations := r.chargeNode(r.loadXML(pageEntry, pageEntry.find("FileLoc").trimmedText()))
-		if pageAnnotations == nil {
+		fileRef := pageEntry.find("FileLoc").trimmedText()
+		pageAnnotations := r.chargeNode(r.loadXML(pageEntry, fileRef))
+		if pageAnnotations == nil && !r.view.IsAbsent(fileRef) {
 			r.recordOmission(omissionMissingPart)
 		}
 

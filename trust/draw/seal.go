@@ -8,7 +8,8 @@ import (
 // signature did not pass the checks.
 type stamp struct {
 	ofd.Stamp
-	annotations []*xmlNode // StampAnnot elements
+	annotations      []*xmlNode // StampAnnot elements
+	isMakerUnchecked bool       // no trust list was consulted
 
 	isLoaded bool // Picture has been decoded into image or document, if it is readable
 	image    *Image
@@ -43,6 +44,10 @@ func (r *pageRenderer) drawSeals(pageID string, state drawState) (elements []Ele
 			if len(seal.Elements) == 0 {
 				r.recordOmission(omissionSealPicture)
 				continue
+			}
+
+			if s.isMakerUnchecked {
+				r.recordOmission(omissionSealMakerNotChecked)
 			}
 
 			elements = append(elements, seal)

@@ -13,21 +13,45 @@ import (
 // docs/formats/signed-values.md.
 
 // usesForbiddenAlgorithm reports whether c is a sealed document with an algorithm that no list can
-// grant, such as SHA-1 or a short RSA key. Its signature is not checked.
+// grant, such as SHA-1 or a short RSA key. No anchor is searched for its signature.
 func usesForbiddenAlgorithm(c *credential.Credential) bool {
 	return c.SealedDocument != nil && certs.Algorithm(c.Algorithm).Family() == ""
 }
 
-// judgeForbiddenAlgorithm returns the verdict on a document whose algorithm no list can grant.
-// Anybody can change the name of the algorithm, so evidence against the credential and against the
-// key that it claims still counts.
+// findingsByExamination maps each result for a forbidden algorithm to a finding. None of them
+// passes.
+var findingsByExamination = [...]Finding{
+	credential.NotExamined: SignatureNotChecked,
+	credential.Mismatch:    SignatureInvalid,
+	credential.WeakMatch:   AlgorithmWeak,
+	credential.StrongMatch: AlgorithmNotAccepted,
+}
+
+// judgeForbiddenAlgorithm returns the verdict on a document whose algorithm no list can grant. It
+// is invalid if the document was altered, and never valid. Anybody can change the name of the
+// algorithm, so evidence against the credential and against the key that it claims still counts.
 func (j *judgement) judgeForbiddenAlgorithm() *Verdict {
-	v := j.verdictWithoutSigner(AlgorithmNotAccepted, "algorithm "+quoteUntrusted(j.cred.Algorithm))
+	examination := j.cred.Examination
+	detail := "algorithm " + quoteUntrusted(j.cred.Algorithm)
+	if err := j.cred.Signer.CheckRSASize(); err != nil {
+		detail = err.Error()
+	}
+
+	v := j.verdictWithoutSigner(findingsByExamination[examination], detail)
 	if j.view == nil || j.view.National == nil {
 		return v
 	}
 
 	unlisted := &unlistedJudgement{judgement: j, claimedOrigin: j.readClaimedOrigin(), verdict: v}
+	if examination != credential.Mismatch {
+		v.Claimed = unlisted.toClaimed(j.cred)
+		v.Claimed.Signed = examination.IsMatch()
+	}
+
+	if examination.IsMatch() {
+		unlisted.judgeContent()
+	}
+
 	unlisted.judgeRevocations()
 	for _, p := range j.view.CandidateProvinces(j.cred) {
 		search := registry.AnchorSearch{Credential: j.cred}

@@ -1,13 +1,19 @@
 package verdict_test
 
 import (
+	"crypto/rand"
+	"crypto/rsa"
 	"crypto/x509"
 	"encoding/asn1"
+	"fmt"
+	"math/big"
 	"slices"
 	"testing"
 
+	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -63,6 +69,76 @@ func rsaSignedWith(
 		w.national.Roots = append(w.national.Roots, by.Certificate.Raw)
 		if granted {
 			w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
+		}
+	}
+}
+
+// The forms of an RSA signature in a PDF, without their signer.
+var (
+	strongRSA   = ofdtest.Value{Form: ofdtest.FormMessage, Time: issued}
+	rsaWithSHA1 = ofdtest.Value{Form: ofdtest.FormMessage, Time: issued, DigestAlgorithm: ofdtest.SHA1}
+	bareRSA     = ofdtest.Value{Form: ofdtest.FormBareRSA, Time: issued}
+)
+
+// affirmedRSAPDF shows a PDF that the police has signed in these forms with a listed key of 2,048
+// bits. The log affirms every range. change may be nil.
+func affirmedRSAPDF(change func([]byte) []byte, values ...ofdtest.Value) func(*world) {
+	return func(w *world) {
+		rsaSigned(2048, true, nil)(w)
+		w.pdfWorld()
+		file := pdftest.Document()
+		for _, value := range values {
+			value.Signer = rsaSigners[2048]
+			file = pdftest.Seal(w.t, file, pdftest.SignatureSpec{Value: value})
+			affirms(police, rangeOf(file.Data))(w)
+		}
+
+		w.file = file.Data
+		if change != nil {
+			w.file = change(file.Data)
+		}
+
+		w.c = must(formats.Read(string(w.file), nil))
+	}
+}
+
+func signWithShortKey(w *world, modifyValue func([]byte) []byte) func(*ofdtest.SignOptions) {
+	rsaSigned(1024, false, nil)(newWorld(w.t)) // creates the key
+	return func(s *ofdtest.SignOptions) {
+		s.Value = ofdtest.Value{Form: ofdtest.FormMessage, Signer: rsaSigners[1024], Time: issued}
+		s.ModifyValue = modifyValue
+	}
+}
+
+func TestWeakFileShowsOnlyItsSigner(t *testing.T) {
+	w := newWorld(t)
+	affirmedRSAPDF(nil, bareRSA)(w)
+	w.q.Disclose = true
+	for name, v := range map[string]*verdict.Verdict{
+		"with lists":    w.judge(),
+		"without lists": verdict.JudgeStandalone(w.c, nil, w.q),
+	} {
+		showsSigner := v.Claimed != nil && v.Claimed.Name == "registry" && v.Claimed.Signed
+		if v.Issuer != nil || v.HasDisclosure() || !showsSigner {
+			t.Errorf("%s: issuer %v, disclosed %t, claimed %+v; want only a claimed signer that matches",
+				name, v.Issuer, v.HasDisclosure(), v.Claimed)
+		}
+	}
+}
+
+func TestKeySizeIsNamed(t *testing.T) {
+	signer := ofdtest.NewRSA(t, "signer", 1024)
+	for _, bits := range []int{512, 16384} {
+		n := new(big.Int).Lsh(big.NewInt(1), uint(bits-1))
+		key := &rsa.PublicKey{N: n.SetBit(n, 0, 1), E: 65537}
+		template := &x509.Certificate{SerialNumber: big.NewInt(1)}
+		signer.Certificate = holderOf(must(x509.CreateCertificate(rand.Reader, template, template, key, signer.RSAKey)))
+		file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer}}).Data
+
+		v := judgeAlone(string(file), verdict.Request{})
+		want := fmt.Sprintf("RSA key has %d bits, must have 1024 to 8192", bits)
+		if !slices.Equal(findingsOf(v), codes{verdict.SignatureNotChecked}) || v.Reasons[0].Detail != want {
+			t.Errorf("reasons = %+v, want signature-not-checked with the detail %q", v.Reasons, want)
 		}
 	}
 }
@@ -125,12 +201,59 @@ var algorithmRows = []row{
 	{"RSA, granted but not admitted as a single signer", andThen(rsaSigned(2048, true, nil), func(w *world) {
 		w.national.Roots = w.national.Roots[:1]
 	}), verdict.Indeterminate, codes{verdict.AnchorRefused}},
-	{"a short key", rsaSigned(1024, true, nil), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
+	{"a short key", rsaSigned(1024, true, nil), verdict.Indeterminate, codes{verdict.AlgorithmWeak}},
 	{
 		"a short key, altered",
 		rsaSigned(1024, true, otherSignatureXML),
+		verdict.Invalid,
+		codes{verdict.SignatureInvalid},
+	},
+	{"SHA-1", rsaSignedWith(ofdtest.SHA1, 2048, true, nil), verdict.Indeterminate, codes{verdict.AlgorithmWeak}},
+	{
+		"SHA-1, and an altered page",
+		rsaSignedWith(ofdtest.SHA1, 2048, true, func(f ofdtest.Files) ofdtest.Files {
+			return f.WithFile(ofdbuild.PageFile, []byte("<x/>"))
+		}),
+		verdict.Invalid,
+		codes{verdict.ContentAltered, verdict.AlgorithmWeak},
+	},
+	{
+		"a short key with SHA-256 references, and an added page",
+		rsaSignedWith(ofdtest.SHA256, 1024, true, func(f ofdtest.Files) ofdtest.Files {
+			return f.WithFile("Doc_0/Pages/Page_1/Content.xml", []byte("<x/>"))
+		}),
 		verdict.Indeterminate,
-		codes{verdict.AlgorithmNotAccepted},
+		codes{verdict.AlgorithmWeak, verdict.ContentNotCovered},
+	},
+	{"an older signature with a short key", func(w *world) {
+		w.sealed(func(x *sealing) { x.before = signWithShortKey(w, nil) })
+	}, verdict.Indeterminate, codes{verdict.OtherSignatureOpen, verdict.StatusNotPublished}},
+	{"an older signature with a short key, forged", func(w *world) {
+		w.sealed(func(x *sealing) {
+			x.before = signWithShortKey(w, func(value []byte) []byte { return flip(value, len(value)-1) })
+		})
+	}, verdict.Invalid, codes{verdict.OtherSignatureBad, verdict.StatusNotPublished}},
+	{"affirmed, with RSA", affirmedRSAPDF(nil, strongRSA), verdict.Valid, codes{verdict.CertificateUsageUnusual}},
+	{"affirmed, with SHA-1", affirmedRSAPDF(nil, rsaWithSHA1), verdict.Indeterminate, codes{verdict.AlgorithmWeak}},
+	{"affirmed, with bare RSA", affirmedRSAPDF(nil, bareRSA), verdict.Indeterminate, codes{verdict.AlgorithmWeak}},
+	{"bare RSA, altered", affirmedRSAPDF(pdftest.Alter, bareRSA), verdict.Invalid, codes{verdict.SignatureInvalid}},
+	{
+		"bare RSA, and a line is appended",
+		affirmedRSAPDF(func(file []byte) []byte { return append(file, '\n') }, bareRSA),
+		verdict.Indeterminate,
+		codes{verdict.ChangedAfterSealing, verdict.AlgorithmWeak},
+	},
+	{
+		"a weak signature does not extend a strong one",
+		affirmedRSAPDF(nil, strongRSA, rsaWithSHA1),
+		verdict.Indeterminate,
+		codes{verdict.ChangedAfterSealing, verdict.LaterSignature, verdict.CertificateUsageUnusual},
+	},
+	{
+		"a strong signature does not repair a weak one",
+		affirmedRSAPDF(nil, rsaWithSHA1, strongRSA),
+		verdict.Indeterminate,
+		codes{verdict.AlgorithmWeak, verdict.CertificateUsageUnusual},
 	},
 	{"an older signature with RSA that is not granted", func(w *world) {
 		rsaSigned(2048, false, nil)(newWorld(w.t))
@@ -143,17 +266,17 @@ var algorithmRows = []row{
 	{"short RSA key, no national list", func(w *world) {
 		rsaSigned(1024, true, nil)(w)
 		w.noNational = true
-	}, verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
+	}, verdict.Indeterminate, codes{verdict.AlgorithmWeak}},
 	{"unknown algorithm, key stolen according to another province", func(w *world) {
 		w.sealed(plain)
 		w.c.Algorithm = "unknown"
 		stolen(w.inZhejiang(keys().police))
-	}, verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted, verdict.IssuerInDoubt}},
+	}, verdict.Indeterminate, codes{verdict.SignatureNotChecked, verdict.IssuerInDoubt}},
 	{"unknown algorithm, stolen key of two authorities", func(w *world) {
 		w.sealed(plain)
 		w.c.Algorithm = "unknown"
 		stolen(double(w, "twice", cityHall))
-	}, verdict.Invalid, codes{verdict.KeyCompromised, verdict.AlgorithmNotAccepted}},
+	}, verdict.Invalid, codes{verdict.KeyCompromised, verdict.SignatureNotChecked}},
 }
 
 // Nobody signs the name of the algorithm, so a holder can change it.
@@ -172,7 +295,7 @@ func TestADifferentAlgorithmHidesNothing(t *testing.T) {
 			w.c.Algorithm = "SM2/SHA-1"
 			change(w)
 			if v := w.judge(); v.Result != verdict.Invalid || !v.HasFinding(want) ||
-				!v.HasFinding(verdict.AlgorithmNotAccepted) {
+				!v.HasFinding(verdict.SignatureNotChecked) {
 				t.Errorf("verdict = %s %v, want invalid with %s", v.Result, findingsOf(v), want)
 			}
 		})

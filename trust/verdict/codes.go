@@ -71,8 +71,8 @@ var (
 	FileEncrypted = unreadableInput.addFinding(
 		"file-encrypted",
 		StepStructure,
-		"文件已加密，读不到其中的签名",
-		"The file is encrypted, so its signature cannot be read.",
+		"文件已加密，未能从中读到签名",
+		"The file is encrypted, and no signature can be read from it.",
 	)
 
 	notACredential = defineCode(
@@ -81,8 +81,8 @@ var (
 		"不是证照码，也不是带签章的证照文件",
 		"This is not a credential code or a sealed credential file.",
 		Advice{
-			"请持证人打开证照自己的二维码，或出示带电子签章的原始文件；没有签章的文件不能证明任何内容。如果是压缩包或邮件，请取出其中的证照文件单独核验。",
-			"Ask the holder for the credential's own QR code, or for the original file with its electronic seal; an unsealed file proves nothing. If this is an archive or an e-mail, extract the credential file and check it separately.",
+			"请持证人打开证照自己的二维码，或出示带电子签章的原始文件。如果是压缩包或邮件，请取出其中的证照文件单独核验。本身不带签章的文件，请到出具单位的官方网站查验。",
+			"Ask the holder for the credential's own QR code, or for the original file with its electronic seal. If this is an archive or an e-mail, extract the credential file and check it separately. If the document is never sealed, check it on its issuer's official website.",
 		},
 	)
 	NotACredential = notACredential.addFinding(
@@ -109,11 +109,30 @@ var (
 		"编码前缀不受支持",
 		"The code's prefix indicates an unsupported format.",
 	)
-	Unsigned = notACredential.addFinding(
+
+	// The advice is the only place that names websites. An address in a document is never shown,
+	// because a forger chooses it.
+	unsigned = defineCode(
+		"unsigned",
+		Unread,
+		"没有签名或电子签章，本系统无法确认真伪",
+		"The document has no signature and no electronic seal, so it cannot be confirmed here.",
+		Advice{
+			"不要仅凭此结果接受或拒绝：数电发票、成绩报告单、参保证明等文件，出具时就可能不带签章。请到出具单位的官方网站查验：发票为 inv-veri.chinatax.gov.cn，英语四六级成绩为 www.neea.edu.cn。请手工输入网址，不要使用文件中的链接或二维码。如该单位的文件通常带有电子签章，请出示者提供下载时的原文件。",
+			"Do not accept or refuse the document on this result alone: some issuers do not sign, as with fully digital tax invoices, score reports and social-insurance proofs. Check it on the issuer's official website: inv-veri.chinatax.gov.cn for invoices, or www.neea.edu.cn for CET scores. Type the address yourself, and do not follow a link or QR code in the document. If this issuer normally seals its documents, ask for the file as it was downloaded.",
+		},
+	)
+	Unsigned = unsigned.addFinding(
 		"unsigned",
 		StepStructure,
-		"文件没有签名或电子签章",
-		"The file has no signature and no electronic seal.",
+		"文件没有签名或电子签章，本系统无法确认其真伪",
+		"The file has no signature and no electronic seal, so it cannot be confirmed here.",
+	)
+	InvoiceCode = unsigned.addFinding(
+		"invoice-code",
+		StepStructure,
+		"内容符合发票二维码的格式；这种码不带签名，本系统无法确认发票真伪",
+		"This has the form of a tax invoice's QR code. Such a code has no signature, so the invoice cannot be confirmed here.",
 	)
 
 	IsAReceipt = defineCode("is-a-receipt", Unread, "这是回执，不是证照", "This is a receipt, not a credential.", Advice{
@@ -534,13 +553,27 @@ var (
 		},
 	).addDefaultFinding(StepSignature)
 
-	AlgorithmNotAccepted = defineCode(
+	algorithmNotAccepted = defineCode(
 		"algorithm-not-accepted",
 		Unknown,
 		"不接受该签名算法或密钥长度；这不等于伪造",
 		"The signature's algorithm or key length is not accepted. This does not mean that the credential is forged.",
 		adviceEnrolmentProblem,
-	).addDefaultFinding(StepSignature)
+	)
+	AlgorithmNotAccepted = algorithmNotAccepted.addDefaultFinding(StepSignature)
+	// It is reported in StepSignature if the signature itself is weak, and not only its references.
+	AlgorithmWeak = algorithmNotAccepted.addFinding(
+		Finding(credential.AlgorithmWeak),
+		StepFormat,
+		"签名所用的算法、密钥长度或形式已过时，强度不足以排除伪造；这不等于文件有假",
+		"The signature's algorithm, key length or form is obsolete, and too weak to rule out a forgery. This does not mean that the file is forged.",
+	)
+	SignatureNotChecked = algorithmNotAccepted.addFinding(
+		"signature-not-checked",
+		StepSignature,
+		"不支持该签名的算法、密钥长度或形式，未能检查文件是否被改动；这不等于文件有假",
+		"The signature's algorithm, key length or form is not supported, so it is not known whether the file was altered. This does not mean that the file is forged.",
+	)
 
 	enrolmentIncomplete = defineCode(
 		"enrolment-incomplete",

@@ -91,7 +91,7 @@ func TestConformanceLapses(t *testing.T) {
 }
 
 // TestConformanceUnlisted judges other makers' files while nobody lists their issuers. Only the one
-// that was tampered with is invalid.
+// that was tampered with, and the one whose seal had expired before it was used, are invalid.
 func TestConformanceUnlisted(t *testing.T) {
 	dir := conformance.Dir(t)
 	readable := 0
@@ -108,7 +108,7 @@ func TestConformanceUnlisted(t *testing.T) {
 				w.c = c
 				v := w.judge()
 				t.Log(filepath.Base(file), v.Result, findingsOf(v))
-				want := filepath.Base(file) == "tampered-invoice.ofd"
+				want := slices.Contains([]string{"tampered-invoice.ofd", "SESV4SignDoc.ofd"}, filepath.Base(file))
 				if (v.Result == verdict.Invalid) != want || (!want && !v.HasFinding(verdict.IssuerNotEnrolled)) {
 					t.Errorf("verdict = %s %v", v.Result, v.Reasons)
 				} else if !v.Claimed.Signed {

@@ -181,6 +181,7 @@ func matrixCell(t *testing.T, part string, d *defect, at timing, f *column, want
 
 		v := w.judge()
 		checkConsistent(t, v)
+		checkStandaloneAgrees(t, w, v)
 		cell = string(v.Result)
 
 		// Omit the note that every OFD verdict has here, because no log covers its issuer.

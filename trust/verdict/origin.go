@@ -17,7 +17,8 @@ import (
 // its signer. It is unauthenticated: the signer chose the texts. They have at most 64 printable
 // characters and may name a person, so they must not be logged.
 type ClaimedIssuer struct {
-	Signed bool `json:"signed"` // the signature verifies under the carried certificate
+	// the signature matches the carried certificate, although its algorithm may be too weak to count
+	Signed bool `json:"signed"`
 	// ChainsToRoot reports that a CA under a national root issued the certificate. Such CAs also
 	// certify companies and persons.
 	ChainsToRoot bool `json:"chainsToRoot"`

@@ -279,7 +279,7 @@ var pdfRows = func() []row {
 		},
 		{"revoked, and the value names another algorithm", shownPDF(revoked, func(_ *world, f pdfbuild.File) []byte {
 			return bytes.ReplaceAll(f.Data, []byte("2a811ccf55018311"), []byte("2a811ccf55018312")) // the OID of SM3
-		}), open, codes{verdict.AlgorithmNotAccepted}},
+		}), open, codes{verdict.SignatureNotChecked}},
 		{"revoked, and the value is unreadable", shownPDF(revoked, func(_ *world, f pdfbuild.File) []byte {
 			return pdftest.ReplaceSignature(f.Data, func([]byte) []byte { return []byte{1} })
 		}), verdict.NotRead, codes{verdict.Malformed}},

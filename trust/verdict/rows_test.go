@@ -71,11 +71,7 @@ func TestJudge(t *testing.T) {
 				}
 
 				checkConsistent(t, v)
-
-				alone := verdict.JudgeStandalone(w.c, nil, w.q)
-				if alone.Result == verdict.Valid || (alone.Result == verdict.Invalid && v.Result == verdict.Valid) {
-					t.Errorf("JudgeStandalone = %s %v, beside %s with lists", alone.Result, findingsOf(alone), v.Result)
-				}
+				checkStandaloneAgrees(t, w, v)
 			})
 		}
 	}

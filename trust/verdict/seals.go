@@ -1,6 +1,9 @@
 package verdict
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -61,4 +64,13 @@ func (j *judgement) sealTrust(issuer *signer) credential.SealTrust {
 			return j.findTimestamper(issuer, stampedAt, isNamed)
 		},
 	}
+}
+
+// HasSealProblem reports whether a finding speaks against the issuer's seal or its timestamp, or
+// leaves the seal undecided.
+func (v *Verdict) HasSealProblem() bool {
+	return slices.ContainsFunc(v.Reasons, func(r Reason) bool {
+		isAboutSeal := strings.HasPrefix(string(r.Finding), "seal-") || r.Finding == TimestampInvalid
+		return isAboutSeal && r.Outcome != Passed
+	})
 }

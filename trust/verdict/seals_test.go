@@ -294,7 +294,20 @@ var sealRows = []row{
 		})
 	}, verdict.Indeterminate, codes{verdict.ContentNotCovered}},
 	{"check method SHA-1", func(w *world) { w.sealed(func(x *sealing) { x.signing.CheckMethod = "SHA1" }) },
-		verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ContentUndecided, verdict.StatusNotPublished}},
+		verdict.Indeterminate, codes{verdict.AlgorithmWeak, verdict.StatusNotPublished}},
+	{"check method SHA-1, and an altered page", func(w *world) {
+		w.sealed(func(x *sealing) {
+			x.signing.CheckMethod = "SHA1"
+			x.after = func(f ofdtest.Files) ofdtest.Files { return f.WithFile(pageFile, []byte("<a/>")) }
+		})
+	}, verdict.Invalid, codes{verdict.ContentAltered, verdict.AlgorithmWeak, verdict.StatusNotPublished}},
+	{"SM3 digests under the name of MD5", func(w *world) {
+		w.sealed(func(x *sealing) {
+			x.signing.ModifyXML = func(xml []byte) []byte {
+				return bytes.Replace(xml, []byte("1.2.156.10197.1.401"), []byte("MD5"), 1)
+			}
+		})
+	}, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ContentUndecided, verdict.StatusNotPublished}},
 	{
 		"an identifier without a type",
 		func(w *world) { w.sealed(func(x *sealing) { x.metadata[1] = "1" }) },

@@ -177,9 +177,14 @@ func (j *judgement) hasLoggedIssuance(signingCtx *signingContext, isEarlyEnough 
 // issuanceLookup returns the lookup for the name under which an authority logs that it has issued
 // the signed content.
 func (j *judgement) issuanceLookup() statusLookup {
-	subject := statuslog.IssuanceSubject(j.cred.Message, j.cred.Signature)
-	if j.isJudgingOriginal {
+	var subject trust.Subject
+	switch {
+	case j.isJudgingOriginal:
 		subject = j.cred.Original.Issuance
+	case j.cred.HashedMessage != nil:
+		subject = statuslog.HashedIssuanceSubject(j.cred.HashedMessage.SM3, j.cred.Signature)
+	default:
+		subject = statuslog.IssuanceSubject(j.cred.Message, j.cred.Signature)
 	}
 
 	return statusLookup{kind: statuslog.KindIssuance, subjects: []trust.Subject{subject}}

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
@@ -14,9 +17,9 @@ import (
 // no trust list. cred and readErr are the results of formats.ReadAs.
 //
 // It is equivalent to Judge under a national list without provinces or roots. Every signer is then
-// unlisted, so the result is never Valid, and is Invalid only if the credential contradicts its own
-// signature. RSA causes no finding, because only a real national list can say whether it is
-// granted.
+// unlisted, so the result is never Valid. It is Invalid if the credential contradicts its own
+// signature, seal or certificate, or if its own dates rule it out. A step that needs a list is
+// Skipped. RSA causes no finding, because only a real national list can say whether it is granted.
 //
 // Unlike Judge, it discloses on request what an unlisted signer has signed. A counter must not use
 // it, because a page that is shown there would be taken to come from a listed issuer.
@@ -43,6 +46,28 @@ func JudgeStandalone(cred *credential.Credential, readErr error, input Input) *V
 	return v
 }
 
+// judgeStatedDates applies the rules of steps 3, 6 and 7 that compare the credential's own dates. A
+// node applies them only to a listed issuer, because reading the tags of a stranger's file is costly.
+func (j *unlistedJudgement) judgeStatedDates() {
+	v := j.verdict
+	if signer := j.signerCert; signer != nil && !j.hasTimestampWithin(signer.NotBefore, signer.NotAfter) {
+		j.judgeCertificatePeriod(signer, j.issuedAt)
+	}
+
+	if original := j.cred.Original; original != nil {
+		j.judgeCertificatePeriod(original.Signer, original.IssuedAt)
+	}
+
+	j.judgePresentationLifetime(v)
+	j.judgePeriod(v, licenceOf(j.cred, new(list.Anchor)))
+	j.judgeDates(v)
+}
+
+func (j *unlistedJudgement) judgeCertificatePeriod(signer *certs.Certificate, signedAt trust.Time) {
+	use := &keyUse{signingContext: signingContext{signedAt: signedAt}, path: []*certs.Certificate{signer}}
+	j.judgeValidityPeriod(j.verdict, use, signer, 0)
+}
+
 // judgeStandaloneReadError is like JudgeReadError, without the patterns of the trust lists. Only
 // those patterns distinguish a province's own code from other text, so any single line may be such
 // a code.
@@ -64,7 +89,8 @@ func judgeStandaloneReadError(err error, input Input) *Verdict {
 }
 
 // MatchesOwnSignature reports whether the signer is unlisted, and its signature verifies over the
-// content under the certificate that the credential carries. That says nothing about who signed.
+// content under the certificate that the credential carries, with an algorithm that is not weak.
+// That says nothing about who signed.
 // Bytes after the signed revision of a PDF are not considered: see ChangedAfterSealing.
 func (v *Verdict) MatchesOwnSignature() bool {
 	return v.Claimed != nil && v.Claimed.Signed && !v.isContentInDoubt()

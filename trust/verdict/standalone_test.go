@@ -1,14 +1,17 @@
 package verdict_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -31,11 +34,60 @@ func aloneRows(t *testing.T) []aloneRow {
 
 	letter := signedBy(a.Signer)
 	forged := signedBy(ofdtest.Identity{Certificate: a.Signer.Certificate, Key: a.Maker.Key})
+	sealedBy := func(signer ofdtest.Identity, seal ofdtest.Seal, metadata ...string) []byte {
+		seal.Version = 4
+		seal.Maker = a.Maker
+		seal.Signers = [][]byte{a.Signer.Certificate.Raw}
+		value := ofdtest.Value{Form: ofdtest.FormV4, Signer: signer, Seal: seal.Make(t)}
+		return ofdtest.Document(metadata...).Sign(t, ofdtest.SignOptions{Value: value}).Zip(t)
+	}
+
+	lateSigner := a.Issue(t, certs.Template{CommonName: "late", NotBefore: ofdtest.Now, NotAfter: ofdtest.NotAfter})
 	const open = verdict.Indeterminate
+	const invalid = verdict.Invalid
 	return []aloneRow{
 		{"OFD", licence.Zip(t), open, codes{verdict.NoListAsked}, true},
 		{"altered OFD", altered.Zip(t), verdict.Invalid, codes{verdict.ContentAltered}, false},
 		{"added page", extended.Zip(t), open, codes{verdict.NoListAsked, verdict.ContentNotCovered}, false},
+		// Anybody can copy a bureau's seal from one of its files. That was once reported as intact.
+		{"copied seal", sealedBy(a.Maker, ofdtest.Seal{}), invalid, codes{verdict.SealOfOthers}, true},
+		{
+			"expired seal",
+			sealedBy(a.Signer, ofdtest.Seal{NotAfter: ofdtest.SignedAt - day}),
+			invalid,
+			codes{verdict.SealNotInForce},
+			true,
+		},
+		{
+			"expired licence",
+			sealedBy(a.Signer, ofdtest.Seal{}, "有效期至", "20250601"),
+			invalid,
+			codes{verdict.Expired, verdict.NoListAsked},
+			true,
+		},
+		{
+			"certificate not yet in force",
+			signedBy(lateSigner),
+			invalid,
+			codes{verdict.CertificateNotInForce, verdict.NoListAsked},
+			true,
+		},
+		// Fully digital tax invoices (数电票) have no signature, and their QR code is not a secret.
+		{"unsigned OFD", ofdtest.Document().Zip(t), verdict.NotRead, codes{verdict.Unsigned}, false},
+		{
+			"code of a digital invoice",
+			[]byte("01,32,,26990000000000000001,100.00,20260101,,0000"),
+			verdict.NotRead,
+			codes{verdict.InvoiceCode},
+			false,
+		},
+		{
+			"code of an older invoice",
+			[]byte("01,10,099000000000,00000001,88.50,20200101,00000000000000000000,0A1B,\r\n"),
+			verdict.NotRead,
+			codes{verdict.InvoiceCode},
+			false,
+		},
 		{"PDF", letter, open, codes{verdict.NoListAsked}, true},
 		{"altered PDF", pdftest.Alter(letter), verdict.Invalid, codes{verdict.ContentAltered}, false},
 		{"forged PDF", forged, verdict.Invalid, codes{verdict.SignatureInvalid}, false},
@@ -80,6 +132,50 @@ func TestRSANeedsNoGrantWithoutLists(t *testing.T) {
 	}
 }
 
+// findingsThatNeedAList are the failures that cannot be known from a sealed file alone.
+var findingsThatNeedAList = codes{
+	verdict.IssuerRuledOut, verdict.AuthorityMismatch, verdict.TimestampInvalid,
+	verdict.CredentialRevoked, verdict.CredentialSuspended, verdict.CredentialCancelled, verdict.CredentialRescinded,
+	verdict.CredentialLapsed, verdict.CredentialSuperseded, verdict.CredentialNotActive,
+}
+
+// needsList reports whether a node's reason against c depends on the lists or the status log. A new
+// finding counts as not needing them until it is classified here.
+func needsList(c *credential.Credential, v *verdict.Verdict, r verdict.Reason) bool {
+	switch r.Finding {
+	case verdict.Expired: // the log may state an earlier date than the file
+		_, expiresAt := c.Period()
+		return expiresAt.IsZero() || expiresAt >= v.ValidAt
+	case verdict.CertificateNotInForce: // the lists supply the CAs, and other certificates for the key
+		return c.Signer.InForce(cmp.Or(c.IssuedAt, v.ValidAt)) || v.HasFinding(verdict.Timestamped)
+	case verdict.SealNotInForce:
+		return v.HasFinding(verdict.Timestamped)
+	}
+
+	return r.Code == verdict.KeyCompromised.Reason().Code || slices.Contains(findingsThatNeedAList, r.Finding)
+}
+
+// checkStandaloneAgrees compares v, a node's verdict on the credential of w, with the verdict
+// without a node. Whatever the node rejects for a reason that needs no list must be reported, and
+// nothing that the node accepts may be rejected.
+func checkStandaloneAgrees(t *testing.T, w *world, v *verdict.Verdict) {
+	t.Helper()
+	alone := verdict.JudgeStandalone(w.c, nil, w.q)
+	if alone.Result == verdict.Valid || (alone.Result == verdict.Invalid && v.Result == verdict.Valid) {
+		t.Errorf("JudgeStandalone = %s %v, beside %s with lists", alone.Result, findingsOf(alone), v.Result)
+	}
+
+	if w.c == nil || w.c.SealedDocument == nil { // a code need not carry its certificate
+		return
+	}
+
+	for _, r := range v.Reasons {
+		if r.Outcome == verdict.Failed && !needsList(w.c, v, r) && !alone.HasFinding(r.Finding) {
+			t.Errorf("JudgeStandalone = %s %v, want it to report %s", alone.Result, findingsOf(alone), r.Finding)
+		}
+	}
+}
+
 // checkSameFacts compares the verdict on a file alone with that under lists that are missing its issuer.
 func checkSameFacts(t *testing.T, file string) {
 	t.Helper()
@@ -90,20 +186,22 @@ func checkSameFacts(t *testing.T, file string) {
 	}
 }
 
-// factsOf returns v as text, without the messages that are about the lists.
+// factsOf returns v as text. It omits the messages that are about the lists, and the comparison of
+// dates, which a node makes only for a listed issuer.
 func factsOf(v *verdict.Verdict) string {
-	facts := []any{v.Result, v.Credential, v.Claimed}
-	for _, r := range v.Reasons {
-		switch r.Finding {
-		case verdict.IssuerInDoubt: // the file resembles an entry of the lists
-		case verdict.IssuerNotEnrolled, verdict.NoListAsked:
-			facts = append(facts, r.Code)
-		case verdict.AlgorithmNotAccepted:
-			if v.Claimed != nil { // only the RSA grant is missing, which stands for the enrolment
-				r = verdict.IssuerNotEnrolled.Reason()
-			}
+	facts := []any{v.Claimed}
+	if v.Credential != nil {
+		facts = append(facts, v.Credential.Digest, v.Credential.Defects, v.Credential.SealedBytes)
+	}
 
+	for _, r := range v.Reasons {
+		switch {
+		case r.Step == verdict.StepChain || r.Step == verdict.StepDates:
+		case r.Finding == verdict.IssuerInDoubt: // the file resembles an entry of the lists
+		case r.Finding == verdict.IssuerNotEnrolled, r.Finding == verdict.NoListAsked:
 			facts = append(facts, r.Code)
+		case r.Finding == verdict.AlgorithmNotAccepted: // only the RSA grant is missing
+			facts = append(facts, verdict.IssuerNotEnrolled.Reason().Code)
 		default:
 			facts = append(facts, r.Finding, r.Detail)
 		}

@@ -179,6 +179,18 @@ var unlistedRows = []row{
 		verdict.Invalid,
 		codes{verdict.SealInvalid},
 	},
+	{"unlisted, seal copied from another signer", func(w *world) {
+		strangersPaper(w, func(x *sealing) { x.seal.Signers = [][]byte{keys().police} })
+	}, verdict.Invalid, codes{verdict.SealOfOthers}},
+	{"unlisted, seal expired before it was used", func(w *world) {
+		strangersPaper(w, func(x *sealing) { x.seal.NotAfter = issued - day })
+	}, verdict.Invalid, codes{verdict.SealNotInForce}},
+	{"unlisted, seal in force only at the time of its timestamp", func(w *world) {
+		strangersPaper(w, func(x *sealing) {
+			x.seal.NotBefore = issued + day
+			x.signing.Value.Stamp = &ofdtest.Stamp{Signer: certified("TSA", ""), Time: issued + day}
+		})
+	}, verdict.Indeterminate, codes{verdict.IssuerNotEnrolled, verdict.SealUndecided}},
 	{"unlisted, page added", func(w *world) {
 		strangersPaper(w, func(x *sealing) {
 			x.after = func(f ofdtest.Files) ofdtest.Files {

@@ -51,10 +51,6 @@ func readErrorFinding(err error) (finding Finding, detail string) {
 	}
 
 	if form, ok := errors.AsType[credential.UnacceptedFormError](err); ok {
-		if form == credential.ErrBareRSA {
-			return AlgorithmNotAccepted, string(form)
-		}
-
 		return FormNotAccepted, string(form)
 	}
 
@@ -85,6 +81,8 @@ func readErrorFinding(err error) (finding Finding, detail string) {
 		return SeveralCodes, ""
 	case errors.Is(err, credential.ErrUnsigned):
 		return Unsigned, ""
+	case errors.Is(err, credential.ErrInvoiceCode):
+		return InvoiceCode, ""
 	case errors.Is(err, credential.ErrRewritten):
 		return FileRewritten, ""
 	case errors.Is(err, credential.ErrEncrypted):

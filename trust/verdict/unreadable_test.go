@@ -62,7 +62,7 @@ var unreadableRows = []struct {
 	},
 	{"a PDF that was saved again", credential.ErrRewritten, verdict.Indeterminate, verdict.FileRewritten},
 	{"an encrypted PDF", credential.ErrEncrypted, verdict.NotRead, verdict.FileEncrypted},
-	{"a bare RSA signature", credential.ErrBareRSA, verdict.Indeterminate, verdict.AlgorithmNotAccepted},
+	{"the code of an invoice", credential.ErrInvoiceCode, verdict.NotRead, verdict.InvoiceCode},
 	{
 		"another known form",
 		fmt.Errorf("reading: %w", credential.UnacceptedFormError("x")),

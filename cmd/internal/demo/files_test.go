@@ -121,7 +121,7 @@ func sampleFiles(t *testing.T, crlURL string) []sampleFile {
 		{"expired.ofd", bureau.Specimen(t, "证照有效期截止日期", "20250601").Zip(t), verdict.Invalid, "expired"},
 		{"weak.pdf", weak, verdict.Indeterminate, "algorithm-not-accepted"},
 		{"signed-too-late.pdf", tooLate, verdict.Indeterminate, "issuer-not-enrolled"},
-		{"unsigned.pdf", pdftest.Document().Data, verdict.NotRead, "not-a-credential"},
+		{"unsigned.pdf", pdftest.Document().Data, verdict.NotRead, "unsigned"},
 		{"junk.bin", []byte{0, 1, 2}, verdict.NotRead, "not-a-credential"},
 	}...)
 }

@@ -1,5 +1,5 @@
 // Package inspection tells somebody who has a sealed file, but no node, what the file shows by
-// itself: whether it is intact, who signed it, and whether its own expiry date has passed.
+// itself: whether it is intact, who signed it, and whether its own seal and dates rule it out.
 //
 // The checks are those of verdict.JudgeStandalone. This package summarises their results, and can
 // check the signer's certificate against roots that the user trusts. It does not use the network
@@ -27,6 +27,9 @@ const (
 	// SignedAgain means that the first signature verifies, and that a later signature with a
 	// different key covers the whole content. The later signer may have changed the content.
 	SignedAgain Integrity = "signed-again"
+	// Weak means that signatures match the whole content, but that the first of them is too weak to
+	// rule out a forgery.
+	Weak Integrity = "weak"
 	// Altered means that the file contradicts its signature.
 	Altered Integrity = "altered"
 	// Unconfirmed means that the signature could not be checked, or does not cover everything.
@@ -42,16 +45,14 @@ type Report struct {
 	// SignedAt is the signing time that the signer states, or zero.
 	SignedAt trust.Time `json:"signedAt,omitzero"`
 	// LaterSigners names the signers whose keys differ from the first signer's, in order, if
-	// Integrity is SignedAgain.
+	// one of them covers the file. Integrity is then SignedAgain or Weak.
 	LaterSigners []string `json:"laterSigners,omitzero"`
 
 	// Expired and NotYetValid compare the file's own dates with the present time. Both are false
-	// unless IsFullySigned is true, because otherwise anybody may have written those dates.
+	// unless MatchesAllContent is true, because otherwise anybody may have written those dates.
 	Expired     bool `json:"expired,omitzero"`
 	NotYetValid bool `json:"notYetValid,omitzero"`
 
-	// WeakAlgorithm reports a key or digest that no trust list can accept, such as RSA-1024.
-	WeakAlgorithm bool `json:"weakAlgorithm,omitzero"`
 	// CertificateNotInForce reports that SignedAt is outside the certificate's validity period.
 	CertificateNotInForce bool `json:"certificateNotInForce,omitzero"`
 	// Chain is present if roots were given and IsFullySigned is true. It concerns only the first
@@ -61,6 +62,9 @@ type Report struct {
 
 // IsFullySigned reports whether the whole content is covered by signatures that verify.
 func (r *Report) IsFullySigned() bool { return r.Integrity == Intact || r.Integrity == SignedAgain }
+
+// MatchesAllContent is like IsFullySigned, but includes weak signatures.
+func (r *Report) MatchesAllContent() bool { return r.IsFullySigned() || r.Integrity == Weak }
 
 // Inspect returns the verdict of verdict.JudgeStandalone and a report. parsed and readErr are the
 // results of formats.ReadAs, and roots may be nil. The report is nil unless the input is a sealed
@@ -77,28 +81,25 @@ func Inspect(
 	}
 
 	signer := parsed.Signer
-	signedAt := v.Credential.Issued
 	report := &Report{
-		Integrity:     Unconfirmed,
-		Signer:        certificateName(signer),
-		SignedAt:      signedAt,
-		WeakAlgorithm: parsed.HasUnacceptedAlgorithm,
+		Integrity: Unconfirmed,
+		Signer:    certificateName(signer),
+		SignedAt:  v.Credential.Issued,
 		CertificateNotInForce: !parsed.IssuedAt.IsZero() &&
 			!credential.WithinTimeZoneSkew(parsed.IssuedAt, signer.NotBefore, signer.NotAfter),
 	}
 
+	isWeak := v.HasFinding(verdict.AlgorithmWeak)
 	switch {
-	case v.Result == verdict.Invalid:
+	case isAltered(v):
 		report.Integrity = Altered
-	case signatureVerifies(parsed, v):
-		if names, lastCred := laterSigners(parsed, input); len(names) > 0 {
+	case signatureMatches(v):
+		if names, lastCred := laterSigners(parsed, input, isWeak); len(names) > 0 {
 			report.Integrity = SignedAgain
 			report.LaterSigners = names
 
-			// JudgeStandalone reads no tagged dates if a different key signed part of the content.
-			// The later signer may shorten the period that the first signer signed, but not extend
-			// it.
-			narrowValidityPeriod(v.Credential, parsed)
+			// JudgeStandalone reads only the dates that the first signer signed. The later signer may
+			// shorten that period, but not extend it.
 			narrowValidityPeriod(v.Credential, lastCred)
 		} else if coversAllContent(v) {
 			report.Integrity = Intact
@@ -111,8 +112,11 @@ func Inspect(
 
 	report.Expired = !v.Credential.Expires.IsZero() && input.Now > v.Credential.Expires
 	report.NotYetValid = input.Now < v.Credential.NotBefore
-	if roots != nil {
+	if isWeak {
+		report.Integrity = Weak
+	} else if roots != nil {
 		report.Chain = roots.findChain(parsed, input)
+		v.Claimed.ChainsToRoot = report.Chain.Confirmed // the user's roots take the place of the national ones
 	}
 
 	return v, report
@@ -132,7 +136,7 @@ func narrowValidityPeriod(summary *verdict.Credential, c *credential.Credential)
 func (r *Report) Problems(v *verdict.Verdict) []verdict.Reason {
 	return slices.DeleteFunc(slices.Clone(v.Reasons), func(reason verdict.Reason) bool {
 		isAboutLaterSigner := isAboutCoverage(reason) || reason.Finding == verdict.LaterSignature
-		return reason.Finding == verdict.NoListAsked || (r.Integrity == SignedAgain && isAboutLaterSigner)
+		return reason.Finding == verdict.NoListAsked || (len(r.LaterSigners) > 0 && isAboutLaterSigner)
 	})
 }
 
@@ -147,28 +151,35 @@ func coversAllContent(v *verdict.Verdict) bool {
 	return !slices.ContainsFunc(v.Reasons, isAboutCoverage)
 }
 
-// signatureVerifies reports whether the signature of c verifies over the content that it covers. v
-// is the verdict on c.
-func signatureVerifies(c *credential.Credential, v *verdict.Verdict) bool {
-	withoutCoverage := *v
-	withoutCoverage.Reasons = slices.DeleteFunc(slices.Clone(v.Reasons), isAboutCoverage)
-	return !c.HasUnacceptedAlgorithm && v.Result != verdict.Invalid && withoutCoverage.MatchesOwnSignature()
+// isAltered reports whether the file contradicts one of its signatures.
+func isAltered(v *verdict.Verdict) bool { return v.HasCode(verdict.SignatureInvalid.Reason().Code) }
+
+// signatureMatches reports whether the signature that v judges matches the content that it covers,
+// even if the signature is weak.
+func signatureMatches(v *verdict.Verdict) bool {
+	relevant := *v
+	relevant.Reasons = slices.DeleteFunc(slices.Clone(v.Reasons), func(reason verdict.Reason) bool {
+		return isAboutCoverage(reason) || reason.Finding == verdict.AlgorithmWeak
+	})
+
+	return !isAltered(v) && !v.HasFinding(verdict.SignatureNotChecked) && relevant.MatchesOwnSignature()
 }
 
 // laterSigners returns the names of those who signed after the first signer's last signature,
 // provided that one of their signatures covers the whole file. Anybody can put a name into a file,
-// so the name in a signature that does not verify is ignored. lastCred is the credential under the
-// signature that covers the file.
+// so the name in a signature that does not verify is ignored. So is a weak signature, unless
+// allowWeak is set. lastCred is the credential under the signature that covers the file.
 func laterSigners(
 	firstCred *credential.Credential,
 	input verdict.Input,
+	allowWeak bool,
 ) (names []string, lastCred *credential.Credential) {
 	isCovered := false
 	lastCred = firstCred.WithLastIssuerSignature(func(next *credential.Credential) bool {
 		singleSignature := *next
 		singleSignature.LaterSigners = nil
 		v := verdict.JudgeStandalone(&singleSignature, nil, input)
-		if !signatureVerifies(&singleSignature, v) {
+		if !signatureMatches(v) || (v.HasFinding(verdict.AlgorithmWeak) && !allowWeak) {
 			return false
 		}
 

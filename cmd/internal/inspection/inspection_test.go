@@ -30,6 +30,7 @@ func TestIntegrity(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	other := ofdtest.NewRootCA(t, "Other")
 	impostor := ofdtest.Identity{Certificate: other.Certificate, Key: a.Maker.Key}
+	weak := ofdtest.NewRSA(t, "Weak", 1024)
 	licence := a.Specimen(t)
 	extended := licence.WithFile("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>"))
 	byOther := ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormMessage, Signer: other}}
@@ -47,6 +48,10 @@ func TestIntegrity(t *testing.T) {
 		{"bytes after the only signature", append(signedPDF(t, a.Signer), "more"...), Unconfirmed},
 		{"bytes after a later signature", append(signedPDF(t, a.Signer, other), "more"...), Unconfirmed},
 		{"altered PDF", pdftest.Alter(signedPDF(t, a.Signer, other)), Altered},
+		{"weak", signedPDF(t, weak), Weak},
+		{"weak and altered", pdftest.Alter(signedPDF(t, weak)), Altered},
+		{"bytes after a weak signature", append(signedPDF(t, weak), "more"...), Unconfirmed},
+		{"a weak later signature", signedPDF(t, a.Signer, weak), Unconfirmed},
 		{"OFD", licence.Zip(t), Intact},
 		{"altered OFD", licence.WithFile(ofdbuild.PageFile, []byte("<a/>")).Zip(t), Altered},
 		{"unsigned page", extended.Zip(t), Unconfirmed},
@@ -168,8 +173,8 @@ func TestChain(t *testing.T) {
 				t.Errorf("chain = %+v, want a root or a reason", chain)
 			}
 
-			if v.Result != verdict.Indeterminate {
-				t.Errorf("result = %s, want indeterminate", v.Result)
+			if v.Result == verdict.Valid || v.Claimed.ChainsToRoot != row.want {
+				t.Errorf("result = %s, chainsToRoot = %t; want not valid, %t", v.Result, v.Claimed.ChainsToRoot, row.want)
 			}
 		})
 	}

@@ -68,6 +68,10 @@ func rsaKey() *rsa.PrivateKey {
 	return memoize("rsa", func() *rsa.PrivateKey { return must(rsa.GenerateKey(rand.Reader, 2048)) })
 }
 
+func shortRSAKey() *rsa.PrivateKey {
+	return memoize("short rsa", func() *rsa.PrivateKey { return must(rsa.GenerateKey(rand.Reader, 1024)) })
+}
+
 // rsaParty returns a party that signs with the algorithm 1.2.840.113549.1.1.n.
 func rsaParty(n int, options crypto.SignerOpts, parameters []byte) party {
 	return nonSM2Party(rsaKey(), options, der.OID(1, 2, 840, 113549, 1, 1, n), parameters)
@@ -218,6 +222,10 @@ func certificateAlgorithms() []definition {
 				return [][]byte{rsaSHA256().rootCert(), rsaParty(5, crypto.SHA1, asn1.NullBytes).certify(signer)}
 			},
 		),
+		chainCase(notChained, "C1-short-rsa-ca", "The CA above the anchor has an RSA key of 1,024 bits.", func() [][]byte {
+			ca := nonSM2Party(shortRSAKey(), crypto.SHA256, der.OID(1, 2, 840, 113549, 1, 1, 11), asn1.NullBytes)
+			return [][]byte{root.rootCert(), root.certify(ca, basicCA()), ca.certify(signer)}
+		}),
 		chainCase(malformed, "C1-trailing-byte", "A byte follows the anchor's certificate.", func() [][]byte {
 			return [][]byte{root.rootCert(), append(root.certify(signer), 0)}
 		}),

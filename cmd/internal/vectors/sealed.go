@@ -1,6 +1,9 @@
 package main
 
 import (
+	"bytes"
+	"crypto"
+	"crypto/rsa"
 	"fmt"
 	"slices"
 
@@ -82,7 +85,9 @@ func affirmationOf(file trust.Subject) statuslog.Event {
 }
 
 // sealedFileVectors also follows docs/formats/ofd.md, pdf.md and signed-values.md.
-func sealedFileVectors() []definition { return slices.Concat(sealedOFDs(), sealedPDFs()) }
+func sealedFileVectors() []definition {
+	return slices.Concat(sealedOFDs(), sealedPDFs(), weakSignatures())
+}
 
 func sealedOFDs() []definition {
 	// licence shows a licence with an identifier, and then calls extraStep, which may be nil.
@@ -120,7 +125,7 @@ func sealedOFDs() []definition {
 		refused(
 			"V1-ofd-unsigned",
 			"The OFD file has no signature.",
-			wantVerdict("not-read", "not-a-credential", func(s *scenario) {
+			wantVerdict("not-read", "unsigned", func(s *scenario) {
 				s.query.Format = "OFD"
 				s.query.Credential = ofdtest.Document("证照标识", defaultIdentifier).Zip(panicT{})
 			}),
@@ -143,6 +148,12 @@ func sealedOFDs() []definition {
 				s.showOFD(s.unlistedSigner(), "证照标识", identifierOf(unlistedAuthority))
 			}),
 		),
+		refused("V4-ofd-copied-seal", "An unlisted signer has used a seal that does not list it.",
+			wantInvalid("improperly-issued", func(s *scenario) {
+				value := s.prepareSeal("OFD", s.listedSigner())
+				value.Signer = s.unlistedSigner()
+				s.query.Credential = ofdtest.Document().Sign(panicT{}, ofdtest.SignOptions{Value: value}).Zip(panicT{})
+			})),
 		refused("V9-ofd-no-format", "The anchor may issue only HT1 codes.",
 			wantUnknown("enrolment-incomplete", showLicence(func(s *scenario, _ ofdtest.Files) {
 				s.anchor().Formats = []string{"HT1"}
@@ -234,7 +245,7 @@ func sealedPDFs() []definition {
 			}),
 		),
 		refused("V1-pdf-unsigned", "The PDF has no signature.",
-			wantVerdict("not-read", "not-a-credential", func(s *scenario) {
+			wantVerdict("not-read", "unsigned", func(s *scenario) {
 				s.query.Format = "PDF"
 				s.query.Credential = pdftest.Document().Data
 			})),
@@ -322,5 +333,69 @@ func sealedPDFs() []definition {
 				s.log(certificateEvent(s.authority.Certificate, statusRevoked, onDay(8)))
 			})),
 		),
+	}
+}
+
+// weakSignatures has the PDFs of a listed issuer with an RSA key, in a province that may use RSA.
+func weakSignatures() []definition {
+	strong := ofdtest.Value{Form: ofdtest.FormMessage}
+	withSHA1 := ofdtest.Value{Form: ofdtest.FormMessage, DigestAlgorithm: ofdtest.SHA1}
+	bare := ofdtest.Value{Form: ofdtest.FormBareRSA}
+	withoutDigestInfo := withSHA1
+	withoutDigestInfo.RSAPayload = bytes.Clone
+
+	// show signs a PDF once for each value, and affirms every range.
+	show := func(key func() *rsa.PrivateKey, values ...ofdtest.Value) func(*scenario) {
+		return func(s *scenario) {
+			subject := nonSM2Party(key(), crypto.SHA256)
+			certificate := partyOf(s.Root).certify(subject)
+			s.query.Format = "PDF"
+			s.anchor().Formats = []string{"PDF"}
+			s.anchor().Certificate = certificate
+			s.nationalEdits = append(s.nationalEdits, setEntry("algorithms.1", "RS256"))
+			s.shareSubjectKey()
+
+			file := pdftest.Document()
+			for _, value := range values {
+				value.Signer = ofdtest.Identity{Certificate: must(certs.Parse(certificate)), RSAKey: key()}
+				value.Time = timeOfIssue
+				file = pdftest.Seal(panicT{}, file, pdftest.SignatureSpec{Value: value})
+				gapStart, gapEnd := pdftest.ContentsRange(file.Data)
+				s.log(affirmationOf(subjectOfFile(newSubjectKey, sm3.Sum(file.Data[:gapStart], file.Data[gapEnd:]))))
+			}
+
+			s.query.Credential = file.Data
+		}
+	}
+
+	altered := func(steps func(*scenario)) func(*scenario) {
+		return func(s *scenario) {
+			steps(s)
+			s.query.Credential = pdftest.Alter(s.query.Credential)
+		}
+	}
+
+	const notAccepted = "algorithm-not-accepted"
+	return []definition{
+		passes("V2-pdf-rsa", "The affirmed PDF is signed with RSA-2048 and SHA-256.",
+			wantNote("expiry-not-stated", show(rsaKey, strong))),
+		refused("V2-pdf-sha1", "The affirmed PDF is signed with SHA-1.",
+			wantUnknown(notAccepted, show(rsaKey, withSHA1))),
+		refused("V2-pdf-short-key", "The affirmed PDF is signed with RSA-1024.",
+			wantUnknown(notAccepted, show(shortRSAKey, strong))),
+		refused("V2-pdf-bare-rsa", "The affirmed PDF has the form adbe.x509.rsa_sha1, with RSA-2048 and SHA-256.",
+			wantUnknown(notAccepted, show(rsaKey, bare))),
+		refused("V2-pdf-sha1-altered", "The page was changed after it was signed with SHA-1.",
+			wantInvalid("signature-invalid", altered(show(rsaKey, withSHA1)))),
+		refused("V2-pdf-short-key-altered", "The page was changed after it was signed with RSA-1024.",
+			wantInvalid("signature-invalid", altered(show(shortRSAKey, strong)))),
+		refused("V2-pdf-bare-rsa-altered", "The page was changed after it was signed as adbe.x509.rsa_sha1.",
+			wantInvalid("signature-invalid", altered(show(rsaKey, bare)))),
+		refused("V2-pdf-unknown-variant", "The key has signed a SHA-1 digest without a DigestInfo.",
+			wantUnknown(notAccepted, show(rsaKey, withoutDigestInfo))),
+		refused("V2-pdf-weak-later", "Only a later signature with SHA-1 reaches the last byte.",
+			wantUnknown("changed-after-sealing", show(rsaKey, strong, withSHA1))),
+		refused("V2-pdf-weak-first", "A signature with SHA-256 follows the first signature, which has SHA-1.",
+			wantUnknown(notAccepted, show(rsaKey, withSHA1, strong))),
 	}
 }

@@ -51,6 +51,7 @@ func TestCheck(t *testing.T) {
 	run("receipt", c.testReceipt)
 	run("files", c.testFiles)
 	run("pdf", c.testPDF)
+	run("weak and unsigned", c.testWeakAndUnsigned)
 	run("outage", c.testOutage)
 }
 
@@ -448,6 +449,36 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	p.WaitText(".verdict.open", "签章之后有改动")
 	p.Press("保存签章时的版本")
 	p.Wait(fmt.Sprintf("lastBlob.size === %d", len(file)))
+}
+
+func (c *counter) testWeakAndUnsigned(t *testing.T, p *browsertest.Page) {
+	dir := t.TempDir()
+	value := ofdtest.Value{Form: ofdtest.FormBareRSA, Signer: ofdtest.NewRSA(t, "示例税务局", 1024), Time: c.Now()}
+	weak := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: value}).Data
+	for _, language := range []string{"zh", "en"} {
+		for _, row := range []struct {
+			name             string
+			file             []byte
+			selector, zh, en string
+		}{
+			{"weak", weak, ".verdict.open .facts", "相符，但强度不足", "Matches, but is too weak"},
+			{"weak-altered", pdftest.Alter(weak), ".verdict.no", "签名验证失败", "The signature is invalid"},
+			{
+				"unsigned", pdftest.Document().Data, ".verdict.unread .do",
+				"inv-veri.chinatax.gov.cn", "inv-veri.chinatax.gov.cn for invoices",
+			},
+		} {
+			p.Upload("#files", counterFile(t, dir, row.name+"-"+language+".pdf", row.file))
+			p.WaitText(row.selector, map[string]string{"zh": row.zh, "en": row.en}[language])
+			p.Audit("check-" + row.name + "-" + language)
+		}
+
+		if language == "zh" {
+			p.Press("设置与帮助")
+			p.Press("English")
+			p.WaitText(".log", "today")
+		}
+	}
 }
 
 func (c *counter) testOutage(t *testing.T, p *browsertest.Page) {

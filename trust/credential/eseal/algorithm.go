@@ -25,6 +25,10 @@ const oidSM2WithSM3Typo = "1.2.156.10197.501"
 // oidRSAPSS is id-RSASSA-PSS (RFC 4055, section 3.1).
 const oidRSAPSS = "1.2.840.113549.1.1.10"
 
+// bareRSAName takes the place of the OID in a bare RSA signature. The form is deprecated (ISO
+// 32000-2, 12.8.3.2), so it is not accepted with any key or digest.
+const bareRSAName = "adbe.x509.rsa_sha1"
+
 // acceptedAlgorithm returns the algorithm that the signature names, or "" if it is not accepted.
 // Only a signed message may use RSA.
 func (d *SignedData) acceptedAlgorithm() certs.Algorithm {

@@ -460,6 +460,6 @@ func TestMessageIssuerReencoded(t *testing.T) {
 
 // verify checks the signature of v, without comparing any digest with data.
 func verify(v *eseal.Value, signer *certs.Certificate, data []byte) error {
-	signed := v.SignedData(eseal.NewContent(nil, data))
+	signed := v.SignedData(eseal.NewContent(nil, data), signer)
 	return signed.Verify(signer)
 }

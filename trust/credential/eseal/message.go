@@ -86,7 +86,7 @@ func readMessage(r reader) *Message {
 		}
 	}
 
-	signed := m.signedData(NewContent(nil))
+	signed := m.signedData()
 	m.Defects = append(r.defects, signed.defects()...)
 	return m
 }
@@ -245,7 +245,7 @@ func (m *Message) MatchesSignerExactly(cert *certs.Certificate) bool {
 // checkContent implements Value.CheckContent. The message must be detached, contain content, or
 // contain the digest of content. If it has attributes, their messageDigest must match.
 func (m *Message) checkContent(content *Content, signer *certs.Certificate) error {
-	if signed := m.signedData(NewContent(nil)); signed.acceptedAlgorithm() == "" {
+	if signed := m.signedData(); signed.acceptedAlgorithm() == "" {
 		return ErrAlgorithm
 	}
 
@@ -264,21 +264,17 @@ func (m *Message) checkContent(content *Content, signer *certs.Certificate) erro
 	return nil
 }
 
-// signedData returns the signed bytes: the attributes if present, otherwise the message's content,
-// otherwise c. The signature only vouches for c if checkContent accepts it.
-func (m *Message) signedData(c *Content) SignedData {
+// signedData returns the signed bytes: the attributes if present, otherwise the message's content.
+// Message is nil if the message has neither, because it then signs the document's content directly.
+func (m *Message) signedData() SignedData {
 	data := SignedData{signatureOID: m.signatureOID, digestAlgorithm: m.digestAlgorithm, encodedSignature: m.signature}
 	if len(m.Content) == sha1Size { // adbe.pkcs7.sha1: whatever signs it, only SHA-1 ties it to the document
 		data.digestAlgorithm = digests.SHA1
 	}
 
-	switch {
-	case m.signedAttributes != nil:
+	data.Message = m.Content
+	if m.signedAttributes != nil {
 		data.Message = m.signedAttributes
-	case m.Content != nil:
-		data.Message = m.Content
-	default:
-		data.Message = c.concat()
 	}
 
 	return data

@@ -116,6 +116,6 @@ func (t *Timestamp) Certificates() (certificates []*certs.Certificate) {
 // Verify checks the token's signature under the key of timestamper. The caller must check that the
 // certificate allows timestamping. The errors are ErrSignature and ErrAlgorithm.
 func (t *Timestamp) Verify(timestamper *certs.Certificate) error {
-	data := t.token.signedData(NewContent(nil))
+	data := t.token.signedData()
 	return data.Verify(timestamper)
 }

@@ -6,7 +6,6 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
 
-	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/digests"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -18,12 +17,18 @@ type Value struct {
 	SealSignature *Signature
 	Message       *Message
 	BareSignature []byte // SEQUENCE{r, s} or r ‖ s, without a certificate
+	BareRSA       []byte // the signature of adbe.x509.rsa_sha1, whose certificate is outside the value
 }
 
 // ParseValue parses a signed value. The first inner element determines the form: an OID (GB/T
-// 35275), an INTEGER (a bare SM2 signature) or a SEQUENCE (a signature with a seal). The error is a
-// *MalformedError, a credential.UnacceptedFormError, or wraps ErrTooLarge.
+// 35275), an INTEGER (a bare SM2 signature) or a SEQUENCE (a signature with a seal). A value that is
+// one OCTET STRING is a bare RSA signature. The error is a *MalformedError, a
+// credential.UnacceptedFormError, or wraps ErrTooLarge.
 func ParseValue(data []byte) (*Value, error) {
+	if signature := parseBareRSA(data); signature != nil {
+		return &Value{BareRSA: signature}, nil
+	}
+
 	open := newParseState(data, MaxValueSize, "signed value").openDER
 	if e, _ := readBER(data); bytes.HasPrefix(e.content, []byte{byte(asn1.OBJECT_IDENTIFIER)}) {
 		open = newParseState(data, MaxValueSize, "signed value").openBER
@@ -34,8 +39,6 @@ func ParseValue(data []byte) (*Value, error) {
 	switch {
 	case r.err != nil && len(data) == sm2sig.RawSignatureSize:
 		return &Value{BareSignature: data}, nil
-	case isBareRSA(data):
-		return nil, credential.ErrBareRSA
 	case r.nextHasTag(asn1.OBJECT_IDENTIFIER):
 		v.Message = readMessage(r)
 	case r.nextHasTag(asn1.INTEGER):
@@ -53,24 +56,45 @@ func ParseValue(data []byte) (*Value, error) {
 	return valueOrError(v, r)
 }
 
-// isBareRSA reports whether data is one OCTET STRING as long as an RSA key of 512 bits or more (ISO
-// 32000-1, 12.8.3.2).
-func isBareRSA(data cryptobyte.String) bool {
+// parseBareRSA returns the content of data if it is one OCTET STRING as long as an RSA key of 512
+// bits or more (ISO 32000-1, 12.8.3.2). Otherwise it returns nil.
+func parseBareRSA(data cryptobyte.String) []byte {
 	var value cryptobyte.String
-	return data.ReadASN1(&value, asn1.OCTET_STRING) && data.Empty() && len(value) >= 64
+	if len(data) > MaxValueSize || !data.ReadASN1(&value, asn1.OCTET_STRING) || !data.Empty() || len(value) < 64 {
+		return nil
+	}
+
+	return value
 }
 
 // SignedData returns the signature with the exact bytes that it signs. It vouches for content only
-// if CheckContent accepts content.
-func (v *Value) SignedData(content *Content) SignedData {
+// if CheckContent accepts content. signer may be nil. If it is not, and the signature is made
+// directly over a range of a RangeHasher, the result has that range's digests in place of its bytes.
+func (v *Value) SignedData(content *Content, signer *certs.Certificate) SignedData {
+	data := v.signedData()
+	switch {
+	case data.Message != nil:
+	case content.hasher != nil && signer != nil:
+		data.setHashedMessage(content, signer)
+	default:
+		data.Message = content.concat()
+	}
+
+	return data
+}
+
+// signedData is like SignedData, but leaves Message nil if the value signs the content directly.
+func (v *Value) signedData() SignedData {
 	switch {
 	case v.SealSignature != nil:
 		return v.SealSignature.signedData
 	case v.Message != nil:
-		return v.Message.signedData(content)
+		return v.Message.signedData()
+	case v.BareRSA != nil:
+		return SignedData{signatureOID: bareRSAName, encodedSignature: v.BareRSA}
 	}
 
-	return SignedData{Message: content.concat(), encodedSignature: v.BareSignature}
+	return SignedData{encodedSignature: v.BareSignature}
 }
 
 // CheckContent returns ErrContentMismatch unless the value covers content. An SM3 of content may be
@@ -112,6 +136,6 @@ func (v *Value) Defects() []Defect {
 		return v.Message.Defects
 	}
 
-	data := SignedData{encodedSignature: v.BareSignature}
+	data := v.signedData()
 	return data.defects()
 }

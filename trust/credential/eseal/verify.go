@@ -3,6 +3,8 @@ package eseal
 import (
 	"errors"
 
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/digests"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -10,8 +12,10 @@ import (
 
 // SignedData is a message as received, with its signature.
 type SignedData struct {
-	Message []byte
+	Message       []byte
+	HashedMessage *credential.HashedMessage // replaces Message; see Value.SignedData
 
+	hashedFor        trust.KeyID       // the key for which HashedMessage was computed
 	signatureOID     string            // "" if the form names no algorithm
 	digestAlgorithm  digests.Algorithm // "" unless the form is a signed message
 	encodedSignature []byte            // for SM2, DER SEQUENCE{r, s} or raw r ‖ s
@@ -63,11 +67,35 @@ func (d *SignedData) Signature() []byte {
 // Verify checks the signature under the key of cert. The errors are ErrSignature and ErrAlgorithm.
 func (d *SignedData) Verify(cert *certs.Certificate) error {
 	algorithm, err := d.Algorithm(cert)
-	if err == nil && !cert.Verify(algorithm, d.Message, d.Signature()) {
+	if err != nil {
+		return err
+	}
+
+	var isValid bool
+	if d.HashedMessage == nil {
+		isValid = cert.Verify(algorithm, d.Message, d.Signature())
+	} else if cert.CanonicalKeyID() == d.hashedFor {
+		isValid = cert.VerifyDigest(algorithm, d.HashedMessage.SignedDigest, d.Signature())
+	}
+
+	if !isValid {
 		return ErrSignature
 	}
 
-	return err
+	return nil
+}
+
+// setHashedMessage computes the digests of content that a signature by signer needs.
+func (d *SignedData) setHashedMessage(content *Content, signer *certs.Certificate) {
+	d.HashedMessage = &credential.HashedMessage{SM3: content.SM3()}
+	d.hashedFor = signer.CanonicalKeyID()
+	switch algorithm := d.acceptedAlgorithm(); {
+	case !signer.CanVerify(algorithm):
+	case algorithm == certs.SM2:
+		d.HashedMessage.SignedDigest = content.sum(digestKind{digests.SM3, signer.SM2Key().Z()})
+	default:
+		d.HashedMessage.SignedDigest = content.sum(digestKind{algorithm: d.digestAlgorithm})
+	}
 }
 
 // VerifyMaker returns nil if the seal was signed with the key of maker. The errors are ErrSignature

@@ -2,6 +2,7 @@ package formats
 
 import (
 	"errors"
+	"regexp"
 	"strings"
 
 	"github.com/hutong-project/hutong/trust/credential"
@@ -20,15 +21,19 @@ func readScannedText(scannedText string) (*credential.Credential, error) {
 		return nil, credential.ReceiptError(text)
 	}
 
+	if IsInvoiceCode(text) {
+		return nil, credential.ErrInvoiceCode
+	}
+
 	c, err := decodeQRText(text)
-	if err == nil ||
-		text == "" ||
-		len(scannedText) > maxForeignCodeBytes ||
-		isWrapped(text) ||
-		isJSON(text) ||
-		containsCredentialPrefix(text) ||
-		unsupportedFileError(text) != nil {
-		return c, err
+	if err == nil {
+		return c, nil
+	}
+
+	mayBeForeignCode := text != "" && len(scannedText) <= maxForeignCodeBytes && !isWrapped(text) && !isJSON(text) &&
+		!containsCredentialPrefix(text) && unsupportedFileError(text) == nil
+	if !mayBeForeignCode {
+		return nil, err
 	}
 
 	if MediaType(text) != UnknownType { // every byte of a binary code may be significant
@@ -36,6 +41,17 @@ func readScannedText(scannedText string) (*credential.Credential, error) {
 	}
 
 	return nil, credential.NewForeignCodeError(scannedText, err)
+}
+
+// invoiceCodePattern matches the QR code of a tax invoice (增值税发票 or 数电发票). Its fields are the
+// version, the kind, the invoice code (empty for 数电发票), the number, the amount, the date, a check
+// code and a CRC.
+var invoiceCodePattern = regexp.MustCompile(`^01,\d\d,\d*,\d+,-?[\d.]*,\d{8},[\dA-Za-z]*,[\dA-Za-z]*,?$`)
+
+// IsInvoiceCode reports whether text has the form of a tax invoice's QR code.
+func IsInvoiceCode(text string) bool {
+	const maxBytes = 128
+	return len(text) <= maxBytes && strings.HasPrefix(text, "01,") && invoiceCodePattern.MatchString(text)
 }
 
 // multipleCodesError returns the error for an image with several codes. The error keeps the codes

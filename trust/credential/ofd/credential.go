@@ -124,7 +124,7 @@ func (c *analysis) signedMetadata(p *Package) *Metadata {
 		return c.metadata
 	}
 
-	// If a signature's check method is not accepted, it is not known what the signature covers.
+	// If a signature's check method is not understood, it is not known what the signature covers.
 	// Such a file never passes.
 	if s := c.signatures[issuerIndex]; !s.hasComparedDigests() || s.refersTo(c.metadata.File) {
 		return c.metadata
@@ -164,7 +164,7 @@ func (c *analysis) supersedesPartialSignature(index int) bool {
 // coversAll reports whether sig covers the licence's metadata and all displayed files, and all its
 // references are intact.
 func (c *analysis) coversAll(p *Package, sig *signatureState) bool {
-	if !sig.hasComparedDigests() || sig.MissingCount > 0 || len(sig.AlteredFiles) > 0 || !c.coversClaims(sig) {
+	if !sig.hasAcceptedDigests() || sig.MissingCount > 0 || len(sig.AlteredFiles) > 0 || !c.coversClaims(sig) {
 		return false
 	}
 

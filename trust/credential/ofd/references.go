@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
-	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/digests"
 )
 
@@ -26,19 +25,25 @@ func (l *laterSignatures) add(sig *signatureState) {
 	}
 }
 
-// recordReferenceResults copies the result of the reference check into the report.
+// recordReferenceResults copies the result of the reference check into the report. A digest that
+// is not accepted can show that a file was altered, but covers nothing.
 func (s *signatureState) recordReferenceResults() {
 	refs := &s.xml.references
-	// References may use SHA-2 only if the signer uses RSA, so SHA-2 is accepted only where RSA is
-	// granted.
-	signerUsesRSA := s.Signer != nil && s.Signer.CanVerify(certs.RS256)
-	if refs.digestAlgorithm != digests.SM3 && !(refs.digestAlgorithm.IsAccepted() && signerUsesRSA) {
-		s.Record(
-			sealcheck.StepReferences,
-			sealcheck.Unknown,
-			sealcheck.CodeCheckMethodUnsupported,
-			"check method "+quoteTruncated(s.xml.info.checkMethod)+", expected SM3",
-		)
+
+	// An SM2 signer must use SM3, so SHA-2 counts only where RSA is granted.
+	mayUseSHA2 := s.Signer != nil && s.Signer.SM2Key() == nil
+	isAccepted := refs.digestAlgorithm == digests.SM3 || (refs.digestAlgorithm.IsAccepted() && mayUseSHA2)
+	if !isAccepted {
+		code := sealcheck.CodeCheckMethodUnsupported
+		if len(refs.coveredFiles) > 0 && !refs.digestAlgorithm.IsAccepted() {
+			code = sealcheck.CodeCheckMethodWeak
+		}
+
+		s.Record(sealcheck.StepReferences, sealcheck.Unknown, code,
+			"check method "+quoteTruncated(s.xml.info.checkMethod)+", expected SM3")
+	}
+
+	if !s.hasComparedDigests() {
 		return
 	}
 
@@ -47,15 +52,21 @@ func (s *signatureState) recordReferenceResults() {
 		switch file := s.pkg.entries[i].path; {
 		case refs.alteredFiles[file]:
 			s.AlteredFiles = append(s.AlteredFiles, file)
-		case refs.coveredFiles[file]:
+		case refs.coveredFiles[file] && isAccepted:
 			s.CoveredFiles = append(s.CoveredFiles, file)
 		}
 	}
 }
 
-// hasComparedDigests reports whether the reference digests were compared.
+// hasAcceptedDigests reports whether the references were compared under an accepted algorithm.
+func (s *signatureState) hasAcceptedDigests() bool {
+	return s.isReadable && !s.HasUnacceptedCheckMethod()
+}
+
+// hasComparedDigests reports whether a mismatch of a reference is evidence of a change. Under an
+// algorithm that is not accepted, another reference must match to show that it was understood.
 func (s *signatureState) hasComparedDigests() bool {
-	return s.isReadable && !s.HasCode(sealcheck.CodeCheckMethodUnsupported)
+	return s.hasAcceptedDigests() || (s.isReadable && len(s.xml.references.coveredFiles) > 0)
 }
 
 // checkReferences classifies digest mismatches. A later signature changes the signature list and

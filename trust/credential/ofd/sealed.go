@@ -90,6 +90,11 @@ func (d *sealedDocument) StampedAt(getTrust func() credential.SealTrust) trust.T
 	return d.pkg.analysis.signatures[d.issuerIndex()].TrustedTimestamp(getTrust)
 }
 
+// UnverifiedTimestamp implements credential.SealedDocument.
+func (d *sealedDocument) UnverifiedTimestamp() trust.Time {
+	return d.pkg.analysis.signatures[d.issuerIndex()].UnverifiedTimestamp()
+}
+
 // CheckSeals implements credential.SealedDocument.
 func (d *sealedDocument) CheckSeals(sealTrust credential.SealTrust) (findings []credential.SealFinding) {
 	trustOpts := sealcheck.NewTrustOptions(sealTrust)

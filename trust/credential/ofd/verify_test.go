@@ -396,7 +396,7 @@ func TestFlow(t *testing.T) {
 			s:    ofdtest.SignOptions{Value: v4, CheckMethod: "MD5"},
 			step: sealcheck.StepReferences,
 			want: sealcheck.Unknown,
-			code: sealcheck.CodeCheckMethodUnsupported,
+			code: sealcheck.CodeCheckMethodWeak,
 		},
 		{
 			name: "other data hash",

@@ -2,6 +2,7 @@ package ofd
 
 import (
 	"errors"
+	"path"
 	"slices"
 	"strings"
 
@@ -26,6 +27,7 @@ type View struct {
 
 	pkg              *Package // has only the files that may be drawn
 	pathsByLowerCase map[string]string
+	baseNames        map[string]bool // of all files in the package, in lower case
 }
 
 // A Stamp is a signature that may put a seal on pages.
@@ -52,7 +54,7 @@ func SignedView(c *credential.Credential) (*View, error) {
 	if c.HasUnacceptedAlgorithm {
 		return nil, trust.Refuse(
 			trust.BadSignature,
-			"the file is signed with an algorithm that is not accepted, so it was not checked",
+			"the file is signed with an algorithm that is not accepted",
 		)
 	}
 
@@ -125,6 +127,11 @@ func (p *Package) newView(paths []string) (*View, error) {
 	}
 
 	view := p.subsetView(documents[0].rootFiles[0], paths)
+	view.baseNames = make(map[string]bool, len(p.entries))
+	for i := range p.entries {
+		view.baseNames[strings.ToLower(path.Base(p.entries[i].path))] = true
+	}
+
 	switch {
 	case !view.pkg.hasFile(view.Root):
 		return nil, trust.Refuse(trust.Incomplete, "the issuer's signature does not cover the root of the document")
@@ -164,4 +171,12 @@ func (v *View) File(base, ref string) (file string, data []byte) {
 
 	data, _ = v.pkg.File(file)
 	return file, data
+}
+
+// IsAbsent reports whether ref is empty, or the package has no file that a viewer could take it to
+// mean, signed or not. The signature then does not reference such a file either, because a missing
+// signed file counts as a change.
+func (v *View) IsAbsent(ref string) bool {
+	name := path.Base(strings.ReplaceAll(strings.TrimSpace(ref), `\`, "/"))
+	return !v.baseNames[strings.ToLower(name)]
 }

@@ -11,9 +11,10 @@ import (
 // A signature is a signature dictionary whose byte range leaves out exactly the signature value.
 type signature struct {
 	signedSpan
-	value       []byte         // /Contents, with its padding
-	signingTime trust.Time     // /M; 0 if absent, unreadable or encrypted
-	copyFields  objects.Object // /HutongCopy as written, or nil
+	value        []byte         // /Contents, with its padding
+	signingTime  trust.Time     // /M; 0 if absent, unreadable or encrypted
+	copyFields   objects.Object // /HutongCopy as written, or nil
+	certificates [][]byte       // /Cert, which only a bare RSA value needs
 }
 
 // A signatureWalker visits the form fields and page annotations of one revision.
@@ -165,16 +166,35 @@ func (w *signatureWalker) visitField(f formField) {
 	case w.hasSignature(sigSpan):
 	case len(w.signatures) == maxRanges:
 		w.fatalErr = errTooManyRanges
-	case w.isEncrypted(): // its date and its fields are ciphertext
-		w.signatures = append(w.signatures, signature{signedSpan: sigSpan, value: contents.Value})
 	default:
-		w.signatures = append(w.signatures, signature{
-			sigSpan,
-			contents.Value,
-			parseDate(resolveAs[objects.String](w, sigDict.Get("M")).Value),
-			sigDict.Get(CopyMarker),
-		})
+		sig := signature{signedSpan: sigSpan, value: contents.Value}
+		sig.certificates = w.readCertificates(sigDict.Get("Cert"))
+		if !w.isEncrypted() { // otherwise its date and its fields are ciphertext
+			sig.signingTime = parseDate(resolveAs[objects.String](w, sigDict.Get("M")).Value)
+			sig.copyFields = sigDict.Get(CopyMarker)
+		}
+
+		w.signatures = append(w.signatures, sig)
 	}
+}
+
+// readCertificates reads a /Cert entry, which is a string or an array of strings (ISO 32000-1,
+// 12.8.1).
+func (w *signatureWalker) readCertificates(entry objects.Object) (ders [][]byte) {
+	if entry == nil {
+		return nil
+	}
+
+	elements := resolveAs[objects.Array](w, entry)
+	if elements == nil {
+		elements = objects.Array{entry}
+	}
+
+	for _, element := range elements[:min(len(elements), maxCerts)] {
+		ders = append(ders, resolveAs[objects.String](w, element).Value)
+	}
+
+	return ders
 }
 
 func (w *signatureWalker) isEncrypted() bool { return w.file != nil && w.file.IsEncrypted() }

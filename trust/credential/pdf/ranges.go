@@ -9,20 +9,19 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// Limits on one file. No real file seen so far has had more than 12 signatures.
+// Limits on one file. Real files have up to 12 signers, or one signature on each page.
 const (
 	maxRanges      = 64       // applies to declarations and to signatures
-	maxHashedBytes = 48 << 20 // bytes of all ranges together: half the budget of a request
+	maxHashedBytes = 48 << 20 // for the SM3 of all ranges together: half the budget of a request
+	maxCerts       = 16       // in the /Cert entry of one signature; any others are ignored
 )
 
-var errTooManyRanges = trust.Refuse(
-	trust.TooLarge,
-	"the PDF has more than %d byte ranges, or they total more than %d MiB",
-	maxRanges,
-	maxHashedBytes>>20,
+var (
+	errTooManyRanges = trust.Refuse(trust.TooLarge, "the PDF has more than %d signatures or byte ranges", maxRanges)
+	errRangesTooLong = trust.Refuse(trust.TooLarge, "the byte ranges of the PDF need more than %d MiB of hashing",
+		maxHashedBytes>>20)
 )
 
 // A signedSpan is the byte range [0 gapStart gapEnd end−gapEnd]: all bytes before end, except for
@@ -45,13 +44,6 @@ func spanFromByteRange(byteRange [4]int64) (signedSpan, bool) {
 func (s signedSpan) compare(other signedSpan) int {
 	return cmp.Or(s.end-other.end, s.gapStart-other.gapStart, s.gapEnd-other.gapEnd)
 }
-
-// signedParts returns the signed bytes. They share memory with file.
-func (s signedSpan) signedParts(file []byte) [][]byte {
-	return [][]byte{file[:s.gapStart], file[s.gapEnd:s.end]}
-}
-
-func (s signedSpan) size() int { return s.end - (s.gapEnd - s.gapStart) }
 
 // hasHexDelimiters reports whether the gap begins and ends like a hexadecimal string.
 func (s signedSpan) hasHexDelimiters(file []byte) bool {
@@ -133,15 +125,17 @@ func (r *reader) hashSpans(spans []signedSpan) error {
 			continue
 		}
 
-		if r.hashedBytes += s.size(); r.hashedBytes > maxHashedBytes {
-			return errTooManyRanges
+		content := r.hasher.Content(s.gapStart, s.gapEnd, s.end)
+		if r.hasher.HashedBytes()+content.SM3Cost() > maxHashedBytes {
+			return errRangesTooLong
 		}
 
-		if err := r.budget.Charge(s.size(), budget.CostPerByte); err != nil {
+		digest := content.SM3()
+		if err := r.budget.Err(); err != nil {
 			return err
 		}
 
-		r.digestsBySpan[s] = sm3.Sum(s.signedParts(r.file)...)
+		r.digestsBySpan[s] = digest
 	}
 
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/eseal"
+	"github.com/hutong-project/hutong/trust/credential/pdf/objects"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -23,7 +24,16 @@ type reader struct {
 	file          []byte
 	budget        *budget.Budget
 	digestsBySpan map[signedSpan]trust.Digest
-	hashedBytes   int
+	hasher        *eseal.RangeHasher
+}
+
+func newReader(file []byte, b *budget.Budget) *reader {
+	return &reader{
+		file:          file,
+		budget:        b,
+		digestsBySpan: map[signedSpan]trust.Digest{},
+		hasher:        eseal.NewRangeHasher(file, b),
+	}
 }
 
 // Read parses a PDF as a credential. The issuer's signature is the first one; see
@@ -40,7 +50,7 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 		return nil, trust.Refuse(trust.TooLarge, "file size is %d bytes, must be at most %d", len(file), MaxFileSize)
 	}
 
-	r := &reader{file: file, budget: b, digestsBySpan: map[signedSpan]trust.Digest{}}
+	r := newReader(file, b)
 	cred, err := r.read()
 	if err != nil && len(r.digestsBySpan) > 0 && b.Charge(len(file), budget.CostPerByte) == nil {
 		cred = &credential.Credential{Format: Format, Digest: sm3.Sum(file), File: &credential.File{SignatureErr: err}}
@@ -113,7 +123,7 @@ func (r *reader) read() (*credential.Credential, error) {
 		dropPadding(walker.signatures)
 	}
 
-	cred, err := r.buildCredential(walker.signatures)
+	cred, err := r.buildCredential(walker.signatures, len(declarations) > len(walker.signatures))
 	if _, isCorrupt := err.(*trust.Refusal); isCorrupt && walker.isEncrypted() {
 		return nil, credential.ErrEncrypted // the value, or the fields of a copy, may be ciphertext
 	}
@@ -150,7 +160,13 @@ func (r *reader) noSignatureError(walker *signatureWalker, declarations []rangeD
 	}
 
 	isDisplaced := func(d rangeDeclaration) bool { return !d.hasHexDelimiters(r.file) || d.end != len(r.file) }
+
+	// The range and the value of a signature are never encrypted, so a signed file declares a range
+	// even if its object streams cannot be read.
+	isReadable := walker.corruptionErr == nil || errors.Is(walker.corruptionErr, objects.ErrEncrypted)
 	switch {
+	case isReadable && len(declarations) == 0 && walker.badRangeCount == 0:
+		return credential.ErrUnsigned
 	case walker.isEncrypted():
 		return credential.ErrEncrypted
 	case !endsWithEOFMarker(r.file) && slices.ContainsFunc(declarations, exceedsFile),
@@ -169,13 +185,15 @@ func (r *reader) noSignatureError(walker *signatureWalker, declarations []rangeD
 }
 
 // buildCredential reads the values of the signatures, which are in the order of signing.
-func (r *reader) buildCredential(signatures []signature) (*credential.Credential, error) {
+// hasStrayRange is true if the file declares more ranges than it has signatures.
+func (r *reader) buildCredential(signatures []signature, hasStrayRange bool) (*credential.Credential, error) {
 	doc := sealedDocument{file: r.file}
 	var signers []*certs.Certificate
 	for i, sig := range signatures {
-		content := eseal.NewContent(r.budget, sig.signedParts(r.file)...)
+		content := r.hasher.Content(sig.gapStart, sig.gapEnd, sig.end)
+		content.IsAmbiguous = hasStrayRange
 		content.SetSM3(r.digestsBySpan[sig.signedSpan])
-		parsedSig, err := sealcheck.Read(sig.value, content, sig.signingTime, r.budget)
+		parsedSig, err := sealcheck.Read(sig.value, content, sig.signingTime, r.budget, sig.certificates...)
 		if err == nil {
 			err = parsedSig.CheckUsable()
 		}

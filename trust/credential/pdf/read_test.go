@@ -157,15 +157,13 @@ func TestReadRejects(t *testing.T) {
 			pdftest.ReplaceSignature(good, func([]byte) []byte { return []byte{0x30, 1, 5} }),
 			"the signature of the PDF",
 		},
-		"a bare RSA value": {
+		"a bare RSA value without /Cert": {
 			pdftest.ReplaceSignature(good, func([]byte) []byte { return der.OctetString(make([]byte, 128)) }),
-			"not accepted: a bare RSA",
+			"without its signer's certificate",
 		},
-		"encrypted": {
-			bytes.Replace(plain.Data, []byte("/Root"), []byte("/Encrypt<<>>/Root"), 1),
-			"encrypted",
-		},
-		"too large": {make([]byte, pdf.MaxFileSize+1), "must be at most"},
+		// Score reports are unsigned, and encrypted only to forbid editing.
+		"encrypted without a signature": {encryptedDocument().Data, unsigned},
+		"too large":                     {make([]byte, pdf.MaxFileSize+1), "must be at most"},
 	} {
 		if _, err := read(c.file); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: Read = %v, want %q", name, err, c.says)
@@ -382,4 +380,46 @@ func read(file []byte) (*credential.Credential, error) {
 	}
 
 	return c, err
+}
+
+// Tax invoices use the form adbe.x509.rsa_sha1, whose certificates are in the signature's dictionary.
+func TestBareRSACertificates(t *testing.T) {
+	signer := ofdtest.NewRSA(t, "signer", 1024)
+	ca := ofdtest.NewRootCA(t, "CA").Certificate.Raw
+	for name, entry := range map[string]string{
+		"a string":     fmt.Sprintf("/Cert<%x>", signer.Certificate.Raw),
+		"a chain":      fmt.Sprintf("/Cert[<%x><%x>]", signer.Certificate.Raw, ca),
+		"the CA first": fmt.Sprintf("/Cert[<%x><%x>]", ca, signer.Certificate.Raw),
+		"a corrupt CA": fmt.Sprintf("/Cert[<%x><00>]", signer.Certificate.Raw),
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, err := read(pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{
+				Value:     ofdtest.Value{Form: ofdtest.FormBareRSA, Signer: signer},
+				Placement: pdfbuild.Signature{SubFilter: "adbe.x509.rsa_sha1", ExtraEntries: entry},
+			}).Data)
+			if err != nil || c.Signer.Digest() != signer.Certificate.Digest() || c.Examination != credential.WeakMatch {
+				t.Errorf("Read() = %+v, %v, want a weak match under the signer's certificate", c, err)
+			}
+		})
+	}
+}
+
+// One maker's adbe.pkcs7.sha1 files have a second /ByteRange in the catalog, and a digest that
+// neither Hutong nor Poppler can reproduce. They are not known to be altered.
+func TestEmbeddedSHA1(t *testing.T) {
+	signer := ofdtest.NewRSA(t, "signer", 1024)
+	value := ofdtest.Value{Form: ofdtest.FormMessage, Signer: signer, DigestAlgorithm: ofdtest.SHA1, AttachDigest: true}
+	strayRange := objects{pdfbuild.CatalogObject: "<</Type/Catalog/Pages 2 0 R/ByteRange[0 10 20 30]>>"}
+	for want, extraObjects := range map[credential.Examination]objects{
+		credential.Mismatch:    nil,
+		credential.NotExamined: strayRange,
+	} {
+		file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{
+			Value:     value,
+			Placement: pdfbuild.Signature{AnnotationOnly: true, ExtraObjects: extraObjects},
+		}).Data
+		if c, err := read(pdftest.Alter(file)); err != nil || c.Examination != want {
+			t.Errorf("Read() = %+v, %v, want the examination %d", c, err, want)
+		}
+	}
 }

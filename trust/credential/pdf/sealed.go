@@ -53,6 +53,11 @@ func (d sealedDocument) StampedAt(getTrust func() credential.SealTrust) trust.Ti
 	return d.signatures[d.issuerIndex].TrustedTimestamp(getTrust)
 }
 
+// UnverifiedTimestamp implements credential.SealedDocument.
+func (d sealedDocument) UnverifiedTimestamp() trust.Time {
+	return d.signatures[d.issuerIndex].UnverifiedTimestamp()
+}
+
 // Parties implements credential.SealedDocument.
 func (d sealedDocument) Parties(knownCerts []*certs.Certificate) ([]credential.Party, bool) {
 	signatures := make([]*sealcheck.Signature, len(d.signatures))

@@ -105,6 +105,7 @@ func TestOpenSSLSigns(t *testing.T) {
 	w := newWorkshop(t)
 	w.run("req -x509 -newkey rsa:2048 -nodes -subj /CN=long -keyout long.key -out long.pem")
 	w.run("req -x509 -newkey rsa:1024 -nodes -subj /CN=short -keyout short.key -out short.pem")
+	w.run("req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=ec -keyout ec.key -out ec.pem")
 	w.write("sha256", w.run("dgst -sha256 -binary document"))
 	w.write("sha1", w.run("dgst -sha1 -binary document"))
 	const long = "-signer long.pem -inkey long.key -md sha256 "
@@ -117,6 +118,7 @@ func TestOpenSSLSigns(t *testing.T) {
 		"-signer long.pem -inkey long.key -md sha384 -in document":         sealcheck.Passed,
 		"-signer long.pem -inkey long.key -md sha512 -in document -noattr": sealcheck.Passed,
 		"-signer long.pem -inkey long.key -md sha224 -in document":         sealcheck.Unknown,
+		"-signer ec.pem -inkey ec.key -md sha256 -in document":             sealcheck.Unknown,
 		long + "-in sha1 -nodetach":                                        sealcheck.Unknown,
 		long + "-in document -keyopt rsa_padding_mode:pss":                 sealcheck.Unknown,
 		"-signer long.pem -inkey long.key -md sha1 -in document":           sealcheck.Unknown,
@@ -131,6 +133,10 @@ func TestOpenSSLSigns(t *testing.T) {
 			t.Errorf("%s: algorithm %s, unusable: %v", options, got, s.CheckUsable())
 		}
 
+		if s.Examination.IsMatch() != (want == sealcheck.Unknown) {
+			t.Errorf("%s: examination = %d, want a match only if the algorithm is not accepted", options, s.Examination)
+		}
+
 		// OpenSSL 3.0 signs with RSA-PSS on request. Its name must differ from that of PKCS #1 v1.5.
 		if want := "RSA-PSS-2048/SHA-256"; strings.HasSuffix(options, ":pss") && got != want {
 			t.Errorf("%s: algorithm = %q, want %q", options, got, want)
@@ -139,6 +145,44 @@ func TestOpenSSLSigns(t *testing.T) {
 		if got := outcome(s, sealcheck.TrustOptions{}); got != sealcheck.Unknown {
 			t.Errorf("%s without a grant of RSA: %v, want unknown", options, got)
 		}
+	}
+}
+
+// A timestamp proves the age of a signature, so a weak one must not count even if its authority is
+// trusted.
+func TestWeakTimestampDoesNotCount(t *testing.T) {
+	message := ofdtest.Value{Form: ofdtest.FormMessage, Signer: ofdtest.NewRootCA(t, "signer")}.Make(t, document)
+	for _, row := range []struct {
+		bits, digest string
+		want         sealcheck.Code
+	}{
+		{"2048", "sha256", sealcheck.CodeStamped},
+		{"1024", "sha256", sealcheck.CodeStampNotCounted},
+		{"2048", "sha1", sealcheck.CodeStampNotCounted},
+	} {
+		t.Run(row.bits+"/"+row.digest, func(t *testing.T) {
+			w := newWorkshop(t)
+			w.write("tsa.cnf", []byte(strings.Replace(stamperConfig, "sha384", row.digest, 1)))
+			w.run("req -x509 -newkey rsa:" + row.bits +
+				" -nodes -subj /CN=tsa -keyout tsa.key -out tsa.pem -addext extendedKeyUsage=critical,timeStamping")
+			stamper, err := certs.Parse(w.run("x509 -in tsa.pem -outform DER"))
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			value := withStamp(t, message, func(signature []byte) []byte {
+				w.write("signature", signature)
+				w.run("ts -query -data signature -cert -out query -sha256")
+				return w.run("ts -reply -config tsa.cnf -queryfile query -signer tsa.pem -inkey tsa.key -token_out")
+			})
+
+			opts := sealcheck.EmptyTrustOptions()
+			opts.FindTimestamper = func(trust.Time, func(*certs.Certificate) bool) *certs.Certificate { return stamper }
+			s := read(t, value, document).Verify(opts, false)
+			if !s.HasCode(row.want) || (s.StampedAt != 0) != (row.want == sealcheck.CodeStamped) {
+				t.Errorf("stamped %v with %v, want %s", s.StampedAt, s.Checks, row.want)
+			}
+		})
 	}
 }
 

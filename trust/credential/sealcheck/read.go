@@ -16,7 +16,16 @@ import (
 // the signature, including later verification, is charged to b. The error is a budget error, an
 // *eseal.MalformedError or an error of eseal.ParseValue. Altered content is a finding of
 // StepContent.
-func Read(paddedValue []byte, content *eseal.Content, documentTime trust.Time, b *budget.Budget) (*Signature, error) {
+//
+// documentCerts are the DER certificates that the document has next to the value. Only a bare RSA
+// signature uses them.
+func Read(
+	paddedValue []byte,
+	content *eseal.Content,
+	documentTime trust.Time,
+	b *budget.Budget,
+	documentCerts ...[]byte,
+) (*Signature, error) {
 	data, err := eseal.Unpad(paddedValue)
 	if err != nil {
 		return nil, err
@@ -25,6 +34,10 @@ func Read(paddedValue []byte, content *eseal.Content, documentTime trust.Time, b
 	v, err := ParseValue(data, b, nil)
 	if err != nil {
 		return nil, err
+	}
+
+	if v.BareRSA != nil {
+		v.setDocumentCertificates(documentCerts)
 	}
 
 	s := v.SignatureOver(content, documentTime)
@@ -99,6 +112,27 @@ func ParseValue(data []byte, b *budget.Budget, lookupCached func(der []byte) *Ce
 	return value, nil
 }
 
+// setDocumentCertificates takes the first end entity among the certificates as the signer, or else
+// the first certificate. The standard puts the signer first.
+func (v *Value) setDocumentCertificates(ders [][]byte) {
+	for i, der := range ders {
+		c, err := v.parseCertificate(der, nil)
+		switch {
+		case err != nil && i == 0:
+			v.signerCertErr = err
+			return
+		case err != nil: // a CA's certificate is optional
+		case v.Signer == nil:
+			v.Signer = c
+		case v.Signer.IsCA && !c.IsCA:
+			v.otherCerts = append(v.otherCerts, v.Signer)
+			v.Signer = c
+		default:
+			v.otherCerts = append(v.otherCerts, c)
+		}
+	}
+}
+
 // parseCertificate parses a certificate, which takes half as long as verifying a signature.
 func (v *Value) parseCertificate(der []byte, lookupCached func([]byte) *Certificate) (*Certificate, error) {
 	if err := v.budget.Charge(1, budget.CostPerSignature); err != nil {
@@ -122,7 +156,12 @@ func (v *Value) parseCertificate(der []byte, lookupCached func([]byte) *Certific
 // SignatureOver is the second half of Read. It performs steps a and e of GM/T 0031-2014, 6.2.3. The
 // findings mean nothing if the budget is exhausted afterwards.
 func (v *Value) SignatureOver(content *eseal.Content, documentTime trust.Time) Signature {
-	sig := Signature{Form: "bare", ParsedValue: v, signedData: v.SignedData(content)}
+	var signer *certs.Certificate
+	if v.Signer != nil {
+		signer = v.Signer.Certificate
+	}
+
+	sig := Signature{Form: "bare", ParsedValue: v, signedData: v.SignedData(content, signer)}
 	sig.Message = sig.signedData.Message
 	sig.Value = sig.signedData.Signature()
 	for _, d := range v.Defects() {
@@ -147,7 +186,7 @@ func (v *Value) SignatureOver(content *eseal.Content, documentTime trust.Time) S
 		sig.setSigner(v.Signer)
 	}
 
-	switch err := v.CheckContent(content, sig.Signer); err {
+	switch err := sig.checkContent(content); err {
 	case nil:
 		sig.RecordPass(StepContent)
 	case eseal.ErrAlgorithm:
@@ -157,6 +196,34 @@ func (v *Value) SignatureOver(content *eseal.Content, documentTime trust.Time) S
 	}
 
 	return sig
+}
+
+// checkContent is like eseal.Value.CheckContent, but also examines a signature that can never be
+// valid. Such a signature still cannot pass StepSignature.
+func (s *Signature) checkContent(content *eseal.Content) error {
+	if !s.hasUnacceptedAlgorithm() {
+		return s.ParsedValue.CheckContent(content, s.Signer)
+	}
+
+	s.Examination = s.ParsedValue.Examine(content, s.Signer)
+	switch s.Examination {
+	case credential.NotExamined:
+		return eseal.ErrAlgorithm
+	case credential.Mismatch:
+		return eseal.ErrContentMismatch
+	}
+
+	return nil
+}
+
+// hasUnacceptedAlgorithm reports whether the signer is known, and no list can grant its algorithm.
+func (s *Signature) hasUnacceptedAlgorithm() bool {
+	if s.Signer == nil {
+		return false
+	}
+
+	_, err := s.signedData.Algorithm(s.Signer)
+	return err != nil
 }
 
 func (s *Signature) setSeal(sealSig *eseal.Signature) {

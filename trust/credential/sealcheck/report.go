@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/eseal"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
@@ -66,6 +67,7 @@ const (
 	CodeTimeFuture             Code = "time-future"
 	CodeContentDiffers         Code = "content-differs"
 	CodeCheckMethodUnsupported Code = "check-method-unsupported"
+	CodeCheckMethodWeak        Code = "check-method-weak"
 	CodeNoReferences           Code = "no-references"
 	CodeReferenceMissing       Code = "reference-missing"
 	CodeAltered                Code = "altered"
@@ -108,11 +110,14 @@ type Signature struct {
 	Checks  []Check
 	Defects []string
 
+	// Examination is set if the algorithm is never accepted. StepSignature is then Unknown.
+	Examination credential.Examination
+
 	ParsedValue *Value // nil if the value is malformed; the only check then says why
 	signedData  eseal.SignedData
 
 	// Message is the exact signed bytes, and Value is the signature: r ‖ s for SM2, otherwise as
-	// encoded.
+	// encoded. Message is nil if a PDF's range is signed directly.
 	Message, Value []byte
 }
 
@@ -141,6 +146,11 @@ func (s *Signature) StepOutcome(step Step) (worst Outcome, checked bool) {
 // HasCode reports whether any check has this code.
 func (s *Signature) HasCode(code Code) bool {
 	return slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Code == code })
+}
+
+// HasUnacceptedCheckMethod reports whether the references use a digest that cannot cover a file.
+func (s *Signature) HasUnacceptedCheckMethod() bool {
+	return s.HasCode(CodeCheckMethodUnsupported) || s.HasCode(CodeCheckMethodWeak)
 }
 
 // Record adds a finding.

@@ -43,20 +43,15 @@ func outcome(s *sealcheck.Signature, t sealcheck.TrustOptions) sealcheck.Outcome
 	return max(signature, content)
 }
 
-// checkShape wants an outcome for the document. An accepted value must fail over other bytes, and
-// any other must stay unknown.
+// checkShape wants an outcome for the document. The value must fail over other bytes.
 func checkShape(t *testing.T, name string, value []byte, want sealcheck.Outcome) {
 	t.Helper()
 	if s := read(t, value, document); outcome(s, sealcheck.EmptyTrustOptions()) != want {
 		t.Errorf("%s: %v, want %v", name, s.Verify(sealcheck.EmptyTrustOptions(), false).Checks, want)
 	}
 
-	if want == sealcheck.Passed {
-		want = sealcheck.Failed
-	}
-
-	if got := outcome(read(t, value, bytes.ToUpper(document)), sealcheck.EmptyTrustOptions()); got != want {
-		t.Errorf("%s over other bytes: %v, want %v", name, got, want)
+	if got := outcome(read(t, value, bytes.ToUpper(document)), sealcheck.EmptyTrustOptions()); got != sealcheck.Failed {
+		t.Errorf("%s over other bytes: %v, want failed", name, got)
 	}
 }
 

@@ -33,7 +33,7 @@ func (s *Signature) verify(opts *TrustOptions, valueVerified bool) {
 	}
 
 	switch {
-	case valueVerified:
+	case valueVerified && !s.hasUnacceptedAlgorithm():
 		s.RecordPass(StepSignature)
 	case s.Signer != nil:
 		if opts.budget.ChargeSignature(len(s.Message)) != nil {

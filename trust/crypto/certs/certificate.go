@@ -127,8 +127,8 @@ func (c *Certificate) KeyType() string {
 		return "SM2"
 	case k.ec != nil:
 		return k.ec.Params().Name
-	case k.rsaBits > 0:
-		return fmt.Sprint("RSA-", k.rsaBits)
+	case c.RSABits() > 0:
+		return fmt.Sprint("RSA-", c.RSABits())
 	}
 
 	return "?"
@@ -142,6 +142,12 @@ func (c *Certificate) SM2Key() *sm2sig.PublicKey { return c.key.sm2 }
 // true.
 func (c *Certificate) Verify(alg Algorithm, message, signature []byte) bool {
 	return c.key.verify(alg, message, signature)
+}
+
+// VerifyDigest is like Verify, for a caller that has hashed the message itself. For SM2, digest is
+// SM3(Z ‖ message) with the Z of the certificate's key.
+func (c *Certificate) VerifyDigest(alg Algorithm, digest, signature []byte) bool {
+	return c.key.verifyDigest(alg, digest, signature)
 }
 
 func (c *Certificate) checkCriticalExtensions() error {

@@ -54,7 +54,8 @@ type publicKey struct {
 	ec  *ecdsa.PublicKey // a NIST curve; it verifies only certificates and CRLs
 	rsa *rsa.PublicKey
 
-	rsaBits int // set even if the RSA key is unusable
+	// unacceptedRSA is a key that fails the rules for rsa. Only the methods in unaccepted.go use it.
+	unacceptedRSA *rsa.PublicKey
 }
 
 // canonicalID returns the SM3 of the key's canonical encoding. Only SM2 keys have several accepted
@@ -85,6 +86,17 @@ func (k publicKey) verify(alg Algorithm, message, signature []byte) bool {
 	case alg.Family() == RS256 && k.rsa != nil:
 		digest := rsaDigests[alg]
 		return rsa.VerifyPKCS1v15(k.rsa, digest.SHA2Hash(), digest.Sum(message), signature) == nil
+	}
+
+	return false
+}
+
+func (k publicKey) verifyDigest(alg Algorithm, digest, signature []byte) bool {
+	switch {
+	case alg == SM2 && k.sm2 != nil:
+		return len(digest) == trust.HashSize && k.sm2.VerifyRawDigest(trust.Digest(digest), signature)
+	case alg.Family() == RS256 && k.rsa != nil:
+		return rsa.VerifyPKCS1v15(k.rsa, rsaDigests[alg].SHA2Hash(), digest, signature) == nil
 	}
 
 	return false

@@ -48,7 +48,7 @@ func parseKeyLeniently(spki []byte) (key publicKey, defects []string) {
 
 	key, defect, err := readSPKI(spki)
 	if err != nil {
-		return publicKey{rsaBits: key.rsaBits}, []string{fmt.Sprintf("unusable public key: %v", err)}
+		return publicKey{unacceptedRSA: key.unacceptedRSA}, []string{fmt.Sprintf("unusable public key: %v", err)}
 	}
 
 	if defect != "" {
@@ -75,7 +75,7 @@ func readSPKI(spki cryptobyte.String) (key publicKey, defect string, err error) 
 	hasNamedCurve := algorithmIdentifier.ReadASN1ObjectIdentifier(&curve) && algorithmIdentifier.Empty()
 	switch algorithmOID := algorithm.String(); {
 	case algorithmOID == oidRSA && string(parameters) == string(stdasn1.NullBytes):
-		key.rsa, key.rsaBits, err = readRSAKey(keyBytes)
+		key, err = readRSAKey(keyBytes)
 	case algorithmOID == oidEC && hasNamedCurve && curve.String() == oidSM2Curve:
 		defect = "non-canonical encoding of the public key"
 		key.sm2, err = sm2sig.FromPoint(keyBytes)
@@ -95,7 +95,7 @@ func readSPKI(spki cryptobyte.String) (key publicKey, defect string, err error) 
 	return key, defect, err
 }
 
-func readRSAKey(der cryptobyte.String) (_ *rsa.PublicKey, bits int, _ error) {
+func readRSAKey(der cryptobyte.String) (publicKey, error) {
 	var content cryptobyte.String
 	n := new(big.Int)
 	e := 0
@@ -104,19 +104,27 @@ func readRSAKey(der cryptobyte.String) (_ *rsa.PublicKey, bits int, _ error) {
 		!content.ReadASN1Integer(n) ||
 		!content.ReadASN1Integer(&e) ||
 		!content.Empty() {
-		return nil, 0, errors.New("malformed RSA key")
+		return publicKey{}, errors.New("malformed RSA key")
 	}
 
-	bits = n.BitLen()
-	switch {
+	key := &rsa.PublicKey{N: n, E: e}
+	if err := validateRSAKey(key); err != nil {
+		return publicKey{unacceptedRSA: key}, err
+	}
+
+	return publicKey{rsa: key}, nil
+}
+
+func validateRSAKey(key *rsa.PublicKey) error {
+	switch bits := key.N.BitLen(); {
 	case bits < minRSABits || bits > maxRSABits:
-		return nil, bits, fmt.Errorf("RSA key has %d bits, must have %d to %d", bits, minRSABits, maxRSABits)
-	case bits%2 == 1 || n.Sign() < 0 || n.Bit(0) == 0:
-		return nil, bits, errors.New("invalid RSA modulus: it is negative, is even, or has an odd number of bits")
-	case e < minRSAExponent || e > maxRSAExponent || e%2 == 0:
-		return nil, bits, fmt.Errorf("RSA exponent is %d, must be an odd number from %d to %d",
-			e, minRSAExponent, maxRSAExponent)
+		return fmt.Errorf("RSA key has %d bits, must have %d to %d", bits, minRSABits, maxRSABits)
+	case bits%2 == 1 || key.N.Sign() < 0 || key.N.Bit(0) == 0:
+		return errors.New("invalid RSA modulus: it is negative, is even, or has an odd number of bits")
+	case key.E < minRSAExponent || key.E > maxRSAExponent || key.E%2 == 0:
+		return fmt.Errorf("RSA exponent is %d, must be an odd number from %d to %d",
+			key.E, minRSAExponent, maxRSAExponent)
 	}
 
-	return &rsa.PublicKey{N: n, E: e}, bits, nil
+	return nil
 }

@@ -5,16 +5,18 @@
 // certificates and CRLs all consult this one table, so that they agree on what a name means.
 //
 // The table also has algorithms that are never accepted, so that a verdict can say which one a
-// document uses. See docs/formats/signed-values.md.
+// document uses, and whether the document was altered. See docs/formats/signed-values.md.
 package digests
 
 import (
 	"crypto"
+	"crypto/md5"
+	"crypto/sha1"
+	"crypto/sha256"
 	"hash"
 	"strings"
 
-	_ "crypto/sha256" // the hashes of SHA2
-	_ "crypto/sha512"
+	_ "crypto/sha512" // for SHA2Hash
 
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
@@ -87,6 +89,7 @@ var infoByName = map[string]Info{
 	"1.2.840.113549.1.1.13": {RSA, SHA512},
 	"1.2.840.113549.1.1.14": {RSA, SHA224},
 
+	"1.2.840.10045.2.1":   {ECDSA, ""},
 	"1.2.840.10045.4.3.2": {ECDSA, SHA256},
 	"1.2.840.10045.4.3.3": {ECDSA, SHA384},
 	"1.2.840.10045.4.3.4": {ECDSA, SHA512},
@@ -159,4 +162,23 @@ func (a Algorithm) Sum(parts ...[]byte) []byte {
 	}
 
 	return h.Sum(nil)
+}
+
+// New returns a hash for any algorithm of this package, or nil for an unknown algorithm. Unless
+// IsAccepted is true, a digest can show that data was altered, but not that the data is genuine.
+func (a Algorithm) New() hash.Hash {
+	switch a {
+	case SM3:
+		return sm3.New()
+	case SHA256, SHA384, SHA512:
+		return a.SHA2Hash().New()
+	case SHA224:
+		return sha256.New224()
+	case SHA1:
+		return sha1.New()
+	case MD5:
+		return md5.New()
+	}
+
+	return nil
 }

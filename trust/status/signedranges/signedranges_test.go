@@ -145,3 +145,44 @@ func TestReadIssued(t *testing.T) {
 		})
 	}
 }
+
+// A weak signature is examined, but a match must not let an authority affirm the file.
+func TestWeakSignatureCannotBeAffirmed(t *testing.T) {
+	short := ofdtest.NewRSA(t, "short", 1024)
+	long := ofdtest.NewRSA(t, "long", 2048)
+	issuer := []list.Role{list.RoleIssuer}
+	r := signedranges.NewReader([]list.Anchor{
+		{Authority: "own", Roles: issuer, Certificate: short.Certificate.Raw},
+		{Authority: "own", Roles: issuer, Certificate: long.Certificate.Raw},
+	}, "own")
+	seal := func(f pdfbuild.File, value ofdtest.Value) pdfbuild.File {
+		return pdftest.Seal(t, f, pdftest.SignatureSpec{Value: value})
+	}
+
+	strong := ofdtest.Value{Form: ofdtest.FormMessage, Signer: long}
+	shortKey := ofdtest.Value{Form: ofdtest.FormMessage, Signer: short}
+	withSHA1 := ofdtest.Value{Form: ofdtest.FormMessage, Signer: long, DigestAlgorithm: ofdtest.SHA1}
+	bare := ofdtest.Value{Form: ofdtest.FormBareRSA, Signer: long}
+	blank := pdftest.Document()
+	licence := ofdtest.Document("ZZBS", "1")
+	notAccepted := signedranges.ErrAlgorithmNotAccepted
+	for name, row := range map[string]struct {
+		file []byte
+		want error
+	}{
+		"strong":             {seal(blank, strong).Data, nil},
+		"a short key":        {seal(blank, shortKey).Data, notAccepted},
+		"SHA-1":              {seal(blank, withSHA1).Data, notAccepted},
+		"bare":               {seal(blank, bare).Data, notAccepted},
+		"weak, then strong":  {seal(seal(blank, withSHA1), strong).Data, notAccepted},
+		"strong, then weak":  {seal(seal(blank, strong), withSHA1).Data, signedranges.ErrChangedAfterSealing},
+		"an OFD, short key":  {licence.Sign(t, ofdtest.SignOptions{Value: shortKey}).Zip(t), notAccepted},
+		"an OFD, SHA-1 refs": {licence.Sign(t, ofdtest.SignOptions{Value: strong, CheckMethod: "SHA1"}).Zip(t), notAccepted},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if _, _, err := r.ReadIssued(string(row.file)); !errors.Is(err, row.want) {
+				t.Errorf("ReadIssued() = %v, want %v", err, row.want)
+			}
+		})
+	}
+}

@@ -91,6 +91,10 @@ func deriveSeriesSubject(series trust.Subject, label string, point crladdress.Po
 // IssuanceSubject returns the subject of a credential's signed bytes and their raw signature. The
 // signature makes it impossible to guess the subject from the holder's data.
 func IssuanceSubject(message, signature []byte) trust.Subject {
-	messageDigest := sm3.Sum(message)
+	return HashedIssuanceSubject(sm3.Sum(message), signature)
+}
+
+// HashedIssuanceSubject is IssuanceSubject for a caller that has the SM3 of the message.
+func HashedIssuanceSubject(messageDigest trust.Digest, signature []byte) trust.Subject {
 	return trust.Subject(sm3.Sum([]byte(issuancePrefix), messageDigest[:], signature))
 }

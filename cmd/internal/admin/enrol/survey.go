@@ -196,7 +196,7 @@ func readSample(path string, knownCerts []*certs.Certificate, workBudget *budget
 		return nil, phrase.New("the credential carries no certificate")
 	}
 
-	isIntact := licence.chain[0].Verify(certs.Algorithm(cred.Algorithm), cred.Message, cred.Signature)
+	isIntact := cred.VerifiesUnder(licence.chain[0])
 	if isIntact && cred.SealedDocument != nil {
 		licence.parties, isIntact = cred.SealedDocument.Parties(knownCerts)
 	}

@@ -163,6 +163,8 @@ func addClaimedIssuerRows(table *cli.Table, v *verdict.Verdict) {
 	switch {
 	case v.MatchesOwnSignature() && !v.HasCode(verdict.ChangedAfterSealing.Reason().Code):
 		table.AddField("  signature", phrase.New("intact under that certificate; the content is unchanged"))
+	case claim.Signed && v.Result != verdict.Invalid && v.HasFinding(verdict.AlgorithmWeak):
+		table.AddField("  signature", phrase.New("made under that certificate, but too weak to rule out a forgery"))
 	case claim.Signed:
 		table.AddField(
 			"  signature",

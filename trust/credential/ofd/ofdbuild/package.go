@@ -108,7 +108,7 @@ func (s SignedInfo) XML(files Files) []byte {
 	}
 
 	method := digests.LookupName(s.CheckMethod)
-	if !method.IsAccepted() {
+	if method.New() == nil {
 		method = digests.SM3
 	}
 
@@ -123,8 +123,10 @@ func (s SignedInfo) XML(files Files) []byte {
 	)
 	for _, file := range files {
 		if s.ShouldCover(file.Name) {
+			h := method.New()
+			h.Write(file.Data)
 			fmt.Fprintf(&b, `<ofd:Reference FileRef="%s"><ofd:CheckValue>%s</ofd:CheckValue></ofd:Reference>`,
-				s.FormatReference(file.Name), base64.StdEncoding.EncodeToString(method.Sum(file.Data)))
+				s.FormatReference(file.Name), base64.StdEncoding.EncodeToString(h.Sum(nil)))
 		}
 	}
 

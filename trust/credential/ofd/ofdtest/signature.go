@@ -18,6 +18,7 @@ const (
 	FormV5      = "v5"
 	FormMessage = "message"
 	FormBare    = "bare"
+	FormBareRSA = "bare RSA" // adbe.x509.rsa_sha1
 )
 
 // A Value describes a signed value to build.
@@ -42,6 +43,8 @@ type Value struct {
 
 	DigestAlgorithm stdasn1.ObjectIdentifier // default: SM3, or SHA-256 for RSA
 	ContentType     stdasn1.ObjectIdentifier // the unsigned type of an SM2 message; default: data
+
+	RSAPayload func(digest []byte) []byte // returns what an RSA key signs; default: a DigestInfo
 }
 
 // Make returns the signed value over data.
@@ -51,10 +54,17 @@ func (v Value) Make(t T, data []byte) []byte {
 		v.Algorithm = ofdbuild.SM2WithSM3
 	}
 
+	isRSA := v.Signer.RSAKey != nil
+	if isRSA && v.DigestAlgorithm == nil {
+		v.DigestAlgorithm = SHA256
+	}
+
 	v.Time = cmp.Or(v.Time, SignedAt)
 	switch v.Form {
+	case FormBareRSA:
+		return der.OctetString(v.signRSA(t, data))
 	case FormMessage:
-		if v.Signer.RSAKey != nil {
+		if isRSA {
 			return v.rsaMessage(t, data)
 		}
 
@@ -77,7 +87,13 @@ func (v Value) Make(t T, data []byte) []byte {
 		der.IA5String(v.Property),
 		der.If(v.Form == FormV1, signer),
 	)
-	signature := sign(t, v.Signer, toSign, v.RawSignature, v.EndInZeroByte)
+	var signature []byte
+	if isRSA {
+		signature = v.signRSA(t, toSign)
+	} else {
+		signature = sign(t, v.Signer, toSign, v.RawSignature, v.EndInZeroByte)
+	}
+
 	if v.Stamp != nil {
 		v.Timestamp = v.Stamp.Make(t, signature)
 	}

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/hex"
+	"fmt"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
@@ -21,7 +22,7 @@ const DocumentText = "示例证书 0001"
 func Document() pdfbuild.File { return pdfbuild.New(pdfbuild.Page{Lines: []string{DocumentText}}) }
 
 // A SignatureSpec describes a signature. Value must have a Signer. If Value has no Form, it is a
-// signed message with attributes.
+// signed message, with attributes unless the signer uses RSA.
 type SignatureSpec struct {
 	Value     ofdtest.Value
 	HashWithZ bool // the dataHash is SM3(Z ‖ range), as in the patent office's files
@@ -35,7 +36,7 @@ func (s SignatureSpec) Make(t ofdtest.T, signedBytes []byte) []byte {
 	t.Helper()
 	if s.Value.Form == "" {
 		s.Value.Form = ofdtest.FormMessage
-		s.Value.WithAttributes = true
+		s.Value.WithAttributes = s.Value.Signer.RSAKey == nil
 	}
 
 	if s.HashWithZ {
@@ -53,6 +54,11 @@ func Seal(t ofdtest.T, f pdfbuild.File, s SignatureSpec) pdfbuild.File {
 	s.Placement.Sign = func(signedBytes []byte) ([]byte, error) { return s.Make(t, signedBytes), nil }
 	s.Placement.SigningTime = cmp.Or(s.Placement.SigningTime, s.Value.Time, ofdtest.SignedAt)
 	s.Placement.ReservedBytes = cmp.Or(s.Placement.ReservedBytes, len(s.Make(t, []byte{0}))+64)
+	if s.Value.Form == ofdtest.FormBareRSA && s.Placement.SubFilter == "" {
+		s.Placement.SubFilter = "adbe.x509.rsa_sha1"
+		s.Placement.ExtraEntries += fmt.Sprintf("/Cert<%x>", s.Value.Signer.Certificate.Raw)
+	}
+
 	f, err := f.Seal(s.Placement)
 	if err != nil {
 		t.Fatal(err)

@@ -178,7 +178,7 @@ function renderInstructions(verdict) {
     return advice;
   }
 
-  const steps = advice.match(/[^。.]+[。.]?/g) ?? [];
+  const steps = advice.match(/.+?(。|\. |$)/g) ?? []; // a dot inside an address ends no sentence
   if (verdict.result !== "not-read") {
     steps.unshift(t("不要当作有效。", "Do not treat it as valid."));
   }
@@ -256,6 +256,13 @@ function suggestedWording(verdict) {
     return t(
       "可以这样说：“这是核验回执，请您出示证照本身。”",
       "You could say: “This is a receipt. May I see the credential itself?”"
+    );
+  }
+
+  if (verdict.reasons[0]?.code === "unsigned") {
+    return t(
+      "可以这样说：“这份材料没有电子签章，系统无法确认。请稍等，我到出具单位的官方网站查一下。”",
+      "You could say: “This document has no electronic seal, so the system cannot confirm it. One moment, please, while I check it on the issuer's website.”"
     );
   }
 
@@ -342,9 +349,25 @@ function renderFacts(verdict) {
   );
 }
 
+// Says how the signature of an unconfirmed signer compares with the content.
+function describeClaimedSignature({ claimed, reasons }) {
+  if (reasons.some((r) => r.code === "signature-invalid")) {
+    return t("与文件内容不符", "Does not match the content");
+  }
+
+  if (!claimed.signed) {
+    return t("无法验证", "Could not be checked");
+  }
+
+  return reasons.some((r) => r.finding === "algorithm-weak")
+    ? t("相符，但强度不足", "Matches, but is too weak")
+    : t("与所附证书相符", "Matches the attached certificate");
+}
+
 // Shows who a credential claims to be from. The signer chose these names, so they are shown in
 // quotation marks.
-function renderClaimedIssuer({ claimed }) {
+function renderClaimedIssuer(verdict) {
+  const { claimed } = verdict;
   const quote = (name) => name && `“${name}”`;
   const chainText = claimed.chainsToRoot
     ? t("可链至国家根证书", "Chains to a national root")
@@ -362,10 +385,7 @@ function renderClaimedIssuer({ claimed }) {
       claimed.name ? chainText : t("没有", "none"),
       quote(claimed.certifiedBy)
     ),
-    renderFact(
-      t("签名", "Signature"),
-      claimed.signed ? t("与所附证书相符", "Matches the attached certificate") : t("无法验证", "Could not be checked")
-    ),
+    renderFact(t("签名", "Signature"), describeClaimedSignature(verdict)),
     claimed.lastSigner &&
       renderFact(t("最后的签名者", "Last signed by"), quote(claimed.lastSigner), t("无人为此担保", "not verified"))
   );
