@@ -264,8 +264,12 @@ func (j *judgement) lookUpState(log *registry.Log, lic *licence, lookup statusLo
 	}
 
 	entries, err := log.Events(authority, lookup.kind, lookup.subjects...)
-	if err != nil || len(entries) == 0 {
+	if err != nil {
 		return statuslog.State{}, err
+	}
+
+	if len(entries) == 0 {
+		return statuslog.State{}, nil
 	}
 
 	state, err := log.State(entries, j.validAt)

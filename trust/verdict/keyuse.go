@@ -141,11 +141,7 @@ func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 		path = path[:1]
 	}
 
-	err := path[0].CheckCanSign(usage)
-	if err == nil {
-		err = certs.CheckPath(path, certs.PathOptions{Use: usage})
-	}
-
+	err := checkPathUsage(path, usage)
 	isWrongUsage := errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)
 	switch {
 	case err == nil:
@@ -158,6 +154,15 @@ func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 	for i, c := range path {
 		j.judgeValidityPeriod(v, use, c, i)
 	}
+}
+
+// checkPathUsage returns an error unless the signer and its CAs allow this use.
+func checkPathUsage(path []*certs.Certificate, usage certs.Use) error {
+	if err := path[0].CheckCanSign(usage); err != nil {
+		return err
+	}
+
+	return certs.CheckPath(path, certs.PathOptions{Use: usage})
 }
 
 // judgeValidityPeriod checks the validity period of cert, which is at pathIndex in the path. A root

@@ -157,7 +157,11 @@ func (j *judgement) hasLoggedIssuance(signingCtx *signingContext, isEarlyEnough 
 
 	hasProof := func(lookup statusLookup) bool {
 		entries, err := signingCtx.log.Events(signingCtx.issuingAuthority, lookup.kind, lookup.subjects...)
-		return err == nil && slices.ContainsFunc(entries, func(e statuslog.Entry) bool {
+		if err != nil {
+			return false
+		}
+
+		return slices.ContainsFunc(entries, func(e statuslog.Entry) bool {
 			// The marker from statuslog.OverflowEntries has made-up dates, but its status is not
 			// valid.
 			return !e.Void && e.Status == statuslog.StatusValid && isEarlyEnough(e)

@@ -98,8 +98,10 @@ func parseDate(text string, zone *time.Location, field Field) (trust.Time, bool)
 	)
 	t, err := time.ParseInLocation("2006-1-2 15:04:05", dateTime, zone)
 	switch offset := strings.ReplaceAll(parts[6], ":", ""); {
-	case err != nil || t.Year() == 9999:
-		return 0, err == nil
+	case err != nil:
+		return 0, false
+	case t.Year() == 9999: // it stands for no date
+		return 0, true
 	case offset != "" && (field != ExpiryDate || !isMidnight(t)):
 		if len(offset) == len("+08") {
 			offset += "00"

@@ -75,9 +75,10 @@ func (r reader) unwrap(kind string, extract func() (string, error)) (*credential
 	}
 
 	c, err := reader{budget: r.budget, isInWrapper: true, depth: r.depth + 1}.read(text)
-	if err == nil {
-		c.Container = wrapperDescriptions[kind]
+	if err != nil {
+		return nil, err
 	}
 
-	return c, err
+	c.Container = wrapperDescriptions[kind]
+	return c, nil
 }

@@ -141,11 +141,12 @@ func (r reader) read(text string) (*credential.Credential, error) {
 		}
 
 		c, err := readScannedText(codeText)
-		if err == nil {
-			c.Container = "an image"
+		if err != nil {
+			return nil, err
 		}
 
-		return c, err
+		c.Container = "an image"
+		return c, nil
 	}
 
 	switch normalized := normalizeScan(text); {
@@ -181,18 +182,27 @@ func containsZip(file string) bool {
 // readArchive parses an OFD file. If the archive is not an OFD file itself, it looks for one inside.
 func (r reader) readArchive(file string) (*credential.Credential, error) {
 	c, err := ofd.Read(unsafeBytes(file), r.budget)
-	if err == nil && strings.Contains(file, pdfMagic) { // some viewers find a PDF anywhere in a file
+	if err != nil {
+		return r.readInsideArchive(file, err)
+	}
+
+	if strings.Contains(file, pdfMagic) { // some viewers find a PDF anywhere in a file
 		c.Container = "a file that also contains a PDF"
 	}
 
-	if _, refused := trust.AsRefusal(err); !refused || r.budget.Err() != nil {
-		return c, err
+	return c, nil
+}
+
+// readInsideArchive looks for an OFD file inside an archive that ofd.Read rejected with ofdErr.
+func (r reader) readInsideArchive(file string, ofdErr error) (*credential.Credential, error) {
+	if _, refused := trust.AsRefusal(ofdErr); !refused || r.budget.Err() != nil {
+		return nil, ofdErr
 	}
 
 	ofdFile, extractErr := extractFromArchive(file, r.budget)
 	switch {
 	case errors.Is(extractErr, errArchiveIsOFD):
-		return nil, err
+		return nil, ofdErr
 	case extractErr != nil:
 		return nil, extractErr
 	}

@@ -91,11 +91,15 @@ func collectOFDAttachments(
 	}
 
 	var data strings.Builder
-	if _, err := io.Copy(&data, body); err != nil || !strings.HasPrefix(data.String(), zipMagic) {
-		return nil // skip truncated and non-zip attachments
+	if _, err := io.Copy(&data, body); err != nil {
+		return nil // a truncated attachment must not hide the others
 	}
 
 	file := data.String()
+	if !strings.HasPrefix(file, zipMagic) {
+		return nil
+	}
+
 	ofdFile, err := extractFromArchive(file, b)
 	var notCredentialErr credential.NotCredentialError
 	switch {

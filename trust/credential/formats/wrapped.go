@@ -24,16 +24,17 @@ func isWrapped(text string) bool {
 // readWrapped unwraps and parses a credential.
 func (r reader) readWrapped(text string) (*credential.Credential, error) {
 	c, err := r.readWrappedVerbatim(text)
-	if err == nil ||
-		r.budget.Err() != nil ||
-		isJSON(text) ||
-		!isBase64OfKnownFormat(text) ||
-		!strings.Contains(text, " ") ||
-		strings.Contains(text, "+") {
-		return c, err
+	if err == nil {
+		return c, nil
 	}
 
 	// Form decoding turns each unescaped + into a space.
+	mayBeFormDecoded := r.budget.Err() == nil && !isJSON(text) && isBase64OfKnownFormat(text) &&
+		strings.Contains(text, " ") && !strings.Contains(text, "+")
+	if !mayBeFormDecoded {
+		return nil, err
+	}
+
 	repaired, repairErr := r.readWrappedVerbatim(strings.ReplaceAll(text, " ", "+"))
 	if _, refused := trust.AsRefusal(repairErr); refused {
 		return nil, err

@@ -149,11 +149,15 @@ func (p *Package) readEntryFile() (documents []document, items []MetadataItem, e
 
 		return nil
 	})
-	if err == nil && len(documents) == 0 {
-		err = malformedError("OFD.xml has no document")
+	if err != nil {
+		return nil, nil, err
 	}
 
-	return documents, items, err
+	if len(documents) == 0 {
+		return nil, nil, malformedError("OFD.xml has no document")
+	}
+
+	return documents, items, nil
 }
 
 // hasOneRoot reports whether documents name one root, and it is the only file of the package at

@@ -165,7 +165,11 @@ func (d *sealedDocument) CacheSharedParts() {
 // Parties implements credential.SealedDocument.
 func (d *sealedDocument) Parties(knownCerts []*certs.Certificate) (parties []credential.Party, intact bool) {
 	report, err := d.pkg.Verify(sealcheck.EmptyTrustOptions())
-	if pkgAnalysis := d.pkg.analysis; err != nil || !pkgAnalysis.coversClaims(pkgAnalysis.signatures[d.issuerIndex()]) {
+	if err != nil {
+		return nil, false
+	}
+
+	if pkgAnalysis := d.pkg.analysis; !pkgAnalysis.coversClaims(pkgAnalysis.signatures[d.issuerIndex()]) {
 		return nil, false
 	}
 

@@ -50,11 +50,12 @@ func (p *Package) loadSignatureXML(parsedFiles *signatureFileCache, file string)
 	x := new(signatureXML)
 	parsedFiles.xmlByPath[file] = x
 	x.data, _ = p.File(file)
-	if x.info, x.err = parseSignatureXML(x.data, p.budget); x.err == nil {
-		x.digest = p.fileDigest(file)
-		x.references = p.compareReferences(x.info)
+	if x.info, x.err = parseSignatureXML(x.data, p.budget); x.err != nil {
+		return x
 	}
 
+	x.digest = p.fileDigest(file)
+	x.references = p.compareReferences(x.info)
 	return x
 }
 

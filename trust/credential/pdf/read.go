@@ -128,8 +128,12 @@ func (r *reader) read() (*credential.Credential, error) {
 		return nil, credential.ErrEncrypted // the value, or the fields of a copy, may be ciphertext
 	}
 
-	if err != nil || walker.badRangeCount == 0 {
-		return cred, err
+	if err != nil {
+		return nil, err
+	}
+
+	if walker.badRangeCount == 0 {
+		return cred, nil
 	}
 
 	cred.LaterSigners = nil
@@ -184,20 +188,30 @@ func (r *reader) noSignatureError(walker *signatureWalker, declarations []rangeD
 	return credential.ErrUnsigned
 }
 
+// readSignature parses the value of sig, and fails unless it could be the issuer's signature.
+func (r *reader) readSignature(sig signature, hasStrayRange bool) (*sealcheck.Signature, error) {
+	content := r.hasher.Content(sig.gapStart, sig.gapEnd, sig.end)
+	content.IsAmbiguous = hasStrayRange
+	content.SetSM3(r.digestsBySpan[sig.signedSpan])
+	parsedSig, err := sealcheck.Read(sig.value, content, sig.signingTime, r.budget, sig.certificates...)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := parsedSig.CheckUsable(); err != nil {
+		return nil, err
+	}
+
+	return parsedSig, nil
+}
+
 // buildCredential reads the values of the signatures, which are in the order of signing.
 // hasStrayRange is true if the file declares more ranges than it has signatures.
 func (r *reader) buildCredential(signatures []signature, hasStrayRange bool) (*credential.Credential, error) {
 	doc := sealedDocument{file: r.file}
 	var signers []*certs.Certificate
 	for i, sig := range signatures {
-		content := r.hasher.Content(sig.gapStart, sig.gapEnd, sig.end)
-		content.IsAmbiguous = hasStrayRange
-		content.SetSM3(r.digestsBySpan[sig.signedSpan])
-		parsedSig, err := sealcheck.Read(sig.value, content, sig.signingTime, r.budget, sig.certificates...)
-		if err == nil {
-			err = parsedSig.CheckUsable()
-		}
-
+		parsedSig, err := r.readSignature(sig, hasStrayRange)
 		switch {
 		case i == 0 && errors.As(err, new(credential.UnacceptedFormError)):
 			return nil, err

@@ -88,7 +88,11 @@ func (c *CRL) unmergedEntries() iter.Seq[RevokedEntry] {
 		rest := c.encodedEntries
 		for !rest.Empty() {
 			e, _, err := readRevokedEntry(&rest)
-			if err != nil || !yield(e) { // cannot fail: ParseCRL checked every entry
+			if err != nil { // cannot happen: ParseCRL checked every entry
+				return
+			}
+
+			if !yield(e) {
 				return
 			}
 		}

@@ -153,8 +153,13 @@ func (p *Pool) issuerOf(c *Certificate, knownSigner trust.KeyID, b *budget.Budge
 
 	hintedIssuer := p.issuersByKeyHint[string(c.issuer)+string(c.AuthorityKeyID)]
 	if hintedIssuer != nil {
-		if signed, err := p.isSignedBy(c, hintedIssuer, knownSigner, b); signed || err != nil {
-			return hintedIssuer, err
+		signed, err := p.isSignedBy(c, hintedIssuer, knownSigner, b)
+		if err != nil {
+			return nil, err
+		}
+
+		if signed {
+			return hintedIssuer, nil
 		}
 	}
 
@@ -163,8 +168,13 @@ func (p *Pool) issuerOf(c *Certificate, knownSigner trust.KeyID, b *budget.Budge
 			continue
 		}
 
-		if signed, err := p.isSignedBy(c, candidate, knownSigner, b); signed || err != nil {
-			return candidate, err
+		signed, err := p.isSignedBy(c, candidate, knownSigner, b)
+		if err != nil {
+			return nil, err
+		}
+
+		if signed {
+			return candidate, nil
 		}
 	}
 

@@ -209,8 +209,12 @@ func sendQuery(ctx context.Context, n *client.Client, token string, req api.Quer
 // write fails.
 func writeAndCloseOrRemove(f *os.File, data []byte) error {
 	_, err := f.Write(data)
-	if err = errors.Join(err, f.Close()); err != nil || len(data) == 0 {
+	if err = errors.Join(err, f.Close()); err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
+	}
+
+	if len(data) == 0 {
+		return os.Remove(f.Name())
 	}
 
 	return nil

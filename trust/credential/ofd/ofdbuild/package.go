@@ -169,11 +169,11 @@ func (f Files) Zip() ([]byte, error) {
 	w := zip.NewWriter(&b)
 	for _, file := range f {
 		e, err := w.Create(file.Name)
-		if err == nil {
-			_, err = e.Write(file.Data)
+		if err != nil {
+			return nil, err
 		}
 
-		if err != nil {
+		if _, err := e.Write(file.Data); err != nil {
 			return nil, err
 		}
 	}

@@ -134,11 +134,15 @@ func (f *File) loadObject(ref Ref) (Object, error) {
 	} else {
 		loaded.err = f.scanAt(xref.location, func(s *scanner) (err error) {
 			var actualRef Ref
-			if actualRef, loaded.object, err = s.readIndirectObject(); err == nil && actualRef != ref {
+			if actualRef, loaded.object, err = s.readIndirectObject(); err != nil {
+				return err
+			}
+
+			if actualRef != ref {
 				return malformedError("object %d of the PDF is not at offset %d", ref.Number, xref.location)
 			}
 
-			return err
+			return nil
 		})
 	}
 

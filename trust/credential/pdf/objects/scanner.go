@@ -108,10 +108,11 @@ func (s *scanner) readUnsigned() (int, error) {
 }
 
 func (s *scanner) readUnsignedPair() (a, b int, err error) {
-	if a, err = s.readUnsigned(); err == nil {
-		b, err = s.readUnsigned()
+	if a, err = s.readUnsigned(); err != nil {
+		return 0, 0, err
 	}
 
+	b, err = s.readUnsigned()
 	return a, b, err
 }
 
