@@ -11,7 +11,7 @@ type Omission struct {
 var (
 	omissionUnsignedPart = Omission{
 		"unsigned-part",
-		"文件中有签发机构未签名的内容，未予显示。",
+		"文件中有签发机关未签名的内容，未予显示。",
 		"The file has content that the issuer did not sign. It is not shown.",
 	}
 	omissionMissingPart = Omission{"missing-part", "本页引用的模板、注释或图形缺失、未签名或无法读取。",
@@ -26,7 +26,7 @@ var (
 		"印章已显示，但未检查其制章者。任何人都可以制作任意图案的印章。",
 		"The seal is shown, but its maker was not checked. Anybody can make a seal with any picture.",
 	}
-	omissionLaterSignature = Omission{"later-signature", "文件中有签发之后另加的签章或签名，不能认定为签发机构所加，未予显示。",
+	omissionLaterSignature = Omission{"later-signature", "文件中有签发之后另加的签章或签名，不能认定为签发机关所加，未予显示。",
 		"The file has a later seal or signature that does not count as the issuer's. It is not shown."}
 	omissionSealPicture = Omission{"seal-picture", "有印章的图像无法读取。", "The picture of a seal cannot be read."}
 	omissionImage       = Omission{"image", "有图像缺失、未签名或无法读取。", "An image is missing, unsigned or unreadable."}

@@ -37,10 +37,10 @@ var (
 	unreadableInput = defineCode(
 		"unreadable",
 		Unread,
-		"内容不符合格式、形式不被接受，或已加密",
+		"内容格式有误、形式不受支持或已加密",
 		"The content is malformed, encrypted, or in a form that is not accepted.",
 		Advice{
-			"重读同一内容无用。请持证人刷新证照码，或重新下载签发时的原文件并完整发送，不要重新打包或加密。仍读不出时，请向签发机关核实。",
+			"重复提交同一内容无法解决问题。请持证人刷新证照码，或重新下载签发时的原文件并完整发送，不要重新打包或加密。仍无法读取的，请向签发机关核实。",
 			"Trying the same input again will not help. Ask the holder to refresh the code, or to send the complete original file without repacking or encrypting it. If it still cannot be read, check with the issuing authority.",
 		},
 	)
@@ -53,7 +53,7 @@ var (
 	BadClaims = unreadableInput.addFinding(
 		"bad-claims",
 		StepStructure,
-		"证照声明不符合格式",
+		"证照的签名内容不符合格式",
 		"The signed claims are malformed.",
 	)
 	Malformed = unreadableInput.addFinding(
@@ -65,7 +65,7 @@ var (
 	FormNotAccepted = unreadableInput.addFinding(
 		"form-not-accepted",
 		StepStructure,
-		"文件采用了不被接受的形式；这不等于损坏或伪造",
+		"不支持文件所用的形式；这不等于文件损坏或伪造",
 		"The file is in a form that is not accepted. This does not mean that it is damaged or forged.",
 	)
 	FileEncrypted = unreadableInput.addFinding(
@@ -100,7 +100,7 @@ var (
 	NotAQRPayload = notACredential.addFinding(
 		"not-a-qr-payload",
 		StepStructure,
-		"不是亮证码内容",
+		"不是证照码的内容",
 		"This is not the text of a credential code.",
 	)
 	WrongPrefix = notACredential.addFinding(
@@ -136,12 +136,12 @@ var (
 	)
 
 	IsAReceipt = defineCode("is-a-receipt", Unread, "这是回执，不是证照", "This is a receipt, not a credential.", Advice{
-		"回执不能代替证照，请持证人出示证照本身。要查回执的真伪，请联网在核验页单独提交它。",
+		"回执不能代替证照，请持证人出示证照本身。如需查验回执真伪，请在联网的核验页单独提交回执。",
 		"A receipt is not a substitute for the credential; ask the holder for the credential itself. To find out whether the receipt is genuine, submit it separately on the online check page.",
 	}).addDefaultFinding(StepStructure)
 
-	NoQRCode = defineCode("no-qr-code", Unread, "图片中没有能识读的二维码", "The image contains no readable QR code.", Advice{
-		"请重拍：二维码完整、清晰、光线均匀，并占画面三分之一以上。",
+	NoQRCode = defineCode("no-qr-code", Unread, "图片中没有可识别的二维码", "The image contains no readable QR code.", Advice{
+		"请重新拍摄，确保二维码完整、清晰、光线均匀，并占画面三分之一以上。",
 		"Take the photo again. Make sure that the whole code is visible, in focus and evenly lit, and that it fills at least a third of the image.",
 	}).addDefaultFinding(StepStructure)
 
@@ -182,7 +182,7 @@ var (
 	TooLarge = defineCode(
 		"too-large",
 		Unread,
-		"内容超过长度上限",
+		"内容大小超过上限",
 		"The input or its decompressed content exceeds the size limit.",
 		Advice{
 			"请出示证照码，或换用较小的文件或照片。",
@@ -236,14 +236,14 @@ var (
 	OtherSignatureBad = signatureInvalid.addFinding(
 		Finding(credential.OtherSignatureBad),
 		StepFormat,
-		"文件中另一签名无效",
+		"文件中的其他签名无效",
 		"Another signature in the file is invalid.",
 	)
 
 	IssuerImpersonated = defineCode(
 		"issuer-impersonated",
 		Failed,
-		"自称由已登记的机关签发，所用密钥却不是该机关的",
+		"证照自称由已登记的签发机关签发，但所用密钥不属于该机关",
 		"The credential claims to come from a listed authority, but was not signed with that authority's key.",
 		Advice{
 			"不予接受。请通过官方渠道向证照所称的机关核实；该机关否认签发时，按本单位关于涉嫌伪造的规定处理。",
@@ -254,23 +254,23 @@ var (
 	improperlyIssued = defineCode(
 		"improperly-issued",
 		Failed,
-		"签发不合规：签发者、算法或期限不符，或证书、印章当时不可用",
+		"签发不合规：签发机关、算法或期限不符，或证书、印章在签发时不可用",
 		"The credential was not issued properly, for example because it came from the wrong authority or its certificate or seal was not in force.",
 		Advice{
-			"不予接受。持证人有异议时，请其联系签发机关：只有签发机关能更正自己的登记或重新签发。",
+			"不予接受。持证人有异议时，请其联系签发机关，由签发机关更正登记或重新签发。",
 			"Do not accept the credential. If the holder objects, refer them to the issuing authority. Only that authority can correct its enrolment or reissue the credential.",
 		},
 	)
 	AlgorithmMismatch = improperlyIssued.addFinding(
 		"algorithm-mismatch",
 		StepSignature,
-		"签名算法与签发机构的密钥不符",
+		"签名算法与签发机关的密钥不符",
 		"The signature algorithm does not match the issuer's key.",
 	)
 	IssuerRuledOut = improperlyIssued.addFinding(
 		"issuer-ruled-out",
 		StepSignature,
-		"该省份已声明登记了此类证照的全部签发机构，其中没有该签发者",
+		"该省份已登记此类证照的全部签发机关，该签章单位不在其中",
 		"The province states that it has listed all issuers of this credential type, and this signer is not among them.",
 	)
 	CertificateNotInForce = improperlyIssued.addFinding(
@@ -282,13 +282,13 @@ var (
 	AuthorityMismatch = improperlyIssued.addFinding(
 		"authority-mismatch",
 		StepGrant,
-		"证照载明的颁发机构不是该签发机构",
+		"证照载明的签发机关与实际签名的机关不一致",
 		"The authority named on the credential is not the authority that signed it.",
 	)
 	PresentationUnbounded = improperlyIssued.addFinding(
 		"presentation-unbounded",
 		StepFormat,
-		"展示码没有期限或期限过长",
+		"亮证码未设有效期或有效期过长",
 		"The presentation code has no expiry time, or its validity period is too long.",
 	)
 	SealNotInForce = improperlyIssued.addFinding(
@@ -300,24 +300,24 @@ var (
 	SealOfOthers = improperlyIssued.addFinding(
 		Finding(credential.SealOfOthers),
 		StepFormat,
-		"签章人证书不在印章的签章人列表中",
+		"签章单位的证书不在该印章允许使用的证书之列",
 		"The signer's certificate is not on the seal's list of permitted signers.",
 	)
 
 	signerRevoked = defineCode(
 		"signer-revoked",
 		Failed,
-		"签发所用的授权、密钥、证书或印章已撤销、泄露、吊销或停用",
+		"签发机关已被撤销登记，或签发所用的密钥、证书、印章已泄露、吊销或停用",
 		"The authorisation, key, certificate or seal used to issue the credential was withdrawn, compromised, revoked or suspended.",
 		Advice{
-			"不予接受。问题在签发方，持证人未必知情。请持证人向现在的签发机关核实并申请重新签发。",
+			"不予接受。问题出在签发环节，持证人未必知情。请持证人向现行签发机关核实，并申请重新签发。",
 			"Do not accept the credential. The problem lies with the issuer, and the holder may be unaware of it. Ask the holder to apply to the current issuing authority to have the credential reissued.",
 		},
 	)
 	AnchorWithdrawn = signerRevoked.addFinding(
 		"anchor-withdrawn",
 		StepStanding,
-		"签发时该机构的授权已撤销",
+		"签发时该机关已被撤销登记",
 		"The issuer's authorisation had already been withdrawn when the credential was issued.",
 	)
 	KeyCompromised = signerRevoked.addFinding(
@@ -359,19 +359,19 @@ var (
 	SealSuspended = signerRevoked.addFinding(
 		"seal-suspended",
 		StepStatus,
-		"签章时该印章处于停用",
+		"签章时该印章已停用",
 		"The seal was used while it was suspended.",
 	)
 	SealMakerRevoked = signerRevoked.addFinding(
 		Finding(credential.SealMakerRevoked),
 		StepFormat,
-		"制章者的证书或其 CA 已被吊销，或其密钥已泄露、授权已撤销",
+		"制章者或其 CA 的证书已被吊销，或制章者的密钥已泄露、登记已撤销",
 		"The seal maker's certificate or CA was revoked, its key was compromised, or its authorisation was withdrawn.",
 	)
 	OtherSignatureRevoked = signerRevoked.addFinding(
 		Finding(credential.OtherSignatureRevoked),
 		StepFormat,
-		"文件中另一签名所用的证书已被吊销，或密钥已泄露、授权已撤销",
+		"文件中其他签名所用的证书已被吊销，或其密钥已泄露、登记已撤销",
 		"Another signature in the file relies on a revoked certificate, a compromised key or a withdrawn authorisation.",
 	)
 
@@ -381,24 +381,24 @@ var (
 	}).addDefaultFinding(StepDates)
 
 	NotYetValid = defineCode("not-yet-valid", Failed, "证照尚未生效", "The credential is not yet valid.", Advice{
-		"生效之后才能接受。日期有误时，请持证人联系签发机关。",
+		"生效前不予接受。日期有误的，请持证人联系签发机关。",
 		"Do not accept the credential before its start date. If the date is wrong, refer the holder to the issuing authority.",
 	}).addDefaultFinding(StepDates)
 
 	presentationExpired = defineCode(
 		"presentation-expired",
 		Failed,
-		"证照码或加注件已过时；证照本身可能仍然有效",
+		"亮证码或加注件已过期；证照本身可能仍然有效",
 		"The presented code or copy has expired; the credential itself may still be valid.",
 		Advice{
-			"请持证人在自己的证照应用中刷新证照码，再扫一次；是加注件的，请其为本次用途重新出具。",
+			"请持证人在本人的证照应用中刷新证照码后重新扫描；出示的是加注件的，请其按本次用途重新申领。",
 			"Ask the holder to refresh the code in their own app, then scan it again. For an annotated copy, ask for a new copy made for this purpose.",
 		},
 	)
 	CodeEnded = presentationExpired.addFinding(
 		"code-ended",
 		StepDates,
-		"证照码已过时，请刷新后再出示；证照本身是否有效，此码不能说明",
+		"亮证码已过期，请刷新后再出示；证照本身可能仍然有效",
 		"This presentation code has expired; the credential itself may still be valid. Ask the holder to refresh the code.",
 	)
 	CopyEnded = presentationExpired.addFinding(
@@ -453,7 +453,7 @@ var (
 		"证照已变更、延续或转出，由新证照取代",
 		"The credential was amended, renewed or transferred, and has been replaced by a newer one.",
 		Advice{
-			"请持证人出示取代它的新证照。",
+			"请持证人出示新证照。",
 			"Ask the holder for the new credential that replaces this one.",
 		},
 	)
@@ -496,7 +496,7 @@ var (
 		"文件经软件另存，签章已无法核验",
 		"The file has been re-saved by other software, so its seal can no longer be verified.",
 		Advice{
-			"请出示者提供签发时的原文件：重新下载，不要另存、压缩、合并或打印成 PDF。这种情况很常见，不说明内容有假。",
+			"请出示者重新下载签发时的原文件，不要另存、压缩、合并或打印成 PDF。这种情况很常见，不代表内容有假。",
 			"Ask for the original file. It must be downloaded again, and not re-saved, compressed, merged or printed to PDF. This is a common problem and does not mean that the content is false.",
 		},
 	).addDefaultFinding(StepStructure)
@@ -507,7 +507,7 @@ var (
 		"读取或核验未能完成",
 		"Reading or verification could not be completed.",
 		Advice{
-			"请再试一次，或请持证人改用证照码或另一份文件。仍不行时，请联系本节点的运维人员。",
+			"请重试，或请持证人改用证照码或另一份文件。仍无法核验的，请联系本节点的运维人员。",
 			"Try again, or ask the holder for the credential's code or another copy of the file. If that does not help, contact the operator of this node.",
 		},
 	)
@@ -527,7 +527,7 @@ var (
 	issuerNotEnrolled = defineCode(
 		"issuer-not-enrolled",
 		Unknown,
-		"签发者尚未登记，无人为其身份担保；这不等于伪造",
+		"签章单位尚未登记，身份未经核实；这不等于伪造",
 		"The issuer is not enrolled, so nobody vouches for its identity. This does not mean that the credential is forged.",
 		Advice{
 			"不要仅凭此结果接受或拒绝。请按原有办法核实：通过签发机关的官方网站或公开电话查询，不要使用证照上给出的联系方式。",
@@ -538,14 +538,14 @@ var (
 	NoListAsked       = issuerNotEnrolled.addFinding(
 		"no-list-asked",
 		StepSignature,
-		"没有查询信任清单，签名者的名称未经任何人确认，也不知道是否已被吊销；这不等于伪造",
+		"未查询信任清单，签章单位的身份和吊销情况均未核实；这不等于伪造",
 		"No trust list was consulted, so the signer's name is unconfirmed and it is not known whether anything has been revoked. This does not mean that the credential is forged.",
 	)
 
 	IssuerInDoubt = defineCode(
 		"issuer-in-doubt",
 		Unknown,
-		"签发者未登记，且其自述的身份有疑点",
+		"签章单位未登记，且其自称的身份存在疑点",
 		"The signer is not enrolled, and there is reason to doubt its claimed identity.",
 		Advice{
 			"签发机关确认之前不要接受。请通过其官方网站或公开电话核实，不要使用证照上给出的联系方式。持证人未必有过错。",
@@ -556,7 +556,7 @@ var (
 	algorithmNotAccepted = defineCode(
 		"algorithm-not-accepted",
 		Unknown,
-		"不接受该签名算法或密钥长度；这不等于伪造",
+		"该签名算法或密钥长度不予采信；这不等于伪造",
 		"The signature's algorithm or key length is not accepted. This does not mean that the credential is forged.",
 		adviceEnrolmentProblem,
 	)
@@ -578,14 +578,14 @@ var (
 	enrolmentIncomplete = defineCode(
 		"enrolment-incomplete",
 		Unknown,
-		"签发机构或制章者的登记、证书不涵盖这份证照",
+		"这份证照超出签发机关或制章者的登记范围或证书用途",
 		"The enrolment or certificates of the issuer or the seal maker do not cover this credential.",
 		adviceEnrolmentProblem,
 	)
 	AnchorRefused = enrolmentIncomplete.addFinding(
 		"anchor-refused",
 		StepSignature,
-		"签发机构的登记未被接受",
+		"签发机关的登记未通过校验",
 		"The issuer's entry in the trust list was rejected.",
 	)
 	ChainUnreadable = enrolmentIncomplete.addFinding(
@@ -597,31 +597,31 @@ var (
 	CertificateMayNotSign = enrolmentIncomplete.addFinding(
 		"certificate-may-not-sign",
 		StepChain,
-		"证书不得用于签发证照",
+		"该证书不得用于签发证照",
 		"The signing certificate is not permitted to issue credentials.",
 	)
 	AnchorNotYetGranted = enrolmentIncomplete.addFinding(
 		"anchor-not-yet-granted",
 		StepStanding,
-		"签发时该机构尚未获得授权",
+		"签发时该机关尚未取得签发权限",
 		"The issuer was not yet authorised at the time of issue.",
 	)
 	RoleNotGranted = enrolmentIncomplete.addFinding(
 		"role-not-granted",
 		StepGrant,
-		"该登记项不得签发证照",
+		"该登记项没有签发证照的权限",
 		"The signer's entry in the trust list does not permit it to issue credentials.",
 	)
 	TypeNotGranted = enrolmentIncomplete.addFinding(
 		"type-not-granted",
 		StepGrant,
-		"该机构未登记签发此类证照",
+		"该机关未登记此类证照的签发权限",
 		"The issuer is not enrolled to issue this type of credential.",
 	)
 	FormatNotGranted = enrolmentIncomplete.addFinding(
 		"format-not-granted",
 		StepGrant,
-		"该机构未登记以此格式签发证照",
+		"该机关未登记此格式证照的签发权限",
 		"The issuer is not enrolled to issue credentials in this format.",
 	)
 	SealMakerLapse = enrolmentIncomplete.addFinding(
@@ -633,66 +633,66 @@ var (
 	SealUndecided = enrolmentIncomplete.addFinding(
 		Finding(credential.SealUndecided),
 		StepFormat,
-		"印章制作者未登记或无法判定",
+		"制章者未登记，或印章情况无法判定",
 		"The seal maker is not enrolled, or its status could not be determined.",
 	)
 
 	signerUnconfirmed = defineCode(
 		"signer-unconfirmed",
 		Unknown,
-		"无法确认签发者，或其授权、密钥、证书、印章在签发时是否可用",
+		"无法确认签章单位，或无法确认其权限、密钥、证书、印章在签发时可用",
 		"It is not possible to confirm who signed the credential, or that their authorisation, key, certificate and seal were valid at the time.",
 		Advice{
-			"问题在签发方的授权、证书或印章，不说明持证人有过错。请向签发机关核实后再办理。",
+			"问题出在签发机关的权限、证书或印章，不代表持证人有过错。请向签发机关核实后再办理。",
 			"The problem lies with the issuer's authorisation, certificate or seal, and does not mean that the holder is at fault. Check with the issuing authority before you proceed.",
 		},
 	)
 	TooManyCandidates = signerUnconfirmed.addFinding(
 		"too-many-candidates",
 		StepSignature,
-		"可能的签发机构过多",
+		"可能的签发机关过多，无法逐一核对",
 		"There are too many possible issuers to check them all.",
 	)
 	IssuersDisagree = signerUnconfirmed.addFinding(
 		"issuers-disagree",
 		StepSignature,
-		"多个登记项符合该签名而结论不一",
+		"有多个登记项与该签名匹配，但结论不一致",
 		"Several trust list entries match the signature, and they give different results.",
 	)
 	CAReplaced = signerUnconfirmed.addFinding(
 		"ca-replaced",
 		StepStatus,
-		"CA 证书已被取代或未注明原因而吊销，发证省份尚未登记其新证书",
+		"CA 证书已被替换或被吊销（未注明原因），发证省尚未登记其新证书",
 		"A CA's certificate was superseded, or revoked with no stated reason, and the issuing province has not yet listed the CA's new certificate.",
 	)
 	AnchorSuspended = signerUnconfirmed.addFinding(
 		"anchor-suspended",
 		StepStanding,
-		"签发时该机构的授权处于暂停",
+		"签发时该机关的签发权限已暂停",
 		"The credential was issued while the issuer's authorisation was suspended.",
 	)
 	ProvinceSuspended = signerUnconfirmed.addFinding(
 		"province-suspended",
 		StepStanding,
-		"签发时该省份或地区处于暂停",
+		"签发时该省份或地区已被暂停",
 		"The credential was issued while the province was suspended.",
 	)
 	KeyCompromisedUnproven = signerUnconfirmed.addFinding(
 		"key-compromised-unproven",
 		StepStanding,
-		"密钥已泄露，无法证明证照签发在先",
+		"密钥已泄露，且无法证明证照在泄露前签发",
 		"The signing key was compromised, and there is no proof that the credential was issued before then.",
 	)
 	KeyInDoubt = signerUnconfirmed.addFinding(
 		"key-in-doubt",
 		StepStatus,
-		"同一密钥的另一证书被吊销或冻结，或登记了该密钥的另一机构或另一省如此声明；密钥可能已泄露",
+		"签名密钥可能已泄露：同一密钥的其他证书已被吊销或冻结，或登记了该密钥的其他机关、省份报告了此类情况",
 		"The signing key may be compromised. Another certificate for the same key is revoked or suspended, or another authority or province that lists the key has reported it as such.",
 	)
 	CertificateRevokedUnproven = signerUnconfirmed.addFinding(
 		"certificate-revoked-unproven",
 		StepStatus,
-		"签发所用证书其后被吊销，无法证明证照签发在先",
+		"签发所用证书已被吊销，且无法证明证照在吊销前签发",
 		"A certificate in the signer's chain was later revoked, and there is no proof that the credential was issued before then.",
 	)
 	CertificateSuspendedLater = signerUnconfirmed.addFinding(
@@ -710,13 +710,13 @@ var (
 	SealLostUnproven = signerUnconfirmed.addFinding(
 		"seal-lost-unproven",
 		StepStatus,
-		"该印章其后挂失或被吊销，无法证明签章在先",
+		"该印章已挂失或被吊销，且无法证明签章发生在此之前",
 		"The seal was later reported lost or revoked, and there is no proof that the file was sealed before then.",
 	)
 	SealSuspendedUnproven = signerUnconfirmed.addFinding(
 		"seal-suspended-unproven",
 		StepStatus,
-		"该印章其后停用，无法证明签章在先",
+		"该印章已停用，且无法证明签章发生在停用之前",
 		"The seal was later suspended, and there is no proof that the file was sealed before then.",
 	)
 	SealStatusOther = signerUnconfirmed.addFinding(
@@ -754,7 +754,7 @@ var (
 	OtherSignatureOpen = contentUnconfirmed.addFinding(
 		Finding(credential.OtherSignatureOpen),
 		StepFormat,
-		"文件中另一签名无法判定",
+		"无法判定文件中的其他签名是否有效",
 		"The validity of another signature in the file could not be determined.",
 	)
 	DateUnreadable = contentUnconfirmed.addFinding(
@@ -767,7 +767,7 @@ var (
 	TimeZoneUnclear = defineCode(
 		"time-zone-unclear",
 		Unknown,
-		"签章时间晚于查询时间，或在证书、印章有效期之外，相差不超过八小时；时区可能标错",
+		"签章时间晚于查询时间或超出证书、印章有效期，但相差不超过 8 小时，可能是时区标注有误",
 		"The signing time is after the requested time, or outside the validity period of a certificate or seal, by no more than eight hours. The time zone may have been recorded incorrectly.",
 		adviceRetryLater,
 	).addDefaultFinding(StepDates)
@@ -782,37 +782,37 @@ var (
 	CredentialStatusOther = statusUnknown.addFinding(
 		"credential-status-other",
 		StepStatus,
-		"证照状态为其他，无法判断",
+		"证照状态登记为“其他”，无法判断是否有效",
 		"The credential's status is recorded as other, so its validity cannot be determined.",
 	)
 	StatusInDoubt = statusUnknown.addFinding(
 		"status-in-doubt",
 		StepStatus,
-		"曾有对该证照或其证书不利的状态记录，现已不被采信，颁发机构尚未重新确认",
+		"该证照或其证书曾有暂扣、吊销等记录，该记录已作废，签发机关尚未重新声明状态",
 		"An adverse status was once recorded for the credential or its certificate. That record is no longer trusted, and the issuing authority has not yet reconfirmed the status.",
 	)
 	VersionNotStated = statusUnknown.addFinding(
 		"version-not-stated",
 		StepStatus,
-		"该证照的较低版本已被暂扣、吊销或撤销，颁发机构尚未声明本版本的状态",
+		"该证照的旧版本已被暂扣、吊销或撤销，签发机关尚未声明本版本的状态",
 		"An earlier version of the credential is suspended, revoked or rescinded, and the issuing authority has not yet stated the status of this version.",
 	)
 	StatusNotCovered = statusUnknown.addFinding(
 		"status-not-covered",
 		StepStatus,
-		"状态日志不涵盖所查询的时间",
+		"所查询的时间不在状态日志的记录范围内",
 		"The status log does not cover the requested time.",
 	)
 	LicenceNotListed = statusUnknown.addFinding(
 		"licence-not-listed",
 		StepStatus,
-		"颁发机构会登记其全部证照，但尚未登记本证照；本证照可能刚刚签发，也可能已经失效",
+		"签发机关实行全量登记，但尚未登记本证照；本证照可能刚刚签发，也可能已经失效",
 		"The issuing authority lists all its licences, but has not listed this one. The licence may simply be new, or it may no longer be in force.",
 	)
 	StatusSubjectMissing = statusUnknown.addFinding(
 		"status-subject-missing",
 		StepStatus,
-		"证照没有可查询状态的标识",
+		"证照缺少用于查询状态的标识",
 		"The credential has no handle or identifier for looking up its status.",
 	)
 	HandleMismatch = statusUnknown.addFinding(
@@ -840,7 +840,7 @@ var (
 		"签发机关心跳超时，或状态数据报送不全",
 		"The issuing authority's heartbeat is overdue, or its status data is incomplete.",
 		Advice{
-			"问题在签发机关的数据报送，不在证照，请勿因此拒绝持证人。请向签发机关核实，或稍后再试。",
+			"这是签发机关的数据报送问题，与证照本身无关，请勿因此拒绝持证人。请向签发机关核实，或稍后再试。",
 			"The problem lies with the issuing authority's reporting, not with the credential, so do not turn the holder away because of it. Check with the issuing authority, or try again later.",
 		},
 	)
@@ -859,7 +859,7 @@ var (
 	IdentifierNotLinked = statusNotReported.addFinding(
 		"identifier-not-linked",
 		StepStatus,
-		"证照库只给出本省证照号码，无法查询按证照标识声明的状态",
+		"证照库只返回了本省的证照号码，无法按证照标识查询状态",
 		"The licence store returned only a provincial licence number, so any status recorded under the national identifier could not be looked up.",
 	)
 
@@ -869,7 +869,7 @@ var (
 		"文件真实且未被改动，状态不明",
 		"The file is genuine and unchanged, but its status is unknown.",
 		Advice{
-			"盖章机构没有声明这份文件是否仍然有效。请阅读文件内容；如需确认现状，请向该机构核实。",
+			"签发机关未声明这份文件是否仍然有效。请阅读文件内容；如需确认现状，请向该机关核实。",
 			"The authority that sealed this file has not stated whether it is still in force. Read the file, and check with that authority if you need to confirm its current status.",
 		},
 	).addDefaultFinding(StepStatus)
@@ -888,20 +888,20 @@ var (
 	crlUnavailable = defineCode(
 		"crl-unavailable",
 		Unknown,
-		"证书机构的吊销列表尚未取得，或已超过宽限期",
+		"尚未取得 CA 的证书吊销列表，或该列表已超过宽限期",
 		"The CA's revocation list is missing or past its grace period.",
 		adviceRetryLater,
 	)
 	CRLNotLoaded = crlUnavailable.addFinding(
 		"crl-not-loaded",
 		StepStatus,
-		"发证省份尚未取得证书机构的吊销列表，与持证人无关",
+		"发证省尚未取得 CA 的证书吊销列表，与持证人无关",
 		"The issuing province has not yet obtained the CA's revocation list. This is not the holder's fault.",
 	)
 	CRLPastGrace = crlUnavailable.addFinding(
 		"crl-past-grace",
 		StepStatus,
-		"证书机构的吊销列表已超过宽限期，证书现状不明",
+		"CA 的证书吊销列表已超过宽限期，证书现状不明",
 		"The CA's latest revocation list is past its grace period, so the certificate's current status is unknown.",
 	)
 
@@ -911,7 +911,7 @@ var (
 		"所查询的时间尚未到来",
 		"The requested time is in the future.",
 		Advice{
-			"请查询现在或过去的时间。",
+			"请指定当前或过去的时间。",
 			"Specify the current time or a time in the past.",
 		},
 	).addDefaultFinding(StepStatus)
@@ -923,7 +923,7 @@ var (
 		"持证人、证照类型或发证省与所要求的不符",
 		"The holder, credential type or issuing province does not match what was required.",
 		Advice{
-			"请核对填写的姓名、号码、证照类型和省份，并请持证人出示本人的该类证照。这不说明证照有假。",
+			"请核对填写的姓名、号码、证照类型和省份，并请持证人出示本人的该类证照。这不代表证照有假。",
 			"Check the name, number, credential type and province that you entered, and ask the holder to present their own credential of that type. This does not mean that the credential is forged.",
 		},
 	)
@@ -936,14 +936,14 @@ var (
 	CodeOfAnother = requirementNotMet.addFinding(
 		"code-of-another",
 		StepStatus,
-		"此码不能证实所问的持证人或证照",
+		"此码无法证实所查询的持证人或证照",
 		"The code does not confirm the holder or credential that you specified.",
 	)
 
 	RequirementNotChecked = defineCode(
 		"requirement-not-checked",
 		Unknown,
-		"无法用签名的内容核对所要求的持证人或类型",
+		"无法根据已签名的内容核对所要求的持证人或证照类型",
 		"The required holder or credential type cannot be checked against the signed content.",
 		Advice{
 			"请去掉这项要求再核验一次，然后阅读证照内容，自行核对。请勿因此拒绝持证人。",
@@ -956,14 +956,14 @@ var (
 	staleData = defineCode(
 		"stale-data",
 		Unknown,
-		"该省份的数据或信任清单不够新",
+		"该省份的数据或信任清单未及时更新",
 		"The province's data or trust list is out of date.",
 		adviceRetryLater,
 	)
 	StaleHead = staleData.addFinding(
 		"stale-head",
 		StepFreshness,
-		"该省份的数据不够新",
+		"该省份的数据未及时更新",
 		"The latest data from the province is out of date.",
 	)
 	StaleTrustList = staleData.addFinding(
@@ -975,7 +975,7 @@ var (
 	IssuerUnknownInOldList = staleData.addFinding(
 		"issuer-unknown-in-old-list",
 		StepSignature,
-		"信任清单不是最新，未见该签发机构",
+		"未查到该签发机关，但信任清单未及时更新",
 		"The issuer was not found, but the trust list is out of date.",
 	)
 
@@ -1025,7 +1025,7 @@ var (
 		"该省份的数据或国家清单出现互相矛盾的版本",
 		"There are conflicting versions of the province's data or of the national list.",
 		Advice{
-			"问题不在证照，请勿因此拒绝持证人。请向签发机关核实后再办理，并告知本节点的运维人员。",
+			"此问题与证照本身无关，请勿因此拒绝持证人。请向签发机关核实后再办理，并告知本节点的运维人员。",
 			"The problem is not with the credential, so do not turn the holder away because of it. Check with the issuing authority before you proceed, and inform the operator of this node.",
 		},
 	)
@@ -1038,7 +1038,7 @@ var (
 	NationalListContested = equivocation.addFinding(
 		"national-list-contested",
 		StepFreshness,
-		"出现同一编号的两份国家清单",
+		"出现两份编号相同、内容不同的国家清单",
 		"Two different national lists have the same number.",
 	)
 
@@ -1076,7 +1076,7 @@ var (
 	SubjectKeyMissing = verifierNotReady.addFinding(
 		"subject-key-missing",
 		StepStatus,
-		"证照状态不明：本处没有查询所需的主体密钥",
+		"缺少查询所需的索引密钥，证照状态不明",
 		"The credential's status is unknown, because the subject key needed to look it up is not available here.",
 	)
 	StaleNationalList = verifierNotReady.addFinding(
@@ -1088,7 +1088,7 @@ var (
 	NationalListBehind = verifierNotReady.addFinding(
 		"national-list-behind",
 		StepFreshness,
-		"已知有更新的国家清单，尚未取得",
+		"国家清单已有新版本，本节点尚未取得",
 		"A newer national list exists but has not been received.",
 	)
 	EvidenceUnavailable = verifierNotReady.addFinding(
@@ -1100,14 +1100,14 @@ var (
 	FormatNotRead = verifierNotReady.addFinding(
 		"format-not-read",
 		StepFreshness,
-		"本节点程序版本过旧，不识别现行格式版本",
+		"本节点程序版本过旧，无法识别现行数据格式",
 		"This node's software is too old to read the current format version.",
 	)
 
 	ClockInDoubt = defineCode(
 		"clock-in-doubt",
 		Unknown,
-		"本节点时钟不可信",
+		"本节点时钟异常",
 		"This node's clock is unreliable.",
 		adviceAskOperator,
 	).addDefaultFinding(StepDates)
@@ -1119,36 +1119,36 @@ var (
 		"此码须登录并填写用途后，联网向发码方核验",
 		"This code must be checked online with the body that issued it. You need to sign in and state a purpose.",
 		Advice{
-			"请在联网的核验页上，以本单位的身份单独扫描此码；须有办理事项。请勿打开、拍照或转发此码：拿到它的人可以冒用持证人。",
+			"请以本单位身份登录联网的核验页，填写办理事项后单独扫描此码。请勿打开、拍摄或转发此码，以免他人冒用持证人身份。",
 			"Scan this code on its own on the online check page, signed in for your office, and state the purpose. Do not open, photograph or forward the code: anyone who has it can impersonate the holder.",
 		},
 	)
 	CodeNeedsHome = codeNeedsHome.addFinding(
 		"code-needs-home",
 		StepStatus,
-		"这是省份或部委自己的码，须联网向发码方核验",
+		"这是省份或部委自行发放的码，须联网向发码方核验",
 		"This is a province's or ministry's own code. It must be checked online with the body that issued it.",
 	)
 	CodeMayNeedHome = codeNeedsHome.addFinding(
 		"code-may-need-home",
 		StepStatus,
-		"如果这是某个省份自己的码，只有该省能够核验，须通过节点查询",
+		"如果这是某省自行发放的码，则只能通过节点向该省核验",
 		"If this is a province's own code, only that province can check it, and the request must go through a node.",
 	)
 	CodeNeedsPurpose = codeNeedsHome.addFinding(
 		"code-needs-purpose",
 		StepStatus,
-		"未填写用途（办理事项），此码没有送往发证省",
+		"未填写用途（办理事项），此码未发往发证省",
 		"No purpose was stated, so the code was not sent to its home province.",
 	)
 
 	CodeAmbiguous = defineCode(
 		"code-ambiguous",
 		Unknown,
-		"无法确定这是哪里的码，没有送往任何省份",
+		"无法确定此码的来源，未发往任何省份",
 		"The origin of this code could not be determined, so it was not sent to any province.",
 		Advice{
-			"请询问持证人用的是哪里的应用，在列出的候选中选定后再核验。请勿逐个尝试。",
+			"请询问持证人使用的是哪个地区的应用，从列表中选定后再核验。请勿逐个尝试。",
 			"Ask the holder which region's app they are using, select it from the list, and check again. Do not try each option in turn.",
 		},
 	).addDefaultFinding(StepStructure)
@@ -1181,7 +1181,7 @@ var (
 		"发证省未向本单位开放此码所示的证照",
 		"The home province has not given your office access to the credentials shown by this code.",
 		Advice{
-			"问题不在证照，请勿因此拒绝持证人。请改用其他办法核实；本单位可向发证省申请权限。",
+			"此问题与证照本身无关，请勿因此拒绝持证人。请改用其他方式核实；本单位可向发证省申请权限。",
 			"The problem is not with the credential, so do not turn the holder away because of it. Check the credential by other means. Your office can apply to the home province for access.",
 		},
 	).addDefaultFinding(StepStatus)
@@ -1189,10 +1189,10 @@ var (
 	CodeRateLimited = defineCode(
 		"code-rate-limited",
 		Unknown,
-		"本单位查不到的码过多，发证省暂停答复",
+		"本单位提交的无效码过多，发证省已暂停答复",
 		"Your office has submitted too many unknown codes, so the home province has temporarily stopped responding.",
 		Advice{
-			"请在下一个整点后再试，并告知本节点的运维人员。其间用其他办法核实。",
+			"请在下一个整点后再试，并告知本节点的运维人员。在此期间请用其他方式核实。",
 			"Try again after the start of the next hour, and inform the operator of this node. In the meantime, check credentials by other means.",
 		},
 	).addDefaultFinding(StepStatus)
@@ -1203,7 +1203,7 @@ var (
 		"此码已经用过，或发证省查不到",
 		"This code has already been used, or its home province has no record of it.",
 		Advice{
-			"请持证人在自己的证照应用中刷新证照码，再扫一次。仍不行时，请向签发机关核实。",
+			"请持证人在本人的证照应用中刷新证照码后重新扫描。仍无法核验的，请向签发机关核实。",
 			"Ask the holder to refresh the code in their own app, then scan it again. If that also fails, check with the issuing authority.",
 		},
 	)
@@ -1218,10 +1218,10 @@ var (
 	HomeUnavailable = defineCode(
 		"home-unavailable",
 		Unknown,
-		"发证省没有给出可用的答复",
+		"发证省未返回可用的答复",
 		"The home province did not return a usable response.",
 		Advice{
-			"请持证人刷新后再扫一次，刚才的码可能已被用掉。仍不行时，请向签发机关核实。",
+			"刚才的码可能已失效，请持证人刷新后重新扫描。仍无法核验的，请向签发机关核实。",
 			"Ask the holder to refresh the code, then scan it again; the previous code may have been used up. If that also fails, check with the issuing authority.",
 		},
 	).addDefaultFinding(StepStatus)
@@ -1232,7 +1232,7 @@ var (
 		"此码所示的几份证照状态不一",
 		"The credentials shown by this code have different statuses.",
 		Advice{
-			"请看下面每份证照的状态，只采信有效的。",
+			"请逐一查看下列证照的状态，只采信其中有效的证照。",
 			"Read the status of each credential below, and rely only on those that are valid.",
 		},
 	).addDefaultFinding(StepStatus)
@@ -1287,10 +1287,10 @@ var (
 	LaterSignature = defineCode(
 		"later-signature",
 		Passed,
-		"文件中有其后另加的签章或签名，不能认定为签发机构所加，未予采信",
+		"文件中有事后追加的签章或签名，不能认定为签发机关所加，未予采信",
 		"The file has a seal or signature that was added later. It cannot be attributed to the issuer and was ignored.",
 		Advice{
-			"只采信签发机构签署的内容。另加的签章可能遮盖内容，请以本系统显示的内容为准。",
+			"请只采信签发机关签署的内容。追加的签章可能遮盖内容，请以本系统显示的内容为准。",
 			"Rely only on what the issuer signed. A seal that was added later can hide content, so read the file as it is displayed in this system.",
 		},
 	).addDefaultFinding(StepStructure)
@@ -1342,7 +1342,7 @@ var (
 	StatusNotPublished = defineCode(
 		"status-not-published",
 		Passed,
-		"该机构不提供证照状态",
+		"该签发机关不提供证照状态",
 		"The issuer does not publish the status of its credentials.",
 		Advice{
 			"重要事项请向签发机关核实证照现状。",
@@ -1353,7 +1353,7 @@ var (
 	CRLNotChecked = defineCode(
 		"crl-not-checked",
 		Passed,
-		"签发所用证书载有吊销列表地址，发证省份未获取该列表",
+		"签发所用证书载有吊销列表地址，但发证省未获取该列表",
 		"The signer's certificate refers to a revocation list that the issuing province does not fetch.",
 		Advice{
 			"重要事项请向签发机关核实其证书未被吊销。",
@@ -1364,7 +1364,7 @@ var (
 	StaleAccepted = defineCode(
 		"stale-accepted",
 		Passed,
-		"数据不够新，按查询要求予以接受",
+		"数据未及时更新，已按查询要求采用",
 		"The data is out of date, but was accepted as requested.",
 		Advice{
 			"重要事项请在数据更新后再次核验。",
@@ -1375,7 +1375,7 @@ var (
 	HomeConfirmed = defineCode(
 		"home-confirmed",
 		Passed,
-		"结论依据发证省的在线答复，而不是签名",
+		"本结论的依据是发证省的在线答复，而非签名",
 		"This result is based on an online response from the home province, not on a signature.",
 		adviceNoAction,
 	).addDefaultFinding(StepStatus)
@@ -1383,32 +1383,32 @@ var (
 	signerEndedLater = defineCode(
 		"signer-ended-later",
 		Passed,
-		"签发所用的授权、密钥、证书或印章其后失效或停用，签发在先",
+		"签发所用的权限、密钥、证书或印章在证照签发之后才失效或停用",
 		"The signer's authorisation, key, certificate or seal became invalid or was suspended, but only after the credential was issued.",
 		adviceNoAction,
 	)
 	AnchorSuspendedLater = signerEndedLater.addFinding(
 		"anchor-suspended-later",
 		StepStanding,
-		"该机构的授权在签发之后被暂停",
+		"该机关的签发权限在签发之后被暂停",
 		"The issuer's authorisation was suspended after the credential was issued.",
 	)
 	AnchorWithdrawnLater = signerEndedLater.addFinding(
 		"anchor-withdrawn-later",
 		StepStanding,
-		"该机构的授权在签发之后被撤销",
+		"该机关在签发之后被撤销登记",
 		"The issuer's authorisation was withdrawn after the credential was issued.",
 	)
 	KeyCompromisedLater = signerEndedLater.addFinding(
 		"key-compromised-later",
 		StepStanding,
-		"密钥其后泄露，状态日志证明证照签发在先",
+		"密钥已泄露，但状态日志证明证照在泄露前签发",
 		"The signing key was later compromised, but the status log proves that the credential was issued before then.",
 	)
 	KeyCompromisedStamped = signerEndedLater.addFinding(
 		"key-compromised-stamped",
 		StepStanding,
-		"密钥其后泄露，时间戳证明签章在先",
+		"密钥已泄露，但时间戳证明签章发生在泄露之前",
 		"The signing key was later compromised, but a timestamp proves that the file was signed before then.",
 	)
 	CertificateRevokedLater = signerEndedLater.addFinding(
@@ -1426,13 +1426,13 @@ var (
 	SealLostLater = signerEndedLater.addFinding(
 		"seal-lost-later",
 		StepStatus,
-		"该印章其后挂失或被吊销，已证明签章在先",
+		"该印章已挂失或被吊销，但可以证明签章发生在此之前",
 		"The seal was later reported lost or revoked, but there is proof that the file was sealed before then.",
 	)
 	SealSuspendedLater = signerEndedLater.addFinding(
 		"seal-suspended-later",
 		StepStatus,
-		"该印章其后停用，已证明签章在先",
+		"该印章已停用，但可以证明签章发生在停用之前",
 		"The seal was later suspended, but there is proof that the file was sealed before then.",
 	)
 	SealRetiredLater = signerEndedLater.addFinding(
@@ -1452,13 +1452,13 @@ var (
 	SeveralIssuers = plainNote.addFinding(
 		"several-issuers",
 		StepSignature,
-		"多个登记项符合该签名，结论一致",
+		"有多个登记项与该签名匹配，结论一致",
 		"Several trust list entries match the signature, and they all give the same result.",
 	)
 	CertificateUsageUnusual = plainNote.addFinding(
 		"certificate-usage-unusual",
 		StepChain,
-		"证书用途不含签名，而信任清单指定其用于签发",
+		"证书用途不含签名，但信任清单已指定其用于签发",
 		"The certificate's key usage does not include signing, but the trust list designates it for issuing credentials.",
 	)
 	CACertifiedLater = plainNote.addFinding(
@@ -1470,7 +1470,7 @@ var (
 	SingleSignerCRL = plainNote.addFinding(
 		"single-signer-crl",
 		StepStatus,
-		"签发者的证书是单独准入的，不查验其 CA 的吊销列表",
+		"签章单位的证书为单独准入，不检查其 CA 的证书吊销列表",
 		"The signer's certificate was admitted individually, so its CA's revocation list is not checked.",
 	)
 	IssueTimeAbsent = plainNote.addFinding(
@@ -1482,13 +1482,13 @@ var (
 	AuthorityNonStandard = plainNote.addFinding(
 		"authority-nonstandard",
 		StepGrant,
-		"证照载明的颁发机构代码不规范",
+		"证照载明的签发机关代码不规范",
 		"The authority code on the credential is not in the standard format.",
 	)
 	SealMakerUnusual = plainNote.addFinding(
 		Finding(credential.SealMakerUnusual),
 		StepFormat,
-		"制章者的证书已过期或用途不符，而信任清单指定其用于制章",
+		"制章者的证书已过期或用途不符，但信任清单已指定其用于制章",
 		"The seal maker's certificate had expired or is intended for a different purpose, but the trust list designates it for making seals.",
 	)
 	Timestamped = plainNote.addFinding(
@@ -1500,7 +1500,7 @@ var (
 	TimestampIgnored = plainNote.addFinding(
 		Finding(credential.TimestampIgnored),
 		StepFormat,
-		"时间戳不可采信，以签章人自述时间为准",
+		"时间戳不可采信，以签章单位自述的时间为准",
 		"The timestamp is unreadable or untrusted, so the time stated by the signer is used instead.",
 	)
 	PhotoOmitted = plainNote.addFinding(
@@ -1512,7 +1512,7 @@ var (
 	CRLStale = plainNote.addFinding(
 		"crl-stale",
 		StepStatus,
-		"证书机构的吊销列表已过更新时间，仍在宽限期内",
+		"CA 的证书吊销列表已过更新时间，但仍在宽限期内",
 		"The CA's latest revocation list is overdue for an update, but is still within its grace period.",
 	)
 )
@@ -1524,7 +1524,7 @@ var (
 		"Do not accept the credential. If the holder objects, refer them to the issuing authority.",
 	}
 	adviceEnrolmentProblem = Advice{
-		"问题在签发机关的登记或证书，不说明持证人有过错。请向签发机关核实后再办理。",
+		"问题出在签发机关的登记或证书，不代表持证人有过错。请向签发机关核实后再办理。",
 		"The problem lies with the issuing authority's enrolment or certificates, and does not mean that the holder is at fault. Check with the issuing authority before you proceed.",
 	}
 	adviceAskIssuer = Advice{
@@ -1536,7 +1536,7 @@ var (
 		"Try again later. If the matter is urgent, check with the issuing authority.",
 	}
 	adviceAskOperator = Advice{
-		"问题在本节点，不在证照，请勿因此拒绝持证人。请联系本节点的运维人员，其间用其他办法核实。",
+		"这是本节点的问题，与证照本身无关，请勿因此拒绝持证人。请联系本节点的运维人员，并暂用其他方式核实。",
 		"The problem lies with this node, not with the credential, so do not turn the holder away because of it. Contact the operator of this node, and check the credential by other means in the meantime.",
 	}
 	adviceNoAction = Advice{

@@ -31,7 +31,7 @@ func TestJSON(t *testing.T) {
 		`"reasons":[` +
 		`{"code":"credential-revoked","finding":"credential-revoked","step":8,"outcome":"failed","zh":"证照已被吊销","en":"The credential has been revoked.","detail":"revoked since 2026-05-31T00:00:00Z",` +
 		`"advice":{"zh":"不予接受。持证人有异议时，请其联系签发机关。","en":"Do not accept the credential. If the holder objects, refer them to the issuing authority."}},` +
-		`{"code":"stale-accepted","finding":"stale-accepted","step":9,"outcome":"passed","zh":"数据不够新，按查询要求予以接受","en":"The data is out of date, but was accepted as requested.","detail":"head, since 2026-05-31T23:59:59Z",` +
+		`{"code":"stale-accepted","finding":"stale-accepted","step":9,"outcome":"passed","zh":"数据未及时更新，已按查询要求采用","en":"The data is out of date, but was accepted as requested.","detail":"head, since 2026-05-31T23:59:59Z",` +
 		`"advice":{"zh":"重要事项请在数据更新后再次核验。","en":"For important matters, check again after the data has been updated."}}],` +
 		`"checks":[` +
 		`{"step":1,"name":"structure","outcome":"passed"},` +

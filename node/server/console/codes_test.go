@@ -152,7 +152,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 	see("此码已经用过", "used", 2)
 
 	counterPaste(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[1], id)))
-	see("没有送往任何省份", "ambiguous", 2)
+	see("未发往任何省份", "ambiguous", 2)
 	p.Eval(endSession, nil)
 	p.Press("广东")
 	see("用办事单位的账号登录", "session-ended", 3)

@@ -207,7 +207,7 @@ func (v *visit) copyFromLiveCode() {
 	p.Press("关闭")
 
 	counterPaste(p, trusttest.Must(v.store.NewLiveCode(nodetest.CodePatterns("440000")[1], v.identifier)))
-	p.WaitText("#result", "没有送往任何省份") // a bare number, although only one province has its shape
+	p.WaitText("#result", "未发往任何省份") // a bare number, although only one province has its shape
 	p.Press("广东")
 	v.seeFollowUp("发码省没有给出证照标识", "live-code-without")
 }
