@@ -38,6 +38,6 @@
 //
 // The package reads no clock and does I/O only through the given registry.StatusReader. It never
 // panics on a credential. A verdict contains personal data only as disclose.go allows: on request,
-// or as the issuing province has chosen. docs/spec.md specifies the steps, and codes.go is the
+// or as the issuing province has chosen. docs/spec.md specifies the steps, and codes*.go are the
 // table of reason codes.
 package verdict

@@ -17,7 +17,7 @@ type Code string
 // may change between releases, so a client compares the Code.
 type Finding string
 
-// The tables that codes.go fills. They are read-only after package initialization.
+// The tables that codes*.go fill. They are read-only after package initialization.
 var (
 	definitionsByCode = map[Code]*codeDefinition{}
 	reasonsByFinding  = map[Finding]Reason{} // without a detail

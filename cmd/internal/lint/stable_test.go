@@ -177,7 +177,7 @@ func TestStableFindsBreaks(t *testing.T) {
 		{
 			"a reason has another outcome",
 			(*release).codes,
-			edited{source, "trust/verdict/codes.go", "defineCode(", "Failed", "Unknown"},
+			edited{source, "trust/verdict/codes_signature.go", "defineCode(", "Failed", "Unknown"},
 			true,
 		},
 		{
