@@ -189,7 +189,7 @@ func (r sealCertRecorder) WithLaterSignature(c *credential.Credential, i int) *c
 }
 
 func (r sealCertRecorder) CheckSeals(t credential.SealTrust) []credential.SealFinding {
-	if t.JudgeKey == nil { // no anchor covers the issuer
+	if t.FindTimestamper == nil { // the signer is unlisted, so no anchor is consulted
 		return r.SealedDocument.CheckSeals(t)
 	}
 
