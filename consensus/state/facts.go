@@ -133,18 +133,3 @@ func CompressedList(v store.Reader, province trust.Province, digest trust.Digest
 
 	return compressed, nil
 }
-
-// ListEnvelope returns the envelope of a trust list as JSON, or nil if it is not stored.
-func ListEnvelope(v store.Reader, province trust.Province, digest trust.Digest) ([]byte, error) {
-	raw, err := CompressedList(v, province, digest)
-	if err != nil {
-		return nil, err
-	}
-
-	// The error is not wrapped, because a refusal would blame the caller for the stored data.
-	if raw, err = list.Expand(raw); err != nil {
-		return nil, fmt.Errorf("reading trust list %s of %s: %v", digest.Short(), province, err)
-	}
-
-	return raw, nil
-}

@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -142,11 +143,27 @@ func (s *ViewSource) ConflictingListEnvelope(digest trust.Digest) ([]byte, error
 	return tx.StoreReader().Load(store.ConflictingListKey(digest))
 }
 
-// ListEnvelope returns the envelope of a current or earlier trust list, or nil if it is not stored.
+// ListEnvelope returns the envelope of a trust list as JSON, or nil if it is not stored. A large list
+// waits for its turn, so that its memory does not add to that of a list which is being accepted or
+// audited. The caller must not hold a turn.
 func (s *ViewSource) ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error) {
-	tx := s.ReadTx()
-	defer tx.Close()
-	return ListEnvelope(tx.StoreReader(), province, digest)
+	compressed, err := s.CompressedList(province, digest)
+	if err != nil {
+		return nil, err
+	}
+
+	release, err := s.ListTurns.Await(context.Background(), list.SizeOf(compressed))
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+
+	raw, err := list.Expand(compressed)
+	if err != nil { // not wrapped, because a refusal would blame the caller for the stored data
+		return nil, fmt.Errorf("reading trust list %s of %s: %v", digest.Short(), province, err)
+	}
+
+	return raw, nil
 }
 
 // CompressedList is like ListEnvelope, but returns the form of list.Compress.

@@ -59,7 +59,12 @@ func (h *Handler) handleGetTrustList(c *route.Call) error {
 	}
 
 	if text := c.R.URL.Query().Get("digest"); text != "" {
-		return h.writeTrustListByDigest(c, province, text)
+		digest, err := trust.ParseDigest(text)
+		if err != nil {
+			return trust.Refuse(trust.Malformed, "digest must be the digest of a trust list")
+		}
+
+		return h.sendTrustList(c, listID{province, digest})
 	}
 
 	member := h.Registry.View().Provinces[province]
@@ -67,24 +72,17 @@ func (h *Handler) handleGetTrustList(c *route.Call) error {
 		return route.NotFound("This node has no trust list for that province")
 	}
 
-	return h.sendTrustList(c, listID{province, member.List.Digest}, func() ([]byte, error) {
-		raw := member.List.ReadRaw()
-		return raw, member.List.CorruptionErr()
-	})
+	return h.sendTrustList(c, listID{province, member.List.Digest})
 }
 
-// writeTrustListByDigest responds with any trust list that the cluster has stored.
-func (h *Handler) writeTrustListByDigest(c *route.Call, province trust.Province, digestText string) error {
-	digest, err := trust.ParseDigest(digestText)
-	if err != nil {
-		return trust.Refuse(trust.Malformed, "digest must be the digest of a trust list")
+// sendTrustList responds with a stored list, byte for byte. Its digest is the entity tag.
+func (h *Handler) sendTrustList(c *route.Call, id listID) error {
+	if c.RespondIfNotModified(id.digest.String()) {
+		return nil
 	}
 
-	return h.sendTrustList(c, listID{province, digest}, func() ([]byte, error) {
-		tx := h.Registry.ReadTx()
-		defer tx.Close()
-
-		raw, err := state.ListEnvelope(tx.StoreReader(), province, digest)
+	trustList, err := h.sharedLists.acquire(c.R, id, func() ([]byte, error) {
+		raw, err := h.Registry.ListEnvelope(id.province, id.digest)
 		if err != nil {
 			return nil, err
 		}
@@ -95,15 +93,6 @@ func (h *Handler) writeTrustListByDigest(c *route.Call, province trust.Province,
 
 		return raw, nil
 	})
-}
-
-// sendTrustList responds with the list that read returns, byte for byte. Its digest is the entity tag.
-func (h *Handler) sendTrustList(c *route.Call, id listID, read func() ([]byte, error)) error {
-	if c.RespondIfNotModified(id.digest.String()) {
-		return nil
-	}
-
-	trustList, err := h.sharedLists.acquire(c.R, id, read)
 	if err != nil {
 		c.W.Header().Del("ETag")
 		return err

@@ -21,6 +21,7 @@ type RegistryReader interface {
 	HasCaughtUp() bool
 	// NationalChain returns the signed envelopes of the national lists in ascending order.
 	NationalChain(fromSequence uint64, maxBytes int) ([][]byte, error)
+	ListEnvelope(province trust.Province, digest trust.Digest) ([]byte, error)
 }
 
 // ConsistencyWaiter waits until read transactions are as recent as a request requires.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -52,6 +53,9 @@ func (v FixedView) HasCaughtUp() bool { return !v.IsBehind }
 
 // NationalChain implements route.RegistryReader.
 func (v FixedView) NationalChain(uint64, int) ([][]byte, error) { return nil, nil }
+
+// ListEnvelope implements route.RegistryReader.
+func (v FixedView) ListEnvelope(trust.Province, trust.Digest) ([]byte, error) { return nil, nil }
 
 // Judge returns the verdict of server on a credential.
 func Judge(server *TestServer, text string) (v verdict.Verdict) {

@@ -11,7 +11,9 @@ package dsse
 
 import (
 	"bytes"
+	"encoding/base64"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -76,6 +78,29 @@ func (e *Envelope) Marshal() ([]byte, error) {
 	}
 
 	return strictjson.Marshal(e)
+}
+
+// MarshalWithPayload appends to out what Marshal would return if e had the payload that is read from
+// payload. It ignores e.Payload, and never holds the whole payload outside out.
+func (e *Envelope) MarshalWithPayload(out *bytes.Buffer, payload io.Reader) error {
+	const memberStart, placeholder = `"payload":"`, "AAAA" // the base64 of three zeros
+
+	template, err := (&Envelope{PayloadType: e.PayloadType, Payload: make([]byte, 3), Signatures: e.Signatures}).Marshal()
+	if err != nil {
+		return err
+	}
+
+	before, after, _ := bytes.Cut(template, []byte(memberStart+placeholder))
+	out.Write(before)
+	out.WriteString(memberStart)
+	encoder := base64.NewEncoder(base64.StdEncoding, out)
+	if _, err := io.Copy(encoder, payload); err != nil {
+		return fmt.Errorf("writing an envelope: %w", err)
+	}
+
+	_ = encoder.Close() // writing to a buffer cannot fail
+	out.Write(after)
+	return nil
 }
 
 // Validate checks the sizes and counts that Parse and Marshal require.

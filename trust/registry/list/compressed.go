@@ -3,6 +3,7 @@ package list
 import (
 	"bytes"
 	"fmt"
+	"io"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -27,6 +28,8 @@ const (
 	maxPayloadBytes = MaxBytes / 4 * 3
 	// maxSignatureBytes exceeds the size of a key ID and an SM2 signature together.
 	maxSignatureBytes = 160
+	// windowBytes is the zstd window, and so the memory that Expand needs beside its result.
+	windowBytes = 1 << 20
 )
 
 // ParseEnvelope parses the envelope of a list, as transmitted. It neither parses the payload nor
@@ -52,8 +55,8 @@ func Compress(envelope *dsse.Envelope) []byte {
 	writer, err := zstd.NewWriter(
 		nil,
 		zstd.WithEncoderConcurrency(1),
-		zstd.WithSingleSegment(true),
-		zstd.WithWindowSize(1<<20),
+		zstd.WithSingleSegment(len(envelope.Payload) <= windowBytes), // either way, the frame states its size
+		zstd.WithWindowSize(windowBytes),
 	)
 	if err != nil {
 		panic(fmt.Sprintf("list: compressing a list: %v", err)) // the options are constant
@@ -76,25 +79,16 @@ func Decompress(data []byte) (*dsse.Envelope, error) {
 		return ParseEnvelope(data)
 	}
 
-	var signatures []compressedSignature
-	frame, err := decoder.UnmarshalFirst(data, &signatures)
+	envelope, frame, err := splitCompressed(data)
 	if err != nil {
-		return nil, trust.BadField(envelopeFormat.Name, "%v", err)
+		return nil, err
 	}
 
-	reader, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxPayloadBytes))
-	if err != nil {
-		panic(fmt.Sprintf("list: decompressing a list: %v", err)) // the options are constant
-	}
+	reader := newPayloadDecoder(nil)
 	defer reader.Close()
 
-	envelope := &dsse.Envelope{PayloadType: PayloadType}
 	if envelope.Payload, err = reader.DecodeAll(frame, nil); err != nil {
 		return nil, trust.BadField(envelopeFormat.Name, "%v", err)
-	}
-
-	for _, s := range signatures {
-		envelope.Signatures = append(envelope.Signatures, dsse.Signature{KeyID: s.KeyID, Sig: s.Sig})
 	}
 
 	if err := envelope.Validate(); err != nil {
@@ -104,18 +98,52 @@ func Decompress(data []byte) (*dsse.Envelope, error) {
 	return envelope, nil
 }
 
-// Expand returns the envelope of a compressed list as JSON, for transmission.
+// splitCompressed returns the envelope without its payload, and the zstd frame of the payload.
+func splitCompressed(data []byte) (_ *dsse.Envelope, frame []byte, err error) {
+	var signatures []compressedSignature
+	if frame, err = decoder.UnmarshalFirst(data, &signatures); err != nil {
+		return nil, nil, trust.BadField(envelopeFormat.Name, "%v", err)
+	}
+
+	envelope := &dsse.Envelope{PayloadType: PayloadType}
+	for _, s := range signatures {
+		envelope.Signatures = append(envelope.Signatures, dsse.Signature{KeyID: s.KeyID, Sig: s.Sig})
+	}
+
+	return envelope, frame, nil
+}
+
+// newPayloadDecoder returns a decoder that the caller must close. r may be nil.
+func newPayloadDecoder(r io.Reader) *zstd.Decoder {
+	reader, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxPayloadBytes))
+	if err != nil {
+		panic(fmt.Sprintf("list: decompressing a list: %v", err)) // the options are constant
+	}
+
+	return reader
+}
+
+// Expand returns the envelope of a compressed list as JSON, for transmission. It encodes the payload
+// while it decompresses, so that a large list is in memory only once.
 func Expand(data []byte) ([]byte, error) {
 	if !isCompressed(data) {
 		return data, nil
 	}
 
-	envelope, err := Decompress(data)
+	envelope, frame, err := splitCompressed(data)
 	if err != nil {
 		return nil, err
 	}
 
-	return envelope.Marshal()
+	reader := newPayloadDecoder(bytes.NewReader(frame))
+	defer reader.Close()
+
+	out := bytes.NewBuffer(make([]byte, 0, SizeOf(data)))
+	if err := envelope.MarshalWithPayload(out, reader); err != nil {
+		return nil, trust.BadField(envelopeFormat.Name, "%v", err)
+	}
+
+	return out.Bytes(), nil
 }
 
 // ReadCompressed is Read for the compressed form. The result has no Raw, which would take more

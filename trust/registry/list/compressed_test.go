@@ -38,6 +38,27 @@ func TestCompressRoundTrip(t *testing.T) {
 	}
 }
 
+// A payload beyond the window is not a single zstd segment, and Expand encodes it piece by piece.
+func TestExpandLargePayload(t *testing.T) {
+	for _, size := range []int{1, 255, 1 << 20, 1<<20 + 1, 3<<20 + 2} {
+		payload := bytes.Repeat([]byte("anchors"), size/7+1)[:size]
+		envelope := &dsse.Envelope{PayloadType: list.PayloadType, Payload: payload}
+		compressed := list.Compress(envelope)
+		want := must(envelope.Marshal())
+		if got, err := list.Expand(compressed); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("Expand(%d bytes) = %d bytes, %v, want %d bytes", size, len(got), err, len(want))
+		}
+
+		if got := list.SizeOf(compressed); got < len(want) || got > len(want)+16<<10 {
+			t.Errorf("SizeOf(%d bytes) = %d, want slightly more than %d", size, got, len(want))
+		}
+
+		if _, err := list.Expand(compressed[:len(compressed)-1]); err == nil {
+			t.Errorf("Expand(%d bytes, truncated) succeeded", size)
+		}
+	}
+}
+
 // A relay must not be able to inflate a list beyond what a cluster can store.
 func TestCompressDropsOversizedSignatures(t *testing.T) {
 	doc := signed(t, list1(), 0, 1)
