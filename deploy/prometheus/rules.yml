@@ -25,13 +25,13 @@ groups:
         expr: max by (job) (hutong_raft_leader) == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "The cluster has no leader, so no status can change.", summary_zh: "集群没有领导节点，不能更新证照状态。"}
+        annotations: {summary: "The cluster has no leader, so no status can change.", summary_zh: "集群没有主节点，无法更新证照状态。"}
 
       - alert: HutongNoSpareVoter
         expr: hutong_cluster_failure_tolerance == 0 and hutong_cluster_healthy == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "The cluster cannot tolerate another node failure.", summary_zh: "不能再坏任何节点。"}
+        annotations: {summary: "The cluster cannot tolerate another node failure.", summary_zh: "集群已无法容忍更多节点故障。"}
 
       - alert: HutongNodesDisagree
         expr: hutong_cluster_split == 1
@@ -48,14 +48,14 @@ groups:
         expr: sum by (job) (rate(hutong_backlog_refused_total[5m])) > 0
         for: 15m
         labels: {severity: warning}
-        annotations: {summary: "Submissions from authorities are repeatedly refused because the cluster is busy.", summary_zh: "签发机关的提交持续因繁忙被拒。"}
+        annotations: {summary: "Submissions from authorities are repeatedly refused because the cluster is busy.", summary_zh: "集群繁忙，签发机关的提交持续被拒绝。"}
 
       - alert: HutongSuspended
         expr: max by (job, status, reason) (hutong_suspended_timestamp_seconds)
         labels: {severity: critical}
         annotations:
           summary: "The coordinator has suspended or withdrawn this province."
-          summary_zh: "国家协调方已暂停本省或让本省退出。"
+          summary_zh: "国家协调方已暂停本省或撤销本省的登记。"
           since: "{{ $value | humanizeTimestamp }}"
 
       # Local operators cannot fix a suspended or withdrawn province, so the alerts exclude such
@@ -68,7 +68,7 @@ groups:
           unless on (job) hutong_suspended_timestamp_seconds
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "A province's data is over 5 minutes old. Its credentials are indeterminate.", summary_zh: "某省数据滞后超过 5 分钟，其证照无法判定。"}
+        annotations: {summary: "A province's data is over 5 minutes old. Its credentials are indeterminate.", summary_zh: "某省数据已超过 5 分钟未更新，其证照无法判定。"}
 
       - alert: HutongIssuerHeartbeatOverdue
         expr: min by (job, authority) (hutong_authority_heartbeat_overdue) == 1
@@ -80,7 +80,7 @@ groups:
         expr: min by (job, province) (hutong_heartbeats_omitted) > 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "Heads have no room for all heartbeats. Other provinces treat some punctual authorities as overdue.", summary_zh: "声明容纳不下全部心跳，部分按时报送的机关在外省被视为心跳超时。"}
+        annotations: {summary: "Heads have no room for all heartbeats. Other provinces treat some punctual authorities as overdue.", summary_zh: "状态公告容纳不下全部心跳，部分按时报送的机关在外省被视为心跳超时。"}
 
       - alert: HutongAnchorsRefused
         expr: min by (job, province) (hutong_anchors_refused) > 0 unless on (job, province) hutong_province_admitted == 0
@@ -144,13 +144,13 @@ groups:
       - alert: HutongHolidaysEnd
         expr: hutong:due:days{what="holidays"} < 17
         labels: {severity: warning}
-        annotations: {summary: "The holiday calendar is about to run out. Add next year's holidays.", summary_zh: "节假日表即将用完，请补充下一年。"}
+        annotations: {summary: "The holiday calendar is about to run out. Add next year's holidays.", summary_zh: "节假日表即将到期，请补充下一年的节假日。"}
 
       - alert: HutongOverdue
         expr: hutong:due:days{what=~"backup|head"} < 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "A backup or a head is overdue.", summary_zh: "备份或声明已逾期。"}
+        annotations: {summary: "A backup or a head is overdue.", summary_zh: "备份或状态公告未按时生成。"}
 
       # The value is the time of the last successful fetch. hutong_crl_next_update_timestamp_seconds
       # holds the next update time for the same address.
@@ -160,7 +160,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A CRL or its delta CRL cannot be fetched."
-          summary_zh: "某份证书吊销列表或其增量列表获取不到。"
+          summary_zh: "无法获取某份证书吊销列表或其增量列表。"
           last_success: "{{ if $value }}{{ $value | humanizeTimestamp }}{{ else }}-{{ end }}"
           next_update: '{{ with printf "hutong_crl_next_update_timestamp_seconds{job=%q,address=%q}" $labels.job $labels.address | query }}{{ . | first | value | humanizeTimestamp }}{{ end }}'
 
@@ -174,7 +174,7 @@ groups:
         expr: hutong_disk_free_bytes / hutong_disk_size_bytes < 0.2
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Less than 20% of the disk is free.", summary_zh: "磁盘剩余不足五分之一。"}
+        annotations: {summary: "Less than 20% of the disk is free.", summary_zh: "磁盘剩余空间不足 20%。"}
 
       - alert: HutongAuditLog
         expr: hutong_auditlog_problem == 1
@@ -185,12 +185,12 @@ groups:
       - alert: HutongAuditOmits
         expr: increase(hutong_auditlog_omitted_total[15m]) > 0
         labels: {severity: warning}
-        annotations: {summary: "The audit log is counting some requests instead of recording them.", summary_zh: "审计日志对部分请求只计数。"}
+        annotations: {summary: "The audit log is counting some requests instead of recording them.", summary_zh: "审计日志对部分请求仅计数，未逐条记录。"}
 
       - alert: HutongDiskFailing
         expr: increase(hutong_state_background_errors_total[15m]) > 0 or increase(hutong_state_slow_disk_total[15m]) > 0
         labels: {severity: critical}
-        annotations: {summary: "The disk is failing or stalling.", summary_zh: "磁盘出错或卡顿。"}
+        annotations: {summary: "The disk is failing or stalling.", summary_zh: "磁盘出现故障或响应缓慢。"}
 
       - alert: HutongServerErrors
         expr: sum by (job) (rate(hutong_http_errors_total{status=~"5.."}[5m])) > 0.1
@@ -202,7 +202,7 @@ groups:
         expr: sum by (job) (rate(hutong_verdicts_total{result="indeterminate"}[5m])) / sum by (job) (rate(hutong_verdicts_total[5m])) > 0.1
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "More than 10% of all checks are indeterminate.", summary_zh: "超过一成的核验无法判定。"}
+        annotations: {summary: "More than 10% of all checks are indeterminate.", summary_zh: "超过 10% 的核验无法判定。"}
 
       - alert: HutongObjectionsOverdue
         expr: max by (job, side) (hutong_objections{condition="overdue"}) > 0
@@ -224,20 +224,20 @@ groups:
             or (hutong_services_answers_total{outcome="limited"} unless hutong_services_answers_total offset 15m)
           ) > 0
         labels: {severity: warning}
-        annotations: {summary: "A requester has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}
+        annotations: {summary: "A requester has reached a limit on guessing.", summary_zh: "有查询方触发了试探次数限制。"}
 
       - alert: HutongKeyServerFailing
         expr: hutong_key_server_failing > 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "A node's key server is failing.", summary_zh: "节点的密钥服务器不能工作。"}
+        annotations: {summary: "A node's key server is failing.", summary_zh: "节点的密钥服务器不可用。"}
 
       # A mirror behind a one-way gate cannot report, so mirrors that never reported are excluded.
       - alert: HutongMirrorSilent
         expr: time() - max by (job, mirror) (hutong_mirrors_last_contact_timestamp_seconds > 0) > 300
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "A mirror has stopped reporting.", summary_zh: "有镜像节点停止报告。"}
+        annotations: {summary: "A mirror has stopped reporting.", summary_zh: "有镜像节点停止上报。"}
 
       - alert: HutongMirrorBehind
         expr: min by (job, mirror) (hutong_mirrors_lag_seconds) > 60 or min by (job, mirror) (hutong_mirrors_lacking_provinces) > 0

@@ -20,7 +20,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "The cluster has no leader, so no status can change.", summary_zh: "集群没有领导节点，不能更新证照状态。"}
+            exp_annotations: {summary: "The cluster has no leader, so no status can change.", summary_zh: "集群没有主节点，无法更新证照状态。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_cluster_failure_tolerance{job="hutong"}', values: 0x59 0x60}
@@ -31,7 +31,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "The cluster cannot tolerate another node failure.", summary_zh: "不能再坏任何节点。"}
+            exp_annotations: {summary: "The cluster cannot tolerate another node failure.", summary_zh: "集群已无法容忍更多节点故障。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_cluster_split{job="hutong"}', values: 0x59 1x60}
@@ -55,7 +55,7 @@ tests:
           - exp_labels: {job: hutong, status: suspended, reason: audit, severity: critical}
             exp_annotations:
               summary: "The coordinator has suspended or withdrawn this province."
-              summary_zh: "国家协调方已暂停本省或让本省退出。"
+              summary_zh: "国家协调方已暂停本省或撤销本省的登记。"
               since: "1970-01-01 01:00:00 +0000 UTC"
   - interval: 1m
     input_series:
@@ -99,7 +99,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "A province's data is over 5 minutes old. Its credentials are indeterminate.", summary_zh: "某省数据滞后超过 5 分钟，其证照无法判定。"}
+            exp_annotations: {summary: "A province's data is over 5 minutes old. Its credentials are indeterminate.", summary_zh: "某省数据已超过 5 分钟未更新，其证照无法判定。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_authority_heartbeat_overdue{job="hutong", instance="a", authority="11310000MB0000000A"}', values: 0x59 1x60}
@@ -120,7 +120,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, province: "310000", severity: critical}
-            exp_annotations: {summary: "Heads have no room for all heartbeats. Other provinces treat some punctual authorities as overdue.", summary_zh: "声明容纳不下全部心跳，部分按时报送的机关在外省被视为心跳超时。"}
+            exp_annotations: {summary: "Heads have no room for all heartbeats. Other provinces treat some punctual authorities as overdue.", summary_zh: "状态公告容纳不下全部心跳，部分按时报送的机关在外省被视为心跳超时。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_anchors_refused{job="hutong", instance="a", province="310000"}', values: 0x59 2x60}
@@ -163,7 +163,7 @@ tests:
           - exp_labels: {job: hutong, severity: warning, address: "ldap://ca.example/cn=crl1"}
             exp_annotations:
               summary: "A CRL or its delta CRL cannot be fetched."
-              summary_zh: "某份证书吊销列表或其增量列表获取不到。"
+              summary_zh: "无法获取某份证书吊销列表或其增量列表。"
               last_success: "1970-01-01 00:30:00 +0000 UTC"
               next_update: "1970-01-02 00:00:00 +0000 UTC"
   - interval: 1m
@@ -237,7 +237,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning, what: holidays}
-            exp_annotations: {summary: "The holiday calendar is about to run out. Add next year's holidays.", summary_zh: "节假日表即将用完，请补充下一年。"}
+            exp_annotations: {summary: "The holiday calendar is about to run out. Add next year's holidays.", summary_zh: "节假日表即将到期，请补充下一年的节假日。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_backup_due_timestamp_seconds{job="hutong",instance="a"}', values: 4000x59 4000x60}
@@ -248,7 +248,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning, what: backup}
-            exp_annotations: {summary: "A backup or a head is overdue.", summary_zh: "备份或声明已逾期。"}
+            exp_annotations: {summary: "A backup or a head is overdue.", summary_zh: "备份或状态公告未按时生成。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_disk_free_bytes{job="hutong"}', values: 20x59 19x60}
@@ -259,7 +259,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
-            exp_annotations: {summary: "Less than 20% of the disk is free.", summary_zh: "磁盘剩余不足五分之一。"}
+            exp_annotations: {summary: "Less than 20% of the disk is free.", summary_zh: "磁盘剩余空间不足 20%。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_state_slow_disk_total{job="hutong"}', values: 0x59 0+1x60}
@@ -269,7 +269,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "The disk is failing or stalling.", summary_zh: "磁盘出错或卡顿。"}
+            exp_annotations: {summary: "The disk is failing or stalling.", summary_zh: "磁盘出现故障或响应缓慢。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_http_errors_total{job="hutong",status="500"}', values: 0x59 0+60x60}
@@ -290,7 +290,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
-            exp_annotations: {summary: "More than 10% of all checks are indeterminate.", summary_zh: "超过一成的核验无法判定。"}
+            exp_annotations: {summary: "More than 10% of all checks are indeterminate.", summary_zh: "超过 10% 的核验无法判定。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_objections{job="hutong",side="home",condition="overdue"}', values: 0x59 1x60}
@@ -319,9 +319,9 @@ tests:
         eval_time: 65m
         exp_alerts:
           - exp_labels: {job: hutong, province: "310000", severity: warning}
-            exp_annotations: {summary: "A requester has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}
+            exp_annotations: {summary: "A requester has reached a limit on guessing.", summary_zh: "有查询方触发了试探次数限制。"}
           - exp_labels: {job: hutong, province: "330000", severity: warning}
-            exp_annotations: {summary: "A requester has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}
+            exp_annotations: {summary: "A requester has reached a limit on guessing.", summary_zh: "有查询方触发了试探次数限制。"}
       - {alertname: HutongGuessing, eval_time: 90m}
   - interval: 1m
     input_series:
@@ -339,7 +339,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
-            exp_annotations: {summary: "Submissions from authorities are repeatedly refused because the cluster is busy.", summary_zh: "签发机关的提交持续因繁忙被拒。"}
+            exp_annotations: {summary: "Submissions from authorities are repeatedly refused because the cluster is busy.", summary_zh: "集群繁忙，签发机关的提交持续被拒绝。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_key_server_failing{job="hutong"}', values: 0x59 1x60}
@@ -349,7 +349,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "A node's key server is failing.", summary_zh: "节点的密钥服务器不能工作。"}
+            exp_annotations: {summary: "A node's key server is failing.", summary_zh: "节点的密钥服务器不可用。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_standing_problems{job="hutong"}', values: 0x59 1x60}
@@ -376,7 +376,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
-            exp_annotations: {summary: "The audit log is counting some requests instead of recording them.", summary_zh: "审计日志对部分请求只计数。"}
+            exp_annotations: {summary: "The audit log is counting some requests instead of recording them.", summary_zh: "审计日志对部分请求仅计数，未逐条记录。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_mirrors_last_contact_timestamp_seconds{job="hutong",instance="a",mirror="silent"}', values: 1+60x59 3541x60}
@@ -393,7 +393,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, mirror: silent, severity: warning}
-            exp_annotations: {summary: "A mirror has stopped reporting.", summary_zh: "有镜像节点停止报告。"}
+            exp_annotations: {summary: "A mirror has stopped reporting.", summary_zh: "有镜像节点停止上报。"}
       - {alertname: HutongMirrorBehind, eval_time: 59m}
       - alertname: HutongMirrorBehind
         eval_time: 90m

@@ -124,7 +124,7 @@ func checkRevoking(p *browsertest.Page, c ConsoleLine) {
 		p.Press(text("吊销、注销或撤销", "Revoke, cancel or rescind"))
 		p.Wait(`audit.focus("#confirm", "")`)
 		p.SendKeys(" ")
-		p.Press(text("向全国声明", "Publish nationwide"))
+		p.Press(text("向全国发布", "Publish nationwide"))
 		p.WaitText("h1", text("全国已吊销", "Revoked nationwide"))
 		checkInZhejiang()
 		p.WaitText(".verdict.no", text("吊销", "revoked"))
@@ -259,7 +259,7 @@ func get(t *testing.T, url string) (status int, body []byte) {
 // the first and agrees to the second.
 func checkConsent(t *testing.T, phone, counter *browsertest.Page, c ConsoleLine) {
 	for _, step := range []struct{ button, state, atCounter string }{
-		{"拒绝", "refused", "持证人没有同意"},
+		{"拒绝", "refused", "持证人未同意"},
 		{"同意", "agreed", "已收到加注件"},
 	} {
 		drop(counter, c, filepath.Join(c.Documents, drivingLicenceFile))

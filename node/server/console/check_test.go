@@ -98,7 +98,7 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	withHeartbeat.Reasons = []verdict.Reason{verdict.IssuerNotEnrolled.Reason()}
 	restore = p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(withHeartbeat))))
 	counterPaste(p, c.valid+"\r\n")
-	for _, want := range []string{"“" + counterMarkup + "”", "无人为此担保", "未能链至国家根证书"} {
+	for _, want := range []string{"“" + counterMarkup + "”", "未经证实", "无法追溯到国家根证书"} {
 		p.WaitText(".verdict.open .facts", want)
 	}
 

@@ -125,7 +125,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 	counterPaste(p, code)
 	p.Fill("#signin-token", token)
 	p.SendKeys("12345" + kb.Enter)
-	p.WaitText("#result", "令牌不对")
+	p.WaitText("#result", "令牌有误")
 	p.SignIn(token)
 	p.WaitText("#result", "结果会显示在这里")
 	p.Wait(`sent === 0`)

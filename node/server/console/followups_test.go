@@ -118,7 +118,7 @@ func (v *visit) copyFromFile(token, bare string) {
 	v.seeFollowUp("请登录，之后会自动继续", "sign-in")
 	p.SignIn(token)
 	v.consent(false)
-	v.seeFollowUp("持证人没有同意", "declined")
+	v.seeFollowUp("持证人未同意", "declined")
 	p.Press("再试一次")
 	v.seeFollowUp("等待持证人确认", "waiting")
 
@@ -132,9 +132,9 @@ func (v *visit) copyFromFile(token, bare string) {
 	p.WaitText(".follow-up", "不属于上面的结果")
 	v.consent(true)
 	v.seeFollowUp("已收到加注件", "received")
-	p.WaitText(".follow-up", "请现在保存")
+	p.WaitText(".follow-up", "请立即保存")
 	p.Press("保存 PDF")
-	p.Wait(`!document.querySelector(".follow-up").innerText.includes("请现在保存")`)
+	p.Wait(`!document.querySelector(".follow-up").innerText.includes("请立即保存")`)
 	p.Wait(
 		`await fetch("/v1/verify", { method: "POST", body: saved }).then((r) => r.json()).then((v) => v.result === "valid" && v.credential.copy)`,
 	)

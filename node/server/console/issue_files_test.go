@@ -197,11 +197,11 @@ func (a *archive) find(text string) {
 // signIn also tries a digest and a printed number, under which a revocation would reach nothing.
 func (a *archive) signIn() {
 	a.li = a.open(a.here, browsertest.AddToken(a, a.here, "li", a.police.Code))
-	issueSee(a.li, "还没有确认任何文件", "home")
+	issueSee(a.li, "尚未确认任何文件", "home")
 	for _, text := range []string{strings.Repeat("ab", 32), "沪交运管许可字310101000123号"} {
 		a.li.Navigate(browsertest.URL(a.here, "issue.html"))
 		a.find(text)
-		a.li.WaitText(".notice", "这不是证照标识")
+		a.li.WaitText(".notice", "不是证照标识")
 	}
 
 	a.li.Audit("issue-printed-number")
@@ -217,13 +217,13 @@ func (a *archive) affirmMany() {
 	fillEmptyDates(li, "2099-11-22")
 	li.WaitText(".says .what", "确认签发：5 份文件")
 	issueSee(li, "由本机关为文件担保", "files")
-	li.Press("向全国声明")
-	li.WaitText(".messages", "还没有发出")
+	li.Press("向全国发布")
+	li.WaitText(".messages", "尚未提交")
 	a.wantBatches(0)
 
 	li.Eval("batches.pass = 0", nil)
-	issueConfirm(li, "向全国声明")
-	issueSee(li, "还不知道是否已记录", "files-cut-off")
+	issueConfirm(li, "向全国发布")
+	issueSee(li, "提交结果尚未确认", "files-cut-off")
 	li.Eval("batches.pass = Infinity", nil)
 	issueSee(li, "9 份文件，5 份已确认签发", "files-results")
 	wantRow(li, "one.pdf", "2099-11-22", "已记录")
@@ -241,11 +241,11 @@ func (a *archive) revokeOne() {
 	li := a.li
 	li.Press("two.pdf")
 	li.WaitText(".viewer", "保存已签章的内容")
-	issueSee(li, "该机构声明其有效", "file")
+	issueSee(li, "该单位声明其有效", "file")
 	li.Press("吊销、注销")
 	li.WaitText(".says .what", "two.pdf")
 	li.Audit("issue-file-revoke")
-	issueConfirm(li, "向全国声明")
+	issueConfirm(li, "向全国发布")
 	issueSee(li, "全国已吊销", "file-revoked")
 	li.WaitText(".verdict .word", "无效")
 
@@ -259,16 +259,16 @@ func (a *archive) revokeOne() {
 func (a *archive) affirmAgain() {
 	li := a.li
 	a.drop(li, "one.pdf", "two.pdf", "licence.ofd")
-	issueConfirm(li, "向全国声明")
-	wantRow(li, "one.pdf", "没有改变", "2099-11-22")
-	wantRow(li, "licence.ofd", "没有改变")
+	issueConfirm(li, "向全国发布")
+	wantRow(li, "one.pdf", "无变化", "2099-11-22")
+	wantRow(li, "licence.ofd", "无变化")
 	wantRow(li, "two.pdf", "无效", "不办理")
 	a.wantBatches(2)
 }
 
 func (a *archive) sharedCertificate() {
 	neighbour := a.open(a.here, browsertest.AddToken(a, a.here, "zhao", a.neighbour.Code))
-	neighbour.WaitText("h1", "还没有确认任何文件")
+	neighbour.WaitText("h1", "尚未确认任何文件")
 	for _, p := range []*browsertest.Page{a.li, neighbour} {
 		a.drop(p, "shared.pdf")
 		p.Press("确认")
@@ -277,9 +277,9 @@ func (a *archive) sharedCertificate() {
 	}
 
 	issueSee(neighbour, "由本机关为文件担保", "file-shared")
-	issueConfirm(neighbour, "向全国声明")
+	issueConfirm(neighbour, "向全国发布")
 	neighbour.WaitText("h1", "1 份已确认签发")
-	issueConfirm(a.li, "向全国声明")
+	issueConfirm(a.li, "向全国发布")
 	wantRow(a.li, "shared.pdf", "不办理", "另一机关")
 	a.wantBatches(3)
 }
@@ -291,18 +291,18 @@ func (a *archive) secondOfficer() {
 	// A first affirmation needs no approval, but another end does.
 	a.drop(li, "late.pdf", "one.pdf")
 	fillEmptyDates(li, "长期")
-	issueConfirm(li, "向全国声明")
+	issueConfirm(li, "向全国发布")
 	li.WaitText("h1", "2 份已确认签发")
 	li.Press("one.pdf")
 	li.Press("修改有效期")
 	li.Fill(dateField("one.pdf"), "长期")
-	issueConfirm(li, "向全国声明")
+	issueConfirm(li, "向全国发布")
 	issueSee(li, "0 份已确认签发", "files-proposed")
 	wantRow(li, "one.pdf", "等待复核", "2099-11-22")
 	a.wantElsewhere(verdict.Valid, "late.pdf")
 
 	li.Press("返回首页")
-	li.WaitText("h1", "有 1 件事要处理")
+	li.WaitText("h1", "有 1 项待办事项")
 	a.drop(li, "three.pdf")
 	li.Press("吊销、注销")
 	issueConfirm(li, "提请复核")
@@ -310,9 +310,9 @@ func (a *archive) secondOfficer() {
 	a.wantBatches(4)
 
 	wang := a.open(a.here, browsertest.AddToken(a, a.here, "wang", a.police.Code))
-	wang.WaitText("h1", "有 2 件事要处理")
+	wang.WaitText("h1", "有 2 项待办事项")
 	wang.Eval(`audit.find("tr", "吊销").querySelector("button").click()`, nil)
-	wang.WaitText(".notice", "提请中没有姓名")
+	wang.WaitText(".notice", "复核事项不含姓名")
 	a.drop(wang, "one.pdf")
 	wang.WaitText(".notice", "与您提供的证照不符")
 	a.drop(wang, "three.pdf")
@@ -328,7 +328,7 @@ func (a *archive) secondOfficer() {
 	issueConfirm(li, "提请复核")
 	li.WaitText("h1", "等待复核")
 	a.drop(wang, "two.pdf")
-	wang.Press("查看提请")
+	wang.Press("查看复核事项")
 	issueSee(wang, "只涉及您提供的证照", "file-correction")
 	wang.Fill("#confirm", "2")
 	wang.Press("同意")
@@ -339,13 +339,13 @@ func (a *archive) secondOfficer() {
 // versions affirms three versions of one licence at once. Superseding needs the second officer.
 func (a *archive) versions() {
 	a.drop(a.li, "v1.ofd", "v2.ofd", "v3.ofd")
-	issueConfirm(a.li, "向全国声明")
+	issueConfirm(a.li, "向全国发布")
 	wantRow(a.li, "v3.ofd", "等待复核")
 
 	qian := a.open(a.here, browsertest.AddToken(a, a.here, "qian", a.police.Code))
-	qian.WaitText("h1", "要处理")
+	qian.WaitText("h1", "待办事项")
 	a.drop(qian, "v2.ofd")
-	qian.Press("查看提请")
+	qian.Press("查看复核事项")
 	qian.Fill("#confirm", "6")
 	qian.Press("同意")
 	a.wantElsewhere(verdict.Invalid, "v1.ofd", "v2.ofd")
@@ -358,7 +358,7 @@ func (a *archive) stoppedConnector() {
 	a.drop(li, "one.pdf", "licence.ofd")
 	clickOn(li, "#suspend")
 	clickOn(li, "#select-all")
-	issueConfirm(li, "向全国声明暂扣")
+	issueConfirm(li, "向全国发布：暂扣")
 	li.WaitText("h1", "2 份已暂扣")
 	a.wantElsewhere(verdict.Invalid, "one.pdf", "licence.ofd")
 
@@ -374,18 +374,18 @@ func (a *archive) stoppedConnector() {
 	for _, name := range []string{"one.pdf", "licence.ofd"} {
 		a.drop(li, name)
 		li.Press("解除暂扣")
-		issueConfirm(li, "向全国声明")
+		issueConfirm(li, "向全国发布")
 		li.WaitText("h1", "已记录，各省均已收到")
 		li.WaitText(".verdict .word", "无法判定")
 		a.wantElsewhere(verdict.Indeterminate, name)
 	}
 
-	issueSee(li, "与这条声明不同", "file-not-in-force")
+	issueSee(li, "与本次声明不一致", "file-not-in-force")
 	li.Press("返回证照")
 	li.WaitText(".viewer", counterHolder)
 	issueSee(li, "无法判定", "file-overdue")
 	a.find(a.identifier)
-	issueSee(li, "现在核验不会显示有效", "identifier-overdue")
+	issueSee(li, "该证照目前不能通过核验", "identifier-overdue")
 
 	objections := api.ObjectionPage{Objections: []api.Objection{
 		{Next: []api.ObjectionState{api.ObjectionAccepted}, Due: a.f.Now() + 86400},
@@ -395,7 +395,7 @@ func (a *archive) stoppedConnector() {
 	li.Press("返回首页")
 	li.WaitText(".todo", "数据源 main 自")
 	li.WaitText(".todo", "1 件异议")
-	issueSee(li, "现在不能通过核验", "home-overdue")
+	issueSee(li, "目前不能通过核验", "home-overdue")
 
 	a.heartbeat(0)
 	li.Navigate(browsertest.URL(a.here, "issue.html"))
@@ -462,7 +462,7 @@ func (a *archive) tableOfSubjects() {
 	a.li.Eval(`import("/console/issue/screen.js").then(({ navigate }) => {
 		navigate("upload", new File(["subject,status\n" + "ab".repeat(32) + ",revoked\n"], "digests.csv"));
 	})`, nil)
-	a.li.WaitText("table", "列名不对")
+	a.li.WaitText("table", "列名有误")
 }
 
 // revokedCertificate ends one of the authority's two certificates, first in order and then by a theft.

@@ -209,7 +209,7 @@ func TestFolder(t *testing.T) {
 			}
 
 			f.saveOFD("f.ofd", ofdtest.Files(specimen.Document("证照名称", "采矿许可证", "有效期至", "20970304")))
-			f.see("home-empty", "还没有确认任何文件", "No files have been affirmed yet")
+			f.see("home-empty", "尚未确认任何文件", "No files have been affirmed yet")
 
 			f.typeDates()
 			f.leaveAndReturn()
@@ -259,7 +259,7 @@ func (f *folderTest) leaveAndReturn() {
 	p.Wait(`document.activeElement.value === "2099/1/2"`)
 
 	f.choose(p, "a.pdf", "b.pdf")
-	f.see("discard", "已填的 4 个日期还没有发出", "Dates entered but not yet sent: 4")
+	f.see("discard", "已填的 4 个日期尚未提交", "Dates entered but not yet sent: 4")
 	f.press("返回文件清单", "Back to the list")
 	f.see("review", "确认签发：4 份文件", "Affirm: 4 files")
 }
@@ -291,7 +291,7 @@ func (f *folderTest) affirmWithOwnDates() {
 func (f *folderTest) dropAgainAndExport() {
 	f.choose(f.page, smallFolder...)
 	confirmChange(f.page)
-	wantRow(f.page, "a.pdf", f.text("没有改变", "nothing changed"))
+	wantRow(f.page, "a.pdf", f.text("无变化", "nothing changed"))
 	f.wantBatches(2)
 
 	ledger := f.exportLedger()
@@ -324,7 +324,7 @@ func (f *folderTest) refuseTables() {
 	f.save("valid.csv", fmt.Appendf(nil, "identifier,handle,status\n%s,,valid\n,%032x,revoked\n", f.identifier, 1))
 	for _, table := range []struct{ name, zh, en string }{
 		{"ledger", "台账只供查阅", "cannot be uploaded"},
-		{"edited", "列名不对", "Invalid column names"},
+		{"edited", "列名有误", "Invalid column names"},
 		{"valid", "不能批量恢复有效", "cannot be reinstated from a table"},
 	} {
 		f.choose(f.page, table.name+".csv")
@@ -474,10 +474,10 @@ func (f *folderTest) rejectConnectorProposal() {
 	trusttest.Must(f.here.Client.Propose(f.Context(), f.police.Token, "key", f.connectorEvents(2, "cancelled")))
 	goHome(f.page)
 	f.press("复核", "Review")
-	f.see("connector-proposal", "改正那一行之前", "until its row is corrected")
+	f.see("connector-proposal", "改正相应记录之前", "until its row is corrected")
 	f.press("退回", "Reject")
 	f.page.WaitText("h1", f.text("已退回", "Rejected"))
-	f.page.WaitText(".notice", f.text("改正那一行之前", "until its row is corrected"))
+	f.page.WaitText(".notice", f.text("改正相应记录之前", "until its row is corrected"))
 }
 
 // pasteCells pastes rows of a spreadsheet as Excel does, together with a picture of them.

@@ -148,12 +148,12 @@ func (o *issueOffice) suspend(code string) {
 	issueScan(wang, code)
 	wang.Press("暂扣")
 	li.Press("暂扣")
-	li.Press("向全国声明")
-	li.WaitText(".messages", "还没有发出")
+	li.Press("向全国发布")
+	li.WaitText(".messages", "尚未提交")
 	issueTick(li)
-	for reason, fault := range map[string]string{"当事人张三，酒驾": "姓名", "３１０１０１ 19900101 1234": "证号"} {
+	for reason, fault := range map[string]string{"当事人张三，酒驾": "姓名", "３１０１０１ 19900101 1234": "证件号码"} {
 		li.Fill("#reason", reason)
-		li.Press("向全国声明")
+		li.Press("向全国发布")
 		li.WaitText(".messages", fault)
 	}
 
@@ -163,11 +163,11 @@ func (o *issueOffice) suspend(code string) {
 	announced := li.Text(".shown")
 	li.Eval("batches.pass = 0", nil)
 	li.Eval(issueEndSession, nil)
-	li.Press("向全国声明")
+	li.Press("向全国发布")
 	li.WaitText("h1", "登录已过期")
 	o.wantBatches(0)
 	li.SignIn(o.liToken)
-	issueSee(li, "正在用同一编号重试", "unknown-outcome")
+	issueSee(li, "不会重复记录", "unknown-outcome")
 	li.Eval(issueEndSession, nil) // this time the change is already in the log
 	li.WaitText("h1", "登录已过期")
 	li.Eval("batches.pass = 99", nil)
@@ -175,8 +175,8 @@ func (o *issueOffice) suspend(code string) {
 	issueSee(li, "全国已暂扣", "progress-all")
 	o.wantVerdict(code, verdict.Invalid, announced)
 
-	issueConfirm(wang, "向全国声明")
-	issueSee(wang, "另一位经办人刚刚作了决定", "overtaken")
+	issueConfirm(wang, "向全国发布")
+	issueSee(wang, "另一位经办人已作出决定", "overtaken")
 	o.wantBatches(1)
 	li.Press("返回证照")
 	li.WaitText(".story", "违法待处理"+issueMarkup)
@@ -196,7 +196,7 @@ func (o *issueOffice) revoke(code string) {
 	wang.Navigate(browsertest.URL(o.f.Clusters[0].Nodes[1], "issue.html"))
 	issueSee(wang, "1 件等待复核", "proposals")
 	wang.Press("复核")
-	issueSee(wang, "同意，向全国声明", "approval")
+	issueSee(wang, "同意并向全国发布", "approval")
 	o.wantBatches(1)
 	issueConfirm(wang, "同意")
 	li.WaitText("h1", "全国已吊销")
@@ -223,7 +223,7 @@ func (o *issueOffice) correct(code string) {
 	li.Press("撤回")
 	li.WaitText("h1", "已退回")
 	issueConfirm(wang, "同意")
-	issueSee(wang, "您的决定没有记录", "rejected")
+	issueSee(wang, "您的决定未予记录", "rejected")
 	li.Press("返回证照")
 	propose()
 	issueConfirm(wang, "同意")
@@ -237,9 +237,9 @@ func (o *issueOffice) correct(code string) {
 func (o *issueOffice) ownKey(foreign string) {
 	p := o.open(o.here, o.signer.Token)
 	p.Fill("#q", foreign) // as a scanner that inserts its text
-	issueSee(p, "不是本机关签发的", "foreign")
+	issueSee(p, "非本机关签发", "foreign")
 	issueScan(p, foreign[:100])
-	p.WaitText("h1", "没有认出")
+	p.WaitText("h1", "无法识别")
 	p.Press("English")
 	p.WaitText("label", "Find a credential")
 	code, _ := o.signer.Issue()
@@ -286,7 +286,7 @@ func (o *issueOffice) uploadFaults() {
 	li.Press("返回首页")
 	li.Press("批量上传")
 	li.Upload("#file", o.file(text+fmt.Sprintf(",,,\r\n%032x,暂扣,,", 0)))
-	issueSee(li, "8 行中有 7 行写错", "upload-faults")
+	issueSee(li, "8 行中有 7 行有误", "upload-faults")
 	li.Wait(
 		`[...document.querySelector("tbody").rows].map((row) => row.cells[0].innerText).join() === "3,4,5,6,7,8,10"`,
 	)
@@ -324,11 +324,11 @@ func (o *issueOffice) uploadResumes() {
 
 	li.Audit("issue-upload-ready")
 	li.Eval("batches.hold = new Promise((resolve) => batches.release = resolve); batches.pass = 1", nil)
-	li.Press("向全国声明")
+	li.Press("向全国发布")
 	issueSee(li, "正在发送", "upload-sending")
 	li.Eval("batches.release()", nil)
-	issueSee(li, "连接中断，已发出 4,096", "upload-cut-off")
-	o.wang.Press("向全国声明")
+	issueSee(li, "连接中断，已提交 4,096", "upload-cut-off")
+	o.wang.Press("向全国发布")
 	o.wang.WaitText("h1", "各省均已收到")
 	li.Eval("batches.pass = 99", nil)
 	li.WaitText("h1", "各省均已收到")
@@ -338,7 +338,7 @@ func (o *issueOffice) uploadResumes() {
 func (o *issueOffice) outages(code string) {
 	li := o.li
 	o.wang.Eval(`location.hash = "progress=7"`, nil)
-	issueSee(o.wang, "还没有查到记录", "progress-none")
+	issueSee(o.wang, "暂未查到记录", "progress-none")
 	if err := o.elsewhere.Stop(); err != nil {
 		o.Fatal(err)
 	}
@@ -346,7 +346,7 @@ func (o *issueOffice) outages(code string) {
 	li.Press("返回首页")
 	issueScan(li, code)
 	li.Press("暂扣")
-	issueConfirm(li, "向全国声明")
+	issueConfirm(li, "向全国发布")
 	issueSee(li, "2 省中 1 省已暂扣", "progress-some")
 	if err := o.elsewhere.Start(); err != nil {
 		o.Fatal(err)
@@ -358,7 +358,7 @@ func (o *issueOffice) outages(code string) {
 	}
 
 	li.Press("返回证照")
-	issueSee(li, "1 个节点没有应答", "uses-missing")
-	li.WaitText("#main", "以下时段的记录可能不全")
+	issueSee(li, "1 个节点没有响应", "uses-missing")
+	li.WaitText("#main", "以下时段的记录可能不完整")
 	li.Wait(`[...document.querySelectorAll("td")].some((cell) => cell.textContent === "各地")`)
 }

@@ -53,7 +53,7 @@ func TestServices(t *testing.T) {
 	v.clerk.SignIn(f.Requesters["310000"].Token)
 	v.officer = browsertest.Open(t, browsertest.URL(v.home, "services.html#objections"))
 	v.officer.SignIn(v.store.Authority.Token)
-	v.see(v.officer, "没有异议", "no-objections")
+	v.see(v.officer, "暂无异议", "no-objections")
 	v.workstation = browsertest.Open(t, browsertest.URL(v.here, ""))
 	v.awaitVerdict(verdict.Valid, false)
 
@@ -106,11 +106,11 @@ func (v *visit) requestCopy() {
 	p.Fill("#identifier", v.identifier)
 	p.Fill("#purpose", "办理居住证")
 	chooseRadio(p, "law")
-	p.Press("发出申请")
-	v.see(p, "没有办成", "no-right")
+	p.Press("提交申请")
+	v.see(p, "办理未成功", "no-right")
 	chooseRadio(p, "phone")
 	decide := func(granted bool) {
-		p.Press("发出申请")
+		p.Press("提交申请")
 		v.see(p, "等待持证人确认", "waiting")
 		pending := trusttest.Must(v.home.Client.Consents(v.Context(), v.store.HoldersToken, "")).Consents
 		v.must(v.home.Client.DecideConsent(
@@ -122,7 +122,7 @@ func (v *visit) requestCopy() {
 	}
 
 	decide(false)
-	v.see(p, "持证人没有同意", "declined")
+	v.see(p, "持证人未同意", "declined")
 	decide(true)
 	v.see(p, "已收到加注件", "copy")
 	p.Press("保存 PDF")
@@ -132,8 +132,8 @@ func (v *visit) requestCopy() {
 		&file,
 	)
 	v.must(os.WriteFile(v.copyPath, trusttest.Must(base64.StdEncoding.DecodeString(file)), 0o600))
-	p.Press("发出申请")
-	v.see(p, "没有办成", "code-used")
+	p.Press("提交申请")
+	v.see(p, "办理未成功", "code-used")
 }
 
 func (v *visit) checkIdentity(name, number, want, state string) {
@@ -188,7 +188,7 @@ func (v *visit) correct() {
 	p.Fill("#successor", successor)
 	issueTick(p)
 	v.see(p, "由新证照取代", "supersede")
-	p.Press("向全国声明变更")
+	p.Press("向全国发布：变更")
 	v.awaitVerdict(verdict.Invalid, true)
 
 	p.Navigate(browsertest.URL(v.home, "services.html#objections"))

@@ -47,7 +47,7 @@ func TestSignInWithToken(t *testing.T) {
 	page := browsertest.URL(n, "signin.html")
 
 	p := browsertest.Open(t, signinRemote(page))
-	p.WaitText(".notice", "本页没有加密，不能登录")
+	p.WaitText(".notice", "本页未加密，不能登录")
 	p.Wait(`!document.querySelector("input")`)
 	p.Audit("signin-insecure")
 
@@ -56,10 +56,10 @@ func TestSignInWithToken(t *testing.T) {
 	p.Audit("signin")
 	p.Fill("#signin-token", "ht_wrong")
 	p.SendKeys(kb.Enter)
-	p.WaitText(".notice", "令牌不对，或已停用")
+	p.WaitText(".notice", "令牌有误或已停用")
 	p.Audit("signin-refused")
 	p.Upload("#signin-file", signinFile(t, token+"\n"+other))
-	p.WaitText(".notice", "只有一个")
+	p.WaitText(".notice", "只能包含一个")
 	p.Upload("#signin-file", signinFile(t, "\ufeff"+token+"\r\n"))
 	p.WaitText("dd", "<b>值班</b>")
 	p.WaitText("nav", "运行")
@@ -79,7 +79,7 @@ func TestSignInWithToken(t *testing.T) {
 	p.WaitText("h1", "登录已过期")
 	p.Fill("#signin-token", other)
 	p.SendKeys(kb.Enter)
-	p.WaitText(".notice", "只有 <b>值班</b> 能继续")
+	p.WaitText(".notice", "只有 <b>值班</b> 可以继续")
 	p.Wait(
 		`main.hidden && document.querySelector(".account").hidden && !window.statuses && document.forms.length === 1`,
 	)
@@ -166,7 +166,7 @@ func TestSignInWithOIDC(t *testing.T) {
 
 	p := browsertest.Open(t, base+"/console/signin.html")
 	p.Press("统一身份认证")
-	p.WaitText(".notice", "没有提供这个账号所属的组")
+	p.WaitText(".notice", "没有提供该账号所属的组")
 	provider.SetClaims(openidtest.Claims{"groups": []string{"canteen"}})
 	p.Press("统一身份认证")
 	p.WaitText(".notice", "没有本平台的权限")

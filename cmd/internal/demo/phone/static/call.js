@@ -20,7 +20,7 @@ export async function callDemo(method, path) {
     if (!$("#problem .notice")) {
       fill(
         $("#problem"),
-        notice("open", t("演示没有应答。它还在运行吗？", "The demo is not responding. Is it still running?"))
+        notice("open", t("演示程序没有响应，请确认其仍在运行。", "The demo is not responding. Is it still running?"))
       );
     }
 

@@ -74,7 +74,7 @@ function renderOperation({ method, path, operationId, description, parameters, r
     h("p", description ?? t("不需要访问令牌。", "Does not require an access token.")),
     subsection(t("参数", "Parameters"), parameters && h("dl.pairs", parameters.map(renderParameter))),
     subsection(t("请求", "Request"), requestBody && h("div", renderBodies(requestBody.content))),
-    subsection(t("应答", "Responses"), h("dl.pairs", Object.entries(responses).map(renderResponse)))
+    subsection(t("响应", "Responses"), h("dl.pairs", Object.entries(responses).map(renderResponse)))
   );
 }
 
@@ -102,7 +102,7 @@ function render({ openapi, tags, paths, components }) {
   return [
     h(
       "p.lead",
-      t("控制台能做的，程序都能通过这些接口做。", "Everything that you can do in the console is also available through this API. "),
+      t("控制台的全部功能均可通过以下接口调用。", "Everything that you can do in the console is also available through this API. "),
       h(
         "a",
         { href: specURL, download: "openapi.json" },
@@ -149,7 +149,7 @@ function revealEntry(id) {
 async function start() {
   startShell({ title });
   const content = await api(specURL).then(render, () =>
-    notice("no", t("节点连不上，请刷新重试。", "The node is unreachable. Reload to try again."))
+    notice("no", t("无法连接节点，请刷新重试。", "The node is unreachable. Reload to try again."))
   );
   fill($("#main"), h("div.page.narrow.reference", h("h1", title), content));
   addEventListener("hashchange", () => revealEntry(location.hash.slice(1)));

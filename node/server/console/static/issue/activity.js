@@ -43,7 +43,7 @@ export function recentActivity() {
       render(
         changes,
         page.next && h("p.pad", button(t("更早的记录", "Earlier records"), () => loadPage(changes, page.next))),
-        !page.next && changes.length === 0 && h("p.pad.muted", t("还没有办理过。", "Nothing has been recorded yet."))
+        !page.next && changes.length === 0 && h("p.pad.muted", t("暂无办理记录。", "Nothing has been recorded yet."))
       );
     } catch (error) {
       const retryLink = linkButton(t("再试一次", "Try again"), () => loadPage(newerChanges, cursor));

@@ -22,11 +22,11 @@ import {
 } from "./statement.js";
 
 const stageLabels = {
-  pending: t("等待复核，还没有声明", "Awaiting approval; not published yet"),
-  approved: t("已复核，还不知道是否已记录", "Approved; publication not confirmed yet"),
-  recorded: t("已声明", "Published nationwide"),
-  rejected: t("已退回，没有声明", "Rejected; not published"),
-  outdated: t("等待期间证照有了新的声明，本事项没有声明", "Not published, because a credential changed while approval was pending"),
+  pending: t("等待复核，尚未发布", "Awaiting approval; not published yet"),
+  approved: t("已复核，发布结果待确认", "Approved; publication not confirmed yet"),
+  recorded: t("已发布", "Published nationwide"),
+  rejected: t("已退回，未发布", "Rejected; not published"),
+  outdated: t("等待复核期间证照状态已变化，本事项未发布", "Not published, because a credential changed while approval was pending"),
   expired: t("已过期，请查看证照的状态记录", "Expired; see the credential's history"),
 };
 
@@ -110,7 +110,7 @@ export async function approvalScreen({ page, show, signal }, id, credentials = [
     proposal.stage !== "outdated" &&
     notice(
       "open",
-      t("这件事已先有了结果，您的决定没有记录。", "This proposal had already been closed, so your decision was not recorded.")
+      t("该事项此前已办结，您的决定未予记录。", "This proposal had already been closed, so your decision was not recorded.")
     );
   if (proposal.stage === "recorded") {
     const remarks = [warning, h("p.lead", attribution)];
@@ -142,7 +142,7 @@ export async function approvalScreen({ page, show, signal }, id, credentials = [
     !event &&
       isOpen(proposal) &&
       sheet(
-        t("将声明", "Changes to publish"),
+        t("待发布的变更", "Changes to publish"),
         button(t("下载全部", "Download all"), downloadEvents),
         renderSummary(events, 20),
         proposal.count > 20 &&
@@ -169,7 +169,7 @@ function connectorNotice({ stage, events }) {
     notice(
       "open",
       t(
-        "本事项由连接器按业务系统的数据提请。退回不会恢复证照：在业务系统中改正那一行之前，原本有效的证照一直显示“无法判定”。",
+        "本事项由连接器按业务系统的数据提请。退回不会恢复证照：在业务系统中改正相应记录之前，原本有效的证照一直显示“无法判定”。",
         "The connector proposed this change based on your database. Rejecting it does not reinstate the licences: a licence that was valid stays “Indeterminate” until its row is corrected in your system."
       )
     )
@@ -194,7 +194,7 @@ function comparisonNotice(events, credentials) {
     return notice(
       "open",
       t(
-        "提请中没有姓名和文件名。请按决定书提供文件、扫码或输入证照标识，核对是不是同一证照。",
+        "复核事项不含姓名和文件名。请按决定书提供文件、扫码或输入证照标识，核对是否为同一证照。",
         "Proposals do not contain holder names or file names. To confirm that this is the right credential, provide the files, code or identifier named in the official decision."
       )
     );
@@ -212,7 +212,7 @@ function comparisonNotice(events, credentials) {
   return notice(
     "open",
     t(
-      `有 ${formatCount(unmatchedCount)} 行与您提供的证照不符：可能是其旧版本或关联的证照，也可能是别的证照。`,
+      `有 ${formatCount(unmatchedCount)} 行与您提供的证照不符：可能是其旧版本或关联的证照，也可能是其他证照。`,
       `Lines that do not match the credentials you provided: ${formatCount(unmatchedCount)}. They may refer to earlier versions, a linked licence or a different credential.`
     )
   );
@@ -259,9 +259,9 @@ function decisionForm(proposal, event, credentials) {
     proposal.events.some(isAffirmation) && affirmationNotice(),
     confirmationForm(
       {
-        checkboxLabel: event && t("我已核对证照和要作的改变", "I have checked the credential and the change"),
+        checkboxLabel: event && t("我已核对证照和变更内容", "I have checked the credential and the change"),
         lines: proposal.count,
-        text: t("同意，向全国声明", "Approve and publish nationwide"),
+        text: t("同意并向全国发布", "Approve and publish nationwide"),
         action: decide("approve"),
       },
       rejectButton

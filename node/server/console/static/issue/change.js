@@ -36,7 +36,7 @@ export function changeScreen({ page, show }, credential, initialStatus) {
     const reportRetry = () => report(notSentNotice());
     const change = fault ? { fault } : await retryUntilSettled(() => prepareChange(event, credential), reportRetry);
     if (change.fault) {
-      return report(notice("no", t("没有发出。", "Nothing was sent. "), change.fault));
+      return report(notice("no", t("未提交。", "Nothing was sent. "), change.fault));
     }
 
     const result = await retryUntilSettled(() => submitEvents(change), () => report(unknownOutcomeNotice()));
@@ -53,8 +53,8 @@ export function changeScreen({ page, show }, credential, initialStatus) {
     }
   }
 
-  const cancelButton = button(t("不改变", "Leave unchanged"), () => replaceScreen("credential", credential.query));
-  const checkboxLabel = t("我已核对证照和要作的改变", "I have checked the credential and the change");
+  const cancelButton = button(t("暂不变更", "Leave unchanged"), () => replaceScreen("credential", credential.query));
+  const checkboxLabel = t("我已核对证照和变更内容", "I have checked the credential and the change");
   const footer = profile.operated ? confirmationForm({ checkboxLabel, action: submitChange }, cancelButton) : h("div");
   const statementPreview = h("div", { "aria-live": "polite" });
 
@@ -75,8 +75,8 @@ export function changeScreen({ page, show }, credential, initialStatus) {
 
     $(".final", footer)?.replaceChildren(
       needsApproval(event)
-        ? t(`提请复核${verb}`, `Request approval: ${verb}`)
-        : t(`向全国声明${verb}`, `Publish nationwide: ${verb}`)
+        ? t(`提请复核：${verb}`, `Request approval: ${verb}`)
+        : t(`向全国发布：${verb}`, `Publish nationwide: ${verb}`)
     );
   }
 
@@ -88,7 +88,7 @@ export function changeScreen({ page, show }, credential, initialStatus) {
     h(
       "h1",
       { tabindex: -1 },
-      corrects ? t("更正证照状态", "Correct the status") : t("改变证照状态", "Change the status")
+      corrects ? t("更正证照状态", "Correct the status") : t("变更证照状态", "Change the status")
     ),
     h("div.two", form, h("section.says", statementPreview, footer))
   );
@@ -129,7 +129,7 @@ function changeForm({ status: currentStatus, ranges }, initialStatus) {
   return h(
     "form",
     { autocomplete: "off", onsubmit: (event) => event.preventDefault() },
-    h("fieldset.field", h("legend", t("改为", "Change")), choices.map(renderChoice)),
+    h("fieldset.field", h("legend", t("变更为", "Change")), choices.map(renderChoice)),
     !ranges && field(t("新证照的标识", "Identifier of the new credential"), h("input", { id: "successor", type: "text" })),
     reasonField(),
     field(
@@ -146,7 +146,7 @@ function readForm({ elements }, baseEvent) {
   const event = { ...baseEvent, status: elements.status.value, reason: reason || undefined };
   const reasonProblem = validateReason(reason);
   if (reasonProblem) {
-    return { event, fault: t(`原因${reasonProblem}，请改写。`, `Rewrite the reason. ${reasonProblem}.`) };
+    return { event, fault: t(`原因${reasonProblem}，请修改。`, `Rewrite the reason. ${reasonProblem}.`) };
   }
 
   const successor = event.status === "superseded" && elements.successor?.value.normalize("NFKC").replace(/\s/g, "");
@@ -191,18 +191,18 @@ function validatePreview(event, { fault, status }) {
 
   const { state } = statusInfo(status);
   return t(
-    `另一条声明优先，证照仍会是“${state}”。请返回查看状态记录。`,
+    `已有其他声明优先适用，证照状态仍为“${state}”。请返回查看状态记录。`,
     `Another statement takes precedence, so the status would remain “${state}”. Go back and review the history.`
   );
 }
 
 function renderEffect(event, credential, needsApproval) {
   if (event.status === "valid" && credential.ranges && !credential.terms) {
-    return h("p.lead", t("这份文件还须确认签发，核验才会显示有效。", "The file will not be valid until it is affirmed."));
+    return h("p.lead", t("这份文件须经确认签发，才能通过核验。", "The file will not be valid until it is affirmed."));
   }
 
   const status = statusInfo(event.status);
-  const subjectText = credential.query.file ? t("这份文件", "this file") : t("这个证照", "this credential");
+  const subjectText = credential.query.file ? t("这份文件", "this file") : t("该证照", "this credential");
   return [
     h(
       "p.lead",

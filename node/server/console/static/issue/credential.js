@@ -64,20 +64,20 @@ function renderRefusal({ foreign, verdict, query }) {
     const reasons = verdict?.reasons.map(reasonText).join(t("。", " "));
     const fileWasRead = query.file && verdict.result !== "not-read";
     if (fileWasRead) {
-      return screenHeader("open", t("不能用这份文件办理", "This file cannot be used to change a status"), [path, reasons]);
+      return screenHeader("open", t("无法凭这份文件办理", "This file cannot be used to change a status"), [path, reasons]);
     }
 
-    return screenHeader("unread", t("没有认出这个证照", "The credential was not recognised"), [path, reasons]);
+    return screenHeader("unread", t("无法识别该证照", "The credential was not recognised"), [path, reasons]);
   }
 
   const issuer = verdict?.issuer?.name;
   const detail = issuer
-    ? t(`只有${issuer}能改变它的状态。`, `Only ${issuer} can change its status.`)
+    ? t(`只有${issuer}可以变更其状态。`, `Only ${issuer} can change its status.`)
     : t(
-        "只有其他机关声明过它的状态。如确属本机关，请提供文件或扫码。",
+        "该证照的状态仅由其他机关声明过。如确属本机关，请提供文件或扫码。",
         "Only other authorities have published a status for this credential. If your authority issued it, provide its file or scan its code."
       );
-  return screenHeader("open", t("不是本机关签发的", "Not issued by this authority"), [path, detail]);
+  return screenHeader("open", t("非本机关签发", "Not issued by this authority"), [path, detail]);
 }
 
 function renderCredential(credential, proposals) {
@@ -91,7 +91,7 @@ function renderCredential(credential, proposals) {
       notice(
         "open",
         t(
-          "较早的摘要没有记录：那一版文件从未单独确认过，或摘要有误。如果有误，那一版不受本次办理影响。",
+          "较早的摘要没有记录：该版本的文件从未单独确认过，或摘要有误。如摘要有误，该版本不受本次办理影响。",
           "There is no record of one of the earlier digests. Either that revision was never affirmed separately, or the digest is incorrect. If the digest is incorrect, your change will not affect that revision."
         )
       ),
@@ -99,7 +99,7 @@ function renderCredential(credential, proposals) {
       notice(
         "open",
         t(
-          "这份文件的签章证书由多个机关共用，还没有机关确认过它，系统无法判断是不是本机关签发的。",
+          "这份文件的签章证书由多个机关共用，且尚无机关确认，系统无法判断是否由本机关签发。",
           "Several authorities share this file's certificate, and none has affirmed the file. The system cannot tell whether you are the issuer."
         )
       ),
@@ -125,7 +125,7 @@ function renderCredential(credential, proposals) {
           `${openProposal.proposer} 已提请${verbOf(openProposal.events[0])}，等待复核。`,
           `A proposal by ${openProposal.proposer} is awaiting approval. `
         ),
-        button(t("查看提请", "Open the proposal"), () => navigate("approval", openProposal.id, [credential]))
+        button(t("查看复核事项", "Open the proposal"), () => navigate("approval", openProposal.id, [credential]))
       ),
     counterView(credential, actionButtons(credential), currentScreen.viewer?.button),
     h(
@@ -205,7 +205,7 @@ function historySheet(credential, events, issued) {
 
   return sheet(
     t("状态记录", "History"),
-    t("最近的在上面", "Newest first"),
+    t("按时间倒序", "Newest first"),
     h(
       "ol.story",
       events.filter((entry, i) => !repeatsPreviousEvent(entry, events[i - 1])).map(renderEntry).reverse(),
@@ -292,7 +292,7 @@ function usageSheet(query) {
       ];
       fill(
         note,
-        t(`最近 ${days} 天 ${n} 次，其他机关看不到`, `${n} in the last ${days} days; hidden from other authorities`)
+        t(`最近 ${days} 天 ${n} 次，其他机关不可见`, `${n} in the last ${days} days; hidden from other authorities`)
       );
       fill(
         body,
@@ -300,13 +300,13 @@ function usageSheet(query) {
           notice(
             "open",
             t(
-              `${missingNodes.size} 个节点没有应答，记录可能不全`,
+              `${missingNodes.size} 个节点没有响应，记录可能不完整`,
               `${missingNodes.size} of the nodes did not respond; records may be missing`
             )
           ),
         records.length > 0 &&
           table([t("时间", "Time"), t("核验地", "Checked in"), t("结果", "Result")], records.map(usageRow)),
-        gaps.length > 0 && notice("open", t("以下时段的记录可能不全", "Records may be missing for the following periods")),
+        gaps.length > 0 && notice("open", t("以下时段的记录可能不完整", "Records may be missing for the following periods")),
         gaps.length > 0 && table([t("自", "From"), t("至", "Until"), t("核验地", "Checked in")], gaps.map(gapRow)),
         page.next &&
           h("p.pad", button(t("更早的记录", "Earlier records"), () => loadRecords(records, missingNodes, gaps, page.next)))

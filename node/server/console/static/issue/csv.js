@@ -10,7 +10,7 @@ import { isLedger } from "./ledger.js";
 const keyColumns = ["handle", "identifier"];
 const allowedColumns = [...keyColumns, "status", "reason", "sourceStatusCode", "effective"];
 const numberColumns = ["localNumber", "本省证照号码", "证照编号"];
-const defaultRemedy = t("从签发系统重新导出这一行", "Export this line again");
+const defaultRemedy = t("请从签发系统重新导出该行", "Export this line again");
 
 const statusByWord = new Map(
   Object.entries(statuses).flatMap(([name, s]) => [name, s.zh, ...s.aliases].map((word) => [word, name]))
@@ -70,13 +70,13 @@ const hexParser = (digits) => (text) => {
 
   return /^[0-9a-f]+$/i.test(text)
     ? text.toLowerCase()
-    : { problem: t("只能有 0–9 和 a–f", "Only 0–9 and a–f are allowed") };
+    : { problem: t("只能包含 0–9 和 a–f", "Only 0–9 and a–f are allowed") };
 };
 
 const parseEffectiveTime = (text) =>
   (/(Z|[+-]\d\d:\d\d)$/.test(text) && parseTime(text)) || {
-    problem: t("没有这个时间，或缺少时区", "Invalid time or missing time zone"),
-    remedy: t("写成 ", "Use the format ") + "2026-01-31T08:00:00+08:00",
+    problem: t("时间无效或缺少时区", "Invalid time or missing time zone"),
+    remedy: t("格式应为 ", "Use the format ") + "2026-01-31T08:00:00+08:00",
   };
 
 // An old table that is uploaded again must not lift a later suspension.
@@ -85,14 +85,14 @@ function parseAdverseStatus(text) {
   if (status === "valid") {
     return {
       problem: t("不能批量恢复有效", "Licences cannot be reinstated from a table"),
-      remedy: t("删去这一行，打开该证照单独恢复", "Remove the line, then open that licence and reinstate it"),
+      remedy: t("请删除该行，打开该证照单独恢复", "Remove the line, then open that licence and reinstate it"),
     };
   }
 
   return (
     status ?? {
-      problem: t("没有这种状态", "Unknown status"),
-      remedy: t("填“注销”“吊销”“撤销”“失效”或“暂扣”", "Use cancelled, revoked, rescinded, lapsed or suspended"),
+      problem: t("状态无效", "Unknown status"),
+      remedy: t("请填写“注销”“吊销”“撤销”“失效”或“暂扣”", "Use cancelled, revoked, rescinded, lapsed or suspended"),
     }
   );
 }
@@ -106,7 +106,7 @@ const columnParsers = {
     validateReason(text)
       ? {
         problem: validateReason(text),
-        remedy: t("改写。原因在全国可见", "Rewrite the reason, because every province can read it"),
+        remedy: t("请修改，原因对全国各省可见", "Rewrite the reason, because every province can read it"),
       }
       : text,
 };
@@ -114,7 +114,7 @@ const columnParsers = {
 // An error includes the field's content unless the content may be personal data.
 function parseLine(header, fields) {
   if (fields?.length !== header.length) {
-    return { problem: t(`读不出 ${header.length} 列`, `Expected ${header.length} readable columns`) };
+    return { problem: t(`列数应为 ${header.length}，或内容无法读取`, `Expected ${header.length} readable columns`) };
   }
 
   const event = {};
@@ -137,7 +137,7 @@ function parseLine(header, fields) {
   }
 
   return {
-    problem: t("handle、identifier 应恰好填一个", "Fill in either handle or identifier, but not both"),
+    problem: t("状态句柄和证照标识须填写且只能填写一项", "Fill in either handle or identifier, but not both"),
   };
 }
 
@@ -152,7 +152,7 @@ export function parseEvents(bytes) {
       {
         line: 1,
         problem: t("台账只供查阅，不能上传", "A ledger is for reference only and cannot be uploaded"),
-        remedy: t("拖入文件办理，或把一行的摘要粘贴到查找框", "Drop the files, or paste one row's digests into the search box"),
+        remedy: t("请拖入文件办理，或将一行的摘要粘贴到查找框", "Drop the files, or paste one row's digests into the search box"),
       },
     ];
   }
@@ -163,7 +163,7 @@ export function parseEvents(bytes) {
         line: 1,
         problem: t("不能按证照编号声明状态", "A status cannot be changed by printed licence number"),
         remedy: t(
-          "删去该列，在 identifier 列填写证照标识",
+          "请删除该列，在“identifier”列填写证照标识",
           "Remove that column, and enter the credential identifier (证照标识) in the identifier column"
         ),
       },
@@ -175,8 +175,8 @@ export function parseEvents(bytes) {
     return [
       {
         line: 1,
-        problem: t("列名不对", "Invalid column names"),
-        remedy: t("存为 CSV，第一行如 ", "Save the file as CSV with a header row such as ") + "handle,status,reason",
+        problem: t("列名有误", "Invalid column names"),
+        remedy: t("请保存为 CSV 格式，第一行为列名，如 ", "Save the file as CSV with a header row such as ") + "handle,status,reason",
       },
     ];
   }

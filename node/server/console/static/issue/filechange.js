@@ -20,7 +20,7 @@ const conflictOutcome = {
 };
 
 const dateMismatchOutcome = {
-  refusal: t("同一份文件的几个副本填了不同的有效期。", "Copies of the same file were given different dates."),
+  refusal: t("同一份文件的多个副本填写了不同的有效期。", "Copies of the same file were given different dates."),
 };
 
 // Returns the subjects of the files that are listed more than once, with different dates.
@@ -40,7 +40,7 @@ export async function changeFiles(items, event, { report, signal }) {
   const ambiguous = ambiguousSubjects(items);
   // Plans are keyed by their events, so that two copies of a file produce only one statement.
   const plans = new Map();
-  const title = t("正在准备，还没有发出…", "Preparing; nothing has been sent yet…");
+  const title = t("正在准备，尚未提交…", "Preparing; nothing has been sent yet…");
   const connectionNotice = h("div");
   const reportProgress = (...elements) => report(elements, connectionNotice);
   await forEachWithProgress(items, { title, report: reportProgress, signal }, async ({ row, expires }) => {
@@ -72,7 +72,7 @@ export async function changeFiles(items, event, { report, signal }) {
   for (const batch of splitIntoBatches(plans.values())) {
     const doneCount = rows.filter((row) => row.outcome).length;
     const progressText = `${formatCount(doneCount)} / ${formatCount(rows.length)}`;
-    const progress = h("p", { role: "status" }, t(`正在发送，已办完 ${progressText}`, `Sending; ${progressText} done`));
+    const progress = h("p", { role: "status" }, t(`正在提交，已完成 ${progressText}`, `Sending; ${progressText} done`));
     report(progress);
     await sendBatch(batch, (notice) => report(progress, notice));
   }

@@ -59,7 +59,7 @@ function nameCell(list, row) {
 
 function verdictCell({ credential }) {
   if (!credential) {
-    return h("td.counter", statusIcon("unread"), " ", h("b", t("还没有核验", "Not checked yet")));
+    return h("td.counter", statusIcon("unread"), " ", h("b", t("尚未核验", "Not checked yet")));
   }
 
   const { verdict } = credential;
@@ -84,7 +84,7 @@ function expiryCell({ credential }) {
 
 const commonHeadings = () => [
   h("th", t("文件", "File")),
-  h("th.counter", t("窗口现在核验的结果", "Current result at a counter")),
+  h("th.counter", t("当前窗口核验结果", "Current result at a counter")),
   h("th", expiryHeading),
 ];
 
@@ -235,7 +235,7 @@ export function reviewTable(list, { onEdit, onActivate }) {
     onchange: () => applyEdit(() => list.select(list.rows, selectAll.checked)),
   });
   const selectHeading = h("th.tick", selectAll, h("span.phone-only", t("全选", "Select all")));
-  const headings = [selectHeading, commonHeadings(), h("th", t("将如何办理", "Planned action"))];
+  const headings = [selectHeading, commonHeadings(), h("th", t("拟办事项", "Planned action"))];
   const table = pagedTable(list, list.rows, headings, renderRow);
   return { element: table.element, focus, refresh };
 }

@@ -38,7 +38,7 @@ export async function homeScreen({ page, show, signal }) {
       updateIfChanged(headlineArea, headline(tasks.length + proposals.filter(isOpen).length));
       updateIfChanged(taskArea, tasks.length > 0 && taskList(tasks), proposalList(proposals));
     } catch (error) {
-      const title = t("不知道本机关的证照能否通过核验", "Cannot determine whether your licences pass verification");
+      const title = t("无法确定本机关的证照能否通过核验", "Cannot determine whether your licences pass verification");
       updateIfChanged(headlineArea, screenHeader("open", title, explainError(error)));
     }
 
@@ -66,14 +66,14 @@ function headline(taskCount) {
   }
 
   if (obstacle) {
-    return screenHeader("no", t("本机关的证照现在不能通过核验", "Your licences currently do not pass verification"), obstacle);
+    return screenHeader("no", t("本机关的证照目前不能通过核验", "Your licences currently do not pass verification"), obstacle);
   }
 
-  const taskSuffix = taskCount > 0 ? t(`，有 ${taskCount} 件事要处理`, `; open tasks: ${taskCount}`) : "";
+  const taskSuffix = taskCount > 0 ? t(`，有 ${taskCount} 项待办事项`, `; open tasks: ${taskCount}`) : "";
   if (profile.lastBatch === 0) {
     return screenHeader(
       "paper",
-      t("还没有确认任何文件", "No files have been affirmed yet") + taskSuffix,
+      t("尚未确认任何文件", "No files have been affirmed yet") + taskSuffix,
       t(
         `${profile.name}。PDF 等没有证照标识的文件，确认之前不能通过核验。请把档案文件夹拖到本页。`,
         `${profile.name}. A PDF or other file without an identifier does not pass verification until you affirm it. To begin, drop your archive folder on this page.`
@@ -90,17 +90,17 @@ function headline(taskCount) {
 function taskList(tasks) {
   const row = ({ dueLabel, title, text, link }) =>
     h("li", h("span.by", dueLabel), h("div", h("b", title), h("p", text)), link);
-  return sheet(t("要处理的事", "To do"), t("最急的在上面", "most urgent first"), h("ol.todo", tasks.map(row)));
+  return sheet(t("待办事项", "To do"), t("按紧急程度排序", "most urgent first"), h("ol.todo", tasks.map(row)));
 }
 
 function sourceTasks() {
-  const dueLabel = t("现在", "Now");
+  const dueLabel = t("立即", "Now");
   if (profile.overdue && !profile.sources) {
     const text = t(
       "请技术人员启动连接器（hutong issuer sync）。没有数据库的，请省平台取消本机关的心跳间隔。",
       "Ask your engineer to start the connector (hutong issuer sync). If you do not have a database, ask your province's operator to remove your heartbeat interval."
     );
-    return [{ dueLabel, title: t("还没有数据源上报", "No data source has reported yet"), text }];
+    return [{ dueLabel, title: t("尚无数据源上报", "No data source has reported yet"), text }];
   }
 
   const overdueSources = (profile.sources ?? []).filter((source) => source.overdue);
@@ -108,12 +108,12 @@ function sourceTasks() {
     dueLabel,
     title: asOf
       ? t(
-        `数据源 ${name} 自${formatDayAndTime(asOf)} 起没有上报`,
+        `数据源 ${name} 自${formatDayAndTime(asOf)} 起未再上报`,
         `Data source ${name} has not reported since ${formatDayAndTime(asOf)}`
       )
-      : t(`数据源 ${name} 还没有完成上报`, `Data source ${name} has not finished reporting`),
+      : t(`数据源 ${name} 尚未完成上报`, `Data source ${name} has not finished reporting`),
     text: t(
-      "请技术人员检查它的连接器（hutong issuer sync）：可能已停止，或在等待确认。",
+      "请技术人员检查该数据源的连接器（hutong issuer sync）：可能已停止，或在等待确认。",
       "Ask your engineer to check the source's connector (hutong issuer sync). It may have stopped, or it may be waiting for confirmation."
     ),
   }));
@@ -127,7 +127,7 @@ function certificateTask() {
   const expiryDate = formatDate(profile.certificateEnds);
   const hasExpired = new Date(profile.certificateEnds) < Date.now();
   return {
-    dueLabel: hasExpired ? t("现在", "Now") : t("到期前", "Soon"),
+    dueLabel: hasExpired ? t("立即", "Now") : t("到期前", "Soon"),
     title: hasExpired
       ? t(`签发证书已于${expiryDate}到期`, `Your certificate expired on ${expiryDate}`)
       : t(`签发证书将于${expiryDate}到期`, `Your certificate expires on ${expiryDate}`),
@@ -153,8 +153,8 @@ async function loadObjectionTask() {
       return null; // The province takes no objections.
     }
 
-    const title = t("没有读到异议", "The objections could not be loaded");
-    return { dueLabel: t("今天", "Today"), title, text: explainError(error), link };
+    const title = t("异议加载失败", "The objections could not be loaded");
+    return { dueLabel: t("今日", "Today"), title, text: explainError(error), link };
   }
 
   if (openObjections.length === 0) {

@@ -27,7 +27,7 @@ export const statuses = {
   rescinded: defineStatus("撤销", "Rescind", t("已撤销", "Rescinded"), {
     final: true,
     aliases: ["03"],
-    hint: t("当初不应签发，不能恢复", "Should never have been issued; cannot be undone"),
+    hint: t("不应签发而签发，不能恢复", "Should never have been issued; cannot be undone"),
     verdictReason: t("证照已被撤销", "The credential has been rescinded."),
   }),
   lapsed: defineStatus("失效", "Lapse", t("已失效", "Lapsed"), { final: true, aliases: ["05"] }),
@@ -135,7 +135,7 @@ export function statementLines(event, label) {
     ? t(` ${formatDateTime(event.effective)} `, formatDateTime(event.effective))
     : t("声明时", "the time of this statement");
   const number = abbreviateDigest(event.subject);
-  const subjectText = label ?? t(`证照（编号 ${number}）`, `The credential (number ${number})`);
+  const subjectText = label ?? t(`证照（状态索引 ${number}）`, `The credential (number ${number})`);
   const correctionPrefix = event.corrects ? "corrected to " : "";
   const state = isAffirmation(event) ? "affirmed" : statusInfo(event.status).state.toLowerCase();
   return [
@@ -145,7 +145,7 @@ export function statementLines(event, label) {
     ),
     event.successor &&
       t(
-        `新证照编号 ${abbreviateDigest(event.successor.subject)}。`,
+        `新证照的状态索引为 ${abbreviateDigest(event.successor.subject)}。`,
         `It is replaced by credential number ${abbreviateDigest(event.successor.subject)}.`
       ),
     event.reason && t(`原因：${event.reason}。`, `Reason: ${event.reason}.`),
@@ -167,15 +167,15 @@ const namePattern = new RegExp(
 export function validateReason(reason) {
   const normalized = reason.normalize("NFKC");
   if (/(\d[ -]?){7}/.test(normalized.replace(/\b\d{4}-\d\d-\d\d(?!\d)/g, "/"))) {
-    return t("像是含有证号或电话", "It appears to contain an ID or phone number");
+    return t("疑似含有证件号码或电话", "It appears to contain an ID or phone number");
   }
 
   if (namePattern.test(normalized)) {
-    return t("像是含有姓名", "It appears to contain a name");
+    return t("疑似含有姓名", "It appears to contain a name");
   }
 
   if (new TextEncoder().encode(reason).length > 256) {
-    return t("太长，最多 85 个汉字", "It is longer than 256 bytes");
+    return t("过长，最多 85 个汉字", "It is longer than 256 bytes");
   }
 
   return "";
@@ -183,7 +183,7 @@ export function validateReason(reason) {
 
 const obstacleMessages = {
   province: t(
-    "本省的数据不及时，或本省已被暂停。请联系省平台。",
+    "本省的数据已过时，或本省已被暂停。请联系省平台。",
     "The province's data is out of date, or the province is suspended. Contact your province's operator."
   ),
   "not-listed": t(
@@ -209,7 +209,7 @@ export const describeObstacle = ({ obstacle }) => obstacleMessages[obstacle] ?? 
 
 // Shown when the history has changed since the officer loaded it.
 const conflictMessage = t(
-  "另一位经办人刚刚作了决定，您的这次操作没有记录。请返回查看最新状态。",
+  "另一位经办人已作出决定，您的本次操作未予记录。请返回查看最新状态。",
   "Another officer has just made a change, so yours was not recorded. Go back and review the new status."
 );
 
@@ -218,7 +218,7 @@ const problemMessages = {
   "key-reused": conflictMessage,
   "same-officer": t("不能复核自己提请的事项。", "You cannot approve your own proposal."),
   "approval-required": t(
-    "这项改变需要第二位经办人复核，例如今天的改变已经太多。请刷新本页后提请复核。",
+    "此项变更须经另一位经办人复核（如当日变更数量已达上限）。请刷新本页后提请复核。",
     "This change requires a second officer's approval, for example because many changes were made today. Reload this page and request approval."
   ),
   "no-subject-key": t(
@@ -247,8 +247,8 @@ export function explainError(error) {
   }
 
   if (error.status === 0) {
-    return t("节点没有应答。", "The node did not respond.");
+    return t("节点没有响应。", "The node did not respond.");
   }
 
-  return problemMessages[error.problem.code] ?? t("节点没有接受：", "The node rejected the request: ") + error.message;
+  return problemMessages[error.problem.code] ?? t("节点拒绝了请求：", "The node rejected the request: ") + error.message;
 }

@@ -49,7 +49,7 @@ export function parseRanges(text) {
 
 function ledgerRow({ query, credential }) {
   if (!credential?.subject) {
-    const status = credential ? t("不能办理", "Not accepted") : t("还没有核验", "Not checked yet");
+    const status = credential ? t("不能办理", "Not accepted") : t("尚未核验", "Not checked yet");
     return [query.path, "", "", status, "", ""];
   }
 

@@ -54,7 +54,7 @@ export class Preview {
   }
 
   async #load(row, pageNumber, signal) {
-    const unavailableNotice = notice("open", t("这份文件不能显示。", "This file cannot be shown."));
+    const unavailableNotice = notice("open", t("无法显示这份文件。", "This file cannot be shown."));
     if (!row.credential?.subject) {
       return unavailableNotice;
     }

@@ -38,13 +38,13 @@ export async function progressScreen({ show, signal }, position, context = {}) {
     if (newJSON !== renderedJSON) {
       show(
         breadcrumb(context.credential),
-        isUnreachable && notice("open", t("节点没有应答，正在重试。", "The node is not responding. Retrying…")),
+        isUnreachable && notice("open", t("节点没有响应，正在重试。", "The node is not responding. Retrying…")),
         progress
           ? renderProgress(progress, updatedCredential, context)
           : screenHeader(
               "open",
-              t("还没有查到记录", "No record yet"),
-              t("查到后这里会显示各省的情况。", "Delivery to each province will be shown once the record is available.")
+              t("暂未查到记录", "No record yet"),
+              t("查到记录后，将显示各省的接收情况。", "Delivery to each province will be shown once the record is available.")
             )
       );
     }
@@ -139,19 +139,19 @@ function renderProgress({ position, recorded, provinces }, updatedCredential, co
       notice(
         "open",
         t(
-          `${formatCount(overruled)} 条没有改变状态：证照另有吊销、注销等记录，只能更正。`,
+          `${formatCount(overruled)} 条未改变状态：证照另有吊销、注销等记录，只能更正。`,
           `${formatCount(overruled)} of the events had no effect, because the credential has a final status that only a correction can change.`
         )
       ),
     resultDiffers &&
-      notice("open", t("窗口现在核验的结果与这条声明不同。", "The current result at a counter does not match this statement.")),
+      notice("open", t("当前窗口核验结果与本次声明不一致。", "The current result at a counter does not match this statement.")),
     warnings.map((text) => notice("open", text)),
     updatedCredential && !nodeHasWarned && scopeNotice([updatedCredential], event),
     updatedCredential && counterView(updatedCredential),
     remarks,
     sheet(
       t("各省接收情况", "Provinces"),
-      t("数字是从记录到收到最多用了多久", "Maximum delivery time"),
+      t("所示时间为送达各省的最长用时", "Maximum delivery time"),
       provinceGrid(describeTile, provinces.map((p) => p.province))
     ),
     unconfirmedProvinces.length > 0 &&
@@ -159,10 +159,10 @@ function renderProgress({ position, recorded, provinces }, updatedCredential, co
         "open",
         h(
           "strong",
-          t(`${unconfirmedProvinces.join("、")}还没有确认收到。`, `Not confirmed yet by ${unconfirmedProvinces.join(", ")}. `)
+          t(`${unconfirmedProvinces.join("、")}尚未确认收到。`, `Not confirmed yet by ${unconfirmedProvinces.join(", ")}. `)
         ),
         t(
-          "恢复连接后会自动收到，不用再操作。在此之前那里仍按原状态核验；数据滞后以后显示“无法判定”。",
+          "连接恢复后将自动送达，无需重复操作。送达前，这些省份仍按原状态核验；数据过时后显示“无法判定”。",
           "The change will be delivered automatically once the connection is restored. Until then, checks there use the previous status, and show “Indeterminate” once the data is stale."
         )
       ),

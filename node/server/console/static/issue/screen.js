@@ -78,7 +78,7 @@ async function render(name, args) {
       breadcrumb(),
       screenHeader(
         "open",
-        t("没有完成", "The request could not be completed"),
+        t("操作未完成", "The request could not be completed"),
         explainError(error),
         button(t("再试一次", "Try again"), () => replaceScreen(name, ...args))
       )

@@ -16,7 +16,7 @@ const isCode = (text) => /^H[TC]1:/.test(text);
 const identifierPattern = /^verbatim:|^(\w+\.){4}/;
 
 const invalidIdentifierMessage = t(
-  "这不是证照标识，也不是台账中完整的摘要。证面上印的编号和文件的校验和不能用来查找。请拖入文件、扫码、输入以 1.2.156.3005.2 开头的证照标识，或粘贴台账中一行的全部摘要（以 range: 开头）。",
+  "输入内容不是证照标识，也不是台账中完整的摘要。证面上印的编号和文件的校验和不能用来查找。请拖入文件、扫码、输入以 1.2.156.3005.2 开头的证照标识，或粘贴台账中一行的全部摘要（以 range: 开头）。",
   "This is not an identifier or a complete set of digests from a ledger. You cannot search by printed licence number or file checksum. Drop the file, scan its code, enter its identifier (1.2.156.3005.2…), or paste all the digests from one row of your ledger (range:…)."
 );
 
@@ -53,7 +53,7 @@ export function searchForm(signal, onQueries = openQueries) {
   const input = h("input", {
     id: "q",
     autocomplete: "off",
-    placeholder: t("可以扫码了；手动输入请先点这里", "Scan now, or click here to type"),
+    placeholder: t("请扫码，或点击此处手动输入", "Scan now, or click here to type"),
   });
   const messages = h("div");
   let isScanning = true;

@@ -35,7 +35,7 @@ export const reasonField = () =>
     t("原因", "Reason"),
     h("input", { id: "reason", type: "text" }),
     t(
-      "全国各省都能看到。不要写姓名、证号和案情。",
+      "原因对全国各省可见，请勿填写姓名、证件号码和案情。",
       "Every province can read the reason. Do not include names, ID numbers or case details."
     )
   );
@@ -45,7 +45,7 @@ export const affirmationNotice = () =>
   notice(
     "open",
     t(
-      "确认即由本机关为文件担保。文件必须取自本机关自己的档案，不要确认持证人或其他人送来的文件。",
+      "确认即由本机关为文件担保。文件必须取自本机关自己的档案，请勿确认持证人或其他人提供的文件。",
       "By affirming a file, your authority vouches for it. The file must come from your own archive. Never affirm a file sent by a holder or anyone else."
     )
   );
@@ -78,7 +78,7 @@ export function scopeNotice(credentials, { status }) {
         ? t("这份文件从未确认过，本次办理只影响这份文件。", "This file was never affirmed, so the change affects only this exact file. ")
         : t(`其中 ${formatFileCount(unaffirmed)}从未确认过。`, `Never affirmed: ${formatFileCount(unaffirmed)}. `),
       t(
-        "如果是重新生成的，持证人手里的那份不受影响，可能仍然有效。请用当初发出的文件，或台账中的摘要办理。",
+        "如果是重新生成的，持证人持有的文件不受影响，可能仍然有效。请用当初发出的文件，或台账中的摘要办理。",
         "If a file was regenerated, the holder's copy is not affected and may remain valid. Use the file that was originally issued, or its digests from your ledger."
       )
     );
@@ -99,7 +99,7 @@ export function scopeNotice(credentials, { status }) {
       "open",
       isSingle
         ? t("只影响这份文件。", "This affects only this file. ")
-        : t("未关联证照的文件，只有它本身受影响。", "If a file is not linked to a licence, the change affects only that file. "),
+        : t("未关联证照的文件，仅该文件本身受影响。", "If a file is not linked to a licence, the change affects only that file. "),
       t("同一证照另行生成的文件状态不变。", "Other files that were generated for the same licence keep their status.")
     );
   }
@@ -109,14 +109,14 @@ export function scopeNotice(credentials, { status }) {
 
 /** Creates the notice for a failed request that precedes a write. */
 export const notSentNotice = () =>
-  notice("open", t("节点没有应答，还没有发出，正在重试。", "The node is not responding, and nothing has been sent yet. Retrying…"));
+  notice("open", t("节点没有响应，尚未提交，正在重试。", "The node is not responding, and nothing has been sent yet. Retrying…"));
 
 /** Creates the notice for a write with an unknown outcome. */
 export const unknownOutcomeNotice = () =>
   notice(
     "open",
     t(
-      "还不知道是否已记录，正在用同一编号重试。不会重复声明。",
+      "提交结果尚未确认，正在重试，不会重复记录。",
       "The node has not confirmed whether the change was recorded. The request is being retried, and the change will not be published twice."
     )
   );
@@ -184,7 +184,7 @@ export function confirmationForm({ checkboxLabel, lines, text, action }, ...butt
       return runWithControlsDisabled(messages, action);
     }
 
-    fill(messages, notice("no", t("还没有发出。", "Nothing was sent. "), reminder));
+    fill(messages, notice("no", t("尚未提交。", "Nothing was sent. "), reminder));
     input.focus();
   };
 
@@ -208,7 +208,7 @@ export const signingInstructions = (...commands) => [
   h(
     "p.lead",
     t(
-      "本机关自己签名，浏览器里没有密钥。请在保管密钥的电脑上运行：",
+      "本机关自行签名，浏览器中不保存密钥。请在保管密钥的电脑上运行：",
       "This authority signs its own statements, and the browser does not have its key. Run the following on the computer that has the key:"
     )
   ),
@@ -217,14 +217,14 @@ export const signingInstructions = (...commands) => [
 
 const isCredentialEvent = (e) => !e.kind || e.kind === "credential" || e.kind === "file" || isAffirmation(e);
 
-const sealedFileSuffix = t("：一份盖章文件", ": a sealed file");
+const sealedFileSuffix = t("：一份签章文件", ": a sealed file");
 
 const targetSuffixes = {
   credential: "",
   issuance: t("：一份证照", ": a credential"),
   affirmation: sealedFileSuffix,
   file: sealedFileSuffix,
-  seal: t("：印章及盖有该章的全部证照", ": a seal and all licences that bear it"),
+  seal: t("：印章及盖有该印章的全部证照", ": a seal and all licences that bear it"),
   certificate: t("：签发证书及其下全部证照", ": a certificate and all credentials issued under it"),
 };
 
@@ -252,7 +252,7 @@ export function eventTable(events) {
     ],
   ];
   return table(
-    [t("编号", "Number"), t("改为", "Change"), t("原因", "Reason"), t("生效时间", "Effective")],
+    [t("状态索引", "Number"), t("变更为", "Change"), t("原因", "Reason"), t("生效时间", "Effective")],
     events.map(renderRow)
   );
 }

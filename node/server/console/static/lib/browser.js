@@ -21,7 +21,7 @@
 
     var page = appendElement(document.body, "div", "");
     page.className = "page narrow pad";
-    appendElement(page, "h1", "浏览器版本太旧，打不开本页");
+    appendElement(page, "h1", "浏览器版本过低，无法打开本页");
     appendElement(
       page,
       "p",

@@ -44,7 +44,7 @@ export async function requireSession(role, ...otherRoles) {
       h(
         "p.lead",
         t(
-          "核验不用登录。改变证照状态和管理节点需要登录。",
+          "核验无需登录。变更证照状态和管理节点需要登录。",
           "You can check credentials without signing in. Sign in to change a status or to manage nodes."
         )
       ),
@@ -131,7 +131,7 @@ async function loadSessionWithRetry() {
     }
 
     await showOverlay((retry) => [
-      notice("no", t("节点连不上。", "The node is unreachable.")),
+      notice("no", t("无法连接节点。", "The node is unreachable.")),
       button(t("重试", "Try again"), retry),
     ]);
   }
@@ -167,19 +167,19 @@ function lockPage() {
 
   const { id, role, displayName } = session.user;
   const validateUser = (user) =>
-    user.id !== id && t(`只有 ${displayName} 能继续这一页。`, `Only ${displayName} can continue on this page.`);
+    user.id !== id && t(`只有 ${displayName} 可以继续本页的操作。`, `Only ${displayName} can continue on this page.`);
   showUser(null);
   pendingUnlock = showOverlay((onDone) => [
     h("h1", t("登录已过期", "Your session has expired")),
     h(
       "p.lead",
       t(
-        `已填写的内容都还在。请 ${displayName} 重新登录后继续。`,
+        `已填写的内容均已保留。请 ${displayName} 重新登录后继续。`,
         `Your input has been kept. Sign in again as ${displayName} to continue.`
       )
     ),
     signInForm(session, { role, validateUser, onDone }),
-    h("p", button(t("放弃已填内容，换人登录", "Discard input and switch user"), () => location.reload())),
+    h("p", button(t("放弃已填内容，切换用户", "Discard input and switch user"), () => location.reload())),
   ]).then((newSession) => {
     pendingUnlock = null;
     unlockCount++;

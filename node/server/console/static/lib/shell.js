@@ -150,7 +150,7 @@ function describeNode() {
   if (node.unreachableSince) {
     return [
       "no",
-      t("节点连不上", "Node unreachable"),
+      t("无法连接节点", "Node unreachable"),
       t(`${formatTime(node.unreachableSince)} 起`, `since ${formatTime(node.unreachableSince)}`),
     ];
   }
@@ -166,7 +166,7 @@ function describeNode() {
 
   const ages = node.state.provinces.filter((p) => p.freshness === "fresh").map((p) => p.ageSeconds);
   if (ages.length === 0) {
-    return ["open", t("数据滞后", "Data is stale"), name];
+    return ["open", t("数据过时", "Data is stale"), name];
   }
 
   const age = Math.max(...ages);
@@ -192,7 +192,7 @@ function describeMirror({ province, provinces, mirror, clock: clockWarning }) {
   const age = Math.max(mirror.ageSeconds, ...ages);
   const detail = t(`数据 ${formatAge(age)}更新`, `data ${formatDuration(age)} old`);
   if (ages.length === 0) {
-    return ["open", name + t("：数据滞后", ": data is stale"), detail];
+    return ["open", name + t("：数据过时", ": data is stale"), detail];
   }
 
   return mirror.lastError ? ["open", name + t("：与上游断开", ": disconnected"), detail] : ["ok", name, detail];

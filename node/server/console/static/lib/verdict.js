@@ -116,7 +116,7 @@ export function explainVerdict(verdict) {
   const { name } = verdict.issuer;
   if (isUntypedFile(verdict)) {
     return t(
-      `文件真实，由${name}签章，未被改动；该机构声明其有效。`,
+      `文件真实，由${name}签章，未被改动；该单位声明其有效。`,
       `The file is genuine and has not been altered. It was sealed by ${name}, which states that it is in force.`
     );
   }
@@ -207,7 +207,7 @@ function explanationForHolder(verdict) {
 
   if (isUntypedFile(verdict) && !isNotInForce) {
     return t(
-      "系统没能确认这份文件。您可以向盖章机构查询。",
+      "系统没能确认这份文件。您可以向签章单位查询。",
       "The system could not confirm this file. The authority that sealed it can tell you more."
     );
   }
@@ -334,7 +334,7 @@ function renderFacts(verdict) {
         t(`带签章的 ${format}`, `Sealed ${format}`),
         t("是什么文件，请看其内容", "open the file to see what kind of document it is")
       ),
-      renderFact(t("盖章机构", "Sealed by"), verdict.issuer.name, province),
+      renderFact(t("签章单位", "Sealed by"), verdict.issuer.name, province),
       renderFact(t("签章时间", "Sealed"), issued ? formatDate(issued) : "–"),
       (verdict.statusSince || expires || explainsMissingExpiry(verdict)) && renderDateFact(verdict)
     );
@@ -370,14 +370,14 @@ function renderClaimedIssuer(verdict) {
   const { claimed } = verdict;
   const quote = (name) => name && `“${name}”`;
   const chainText = claimed.chainsToRoot
-    ? t("可链至国家根证书", "Chains to a national root")
-    : t("未能链至国家根证书", "Does not chain to a national root");
+    ? t("可追溯到国家根证书", "Chains to a national root")
+    : t("无法追溯到国家根证书", "Does not chain to a national root");
   return h(
     "dl.facts",
     renderFact(
-      t("自称的签发者", "Claims to be from"),
+      t("自称的签发机关", "Claims to be from"),
       quote(claimed.name ?? claimed.authority) ?? "–",
-      t("无人为此担保", "not verified")
+      t("未经证实", "not verified")
     ),
     renderFact(t("自称的印章", "Claimed seal"), quote(claimed.seal) ?? "–", claimed.name && claimed.authority),
     renderFact(
@@ -387,7 +387,7 @@ function renderClaimedIssuer(verdict) {
     ),
     renderFact(t("签名", "Signature"), describeClaimedSignature(verdict)),
     claimed.lastSigner &&
-      renderFact(t("最后的签名者", "Last signed by"), quote(claimed.lastSigner), t("无人为此担保", "not verified"))
+      renderFact(t("最后的签章单位", "Last signed by"), quote(claimed.lastSigner), t("未经证实", "not verified"))
   );
 }
 
@@ -401,7 +401,7 @@ const renderCandidate = (candidate) =>
   );
 
 const stepNames = t(
-  ["读取证照", "验证签名", "签发证书链", "签发机关资格", "签发权限", "格式规则", "有效期", "证照状态", "数据新鲜度"],
+  ["读取证照", "验证签名", "签发证书链", "签发机关资格", "签发权限", "格式规则", "有效期", "证照状态", "数据时效"],
   [
     "Reading",
     "Signature",
@@ -425,7 +425,7 @@ const outcomeStyles = {
 
 function renderDetails(verdict) {
   const renderStep = ({ step, outcome }) => {
-    const { kind, label = t("不适用或未进行", "skipped") } =
+    const { kind, label = t("未检查", "skipped") } =
       outcomeStyles[outcome] ?? (["skipped", "not-read"].includes(outcome) ? {} : outcomeStyles.unknown);
     const text = verdict.reasons.filter((r) => r.step === step).map(reasonSentence).join(" ") || label;
     return h(
@@ -481,7 +481,7 @@ function renderExpiryNote(verdict) {
 }
 
 const renderClerkGuidance = (verdict) => [
-  h("h2", t("现在请", "What to do")),
+  h("h2", t("处理建议", "What to do")),
   h(
     "div.do",
     renderInstructions(verdict),

@@ -43,17 +43,17 @@ export function copyScreen() {
           [
             "phone",
             t("请持证人在手机上确认", "The holder confirms on their phone"),
-            t("在签发省的应用里，10 分钟内", "In the home province's app, within 10 minutes"),
+            t("在发证省的应用里，10 分钟内", "In the home province's app, within 10 minutes"),
           ],
           [
             "code",
             t("持证人已有授权码", "The holder has a one-time code"),
-            t("用途须与授权时一字不差", "The purpose must exactly match the one that the holder approved"),
+            t("用途须与授权时完全一致", "The purpose must exactly match the one that the holder approved"),
           ],
           [
             "law",
             t("依法调取", "Authorised by law"),
-            t("签发省须已登记本单位的权限", "The home province must have granted your office this permission"),
+            t("发证省须已登记本单位的权限", "The home province must have granted your office this permission"),
           ],
         ],
         "phone"
@@ -62,7 +62,7 @@ export function copyScreen() {
       matterFields(),
       h(
         "details",
-        h("summary", t("只有发证省自己的证照号码", "If you only have the home province's local licence number")),
+        h("summary", t("仅有发证省的本省证照号码", "If you only have the home province's local licence number")),
         h(
           "p.muted.small",
           t("把该号码填入“证照标识”，并填写以下两项。", "Enter that number in the Identifier field, and fill in the two fields below.")
@@ -71,7 +71,7 @@ export function copyScreen() {
         textField("issuer", t("颁发机构代码", "Issuer's credit code"), { required: false })
       ),
     ],
-    t("发出申请", "Send the request"),
+    t("提交申请", "Send the request"),
     requestCopy
   );
   const { ground, holderCode } = form.elements;
@@ -107,7 +107,7 @@ export function copyScreen() {
   }
 
   const shortcutHint = t(
-    "不必手输证照标识：在“核验”页扫描证照，或先“查找证照”，再按“调取加注件”。",
+    "无需手动输入证照标识：在“核验”页扫描证照，或先“查找证照”，再按“调取加注件”。",
     "To avoid typing the identifier, check the licence or search for it, then press “Get a copy”."
   );
   return [h("p.lead.muted", shortcutHint), h("div.two", form, answerArea)];
@@ -128,7 +128,7 @@ export async function awaitConsent(query, resultArea, callAPI) {
         "unread",
         t("等待持证人确认", "Waiting for the holder"),
         t(
-          `请持证人在 ${deadline} 前打开签发省的应用确认。确认后这里会自动继续。`,
+          `请持证人在 ${deadline} 前打开发证省的应用确认。确认后将自动继续办理。`,
           `Ask the holder to confirm in the home province's app by ${deadline}. The request will then continue automatically.`
         ),
         button(t("不再等待", "Stop waiting"), () => (resultArea.closest(".follow-up") ?? resultArea).remove())
@@ -157,17 +157,17 @@ export async function awaitConsent(query, resultArea, callAPI) {
 
   const title =
     answer.consent?.state === "expired"
-      ? t("持证人没有按时确认", "The holder did not confirm in time")
-      : t("持证人没有同意", "The holder declined");
+      ? t("持证人未按时确认", "The holder did not confirm in time")
+      : t("持证人未同意", "The holder declined");
   fill(
     resultArea,
-    answer.consent ? answerSheet("open", title, t("没有调取任何文件。", "No file was requested.")) : unansweredSheet(answer)
+    answer.consent ? answerSheet("open", title, t("未调取任何文件。", "No file was requested.")) : unansweredSheet(answer)
   );
 }
 
 /** Returns the sheet that offers a copy for saving. */
 export function copyReceivedSheet(answer, { purpose }, onSaved) {
-  const advice = h("span", t("请现在保存，节点不留存文件。", "Save the copy now, because the nodes do not store it."));
+  const advice = h("span", t("请立即保存，节点不留存文件。", "Save the copy now, because the nodes do not store it."));
 
   function saveCopy() {
     download(
@@ -191,7 +191,7 @@ export function copyReceivedSheet(answer, { purpose }, onSaved) {
     h(
       "p.muted.small",
       t(
-        "是否有效以核验页的结果为准。持证人能看到这次调取。",
+        "是否有效以核验页的结果为准。持证人可查看本次调取记录。",
         "Use the Check page to find out whether the copy is valid. The holder can see this request."
       )
     )

@@ -65,7 +65,7 @@ async function requestCopy(element, body, licence, callAPI) {
     callAPI("queries", { ...query, operation: "copy", format: "pdf", holderCode: licence.holderCode });
   const retry = (overrides) => requestCopy(element, body, { ...licence, ...overrides }, callAPI);
   element.classList.add("pending");
-  fill(body, h("p.muted", t("正在向签发省申请…", "Contacting the home province…")));
+  fill(body, h("p.muted", t("正在向发证省申请…", "Contacting the home province…")));
   try {
     let answer = await request();
     if (answer.reason?.startsWith("code-") && body.isConnected) {

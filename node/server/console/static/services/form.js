@@ -80,7 +80,7 @@ export const queryIDDefinition = ({ id }) => definition(t("查询编号", "Query
 export const unansweredSheet = (answer) =>
   answerSheet(
     "open",
-    answer.outcome === "try-later" ? t("请稍后再试", "Try again later") : t("没有办成", "The request could not be completed"),
+    answer.outcome === "try-later" ? t("请稍后再试", "Try again later") : t("办理未成功", "The request could not be completed"),
     t(answer.zh, answer.en),
     h("dl.pairs", queryIDDefinition(answer))
   );
@@ -92,10 +92,10 @@ export function errorNotice(error) {
   }
 
   if (error.status === 0 || error.status >= 500) {
-    return notice("open", t("节点没有给出结果，请再试一次。", "The node did not return a result. Try again."));
+    return notice("open", t("节点未返回结果，请重试。", "The node did not return a result. Try again."));
   }
 
-  return notice("no", t("节点没有接受：", "The node rejected the request: "), error.message);
+  return notice("no", t("节点拒绝了请求：", "The node rejected the request: "), error.message);
 }
 
 /**

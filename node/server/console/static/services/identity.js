@@ -26,7 +26,7 @@ const matchMessages = {
     "ok",
     t("一致", "Match"),
     t(
-      "姓名与号码相符。仍请核对来人就是本人。",
+      "姓名与号码相符。仍请核对办事人是否为本人。",
       "The name and number match. You still need to check that they belong to the person in front of you."
     ),
   ],
@@ -52,7 +52,7 @@ export async function identityScreen() {
     h(
       "p.lead.muted",
       t(
-        "只回答是否一致，不返回个人信息。本人能看到这次核验。",
+        "仅返回是否一致，不返回个人信息。当事人可查看本次核验记录。",
         "The response does not contain personal data. The person can see that you made this check."
       )
     ),
@@ -60,7 +60,7 @@ export async function identityScreen() {
       "div.two",
       queryForm(
         [
-          selectField("province", t("证件签发省", "Issuing province"), [["", t("请选择", "Choose")], ...provinces]),
+          selectField("province", t("发证省", "Issuing province"), [["", t("请选择", "Choose")], ...provinces]),
           textField("name", t("姓名", "Name")),
           textField("number", t("公民身份号码", "Citizen ID number")),
           textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: workstationPurpose() }),

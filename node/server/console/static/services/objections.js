@@ -102,14 +102,14 @@ async function showList(element, loadedObjections, cursor) {
   return fill(
     element,
     sheet(
-      t("提出的和收到的", "Filed and received"),
-      t("最近的在上面", "Newest first"),
+      t("已提出和已收到的异议", "Filed and received"),
+      t("按时间倒序", "Newest first"),
       objections.length > 0
         ? table(
             [t("事项", "Item"), t("提出地 → 签发地", "Filed in → issued in"), t("进展", "State"), t("办理期限", "Due")],
             objections.map(renderRow)
           )
-        : !page.next && h("p.pad.muted", t("没有异议。", "There are no objections.")),
+        : !page.next && h("p.pad.muted", t("暂无异议。", "There are no objections.")),
       page.next && h("p.pad", button(t("更早的异议", "Earlier objections"), loadMore))
     )
   );
@@ -128,7 +128,7 @@ export function filingForm(identifier, callAPI, onFiled) {
       textField("ground", t("补充说明", "Details"), {
         maxlength: 500,
         pattern: noScanPattern,
-        hint: t("选“其他”时必填。不要写姓名和号码。", "Required only if you choose “Other”. Do not include names or ID numbers."),
+        hint: t("选“其他”时必填。请勿填写姓名和证件号码。", "Required only if you choose “Other”. Do not include names or ID numbers."),
       }),
     ],
     t("提交给签发机关", "Send to the issuer"),
@@ -172,9 +172,9 @@ function showObjection(element, objection) {
       notice(
         "open",
         objection.reason === "not-found"
-          ? t("签发省没有这个证照。", "The home province has no record of this credential.")
+          ? t("发证省没有该证照的记录。", "The home province has no record of this credential.")
           : t(
-              `上次联系签发省没有成功（${objection.reason}）。`,
+              `上次连接发证省失败（${objection.reason}）。`,
               `The last attempt to contact the home province failed (${objection.reason}).`
             )
       ),
@@ -213,7 +213,7 @@ function showObjection(element, objection) {
         objection.steps.length > 0 &&
           sheet(
             t("办理记录", "History"),
-            t("最近的在上面", "Newest first"),
+            t("按时间倒序", "Newest first"),
             h("ol.story", objection.steps.map(renderStep).reverse())
           )
       )
@@ -223,7 +223,7 @@ function showObjection(element, objection) {
 
 // Creates a notice that removes itself once the status log has the flag.
 function flagNotice(id) {
-  const element = notice("open", t("正在更新各省看到的异议标记。", "Updating the dispute flag that other provinces see."));
+  const element = notice("open", t("正在更新向各省显示的异议标记。", "Updating the dispute flag that other provinces see."));
 
   async function poll() {
     const objection = element.isConnected && (await callAPI(`objections/${id}`).catch(() => ({ flagPending: true })));
@@ -243,13 +243,13 @@ function decisionForm(objection, onDone) {
     [
       radioField(
         "state",
-        t("处理为", "Decision"),
+        t("处理结果", "Decision"),
         objection.next.map((name) => [name, stateLabel(name), stateInfo[name]?.hint])
       ),
       textField("successor", t("新证照的标识", "Identifier of the new credential")),
       textField("note", t("说明", "Note"), {
         maxlength: 500,
-        hint: t("提出方能看到。", "Visible to whoever filed the objection."),
+        hint: t("提出方可见。", "Visible to whoever filed the objection."),
       }),
     ],
     t("提交处理结果", "Record the decision"),

@@ -40,7 +40,7 @@ export async function searchScreen() {
   const typeNames = await fetchTypeNames();
   const [form, answerArea] = queryForm(
     [
-      selectField("province", t("签发省", "Issuing province"), [
+      selectField("province", t("发证省", "Issuing province"), [
         ["", t("请选择", "Choose")],
         ...state.provinces.map(({ province }) => [province, provinceName(province)]),
       ]),
@@ -76,7 +76,7 @@ export async function searchScreen() {
     h(
       "p.lead.muted",
       t(
-        "签发省须已授予本单位查找权限。持证人能看到这次查找。",
+        "发证省须已授予本单位查找权限。持证人可查看本次查找记录。",
         "Your office needs permission from the home province to search. The holder can see that you searched."
       )
     ),
@@ -125,7 +125,7 @@ const permissionDeniedSheet = (province) =>
     "open",
     t("本单位没有查找权限", "Your office does not have permission to search"),
     t(
-      `${provinceName(province)}没有授权本单位查找此类证照。请持证人出示证照，在核验页继续办理。`,
+      `${provinceName(province)}未授权本单位查找此类证照。请持证人出示证照，在核验页继续办理。`,
       `${provinceName(province)} has not authorised your office to search for this type of licence. Ask the holder to show the licence, and continue on the Check page.`
     )
   );

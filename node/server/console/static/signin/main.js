@@ -13,7 +13,7 @@ const roles = {
     home: "operate.html",
   },
   authority: {
-    title: t("签发机关：查询和改变本机关证照的状态", "Authority: looks up and changes the status of its credentials"),
+    title: t("签发机关：查询和变更本机关证照的状态", "Authority: looks up and changes the status of its credentials"),
     home: "issue.html",
   },
   requester: {
@@ -37,7 +37,7 @@ function showAccount(user) {
           notice(
             "no",
             t(
-              "节点没有应答，还没有退出。请重试，或关闭浏览器。",
+              "节点没有响应，尚未退出登录。请重试，或关闭浏览器。",
               "The node did not respond, so you are still signed in. Try again or close the browser."
             )
           )
@@ -61,7 +61,7 @@ function showAccount(user) {
       ),
       h(
         "div.buttons",
-        h("a.button.first", { href: roles[user.role].home }, t("开始工作", "Start work")),
+        h("a.button.first", { href: roles[user.role].home }, t("进入系统", "Start work")),
         button(t("退出登录", "Sign out"), handleSignOut),
         h("a.button.quiet", { href: "api.html" }, t("接口文档", "API reference"))
       )
