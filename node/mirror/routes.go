@@ -105,7 +105,7 @@ func nodeOnlyFeature() feature.Feature {
 				return strings.HasPrefix(r.URL.Path, "/v1/") || r.Method == http.MethodPost
 			},
 			Handle:    func(*route.Call) error { return ErrNodeOnly },
-			SummaryZH: "只有节点才能办理的请求",
+			SummaryZH: "须由节点办理的请求",
 			SummaryEN: "Requests that only a node can serve",
 		}}
 	}}

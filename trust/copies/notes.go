@@ -100,7 +100,7 @@ func (n *notesWriter) write(doc *pdfdraw.Document) {
 	n.doc = doc
 	n.newPage()
 	receiver, purpose, queryID := splitCause(n.opts.Cause)
-	n.writeRow("颁发机构 Issuer", fmt.Sprintf("%s（%s）", n.issuerName, n.authorityCode))
+	n.writeRow("签发机关 Issuer", fmt.Sprintf("%s（%s）", n.issuerName, n.authorityCode))
 	n.writeRow("接收方 Receiver", receiver)
 	n.writeRow("用途 Purpose", purpose)
 	n.writeRow("编号 Number", queryID)

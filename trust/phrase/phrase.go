@@ -13,7 +13,7 @@ import (
 )
 
 // A Text is an English fmt format string with its arguments. Arguments are not translated, except
-// for those that are a Text, a Message or an error. The zero Text is empty.
+// for those that are a Text, a Term, a Message or an error. The zero Text is empty.
 type Text struct {
 	Format string
 	Args   []any
@@ -35,6 +35,16 @@ func New(format string, args ...any) Text {
 // Word returns a Text without arguments. Use it for one of the program's own words or sentences
 // that is held in a variable, such as a status.
 func Word[S ~string](s S) Text { return Text{Format: strings.ReplaceAll(string(s), "%", "%%")} }
+
+// A Term is a value of a closed set, such as a role, for use as an argument. English shows the value
+// itself. Chinese depends on the set: "operator" is a person as a role, but not as a kind of key.
+type Term struct{ Set, Value string }
+
+// TermOf returns the Term for a value of a set.
+func TermOf[S ~string](set string, value S) Term { return Term{set, string(value)} }
+
+// String returns the value.
+func (t Term) String() string { return t.Value }
 
 // Join returns the parts with commas between them.
 func Join(parts ...Text) (result Text) {

@@ -14,21 +14,15 @@ import (
 func Stdout(c *cobra.Command) i18n.Printer { return commandLanguage(c).NewPrinter(c.OutOrStdout()) }
 func Stderr(c *cobra.Command) i18n.Printer { return commandLanguage(c).NewPrinter(c.ErrOrStderr()) }
 
-// printError prints the error with which c failed; args is the command line. A translated message
-// is followed by the English original, which is what logs, the manual and other provinces quote.
+// printError prints the error with which c failed; args is the command line.
 func printError(c *cobra.Command, args []string, err error) {
 	englishText := ErrorMessage(err)
 	if englishText == "" {
 		return
 	}
 
-	text := languageFromArgs(
-		args,
-	).TranslateMessage(englishText, append(userSuppliedValues(c, args), i18n.ErrorPaths(err)...)...)
-	fmt.Fprintln(c.ErrOrStderr(), "hutong:", text)
-	if text != englishText {
-		fmt.Fprintln(c.ErrOrStderr(), "English:", englishText)
-	}
+	verbatimNames := append(userSuppliedValues(c, args), i18n.ErrorPaths(err)...)
+	fmt.Fprintln(c.ErrOrStderr(), "hutong:", languageFromArgs(args).TranslateMessage(englishText, verbatimNames...))
 }
 
 // userSuppliedValues returns the positional arguments and flag values in args, the command line of
@@ -59,5 +53,5 @@ func NewCommandLogger(c *cobra.Command, level slog.Level) *slog.Logger {
 }
 
 func newTextLogger(w i18n.Printer, level slog.Level) *slog.Logger {
-	return slog.New(w.LogHandler(slog.NewTextHandler(w.Out, &slog.HandlerOptions{Level: level})))
+	return slog.New(w.TextLogHandler(level))
 }

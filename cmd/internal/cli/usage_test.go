@@ -53,13 +53,19 @@ func TestUsageErrors(t *testing.T) {
 		"mail send x --reason r --left l --right r": "--left, --right cannot be used together; specify only one of them",
 		"mail send x --reason r --left l --user u":  "--user, --group must be used together; add --group",
 	} {
-		var errs strings.Builder
-		code := Run(sampleRoot(), append([]string{"--lang=zh"}, strings.Fields(line)...), nil, io.Discard, &errs)
+		run := func(language string) (code int, message string) {
+			var errs strings.Builder
+			args := append([]string{"--lang=" + language}, strings.Fields(line)...)
+			code = Run(sampleRoot(), args, nil, io.Discard, &errs)
+			return code, strings.TrimPrefix(strings.TrimSpace(errs.String()), "hutong: ")
+		}
 
-		// present only after a translation
-		_, english, _ := strings.Cut(strings.TrimSpace(errs.String()), "\nEnglish: ")
-		if english != want || (code == ExitCouldNotRun) != (want != "") {
-			t.Errorf("hutong %s = %d, %q, want Chinese and %q", line, code, errs.String(), want)
+		if code, got := run("en"); got != want || (code == ExitCouldNotRun) != (want != "") {
+			t.Errorf("hutong %s = %d, %q, want %q", line, code, got, want)
+		}
+
+		if _, got := run("zh"); want != "" && (got == "" || strings.Contains(got, want)) {
+			t.Errorf("hutong --lang=zh %s printed %q, want only Chinese", line, got)
 		}
 	}
 }

@@ -18,8 +18,8 @@ var catalogueFS embed.FS
 
 // An Entry is one text in both languages. Both are format strings of package fmt with the same
 // arguments. In the Chinese, %w marks an argument that is itself a message. For TranslateMessage,
-// %S marks the status of a credential, and %W another word that has an entry. Every other argument
-// is data.
+// %S marks the status of a credential, and %W a message that may also be a single word with an
+// entry. Every other argument is data.
 type Entry struct {
 	EN, ZH   string
 	Location string // file:line
@@ -159,7 +159,7 @@ type verb struct {
 	letter    byte
 }
 
-func (v verb) isMessage() bool { return v.letter == 'w' }
+func (v verb) isMessage() bool { return v.letter == 'w' || v.letter == 'W' }
 
 // kind returns the letter, or s for any verb that prints text.
 func (v verb) kind() byte {

@@ -41,6 +41,9 @@ func TestChineseHasNoEnglish(t *testing.T) {
 	}
 }
 
+// discardedTerms are synonyms of terms in the glossary.
+var discardedTerms = regexp.MustCompile(`领导|声明密钥|叶子|签发机构|签发者|签发方|签章人|盖章机构|签发省|信任列表`)
+
 // 口令 is a passphrase and nothing else, and a token is 令牌.
 func TestTermsOfTheTrade(t *testing.T) {
 	token := regexp.MustCompile(`(?i)(^| )tokens?($|[ ,;:.'])`)
@@ -48,6 +51,10 @@ func TestTermsOfTheTrade(t *testing.T) {
 	for _, e := range entries {
 		if token.MatchString(e.EN) && e.EN != e.ZH && !strings.Contains(e.ZH, "令牌") {
 			t.Errorf("%s: want 令牌 for a token: %s", e.Location, e.ZH)
+		}
+
+		if term := discardedTerms.FindString(e.ZH); term != "" {
+			t.Errorf("%s: replace %s with the term in docs/zh-CN/glossary.md: %s", e.Location, term, e.ZH)
 		}
 
 		if strings.Contains(e.ZH, "口令") && !strings.Contains(strings.ToLower(e.EN), "passphrase") {

@@ -65,8 +65,12 @@ func TestTranslate(t *testing.T) {
 
 func TestNestedErrors(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
-		{"opening the keys: opening key file k.pem: permission denied", "打开密钥：打开密钥文件 k.pem：权限不足"},
-		{"contradiction: permission denied", "内容矛盾：权限不足"},
+		{"opening the keys: opening key file k.pem: permission denied", "打开密钥：打开密钥文件 k.pem 失败：权限不足"},
+		{"contradiction: permission denied", "权限不足"},
+		{"events[0]: identifier: wrong-check-character", "证照标识：校验位不符"},
+		{"events[3]: reading a licence identifier: wrong-root", "下标为 3 的事件：读取证照标识失败：根代码不是 1.2.156.3005.2"},
+		{"event 0: expires must be later than effective; omit expires if there is no such date",
+			"截止时间须晚于生效时间；没有截止时间时请留空"},
 		{"trust list 3 of 310000 (ab12)", "310000 的信任清单 3（ab12）"},
 		{
 			"2 of 3 voters (a b) disagree with c, at or before entry 9",
@@ -125,7 +129,7 @@ func TestCatalogue(t *testing.T) {
 }
 
 func TestLog(t *testing.T) {
-	for language, zh := range map[Language]string{EN: "", ZH: " zh=节点停止：磁盘缓慢"} {
+	for language, zh := range map[Language]string{EN: "", ZH: " zh=节点停止：磁盘响应缓慢"} {
 		var out strings.Builder
 		r := slog.NewRecord(
 			time.Date(2027, 2, 6, 3, 0, 0, 0, time.FixedZone("", 8*3600)),
@@ -143,6 +147,18 @@ func TestLog(t *testing.T) {
 		if err != nil || out.String() != want {
 			t.Errorf("%s: logged %q, %v, want %q", language, &out, err, want)
 		}
+	}
+}
+
+func TestTextLogIsOnlyChinese(t *testing.T) {
+	var out strings.Builder
+	log := slog.New(ZH.NewPrinter(&out).TextLogHandler(slog.LevelInfo)).With("rows", 3)
+	log.Debug("reading the source")
+	log.Warn("waiting for the node", "error", errors.New("connection refused"), "interval", 15*time.Minute)
+
+	_, got, _ := strings.Cut(out.String(), "+08:00 ")
+	if want := "[警告] 正在等待节点：连接被拒绝（行数 3，心跳间隔 15 分钟）\n"; got != want {
+		t.Errorf("logged %q, want %q after the time", &out, want)
 	}
 }
 

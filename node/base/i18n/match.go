@@ -17,7 +17,7 @@ import (
 // catalogue marks them as messages. In a format without words, such as "%s: %w", it cannot tell a
 // name from a message, so it leaves a single word there untranslated. A caller that knows of names
 // in the text, such as the files on a command line, can pass them so that they are left unchanged
-// wherever they appear. Any other argument that is a time is formatted as by FormatTime.
+// wherever they appear. Any other argument that is a time or a duration is formatted as by Sprintf.
 func (l Language) TranslateMessage(text string, verbatimNames ...string) string {
 	if l != ZH {
 		return text
@@ -28,7 +28,7 @@ func (l Language) TranslateMessage(text string, verbatimNames ...string) string 
 			return arg
 		}
 
-		return toBeijingTime(arg)
+		return toChineseDuration(toBeijingTime(arg))
 	}
 
 	if len(verbatimNames) == 0 || strings.Contains(text, "\x00") {

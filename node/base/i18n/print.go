@@ -1,15 +1,18 @@
 package i18n
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // A Printer writes human-readable output. It is deliberately not an io.Writer, so that no output
@@ -33,7 +36,8 @@ func (p Printer) Printf(format string, args ...any) {
 // An argument is data and is printed as fmt prints it, with these exceptions: a phrase.Text is
 // translated in the same way; an error goes through TranslateError, a phrase.Message through
 // TranslateMessage; an api.Sentence gives its text in l; a trust.Time goes through FormatTime. In
-// English, "%d peers" becomes "1 peer": see singularize.
+// Chinese, a phrase.Term is looked up as "set:value", and a status or a duration is written in
+// Chinese words. In English, "%d peers" becomes "1 peer": see singularize.
 func (l Language) Sprintf(format string, args ...any) string {
 	if false {
 		_ = fmt.Sprintf(format, args...) // makes go vet check the callers
@@ -63,6 +67,14 @@ func (l Language) localizeArg(arg any) any {
 		return l.TranslateError(arg)
 	case trust.Time:
 		return l.FormatTime(arg)
+	case phrase.Term:
+		if l == ZH {
+			return cmp.Or(translations()[arg.Set+":"+arg.Value], arg.Value)
+		}
+	case statuslog.Status:
+		return l.Pick(arg.Chinese(), arg.String())
+	case time.Duration:
+		return l.Pick(chineseDuration(arg), arg.String())
 	}
 
 	return arg

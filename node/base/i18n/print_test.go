@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 func TestFormatIsTranslatedLineByLine(t *testing.T) {
@@ -68,13 +69,26 @@ func TestNamesStayUnchanged(t *testing.T) {
 			{ZH.TranslateError(missing), "打开 " + name + "：文件不存在"},
 			{
 				ZH.TranslateError(fmt.Errorf("reading %s: %w", name, missing)),
-				"读取 " + name + "：打开 " + name + "：文件不存在",
+				"读取 " + name + " 失败：打开 " + name + "：文件不存在",
 			},
 			{ZH.TranslateError(fmt.Errorf("%s: %w", name, errors.New("is a directory")), name), name + "：是目录"},
 		} {
 			if c.got != c.want {
 				t.Errorf("%s: got %q, want %q", e.Location, c.got, c.want)
 			}
+		}
+	}
+}
+
+func TestTermsDependOnTheirSet(t *testing.T) {
+	for language, want := range map[Language]string{
+		ZH: "运维人员 代签 something-new 暂扣",
+		EN: "operator operator something-new suspended",
+	} {
+		got := language.Sprintf("%s %s %s %s", phrase.TermOf("role", "operator"), phrase.TermOf("key", "operator"),
+			phrase.TermOf("role", "something-new"), statuslog.StatusSuspended)
+		if got != want {
+			t.Errorf("%s: got %q, want %q", language, got, want)
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package i18n
 
 import (
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
@@ -40,4 +42,52 @@ func toBeijingTime(arg string) string {
 	}
 
 	return ZH.FormatTime(t)
+}
+
+// chineseDuration writes d in words, such as 1 小时 30 分钟. From one second on, it rounds to
+// milliseconds.
+func chineseDuration(d time.Duration) string {
+	sign := ""
+	if d < 0 {
+		sign = "-"
+	}
+
+	rest := d.Abs()
+	if rest > 0 && rest < time.Second {
+		return sign + strconv.FormatFloat(float64(rest)/float64(time.Millisecond), 'f', -1, 64) + " 毫秒"
+	}
+
+	rest = rest.Round(time.Millisecond)
+	var parts []string
+	for _, unit := range []struct {
+		length time.Duration
+		name   string
+	}{{24 * time.Hour, "天"}, {time.Hour, "小时"}, {time.Minute, "分钟"}} {
+		if rest >= unit.length {
+			parts = append(parts, strconv.FormatInt(int64(rest/unit.length), 10)+" "+unit.name)
+			rest %= unit.length
+		}
+	}
+
+	if rest > 0 || len(parts) == 0 {
+		parts = append(parts, strconv.FormatFloat(float64(rest.Milliseconds())/1000, 'f', -1, 64)+" 秒")
+	}
+
+	return sign + strings.Join(parts, " ")
+}
+
+// toChineseDuration converts an argument of a message to words if the whole argument is exactly what
+// Go prints for a duration. A value that a person typed, such as 15m, is therefore left unchanged.
+func toChineseDuration(arg string) string {
+	mayBeDuration := strings.HasSuffix(arg, "s") && strings.IndexAny(arg, "-0123456789") == 0
+	if !mayBeDuration {
+		return arg
+	}
+
+	d, err := time.ParseDuration(arg)
+	if err != nil || d.String() != arg {
+		return arg
+	}
+
+	return chineseDuration(d)
 }

@@ -3,6 +3,7 @@ package i18n
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
@@ -29,7 +30,7 @@ func TestChineseHasBeijingTime(t *testing.T) {
 		"no end":       {ZH.FormatTime(statuslog.NoExpiry), "9999-12-31T23:59:59Z"},
 		"final":        {ZH.TranslateError(final), "“吊销”（自 " + beijing + " 起）"},
 		"file":         {ZH.TranslateError(suspended), "“暂扣”，始于 " + beijing},
-		"anchor":       {ZH.TranslateMessage(alreadySuspended), "valid：其状态已是“已暂停”"},
+		"anchor":       {ZH.TranslateMessage(alreadySuspended), "valid 失败：其状态已是“已暂停”"},
 		"missing node": {ZH.TranslateMessage(api.MissingNode{ID: "a", Since: at}.String()), "自 " + beijing + " 起已停机"},
 		"bare detail":  {ZH.TranslateMessage(utc), beijing},
 		"file name":    {ZH.TranslateMessage("wrote " + utc + ".txt"), "已写入 " + utc + ".txt"},
@@ -46,5 +47,35 @@ func TestChineseHasBeijingTime(t *testing.T) {
 
 	if end, err := statement.ParseExpiry(beijing, trust.ChinaZone); end != at {
 		t.Errorf("ParseExpiry(%s) = %s, %v, want %s", beijing, end, err, at)
+	}
+}
+
+func TestChineseHasNoGoDurations(t *testing.T) {
+	for d, want := range map[time.Duration]string{
+		0:                       "0 秒",
+		250 * time.Millisecond:  "250 毫秒",
+		1500 * time.Millisecond: "1.5 秒",
+		15 * time.Minute:        "15 分钟",
+		-90 * time.Second:       "-1 分钟 30 秒",
+		49 * time.Hour:          "2 天 1 小时",
+	} {
+		if got := ZH.Sprintf("%s", d); got != want {
+			t.Errorf("ZH.Sprintf(%v) = %q, want %q", d, got, want)
+		}
+
+		if got := EN.Sprintf("%s", d); got != d.String() {
+			t.Errorf("EN.Sprintf(%v) = %q, want it unchanged", d, got)
+		}
+
+		message := "the database has sent nothing for " + d.String()
+		if got := ZH.TranslateMessage(message); got != "数据库已有 "+want+"未返回任何数据" {
+			t.Errorf("TranslateMessage(%q) = %q, want %q in it", message, got, want)
+		}
+	}
+
+	for _, got := range []string{ZH.TranslateMessage("wrote 90s"), ZH.TranslateMessage("wrote 30s", "30s")} {
+		if !strings.HasSuffix(got, "0s") {
+			t.Errorf("got %q, want the file name unchanged", got)
+		}
 	}
 }

@@ -86,7 +86,7 @@ func (t *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route 
 			Audit:              route.AuditChange,
 			Class:              route.OtherEndpoint,
 			Handle:             h.handleSubjectKey,
-			SummaryZH:          "镜像节点获取主体密钥",
+			SummaryZH:          "镜像节点获取索引密钥",
 			SummaryEN:          "Fetch a subject key for a mirror",
 			RequiredToken:      "mirror",
 			ResponseMediaTypes: BinaryMediaType,

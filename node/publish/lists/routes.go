@@ -98,7 +98,7 @@ func (h *Handler) Routes() []route.Route {
 			Audit:              route.AuditLookup,
 			Class:              route.OtherEndpoint,
 			Handle:             h.handleHistory,
-			SummaryZH:          "某省本纪元的历史声明",
+			SummaryZH:          "某省本纪元的历史状态公告",
 			SummaryEN:          "Earlier heads of a province's epoch",
 			AllowedQueryParams: "skip",
 			Response:           api.ListHistory{},

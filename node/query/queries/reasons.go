@@ -209,7 +209,7 @@ var (
 	errTooManyGuesses = defineRefusal(
 		query.Limited,
 		"too-many-guesses",
-		"尝试次数过多，请下一个整点后再试",
+		"尝试次数过多，请在下一个整点后重试",
 		"Too many attempts; try again at the start of the next hour",
 	)
 	errUnavailable = defineRefusal(
@@ -274,7 +274,7 @@ var (
 	errNoSubjectKey = defineRefusal(
 		query.NotProvided,
 		"no-subject-key",
-		"发证省尚未配置主体密钥，无法查询证照状态；请联系其运维人员",
+		"发证省尚未配置索引密钥，无法查询证照状态；请联系其运维人员",
 		"The home province has no subject key, so it cannot look up a status; contact its operator",
 	)
 )

@@ -77,7 +77,7 @@ func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 	for _, path := range []string{"/license/national/verifyfile", "/CertShare/verifyFile"} {
 		got := f.Send(apitest.Request{Method: http.MethodPost, Path: path, Token: "T0", Body: body}).Body.String()
 		for _, want := range []string{
-			"自称签章者为“某局valid”，无人担保；其证书未能链至国家根证书",
+			"自称签章单位为“某局valid”，未经证实；其证书未能追溯到国家根证书",
 			"请按原有办法核实",
 			`[indeterminate issuer-not-enrolled]","result":"4"`,
 		} {

@@ -95,7 +95,7 @@ func formatRemarks(v *verdict.Verdict) (text string) {
 
 	// The PDF could be a letter from any authority.
 	if c := v.Credential; c != nil && c.Format == pdf.Format && c.Copy == nil && v.Issuer != nil {
-		text += "；盖章机构：" + v.Issuer.ProvinceZH + " " + v.Issuer.Name
+		text += "；签章单位：" + v.Issuer.ProvinceZH + " " + v.Issuer.Name
 	}
 
 	if c := v.Credential; c != nil && c.SealedBytes != 0 {
@@ -132,7 +132,7 @@ func claimedSignerRemark(c *verdict.ClaimedIssuer, advice verdict.Advice) string
 		chainWord = "可"
 	}
 
-	return "；自称签章者为“" + name + "”，无人担保；其证书" + chainWord + "链至国家根证书；" + advice.ZH
+	return "；自称签章单位为“" + name + "”，未经证实；其证书" + chainWord + "追溯到国家根证书；" + advice.ZH
 }
 
 func fileResultCodes(v *verdict.Verdict) dialect.CodesByDialect {

@@ -11,7 +11,7 @@ import (
 
 func TestProblemLanguage(t *testing.T) {
 	for header, want := range map[string]string{
-		"zh-CN,en;q=0.8": "没有领导节点",
+		"zh-CN,en;q=0.8": "没有主节点",
 		"":               "no leader",
 		"en,zh;q=0.5":    "no leader",
 		"tr":             "no leader",

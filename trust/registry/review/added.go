@@ -186,7 +186,8 @@ func (a addedAnchor) grantLines() []phrase.Text {
 	if a.reportsStatuses() {
 		parts = append(
 			parts,
-			phrase.New("statuses signed by %s, coverage %s", a.StatusSigner, coverageText(a.StatusCoverage)),
+			phrase.New("statuses signed by %s, coverage %s",
+				phrase.TermOf("signer", a.StatusSigner), coverageText(a.StatusCoverage)),
 		)
 	}
 

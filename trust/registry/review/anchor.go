@@ -3,7 +3,6 @@ package review
 import (
 	"bytes"
 	"slices"
-	"strings"
 
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -222,10 +221,10 @@ func explainCoverage(c list.Coverage) phrase.Text {
 
 func coverageText(c list.Coverage) phrase.Text {
 	if c.Since.IsZero() {
-		return phrase.New("%s", c.Kind)
+		return phrase.New("%s", phrase.TermOf("coverage", c.Kind))
 	}
 
-	return phrase.New("%s since %s", c.Kind, c.Since)
+	return phrase.New("%s since %s", phrase.TermOf("coverage", c.Kind), c.Since)
 }
 
 func intervalText(c list.Coverage) phrase.Text {
@@ -254,11 +253,14 @@ func (d *Difference) recordForeignCRLs(
 	return foreignAddresses
 }
 
-func rolesText(a *list.Anchor) string {
-	roles := make([]string, len(a.Roles))
-	for i, r := range a.Roles {
-		roles[i] = string(r)
+func rolesText(a *list.Anchor) (text phrase.Text) {
+	for i, role := range a.Roles {
+		if i == 0 {
+			text = phrase.New("%s", phrase.TermOf("anchor", role))
+		} else {
+			text = phrase.New("%s %s", text, phrase.TermOf("anchor", role))
+		}
 	}
 
-	return strings.Join(roles, " ")
+	return text
 }

@@ -169,7 +169,7 @@ func summarizeAdded(additions []addedAnchor) Section {
 		return section
 	}
 
-	for _, group := range groupBy(additions, func(a addedAnchor) string { return rolesText(a.Anchor) }) {
+	for _, group := range groupBy(additions, func(a addedAnchor) string { return rolesText(a.Anchor).String() }) {
 		section.Lines = append(section.Lines, describeGroup(group)...)
 	}
 
@@ -245,8 +245,8 @@ func (a addedAnchor) traits() (traits []phrase.Text) {
 	if a.HasRole(list.RoleIssuer) && a.reportsStatuses() {
 		traits = append(
 			traits,
-			phrase.New("signer %s, coverage %s, %s",
-				a.StatusSigner, a.StatusCoverage.Kind, intervalText(a.StatusCoverage)),
+			phrase.New("signer %s, coverage %s, %s", phrase.TermOf("signer", a.StatusSigner),
+				phrase.TermOf("coverage", a.StatusCoverage.Kind), intervalText(a.StatusCoverage)),
 		)
 	}
 

@@ -78,7 +78,7 @@ var (
 	}
 	omissionNotDrawn = draw.Omission{
 		Code: "not-drawn",
-		ZH:   "本页无法从已签名的内容中画出，未能显示。",
+		ZH:   "无法依据已签名的内容显示本页。",
 		EN:   "The page cannot be displayed, because it cannot be drawn from the signed content.",
 	}
 	omissionLaterChanges = draw.Omission{

@@ -61,7 +61,7 @@ var (
 	findingUnreadable   = Finding{Outcome: NotRead, ZH: "没有读到完整的回执", EN: "A complete receipt could not be read."}
 	findingNewerVersion = Finding{
 		Outcome: NotRead,
-		ZH:      "回执的格式版本高于本程序能读的版本；请升级，或到已升级的节点查验",
+		ZH:      "回执的格式版本高于本程序支持的版本；请升级，或到已升级的节点查验",
 		EN:      "The receipt uses a newer format version than this program supports. Upgrade the program, or check the receipt on an upgraded node.",
 	}
 	findingUnlistedKey = Finding{

@@ -197,7 +197,8 @@ func (s *syncRun) syncCommand(ctx context.Context, stateName string, args ...str
 		"issuer", "sync", "--node", s.Nodes()[0].Client.BaseURL(),
 		"--state", filepath.Join(s.Clusters[0].Dir, stateName), "--lang", "en",
 	}, args...)...)
-	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+s.authority.Token, "HUTONG_DATABASE="+s.db.Address)
+	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+s.authority.Token, "HUTONG_DATABASE="+s.db.Address,
+		"HUTONG_LANG=en") // withConnector looks for an English message
 	return cmd
 }
 

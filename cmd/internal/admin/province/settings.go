@@ -261,16 +261,16 @@ func SettingsChanges(prev *settings.SignedDocument, doc settings.Document, showA
 	return changes
 }
 
-// DescribeAccess returns an entry's name, its rights and the start of its digest, in the words of
-// access.yaml.
-func DescribeAccess(principal access.Principal) string {
-	parts := []string{
-		cmp.Or(principal.Role, access.RoleAuthority),
-		principal.RequesterCode(),
-		principal.Region,
-		principal.Address,
-		principal.Person,
+// DescribeAccess returns an entry's name, its rights and the start of its digest. In English, it
+// uses the words of access.yaml.
+func DescribeAccess(principal access.Principal) phrase.Text {
+	parts := []phrase.Text{phrase.New("%s", phrase.TermOf("role", cmp.Or(principal.Role, access.RoleAuthority)))}
+	for _, value := range []string{principal.RequesterCode(), principal.Region, principal.Address, principal.Person} {
+		if value != "" {
+			parts = append(parts, phrase.New("%s", value))
+		}
 	}
+
 	for _, flag := range []struct {
 		isSet bool
 		name  string
@@ -280,15 +280,12 @@ func DescribeAccess(principal access.Principal) string {
 		{principal.SubjectKeys, "subjectKeys"},
 	} {
 		if flag.isSet {
-			parts = append(parts, flag.name)
+			parts = append(parts, phrase.New("%s", phrase.TermOf("access", flag.name)))
 		}
 	}
 
-	parts = append(
-		slices.DeleteFunc(parts, func(s string) bool { return s == "" }),
-		principal.Digest[:min(len(principal.Digest), minKeyPrefixLen)],
-	)
-	return strconv.Quote(principal.Name) + " (" + strings.Join(parts, ", ") + ")"
+	parts = append(parts, phrase.New("%s", principal.Digest[:min(len(principal.Digest), minKeyPrefixLen)]))
+	return phrase.New("%s (%s)", strconv.Quote(principal.Name), phrase.Join(parts...))
 }
 
 // diffYAMLLines returns the lines that only one of two YAML texts has, marked - and +. Each line is

@@ -159,7 +159,7 @@ func (out *pushResult) printReceipt(w i18n.Printer, event statuslog.Event) {
 
 	switch {
 	case out.Unchanged && event.Status.IsFinal():
-		w.Printf("already %s; nothing was sent\n", w.Pick(event.Status.Chinese(), event.Status.String()))
+		w.Printf("already %s; nothing was sent\n", event.Status)
 	case out.Unchanged:
 		w.Printf("already affirmed; nothing was changed\n")
 	case !out.reflectsEvent(event):
@@ -171,7 +171,7 @@ func (out *pushResult) printReceipt(w i18n.Printer, event statuslog.Event) {
 		)
 	case event.Kind == statuslog.KindCredential:
 		w.Printf("%s: batch %d is at position %d of the status log of %s\n",
-			w.Pick(event.Status.Chinese(), event.Status.String()), out.Number, out.Position, out.Province)
+			event.Status, out.Number, out.Position, out.Province)
 	default:
 		w.Printf(
 			"affirmed: batch %d is at position %d of the status log of %s\n",

@@ -160,7 +160,7 @@ func (im *statusImporter) confirmChanges(changes []*statusimport.Row) error {
 	}
 
 	for _, status := range slices.Sorted(maps.Keys(countsByStatus)) {
-		im.notices.Printf("  %s: %d\n", im.notices.Pick(status.Chinese(), status.String()), countsByStatus[status])
+		im.notices.Printf("  %s: %d\n", status, countsByStatus[status])
 	}
 
 	for _, warning := range slices.Sorted(maps.Keys(warnings)) {

@@ -85,7 +85,8 @@ func printUsageRecords(w i18n.Printer, uses api.UsagePage) {
 				record.Time,
 				record.Province,
 				record.Requester,
-				phrase.New("%s: %s", record.Operation, phrase.Word(record.Outcome)),
+				phrase.New("%s: %s", phrase.TermOf("operation", record.Operation),
+					phrase.TermOf("outcome", record.Outcome)),
 				phrase.New("query %s, legal basis %s", record.Query, record.LegalBasis),
 				record.Purpose,
 			)

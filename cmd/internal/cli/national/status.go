@@ -164,10 +164,10 @@ func nationalListCell(m api.Member) any {
 func headAgeCell(m api.Member) any {
 	age := time.Duration(m.AgeSeconds) * time.Second
 	if age > time.Hour {
-		return fmt.Sprintf("%.0fh", age.Hours())
+		return api.Sentence{ZH: i18n.ZH.Sprintf("%v", age.Round(time.Hour)), EN: fmt.Sprintf("%.0fh", age.Hours())}
 	}
 
-	return valueIfKnown(!m.Issued.IsZero(), age.String())
+	return valueIfKnown(!m.Issued.IsZero(), age)
 }
 
 var labelsByCoverage = map[string]phrase.Text{"log": phrase.New("status log"), "none": phrase.New("not reported")}

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // ClusterCommand returns `hutong cluster`.
@@ -41,7 +42,8 @@ func changeMember(c *cobra.Command, n *client.Client, token, operation string, r
 		return err
 	}
 
-	return cli.Emitf(c, memberChangeOutput{operation, request.ID}, "done: %s %s\n", operation, request.ID)
+	return cli.Emitf(c, memberChangeOutput{operation, request.ID}, "done: %s %s\n",
+		phrase.TermOf("membership", operation), request.ID)
 }
 
 func newClusterTransferLeaderCommand() *cobra.Command {

@@ -170,16 +170,20 @@ func provinceProblems(p *api.FederationProvince, newestFormat uint64) (lines []p
 }
 
 // headAgeText formats the age of a head, with less precision for older heads.
-func headAgeText(sequence uint64, seconds int64) string {
+func headAgeText(sequence uint64, seconds int64) any {
+	const day = 24 * time.Hour
 	age := time.Duration(seconds) * time.Second
 	switch {
 	case sequence == 0:
 		return "-"
 	case age < time.Hour:
-		return age.String()
+		return age
 	case age < 100*time.Hour:
-		return strings.TrimSuffix(age.Truncate(time.Minute).String(), "0s")
+		return api.Sentence{
+			ZH: i18n.ZH.Sprintf("%v", age.Truncate(time.Hour)),
+			EN: strings.TrimSuffix(age.Truncate(time.Minute).String(), "0s"),
+		}
 	}
 
-	return strconv.Itoa(int(age.Hours()/24)) + "d"
+	return api.Sentence{ZH: i18n.ZH.Sprintf("%v", age.Truncate(day)), EN: strconv.Itoa(int(age/day)) + "d"}
 }

@@ -280,7 +280,8 @@ func newAccessListCommand() *cobra.Command {
 		return cli.Emit(c, map[string][]accessEntry{"entries": entries}, func(w i18n.Printer) {
 			for _, e := range entries {
 				w.Printf("%q  %s  %s  %s\n  %s\n",
-					e.Name, e.Kind, e.Role, strings.TrimSpace(e.Authority+e.Region+" "+e.Address), e.Digest)
+					e.Name, phrase.TermOf("access", e.Kind), phrase.TermOf("role", e.Role),
+					strings.TrimSpace(e.Authority+e.Region+" "+e.Address), e.Digest)
 				w.Printf("  %s\n", accessStateLabels[e.State])
 				if !e.Expires.IsZero() {
 					w.Printf("  can sign in until %s\n", e.Expires)

@@ -185,7 +185,7 @@ func describeAnchor(anchor *province.AnchorSummary, now trust.Time) phrase.Text 
 	parts := []phrase.Text{phrase.New("%s", anchor.Name)}
 	for _, role := range anchor.Roles {
 		if role != list.RoleIssuer {
-			parts = append(parts, phrase.New("%s", string(role)))
+			parts = append(parts, phrase.New("%s", phrase.TermOf("anchor", role)))
 		}
 	}
 

@@ -145,7 +145,7 @@ func newKeyRotateCommand() *cobra.Command {
 
 			return cli.Emit(c, out, func(w i18n.Printer) {
 				if out.File != "" {
-					w.Printf("%s key %s in %s\n", string(out.Kind), shortID(out.ID), out.File)
+					w.Printf("%s key %s in %s\n", phrase.TermOf("key", out.Kind), shortID(out.ID), out.File)
 				}
 
 				out.Bundles.print(w)

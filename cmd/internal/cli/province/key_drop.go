@@ -100,7 +100,8 @@ func dropKeyFromRequest(c *cobra.Command, p *province.Province, change province.
 			Bundles: writtenBundles{},
 		},
 		func(w i18n.Printer) {
-			w.Printf("%s key %s has been dropped from the request\n", phrase.Word(change.Role), result.KeyID.Short())
+			w.Printf("%s key %s has been dropped from the request\n",
+				phrase.TermOf("key", change.Role), result.KeyID.Short())
 			printRequestForCoordinator(w, p)
 			if change.Role == national.RoleHead {
 				cli.PrintHangingIndent(

@@ -58,7 +58,7 @@ func newKeyListCommand() *cobra.Command {
 				state = phrase.New("until %d", *e.Until)
 			}
 
-			t.AddRow(string(e.Kind), shortID(e.ID), state, e.Owner, e.File)
+			t.AddRow(phrase.TermOf("key", e.Kind), shortID(e.ID), state, e.Owner, e.File)
 		}
 
 		return cli.Emit(c, map[string][]keyEntry{"keys": entries}, t.Print)

@@ -94,7 +94,7 @@ func (flags *verifyFlags) openMirrorFolder(c *cobra.Command) (_ *folder.Registry
 	}
 
 	if oldestSignedAt, newestSignedAt := mirrorData.HeadTimes(); oldestSignedAt != 0 {
-		age := func(t trust.Time) string { return (time.Duration(cli.Now()-t) * time.Second).String() }
+		age := func(t trust.Time) time.Duration { return time.Duration(cli.Now()-t) * time.Second }
 		cli.Stderr(c).
 			Printf("hutong: age of the data: %s for the most recently updated province, %s for the least recently updated\n",
 				age(newestSignedAt), age(oldestSignedAt))

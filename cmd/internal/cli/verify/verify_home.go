@@ -38,7 +38,7 @@ func addHomeResponseRows(w i18n.Printer, table *cli.Table, homeResponse *verdict
 		),
 	)
 	if homeResponse.Match != "" {
-		table.AddField("  match", string(homeResponse.Match))
+		table.AddField("  match", phrase.TermOf("outcome", homeResponse.Match))
 	}
 
 	for _, licence := range homeResponse.Licences {

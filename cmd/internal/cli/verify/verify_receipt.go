@@ -153,7 +153,8 @@ func printReceipt(w i18n.Printer, catalogue national.Catalogue, finding receipt.
 	if homeResponse := statedReceipt.Home; homeResponse != nil {
 		table.AddField("basis", phrase.New("response from %s to query %s", statedReceipt.IssuedIn, homeResponse.Query))
 		if homeResponse.Match != "" {
-			table.AddField("  match", string(homeResponse.Match)+": "+strings.Join(homeResponse.Compared, ", "))
+			table.AddField("  match", phrase.New("%s: %s",
+				phrase.TermOf("outcome", homeResponse.Match), strings.Join(homeResponse.Compared, ", ")))
 		}
 
 		for _, status := range slices.Sorted(maps.Keys(homeResponse.Types)) {

@@ -208,7 +208,7 @@ var stepLabelsZH = map[verdict.Step]string{
 	verdict.StepStructure: "结构",
 	verdict.StepSignature: "签名",
 	verdict.StepChain:     "证书链",
-	verdict.StepStanding:  "机构状态",
+	verdict.StepStanding:  "签发机关资格",
 	verdict.StepGrant:     "签发权限",
 	verdict.StepFormat:    "格式规则",
 	verdict.StepDates:     "有效期",
@@ -221,7 +221,7 @@ var outcomeLabelsZH = map[verdict.Outcome]string{
 	verdict.Failed:  "不通过",
 	verdict.Unknown: "无法判定",
 	verdict.Unread:  "没有读到",
-	verdict.Skipped: "无此项",
+	verdict.Skipped: "未检查",
 }
 
 func validityText(v *verdict.Verdict) phrase.Text {
