@@ -41,11 +41,15 @@ func TestPDFPage(t *testing.T) {
 	s.steps = map[string]func(string){
 		"running": s.awaitNodes,
 		"consent": func(string) {
-			s.editRows("anchors.csv", func(cell func(string) *string) { *cell("consent") = "yes" })
+			s.editRows("anchors.csv", func(cell func(string) *string) {
+				*cell("consent") = "yes"
+				*cell("interval") = "0"
+			})
 		},
 		"fill": func(string) {
 			s.editRows("central.csv", func(cell func(string) *string) {
 				*cell("consent") = "yes"
+				*cell("interval") = "0"
 				switch subject := *cell("subject"); {
 				case strings.Contains(subject, "知识产权局"):
 					*cell("authority") = officeCode

@@ -304,6 +304,10 @@ func TestDiscoverPDF(t *testing.T) {
 			r, len(s.SkipGroups))
 	}
 
+	if r.HeartbeatInterval == 0 {
+		t.Error("the row has no heartbeat interval, so the authority's connector would refuse to start")
+	}
+
 	r.HasConsent = true
 	_, _, err := w.load(rows)
 	if err != nil ||

@@ -109,18 +109,13 @@ const DefaultHeartbeatInterval = 15 * 60
 // SetGrantDefaults fills the empty status terms of a new anchor of an authority. An issuer is
 // covered by the log and has a heartbeat interval of DefaultHeartbeatInterval, unless interval is
 // set. It signs its batches if it has a status key; otherwise the operator does. An authority that
-// already reports statuses keeps its terms. Bare files need no heartbeats, because they are valid
-// only once they are affirmed.
+// already reports statuses keeps its terms.
 func (l *TrustList) SetGrantDefaults(grant *AnchorGrant, authority string, hasStatusKey bool, interval *uint32) {
 	defaultSigner := list.SignerSelf
 	defaultCoverage := list.CoverageNone
 	defaultInterval := uint32(DefaultHeartbeatInterval)
 	if slices.Contains(rolesOrIssuer(grant.Roles), list.RoleIssuer) {
 		defaultCoverage = list.CoverageLog
-	}
-
-	if grant.IssuesOnlyBareFiles() {
-		defaultInterval = 0
 	}
 
 	if grant.StatusCoverage = cmp.Or(

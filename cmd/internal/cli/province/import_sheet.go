@@ -148,6 +148,7 @@ func (i *anchorImport) printPlan(
 	countsByType := anchorCounts{}
 	countsByCRLHost := anchorCounts{}
 	noHeartbeatCount := 0
+	heartbeatCount := 0
 	positiveCount := 0
 	for _, r := range plan.Results {
 		if !r.IsNew {
@@ -169,6 +170,8 @@ func (i *anchorImport) printPlan(
 
 		if r.Anchor.HasRole(list.RoleIssuer) && r.Anchor.StatusCoverage.Interval == 0 {
 			noHeartbeatCount++
+		} else if r.Anchor.HasRole(list.RoleIssuer) {
+			heartbeatCount++
 		}
 
 		if r.Anchor.HasRole(list.RoleIssuer) && !r.Anchor.StatusCoverage.PositiveSince.IsZero() {
@@ -191,11 +194,17 @@ func (i *anchorImport) printPlan(
 	}
 
 	i.printWarnings(w, plan)
+	if heartbeatCount > 0 {
+		cli.PrintHangingIndent(w, 0,
+			"new issuers with a heartbeat interval: %d; their licences are indeterminate until their connectors run; if an authority will work only in the browser, set its interval to 0 and clear positive",
+			heartbeatCount)
+	}
+
 	if positiveCount > 0 {
 		cli.PrintHangingIndent(
 			w,
 			0,
-			"new issuers with positive coverage: %d; they must run a connector, because all their licences are indeterminate until its first heartbeat; a licence that it has not listed becomes indeterminate one heartbeat interval plus a day from now",
+			"new issuers with positive coverage: %d; a licence that the connector has not listed becomes indeterminate one heartbeat interval plus a day from now",
 			positiveCount,
 		)
 	}
