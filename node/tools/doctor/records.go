@@ -66,7 +66,7 @@ func (r *Report) checkUsageRecords(samples map[string]float64) {
 			"each usage record is stored on only one node, and is lost if that node's disk fails",
 			advice{
 				whoOperator,
-				"Set records.postgres in settings.yaml and publish it (docs/operate/routine.md). Until then, save a backup daily: backups include the records of queries.",
+				"That is enough for a pilot. In production, set records.postgres in settings.yaml and publish it (docs/operate/routine.md). Until then, save a backup daily: backups include the records of queries.",
 			},
 		)
 	}

@@ -41,7 +41,7 @@ func initialSettings(nodeID string, allowedRanges []string) []byte {
 
 # The clients' networks, in addition to the nodes and mirrors themselves. 客户端网段（节点和镜像自身除外）。
 ` + apiSection + `
-# Production needs PostgreSQL for usage records. 生产环境须用 PostgreSQL 保存用证记录。
+# In production, keep usage records in PostgreSQL; a pilot need not. 生产环境应将用证记录存入 PostgreSQL，试点可不配置。
 # records:
 #   postgres: postgres://hutong@db.example/hutong?passfile=/etc/hutong/pgpass
 
