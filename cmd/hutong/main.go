@@ -31,7 +31,7 @@ func main() { os.Exit(cli.Run(newRootCommand(), os.Args[1:], os.Stdin, os.Stdout
 
 func newRootCommand() *cobra.Command {
 	root := cli.Root(slices.Concat(
-		cli.HelpSection("To try it:", trial.DemoCommand()),
+		cli.HelpSection("To try it:", trial.DemoCommand(), trial.PilotCommand()),
 		cli.HelpSection(
 			"For verifiers:",
 			verify.Command(operate.EvidenceCommand()),

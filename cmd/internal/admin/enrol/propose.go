@@ -46,6 +46,14 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 		rowsBySigner[signer] = builder.addSignerRow(signer, stats)
 	}
 
+	for maker, stats := range s.statsBySigner {
+		for sealUser := range stats.sealUsers {
+			row := rowsBySigner[sealUser]
+			row.Needs = append(row.Needs, rowsBySigner[maker])
+			slices.SortFunc(row.Needs, compareRows)
+		}
+	}
+
 	s.proposePositiveCoverage(keyDir.TrustList, rowsBySigner)
 	for _, cert := range s.certificates {
 		isNewCA := cert.IsCA && builder.caRowsByDigest[cert.Digest()] == nil
@@ -219,7 +227,9 @@ func (b *rowBuilder) addSignerRow(signer signerID, stats *signerStats) *Row {
 
 	certPath := b.addRow(row, signer.authority == "")
 	for n := 1; n < len(certPath)-1; n++ {
-		b.ensureCARow(certPath[n]).SampleCount += row.SampleCount
+		caRow := b.ensureCARow(certPath[n])
+		caRow.SampleCount += row.SampleCount
+		row.Needs = append(row.Needs, caRow)
 	}
 
 	isNewIssuer := signer.role == list.RoleIssuer && !row.IsListed

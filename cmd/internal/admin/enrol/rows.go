@@ -34,8 +34,9 @@ type Row struct {
 	IsListed, ChainsToRoot      bool
 	ClaimedAuthority            string // the authority that the samples name
 	SampleCount                 int
-	FirstSignedAt, LastSignedAt trust.Time // when the samples were signed
-	Remarks                     []phrase.Text
+	FirstSignedAt, LastSignedAt trust.Time    // when the samples were signed
+	Remarks                     []phrase.Text // without ChainsToRoot, the first one says so
+	Needs                       []*Row        // the CAs on the certificate's path, and the makers of the signer's seals
 
 	Number int   // the row's position in the spreadsheet that it was read from, counted from 1
 	Err    error // why the row cannot be read or imported

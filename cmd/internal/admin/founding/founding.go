@@ -1,11 +1,11 @@
-// Package founding sets up a federation on one machine for the demo and the soak test. One program
-// plays all roles and passes the files between their key directories, using the same code as the
-// commands. Tests that need no key files use package nodetest instead.
+// Package founding sets up a federation on one machine for a pilot, the demo and the soak test. One
+// program plays all roles and passes the files between their key directories, using the same code as
+// the commands. Tests that need no key files use package nodetest instead.
 //
 // The order is: CreateCoordinator; CreateProvince and AdmitProvince for each province;
 // SignNationalList; DeliverNationalList to each province; InstallBundles and start the nodes; then
-// CreateAuthority, GrantAnchor and PublishTrustList in each province. The package does not start
-// any node.
+// CreateAuthority, GrantAnchor and PublishTrustList in each province. A Pilot takes its own
+// steps. The package does not start any node.
 package founding
 
 import (
@@ -148,10 +148,15 @@ func (p *Province) GrantAnchor(id string, grant province.AnchorGrant) (*list.Anc
 	return p.TrustList.AddAnchor(request, grant, p.protector, p.now())
 }
 
+func (p *Province) signTrustList(lifetimeDays int) error {
+	_, err := p.TrustList.Sign(p.ListKeyFile(0), p.protector, p.now(), lifetimeDays)
+	return err
+}
+
 // PublishTrustList signs the draft of the trust list with the first list key and sends it to the
 // province's cluster.
 func (p *Province) PublishTrustList(ctx context.Context, cluster *localnet.Cluster, lifetimeDays int) error {
-	if _, err := p.TrustList.Sign(p.ListKeyFile(0), p.protector, p.now(), lifetimeDays); err != nil {
+	if err := p.signTrustList(lifetimeDays); err != nil {
 		return err
 	}
 

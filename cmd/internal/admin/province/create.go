@@ -120,6 +120,12 @@ func (p *Province) prepareKeyDir() error {
 	return err
 }
 
+// Validate returns the error that Create would return for the code, the addresses or the authority.
+func (o Options) Validate() error {
+	_, err := o.initialState()
+	return err
+}
+
 func (o Options) initialState() (*State, error) {
 	nameZH, nameEN, ok := identifier.ProvinceName(o.Code)
 	if !ok {

@@ -201,6 +201,12 @@ func (a Addresses) listenAddress(port int) string {
 	return net.JoinHostPort(cmp.Or(a.Listen, bindHost(a.Host)), strconv.Itoa(port))
 }
 
+// ListenAddresses returns the addresses on which the node accepts the cluster's traffic, the
+// federation's traffic and HTTP.
+func (a Addresses) ListenAddresses() []string {
+	return []string{a.clusterListenAddress(), a.listenAddress(a.P2P), a.listenAddress(a.API)}
+}
+
 // clusterListenAddress returns the address on which the node accepts the cluster's traffic.
 func (a Addresses) clusterListenAddress() string {
 	if a.ClusterHost == "" || a.ClusterHost == a.Host {

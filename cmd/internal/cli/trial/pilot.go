@@ -1,0 +1,303 @@
+package trial
+
+import (
+	"bufio"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
+	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/profile"
+	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/clustertls"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+// pilotCommand holds the flags and the state of one run of `hutong pilot`.
+type pilotCommand struct {
+	cmd       *cobra.Command
+	options   founding.PilotOptions
+	rootFiles []string
+	basePort  int
+	terminal  *bufio.Reader // nil if nobody can be asked
+}
+
+// PilotCommand returns `hutong pilot`.
+func PilotCommand() *cobra.Command {
+	c := cli.Command("pilot CODE FOLDER... [--root FILE]", cobra.MinimumNArgs(2),
+		"Found a federation of one province on this machine, and enrol the signers of your samples")
+	c.Long = `CODE is the province's GB/T 2260 code, such as 310000. FOLDER has sealed files from the
+authorities' own stores, and the certificates of their CAs. The command shows every signer, and
+asks which to enrol. It affirms no file.
+
+It creates the province's key directory, which also holds the coordinator's key directory, the
+profiles and the bundle of one node. It then prints how to start the node. See docs/pilot.md.
+
+The command asks for --host, --allow, --enrol and --manual if you omit them. In a script, name
+signers by at least 16 digits of their fingerprints, because their numbers depend on the samples.`
+	cli.ShowKeyFlags(c)
+	p := &pilotCommand{cmd: c}
+	f := c.Flags()
+	f.StringVar(&p.options.Dir, "dir", "pilot", "key directory to create")
+	f.StringArrayVar(&p.rootFiles, "root", nil, "file with a national root certificate; may be repeated")
+	f.String("host", "", "IP address or host name at which the clerks reach this machine")
+	f.String("allow", "", "address ranges from which clients may connect, such as 10.31.0.0/16")
+	f.String("enrol", "",
+		`signers to enrol: numbers, fingerprints or "proposed"; append =CODE or =CODE=NAME to set the authority`)
+	f.String("manual", "",
+		"signers whose authorities manage statuses in the browser, without a connector (default: none)")
+	f.IntVar(&p.basePort, "base-port", province.DefaultBasePort, `base port, as in "hutong province init"`)
+	return cli.SetAction(c, func(args []string) error {
+		if stdin, ok := c.InOrStdin().(*os.File); ok && term.IsTerminal(int(stdin.Fd())) {
+			p.terminal = bufio.NewReader(stdin)
+		}
+
+		p.options.Province.Code = trust.Province(args[0])
+		return p.run(args[1:])
+	})
+}
+
+func (p *pilotCommand) run(folders []string) (err error) {
+	if err := p.readOptions(); err != nil {
+		return err
+	}
+
+	survey, err := p.readSamples(folders)
+	if err != nil {
+		return err
+	}
+
+	protector, err := cli.ReadProtectorForNewKeys(p.cmd)
+	if err != nil {
+		return err
+	}
+
+	pilot, err := founding.BeginPilot(p.options, protector, cli.Now)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, pilot.Close()) }()
+
+	rows, err := p.chooseAnchors(pilot, survey)
+	if err != nil {
+		return err
+	}
+
+	if err := p.cmd.Context().Err(); err != nil {
+		return err
+	}
+
+	keyDir, bundlePassphrase, err := pilot.Finish(rows)
+	if err != nil {
+		return err
+	}
+
+	out, err := describePilot(keyDir, rows)
+	if err != nil {
+		return err
+	}
+
+	return cli.Emit(p.cmd, out, func(w i18n.Printer) { out.print(w, bundlePassphrase) })
+}
+
+// readOptions completes and checks p.options.
+func (p *pilotCommand) readOptions() error {
+	if err := p.options.CheckDir(); err != nil {
+		return err
+	}
+
+	for _, file := range p.rootFiles {
+		roots, err := keydir.ParseFile(file, coordinator.ReadRoots)
+		if err != nil {
+			return err
+		}
+
+		p.options.Roots = append(p.options.Roots, roots...)
+	}
+
+	opts := &p.options.Province
+	hostQuestion := phrase.New("At which address do the clerks reach this machine? It has %s.", localAddresses())
+	err := p.ask("host", hostQuestion, func(answer string) (err error) {
+		opts.NodeAddresses, err = province.LayOutNodes([]string{answer}, p.basePort, 0)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	allowQuestion := phrase.New("From which networks do the clerks and the authorities connect? Example: 10.31.0.0/16")
+	err = p.ask("allow", allowQuestion, func(answer string) error {
+		if opts.AllowedRanges = splitAnswer(answer); len(opts.AllowedRanges) == 0 {
+			return errors.New("specify at least one address range, or no other machine can connect")
+		}
+
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+
+	return cli.AsUsageError(p.options.CheckProvince(), trust.UnknownProvince)
+}
+
+// localAddresses returns the machine's IP addresses that other machines might reach.
+func localAddresses() string {
+	addresses, _ := net.InterfaceAddrs() // they are only a hint
+	var texts []string
+	for _, address := range addresses {
+		if network, ok := address.(*net.IPNet); ok && network.IP.IsGlobalUnicast() {
+			texts = append(texts, network.IP.String())
+		}
+	}
+
+	if len(texts) == 0 {
+		return "127.0.0.1"
+	}
+
+	return strings.Join(texts, ", ")
+}
+
+// ask passes the value of a flag to accept. If the flag is not set, it asks the question on the
+// terminal until accept returns nil.
+func (p *pilotCommand) ask(flagName string, question phrase.Text, accept func(answer string) error) error {
+	if flag := p.cmd.Flag(flagName); flag.Changed {
+		return accept(flag.Value.String())
+	}
+
+	if p.terminal == nil {
+		return fmt.Errorf("standard input is not a terminal, so --%s is required; nothing was created", flagName)
+	}
+
+	w := cli.Stderr(p.cmd)
+	for {
+		cli.PrintIndented(w, 0, "%s", question)
+		fmt.Fprint(w.Out, "> ")
+		answer, err := cli.ReadInterruptibly(p.cmd.Context(), func() (string, error) {
+			return p.terminal.ReadString('\n')
+		})
+		if err != nil {
+			fmt.Fprintln(w.Out)
+			return errors.New("the question was not answered; nothing was created")
+		}
+
+		if err = accept(strings.TrimSpace(answer)); err == nil {
+			return nil
+		}
+
+		cli.PrintIndented(w, 0, "%s", err)
+	}
+}
+
+// splitAnswer splits at spaces and commas, including those of a Chinese keyboard.
+func splitAnswer(answer string) []string {
+	return cli.SplitList(strings.NewReplacer("，", ",", "、", ",", "＝", "=").Replace(answer))
+}
+
+func (p *pilotCommand) readSamples(folders []string) (*enrol.Survey, error) {
+	progress := cli.NewProgress(p.cmd)
+	survey, err := enrol.SurveyFiles(p.cmd.Context(), folders, progress.TrackItems(phrase.New("reading files")))
+	progress.Stop()
+	if err != nil {
+		return nil, err
+	}
+
+	w := cli.PreviewPrinter(p.cmd)
+	w.Printf("files read: %d; licences with a valid signature: %d\n", survey.FileCount, survey.LicenceCount)
+	for _, s := range survey.SkipGroups {
+		cli.PrintHangingIndent(w, 2, "%d skipped, such as %q: %s", s.Files, s.Example, s.Reason)
+	}
+
+	if survey.LicenceCount == 0 {
+		return nil, errors.New(
+			"a pilot needs at least one intact sealed OFD or PDF file; `hutong verify FOLDER` explains what is wrong with each file")
+	}
+
+	return survey, nil
+}
+
+type pilotOutput struct {
+	Dir         string           `json:"dir"`
+	Province    trust.Province   `json:"province"`
+	Console     string           `json:"console"`     // URL
+	Certificate string           `json:"certificate"` // SHA-256 of the node's HTTPS certificate, as browsers show it
+	Authorities []pilotAuthority `json:"authorities"`
+}
+
+type pilotAuthority struct {
+	Code   string `json:"code"`
+	Name   string `json:"name"`
+	Manual bool   `json:"manual"` // it has no heartbeat interval
+}
+
+func describePilot(keyDir *province.Province, rows []*enrol.Row) (*pilotOutput, error) {
+	chain, err := keydir.ParseFile(filepath.Join(keyDir.Dir(), "nodes", "node-1", config.HTTPSCertificateFile),
+		clustertls.ParseCertificates)
+	if err != nil {
+		return nil, err
+	}
+
+	out := &pilotOutput{
+		Dir:         keyDir.Dir(),
+		Province:    keyDir.Code,
+		Console:     keyDir.NodeURLs()[0] + "/console/",
+		Certificate: fmt.Sprintf("%x", sha256.Sum256(chain[0].Raw)),
+	}
+	for _, row := range rows {
+		isListed := slices.ContainsFunc(out.Authorities, func(a pilotAuthority) bool { return a.Code == row.Authority })
+		if isIssuer(row) && !isListed {
+			isManual := row.HeartbeatInterval == 0
+			out.Authorities = append(out.Authorities, pilotAuthority{row.Authority, row.Name, isManual})
+		}
+	}
+
+	return out, nil
+}
+
+func (out *pilotOutput) print(w i18n.Printer, bundlePassphrase string) {
+	w.Printf("\nCreated the key directory %s, with these authorities:\n", out.Dir)
+	var authorities cli.Table
+	for _, a := range out.Authorities {
+		source := phrase.New("needs a connector")
+		if a.Manual {
+			source = phrase.New("managed in the browser")
+		}
+
+		authorities.AddRow("  "+a.Code, source, a.Name)
+	}
+
+	authorities.Print(w)
+	if bundlePassphrase != "" {
+		w.Printf("\npassphrase for the bundle (`node install` asks for this one, not for yours):\n  %s\n",
+			bundlePassphrase)
+	}
+
+	w.Printf("\nNext, start the node as root:\n")
+	w.Printf("  %s\n  %s\n  %s\n", "cd "+out.Dir, "hutong node install node-1.tar", "hutong province publish")
+	w.Printf("\nThen give each person their address and their file:\n")
+	people := cli.Table{NoWrap: true}
+	people.AddField("  clerk", out.Console)
+	people.AddRow("", filepath.Join(founding.PilotProfileDir, founding.PilotClerkProfile))
+	people.AddField("  officer", out.Console+"issue.html")
+	people.AddRow("", filepath.Join(founding.PilotProfileDir, "CODE"+founding.PilotOfficerSuffix+".profile"))
+	people.AddField("  connector", filepath.Join(founding.PilotProfileDir, "CODE.profile"))
+	people.AddField("  operator", out.Console+"operate.html")
+	people.AddRow("", profile.FileName)
+	people.Print(w)
+	w.Printf("\nBrowsers warn about the node's certificate. Continue only if its SHA-256 fingerprint is\n  %s\n",
+		out.Certificate)
+}

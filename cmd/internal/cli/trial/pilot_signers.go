@@ -1,0 +1,268 @@
+package trial
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
+	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/review"
+)
+
+// minFingerprintDigits keeps an attacker from making a certificate with the same prefix.
+const minFingerprintDigits = 16
+
+// A signerMenu holds the rows that the user chooses from: the issuers, then the timestamping
+// services. Seal makers and CAs come with the signers that need them. A row's Number is its
+// position, counted from 1.
+type signerMenu []*enrol.Row
+
+func isIssuer(row *enrol.Row) bool { return slices.Contains(row.Roles, list.RoleIssuer) }
+
+func newSignerMenu(rows []*enrol.Row) (menu signerMenu) {
+	for _, role := range []list.Role{list.RoleIssuer, list.RoleTimestamp} {
+		for _, row := range rows {
+			if slices.Contains(row.Roles, role) {
+				menu = append(menu, row)
+				row.Number = len(menu)
+			}
+		}
+	}
+
+	return menu
+}
+
+// chooseAnchors asks which signers to enrol and on what terms. It returns their rows, followed by
+// the rows that they need.
+func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey) ([]*enrol.Row, error) {
+	proposedRows, err := pilot.Propose(survey)
+	if err != nil {
+		return nil, err
+	}
+
+	w := cli.PreviewPrinter(p.cmd)
+	menu := newSignerMenu(proposedRows)
+	menu.print(w)
+
+	var chosen []*enrol.Row
+	question := phrase.New(
+		`Which signers do you trust? Ask each authority to confirm its fingerprint, then enter their numbers, or "proposed".`)
+	err = p.ask("enrol", question, func(answer string) (err error) {
+		chosen, err = menu.choose(answer)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	rows := withNeededRows(chosen)
+	plan, err := pilot.Admit(rows)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := reportFindings(w, rows, plan); err != nil {
+		return nil, err
+	}
+
+	if p.terminal == nil && !p.cmd.Flags().Changed("manual") {
+		return rows, nil
+	}
+
+	question = phrase.New(
+		"Which of them will manage statuses in the browser instead of connecting a database? Their licences stay valid until an officer revokes them. Enter their numbers, or nothing.")
+	return rows, p.ask("manual", question, func(answer string) error { return menu.markManual(chosen, answer) })
+}
+
+func (m signerMenu) print(w i18n.Printer) {
+	for _, row := range m {
+		w.Printf("\n%d. %s\n", row.Number, i18n.Printable(row.Certificate.DisplayName()))
+		var t cli.Table
+		if !isIssuer(row) {
+			t.AddField("  role", phrase.New("timestamping service"))
+		} else if row.Authority == "" {
+			t.AddField("  credit code", phrase.New("not stated; enter %d=CODE", row.Number))
+		} else {
+			t.AddField("  credit code", row.Authority)
+		}
+
+		kinds := strings.Join(slices.Concat(row.Formats, row.Types), " ")
+		t.AddField("  samples", fmt.Sprintf("%d (%s)", row.SampleCount, kinds))
+		t.AddField("  certified by", i18n.Printable(row.Certificate.IssuerText))
+		t.AddField("  chain", describeChain(row))
+		for _, address := range row.CRLAddresses {
+			if row.ChainsToRoot { // nodes fetch no CRL for a signer that is admitted individually
+				t.AddRow("  CRL", address)
+			}
+		}
+
+		for _, needed := range row.Needs {
+			if slices.Contains(needed.Roles, list.RoleSealMaker) {
+				name := phrase.New("%s", i18n.Printable(needed.Name))
+				t.AddField("  its seal maker", phrase.Join(name, describeChain(needed)))
+			}
+		}
+
+		remarks := row.Remarks
+		if !row.ChainsToRoot {
+			remarks = remarks[1:] // the first one sends the reader to the coordinator
+		}
+
+		for _, remark := range remarks {
+			t.AddField("  caution", remark)
+		}
+
+		if row.HasConsent {
+			t.AddField("  proposed", phrase.New("a CA has certified it as this state organ"))
+		}
+
+		t.Print(w)
+		w.Printf("  %s\n", "SM3 "+row.Certificate.Digest().String())
+	}
+
+	w.Printf("\n")
+}
+
+func describeChain(row *enrol.Row) phrase.Text {
+	if row.ChainsToRoot {
+		return phrase.New("leads to a root that you specified")
+	}
+
+	return phrase.New("NO CHAIN to a root; if you enrol it, no CA vouches for it and no CRL is checked")
+}
+
+// find returns the rows that a number, a prefix of a fingerprint or the word "proposed" names.
+func (m signerMenu) find(name string) ([]*enrol.Row, error) {
+	rows := slices.DeleteFunc(slices.Clone(m), func(row *enrol.Row) bool {
+		switch {
+		case name == "proposed":
+			return !row.HasConsent
+		case len(name) >= minFingerprintDigits:
+			return !strings.HasPrefix(row.Certificate.Digest().String(), strings.ToLower(name))
+		}
+
+		return name != strconv.Itoa(row.Number)
+	})
+	if len(rows) == 0 {
+		return nil, fmt.Errorf("no signer matches %.70q; enter a number from 1 to %d, or at least %d digits of a fingerprint",
+			name, len(m), minFingerprintDigits)
+	}
+
+	return rows, nil
+}
+
+// choose returns copies of the rows that answer names. Each item of answer has the form
+// SIGNER[=CODE[=NAME]], and a later item replaces an earlier one for the same signer.
+func (m signerMenu) choose(answer string) (chosen []*enrol.Row, _ error) {
+	for _, item := range splitAnswer(answer) {
+		signer, authority, _ := strings.Cut(item, "=")
+		code, name, _ := strings.Cut(authority, "=")
+		rows, err := m.find(signer)
+		if err != nil {
+			return nil, err
+		}
+
+		for _, menuRow := range rows {
+			row := *menuRow
+			row.Name = cmp.Or(name, row.Name)
+			if code != "" {
+				row.Authority = strings.ToUpper(code)
+				row.ID = province.ProposeAnchorID(code, row.Certificate)
+			}
+
+			chosen = slices.DeleteFunc(chosen, func(r *enrol.Row) bool { return r.Number == row.Number })
+			chosen = append(chosen, &row)
+		}
+	}
+
+	if !slices.ContainsFunc(chosen, isIssuer) {
+		return nil, errors.New("choose at least one issuing authority")
+	}
+
+	for _, row := range chosen {
+		if isIssuer(row) && (!review.IsCreditCode(row.Authority) || row.Name == "") {
+			return nil, fmt.Errorf("signer %d needs its authority's valid credit code and name; enter %[1]d=CODE=NAME",
+				row.Number)
+		}
+	}
+
+	return chosen, nil
+}
+
+// withNeededRows returns chosen, followed by their seal makers and CAs.
+func withNeededRows(chosen []*enrol.Row) []*enrol.Row {
+	rows := slices.Clone(chosen)
+	for i := 0; i < len(rows); i++ {
+		for _, needed := range rows[i].Needs {
+			if !slices.Contains(rows, needed) {
+				rows = append(rows, needed)
+			}
+		}
+	}
+
+	return rows
+}
+
+// reportFindings prints the warnings about the chosen rows. It fails if a chosen signer cannot
+// be listed. A seal maker or CA that cannot be listed is only reported, because the user has no way
+// to leave it out.
+func reportFindings(w i18n.Printer, rows []*enrol.Row, plan *province.ImportPlan) error {
+	for _, row := range rows {
+		if row.Err != nil && row.Number > 0 {
+			return fmt.Errorf("signer %d cannot be enrolled, so nothing was created; leave it out, and see docs/operate/enrol.md: %w",
+				row.Number, row.Err)
+		}
+
+		if row.Err != nil {
+			cli.PrintHangingIndent(w, 0, "warning: %q is not enrolled, so the files that need it will not be valid: %s",
+				row.Name, row.Err)
+		}
+	}
+
+	for _, result := range plan.Results {
+		for _, warning := range result.Warnings {
+			cli.PrintHangingIndent(w, 0, "warning: %q: %s", result.Anchor.Name, warning)
+		}
+	}
+
+	return nil
+}
+
+// markManual removes the heartbeat interval from all chosen rows of the authorities that answer
+// names. It changes nothing if it fails.
+func (m signerMenu) markManual(chosen []*enrol.Row, answer string) error {
+	isManual := map[string]bool{} // by credit code
+	for _, item := range splitAnswer(answer) {
+		rows, err := m.find(item)
+		if err != nil {
+			return err
+		}
+
+		for _, menuRow := range rows {
+			i := slices.IndexFunc(chosen, func(r *enrol.Row) bool { return r.Number == menuRow.Number && isIssuer(r) })
+			if i < 0 {
+				return fmt.Errorf("signer %d is not one of the authorities that you have chosen", menuRow.Number)
+			}
+
+			isManual[chosen[i].Authority] = true
+		}
+	}
+
+	for _, row := range chosen {
+		if isManual[row.Authority] {
+			row.HeartbeatInterval = 0
+			row.PositiveCoverage = false
+		}
+	}
+
+	return nil
+}
