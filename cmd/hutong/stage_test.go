@@ -42,6 +42,7 @@ type stage struct {
 
 	steps   map[string]func(text string) // for <!-- then: NAME -->, and "sql" for a block of SQL
 	flags   map[string]string            // more flags for the commands that begin with a key
+	answers []string                     // typed in turn at the prompt "> "
 	arrive  func(*person)                // prepares a new person; may be nil
 	install func(*person)                // runs before a machine's first start; may be nil
 }
@@ -214,6 +215,9 @@ func (s *stage) line(who, line, shown string) {
 		switch p := s.person(name); {
 		case command == "kill %1" || command == "systemctl stop hutong":
 			s.stop(p)
+		case strings.HasPrefix(command, "cd "):
+			p.dir = filepath.Join(p.dir, strings.TrimPrefix(command, "cd "))
+			s.offer(p)
 		case command == "systemctl start hutong":
 			s.startService(p)
 		case !strings.HasPrefix(command, "hutong ") ||
@@ -292,7 +296,7 @@ func (s *stage) run(p *person, command string) (string, int) {
 	defer terminal.Close()
 
 	c := s.command(p, command)
-	out := &screen{keyboard: keyboard, passphrase: p.passphrase}
+	out := &screen{keyboard: keyboard, passphrase: p.passphrase, answers: &s.answers}
 	c.Stdin = terminal
 	c.Stdout = out
 	c.Stderr = out
@@ -310,6 +314,7 @@ type screen struct {
 	text       []byte
 	keyboard   *os.File
 	passphrase string
+	answers    *[]string
 }
 
 var passphrasePrompt = regexp.MustCompile(`^(Passphrase for the \w+|Repeat the passphrase): $`)
@@ -323,6 +328,13 @@ func (s *screen) Write(b []byte) (n int, err error) {
 	case s.keyboard == nil:
 	case passphrasePrompt.Match(line):
 		_, err = s.keyboard.WriteString(s.passphrase + "\n")
+	case string(line) == "> " && len(*s.answers) == 0:
+		_, err = s.keyboard.WriteString("\x04") // the end of the input
+	case string(line) == "> ":
+		answer := (*s.answers)[0] + "\n"
+		*s.answers = (*s.answers)[1:]
+		s.text = append(s.text, answer...)
+		_, err = s.keyboard.WriteString(answer)
 	case bytes.HasSuffix(line, []byte("[y/N] ")):
 		s.text = append(s.text, "y\n"...)
 		_, err = s.keyboard.WriteString("y\n")

@@ -3,7 +3,7 @@
 // chosen by the flag -browser.
 //
 // Page.Audit checks a screen for script errors, contrast, width and use by keyboard; with -pictures
-// DIR it also saves a screenshot. Callers have the build tag e2e.
+// DIR it also saves a screenshot. Callers have the build tag e2e or integration.
 package browsertest
 
 import (
@@ -36,9 +36,14 @@ var scratchDir = sync.OnceValue(func() string { return trusttest.Must(os.MkdirTe
 // Main runs the tests, stops the browser and exits. TestMain must call it.
 func Main(m *testing.M) {
 	code := m.Run()
+	Stop()
+	os.Exit(code)
+}
+
+// Stop stops the browser for good. A package with only one browser test calls it instead of Main.
+func Stop() {
 	stopBrowser()
 	_ = os.RemoveAll(scratchDir())
-	os.Exit(code)
 }
 
 // Require calls tier.RequireTool for the chosen browser.

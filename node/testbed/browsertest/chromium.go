@@ -17,7 +17,7 @@ import (
 // protocol tables.
 var discardErrorLog = chromedp.WithErrorf(func(string, ...any) {})
 
-const hostRules = "MAP " + RemoteHost + " 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1"
+const hostRules = "MAP " + RemoteHost + " 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.*"
 
 // sharedChromium starts the shared process at its first call.
 var sharedChromium = sync.OnceValues(func() (context.Context, error) {

@@ -1,0 +1,191 @@
+//go:build integration && linux
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/node/testbed/pkitest"
+	"github.com/hutong-project/hutong/node/testbed/servers"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+// A pilotTest plays docs/pilot.md. The health commission works in the browser and has issued the
+// permit. The police connect their database and have issued the licence.
+type pilotTest struct {
+	*stage
+	database                *servers.Database
+	permitFile, licenceFile string
+	healthCode              string
+}
+
+func TestPilotPage(t *testing.T) {
+	t.Parallel()
+	tier.RequireTool(t, "openssl")
+	browsertest.Require(t)
+	t.Cleanup(browsertest.Stop)
+
+	page := string(trusttest.Must(os.ReadFile(pilotPage)))
+	p := newPilotTest(t, regexp.MustCompile("`(SELECT .*?)`").FindStringSubmatch(page)[1])
+	p.answers = []string{"1 3", "1，2", "1"} // the first answer names no signer, so the question is repeated
+	p.steps = map[string]func(string){
+		"browsers": func(string) { p.affirmAndRevoke() },
+		"table":    func(string) { p.awaitVerdict(p.licenceFile, 0, "VALID\n") },
+		"sql": func(statement string) {
+			p.must(p.database.Exec(t.Context(), statement))
+			p.awaitVerdict(p.licenceFile, 1, "  credential-revoked: …\n")
+		},
+		"restart": func(string) {
+			p.stop(p.person("machine 1"))
+			p.startService(p.person("machine 1"))
+			p.awaitVerdict(p.permitFile, 1, "  credential-revoked: …\n")
+		},
+		"request": func(string) {
+			p.play("Zhejiang", "```sh\nhutong province init 330000 --host 10.33.0.1 --allow 10.33.0.0/16\n```")
+		},
+		"joined": func(string) { p.checkGrownFederation() },
+	}
+
+	// On the stage, a machine's directory stands for /etc/hutong, so the node cannot share the operator's.
+	p.play("workstation", strings.Replace(page, "node-1.tar\n", "node-1.tar # machine 1\n", 1))
+}
+
+func newPilotTest(t *testing.T, query string) *pilotTest {
+	p := &pilotTest{stage: newStage(t), database: servers.StartForTest(t, servers.StartPostgreSQL)}
+	pki := pkitest.New(t, t.TempDir(), pkitest.Options{})
+	police := pki.Issue(pkitest.Profile{Name: "示例市公安局", Code: pki.CreditCode("11", 0)})
+	health := pki.Issue(pkitest.Profile{Name: "示例市卫生健康委员会", Code: pki.CreditCode("11", 1)})
+	licence := pkitest.Licence{Signer: police, Serial: 1}
+	signedAt := trust.TimeOf(time.Now()) - trusttest.Day
+	signature := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: health.Identity, Time: signedAt}}
+	p.put("workstation", "root.pem", trusttest.Must(os.ReadFile(pki.Root.CertificateFile)))
+	p.put("workstation", "samples/ca.cer", pki.CA.Certificate.Raw)
+	p.put("workstation", "samples/licence.ofd", pki.Seal(licence).Zip(t))
+	p.put("workstation", "samples/permit.pdf", pdftest.Seal(t, pdftest.Document(), signature).Data)
+	p.licenceFile = p.newest["samples/licence.ofd"]
+	p.permitFile = p.newest["samples/permit.pdf"]
+	p.healthCode = health.Code
+
+	p.put("authority", "database.url", []byte(p.database.Address))
+	p.put("authority", "licences.sql", []byte(query))
+	p.must(p.database.Exec(t.Context(), fmt.Sprintf(
+		"CREATE TABLE licences (id int, zzbs text, zt text, jzrq text, gxsj timestamptz);"+
+			"INSERT INTO licences VALUES (1, '%s', '正常', '长期', now() - INTERVAL '30' DAY);", pki.Identifier(licence))))
+	return p
+}
+
+func (p *pilotTest) awaitVerdict(file string, exitCode int, shown string) {
+	p.Helper()
+	p.expect(p.person("clerk"), "hutong verify "+file, exitCode, shown)
+}
+
+// affirmAndRevoke follows the page's steps for the clerk and the officer, each in their own browser.
+func (p *pilotTest) affirmAndRevoke() {
+	p.line("clerk", "hutong use clerk.profile", "")
+	p.awaitVerdict(p.licenceFile, 2, "  status-not-reported: …\n") // the police have not connected their database
+
+	console := p.addresses.Replace("https://10.31.0.1:8100/console/")
+	clerk := browsertest.Open(p.T, console)
+	checkPermit := func(result string) {
+		clerk.Navigate(console)
+		clerk.Upload("#files", p.permitFile)
+		clerk.WaitText(".verdict .word", result)
+	}
+
+	officer := browsertest.Open(p.T, console+"issue.html")
+	openPermit := func() {
+		officer.Upload(`input[type=file]:not([webkitdirectory]):not(#signin-file)`, p.permitFile)
+	}
+
+	confirm := func() {
+		officer.Wait(`document.querySelector("#confirm")`)
+		officer.Eval(`document.querySelector("#confirm").click(); document.querySelector("button.final").click()`, nil)
+	}
+
+	checkPermit("无法判定")
+	officer.Upload("#signin-file", p.newest[p.healthCode+"-officer.profile"])
+	openPermit()
+	officer.Press("确认签发")
+	officer.Fill(".date", "长期")
+	confirm()
+	p.awaitVerdict(p.permitFile, 0, "VALID\n")
+	checkPermit("有效")
+
+	officer.Navigate(console + "issue.html")
+	openPermit()
+	officer.Press("吊销、注销或撤销")
+	confirm()
+	officer.WaitText("h1", "已吊销")
+	checkPermit("无效")
+}
+
+// checkGrownFederation checks that the pilot has three voters, and that a second province learns of
+// a revocation from the time when there was only one node.
+func (p *pilotTest) checkGrownFederation() {
+	p.newest["national.json"] = p.path("workstation", "national/national.json")
+	p.line("Zhejiang", "hutong province join national.json", "")
+	p.line("machine Z", "hutong node install node-1.tar", "")
+	p.line("Zhejiang", "hutong province publish", "")
+	p.line("Zhejiang", "hutong use ./hutong.profile", "")
+	p.expect(p.person("Zhejiang"), "hutong verify "+p.permitFile, 1, "  credential-revoked: …\n")
+
+	voter := regexp.MustCompile(`(?m)^310000-\d +(voter|leader) `)
+	if !within(3*time.Minute, func() bool {
+		out, _ := p.run(p.person("workstation"), "hutong status members")
+		return len(voter.FindAllString(out, -1)) == 3
+	}) {
+		p.Fatal("the cluster does not have three voters")
+	}
+}
+
+// BenchmarkPilot times `hutong pilot` and `hutong demo` on the same 100 samples from 20 issuers. The
+// pilot starts no node, so "running" adds the commands after which its node gives verdicts.
+func BenchmarkPilot(b *testing.B) {
+	tier.RequireTool(b, "openssl")
+	pki := pkitest.New(b, b.TempDir(), pkitest.Options{AuthorityCount: 20})
+	samples := filepath.Join(b.TempDir(), "samples")
+	pki.WriteLicences(samples, 5)
+	if err := os.WriteFile(filepath.Join(samples, "ca.cer"), pki.CA.Certificate.Raw, 0o600); err != nil {
+		b.Fatal(err)
+	}
+
+	pilot := fmt.Sprintf(
+		"hutong pilot 310000 %s --root %s --host 127.0.0.1 --allow 127.0.0.0/8 --enrol proposed --base-port %d",
+		samples, pki.Root.CertificateFile, freeBase(b.Fatalf, 1)+1)
+	for _, c := range []struct{ name, script string }{
+		{"demo", "hutong demo " + samples},
+		{"pilot", pilot},
+		{"running", pilot + `
+			hutong province pack --dir pilot --show-passphrase >passphrase
+			hutong node install pilot/node-1.tar --dir node --passphrase-file passphrase
+			hutong node run --dir node --passphrase-file passphrase &
+			trap "kill $!; wait" EXIT
+			cd pilot
+			hutong status --wait 1m
+			hutong province publish`},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			for b.Loop() {
+				shell := exec.Command("sh", "-ec", "umask 077\n"+c.script)
+				shell.Dir = b.TempDir()
+				shell.Env = append(os.Environ(), keyfile.PassphraseEnvVar+"=a passphrase of the benchmark")
+				if out, err := shell.CombinedOutput(); err != nil {
+					b.Fatalf("%v\n%s", err, out)
+				}
+			}
+		})
+	}
+}
