@@ -1,7 +1,9 @@
 package consensus
 
 import (
+	"context"
 	"reflect"
+	"strings"
 
 	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/internal/members"
@@ -88,4 +90,17 @@ func (r *Registry) checkOfficerToken(token, authority string, claimedOfficer sta
 	}
 
 	return nil
+}
+
+// submitterOf returns the owner of the access token in ctx, or the zero value. The leader looks the
+// owner up itself, so a forwarding node cannot choose the name.
+func (r *Registry) submitterOf(ctx context.Context) state.Submitter {
+	token := accessTokenOf(ctx)
+	if token == "" || r.cfg.OfficerOf == nil {
+		return state.Submitter{}
+	}
+
+	// No node could decode a command with invalid UTF-8.
+	officer := r.cfg.OfficerOf(token)
+	return state.Submitter{Name: strings.ToValidUTF8(officer.Name, "\uFFFD"), IsMachine: officer.IsMachine}
 }

@@ -35,9 +35,15 @@ type forwardRequest struct {
 type accessTokenKey struct{}
 
 // WithAccessToken returns a context that carries the client's access token. Forwarded requests
-// present it to the leader.
+// present it to the leader, which records its owner as the submitter of a status change.
 func WithAccessToken(ctx context.Context, token string) context.Context {
 	return context.WithValue(ctx, accessTokenKey{}, token)
+}
+
+// accessTokenOf returns the access token that ctx carries, or "".
+func accessTokenOf(ctx context.Context) string {
+	token, _ := ctx.Value(accessTokenKey{}).(string)
+	return token
 }
 
 type forwardResponse struct {
@@ -198,11 +204,10 @@ func forwardToLeader(
 	}
 
 	ctx = transport.WaitWhileProcessing(ctx) // only ctx limits a write, as it does on the leader itself
-	token, _ := ctx.Value(accessTokenKey{}).(string)
 	resp, err := transport.Invoke[forwardResponse](ctx, link, leaderID, callForward, forwardRequest{
 		SpecNumber:  spec.number,
 		Body:        body,
-		AccessToken: token,
+		AccessToken: accessTokenOf(ctx),
 	})
 	switch _, isRefusal := trust.AsRefusal(err); {
 	case isRefusal:
@@ -252,7 +257,7 @@ func (r *Registry) handleForward(ctx context.Context, _ string, forwardReq forwa
 		return newForwardResponse(state.Reply{}, fmt.Errorf("%w that accepts writes: %w", state.ErrNoLeader, err))
 	}
 
-	return newForwardResponse(spec.execute(ctx, r, req))
+	return newForwardResponse(spec.execute(WithAccessToken(ctx, forwardReq.AccessToken), r, req))
 }
 
 // newForwardResponse encodes the outcome of a request, which forwardToLeader decodes.

@@ -35,7 +35,7 @@ var requestSpecs = []requestSpec{
 		idempotent,
 		verifierHandler((*accept.Verifier).PublishTrustList),
 	),
-	newSpec[accept.BatchRequest](3, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AppendBatch)),
+	newSpec[accept.BatchRequest](3, allowAnyMember, idempotent, appendSignedBatch),
 	newSpec[accept.UpdateRequest](5, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AcceptUpdate)),
 	newSpec[accept.StageLeavesRequest](6, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).StageLeaves)),
 	newSpec[evidence.Proof](8, allowAnyMember, idempotent, verifierHandler((*accept.Verifier).AcceptProof)),
@@ -207,7 +207,13 @@ func managerHandler[Q any](method func(*members.Manager, context.Context, Q) err
 	}
 }
 
+func appendSignedBatch(ctx context.Context, r *Registry, req accept.BatchRequest) (state.Reply, error) {
+	req.Submitter = r.submitterOf(ctx)
+	return verifierHandler((*accept.Verifier).AppendBatch)(ctx, r, req)
+}
+
 func signAndAppendEvents(ctx context.Context, r *Registry, req leader.EventsRequest) (state.Reply, error) {
+	req.Submitter = r.submitterOf(ctx)
 	return r.leader.EventSigner.Append(ctx, req)
 }
 

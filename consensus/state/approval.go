@@ -140,6 +140,11 @@ func (p *province) checkApproval(
 		return func(r Receipt) {
 			proposal.Position = r.Position
 			proposal.setStatus(b, signedBatch.Authority, ProposalRecorded)
+			storeAttributions(b, signedBatch.Digest, Attribution{
+				EventCount: proposal.EventCount,
+				Submitter:  Submitter{Name: proposal.Proposer.Name, IsMachine: proposal.Proposer.IsMachine},
+				Approver:   proposal.Decider,
+			})
 		}, nil
 	}
 

@@ -16,15 +16,21 @@ func (m *Machine) appendBatches(b *store.Batch, cmd *AppendBatches) error {
 		return err
 	}
 
-	for _, rawBatch := range cmd.Batches {
+	for i, rawBatch := range cmd.Batches {
 		signedBatch, err := statuslog.ReadBatch(rawBatch)
 		if err != nil {
 			return err
 		}
 
+		oldLogSize := p.log.tree.Size()
 		receipt, err := p.appendBatch(b, signedBatch, cmd.Now, m.nationalChain.maxSkew())
 		if err != nil {
 			return err
+		}
+
+		if p.log.tree.Size() > oldLogSize { // a repeated batch keeps its first submitter
+			attribution := Attribution{EventCount: receipt.EventCount, Submitter: submitterAt(cmd.Submitters, i)}
+			storeAttributions(b, signedBatch.Digest, attribution)
 		}
 
 		m.receipts = append(m.receipts, receipt)

@@ -71,9 +71,10 @@ type PublishTrustList struct {
 
 // AppendBatches appends batches to this province's log. The leader has verified their signatures.
 type AppendBatches struct {
-	_       struct{} `cbor:",toarray"`
-	Now     trust.Time
-	Batches [][]byte
+	_          struct{} `cbor:",toarray"`
+	Now        trust.Time
+	Batches    [][]byte
+	Submitters []Submitter // one for each batch, or none
 }
 
 // PrepareHead creates the payload of the local province's next head from the current state.

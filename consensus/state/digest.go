@@ -90,6 +90,7 @@ var coverageByTable = [256]digestCoverage{
 	'j': coveredByCommand, // fragments of a command that has no effect yet
 	'u': coveredByCommand, // leaves that are saved as unpublished
 	'C': coveredByCommand, // events that a new epoch removed
+	'W': coveredByCommand, // who submitted a batch
 	'A': coveredByCommand,
 	'E': coveredByCommand, // proposals
 	'e': coveredByDecision,

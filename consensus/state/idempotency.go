@@ -31,6 +31,7 @@ type AppendEvents struct {
 	Now         trust.Time
 	SignedBatch []byte
 	Parts       []BatchPart // the requests' shares of the batch's events, in order
+	Submitters  []Submitter // one for each part, or none
 }
 
 // A BatchPart is one request's share of a batch.
@@ -139,7 +140,13 @@ func (m *Machine) appendEvents(b *store.Batch, cmd *AppendEvents) error {
 		return err
 	}
 
-	onAppended(receipt)
+	attributions := make(Attributions, len(cmd.Parts))
+	for i, part := range cmd.Parts {
+		attributions[i] = Attribution{EventCount: part.EventCount, Submitter: submitterAt(cmd.Submitters, i)}
+	}
+
+	storeAttributions(b, signedBatch.Digest, attributions...)
+	onAppended(receipt) // replaces the attributions if the batch is a proposal
 	for _, part := range cmd.Parts {
 		receipt.EventCount = part.EventCount
 		m.receipts = append(m.receipts, receipt)

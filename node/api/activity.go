@@ -11,9 +11,9 @@ type Activity struct {
 	Next uint64 `json:"next,omitzero"`
 }
 
-// An ActivityEntry counts the events of one kind and status in one batch. For a connector, which
-// may send a batch every second, it counts all such events within the page that fall on the same
-// day in Beijing time.
+// An ActivityEntry counts the events of one kind, status and submitter in one batch. For a
+// connector, which may send a batch every second, it counts all such events within the page that
+// fall on the same day in Beijing time.
 type ActivityEntry struct {
 	Recorded trust.Time `json:"recorded"` // when the newest of the counted batches was recorded
 	Position uint64     `json:"position"` // the log position of the newest of the counted batches
@@ -24,6 +24,14 @@ type ActivityEntry struct {
 	Events int `json:"events"`
 	// whether the events correct earlier events
 	Correction bool `json:"correction,omitzero"`
+	// the name in the access token, certificate or account of the officer or program that submitted or
+	// proposed the events; absent if the cluster has no record, as for a batch that it recovered from
+	// another province
+	Submitter string `json:"submitter,omitzero"`
+	// whether the submitter is a program
+	Machine bool `json:"machine,omitzero"`
+	// the name of the second officer, if the events were proposed and approved
+	Approver string `json:"approver,omitzero"`
 	// whether a connector sent the events, rather than an officer or another program
 	Connector bool `json:"connector,omitzero"`
 	// whether the events no longer count

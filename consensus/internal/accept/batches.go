@@ -33,7 +33,11 @@ func (v *Verifier) AppendBatch(ctx context.Context, req BatchRequest) (_ state.R
 			return nil, err
 		}
 
-		return &state.AppendBatches{Now: v.cfg.Now(), Batches: [][]byte{verifiedBatch.Raw()}}, nil
+		return &state.AppendBatches{
+			Now:        v.cfg.Now(),
+			Batches:    [][]byte{verifiedBatch.Raw()},
+			Submitters: []state.Submitter{req.Submitter},
+		}, nil
 	}
 
 	return v.cfg.BacklogLimiter.Do(ctx, backlog.NewSignedWrite(batch), func(ctx context.Context) (state.Reply, error) {

@@ -1,6 +1,7 @@
 package accept
 
 import (
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
@@ -39,6 +40,8 @@ type TrustListRequest struct {
 type BatchRequest struct {
 	_   struct{} `cbor:",toarray"`
 	Raw []byte
+
+	Submitter state.Submitter `cbor:"-"` // set by the leader
 
 	parsedBatch *statuslog.SignedBatch // the parsed form of Raw, if this node has parsed it
 }

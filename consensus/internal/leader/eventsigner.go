@@ -64,6 +64,8 @@ type EventsRequest struct {
 	IdempotencyKey string // optional
 	Events         []statuslog.Event
 	Number         uint64 // if not 0, the events get a batch of their own with this number, or are refused
+
+	Submitter state.Submitter `cbor:"-"` // set by the leader
 }
 
 // Append signs and appends events under an optional idempotency key. Concurrent calls for one
@@ -85,7 +87,7 @@ func (s *EventSigner) Append(ctx context.Context, req EventsRequest) (state.Repl
 		return state.ReplyFromRefusal(trust.Refuse(trust.NotReady, "%s", clockProblem))
 	}
 
-	w := &queuedWrite{events: events, idempotencyKey: idempotencyKey, itemCount: len(events)}
+	w := &queuedWrite{events: events, idempotencyKey: idempotencyKey, submitter: req.Submitter, itemCount: len(events)}
 	for _, e := range events {
 		w.size += 128 + len(e.Reason) + len(e.SourceStatusCode)
 	}
@@ -283,6 +285,7 @@ func (s *EventSigner) appendNumbered(authority string, parts []*batchPart, numbe
 	}
 	for _, p := range parts {
 		command.Parts = append(command.Parts, p.BatchPart)
+		command.Submitters = append(command.Submitters, p.writes[0].submitter)
 		for _, e := range p.writes[0].events {
 			e.Effective = cmp.Or(e.Effective, command.Now)
 			batch.Events = append(batch.Events, e)

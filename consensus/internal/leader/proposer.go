@@ -146,6 +146,7 @@ func (p *Proposer) flushBatches(writes []*queuedWrite) {
 		for _, w := range writes {
 			command.Now = max(command.Now, w.appendCommand.Now)
 			command.Batches = append(command.Batches, w.appendCommand.Batches[0])
+			command.Submitters = append(command.Submitters, w.appendCommand.Submitters[0])
 		}
 
 		reply, err := p.proposeMerged(&command)

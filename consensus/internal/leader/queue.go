@@ -48,6 +48,7 @@ type queuedWrite struct {
 	appendCommand   *state.AppendBatches
 	events          []statuslog.Event
 	idempotencyKey  string
+	submitter       state.Submitter // of the events
 	itemCount, size int
 
 	done  chan struct{} // closed when reply and err are set

@@ -67,6 +67,8 @@ const (
 	tableObjection = 'O'
 	// name → the province settings, or the number of their writes
 	tableSettings = 'S'
+	// digest of a signed batch of the local log → who submitted and approved its events
+	tableAttribution = 'W'
 	// digest of authority, id → proposal for a second officer
 	tableProposal = 'A'
 	// id → events of an open proposal
@@ -204,6 +206,10 @@ func LogRanges(p trust.Province) (ranges [][2][]byte) {
 func BatchPositionKey(p trust.Province, d trust.Digest) []byte {
 	return append(provincePrefix(tableBatch, p), d[:]...)
 }
+
+// AttributionKey returns the key of the names of those who submitted a signed batch of the local
+// log.
+func AttributionKey(d trust.Digest) []byte { return append([]byte{tableAttribution}, d[:]...) }
 
 // MinHeadKey returns the key of the lowest head of a province that may be accepted.
 func MinHeadKey(p trust.Province) []byte { return provincePrefix(tableMinHead, p) }

@@ -66,6 +66,11 @@ func (l *Log) activityOf(
 				return err
 			}
 
+			attributions, err := state.LoadAttributions(tx.StoreReader(), batch.Digest)
+			if err != nil {
+				return err
+			}
+
 			bytesRead += len(leaf.RawBatch)
 			isVoid := l.province.IgnoredLeaves.Reason(leaf.Position) != statuslog.NotIgnored
 			for _, event := range batch.Entries(leaf.Position, leaf.Recorded) {
@@ -73,6 +78,7 @@ func (l *Log) activityOf(
 					continue // a pin only prepares a link, and changes no status
 				}
 
+				attribution := attributions.OfEvent(event.Ref.Index)
 				changes = countEvent(changes, api.ActivityEntry{
 					Recorded:   leaf.Recorded,
 					Position:   leaf.Position,
@@ -80,6 +86,9 @@ func (l *Log) activityOf(
 					Status:     event.Status.String(),
 					Events:     1,
 					Correction: event.Corrects != nil,
+					Submitter:  attribution.Submitter.Name,
+					Machine:    attribution.Submitter.IsMachine,
+					Approver:   attribution.Approver,
 					Connector:  statement.IsFromConnector(event.SourceStatusCode),
 					Void:       isVoid,
 				})

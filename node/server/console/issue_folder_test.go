@@ -464,8 +464,8 @@ func (f *folderTest) connectorEvents(handle int, status string) api.Events {
 func (f *folderTest) showActivity() {
 	trusttest.Must(f.here.Client.PushEvents(f.Context(), f.police.Token, f.connectorEvents(1, "cancelled")))
 	goHome(f.page)
-	wantRow(f.page, f.text("注销（证照）", "Cancel (licences)"), f.text("连接器", "Connector"))
-	f.page.WaitText(".activity tr:last-child", f.text("确认签发（文件）\t4\t人工", "Affirm (files)\t4\tOfficer"))
+	wantRow(f.page, f.text("注销（证照）", "Cancel (licences)"), f.text("police（连接器）", "police (connector)"))
+	f.page.WaitText(".activity tr:last-child", f.text("确认签发（文件）\t4\tli", "Affirm (files)\t4\tli"))
 	f.see("home", "本机关状态正常", "in good standing")
 }
 

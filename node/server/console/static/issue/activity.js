@@ -7,7 +7,13 @@ import { explainError, formatCount, verbOf } from "./labels.js";
 import { callAPI } from "./requests.js";
 import { linkButton, navigate } from "./screen.js";
 
-const headings = [t("时间", "Time"), t("办理", "Change"), t("记录数", "Records"), t("来源", "Made by")];
+const headings = [
+  t("时间", "Time"),
+  t("办理", "Change"),
+  t("记录数", "Records"),
+  t("经办人", "Made by"),
+  t("复核人", "Approved by"),
+];
 
 const targetLabels = {
   affirmation: t("文件", "files"),
@@ -16,7 +22,16 @@ const targetLabels = {
   certificate: t("证书", "certificates"),
 };
 
-function activityRow({ recorded, position, kind, status, correction, events, connector, void: isVoid }) {
+function describeSubmitter({ submitter, machine, connector }) {
+  if (connector) {
+    return submitter ? t(`${submitter}（连接器）`, `${submitter} (connector)`) : t("连接器", "Connector");
+  }
+
+  return machine ? t(`${submitter}（程序）`, `${submitter} (program)`) : submitter ?? t("未记录", "Not recorded");
+}
+
+function activityRow(change) {
+  const { recorded, position, kind, status, correction, events, approver, void: isVoid } = change;
   const targetLabel = targetLabels[kind] ?? t("证照", "licences");
 
   // The log does not tell a reinstatement from a licence's first report or its renewal.
@@ -26,7 +41,8 @@ function activityRow({ recorded, position, kind, status, correction, events, con
     linkButton(formatDayAndTime(recorded), () => navigate("progress", position)),
     [t(`${verb}（${targetLabel}）`, `${verb} (${targetLabel})`), isVoid && t("，不再被采信", ", no longer trusted")],
     formatCount(events),
-    connector ? t("连接器", "Connector") : t("人工或接口", "Officer or API"),
+    describeSubmitter(change),
+    approver ? [h("span.phone-only.muted", headings[4], " "), approver] : h("span.workstation-only.muted", "–"),
   ];
 }
 
@@ -52,6 +68,6 @@ export function recentActivity() {
   }
 
   loadPage([]);
-  const note = t("节点不保存姓名和文件名", "Nodes do not store holder names or file names");
+  const note = t("节点不保存持证人姓名和文件名", "Nodes do not store holder names or file names");
   return h("div.activity", sheet(t("最近办理", "Recent activity"), note, body));
 }
