@@ -26,6 +26,9 @@ type Country struct {
 	Level    Level          `json:"level"`    // LevelUnknown, or else the highest level in Due
 	Headline Sentence       `json:"headline"`
 	Summary  Sentence       `json:"summary"` // the line below the headline
+	// what the node has checked and what it cannot know; present if there are several members and
+	// nothing needs attention today
+	Scope Sentence `json:"scope,omitzero"`
 	// the national list in force; absent until the node has accepted one
 	National *CountryList `json:"nationalList,omitzero"`
 	Due      []DueAction  `json:"due"`     // the actions that are due, most urgent first

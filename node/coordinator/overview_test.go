@@ -156,5 +156,10 @@ func TestWhatIsDue(t *testing.T) {
 		if got := strings.Join(due, ", "); got != c.want || state.Level != c.level {
 			t.Errorf("%s: got %s with %q, want %s with %q", name, state.Level, got, c.level, c.want)
 		}
+
+		looksWell := c.level == api.LevelOK || c.level == api.LevelNotice
+		if statesLimits := strings.Contains(state.Scope.EN, "cannot tell"); statesLimits != looksWell {
+			t.Errorf("%s: scope = %q; want what the node cannot know: %v", name, state.Scope.EN, looksWell)
+		}
 	}
 }

@@ -54,11 +54,16 @@ func (c Config) BuildCountryOverview(view *registry.View, now trust.Time) api.Co
 	}
 
 	out.Level = api.LevelOK
-	out.Headline = i18n.Sentence("All is well; nothing is due")
+	out.Headline = i18n.Sentence("This node has found no problem; nothing is due")
 	out.Summary = summariseCountry(&out)
 	if len(out.Due) > 0 {
 		out.Level = out.Due[0].Level
 		out.Headline = out.Due[0].Title
+	}
+
+	// Members send no reports, so a link that is broken between two other members is invisible here.
+	if levelRank(out.Level) <= levelRank(api.LevelNotice) && len(members) > 1 {
+		out.Scope = i18n.Sentence("This node checked the lists and heads that it has received. It cannot tell whether the other members receive each other's data; each member's operator sees that in `hutong doctor`.")
 	}
 
 	if isUnreliable {

@@ -114,6 +114,9 @@ func printCountry(w i18n.Printer, country api.Country) {
 
 	t.Print(w)
 	w.Printf("\nNational list %d is valid until %s.\n", country.National.Sequence, country.National.NextUpdate)
+	if country.Scope != (api.Sentence{}) {
+		cli.PrintIndented(w, 0, "%s", displayText(w, country.Scope))
+	}
 }
 
 var labelsByLevel = map[api.Level]phrase.Text{
