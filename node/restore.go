@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"os"
 	"path/filepath"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -21,13 +22,14 @@ import (
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // Restore rebuilds the data directory of a stopped node from a backup. It needs only the storage
-// keys. It keeps the node's usage records and adds those in the backup. It reads backupFile twice
-// from the beginning.
+// keys. It keeps the node's counts of checks and its usage records, and adds the records in the
+// backup. It reads backupFile twice from the beginning.
 func Restore(
 	cfg *config.Config,
 	backupFile io.ReadSeeker,
@@ -46,6 +48,12 @@ func Restore(
 	label, err := repair.Restore(registryCfg, backupFile, opts)
 	if err != nil {
 		return label, err
+	}
+
+	oldCountsFile := filepath.Join(cfg.DataDir+datadir.BeforeRestoreSuffix, operate.CheckCountsFileName)
+	err = os.Rename(oldCountsFile, filepath.Join(cfg.DataDir, operate.CheckCountsFileName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warn("discarding the stored counts of checks", "path", oldCountsFile, "error", err)
 	}
 
 	recordsCfg := records.Config{

@@ -79,6 +79,6 @@ func (h *Handler) queryHomeProvince(
 		Printed: codePattern.Kind != pattern.Live,
 	}
 	v := verdict.JudgeHomeAnswer(view, verdict.Input{Request: req, Now: h.Now()}, homeAnswer, &q, &answer)
-	h.Metrics.ObserveVerdict(v.Result, "code", time.Since(start))
+	h.Metrics.ObserveVerdict(v, "code", time.Since(start), false)
 	return v, nil
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"image"
 	"image/png"
+	"slices"
 	"strings"
 	"testing"
 
@@ -311,8 +312,16 @@ func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
 	for want, code := range map[verdict.Result]string{verdict.Invalid: c.revoked, verdict.NotRead: "6901234567892"} {
 		counterPaste(p, code)
 		p.WaitText(".verdict", "打印回执")
+		var checksBefore, checksAfter []string
+		const checkCounters = `fetch("/metrics").then(async (r) => (await r.text()).match(/^hutong_verdicts_total.*/gm))`
+		p.Eval(checkCounters, &checksBefore)
 		p.SendKeys(kb.F8)
 		p.WaitText(".receipt", "3 号窗口")
+		p.Eval(checkCounters, &checksAfter)
+		if len(checksBefore) == 0 || !slices.Equal(checksAfter, checksBefore) {
+			t.Errorf("printing a receipt changed the counts of checks from %q to %q", checksBefore, checksAfter)
+		}
+
 		p.Wait(`document.querySelector(".receipt img").naturalWidth`)
 		p.Audit("receipt-" + string(want))
 		if browsertest.RunningIn(browsertest.Chromium) { // the others cannot be made to print

@@ -22,8 +22,8 @@ const maxSamples = int(24 * time.Hour / sampleInterval)
 // A Sample summarizes one interval.
 type Sample struct {
 	From     trust.Time `json:"from"`
-	Seconds  int64      `json:"seconds"` // length of the interval; at least 1
-	Verdicts uint64     `json:"verdicts"`
+	Seconds  int64      `json:"seconds"`  // length of the interval; at least 1
+	Verdicts uint64     `json:"verdicts"` // number of checks
 	// VerdictMicros is the upper bound of the histogram bucket that contains the 99th percentile of
 	// verdict times.
 	VerdictMicros int64 `json:"verdictMicros,omitzero"`
@@ -82,7 +82,7 @@ func (h *metricsHistory) Samples() []Sample {
 type metricsReading struct {
 	takenAt                                trust.Time
 	verdictDurations, publicationDurations histogram
-	diskFree                               uint64
+	checkCount, diskFree                   uint64
 }
 
 func (h *metricsHistory) readMetrics() metricsReading {
@@ -95,6 +95,12 @@ func (h *metricsHistory) readMetrics() metricsReading {
 	for _, f := range families {
 		if f.GetName() == "hutong_disk_free_bytes" {
 			r.diskFree = uint64(f.Metric[0].GetGauge().GetValue())
+		}
+
+		if f.GetName() == "hutong_verdicts_total" {
+			for _, m := range f.Metric {
+				r.checkCount += uint64(m.GetCounter().GetValue())
+			}
 		}
 
 		if merged := histograms[f.GetName()]; merged != nil {
@@ -115,7 +121,7 @@ func (r metricsReading) sampleSince(old metricsReading) Sample {
 	return Sample{
 		From:          old.takenAt,
 		Seconds:       max(1, int64(r.takenAt-old.takenAt)),
-		Verdicts:      r.verdictDurations.count - old.verdictDurations.count,
+		Verdicts:      r.checkCount - old.checkCount,
 		DiskFree:      r.diskFree,
 		VerdictMicros: r.verdictDurations.p99Since(old.verdictDurations),
 		PublishMicros: r.publicationDurations.p99Since(old.publicationDurations),

@@ -15,10 +15,12 @@ func TestSamples(t *testing.T) {
 		Name:    "hutong_verdict_seconds",
 		Buckets: []float64{1, 2, 4},
 	})
-	metrics.MustRegister(seconds)
+	checks := prometheus.NewCounter(prometheus.CounterOpts{Name: "hutong_verdicts_total"})
+	metrics.MustRegister(seconds, checks)
 	h := newMetricsHistory(metrics, time.Now)
 	for range 2 * maxSamples {
 		seconds.Observe(3)
+		checks.Inc()
 		h.takeSample()
 	}
 
@@ -27,6 +29,7 @@ func TestSamples(t *testing.T) {
 	}
 
 	seconds.Observe(3)
+	checks.Add(100)
 	all := h.Samples()
 	last := all[len(all)-1]
 	if len(all) != maxSamples+1 || last.Verdicts != 100 || last.VerdictMicros != 2e6 || last.PublishMicros != 0 {

@@ -22,6 +22,8 @@ type Reports struct {
 	Now     trust.Time `json:"now"`
 	Nodes   []Report   `json:"nodes"`
 	Missing []string   `json:"missing"` // ids of the members that did not respond
+	// the sum of the checks of the members in Nodes
+	Checks api.CheckStatistics `json:"checks"`
 }
 
 // A Report holds what only the member itself knows.
@@ -32,6 +34,8 @@ type Report struct {
 	Backup    BackupState         `json:"backup"`
 	Deadlines []api.DeadlineState `json:"deadlines,omitzero"`
 	Samples   []Sample            `json:"samples"` // oldest first; at most 24 hours
+	// when the member began to count checks; a new or replaced data directory starts from zero
+	CountingSince trust.Time `json:"countingSince"`
 }
 
 // A BackupLink allows one backup to be downloaded without a token. It is valid for a minute.

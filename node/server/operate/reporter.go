@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/base/release"
 	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/route"
 )
 
 // The calls between the nodes.
@@ -45,12 +46,14 @@ type ReporterConfig struct {
 	Deadlines    func() []expiry.Deadline // every deadline that the node depends on
 }
 
-// A Reporter keeps what only this node knows: its backups, its recent metrics and the statuses in
-// doubt. It implements ClusterReporter and BackupProvider. The zero value is ready for Feature.
+// A Reporter keeps what only this node knows: its backups, its recent metrics, its checks per day
+// and the statuses in doubt. It implements ClusterReporter and BackupProvider. The zero value is
+// ready for Feature.
 type Reporter struct {
 	cfg                 ReporterConfig
 	host                *feature.Host
 	history             *metricsHistory
+	checkHistory        *checkHistory
 	backupWriter        *backupWriter
 	tickets             ticketStore
 	publicationDuration prometheus.Histogram
@@ -63,13 +66,24 @@ func (r *Reporter) Feature(cfg ReporterConfig) feature.Feature {
 	return feature.Feature{
 		Step: "setting up the reports",
 		Open: r.open,
+		Routes: func(s *route.Shared) []route.Route {
+			if r.checkHistory != nil { // nil if the routes are only being described
+				r.checkHistory.SetMetrics(s.Metrics)
+			}
+
+			return nil
+		},
 		Calls: []feature.CallHandler{
 			feature.NewCallHandler(callNodeReport, r.handleReport),
 			feature.NewCallHandler(callRedeemTicket, r.handleRedeemTicket),
 			feature.NewCallHandler(callBackupSent, r.handleBackupSent),
 		},
 		Run: func(ctx context.Context) error {
-			return feature.RunAll(ctx, r.history.Run, r.measurePublications, r.doubtMonitor.run)
+			return feature.RunAll(ctx, r.history.Run, r.checkHistory.Run, r.measurePublications, r.doubtMonitor.run)
+		},
+		Close: func() error {
+			r.checkHistory.Save()
+			return nil
 		},
 	}
 }
@@ -78,6 +92,7 @@ func (r *Reporter) open(host *feature.Host) error {
 	factory := promauto.With(host.Metrics)
 	r.host = host
 	r.history = newMetricsHistory(host.Metrics, host.Clock)
+	r.checkHistory = openCheckHistory(filepath.Join(host.Config.DataDir, CheckCountsFileName), host.Clock, host.Log)
 	r.backupWriter = newBackupWriter(
 		filepath.Join(host.Config.DataDir, "last-backup.json"),
 		r.writeRegistryBackup,
@@ -150,7 +165,9 @@ func (r *Reporter) DoubtWarnings() []string { return r.doubtMonitor.warnings() }
 // Reports asks all members at once. This node's report comes first, and the others follow in the
 // order of the members.
 func (r *Reporter) Reports(ctx context.Context) Reports {
-	reports := Reports{Now: r.host.Now(), Nodes: []Report{r.localReport()}, Missing: []string{}}
+	local := r.localReport()
+	reports := Reports{Now: r.host.Now(), Nodes: []Report{local.Report}, Missing: []string{}}
+	checkCounts := []dailyCounts{local.CheckCounts}
 	memberIDs := r.host.Members.OtherMembers()
 	responses := map[string][]byte{}
 	feature.CallAllMembers(ctx, r.host.Members, callNodeReport, true, func(id string, response []byte, err error) {
@@ -160,15 +177,24 @@ func (r *Reporter) Reports(ctx context.Context) Reports {
 	})
 
 	for _, id := range memberIDs {
-		var report Report
-		if json.Unmarshal(responses[id], &report) == nil {
-			reports.Nodes = append(reports.Nodes, report)
-		} else {
+		var report memberReport
+		if err := json.Unmarshal(responses[id], &report); err != nil {
 			reports.Missing = append(reports.Missing, id)
+			continue
 		}
+
+		reports.Nodes = append(reports.Nodes, report.Report)
+		checkCounts = append(checkCounts, report.CheckCounts)
 	}
 
+	reports.Checks = summarizeChecks(checkCounts, r.host.Clock())
 	return reports
+}
+
+// A memberReport is the response to callNodeReport.
+type memberReport struct {
+	Report
+	CheckCounts dailyCounts `json:"checkCounts"`
 }
 
 // handleReport responds in JSON, so that nodes of different versions can read each other's reports.
@@ -176,19 +202,21 @@ func (r *Reporter) handleReport(context.Context, bool) ([]byte, error) {
 	return json.Marshal(r.localReport())
 }
 
-func (r *Reporter) localReport() Report {
+func (r *Reporter) localReport() memberReport {
+	checkCounts := r.checkHistory.Counts()
 	report := Report{
-		ID:       r.host.Config.Node,
-		Version:  release.Version,
-		DiskSize: r.diskSize(),
-		Backup:   r.backupWriter.State(),
-		Samples:  r.history.Samples(),
+		ID:            r.host.Config.Node,
+		Version:       release.Version,
+		DiskSize:      r.diskSize(),
+		Backup:        r.backupWriter.State(),
+		Samples:       r.history.Samples(),
+		CountingSince: checkCounts.Since,
 	}
 	if deadlines := r.cfg.Deadlines(); len(deadlines) > 0 {
 		report.Deadlines = deadlineStates(deadlines, r.host.Now())
 	}
 
-	return report
+	return memberReport{Report: report, CheckCounts: checkCounts}
 }
 
 // IssueBackupTicket returns a ticket that names this node. The ticket becomes invalid once

@@ -1,0 +1,119 @@
+//go:build integration
+
+package scenarios_test
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/server/operate"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// TestCheckStatistics sends checks to every route that gives verdicts, on all nodes of a cluster.
+func TestCheckStatistics(t *testing.T) {
+	t.Parallel()
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		p := startPair(t, ctx, 3)
+		nodes := p.Clusters[0].Nodes
+		operator := officer{t, nodes[0], trusttest.Must(nodes[0].AddOperator("engineer"))}
+		localCode := issue(t, p.police, p.police.Claims())
+		foreignCode := issue(t, p.bureau, p.bureau.Claims())
+		for i, check := range []struct {
+			path, body string
+			isFollowUp bool
+		}{
+			{"verify", localCode, false},
+			{"verify/receipt", localCode, true},
+			{"verify/pages/1", localCode, true},
+			{"verify/receipt", foreignCode, false},
+			{"verify/pages/1?receipt=true", foreignCode, false},
+			{"verify/batch", foreignCode + "\nHT1:X\n", false},
+		} {
+			postCheck(t, nodes[i%len(nodes)], check.path, check.body, check.isFollowUp)
+		}
+
+		wantChecks := func(missing []string, want ...api.ProvinceChecks) {
+			t.Helper()
+			var reports operate.Reports
+			operator.until("the expected nodes report", func() bool {
+				return operator.call("cluster/reports", nil, &reports) == "ok" && slices.Equal(reports.Missing, missing)
+			})
+			if !slices.Equal(reports.Checks.Provinces, want) {
+				t.Errorf("checks without %v = %+v, want %+v", missing, reports.Checks.Provinces, want)
+			}
+		}
+
+		local := api.ProvinceChecks{Province: home, Counts: api.ResultCounts{Valid: 1}}
+		unread := api.ProvinceChecks{Counts: api.ResultCounts{NotRead: 1}}
+		foreign := func(count uint64) api.ProvinceChecks {
+			return api.ProvinceChecks{Province: elsewhere, Counts: api.ResultCounts{Valid: count}}
+		}
+		wantChecks(nil, foreign(3), unread, local)
+
+		trusttest.Must(0, nodes[2].Stop())
+		wantChecks([]string{nodes[2].Config.Node}, foreign(2), local)
+
+		trusttest.Must(0, nodes[2].Start())
+		wantChecks(nil, foreign(3), unread, local)
+
+		metrics := string(trusttest.Must(nodes[0].Client.FetchRaw(ctx, "/metrics")))
+		want := `hutong_verdicts_total{province="` + string(home) + `",reason="",result="valid"} 1`
+		if !strings.Contains(metrics, want) {
+			t.Errorf("the metrics do not contain %s", want)
+		}
+	})
+}
+
+func TestCheckStatisticsSurviveARestore(t *testing.T) {
+	t.Parallel()
+	nodetest.RunInBubble(t, func(t *testing.T, ctx context.Context) {
+		n := startPair(t, ctx, 1).here
+		token := trusttest.Must(n.AddOperator("engineer"))
+		var backup bytes.Buffer
+		trusttest.Must(n.Client.Snapshot(ctx, token, &backup))
+		postCheck(t, n, "verify", "HT1:X", false)
+
+		trusttest.Must(0, n.Stop())
+		cfg := trusttest.Must(config.Load(n.ConfigFile))
+		opts := repair.RestoreOptions{Force: true}
+		trusttest.Must(node.Restore(cfg, bytes.NewReader(backup.Bytes()), opts, slog.New(slog.DiscardHandler)))
+		trusttest.Must(0, n.Start())
+
+		var reports operate.Reports
+		officer{t, n, token}.want("ok", "cluster/reports", nil, &reports)
+		want := []api.ProvinceChecks{{Counts: api.ResultCounts{NotRead: 1}}}
+		if !slices.Equal(reports.Checks.Provinces, want) {
+			t.Errorf("checks after a restore = %+v, want %+v", reports.Checks.Provinces, want)
+		}
+	})
+}
+
+func postCheck(t *testing.T, n *nodetest.Node, path, body string, isFollowUp bool) {
+	t.Helper()
+	req := trusttest.Must(http.NewRequest(http.MethodPost, n.URL()+"/v1/"+path, strings.NewReader(body)))
+	req.Close = true
+	req.Header.Set("Content-Type", "text/plain")
+	if isFollowUp {
+		req.Header.Set(api.FollowUpHeader, "true")
+	}
+
+	resp := trusttest.Must(n.HTTP.Do(req))
+	defer resp.Body.Close()
+
+	text := trusttest.Must(io.ReadAll(resp.Body))
+	if resp.StatusCode != http.StatusOK {
+		t.Fatalf("POST /v1/%s = %d: %s", path, resp.StatusCode, text)
+	}
+}
