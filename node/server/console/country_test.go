@@ -50,7 +50,8 @@ func (c *country) testWell(t *testing.T, p *browsertest.Page) {
 		`document.querySelectorAll(".members tbody tr").length === 34 && !document.querySelector(".members .no, .members .open")`,
 	)
 	p.Wait(`document.querySelector(".state .sign.ok")`)
-	countryShows(p, ".nothing", "没有发现")
+	p.WaitText(".state", "本节点无法判断")
+	countryShows(p, ".nothing", "未发现")
 	var ms float64
 	p.Eval("drawnAt", &ms)
 	t.Logf("with an empty cache, the 34 members are drawn %.0f ms after the navigation starts", ms)
@@ -80,7 +81,7 @@ func (c *country) testTypes(t *testing.T, p *browsertest.Page) {
 	if len(rows) != 10 ||
 		rows[0] != "出生医学证明 12 / 34 12" ||
 		rows[6] != "驾驶证 34 / 34 34" ||
-		!strings.Contains(rows[1], "还没有这类证照的代码") {
+		!strings.Contains(rows[1], "尚未收录该类证照的代码") {
 		t.Errorf("the ten are %q, want 12 issuers of the first, 34 of the seventh, and no code for the second", rows)
 	}
 
@@ -100,7 +101,7 @@ func (c *country) testFailing(t *testing.T, p *browsertest.Page) {
 	restore()
 	restore = p.Intercept("*/v1/country", 503, `{"detail":"the node starts"}`)
 	countryShows(p, ".notice", "the node starts")
-	countryShows(p, ".nothing", "没有发现")
+	countryShows(p, ".nothing", "未发现")
 	p.Wait(`!document.querySelector(".state, .members, .tile")`)
 	p.Audit("country-failing")
 	restore()
@@ -121,7 +122,7 @@ func (c *country) testWaiting(t *testing.T, p *browsertest.Page) {
 	}
 
 	sign(0)
-	countryShows(p, ".draft", "第 3 号清单已有 1 个签名，还差 1 个")
+	countryShows(p, ".draft", "第 3 号清单已有 1 个签名，尚需 1 个")
 	p.WaitText(".draft", next.Digest.String())
 	p.WaitText(".draft ul", string(guizhou))
 	p.Audit("country-waiting")
@@ -136,7 +137,7 @@ func (c *country) testFrozen(t *testing.T, p *browsertest.Page) {
 	countryShows(p, ".state", "34 个成员中，33 个持有")
 	countryShows(p, ".todo", "贵州省")
 	p.WaitText(".members tbody tr:first-child", "贵州省")
-	p.WaitText(".members tbody tr:first-child", "第 2 号（不是最新的）")
+	p.WaitText(".members tbody tr:first-child", "第 2 号（非最新）")
 	p.Audit("country-frozen")
 
 	c.NextNational(func(l *national.List) { entry(l, guizhou).Clocks = nil })
@@ -159,7 +160,7 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	countryShows(p, ".warnings", "公安部")
 	p.Audit("country-warning")
 	p.Press("查看变更")
-	p.Press("如果这是盗用密钥的人做的")
+	p.Press("如确认系密钥被盗用所致")
 	p.WaitText(".warnings .code", honest.Digest.String())
 	p.Audit("country-changes")
 
@@ -181,7 +182,7 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	p.WaitText(".members tbody tr:first-child", "广东省")
 	p.Audit("country-compromised")
 	countryGo(p, "member="+string(guangdong))
-	p.WaitText(".sheet", "不利证据")
+	p.WaitText(".sheet", "异常情况及证据")
 	p.Audit("country-compromised-member")
 	p.Press("English")
 	p.WaitText(".sheet", "Evidence against this member")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
@@ -35,7 +36,7 @@ func operateOpen(t *testing.T, clusters ...nodetest.ClusterPlan) (*browsertest.P
 	nodes := browsertest.Start(t, nodetest.Plan{Clusters: clusters}).Nodes()
 	p := browsertest.Open(t, browsertest.URL(nodes[0], "operate.html"), browsertest.PreloadScript(operateEdits))
 	p.SignIn(browsertest.AddToken(t, nodes[0], "engineer", "", nodes[1:clusters[0].NodeCount]...))
-	p.WaitText(".todo", "做一次备份")
+	p.WaitText(".todo", "备份集群数据")
 	return p, nodes
 }
 
@@ -53,8 +54,8 @@ func TestOperateCluster(t *testing.T) {
 		}
 	}
 
-	p.WaitText(".ops", "数字是现在") // all nodes reported
-	p.Press("管理节点和备份")
+	p.WaitText(".checks", "本省 3 个节点") // all nodes reported
+	p.Press("节点与备份管理")
 	operateShows(p, "members-add", "hutong province node add")
 
 	var link struct{ Path string }
@@ -80,7 +81,7 @@ func TestOperateCluster(t *testing.T) {
 	stop(2)
 	p.Wait(
 		`(await ` + operateRefresh +
-			`, document.querySelector("tr.no [data-key^=移除]") && document.body.innerText.includes("领导节点"))`,
+			`, document.querySelector("tr.no [data-key^=移除]") && document.body.innerText.includes("主节点"))`,
 	)
 	remove := func(row string, loseRecords bool) {
 		var id string
@@ -98,17 +99,18 @@ func TestOperateCluster(t *testing.T) {
 	}
 
 	remove("tr:not(.no)", true)
-	operateShows(p, "members-no-quorum", "不过半数")
+	operateShows(p, "members-no-quorum", "不超过半数")
 	remove("tr.no", false)
-	p.Wait(`document.body.innerText.includes("别处没有的用证记录")`)
+	p.Wait(`document.body.innerText.includes("仅保存在该节点上。")`)
 	remove("tr.no", true)
-	operateShows(p, "members-removed", "2 个投票节点中 2 个正常")
+	operateShows(p, "members-removed", "2 个投票节点中，2 个正常")
 
 	p.Eval(`location.hash = ""`, nil)
 	stop(1)
-	operateShows(p, "operate-no-leader", "核验正常，但不能更新证照状态")
+	operateShows(p, "operate-no-leader", "核验服务正常，但无法变更证照状态")
+	p.WaitText(".checks .notice", "其核验量未计入")
 	stop(0)
-	operateShows(p, "operate-unreachable", "读不到节点的现状")
+	operateShows(p, "operate-unreachable", "无法获取节点状态")
 }
 
 func TestOperateStates(t *testing.T) {
@@ -124,8 +126,8 @@ func TestOperateStates(t *testing.T) {
 	province := func(fields string) { edit("/v1/federation", `Object.assign(b.provinces[1], {`+fields+`})`) }
 
 	p.Wait(`(await fetch("/v1/verify", { method: "POST", body: "HT1:X" })).ok`)
-	p.Wait(`(await ` + operateRefresh + `, document.querySelector(".plots").innerText.includes("毫秒"))`)
-	p.Press("管理节点和备份")
+	p.Wait(`(await ` + operateRefresh + `, document.querySelector(".plots").innerText.includes("峰值"))`)
+	p.Press("节点与备份管理")
 	p.Press("下载备份")
 	operateShows(p, "members-single", "MiB")
 	edit("/v1/cluster/reports", `b.nodes[0].backup.sendingBytes = 5 << 20`)
@@ -137,29 +139,29 @@ func TestOperateStates(t *testing.T) {
 	p.WaitText(".pairs", "5.00 MiB")
 	edit("/v1/cluster/reports", "")
 	restore := p.Intercept("*/promote", 409, `{"code":"behind"}`)
-	p.Press("给投票权")
-	operateShows(p, "members-behind", "还没有赶上")
+	p.Press("授予投票权")
+	operateShows(p, "members-behind", "尚未完成数据同步")
 	restore()
 	edit("/v1/cluster/members", "")
 
 	p.Eval(`location.hash = ""`, nil)
 	edit("/v1/cluster/reports", `b.nodes[0].diskBytes = 0; b.nodes[0].deadlines = []`)
-	operateShows(p, "operate-well", "一切正常，没有要处理的事")
+	operateShows(p, "operate-well", "核验服务正常，暂无待办事项")
 	edit(
 		"/v1/cluster/reports",
 		`b.nodes[0].diskBytes *= 6; for (const d of b.nodes[0].deadlines) d.until = new Date(Date.now() + 36 * 3600e3)`,
 	)
 	province(`standing: "stale", ageSeconds: 2820`)
-	operateShows(p, "operate", "今天有 2 件事要处理")
+	operateShows(p, "operate", "今日有 2 项待办")
 	p.WaitText(".todo", "签署新的信任清单")
 	restore = p.Intercept("*/readyz*", 503, "[-] clock: behind\nnot ready\n")
-	operateShows(p, "operate-stopped", "本节点现在不能核验")
+	operateShows(p, "operate-stopped", "本节点目前无法提供核验服务")
 	restore()
 	edit(
 		"/v1/node",
 		`Object.assign(b.provinces[0], { status: "suspended", statusSince: "2026-03-01T04:00:00Z", statusReason: "<b>审计</b>" })`,
 	)
-	operateShows(p, "operate-suspended", "本省已被暂停（2026年3月1日")
+	operateShows(p, "operate-suspended", "本省已被暂停接入（2026年3月1日")
 	p.WaitText(".state", "<b>审计</b>")
 	edit("/v1/node", "")
 
@@ -169,12 +171,12 @@ func TestOperateStates(t *testing.T) {
 	p.WaitText("tbody", "年")
 	for standing, want := range map[string]string{
 		"fresh":        "数据及时",
-		"stale":        "滞后 47 分钟",
-		"expired":      "数据过期",
-		"unavailable":  "从未收到",
+		"stale":        "过时 47 分钟",
+		"expired":      "数据已失效",
+		"unavailable":  "尚无数据",
 		"suspended":    "已暂停",
 		"withdrawn":    "已退出",
-		"equivocating": "声明矛盾",
+		"equivocating": "状态公告矛盾",
 		"diverged":     "日志分叉",
 	} {
 		province(`ageSeconds: 2820, standing: "` + standing + `"`)
@@ -194,6 +196,58 @@ func TestOperateStates(t *testing.T) {
 	p.WaitText("h1", "fresh")
 }
 
+func TestOperateChecks(t *testing.T) {
+	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1})
+	operateShows(p, "operate-first-hour", "尚无核验")
+	p.Wait(`(await fetch("/v1/verify", { method: "POST", body: "not a credential" })).ok`)
+	operateShows(p, "operate-first-check", "没有读到证照 1")
+	p.WaitText(".ranking", "不是证照码")
+
+	p.Eval(`edits["../v1/cluster/reports"] = ({ checks, nodes }) => {
+		nodes[0].countingSince = "2020-01-01T00:00:00Z";
+		checks.days.forEach((day, i) => Object.assign(day.counts, { valid: 100000 * i, invalid: 3000 * i }));
+	}; 0`, nil)
+	operateShows(p, "operate-month", "43,500,000")
+
+	p.Eval(`URL.createObjectURL = (blob) => ((window.exported = blob), "#"); 0`, nil)
+	p.Press("导出 CSV")
+	var csv string
+	p.Eval(`exported.text()`, &csv)
+	wantRows := []string{`"2987001","2900000","87000","0","1"`, `"not-a-credential","1"`, `"未能确定"`, "不含镜像节点"}
+	for _, want := range wantRows {
+		if !strings.Contains(csv, want) {
+			t.Errorf("the export does not contain %s:\n%s", want, csv)
+		}
+	}
+
+	if got := strings.Count(csv, `"日期"`); got != 30 {
+		t.Errorf("the export has %d days, want 30", got)
+	}
+}
+
+// An authority with several certificates is one authority.
+func TestOperateAuthorities(t *testing.T) {
+	authorities := []trusttest.AuthorityConfig{
+		{ID: "police", Types: []string{"licence"}},
+		{ID: "health", Types: []string{"licence"}},
+	}
+	cluster := nodetest.ClusterPlan{Province: "440000", Authorities: authorities}
+	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{cluster}})
+	province := f.Provinces["440000"]
+	policeCode := province.Authorities[0].Code
+	province.AddAuthority(trusttest.AuthorityConfig{ID: "police-2", Code: policeCode, Types: []string{"licence"}})
+	trusttest.Must(0, f.Publish(t.Context(), province.DraftList()))
+	p := browsertest.Open(t, browsertest.URL(f.Nodes()[0], "operate.html"))
+	p.SignIn(browsertest.AddToken(t, f.Nodes()[0], "engineer", ""))
+	p.WaitText(".local dd", "3 个") // the test bed's CA is also an authority
+	p.Eval(`location.hash = "province=440000"`, nil)
+	operateShows(p, "province-local", "签发机关（3 个）")
+	p.WaitText(".anchors summary", "4 个")
+	p.Fill(".find input", province.Authorities[1].Code)
+	p.Wait(`document.querySelectorAll(".authorities tbody tr").length === 1`)
+	p.WaitText(".authorities", province.Authorities[1].Code)
+}
+
 func TestOperateCRLs(t *testing.T) {
 	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1})
 	p.Eval(
@@ -201,8 +255,8 @@ func TestOperateCRLs(t *testing.T) {
 		addresses: [{ address: "ldap://ca.example/cn=crl1,c=cn", error: "the server has no such entry" }] }); 0`,
 		nil,
 	)
-	operateShows(p, "operate-crl-task", "1 份获取不到")
-	p.Press("查看各地址")
+	operateShows(p, "operate-crl-task", "1 份获取异常")
+	p.Press("共 1 份")
 	operateShows(p, "crls", "no such entry")
 	p.Eval(`edits["../v1/crls/fetch"] = (body) => (window.fetchedBy = body.leader); 0`, nil)
 	p.Press("立即获取")
@@ -216,13 +270,14 @@ func TestOperateMirrors(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	operateShows(p, "operate-mirror-new", "从未报告")
+	operateShows(p, "operate-mirror-new", "从未上报")
 	p.Eval(
 		`edits["../v1/node"] = (body) => body.mirrors.push({ name: "foshan", region: "440600", health: "current", lagSeconds: 0 },
 		{ name: "zhuhai", region: "440400", health: "behind", lagSeconds: 420 },
 		{ name: "shantou", region: "440500", health: "silent", lastContact: "2026-01-01T00:00:00Z" }); 0`,
 		nil,
 	)
-	operateShows(p, "operate-mirrors", "2 个镜像节点需要检查")
-	p.WaitText(".ops", "4 个中 1 个数据及时")
+	operateShows(p, "operate-mirrors", "2 个镜像节点异常")
+	p.WaitText("#main", "共 4 个，其中 1 个数据及时")
+	p.WaitText(".checks", "不含 4 个镜像节点")
 }

@@ -81,7 +81,7 @@ func TestUnderAPath(t *testing.T) {
 	p.Press("统一身份认证")
 	p.WaitText("dd", "王芳")
 	open("operate.html")
-	p.WaitText(".todo", "做一次备份")
+	p.WaitText(".todo", "备份集群数据")
 	p.Wait(fmt.Sprintf(`(await import("./lib/api.js")).nodeAddress === %q`, base))
 	open("signin.html")
 	p.Press("退出登录")

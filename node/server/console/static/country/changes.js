@@ -1,21 +1,21 @@
 // Shows the changes that members have made to their trust lists, and warns about suspicious ones.
 
-import { formatCount, headline, sheet } from "../lib/dashboard.js";
+import { createPanel, emptyMessage, formatCount, headline, muted, sheet } from "../lib/dashboard.js";
 import { h, notice, statusIcon } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
 import { formatDayAndTime, t } from "../lib/text.js";
-import { createPanel, emptyMessage, fetchJSON, localizedText, memberLink, muted } from "./components.js";
+import { fetchJSON, localizedText, memberLink } from "./components.js";
 import { historySheet } from "./history.js";
 
 const rollbackInstructions = (previousHead) =>
   previousHead &&
   h(
     "details",
-    h("summary", t("如果这是盗用密钥的人做的", "If this change was made with a stolen key")),
+    h("summary", t("如确认系密钥被盗用所致", "If this change was made with a stolen key")),
     h(
       "p",
       t(
-        `把该成员的数据退回到 ${formatDayAndTime(previousHead.issued)} 的声明，此后的全部作废。在 hutong national compromised 后加上：`,
+        `可将该成员的数据回退至其状态公告（发布时间：${formatDayAndTime(previousHead.issued)}），此后的数据全部作废。运行 hutong national compromised 时，请加上以下参数：`,
         `Roll back to the head that the member signed at this time: ${formatDayAndTime(previousHead.issued)}. All later data is discarded. To do so, pass this flag to hutong national compromised:`
       )
     ),
@@ -35,7 +35,7 @@ const warningRow = (warning, isBrief) =>
         "p",
         localizedText(warning.text),
         warning.more &&
-          t(`（同类另有 ${formatCount(warning.more)} 条）`, ` (and ${formatCount(warning.more)} more of this kind)`)
+          t(`（另有同类告警 ${formatCount(warning.more)} 条）`, ` (and ${formatCount(warning.more)} more of this kind)`)
       ),
       !isBrief && rollbackInstructions(warning.before)
     )
@@ -53,31 +53,31 @@ export function warningSheet({ warnings, behind }, limit) {
   const unexaminedNames = behind?.map(provinceName).join(t("、", ", "));
   return sheet(
     t("可疑变更", "Suspicious changes"),
-    limit ? h("a", { href: "#changes" }, linkText) : muted(t("警告不改变核验结果", "warnings do not affect verdicts")),
+    limit ? h("a", { href: "#changes" }, linkText) : muted(t("告警不影响核验结果", "warnings do not affect verdicts")),
     unexaminedNames &&
       notice(
         "open",
         t(
-          `本节点还没有检查完这些成员的最新数据，警告可能不全：${unexaminedNames}`,
+          `以下成员的最新数据尚未检查完毕，告警可能不完整：${unexaminedNames}`,
           `Some warnings may be missing, because this node has not yet examined the latest data from ${unexaminedNames}.`
         )
       ),
     warnings.length > 0
       ? h("ol.story.warnings", warnings.slice(0, limit).map((warning) => warningRow(warning, limit)))
-      : emptyMessage(t("最近 7 天没有发现。", "None found in the last 7 days."))
+      : emptyMessage(t("近 7 天未发现可疑变更。", "None found in the last 7 days."))
   );
 }
 
 export function changesScreen() {
   const changesPanel = createPanel(
-    t("变更", "the changes"),
+    t("清单变更", "the changes"),
     () => fetchJSON("country/changes"),
     (changes) => [
       headline(
         changes.warnings.length > 0 || changes.behind ? "open" : "ok",
         localizedText(changes.summary),
         t(
-          "这里只有每个成员最近的几次变更。点成员的名字可以看到全部。",
+          "本页仅显示各成员最近几次变更，点击成员名称可查看全部记录。",
           "Only the most recent changes are shown. Click a member's name to see all of its changes."
         )
       ),

@@ -1,10 +1,10 @@
 // The history of trust lists: a table for each list, with a row for each authority. The node
 // decides the order, what is dangerous and what is a detail.
 
-import { formatCount, sheet, tableHeader } from "../lib/dashboard.js";
+import { emptyMessage, formatCount, muted, sheet, tableHeader } from "../lib/dashboard.js";
 import { h, statusIcon } from "../lib/dom.js";
 import { formatDayAndTime, t } from "../lib/text.js";
-import { emptyMessage, localizedText, memberLink, muted } from "./components.js";
+import { localizedText, memberLink } from "./components.js";
 
 // Any additional rows are collapsed unless they are dangerous.
 const maxVisibleRoutineRows = 10;
@@ -44,7 +44,7 @@ function changesCell({ changes }) {
   };
 
   const groups = groupBy(changes, (change) => change.danger && localizedText(change.danger));
-  const heading = (danger) => h("p.danger", statusIcon("no", t("危险", "Dangerous")), " ", danger);
+  const heading = (danger) => h("p.danger", statusIcon("no", t("高风险", "Dangerous")), " ", danger);
 
   return h("td", groups.map(([danger, items]) => h("div", danger && heading(danger), items.map(renderChange))));
 }
@@ -65,7 +65,7 @@ function typesCell({ types, moreTypes }) {
 const changesTable = (rows) =>
   h(
     "table.stack.changes",
-    tableHeader(t("机关", "Authority"), t("变更内容", "What changed"), t("证照类型", "Types")),
+    tableHeader(t("签发机关", "Authority"), t("变更内容", "What changed"), t("证照类型", "Types")),
     h("tbody", rows.map((row) => h(isDangerous(row) ? "tr.no" : "tr", nameCell(row), changesCell(row), typesCell(row))))
   );
 
@@ -76,14 +76,14 @@ function detailsTable(rows) {
 
   return h(
     "table.stack",
-    tableHeader(t("机关", "Authority"), t("技术细节", "Details")),
+    tableHeader(t("签发机关", "Authority"), t("技术细节", "Details")),
     h("tbody", rows.map((row) => h("tr", nameCell(row), cell(row))))
   );
 }
 
 function omittedNote({ omitted, province }, isBrief) {
   const counts = [
-    [omitted.dangerous, t("危险变更", "dangerous changes")],
+    [omitted.dangerous, t("高风险变更", "dangerous changes")],
     [omitted.routine, t("常规变更", "routine changes")],
     [omitted.details, t("技术细节", "details")],
   ]
@@ -95,7 +95,7 @@ function omittedNote({ omitted, province }, isBrief) {
     t(`未显示：${counts.join("、")}。`, `Not shown: ${counts.join(", ")}. `),
     isBrief
       ? h("a", { href: `#member=${province}` }, t("查看该成员的全部变更", "See all changes by this member"))
-      : t("变更太多，本节点只作了计数。", "There are too many changes to list, so this node has only counted them.")
+      : t("变更数量过多，本节点仅记录了数量。", "There are too many changes to list, so this node has only counted them.")
   );
 }
 
@@ -105,7 +105,7 @@ function renderEntry(entry, isBrief) {
   const visibleCount = rowsWithChanges.filter(isDangerous).length + maxVisibleRoutineRows;
   const collapsedRows = rowsWithChanges.slice(visibleCount);
   const collapsedTitle = t(
-    `另有 ${formatCount(collapsedRows.length)} 个机关，均无危险变更`,
+    `另有 ${formatCount(collapsedRows.length)} 个签发机关，均无高风险变更`,
     `Other authorities, with no dangerous changes: ${formatCount(collapsedRows.length)}`
   );
 
@@ -121,7 +121,7 @@ function renderEntry(entry, isBrief) {
       " ",
       muted(formatDayAndTime(entry.time))
     ),
-    entry.rows.length === 0 && emptyMessage(t("除清单日期外没有变更。", "Only the dates of the list changed.")),
+    entry.rows.length === 0 && emptyMessage(t("仅更新了清单日期。", "Only the dates of the list changed.")),
     rowsWithChanges.length > 0 && changesTable(rowsWithChanges.slice(0, visibleCount)),
     entry.omitted && omittedNote(entry, isBrief),
     collapsedRows.length > 0 && lazyDetails(collapsedTitle, () => changesTable(collapsedRows)),
@@ -136,11 +136,11 @@ function renderEntry(entry, isBrief) {
  */
 export const historySheet = ({ history, dropped }, { isBrief = false } = {}) =>
   sheet(
-    t("信任清单的变更", "Trust list history"),
-    muted(t("最新的在上面", "newest first")),
+    t("信任清单变更记录", "Trust list history"),
+    muted(t("按时间倒序排列", "newest first")),
     history.length > 0
       ? h("ol.history", history.map((entry) => renderEntry(entry, isBrief)))
-      : emptyMessage(t("还没有记录。", "There are no entries yet.")),
+      : emptyMessage(t("暂无记录。", "There are no entries yet.")),
     dropped &&
-      emptyMessage(t(`本节点不再保留更早 ${dropped} 份清单的变更。`, `Older lists whose changes are no longer stored: ${dropped}`))
+      emptyMessage(t(`更早的 ${dropped} 份清单，本节点已不再保留其变更记录。`, `Older lists whose changes are no longer stored: ${dropped}`))
   );

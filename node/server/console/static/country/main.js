@@ -1,5 +1,5 @@
 // The coordinator's page. The fragment selects a screen, which is { element, panels }; see
-// createPanel in components.js. The page is read-only.
+// createPanel in lib/dashboard.js. The page is read-only.
 
 import { $, fill, h } from "../lib/dom.js";
 import { startShell } from "../lib/shell.js";
@@ -10,8 +10,8 @@ import { overviewScreen } from "./overview.js";
 import { typesScreen } from "./types.js";
 
 const screens = [
-  { name: "", title: t("现状", "Overview"), create: overviewScreen },
-  { name: "changes", title: t("变更", "Changes"), create: changesScreen },
+  { name: "", title: t("总览", "Overview"), create: overviewScreen },
+  { name: "changes", title: t("清单变更", "Changes"), create: changesScreen },
   { name: "types", title: t("证照类型", "Types"), create: typesScreen },
 ];
 

@@ -1,12 +1,15 @@
-// The national overview: a headline, the tasks, the lists awaiting signatures, the warnings and the
-// members.
+// The national overview: a headline, key figures, the tasks, the lists awaiting signatures, the
+// members and the warnings.
 
 import { nodeAddress } from "../lib/api.js";
 import {
+  createPanel,
   definitionList,
+  figures,
   formatCount,
   headline,
   linkGrid,
+  muted,
   redraw,
   scrollRegion,
   sheet,
@@ -15,15 +18,7 @@ import {
 import { h, statusIcon } from "../lib/dom.js";
 import { formatDate, formatDayAndTime, formatDuration, t } from "../lib/text.js";
 import { warningSheet } from "./changes.js";
-import {
-  createPanel,
-  fetchJSON,
-  formatListNumber,
-  iconByLevel,
-  localizedText,
-  memberLink,
-  muted,
-} from "./components.js";
+import { fetchJSON, formatListNumber, iconByLevel, localizedText, memberLink } from "./components.js";
 import {
   describeCoverage,
   describeDataAge,
@@ -31,6 +26,9 @@ import {
   describeTrustListExpiry,
   taskSheet,
 } from "./member.js";
+
+// A table of this many members can be read at a glance, so it needs no grid as a summary.
+const maxMembersWithoutGrid = 8;
 
 const needsAttention = (member) => iconByLevel[member.level] !== "ok";
 
@@ -48,16 +46,16 @@ function draftSheet(draft, currentListNumber) {
     h(
       "h2.what",
       t(
-        `第 ${draft.number} 号清单已有 ${draft.signed.length} 个签名，还差 ${draft.missing} 个`,
+        `第 ${draft.number} 号清单已有 ${draft.signed.length} 个签名，尚需 ${draft.missing} 个`,
         `Signatures on list ${draft.number}: ${draft.signed.length} collected, ${draft.missing} more needed`
       )
     ),
     draft.number > currentListNumber + 1 &&
-      h("p", t(`它要等第 ${draft.number - 1} 号先生效。`, `List ${draft.number - 1} must take effect first.`)),
+      h("p", t(`须待第 ${draft.number - 1} 号清单生效后方可生效。`, `List ${draft.number - 1} must take effect first.`)),
     draft.warnings.map((text) => h("p.caution", statusIcon("open"), localizedText(text))),
     h("ul", draft.changes.map((text) => h("li", localizedText(text)))),
     definitionList(
-      [t("起草于", "Drafted"), formatDayAndTime(draft.issued)],
+      [t("起草时间", "Drafted"), formatDayAndTime(draft.issued)],
       [t("已签名的密钥", "Signed by"), renderKeyIDs(draft.signed)],
       [t("未签名的密钥", "Not signed by"), renderKeyIDs(draft.unsigned)],
       [t("摘要", "Digest"), h("span.mono", draft.digest)]
@@ -65,7 +63,7 @@ function draftSheet(draft, currentListNumber) {
     h(
       "p",
       t(
-        "清单只在本节点等待。签名人在自己的电脑上运行下面的命令，以命令显示的变更为准：",
+        "草稿仅保存在本节点。请各签名人在本人的计算机上运行以下命令，变更内容以命令显示的为准：",
         "The draft is stored only on this node. Each signer should run the following command on their own machine, and trust only the changes that the command shows:"
       )
     ),
@@ -80,9 +78,9 @@ function nationalListSheet(list) {
 
   return sheet(
     t("国家清单", "National list"),
-    muted(t("本节点正在使用的", "in force on this node")),
+    muted(t("本节点当前使用的版本", "in force on this node")),
     h(
-      "div.inside",
+      "div.inside.wide-pairs",
       definitionList(
         [t("编号", "Number"), formatListNumber(list.sequence)],
         [
@@ -94,11 +92,11 @@ function nationalListSheet(list) {
             list.contested ? t("，尚未解决", ", unresolved") : t("，已解决", ", resolved"),
           ],
         ],
-        [t("签发", "Issued"), formatDayAndTime(list.issued)],
+        [t("发布时间", "Issued"), formatDayAndTime(list.issued)],
         [t("有效期至", "Expires"), formatDayAndTime(list.nextUpdate)],
         [t("格式版本", "Format version"), list.formatVersion],
         [
-          t("最早到期的根", "First root to expire"),
+          t("最早到期的根证书", "First root to expire"),
           list.roots.length > 0 && [list.roots[0].name, t("，", ", "), formatDate(list.roots[0].until)],
         ],
         [t("摘要", "Digest"), h("span.mono", list.digest)]
@@ -113,7 +111,7 @@ function memberTile(member) {
   }
 
   const href = `#member=${member.province}`;
-  const note = member.issued ? formatDuration(member.ageSeconds) : t("没有数据", "no data");
+  const note = member.issued ? formatDuration(member.ageSeconds) : t("尚无数据", "no data");
   if (!needsAttention(member)) {
     return { href, note, kind: member.local ? "own" : "" };
   }
@@ -130,14 +128,14 @@ function memberTable({ members, now }) {
   const headings = [
     t("成员", "Member"),
     t("状态", "State"),
-    t("持有的国家清单", "National list in use"),
-    t("数据更新于", "Data updated"),
+    t("所用国家清单", "National list in use"),
+    t("数据更新时间", "Data updated"),
     t("格式版本", "Format version"),
     t("签发机关", "Authorities"),
     t("吊销信息", "Revocations"),
     t("心跳超时", "Overdue"),
-    t("证书将到期", "Expiring certificates"),
-    t("信任清单到期", "Trust list expires"),
+    t("证书即将到期", "Expiring certificates"),
+    t("信任清单有效期至", "Trust list expires"),
   ];
   const renderRow = (member) => {
     const valueIfKnown = (value) => (member.trustList ? value : t("未知", "unknown"));
@@ -165,41 +163,56 @@ function memberTable({ members, now }) {
     ...members.filter((member) => !needsAttention(member)),
   ].map(renderRow);
   return sheet(
-    t(`${members.length} 个成员`, `${members.length} members`),
-    muted(t("有问题的在上面", "problems listed first")),
+    t("成员明细", "Member details"),
+    members.length > 1 && muted(t("异常成员排在前面", "problems listed first")),
     scrollRegion(headings[0], h("table.stack.members", tableHeader(...headings), h("tbody", rows)))
   );
 }
 
+function figureSheet({ members }) {
+  const sumOf = (field) => members.reduce((sum, member) => sum + member.authorities[field], 0);
+  const problemFigure = (label, value) => ({ label, value, isAlarming: value > 0 });
+  const element = figures(
+    { label: t("成员", "Members"), value: members.length },
+    problemFigure(t("异常成员", "Members with problems"), members.filter(needsAttention).length),
+    { label: t("签发机关", "Authorities"), value: sumOf("total") },
+    problemFigure(t("心跳超时的机关", "Heartbeat overdue"), sumOf("overdue")),
+    problemFigure(t("证书即将到期的机关", "Certificate expiring"), sumOf("ending")),
+    { label: t("未报送吊销信息的机关", "Not reporting revocations"), value: sumOf("none") }
+  );
+  element.classList.add("sheet");
+  return element;
+}
+
+const gridSheet = ({ members }) =>
+  sheet(
+    t("各成员状态", "Members"),
+    muted(t("距上次更新的时间；异常成员显示异常类型", "data age or current problem")),
+    linkGrid((code) => memberTile(members.find((m) => m.province === code)), members.map((m) => m.province))
+  );
+
 export function overviewScreen() {
-  const [taskArea, gridArea, nationalListArea, tableArea] = [
-    h("div.part"),
-    h("div.part"),
-    h("div.part"),
-    h("div.part"),
-  ];
+  const areas = Array.from({ length: 4 }, () => h("div.part"));
+  const [taskArea, memberArea, nationalListArea, tableArea] = areas;
   const statePanel = createPanel(
-    t("全国现状", "the national overview"),
+    t("全国概况", "the national overview"),
     () => fetchJSON("country"),
     (country) => {
-      const describeTile = (code) => memberTile(country.members.find((member) => member.province === code));
-      redraw(taskArea, taskSheet(country.due, country.now));
-      redraw(
-        gridArea,
-        sheet(
-          t("各成员", "Members"),
-          muted(t("数据多久前更新，或出了什么问题", "data age or current problem")),
-          linkGrid(describeTile, country.members.map((member) => member.province))
-        )
-      );
+      const hasMembers = country.members.length > 0;
+      const hasGrid = country.members.length > maxMembersWithoutGrid;
+      redraw(taskArea, hasMembers && figureSheet(country), taskSheet(country.due, country.now));
+      redraw(memberArea, hasGrid ? gridSheet(country) : hasMembers && memberTable(country));
       redraw(nationalListArea, nationalListSheet(country.nationalList));
-      redraw(tableArea, memberTable(country));
-      return headline(iconByLevel[country.level], localizedText(country.headline), localizedText(country.summary));
+      redraw(tableArea, hasGrid && memberTable(country));
+      return headline(iconByLevel[country.level], localizedText(country.headline), [
+        localizedText(country.summary),
+        country.scope && h("small.scope", localizedText(country.scope).replaceAll("`", "")),
+      ]);
     },
-    [taskArea, gridArea, nationalListArea, tableArea]
+    areas
   );
   const draftsPanel = createPanel(
-    t("等待签名的清单", "the lists awaiting signatures"),
+    t("待签名的清单", "the lists awaiting signatures"),
     () => fetchJSON("national-drafts"),
     (response) => response.drafts.map((draft) => draftSheet(draft, response.inForce))
   );
@@ -212,11 +225,11 @@ export function overviewScreen() {
     element: h(
       "div.parts",
       statePanel.element,
-      h(
-        "div.ops",
-        h("div", taskArea, draftsPanel.element, gridArea),
-        h("div", warningsPanel.element, nationalListArea)
-      ),
+      taskArea,
+      draftsPanel.element,
+      memberArea,
+      warningsPanel.element,
+      nationalListArea,
       tableArea
     ),
     panels: [statePanel, draftsPanel, warningsPanel],

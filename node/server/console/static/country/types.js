@@ -1,18 +1,18 @@
 // Which members issue each type of credential, starting with the ten that all should recognize.
 
-import { formatCount, headline, scrollRegion, sheet } from "../lib/dashboard.js";
+import { createPanel, emptyMessage, formatCount, headline, muted, scrollRegion, sheet } from "../lib/dashboard.js";
 import { fill, h } from "../lib/dom.js";
 import { shortProvinceName } from "../lib/provinces.js";
 import { t } from "../lib/text.js";
-import { createPanel, emptyMessage, fetchJSON, localizedText, muted } from "./components.js";
+import { fetchJSON, localizedText } from "./components.js";
 
 const maxRows = 50; // The catalogue can have 2,048 types, and each takes a cell for every member.
 
 const cellMarks = {
   issues: ["yes", "●", t("签发", "issues this type")],
-  opened: ["yes", "○", t("签发，并已开放这一敏感类型", "issues this sensitive type and has opened access to it")],
+  opened: ["yes", "○", t("签发，且已开放该敏感类型", "issues this sensitive type and has opened access to it")],
   not: ["", "·", t("不签发", "does not issue this type")],
-  unknown: ["missing", "?", t("本节点没有它的信任清单", "trust list not available on this node")],
+  unknown: ["missing", "?", t("本节点尚未收到该成员的信任清单", "trust list not available on this node")],
 };
 
 function matrixRow(members, name, { issuedIn = [], openedIn = [] }) {
@@ -38,7 +38,7 @@ const matrixTable = (label, members, rows) =>
         h(
           "tr",
           h("th", { scope: "col" }, t("证照", "Credential")),
-          h("th", { scope: "col" }, t("签发的成员", "Issued by")),
+          h("th", { scope: "col" }, t("签发成员数", "Issued by")),
           members.map((m) => h("th.member", { scope: "col" }, h("span", shortName(m))))
         )
       ),
@@ -59,7 +59,7 @@ function kindRow(members, kind) {
 
   // Without a code, nobody can tell who issues it.
   const text = t(
-    "国家目录里还没有这类证照的代码，无法知道谁在签发",
+    "国家目录尚未收录该类证照的代码，无法统计签发情况",
     "This type has no code in the catalogue yet, so its issuers are unknown"
   );
   return { name: localizedText(kind.name), cells: h("td.missing.whole", { colspan: members.length + 1 }, text) };
@@ -67,7 +67,7 @@ function kindRow(members, kind) {
 
 function typeName(type) {
   if (!type.nameZh) {
-    return [h("span.mono", type.code), h("small", t("不在国家目录里", "not in the catalogue"))];
+    return [h("span.mono", type.code), h("small", t("未列入国家目录", "not in the catalogue"))];
   }
 
   return [
@@ -93,11 +93,11 @@ function allTypesSheet({ members, types, uncatalogued, moreUncatalogued }) {
       resultArea,
       matches.length > 0
         ? matrixTable(title, members, matches.slice(0, maxRows).map((type) => matrixRow(members, typeName(type), type)))
-        : emptyMessage(t("没有这样的类型。", "No matching types found.")),
+        : emptyMessage(t("未找到符合条件的类型。", "No matching types found.")),
       matches.length > maxRows &&
         emptyMessage(
           t(
-            `共 ${formatCount(matches.length)} 种，只显示前 ${maxRows} 种。请按名称或代码查找。`,
+            `共 ${formatCount(matches.length)} 种，仅显示前 ${maxRows} 种，请按名称或代码查找。`,
             `Showing the first ${maxRows} of ${formatCount(matches.length)}. Search by name or code.`
           )
         )
@@ -116,7 +116,7 @@ function allTypesSheet({ members, types, uncatalogued, moreUncatalogued }) {
     moreUncatalogued &&
       emptyMessage(
         t(
-          `另有 ${formatCount(moreUncatalogued)} 种不在目录里的类型没有列出。`,
+          `另有 ${formatCount(moreUncatalogued)} 种未列入目录的类型未予显示。`,
           `${formatCount(moreUncatalogued)} more types outside the catalogue are not listed.`
         )
       )
@@ -136,12 +136,12 @@ function render(catalogue) {
       ),
       [
         t(
-          `目录共有 ${formatCount(catalogue.types.length)} 种类型。`,
+          `目录共收录 ${formatCount(catalogue.types.length)} 种类型。`,
           `Types in the catalogue: ${formatCount(catalogue.types.length)}. `
         ),
         uncataloguedCount > 0 &&
           t(
-            `另有 ${formatCount(uncataloguedCount)} 种有成员签发，但不在目录里。`,
+            `另有 ${formatCount(uncataloguedCount)} 种已有成员签发，但尚未列入目录。`,
             `Types issued by members but missing from the catalogue: ${formatCount(uncataloguedCount)}.`
           ),
       ]

@@ -1,4 +1,4 @@
-// The CRLs that the province fetches: a task, a sheet of the overview, and a screen with every
+// The CRLs that the province fetches: a task, a link for the overview, and a screen with every
 // address.
 
 import { headline, redraw, scrollRegion, sheet, tableHeader } from "../lib/dashboard.js";
@@ -10,14 +10,14 @@ import { callAPI } from "./data.js";
 const title = t("证书吊销列表", "CRLs");
 
 const healthLabels = {
-  "not-loaded": t("从未取得", "never fetched"),
-  "past-grace": t("已过宽限期", "grace period expired"),
-  stale: t("已逾期", "overdue"),
+  "not-loaded": t("从未获取成功", "never fetched"),
+  "past-grace": t("已超过宽限期", "grace period expired"),
+  stale: t("逾期未更新", "overdue"),
   failing: t("获取失败", "failing"),
-  partial: t("未读全", "partly read"),
+  partial: t("内容不完整", "partly read"),
   waiting: t("等待首次获取", "waiting"),
-  fresh: t("及时", "fresh"),
-  unneeded: t("证书已过期", "not needed"),
+  fresh: t("正常", "fresh"),
+  unneeded: t("无需获取（证书已过期）", "not needed"),
 };
 
 const needsAttention = (partition) =>
@@ -28,10 +28,10 @@ function summarize(partitions) {
   const failingCount = partitions.filter(needsAttention).length;
   return failingCount
     ? t(
-      `${partitions.length} 份吊销列表中有 ${failingCount} 份获取不到`,
+      `${partitions.length} 份证书吊销列表中，${failingCount} 份获取异常`,
       `${failingCount} of ${partitions.length} CRLs cannot be fetched`
     )
-    : t(`本省获取 ${partitions.length} 份吊销列表`, `CRLs fetched by this province: ${partitions.length}`);
+    : t(`本省获取 ${partitions.length} 份证书吊销列表`, `CRLs fetched by this province: ${partitions.length}`);
 }
 
 /** Returns one task if any CRL has a problem. The node lists the worst first. */
@@ -42,34 +42,45 @@ export function crlTasks({ crls: { partitions } }) {
 
   const urgent = ["not-loaded", "past-grace"].includes(partitions[0].health);
   const text = urgent
-    ? t("依赖它们的证照“无法判定”。", "Credentials that depend on them are indeterminate.")
+    ? t("相关证照的核验结果为“无法判定”。", "Credentials that depend on them are indeterminate.")
     : partitions[0].health === "partial"
       ? t(
-          "增量吊销列表中的吊销可能遗漏。处理办法见 hutong status crls。",
+          "可能遗漏增量吊销列表中的记录。请运行 hutong status crls 查看处理方法。",
           "Revocations in a delta CRL may be missed. Run hutong status crls to see how to fix this."
         )
       : t(
-          "新的吊销不会生效；宽限期过后证照“无法判定”。",
+          "目前无法获知新吊销的证书。超过宽限期后，相关证照的核验结果将为“无法判定”。",
           "New revocations are not being received. After the grace period, the affected credentials become indeterminate."
         );
   return [{ title: summarize(partitions), text, urgent, href: "#crls" }];
 }
 
-export const crlSheet = ({ crls: { partitions } }) =>
-  partitions.length > 0 &&
-  sheet(title, h("a", { href: "#crls" }, t("查看各地址", "See addresses")), h("p", summarize(partitions)));
+/** Returns the overview's link to the screen, if the province fetches any CRLs. */
+export function crlLink({ crls: { partitions } }) {
+  const failingCount = partitions.filter(needsAttention).length;
+  const problems = failingCount > 0 && t(`，${failingCount} 份获取异常`, `, ${failingCount} failing`);
+  const total = t(`共 ${partitions.length} 份`, `${partitions.length} in all`);
+  return partitions.length > 0 && h("a", { href: "#crls" }, total, problems);
+}
+
+const headings = [
+  t("状态", "Health"),
+  t("地址", "Address"),
+  t("上次获取成功时间", "Last success"),
+  t("下次更新时间", "Next update"),
+];
 
 const addressRow = (partition, endpoint) =>
   h(
-    "tr",
-    h("td", healthLabels[partition.health]),
-    h("td", endpoint.address, endpoint.error && h("p.muted", endpoint.error)),
-    h("td", endpoint.pending ? t("正在获取", "fetching") : formatDateTime(endpoint.lastSuccess)),
-    h("td", formatDateTime(partition.nextUpdate))
+    needsAttention(partition) ? "tr.open" : "tr",
+    h("td.nowrap", healthLabels[partition.health]),
+    h("td.address", endpoint.address, endpoint.error && h("p.muted", endpoint.error)),
+    h("td", { "data-h": headings[2] }, endpoint.pending ? t("正在获取", "fetching") : formatDateTime(endpoint.lastSuccess)),
+    h("td", { "data-h": headings[3] }, formatDateTime(partition.nextUpdate))
   );
 
 export function crlScreen(refresh) {
-  const element = h("div.page");
+  const element = h("div.page.parts");
   let errorNotice;
   const fetchButton = h("button.button", { type: "button", "data-key": "fetch" }, t("立即获取", "Fetch now"));
   fetchButton.addEventListener("click", async () => {
@@ -88,8 +99,8 @@ export function crlScreen(refresh) {
         partitions.some(needsAttention) ? "open" : "ok",
         summarize(partitions),
         leader
-          ? t(`由领导节点 ${leader} 获取。`, `CRLs are fetched by the leader, ${leader}.`)
-          : t("领导节点没有响应，获取结果不明。", "The leader is not responding, so the results are unknown.")
+          ? t(`证书吊销列表由主节点 ${leader} 统一获取。`, `CRLs are fetched by the leader, ${leader}.`)
+          : t("主节点无响应，获取结果未知。", "The leader is not responding, so the results are unknown.")
       ),
       errorNotice,
       sheet(
@@ -98,13 +109,8 @@ export function crlScreen(refresh) {
         scrollRegion(
           title,
           h(
-            "table",
-            tableHeader(
-              t("状态", "Health"),
-              t("地址", "Address"),
-              t("上次成功", "Last success"),
-              t("下次更新", "Next update")
-            ),
+            "table.stack",
+            tableHeader(...headings),
             h(
               "tbody",
               partitions.flatMap((partition) => partition.addresses.map((endpoint) => addressRow(partition, endpoint)))

@@ -1,6 +1,7 @@
 // Loads the state of the cluster and the federation.
 
 import { api, timeoutSignal } from "../lib/api.js";
+import { fetchMemberDetail } from "../lib/authorities.js";
 import { fetchWithSession } from "../lib/session.js";
 import { language } from "../lib/text.js";
 
@@ -29,11 +30,14 @@ async function fetchFailedChecks() {
 /**
  * Loads the data for all screens. secondsSince(time) uses the node's clock. failureTolerance is the
  * number of voters that may fail. localSuspension is the local province's entry if the province is
- * suspended or withdrawn.
+ * suspended or withdrawn. localDetail is its api.MemberDetail, or null if that cannot be loaded.
  */
 export async function loadDashboardData() {
-  const [node, failedChecks, federation, { nodes: members }, reports, crls] = await Promise.all([
-    api("../v1/node"),
+  const nodeRequest = api("../v1/node");
+  const [node, localDetail, failedChecks, federation, { nodes: members }, reports, crls] = await Promise.all([
+    nodeRequest,
+    // This request fails until a national list names the province.
+    nodeRequest.then(({ province }) => fetchMemberDetail(province)).catch(() => null),
     fetchFailedChecks(),
     callAPI("federation"),
     callAPI("cluster/members"),
@@ -47,6 +51,7 @@ export async function loadDashboardData() {
   return {
     localSuspension: node.provinces.find((p) => p.province === node.province && p.status !== "admitted"),
     node,
+    localDetail,
     failedChecks,
     members,
     crls,
@@ -57,6 +62,7 @@ export async function loadDashboardData() {
     contested: federation.contested,
     reports: reports.nodes,
     missing: reports.missing,
+    checks: reports.checks,
     provinces: federation.provinces.map((p) => ({ ...node.provinces.find((q) => q.province === p.province), ...p })),
     backup: reports.nodes.map((r) => r.backup).filter((b) => b.last).sort((a, b) => b.last.localeCompare(a.last))[0],
     secondsSince: (time) => (now - Date.parse(time)) / 1000,

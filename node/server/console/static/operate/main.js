@@ -35,8 +35,8 @@ export async function refresh() {
         errorBanner,
         notice(
           "no",
-          t("读不到节点的现状，正在重试。", "Cannot load the node's state. Retrying… "),
-          data && t(`最后一次读到是 ${formatTime(data.now)}。`, `Last updated at ${formatTime(data.now)}.`)
+          t("无法获取节点状态，正在重试。", "Cannot load the node's state. Retrying… "),
+          data && t(`上次更新时间：${formatTime(data.now)}。`, `Last updated at ${formatTime(data.now)}.`)
         )
       )
     );

@@ -6,16 +6,16 @@ import { formatDayAndTime, formatDuration, t } from "../lib/text.js";
 import { breadcrumb, formatBytes, formatEntryCount } from "./components.js";
 import { callAPI } from "./data.js";
 
-const headings = [t("节点", "Node"), t("角色", "Role"), t("健康", "Health"), t("落后", "Lag")];
+const headings = [t("节点", "Node"), t("角色", "Role"), t("状态", "Health"), t("同步落后", "Lag")];
 
 const refusalMessages = {
   "no-quorum": t(
-    "没有执行：这样做之后，正常的投票节点将不过半数。",
+    "操作未执行：执行后正常的投票节点将不超过半数。",
     "Refused: the cluster would be left without a majority of healthy voters."
   ),
-  behind: t("没有执行：这个节点还没有赶上，请稍后再试。", "Refused: the node has not caught up. Try again later."),
+  behind: t("操作未执行：该节点尚未完成数据同步，请稍后重试。", "Refused: the node has not caught up. Try again later."),
   "holds-records": t(
-    "没有执行：这个节点可能还有别处没有的用证记录。请先把它们迁入 PostgreSQL，或勾选接受丢失。",
+    "操作未执行：部分用证记录可能仅保存在该节点上。请先将记录迁入 PostgreSQL，或勾选确认放弃这些记录。",
     "Refused: the node may have usage records that exist nowhere else. Move them to PostgreSQL first, or tick the box to accept their loss."
   ),
 };
@@ -25,35 +25,35 @@ function explainError(error) {
   return (
     refusalMessages[error.problem?.code] ??
     (isOutcomeUnknown
-      ? t("还不知道是否已执行，请先看节点列表。", "The outcome is unknown. Check the list of nodes.")
-      : t("没有执行：", "Refused: ") + error.message)
+      ? t("操作结果未知，请查看节点列表后再决定是否重试。", "The outcome is unknown. Check the list of nodes.")
+      : t("操作未执行：", "Refused: ") + error.message)
   );
 }
 
 function describeRole(member) {
   if (member.leader) {
-    return t("领导节点", "leader");
+    return t("主节点", "leader");
   }
 
   if (member.voter) {
-    return t("有投票权", "voter");
+    return t("从节点", "voter");
   }
 
-  return member.readOnly ? t("只读", "read-only") : t("没有投票权", "non-voter");
+  return member.readOnly ? t("只读节点", "read-only") : t("从节点（无投票权）", "non-voter");
 }
 
 function describeHealth(data, member) {
   const timeInState = (state) =>
     member.health === state && member.healthSince && ` ${formatDuration(data.secondsSince(member.healthSince))}`;
   if (!member.reachable) {
-    return [statusIcon("no"), t(" 没有响应", " unreachable"), timeInState("unhealthy")];
+    return [statusIcon("no"), t(" 无响应", " unreachable"), timeInState("unhealthy")];
   }
 
   if (member.health === "healthy") {
     return [statusIcon("ok"), t(" 正常", " healthy"), timeInState("healthy")];
   }
 
-  return member.health === "unknown" ? t("有响应", "reachable") : t("正在赶上", "catching up");
+  return member.health === "unknown" ? t("可连接", "reachable") : t("正在同步", "catching up");
 }
 
 function memberRow(data, member, ...extraCells) {
@@ -70,15 +70,15 @@ function memberRow(data, member, ...extraCells) {
 
 /** Creates the overview's table of members. */
 export const memberTable = (data) =>
-  h("table", tableHeader(...headings), h("tbody", data.members.map((member) => memberRow(data, member))));
+  h("table.stack", tableHeader(...headings), h("tbody", data.members.map((member) => memberRow(data, member))));
 
 function quorumHeadline({ healthyVoters, voterCount, failureTolerance }) {
-  const title = t(`${voterCount} 个投票节点中 ${healthyVoters} 个正常`, `${healthyVoters} of ${voterCount} voters are healthy`);
+  const title = t(`${voterCount} 个投票节点中，${healthyVoters} 个正常`, `${healthyVoters} of ${voterCount} voters are healthy`);
   if (failureTolerance > 0) {
     return headline(
       "ok",
       title,
-      t(`再坏 ${failureTolerance} 个也不影响服务。`, `The cluster can tolerate the loss of ${failureTolerance} more.`)
+      t(`可容忍 ${failureTolerance} 个节点故障。`, `The cluster can tolerate the loss of ${failureTolerance} more.`)
     );
   }
 
@@ -86,14 +86,14 @@ function quorumHeadline({ healthyVoters, voterCount, failureTolerance }) {
     return headline(
       "no",
       title,
-      t("全省现在不能更新证照状态。请先恢复停机的节点。", "Statuses cannot be changed. Bring the unreachable nodes back online.")
+      t("本省目前无法变更证照状态，请尽快恢复故障节点。", "Statuses cannot be changed. Bring the unreachable nodes back online.")
     );
   }
 
   return headline(
     "open",
-    title + t("，不能再坏", ", with none to spare"),
-    t("再有一个停机，全省就不能更新证照状态。", "If one more node fails, statuses can no longer be changed.")
+    title + t("，无冗余", ", with none to spare"),
+    t("任一正常节点发生故障，本省都将无法变更证照状态。", "If one more node fails, statuses can no longer be changed.")
   );
 }
 
@@ -109,19 +109,22 @@ function removalForm(id, remove, closeConfirmation) {
     "section.says",
     { onkeydown: (event) => event.key === "Escape" && closeConfirmation() },
     h("p.who", t("移除节点", "Remove a node")),
-    h("p.what", t(`把 ${id} 永久移出本省集群？`, `Permanently remove ${id} from the cluster?`)),
+    h("p.what", t(`确定将节点 ${id} 永久移出本省集群？`, `Permanently remove ${id} from the cluster?`)),
     h(
       "ul",
-      h("li", t("移除后这个编号不能再用，机器要以新编号加入。", "The node's ID can never be used again.")),
+      h("li", t("移除后该节点编号不可再用，原服务器须使用新编号重新加入。", "The node's ID can never be used again.")),
       h(
         "li",
-        t("如果机器只是重启或断网，请等它回来，不要移除。", "If the node is only restarting or disconnected, wait for it to return instead.")
+        t(
+          "如服务器只是重启或网络暂时中断，请等待其恢复，不要移除。",
+          "If the node is only restarting or disconnected, wait for it to return instead."
+        )
       )
     ),
     h(
       "p",
       t(
-        "机器被盗？移除之后还要请国家协调方立即更新清单，否则它仍能连上外省。",
+        "如服务器失窃，移除后还须立即请国家协调方更新国家清单，否则该服务器仍可连接外省节点。",
         "If the machine was stolen, also ask the coordinator for a new national list. Otherwise it can still connect to other provinces."
       )
     ),
@@ -132,15 +135,15 @@ function removalForm(id, remove, closeConfirmation) {
         { for: "lose-records" },
         acceptLossCheckbox,
         " ",
-        t("即使只在该节点上的用证记录会丢失", "Accept the loss of usage records that are stored only on this node")
+        t("确认放弃仅保存在该节点上的用证记录", "Accept the loss of usage records that are stored only on this node")
       )
     ),
     h(
       "div.field",
-      h("label", { for: "member" }, t("输入节点编号确认", "Enter the node's ID to confirm")),
+      h("label", { for: "member" }, t("请输入节点编号以确认", "Enter the node's ID to confirm")),
       h("input.short", { type: "text", id: "member", autocomplete: "off", oninput })
     ),
-    h("div.buttons", confirmButton, button(t("不移除", "Cancel"), closeConfirmation))
+    h("div.buttons", confirmButton, button(t("取消", "Cancel"), closeConfirmation))
   );
 }
 
@@ -152,16 +155,16 @@ function backupFacts({ backup, reports }) {
       t("上次备份", "Last backup"),
       backup
         ? formatDayAndTime(backup.last) + t("，", ", ") + formatBytes(backup.bytes)
-        : t("应答的节点没有记录", "none recorded by the reachable nodes"),
+        : t("在线节点均无备份记录", "none recorded by the reachable nodes"),
     ],
     [
-      t("包含", "Includes"),
+      t("备份内容", "Includes"),
       t(
-        "清单、状态日志、成员；未用 PostgreSQL 时还有查询的记录",
+        "清单、状态日志、集群成员；未使用 PostgreSQL 时，另含查询记录",
         "lists, status logs and members, plus query records if PostgreSQL is not used"
       ),
     ],
-    [t("不包含", "Excludes"), t("密钥、配置、核验的记录", "keys, configuration and verification records")]
+    [t("不含内容", "Excludes"), t("密钥、配置文件、核验记录", "keys, configuration and verification records")]
   );
 }
 
@@ -198,16 +201,16 @@ export function membersScreen(refresh) {
     const actionButton = (text, onclick) =>
       h("button.button", { type: "button", onclick, "data-key": `${text} ${member.id}` }, text);
     if (member.leader) {
-      return data.voterCount > 1 && actionButton(t("交出领导", "Step down"), membershipAction("transfer-leader", ""));
+      return data.voterCount > 1 && actionButton(t("切换主节点", "Step down"), membershipAction("transfer-leader", ""));
     }
 
     return [
       member.voter &&
         member.reachable &&
-        actionButton(t("设为领导", "Make leader"), membershipAction("transfer-leader", member.id)),
+        actionButton(t("设为主节点", "Make leader"), membershipAction("transfer-leader", member.id)),
       !member.voter &&
         !member.readOnly &&
-        actionButton(t("给投票权", "Make voter"), membershipAction("promote", member.id)),
+        actionButton(t("授予投票权", "Make voter"), membershipAction("promote", member.id)),
       actionButton(t("移除", "Remove"), () =>
         fill(
           confirmationArea,
@@ -241,7 +244,7 @@ export function membersScreen(refresh) {
   }
 
   const element = h(
-    "div.page",
+    "div.page.parts",
     breadcrumb(),
     headlineArea,
     h(
@@ -256,29 +259,26 @@ export function membersScreen(refresh) {
       )
     ),
     messageArea,
+    confirmationArea,
     h(
-      "div.two",
-      confirmationArea,
+      "div.two.even",
       h(
-        "div",
+        "section.sheet.pad",
+        h("h2", t("添加节点", "Add a node")),
         h(
-          "section.sheet.pad",
-          h("h2", t("加入节点", "Add a node")),
-          h(
-            "p",
-            t(
-              "在密钥目录中运行以下命令，再到新机器上安装生成的安装包：",
-              "Run this command in the key directory, then install the resulting bundle on the new machine:"
-            )
-          ),
-          h("p.code", "hutong province node add HOST")
+          "p",
+          t(
+            "在密钥目录中运行以下命令生成安装包，然后在新服务器上安装：",
+            "Run this command in the key directory, then install the resulting bundle on the new machine:"
+          )
         ),
-        h(
-          "section.sheet.pad",
-          h("h2", t("备份", "Backup")),
-          backupArea,
-          h("div.buttons", button(t("下载备份", "Download a backup"), downloadBackup))
-        )
+        h("p.code", "hutong province node add HOST")
+      ),
+      h(
+        "section.sheet.pad",
+        h("h2", t("备份", "Backup")),
+        backupArea,
+        h("div.buttons", button(t("下载备份", "Download a backup"), downloadBackup))
       )
     )
   );

@@ -5,16 +5,17 @@ import { h } from "../lib/dom.js";
 import { formatDate, formatDuration, formatTime, t } from "../lib/text.js";
 
 const title = t("镜像节点", "Mirrors");
+const headings = [t("名称", "Name"), t("地区", "Region"), t("版本", "Version"), t("同步落后", "Lag"), t("状态", "Health")];
 const formatDateTime = (time) => `${formatDate(time)} ${formatTime(time)}`;
 
 // Says what is wrong, in the order of api.AdmittedMirror.Problem.
 function describeProblem(mirror) {
   if (mirror.health === "silent") {
-    return t(`自 ${formatDateTime(mirror.lastContact)} 起没有报告`, `no report since ${formatDateTime(mirror.lastContact)}`);
+    return t(`自 ${formatDateTime(mirror.lastContact)} 起未上报状态`, `no report since ${formatDateTime(mirror.lastContact)}`);
   }
 
   if (mirror.lacking > 0) {
-    return t(`缺少 ${mirror.lacking} 个省的数据`, `provinces without data: ${mirror.lacking}`);
+    return t(`缺少 ${mirror.lacking} 个省份的数据`, `provinces without data: ${mirror.lacking}`);
   }
 
   if (mirror.health === "behind") {
@@ -51,7 +52,7 @@ export function mirrorTasks({ node: { mirrors = [] } }) {
     .join(t("；", "; "));
   return [
     {
-      title: t(`${unhealthyMirrors.length} 个镜像节点需要检查`, `Mirrors that need attention: ${unhealthyMirrors.length}`),
+      title: t(`${unhealthyMirrors.length} 个镜像节点异常`, `Mirrors that need attention: ${unhealthyMirrors.length}`),
       text: problemList + (unhealthyMirrors.length > 5 ? " …" : ""),
     },
   ];
@@ -59,16 +60,17 @@ export function mirrorTasks({ node: { mirrors = [] } }) {
 
 function mirrorRow(mirror) {
   const hasNeverReported = mirror.health === "never-reported";
-  const state = hasNeverReported ? t("从未报告", "never reported") : describeProblem(mirror) || t("正常", "up to date");
+  const state = hasNeverReported ? t("从未上报", "never reported") : describeProblem(mirror) || t("正常", "up to date");
   const version = mirror.release
-    ? t(`${mirror.release}，格式 ${mirror.formatVersion}`, `${mirror.release}, format ${mirror.formatVersion}`)
+    ? t(`${mirror.release}，格式版本 ${mirror.formatVersion}`, `${mirror.release}, format ${mirror.formatVersion}`)
     : "—";
+  const lag = hasNeverReported || mirror.health === "silent" ? "—" : formatDuration(mirror.lagSeconds);
   return h(
     "tr",
     h("td", mirror.name),
-    h("td", mirror.region),
-    h("td", version),
-    h("td", hasNeverReported || mirror.health === "silent" ? "—" : formatDuration(mirror.lagSeconds)),
+    h("td", { "data-h": headings[1] }, mirror.region),
+    h("td", { "data-h": headings[2] }, version),
+    h("td", { "data-h": headings[3] }, lag),
     h("td", describeProblem(mirror) ? h("b", state) : state)
   );
 }
@@ -82,13 +84,13 @@ export function mirrorSheet({ node: { mirrors = [] } }) {
       title,
       h(
         "span.muted",
-        t(`${mirrors.length} 个中 ${upToDateCount} 个数据及时`, `${upToDateCount} of ${mirrors.length} up to date`)
+        t(`共 ${mirrors.length} 个，其中 ${upToDateCount} 个数据及时`, `${upToDateCount} of ${mirrors.length} up to date`)
       ),
       scrollRegion(
         title,
         h(
-          "table",
-          tableHeader(t("名称", "Name"), t("地区", "Region"), t("版本", "Version"), t("落后", "Lag"), t("状态", "Health")),
+          "table.stack",
+          tableHeader(...headings),
           h(
             "tbody",
             [...mirrors.filter(describeProblem), ...mirrors.filter((mirror) => !describeProblem(mirror))].map(mirrorRow)

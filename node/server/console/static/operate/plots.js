@@ -1,89 +1,107 @@
-// Plots of the last 24 hours, over all nodes that responded.
+// Plots of recent load, over all nodes that responded. The nodes keep 24 hours of samples in memory.
 
-import { sheet } from "../lib/dashboard.js";
-import { h, svg } from "../lib/dom.js";
-import { t } from "../lib/text.js";
+import { formatCount, muted, sheet } from "../lib/dashboard.js";
+import { h } from "../lib/dom.js";
+import { t, toBeijingTime } from "../lib/text.js";
+import { barChart } from "./chart.js";
 import { formatBytes } from "./components.js";
 
-const sampleIntervalMs = 300_000;
-const slotCount = 288;
-const round = (n) => Number(n.toPrecision(n < 100 ? 2 : 4));
+const barCount = 24;
+const barsPerLabel = 6;
+const sampleMs = 300_000;
+const hourMs = 3_600_000;
 
-/** Returns [slot, value] pairs in order of time. combine merges the values of two nodes. */
-function buildSeries(data, valueOf, combine) {
-  const points = new Map();
-  for (const sample of data.reports.flatMap((r) => r.samples)) {
-    const slot =
-      Math.floor(Date.parse(sample.from) / sampleIntervalMs) - Math.floor(data.now / sampleIntervalMs) + slotCount;
+const round = (n) => Number(n.toPrecision(n < 100 ? 2 : 4));
+const formatClock = (ms) => toBeijingTime(ms).toISOString().slice(11, 16);
+
+/**
+ * Creates one plot with a bar for each barMs. valueOf returns a sample's value in unit, or NaN if it
+ * has none, and combine merges two values of the same bar. summarize gets the values of the bars
+ * that have one, and returns the figure above the plot.
+ */
+function renderPlot(data, barMs, { title, unit, valueOf, combine, summarize, ...chartOptions }) {
+  const firstBar = Math.floor(data.now / barMs) - barCount + 1;
+  const values = Array(barCount).fill(null);
+  for (const sample of data.reports.flatMap((report) => report.samples)) {
+    const i = Math.floor(Date.parse(sample.from) / barMs) - firstBar;
     const value = valueOf(sample);
-    if (value !== undefined && slot >= 0 && slot <= slotCount) {
-      points.set(slot, points.has(slot) ? combine(points.get(slot), value) : value);
+    if (i in values && !Number.isNaN(value)) {
+      values[i] = values[i] === null ? value : combine(values[i], value);
     }
   }
 
-  return [...points].sort(([a], [b]) => a - b);
-}
-
-// Intervals without a value stay empty.
-function renderPlot(title, points, format, alertThreshold) {
-  const peak = Math.max(0, ...points.map(([, value]) => value));
-  const toY = (value) => 39 - (36 * value) / (Math.max(peak, alertThreshold ?? 0) || 1);
-  const linePath = points
-    .map(([x, value], i) => `${points[i - 1]?.[0] === x - 1 ? "L" : "M"}${x} ${toY(value)}h1`)
-    .join("");
-  const [slot, latestValue] = points.slice(-1)[0] ?? [];
-  const note = alertThreshold
-    ? t(`低于 ${format(alertThreshold)} 告警`, `alert below ${format(alertThreshold)}`)
-    : peak > 0 && t("最高 ", "peak ") + format(peak);
+  const noData = t("暂无数据", "no data");
+  const bars = values.map((value, i) => {
+    const clock = formatClock((firstBar + i) * barMs);
+    return {
+      segments: [{ value: value ?? 0 }],
+      tooltip: `${clock}\n${value === null ? noData : `${formatCount(value)} ${unit}`}`,
+      label: (firstBar + i) % barsPerLabel === 0 && clock,
+    };
+  });
+  const knownValues = values.filter((value) => value !== null);
   return h(
     "figure",
-    h("figcaption", title),
-    h("b", slot >= slotCount - 1 ? format(latestValue) : t("暂无", "none")),
-    " ",
-    h("small.muted", note),
-    svg(
-      "svg",
-      { viewBox: `0 0 ${slotCount + 1} 40`, preserveAspectRatio: "none", "aria-hidden": "true" },
-      svg("path.area", { d: points.map(([x, value]) => `M${x} 40V${toY(value)}h1V40z`).join("") }),
-      svg("path.line", { d: linePath }),
-      alertThreshold > 0 && svg("path.limit", { d: `M0 ${toY(alertThreshold)}H${slotCount}` })
-    )
+    h("figcaption", title, h("b", knownValues.length > 0 ? summarize(knownValues) : noData)),
+    barChart(bars, { description: title, unit, maxSteps: 2, ...chartOptions })
   );
 }
 
+const withNote = (text, note) => [text, " ", h("small", note)];
+
+const durationPlot = (title, unit, valueOf) => ({
+  title,
+  unit,
+  valueOf: (sample) => round(valueOf(sample)),
+  combine: Math.max,
+  summarize: (values) => withNote(`${formatCount(Math.max(...values))} ${unit}`, t("峰值", "at most")),
+});
+
+function diskPlot({ reports }) {
+  const freeBytes = (report) => report.samples.slice(-1)[0].diskFreeBytes;
+  const fullestNode = reports.reduce((a, b) => (freeBytes(b) < freeBytes(a) ? b : a));
+  const alertBytes = fullestNode.diskBytes / 5;
+  const alertNote = alertBytes > 0 && t(`告警线 ${formatBytes(alertBytes)}`, `alert below ${formatBytes(alertBytes)}`);
+  return {
+    title: t("磁盘可用空间（各节点最小值）", "Free disk space (lowest node)"),
+    unit: "GiB",
+    valueOf: (sample) => round(sample.diskFreeBytes / 2 ** 30),
+    combine: Math.min,
+    summarize: () => withNote(formatBytes(freeBytes(fullestNode)), alertNote),
+    limit: alertBytes / 2 ** 30,
+  };
+}
+
 export function plotSheet(data) {
-  const freeBytes = (r) => r.samples.slice(-1)[0].diskFreeBytes;
-  const fullestNode = data.reports.reduce((a, b) => (freeBytes(b) < freeBytes(a) ? b : a));
-  const missingNodeCount = data.missing.length;
-  const note = missingNodeCount
-    ? t(`缺 ${missingNodeCount} 个节点的数据`, `nodes without data: ${missingNodeCount}`)
-    : t("数字是现在", "figures show current values");
+  // Until there are two hours of samples, each sample has its own bar.
+  const oldestSampleMs = Math.min(...data.reports.map((report) => Date.parse(report.samples[0].from)));
+  const isHourly = data.now - oldestSampleMs > barCount * sampleMs;
+  const plots = [
+    {
+      title: t("核验量", "Checks"),
+      unit: isHourly ? t("次/小时", "per hour") : t("次/5 分钟", "per 5 min"),
+      valueOf: (sample) => sample.verdicts,
+      combine: (a, b) => a + b,
+      summarize: (values) => withNote(formatCount(values.reduce((a, b) => a + b)) + t(" 次", ""), t("合计", "in all")),
+      minStep: 1,
+    },
+    durationPlot(t("判定耗时（99 分位）", "Time to judge (99th percentile)"), t("毫秒", "ms"), (s) => s.verdictMicros / 1e3),
+    data.provinces.length > 1 &&
+      durationPlot(
+        t("状态变更送达首个外省的耗时", "Time for a change to reach another province"),
+        t("秒", "s"),
+        (s) => s.publishMicros / 1e6
+      ),
+    diskPlot(data),
+  ];
+  const missingCount = data.missing.length;
   return sheet(
-    t("最近 24 小时", "Last 24 hours"),
-    h("span.muted", note),
-    h(
-      "div.plots",
-      renderPlot(
-        t("每秒核验", "Checks per second"),
-        buildSeries(data, (s) => s.verdicts / s.seconds, (a, b) => a + b),
-        (value) => round(value) + t(" 次", "")
-      ),
-      renderPlot(
-        t("判定耗时（99% 以内）", "Verdict latency (99th percentile)"),
-        buildSeries(data, (s) => s.verdictMicros, Math.max),
-        (value) => round(value / 1e3) + t(" 毫秒", " ms")
-      ),
-      renderPlot(
-        t("本省变更到首个外省生效", "Time for a change to reach the first province"),
-        buildSeries(data, (s) => s.publishMicros, Math.max),
-        (value) => round(value / 1e6) + t(" 秒", " s")
-      ),
-      renderPlot(
-        t("磁盘剩余（最少的节点）", "Free disk space (lowest node)"),
-        buildSeries(data, (s) => s.diskFreeBytes, Math.min),
-        formatBytes,
-        fullestNode.diskBytes / 5
-      )
-    )
+    isHourly ? t("近 24 小时运行情况", "Last 24 hours") : t("近 2 小时运行情况", "Last 2 hours"),
+    muted(
+      missingCount > 0
+        ? t(`缺少 ${missingCount} 个节点的数据`, `nodes without data: ${missingCount}`)
+        : t("北京时间；节点重启后重新记录", "Beijing time; a restart clears a node's history")
+    ),
+    h("div.plots", plots.filter(Boolean).map((plot) => renderPlot(data, isHourly ? hourMs : sampleMs, plot)))
   );
 }

@@ -1,15 +1,8 @@
-// One province: its standing, what to do, and its issuing authorities.
+// One province: its standing, what to do, its issuing authorities and its anchors.
 
 import { api } from "../lib/api.js";
-import {
-  definitionList,
-  formatCount,
-  headline,
-  scrollRegion,
-  searchBox,
-  sheet,
-  tableHeader,
-} from "../lib/dashboard.js";
+import { authoritySheet } from "../lib/authorities.js";
+import { definitionList, formatCount, headline, scrollRegion, sheet, tableHeader } from "../lib/dashboard.js";
 import { fill, h, statusIcon } from "../lib/dom.js";
 import { formatDate, formatDayAndTime, t } from "../lib/text.js";
 import { typeNamesByCode } from "../lib/types.js";
@@ -26,12 +19,27 @@ const statusLabels = {
 };
 
 const headings = [
-  t("登记", "Listing"),
-  t("机关", "Authority"),
-  t("可签发", "May issue"),
-  t("状态发布", "Status source"),
-  t("证书到期", "Certificate expires"),
+  t("登记状态", "Listing"),
+  t("名称", "Name"),
+  t("签发权限", "May issue"),
+  t("状态来源", "Status source"),
+  t("证书有效期至", "Certificate expires"),
 ];
+
+// The Chinese for the values of api.ProvinceState.Oldest, which are English phrases.
+const stalePartsInChinese = {
+  "national list": "国家清单已过期。",
+  "contested national list": "国家清单出现分叉。",
+  "newer national list seen": "其他省份已使用更新的国家清单。",
+  "trust list, signed by keys that are no longer listed": "签署信任清单的密钥已不在国家清单中。",
+  "trust list": "信任清单已过期。",
+  head: "状态公告已过时。",
+  "head of an earlier epoch": "状态公告属于此前的纪元。",
+  "format version that this node does not read": "本节点不支持当前的格式版本。",
+  "the nodes of the cluster disagree": "各节点数据不一致。",
+  "the node has not caught up with its cluster": "本节点尚未完成数据同步。",
+  "the cluster is recovering": "集群正在恢复数据。",
+};
 
 function* recommendedSteps(data, province) {
   const standing = describeStanding(province);
@@ -42,9 +50,12 @@ function* recommendedSteps(data, province) {
   if (data.localSuspension && (standing.isDataLate || province.province === data.localSuspension.province)) {
     yield [t("联系国家协调方", "Contact the national coordinator"), describeSuspension(data.localSuspension).title];
   } else if (standing.isDataLate && province.catchUp) {
-    yield [t("等待状态日志收完", "Wait for the province's status log to finish downloading")];
+    yield [t("等待该省状态日志同步完成", "Wait for the province's status log to finish downloading")];
   } else if (standing.isDataLate && province.local) {
-    yield [t("检查本省的领导节点和清单", "Check your cluster's leader, the trust list and the national list"), province.oldest];
+    yield [
+      t("检查本省的主节点、信任清单和国家清单", "Check your cluster's leader, the trust list and the national list"),
+      t(stalePartsInChinese[province.oldest], province.oldest),
+    ];
   } else if (standing.isDataLate) {
     const freshProvinceCount = data.provinces.filter((q) => !q.local && q.standing === "fresh").length;
     const peers = province.peers ?? [];
@@ -52,16 +63,16 @@ function* recommendedSteps(data, province) {
     yield [
       freshProvinceCount
         ? t(
-            `其他 ${freshProvinceCount} 个省的数据及时，问题多半在对方一侧`,
+            `其他 ${freshProvinceCount} 个省份数据及时，故障很可能在该省一侧`,
             `Data from other provinces (${freshProvinceCount}) is fresh, so the problem is probably on that province's side`
           )
-        : t("先检查本省的网络", "Check your own network first"),
+        : t("先检查本省网络", "Check your own network first"),
       t(
-        `本节点连上了 ${peers.length} 个对端中的 ${connectedCount} 个。`,
+        `共 ${peers.length} 个对等节点，本节点已连接 ${connectedCount} 个。`,
         `This node is connected to ${connectedCount} of ${peers.length} peers.`
       ),
     ];
-    yield [t("联系该省平台值班", "Contact that province's engineer on duty")];
+    yield [t("联系该省值班人员", "Contact that province's engineer on duty")];
   }
 
   if (province.overdue) {
@@ -77,28 +88,28 @@ function* recommendedSteps(data, province) {
 
 function provinceFacts(province, search, entry) {
   const { have: fetchedEntries, of: totalEntries } = province.catchUp ?? {};
-  const fetchingLabel = t("正在接收日志", "Fetching the log");
+  const fetchingLabel = t("日志同步进度", "Fetching the log");
   return definitionList(
-    [t("国家清单中的状态", "In the national list"), statusLabels[province.status]],
-    [t("起始日", "Since"), entry && formatDate(entry.since)],
+    [t("接入状态", "In the national list"), statusLabels[province.status]],
+    [t("起始日期", "Since"), entry && formatDate(entry.since)],
     [t("原因", "Reason"), entry?.reason],
     [
-      t("最近一次声明", "Latest head"),
+      t("最新状态公告", "Latest head"),
       province.issued &&
         t(
-          `第 ${province.sequence} 号，${formatDayAndTime(province.issued)} 签发`,
+          `第 ${province.sequence} 号，${formatDayAndTime(province.issued)} 发布`,
           `no. ${province.sequence}, ${formatDayAndTime(province.issued)}`
         ),
     ],
     [
-      t("落后", "Lag"),
-      t(`声明 ${province.headLag} 个，状态日志 `, `${province.headLag} heads, `) + formatEntryCount(province.logLag),
+      t("同步落后", "Lag"),
+      t(`状态公告 ${province.headLag} 份，状态日志 `, `${province.headLag} heads, `) + formatEntryCount(province.logLag),
     ],
     [
       t("信任清单", "Trust list"),
       search &&
         t(
-          `第 ${search.trustList} 号，${formatDate(search.nextUpdate)}前有效`,
+          `第 ${search.trustList} 号，有效期至 ${formatDate(search.nextUpdate)}`,
           `no. ${search.trustList}, until ${formatDate(search.nextUpdate)}`
         ),
     ],
@@ -125,7 +136,7 @@ function anchorRow(anchor, typeNames) {
   if (refusal) {
     return h(
       "tr.no",
-      h("td", statusIcon("no"), t(" 未被接受", " refused")),
+      h("td", statusIcon("no"), t(" 未通过校验", " refused")),
       h("td", anchor.name),
       h("td", { colspan: 2 }, refusal.detail, " ", h("code", refusal.code)),
       expiryCell
@@ -135,8 +146,8 @@ function anchorRow(anchor, typeNames) {
   const overdueText =
     overdue &&
     (overdue.asOf
-      ? t(`${formatDayAndTime(overdue.asOf)} 后没有心跳`, `no heartbeat since ${formatDayAndTime(overdue.asOf)}`)
-      : t("尚未载入完毕", "not loaded yet")) + overdueSources(overdue);
+      ? t(`${formatDayAndTime(overdue.asOf)} 后未收到心跳`, `no heartbeat since ${formatDayAndTime(overdue.asOf)}`)
+      : t("首次同步尚未完成", "not loaded yet")) + overdueSources(overdue);
   return h(
     "tr",
     h(
@@ -164,18 +175,18 @@ function describeCoverage({ coverage, credentialTypes }) {
     return t("状态日志", "status log");
   }
 
-  return credentialTypes.length === 0 ? "–" : t("不发布，核验查不到吊销", "none: checks cannot detect revocations");
+  return credentialTypes.length === 0 ? "–" : t("未报送，核验时无法发现吊销", "none: checks cannot detect revocations");
 }
 
 function describeOmissions({ anchors, matches, total }) {
   if (matches === 0 && total > 0) {
-    return t("没有符合条件的信任锚。", "No anchor matches the search.");
+    return t("未找到符合条件的信任锚。", "No anchor matches the search.");
   }
 
   return (
     matches > anchors.length &&
     t(
-      `共 ${formatCount(matches)} 个，只显示前 ${anchors.length} 个。请按名称或代码查找。`,
+      `共 ${formatCount(matches)} 个，仅显示前 ${anchors.length} 个，请在上方按名称或代码查找。`,
       `Showing the first ${anchors.length} of ${formatCount(matches)}. Search by name or code.`
     )
   );
@@ -186,53 +197,43 @@ const anchorsVersion = (province) =>
   JSON.stringify([province?.trustListDigest, province?.refusedCount, province?.overdueCount, province?.overdue]);
 
 export function provinceScreen(code) {
-  const [headlineArea, title, tableBody] = [h("div.part"), h("span"), h("tbody")];
-  const finder = searchBox(loadAnchors);
-  const element = h(
-    "div.page",
-    breadcrumb(),
-    headlineArea,
-    sheet(
-      title,
-      finder.element,
-      scrollRegion(headings[1], h("table.stack", tableHeader(...headings), tableBody))
-    )
+  const [headlineArea, title, tableBody] = [h("div.part"), h("summary"), h("tbody")];
+  const authorities = authoritySheet(code, loadAnchors);
+  const anchorSheet = h(
+    "details.sheet.anchors",
+    title,
+    scrollRegion(t("信任锚", "Anchors"), h("table.stack", tableHeader(...headings), tableBody))
   );
+  const element = h("div.page.parts", breadcrumb(), headlineArea, authorities.element, anchorSheet);
   let data, province, search, nationalList;
   let latestRequestID = 0;
 
   function render() {
     if (!province) {
-      return fill(headlineArea, headline("open", t("国家清单中没有这个省份", "This province is not in the national list")));
+      return fill(headlineArea, headline("open", t("国家清单中无此省份", "This province is not in the national list")));
     }
 
     const standing = describeStanding(province);
+    const entry = nationalList?.provinces.find((p) => p.code === code);
     const stepItems = [...recommendedSteps(data, province)].map(([step, text], i) =>
       h("li", h("span.by", i + 1), h("div", h("b", step), h("p", text)))
     );
     fill(
       headlineArea,
       headline(standing.kind, standing.title, standing.text),
-      h(
-        "div.two",
-        stepItems.length > 0 && h("div", sheet(t("现在请", "What to do"), null, h("ol.todo.nth", stepItems))),
-        sheet(
-          t("现状", "State"),
-          null,
-          h("div.pad", provinceFacts(province, search, nationalList?.provinces.find((entry) => entry.code === code)))
-        )
-      )
+      stepItems.length > 0 && sheet(t("处理建议", "What to do"), null, h("ol.todo.nth", stepItems)),
+      sheet(t("数据状态", "State"), null, h("div.inside.wide-pairs", provinceFacts(province, search, entry)))
     );
     if (!search) {
       fill(tableBody);
-      return fill(title, t("还没有读到信任清单", "The trust list has not been loaded yet"));
+      return fill(title, t("尚未获取信任清单", "The trust list has not been loaded yet"));
     }
 
     const { refusedCount } = province;
     fill(
       title,
-      t(`信任锚 ${formatCount(search.total)} 个`, `Anchors: ${formatCount(search.total)}`),
-      refusedCount > 0 && t(`，其中 ${refusedCount} 个未被接受`, `, ${refusedCount} refused`)
+      t(`信任锚（证书）${formatCount(search.total)} 个`, `Anchors (certificates): ${formatCount(search.total)}`),
+      refusedCount > 0 && t(`，其中 ${refusedCount} 个未通过校验`, `, ${refusedCount} refused`)
     );
     const typeNames = typeNamesByCode(nationalList?.catalogue);
     const note = describeOmissions(search);
@@ -246,10 +247,15 @@ export function provinceScreen(code) {
   // The node searches, because a large province's trust list has tens of megabytes.
   async function loadAnchors() {
     const requestID = ++latestRequestID;
-    const path = `../v1/trust-lists/${code}/anchors?search=${encodeURIComponent(finder.value())}`;
+    const path = `../v1/trust-lists/${code}/anchors?search=${encodeURIComponent(authorities.searchText())}`;
     const result = await api(path, { timeout: 30_000 }).catch(() => null);
     if (requestID === latestRequestID) {
       search = result;
+      // Only this table shows why an anchor was refused, and which sources are overdue.
+      if (search?.anchors.some((anchor) => anchor.refusal || anchor.overdue?.sources)) {
+        anchorSheet.open = true;
+      }
+
       render();
     }
   }
@@ -259,6 +265,7 @@ export function provinceScreen(code) {
     data = newData;
     province = data.provinces.find((q) => q.province === code);
     render();
+    authorities.load();
     if (province?.trustList && (!search || anchorsVersion(province) !== oldVersion)) {
       await loadAnchors();
     }
