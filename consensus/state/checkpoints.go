@@ -174,22 +174,28 @@ type countResumer struct {
 // resume returns the counting state of the newest reusable checkpoint, and how many leaves it
 // covers. It prefers progressCheckpoint, which may be nil, to the stored checkpoints.
 func (r *countResumer) resume(progressCheckpoint *countCheckpoint) (_ countingState, coveredLeaves uint64, err error) {
-	checkpoint := progressCheckpoint
-	canContinue := false
-	if checkpoint != nil && checkpoint.ListDigest == r.facts.Summary.Digest {
-		if canContinue, err = r.canReuse(checkpoint); err != nil {
-			return countingState{}, 0, err
-		}
-	}
-
-	if !canContinue {
-		if checkpoint, err = r.db.newestCheckpoint(r.reader, r.logSize, r.canReuse); err != nil {
-			return countingState{}, 0, err
-		}
+	checkpoint, err := r.chooseCheckpoint(progressCheckpoint)
+	if err != nil {
+		return countingState{}, 0, err
 	}
 
 	counting, err := checkpoint.LeafCount.toLeafCount(r.facts)
 	return counting, checkpoint.LeafCount.Size, err
+}
+
+func (r *countResumer) chooseCheckpoint(progressCheckpoint *countCheckpoint) (*countCheckpoint, error) {
+	if progressCheckpoint != nil && progressCheckpoint.ListDigest == r.facts.Summary.Digest {
+		isReusable, err := r.canReuse(progressCheckpoint)
+		if err != nil {
+			return nil, err
+		}
+
+		if isReusable {
+			return progressCheckpoint, nil
+		}
+	}
+
+	return r.db.newestCheckpoint(r.reader, r.logSize, r.canReuse)
 }
 
 // canReuse reports whether counting the checkpoint's leaves under the new trust list would

@@ -141,6 +141,8 @@ func openProposal(m *Machine, b *store.Batch, cmd *OpenProposal) error {
 	return storeProposal(b, cmd, historyDigest)
 }
 
+// storeProposal stores a new proposal, or reopens one with the same ID that is rejected, outdated
+// or expired. It does nothing if that proposal is open or recorded.
 func storeProposal(b *store.Batch, cmd *OpenProposal, historyDigest trust.Digest) error {
 	if n := len(cmd.Events); n < 1 || n > statuslog.MaxEvents || cmd.Officer.Name == "" {
 		return trust.Refuse(trust.Malformed, "a proposal must have an officer and 1 to %d events", statuslog.MaxEvents)
@@ -161,7 +163,8 @@ func storeProposal(b *store.Batch, cmd *OpenProposal, historyDigest trust.Digest
 		HistoryDigest: historyDigest,
 	}
 	existingIndex := slices.IndexFunc(proposals, func(p Proposal) bool { return p.ID == proposal.ID })
-	if existingIndex >= 0 &&
+	isNew := existingIndex < 0
+	if !isNew &&
 		(proposals[existingIndex].isOpen(cmd.Now) || proposals[existingIndex].Status == ProposalRecorded) {
 		return nil // a repeated request
 	}
@@ -174,7 +177,7 @@ func storeProposal(b *store.Batch, cmd *OpenProposal, historyDigest trust.Digest
 	}
 
 	authorityDigest := sm3.Sum([]byte(cmd.Authority))
-	if existingIndex < 0 && len(proposals) >= MaxProposals {
+	if isNew && len(proposals) >= MaxProposals { // a reopened proposal keeps its place
 		evictIndex := slices.IndexFunc(proposals, func(p Proposal) bool { return !p.isOpen(cmd.Now) })
 		if evictIndex < 0 {
 			return trust.Refuse(

@@ -90,12 +90,12 @@ func (a *Answer) ShownLicences() ([]DisclosedLicence, error) {
 		return nil, trust.BadField("body", "expected the licences that the code stands for")
 	}
 
-	licenceCount := len(body.Licences)
-	err := checkField(
-		licenceCount <= MaxShownLicences && (licenceCount > 0) == (a.Match == "" || a.Match == Same),
-		"licences",
-		"1 to 32 entries, or none if the holder does not match",
-	)
+	isCountValid := len(body.Licences) >= 1 && len(body.Licences) <= MaxShownLicences
+	if holderDiffers := a.Match != "" && a.Match != Same; holderDiffers {
+		isCountValid = len(body.Licences) == 0
+	}
+
+	err := checkField(isCountValid, "licences", "1 to 32 entries, or none if the holder does not match")
 	if err != nil {
 		return nil, err
 	}

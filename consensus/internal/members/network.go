@@ -69,6 +69,7 @@ func OpenNetwork(rep *replica.Replica, cfg NetworkConfig) *Network {
 }
 
 // Listen opens the node's port, connects the replica's calls to it, and returns the transport for Raft.
+// If the configuration already has a transport, Listen returns that and opens nothing.
 func (n *Network) Listen() (_ raft.Transport, err error) {
 	cfg := &n.cfg
 	if cfg.Transport != nil {

@@ -193,28 +193,34 @@ func (e *entry) load(h *zipHeader, archive []byte) error {
 		return h.method == methodDeflated && candidate.compressed != nil &&
 			bytes.Equal(candidate.compressed, compressed)
 	})
-	if cached == nil {
-		data, err := h.decompress(archive)
-		if err != nil {
-			return err
-		}
-
-		// Different compressors produce different bytes, so also look for the uncompressed data.
-		hasSameData := func(candidate *cachedFile) bool { return bytes.Equal(candidate.data, data) }
-		cached = sharedCache.findFile(e.key, hasSameData)
-		if cached == nil {
-			e.data = data
-			if h.method == methodDeflated && !h.hasTail {
-				e.compressed = compressed
-			}
-
-			return nil
-		}
+	if cached != nil {
+		e.useCached(cached)
+		return nil
 	}
 
+	data, err := h.decompress(archive)
+	if err != nil {
+		return err
+	}
+
+	// Different compressors produce different bytes, so also look for the uncompressed data.
+	hasSameData := func(candidate *cachedFile) bool { return bytes.Equal(candidate.data, data) }
+	if cached := sharedCache.findFile(e.key, hasSameData); cached != nil {
+		e.useCached(cached)
+		return nil
+	}
+
+	e.data = data
+	if h.method == methodDeflated && !h.hasTail {
+		e.compressed = compressed
+	}
+
+	return nil
+}
+
+func (e *entry) useCached(cached *cachedFile) {
 	e.data = cached.data
 	e.digest = cached.digest
 	e.isHashed = true
 	e.isCached = true
-	return nil
 }

@@ -70,7 +70,7 @@ func (b *Batch) Check() error {
 	return b.checkContradictions()
 }
 
-// checkContradictions rejects two events with the same subject and effective time, because the
+// checkContradictions rejects two events with the same kind, subject and effective time, because the
 // intended status would be ambiguous (rule B4).
 func (b *Batch) checkContradictions() error {
 	if hasDistinctSubjects(b.Events) {
