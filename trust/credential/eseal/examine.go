@@ -40,7 +40,7 @@ func (v *Value) Examine(content *Content, signer *certs.Certificate) credential.
 	// The signature is good, but may be tied to the content only by digests in the signed bytes.
 	switch {
 	case v.SealSignature != nil: // it does not name the algorithm of dataHash
-		return compareDigest(result, content, v.SealSignature.DataHash, algorithm, digests.SM3)
+		return compareDigest(result, content, v.SealSignature.DataHash, algorithm, digests.SM3, digests.SHA256)
 	case v.Message != nil:
 		return v.Message.examineContent(result, content)
 	}

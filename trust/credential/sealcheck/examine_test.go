@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha1"
+	"crypto/sha256"
 	"crypto/x509"
 	"math/big"
 	"testing"
@@ -48,6 +49,7 @@ func TestWeakSignatures(t *testing.T) {
 	long := ofdtest.NewRSA(t, "long", 2048)
 	seal := ofdtest.Seal{Version: 1, Maker: ofdtest.NewRootCA(t, "maker")}.Make(t)
 	documentSHA1 := sha1.Sum(document)
+	documentSHA256 := sha256.Sum256(document)
 	const message = ofdtest.FormMessage
 	for name, v := range map[string]ofdtest.Value{
 		"a short key":           {Form: message, Signer: short},
@@ -69,6 +71,14 @@ func TestWeakSignatures(t *testing.T) {
 			Algorithm:       []int{1, 2, 840, 113549, 1, 1, 5},
 			DigestAlgorithm: ofdtest.SHA1,
 			DataHash:        documentSHA1[:],
+		},
+		"a seal signature whose dataHash is a SHA-256": { // it has the size of an SM3
+			Form:            ofdtest.FormV1,
+			Signer:          short,
+			Seal:            seal,
+			Algorithm:       []int{1, 2, 840, 113549, 1, 1, 5},
+			DigestAlgorithm: ofdtest.SHA1,
+			DataHash:        documentSHA256[:],
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
