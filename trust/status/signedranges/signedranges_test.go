@@ -165,6 +165,9 @@ func TestWeakSignatureCannotBeAffirmed(t *testing.T) {
 	bare := ofdtest.Value{Form: ofdtest.FormBareRSA, Signer: long}
 	blank := pdftest.Document()
 	licence := ofdtest.Document("ZZBS", "1")
+	byStrong := ofdtest.SignOptions{Value: strong}
+	byShortKey := licence.Sign(t, ofdtest.SignOptions{Value: shortKey})
+	otherIdentifier := bytes.Replace(byShortKey.Data("OFD.xml"), []byte(">1<"), []byte(">2<"), 1)
 	notAccepted := signedranges.ErrAlgorithmNotAccepted
 	for name, row := range map[string]struct {
 		file []byte
@@ -178,6 +181,13 @@ func TestWeakSignatureCannotBeAffirmed(t *testing.T) {
 		"strong, then weak":  {seal(seal(blank, strong), withSHA1).Data, signedranges.ErrChangedAfterSealing},
 		"an OFD, short key":  {licence.Sign(t, ofdtest.SignOptions{Value: shortKey}).Zip(t), notAccepted},
 		"an OFD, SHA-1 refs": {licence.Sign(t, ofdtest.SignOptions{Value: strong, CheckMethod: "SHA1"}).Zip(t), notAccepted},
+		"an OFD, weak, then strong": {
+			licence.Sign(t, ofdtest.SignOptions{Value: withSHA1}).Sign(t, byStrong).Zip(t),
+			notAccepted,
+		},
+		// The identifier in an altered file must not lead an officer to somebody else's licence.
+		"an altered OFD": {byShortKey.WithFile("OFD.xml", otherIdentifier).Zip(t), signedranges.ErrAltered},
+		"an altered PDF": {pdftest.Alter(seal(blank, shortKey).Data), signedranges.ErrAltered},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, _, err := r.ReadIssued(string(row.file)); !errors.Is(err, row.want) {
