@@ -69,8 +69,14 @@ func (j *judgement) sealTrust(issuer *signer) credential.SealTrust {
 // HasSealProblem reports whether a finding speaks against the issuer's seal or its timestamp, or
 // leaves the seal undecided.
 func (v *Verdict) HasSealProblem() bool {
-	return slices.ContainsFunc(v.Reasons, func(r Reason) bool {
-		isAboutSeal := strings.HasPrefix(string(r.Finding), "seal-") || r.Finding == TimestampInvalid
-		return isAboutSeal && r.Outcome != Passed
-	})
+	return slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.isAboutSeal() && r.Outcome != Passed })
+}
+
+// HasFailedSeal is like HasSealProblem, but is false for a seal that is only undecided.
+func (v *Verdict) HasFailedSeal() bool {
+	return slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.isAboutSeal() && r.Outcome == Failed })
+}
+
+func (r Reason) isAboutSeal() bool {
+	return strings.HasPrefix(string(r.Finding), "seal-") || r.Finding == TimestampInvalid
 }
