@@ -79,6 +79,12 @@ var (
 		"未查询信任清单，签章单位的身份和吊销情况均未核实；这不等于伪造",
 		"No trust list was consulted, so the signer's name is unconfirmed and it is not known whether anything has been revoked. This does not mean that the credential is forged.",
 	)
+	RenewalNotChecked = issuerNotEnrolled.addFinding(
+		"renewal-not-checked",
+		StepChain,
+		"签发时所附证书不在有效期内；除非已为同一密钥登记了当时有效的证书，否则节点会判为无效",
+		"The attached certificate was not in force at the time of issue. A node rejects the credential unless another certificate for the same key is enrolled and was in force.",
+	)
 
 	IssuerInDoubt = defineCode(
 		"issuer-in-doubt",

@@ -165,7 +165,9 @@ func TestEveryFindingHasARow(t *testing.T) {
 	}
 
 	for _, r := range aloneRows(t) {
-		seen[r.codes[0]] = true
+		for _, code := range r.codes {
+			seen[code] = true
+		}
 	}
 
 	for _, r := range unreadableRows {

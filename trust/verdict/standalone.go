@@ -18,8 +18,8 @@ import (
 //
 // It is equivalent to Judge under a national list without provinces or roots. Every signer is then
 // unlisted, so the result is never Valid. It is Invalid if the credential contradicts its own
-// signature, seal or certificate, or if its own dates rule it out. A step that needs a list is
-// Skipped. RSA causes no finding, because only a real national list can say whether it is granted.
+// signature or seal, or if its own dates rule it out. A step that needs a list is Skipped. RSA
+// causes no finding, because only a real national list can say whether it is granted.
 //
 // Unlike Judge, it discloses on request what an unlisted signer has signed. A counter must not use
 // it, because a page that is shown there would be taken to come from a listed issuer.
@@ -63,9 +63,20 @@ func (j *unlistedJudgement) judgeStatedDates() {
 	j.judgeDates(v)
 }
 
+// judgeCertificatePeriod never fails the credential. A node judges a listed key by its listed
+// certificates, and one of those may have been in force.
 func (j *unlistedJudgement) judgeCertificatePeriod(signer *certs.Certificate, signedAt trust.Time) {
 	use := &keyUse{signingContext: signingContext{signedAt: signedAt}, path: []*certs.Certificate{signer}}
-	j.judgeValidityPeriod(j.verdict, use, signer, 0)
+	trialVerdict := newVerdict(j.input)
+	j.judgeValidityPeriod(trialVerdict, use, signer, 0)
+	for _, r := range trialVerdict.Reasons {
+		finding := r.Finding
+		if finding == CertificateNotInForce {
+			finding = RenewalNotChecked
+		}
+
+		j.verdict.reportOnce(finding, r.Detail)
+	}
 }
 
 // judgeStandaloneReadError is like JudgeReadError, without the patterns of the trust lists. Only

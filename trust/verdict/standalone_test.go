@@ -2,6 +2,7 @@ package verdict_test
 
 import (
 	"cmp"
+	"crypto/rand"
 	"encoding/json"
 	"slices"
 	"testing"
@@ -68,8 +69,8 @@ func aloneRows(t *testing.T) []aloneRow {
 		{
 			"certificate not yet in force",
 			signedBy(lateSigner),
-			invalid,
-			codes{verdict.CertificateNotInForce, verdict.NoListAsked},
+			open,
+			codes{verdict.NoListAsked, verdict.RenewalNotChecked},
 			true,
 		},
 		// Fully digital tax invoices (数电票) have no signature, and their QR code is not a secret.
@@ -132,6 +133,29 @@ func TestRSANeedsNoGrantWithoutLists(t *testing.T) {
 	}
 }
 
+// A CA may renew a certificate for the same key, while the sealing software keeps attaching the old
+// one. A node accepts such a file, so it must not be invalid without a node.
+func TestFileWithOutdatedCertificate(t *testing.T) {
+	w := newWorld(t)
+	w.pdfWorld()
+	k := keys()
+	template := certs.Template{CommonName: "police", NotBefore: begin, NotAfter: issued - 2*day}
+	outdated := holderOf(must(certs.Issue(rand.Reader, template, k.policeKey.Public(), k.root, k.rootKey)))
+	value := ofdtest.Value{Signer: ofdtest.Identity{Certificate: outdated, Key: k.policeKey}, Time: issued}
+	file := pdftest.Seal(t, pdftest.Document(), pdftest.SignatureSpec{Value: value}).Data
+	affirms(police, rangeOf(file))(w)
+	w.c = must(formats.Read(string(file), nil))
+
+	if v := w.judge(); v.Result != verdict.Valid {
+		t.Errorf("Judge = %s %v, want valid", v.Result, findingsOf(v))
+	}
+
+	alone := verdict.JudgeStandalone(w.c, nil, w.q)
+	if alone.Result != verdict.Indeterminate || !alone.HasFinding(verdict.RenewalNotChecked) {
+		t.Errorf("JudgeStandalone = %s %v, want indeterminate with renewal-not-checked", alone.Result, findingsOf(alone))
+	}
+}
+
 // findingsThatNeedAList are the failures that cannot be known from a sealed file alone.
 var findingsThatNeedAList = codes{
 	verdict.IssuerRuledOut, verdict.AuthorityMismatch, verdict.TimestampInvalid,
@@ -170,8 +194,13 @@ func checkStandaloneAgrees(t *testing.T, w *world, v *verdict.Verdict) {
 	}
 
 	for _, r := range v.Reasons {
-		if r.Outcome == verdict.Failed && !needsList(w.c, v, r) && !alone.HasFinding(r.Finding) {
-			t.Errorf("JudgeStandalone = %s %v, want it to report %s", alone.Result, findingsOf(alone), r.Finding)
+		want := r.Finding
+		if want == verdict.CertificateNotInForce {
+			want = verdict.RenewalNotChecked
+		}
+
+		if r.Outcome == verdict.Failed && !needsList(w.c, v, r) && !alone.HasFinding(want) {
+			t.Errorf("JudgeStandalone = %s %v, want it to report %s", alone.Result, findingsOf(alone), want)
 		}
 	}
 }
