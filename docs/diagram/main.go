@@ -99,7 +99,7 @@ func loadGraph() (graph, error) {
 }
 
 // readNodeOrder returns the directories of node in the order in which the architecture page lists
-// them. The tests of cmd/internal/lint compare that list with the imports.
+// them. The tests of cmd/internal/dev/lint compare that list with the imports.
 func readNodeOrder() (order []string, err error) {
 	text, err := os.ReadFile(architecturePage)
 	for _, row := range regexp.MustCompile(`(?m)^\| \[node/?(\w*)\]`).FindAllStringSubmatch(string(text), -1) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
-	"github.com/hutong-project/hutong/cmd/internal/admin/signer"
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator/signer"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"

@@ -8,7 +8,7 @@ import (
 )
 
 func TestEveryTextHasChinese(t *testing.T) {
-	texts, err := findUntranslated(os.DirFS("../../.."), defaultDirs)
+	texts, err := findUntranslated(os.DirFS("../../../.."), defaultDirs)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -122,7 +122,7 @@ func translationFaults(en, zh string) (faults []string) {
 	if !strings.Contains(zh, stampOf(en)) {
 		faults = append(
 			faults,
-			"the English section changed; translate it, then run go test ./cmd/internal/lint -run TestChinesePages -stamp",
+			"the English section changed; translate it, then run go test ./cmd/internal/dev/lint -run TestChinesePages -stamp",
 		)
 	}
 

@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/vector"
 )
 
-const docs = "../../../docs"
+const docs = "../../../../docs"
 
 func files(t *testing.T) map[string]*vector.Vector {
 	t.Helper()

@@ -18,7 +18,7 @@ const module = "github.com/hutong-project/hutong"
 
 // repository is the working directory of each test. TestMain must not change to it: the cache of go
 // test would miss that, watch the wrong files, and repeat an old "ok".
-const repository = "../../.."
+const repository = "../../../.."
 
 // layers maps each top-level directory to those it may import. Imports run one way:
 // cmd → node → {consensus, federation} → trust; consensus and federation do not import each other.

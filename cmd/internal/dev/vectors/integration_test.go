@@ -25,7 +25,7 @@ func TestDefinitionsAndFilesCorrespond(t *testing.T) {
 	for _, d := range definitions() {
 		v, path := d.build()
 		if file := left[path]; file == nil {
-			t.Errorf("%s is missing or defined twice; go run ./cmd/internal/vectors writes missing files", path)
+			t.Errorf("%s is missing or defined twice; go run ./cmd/internal/dev/vectors writes missing files", path)
 		} else if got, want := expectations(file), expectations(v); got != want {
 			t.Errorf("%s has\n%s\nits definition has\n%s", path, got, want)
 		}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/cmd/internal/admin/signer"
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator/signer"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"

@@ -3,7 +3,7 @@
 // entry for each, ready to be pasted into node/base/i18n/zh and translated, and exits with 1 if
 // there are any. Run it in the repository's root:
 //
-//	go run ./node/tools/missing [DIRECTORY...]
+//	go run ./cmd/internal/dev/missing [DIRECTORY...]
 package main
 
 import (

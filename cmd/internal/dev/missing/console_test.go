@@ -21,8 +21,8 @@ var (
 
 // The console keeps both languages side by side, as t(zh, en) in scripts and data-en in pages.
 func TestConsoleHasBothLanguages(t *testing.T) {
-	scripts, _ := filepath.Glob("../../server/console/static/*/*.js")
-	pages, _ := filepath.Glob("../../server/console/static/*.html")
+	scripts, _ := filepath.Glob("../../../../node/server/console/static/*/*.js")
+	pages, _ := filepath.Glob("../../../../node/server/console/static/*.html")
 	if len(scripts) == 0 || len(pages) == 0 {
 		t.Fatal("the test looks in the wrong place")
 	}

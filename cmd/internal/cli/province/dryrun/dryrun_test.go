@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/cmd/internal/dryrun"
+	"github.com/hutong-project/hutong/cmd/internal/cli/province/dryrun"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd"

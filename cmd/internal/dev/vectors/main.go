@@ -1,7 +1,7 @@
 // Command vectors writes those of the specification's test vectors that are missing from
 // docs/vectors. Run it in the repository's root:
 //
-//	go run ./cmd/internal/vectors [PATTERN]
+//	go run ./cmd/internal/dev/vectors [PATTERN]
 //
 // PATTERN is a regular expression that selects vectors by their name, such as N7-rollback. A file
 // that exists is never written again, because a released vector never changes, and because keys and
