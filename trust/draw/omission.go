@@ -18,8 +18,8 @@ var (
 		"A template, annotation or figure of this page is missing, unsigned or unreadable."}
 	omissionSealNotPassed = Omission{
 		"seal-not-passed",
-		"有印章未通过核验，未予显示。",
-		"A seal did not pass the checks. It is not shown.",
+		"有印章未通过检查或无法检查，未予显示。",
+		"A seal failed the checks or could not be checked. It is not shown.",
 	}
 	omissionSealMakerNotChecked = Omission{
 		"seal-maker-not-checked",
