@@ -92,7 +92,7 @@ func (p *pilotTest) awaitVerdict(file string, exitCode int, shown string) {
 	p.expect(p.person("clerk"), "hutong verify "+file, exitCode, shown)
 }
 
-// affirmAndRevoke follows the page's steps for the clerk and the officer, each in their own browser.
+// affirmAndRevoke follows the page's steps for the clerk, the officer and the operator, each in a browser.
 func (p *pilotTest) affirmAndRevoke() {
 	p.line("clerk", "hutong use clerk.profile", "")
 	p.awaitVerdict(p.licenceFile, 2, "  status-not-reported: …\n") // the police have not connected their database
@@ -130,6 +130,10 @@ func (p *pilotTest) affirmAndRevoke() {
 	confirm()
 	officer.WaitText("h1", "已吊销")
 	checkPermit("无效")
+
+	operator := browsertest.Open(p.T, console+"operate.html")
+	operator.Upload("#signin-file", p.path("workstation", "hutong.profile"))
+	operator.WaitText("main", "试点期间可不处理") // the page agrees with doctor about PostgreSQL
 }
 
 // checkGrownFederation checks that the pilot has three voters, and that a second province learns of

@@ -14,6 +14,10 @@ export async function fetchSignedList(path) {
   return JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(payload), (c) => c.charCodeAt(0))));
 }
 
+// Each request for the state of the usage records is audited, so it is not polled.
+let recordsState;
+const fetchRecordsStateOnce = () => (recordsState ??= callAPI("cluster/records").catch(() => null));
+
 async function fetchFailedChecks() {
   const response = await fetch("../readyz?verbose", {
     headers: { "Accept-Language": language },
@@ -55,6 +59,7 @@ export async function loadDashboardData() {
     failedChecks,
     members,
     crls,
+    records: await fetchRecordsStateOnce(),
     now,
     healthyVoters,
     voterCount: voters.length,

@@ -64,6 +64,12 @@ function overviewHeadline(data, tasks) {
           `Provinces: ${admittedProvinces.length} connected, ${freshCount} with fresh data. `
         ),
     upcomingCount > 0 && t(`另有 ${upcomingCount} 项待办将在一个月内到期。`, `Other tasks due within a month: ${upcomingCount}.`),
+    data.records &&
+      !data.records.database &&
+      t(
+        "用证记录未存入 PostgreSQL：试点期间可不处理，生产环境应设置 records.postgres。",
+        " Usage records are not in PostgreSQL. That is enough for a pilot; in production, set records.postgres."
+      ),
   ]);
 }
 
