@@ -5,7 +5,7 @@
 #   deploy/release/build.sh [DIR]    DIR (default: dist) must not exist
 #
 # RELEASE_KEY is the path of the SM2 private key. If it is not set, sign the release later with
-# sign.sh. Tests set RELEASE_VERSION and RELEASE_ARCHES.
+# sign.sh. Tests set RELEASE_VERSION and RELEASE_PLATFORMS.
 set -euo pipefail
 umask 022
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -35,13 +35,14 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
   cp deploy/release/vulnerabilities.txt "$work/out/hutong-$version-vulnerabilities.txt"
   tar -c -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX "$manual" |
     gzip -n >"$work/out/$manual.tar.gz"
-  for arch in ${RELEASE_ARCHES:-amd64 arm64 loong64}; do
-    binary=$work/out/hutong-${version:?}-linux-$arch
+  for platform in ${RELEASE_PLATFORMS:-linux-amd64 linux-arm64 linux-loong64 windows-amd64}; do
+    os=${platform%-*} arch=${platform#*-}
+    binary=$work/out/hutong-${version:?}-$platform$(GOOS=$os go env GOEXE)
     tags=
     [ "$arch" != loong64 ] || tags=purego # gmsm's assembly runs LASX instructions at start-up, which not every Loongson has
-    GOOS=linux GOARCH=$arch go build -tags="$tags" -ldflags="-s -w -X $names.Version=$version -X $names.Commit=$commit" -o "$binary" ./cmd/hutong
-    GOOS=linux GOARCH=$arch go build -tags="$tags" -ldflags="-s -w" -o "$binary-sdf" ./cmd/hutong-sdf
-    "$work/package" -version "$version" -arch "$arch" -time "$SOURCE_DATE_EPOCH" -binary "$binary"
+    GOOS=$os GOARCH=$arch go build -tags="$tags" -ldflags="-s -w -X $names.Version=$version -X $names.Commit=$commit" -o "$binary" ./cmd/hutong
+    [ "$os" != linux ] || GOOS=$os GOARCH=$arch go build -tags="$tags" -ldflags="-s -w" -o "$binary-sdf" ./cmd/hutong-sdf
+    "$work/package" -version "$version" -os "$os" -arch "$arch" -time "$SOURCE_DATE_EPOCH" -binary "$binary"
   done
   cd "$work/out"
   sha256sum hutong* >SHA256SUMS

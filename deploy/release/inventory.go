@@ -37,7 +37,7 @@ type goPackage struct {
 	}
 }
 
-// listComponents returns the components of hutong and hutong-sdf. Hutong comes first, and the
+// listComponents returns the components of the build's programs. Hutong comes first, and the
 // others are sorted by path. It fails if a binary was built from modules that differ from those of
 // the source tree, or if the licence of a component is not allowed.
 func (b build) listComponents() ([]*component, error) {
@@ -49,7 +49,7 @@ func (b build) listComponents() ([]*component, error) {
 	goroot, goVersion, _ := strings.Cut(strings.TrimSpace(string(env)), "\n")
 
 	var packages []goPackage
-	for _, binary := range []string{b.binary, b.binary + "-sdf"} {
+	for _, binary := range b.programs() {
 		binaryPackages, err := linkedPackages(binary, goVersion)
 		if err != nil {
 			return nil, fmt.Errorf("listing the packages of %s: %w", binary, err)

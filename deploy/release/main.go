@@ -1,5 +1,5 @@
-// Command release writes the licence notices, the software bill of materials, the packages and the
-// image for one binary, next to that binary. It writes nothing if a linked module's licence is
+// Command release writes the licence notices, the software bill of materials, and for Linux the
+// packages and the image, next to one binary. It writes nothing if a linked module's licence is
 // missing, unknown or not allowed. build.sh runs it in the root of the source tree. It is a
 // separate module, so that its libraries cannot change the versions in the program.
 package main
@@ -11,25 +11,23 @@ import (
 	"io"
 	"log"
 	"os"
+	"strings"
 	"time"
 )
 
 // A build is a binary and the facts that its packages state.
 type build struct {
 	binary, version string
-	arch            string       // as in GOARCH
+	os, arch        string       // as in GOOS and GOARCH
 	commitTime      time.Time    // the only time that appears in any output
 	components      []*component // see listComponents
 }
 
 func main() {
 	var b build
-	flag.StringVar(
-		&b.binary,
-		"binary",
-		"",
-		"path of the hutong binary; hutong-sdf must have the same path, followed by -sdf",
-	)
+	flag.StringVar(&b.binary, "binary", "",
+		"path of the hutong binary; for Linux, hutong-sdf must have the same path, followed by -sdf")
+	flag.StringVar(&b.os, "os", "linux", "operating system of the binary, as in GOOS")
 	flag.StringVar(&b.version, "version", "", "version of the binary")
 	flag.StringVar(&b.arch, "arch", "", "architecture of the binary, as in GOARCH")
 	seconds := flag.Int64("time", 0, "Unix time of the commit that the binary was built from")
@@ -49,14 +47,33 @@ func (b build) run() (err error) {
 		return err
 	}
 
-	return errors.Join(
-		writeFile(b.binary+".cdx.json", b.writeSBOM),
-		writeFile(b.binary+".image.tar.gz", b.writeImage),
-		b.writePackages(),
-	)
+	if err := writeFile(b.stem()+".cdx.json", b.writeSBOM); err != nil {
+		return err
+	}
+
+	if !b.runsNodes() {
+		return nil
+	}
+
+	return errors.Join(writeFile(b.stem()+".image.tar.gz", b.writeImage), b.writePackages())
 }
 
-func (b build) noticesFile() string { return b.binary + ".notices.txt" }
+// runsNodes reports whether the build is for servers. Only those get hutong-sdf, packages and an image.
+func (b build) runsNodes() bool { return b.os == "linux" }
+
+// programs returns the paths of the build's binaries.
+func (b build) programs() []string {
+	if !b.runsNodes() {
+		return []string{b.binary}
+	}
+
+	return []string{b.binary, b.binary + "-sdf"}
+}
+
+// stem returns the path that the names of the output files start with.
+func (b build) stem() string { return strings.TrimSuffix(b.binary, ".exe") }
+
+func (b build) noticesFile() string { return b.stem() + ".notices.txt" }
 
 func writeFile(path string, writeContent func(io.Writer) error) error {
 	var data bytes.Buffer

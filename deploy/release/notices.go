@@ -12,12 +12,12 @@ import (
 // all other files in that directory.
 const noticesPath = "/usr/share/doc/hutong/copyright"
 
-const noticesIntroduction = `Licences and notices for Hutong %[1]s, linux/%[2]s
-互通 %[1]s（linux/%[2]s）的许可证与声明
+const noticesIntroduction = `Licences and notices for Hutong %[1]s, %[2]s
+互通 %[1]s（%[2]s）的许可证与声明
 
-The programs hutong and hutong-sdf contain the parts below.
+Hutong's programs for this platform contain the parts below.
 "stdlib" is Go's standard library and runtime. Pass this file on with every copy.
-程序 hutong 和 hutong-sdf 包含下列组件。
+互通在该平台上的程序包含下列组件。
 “stdlib”指 Go 的标准库和运行时。分发任何副本时，请附上本文件。
 
 `
@@ -31,7 +31,7 @@ const sourceNotice = `Source code, which Hutong uses unchanged 源代码（互�
 // notices returns a list of the components, followed by the texts of each.
 func (b build) notices() []byte {
 	var w bytes.Buffer
-	fmt.Fprintf(&w, noticesIntroduction, b.version, b.arch)
+	fmt.Fprintf(&w, noticesIntroduction, b.version, b.os+"/"+b.arch)
 	for _, c := range b.components {
 		fmt.Fprintf(&w, "%s %s: %s\n", c.path, c.version, joinLicences(c.licences))
 	}

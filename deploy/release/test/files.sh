@@ -18,7 +18,7 @@ test_build() {
   (umask 077 && TZ=Asia/Shanghai GOAMD64=v3 GOFLAGS=-gcflags=-N CGO_ENABLED=1 clone/deploy/release/build.sh again)
   diff -r -x SM3SUMS.sig release again
   say "a different clone, time and environment produce the same bytes"
-  RELEASE_VERSION=$next RELEASE_ARCHES=amd64 "$here/build.sh" next
+  RELEASE_VERSION=$next RELEASE_PLATFORMS=linux-amd64 "$here/build.sh" next
 
   echo >>clone/go.sum
   git -C clone -c user.name=test -c user.email=test@example.org commit -qam "other versions"
@@ -29,13 +29,14 @@ test_build() {
 
 # test_notices compares the notices and the bill of materials with what the linker recorded. packages.sh looks into the rpm.
 test_notices() {
-  local program modules path number text notices=$hutong.notices.txt installed=usr/share/doc/hutong/copyright
-  for program in release/hutong-*-linux-{amd64,arm64,loong64}{,-sdf}; do
+  local program stem modules path number text notices=$hutong.notices.txt installed=usr/share/doc/hutong/copyright
+  for program in release/hutong-*-linux-{amd64,arm64,loong64}{,-sdf} release/hutong-*-windows-amd64.exe; do
+    stem=${program%-sdf} stem=${stem%.exe}
     # A line with "=>" follows a module that Hutong's own code replaces.
     modules=$(go version -m "$program" | awk '$1 == "dep" { m[++n] = $2 " " $3 } $1 == "=>" { n-- } END { for (; n; n--) print m[n] }')
     while read -r path number; do
-      grep -qFx "$path $number" "${program%-sdf}.notices.txt" || die "the notices of $program are missing $path"
-      grep -qF "\"ref\": \"pkg:golang/$path@${number/+/%2B}\"" "${program%-sdf}.cdx.json" || die "the SBOM of $program is missing $path"
+      grep -qFx "$path $number" "$stem.notices.txt" || die "the notices of $program are missing $path"
+      grep -qF "\"ref\": \"pkg:golang/$path@${number/+/%2B}\"" "$stem.cdx.json" || die "the SBOM of $program is missing $path"
     done <<<"$modules"
   done
   for text in "stdlib 1." "go mod download github.com/hashicorp/raft@v" "- NOTICE -" "- pkcs8/LICENSE -" "Bigelow & Holmes" "Unicode, Inc."; do
