@@ -5,10 +5,19 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// FollowUpHeader, with the value "true", marks a request that repeats a check only to obtain its
-// receipt or pages. The server judges and records the request as usual, but does not count it as
-// another check.
+// FollowUpHeader marks a verification that is not a check of its own. The server judges and records
+// the request as usual, but does not count it.
 const FollowUpHeader = "Hutong-Follow-Up"
+
+// The values of FollowUpHeader.
+const (
+	// FollowUpAlways marks a request that follows a check or an authority's change, for example to
+	// obtain a receipt or pages.
+	FollowUpAlways = "true"
+	// FollowUpIfNotRead marks the small copy of a photo. If the server cannot read it, the client sends
+	// a large copy, and only that one is counted.
+	FollowUpIfNotRead = "if-not-read"
+)
 
 // CheckStatistics counts the checks of the last 30 days, including today. It covers the nodes that
 // responded, but neither mirrors nor nodes that have been removed from the cluster.

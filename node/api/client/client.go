@@ -173,6 +173,14 @@ func (c *Client) VerifyAs(ctx context.Context, token string, req verdict.Request
 	return callVerify(ctx, c, newVerifyRequest("/v1/verify", token, req), req, verdictQuality)
 }
 
+type followUpKey struct{}
+
+// WithFollowUp returns a context in which a node does not count Verify, VerifyAs or ShowPage as a
+// check; see api.FollowUpHeader.
+func WithFollowUp(ctx context.Context) context.Context {
+	return context.WithValue(ctx, followUpKey{}, true)
+}
+
 // ShowPage verifies a credential and returns its fields and the given page, numbered from 1, along
 // with as many following pages as the node sends at once. Each call is recorded as a disclosure.
 // token identifies the requester in that record, and may be empty.

@@ -283,6 +283,10 @@ func (c *Client) send(ctx context.Context, ep *endpoint, r request) (*http.Respo
 		req.Header.Set("Content-Type", cmp.Or(r.contentType, "application/json"))
 	}
 
+	if ctx.Value(followUpKey{}) != nil {
+		req.Header.Set(api.FollowUpHeader, api.FollowUpAlways)
+	}
+
 	if r.idempotencyKey != "" {
 		req.Header.Set(api.IdempotencyKeyHeader, r.idempotencyKey)
 

@@ -11,6 +11,8 @@ import (
 	"image/jpeg"
 	"image/png"
 	"math/rand/v2"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -179,4 +181,12 @@ func TestSmallCopyFirst(t *testing.T) {
 	}
 
 	p.WaitText(".log", "今天 2 次")
+
+	// The node counts each photo once, as the page does.
+	metrics := string(trusttest.Must(c.node.Client.FetchRaw(t.Context(), "/metrics")))
+	got := regexp.MustCompile(`(?m)^hutong_verdicts_total.* [1-9]\d*$`).FindAllString(metrics, -1)
+	want := []string{`hutong_verdicts_total{province="310000",reason="",result="valid"} 2`}
+	if !slices.Equal(got, want) {
+		t.Errorf("counts of checks = %q, want %q", got, want)
+	}
 }

@@ -15,10 +15,12 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // TestCheckStatistics sends checks to every route that gives verdicts, on all nodes of a cluster.
@@ -31,18 +33,20 @@ func TestCheckStatistics(t *testing.T) {
 		localCode := issue(t, p.police, p.police.Claims())
 		foreignCode := issue(t, p.bureau, p.bureau.Claims())
 		for i, check := range []struct {
-			path, body string
-			isFollowUp bool
+			path, body, followUp string
 		}{
-			{"verify", localCode, false},
-			{"verify/receipt", localCode, true},
-			{"verify/pages/1", localCode, true},
-			{"verify/receipt", foreignCode, false},
-			{"verify/pages/1?receipt=true", foreignCode, false},
-			{"verify/batch", foreignCode + "\nHT1:X\n", false},
+			{"verify", localCode, api.FollowUpIfNotRead},
+			{"verify/receipt", localCode, api.FollowUpAlways},
+			{"verify/pages/1", localCode, api.FollowUpAlways},
+			{"verify/receipt", foreignCode, ""},
+			{"verify/pages/1?receipt=true", foreignCode, ""},
+			{"verify/batch", foreignCode + "\nHT1:X\n", ""},
+			{"verify", "HT1:X", api.FollowUpIfNotRead},
 		} {
-			postCheck(t, nodes[i%len(nodes)], check.path, check.body, check.isFollowUp)
+			postCheck(t, nodes[i%len(nodes)], check.path, check.body, check.followUp)
 		}
+
+		trusttest.Must(nodes[0].Client.Verify(client.WithFollowUp(ctx), verdict.Request{Credential: localCode}))
 
 		wantChecks := func(missing []string, want ...api.ProvinceChecks) {
 			t.Helper()
@@ -83,7 +87,7 @@ func TestCheckStatisticsSurviveARestore(t *testing.T) {
 		token := trusttest.Must(n.AddOperator("engineer"))
 		var backup bytes.Buffer
 		trusttest.Must(n.Client.Snapshot(ctx, token, &backup))
-		postCheck(t, n, "verify", "HT1:X", false)
+		postCheck(t, n, "verify", "HT1:X", "")
 
 		trusttest.Must(0, n.Stop())
 		cfg := trusttest.Must(config.Load(n.ConfigFile))
@@ -100,13 +104,13 @@ func TestCheckStatisticsSurviveARestore(t *testing.T) {
 	})
 }
 
-func postCheck(t *testing.T, n *nodetest.Node, path, body string, isFollowUp bool) {
+func postCheck(t *testing.T, n *nodetest.Node, path, body, followUp string) {
 	t.Helper()
 	req := trusttest.Must(http.NewRequest(http.MethodPost, n.URL()+"/v1/"+path, strings.NewReader(body)))
 	req.Close = true
 	req.Header.Set("Content-Type", "text/plain")
-	if isFollowUp {
-		req.Header.Set(api.FollowUpHeader, "true")
+	if followUp != "" {
+		req.Header.Set(api.FollowUpHeader, followUp)
 	}
 
 	resp := trusttest.Must(n.HTTP.Do(req))

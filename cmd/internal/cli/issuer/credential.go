@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -140,7 +141,7 @@ func (s *sender) resolveOwnCredential(ctx context.Context, selector *credentialS
 		return resolveErr
 	}
 
-	v, err := s.nodeClient.Verify(ctx, verdict.Request{Credential: selector.text})
+	v, err := s.nodeClient.Verify(client.WithFollowUp(ctx), verdict.Request{Credential: selector.text})
 	if err != nil {
 		return err
 	}

@@ -154,7 +154,7 @@ export class Batch {
           reportedFraction = fraction;
         };
 
-        const judge = (copy) => verify(copy, { signal, onProgress });
+        const judge = (copy, isSmallCopy) => verify(copy, { signal, onProgress, isSmallCopy });
         const verdicts = job.file ? (await judgeSmallFirst(job.file, judge)).slice(0, 1) : await verifyLines(job.texts);
         this.#rowsByJob.set(
           job,

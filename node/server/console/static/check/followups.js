@@ -6,7 +6,7 @@ import { findHolderName } from "../lib/fields.js";
 import { t, workstationPurpose } from "../lib/text.js";
 import { credentialTypeOf, isUntypedFile, typeNameOf } from "../lib/verdict.js";
 import { fetchOfficeHeaders } from "./provincecode.js";
-import { postCredential } from "./verify.js";
+import { followUpHeaders, postCredential } from "./verify.js";
 
 const followUpList = $("#follow-ups");
 
@@ -114,7 +114,7 @@ export function followUpActions(verdict, credential) {
     const disclosedVerdict = verdict.credential.disclosed
       ? verdict
       : await postCredential("../v1/verify?disclose=true", credential, {
-        session: await fetchOfficeHeaders(),
+        session: { ...(await fetchOfficeHeaders()), ...followUpHeaders },
       }).catch(() => null);
     const { identifier, fields = [] } = disclosedVerdict?.credential ?? {};
     if (!identifier) {

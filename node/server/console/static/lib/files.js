@@ -41,12 +41,12 @@ export async function copyToMemory(input) {
   return new File([await input.arrayBuffer().catch(() => "")], input.name, { type: input.type });
 }
 
-// Yields the versions of the input to verify, smallest first. The last version is the input itself,
-// unless the input is an image that nodes would reject.
+// Yields the versions of the input to verify, smallest first, as { copy, isSmallCopy }. The last
+// version is the input itself, unless the input is an image that nodes would reject.
 async function* candidateCopies(input) {
   const image = input.type?.startsWith("image/") && (await createImageBitmap(input).catch(() => null));
   if (!image) {
-    return yield await copyToMemory(input); // If it is a corrupt image, the verdict will say so.
+    return yield { copy: await copyToMemory(input) }; // If it is a corrupt image, the verdict will say so.
   }
 
   try {
@@ -55,24 +55,24 @@ async function* candidateCopies(input) {
     const scale = Math.min(1, maxLongSide / longSide, maxShortSide / shortSide);
     const isAcceptedAsIs = scale === 1 && input.size <= maxPhotoBytes && /\/(png|jpeg|webp)$/.test(input.type);
     if (longSide > smallCopyLongSide && !(isAcceptedAsIs && input.size <= smallPhotoBytes)) {
-      yield (await toSmallJPEG(image, width, height)) ?? input;
+      yield { copy: (await toSmallJPEG(image, width, height)) ?? input, isSmallCopy: true };
     }
 
-    yield isAcceptedAsIs ? input : ((await toJPEG(image, width * scale, height * scale)) ?? input);
+    yield { copy: isAcceptedAsIs ? input : ((await toJPEG(image, width * scale, height * scale)) ?? input) };
   } finally {
     image.close();
   }
 }
 
 /**
- * Verifies a string or a Blob and returns [verdict, credential]. judge(credential) must resolve to
- * a verdict. For a photo, it is called with a small copy first, and with a large copy only if the
- * small one cannot be read. Later requests about the result must send the returned credential.
+ * Verifies a string or a Blob and returns [verdict, credential]. judge(credential, isSmallCopy) must
+ * resolve to a verdict. For a photo, it is called with a small copy first, and with a large copy only
+ * if the small one cannot be read. Later requests about the result must send the returned credential.
  */
 export async function judgeSmallFirst(input, judge) {
   let lastAttempt;
-  for await (const copy of candidateCopies(input)) {
-    lastAttempt = [await judge(copy), copy];
+  for await (const { copy, isSmallCopy } of candidateCopies(input)) {
+    lastAttempt = [await judge(copy, isSmallCopy), copy];
     if (lastAttempt[0].result !== "not-read") {
       break;
     }
