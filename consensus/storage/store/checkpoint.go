@@ -69,7 +69,7 @@ func (c *Checkpoint) loadMetadata(keys [][]byte) error {
 		return err
 	}
 
-	if err := c.loadValues(db, keys); err != nil {
+	if err := loadCheckpointValues(c, db, keys); err != nil {
 		db.Close()
 		return err
 	}
@@ -81,7 +81,8 @@ func (c *Checkpoint) loadMetadata(keys [][]byte) error {
 	return c.measureArchive()
 }
 
-func (c *Checkpoint) loadValues(db *pebble.DB, keys [][]byte) (err error) {
+// loadCheckpointValues is not a method, because that would expose a type of Pebble to every importer.
+func loadCheckpointValues(c *Checkpoint, db *pebble.DB, keys [][]byte) (err error) {
 	if c.header.Index, c.header.Term, err = loadLastApplied(db); err != nil {
 		return err
 	}
