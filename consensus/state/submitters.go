@@ -65,26 +65,3 @@ func submitterAt(submitters []Submitter, i int) Submitter {
 
 	return submitters[i]
 }
-
-// UnmarshalCBOR implements cbor.Unmarshaler. The encoding may omit Submitters.
-func (c *AppendBatches) UnmarshalCBOR(data []byte) error {
-	type fields AppendBatches
-	return decodeWithOptionalLastField(data, 3, (*fields)(c))
-}
-
-// UnmarshalCBOR implements cbor.Unmarshaler. The encoding may omit Submitters.
-func (c *AppendEvents) UnmarshalCBOR(data []byte) error {
-	type fields AppendEvents
-	return decodeWithOptionalLastField(data, 4, (*fields)(c))
-}
-
-// decodeWithOptionalLastField decodes an array into a struct with fieldCount fields, which must be
-// fewer than 24. If the array has one element less, the last field stays zero.
-func decodeWithOptionalLastField(data []byte, fieldCount byte, v any) error {
-	const arrayHeader, null = 0x80, 0xf6
-	if len(data) > 0 && data[0] == arrayHeader+fieldCount-1 {
-		data = slices.Concat([]byte{arrayHeader + fieldCount}, data[1:], []byte{null})
-	}
-
-	return decode(data, v)
-}
