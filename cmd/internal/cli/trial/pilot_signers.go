@@ -109,6 +109,7 @@ func (m signerMenu) print(w i18n.Printer) {
 			if slices.Contains(needed.Roles, list.RoleSealMaker) {
 				name := phrase.New("%s", i18n.Printable(needed.Name))
 				t.AddField("  its seal maker", phrase.Join(name, describeChain(needed)))
+				t.AddRow("", "SM3 "+needed.Certificate.Digest().String()[:2*minFingerprintDigits]+"…")
 			}
 		}
 
