@@ -10,7 +10,7 @@ linters:
     - unused
     - ineffassign
     - nolintlint # each exception must specify a linter and a reason
-    - lll # the lines that golines cannot shorten
+    - lll # line width
     - wsl_v5 # blank lines
   settings:
     lll:
@@ -36,12 +36,7 @@ linters:
       - linters: [lll]
         source: '^\s*//(\t| Output:)'
 formatters:
-  enable: [gofmt, golines]
-  settings:
-    golines:
-      max-len: 120
-      tab-len: 4
-      reformat-tags: false
+  enable: [gofmt]
 issues:
   max-issues-per-linter: 0
   max-same-issues: 0

@@ -46,19 +46,14 @@ func authorizeRegistration(r *Registry, _ string, req members.RegisterDataDirReq
 
 func (r *Registry) checkToken(token, authority string) error {
 	if r.cfg.Authorize == nil {
-		return trust.Refuse(
-			trust.BadToken,
-			"%s does not accept forwarded requests that require an access token",
-			r.cfg.NodeID,
-		)
+		return trust.Refuse(trust.BadToken, "%s does not accept forwarded requests that require an access token",
+			r.cfg.NodeID)
 	}
 
 	if err := r.cfg.Authorize(token, authority); err != nil {
-		return trust.Refuse(
-			trust.BadToken,
+		return trust.Refuse(trust.BadToken,
 			"the leader %s does not accept the access token: %v; all nodes must have the same token file",
-			r.cfg.NodeID, err,
-		)
+			r.cfg.NodeID, err)
 	}
 
 	return nil
@@ -82,11 +77,9 @@ func (r *Registry) checkOfficerToken(token, authority string, claimedOfficer sta
 	}
 
 	if r.cfg.OfficerOf == nil || !reflect.DeepEqual(r.cfg.OfficerOf(token), claimedOfficer) {
-		return trust.Refuse(
-			trust.BadToken,
+		return trust.Refuse(trust.BadToken,
 			"the access token has a different owner on the leader %s; all nodes must have the same token file",
-			r.cfg.NodeID,
-		)
+			r.cfg.NodeID)
 	}
 
 	return nil

@@ -182,11 +182,8 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 				var fault *audit.VerificationError
 				err := m.replica.Supervisor().Failure()
 				if !errors.As(err, &stop) || stop.Code != ExitCorruptState || !errors.As(err, &fault) {
-					t.Fatalf(
-						"the node stopped for %v, want a fault of the audit and exit code %d",
-						err,
-						ExitCorruptState,
-					)
+					t.Fatalf("the node stopped for %v, want a fault of the audit and exit code %d",
+						err, ExitCorruptState)
 				}
 
 				if !strings.Contains(fault.Error(), test.want) {

@@ -20,11 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-var keep = flag.Bool(
-	"keep",
-	false,
-	"make the kept logs of consensus/state again, after a deliberate change of what commands do",
-)
+var keep = flag.Bool("keep", false,
+	"make the kept logs of consensus/state again, after a deliberate change of what commands do")
 
 // edges are texts and addresses near the edge of what is allowed, on which toolchains and their
 // settings disagreed, or may.

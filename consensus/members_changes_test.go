@@ -93,12 +93,8 @@ func TestJoinPromoteRemove(t *testing.T) {
 			t.Error("a node that only had a join token is registered")
 		}
 
-		wantCode(
-			t,
-			"Promote(a node that does not run)",
-			follower.Cluster().Promote(t.Context(), "n4", false),
-			trust.Behind,
-		)
+		wantCode(t, "Promote(a node that does not run)",
+			follower.Cluster().Promote(t.Context(), "n4", false), trust.Behind)
 		c.joining(m)
 		c.settle()
 		if s, ok := c.leader().member(t, "n4"); !ok || s.Voter || !s.Reachable {
@@ -131,22 +127,16 @@ func TestJoinPromoteRemove(t *testing.T) {
 
 		synctest.Wait() // for the head that follows the batch
 		before := next.View().AppliedIndex
-		wantCode(
-			t,
-			"Join(with a token that nobody made)",
+		wantCode(t, "Join(with a token that nobody made)",
 			next.Cluster().Join(t.Context(), trust.Digest{99}, JoiningMember{ID: "n8", Address: "n8:1"}),
-			trust.BadToken,
-		)
+			trust.BadToken)
 		if after := next.View().AppliedIndex; after != before {
 			t.Errorf("that wrote entries %d to %d", before+1, after)
 		}
 
-		wantCode(
-			t,
-			"Join(the id of a removed node)",
+		wantCode(t, "Join(the id of a removed node)",
 			next.Cluster().Join(t.Context(), c.token(next, 2, time.Hour), JoiningMember{ID: old.id, Address: "n9:1"}),
-			trust.MemberExists,
-		)
+			trust.MemberExists)
 		for _, s := range next.network.Servers() {
 			if string(s.ID) == old.id {
 				t.Error("a removed node is still let in")
@@ -225,12 +215,8 @@ func TestJoinRefuses(t *testing.T) {
 			t.Errorf("Join() with the token that was refused for others = %v, want no error", err)
 		}
 
-		wantCode(
-			t,
-			"AddJoinToken(two days)",
-			leader.Cluster().AddJoinToken(ctx, trust.Digest{8}, now().Add(48*time.Hour)),
-			trust.Malformed,
-		)
+		wantCode(t, "AddJoinToken(two days)",
+			leader.Cluster().AddJoinToken(ctx, trust.Digest{8}, now().Add(48*time.Hour)), trust.Malformed)
 		wantCode(t, "AddJoinToken(past)", leader.Cluster().AddJoinToken(ctx, trust.Digest{8}, now()), trust.Malformed)
 		for i := range byte(70) {
 			if err := leader.Cluster().AddJoinToken(ctx, trust.Digest{100, i}, now().Add(time.Hour)); err != nil {
@@ -275,12 +261,8 @@ func TestChangesKeepAMajority(t *testing.T) {
 			t.Errorf("Demote(one of two, the leader stays) = %v, want no error", err)
 		}
 
-		wantCode(
-			t,
-			"TransferLeader(a node without a vote)",
-			leader.Cluster().TransferLeader(ctx, others[1].id),
-			trust.NoQuorum,
-		)
+		wantCode(t, "TransferLeader(a node without a vote)",
+			leader.Cluster().TransferLeader(ctx, others[1].id), trust.NoQuorum)
 		wantCode(t, "Remove(the last vote)", leader.Cluster().Remove(ctx, leader.id, true), trust.NoQuorum)
 		if err := leader.Cluster().Promote(ctx, others[1].id, false); err != nil {
 			t.Fatal(err)

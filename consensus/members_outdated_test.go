@@ -39,19 +39,14 @@ func TestOutdatedNodeWaits(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		if got := old.View().AppliedIndex; got != at {
-			t.Errorf(
-				"the outdated node stands at entry %d, want %d: the backup does not list the rules for more",
-				got,
-				at,
-			)
+			t.Errorf("the outdated node stands at entry %d, want %d: the backup does not list the rules for more",
+				got, at)
 		}
 
 		age := old.View().NationalAge(consensustest.StartTime)
 		if newer.View().UnsupportedFormatVersion() != 0 || old.replica.Supervisor().Failure() != nil {
-			t.Errorf(
-				"unread format %d on a newer node, the old one says %v and stopped for %v; want 0 and a node that runs",
-				newer.View().UnsupportedFormatVersion(), age, old.replica.Supervisor().Failure(),
-			)
+			t.Errorf("unread format %d on a newer node, the old one says %v and stopped for %v; want 0 and a node that runs",
+				newer.View().UnsupportedFormatVersion(), age, old.replica.Supervisor().Failure())
 		}
 
 		c.stop(old)

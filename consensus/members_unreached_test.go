@@ -37,10 +37,8 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 		select {
 		case <-tick.C:
 		case <-limit:
-			t.Fatalf(
-				"after a minute UnreachableMembers() = %+v, want n2 and n3 with address and reason",
-				r.network.UnreachableMembers(),
-			)
+			t.Fatalf("after a minute UnreachableMembers() = %+v, want n2 and n3 with address and reason",
+				r.network.UnreachableMembers())
 		}
 
 		silent := r.network.UnreachableMembers()

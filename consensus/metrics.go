@@ -170,11 +170,8 @@ func collectAdmissionStatus(emit emitFunc, view *registry.View, province *regist
 		province,
 	); headNationalSequence > 0 &&
 		entry.Status == national.Admitted {
-		emit(
-			"national_list_lag",
-			float64(view.National.Sequence-min(headNationalSequence, view.National.Sequence)),
-			string(province.Code),
-		)
+		emit("national_list_lag",
+			float64(view.National.Sequence-min(headNationalSequence, view.National.Sequence)), string(province.Code))
 	}
 
 	if province.Code == view.LocalProvince && entry.Status != national.Admitted {

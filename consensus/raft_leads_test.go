@@ -69,10 +69,8 @@ func TestLeaderTriesAgain(t *testing.T) {
 				}
 
 				m.run()
-				c.eventually(
-					"failures to lead",
-					func() bool { return log.count("the leader loop ended early") == tries },
-				)
+				c.eventually("failures to lead",
+					func() bool { return log.count("the leader loop ended early") == tries })
 				if m.leader.Proposer.IsReady() {
 					t.Error("the leader settled without a barrier")
 				}

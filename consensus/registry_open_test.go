@@ -299,11 +299,8 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 		var stopped *StopError
 		_, err := Open(c.config(m))
 		if !errors.As(err, &stopped) || stopped.Code != ExitCorruptState || !strings.Contains(err.Error(), "new id") {
-			t.Errorf(
-				"Open(a state from before the log begins) = %v, want exit code %d and the remedy",
-				err,
-				ExitCorruptState,
-			)
+			t.Errorf("Open(a state from before the log begins) = %v, want exit code %d and the remedy",
+				err, ExitCorruptState)
 		}
 
 		m.fs = now

@@ -47,13 +47,8 @@ func checkStep(t *rapid.T, before, after belief) {
 	a := before.view
 	b := after.view
 	if b.LatestCommandTime < a.LatestCommandTime || b.AppliedIndex <= a.AppliedIndex {
-		t.Fatalf(
-			"newest %s, applied %d after %s, %d: want both to rise",
-			b.LatestCommandTime,
-			b.AppliedIndex,
-			a.LatestCommandTime,
-			a.AppliedIndex,
-		)
+		t.Fatalf("newest %s, applied %d after %s, %d: want both to rise",
+			b.LatestCommandTime, b.AppliedIndex, a.LatestCommandTime, a.AppliedIndex)
 	}
 
 	if a.National != nil && (b.National == nil || b.National.Sequence < a.National.Sequence ||

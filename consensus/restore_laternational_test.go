@@ -107,12 +107,8 @@ func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 			}
 		}
 
-		wantCode(
-			t,
-			"GiveUp(own) outside a recovery",
-			c.leader().Cluster().GiveUpOnProvince(t.Context(), own),
-			state.Conflict,
-		)
+		wantCode(t, "GiveUp(own) outside a recovery",
+			c.leader().Cluster().GiveUpOnProvince(t.Context(), own), state.Conflict)
 	})
 }
 
@@ -178,12 +174,8 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 		}
 
 		c.awaitRecovery()
-		wantCode(
-			t,
-			"GiveUp() after the recovery",
-			c.leader().Cluster().GiveUpOnProvince(t.Context(), second),
-			state.Conflict,
-		)
+		wantCode(t, "GiveUp() after the recovery",
+			c.leader().Cluster().GiveUpOnProvince(t.Context(), second), state.Conflict)
 		c.checkEqual()
 	})
 }

@@ -64,10 +64,8 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				time.Sleep(time.Minute)
 				for _, n := range d.nodes {
 					if v := n.View(); v.Recovery == nil || v.Provinces[own].Head.Log != stands {
-						t.Fatalf(
-							"after a minute %s is unsettled: %+v, with head %+v; want it to wait and to sign nothing",
-							n.id, v.Recovery, v.Provinces[own].Head.Head,
-						)
+						t.Fatalf("after a minute %s is unsettled: %+v, with head %+v; want it to wait and to sign nothing",
+							n.id, v.Recovery, v.Provinces[own].Head.Head)
 					}
 				}
 

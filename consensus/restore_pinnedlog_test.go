@@ -94,11 +94,8 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 					v.Provinces[own].HasDiverged ||
 					v.Provinces[own].Log.Size != 1 ||
 					v.CheckLogComplete(own, now()) == nil {
-					t.Fatalf(
-						"after other leaves: recovering %+v with the log %+v, want it to wait for the pinned ones and to give no status",
-						v.Recovery,
-						v.Provinces[own].Log,
-					)
+					t.Fatalf("after other leaves: recovering %+v with the log %+v, want it to wait for the pinned ones and to give no status",
+						v.Recovery, v.Provinces[own].Log)
 				}
 
 				for _, err := range []error{stage(0), stage(1, leaves[1]), stage(2, leaves[2])} {

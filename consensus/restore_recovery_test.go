@@ -349,13 +349,8 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 			got.Log.Size != 1 ||
 			v.Recovery == nil ||
 			!strings.Contains(v.Recovery.Problem, "waiting for "+string(foreign)) {
-			t.Errorf(
-				"while unsettled the head is %d, the log %d, the problem %+v; want head %d, 1 leaf, and that nobody answered",
-				got.Head.Sequence,
-				got.Log.Size,
-				v.Recovery,
-				was,
-			)
+			t.Errorf("while unsettled the head is %d, the log %d, the problem %+v; want head %d, 1 leaf, and that nobody answered",
+				got.Head.Sequence, got.Log.Size, v.Recovery, was)
 		}
 
 		world.mu.Lock()
@@ -487,11 +482,8 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		// Batch 2 had position 1 in both branches. It is appended again at a position that neither
 		// can have used.
 		if got := d.push(3, "third"); got.Position < uint64(now()) || got.LeafIndex != 2 {
-			t.Errorf(
-				"batch 3 in the new epoch = position %d of leaf %d, want one far above those of both branches, of leaf 2",
-				got.Position,
-				got.LeafIndex,
-			)
+			t.Errorf("batch 3 in the new epoch = position %d of leaf %d, want one far above those of both branches, of leaf 2",
+				got.Position, got.LeafIndex)
 		}
 
 		d.eventually("a head of epoch 2", func() bool {

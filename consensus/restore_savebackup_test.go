@@ -58,13 +58,8 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 				_, e := verifyFile(left, "saved")
 				there := !errors.Is(e, fs.ErrNotExist)
 				if (there && e != nil) || (!there && err == nil) {
-					t.Errorf(
-						"%s %s: SaveBackup() = %v, and the file: %v, want none or a whole one, and one where nothing was wrong",
-						hit,
-						fault,
-						err,
-						e,
-					)
+					t.Errorf("%s %s: SaveBackup() = %v, and the file: %v, want none or a whole one, and one where nothing was wrong",
+						hit, fault, err, e)
 				}
 
 				if there {

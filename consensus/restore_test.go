@@ -46,10 +46,8 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 
 		_, err = repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true})
 		if !errors.Is(err, repair.ErrRestoreRefused) {
-			t.Errorf(
-				"the third Restore() = %v, want ErrRestoreRefused, because it would delete the original directory",
-				err,
-			)
+			t.Errorf("the third Restore() = %v, want ErrRestoreRefused, because it would delete the original directory",
+				err)
 		}
 	})
 }

@@ -78,11 +78,8 @@ func TestADifferentFederationIsRefused(t *testing.T) {
 func TestContradictionsAreKept(t *testing.T) {
 	for name, present := range map[string]func(w *world, r *standalone.Registry, a, b []byte){
 		"a second head": func(w *world, r *standalone.Registry, _, b []byte) {
-			w.wantRefusal(
-				"it",
-				r.AcceptUpdate(w.t.Context(), registry.Update{Province: code, Head: b}),
-				trust.Equivocation,
-			)
+			w.wantRefusal("it",
+				r.AcceptUpdate(w.t.Context(), registry.Update{Province: code, Head: b}), trust.Equivocation)
 		},
 		"a proof": func(w *world, r *standalone.Registry, a, b []byte) {
 			w.check(r.AcceptProof(w.t.Context(), evidence.Proof{Kind: evidence.KindHeads, Province: code, A: a, B: b}))
@@ -96,11 +93,8 @@ func TestContradictionsAreKept(t *testing.T) {
 			w.check(r.AcceptUpdate(t.Context(), first))
 			present(w, r, first.Head, w.p.ResetLog().NextHead(start, func(h *head.Head) { h.Sequence = 1 }).Raw)
 			rival := w.ConflictingNational(func(l *national.List) { l.NextUpdate++ })
-			w.wantRefusal(
-				"a rival national list",
-				r.AcceptNationalLists(t.Context(), [][]byte{rival.Raw}),
-				trust.Equivocation,
-			)
+			w.wantRefusal("a rival national list",
+				r.AcceptNationalLists(t.Context(), [][]byte{rival.Raw}), trust.Equivocation)
 			w.check(r.Close())
 			if v := w.open().View(); v.Provinces[code].Equivocation == nil || !v.IsContested {
 				t.Errorf("after a restart: equivocation %v, contested %t; want both",

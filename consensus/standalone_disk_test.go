@@ -197,11 +197,8 @@ func TestMistypedPinIsCorrected(t *testing.T) {
 	mistyped := w.cfg
 	mistyped.Pin[0] ^= 1
 	r := must(standalone.Open(mistyped))
-	w.wantRefusal(
-		"the national lists under a mistyped pin",
-		r.AcceptNationalLists(t.Context(), w.RawNationalLists()),
-		trust.NotPinned,
-	)
+	w.wantRefusal("the national lists under a mistyped pin",
+		r.AcceptNationalLists(t.Context(), w.RawNationalLists()), trust.NotPinned)
 	if _, err := standalone.Open(w.cfg); !errors.Is(err, datadir.ErrWrongDir) {
 		t.Errorf("Open() beside the running mirror = %v, want %v", err, datadir.ErrWrongDir)
 	}

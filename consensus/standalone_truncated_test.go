@@ -145,10 +145,8 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 	got, _ := truncatedOf(r)
 	documents := mirrorfile.MarshalTruncatedEvents(got)
 	if len(got) != state.MaxReportedEvents || len(documents) != mirrorfile.MaxTruncatedDocuments {
-		t.Fatalf(
-			"TruncatedEvents() has %d events in %d documents; want all but the repeated one, which fill a manifest",
-			len(got), len(documents),
-		)
+		t.Fatalf("TruncatedEvents() has %d events in %d documents; want all but the repeated one, which fill a manifest",
+			len(got), len(documents))
 	}
 
 	got, err = mirrorfile.ReadTruncatedEvents(documents[0])
@@ -177,14 +175,8 @@ func TestMalformedTruncatedEvents(t *testing.T) {
 		w.wantRefusal(name, r.ImportTruncatedEvents(t.Context(), code, []statuslog.Entry{e}), trust.Malformed)
 	}
 
-	w.wantRefusal(
-		"too many",
-		r.ImportTruncatedEvents(t.Context(), code, make([]statuslog.Entry, state.MaxReportedEvents+1)),
-		trust.TooLarge,
-	)
-	w.wantRefusal(
-		"another province",
-		r.ImportTruncatedEvents(t.Context(), "110000", []statuslog.Entry{invented("a")}),
-		trust.UnknownProvince,
-	)
+	w.wantRefusal("too many",
+		r.ImportTruncatedEvents(t.Context(), code, make([]statuslog.Entry, state.MaxReportedEvents+1)), trust.TooLarge)
+	w.wantRefusal("another province",
+		r.ImportTruncatedEvents(t.Context(), "110000", []statuslog.Entry{invented("a")}), trust.UnknownProvince)
 }

@@ -132,12 +132,8 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				accept(thief, seen.thief)
 				if seen.thief { // the attacker also equivocates, which stops the acceptance of heads
 					p.NextHead(now()+1, func(h *head.Head) { h.Sequence-- })
-					wantCode(
-						t,
-						"a second head 2",
-						c.leader().AcceptUpdate(t.Context(), update(p, nil, 0)),
-						trust.Equivocation,
-					)
+					wantCode(t, "a second head 2",
+						c.leader().AcceptUpdate(t.Context(), update(p, nil, 0)), trust.Equivocation)
 				}
 
 				c.mustAccept(c.compromised(last))
@@ -208,12 +204,8 @@ func TestCompromiseRollsBackTheLocalProvince(t *testing.T) {
 					c.mustAccept(marked)
 					_, err := m.AppendBatch(t.Context(), p.SignBatch(2, lifted("a")))
 					wantCode(t, "a batch in the compromised epoch", err, trust.NotReady)
-					wantCode(
-						t,
-						"the attacker's list again",
-						m.PublishTrustList(t.Context(), p.Lists[1].Raw),
-						trust.NotReady,
-					)
+					wantCode(t, "the attacker's list again",
+						m.PublishTrustList(t.Context(), p.Lists[1].Raw), trust.NotReady)
 					time.Sleep(time.Minute)
 					checkPinned(t, m, last)
 				}

@@ -67,12 +67,8 @@ func TestNationalForkIsKeptAtAnySequence(t *testing.T) {
 		wantCode(t, "a rival of an earlier list", c.accept(two), trust.Equivocation)
 		wantCode(t, "a second rival of that list", c.accept(branch(w.NationalLists[0], "third")), trust.Equivocation)
 		c.checkForks("after two rivals of list 2", 1, true)
-		wantCode(
-			t,
-			"the next number of another branch",
-			c.accept(branch(branch(w.NationalLists[2], "other"), "longer")),
-			trust.Equivocation,
-		)
+		wantCode(t, "the next number of another branch",
+			c.accept(branch(branch(w.NationalLists[2], "other"), "longer")), trust.Equivocation)
 		c.mustAccept(w.NextNational(nil))
 		c.checkForks("after a later list under the same keys", 2, true)
 
@@ -85,12 +81,8 @@ func TestNationalForkIsKeptAtAnySequence(t *testing.T) {
 		wantCode(t, "a rival under retired keys", c.accept(branch(w.NationalLists[1], "retired")), trust.Equivocation)
 		c.checkForks("after a rival under retired keys", 3, false)
 		again := consensustest.Must(branch(w.NationalLists[0], "again").List.Sign(w.NationalKeys[1:]...))
-		wantCode(
-			t,
-			"a rival under the remaining keys",
-			c.accept(consensustest.Must(national.Read(again))),
-			trust.Equivocation,
-		)
+		wantCode(t, "a rival under the remaining keys",
+			c.accept(consensustest.Must(national.Read(again))), trust.Equivocation)
 		c.checkForks("after a rival under the remaining keys", 4, true)
 	})
 }
@@ -107,12 +99,8 @@ func TestSignaturesAreCheckedBeforeKeyProofs(t *testing.T) {
 		format := dsse.Format{PayloadType: national.PayloadType, MaxBytes: national.MaxBytes}
 		for want, signers := range map[trust.RefusalCode]int{trust.ThresholdMissed: 1, trust.BadSignature: 2} {
 			raw := consensustest.Must(format.Sign(payload, c.world.NationalKeys[:signers]...))
-			wantCode(
-				t,
-				"a list with a false key proof",
-				c.leader().AcceptNationalLists(t.Context(), [][]byte{raw}),
-				want,
-			)
+			wantCode(t, "a list with a false key proof",
+				c.leader().AcceptNationalLists(t.Context(), [][]byte{raw}), want)
 		}
 	})
 }

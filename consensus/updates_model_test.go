@@ -338,13 +338,8 @@ func summary(v *registry.View) string {
 		text += fmt.Sprintf(" list %d.%d %s", p.List.Epoch, p.List.Number, p.List.Digest.Short())
 	}
 
-	text += fmt.Sprintf(
-		" log %d %s to %d shrunk %q",
-		p.Log.Size,
-		p.Log.Root.Short(),
-		p.Log.NextPosition,
-		p.DroppedEntries,
-	)
+	text += fmt.Sprintf(" log %d %s to %d shrunk %q",
+		p.Log.Size, p.Log.Root.Short(), p.Log.NextPosition, p.DroppedEntries)
 	if e := p.Equivocation; e != nil {
 		text += fmt.Sprintf(" proof %s %s", e.A.Digest.Short(), e.B.Digest.Short())
 	}

@@ -38,11 +38,8 @@ func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 				Generation: o.View().Provinces[own].LocalHeartbeats[0].Generation,
 				Time:       trust.TimeOf(time.Now()),
 			}
-			o.want(
-				"an issuer heartbeat",
-				o.RecordSignedHeartbeat(t.Context(), consensustest.Must(s.Sign(province.Authorities[0].StatusKey))),
-				"",
-			)
+			o.want("an issuer heartbeat",
+				o.RecordSignedHeartbeat(t.Context(), consensustest.Must(s.Sign(province.Authorities[0].StatusKey))), "")
 		}
 
 		start := o.View().Provinces[own].Head.Sequence

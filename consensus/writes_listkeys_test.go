@@ -94,12 +94,8 @@ func TestDroppedListKeys(t *testing.T) {
 		p.NextList(nil) // by the old key
 		time.Sleep(time.Second)
 		p.NextHead(now(), nil)
-		wantCode(
-			t,
-			"a list by the old key",
-			c.leader().AcceptUpdate(t.Context(), update(p, p.Lists[len(p.Lists)-1], 2)),
-			trust.ThresholdMissed,
-		)
+		wantCode(t, "a list by the old key",
+			c.leader().AcceptUpdate(t.Context(), update(p, p.Lists[len(p.Lists)-1], 2)), trust.ThresholdMissed)
 	})
 }
 

@@ -152,12 +152,8 @@ func TestOperatorEventsAreMerged(t *testing.T) {
 				want = 0
 			}
 
-			entries, err := d.Events(
-				own,
-				"",
-				statuslog.KindCredential,
-				consensustest.Revocation(fmt.Sprint("operated ", i)).Subject,
-			)
+			entries, err := d.Events(own, "",
+				statuslog.KindCredential, consensustest.Revocation(fmt.Sprint("operated ", i)).Subject)
 			if err != nil || len(entries) != want {
 				t.Errorf("events of writer %d = %d, %v, want %d", i, len(entries), err, want)
 			}

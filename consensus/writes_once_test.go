@@ -254,12 +254,8 @@ func TestOnceAfterALostResponse(t *testing.T) {
 		lose = 2
 		r, err := f.once(t, "lost", "a")
 		if err != nil || lose != 0 {
-			t.Fatalf(
-				"AppendEventsOnce() = %+v, %v with %d answers still to lose, want a receipt after two",
-				r,
-				err,
-				lose,
-			)
+			t.Fatalf("AppendEventsOnce() = %+v, %v with %d answers still to lose, want a receipt after two",
+				r, err, lose)
 		}
 
 		if n := len(f.told(t, "a")); n != 1 {

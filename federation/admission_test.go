@@ -67,9 +67,7 @@ func TestAdmission(t *testing.T) {
 	}
 
 	if _, ok := admission.DerivePeerSet(reg.View(), zj, ids[zj]).ProvinceOf(day); ok {
-		t.Error(
-			"a node that was removed from the local cluster is admitted since a list still names it, want it rejected",
-		)
+		t.Error("a node that was removed from the local cluster is admitted since a list still names it, want it rejected")
 	}
 
 	if got := a.PeerIDsByProvince[zj]; !slices.Equal(got, []peer.ID{ids[zj], day}) {

@@ -84,12 +84,8 @@ func parseSingleProof(raw []byte, province trust.Province) (evidence.Proof, erro
 	}
 
 	if len(file.Proofs) != 1 || file.Proofs[0].Province != province {
-		return evidence.Proof{}, trust.Refuse(
-			trust.Malformed,
-			"evidence contains %d proofs, expected exactly one about %s",
-			len(file.Proofs),
-			province,
-		)
+		return evidence.Proof{}, trust.Refuse(trust.Malformed,
+			"evidence contains %d proofs, expected exactly one about %s", len(file.Proofs), province)
 	}
 
 	return file.Proofs[0], nil

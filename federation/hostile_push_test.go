@@ -37,10 +37,8 @@ func TestStreamsAreBounded(t *testing.T) {
 		}
 
 		later(time.Second)
-		if got, want := w.at[sh].counted(
-			"rejected_total",
-			"reason=busy",
-		), 50-wire.HeadProtocol.MaxStreamsPerPeer; got != want {
+		if got, want := w.at[sh].counted("rejected_total",
+			"reason=busy"), 50-wire.HeadProtocol.MaxStreamsPerPeer; got != want {
 			t.Errorf("streams rejected = %d, want %d", got, want)
 		}
 
@@ -55,10 +53,8 @@ func TestStreamsAreBounded(t *testing.T) {
 		}
 
 		later(time.Second)
-		if got, want := w.at[sh].counted(
-			"rejected_total",
-			"reason=busy",
-		), 50-wire.HeadProtocol.MaxStreamsPerPeer; got != want {
+		if got, want := w.at[sh].counted("rejected_total",
+			"reason=busy"), 50-wire.HeadProtocol.MaxStreamsPerPeer; got != want {
 			t.Errorf("streams rejected after all slots were released = %d, want still %d", got, want)
 		}
 	})

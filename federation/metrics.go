@@ -49,42 +49,19 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 func (m *metrics) countRejection(reason string) { m.rejections.WithLabelValues(reason).Inc() }
 
 var (
-	clockOffsetDesc = prometheus.NewDesc(
-		"hutong_clock_offset_seconds",
-		"How far the peer's clock is ahead of this node's.",
-		[]string{"peer"},
-		nil,
-	)
-	headLagDesc = prometheus.NewDesc(
-		"hutong_federation_head_lag",
+	clockOffsetDesc = prometheus.NewDesc("hutong_clock_offset_seconds",
+		"How far the peer's clock is ahead of this node's.", []string{"peer"}, nil)
+	headLagDesc = prometheus.NewDesc("hutong_federation_head_lag",
 		"Number of heads between the accepted head and the highest validly signed head seen.",
-		[]string{"province"},
-		nil,
-	)
-	logLagDesc = prometheus.NewDesc(
-		"hutong_federation_log_lag",
-		"Leaves between the accepted log and the log of the highest head seen.",
-		[]string{"province"},
-		nil,
-	)
-	unconfirmedLeavesDesc = prometheus.NewDesc(
-		"hutong_federation_unconfirmed_leaves",
-		"Local leaves that the province has not confirmed. Reported only by the leader.",
-		[]string{"province"},
-		nil,
-	)
-	catchUpStoredDesc = prometheus.NewDesc(
-		"hutong_federation_catchup_have_leaves",
-		"Accepted and staged leaves of the log being fetched.",
-		[]string{"province"},
-		nil,
-	)
-	catchUpTotalDesc = prometheus.NewDesc(
-		"hutong_federation_catchup_of_leaves",
-		"Leaves pinned by the head that is being accepted.",
-		[]string{"province"},
-		nil,
-	)
+		[]string{"province"}, nil)
+	logLagDesc = prometheus.NewDesc("hutong_federation_log_lag",
+		"Leaves between the accepted log and the log of the highest head seen.", []string{"province"}, nil)
+	unconfirmedLeavesDesc = prometheus.NewDesc("hutong_federation_unconfirmed_leaves",
+		"Local leaves that the province has not confirmed. Reported only by the leader.", []string{"province"}, nil)
+	catchUpStoredDesc = prometheus.NewDesc("hutong_federation_catchup_have_leaves",
+		"Accepted and staged leaves of the log being fetched.", []string{"province"}, nil)
+	catchUpTotalDesc = prometheus.NewDesc("hutong_federation_catchup_of_leaves",
+		"Leaves pinned by the head that is being accepted.", []string{"province"}, nil)
 )
 
 // A statusCollector exports the status and the clock offsets. Its labels are admitted peers and

@@ -210,10 +210,8 @@ func (n *Node) updateAdmittedPeers(view *registry.View) {
 	n.listVersions = versions
 	admittedSet := admission.DerivePeerSet(view, n.cfg.LocalProvince, n.ID())
 	if !admittedSet.IsLocalNodeListed && !admittedSet.AllowsAnyPeer {
-		n.cfg.Logger.Warn(
-			"other provinces reject this node's peer key; check peer.pem, or publish a trust list that names it",
-			"peer", n.ID(),
-		)
+		n.cfg.Logger.Warn("other provinces reject this node's peer key; check peer.pem, or publish a trust list that names it",
+			"peer", n.ID())
 	}
 
 	n.net.SetAdmittedPeers(admittedSet)

@@ -128,11 +128,8 @@ func (o *nationalListOfferer) sendOffer(stream network.Stream, list *national.Do
 		}
 
 		if peerListRef.Sequence < lastSentSequence {
-			return fmt.Errorf(
-				"the peer is still at national list %d after receiving list %d",
-				peerListRef.Sequence,
-				lastSentSequence,
-			)
+			return fmt.Errorf("the peer is still at national list %d after receiving list %d",
+				peerListRef.Sequence, lastSentSequence)
 		}
 
 		var lists [][]byte

@@ -130,11 +130,8 @@ func TestPieceStopsHalfway(t *testing.T) {
 			home.reg.signHead(manyLeaves(1024, 500)...)
 			later(100 * time.Millisecond)
 			if p := w.at[zj].reg.View().Provinces[sh]; p != nil && p.Log.Size+p.StagedLog.Size > 0 {
-				t.Errorf(
-					"after half a piece: %d leaves and %d staged, want no part of it",
-					p.Log.Size,
-					p.StagedLog.Size,
-				)
+				t.Errorf("after half a piece: %d leaves and %d staged, want no part of it",
+					p.Log.Size, p.StagedLog.Size)
 			}
 
 			if hangs {

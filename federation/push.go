@@ -403,12 +403,8 @@ func (n *Node) AwaitPublished(ctx context.Context, size uint64) error {
 		select {
 		case <-changedCh:
 		case <-ctx.Done():
-			return fmt.Errorf(
-				"waiting until another province holds %d leaves of %s: %w",
-				size,
-				n.cfg.LocalProvince,
-				ctx.Err(),
-			)
+			return fmt.Errorf("waiting until another province holds %d leaves of %s: %w",
+				size, n.cfg.LocalProvince, ctx.Err())
 		case <-n.net.Context().Done():
 			return transport.ErrClosed
 		}

@@ -25,11 +25,8 @@ func (n *Node) ServeQueries(handler func(context.Context, *query.Message) (*quer
 			}
 
 			if !n.net.AdmittedSet().IsPeerOf(caller.ID, request.Sender) {
-				return nil, trust.Refuse(
-					trust.ForeignProvince,
-					"the query claims to be from %s, which does not list the sending peer",
-					request.Sender,
-				)
+				return nil, trust.Refuse(trust.ForeignProvince,
+					"the query claims to be from %s, which does not list the sending peer", request.Sender)
 			}
 
 			response, err := handler(ctx, request)

@@ -125,12 +125,8 @@ func (r *headReceiver) receivePush(ctx context.Context, caller transport.Caller,
 	province := doc.Province
 	entry, _ := lookupProvince(r.registry, province)
 	if entry != nil && r.fetcher.isRelay(caller.ID, province) {
-		err := trust.Refuse(
-			trust.ForeignProvince,
-			"a head of %s cannot be pushed by a peer of %s",
-			province,
-			caller.Province,
-		)
+		err := trust.Refuse(trust.ForeignProvince, "a head of %s cannot be pushed by a peer of %s",
+			province, caller.Province)
 		r.reporter.recordError(caller.Province, err)
 		return headResultFromErr(err)
 	}

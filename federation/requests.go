@@ -61,12 +61,8 @@ func (n *Node) fetchSubjectKeyFrom(
 
 	key, err := statuslog.ReadSubjectKey(response.Key)
 	if err != nil || key.Digest() != digest {
-		err = trust.Refuse(
-			trust.Contradiction,
-			"the subject key from peer %s does not match the SM3 digest %s in the trust list",
-			id,
-			digest.Short(),
-		)
+		err = trust.Refuse(trust.Contradiction,
+			"the subject key from peer %s does not match the SM3 digest %s in the trust list", id, digest.Short())
 		n.reporter.countRefusal(province, err)
 		return nil, err
 	}

@@ -120,19 +120,13 @@ func (s *server) handleUsageRecords(
 	for _, record := range req.Records {
 		if record.VerifierProvince == s.localProvince ||
 			!s.net.AdmittedSet().IsPeerOf(caller.ID, record.VerifierProvince) {
-			return nil, trust.Refuse(
-				trust.ForeignProvince,
-				"the usage record claims to be from %s, which does not list the sending peer",
-				record.VerifierProvince,
-			)
+			return nil, trust.Refuse(trust.ForeignProvince,
+				"the usage record claims to be from %s, which does not list the sending peer", record.VerifierProvince)
 		}
 
 		if record.HomeProvince != s.localProvince {
-			return nil, trust.Refuse(
-				trust.ForeignProvince,
-				"the usage record is for %s, which this cluster does not serve",
-				record.HomeProvince,
-			)
+			return nil, trust.Refuse(trust.ForeignProvince,
+				"the usage record is for %s, which this cluster does not serve", record.HomeProvince)
 		}
 	}
 

@@ -65,9 +65,7 @@ func openKeys(cfg *config.Config, protector keyfile.Protector) (keys feature.Key
 	if slices.ContainsFunc(keys.Head, func(k *sm2sig.PrivateKey) bool {
 		return k.Public().Equal(keys.ClusterSecret.Public())
 	}) {
-		return keys, peerKey, errors.New(
-			"the newest secret-N.pem must not also be a head key; run `hutong province key rotate secret`",
-		)
+		return keys, peerKey, errors.New("the newest secret-N.pem must not also be a head key; run `hutong province key rotate secret`")
 	}
 
 	keys.Storage, err = server.OpenStorageKeys(cfg, protector)

@@ -65,10 +65,8 @@ func newNode(env Environment, cfg *config.Config, log *slog.Logger) *Node {
 func (n *Node) listenHTTP() error {
 	err := n.server.Listen()
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
-		return fmt.Errorf(
-			"%w: if this machine is behind a gateway, set its local address with `hutong province node move --listen`",
-			err,
-		)
+		return fmt.Errorf("%w: if this machine is behind a gateway, set its local address with `hutong province node move --listen`",
+			err)
 	}
 
 	return err

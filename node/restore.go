@@ -78,10 +78,8 @@ func Restore(
 	}
 
 	if err := restoreUsageRecords(recordsCfg, backupFile); err != nil {
-		return label, fmt.Errorf(
-			"the state was restored, but the backup's usage records were not; restore again before you start the node: %w",
-			err,
-		)
+		return label, fmt.Errorf("the state was restored, but the backup's usage records were not; restore again before you start the node: %w",
+			err)
 	}
 
 	return label, nil

@@ -20,9 +20,7 @@ import (
 )
 
 // ErrNoStorageKey is returned when an operation needs a storage key and the node has none.
-var ErrNoStorageKey = errors.New(
-	"the node has no storage key: run `hutong province key rotate storage`, and install the new bundle",
-)
+var ErrNoStorageKey = errors.New("the node has no storage key: run `hutong province key rotate storage`, and install the new bundle")
 
 // OpenStorageKeys opens the storage keys. If none are configured, it returns nil and needs neither
 // a passphrase nor a key server.

@@ -86,18 +86,14 @@ func ParseTime(s string) (Time, error) {
 	n := numbers
 	t := TimeOf(time.Date(n[0], time.Month(n[1]), n[2], n[3], n[4], n[5], 0, time.UTC))
 	if !ok || n[0] < 1 || t.String() != s { // time.Date normalizes 30 February to 2 March
-		return 0, fmt.Errorf(
-			"invalid time %.40q: must be RFC 3339 in UTC with whole seconds, such as 2026-11-22T08:00:00Z",
-			s,
-		)
+		return 0, fmt.Errorf("invalid time %.40q: must be RFC 3339 in UTC with whole seconds, such as 2026-11-22T08:00:00Z",
+			s)
 	}
 
 	return t, nil
 }
 
-var errInvalidRFC3339 = errors.New(
-	"must be an RFC 3339 time, such as 2026-01-31T08:00:00Z or 2026-01-31T16:00:00+08:00",
-)
+var errInvalidRFC3339 = errors.New("must be an RFC 3339 time, such as 2026-01-31T08:00:00Z or 2026-01-31T16:00:00+08:00")
 
 // ParseRFC3339 reads any date-time of RFC 3339, section 5.6, in the years 1 to 9999. It drops a
 // fraction, and reads a leap second as the second before it. The error does not quote s.

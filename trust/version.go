@@ -10,21 +10,15 @@ package trust
 func CheckVersion[N ~int | ~uint8 | ~uint32 | ~uint64](kind string, version, supportedVersion N) error {
 	switch {
 	case version > supportedVersion:
-		return Refuse(
-			UnsupportedVersion,
+		return Refuse(UnsupportedVersion,
 			"%s: format version is %d, but this program reads only version %d; install a newer release",
-			kind, version, supportedVersion,
-		)
+			kind, version, supportedVersion)
 	case version < 1:
 		return Refuse(Malformed, "%s: invalid format version %d, expected %d", kind, version, supportedVersion)
 	case version < supportedVersion:
-		return Refuse(
-			UnsupportedVersion,
+		return Refuse(UnsupportedVersion,
 			"%s: format version %d is from a release candidate of 1.0.0, but this program reads only version %d; keep the data for that candidate, or set up the federation again in empty directories and have the authorities resend their statuses",
-			kind,
-			version,
-			supportedVersion,
-		)
+			kind, version, supportedVersion)
 	}
 
 	return nil

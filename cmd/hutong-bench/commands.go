@@ -87,19 +87,12 @@ the end.`,
 	c.Flags().IntVar(&opts.Samples, "samples", 40, "number of revocations to time, idle and again under load")
 	c.Flags().IntSliceVar(&opts.EventCounts, "events", []int{100_000}, "numbers of events to catch up with")
 	c.Flags().IntVar(&opts.SingleEvents, "singles", 2_000, "number of single events to catch up with")
-	c.Flags().IntVar(
-		&opts.CacheMiB,
-		"cache-mib",
-		0,
-		"disk.cacheMiB during the catch-up; a small cache exposes other memory growth (default: the node's)",
-	)
+	c.Flags().IntVar(&opts.CacheMiB, "cache-mib", 0,
+		"disk.cacheMiB during the catch-up; a small cache exposes other memory growth (default: the node's)")
 	c.Flags().IntVar(&opts.LinkMbits, "link-mbits", 0, "speed of each province's link, in Mbit/s (default: no limit)")
 	c.Flags().DurationVar(&opts.Latency, "latency", 0, "one-way delay between two provinces")
-	overloadDuration := c.Flags().Duration(
-		"overload",
-		0,
-		"run an overload test instead: offer twice the measured capacity for this long, and time revocations and recovery",
-	)
+	overloadDuration := c.Flags().Duration("overload", 0,
+		"run an overload test instead: offer twice the measured capacity for this long, and time revocations and recovery")
 	batchSize := c.Flags().Int("batch", 32, "with --overload: number of events in each batch of the load")
 	c.MarkFlagsMutuallyExclusive("overload", "link-mbits")
 	c.MarkFlagsMutuallyExclusive("overload", "latency")
@@ -148,12 +141,9 @@ writes of the registry benchmark are run.`,
 	opts := bench.CompareOptions{Progress: printProgress}
 	c.Flags().StringVar(&opts.OtherProgram, "with", "", "the program to compare with")
 	c.Flags().IntVar(&opts.Rounds, "rounds", 3, "number of runs of each benchmark with each program")
-	c.Flags().StringArrayVar(
-		&opts.Benchmarks,
-		"bench",
+	c.Flags().StringArrayVar(&opts.Benchmarks, "bench",
 		[]string{"verify --duration 1s", "registry --events 1000000", "federation --samples 20 --events 500000"},
-		"a benchmark with its flags; may be repeated",
-	)
+		"a benchmark with its flags; may be repeated")
 	_ = c.MarkFlagRequired("with") // the flag exists
 	return withMeasurement(c, func(ctx context.Context) (_ report, err error) {
 		for _, line := range opts.Benchmarks { // Validate all benchmarks up front, because each runs for minutes.

@@ -33,12 +33,8 @@ the end.`,
 	c.Flags().IntVar(&opts.Followers, "followers", 100, "number of idle followers")
 	c.Flags().IntVar(&opts.MemoryLimitMB, "limit-mb", 512, "memory limit of the mirror's cgroup, in millions of bytes")
 	c.Flags().DurationVar(&opts.Duration, "duration", 4*time.Second, "how long to measure each rate")
-	c.Flags().IntVar(
-		&opts.HeadInterval,
-		"head-interval",
-		30,
-		"seconds between the heads of a province; idle costs are measured over one interval",
-	)
+	c.Flags().IntVar(&opts.HeadInterval, "head-interval", 30,
+		"seconds between the heads of a province; idle costs are measured over one interval")
 	return withMeasurement(c, func(ctx context.Context) (report, error) {
 		executable, err := os.Executable()
 		if err != nil {

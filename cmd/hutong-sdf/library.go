@@ -197,13 +197,8 @@ func (s *session) execute(op frame.Code, keyIndex uint32, data []byte) ([]byte, 
 	case sdf.OpInfo:
 		var d deviceInfo
 		err := s.lib.getDeviceInfo(s.handle, &d).asError("SDF_GetDeviceInfo")
-		return fmt.Appendf(
-			nil,
-			"%s %s %s",
-			trimCString(d.manufacturer[:]),
-			trimCString(d.model[:]),
-			trimCString(d.serial[:]),
-		), err
+		return fmt.Appendf(nil, "%s %s %s",
+			trimCString(d.manufacturer[:]), trimCString(d.model[:]), trimCString(d.serial[:])), err
 	case sdf.OpGetSigningKey:
 		var k publicKey
 		err := s.lib.exportSigningKey(s.handle, keyIndex, &k).asError("SDF_ExportSignPublicKey_ECC")

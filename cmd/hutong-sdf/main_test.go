@@ -124,11 +124,8 @@ func TestKeysInTheDevice(t *testing.T) {
 		wrapped := must(r.Client.Wrap(keyclient.RoleSecret, "", secret))
 		imported := must(r.Client.OpenKey(must(r.Client.Import(keyclient.RoleHead, "", trusttest.NewKey()))))
 		r.Restart()
-		r.want(
-			"a key at the master index or a used one",
-			errOf(r.Client.Generate(keyclient.RoleEncryption, "")),
-			keyclient.ErrRefused,
-		)
+		r.want("a key at the master index or a used one",
+			errOf(r.Client.Generate(keyclient.RoleEncryption, "")), keyclient.ErrRefused)
 		r.want("a head", keyservertest.SignHead(head, "310000", 1, 1, 0), nil)
 		r.want("a rival", keyservertest.SignHead(head, "310000", 1, 1, 1), keyclient.ErrRefused)
 		r.want("an imported key", keyservertest.SignHead(imported, "310000", 1, 2, 0), nil)
@@ -198,11 +195,8 @@ func TestFaultsOfTheDevice(t *testing.T) {
 			t.Errorf("the key server tried a wrong PIN %d times, want 1", attempts)
 		}
 
-		r.want(
-			"a wrong PIN at the start",
-			errOf(keyserver.Open(keyserver.Config{Dir: clone, Passphrase: pin})),
-			sdf.ErrPINRefused,
-		)
+		r.want("a wrong PIN at the start",
+			errOf(keyserver.Open(keyserver.Config{Dir: clone, Passphrase: pin})), sdf.ErrPINRefused)
 	})
 }
 
@@ -211,11 +205,8 @@ func TestHeadsAreSignedSideBySide(t *testing.T) {
 	head, _ := r.GenerateKey(keyclient.RoleHead)
 	gate := must(os.Open(r.device))
 	fifo := filepath.Join(r.device, "meet")
-	r.want(
-		"closing the gate",
-		errors.Join(syscall.Flock(int(gate.Fd()), syscall.LOCK_EX), syscall.Mkfifo(fifo, 0o600)),
-		nil,
-	)
+	r.want("closing the gate",
+		errors.Join(syscall.Flock(int(gate.Fd()), syscall.LOCK_EX), syscall.Mkfifo(fifo, 0o600)), nil)
 	arrivals := must(os.OpenFile(fifo, os.O_RDWR, 0))
 	defer arrivals.Close()
 

@@ -40,11 +40,8 @@ func TestAssessmentRecipe(t *testing.T) {
 		script = strings.ReplaceAll(script, fmt.Sprintf("\nstep %d\n", i+1), "\n"+commands)
 	}
 
-	script = strings.ReplaceAll(
-		script,
-		"before-start",
-		"exec "+readUnit(t, "../../deploy/hutong-verify.conf")["Service.ExecStartPre"][0],
-	)
+	script = strings.ReplaceAll(script, "before-start",
+		"exec "+readUnit(t, "../../deploy/hutong-verify.conf")["Service.ExecStartPre"][0])
 	changes := []string{
 		"export ",
 		"env ",

@@ -125,17 +125,9 @@ func TestUnit(t *testing.T) {
 		}
 	}
 
-	want := fmt.Sprintf(
-		"%d %d %d %d %d %d %d %d",
-		consensus.ExitStorage,
-		consensus.ExitDiskFull,
-		consensus.ExitCorruptState,
-		consensus.ExitWiped,
-		consensus.ExitRemoved,
-		consensus.ExitDuplicate,
-		consensus.ExitDiverged,
-		consensus.ExitUpgradeRequired,
-	)
+	want := fmt.Sprintf("%d %d %d %d %d %d %d %d",
+		consensus.ExitStorage, consensus.ExitDiskFull, consensus.ExitCorruptState, consensus.ExitWiped,
+		consensus.ExitRemoved, consensus.ExitDuplicate, consensus.ExitDiverged, consensus.ExitUpgradeRequired)
 	if got := unit["Service.RestartPreventExitStatus"]; len(got) != 1 || got[0] != want {
 		t.Errorf("RestartPreventExitStatus = %q, want the exit codes that need somebody to act, %q", got, want)
 	}
@@ -213,10 +205,8 @@ func TestCompose(t *testing.T) {
 			s.Privileged ||
 			!slices.Equal(s.CapDrop, []string{"ALL"}) ||
 			!slices.Equal(s.SecurityOpt, []string{"no-new-privileges:true"}) {
-			t.Errorf(
-				"%s: user %q, image %q, read_only %v, privileged %v, cap_drop %q, security_opt %q, want no privilege",
-				name, s.User, s.Image, s.ReadOnly, s.Privileged, s.CapDrop, s.SecurityOpt,
-			)
+			t.Errorf("%s: user %q, image %q, read_only %v, privileged %v, cap_drop %q, security_opt %q, want no privilege",
+				name, s.User, s.Image, s.ReadOnly, s.Privileged, s.CapDrop, s.SecurityOpt)
 		}
 
 		province, _, _ := strings.Cut(name, "-")

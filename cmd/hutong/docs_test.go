@@ -81,10 +81,8 @@ func TestPilotIsShort(t *testing.T) {
 // The settings in the report's items and remedies exist. TestTextsNameWhatExists checks the commands.
 func TestAssessmentNamesWhatExists(t *testing.T) {
 	var text []byte
-	for _, file := range append(
-		trusttest.Must(filepath.Glob("../internal/assess/*.go")),
-		"../internal/assess/items.txt",
-	) {
+	for _, file := range append(trusttest.Must(filepath.Glob("../internal/assess/*.go")),
+		"../internal/assess/items.txt") {
 		text = append(text, trusttest.Must(os.ReadFile(file))...)
 	}
 

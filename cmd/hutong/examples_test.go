@@ -86,8 +86,7 @@ func TestExamplesParse(t *testing.T) {
 var (
 	includeLine = regexp.MustCompile(`(?m)^include (\w+)$`)
 	exampleLine = regexp.MustCompile(
-		`(?m)^(|confirmed |exec |code \d+ |eventually \d+ )example ([a-z\d -]*[a-z\d])(?: \+((?: [^&\s]+)+))?`,
-	)
+		`(?m)^(|confirmed |exec |code \d+ |eventually \d+ )example ([a-z\d -]*[a-z\d])(?: \+((?: [^&\s]+)+))?`)
 )
 
 // readStories returns the scripts in testdata/examples by file name. The line "include NAME" stands

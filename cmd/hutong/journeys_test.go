@@ -149,12 +149,8 @@ func (s *stage) awaitNodes(string) {
 
 func (j *journey) firstDay() {
 	n := len(j.pki.Authorities)
-	page := strings.NewReplacer(
-		" 202",
-		fmt.Sprint(" ", n+2),
-		" 600",
-		fmt.Sprint(" ", 3*n),
-	).Replace(string(trusttest.Must(os.ReadFile(firstDayPage))))
+	page := strings.NewReplacer(" 202", fmt.Sprint(" ", n+2), " 600",
+		fmt.Sprint(" ", 3*n)).Replace(string(trusttest.Must(os.ReadFile(firstDayPage))))
 	query := regexp.MustCompile("`(SELECT .*) licences`").FindStringSubmatch(page)[1]
 	prepare := func(who string, i int) {
 		j.put(who, "database.url", []byte(j.databases[i%2].Address))
@@ -225,11 +221,8 @@ func (j *journey) verifyAll() {
 
 // at returns the flags with which a clerk reaches a node or the mirror of Shanghai.
 func (j *journey) at(address string) string {
-	j.put(
-		"workstation",
-		"trusted.pem",
-		[]byte(trusttest.Must(profile.Read(j.path("workstation", profile.FileName))).CA),
-	)
+	j.put("workstation", "trusted.pem",
+		[]byte(trusttest.Must(profile.Read(j.path("workstation", profile.FileName))).CA))
 	return " --cacert trusted.pem --node " + j.addresses.Replace(address)
 }
 
@@ -268,11 +261,8 @@ func (j *journey) routine(operator, laptopFlags string) {
 	j.must(lost.job.Process.Kill())
 	<-lost.job.ended
 	delete(j.people, lost.name)
-	j.line(
-		"workstation",
-		"hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"),
-		"310000-3  voter  …unhealthy…\n",
-	)
+	j.line("workstation", "hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"),
+		"310000-3  voter  …unhealthy…\n")
 	j.play("workstation", section(j.T, routinePage, "Troubleshooting"))
 	j.play("workstation", section(j.T, nodesPage, "Replacing a node after data loss"))
 	if !within(3*time.Minute, func() bool {
@@ -327,12 +317,8 @@ func (j *journey) restore(suffix string, restored func(string)) {
 	j.play("workstation", section(j.T, backupPage, "All data is lost"))
 	j.checkToken(refused)
 	j.line("workstation", "hutong use ./hutong.profile", "")
-	j.expect(
-		j.person("workstation"),
-		"hutong verify "+licenceOf(j.pki.Authorities[0], 1),
-		1,
-		"  credential-revoked: …\n",
-	)
+	j.expect(j.person("workstation"), "hutong verify "+licenceOf(j.pki.Authorities[0], 1), 1,
+		"  credential-revoked: …\n")
 }
 
 // maintain plays the work that is due with a new release, and every two years.

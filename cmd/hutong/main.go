@@ -32,19 +32,11 @@ func main() { os.Exit(cli.Run(newRootCommand(), os.Args[1:], os.Stdin, os.Stdout
 func newRootCommand() *cobra.Command {
 	root := cli.Root(slices.Concat(
 		cli.HelpSection("To try it:", trial.DemoCommand(), trial.PilotCommand()),
-		cli.HelpSection(
-			"For verifiers:",
-			verify.Command(operate.EvidenceCommand()),
-			verify.QueryCommand(),
-			verify.UseCommand(),
-			verify.LoginCommand(),
-		),
-		cli.HelpSection(
-			"For issuing authorities:",
-			issuer.Command(),
-			services.StoreCommand(),
-			services.AdapterCommand(),
-		),
+		cli.HelpSection("For verifiers:",
+			verify.Command(operate.EvidenceCommand()), verify.QueryCommand(), verify.UseCommand(),
+			verify.LoginCommand()),
+		cli.HelpSection("For issuing authorities:",
+			issuer.Command(), services.StoreCommand(), services.AdapterCommand()),
 		cli.HelpSection("For provincial operators:",
 			province.Command(), operate.NodeCommand(), operate.StatusCommand(), operate.DoctorCommand(),
 			operate.ClusterCommand(), operate.BackupCommand()),

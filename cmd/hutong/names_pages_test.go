@@ -75,8 +75,7 @@ var (
 	singleName = regexp.MustCompile(`^(--[a-z][\w-]*|[a-z]+(-[a-z]+)+$|hutong_\w+[a-z]$|[a-z]+([A-Z]\w*)+$)`)
 	dottedName = regexp.MustCompile(`^[a-z]\w*(\.[a-z]\w*)+$`)
 	fileName   = regexp.MustCompile(
-		`\.(go|js|json|md|pem|yaml|yml|txt|csv|log|tar|token|secret|profile|url|sql|sh|py|xml|html|backup|ofd|pdf|passphrase|csr|sock)$`,
-	)
+		`\.(go|js|json|md|pem|yaml|yml|txt|csv|log|tar|token|secret|profile|url|sql|sh|py|xml|html|backup|ofd|pdf|passphrase|csr|sock)$`)
 )
 
 func readNames(t *testing.T) (known names, pages map[string]string) {

@@ -65,12 +65,10 @@ var (
 	mention = regexp.MustCompile(`hutong(?: +[a-z]| --[a-z])`)
 	// Before a command line, as opposed to the word in a sentence, or the name of the user or the
 	// service.
-	commandStart = regexp.MustCompile(
-		"(^\\s*|[`\"'(]|[$|&;:>] +|-- |exec |sudo |run |\\p{Han} ?|[：，；] ?|bin/|\\./|\\\\n\\s*)$",
-	)
-	commandEnd  = regexp.MustCompile("[`;&#，。；（）]|\\\\n| \\| |\", |\"\\)|\"$|\\. | -- |\\$\\(| hutong ")
-	commandWord = regexp.MustCompile(`^[a-z][a-z0-9-]*`)
-	flagWord    = regexp.MustCompile(`^[\[(]?--([a-z][a-z0-9-]*)`)
+	commandStart = regexp.MustCompile("(^\\s*|[`\"'(]|[$|&;:>] +|-- |exec |sudo |run |\\p{Han} ?|[：，；] ?|bin/|\\./|\\\\n\\s*)$")
+	commandEnd   = regexp.MustCompile("[`;&#，。；（）]|\\\\n| \\| |\", |\"\\)|\"$|\\. | -- |\\$\\(| hutong ")
+	commandWord  = regexp.MustCompile(`^[a-z][a-z0-9-]*`)
+	flagWord     = regexp.MustCompile(`^[\[(]?--([a-z][a-z0-9-]*)`)
 )
 
 // eachWrongName reports the command lines in text that name no command or flag of root, and returns

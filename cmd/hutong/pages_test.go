@@ -168,8 +168,7 @@ var (
 	intoFile   = regexp.MustCompile(`^(hutong .*) > (\S+)$`)
 	background = regexp.MustCompile(`^(hutong .*) &$`)
 	readOnly   = regexp.MustCompile(
-		`^hutong (verify|status|doctor|national (types --node|status|show)|issuer uses)( |$)`,
-	)
+		`^hutong (verify|status|doctor|national (types --node|status|show)|issuer uses)( |$)`)
 	onFiles    = regexp.MustCompile(`^(cat|cd|cp|cp -r|mkdir|mv|rm)( (\.\./)*[\w.][\w./-]*)+$`)
 	assignment = regexp.MustCompile(`^export (\w+)=('[^']*'|[^$' ]\S*)$`)
 	variable   = regexp.MustCompile(`\$[A-Z_]+`)

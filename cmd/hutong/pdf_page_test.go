@@ -129,10 +129,8 @@ func pdfSamples(t *testing.T) map[string][]byte {
 		"central/university/transcript.pdf": transcript.Data,
 		"central/patents/2026.pdf":          signed("patent", sealedBy(office(officeCode), maker)),
 		"central/patents/2023.pdf":          signed("patent of 2023", sealedBy(office(companyCode), maker)),
-		"central/copyright/software.pdf": signed(
-			"copyright",
-			pdftest.SignatureSpec{Value: ofdtest.Value{Signer: centre}},
-		),
+		"central/copyright/software.pdf": signed("copyright",
+			pdftest.SignatureSpec{Value: ofdtest.Value{Signer: centre}}),
 	}
 }
 

@@ -166,8 +166,7 @@ func BenchmarkPilot(b *testing.B) {
 		b.Fatal(err)
 	}
 
-	pilot := fmt.Sprintf(
-		"hutong pilot 310000 %s --root %s --host 127.0.0.1 --allow 127.0.0.0/8 --enrol proposed --base-port %d",
+	pilot := fmt.Sprintf("hutong pilot 310000 %s --root %s --host 127.0.0.1 --allow 127.0.0.0/8 --enrol proposed --base-port %d",
 		samples, pki.Root.CertificateFile, freeBase(b.Fatalf, 1)+1)
 	for _, c := range []struct{ name, script string }{
 		{"demo", "hutong demo " + samples},

@@ -104,12 +104,8 @@ func newCluster(t *testing.T, threshold int) *fakeCluster {
 	}
 
 	t.Setenv(cli.NodeVariable, strings.Join(f.urls, ","))
-	f.run(
-		0,
-		"anchor import --dir sh police/issuer.json --type "+licence,
-		"a heartbeat every 15m",
-		"hutong province publish",
-	)
+	f.run(0, "anchor import --dir sh police/issuer.json --type "+licence, "a heartbeat every 15m",
+		"hutong province publish")
 	token, _, _ := strings.Cut(f.run(0, "access add --dir sh li --operator --out -"), "\n")
 	t.Setenv(cli.TokenVariable, token)
 	return f

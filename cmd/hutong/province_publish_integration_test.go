@@ -73,12 +73,8 @@ func TestPublishAsksForThePassphraseFirst(t *testing.T) {
 }
 
 func TestUnknownTypeAdvisesJoin(t *testing.T) {
-	newCluster(t, 1).run(
-		3,
-		"anchor import --dir sh police/issuer.json --type 机动车驾驶证",
-		"no credential type is named",
-		"`hutong province join`",
-	)
+	newCluster(t, 1).run(3, "anchor import --dir sh police/issuer.json --type 机动车驾驶证", "no credential type is named",
+		"`hutong province join`")
 }
 
 // A key directory cannot tell a file that was never sent from one that the cluster has lost.

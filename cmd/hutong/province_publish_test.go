@@ -62,11 +62,8 @@ func TestPublishFromAnOldCopy(t *testing.T) {
 
 	f.run(0, addWang)
 	f.run(0, publish)
-	f.run(
-		1,
-		"publish --dir old --yes --settings-only",
-		"has province settings 2, which this key directory did not publish",
-	)
+	f.run(1, "publish --dir old --yes --settings-only",
+		"has province settings 2, which this key directory did not publish")
 	f.run(3, "publish --dir old --settings-only --overwrite-settings", "These entries will be in force")
 	f.run(3, "publish --dir old --settings-only --overwrite-settings", "This removes all tokens")
 	f.run(0, withdraw)

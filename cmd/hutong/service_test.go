@@ -33,11 +33,8 @@ func TestDeployScripts(t *testing.T) {
 		{[]string{"up.sh", "down", filepath.Join(dir, "none")}, 1, `has no compose.env`},
 		{[]string{"up.sh", "--help"}, 0, `takes it down|removes containers`},
 	} {
-		c := exec.CommandContext(
-			t.Context(),
-			"bash",
-			append([]string{filepath.Join("../../deploy/compose", test.args[0])}, test.args[1:]...)...,
-		)
+		c := exec.CommandContext(t.Context(), "bash",
+			append([]string{filepath.Join("../../deploy/compose", test.args[0])}, test.args[1:]...)...)
 		c.Env = append(os.Environ(), "PATH="+dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 		out, err := c.CombinedOutput()
 		if code := exitOf(err); code != test.code || !regexp.MustCompile(test.says).Match(out) {

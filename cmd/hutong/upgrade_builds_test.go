@@ -181,11 +181,8 @@ func buildOld(t *testing.T) string {
 	}
 
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		t.Fatalf(
-			"this clone is missing commit %s of the last release (%v); fetch the whole history, for example with `git fetch --unshallow`",
-			commit,
-			err,
-		)
+		t.Fatalf("this clone is missing commit %s of the last release (%v); fetch the whole history, for example with `git fetch --unshallow`",
+			commit, err)
 	}
 
 	dir := t.TempDir()

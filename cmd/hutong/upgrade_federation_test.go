@@ -145,12 +145,8 @@ func (u *upgrade) lead(n *localnet.Node) {
 func (u *upgrade) command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = u.dir
-	cmd.Env = append(
-		os.Environ(),
-		"HUTONG_LANG=en",
-		"XDG_CONFIG_HOME="+noProfile,
-		keyfile.PassphraseEnvVar+"="+upgradePassphrase,
-	)
+	cmd.Env = append(os.Environ(), "HUTONG_LANG=en", "XDG_CONFIG_HOME="+noProfile,
+		keyfile.PassphraseEnvVar+"="+upgradePassphrase)
 	return cmd
 }
 

@@ -183,16 +183,9 @@ func (l *upgradeLoad) ask(ctx context.Context) {
 // report must follow stop.
 func (l *upgradeLoad) report() {
 	seconds := time.Since(l.began).Seconds()
-	l.t.Logf(
-		"%d queries in %.1f s (%.0f a second), %d revocations: %d wrong, %d refused %q",
-		l.asked,
-		seconds,
-		float64(l.asked)/seconds,
-		len(l.revoked),
-		l.wrong,
-		len(l.refused),
-		l.refused[:min(3, len(l.refused))],
-	)
+	l.t.Logf("%d queries in %.1f s (%.0f a second), %d revocations: %d wrong, %d refused %q",
+		l.asked, seconds, float64(l.asked)/seconds, len(l.revoked), l.wrong, len(l.refused),
+		l.refused[:min(3, len(l.refused))])
 	if l.wrong > 0 || len(l.refused) > 0 || l.asked == 0 {
 		l.t.Error("want verdicts, and none that is wrong or refused")
 	}

@@ -181,11 +181,8 @@ func Open(r io.Reader, keys *atrest.Keys, allowPlain bool) (Label, io.Reader, er
 	}
 
 	if keys != nil && !allowPlain {
-		return label, r, fmt.Errorf(
-			"%w: %w; if the backup predates the key and you trust its origin, restore it with --from-plain",
-			ErrInvalid,
-			atrest.ErrNotEncrypted,
-		)
+		return label, r, fmt.Errorf("%w: %w; if the backup predates the key and you trust its origin, restore it with --from-plain",
+			ErrInvalid, atrest.ErrNotEncrypted)
 	}
 
 	return label, r, nil

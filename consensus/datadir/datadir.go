@@ -135,14 +135,8 @@ func checkUnused(fsys vfs.FS, path string) error {
 
 	names = slices.DeleteFunc(names, func(n string) bool { return n == identityFile+".new" })
 	if len(names) > 0 {
-		return fmt.Errorf(
-			"%w: %s contains %s and %d more, but no %s; specify an empty directory or this node's data directory",
-			ErrWrongDir,
-			path,
-			names[0],
-			len(names)-1,
-			identityFile,
-		)
+		return fmt.Errorf("%w: %s contains %s and %d more, but no %s; specify an empty directory or this node's data directory",
+			ErrWrongDir, path, names[0], len(names)-1, identityFile)
 	}
 
 	return checkNoInterruptedRepair(path, fsys)
@@ -188,10 +182,8 @@ func readIdentity(fsys vfs.FS, path string, maxClusterVersion uint64) (identity 
 	}
 
 	if err := strictjson.Unmarshal(raw, &identity); err != nil {
-		return identity, fmt.Errorf(
-			"%w: %s in %s: %v; restore the file, or start this node with an empty directory under a new id",
-			ErrWrongDir, identityFile, path, err,
-		)
+		return identity, fmt.Errorf("%w: %s in %s: %v; restore the file, or start this node with an empty directory under a new id",
+			ErrWrongDir, identityFile, path, err)
 	}
 
 	return identity, nil
@@ -244,14 +236,8 @@ func (id Identity) checkMatches(want Identity, dir string) error {
 	case id.Node != want.Node:
 		return fmt.Errorf("%w: %s belongs to node %q, expected %q; %s", ErrWrongDir, dir, id.Node, want.Node, remedy)
 	case id.Cluster != want.Cluster:
-		return fmt.Errorf(
-			"%w: %s belongs to cluster %s, but the configuration is for cluster %s (derived from cluster.id or, if that is not set, from the member ids); %s",
-			ErrWrongDir,
-			dir,
-			id.Cluster.Short(),
-			want.Cluster.Short(),
-			remedy,
-		)
+		return fmt.Errorf("%w: %s belongs to cluster %s, but the configuration is for cluster %s (derived from cluster.id or, if that is not set, from the member ids); %s",
+			ErrWrongDir, dir, id.Cluster.Short(), want.Cluster.Short(), remedy)
 	}
 
 	return nil

@@ -22,33 +22,21 @@ func CheckLocation(path string) error {
 	case info.Mode()&(fs.ModeSymlink|fs.ModeIrregular) != 0: // ModeIrregular indicates a junction
 		target, err := filepath.EvalSymlinks(path)
 		if err != nil {
-			return fmt.Errorf(
-				"%w: %s is a broken link; mount the disk that it points to, or remove the link",
-				ErrWrongDir,
-				path,
-			)
+			return fmt.Errorf("%w: %s is a broken link; mount the disk that it points to, or remove the link",
+				ErrWrongDir, path)
 		}
 
 		if isMountPoint(target) {
 			return CheckLocation(target)
 		}
 
-		return fmt.Errorf(
-			"%w: %s is a link, which a restore would replace; set `dataDir: %s`, and move all files whose names start with %s next to that directory",
-			ErrWrongDir,
-			path,
-			target,
-			path,
-		)
+		return fmt.Errorf("%w: %s is a link, which a restore would replace; set `dataDir: %s`, and move all files whose names start with %s next to that directory",
+			ErrWrongDir, path, target, path)
 	case !info.IsDir():
 		return fmt.Errorf("%w: %s is a file; set dataDir to a directory", ErrWrongDir, path)
 	case isMountPoint(path):
-		return fmt.Errorf(
-			"%w: %s is a mount point, which a restore cannot rename; %s",
-			ErrWrongDir,
-			path,
-			relocationAdvice(path),
-		)
+		return fmt.Errorf("%w: %s is a mount point, which a restore cannot rename; %s",
+			ErrWrongDir, path, relocationAdvice(path))
 	}
 
 	parent := filepath.Dir(path)
@@ -72,13 +60,8 @@ func CheckLocation(path string) error {
 
 // relocationAdvice tells the operator how to keep the data directory and its siblings in baseDir.
 func relocationAdvice(baseDir string) string {
-	return fmt.Sprintf(
-		"run `install -d -m 0700 -o %s %s` as root, set `dataDir: %s` or install the bundle with `--data-dir %s`, and move any data there",
-		userName(),
-		baseDir,
-		filepath.Join(baseDir, "data"),
-		baseDir,
-	)
+	return fmt.Sprintf("run `install -d -m 0700 -o %s %s` as root, set `dataDir: %s` or install the bundle with `--data-dir %s`, and move any data there",
+		userName(), baseDir, filepath.Join(baseDir, "data"), baseDir)
 }
 
 // CheckClaimable returns the error that Claim would return for the directory at path on the

@@ -50,11 +50,8 @@ func inspect(cfg replica.Config, f func([]raft.Server) error) (Inspection, error
 	}
 
 	if id := dir.Identity(); !id.Begun || !id.Admitted {
-		return inspection, fmt.Errorf(
-			"%w: the node in %s has never participated in its cluster",
-			ErrRecoverRefused,
-			cfg.Dir,
-		)
+		return inspection, fmt.Errorf("%w: the node in %s has never participated in its cluster",
+			ErrRecoverRefused, cfg.Dir)
 	}
 
 	meta, raftLog, err := openRaftState(cfg)

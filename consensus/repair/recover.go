@@ -66,11 +66,8 @@ func Recover(ctx context.Context, cfg replica.Config, opts RecoverOptions) (Insp
 		originalDir := cfg.Dir + datadir.BeforeRecoverSuffix
 		copyCfg := cfg
 		if _, err := fsys.Stat(originalDir); err == nil {
-			return fmt.Errorf(
-				"%w: %s is left over from an earlier recovery; move it away first",
-				ErrRecoverRefused,
-				originalDir,
-			)
+			return fmt.Errorf("%w: %s is left over from an earlier recovery; move it away first",
+				ErrRecoverRefused, originalDir)
 		}
 
 		copyCfg.Dir += datadir.RecoveringSuffix
@@ -131,10 +128,8 @@ func (o RecoverOptions) checkLostIDs(selfID string, ids []string) error {
 		return fmt.Errorf("%w: the cluster has no node %.100q; the other nodes are %s",
 			ErrRecoverRefused, unknownIDs[0], strings.Join(otherIDs, ","))
 	case len(undeclaredIDs) > 0:
-		return fmt.Errorf(
-			"%w: %s must also be declared lost; only this node survives, and the others (%s) must rejoin under new ids",
-			ErrRecoverRefused, undeclaredIDs[0], strings.Join(otherIDs, ","),
-		)
+		return fmt.Errorf("%w: %s must also be declared lost; only this node survives, and the others (%s) must rejoin under new ids",
+			ErrRecoverRefused, undeclaredIDs[0], strings.Join(otherIDs, ","))
 	}
 
 	return nil
@@ -162,12 +157,8 @@ func checkOthersStopped(ctx context.Context, selfID string, servers []raft.Serve
 			}
 
 			_ = conn.Close()
-			errs[i] = fmt.Errorf(
-				"%w: something is still listening at %s, the address of %s; stop that node first, or use it if its cluster works",
-				refusalErr,
-				server.Address,
-				server.ID,
-			)
+			errs[i] = fmt.Errorf("%w: something is still listening at %s, the address of %s; stop that node first, or use it if its cluster works",
+				refusalErr, server.Address, server.ID)
 		})
 	}
 

@@ -122,26 +122,14 @@ func lockForRestore(fsys vfs.FS, dir string) (unlock func(), _ error) {
 func (o RestoreOptions) checkLabel(cfg replica.Config, label backup.Label) error {
 	switch {
 	case label.Province != cfg.LocalProvince:
-		return fmt.Errorf(
-			"%w: the backup belongs to province %s, but the configuration is for %s",
-			ErrRestoreRefused,
-			label.Province,
-			cfg.LocalProvince,
-		)
+		return fmt.Errorf("%w: the backup belongs to province %s, but the configuration is for %s",
+			ErrRestoreRefused, label.Province, cfg.LocalProvince)
 	case label.Pin != cfg.Pin:
-		return fmt.Errorf(
-			"%w: the backup's cluster was initialised with national list %s, but the configuration pins %s",
-			ErrRestoreRefused,
-			label.Pin.Short(),
-			cfg.Pin.Short(),
-		)
+		return fmt.Errorf("%w: the backup's cluster was initialised with national list %s, but the configuration pins %s",
+			ErrRestoreRefused, label.Pin.Short(), cfg.Pin.Short())
 	case label.Cluster != cfg.ClusterID() && !o.Force:
-		return fmt.Errorf(
-			"%w: the backup belongs to cluster %s, but the configured members form cluster %s; use --force if the members were changed on purpose",
-			ErrRestoreRefused,
-			label.Cluster.Short(),
-			cfg.ClusterID().Short(),
-		)
+		return fmt.Errorf("%w: the backup belongs to cluster %s, but the configured members form cluster %s; use --force if the members were changed on purpose",
+			ErrRestoreRefused, label.Cluster.Short(), cfg.ClusterID().Short())
 	}
 
 	return nil
@@ -311,13 +299,8 @@ func (o RestoreOptions) checkLocalNodeListed(cfg replica.Config, servers []raft.
 	case string(self.Address) == configuredAddress:
 		return nil
 	case len(o.Members) > 0:
-		return fmt.Errorf(
-			"%w: --members lists %s at %s, but its configuration has %s; the addresses must match (use `hutong province node move` to change the configuration)",
-			ErrRestoreRefused,
-			self.ID,
-			self.Address,
-			configuredAddress,
-		)
+		return fmt.Errorf("%w: --members lists %s at %s, but its configuration has %s; the addresses must match (use `hutong province node move` to change the configuration)",
+			ErrRestoreRefused, self.ID, self.Address, configuredAddress)
 	}
 
 	return fmt.Errorf("%w: the backup lists %s at %s, but the configuration has %s; if nodes have moved, %s",
@@ -333,11 +316,8 @@ func (o RestoreOptions) checkOmittedVoters(selfID string, oldServers, newServers
 		voters,
 		replica.ServerIDs(newServers)...); 2*len(omittedIDs) >= len(voters) &&
 		!o.Force {
-		return fmt.Errorf(
-			"%w: --members omits %s, which could form a second cluster; make sure that nobody restores or starts them, and use --force",
-			ErrRestoreRefused,
-			strings.Join(omittedIDs, ", "),
-		)
+		return fmt.Errorf("%w: --members omits %s, which could form a second cluster; make sure that nobody restores or starts them, and use --force",
+			ErrRestoreRefused, strings.Join(omittedIDs, ", "))
 	}
 
 	omittedServers := slices.DeleteFunc(slices.Clone(oldServers), func(s raft.Server) bool {
@@ -396,11 +376,8 @@ func checkNotRemoved(v store.Reader, ids []string) error {
 	members, err := state.Members(v)
 	for _, m := range members {
 		if m.Removed && slices.Contains(ids, m.ID) {
-			return fmt.Errorf(
-				"%w: %s was removed from the cluster, and its id cannot be reused",
-				ErrRestoreRefused,
-				m.ID,
-			)
+			return fmt.Errorf("%w: %s was removed from the cluster, and its id cannot be reused",
+				ErrRestoreRefused, m.ID)
 		}
 	}
 
@@ -421,12 +398,8 @@ func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []str
 	if isUnusedRestore {
 		originalDir := cfg.Dir + datadir.BeforeRestoreSuffix // holds the last data that this node really had
 		if _, err := cfg.FileSystem().Stat(originalDir); err == nil {
-			return fmt.Errorf(
-				"%w: %s has already been restored, and another restore would delete %s; move that directory away first",
-				ErrRestoreRefused,
-				cfg.Dir,
-				originalDir,
-			)
+			return fmt.Errorf("%w: %s has already been restored, and another restore would delete %s; move that directory away first",
+				ErrRestoreRefused, cfg.Dir, originalDir)
 		}
 	}
 
@@ -442,12 +415,8 @@ func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []str
 	case err != nil && o.Force:
 		return nil
 	case err != nil:
-		return fmt.Errorf(
-			"%w: the state in %s cannot be read; use --force to move it aside: %w",
-			ErrRestoreRefused,
-			cfg.Dir,
-			err,
-		)
+		return fmt.Errorf("%w: the state in %s cannot be read; use --force to move it aside: %w",
+			ErrRestoreRefused, cfg.Dir, err)
 	}
 
 	restoredView, err := readState(newCfg, loadView)
@@ -465,10 +434,8 @@ func (o RestoreOptions) checkExistingDir(cfg, newCfg replica.Config, names []str
 // describeRollback names a number that would decrease if next replaced current, or returns "".
 func describeRollback(current, next *registry.View) string {
 	if current.National != nil && (next.National == nil || next.National.Sequence < current.National.Sequence) {
-		return fmt.Sprintf(
-			"the backup would roll the national list back to before number %d",
-			current.National.Sequence,
-		)
+		return fmt.Sprintf("the backup would roll the national list back to before number %d",
+			current.National.Sequence)
 	}
 
 	for _, code := range current.ProvinceCodes() {
@@ -486,17 +453,11 @@ func describeRollback(current, next *registry.View) string {
 			(newProvince.List == nil ||
 				(newProvince.List.Epoch == oldProvince.List.Epoch &&
 					newProvince.List.Number < oldProvince.List.Number)):
-			return fmt.Sprintf(
-				"the backup would roll the trust list of %s back to before version %d",
-				code,
-				oldProvince.List.Number,
-			)
+			return fmt.Sprintf("the backup would roll the trust list of %s back to before version %d",
+				code, oldProvince.List.Number)
 		case oldProvince.IsLocal && newProvince.Log.Size < oldProvince.Log.Size:
-			return fmt.Sprintf(
-				"the backup would drop leaves from the log of %s, starting at leaf %d",
-				code,
-				newProvince.Log.Size,
-			)
+			return fmt.Sprintf("the backup would drop leaves from the log of %s, starting at leaf %d",
+				code, newProvince.Log.Size)
 		}
 	}
 

@@ -152,10 +152,8 @@ func findMajorityMember(
 		}
 	}
 
-	return "", fmt.Errorf(
-		"%w: %d of %d voters responded, and no majority agrees; use --from to choose the node whose state is correct",
-		ErrResyncRefused, len(digestsByID), len(voters),
-	)
+	return "", fmt.Errorf("%w: %d of %d voters responded, and no majority agrees; use --from to choose the node whose state is correct",
+		ErrResyncRefused, len(digestsByID), len(voters))
 }
 
 // fetchState replaces the state with that of another member, and raises the log's term to that of
@@ -259,12 +257,8 @@ func (s *stateSender) handleStateRequest(_ context.Context, callerID string, req
 	}
 
 	if s.archive == nil || s.receiverID != callerID || s.offset != req.Offset {
-		return stateResponse{}, trust.Refuse(
-			trust.Incomplete,
-			"no transfer to %s is in progress at offset %d; start again",
-			callerID,
-			req.Offset,
-		)
+		return stateResponse{}, trust.Refuse(trust.Incomplete,
+			"no transfer to %s is in progress at offset %d; start again", callerID, req.Offset)
 	}
 
 	s.idleTimer.Reset(transferIdleTimeout)

@@ -147,13 +147,8 @@ func (r *Registry) checkFreeSpace() error {
 	}
 
 	if !r.isDiskFull.Swap(true) {
-		r.cfg.Logger.Error(
-			"the disk is nearly full: the mirror is not storing new data, and its responses will become stale",
-			"free",
-			freeBytes,
-			"want",
-			requiredBytes,
-		)
+		r.cfg.Logger.Error("the disk is nearly full: the mirror is not storing new data, and its responses will become stale",
+			"free", freeBytes, "want", requiredBytes)
 	}
 
 	return fmt.Errorf("%w: free space is %d MiB, must be at least %d", ErrDiskFull, freeBytes>>20, requiredBytes>>20)

@@ -52,9 +52,7 @@ const (
 // corrupt or from a newer release.
 func Open(cfg Config) (*Registry, error) {
 	if cfg.Dir == "" || cfg.Pin.IsZero() {
-		return nil, errors.New(
-			"opening the mirror's registry: the folder or the digest of the first national list is missing",
-		)
+		return nil, errors.New("opening the mirror's registry: the folder or the digest of the first national list is missing")
 	}
 
 	r := newRegistry(cfg)

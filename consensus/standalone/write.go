@@ -59,11 +59,8 @@ func (p directProposer) VerifyAndCommit(
 		}
 	}
 
-	return state.Reply{}, fmt.Errorf(
-		"%w: concurrent changes to the registry interrupted all %d attempts",
-		state.ErrBusy,
-		maxAttempts,
-	)
+	return state.Reply{}, fmt.Errorf("%w: concurrent changes to the registry interrupted all %d attempts",
+		state.ErrBusy, maxAttempts)
 }
 
 // Commit implements accept.Proposer.

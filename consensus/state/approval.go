@@ -180,12 +180,9 @@ func (p *province) checkBatchWithoutProposal(
 
 	count := dailyEventCount{Day: beijingDay(now), EventCount: previousCount + changeCount}
 	if changeCount > 0 && count.EventCount > dailyLimit {
-		return nil, trust.Refuse(
-			ApprovalRequired,
+		return nil, trust.Refuse(ApprovalRequired,
 			"more than %d changes a day require a second officer's approval, and today's count is already %d; propose the change in the console",
-			dailyLimit,
-			previousCount,
-		)
+			dailyLimit, previousCount)
 	}
 
 	return func(Receipt) { b.Set(unapprovedCountKey(signedBatch.Authority), encode(count)) }, nil
@@ -231,16 +228,12 @@ func (p *province) countUnapprovedChanges(
 // newApprovalRequiredError returns the refusal of an event that needs approval, given its history.
 func newApprovalRequiredError(history []statuslog.Entry) error {
 	if slices.ContainsFunc(history, isVoidFinal) {
-		return trust.Refuse(
-			ApprovalRequired,
-			"changes to this credential require a second officer's approval because one of its final statuses was voided; propose the change in the console",
-		)
+		return trust.Refuse(ApprovalRequired,
+			"changes to this credential require a second officer's approval because one of its final statuses was voided; propose the change in the console")
 	}
 
-	return trust.Refuse(
-		ApprovalRequired,
-		"a second officer must approve a final status, a correction, an expiry date, a change of a file's licence, or a change to a certificate or seal; propose the change in the console",
-	)
+	return trust.Refuse(ApprovalRequired,
+		"a second officer must approve a final status, a correction, an expiry date, a change of a file's licence, or a change to a certificate or seal; propose the change in the console")
 }
 
 // priorEntries returns the authority's counting and void entries with the kind and subject of
@@ -315,10 +308,8 @@ func (p *province) checkMatchesApprovedProposal(
 	}
 
 	proposal.setStatus(b, signedBatch.Authority, ProposalOutdated)
-	return trust.Refuse(
-		Conflict,
-		"a credential changed while the proposal was waiting; review the credential's history and propose the change again",
-	)
+	return trust.Refuse(Conflict,
+		"a credential changed while the proposal was waiting; review the credential's history and propose the change again")
 }
 
 // historyDigest returns a digest that changes whenever the authority records an event about one of

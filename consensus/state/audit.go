@@ -73,13 +73,8 @@ func CheckStoredLeaf(
 	}
 
 	if metadata != newLeafMetadata(signedBatch, leaf.Position, metadata.Verified) {
-		return nil, false, fmt.Errorf(
-			"metadata mismatch: the metadata names batch %d of %s, but the leaf contains batch %d of %s",
-			metadata.Number,
-			metadata.Authority,
-			signedBatch.Number,
-			signedBatch.Authority,
-		)
+		return nil, false, fmt.Errorf("metadata mismatch: the metadata names batch %d of %s, but the leaf contains batch %d of %s",
+			metadata.Number, metadata.Authority, signedBatch.Number, signedBatch.Authority)
 	}
 
 	checkValue := func(label string, n int, key, want []byte) {
@@ -125,11 +120,8 @@ func CheckStoredTreeNode(v store.Reader, province trust.Province, want statuslog
 	}
 
 	if storedHash != want.Hash {
-		return fmt.Errorf(
-			"hash mismatch: the stored hash is %s, but the leaves hash to %s",
-			storedHash.Short(),
-			want.Hash.Short(),
-		)
+		return fmt.Errorf("hash mismatch: the stored hash is %s, but the leaves hash to %s",
+			storedHash.Short(), want.Hash.Short())
 	}
 
 	return nil

@@ -51,11 +51,9 @@ func (m *Machine) writableLocalProvince() (*province, error) {
 	}
 
 	if p.log.diverged {
-		return nil, trust.Refuse(
-			trust.NotReady,
+		return nil, trust.Refuse(trust.NotReady,
 			"the log of %s does not match the log that the national list specifies for epoch %d",
-			m.localProvince, p.epoch,
-		)
+			m.localProvince, p.epoch)
 	}
 
 	if p.list == nil {
@@ -98,12 +96,8 @@ func (p *province) appendBatch(
 func (p *province) checkBatch(signedBatch *statuslog.SignedBatch, now trust.Time, skew time.Duration) error {
 	position := p.log.nextPosition()
 	if signedBatch.Province != p.code {
-		return trust.Refuse(
-			trust.ForeignProvince,
-			"the status batch belongs to %s, but this is the registry of %s",
-			signedBatch.Province,
-			p.code,
-		)
+		return trust.Refuse(trust.ForeignProvince, "the status batch belongs to %s, but this is the registry of %s",
+			signedBatch.Province, p.code)
 	}
 
 	counter, err := p.log.counting.ensureCounter()

@@ -211,12 +211,8 @@ func TestRoutineCountsReadFewValues(t *testing.T) {
 		run()
 		l.check(what)
 		if l.reading.values > 250 {
-			t.Errorf(
-				"%s read %d values for %d leaves, must have at most 250",
-				what,
-				l.reading.values,
-				l.log.tree.Size(),
-			)
+			t.Errorf("%s read %d values for %d leaves, must have at most 250",
+				what, l.reading.values, l.log.tree.Size())
 		}
 	}
 

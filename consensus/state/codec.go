@@ -53,12 +53,8 @@ func EncodeCommand(body any) ([]byte, error) {
 	// The encoding of a commandEnvelope, without a second copy of the body.
 	b := encode([]any{CommandVersion, def.kind, body})
 	if len(b) > MaxCommandBytes {
-		return nil, trust.Refuse(
-			trust.TooLarge,
-			"command size is %d bytes, must be at most %d",
-			len(b),
-			MaxCommandBytes,
-		)
+		return nil, trust.Refuse(trust.TooLarge, "command size is %d bytes, must be at most %d",
+			len(b), MaxCommandBytes)
 	}
 
 	return b, nil
@@ -82,12 +78,8 @@ func DecodeCommand(b []byte) (any, error) {
 	}
 
 	if envelope.Version != CommandVersion {
-		return nil, fmt.Errorf(
-			"reading a command of version %d, expected version %d: %w",
-			envelope.Version,
-			CommandVersion,
-			ErrUnknownCommand,
-		)
+		return nil, fmt.Errorf("reading a command of version %d, expected version %d: %w",
+			envelope.Version, CommandVersion, ErrUnknownCommand)
 	}
 
 	def := envelope.Kind.definition()

@@ -21,9 +21,7 @@ const (
 
 // ErrUnknownCommand is returned for a command of an unknown version or kind. The node must stop,
 // because skipping the command would make replicas diverge.
-var ErrUnknownCommand = errors.New(
-	"unknown command: this node runs an older version than the node that wrote the command",
-)
+var ErrUnknownCommand = errors.New("unknown command: this node runs an older version than the node that wrote the command")
 
 // AcceptNationalLists extends the chain of national lists. A cluster's first list must have the
 // digest Pin.

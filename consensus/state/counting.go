@@ -278,11 +278,8 @@ func (c *CountingRecord) decodeIgnoredLeaves() (registry.IgnoredLeaves, error) {
 	for rest := c.IgnoredLeaves; len(rest) > 0; {
 		n, size := binary.Uvarint(rest)
 		if size <= 0 || n&15 >= uint64(len(c.Reasons)) {
-			return nil, fmt.Errorf(
-				"decoding the ignored leaves: invalid data at byte %d of %d",
-				len(c.IgnoredLeaves)-len(rest),
-				len(c.IgnoredLeaves),
-			)
+			return nil, fmt.Errorf("decoding the ignored leaves: invalid data at byte %d of %d",
+				len(c.IgnoredLeaves)-len(rest), len(c.IgnoredLeaves))
 		}
 
 		position += n >> 4

@@ -38,12 +38,8 @@ func FindFork(r store.Reader, currentList, candidate *national.Document) (fork *
 
 // ForkRefusal returns the Equivocation refusal for the conflicting list of a fork.
 func ForkRefusal(f *registry.Fork) error {
-	return trust.Refuse(
-		trust.Equivocation,
-		"the national list has forked: %s contradicts list %d; the proof has been stored",
-		f.Rival,
-		f.Sequence,
-	)
+	return trust.Refuse(trust.Equivocation,
+		"the national list has forked: %s contradicts list %d; the proof has been stored", f.Rival, f.Sequence)
 }
 
 // recordFork permanently stores a fork and its conflicting list, and returns the refusal for that

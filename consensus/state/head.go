@@ -57,19 +57,11 @@ func (p *province) checkCanPrepareHead() error {
 	case p.list == nil:
 		return trust.Refuse(trust.NotReady, "%s has not published a trust list", p.code)
 	case p.list.Epoch != p.nationalEntry.Epoch:
-		return trust.Refuse(
-			trust.NotReady,
-			"%s has not published a trust list in epoch %d",
-			p.code,
-			p.nationalEntry.Epoch,
-		)
+		return trust.Refuse(trust.NotReady, "%s has not published a trust list in epoch %d",
+			p.code, p.nationalEntry.Epoch)
 	case p.log.diverged:
-		return trust.Refuse(
-			trust.NotReady,
-			"the log of %s does not match the log that the national list specifies for epoch %d",
-			p.code,
-			p.epoch,
-		)
+		return trust.Refuse(trust.NotReady,
+			"the log of %s does not match the log that the national list specifies for epoch %d", p.code, p.epoch)
 	case p.pendingHead != nil:
 		return trust.Refuse(trust.NotReady, "a head of %s is still waiting to be signed", p.code)
 	}

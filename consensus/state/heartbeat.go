@@ -154,13 +154,9 @@ func (m *Machine) recordHeartbeat(b *store.Batch, cmd *RecordHeartbeat) error {
 	}
 
 	if heartbeat.Time > cmd.Now.Add(m.nationalChain.maxSkew()) {
-		return trust.Refuse(
-			trust.FromFuture,
+		return trust.Refuse(trust.FromFuture,
 			"the issuer heartbeat's time %s is too far ahead of %s, must be at most %s ahead",
-			heartbeat.Time,
-			cmd.Now,
-			m.nationalChain.maxSkew(),
-		)
+			heartbeat.Time, cmd.Now, m.nationalChain.maxSkew())
 	}
 
 	heartbeats := *p.heartbeats.perAuthority[authorityIndex]
@@ -197,11 +193,8 @@ func (h *RecordHeartbeat) applyTo(
 		return sources, nil
 	case isRetirement && heartbeat.Time < sources[i].LatestAt:
 		// An old request must not retire a source that has returned.
-		return nil, trust.Refuse(
-			Conflict,
-			"the source %s has sent a later heartbeat; stop its connector first",
-			heartbeat.Source,
-		)
+		return nil, trust.Refuse(Conflict, "the source %s has sent a later heartbeat; stop its connector first",
+			heartbeat.Source)
 	case isRetirement:
 		return slices.Delete(sources, i, i+1), nil
 	case !isKnown && len(sources) >= statuslog.MaxSources:
@@ -220,11 +213,8 @@ func (h *RecordHeartbeat) applyTo(
 
 	// The old instance's heartbeats would hide that its replacement has stopped.
 	if heartbeat.Instance < sources[i].Instance {
-		return nil, trust.Refuse(
-			Conflict,
-			"a sender with a higher instance number has taken over the source %s",
-			heartbeat.Source,
-		)
+		return nil, trust.Refuse(Conflict, "a sender with a higher instance number has taken over the source %s",
+			heartbeat.Source)
 	}
 
 	return sources, h.advanceSource(r, &sources[i])
@@ -265,12 +255,8 @@ func (h *RecordHeartbeat) advanceSource(r store.Reader, source *registry.Heartbe
 func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
 	heartbeat := &cmd.Heartbeat
 	if heartbeat.Province != p.code {
-		return 0, trust.Refuse(
-			trust.ForeignProvince,
-			"the issuer heartbeat belongs to %s, but this is the registry of %s",
-			heartbeat.Province,
-			p.code,
-		)
+		return 0, trust.Refuse(trust.ForeignProvince,
+			"the issuer heartbeat belongs to %s, but this is the registry of %s", heartbeat.Province, p.code)
 	}
 
 	counter, err := p.log.counting.ensureCounter()
@@ -286,11 +272,9 @@ func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
 			KeyID:     cmd.KeyID,
 		})
 	} else if !counter.CanOperatorSign(heartbeat.Authority) {
-		err = trust.Refuse(
-			trust.UnknownKey,
+		err = trust.Refuse(trust.UnknownKey,
 			"the operator does not sign for the authority %.40q, so issuer heartbeats must be signed with the authority's status key",
-			heartbeat.Authority,
-		)
+			heartbeat.Authority)
 	}
 
 	if err != nil {
@@ -301,22 +285,15 @@ func (p *province) checkHeartbeat(cmd *RecordHeartbeat) (int, error) {
 	lastBatchNumber := counter.NextBatchNumber(heartbeat.Authority) - 1
 	switch {
 	case !hasInterval:
-		return 0, trust.Refuse(
-			Conflict,
-			"the trust list has no heartbeat interval for the authority %.40q",
-			heartbeat.Authority,
-		)
+		return 0, trust.Refuse(Conflict, "the trust list has no heartbeat interval for the authority %.40q",
+			heartbeat.Authority)
 	case heartbeat.Generation != p.heartbeats.perAuthority[i].Generation:
-		return 0, trust.Refuse(
-			Conflict,
-			"the log may have lost some of the authority's changes; read the profile again and compare the entire source with the log",
-		)
+		return 0, trust.Refuse(Conflict,
+			"the log may have lost some of the authority's changes; read the profile again and compare the entire source with the log")
 	case heartbeat.Batch > lastBatchNumber:
-		return 0, trust.Refuse(
-			Conflict,
+		return 0, trust.Refuse(Conflict,
 			"the issuer heartbeat refers to batch %d, but the authority's last batch in the log is %d",
-			heartbeat.Batch, lastBatchNumber,
-		)
+			heartbeat.Batch, lastBatchNumber)
 	}
 
 	return i, nil

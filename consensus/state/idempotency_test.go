@@ -78,10 +78,8 @@ func TestKeysAreBounded(t *testing.T) {
 	}
 
 	if used("A", "key-3") || !used("A", "key-4") || rows('k') != 12 || rows('o') != 13 {
-		t.Errorf(
-			"of 12 keys of A the second is kept: %v, the third: %v; %d and %d rows; want the last ten, 12 and 13 rows",
-			used("A", "key-3"), used("A", "key-4"), rows('k'), rows('o'),
-		)
+		t.Errorf("of 12 keys of A the second is kept: %v, the third: %v; %d and %d rows; want the last ten, 12 and 13 rows",
+			used("A", "key-3"), used("A", "key-4"), rows('k'), rows('o'))
 	}
 
 	write("A", 8) // key-14 to key-21

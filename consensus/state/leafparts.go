@@ -153,12 +153,8 @@ func readEvent(
 	}
 
 	if !store.EventKeyMatches(key, uint8(entry.Kind), entry.Subject) {
-		return entry, false, fmt.Errorf(
-			"event %d at position %d of %s is missing from the database",
-			index,
-			position,
-			province,
-		)
+		return entry, false, fmt.Errorf("event %d at position %d of %s is missing from the database",
+			index, position, province)
 	}
 
 	return entry, true, nil
@@ -179,12 +175,8 @@ func eachLeafByPosition(
 	var raw []byte
 	nextPart := uint8(0)
 	missingPartErr := func() error {
-		return fmt.Errorf(
-			"part %d of the leaf at position %d of %s is missing from the database",
-			nextPart,
-			position,
-			province,
-		)
+		return fmt.Errorf("part %d of the leaf at position %d of %s is missing from the database",
+			nextPart, position, province)
 	}
 
 	err := r.Scan(

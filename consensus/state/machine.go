@@ -240,12 +240,8 @@ func (m *Machine) listedProvince(code trust.Province) (*province, error) {
 
 	p := m.provinces[code]
 	if p == nil || p.nationalEntry == nil {
-		return nil, trust.Refuse(
-			trust.UnknownProvince,
-			"%s is not in national list %d",
-			code,
-			m.nationalChain.list.Sequence,
-		)
+		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d",
+			code, m.nationalChain.list.Sequence)
 	}
 
 	return p, nil
@@ -259,11 +255,9 @@ func (m *Machine) requireLocal(code trust.Province) (*province, error) {
 	}
 
 	if !p.isLocal {
-		return p, trust.Refuse(
-			trust.ForeignProvince,
+		return p, trust.Refuse(trust.ForeignProvince,
 			"the heads of %s are signed by that province's cluster, but this is the cluster of %s",
-			code, m.localProvince,
-		)
+			code, m.localProvince)
 	}
 
 	return p, nil
@@ -277,11 +271,8 @@ func (m *Machine) requireForeign(code trust.Province) (*province, error) {
 	}
 
 	if p.isLocal {
-		return p, trust.Refuse(
-			trust.ForeignProvince,
-			"the heads of %s are signed by this cluster and cannot be accepted from elsewhere",
-			code,
-		)
+		return p, trust.Refuse(trust.ForeignProvince,
+			"the heads of %s are signed by this cluster and cannot be accepted from elsewhere", code)
 	}
 
 	return p, nil

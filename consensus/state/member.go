@@ -104,12 +104,8 @@ func (s memberStore) addJoinToken(cmd *AddJoinToken) error {
 	}
 
 	if usableCount >= maxJoinTokens {
-		return trust.Refuse(
-			trust.BadToken,
-			"too many unused join tokens: %d, the limit is %d",
-			usableCount,
-			maxJoinTokens,
-		)
+		return trust.Refuse(trust.BadToken, "too many unused join tokens: %d, the limit is %d",
+			usableCount, maxJoinTokens)
 	}
 
 	s.batch.Set(store.JoinTokenKey(cmd.TokenDigest), encode(joinToken{ExpiresAt: cmd.ExpiresAt}))
@@ -159,11 +155,8 @@ func (s memberStore) enroll(cmd *EnrollMember) error {
 			return nil // a retry by the same node
 		}
 
-		return trust.Refuse(
-			trust.BadToken,
-			"the join token was already used by %s; each token admits only one node",
-			token.UsedBy.ID,
-		)
+		return trust.Refuse(trust.BadToken, "the join token was already used by %s; each token admits only one node",
+			token.UsedBy.ID)
 	}
 
 	if token.ExpiresAt < s.now {
@@ -173,11 +166,9 @@ func (s memberStore) enroll(cmd *EnrollMember) error {
 	for _, member := range members {
 		switch {
 		case member.ID == cmd.Member.ID:
-			return trust.Refuse(
-				trust.MemberExists,
+			return trust.Refuse(trust.MemberExists,
 				"the id %s belongs to a current or former node of the cluster; a node that lost its data must join under a new id",
-				member.ID,
-			)
+				member.ID)
 		case !member.Removed && member.conflictsWith(cmd.Member):
 			return trust.Refuse(trust.MemberExists, "the peer identity or address is already used by %s", member.ID)
 		}

@@ -156,13 +156,8 @@ func checkNationalList(prev, next *national.Document, cmd *AcceptNationalLists) 
 			return err
 		}
 	case next.Digest != cmd.Pin:
-		return trust.Refuse(
-			trust.NotPinned,
-			"national list %d has digest %s, expected %s",
-			next.Sequence,
-			next.Digest,
-			cmd.Pin,
-		)
+		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, expected %s",
+			next.Sequence, next.Digest, cmd.Pin)
 	}
 
 	return next.CheckNotFromFuture(cmd.Now, next.Policy.Skew)

@@ -56,11 +56,8 @@ func putObjection(_ *Machine, b *store.Batch, cmd *PutObjection) error {
 		(objection.FilerProvince != storedObjection.FilerProvince || objection.Filer != storedObjection.Filer)
 	switch {
 	case !hasFiler || len(objection.Value) > MaxObjectionBytes:
-		return trust.Refuse(
-			trust.Malformed,
-			"an objection must have a province, a filer and a size of at most %d bytes",
-			MaxObjectionBytes,
-		)
+		return trust.Refuse(trust.Malformed,
+			"an objection must have a province, a filer and a size of at most %d bytes", MaxObjectionBytes)
 	case bytes.Equal(storedObjection.Value, objection.Value):
 		return nil
 	case objection.Revision != storedObjection.Revision+1 || changesFiler:
@@ -94,11 +91,9 @@ func updateObjectionCounts(b *store.Batch, cmd *PutObjection, delta int) error {
 
 		counts[i] += delta
 		if delta > 0 && counts[i] > limit {
-			return trust.Refuse(
-				QuotaUsed,
+			return trust.Refuse(QuotaUsed,
 				"quota reached: the filer or its province already has %d stored objections; see objections.quota",
-				limit,
-			)
+				limit)
 		}
 	}
 

@@ -180,11 +180,8 @@ func storeProposal(b *store.Batch, cmd *OpenProposal, historyDigest trust.Digest
 	if isNew && len(proposals) >= MaxProposals { // a reopened proposal keeps its place
 		evictIndex := slices.IndexFunc(proposals, func(p Proposal) bool { return !p.isOpen(cmd.Now) })
 		if evictIndex < 0 {
-			return trust.Refuse(
-				trust.TooLarge,
-				"too many open proposals (%d); approve or reject some first",
-				len(proposals),
-			)
+			return trust.Refuse(trust.TooLarge, "too many open proposals (%d); approve or reject some first",
+				len(proposals))
 		}
 
 		b.Delete(store.ProposalKey(authorityDigest, proposals[evictIndex].ID))

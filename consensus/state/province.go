@@ -84,12 +84,8 @@ func (p *province) checkWritable() error {
 	}
 
 	if p.nationalEntry.InCompromisedEpoch() {
-		return trust.Refuse(
-			trust.NotReady,
-			"epoch %d of %s is compromised; changes cannot be made until the next epoch",
-			p.epoch,
-			p.code,
-		)
+		return trust.Refuse(trust.NotReady,
+			"epoch %d of %s is compromised; changes cannot be made until the next epoch", p.epoch, p.code)
 	}
 
 	return nil

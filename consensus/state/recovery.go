@@ -143,11 +143,8 @@ func (m *Machine) provinceForUpdate(code trust.Province) (*province, error) {
 	}
 
 	if p.isLocal && p.log.tree.Size() != p.pinnedLogSize() {
-		return p, trust.Refuse(
-			trust.NotReady,
-			"the leaves of %s beyond its last head have not been moved out of the log yet",
-			code,
-		)
+		return p, trust.Refuse(trust.NotReady,
+			"the leaves of %s beyond its last head have not been moved out of the log yet", code)
 	}
 
 	return p, nil
@@ -221,13 +218,8 @@ func (m *Machine) recoverIfHeadLost(b *store.Batch, cmd *StartRecovery) error {
 	}
 
 	if peerHead.Epoch != p.nationalEntry.Epoch {
-		return trust.Refuse(
-			trust.WrongEpoch,
-			"the head of %s belongs to epoch %d, expected epoch %d",
-			peerHead.Province,
-			peerHead.Epoch,
-			p.nationalEntry.Epoch,
-		)
+		return trust.Refuse(trust.WrongEpoch, "the head of %s belongs to epoch %d, expected epoch %d",
+			peerHead.Province, peerHead.Epoch, p.nationalEntry.Epoch)
 	}
 
 	if hasReachedHead(p.head, peerHead) {
@@ -238,11 +230,8 @@ func (m *Machine) recoverIfHeadLost(b *store.Batch, cmd *StartRecovery) error {
 
 	return m.recovery.begin(b, registry.Recovery{
 		StartedAt: cmd.Now,
-		Reason: fmt.Sprintf(
-			"a peer has head %d of %s, which this cluster signed and has lost",
-			peerHead.Sequence,
-			peerHead.Province,
-		),
+		Reason: fmt.Sprintf("a peer has head %d of %s, which this cluster signed and has lost",
+			peerHead.Sequence, peerHead.Province),
 	}, m.localProvinceView())
 }
 

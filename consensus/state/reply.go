@@ -118,10 +118,8 @@ func ReplyFromRefusal(err error) (Reply, error) {
 // Receipt returns the reply's only receipt.
 func (r Reply) Receipt() (Receipt, error) {
 	if len(r.Receipts) != 1 {
-		return Receipt{}, fmt.Errorf(
-			"appending a batch: the cluster's response has %d receipts, expected one",
-			len(r.Receipts),
-		)
+		return Receipt{}, fmt.Errorf("appending a batch: the cluster's response has %d receipts, expected one",
+			len(r.Receipts))
 	}
 
 	return r.Receipts[0], nil

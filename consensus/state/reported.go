@@ -44,12 +44,8 @@ type TruncationReport struct {
 // report exceeds a limit, and a Malformed refusal for an event that cannot be void.
 func NewTruncationReport(province trust.Province, events []statuslog.Entry) (*TruncationReport, error) {
 	if len(events) > MaxReportedEvents {
-		return nil, trust.Refuse(
-			trust.TooLarge,
-			"too many truncated events: %d, must be at most %d",
-			len(events),
-			MaxReportedEvents,
-		)
+		return nil, trust.Refuse(trust.TooLarge, "too many truncated events: %d, must be at most %d",
+			len(events), MaxReportedEvents)
 	}
 
 	report := &TruncationReport{province: province, events: events}
@@ -58,11 +54,9 @@ func NewTruncationReport(province trust.Province, events []statuslog.Entry) (*Tr
 	for i := range events {
 		_, value := encodeTruncatedRow(province, &events[i], false)
 		if len(value) > maxReportedRowBytes || !isValidTruncatedRow(province, value) {
-			return nil, trust.Refuse(
-				trust.Malformed,
+			return nil, trust.Refuse(trust.Malformed,
 				"truncated event %d is invalid: it must be an adverse event, an expiry date or a link that a log could have contained",
-				i,
-			)
+				i)
 		}
 
 		size += len(value)

@@ -99,13 +99,8 @@ func readSubtree(
 	subtree := &statuslog.Subtree{Level: fittingLevel, Index: start >> fittingLevel, Leaves: leaves[:1<<fittingLevel]}
 	subtree.Path, err = statuslog.SubtreePath(subtree.Level, subtree.Index, size, logStore{province}.treeNodeReader(v))
 	if err != nil {
-		return nil, fmt.Errorf(
-			"reading the path of leaves %d to %d of %s: %w",
-			subtree.Start(),
-			subtree.End(),
-			province,
-			err,
-		)
+		return nil, fmt.Errorf("reading the path of leaves %d to %d of %s: %w",
+			subtree.Start(), subtree.End(), province, err)
 	}
 
 	return subtree, nil

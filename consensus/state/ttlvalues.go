@@ -72,12 +72,9 @@ func claimTTLKey(m *Machine, b *store.Batch, cmd *ClaimTTLKey) error {
 	shortLived := cmd.Key.ExpiresAt <= m.latestTime+maxTTL
 	valueFits := len(cmd.Value) > 0 && len(cmd.Value) <= MaxTTLValueBytes
 	if !claimable || !shortLived || !valueFits {
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"a short-lived value must have a known namespace, a lifetime of at most %d s and a size of 1 to %d bytes",
-			maxTTL,
-			MaxTTLValueBytes,
-		)
+			maxTTL, MaxTTLValueBytes)
 	}
 
 	storedValue, err := LoadTTLValue(b, cmd.Key)
@@ -99,12 +96,9 @@ func incrementCounters(m *Machine, b *store.Batch, cmd *IncrementCounters) error
 	for i, key := range cmd.Keys {
 		expiryFits := key.ExpiresAt >= 0 && key.ExpiresAt <= m.latestTime+maxTTL
 		if i == maxCountersPerCommand || key.Space != NamespaceCounters || !expiryFits {
-			return trust.Refuse(
-				trust.Malformed,
+			return trust.Refuse(trust.Malformed,
 				"a command must have at most %d counters, each with a lifetime of at most %d s",
-				maxCountersPerCommand,
-				maxTTL,
-			)
+				maxCountersPerCommand, maxTTL)
 		}
 	}
 

@@ -140,14 +140,9 @@ func (p *province) resolvePinnedList(attachedList *list.Summary, h *head.Documen
 		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d, which is not stored",
 			p.code, h.TrustList.Number)
 	case attachedList == nil && summary.Digest != h.TrustList.Digest:
-		return nil, trust.Refuse(
-			trust.Incomplete,
+		return nil, trust.Refuse(trust.Incomplete,
 			"the head of %s pins trust list %d (%s), but the stored trust list is %d",
-			p.code,
-			h.TrustList.Number,
-			h.TrustList.Digest.Short(),
-			summary.Number,
-		)
+			p.code, h.TrustList.Number, h.TrustList.Digest.Short(), summary.Number)
 	case summary.Province != p.code || summary.Epoch != h.Epoch:
 		// This also applies to a stored list, which a new reader would have to refuse.
 		return nil, trust.Refuse(trust.WrongEpoch, "the trust list belongs to %s in epoch %d, expected %s in epoch %d",
@@ -267,23 +262,13 @@ func (l *statusLog) parseLeaves(
 			return nil, end, trust.Refuse(trust.Malformed, "leaf %d of %s has position %d, must be at least %d",
 				index, l.province, leaf.Position, end.Position)
 		case leaf.Recorded < end.RecordedAt:
-			return nil, end, trust.Refuse(
-				trust.Rollback,
+			return nil, end, trust.Refuse(trust.Rollback,
 				"leaf %d of %s was recorded at %s, must not be earlier than %s",
-				index,
-				l.province,
-				leaf.Recorded,
-				end.RecordedAt,
-			)
+				index, l.province, leaf.Recorded, end.RecordedAt)
 		case leaf.Recorded > notAfter:
-			return nil, end, trust.Refuse(
-				trust.FromFuture,
+			return nil, end, trust.Refuse(trust.FromFuture,
 				"leaf %d of %s was recorded at %s, after its head was issued (%s)",
-				index,
-				l.province,
-				leaf.Recorded,
-				notAfter,
-			)
+				index, l.province, leaf.Recorded, notAfter)
 		}
 
 		end = endAfter(leaf)

@@ -52,12 +52,8 @@ func ClusterVersion(r store.Reader) (uint64, error) {
 // maxVersion.
 func CheckClusterVersion(version, maxVersion uint64) error {
 	if version > maxVersion {
-		return fmt.Errorf(
-			"%w: the cluster version is %d, but this build supports at most %d",
-			ErrNeedsNewerRelease,
-			version,
-			maxVersion,
-		)
+		return fmt.Errorf("%w: the cluster version is %d, but this build supports at most %d",
+			ErrNeedsNewerRelease, version, maxVersion)
 	}
 
 	return nil

@@ -336,12 +336,8 @@ func (p *CallPort) serveCall(w http.ResponseWriter, r *http.Request, caller *cal
 	}
 
 	if r.ContentLength < 0 || r.ContentLength > MaxRequestBytes {
-		return nil, trust.Refuse(
-			trust.TooLarge,
-			"call size is %d bytes, must be at most %d",
-			r.ContentLength,
-			MaxRequestBytes,
-		)
+		return nil, trust.Refuse(trust.TooLarge, "call size is %d bytes, must be at most %d",
+			r.ContentLength, MaxRequestBytes)
 	}
 
 	byteQuota := caller.quota.bytes

@@ -117,11 +117,8 @@ type Port struct {
 func Listen(cfg Config) (*Port, error) {
 	listener, err := NetworkOrTCP(cfg.Network).Listen(cfg.BindAddr)
 	if err != nil {
-		return nil, fmt.Errorf(
-			"listening for the cluster on %s (set cluster.listen if the announced address does not belong to this machine): %w",
-			cfg.BindAddr,
-			err,
-		)
+		return nil, fmt.Errorf("listening for the cluster on %s (set cluster.listen if the announced address does not belong to this machine): %w",
+			cfg.BindAddr, err)
 	}
 
 	if cfg.Credentials == nil && cfg.SecureChannel == nil {

@@ -127,9 +127,7 @@ func (g graph) withoutImpliedImports() graph {
 // its groups. The groups of node are stacked in a column.
 func (g graph) toDOT() string {
 	var b strings.Builder
-	b.WriteString(
-		"digraph groups { ranksep=0.25; nodesep=0.4; edge [arrowsize=0.7]\nnode [shape=plain, fontname=Helvetica, fontsize=11]\n",
-	)
+	b.WriteString("digraph groups { ranksep=0.25; nodesep=0.4; edge [arrowsize=0.7]\nnode [shape=plain, fontname=Helvetica, fontsize=11]\n")
 	for _, name := range slices.Sorted(maps.Keys(g)) {
 		const cell = `<td bgcolor="white">`
 		groups := g[name].groups
@@ -140,14 +138,9 @@ func (g graph) toDOT() string {
 			columns = 1
 		}
 
-		fmt.Fprintf(
-			&b,
+		fmt.Fprintf(&b,
 			`%q [label=<<table bgcolor=%q color="#999999" cellborder="0" cellspacing="3" cellpadding="3"><tr><td colspan="%d"><b>%s</b></td></tr>`,
-			name,
-			layerColours[name],
-			columns,
-			name,
-		)
+			name, layerColours[name], columns, name)
 		if len(groups) > 0 {
 			b.WriteString("<tr>" + cell + strings.Join(groups, separator) + "</td></tr>")
 		}

@@ -23,14 +23,8 @@ func CheckDialable(location string, peers []national.Peer) error {
 
 		for _, addr := range p.Addrs {
 			if problem := addressProblem(addr); problem != "" {
-				return trust.Refuse(
-					trust.Malformed,
-					"%s: peer %s: invalid address %.120q: %s",
-					location,
-					p.ID,
-					addr,
-					problem,
-				)
+				return trust.Refuse(trust.Malformed, "%s: peer %s: invalid address %.120q: %s",
+					location, p.ID, addr, problem)
 			}
 		}
 	}

@@ -85,10 +85,8 @@ func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 		case status == http.StatusNotFound:
 			return nil, ErrMissing
 		case status == http.StatusUnauthorized || status == http.StatusForbidden:
-			return nil, fmt.Errorf(
-				"status %d: the upstream must list this address in api.allow, and also in api.followers unless a token is sent",
-				status,
-			)
+			return nil, fmt.Errorf("status %d: the upstream must list this address in api.allow, and also in api.followers unless a token is sent",
+				status)
 		case status != http.StatusTooManyRequests ||
 			attempt == maxRateLimitRetries ||
 			delay.Sleep(ctx, rateLimitDelay) != nil:

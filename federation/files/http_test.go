@@ -49,11 +49,8 @@ func TestEndlessResponsesEnd(t *testing.T) {
 				return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(body)}, nil
 			})}
 
-			raw, err := files.NewHTTPSource(
-				"https://upstream.example",
-				client,
-				"",
-			).Fetch(t.Context(), mirrorfile.BaseName(mirrorfile.Series{}, 1))
+			raw, err := files.NewHTTPSource("https://upstream.example", client,
+				"").Fetch(t.Context(), mirrorfile.BaseName(mirrorfile.Series{}, 1))
 			if err == nil || body.read > mirrorfile.MaxManifestBytes+64<<10 {
 				t.Errorf("%s: Fetch() = %d bytes, %v after reading %d; want an error within the limit",
 					name, len(raw), err, body.read)

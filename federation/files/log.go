@@ -63,12 +63,8 @@ func (j *syncJob) extendLog(ctx context.Context, remote *remoteLog, prefix regis
 		}
 
 		if prefixTree.Root() != prefix.Root {
-			return trust.Refuse(
-				trust.RootMismatch,
-				"the log that head %d pins does not start with the %d stored leaves",
-				j.head.Sequence,
-				prefix.Size,
-			)
+			return trust.Refuse(trust.RootMismatch,
+				"the log that head %d pins does not start with the %d stored leaves", j.head.Sequence, prefix.Size)
 		}
 	}
 

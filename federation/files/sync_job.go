@@ -247,12 +247,8 @@ func (j *syncJob) fetchEquivocationProof(ctx context.Context, storedState *regis
 	}
 
 	if len(file.Proofs) != 1 || file.Proofs[0].Province != j.province {
-		return nil, trust.Refuse(
-			trust.Malformed,
-			"evidence contains %d proofs, expected exactly one about %s",
-			len(file.Proofs),
-			j.province,
-		)
+		return nil, trust.Refuse(trust.Malformed, "evidence contains %d proofs, expected exactly one about %s",
+			len(file.Proofs), j.province)
 	}
 
 	return &file.Proofs[0], nil

@@ -198,11 +198,8 @@ func (u *upstream) addOffers(manifest *mirrorfile.Manifest) error {
 		o := u.offers[entry.Code]
 		if o == nil {
 			if len(u.offers) == national.MaxProvinces {
-				return fmt.Errorf(
-					"reading %s: the source offers more than %d provinces",
-					manifest.FileName(),
-					national.MaxProvinces,
-				)
+				return fmt.Errorf("reading %s: the source offers more than %d provinces",
+					manifest.FileName(), national.MaxProvinces)
 			}
 
 			o = &provinceOffer{upstream: u, provinceSync: u.provinceSyncFor(entry.Code)}

@@ -103,9 +103,7 @@ type tlcpConn struct {
 	certifiedProvince trust.Province // from the peer's certificates; proven once the handshake has succeeded
 }
 
-var errCertificatesUnverified = errors.New(
-	"the peer connected before this node had a national list, so its certificates are unverified",
-)
+var errCertificatesUnverified = errors.New("the peer connected before this node had a national list, so its certificates are unverified")
 
 // Read implements net.Conn. A connection with unverified certificates delivers nothing once the
 // node admits any peer.

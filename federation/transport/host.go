@@ -33,12 +33,8 @@ const DialTimeout = 5 * time.Second
 
 // wireBytesDesc covers all protocols, including those of libp2p, without the overhead of Noise,
 // yamux and TCP.
-var wireBytesDesc = prometheus.NewDesc(
-	"hutong_federation_wire_bytes_total",
-	"Bytes transferred on streams with peers, by direction.",
-	[]string{"direction"},
-	nil,
-)
+var wireBytesDesc = prometheus.NewDesc("hutong_federation_wire_bytes_total",
+	"Bytes transferred on streams with peers, by direction.", []string{"direction"}, nil)
 
 // newHost starts a libp2p host that speaks only TCP with Noise and yamux. It avoids libp2p.New,
 // which would link QUIC, WebTransport, WebRTC and relays into the binary.

@@ -20,9 +20,7 @@ import (
 
 // ErrHandshakeFailed is returned when a peer accepts a TCP connection but the security handshake
 // fails.
-var ErrHandshakeFailed = errors.New(
-	"the peer is listening but the handshake failed: either only one side uses TLCP, or the peer rejects this node",
-)
+var ErrHandshakeFailed = errors.New("the peer is listening but the handshake failed: either only one side uses TLCP, or the peer rejects this node")
 
 // ErrNoStream is returned when a stream cannot be opened. The peer has then received nothing.
 var ErrNoStream = errors.New("cannot open a stream")

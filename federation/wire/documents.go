@@ -70,14 +70,9 @@ func (r *LogRequest) validate() error {
 	}
 
 	if r.Level > MaxLevel || r.Index >= r.Size>>r.Level {
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"invalid subtree %d of level %d in a log of %d leaves: must lie within the log and have a level of at most %d",
-			r.Index,
-			r.Level,
-			r.Size,
-			MaxLevel,
-		)
+			r.Index, r.Level, r.Size, MaxLevel)
 	}
 
 	return checkProvince(r.Province)
@@ -99,12 +94,9 @@ func (*LogResponse) maxSize() int {
 func (r *LogResponse) validate() error {
 	if len(r.Leaves) == 0 {
 		if r.Level != 0 || len(r.Path) != 0 {
-			return trust.Refuse(
-				trust.Malformed,
+			return trust.Refuse(trust.Malformed,
 				"a response without leaves must be empty, but has level %d and a path of %d hashes",
-				r.Level,
-				len(r.Path),
-			)
+				r.Level, len(r.Path))
 		}
 
 		return nil
@@ -115,12 +107,8 @@ func (r *LogResponse) validate() error {
 	}
 
 	if len(r.Path) > maxPathLen {
-		return trust.Refuse(
-			trust.Malformed,
-			"inclusion path has %d hashes, must have at most %d",
-			len(r.Path),
-			maxPathLen,
-		)
+		return trust.Refuse(trust.Malformed, "inclusion path has %d hashes, must have at most %d",
+			len(r.Path), maxPathLen)
 	}
 
 	return checkItemSizes("leaf", r.Leaves, maxLeafBytes)

@@ -317,11 +317,8 @@ func TestFrameSizeIsCheckedFirst(t *testing.T) {
 	err = Read(bytes.NewReader([]byte{0, 0xf0, 0, 0, 1}), noScope{}, new(ListResponse))
 	runtime.ReadMemStats(&after)
 	if got := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, io.ErrUnexpectedEOF) || got > 1<<20 {
-		t.Errorf(
-			"a frame that claims 15 MiB and brings one byte = %v with %d bytes allocated, want io.ErrUnexpectedEOF with few",
-			err,
-			got,
-		)
+		t.Errorf("a frame that claims 15 MiB and brings one byte = %v with %d bytes allocated, want io.ErrUnexpectedEOF with few",
+			err, got)
 	}
 
 	err = Read(bytes.NewReader([]byte{0, 0, 0, 2, 0x81, 3}), fullScope{}, new(NationalRequest))

@@ -39,12 +39,8 @@ func (*Push) maxSize() int { return head.MaxBytes + MaxAttachedBytes + MaxElemen
 
 func (p *Push) validate() error {
 	if len(p.Head) == 0 || len(p.Head) > head.MaxBytes {
-		return trust.Refuse(
-			trust.TooLarge,
-			"pushed head is %d bytes, must be between 1 and %d",
-			len(p.Head),
-			head.MaxBytes,
-		)
+		return trust.Refuse(trust.TooLarge, "pushed head is %d bytes, must be between 1 and %d",
+			len(p.Head), head.MaxBytes)
 	}
 
 	attachedBytes := len(p.List)
@@ -57,12 +53,8 @@ func (p *Push) validate() error {
 	}
 
 	if attachedBytes > MaxAttachedBytes {
-		return trust.Refuse(
-			trust.TooLarge,
-			"pushed trust list and leaves total %d bytes, must be at most %d",
-			attachedBytes,
-			MaxAttachedBytes,
-		)
+		return trust.Refuse(trust.TooLarge, "pushed trust list and leaves total %d bytes, must be at most %d",
+			attachedBytes, MaxAttachedBytes)
 	}
 
 	return checkIntegerRange(p.From)
@@ -118,12 +110,8 @@ func (s *Summary) validate() error {
 	}
 
 	if len(s.Provinces) > MaxProvinces {
-		return trust.Refuse(
-			trust.TooLarge,
-			"summary has %d provinces, must have at most %d",
-			len(s.Provinces),
-			MaxProvinces,
-		)
+		return trust.Refuse(trust.TooLarge, "summary has %d provinces, must have at most %d",
+			len(s.Provinces), MaxProvinces)
 	}
 
 	for i, p := range s.Provinces {
@@ -192,11 +180,8 @@ func checkRefusal(code, detail string) error {
 
 	for _, c := range []byte(code) {
 		if c != '-' && (c < 'a' || c > 'z') {
-			return trust.Refuse(
-				trust.Malformed,
-				"invalid refusal code %.40q: must contain only lowercase letters and hyphens",
-				code,
-			)
+			return trust.Refuse(trust.Malformed,
+				"invalid refusal code %.40q: must contain only lowercase letters and hyphens", code)
 		}
 	}
 

@@ -49,13 +49,8 @@ func checkProvince(province trust.Province) error {
 func checkItemSizes(itemName string, items [][]byte, maxBytes int) error {
 	for _, item := range items {
 		if len(item) == 0 || len(item) > maxBytes {
-			return trust.Refuse(
-				trust.TooLarge,
-				"%s is %d bytes, must be between 1 and %d",
-				itemName,
-				len(item),
-				maxBytes,
-			)
+			return trust.Refuse(trust.TooLarge, "%s is %d bytes, must be between 1 and %d",
+				itemName, len(item), maxBytes)
 		}
 	}
 

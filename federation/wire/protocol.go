@@ -51,16 +51,11 @@ func (p Protocol) CheckPeerVersion(peerProtocols []protocol.ID) error {
 
 	switch {
 	case peerVersion > localVersion:
-		return fmt.Errorf(
-			"the peer serves only version %d of this protocol, but this node uses version %d; install a newer release",
-			peerVersion, localVersion,
-		)
+		return fmt.Errorf("the peer serves only version %d of this protocol, but this node uses version %d; install a newer release",
+			peerVersion, localVersion)
 	case peerVersion > 0 && peerVersion < localVersion:
-		return fmt.Errorf(
-			"the peer serves only version %d of this protocol, but this node uses version %d; the peer runs a release candidate of 1.0.0; set up the federation again with a single release",
-			peerVersion,
-			localVersion,
-		)
+		return fmt.Errorf("the peer serves only version %d of this protocol, but this node uses version %d; the peer runs a release candidate of 1.0.0; set up the federation again with a single release",
+			peerVersion, localVersion)
 	}
 
 	return nil

@@ -86,11 +86,9 @@ func (u *UsageRecord) Validate() error {
 
 	if u.Authority == "" || len(u.Authority) > maxAuthorityBytes || len(u.Requester) > maxAuthorityBytes ||
 		u.Subject.IsZero() {
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"usage record is missing its authority or subject, or has an authority code that exceeds %d bytes",
-			maxAuthorityBytes,
-		)
+			maxAuthorityBytes)
 	}
 
 	if len(u.Reasons) > MaxUsageReasons {
@@ -126,11 +124,8 @@ func checkUsageReason(code string) error {
 	}
 
 	if !ok {
-		return trust.Refuse(
-			trust.Malformed,
-			"invalid reason in a usage record: must be 1 to %d lowercase letters, digits and hyphens",
-			maxCodeBytes,
-		)
+		return trust.Refuse(trust.Malformed,
+			"invalid reason in a usage record: must be 1 to %d lowercase letters, digits and hyphens", maxCodeBytes)
 	}
 
 	return nil
@@ -139,12 +134,8 @@ func checkUsageReason(code string) error {
 // ValidateUsageRecords returns an error if there are too many records or one is malformed.
 func ValidateUsageRecords(records []UsageRecord) error {
 	if len(records) > MaxUsageRecords {
-		return trust.Refuse(
-			trust.TooLarge,
-			"too many usage records: got %d, must be at most %d",
-			len(records),
-			MaxUsageRecords,
-		)
+		return trust.Refuse(trust.TooLarge, "too many usage records: got %d, must be at most %d",
+			len(records), MaxUsageRecords)
 	}
 
 	for i := range records {
@@ -174,21 +165,14 @@ func (q *UsageQuery) Validate() error {
 	}
 
 	if q.Limit == 0 || q.Limit > MaxUsageRecords {
-		return trust.Refuse(
-			trust.Malformed,
-			"usage query limit is %d, must be between 1 and %d",
-			q.Limit,
-			MaxUsageRecords,
-		)
+		return trust.Refuse(trust.Malformed, "usage query limit is %d, must be between 1 and %d",
+			q.Limit, MaxUsageRecords)
 	}
 
 	if q.StartTime < 0 || q.StartTime > maxInteger || len(q.Authority) > maxAuthorityBytes {
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"usage query has an invalid start time (%d) or authority length (%d bytes)",
-			int64(q.StartTime),
-			len(q.Authority),
-		)
+			int64(q.StartTime), len(q.Authority))
 	}
 
 	return checkProvince(q.HomeProvince)
@@ -220,12 +204,8 @@ func (*UsageResponse) maxSize() int { return 64 }
 
 func (r *UsageResponse) validate() error {
 	if r.StoredCount > MaxUsageRecords {
-		return trust.Refuse(
-			trust.Malformed,
-			"stored record count is %d, must be at most %d",
-			r.StoredCount,
-			MaxUsageRecords,
-		)
+		return trust.Refuse(trust.Malformed, "stored record count is %d, must be at most %d",
+			r.StoredCount, MaxUsageRecords)
 	}
 
 	return nil

@@ -16,8 +16,7 @@ const (
 // PlainURLPattern matches the addresses that a client accepts from an address list. It leaves no
 // room for two parsers to see different hosts. Its groups are the scheme and the host.
 var PlainURLPattern = regexp.MustCompile(
-	`^(https?)://([a-z0-9.-]+|\[[0-9a-f:]+\])(?::[0-9]{1,5})?(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)*$`,
-)
+	`^(https?)://([a-z0-9.-]+|\[[0-9a-f:]+\])(?::[0-9]{1,5})?(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)*$`)
 
 // An AddressList is the response to GET /v1/addresses (docs/formats/addresses.md). It is not signed.
 type AddressList struct {

@@ -49,25 +49,16 @@ func (c *CRLPartition) CoverageGap() (symptom, remedy phrase.Text, ok bool) {
 	case c.Health != CRLPartial || slices.ContainsFunc(c.Addresses, func(a CRLAddress) bool { return a.Pending }):
 		return symptom, remedy, false
 	case slices.ContainsFunc(c.Addresses, func(a CRLAddress) bool { return a.Error != "" }):
-		remedy = phrase.New(
-			"Fix the failing address, then run `hutong cluster fetch-crls`. A different address is not a substitute for it (docs/operate/enrol.md).",
-		)
+		remedy = phrase.New("Fix the failing address, then run `hutong cluster fetch-crls`. A different address is not a substitute for it (docs/operate/enrol.md).")
 	case len(c.Unlisted) > 0:
-		remedy = phrase.New(
-			"Add %s with `hutong province anchor change --add-crl`. If no node can fetch it, ask the CA for the address of its delta CRL.",
-			strings.Join(c.Unlisted, " "),
-		)
+		remedy = phrase.New("Add %s with `hutong province anchor change --add-crl`. If no node can fetch it, ask the CA for the address of its delta CRL.",
+			strings.Join(c.Unlisted, " "))
 	default:
-		remedy = phrase.New(
-			"Ask the CA for the address of its current delta CRL, and add it with `hutong province anchor change --add-crl`.",
-		)
+		remedy = phrase.New("Ask the CA for the address of its current delta CRL, and add it with `hutong province anchor change --add-crl`.")
 	}
 
-	return phrase.New(
-		"a delta CRL or an additional distribution point of anchor %s is not being read, so revocations since %s may be missing",
-		c.Anchors[0],
-		c.ThisUpdate,
-	), remedy, true
+	return phrase.New("a delta CRL or an additional distribution point of anchor %s is not being read, so revocations since %s may be missing",
+		c.Anchors[0], c.ThisUpdate), remedy, true
 }
 
 // A CRLAddress contains the results of the current leader's fetches from one address.

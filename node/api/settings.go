@@ -60,10 +60,8 @@ type SettingsState struct {
 // RestoredAccessWarning returns the warning for a restore in which no copy of the province settings
 // survived.
 func RestoredAccessWarning(backupTime trust.Time) string {
-	return fmt.Sprintf(
-		"access entries were restored from the backup of %s, so tokens that were removed later may work again",
-		backupTime,
-	)
+	return fmt.Sprintf("access entries were restored from the backup of %s, so tokens that were removed later may work again",
+		backupTime)
 }
 
 // MismatchWarnings describes the peers whose settings are known to differ from those of the node.
@@ -80,11 +78,8 @@ func (s *SettingsState) MismatchWarnings() (warnings []string) {
 		default:
 			warnings = append(
 				warnings,
-				fmt.Sprintf(
-					"%s and this node have different access entries or settings under the same number %d",
-					peer.Name,
-					peer.Has.Number,
-				),
+				fmt.Sprintf("%s and this node have different access entries or settings under the same number %d",
+					peer.Name, peer.Has.Number),
 			)
 		}
 	}

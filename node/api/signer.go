@@ -114,11 +114,8 @@ func SignatureBase(r *http.Request) (base []byte) {
 		base = fmt.Appendf(base, "%q: %s\n", c[0], c[1])
 	}
 
-	return fmt.Appendf(
-		base,
-		`"@signature-params": %s`,
-		strings.TrimPrefix(r.Header.Get(SignatureInputHeader), signatureLabel),
-	)
+	return fmt.Appendf(base, `"@signature-params": %s`,
+		strings.TrimPrefix(r.Header.Get(SignatureInputHeader), signatureLabel))
 }
 
 const challengePattern = `[\w-]{1,200}\.\w{16,64}`
@@ -152,10 +149,8 @@ type RequestSignature struct {
 func ParseSignature(r *http.Request) (*RequestSignature, error) {
 	match := signatureInputSyntax.FindStringSubmatch(strings.Join(r.Header.Values(SignatureInputHeader), ","))
 	if match == nil || match[1] != componentList(r) {
-		return nil, trust.BadField(
-			SignatureInputHeader,
-			"must list the components and parameters specified in docs/formats/signed-request.md, in that order",
-		)
+		return nil, trust.BadField(SignatureInputHeader,
+			"must list the components and parameters specified in docs/formats/signed-request.md, in that order")
 	}
 
 	s := &RequestSignature{Challenge: match[4], Random: match[5], Audience: trust.Province(match[6])}

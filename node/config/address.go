@@ -45,8 +45,7 @@ func HostProblem(host string) (problem string) {
 // dnsNamePattern matches a DNS name. The last label is never a number, so 10.0.0 is rejected as a
 // mistyped address.
 var dnsNamePattern = regexp.MustCompile(
-	`^([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9])?\.)*[A-Za-z]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?\.?$`,
-)
+	`^([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9])?\.)*[A-Za-z]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?\.?$`)
 
 // CheckAddress returns an error unless address is a host:port that other machines can dial.
 func CheckAddress(address string) error {
@@ -100,10 +99,8 @@ var regionCodePattern = regexp.MustCompile(`^[0-9]{6}$`)
 func (a API) checkAdvertisedSettings(errs *validationErrors) {
 	// The error omits the URL, which may contain a password.
 	if a.URL != "" && !api.PlainURLPattern.MatchString(a.URL) {
-		errs.add(
-			"api.url",
-			"must be a lower-case URL such as https://node.example:8101, without a user, a query or a trailing slash",
-		)
+		errs.add("api.url",
+			"must be a lower-case URL such as https://node.example:8101, without a user, a query or a trailing slash")
 	}
 
 	if a.Region != "" && !regionCodePattern.MatchString(a.Region) {

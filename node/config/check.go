@@ -15,34 +15,25 @@ import (
 
 func (c *Config) checkNode(errs *validationErrors) {
 	if _, err := trust.ParseProvince(c.Province); err != nil {
-		errs.add(
-			"province",
-			"invalid value %.20q, must be the cluster's code in quotes, such as \"310000\"",
-			c.Province,
-		)
+		errs.add("province", "invalid value %.20q, must be the cluster's code in quotes, such as \"310000\"",
+			c.Province)
 	}
 
 	c.checkCommon(errs)
 	c.checkCluster(errs)
 	c.checkGateways(errs)
 	if problem := listenAddressProblem(c.Federation.Listen); problem != "" {
-		errs.add(
-			"federation.listen",
-			"invalid address %.60q, must be host:port, such as 10.0.0.1:7201: %s",
-			c.Federation.Listen,
-			problem,
-		)
+		errs.add("federation.listen", "invalid address %.60q, must be host:port, such as 10.0.0.1:7201: %s",
+			c.Federation.Listen, problem)
 	}
 }
 
 // checkCommon checks the settings that nodes and mirrors have in common.
 func (c *Config) checkCommon(errs *validationErrors) {
 	if _, err := trust.ParseDigest(c.NationalPin); err != nil {
-		errs.add(
-			"nationalPin",
+		errs.add("nationalPin",
 			"%v; `hutong national sign` prints the pin. This is the last setting in the file, so if it is missing, the file may be truncated",
-			err,
-		)
+			err)
 	}
 
 	if _, err := trust.ParseDigest(c.Cluster.ID); c.Cluster.ID != "" && err != nil {
@@ -59,14 +50,8 @@ func (c *Config) checkCommon(errs *validationErrors) {
 	}
 
 	if c.Records.MaxMiB != 0 {
-		checkBounds(
-			errs,
-			"records.maxMiB",
-			c.Records.MaxMiB,
-			64,
-			1<<20,
-			"64 to 1048576; to keep no records, set records.off: true",
-		)
+		checkBounds(errs, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20,
+			"64 to 1048576; to keep no records, set records.off: true")
 	}
 
 	if problem := listenAddressProblem(c.API.Listen); problem != "" {
@@ -93,22 +78,10 @@ func (c *Config) checkShared(errs *validationErrors) {
 	c.checkAuditReaders(errs)
 	errs.checkAddressRanges("crls.allow", c.CRLs.Allow)
 	checkBounds(errs, "crls.interval", time.Duration(c.CRLs.Interval), time.Second, 24*time.Hour, "1s to 24h")
-	checkBounds(
-		errs,
-		"records.keep",
-		time.Duration(c.Records.Keep),
-		24*time.Hour,
-		10*366*24*time.Hour,
-		"24h to 87840h (ten years)",
-	)
-	checkBounds(
-		errs,
-		"records.keepQueries",
-		time.Duration(c.Records.KeepQueries),
-		24*time.Hour,
-		10*366*24*time.Hour,
-		"24h to 87840h (ten years)",
-	)
+	checkBounds(errs, "records.keep", time.Duration(c.Records.Keep), 24*time.Hour, 10*366*24*time.Hour,
+		"24h to 87840h (ten years)")
+	checkBounds(errs, "records.keepQueries", time.Duration(c.Records.KeepQueries), 24*time.Hour, 10*366*24*time.Hour,
+		"24h to 87840h (ten years)")
 	u, err := url.Parse(c.Records.Postgres)
 	if c.Records.Postgres != "" && (err != nil || (u.Scheme != "postgres" && u.Scheme != "postgresql")) {
 		errs.add("records.postgres", "must be a URL such as postgres://hutong@db.example/records?sslmode=verify-full")
@@ -128,20 +101,14 @@ func (c *Config) checkCluster(errs *validationErrors) {
 	}
 
 	if n := len(c.Cluster.Members); n < 1 || n > maxMembers {
-		errs.add(
-			"cluster.members",
-			"lists %d members, must list 1 to %d (3 or 5 voters survive the loss of a node)",
-			n,
-			maxMembers,
-		)
+		errs.add("cluster.members", "lists %d members, must list 1 to %d (3 or 5 voters survive the loss of a node)",
+			n, maxMembers)
 	}
 
 	if _, err := netip.ParseAddrPort(c.Cluster.Listen); c.Cluster.Listen != "" && err != nil {
-		errs.add(
-			"cluster.listen",
+		errs.add("cluster.listen",
 			"invalid address %.60q, must be an address of this machine with a port, such as 10.0.0.1:7101 or 0.0.0.0:7101",
-			c.Cluster.Listen,
-		)
+			c.Cluster.Listen)
 	}
 
 	keysByValue := map[string]string{}
@@ -152,12 +119,8 @@ func (c *Config) checkCluster(errs *validationErrors) {
 		}
 
 		if problem := dialAddressProblem(m.Address); problem != "" {
-			errs.add(
-				key+".address",
-				"invalid address %.60q, must be host:port with a fixed port: %s",
-				m.Address,
-				problem,
-			)
+			errs.add(key+".address", "invalid address %.60q, must be host:port with a fixed port: %s",
+				m.Address, problem)
 		}
 
 		for _, v := range []string{m.ID, m.Address} {
@@ -179,12 +142,9 @@ func (c *Config) checkAPI(errs *validationErrors) {
 	c.API.checkSignIn(errs)
 	c.API.Sharing.check(errs)
 	if r := c.API.Rate; r.PerSecond < 0 || r.Burst < 0 || (r.PerSecond > 0 && r.Burst == 0) {
-		errs.add(
-			"api.rate",
+		errs.add("api.rate",
 			"perSecond is %v and burst is %d; both must be positive, or perSecond must be 0 for no limit",
-			r.PerSecond,
-			r.Burst,
-		)
+			r.PerSecond, r.Burst)
 	}
 }
 
@@ -199,11 +159,8 @@ func (e validationErrors) err() error { return errors.Join(e...) }
 func (e *validationErrors) checkAddressRanges(key string, texts []string) {
 	for i, text := range texts {
 		if _, err := netip.ParsePrefix(text); err != nil {
-			e.add(
-				fmt.Sprintf("%s[%d]", key, i),
-				"invalid value %.60q, must be an address range such as 10.0.0.0/8",
-				text,
-			)
+			e.add(fmt.Sprintf("%s[%d]", key, i), "invalid value %.60q, must be an address range such as 10.0.0.0/8",
+				text)
 		}
 	}
 }

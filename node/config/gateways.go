@@ -20,11 +20,9 @@ func (c *Config) checkGateways(errs *validationErrors) {
 	for listedAddress, gateway := range c.Federation.Gateways() {
 		switch {
 		case dialAddressProblem(listedAddress) != "" || gateway.Port() == 0 || gateway.Addr().IsUnspecified():
-			errs.add(
-				"federation.via",
+			errs.add("federation.via",
 				"invalid entry %.60q, must map a listed host:port to the IP address and port of a gateway",
-				listedAddress,
-			)
+				listedAddress)
 		case len(allowedRanges) > 0 &&
 			!slices.ContainsFunc(allowedRanges, func(r netip.Prefix) bool { return r.Contains(gateway.Addr()) }):
 			errs.add("federation.via", "the gateway %s is outside federation.allow", gateway)

@@ -23,10 +23,8 @@ func IsValidHomeURL(address string) bool {
 func (m *Mirror) checkHomeNodes(errs *validationErrors) {
 	for i, address := range m.Home {
 		if !IsValidHomeURL(address) { // The error omits the URL, which may contain a password.
-			errs.add(
-				fmt.Sprintf("mirror.home[%d]", i),
-				"must be a URL such as https://node.example:8101; queries and tokens are sent to it, so http is allowed only on this machine",
-			)
+			errs.add(fmt.Sprintf("mirror.home[%d]", i),
+				"must be a URL such as https://node.example:8101; queries and tokens are sent to it, so http is allowed only on this machine")
 		}
 	}
 

@@ -42,11 +42,8 @@ func (c *Config) HTTPTLCPConfigs() []NamedTLCPConfig {
 
 func (a API) checkListeners(errs *validationErrors) {
 	if addrPort, _ := netip.ParseAddrPort(a.Monitor); a.Monitor != "" && !addrPort.Addr().IsLoopback() {
-		errs.add(
-			"api.monitor",
-			"invalid address %.60q, must be a loopback address with a port, such as 127.0.0.1:8102",
-			a.Monitor,
-		)
+		errs.add("api.monitor", "invalid address %.60q, must be a loopback address with a port, such as 127.0.0.1:8102",
+			a.Monitor)
 	}
 
 	console := a.Console

@@ -96,10 +96,8 @@ func (c *Config) localDataDir(dir string) (string, error) {
 
 	parentDir := strings.TrimSpace(string(text))
 	if err == nil && !filepath.IsAbs(parentDir) {
-		err = fmt.Errorf(
-			"%s does not name a directory; run `hutong node install` again with --data-dir",
-			c.Path(DataHomeFile),
-		)
+		err = fmt.Errorf("%s does not name a directory; run `hutong node install` again with --data-dir",
+			c.Path(DataHomeFile))
 	}
 
 	return filepath.Join(parentDir, "data"), err

@@ -67,11 +67,8 @@ var privateRanges = []string{"127.0.0.0/8", "::1/128", "10.0.0.0/8", "172.16.0.0
 
 func (c *Config) checkMirror(errs *validationErrors) {
 	if _, err := trust.ParseProvince(c.Province); c.Province != "" && err != nil {
-		errs.add(
-			"province",
-			"invalid value %.20q, must be the cluster's code in quotes, such as \"310000\"",
-			c.Province,
-		)
+		errs.add("province", "invalid value %.20q, must be the cluster's code in quotes, such as \"310000\"",
+			c.Province)
 	}
 
 	c.checkCommon(errs)
@@ -82,25 +79,17 @@ func (c *Config) checkMirror(errs *validationErrors) {
 
 	for i, upstream := range c.Mirror.Upstreams {
 		if !isValidUpstream(upstream) { // The error omits the URL, which may contain a password.
-			errs.add(
-				fmt.Sprintf("mirror.upstreams[%d]", i),
-				"must be a directory, or a URL such as https://node.example:8101 without a user or a query",
-			)
+			errs.add(fmt.Sprintf("mirror.upstreams[%d]", i),
+				"must be a directory, or a URL such as https://node.example:8101 without a user or a query")
 		} else if c.Mirror.UpstreamTokenFile != "" && isCleartextUpstream(upstream) {
-			errs.add(
-				fmt.Sprintf("mirror.upstreams[%d]", i),
-				"must use https, because the token must not cross the network unencrypted",
-			)
+			errs.add(fmt.Sprintf("mirror.upstreams[%d]", i),
+				"must use https, because the token must not cross the network unencrypted")
 		}
 	}
 
 	if c.Mirror.PublishRateKiB < 0 || c.Mirror.PublishRateKiB > maxPublishRateKiB {
-		errs.add(
-			"mirror.publishRateKiB",
-			"invalid value %d, must be 1 to %d",
-			c.Mirror.PublishRateKiB,
-			maxPublishRateKiB,
-		)
+		errs.add("mirror.publishRateKiB", "invalid value %d, must be 1 to %d",
+			c.Mirror.PublishRateKiB, maxPublishRateKiB)
 	}
 
 	publishDir := c.Mirror.Publish

@@ -60,11 +60,8 @@ func (s *Services) checkCodes(errs *validationErrors) {
 				s.Codes[:i],
 				func(other CodeDisclosurePolicy) bool { return other.Pattern == policy.Pattern },
 			) {
-			errs.add(
-				key+".pattern",
-				"invalid value %.40q, must be the ID of a pattern that no other entry uses",
-				policy.Pattern,
-			)
+			errs.add(key+".pattern", "invalid value %.40q, must be the ID of a pattern that no other entry uses",
+				policy.Pattern)
 		}
 
 		for _, t := range policy.Types {
@@ -115,11 +112,8 @@ func (s *Services) check(errs *validationErrors) {
 
 	for i, t := range s.OpenTypes {
 		if len(t) != 21 {
-			errs.add(
-				fmt.Sprintf("services.openTypes[%d]", i),
-				"invalid value %.40q, must be a type code of 21 characters",
-				t,
-			)
+			errs.add(fmt.Sprintf("services.openTypes[%d]", i),
+				"invalid value %.40q, must be a type code of 21 characters", t)
 		}
 	}
 
@@ -129,11 +123,8 @@ func (s *Services) check(errs *validationErrors) {
 			permission.Province,
 		); err != nil &&
 			(permission.Province != "*" || permission.Authority != "*") {
-			errs.add(
-				key+".province",
-				"invalid value %.20q, must be a code in quotes, such as \"310000\"",
-				permission.Province,
-			)
+			errs.add(key+".province", "invalid value %.20q, must be a code in quotes, such as \"310000\"",
+				permission.Province)
 		}
 
 		if _, err := identifier.ParseUSCC(permission.Authority); err != nil && permission.Authority != "*" {
@@ -144,11 +135,9 @@ func (s *Services) check(errs *validationErrors) {
 			return !slices.Contains([]string{"status", "compare", "identity", "search", "info", "copy"}, op)
 		}
 		if len(permission.Operations) == 0 || slices.ContainsFunc(permission.Operations, isUnknown) {
-			errs.add(
-				key+".operations",
+			errs.add(key+".operations",
 				"invalid value %.20q, must be one or more of status, compare, identity, search, info and copy",
-				permission.Operations,
-			)
+				permission.Operations)
 		}
 
 		if permission.Law == "" {

@@ -77,20 +77,16 @@ func ParseShared(text []byte) (*SharedSettings, error) {
 	errs := new(validationErrors)
 	for s := range allSettings(&f) {
 		if !s.isShared && !s.value.IsZero() {
-			errs.add(
-				s.path,
-				"this setting is specific to each node; in settings.yaml, put it under `nodes:` and the node's ID",
-			)
+			errs.add(s.path,
+				"this setting is specific to each node; in settings.yaml, put it under `nodes:` and the node's ID")
 		}
 	}
 
 	if u, err := url.Parse(f.Records.Postgres); err == nil {
 		if _, hasPassword := u.User.Password(); hasPassword || u.Query().Has("password") ||
 			u.Query().Has("sslpassword") {
-			errs.add(
-				"records.postgres",
-				"published settings are not secret; remove the password, and add passfile=FILE to read it from a file on each node",
-			)
+			errs.add("records.postgres",
+				"published settings are not secret; remove the password, and add passfile=FILE to read it from a file on each node")
 		}
 	}
 
@@ -188,10 +184,8 @@ func (c *Config) refuseSharedSettings() error {
 	errs := new(validationErrors)
 	for s := range allSettings(c) {
 		if s.isShared && !s.value.IsZero() && c.Mirror == nil {
-			errs.add(
-				s.path,
-				"this setting is shared by all nodes; move it to settings.yaml in the key directory, and run `hutong province publish`",
-			)
+			errs.add(s.path,
+				"this setting is shared by all nodes; move it to settings.yaml in the key directory, and run `hutong province publish`")
 		}
 	}
 

@@ -43,12 +43,8 @@ func TestSharedSettingsAreChecked(t *testing.T) {
 func TestShared(t *testing.T) {
 	shared := trusttest.Must(ParseShared(trusttest.Must(os.ReadFile("../../configs/settings.yaml"))))
 	text := trusttest.Must(shared.Render())
-	own := trusttest.Must(loadWith(
-		t,
-		strings.Replace(good(t), "# tlcp:", "tlcp: {signMessages: [stores]}", 1),
-		"store-library-ca.pem",
-		OIDCSecretFile,
-	))
+	own := trusttest.Must(loadWith(t, strings.Replace(good(t), "# tlcp:", "tlcp: {signMessages: [stores]}", 1),
+		"store-library-ca.pem", OIDCSecretFile))
 	cfg := *own
 	again := *own
 	applyErr := errors.Join(
@@ -83,10 +79,7 @@ func TestShared(t *testing.T) {
 
 	err := cfg.ApplySharedSettings(trusttest.Must(ParseShared(nil)))
 	if err != nil || len(cfg.SharedSettings().Differences(own.SharedSettings())) > 0 {
-		t.Errorf(
-			"Apply(nothing) = %v and leaves %q, want the defaults",
-			err,
-			cfg.SharedSettings().Differences(own.SharedSettings()),
-		)
+		t.Errorf("Apply(nothing) = %v and leaves %q, want the defaults",
+			err, cfg.SharedSettings().Differences(own.SharedSettings()))
 	}
 }

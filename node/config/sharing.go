@@ -55,11 +55,8 @@ func (s *Sharing) check(errs *validationErrors) {
 		(s.Prefix[0] != '/' ||
 			path.Clean(s.Prefix) != s.Prefix ||
 			strings.HasSuffix(strings.ToLower(s.Prefix), "/certshare")) {
-		errs.add(
-			"api.sharing.prefix",
-			"invalid value %.60q, must be a path such as /license/national; /CertShare is always served",
-			s.Prefix,
-		)
+		errs.add("api.sharing.prefix",
+			"invalid value %.60q, must be a path such as /license/national; /CertShare is always served", s.Prefix)
 	}
 
 	if s.Errors != "" && s.Errors != "status" && s.Errors != "message" {
@@ -76,10 +73,8 @@ func (s *Sharing) check(errs *validationErrors) {
 
 	checkKey := func(name string, key RecipientKey) {
 		if _, err := key.Parse(); err != nil && key != "" {
-			errs.add(
-				"api.sharing."+name,
-				"must be an SM2 public key written as 130 hexadecimal digits starting with 04",
-			)
+			errs.add("api.sharing."+name,
+				"must be an SM2 public key written as 130 hexadecimal digits starting with 04")
 		}
 	}
 

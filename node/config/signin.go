@@ -74,11 +74,9 @@ func (o *OIDC) check(errs *validationErrors) {
 	seenGroups := map[string]bool{}
 	for _, grant := range o.Roles {
 		if !grant.Valid() || seenGroups[grant.Group] {
-			errs.add(
-				"api.oidc.roles",
+			errs.add("api.oidc.roles",
 				"invalid entry for group %.60q: each group must appear once, either with role operator or with role authority and an authority",
-				grant.Group,
-			)
+				grant.Group)
 		}
 
 		seenGroups[grant.Group] = true

@@ -96,11 +96,9 @@ func (c *Config) checkStores(errs *validationErrors) {
 		store.checkConnection(errs, key)
 		store.checkRouting(errs, key)
 		if !storeNamePattern.MatchString(store.Name) {
-			errs.add(
-				key+".name",
+			errs.add(key+".name",
 				"invalid value %.40q, must consist of ASCII letters, digits and hyphens, because it is used in the store's file names",
-				store.Name,
-			)
+				store.Name)
 		}
 
 		for j, earlierStore := range c.Stores[:i] {
@@ -109,22 +107,18 @@ func (c *Config) checkStores(errs *validationErrors) {
 			}
 
 			if earlierStore.coversStore(&store) && len(store.Patterns) == 0 {
-				errs.add(
-					key,
+				errs.add(key,
 					"this store would never be queried, because %s covers all its licences; put the more specific store first",
-					StoreSettingName(j),
-				)
+					StoreSettingName(j))
 			}
 
 			if slices.ContainsFunc(
 				store.Patterns,
 				func(id string) bool { return slices.Contains(earlierStore.Patterns, id) },
 			) {
-				errs.add(
-					key+".patterns",
+				errs.add(key+".patterns",
 					"one of these patterns also appears in %s; a code can be sent to only one store",
-					StoreSettingName(j),
-				)
+					StoreSettingName(j))
 			}
 		}
 	}
@@ -141,11 +135,8 @@ func (s *Store) checkRouting(errs *validationErrors, key string) {
 
 	for _, a := range s.Authorities {
 		if !characters.ConsistsOf(a, alphabet, 32) {
-			errs.add(
-				key+".authorities",
-				"invalid value %.40q, must be the issuer's code as it appears in its identifiers",
-				a,
-			)
+			errs.add(key+".authorities",
+				"invalid value %.40q, must be the issuer's code as it appears in its identifiers", a)
 		}
 	}
 
@@ -174,10 +165,8 @@ func (s *Store) checkConnection(errs *validationErrors, key string) {
 	if ParseBaseURL(s.Address) == nil {
 		errs.add(key+".address", "must be an http or https URL without a user or a query")
 	} else if IsCleartextURL(s.Address) && !s.PlainHTTP {
-		errs.add(
-			key+".address",
-			"http would send personal data unencrypted; use https, or set plainHTTP on a protected network",
-		)
+		errs.add(key+".address",
+			"http would send personal data unencrypted; use https, or set plainHTTP on a protected network")
 	}
 }
 

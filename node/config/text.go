@@ -107,10 +107,8 @@ func explainYAMLError(err error, text []byte) error {
 	case isOverflow, typeErr != nil && reflect.Zero(typeErr.DstType).CanConvert(reflect.TypeFor[float64]()):
 		return fmt.Errorf("line %d: the value must be a number of reasonable size, without a unit", lineNumber)
 	case typeErr != nil, isWrongNodeType:
-		return fmt.Errorf(
-			"line %d: the value has the wrong form; write a list as [a, b], a section as {name: value}, and a space after each colon",
-			lineNumber,
-		)
+		return fmt.Errorf("line %d: the value has the wrong form; write a list as [a, b], a section as {name: value}, and a space after each colon",
+			lineNumber)
 	}
 
 	return invalidLineError(lineNumber)
@@ -119,8 +117,6 @@ func explainYAMLError(err error, text []byte) error {
 var quotedWindowsPath = regexp.MustCompile(`(?m)^[^#\n]*"[A-Za-z]:\\[^\\]`)
 
 func invalidLineError(n int) error {
-	return fmt.Errorf(
-		"line %d is not valid YAML; check its indentation, quotes and brackets, and write a Windows path in single quotes",
-		n,
-	)
+	return fmt.Errorf("line %d is not valid YAML; check its indentation, quotes and brackets, and write a Windows path in single quotes",
+		n)
 }

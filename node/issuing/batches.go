@@ -137,12 +137,9 @@ func (h *Handler) awaitPublished(ctx context.Context, receipt consensus.Receipt)
 // notPublishedError is the error for a durable batch that no other province has confirmed. It
 // includes the receipt, so that the client does not resend the batch under a different number.
 func notPublishedError(receipt api.Receipt) error {
-	p := route.NewProblem(
-		http.StatusGatewayTimeout,
-		"not-published",
+	p := route.NewProblem(http.StatusGatewayTimeout, "not-published",
 		"The batch is durable in the cluster, but no other province confirmed it in time",
-		fmt.Sprintf("the batch is at position %d; send it again to keep waiting", receipt.Position),
-	)
+		fmt.Sprintf("the batch is at position %d; send it again to keep waiting", receipt.Position))
 	p.Receipt = &receipt
 	return p
 }

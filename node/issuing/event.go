@@ -14,12 +14,8 @@ import (
 // toLogEvents converts the events to their form in the log.
 func toLogEvents(req *api.Events, resolver route.SubjectResolver) ([]statuslog.Event, error) {
 	if len(req.Events) == 0 || len(req.Events) > statuslog.MaxEvents {
-		return nil, trust.Refuse(
-			trust.Malformed,
-			"the request has %d events, must have 1 to %d",
-			len(req.Events),
-			statuslog.MaxEvents,
-		)
+		return nil, trust.Refuse(trust.Malformed, "the request has %d events, must have 1 to %d",
+			len(req.Events), statuslog.MaxEvents)
 	}
 
 	events := make([]statuslog.Event, len(req.Events))
@@ -83,9 +79,7 @@ func toLogEvent(requestEvent *api.Event, resolver route.SubjectResolver) (event 
 		// reorder the event.
 		event.Effective = *requestEvent.Effective
 		if event.Effective.IsZero() {
-			return event, errors.New(
-				"the \"effective\" time is before 1970-01-02; omit it if there is no effective date",
-			)
+			return event, errors.New("the \"effective\" time is before 1970-01-02; omit it if there is no effective date")
 		}
 	}
 

@@ -175,8 +175,7 @@ func TestImpliedEvents(t *testing.T) {
 				in := post(path, "refused", struct{}{})
 				in.Body = fmt.Sprintf(
 					`{"authority":%q,"events":[{"identifier":%q,"status":"valid"},{%s,"status":"valid"}]}`,
-					k.OperatedIssuer.Code, id("E", 1), members,
-				)
+					k.OperatedIssuer.Code, id("E", 1), members)
 				wantAdvice(in, advice)
 			}
 		}

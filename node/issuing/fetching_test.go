@@ -210,11 +210,8 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 
 	forged := sign(wrong())
 	forged[len(forged)-1] ^= 1
-	otherCA := ldapEntry(
-		"cn=1,o=two-cas",
-		completeAttribute,
-		der.OctetString(f.world.CA.NewSubordinate("other").SignCRL(wrong())),
-	)
+	otherCA := ldapEntry("cn=1,o=two-cas",
+		completeAttribute, der.OctetString(f.world.CA.NewSubordinate("other").SignCRL(wrong())))
 	nested := der.Sequence(der.Sequence(der.Sequence(der.Sequence(der.Sequence(der.Sequence(der.Int(1)))))))
 	otherPort := newWebServer(t).file("/crl", sign(wrong()))
 
@@ -301,11 +298,8 @@ func TestFetchImportsOnlyThePartitionsCRL(t *testing.T) {
 		{name: "an OID", address: ldap(der.Sequence(der.OID(2, 5))) + "cn=oid", fault: "not valid LDAP"},
 		{
 			name: "many values",
-			address: serveEntries(
-				t,
-				"cn=values",
-				ldapEntry("", deltaAttribute, bytes.Repeat(der.OctetString(nil), 5000)),
-			),
+			address: serveEntries(t, "cn=values",
+				ldapEntry("", deltaAttribute, bytes.Repeat(der.OctetString(nil), 5000))),
 			fault: "too many elements",
 		},
 		{

@@ -77,25 +77,14 @@ func TestHeartbeats(t *testing.T) {
 	operated := sign(w.OperatedIssuerToken)
 	plain := trusttest.Must(strictjson.Marshal(own))
 	signed := trusttest.Must(own.Sign(w.SigningIssuer.StatusKey))
-	apitest.WantProblem(
-		t,
-		post(path, w.SigningIssuerToken, route.JSONMediaType, plain).Result(),
-		http.StatusForbidden,
-		"unknown-key",
-	)
-	apitest.WantProblem(
-		t,
+	apitest.WantProblem(t, post(path, w.SigningIssuerToken, route.JSONMediaType, plain).Result(), http.StatusForbidden,
+		"unknown-key")
+	apitest.WantProblem(t,
 		post(path, w.SigningIssuerToken, api.EnvelopeMediaType, trusttest.Must(own.Sign(w.SigningIssuer.Key))).Result(),
-		http.StatusForbidden,
-		"bad-signature",
-	)
+		http.StatusForbidden, "bad-signature")
 	for kind, body := range map[string][]byte{route.JSONMediaType: plain, api.EnvelopeMediaType: signed} {
-		apitest.WantProblem(
-			t,
-			post(path, w.OperatedIssuerToken, kind, body).Result(),
-			http.StatusForbidden,
-			"forbidden",
-		)
+		apitest.WantProblem(t, post(path, w.OperatedIssuerToken, kind, body).Result(), http.StatusForbidden,
+			"forbidden")
 	}
 
 	var profile api.AuthorityProfile

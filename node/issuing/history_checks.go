@@ -132,11 +132,8 @@ func checkCorrections(log *registry.Log, authority string, events []statuslog.Ev
 		}
 
 		if e.DropsExpiry(entries) {
-			return trust.Refuse(
-				trust.Malformed,
-				"event %d corrects an event that has an expiry date, so it must state the correct date in expires",
-				i,
-			)
+			return trust.Refuse(trust.Malformed,
+				"event %d corrects an event that has an expiry date, so it must state the correct date in expires", i)
 		}
 	}
 

@@ -29,12 +29,8 @@ func TestNumberedRequest(t *testing.T) {
 		}
 	}
 
-	apitest.WantProblem(
-		t,
-		f.Send(request(next, http.Header{api.IdempotencyKeyHeader: {"key"}})).Result(),
-		http.StatusBadRequest,
-		"malformed",
-	)
+	apitest.WantProblem(t, f.Send(request(next, http.Header{api.IdempotencyKeyHeader: {"key"}})).Result(),
+		http.StatusBadRequest, "malformed")
 	apitest.WantProblem(t, f.Send(request(next+1, nil)).Result(), http.StatusConflict, "wrong-number")
 	var receipt api.Receipt
 	apitest.ReadJSON(t, f.Send(request(next, nil)), &receipt)

@@ -123,10 +123,6 @@ func TestOnlyTheIssuerGetsADraft(t *testing.T) {
 		t.Errorf("the draft = %+v, want the revocation of %s", got.Events, subject)
 	}
 
-	apitest.WantProblem(
-		t,
-		f.Send(draft(w.SigningIssuerToken)).Result(),
-		http.StatusUnprocessableEntity,
-		"contradiction",
-	)
+	apitest.WantProblem(t, f.Send(draft(w.SigningIssuerToken)).Result(), http.StatusUnprocessableEntity,
+		"contradiction")
 }

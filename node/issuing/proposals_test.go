@@ -122,12 +122,8 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	apitest.ReadJSON(t, post(li, "/v1/status-proposals", in), &p)
 	path := "/v1/status-proposals/" + p.ID.String()
 	for _, stage := range []string{"approved", "recorded"} {
-		apitest.WantProblem(
-			t,
-			post(wang, path+"/approve", "").Result(),
-			http.StatusServiceUnavailable,
-			"unknown-outcome",
-		)
+		apitest.WantProblem(t, post(wang, path+"/approve", "").Result(), http.StatusServiceUnavailable,
+			"unknown-outcome")
 		apitest.WantProblem(t, post(li, path+"/reject", "").Result(), http.StatusConflict, "conflict")
 		get(path, &p)
 		if p.Stage != stage {

@@ -18,9 +18,7 @@ import (
 
 // errOtherProvince leaves other provinces' credentials to package queries, which checks rights,
 // limits guesses and keeps usage records.
-var errOtherProvince = route.Forbidden(
-	"An authority can look up only its own credentials by identifier; use POST /v1/queries for others",
-)
+var errOtherProvince = route.Forbidden("An authority can look up only its own credentials by identifier; use POST /v1/queries for others")
 
 func (h *Handler) handleGetStatus(c *route.Call) (err error) {
 	query := c.R.URL.Query()

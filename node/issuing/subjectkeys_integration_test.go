@@ -25,12 +25,8 @@ func TestEventsByIdentifier(t *testing.T) {
 	k := newKeyed(t)
 	f := k.holding(k.one, k.two)
 	apitest.WantProblem(t, f.Send(k.said(apitest.LicenceID, "revoked")).Result(), http.StatusConflict, "no-subject-key")
-	apitest.WantProblem(
-		t,
-		f.Send(k.asked(apitest.LicenceID, k.OperatedIssuerToken)).Result(),
-		http.StatusConflict,
-		"no-subject-key",
-	)
+	apitest.WantProblem(t, f.Send(k.asked(apitest.LicenceID, k.OperatedIssuerToken)).Result(), http.StatusConflict,
+		"no-subject-key")
 	k.name(k.one)
 
 	var receipt api.Receipt
@@ -162,10 +158,6 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 	}
 
 	apitest.WantProblem(t, f.Send(k.said("JY23101010000002", "revoked")).Result(), http.StatusBadRequest, "malformed")
-	apitest.WantProblem(
-		t,
-		f.Send(k.asked("JY23101010000002", k.OperatedIssuerToken)).Result(),
-		http.StatusBadRequest,
-		"malformed",
-	)
+	apitest.WantProblem(t, f.Send(k.asked("JY23101010000002", k.OperatedIssuerToken)).Result(), http.StatusBadRequest,
+		"malformed")
 }

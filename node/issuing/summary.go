@@ -11,9 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-var errNotAffirmable = errors.New(
-	"the summary does not show that the file is unchanged since it was sealed; send the file itself",
-)
+var errNotAffirmable = errors.New("the summary does not show that the file is unchanged since it was sealed; send the file itself")
 
 // licenceSummary returns the summary of an examined credential with an identifier or a handle.
 func (p *presentedCredential) licenceSummary() *api.FileSummary {

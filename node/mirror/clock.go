@@ -111,10 +111,8 @@ func (w *clockWatch) findEvidence(
 	wallTime := now.Round(0)
 	latestSignedAt := max(view.LatestCommandTime, w.majorityFutureTime(trust.TimeOf(now), view, maxHeadAge))
 	if latestSignedAt.Std().Sub(wallTime) > skew || latestSignedAt > view.LatestCommandTime {
-		return fmt.Sprintf(
-			"this mirror's clock is behind: it shows %s, but provinces have signed heads at %s",
-			trust.TimeOf(now), latestSignedAt,
-		), ""
+		return fmt.Sprintf("this mirror's clock is behind: it shows %s, but provinces have signed heads at %s",
+			trust.TimeOf(now), latestSignedAt), ""
 	}
 
 	for _, u := range status.Upstreams {
@@ -127,10 +125,8 @@ func (w *clockWatch) findEvidence(
 			// One upstream that agrees is enough; otherwise any upstream could stop the mirror.
 			return "", ""
 		default:
-			contradiction = fmt.Sprintf(
-				"this mirror's clock shows %s, but its upstream's clock shows %s; correct whichever is wrong",
-				trust.TimeOf(now), trust.TimeOf(upstreamTime),
-			)
+			contradiction = fmt.Sprintf("this mirror's clock shows %s, but its upstream's clock shows %s; correct whichever is wrong",
+				trust.TimeOf(now), trust.TimeOf(upstreamTime))
 		}
 	}
 
@@ -140,11 +136,8 @@ func (w *clockWatch) findEvidence(
 
 	if time.Since(w.lastHeadArrivedAt) < maxHeadAge &&
 		wallTime.Sub(view.LatestCommandTime.Std()) > max(maxHeadDelay, maxHeadAge) {
-		return "", fmt.Sprintf(
-			"this mirror's clock shows %s, but the head that has just arrived is from %s: either the clock is ahead or the files were delayed",
-			trust.TimeOf(now),
-			view.LatestCommandTime,
-		)
+		return "", fmt.Sprintf("this mirror's clock shows %s, but the head that has just arrived is from %s: either the clock is ahead or the files were delayed",
+			trust.TimeOf(now), view.LatestCommandTime)
 	}
 
 	return "", ""

@@ -167,11 +167,8 @@ func (m *Mirror) watchCatchUp(ctx context.Context) error {
 		if !m.registry.View().LatestCommandTime.IsZero() &&
 			(!status.SyncedAt.IsZero() || time.Since(lastBusyAt) > failedProvinceTimeout) {
 			if err := m.markCaughtUp(); err != nil {
-				log.Warn(
-					"cannot mark the folder as complete; after a restart the mirror will need an upstream to become ready",
-					"error",
-					err,
-				)
+				log.Warn("cannot mark the folder as complete; after a restart the mirror will need an upstream to become ready",
+					"error", err)
 			}
 
 			log.Info("the mirror has fetched its initial data and now gives verdicts", "upstream", status.BestSource)

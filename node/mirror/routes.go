@@ -18,12 +18,8 @@ import (
 
 // ErrNodeOnly is the response to any request that only a node can serve. The request has had no
 // effect.
-var ErrNodeOnly = route.NewProblem(
-	http.StatusMisdirectedRequest,
-	api.CodeNodeOnly,
-	"A mirror cannot do this; ask a node of the province",
-	"",
-)
+var ErrNodeOnly = route.NewProblem(http.StatusMisdirectedRequest, api.CodeNodeOnly,
+	"A mirror cannot do this; ask a node of the province", "")
 
 var errCatchingUp = route.Unavailable("not-ready", "This mirror has not fetched all data yet")
 

@@ -71,18 +71,10 @@ func (m *Mirror) Warnings() (warnings []string) {
 }
 
 var (
-	headAgeMetric = prometheus.NewDesc(
-		"hutong_mirror_head_age_seconds",
-		"Age of the latest head that the mirror has from a province.",
-		[]string{"province"},
-		nil,
-	)
-	conditionMetric = prometheus.NewDesc(
-		"hutong_mirror_condition",
-		"1 while the mirror is in the condition.",
-		[]string{"condition"},
-		nil,
-	)
+	headAgeMetric = prometheus.NewDesc("hutong_mirror_head_age_seconds",
+		"Age of the latest head that the mirror has from a province.", []string{"province"}, nil)
+	conditionMetric = prometheus.NewDesc("hutong_mirror_condition", "1 while the mirror is in the condition.",
+		[]string{"condition"}, nil)
 )
 
 // A metricsCollector reports the state as metrics.

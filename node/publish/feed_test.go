@@ -160,12 +160,8 @@ func TestFeedRejections(t *testing.T) {
 			t.Errorf("%s: status %d %s, want %d", path, got.Code, got.Body, want)
 		}
 
-		apitest.WantProblem(
-			t,
-			f.Send(apitest.Request{Path: "/v1/feed/" + path}).Result(),
-			http.StatusUnauthorized,
-			"unauthorized",
-		)
+		apitest.WantProblem(t, f.Send(apitest.Request{Path: "/v1/feed/" + path}).Result(), http.StatusUnauthorized,
+			"unauthorized")
 	}
 }
 

@@ -164,13 +164,8 @@ func present() trust.Time { return trust.TimeOf(time.Now()) }
 func wantAll(t *testing.T, a FindResult, n int) {
 	t.Helper()
 	if len(a.Records) != n || len(a.Gaps)+len(a.MissingStores) != 0 {
-		t.Errorf(
-			"%d records, gaps %v, missing %v, want %d and nothing else",
-			len(a.Records),
-			a.Gaps,
-			a.MissingStores,
-			n,
-		)
+		t.Errorf("%d records, gaps %v, missing %v, want %d and nothing else",
+			len(a.Records), a.Gaps, a.MissingStores, n)
 	}
 }
 

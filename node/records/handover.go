@@ -43,24 +43,17 @@ func (m *Manager) HandOver(ctx context.Context, nodeID string, acceptLoss bool, 
 	case acceptLoss || (err == nil && len(memberSummary.OldestByHome) == 0):
 		err = removeMember()
 	case err != nil:
-		err = trust.Refuse(
-			trust.HoldsRecords,
+		err = trust.Refuse(trust.HoldsRecords,
 			"cannot determine whether %s has usage records that exist nowhere else; start that node, or accept their loss with --lose-records",
-			nodeID,
-		)
+			nodeID)
 	case memberSummary.OldestByHome[m.cfg.LocalProvince] != 0 && !memberSummary.UsesDatabase:
-		err = trust.Refuse(
-			trust.HoldsRecords,
+		err = trust.Refuse(trust.HoldsRecords,
 			"%s has usage records that exist nowhere else, dating back to %s; move them to PostgreSQL first (docs/operate/routine.md), or accept their loss with --lose-records",
-			nodeID,
-			memberSummary.OldestByHome[m.cfg.LocalProvince],
-		)
+			nodeID, memberSummary.OldestByHome[m.cfg.LocalProvince])
 	default:
-		err = trust.Refuse(
-			trust.HoldsRecords,
+		err = trust.Refuse(trust.HoldsRecords,
 			"%s has usage records that have not yet been sent to PostgreSQL or to another province; try again later, or accept their loss with --lose-records",
-			nodeID,
-		)
+			nodeID)
 	}
 
 	if err != nil {

@@ -64,39 +64,25 @@ func (m *metrics) addLost(reason string, n int) {
 	}
 }
 
-var backlogAgeDesc = prometheus.NewDesc(
-	"hutong_use_records_waiting_seconds",
-	"Age of the oldest undelivered usage record, by province.",
-	[]string{"province"},
-	nil,
-)
+var backlogAgeDesc = prometheus.NewDesc("hutong_use_records_waiting_seconds",
+	"Age of the oldest undelivered usage record, by province.", []string{"province"}, nil)
 
-var databaseDesc = newGaugeDesc(
-	"hutong_use_records_database",
-	"1 if records.postgres is set, else 0. Absent at a mirror.",
-)
+var databaseDesc = newGaugeDesc("hutong_use_records_database",
+	"1 if records.postgres is set, else 0. Absent at a mirror.")
 
 func newGaugeDesc(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, nil, nil)
 }
 
 var stateGauges = map[*prometheus.Desc]func(*api.RecordsState) int64{
-	newGaugeDesc(
-		"hutong_use_records_bytes",
-		"Size of the usage records before compression.",
-	): func(s *api.RecordsState) int64 { return s.Bytes },
-	newGaugeDesc(
-		"hutong_use_records_keep_days",
-		"Value of the records.keep setting.",
-	): func(s *api.RecordsState) int64 { return s.KeepDays },
-	newGaugeDesc(
-		"hutong_use_records_capacity_days",
-		"Number of days of records that fit at the current rate, or 0.",
-	): func(s *api.RecordsState) int64 { return s.CapacityDays },
-	newGaugeDesc(
-		"hutong_use_records_database_failing_seconds",
-		"How long PostgreSQL has been failing.",
-	): func(s *api.RecordsState) int64 { return s.FailingSeconds },
+	newGaugeDesc("hutong_use_records_bytes",
+		"Size of the usage records before compression."): func(s *api.RecordsState) int64 { return s.Bytes },
+	newGaugeDesc("hutong_use_records_keep_days",
+		"Value of the records.keep setting."): func(s *api.RecordsState) int64 { return s.KeepDays },
+	newGaugeDesc("hutong_use_records_capacity_days",
+		"Number of days of records that fit at the current rate, or 0."): func(s *api.RecordsState) int64 { return s.CapacityDays },
+	newGaugeDesc("hutong_use_records_database_failing_seconds",
+		"How long PostgreSQL has been failing."): func(s *api.RecordsState) int64 { return s.FailingSeconds },
 }
 
 // State describes this node's records, as they were a few seconds ago.

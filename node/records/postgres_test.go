@@ -69,11 +69,8 @@ func refusing(fault, remedy, message string) func(*testing.T, suite) {
 var forPostgreSQL = map[string]func(*testing.T, suite){
 	"read-only": refusing(`ALTER DATABASE postgres SET default_transaction_read_only = on`,
 		`BEGIN READ WRITE; ALTER DATABASE postgres RESET ALL; COMMIT`, "read-only"),
-	"newer schema": refusing(
-		`UPDATE hutong_records_schema SET version = 2`,
-		`UPDATE hutong_records_schema SET version = 1`,
-		"version is 2, but this program reads only version 1",
-	),
+	"newer schema": refusing(`UPDATE hutong_records_schema SET version = 2`,
+		`UPDATE hutong_records_schema SET version = 1`, "version is 2, but this program reads only version 1"),
 	// A trigger stands in for the full disk, in the middle of the transaction.
 	"full": refusing(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
 		CREATE TRIGGER refuse AFTER INSERT ON hutong_records FOR EACH ROW EXECUTE FUNCTION refuse()`,
@@ -114,8 +111,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		lost := present() - 9*aDay
 		s.receive(told(zj, one, 1, kept))
 		s.settled().sql(
-			`CREATE TABLE backup AS TABLE hutong_records; CREATE TABLE writers AS TABLE hutong_records_writers`,
-		)
+			`CREATE TABLE backup AS TABLE hutong_records; CREATE TABLE writers AS TABLE hutong_records_writers`)
 		s.receive(told(zj, one, 2, lost))
 		s.settled().sql(`TRUNCATE hutong_records, hutong_records_writers; INSERT INTO hutong_records TABLE backup;
 			INSERT INTO hutong_records_writers TABLE writers; DROP TABLE backup, writers`)
@@ -196,8 +192,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		var tags, lengths int
 		var all []byte
 		err := s.settled().server.DB.QueryRow(
-			`SELECT count(DISTINCT tag), count(DISTINCT length(ciphertext)), string_agg(uuid_send(tag) || ciphertext, '') FROM hutong_records`,
-		).Scan(&tags, &lengths, &all)
+			`SELECT count(DISTINCT tag), count(DISTINCT length(ciphertext)), string_agg(uuid_send(tag) || ciphertext, '') FROM hutong_records`).Scan(&tags, &lengths, &all)
 		if err != nil || tags != 2 || lengths != 1 || regexp.MustCompile("subject|revoked|310000|330000").Match(all) {
 			t.Errorf("%d tags, %d lengths, %q, %v, want 2, 1 and nothing readable", tags, lengths, all, err)
 		}
@@ -228,8 +223,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		s.receive(uses...)
 		var correlation float64
 		err := s.settled().server.DB.QueryRow(
-			`SELECT corr(length(ciphertext), (ctid::text::point)[0]) FROM hutong_records`,
-		).Scan(&correlation)
+			`SELECT corr(length(ciphertext), (ctid::text::point)[0]) FROM hutong_records`).Scan(&correlation)
 		wantAll(t, s.find(uses[0].Subject), 1)
 		if err != nil || math.Abs(correlation) > 0.3 {
 			t.Errorf("place and subject correlate by %.2f, %v", correlation, err)

@@ -154,18 +154,14 @@ func (h *handler) buildQuery(req *api.UsageRequest, issuer string) (q wire.Usage
 	}
 
 	if q.HomeProvince != h.Province {
-		return q, trust.Refuse(
-			trust.ForeignProvince,
-			"usage records are stored in the credential's home province; send the request to a node there",
-		)
+		return q, trust.Refuse(trust.ForeignProvince,
+			"usage records are stored in the credential's home province; send the request to a node there")
 	}
 
 	// Subjects are public in the status log, so they do not prove possession of the credential.
 	if issuer == "" && !req.Subject.IsZero() {
-		return q, trust.Refuse(
-			trust.Malformed,
-			"subject: only an authority may look up by subject; specify handle or identifier",
-		)
+		return q, trust.Refuse(trust.Malformed,
+			"subject: only an authority may look up by subject; specify handle or identifier")
 	}
 
 	q.Subjects, err = h.requestedSubjects(req)

@@ -142,13 +142,8 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 	if err == nil && len(validRecords) > 0 {
 		m.metrics.events.WithLabelValues(eventWritten).Add(float64(len(validRecords)))
 	} else if len(validRecords) > 0 {
-		m.cfg.Logger.Warn(
-			"usage records were lost; verdicts are not affected",
-			"records",
-			len(validRecords),
-			"error",
-			err,
-		)
+		m.cfg.Logger.Warn("usage records were lost; verdicts are not affected", "records", len(validRecords), "error",
+			err)
 	}
 
 	m.mu.Lock()

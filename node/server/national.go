@@ -94,11 +94,8 @@ func readPinnedList(cfg *config.Config) (*national.Document, error) {
 	}
 
 	if err != nil {
-		return nil, fmt.Errorf(
-			"%s is not the national list that nationalPin names; install the bundle again: %w",
-			path,
-			err,
-		)
+		return nil, fmt.Errorf("%s is not the national list that nationalPin names; install the bundle again: %w",
+			path, err)
 	}
 
 	return list, nil

@@ -16,9 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-var errFileInBatch = route.UnsupportedMediaType(
-	"A batch must be text with one credential per line; send a file or image to POST /v1/verify",
-)
+var errFileInBatch = route.UnsupportedMediaType("A batch must be text with one credential per line; send a file or image to POST /v1/verify")
 
 // maxConcurrentBatches limits concurrent batches, each of which uses up to 2 MB. One address may
 // have a quarter of them.

@@ -100,13 +100,8 @@ func TestLiveCodeInAParameterIsNotSent(t *testing.T) {
 		}
 
 		if !asWanted {
-			t.Errorf(
-				"%s: JudgeForRequester() = %v after %d queries, want the refusal %q",
-				name,
-				err,
-				sender.sent,
-				c.refusal,
-			)
+			t.Errorf("%s: JudgeForRequester() = %v after %d queries, want the refusal %q",
+				name, err, sender.sent, c.refusal)
 		}
 	}
 }

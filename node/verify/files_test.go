@@ -78,13 +78,8 @@ func TestCostlyFile(t *testing.T) {
 	ctx, hangUp := context.WithCancel(t.Context())
 	hangUp()
 	r := httptest.NewRequestWithContext(ctx, http.MethodPost, apitest.VerifyPath, strings.NewReader(""))
-	got, err := f.VerifyHandler.JudgeForRequester(
-		r,
-		nil,
-		"",
-		verdict.Request{Credential: string(costly.OFD(t, 1, 100))},
-		nil,
-	)
+	got, err := f.VerifyHandler.JudgeForRequester(r, nil, "",
+		verdict.Request{Credential: string(costly.OFD(t, 1, 100))}, nil)
 	if err == nil && !got.HasFinding(verdict.TooCostly) {
 		t.Errorf("a file of somebody who has gone is %s %v", got.Result, got.Reasons)
 	}

@@ -59,16 +59,12 @@ func readForm(body []byte, boundary string) (req verdict.Request, err error) {
 		case !isKnownPart(part.FormName()):
 			// The name is checked before the size, because a misnamed file exceeds
 			// maxFormValueBytes.
-			return verdict.Request{}, trust.Refuse(
-				trust.Malformed,
+			return verdict.Request{}, trust.Refuse(trust.Malformed,
 				"the form has an unknown part; the file or code must be named credential, and a parameter must be one of %v",
-				allParameters,
-			)
+				allParameters)
 		case !isIdentityEncoding(part.Header.Get("Content-Transfer-Encoding")):
-			return verdict.Request{}, trust.Refuse(
-				trust.Malformed,
-				"a part of the form uses an unsupported transfer encoding; send parts unencoded",
-			)
+			return verdict.Request{}, trust.Refuse(trust.Malformed,
+				"a part of the form uses an unsupported transfer encoding; send parts unencoded")
 		}
 
 		if part.FormName() != "credential" {

@@ -37,9 +37,7 @@ func FuzzReadVerify(f *testing.F) {
 	f.Add(
 		"multipart/form-data; boundary=x",
 		"",
-		[]byte(
-			"--x\r\nContent-Disposition: form-data; name=\"credential\"; filename=\"c.txt\"\r\n\r\nHT1:ABC\r\n--x\r\nContent-Disposition: form-data; name=\"clerk\"\r\n\r\nn\r\n--x--\r\n",
-		),
+		[]byte("--x\r\nContent-Disposition: form-data; name=\"credential\"; filename=\"c.txt\"\r\n\r\nHT1:ABC\r\n--x\r\nContent-Disposition: form-data; name=\"clerk\"\r\n\r\nn\r\n--x--\r\n"),
 	)
 	f.Fuzz(func(t *testing.T, kind, query string, body []byte) {
 		in, err := parseVerifyRequest(kind, query, body)
@@ -49,11 +47,8 @@ func FuzzReadVerify(f *testing.F) {
 			}
 
 			if p, log := route.ProblemOf(err); log || (p.Status != 400 && p.Status != 413 && p.Status != 415) {
-				t.Errorf(
-					"parseVerifyRequest = %v, want a refusal as malformed, too large or of the media type, got status %d",
-					err,
-					p.Status,
-				)
+				t.Errorf("parseVerifyRequest = %v, want a refusal as malformed, too large or of the media type, got status %d",
+					err, p.Status)
 			}
 
 			return

@@ -102,10 +102,8 @@ func withField(req verdict.Request, member *strictjson.Member) (verdict.Request,
 // a file. A batch cannot contain files, because each file needs its own memory quota and slot.
 func acceptUnlessFile(req verdict.Request, id strictjson.Value) (verdict.Request, strictjson.Value, error) {
 	if formats.IsFile(req.Credential) {
-		return verdict.Request{}, id, trust.Refuse(
-			trust.Malformed,
-			"credential: a batch cannot contain files; send them to POST /v1/verify",
-		)
+		return verdict.Request{}, id, trust.Refuse(trust.Malformed,
+			"credential: a batch cannot contain files; send them to POST /v1/verify")
 	}
 
 	return req, id, nil

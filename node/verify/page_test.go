@@ -36,13 +36,8 @@ func TestPage(t *testing.T) {
 		v := shown.Verdict
 		if v.HasDisclosure() != want || (want && v.Credential.Fields == nil) || shown.Pages != nil ||
 			shown.PageCount != 0 {
-			t.Errorf(
-				"%.4q: disclosed = %v with %d pages, want %v and none",
-				body,
-				v.HasDisclosure(),
-				shown.PageCount,
-				want,
-			)
+			t.Errorf("%.4q: disclosed = %v with %d pages, want %v and none",
+				body, v.HasDisclosure(), shown.PageCount, want)
 		}
 
 		if got := response.Header().Get("Cache-Control"); got != "no-store" {

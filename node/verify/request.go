@@ -84,10 +84,8 @@ func parseBool(name, value string) (bool, error) {
 	return value == "true", nil
 }
 
-var errQueryNotAllowed = trust.Refuse(
-	trust.Malformed,
-	"query parameters are allowed only if the body is the bare credential",
-)
+var errQueryNotAllowed = trust.Refuse(trust.Malformed,
+	"query parameters are allowed only if the body is the bare credential")
 
 // fileKindsByMediaType maps the media types that matter to formats.ReadAs to its kinds of file.
 var fileKindsByMediaType = map[string]string{

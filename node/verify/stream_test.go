@@ -326,10 +326,6 @@ func TestBatchEviction(t *testing.T) {
 func TestManyBatches(t *testing.T) {
 	f := apitest.Open(t).NewServer(t)
 	*f.VerifyHandler.Parts().Batches = limit.NewSlots(0, 0)
-	apitest.WantProblem(
-		t,
-		f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Body: "a"}).Result(),
-		http.StatusServiceUnavailable,
-		"busy",
-	)
+	apitest.WantProblem(t, f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Body: "a"}).Result(),
+		http.StatusServiceUnavailable, "busy")
 }

@@ -96,10 +96,8 @@ func Make(original []byte, opts Options, sealer Sealer) ([]byte, error) {
 
 	cred, err := ofd.Read(original, budget.New(verdict.MaxWork, nil))
 	if err != nil || cred.IssuedAt <= 0 || cred.IssuedAt > opts.Now.Add(maxClockSkew) {
-		return nil, fmt.Errorf(
-			"%w: it must have consistent metadata and a signing time in the past",
-			ErrInvalidOriginal,
-		)
+		return nil, fmt.Errorf("%w: it must have consistent metadata and a signing time in the past",
+			ErrInvalidOriginal)
 	}
 
 	lockingSig, err := sealer.verifyOriginal(report, cred.Signer)
@@ -108,10 +106,8 @@ func Make(original []byte, opts Options, sealer Sealer) ([]byte, error) {
 	}
 
 	if !earlierSignersMatch(report, lockingSig) {
-		return nil, fmt.Errorf(
-			"%w: an earlier signature uses a different key or seal, whose revocation would not apply to the copy",
-			ErrInvalidOriginal,
-		)
+		return nil, fmt.Errorf("%w: an earlier signature uses a different key or seal, whose revocation would not apply to the copy",
+			ErrInvalidOriginal)
 	}
 
 	if sealer.Certificate == nil {
@@ -206,10 +202,8 @@ func (s Sealer) verifyOriginal(report *ofd.Report, issuer *certs.Certificate) (l
 	metadata := report.Metadata
 	switch {
 	case metadata == nil || metadata.Identifier == "":
-		return nil, fmt.Errorf(
-			"%w: it has no identifier, so a revocation would not apply to the copy",
-			ErrInvalidOriginal,
-		)
+		return nil, fmt.Errorf("%w: it has no identifier, so a revocation would not apply to the copy",
+			ErrInvalidOriginal)
 	case !metadata.CopyExpiresAt.IsZero() || len(metadata.CopyCauses) > 0:
 		return nil, ErrCopyOfCopy
 	case report.UnsupportedFeature != "":

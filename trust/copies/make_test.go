@@ -158,10 +158,8 @@ func TestEveryPageIsMarked(t *testing.T) {
 				`<Document><Pages><Page BaseLoc="Pages/Page_0/Content.xml"/><Page BaseLoc="2.xml"/></Pages></Document>`,
 			),
 		).
-		WithFile(
-			"Doc_0/2.xml",
-			[]byte("<?xml version='1.0' encoding='GBK'?><Page><Content>\xd6\xa4\xd5\xd5</Content></Page>"),
-		))
+		WithFile("Doc_0/2.xml",
+			[]byte("<?xml version='1.0' encoding='GBK'?><Page><Content>\xd6\xa4\xd5\xd5</Content></Page>")))
 	p := must(ofd.Open(must(Make(must(files.Zip()), order, s)), nil))
 	page := []string{"证照", authority, "入学登记", "2026-01-31 00:00:00"}
 	for path, texts := range map[string][]string{

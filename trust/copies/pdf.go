@@ -80,10 +80,8 @@ func sealPDF(doc *pdfdraw.Document, signature pdfbuild.Signature) ([]byte, error
 		fmt.Sprintf("/Lang(zh-CN)/AcroForm<</SigFlags 3/Fields[%d 0 R]>>", fieldObjectNumber),
 		fmt.Sprintf("/Annots[%d 0 R]", fieldObjectNumber),
 	)
-	objects[fieldObjectNumber] = fmt.Sprintf(
-		"<</Type/Annot/Subtype/Widget/FT/Sig/T(Seal)/V %d 0 R/F 132/Rect[0 0 0 0]>>",
-		valueObjectNumber,
-	)
+	objects[fieldObjectNumber] = fmt.Sprintf("<</Type/Annot/Subtype/Widget/FT/Sig/T(Seal)/V %d 0 R/F 132/Rect[0 0 0 0]>>",
+		valueObjectNumber)
 	f, err := pdfbuild.File{}.Sign(objects, valueObjectNumber, signature)
 	return f.Data, err
 }

@@ -37,10 +37,8 @@ func claimsOf(items []ofd.MetadataItem, now trust.Time, sealer Sealer) (*credent
 
 	cred := &credential.Credential{IssuedAt: now, Signer: signer, Seals: []credential.Seal{copySeal}}
 	if err := ofd.NewMetadata(items).SetClaims(cred); err != nil || cred.Identifier == "" || len(cred.CopyCauses) != 1 {
-		return nil, fmt.Errorf(
-			"%w: the metadata must be consistent and have an identifier, and the cause must not be a placeholder",
-			ErrInvalidOriginal,
-		)
+		return nil, fmt.Errorf("%w: the metadata must be consistent and have an identifier, and the cause must not be a placeholder",
+			ErrInvalidOriginal)
 	}
 
 	// The code contains the fields that a clerk compares with the printout. All fields are needed

@@ -104,10 +104,8 @@ func (x *province) page(f ofdtest.Files) (*draw.Page, error) {
 // annotated adds an annotation with the text 乙.
 func annotated(f ofdtest.Files) ofdtest.Files {
 	return edit(f, rootFile, "</ofd:Pages>", "</ofd:Pages><ofd:Annotations>Annots.xml</ofd:Annotations>").
-		WithFile(
-			"Doc_0/Annots.xml",
-			[]byte(`<Annotations><Page PageID="1"><FileLoc>Annot.xml</FileLoc></Page></Annotations>`),
-		).
+		WithFile("Doc_0/Annots.xml",
+			[]byte(`<Annotations><Page PageID="1"><FileLoc>Annot.xml</FileLoc></Page></Annotations>`)).
 		WithFile(
 			"Doc_0/Annot.xml",
 			[]byte(
@@ -268,12 +266,8 @@ func TestRefusedFiles(t *testing.T) {
 		{"a removed photo", x.issue(f).WithoutFile(photoFile), trust.BadSignature},
 		{
 			"a version",
-			x.issue(edit(
-				twoRoots,
-				"OFD.xml",
-				"</ofd:DocBody>",
-				`<Versions><Version BaseLoc="Doc_0/Old.xml"/></Versions></ofd:DocBody>`,
-			)),
+			x.issue(edit(twoRoots, "OFD.xml", "</ofd:DocBody>",
+				`<Versions><Version BaseLoc="Doc_0/Old.xml"/></Versions></ofd:DocBody>`)),
 			trust.Malformed,
 		},
 		{"no size", x.issue(edit(f, ofdbuild.PageFile, "0 0 100 100", "0 0 NaN 100")), trust.Malformed},

@@ -41,10 +41,8 @@ func TestPagesBeyondTheLimits(t *testing.T) {
 		"a million paths": document(uses("9", 1000), composite("9", strings.Repeat(line, 1000))),
 		"a million segments": document(
 			uses("9", 100),
-			composite(
-				"9",
-				`<PathObject><AbbreviatedData>`+strings.Repeat("L 1 1 ", 10_000)+`</AbbreviatedData></PathObject>`,
-			),
+			composite("9",
+				`<PathObject><AbbreviatedData>`+strings.Repeat("L 1 1 ", 10_000)+`</AbbreviatedData></PathObject>`),
 		),
 		"a million characters":         document(uses("9", 100), composite("9", label(1, strings.Repeat("a", 10_000)))),
 		"a composite of itself":        document(uses("9", 1), composite("9", uses("9", 1))),
@@ -68,12 +66,8 @@ func TestPagesBeyondTheLimits(t *testing.T) {
 
 func TestHarmlessOnceDrawn(t *testing.T) {
 	const markup = `&quot;&gt;&lt;script&gt;`
-	template := edit(
-		document("", ""),
-		rootFile,
-		"</ofd:CommonData>",
-		`<TemplatePage ID="9" BaseLoc="Pages/Page_0/Content.xml"/></ofd:CommonData>`,
-	)
+	template := edit(document("", ""), rootFile, "</ofd:CommonData>",
+		`<TemplatePage ID="9" BaseLoc="Pages/Page_0/Content.xml"/></ofd:CommonData>`)
 	calls := func(subroutine byte) []byte { return append(bytes.Repeat([]byte{32 + subroutine, 29}, 100), 11) }
 	endless := cidFont(
 		append(calls(0)[:2], triangle...), calls(1), calls(2), calls(3), calls(4), calls(5), calls(6), calls(7),

@@ -124,12 +124,8 @@ func TestOrderOfLayers(t *testing.T) {
 	f := edit(document(label(1, "3"), ""), ofdbuild.PageFile, "</Content>",
 		`<Layer Type="Background">`+label(1, "2")+
 			`</Layer></Content><Template TemplateID="8" ZOrder="Foreground"/><Template TemplateID="9"/>`)
-	f = edit(
-		f,
-		rootFile,
-		"</ofd:CommonData>",
-		`<TemplatePage ID="8" BaseLoc="front.XML"/><TemplatePage ID="9" BaseLoc="Back.xml"/></ofd:CommonData>`,
-	)
+	f = edit(f, rootFile, "</ofd:CommonData>",
+		`<TemplatePage ID="8" BaseLoc="front.XML"/><TemplatePage ID="9" BaseLoc="Back.xml"/></ofd:CommonData>`)
 	p := must(firstPage(
 		t,
 		f.WithFile("Doc_0/Front.xml", sheet(label(1, "4"))).WithFile("Doc_0/Back.xml", sheet(label(1, "1"))),
@@ -145,10 +141,8 @@ func TestPagesKeepTheirOwnResources(t *testing.T) {
 			"Doc_0/Second.xml",
 			bytes.Replace(sheet(photo), []byte("<Area>"), []byte("<PageRes>Own.xml</PageRes><Area>"), 1),
 		).
-		WithFile(
-			"Doc_0/Own.xml",
-			[]byte(`<Res><All><MultiMedia ID="2"><MediaFile>own.png</MediaFile></MultiMedia></All></Res>`),
-		).WithFile("Doc_0/own.png", grey(9, 9))
+		WithFile("Doc_0/Own.xml",
+			[]byte(`<Res><All><MultiMedia ID="2"><MediaFile>own.png</MediaFile></MultiMedia></All></Res>`)).WithFile("Doc_0/own.png", grey(9, 9))
 	d := must(draw.OpenUnsigned(f.Zip(t), nil))
 	for _, c := range []struct{ page, width int }{{1, 3}, {2, 9}, {1, 3}} {
 		if got := must(d.RenderPage(c.page)).Elements[0].(*draw.Picture).Image.Width; got != c.width {
@@ -236,16 +230,10 @@ func TestSampler(t *testing.T) {
 			),
 		)+
 		at("5", "60", `<TextObject Size="3" ReadDirection="90"><TextCode X="0" Y="3">竖排字</TextCode></TextObject>`)+
-		at(
-			"30",
-			"60",
-			`<TextObject Size="3" ReadDirection="90" CharDirection="90"><TextCode X="1" Y="0">横卧字</TextCode></TextObject>`,
-		)+
-		at(
-			"55",
-			"60",
-			`<TextObject Size="4" Font="3" Stroke="true" Fill="false" LineWidth="0.1"><TextCode Y="4">Go字</TextCode></TextObject>`,
-		),
+		at("30", "60",
+			`<TextObject Size="3" ReadDirection="90" CharDirection="90"><TextCode X="1" Y="0">横卧字</TextCode></TextObject>`)+
+		at("55", "60",
+			`<TextObject Size="4" Font="3" Stroke="true" Fill="false" LineWidth="0.1"><TextCode Y="4">Go字</TextCode></TextObject>`),
 		colors).WithFile(fontFile, goRegular)))
 	keep(t, "sampler", p)
 	if codes(p) != "private-character" {

@@ -68,12 +68,8 @@ func (r *pageRenderer) chargeSegments(n int) bool {
 // no size, and Incomplete if its file is missing, unsigned or unreadable.
 func (d *Document) RenderPage(pageNumber int) (*Page, error) {
 	if pageNumber < 1 || pageNumber > len(d.pageRefs) {
-		return nil, trust.Refuse(
-			trust.Malformed,
-			"invalid page number %d, must be 1 to %d",
-			pageNumber,
-			len(d.pageRefs),
-		)
+		return nil, trust.Refuse(trust.Malformed, "invalid page number %d, must be 1 to %d",
+			pageNumber, len(d.pageRefs))
 	}
 
 	renderer := &pageRenderer{
@@ -98,11 +94,9 @@ func (d *Document) RenderPage(pageNumber int) (*Page, error) {
 	}
 
 	if renderer.isTooLarge() {
-		return nil, trust.Refuse(
-			trust.TooLarge,
+		return nil, trust.Refuse(trust.TooLarge,
 			"page %d has more than %d elements, %d segments, %d pixels, %d bytes of images or %d levels of nesting",
-			pageNumber, maxElements, maxSegments, MaxPixels, maxImageBytes, maxNesting,
-		)
+			pageNumber, maxElements, maxSegments, MaxPixels, maxImageBytes, maxNesting)
 	}
 
 	if d.view.IsPartial {
@@ -131,11 +125,8 @@ func (r *pageRenderer) loadPage(pageRef *xmlNode) (content *xmlNode, area box, e
 	}
 
 	if min(area[2], area[3]) < 1 || max(area[2], area[3]) > maxPageSideMM {
-		return nil, area, trust.Refuse(
-			trust.Malformed,
-			"the page's width and height must be between 1 and %d mm",
-			maxPageSideMM,
-		)
+		return nil, area, trust.Refuse(trust.Malformed, "the page's width and height must be between 1 and %d mm",
+			maxPageSideMM)
 	}
 
 	return content, area, nil

@@ -87,9 +87,7 @@ func (r *pageRenderer) drawShading(colorNode *xmlNode, bounds extent, state draw
 		return nil
 	}
 
-	if mapping := gradient.attr(
-		"MapType",
-	); (mapping != "" && mapping != "Direct") ||
+	if mapping := gradient.attr("MapType"); (mapping != "" && mapping != "Direct") ||
 		parseNumber(gradient.attr("Eccentricity"), 0) != 0 {
 		r.recordOmission(omissionColor)
 	}

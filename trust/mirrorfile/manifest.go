@@ -147,26 +147,17 @@ func ReadNamedManifest(name string, raw []byte) (*Manifest, error) {
 func (m *Manifest) validate() error {
 	switch chain := m.National; {
 	case m.Number >= statuslog.MaxNumber || len(m.Provinces) > national.MaxProvinces:
-		return trust.Refuse(
-			trust.Malformed,
-			"the manifest's number (%d) or province count (%d) exceeds its limit",
-			m.Number,
-			len(m.Provinces),
-		)
+		return trust.Refuse(trust.Malformed, "the manifest's number (%d) or province count (%d) exceeds its limit",
+			m.Number, len(m.Provinces))
 	case chain == nil && m.IsBase:
 		return trust.Refuse(trust.Malformed, "the base is missing the national lists")
 	case chain != nil &&
 		(chain.FirstSequence == 0 || chain.FirstSequence > statuslog.MaxNumber ||
 			len(chain.Lists) == 0 || len(chain.Lists) > MaxNationalLists ||
 			len(chain.PayloadDigests) != len(chain.Lists) || len(chain.ConflictingLists) > MaxConflictingLists):
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"invalid chain: %d national lists starting at sequence %d, with %d payloads and %d forks",
-			len(chain.Lists),
-			chain.FirstSequence,
-			len(chain.PayloadDigests),
-			len(chain.ConflictingLists),
-		)
+			len(chain.Lists), chain.FirstSequence, len(chain.PayloadDigests), len(chain.ConflictingLists))
 	}
 
 	inlineBytes := 0
@@ -177,24 +168,16 @@ func (m *Manifest) validate() error {
 		}
 
 		if i > 0 && m.Provinces[i-1].Code >= p.Code {
-			return trust.Refuse(
-				trust.Malformed,
-				"provinces are out of order: %s follows %s",
-				p.Code,
-				m.Provinces[i-1].Code,
-			)
+			return trust.Refuse(trust.Malformed, "provinces are out of order: %s follows %s",
+				p.Code, m.Provinces[i-1].Code)
 		}
 
 		inlineBytes += p.Leaves.TotalBytes()
 	}
 
 	if inlineBytes > MaxInlineBytes {
-		return trust.Refuse(
-			trust.TooLarge,
-			"inline leaves total %d bytes, must be at most %d",
-			inlineBytes,
-			MaxInlineBytes,
-		)
+		return trust.Refuse(trust.TooLarge, "inline leaves total %d bytes, must be at most %d",
+			inlineBytes, MaxInlineBytes)
 	}
 
 	return nil
@@ -251,13 +234,9 @@ func (p *Province) ParseHead() (headDoc *head.Document, edge []statuslog.Node, e
 	}
 
 	if root != headDoc.Log.Root {
-		return nil, nil, trust.Refuse(
-			trust.RootMismatch,
+		return nil, nil, trust.Refuse(trust.RootMismatch,
 			"root mismatch: the subtrees of %s hash to %s, but its head pins %s",
-			p.Code,
-			root.Short(),
-			headDoc.Log.Root.Short(),
-		)
+			p.Code, root.Short(), headDoc.Log.Root.Short())
 	}
 
 	return headDoc, edge, nil

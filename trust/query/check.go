@@ -165,11 +165,8 @@ func (a *Answer) Check() error {
 		return err
 	}
 
-	return checkField(
-		a.Outcome == Answered || len(a.File)+len(a.Fields)+len(a.Found) == 0,
-		"file, fields, found",
-		"no content unless the outcome is answered",
-	)
+	return checkField(a.Outcome == Answered || len(a.File)+len(a.Fields)+len(a.Found) == 0, "file, fields, found",
+		"no content unless the outcome is answered")
 }
 
 func checkField(ok bool, field, expectation string) error {

@@ -118,12 +118,9 @@ func (q *Query) checkForProvinces(requester, home trust.Province) error {
 
 func (c *Cipher) encryptAndSign(content any, queryDigest trust.Digest, recipientList *list.List) (*Message, error) {
 	if c.signingKey == nil || recipientList.EncryptionKey == nil {
-		return nil, trust.Refuse(
-			trust.UnknownKey,
+		return nil, trust.Refuse(trust.UnknownKey,
 			"missing key: encryption requires an operator key of %s and an encryption key of %s",
-			c.localProvince,
-			recipientList.Province,
-		)
+			c.localProvince, recipientList.Province)
 	}
 
 	plaintext, err := strictjson.Marshal(content)
@@ -167,12 +164,8 @@ func (c *Cipher) encryptAndSign(content any, queryDigest trust.Digest, recipient
 
 func (c *Cipher) verifyAndDecrypt(msg *Message, queryDigest trust.Digest, senderList *list.List, content any) error {
 	if msg.Recipient != c.localProvince {
-		return trust.Refuse(
-			trust.ForeignProvince,
-			"the message is addressed to %s, expected %s",
-			msg.Recipient,
-			c.localProvince,
-		)
+		return trust.Refuse(trust.ForeignProvince, "the message is addressed to %s, expected %s",
+			msg.Recipient, c.localProvince)
 	}
 
 	if msg.header.QueryDigest != queryDigest {

@@ -65,23 +65,15 @@ func ReadMessage(raw []byte) (*Message, error) {
 	}
 
 	if len(raw) > limit {
-		return nil, trust.Refuse(
-			trust.TooLarge,
-			"encrypted message size is %d bytes, must be at most %d",
-			len(raw),
-			limit,
-		)
+		return nil, trust.Refuse(trust.TooLarge, "encrypted message size is %d bytes, must be at most %d",
+			len(raw), limit)
 	}
 
 	msg.Sender = trust.Province(msg.header.From[:])
 	msg.Recipient = trust.Province(msg.header.To[:])
 	if !msg.Sender.Valid() || !msg.Recipient.Valid() {
-		return nil, trust.Refuse(
-			trust.Malformed,
-			"invalid province code in an encrypted message from %q to %q",
-			msg.Sender,
-			msg.Recipient,
-		)
+		return nil, trust.Refuse(trust.Malformed, "invalid province code in an encrypted message from %q to %q",
+			msg.Sender, msg.Recipient)
 	}
 
 	return msg, nil
@@ -96,12 +88,8 @@ func (m *Message) checkSigned(senderList *list.List) error {
 
 	key := findOpenOperatorKey(senderList, m.header.SignerKeyID)
 	if key == nil {
-		return trust.Refuse(
-			trust.UnknownKey,
-			"%s is not an open operator key of %s",
-			m.header.SignerKeyID.Short(),
-			m.Sender,
-		)
+		return trust.Refuse(trust.UnknownKey, "%s is not an open operator key of %s",
+			m.header.SignerKeyID.Short(), m.Sender)
 	}
 
 	if !key.VerifyRaw(m.signedBytes(), m.Raw[len(m.signedBytes()):]) {

@@ -63,12 +63,8 @@ func (v *View) CheckLogComplete(province trust.Province, now trust.Time) error {
 	}
 
 	if cause != PartNone {
-		return trust.Refuse(
-			trust.NotReady,
-			"this node does not have the complete status log of %s: %s",
-			province,
-			cause,
-		)
+		return trust.Refuse(trust.NotReady, "this node does not have the complete status log of %s: %s",
+			province, cause)
 	}
 
 	return nil

@@ -266,12 +266,8 @@ func (v *View) Member(province trust.Province) (*national.Province, *Province, e
 
 	p := v.Provinces[province]
 	if p == nil || p.Entry == nil {
-		return nil, nil, trust.Refuse(
-			trust.UnknownProvince,
-			"%s is not in national list %d",
-			province,
-			v.National.Sequence,
-		)
+		return nil, nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d",
+			province, v.National.Sequence)
 	}
 
 	return p.Entry, p, nil

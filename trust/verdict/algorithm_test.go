@@ -40,13 +40,8 @@ func rsaSignedWith(
 ) func(*world) {
 	return func(w *world) {
 		if rsaSigners[bits].RSAKey == nil {
-			rsaSigners[bits] = ofdtest.NewRSA(
-				w.t,
-				"registry",
-				bits,
-				x509.ExtKeyUsageServerAuth,
-				x509.ExtKeyUsageClientAuth,
-			)
+			rsaSigners[bits] = ofdtest.NewRSA(w.t, "registry",
+				bits, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
 		}
 
 		by := rsaSigners[bits]

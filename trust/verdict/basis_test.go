@@ -45,8 +45,7 @@ var homeRows = map[string]struct {
 		query.Answer{
 			Outcome: query.Answered,
 			Body: []byte(
-				`{"licences":[{"type":"11100000000013127D001","authority":"440100","status":"active","photoOmitted":true}]}`,
-			),
+				`{"licences":[{"type":"11100000000013127D001","authority":"440100","status":"active","photoOmitted":true}]}`),
 		},
 		false,
 		"",

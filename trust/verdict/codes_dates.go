@@ -22,26 +22,14 @@ var (
 			"Ask the holder to refresh the code in their own app, then scan it again. For an annotated copy, ask for a new copy made for this purpose.",
 		},
 	)
-	CodeEnded = presentationExpired.addFinding(
-		"code-ended",
-		StepDates,
-		"亮证码已过期，请刷新后再出示；证照本身可能仍然有效",
-		"This presentation code has expired; the credential itself may still be valid. Ask the holder to refresh the code.",
-	)
-	CopyEnded = presentationExpired.addFinding(
-		"copy-ended",
-		StepDates,
-		"这份加注件已过有效期；证照本身没有到期",
-		"This annotated copy has expired; the credential itself has not.",
-	)
+	CodeEnded = presentationExpired.addFinding("code-ended", StepDates, "亮证码已过期，请刷新后再出示；证照本身可能仍然有效",
+		"This presentation code has expired; the credential itself may still be valid. Ask the holder to refresh the code.")
+	CopyEnded = presentationExpired.addFinding("copy-ended", StepDates, "这份加注件已过有效期；证照本身没有到期",
+		"This annotated copy has expired; the credential itself has not.")
 
-	TimeZoneUnclear = defineCode(
-		"time-zone-unclear",
-		Unknown,
-		"签章时间晚于查询时间或超出证书、印章有效期，但相差不超过 8 小时，可能是时区标注有误",
+	TimeZoneUnclear = defineCode("time-zone-unclear", Unknown, "签章时间晚于查询时间或超出证书、印章有效期，但相差不超过 8 小时，可能是时区标注有误",
 		"The signing time is after the requested time, or outside the validity period of a certificate or seal, by no more than eight hours. The time zone may have been recorded incorrectly.",
-		adviceRetryLater,
-	).addDefaultFinding(StepDates)
+		adviceRetryLater).addDefaultFinding(StepDates)
 
 	ExpiryNotStated = defineCode(
 		"expiry-not-stated",

@@ -12,24 +12,12 @@ var (
 			"Scan this code on its own on the online check page, signed in for your office, and state the purpose. Do not open, photograph or forward the code: anyone who has it can impersonate the holder.",
 		},
 	)
-	CodeNeedsHome = codeNeedsHome.addFinding(
-		"code-needs-home",
-		StepStatus,
-		"这是省份或部委自行发放的码，须联网向发码方核验",
-		"This is a province's or ministry's own code. It must be checked online with the body that issued it.",
-	)
-	CodeMayNeedHome = codeNeedsHome.addFinding(
-		"code-may-need-home",
-		StepStatus,
-		"如果这是某省自行发放的码，则只能通过节点向该省核验",
-		"If this is a province's own code, only that province can check it, and the request must go through a node.",
-	)
-	CodeNeedsPurpose = codeNeedsHome.addFinding(
-		"code-needs-purpose",
-		StepStatus,
-		"未填写用途（办理事项），此码未发往发证省",
-		"No purpose was stated, so the code was not sent to its home province.",
-	)
+	CodeNeedsHome = codeNeedsHome.addFinding("code-needs-home", StepStatus, "这是省份或部委自行发放的码，须联网向发码方核验",
+		"This is a province's or ministry's own code. It must be checked online with the body that issued it.")
+	CodeMayNeedHome = codeNeedsHome.addFinding("code-may-need-home", StepStatus, "如果这是某省自行发放的码，则只能通过节点向该省核验",
+		"If this is a province's own code, only that province can check it, and the request must go through a node.")
+	CodeNeedsPurpose = codeNeedsHome.addFinding("code-needs-purpose", StepStatus, "未填写用途（办理事项），此码未发往发证省",
+		"No purpose was stated, so the code was not sent to its home province.")
 
 	CodeAmbiguous = defineCode(
 		"code-ambiguous",
@@ -96,12 +84,8 @@ var (
 			"Ask the holder to refresh the code in their own app, then scan it again. If that also fails, check with the issuing authority.",
 		},
 	)
-	CodeUnknown = codeNeedsRefresh.addFinding(
-		"code-unknown",
-		StepStatus,
-		"发证省查不到此码",
-		"The home province has no record of this code.",
-	)
+	CodeUnknown = codeNeedsRefresh.addFinding("code-unknown", StepStatus, "发证省查不到此码",
+		"The home province has no record of this code.")
 	CodeUsed = codeNeedsRefresh.addFinding("code-used", StepStatus, "此码已经用过", "This code has already been used.")
 
 	HomeUnavailable = defineCode(
@@ -159,11 +143,7 @@ var (
 		},
 	).addDefaultFinding(StepStatus)
 
-	HomeConfirmed = defineCode(
-		"home-confirmed",
-		Passed,
-		"本结论的依据是发证省的在线答复，而非签名",
+	HomeConfirmed = defineCode("home-confirmed", Passed, "本结论的依据是发证省的在线答复，而非签名",
 		"This result is based on an online response from the home province, not on a signature.",
-		adviceNoAction,
-	).addDefaultFinding(StepStatus)
+		adviceNoAction).addDefaultFinding(StepStatus)
 )

@@ -2,44 +2,22 @@ package verdict
 
 // The codes of step 8, status.
 var (
-	CredentialRevoked = defineCode(
-		"credential-revoked",
-		Failed,
-		"证照已被吊销",
-		"The credential has been revoked.",
-		adviceDoNotAccept,
-	).addDefaultFinding(StepStatus)
+	CredentialRevoked = defineCode("credential-revoked", Failed, "证照已被吊销", "The credential has been revoked.",
+		adviceDoNotAccept).addDefaultFinding(StepStatus)
 
 	CredentialSuspended = defineCode("credential-suspended", Failed, "证照已被暂扣", "The credential is suspended.", Advice{
 		"目前不予接受。请持证人联系签发机关；恢复之后可以再次核验。",
 		"Do not accept the credential for now. Refer the holder to the issuing authority. You can check the credential again once the suspension has been lifted.",
 	}).addDefaultFinding(StepStatus)
 
-	credentialTerminated = defineCode(
-		"credential-terminated",
-		Failed,
-		"证照已注销、被撤销或已失效",
-		"The credential has been cancelled or rescinded, or has lapsed.",
-		adviceDoNotAccept,
-	)
-	CredentialCancelled = credentialTerminated.addFinding(
-		"credential-cancelled",
-		StepStatus,
-		"证照已注销",
-		"The credential has been cancelled.",
-	)
-	CredentialRescinded = credentialTerminated.addFinding(
-		"credential-rescinded",
-		StepStatus,
-		"证照已被撤销",
-		"The credential has been rescinded.",
-	)
-	CredentialLapsed = credentialTerminated.addFinding(
-		"credential-lapsed",
-		StepStatus,
-		"证照已失效",
-		"The credential has lapsed.",
-	)
+	credentialTerminated = defineCode("credential-terminated", Failed, "证照已注销、被撤销或已失效",
+		"The credential has been cancelled or rescinded, or has lapsed.", adviceDoNotAccept)
+	CredentialCancelled = credentialTerminated.addFinding("credential-cancelled", StepStatus, "证照已注销",
+		"The credential has been cancelled.")
+	CredentialRescinded = credentialTerminated.addFinding("credential-rescinded", StepStatus, "证照已被撤销",
+		"The credential has been rescinded.")
+	CredentialLapsed = credentialTerminated.addFinding("credential-lapsed", StepStatus, "证照已失效",
+		"The credential has lapsed.")
 
 	credentialSuperseded = defineCode(
 		"credential-superseded",
@@ -51,12 +29,8 @@ var (
 			"Ask the holder for the new credential that replaces this one.",
 		},
 	)
-	CredentialSuperseded = credentialSuperseded.addFinding(
-		"credential-superseded",
-		StepStatus,
-		"证照已变更或延续，由新证照取代",
-		"The credential has been replaced by a newer one.",
-	)
+	CredentialSuperseded = credentialSuperseded.addFinding("credential-superseded", StepStatus, "证照已变更或延续，由新证照取代",
+		"The credential has been replaced by a newer one.")
 
 	CredentialNotActive = defineCode(
 		"credential-not-active",
@@ -69,67 +43,27 @@ var (
 		},
 	).addDefaultFinding(StepStatus)
 
-	statusUnknown = defineCode(
-		"status-unknown",
-		Unknown,
-		"无法确定证照的状态",
-		"The credential's status cannot be determined.",
-		adviceAskIssuer,
-	)
-	CredentialStatusOther = statusUnknown.addFinding(
-		"credential-status-other",
-		StepStatus,
-		"证照状态登记为“其他”，无法判断是否有效",
-		"The credential's status is recorded as other, so its validity cannot be determined.",
-	)
-	StatusInDoubt = statusUnknown.addFinding(
-		"status-in-doubt",
-		StepStatus,
-		"该证照或其证书曾有暂扣、吊销等记录，该记录已作废，签发机关尚未重新声明状态",
-		"An adverse status was once recorded for the credential or its certificate. That record is no longer trusted, and the issuing authority has not yet reconfirmed the status.",
-	)
-	VersionNotStated = statusUnknown.addFinding(
-		"version-not-stated",
-		StepStatus,
-		"该证照的旧版本已被暂扣、吊销或撤销，签发机关尚未声明本版本的状态",
-		"An earlier version of the credential is suspended, revoked or rescinded, and the issuing authority has not yet stated the status of this version.",
-	)
-	StatusNotCovered = statusUnknown.addFinding(
-		"status-not-covered",
-		StepStatus,
-		"所查询的时间不在状态日志的记录范围内",
-		"The status log does not cover the requested time.",
-	)
-	LicenceNotListed = statusUnknown.addFinding(
-		"licence-not-listed",
-		StepStatus,
+	statusUnknown = defineCode("status-unknown", Unknown, "无法确定证照的状态", "The credential's status cannot be determined.",
+		adviceAskIssuer)
+	CredentialStatusOther = statusUnknown.addFinding("credential-status-other", StepStatus, "证照状态登记为“其他”，无法判断是否有效",
+		"The credential's status is recorded as other, so its validity cannot be determined.")
+	StatusInDoubt = statusUnknown.addFinding("status-in-doubt", StepStatus, "该证照或其证书曾有暂扣、吊销等记录，该记录已作废，签发机关尚未重新声明状态",
+		"An adverse status was once recorded for the credential or its certificate. That record is no longer trusted, and the issuing authority has not yet reconfirmed the status.")
+	VersionNotStated = statusUnknown.addFinding("version-not-stated", StepStatus, "该证照的旧版本已被暂扣、吊销或撤销，签发机关尚未声明本版本的状态",
+		"An earlier version of the credential is suspended, revoked or rescinded, and the issuing authority has not yet stated the status of this version.")
+	StatusNotCovered = statusUnknown.addFinding("status-not-covered", StepStatus, "所查询的时间不在状态日志的记录范围内",
+		"The status log does not cover the requested time.")
+	LicenceNotListed = statusUnknown.addFinding("licence-not-listed", StepStatus,
 		"签发机关实行全量登记，但尚未登记本证照；本证照可能刚刚签发，也可能已经失效",
-		"The issuing authority lists all its licences, but has not listed this one. The licence may simply be new, or it may no longer be in force.",
-	)
-	StatusSubjectMissing = statusUnknown.addFinding(
-		"status-subject-missing",
-		StepStatus,
-		"证照缺少用于查询状态的标识",
-		"The credential has no handle or identifier for looking up its status.",
-	)
-	HandleMismatch = statusUnknown.addFinding(
-		"handle-mismatch",
-		StepStatus,
-		"证照的状态编号与其证照标识不符",
-		"The credential's status handle does not match its identifier.",
-	)
-	ProvinceSuspendedLater = statusUnknown.addFinding(
-		"province-suspended-later",
-		StepStatus,
-		"该省份或地区现已暂停：签名无误，证照状态不明",
-		"The province is currently suspended. The signature is correct, but the credential's status is unknown.",
-	)
-	ProvinceWithdrawnLater = statusUnknown.addFinding(
-		"province-withdrawn-later",
-		StepStatus,
-		"该省份或地区已退出：签名无误，证照状态不明",
-		"The province has left the federation. The signature is correct, but the credential's status is unknown.",
-	)
+		"The issuing authority lists all its licences, but has not listed this one. The licence may simply be new, or it may no longer be in force.")
+	StatusSubjectMissing = statusUnknown.addFinding("status-subject-missing", StepStatus, "证照缺少用于查询状态的标识",
+		"The credential has no handle or identifier for looking up its status.")
+	HandleMismatch = statusUnknown.addFinding("handle-mismatch", StepStatus, "证照的状态编号与其证照标识不符",
+		"The credential's status handle does not match its identifier.")
+	ProvinceSuspendedLater = statusUnknown.addFinding("province-suspended-later", StepStatus, "该省份或地区现已暂停：签名无误，证照状态不明",
+		"The province is currently suspended. The signature is correct, but the credential's status is unknown.")
+	ProvinceWithdrawnLater = statusUnknown.addFinding("province-withdrawn-later", StepStatus, "该省份或地区已退出：签名无误，证照状态不明",
+		"The province has left the federation. The signature is correct, but the credential's status is unknown.")
 
 	statusNotReported = defineCode(
 		"status-not-reported",
@@ -141,24 +75,13 @@ var (
 			"The problem lies with the issuing authority's reporting, not with the credential, so do not turn the holder away because of it. Check with the issuing authority, or try again later.",
 		},
 	)
-	HeartbeatOverdue = statusNotReported.addFinding(
-		"heartbeat-overdue",
-		StepStatus,
-		"签发机关心跳超时，证照现状不明",
-		"The issuing authority's heartbeat is overdue, so the credential's current status is unknown.",
-	)
-	AuthorityNotLoaded = statusNotReported.addFinding(
-		"authority-not-loaded",
-		StepStatus,
-		"签发机关的证照状态尚未全部载入",
-		"The issuing authority has not finished loading the statuses of its credentials.",
-	)
-	IdentifierNotLinked = statusNotReported.addFinding(
-		"identifier-not-linked",
-		StepStatus,
+	HeartbeatOverdue = statusNotReported.addFinding("heartbeat-overdue", StepStatus, "签发机关心跳超时，证照现状不明",
+		"The issuing authority's heartbeat is overdue, so the credential's current status is unknown.")
+	AuthorityNotLoaded = statusNotReported.addFinding("authority-not-loaded", StepStatus, "签发机关的证照状态尚未全部载入",
+		"The issuing authority has not finished loading the statuses of its credentials.")
+	IdentifierNotLinked = statusNotReported.addFinding("identifier-not-linked", StepStatus,
 		"证照库只返回了本省的证照号码，无法按证照标识查询状态",
-		"The licence store returned only a provincial licence number, so any status recorded under the national identifier could not be looked up.",
-	)
+		"The licence store returned only a provincial licence number, so any status recorded under the national identifier could not be looked up.")
 
 	FileStatusNotStated = defineCode(
 		"file-status-not-stated",
@@ -182,25 +105,12 @@ var (
 		},
 	).addDefaultFinding(StepStatus)
 
-	crlUnavailable = defineCode(
-		"crl-unavailable",
-		Unknown,
-		"尚未取得 CA 的证书吊销列表，或该列表已超过宽限期",
-		"The CA's revocation list is missing or past its grace period.",
-		adviceRetryLater,
-	)
-	CRLNotLoaded = crlUnavailable.addFinding(
-		"crl-not-loaded",
-		StepStatus,
-		"发证省尚未取得 CA 的证书吊销列表，与持证人无关",
-		"The issuing province has not yet obtained the CA's revocation list. This is not the holder's fault.",
-	)
-	CRLPastGrace = crlUnavailable.addFinding(
-		"crl-past-grace",
-		StepStatus,
-		"CA 的证书吊销列表已超过宽限期，证书现状不明",
-		"The CA's latest revocation list is past its grace period, so the certificate's current status is unknown.",
-	)
+	crlUnavailable = defineCode("crl-unavailable", Unknown, "尚未取得 CA 的证书吊销列表，或该列表已超过宽限期",
+		"The CA's revocation list is missing or past its grace period.", adviceRetryLater)
+	CRLNotLoaded = crlUnavailable.addFinding("crl-not-loaded", StepStatus, "发证省尚未取得 CA 的证书吊销列表，与持证人无关",
+		"The issuing province has not yet obtained the CA's revocation list. This is not the holder's fault.")
+	CRLPastGrace = crlUnavailable.addFinding("crl-past-grace", StepStatus, "CA 的证书吊销列表已超过宽限期，证书现状不明",
+		"The CA's latest revocation list is past its grace period, so the certificate's current status is unknown.")
 
 	ValidAtInFuture = defineCode(
 		"valid-at-in-future",
@@ -224,18 +134,10 @@ var (
 			"Check the name, number, credential type and province that you entered, and ask the holder to present their own credential of that type. This does not mean that the credential is forged.",
 		},
 	)
-	RequirementNotMet = requirementNotMet.addFinding(
-		"requirement-not-met",
-		StepStatus,
-		"证照的持证人、类型或发证省与所要求的不符",
-		"The credential's holder, type or issuing province does not match the request.",
-	)
-	CodeOfAnother = requirementNotMet.addFinding(
-		"code-of-another",
-		StepStatus,
-		"此码无法证实所查询的持证人或证照",
-		"The code does not confirm the holder or credential that you specified.",
-	)
+	RequirementNotMet = requirementNotMet.addFinding("requirement-not-met", StepStatus, "证照的持证人、类型或发证省与所要求的不符",
+		"The credential's holder, type or issuing province does not match the request.")
+	CodeOfAnother = requirementNotMet.addFinding("code-of-another", StepStatus, "此码无法证实所查询的持证人或证照",
+		"The code does not confirm the holder or credential that you specified.")
 
 	RequirementNotChecked = defineCode(
 		"requirement-not-checked",

@@ -13,18 +13,9 @@ var (
 			"Scan the code again, or resend it in full; do not copy it by hand. If it still cannot be read, ask the holder to refresh the code or to show the electronically sealed file.",
 		},
 	)
-	BadBase45 = scanIncomplete.addFinding(
-		"bad-base45",
-		StepStructure,
-		"Base45 编码错误",
-		"The text is not valid Base45.",
-	)
-	BadCompression = scanIncomplete.addFinding(
-		"bad-compression",
-		StepStructure,
-		"压缩数据错误",
-		"The compressed data is corrupt.",
-	)
+	BadBase45      = scanIncomplete.addFinding("bad-base45", StepStructure, "Base45 编码错误", "The text is not valid Base45.")
+	BadCompression = scanIncomplete.addFinding("bad-compression", StepStructure, "压缩数据错误",
+		"The compressed data is corrupt.")
 
 	unreadableInput = defineCode(
 		"unreadable",
@@ -36,36 +27,15 @@ var (
 			"Trying the same input again will not help. Ask the holder to refresh the code, or to send the complete original file without repacking or encrypting it. If it still cannot be read, check with the issuing authority.",
 		},
 	)
-	BadCOSE = unreadableInput.addFinding(
-		"bad-cose",
-		StepStructure,
-		"签名结构不符合格式",
-		"The signature structure is malformed.",
-	)
-	BadClaims = unreadableInput.addFinding(
-		"bad-claims",
-		StepStructure,
-		"证照的签名内容不符合格式",
-		"The signed claims are malformed.",
-	)
-	Malformed = unreadableInput.addFinding(
-		"malformed",
-		StepStructure,
-		"内容不符合格式",
-		"The content is malformed.",
-	)
-	FormNotAccepted = unreadableInput.addFinding(
-		"form-not-accepted",
-		StepStructure,
-		"不支持文件所用的形式；这不等于文件损坏或伪造",
-		"The file is in a form that is not accepted. This does not mean that it is damaged or forged.",
-	)
-	FileEncrypted = unreadableInput.addFinding(
-		"file-encrypted",
-		StepStructure,
-		"文件已加密，未能从中读到签名",
-		"The file is encrypted, and no signature can be read from it.",
-	)
+	BadCOSE = unreadableInput.addFinding("bad-cose", StepStructure, "签名结构不符合格式",
+		"The signature structure is malformed.")
+	BadClaims = unreadableInput.addFinding("bad-claims", StepStructure, "证照的签名内容不符合格式",
+		"The signed claims are malformed.")
+	Malformed       = unreadableInput.addFinding("malformed", StepStructure, "内容不符合格式", "The content is malformed.")
+	FormNotAccepted = unreadableInput.addFinding("form-not-accepted", StepStructure, "不支持文件所用的形式；这不等于文件损坏或伪造",
+		"The file is in a form that is not accepted. This does not mean that it is damaged or forged.")
+	FileEncrypted = unreadableInput.addFinding("file-encrypted", StepStructure, "文件已加密，未能从中读到签名",
+		"The file is encrypted, and no signature can be read from it.")
 
 	notACredential = defineCode(
 		"not-a-credential",
@@ -77,30 +47,14 @@ var (
 			"Ask the holder for the credential's own QR code, or for the original file with its electronic seal. If this is an archive or an e-mail, extract the credential file and check it separately. If the document is never sealed, check it on its issuer's official website.",
 		},
 	)
-	NotACredential = notACredential.addFinding(
-		"not-a-credential",
-		StepStructure,
-		"不是可核验的证照文件、证照码或其图片",
-		"This is not an OFD or PDF file, the text of a code, or an image of a code.",
-	)
-	OnlyANumber = notACredential.addFinding(
-		"only-a-number",
-		StepStructure,
-		"仅凭号码无法核验；请提供证照的二维码，或带电子签章的 OFD、PDF 文件",
-		"A number alone cannot be verified. Provide the credential's QR code, or its sealed OFD or PDF file.",
-	)
-	NotAQRPayload = notACredential.addFinding(
-		"not-a-qr-payload",
-		StepStructure,
-		"不是证照码的内容",
-		"This is not the text of a credential code.",
-	)
-	WrongPrefix = notACredential.addFinding(
-		"wrong-prefix",
-		StepStructure,
-		"编码前缀不受支持",
-		"The code's prefix indicates an unsupported format.",
-	)
+	NotACredential = notACredential.addFinding("not-a-credential", StepStructure, "不是可核验的证照文件、证照码或其图片",
+		"This is not an OFD or PDF file, the text of a code, or an image of a code.")
+	OnlyANumber = notACredential.addFinding("only-a-number", StepStructure, "仅凭号码无法核验；请提供证照的二维码，或带电子签章的 OFD、PDF 文件",
+		"A number alone cannot be verified. Provide the credential's QR code, or its sealed OFD or PDF file.")
+	NotAQRPayload = notACredential.addFinding("not-a-qr-payload", StepStructure, "不是证照码的内容",
+		"This is not the text of a credential code.")
+	WrongPrefix = notACredential.addFinding("wrong-prefix", StepStructure, "编码前缀不受支持",
+		"The code's prefix indicates an unsupported format.")
 
 	// The advice is the only place that names websites. An address in a document is never shown,
 	// because a forger chooses it.
@@ -114,18 +68,10 @@ var (
 			"Do not accept or refuse the document on this result alone: some issuers do not sign, as with fully digital tax invoices, score reports and social-insurance proofs. Check it on the issuer's official website: inv-veri.chinatax.gov.cn for invoices, or www.neea.edu.cn for CET scores. Type the address yourself, and do not follow a link or QR code in the document. If this issuer normally seals its documents, ask for the file as it was downloaded.",
 		},
 	)
-	Unsigned = unsigned.addFinding(
-		"unsigned",
-		StepStructure,
-		"文件没有签名或电子签章，本系统无法确认其真伪",
-		"The file has no signature and no electronic seal, so it cannot be confirmed here.",
-	)
-	InvoiceCode = unsigned.addFinding(
-		"invoice-code",
-		StepStructure,
-		"内容符合发票二维码的格式；这种码不带签名，本系统无法确认发票真伪",
-		"This has the form of a tax invoice's QR code. Such a code has no signature, so the invoice cannot be confirmed here.",
-	)
+	Unsigned = unsigned.addFinding("unsigned", StepStructure, "文件没有签名或电子签章，本系统无法确认其真伪",
+		"The file has no signature and no electronic seal, so it cannot be confirmed here.")
+	InvoiceCode = unsigned.addFinding("invoice-code", StepStructure, "内容符合发票二维码的格式；这种码不带签名，本系统无法确认发票真伪",
+		"This has the form of a tax invoice's QR code. Such a code has no signature, so the invoice cannot be confirmed here.")
 
 	IsAReceipt = defineCode("is-a-receipt", Unread, "这是回执，不是证照", "This is a receipt, not a credential.", Advice{
 		"回执不能代替证照，请持证人出示证照本身。如需查验回执真伪，请在联网的核验页单独提交回执。",
@@ -158,18 +104,10 @@ var (
 			"Present only one credential or QR code at a time.",
 		},
 	)
-	SeveralCredentials = severalCredentials.addFinding(
-		"several-credentials",
-		StepStructure,
-		"内容中有多份证照",
-		"The input contains more than one credential.",
-	)
-	SeveralCodes = severalCredentials.addFinding(
-		"several-codes",
-		StepStructure,
-		"图片中有多个二维码",
-		"The image shows more than one QR code.",
-	)
+	SeveralCredentials = severalCredentials.addFinding("several-credentials", StepStructure, "内容中有多份证照",
+		"The input contains more than one credential.")
+	SeveralCodes = severalCredentials.addFinding("several-codes", StepStructure, "图片中有多个二维码",
+		"The image shows more than one QR code.")
 
 	TooLarge = defineCode(
 		"too-large",
@@ -215,18 +153,10 @@ var (
 			"Try again, or ask the holder for the credential's code or another copy of the file. If that does not help, contact the operator of this node.",
 		},
 	)
-	TooCostly = verificationAborted.addFinding(
-		"too-costly",
-		StepStructure,
-		"核验所需计算量过大或时间过长，未能完成",
-		"Verification could not be completed because it needed too much processing or took too long.",
-	)
-	ReadingFailed = verificationAborted.addFinding(
-		"reading-failed",
-		StepStructure,
-		"读取未能完成",
-		"Reading could not be completed.",
-	)
+	TooCostly = verificationAborted.addFinding("too-costly", StepStructure, "核验所需计算量过大或时间过长，未能完成",
+		"Verification could not be completed because it needed too much processing or took too long.")
+	ReadingFailed = verificationAborted.addFinding("reading-failed", StepStructure, "读取未能完成",
+		"Reading could not be completed.")
 
 	PartJudged = defineCode(
 		"part-judged",

@@ -187,13 +187,8 @@ func (j *judgement) judgeValidityPeriod(v *Verdict, use *keyUse, cert *certs.Cer
 
 	v.reportOnce(
 		finding,
-		fmt.Sprintf(
-			"certificate %d of the path is valid from %s to %s, but was used at %s",
-			pathIndex+1,
-			cert.NotBefore,
-			cert.NotAfter,
-			use.signedAt,
-		),
+		fmt.Sprintf("certificate %d of the path is valid from %s to %s, but was used at %s",
+			pathIndex+1, cert.NotBefore, cert.NotAfter, use.signedAt),
 	)
 }
 
@@ -332,14 +327,8 @@ func (j *judgement) judgeOtherListingsOfKey(v *Verdict, use *keyUse, key registr
 		if !isSigningCertificate {
 			for entries, state := range j.certificateStates(v, use, cert.Certificate) {
 				if suggestsCompromise(state.Status) {
-					j.judgeStatusAtSigning(
-						v,
-						&use.signingContext,
-						&sameKeyFindings,
-						"another certificate of the key",
-						entries,
-						state,
-					)
+					j.judgeStatusAtSigning(v, &use.signingContext, &sameKeyFindings, "another certificate of the key",
+						entries, state)
 				}
 			}
 		}
@@ -421,11 +410,8 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, pathIndex int) {
 
 		v.report(
 			finding,
-			fmt.Sprintf(
-				"certificate %d of the path: the latest CRL from its CA was valid until %s",
-				pathIndex+1,
-				latestCRL.Expires,
-			),
+			fmt.Sprintf("certificate %d of the path: the latest CRL from its CA was valid until %s",
+				pathIndex+1, latestCRL.Expires),
 		)
 	default:
 		if isMissingDelta, err := use.log.IsMissingDeltaCRL(cert, latestCRL, neededAt); err != nil {
@@ -433,11 +419,8 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, pathIndex int) {
 		} else if isMissingDelta {
 			v.reportOnce(
 				CRLNotChecked,
-				fmt.Sprintf(
-					"certificate %d of the path: a delta CRL or an additional distribution point is not fetched, so revocations since %s may be missing",
-					pathIndex+1,
-					latestCRL.Effective,
-				),
+				fmt.Sprintf("certificate %d of the path: a delta CRL or an additional distribution point is not fetched, so revocations since %s may be missing",
+					pathIndex+1, latestCRL.Effective),
 			)
 		}
 	}

@@ -259,23 +259,13 @@ var keyRows = func() []row {
 		},
 			verdict.Invalid, codes{verdict.KeyCompromised}},
 		{"the same above a certificate that is listed itself", func(w *world) {
-			w.police().Certificate = certify(
-				"police",
-				keys().policeKey,
-				keys().ca,
-				keys().caKey,
-				func(t *certs.Template) { t.OrganizationCode = "" },
-			).Raw
+			w.police().Certificate = certify("police",
+				keys().policeKey, keys().ca, keys().caKey, func(t *certs.Template) { t.OrganizationCode = "" }).Raw
 			stolen(w.anchor(shanghai, "ca"))
 		}, verdict.Valid, nil},
 		{"the same, and the CA's entry names its subject", func(w *world) {
-			w.police().Certificate = certify(
-				"police",
-				keys().policeKey,
-				keys().ca,
-				keys().caKey,
-				func(*certs.Template) {},
-			).Raw
+			w.police().Certificate = certify("police",
+				keys().policeKey, keys().ca, keys().caKey, func(*certs.Template) {}).Raw
 			stolen(w.anchor(shanghai, "ca"))
 		}, verdict.Invalid, codes{verdict.KeyCompromised}},
 		{"stolen in one province, granted in another", func(w *world) {
@@ -407,20 +397,10 @@ var keyRows = func() []row {
 		sealRow("sealed within that error of the seal's end", verdict.Indeterminate, unclear, func(w *world) {
 			w.sealed(func(x *sealing) { x.seal.NotAfter = issued - zone })
 		}),
-		sealRow(
-			"within that error of the certificate's end",
-			verdict.Indeterminate,
-			unclear,
-			sealedPlainly,
-			policeUntil(issued-zone),
-		),
-		sealRow(
-			"further beyond the certificate's end",
-			verdict.Invalid,
-			codes{verdict.CertificateNotInForce},
-			sealedPlainly,
-			policeUntil(issued-zone-1),
-		),
+		sealRow("within that error of the certificate's end",
+			verdict.Indeterminate, unclear, sealedPlainly, policeUntil(issued-zone)),
+		sealRow("further beyond the certificate's end",
+			verdict.Invalid, codes{verdict.CertificateNotInForce}, sealedPlainly, policeUntil(issued-zone-1)),
 	}
 }()
 

@@ -82,9 +82,7 @@ func judgeSignatures(
 		return true
 	})
 
-	lastVerdict.mergeProblems(
-		rejudgeForRange(lastRevision, *cred, firstVerdict).Reasons,
-		"the first signature: %s",
+	lastVerdict.mergeProblems(rejudgeForRange(lastRevision, *cred, firstVerdict).Reasons, "the first signature: %s",
 		uncoveredContentFindings...)
 	if ignoredCount > 0 {
 		detail := fmt.Sprintf("%d of %d later signatures", ignoredCount, len(cred.LaterSigners))

@@ -313,10 +313,8 @@ func TestLaterSignerTakesNothingOver(t *testing.T) {
 		}, verdict.Indeterminate},
 		"its tool changes the entry file": {func(x *sealing, later ofdtest.SignOptions) {
 			x.after = func(f ofdtest.Files) ofdtest.Files {
-				return f.WithFile(
-					"OFD.xml",
-					[]byte(strings.Replace(string(f.Data("OFD.xml")), "DocID>1", "DocID>2", 1)),
-				).Sign(t, later)
+				return f.WithFile("OFD.xml",
+					[]byte(strings.Replace(string(f.Data("OFD.xml")), "DocID>1", "DocID>2", 1))).Sign(t, later)
 			}
 		}, verdict.Indeterminate},
 	} {

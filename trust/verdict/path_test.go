@@ -48,25 +48,12 @@ func purposeRow(name string, want verdict.Result, reasons codes, purposes ...str
 }
 
 var pathRows = []row{
-	purposeRow(
-		"certificate of a web server",
-		verdict.Indeterminate,
-		codes{verdict.CertificateMayNotSign},
-		"1.3.6.1.5.5.7.3.1",
-		"1.3.6.1.5.5.7.3.2",
-	),
-	purposeRow(
-		"certificate for OCSP",
-		verdict.Indeterminate,
-		codes{verdict.CertificateMayNotSign},
-		"1.3.6.1.5.5.7.3.9",
-	),
-	purposeRow(
-		"certificate for timestamps",
-		verdict.Indeterminate,
-		codes{verdict.CertificateMayNotSign},
-		certs.Timestamping,
-	),
+	purposeRow("certificate of a web server", verdict.Indeterminate, codes{verdict.CertificateMayNotSign},
+		"1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"),
+	purposeRow("certificate for OCSP", verdict.Indeterminate, codes{verdict.CertificateMayNotSign},
+		"1.3.6.1.5.5.7.3.9"),
+	purposeRow("certificate for timestamps",
+		verdict.Indeterminate, codes{verdict.CertificateMayNotSign}, certs.Timestamping),
 	purposeRow("certificate for mail and logging in", verdict.Valid, nil, "1.3.6.1.5.5.7.3.2", "1.3.6.1.5.5.7.3.4"),
 
 	{"a carried CA more than the national root allows", func(w *world) {

@@ -85,10 +85,8 @@ func TestPDFTools(t *testing.T) {
 
 	tier.RequireTool(t, "javac")
 	dir := workshop(t.TempDir())
-	dir.run(
-		t, "java", "-cp", strings.Join(jars, ":"), must(filepath.Abs("testdata/SignPDF.java")),
-		fmt.Sprint(int64(issued)),
-	)
+	dir.run(t, "java", "-cp",
+		strings.Join(jars, ":"), must(filepath.Abs("testdata/SignPDF.java")), fmt.Sprint(int64(issued)))
 	dir.write(t, "update.js", []byte(updateScript))
 
 	for _, algorithm := range []string{"SM2", "RSA"} {

@@ -85,10 +85,8 @@ func judgeRecognizedCode(view *registry.View, err error, input Input) *Verdict {
 	v.Basis = ""
 	v.Evidence.NationalList = view.National.Sequence
 	if recognition.IsConcatenated {
-		v.report(
-			SeveralCredentials,
-			"two scans were joined together, or keyboard input altered the scan; clear the field and scan once",
-		)
+		v.report(SeveralCredentials,
+			"two scans were joined together, or keyboard input altered the scan; clear the field and scan once")
 		return v.conclude()
 	}
 

@@ -299,14 +299,9 @@ func TestRecognition(t *testing.T) {
 				t.Errorf("sent as %+v, which does not fit %s", sent.Home.Pattern, r.code)
 			}
 
-			shown := fmt.Sprintf(
-				"%s %s %v %+v %#v",
-				must(json.Marshal(v)),
-				must(json.Marshal([]any{receipt.New(zhejiang, "1", v), sent})),
-				sent,
-				sent.Home,
-				sent,
-			)
+			shown := fmt.Sprintf("%s %s %v %+v %#v",
+				must(json.Marshal(v)), must(json.Marshal([]any{receipt.New(zhejiang, "1", v), sent})), sent, sent.Home,
+				sent)
 			if r.sentTo == "" {
 				shown = string(must(json.Marshal(v)))
 			}

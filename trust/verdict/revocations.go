@@ -110,11 +110,8 @@ func otherAuthoritiesWithEvents(use *keyUse, cert registry.ListedCertificate) (a
 		return nil
 	}
 
-	entries, err := use.log.Events(
-		"",
-		statuslog.KindCertificate,
-		statuslog.CertificateSubject(cert.Issuer(), cert.SerialDER),
-	)
+	entries, err := use.log.Events("",
+		statuslog.KindCertificate, statuslog.CertificateSubject(cert.Issuer(), cert.SerialDER))
 	if err != nil {
 		authorities = slices.Clone(cert.Authorities) // any of them may have events
 	}

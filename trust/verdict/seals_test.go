@@ -199,10 +199,8 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 	}
 
 	base := ofdtest.Document().WithFile(side, metadata("20270101"))
-	twoRoots := base.WithFile(
-		"Doc_0/Old.bin",
-		slices.Concat([]byte(`<?xml version="1.0"?> <!-- a > b -->`), base.Data(document)),
-	)
+	twoRoots := base.WithFile("Doc_0/Old.bin",
+		slices.Concat([]byte(`<?xml version="1.0"?> <!-- a > b -->`), base.Data(document)))
 	rootAt := func(name string) func(ofdtest.Files) ofdtest.Files {
 		return func(f ofdtest.Files) ofdtest.Files {
 			return f.WithFile("OFD.xml", bytes.Replace(f.Data("OFD.xml"), []byte(document), []byte(name), 1))

@@ -202,15 +202,11 @@ func FuzzJudge(f *testing.F) {
 	w.carry(keys().leaf)
 	view := w.view()
 	good := *w.c
-	f.Add(
-		"310000", "ca", good.Type, police, good.KID, int64(issued), int64(now), good.Chain[0], good.Message,
-		good.Signature, int64(now),
-	)
+	f.Add("310000", "ca",
+		good.Type, police, good.KID, int64(issued), int64(now), good.Chain[0], good.Message, good.Signature, int64(now))
 	f.Add("", "", "", "", []byte{}, int64(0), int64(0), []byte{}, good.Message, good.Signature, int64(0))
-	f.Add(
-		"330000", "harbour", health, "x", []byte("12345678"), int64(-1), int64(1)<<62, good.Chain[0][:40],
-		[]byte{}, []byte{}, int64(-1)<<62,
-	)
+	f.Add("330000", "harbour", health, "x",
+		[]byte("12345678"), int64(-1), int64(1)<<62, good.Chain[0][:40], []byte{}, []byte{}, int64(-1)<<62)
 	f.Fuzz(
 		func(
 			t *testing.T,

@@ -80,10 +80,8 @@ func samples() (all []sample) {
 	add(
 		"audit",
 		"audit/310000/a",
-		envelope(
-			"application/vnd.hutong.audit-signature+json",
-			`{"log":"310000/a","number":1,"chain":"`+strings.Repeat("1", 64)+`"}`,
-		),
+		envelope("application/vnd.hutong.audit-signature+json",
+			`{"log":"310000/a","number":1,"chain":"`+strings.Repeat("1", 64)+`"}`),
 	)
 	add("login", "", must(key.Sign([]byte("\"@method\": GET\n\"@signature-params\": (\"@method\")"))))
 

@@ -26,22 +26,14 @@ const apiTimeout = 2 * time.Minute // for all requests together, unless a downlo
 // their names.
 func (c *collector) checkLogin() {
 	apiCfg := c.cfg.API
-	c.newCheck("login/shown", "已登记的人员用证书登录成功", "").recordManual(
-		"请持证人演示 hutong status members --login FILE，并出示私钥的保管方式",
-	)
+	c.newCheck("login/shown", "已登记的人员用证书登录成功", "").recordManual("请持证人演示 hutong status members --login FILE，并出示私钥的保管方式")
 	if apiCfg.OIDC != nil {
-		c.newCheck(
-			"login/oidc",
-			"没有使用其他算法的登录途径",
-			"从 settings.yaml 删除 api.oidc，再运行 hutong province publish",
-		).recordSetting(false, "已设置 api.oidc，其通道和令牌不使用 SM2")
+		c.newCheck("login/oidc", "没有使用其他算法的登录途径",
+			"从 settings.yaml 删除 api.oidc，再运行 hutong province publish").recordSetting(false, "已设置 api.oidc，其通道和令牌不使用 SM2")
 	}
 
-	check := c.newCheck(
-		"login/certificates-only",
-		"人员只能用 SM2 证书登录",
-		"运行 hutong province access add --certificate，在 settings.yaml 中设置 api.machineTokensOnly: true，再运行 hutong province publish",
-	)
+	check := c.newCheck("login/certificates-only", "人员只能用 SM2 证书登录",
+		"运行 hutong province access add --certificate，在 settings.yaml 中设置 api.machineTokensOnly: true，再运行 hutong province publish")
 	principals := c.settingsStore.Current().Access
 	var certCount, machineTokenCount int
 	for _, principal := range principals {
@@ -79,11 +71,7 @@ func (c *collector) checkAPI(ctx context.Context) {
 	defer cancel()
 
 	c.newCheck("batches/signer", "状态变更由签发机关自己签名", "").recordManual("请抽查已签名的批次。" +
-		ifElse(
-			c.cfg.Keys.OperatorFile != "",
-			"本节点持有代签密钥 operator-N.pem，可代机关签名；代签不能证明机关本身的行为",
-			"本节点不能代签",
-		))
+		ifElse(c.cfg.Keys.OperatorFile != "", "本节点持有代签密钥 operator-N.pem，可代机关签名；代签不能证明机关本身的行为", "本节点不能代签"))
 	loginCheck := c.newCheck("login/anonymous", "管理接口拒绝未登录的请求", remedyIncident)
 	listCheck := c.newCheck("lists/national", "国家清单的 SM2 签名可追溯到 nationalPin", remedyIncident)
 	nodeClient, err := c.connectToNode()

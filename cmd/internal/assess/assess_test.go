@@ -132,14 +132,8 @@ func TestProbesDistrustSettings(t *testing.T) {
 
 	var owner collector
 	owner.protector.Passphrase = []byte(tlcpcerttest.Passphrase)
-	probe(
-		"anonymous clients",
-		with(trusttest.Must(owner.clientConfigFor(l)).Identity),
-		Observed,
-		Gap,
-		Observed,
-		Observed,
-	)
+	probe("anonymous clients",
+		with(trusttest.Must(owner.clientConfigFor(l)).Identity), Observed, Gap, Observed, Observed)
 	l.requiresClientCert = false
 	probe("another pair", with(ca.Open(t, subject).Identity), Gap, Observed, Observed)
 	probe("TLS", (*httptest.Server).StartTLS, Gap, Gap, Gap)

@@ -69,11 +69,8 @@ func (c *collector) checkSignedFiles() {
 
 	configSource := c.cfg.SourceFile
 	if configSource.Verifier == nil {
-		c.newCheck(
-			"files/signed",
-			"配置带有 SM2 签名",
-			"hutong province set signed-configuration",
-		).recordSetting(false, "文件没有签名")
+		c.newCheck("files/signed", "配置带有 SM2 签名",
+			"hutong province set signed-configuration").recordSetting(false, "文件没有签名")
 		return
 	}
 
@@ -110,11 +107,8 @@ func (c *collector) checkSignedFiles() {
 
 func (c *collector) checkAuditLog(opts Options) {
 	if c.cfg.Keys.AuditFile == "" {
-		c.newCheck(
-			"audit/on",
-			"记录带签名的审计日志",
-			"hutong province key rotate audit",
-		).recordSetting(false, "节点没有审计密钥 audit-N.pem")
+		c.newCheck("audit/on", "记录带签名的审计日志",
+			"hutong province key rotate audit").recordSetting(false, "节点没有审计密钥 audit-N.pem")
 		return
 	}
 
@@ -240,9 +234,7 @@ func (c *collector) checkStorage() {
 		return
 	}
 
-	c.newCheck("storage/all", "全部数据、Raft 日志和备份完好", "").recordManual(
-		"停止节点后运行 hutong node encrypt --verify；对备份运行 hutong backup inspect",
-	)
+	c.newCheck("storage/all", "全部数据、Raft 日志和备份完好", "").recordManual("停止节点后运行 hutong node encrypt --verify；对备份运行 hutong backup inspect")
 	keys, err := node.OpenStorageKeys(c.cfg)
 	databases := node.DatabasesByDir(c.cfg, keys)
 	for _, dir := range slices.Sorted(maps.Keys(databases)) {

@@ -18,11 +18,8 @@ const remedyUseDevice = "采购经认证的密码机，运行 hutong keys init -
 
 func (c *collector) checkKeys() {
 	if c.cfg.IsPassphraseNearKeys() {
-		c.newCheck(
-			"keys/passphrase",
-			"口令不与密钥放在一起",
-			"hutong node install BUNDLE",
-		).recordSetting(false, "设置 keys.passphraseFile 指向密钥旁的明文文件")
+		c.newCheck("keys/passphrase", "口令不与密钥放在一起",
+			"hutong node install BUNDLE").recordSetting(false, "设置 keys.passphraseFile 指向密钥旁的明文文件")
 	}
 
 	var unprotectedFiles, readErrors []string
@@ -61,9 +58,7 @@ func (c *collector) checkKeys() {
 		check.recordObservation(true, "读取 %d 个密钥文件，均为密钥服务器的格式", len(c.report.Keys))
 	}
 
-	c.newCheck("keys/offline", "离线密钥的生命周期有记录", "").recordManual(
-		"清单、CA 和配置密钥应保存在节点之外。请在其所在机器运行 hutong keys report",
-	)
+	c.newCheck("keys/offline", "离线密钥的生命周期有记录", "").recordManual("清单、CA 和配置密钥应保存在节点之外。请在其所在机器运行 hutong keys report")
 	c.checkKeyServer()
 }
 
@@ -93,11 +88,8 @@ func (c *collector) checkKeyServer() {
 		keyServerReport.UsageLog.Problem,
 	)
 	c.newCheck("keys/roles", "节点不能使用离线密钥", "hutong keys serve --dir DIR --socket SOCKET --roles node").
-		recordObservation(
-			!slices.ContainsFunc(keyServerReport.Roles, keyclient.Role.IsOffline),
-			"密钥服务器提供的角色：%v",
-			keyServerReport.Roles,
-		)
+		recordObservation(!slices.ContainsFunc(keyServerReport.Roles, keyclient.Role.IsOffline), "密钥服务器提供的角色：%v",
+			keyServerReport.Roles)
 	keys := c.report.Keys
 	for _, k := range keyServerReport.Keys {
 		i := slices.IndexFunc(keys, func(fileKey Key) bool { return fileKey.ID == k.ID })
@@ -131,11 +123,8 @@ func recordDeviceResult(check pendingCheck, deviceName string, keys []Key) {
 }
 
 func describeCertWithoutNames(place string, cert *certs.Certificate) Certificate {
-	keyUsage := ifElse(
-		cert.IsCA,
-		"CA",
-		ifElse(cert.KeyUsagePresent && cert.KeyUsage&certs.DigitalSignature == 0, "加密", "签名"),
-	)
+	keyUsage := ifElse(cert.IsCA, "CA",
+		ifElse(cert.KeyUsagePresent && cert.KeyUsage&certs.DigitalSignature == 0, "加密", "签名"))
 	return Certificate{
 		Place:     place,
 		Algorithm: ifElse(cert.KeyType() == "?", "其他", cert.KeyType()),
@@ -198,12 +187,7 @@ func (c *collector) checkCertificates() {
 
 		c.addCertificates(name, certificates)
 		_, inForce := certs.AllInForce(certificates, c.report.Time)
-		check.recordObservation(
-			inForce && !hasNonSM2Key,
-			"共 %d 张，%s，%s",
-			len(certificates),
-			ifElse(hasNonSM2Key, "有非 SM2 公钥", "均为 SM2 公钥"),
-			ifElse(inForce, "均在有效期内", "有的不在有效期内"),
-		)
+		check.recordObservation(inForce && !hasNonSM2Key, "共 %d 张，%s，%s",
+			len(certificates), ifElse(hasNonSM2Key, "有非 SM2 公钥", "均为 SM2 公钥"), ifElse(inForce, "均在有效期内", "有的不在有效期内"))
 	}
 }

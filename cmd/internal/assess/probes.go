@@ -179,12 +179,8 @@ func (l listener) checkRejectsProtocol(ctx context.Context, check pendingCheck, 
 	if reply, err := l.probe(ctx, send); err != nil {
 		check.recordSkipped(unreachablePrefix + errorInChinese(err))
 	} else {
-		check.recordObservation(
-			strings.HasPrefix(reply, tlcpAlertPrefix),
-			"端口以%s应答（% x）",
-			describeReplyProtocol(reply),
-			reply,
-		)
+		check.recordObservation(strings.HasPrefix(reply, tlcpAlertPrefix), "端口以%s应答（% x）",
+			describeReplyProtocol(reply), reply)
 	}
 }
 
@@ -237,20 +233,13 @@ func (c *collector) checkOutgoingConnections() {
 	for i, s := range c.cfg.Stores {
 		setting := config.StoreTLCPName(i)
 		isSet := s.TLCP != nil
-		c.newCheck(
-			"http/"+setting,
-			"经 TLCP 访问证照库",
-			"设置 "+setting,
-		).recordSetting(isSet, "%s设置 %s", ifElse(isSet, "已", "未"), setting)
+		c.newCheck("http/"+setting, "经 TLCP 访问证照库",
+			"设置 "+setting).recordSetting(isSet, "%s设置 %s", ifElse(isSet, "已", "未"), setting)
 	}
 }
 
 func (c *collector) checkCapture(ctx context.Context, file string) error {
-	check := c.newCheck(
-		"capture/suites",
-		"抓包中的握手均为 TLCP 和 SM2、SM3、SM4 套件",
-		"查明这些端口的用途。属于节点的端口："+remedyEnableTLCP,
-	)
+	check := c.newCheck("capture/suites", "抓包中的握手均为 TLCP 和 SM2、SM3、SM4 套件", "查明这些端口的用途。属于节点的端口："+remedyEnableTLCP)
 	if file == "" {
 		check.recordSkipped("未提供 --capture")
 		return nil
@@ -302,10 +291,7 @@ func (c *collector) recordCaptureResult(check pendingCheck, groups []capture.Con
 	}
 
 	if unknownCount > 0 {
-		c.newCheck(
-			"capture/incomplete",
-			"抓包中的每个连接都可判断",
-			"",
-		).recordSkipped(fmt.Sprintf("有 %d 个连接缺少开头或服务端的应答", unknownCount))
+		c.newCheck("capture/incomplete", "抓包中的每个连接都可判断",
+			"").recordSkipped(fmt.Sprintf("有 %d 个连接缺少开头或服务端的应答", unknownCount))
 	}
 }

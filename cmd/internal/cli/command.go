@@ -73,12 +73,8 @@ func configureGroup(group *cobra.Command, commands []*cobra.Command) {
 				group.CommandPath(), name, strings.Join(otherPaths, ", "))
 		}
 
-		return fmt.Errorf(
-			"%s has no command %.40q; available commands: %s",
-			group.CommandPath(),
-			name,
-			strings.Join(names, ", "),
-		)
+		return fmt.Errorf("%s has no command %.40q; available commands: %s",
+			group.CommandPath(), name, strings.Join(names, ", "))
 	}
 
 	group.RunE = func(c *cobra.Command, args []string) error {

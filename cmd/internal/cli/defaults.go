@@ -70,26 +70,14 @@ func SplitList(text string) []string { return strings.Fields(strings.ReplaceAll(
 // addConnectionFlags adds the flags for connecting to a node to c and its subcommands.
 func addConnectionFlags(c *cobra.Command) {
 	f := c.PersistentFlags()
-	f.String(
-		"cacert",
-		"",
-		"PEM file with the node's HTTPS certificate or its CA; an SM2 CA selects TLCP (default: $HUTONG_CACERT, the profile, or the system's CAs)",
-	)
-	f.String(
-		"tlcp-cert",
-		"",
-		"PEM file with this client's TLCP certificate pair; the keys must be in the same directory (default: $HUTONG_TLCP_CERT, or the profile)",
-	)
-	f.String(
-		"region",
-		"",
-		"prefer the --node addresses that are in this region, such as 330100 (default: $HUTONG_REGION, or the profile)",
-	)
-	f.String(
-		"discover",
-		"",
-		"also use the province's other nodes and mirrors in these comma-separated domains or IP ranges (default: $HUTONG_DISCOVER, or the profile)",
-	)
+	f.String("cacert", "",
+		"PEM file with the node's HTTPS certificate or its CA; an SM2 CA selects TLCP (default: $HUTONG_CACERT, the profile, or the system's CAs)")
+	f.String("tlcp-cert", "",
+		"PEM file with this client's TLCP certificate pair; the keys must be in the same directory (default: $HUTONG_TLCP_CERT, or the profile)")
+	f.String("region", "",
+		"prefer the --node addresses that are in this region, such as 330100 (default: $HUTONG_REGION, or the profile)")
+	f.String("discover", "",
+		"also use the province's other nodes and mirrors in these comma-separated domains or IP ranges (default: $HUTONG_DISCOVER, or the profile)")
 }
 
 // An invocation is the command that this process runs. It reads the profile on first use, so that
@@ -211,9 +199,7 @@ func startInvocation(c *cobra.Command) error {
 func isRequired(f *pflag.Flag) bool { return f.Annotations[cobra.BashCompOneRequiredFlag] != nil }
 
 // ErrNoNode is returned when a command needs a node, and no flag, variable or profile names one.
-var ErrNoNode = errors.New(
-	"no node is configured; run `hutong use FILE` with a profile from the province's operator, run `hutong use URL`, or pass --node URL",
-)
+var ErrNoNode = errors.New("no node is configured; run `hutong use FILE` with a profile from the province's operator, run `hutong use URL`, or pass --node URL")
 
 // CurrentProfile returns the profile in effect for the running command and its file, or nil if
 // there is none. It fails like profile.Find.

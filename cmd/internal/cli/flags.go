@@ -70,16 +70,12 @@ func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 	ParsedFlag(c, p, func(text string) (trust.Time, error) {
 		t, ok := enrol.ParseTime(text)
 		if !ok {
-			return 0, errors.New(
-				"expected a time such as 2026-11-22T08:00:00Z or 2026-11-22T16:00:00+08:00, or, in China Standard Time, 2026-11-22 or 2026-11-22 16:00",
-			)
+			return 0, errors.New("expected a time such as 2026-11-22T08:00:00Z or 2026-11-22T16:00:00+08:00, or, in China Standard Time, 2026-11-22 or 2026-11-22 16:00")
 		}
 
 		// A zero time would look as if the flag had been omitted.
 		if trust.TimeOf(t).IsZero() || t.Format(time.DateTime) == "1970-01-01 00:00:00" {
-			return 0, errors.New(
-				"the time must not be zero (1970-01-01 00:00:00); specify the real time or omit the flag",
-			)
+			return 0, errors.New("the time must not be zero (1970-01-01 00:00:00); specify the real time or omit the flag")
 		}
 
 		return trust.TimeOf(t), nil

@@ -101,10 +101,8 @@ func ReadToken(tokenFile string) (string, error) {
 			ErrNoToken, inv.optionalProfile().Name)
 	}
 
-	return "", fmt.Errorf(
-		"%w: run `hutong use FILE` with a profile from `hutong province access add`, pass --token-file or set HUTONG_TOKEN",
-		ErrNoToken,
-	)
+	return "", fmt.Errorf("%w: run `hutong use FILE` with a profile from `hutong province access add`, pass --token-file or set HUTONG_TOKEN",
+		ErrNoToken)
 }
 
 const loginOnlyAnnotation = "only-login"
@@ -116,16 +114,10 @@ func LoginOnlyFlags(c *cobra.Command) { LoginFlags(annotate(c, loginOnlyAnnotati
 // LoginFlags adds the flags for signed requests to a command that has --token-file. If the command
 // has a node to call, the key is opened before the command runs.
 func LoginFlags(c *cobra.Command) {
-	c.Flags().String(
-		"login",
-		"",
-		"sign requests with this certificate instead of sending a token (default: $HUTONG_LOGIN, or the profile)",
-	)
-	c.Flags().String(
-		"login-province",
-		"",
-		"code of the province whose node receives the signed requests (default: $HUTONG_LOGIN_PROVINCE, or the profile)",
-	)
+	c.Flags().String("login", "",
+		"sign requests with this certificate instead of sending a token (default: $HUTONG_LOGIN, or the profile)")
+	c.Flags().String("login-province", "",
+		"code of the province whose node receives the signed requests (default: $HUTONG_LOGIN_PROVINCE, or the profile)")
 	c.PreRunE = func(*cobra.Command, []string) error {
 		if nodes, _ := NodeAddresses(c); len(nodes) == 0 || c.Flags().Changed("token-file") {
 			return nil

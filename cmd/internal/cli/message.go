@@ -96,10 +96,8 @@ func explainConnectionError(urlErr *url.Error) error {
 			names = append(names[:len(names):len(names)], ip.String())
 		}
 
-		return fmt.Errorf(
-			"the server's certificate is for %.200q, not for this host; use one of those names in the address",
-			strings.Join(names, " "),
-		)
+		return fmt.Errorf("the server's certificate is for %.200q, not for this host; use one of those names in the address",
+			strings.Join(names, " "))
 	}
 
 	certErr, isCertErr := errors.AsType[x509.CertificateInvalidError](urlErr)
@@ -107,13 +105,9 @@ func explainConnectionError(urlErr *url.Error) error {
 	case errors.Is(urlErr, tlcp.ErrHandshake):
 		return urlErr.Err
 	case isCertErr && certErr.Reason == x509.Expired:
-		return errors.New(
-			"the server's certificate has expired or is not yet valid; check this machine's clock, or ask the operator to renew it",
-		)
+		return errors.New("the server's certificate has expired or is not yet valid; check this machine's clock, or ask the operator to renew it")
 	case errors.As(urlErr, new(*tls.CertificateVerificationError)), errors.As(urlErr, new(x509.UnknownAuthorityError)):
-		return errors.New(
-			"the server's certificate is not from a trusted CA; run `hutong use FILE` with a profile for this node, or specify the CA with --cacert or HUTONG_CACERT",
-		)
+		return errors.New("the server's certificate is not from a trusted CA; run `hutong use FILE` with a profile for this node, or specify the CA with --cacert or HUTONG_CACERT")
 	case errors.Is(urlErr, http.ErrSchemeMismatch):
 		return errors.New("the server uses plain HTTP; start its address with http://")
 	case strings.Contains(text, "tls: protocol version not supported"),
@@ -126,9 +120,7 @@ func explainConnectionError(urlErr *url.Error) error {
 	case urlErr.Timeout():
 		return errors.New("timed out waiting for a response")
 	case errors.Is(urlErr, io.EOF), errors.Is(urlErr, io.ErrUnexpectedEOF):
-		return errors.New(
-			"the connection was closed without a response; check the address and that the node is running",
-		)
+		return errors.New("the connection was closed without a response; check the address and that the node is running")
 	case errors.As(urlErr, new(*os.SyscallError)):
 		return rootCause(urlErr)
 	}
@@ -162,16 +154,12 @@ func remedyFor(err error) error {
 	case errors.Is(err, tlcp.ErrHandshake):
 		return errors.New("check --cacert, --tlcp-cert and the node's api.allow")
 	case netErr != nil && netErr.Op == "dial" && netErr.Net != "unix" && !errors.As(err, new(*net.DNSError)):
-		return errors.New(
-			"is a node running there? `hutong use` shows the saved addresses, and `hutong node run` starts a node",
-		)
+		return errors.New("is a node running there? `hutong use` shows the saved addresses, and `hutong node run` starts a node")
 	case strings.Contains(text, "(401 ") && !strings.Contains(text, "(401 unauthorized)"):
 		return errors.New("see docs/operate/assessment.md")
 	case problem != nil && problem.Status == http.StatusUnauthorized,
 		refusal != nil && refusal.Code == "unauthorized": // the response to a batch: see authority.ToSendError
-		return errors.New(
-			"a new token works only after the province's operator has run `hutong province publish`; a removed token never works again, so ask for a new one (`hutong province access add`)",
-		)
+		return errors.New("a new token works only after the province's operator has run `hutong province publish`; a removed token never works again, so ask for a new one (`hutong province access add`)")
 	case isBarePathErr && errors.Is(pathErr, fs.ErrNotExist):
 		return errors.New("check the path")
 	case isBarePathErr && errors.Is(pathErr, fs.ErrExist):

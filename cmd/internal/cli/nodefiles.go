@@ -42,9 +42,7 @@ func NodeDirFlags(c *cobra.Command) func() string {
 }
 
 // ErrNoConfig is returned when no configuration is specified and there is none in the usual places.
-var ErrNoConfig = errors.New(
-	"cannot find node.yaml in this directory or in /etc/hutong; specify the node's configuration with --config, or run `hutong node install BUNDLE` first",
-)
+var ErrNoConfig = errors.New("cannot find node.yaml in this directory or in /etc/hutong; specify the node's configuration with --config, or run `hutong node install BUNDLE` first")
 
 // FindConfigFile returns flagValue if it is not empty. Otherwise it returns the first of
 // ./node.yaml and InstalledConfigPath that exists, or ErrNoConfig.
@@ -104,9 +102,7 @@ func WithNodeData(
 		}
 
 		if cfg.Mirror != nil {
-			return errors.New(
-				"this command does not apply to a mirror, which can simply fetch its data again (see docs/operate/mirrors.md)",
-			)
+			return errors.New("this command does not apply to a mirror, which can simply fetch its data again (see docs/operate/mirrors.md)")
 		}
 
 		if cfg.Dir != config.InstallDir {

@@ -24,13 +24,9 @@ func CodePrefixFromFlags(c *cobra.Command) (string, error) {
 	hasNoPrefix := c.Flag("no-start").Value.String() == "true"
 	switch {
 	case hasNoPrefix && c.Flags().Changed("start"):
-		return "", errors.New(
-			"--start and --no-start cannot be used together; pass --no-start only if the codes have no fixed prefix",
-		)
+		return "", errors.New("--start and --no-start cannot be used together; pass --no-start only if the codes have no fixed prefix")
 	case !hasNoPrefix && prefix == "":
-		return "", errors.New(
-			"specify the codes' prefix with --start, or pass --no-start if they have no fixed prefix",
-		)
+		return "", errors.New("specify the codes' prefix with --start, or pass --no-start if they have no fixed prefix")
 	}
 
 	return prefix, nil
@@ -39,12 +35,8 @@ func CodePrefixFromFlags(c *cobra.Command) (string, error) {
 // CodeKindFlag adds --kind. The flag has no default, because mistaking a printed code for a live
 // one can make a piece of paper count as valid.
 func CodeKindFlag(c *cobra.Command, kind *pattern.Kind) {
-	c.Flags().StringVar(
-		(*string)(kind),
-		"kind",
-		"",
-		"kind of code: live if an app shows it for a short time, printed if it is on paper or never changes",
-	)
+	c.Flags().StringVar((*string)(kind), "kind", "",
+		"kind of code: live if an app shows it for a short time, printed if it is on paper or never changes")
 	RequireFlags(c, "kind")
 }
 
@@ -56,12 +48,8 @@ func CodePatternFlags(c *cobra.Command) func(id string) (pattern.Pattern, error)
 	CodeKindFlag(c, &codePattern.Kind)
 	c.Flags().StringVar(&codePattern.Name, "name", "", "the code's name as its holders know it")
 	length := c.Flags().String("length", "", "length of the whole code in bytes, such as 63 or 100-400")
-	c.Flags().StringVar(
-		(*string)(&codePattern.Alphabet),
-		"alphabet",
-		"",
-		"characters allowed between the prefix and the suffix: digits, hex, alphanumeric, base64, ascii, text or bytes",
-	)
+	c.Flags().StringVar((*string)(&codePattern.Alphabet), "alphabet", "",
+		"characters allowed between the prefix and the suffix: digits, hex, alphanumeric, base64, ascii, text or bytes")
 	c.Flags().StringVar(&codePattern.End, "end", "", "suffix that all these codes share")
 	RequireFlags(c, "name", "length", "alphabet")
 	return func(id string) (_ pattern.Pattern, err error) {

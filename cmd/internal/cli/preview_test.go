@@ -80,12 +80,9 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	add("ca-1", 900, list.RoleCA, cas[0].Certificate)
 	add("ca-2", 900, list.RoleCA, cas[1].Certificate)
 	add("maker", 900, list.RoleSealMaker, cas[0].Certify(certs.Template{CommonName: "上海市电子印章系统"}, key))
-	add(
-		"stamper",
-		900,
-		list.RoleTimestamp,
-		cas[0].Certify(certs.Template{CommonName: "时间戳", ExtendedKeyUsage: []string{certs.Timestamping}}, key),
-	)
+	add("stamper",
+		900, list.RoleTimestamp,
+		cas[0].Certify(certs.Template{CommonName: "时间戳", ExtendedKeyUsage: []string{certs.Timestamping}}, key))
 
 	preview := trusttest.Must(p.TrustList.Preview(now, signing.DefaultLifetimeDays))
 	for _, language := range []i18n.Language{i18n.EN, i18n.ZH} {

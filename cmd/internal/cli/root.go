@@ -69,16 +69,11 @@ func Root(commands ...*cobra.Command) *cobra.Command {
 		"table",
 		"output format: table, or json for a single object on standard output",
 	)
-	flags.String(
-		"passphrase-file",
-		"",
-		"file with the passphrase for the keys (default: $"+keyfile.PassphraseEnvVar+", or a prompt)",
-	)
-	flags.Func(
-		"key-server",
+	flags.String("passphrase-file", "",
+		"file with the passphrase for the keys (default: $"+keyfile.PassphraseEnvVar+", or a prompt)")
+	flags.Func("key-server",
 		"the `socket` of a key server that generates and uses the keys (default: $"+keyfile.KeyServerEnvVar+")",
-		func(socket string) error { return os.Setenv(keyfile.KeyServerEnvVar, socket) },
-	)
+		func(socket string) error { return os.Setenv(keyfile.KeyServerEnvVar, socket) })
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if *output != "table" && *output != "json" {
 			return fmt.Errorf("invalid output format %.20q; -o must be table or json", *output)

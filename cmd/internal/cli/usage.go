@@ -18,11 +18,9 @@ var (
 	requiredFlagsPattern    = regexp.MustCompile(`^required flag\(s\) (.*) not set$`)
 	oneRequiredPattern      = regexp.MustCompile(`^at least one of the flags in the group \[(.*)\] is required$`)
 	requiredTogetherPattern = regexp.MustCompile(
-		`^if any flags in the group \[(.*)\] are set they must all be set; missing \[(.*)\]$`,
-	)
+		`^if any flags in the group \[(.*)\] are set they must all be set; missing \[(.*)\]$`)
 	mutuallyExclusivePattern = regexp.MustCompile(
-		`^if any flags in the group .* none of the others can be; \[(.*)\] were all set$`,
-	)
+		`^if any flags in the group .* none of the others can be; \[(.*)\] were all set$`)
 	flagNamePattern = regexp.MustCompile(`[a-z][a-z0-9-]*`)
 )
 
@@ -102,12 +100,8 @@ func unknownFlagError(c *cobra.Command, flagErr *pflag.NotExistError) error {
 	})
 
 	if len(suggestions) > 0 {
-		return fmt.Errorf(
-			"%s has no flag %.40s; did you mean %s?",
-			c.CommandPath(),
-			typedFlag,
-			strings.Join(suggestions, ", "),
-		)
+		return fmt.Errorf("%s has no flag %.40s; did you mean %s?",
+			c.CommandPath(), typedFlag, strings.Join(suggestions, ", "))
 	}
 
 	return fmt.Errorf("%s has no flag %.40s; see --help for the available flags", c.CommandPath(), typedFlag)

@@ -48,9 +48,7 @@ func (s *story) playAssessment(ctx context.Context) error {
 		}
 	}
 
-	s.printHeading(
-		"Signing in with SM2 certificates over TLCP\n  The access list is signed but not secret, so it uses staff numbers",
-	)
+	s.printHeading("Signing in with SM2 certificates over TLCP\n  The access list is signed but not secret, so it uses staff numbers")
 	steps.runSignInSteps(ctx)
 	if steps.err != nil {
 		return steps.err
@@ -76,15 +74,8 @@ func (s *story) playAssessment(ctx context.Context) error {
 }
 
 func (s *assessorSteps) runSignInSteps(ctx context.Context) {
-	s.expectAccepted(
-		ctx,
-		phrase.New("operator's backup"),
-		"backup",
-		"save",
-		"--node",
-		s.node.Client.BaseURL(),
-		s.backupFile,
-	)
+	s.expectAccepted(ctx, phrase.New("operator's backup"), "backup", "save", "--node",
+		s.node.Client.BaseURL(), s.backupFile)
 	s.runStep(phrase.New("not enrolled"), s.member, outcome{"refused", "unknown-certificate"}, func() (outcome, error) {
 		_, err := s.node.Client.Snapshot(ctx, client.ByCertificate, io.Discard)
 		if p, ok := errors.AsType[*client.ProblemError](err); ok {

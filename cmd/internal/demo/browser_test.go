@@ -198,8 +198,7 @@ func checkLiveCodes(t *testing.T, phone, counter *browsertest.Page, c ConsoleLin
 	var first struct{ PNG []byte }
 	phone.Eval(
 		`fetch("config").then((r) => r.json()).then((c) => fetch("codes/" + c.licences[0].identifier, { method: "POST" })).then((r) => r.json())`,
-		&first,
-	)
+		&first)
 	file := filepath.Join(t.TempDir(), "code.png")
 	if err := os.WriteFile(file, first.PNG, 0o600); err != nil {
 		t.Fatal(err)

@@ -89,14 +89,9 @@ func (s *story) playCounterScenario(ctx context.Context) error {
 		outcome{"complete", ""},
 		func() (outcome, error) {
 			return outcome{
-					"complete",
-					"",
-				}, s.retry(
-					ctx,
-					"the holder's usage records",
-					usageRecordTimeout,
-					steps.checkUsageRecords,
-				)
+				"complete",
+				"",
+			}, s.retry(ctx, "the holder's usage records", usageRecordTimeout, steps.checkUsageRecords)
 		},
 	)
 

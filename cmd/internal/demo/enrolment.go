@@ -112,11 +112,8 @@ func (e *enrolmentPlan) tryAdmitSigners(signers ...enrol.Signer) bool {
 // inventCreditCode returns a fictitious credit code, which is the same for all files of a key.
 func (e *enrolmentPlan) inventCreditCode(key trust.KeyID) (string, error) {
 	if e.inventedCreditCodes[key] == "" {
-		code, err := identifier.MakeUSCC(
-			"11",
-			string(e.homeProvince),
-			fmt.Sprintf("XXXX%04d", len(e.inventedCreditCodes)+1),
-		)
+		code, err := identifier.MakeUSCC("11",
+			string(e.homeProvince), fmt.Sprintf("XXXX%04d", len(e.inventedCreditCodes)+1))
 		if err != nil {
 			return "", err
 		}

@@ -223,13 +223,8 @@ func (g *gmSetup) protectStore(ctx context.Context, scenario *counterScenario) e
 		return err
 	}
 
-	scenario.storeProcess.Args = append(
-		scenario.storeProcess.Args,
-		"--tlcp-server-cert",
-		home.keyDirPath(storePairFile),
-		"--tlcp-client-ca",
-		home.keyDirPath(province.TLCPCAFile),
-	)
+	scenario.storeProcess.Args = append(scenario.storeProcess.Args, "--tlcp-server-cert",
+		home.keyDirPath(storePairFile), "--tlcp-client-ca", home.keyDirPath(province.TLCPCAFile))
 	out, err := g.runCommand(
 		ctx,
 		home.provinceKeys.env,

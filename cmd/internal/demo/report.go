@@ -75,13 +75,10 @@ func (r *stepReporter) printHeading(text string) {
 
 func (r *stepReporter) printColumnHeadings() {
 	if r.format == FormatTable {
-		r.out.Printf(
-			"%s %s %s %s\n",
+		r.out.Printf("%s %s %s %s\n",
 			padOrTruncate(r.out.Translate("step"), stepWidth+3),
 			padOrTruncate(r.out.Translate("verdict"), verdictWidth),
-			padOrTruncate(r.out.Translate("reason"), reasonWidth),
-			r.out.Pick("    毫秒", "      ms"),
-		)
+			padOrTruncate(r.out.Translate("reason"), reasonWidth), r.out.Pick("    毫秒", "      ms"))
 		r.out.Printf("%s\n", strings.Repeat("─", 80))
 	}
 }
@@ -115,14 +112,9 @@ func (r *stepReporter) addLine(line StepLine) {
 		reason = r.out.Translate(reason)
 	}
 
-	r.out.Printf(
-		"%s %s  %s %s %8.1f\n",
-		mark,
-		padOrTruncate(step, stepWidth),
-		padOrTruncate(r.out.Translate(line.Verdict), verdictWidth),
-		padOrTruncate(reason, reasonWidth),
-		line.MS,
-	)
+	r.out.Printf("%s %s  %s %s %8.1f\n",
+		mark, padOrTruncate(step, stepWidth), padOrTruncate(r.out.Translate(line.Verdict), verdictWidth),
+		padOrTruncate(reason, reasonWidth), line.MS)
 	if line.isUnexpected() {
 		r.out.Printf("  expected %s %s\n", phrase.Word(line.Expected), line.ExpectedReason)
 	}

@@ -101,12 +101,8 @@ func (s *story) playSealedPDF(ctx context.Context) error {
 		}
 	}
 
-	return pushStatus(
-		phrase.New("%s revokes", home.displayName),
-		"file",
-		"revoked",
-		outcome{"invalid", "credential-revoked"},
-	)
+	return pushStatus(phrase.New("%s revokes", home.displayName), "file", "revoked",
+		outcome{"invalid", "credential-revoked"})
 }
 
 // signPDF signs the signed byte range of a PDF with the key and the seal of m's sealer.

@@ -17,9 +17,7 @@ func DefaultPath() (string, error) {
 	if !filepath.IsAbs(dir) {
 		var err error
 		if dir, err = os.UserConfigDir(); err != nil {
-			return "", errors.New(
-				"cannot determine the user's configuration directory; set HOME, or set XDG_CONFIG_HOME to an absolute path",
-			)
+			return "", errors.New("cannot determine the user's configuration directory; set HOME, or set XDG_CONFIG_HOME to an absolute path")
 		}
 	}
 

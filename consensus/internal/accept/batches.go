@@ -20,11 +20,9 @@ func (v *Verifier) AppendBatch(ctx context.Context, req BatchRequest) (_ state.R
 	}
 
 	if batch.Operator {
-		return state.Reply{}, trust.Refuse(
-			trust.UnknownKey,
+		return state.Reply{}, trust.Refuse(trust.UnknownKey,
 			"batch %d of %s claims to be signed by the operator, but only the cluster may create such batches",
-			batch.Number, batch.Authority,
-		)
+			batch.Number, batch.Authority)
 	}
 
 	verify := func(tx *state.ReadTx) (any, error) {

@@ -128,11 +128,8 @@ func (v *Verifier) EvaluateNewList(
 
 	// counting the leaves in the state machine would block all writes
 	if metadata.LeafCount == nil && province.Log.Size > 0 && !province.IsLocal {
-		return nil, trust.Refuse(
-			trust.TooCostly,
-			"too many leaves of the log of %s would not count under its trust list %d",
-			province.Code, doc.Number,
-		)
+		return nil, trust.Refuse(trust.TooCostly,
+			"too many leaves of the log of %s would not count under its trust list %d", province.Code, doc.Number)
 	}
 
 	return metadata, nil
@@ -180,12 +177,8 @@ func recordOmissions(
 		return nil
 	}
 
-	metadata.OmittedFromComplete = fmt.Sprintf(
-		"trust list %d against %d: %s",
-		doc.Number,
-		lastCompleteList.Number,
-		omitted,
-	)
+	metadata.OmittedFromComplete = fmt.Sprintf("trust list %d against %d: %s",
+		doc.Number, lastCompleteList.Number, omitted)
 	metadata.LastCompleteList = lastCompleteList.Digest
 	metadata.SubjectKeyDropped = doc.CheckKeepsSubjectKeys(&lastCompleteList.List) != nil
 	return nil

@@ -39,11 +39,8 @@ func checkProof(
 ) error {
 	switch {
 	case province.IsLocal:
-		return trust.Refuse(
-			trust.ForeignProvince,
-			"the heads of %s are signed by this cluster and cannot be accepted from elsewhere",
-			entry.Code,
-		)
+		return trust.Refuse(trust.ForeignProvince,
+			"the heads of %s are signed by this cluster and cannot be accepted from elsewhere", entry.Code)
 	case province.Head == nil:
 		return trust.Refuse(trust.Incomplete, "no head of %s is stored", entry.Code)
 	}

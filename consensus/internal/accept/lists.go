@@ -162,11 +162,9 @@ func (v *Verifier) PublishTrustList(ctx context.Context, req TrustListRequest) (
 		}
 
 		if !province.IsLocal {
-			return nil, trust.Refuse(
-				trust.ForeignProvince,
+			return nil, trust.Refuse(trust.ForeignProvince,
 				"the trust lists of %s must be published on its own cluster; this cluster belongs to %s",
-				doc.Province, v.cfg.LocalProvince,
-			)
+				doc.Province, v.cfg.LocalProvince)
 		}
 
 		if err := doc.CheckSigned(entry); err != nil {

@@ -176,11 +176,9 @@ func (v *Verifier) verifyPinningDocument(
 		case err != nil:
 			return nil, nil, err
 		case province.MissingLog == nil || logSize > province.MissingLog.Size:
-			return nil, nil, trust.Refuse(
-				trust.Malformed,
+			return nil, nil, trust.Refuse(trust.Malformed,
 				"the leaves of %s were sent without a head, and the national list does not pin them as missing",
-				update.Province,
-			)
+				update.Province)
 		case province.List == nil:
 			return province, &pinnedList{receivedKeys: statuslog.NewCounter(new(list.List))}, nil
 		}

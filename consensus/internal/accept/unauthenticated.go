@@ -48,11 +48,9 @@ func (q *unauthenticatedQuota) charge(province trust.Province, bytes int64, now 
 	usage := q.usageByProvince[province]
 	usage.bytes = max(0, usage.bytes-quotaRefillRate*max(0, int64(now-usage.updatedAt)))
 	if usage.bytes+bytes > UnauthenticatedQuotaBytes {
-		return trust.Refuse(
-			trust.UnauthenticatedLeaves,
+		return trust.Refuse(trust.UnauthenticatedLeaves,
 			"the log of %s has been extended with unsigned or replayed batches: its head key may be compromised",
-			province,
-		)
+			province)
 	}
 
 	if q.usageByProvince == nil {

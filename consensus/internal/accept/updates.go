@@ -211,11 +211,8 @@ func (v *Verifier) verifyHead(
 	}
 
 	if province.IsLocal && tx.View.Recovery == nil {
-		return nil, nil, trust.Refuse(
-			trust.ForeignProvince,
-			"the heads of %s are signed by this cluster and cannot be accepted from elsewhere",
-			update.Province,
-		)
+		return nil, nil, trust.Refuse(trust.ForeignProvince,
+			"the heads of %s are signed by this cluster and cannot be accepted from elsewhere", update.Province)
 	}
 
 	if update.VerifiedHead, err = headDoc.Verify(entry, update.VerifiedHead); err != nil {
@@ -363,13 +360,9 @@ func newLogTail(tx *state.ReadTx, update registry.Update, headDoc *head.Document
 	}
 
 	if update.FirstLeafIndex > baseTree.Size() {
-		return nil, trust.Refuse(
-			trust.Incomplete,
+		return nil, trust.Refuse(trust.Incomplete,
 			"missing leaves: the update of %s starts at leaf %d, but the log is stored only up to %d",
-			update.Province,
-			update.FirstLeafIndex,
-			baseTree.Size(),
-		)
+			update.Province, update.FirstLeafIndex, baseTree.Size())
 	}
 
 	tail := &logTail{storedLog: storedLog, firstIndex: baseTree.Size(), leaves: leavesAfter(update, baseTree)}

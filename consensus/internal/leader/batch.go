@@ -18,12 +18,8 @@ func VerifyBatch(
 	localProvince := view.Provinces[view.LocalProvince]
 	switch {
 	case batch.Province != view.LocalProvince:
-		return zero, trust.Refuse(
-			trust.ForeignProvince,
-			"the status batch belongs to %s, but this is the registry of %s",
-			batch.Province,
-			view.LocalProvince,
-		)
+		return zero, trust.Refuse(trust.ForeignProvince,
+			"the status batch belongs to %s, but this is the registry of %s", batch.Province, view.LocalProvince)
 	case view.National == nil:
 		return zero, trust.Refuse(trust.NotReady, "no national list has been accepted")
 	case localProvince == nil || localProvince.List == nil:

@@ -106,14 +106,8 @@ func TestOnSelf(t *testing.T) {
 		c.q.tolerance = 30 * time.Second
 		if confirmed, contradicted := c.q.judgeLocalClock(); confirmed != c.confirmed ||
 			contradicted != c.contradicted {
-			t.Errorf(
-				"%s: judgeLocalClock() = %v, %v, want %v, %v",
-				name,
-				confirmed,
-				contradicted,
-				c.confirmed,
-				c.contradicted,
-			)
+			t.Errorf("%s: judgeLocalClock() = %v, %v, want %v, %v",
+				name, confirmed, contradicted, c.confirmed, c.contradicted)
 		}
 	}
 }

@@ -82,11 +82,8 @@ func (c *ClockMonitor) PeerSkewProblem(view *registry.View) string {
 		direction = "ahead of"
 	}
 
-	return fmt.Sprintf(
-		"this node's clock is %s %s the median of the other provinces' clocks; the node will not sign anything",
-		offset.Abs().Round(time.Second),
-		direction,
-	)
+	return fmt.Sprintf("this node's clock is %s %s the median of the other provinces' clocks; the node will not sign anything",
+		offset.Abs().Round(time.Second), direction)
 }
 
 func (c *ClockMonitor) peerOffset() (offset time.Duration, ok bool) {
@@ -122,16 +119,12 @@ func (c *ClockMonitor) CheckLeaderClock(ctx context.Context) error {
 
 	switch {
 	case comparison.hasPeerOffset && comparison.peerOffset < -comparison.tolerance:
-		return trust.Refuse(
-			trust.NotReady,
+		return trust.Refuse(trust.NotReady,
 			"this cluster's clocks are %s ahead of the median of the other provinces' clocks; a write made now could not be published until that much time has passed",
-			comparison.peerOffset.Abs().Round(time.Second),
-		)
+			comparison.peerOffset.Abs().Round(time.Second))
 	case trustedVoterID == c.cfg.NodeID && !comparison.hasPeerOffset && c.shouldAwaitPeers(view):
-		return fmt.Errorf(
-			"%w yet: after a long idle period, this node must first compare its clock with those of other provinces",
-			state.ErrNoLeader,
-		)
+		return fmt.Errorf("%w yet: after a long idle period, this node must first compare its clock with those of other provinces",
+			state.ErrNoLeader)
 	case trustedVoterID == c.cfg.NodeID:
 		return nil
 	case trustedVoterID != "":
@@ -139,20 +132,13 @@ func (c *ClockMonitor) CheckLeaderClock(ctx context.Context) error {
 		return fmt.Errorf("%w: the former leader's clock differs by %s from that of %s, which agrees with the majority",
 			state.ErrNoLeader, comparison.offsets[trustedVoterID].Abs().Round(time.Second), trustedVoterID)
 	case 2*len(comparison.offsets) <= comparison.voterCount:
-		return fmt.Errorf(
-			"%w: only %d of %d nodes have reported their time",
-			state.ErrNoLeader,
-			len(comparison.offsets),
-			comparison.voterCount,
-		)
+		return fmt.Errorf("%w: only %d of %d nodes have reported their time",
+			state.ErrNoLeader, len(comparison.offsets), comparison.voterCount)
 	}
 
-	return trust.Refuse(
-		trust.NotReady,
+	return trust.Refuse(trust.NotReady,
 		"this cluster's clocks differ by more than %s, and neither a majority of them nor the other provinces can determine which is correct: %s",
-		comparison.tolerance,
-		comparison.formatOffsets(),
-	)
+		comparison.tolerance, comparison.formatOffsets())
 }
 
 // checkTimestamp rejects a command if the clock has jumped since the command got its time, because

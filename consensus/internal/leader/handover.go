@@ -29,22 +29,14 @@ func (l *leaderLoop) maybeHandOverLeadership(ctx context.Context, keyServerDownt
 	for i := 1; i < len(voters); i++ {
 		candidate := voters[(selfIndex+i)%len(voters)]
 		if !l.memberManager.IsElectable(ctx, candidate) {
-			l.cfg.Logger.Warn(
-				"not handing over leadership to a node that cannot connect to a majority",
-				"to",
-				candidate,
-			)
+			l.cfg.Logger.Warn("not handing over leadership to a node that cannot connect to a majority", "to",
+				candidate)
 			continue
 		}
 
 		err := l.replica.TransferLeadership(ctx, candidate)
-		l.cfg.Logger.Warn(
-			"handing over leadership because the key server is unavailable",
-			"to",
-			candidate,
-			"error",
-			err,
-		)
+		l.cfg.Logger.Warn("handing over leadership because the key server is unavailable", "to", candidate, "error",
+			err)
 		if err == nil {
 			return
 		}

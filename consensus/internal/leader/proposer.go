@@ -76,10 +76,8 @@ func (p *Proposer) VerifyAndCommit(ctx context.Context, verify func(*state.ReadT
 		tx.Close()
 		if err != nil && !caughtUp {
 			if barrierErr := p.replica.Barrier(ctx); barrierErr != nil {
-				return state.Reply{}, fmt.Errorf(
-					"%w (this node, which may be behind, would have rejected the write: %v)",
-					barrierErr, err,
-				)
+				return state.Reply{}, fmt.Errorf("%w (this node, which may be behind, would have rejected the write: %v)",
+					barrierErr, err)
 			}
 
 			caughtUp = true
@@ -108,11 +106,8 @@ func (p *Proposer) VerifyAndCommit(ctx context.Context, verify func(*state.ReadT
 		}
 	}
 
-	return state.Reply{}, fmt.Errorf(
-		"%w: concurrent changes to the registry interrupted all %d attempts",
-		state.ErrBusy,
-		maxAttempts,
-	)
+	return state.Reply{}, fmt.Errorf("%w: concurrent changes to the registry interrupted all %d attempts",
+		state.ErrBusy, maxAttempts)
 }
 
 // proposeGrouped is Propose, but status batches share an entry and foreign heads share an fsync.

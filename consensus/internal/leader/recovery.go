@@ -90,12 +90,8 @@ func (r *Recoverer) RecoverIfHeadLost(ctx context.Context, headDoc *head.Documen
 		&state.StartRecovery{Now: r.cfg.Now(), Basis: state.VerificationBasisOf(tx.View), Head: headDoc.Raw},
 	)
 	if err != nil {
-		return fmt.Errorf(
-			"a peer has head %d of %s, which this cluster is missing: %w",
-			headDoc.Sequence,
-			headDoc.Province,
-			err,
-		)
+		return fmt.Errorf("a peer has head %d of %s, which this cluster is missing: %w",
+			headDoc.Sequence, headDoc.Province, err)
 	}
 
 	r.cfg.Logger.Error(
@@ -239,11 +235,8 @@ type RecoveryFindings struct {
 // sender could by not responding, and an operator can end either delay by giving up on the sender.
 func (r *Recoverer) Evaluate(view *registry.View, headReports []replica.HeadReport) (findings RecoveryFindings) {
 	if newerSequence := NewerNationalSequence(view, headReports); newerSequence > 0 {
-		findings.Problem = fmt.Sprintf(
-			"heads refer to national list %d, but this cluster has list %d: the newer list is being fetched because it may have started a new epoch; if no peer has it, an operator must publish it",
-			newerSequence,
-			view.National.Sequence,
-		)
+		findings.Problem = fmt.Sprintf("heads refer to national list %d, but this cluster has list %d: the newer list is being fetched because it may have started a new epoch; if no peer has it, an operator must publish it",
+			newerSequence, view.National.Sequence)
 		return findings
 	}
 
@@ -270,12 +263,8 @@ func (r *Recoverer) Evaluate(view *registry.View, headReports []replica.HeadRepo
 			}
 
 			if mayUseDroppedKey(view, headDoc) && !slices.Contains(view.Recovery.SkippedProvinces, report.Province) {
-				droppedKeyProblem = fmt.Sprintf(
-					"%s has head %d of %s, signed with a key that is no longer listed; unless the coordinator lists that key until the recovery ends, the only remedy is a new epoch that starts from the log held by that province",
-					report.Province,
-					headDoc.Sequence,
-					headDoc.Province,
-				)
+				droppedKeyProblem = fmt.Sprintf("%s has head %d of %s, signed with a key that is no longer listed; unless the coordinator lists that key until the recovery ends, the only remedy is a new epoch that starts from the log held by that province",
+					report.Province, headDoc.Sequence, headDoc.Province)
 			}
 
 			if pinsTruncatedLeaves(view, headDoc) &&
@@ -313,12 +302,8 @@ func (r *Recoverer) Evaluate(view *registry.View, headReports []replica.HeadRepo
 
 		findings.HighestHeads = append(findings.HighestHeads, headDoc.Raw)
 		if province == view.LocalProvince {
-			findings.Problem = fmt.Sprintf(
-				"head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, the only remedy is a new epoch in the national list",
-				headDoc.Sequence,
-				province,
-				headDoc.Log.Size,
-			)
+			findings.Problem = fmt.Sprintf("head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, the only remedy is a new epoch in the national list",
+				headDoc.Sequence, province, headDoc.Log.Size)
 		}
 	}
 

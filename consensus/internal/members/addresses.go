@@ -238,12 +238,7 @@ func (n *Network) commitAddressChanges(ctx context.Context) {
 			return
 		}
 
-		n.cfg.Logger.Info(
-			"the cluster agreed on a member's new address",
-			"member",
-			string(server.ID),
-			"address",
-			string(addr),
-		)
+		n.cfg.Logger.Info("the cluster agreed on a member's new address", "member", string(server.ID), "address",
+			string(addr))
 	}
 }

@@ -62,46 +62,29 @@ func (n *Network) evaluateHello(remote hello, startSequence uint64) handshakeRes
 	isInRaftConfig := err == nil
 	switch {
 	case remote.Version != protocolVersion:
-		return handshakeResultf(
-			statusUnknownNode,
+		return handshakeResultf(statusUnknownNode,
 			"%.64q uses cluster protocol %d, but %s uses %d: install the same version of hutong on all nodes",
-			remote.ID, remote.Version, localIdentity.Node, protocolVersion,
-		)
+			remote.ID, remote.Version, localIdentity.Node, protocolVersion)
 	case remote.Cluster != localIdentity.Cluster:
-		return handshakeResultf(
-			statusUnknownNode,
+		return handshakeResultf(statusUnknownNode,
 			"the connecting node belongs to cluster %s, but %s belongs to cluster %s",
-			remote.Cluster.Short(),
-			localIdentity.Node,
-			localIdentity.Cluster.Short(),
-		)
+			remote.Cluster.Short(), localIdentity.Node, localIdentity.Cluster.Short())
 	case n.memberRecords.IsRemoved(remote.ID):
 		return handshakeResultf(statusRemoved, "%s was removed from the cluster", remote.ID)
 	case !slices.Contains(replica.ServerIDs(n.Servers()), remote.ID):
 		return handshakeResultf(statusUnknownNode, "%.100q is not a member of the cluster", remote.ID)
 	case isInRaftConfig && !n.addressBook.mayBeAt(server, addr) && remote.ConfigIndex <= n.raftConfigIndex():
-		return handshakeResultf(
-			statusWrongAddress,
+		return handshakeResultf(statusWrongAddress,
 			"the cluster expects %s at %s, but this process claims to be at %.100q",
-			remote.ID,
-			n.addressBook.resolve(server),
-			addr,
-		)
+			remote.ID, n.addressBook.resolve(server), addr)
 	case remote.IsFounding && localIdentity.Founding && !remote.IsAdmitted &&
 		knownIncarnation.IsZero() && remote.Origin != localIdentity.Origin:
-		return handshakeResultf(
-			statusUnknownNode,
+		return handshakeResultf(statusUnknownNode,
 			"%s and %s were not restored from the same backup with the same options; restore the same file on all nodes",
-			remote.ID,
-			localIdentity.Node,
-		)
+			remote.ID, localIdentity.Node)
 	case !knownIncarnation.IsZero() && knownIncarnation != remote.Incarnation:
-		return handshakeResultf(
-			statusWiped,
-			"%s has a different data directory on record for %s",
-			localIdentity.Node,
-			remote.ID,
-		)
+		return handshakeResultf(statusWiped, "%s has a different data directory on record for %s",
+			localIdentity.Node, remote.ID)
 	case n.processTracker.observeAndDetectDuplicate(remote.ID, remote.Process, startSequence):
 		return handshakeResultf(statusDuplicate, "two processes are running as %s", remote.ID)
 	}
@@ -113,12 +96,8 @@ func (n *Network) evaluateHello(remote hello, startSequence uint64) handshakeRes
 	case remote.Purpose == purposeCall && n.replica.Raft() == nil: // the port opens before Raft starts
 		return handshakeResultf(statusRetryLater, "%s is still starting", localIdentity.Node)
 	case remote.Purpose == purposeCall && knownIncarnation.IsZero(): // a join token alone does not permit calls
-		return handshakeResultf(
-			statusRetryLater,
-			"%s does not know the data directory of %s yet",
-			localIdentity.Node,
-			remote.ID,
-		)
+		return handshakeResultf(statusRetryLater, "%s does not know the data directory of %s yet",
+			localIdentity.Node, remote.ID)
 	case remote.Purpose != purposeCheck || remote.IsAdmitted:
 		return handshakeResult{Status: statusAccepted}
 	}
@@ -144,11 +123,8 @@ func (n *Network) admitDataDir(remote hello, localIdentity datadir.Identity) (ha
 	case !localIdentity.Admitted || n.replica.Raft() == nil:
 		return statusRetryLater, state.ErrNoLeader
 	case !isMember: // the configuration may name a node that has not joined yet
-		return statusRetryLater, fmt.Errorf(
-			"%s has not joined the cluster, as far as %s knows",
-			remote.ID,
-			localIdentity.Node,
-		)
+		return statusRetryLater, fmt.Errorf("%s has not joined the cluster, as far as %s knows",
+			remote.ID, localIdentity.Node)
 	}
 
 	ctx, cancel := context.WithTimeout(context.Background(), membershipCheckTimeout)

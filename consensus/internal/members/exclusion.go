@@ -93,21 +93,15 @@ func (n *Network) checkExclusion(results map[string]handshakeResult) error {
 		// the same identity.
 		isIsolated = true
 	} else if exitCode != 0 {
-		return newExclusionError(
-			exitCode,
-			"a majority of the %d voters excludes this node: %s",
-			len(voters),
-			reasonsText,
-		)
+		return newExclusionError(exitCode, "a majority of the %d voters excludes this node: %s",
+			len(voters), reasonsText)
 	}
 
 	switch newState := (exclusionState{reasonsText, isIsolated}); {
 	case *n.exclusion.Swap(&newState) == newState:
 	case isIsolated:
-		n.cfg.Logger.Error(
-			"this node is not participating in its cluster: other nodes exclude it, and no majority accepts it",
-			"objections", reasonsText,
-		)
+		n.cfg.Logger.Error("this node is not participating in its cluster: other nodes exclude it, and no majority accepts it",
+			"objections", reasonsText)
 	case reasonsText != "":
 		n.cfg.Logger.Warn("another node excludes this node although a majority accepts it; check the other node",
 			"objections", reasonsText)

@@ -124,12 +124,8 @@ func readFrame(r io.Reader, v any) error {
 	}
 
 	if size > maxFrameBytes {
-		return fmt.Errorf(
-			"%w: handshake frame is %d bytes, must be at most %d",
-			transport.ErrWrongPeer,
-			size,
-			maxFrameBytes,
-		)
+		return fmt.Errorf("%w: handshake frame is %d bytes, must be at most %d",
+			transport.ErrWrongPeer, size, maxFrameBytes)
 	}
 
 	body := make([]byte, size)
@@ -240,10 +236,8 @@ func (n *Network) dialAndHandshake(
 	case remote.ID != wantID || remote.Echo != localHello.Nonce:
 		err = fmt.Errorf("%w: found %.100q at %s", transport.ErrWrongPeer, remote.ID, addr)
 	case !knownIncarnation.IsZero() && knownIncarnation != remote.Incarnation:
-		err = fmt.Errorf(
-			"%w: the peer's data directory is not the one that the cluster has on record",
-			transport.ErrWrongPeer,
-		)
+		err = fmt.Errorf("%w: the peer's data directory is not the one that the cluster has on record",
+			transport.ErrWrongPeer)
 	default:
 		err = roundTrip(conn, helloAck{Echo: remote.Nonce}, &res)
 	}

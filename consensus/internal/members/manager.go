@@ -139,10 +139,8 @@ func (m *Manager) commit(ctx context.Context, command any) error {
 // because anybody can send one. The state machine decides whether a known token is still valid.
 func (m *Manager) checkJoin(ctx context.Context, req JoinRequest) error {
 	if !nodeIDPattern.MatchString(req.Member.ID) {
-		return trust.Refuse(
-			trust.Malformed,
-			"invalid node id: must consist of at most 64 letters, digits, dots, underscores and hyphens, and start with a letter or digit",
-		)
+		return trust.Refuse(trust.Malformed,
+			"invalid node id: must consist of at most 64 letters, digits, dots, underscores and hyphens, and start with a letter or digit")
 	}
 
 	if err := m.checkAddress(req.Member.Address); err != nil {
@@ -204,21 +202,15 @@ func (m *Manager) join(ctx context.Context, tokenDigest trust.Digest, member Joi
 	servers := m.replica.Servers()
 	for _, other := range servers {
 		if (other.ID == server.ID || other.Address == server.Address) && !isRetry {
-			return trust.Refuse(
-				trust.MemberExists,
+			return trust.Refuse(trust.MemberExists,
 				"the id or the address is already used by %s at %s; a node that lost its data must join under a new id",
-				other.ID, other.Address,
-			)
+				other.ID, other.Address)
 		}
 	}
 
 	if len(servers) >= maxServers {
-		return trust.Refuse(
-			trust.MemberExists,
-			"the cluster already has %d nodes, and the limit is %d",
-			len(servers),
-			maxServers,
-		)
+		return trust.Refuse(trust.MemberExists, "the cluster already has %d nodes, and the limit is %d",
+			len(servers), maxServers)
 	}
 
 	err := m.commit(

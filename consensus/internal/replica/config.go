@@ -172,12 +172,9 @@ func (c *Config) CheckAndSetDefaults() error {
 
 	require(slices.Contains(ServerIDs(c.Servers()), c.NodeID), "NodeID: %q is not among the %d members",
 		c.NodeID, len(c.Members))
-	require(
-		c.HeartbeatTimeout >= 10*time.Millisecond && c.ElectionTimeout >= c.HeartbeatTimeout,
+	require(c.HeartbeatTimeout >= 10*time.Millisecond && c.ElectionTimeout >= c.HeartbeatTimeout,
 		"HeartbeatTimeout %s, ElectionTimeout %s: both must be at least 10 ms, and ElectionTimeout must not be less than HeartbeatTimeout",
-		c.HeartbeatTimeout,
-		c.ElectionTimeout,
-	)
+		c.HeartbeatTimeout, c.ElectionTimeout)
 	if err := errors.Join(problems...); err != nil {
 		return fmt.Errorf("checking the configuration of the registry: %w", err)
 	}

@@ -60,11 +60,8 @@ func (dd *DivergenceDetector) setSplitReason(reason string) {
 	dd.update(func() { dd.splitReason = reason })
 	switch {
 	case oldReason == "" && reason != "":
-		dd.replica.cfg.Logger.Error(
-			"the nodes of this cluster disagree: the cluster will not accept writes, sign anything or judge credentials",
-			"split",
-			reason,
-		)
+		dd.replica.cfg.Logger.Error("the nodes of this cluster disagree: the cluster will not accept writes, sign anything or judge credentials",
+			"split", reason)
 	case oldReason != "" && reason == "":
 		dd.replica.cfg.Logger.Info("a majority of the nodes of this cluster agrees again")
 	}

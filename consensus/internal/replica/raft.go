@@ -122,11 +122,8 @@ func (r *Replica) Apply(ctx context.Context, entry []byte) (state.Reply, error) 
 		return state.Reply{}, fmt.Errorf("%w: %w", state.ErrUnknownOutcome, response)
 	}
 
-	return state.Reply{}, fmt.Errorf(
-		"%w: unexpected response type %T from Raft",
-		state.ErrUnknownOutcome,
-		future.Response(),
-	)
+	return state.Reply{}, fmt.Errorf("%w: unexpected response type %T from Raft",
+		state.ErrUnknownOutcome, future.Response())
 }
 
 // acquireWriteSlot waits until another write may be in flight. It fails immediately if too many

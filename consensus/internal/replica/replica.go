@@ -239,12 +239,9 @@ func (r *Replica) Close(disconnect func()) (err error) {
 // applies the remaining entries after an upgrade.
 func CheckFormatSupported(v *registry.View) error {
 	if version := v.UnsupportedFormatVersion(); version != 0 {
-		return trust.Refuse(
-			trust.NotReady,
+		return trust.Refuse(trust.NotReady,
 			"national list %d requires format version %d, which this node cannot read: install the version of hutong that the other provinces run",
-			v.National.Sequence,
-			version,
-		)
+			v.National.Sequence, version)
 	}
 
 	return nil

@@ -147,11 +147,8 @@ func (s *SnapshotStore) Create(
 	_ raft.Transport,
 ) (raft.SnapshotSink, error) {
 	if version != raft.SnapshotVersionMax {
-		return nil, fmt.Errorf(
-			"creating a snapshot: unsupported version %d, expected %d",
-			version,
-			raft.SnapshotVersionMax,
-		)
+		return nil, fmt.Errorf("creating a snapshot: unsupported version %d, expected %d",
+			version, raft.SnapshotVersionMax)
 	}
 
 	meta := raft.SnapshotMeta{

@@ -91,11 +91,8 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 		s.startedAt = time.Now()
 		s.loggedAt = time.Now()
 		s.snapshots.replacePendingTransfer(s.withPhase("receiving"))
-		s.snapshots.log.Info(
-			"receiving a snapshot: the leader's log no longer has the entries that this node is missing",
-			"entry",
-			s.meta.Index,
-		)
+		s.snapshots.log.Info("receiving a snapshot: the leader's log no longer has the entries that this node is missing",
+			"entry", s.meta.Index)
 	}
 
 	n, err := s.archive.Write(b)

@@ -27,14 +27,8 @@ func TestStopFor(t *testing.T) {
 			fmt.Errorf("opening: %w", test.err),
 		); got.Code != test.code ||
 			got.Remedy != test.remedy {
-			t.Errorf(
-				"newDiskStopError(%v) = %d, %q, want %d, %q",
-				test.err,
-				got.Code,
-				got.Remedy,
-				test.code,
-				test.remedy,
-			)
+			t.Errorf("newDiskStopError(%v) = %d, %q, want %d, %q",
+				test.err, got.Code, got.Remedy, test.code, test.remedy)
 		}
 	}
 }

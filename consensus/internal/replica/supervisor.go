@@ -141,11 +141,8 @@ func (s *Supervisor) fail(err error) {
 	close(s.stopCh)
 	s.replica.publisher.Stop(state.ErrStopped)
 	if errors.Is(err, state.ErrUnknownCommand) {
-		s.replica.cfg.Logger.Error(
-			"stopping the node: the cluster applied a command that this node does not recognise; install the version that the other nodes run",
-			"error",
-			err,
-		)
+		s.replica.cfg.Logger.Error("stopping the node: the cluster applied a command that this node does not recognise; install the version that the other nodes run",
+			"error", err)
 		return
 	}
 

@@ -85,13 +85,8 @@ func (a *Auditor) eachNewList(
 		}
 
 		if string(key) != string(store.TrustListKey(province, doc.Digest)) || doc.Province != province {
-			callbackErr = newVerificationError(
-				errors.New("the list is stored under the wrong digest or province"),
-				"trust list %d of %s (%s)",
-				doc.Number,
-				province,
-				doc.Digest.Short(),
-			)
+			callbackErr = newVerificationError(errors.New("the list is stored under the wrong digest or province"),
+				"trust list %d of %s (%s)", doc.Number, province, doc.Digest.Short())
 			return callbackErr
 		}
 

@@ -102,20 +102,14 @@ func (a *Auditor) auditLeaf(ctx context.Context, v *store.View, province trust.P
 		switch {
 		case key == nil:
 			return newVerificationError(
-				fmt.Errorf(
-					"no trust list of %s has ever listed the signing key %s",
-					province,
-					signedBatch.KeyID.Short(),
-				),
+				fmt.Errorf("no trust list of %s has ever listed the signing key %s",
+					province, signedBatch.KeyID.Short()),
 				"%s",
 				leafDescription,
 			)
 		case !signedBatch.Verify(key):
 			return newVerificationError(
-				fmt.Errorf("the signature of key %s does not verify", signedBatch.KeyID.Short()),
-				"%s",
-				leafDescription,
-			)
+				fmt.Errorf("the signature of key %s does not verify", signedBatch.KeyID.Short()), "%s", leafDescription)
 		}
 
 		a.signatureCount.Add(1)

@@ -20,11 +20,8 @@ func ExplainError(path string, err error) error {
 	case errors.Is(err, atrest.ErrMissingKey):
 		return fmt.Errorf("reading %s: %w; restore the key and keep the data", path, err)
 	case errors.Is(err, atrest.ErrNotEncrypted):
-		return fmt.Errorf(
-			"reading %s: %w; if you have just configured the storage key, run `hutong node encrypt --from-plain`; otherwise somebody replaced the file",
-			path,
-			err,
-		)
+		return fmt.Errorf("reading %s: %w; if you have just configured the storage key, run `hutong node encrypt --from-plain`; otherwise somebody replaced the file",
+			path, err)
 	}
 
 	return wrapCorruption(path, err)

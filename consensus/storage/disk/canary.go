@@ -183,10 +183,8 @@ func (c *Canary) Warning() string {
 	case c.lastErr != nil:
 		return "the last test write failed: " + c.lastErr.Error()
 	case !c.writeStartedAt.IsZero() && time.Since(c.writeStartedAt) > c.cfg.Timeout/2:
-		return fmt.Sprintf(
-			"a test write has been in progress for %s",
-			time.Since(c.writeStartedAt).Round(time.Millisecond),
-		)
+		return fmt.Sprintf("a test write has been in progress for %s",
+			time.Since(c.writeStartedAt).Round(time.Millisecond))
 	}
 
 	return ""

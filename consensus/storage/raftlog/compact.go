@@ -66,10 +66,9 @@ func (l *Log) replaceWithCopy(want Summary) error {
 	}
 
 	if got != want {
-		return fmt.Errorf(
-			"the copy has %d records from %d to %d with digest %s, expected %d from %d to %d with digest %s",
-			got.RecordCount, got.FirstIndex, got.LastIndex, got.Digest.Short(),
-			want.RecordCount, want.FirstIndex, want.LastIndex, want.Digest.Short())
+		return fmt.Errorf("the copy has %d records from %d to %d with digest %s, expected %d from %d to %d with digest %s",
+			got.RecordCount, got.FirstIndex, got.LastIndex, got.Digest.Short(), want.RecordCount, want.FirstIndex,
+			want.LastIndex, want.Digest.Short())
 	}
 
 	if err := beforeCompactStep("rename"); err != nil {
@@ -120,13 +119,8 @@ func (l *Log) verify() (summary Summary, err error) {
 	if summary.FirstIndex != firstIndex || summary.LastIndex != lastIndex {
 		return summary, disk.NewCorruptionError(
 			l.path,
-			fmt.Errorf(
-				"the log contains entries %d to %d, expected %d to %d",
-				summary.FirstIndex,
-				summary.LastIndex,
-				firstIndex,
-				lastIndex,
-			),
+			fmt.Errorf("the log contains entries %d to %d, expected %d to %d",
+				summary.FirstIndex, summary.LastIndex, firstIndex, lastIndex),
 		)
 	}
 

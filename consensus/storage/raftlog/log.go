@@ -117,9 +117,7 @@ func (l *Log) load() error {
 	if lastKey != endRecordKey || !hasStableRecord {
 		return disk.NewCorruptionError(
 			l.path,
-			errors.New(
-				"the record of the last entry or of the term is missing; the file is truncated or was written by another program",
-			),
+			errors.New("the record of the last entry or of the term is missing; the file is truncated or was written by another program"),
 		)
 	}
 
@@ -156,12 +154,8 @@ func (l *Log) loadEndRecord() error {
 		if actualSum := checksum(&lastEntry); actualSum != expectedSum {
 			return disk.NewCorruptionError(
 				l.path,
-				fmt.Errorf(
-					"checksum mismatch in the last entry (%d): got %08x, expected %08x",
-					lastIndex,
-					actualSum,
-					expectedSum,
-				),
+				fmt.Errorf("checksum mismatch in the last entry (%d): got %08x, expected %08x",
+					lastIndex, actualSum, expectedSum),
 			)
 		}
 	}
@@ -248,12 +242,8 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	lastIndex := entries[len(entries)-1].Index
 	for _, e := range entries {
 		if e.Index == 0 || e.Index > min(lastIndex, maxIndex) || len(e.Extensions) > 0 {
-			return fmt.Errorf(
-				"storing entry %d before %d with %d bytes of extensions: entries must be in ascending order and have no extensions",
-				e.Index,
-				lastIndex,
-				len(e.Extensions),
-			)
+			return fmt.Errorf("storing entry %d before %d with %d bytes of extensions: entries must be in ascending order and have no extensions",
+				e.Index, lastIndex, len(e.Extensions))
 		}
 	}
 

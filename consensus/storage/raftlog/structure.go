@@ -84,12 +84,8 @@ func (c *structureChecker) checkFile() error {
 
 func (s *structureChecker) readAt(offset uint64, n uint64) ([]byte, error) {
 	if offset > s.fileSize || n > s.fileSize-offset {
-		return nil, fmt.Errorf(
-			"the file is truncated: it has %d bytes, but %d bytes are expected at offset %d",
-			s.fileSize,
-			n,
-			offset,
-		)
+		return nil, fmt.Errorf("the file is truncated: it has %d bytes, but %d bytes are expected at offset %d",
+			s.fileSize, n, offset)
 	}
 
 	b := make([]byte, n)

@@ -80,11 +80,8 @@ func ReadArchiveHeader(r io.Reader) (header ArchiveHeader, err error) {
 		b[:len(archiveMagic)],
 	) == crcArchiveMagic; !header.usesCRC &&
 		string(b[:len(archiveMagic)]) != archiveMagic {
-		return header, fmt.Errorf(
-			"reading the header of an archive: invalid magic %q, expected %q",
-			b[:len(archiveMagic)],
-			archiveMagic,
-		)
+		return header, fmt.Errorf("reading the header of an archive: invalid magic %q, expected %q",
+			b[:len(archiveMagic)], archiveMagic)
 	}
 
 	rest := b[len(archiveMagic):]
@@ -202,11 +199,8 @@ func (d *digestReader) checkTrailer() error {
 	}
 
 	if computedDigest != storedDigest {
-		return fmt.Errorf(
-			"digest mismatch: the archive states %s, but its content hashes to %s",
-			storedDigest.Short(),
-			computedDigest.Short(),
-		)
+		return fmt.Errorf("digest mismatch: the archive states %s, but its content hashes to %s",
+			storedDigest.Short(), computedDigest.Short())
 	}
 
 	if n, _ := d.r.Read(make([]byte, 1)); n != 0 {

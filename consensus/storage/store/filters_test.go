@@ -76,13 +76,8 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 
 	found, excluded, passed := ask("absent")
 	if found != 0 || excluded+passed != asked || passed > asked/20 {
-		t.Errorf(
-			"%d absent subjects: %d found, %d excluded by the filter, %d passed it; want none found and hardly any passed",
-			asked,
-			found,
-			excluded,
-			passed,
-		)
+		t.Errorf("%d absent subjects: %d found, %d excluded by the filter, %d passed it; want none found and hardly any passed",
+			asked, found, excluded, passed)
 	}
 
 	found, excluded, passed = ask("present")

@@ -197,11 +197,8 @@ func (in *IncomingArchive) unpack(r io.Reader) error {
 	in.header = header
 	in.totalBytes.Store(header.Size)
 	if localCluster := in.store.cfg.Cluster; header.Cluster != localCluster {
-		return fmt.Errorf(
-			"the archive belongs to cluster %s, but this is cluster %s",
-			header.Cluster.Short(),
-			localCluster.Short(),
-		)
+		return fmt.Errorf("the archive belongs to cluster %s, but this is cluster %s",
+			header.Cluster.Short(), localCluster.Short())
 	}
 
 	if usage, err := fs.GetDiskUsage(in.store.cfg.Dir); err == nil && usage.AvailBytes < header.Size {

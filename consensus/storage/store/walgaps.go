@@ -99,11 +99,8 @@ func scanWAL(log wal.LogicalLog, appliedIndex uint64) (uint64, error) {
 				_, path := log.SegmentLocation(0)
 				return 0, disk.NewCorruptionError(
 					path,
-					fmt.Errorf(
-						"the write-ahead log continues from entry %d, but the earlier files end at entry %d",
-						decodeAppliedIndex(key),
-						appliedIndex,
-					),
+					fmt.Errorf("the write-ahead log continues from entry %d, but the earlier files end at entry %d",
+						decodeAppliedIndex(key), appliedIndex),
 				)
 			case kind == pebble.InternalKeyKindSet && bytes.Equal(key, lastAppliedKey):
 				appliedIndex = max(appliedIndex, decodeAppliedIndex(value))

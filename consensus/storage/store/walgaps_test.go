@@ -48,10 +48,8 @@ func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
 	check(disk.WriteSynced(fs, manifest, bytes.NewReader(short)))
 	_, err := Open(cfg)
 	if !disk.IsCorrupt(err) ||
-		!strings.Contains(
-			err.Error(),
-			"the write-ahead log continues from entry 1, but the earlier files end at entry 0",
-		) {
+		!strings.Contains(err.Error(),
+			"the write-ahead log continues from entry 1, but the earlier files end at entry 0") {
 		t.Fatalf("Open with a shortened manifest = %v, want a gap", err)
 	}
 

@@ -196,12 +196,8 @@ func (b *batchVerification) sendPendingLines(ctx context.Context, ep *endpoint, 
 
 		responseTail, ok := cutLineNumber(response, i+1)
 		if !ok {
-			return fmt.Errorf(
-				"calling %s: %w: no response to line %d",
-				ep.baseURL,
-				ErrUnexpectedResponse,
-				b.writtenResponseCount+1,
-			)
+			return fmt.Errorf("calling %s: %w: no response to line %d",
+				ep.baseURL, ErrUnexpectedResponse, b.writtenResponseCount+1)
 		}
 
 		if cause := abortCause(response); cause != nil {

@@ -186,11 +186,8 @@ func TestFreshnessComesWithTheVerdict(t *testing.T) {
 		verifies(t, running, verdict.Invalid)
 		verifies(t, running, verdict.Invalid)
 		if mirror.contacts() != 4 || node.contacts() != 3 {
-			t.Errorf(
-				"%d requests to the mirror and %d to the node, want 4 and 3: no probe, and no call to an address that is not fresh",
-				mirror.contacts(),
-				node.contacts(),
-			)
+			t.Errorf("%d requests to the mirror and %d to the node, want 4 and 3: no probe, and no call to an address that is not fresh",
+				mirror.contacts(), node.contacts())
 		}
 
 		mirror.does(judges(verdict.Valid))

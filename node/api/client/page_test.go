@@ -31,8 +31,7 @@ func TestProgramsOfThePage(t *testing.T) {
 	const library = "github.com/hutong-project/hutong"
 	mod := regexp.MustCompile(`(?m)^(module|replace|tool) .*`).ReplaceAllString(read("go.mod"), "")
 	for _, r := range regexp.MustCompile(
-		`-replace (\S+)=\.\./hutong(/\S+)`,
-	).FindAllStringSubmatch(read("docs/integrate/clients.md"), -1) {
+		`-replace (\S+)=\.\./hutong(/\S+)`).FindAllStringSubmatch(read("docs/integrate/clients.md"), -1) {
 		mod += "\nreplace " + r[1] + " => " + strconv.Quote(root+r[2])
 	}
 

@@ -253,11 +253,8 @@ func openResponseOnce(ctx context.Context, c *Client, ep *endpoint, r request) (
 		// This is how Go and nginx respond to plain HTTP on an HTTPS port.
 		if resp.StatusCode == http.StatusBadRequest && ep.scheme == "http" && bytes.Contains(body, []byte("HTTPS")) {
 			return nil, statusError{
-				fmt.Errorf(
-					"calling %s: %w: the server expects HTTPS; use https:// in its address",
-					ep.baseURL,
-					ErrUnexpectedResponse,
-				),
+				fmt.Errorf("calling %s: %w: the server expects HTTPS; use https:// in its address",
+					ep.baseURL, ErrUnexpectedResponse),
 				resp.StatusCode,
 			}
 		}

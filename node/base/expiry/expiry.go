@@ -58,13 +58,8 @@ func (d *Deadline) Text(now trust.Time) string {
 	case now >= d.ExpiresAt:
 		return fmt.Sprintf("%s expired at %s; %s", d.Name, d.ExpiresAt, d.Remedy)
 	case d.NeedsRenewal(now):
-		return fmt.Sprintf(
-			"%s expires at %s, in %s; %s",
-			d.Name,
-			d.ExpiresAt,
-			formatRemaining(d.ExpiresAt-now),
-			d.Remedy,
-		)
+		return fmt.Sprintf("%s expires at %s, in %s; %s",
+			d.Name, d.ExpiresAt, formatRemaining(d.ExpiresAt-now), d.Remedy)
 	}
 
 	return fmt.Sprintf("%s is valid until %s", d.Name, d.ExpiresAt)

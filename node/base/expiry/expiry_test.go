@@ -17,14 +17,8 @@ func TestDue(t *testing.T) {
 	d := Deadline{Name: "list 1", NotBefore: 900, ExpiresAt: 1200, Remedy: "sign another"}
 	for now, want := range map[trust.Time]bool{900: false, 1099: false, 1100: true, 1200: true, 5000: true} {
 		if got := d.NeedsRenewal(now); got != want {
-			t.Errorf(
-				"NeedsRenewal(%d) of a lifetime from %d to %d = %v, want %v",
-				now,
-				d.NotBefore,
-				d.ExpiresAt,
-				got,
-				want,
-			)
+			t.Errorf("NeedsRenewal(%d) of a lifetime from %d to %d = %v, want %v",
+				now, d.NotBefore, d.ExpiresAt, got, want)
 		}
 
 		if got := strings.Contains(d.Text(now), d.Remedy); got != want {

@@ -94,10 +94,8 @@ func parseFile(name, text string) (entries []Entry, errs []error) {
 		} else {
 			errs = append(
 				errs,
-				fmt.Errorf(
-					"%s: malformed entry: expected a line that starts with en, followed by a line that starts with zh and has the same format verbs",
-					e.Location,
-				),
+				fmt.Errorf("%s: malformed entry: expected a line that starts with en, followed by a line that starts with zh and has the same format verbs",
+					e.Location),
 			)
 		}
 	}

@@ -131,12 +131,8 @@ func TestCatalogue(t *testing.T) {
 func TestLog(t *testing.T) {
 	for language, zh := range map[Language]string{EN: "", ZH: " zh=节点停止：磁盘响应缓慢"} {
 		var out strings.Builder
-		r := slog.NewRecord(
-			time.Date(2027, 2, 6, 3, 0, 0, 0, time.FixedZone("", 8*3600)),
-			slog.LevelError,
-			"stopping the node",
-			0,
-		)
+		r := slog.NewRecord(time.Date(2027, 2, 6, 3, 0, 0, 0, time.FixedZone("", 8*3600)), slog.LevelError,
+			"stopping the node", 0)
 		r.Add("error", errors.New("the disk is slow"))
 		err := slog.New(language.LogHandler(slog.NewTextHandler(&out, nil))).
 			With("node", "a").

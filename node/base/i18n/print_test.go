@@ -18,15 +18,8 @@ func TestFormatIsTranslatedLineByLine(t *testing.T) {
 		"done":            "完成",
 		"malformed %d":    "格式错误",
 	}
-	got := fmt.Sprintf(
-		chineseFormat(chinese, "%-3s|\n  line %d of %.3q\n\n%d%% of %v\ndone\nmalformed %d"),
-		"a",
-		7,
-		"bcdef",
-		50,
-		[]int{1},
-		8,
-	)
+	got := fmt.Sprintf(chineseFormat(chinese, "%-3s|\n  line %d of %.3q\n\n%d%% of %v\ndone\nmalformed %d"), "a", 7,
+		"bcdef", 50, []int{1}, 8)
 	if want := "a  |\n  \"bcd\" 的第 7 行\n\n[1] 的 50%\n完成\nmalformed 8"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -38,13 +31,8 @@ func TestOnlyTextsAndErrorsAreTranslated(t *testing.T) {
 		EN: "no leader 2026-01-01T00:00:00Z | wrote no leader | permission denied | permission denied\n",
 	} {
 		var out strings.Builder
-		language.NewPrinter(&out).Printf(
-			"%s | %s | %v | %s\n",
-			"no leader 2026-01-01T00:00:00Z",
-			phrase.New("wrote %s", "no leader"),
-			fs.ErrPermission,
-			phrase.Message("permission denied"),
-		)
+		language.NewPrinter(&out).Printf("%s | %s | %v | %s\n", "no leader 2026-01-01T00:00:00Z",
+			phrase.New("wrote %s", "no leader"), fs.ErrPermission, phrase.Message("permission denied"))
 		if out.String() != want {
 			t.Errorf("%s: printed %q, want %q", language, &out, want)
 		}

@@ -62,11 +62,8 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 
 	for _, e := range entries {
 		if !e.Type().IsRegular() { // Check this before opening any file, because opening a pipe would block.
-			return nil, trust.Refuse(
-				trust.Malformed,
-				"%q is not a regular file; keep the release in a directory of its own",
-				e.Name(),
-			)
+			return nil, trust.Refuse(trust.Malformed,
+				"%q is not a regular file; keep the release in a directory of its own", e.Name())
 		}
 
 		if e.Name() != sumsFile && e.Name() != signatureFile {
@@ -95,11 +92,8 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 		}
 
 		if got != want {
-			return nil, trust.Refuse(
-				trust.DigestMismatch,
-				"%s has been modified or is corrupt; do not install it",
-				name,
-			)
+			return nil, trust.Refuse(trust.DigestMismatch, "%s has been modified or is corrupt; do not install it",
+				name)
 		}
 	}
 
@@ -136,10 +130,8 @@ func readSignedSums(dir fs.FS, key *sm2sig.PublicKey) (map[string]string, error)
 	}
 
 	if !key.Verify(sums, signature) {
-		return nil, trust.Refuse(
-			trust.BadSignature,
-			"the checksums were not signed by this key; do not install anything from the directory",
-		)
+		return nil, trust.Refuse(trust.BadSignature,
+			"the checksums were not signed by this key; do not install anything from the directory")
 	}
 
 	return parseSums(string(sums))

@@ -136,12 +136,8 @@ func (n *Notifier) isAlive(ctx context.Context, timeout time.Duration, checkAliv
 // NotifyStopping reports that the node is shutting down and will finish within the given time.
 func (n *Notifier) NotifyStopping(timeout time.Duration) {
 	if n != nil {
-		n.notifyOrLog(
-			daemon.SdNotifyStopping,
-			"STATUS=stopping",
-			extendTimeoutMessage(timeout),
-			daemon.SdNotifyWatchdog,
-		)
+		n.notifyOrLog(daemon.SdNotifyStopping, "STATUS=stopping",
+			extendTimeoutMessage(timeout), daemon.SdNotifyWatchdog)
 	}
 }
 

@@ -73,11 +73,8 @@ func findRetroactiveChanges(oldList, newList *list.List, publishedAt trust.Time)
 		if unmatchedAnchors[a.ID] != nil {
 			findings = append(findings, finding{
 				api.WarnClosedKey,
-				phrase.New(
-					"anchor %s (%s) was removed or replaced, so everything it has signed fails verification",
-					a.ID,
-					a.Name,
-				),
+				phrase.New("anchor %s (%s) was removed or replaced, so everything it has signed fails verification",
+					a.ID, a.Name),
 			})
 		}
 	}
@@ -97,12 +94,8 @@ func findCompromiseChange(oldAnchor, newAnchor *list.Anchor) []finding {
 		return []finding{
 			{
 				api.WarnClosedKey,
-				phrase.New(
-					"the key of anchor %s (%s) is declared compromised as of %s",
-					newAnchor.ID,
-					newAnchor.Name,
-					newCompromisedAt,
-				),
+				phrase.New("the key of anchor %s (%s) is declared compromised as of %s",
+					newAnchor.ID, newAnchor.Name, newCompromisedAt),
 			},
 		}
 	}
@@ -110,12 +103,8 @@ func findCompromiseChange(oldAnchor, newAnchor *list.Anchor) []finding {
 	return []finding{
 		{
 			api.WarnBackdated,
-			phrase.New(
-				"the key of anchor %s (%s) is trusted again for %s, a time at which it had been declared compromised",
-				newAnchor.ID,
-				newAnchor.Name,
-				oldAnchor.CompromisedSince,
-			),
+			phrase.New("the key of anchor %s (%s) is trusted again for %s, a time at which it had been declared compromised",
+				newAnchor.ID, newAnchor.Name, oldAnchor.CompromisedSince),
 		},
 	}
 }

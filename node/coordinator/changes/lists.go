@@ -184,10 +184,8 @@ func (e *memberExaminer) findSuspiciousChanges(
 		newStatusKeyChange(oldList.Signers(), newList.Signers()),
 	)
 	if invalidatedCount > 0 {
-		findings = slices.Insert(findings, 0, finding{api.WarnClosedKey, phrase.New(
-			"status key %s of %s is closed from log position %d onwards; logged batches that no longer count: %d",
-			firstLeaf.KeyID.Short(), firstLeaf.Authority, firstLeaf.Position, invalidatedCount,
-		)})
+		findings = slices.Insert(findings, 0, finding{api.WarnClosedKey, phrase.New("status key %s of %s is closed from log position %d onwards; logged batches that no longer count: %d",
+			firstLeaf.KeyID.Short(), firstLeaf.Authority, firstLeaf.Position, invalidatedCount)})
 	}
 
 	return findings, err

@@ -36,11 +36,8 @@ func findForeignNames(member *national.Province, oldList, newList *list.List) []
 		case identifier.CentralBodies:
 			ministryFindings = append(ministryFindings, finding{
 				api.WarnForeignName,
-				phrase.New(
-					"anchor %s has %s, which belongs to a ministry or another central body",
-					anchor.ID,
-					nameOrCode,
-				),
+				phrase.New("anchor %s has %s, which belongs to a ministry or another central body",
+					anchor.ID, nameOrCode),
 			})
 		default:
 			zh, _, _ := identifier.ProvinceName(owner)
@@ -130,8 +127,7 @@ func normaliseName(name string) string {
 // branchOfficePattern matches the names of the local offices that some central bodies have, such as
 // 国家税务总局杭州市税务局.
 var branchOfficePattern = regexp.MustCompile(
-	`^(国家税务总局.{2,}税务分?局|中国人民银行.{2,}[分支]行|国家(金融监督管理总局|外汇管理局).{2,}(监管局|分局)|国家统计局.{2,}调查总?队)`,
-)
+	`^(国家税务总局.{2,}税务分?局|中国人民银行.{2,}[分支]行|国家(金融监督管理总局|外汇管理局).{2,}(监管局|分局)|国家统计局.{2,}调查总?队)`)
 
 // ownerOfName returns the member that a name in listingMember's trust list appears to belong to, or
 // "".

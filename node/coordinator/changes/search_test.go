@@ -146,13 +146,8 @@ func TestNothingIsClosedBeforeFirstDifference(t *testing.T) {
 				m.KeyID[0] = n % 2
 				m.Operator = n >= 2
 				if c.invalidatesLeaf(m) {
-					t.Fatalf(
-						"FirstSignerDifference(%+v, %+v) = %d, but %+v is closed",
-						old,
-						next,
-						c.firstChangedPosition,
-						m,
-					)
+					t.Fatalf("FirstSignerDifference(%+v, %+v) = %d, but %+v is closed",
+						old, next, c.firstChangedPosition, m)
 				}
 			}
 		}

@@ -226,9 +226,7 @@ func (e *memberExaminer) trackBacklog(schedule *memberSchedule) {
 		schedule.behindSince = e.now + day
 		e.raiseWarning(
 			api.ChangeWarning{Kind: api.WarnUnexamined},
-			phrase.New(
-				"the member publishes faster than this node can examine its data, so other warnings are delayed",
-			),
+			phrase.New("the member publishes faster than this node can examine its data, so other warnings are delayed"),
 		)
 	}
 }

@@ -67,9 +67,7 @@ func (c Config) BuildCountryOverview(view *registry.View, now trust.Time) api.Co
 	}
 
 	if isUnreliable {
-		out.Summary = i18n.Sentence(
-			"This node therefore does not judge the other members, and its figures may be out of date. Ask another node.",
-		)
+		out.Summary = i18n.Sentence("This node therefore does not judge the other members, and its figures may be out of date. Ask another node.")
 	}
 
 	return out

@@ -82,9 +82,7 @@ func forkDueItems(v *registry.View) []api.DueAction {
 		Who:     toSentence(partySigners),
 		Command: saveProofCommand,
 		Title:   i18n.Sentence("The national list has forked"),
-		Text: i18n.Sentence(
-			"Two fully signed lists have the same number, so all credentials are indeterminate. Save the proof, find out who signed, and drop those keys in the next list.",
-		),
+		Text:    i18n.Sentence("Two fully signed lists have the same number, so all credentials are indeterminate. Save the proof, find out who signed, and drop those keys in the next list."),
 	}}
 }
 
@@ -102,9 +100,7 @@ func nationalListDueItems(nationalList *api.CountryList, now trust.Time) (items 
 			Command: "hutong national sign",
 			Until:   nationalList.NextUpdate,
 			Title:   i18n.Sentence("National list %d expires soon", nationalList.Sequence),
-			Text: i18n.Sentence(
-				"Once the list expires, all credentials are indeterminate. Sign the next list, even if nothing has changed.",
-			),
+			Text:    i18n.Sentence("Once the list expires, all credentials are indeterminate. Sign the next list, even if nothing has changed."),
 		}
 		if now > nationalList.NextUpdate {
 			item.Title = i18n.Sentence("National list %d has expired", nationalList.Sequence)
@@ -124,9 +120,7 @@ func nationalListDueItems(nationalList *api.CountryList, now trust.Time) (items 
 					ZH: "“" + root.Name + "”",
 					EN: strconv.Quote(root.Name),
 				}),
-				Text: i18n.Sentence(
-					"Once the root expires, the authorities under it cannot issue credentials. List its successor before then.",
-				),
+				Text: i18n.Sentence("Once the root expires, the authorities under it cannot issue credentials. List its successor before then."),
 			})
 		}
 	}
@@ -154,9 +148,7 @@ func rootCRLDueItems(n *national.Document, now trust.Time) []api.DueAction {
 		Command: "hutong national root crl FILE",
 		Since:   dueAt,
 		Title:   i18n.Sentence("The roots' CRLs in the national list are over a month old"),
-		Text: i18n.Sentence(
-			"A CA that a root has revoked in the meantime may still be trusted. Import each root's newest CRL, and sign the next list.",
-		),
+		Text:    i18n.Sentence("A CA that a root has revoked in the meantime may still be trusted. Import each root's newest CRL, and sign the next list."),
 	}}
 }
 

@@ -205,11 +205,8 @@ func evidenceOf(province *registry.Province, listComparison registry.ListCompari
 		ref := province.Head.NationalList
 		add(
 			problemRivalList.kind,
-			i18n.Sentence(
-				"The member's head names a different national list %d, with digest %s.",
-				ref.Sequence,
-				ref.Digest.Short(),
-			),
+			i18n.Sentence("The member's head names a different national list %d, with digest %s.",
+				ref.Sequence, ref.Digest.Short()),
 		)
 	}
 
@@ -223,18 +220,14 @@ func evidenceOf(province *registry.Province, listComparison registry.ListCompari
 	if province.DroppedEntries != "" {
 		add(
 			problemTrustListShrunk.kind,
-			i18n.Sentence(
-				"The member's trust list dropped earlier content: %s",
-				phrase.Message(province.DroppedEntries),
-			),
+			i18n.Sentence("The member's trust list dropped earlier content: %s",
+				phrase.Message(province.DroppedEntries)),
 		)
 	}
 
 	if province.List != nil && province.List.RefusedCount > 0 { // nothing is due, because no list can remove an anchor
-		add(
-			"refused-anchors",
-			i18n.Sentence("In the member's trust list, %d anchors are rejected.", province.List.RefusedCount),
-		)
+		add("refused-anchors",
+			i18n.Sentence("In the member's trust list, %d anchors are rejected.", province.List.RefusedCount))
 	}
 
 	return evidence

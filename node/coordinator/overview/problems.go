@@ -59,9 +59,7 @@ var problemEquivocation = &problemType{
 	command:          saveProofCommand,
 	label:            phrase.New("conflict"),
 	title:            phrase.New("contradictory heads were signed"),
-	text: phrase.New(
-		"The member's credentials are indeterminate. Save the proof, find out whether keys were stolen or an old backup was restored, and start a new epoch.",
-	),
+	text:             phrase.New("The member's credentials are indeterminate. Save the proof, find out whether keys were stolen or an old backup was restored, and start a new epoch."),
 }
 
 var problemRivalList = &problemType{
@@ -71,9 +69,7 @@ var problemRivalList = &problemType{
 	command:          showMemberCommand,
 	label:            phrase.New("rival list"),
 	title:            phrase.New("a different national list with the same number is in force there"),
-	text: phrase.New(
-		"Either the national list has forked, or the member's head is false. Ask the member for that list.",
-	),
+	text:             phrase.New("Either the national list has forked, or the member's head is false. Ask the member for that list."),
 }
 
 var problemDiverged = &problemType{
@@ -83,9 +79,7 @@ var problemDiverged = &problemType{
 	command:          doctorCommand,
 	label:            withTranslation(api.Sentence{ZH: "日志分叉", EN: "diverged"}),
 	title:            phrase.New("the status log is not the one that the national list names"),
-	text: phrase.New(
-		"The member's credentials are indeterminate. It must restore a backup from before the fork.",
-	),
+	text:             phrase.New("The member's credentials are indeterminate. It must restore a backup from before the fork."),
 }
 
 var problemCompromised = &problemType{
@@ -95,9 +89,7 @@ var problemCompromised = &problemType{
 	command:          "hutong national admit --dir DIR --replace-keys REQUEST.json",
 	label:            phrase.New("compromised"),
 	title:            phrase.New("suspended because keys were stolen"),
-	text: phrase.New(
-		"None of the member's credentials is valid. Admit its new keys, start a new epoch and readmit it.",
-	),
+	text:             phrase.New("None of the member's credentials is valid. Admit its new keys, start a new epoch and readmit it."),
 }
 
 var problemSuspended = &problemType{
@@ -107,9 +99,7 @@ var problemSuspended = &problemType{
 	command:          "hutong national member CODE readmit",
 	label:            phrase.New("suspended"),
 	title:            phrase.New("suspended"),
-	text: phrase.New(
-		"None of the member's credentials is valid. Readmit it once the cause has been resolved.",
-	),
+	text:             phrase.New("None of the member's credentials is valid. Readmit it once the cause has been resolved."),
 }
 
 var problemIncompatibleBuild = &problemType{
@@ -137,9 +127,7 @@ var problemStale = &problemType{
 	command:          doctorCommand,
 	label:            phrase.New("stale"),
 	title:            phrase.New("no new data is arriving"),
-	text: phrase.New(
-		"The member's credentials are indeterminate, and its new revocations are unknown. Its cluster has stopped, or the link to this node is broken.",
-	),
+	text:             phrase.New("The member's credentials are indeterminate, and its new revocations are unknown. Its cluster has stopped, or the link to this node is broken."),
 }
 
 var problemNoData = &problemType{
@@ -149,9 +137,7 @@ var problemNoData = &problemType{
 	command:          doctorCommand,
 	label:            phrase.New("no data"),
 	title:            phrase.New("no usable trust list and status log have arrived"),
-	text: phrase.New(
-		"The member's credentials are indeterminate. It must start its nodes and publish a trust list under its current keys.",
-	),
+	text:             phrase.New("The member's credentials are indeterminate. It must start its nodes and publish a trust list under its current keys."),
 }
 
 var problemOlderNationalList = &problemType{
@@ -161,9 +147,7 @@ var problemOlderNationalList = &problemType{
 	command:          doctorCommand,
 	label:            phrase.New("behind"),
 	title:            phrase.New("the newest national list has not arrived"),
-	text: phrase.New(
-		"The member does not know about the latest suspensions, and may accept credentials that the others refuse. A list normally arrives within seconds; if it does not, contact the member.",
-	),
+	text:             phrase.New("The member does not know about the latest suspensions, and may accept credentials that the others refuse. A list normally arrives within seconds; if it does not, contact the member."),
 }
 
 var problemNewerNationalList = &problemType{
@@ -173,9 +157,7 @@ var problemNewerNationalList = &problemType{
 	command:          showMemberCommand,
 	label:            phrase.New("ahead"),
 	title:            phrase.New("a head names a national list that this node does not have"),
-	text: phrase.New(
-		"The member's credentials are indeterminate at this node. If the coordinator has not signed such a list, either the head is false or the coordinator's keys were stolen.",
-	),
+	text:             phrase.New("The member's credentials are indeterminate at this node. If the coordinator has not signed such a list, either the head is false or the coordinator's keys were stolen."),
 }
 
 // renewalLevel determines the level of problemTrustListExpiring and problemTrustListExpired.
@@ -194,9 +176,7 @@ var problemTrustListExpired = &problemType{
 	command:          publishCommand,
 	label:            phrase.New("list expired"),
 	title:            phrase.New("the trust list has expired"),
-	text: phrase.New(
-		"The member's credentials are indeterminate everywhere until it publishes a new trust list.",
-	),
+	text:             phrase.New("The member's credentials are indeterminate everywhere until it publishes a new trust list."),
 }
 
 var problemHeartbeatOverdue = &problemType{
@@ -206,9 +186,7 @@ var problemHeartbeatOverdue = &problemType{
 	command:          showMemberCommand,
 	label:            withTranslation(api.Sentence{ZH: "机关心跳超时", EN: "overdue"}),
 	title:            phrase.New("issuer heartbeats are overdue"),
-	text: phrase.New(
-		"These authorities' credentials are indeterminate, because their revocations may be missing.",
-	),
+	text:             phrase.New("These authorities' credentials are indeterminate, because their revocations may be missing."),
 }
 
 var problemCertificatesExpiring = &problemType{

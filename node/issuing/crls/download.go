@@ -35,12 +35,8 @@ var errNotPublic = errors.New("the address is not public")
 var (
 	errUnresolvedName       = errors.New("cannot resolve the server's name")
 	errBadRedirect          = errors.New("the server redirects too many times, or to a different server")
-	errBadServerCertificate = errors.New(
-		"the server's TLS certificate is not trusted, has expired or is for a different name",
-	)
-	errBadResponse = errors.New(
-		"the server's response is truncated, or does not use the protocol that the address specifies",
-	)
+	errBadServerCertificate = errors.New("the server's TLS certificate is not trusted, has expired or is for a different name")
+	errBadResponse          = errors.New("the server's response is truncated, or does not use the protocol that the address specifies")
 )
 
 // A dialError says why there is no connection. It omits the addresses of the server and of the name

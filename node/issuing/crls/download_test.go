@@ -129,11 +129,7 @@ func TestGet(t *testing.T) {
 	}
 
 	if got, err := get(loopback, x509.NewCertPool(), server.URL+"/crl"); !errors.Is(err, errBadServerCertificate) {
-		t.Errorf(
-			"download from a server with an untrusted certificate = %q, %v, want %v",
-			got,
-			err,
-			errBadServerCertificate,
-		)
+		t.Errorf("download from a server with an untrusted certificate = %q, %v, want %v",
+			got, err, errBadServerCertificate)
 	}
 }

@@ -19,12 +19,8 @@ const maxEventsPerStep = 64 * statuslog.MaxEvents
 
 var (
 	errOnlyCAs        = errors.New("the LDAP entry has only a CRL of CAs (authorityRevocationList)")
-	errAmbiguousEntry = errors.New(
-		"several LDAP entries below the address have a CRL from this CA; list the address of the correct entry",
-	)
-	errWrongPartition = errors.New(
-		"the address belongs to a different CRL partition from the one that the certificate names, and the CRL does not name its partition",
-	)
+	errAmbiguousEntry = errors.New("several LDAP entries below the address have a CRL from this CA; list the address of the correct entry")
+	errWrongPartition = errors.New("the address belongs to a different CRL partition from the one that the certificate names, and the CRL does not name its partition")
 )
 
 // selectCRLs returns the candidates that belong to a partition. A CA with two keys may have two

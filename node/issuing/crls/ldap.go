@@ -26,10 +26,8 @@ var crlAttributes = []string{
 }
 
 var (
-	errReferral = errors.New(
-		"the server returned a referral to another server; list that server's address if it belongs to the CA",
-	)
-	errNoEntry = errors.New("the server has no such entry")
+	errReferral = errors.New("the server returned a referral to another server; list that server's address if it belongs to the CA")
+	errNoEntry  = errors.New("the server has no such entry")
 )
 
 // fetchLDAP reads the CRLs of an entry anonymously. If the entry has none, it is only a base, and
@@ -59,12 +57,8 @@ func (f *fetcher) fetchLDAP(ctx context.Context, address crladdress.Address) (_ 
 
 	crls, err := searchCRLs(conn, address.DN, ldap.ScopeBaseObject, "(objectClass=*)")
 	if errors.Is(err, errNoCRL) {
-		return searchCRLs(
-			conn,
-			address.DN,
-			ldap.ScopeWholeSubtree,
-			"(|(certificateRevocationList=*)(authorityRevocationList=*)(deltaRevocationList=*))",
-		)
+		return searchCRLs(conn, address.DN, ldap.ScopeWholeSubtree,
+			"(|(certificateRevocationList=*)(authorityRevocationList=*)(deltaRevocationList=*))")
 	}
 
 	return crls, err

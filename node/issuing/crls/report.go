@@ -204,24 +204,13 @@ func partitionHealth(
 const maxAddressLabels = 20
 
 var (
-	partitionsMetric = prometheus.NewDesc(
-		"hutong_crl_partitions",
-		"Number of CRLs that the trust list names, by health. Reported only by the leader.",
-		[]string{"health"},
-		nil,
-	)
-	lastSuccessMetric = prometheus.NewDesc(
-		"hutong_crl_last_success_timestamp_seconds",
+	partitionsMetric = prometheus.NewDesc("hutong_crl_partitions",
+		"Number of CRLs that the trust list names, by health. Reported only by the leader.", []string{"health"}, nil)
+	lastSuccessMetric = prometheus.NewDesc("hutong_crl_last_success_timestamp_seconds",
 		"Time of the last successful fetch from an address whose CRL has a problem, or 0. At most 20 addresses.",
-		[]string{"address"},
-		nil,
-	)
-	nextUpdateMetric = prometheus.NewDesc(
-		"hutong_crl_next_update_timestamp_seconds",
-		"Time of the next update of a CRL that has a problem, by address, or 0.",
-		[]string{"address"},
-		nil,
-	)
+		[]string{"address"}, nil)
+	nextUpdateMetric = prometheus.NewDesc("hutong_crl_next_update_timestamp_seconds",
+		"Time of the next update of a CRL that has a problem, by address, or 0.", []string{"address"}, nil)
 )
 
 type metricsCollector struct{ *scheduler }

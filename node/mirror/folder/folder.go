@@ -46,10 +46,8 @@ func Open(dir string, cfg Config) (*Registry, error) {
 	if info, err := os.Stat(dir); err != nil {
 		return nil, err
 	} else if !info.IsDir() {
-		return nil, fmt.Errorf(
-			"%s is a file, expected the folder of a mirror; create one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`",
-			dir,
-		)
+		return nil, fmt.Errorf("%s is a file, expected the folder of a mirror; create one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`",
+			dir)
 	}
 
 	db, err := standalone.OpenReadOnly(dir, standalone.Config{Pin: cfg.Pin})
@@ -73,17 +71,12 @@ func Open(dir string, cfg Config) (*Registry, error) {
 // notMirrorError returns an error that says what to do with a directory that has no registry.
 func notMirrorError(dir string) error {
 	if bases, _ := fs.Glob(os.DirFS(filepath.Clean(dir)), "*.base"); len(bases) > 0 { // the pattern is well-formed
-		return fmt.Errorf(
-			"%s contains unverified bases and deltas; read them into a folder with `hutong node run --once --upstream %s --national DIGEST --dir DIR`",
-			dir,
-			dir,
-		)
+		return fmt.Errorf("%s contains unverified bases and deltas; read them into a folder with `hutong node run --once --upstream %s --national DIGEST --dir DIR`",
+			dir, dir)
 	}
 
-	return fmt.Errorf(
-		"%s is not the folder of a mirror; create one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`",
-		dir,
-	)
+	return fmt.Errorf("%s is not the folder of a mirror; create one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`",
+		dir)
 }
 
 // Judge returns the verdict on a credential, given as text or file content. Unreadable input also

@@ -28,9 +28,7 @@ func (f *subjectKeyFetcher) setGranted(ctx context.Context, granted bool) {
 	}
 
 	if protector := f.link.cfg.Protector; len(protector.Passphrase) == 0 && protector.KeyServer == nil {
-		f.link.cfg.Logger.Warn(
-			"without a passphrase the subject keys are kept only in memory, and must be fetched from a home node after a restart",
-		)
+		f.link.cfg.Logger.Warn("without a passphrase the subject keys are kept only in memory, and must be fetched from a home node after a restart")
 	}
 
 	ctx, cancel := context.WithCancel(ctx)

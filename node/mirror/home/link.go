@@ -219,11 +219,8 @@ func (p federationProxy) SendUsageRecords(
 	}
 
 	if resp.Kept < 0 || resp.Kept > len(usageRecords) {
-		return 0, fmt.Errorf(
-			"invalid response: the node reports storing %d of %d records",
-			resp.Kept,
-			len(usageRecords),
-		)
+		return 0, fmt.Errorf("invalid response: the node reports storing %d of %d records",
+			resp.Kept, len(usageRecords))
 	}
 
 	return resp.Kept, nil

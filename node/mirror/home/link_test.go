@@ -290,11 +290,8 @@ func (c *city) subjectKeys(t *testing.T) {
 	)
 	right := subjectkeys.NewReader(dir, func() (keyfile.Protector, error) { return nodetest.Protector, nil })
 	if wrong.SubjectKey(digest) != nil || wrong.Err() == nil || right.SubjectKey(digest) == nil {
-		t.Errorf(
-			"reading the stored key: %v with a wrong passphrase and %v with the right one, want only the second to work",
-			wrong.Err(),
-			right.Err(),
-		)
+		t.Errorf("reading the stored key: %v with a wrong passphrase and %v with the right one, want only the second to work",
+			wrong.Err(), right.Err())
 	}
 }
 
@@ -343,8 +340,7 @@ func TestEveryNodeShowsAReport(t *testing.T) {
 			Region: "310115",
 		}))
 		report := strings.NewReader(
-			`{"release":"1.0.0","formatVersion":1,"heads":[],"waitingSeconds":0,"recordsLost":0}`,
-		)
+			`{"release":"1.0.0","formatVersion":1,"heads":[],"waitingSeconds":0,"recordsLost":0}`)
 		r := trusttest.Must(http.NewRequestWithContext(
 			ctx,
 			http.MethodPost,

@@ -28,40 +28,18 @@ const (
 )
 
 var (
-	errNoHomeNode = route.NewProblem(
-		http.StatusMisdirectedRequest,
-		api.CodeNodeOnly,
-		"This mirror has no home node; ask a node of the province",
-		"",
-	)
-	errClientCertificate = route.NewProblem(
-		http.StatusMisdirectedRequest,
-		api.CodeNodeOnly,
-		"A mirror cannot forward a TLCP client certificate; sign the request, or ask a node",
-		"",
-	)
-	errSecondHop = route.NewProblem(
-		http.StatusMisdirectedRequest,
-		api.CodeNodeOnly,
-		"The home of a mirror must be a node, not another mirror",
-		"",
-	)
-	errCannotSignReceipt = route.NewProblem(
-		http.StatusMisdirectedRequest,
-		api.CodeNodeOnly,
-		"A mirror cannot sign receipts; ask a node of the province",
-		"",
-	)
-	errHomeUnreachable = route.Unavailable(
-		api.CodeHomeUnreachable,
-		"This mirror cannot reach a node of its province; nothing was sent",
-	)
-	errHomeUnanswered = route.NewProblem(
-		http.StatusGatewayTimeout,
-		api.CodeHomeUnanswered,
-		"The province's node did not respond; the request may have taken effect",
-		"",
-	)
+	errNoHomeNode = route.NewProblem(http.StatusMisdirectedRequest, api.CodeNodeOnly,
+		"This mirror has no home node; ask a node of the province", "")
+	errClientCertificate = route.NewProblem(http.StatusMisdirectedRequest, api.CodeNodeOnly,
+		"A mirror cannot forward a TLCP client certificate; sign the request, or ask a node", "")
+	errSecondHop = route.NewProblem(http.StatusMisdirectedRequest, api.CodeNodeOnly,
+		"The home of a mirror must be a node, not another mirror", "")
+	errCannotSignReceipt = route.NewProblem(http.StatusMisdirectedRequest, api.CodeNodeOnly,
+		"A mirror cannot sign receipts; ask a node of the province", "")
+	errHomeUnreachable = route.Unavailable(api.CodeHomeUnreachable,
+		"This mirror cannot reach a node of its province; nothing was sent")
+	errHomeUnanswered = route.NewProblem(http.StatusGatewayTimeout, api.CodeHomeUnanswered,
+		"The province's node did not respond; the request may have taken effect", "")
 )
 
 // Only these headers are relayed. None of them says anything about the mirror.

@@ -157,11 +157,8 @@ func TestRelayOfAFileOnASlowLink(t *testing.T) {
 
 		link := &http.Transport{DialContext: memnet.Throttle(network.DialContext, 1000)}
 		node.Client().Transport = link
-		r := httptest.NewRequest(
-			http.MethodPost,
-			"https://mirror/v1/verify/receipt",
-			bytes.NewReader(make([]byte, 8<<20)),
-		)
+		r := httptest.NewRequest(http.MethodPost, "https://mirror/v1/verify/receipt",
+			bytes.NewReader(make([]byte, 8<<20)))
 		w := httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer ht_office")
 		front(t, &fakeNode{Server: node}).ServeHTTP(w, r)
@@ -190,28 +187,14 @@ func TestWhatNeverReachesANode(t *testing.T) {
 	token := []string{"Authorization", "Bearer ht_office"}
 	want(t, "no credential", send(h, "POST", "https://mirror/v1/queries"), 401, "unauthorized")
 	want(t, "an anonymous receipt", send(h, "POST", "https://mirror/v1/verify/receipt"), 421, api.CodeNodeOnly)
-	want(
-		t,
-		"a TLCP certificate",
-		send(h, "POST", "https://mirror/v1/queries", api.LoginHeader, "tlcp"),
-		421,
-		api.CodeNodeOnly,
-	)
+	want(t, "a TLCP certificate",
+		send(h, "POST", "https://mirror/v1/queries", api.LoginHeader, "tlcp"), 421, api.CodeNodeOnly)
 	want(t, "a sign-in in clear", send(h, "POST", "http://mirror/v1/session", token...), 403, "insecure")
-	want(
-		t,
-		"a sign-in from another site",
-		send(h, "POST", "https://mirror/v1/session", "Sec-Fetch-Site", "cross-site"),
-		403,
-		"cross-origin",
-	)
-	want(
-		t,
-		"another mirror's query",
-		send(h, "POST", "https://mirror/v1/queries", append(token, access.RelayHeader, "10.0.0.1")...),
-		421,
-		api.CodeNodeOnly,
-	)
+	want(t, "a sign-in from another site", send(h, "POST", "https://mirror/v1/session", "Sec-Fetch-Site", "cross-site"),
+		403, "cross-origin")
+	want(t, "another mirror's query",
+		send(h, "POST", "https://mirror/v1/queries", append(token, access.RelayHeader, "10.0.0.1")...), 421,
+		api.CodeNodeOnly)
 	want(t, "a write", send(h, "POST", "https://mirror/v1/status-batches", token...), 404, "not-found")
 	want(t, "no session", send(h, "GET", "https://mirror/v1/session"), 200, `"secure":true`)
 	want(t, "no home", ask(front(t)), 421, api.CodeNodeOnly)

@@ -57,10 +57,8 @@ func parseCursor(text string) (c cursor, err error) {
 	isInRange := c.epoch != 0 && c.eventsRead >= 0 && c.eventsRead <= allEventsRead
 	isMissingChecksum := c.checksum == 0 && c.eventsRead != 0
 	if !isCanonical || !isInRange || isMissingChecksum {
-		return c, trust.Refuse(
-			trust.Malformed,
-			"the \"after\" parameter must be the value of \"next\" from an earlier page",
-		)
+		return c, trust.Refuse(trust.Malformed,
+			"the \"after\" parameter must be the value of \"next\" from an earlier page")
 	}
 
 	return c, nil

@@ -19,13 +19,9 @@ var (
 	operatorsAndMirrors = route.RequireToken(func(p access.Principal) bool { return p.IsOperator() || p.IsMirror() },
 		route.Forbidden("This requires the access token of an operator or a mirror"))
 
-	errNoAccessEntry = route.NotFound(
-		"No access entry has this name or digest; `hutong province access list` shows all entries",
-	)
-	errNotSaved = route.Unavailable(
-		"not-ready",
-		"The change is in force at this node but could not be stored; check the node's disk and send the change again",
-	)
+	errNoAccessEntry = route.NotFound("No access entry has this name or digest; `hutong province access list` shows all entries")
+	errNotSaved      = route.Unavailable("not-ready",
+		"The change is in force at this node but could not be stored; check the node's disk and send the change again")
 )
 
 func (s *Service) routes(shared *route.Shared) []route.Route {

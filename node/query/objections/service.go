@@ -117,10 +117,8 @@ func (s *Service) File(
 	if r.Home, err = queries.HomeOf(s.cfg.Registry.View(), claim.Identifier); queries.IsTemporary(err) {
 		return zero, trust.Refuse(trust.NotReady, "the trust list of the credential's province is currently unusable")
 	} else if err != nil {
-		return zero, trust.Refuse(
-			trust.UnknownAuthority,
-			"cannot determine a unique province for the credential's issuer from the usable trust lists",
-		)
+		return zero, trust.Refuse(trust.UnknownAuthority,
+			"cannot determine a unique province for the credential's issuer from the usable trust lists")
 	}
 
 	if r, err = s.storage.createOrLoad(ctx, r); err != nil {
@@ -250,12 +248,8 @@ func (s *Service) decideOnce(
 	}):
 		return s.toAPI(caller, r), nil
 	case decision.State == api.ObjectionFiled || !canTransition(r.state(), decision.State):
-		return zero, trust.Refuse(
-			state.Conflict,
-			"the objection's state cannot change from %s to %s",
-			r.state(),
-			decision.State,
-		)
+		return zero, trust.Refuse(state.Conflict, "the objection's state cannot change from %s to %s",
+			r.state(), decision.State)
 	case decision.State == api.ObjectionCorrected:
 		if err := s.ensureSuperseded(ctx, r, decision); err != nil {
 			return zero, err

@@ -19,10 +19,8 @@ import (
 // was ahead.
 const endOfTime trust.Time = math.MaxInt64
 
-var errNoSubjectKey = trust.Refuse(
-	trust.NotReady,
-	"the trust list has no subject key, or this node is missing one of the subject keys",
-)
+var errNoSubjectKey = trust.Refuse(trust.NotReady,
+	"the trust list has no subject key, or this node is missing one of the subject keys")
 
 // credentialSubjects returns the subjects of a credential, starting with the subject to use for its
 // first event.
@@ -136,17 +134,12 @@ func (s *Service) ensureSuperseded(ctx context.Context, r *record, decision api.
 		slices.Contains(statement.LowerVersions(decision.Successor), identifier.Canonical(credentialID)):
 		return nil // a statement about the successor has already superseded the credential
 	case currentState.IsFinal:
-		return trust.Refuse(
-			state.Conflict,
-			"the credential is already %s and does not have this successor",
-			currentState.Status,
-		)
+		return trust.Refuse(state.Conflict, "the credential is already %s and does not have this successor",
+			currentState.Status)
 	case !decision.Supersede:
-		return trust.Refuse(
-			state.Conflict,
+		return trust.Refuse(state.Conflict,
 			"the credential is not superseded yet; set supersede, or first log the status superseded with the successor's subject %s",
-			successorSubjects[0],
-		)
+			successorSubjects[0])
 	}
 
 	events, _, err := statement.Expand([]statement.Statement{{

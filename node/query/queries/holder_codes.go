@@ -63,11 +63,8 @@ func (h *Home) validateHolderPermission(p *HolderPermission) error {
 	}
 
 	if !isHolderCodeOperation(p.Operation) || p.CopyDays < 0 || p.CopyDays > maxCopyDays {
-		return trust.Refuse(
-			trust.Malformed,
-			"the operation must be info or copy, and a copy's lifetime must be at most %d days",
-			maxCopyDays,
-		)
+		return trust.Refuse(trust.Malformed,
+			"the operation must be info or copy, and a copy's lifetime must be at most %d days", maxCopyDays)
 	}
 
 	return nil
@@ -93,10 +90,8 @@ func (h *Home) makeHolderCode(p *HolderPermission, expiresAt trust.Time, nonce [
 }
 
 func (h *Home) holderCodeMAC(header []byte, p *HolderPermission) []byte {
-	sum := h.cfg.keyedDigest(
-		"code", string(header), p.Identifier, string(p.Province), string(p.Authority), p.Purpose,
-		string(p.Operation),
-	)
+	sum := h.cfg.keyedDigest("code",
+		string(header), p.Identifier, string(p.Province), string(p.Authority), p.Purpose, string(p.Operation))
 	return sum[:holderCodeMACSize]
 }
 

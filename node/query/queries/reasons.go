@@ -49,234 +49,87 @@ func defineRefusal(outcome query.Outcome, reason, zh, en string) *refusal {
 }
 
 var (
-	errMalformedField = defineRefusal(
-		query.Malformed,
-		"bad-form",
-		"请求中有字段过长或格式有误",
-		"A field of the query is too long or malformed",
-	)
-	errStrayLiveCode = defineRefusal(
-		query.Malformed,
-		"stray-code",
-		"有字段中扫入了动态码，请删去后重试",
-		"A live code was scanned into a field of the query; remove it",
-	)
-	errMissingField = defineRefusal(
-		query.Malformed,
-		"incomplete",
-		"请求缺少此操作所需的字段",
-		"The query is missing a field that the operation requires",
-	)
-	errConflictingValues = defineRefusal(
-		query.Malformed,
-		"two-values",
-		"请求中同一字段有两个不同的值",
-		"The query has two different values for one field",
-	)
-	errBadIdentifier = defineRefusal(
-		query.Malformed,
-		"bad-identifier",
+	errMalformedField = defineRefusal(query.Malformed, "bad-form", "请求中有字段过长或格式有误",
+		"A field of the query is too long or malformed")
+	errStrayLiveCode = defineRefusal(query.Malformed, "stray-code", "有字段中扫入了动态码，请删去后重试",
+		"A live code was scanned into a field of the query; remove it")
+	errMissingField = defineRefusal(query.Malformed, "incomplete", "请求缺少此操作所需的字段",
+		"The query is missing a field that the operation requires")
+	errConflictingValues = defineRefusal(query.Malformed, "two-values", "请求中同一字段有两个不同的值",
+		"The query has two different values for one field")
+	errBadIdentifier = defineRefusal(query.Malformed, "bad-identifier",
 		"证照标识有误：应以 1.2.156.3005.2 开头、以校验位结尾，不是证照编号；本省证照号码须同时给出证照类型代码",
-		"The identifier is malformed: expected a 证照标识 that starts with 1.2.156.3005.2 and ends with a check character, not the printed number; a local number also requires the type code",
-	)
-	errBadIdentityNumber = defineRefusal(
-		query.Malformed,
-		"bad-number",
-		"公民身份号码的位数、出生日期或校验码有误，请核对",
-		"The identity number has an invalid length, date of birth or check character; check the number",
-	)
-	errNameUnclear = defineRefusal(
-		query.Malformed,
-		"name-unclear",
-		"姓名中有丢失的字或自造字，未能检索到；请重新输入该字",
-		"Nothing was found, and the name has a missing or private-use character; type that character again",
-	)
+		"The identifier is malformed: expected a 证照标识 that starts with 1.2.156.3005.2 and ends with a check character, not the printed number; a local number also requires the type code")
+	errBadIdentityNumber = defineRefusal(query.Malformed, "bad-number", "公民身份号码的位数、出生日期或校验码有误，请核对",
+		"The identity number has an invalid length, date of birth or check character; check the number")
+	errNameUnclear = defineRefusal(query.Malformed, "name-unclear", "姓名中有丢失的字或自造字，未能检索到；请重新输入该字",
+		"Nothing was found, and the name has a missing or private-use character; type that character again")
 	errPurposeNeeded    = defineRefusal(query.Malformed, "purpose-needed", "请填写用途", "A purpose is required")
-	errCopyExpiryPassed = defineRefusal(
-		query.Malformed,
-		"expiry-passed",
-		"加注件的截止时间已过",
-		"The requested expiry of the copy has passed",
-	)
-	errHomeUnknown = defineRefusal(
-		query.NotProvided,
-		"home-unknown",
-		"无法确定发证省，请指定省份",
-		"Cannot determine this issuer's home province from the trust lists; specify the province",
-	)
-	errWrongHome = defineRefusal(
-		query.NotProvided,
-		"wrong-home",
-		"该证照不由此省签发",
-		"The credential belongs to another province",
-	)
-	errNotOffered = defineRefusal(
-		query.NotProvided,
-		"not-offered",
-		"发证省未开通此服务；请核验证照文件，或联系签发机关",
-		"The home province has not set up this service; verify the licence's file, or contact its issuer",
-	)
-	errBadStoreAnswer = defineRefusal(
-		query.NotProvided,
-		"bad-store-answer",
-		"发证省证照库的答复与请求不符",
-		"The licence store's response does not match the query",
-	)
-	errStatusUnclear = defineRefusal(
-		query.NotProvided,
-		"status-unclear",
-		"证照可能已失效或已迁出，请联系签发机关",
-		"The credential may no longer be in force or may have been transferred; contact its issuer",
-	)
-	errBadCopy = defineRefusal(
-		query.NotProvided,
-		"bad-copy",
-		"发证省提供的文件不是本次请求的有效加注件",
-		"The file is not a valid copy for this query",
-	)
-	errNotAuthorized = defineRefusal(
-		query.NotAllowed,
-		"right-needed",
-		"发证省未授予本机关对此类证照的这项查询权限",
-		"The home province does not allow this authority to make this query for this credential type",
-	)
-	errHolderCodeNeeded = defineRefusal(
-		query.NotAllowed,
-		"code-needed",
-		"需要持证人的授权码",
-		"This query requires the holder's code",
-	)
-	errHolderCodeWrong = defineRefusal(
-		query.NotAllowed,
-		"code-wrong",
-		"授权码与证照、机关、用途或操作不符",
-		"The code does not match the credential, requester, purpose or operation",
-	)
-	errHolderCodeExpired = defineRefusal(
-		query.NotAllowed,
-		"code-expired",
-		"授权码已过期，请持证人重新授权",
-		"The code has expired; ask the holder for a new one",
-	)
-	errHolderCodeUsed = defineRefusal(
-		query.NotAllowed,
-		"code-used",
-		"授权码已使用，请持证人重新授权",
-		"The code has already been used; ask the holder for a new one",
-	)
-	errConsentUnknown = defineRefusal(
-		query.NotAllowed,
-		"consent-unknown",
-		"本机关没有这项授权请求",
-		"No such consent request exists for this requester",
-	)
-	errNotInForce = defineRefusal(
-		query.NotAllowed,
-		"not-in-force",
-		"证照当前无效，不提供加注件",
-		"The credential is not in force, so a copy cannot be provided",
-	)
-	errScannedCodeExpired = defineRefusal(
-		query.NotAllowed,
-		query.ReasonCodeEnded,
-		"二维码已过期，请持证人刷新",
-		"The scanned code has expired; ask for a fresh one",
-	)
-	errScannedCodeUsed = defineRefusal(
-		query.NotAllowed,
-		query.ReasonCodeSpent,
-		"二维码已使用，请持证人刷新",
-		"The scanned code has already been used; ask for a fresh one",
-	)
-	errPatternMismatch = defineRefusal(
-		query.NotProvided,
-		"not-its-code",
-		"此码不符合该省登记的码型",
-		"The code does not match the pattern that the province has registered",
-	)
-	errTooManyLicences = defineRefusal(
-		query.NotProvided,
-		"too-many-licences",
-		"此码所示的证照过多，请指定类型",
-		"The code shows too many licences; specify a type",
-	)
-	errBadHomeAnswer = defineRefusal(
-		query.NotProvided,
-		"home-overreaches",
-		"发证省的答复格式有误，或涉及其无权作答的证照",
-		"The home province's answer is malformed or covers licences outside its authority",
-	)
-	errTooManyGuesses = defineRefusal(
-		query.Limited,
-		"too-many-guesses",
-		"尝试次数过多，请在下一个整点后重试",
-		"Too many attempts; try again at the start of the next hour",
-	)
-	errUnavailable = defineRefusal(
-		query.TryLater,
-		"unavailable",
-		"服务暂时不可用，请稍后再试",
-		"The service is unavailable; try again later",
-	)
+	errCopyExpiryPassed = defineRefusal(query.Malformed, "expiry-passed", "加注件的截止时间已过",
+		"The requested expiry of the copy has passed")
+	errHomeUnknown = defineRefusal(query.NotProvided, "home-unknown", "无法确定发证省，请指定省份",
+		"Cannot determine this issuer's home province from the trust lists; specify the province")
+	errWrongHome = defineRefusal(query.NotProvided, "wrong-home", "该证照不由此省签发",
+		"The credential belongs to another province")
+	errNotOffered = defineRefusal(query.NotProvided, "not-offered", "发证省未开通此服务；请核验证照文件，或联系签发机关",
+		"The home province has not set up this service; verify the licence's file, or contact its issuer")
+	errBadStoreAnswer = defineRefusal(query.NotProvided, "bad-store-answer", "发证省证照库的答复与请求不符",
+		"The licence store's response does not match the query")
+	errStatusUnclear = defineRefusal(query.NotProvided, "status-unclear", "证照可能已失效或已迁出，请联系签发机关",
+		"The credential may no longer be in force or may have been transferred; contact its issuer")
+	errBadCopy = defineRefusal(query.NotProvided, "bad-copy", "发证省提供的文件不是本次请求的有效加注件",
+		"The file is not a valid copy for this query")
+	errNotAuthorized = defineRefusal(query.NotAllowed, "right-needed", "发证省未授予本机关对此类证照的这项查询权限",
+		"The home province does not allow this authority to make this query for this credential type")
+	errHolderCodeNeeded = defineRefusal(query.NotAllowed, "code-needed", "需要持证人的授权码",
+		"This query requires the holder's code")
+	errHolderCodeWrong = defineRefusal(query.NotAllowed, "code-wrong", "授权码与证照、机关、用途或操作不符",
+		"The code does not match the credential, requester, purpose or operation")
+	errHolderCodeExpired = defineRefusal(query.NotAllowed, "code-expired", "授权码已过期，请持证人重新授权",
+		"The code has expired; ask the holder for a new one")
+	errHolderCodeUsed = defineRefusal(query.NotAllowed, "code-used", "授权码已使用，请持证人重新授权",
+		"The code has already been used; ask the holder for a new one")
+	errConsentUnknown = defineRefusal(query.NotAllowed, "consent-unknown", "本机关没有这项授权请求",
+		"No such consent request exists for this requester")
+	errNotInForce = defineRefusal(query.NotAllowed, "not-in-force", "证照当前无效，不提供加注件",
+		"The credential is not in force, so a copy cannot be provided")
+	errScannedCodeExpired = defineRefusal(query.NotAllowed, query.ReasonCodeEnded, "二维码已过期，请持证人刷新",
+		"The scanned code has expired; ask for a fresh one")
+	errScannedCodeUsed = defineRefusal(query.NotAllowed, query.ReasonCodeSpent, "二维码已使用，请持证人刷新",
+		"The scanned code has already been used; ask for a fresh one")
+	errPatternMismatch = defineRefusal(query.NotProvided, "not-its-code", "此码不符合该省登记的码型",
+		"The code does not match the pattern that the province has registered")
+	errTooManyLicences = defineRefusal(query.NotProvided, "too-many-licences", "此码所示的证照过多，请指定类型",
+		"The code shows too many licences; specify a type")
+	errBadHomeAnswer = defineRefusal(query.NotProvided, "home-overreaches", "发证省的答复格式有误，或涉及其无权作答的证照",
+		"The home province's answer is malformed or covers licences outside its authority")
+	errTooManyGuesses = defineRefusal(query.Limited, "too-many-guesses", "尝试次数过多，请在下一个整点后重试",
+		"Too many attempts; try again at the start of the next hour")
+	errUnavailable = defineRefusal(query.TryLater, "unavailable", "服务暂时不可用，请稍后再试",
+		"The service is unavailable; try again later")
 	errNotFound = &refusal{outcome: query.NotFound}
 )
 
 // The reasons that concern the province's stores.
 var (
-	errStoreUnavailable = defineRefusal(
-		query.TryLater,
-		"store-unavailable",
-		"发证省证照库暂时无法访问，请稍后再试",
-		"The licence store is unavailable; try again later",
-	)
-	errStoreBusy = defineRefusal(
-		query.TryLater,
-		"store-busy",
-		"发证省证照库繁忙，请稍后再试",
-		"The licence store is busy; try again later",
-	)
-	errStoreRefused = defineRefusal(
-		query.NotProvided,
-		"store-refused",
-		"发证省证照库拒绝了请求；请填写事项编码、事项名称和办件编号后重试",
-		"The licence store refused the request; specify the matter and the case, and try again",
-	)
-	errNoStore = defineRefusal(
-		query.NotProvided,
-		"no-store",
-		"发证省未接入存放此类证照的证照库；请核验证照文件，或联系签发机关",
-		"The home province has not connected a store for such licences; verify the licence's file, or contact its issuer",
-	)
-	errNoResolver = defineRefusal(
-		query.NotProvided,
-		"no-resolver",
-		"发证省尚未接入此种码的验码服务；请持证人出示证照文件",
-		"The home province has not connected a resolver for this kind of code; ask the holder for the licence's file",
-	)
-	errUnsupportedByStore = defineRefusal(
-		query.NotProvided,
-		"store-cannot",
-		"发证省证照库不提供这项查询；请改用其他查询方式，或请持证人出示证照文件",
-		"The licence store does not offer this kind of query; try a different kind, or ask the holder for the licence's file",
-	)
-	errNoLocalNumbers = defineRefusal(
-		query.NotProvided,
-		"no-local-numbers",
-		"发证省不支持按本省证照号码查询此类证照；请使用证照标识，或按持证人检索",
-		"The home province cannot look up such licences by local number; use the 证照标识, or search by holder",
-	)
-	errIssuerNeeded = defineRefusal(
-		query.Malformed,
-		"issuer-needed",
-		"仅凭此号码无法确定证照，请填写颁发机构代码",
-		"The number alone does not identify a unique licence; specify the issuer's credit code",
-	)
-	errNoSubjectKey = defineRefusal(
-		query.NotProvided,
-		"no-subject-key",
-		"发证省尚未配置索引密钥，无法查询证照状态；请联系其运维人员",
-		"The home province has no subject key, so it cannot look up a status; contact its operator",
-	)
+	errStoreUnavailable = defineRefusal(query.TryLater, "store-unavailable", "发证省证照库暂时无法访问，请稍后再试",
+		"The licence store is unavailable; try again later")
+	errStoreBusy = defineRefusal(query.TryLater, "store-busy", "发证省证照库繁忙，请稍后再试",
+		"The licence store is busy; try again later")
+	errStoreRefused = defineRefusal(query.NotProvided, "store-refused", "发证省证照库拒绝了请求；请填写事项编码、事项名称和办件编号后重试",
+		"The licence store refused the request; specify the matter and the case, and try again")
+	errNoStore = defineRefusal(query.NotProvided, "no-store", "发证省未接入存放此类证照的证照库；请核验证照文件，或联系签发机关",
+		"The home province has not connected a store for such licences; verify the licence's file, or contact its issuer")
+	errNoResolver = defineRefusal(query.NotProvided, "no-resolver", "发证省尚未接入此种码的验码服务；请持证人出示证照文件",
+		"The home province has not connected a resolver for this kind of code; ask the holder for the licence's file")
+	errUnsupportedByStore = defineRefusal(query.NotProvided, "store-cannot", "发证省证照库不提供这项查询；请改用其他查询方式，或请持证人出示证照文件",
+		"The licence store does not offer this kind of query; try a different kind, or ask the holder for the licence's file")
+	errNoLocalNumbers = defineRefusal(query.NotProvided, "no-local-numbers", "发证省不支持按本省证照号码查询此类证照；请使用证照标识，或按持证人检索",
+		"The home province cannot look up such licences by local number; use the 证照标识, or search by holder")
+	errIssuerNeeded = defineRefusal(query.Malformed, "issuer-needed", "仅凭此号码无法确定证照，请填写颁发机构代码",
+		"The number alone does not identify a unique licence; specify the issuer's credit code")
+	errNoSubjectKey = defineRefusal(query.NotProvided, "no-subject-key", "发证省尚未配置索引密钥，无法查询证照状态；请联系其运维人员",
+		"The home province has no subject key, so it cannot look up a status; contact its operator")
 )
 
 // notConfiguredErrs lists the refusals that depend only on the home province's settings, and so

@@ -164,10 +164,7 @@ func TestACodeReleasesTheStatusAndAMaskedName(t *testing.T) {
 	a := d.home.Ask(t.Context(), q)
 	want := fmt.Sprintf(
 		`{"licences":[{"type":%q,"typeName":"示例证","authority":%q,"authorityName":%q,"status":"active","holder":"示**"}]}`,
-		cardType,
-		d.police.Code,
-		d.view.Provinces[guangdong].List.LoadAll().Anchors[0].Name,
-	)
+		cardType, d.police.Code, d.view.Provinces[guangdong].List.LoadAll().Anchors[0].Name)
 	if string(a.Body) != want || d.calls != 1 || len(d.commands) != 0 {
 		t.Errorf("Ask = %s %s after %d calls and %d bytes to the Raft state, want %s after one call",
 			summary(a), a.Body, d.calls, len(d.commands), want)
@@ -469,11 +466,8 @@ func TestTenThousandGuessedCodes(t *testing.T) {
 	}
 
 	if d.calls != defaultMissesPerRequester || bytes.Contains(d.commands, []byte("Secret")) {
-		t.Errorf(
-			"%d guesses reached the resolver, want %d, and none in the Raft state",
-			d.calls,
-			defaultMissesPerRequester,
-		)
+		t.Errorf("%d guesses reached the resolver, want %d, and none in the Raft state",
+			d.calls, defaultMissesPerRequester)
 	}
 
 	d.show(d.card())

@@ -308,10 +308,8 @@ func TestMatterAndCaseReachTheStoreAndTheRecord(t *testing.T) {
 		len(f.uses) != 2 ||
 		f.uses[1].Matter != "M1" ||
 		f.uses[1].Case != strings.Repeat("号", 42) {
-		t.Errorf(
-			"the store got %+v and the records are %+v, want the matter and the case, and a record under each name",
-			got, f.uses,
-		)
+		t.Errorf("the store got %+v and the records are %+v, want the matter and the case, and a record under each name",
+			got, f.uses)
 	}
 }
 

@@ -37,12 +37,8 @@ func (r *Relay) decryptAndAnswer(
 	request *query.Message,
 ) (*query.Message, error) {
 	if request.Recipient != r.cfg.LocalProvince {
-		return nil, trust.Refuse(
-			trust.ForeignProvince,
-			"the query is addressed to %s, but this node belongs to %s",
-			request.Recipient,
-			r.cfg.LocalProvince,
-		)
+		return nil, trust.Refuse(trust.ForeignProvince, "the query is addressed to %s, but this node belongs to %s",
+			request.Recipient, r.cfg.LocalProvince)
 	}
 
 	requesterList, localList, err := r.trustLists(view, request.Sender, request.Recipient)

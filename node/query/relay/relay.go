@@ -180,10 +180,8 @@ func (r *Relay) roundTrip(
 	return answer, ReasonUnusableAnswer, err
 }
 
-var errKeysNotListed = trust.Refuse(
-	trust.NotReady,
-	"this node does not have the encryption key or the operator key named in the local trust list; install the node's latest bundle",
-)
+var errKeysNotListed = trust.Refuse(trust.NotReady,
+	"this node does not have the encryption key or the operator key named in the local trust list; install the node's latest bundle")
 
 // trustLists returns the trust lists of both ends of a query. Expired data is refused, because it
 // may name a stolen key.

@@ -33,12 +33,8 @@ func (c *replayCache) checkAndRecord(q *query.Query, now trust.Time, skewSeconds
 	}
 
 	if q.Time > now+trust.Time(skewSeconds) {
-		return trust.Refuse(
-			trust.FromFuture,
-			"the query is dated in the future: its time is %s, the current time is %s",
-			q.Time,
-			now,
-		)
+		return trust.Refuse(trust.FromFuture,
+			"the query is dated in the future: its time is %s, the current time is %s", q.Time, now)
 	}
 
 	var id [16]byte

@@ -184,10 +184,7 @@ func handleSignInByQRCode(x *exchange) (any, error) {
 	case v.Home.Printed:
 		return nil, refuse(query.NotAllowed, "印刷的码不能用于登录 a printed code cannot be used to sign in")
 	case name == "" || number == "" || strings.ContainsAny(name+number, "*＊^"):
-		return nil, refuse(
-			query.NotAllowed,
-			"发证省未提供姓名和号码 the home province did not provide the name and number",
-		)
+		return nil, refuse(query.NotAllowed, "发证省未提供姓名和号码 the home province did not provide the name and number")
 	case slices.ContainsFunc(v.Home.Licences, hasDifferentHolder):
 		return nil, refuse(query.NotProvided, "此码对应不止一人 the code refers to more than one person")
 	}

@@ -67,10 +67,8 @@ func redeemLiveCode(x *exchange, q query.Query, code string, types []string) (an
 	}
 
 	if consentState.Grants == nil {
-		return nil, refuse(
-			query.NotAllowed,
-			"发证省不凭此码提供这些证照的信息 the home province does not accept this code as consent for these types",
-		)
+		return nil, refuse(query.NotAllowed,
+			"发证省不凭此码提供这些证照的信息 the home province does not accept this code as consent for these types")
 	}
 
 	plaintext, err := json.Marshal(consentState)

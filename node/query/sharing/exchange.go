@@ -98,10 +98,8 @@ func (e *exchange) parseAndAuthenticate(body []byte, charset string) (isAuthenti
 // parseRequest sets e.unreadMembers and returns the head.
 func (e *exchange) parseRequest(body []byte) dialect.Object {
 	if e.request.Method != http.MethodGet {
-		e.reader.RecordOddityIf(
-			"content-type",
-			!strings.HasPrefix(strings.ToLower(e.request.Header.Get("Content-Type")), "application/json"),
-		)
+		e.reader.RecordOddityIf("content-type",
+			!strings.HasPrefix(strings.ToLower(e.request.Header.Get("Content-Type")), "application/json"))
 		if e.request.Method != http.MethodPost {
 			e.reader.Err = errors.New("the method must be POST")
 		}

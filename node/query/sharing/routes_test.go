@@ -131,9 +131,7 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 			apitest.Must[[]byte](t)(qrcode.RenderPNG(good)),
 		): "text/plain image/png application/ofd application/octet-stream",
 	} {
-		for _, kind := range strings.Fields(
-			"text/plain text/html image/png message/rfc822 application/json application/ofd application/pdf application/zip application/octet-stream",
-		) {
+		for _, kind := range strings.Fields("text/plain text/html image/png message/rfc822 application/json application/ofd application/pdf application/zip application/octet-stream") {
 			var v verdict.Verdict
 			answer := f.Send(
 				apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, ContentType: kind, Body: file},

@@ -217,11 +217,8 @@ func TestEndedLicenceHidesNoOther(t *testing.T) {
 	} {
 		f := newFixture(config.Sharing{})
 		f.cfg.Sender = first
-		w := f.send(
-			"POST",
-			"/CertShare/queryCertInfoByHolderCode",
-			`{$HEAD,"data":{"holderCode":"99","holderTypeCode":"111","certTypeCode":"T","useCause":"事项"}}`,
-		)
+		w := f.send("POST", "/CertShare/queryCertInfoByHolderCode",
+			`{$HEAD,"data":{"holderCode":"99","holderTypeCode":"111","certTypeCode":"T","useCause":"事项"}}`)
 		if !strings.Contains(w.Body.String(), `[{"id":"NEW"}]`) {
 			t.Errorf("after %s: %s, want the second licence", first.Outcome, w.Body)
 		}

@@ -68,12 +68,8 @@ func (s *Client) newLicenceDecoder(member, identifier, status string) answerDeco
 }
 
 func (s *Client) callQueryInfo(ctx context.Context, identifier string) query.Answer {
-	return s.callDialect(
-		ctx,
-		"queryinfo",
-		map[string]string{dialect.FieldIdentifier: identifier},
-		s.newLicenceDecoder("certificateData", identifier, ""),
-	)
+	return s.callDialect(ctx, "queryinfo",
+		map[string]string{dialect.FieldIdentifier: identifier}, s.newLicenceDecoder("certificateData", identifier, ""))
 }
 
 func (s *Client) fetchInfo(ctx context.Context, q *query.Query) query.Answer {

@@ -29,12 +29,8 @@ func (s *Store) Find(ctx context.Context, collector *row.Collector) error {
 				tags = append(tags, cipher.lookupTag(r.Subject, day))
 			}
 
-			batch.Queue(
-				`SELECT tag, ciphertext FROM hutong_records WHERE part = $1 AND tag = ANY($2) LIMIT $3`,
-				cipher.partitionName,
-				tags,
-				row.MaxScannedRows+1,
-			).
+			batch.Queue(`SELECT tag, ciphertext FROM hutong_records WHERE part = $1 AND tag = ANY($2) LIMIT $3`,
+				cipher.partitionName, tags, row.MaxScannedRows+1).
 				Query(func(rows pgx.Rows) error { return cipher.collectRows(collector, r, rows) })
 		}
 

@@ -53,9 +53,7 @@ const closeTimeout = time.Second
 var (
 	// ErrInvalidAddress is returned for a malformed address. It does not quote the address, which
 	// may contain a password.
-	ErrInvalidAddress = errors.New(
-		"invalid address: expected a URL such as postgres://hutong@db.example/records?sslmode=verify-full, and any files that it names must be readable",
-	)
+	ErrInvalidAddress = errors.New("invalid address: expected a URL such as postgres://hutong@db.example/records?sslmode=verify-full, and any files that it names must be readable")
 	// ErrSchemaVersion is returned when the tables have a different schema version.
 	ErrSchemaVersion = errors.New("database schema version mismatch")
 	// ErrNoMatchingSecret is returned when the database belongs to another cluster, or its secret
@@ -159,11 +157,8 @@ func (s *Store) EnsureSchema(ctx context.Context) error {
 		}
 
 		for i := 0; i < len(unusedWrappingKeys) && err == nil; i++ {
-			_, err = tx.Exec(
-				ctx,
-				`UPDATE hutong_records_schema SET keys = array_append(keys, $1)`,
-				unusedWrappingKeys[i].Encrypt(masterKey, nil),
-			)
+			_, err = tx.Exec(ctx, `UPDATE hutong_records_schema SET keys = array_append(keys, $1)`,
+				unusedWrappingKeys[i].Encrypt(masterKey, nil))
 		}
 
 		return err
@@ -227,10 +222,8 @@ func partitionName(p row.Partition) string { return fmt.Sprintf("%c%d", p.Kind, 
 // listPartitions returns the partitions that have a table.
 func listPartitions(ctx context.Context, tx pgx.Tx) (map[row.Partition]bool, error) {
 	var names []string
-	err := tx.QueryRow(
-		ctx,
-		`SELECT array(SELECT relname::text FROM pg_inherits JOIN pg_class ON oid = inhrelid WHERE inhparent = 'hutong_records'::regclass)`,
-	).Scan(&names)
+	err := tx.QueryRow(ctx,
+		`SELECT array(SELECT relname::text FROM pg_inherits JOIN pg_class ON oid = inhrelid WHERE inhparent = 'hutong_records'::regclass)`).Scan(&names)
 	partitions := map[row.Partition]bool{}
 	for _, name := range names {
 		var p row.Partition

@@ -28,11 +28,8 @@ type WriterState struct {
 
 // WriteCount returns how many writes from a writer the database has.
 func (s *Store) WriteCount(ctx context.Context, writerID int64) (count int64, _ error) {
-	err := s.pool.QueryRow(
-		ctx,
-		`SELECT coalesce(max(writes), 0) FROM hutong_records_writers WHERE writer = $1`,
-		writerID,
-	).Scan(&count)
+	err := s.pool.QueryRow(ctx, `SELECT coalesce(max(writes), 0) FROM hutong_records_writers WHERE writer = $1`,
+		writerID).Scan(&count)
 	return count, err
 }
 
@@ -46,11 +43,9 @@ func (s *Store) Write(
 ) (writeCount int64, _ error) {
 	write := func(insert func(context.Context, pgx.Tx, string, pgx.CopyFromSource) error) error {
 		return s.withTx(ctx, func(tx pgx.Tx, masterKey []byte) error {
-			err := tx.QueryRow(
-				ctx,
+			err := tx.QueryRow(ctx,
 				`INSERT INTO hutong_records_writers AS w VALUES ($1, 1) ON CONFLICT (writer) DO UPDATE SET writes = w.writes + 1 RETURNING writes`,
-				w.ID,
-			).Scan(&writeCount)
+				w.ID).Scan(&writeCount)
 			if err != nil {
 				return err
 			} else if writeCount <= w.ConfirmedWrites {
@@ -91,9 +86,7 @@ func ensurePartition(ctx context.Context, tx pgx.Tx, p row.Partition) error {
 		`LOCK TABLE ONLY hutong_records IN SHARE UPDATE EXCLUSIVE MODE`,
 		fmt.Sprintf(
 			`CREATE TABLE %[1]s (LIKE hutong_records); ALTER TABLE hutong_records ATTACH PARTITION %[1]s FOR VALUES IN ('%s')`,
-			table,
-			partitionName(p),
-		),
+			table, partitionName(p)),
 	} {
 		var exists bool
 		if err := tx.QueryRow(ctx, `SELECT to_regclass($1) IS NOT NULL`, table).Scan(&exists); err != nil {

@@ -183,11 +183,8 @@ func TestAddressFilterIPv6(t *testing.T) {
 		}
 
 		if in != 3 || len(g.limitersByNetwork) != 1 {
-			t.Errorf(
-				"%d of 1000 requests from as many addresses of one network came in, %d are counted; want the burst of 3, and 1",
-				in,
-				len(g.limitersByNetwork),
-			)
+			t.Errorf("%d of 1000 requests from as many addresses of one network came in, %d are counted; want the burst of 3, and 1",
+				in, len(g.limitersByNetwork))
 		}
 
 		for _, c := range []struct {

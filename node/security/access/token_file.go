@@ -55,10 +55,8 @@ func readTokenFile(path string) (*tokenFile, error) {
 
 	data = bytes.ReplaceAll(bytes.TrimPrefix(data, []byte("\ufeff")), []byte("\r\n"), []byte("\n")) // saved on Windows
 	if text := bytes.TrimSpace(data); !bytes.HasSuffix(text, []byte(endMarker)) && string(text) != emptyTokenFile {
-		return nil, fmt.Errorf(
-			"reading the access tokens in %s: the last line is not `...`, so the file was truncated; restore it, or add that line",
-			path,
-		)
+		return nil, fmt.Errorf("reading the access tokens in %s: the last line is not `...`, so the file was truncated; restore it, or add that line",
+			path)
 	}
 
 	var file tokenFile

@@ -129,10 +129,8 @@ func CheckPrincipals(principals []Principal) error {
 	seenDigests := map[string]bool{}
 	for i, p := range principals {
 		if !p.hasRequiredFields() || len(p.Enrolment) > maxEnrolmentBytes {
-			return fmt.Errorf(
-				"[%d] must have a name, the digest of a token, and one of the following: an authority; role: operator, holders or mirror; or role: requester with an office",
-				i,
-			)
+			return fmt.Errorf("[%d] must have a name, the digest of a token, and one of the following: an authority; role: operator, holders or mirror; or role: requester with an office",
+				i)
 		}
 
 		if seenDigests[p.Digest] {

@@ -58,24 +58,12 @@ func (l *Log) Warnings() (warnings []string) {
 }
 
 var (
-	lineMetric = prometheus.NewDesc(
-		"hutong_auditlog_line",
-		"Number of the last durable line of the audit log.",
-		nil,
-		nil,
-	)
-	problemMetric = prometheus.NewDesc(
-		"hutong_auditlog_problem",
-		"1 while the audit log has this kind of problem.",
-		[]string{"kind"},
-		nil,
-	)
-	omittedMetric = prometheus.NewDesc(
-		"hutong_auditlog_omitted_total",
-		"Entries that the audit log counted but did not record.",
-		[]string{"client"},
-		nil,
-	)
+	lineMetric = prometheus.NewDesc("hutong_auditlog_line", "Number of the last durable line of the audit log.",
+		nil, nil)
+	problemMetric = prometheus.NewDesc("hutong_auditlog_problem", "1 while the audit log has this kind of problem.",
+		[]string{"kind"}, nil)
+	omittedMetric = prometheus.NewDesc("hutong_auditlog_omitted_total",
+		"Entries that the audit log counted but did not record.", []string{"client"}, nil)
 )
 
 // Describe implements prometheus.Collector.
@@ -85,18 +73,10 @@ func (l *Log) Describe(out chan<- *prometheus.Desc) { prometheus.DescribeByColle
 func (l *Log) Collect(out chan<- prometheus.Metric) {
 	s := l.State()
 	out <- prometheus.MustNewConstMetric(lineMetric, prometheus.GaugeValue, float64(s.LastDurableLine))
-	out <- prometheus.MustNewConstMetric(
-		omittedMetric,
-		prometheus.CounterValue,
-		float64(s.OmittedAnonymous),
-		"anonymous",
-	)
-	out <- prometheus.MustNewConstMetric(
-		omittedMetric,
-		prometheus.CounterValue,
-		float64(s.OmittedAuthenticated),
-		"named",
-	)
+	out <- prometheus.MustNewConstMetric(omittedMetric, prometheus.CounterValue, float64(s.OmittedAnonymous),
+		"anonymous")
+	out <- prometheus.MustNewConstMetric(omittedMetric, prometheus.CounterValue, float64(s.OmittedAuthenticated),
+		"named")
 	for _, p := range s.problems() {
 		var value float64
 		if p.present {

@@ -35,10 +35,8 @@ func verify(cfg VerifyConfig, exp *exporter) (*Report, error) {
 
 	for _, w := range cfg.Witnesses {
 		if w.checkpoint != nil && signerIndex(w.checkpoint, cfg.TrustedKeys) < 0 {
-			return nil, trust.Refuse(
-				trust.RefusalCode(UntrustedSignature),
-				"the checkpoint is not signed by a trusted key",
-			)
+			return nil, trust.Refuse(trust.RefusalCode(UntrustedSignature),
+				"the checkpoint is not signed by a trusted key")
 		}
 	}
 

@@ -173,11 +173,8 @@ func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 		s.days.Store(180)
 		s.want(with(undated), StartTruncated)
 		if r := must(Verify(with(dated))); r.IsProven() != (first > 1) || r.ExpiredCheckpoints != 1 {
-			t.Errorf(
-				"from segment %d, after 180 days: got %+v, want an expired checkpoint, and a finding only for segment 1",
-				first,
-				r,
-			)
+			t.Errorf("from segment %d, after 180 days: got %+v, want an expired checkpoint, and a finding only for segment 1",
+				first, r)
 		}
 	}
 }

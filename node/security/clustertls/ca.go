@@ -141,9 +141,7 @@ func encodePEM(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: certificatePEMType, Bytes: der})
 }
 
-var errNoCertificates = errors.New(
-	"expected one or more CERTIFICATE PEM blocks and nothing else; restore the file from a backup, or reissue a node's certificate with `hutong province key rotate certificates`",
-)
+var errNoCertificates = errors.New("expected one or more CERTIFICATE PEM blocks and nothing else; restore the file from a backup, or reissue a node's certificate with `hutong province key rotate certificates`")
 
 // ParseCertificates reads certificates in PEM.
 func ParseCertificates(data []byte) ([]*x509.Certificate, error) {

@@ -87,13 +87,9 @@ func (r *Reloader) checkValidityLocked() error {
 		return nil
 	}
 
-	return fmt.Errorf(
-		"the certificate in %s is valid from %s to %s, but the current time is %s; `hutong province key rotate certificates` issues a new one",
-		r.cfg.CertificateFile,
-		leaf.NotBefore.UTC().Format(time.RFC3339),
-		leaf.NotAfter.UTC().Format(time.RFC3339),
-		now.UTC().Format(time.RFC3339),
-	)
+	return fmt.Errorf("the certificate in %s is valid from %s to %s, but the current time is %s; `hutong province key rotate certificates` issues a new one",
+		r.cfg.CertificateFile, leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339),
+		now.UTC().Format(time.RFC3339))
 }
 
 // nearestValidTime clamps now to the validity period of c.
@@ -134,12 +130,9 @@ func (r *Reloader) Deadlines() []expiry.Deadline {
 
 	r.reloadIfChanged()
 	deadlines := []expiry.Deadline{
-		r.newDeadline(
-			expiry.KindClusterCertificate,
-			r.certificate.Leaf,
+		r.newDeadline(expiry.KindClusterCertificate, r.certificate.Leaf,
 			"certificate of "+r.cfg.NodeID+" in its cluster",
-			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart",
-		),
+			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart"),
 	}
 
 	// Only the CA that expires last matters: the others are being replaced.
@@ -149,12 +142,8 @@ func (r *Reloader) Deadlines() []expiry.Deadline {
 	)
 	return append(
 		deadlines,
-		r.newDeadline(
-			expiry.KindClusterCA,
-			longestLivedCA,
-			"CA of the cluster",
-			"docs/operate/nodes.md describes how to replace it",
-		),
+		r.newDeadline(expiry.KindClusterCA, longestLivedCA, "CA of the cluster",
+			"docs/operate/nodes.md describes how to replace it"),
 	)
 }
 
@@ -219,12 +208,8 @@ func (r *Reloader) load() error {
 
 	wantURI := transport.NodeURI(r.cfg.Province, r.cfg.NodeID)
 	if len(leaf.URIs) != 1 || *leaf.URIs[0] != *wantURI {
-		return fmt.Errorf(
-			"node mismatch: the certificate in %s is for %v, expected %s",
-			r.cfg.CertificateFile,
-			leaf.URIs,
-			wantURI,
-		)
+		return fmt.Errorf("node mismatch: the certificate in %s is for %v, expected %s",
+			r.cfg.CertificateFile, leaf.URIs, wantURI)
 	}
 
 	roots := x509.NewCertPool()
@@ -234,12 +219,8 @@ func (r *Reloader) load() error {
 
 	now := time.Now()
 	if err := checkChain(chain, roots, nearestValidTime(leaf, now)); err != nil {
-		return fmt.Errorf(
-			"the certificate in %s does not chain to the CA in %s: %w",
-			r.cfg.CertificateFile,
-			r.cfg.CAFile,
-			err,
-		)
+		return fmt.Errorf("the certificate in %s does not chain to the CA in %s: %w",
+			r.cfg.CertificateFile, r.cfg.CAFile, err)
 	}
 
 	if r.certificate != nil && r.checkValidityLocked() == nil && !nearestValidTime(leaf, now).Equal(now) {

@@ -159,9 +159,7 @@ func (cfg Config) tlcpConfigFor(u *url.URL) (*tlcp.Config, error) {
 		len(trustedCAs.Roots) == 0 ||
 		slices.ContainsFunc(trustedCAs.Roots, func(c *certs.Certificate) bool { return c.SM2Key() == nil }) {
 		if cfg.CertificateFile != "" {
-			return nil, errors.New(
-				"a TLCP client certificate requires --cacert or HUTONG_CACERT to name a readable file that contains only SM2 CAs",
-			)
+			return nil, errors.New("a TLCP client certificate requires --cacert or HUTONG_CACERT to name a readable file that contains only SM2 CAs")
 		}
 
 		return nil, nil // crypto/x509 reads the file by its own rules

@@ -99,18 +99,13 @@ func (v *Verifier) Enforce(log *slog.Logger) error {
 	}
 
 	if v.cfg.Pin == "" {
-		return trust.Refuse(
-			trust.NotPinned,
-			"%s is signed, so the service requires %s; `hutong province pack` prints its value",
-			v.cfg.Path, PinEnvVar,
-		)
+		return trust.Refuse(trust.NotPinned,
+			"%s is signed, so the service requires %s; `hutong province pack` prints its value", v.cfg.Path, PinEnvVar)
 	}
 
 	if !v.hadSerialsFile {
-		log.Warn(
-			"no earlier serials of the signed files are known; this is expected only at the first start with a key",
-			"file", v.cfg.SerialsFile,
-		)
+		log.Warn("no earlier serials of the signed files are known; this is expected only at the first start with a key",
+			"file", v.cfg.SerialsFile)
 	}
 
 	return v.PersistSerials()

@@ -59,11 +59,8 @@ func TestWiresharkDecrypts(t *testing.T) {
 			fmt.Appendf(nil, "PMS_CLIENT_RANDOM %x %x\n", flights[0][11:43], premaster),
 			0o600,
 		)
-		cmd := exec.Command(
-			"sh",
-			"-c",
-			"text2pcap -q -D -T 50000,443 - capture && tshark -r capture -o tls.keylog_file:keys -O tls,http",
-		)
+		cmd := exec.Command("sh", "-c",
+			"text2pcap -q -D -T 50000,443 - capture && tshark -r capture -o tls.keylog_file:keys -O tls,http")
 		cmd.Dir = dir
 		cmd.Stdin = &dump
 		out, err := cmd.CombinedOutput()
@@ -86,12 +83,8 @@ func TestConformanceTongsuosPairs(t *testing.T) {
 		for _, encrypt := range []string{"server", "client"} {
 			err := checkCertificatePair(read(sign+"_sign"), read(encrypt+"_enc"))
 			if (err == nil) != (sign == encrypt) {
-				t.Errorf(
-					"checkCertificatePair(%s_sign, %s_enc) = %v, want success only for one owner",
-					sign,
-					encrypt,
-					err,
-				)
+				t.Errorf("checkCertificatePair(%s_sign, %s_enc) = %v, want success only for one owner",
+					sign, encrypt, err)
 			}
 		}
 	}

@@ -62,11 +62,8 @@ type Subject struct {
 // content includes the CA's certificate, unless the CA is a root and IncludeRoot is false.
 func (c *CA) IssuePair(subject Subject, signKey, encryptKey *sm2sig.PublicKey, now time.Time) ([]byte, error) {
 	if len(subject.Name) > certs.MaxNameLen { // the name identifies the owner, so it must not be shortened
-		return nil, fmt.Errorf(
-			"the name of a TLCP certificate pair is %d bytes, must be at most %d",
-			len(subject.Name),
-			certs.MaxNameLen,
-		)
+		return nil, fmt.Errorf("the name of a TLCP certificate pair is %d bytes, must be at most %d",
+			len(subject.Name), certs.MaxNameLen)
 	}
 
 	template := certs.Template{

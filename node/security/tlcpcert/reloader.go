@@ -165,19 +165,14 @@ func (r *Reloader) Deadlines(localProvince trust.Province) (deadlines []expiry.D
 	byExpiry := func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) }
 	content := r.currentContent()
 	if content.identity != nil {
-		addDeadline(
-			slices.MinFunc(certificatesOf(content.identity), byExpiry),
+		addDeadline(slices.MinFunc(certificatesOf(content.identity), byExpiry),
 			"certificate pair of "+r.cfg.SettingName,
-			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart",
-		)
+			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart")
 	}
 
 	if len(content.Roots) > 0 { // only the CA that expires last matters: the others are being replaced
-		addDeadline(
-			slices.MaxFunc(content.Roots, byExpiry),
-			"trusted CA of "+r.cfg.SettingName,
-			"docs/operate/assessment.md describes how to replace it",
-		)
+		addDeadline(slices.MaxFunc(content.Roots, byExpiry), "trusted CA of "+r.cfg.SettingName,
+			"docs/operate/assessment.md describes how to replace it")
 	}
 
 	return deadlines
@@ -306,10 +301,8 @@ func ReadPair(path string) (*tlcp.Peer, error) {
 	}
 
 	if len(certificates) < 2 {
-		return nil, fmt.Errorf(
-			"reading %s: expected the signing certificate followed by the encryption certificate",
-			path,
-		)
+		return nil, fmt.Errorf("reading %s: expected the signing certificate followed by the encryption certificate",
+			path)
 	}
 
 	return &tlcp.Peer{SignCert: certificates[0], EncryptCert: certificates[1], Chain: certificates[2:]}, nil

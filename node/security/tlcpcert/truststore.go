@@ -19,8 +19,7 @@ const maxFileBytes = 256 << 10 // about 1,900 revoked keys
 const revokedBlockFormat = "-----BEGIN HUTONG REVOKED KEY-----\n%s\n-----END HUTONG REVOKED KEY-----\n"
 
 var revokedBlockPattern = regexp.MustCompile(
-	`-----BEGIN HUTONG REVOKED KEY-----\r?\n([0-9a-f]{64})\r?\n-----END HUTONG REVOKED KEY-----`,
-)
+	`-----BEGIN HUTONG REVOKED KEY-----\r?\n([0-9a-f]{64})\r?\n-----END HUTONG REVOKED KEY-----`)
 
 // TrustStore is the content of Paths.CA.
 //

@@ -81,10 +81,8 @@ func (f *FederationChannel) CheckIssuer() error {
 		return nil
 	}
 
-	return fmt.Errorf(
-		"the issuer of the certificate pair in tlcp-federation.pem is neither in that file nor in tlcp-federation-ca.pem: %w",
-		err,
-	)
+	return fmt.Errorf("the issuer of the certificate pair in tlcp-federation.pem is neither in that file nor in tlcp-federation-ca.pem: %w",
+		err)
 }
 
 // Warnings returns a warning if this node's pair would fail the checks of other provinces under the
@@ -168,11 +166,8 @@ func (f *FederationChannel) verifyPeer(peer *tlcp.Peer, peerIsServer bool, now t
 	}
 
 	if err != nil {
-		return "", fmt.Errorf(
-			"checking the certificate pair against the CA of %s and tlcp-federation-ca.pem: %w",
-			province,
-			err,
-		)
+		return "", fmt.Errorf("checking the certificate pair against the CA of %s and tlcp-federation-ca.pem: %w",
+			province, err)
 	}
 
 	return province, nil

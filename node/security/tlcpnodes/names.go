@@ -35,9 +35,7 @@ func NodeSubject(province trust.Province, nodeID string) tlcpcert.Subject {
 }
 
 var (
-	errInvalidPurpose = errors.New(
-		"a node's TLCP certificates must have the purposes serverAuth and clientAuth, and must not have a purpose that allows signing credentials",
-	)
+	errInvalidPurpose    = errors.New("a node's TLCP certificates must have the purposes serverAuth and clientAuth, and must not have a purpose that allows signing credentials")
 	errInvalidCommonName = errors.New("a node's TLCP certificates must have the common name hutong-node://PROVINCE/ID")
 )
 
@@ -80,11 +78,8 @@ func checkNodeName(pair *tlcp.Peer, province trust.Province, nodeID string) erro
 	}
 
 	if gotProvince != province || gotNodeID != nodeID {
-		return fmt.Errorf(
-			"node mismatch: the certificate pair is for %.100q, expected %s",
-			NodeSubject(gotProvince, gotNodeID).Name,
-			NodeSubject(province, nodeID).Name,
-		)
+		return fmt.Errorf("node mismatch: the certificate pair is for %.100q, expected %s",
+			NodeSubject(gotProvince, gotNodeID).Name, NodeSubject(province, nodeID).Name)
 	}
 
 	return nil

@@ -57,12 +57,8 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	outside := tlcpcerttest.New(t)
 	list := w.NextNational(nil)
 	node := NodeSubject(sh, "n1")
-	f := trusttest.Must(OpenFederation(
-		tlcpcert.Config{Paths: tlcpcert.Paths{CA: outside.File}},
-		zj,
-		"",
-		func() *national.Document { return list },
-	))
+	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: outside.File}}, zj, "",
+		func() *national.Document { return list }))
 	check := func(name string, p *tlcp.Peer, at time.Time, want string) {
 		t.Helper()
 		got, err := f.verifyPeer(p, true, at)
@@ -167,12 +163,8 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 		t.Fatalf("writing the CA: %v; path length %d, want 0", err, private.Certificate.PathLen)
 	}
 
-	f := trusttest.Must(OpenFederation(
-		tlcpcert.Config{Paths: tlcpcert.Paths{CA: file}},
-		"",
-		"",
-		func() *national.Document { return list },
-	))
+	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: file}}, "", "",
+		func() *national.Document { return list }))
 	for code, want := range map[trust.Province]bool{"330000": true, "310000": false} {
 		if _, err := f.verifyPeer(issue(private, NodeSubject(code, "n1")), true, time.Now()); (err == nil) != want {
 			t.Errorf("verifyPeer(a node of %s) = %v, want success %t", code, err, want)
@@ -187,11 +179,8 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 		)
 		_, err := f.verifyPeer(disguised, true, time.Now())
 		if err == nil || !strings.Contains(err.Error(), "cannot certify") {
-			t.Errorf(
-				"verifyPeer(a node of 310000 with the issuer %q) = %v, want a refusal of the private CA",
-				name,
-				err,
-			)
+			t.Errorf("verifyPeer(a node of 310000 with the issuer %q) = %v, want a refusal of the private CA",
+				name, err)
 		}
 	}
 }

@@ -170,8 +170,7 @@ func TestSmallCopyFirst(t *testing.T) {
 		var got string
 		p.Eval(
 			`Promise.all(sent.splice(0).map(({ body }) => createImageBitmap(body))).then((all) => all.map((image) => image.width).join())`,
-			&got,
-		)
+			&got)
 		if got != want {
 			t.Errorf("for a code of %d pixels, the page sends pictures of width %s, want %s", side, got, want)
 		}

@@ -155,8 +155,7 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	// A text without the prefix of a code keeps its case.
 	p.Eval(
 		`{ const send = fetch; window.sentBodies = []; fetch = (path, init) => (sentBodies.push(init?.body), send(path, init)); }`,
-		nil,
-	)
+		nil)
 	p.SendKeys("aB_-.c" + kb.Enter)
 	p.Wait(`sentBodies.includes("aB_-.c")`)
 	p.WaitText(".verdict.unread", "没有读到证照")
@@ -435,8 +434,7 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	p.Upload("#files", counterFile(t, dir, "issued.pdf", file))
 	p.WaitText(".verdict.open", "文件真实，由上海市公安局签章，未被改动；状态不明")
 	p.Wait(
-		`!/目前有效|证照|长期/.test([...document.querySelectorAll(".verdict .face, .verdict .now, .verdict .facts")].map((e) => e.textContent).join())`,
-	)
+		`!/目前有效|证照|长期/.test([...document.querySelectorAll(".verdict .face, .verdict .now, .verdict .facts")].map((e) => e.textContent).join())`)
 	p.Audit("check-pdf")
 	p.Press("打印回执")
 	p.WaitText(".receipt", "签章文件核验回执")

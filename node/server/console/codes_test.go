@@ -159,9 +159,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 	p.SignIn(token)
 	see("所示证照目前有效", "chosen", 4)
 	p.Wait(fmt.Sprintf(
-		`!(JSON.stringify([{ ...localStorage }, { ...sessionStorage }]) + document.body.innerHTML).includes(%q)`,
-		code,
-	))
+		`!(JSON.stringify([{ ...localStorage }, { ...sessionStorage }]) + document.body.innerHTML).includes(%q)`, code))
 	p.Wait(noPhoto) // this pattern releases none
 
 	// Neither a photo of 3 MB nor an unreadable one changes the result.

@@ -84,9 +84,7 @@ func TestNotesAreNotWarnings(t *testing.T) {
 
 // An address that starts at the root fails when a proxy serves the node under a path.
 func TestAddressesAreRelative(t *testing.T) {
-	absolute := regexp.MustCompile(
-		"[\"'`(]/(v1|console|readyz|livez|metrics)\\b|(href|src|action)=\"/|location\\.origin",
-	)
+	absolute := regexp.MustCompile("[\"'`(]/(v1|console|readyz|livez|metrics)\\b|(href|src|action)=\"/|location\\.origin")
 	files := os.DirFS("static")
 	err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

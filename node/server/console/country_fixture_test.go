@@ -159,8 +159,7 @@ func countryGo(p *browsertest.Page, fragment string) {
 	p.Eval(
 		fmt.Sprintf(
 			`new Promise((done) => location.hash.slice(1) === %[1]q ? done() : (addEventListener("hashchange", () => done()), location.hash = %[1]q))`,
-			fragment,
-		),
+			fragment),
 		nil,
 	)
 }

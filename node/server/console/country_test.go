@@ -47,8 +47,7 @@ const countryScript = `
 func (c *country) testWell(t *testing.T, p *browsertest.Page) {
 	countryShows(p, ".state", "34 个成员中，34 个持有")
 	p.Wait(
-		`document.querySelectorAll(".members tbody tr").length === 34 && !document.querySelector(".members .no, .members .open")`,
-	)
+		`document.querySelectorAll(".members tbody tr").length === 34 && !document.querySelector(".members .no, .members .open")`)
 	p.Wait(`document.querySelector(".state .sign.ok")`)
 	p.WaitText(".state", "本节点无法判断")
 	countryShows(p, ".nothing", "未发现")
@@ -76,8 +75,7 @@ func (c *country) testTypes(t *testing.T, p *browsertest.Page) {
 	var rows []string
 	p.Eval(
 		`[...document.querySelector(".matrix").tBodies[0].rows].map((r) => r.cells[0].innerText + " " + r.cells[1].innerText + " " + r.querySelectorAll(".yes").length)`,
-		&rows,
-	)
+		&rows)
 	if len(rows) != 10 ||
 		rows[0] != "出生医学证明 12 / 34 12" ||
 		rows[6] != "驾驶证 34 / 34 34" ||
@@ -87,9 +85,7 @@ func (c *country) testTypes(t *testing.T, p *browsertest.Page) {
 
 	p.Audit("country-types")
 	p.Fill("#type", "food")
-	p.Wait(
-		`!audit.find(".matrix", "机动车驾驶证") && audit.find(".matrix tr", "食品经营许可证").innerText.includes("0 / 34")`,
-	)
+	p.Wait(`!audit.find(".matrix", "机动车驾驶证") && audit.find(".matrix tr", "食品经营许可证").innerText.includes("0 / 34")`)
 }
 
 // A route that fails leaves its error in its own place, and nothing of what it said before.

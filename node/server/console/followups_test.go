@@ -70,8 +70,7 @@ func (v *visit) seeFollowUp(text, state string) {
 	var kept string
 	v.workstation.Eval(
 		`location.href + JSON.stringify([history.state, { ...localStorage }, { ...sessionStorage }]) + document.cookie`,
-		&kept,
-	)
+		&kept)
 	for _, secret := range []string{v.identifier, citizen, citizenNumber} {
 		if strings.Contains(kept, secret) {
 			v.Errorf("%s: the browser keeps %q", state, secret)
@@ -136,8 +135,7 @@ func (v *visit) copyFromFile(token, bare string) {
 	p.Press("保存 PDF")
 	p.Wait(`!document.querySelector(".follow-up").innerText.includes("请立即保存")`)
 	p.Wait(
-		`await fetch("/v1/verify", { method: "POST", body: saved }).then((r) => r.json()).then((v) => v.result === "valid" && v.credential.copy)`,
-	)
+		`await fetch("/v1/verify", { method: "POST", body: saved }).then((r) => r.json()).then((v) => v.result === "valid" && v.credential.copy)`)
 }
 
 func (v *visit) objectFromFile(token string) {
@@ -152,8 +150,7 @@ func (v *visit) objectFromFile(token string) {
 	p.Fill("#ground", "")
 	p.Eval(
 		`fetch("/v1/session").then((r) => r.json()).then(({ user }) => fetch("/v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } }))`,
-		nil,
-	)
+		nil)
 	p.Press("提交给签发机关")
 	p.SignIn(token)
 	v.seeFollowUp("异议已提交", "filed")
@@ -172,8 +169,7 @@ func (v *visit) abandonBeforeSignIn(token, next string) {
 	p := v.workstation
 	p.Eval(
 		`fetch("/v1/session").then((r) => r.json()).then(({ user }) => fetch("/v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } }))`,
-		nil,
-	)
+		nil)
 	v.checkOriginal()
 	p.Press("提出异议")
 	chooseRadio(p, "status")
@@ -230,8 +226,7 @@ func (v *visit) search() {
 		p.Eval(fmt.Sprintf(`document.querySelector("#province").value = %q`, province), nil)
 		p.Eval(
 			`Object.assign(document.querySelector("#type"), { value: "other" }).dispatchEvent(new Event("input", { bubbles: true }))`,
-			nil,
-		)
+			nil)
 		p.Fill("#typeCode", nodetest.LicenceType)
 		p.Eval(`document.querySelector("form").requestSubmit()`, nil)
 		v.seeFollowUp(want, "search-"+state)
@@ -248,9 +243,7 @@ func (v *visit) search() {
 	p.Press("提出异议")
 	v.seeFollowUp("有误的事项", "search-objection")
 
-	p.Eval(
-		`Object.assign(document.querySelector("#province"), { value: "310000" }).dispatchEvent(new Event("change"))`,
-		nil,
-	)
+	p.Eval(`Object.assign(document.querySelector("#province"), { value: "310000" }).dispatchEvent(new Event("change"))`,
+		nil)
 	p.Wait(fmt.Sprintf(`document.querySelector("#type option[value='%s']")`, localType))
 }

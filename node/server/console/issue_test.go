@@ -288,8 +288,7 @@ func (o *issueOffice) uploadFaults() {
 	li.Upload("#file", o.file(text+fmt.Sprintf(",,,\r\n%032x,暂扣,,", 0)))
 	issueSee(li, "8 行中有 7 行有误", "upload-faults")
 	li.Wait(
-		`[...document.querySelector("tbody").rows].map((row) => row.cells[0].innerText).join() === "3,4,5,6,7,8,10"`,
-	)
+		`[...document.querySelector("tbody").rows].map((row) => row.cells[0].innerText).join() === "3,4,5,6,7,8,10"`)
 	li.Wait(`!document.querySelector("#confirm") && !document.body.innerText.includes("19900101")`)
 
 	// 失效 in GBK, which is also valid UTF-8

@@ -38,11 +38,8 @@ func TestCheckPageOnAMirror(t *testing.T) {
 		}
 	}
 
-	restore := p.Intercept(
-		"*/v1/verify*",
-		200,
-		`{"result":"indeterminate","reasons":[],"candidates":[{"served":true}]}`,
-	)
+	restore := p.Intercept("*/v1/verify*", 200,
+		`{"result":"indeterminate","reasons":[],"candidates":[{"served":true}]}`)
 	counterPaste(p, "a province's own code")
 	p.WaitText(".do", "请使用本省节点的核验页") // and not to sign in, which nobody can do here
 	p.Audit("code-on-a-mirror")

@@ -131,10 +131,8 @@ func TestOperateStates(t *testing.T) {
 	p.Press("下载备份")
 	operateShows(p, "members-single", "MiB")
 	edit("/v1/cluster/reports", `b.nodes[0].backup.sendingBytes = 5 << 20`)
-	edit(
-		"/v1/cluster/members",
-		`b.nodes.push({ id: "new", address: "", reachable: true, applied: 0, health: "unhealthy" })`,
-	)
+	edit("/v1/cluster/members",
+		`b.nodes.push({ id: "new", address: "", reachable: true, applied: 0, health: "unhealthy" })`)
 	p.Eval(operateRefresh, nil)
 	p.WaitText(".pairs", "5.00 MiB")
 	edit("/v1/cluster/reports", "")
@@ -147,20 +145,16 @@ func TestOperateStates(t *testing.T) {
 	p.Eval(`location.hash = ""`, nil)
 	edit("/v1/cluster/reports", `b.nodes[0].diskBytes = 0; b.nodes[0].deadlines = []`)
 	operateShows(p, "operate-well", "核验服务正常，暂无待办事项")
-	edit(
-		"/v1/cluster/reports",
-		`b.nodes[0].diskBytes *= 6; for (const d of b.nodes[0].deadlines) d.until = new Date(Date.now() + 36 * 3600e3)`,
-	)
+	edit("/v1/cluster/reports",
+		`b.nodes[0].diskBytes *= 6; for (const d of b.nodes[0].deadlines) d.until = new Date(Date.now() + 36 * 3600e3)`)
 	province(`standing: "stale", ageSeconds: 2820`)
 	operateShows(p, "operate", "今日有 2 项待办")
 	p.WaitText(".todo", "签署新的信任清单")
 	restore = p.Intercept("*/readyz*", 503, "[-] clock: behind\nnot ready\n")
 	operateShows(p, "operate-stopped", "本节点目前无法提供核验服务")
 	restore()
-	edit(
-		"/v1/node",
-		`Object.assign(b.provinces[0], { status: "suspended", statusSince: "2026-03-01T04:00:00Z", statusReason: "<b>审计</b>" })`,
-	)
+	edit("/v1/node",
+		`Object.assign(b.provinces[0], { status: "suspended", statusSince: "2026-03-01T04:00:00Z", statusReason: "<b>审计</b>" })`)
 	operateShows(p, "operate-suspended", "本省已被暂停接入（2026年3月1日")
 	p.WaitText(".state", "<b>审计</b>")
 	edit("/v1/node", "")
@@ -185,10 +179,8 @@ func TestOperateStates(t *testing.T) {
 
 	province(`overdueCount: 1, overdue: [{ authority: "x", name: "贵州省公安厅", interval: 60, sources: ["drugs"] }]`)
 	operateShows(p, "province-overdue", "贵州省公安厅（数据源 drugs）")
-	edit(
-		"/v1/trust-lists/520000/anchors?search=",
-		`b.anchors[1].refusal = { id: "police", code: "over-claim", detail: "<b>markup</b>" }`,
-	)
+	edit("/v1/trust-lists/520000/anchors?search=",
+		`b.anchors[1].refusal = { id: "police", code: "over-claim", detail: "<b>markup</b>" }`)
 	province(`catchUp: { have: 1000, of: 4000 }, refusedCount: 1`)
 	operateShows(p, "province-fetching", "<b>markup</b>")
 	p.WaitText(".pairs", "1,000 / 4,000")

@@ -129,8 +129,7 @@ func (v *visit) requestCopy() {
 	var file string
 	p.Eval(
 		`saved.arrayBuffer().then((b) => btoa(Array.from(new Uint8Array(b), (c) => String.fromCharCode(c)).join("")))`,
-		&file,
-	)
+		&file)
 	v.must(os.WriteFile(v.copyPath, trusttest.Must(base64.StdEncoding.DecodeString(file)), 0o600))
 	p.Press("提交申请")
 	v.see(p, "办理未成功", "code-used")

@@ -64,8 +64,7 @@ func TestSignInWithToken(t *testing.T) {
 	p.WaitText("dd", "<b>值班</b>")
 	p.WaitText("nav", "运行")
 	p.Wait(
-		`!/h[ts]_/.test(JSON.stringify([document.cookie, localStorage, sessionStorage, performance.getEntries(), document.body.outerHTML]))`,
-	)
+		`!/h[ts]_/.test(JSON.stringify([document.cookie, localStorage, sessionStorage, performance.getEntries(), document.body.outerHTML]))`)
 	p.Audit("signin-account")
 
 	// Two requests meet an ended session. One form appears, and both succeed afterwards.
@@ -81,8 +80,7 @@ func TestSignInWithToken(t *testing.T) {
 	p.SendKeys(kb.Enter)
 	p.WaitText(".notice", "只有 <b>值班</b> 可以继续")
 	p.Wait(
-		`main.hidden && document.querySelector(".account").hidden && !window.statuses && document.forms.length === 1`,
-	)
+		`main.hidden && document.querySelector(".account").hidden && !window.statuses && document.forms.length === 1`)
 	p.Audit("signin-ended")
 	p.SignIn(token)
 	p.Wait(`window.statuses === "200,200" && document.activeElement.value === "typed"`)
@@ -101,12 +99,8 @@ func TestSignInWithToken(t *testing.T) {
 // TestSignInAgainstAnotherOrigin attacks from another port of the same host, where SameSite does
 // not help.
 func TestSignInAgainstAnotherOrigin(t *testing.T) {
-	browsertest.Only(
-		t,
-		"block a frame without an error in the attacker's page",
-		browsertest.Chromium,
-		browsertest.Chromium87,
-	)
+	browsertest.Only(t, "block a frame without an error in the attacker's page",
+		browsertest.Chromium, browsertest.Chromium87)
 	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
 	page := browsertest.URL(n, "signin.html")
 	attacker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -178,8 +172,7 @@ func TestSignInWithOIDC(t *testing.T) {
 	p.EndSession()
 	p.Eval(
 		`void import("/console/lib/session.js").then((s) => s.fetchWithSession("/v1/cluster/members")).then((r) => window.repeated = r.ok)`,
-		nil,
-	)
+		nil)
 	p.Press("统一身份认证")
 	p.Wait(`window.repeated`)
 }

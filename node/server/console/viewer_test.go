@@ -115,12 +115,8 @@ func newGallery(t testing.TB) *gallery {
 	)).WithSecondPage()
 	files := g.sealOFD(g.unsealed)
 	g.licence = counterFile(t, dir, "licence.ofd", files.Zip(t))
-	g.altered = counterFile(
-		t,
-		dir,
-		"altered.ofd",
-		files.WithFile(ofdbuild.PageFile, slices.Concat(files.Data(ofdbuild.PageFile), []byte(" "))).Zip(t),
-	)
+	g.altered = counterFile(t, dir, "altered.ofd",
+		files.WithFile(ofdbuild.PageFile, slices.Concat(files.Data(ofdbuild.PageFile), []byte(" "))).Zip(t))
 	g.pdf = g.sealPDF(pdftest.Document())
 	g.longerPDF = counterFile(t, dir, "longer.pdf", slices.Concat(g.pdf, []byte("% later\n")))
 	if err := f.WaitForLists(t.Context(), g.node); err != nil {

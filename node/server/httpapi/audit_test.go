@@ -126,12 +126,8 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 
 	revoke := post("/v1/status-batches", route.JSONMediaType, w.OperatedIssuerToken,
 		fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.OperatedIssuer.Code, handle[:]))
-	replay := post(
-		"/v1/national-list",
-		route.JSONMediaType,
-		"",
-		f.Send(apitest.Request{Path: "/v1/national-list"}).Body.String(),
-	)
+	replay := post("/v1/national-list", route.JSONMediaType, "",
+		f.Send(apitest.Request{Path: "/v1/national-list"}).Body.String())
 	for _, c := range []struct {
 		apitest.Request
 		failing      string
@@ -228,15 +224,10 @@ func TestAuditNamesWhatARequestNames(t *testing.T) {
 
 	id := strings.ToLower(apitest.LicenceID)
 	credential := "identifier:" + apitest.LicenceID
-	events := fmt.Sprintf(
-		`{"authority":%q,"events":[{"identifier":%q,"status":"suspended"}]}`,
-		w.OperatedIssuer.Code,
-		id,
-	)
+	events := fmt.Sprintf(`{"authority":%q,"events":[{"identifier":%q,"status":"suspended"}]}`,
+		w.OperatedIssuer.Code, id)
 	fields := fmt.Sprintf(
-		`{"operation":"compare","fields":{"ZZBS":%q,"CZZT":"示例 甲","certificateHolderCode":"99000019900101001x"}}`,
-		id,
-	)
+		`{"operation":"compare","fields":{"ZZBS":%q,"CZZT":"示例 甲","certificateHolderCode":"99000019900101001x"}}`, id)
 	for _, c := range [][3]string{
 		{"queries", fields, credential},
 		{"queries", fields, "holder:99000019900101001X"},

@@ -499,11 +499,8 @@ func TestBadInput(t *testing.T) {
 		{"a parameter that cannot be read", apitest.Request{Path: "/v1/national-list?sequence=77;"}, 400, "malformed"},
 		{
 			"a query beside a lookup in JSON",
-			post(
-				"/v1/credentials/status?consistency=linearizable",
-				route.JSONMediaType,
-				`{"province":"310000","handle":"`+strings.Repeat("0", 32)+`"}`,
-			),
+			post("/v1/credentials/status?consistency=linearizable", route.JSONMediaType,
+				`{"province":"310000","handle":"`+strings.Repeat("0", 32)+`"}`),
 			400,
 			"malformed",
 		},
@@ -515,11 +512,8 @@ func TestBadInput(t *testing.T) {
 		},
 		{
 			"a demand on a receipt",
-			post(
-				"/v1/receipts/check",
-				route.JSONMediaType,
-				`{"credential":"HR1:","holderName":"`+apitest.PersonalData+`"}`,
-			),
+			post("/v1/receipts/check", route.JSONMediaType,
+				`{"credential":"HR1:","holderName":"`+apitest.PersonalData+`"}`),
 			400,
 			"malformed",
 		},

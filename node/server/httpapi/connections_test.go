@@ -122,10 +122,8 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 	}
 
 	for _, c := range mine[2:] { // each begins a request, so none is idle
-		_, err := io.WriteString(
-			c,
-			"POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n",
-		)
+		_, err := io.WriteString(c,
+			"POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n")
 		if err != nil {
 			t.Fatal(err)
 		}

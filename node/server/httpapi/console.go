@@ -7,12 +7,8 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-var errAddressForbidden = route.NewProblem(
-	http.StatusForbidden,
-	"forbidden",
-	"This address is not allowed",
-	"the province's operator must add the address to api.allow in settings.yaml and run `hutong province publish`. An operator who is also locked out must run `hutong province publish --settings-only --out FILE` and `hutong province pack`, install one node's bundle and restart that node",
-)
+var errAddressForbidden = route.NewProblem(http.StatusForbidden, "forbidden", "This address is not allowed",
+	"the province's operator must add the address to api.allow in settings.yaml and run `hutong province publish`. An operator who is also locked out must run `hutong province publish --settings-only --out FILE` and `hutong province pack`, install one node's bundle and restart that node")
 
 // consolePath is where a Server mounts its Console.
 const consolePath = "/console/"

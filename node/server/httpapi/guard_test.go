@@ -229,10 +229,8 @@ func TestEndless(t *testing.T) {
 		conn := dialInBubble(t, w)
 		go func() {
 			chunk := "1000\r\n" + strings.Repeat("0", 0x1000) + "\r\n"
-			_, err := io.WriteString(
-				conn,
-				"POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n",
-			)
+			_, err := io.WriteString(conn,
+				"POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n")
 			for err == nil {
 				_, err = io.WriteString(conn, chunk)
 			}

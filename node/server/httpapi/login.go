@@ -12,12 +12,8 @@ import (
 )
 
 var (
-	errNoCertificate = route.NewProblem(
-		http.StatusUnauthorized,
-		"no-certificate",
-		"The connection has no TLCP client certificate",
-		"",
-	)
+	errNoCertificate = route.NewProblem(http.StatusUnauthorized, "no-certificate",
+		"The connection has no TLCP client certificate", "")
 	errMultipleLogins = trust.Refuse(trust.Malformed, "send only one of a token, a session or a certificate")
 )
 

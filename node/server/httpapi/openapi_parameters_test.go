@@ -88,9 +88,7 @@ var queryDocs = map[string]map[string]queryDoc{
 		"revision": typed[trust.Digest]("Refuses the request as a conflict unless the history has this revision."),
 		"status":   typed[string]("The status that the file is to have; a request without it is refused."),
 		"kind":     typed[string]("The only value, `affirmation`, affirms the file; it needs the status `valid`."),
-		"expires": typed[string](
-			"The last valid day in Beijing, a time, or `never` (长期). A first affirmation needs it unless the file states a date.",
-		),
+		"expires":  typed[string]("The last valid day in Beijing, a time, or `never` (长期). A first affirmation needs it unless the file states a date."),
 		"many":     typed[bool]("The file is one of several: refuses to reinstate it or to change its expiry date."),
 		"unlisted": typed[bool]("Marks the file as one that no connector's table lists, so that it needs no row."),
 		"corrects": typed[uint64]("The position in the status log of the batch that is corrected."),

@@ -351,10 +351,8 @@ func TestOpenAPI(t *testing.T) {
 	}
 
 	if held, err := os.ReadFile(openAPIFile); err != nil || !bytes.Equal(held, text) {
-		t.Errorf(
-			"openapi.json is out of date (%v); regenerate it: go test ./node/server/httpapi -run TestOpenAPI -openapi",
-			err,
-		)
+		t.Errorf("openapi.json is out of date (%v); regenerate it: go test ./node/server/httpapi -run TestOpenAPI -openapi",
+			err)
 	}
 
 	var d document

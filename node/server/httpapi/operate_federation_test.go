@@ -74,18 +74,10 @@ func TestFederationTellsOperatorsMore(t *testing.T) {
 		t.Errorf("with an operator's token: %+v, want the source and the peers", p)
 	}
 
-	apitest.WantProblem(
-		t,
-		f.Send(apitest.Request{Path: "/v1/federation", Token: w.SigningIssuerToken}).Result(),
-		http.StatusForbidden,
-		"forbidden",
-	)
-	apitest.WantProblem(
-		t,
-		f.Send(apitest.Request{Path: "/v1/federation", Token: "none"}).Result(),
-		http.StatusUnauthorized,
-		"unauthorized",
-	)
+	apitest.WantProblem(t, f.Send(apitest.Request{Path: "/v1/federation", Token: w.SigningIssuerToken}).Result(),
+		http.StatusForbidden, "forbidden")
+	apitest.WantProblem(t, f.Send(apitest.Request{Path: "/v1/federation", Token: "none"}).Result(),
+		http.StatusUnauthorized, "unauthorized")
 
 	var file evidence.File
 	apitest.ReadJSON(t, f.Send(apitest.Request{Path: "/v1/federation/evidence"}), &file)

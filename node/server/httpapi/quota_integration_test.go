@@ -105,11 +105,8 @@ func TestFloodOfBodies(t *testing.T) {
 			Body:        string(next),
 		}), &accepted)
 		_, handle := apitest.Issue(t, w.OperatedIssuer)
-		events := fmt.Sprintf(
-			`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`,
-			w.OperatedIssuer.Code,
-			handle,
-		)
+		events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`,
+			w.OperatedIssuer.Code, handle)
 		var receipt api.Receipt
 		apitest.ReadJSON(t, f.Send(apitest.Request{
 			Method:      http.MethodPost,

@@ -37,11 +37,8 @@ func TestOverload(t *testing.T) {
 
 	_, handle := apitest.Issue(t, w.SigningIssuer)
 	signed := string(w.SigningIssuer.SignBatch(1, apitest.RevocationEvents(handle)...))
-	events := fmt.Sprintf(
-		`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`,
-		w.OperatedIssuer.Code,
-		handle,
-	)
+	events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`,
+		w.OperatedIssuer.Code, handle)
 	national := string(w.NextNational())
 	list := string(w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil))
 	for _, c := range []struct {

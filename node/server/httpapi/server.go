@@ -21,12 +21,8 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-var errRateLimited = route.NewProblem(
-	http.StatusTooManyRequests,
-	"too-many-requests",
-	"Too many requests from this address",
-	"",
-)
+var errRateLimited = route.NewProblem(http.StatusTooManyRequests, "too-many-requests",
+	"Too many requests from this address", "")
 
 // Config holds the settings and dependencies of a Server.
 type Config struct {

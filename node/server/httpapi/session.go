@@ -16,18 +16,10 @@ import (
 )
 
 var (
-	errInsecure = route.NewProblem(
-		http.StatusForbidden,
-		"insecure",
-		"Signing in requires HTTPS",
-		"the node needs https.pem in its directory, or api.trustedProxies if it is behind a reverse proxy",
-	)
-	errCrossOrigin = route.NewProblem(
-		http.StatusForbidden,
-		"cross-origin",
-		"Pages from other origins cannot use a session",
-		"",
-	)
+	errInsecure = route.NewProblem(http.StatusForbidden, "insecure", "Signing in requires HTTPS",
+		"the node needs https.pem in its directory, or api.trustedProxies if it is behind a reverse proxy")
+	errCrossOrigin = route.NewProblem(http.StatusForbidden, "cross-origin",
+		"Pages from other origins cannot use a session", "")
 )
 
 // A sessionHandler keeps sessions in cookies.

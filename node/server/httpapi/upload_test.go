@@ -160,11 +160,8 @@ func TestSlowUploadGetsItsVerdict(t *testing.T) {
 func TestSlowUploadToSharingGetsItsVerdict(t *testing.T) {
 	withUploadServer(t, func(t *testing.T, s *uploadServer) {
 		body := `{"head":{"accessToken":"T"},"data":{"certificate":"UEsDBAAA` + strings.Repeat("AAAA", 1<<20) + `"}}`
-		resp := trusttest.Must(s.line(1, 1000).Post(
-			"http://node/license/national/verifyfile",
-			route.JSONMediaType,
-			strings.NewReader(body),
-		))
+		resp := trusttest.Must(s.line(1, 1000).Post("http://node/license/national/verifyfile",
+			route.JSONMediaType, strings.NewReader(body)))
 		defer resp.Body.Close()
 
 		got := string(trusttest.Must(io.ReadAll(resp.Body)))
@@ -216,13 +213,7 @@ func TestSlowSendersYield(t *testing.T) {
 		statuses := make(chan int, senders)
 		for host := range byte(senders) {
 			all.Go(func() {
-				status, _ := s.post(
-					s.dial(host),
-					"/v1/verify",
-					size,
-					size-20*progress.Step,
-					progress.Step,
-				)
+				status, _ := s.post(s.dial(host), "/v1/verify", size, size-20*progress.Step, progress.Step)
 				statuses <- status
 			})
 

@@ -94,10 +94,8 @@ func (s *Store) now() trust.Time { return trust.TimeOf(s.clock()) }
 // signature.
 func (s *Store) verify(raw []byte) (*settings.SignedDocument, error) {
 	if s.pin.Key == nil {
-		return nil, trust.Refuse(
-			trust.UnknownKey,
-			"node.yaml has no settingsKey; install a bundle from `hutong province pack`",
-		)
+		return nil, trust.Refuse(trust.UnknownKey,
+			"node.yaml has no settingsKey; install a bundle from `hutong province pack`")
 	}
 
 	if d := s.Current().Document; d.Number > 0 && bytes.Equal(raw, d.Raw) {
@@ -127,11 +125,8 @@ func (s *Store) configFor(doc *settings.SignedDocument) (*config.Config, error) 
 	}
 
 	if err != nil {
-		return nil, trust.Refuse(
-			trust.Malformed,
-			"province settings %d: %v; correct settings.yaml and run `hutong province publish`",
-			doc.Number, err,
-		)
+		return nil, trust.Refuse(trust.Malformed,
+			"province settings %d: %v; correct settings.yaml and run `hutong province publish`", doc.Number, err)
 	}
 
 	return &cfg, nil
@@ -158,17 +153,11 @@ func (s *Store) Accept(raw []byte, request *http.Request) (*settings.SignedDocum
 	case doc.Digest == currentDoc.Digest:
 		return nil, s.saveLocked()
 	case doc.Number < currentDoc.Number:
-		return nil, trust.Refuse(
-			trust.Rollback,
-			"province settings %d are older than settings %d, which are in force",
-			doc.Number, currentDoc.Number,
-		)
+		return nil, trust.Refuse(trust.Rollback, "province settings %d are older than settings %d, which are in force",
+			doc.Number, currentDoc.Number)
 	case doc.Number == currentDoc.Number:
-		return nil, trust.Refuse(
-			trust.Equivocation,
-			"a different settings document with number %d is already in force",
-			doc.Number,
-		)
+		return nil, trust.Refuse(trust.Equivocation, "a different settings document with number %d is already in force",
+			doc.Number)
 	}
 
 	if err := s.checkSenderNotLockedOut(request, newConfig.API); err != nil {
@@ -190,20 +179,16 @@ func (s *Store) checkSenderNotLockedOut(request *http.Request, newAPI config.API
 	// api.allow applies at once, but api.trustedProxies only at the next start.
 	senderAddr := s.startupConfig.API.Proxies().ClientAddr(request).String()
 	if !filter.Allows(senderAddr) {
-		return trust.Refuse(
-			api.CodeLocksOut,
+		return trust.Refuse(api.CodeLocksOut,
 			"api.allow would lock out %s, the address that sent these settings; correct settings.yaml and run `hutong province publish`. If this is intended, run `hutong province publish --out FILE`, and then `hutong province publish FILE` from an address that stays allowed",
-			senderAddr,
-		)
+			senderAddr)
 	}
 
 	senderAddrAfterRestart := newAPI.Proxies().ClientAddr(request).String()
 	if !filter.Allows(senderAddrAfterRestart) {
-		return trust.Refuse(
-			api.CodeLocksOut,
+		return trust.Refuse(api.CodeLocksOut,
 			"after a restart, api.trustedProxies would make these settings appear to come from %s, which api.allow locks out; correct settings.yaml and run `hutong province publish`. If this is intended, bypass the proxy by publishing with a node's own address in --node",
-			senderAddrAfterRestart,
-		)
+			senderAddrAfterRestart)
 	}
 
 	return nil

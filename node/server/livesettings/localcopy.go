@@ -92,9 +92,7 @@ func (s *Store) load(snapshot *Snapshot) error {
 		ClusterID: s.baseConfig.Cluster.ID,
 	}
 	if s.pin.Key.UnmarshalText([]byte(s.baseConfig.SettingsKey)) != nil {
-		return errors.New(
-			"settingsKey is not an SM2 public key in base64; install a bundle from `hutong province pack`",
-		)
+		return errors.New("settingsKey is not an SM2 public key in base64; install a bundle from `hutong province pack`")
 	}
 
 	storedCopy, err := readLocalCopy(LocalCopyPath(s.baseConfig))
@@ -141,15 +139,11 @@ func readLocalCopy(path string) (storedCopy localCopy, _ error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		return storedCopy, fmt.Errorf(
-			"reading the local copy of the province settings: %w; run this as the node's user",
-			err,
-		)
+		return storedCopy, fmt.Errorf("reading the local copy of the province settings: %w; run this as the node's user",
+			err)
 	case strictjson.Unmarshal(raw, &storedCopy) != nil:
-		return storedCopy, fmt.Errorf(
-			"%s is corrupt; delete it, and the other nodes will supply the province settings again",
-			path,
-		)
+		return storedCopy, fmt.Errorf("%s is corrupt; delete it, and the other nodes will supply the province settings again",
+			path)
 	}
 
 	return storedCopy, nil

@@ -289,10 +289,8 @@ func (h *Handler) standingWarnings(view *registry.View) []string {
 	}
 
 	if h.isMissingNewestHeadKey(view) {
-		warnings = append(
-			warnings,
-			"this node is missing the newest head key in the national list; install the node's newest bundle, or it will stop signing heads when the older keys are dropped",
-		)
+		warnings = append(warnings,
+			"this node is missing the newest head key in the national list; install the node's newest bundle, or it will stop signing heads when the older keys are dropped")
 	}
 
 	if view.National == nil || h.clockDoubtReason(view) != "" {

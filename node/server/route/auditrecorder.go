@@ -22,10 +22,8 @@ type AuditLog interface {
 }
 
 // ErrAuditUnavailable is returned when the audit log cannot record a change.
-var ErrAuditUnavailable = Unavailable(
-	"audit-unavailable",
-	"The audit log of this node is unavailable; try another node",
-)
+var ErrAuditUnavailable = Unavailable("audit-unavailable",
+	"The audit log of this node is unavailable; try another node")
 
 // An AuditRecorder collects the audit entry of one call. It wraps the response, so that nothing is
 // sent before the entry is recorded. The methods for handlers do nothing on a nil AuditRecorder.

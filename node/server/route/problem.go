@@ -29,38 +29,16 @@ var (
 	errNotOperator                  = Forbidden("This requires an operator's access token")
 	ErrWrongAuthority               = Forbidden("The access token belongs to another authority")
 	errNotAuthorityOrOperator       = Forbidden("This requires the access token of an authority or an operator")
-	errNotAuthorityOrHolderPlatform = Forbidden(
-		"This requires the access token of an authority or of the holder platform",
-	)
-	ErrMethodNotAllowed = NewProblem(
-		http.StatusMethodNotAllowed,
-		"method-not-allowed",
-		"Method not allowed",
-		"",
-	)
-	ErrUploadStalled = NewProblem(
-		http.StatusRequestTimeout,
-		api.CodeUploadStalled,
-		"The upload has stalled; check the network and try again",
-		"",
-	)
-	ErrNoSubjectKey = NewProblem(
-		http.StatusConflict,
-		"no-subject-key",
-		"The province does not keep statuses by identifier, because its trust list names no subject key",
-		"",
-	)
+	errNotAuthorityOrHolderPlatform = Forbidden("This requires the access token of an authority or of the holder platform")
+	ErrMethodNotAllowed             = NewProblem(http.StatusMethodNotAllowed, "method-not-allowed", "Method not allowed", "")
+	ErrUploadStalled                = NewProblem(http.StatusRequestTimeout, api.CodeUploadStalled,
+		"The upload has stalled; check the network and try again", "")
+	ErrNoSubjectKey = NewProblem(http.StatusConflict, "no-subject-key",
+		"The province does not keep statuses by identifier, because its trust list names no subject key", "")
 	ErrSubjectKeyMissing = Unavailable("subject-key-missing", "This node does not have the province's subject keys yet")
-	errUnknownOutcome    = Unavailable(
-		"unknown-outcome",
-		"The request may or may not have taken effect; send it again unchanged",
-	)
-	ErrInternal = NewProblem(
-		http.StatusInternalServerError,
-		"internal",
-		"Internal error; see the node's log",
-		"",
-	)
+	errUnknownOutcome    = Unavailable("unknown-outcome",
+		"The request may or may not have taken effect; send it again unchanged")
+	ErrInternal = NewProblem(http.StatusInternalServerError, "internal", "Internal error; see the node's log", "")
 )
 
 // statusByRefusalCode maps refusal codes to HTTP statuses. The default is 422.
@@ -127,12 +105,8 @@ var errorResponses = []struct {
 	},
 	{
 		access.ErrCertificateExpired,
-		NewProblem(
-			http.StatusUnauthorized,
-			"certificate-expired",
-			"The certificate has expired or is not yet valid",
-			"",
-		),
+		NewProblem(http.StatusUnauthorized, "certificate-expired", "The certificate has expired or is not yet valid",
+			""),
 	},
 	{
 		access.ErrCertificateRequired,
@@ -151,22 +125,14 @@ func ProblemOf(err error) (p api.Problem, unexpected bool) {
 	}
 
 	if refusal, ok := trust.AsRefusal(err); ok {
-		return NewProblem(
-			cmp.Or(statusByRefusalCode[refusal.Code], http.StatusUnprocessableEntity),
-			string(refusal.Code),
-			"Refused",
-			refusal.Detail,
-		).Problem, false
+		return NewProblem(cmp.Or(statusByRefusalCode[refusal.Code], http.StatusUnprocessableEntity),
+			string(refusal.Code), "Refused", refusal.Detail).Problem, false
 	}
 
 	if tooLargeErr, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		detail := fmt.Sprintf("must be at most %d bytes", tooLargeErr.Limit)
-		return NewProblem(
-			http.StatusRequestEntityTooLarge,
-			string(trust.TooLarge),
-			"The body is too large",
-			detail,
-		).Problem, false
+		return NewProblem(http.StatusRequestEntityTooLarge, string(trust.TooLarge), "The body is too large",
+			detail).Problem, false
 	}
 
 	for _, mapping := range errorResponses {

@@ -111,11 +111,8 @@ func (c *Reservation) Reserve(n int) error {
 	defer quota.mu.Unlock()
 
 	if quota.bytesByAddress[c.address]+n > quota.maxBytesPerAddress {
-		return fmt.Errorf(
-			"%w: other requests from this address have used up its quota of %d bytes",
-			consensus.ErrBusy,
-			quota.maxBytesPerAddress,
-		)
+		return fmt.Errorf("%w: other requests from this address have used up its quota of %d bytes",
+			consensus.ErrBusy, quota.maxBytesPerAddress)
 	}
 
 	if err := c.addToTotal(n); err != nil {
@@ -156,11 +153,8 @@ func (c *Reservation) addToTotal(n int) error {
 
 	victims, ok := quota.selectVictims(c.address, n)
 	if !ok {
-		return fmt.Errorf(
-			"%w: the bodies of other requests have used up the quota of %d bytes",
-			consensus.ErrBusy,
-			quota.maxBytes,
-		)
+		return fmt.Errorf("%w: the bodies of other requests have used up the quota of %d bytes",
+			consensus.ErrBusy, quota.maxBytes)
 	}
 
 	for _, victim := range victims {

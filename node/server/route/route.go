@@ -86,10 +86,8 @@ func (rt *Route) Validate() error {
 		rt.Class == 0 ||
 		rt.SummaryZH == "" ||
 		rt.SummaryEN == "":
-		return fmt.Errorf(
-			"route %q: Pattern, Policy, Audit, Class, Handle, SummaryZH and SummaryEN must all be set",
-			rt.Pattern,
-		)
+		return fmt.Errorf("route %q: Pattern, Policy, Audit, Class, Handle, SummaryZH and SummaryEN must all be set",
+			rt.Pattern)
 	case rt.Audit == AuditNone && strings.HasPrefix(rt.Pattern, http.MethodPost):
 		return fmt.Errorf("route %q: the audit log must record a POST", rt.Pattern)
 	}

@@ -113,10 +113,8 @@ func SubjectInUse(
 }
 
 // ErrForeignIdentifier refuses an event that would get a receipt and change nothing.
-var ErrForeignIdentifier = trust.Refuse(
-	trust.UnknownAuthority,
-	"the identifier belongs to another authority, and only that authority can state its status; after a merger, use that authority's profile",
-)
+var ErrForeignIdentifier = trust.Refuse(trust.UnknownAuthority,
+	"the identifier belongs to another authority, and only that authority can state its status; after a merger, use that authority's profile")
 
 // A SubjectResolver converts identifiers and files, the two kinds of name that need a subject key,
 // to subjects.
@@ -174,16 +172,12 @@ func EventSubject(event *api.Event, kind statuslog.Kind, resolver SubjectResolve
 	case hasFile && kind.HasFileSubject() && event.Subject == nil && !hasOtherName:
 		return resolver.ResolveFile(kind, event.File)
 	case hasFile, kind.HasFileSubject() && (event.Subject == nil || hasOtherName):
-		return subject, errors.New(
-			"file: allowed only in an event of kind file or affirmation, which must have exactly one of file and subject",
-		)
+		return subject, errors.New("file: allowed only in an event of kind file or affirmation, which must have exactly one of file and subject")
 	case event.Seal != nil && kind == statuslog.KindSeal &&
 		event.Subject == nil && event.Handle == "" && event.Identifier == "":
 		return statuslog.ParseSealSubject(event.Seal.ID, event.Seal.Name)
 	case event.Seal != nil, kind == statuslog.KindSeal && event.Subject == nil:
-		return subject, errors.New(
-			"seal: allowed only in an event of kind seal, which must have exactly one of seal and subject",
-		)
+		return subject, errors.New("seal: allowed only in an event of kind seal, which must have exactly one of seal and subject")
 	case event.Subject != nil && event.Handle == "" && event.Identifier == "":
 		return *event.Subject, nil
 	case event.Subject == nil && event.Handle == "" && event.Identifier != "":

@@ -49,12 +49,8 @@ type bodySchema struct {
 // ParseSpec parses an OpenAPI document. It fails if the JSON or one of its schemas is malformed.
 func ParseSpec(document []byte) (*Spec, error) {
 	spec := new(Spec)
-	strictDocument := strings.NewReplacer(
-		"#/components/schemas/",
-		"#/$defs/",
-		strconv.Quote(KnownValuesKeyword),
-		`"enum"`,
-	).Replace(string(document))
+	strictDocument := strings.NewReplacer("#/components/schemas/", "#/$defs/", strconv.Quote(KnownValuesKeyword),
+		`"enum"`).Replace(string(document))
 	err := json.Unmarshal([]byte(strictDocument), spec)
 	if err != nil {
 		return nil, err

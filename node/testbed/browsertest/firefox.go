@@ -232,12 +232,8 @@ func (w *firefoxWindow) upload(selector string, paths []string) Action {
 
 func (w *firefoxWindow) screenshot(_ Size, png *[]byte) Action {
 	return func(ctx context.Context, _ window) error {
-		return w.call(
-			ctx,
-			"browsingContext.captureScreenshot",
-			object{"context": w.id, "origin": "document"},
-			&struct{ Data *[]byte }{png},
-		)
+		return w.call(ctx, "browsingContext.captureScreenshot",
+			object{"context": w.id, "origin": "document"}, &struct{ Data *[]byte }{png})
 	}
 }
 

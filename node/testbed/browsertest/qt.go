@@ -37,13 +37,8 @@ func openQt(t testing.TB, onError func(string)) (window, error) {
 		"--no-proxy-server", "--host-resolver-rules="+hostRules,
 		"--use-fake-device-for-media-stream", "--use-file-for-fake-video-capture="+cameraFile(),
 	)
-	cmd.Env = append(
-		os.Environ(),
-		timeZoneEnv,
-		"QT_QPA_PLATFORM=offscreen",
-		"QT_QUICK_BACKEND=software",
-		fmt.Sprint("QTWEBENGINE_REMOTE_DEBUGGING=", ports[0]),
-	)
+	cmd.Env = append(os.Environ(), timeZoneEnv, "QT_QPA_PLATFORM=offscreen", "QT_QUICK_BACKEND=software",
+		fmt.Sprint("QTWEBENGINE_REMOTE_DEBUGGING=", ports[0]))
 	commandPipe, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err

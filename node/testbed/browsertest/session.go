@@ -45,11 +45,8 @@ func AddToken(t testing.TB, n *nodetest.Node, name, authority string, otherNodes
 	defer cancel()
 
 	for _, n := range append(otherNodes, n) {
-		err := nodetest.WaitUntil(
-			ctx,
-			"the node accepts the token",
-			func() (bool, error) { return acceptsToken(ctx, n, token) },
-		)
+		err := nodetest.WaitUntil(ctx, "the node accepts the token",
+			func() (bool, error) { return acceptsToken(ctx, n, token) })
 		if err != nil {
 			t.Fatal(err)
 		}

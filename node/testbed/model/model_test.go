@@ -24,11 +24,8 @@ import (
 var (
 	only         = flag.String("only", "", "operations to use, separated by commas")
 	without      = flag.String("without", "", "operations to omit, separated by commas")
-	allEndpoints = flag.Int(
-		"all-endpoints",
-		100,
-		"percentage of the steps after which all endpoints are asked; otherwise verify, batch and status lookup",
-	)
+	allEndpoints = flag.Int("all-endpoints", 100,
+		"percentage of the steps after which all endpoints are asked; otherwise verify, batch and status lookup")
 	nodeLogs = flag.Bool("logs", false, "print the history and the nodes' logs as they happen")
 )
 

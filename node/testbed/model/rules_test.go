@@ -39,8 +39,7 @@ var (
 	// licence-v2 is rare, because almost any statement about it ends the first version.
 	anyDocument = append(
 		slices.Repeat(choice{"licence", "permit", "licence-pdf", "permit-copy", "licence", "permit-resealed"}, 3),
-		"licence-v2", "permit",
-	)
+		"licence-v2", "permit")
 	anyLicence = choice{"licence", "licence", "licence", "licence", "licence-v2", "licence"}
 	anyFile    = choice{"permit", "licence-pdf", "permit-copy", "permit-resealed"}
 	newFile    = choice{"permit-copy", "permit-resealed"}

@@ -80,11 +80,9 @@ func (s *scanning) everyEndpoint() {
 
 	s.ask(api.Query{Operation: query.OpInfo, Identifier: l.Identifier, HolderCode: l.HolderCode}, query.Answered)
 	s.want(token, q, "indeterminate home code-used")
-	s.want(
-		token,
+	s.want(token,
 		with(func(q *verdict.Request) { q.Credential = q.Credential[:len(q.Credential)-32] + strings.Repeat("0", 32) }),
-		"indeterminate home code-unknown",
-	)
+		"indeterminate home code-unknown")
 
 	q = s.show(1)
 	if v := s.want(token, q, "indeterminate  code-ambiguous"); len(v.Candidates) != 2 {
@@ -164,13 +162,8 @@ func (s *scanning) oldClients() {
 	}
 	call := func(path, want string) string {
 		s.Helper()
-		got := string(s.http(
-			s.counter,
-			"POST",
-			path,
-			s.requester.Token,
-			string(must(json.Marshal(map[string]any{"data": data}))),
-		))
+		got := string(s.http(s.counter, "POST",
+			path, s.requester.Token, string(must(json.Marshal(map[string]any{"data": data})))))
 		m := regexp.MustCompile(want).FindStringSubmatch(got)
 		if m == nil {
 			s.Fatalf("%s = %s, want %s", path, got, want)

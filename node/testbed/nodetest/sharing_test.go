@@ -83,13 +83,8 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 	}
 	call := func(node int, path, want string) string {
 		t.Helper()
-		got := string(v.http(
-			nodes[node],
-			"POST",
-			path,
-			v.requester.Token,
-			string(must(json.Marshal(map[string]any{"data": data}))),
-		))
+		got := string(v.http(nodes[node], "POST",
+			path, v.requester.Token, string(must(json.Marshal(map[string]any{"data": data})))))
 		m := regexp.MustCompile(want).FindStringSubmatch(got)
 		if m == nil {
 			t.Fatalf("%s = %.600s, want %s", path, got, want)

@@ -204,13 +204,9 @@ func (p *PKI) CRL(partition int, revoked ...*Party) []byte {
 	p.t.Helper()
 	var index strings.Builder
 	for _, party := range revoked {
-		fmt.Fprintf(
-			&index,
-			"R\t%s\t%s,keyCompromise\t%s\tunknown\t/CN=%[3]s\n",
-			formatTime(party.NotAfter)[2:],
-			formatTime(party.NotBefore)[2:],
-			strings.ToUpper(party.Certificate.SerialText),
-		)
+		fmt.Fprintf(&index, "R\t%s\t%s,keyCompromise\t%s\tunknown\t/CN=%[3]s\n",
+			formatTime(party.NotAfter)[2:], formatTime(party.NotBefore)[2:],
+			strings.ToUpper(party.Certificate.SerialText))
 	}
 
 	extensions := []string{"authorityKeyIdentifier=keyid"}
@@ -248,10 +244,7 @@ func (p *PKI) writeCAConfig(extensions []string, partition int, index string) st
 		p.DistributionPoint(
 			partition,
 		) +
-		"\n[extensions]\n" + strings.Join(
-		extensions,
-		"\n",
-	) + "\n"
+		"\n[extensions]\n" + strings.Join(extensions, "\n") + "\n"
 	for name, text := range map[string]string{
 		"openssl.cnf": config,
 		"index":       index,

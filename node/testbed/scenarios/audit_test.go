@@ -134,11 +134,8 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 		Number:   number,
 		Purpose:  "示例事项",
 	}))
-	post(
-		"/license/national/query?token="+token,
-		"",
-		`{"data":{"certificateHolderCode":"`+number+`","certificateTypeCode":"11100000000013127D001"}}`,
-	)
+	post("/license/national/query?token="+token, "",
+		`{"data":{"certificateHolderCode":"`+number+`","certificateTypeCode":"11100000000013127D001"}}`)
 	post("/v1/session", f.Stores[home].HoldersToken, "")
 	post("/v1/session", "wrong", "")
 	var frame strings.Builder
@@ -159,10 +156,8 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 			trusttest.Must(server.AuditVerifyConfig(cfg, []*sm2sig.PublicKey{key.Public()})),
 			[]*sm2sig.PrivateKey{reader},
 			func(r *auditlog.ExportedEntry) error {
-				text += strings.Join(
-					append([]string{r.Entry.Action, r.Entry.Who, r.Entry.Outcome}, r.Entry.About...),
-					";",
-				) +
+				text += strings.Join(append([]string{r.Entry.Action, r.Entry.Who, r.Entry.Outcome}, r.Entry.About...),
+					";") +
 					"\n"
 				return nil
 			},

@@ -47,13 +47,8 @@ func TestCrashedNodeKeepsWhatItAcknowledged(t *testing.T) {
 		check(copyPrivately(data, image), p.here.Stop(), os.RemoveAll(data), os.Rename(image, data))
 
 		check(p.here.Start(), p.there.Start(), nodetest.WaitReady(ctx, p.here), nodetest.WaitReady(ctx, p.there))
-		wants(
-			t,
-			"after the crash",
-			judge(t, ctx, p.here, verdict.Request{Credential: before}),
-			verdict.Invalid,
-			verdict.CredentialRevoked,
-		)
+		wants(t, "after the crash",
+			judge(t, ctx, p.here, verdict.Request{Credential: before}), verdict.Invalid, verdict.CredentialRevoked)
 		for _, code := range []string{before, revoke()} {
 			becomes(t, ctx, p.there, code, verdict.Invalid, verdict.CredentialRevoked)
 		}

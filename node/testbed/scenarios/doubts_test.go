@@ -121,13 +121,9 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 		})
 
 		check(f.Clusters[1].PublishNational(ctx, f.National().Raw))
-		wants(
-			t,
-			"under the old head",
-			judge(t, ctx, there, verdict.Request{Credential: text, AcceptStale: true}),
-			verdict.Indeterminate,
-			verdict.EvidenceUnavailable,
-		)
+		wants(t, "under the old head",
+			judge(t, ctx, there, verdict.Request{Credential: text, AcceptStale: true}), verdict.Indeterminate,
+			verdict.EvidenceUnavailable)
 		next := p.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1

@@ -28,11 +28,8 @@ func TestFeaturesThatAreOff(t *testing.T) {
 			"/v1/objections":          http.StatusUnauthorized,
 			"/v1/queries":             http.StatusUnauthorized,
 		} {
-			resp, err := f.HTTP.Post(
-				"http://"+f.Clusters[0].Nodes[0].APIAddress()+path,
-				"application/json",
-				strings.NewReader("{}"),
-			)
+			resp, err := f.HTTP.Post("http://"+f.Clusters[0].Nodes[0].APIAddress()+path, "application/json",
+				strings.NewReader("{}"))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -342,13 +342,8 @@ func testTampered(t *testing.T, ctx context.Context, p *pair) {
 		t.Fatal(err)
 	}
 
-	wants(
-		t,
-		"packed again",
-		judge(t, ctx, p.there, verdict.Request{Credential: qrcodetest.Pack(cose)}),
-		verdict.Valid,
-		"",
-	)
+	wants(t, "packed again", judge(t, ctx, p.there, verdict.Request{Credential: qrcodetest.Pack(cose)}), verdict.Valid,
+		"")
 	for i := range cose {
 		changed := slices.Clone(cose)
 		changed[i] ^= 1 << (i % 8)
@@ -391,13 +386,8 @@ func TestStatusTravels(t *testing.T) {
 		becomes(t, ctx, p.there, text, verdict.Valid, "")
 		last := push(statuslog.StatusRevoked)
 		becomes(t, ctx, p.there, text, verdict.Invalid, verdict.CredentialRevoked)
-		wants(
-			t,
-			"at home",
-			judge(t, ctx, p.here, verdict.Request{Credential: text}),
-			verdict.Invalid,
-			verdict.CredentialRevoked,
-		)
+		wants(t, "at home",
+			judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Invalid, verdict.CredentialRevoked)
 		if first.Number != 1 ||
 			first.Position != 0 ||
 			last.Number != 3 ||
@@ -485,32 +475,18 @@ func TestIssuerWithdrawn(t *testing.T) {
 		}
 
 		becomes(t, ctx, p.there, newText, verdict.Invalid, verdict.AnchorWithdrawn)
-		wants(
-			t,
-			"issued before",
-			judge(t, ctx, p.there, verdict.Request{Credential: oldText}),
-			verdict.Valid,
-			verdict.AnchorWithdrawnLater,
-		)
+		wants(t, "issued before",
+			judge(t, ctx, p.there, verdict.Request{Credential: oldText}), verdict.Valid, verdict.AnchorWithdrawnLater)
 
 		over := p.police.Claims()
 		over.Anchor = greedy.ID
 		over.Authority = greedy.Authority
-		wants(
-			t,
-			"under an anchor that asks for too much",
-			judge(t, ctx, p.there, verdict.Request{Credential: issue(t, p.police, over)}),
-			verdict.Indeterminate,
-			verdict.AnchorRefused,
-		)
+		wants(t, "under an anchor that asks for too much",
+			judge(t, ctx, p.there, verdict.Request{Credential: issue(t, p.police, over)}), verdict.Indeterminate,
+			verdict.AnchorRefused)
 		hospital := issue(t, p.hospital, p.hospital.Claims())
-		wants(
-			t,
-			"the rest of that list",
-			judge(t, ctx, p.there, verdict.Request{Credential: hospital}),
-			verdict.Valid,
-			"",
-		)
+		wants(t, "the rest of that list", judge(t, ctx, p.there, verdict.Request{Credential: hospital}), verdict.Valid,
+			"")
 	})
 }
 
@@ -544,13 +520,8 @@ func TestSubjectsDecide(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		wants(
-			t,
-			"a CA with empty subjects",
-			judge(t, ctx, p.there, verdict.Request{Credential: text}),
-			verdict.Indeterminate,
-			verdict.IssuerNotEnrolled,
-		)
+		wants(t, "a CA with empty subjects",
+			judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Indeterminate, verdict.IssuerNotEnrolled)
 
 		l := p.lists.DraftList()
 		l.Anchors[0].CredentialTypes = []string{licence}

@@ -140,12 +140,8 @@ func TestOneAuthorityOwnsAnIdentifier(t *testing.T) {
 		claims.Fields = []credential.Claim{{Name: "证照标识", Value: id}}
 		w.want("a code with it", w.b.Encode(claims), verdict.AuthorityMismatch)
 
-		id = trusttest.Must(identifier.NewLicence(
-			nodetest.LicenceType,
-			trusttest.AuthorityCode(home, 77),
-			"X1",
-			1,
-		)).Text()
+		id = trusttest.Must(identifier.NewLicence(nodetest.LicenceType, trusttest.AuthorityCode(home, 77), "X1",
+			1)).Text()
 		trusttest.Must(w.push(w.b, "unlisted", api.Event{Identifier: id, Status: "revoked"}))
 		query := api.Query{Operation: query.OpStatus, Identifier: id, Province: home}
 		a := trusttest.Must(w.n.Client.Query(w.ctx, w.f.Requesters[home].Token, query))

@@ -160,13 +160,8 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 			}
 
 			awaitKeyServerWarning(t, ctx, p.here, true)
-			wants(
-				t,
-				"without a key server",
-				judge(t, ctx, p.here, verdict.Request{Credential: text}),
-				verdict.Valid,
-				"",
-			)
+			wants(t, "without a key server", judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Valid,
+				"")
 			trusttest.Must(p.here.Client.PushBatch(
 				ctx,
 				p.police.Token,
@@ -183,11 +178,8 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 			}
 
 			refused(t, ctx, p, []refusal{{"events", push, 503, "busy"}})
-			response := trusttest.Must(p.HTTP.Post(
-				"http://"+p.here.APIAddress()+"/v1/verify/receipt",
-				"text/plain",
-				strings.NewReader(text),
-			))
+			response := trusttest.Must(p.HTTP.Post("http://"+p.here.APIAddress()+"/v1/verify/receipt", "text/plain",
+				strings.NewReader(text)))
 			response.Body.Close()
 			if response.StatusCode != 503 {
 				t.Errorf("a receipt: %s, want 503", response.Status)

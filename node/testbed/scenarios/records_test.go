@@ -67,14 +67,8 @@ func TestUsesComeHome(t *testing.T) {
 			t.Error("the other province shows uses of a credential that is not its own")
 		}
 
-		err = post(
-			ctx,
-			p.here,
-			"/v1/credentials/history",
-			p.hospital.Token,
-			"application/json",
-			fmt.Appendf(nil, `{"credential":%q}`, text),
-		)
+		err = post(ctx, p.here, "/v1/credentials/history", p.hospital.Token, "application/json",
+			fmt.Appendf(nil, `{"credential":%q}`, text))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -191,46 +191,30 @@ func TestBatchesRefused(t *testing.T) {
 
 			{
 				"events of who signs itself",
-				raw(
-					p.here,
-					police,
-					"application/json",
-					[]byte(strings.ReplaceAll(events, p.hospital.Code, p.police.Code)),
-				),
+				raw(p.here, police, "application/json",
+					[]byte(strings.ReplaceAll(events, p.hospital.Code, p.police.Code))),
 				403,
 				"unknown-key",
 			},
 			{"events with another's token", raw(p.here, police, "application/json", []byte(events)), 403, "forbidden"},
 			{
 				"events with a key that stands twice",
-				raw(
-					p.here,
-					p.hospital.Token,
-					"application/json",
-					[]byte(strings.Replace(events, `"status"`, `"status":"valid","status"`, 1)),
-				),
+				raw(p.here, p.hospital.Token, "application/json",
+					[]byte(strings.Replace(events, `"status"`, `"status":"valid","status"`, 1))),
 				400,
 				"malformed",
 			},
 			{
 				"events with an unknown field",
-				raw(
-					p.here,
-					p.hospital.Token,
-					"application/json",
-					[]byte(strings.Replace(events, `"status"`, `"states":1,"status"`, 1)),
-				),
+				raw(p.here, p.hospital.Token, "application/json",
+					[]byte(strings.Replace(events, `"status"`, `"states":1,"status"`, 1))),
 				400,
 				"malformed",
 			},
 			{
 				"events with other letter case",
-				raw(
-					p.here,
-					p.hospital.Token,
-					"application/json",
-					[]byte(strings.Replace(events, `"status"`, `"Status"`, 1)),
-				),
+				raw(p.here, p.hospital.Token, "application/json",
+					[]byte(strings.Replace(events, `"status"`, `"Status"`, 1))),
 				400,
 				"malformed",
 			},
@@ -242,23 +226,15 @@ func TestBatchesRefused(t *testing.T) {
 			},
 			{
 				"events with an unknown status",
-				raw(
-					p.here,
-					p.hospital.Token,
-					"application/json",
-					[]byte(strings.Replace(events, "revoked", "gone", 1)),
-				),
+				raw(p.here, p.hospital.Token, "application/json",
+					[]byte(strings.Replace(events, "revoked", "gone", 1))),
 				400,
 				"malformed",
 			},
 			{
 				"no events",
-				raw(
-					p.here,
-					p.hospital.Token,
-					"application/json",
-					[]byte(`{"authority":"`+p.hospital.Code+`","events":[]}`),
-				),
+				raw(p.here, p.hospital.Token, "application/json",
+					[]byte(`{"authority":"`+p.hospital.Code+`","events":[]}`)),
 				400,
 				"malformed",
 			},
@@ -293,24 +269,12 @@ func TestListsRefused(t *testing.T) {
 				"method-not-allowed",
 			},
 			{"a query with a key that stands twice", func() error {
-				return post(
-					ctx,
-					p.here,
-					"/v1/verify",
-					"",
-					"application/json",
-					[]byte(`{"credential":"HT1:","credential":"HT1:"}`),
-				)
+				return post(ctx, p.here, "/v1/verify", "", "application/json",
+					[]byte(`{"credential":"HT1:","credential":"HT1:"}`))
 			}, 400, "malformed"},
 			{"a query with an unknown field", func() error {
-				return post(
-					ctx,
-					p.here,
-					"/v1/verify",
-					"",
-					"application/json",
-					[]byte(`{"credential":"HT1:","now":"2026-01-01T00:00:00Z"}`),
-				)
+				return post(ctx, p.here, "/v1/verify", "", "application/json",
+					[]byte(`{"credential":"HT1:","now":"2026-01-01T00:00:00Z"}`))
 			}, 400, "malformed"},
 			{"a query with an unknown parameter", func() error {
 				return post(ctx, p.here, "/v1/verify?now=2026-01-01T00:00:00Z", "", "text/plain", []byte("HT1:"))
@@ -484,27 +448,15 @@ func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
 		},
 		{
 			"with an unknown field",
-			postSigned(
-				ctx,
-				p.here,
-				"/v1/national-list",
-				national.PayloadType,
-				strings.Replace(string(payload), first, first+`,"extra":1`, 1),
-				keys...,
-			),
+			postSigned(ctx, p.here, "/v1/national-list",
+				national.PayloadType, strings.Replace(string(payload), first, first+`,"extra":1`, 1), keys...),
 			400,
 			"malformed",
 		},
 		{
 			"with a key that stands twice",
-			postSigned(
-				ctx,
-				p.here,
-				"/v1/national-list",
-				national.PayloadType,
-				strings.Replace(string(payload), first, first+","+first, 1),
-				keys...,
-			),
+			postSigned(ctx, p.here, "/v1/national-list",
+				national.PayloadType, strings.Replace(string(payload), first, first+","+first, 1), keys...),
 			400,
 			"malformed",
 		},
@@ -587,10 +539,8 @@ func TestBodyThatNeverEnds(t *testing.T) {
 		defer conn.Close()
 
 		begun := time.Now()
-		_, err = io.WriteString(
-			conn,
-			"POST /v1/verify HTTP/1.1\r\nHost: node\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n",
-		)
+		_, err = io.WriteString(conn,
+			"POST /v1/verify HTTP/1.1\r\nHost: node\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n")
 		if err != nil {
 			t.Fatal(err)
 		}

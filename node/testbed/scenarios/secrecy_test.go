@@ -160,11 +160,8 @@ func TestStrayCodes(t *testing.T) {
 		}
 
 		post("/v1/verify", object{"credential": code, "purpose": "办事"}, `"result":"valid"`)
-		post(
-			"/v1/verify/receipt",
-			object{"credential": number, "purpose": "办事", "province": elsewhere},
-			`"result":"valid"`,
-		)
+		post("/v1/verify/receipt", object{"credential": number, "purpose": "办事", "province": elsewhere},
+			`"result":"valid"`)
 		post("/v1/verify/batch", fmt.Sprintf("{\"credential\":%q}\n", code), "code-needs-home")
 		for _, field := range []string{
 			"purpose", "clerk", "matter", "matterName", "case", "holderName", "holderNumber",
@@ -202,11 +199,8 @@ func TestStrayCodes(t *testing.T) {
 
 		policeConfig := trusttest.AuthorityConfig{ID: "police", Types: []string{"licence"}}
 		signed, _ := f.Provinces[home].AddAuthority(policeConfig).Issue()
-		post(
-			"/CertShare/queryCertInfoByQRcode",
-			object{"data": object{"qrcode": signed, "useCause": "办事"}},
-			"is not a registered provincial code",
-		)
+		post("/CertShare/queryCertInfoByQRcode", object{"data": object{"qrcode": signed, "useCause": "办事"}},
+			"is not a registered provincial code")
 		for field, value := range map[string]any{
 			"purpose":     code,
 			"clerk":       code,

@@ -92,11 +92,8 @@ func TestServicesInACluster(t *testing.T) {
 			check(n.Stop())
 			check(n.Start())
 			check(
-				nodetest.WaitUntil(
-					ctx,
-					"the node is ready",
-					func() (bool, error) { return n.CheckReady(ctx) == nil, nil },
-				),
+				nodetest.WaitUntil(ctx, "the node is ready",
+					func() (bool, error) { return n.CheckReady(ctx) == nil, nil }),
 			)
 			want(summary(n.Client.Query(ctx, hall, q)), "code-used")
 			want(summary(n.Client.CheckIdentity(ctx, hall, person)), "too-many-guesses")

@@ -398,10 +398,7 @@ func TestMirrorFollowsTheSettings(t *testing.T) {
 		})
 
 		m.must(city.Stop(), n.RemoveAccess("added"))
-		m.await(
-			n,
-			"the stopped mirror differs",
-			func(s *api.SettingsState) bool { return len(s.MismatchWarnings()) == 1 },
-		)
+		m.await(n, "the stopped mirror differs",
+			func(s *api.SettingsState) bool { return len(s.MismatchWarnings()) == 1 })
 	})
 }

@@ -48,15 +48,9 @@ func StartMariaDB(ctx context.Context) (*Database, error) {
 	)
 	serverCmd := exec.Command(
 		program,
-		append(
-			commonArgs,
-			"--bind-address=127.0.0.1",
-			fmt.Sprint("--port=", ports[0]),
-			"--socket="+filepath.Join(dir, "socket"),
-			"--character-set-server=utf8mb4",
-			"--default-time-zone=+08:00",
-			"--init-file="+initFile,
-		)...,
+		append(commonArgs, "--bind-address=127.0.0.1", fmt.Sprint("--port=", ports[0]),
+			"--socket="+filepath.Join(dir, "socket"), "--character-set-server=utf8mb4", "--default-time-zone=+08:00",
+			"--init-file="+initFile)...,
 	)
 	err = errors.Join(
 		os.WriteFile(initFile, []byte(mariaDBInitSQL), 0o644),
@@ -74,10 +68,8 @@ func StartMariaDB(ctx context.Context) (*Database, error) {
 		Port:    ports[0],
 		Address: fmt.Sprintf("mysql://hutong:%s@127.0.0.1:%d/hutong", DatabasePassword, ports[0]),
 	}
-	d.DB, err = sql.Open(
-		"mysql",
-		fmt.Sprintf("hutong:%s@tcp(127.0.0.1:%d)/hutong?multiStatements=true", DatabasePassword, ports[0]),
-	)
+	d.DB, err = sql.Open("mysql",
+		fmt.Sprintf("hutong:%s@tcp(127.0.0.1:%d)/hutong?multiStatements=true", DatabasePassword, ports[0]))
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}

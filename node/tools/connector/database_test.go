@@ -141,9 +141,7 @@ func badRows(o *office) {
 
 	o.cfg.StatusByWord["挂起"] = 2
 	o.set("正常", "n = 1")
-	o.sql(
-		"DELETE FROM $T WHERE n = 102 OR n < 0; UPDATE $T SET id = CONCAT('verbatim:', id) WHERE zt = '吊销' AND n = 2",
-	)
+	o.sql("DELETE FROM $T WHERE n = 102 OR n < 0; UPDATE $T SET id = CONCAT('verbatim:', id) WHERE zt = '吊销' AND n = 2")
 	o.once(3, false)
 	o.want("suspended valid valid revoked -")
 	o.wantReport()
@@ -181,11 +179,8 @@ func firstLoad(o *office) {
 
 	o.database.Query = "SELECT id AS identifier, id AS status FROM " + o.table
 	if _, err := o.try(); !errors.Is(err, connector.ErrUnmappedStatus) || strings.Contains(err.Error(), "1.2.156") {
-		o.Errorf(
-			"RunPass() with the wrong column = %v, want %v and none of its values",
-			err,
-			connector.ErrUnmappedStatus,
-		)
+		o.Errorf("RunPass() with the wrong column = %v, want %v and none of its values",
+			err, connector.ErrUnmappedStatus)
 	}
 
 	o.database.Query = right
@@ -220,17 +215,11 @@ func massChanges(o *office) {
 	o.sql("DELETE FROM $T")
 	o.until(c, "an empty table is held", held)
 	o.insert(0, 50)
-	o.until(
-		c,
-		"half a table is held",
-		func(out connector.PassOutcome) bool { return held(out) && out.Hold.Missing == 50 },
-	)
+	o.until(c, "half a table is held",
+		func(out connector.PassOutcome) bool { return held(out) && out.Hold.Missing == 50 })
 	o.set("吊销", "n = 0")
-	o.until(
-		c,
-		"one revocation passes the hold",
-		func(out connector.PassOutcome) bool { return held(out) && out.Sent == 1 },
-	)
+	o.until(c, "one revocation passes the hold",
+		func(out connector.PassOutcome) bool { return held(out) && out.Sent == 1 })
 	o.insert(50, 100)
 	o.until(c, "the table is whole again", free)
 
@@ -280,9 +269,7 @@ func restored(o *office) {
 // rebuilt loses the state directory, and the table returns to a backup from before two suspensions.
 // One of them was backdated.
 func rebuilt(o *office) {
-	o.sql(
-		"ALTER TABLE $T ADD began varchar(20); UPDATE $T SET changed = '2025-01-01 08:00:00'; CREATE TABLE b$T AS SELECT * FROM $T",
-	)
+	o.sql("ALTER TABLE $T ADD began varchar(20); UPDATE $T SET changed = '2025-01-01 08:00:00'; CREATE TABLE b$T AS SELECT * FROM $T")
 	o.database.Query = "SELECT id AS identifier, zt AS status, changed, began AS effective FROM " + o.table
 	o.once(0, false)
 	o.sql("UPDATE $T SET began = '2024-06-01' WHERE n = 1")

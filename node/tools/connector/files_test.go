@@ -77,10 +77,8 @@ func filesByPath(o *office) {
 	write(3, twice.Data)
 	write(4, slices.Concat(files[4].Data, []byte("%later\n")))
 	write(5, pdftest.Alter(files[5].Data))
-	o.database.Query = fmt.Sprintf(
-		"SELECT n AS licence, CONCAT('%s/', n) AS file, '长期' AS expires, zt AS status, changed FROM %s WHERE n < 7",
-		dir, o.table,
-	)
+	o.database.Query = fmt.Sprintf("SELECT n AS licence, CONCAT('%s/', n) AS file, '长期' AS expires, zt AS status, changed FROM %s WHERE n < 7",
+		dir, o.table)
 	o.set("暂扣", "n = 6")
 	o.once(5, false)
 	o.wantVerdict("valid", files[0], files[1], files[2], twice)
@@ -118,9 +116,8 @@ func filesWithTaggedExpiry(o *office) {
 	must(0, os.WriteFile(path, file.Zip(o.T), 0o600))
 
 	o.sql("ALTER TABLE $T ADD ends varchar(20) DEFAULT 'never'")
-	o.database.Query = fmt.Sprintf(
-		"SELECT n AS licence, '%s' AS file, ends AS expires, zt AS status, changed FROM %s WHERE n = 0", path, o.table,
-	)
+	o.database.Query = fmt.Sprintf("SELECT n AS licence, '%s' AS file, ends AS expires, zt AS status, changed FROM %s WHERE n = 0",
+		path, o.table)
 	o.once(1, false)
 	o.wantReport("file-expiry")
 

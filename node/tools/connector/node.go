@@ -243,12 +243,8 @@ func (c *Connector) isAuthorityListed(ctx context.Context, a *authorityInfo, cod
 func (c *Connector) checkAuthority(a *authorityInfo) error {
 	switch qualifiedName := string(a.province) + " " + a.Authority; {
 	case c.store.Authority != "" && c.store.Authority != qualifiedName:
-		return fmt.Errorf(
-			"%s belongs to the authority %s, but the token belongs to %s",
-			c.cfg.StateDir,
-			c.store.Authority,
-			qualifiedName,
-		)
+		return fmt.Errorf("%s belongs to the authority %s, but the token belongs to %s",
+			c.cfg.StateDir, c.store.Authority, qualifiedName)
 	case len(a.Anchors) == 0:
 		return fmt.Errorf("the trust list has no anchor for the authority %s", a.Authority)
 	case c.cfg.Signer == nil && !a.Operated:

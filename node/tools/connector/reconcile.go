@@ -300,11 +300,8 @@ func (c *Connector) reconcile(ctx context.Context, sourceHold *Hold) (err error)
 	}
 
 	if outcome.Urgent > 0 && c.outcome.Urgent == 0 && c.authority.Interval != 0 {
-		c.cfg.Log.Warn(
-			"unapproved changes could leave licences wrongly valid, so no issuer heartbeat is sent; have a second officer approve them, or fix their rows",
-			"changes",
-			outcome.Urgent,
-		)
+		c.cfg.Log.Warn("unapproved changes could leave licences wrongly valid, so no issuer heartbeat is sent; have a second officer approve them, or fix their rows",
+			"changes", outcome.Urgent)
 	}
 
 	c.outcome = outcome

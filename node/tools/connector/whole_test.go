@@ -55,11 +55,8 @@ func withheldRows(o *office) {
 // reloaded empties and refills a joined table in one transaction, while the connector reads.
 func reloaded(o *office) {
 	o.sql("CREATE TABLE s$T (n int); INSERT INTO s$T VALUES (0)")
-	o.database.Query = strings.ReplaceAll(
-		"SELECT id AS identifier, CASE WHEN s.n IS NULL THEN 'valid' ELSE 'suspended' END AS status FROM $T l LEFT JOIN s$T s ON s.n = l.n",
-		"$T",
-		o.table,
-	)
+	o.database.Query = strings.ReplaceAll("SELECT id AS identifier, CASE WHEN s.n IS NULL THEN 'valid' ELSE 'suspended' END AS status FROM $T l LEFT JOIN s$T s ON s.n = l.n",
+		"$T", o.table)
 	o.once(1, false)
 	reload := must(o.db.DB.BeginTx(o.Context(), nil))
 	if o.mySQL() { // its TRUNCATE commits, and its readers do not wait
@@ -176,9 +173,7 @@ func signIn(o *office) {
 	if o.mySQL() {
 		o.sql("INSTALL SONAME 'auth_pam_v1'; CREATE USER foreigner@'127.0.0.1' IDENTIFIED VIA pam")
 	} else {
-		o.sql(
-			"COPY (SELECT WHERE false) TO PROGRAM 'sed -i \"1i host all foreigner 127.0.0.1/32 gss\" pg_hba.conf'; SELECT pg_reload_conf()",
-		)
+		o.sql("COPY (SELECT WHERE false) TO PROGRAM 'sed -i \"1i host all foreigner 127.0.0.1/32 gss\" pg_hba.conf'; SELECT pg_reload_conf()")
 	}
 
 	o.database.Address = strings.Replace(o.db.Address, "hutong:", "foreigner:", 1)

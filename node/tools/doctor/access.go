@@ -24,12 +24,8 @@ func (r *Report) checkMachineTokensOnly(cfg *config.Config, principals []access.
 	}
 
 	if refusedCount > 0 {
-		r.addFinding(
-			LevelWarning,
-			"login",
-			fmt.Sprintf("api.machineTokensOnly refuses %d tokens", refusedCount),
-			adviceRenewLogins,
-		)
+		r.addFinding(LevelWarning, "login",
+			fmt.Sprintf("api.machineTokensOnly refuses %d tokens", refusedCount), adviceRenewLogins)
 	}
 }
 
@@ -58,10 +54,8 @@ func (r *Report) checkSettings(nodeID string, settings *api.SettingsState, isMir
 		r.addFinding(
 			LevelProblem,
 			"settings",
-			fmt.Sprintf(
-				"province settings %d are in force on this node, but have not been replicated",
-				settings.InForce.Number,
-			),
+			fmt.Sprintf("province settings %d are in force on this node, but have not been replicated",
+				settings.InForce.Number),
 			advice{
 				whoOperator,
 				"Start a majority of the nodes. If the problem persists, run `hutong province publish`.",
@@ -78,11 +72,7 @@ func (r *Report) checkSettings(nodeID string, settings *api.SettingsState, isMir
 	}
 
 	for _, text := range settings.RestartWarnings(nodeID) {
-		r.addFinding(
-			LevelProblem,
-			"restart",
-			text,
-			advice{whoOperator, "Run `systemctl restart hutong` on each affected node, one node at a time."},
-		)
+		r.addFinding(LevelProblem, "restart",
+			text, advice{whoOperator, "Run `systemctl restart hutong` on each affected node, one node at a time."})
 	}
 }

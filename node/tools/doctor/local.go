@@ -52,12 +52,9 @@ func (r *Report) checkConfiguration(opts Options) *config.Config {
 	}
 
 	if keydir.CheckOwnerIfRoot(cfg.DataDir) != nil {
-		r.addFinding(
-			LevelWarning,
-			"user",
+		r.addFinding(LevelWarning, "user",
 			"root can read files that the node's user cannot, so this run cannot detect incorrect file ownership",
-			advice{whoOperator, "Run `runuser -u hutong -- hutong doctor`."},
-		)
+			advice{whoOperator, "Run `runuser -u hutong -- hutong doctor`."})
 	}
 
 	cfg.Keys.PassphraseFile = cmp.Or(opts.PassphraseFile, cfg.Keys.PassphraseFile)
@@ -115,12 +112,9 @@ func (r *Report) checkConfiguration(opts Options) *config.Config {
 	}
 
 	if cfg.Mirror == nil && len(cfg.Cluster.Members) < 3 {
-		r.addFinding(
-			LevelWarning,
-			"cluster-size",
+		r.addFinding(LevelWarning, "cluster-size",
 			"cluster.members has fewer than three nodes, so one failure stops the province",
-			advice{whoOperator, "Add nodes with `hutong province node add`."},
-		)
+			advice{whoOperator, "Add nodes with `hutong province node add`."})
 	}
 
 	r.checkProtections(cfg)

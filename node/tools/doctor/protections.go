@@ -39,10 +39,8 @@ func (r *Report) checkProtections(cfg *config.Config) {
 		if !key.present {
 			r.addFinding(LevelWarning, string(key.kind)+"-key", key.symptom, advice{
 				whoOperator,
-				fmt.Sprintf(
-					"Run `hutong node install` again. If the bundle has no such key, first run `hutong province key rotate %s`.",
-					key.kind,
-				),
+				fmt.Sprintf("Run `hutong node install` again. If the bundle has no such key, first run `hutong province key rotate %s`.",
+					key.kind),
 			})
 		}
 	}

@@ -47,11 +47,8 @@ func (r *Report) checkUsageRecords(samples map[string]float64) {
 		r.addFinding(
 			LevelWarning,
 			"records-room",
-			fmt.Sprintf(
-				"usage records must be kept for %d days, but there is only room for %d",
-				retentionDays,
-				r.RecordDays,
-			),
+			fmt.Sprintf("usage records must be kept for %d days, but there is only room for %d",
+				retentionDays, r.RecordDays),
 			advice{
 				whoOperator,
 				"Raise records.maxMiB, enlarge the disk or set records.postgres (docs/operate/routine.md).",
@@ -72,11 +69,8 @@ func (r *Report) checkUsageRecords(samples map[string]float64) {
 	}
 
 	if seconds := int64(samples["hutong_use_records_database_failing_seconds"]); seconds > 0 {
-		r.addFinding(
-			levelForUrgency(seconds > 300),
-			"records-database",
+		r.addFinding(levelForUrgency(seconds > 300), "records-database",
 			fmt.Sprintf("PostgreSQL has been failing for %d s; usage records are queued on the nodes", seconds),
-			advice{whoAdministrator, "`hutong status records` shows the database's error (docs/operate/routine.md)."},
-		)
+			advice{whoAdministrator, "`hutong status records` shows the database's error (docs/operate/routine.md)."})
 	}
 }

@@ -214,12 +214,9 @@ func (r *Report) checkMetrics(samples map[string]float64, now trust.Time) {
 	openFiles := samples["process_open_fds"]
 	maxFiles := samples["process_max_fds"]
 	if maxFiles > 0 && openFiles > 0.8*maxFiles {
-		r.addFinding(
-			LevelWarning,
-			"open-files",
+		r.addFinding(LevelWarning, "open-files",
 			fmt.Sprintf("the node has %d files open, and the limit is %d", int64(openFiles), int64(maxFiles)),
-			advice{whoAdministrator, "Raise LimitNOFILE with `systemctl edit hutong` and restart the node."},
-		)
+			advice{whoAdministrator, "Raise LimitNOFILE with `systemctl edit hutong` and restart the node."})
 	}
 
 	if dueAt, ok := samples["hutong_backup_due_timestamp_seconds"]; ok && dueAt < float64(now) {

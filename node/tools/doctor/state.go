@@ -242,21 +242,13 @@ func (r *Report) checkProvince(p *api.ProvinceState) {
 
 		return
 	case p.Equivocation != "":
-		r.addFinding(
-			LevelProblem,
-			"equivocation",
-			fmt.Sprintf("%s has signed contradictory statements: %s", p.Province, p.Equivocation),
-			adviceNewEpoch,
-		)
+		r.addFinding(LevelProblem, "equivocation",
+			fmt.Sprintf("%s has signed contradictory statements: %s", p.Province, p.Equivocation), adviceNewEpoch)
 	case p.Local && r.hasFinding("heads-missing", "diverged", "epoch"):
 		// That finding explains the missing or old data, and publishing at once could do harm.
 	case p.TrustList == 0 && p.Local:
-		r.addFinding(
-			LevelProblem,
-			"trust-list",
-			fmt.Sprintf("the cluster of %s has no trust list", p.Province),
-			advicePublishOrRestore,
-		)
+		r.addFinding(LevelProblem, "trust-list",
+			fmt.Sprintf("the cluster of %s has no trust list", p.Province), advicePublishOrRestore)
 	case p.Freshness != registry.Fresh.String():
 		r.addStaleDataFinding(p)
 	}
@@ -267,12 +259,9 @@ func (r *Report) checkProvince(p *api.ProvinceState) {
 	}
 
 	if omitted := p.RefusedCount - len(p.RefusedAnchors); p.Local && omitted > 0 {
-		r.addFinding(
-			LevelProblem,
-			"anchor",
+		r.addFinding(LevelProblem, "anchor",
 			fmt.Sprintf("%d more anchors are rejected", omitted),
-			advice{whoListSigners, "`hutong province anchor list` shows every anchor, and why it is rejected."},
-		)
+			advice{whoListSigners, "`hutong province anchor list` shows every anchor, and why it is rejected."})
 	}
 
 	r.addOverdueHeartbeatFinding(p.Overdue, p.OverdueCount)

@@ -213,11 +213,8 @@ func (s *Server) setKeyMaterial(
 	case request.Code == frame.Wrap:
 		if len(request.Data) == 0 || len(request.Data) > keyclient.MaxSecretBytes {
 			return refuse(
-				fmt.Errorf(
-					"secret size is %d bytes, must be between 1 and %d",
-					len(request.Data),
-					keyclient.MaxSecretBytes,
-				),
+				fmt.Errorf("secret size is %d bytes, must be between 1 and %d",
+					len(request.Data), keyclient.MaxSecretBytes),
 			)
 		}
 
@@ -271,8 +268,6 @@ func (s *Server) findUnusedDeviceKey(role keyclient.Role) (uint32, *sm2sig.Publi
 	}
 
 	return 0, nil, refuse(
-		errors.New(
-			"the device has no unused key; create key pairs with the vendor's tool and specify them with --indexes",
-		),
+		errors.New("the device has no unused key; create key pairs with the vendor's tool and specify them with --indexes"),
 	)
 }

@@ -176,10 +176,8 @@ func (s *Server) DestroyKey(idPrefix, reason string) (keyclient.KeyInfo, error) 
 		return len(idPrefix) < 8 || !strings.HasPrefix(k.ID.String(), idPrefix)
 	})
 	if len(keys) != 1 {
-		return keyclient.KeyInfo{}, fmt.Errorf(
-			"%.64q matches %d keys in the key inventory, expected exactly one; see `hutong keys report`",
-			idPrefix, len(keys),
-		)
+		return keyclient.KeyInfo{}, fmt.Errorf("%.64q matches %d keys in the key inventory, expected exactly one; see `hutong keys report`",
+			idPrefix, len(keys))
 	}
 
 	return keys[0], s.usageLog.Append(keylog.Entry{

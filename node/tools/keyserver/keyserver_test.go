@@ -94,12 +94,8 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 		t.Error("an imported key derives another key than before")
 	}
 
-	want(
-		t,
-		"a storage key decrypts",
-		errOf(key.Decrypt(must(key.Public().Encrypt(secret, sm2sig.C1C3C2)), sm2sig.C1C3C2)),
-		refused,
-	)
+	want(t, "a storage key decrypts",
+		errOf(key.Decrypt(must(key.Public().Encrypt(secret, sm2sig.C1C3C2)), sm2sig.C1C3C2)), refused)
 	for _, order := range []sm2sig.CiphertextOrder{sm2sig.C1C3C2, sm2sig.C1C2C3} {
 		key, _ := h.GenerateKey(keyclient.RoleEncryption)
 		ciphertext := must(key.Public().Encrypt(secret, order))
@@ -178,12 +174,8 @@ func TestRolesAreBound(t *testing.T) {
 		want(t, "deriving from a key with the role "+string(role), errOf(k.DeriveKey("hutong/v1/a")), result)
 	}
 
-	want(
-		t,
-		"decrypting",
-		errOf(key.Decrypt(must(key.Public().Encrypt([]byte{1}, sm2sig.C1C3C2)), sm2sig.C1C3C2)),
-		refused,
-	)
+	want(t, "decrypting",
+		errOf(key.Decrypt(must(key.Public().Encrypt([]byte{1}, sm2sig.C1C3C2)), sm2sig.C1C3C2)), refused)
 
 	_, unseen := h.GenerateKey(keyclient.RoleOperator)
 	f := must(keyclient.ParseWrappedKey(unseen))
@@ -251,12 +243,8 @@ func TestCloneNeedsItsRecordOnceItHasServed(t *testing.T) {
 	record := filepath.Join(cfg.Dir, "usage-log")
 	want(t, "Clone", keyserver.Clone(keyservertest.Start(t).Dir, cfg.Dir), nil)
 	s := must(keyserver.Open(cfg))
-	want(
-		t,
-		"moving only keyserver.json to the node",
-		errors.Join(s.ChangePassphrase(cfg.Passphrase), s.Close(), os.RemoveAll(record)),
-		nil,
-	)
+	want(t, "moving only keyserver.json to the node",
+		errors.Join(s.ChangePassphrase(cfg.Passphrase), s.Close(), os.RemoveAll(record)), nil)
 	keyservertest.Serve(t, cfg).Stop()
 	want(t, "deleting", os.RemoveAll(record), nil)
 	want(t, "Open", errOf(keyserver.Open(cfg)), keylog.ErrCorrupt)

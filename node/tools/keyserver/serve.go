@@ -31,11 +31,8 @@ const (
 func Listen(socketPath string) (net.Listener, error) {
 	// An abstract socket has no permissions.
 	if socketPath == "" || socketPath[0] == '@' || len(socketPath) > maxSocketPathBytes {
-		return nil, fmt.Errorf(
-			"invalid socket %q: must be a file path of at most %d bytes",
-			socketPath,
-			maxSocketPathBytes,
-		)
+		return nil, fmt.Errorf("invalid socket %q: must be a file path of at most %d bytes",
+			socketPath, maxSocketPathBytes)
 	}
 
 	if info, err := os.Lstat(socketPath); err == nil && info.Mode().Type() == fs.ModeSocket {

@@ -66,29 +66,22 @@ type liveCode struct {
 // that have no holder in common.
 func (s *Store) IssueCode(r CodeRequest) (IssuedCode, error) {
 	if len(r.Identifiers) == 0 || len(r.Identifiers) > maxLicencesPerCode || len(r.Start) > query.MaxTextChars {
-		return IssuedCode{}, trust.Refuse(
-			trust.Malformed,
+		return IssuedCode{}, trust.Refuse(trust.Malformed,
 			"invalid request: must have 1 to %d identifiers, and \"start\" must be at most %d bytes",
-			maxLicencesPerCode,
-			query.MaxTextChars,
-		)
+			maxLicencesPerCode, query.MaxTextChars)
 	}
 
 	resolution, err := s.resolveLicences(r.Identifiers)
 	if errors.Is(err, ErrNotFound) {
-		return IssuedCode{}, trust.Refuse(
-			trust.Malformed,
-			"the store has no licence with this identifier; run `hutong store list` to see its licences",
-		)
+		return IssuedCode{}, trust.Refuse(trust.Malformed,
+			"the store has no licence with this identifier; run `hutong store list` to see its licences")
 	} else if err != nil {
 		return IssuedCode{}, err
 	}
 
 	if resolution.Check() != nil {
-		return IssuedCode{}, trust.Refuse(
-			trust.Malformed,
-			"the licences of a code must be distinct and must all have the same holder",
-		)
+		return IssuedCode{}, trust.Refuse(trust.Malformed,
+			"the licences of a code must be distinct and must all have the same holder")
 	}
 
 	var secret [CodeDigits / 2]byte
@@ -214,29 +207,21 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Is
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 	response, err := outbound.NewTransport(outbound.Config{}).RoundTrip(request) // no proxy or redirect gets the token
 	if err != nil {
-		return code, fmt.Errorf(
-			"cannot reach a store at %s; start `hutong store run`, and specify its address with --url: %w",
-			url,
-			err,
-		)
+		return code, fmt.Errorf("cannot reach a store at %s; start `hutong store run`, and specify its address with --url: %w",
+			url, err)
 	}
 	defer response.Body.Close()
 
 	body, err = io.ReadAll(io.LimitReader(response.Body, 1<<10))
 	switch {
 	case response.StatusCode == http.StatusUnauthorized:
-		return code, fmt.Errorf(
-			"the store at %s has a different admin.token; --dir must be that store's directory",
-			url,
-		)
+		return code, fmt.Errorf("the store at %s has a different admin.token; --dir must be that store's directory",
+			url)
 	case response.StatusCode == http.StatusUnprocessableEntity:
 		return code, trust.Refuse(trust.Malformed, "%s", bytes.TrimSpace(body))
 	case response.StatusCode != http.StatusOK || err != nil || strictjson.UnmarshalResponse(body, &code) != nil:
-		return code, fmt.Errorf(
-			"%s returned HTTP status %d instead of a code; check that it is the address of `hutong store run`",
-			url,
-			response.StatusCode,
-		)
+		return code, fmt.Errorf("%s returned HTTP status %d instead of a code; check that it is the address of `hutong store run`",
+			url, response.StatusCode)
 	}
 
 	return code, nil

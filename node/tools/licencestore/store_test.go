@@ -244,10 +244,8 @@ func TestTokensAndUploads(t *testing.T) {
 	} {
 		r := httptest.NewRequest("POST", c.path, bytes.NewReader(c.body))
 		w := httptest.NewRecorder()
-		r.Header.Set(
-			"Authorization",
-			"Bearer "+strings.TrimSpace(string(must(os.ReadFile(filepath.Join(s.dir, c.token))))),
-		)
+		r.Header.Set("Authorization",
+			"Bearer "+strings.TrimSpace(string(must(os.ReadFile(filepath.Join(s.dir, c.token))))))
 		handler.ServeHTTP(w, r)
 		if !strings.Contains(w.Body.String(), c.want) {
 			t.Errorf("%s with %s = %.200s, want %s", c.path, c.token, w.Body, c.want)

@@ -54,9 +54,7 @@ func New(cfg Config) (*Adapter, error) {
 	case config.ParseBaseURL(cfg.Address) == nil:
 		return nil, errors.New("address: must be an http or https URL without a user or query")
 	case config.IsCleartextURL(cfg.Address) && !cfg.PlainHTTP:
-		return nil, errors.New(
-			"http would send personal data unencrypted; use https, or set plainHTTP on a protected network",
-		)
+		return nil, errors.New("http would send personal data unencrypted; use https, or set plainHTTP on a protected network")
 	case len(cfg.Login) == 0 || len(cfg.Operator) == 0 || len(cfg.Types) == 0:
 		return nil, errors.New("login, operator and types are required")
 	}

@@ -145,9 +145,7 @@ func (p *Planner) isLogged(ctx context.Context, row *Row) (bool, error) {
 // ErrChangesExpiry is the error of a row that has an expiry date, unless that date is in doubt.
 var ErrChangesExpiry = errors.New("a bulk action cannot change an expiry date; leave the column \"expires\" empty")
 
-var errNotInDoubt = errors.New(
-	"the subject is not in doubt, so its status is left unchanged; if the spreadsheet came from another province's node, specify --doubts-node",
-)
+var errNotInDoubt = errors.New("the subject is not in doubt, so its status is left unchanged; if the spreadsheet came from another province's node, specify --doubts-node")
 
 // validate returns an error if a previewed row must not be sent.
 func (r *Row) validate(doubt api.Change, inDoubt bool) error {
@@ -167,9 +165,7 @@ func (r *Row) validate(doubt api.Change, inDoubt bool) error {
 	case r.Preview.Status != r.Event.Status:
 		return fmt.Errorf("the row would have no effect, because the status stays %s", r.Preview.Status)
 	case r.Preview.Logged && !r.Event.Effective.IsZero() && previousStatus == statuslog.StatusValid && !inDoubt:
-		return errors.New(
-			"this change was already sent and has since been lifted; to repeat it, leave the column \"effective\" empty",
-		)
+		return errors.New("this change was already sent and has since been lifted; to repeat it, leave the column \"effective\" empty")
 	}
 
 	return nil

@@ -192,11 +192,8 @@ func (m *Message) readSignedAttributes(r reader, raw []byte) {
 		values := attribute.enter(asn1.SET, "attribute values")
 		attribute.expectEnd("attribute")
 		if seenTypes[attributeType] || len(seenTypes) == maxAttributes {
-			r.failMalformed(
-				"authenticatedAttributes: duplicate %s, or more than %d attributes",
-				attributeType,
-				maxAttributes,
-			)
+			r.failMalformed("authenticatedAttributes: duplicate %s, or more than %d attributes",
+				attributeType, maxAttributes)
 		}
 
 		seenTypes[attributeType] = true

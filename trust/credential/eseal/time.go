@@ -14,8 +14,7 @@ import (
 // timeTextPattern matches the digits of a GeneralizedTime or UTCTime, with optional separators,
 // fraction and zone.
 var timeTextPattern = regexp.MustCompile(
-	`^(\d{4}|\d{2})[-/.]?(\d{2})[-/.]?(\d{2})[ T]?(\d{2}):?(\d{2}):?(\d{2})(?:[.,]\d{1,9})?(Z|[+-]\d{2}:?\d{2})?$`,
-)
+	`^(\d{4}|\d{2})[-/.]?(\d{2})[-/.]?(\d{2})[ T]?(\d{2}):?(\d{2}):?(\d{2})(?:[.,]\d{1,9})?(Z|[+-]\d{2}:?\d{2})?$`)
 
 // ParseTimeText parses the time formats found in Signature.xml and in v1 structures, such as
 // 20200723130907.763Z, 20221031141634, 2020-07-16 16:04:27 and 2020-01-25T07:31:56.377. It drops

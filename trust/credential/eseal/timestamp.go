@@ -42,11 +42,8 @@ func ParseTimestamp(der []byte) (*Timestamp, error) {
 	if !stamp.imprintAlgorithm.IsAccepted() {
 		r.fail(ErrAlgorithm)
 	} else if len(stamp.imprint) != stamp.imprintAlgorithm.Size() {
-		r.failMalformed(
-			"messageImprint: size is %d bytes, expected %d",
-			len(stamp.imprint),
-			stamp.imprintAlgorithm.Size(),
-		)
+		r.failMalformed("messageImprint: size is %d bytes, expected %d",
+			len(stamp.imprint), stamp.imprintAlgorithm.Size())
 	}
 
 	// Skip accuracy, ordering, nonce, tsa and extensions.

@@ -12,14 +12,12 @@ import (
 // datePattern matches a date with an optional time of day and zone. The date must have either both
 // separators or eight digits, because 2026-12 does not name a day.
 var datePattern = regexp.MustCompile(
-	`^(\d{4})([-/.年]\d{1,2}[-/.月]\d{1,2}|\d{4})日?(?:[ T]?(\d{1,2}):?(\d{2})(?::?(\d{2}))?(?:\.\d+)? ?(Z|[+-]\d{2}(?::?\d{2})?)?)?$`,
-)
+	`^(\d{4})([-/.年]\d{1,2}[-/.月]\d{1,2}|\d{4})日?(?:[ T]?(\d{1,2}):?(\d{2})(?::?(\d{2}))?(?:\.\d+)? ?(Z|[+-]\d{2}(?::?\d{2})?)?)?$`)
 
 // placeholderDatePattern matches the dates that databases write for "no date" and for "no expiry",
 // with any time of day. Other old dates are taken literally.
 var placeholderDatePattern = regexp.MustCompile(
-	`^(0000\D?0?0\D?0?0|(0001|1753|1900|1970)(0101|\D0?1\D0?1)|(1899|1969)\D?12\D?3[01]|10000-01-01)(\d{6})?(\D|$)`,
-)
+	`^(0000\D?0?0\D?0?0|(0001|1753|1900|1970)(0101|\D0?1\D0?1)|(1899|1969)\D?12\D?3[01]|10000-01-01)(\d{6})?(\D|$)`)
 
 // ParseStart parses the date or time at which a licence becomes valid. A date stands for its first
 // second. zone applies if the text has no time zone; for a licence it is trust.ChinaZone. The
@@ -85,17 +83,8 @@ func parseDate(text string, zone *time.Location, field Field) (trust.Time, bool)
 		monthAndDay = []string{monthAndDay[0][:2], monthAndDay[0][2:]}
 	}
 
-	dateTime := parts[1] + "-" + monthAndDay[0] + "-" + monthAndDay[1] + " " + cmp.Or(
-		parts[3],
-		"0",
-	) + ":" + cmp.Or(
-		parts[4],
-		"00",
-	) +
-		":" + cmp.Or(
-		parts[5],
-		"00",
-	)
+	dateTime := parts[1] + "-" + monthAndDay[0] + "-" + monthAndDay[1] + " " + cmp.Or(parts[3], "0") + ":" + cmp.Or(parts[4], "00") +
+		":" + cmp.Or(parts[5], "00")
 	t, err := time.ParseInLocation("2006-1-2 15:04:05", dateTime, zone)
 	switch offset := strings.ReplaceAll(parts[6], ":", ""); {
 	case err != nil:

@@ -46,9 +46,7 @@ func (r reader) checkDeclaredKind(text string) error {
 
 	switch {
 	case !matchesKind && !isBase64OfKnownFormat(trimmed):
-		return credential.NotCredentialError(
-			"a web page, or a file that does not match its name or media type (网页，或与名称、媒体类型不符的文件)",
-		)
+		return credential.NotCredentialError("a web page, or a file that does not match its name or media type (网页，或与名称、媒体类型不符的文件)")
 	case r.declaredKind != AsZip &&
 		!r.isInWrapper &&
 		!isPDF &&

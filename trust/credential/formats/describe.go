@@ -31,12 +31,8 @@ var officeDirs = []struct {
 
 // Errors for a file that other programs may open as a different document.
 const (
-	errPDFInside = credential.NotCredentialError(
-		"an archive or another file with a PDF inside; check the PDF by itself (含有 PDF 的压缩包或其他文件，请取出 PDF 单独核验)",
-	)
-	errArchiveInside = credential.NotCredentialError(
-		"a file with an archive inside, which other programs may open instead (内含压缩包的文件，其他软件可能打开其中的压缩包)",
-	)
+	errPDFInside     = credential.NotCredentialError("an archive or another file with a PDF inside; check the PDF by itself (含有 PDF 的压缩包或其他文件，请取出 PDF 单独核验)")
+	errArchiveInside = credential.NotCredentialError("a file with an archive inside, which other programs may open instead (内含压缩包的文件，其他软件可能打开其中的压缩包)")
 )
 
 // unsupportedArchiveError returns an error that describes an archive that contains no OFD file.

@@ -86,11 +86,9 @@ func email(attachments ...string) string {
 			"--xx\r\nContent-Type: text/plain\r\n\r\nHello\r\n",
 	)
 	for _, a := range attachments {
-		fmt.Fprintf(
-			&b,
+		fmt.Fprintf(&b,
 			"--xx\r\nContent-Type: application/octet-stream; name=a.ofd\r\nContent-Transfer-Encoding: base64\r\n\r\n%s",
-			mime76(a),
-		)
+			mime76(a))
 	}
 
 	return b.String() + "--xx--\r\n"

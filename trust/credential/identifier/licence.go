@@ -109,15 +109,8 @@ func NewLicence(typeCode, issuer, serial string, version int) (Licence, error) {
 
 // Text returns the identifier.
 func (l Licence) Text() string {
-	return fmt.Sprintf(
-		"%s.%s.%s.%s.%03d.%s",
-		RootOID,
-		l.Type,
-		l.Issuer,
-		l.Serial,
-		l.Version,
-		string(rune(l.CheckCharacter)),
-	)
+	return fmt.Sprintf("%s.%s.%s.%s.%03d.%s",
+		RootOID, l.Type, l.Issuer, l.Serial, l.Version, string(rune(l.CheckCharacter)))
 }
 
 // IsStandard reports whether every part of l has the standard's form, including an 18-character

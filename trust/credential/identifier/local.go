@@ -62,10 +62,8 @@ func ParseName(text string) (Name, error) {
 	return Name{parts[0], parts[1], text}, nil
 }
 
-var errInvalidLocalName = trust.Refuse(
-	trust.Malformed,
-	"identifier: must be LOCAL:TYPE:ISSUER:NUMBER with a type code, the issuer's credit code, and 1 to 64 letters, digits or -_/",
-)
+var errInvalidLocalName = trust.Refuse(trust.Malformed,
+	"identifier: must be LOCAL:TYPE:ISSUER:NUMBER with a type code, the issuer's credit code, and 1 to 64 letters, digits or -_/")
 
 // Text returns the name. It may identify a person.
 func (n Name) Text() string { return n.text }

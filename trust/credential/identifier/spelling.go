@@ -36,11 +36,8 @@ func Check(text string) error {
 		if rest == "" ||
 			len(rest) > maxLicenceLength ||
 			strings.ContainsFunc(rest, func(r rune) bool { return r <= ' ' || r > '~' }) {
-			return trust.Refuse(
-				trust.Malformed,
-				"identifier: must be 1 to %d visible ASCII characters",
-				maxLicenceLength,
-			)
+			return trust.Refuse(trust.Malformed, "identifier: must be 1 to %d visible ASCII characters",
+				maxLicenceLength)
 		}
 
 		return nil
@@ -52,11 +49,9 @@ func Check(text string) error {
 	}
 
 	if refusedErr, ok := err.(*RefusedError); ok {
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"identifier: %s; expected a 证照标识 such as %s.TYPE.ISSUER.SERIAL.001.CHECK, not the printed 证照编号",
-			refusedErr.Defect, RootOID,
-		)
+			refusedErr.Defect, RootOID)
 	}
 
 	return nil

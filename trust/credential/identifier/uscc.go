@@ -42,12 +42,8 @@ func isFullyValidUSCC(s string) bool {
 // body (2 characters), region (6 digits), and the first 8 characters of the organization code.
 func MakeUSCC(departmentAndKind, region, organization string) (USCC, error) {
 	if len(departmentAndKind) != 2 || len(region) != 6 || len(organization) != 8 || !isBase36(organization) {
-		return "", fmt.Errorf(
-			"making a credit code: the parts have %d, %d and %d characters, must have 2, 6 and 8 from 0-9 A-Z",
-			len(departmentAndKind),
-			len(region),
-			len(organization),
-		)
+		return "", fmt.Errorf("making a credit code: the parts have %d, %d and %d characters, must have 2, 6 and 8 from 0-9 A-Z",
+			len(departmentAndKind), len(region), len(organization))
 	}
 
 	first17 := departmentAndKind + region + organization + string(rune(organizationCheckCharacter(organization)))

@@ -334,10 +334,8 @@ func compareSeal(t *testing.T, got *eseal.Seal, want *sampleSeal) {
 		got.Name != want.Name ||
 		got.NotBefore != from ||
 		got.NotAfter != until {
-		t.Errorf(
-			"seal = version %d, id %s, %s to %s; want %d, %s, %s to %s",
-			got.HeaderVersion, got.ID, got.NotBefore, got.NotAfter, want.HeaderVersion, want.ID, from, until,
-		)
+		t.Errorf("seal = version %d, id %s, %s to %s; want %d, %s, %s to %s",
+			got.HeaderVersion, got.ID, got.NotBefore, got.NotAfter, want.HeaderVersion, want.ID, from, until)
 	}
 
 	var signers []string

@@ -103,10 +103,8 @@ func (m *Metadata) SetClaims(cred *credential.Credential) error {
 
 		isRepeated := cred.Original != nil
 		if cred.Original = parseOriginal(item.Value); cred.Original == nil || isRepeated || !cred.IsCopy() {
-			return malformedError(
-				"%s is unreadable, is repeated, or appears in a file that is not a copy",
-				OriginalField,
-			)
+			return malformedError("%s is unreadable, is repeated, or appears in a file that is not a copy",
+				OriginalField)
 		}
 	}
 

@@ -45,12 +45,8 @@ type Package struct {
 // bytes outside the entries, and local headers that contradict the directory.
 func Open(file []byte, b *budget.Budget) (*Package, error) {
 	if len(file) > MaxPackageBytes {
-		return nil, trust.Refuse(
-			trust.TooLarge,
-			"file size is %d bytes, must be at most %d",
-			len(file),
-			MaxPackageBytes,
-		)
+		return nil, trust.Refuse(trust.TooLarge, "file size is %d bytes, must be at most %d",
+			len(file), MaxPackageBytes)
 	}
 
 	if err := b.Charge(len(file), budget.CostPerByte); err != nil {
@@ -96,19 +92,14 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 		}
 
 		if totalBytes += uint64(h.uncompressedSize); totalBytes > MaxUncompressedBytes {
-			return nil, trust.Refuse(
-				trust.TooLarge,
-				"the entries decompress to more than %d bytes",
-				MaxUncompressedBytes,
-			)
+			return nil, trust.Refuse(trust.TooLarge, "the entries decompress to more than %d bytes",
+				MaxUncompressedBytes)
 		}
 
 		if totalBytes > MaxPackageBytes && totalBytes > MaxCompressionRatio*uint64(len(file)) {
-			return nil, trust.Refuse(
-				trust.TooLarge,
+			return nil, trust.Refuse(trust.TooLarge,
 				"the entries decompress to more than %d bytes and %d times the file size",
-				MaxPackageBytes, MaxCompressionRatio,
-			)
+				MaxPackageBytes, MaxCompressionRatio)
 		}
 
 		pkg.indexByPath[name] = len(pkg.entries)

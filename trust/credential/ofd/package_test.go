@@ -191,10 +191,8 @@ func TestOpenRejects(t *testing.T) {
 func TestWhitePage(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	white := bytes.Repeat([]byte{0xff}, 2480*3508*3)
-	file := ofdtest.Document().WithFile(
-		"Doc_0/Res/page.bmp",
-		white,
-	).Sign(t, ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4)}).Zip(t)
+	file := ofdtest.Document().WithFile("Doc_0/Res/page.bmp",
+		white).Sign(t, ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4)}).Zip(t)
 	p, err := ofd.Open(file, budget.New(budget.Second, nil))
 	if err != nil {
 		t.Fatal(err)
@@ -306,12 +304,8 @@ func TestXMLRejects(t *testing.T) {
 		},
 		{
 			"version that is not there",
-			strings.Replace(
-				entry,
-				"</ofd:DocRoot>",
-				`</ofd:DocRoot><ofd:Versions><ofd:Version BaseLoc="V.xml"/></ofd:Versions>`,
-				1,
-			),
+			strings.Replace(entry, "</ofd:DocRoot>",
+				`</ofd:DocRoot><ofd:Versions><ofd:Version BaseLoc="V.xml"/></ofd:Versions>`, 1),
 			"a document version that is missing from the package",
 		},
 		{
@@ -326,12 +320,8 @@ func TestXMLRejects(t *testing.T) {
 		},
 		{
 			"two lists",
-			strings.Replace(
-				entry,
-				"<ofd:Signatures>",
-				"<ofd:Signatures>Doc_0/PublicRes.xml</ofd:Signatures><ofd:Signatures>",
-				1,
-			),
+			strings.Replace(entry, "<ofd:Signatures>",
+				"<ofd:Signatures>Doc_0/PublicRes.xml</ofd:Signatures><ofd:Signatures>", 1),
 			"two lists of signatures",
 		},
 	} {

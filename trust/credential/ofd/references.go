@@ -81,12 +81,8 @@ func (s *signatureState) checkReferences(later *laterSignatures, signatureListFi
 	referenceCount := len(s.xml.info.references)
 	switch {
 	case referenceCount == 0:
-		s.Record(
-			sealcheck.StepReferences,
-			sealcheck.Failed,
-			sealcheck.CodeNoReferences,
-			"the signature does not reference any files",
-		)
+		s.Record(sealcheck.StepReferences, sealcheck.Failed, sealcheck.CodeNoReferences,
+			"the signature does not reference any files")
 	case s.MissingCount > 0:
 		s.Record(
 			sealcheck.StepReferences,
@@ -100,12 +96,8 @@ func (s *signatureState) checkReferences(later *laterSignatures, signatureListFi
 		!slices.ContainsFunc(s.AlteredFiles, func(file string) bool {
 			return file != entryFile && !signatureListFiles[file]
 		}):
-		s.Record(
-			sealcheck.StepReferences,
-			sealcheck.Unknown,
-			sealcheck.CodeAppendedAfterSigning,
-			"a later signature changed the list of signatures or the entry file, which this signature covers",
-		)
+		s.Record(sealcheck.StepReferences, sealcheck.Unknown, sealcheck.CodeAppendedAfterSigning,
+			"a later signature changed the list of signatures or the entry file, which this signature covers")
 	default:
 		s.Record(
 			sealcheck.StepReferences,

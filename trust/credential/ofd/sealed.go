@@ -133,10 +133,8 @@ func (d *sealedDocument) CheckSeals(sealTrust credential.SealTrust) (findings []
 	// Anybody can edit the signature list to drop a revoked co-signer.
 	for file := range pkgAnalysis.signatures[issuerIndex].xml.references.coveredFiles {
 		if !pkgAnalysis.structuralFiles[file] && strings.EqualFold(path.Base(file), "Signature.xml") {
-			addFinding(
-				credential.OtherSignatureOpen,
-				"the list of signatures is missing a signature that the issuer's signature covers",
-			)
+			addFinding(credential.OtherSignatureOpen,
+				"the list of signatures is missing a signature that the issuer's signature covers")
 			break
 		}
 	}

@@ -80,10 +80,8 @@ func (h *zipHeader) checkNoEmbeddedRecord(body []byte) error {
 
 	data := body[h.dataStart:min(h.dataEnd+3, len(body))]
 	if containsRecordSignature(data) {
-		return malformedError(
-			"the entry %.64q contains a zip record, and its local header does not give its length",
-			h.name,
-		)
+		return malformedError("the entry %.64q contains a zip record, and its local header does not give its length",
+			h.name)
 	}
 
 	return nil

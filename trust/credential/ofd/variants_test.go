@@ -97,19 +97,14 @@ func TestVariants(t *testing.T) {
 		},
 		{
 			name: "MaxSignId twice, with a letter",
-			after: inText(
-				listFile,
-				"</ofd:Signatures>",
-				"<ofd:MaxSignId>s4</ofd:MaxSignId><ofd:MaxSignId>4</ofd:MaxSignId></ofd:Signatures>",
-			),
+			after: inText(listFile, "</ofd:Signatures>",
+				"<ofd:MaxSignId>s4</ofd:MaxSignId><ofd:MaxSignId>4</ofd:MaxSignId></ofd:Signatures>"),
 		},
 		{name: "no Type", after: inText(listFile, ` Type="Seal"`, "")},
 		{
 			name: "the provider in elements",
-			xml: xml(
-				`<ofd:Provider ProviderName="t"/>`,
-				`<ofd:Provider><ofd:ProviderName>t</ofd:ProviderName><ofd:Version>1</ofd:Version><ofd:Company>c</ofd:Company></ofd:Provider>`,
-			),
+			xml: xml(`<ofd:Provider ProviderName="t"/>`,
+				`<ofd:Provider><ofd:ProviderName>t</ofd:ProviderName><ofd:Version>1</ofd:Version><ofd:Company>c</ofd:Company></ofd:Provider>`),
 		},
 		{
 			name: "the provider last",
@@ -127,10 +122,8 @@ func TestVariants(t *testing.T) {
 		},
 		{
 			name: "parameters, a stamp and more of the provider",
-			xml: xml(
-				"<ofd:References ",
-				`<ofd:Parameters><ofd:Parameter Name="a" Type="b">c</ofd:Parameter></ofd:Parameters><ofd:StampAnnot ID="1" PageRef="1" Boundary="1 1 40 40"/><ofd:ExtendData>x</ofd:ExtendData><ofd:References `,
-			),
+			xml: xml("<ofd:References ",
+				`<ofd:Parameters><ofd:Parameter Name="a" Type="b">c</ofd:Parameter></ofd:Parameters><ofd:StampAnnot ID="1" PageRef="1" Boundary="1 1 40 40"/><ofd:ExtendData>x</ofd:ExtendData><ofd:References `),
 		},
 		{
 			name: "check values in lines",
@@ -186,10 +179,8 @@ func TestVariants(t *testing.T) {
 func TestZipVariants(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	const attachment = "Doc_0/Attachs/附件 一.xml"
-	files := ofdtest.Document(
-		"ZZBH",
-		"1",
-	).WithFile(attachment, []byte("<a/>")).Sign(t, ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4)})
+	files := ofdtest.Document("ZZBH",
+		"1").WithFile(attachment, []byte("<a/>")).Sign(t, ofdtest.SignOptions{Value: value(t, a, ofdtest.FormV4)})
 	local := func(file []byte, change func(h []byte)) []byte {
 		each(file, "PK\x03\x04", change)
 		return file

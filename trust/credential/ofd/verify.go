@@ -94,12 +94,8 @@ func (s *signatureState) parse(parsedFiles *signatureFileCache) {
 
 	file, found := s.pkg.Resolve(s.File, s.xml.info.signedValueRef)
 	if !found {
-		s.Record(
-			sealcheck.StepStructure,
-			sealcheck.Failed,
-			sealcheck.CodeMalformed,
-			"the SignedValue is missing from the package",
-		)
+		s.Record(sealcheck.StepStructure, sealcheck.Failed, sealcheck.CodeMalformed,
+			"the SignedValue is missing from the package")
 		return
 	}
 
@@ -133,23 +129,15 @@ func (s *signatureState) checkSealFile() {
 
 	file, found := s.pkg.Resolve(s.File, s.xml.info.sealRef)
 	if !found {
-		s.Record(
-			sealcheck.StepSealFile,
-			sealcheck.Passed,
-			sealcheck.CodeSealFileMissing,
-			"the seal file is missing from the package; the embedded seal is used",
-		)
+		s.Record(sealcheck.StepSealFile, sealcheck.Passed, sealcheck.CodeSealFileMissing,
+			"the seal file is missing from the package; the embedded seal is used")
 		return
 	}
 
 	data, _ := s.pkg.File(file)
 	if !bytes.Equal(data, s.Seal.Raw) {
-		s.Record(
-			sealcheck.StepSealFile,
-			sealcheck.Failed,
-			sealcheck.CodeSealFileDiffers,
-			"the seal file differs from the embedded seal",
-		)
+		s.Record(sealcheck.StepSealFile, sealcheck.Failed, sealcheck.CodeSealFileDiffers,
+			"the seal file differs from the embedded seal")
 		return
 	}
 
@@ -185,12 +173,8 @@ func checkBaseSignatures(signatures []*signatureState) {
 			continue
 		}
 
-		v.Record(
-			sealcheck.StepBase,
-			outcome,
-			sealcheck.CodeBaseNotGood,
-			"the signature that this signature builds on did not pass its checks",
-		)
+		v.Record(sealcheck.StepBase, outcome, sealcheck.CodeBaseNotGood,
+			"the signature that this signature builds on did not pass its checks")
 	}
 }
 

@@ -802,10 +802,7 @@ func TestMetadata(t *testing.T) {
 		"2027-02-28T00:00:00.0":     "2027-02-28T15:59:59Z",
 		"2027-02-28T00:00:00+08:00": "2027-02-28T15:59:59Z",
 	} {
-		if m := read(
-			"certificate_expiring_date",
-			text,
-		); m == nil || m.ExpiresAt.String() != want ||
+		if m := read("certificate_expiring_date", text); m == nil || m.ExpiresAt.String() != want ||
 			len(m.Defects) > 0 {
 			t.Errorf("an expiry of %s = %+v, want %s", text, m, want)
 		}
@@ -875,10 +872,8 @@ func TestMetadata(t *testing.T) {
 		t.Errorf("an expiry 长期 = %+v, want none", m)
 	}
 
-	side := ofdtest.Document().WithFile(
-		"Doc_0/CuslomDatas.xml",
-		[]byte(`<CuslomDatas><CuslomData Name="ZZBS">`+id+`</CuslomData></CuslomDatas>`),
-	)
+	side := ofdtest.Document().WithFile("Doc_0/CuslomDatas.xml",
+		[]byte(`<CuslomDatas><CuslomData Name="ZZBS">`+id+`</CuslomData></CuslomDatas>`))
 	m := verify(t, side.Zip(t), sealcheck.TrustOptions{}).Metadata
 	if m == nil || m.File != "/Doc_0/CuslomDatas.xml" || m.Identifier != id {
 		t.Errorf("metadata in a file of its own, with the misspelt names = %+v", m)

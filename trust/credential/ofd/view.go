@@ -52,10 +52,7 @@ func SignedView(c *credential.Credential) (*View, error) {
 	}
 
 	if c.HasUnacceptedAlgorithm {
-		return nil, trust.Refuse(
-			trust.BadSignature,
-			"the file is signed with an algorithm that is not accepted",
-		)
+		return nil, trust.Refuse(trust.BadSignature, "the file is signed with an algorithm that is not accepted")
 	}
 
 	isRelevant := func(i int) bool {
@@ -68,10 +65,8 @@ func SignedView(c *credential.Credential) (*View, error) {
 
 	issuerSig := &report.Signatures[doc.issuerIndex()]
 	if !issuerSig.IsIntact() {
-		return nil, trust.Refuse(
-			trust.BadSignature,
-			"the issuer's signature or seal does not verify, or a signed file was changed",
-		)
+		return nil, trust.Refuse(trust.BadSignature,
+			"the issuer's signature or seal does not verify, or a signed file was changed")
 	}
 
 	view, err := doc.pkg.newView(issuerSig.CoveredFiles)

@@ -81,13 +81,8 @@ func scanXMLWithTextLimit(
 	onStart, onEnd func(*element) error,
 ) error {
 	if len(data) > maxXMLBytes {
-		return trust.Refuse(
-			trust.TooLarge,
-			"size of %s is %d bytes, must be at most %d",
-			description,
-			len(data),
-			maxXMLBytes,
-		)
+		return trust.Refuse(trust.TooLarge, "size of %s is %d bytes, must be at most %d",
+			description, len(data), maxXMLBytes)
 	}
 
 	if err := b.Charge(len(data), budget.CostPerByte); err != nil {
@@ -127,12 +122,8 @@ func scanXMLWithTextLimit(
 
 			e := &openElements[len(openElements)-1]
 			if len(e.rawText)+len(t) > textLimit {
-				return trust.Refuse(
-					trust.TooLarge,
-					"%s has an element whose text exceeds %d bytes",
-					description,
-					textLimit,
-				)
+				return trust.Refuse(trust.TooLarge, "%s has an element whose text exceeds %d bytes",
+					description, textLimit)
 			}
 
 			e.rawText = append(e.rawText, t...)
@@ -146,11 +137,9 @@ func scanXMLWithTextLimit(
 				len(openElements) == maxXMLDepth ||
 				len(t.Attr) > maxAttrs ||
 				len(t.Name.Local) > maxElementNameBytes {
-				return trust.Refuse(
-					trust.TooLarge,
+				return trust.Refuse(trust.TooLarge,
 					"%s has more than %d elements, %d levels, %d attributes, or %d bytes in a name",
-					description, maxXMLElements, maxXMLDepth, maxAttrs, maxElementNameBytes,
-				)
+					description, maxXMLElements, maxXMLDepth, maxAttrs, maxElementNameBytes)
 			}
 
 			if err := b.Charge(1+len(t.Attr), budget.CostPerElement); err != nil {

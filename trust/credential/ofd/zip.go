@@ -90,12 +90,8 @@ func readCentralDirectory(file []byte, b *budget.Budget) ([]zipHeader, error) {
 
 	switch {
 	case entryCount > MaxEntries:
-		return nil, trust.Refuse(
-			trust.TooLarge,
-			"the zip file has %d entries, must have at most %d",
-			entryCount,
-			MaxEntries,
-		)
+		return nil, trust.Refuse(trust.TooLarge, "the zip file has %d entries, must have at most %d",
+			entryCount, MaxEntries)
 	case dirStart > uint64(endOffset) || dirSize != uint64(endOffset)-dirStart:
 		return nil, malformedError("the central directory does not end where its end record begins")
 	}
@@ -117,11 +113,8 @@ func readCentralDirectory(file []byte, b *budget.Budget) ([]zipHeader, error) {
 	}
 
 	if len(rest) != 0 {
-		return nil, malformedError(
-			"%d bytes of extra data follow the %d entries of the central directory",
-			len(rest),
-			entryCount,
-		)
+		return nil, malformedError("%d bytes of extra data follow the %d entries of the central directory",
+			len(rest), entryCount)
 	}
 
 	if err := checkEntriesContiguous(file[:dirStart], headers); err != nil {
@@ -311,10 +304,8 @@ func (h *zipHeader) decompress(archive []byte) (data []byte, err error) {
 	data = compressed
 	if h.method == methodDeflated {
 		if uint64(h.uncompressedSize) > maxDeflateRatio*uint64(len(compressed)) {
-			return nil, malformedError(
-				"the entry %.64q declares a size that is impossible for its compressed data",
-				h.name,
-			)
+			return nil, malformedError("the entry %.64q declares a size that is impossible for its compressed data",
+				h.name)
 		}
 
 		source := bytes.NewReader(compressed)

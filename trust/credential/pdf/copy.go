@@ -60,10 +60,8 @@ func (r *reader) setCopyClaims(cred *credential.Credential, issuerSig signature)
 	}
 
 	if cred.Identifier == "" || cred.CopyExpiresAt.IsZero() || cred.Original == nil {
-		return trust.Refuse(
-			trust.Malformed,
-			"the PDF copy is missing its identifier, its expiry or its original's signer",
-		)
+		return trust.Refuse(trust.Malformed,
+			"the PDF copy is missing its identifier, its expiry or its original's signer")
 	}
 
 	return nil

@@ -175,10 +175,8 @@ func (r *reader) noSignatureError(walker *signatureWalker, declarations []rangeD
 		return credential.ErrEncrypted
 	case !endsWithEOFMarker(r.file) && slices.ContainsFunc(declarations, exceedsFile),
 		slices.ContainsFunc(declarations, isMissingLineEnd):
-		return trust.Refuse(
-			trust.Malformed,
-			"the PDF is truncated: its signature covers more bytes than the file contains",
-		)
+		return trust.Refuse(trust.Malformed,
+			"the PDF is truncated: its signature covers more bytes than the file contains")
 	case walker.badRangeCount > 0, walker.corruptionErr != nil && slices.ContainsFunc(declarations, isDisplaced):
 		return credential.ErrRewritten
 	case walker.corruptionErr != nil:

@@ -36,12 +36,8 @@ func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 
 		value := uint(a) + 45*uint(b) + 45*45*uint(c)
 		if value > 0xFFFF {
-			return dst, stageErrorf(
-				StageBase45,
-				"the group at character %d decodes to %d, which exceeds 65535",
-				i,
-				value,
-			)
+			return dst, stageErrorf(StageBase45, "the group at character %d decodes to %d, which exceeds 65535",
+				i, value)
 		}
 
 		dst = append(dst, byte(value>>8), byte(value))

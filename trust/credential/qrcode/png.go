@@ -21,11 +21,8 @@ func RenderPNG(text string) ([]byte, error) {
 // EncodeSymbol returns the modules that RenderPNG draws, without the quiet zone.
 func EncodeSymbol(text string) (*qr.Code, error) {
 	if len(text) > MaxPrintableLen {
-		return nil, fmt.Errorf(
-			"drawing a QR code: the text has %d characters, must have at most %d",
-			len(text),
-			MaxPrintableLen,
-		)
+		return nil, fmt.Errorf("drawing a QR code: the text has %d characters, must have at most %d",
+			len(text), MaxPrintableLen)
 	}
 
 	if !hasFormatPrefix(text) {

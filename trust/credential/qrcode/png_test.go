@@ -39,12 +39,8 @@ func TestPNG(t *testing.T) {
 
 		want := (17 + 4*test.version + 2*quiet) * scale
 		if got := image.Bounds().Dx(); got != want || image.Bounds().Dy() != want {
-			t.Errorf(
-				"RenderPNG(%s) is %v, want %d pixels: byte mode, or another version",
-				test.name,
-				image.Bounds(),
-				want,
-			)
+			t.Errorf("RenderPNG(%s) is %v, want %d pixels: byte mode, or another version",
+				test.name, image.Bounds(), want)
 		}
 	}
 }

@@ -21,12 +21,8 @@ func EncodeBytes(prefix string, data []byte) string {
 func DecodeBytes(prefix, text string) (_ []byte, err error) {
 	rest, ok := strings.CutPrefix(text, prefix)
 	if !ok || len(text) > MaxTextSize {
-		return nil, stageErrorf(
-			StagePayload,
-			"the text must start with %s and have at most %d bytes",
-			prefix,
-			MaxTextSize,
-		)
+		return nil, stageErrorf(StagePayload, "the text must start with %s and have at most %d bytes",
+			prefix, MaxTextSize)
 	}
 
 	var decompressor inflater

@@ -125,20 +125,13 @@ func readStoredBlock(compressed []byte) (data []byte, ok bool, err error) {
 	data = compressed[zlibHeaderSize+storedBlockHeaderSize : len(compressed)-zlibTrailerSize]
 	switch {
 	case compressed[2] != finalStoredBlockFlags:
-		return nil, false, stageErrorf(
-			StageCompression,
-			"a stored block has padding %#02x, expected zero",
-			compressed[2]>>3,
-		)
+		return nil, false, stageErrorf(StageCompression, "a stored block has padding %#02x, expected zero",
+			compressed[2]>>3)
 	case binary.LittleEndian.Uint16(compressed[5:]) != ^uint16(size):
 		return nil, false, stageErrorf(StageCompression, "a stored block's length and its complement disagree")
 	case size != len(data):
-		return nil, false, stageErrorf(
-			StageCompression,
-			"a stored block declares %d bytes, but has %d",
-			size,
-			len(data),
-		)
+		return nil, false, stageErrorf(StageCompression, "a stored block declares %d bytes, but has %d",
+			size, len(data))
 	case size > MaxInflatedSize:
 		return nil, false, stageErrorf(StageSize, "the code decompresses to more than %d bytes", MaxInflatedSize)
 	case binary.BigEndian.Uint32(compressed[len(compressed)-zlibTrailerSize:]) != adler32.Checksum(data):

@@ -190,9 +190,7 @@ func TestTimestampAttribute(t *testing.T) {
 	w := newWorkshop(t)
 	a := ofdtest.NewAuthority(t, "")
 	w.write("tsa.cnf", []byte(stamperConfig))
-	w.run(
-		"req -x509 -newkey rsa:2048 -nodes -subj /CN=tsa -keyout tsa.key -out tsa.pem -addext extendedKeyUsage=critical,timeStamping",
-	)
+	w.run("req -x509 -newkey rsa:2048 -nodes -subj /CN=tsa -keyout tsa.key -out tsa.pem -addext extendedKeyUsage=critical,timeStamping")
 	stamper, err := certs.Parse(w.run("x509 -in tsa.pem -outform DER"))
 	if err != nil {
 		t.Fatal(err)

@@ -57,10 +57,8 @@ func (t *TrustOptions) verifyTimestamp(token, stampedData []byte) (stampedAt tru
 
 	timestamper := t.FindTimestamper(stamp.Time, stamp.IsSigner)
 	if timestamper == nil {
-		return 0, CodeStampNotCounted, fmt.Sprintf(
-			"the timestamp's signer was not a trusted timestamping authority at %s",
-			stamp.Time,
-		)
+		return 0, CodeStampNotCounted, fmt.Sprintf("the timestamp's signer was not a trusted timestamping authority at %s",
+			stamp.Time)
 	}
 
 	switch err := stamp.Verify(timestamper); {

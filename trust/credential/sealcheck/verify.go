@@ -91,12 +91,8 @@ func (s *Signature) findSigner(opts *TrustOptions) {
 		}
 	}
 
-	s.Record(
-		StepSigner,
-		Unknown,
-		CodeSignerUnknown,
-		"the signature has no certificate, and none of the provided certificates matches",
-	)
+	s.Record(StepSigner, Unknown, CodeSignerUnknown,
+		"the signature has no certificate, and none of the provided certificates matches")
 }
 
 // checkSeal performs step f of GM/T 0031-2014, 6.2.3, and step c of 6.2.2.
@@ -146,12 +142,8 @@ func (s *Signature) checkSeal(opts *TrustOptions) {
 			StepSealTime,
 			outcome,
 			code,
-			fmt.Sprintf(
-				"the seal is valid from %s to %s, but was used at %s",
-				s.Seal.NotBefore,
-				s.Seal.NotAfter,
-				signedAt,
-			),
+			fmt.Sprintf("the seal is valid from %s to %s, but was used at %s",
+				s.Seal.NotBefore, s.Seal.NotAfter, signedAt),
 		)
 	case opts.Now > s.Seal.NotAfter:
 		s.Record(
@@ -168,12 +160,8 @@ func (s *Signature) checkSeal(opts *TrustOptions) {
 	case allowed:
 		s.RecordPass(StepSealSigner)
 	case !listReadable:
-		s.Record(
-			StepSealSigner,
-			Unknown,
-			CodeSignerListUnreadable,
-			"the seal lists its signers by digests other than SM3",
-		)
+		s.Record(StepSealSigner, Unknown, CodeSignerListUnreadable,
+			"the seal lists its signers by digests other than SM3")
 	default:
 		s.Record(StepSealSigner, Failed, CodeSignerNotListed, "the seal does not list the signer's certificate")
 	}

@@ -236,10 +236,8 @@ func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
 	}
 
 	if rs, _ := sm2sig.Normalize(c.signature); ca.key.sm2.VerifiesWithEmptyUserID(c.rawTBS, rs) {
-		return fmt.Errorf(
-			"%w: the CA signed with an empty user ID and must use 1234567812345678 (OpenSSL: -sigopt distid:1234567812345678)",
-			ErrSignature,
-		)
+		return fmt.Errorf("%w: the CA signed with an empty user ID and must use 1234567812345678 (OpenSSL: -sigopt distid:1234567812345678)",
+			ErrSignature)
 	}
 
 	return c.SignatureError()

@@ -193,11 +193,8 @@ func (c *CRL) mergeDuplicates(seed maphash.Seed, serialHashes []uint64) error {
 	case len(collidingHashes) == 0:
 		return nil
 	case len(collidingHashes) > maxDuplicateSerials:
-		return fmt.Errorf(
-			"%d serial numbers appear twice, which exceeds the limit of %d",
-			len(collidingHashes),
-			maxDuplicateSerials,
-		)
+		return fmt.Errorf("%d serial numbers appear twice, which exceeds the limit of %d",
+			len(collidingHashes), maxDuplicateSerials)
 	}
 
 	entriesBySerial := map[string]*RevokedEntry{}

@@ -130,9 +130,7 @@ func (c *CRL) readIssuingDistributionPoint(value cryptobyte.String) error {
 		case present && tag == 3:
 			c.Scope.OnlySomeReasons = true
 		case isTrue && tag == 4:
-			return errors.New(
-				"indirect CRLs (indirectCRL) are not supported; the CRL must list the CA's own certificates",
-			)
+			return errors.New("indirect CRLs (indirectCRL) are not supported; the CRL must list the CA's own certificates")
 		case isTrue && tag == 5:
 			return errors.New("CRLs of attribute certificates (onlyContainsAttributeCerts) are not supported")
 		}

@@ -154,10 +154,7 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 				t.Errorf("number %s, %s to %s, defects %q", crl.Number, crl.ThisUpdate, crl.NextUpdate, crl.Defects)
 			}
 
-			if part, err := makeCRL(
-				"-crlexts",
-				"part",
-			); err != nil || part.RawPartition == nil ||
+			if part, err := makeCRL("-crlexts", "part"); err != nil || part.RawPartition == nil ||
 				part.EntryCount != len(want) {
 				t.Errorf("a list for a part: ParseCRL = %v, want its part and %d entries", err, len(want))
 			}
@@ -171,10 +168,8 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 
 				err = crl.CheckSignatureFrom(ca)
 				if !errors.Is(err, certs.ErrSignature) || !strings.Contains(err.Error(), userID) {
-					t.Errorf(
-						"signed without a user id: CheckSignatureFrom = %v, want ErrSignature and how the CA has to sign",
-						err,
-					)
+					t.Errorf("signed without a user id: CheckSignatureFrom = %v, want ErrSignature and how the CA has to sign",
+						err)
 				}
 			}
 

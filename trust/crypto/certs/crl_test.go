@@ -124,13 +124,9 @@ func TestParseCRL(t *testing.T) {
 			c.entries = [][]byte{
 				entryOf([]byte{5}, "260501000000Z"),
 				entryOf([]byte{0, 0x80}, "260502000000Z", ext(21, false, []byte{10, 1, 6})),
-				entryOf(
-					[]byte{6},
-					"260503000000Z",
-					ext(21, false, []byte{10, 1, 1}),
-					ext(24, false, element(24, []byte("20260401000000Z"))),
-					ext(23, false, oid(1, 2, 3)),
-				),
+				entryOf([]byte{6}, "260503000000Z",
+					ext(21, false, []byte{10, 1, 1}), ext(24, false, element(24, []byte("20260401000000Z"))),
+					ext(23, false, oid(1, 2, 3))),
 			}
 		}, []certs.RevokedEntry{
 			{SerialDER: []byte{2, 1, 5}, RevokedAt: date("2026-05-01")},
@@ -187,12 +183,8 @@ func TestParseCRL(t *testing.T) {
 			c.entries = [][]byte{
 				entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 5})),
 				entryOf([]byte{6}, "260501000000Z"),
-				entryOf(
-					[]byte{5},
-					"260502000000Z",
-					ext(21, false, []byte{10, 1, 1}),
-					ext(24, false, element(24, []byte("20260401000000Z"))),
-				),
+				entryOf([]byte{5}, "260502000000Z",
+					ext(21, false, []byte{10, 1, 1}), ext(24, false, element(24, []byte("20260401000000Z")))),
 				entryOf([]byte{5}, "260503000000Z", ext(21, false, []byte{10, 1, 6})),
 			}
 		}, []certs.RevokedEntry{
@@ -358,12 +350,8 @@ func TestParseCRLRejects(t *testing.T) {
 		},
 		{
 			"reason twice",
-			withEntry(entryOf(
-				[]byte{5},
-				"260501000000Z",
-				ext(21, false, []byte{10, 1, 1}),
-				ext(21, false, []byte{10, 1, 6}),
-			)),
+			withEntry(entryOf([]byte{5}, "260501000000Z",
+				ext(21, false, []byte{10, 1, 1}), ext(21, false, []byte{10, 1, 6}))),
 			"appears twice",
 		},
 		{

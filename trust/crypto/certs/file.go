@@ -42,11 +42,8 @@ func detectFileForm(data []byte) ([]byte, fileForm) {
 // as DER or its base64.
 func ParseFile(data []byte) ([]*Certificate, error) {
 	if len(data) > MaxPEMSize {
-		return nil, fmt.Errorf(
-			"parsing a certificate file: size is %d bytes, must be at most %d",
-			len(data),
-			MaxPEMSize,
-		)
+		return nil, fmt.Errorf("parsing a certificate file: size is %d bytes, must be at most %d",
+			len(data), MaxPEMSize)
 	}
 
 	content, form := detectFileForm(data)

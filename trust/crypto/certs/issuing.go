@@ -16,9 +16,7 @@ var (
 	// issuer's key.
 	ErrSignature = errors.New("signature does not verify under the key of the certificate issuer or CRL issuer")
 	// ErrAlgorithm is returned when the signature's algorithm is not accepted, such as SHA-1.
-	ErrAlgorithm = errors.New(
-		"the signature of the certificate issuer or CRL issuer has an algorithm that is not accepted, so it was not checked",
-	)
+	ErrAlgorithm = errors.New("the signature of the certificate issuer or CRL issuer has an algorithm that is not accepted, so it was not checked")
 	// ErrIssuerName is returned when the certificate names a different issuer.
 	ErrIssuerName = errors.New("X.509 issuer name does not match")
 )
@@ -52,12 +50,8 @@ func (c *Certificate) checkCanIssue(casBelow int, opts PathOptions) error {
 	}
 
 	if c.PathLen >= 0 && casBelow > c.PathLen {
-		return fmt.Errorf(
-			"%w: the issuer allows at most %d CAs below it, but the path has %d",
-			ErrPathLength,
-			c.PathLen,
-			casBelow,
-		)
+		return fmt.Errorf("%w: the issuer allows at most %d CAs below it, but the path has %d",
+			ErrPathLength, c.PathLen, casBelow)
 	}
 
 	return c.checkPathRules(opts)

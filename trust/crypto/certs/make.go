@@ -225,10 +225,8 @@ func (t Template) serialNumber(rand io.Reader) (*big.Int, error) {
 
 	serial := new(big.Int).SetBytes(raw)
 	if serial.Sign() == 0 || len(raw) > 20 {
-		return nil, fmt.Errorf(
-			"invalid serial number of %d bytes: must be positive and at most 20 bytes long",
-			len(raw),
-		)
+		return nil, fmt.Errorf("invalid serial number of %d bytes: must be positive and at most 20 bytes long",
+			len(raw))
 	}
 
 	return serial, nil

@@ -59,11 +59,8 @@ func ParsePEM(data []byte) ([]*Certificate, error) {
 		}
 
 		if block.Type != "CERTIFICATE" {
-			return nil, fmt.Errorf(
-				"parsing a PEM file: block %d has type %.40q, expected CERTIFICATE",
-				len(certs)+1,
-				block.Type,
-			)
+			return nil, fmt.Errorf("parsing a PEM file: block %d has type %.40q, expected CERTIFICATE",
+				len(certs)+1, block.Type)
 		}
 
 		c, err := Parse(block.Bytes)

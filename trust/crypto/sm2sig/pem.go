@@ -126,17 +126,12 @@ func DecryptPEM(data, passphrase []byte) (*PrivateKey, error) {
 	case "PRIVATE KEY", "EC PRIVATE KEY", "SM2 PRIVATE KEY":
 		return nil, fmt.Errorf("reading a private key: %w", ErrNotEncrypted)
 	default:
-		return nil, fmt.Errorf(
-			"reading a private key: PEM block has type %.40q, expected %q",
-			block.Type,
-			encryptedPEMType,
-		)
+		return nil, fmt.Errorf("reading a private key: PEM block has type %.40q, expected %q",
+			block.Type, encryptedPEMType)
 	}
 
 	if len(block.Headers) != 0 || len(bytes.TrimSpace(rest)) != 0 {
-		return nil, errors.New(
-			"reading a private key: expected a single PEM block with no headers and no trailing data",
-		)
+		return nil, errors.New("reading a private key: expected a single PEM block with no headers and no trailing data")
 	}
 
 	if err := checkEncryptionParams(block.Bytes); err != nil {
@@ -176,11 +171,8 @@ func checkEncryptionParams(der []byte) error {
 	}
 
 	if !scheme.KeyDerivationFunc.Algorithm.Equal(oidPBKDF2) {
-		return fmt.Errorf(
-			"unsupported key derivation function %s, expected PBKDF2 (%s)",
-			scheme.KeyDerivationFunc.Algorithm,
-			oidPBKDF2,
-		)
+		return fmt.Errorf("unsupported key derivation function %s, expected PBKDF2 (%s)",
+			scheme.KeyDerivationFunc.Algorithm, oidPBKDF2)
 	}
 
 	var kdfParams pbkdf2Params

@@ -65,12 +65,8 @@ func (k *PrivateKey) decryptRemote(ciphertext []byte, order CiphertextOrder) ([]
 	}
 
 	if len(message) != plaintextSize {
-		return nil, fmt.Errorf(
-			"%w: it returned %d bytes of plaintext, expected %d",
-			ErrUnavailable,
-			len(message),
-			plaintextSize,
-		)
+		return nil, fmt.Errorf("%w: it returned %d bytes of plaintext, expected %d",
+			ErrUnavailable, len(message), plaintextSize)
 	}
 
 	return message, nil

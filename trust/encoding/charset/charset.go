@@ -108,9 +108,7 @@ func DecodeASN1(tag asn1.Tag, value []byte) (text string, ok bool) {
 	return Guess(value).Decode(value)
 }
 
-var errXMLEncoding = errors.New(
-	"the XML file's character encoding is unknown, does not match its content, or is declared twice",
-)
+var errXMLEncoding = errors.New("the XML file's character encoding is unknown, does not match its content, or is declared twice")
 
 // A decodedReader reads the rest of an XML file, already converted to UTF-8.
 type decodedReader struct{ *strings.Reader }

@@ -52,9 +52,7 @@ func Parse(s string) (Address, error) {
 	host := toLowerASCII(rest[:hostEnd])
 	rest = strings.TrimPrefix(rest[hostEnd:], "/")
 	if !characters.IsHTTPSURL("https://" + host) {
-		return Address{}, errors.New(
-			"the address must have a host name or an IP address, an optional port and no user name",
-		)
+		return Address{}, errors.New("the address must have a host name or an IP address, an optional port and no user name")
 	}
 
 	addr := Address{HostPort: host}
@@ -142,10 +140,7 @@ func splitDN(dn string) (rdns []string) {
 			i += quotedLength(dn[i+1:])
 		case i == len(dn) || dn[i] == ',':
 			attrType, value, ok := strings.Cut(dn[start:i], "=")
-			if attrType = strings.Trim(
-				attrType,
-				" ",
-			); !ok ||
+			if attrType = strings.Trim(attrType, " "); !ok ||
 				!characters.ConsistsOf(attrType, characters.Alphanumeric+".-", MaxBytes) {
 				return nil
 			}

@@ -160,13 +160,8 @@ type Format struct {
 // Refusals: TooLarge, Malformed.
 func (f Format) Parse(raw []byte) (*Envelope, error) {
 	if len(raw) > f.MaxBytes {
-		return nil, trust.Refuse(
-			trust.TooLarge,
-			"%s: size is %d bytes, must be at most %d",
-			f.Name,
-			len(raw),
-			f.MaxBytes,
-		)
+		return nil, trust.Refuse(trust.TooLarge, "%s: size is %d bytes, must be at most %d",
+			f.Name, len(raw), f.MaxBytes)
 	}
 
 	e, err := Parse(raw, f.MaxBytes)

@@ -74,8 +74,7 @@ func TestAccepts(t *testing.T) {
 		{
 			"maps, lists, pointers",
 			minimal(
-				`,"peers":{"a":{"address":"x"},"b":{"address":"","note":"n"}},"codes":["310000","820000"],"contact":{"address":""},"matrix":[[],[1,2]],"nested":{"x":[{"address":"y"}]}`,
-			),
+				`,"peers":{"a":{"address":"x"},"b":{"address":"","note":"n"}},"codes":["310000","820000"],"contact":{"address":""},"matrix":[[],[1,2]],"nested":{"x":[{"address":"y"}]}`),
 		},
 		{"free values", minimal(`,"extra":{"a":[1,"x",true,{}]},"any":{"b":[0]}`)},
 		{"digest", minimal(`,"previous":"` + strings.Repeat("ab", 32) + `"`)},
@@ -407,12 +406,8 @@ func FuzzUnmarshal(f *testing.F) {
 }
 
 func BenchmarkUnmarshal(b *testing.B) {
-	text := []byte(strings.Replace(
-		minimal(``),
-		`[]`,
-		`[`+strings.Repeat(`{"code":"310000","name":"上海"},`, 999)+`{"code":"310000","name":"上海"}]`,
-		1,
-	))
+	text := []byte(strings.Replace(minimal(``), `[]`,
+		`[`+strings.Repeat(`{"code":"310000","name":"上海"},`, 999)+`{"code":"310000","name":"上海"}]`, 1))
 	b.SetBytes(int64(len(text)))
 	for b.Loop() {
 		if err := strictjson.Unmarshal(text, new(list)); err != nil {

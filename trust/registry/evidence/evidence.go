@@ -69,12 +69,8 @@ func Read(raw []byte) (*File, error) {
 	}
 
 	if len(f.Proofs) > MaxProofs {
-		return nil, trust.Refuse(
-			trust.TooLarge,
-			"evidence: the file has %d proofs, must have at most %d",
-			len(f.Proofs),
-			MaxProofs,
-		)
+		return nil, trust.Refuse(trust.TooLarge, "evidence: the file has %d proofs, must have at most %d",
+			len(f.Proofs), MaxProofs)
 	}
 
 	for i, p := range f.Proofs {
@@ -93,14 +89,8 @@ func (p *Proof) checkForm() error {
 	switch p.Kind {
 	case KindHeads, KindLeaves, KindNationalLists:
 	default:
-		return trust.Refuse(
-			trust.Malformed,
-			"unknown kind %.20q, expected %s, %s or %s",
-			p.Kind,
-			KindHeads,
-			KindLeaves,
-			KindNationalLists,
-		)
+		return trust.Refuse(trust.Malformed, "unknown kind %.20q, expected %s, %s or %s",
+			p.Kind, KindHeads, KindLeaves, KindNationalLists)
 	}
 
 	if (p.Kind == KindNationalLists) != (p.Province == "") {
@@ -138,12 +128,8 @@ func (p *Proof) Verify(nationalList *national.Document) (description string, err
 
 	nationalEntry, ok := nationalList.Province(p.Province)
 	if !ok {
-		return "", trust.Refuse(
-			trust.UnknownProvince,
-			"%s is not in national list %d",
-			p.Province,
-			nationalList.Sequence,
-		)
+		return "", trust.Refuse(trust.UnknownProvince, "%s is not in national list %d",
+			p.Province, nationalList.Sequence)
 	}
 
 	var heads [2]*head.Document
@@ -174,21 +160,17 @@ func DescribeContradiction(a, b *head.Document, fork *statuslog.Fork) (descripti
 	}
 
 	if a.Province != b.Province || a.Epoch != b.Epoch {
-		return "", trust.Refuse(
-			trust.Malformed,
+		return "", trust.Refuse(trust.Malformed,
 			"heads from epoch %d of %s and epoch %d of %s cannot contradict each other",
-			a.Epoch, a.Province, b.Epoch, b.Province,
-		)
+			a.Epoch, a.Province, b.Epoch, b.Province)
 	}
 
 	if err := fork.Check(a.Log, b.Log); err != nil {
 		return "", err
 	}
 
-	return fmt.Sprintf(
-		"heads %d and %d pin logs with different leaves at index %d",
-		a.Sequence, b.Sequence, fork.Index,
-	), nil
+	return fmt.Sprintf("heads %d and %d pin logs with different leaves at index %d",
+		a.Sequence, b.Sequence, fork.Index), nil
 }
 
 func (p *Proof) verifyNationalLists(nationalList *national.Document) (description string, err error) {

@@ -104,12 +104,8 @@ func ReadCompact(data []byte) (*Document, error) {
 	}
 
 	if len(data) > MaxBytes {
-		return nil, trust.Refuse(
-			trust.TooLarge,
-			"compact head: size is %d bytes, must be at most %d",
-			len(data),
-			MaxBytes,
-		)
+		return nil, trust.Refuse(trust.TooLarge, "compact head: size is %d bytes, must be at most %d",
+			len(data), MaxBytes)
 	}
 
 	var c compactHead

@@ -26,12 +26,8 @@ func TestCompactRoundTrip(t *testing.T) {
 		d := must(head.Read(raw))
 		carried := d.MarshalCompact()
 		if 2*len(carried) > len(raw) {
-			t.Errorf(
-				"%s: MarshalCompact() = %d bytes of an envelope of %d, want less than half",
-				name,
-				len(carried),
-				len(raw),
-			)
+			t.Errorf("%s: MarshalCompact() = %d bytes of an envelope of %d, want less than half",
+				name, len(carried), len(raw))
 		}
 
 		again, err := head.ReadCompact(carried)

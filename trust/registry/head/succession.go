@@ -44,20 +44,11 @@ func (d *Document) CheckFollows(
 	probe.Record(probe.StepSuccession, d.envelope.Payload)
 	switch {
 	case d.Province != nationalEntry.Code:
-		return trust.Refuse(
-			trust.ForeignProvince,
-			"the head belongs to %s, expected %s",
-			d.Province,
-			nationalEntry.Code,
-		)
+		return trust.Refuse(trust.ForeignProvince, "the head belongs to %s, expected %s",
+			d.Province, nationalEntry.Code)
 	case d.Epoch != nationalEntry.Epoch:
-		return trust.Refuse(
-			trust.WrongEpoch,
-			"the head of %s is in epoch %d, expected epoch %d",
-			d.Province,
-			d.Epoch,
-			nationalEntry.Epoch,
-		)
+		return trust.Refuse(trust.WrongEpoch, "the head of %s is in epoch %d, expected epoch %d",
+			d.Province, d.Epoch, nationalEntry.Epoch)
 	case d.Issued > now+trust.Time(policy.Skew):
 		return trust.Refuse(trust.FromFuture, "head %d of %s is dated in the future: %s is more than %d s after %s",
 			d.Sequence, d.Province, d.Issued, policy.Skew, now)
@@ -72,13 +63,8 @@ func (d *Document) CheckFollows(
 	}
 
 	if prev != nil && prev.Epoch > d.Epoch {
-		return trust.Refuse(
-			trust.Rollback,
-			"the head of %s is in epoch %d, earlier than the accepted epoch %d",
-			d.Province,
-			d.Epoch,
-			prev.Epoch,
-		)
+		return trust.Refuse(trust.Rollback, "the head of %s is in epoch %d, earlier than the accepted epoch %d",
+			d.Province, d.Epoch, prev.Epoch)
 	}
 
 	if prev != nil && prev.Epoch == d.Epoch {
@@ -106,25 +92,15 @@ func (d *Document) checkFollowsInEpoch(prev *Document) error {
 
 	switch {
 	case d.Sequence < prev.Sequence:
-		return trust.Refuse(
-			trust.Rollback,
-			"head %d of %s is older than the accepted head %d",
-			d.Sequence,
-			d.Province,
-			prev.Sequence,
-		)
+		return trust.Refuse(trust.Rollback, "head %d of %s is older than the accepted head %d",
+			d.Sequence, d.Province, prev.Sequence)
 	case d.Issued < prev.Issued:
 		return trust.Refuse(trust.Rollback, "head %d of %s was issued at %s, before the accepted head %d (%s)",
 			d.Sequence, d.Province, d.Issued, prev.Sequence, prev.Issued)
 	case d.NationalList.Sequence < prev.NationalList.Sequence:
-		return trust.Refuse(
-			trust.Rollback,
+		return trust.Refuse(trust.Rollback,
 			"head %d of %s names national list %d, but the accepted head already names list %d",
-			d.Sequence,
-			d.Province,
-			d.NationalList.Sequence,
-			prev.NationalList.Sequence,
-		)
+			d.Sequence, d.Province, d.NationalList.Sequence, prev.NationalList.Sequence)
 	}
 
 	return d.checkSequenceRate(prev.Sequence, prev.Issued)
@@ -138,16 +114,9 @@ func (d *Document) checkFollowsInEpoch(prev *Document) error {
 func (d *Document) checkSequenceRate(prevSequence uint64, startTime trust.Time) error {
 	elapsedSeconds := uint64(max(0, d.Issued-startTime)) + 1
 	if increase := d.Sequence - prevSequence; increase > MaxHeadsPerSecond*elapsedSeconds {
-		return trust.Refuse(
-			trust.FastForward,
+		return trust.Refuse(trust.FastForward,
 			"the sequence increases too fast: head %d of %s is %d above %d, but the limit is %d in %d s",
-			d.Sequence,
-			d.Province,
-			increase,
-			prevSequence,
-			MaxHeadsPerSecond*elapsedSeconds,
-			elapsedSeconds,
-		)
+			d.Sequence, d.Province, increase, prevSequence, MaxHeadsPerSecond*elapsedSeconds, elapsedSeconds)
 	}
 
 	return nil
@@ -159,14 +128,9 @@ func (d *Document) checkLogContinuesFrom(epochStart *national.LogState) error {
 	case epochStart == nil:
 		return nil
 	case d.Log.Size < epochStart.Size:
-		return trust.Refuse(
-			trust.Rollback,
+		return trust.Refuse(trust.Rollback,
 			"log of %s: size is %d, must be at least %d, its size at the start of epoch %d",
-			d.Province,
-			d.Log.Size,
-			epochStart.Size,
-			d.Epoch,
-		)
+			d.Province, d.Log.Size, epochStart.Size, d.Epoch)
 	case d.Log.Size == epochStart.Size && d.Log.Root != epochStart.Root:
 		return trust.Refuse(trust.RootMismatch, "log of %s: root is %s at the start of epoch %d, expected %s",
 			d.Province, d.Log.Root.Short(), d.Epoch, epochStart.Root.Short())
@@ -192,26 +156,17 @@ func (d *Document) checkLastHead(nationalEntry *national.Province) error {
 	lastHead := nationalEntry.LastHead
 	switch compromise := nationalEntry.Compromised; {
 	case nationalEntry.InCompromisedEpoch() && d.CompromiseEntry() != *compromise:
-		return trust.Refuse(
-			trust.WrongSuccession,
+		return trust.Refuse(trust.WrongSuccession,
 			"cannot accept head %d of %s: the province is compromised, so only head %d (%s) counts",
-			d.Sequence,
-			d.Province,
-			compromise.Head.Sequence,
-			compromise.Head.Digest.Short(),
-		)
+			d.Sequence, d.Province, compromise.Head.Sequence, compromise.Head.Digest.Short())
 	case nationalEntry.InCompromisedEpoch():
 		return nil
 	case lastHead == nil || d.Sequence < lastHead.Sequence:
 		return nil
 	case d.Sequence > lastHead.Sequence:
-		return trust.Refuse(
-			trust.WrongSuccession,
+		return trust.Refuse(trust.WrongSuccession,
 			"cannot accept head %d of %s: the province is withdrawn, and its last head is %d",
-			d.Sequence,
-			d.Province,
-			lastHead.Sequence,
-		)
+			d.Sequence, d.Province, lastHead.Sequence)
 	case d.Digest != lastHead.Digest:
 		return trust.Refuse(trust.DigestMismatch, "last head %d of %s has digest %s, expected %s",
 			d.Sequence, d.Province, d.Digest, lastHead.Digest)
@@ -241,25 +196,17 @@ func Contradicts(a, b *Document) (reason string, ok bool) {
 	case a.Sequence == b.Sequence:
 		return fmt.Sprintf("two heads %d: %s and %s", a.Sequence, a.Digest, b.Digest), true
 	case b.TrustList.Number < a.TrustList.Number:
-		return fmt.Sprintf(
-			"head %d pins trust list %d, head %d the lower %d",
-			a.Sequence, a.TrustList.Number, b.Sequence, b.TrustList.Number,
-		), true
+		return fmt.Sprintf("head %d pins trust list %d, head %d the lower %d",
+			a.Sequence, a.TrustList.Number, b.Sequence, b.TrustList.Number), true
 	case b.TrustList.Number == a.TrustList.Number && b.TrustList.Digest != a.TrustList.Digest:
-		return fmt.Sprintf(
-			"heads %d and %d pin two trust lists %d: %s and %s",
-			a.Sequence, b.Sequence, a.TrustList.Number, a.TrustList.Digest, b.TrustList.Digest,
-		), true
+		return fmt.Sprintf("heads %d and %d pin two trust lists %d: %s and %s",
+			a.Sequence, b.Sequence, a.TrustList.Number, a.TrustList.Digest, b.TrustList.Digest), true
 	case b.Log.Size < a.Log.Size:
-		return fmt.Sprintf(
-			"head %d pins log size %d, head %d the smaller %d",
-			a.Sequence, a.Log.Size, b.Sequence, b.Log.Size,
-		), true
+		return fmt.Sprintf("head %d pins log size %d, head %d the smaller %d",
+			a.Sequence, a.Log.Size, b.Sequence, b.Log.Size), true
 	case b.Log.Size == a.Log.Size && b.Log.Root != a.Log.Root:
-		return fmt.Sprintf(
-			"heads %d and %d pin two roots of log size %d: %s and %s",
-			a.Sequence, b.Sequence, a.Log.Size, a.Log.Root, b.Log.Root,
-		), true
+		return fmt.Sprintf("heads %d and %d pin two roots of log size %d: %s and %s",
+			a.Sequence, b.Sequence, a.Log.Size, a.Log.Root, b.Log.Root), true
 	}
 
 	return "", false

@@ -40,12 +40,8 @@ func (v *Verified) Document() *Document { return v.doc }
 // Refusals: ForeignProvince, UnknownKey (no signature names a listed key), BadSignature.
 func (d *Document) Verify(nationalEntry *national.Province, prevResult *Verified) (*Verified, error) {
 	if d.Province != nationalEntry.Code {
-		return nil, trust.Refuse(
-			trust.ForeignProvince,
-			"the head belongs to %s, expected %s",
-			d.Province,
-			nationalEntry.Code,
-		)
+		return nil, trust.Refuse(trust.ForeignProvince, "the head belongs to %s, expected %s",
+			d.Province, nationalEntry.Code)
 	}
 
 	if prevResult != nil &&

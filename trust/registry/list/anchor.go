@@ -19,12 +19,8 @@ func (a *Anchor) fieldPath() string {
 // validate validates an anchor, except for its certificate and status keys.
 func (a *Anchor) validate() error {
 	if !isValidID(a.ID) {
-		return trust.BadField(
-			"anchors",
-			"invalid id %.70q: must be 1 to %d characters from a-z, 0-9, dot and hyphen",
-			a.ID,
-			MaxIDBytes,
-		)
+		return trust.BadField("anchors", "invalid id %.70q: must be 1 to %d characters from a-z, 0-9, dot and hyphen",
+			a.ID, MaxIDBytes)
 	}
 
 	path := a.fieldPath()
@@ -103,34 +99,19 @@ func checkSet[T ~string](path string, members []T, maxCount int, isValid func(T)
 
 func (a *Anchor) checkStatus() error {
 	if len(a.History) > MaxHistory {
-		return trust.BadField(
-			a.fieldPath()+".history",
-			"has %d periods, must have at most %d",
-			len(a.History),
-			MaxHistory,
-		)
+		return trust.BadField(a.fieldPath()+".history", "has %d periods, must have at most %d",
+			len(a.History), MaxHistory)
 	}
 
 	var prevStartTime trust.Time
 	for _, period := range a.statusPeriods() {
 		switch {
 		case period.Status != Granted && period.Status != Suspended && period.Status != Withdrawn:
-			return trust.BadField(
-				a.fieldPath(),
-				"unknown status %.20q, expected %s, %s or %s",
-				period.Status,
-				Granted,
-				Suspended,
-				Withdrawn,
-			)
+			return trust.BadField(a.fieldPath(), "unknown status %.20q, expected %s, %s or %s",
+				period.Status, Granted, Suspended, Withdrawn)
 		case period.Since <= prevStartTime:
-			return trust.InconsistentField(
-				a.fieldPath(),
-				"status %s starts at %s, must start after %s",
-				period.Status,
-				period.Since,
-				prevStartTime,
-			)
+			return trust.InconsistentField(a.fieldPath(), "status %s starts at %s, must start after %s",
+				period.Status, period.Since, prevStartTime)
 		}
 
 		if err := national.CheckReason(a.fieldPath()+".reason", period.Reason); err != nil {
@@ -159,27 +140,18 @@ func (a *Anchor) checkStatusReporting() error {
 
 	switch coverage := a.StatusCoverage; {
 	case coverage.Kind != CoverageLog && coverage.Kind != CoverageNone:
-		return trust.BadField(
-			a.fieldPath()+".statusCoverage.kind",
-			"unknown value %.20q, expected %s or %s",
-			coverage.Kind,
-			CoverageLog,
-			CoverageNone,
-		)
+		return trust.BadField(a.fieldPath()+".statusCoverage.kind", "unknown value %.20q, expected %s or %s",
+			coverage.Kind, CoverageLog, CoverageNone)
 	case coverage.Kind == CoverageLog && coverage.Since.IsZero():
 		return trust.InconsistentField(a.fieldPath()+".statusCoverage", "since is required when the kind is log")
 	case coverage.Kind == CoverageNone && !coverage.Since.IsZero():
 		return trust.InconsistentField(a.fieldPath()+".statusCoverage", "since must not be set when the kind is none")
 	case coverage.Kind == CoverageNone && !coverage.PositiveSince.IsZero():
-		return trust.InconsistentField(
-			a.fieldPath()+".statusCoverage",
-			"positiveSince must not be set when the kind is none",
-		)
+		return trust.InconsistentField(a.fieldPath()+".statusCoverage",
+			"positiveSince must not be set when the kind is none")
 	case coverage.Kind == CoverageNone && coverage.Interval != 0:
-		return trust.InconsistentField(
-			a.fieldPath()+".statusCoverage",
-			"interval must not be set when the kind is none",
-		)
+		return trust.InconsistentField(a.fieldPath()+".statusCoverage",
+			"interval must not be set when the kind is none")
 	case coverage.Interval != 0 && (coverage.Interval < MinHeartbeatSeconds || coverage.Interval > MaxHeartbeatSeconds):
 		return trust.BadField(a.fieldPath()+".statusCoverage.interval", "is %d s, must be %d to %d",
 			coverage.Interval, MinHeartbeatSeconds, MaxHeartbeatSeconds)
@@ -187,10 +159,8 @@ func (a *Anchor) checkStatusReporting() error {
 
 	if a.HasRole(RoleCopyMaker) &&
 		(len(a.StatusKeys) > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone) {
-		return trust.InconsistentField(
-			a.fieldPath(),
-			"a copyMaker does not report statuses: it must have no status keys, statusSigner must be self, and statusCoverage must be none",
-		)
+		return trust.InconsistentField(a.fieldPath(),
+			"a copyMaker does not report statuses: it must have no status keys, statusSigner must be self, and statusCoverage must be none")
 	}
 
 	return nil

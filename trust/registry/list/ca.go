@@ -17,15 +17,11 @@ func (a *Anchor) checkCARole() error {
 	switch {
 	case !a.HasRole(RoleCA):
 	case grantCount > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone:
-		return trust.InconsistentField(
-			a.fieldPath(),
-			"the role ca only links certificate paths: it must have no subjects, types, formats or status keys, statusSigner must be self, and statusCoverage must be none",
-		)
+		return trust.InconsistentField(a.fieldPath(),
+			"the role ca only links certificate paths: it must have no subjects, types, formats or status keys, statusSigner must be self, and statusCoverage must be none")
 	case !a.CompromisedSince.IsZero():
-		return trust.InconsistentField(
-			a.fieldPath(),
-			"the role ca cannot have compromisedSince, because it would have no effect; mark the anchors below the CA, or import the CRL that revokes it",
-		)
+		return trust.InconsistentField(a.fieldPath(),
+			"the role ca cannot have compromisedSince, because it would have no effect; mark the anchors below the CA, or import the CRL that revokes it")
 	}
 
 	return nil
@@ -39,19 +35,15 @@ func explainPathError(pool *certs.Pool, c *certs.Certificate, err error) string 
 	case !errors.Is(err, certs.ErrNoPath) || topCert == nil:
 		return err.Error()
 	case topCert.Issuer() == topCert.Subject() && !topCert.IsCA:
-		return fmt.Sprintf(
-			"%q has signed its own certificate; the coordinator admits it with `hutong national root add --single`",
-			topCert.SubjectText,
-		)
+		return fmt.Sprintf("%q has signed its own certificate; the coordinator admits it with `hutong national root add --single`",
+			topCert.SubjectText)
 	case topCert.Issuer() == topCert.Subject():
 		return fmt.Sprintf("%q is not a national root; the coordinator adds one with `hutong national root add`",
 			topCert.SubjectText)
 	}
 
-	return fmt.Sprintf(
-		"the issuer %q is missing; put its certificate into the same file, or have the coordinator add it with `hutong national root add`",
-		topCert.IssuerText,
-	)
+	return fmt.Sprintf("the issuer %q is missing; put its certificate into the same file, or have the coordinator add it with `hutong national root add`",
+		topCert.IssuerText)
 }
 
 // RevokedAnchors returns, with the code NotChained, the accepted anchors whose path has a

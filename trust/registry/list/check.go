@@ -75,11 +75,8 @@ func (l *List) validate() error {
 	for i := range l.Anchors {
 		anchor := &l.Anchors[i]
 		if i > 0 && l.Anchors[i-1].ID >= anchor.ID {
-			return trust.BadField(
-				anchor.fieldPath(),
-				"follows %.64q, but ids must be unique and in ascending order",
-				l.Anchors[i-1].ID,
-			)
+			return trust.BadField(anchor.fieldPath(), "follows %.64q, but ids must be unique and in ascending order",
+				l.Anchors[i-1].ID)
 		}
 
 		if err := anchor.validate(); err != nil {
@@ -134,11 +131,8 @@ func checkSupplyPoints(points []string) error {
 		}
 
 		if !characters.IsHTTPSURL(point) {
-			return trust.BadField(
-				path,
-				"invalid address %.100q: must be an https URL without user information or a fragment",
-				point,
-			)
+			return trust.BadField(path,
+				"invalid address %.100q: must be an https URL without user information or a fragment", point)
 		}
 
 		if slices.Contains(points[:i], point) {
@@ -158,12 +152,8 @@ func checkStatusKeys(path string, keys []StatusKey, fieldPathsByKey map[trust.Ke
 
 	for i, k := range keys {
 		if k.Until != nil && k.From >= *k.Until {
-			return trust.InconsistentField(
-				fmt.Sprintf("%s[%d]", path, i),
-				"from (%d) must be less than until (%d)",
-				k.From,
-				*k.Until,
-			)
+			return trust.InconsistentField(fmt.Sprintf("%s[%d]", path, i), "from (%d) must be less than until (%d)",
+				k.From, *k.Until)
 		}
 
 		if otherPath, ok := fieldPathsByKey[k.Key.ID()]; ok {

@@ -62,12 +62,8 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 			got.Anchors[0].ID != "genuine" ||
 			len(got.RefusedAnchors) != 1 ||
 			got.RefusedAnchors[0].Code != trust.NotChained {
-			t.Errorf(
-				"%s: Evaluate() = %d counting and %v refused, want the genuine one counting and the foreign one not-chained",
-				c.File,
-				len(got.Anchors),
-				got.RefusedAnchors,
-			)
+			t.Errorf("%s: Evaluate() = %d counting and %v refused, want the genuine one counting and the foreign one not-chained",
+				c.File, len(got.Anchors), got.RefusedAnchors)
 			continue
 		}
 

@@ -117,12 +117,8 @@ func TestHeldListThatIsCorrupt(t *testing.T) {
 		}
 
 		if e := held.LoadAll(); len(e.Anchors) > 0 || held.CorruptionErr() == nil {
-			t.Errorf(
-				"%s: %d anchors, CorruptionErr() = %v; want none, and why",
-				name,
-				len(e.Anchors),
-				held.CorruptionErr(),
-			)
+			t.Errorf("%s: %d anchors, CorruptionErr() = %v; want none, and why",
+				name, len(e.Anchors), held.CorruptionErr())
 		}
 	}
 }
@@ -185,12 +181,8 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 		}
 
 		if little.Remaining() > 0 || costly == 0 || costly == n {
-			t.Errorf(
-				"%s: with a quarter of the work %d anchors are refused as too costly, and %d is left; want some, and nothing",
-				name,
-				costly,
-				little.Remaining(),
-			)
+			t.Errorf("%s: with a quarter of the work %d anchors are refused as too costly, and %d is left; want some, and nothing",
+				name, costly, little.Remaining())
 		}
 	}
 }

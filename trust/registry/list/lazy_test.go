@@ -129,11 +129,8 @@ func (c comparison) lists() {
 	}
 
 	c.same("CAs", digests(h.CAs()), digests(cas))
-	c.exactly(
-		"Direct",
-		h.SelectByFlags(list.FlagDirectSigner),
-		func(a *list.AcceptedAnchor) bool { return a.Covers(a.Certificate) },
-	)
+	c.exactly("Direct",
+		h.SelectByFlags(list.FlagDirectSigner), func(a *list.AcceptedAnchor) bool { return a.Covers(a.Certificate) })
 	c.exactly(
 		"seal makers",
 		h.SelectByFlags(list.RoleSealMaker.Flag()).ListedAsOf(start-10*day),
@@ -204,11 +201,8 @@ func (c comparison) certificates() {
 	h := c.p.List
 	partitions := c.p.CRLPartitions()
 	for _, x := range c.sample.certificates {
-		c.finds(
-			"Covering",
-			h.Select(list.CoveringTerms(x)...),
-			func(a *list.AcceptedAnchor) bool { return a.Covers(x) },
-		)
+		c.finds("Covering",
+			h.Select(list.CoveringTerms(x)...), func(a *list.AcceptedAnchor) bool { return a.Covers(x) })
 		c.finds(
 			"BySerial or Below",
 			h.Select(list.BySerial(x)).Union(h.SelectUnderCA(x.SameIssuerAndSerial)),
@@ -217,11 +211,9 @@ func (c comparison) certificates() {
 			},
 		)
 
-		c.same(
-			"CAs by name",
+		c.same("CAs by name",
 			len(c.p.CAs(x.Subject())) > 0,
-			slices.ContainsFunc(h.CAs(), func(ca *certs.Certificate) bool { return ca.Subject() == x.Subject() }),
-		)
+			slices.ContainsFunc(h.CAs(), func(ca *certs.Certificate) bool { return ca.Subject() == x.Subject() }))
 		got := c.p.CRLPartitionOf(x)
 		want := c.partitionOf(partitions, x)
 		if (got == nil) != (want == nil) ||

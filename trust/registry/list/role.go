@@ -53,9 +53,7 @@ func (a *AcceptedAnchor) checkRole(role Role) error {
 	}
 
 	if needsSM2 && cert.SM2Key() == nil {
-		return errors.New(
-			"seals and the HT1 and OFD formats require an SM2 key, and timestamps require an SM2 or RSA key",
-		)
+		return errors.New("seals and the HT1 and OFD formats require an SM2 key, and timestamps require an SM2 or RSA key")
 	}
 
 	if role == RoleSealMaker {

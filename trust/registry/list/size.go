@@ -15,11 +15,9 @@ const MaxCompressedBytes = 30 << 20
 
 // refuseSize returns the refusal for a list that exceeds a limit, with the remedy.
 func refuseSize(problem error) error {
-	return trust.Refuse(
-		trust.TooLarge,
+	return trust.Refuse(trust.TooLarge,
 		"%v; published anchors cannot be removed, so add fewer: one anchor for an authority's CA, with --subject, covers every renewed certificate",
-		problem,
-	)
+		problem)
 }
 
 // signedSize returns the size of the envelope of a payload, with room for all signatures.

@@ -20,12 +20,8 @@ func (l *List) checkSubjectKeys() error {
 	const path = "earlierSubjectKeys"
 	switch {
 	case len(l.EarlierSubjectKeys) > MaxEarlierSubjectKeys:
-		return trust.BadField(
-			path,
-			"has %d keys, must have at most %d",
-			len(l.EarlierSubjectKeys),
-			MaxEarlierSubjectKeys,
-		)
+		return trust.BadField(path, "has %d keys, must have at most %d",
+			len(l.EarlierSubjectKeys), MaxEarlierSubjectKeys)
 	case len(l.EarlierSubjectKeys) > 0 && l.SubjectKeyDigest.IsZero():
 		return trust.InconsistentField(path, "cannot be set without subjectKeyDigest")
 	}
@@ -45,11 +41,8 @@ func (l *List) CheckKeepsSubjectKeys(prev *List) error {
 	digests := l.SubjectKeyDigests()
 	for _, d := range prev.SubjectKeyDigests() {
 		if !slices.Contains(digests, d) {
-			return trust.Refuse(
-				trust.WrongSuccession,
-				"subject key %s was removed; move a replaced key to earlierSubjectKeys",
-				d.Short(),
-			)
+			return trust.Refuse(trust.WrongSuccession,
+				"subject key %s was removed; move a replaced key to earlierSubjectKeys", d.Short())
 		}
 	}
 

@@ -14,22 +14,13 @@ import (
 // Refusals: ForeignProvince, WrongEpoch, ThresholdMissed.
 func (d *Document) CheckSigned(nationalEntry *national.Province) error {
 	if d.Province != nationalEntry.Code {
-		return trust.Refuse(
-			trust.ForeignProvince,
-			"the trust list belongs to %s, expected %s",
-			d.Province,
-			nationalEntry.Code,
-		)
+		return trust.Refuse(trust.ForeignProvince, "the trust list belongs to %s, expected %s",
+			d.Province, nationalEntry.Code)
 	}
 
 	if d.Epoch != nationalEntry.Epoch {
-		return trust.Refuse(
-			trust.WrongEpoch,
-			"the trust list of %s is in epoch %d, expected epoch %d",
-			d.Province,
-			d.Epoch,
-			nationalEntry.Epoch,
-		)
+		return trust.Refuse(trust.WrongEpoch, "the trust list of %s is in epoch %d, expected epoch %d",
+			d.Province, d.Epoch, nationalEntry.Epoch)
 	}
 
 	return d.CheckSignersListed(nationalEntry)
@@ -124,11 +115,8 @@ func (d *Document) CheckKeepsHistory(prev *Document) error {
 		oldAnchor := &prev.Anchors[i]
 		newAnchor, ok := anchorsByID[oldAnchor.ID]
 		if !ok {
-			return trust.Refuse(
-				trust.WrongSuccession,
-				"%s was removed; withdraw the anchor instead",
-				oldAnchor.fieldPath(),
-			)
+			return trust.Refuse(trust.WrongSuccession, "%s was removed; withdraw the anchor instead",
+				oldAnchor.fieldPath())
 		}
 
 		if err := newAnchor.validateUpdate(oldAnchor); err != nil {
@@ -136,11 +124,9 @@ func (d *Document) CheckKeepsHistory(prev *Document) error {
 		}
 
 		if oldAnchor.StatusSigner == SignerOperator && !operatorSignsFor[oldAnchor.Authority] {
-			return trust.Refuse(
-				trust.WrongSuccession,
+			return trust.Refuse(trust.WrongSuccession,
 				"%s: its authority must keep an anchor with statusSigner operator, or the operator's batches for it would stop counting",
-				oldAnchor.fieldPath(),
-			)
+				oldAnchor.fieldPath())
 		}
 	}
 
@@ -155,11 +141,8 @@ func (a *Anchor) validateUpdate(old *Anchor) error {
 	lastIndex := len(oldPeriods) - 1
 	switch {
 	case !bytes.Equal(a.Certificate, old.Certificate):
-		return trust.Refuse(
-			trust.WrongSuccession,
-			"%s: an anchor's certificate cannot change; add the renewed certificate as a new anchor",
-			a.fieldPath(),
-		)
+		return trust.Refuse(trust.WrongSuccession,
+			"%s: an anchor's certificate cannot change; add the renewed certificate as a new anchor", a.fieldPath())
 	case a.Authority != old.Authority:
 		return trust.Refuse(trust.WrongSuccession, "%s: an anchor's authority cannot change", a.fieldPath())
 	case len(newPeriods) < len(oldPeriods) ||

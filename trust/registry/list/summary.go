@@ -64,30 +64,16 @@ func (s *Summary) CheckFollows(prev *Summary) error {
 	case prev == nil:
 		return nil
 	case s.Province != prev.Province:
-		return trust.Refuse(
-			trust.ForeignProvince,
-			"the trust list belongs to %s, expected %s",
-			s.Province,
-			prev.Province,
-		)
+		return trust.Refuse(trust.ForeignProvince, "the trust list belongs to %s, expected %s",
+			s.Province, prev.Province)
 	case s.Epoch < prev.Epoch:
-		return trust.Refuse(
-			trust.Rollback,
-			"the trust list of %s is in epoch %d, earlier than the accepted epoch %d",
-			s.Province,
-			s.Epoch,
-			prev.Epoch,
-		)
+		return trust.Refuse(trust.Rollback, "the trust list of %s is in epoch %d, earlier than the accepted epoch %d",
+			s.Province, s.Epoch, prev.Epoch)
 	case s.Epoch > prev.Epoch:
 		return nil
 	case s.Number < prev.Number:
-		return trust.Refuse(
-			trust.Rollback,
-			"trust list %d of %s is older than the accepted list %d",
-			s.Number,
-			s.Province,
-			prev.Number,
-		)
+		return trust.Refuse(trust.Rollback, "trust list %d of %s is older than the accepted list %d",
+			s.Number, s.Province, prev.Number)
 	case s.Number == prev.Number && s.Digest == prev.Digest:
 		return nil
 	case s.Number == prev.Number:
@@ -107,15 +93,9 @@ func (s *Summary) CheckFollows(prev *Summary) error {
 // CheckNotFromFuture is equivalent to Document.CheckNotFromFuture.
 func (s *Summary) CheckNotFromFuture(now trust.Time, skew int) error {
 	if s.Issued > now+trust.Time(skew) {
-		return trust.Refuse(
-			trust.FromFuture,
+		return trust.Refuse(trust.FromFuture,
 			"trust list %d of %s is dated in the future: %s is more than %d s after %s",
-			s.Number,
-			s.Province,
-			s.Issued,
-			skew,
-			now,
-		)
+			s.Number, s.Province, s.Issued, skew, now)
 	}
 
 	return nil

@@ -57,22 +57,15 @@ func (a *API) Check(path string) error {
 
 	for _, address := range a.URLs {
 		if !isValidAPIAddress(address) {
-			return trust.BadField(
-				path+".urls",
-				"invalid address %.60q, expected an address such as https://10.31.0.1:8100",
-				address,
-			)
+			return trust.BadField(path+".urls",
+				"invalid address %.60q, expected an address such as https://10.31.0.1:8100", address)
 		}
 	}
 
 	if (a.CAs != nil && len(a.CAs) == 0) || len(a.CAs) > maxAPICAs ||
 		slices.ContainsFunc(a.CAs, func(der []byte) bool { return len(der) == 0 || len(der) > maxCertificateBytes }) {
-		return trust.BadField(
-			path+".cas",
-			"must have 1 to %d certificates of at most %d bytes",
-			maxAPICAs,
-			maxCertificateBytes,
-		)
+		return trust.BadField(path+".cas", "must have 1 to %d certificates of at most %d bytes",
+			maxAPICAs, maxCertificateBytes)
 	}
 
 	return nil

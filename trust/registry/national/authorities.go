@@ -31,11 +31,9 @@ func (p *Province) checkAuthorities() error {
 		_, hasHomeProvince := identifier.HomeProvince(sampleCode)
 		switch {
 		case !hasHomeProvince || strings.Trim(prefix, characters.Digits+characters.Upper) != "":
-			return trust.BadField(
-				path,
+			return trust.BadField(path,
 				"invalid pattern %.40q: must be an authority code, or at least its first %d characters followed by *",
-				pattern, minAuthorityPrefixLength,
-			)
+				pattern, minAuthorityPrefixLength)
 		case seen[pattern]:
 			return trust.BadField(path, "%q appears twice", pattern)
 		}

@@ -60,12 +60,8 @@ func (t CredentialType) Check() error {
 	case strings.ContainsAny(t.NameZH+t.NameEN+t.DefinedBy, "<>"):
 		return trust.BadField(path, "names must not contain < or >")
 	case t.Kind != "" && !slices.Contains(NationwideKinds[:], t.Kind):
-		return trust.BadField(
-			path+".nationwide",
-			"unknown value %.20q, expected one of %s",
-			t.Kind,
-			strings.Join(NationwideKinds[:], " "),
-		)
+		return trust.BadField(path+".nationwide", "unknown value %.20q, expected one of %s",
+			t.Kind, strings.Join(NationwideKinds[:], " "))
 	}
 
 	if err := checkText(path+".nameZh", t.NameZH, MaxTypeNameRunes); err != nil {
@@ -131,10 +127,8 @@ func (c Catalogue) Resolve(text string) (string, error) {
 			text, strings.Join(partialMatches[:min(len(partialMatches), maxSuggestions)], ", "))
 	}
 
-	return "", fmt.Errorf(
-		"no credential type is named %.80q; specify its code, or a name that `hutong national types` lists",
-		text,
-	)
+	return "", fmt.Errorf("no credential type is named %.80q; specify its code, or a name that `hutong national types` lists",
+		text)
 }
 
 // Label returns the Chinese name and the code, such as "机动车驾驶证 (code)", for a person who may have
@@ -159,12 +153,8 @@ func (c Catalogue) validate() error {
 		}
 
 		if i > 0 && c[i-1].Code >= t.Code {
-			return trust.BadField(
-				"catalogue",
-				"%s follows %s, but codes must be unique and in ascending order",
-				t.Code,
-				c[i-1].Code,
-			)
+			return trust.BadField("catalogue", "%s follows %s, but codes must be unique and in ascending order",
+				t.Code, c[i-1].Code)
 		}
 
 		textBytes += len(t.Code) + len(t.NameZH) + len(t.NameEN) + len(t.DefinedBy)
@@ -300,10 +290,8 @@ func dangerousCatalogueChanges(old, new Catalogue) (lines []phrase.Text) {
 	if len(nowSensitive) > 0 {
 		lines = append(
 			lines,
-			phrase.New(
-				"DANGEROUS: these types become sensitive. Offices without the holder's consent or a right that names the type get no answer, unless the home province opens the type: %s",
-				summariseNames(nowSensitive),
-			),
+			phrase.New("DANGEROUS: these types become sensitive. Offices without the holder's consent or a right that names the type get no answer, unless the home province opens the type: %s",
+				summariseNames(nowSensitive)),
 		)
 	}
 
@@ -325,10 +313,8 @@ func dangerousCatalogueChanges(old, new Catalogue) (lines []phrase.Text) {
 	if len(removedTypes) > 0 {
 		lines = append(
 			lines,
-			phrase.New(
-				"DANGEROUS: these types are removed from the catalogue. Their credentials stay valid, but verdicts may show only a code: %s",
-				summariseNames(removedTypes),
-			),
+			phrase.New("DANGEROUS: these types are removed from the catalogue. Their credentials stay valid, but verdicts may show only a code: %s",
+				summariseNames(removedTypes)),
 		)
 	}
 

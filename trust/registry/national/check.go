@@ -58,11 +58,8 @@ func (l *List) validate() ([]*certs.Certificate, error) {
 	for i := range l.Provinces {
 		p := &l.Provinces[i]
 		if i > 0 && l.Provinces[i-1].Code >= p.Code {
-			return nil, trust.BadField(
-				p.fieldPath(),
-				"follows %s, but codes must be unique and in ascending order",
-				l.Provinces[i-1].Code,
-			)
+			return nil, trust.BadField(p.fieldPath(), "follows %s, but codes must be unique and in ascending order",
+				l.Provinces[i-1].Code)
 		}
 
 		if err := p.validate(l); err != nil {
@@ -132,12 +129,8 @@ func (c Clocks) validate(path string) error {
 	case c.MaxHeadAge < 1 || c.MaxHeadAge > maxMaxHeadAge:
 		return trust.BadField(path+".maxHeadAge", "is %d s, must be 1 to %d", c.MaxHeadAge, maxMaxHeadAge)
 	case c.MaxHeadAge <= c.HeadInterval:
-		return trust.InconsistentField(
-			path,
-			"maxHeadAge (%d s) must be greater than headInterval (%d s)",
-			c.MaxHeadAge,
-			c.HeadInterval,
-		)
+		return trust.InconsistentField(path, "maxHeadAge (%d s) must be greater than headInterval (%d s)",
+			c.MaxHeadAge, c.HeadInterval)
 	case c.Grace < 0 || c.Grace > maxGrace:
 		return trust.BadField(path+".grace", "is %d s, must be 0 to %d", c.Grace, maxGrace)
 	}
@@ -152,12 +145,8 @@ func (l *List) checkPeersUnique() error {
 		p := &l.Provinces[i]
 		for _, peer := range p.Peers {
 			if otherProvince, ok := provinceByPeer[peer.ID]; ok {
-				return trust.InconsistentField(
-					p.fieldPath()+".peers",
-					"peer %s also appears in %s",
-					peer.ID,
-					otherProvince,
-				)
+				return trust.InconsistentField(p.fieldPath()+".peers", "peer %s also appears in %s",
+					peer.ID, otherProvince)
 			}
 
 			provinceByPeer[peer.ID] = p.Code
@@ -211,13 +200,8 @@ func (l *List) checkKeys() error {
 		}
 
 		if threshold < 1 || threshold > len(keys) {
-			return trust.InconsistentField(
-				path,
-				"threshold is %d with %d keys, must be 1 to %d",
-				threshold,
-				len(keys),
-				len(keys),
-			)
+			return trust.InconsistentField(path, "threshold is %d with %d keys, must be 1 to %d",
+				threshold, len(keys), len(keys))
 		}
 
 		for i, k := range keys {
@@ -295,12 +279,9 @@ func (s LogState) Check(path string) error {
 	case s.Root.IsZero():
 		return trust.BadField(path+".root", "must not be zero")
 	case s.Size == 0 && s.Root != emptyRoot:
-		return trust.InconsistentField(
-			path,
+		return trust.InconsistentField(path,
 			"root is %s, but a log of size 0 must have root %s, the SM3 digest of the empty string",
-			s.Root.Short(),
-			emptyRoot.Short(),
-		)
+			s.Root.Short(), emptyRoot.Short())
 	case s.Size > 0 && s.Root == emptyRoot:
 		return trust.InconsistentField(path, "the root is that of an empty log, but the size is %d", s.Size)
 	}

@@ -58,23 +58,16 @@ func dangerousCodeChanges(old, new *Document) (lines []phrase.Text) {
 			if grant.Kind == pattern.Live || grant.Start == "" {
 				lines = append(
 					lines,
-					phrase.New(
-						"DANGEROUS: %s will receive %s from every counter. Anyone who has a live code can impersonate its holder",
-						entry.Code,
-						pattern.DescribeStart(grant.Start),
-					),
+					phrase.New("DANGEROUS: %s will receive %s from every counter. Anyone who has a live code can impersonate its holder",
+						entry.Code, pattern.DescribeStart(grant.Start)),
 				)
 			}
 
 			for _, otherMember := range new.MembersWithOverlappingStart(entry.Code, grant.Start) {
 				lines = append(
 					lines,
-					phrase.New(
-						"DANGEROUS: %s competes with %s for %s. The longer start wins; if the starts are equal, the clerk chooses",
-						entry.Code,
-						otherMember,
-						pattern.DescribeStart(grant.Start),
-					),
+					phrase.New("DANGEROUS: %s competes with %s for %s. The longer start wins; if the starts are equal, the clerk chooses",
+						entry.Code, otherMember, pattern.DescribeStart(grant.Start)),
 				)
 			}
 		}

@@ -31,18 +31,11 @@ func (p *Province) checkCompromise() error {
 	case compromise.Head.Epoch < 1 || compromise.Head.Sequence < 1:
 		return trust.BadField(path, "must name a head")
 	case compromise.Head.Epoch > p.Epoch:
-		return trust.InconsistentField(
-			path,
-			"epoch is %d, must not exceed the entry's epoch %d",
-			compromise.Head.Epoch,
-			p.Epoch,
-		)
+		return trust.InconsistentField(path, "epoch is %d, must not exceed the entry's epoch %d",
+			compromise.Head.Epoch, p.Epoch)
 	case p.InCompromisedEpoch() && p.Status == Admitted:
-		return trust.InconsistentField(
-			p.fieldPath(),
-			"cannot be admitted in its compromised epoch %d; begin a new epoch first",
-			p.Epoch,
-		)
+		return trust.InconsistentField(p.fieldPath(),
+			"cannot be admitted in its compromised epoch %d; begin a new epoch first", p.Epoch)
 	}
 
 	return compromise.Log.Check(path + ".log")
@@ -65,34 +58,24 @@ func (p *Province) checkCompromiseFollows(oldEntry *Province) error {
 
 	switch {
 	case !equalOptional(oldCompromise, newCompromise) && (!p.InCompromisedEpoch() || p.Epoch != oldEntry.Epoch):
-		return trust.Refuse(
-			trust.WrongSuccession,
+		return trust.Refuse(trust.WrongSuccession,
 			"%s: the compromised field may only be changed to a head of epoch %d, and not together with a change of epoch",
-			p.fieldPath(),
-			oldEntry.Epoch,
-		)
+			p.fieldPath(), oldEntry.Epoch)
 	case !oldEntry.InCompromisedEpoch():
 		return nil
 	case *newCompromise != *oldCompromise && newCompromise.Head.Sequence >= oldCompromise.Head.Sequence:
-		return trust.Refuse(
-			trust.WrongSuccession,
+		return trust.Refuse(trust.WrongSuccession,
 			"%s: the last head that counts is %d; only an earlier one may replace it",
-			p.fieldPath(), oldCompromise.Head.Sequence,
-		)
+			p.fieldPath(), oldCompromise.Head.Sequence)
 	case p.Epoch == oldEntry.Epoch:
 		return nil
 	case !equalOptional(p.LogState, &oldCompromise.Log):
-		return trust.Refuse(
-			trust.WrongSuccession,
+		return trust.Refuse(trust.WrongSuccession,
 			"%s: the epoch after a compromise must begin with the pinned log: %s",
-			p.fieldPath(), logStateLine(&oldCompromise.Log),
-		)
+			p.fieldPath(), logStateLine(&oldCompromise.Log))
 	case slices.ContainsFunc(slices.Concat(oldEntry.ListKeys, oldEntry.HeadKeys), isStillListed):
-		return trust.Refuse(
-			trust.WrongSuccession,
-			"%s: the epoch after a compromise must replace all list keys and head keys",
-			p.fieldPath(),
-		)
+		return trust.Refuse(trust.WrongSuccession,
+			"%s: the epoch after a compromise must replace all list keys and head keys", p.fieldPath())
 	}
 
 	return nil

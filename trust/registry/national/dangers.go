@@ -44,11 +44,8 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 		if stricterCount > 0 {
 			lines = append(
 				lines,
-				phrase.New(
-					"DANGEROUS: new or stricter revocations by the root %s: %d. Credentials below these certificates can become invalid in every province",
-					certs.NameText(crl.Issuer),
-					stricterCount,
-				),
+				phrase.New("DANGEROUS: new or stricter revocations by the root %s: %d. Credentials below these certificates can become invalid in every province",
+					certs.NameText(crl.Issuer), stricterCount),
 			)
 		}
 	}
@@ -57,36 +54,24 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 		if !root.IsCA {
 			lines = append(
 				lines,
-				phrase.New(
-					"DANGEROUS: provinces may list the single signer %s, valid from %s to %s, for which no root vouches. Compare its SM3 fingerprint with the owner's: %s",
-					root.SubjectText,
-					root.NotBefore,
-					root.NotAfter,
-					root.Digest(),
-				),
+				phrase.New("DANGEROUS: provinces may list the single signer %s, valid from %s to %s, for which no root vouches. Compare its SM3 fingerprint with the owner's: %s",
+					root.SubjectText, root.NotBefore, root.NotAfter, root.Digest()),
 			)
 			continue
 		}
 
 		lines = append(
 			lines,
-			phrase.New(
-				"DANGEROUS: every province will trust the new root %s, valid from %s to %s. Compare its SM3 fingerprint with the owner's: %s",
-				root.SubjectText,
-				root.NotBefore,
-				root.NotAfter,
-				root.Digest(),
-			),
+			phrase.New("DANGEROUS: every province will trust the new root %s, valid from %s to %s. Compare its SM3 fingerprint with the owner's: %s",
+				root.SubjectText, root.NotBefore, root.NotAfter, root.Digest()),
 		)
 	}
 
 	for _, root := range subtractCerts(old.Roots, new.Roots) {
 		lines = append(
 			lines,
-			phrase.New(
-				"DANGEROUS: the root %s is removed. No credential that depends on it stays valid, in any province",
-				root.SubjectText,
-			),
+			phrase.New("DANGEROUS: the root %s is removed. No credential that depends on it stays valid, in any province",
+				root.SubjectText),
 		)
 	}
 

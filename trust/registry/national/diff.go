@@ -37,11 +37,8 @@ func Diff(old, new *List) []phrase.Text {
 	diff.diffValue("policy skew (s)", old.Policy.Skew, new.Policy.Skew)
 	diff.diffValue("policy format version", old.Policy.FormatVersion, new.Policy.FormatVersion)
 	diff.add(
-		phrase.DiffSets(
-			"code of a ministry",
-			pattern.DescribeAll(old.OutsideCodes),
-			pattern.DescribeAll(new.OutsideCodes),
-		)...)
+		phrase.DiffSets("code of a ministry",
+			pattern.DescribeAll(old.OutsideCodes), pattern.DescribeAll(new.OutsideCodes))...)
 	diff.diffCatalogue(old.Catalogue, new.Catalogue)
 	diff.add(phrase.DiffSets("extension", old.Extensions.ReviewLines(), new.Extensions.ReviewLines())...)
 	diff.diffProvinces(old.Provinces, new.Provinces)
@@ -152,17 +149,11 @@ func (b *diffBuilder) diffProvince(old, new *Province) {
 	b.diffValue("status", statusLine(old), statusLine(new))
 	b.add(phrase.DiffSets("past status", pastStatusLines(old), pastStatusLines(new))...)
 	b.diffValue("last head", headLine(old.LastHead), headLine(new.LastHead))
-	b.diffValue(
-		"last trusted data after a compromise",
-		compromiseLine(old.Compromised),
-		compromiseLine(new.Compromised),
-	)
+	b.diffValue("last trusted data after a compromise",
+		compromiseLine(old.Compromised), compromiseLine(new.Compromised))
 	b.diffKeys("list key", old.ListKeys, new.ListKeys)
-	b.diffValue(
-		"list threshold",
-		thresholdText(old.ListThreshold, old.ListKeys),
-		thresholdText(new.ListThreshold, new.ListKeys),
-	)
+	b.diffValue("list threshold",
+		thresholdText(old.ListThreshold, old.ListKeys), thresholdText(new.ListThreshold, new.ListKeys))
 	b.diffKeys("head key", old.HeadKeys, new.HeadKeys)
 	b.add(phrase.DiffSets("retired head key", retiredKeyLines(old), retiredKeyLines(new))...)
 	b.diffKeys("CA key for its nodes", []Key{{Key: old.CAKey}}, []Key{{Key: new.CAKey}})
@@ -213,10 +204,8 @@ func pastStatusLines(p *Province) (lines []phrase.Text) {
 	for i, period := range p.History {
 		lines = append(
 			lines,
-			phrase.New(
-				"%s from %s to %s",
-				phrase.Word(period.Status), period.Since, periods[i+1].Since,
-			).WithNote(period.Reason),
+			phrase.New("%s from %s to %s",
+				phrase.Word(period.Status), period.Since, periods[i+1].Since).WithNote(period.Reason),
 		)
 	}
 

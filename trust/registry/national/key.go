@@ -63,13 +63,8 @@ func CheckThreshold(e *dsse.Envelope, payloadType string, keys []Key, threshold 
 	_, err := e.Verify(payloadType, PublicKeys(keys), threshold)
 	var thresholdErr *dsse.ThresholdError
 	if errors.As(err, &thresholdErr) {
-		return trust.Refuse(
-			trust.ThresholdMissed,
-			"valid signatures: %d from %s, but the threshold is %d",
-			thresholdErr.Got,
-			keysLabel,
-			thresholdErr.Want,
-		)
+		return trust.Refuse(trust.ThresholdMissed, "valid signatures: %d from %s, but the threshold is %d",
+			thresholdErr.Got, keysLabel, thresholdErr.Want)
 	}
 
 	return err

@@ -67,12 +67,8 @@ func (p *Province) checkCA() error {
 	switch n := len(p.CACertificate); {
 	case p.CACertificate == nil:
 	case n > maxCertificateBytes:
-		return trust.BadField(
-			p.fieldPath()+".caCertificate",
-			"size is %d bytes, must be 1 to %d",
-			n,
-			maxCertificateBytes,
-		)
+		return trust.BadField(p.fieldPath()+".caCertificate", "size is %d bytes, must be 1 to %d",
+			n, maxCertificateBytes)
 	case p.CAKey != nil:
 		return trust.InconsistentField(p.fieldPath(), "must not have both caKey and caCertificate")
 	}
@@ -82,12 +78,8 @@ func (p *Province) checkCA() error {
 
 func (p *Province) checkStatus(issuedAt trust.Time) error {
 	if len(p.History) > MaxHistory {
-		return trust.BadField(
-			p.fieldPath()+".history",
-			"has %d periods, must have at most %d",
-			len(p.History),
-			MaxHistory,
-		)
+		return trust.BadField(p.fieldPath()+".history", "has %d periods, must have at most %d",
+			len(p.History), MaxHistory)
 	}
 
 	var prevStartTime trust.Time
@@ -98,18 +90,11 @@ func (p *Province) checkStatus(issuedAt trust.Time) error {
 			return trust.BadField(p.fieldPath(), "unknown status %.20q, expected %s, %s or %s",
 				period.Status, Admitted, Suspended, Withdrawn)
 		case period.Status == Withdrawn && i < len(periods)-1:
-			return trust.InconsistentField(
-				p.fieldPath()+".history",
-				"contains a withdrawal, but a withdrawal is permanent",
-			)
+			return trust.InconsistentField(p.fieldPath()+".history",
+				"contains a withdrawal, but a withdrawal is permanent")
 		case period.Since <= prevStartTime:
-			return trust.InconsistentField(
-				p.fieldPath(),
-				"status %s starts at %s, must start after %s",
-				period.Status,
-				period.Since,
-				prevStartTime,
-			)
+			return trust.InconsistentField(p.fieldPath(), "status %s starts at %s, must start after %s",
+				period.Status, period.Since, prevStartTime)
 		}
 
 		if err := CheckReason(p.fieldPath()+".reason", period.Reason); err != nil {
@@ -125,12 +110,9 @@ func (p *Province) checkStatus(issuedAt trust.Time) error {
 	case !isWithdrawn && p.LastHead != nil:
 		return trust.InconsistentField(p.fieldPath(), "must not have lastHead while it is %s", p.Status)
 	case isWithdrawn && p.Since > issuedAt:
-		return trust.InconsistentField(
-			p.fieldPath(),
+		return trust.InconsistentField(p.fieldPath(),
 			"the withdrawal (%s) must not be later than the list's issue time (%s), because the last head cannot be known in advance",
-			p.Since,
-			issuedAt,
-		)
+			p.Since, issuedAt)
 	}
 
 	return nil
@@ -143,12 +125,8 @@ func (p *Province) checkEpoch() error {
 
 	if h := p.LastHead; h != nil {
 		if h.Epoch != p.Epoch {
-			return trust.InconsistentField(
-				p.fieldPath()+".lastHead",
-				"epoch is %d, must match the entry's epoch %d",
-				h.Epoch,
-				p.Epoch,
-			)
+			return trust.InconsistentField(p.fieldPath()+".lastHead", "epoch is %d, must match the entry's epoch %d",
+				h.Epoch, p.Epoch)
 		}
 
 		if h.Sequence < 1 {
@@ -158,11 +136,8 @@ func (p *Province) checkEpoch() error {
 
 	if p.LogState == nil {
 		if p.Epoch > 1 {
-			return trust.InconsistentField(
-				p.fieldPath(),
-				"epoch %d is missing logState, the state of the log at its start",
-				p.Epoch,
-			)
+			return trust.InconsistentField(p.fieldPath(),
+				"epoch %d is missing logState, the state of the log at its start", p.Epoch)
 		}
 
 		return nil
@@ -174,10 +149,8 @@ func (p *Province) checkEpoch() error {
 // checkGrants validates the entry's permissions.
 func (p *Province) checkGrants(nationalList *List) error {
 	if len(nationalList.Roots) == 0 {
-		return trust.InconsistentField(
-			p.fieldPath(),
-			"its anchors must chain to a root, but the national list has no roots",
-		)
+		return trust.InconsistentField(p.fieldPath(),
+			"its anchors must chain to a root, but the national list has no roots")
 	}
 
 	if len(p.Algorithms) == 0 {
@@ -186,11 +159,8 @@ func (p *Province) checkGrants(nationalList *List) error {
 
 	for i, algorithm := range p.Algorithms {
 		if algorithm != string(certs.SM2) && algorithm != string(certs.RS256) {
-			return trust.BadField(
-				p.fieldPath()+".algorithms",
-				"unknown algorithm %.20q, expected SM2 or RS256",
-				algorithm,
-			)
+			return trust.BadField(p.fieldPath()+".algorithms", "unknown algorithm %.20q, expected SM2 or RS256",
+				algorithm)
 		}
 
 		if slices.Contains(p.Algorithms[:i], algorithm) {

@@ -141,22 +141,15 @@ func (crl *RootCRL) checkEntries(path string) error {
 	for i, r := range crl.Entries {
 		switch {
 		case !isValidSerial(r.Serial):
-			return trust.BadField(
-				path,
+			return trust.BadField(path,
 				"invalid serial %.70q: must be the shortest form of an INTEGER of at most %d bytes, in lower-case hexadecimal",
-				r.Serial,
-				maxSerialBytes,
-			)
+				r.Serial, maxSerialBytes)
 		case i > 0 && crl.Entries[i-1].Serial >= r.Serial:
 			return trust.BadField(path, "serial %s follows %s, but serials must be unique and in ascending order",
 				r.Serial, crl.Entries[i-1].Serial)
 		case r.Since > crl.ThisUpdate:
-			return trust.InconsistentField(
-				path,
-				"serial %s is revoked since %s, which must not be after thisUpdate",
-				r.Serial,
-				r.Since,
-			)
+			return trust.InconsistentField(path, "serial %s is revoked since %s, which must not be after thisUpdate",
+				r.Serial, r.Since)
 		case r.Reason == certs.RemoveFromCRL:
 			return trust.BadField(path, "%.70q is not allowed", r.Reason)
 		}

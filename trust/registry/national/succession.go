@@ -78,19 +78,11 @@ func (d *Document) checkSequence(prev *Document) error {
 	case d.Digest == prev.Digest:
 		return trust.Refuse(trust.Rollback, "national list %d is already in force", d.Sequence)
 	case d.Sequence < prev.Sequence:
-		return trust.Refuse(
-			trust.Rollback,
-			"national list %d is older than the accepted list %d",
-			d.Sequence,
-			prev.Sequence,
-		)
+		return trust.Refuse(trust.Rollback, "national list %d is older than the accepted list %d",
+			d.Sequence, prev.Sequence)
 	case d.Sequence > prev.Sequence+1:
-		return trust.Refuse(
-			trust.Incomplete,
-			"national list %d cannot follow list %d: the lists in between are missing",
-			d.Sequence,
-			prev.Sequence,
-		)
+		return trust.Refuse(trust.Incomplete,
+			"national list %d cannot follow list %d: the lists in between are missing", d.Sequence, prev.Sequence)
 	}
 
 	return nil
@@ -99,13 +91,8 @@ func (d *Document) checkSequence(prev *Document) error {
 func (d *Document) checkContentFollows(prev *Document) error {
 	switch {
 	case d.Sequence == prev.Sequence:
-		return trust.Refuse(
-			trust.Equivocation,
-			"conflicting national lists with number %d: %s and %s",
-			d.Sequence,
-			prev.Digest,
-			d.Digest,
-		)
+		return trust.Refuse(trust.Equivocation, "conflicting national lists with number %d: %s and %s",
+			d.Sequence, prev.Digest, d.Digest)
 	case d.Previous != prev.Digest:
 		return trust.Refuse(trust.WrongSuccession, "national list %d names %s as its predecessor, expected %s",
 			d.Sequence, d.Previous, prev.Digest)
@@ -122,11 +109,8 @@ func (d *Document) checkContentFollows(prev *Document) error {
 		oldEntry := &prev.Provinces[i]
 		newEntry, ok := d.Province(oldEntry.Code)
 		if !ok {
-			return trust.Refuse(
-				trust.WrongSuccession,
-				"%s was removed from national list %d; withdraw the province instead",
-				oldEntry.Code, d.Sequence,
-			)
+			return trust.Refuse(trust.WrongSuccession,
+				"%s was removed from national list %d; withdraw the province instead", oldEntry.Code, d.Sequence)
 		}
 
 		if err := newEntry.checkFollows(oldEntry); err != nil {
@@ -149,13 +133,8 @@ func (p *Province) checkFollows(oldEntry *Province) error {
 		return trust.Refuse(trust.WrongSuccession, "%s: history must keep all earlier statuses, including %s since %s",
 			p.fieldPath(), oldEntry.Status, oldEntry.Since)
 	case p.Epoch < oldEntry.Epoch:
-		return trust.Refuse(
-			trust.Rollback,
-			"%s: epoch is %d, must be at least %d",
-			p.fieldPath(),
-			p.Epoch,
-			oldEntry.Epoch,
-		)
+		return trust.Refuse(trust.Rollback, "%s: epoch is %d, must be at least %d",
+			p.fieldPath(), p.Epoch, oldEntry.Epoch)
 	case p.Epoch == oldEntry.Epoch && !equalOptional(p.LogState, oldEntry.LogState):
 		return trust.Refuse(trust.WrongSuccession, "%s: logState cannot change within epoch %d", p.fieldPath(), p.Epoch)
 	case oldEntry.LastHead != nil && !equalOptional(p.LastHead, oldEntry.LastHead):

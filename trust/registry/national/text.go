@@ -72,12 +72,8 @@ func CheckPeers(path string, peers []Peer) error {
 	for i, peer := range peers {
 		peerPath := fmt.Sprintf("%s[%d]", path, i)
 		if !characters.ConsistsOf(peer.ID, characters.Alphanumeric, MaxPeerIDBytes) {
-			return trust.BadField(
-				peerPath+".id",
-				"invalid value %.40q: must be 1 to %d letters and digits",
-				peer.ID,
-				MaxPeerIDBytes,
-			)
+			return trust.BadField(peerPath+".id", "invalid value %.40q: must be 1 to %d letters and digits",
+				peer.ID, MaxPeerIDBytes)
 		}
 
 		if seenIDs[peer.ID] {
@@ -86,21 +82,14 @@ func CheckPeers(path string, peers []Peer) error {
 
 		seenIDs[peer.ID] = true
 		if len(peer.Addrs) > MaxPeerAddrs {
-			return trust.BadField(
-				peerPath+".addrs",
-				"has %d addresses, must have at most %d",
-				len(peer.Addrs),
-				MaxPeerAddrs,
-			)
+			return trust.BadField(peerPath+".addrs", "has %d addresses, must have at most %d",
+				len(peer.Addrs), MaxPeerAddrs)
 		}
 
 		for j, addr := range peer.Addrs {
 			if !isValidPeerAddress(addr) {
-				return trust.BadField(
-					fmt.Sprintf("%s.addrs[%d]", peerPath, j),
-					"invalid address %.60q: must be a multiaddress of at most %d bytes",
-					addr, MaxAddressBytes,
-				)
+				return trust.BadField(fmt.Sprintf("%s.addrs[%d]", peerPath, j),
+					"invalid address %.60q: must be a multiaddress of at most %d bytes", addr, MaxAddressBytes)
 			}
 		}
 	}

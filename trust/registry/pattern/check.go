@@ -43,12 +43,8 @@ func checkSortedList[T any](path string, items []T, key func(T) string, check fu
 		}
 
 		if i > 0 && key(items[i-1]) >= key(item) {
-			return trust.BadField(
-				itemPath,
-				"%q follows %q, but entries must be unique and in ascending order",
-				key(item),
-				key(items[i-1]),
-			)
+			return trust.BadField(itemPath, "%q follows %q, but entries must be unique and in ascending order",
+				key(item), key(items[i-1]))
 		}
 	}
 
@@ -76,12 +72,8 @@ func (o OutsideCode) Check(path string) error {
 // Check validates p. Refusals are those of CheckPatterns.
 func (p Pattern) Check(path string) error {
 	if !characters.ConsistsOf(p.ID, characters.Digits+characters.Lower+".-", MaxIDBytes) {
-		return trust.BadField(
-			path+".id",
-			"invalid value %.40q: must be 1 to %d characters from a-z, 0-9, dot and hyphen",
-			p.ID,
-			MaxIDBytes,
-		)
+		return trust.BadField(path+".id",
+			"invalid value %.40q: must be 1 to %d characters from a-z, 0-9, dot and hyphen", p.ID, MaxIDBytes)
 	}
 
 	if err := checkName(path+".name", p.Name); err != nil {
@@ -102,19 +94,14 @@ func (p Pattern) Check(path string) error {
 	case !slices.Contains(Alphabets, p.Alphabet):
 		return trust.BadField(path+".alphabet", "unknown value %.20q, expected one of %v", p.Alphabet, Alphabets)
 	case p.Alphabet == Bytes && !isDistinctiveStart(p.Start):
-		return trust.InconsistentField(
-			path+".alphabet",
-			"%s requires a start that contains a character other than a digit",
-			Bytes,
-		)
+		return trust.InconsistentField(path+".alphabet",
+			"%s requires a start that contains a character other than a digit", Bytes)
 	case len(p.End) > MaxEndBytes || !ASCII.containsAll(p.End):
 		return trust.BadField(path+".end", "must be at most %d visible ASCII characters", MaxEndBytes)
 	case p.MinLength < minLength || p.MaxLength < p.MinLength || p.MaxLength > maxLength:
-		return trust.InconsistentField(
-			path,
+		return trust.InconsistentField(path,
 			"invalid length range %d to %d: must be within %d to %d bytes, including the start and the end",
-			p.MinLength, p.MaxLength, minLength, maxLength,
-		)
+			p.MinLength, p.MaxLength, minLength, maxLength)
 	}
 
 	return nil
@@ -122,11 +109,8 @@ func (p Pattern) Check(path string) error {
 
 func checkName(path, s string) error {
 	if s == "" || len(s) > MaxNameBytes || !Text.containsAll(s) || characters.HasSurroundingSpace(s) {
-		return trust.BadField(
-			path,
-			"must be 1 to %d bytes of printable text without leading or trailing spaces",
-			MaxNameBytes,
-		)
+		return trust.BadField(path, "must be 1 to %d bytes of printable text without leading or trailing spaces",
+			MaxNameBytes)
 	}
 
 	return nil
@@ -149,17 +133,13 @@ func checkStart(path, start string) error {
 	case len(start) < minStartBytes:
 		return trust.BadField(path, "must consist only of digits or have at least %d characters", minStartBytes)
 	case strings.Contains(foldedStart, "ht1:"), strings.ContainsAny(start[:1], `{["`):
-		return trust.BadField(
-			path,
-			"must not look like the start of a signed credential or of JSON, because those are never read as this kind of code",
-		)
+		return trust.BadField(path,
+			"must not look like the start of a signed credential or of JSON, because those are never read as this kind of code")
 	case !isURL && (strings.HasPrefix("https://", foldedStart) || strings.HasPrefix("http://", foldedStart)),
 		isURL && !(hasSlash && characters.ConsistsOf(scheme, characters.Lower, MaxStartBytes) &&
 			characters.ConsistsOf(host, characters.Digits+characters.Lower+".-:", MaxStartBytes)):
-		return trust.BadField(
-			path,
-			"an address must be in lower case and extend at least to the / after its host, such as https://s.sh.gov.cn/",
-		)
+		return trust.BadField(path,
+			"an address must be in lower case and extend at least to the / after its host, such as https://s.sh.gov.cn/")
 	}
 
 	return nil

@@ -161,12 +161,8 @@ func (a addedAnchor) certificateLines() (lines []phrase.Text) {
 	if c := a.certificate; c != nil {
 		lines = append(
 			lines,
-			phrase.New(
-				"  certificate of %s, from %s to %s",
-				c.SubjectText,
-				formatDate(c.NotBefore),
-				formatDate(c.NotAfter),
-			),
+			phrase.New("  certificate of %s, from %s to %s",
+				c.SubjectText, formatDate(c.NotBefore), formatDate(c.NotAfter)),
 		)
 	}
 

@@ -83,10 +83,8 @@ func (d *Difference) compareSet(anchorID, name string, gainRisk risk, old, new [
 		d.recordChange(
 			riskInvalidation,
 			anchorID,
-			phrase.New(
-				"%s: such credentials that it has already issued become invalid everywhere; to stop only new credentials, suspend or withdraw the anchor instead",
-				line,
-			),
+			phrase.New("%s: such credentials that it has already issued become invalid everywhere; to stop only new credentials, suspend or withdraw the anchor instead",
+				line),
 		)
 	}
 }

@@ -52,19 +52,13 @@ var riskHeadings = [riskNone]phrase.Text{
 	riskFewerApprovals:        phrase.New("Fewer status changes need a second officer"),
 	riskAdditionalCertificate: phrase.New("An additional certificate signs for a listed authority"),
 	riskTimestamp:             phrase.New("A timestamping authority can attest to any time for every authority"),
-	riskLiveCode: phrase.New(
-		"Showing such a code can make a credential valid, so it must never be printed",
-	),
-	riskEpoch:        phrase.New("A new epoch can introduce different list keys and drop logged statuses"),
-	riskProvinceKeys: phrase.New("A key of the province changes"),
-	riskCompleteTypes: phrase.New(
-		"Genuine credentials from issuers that are missing from this list become invalid",
-	),
-	riskCounterFields: phrase.New("Everybody who checks such a credential sees these fields without asking"),
-	riskOpenedTypes: phrase.New(
-		"Open types, rights to all types and counter fields apply to a sensitive type",
-	),
-	riskInvalidation: phrase.New("Credentials stop being valid"),
+	riskLiveCode:              phrase.New("Showing such a code can make a credential valid, so it must never be printed"),
+	riskEpoch:                 phrase.New("A new epoch can introduce different list keys and drop logged statuses"),
+	riskProvinceKeys:          phrase.New("A key of the province changes"),
+	riskCompleteTypes:         phrase.New("Genuine credentials from issuers that are missing from this list become invalid"),
+	riskCounterFields:         phrase.New("Everybody who checks such a credential sees these fields without asking"),
+	riskOpenedTypes:           phrase.New("Open types, rights to all types and counter fields apply to a sensitive type"),
+	riskInvalidation:          phrase.New("Credentials stop being valid"),
 }
 
 // A change is one difference between two trust lists.
@@ -157,11 +151,8 @@ func compare(old, new *list.List, oldIndex anchorIndex) *Difference {
 	oldLimit := old.ApprovalAbove
 	newLimit := new.ApprovalAbove
 	if oldLimit != 0 && (newLimit == 0 || newLimit > oldLimit) {
-		diff.recordChange(
-			riskFewerApprovals,
-			"",
-			phrase.New("%s; the limit was %d", DescribeApprovalRule(newLimit), oldLimit),
-		)
+		diff.recordChange(riskFewerApprovals, "",
+			phrase.New("%s; the limit was %d", DescribeApprovalRule(newLimit), oldLimit))
 	} else if newLimit != oldLimit {
 		diff.recordChange(riskNone, "", DescribeApprovalRule(newLimit))
 	}
@@ -176,9 +167,7 @@ func compare(old, new *list.List, oldIndex anchorIndex) *Difference {
 
 	diff.recordTechnicalChange(riskNone, "", phrase.DiffSets("supply point", old.SupplyPoints, new.SupplyPoints)...)
 	diff.recordTechnicalChange(riskNone, "", phrase.DiffSets("peer", peerLines(old), peerLines(new))...)
-	diff.recordTechnicalChange(
-		riskNone,
-		"",
+	diff.recordTechnicalChange(riskNone, "",
 		phrase.DiffSets("extension", old.Extensions.ReviewLines(), new.Extensions.ReviewLines())...)
 	slices.SortStableFunc(diff.changes, func(a, b change) int { return cmp.Compare(a.risk, b.risk) })
 	return diff
@@ -189,11 +178,8 @@ func compare(old, new *list.List, oldIndex anchorIndex) *Difference {
 func (d *Difference) compareCompleteTypes(old, new *list.List) {
 	for _, t := range new.CompleteTypes {
 		if !slices.Contains(old.CompleteTypes, t) {
-			d.recordChange(
-				riskCompleteTypes,
-				"",
-				phrase.New("all issuers of the type %s are listed; authorities: %d", t, CountIssuers(new.Anchors, t)),
-			)
+			d.recordChange(riskCompleteTypes, "",
+				phrase.New("all issuers of the type %s are listed; authorities: %d", t, CountIssuers(new.Anchors, t)))
 		}
 	}
 
@@ -217,15 +203,10 @@ func (d *Difference) compareKeys(old, new *list.List) {
 	d.recordTechnicalChange(
 		operatorKeyRisk,
 		"",
-		phrase.DiffSets(
-			"operator status key",
-			describeStatusKeys(old.OperatorStatusKeys),
-			describeStatusKeys(new.OperatorStatusKeys),
-		)...,
+		phrase.DiffSets("operator status key",
+			describeStatusKeys(old.OperatorStatusKeys), describeStatusKeys(new.OperatorStatusKeys))...,
 	)
-	d.recordTechnicalChange(
-		otherKeyRisk,
-		"",
+	d.recordTechnicalChange(otherKeyRisk, "",
 		phrase.DiffSets("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
 	shortDigests := func(l *list.List) (digests []string) {
 		for _, d := range l.SubjectKeyDigests() {

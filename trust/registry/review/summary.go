@@ -208,11 +208,8 @@ func describeGroup(group []addedAnchor) []phrase.Text {
 
 	lines := []phrase.Text{
 		heading,
-		phrase.New(
-			"  grants start %s; certificates expire %s",
-			formatDateRange(grantStartTimes),
-			formatDateRange(expiryTimes),
-		),
+		phrase.New("  grants start %s; certificates expire %s",
+			formatDateRange(grantStartTimes), formatDateRange(expiryTimes)),
 	}
 	if len(types) == 0 {
 		return lines

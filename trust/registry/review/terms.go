@@ -79,9 +79,7 @@ func encryptionKeyIDs(l *list.List) []string {
 // describeIntervalChange describes an anchor's new interval and its effect.
 func describeIntervalChange(interval uint32) phrase.Text {
 	if interval == 0 {
-		return phrase.New(
-			"no longer has a heartbeat interval: its credentials can be valid even if its authority has stopped reporting",
-		)
+		return phrase.New("no longer has a heartbeat interval: its credentials can be valid even if its authority has stopped reporting")
 	}
 
 	return phrase.New("must send a heartbeat every %s: without one, no credential of its authority is valid",
@@ -101,7 +99,6 @@ func (d *Difference) recordRaisedCoverageStarts(starts []trust.Time) {
 		return
 	}
 
-	d.recordChange(riskNone, "", phrase.New(
-		"anchors whose status coverage starts later, normally at their first heartbeat: %d (%s)",
+	d.recordChange(riskNone, "", phrase.New("anchors whose status coverage starts later, normally at their first heartbeat: %d (%s)",
 		len(starts), formatDateRange(starts)))
 }

@@ -43,10 +43,8 @@ func CheckDelivered(
 		isPreferred := hasAuthority || checkedCRL.partition == nil // prefer the authority's partition, then the first
 		switch {
 		case !crl.Scope.HasPointName && hasAuthority:
-			return nil, trust.Refuse(
-				trust.Contradiction,
-				"CRL: a CRL without a distribution point cannot be delivered, because the trust list has addresses for this authority's CRL; let the province fetch it",
-			)
+			return nil, trust.Refuse(trust.Contradiction,
+				"CRL: a CRL without a distribution point cannot be delivered, because the trust list has addresses for this authority's CRL; let the province fetch it")
 		case crl.Scope.HasPointName && isPreferred && partition.Covers(crl):
 			checkedCRL.partition = partition
 		}
@@ -69,17 +67,12 @@ func CheckFetched(
 ) (*CheckedCRL, error) {
 	switch {
 	case crl.Issuer() != partition.CA:
-		return nil, trust.Refuse(
-			trust.UnknownAuthority,
-			"CRL: the CRL issuer did not issue the certificate of anchor %s",
-			partition.Anchors[0].ID,
-		)
+		return nil, trust.Refuse(trust.UnknownAuthority,
+			"CRL: the CRL issuer did not issue the certificate of anchor %s", partition.Anchors[0].ID)
 	case !partition.Covers(crl):
-		return nil, trust.Refuse(
-			trust.Contradiction,
+		return nil, trust.Refuse(trust.Contradiction,
 			"wrong CRL partition: the CRL's issuingDistributionPoint does not match the certificate of anchor %s",
-			partition.Anchors[0].ID,
-		)
+			partition.Anchors[0].ID)
 	}
 
 	checkedCRL := &CheckedCRL{
@@ -155,11 +148,8 @@ func (c *CheckedCRL) checkRevokedStillListed(log Log) error {
 		revokedBySeries := loggedState.IsFinal && c.supersedes(loggedState.Entry)
 		mustBeListed := revokedBySeries && c.CRL.ThisUpdate <= cert.NotAfter
 		if mustBeListed && !listsCertificate(c.CRL, cert) {
-			return trust.Refuse(
-				trust.Contradiction,
-				"wrong CRL partition: the CRL does not list the revoked certificate of anchor %s",
-				anchor.ID,
-			)
+			return trust.Refuse(trust.Contradiction,
+				"wrong CRL partition: the CRL does not list the revoked certificate of anchor %s", anchor.ID)
 		}
 	}
 

@@ -557,13 +557,8 @@ func TestTheftFollowsNoReason(t *testing.T) {
 
 		entries := w.log.entries[subject]
 		if got := revocation.IsRevokedWithoutReason(entries); len(entries) != step.events || got != (step.events == 1) {
-			t.Errorf(
-				"CRL %d: IsRevokedWithoutReason() = %v with %d events, want %d events",
-				i,
-				got,
-				len(entries),
-				step.events,
-			)
+			t.Errorf("CRL %d: IsRevokedWithoutReason() = %v with %d events, want %d events",
+				i, got, len(entries), step.events)
 		}
 	}
 }

@@ -267,13 +267,8 @@ func TestCheckCurrent(t *testing.T) {
 			}
 
 			if err := statement.CheckCurrentVersion(s, l); (err == nil) != c.accepted {
-				t.Errorf(
-					"CheckCurrentVersion(%s after %s) = %v, want accepted: %t",
-					c.request,
-					c.history,
-					err,
-					c.accepted,
-				)
+				t.Errorf("CheckCurrentVersion(%s after %s) = %v, want accepted: %t",
+					c.request, c.history, err, c.accepted)
 			}
 		})
 	}

@@ -18,9 +18,7 @@ const RangePrefix = "range:"
 // FormatRange returns the digest of a signed range with its RangePrefix.
 func FormatRange(digest trust.Digest) string { return RangePrefix + digest.String() }
 
-var errInvalidRange = errors.New(
-	"invalid digest of a signed range; expected range: and 64 hexadecimal digits, as `hutong issuer affirm` prints it",
-)
+var errInvalidRange = errors.New("invalid digest of a signed range; expected range: and 64 hexadecimal digits, as `hutong issuer affirm` prints it")
 
 // ParseRanges parses one or more results of FormatRange, separated by white space, commas or
 // semicolons. It ignores letter case, keeps the order and drops repeated digests.
@@ -51,10 +49,8 @@ func ParseRanges(text string) ([]trust.Digest, error) {
 func (r Range) HasHistory() bool { return r.FileState.Entry != nil || r.AffirmedTerms != nil }
 
 // ErrUnknownRange is returned by CheckRangesKnown.
-var ErrUnknownRange = trust.Refuse(
-	trust.Contradiction,
-	"unknown digest: this authority has stated nothing about it. It must be the SM3 digest of a signed range, not of the whole file. Use the file itself or, if the digest is correct, set neverAffirmed (--never-affirmed)",
-)
+var ErrUnknownRange = trust.Refuse(trust.Contradiction,
+	"unknown digest: this authority has stated nothing about it. It must be the SM3 digest of a signed range, not of the whole file. Use the file itself or, if the digest is correct, set neverAffirmed (--never-affirmed)")
 
 // CheckRangesKnown returns ErrUnknownRange unless at least one of a file's ranges has a history. It
 // is for a writer that has only digests and has not read the file: a status under a wrong digest

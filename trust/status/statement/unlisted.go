@@ -21,27 +21,19 @@ const missingRowCodeSuffix = ":missing"
 // identifier or marked as unlisted.
 var (
 	// ErrAffirmInTable is returned for a first affirmation that a connector would undo.
-	ErrAffirmInTable = trust.Refuse(
-		trust.Contradiction,
-		"the authority has a connector, so a file stays valid only if it is accounted for; add the file to the table, link it to its licence's identifier (--identifier), or affirm it as unlisted (--unlisted) if no table has its licence",
-	)
+	ErrAffirmInTable = trust.Refuse(trust.Contradiction,
+		"the authority has a connector, so a file stays valid only if it is accounted for; add the file to the table, link it to its licence's identifier (--identifier), or affirm it as unlisted (--unlisted) if no table has its licence")
 	// ErrMissingFromTable is returned for an affirmation that would leave a file reported as missing.
-	ErrMissingFromTable = trust.Refuse(
-		trust.Contradiction,
-		"the connector found no row for the file; add the file to the table, or affirm it as unlisted (--unlisted) if its licence is in force and no table has it",
-	)
+	ErrMissingFromTable = trust.Refuse(trust.Contradiction,
+		"the connector found no row for the file; add the file to the table, or affirm it as unlisted (--unlisted) if its licence is in force and no table has it")
 	// ErrRevisionNotInTable is returned for the first affirmation of a later revision of a table's
 	// file. A connector knows only the ranges of the file in its row.
-	ErrRevisionNotInTable = trust.Refuse(
-		trust.Contradiction,
-		"the earlier revision of the file comes from the authority's table, and a new expiry date there would not reach this revision; put this file into the licence's row instead",
-	)
+	ErrRevisionNotInTable = trust.Refuse(trust.Contradiction,
+		"the earlier revision of the file comes from the authority's table, and a new expiry date there would not reach this revision; put this file into the licence's row instead")
 	// ErrUnlistedInBulk is returned if an affirmation of many files would take a file away from its
 	// table. A table may have dropped the row because the licence was cancelled.
-	ErrUnlistedInBulk = trust.Refuse(
-		trust.Contradiction,
-		"a connector affirmed the file from its table; if the licence is in force and no table has it any more, affirm this file by itself",
-	)
+	ErrUnlistedInBulk = trust.Refuse(trust.Contradiction,
+		"a connector affirmed the file from its table; if the licence is in force and no table has it any more, affirm this file by itself")
 )
 
 // checkAccountedFor refuses an affirmation after which a connector would report the file as missing,

@@ -147,10 +147,8 @@ func CheckCurrentVersion(stmt Statement, log Log) error {
 			return nil
 		}
 
-		return trust.Refuse(
-			trust.Contradiction,
-			"the file shows a superseded licence, so the change would not affect the current version; specify the file or the 证照标识 of the current version",
-		)
+		return trust.Refuse(trust.Contradiction,
+			"the file shows a superseded licence, so the change would not affect the current version; specify the file or the 证照标识 of the current version")
 	}
 
 	replacement, err := findReplacement(stmt.Identifier, newLookupFunc(log))
@@ -162,11 +160,9 @@ func CheckCurrentVersion(stmt Statement, log Log) error {
 		return nil // no higher version would stay in force
 	}
 
-	return trust.Refuse(
-		trust.Contradiction,
+	return trust.Refuse(trust.Contradiction,
 		"version %d has replaced this version and would keep its status; specify the file or the 证照标识 of the newer version",
-		replacement.Version,
-	)
+		replacement.Version)
 }
 
 // StaysSuperseded reports whether e, an event about name, is a correction that must get the status

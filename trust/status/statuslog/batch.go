@@ -63,11 +63,9 @@ func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 
 	raw := encode(&coseSign1{Protected: protected, Payload: payload, Signature: signature})
 	if len(raw) > MaxBatchBytes {
-		return nil, fmt.Errorf("signing a status batch: %w", trust.Refuse(
-			trust.TooLarge,
+		return nil, fmt.Errorf("signing a status batch: %w", trust.Refuse(trust.TooLarge,
 			"size is %d bytes, must be at most %d; use fewer events or shorter reasons in each batch",
-			len(raw), MaxBatchBytes,
-		))
+			len(raw), MaxBatchBytes))
 	}
 
 	return raw, nil
@@ -127,19 +125,11 @@ func decodeSignedBatch(raw []byte) (*SignedBatch, error) {
 
 	switch {
 	case headers.Algorithm != Algorithm:
-		return nil, trust.Refuse(
-			trust.Malformed,
-			"unsupported status batch algorithm %d, expected %d",
-			headers.Algorithm,
-			Algorithm,
-		)
+		return nil, trust.Refuse(trust.Malformed, "unsupported status batch algorithm %d, expected %d",
+			headers.Algorithm, Algorithm)
 	case headers.Type != PayloadType:
-		return nil, trust.Refuse(
-			trust.Malformed,
-			"invalid status batch type %.60q, expected %q",
-			headers.Type,
-			PayloadType,
-		)
+		return nil, trust.Refuse(trust.Malformed, "invalid status batch type %.60q, expected %q",
+			headers.Type, PayloadType)
 	case len(headers.KeyID) != trust.HashSize:
 		return nil, trust.Refuse(trust.Malformed, "status batch key ID is %d bytes, must be %d",
 			len(headers.KeyID), trust.HashSize)
@@ -222,11 +212,8 @@ func (s *SignedBatch) VerifyUnder(trustList *list.List) (VerifiedBatch, error) {
 		return VerifiedBatch{}, trust.Refuse(trust.UnknownKey, "key %s is not a status key of the authority %.40q",
 			s.KeyID.Short(), s.Authority)
 	case !s.Verify(keys[i].Key):
-		return VerifiedBatch{}, trust.Refuse(
-			trust.BadSignature,
-			"batch %d of %s: the signature of key %s does not verify",
-			s.Number, s.Authority, s.KeyID.Short(),
-		)
+		return VerifiedBatch{}, trust.Refuse(trust.BadSignature,
+			"batch %d of %s: the signature of key %s does not verify", s.Number, s.Authority, s.KeyID.Short())
 	}
 
 	return VerifiedBatch{s.Raw}, nil

@@ -669,11 +669,6 @@ func TestCheckPosition(t *testing.T) {
 		t.Errorf("CheckCorrectsOnlyEarlier(10) of a correction of 9 = %v, want no error", err)
 	}
 
-	checkRefusal(
-		t,
-		"CheckCorrectsOnlyEarlier(9) of a correction of 9",
-		b.CheckCorrectsOnlyEarlier(9),
-		trust.Malformed,
-		"event 1",
-	)
+	checkRefusal(t, "CheckCorrectsOnlyEarlier(9) of a correction of 9", b.CheckCorrectsOnlyEarlier(9), trust.Malformed,
+		"event 1")
 }

@@ -163,18 +163,12 @@ func (c *Counter) CheckSigner(leaf LeafMeta) error {
 		return trust.Refuse(trust.UnknownKey, "no anchor of authority %.40q allows the operator of %s to sign",
 			leaf.Authority, c.province)
 	case OutsideSpan:
-		return fmt.Errorf(
-			"%w: %w",
+		return fmt.Errorf("%w: %w",
 			list.ErrOutsideSpan,
-			trust.Refuse(trust.UnknownKey, "key %s at position %d", leaf.KeyID.Short(), leaf.Position),
-		)
+			trust.Refuse(trust.UnknownKey, "key %s at position %d", leaf.KeyID.Short(), leaf.Position))
 	case WrongProvince:
-		return trust.Refuse(
-			trust.ForeignProvince,
-			"province mismatch: the status batch is from %s, expected %s",
-			leaf.Province,
-			c.province,
-		)
+		return trust.Refuse(trust.ForeignProvince, "province mismatch: the status batch is from %s, expected %s",
+			leaf.Province, c.province)
 	}
 
 	return trust.Refuse(trust.UnknownKey, "key %s is not a status key of the authority %.40q",

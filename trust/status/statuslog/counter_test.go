@@ -158,11 +158,8 @@ func TestCounterNumbers(t *testing.T) {
 			}
 
 			if c.NextBatchNumber("A") != 11 || c.NextBatchNumber("C") != 1 {
-				t.Errorf(
-					"NextBatchNumber(A), NextBatchNumber(C) = %d, %d, want 11, 1",
-					c.NextBatchNumber("A"),
-					c.NextBatchNumber("C"),
-				)
+				t.Errorf("NextBatchNumber(A), NextBatchNumber(C) = %d, %d, want 11, 1",
+					c.NextBatchNumber("A"), c.NextBatchNumber("C"))
 			}
 		})
 	}

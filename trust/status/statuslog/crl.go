@@ -21,11 +21,9 @@ func (b *Batch) checkCRLAuthority(i int) error {
 	case b.Authority != CRLAuthority && kind == KindCRL:
 		return trust.Refuse(trust.Malformed, "event %d has kind crl, which only a CRL import may create", i)
 	case b.Authority == CRLAuthority && (!b.Operator || !mayComeFromCRL):
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"invalid kind %d or signer for event %d: CRL events, and no others, must be signed by the operator as %q",
-			kind, i, CRLAuthority,
-		)
+			kind, i, CRLAuthority)
 	}
 
 	return nil
@@ -47,19 +45,12 @@ func CheckCRLFollows(prev, next *Event) error {
 		return trust.Refuse(trust.Rollback, "outdated CRL: its number is %q, but number %q was already imported",
 			next.SourceStatusCode, prev.SourceStatusCode)
 	case next.Effective < prev.Effective:
-		return trust.Refuse(
-			trust.Rollback,
-			"outdated CRL: it is dated %s, but a CRL dated %s was already imported",
-			next.Effective,
-			prev.Effective,
-		)
+		return trust.Refuse(trust.Rollback, "outdated CRL: it is dated %s, but a CRL dated %s was already imported",
+			next.Effective, prev.Effective)
 	case samePlaceInSeries && !sameCRL:
-		return trust.Refuse(
-			trust.Equivocation,
+		return trust.Refuse(trust.Equivocation,
 			"conflicting CRL: a different CRL with number %q, dated %s, was already imported",
-			prev.SourceStatusCode,
-			prev.Effective,
-		)
+			prev.SourceStatusCode, prev.Effective)
 	}
 
 	return nil

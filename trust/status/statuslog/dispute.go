@@ -49,13 +49,9 @@ func (b *Batch) checkDispute(i int) error {
 	case e.Status.isDisputeStatus() != isDispute:
 		return trust.Refuse(trust.Malformed, "status %d of event %d does not apply to kind %s", e.Status, i, e.Kind)
 	case inDisputeBatch != isDispute, inDisputeBatch && !b.Operator:
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"invalid kind %d or signer for event %d: disputes, and no other events, must be signed by the operator as %q",
-			e.Kind,
-			i,
-			DisputeAuthority,
-		)
+			e.Kind, i, DisputeAuthority)
 	case isDispute && *e != Event{Kind: e.Kind, Subject: e.Subject, Status: e.Status, Effective: e.Effective}:
 		return trust.Refuse(trust.Malformed, "event %d of kind dispute must not have optional fields", i)
 	}

@@ -142,11 +142,8 @@ func (s *SignedHeartbeat) VerifyUnder(trustList *list.List) (trust.KeyID, error)
 
 	signers, err := s.envelope.Verify(HeartbeatType, keys, 1)
 	if err != nil {
-		return trust.KeyID{}, trust.Refuse(
-			trust.BadSignature,
-			"the issuer heartbeat is not signed with a status key of authority %.40q",
-			s.Authority,
-		)
+		return trust.KeyID{}, trust.Refuse(trust.BadSignature,
+			"the issuer heartbeat is not signed with a status key of authority %.40q", s.Authority)
 	}
 
 	return signers[0], nil

@@ -30,29 +30,20 @@ func ReadLeaf(b []byte) (Leaf, error) {
 	wire := wireLeaf{Position: c.readUint(), Recorded: c.readInt(), Signed: c.readBytes(majorBytes)}
 	switch {
 	case !c.isFullyRead():
-		return Leaf{}, trust.Refuse(
-			trust.Malformed,
-			"invalid status log leaf: expected [position, recorded, batch] in the deterministic encoding",
-		)
+		return Leaf{}, trust.Refuse(trust.Malformed,
+			"invalid status log leaf: expected [position, recorded, batch] in the deterministic encoding")
 	case wire.Position > MaxNumber:
 		return Leaf{}, trust.Refuse(trust.Malformed, "leaf position is %d, must be at most %d",
 			wire.Position, uint64(MaxNumber))
 	case wire.Recorded <= 0 || wire.Recorded > int64(maxTime):
-		return Leaf{}, trust.Refuse(
-			trust.Malformed,
-			"the leaf's recorded time %d must be in the years 1970 to 9999",
-			wire.Recorded,
-		)
+		return Leaf{}, trust.Refuse(trust.Malformed, "the leaf's recorded time %d must be in the years 1970 to 9999",
+			wire.Recorded)
 	case len(wire.Signed) == 0:
 		return Leaf{}, trust.Refuse(trust.Malformed, "leaf at position %d has no batch", wire.Position)
 	case len(wire.Signed) > MaxBatchBytes:
-		return Leaf{}, trust.Refuse(
-			trust.TooLarge,
+		return Leaf{}, trust.Refuse(trust.TooLarge,
 			"the batch in the leaf at position %d is %d bytes, must be at most %d",
-			wire.Position,
-			len(wire.Signed),
-			MaxBatchBytes,
-		)
+			wire.Position, len(wire.Signed), MaxBatchBytes)
 	}
 
 	return Leaf{Position: wire.Position, Recorded: trust.Time(wire.Recorded), RawBatch: wire.Signed}, nil

@@ -92,11 +92,8 @@ func decode(b []byte, v any, description string) error {
 	}
 
 	if !bytes.Equal(encode(v), b) {
-		return trust.Refuse(
-			trust.Malformed,
-			"invalid encoding of %s: it is not deterministic, or a required field is missing",
-			description,
-		)
+		return trust.Refuse(trust.Malformed,
+			"invalid encoding of %s: it is not deterministic, or a required field is missing", description)
 	}
 
 	return nil

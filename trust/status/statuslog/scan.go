@@ -151,10 +151,8 @@ func ReadEvent(b []byte) (e Event, size int, err error) {
 	c := cborCursor{input: b}
 	c.readEvent(&e, &e)
 	if c.failed {
-		return Event{}, 0, trust.Refuse(
-			trust.Malformed,
-			"the data does not start with a deterministically encoded event",
-		)
+		return Event{}, 0, trust.Refuse(trust.Malformed,
+			"the data does not start with a deterministically encoded event")
 	}
 
 	return e, c.pos, nil

@@ -48,10 +48,8 @@ func ParseSealSubject(id, name string) (trust.Subject, error) {
 	case id == "":
 		return trust.Subject{}, trust.Refuse(trust.Malformed, "the seal's esID is missing")
 	case !IsSealCode(id) && strings.TrimSpace(name) == "":
-		return trust.Subject{}, trust.Refuse(
-			trust.Malformed,
-			"the seal's name is required, because the esID is not a 14-digit seal code",
-		)
+		return trust.Subject{}, trust.Refuse(trust.Malformed,
+			"the seal's name is required, because the esID is not a 14-digit seal code")
 	}
 
 	return SealSubject(id, name), nil

@@ -61,11 +61,8 @@ func (k Kind) String() string {
 // ParseKind parses the kind of an authority's new event.
 func ParseKind(s string) (k Kind, err error) {
 	if k.UnmarshalText([]byte(s)) != nil || k == KindCRL || k == KindDispute {
-		return 0, trust.Refuse(
-			trust.Malformed,
-			"invalid kind %.40q: must be credential, certificate, seal, issuance, file or affirmation",
-			s,
-		)
+		return 0, trust.Refuse(trust.Malformed,
+			"invalid kind %.40q: must be credential, certificate, seal, issuance, file or affirmation", s)
 	}
 
 	return k, nil
@@ -174,11 +171,8 @@ func ParseStatus(s string) (Status, error) {
 		return v, nil
 	}
 
-	return 0, trust.Refuse(
-		trust.Malformed,
-		"invalid status %.40q: expected a name such as revoked or 吊销, or a certState code (01 to 07, or 99)",
-		s,
-	)
+	return 0, trust.Refuse(trust.Malformed,
+		"invalid status %.40q: expected a name such as revoked or 吊销, or a certState code (01 to 07, or 99)", s)
 }
 
 // IsKnown reports whether an event may have the status s.

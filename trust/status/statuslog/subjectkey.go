@@ -30,12 +30,8 @@ func NewSubjectKey(random io.Reader) (*SubjectKey, error) {
 // ReadSubjectKey returns the key with these bytes. A wrong length or an all-zero key is Malformed.
 func ReadSubjectKey(secret []byte) (*SubjectKey, error) {
 	if len(secret) != SubjectKeySize {
-		return nil, trust.Refuse(
-			trust.Malformed,
-			"subject key size is %d bytes, must be %d",
-			len(secret),
-			SubjectKeySize,
-		)
+		return nil, trust.Refuse(trust.Malformed, "subject key size is %d bytes, must be %d",
+			len(secret), SubjectKeySize)
 	}
 
 	k := &SubjectKey{[SubjectKeySize]byte(secret)}

@@ -55,11 +55,9 @@ func (s *Subtree) Verify(logSize uint64, root trust.Digest) (prefixTree *Tree, e
 
 	steps := pathSteps(s.Level, s.Index, logSize)
 	if len(s.Path) != len(steps) {
-		return nil, trust.Refuse(
-			trust.Malformed,
+		return nil, trust.Refuse(trust.Malformed,
 			"inclusion path has %d hashes, but subtree %d of level %d in a log of %d leaves requires %d",
-			len(s.Path), s.Index, s.Level, logSize, len(steps),
-		)
+			len(s.Path), s.Index, s.Level, logSize, len(steps))
 	}
 
 	hash := perfectSubtreeRoot(s.Leaves)
@@ -97,12 +95,8 @@ type NodeLookup func(level uint, index uint64) (trust.Digest, error)
 // fails if nodes fails or the subtree is outside the tree.
 func SubtreePath(level uint, index, size uint64, nodes NodeLookup) ([]trust.Digest, error) {
 	if !containsSubtree(size, level, index) {
-		return nil, fmt.Errorf(
-			"computing the path of subtree %d of level %d: the log has only %d leaves",
-			index,
-			level,
-			size,
-		)
+		return nil, fmt.Errorf("computing the path of subtree %d of level %d: the log has only %d leaves",
+			index, level, size)
 	}
 
 	var path []trust.Digest

@@ -101,14 +101,9 @@ func (t *Tree) Extend(leaves [][]byte, size uint64, root trust.Digest) (*Tree, e
 // out to be wrong.
 func (t *Tree) ExtendWithVisitor(leaves [][]byte, size uint64, root trust.Digest, onNode func(Node)) (*Tree, error) {
 	if newSize := t.Size() + uint64(len(leaves)); newSize != size {
-		return nil, trust.Refuse(
-			trust.RootMismatch,
+		return nil, trust.Refuse(trust.RootMismatch,
 			"log size mismatch: %d leaves stored and %d received add up to %d, expected %d",
-			t.Size(),
-			len(leaves),
-			newSize,
-			size,
-		)
+			t.Size(), len(leaves), newSize, size)
 	}
 
 	extendedTree := t.Clone()
@@ -146,22 +141,14 @@ func (t *Tree) MarshalBinary() ([]byte, error) {
 // size above MaxNumber.
 func UnmarshalTree(b []byte) (*Tree, error) {
 	if len(b) < 9 || b[0] != treeFormatVersion {
-		return nil, trust.Refuse(
-			trust.Malformed,
-			"invalid stored tree of %d bytes: must start with format version %d and a size",
-			len(b),
-			treeFormatVersion,
-		)
+		return nil, trust.Refuse(trust.Malformed,
+			"invalid stored tree of %d bytes: must start with format version %d and a size", len(b), treeFormatVersion)
 	}
 
 	size := binary.BigEndian.Uint64(b[1:9])
 	if size > MaxNumber {
-		return nil, trust.Refuse(
-			trust.Malformed,
-			"stored tree has %d leaves, must have at most %d",
-			size,
-			uint64(MaxNumber),
-		)
+		return nil, trust.Refuse(trust.Malformed, "stored tree has %d leaves, must have at most %d",
+			size, uint64(MaxNumber))
 	}
 
 	hashes := b[9:]

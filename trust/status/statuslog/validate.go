@@ -28,12 +28,8 @@ func (b *Batch) Check() error {
 	}
 
 	if b.Number < 1 || b.Number > MaxNumber {
-		return trust.Refuse(
-			trust.Malformed,
-			"status batch number is %d, must be between 1 and %d",
-			b.Number,
-			uint64(MaxNumber),
-		)
+		return trust.Refuse(trust.Malformed, "status batch number is %d, must be between 1 and %d",
+			b.Number, uint64(MaxNumber))
 	}
 
 	if b.Time <= 0 || b.Time > maxTime {
@@ -41,12 +37,8 @@ func (b *Batch) Check() error {
 	}
 
 	if len(b.Events) < 1 || len(b.Events) > MaxEvents {
-		return trust.Refuse(
-			trust.Malformed,
-			"the status batch has %d events, must have between 1 and %d",
-			len(b.Events),
-			MaxEvents,
-		)
+		return trust.Refuse(trust.Malformed, "the status batch has %d events, must have between 1 and %d",
+			len(b.Events), MaxEvents)
 	}
 
 	for i := range b.Events {
@@ -130,27 +122,20 @@ func (e *Event) validate(homeProvince trust.Province, eventIndex int) error {
 	case e.Subject.IsZero():
 		return trust.Refuse(trust.Malformed, "the subject of event %d must not be all zeros", eventIndex)
 	case e.Effective.IsZero() || e.Effective < minTime || e.Effective > maxTime:
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"invalid effective time %d in event %d: must be a non-zero time in the years 1 to 9999",
-			int64(e.Effective), eventIndex,
-		)
+			int64(e.Effective), eventIndex)
 	case e.Expires < minTime || e.Expires > maxTime:
 		return trust.Refuse(trust.Malformed, "invalid expires value %d in event %d: must be in the years 1 to 9999",
 			int64(e.Expires), eventIndex)
 	case e.Reason != "" && !isPlainText(e.Reason, MaxReasonBytes):
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"invalid reason in event %d: must be at most %d bytes of UTF-8 without control or direction characters",
-			eventIndex, MaxReasonBytes,
-		)
+			eventIndex, MaxReasonBytes)
 	case e.SourceStatusCode != "" && !isPlainText(e.SourceStatusCode, MaxSourceStatusCodeBytes):
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"invalid source status code in event %d: must be at most %d bytes of UTF-8 without control or direction characters",
-			eventIndex,
-			MaxSourceStatusCodeBytes,
-		)
+			eventIndex, MaxSourceStatusCodeBytes)
 	}
 
 	if e.Kind == KindCRL {
@@ -164,20 +149,14 @@ func (e *Event) validate(homeProvince trust.Province, eventIndex int) error {
 	}
 
 	if e.Kind == KindFile && !e.Expires.IsZero() {
-		return trust.Refuse(
-			trust.Malformed,
-			"event %d of kind file must not set expires; the expiry date belongs in the affirmation",
-			eventIndex,
-		)
+		return trust.Refuse(trust.Malformed,
+			"event %d of kind file must not set expires; the expiry date belongs in the affirmation", eventIndex)
 	}
 
 	if e.Licence != nil && (e.Kind != KindAffirmation || e.Licence.IsZero()) {
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"invalid licence in event %d of kind %s: only an affirmation may name a licence, and its subject must not be zero",
-			eventIndex,
-			e.Kind,
-		)
+			eventIndex, e.Kind)
 	}
 
 	return e.checkLinks(homeProvince, eventIndex)
@@ -186,12 +165,9 @@ func (e *Event) validate(homeProvince trust.Province, eventIndex int) error {
 // checkLinks validates the event's successor and correction.
 func (e *Event) checkLinks(homeProvince trust.Province, eventIndex int) error {
 	if e.Successor != nil && e.Status != StatusTransferred && e.Status != StatusSuperseded {
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"event %d has status %s, but an event with a successor must have status transferred or superseded",
-			eventIndex,
-			e.Status,
-		)
+			eventIndex, e.Status)
 	}
 
 	if link := e.Successor; link != nil {
@@ -202,22 +178,15 @@ func (e *Event) checkLinks(homeProvince trust.Province, eventIndex int) error {
 		case link.Subject.IsZero():
 			return trust.Refuse(trust.Malformed, "invalid link in event %d: the subject is all zeros", eventIndex)
 		case link.Province == homeProvince && link.Subject == e.Subject:
-			return trust.Refuse(
-				trust.Malformed,
-				"invalid link in event %d: it points to the event's own subject",
-				eventIndex,
-			)
+			return trust.Refuse(trust.Malformed, "invalid link in event %d: it points to the event's own subject",
+				eventIndex)
 		}
 	}
 
 	if c := e.Corrects; c != nil && (c.Position > MaxNumber || c.Index >= MaxEvents) {
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"event %d corrects position %d index %d, which is out of range for any log",
-			eventIndex,
-			c.Position,
-			c.Index,
-		)
+			eventIndex, c.Position, c.Index)
 	}
 
 	return nil
@@ -227,28 +196,19 @@ func (e *Event) checkLinks(homeProvince trust.Province, eventIndex int) error {
 func (e *Event) checkCRL(eventIndex int) error {
 	switch {
 	case e.Status != StatusValid:
-		return trust.Refuse(
-			trust.Malformed,
-			"event %d of kind crl has status %s, but must have status valid",
-			eventIndex,
-			e.Status,
-		)
+		return trust.Refuse(trust.Malformed, "event %d of kind crl has status %s, but must have status valid",
+			eventIndex, e.Status)
 	case e.Expires.IsZero():
-		return trust.Refuse(
-			trust.Malformed,
-			"event %d of kind crl must set expires to the time of the CRL's next update",
-			eventIndex,
-		)
+		return trust.Refuse(trust.Malformed,
+			"event %d of kind crl must set expires to the time of the CRL's next update", eventIndex)
 	case e.Successor != nil || e.Licence != nil || e.Corrects != nil:
 		return trust.Refuse(trust.Malformed, "event %d of kind crl must not have a link or a correction", eventIndex)
 	}
 
 	if strings.Trim(e.SourceStatusCode, "0123456789") != "" {
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"invalid source status code in event %d of kind crl: must be the CRL's number in decimal digits",
-			eventIndex,
-		)
+			eventIndex)
 	}
 
 	return nil
@@ -265,14 +225,8 @@ func (b *Batch) CheckNotFromFuture(now trust.Time, skew time.Duration) error {
 
 	for i := range b.Events {
 		if t := b.Events[i].Effective; t > limit {
-			return trust.Refuse(
-				trust.FromFuture,
-				"effective time %s of event %d is later than %s, must be at most %s ahead",
-				t,
-				i,
-				now,
-				skew,
-			)
+			return trust.Refuse(trust.FromFuture,
+				"effective time %s of event %d is later than %s, must be at most %s ahead", t, i, now, skew)
 		}
 	}
 
@@ -324,13 +278,8 @@ func (e *Event) dateProblem() string {
 func (b *Batch) CheckCorrectsOnlyEarlier(position uint64) error {
 	for i := range b.Events {
 		if c := b.Events[i].Corrects; c != nil && c.Position >= position {
-			return trust.Refuse(
-				trust.Malformed,
-				"event %d corrects position %d, but can only correct a position below %d",
-				i,
-				c.Position,
-				position,
-			)
+			return trust.Refuse(trust.Malformed,
+				"event %d corrects position %d, but can only correct a position below %d", i, c.Position, position)
 		}
 	}
 
@@ -341,11 +290,9 @@ func (b *Batch) CheckCorrectsOnlyEarlier(position uint64) error {
 // authorities exist.
 func checkAuthority(s string) error {
 	if s == "" || !isPlainText(s, MaxAuthorityBytes) {
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"invalid authority of %d bytes: must be 1 to %d bytes of UTF-8 without control or direction characters",
-			len(s), MaxAuthorityBytes,
-		)
+			len(s), MaxAuthorityBytes)
 	}
 
 	return nil

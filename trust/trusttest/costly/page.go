@@ -32,10 +32,7 @@ func Page(t ofdtest.T, thousands, imageBytes int) ofdtest.Files {
 			ofdbuild.PageFile,
 			[]byte(
 				`<Page><Area><PhysicalBox>0 0 210 297</PhysicalBox></Area><Content><Layer><ImageObject ResourceID="2" Boundary="0 0 9 9"/>`+
-					strings.Repeat(
-						`<CompositeObject ResourceID="3"/>`,
-						thousands,
-					)+`</Layer></Content></Page>`,
+					strings.Repeat(`<CompositeObject ResourceID="3"/>`, thousands)+`</Layer></Content></Page>`,
 			),
 		)
 }

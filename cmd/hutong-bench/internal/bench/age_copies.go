@@ -211,11 +211,8 @@ func (r *ageRun) replaceNode(ctx context.Context) (err error) {
 		)
 	}()
 
-	err = r.measure(
-		"snapshot (linear)",
-		r.node,
-		func() error { return r.measureStart(ctx, "snapshot (linear): new node", newNode) },
-	)
+	err = r.measure("snapshot (linear)",
+		r.node, func() error { return r.measureStart(ctx, "snapshot (linear): new node", newNode) })
 	if err != nil {
 		return err
 	}

@@ -123,10 +123,8 @@ func (r *ageRun) withdrawKey(ctx context.Context, backdate bool) error {
 
 	return localnet.Parallel(r.servers(), func(n *localnet.Node) error {
 		return checkVerdict(ctx, n, forgedRevocation.code, func(v *verdict.Verdict) error {
-			return require(
-				v.Result == verdict.Indeterminate,
-				"a code that an attacker revoked must be in doubt, but is not",
-			)
+			return require(v.Result == verdict.Indeterminate,
+				"a code that an attacker revoked must be in doubt, but is not")
 		})
 	})
 }

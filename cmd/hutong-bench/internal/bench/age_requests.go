@@ -156,10 +156,8 @@ func (r *ageRun) readAuthorityBatches(ctx context.Context) error {
 			batches = append(batches, page.Batches...)
 		}
 
-		return require(
-			len(batches) > 0 && batches[len(batches)-1].Position == lastRevocation.batchPosition,
-			"the last batch is missing",
-		)
+		return require(len(batches) > 0 && batches[len(batches)-1].Position == lastRevocation.batchPosition,
+			"the last batch is missing")
 	})
 }
 

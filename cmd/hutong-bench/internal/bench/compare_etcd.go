@@ -227,12 +227,8 @@ func (c *etcdClient) encodeRequests(eventCount, batchSize int) (requests []etcdR
 
 func (c *etcdClient) send(ctx context.Context, call etcdRequest) error {
 	frame := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(call.message))), call.message...)
-	request := must(http.NewRequestWithContext(
-		ctx,
-		"POST",
-		"http://"+c.leaderAddress+"/etcdserverpb.KV/"+call.method,
-		bytes.NewReader(frame),
-	))
+	request := must(http.NewRequestWithContext(ctx, "POST", "http://"+c.leaderAddress+"/etcdserverpb.KV/"+call.method,
+		bytes.NewReader(frame)))
 	request.Header.Set("Content-Type", "application/grpc")
 	response, err := c.grpc.Do(request)
 	if err != nil {

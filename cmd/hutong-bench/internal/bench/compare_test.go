@@ -24,12 +24,9 @@ func TestRunRounds(t *testing.T) {
 	}
 
 	pairs, err := runRounds(t.Context(), "verify", [2]benchmarkRunner{
-		side(
-			"o",
-			figures{"a": 10, "zero": 1, "rare": 1},
-			figures{"a": 20, "zero": 0, "rare": 1},
-			figures{"a": 40, "zero": 1, "rare": 1},
-		),
+		side("o",
+			figures{"a": 10, "zero": 1, "rare": 1}, figures{"a": 20, "zero": 0, "rare": 1},
+			figures{"a": 40, "zero": 1, "rare": 1}),
 		side("t", figures{"a": 30, "zero": 1, "rare": 1}, figures{"a": 10, "zero": 1}, figures{"a": 80, "zero": 1}),
 	}, CompareOptions{Rounds: 3, Progress: func(string) {}})
 	if err != nil || order != "ottoot" {

@@ -159,12 +159,8 @@ func (s *sealer) makeSealedOFD(
 	resources ofdtest.Files,
 ) *document {
 	licenceID := must(identifier.NewLicence(sample.CredentialType, issuer.Code, serial, 1))
-	files := ofdtest.Document(
-		"ZZBS",
-		licenceID.Text(),
-		"有效期截止日期",
-		"20991231",
-	).WithFile("Doc_0/Pages/Page_0/Content.xml", page)
+	files := ofdtest.Document("ZZBS", licenceID.Text(), "有效期截止日期",
+		"20991231").WithFile("Doc_0/Pages/Page_0/Content.xml", page)
 	files = append(files, resources...).Sign(panicOnFatal{}, ofdtest.SignOptions{Value: s.signatureValues[issuer]})
 	doc := newDocument(string(files.Zip(panicOnFatal{})), s.signatureValues[issuer].Signer.Key)
 	for _, f := range must(zip.NewReader(strings.NewReader(doc.text), int64(len(doc.text)))).File {
@@ -186,15 +182,9 @@ func pageOfText(lines int, text string) []byte {
 	var page strings.Builder
 	page.WriteString(`<ofd:Page xmlns:ofd="http://www.ofdspec.org/2016"><ofd:Content>`)
 	for line := range lines {
-		fmt.Fprintf(
-			&page,
+		fmt.Fprintf(&page,
 			`<ofd:TextObject ID="%d" Boundary="%d %d 100 8" Font="3" Size="4"><ofd:TextCode X="0" Y="4">第%d行 %s</ofd:TextCode></ofd:TextObject>`,
-			line,
-			line%7,
-			line*8,
-			line,
-			text,
-		)
+			line, line%7, line*8, line, text)
 	}
 
 	page.WriteString(`</ofd:Content></ofd:Page>`)

@@ -274,11 +274,8 @@ func (r *FederationReport) Print(w io.Writer) {
 	})
 
 	printRow("events per second accepted under load", "%.0f", func(s *PropagationResult) float64 { return s.Loaded })
-	printRow(
-		"bytes on the wire per event and receiver",
-		"%.1f",
-		func(s *PropagationResult) float64 { return s.WirePerEvent },
-	)
+	printRow("bytes on the wire per event and receiver", "%.1f",
+		func(s *PropagationResult) float64 { return s.WirePerEvent })
 	printRow("  relative to the encoded event", "%.2f", (*PropagationResult).wireRatio)
 	printRow("CPU per event, all provinces, µs", "%.0f", func(s *PropagationResult) float64 { return s.CPUPerEvent })
 	printRow("  per province, µs", "%.1f", func(s *PropagationResult) float64 { return s.CPUPerProvince })
@@ -288,24 +285,13 @@ func (r *FederationReport) Print(w io.Writer) {
 	fmt.Fprintf(w, "\n%-34s %10s %10s %6s %11s %9s %9s\n",
 		"events per second", "own", "catch-up", "×", "before, MiB", "highest", "mapped")
 	for _, catchUp := range r.CatchUps {
-		fmt.Fprintf(
-			w,
-			"%-34s %10.0f %10.0f %6.2f %11.0f %9.0f %9.0f\n",
-			fmt.Sprintf("%d in batches of %d", catchUp.Events, smallBatchSize),
-			catchUp.LocalBulk,
-			catchUp.Bulk,
-			catchUp.ratioToLocal(),
-			catchUp.MemoryBefore,
-			catchUp.MemoryPeak,
-			catchUp.MappedPeak,
-		)
+		fmt.Fprintf(w, "%-34s %10.0f %10.0f %6.2f %11.0f %9.0f %9.0f\n",
+			fmt.Sprintf("%d in batches of %d", catchUp.Events, smallBatchSize), catchUp.LocalBulk, catchUp.Bulk,
+			catchUp.ratioToLocal(), catchUp.MemoryBefore, catchUp.MemoryPeak, catchUp.MappedPeak)
 		fmt.Fprintf(
 			w,
 			"%-34s %10.0f %10.0f %6.2f\n",
-			fmt.Sprintf(
-				"%d single events",
-				catchUp.Singles,
-			),
+			fmt.Sprintf("%d single events", catchUp.Singles),
 			catchUp.LocalSingles,
 			catchUp.BulkSingles,
 			catchUp.singlesRatioToLocal(),

@@ -404,13 +404,9 @@ func (r *OverloadReport) Print(w io.Writer) {
 	printRow("a revocation in a batch, from the request, p50, ms", func(o *OverloadResult) any { return o.BatchP50 })
 	printRow("  the slowest", func(o *OverloadResult) any { return o.BatchMax })
 	printRow("the slowest of both from its receipt, ms (aim: 10000)", func(o *OverloadResult) any { return o.Receipt })
-	printRow(
-		"from the end of the load until all are in sync, s (aim: 10)",
-		func(o *OverloadResult) any { return o.Drained },
-	)
-	printRow(
-		"from the receipt until invalid everywhere, before, p50, ms",
-		func(o *OverloadResult) any { return o.Before },
-	)
+	printRow("from the end of the load until all are in sync, s (aim: 10)",
+		func(o *OverloadResult) any { return o.Drained })
+	printRow("from the receipt until invalid everywhere, before, p50, ms",
+		func(o *OverloadResult) any { return o.Before })
 	printRow("  10 s after the load", func(o *OverloadResult) any { return o.After })
 }

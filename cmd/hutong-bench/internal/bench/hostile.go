@@ -261,11 +261,7 @@ func (r *HostileReport) Print(w io.Writer) {
 		printRow(row.Name, row.Bytes, row.CPU, row.HostileLatencies, row.Outcome)
 	}
 
-	fmt.Fprintf(
-		w,
+	fmt.Fprintf(w,
 		"\nCPU of all %d nodes for one input; longest latencies with %d inputs in flight; %d cores, shared with the clients.\n",
-		r.Nodes,
-		concurrentAttacks,
-		r.Cores,
-	)
+		r.Nodes, concurrentAttacks, r.Cores)
 }

@@ -163,11 +163,9 @@ func checkResponse(body, prefix []byte, d *document) error {
 
 // verify posts a credential and returns the response body, which is valid until the next call.
 func (c *plainClient) verify(text string) ([]byte, error) {
-	c.requestBuf = fmt.Appendf(
-		c.requestBuf[:0],
+	c.requestBuf = fmt.Appendf(c.requestBuf[:0],
 		"POST /v1/verify HTTP/1.1\r\nHost: bench\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n%s",
-		len(text), text,
-	)
+		len(text), text)
 	if _, err := c.conn.Write(c.requestBuf); err != nil {
 		return nil, err
 	}
@@ -256,13 +254,8 @@ func (s *server) postBatch(body []byte, batchCodes []*document) error {
 	var prefix []byte
 	for i, d := range batchCodes {
 		if !lines.Scan() {
-			return fmt.Errorf(
-				"%w: received only %d responses to %d lines (%v)",
-				errWrongResult,
-				i,
-				len(batchCodes),
-				lines.Err(),
-			)
+			return fmt.Errorf("%w: received only %d responses to %d lines (%v)",
+				errWrongResult, i, len(batchCodes), lines.Err())
 		}
 
 		prefix = fmt.Appendf(prefix[:0], `{"line":%d,"id":%d,"verdict":%s`, i+1, i+1, validVerdictPrefix)

@@ -129,12 +129,8 @@ func checkLookup(r *consensus.Registry, want expectation) error {
 	}
 
 	if want.authority == "" || len(entries) != 1 {
-		return fmt.Errorf(
-			"%w: unexpected number of events (%d) about a subject of authority %q",
-			errWrongResult,
-			len(entries),
-			want.authority,
-		)
+		return fmt.Errorf("%w: unexpected number of events (%d) about a subject of authority %q",
+			errWrongResult, len(entries), want.authority)
 	}
 
 	e := entries[0]

@@ -206,11 +206,8 @@ func waitUntilIdle(ctx context.Context, n *localnet.Node) error {
 
 func (m *mirrorRun) fetchLists(ctx context.Context) (err error) {
 	start := time.Now()
-	m.mirror, err = m.StartMirror(
-		"mirror",
-		func(n *localnet.Node) { setNodeCommand(n, m.mirrorCommand...) },
-		m.proxy.URL,
-	)
+	m.mirror, err = m.StartMirror("mirror",
+		func(n *localnet.Node) { setNodeCommand(n, m.mirrorCommand...) }, m.proxy.URL)
 	if err != nil {
 		return err
 	}

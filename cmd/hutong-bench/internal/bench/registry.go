@@ -99,10 +99,8 @@ func MeasureRegistry(ctx context.Context, opts RegistryOptions) (*RegistryReport
 		return nil, err
 	}
 
-	opts.Progress(fmt.Sprintf(
-		"%d nodes, %d events in batches of %d and %d by %d authorities, then single events by %d writers, on %d cores",
-		clusterSize, opts.Events, statuslog.MaxEvents, smallBatchSize, bulkSenders, concurrentWriters, coreCount(),
-	))
+	opts.Progress(fmt.Sprintf("%d nodes, %d events in batches of %d and %d by %d authorities, then single events by %d writers, on %d cores",
+		clusterSize, opts.Events, statuslog.MaxEvents, smallBatchSize, bulkSenders, concurrentWriters, coreCount()))
 	results := RegistryFigures{
 		Nodes:       clusterSize,
 		Cores:       coreCount(),
@@ -210,12 +208,8 @@ func (r *registryRun) waitCompactions(ctx context.Context) error {
 	var previousDebt []float64
 	for time.Since(changedAt) < compactionQuietPeriod {
 		time.Sleep(200 * time.Millisecond)
-		debt, err := readMetrics(
-			ctx,
-			r.localCluster.Nodes,
-			"hutong_state_compaction_debt_bytes",
-			"hutong_state_l0_files",
-		)
+		debt, err := readMetrics(ctx, r.localCluster.Nodes, "hutong_state_compaction_debt_bytes",
+			"hutong_state_l0_files")
 		if err != nil {
 			return err
 		}
@@ -319,12 +313,8 @@ func (r *registryRun) measureRestart(ctx context.Context) error {
 			return err
 		}
 
-		if err := localnet.Retry(
-			ctx,
-			"the restarted node",
-			localnet.Timeout,
-			follower.CheckReady,
-			r.localCluster.Nodes...); err != nil {
+		if err := localnet.Retry(ctx, "the restarted node",
+			localnet.Timeout, follower.CheckReady, r.localCluster.Nodes...); err != nil {
 			return err
 		}
 
@@ -376,13 +366,8 @@ func (r *RegistryReport) Print(w io.Writer) {
 
 	printLatency("fsync of a 4 KiB append (baseline, ×)", f.FsyncP50, f.FsyncP99, 1, 1)
 	printLatency("one event, one writer, operator signs", f.CommitP50, f.CommitP99, ratios.CommitP50, ratios.CommitP99)
-	printLatency(
-		"one event, one writer, authority signs",
-		f.AuthorityCommitP50,
-		f.AuthorityCommitP99,
-		ratios.AuthorityCommitP50,
-		ratios.AuthorityCommitP99,
-	)
+	printLatency("one event, one writer, authority signs",
+		f.AuthorityCommitP50, f.AuthorityCommitP99, ratios.AuthorityCommitP50, ratios.AuthorityCommitP99)
 	fmt.Fprintf(w, "\n%-43s %9s %9s %7s\n", "", "rate /s", "p50 µs", "p99 µs")
 	printRate := func(label string, perSecond float64) { fmt.Fprintf(w, "%-43s %9.0f\n", label, perSecond) }
 	printRate(fmt.Sprintf("single events, %d writers, operator signs", f.Writers), f.Singles)

@@ -43,14 +43,8 @@ func TestPlanNumbersEachSignersBatches(t *testing.T) {
 		for _, p := range all {
 			numbers[p.authority]++
 			if p.batchNumber != numbers[p.authority] || p.firstHandle != next {
-				t.Errorf(
-					"plan(%+v): batch %d begins at %d, want %d and %d",
-					c,
-					p.batchNumber,
-					p.firstHandle,
-					numbers[p.authority],
-					next,
-				)
+				t.Errorf("plan(%+v): batch %d begins at %d, want %d and %d",
+					c, p.batchNumber, p.firstHandle, numbers[p.authority], next)
 			}
 
 			next += uint64(p.eventCount)

@@ -184,11 +184,8 @@ func (s *syncRun) insertLicences(ctx context.Context, from, to int, status strin
 // tableSyncCommand returns the connector command for the table. --limit replaces the confirmation
 // that is required when a first load has only adverse rows.
 func (s *syncRun) tableSyncCommand(ctx context.Context, args ...string) *exec.Cmd {
-	return s.syncCommand(
-		ctx,
-		"sync",
-		append(args, "--query", "SELECT identifier, status, changed FROM licences", "--limit", strconv.Itoa(s.Rows))...,
-	)
+	return s.syncCommand(ctx, "sync",
+		append(args, "--query", "SELECT identifier, status, changed FROM licences", "--limit", strconv.Itoa(s.Rows))...)
 }
 
 // syncCommand returns a `hutong issuer sync` command whose state directory is named stateName.
@@ -217,10 +214,8 @@ func (s *syncRun) measureFirstLoad(ctx context.Context) error {
 		return err
 	}
 
-	err = s.db.Exec(
-		ctx,
-		"CREATE INDEX by_identifier ON licences (identifier); CREATE INDEX by_time ON licences (changed); ANALYZE licences",
-	)
+	err = s.db.Exec(ctx,
+		"CREATE INDEX by_identifier ON licences (identifier); CREATE INDEX by_time ON licences (changed); ANALYZE licences")
 	if err != nil {
 		return err
 	}

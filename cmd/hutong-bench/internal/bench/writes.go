@@ -137,13 +137,8 @@ func (p *push) checkReceipt(r api.Receipt) error {
 		r.Index > 0 &&
 		!r.Digest.IsZero()
 	if !isComplete || (!p.authority.Operated && (r.Number != p.batchNumber || r.Digest != p.digest)) {
-		return fmt.Errorf(
-			"%w: unexpected receipt for batch %d of %s: %+v",
-			errWrongResult,
-			p.batchNumber,
-			p.authority.Code,
-			r,
-		)
+		return fmt.Errorf("%w: unexpected receipt for batch %d of %s: %+v",
+			errWrongResult, p.batchNumber, p.authority.Code, r)
 	}
 
 	return nil

@@ -39,12 +39,8 @@ func (h *history) checkReads(final finalLog) (violations []error) {
 		if r.logSize > final.size() {
 			violations = append(
 				violations,
-				fmt.Errorf(
-					"node %d showed %d batches, but the final log has only %d",
-					r.node+1,
-					r.logSize,
-					final.size(),
-				),
+				fmt.Errorf("node %d showed %d batches, but the final log has only %d",
+					r.node+1, r.logSize, final.size()),
 			)
 			continue
 		}
@@ -52,13 +48,8 @@ func (h *history) checkReads(final finalLog) (violations []error) {
 		if root := final.roots[r.logSize]; root != r.root {
 			violations = append(
 				violations,
-				fmt.Errorf(
-					"node %d showed root %s for %d batches, but their root in the final log is %s",
-					r.node+1,
-					r.root,
-					r.logSize,
-					root,
-				),
+				fmt.Errorf("node %d showed root %s for %d batches, but their root in the final log is %s",
+					r.node+1, r.root, r.logSize, root),
 			)
 		}
 
@@ -67,17 +58,8 @@ func (h *history) checkReads(final finalLog) (violations []error) {
 		if r.isPresent != wantPresent || (wantPresent && (r.position != finalReceipt.position || r.eventCount != 1)) {
 			violations = append(
 				violations,
-				fmt.Errorf(
-					"node %d with %d batches contradicts the final log: event %s present %v, position %d, %d times; in the final log present %v, position %d",
-					r.node+1,
-					r.logSize,
-					r.handle,
-					r.isPresent,
-					r.position,
-					r.eventCount,
-					found,
-					finalReceipt.position,
-				),
+				fmt.Errorf("node %d with %d batches contradicts the final log: event %s present %v, position %d, %d times; in the final log present %v, position %d",
+					r.node+1, r.logSize, r.handle, r.isPresent, r.position, r.eventCount, found, finalReceipt.position),
 			)
 		}
 	}
@@ -135,13 +117,8 @@ func (h *history) checkFreshness() (violations []error) {
 		if want := sizesByIndex.maxBefore(int64(r.appliedIndex) + 1); r.logSize < want {
 			violations = append(
 				violations,
-				fmt.Errorf(
-					"node %d has applied index %d but shows %d batches, expected at least %d",
-					r.node+1,
-					r.appliedIndex,
-					r.logSize,
-					want,
-				),
+				fmt.Errorf("node %d has applied index %d but shows %d batches, expected at least %d",
+					r.node+1, r.appliedIndex, r.logSize, want),
 			)
 		}
 

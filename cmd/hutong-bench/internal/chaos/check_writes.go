@@ -78,12 +78,8 @@ func (h *history) checkFinalLog(final finalLog) (violations []error) {
 				eventHandle != (handle{}) {
 				violations = append(
 					violations,
-					fmt.Errorf(
-						"event %x counted twice: at positions %d and %d",
-						eventHandle[:4],
-						earlierPosition,
-						position,
-					),
+					fmt.Errorf("event %x counted twice: at positions %d and %d",
+						eventHandle[:4], earlierPosition, position),
 				)
 			}
 
@@ -150,12 +146,8 @@ func (l *finalLog) checkWrite(w *write, possibleWrites map[handle]write) (violat
 		case w.outcome == outcomeDone && finalReceipt != w.receipt:
 			violations = append(
 				violations,
-				fmt.Errorf(
-					"event %x is in batch %+v, but its receipt says %+v",
-					eventHandle[:4],
-					finalReceipt,
-					w.receipt,
-				),
+				fmt.Errorf("event %x is in batch %+v, but its receipt says %+v",
+					eventHandle[:4], finalReceipt, w.receipt),
 			)
 		case !isPossible && found:
 			violations = append(

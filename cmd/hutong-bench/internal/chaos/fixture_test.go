@@ -25,11 +25,8 @@ import (
 var (
 	long = flag.Duration("chaos.long", 0, "run for this long, one seed after the other (with -timeout 0)")
 	seed = flag.Uint64("chaos.seed", 1, "the first seed")
-	cuts = flag.Bool(
-		"chaos.cuts",
-		os.Getenv("CI") != "",
-		"fail where the network cannot be cut or a disk not be filled or slowed, instead of skipping those faults",
-	)
+	cuts = flag.Bool("chaos.cuts", os.Getenv("CI") != "",
+		"fail where the network cannot be cut or a disk not be filled or slowed, instead of skipping those faults")
 )
 
 const (

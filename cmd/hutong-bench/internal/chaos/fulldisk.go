@@ -100,11 +100,8 @@ func (t *injector) freeReserve(n *node, fillerPath string) error {
 	}
 
 	if freeBytes := fs.Bavail * uint64(fs.Bsize); freeBytes < reserveMiB<<20 {
-		return fmt.Errorf(
-			"hutong node compact --free-reserve left %d bytes free, expected at least %d",
-			freeBytes,
-			reserveMiB<<20,
-		)
+		return fmt.Errorf("hutong node compact --free-reserve left %d bytes free, expected at least %d",
+			freeBytes, reserveMiB<<20)
 	}
 
 	return nil

@@ -144,10 +144,8 @@ func checkLinearizable(writes []write, finalReceipts map[handle]receipt, timeout
 	operations := toOperations(writes, finalReceipts)
 	for _, o := range operations {
 		if o.Call > o.Return {
-			return fmt.Errorf(
-				"the writes are not linearizable: a write at position %d was called after another one in its batch returned",
-				o.Output.(write).receipt.position,
-			)
+			return fmt.Errorf("the writes are not linearizable: a write at position %d was called after another one in its batch returned",
+				o.Output.(write).receipt.position)
 		}
 	}
 

@@ -95,21 +95,10 @@ func (r Report) networkFaults() (n int) {
 
 // String formats the report as one line.
 func (r Report) String() string {
-	return fmt.Sprintf(
-		"seed %d: %v writes (%d sharing a batch), %d reads (%d linearizable, %d unanswered), %d faults %v (%d on the leader), log of %d, healed in %s, slowest restart %s",
-		r.Seed,
-		r.WritesByOutcome,
-		r.SharedWrites,
-		r.Reads,
-		r.LinearizableReads,
-		r.FailedReads,
-		r.TotalFaults(),
-		r.FaultsByKind,
-		r.LeaderFaults,
-		r.LogSize,
-		r.TimeToAgree.Round(time.Millisecond),
-		r.SlowestRestart.Round(time.Millisecond),
-	)
+	return fmt.Sprintf("seed %d: %v writes (%d sharing a batch), %d reads (%d linearizable, %d unanswered), %d faults %v (%d on the leader), log of %d, healed in %s, slowest restart %s",
+		r.Seed, r.WritesByOutcome, r.SharedWrites, r.Reads, r.LinearizableReads, r.FailedReads, r.TotalFaults(),
+		r.FaultsByKind, r.LeaderFaults, r.LogSize, r.TimeToAgree.Round(time.Millisecond),
+		r.SlowestRestart.Round(time.Millisecond))
 }
 
 // Run performs one run. If the error wraps ErrViolation or ErrInconclusive, the report covers the
@@ -209,13 +198,8 @@ func (s *faultStats) countAcknowledged(h *history) (countBefore, countAfter int)
 // fault.
 func checkLoad(countBefore, countAfter int) error {
 	if countBefore < minOperations || countAfter < minOperations {
-		return fmt.Errorf(
-			"%w: %d writes were acknowledged before the first fault and %d after it, expected at least %d each",
-			ErrInconclusive,
-			countBefore,
-			countAfter,
-			minOperations,
-		)
+		return fmt.Errorf("%w: %d writes were acknowledged before the first fault and %d after it, expected at least %d each",
+			ErrInconclusive, countBefore, countAfter, minOperations)
 	}
 
 	return nil
@@ -366,23 +350,15 @@ func (r *Report) addHistory(h *history) {
 func (r Report) checkCoverage(opts Options) error {
 	switch {
 	case r.TotalFaults() < max(opts.MinFaults, 1):
-		return fmt.Errorf(
-			"%w: injected %d faults, expected at least %d",
-			ErrInconclusive,
-			r.TotalFaults(),
-			max(opts.MinFaults, 1),
-		)
+		return fmt.Errorf("%w: injected %d faults, expected at least %d",
+			ErrInconclusive, r.TotalFaults(), max(opts.MinFaults, 1))
 	case r.LeaderFaults == 0:
 		return fmt.Errorf("%w: no fault hit the leader", ErrInconclusive)
 	case r.Reads < minOperations:
 		return fmt.Errorf("%w: completed %d reads, expected at least %d", ErrInconclusive, r.Reads, minOperations)
 	case r.LinearizableReads < minOperations:
-		return fmt.Errorf(
-			"%w: completed %d linearizable reads, expected at least %d",
-			ErrInconclusive,
-			r.LinearizableReads,
-			minOperations,
-		)
+		return fmt.Errorf("%w: completed %d linearizable reads, expected at least %d",
+			ErrInconclusive, r.LinearizableReads, minOperations)
 	case opts.NetworkFaults && r.networkFaults() == 0:
 		return fmt.Errorf("%w: no packet was lost", ErrInconclusive)
 	case opts.FullDisk && r.FaultsByKind[string(faultFullDisk)] == 0:

@@ -100,16 +100,12 @@ func newVerdictEntry(random *rand.Rand, withIdentifier bool) auditlog.Entry {
 		Address: fmt.Sprintf("10.31.%d.%d:%d", counter/250, counter%250, 32768+random.IntN(28000)),
 	}
 	if withIdentifier {
-		entry.Note(
-			"identifier",
-			fmt.Sprintf("1.2.156.3005.2.11100000000013127D001.11310000MB0000000A.%09d.001.X", random.IntN(1e9)),
-		)
+		entry.Note("identifier",
+			fmt.Sprintf("1.2.156.3005.2.11100000000013127D001.11310000MB0000000A.%09d.001.X", random.IntN(1e9)))
 	}
 
-	entry.Note(
-		"subject",
-		fmt.Sprintf("%016x%016x%016x%016x", random.Uint64(), random.Uint64(), random.Uint64(), random.Uint64()),
-	)
+	entry.Note("subject",
+		fmt.Sprintf("%016x%016x%016x%016x", random.Uint64(), random.Uint64(), random.Uint64(), random.Uint64()))
 	return entry
 }
 

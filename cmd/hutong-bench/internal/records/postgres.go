@@ -82,10 +82,8 @@ func (r *Report) measurePostgres(ctx context.Context, opts Options, dir string) 
 	r.PostgresRate = median(hutongRates)
 	r.CopyRate = median(psqlRates)
 	r.PostgresOverCopy = r.PostgresRate / r.CopyRate
-	sizeRow := server.DB.QueryRowContext(
-		ctx,
+	sizeRow := server.DB.QueryRowContext(ctx,
 		`SELECT sum(pg_total_relation_size(relid)) / $1 FROM pg_partition_tree('hutong_records')`,
-		writesPerRound*recordsPerWrite,
-	)
+		writesPerRound*recordsPerWrite)
 	return sizeRow.Scan(&r.PostgresBytes)
 }

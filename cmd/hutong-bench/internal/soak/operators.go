@@ -147,12 +147,8 @@ func (m *member) checkSignIn(ctx context.Context) error {
 	}
 
 	if oldSessionWorks || !newSessionWorks {
-		return fmt.Errorf(
-			"console of %s: only the new session must be signed in (old session: %t, new session: %t)",
-			m.Code,
-			oldSessionWorks,
-			newSessionWorks,
-		)
+		return fmt.Errorf("console of %s: only the new session must be signed in (old session: %t, new session: %t)",
+			m.Code, oldSessionWorks, newSessionWorks)
 	}
 
 	return nil

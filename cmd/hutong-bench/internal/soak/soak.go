@@ -38,12 +38,8 @@ type Options struct {
 func (o Options) validate() error {
 	if o.Provinces < 3 || o.Provinces > len(provinceCodes) || o.Days < 40 || o.Days > 700 || o.VerifyRate < 1 ||
 		o.VerifyRate > 10_000 {
-		return fmt.Errorf(
-			"option out of range: --provinces is %d (must be 3 to 5), --days is %d (40 to 700), --rate is %d (1 to 10000)",
-			o.Provinces,
-			o.Days,
-			o.VerifyRate,
-		)
+		return fmt.Errorf("option out of range: --provinces is %d (must be 3 to 5), --days is %d (40 to 700), --rate is %d (1 to 10000)",
+			o.Provinces, o.Days, o.VerifyRate)
 	}
 
 	if o.EventsPerDay < 0 || o.EventsPerDay > 4000 {

@@ -130,11 +130,8 @@ func Load(dir string, protector keyfile.Protector) (*Authority, error) {
 
 	request, digest, err := ReadRequest(raw)
 	if err != nil {
-		return nil, fmt.Errorf(
-			"loading %s: %w",
-			dir,
-			keydir.WithRemedy(fmt.Errorf("reading %s: %w", RequestFile, err), ""),
-		)
+		return nil, fmt.Errorf("loading %s: %w",
+			dir, keydir.WithRemedy(fmt.Errorf("reading %s: %w", RequestFile, err), ""))
 	}
 
 	a := &Authority{Request: *request, RequestDigest: digest, dir: dir}
@@ -201,9 +198,7 @@ func (a *Authority) Issue(claims Claims) (text string, handle [qrcode.HandleSize
 
 	if handle = claims.Handle; handle == [qrcode.HandleSize]byte{} {
 		if id, _ := credential.FieldValue(claims.Fields, fields.Identifier); id != "" {
-			return "", handle, errors.New(
-				"missing handle: a licence with an identifier must use the handle that a node derives from the identifier",
-			)
+			return "", handle, errors.New("missing handle: a licence with an identifier must use the handle that a node derives from the identifier")
 		}
 
 		handle = NewHandle()

@@ -98,23 +98,16 @@ func (a *Authority) resendLostBatches(
 	}
 
 	if missingNumbers != nil {
-		return fmt.Errorf(
-			"the cluster lost batches %d to %d after accepting them, and %s has no copy of %s; see \"Lost batches\" in docs/operate/backup.md",
-			firstNumber,
-			lastNumber,
-			filepath.Dir(archivedBatchFile(a.dir, firstNumber)),
-			strings.Join(missingNumbers, ", "),
-		)
+		return fmt.Errorf("the cluster lost batches %d to %d after accepting them, and %s has no copy of %s; see \"Lost batches\" in docs/operate/backup.md",
+			firstNumber, lastNumber, filepath.Dir(archivedBatchFile(a.dir, firstNumber)),
+			strings.Join(missingNumbers, ", "))
 	}
 
 	for number := firstNumber; number <= lastNumber; number++ {
 		err := a.resendArchivedBatch(number, now, send)
 		if isRejected(err) { // not wrapped: the refusal concerns this batch, not the caller's
-			return fmt.Errorf(
-				"resending batch %d, which the cluster accepted and lost: %v; see \"Lost batches\" in docs/operate/backup.md",
-				number,
-				err,
-			)
+			return fmt.Errorf("resending batch %d, which the cluster accepted and lost: %v; see \"Lost batches\" in docs/operate/backup.md",
+				number, err)
 		}
 
 		if err != nil {

@@ -34,22 +34,13 @@ func TestPushRestoresWhatTheClusterLost(t *testing.T) {
 		c.taken = c.taken[:left:left] // back from a backup
 		done, err := a.Push(revocation(4, now), now, c.send)
 		if err != nil || done.BatchNumber != 4 || len(c.taken) != 4 || !reflect.DeepEqual(c.taken[:3], before) {
-			t.Errorf(
-				"Push to a cluster with %d of 3 batches = %+v, %v with %d taken, want the lost ones as they were, then 4",
-				left,
-				done,
-				err,
-				len(c.taken),
-			)
+			t.Errorf("Push to a cluster with %d of 3 batches = %+v, %v with %d taken, want the lost ones as they were, then 4",
+				left, done, err, len(c.taken))
 		}
 
 		if want := []uint64{1, 2, 3}[left:]; !reflect.DeepEqual(done.RestoredBatchNumbers, want) {
-			t.Errorf(
-				"Push to a cluster with %d of 3 batches restored %v, want %v",
-				left,
-				done.RestoredBatchNumbers,
-				want,
-			)
+			t.Errorf("Push to a cluster with %d of 3 batches restored %v, want %v",
+				left, done.RestoredBatchNumbers, want)
 		}
 
 		again, err := a.Push(revocation(5, now), now, c.send)

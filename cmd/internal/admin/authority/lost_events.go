@@ -34,13 +34,8 @@ func (a *Authority) ArchiveEvents(events []api.Event, receipt api.Receipt) error
 		return err
 	}
 
-	name := fmt.Sprintf(
-		"%010d-%06d-%04d-%x.json",
-		int64(receipt.Recorded),
-		receipt.Number,
-		receipt.First,
-		receipt.Digest[:4],
-	)
+	name := fmt.Sprintf("%010d-%06d-%04d-%x.json",
+		int64(receipt.Recorded), receipt.Number, receipt.First, receipt.Digest[:4])
 	return archiveRequest(filepath.Join(a.dir, requestArchiveDir, name), events, receipt)
 }
 
@@ -136,10 +131,8 @@ func (a *Authority) resendRequestIfLost(
 	case loggedBatches[request.Batch]:
 		return 0, nil
 	case slices.ContainsFunc(request.Events, func(e storedEvent) bool { return e.Corrects != nil }):
-		return 0, trust.Refuse(
-			trust.Contradiction,
-			"the request corrects a log position that may now belong to a different event",
-		)
+		return 0, trust.Refuse(trust.Contradiction,
+			"the request corrects a log position that may now belong to a different event")
 	}
 
 	events := toAPIEvents(request.Events)

@@ -45,11 +45,8 @@ func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
 
 func (r *Request) validate() error {
 	if !r.Province.Valid() {
-		return trust.Refuse(
-			trust.Malformed,
-			"request: invalid province %.20q, must be six digits such as 310000",
-			r.Province,
-		)
+		return trust.Refuse(trust.Malformed, "request: invalid province %.20q, must be six digits such as 310000",
+			r.Province)
 	}
 
 	if _, err := identifier.ParseUSCC(r.Authority); err != nil {
@@ -65,11 +62,8 @@ func (r *Request) validate() error {
 	}
 
 	if !isValidAnchorID(r.ID) {
-		return trust.Refuse(
-			trust.Malformed,
-			"request: invalid id %.70q, must be 1 to 64 characters from a-z, 0-9, dot and hyphen",
-			r.ID,
-		)
+		return trust.Refuse(trust.Malformed,
+			"request: invalid id %.70q, must be 1 to 64 characters from a-z, 0-9, dot and hyphen", r.ID)
 	}
 
 	return nil

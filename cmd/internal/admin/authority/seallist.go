@@ -88,10 +88,8 @@ func parseJSONSealRows(text string) (rows []sealRow, err error) {
 func parseCSVSealRows(text string) (rows []sealRow, _ error) {
 	lines, err := csv.NewReader(strings.NewReader(text)).ReadAll()
 	if parseErr, ok := errors.AsType[*csv.ParseError](err); ok && parseErr.StartLine > 1 {
-		return nil, fmt.Errorf(
-			"line %d has a stray quote or a different number of cells from the first line; export the list again",
-			parseErr.StartLine,
-		)
+		return nil, fmt.Errorf("line %d has a stray quote or a different number of cells from the first line; export the list again",
+			parseErr.StartLine)
 	}
 
 	if len(lines) == 0 || !slices.Contains(lines[0], "sealCode") || !slices.Contains(lines[0], "revocationTime") {

@@ -84,11 +84,9 @@ type Bundle struct {
 var fileNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 
 func newCorruptBundleError(format string, args ...any) error {
-	return trust.Refuse(
-		trust.Malformed,
+	return trust.Refuse(trust.Malformed,
 		"the bundle is corrupt or incomplete (%s); copy it again, or recreate it with `hutong province pack`",
-		fmt.Sprintf(format, args...),
-	)
+		fmt.Sprintf(format, args...))
 }
 
 // Open reads the bundle in a file.

@@ -80,9 +80,7 @@ func (b *Bundle) Install(target Target) (result InstallResult, err error) {
 	}
 
 	if keydir.Exists(filepath.Join(target.Dir, "keys")) {
-		return result, errors.New(
-			"--dir is a key directory, from which nodes cannot run; specify a separate directory for the node",
-		)
+		return result, errors.New("--dir is a key directory, from which nodes cannot run; specify a separate directory for the node")
 	}
 
 	if err := os.MkdirAll(target.Dir, 0o700); err != nil {
@@ -128,10 +126,8 @@ func (in *installation) path(names ...string) string {
 func (in *installation) readFile(name string) ([]byte, error) {
 	info, err := in.dirRoot.Lstat(name)
 	if err == nil && (!info.Mode().IsRegular() || info.Size() > keydir.MaxFileBytes) {
-		return nil, fmt.Errorf(
-			"%s is a link or a special file, or is too large to be a node's file; find out who put it there, delete it, and run the command again",
-			in.path(name),
-		)
+		return nil, fmt.Errorf("%s is a link or a special file, or is too large to be a node's file; find out who put it there, delete it, and run the command again",
+			in.path(name))
 	}
 
 	return in.dirRoot.ReadFile(name)

@@ -27,19 +27,15 @@ func (in *installation) checkManifest() error {
 
 	oldManifest, err := ReadManifest(raw)
 	if err != nil {
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"%s is corrupt; make sure that this is the right bundle, delete the corrupt file, and run the command again",
-			in.path(ManifestFile),
-		)
+			in.path(ManifestFile))
 	}
 
 	in.oldManifest = oldManifest
 	withReplaceAdvice := func(err error) error {
-		return fmt.Errorf(
-			"%w; install the right bundle, or stop the node, move its data elsewhere and retry with --replace",
-			err,
-		)
+		return fmt.Errorf("%w; install the right bundle, or stop the node, move its data elsewhere and retry with --replace",
+			err)
 	}
 
 	switch {
@@ -62,19 +58,13 @@ func (in *installation) checkManifest() error {
 		// Numbering starts afresh with a new key, because an attacker with the old key could have
 		// signed any number.
 	case in.NationalList < oldManifest.NationalList:
-		return trust.Refuse(
-			trust.Rollback,
+		return trust.Refuse(trust.Rollback,
 			"the bundle has national list %d, but list %d is installed; create a new bundle with `hutong province pack`",
-			in.NationalList,
-			oldManifest.NationalList,
-		)
+			in.NationalList, oldManifest.NationalList)
 	case in.Serial < oldManifest.Serial:
-		return trust.Refuse(
-			trust.Rollback,
+		return trust.Refuse(trust.Rollback,
 			"the bundle's serial %d is lower than the installed serial %d; create a new bundle with `hutong province pack`",
-			in.Serial,
-			oldManifest.Serial,
-		)
+			in.Serial, oldManifest.Serial)
 	}
 
 	return in.checkConfigKey(cmp.Or(in.PinnedKeyID, oldManifest.Keys[0].ID()))
@@ -92,11 +82,9 @@ func (in *installation) checkConfigKey(installedKeyID trust.KeyID) error {
 	case installedKeyID.IsZero() || installedKeyID == bundleKeyID || in.AllowNewConfigKey:
 		return nil
 	case in.IsSignedBy(installedKeyID):
-		return trust.Refuse(
-			trust.UnknownKey,
+		return trust.Refuse(trust.UnknownKey,
 			"the bundle replaces config key %s with %s; if the province has rotated that key, retry with --new-key",
-			installedKeyID.Short(), bundleKeyID.Short(),
-		)
+			installedKeyID.Short(), bundleKeyID.Short())
 	default:
 		return trust.Refuse(
 			trust.UnknownKey,
@@ -124,21 +112,17 @@ func (in *installation) checkDataDir() error {
 		audit := oldCfg.AuditSettings()
 		for _, path := range []string{oldCfg.DataDir, in.DataDir, audit.Dir, audit.Checkpoint} {
 			if isOccupied(path) {
-				return trust.Refuse(
-					trust.NotReady,
+				return trust.Refuse(trust.NotReady,
 					"%s still contains data of %s; stop the node, move the data elsewhere, and run the command again",
-					path, in.oldManifest.Name,
-				)
+					path, in.oldManifest.Name)
 			}
 		}
 	}
 
 	if oldCfg.DataDir != in.DataDir && isOccupied(oldCfg.DataDir) {
-		return trust.Refuse(
-			trust.NotReady,
+		return trust.Refuse(trust.NotReady,
 			"the node's data is in %s; stop the node, move %s* into %s, and run the command again",
-			oldCfg.DataDir, oldCfg.DataDir, filepath.Dir(in.DataDir),
-		)
+			oldCfg.DataDir, oldCfg.DataDir, filepath.Dir(in.DataDir))
 	}
 
 	// The node itself reports a directory whose identity cannot be read.
@@ -146,12 +130,9 @@ func (in *installation) checkDataDir() error {
 	if err == nil &&
 		(in.Mirror != (identity.Node == "") ||
 			(!in.Mirror && (identity.Node != in.Node || identity.Province != in.Province))) {
-		return trust.Refuse(
-			trust.NotPinned,
+		return trust.Refuse(trust.NotPinned,
 			"the bundle is for %s, but %s contains the data of a different node; install the right bundle, or move the data elsewhere",
-			in.Name,
-			in.DataDir,
-		)
+			in.Name, in.DataDir)
 	}
 
 	return nil
@@ -165,10 +146,8 @@ func (in *installation) checkDataHome() error {
 	}
 
 	if filepath.Dir(in.DataDir) != in.DataHome {
-		return fmt.Errorf(
-			"the bundle sets dataDir to %s; omit --data-dir, or remove dataDir from settings.yaml and pack again",
-			in.DataDir,
-		)
+		return fmt.Errorf("the bundle sets dataDir to %s; omit --data-dir, or remove dataDir from settings.yaml and pack again",
+			in.DataDir)
 	}
 
 	entries, err := os.ReadDir(in.DataHome)

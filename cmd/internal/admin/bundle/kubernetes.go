@@ -103,11 +103,9 @@ func ReadKubernetesManifest(text []byte) (*KubernetesManifest, error) {
 	manifest := &KubernetesManifest{statefulSet: objectsByKind["StatefulSet"][0], services: objectsByKind["Service"]}
 	manifest.nodesByOrdinal = strings.Fields(manifest.statefulSet.Metadata.Annotations[nodesAnnotation])
 	if n := manifest.statefulSet.Spec.Replicas; n != 3 && n != 5 {
-		return nil, trust.Refuse(
-			trust.NoQuorum,
+		return nil, trust.Refuse(trust.NoQuorum,
 			"the StatefulSet has %d replicas, must have 3 or 5: two nodes tolerate no failures, and four tolerate no more than three nodes do",
-			n,
-		)
+			n)
 	}
 
 	return manifest, nil
@@ -122,11 +120,9 @@ func (m *KubernetesManifest) podName(node string) string {
 func (m *KubernetesManifest) PodHosts(nodes []string) (hosts []string, err error) {
 	if len(nodes) != m.statefulSet.Spec.Replicas ||
 		!slices.Equal(slices.Sorted(slices.Values(nodes)), slices.Sorted(slices.Values(m.nodesByOrdinal))) {
-		return nil, trust.Refuse(
-			trust.Malformed,
+		return nil, trust.Refuse(trust.Malformed,
 			"the StatefulSet has %d replicas and its annotation %s names %v, but the province has the nodes %v",
-			m.statefulSet.Spec.Replicas, nodesAnnotation, m.nodesByOrdinal, nodes,
-		)
+			m.statefulSet.Spec.Replicas, nodesAnnotation, m.nodesByOrdinal, nodes)
 	}
 
 	for _, node := range nodes {
@@ -217,11 +213,8 @@ func (m *KubernetesManifest) checkNodeResources(b *Bundle, cfg *config.Config) e
 			!slices.ContainsFunc(m.statefulSet.Spec.Template.Spec.Containers, func(c container) bool {
 				return c.hasMountFor(file)
 			}) {
-			return trust.Refuse(
-				trust.Malformed,
-				"the pods mount no volume for %s, which the nodes need to open their keys",
-				file,
-			)
+			return trust.Refuse(trust.Malformed,
+				"the pods mount no volume for %s, which the nodes need to open their keys", file)
 		}
 	}
 

@@ -9,11 +9,9 @@ import (
 // NewMissingSubjectKeyError returns the UnknownKey refusal for a key directory, or its bundle, that
 // is missing one of the province's subject keys.
 func NewMissingSubjectKeyError(digest trust.Digest) error {
-	return trust.Refuse(
-		trust.UnknownKey,
+	return trust.Refuse(trust.UnknownKey,
 		"the key directory is missing subject key %s, without which revocations cannot be found; copy the directory of a node that has it, run `hutong province discard --restore --old-node DIR`, and install the new bundles",
-		digest.Short(),
-	)
+		digest.Short())
 }
 
 // CheckKeepsSubjectKeys returns the refusal from NewMissingSubjectKeyError if the node in dir has a

@@ -146,12 +146,9 @@ func validateAdmission(request *province.Request, oldEntry *national.Province, t
 		"head": {oldEntry.HeadKeys, request.HeadKeys},
 	} {
 		if !province.SharesKey(keys[0], keys[1]) {
-			return trust.Refuse(
-				trust.WrongSuccession,
+			return trust.Refuse(trust.WrongSuccession,
 				"the request of %s keeps none of its %s keys, so their signatures would stop counting immediately; keep one until the new key has signed, or add --replace-keys",
-				request.Code,
-				keyRole,
-			)
+				request.Code, keyRole)
 		}
 	}
 

@@ -40,11 +40,9 @@ func (c *Coordinator) checkSignedSuccessor(doc *national.Document) error {
 		c.Draft,
 	).CountSignatures(signingHeader(doc)); err != nil || !progress.Complete ||
 		doc.Sequence != 1 {
-		return trust.Refuse(
-			trust.NotPinned,
+		return trust.Refuse(trust.NotPinned,
 			"national list %d with digest %s is not the first list of this coordinator; ask another node",
-			doc.Sequence, doc.Digest.Short(),
-		)
+			doc.Sequence, doc.Digest.Short())
 	}
 
 	return doc.CheckPinned(doc.Digest)
@@ -73,13 +71,8 @@ func (c *Coordinator) AdoptList(doc *national.Document) (droppedChanges []phrase
 	mergeField(&conflicts, "operator", &draft.Operator, base.Operator, incoming.Operator)
 	mergeField(&conflicts, "roots", &draft.Roots, base.Roots, incoming.Roots)
 	mergeField(&conflicts, "policy", &draft.Policy, base.Policy, incoming.Policy)
-	mergeField(
-		&conflicts,
-		"revokedCertificates",
-		&draft.RevokedCertificates,
-		base.RevokedCertificates,
-		incoming.RevokedCertificates,
-	)
+	mergeField(&conflicts, "revokedCertificates",
+		&draft.RevokedCertificates, base.RevokedCertificates, incoming.RevokedCertificates)
 	mergeField(&conflicts, "outsideCodes", &draft.OutsideCodes, base.OutsideCodes, incoming.OutsideCodes)
 	mergeField(&conflicts, "catalogue", &draft.Catalogue, base.Catalogue, incoming.Catalogue)
 	mergeField(&conflicts, "extensions", &draft.Extensions, base.Extensions, incoming.Extensions)
@@ -120,11 +113,8 @@ func mergeField[T any](conflicts *mergeConflicts, name string, local *T, base, i
 	if !equalJSON(*local, base) && !equalJSON(*local, incoming) {
 		conflicts.droppedChanges = append(
 			conflicts.droppedChanges,
-			phrase.New(
-				"national list %d has changed %s; the conflicting change in the draft has been dropped",
-				conflicts.listNumber,
-				name,
-			),
+			phrase.New("national list %d has changed %s; the conflicting change in the draft has been dropped",
+				conflicts.listNumber, name),
 		)
 	}
 

@@ -138,10 +138,8 @@ func parseTypeRow(row sheet.Row, catalogue national.Catalogue) (national.Credent
 	}
 
 	if strings.Contains(credType.NameZH+credType.DefinedBy, "??") {
-		return credType, fmt.Errorf(
-			"column name: the spreadsheet program has changed the name to %.40q; type it again and save as CSV UTF-8",
-			credType.NameZH,
-		)
+		return credType, fmt.Errorf("column name: the spreadsheet program has changed the name to %.40q; type it again and save as CSV UTF-8",
+			credType.NameZH)
 	}
 
 	return credType, credType.Check()

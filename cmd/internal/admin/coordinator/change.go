@@ -30,21 +30,15 @@ func (c *Coordinator) ChangeStatus(
 	case err != nil:
 		return nil, err
 	case oldEntry.Status == change.Status:
-		return nil, fmt.Errorf(
-			"changing %s: the province has already been %s since %s",
-			province,
-			oldEntry.Status,
-			oldEntry.Since,
-		)
+		return nil, fmt.Errorf("changing %s: the province has already been %s since %s",
+			province, oldEntry.Status, oldEntry.Since)
 	case change.Status == national.Withdrawn && change.LastHead == nil:
 		return nil, errors.New("withdrawing a province: its last head is required")
 	case change.Status == national.Withdrawn &&
 		(c.publishedEntry(province) == nil || c.publishedEntry(province).Status != national.Suspended):
-		return nil, trust.Refuse(
-			trust.NotReady,
+		return nil, trust.Refuse(trust.NotReady,
 			"cannot withdraw %s while it is still signing heads; suspend it and publish that national list first",
-			province,
-		)
+			province)
 	}
 
 	entry := change.applyTo(*oldEntry, now)
@@ -103,12 +97,9 @@ func (c *Coordinator) RaiseFormatVersion(version int, laggingProvinces []trust.P
 	}
 
 	if c.LastPublished() != nil && version <= c.LastPublished().Policy.FormatVersion {
-		return trust.Refuse(
-			trust.Rollback,
+		return trust.Refuse(trust.Rollback,
 			"format version %d must be higher than that of the published national list, which is %d",
-			version,
-			c.LastPublished().Policy.FormatVersion,
-		)
+			version, c.LastPublished().Policy.FormatVersion)
 	}
 
 	draft := c.Draft

@@ -34,12 +34,9 @@ func (c *Coordinator) GrantCodePrefix(
 		grant.Start,
 	); len(overlappingProvinces) > 0 && grant.Start != "" &&
 		!allowOverlap {
-		return trust.Refuse(
-			trust.OverClaim,
+		return trust.Refuse(trust.OverClaim,
 			"the prefix overlaps a prefix of %s, whose codes could then be sent to %s; if both really use it, add --shared",
-			overlappingProvinces[0],
-			province,
-		)
+			overlappingProvinces[0], province)
 	}
 
 	entry := *oldEntry

@@ -101,11 +101,8 @@ func Create(dir string, protector keyfile.Protector, opts Options, now trust.Tim
 		opts.ExternalKeys,
 	); opts.NewKeyCount < 0 || opts.Threshold < 1 || opts.Threshold > keyCount ||
 		keyCount > 9 {
-		return nil, fmt.Errorf(
-			"creating a coordinator: invalid threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",
-			opts.Threshold,
-			keyCount,
-		)
+		return nil, fmt.Errorf("creating a coordinator: invalid threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",
+			opts.Threshold, keyCount)
 	}
 
 	if err := checkDistinctKeys(opts.ExternalKeys); err != nil {
@@ -214,10 +211,8 @@ func IsKeyDir(dir string) bool {
 func Load(dir string) (*Coordinator, error) {
 	c := &Coordinator{dir: dir}
 	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &c.Draft); err != nil {
-		return nil, fmt.Errorf(
-			"loading a coordinator's key directory: %w",
-			keydir.WithRemedy(err, "hutong national init"),
-		)
+		return nil, fmt.Errorf("loading a coordinator's key directory: %w",
+			keydir.WithRemedy(err, "hutong national init"))
 	}
 
 	if err := c.loadRootAndLists(); err != nil {

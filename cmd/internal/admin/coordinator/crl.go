@@ -75,11 +75,8 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 
 // findCRLIssuer returns the root that has signed crl.
 func findCRLIssuer(crl *certs.CRL, roots []*certs.Certificate) (*certs.Certificate, error) {
-	refusalErr := error(trust.Refuse(
-		trust.UnknownKey,
-		"the CRL's issuer %q is not a root in the draft; the provinces handle the CRLs of other CAs",
-		crl.IssuerText,
-	))
+	refusalErr := error(trust.Refuse(trust.UnknownKey,
+		"the CRL's issuer %q is not a root in the draft; the provinces handle the CRLs of other CAs", crl.IssuerText))
 	for _, root := range roots {
 		if root.Subject() != crl.Issuer() {
 			continue

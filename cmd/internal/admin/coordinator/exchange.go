@@ -165,12 +165,9 @@ func (c *Coordinator) ImportListCopy(doc *national.Document) (droppedChanges []p
 		return c.AdoptList(doc)
 	}
 
-	return nil, trust.Refuse(
-		trust.Contradiction,
+	return nil, trust.Refuse(trust.Contradiction,
 		"the copy is a different list (digest %s), or the draft has changed since the copy was made; have the signers sign %s",
-		doc.Digest.Short(),
-		c.ExchangeFile(),
-	)
+		doc.Digest.Short(), c.ExchangeFile())
 }
 
 // importDraftCopy exports the draft with the dates of its copy doc, and freezes it if doc has a

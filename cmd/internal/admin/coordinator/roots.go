@@ -25,28 +25,20 @@ func ReadRoots(file []byte) ([]*certs.Certificate, error) {
 
 	for _, cert := range roots {
 		if !cert.IsCA {
-			return nil, trust.Refuse(
-				trust.Malformed,
+			return nil, trust.Refuse(trust.Malformed,
 				"%q is not a CA certificate; to admit a single signer, use `hutong national root add --single`",
-				cert.SubjectText,
-			)
+				cert.SubjectText)
 		}
 
 		if cert.Issuer() != cert.Subject() {
-			return nil, trust.Refuse(
-				trust.Malformed,
+			return nil, trust.Refuse(trust.Malformed,
 				"%q is not a root: its issuer is %q; provinces list the CAs below a root with the role ca",
-				cert.SubjectText, cert.IssuerText,
-			)
+				cert.SubjectText, cert.IssuerText)
 		}
 
 		if err := cert.CheckSignatureFrom(cert); err != nil {
-			return nil, trust.Refuse(
-				trust.Malformed,
-				"%q is not a self-signed CA certificate: %v",
-				cert.SubjectText,
-				err,
-			)
+			return nil, trust.Refuse(trust.Malformed, "%q is not a self-signed CA certificate: %v",
+				cert.SubjectText, err)
 		}
 	}
 
@@ -61,17 +53,12 @@ func ReadSingleSigner(file []byte) ([]*certs.Certificate, error) {
 	case err != nil:
 		return nil, err
 	case len(certificates) != 1 || certificates[0].IsCA:
-		return nil, trust.Refuse(
-			trust.Malformed,
-			"--single requires a file with exactly one certificate, which must not be a CA certificate",
-		)
+		return nil, trust.Refuse(trust.Malformed,
+			"--single requires a file with exactly one certificate, which must not be a CA certificate")
 	case !certificates[0].CanVerify(certs.SM2) && !certificates[0].CanVerify(certs.RS256):
-		return nil, trust.Refuse(
-			trust.Malformed,
+		return nil, trust.Refuse(trust.Malformed,
 			"%q has an unsupported key (%s), must be SM2, or RSA with at least 2048 bits",
-			certificates[0].SubjectText,
-			certificates[0].KeyType(),
-		)
+			certificates[0].SubjectText, certificates[0].KeyType())
 	}
 
 	return certificates, nil
@@ -127,11 +114,8 @@ func FindRoot(nationalList *national.Document, fingerprint string) (*certs.Certi
 		}
 	}
 
-	return nil, fmt.Errorf(
-		"the draft has no root %.100q; specify its file, or at least %d digits of a fingerprint from `hutong national root`",
-		fingerprint,
-		minFingerprintDigits,
-	)
+	return nil, fmt.Errorf("the draft has no root %.100q; specify its file, or at least %d digits of a fingerprint from `hutong national root`",
+		fingerprint, minFingerprintDigits)
 }
 
 // RemoveRoot removes a root from the draft. Its revocations stay, so they apply again if the root
@@ -146,11 +130,8 @@ func (c *Coordinator) RemoveRoot(root *certs.Certificate, now trust.Time) error 
 		return bytes.Equal(der, root.Raw)
 	})
 	if len(draft.Roots) == 0 {
-		return trust.Refuse(
-			trust.Contradiction,
-			"cannot remove %q, which is the only root; add another root first",
-			root.SubjectText,
-		)
+		return trust.Refuse(trust.Contradiction, "cannot remove %q, which is the only root; add another root first",
+			root.SubjectText)
 	}
 
 	return c.saveDraft(draft, now)

@@ -71,11 +71,9 @@ func (c *Coordinator) RotateKeys(
 		draft.Keys,
 	) + rotation.NewKeyCount; rotation.NewKeyCount < 0 || keyCount > 9 || draft.Threshold < 1 ||
 		draft.Threshold > keyCount {
-		return nil, trust.Refuse(
-			trust.Contradiction,
+		return nil, trust.Refuse(trust.Contradiction,
 			"invalid threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",
-			draft.Threshold, keyCount,
-		)
+			draft.Threshold, keyCount)
 	}
 
 	for range rotation.NewKeyCount {

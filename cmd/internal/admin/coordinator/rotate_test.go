@@ -52,17 +52,9 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 			s.Before != step.before ||
 			s.BeforeThreshold != 2 ||
 			s.Complete != step.complete {
-			t.Errorf(
-				"after %s: %d of its own keys, %d of %d before, complete %v; want %d, %d of 2, %v",
-				filepath.Base(step.file),
-				s.Signatures,
-				s.Before,
-				s.BeforeThreshold,
-				s.Complete,
-				step.signed,
-				step.before,
-				step.complete,
-			)
+			t.Errorf("after %s: %d of its own keys, %d of %d before, complete %v; want %d, %d of 2, %v",
+				filepath.Base(step.file), s.Signatures, s.Before, s.BeforeThreshold, s.Complete, step.signed,
+				step.before, step.complete)
 		}
 
 		if _, err := c.ListToPublish(); codeOf(err) != step.refusedToLeave {

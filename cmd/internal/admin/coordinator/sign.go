@@ -113,11 +113,8 @@ func buildPreview(prev, doc *national.Document, laggingProvinces []trust.Provinc
 		for _, province := range laggingProvinces {
 			preview.Changes = append(
 				preview.Changes,
-				phrase.New(
-					"%s: NOT ALL OF ITS NODES AND MIRRORS CAN READ format version %d: its credentials are indeterminate until they are upgraded",
-					province,
-					version,
-				),
+				phrase.New("%s: NOT ALL OF ITS NODES AND MIRRORS CAN READ format version %d: its credentials are indeterminate until they are upgraded",
+					province, version),
 			)
 		}
 	}

@@ -30,10 +30,8 @@ type Signer struct {
 func CreateSigner(dir string, protector keyfile.Protector) (*Signer, error) {
 	signer := &Signer{Key: filepath.Join(dir, signerKeyFile), Request: filepath.Join(dir, signerRequestFile)}
 	if keydir.Exists(signer.Request) {
-		return nil, fmt.Errorf(
-			"%s already exists; to create another key, specify a new directory with --dir",
-			signer.Request,
-		)
+		return nil, fmt.Errorf("%s already exists; to create another key, specify a new directory with --dir",
+			signer.Request)
 	}
 
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -63,10 +61,8 @@ func ReadSignerRequest(raw []byte) (national.Key, error) {
 	}
 
 	if !key.HasValidProof(national.RoleNational, "") {
-		return national.Key{}, trust.Refuse(
-			trust.BadSignature,
-			"the signer's proof does not match the key; ask for the file again",
-		)
+		return national.Key{}, trust.Refuse(trust.BadSignature,
+			"the signer's proof does not match the key; ask for the file again")
 	}
 
 	return key, nil

@@ -68,11 +68,8 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 
 	_, plan, err := w.load(rows)
 	if err != nil || len(w.p.TrustList.Draft.Anchors) != 5 {
-		t.Fatalf(
-			"import = %d anchors, %v, want the CA, the maker and three signers",
-			len(w.p.TrustList.Draft.Anchors),
-			err,
-		)
+		t.Fatalf("import = %d anchors, %v, want the CA, the maker and three signers",
+			len(w.p.TrustList.Draft.Anchors), err)
 	}
 
 	listed := must(w.p.TrustList.AnchorSummaries(now()))
@@ -134,10 +131,8 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	w := newWorld(t)
 	victim := w.Authorities[0]
 	fakeCA := pkitest.New(t, t.TempDir(), pkitest.Options{AuthorityCount: 1}) // the same names and codes
-	w.put(
-		"fake.pem",
-		slices.Concat(must(os.ReadFile(fakeCA.CA.CertificateFile)), must(os.ReadFile(fakeCA.Root.CertificateFile))),
-	)
+	w.put("fake.pem",
+		slices.Concat(must(os.ReadFile(fakeCA.CA.CertificateFile)), must(os.ReadFile(fakeCA.Root.CertificateFile))))
 	fake := fakeCA.Authorities[0]
 	company := w.Issue(pkitest.Profile{Name: victim.Name + " " + victim.Code, Code: w.CreditCode("91", 0)})
 	person := w.Issue(pkitest.Profile{Name: victim.Name})
@@ -191,13 +186,8 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 		{plainStamper, "", "anybody can add"},
 	} {
 		if r := w.rowOf(rows, c.party, c.code); r.HasConsent || !strings.Contains(remarks(r), c.says) {
-			t.Errorf(
-				"row of %s: consent %v, remarks %q, want none and %q",
-				c.party.Name,
-				r.HasConsent,
-				remarks(r),
-				c.says,
-			)
+			t.Errorf("row of %s: consent %v, remarks %q, want none and %q",
+				c.party.Name, r.HasConsent, remarks(r), c.says)
 		}
 	}
 

@@ -94,9 +94,7 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 		}
 
 		if s.statsBySigner[signer].madeSealAfterExpiry {
-			row.addRemark(
-				"this seal maker made a seal after its certificate had expired; if it is listed, verdicts only mention this in a note",
-			)
+			row.addRemark("this seal maker made a seal after its certificate had expired; if it is listed, verdicts only mention this in a note")
 		}
 	}
 
@@ -234,9 +232,7 @@ func (b *rowBuilder) addSignerRow(signer signerID, stats *signerStats) *Row {
 
 	isNewIssuer := signer.role == list.RoleIssuer && !row.IsListed
 	if isNewIssuer && !stats.isFirstSigner {
-		row.addRemark(
-			"this signer only co-signed files, and may be a holder; if this is an authority's second key, enter that authority's name and code",
-		)
+		row.addRemark("this signer only co-signed files, and may be a holder; if this is an authority's second key, enter that authority's name and code")
 	} else if isNewIssuer && row.IssuesOnlyBareFiles() {
 		row.addRemark("companies and individuals sign files too; check that this signer is an issuing authority")
 	}
@@ -284,10 +280,8 @@ func (b *rowBuilder) addRow(row *Row, matchAnyAuthority bool) []*certs.Certifica
 
 	path, err := b.findPathToRoot(row.Certificate)
 	if row.ChainsToRoot = err == nil; !row.ChainsToRoot {
-		row.addRemark(
-			"cannot be imported: no chain leads to a national root; if the authority confirms the certificate, add the certificate of its CA %s, or ask the coordinator to run `hutong national root add` (with --single to admit only this certificate)",
-			row.Certificate.IssuerText,
-		)
+		row.addRemark("cannot be imported: no chain leads to a national root; if the authority confirms the certificate, add the certificate of its CA %s, or ask the coordinator to run `hutong national root add` (with --single to admit only this certificate)",
+			row.Certificate.IssuerText)
 	}
 
 	return path

@@ -160,10 +160,8 @@ func ReadSheet(file []byte) (rows []*Row, declinedCount int, err error) {
 		consent, ok := consentByWord[strings.ToLower(record.Text("consent"))]
 		switch {
 		case !ok:
-			row.Err = fmt.Errorf(
-				"column consent: invalid value %.20q, must be yes, no or empty",
-				record.Text("consent"),
-			)
+			row.Err = fmt.Errorf("column consent: invalid value %.20q, must be yes, no or empty",
+				record.Text("consent"))
 		case consent:
 			row.HasConsent = true
 			row.Err = row.parseAnchorSpec(record)
@@ -193,10 +191,8 @@ func (r *Row) parseAnchorSpec(record sheet.Row) error {
 	}
 
 	if strings.Contains(r.Name, "??") || r.Name == "#NAME?" {
-		return fmt.Errorf(
-			"column name: the spreadsheet program has changed the name to %.40q; type it again and save as CSV UTF-8",
-			r.Name,
-		)
+		return fmt.Errorf("column name: the spreadsheet program has changed the name to %.40q; type it again and save as CSV UTF-8",
+			r.Name)
 	}
 
 	var errs [6]error
@@ -287,8 +283,6 @@ func parseGrantedSince(text string) (trust.Time, error) {
 		return trust.TimeOf(t), nil
 	}
 
-	return 0, fmt.Errorf(
-		"column since: invalid value %.30q, expected a time such as 2025-03-01 08:00, or an empty cell for the certificate's start date",
-		text,
-	)
+	return 0, fmt.Errorf("column since: invalid value %.30q, expected a time such as 2025-03-01 08:00, or an empty cell for the certificate's start date",
+		text)
 }

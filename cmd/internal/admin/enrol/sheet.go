@@ -70,10 +70,8 @@ func readCSV(file []byte) ([]sheet.Row, error) {
 	if errors.Is(err, sheet.ErrTooManyRows) {
 		return nil, errTooManyRows
 	} else if errors.Is(err, sheet.ErrInvalidHeader) {
-		return nil, fmt.Errorf(
-			"%w; `hutong province anchor discover` creates a spreadsheet with the right columns",
-			err,
-		)
+		return nil, fmt.Errorf("%w; `hutong province anchor discover` creates a spreadsheet with the right columns",
+			err)
 	}
 
 	return rows, err

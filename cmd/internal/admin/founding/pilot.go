@@ -45,8 +45,7 @@ func (o PilotOptions) stagingDir() string { return filepath.Clean(o.Dir) + ".inc
 // CheckDir returns an error that says what to remove or choose instead, unless Dir is free.
 func (o PilotOptions) CheckDir() error {
 	if province.IsKeyDir(o.Dir) {
-		return fmt.Errorf(
-			"%s already has a province; continue with `hutong node install` (docs/pilot.md), or choose another --dir",
+		return fmt.Errorf("%s already has a province; continue with `hutong node install` (docs/pilot.md), or choose another --dir",
 			o.Dir)
 	}
 
@@ -55,8 +54,7 @@ func (o PilotOptions) CheckDir() error {
 	}
 
 	if _, err := os.Lstat(o.stagingDir()); !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf(
-			"an earlier run was interrupted or is still running; if it has ended, remove the directory %s and run the command again",
+		return fmt.Errorf("an earlier run was interrupted or is still running; if it has ended, remove the directory %s and run the command again",
 			o.stagingDir())
 	}
 
@@ -75,8 +73,7 @@ func (o PilotOptions) CheckProvince() error {
 		for _, address := range node.ListenAddresses() {
 			listener, err := net.Listen("tcp", address)
 			if err != nil {
-				return fmt.Errorf(
-					"the node could not listen on %s; --host must be an address of this machine, and --base-port selects other ports: %w",
+				return fmt.Errorf("the node could not listen on %s; --host must be an address of this machine, and --base-port selects other ports: %w",
 					address, err)
 			}
 

@@ -159,20 +159,14 @@ func (l *TrustList) validateNewAnchor(request *authority.Request, grant AnchorGr
 	case l.membership.caCert == nil:
 		return errNoCA
 	case slices.Contains(grant.Roles, list.RoleCA):
-		return errors.New(
-			"adding an anchor: a CA already has a certificate; import the certificate file instead of the request",
-		)
+		return errors.New("adding an anchor: a CA already has a certificate; import the certificate file instead of the request")
 	case request.Province != l.membership.Request.Code:
-		return trust.Refuse(
-			trust.ForeignProvince,
+		return trust.Refuse(trust.ForeignProvince,
 			"the request is for province %s, but the key directory belongs to %s",
-			request.Province, l.membership.Request.Code,
-		)
+			request.Province, l.membership.Request.Code)
 	case l.Draft.findAnchor(request.ID) != nil:
-		return fmt.Errorf(
-			"adding an anchor: id %s is already in use; a renewed certificate is a new anchor, so request a different id",
-			request.ID,
-		)
+		return fmt.Errorf("adding an anchor: id %s is already in use; a renewed certificate is a new anchor, so request a different id",
+			request.ID)
 	case len(grant.Types) == 0 && grant.needsTypes():
 		return errors.New("adding an anchor: missing credential type; specify at least one with --type")
 	case grant.StatusSigner != "" && grant.StatusSigner != list.SignerSelf && grant.StatusSigner != list.SignerOperator:
@@ -233,12 +227,8 @@ func (l *TrustList) ChangeAnchorStatus(id string, change AnchorStatusChange, now
 		return nil, fmt.Errorf("changing an anchor: unknown id %.70q; ids in the draft: %s",
 			id, draft.describeAnchorIDs())
 	case anchor.Status == change.Status && change.CompromisedSince.IsZero():
-		return nil, fmt.Errorf(
-			"changing anchor %s: the anchor has already been %s since %s",
-			id,
-			anchor.Status,
-			anchor.Since,
-		)
+		return nil, fmt.Errorf("changing anchor %s: the anchor has already been %s since %s",
+			id, anchor.Status, anchor.Since)
 	}
 
 	if anchor.HasRole(list.RoleCA) && change.Status != list.Granted {

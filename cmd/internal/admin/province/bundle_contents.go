@@ -142,11 +142,8 @@ func (p *Province) collectBundleContents(
 
 	for i, store := range draft.shared.Stores {
 		if name := store.FileName(i, ".token"); m.mirror == nil && contents.Files[name] == nil {
-			return nil, fmt.Errorf(
-				"%s configures a licence store whose token is missing; put the token in %s",
-				SettingsFile,
-				p.path(name),
-			)
+			return nil, fmt.Errorf("%s configures a licence store whose token is missing; put the token in %s",
+				SettingsFile, p.path(name))
 		}
 	}
 

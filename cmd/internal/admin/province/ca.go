@@ -55,9 +55,7 @@ func (m *Membership) loadCACertificate() error {
 // national list names the CA's key, the CA needs no root.
 func (m *Membership) openFederationCA(protector keyfile.Protector, now time.Time) (*tlcpcert.CA, error) {
 	if m.caCert == nil && m.NationalEntry().CAKey == nil {
-		return nil, errors.New(
-			"the root of the province's CA is no longer in the national list; have the coordinator admit request.json again",
-		)
+		return nil, errors.New("the root of the province's CA is no longer in the national list; have the coordinator admit request.json again")
 	}
 
 	key, err := keyfile.LoadSM2(filepath.Join(m.dir, caKeyFile), protector)
@@ -110,11 +108,8 @@ func (l *TrustList) checkNoDependentAnchors(caAnchor *list.Anchor, now trust.Tim
 	}
 
 	if len(dependentIDs) > 0 {
-		return fmt.Errorf(
-			"%s is only an intermediate CA, so changing its status would have no effect; first suspend or withdraw the anchors below it: %s",
-			caAnchor.ID,
-			strings.Join(dependentIDs, " "),
-		)
+		return fmt.Errorf("%s is only an intermediate CA, so changing its status would have no effect; first suspend or withdraw the anchors below it: %s",
+			caAnchor.ID, strings.Join(dependentIDs, " "))
 	}
 
 	return nil

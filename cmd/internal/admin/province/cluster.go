@@ -21,14 +21,11 @@ func (p *Province) NextNodeAddresses(host string, basePort int) (Addresses, erro
 
 	if _, isHostShared := p.FindNode(host); !isHostShared && basePort == 0 {
 		return Addresses{
-				Host: host,
-				Raft: firstNode.Raft,
-				P2P:  firstNode.P2P,
-				API:  firstNode.API,
-			}, validateHostAndListen(
-				host,
-				"",
-			)
+			Host: host,
+			Raft: firstNode.Raft,
+			P2P:  firstNode.P2P,
+			API:  firstNode.API,
+		}, validateHostAndListen(host, "")
 	}
 
 	if basePort == 0 {
@@ -65,11 +62,8 @@ func (p *Province) FindAddedNode(hostOrID string, basePort int) (_ Node, ok bool
 	case !ok, !node.Joining && hostOrID == node.Host && (ip.IsLoopback() || basePort != 0):
 		return node, false, nil
 	case slices.Index(p.Nodes, node) < p.Founding:
-		return node, false, fmt.Errorf(
-			"%s is already at %s; to replace it, first run `hutong province node remove %[1]s`; for a second node there, pass --base-port",
-			node.ID,
-			node.Host,
-		)
+		return node, false, fmt.Errorf("%s is already at %s; to replace it, first run `hutong province node remove %[1]s`; for a second node there, pass --base-port",
+			node.ID, node.Host)
 	}
 
 	return node, true, nil
@@ -114,12 +108,8 @@ func (s *State) validateNodeAddresses(node Node) error {
 		}
 
 		if otherNode.ID != node.ID && otherNode.MemberAddress() == node.MemberAddress() {
-			return fmt.Errorf(
-				"%s and %s would both have the cluster address %s; specify a different --listen address for each node, or 0.0.0.0",
-				otherNode.ID,
-				node.ID,
-				node.MemberAddress(),
-			)
+			return fmt.Errorf("%s and %s would both have the cluster address %s; specify a different --listen address for each node, or 0.0.0.0",
+				otherNode.ID, node.ID, node.MemberAddress())
 		}
 	}
 
@@ -145,11 +135,8 @@ func (s *State) checkListenBehindNAT(node Node) error {
 
 	for _, otherNode := range s.currentNodes() {
 		if otherNode.Listen != "" && otherNode.Listen != otherNode.Host {
-			return fmt.Errorf(
-				"%s listens on %s instead of its host, so the cluster may be behind NAT; specify the machine's own IP address with --listen",
-				otherNode.ID,
-				otherNode.Listen,
-			)
+			return fmt.Errorf("%s listens on %s instead of its host, so the cluster may be behind NAT; specify the machine's own IP address with --listen",
+				otherNode.ID, otherNode.Listen)
 		}
 	}
 

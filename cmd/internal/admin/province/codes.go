@@ -22,10 +22,8 @@ func (l *TrustList) AddCodePattern(codePattern pattern.Pattern, now trust.Time) 
 	}
 
 	if err := l.CheckCodePattern(codePattern); err != nil {
-		return fmt.Errorf(
-			"%w; ask the coordinator to run `hutong national set code`, then import the new list with `hutong province join`",
-			err,
-		)
+		return fmt.Errorf("%w; ask the coordinator to run `hutong national set code`, then import the new list with `hutong province join`",
+			err)
 	}
 
 	draft := l.Draft.clone()

@@ -43,11 +43,9 @@ func (l *TrustList) RestoreFrom(doc *list.Document, now trust.Time) error {
 func (l *TrustList) checkNoRestoreNeeded() error {
 	if pinnedDigest := l.PinnedListDigest(); !pinnedDigest.IsZero() &&
 		(l.LastPublished() == nil || l.LastPublished().Digest != pinnedDigest) {
-		return trust.Refuse(
-			trust.WrongSuccession,
+		return trust.Refuse(trust.WrongSuccession,
 			"the province was compromised, and its next list must continue trust list %s; run `hutong province discard --restore`",
-			pinnedDigest.Short(),
-		)
+			pinnedDigest.Short())
 	}
 
 	if logState := l.membership.NationalEntry().LogState; l.IsKeyDirRebuilt() && logState != nil && logState.Size > 0 {

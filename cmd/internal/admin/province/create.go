@@ -63,11 +63,8 @@ func Create(dir string, protector keyfile.Protector, opts Options) (*Province, e
 	opts.ListKeyCount = max(opts.ListKeyCount, 1)
 	opts.ListThreshold = max(opts.ListThreshold, 1)
 	if opts.ListThreshold > opts.ListKeyCount || opts.ListKeyCount > 9 {
-		return nil, fmt.Errorf(
-			"creating a province: invalid list threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",
-			opts.ListThreshold,
-			opts.ListKeyCount,
-		)
+		return nil, fmt.Errorf("creating a province: invalid list threshold %d of %d keys; there must be at most 9 keys and a threshold that they can reach",
+			opts.ListThreshold, opts.ListKeyCount)
 	}
 
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -95,10 +92,8 @@ func Create(dir string, protector keyfile.Protector, opts Options) (*Province, e
 // prepareKeyDir marks the directory as being created, and removes what an earlier attempt has left.
 func (p *Province) prepareKeyDir() error {
 	if keydir.Exists(p.path(stateFile)) {
-		return fmt.Errorf(
-			"%s is already a province's key directory; continue with `hutong province join`, or choose another --dir",
-			p.dir,
-		)
+		return fmt.Errorf("%s is already a province's key directory; continue with `hutong province join`, or choose another --dir",
+			p.dir)
 	}
 
 	wasInterrupted := keydir.Exists(p.path(pendingStateFile))
@@ -129,11 +124,8 @@ func (o Options) Validate() error {
 func (o Options) initialState() (*State, error) {
 	nameZH, nameEN, ok := identifier.ProvinceName(o.Code)
 	if !ok {
-		return nil, trust.Refuse(
-			trust.UnknownProvince,
-			"%.20q is not a province code in GB/T 2260; codes look like 310000",
-			o.Code,
-		)
+		return nil, trust.Refuse(trust.UnknownProvince,
+			"%.20q is not a province code in GB/T 2260; codes look like 310000", o.Code)
 	}
 
 	state := &State{
@@ -150,10 +142,8 @@ func (o Options) initialState() (*State, error) {
 	}
 	for _, addrRange := range o.AllowedRanges {
 		if _, err := netip.ParsePrefix(addrRange); err != nil {
-			return nil, fmt.Errorf(
-				"invalid --allow value %.60q, expected an address range such as 10.31.0.0/16",
-				addrRange,
-			)
+			return nil, fmt.Errorf("invalid --allow value %.60q, expected an address range such as 10.31.0.0/16",
+				addrRange)
 		}
 	}
 
@@ -168,10 +158,8 @@ func (o Options) initialState() (*State, error) {
 	}
 
 	if n := len(o.NodeAddresses); n > 9 || n < 1 {
-		return nil, fmt.Errorf(
-			"creating a province: node count is %d, must be 1 to 9 (3 or 5 nodes tolerate the loss of a node)",
-			n,
-		)
+		return nil, fmt.Errorf("creating a province: node count is %d, must be 1 to 9 (3 or 5 nodes tolerate the loss of a node)",
+			n)
 	}
 
 	for i, a := range o.NodeAddresses {

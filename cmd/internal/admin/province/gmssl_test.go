@@ -152,10 +152,8 @@ func gmsslRules(der []byte, encrypts bool) error {
 	}
 
 	tbs := c.TBS
-	rule(
-		tbs.Version == 2 && tbs.Algorithm.Algorithm.String() == "1.2.156.10197.1.501",
-		"not version 3 with SM2 and SM3",
-	)
+	rule(tbs.Version == 2 && tbs.Algorithm.Algorithm.String() == "1.2.156.10197.1.501",
+		"not version 3 with SM2 and SM3")
 	rule(tbs.Validity.Until.Sub(tbs.Validity.From) <= 3653*24*time.Hour, "valid for more than 3,653 days")
 	rule(len(tbs.Issuer) > 0 && len(tbs.Subject) > 0, "a name is empty")
 	limits := map[string]int{"2.5.4.6": 2, "2.5.4.10": 64, "2.5.4.11": 64, "2.5.4.3": 64} // bytes of C, O, OU and CN
@@ -200,15 +198,11 @@ func gmsslRules(der []byte, encrypts bool) error {
 	has := func(bit int) bool { return usage.At(bit) == 1 }
 	if constraints.CA {
 		rule(has(certificates) && !has(signature) && !has(commitment), "the key usage does not fit a CA")
-		rule(
-			constraints.PathLen == 0 || tbs.Issuer.String() == tbs.Subject.String(),
-			"an intermediate CA needs the path length 0",
-		)
+		rule(constraints.PathLen == 0 || tbs.Issuer.String() == tbs.Subject.String(),
+			"an intermediate CA needs the path length 0")
 	} else {
-		rule(
-			!has(certificates) && !has(crls) && ((encrypts && has(encipherment)) || (!encrypts && has(signature))),
-			"the key usage does not fit its place",
-		)
+		rule(!has(certificates) && !has(crls) && ((encrypts && has(encipherment)) || (!encrypts && has(signature))),
+			"the key usage does not fit its place")
 	}
 
 	return errors.Join(broken...)

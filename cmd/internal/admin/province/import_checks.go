@@ -35,10 +35,8 @@ func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.Accepte
 			owner.Code, anchor.Authority))
 	case !canIssue:
 	case owner.Code == "":
-		warn(
-			"the certificate has no authority code; check that %s belongs to the authority",
-			anchor.Certificate.SubjectText,
-		)
+		warn("the certificate has no authority code; check that %s belongs to the authority",
+			anchor.Certificate.SubjectText)
 	case !owner.IsCertified:
 		warn("the authority code appears only in the certificate's name; check that %s belongs to the authority",
 			anchor.Certificate.SubjectText)
@@ -47,9 +45,7 @@ func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.Accepte
 	}
 
 	if canIssue && !anchor.MayIssueAny() {
-		warn(
-			"the anchor has no credential type, so it counts only as an additional signer of other issuers' credentials",
-		)
+		warn("the anchor has no credential type, so it counts only as an additional signer of other issuers' credentials")
 	}
 }
 
@@ -104,9 +100,7 @@ func (l *TrustList) reviewCRLAddresses(result *ImportResult, cert *certs.Certifi
 	if len(omissionNotes) > 0 && len(result.Anchor.CRLs) == 0 {
 		result.Warnings = append(
 			result.Warnings,
-			phrase.New(
-				"the certificate has no usable CRL address, so nodes will not find out if its CA revokes it; ask the CA for an address",
-			),
+			phrase.New("the certificate has no usable CRL address, so nodes will not find out if its CA revokes it; ask the CA for an address"),
 		)
 	}
 }

@@ -186,10 +186,8 @@ func (p *Province) RotateKey(
 	draft := p.TrustList.Draft.clone()
 	switch {
 	case mirrorName != "" && p.newestKey(kind, mirrorName).File == "":
-		return key, fmt.Errorf(
-			"no mirror named %.40q has a key of this kind; `hutong province key list` shows all keys",
-			mirrorName,
-		)
+		return key, fmt.Errorf("no mirror named %.40q has a key of this kind; `hutong province key list` shows all keys",
+			mirrorName)
 	case kind == SubjectKey && len(draft.EarlierSubjectKeys) == list.MaxEarlierSubjectKeys:
 		return key, trust.Refuse(trust.TooLarge, "the trust list already has the maximum of %d earlier subject keys",
 			list.MaxEarlierSubjectKeys)

@@ -72,13 +72,9 @@ func (p *Province) ChangeKeys(change KeyChange, protector keyfile.Protector) (*K
 		request.ListThreshold > listKeyCount ||
 		listKeyCount > 9 ||
 		len(request.HeadKeys) > 9 {
-		return nil, trust.Refuse(
-			trust.Contradiction,
+		return nil, trust.Refuse(trust.Contradiction,
 			"invalid threshold or key count: threshold %d with %d list keys and %d head keys; there must be 1 to 9 keys of each kind, and a threshold that the list keys can reach",
-			request.ListThreshold,
-			listKeyCount,
-			len(request.HeadKeys),
-		)
+			request.ListThreshold, listKeyCount, len(request.HeadKeys))
 	}
 
 	if err := p.checkListStaysValid(change, &request); err != nil {
@@ -123,11 +119,9 @@ func (p *Province) checkListStaysValid(change KeyChange, request *Request) error
 		ListThreshold: request.ListThreshold,
 	})
 	if err != nil {
-		return trust.Refuse(
-			trust.WrongSuccession,
+		return trust.Refuse(trust.WrongSuccession,
 			"trust list %d would become invalid: first publish a list signed by the remaining keys (%v)",
-			p.TrustList.LastPublished().Number, err,
-		)
+			p.TrustList.LastPublished().Number, err)
 	}
 
 	return nil
@@ -153,11 +147,8 @@ func FindKeyByPrefix(keys []national.Key, prefix, keySetName string) (int, error
 
 func findKeyIDByPrefix(ids []trust.KeyID, prefix, keySetName string) (int, error) {
 	if len(prefix) < minKeyPrefixLen {
-		return 0, fmt.Errorf(
-			"selecting a key: id prefix %q is too short, must be at least %d digits",
-			prefix,
-			minKeyPrefixLen,
-		)
+		return 0, fmt.Errorf("selecting a key: id prefix %q is too short, must be at least %d digits",
+			prefix, minKeyPrefixLen)
 	}
 
 	matchIndex := -1
@@ -197,10 +188,8 @@ func (p *Province) DroppableKeyKind(prefix string) (KeyKind, error) {
 			kinds = append(kinds, k.Kind)
 		} else if len(prefix) >= minKeyPrefixLen && strings.HasPrefix(k.ID.String(), strings.ToLower(prefix)) &&
 			slices.Contains([]KeyKind{StorageKey, SecretKey, EncryptionKey}, k.Kind) {
-			return "", fmt.Errorf(
-				"this key cannot be dropped with a command; once a newer key has replaced it and no data needs it, move %s out of the key directory and run `hutong province pack`",
-				p.path(k.File),
-			)
+			return "", fmt.Errorf("this key cannot be dropped with a command; once a newer key has replaced it and no data needs it, move %s out of the key directory and run `hutong province pack`",
+				p.path(k.File))
 		}
 	}
 

@@ -49,13 +49,8 @@ func (m *Membership) loadRequest(province trust.Province) error {
 	}
 
 	if request.Code != province {
-		return fmt.Errorf(
-			"province mismatch: %s belongs to %s, but %s belongs to %s",
-			RequestFile,
-			request.Code,
-			stateFile,
-			province,
-		)
+		return fmt.Errorf("province mismatch: %s belongs to %s, but %s belongs to %s",
+			RequestFile, request.Code, stateFile, province)
 	}
 
 	m.Request = *request
@@ -86,19 +81,14 @@ func (m *Membership) readNationalList(raw []byte) (*national.Document, error) {
 	}
 
 	if err := doc.CheckPinned(doc.Digest); err != nil { // checks only the list's own threshold
-		return nil, fmt.Errorf(
-			"%w; ask the coordinator to collect all signatures with `hutong national sign` and send the national list again",
-			err,
-		)
+		return nil, fmt.Errorf("%w; ask the coordinator to collect all signatures with `hutong national sign` and send the national list again",
+			err)
 	}
 
 	if _, ok := doc.Province(m.Request.Code); !ok {
-		return nil, trust.Refuse(
-			trust.UnknownProvince,
+		return nil, trust.Refuse(trust.UnknownProvince,
 			"national list %d does not include province %s; ask the coordinator to admit it with `hutong national admit`",
-			doc.Sequence,
-			m.Request.Code,
-		)
+			doc.Sequence, m.Request.Code)
 	}
 
 	return doc, nil
@@ -136,11 +126,9 @@ func (m *Membership) checkListHasProvinceKeys(doc *national.Document) error {
 	}
 
 	if !SharesKey(entry.ListKeys, listKeys) || !SharesKey(entry.HeadKeys, headKeys) {
-		return trust.Refuse(
-			trust.UnknownKey,
+		return trust.Refuse(trust.UnknownKey,
 			"the keys in national list %d for %s do not match those in %s; was a different request admitted?",
-			doc.Sequence, m.Request.Code, RequestFile,
-		)
+			doc.Sequence, m.Request.Code, RequestFile)
 	}
 
 	return nil
@@ -171,23 +159,15 @@ func (m *Membership) checkCredentialTypes(types []string, force bool) error {
 
 	for _, credType := range types {
 		if entry := m.NationalEntry(); !entry.MayGrantType(credType) {
-			return trust.Refuse(
-				trust.OverClaim,
+			return trust.Refuse(trust.OverClaim,
 				"national list %d grants %s the types %q, not %q: every node would reject the anchor; ask the coordinator to extend the grant with `hutong national admit --type`",
-				m.NationalList.Sequence,
-				m.Request.Code,
-				strings.Join(entry.Types, " "),
-				credType,
-			)
+				m.NationalList.Sequence, m.Request.Code, strings.Join(entry.Types, " "), credType)
 		}
 
 		if len(credType) == typeCodeLen {
 			if _, err := identifier.ParseUSCC(credType[:authorityCodeLen]); err != nil {
-				return trust.Refuse(
-					trust.Malformed,
-					"credential type %s looks misspelt: %v; if it is correct, add --force",
-					credType, err,
-				)
+				return trust.Refuse(trust.Malformed,
+					"credential type %s looks misspelt: %v; if it is correct, add --force", credType, err)
 			}
 		}
 	}
@@ -270,11 +250,8 @@ func (m *Membership) listQuorum() (signing.Quorum, error) {
 	return signing.Quorum{
 		Keys:      entry.ListKeys,
 		Threshold: entry.ListThreshold,
-		Description: fmt.Sprintf(
-			"a list key of %s in national list %d, the newest in this directory; import the list that names the key with `hutong province join`",
-			entry.Code,
-			m.NationalList.Sequence,
-		),
+		Description: fmt.Sprintf("a list key of %s in national list %d, the newest in this directory; import the list that names the key with `hutong province join`",
+			entry.Code, m.NationalList.Sequence),
 	}, nil
 }
 

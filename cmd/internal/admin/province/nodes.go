@@ -61,12 +61,8 @@ func LayOutNodes(hosts []string, basePort, nodeCount int) ([]Addresses, error) {
 	}
 
 	if basePort < minUnprivilegedPort || basePort+1000+nodeCount > 65535 {
-		return nil, fmt.Errorf(
-			"laying out nodes: base port is %d, must be between %d and %d",
-			basePort,
-			minUnprivilegedPort,
-			65535-1000-nodeCount,
-		)
+		return nil, fmt.Errorf("laying out nodes: base port is %d, must be between %d and %d",
+			basePort, minUnprivilegedPort, 65535-1000-nodeCount)
 	}
 
 	nodes := make([]Addresses, 0, nodeCount)
@@ -95,11 +91,8 @@ func LayOutNodes(hosts []string, basePort, nodeCount int) ([]Addresses, error) {
 // all nodes, or has one entry per node.
 func SetListenAddresses(nodes []Addresses, listenIPs []string) error {
 	if len(listenIPs) > 1 && len(listenIPs) != len(nodes) {
-		return fmt.Errorf(
-			"laying out nodes: got %d addresses to listen on for %d nodes, expected a single address or one per node",
-			len(listenIPs),
-			len(nodes),
-		)
+		return fmt.Errorf("laying out nodes: got %d addresses to listen on for %d nodes, expected a single address or one per node",
+			len(listenIPs), len(nodes))
 	}
 
 	for i := range nodes {
@@ -126,10 +119,8 @@ func validateHostAndListen(host, listen string) error {
 	}
 
 	if ip := net.ParseIP(listen); listen != "" && (ip == nil || ip.IsMulticast()) {
-		return fmt.Errorf(
-			"laying out nodes: invalid listen address %.100q, expected an IP address of the machine, without a port",
-			listen,
-		)
+		return fmt.Errorf("laying out nodes: invalid listen address %.100q, expected an IP address of the machine, without a port",
+			listen)
 	}
 
 	return nil

@@ -235,8 +235,7 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 	}
 
 	err = trusttest.Must(keydir.ParseFile(cfg.API.TLS.CertificateFile, clustertls.ParseCertificates))[0].VerifyHostname(
-		"10.9.0.1",
-	)
+		"10.9.0.1")
 	if err != nil {
 		t.Errorf("the HTTPS certificate of the node that moved: %v", err)
 	}
@@ -312,10 +311,8 @@ func TestListenAndAdvertisedAddresses(t *testing.T) {
 
 			packed := trusttest.Must(w.province.WriteBundles(protector, time.Now(), nil))
 			cfg := trusttest.Must(config.Parse(trusttest.Must(bundle.Open(packed[0].File)).Files[config.NodeFile]))
-			got := strings.Join(
-				[]string{cfg.LocalMember().Address, cfg.Cluster.Listen, cfg.API.Listen, cfg.API.URL},
-				",",
-			)
+			got := strings.Join([]string{cfg.LocalMember().Address, cfg.Cluster.Listen, cfg.API.Listen, cfg.API.URL},
+				",")
 			if got != test.want {
 				t.Errorf("addresses = %s, want %s", got, test.want)
 			}

@@ -157,10 +157,8 @@ func TestBundleOfAMirror(t *testing.T) {
 	trusttest.Must(p.PutMirror(who, protector))
 	cfg := w.installed("pudong")
 	member := w.installed("node-1")
-	w.wantFiles(
-		"pudong",
-		"audit-1.pem https-key.pem https.pem manifest.json mirror.token national.json node.yaml settings.json storage-1.pem upstream-ca.pem",
-	)
+	w.wantFiles("pudong",
+		"audit-1.pem https-key.pem https.pem manifest.json mirror.token national.json node.yaml settings.json storage-1.pem upstream-ca.pem")
 	if !slices.Equal(cfg.Mirror.Home, p.NodeURLs()) ||
 		!strings.HasPrefix(cfg.Mirror.Home[0], "https://") ||
 		cfg.API.Region != "310000" {

@@ -36,13 +36,8 @@ func (p *Province) StartPeerRotation(nodeID string, protector keyfile.Protector)
 
 	keyFile := peerKeyFile(i, node.PeerKeys+1)
 	if node.NextPeer != "" {
-		return nil, fmt.Errorf(
-			"rotating the peer key of %s: %s is already replacing %s; once a published list names the new key, run `hutong province key drop %s`",
-			nodeID,
-			keyFile,
-			node.Peer,
-			nodeID,
-		)
+		return nil, fmt.Errorf("rotating the peer key of %s: %s is already replacing %s; once a published list names the new key, run `hutong province key drop %s`",
+			nodeID, keyFile, node.Peer, nodeID)
 	}
 
 	if err := p.checkProtector(protector); err != nil {
@@ -75,10 +70,8 @@ func (p *Province) FinishPeerRotation(nodeID string, protector keyfile.Protector
 			p.TrustList.LastPublished().Peers,
 			func(peer national.Peer) bool { return peer.ID == node.NextPeer },
 		) {
-		return nil, fmt.Errorf(
-			"finishing the rotation of %s: no published trust list names its new peer; run `hutong province publish` first",
-			nodeID,
-		)
+		return nil, fmt.Errorf("finishing the rotation of %s: no published trust list names its new peer; run `hutong province publish` first",
+			nodeID)
 	}
 
 	node.Peer = node.NextPeer

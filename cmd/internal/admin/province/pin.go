@@ -35,13 +35,9 @@ func (p *Province) importNationalList(raw []byte, allowRepin bool) (*national.Do
 
 	needsNewPin := p.Pin.IsZero() || p.replacesPinnedList(doc)
 	if needsNewPin && !allowRepin {
-		return nil, trust.Refuse(
-			trust.NotPinned,
+		return nil, trust.Refuse(trust.NotPinned,
 			"national list %d has digest %s, but the bundles pin %s, a conflicting list; if the coordinator dropped that list before any node had it, retry with --repin",
-			doc.Sequence,
-			doc.Digest.Short(),
-			p.Pin.Short(),
-		)
+			doc.Sequence, doc.Digest.Short(), p.Pin.Short())
 	}
 
 	if err := keydir.WriteFile(p.receivedListFile(doc.Sequence), doc.Raw); err != nil {
@@ -73,11 +69,8 @@ func (p *Province) readPinnedList() (*national.Document, error) {
 
 	d, err := keydir.ParseFile(p.path(pinnedListFile), national.Read)
 	if err != nil || d.Digest != p.Pin {
-		return nil, fmt.Errorf(
-			"%s is not the national list %s that the cluster starts from; run `hutong province join` again with that list, or restore the file",
-			p.path(pinnedListFile),
-			p.Pin.Short(),
-		)
+		return nil, fmt.Errorf("%s is not the national list %s that the cluster starts from; run `hutong province join` again with that list, or restore the file",
+			p.path(pinnedListFile), p.Pin.Short())
 	}
 
 	return d, nil

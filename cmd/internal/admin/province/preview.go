@@ -64,10 +64,8 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 
 	for _, c := range doc.Counter {
 		if t, _ := catalogue.Find(c.Type); t.Sensitive && !slices.Contains(doc.OpenedTypes, c.Type) {
-			warn(
-				"%s is sensitive, so counters do not see its fields immediately; change this with `hutong province set open`",
-				catalogue.Label(c.Type),
-			)
+			warn("%s is sensitive, so counters do not see its fields immediately; change this with `hutong province set open`",
+				catalogue.Label(c.Type))
 		}
 	}
 
@@ -106,11 +104,8 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 			break
 		}
 
-		warn(
-			"a certificate expires soon, so list a renewed one with `hutong province anchor import --renews`: %s is valid until %s",
-			a.ID,
-			a.Certificate.NotAfter,
-		)
+		warn("a certificate expires soon, so list a renewed one with `hutong province anchor import --renews`: %s is valid until %s",
+			a.ID, a.Certificate.NotAfter)
 	}
 
 	for _, a := range doc.Anchors {

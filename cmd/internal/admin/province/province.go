@@ -126,12 +126,8 @@ func Load(dir string) (*Province, error) {
 	}
 
 	if err := p.loadNationalList(); err != nil {
-		return nil, fmt.Errorf(
-			"loading %s: %v; delete %s and import the national list again: `hutong province join FILE`",
-			dir,
-			err,
-			NationalListFile,
-		)
+		return nil, fmt.Errorf("loading %s: %v; delete %s and import the national list again: `hutong province join FILE`",
+			dir, err, NationalListFile)
 	}
 
 	return p, nil

@@ -535,10 +535,8 @@ func TestNodesHaveCertificates(t *testing.T) {
 		}
 
 		if early, err := open(); err != nil || early.CheckValidity() == nil {
-			t.Errorf(
-				"Open(a certificate that begins tomorrow) = %v, and it counts as good: want it opened, and Ended() to say so",
-				err,
-			)
+			t.Errorf("Open(a certificate that begins tomorrow) = %v, and it counts as good: want it opened, and Ended() to say so",
+				err)
 		}
 
 		renewedAt := time.Now().Add(time.Duration(i+1) * 10 * time.Minute)

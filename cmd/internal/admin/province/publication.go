@@ -92,11 +92,8 @@ func ReadPublication(path string) (*Publication, error) {
 
 	publication, ok := file.parse()
 	if err != nil || !ok {
-		return nil, trust.Refuse(
-			trust.Malformed,
-			"%s is corrupt or is not a publication; write one with `hutong province publish --out FILE`",
-			path,
-		)
+		return nil, trust.Refuse(trust.Malformed,
+			"%s is corrupt or is not a publication; write one with `hutong province publish --out FILE`", path)
 	}
 
 	return publication, nil

@@ -18,10 +18,8 @@ import (
 
 // ErrMissingLastList is returned when a key directory would sign its first trust list, although the
 // province has a status log from an earlier epoch.
-var ErrMissingLastList = trust.Refuse(
-	trust.WrongSuccession,
-	"this key directory is missing the province's last trust list, without which its revocations do not count; run `hutong province discard --restore --node URL` with a node of another province",
-)
+var ErrMissingLastList = trust.Refuse(trust.WrongSuccession,
+	"this key directory is missing the province's last trust list, without which its revocations do not count; run `hutong province discard --restore --node URL` with a node of another province")
 
 // IsKeyDirRebuilt reports whether the province has had an earlier epoch, while this directory has
 // no published list.

@@ -44,11 +44,8 @@ func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
 
 func (r *Request) validate() error {
 	if !r.Code.Valid() {
-		return trust.Refuse(
-			trust.UnknownProvince,
-			"request: invalid code %.20q, must be six digits such as 310000",
-			r.Code,
-		)
+		return trust.Refuse(trust.UnknownProvince, "request: invalid code %.20q, must be six digits such as 310000",
+			r.Code)
 	}
 
 	if r.CAKey == nil {
@@ -56,13 +53,9 @@ func (r *Request) validate() error {
 	}
 
 	if len(r.ListKeys) == 0 || len(r.HeadKeys) == 0 || r.ListThreshold < 1 || r.ListThreshold > len(r.ListKeys) {
-		return trust.Refuse(
-			trust.Contradiction,
+		return trust.Refuse(trust.Contradiction,
 			"request: invalid threshold or key count: threshold %d with %d list keys and %d head keys",
-			r.ListThreshold,
-			len(r.ListKeys),
-			len(r.HeadKeys),
-		)
+			r.ListThreshold, len(r.ListKeys), len(r.HeadKeys))
 	}
 
 	for role, keys := range map[national.Role][]national.Key{

@@ -85,10 +85,8 @@ func (p *Province) SignSettings(
 	}
 
 	if numberInForce >= strictjson.MaxInteger {
-		return nil, trust.Refuse(
-			trust.TooLarge,
-			"the province settings have reached the highest possible number, which means that the config key was stolen; run `hutong province key rotate config`",
-		)
+		return nil, trust.Refuse(trust.TooLarge,
+			"the province settings have reached the highest possible number, which means that the config key was stolen; run `hutong province key rotate config`")
 	}
 
 	key, err := p.OpenConfigKey(protector)
@@ -244,10 +242,8 @@ func SettingsChanges(prev *settings.SignedDocument, doc settings.Document, showA
 	}
 
 	if len(importedEntries) > maxShownImportedEntries && !showAll {
-		importedEntries = []phrase.Text{phrase.New(
-			"+ a first token for the program of each of %d authorities; pass --all to list them",
-			len(importedEntries),
-		)}
+		importedEntries = []phrase.Text{phrase.New("+ a first token for the program of each of %d authorities; pass --all to list them",
+			len(importedEntries))}
 	}
 
 	changes = append(changes, importedEntries...)

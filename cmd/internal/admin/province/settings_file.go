@@ -88,9 +88,7 @@ func parseSettings(data []byte) (*settingsDraft, error) {
 	}
 
 	if draft.shared.Audit.Readers != nil {
-		return nil, errors.New(
-			"audit.readers cannot be set here; remove it, and run `hutong province key rotate audit --readers FILE`",
-		)
+		return nil, errors.New("audit.readers cannot be set here; remove it, and run `hutong province key rotate audit --readers FILE`")
 	}
 
 	var sections struct{ Nodes map[string]map[string]any }

@@ -14,9 +14,7 @@ import (
 )
 
 // ErrNoListKey is returned when a list must be signed and the directory has no list key.
-var ErrNoListKey = errors.New(
-	"the key directory has no list key; specify one with --key, or use --out FILE to write the trust list for signing on another machine",
-)
+var ErrNoListKey = errors.New("the key directory has no list key; specify one with --key, or use --out FILE to write the trust list for signing on another machine")
 
 // PendingList returns the pending list and its signing progress, or nil.
 func (l *TrustList) PendingList() (*list.Document, *signing.Progress) {

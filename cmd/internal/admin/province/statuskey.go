@@ -33,9 +33,7 @@ func (d *Draft) StatusKeys() (keys []StatusKey) {
 	return keys
 }
 
-var errNoStatusKey = errors.New(
-	"the status coverage \"log\" requires either a status key or the operator as signer. First list the anchor with the signer set to operator, then add the authority's issuer.json with `hutong province anchor import`, and only then change the signer to self",
-)
+var errNoStatusKey = errors.New("the status coverage \"log\" requires either a status key or the operator as signer. First list the anchor with the signer set to operator, then add the authority's issuer.json with `hutong province anchor import`, and only then change the signer to self")
 
 func (d *Draft) hasStatusKey(authority string) bool {
 	return slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool {
@@ -74,20 +72,16 @@ func (l *TrustList) AddStatusKey(rawRequest []byte, confirmedDigest string, now 
 	}
 
 	if confirmedDigest != "" && confirmedDigest != digest.String() {
-		return nil, trust.Refuse(
-			trust.UnknownKey,
-			"request digest mismatch; ask the authority to send the request again",
-		)
+		return nil, trust.Refuse(trust.UnknownKey,
+			"request digest mismatch; ask the authority to send the request again")
 	}
 
 	draft := l.Draft.clone()
 	anchor := draft.findAnchor(request.ID)
 	if anchor == nil {
-		return nil, trust.Refuse(
-			trust.UnknownAuthority,
+		return nil, trust.Refuse(trust.UnknownAuthority,
 			"the draft has no anchor %s; to list it together with its status key, run `hutong province anchor import` with --type; for a certificate from a licensed CA, pass CERT.pem --request issuer.json",
-			request.ID,
-		)
+			request.ID)
 	}
 
 	cert, err := certs.Parse(anchor.Certificate)
@@ -101,11 +95,9 @@ func (l *TrustList) AddStatusKey(rawRequest []byte, confirmedDigest string, now 
 	}
 
 	if confirmedDigest == "" && !bytes.Equal(cert.RawSPKI, request.CredentialKey.Bytes()) {
-		return nil, trust.Refuse(
-			trust.UnknownKey,
+		return nil, trust.Refuse(trust.UnknownKey,
 			"the request is not signed with the credential key of anchor %s; a new credential key needs a new anchor. If the authority seals with a key of its own, ask it for the request's digest by telephone, and pass --digest",
-			request.ID,
-		)
+			request.ID)
 	}
 
 	key := list.StatusKey{Key: request.StatusKey}

@@ -145,12 +145,8 @@ func applySetChanges(noun string, values, toAdd, toDrop []string) ([]string, err
 	for _, value := range toDrop {
 		index := slices.Index(values, value)
 		if index < 0 {
-			return nil, fmt.Errorf(
-				"there is no %s %.70q to drop; current values: %s",
-				noun,
-				value,
-				strings.Join(values, " "),
-			)
+			return nil, fmt.Errorf("there is no %s %.70q to drop; current values: %s",
+				noun, value, strings.Join(values, " "))
 		}
 
 		values = slices.Delete(values, index, index+1)

@@ -42,11 +42,8 @@ func TestAnchorTerms(t *testing.T) {
 			changes, err)
 	}
 
-	_, _, err = w.province.TrustList.ChangeAnchorTerms(
-		"police",
-		province.AnchorTermsChange{StatusSigner: list.SignerSelf},
-		now+1,
-	)
+	_, _, err = w.province.TrustList.ChangeAnchorTerms("police",
+		province.AnchorTermsChange{StatusSigner: list.SignerSelf}, now+1)
 	if codeOf(err) != trust.WrongSuccession {
 		t.Errorf("AnchorTermsChange(signer self) = %v, want %s", err, trust.WrongSuccession)
 	}

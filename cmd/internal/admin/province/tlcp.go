@@ -58,9 +58,7 @@ func (p *Province) SetTLCP(
 	}
 
 	if p.usesTLCP(APIConnection) && !slices.Contains(connections, APIConnection) && p.PlainHTTP {
-		return errors.New(
-			"without TLCP the HTTP interface would be unencrypted; first switch plain HTTP off with `hutong province set`",
-		)
+		return errors.New("without TLCP the HTTP interface would be unencrypted; first switch plain HTTP off with `hutong province set`")
 	}
 
 	if len(connections) > 0 {

@@ -39,9 +39,7 @@ type CertPairSpec struct {
 func (t TLCPManager) IssuePair(spec CertPairSpec, protector keyfile.Protector, now time.Time) (tlcpcert.Paths, error) {
 	paths := tlcpcert.PathsFor(spec.File, filepath.Join(t.province.dir, TLCPCAFile))
 	if spec.Name == "" || spec.File == "" || strings.HasPrefix(spec.Name, tlcpnodes.CommonNamePrefix) {
-		return paths, errors.New(
-			"a certificate pair requires a file and a name, and the name must not be a node's name",
-		)
+		return paths, errors.New("a certificate pair requires a file and a name, and the name must not be a node's name")
 	}
 
 	if keydir.Exists(spec.File) {

@@ -132,9 +132,7 @@ func (t TLCPManager) Revoke(pairs []*tlcp.Peer) (result RevocationResult, err er
 	for _, pair := range pairs {
 		for _, c := range pair.Leaves() {
 			if c.IsCA {
-				return result, errors.New(
-					"a CA cannot be revoked; docs/operate/assessment.md describes how to replace it",
-				)
+				return result, errors.New("a CA cannot be revoked; docs/operate/assessment.md describes how to replace it")
 			}
 
 			if !slices.Contains(result.Keys, c.CanonicalKeyID()) {
@@ -205,10 +203,8 @@ func checkNotRevoked(dir, owner string, keys ...trust.KeyID) error {
 	}
 
 	if slices.ContainsFunc(keys, func(k trust.KeyID) bool { return slices.Contains(trustStore.RevokedKeys, k) }) {
-		return fmt.Errorf(
-			"a key for %s is revoked; its owner must delete both key files so that new keys are generated",
-			owner,
-		)
+		return fmt.Errorf("a key for %s is revoked; its owner must delete both key files so that new keys are generated",
+			owner)
 	}
 
 	return nil

@@ -61,10 +61,8 @@ func (r Row) Text(column string) string {
 func (r Row) Codes(column string) ([]string, error) {
 	if cell := r.cells[column]; roundedNumberPattern.MatchString(cell) {
 		index := slices.IndexFunc(r.columns, func(c Column) bool { return c.NameEN == column })
-		return nil, fmt.Errorf(
-			"column %s (%s): the spreadsheet program has rounded the code to %s; type it again with ' in front",
-			column, r.columns[index].NameZH, cell,
-		)
+		return nil, fmt.Errorf("column %s (%s): the spreadsheet program has rounded the code to %s; type it again with ' in front",
+			column, r.columns[index].NameZH, cell)
 	}
 
 	return strings.FieldsFunc(r.Text(column), func(c rune) bool {
@@ -85,9 +83,7 @@ func isWorkbook(file []byte) bool {
 // decodeText returns the text of a file in UTF-8, UTF-16 or GB 18030.
 func decodeText(file []byte) (string, error) {
 	if isWorkbook(file) {
-		return "", errors.New(
-			"the file is a workbook, not CSV; in the spreadsheet program, choose Save As and select the type CSV",
-		)
+		return "", errors.New("the file is a workbook, not CSV; in the spreadsheet program, choose Save As and select the type CSV")
 	}
 
 	text, ok := charset.Guess(file).Decode(file)

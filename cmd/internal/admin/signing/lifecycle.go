@@ -39,9 +39,7 @@ var (
 	// ErrNothingPending is returned when there is no list to publish or discard.
 	ErrNothingPending = errors.New("no list is being signed")
 	// ErrFullySigned is returned when a fully signed list is discarded. A node may already have it.
-	ErrFullySigned = errors.New(
-		"the list is fully signed and may have reached a node; a second list with the same number would be equivocation",
-	)
+	ErrFullySigned = errors.New("the list is fully signed and may have reached a node; a second list with the same number would be equivocation")
 )
 
 // A Header identifies a list.

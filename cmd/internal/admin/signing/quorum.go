@@ -135,11 +135,9 @@ func mergeSignatures(raw, rawCopy []byte, keys []national.Key) ([]byte, error) {
 	}
 
 	if copyEnvelope.Digest() != pendingEnvelope.Digest() {
-		return nil, trust.Refuse(
-			trust.Contradiction,
+		return nil, trust.Refuse(trust.Contradiction,
 			"digest mismatch: the copy is a different list with digest %s, but the pending list has digest %s",
-			copyEnvelope.Digest(), pendingEnvelope.Digest(),
-		)
+			copyEnvelope.Digest(), pendingEnvelope.Digest())
 	}
 
 	for _, k := range keys {

@@ -126,10 +126,8 @@ func Read(ctx context.Context, path string, nodeCertDigests []trust.Digest) (*Su
 	}
 
 	if errors.As(err, new(*exec.ExitError)) && ctx.Err() == nil {
-		return nil, fmt.Errorf(
-			"tshark cannot read %s; it must be a complete pcap or pcapng file, so stop the capture first: %w",
-			path, err,
-		)
+		return nil, fmt.Errorf("tshark cannot read %s; it must be a complete pcap or pcapng file, so stop the capture first: %w",
+			path, err)
 	} else if err != nil {
 		return nil, fmt.Errorf("reading %s with tshark: %w", path, err)
 	}

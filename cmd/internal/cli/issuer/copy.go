@@ -28,31 +28,20 @@ type copyOutput struct {
 func newCopyCommand() *cobra.Command {
 	var files sealerFiles
 	var cause, untilText, outFile string
-	c := cli.Command(
-		"copy ORIGINAL --cause TEXT --out FILE",
-		cobra.ExactArgs(1),
-		"Make an annotated and sealed copy (加注件) of an OFD file",
-	)
+	c := cli.Command("copy ORIGINAL --cause TEXT --out FILE", cobra.ExactArgs(1),
+		"Make an annotated and sealed copy (加注件) of an OFD file")
 	cli.ShowKeyFlags(c)
 	c.Flags().
 		StringVar(&cause, "cause", "", "recipient and purpose of the copy; a licence store passes certificateCopyCause unchanged")
-	c.Flags().StringVar(
-		&untilText,
-		"until",
-		"",
-		"expiry date (2026-01-31) or time (2026-01-31 17:00:00) in China Standard Time, at most 90 days ahead (default: in 30 days)",
-	)
+	c.Flags().StringVar(&untilText, "until", "",
+		"expiry date (2026-01-31) or time (2026-01-31 17:00:00) in China Standard Time, at most 90 days ahead (default: in 30 days)")
 	c.Flags().StringVar(&outFile, "out", "", "file to create; its name must end in .ofd or .pdf")
 	c.Flags().StringVar(&files.keyDir, "dir", "", keyDirUsage)
 	c.Flags().StringVar(&files.keyFile, "key", "", "encrypted SM2 key file to use instead of --dir")
 	c.Flags().StringVar(&files.certFile, "certificate", "", "the key's certificate (default: the original's)")
 	c.Flags().StringVar(&files.sealFile, "seal", "", "the electronic seal, in DER format (default: the original's)")
-	c.Flags().StringVar(
-		&files.originalSignersFile,
-		"original-signers",
-		"",
-		"certificates of other keys whose originals may be copied",
-	)
+	c.Flags().StringVar(&files.originalSignersFile, "original-signers", "",
+		"certificates of other keys whose originals may be copied")
 	fontPaths := cli.FontFlag(c)
 	cli.RequireFlags(c, "cause", "out")
 	return cli.SetAction(c, func(args []string) (err error) {
@@ -103,10 +92,8 @@ func newCopyCommand() *cobra.Command {
 
 func warnOfRenderingGaps(c *cobra.Command, gaps copies.Gaps) {
 	if gaps.MissingGlyphCount > 0 {
-		cli.Stderr(c).Printf(
-			"warning: characters not found in any font: %d; the copy shows each as a box with its code point. Add a font with --font\n",
-			gaps.MissingGlyphCount,
-		)
+		cli.Stderr(c).Printf("warning: characters not found in any font: %d; the copy shows each as a box with its code point. Add a font with --font\n",
+			gaps.MissingGlyphCount)
 	}
 
 	if len(gaps.OmissionCodes) > 0 {
@@ -115,9 +102,7 @@ func warnOfRenderingGaps(c *cobra.Command, gaps copies.Gaps) {
 	}
 
 	if gaps.NoQRCode {
-		cli.Stderr(c).Printf(
-			"warning: the certificates and the cause do not fit into a QR code, so a printout cannot be checked\n",
-		)
+		cli.Stderr(c).Printf("warning: the certificates and the cause do not fit into a QR code, so a printout cannot be checked\n")
 	}
 }
 

@@ -47,10 +47,8 @@ func addCredentialFlags(c *cobra.Command, otherFlags ...string) *credentialSelec
 		}
 
 		if selectorCount != 1 {
-			return fmt.Errorf(
-				"specify exactly one credential: by its file, its code or its identifier (证照标识), or with one of --%s",
-				strings.Join(flags, ", --"),
-			)
+			return fmt.Errorf("specify exactly one credential: by its file, its code or its identifier (证照标识), or with one of --%s",
+				strings.Join(flags, ", --"))
 		}
 
 		return nil
@@ -73,9 +71,7 @@ func (s *credentialSelector) parseArgument(c *cobra.Command, args []string) (err
 	case identifierErr == nil && keydir.Exists(args[0]):
 		return errors.New("the argument is both an identifier and the name of a file; put --identifier or ./ before it")
 	case !isFile && strings.HasPrefix(args[0], statement.RangePrefix):
-		return errors.New(
-			"the argument looks like the digest of a signed range; to change the file's status, put --digest before it",
-		)
+		return errors.New("the argument looks like the digest of a signed range; to change the file's status, put --digest before it")
 	case !isFile &&
 		(identifierErr == nil ||
 			identifier.IsLocalName(args[0]) ||
@@ -148,10 +144,8 @@ func (s *sender) resolveOwnCredential(ctx context.Context, selector *credentialS
 
 	hasOneIssuer := v.Issuer != nil && !v.HasFinding(verdict.SeveralIssuers)
 	if !hasOneIssuer || v.Issuer.Province != s.authority.Province || v.Issuer.Authority != s.authority.Authority {
-		return trust.Refuse(
-			trust.UnknownAuthority,
-			"the file does not state its authority, and its seal does not show that it is yours; if it is yours, specify its identifier (证照标识) with the prefix verbatim:",
-		)
+		return trust.Refuse(trust.UnknownAuthority,
+			"the file does not state its authority, and its seal does not show that it is yours; if it is yours, specify its identifier (证照标识) with the prefix verbatim:")
 	}
 
 	_, err = selector.resolve(nil)
@@ -183,14 +177,9 @@ func parseCredential(owner *authority.Authority, text string) (*credential.Crede
 func checkIssuedBy(owner *authority.Authority, cred *credential.Credential) error {
 	if owner != nil &&
 		((cred.Province != "" && cred.Province != owner.Province) || cred.Authority != owner.Authority) {
-		return trust.Refuse(
-			trust.UnknownAuthority,
+		return trust.Refuse(trust.UnknownAuthority,
 			"the credential belongs to authority %s in %s, but you are acting for %s in %s; only the issuer may change a status",
-			cred.Authority,
-			cred.Province,
-			owner.Authority,
-			owner.Province,
-		)
+			cred.Authority, cred.Province, owner.Authority, owner.Province)
 	}
 
 	return nil

@@ -169,12 +169,8 @@ func addDigestFlags(c *cobra.Command, isAdverse bool) *digestFlags {
 	)
 
 	if isAdverse {
-		c.Flags().BoolVar(
-			&f.allowNeverAffirmed,
-			"never-affirmed",
-			false,
-			"accept a --digest that does not appear in the log, even though it cannot be checked",
-		)
+		c.Flags().BoolVar(&f.allowNeverAffirmed, "never-affirmed", false,
+			"accept a --digest that does not appear in the log, even though it cannot be checked")
 	}
 
 	return f
@@ -191,10 +187,8 @@ func (f *digestFlags) checkDigestsKnown(ranges []statement.Range, notices i18n.P
 
 	for i, digest := range f.digests {
 		if !ranges[i].HasHistory() {
-			notices.Printf(
-				"warning: %s did not appear in the log; if that digest is wrong, the statement about it does not affect any file\n",
-				digest.Short(),
-			)
+			notices.Printf("warning: %s did not appear in the log; if that digest is wrong, the statement about it does not affect any file\n",
+				digest.Short())
 		}
 	}
 

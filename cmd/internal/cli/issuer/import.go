@@ -25,11 +25,8 @@ type importFlags struct {
 }
 
 func newImportCommand() *cobra.Command {
-	c := cli.Command(
-		"import FILE…",
-		cobra.MinimumNArgs(1),
-		"Import a spreadsheet of statuses, CRLs from the authority's CA, or the national list of invalidated seals",
-	)
+	c := cli.Command("import FILE…", cobra.MinimumNArgs(1),
+		"Import a spreadsheet of statuses, CRLs from the authority's CA, or the national list of invalidated seals")
 	c.Long = `A spreadsheet of statuses is a CSV file with the columns identifier (or handle) and status, and
 optionally reason, sourceStatusCode, effective and successor. It cannot reinstate credentials:
 the status valid is accepted only in the output of hutong issuer show --doubts, and only for a
@@ -89,27 +86,15 @@ func (s *sender) importCRLs(c *cobra.Command, files []string, crls []*certs.CRL)
 
 	return cli.Emit(c, results, func(w i18n.Printer) {
 		for i, result := range results {
-			w.Printf(
-				"%s: CRL %s of %s, valid until %s, %d entries: %d new, %d changed, %d lifted, %d kept, in %d batches\n",
-				result.File,
-				result.Number,
-				result.Issuer,
-				result.NextUpdate,
-				result.Entries,
-				result.New,
-				result.Changed,
-				result.Lifted,
-				result.Kept,
-				result.Batches,
-			)
+			w.Printf("%s: CRL %s of %s, valid until %s, %d entries: %d new, %d changed, %d lifted, %d kept, in %d batches\n",
+				result.File, result.Number, result.Issuer, result.NextUpdate, result.Entries, result.New,
+				result.Changed, result.Lifted, result.Kept, result.Batches)
 			for _, d := range result.Defects {
 				w.Printf("  accepted despite a defect: %s\n", phrase.Message(d))
 			}
 
 			if result.New+result.Changed > 0 && omitsReason(crls[i]) {
-				w.Printf(
-					"The CRL revokes certificates without giving a reason. If one of them belongs to an authority, that authority's earlier licences may be indeterminate until it affirms them; see docs/operate/authorities.md.\n",
-				)
+				w.Printf("The CRL revokes certificates without giving a reason. If one of them belongs to an authority, that authority's earlier licences may be indeterminate until it affirms them; see docs/operate/authorities.md.\n")
 			}
 		}
 	})

@@ -51,33 +51,17 @@ only if TYPE is a name, the credential has an identifier, or you pass --register
 	dir := cli.DirFlag(c, "the authority's key directory")
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, authorityTokenUsage)
-	c.Flags().StringVar(
-		&licenceID,
-		"identifier",
-		"",
-		"the licence's identifier (证照标识), if it has one, so that all its forms share one status (default: the claim 证照标识)",
-	)
-	c.Flags().BoolVar(
-		&shouldRegister,
-		"register",
-		false,
-		"register the content in the log, so that the credential stays valid if the key is stolen",
-	)
+	c.Flags().StringVar(&licenceID, "identifier", "",
+		"the licence's identifier (证照标识), if it has one, so that all its forms share one status (default: the claim 证照标识)")
+	c.Flags().BoolVar(&shouldRegister, "register", false,
+		"register the content in the log, so that the credential stays valid if the key is stolen")
 	addOperatorFlag(c)
 	c.Flags().StringVar(&pngFile, "png", "", "also write the QR code as an image to this new file")
 	c.Flags().IntVar(&validityDays, "days", 365, "number of days until the credential expires; 0 means no expiry")
-	c.Flags().DurationVar(
-		&presentationLifetime,
-		"presentation",
-		0,
-		"issue a presentation code with this lifetime, such as 5m, instead of a credential",
-	)
-	c.Flags().StringVar(
-		&handleHex,
-		"handle",
-		"",
-		"status handle of the credential being presented, as 32 hexadecimal digits (default: a new handle)",
-	)
+	c.Flags().DurationVar(&presentationLifetime, "presentation", 0,
+		"issue a presentation code with this lifetime, such as 5m, instead of a credential")
+	c.Flags().StringVar(&handleHex, "handle", "",
+		"status handle of the credential being presented, as 32 hexadecimal digits (default: a new handle)")
 	c.Flags().StringArrayVar(&claimArgs, "claim", nil, "a field that the code shows, as NAME=VALUE; may be repeated")
 	c.MarkFlagsMutuallyExclusive("handle", "identifier")
 	return cli.SetAction(c, func(args []string) (err error) {
@@ -200,10 +184,8 @@ func resolveTypeCode(ctx context.Context, addresses, text string) (string, error
 	}
 
 	if addresses == "" {
-		return "", fmt.Errorf(
-			"specify the type by its code, or specify a node that can look up its name: %w",
-			cli.ErrNoNode,
-		)
+		return "", fmt.Errorf("specify the type by its code, or specify a node that can look up its name: %w",
+			cli.ErrNoNode)
 	}
 
 	return cli.CallNode(addresses, func(n *client.Client) (string, error) { return cli.ResolveTypeCode(ctx, n, text) })
@@ -221,9 +203,7 @@ func (s *sender) fetchHandle(ctx context.Context, licenceID string) (handle [qrc
 	}
 
 	if status.Handle == "" {
-		return handle, errors.New(
-			"the node returned no handle: this requires an authority token for your province, a grant for the identifier's type in the HT1 format, and that no events under a later subject key predate that grant",
-		)
+		return handle, errors.New("the node returned no handle: this requires an authority token for your province, a grant for the identifier's type in the HT1 format, and that no events under a later subject key predate that grant")
 	}
 
 	return parseHandle(status.Handle)
@@ -256,11 +236,8 @@ func setLifetime(claims *authority.Claims, days int, presentationLifetime time.D
 	case presentationLifetime < 0:
 		return fmt.Errorf("--presentation is %v, must not be negative", presentationLifetime)
 	case presentationLifetime > qrcode.MaxPresentationLifetime:
-		return fmt.Errorf(
-			"--presentation is %v, must be at most %v",
-			presentationLifetime,
-			qrcode.MaxPresentationLifetime,
-		)
+		return fmt.Errorf("--presentation is %v, must be at most %v",
+			presentationLifetime, qrcode.MaxPresentationLifetime)
 	case presentationLifetime > 0:
 		claims.IsPresentation = true
 		claims.ExpiresAt = claims.IssuedAt.Add(max(presentationLifetime, time.Second))

@@ -26,24 +26,15 @@ func Command() *cobra.Command {
 		cli.HelpSection("To issue credentials:", newIssueCommand(), newAffirmCommand(), newCopyCommand()),
 		cli.HelpSection(
 			"To change statuses:",
-			newStatusChangeCommand(
-				"revoke",
+			newStatusChangeCommand("revoke",
 				"Revoke a credential permanently (吊销), or set a different status with --status",
 				statuslog.StatusRevoked,
-				"the new status: revoked (吊销), rescinded (撤销), cancelled (注销), lapsed (失效), superseded (已变更) or, until a transfer is settled, transferred (转出)",
-			),
-			newStatusChangeCommand(
-				"suspend",
-				"Suspend a credential (暂扣) until it is reinstated",
-				statuslog.StatusSuspended,
-				"",
-			),
-			newStatusChangeCommand(
-				"reinstate",
+				"the new status: revoked (吊销), rescinded (撤销), cancelled (注销), lapsed (失效), superseded (已变更) or, until a transfer is settled, transferred (转出)"),
+			newStatusChangeCommand("suspend", "Suspend a credential (暂扣) until it is reinstated",
+				statuslog.StatusSuspended, ""),
+			newStatusChangeCommand("reinstate",
 				"Lift a suspension, declare a new version valid, or reverse a final status with --corrects",
-				statuslog.StatusValid,
-				"",
-			),
+				statuslog.StatusValid, ""),
 			newSealCommand(),
 			newImportCommand(),
 			newSyncCommand(),
@@ -65,11 +56,8 @@ type initOutput struct {
 
 func newInitCommand() *cobra.Command {
 	var request authority.Request
-	c := cli.Command(
-		"init",
-		cobra.NoArgs,
-		"Create an authority's keys, its request to be listed, and a certificate request",
-	)
+	c := cli.Command("init", cobra.NoArgs,
+		"Create an authority's keys, its request to be listed, and a certificate request")
 	c.Long = `If you have the authority's profile or token, the command gets the authority's code, name and
 province from a node. If the directory already contains the keys, the command keeps them and
 only rewrites the certificate request.`
@@ -78,12 +66,8 @@ only rewrites the certificate request.`
 	c.Flags().StringVar(&request.Name, "name", "", "display name of the authority")
 	c.Flags().
 		StringVar((*string)(&request.Province), "province", "", "code of the authority's province, such as 310000")
-	c.Flags().StringVar(
-		&request.ID,
-		"id",
-		"",
-		"id to request in the province's trust list, using a-z, 0-9, dots and hyphens (default: the authority's code in lower case)",
-	)
+	c.Flags().StringVar(&request.ID, "id", "",
+		"id to request in the province's trust list, using a-z, 0-9, dots and hyphens (default: the authority's code in lower case)")
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, authorityTokenUsage)
 	return cli.SetAction(c, func([]string) (err error) {
@@ -114,10 +98,8 @@ only rewrites the certificate request.`
 			w.Printf("%s (%s), request digest\n  %s\n", issuingAuthority.Name, issuingAuthority.Authority, out.Request)
 			w.Printf("Send %s to the operator of province %s.\n",
 				filepath.Join(*dir, authority.RequestFile), issuingAuthority.Province)
-			w.Printf(
-				"If the province's roots belong to licensed CAs, first send %s to one of those CAs, and enclose the certificate that it issues.\n",
-				filepath.Join(*dir, authority.CSRFile),
-			)
+			w.Printf("If the province's roots belong to licensed CAs, first send %s to one of those CAs, and enclose the certificate that it issues.\n",
+				filepath.Join(*dir, authority.CSRFile))
 		})
 	})
 }
@@ -131,9 +113,7 @@ func completeRequest(ctx context.Context, request *authority.Request, addresses,
 
 	nodeClient, token, err := openNodeClient(addresses, tokenFile)
 	if errors.Is(err, cli.ErrNoNode) || errors.Is(err, cli.ErrNoToken) {
-		return errors.New(
-			"specify --authority, --name and --province, or first run `hutong use` with the authority's profile",
-		)
+		return errors.New("specify --authority, --name and --province, or first run `hutong use` with the authority's profile")
 	} else if err != nil {
 		return err
 	}
@@ -143,17 +123,12 @@ func completeRequest(ctx context.Context, request *authority.Request, addresses,
 	authorityProfile, err := nodeClient.AuthorityProfile(ctx, token)
 	switch {
 	case err != nil:
-		return fmt.Errorf(
-			"without --authority, --name and --province, the authority's details must come from a node: %w",
-			err,
-		)
+		return fmt.Errorf("without --authority, --name and --province, the authority's details must come from a node: %w",
+			err)
 	case flagConflicts(request.Authority, authorityProfile.Authority) ||
 		flagConflicts(request.Province, authorityProfile.Province):
-		return fmt.Errorf(
-			"the token belongs to authority %s in %s; for a different authority, specify --authority, --name and --province",
-			authorityProfile.Authority,
-			authorityProfile.Province,
-		)
+		return fmt.Errorf("the token belongs to authority %s in %s; for a different authority, specify --authority, --name and --province",
+			authorityProfile.Authority, authorityProfile.Province)
 	case request.Name == "" && authorityProfile.Name == "":
 		return errors.New("the authority's name is not in the trust list yet; specify it with --name")
 	}
@@ -198,13 +173,8 @@ func reopenKeyDir(c *cobra.Command, dir string, request authority.Request) (*aut
 		flagConflicts(request.Province, existingAuthority.Province) ||
 		flagConflicts(request.Name, existingAuthority.Name) ||
 		flagConflicts(request.ID, existingAuthority.ID) {
-		return nil, fmt.Errorf(
-			"%s already contains the keys of %s (%s) with the id %s; choose a new directory with --dir",
-			dir,
-			existingAuthority.Name,
-			existingAuthority.Authority,
-			existingAuthority.ID,
-		)
+		return nil, fmt.Errorf("%s already contains the keys of %s (%s) with the id %s; choose a new directory with --dir",
+			dir, existingAuthority.Name, existingAuthority.Authority, existingAuthority.ID)
 	}
 
 	cli.Stderr(c).Printf("the keys already exist and are left unchanged\n")

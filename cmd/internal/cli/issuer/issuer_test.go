@@ -126,11 +126,8 @@ func TestInitBesideTheProfile(t *testing.T) {
 	}
 
 	if len(d.rejected) > 0 || first.HasUnconfirmedChanges() {
-		t.Errorf(
-			"with another authority's token: requests %v, outbox %v; want neither",
-			d.rejected,
-			first.HasUnconfirmedChanges(),
-		)
+		t.Errorf("with another authority's token: requests %v, outbox %v; want neither",
+			d.rejected, first.HasUnconfirmedChanges())
 	}
 
 	t.Setenv(cli.TokenVariable, "token")

@@ -19,16 +19,11 @@ type resendBatchesOutput struct {
 }
 
 func newResendCommand() *cobra.Command {
-	c := cli.Command(
-		"resend",
-		cobra.NoArgs,
-		"Resend the key directory's batches that are missing from the status log, such as after a restore",
-	)
+	c := cli.Command("resend", cobra.NoArgs,
+		"Resend the key directory's batches that are missing from the status log, such as after a restore")
 	return withSender(c, func(s *sender, _ []string) error {
 		if s.keyDir == "" {
-			return errors.New(
-				"cannot resend without the key directory, which records what was sent; specify it with --dir, or submit the changes again",
-			)
+			return errors.New("cannot resend without the key directory, which records what was sent; specify it with --dir, or submit the changes again")
 		}
 
 		if s.authorityProfileErr != nil {
@@ -76,12 +71,9 @@ func (s *sender) resendEvents(c *cobra.Command) error {
 		return err
 	}
 
-	return errors.Join(err, cli.Emitf(
-		c,
-		resendEventsOutput{sentCount},
+	return errors.Join(err, cli.Emitf(c, resendEventsOutput{sentCount},
 		"events resent: %d. Changes that were made without this directory or approved in the console must be submitted again\n",
-		sentCount,
-	))
+		sentCount))
 }
 
 // A resendLog implements authority.EventLog for one command.

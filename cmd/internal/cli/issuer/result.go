@@ -148,11 +148,8 @@ func (out *pushResult) printReceipt(w i18n.Printer, event statuslog.Event) {
 	case out.Unchanged && event.Effective > cli.Now():
 		w.Printf("NOT YET IN FORCE: the affirmation is dated %s\n", event.Effective)
 	case !out.Unchanged && event.Effective > out.Recorded+maxClockWaitSeconds:
-		w.Printf(
-			"NOT YET IN FORCE: the change is dated %s, and the node's time was %s\n",
-			event.Effective,
-			out.Recorded,
-		)
+		w.Printf("NOT YET IN FORCE: the change is dated %s, and the node's time was %s\n",
+			event.Effective, out.Recorded)
 	case out.State != nil:
 		printPrevailingState(w, event, out.State)
 	}
@@ -163,22 +160,14 @@ func (out *pushResult) printReceipt(w i18n.Printer, event statuslog.Event) {
 	case out.Unchanged:
 		w.Printf("already affirmed; nothing was changed\n")
 	case !out.reflectsEvent(event):
-		w.Printf(
-			"recorded: batch %d is at position %d of the status log of %s\n",
-			out.Number,
-			out.Position,
-			out.Province,
-		)
+		w.Printf("recorded: batch %d is at position %d of the status log of %s\n",
+			out.Number, out.Position, out.Province)
 	case event.Kind == statuslog.KindCredential:
 		w.Printf("%s: batch %d is at position %d of the status log of %s\n",
 			event.Status, out.Number, out.Position, out.Province)
 	default:
-		w.Printf(
-			"affirmed: batch %d is at position %d of the status log of %s\n",
-			out.Number,
-			out.Position,
-			out.Province,
-		)
+		w.Printf("affirmed: batch %d is at position %d of the status log of %s\n",
+			out.Number, out.Position, out.Province)
 	}
 }
 
@@ -202,9 +191,7 @@ func printExpiry(w i18n.Printer, expiresAt trust.Time) {
 // printPrevailingState explains why state prevails over event.
 func printPrevailingState(w i18n.Printer, event statuslog.Event, state *api.AuthorityStatus) {
 	if state.Status == statuslog.StatusUnknown {
-		w.Printf(
-			"the file has never been affirmed, so its status is not known; run `hutong issuer affirm` to make it valid\n",
-		)
+		w.Printf("the file has never been affirmed, so its status is not known; run `hutong issuer affirm` to make it valid\n")
 		return
 	}
 
@@ -220,8 +207,6 @@ func printPrevailingState(w i18n.Printer, event statuslog.Event, state *api.Auth
 	case state.Licence != nil:
 		w.Printf("the file has the status of its licence\n")
 	case !event.Effective.IsZero() && event.Effective < state.Since:
-		w.Printf(
-			"the change is dated before that status began, so it does not replace the status; run the command again without --effective\n",
-		)
+		w.Printf("the change is dated before that status began, so it does not replace the status; run the command again without --effective\n")
 	}
 }

@@ -37,29 +37,18 @@ func newStatusChangeCommand(verb, short string, status statuslog.Status, statusU
 	c.Flags().StringVar(&event.SourceStatusCode, "source-status-code", "",
 		"the status code exactly as it appears in the authority's own system")
 	cli.TimeFlag(c, &event.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
-	waitReplicated := c.Flags().Bool(
-		"wait-replicated",
-		false,
-		"wait until another province has the change, so that it survives the loss of the whole cluster",
-	)
+	waitReplicated := c.Flags().Bool("wait-replicated", false,
+		"wait until another province has the change, so that it survives the loss of the whole cluster")
 	if statusUsage != "" {
 		cli.ParsedFlag(c, &event.Status, parseStatus, "status", status.String(), statusUsage)
 	}
 
-	cli.ParsedFlag(
-		c,
-		&event.Corrects,
-		parseEventRef,
-		"corrects",
-		"",
-		"POSITION or POSITION/INDEX of the event whose final status you want to reverse",
-	)
+	cli.ParsedFlag(c, &event.Corrects, parseEventRef, "corrects", "",
+		"POSITION or POSITION/INDEX of the event whose final status you want to reverse")
 
 	return withSender(c, func(s *sender, args []string) error {
 		if slices.ContainsFunc(args, cli.IsFolder) {
-			return errors.New(
-				"only `hutong issuer affirm` accepts a folder; specify each file whose status should change",
-			)
+			return errors.New("only `hutong issuer affirm` accepts a folder; specify each file whose status should change")
 		}
 
 		if len(args) > 1 && event.Status == statuslog.StatusValid { // revoke --status valid
@@ -233,9 +222,7 @@ func (ch *statusChanger) planEvents(ctx context.Context, t *target) (err error) 
 	t.statementWarnings = statement.OtherCopiesWarnings(t.rangeStates, ch.eventTemplate.Status)
 	if t.rangeDigests == nil && ch.eventTemplate.Status == statuslog.StatusValid && ch.hasPositiveCoverage() {
 		// Only the connector knows whether the row exists.
-		ch.notices.Printf(
-			"WARNING: the authority lists all its licences, so this one also needs a row in the connector's table; without one, the next comparison makes it indeterminate\n",
-		)
+		ch.notices.Printf("WARNING: the authority lists all its licences, so this one also needs a row in the connector's table; without one, the next comparison makes it indeterminate\n")
 	}
 
 	t.events, err = ch.expandStatements(ctx, statements...)
@@ -246,10 +233,8 @@ func (ch *statusChanger) planEvents(ctx context.Context, t *target) (err error) 
 // its own correction.
 func (ch *statusChanger) skipRepeatedStatus(t *target) error {
 	if ch.waitForReplication {
-		return trust.Refuse(
-			trust.Contradiction,
-			"the credential already has this status, so nothing was sent and there is nothing to wait for; verify it at a node of another province",
-		)
+		return trust.Refuse(trust.Contradiction,
+			"the credential already has this status, so nothing was sent and there is nothing to wait for; verify it at a node of another province")
 	}
 
 	t.statedEvent = ch.eventTemplate

@@ -57,20 +57,10 @@ use in the normal way; files that were sealed earlier stay valid.`
 	c.Flags().StringVar(&selector.file, "file", "", "a licence that bears the seal, or the seal's own file")
 	c.Flags().StringVar(&event.Reason, "reason", "", "reason for the change; do not include personal data")
 	cli.TimeFlag(c, &event.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
-	cli.ParsedFlag(
-		c,
-		&event.Corrects,
-		parseEventRef,
-		"corrects",
-		"",
-		"with reinstate: POSITION or POSITION/INDEX of the mistaken event",
-	)
-	c.Flags().BoolVar(
-		&keepCertificates,
-		"keep-certificates",
-		false,
-		"with lost: do not revoke the certificates that may use the seal",
-	)
+	cli.ParsedFlag(c, &event.Corrects, parseEventRef, "corrects", "",
+		"with reinstate: POSITION or POSITION/INDEX of the mistaken event")
+	c.Flags().BoolVar(&keepCertificates, "keep-certificates", false,
+		"with lost: do not revoke the certificates that may use the seal")
 	c.Flags().BoolVar(&assumeYes, "yes", false, "do not ask for confirmation")
 	return withSender(c, func(s *sender, _ []string) error {
 		s.warnUnlessSealMaker()
@@ -96,10 +86,8 @@ use in the normal way; files that were sealed earlier stay valid.`
 		case p.Fault != "":
 			return trust.Refuse(trust.Malformed, "%s", p.Fault)
 		case p.Status.IsFinal() && !event.Status.IsFinal():
-			return fmt.Errorf(
-				"the seal is %s, which is final; nothing was sent. If that status was a mistake, use hutong issuer seal reinstate --corrects",
-				p.Status,
-			)
+			return fmt.Errorf("the seal is %s, which is final; nothing was sent. If that status was a mistake, use hutong issuer seal reinstate --corrects",
+				p.Status)
 		}
 
 		out := submitOutput{Events: len(events)}
@@ -138,15 +126,11 @@ func withCertificateRevocations(
 	}
 
 	if len(events) == 1 {
-		cli.Stderr(c).Printf(
-			"warning: the seal's key can still sign without the seal; have its certificate revoked too, or use --file with a licence\n",
-		)
+		cli.Stderr(c).Printf("warning: the seal's key can still sign without the seal; have its certificate revoked too, or use --file with a licence\n")
 		return events, nil
 	}
 
-	cli.Stderr(c).Printf(
-		"Revoking these certificates affects everything they have signed. The revocation counts only if it comes from their own authority; otherwise ask their CA.\n",
-	)
+	cli.Stderr(c).Printf("Revoking these certificates affects everything they have signed. The revocation counts only if it comes from their own authority; otherwise ask their CA.\n")
 	return events, cli.Confirm(c, assumeYes, "Revoke them together with the seal?")
 }
 

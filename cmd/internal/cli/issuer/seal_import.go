@@ -28,10 +28,8 @@ func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, assum
 	}
 
 	if missingReasonCount > 0 {
-		cli.Stderr(c).Printf(
-			"%d seals have no invalidType. Their licences will become indeterminate unless there is proof of their age.\n",
-			missingReasonCount,
-		)
+		cli.Stderr(c).Printf("%d seals have no invalidType. Their licences will become indeterminate unless there is proof of their age.\n",
+			missingReasonCount)
 		if err := cli.Confirm(c, assumeYes, "Import them as lost?"); err != nil {
 			return err
 		}

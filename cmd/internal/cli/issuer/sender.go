@@ -111,11 +111,8 @@ func withSender(c *cobra.Command, action func(s *sender, args []string) error) *
 }
 
 func addOperatorFlag(c *cobra.Command) {
-	c.Flags().Bool(
-		"operator",
-		false,
-		"let the cluster sign even if the authority has its own status key in the trust list",
-	)
+	c.Flags().Bool("operator", false,
+		"let the cluster sign even if the authority has its own status key in the trust list")
 }
 
 // identifyAuthority determines and prints the authority for which the command acts. It refuses a
@@ -176,10 +173,8 @@ func (s *sender) identifyAuthority(ctx context.Context) (err error) {
 // directory or no listed status key. Otherwise it reads the passphrase of the directory's keys.
 func (s *sender) chooseSigner(c *cobra.Command) error {
 	if s.keyDir == "" && !s.authorityProfile.Operated {
-		return fmt.Errorf(
-			"the cluster does not sign for authority %s; run the command in its key directory, or specify that directory with --dir",
-			s.authority.Authority,
-		)
+		return fmt.Errorf("the cluster does not sign for authority %s; run the command in its key directory, or specify that directory with --dir",
+			s.authority.Authority)
 	}
 
 	hasStatusKey := slices.ContainsFunc(
@@ -365,10 +360,8 @@ func (s *sender) lookupStatusWithSubject(ctx context.Context, request api.Status
 	}
 
 	if status.Subject.IsZero() {
-		return status, fmt.Errorf(
-			"the node at %s returned no subject: the token is not an authority's, or the node is in another province",
-			s.nodeClient.BaseURL(),
-		)
+		return status, fmt.Errorf("the node at %s returned no subject: the token is not an authority's, or the node is in another province",
+			s.nodeClient.BaseURL())
 	}
 
 	return status, nil

@@ -40,27 +40,18 @@ type keyDirState struct {
 }
 
 func newShowCommand() *cobra.Command {
-	c := cli.Command(
-		"show",
-		cobra.NoArgs,
-		"Show the authority, its key directory and its state on the node, or list its statuses in doubt",
-	)
+	c := cli.Command("show", cobra.NoArgs,
+		"Show the authority, its key directory and its state on the node, or list its statuses in doubt")
 	c.Long = `A status is in doubt when a trust list or a new epoch has voided an adverse event. Each row of
 --doubts repeats such an event. Keep the genuine rows, change the others to valid, and import
 the file. After a new epoch, also ask the nodes of other provinces.`
 	dir := keyDirFlag(c)
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, "an access token for that node")
-	doubtsFlag := c.Flags().Bool(
-		"doubts",
-		false,
-		"print the statuses that are in doubt, as a CSV file for hutong issuer import",
-	)
-	disown := c.Flags().Bool(
-		"disown",
-		false,
-		"like --doubts, but with the status set to valid in every row; use it if an attacker wrote all these events",
-	)
+	doubtsFlag := c.Flags().Bool("doubts", false,
+		"print the statuses that are in doubt, as a CSV file for hutong issuer import")
+	disown := c.Flags().Bool("disown", false,
+		"like --doubts, but with the status set to valid in every row; use it if an attacker wrote all these events")
 	return cli.SetAction(c, func([]string) (err error) {
 		s := &sender{keyDir: dir(), notices: cli.Stderr(c)}
 		listDoubts := *doubtsFlag || *disown
@@ -149,10 +140,8 @@ func (out showOutput) print(w i18n.Printer) {
 	case authorityProfile.Name == "":
 		w.Printf("The authority is not in the trust list yet; ask the province's operator.\n")
 	case authorityProfile.Operated:
-		w.Printf(
-			"The cluster may sign the authority's statuses. Last batch in the log: %d.\n",
-			authorityProfile.LastBatch,
-		)
+		w.Printf("The cluster may sign the authority's statuses. Last batch in the log: %d.\n",
+			authorityProfile.LastBatch)
 	default:
 		w.Printf("The authority signs its own statuses. Last batch in the log: %d.\n", authorityProfile.LastBatch)
 	}
@@ -162,10 +151,8 @@ func (out showOutput) print(w i18n.Printer) {
 	}
 
 	if out.Waiting > 0 {
-		w.Printf(
-			"Proposals waiting for a second officer: %d. A connector's proposals may hold back its heartbeats until they are approved in the console.\n",
-			out.Waiting,
-		)
+		w.Printf("Proposals waiting for a second officer: %d. A connector's proposals may hold back its heartbeats until they are approved in the console.\n",
+			out.Waiting)
 	}
 }
 
@@ -216,10 +203,8 @@ func printStatusesInDoubt(
 	}
 
 	if undatedCount > 0 {
-		cli.Stderr(c).Printf(
-			"Rows that need a date in the column \"expires\": %d. Enter the last valid day, or 长期 (never) for a permanent licence; `hutong issuer import` names these rows.\n",
-			undatedCount,
-		)
+		cli.Stderr(c).Printf("Rows that need a date in the column \"expires\": %d. Enter the last valid day, or 长期 (never) for a permanent licence; `hutong issuer import` names these rows.\n",
+			undatedCount)
 	}
 
 	return csv.NewWriter(c.OutOrStdout()).WriteAll(rows)

@@ -13,11 +13,8 @@ import (
 )
 
 func newRetireCommand() *cobra.Command {
-	c := cli.Command(
-		"retire SOURCE",
-		cobra.ExactArgs(1),
-		"Stop waiting for the heartbeats of a source that is no longer used",
-	)
+	c := cli.Command("retire SOURCE", cobra.ExactArgs(1),
+		"Stop waiting for the heartbeats of a source that is no longer used")
 	c.Long = `Stop the source's connector first, because its next heartbeat would reactivate the source. The
 source's licences keep the statuses that are in the log.`
 	assumeYes := c.Flags().Bool("yes", false, "do not ask for confirmation")
@@ -31,11 +28,8 @@ source's licences keep the statuses that are in the log.`
 			return fmt.Errorf("the authority has no source %.40q; `hutong issuer show` lists its sources", sourceName)
 		}
 
-		err := cli.Confirm(
-			c,
-			*assumeYes,
-			"A licence that is revoked only in this source will count as valid. Retire the source?",
-		)
+		err := cli.Confirm(c, *assumeYes,
+			"A licence that is revoked only in this source will count as valid. Retire the source?")
 		if err != nil {
 			return err
 		}
@@ -73,12 +67,8 @@ func printSources(w i18n.Printer, authorityProfile *api.AuthorityProfile) {
 
 	switch {
 	case authorityProfile.Overdue && len(authorityProfile.Sources) > 1:
-		w.Printf(
-			"No licence of this authority is valid while a source is overdue; start `hutong issuer sync` for that source, or run `hutong issuer retire` if it is no longer used.\n",
-		)
+		w.Printf("No licence of this authority is valid while a source is overdue; start `hutong issuer sync` for that source, or run `hutong issuer retire` if it is no longer used.\n")
 	case authorityProfile.Overdue:
-		w.Printf(
-			"No licence of this authority is valid until it sends an issuer heartbeat; start `hutong issuer sync`.\n",
-		)
+		w.Printf("No licence of this authority is valid until it sends an issuer heartbeat; start `hutong issuer sync`.\n")
 	}
 }

@@ -159,9 +159,7 @@ func (s *sender) supersedeLowerVersions(ctx context.Context, issuance statement.
 	}
 
 	if issuance.StartsAt > cli.Now() {
-		s.notices.Printf(
-			"WARNING: this version takes effect later, so the lower versions stay in force; once it has taken effect, run `hutong issuer reinstate` with its identifier\n",
-		)
+		s.notices.Printf("WARNING: this version takes effect later, so the lower versions stay in force; once it has taken effect, run `hutong issuer reinstate` with its identifier\n")
 	}
 
 	events, err := s.expandStatements(ctx, issuance)
@@ -180,16 +178,11 @@ func (s *sender) supersedeLowerVersions(ctx context.Context, issuance statement.
 
 	result, err := s.pushOrPropose(ctx, events[1:], previews)
 	if result != nil && result.Proposal != nil {
-		s.notices.Printf(
-			"until a second officer approves proposal %s in the console, the lower versions keep their status, and an adverse status on them leaves this version in doubt\n",
-			result.Proposal.Short(),
-		)
+		s.notices.Printf("until a second officer approves proposal %s in the console, the lower versions keep their status, and an adverse status on them leaves this version in doubt\n",
+			result.Proposal.Short())
 	} else if result != nil {
-		s.notices.Printf(
-			"this version has replaced the lower ones: batch %d is at position %d\n",
-			result.Number,
-			result.Position,
-		)
+		s.notices.Printf("this version has replaced the lower ones: batch %d is at position %d\n",
+			result.Number, result.Position)
 	}
 
 	return err

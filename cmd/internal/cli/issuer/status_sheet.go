@@ -73,9 +73,7 @@ func (r *statusRow) parse(record sheet.Row) (err error) {
 	r.Event.Reason = record.Text("reason")
 	r.Event.SourceStatusCode = record.Text("sourceStatusCode")
 	if r.Event.Status, err = statuslog.ParseStatus(record.Text("status")); err != nil {
-		return errors.New(
-			"unknown status; use suspended, revoked, rescinded, cancelled, lapsed, superseded or transferred",
-		)
+		return errors.New("unknown status; use suspended, revoked, rescinded, cancelled, lapsed, superseded or transferred")
 	}
 
 	if r.HasStatusValid() && !r.hasExplicitSubject {
@@ -90,9 +88,7 @@ func (r *statusRow) parse(record sheet.Row) (err error) {
 	return nil
 }
 
-var errInvalidRowTarget = errors.New(
-	"a row must have exactly one of: an identifier, a handle, or a kind with a subject",
-)
+var errInvalidRowTarget = errors.New("a row must have exactly one of: an identifier, a handle, or a kind with a subject")
 
 func (r *statusRow) parseTarget(record sheet.Row) (err error) {
 	r.Identifier = record.Text("identifier")
@@ -129,9 +125,7 @@ func (r *statusRow) parseDates(record sheet.Row) (err error) {
 		effectiveAt, ok := enrol.ParseTime(text)
 		r.Event.Effective = trust.TimeOf(effectiveAt)
 		if !ok || r.Event.Effective < statuslog.MinEffectiveTime {
-			return errors.New(
-				"invalid effective time; use the form 2026-11-22 16:00, or leave it empty to use the current time",
-			)
+			return errors.New("invalid effective time; use the form 2026-11-22 16:00, or leave it empty to use the current time")
 		}
 	}
 

@@ -18,9 +18,7 @@ import (
 // only its own licences.
 func (s *sender) warnUnlessSealMaker() {
 	if s.authorityProfileErr == nil && !s.authorityProfile.SealMaker {
-		s.notices.Printf(
-			"warning: this authority has no anchor with the role sealMaker, so its statements apply only to the seals that it has used itself\n",
-		)
+		s.notices.Printf("warning: this authority has no anchor with the role sealMaker, so its statements apply only to the seals that it has used itself\n")
 	}
 }
 

@@ -58,10 +58,8 @@ func lookupFileSubject(ctx context.Context, n *client.Client, token, file string
 	}
 
 	if history.Subject.IsZero() {
-		return trust.Subject{}, trust.Refuse(
-			trust.UnknownAuthority,
-			"the file is not recognized as issued by this authority; only its issuer can list the checks of a file without an identifier",
-		)
+		return trust.Subject{}, trust.Refuse(trust.UnknownAuthority,
+			"the file is not recognized as issued by this authority; only its issuer can list the checks of a file without an identifier")
 	}
 
 	return history.Subject, nil

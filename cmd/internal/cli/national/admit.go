@@ -34,35 +34,16 @@ func newAdmitCommand() *cobra.Command {
 	var terms coordinator.AdmissionTerms
 	c := cli.Command("admit REQUEST.json", cobra.ExactArgs(1),
 		"Add a province to the draft or replace its keys; if you run your own root, also issue its CA certificate")
-	c.Flags().StringArrayVar(
-		&terms.TypePatterns,
-		"type",
-		nil,
-		"credential type that the province may grant, or a prefix followed by * (default: all); may be repeated",
-	)
-	c.Flags().StringArrayVar(
-		&terms.AuthorityPatterns,
-		"authority",
-		nil,
-		"code of an outside issuer or ministry that the province may list, or a prefix of at least 8 characters followed by *; may be repeated",
-	)
-	allowRSA := c.Flags().Bool(
-		"rsa",
-		false,
-		"allow RSA (2048 bits or more, with SHA-2) in the province's sealed PDFs and timestamps; --rsa=false disallows it",
-	)
-	c.Flags().BoolVar(
-		&terms.ReplaceAllKeys,
-		"replace-keys",
-		false,
-		"allow replacing all list keys or all head keys, after theft or loss; receipts signed with the replaced head keys can no longer be confirmed",
-	)
-	c.Flags().StringArrayVar(
-		&terms.StolenKeyPrefixes,
-		"stolen",
-		nil,
-		"id of a replaced or retired head key that may have been stolen; its receipts can no longer be confirmed; may be repeated",
-	)
+	c.Flags().StringArrayVar(&terms.TypePatterns, "type", nil,
+		"credential type that the province may grant, or a prefix followed by * (default: all); may be repeated")
+	c.Flags().StringArrayVar(&terms.AuthorityPatterns, "authority", nil,
+		"code of an outside issuer or ministry that the province may list, or a prefix of at least 8 characters followed by *; may be repeated")
+	allowRSA := c.Flags().Bool("rsa", false,
+		"allow RSA (2048 bits or more, with SHA-2) in the province's sealed PDFs and timestamps; --rsa=false disallows it")
+	c.Flags().BoolVar(&terms.ReplaceAllKeys, "replace-keys", false,
+		"allow replacing all list keys or all head keys, after theft or loss; receipts signed with the replaced head keys can no longer be confirmed")
+	c.Flags().StringArrayVar(&terms.StolenKeyPrefixes, "stolen", nil,
+		"id of a replaced or retired head key that may have been stolen; its receipts can no longer be confirmed; may be repeated")
 	ws := addWorkspaceFlags(c)
 	admit := func(coord *coordinator.Coordinator, protector keyfile.Protector, request []byte) (err error) {
 		if c.Flags().Changed("rsa") {
@@ -161,11 +142,8 @@ func (w *workspace) logToContinue(
 }
 
 func epochRequiredError(provinceCode trust.Province, cause error) error {
-	return fmt.Errorf(
-		"a new key directory requires a new epoch, or revoked credentials would become valid again; first run `hutong national new-epoch %s`, which must resolve this problem: %w",
-		provinceCode,
-		cause,
-	)
+	return fmt.Errorf("a new key directory requires a new epoch, or revoked credentials would become valid again; first run `hutong national new-epoch %s`, which must resolve this problem: %w",
+		provinceCode, cause)
 }
 
 func printAdmitted(w i18n.Printer, out admitOutput) {
@@ -184,22 +162,16 @@ func printAdmitted(w i18n.Printer, out admitOutput) {
 	t.AddField("algorithms", strings.Join(out.Algorithms, " "))
 	t.Print(w)
 	for _, id := range out.Retired {
-		cli.PrintHangingIndent(
-			w,
-			0,
+		cli.PrintHangingIndent(w, 0,
 			"Head key %s is retired, and its receipts can still be confirmed. If the key may have been stolen, run this command again with --stolen and the key's id.",
-			id.Short(),
-		)
+			id.Short())
 	}
 
 	if out.Epoch != nil {
 		out.Epoch.printStart(w)
-		cli.PrintHangingIndent(
-			w,
-			0,
+		cli.PrintHangingIndent(w, 0,
 			"The request comes from a new key directory, whose cluster needs this epoch to recover its revocations. The old nodes must already be stopped; if they are only being stopped now, run `hutong national new-epoch %s` before anyone signs. Signers must specify a node of another province with --node.",
-			out.Province,
-		)
+			out.Province)
 	}
 
 	w.Printf("Before anyone signs, ask the province to read out the digest of its request.\n")

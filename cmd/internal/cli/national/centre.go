@@ -23,19 +23,11 @@ type centreOptions struct {
 
 func addCentreFlags(c *cobra.Command) *centreOptions {
 	opts := new(centreOptions)
-	c.Flags().StringVar(
-		&opts.dir,
-		"centre",
-		"",
-		"also create the centre (100000), which lists the ministries, in this key directory, and admit it",
-	)
+	c.Flags().StringVar(&opts.dir, "centre", "",
+		"also create the centre (100000), which lists the ministries, in this key directory, and admit it")
 	c.Flags().IntVar(&opts.nodeCount, "centre-nodes", 3, "number of nodes in the centre's cluster")
-	c.Flags().StringSliceVar(
-		&opts.hosts,
-		"centre-host",
-		[]string{"127.0.0.1"},
-		"hosts of the centre's nodes; see --host in hutong province init",
-	)
+	c.Flags().StringSliceVar(&opts.hosts, "centre-host", []string{"127.0.0.1"},
+		"hosts of the centre's nodes; see --host in hutong province init")
 	c.Flags().
 		IntVar(&opts.basePort, "centre-base-port", 7100, "base port of the centre's nodes; see --base-port in hutong province init")
 	return opts

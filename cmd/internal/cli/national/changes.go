@@ -44,12 +44,8 @@ func printChanges(w i18n.Printer, changes api.CountryChanges, isSingleMember boo
 		if warning.Recent {
 			w.Printf("WARNING about %s %s, noticed %s\n", warning.Province, displayText(w, warning.Name), warning.Time)
 		} else {
-			w.Printf(
-				"earlier warning about %s %s, noticed %s\n",
-				warning.Province,
-				displayText(w, warning.Name),
-				warning.Time,
-			)
+			w.Printf("earlier warning about %s %s, noticed %s\n",
+				warning.Province, displayText(w, warning.Name), warning.Time)
 		}
 
 		cli.PrintHangingIndent(w, 2, "%s", displayText(w, warning.Text))
@@ -71,15 +67,8 @@ func printChanges(w i18n.Printer, changes api.CountryChanges, isSingleMember boo
 
 		// In English, the full time with its UTC equivalent would fill most of the line.
 		timeText := w.Pick(w.FormatTime(entry.Time), entry.Time.Std().Local().Format("2006-01-02 15:04"))
-		cli.PrintHangingIndent(
-			w,
-			0,
-			"%s  %s %s: %s",
-			timeText,
-			entry.Province,
-			displayText(w, entry.Name),
-			displayText(w, entry.Title),
-		)
+		cli.PrintHangingIndent(w, 0, "%s  %s %s: %s",
+			timeText, entry.Province, displayText(w, entry.Name), displayText(w, entry.Title))
 		if isSingleMember {
 			printHistoryEntry(w, entry)
 		}

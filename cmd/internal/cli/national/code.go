@@ -100,21 +100,16 @@ func (f setCodeFlags) grantPrefix(coord *coordinator.Coordinator, args []string)
 	}
 
 	if *f.allowShared && grant.Start == "" {
-		return errors.New(
-			"--shared cannot be used with --no-start; omit --shared, because codes without a prefix are always shared",
-		)
+		return errors.New("--shared cannot be used with --no-start; omit --shared, because codes without a prefix are always shared")
 	}
 
 	if err := coord.GrantCodePrefix(province, grant, *f.allowShared, cli.Now()); err != nil {
 		return err
 	}
 
-	return cli.Emitf(
-		c,
-		grantOutput{province, grant.Start, grant.Kind},
+	return cli.Emitf(c, grantOutput{province, grant.Start, grant.Kind},
 		"%s is granted %s\nSign and publish the draft. The province then runs `hutong province set code`.\n",
-		province, grant.Describe(),
-	)
+		province, grant.Describe())
 }
 
 func (f setCodeFlags) withdrawPrefix(coord *coordinator.Coordinator, args []string) error {
@@ -133,12 +128,8 @@ func (f setCodeFlags) withdrawPrefix(coord *coordinator.Coordinator, args []stri
 		return err
 	}
 
-	return cli.Emitf(
-		c,
-		grantOutput{Province: province, Start: prefix},
-		"%s loses its grant of %s; sign and publish the draft\n",
-		province, pattern.DescribeStart(prefix),
-	)
+	return cli.Emitf(c, grantOutput{Province: province, Start: prefix},
+		"%s loses its grant of %s; sign and publish the draft\n", province, pattern.DescribeStart(prefix))
 }
 
 func (f setCodeFlags) addOutsideCode(coord *coordinator.Coordinator, args []string) error {
@@ -166,12 +157,8 @@ func (f setCodeFlags) removeOutsideCode(coord *coordinator.Coordinator, args []s
 		return err
 	}
 
-	return cli.Emitf(
-		c,
-		map[string]string{"removed": args[0]},
-		"removed the code %s from the draft; sign and publish the draft\n",
-		args[0],
-	)
+	return cli.Emitf(c, map[string]string{"removed": args[0]},
+		"removed the code %s from the draft; sign and publish the draft\n", args[0])
 }
 
 type codesOutput struct {

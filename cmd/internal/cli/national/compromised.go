@@ -50,11 +50,8 @@ func newCompromisedCommand() *cobra.Command {
 genuine head in the coordinator's draft. With --key, or in a signer's directory, the command
 instead pins the head in a separate list and signs that list immediately.`
 	ls := addEmergencyFlags(c)
-	headPrefix := c.Flags().String(
-		"head",
-		"",
-		"digest of the last genuine head, or a prefix of at least 16 digits (default: only show the history)",
-	)
+	headPrefix := c.Flags().String("head", "",
+		"digest of the last genuine head, or a prefix of at least 16 digits (default: only show the history)")
 	reason := c.Flags().String("reason", "密钥失窃", "the reason, as free text")
 	return cli.SetAction(c, func(args []string) error {
 		province, err := trust.ParseProvince(args[0])
@@ -82,11 +79,8 @@ instead pins the head in a separate list and signs that list immediately.`
 				return strings.HasPrefix(h.Digest.String(), *headPrefix)
 			})
 			if i < 0 || len(*headPrefix) < minHeadPrefixLen {
-				return fmt.Errorf(
-					"invalid --head %.70q: expected at least %d digits of a digest from one of the history's head lines",
-					*headPrefix,
-					minHeadPrefixLen,
-				)
+				return fmt.Errorf("invalid --head %.70q: expected at least %d digits of a digest from one of the history's head lines",
+					*headPrefix, minHeadPrefixLen)
 			}
 
 			return pin(heads[i])
@@ -146,15 +140,9 @@ func markCompromised(c *cobra.Command, coord *coordinator.Coordinator, pinnedHea
 		return err
 	}
 
-	return cli.Emitf(
-		c,
-		compromisedOutput{entry.Code, entry.Status, entry.Compromised},
+	return cli.Emitf(c, compromisedOutput{entry.Code, entry.Status, entry.Compromised},
 		"%s is marked as compromised in the draft: nothing counts after head %d, with trust list %d and %d leaves; sign and publish the draft\n",
-		entry.Code,
-		pinnedHead.Sequence,
-		pinnedHead.TrustList.Number,
-		pinnedHead.Log.Size,
-	)
+		entry.Code, pinnedHead.Sequence, pinnedHead.TrustList.Number, pinnedHead.Log.Size)
 }
 
 // fetchPastHeads returns the heads of a province's epoch that a node has stored, oldest first. It
@@ -192,12 +180,8 @@ func fetchPastHeads(
 	}
 
 	if len(heads) == 0 {
-		return nil, trust.Refuse(
-			trust.UnknownProvince,
-			"%s has no head of %s; ask a node that does",
-			nodeAddresses,
-			province,
-		)
+		return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does",
+			nodeAddresses, province)
 	}
 
 	return heads, nil
@@ -246,8 +230,6 @@ func showHeadHistory(
 			w.Printf("  head %d of %s with %d leaves, digest %s\n", h.Sequence, h.Issued, h.Leaves, h.Digest)
 		}
 
-		w.Printf(
-			"Choose the last head that the province confirms as its own, and run the command again with --head DIGEST.\n",
-		)
+		w.Printf("Choose the last head that the province confirms as its own, and run the command again with --head DIGEST.\n")
 	})
 }

@@ -65,10 +65,8 @@ func newRootCRLAction(ws *workspace) action {
 				out.New, out.Changed, out.Lifted, out.Kept)
 			out.print(w)
 			if out.NextUpdate <= now {
-				w.Printf(
-					"The CRL's next update was due %s. Its revocations count, but the root may have revoked more certificates since; get the newest CRL.\n",
-					out.NextUpdate,
-				)
+				w.Printf("The CRL's next update was due %s. Its revocations count, but the root may have revoked more certificates since; get the newest CRL.\n",
+					out.NextUpdate)
 			}
 
 			if crl.HasFreshestCRL {

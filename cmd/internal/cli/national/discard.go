@@ -14,17 +14,11 @@ import (
 )
 
 func newDiscardCommand() *cobra.Command {
-	c := cli.Command(
-		"discard [--draft [CODE]]",
-		cobra.MaximumNArgs(1),
-		"Discard the list that is being signed, or revert changes to the draft",
-	)
+	c := cli.Command("discard [--draft [CODE]]", cobra.MaximumNArgs(1),
+		"Discard the list that is being signed, or revert changes to the draft")
 	ws := addWorkspaceFlags(c)
-	neverPublished := c.Flags().Bool(
-		"never-published",
-		false,
-		"discard the list even if it is fully signed; use this only if no node has ever received it",
-	)
+	neverPublished := c.Flags().Bool("never-published", false,
+		"discard the list even if it is fully signed; use this only if no node has ever received it")
 	revert := c.Flags().
 		Bool("draft", false, "reset one entry of the draft, or the whole draft, to the last published list")
 	c.MarkFlagsMutuallyExclusive("draft", "never-published")
@@ -33,10 +27,8 @@ func newDiscardCommand() *cobra.Command {
 		case *revert:
 			return ws.editDraft(func(coord *coordinator.Coordinator) error { return revertDraft(c, coord, args) })
 		case len(args) > 0:
-			return fmt.Errorf(
-				"discard: %s requires --draft; a list that is being signed can only be discarded as a whole",
-				"CODE",
-			)
+			return fmt.Errorf("discard: %s requires --draft; a list that is being signed can only be discarded as a whole",
+				"CODE")
 		}
 
 		return ws.withCoordinator(func(coord *coordinator.Coordinator) error {
@@ -48,11 +40,8 @@ func newDiscardCommand() *cobra.Command {
 			}
 
 			if coord.LastPublished() != nil {
-				cli.PrintHangingIndent(
-					cli.Stderr(c),
-					0,
-					"WARNING: if a signer has sent this list to a node, it is still waiting there and can take effect. Tell all signers not to sign it.",
-				)
+				cli.PrintHangingIndent(cli.Stderr(c), 0,
+					"WARNING: if a signer has sent this list to a node, it is still waiting there and can take effect. Tell all signers not to sign it.")
 			}
 
 			return cli.Emitf(c, struct{}{}, "%s\n", phrase.New("list discarded; the draft is unchanged"))

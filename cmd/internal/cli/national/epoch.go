@@ -37,12 +37,8 @@ func newNewEpochCommand() *cobra.Command {
 		"Start a new epoch for a province from an agreed status log, after equivocation or the theft of a head key")
 	ws := addWorkspaceFlags(c)
 	c.Flag("node").Usage = "address of a node; repeat it for each of the other provinces (default: the first node of each). Without --size, all must have the same log"
-	c.Flags().StringSliceVar(
-		&excludedProvinces,
-		"without",
-		nil,
-		"comma-separated provinces that cannot be reached; revocations that only they have are dropped from the log",
-	)
+	c.Flags().StringSliceVar(&excludedProvinces, "without", nil,
+		"comma-separated provinces that cannot be reached; revocations that only they have are dropped from the log")
 	c.Flags().Uint64Var(&targetLog.Size, "size", 0, "number of leaves in the agreed log")
 	c.Flags().StringVar(&rootHash, "root", "", "root hash of the agreed log")
 	startEpoch := func(coord *coordinator.Coordinator, province trust.Province) (err error) {
@@ -83,22 +79,15 @@ func newNewEpochCommand() *cobra.Command {
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			out.printStart(w)
 			for _, differingLog := range out.Differing {
-				w.Printf(
-					"%s has a different log, with %d leaves. It will truncate the leaves that are not in the agreed log.\n",
-					differingLog.Node,
-					differingLog.Log.Size,
-				)
+				w.Printf("%s has a different log, with %d leaves. It will truncate the leaves that are not in the agreed log.\n",
+					differingLog.Node, differingLog.Log.Size)
 			}
 
 			if len(out.Differing) > 0 {
-				w.Printf(
-					"Unless the province publishes those leaves again, their revocations are in doubt there and unknown everywhere else.\n",
-				)
+				w.Printf("Unless the province publishes those leaves again, their revocations are in doubt there and unknown everywhere else.\n")
 			}
 
-			w.Printf(
-				"Sign and publish the draft. `hutong doctor` then tells the province whether to restore before it publishes.\n",
-			)
+			w.Printf("Sign and publish the draft. `hutong doctor` then tells the province whether to restore before it publishes.\n")
 		})
 	}
 
@@ -197,17 +186,9 @@ func agreedLog(logs []nodeLog, province trust.Province) (national.LogState, erro
 	first := logs[0]
 	for _, log := range logs {
 		if log.Log != first.Log {
-			return log.Log, trust.Refuse(
-				trust.Contradiction,
+			return log.Log, trust.Refuse(trust.Contradiction,
 				"the log of %s has %d leaves with root %s at %s, and %d with root %s at %s; choose one with --size and --root",
-				province,
-				first.Log.Size,
-				first.Log.Root,
-				first.Node,
-				log.Log.Size,
-				log.Log.Root,
-				log.Node,
-			)
+				province, first.Log.Size, first.Log.Root, first.Node, log.Log.Size, log.Log.Root, log.Node)
 		}
 	}
 

@@ -176,11 +176,9 @@ func (s listSource) chainUpTo(newestList *national.Document) coordinator.ListLoo
 
 			predecessor, err := s.FetchList(oldest.Sequence - 1)
 			if err == nil && predecessor.Digest != oldest.Previous {
-				err = trust.Refuse(
-					trust.DigestMismatch,
+				err = trust.Refuse(trust.DigestMismatch,
 					"the node's national list %d is not on the chain of list %d with digest %s; ask another node",
-					predecessor.Sequence, newestList.Sequence, newestList.Digest,
-				)
+					predecessor.Sequence, newestList.Sequence, newestList.Digest)
 			}
 
 			fetchErr = err
@@ -196,12 +194,8 @@ func (s listSource) chainUpTo(newestList *national.Document) coordinator.ListLoo
 // warnIfSyncFailed prints a warning if syncFromNode has failed.
 func (w *workspace) warnIfSyncFailed() {
 	if w.nodeErr != nil {
-		cli.PrintHangingIndent(
-			cli.Stderr(w.cmd),
-			0,
+		cli.PrintHangingIndent(cli.Stderr(w.cmd), 0,
 			"WARNING: this directory may be missing a newer list, because %s failed: %s",
-			w.firstNode(),
-			phrase.Message(cli.ErrorMessage(w.nodeErr)),
-		)
+			w.firstNode(), phrase.Message(cli.ErrorMessage(w.nodeErr)))
 	}
 }

@@ -21,12 +21,8 @@ type formatOutput struct {
 func newSetFormatAction(ws *workspace) action {
 	var leaveBehind []string
 	c := ws.cmd
-	c.Flags().StringArrayVar(
-		&leaveBehind,
-		"leave-behind",
-		nil,
-		"province that cannot read the version yet, and will be indeterminate until it can; may be repeated",
-	)
+	c.Flags().StringArrayVar(&leaveBehind, "leave-behind", nil,
+		"province that cannot read the version yet, and will be indeterminate until it can; may be repeated")
 	return action{
 		"format",
 		1,
@@ -90,12 +86,9 @@ func provincesBehindFormat(
 	}
 
 	if len(blockers) > 0 {
-		return nil, trust.Refuse(
-			trust.NotReady,
+		return nil, trust.Refuse(trust.NotReady,
 			"not all nodes and mirrors can read format version %d: %v; upgrade them first, or specify their provinces with --leave-behind",
-			version,
-			blockers,
-		)
+			version, blockers)
 	}
 
 	return laggingProvinces, nil

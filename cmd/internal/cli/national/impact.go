@@ -79,12 +79,8 @@ func fetchCurrentTrustList(
 	}
 
 	if trustList.Province != province {
-		return nil, trust.Refuse(
-			trust.ForeignProvince,
-			"the trust list belongs to %s, expected %s",
-			trustList.Province,
-			province,
-		)
+		return nil, trust.Refuse(trust.ForeignProvince, "the trust list belongs to %s, expected %s",
+			trustList.Province, province)
 	}
 
 	return trustList, nil

@@ -35,12 +35,8 @@ func addListSignerFlags(c *cobra.Command) *listSigner {
 	ls := &listSigner{workspace: addWorkspaceFlags(c), signFlags: cli.AddSignFlags(c, true)}
 	ls.keyFileFlag = &ls.signFlags.KeyFile
 	c.Flag("key").Usage = "file with the signing key (default: the only one in the directory)"
-	c.Flags().BoolVar(
-		&ls.assumeDiscarded,
-		"discarded",
-		false,
-		"confirm that the coordinator has discarded the list that this key last signed as a file",
-	)
+	c.Flags().BoolVar(&ls.assumeDiscarded, "discarded", false,
+		"confirm that the coordinator has discarded the list that this key last signed as a file")
 	c.Flags().
 		BoolVar(&ls.allowRival, "rival", false, "start a new list even though it voids another list that is waiting for signatures")
 	return ls
@@ -49,12 +45,8 @@ func addListSignerFlags(c *cobra.Command) *listSigner {
 // addEmergencyFlags is addListSignerFlags for a command that makes a list of its own.
 func addEmergencyFlags(c *cobra.Command) *listSigner {
 	ls := addListSignerFlags(c)
-	c.Flags().StringVar(
-		&ls.baseDigestPrefix,
-		"after",
-		"",
-		"also sign the waiting list whose digest starts with this prefix, and build on that list",
-	)
+	c.Flags().StringVar(&ls.baseDigestPrefix, "after", "",
+		"also sign the waiting list whose digest starts with this prefix, and build on that list")
 	c.MarkFlagsMutuallyExclusive("after", "rival")
 	return ls
 }
@@ -96,13 +88,9 @@ func (ls *listSigner) withSession(action func(*signer.Session) error) error {
 	session.AllowAbandon = ls.abandonPrevious
 	session.LostKeyPrefixes = ls.lostKeyPrefixes
 	for _, d := range session.VoidedLists {
-		cli.PrintHangingIndent(
-			cli.PreviewPrinter(ls.cmd),
-			0,
+		cli.PrintHangingIndent(cli.PreviewPrinter(ls.cmd), 0,
 			"! National list %d with digest %s, which you signed, did not take effect. Check whether its changes are still needed.",
-			d.Sequence,
-			d.Digest.Short(),
-		)
+			d.Sequence, d.Digest.Short())
 	}
 
 	return action(session)
@@ -112,11 +100,8 @@ func (ls *listSigner) signWaitingList(digestPrefix string) error {
 	return ls.withSession(func(session *signer.Session) error {
 		doc, err := session.ChooseList(digestPrefix)
 		if errors.Is(err, signer.ErrNoListWaiting) {
-			return fmt.Errorf(
-				"%w, and list %d is in force; use the same node as the first signer; if that node is lost, everyone who has signed must sign again at this node",
-				err,
-				session.ListInForce.Sequence,
-			)
+			return fmt.Errorf("%w, and list %d is in force; use the same node as the first signer; if that node is lost, everyone who has signed must sign again at this node",
+				err, session.ListInForce.Sequence)
 		} else if err != nil {
 			ls.printWaitingLists(session.WaitingLists)
 			return err
@@ -140,10 +125,8 @@ func (ls *listSigner) signNewList(session *signer.Session, doc *national.Documen
 		((len(rivals) > 0 && session.FindWaitingList(doc.Digest) == nil) ||
 			slices.ContainsFunc(rivals, (*draft.Draft).IsEmergency)) {
 		ls.printWaitingLists(rivals)
-		return trust.Refuse(
-			trust.Contradiction,
-			"this list would void another list that is waiting for signatures; complete that list first (pass --digest and no FILE), or add --rival",
-		)
+		return trust.Refuse(trust.Contradiction,
+			"this list would void another list that is waiting for signatures; complete that list first (pass --digest and no FILE), or add --rival")
 	}
 
 	session.IncludeListCopy(doc)
@@ -244,11 +227,8 @@ func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Documen
 			return n.PostNationalDraft(ls.cmd.Context(), signedList.Raw)
 		})
 		if err != nil {
-			return fmt.Errorf(
-				"sending national list %d: %w; the signature has been saved, so run `hutong national sign --node URL` with this node, or with another node that all signers must then use",
-				signedList.Sequence,
-				err,
-			)
+			return fmt.Errorf("sending national list %d: %w; the signature has been saved, so run `hutong national sign --node URL` with this node, or with another node that all signers must then use",
+				signedList.Sequence, err)
 		}
 
 		inForce := false
@@ -257,19 +237,14 @@ func (ls *listSigner) signAndPost(session *signer.Session, doc *national.Documen
 			if inForce = err == nil && nodeList.Digest == signedList.Digest; !inForce {
 				return errors.Join(
 					err,
-					fmt.Errorf(
-						"a different national list %d took effect first; make the change again",
-						signedList.Sequence,
-					),
+					fmt.Errorf("a different national list %d took effect first; make the change again",
+						signedList.Sequence),
 				)
 			}
 
 			if err := nodeList.CheckFollows(signedList.Predecessor); err != nil {
-				return fmt.Errorf(
-					"the node reports national list %d as in force, but that list is invalid: %w; use another node",
-					signedList.Sequence,
-					err,
-				)
+				return fmt.Errorf("the node reports national list %d as in force, but that list is invalid: %w; use another node",
+					signedList.Sequence, err)
 			}
 
 			if savedListFile, err = ls.storeListInForce(nodeList); err != nil {

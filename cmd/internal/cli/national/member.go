@@ -28,11 +28,8 @@ type statusChangeOutput struct {
 }
 
 func newMemberCommand() *cobra.Command {
-	c := cli.Command(
-		"member CODE (suspend | readmit | withdraw) --reason TEXT",
-		cobra.ExactArgs(2),
-		"Suspend, readmit or withdraw a province",
-	)
+	c := cli.Command("member CODE (suspend | readmit | withdraw) --reason TEXT", cobra.ExactArgs(2),
+		"Suspend, readmit or withdraw a province")
 	c.Long = `suspend: suspends the province, so that none of its credentials is valid until it is
 readmitted. With --key, or in a signer's directory, the command immediately signs a list that
 contains only this change, and needs only a node to do so.
@@ -129,17 +126,9 @@ func fetchLastHead(
 
 		ref := national.HeadRef{Epoch: nodeHead.Epoch, Sequence: nodeHead.Sequence, Digest: nodeHead.Digest}
 		if lastHead != nil && ref != *lastHead {
-			return nil, trust.Refuse(
-				trust.Contradiction,
+			return nil, trust.Refuse(trust.Contradiction,
 				"the last head of %s is head %d of epoch %d at %s, but head %d of epoch %d at %s; try again when the nodes have synchronized",
-				province,
-				lastHead.Sequence,
-				lastHead.Epoch,
-				nodes[0],
-				ref.Sequence,
-				ref.Epoch,
-				node,
-			)
+				province, lastHead.Sequence, lastHead.Epoch, nodes[0], ref.Sequence, ref.Epoch, node)
 		}
 
 		lastHead = &ref
@@ -157,23 +146,16 @@ func checkSuspendedAtNode(ctx context.Context, node string, province trust.Provi
 	}
 
 	if state.Province == province {
-		return trust.Refuse(
-			trust.NotReady,
+		return trust.Refuse(trust.NotReady,
 			"%s is a node of %s itself, which keeps signing heads that no other province accepts; ask a node of another province",
-			node,
-			province,
-		)
+			node, province)
 	}
 
 	for _, p := range state.Provinces {
 		if p.Province == province && p.Status != string(national.Suspended) {
-			return trust.Refuse(
-				trust.NotReady,
+			return trust.Refuse(trust.NotReady,
 				"%s lists %s as %s and still accepts its heads; first send that node the national list that suspends the province",
-				node,
-				province,
-				p.Status,
-			)
+				node, province, p.Status)
 		}
 	}
 

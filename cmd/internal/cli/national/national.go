@@ -23,16 +23,9 @@ func Command() *cobra.Command {
 		"For the national coordinator: manage the member provinces and their keys",
 		slices.Concat(
 			cli.HelpSection("To set up the federation:", newSignerCommand(), newInitCommand(), newAdmitCommand()),
-			cli.HelpSection(
-				"To change the draft:",
-				newMemberCommand(),
-				newCompromisedCommand(),
-				newNewEpochCommand(),
-				newRotateCommand(),
-				newRootCommand(),
-				newTypesCommand(),
-				newSetCommand(),
-			),
+			cli.HelpSection("To change the draft:",
+				newMemberCommand(), newCompromisedCommand(), newNewEpochCommand(), newRotateCommand(), newRootCommand(),
+				newTypesCommand(), newSetCommand()),
 			cli.HelpSection("To sign and publish:", newShowCommand(), newSignCommand(), newDiscardCommand()),
 			cli.HelpSection("To monitor the members:", newStatusCommand()),
 		)...)
@@ -57,11 +50,8 @@ func newInitCommand() *cobra.Command {
 	c := cli.Command("init NAME [--root FILE] [SIGNER.json...]", cobra.MinimumNArgs(1),
 		"Create the coordinator's key directory, using existing roots or, for a trial, a root of its own")
 	cli.ShowKeyFlags(c)
-	rootFiles := c.Flags().StringArray(
-		"root",
-		nil,
-		"file with an existing root certificate; the federation then has no root key of its own; may be repeated",
-	)
+	rootFiles := c.Flags().StringArray("root", nil,
+		"file with an existing root certificate; the federation then has no root key of its own; may be repeated")
 	dir := cli.DirFlag(c, "key directory to create")
 	c.Flags().IntVar(&opts.NewKeyCount, "keys", 3, "number of keys to generate here, if no SIGNER.json is given")
 	c.Flags().IntVar(&opts.Threshold, "threshold", 2, "number of keys that must sign a list")
@@ -82,9 +72,7 @@ func newInitCommand() *cobra.Command {
 
 		if len(opts.ExternalKeys) > 0 {
 			if c.Flags().Changed("keys") {
-				return errors.New(
-					"--keys cannot be used with signers' files, because those signers keep their own keys; omit --keys",
-				)
+				return errors.New("--keys cannot be used with signers' files, because those signers keep their own keys; omit --keys")
 			}
 
 			opts.NewKeyCount = 0
@@ -112,11 +100,8 @@ func newInitCommand() *cobra.Command {
 
 		cli.PrintTargetDir(c, *dir)
 		if len(opts.Roots) == 0 {
-			cli.PrintHangingIndent(
-				cli.Stderr(c),
-				0,
-				"WARNING: the coordinator's own root is for trials only. The Electronic Signature Law (电子签名法) requires a licensed CA; for production, specify the state's roots with --root.",
-			)
+			cli.PrintHangingIndent(cli.Stderr(c), 0,
+				"WARNING: the coordinator's own root is for trials only. The Electronic Signature Law (电子签名法) requires a licensed CA; for production, specify the state's roots with --root.")
 		}
 
 		out := initOutput{Dir: *dir, Operator: opts.OperatorName, Threshold: coord.Draft.Threshold, Centre: centre.dir}
@@ -133,12 +118,8 @@ func newInitCommand() *cobra.Command {
 
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out.Roots)
-			w.Printf(
-				"national coordinator %s: %d of %d keys must sign each list\n",
-				opts.OperatorName,
-				out.Threshold,
-				len(out.Keys),
-			)
+			w.Printf("national coordinator %s: %d of %d keys must sign each list\n",
+				opts.OperatorName, out.Threshold, len(out.Keys))
 			if out.Centre != "" {
 				w.Printf("the centre (100000) is admitted in the draft; its key directory is %s\n", out.Centre)
 			}
@@ -164,12 +145,8 @@ func newRotateCommand() *cobra.Command {
 	c := cli.Command("rotate [--signer FILE] [--add N] [--drop KEYID] [--threshold K]", cobra.NoArgs,
 		"Change the coordinator's keys; both the old and the new keys must sign")
 	c.Flags().IntVar(&rotation.NewKeyCount, "add", 0, "number of keys to generate")
-	c.Flags().StringArrayVar(
-		&rotation.DropKeyPrefixes,
-		"drop",
-		nil,
-		"id of a key to drop, or a prefix of at least 8 digits; may be repeated",
-	)
+	c.Flags().StringArrayVar(&rotation.DropKeyPrefixes, "drop", nil,
+		"id of a key to drop, or a prefix of at least 8 digits; may be repeated")
 	c.Flags().
 		IntVar(&rotation.Threshold, "threshold", 0, "number of keys that must sign future lists (default: unchanged)")
 	addSignerFlag(c, &rotation.ExternalKeys)
@@ -181,11 +158,8 @@ func newRotateCommand() *cobra.Command {
 		}
 
 		return cli.Emit(c, out, func(w i18n.Printer) {
-			w.Printf(
-				"%d of %d keys must sign each national list, starting with the next one\n",
-				out.Threshold,
-				len(out.Keys),
-			)
+			w.Printf("%d of %d keys must sign each national list, starting with the next one\n",
+				out.Threshold, len(out.Keys))
 			var t cli.Table
 			for _, file := range out.Added {
 				t.AddField("  new", file)

@@ -60,9 +60,7 @@ func (ls *listSigner) buildPreviews(
 		if session.HasSignedOnlyAsFile(step.List) {
 			preview.Warnings = append(
 				preview.Warnings,
-				phrase.New(
-					"You signed this list as a file. If the coordinator has discarded it, stop and add --discarded.",
-				),
+				phrase.New("You signed this list as a file. If the coordinator has discarded it, stop and add --discarded."),
 			)
 		}
 

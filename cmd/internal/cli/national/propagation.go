@@ -57,8 +57,6 @@ func (p propagationStatus) print(w i18n.Printer) {
 	if p.AlsoAt != "" {
 		w.Printf("%s has it too\n", p.AlsoAt)
 	} else if p.OnlyHere {
-		w.Printf(
-			"! No other province has confirmed the list, so restoring this cluster would lose it. Run this command again with a node of another province.\n",
-		)
+		w.Printf("! No other province has confirmed the list, so restoring this cluster would lose it. Run this command again with a node of another province.\n")
 	}
 }

@@ -113,11 +113,8 @@ func (w *workspace) checkIncludesDraftChanges(d *national.Document) error {
 		return nil
 	}
 
-	return trust.Refuse(
-		trust.Incomplete,
-		"national list %d is missing some of the draft's changes; sign them with `hutong national sign`",
-		d.Sequence,
-	)
+	return trust.Refuse(trust.Incomplete,
+		"national list %d is missing some of the draft's changes; sign them with `hutong national sign`", d.Sequence)
 }
 
 // sendList sends the complete list d to a node, and reports whether the node already had it. The
@@ -156,11 +153,9 @@ func (w *workspace) sendListChain(n *client.Client, newestList *national.Documen
 	}
 
 	if firstSequence > newestList.Sequence {
-		return false, trust.Refuse(
-			trust.Rollback,
+		return false, trust.Refuse(trust.Rollback,
 			"%s already has national list %d, so list %d is outdated; run `hutong national show` to fetch the newest",
-			n.BaseURL(), firstSequence-1, newestList.Sequence,
-		)
+			n.BaseURL(), firstSequence-1, newestList.Sequence)
 	}
 
 	chain := [][]byte{newestList.Raw}

@@ -19,11 +19,8 @@ import (
 )
 
 func newRootCommand() *cobra.Command {
-	c := cli.Command(
-		"root [add FILE... | crl FILE | remove ROOT | replace]",
-		cobra.ArbitraryArgs,
-		"Show or change the root certificates that all provinces trust",
-	)
+	c := cli.Command("root [add FILE... | crl FILE | remove ROOT | replace]", cobra.ArbitraryArgs,
+		"Show or change the root certificates that all provinces trust")
 	c.Long = `Without arguments, shows the roots in the draft and the CRLs imported for them.
 
 add FILE...: adds self-signed CA certificates in PEM or DER format.
@@ -106,11 +103,8 @@ func readRoots(files []string, parse func([]byte) ([]*certs.Certificate, error))
 
 func newRootAddAction(ws *workspace) action {
 	c := ws.cmd
-	trustSingleSigners := c.Flags().Bool(
-		"single",
-		false,
-		"trust individual signers but not their CAs; each file is one signer's certificate, or a spreadsheet of anchors (only rows with consent are used)",
-	)
+	trustSingleSigners := c.Flags().Bool("single", false,
+		"trust individual signers but not their CAs; each file is one signer's certificate, or a spreadsheet of anchors (only rows with consent are used)")
 	return action{
 		"add",
 		1,
@@ -143,9 +137,7 @@ func newRootAddAction(ws *workspace) action {
 			out := describeRoots(roots, &coord.Draft)
 			return cli.Emit(c, out, func(w i18n.Printer) {
 				printRoots(w, out)
-				w.Printf(
-					"Compare each fingerprint with the one that the root's owner publishes. Then sign and publish the draft.\n",
-				)
+				w.Printf("Compare each fingerprint with the one that the root's owner publishes. Then sign and publish the draft.\n")
 			})
 		}),
 	}
@@ -162,9 +154,7 @@ func newRootReplaceAction(ws *workspace) action {
 		out := describeRoots([]*certs.Certificate{root}, &coord.Draft)
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out)
-			w.Printf(
-				"Admit each province's request again, to issue its new CA certificate. Then sign and publish the draft.\n",
-			)
+			w.Printf("Admit each province's request again, to issue its new CA certificate. Then sign and publish the draft.\n")
 		})
 	}
 
@@ -233,28 +223,20 @@ func newRootRemoveAction(ws *workspace) action {
 			switch {
 			case *force:
 			case len(out.Anchors) > 0:
-				return trust.Refuse(
-					trust.NotChained,
+				return trust.Refuse(trust.NotChained,
 					"%d anchors would lose their certification path, and none of their credentials would stay valid; to accept that, add --force",
-					len(out.Anchors),
-				)
+					len(out.Anchors))
 			case len(out.Unknown) > 0:
-				return trust.Refuse(
-					trust.Incomplete,
-					"cannot tell whether anchors depend on the root; specify a --node that has all trust lists, or add --force",
-				)
+				return trust.Refuse(trust.Incomplete,
+					"cannot tell whether anchors depend on the root; specify a --node that has all trust lists, or add --force")
 			}
 
 			if err := coord.RemoveRoot(root, cli.Now()); err != nil {
 				return err
 			}
 
-			return cli.Emitf(
-				c,
-				out,
-				"removed the root %s from the draft; sign and publish the draft\n",
-				root.SubjectText,
-			)
+			return cli.Emitf(c, out, "removed the root %s from the draft; sign and publish the draft\n",
+				root.SubjectText)
 		}),
 	}
 }
@@ -271,11 +253,8 @@ func findRoot(nationalList *national.Document, fileOrFingerprint string) (*certs
 	}
 
 	if len(certificates) > 1 {
-		return nil, fmt.Errorf(
-			"%s contains %d certificates; remove one root at a time",
-			fileOrFingerprint,
-			len(certificates),
-		)
+		return nil, fmt.Errorf("%s contains %d certificates; remove one root at a time",
+			fileOrFingerprint, len(certificates))
 	}
 
 	return coordinator.FindRoot(nationalList, certificates[0].Digest().String())

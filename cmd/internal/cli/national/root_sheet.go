@@ -27,9 +27,7 @@ func singleSignersInSheet(
 	}
 
 	if len(rows) == 0 {
-		return nil, errors.New(
-			"no row has consent; enter yes in the consent column of each row that you want to import",
-		)
+		return nil, errors.New("no row has consent; enter yes in the consent column of each row that you want to import")
 	}
 
 	var caCerts []*certs.Certificate
@@ -57,11 +55,8 @@ func singleSignersInSheet(
 		}
 
 		if r.Certificate.IsCA {
-			return nil, fmt.Errorf(
-				"row %d %.40q is a CA, but --single admits only signers; remove its consent",
-				r.Number,
-				r.Name,
-			)
+			return nil, fmt.Errorf("row %d %.40q is a CA, but --single admits only signers; remove its consent",
+				r.Number, r.Name)
 		}
 
 		if _, err := coordinator.ReadSingleSigner(r.Certificate.Raw); err != nil {

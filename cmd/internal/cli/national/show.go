@@ -38,11 +38,8 @@ type shownDraft struct {
 }
 
 func newShowCommand() *cobra.Command {
-	c := cli.Command(
-		"show [FILE | changes [CODE]]",
-		cobra.MaximumNArgs(2),
-		"Show a national list and the drafts that follow it, or the members' changes",
-	)
+	c := cli.Command("show [FILE | changes [CODE]]", cobra.MaximumNArgs(2),
+		"Show a national list and the drafts that follow it, or the members' changes")
 	c.Long = `Fetches any newer lists, then shows the coordinator's newest list and its draft. With --node
 alone, or outside the coordinator's directory, the command shows the node's list instead, with
 the drafts that were signed through that node.
@@ -84,9 +81,7 @@ changes to those lists.`
 func (o *showOutput) load(ws *workspace, number uint64) error {
 	switch {
 	case ws.coord == nil && ws.nodeAddresses == "":
-		return errors.New(
-			"no node is configured, and this is not the coordinator's directory; specify --node, --dir or a file",
-		)
+		return errors.New("no node is configured, and this is not the coordinator's directory; specify --node, --dir or a file")
 	case ws.coord == nil, ws.isFlagSet("node") && !ws.isFlagSet("dir"):
 		return o.loadFromNode(ws.listSource(), number)
 	case ws.isFlagSet("node") && ws.nodeErr != nil:

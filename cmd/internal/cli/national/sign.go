@@ -19,11 +19,8 @@ import (
 )
 
 func newSignCommand() *cobra.Command {
-	c := cli.Command(
-		"sign [FILE]",
-		cobra.MaximumNArgs(1),
-		"Show the changes and add one signature; the last signature publishes the list",
-	)
+	c := cli.Command("sign [FILE]", cobra.MaximumNArgs(1),
+		"Show the changes and add one signature; the last signature publishes the list")
 	c.Long = `Shows the changes to the national list and signs it with the key in this directory.
 
 The first signer specifies FILE (the coordinator's national.json) or works in the coordinator's
@@ -41,28 +38,14 @@ If FILE is fully signed, the command only sends it to the node. In the coordinat
 it also merges FILE into that directory. If that directory has no signing key, the command
 writes the next list to national.json, even if only its dates change.`
 	ls := addListSignerFlags(c)
-	digestPrefix := c.Flags().String(
-		"digest",
-		"",
-		"sign the waiting list whose digest starts with this prefix (default: the most urgent list)",
-	)
-	c.Flags().BoolVar(
-		&ls.abandonPrevious,
-		"abandon",
-		false,
-		"abandon the list that you signed earlier; the other signers must have abandoned it first",
-	)
-	c.Flags().StringArrayVar(
-		&ls.lostKeyPrefixes,
-		"lost",
-		nil,
-		"with --abandon: id of a key that has been destroyed and can never sign that list; may be repeated",
-	)
-	predecessorFile := c.Flags().String(
-		"before",
-		"",
-		"with FILE: file with the previous list, so that only the changes are shown (default: the list stored with the key)",
-	)
+	digestPrefix := c.Flags().String("digest", "",
+		"sign the waiting list whose digest starts with this prefix (default: the most urgent list)")
+	c.Flags().BoolVar(&ls.abandonPrevious, "abandon", false,
+		"abandon the list that you signed earlier; the other signers must have abandoned it first")
+	c.Flags().StringArrayVar(&ls.lostKeyPrefixes, "lost", nil,
+		"with --abandon: id of a key that has been destroyed and can never sign that list; may be repeated")
+	predecessorFile := c.Flags().String("before", "",
+		"with FILE: file with the previous list, so that only the changes are shown (default: the list stored with the key)")
 	return cli.SetAction(c, func(args []string) (err error) {
 		var file string
 		if len(args) == 1 {

@@ -26,14 +26,9 @@ func newSignerCommand() *cobra.Command {
 		}
 
 		cli.PrintTargetDir(c, *dir)
-		return cli.Emitf(
-			c,
-			newSigner,
+		return cli.Emitf(c, newSigner,
 			"key id %s\nKeep %s. Send %s to the coordinator, and compare the id by telephone.\n",
-			newSigner.ID,
-			newSigner.Key,
-			newSigner.Request,
-		)
+			newSigner.ID, newSigner.Key, newSigner.Request)
 	})
 }
 

@@ -24,11 +24,8 @@ const maxNameWidth = 14
 func displayText(w i18n.Printer, s api.Sentence) string { return i18n.Printable(w.Pick(s.ZH, s.EN)) }
 
 func newStatusCommand() *cobra.Command {
-	c := cli.Command(
-		"status [CODE [WORD...]]",
-		cobra.ArbitraryArgs,
-		"Show the state of all members and any actions that are due, or show one member and its authorities, or those whose name or code contains every word",
-	)
+	c := cli.Command("status [CODE [WORD...]]", cobra.ArbitraryArgs,
+		"Show the state of all members and any actions that are due, or show one member and its authorities, or those whose name or code contains every word")
 	ws := addWorkspaceFlags(c)
 	return cli.SetAction(c, ws.newNodeRequestRunner(func(args []string) error {
 		if len(args) == 0 {

@@ -19,11 +19,8 @@ import (
 )
 
 func newTypesCommand() *cobra.Command {
-	c := cli.Command(
-		"types [add CODE | import FILE.csv | remove CODE]",
-		cobra.ArbitraryArgs,
-		"Show or change the catalogue of credential types",
-	)
+	c := cli.Command("types [add CODE | import FILE.csv | remove CODE]", cobra.ArbitraryArgs,
+		"Show or change the catalogue of credential types")
 	c.Long = `Without arguments, shows the credential types in the draft. With --node, or outside the
 coordinator's directory, it shows the types in force and the provinces that issue them.
 
@@ -45,18 +42,10 @@ func newTypeAddAction(ws *workspace) action {
 	c.Flags().StringVar(&flagValues.NameZH, "name", "", "Chinese name of the type")
 	c.Flags().StringVar(&flagValues.NameEN, "name-en", "", "English name of the type")
 	c.Flags().StringVar(&flagValues.DefinedBy, "defined-by", "", "name of the body that defines the type")
-	c.Flags().BoolVar(
-		&flagValues.Sensitive,
-		"sensitive",
-		false,
-		"mark the type as sensitive, which closes it in every province that does not explicitly open it; --sensitive=false removes the mark",
-	)
-	c.Flags().StringVar(
-		&flagValues.Kind,
-		"nationwide",
-		"",
-		"which of the ten nationally recognised kinds the type belongs to, such as 驾驶证",
-	)
+	c.Flags().BoolVar(&flagValues.Sensitive, "sensitive", false,
+		"mark the type as sensitive, which closes it in every province that does not explicitly open it; --sensitive=false removes the mark")
+	c.Flags().StringVar(&flagValues.Kind, "nationwide", "",
+		"which of the ten nationally recognised kinds the type belongs to, such as 驾驶证")
 	return action{
 		"add",
 		1,
@@ -124,12 +113,9 @@ func newTypeImportAction(ws *workspace) action {
 			}
 		}
 
-		return cli.Emitf(
-			c,
-			out,
+		return cli.Emitf(c, out,
 			"credential types in the draft: %d new, %d changed, %d unchanged; sign and publish the draft\n",
-			out.Added, out.Changed, out.Unchanged,
-		)
+			out.Added, out.Changed, out.Unchanged)
 	})}
 }
 
@@ -160,12 +146,8 @@ func newTypeRemoveAction(ws *workspace) action {
 				return err
 			}
 
-			return cli.Emitf(
-				c,
-				credentialType,
-				"removed the type %s from the draft; its credentials stay valid\n",
-				credentialType.NameZH,
-			)
+			return cli.Emitf(c, credentialType, "removed the type %s from the draft; its credentials stay valid\n",
+				credentialType.NameZH)
 		}),
 	}
 }
@@ -174,18 +156,13 @@ func newTypeRemoveAction(ws *workspace) action {
 // the node, because at worst a false response makes the type lose its name.
 func checkTypeRemovable(ctx context.Context, node string, credentialType national.CredentialType) error {
 	if credentialType.Sensitive {
-		return trust.Refuse(
-			trust.Contradiction,
-			"%s is sensitive, and would lose that protection; to accept that, add --force",
-			credentialType.NameZH,
-		)
+		return trust.Refuse(trust.Contradiction,
+			"%s is sensitive, and would lose that protection; to accept that, add --force", credentialType.NameZH)
 	}
 
-	unknownUseErr := trust.Refuse(
-		trust.Incomplete,
+	unknownUseErr := trust.Refuse(trust.Incomplete,
 		"cannot tell whether %s is in use; specify a --node that has all trust lists, or add --force",
-		credentialType.NameZH,
-	)
+		credentialType.NameZH)
 	if node == "" {
 		return unknownUseErr
 	}
@@ -197,11 +174,9 @@ func checkTypeRemovable(ctx context.Context, node string, credentialType nationa
 
 	for _, nodeType := range append(nodeTypes.Types, nodeTypes.Uncatalogued...) {
 		if nodeType.Code == credentialType.Code && len(nodeType.IssuedIn) > 0 {
-			return trust.Refuse(
-				trust.Contradiction,
+			return trust.Refuse(trust.Contradiction,
 				"%s is issued in %s, whose verdicts would no longer show the type's name; to accept that, add --force",
-				credentialType.NameZH, joinProvinceCodes(nodeType.IssuedIn),
-			)
+				credentialType.NameZH, joinProvinceCodes(nodeType.IssuedIn))
 		}
 	}
 

@@ -55,11 +55,8 @@ type workspace struct {
 // addWorkspaceFlags adds --dir, --node and --offline.
 func addWorkspaceFlags(c *cobra.Command) *workspace {
 	w := &workspace{cmd: c, dir: cli.DirFlag(c, coordinatorDir.FlagUsage), keyFileFlag: new(string)}
-	nodeclient.AddNodeFlag(
-		c.Flags(),
-		&w.nodeAddresses,
-		"address of a node; may be repeated (default: $HUTONG_NODE, the profile, or the first node of the oldest member)",
-	)
+	nodeclient.AddNodeFlag(c.Flags(), &w.nodeAddresses,
+		"address of a node; may be repeated (default: $HUTONG_NODE, the profile, or the first node of the oldest member)")
 	c.Flags().BoolVar(&w.offline, "offline", false, "do not contact any node")
 	c.MarkFlagsMutuallyExclusive("node", "offline")
 	return w
@@ -77,9 +74,7 @@ func (w *workspace) firstNode() string {
 
 func (w *workspace) listSource() listSource { return listSource{w.cmd.Context(), w.firstNode()} }
 
-var errNoNode = errors.New(
-	"no node is configured; copy the newest national.json into this directory, or specify a node with --node",
-)
+var errNoNode = errors.New("no node is configured; copy the newest national.json into this directory, or specify a node with --node")
 
 // checkHasNode fails if no node is known.
 func (w *workspace) checkHasNode() error {
@@ -101,10 +96,8 @@ func (w *workspace) runInDir(action func() error) error {
 		err := action()
 		if errors.As(err, new(x509.UnknownAuthorityError)) && w.members == nil &&
 			coordinator.SignerListFile(*w.dir) != "" {
-			return fmt.Errorf(
-				"the certificate of %s is not from a trusted CA; copy the coordinator's national.json into this directory, because it names the nodes and their CAs",
-				w.firstNode(),
-			)
+			return fmt.Errorf("the certificate of %s is not from a trusted CA; copy the coordinator's national.json into this directory, because it names the nodes and their CAs",
+				w.firstNode())
 		}
 
 		return err
@@ -135,10 +128,8 @@ func (w *workspace) runInDir(action func() error) error {
 // withCoordinator is like runInDir, for an action that needs the coordinator's directory.
 func (w *workspace) withCoordinator(action func(*coordinator.Coordinator) error) error {
 	if !coordinator.IsKeyDir(*w.dir) {
-		return fmt.Errorf(
-			"%s is not the coordinator's key directory; specify that directory with --dir, or create it with `hutong national init`",
-			*w.dir,
-		)
+		return fmt.Errorf("%s is not the coordinator's key directory; specify that directory with --dir, or create it with `hutong national init`",
+			*w.dir)
 	}
 
 	return w.runInDir(func() error { return action(w.coord) })
@@ -162,13 +153,9 @@ func (w *workspace) editDraft(action func(*coordinator.Coordinator) error) error
 
 		exchangeList, err := coord.UpdateExchangeFile(cli.Now())
 		if err == nil && exchangeList != nil && coord.IsListInProgress(exchangeList.Digest) {
-			cli.PrintHangingIndent(
-				cli.PreviewPrinter(w.cmd),
-				0,
+			cli.PrintHangingIndent(cli.PreviewPrinter(w.cmd), 0,
 				"%s has national list %d, ready for `hutong national sign`",
-				coord.ExchangeFile(),
-				exchangeList.Sequence,
-			)
+				coord.ExchangeFile(), exchangeList.Sequence)
 		}
 
 		return err
@@ -199,9 +186,7 @@ func (w *workspace) printWarnings(warnings []phrase.Text) {
 	}
 }
 
-var errNoKey = errors.New(
-	"this directory contains no signer's key; specify one with --key, or generate one with `hutong national signer`",
-)
+var errNoKey = errors.New("this directory contains no signer's key; specify one with --key, or generate one with `hutong national signer`")
 
 // keyFile returns the value of --key, or else the only key in the directory.
 func (w *workspace) keyFile() (string, error) {
@@ -215,10 +200,8 @@ func (w *workspace) keyFile() (string, error) {
 	case 1:
 		return files[0], nil
 	default:
-		return "", fmt.Errorf(
-			"this directory contains several keys; specify one with --key: %s",
-			strings.Join(files, " "),
-		)
+		return "", fmt.Errorf("this directory contains several keys; specify one with --key: %s",
+			strings.Join(files, " "))
 	}
 }
 

@@ -41,11 +41,8 @@ type saveOutput struct {
 }
 
 func newBackupSaveCommand() *cobra.Command {
-	c := cli.Command(
-		"save FILE",
-		cobra.ExactArgs(1),
-		"Save a node's entire state to a new file (requires an operator's token)",
-	)
+	c := cli.Command("save FILE", cobra.ExactArgs(1),
+		"Save a node's entire state to a new file (requires an operator's token)")
 	return cli.WithNode(c, cli.OperatorTokenUsage, func(node *client.Client, token string, args []string) error {
 		progress := cli.NewProgress(c)
 		reportProgress := progress.TrackBytes(phrase.New("downloading"))
@@ -72,9 +69,7 @@ func newBackupSaveCommand() *cobra.Command {
 
 		cli.Stderr(c).Printf("incomplete: the backup is missing the query records of %s, which did not respond\n",
 			label.RecordsMissing)
-		cli.Stderr(c).Printf(
-			"The backup can still be restored. Keep it, and save another one when `hutong status members` shows all nodes.\n",
-		)
+		cli.Stderr(c).Printf("The backup can still be restored. Keep it, and save another one when `hutong status members` shows all nodes.\n")
 		return cli.ExitCodeError(cli.ExitIndeterminate)
 	})
 }
@@ -110,10 +105,8 @@ func newBackupInspectCommand() *cobra.Command {
 		out, err := inspectBackup(args[0], keys, progress.TrackBytes(phrase.New("verifying")))
 		progress.Stop()
 		if errors.Is(err, atrest.ErrMissingKey) {
-			return fmt.Errorf(
-				"%w; run this in the province's key directory, or specify a node that has the key with --config",
-				err,
-			)
+			return fmt.Errorf("%w; run this in the province's key directory, or specify a node that has the key with --config",
+				err)
 		}
 
 		if err != nil {
@@ -126,13 +119,8 @@ func newBackupInspectCommand() *cobra.Command {
 				w.Printf("encrypted with SM4-GCM under storage key %s, authentic\n", out.StorageKey)
 			}
 
-			w.Printf(
-				"cluster %s of province %s, saved by node %s at %s\n",
-				out.Cluster,
-				out.Province,
-				out.Node,
-				out.Made,
-			)
+			w.Printf("cluster %s of province %s, saved by node %s at %s\n",
+				out.Cluster, out.Province, out.Node, out.Made)
 			w.Printf("applied entry %d of term %d, national list %d\n", out.Index, out.Term, out.National)
 			if out.RecordsMissing != "" {
 				w.Printf("incomplete: the backup is missing the query records of %s, which did not respond\n",
@@ -228,24 +216,12 @@ restored cluster with --members, using the same value on each node.
 
 The cluster starts in recovery: it accepts no events and signs nothing until it has fetched its
 published data from the other provinces.`
-	c.Flags().StringSliceVar(
-		&memberArgs,
-		"members",
-		nil,
-		"comma-separated nodes of the restored cluster, each as ID=HOST:PORT, or just ID to keep the address in the backup",
-	)
-	c.Flags().BoolVar(
-		&opts.Force,
-		"force",
-		false,
-		"accept a backup from a different cluster of the same province, a backup older than the existing state, or members that are not a majority of its voters",
-	)
-	c.Flags().BoolVar(
-		&opts.NoOtherProvince,
-		"no-other-province",
-		false,
-		"declare that no other province has this province's data, and do not ask them for it",
-	)
+	c.Flags().StringSliceVar(&memberArgs, "members", nil,
+		"comma-separated nodes of the restored cluster, each as ID=HOST:PORT, or just ID to keep the address in the backup")
+	c.Flags().BoolVar(&opts.Force, "force", false,
+		"accept a backup from a different cluster of the same province, a backup older than the existing state, or members that are not a majority of its voters")
+	c.Flags().BoolVar(&opts.NoOtherProvince, "no-other-province", false,
+		"declare that no other province has this province's data, and do not ask them for it")
 	c.Flags().BoolVar(&opts.AllowPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
 	nationalListFile := c.Flags().
 		String("national", "", "file with the signed national list that names this node, if the node has a new id")
@@ -287,13 +263,9 @@ published data from the other provinces.`
 			w.Printf("%s now has the state of %s as of %s, at entry %d; %s\n",
 				out.DataDir, out.Province, out.Made, out.Index, recoveryNote(opts.NoOtherProvince))
 			if out.OldAccess {
-				w.Printf(
-					"WARNING: unless another node has kept its settings, access rights revert to those of %s, and tokens that were removed since then work again.\n",
-					out.Made,
-				)
-				w.Printf(
-					"Once the nodes are running, check `hutong province access list` and run `hutong province publish`.\n",
-				)
+				w.Printf("WARNING: unless another node has kept its settings, access rights revert to those of %s, and tokens that were removed since then work again.\n",
+					out.Made)
+				w.Printf("Once the nodes are running, check `hutong province access list` and run `hutong province publish`.\n")
 			}
 		})
 	})
@@ -323,10 +295,8 @@ func parseMembers(texts []string) (members []consensus.Member, err error) {
 // could block until there is a writer.
 func openBackup(path string) (*os.File, error) {
 	if info, err := os.Stat(path); path == "-" || (err == nil && !info.Mode().IsRegular()) {
-		return nil, fmt.Errorf(
-			"%s must be a regular file, not a pipe, because a restore reads the backup twice; save the backup to a file and specify that file",
-			path,
-		)
+		return nil, fmt.Errorf("%s must be a regular file, not a pipe, because a restore reads the backup twice; save the backup to a file and specify that file",
+			path)
 	}
 
 	file, err := os.Open(path)

@@ -16,19 +16,11 @@ import (
 // ClusterCommand returns `hutong cluster`.
 func ClusterCommand() *cobra.Command {
 	return cli.Group("cluster", "Manage and repair a cluster", slices.Concat(
-		cli.HelpSection(
-			"To run the cluster:",
-			newClusterTransferLeaderCommand(),
-			newClusterUpgradeCommand(),
-			newClusterRoleCommand(),
-			newClusterFetchCRLsCommand(),
-		),
-		cli.HelpSection(
-			"To recover:",
-			newClusterResyncCommand(),
-			newClusterRecoverCommand(),
-			newClusterGiveUpCommand(),
-		),
+		cli.HelpSection("To run the cluster:",
+			newClusterTransferLeaderCommand(), newClusterUpgradeCommand(), newClusterRoleCommand(),
+			newClusterFetchCRLsCommand()),
+		cli.HelpSection("To recover:",
+			newClusterResyncCommand(), newClusterRecoverCommand(), newClusterGiveUpCommand()),
 	)...)
 }
 
@@ -47,11 +39,8 @@ func changeMember(c *cobra.Command, n *client.Client, token, operation string, r
 }
 
 func newClusterTransferLeaderCommand() *cobra.Command {
-	c := cli.Command(
-		"transfer-leader [ID]",
-		cobra.MaximumNArgs(1),
-		"Transfer leadership to a node (default: the most up-to-date one)",
-	)
+	c := cli.Command("transfer-leader [ID]", cobra.MaximumNArgs(1),
+		"Transfer leadership to a node (default: the most up-to-date one)")
 	return cli.WithNode(
 		cli.MarkMutating(c),
 		cli.OperatorTokenUsage,
@@ -65,16 +54,10 @@ func newClusterTransferLeaderCommand() *cobra.Command {
 var operationsByRole = map[string]string{"voter": "promote", "non-voter": "demote"}
 
 func newClusterRoleCommand() *cobra.Command {
-	c := cli.Command(
-		"role ID voter|non-voter",
-		cobra.ExactArgs(2),
-		"Make a node a voter or a non-voter; a non-voter continues to replicate and verify",
-	)
-	force := c.Flags().Bool(
-		"force",
-		false,
-		"change the role even if the node is unreachable or behind, or if no majority would be reachable afterwards",
-	)
+	c := cli.Command("role ID voter|non-voter", cobra.ExactArgs(2),
+		"Make a node a voter or a non-voter; a non-voter continues to replicate and verify")
+	force := c.Flags().Bool("force", false,
+		"change the role even if the node is unreachable or behind, or if no majority would be reachable afterwards")
 	return cli.WithNode(
 		cli.MarkMutating(c),
 		cli.OperatorTokenUsage,

@@ -10,16 +10,10 @@ import (
 )
 
 func newClusterGiveUpCommand() *cobra.Command {
-	c := cli.Command(
-		"give-up CODE",
-		cobra.ExactArgs(1),
-		"Let a recovery finish without a province that cannot respond, at the risk of losing revocations",
-	)
-	acceptLoss := c.Flags().Bool(
-		"accept-loss",
-		false,
-		"accept the loss of any published changes that only that province has",
-	)
+	c := cli.Command("give-up CODE", cobra.ExactArgs(1),
+		"Let a recovery finish without a province that cannot respond, at the risk of losing revocations")
+	acceptLoss := c.Flags().Bool("accept-loss", false,
+		"accept the loss of any published changes that only that province has")
 	return cli.WithNode(
 		cli.MarkMutating(c),
 		cli.OperatorTokenUsage,
@@ -43,12 +37,8 @@ func newClusterGiveUpCommand() *cobra.Command {
 				return err
 			}
 
-			return cli.Emitf(
-				c,
-				out,
-				"the recovery no longer waits for %s; ask every authority to resend its recent changes\n",
-				province,
-			)
+			return cli.Emitf(c, out,
+				"the recovery no longer waits for %s; ask every authority to resend its recent changes\n", province)
 		},
 	)
 }

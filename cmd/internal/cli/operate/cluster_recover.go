@@ -39,12 +39,8 @@ until it has asked the other provinces what it had published.`
 	c.Flags().
 		BoolVar(&inspectOnly, "inspect", false, "only show the end of the node's log and the members of its cluster")
 	c.Flags().StringSliceVar(&opts.LostIDs, "lost", nil, "ids of all the other nodes, which must never come back")
-	c.Flags().BoolVar(
-		&opts.NoOtherProvince,
-		"no-other-province",
-		false,
-		"declare that no other province has this province's data, and do not ask them for it",
-	)
+	c.Flags().BoolVar(&opts.NoOtherProvince, "no-other-province", false,
+		"declare that no other province has this province's data, and do not ask them for it")
 	cli.RequireExactlyOne(c, "inspect", "lost")
 	return cli.WithNodeDataAndKeys(c, func(cfg *config.Config, _ []string) (err error) {
 		progress := cli.NewProgress(c)
@@ -71,11 +67,8 @@ until it has asked the other provinces what it had published.`
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s continues alone from entry %d of term %d; %s\n",
 				out.Node, out.LastIndex, out.LastTerm, recoveryNote(opts.NoOtherProvince))
-			w.Printf(
-				"start it with `hutong node run --config %s`, then add nodes with new ids; the original data directory is %s\n",
-				configPath(c, cfg),
-				out.Kept,
-			)
+			w.Printf("start it with `hutong node run --config %s`, then add nodes with new ids; the original data directory is %s\n",
+				configPath(c, cfg), out.Kept)
 		})
 	})
 }
@@ -88,9 +81,7 @@ func configPath(c *cobra.Command, cfg *config.Config) string {
 // recoveryNote says what a restored or recovered cluster does before it signs again.
 func recoveryNote(noOtherProvince bool) phrase.Text {
 	if noOtherProvince {
-		return phrase.New(
-			"the cluster will not wait for other provinces; once it is running, check `hutong status loss`",
-		)
+		return phrase.New("the cluster will not wait for other provinces; once it is running, check `hutong status loss`")
 	}
 
 	return phrase.New("the cluster stays in recovery until it has asked the other provinces")
@@ -110,11 +101,8 @@ func printInspection(w i18n.Printer, inspection repair.Inspection) {
 
 func newClusterResyncCommand() *cobra.Command {
 	var sourceNodeID string
-	c := cli.Command(
-		"resync [--from ID]",
-		cobra.NoArgs,
-		"Replace a stopped node's state with the majority's; the node keeps its vote",
-	)
+	c := cli.Command("resync [--from ID]", cobra.NoArgs,
+		"Replace a stopped node's state with the majority's; the node keeps its vote")
 	c.Long = `Repairs a node that stopped with exit code 81 because its state diverged from the majority, or
 a cluster whose nodes disagree with no majority; see docs/operate/nodes.md.
 
@@ -134,11 +122,8 @@ vote and its id.`
 
 		return cli.Emit(c, result, func(w i18n.Printer) {
 			if result.From == "" {
-				w.Printf(
-					"%s agrees with the majority, so nothing was replaced; start it with `hutong node run --config %s`\n",
-					result.Node,
-					configPath(c, cfg),
-				)
+				w.Printf("%s agrees with the majority, so nothing was replaced; start it with `hutong node run --config %s`\n",
+					result.Node, configPath(c, cfg))
 				return
 			}
 

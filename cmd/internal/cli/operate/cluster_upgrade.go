@@ -16,12 +16,8 @@ func newClusterUpgradeCommand() *cobra.Command {
 	c.Long = `Shows the cluster version in force and the newest version that each node supports. Until you
 run this command with --finalize, a new release keeps the old rules and data formats, so you
 can still roll back. Take a backup before you finalize. See docs/operate/nodes.md.`
-	c.Flags().BoolVar(
-		&finalize,
-		"finalize",
-		false,
-		"put the new cluster version in force; older releases cannot run afterwards",
-	)
+	c.Flags().BoolVar(&finalize, "finalize", false,
+		"put the new cluster version in force; older releases cannot run afterwards")
 	return cli.WithNode(c, cli.OperatorTokenUsage, func(n *client.Client, token string, _ []string) error {
 		if finalize {
 			cli.PrintTargetNode(c, c.Flag("node").Value.String())

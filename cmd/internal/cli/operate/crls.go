@@ -27,11 +27,8 @@ func (r *statusRunner) showCRLs(n *client.Client) error {
 }
 
 func newClusterFetchCRLsCommand() *cobra.Command {
-	c := cli.Command(
-		"fetch-crls",
-		cobra.NoArgs,
-		"Fetch all CRLs now and wait for the results; fail if a CRL cannot be fetched from any of its addresses",
-	)
+	c := cli.Command("fetch-crls", cobra.NoArgs,
+		"Fetch all CRLs now and wait for the results; fail if a CRL cannot be fetched from any of its addresses")
 	return cli.WithNode(
 		cli.MarkMutating(c),
 		cli.OperatorTokenUsage,
@@ -134,9 +131,7 @@ func printCRLs(w i18n.Printer, state api.CRLs) {
 	}
 
 	if slices.ContainsFunc(state.Partitions, func(p api.CRLPartition) bool { return p.ThisUpdate.IsZero() }) {
-		w.Printf(
-			"Credentials are indeterminate until their CRL has been fetched at least once (see docs/operate/enrol.md).\n",
-		)
+		w.Printf("Credentials are indeterminate until their CRL has been fetched at least once (see docs/operate/enrol.md).\n")
 	}
 }
 

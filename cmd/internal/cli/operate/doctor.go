@@ -26,11 +26,8 @@ Without flags, it examines $HUTONG_NODE if that is set, otherwise the node insta
 machine, and otherwise all nodes in the profile. The exit code is 1 if it finds a problem, and
 0 if it finds only warnings.`
 	resolveConfigFile := cli.NodeDirFlags(c)
-	nodeclient.AddNodeFlag(
-		c.Flags(),
-		new(string),
-		"address of a node; may be repeated (default: the address in the configuration)",
-	)
+	nodeclient.AddNodeFlag(c.Flags(), new(string),
+		"address of a node; may be repeated (default: the address in the configuration)")
 	return cli.SetAction(c, func([]string) error {
 		targets, err := doctorTargets(c, resolveConfigFile())
 		if err != nil {
@@ -93,9 +90,7 @@ func doctorTargets(c *cobra.Command, configFile string) (targets []doctor.Option
 		if nodes, err = cli.NodeAddresses(c); err != nil {
 			return nil, err
 		} else if len(nodes) == 0 {
-			return nil, errors.New(
-				"no node is installed here, and there is no profile; run this in the key directory, or pass --config or --node",
-			)
+			return nil, errors.New("no node is installed here, and there is no profile; run this in the key directory, or pass --config or --node")
 		} else if configFile != "" && len(nodes) > 1 {
 			return nil, errors.New("--config describes a single node; pass only one --node with it")
 		}

@@ -36,12 +36,9 @@ func (r *statusRunner) showEvidence(n *client.Client) error {
 		return err
 	}
 
-	return cli.Emitf(
-		r.cmd,
-		exportEvidenceOutput{File: r.evidenceFile, Proofs: len(proofFile.Proofs)},
+	return cli.Emitf(r.cmd, exportEvidenceOutput{File: r.evidenceFile, Proofs: len(proofFile.Proofs)},
 		"wrote %d proofs to %s; `hutong verify evidence` needs only a national list to check them\n",
-		len(proofFile.Proofs), r.evidenceFile,
-	)
+		len(proofFile.Proofs), r.evidenceFile)
 }
 
 type exportEvidenceOutput struct {
@@ -90,12 +87,8 @@ func EvidenceCommand() *cobra.Command {
 	c := cli.Command("evidence FILE --national-list LIST.json", cobra.ExactArgs(1),
 		"Verify proofs of equivocation offline, using the keys in a national list")
 	c.Flags().StringVar(&listFile, "national-list", "", "file with a national list that names the signing keys")
-	c.Flags().StringVar(
-		&pin,
-		"pin",
-		"",
-		"expected digest of the national list (default: print the digest for you to compare)",
-	)
+	c.Flags().StringVar(&pin, "pin", "",
+		"expected digest of the national list (default: print the digest for you to compare)")
 	cli.RequireFlags(c, "national-list")
 	return cli.SetAction(c, func(args []string) error {
 		proofFile, err := keydir.ParseFile(args[0], proof.Read)
@@ -170,15 +163,8 @@ func printProofs(w i18n.Printer, out *verifyEvidenceOutput) {
 		if p.Proved {
 			cli.PrintHangingIndent(w, 0, "%d: PROVED, %s: %s", i+1, signerName, phrase.Message(p.Why))
 		} else {
-			cli.PrintHangingIndent(
-				w,
-				0,
-				"%d: NOT PROVED, %s: %s: %s",
-				i+1,
-				signerName,
-				p.Code,
-				phrase.Message(p.Detail),
-			)
+			cli.PrintHangingIndent(w, 0, "%d: NOT PROVED, %s: %s: %s",
+				i+1, signerName, p.Code, phrase.Message(p.Detail))
 		}
 
 		for _, other := range p.Others {

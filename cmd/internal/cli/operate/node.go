@@ -8,12 +8,6 @@ import (
 
 // NodeCommand returns `hutong node`.
 func NodeCommand() *cobra.Command {
-	return cli.Group(
-		"node",
-		"Install and run a node or a mirror on this machine",
-		newNodeInstallCommand(),
-		newNodeRunCommand(),
-		newNodeCompactCommand(),
-		newNodeEncryptCommand(),
-	)
+	return cli.Group("node", "Install and run a node or a mirror on this machine",
+		newNodeInstallCommand(), newNodeRunCommand(), newNodeCompactCommand(), newNodeEncryptCommand())
 }

@@ -42,43 +42,19 @@ type mirrorFlagSet struct {
 func addMirrorFlags(c *cobra.Command) mirrorFlagSet {
 	cfg := &config.Config{Mirror: new(config.Mirror)}
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	flags.StringArrayVar(
-		&cfg.Mirror.Upstreams,
-		"upstream",
-		nil,
-		"address of a node or mirror to fetch from, or a directory with their files; repeat the flag to add fallbacks",
-	)
-	flags.StringVar(
-		&cfg.Mirror.UpstreamTokenFile,
-		"upstream-token-file",
-		"",
-		"file with an access token, for upstreams whose api.followers does not list this machine",
-	)
-	flags.StringArrayVar(
-		&cfg.Mirror.Home,
-		"home",
-		nil,
-		"address of one of the province's nodes, for queries, live codes and usage records; repeat the flag for each node",
-	)
-	flags.StringVar(
-		&cfg.Mirror.TokenFile,
-		"token-file",
-		"",
-		"file with the token from hutong province node add --mirror; it is sent only to --home",
-	)
-	flags.StringVar(
-		&cfg.NationalPin,
-		"national",
-		"",
-		"digest of the national list to start from (64 hexadecimal digits); get it from a separate, trusted source",
-	)
+	flags.StringArrayVar(&cfg.Mirror.Upstreams, "upstream", nil,
+		"address of a node or mirror to fetch from, or a directory with their files; repeat the flag to add fallbacks")
+	flags.StringVar(&cfg.Mirror.UpstreamTokenFile, "upstream-token-file", "",
+		"file with an access token, for upstreams whose api.followers does not list this machine")
+	flags.StringArrayVar(&cfg.Mirror.Home, "home", nil,
+		"address of one of the province's nodes, for queries, live codes and usage records; repeat the flag for each node")
+	flags.StringVar(&cfg.Mirror.TokenFile, "token-file", "",
+		"file with the token from hutong province node add --mirror; it is sent only to --home")
+	flags.StringVar(&cfg.NationalPin, "national", "",
+		"digest of the national list to start from (64 hexadecimal digits); get it from a separate, trusted source")
 	flags.StringVar(&cfg.API.Listen, "listen", config.DefaultMirrorListen, "host and port that the mirror listens on")
-	flags.StringArrayVar(
-		&cfg.API.Allow,
-		"allow",
-		nil,
-		"address range of allowed clients, such as 10.0.0.0/8; may be repeated (default: loopback and private addresses)",
-	)
+	flags.StringArrayVar(&cfg.API.Allow, "allow", nil,
+		"address range of allowed clients, such as 10.0.0.0/8; may be repeated (default: loopback and private addresses)")
 	flags.Func(
 		"followers",
 		"address range of the mirrors that may follow this one; may be repeated (default: loopback and private addresses)",
@@ -89,24 +65,12 @@ func addMirrorFlags(c *cobra.Command) mirrorFlagSet {
 	)
 
 	flags.StringVar(&cfg.Province, "province", "", "code of the province that the mirror belongs to")
-	flags.StringVar(
-		&cfg.API.Region,
-		"region",
-		"",
-		"GB/T 2260 code of the mirror's city, which clients use to find the nearest mirror",
-	)
-	flags.StringVar(
-		&cfg.Mirror.Publish,
-		"publish",
-		"",
-		"directory to keep up to date with signed data, for a one-way gate or a USB drive",
-	)
-	flags.IntVar(
-		&cfg.Mirror.PublishRateKiB,
-		"publish-rate",
-		files.DefaultResendRate>>10,
-		"with --publish: rate in KiB per second at which data is published again, to make up for files lost in transit",
-	)
+	flags.StringVar(&cfg.API.Region, "region", "",
+		"GB/T 2260 code of the mirror's city, which clients use to find the nearest mirror")
+	flags.StringVar(&cfg.Mirror.Publish, "publish", "",
+		"directory to keep up to date with signed data, for a one-way gate or a USB drive")
+	flags.IntVar(&cfg.Mirror.PublishRateKiB, "publish-rate", files.DefaultResendRate>>10,
+		"with --publish: rate in KiB per second at which data is published again, to make up for files lost in transit")
 	c.Flags().AddFlagSet(flags)
 	flags.VisitAll(func(flag *pflag.Flag) { c.MarkFlagsMutuallyExclusive("config", flag.Name) })
 	c.MarkFlagsRequiredTogether("upstream", "national")
@@ -123,9 +87,7 @@ func (m mirrorFlagSet) isAnySet() (changed bool) {
 func (m mirrorFlagSet) buildConfig(dir string) (*config.Config, error) {
 	switch _, pinErr := trust.ParseDigest(m.cfg.NationalPin); {
 	case !m.flags.Changed("upstream"):
-		return nil, errors.New(
-			"these flags apply only to a mirror without a bundle; add --upstream and --national, or omit the flags",
-		)
+		return nil, errors.New("these flags apply only to a mirror without a bundle; add --upstream and --national, or omit the flags")
 	case os.Getenv(signedfile.PinEnvVar) != "":
 		return nil, fmt.Errorf("%s requires a signed configuration; use --config", signedfile.PinEnvVar)
 	case pinErr != nil:

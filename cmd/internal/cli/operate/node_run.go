@@ -50,19 +50,12 @@ or encryption, use a configuration file instead of the other flags.`
 	cli.ShowKeyFlags(c)
 	cli.ShowGlobalFlags(c, "cacert", "tlcp-cert")
 	configFile := cli.ConfigFlag(c)
-	dir := c.Flags().String(
-		"dir",
-		"",
-		"the node's directory, instead of --config; with --upstream, the mirror's folder (default: hutong-mirror)",
-	)
+	dir := c.Flags().String("dir", "",
+		"the node's directory, instead of --config; with --upstream, the mirror's folder (default: hutong-mirror)")
 	mirrorFlags := addMirrorFlags(c)
 	c.Flags().BoolVar(&checkOnly, "check", false, "check the configuration and the files that it refers to, then exit")
-	c.Flags().BoolVar(
-		&syncOnce,
-		"once",
-		false,
-		"bring a mirror's folder up to date, then exit; fail if anything is missing",
-	)
+	c.Flags().BoolVar(&syncOnce, "once", false,
+		"bring a mirror's folder up to date, then exit; fail if anything is missing")
 	c.MarkFlagsMutuallyExclusive("check", "once")
 	c.MarkFlagsMutuallyExclusive("config", "dir")
 	return cli.SetAction(c, func([]string) error {
@@ -186,10 +179,8 @@ func runNodeConfigCheck(c *cobra.Command, cfg *config.Config) error {
 		}
 
 		if !keysOpened {
-			w.Printf(
-				"the contents of the key files were not checked, because neither keys.passphraseFile nor %s provides a passphrase\n",
-				keyfile.PassphraseEnvVar,
-			)
+			w.Printf("the contents of the key files were not checked, because neither keys.passphraseFile nor %s provides a passphrase\n",
+				keyfile.PassphraseEnvVar)
 		}
 	})
 }

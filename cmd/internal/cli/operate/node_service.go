@@ -63,16 +63,12 @@ var (
 // the target's owner and pinned key.
 func (s *systemdService) prepareTarget(target *bundle.Target) error {
 	if os.Geteuid() != 0 {
-		return errors.New(
-			"only root can install into /etc/hutong; run the command with sudo, or specify a different directory with --dir",
-		)
+		return errors.New("only root can install into /etc/hutong; run the command with sudo, or specify a different directory with --dir")
 	}
 
 	account, err := user.Lookup(serviceUser)
 	if err != nil || !keydir.Exists(passphraseTool) {
-		return errors.New(
-			"the hutong package, which provides the user and the service, is not installed; install its deb or rpm file, or specify a different directory with --dir",
-		)
+		return errors.New("the hutong package, which provides the user and the service, is not installed; install its deb or rpm file, or specify a different directory with --dir")
 	}
 
 	if target.Owner != nil {
@@ -97,10 +93,8 @@ func (s *systemdService) prepareTarget(target *bundle.Target) error {
 func validateUnitValues(values ...string) error {
 	for _, value := range values {
 		if unusablePathPattern.MatchString(value) {
-			return fmt.Errorf(
-				"the service cannot use %q; choose a --data-dir, dataDir or key server outside home and temporary directories, without spaces or quotes",
-				value,
-			)
+			return fmt.Errorf("the service cannot use %q; choose a --data-dir, dataDir or key server outside home and temporary directories, without spaces or quotes",
+				value)
 		}
 	}
 

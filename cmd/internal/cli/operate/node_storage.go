@@ -17,11 +17,8 @@ import (
 )
 
 func newNodeEncryptCommand() *cobra.Command {
-	c := cli.Command(
-		"encrypt [--verify]",
-		cobra.NoArgs,
-		"Re-encrypt a stopped node's data with its newest storage key, or verify the data",
-	)
+	c := cli.Command("encrypt [--verify]", cobra.NoArgs,
+		"Re-encrypt a stopped node's data with its newest storage key, or verify the data")
 	c.Long = `Re-encrypts a cleanly stopped node's data with its newest storage key. If the command is
 interrupted, run it again. After using --from-plain, also delete the old copies that the
 command lists and all unencrypted backups. Deleted plaintext stays on the disk until it is
@@ -122,12 +119,8 @@ The node recreates it once there is space.`
 			result.Summary.LastIndex,
 			result.Summary.Digest.String(),
 		}
-		return cli.Emitf(
-			c,
-			out,
-			"raft/log.db in %s: %d bytes before, %d after; entries %d to %d, checked one by one\n",
-			out.DataDir, out.BeforeBytes, out.AfterBytes, out.First, out.Last,
-		)
+		return cli.Emitf(c, out, "raft/log.db in %s: %d bytes before, %d after; entries %d to %d, checked one by one\n",
+			out.DataDir, out.BeforeBytes, out.AfterBytes, out.First, out.Last)
 	})
 }
 

@@ -60,14 +60,8 @@ func printNode(w i18n.Printer, n nodeStatus) {
 
 	switch m := state.Mirror; {
 	case m == nil:
-		w.Printf(
-			"%s: node %s of %s, %s, %d peers\n",
-			n.Address,
-			state.Node,
-			state.Province,
-			leaderText,
-			state.Connected,
-		)
+		w.Printf("%s: node %s of %s, %s, %d peers\n",
+			n.Address, state.Node, state.Province, leaderText, state.Connected)
 	case m.CatchingUp:
 		w.Printf("%s: a mirror of %s, fetching its first data\n", n.Address, m.Upstream)
 	default:
@@ -76,11 +70,8 @@ func printNode(w i18n.Printer, n nodeStatus) {
 
 	if suspendedProvince := state.SuspendedProvince(); suspendedProvince != nil {
 		cli.PrintHangingIndent(w, 2, "NOT ADMITTED: %s", suspendedProvince.SuspensionText())
-		cli.PrintHangingIndent(
-			w,
-			2,
-			"None of this province's credentials is valid. It receives no data from other provinces, so their credentials become indeterminate here.",
-		)
+		cli.PrintHangingIndent(w, 2,
+			"None of this province's credentials is valid. It receives no data from other provinces, so their credentials become indeterminate here.")
 	}
 
 	if state.Excluded != "" {
@@ -100,12 +91,8 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	}
 
 	if state.Recovering != "" {
-		cli.PrintHangingIndent(
-			w,
-			2,
-			"RECOVERING (the node accepts no events and signs nothing): %s",
-			phrase.Message(state.Recovering),
-		)
+		cli.PrintHangingIndent(w, 2, "RECOVERING (the node accepts no events and signs nothing): %s",
+			phrase.Message(state.Recovering))
 	}
 
 	if state.Loss != nil {
@@ -149,15 +136,8 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	printMirrors(w, state.Mirrors)
 	for _, p := range state.Provinces {
 		for _, r := range p.RefusedAnchors {
-			cli.PrintHangingIndent(
-				w,
-				2,
-				"%s: anchor %s is rejected: %s: %s",
-				p.Province,
-				r.ID,
-				r.Code,
-				phrase.Message(r.Detail),
-			)
+			cli.PrintHangingIndent(w, 2, "%s: anchor %s is rejected: %s: %s",
+				p.Province, r.ID, r.Code, phrase.Message(r.Detail))
 		}
 
 		if omitted := p.RefusedCount - len(p.RefusedAnchors); omitted > 0 {
@@ -165,13 +145,8 @@ func printNode(w i18n.Printer, n nodeStatus) {
 		}
 
 		if p.Holds == registry.ListOlder && p.IsAdmitted() {
-			cli.PrintHangingIndent(
-				w,
-				2,
-				"%s: %s",
-				p.Province,
-				phrase.New("still uses national list %d", p.NationalList),
-			)
+			cli.PrintHangingIndent(w, 2, "%s: %s",
+				p.Province, phrase.New("still uses national list %d", p.NationalList))
 		}
 
 		if p.Equivocation != "" {
@@ -184,13 +159,8 @@ func printNode(w i18n.Printer, n nodeStatus) {
 		}
 
 		if p.Shrunk != "" {
-			cli.PrintHangingIndent(
-				w,
-				2,
-				"%s: its trust list dropped earlier content: %s",
-				p.Province,
-				phrase.Message(p.Shrunk),
-			)
+			cli.PrintHangingIndent(w, 2, "%s: its trust list dropped earlier content: %s",
+				p.Province, phrase.Message(p.Shrunk))
 		}
 
 		if p.LastError != "" {

@@ -104,11 +104,8 @@ func provinceProblems(p *api.FederationProvince, newestFormat uint64) (lines []p
 	if p.FormatVersion > 0 && p.FormatVersion < newestFormat {
 		lines = append(
 			lines,
-			phrase.New(
-				"some of its nodes or mirrors cannot read format version %d, only versions up to %d; upgrade them before the national list requires the newer version",
-				newestFormat,
-				p.FormatVersion,
-			),
+			phrase.New("some of its nodes or mirrors cannot read format version %d, only versions up to %d; upgrade them before the national list requires the newer version",
+				newestFormat, p.FormatVersion),
 		)
 	}
 
@@ -127,9 +124,7 @@ func provinceProblems(p *api.FederationProvince, newestFormat uint64) (lines []p
 	if p.Diverged {
 		lines = append(
 			lines,
-			phrase.New(
-				"its log differs from the one in the national list; its operator must restore a backup from before the fork",
-			),
+			phrase.New("its log differs from the one in the national list; its operator must restore a backup from before the fork"),
 		)
 	}
 

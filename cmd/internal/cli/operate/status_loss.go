@@ -39,12 +39,9 @@ func (r *statusRunner) showLoss(n *client.Client) error {
 	}
 
 	if state.Province != keyDir.Code {
-		return trust.Refuse(
-			trust.ForeignProvince,
+		return trust.Refuse(trust.ForeignProvince,
 			"province mismatch: the node belongs to %s, but the key directory belongs to %s",
-			state.Province,
-			keyDir.Code,
-		)
+			state.Province, keyDir.Code)
 	}
 
 	out := lossOutput{LostList: lostTrustListNumber(keyDir, &state)}
@@ -57,11 +54,8 @@ func (r *statusRunner) showLoss(n *client.Client) error {
 	}
 
 	if r.acknowledgeLoss && out.LostList > 0 {
-		return trust.Refuse(
-			trust.Incomplete,
-			"the cluster is missing trust list %d; run `hutong province publish` first",
-			out.LostList,
-		)
+		return trust.Refuse(trust.Incomplete,
+			"the cluster is missing trust list %d; run `hutong province publish` first", out.LostList)
 	}
 
 	if r.acknowledgeLoss {
@@ -113,75 +107,47 @@ func (o lossOutput) print(w i18n.Printer) {
 
 	t.Print(w)
 	w.Printf("\n")
-	cli.PrintHangingIndent(
-		w,
-		0,
+	cli.PrintHangingIndent(w, 0,
 		"MAY BE LOST: status changes and trust lists since %s. Each authority must run `hutong issuer resend` or submit its changes again.",
-		o.UnpublishedSince,
-	)
-	cli.PrintHangingIndent(
-		w,
-		0,
+		o.UnpublishedSince)
+	cli.PrintHangingIndent(w, 0,
 		"MAY BE LOST: a national list after number %d, if it was completed at this cluster. Ask the coordinator; the list's last signer must run `hutong national sign` again.",
-		o.NationalList,
-	)
+		o.NationalList)
 
 	startedEmpty := o.From.Head == 0 && o.From.TrustList == 0
 	if startedEmpty {
 		// Other provinces have no copy of this data, and Since is only the time at which the
 		// recovery began.
-		cli.PrintHangingIndent(
-			w,
-			0,
-			"LOST: all objections, their decisions and proposals. Earlier codes and links are refused.",
-		)
+		cli.PrintHangingIndent(w, 0,
+			"LOST: all objections, their decisions and proposals. Earlier codes and links are refused.")
 	} else {
-		cli.PrintHangingIndent(
-			w,
-			0,
+		cli.PrintHangingIndent(w, 0,
 			"LOST: objections, their decisions and proposals since %s. Open proposals have expired, and earlier codes and links are refused.",
-			o.Since,
-		)
+			o.Since)
 	}
 
-	cli.PrintHangingIndent(
-		w,
-		0,
-		"MAY BE LOST: province settings, so removed tokens may work again. Check `hutong province access list`, and run `hutong province publish` unless you have done so since the recovery.",
-	)
+	cli.PrintHangingIndent(w, 0,
+		"MAY BE LOST: province settings, so removed tokens may work again. Check `hutong province access list`, and run `hutong province publish` unless you have done so since the recovery.")
 	if o.To.Head == 0 {
-		cli.PrintHangingIndent(
-			w,
-			0,
-			"No head was recovered, so the loss may have begun before these times. Authorities must check their earlier changes too.",
-		)
+		cli.PrintHangingIndent(w, 0,
+			"No head was recovered, so the loss may have begun before these times. Authorities must check their earlier changes too.")
 	}
 
 	for _, provinceCode := range o.Without {
-		cli.PrintHangingIndent(
-			w,
-			0,
-			"The recovery stopped waiting for %s, which may have changes that are missing here.",
-			provinceCode,
-		)
+		cli.PrintHangingIndent(w, 0,
+			"The recovery stopped waiting for %s, which may have changes that are missing here.", provinceCode)
 	}
 
 	for _, name := range o.Mirrors {
-		cli.PrintHangingIndent(
-			w,
-			0,
+		cli.PrintHangingIndent(w, 0,
 			"Mirror %s may have changes that are missing here. If it reports that this province contradicts itself, stop the mirror, delete the `registry` directory in its folder, and start it again.",
-			name,
-		)
+			name)
 	}
 
 	if o.LostList > 0 {
-		cli.PrintHangingIndent(
-			w,
-			0,
+		cli.PrintHangingIndent(w, 0,
 			"LOST: trust list %d from the key directory. Run `hutong province publish` now, because that list may close a stolen key.",
-			o.LostList,
-		)
+			o.LostList)
 	} else {
 		w.Printf("The cluster has the newest trust list that was published from the key directory.\n")
 	}

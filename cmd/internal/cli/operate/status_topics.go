@@ -45,11 +45,8 @@ var statusTopics = []statusTopic{
 
 // StatusCommand returns `hutong status`.
 func StatusCommand() *cobra.Command {
-	c := cli.Command(
-		"status [TOPIC]",
-		cobra.MaximumNArgs(1),
-		"Show each node's view of the provinces and how fresh it is, or the details of one topic",
-	)
+	c := cli.Command("status [TOPIC]", cobra.MaximumNArgs(1),
+		"Show each node's view of the provinces and how fresh it is, or the details of one topic")
 	c.Long = `Without a topic, the command shows each node's view of the provinces and how fresh that view
 is. The topics are:
 
@@ -74,24 +71,12 @@ evidence: any proof that a province or the coordinator has contradicted itself.`
 	flags := c.Flags()
 	nodeAddresses := cli.NodeFlag(c)
 	runner.tokenFile = cli.TokenFlag(c, cli.OperatorTokenUsage)
-	flags.DurationVar(
-		&runner.maxWait,
-		"wait",
-		0,
-		"how long to wait for each node to know its leader (with --ready: to be ready; for records: to move them to PostgreSQL)",
-	)
-	flags.BoolVar(
-		&runner.readinessOnly,
-		"ready",
-		false,
-		"show only the readiness checks; exit with code 3 unless all nodes are ready",
-	)
-	flags.BoolVar(
-		&runner.acknowledgeLoss,
-		"acknowledge",
-		false,
-		"for loss: record that you have read the report and informed the authorities",
-	)
+	flags.DurationVar(&runner.maxWait, "wait", 0,
+		"how long to wait for each node to know its leader (with --ready: to be ready; for records: to move them to PostgreSQL)")
+	flags.BoolVar(&runner.readinessOnly, "ready", false,
+		"show only the readiness checks; exit with code 3 unless all nodes are ready")
+	flags.BoolVar(&runner.acknowledgeLoss, "acknowledge", false,
+		"for loss: record that you have read the report and informed the authorities")
 	runner.keyDir = cli.DirFlag(c, cli.ProvinceKeyDir.FlagUsage)
 	flags.StringVar(&runner.evidenceFile, "out", "", "for evidence: file to write (default: standard output)")
 	return cli.SetAction(c, func(args []string) error {

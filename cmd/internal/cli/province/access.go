@@ -28,36 +28,16 @@ func addPrincipalFlags(c *cobra.Command) func() (access.Principal, error) {
 	var principal access.Principal
 	var isOperator, isHolderPlatform, isRequester bool
 	c.Flags().StringVar(&principal.Authority, "authority", "", "unified social credit code of the authority")
-	c.Flags().BoolVar(
-		&isOperator,
-		"operator",
-		false,
-		"grant access to a cluster operator, who may take snapshots but not push status changes",
-	)
-	c.Flags().StringVar(
-		&principal.Person,
-		"person",
-		"",
-		"name of another token, certificate or account of the same person, who then cannot approve this entry's proposals",
-	)
-	c.Flags().BoolVar(
-		&isHolderPlatform,
-		"holders",
-		false,
-		"grant access to the holders' platform, which looks up usage records and issues holders' codes",
-	)
-	c.Flags().BoolVar(
-		&isRequester,
-		"requester",
-		false,
-		"with --authority: grant access to an office that only sends queries and does not issue credentials",
-	)
-	c.Flags().BoolVar(
-		&principal.Machine,
-		"machine",
-		false,
-		"grant access to a program, which cannot use the console or approve proposals; api.machineTokensOnly accepts only such tokens",
-	)
+	c.Flags().BoolVar(&isOperator, "operator", false,
+		"grant access to a cluster operator, who may take snapshots but not push status changes")
+	c.Flags().StringVar(&principal.Person, "person", "",
+		"name of another token, certificate or account of the same person, who then cannot approve this entry's proposals")
+	c.Flags().BoolVar(&isHolderPlatform, "holders", false,
+		"grant access to the holders' platform, which looks up usage records and issues holders' codes")
+	c.Flags().BoolVar(&isRequester, "requester", false,
+		"with --authority: grant access to an office that only sends queries and does not issue credentials")
+	c.Flags().BoolVar(&principal.Machine, "machine", false,
+		"grant access to a program, which cannot use the console or approve proposals; api.machineTokensOnly accepts only such tokens")
 	c.MarkFlagsMutuallyExclusive("requester", "operator", "holders")
 	cli.RequireExactlyOne(c, "authority", "operator", "holders")
 	return func() (access.Principal, error) {
@@ -87,17 +67,11 @@ type accessAddOutput struct {
 }
 
 func newAccessAddCommand() *cobra.Command {
-	c := cli.Command(
-		"add NAME (--authority USCC [--requester] | --operator | --holders) [--certificate FILE]",
-		cobra.ExactArgs(1),
-		"Grant access to a person or program in the draft, and write their profile",
-	)
+	c := cli.Command("add NAME (--authority USCC [--requester] | --operator | --holders) [--certificate FILE]",
+		cobra.ExactArgs(1), "Grant access to a person or program in the draft, and write their profile")
 	readPrincipal := addPrincipalFlags(c)
-	certFile := c.Flags().String(
-		"certificate",
-		"",
-		"SM2 certificate to sign in with instead of a token, using TLCP or signed requests",
-	)
+	certFile := c.Flags().String("certificate", "",
+		"SM2 certificate to sign in with instead of a token, using TLCP or signed requests")
 	outFile := c.Flags().String("out", "", "profile to write, or - to print only the token (default: NAME.profile)")
 	return cli.ProvinceKeyDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		principal, err := readPrincipal()
@@ -161,9 +135,7 @@ func newAccessAddCommand() *cobra.Command {
 			}
 
 			if out.Profile != "" && *certFile == "" {
-				w.Printf(
-					"The profile contains its token in plaintext. Unless it is your own profile, give it to its owner and delete this copy.\n",
-				)
+				w.Printf("The profile contains its token in plaintext. Unless it is your own profile, give it to its owner and delete this copy.\n")
 			}
 
 			w.Printf("Run `hutong province publish` to put this into force.\n")

@@ -31,11 +31,8 @@ type accessRemoval struct {
 }
 
 func newAccessRemoveCommand() *cobra.Command {
-	c := cli.Command(
-		"remove NAME|DIGEST",
-		cobra.ExactArgs(1),
-		"Immediately remove tokens and certificates from all nodes, by name or digest (no key or key directory is required)",
-	)
+	c := cli.Command("remove NAME|DIGEST", cobra.ExactArgs(1),
+		"Immediately remove tokens and certificates from all nodes, by name or digest (no key or key directory is required)")
 	withKeyDirOrProfile(c, func(p *province.Province, flags *nodeFlags, args []string) error {
 		r := &accessRemoval{cmd: c, nameOrDigest: args[0]}
 		if p == nil {
@@ -49,11 +46,9 @@ func newAccessRemoveCommand() *cobra.Command {
 			mayBeInForce := lastSettings != nil || err != nil
 			if mayBeInForce {
 				if err := r.removeOnNodes(p, flags); err != nil {
-					r.report.addProblem(
-						cli.ExitCode(err),
+					r.report.addProblem(cli.ExitCode(err),
 						"%s; `hutong province publish` also removes the entry, and does not need a token",
-						errorText(err),
-					)
+						errorText(err))
 				}
 			}
 
@@ -106,11 +101,9 @@ func (r *accessRemoval) removeFromDraft(p *province.Province) error {
 
 	unknownToNodes := len(r.stampsAfterRemoval) == 0 && len(r.report.Problems) == 0
 	if unknownToNodes && lastSettings != nil && slices.ContainsFunc(lastSettings.Access, r.matchesEntry) {
-		r.report.addProblem(
-			exitPending,
+		r.report.addProblem(exitPending,
 			"the entry is in province settings %d, which are signed but have not reached the nodes yet; replace them with `hutong province publish`",
-			lastSettings.Number,
-		)
+			lastSettings.Number)
 	}
 
 	return nil
@@ -230,11 +223,8 @@ func (r *accessRemoval) emitResult() error {
 	err := cli.Emit(r.cmd, r, func(w i18n.Printer) {
 		r.report.printNodes(w)
 		if r.isCallerLockedOut {
-			cli.PrintIndented(
-				w,
-				0,
-				"You have removed operator access that you still need. In the key directory, run `hutong province access add NAME --operator --out hutong.profile` and `hutong province publish`; neither needs a token.",
-			)
+			cli.PrintIndented(w, 0,
+				"You have removed operator access that you still need. In the key directory, run `hutong province access add NAME --operator --out hutong.profile` and `hutong province publish`; neither needs a token.")
 		}
 	})
 

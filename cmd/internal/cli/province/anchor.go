@@ -74,10 +74,8 @@ func emitAnchor(c *cobra.Command, p *province.Province, anchor *list.Anchor) err
 		}
 
 		for _, id := range out.StatusKeys {
-			w.Printf(
-				"  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province key drop`\n",
-				id.Short(),
-			)
+			w.Printf("  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province key drop`\n",
+				id.Short())
 		}
 
 		printPublishReminder(w, p)
@@ -88,64 +86,28 @@ func newAnchorChangeCommand() *cobra.Command {
 	var terms province.AnchorTermsChange
 	c := cli.Command("change ID", cobra.ExactArgs(1),
 		"Withdraw, suspend or grant an anchor in the draft, or change its types, formats, name, status terms or CRLs")
-	c.Flags().StringArrayVar(
-		&terms.AddTypes,
-		"add-type",
-		nil,
-		"code or name of a credential type to grant; may be repeated",
-	)
-	c.Flags().StringArrayVar(
-		&terms.DropTypes,
-		"drop-type",
-		nil,
-		"credential type to remove because it was listed by mistake; may be repeated",
-	)
+	c.Flags().StringArrayVar(&terms.AddTypes, "add-type", nil,
+		"code or name of a credential type to grant; may be repeated")
+	c.Flags().StringArrayVar(&terms.DropTypes, "drop-type", nil,
+		"credential type to remove because it was listed by mistake; may be repeated")
 	c.Flags().StringArrayVar(&terms.AddFormats, "add-format", nil, "format to grant: HT1, OFD or PDF; may be repeated")
 	c.Flags().
 		StringArrayVar(&terms.DropFormats, "drop-format", nil, "format to remove because it was listed by mistake; may be repeated")
 	c.Flags().StringVar(&terms.Name, "name", "", "display name")
-	cli.ParsedFlag(
-		c,
-		&terms.StatusSigner,
-		parseStatusSigner,
-		"signer",
-		"",
-		"set to operator to let the cluster also sign the authority's status changes",
-	)
-	cli.ParsedFlag(
-		c,
-		&terms.StatusCoverage,
-		parseStatusCoverage,
-		"coverage",
-		"",
-		"whether all of the authority's status changes reach the status log from now on: log (yes) or none (no)",
-	)
+	cli.ParsedFlag(c, &terms.StatusSigner, parseStatusSigner, "signer", "",
+		"set to operator to let the cluster also sign the authority's status changes")
+	cli.ParsedFlag(c, &terms.StatusCoverage, parseStatusCoverage, "coverage", "",
+		"whether all of the authority's status changes reach the status log from now on: log (yes) or none (no)")
 	addHeartbeatIntervalFlag(c, &terms.HeartbeatInterval)
-	isPositive := c.Flags().Bool(
-		"positive",
-		false,
-		"the authority lists all its licences, so an unlisted one is indeterminate; starts after one heartbeat interval plus a day; --positive=false ends it",
-	)
+	isPositive := c.Flags().Bool("positive", false,
+		"the authority lists all its licences, so an unlisted one is indeterminate; starts after one heartbeat interval plus a day; --positive=false ends it")
 	c.Flags().BoolVar(&terms.Force, "force", false, "add types even if nodes will reject them or they look misspelt")
-	c.Flags().StringArrayVar(
-		&terms.AddCRLs,
-		"add-crl",
-		nil,
-		"LDAP or HTTP address of the CRL that covers the anchor's certificate; may be repeated for other addresses of the same CRL",
-	)
-	c.Flags().StringArrayVar(
-		&terms.DropCRLs,
-		"drop-crl",
-		nil,
-		"address to stop fetching the CRL from; may be repeated",
-	)
+	c.Flags().StringArrayVar(&terms.AddCRLs, "add-crl", nil,
+		"LDAP or HTTP address of the CRL that covers the anchor's certificate; may be repeated for other addresses of the same CRL")
+	c.Flags().StringArrayVar(&terms.DropCRLs, "drop-crl", nil, "address to stop fetching the CRL from; may be repeated")
 	termFlagNames := definedFlagNames(c)
-	cli.TimeFlag(
-		c,
-		&terms.StatusSince,
-		"since",
-		"start time of the new status (default: now); on its own, corrects the start time of the current status",
-	)
+	cli.TimeFlag(c, &terms.StatusSince, "since",
+		"start time of the new status (default: now); on its own, corrects the start time of the current status")
 	readStatusChange := addAnchorStatusFlags(c)
 	return cli.ProvinceKeyDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		change, err := readStatusChange()
@@ -155,10 +117,8 @@ func newAnchorChangeCommand() *cobra.Command {
 
 		switch termFlag := firstSetFlag(c, termFlagNames); {
 		case change.Status != "" && termFlag != "":
-			return fmt.Errorf(
-				"--%s changes the terms and cannot be combined with a status change; use separate commands",
-				termFlag,
-			)
+			return fmt.Errorf("--%s changes the terms and cannot be combined with a status change; use separate commands",
+				termFlag)
 		case change.Status != "":
 			change.EffectiveAt = terms.StatusSince
 			anchor, err := p.TrustList.ChangeAnchorStatus(args[0], change, cli.Now())
@@ -168,9 +128,7 @@ func newAnchorChangeCommand() *cobra.Command {
 
 			return emitAnchor(c, p, anchor)
 		case termFlag == "" && terms.StatusSince.IsZero():
-			return errors.New(
-				"no change specified; pass a flag such as --withdraw or --add-type, or see --help for the full list",
-			)
+			return errors.New("no change specified; pass a flag such as --withdraw or --add-type, or see --help for the full list")
 		}
 
 		if err := resolveTypeNames(p, terms.AddTypes); err != nil {
@@ -199,25 +157,15 @@ func newAnchorChangeCommand() *cobra.Command {
 // the change, whose Status is empty if none of these flags is set.
 func addAnchorStatusFlags(c *cobra.Command) func() (province.AnchorStatusChange, error) {
 	var change province.AnchorStatusChange
-	withdraw := c.Flags().Bool(
-		"withdraw",
-		false,
-		"withdraw the anchor; earlier credentials keep their verdicts as long as their statuses are reported, so a successor must keep using this authority's profile",
-	)
-	suspend := c.Flags().Bool(
-		"suspend",
-		false,
-		"suspend the anchor; credentials that it issues from then on are indeterminate",
-	)
+	withdraw := c.Flags().Bool("withdraw", false,
+		"withdraw the anchor; earlier credentials keep their verdicts as long as their statuses are reported, so a successor must keep using this authority's profile")
+	suspend := c.Flags().Bool("suspend", false,
+		"suspend the anchor; credentials that it issues from then on are indeterminate")
 	grant := c.Flags().Bool("grant", false, "end the anchor's suspension or withdrawal")
 	c.Flags().StringVar(&change.Reason, "reason", "", "reason for the status change, as free text")
 	cli.TimeFlag(c, &change.CompromisedSince, "compromised-since", "with --withdraw: time at which the key was stolen")
-	c.Flags().Uint64Var(
-		&change.LastTrustedIndex,
-		"last-trusted",
-		0,
-		"with --compromised-since: the last status log position before the theft",
-	)
+	c.Flags().Uint64Var(&change.LastTrustedIndex, "last-trusted", 0,
+		"with --compromised-since: the last status log position before the theft")
 	c.MarkFlagsMutuallyExclusive("withdraw", "suspend", "grant")
 	return func() (province.AnchorStatusChange, error) {
 		switch {
@@ -231,9 +179,7 @@ func addAnchorStatusFlags(c *cobra.Command) func() (province.AnchorStatusChange,
 
 		switch isCompromised := !change.CompromisedSince.IsZero(); {
 		case isCompromised != c.Flags().Changed("last-trusted"):
-			return change, errors.New(
-				"--compromised-since and --last-trusted must be used together: an attacker can forge dates, so the log position is what counts",
-			)
+			return change, errors.New("--compromised-since and --last-trusted must be used together: an attacker can forge dates, so the log position is what counts")
 		case isCompromised && !*withdraw:
 			return change, errors.New("an anchor with a stolen key must be withdrawn; add --withdraw")
 		case (*withdraw || *suspend) && change.Reason == "":
@@ -283,11 +229,8 @@ func addHeartbeatIntervalFlag(c *cobra.Command, seconds **uint32) {
 			d, err := time.ParseDuration(text)
 			inRange := d == 0 || (minInterval <= d && d <= maxInterval)
 			if err != nil || d%time.Second != 0 || !inRange {
-				return nil, fmt.Errorf(
-					"must be 0, or a whole number of seconds from %s to %s, such as 15m",
-					minInterval,
-					maxInterval,
-				)
+				return nil, fmt.Errorf("must be 0, or a whole number of seconds from %s to %s, such as 15m",
+					minInterval, maxInterval)
 			}
 
 			return new(uint32(d / time.Second)), nil

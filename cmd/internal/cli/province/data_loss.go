@@ -23,16 +23,12 @@ func (s *targetSet) checkNoDataLoss(hasPublished, wasInForce bool) error {
 		return nil
 	}
 
-	err := trust.Refuse(
-		trust.Rollback,
-		"the cluster has no trust list, although this province has published one: the cluster has lost its data, and publishing a list would make revoked credentials valid. Restore a backup with `hutong backup restore FILE`, or wait until the cluster has recovered its data from other provinces and `hutong status loss` shows a report. If neither is possible, ask the coordinator to run `hutong national new-epoch CODE` (docs/operate/backup.md)",
-	)
+	err := trust.Refuse(trust.Rollback,
+		"the cluster has no trust list, although this province has published one: the cluster has lost its data, and publishing a list would make revoked credentials valid. Restore a backup with `hutong backup restore FILE`, or wait until the cluster has recovered its data from other provinces and `hutong status loss` shows a report. If neither is possible, ask the coordinator to run `hutong national new-epoch CODE` (docs/operate/backup.md)")
 	if wasInForce {
 		return err
 	}
 
-	return fmt.Errorf(
-		"%w. If no node has ever received a list, send the first file with `hutong province publish FILE`, or discard each unsent list with `hutong province discard --never-published`",
-		err,
-	)
+	return fmt.Errorf("%w. If no node has ever received a list, send the first file with `hutong province publish FILE`, or discard each unsent list with `hutong province discard --never-published`",
+		err)
 }

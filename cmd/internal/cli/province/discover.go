@@ -96,13 +96,9 @@ func newAnchorDiscoverCommand() *cobra.Command {
 // printNationalList identifies the key directory's national list, which may be older than the
 // coordinator's.
 func printNationalList(w i18n.Printer, n dryrun.NationalListRef) {
-	cli.PrintHangingIndent(
-		w,
-		0,
+	cli.PrintHangingIndent(w, 0,
 		"This is based on national list %d, issued %s; run `hutong province join` to import a newer one.",
-		n.Sequence,
-		n.Issued,
-	)
+		n.Sequence, n.Issued)
 }
 
 // writeWithBackup writes a file. If a file with different content already exists, a person may have
@@ -144,11 +140,8 @@ func matchesSearch(args []string, fields ...string) bool {
 }
 
 func newAnchorListCommand() *cobra.Command {
-	c := cli.Command(
-		"list [WORD...]",
-		cobra.ArbitraryArgs,
-		"List the anchors in the draft, or those whose id, name or authority code contains every word, with their expiry dates and whether they are published",
-	)
+	c := cli.Command("list [WORD...]", cobra.ArbitraryArgs,
+		"List the anchors in the draft, or those whose id, name or authority code contains every word, with their expiry dates and whether they are published")
 	return cli.ProvinceKeyDir.WithLock(c, func(p *province.Province, args []string) error {
 		now := cli.Now()
 		stopWait := cli.ShowWait(c, phrase.New("checking %d anchors", len(p.TrustList.Draft.Anchors)))

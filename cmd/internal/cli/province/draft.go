@@ -24,12 +24,9 @@ import (
 func printPublishReminder(w i18n.Printer, p *province.Province) {
 	if pendingList, progress := p.TrustList.PendingList(); pendingList != nil && !progress.Complete &&
 		!p.TrustList.MatchesDraft(pendingList) {
-		cli.PrintIndented(
-			w,
-			0,
+		cli.PrintIndented(w, 0,
 			"Trust list %d, which is being signed, does not include this change. Publishing will replace that list, and its signers must sign again.",
-			pendingList.Number,
-		)
+			pendingList.Number)
 	}
 
 	w.Printf("Run `hutong province publish` to put this into force.\n")
@@ -43,10 +40,8 @@ func resolveTypeNames(p *province.Province, types []string) (err error) {
 		}
 
 		if types[i], err = p.NationalList.TypeCatalogue().Resolve(types[i]); err != nil {
-			return fmt.Errorf(
-				"%w (`hutong province join` without a file fetches the newest national list, which may have more types)",
-				err,
-			)
+			return fmt.Errorf("%w (`hutong province join` without a file fetches the newest national list, which may have more types)",
+				err)
 		}
 	}
 
@@ -69,36 +64,22 @@ func firstSetFlag(c *cobra.Command, names []string) string {
 }
 
 func newDiscardCommand() *cobra.Command {
-	c := cli.Command(
-		"discard [--draft [ANCHOR] | --restore]",
-		cobra.MaximumNArgs(1),
-		"Discard the trust list that is being signed, or revert changes to the draft",
-	)
-	neverPublished := c.Flags().Bool(
-		"never-published",
-		false,
-		"also discard a fully signed list, or the last list written to a file; use only if no node has ever received it",
-	)
-	resetDraft := c.Flags().Bool(
-		"draft",
-		false,
-		"reset one anchor in the draft, or all anchors, rules and codes, to the last published list",
-	)
-	restoreFromNodes := c.Flags().Bool(
-		"restore",
-		false,
-		"reset the draft to what is in force on the nodes or, after a compromise, to the last trust list that still counts",
-	)
+	c := cli.Command("discard [--draft [ANCHOR] | --restore]", cobra.MaximumNArgs(1),
+		"Discard the trust list that is being signed, or revert changes to the draft")
+	neverPublished := c.Flags().Bool("never-published", false,
+		"also discard a fully signed list, or the last list written to a file; use only if no node has ever received it")
+	resetDraft := c.Flags().Bool("draft", false,
+		"reset one anchor in the draft, or all anchors, rules and codes, to the last published list")
+	restoreFromNodes := c.Flags().Bool("restore", false,
+		"reset the draft to what is in force on the nodes or, after a compromise, to the last trust list that still counts")
 	c.MarkFlagsMutuallyExclusive("draft", "never-published", "restore")
 	flags := addNodeFlags(c)
 	oldNode := addOldNodeFlags(c)
 	return cli.ProvinceKeyDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
 		switch anchorID := strings.Join(args, ""); {
 		case anchorID != "" && !*resetDraft:
-			return fmt.Errorf(
-				"discard: %s requires --draft; a trust list that is being signed can only be discarded as a whole",
-				"ANCHOR",
-			)
+			return fmt.Errorf("discard: %s requires --draft; a trust list that is being signed can only be discarded as a whole",
+				"ANCHOR")
 		case *restoreFromNodes:
 			return restoreDraftFromNodes(c, p, flags, oldNode)
 		case *oldNode != (oldNodeFlags{}):
@@ -142,11 +123,9 @@ func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlag
 
 	nodesResponded := nodes.refreshStates() == nil
 	if nodesResponded && nodes.trustListDigestInForce() == trustList.Digest {
-		return trust.Refuse(
-			trust.Rollback,
+		return trust.Refuse(trust.Rollback,
 			"trust list %d is in force on the nodes; correct the draft, and run `hutong province publish`",
-			trustList.Number,
-		)
+			trustList.Number)
 	}
 
 	return nil
@@ -263,11 +242,8 @@ func restoreDraftFromNodes(c *cobra.Command, p *province.Province, flags *nodeFl
 		return cli.Emitf(c, out, "the key directory is not behind the nodes; nothing was changed\n")
 	}
 
-	return cli.Emitf(
-		c,
-		out,
-		"Redo any later changes of your own, check `hutong province show`, and run `hutong province publish`.\n",
-	)
+	return cli.Emitf(c, out,
+		"Redo any later changes of your own, check `hutong province show`, and run `hutong province publish`.\n")
 }
 
 // restoreSettings copies the settings of nodeAhead into the key directory.
@@ -281,10 +257,8 @@ func restoreSettings(
 		return nodeAhead.Settings(c.Context(), token)
 	})
 	if err != nil {
-		return nil, fmt.Errorf(
-			"reading the province settings: %w; retry with --token-file and any remaining operator token, such as a colleague's or the backup job's. As a last resort, if no token is left, run `hutong province publish --overwrite-settings`, which removes all tokens, mirrors and settings that were added after this copy of the key directory was made",
-			err,
-		)
+		return nil, fmt.Errorf("reading the province settings: %w; retry with --token-file and any remaining operator token, such as a colleague's or the backup job's. As a last resort, if no token is left, run `hutong province publish --overwrite-settings`, which removes all tokens, mirrors and settings that were added after this copy of the key directory was made",
+			err)
 	}
 
 	return p.RestoreSettings(nodeSettings)

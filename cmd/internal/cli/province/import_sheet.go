@@ -102,13 +102,9 @@ func (i *anchorImport) importSheet(c *cobra.Command, p *province.Province, conte
 
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		if len(out.Tokens) > 0 {
-			w.Printf(
-				"Give each authority its profile from %s, then delete your copy, because it contains the token in plaintext.\n",
-				i.profileDir,
-			)
-			w.Printf(
-				"These profiles are for programs. To sign in to the console, each officer needs a token from `hutong province access add`.\n",
-			)
+			w.Printf("Give each authority its profile from %s, then delete your copy, because it contains the token in plaintext.\n",
+				i.profileDir)
+			w.Printf("These profiles are for programs. To sign in to the console, each officer needs a token from `hutong province access add`.\n")
 		}
 
 		printPublishReminder(w, p)
@@ -126,11 +122,9 @@ func reportBadRows(w i18n.Printer, rows []*enrol.Row) error {
 	}
 
 	if badRowCount > 0 {
-		return trust.Refuse(
-			trust.Malformed,
+		return trust.Refuse(trust.Malformed,
 			"invalid rows: %d of %d; nothing was imported; correct these rows, or remove their consent",
-			badRowCount, len(rows),
-		)
+			badRowCount, len(rows))
 	}
 
 	return nil
@@ -201,21 +195,15 @@ func (i *anchorImport) printPlan(
 	}
 
 	if positiveCount > 0 {
-		cli.PrintHangingIndent(
-			w,
-			0,
+		cli.PrintHangingIndent(w, 0,
 			"new issuers with positive coverage: %d; a licence that the connector has not listed becomes indeterminate one heartbeat interval plus a day from now",
-			positiveCount,
-		)
+			positiveCount)
 	}
 
 	if noHeartbeatCount > 0 {
-		cli.PrintHangingIndent(
-			w,
-			0,
+		cli.PrintHangingIndent(w, 0,
 			"warning: new issuers without a heartbeat interval: %d; their licences count as valid even if their revocations do not arrive",
-			noHeartbeatCount,
-		)
+			noHeartbeatCount)
 	}
 }
 

@@ -80,9 +80,7 @@ func (r *publishRun) bundleInstallWarnings(lastList, nextList *list.Document) (w
 	if len(newKeys) > 0 && (mayMissNewKeys || r.nodes.nodeMissingKeys(newKeys...) != "") {
 		warnings = append(
 			warnings,
-			phrase.New(
-				"the subject or encryption key is new; until its bundle is installed, a node cannot judge credentials by identifier or respond to other provinces",
-			),
+			phrase.New("the subject or encryption key is new; until its bundle is installed, a node cannot judge credentials by identifier or respond to other provinces"),
 		)
 	}
 
@@ -92,9 +90,7 @@ func (r *publishRun) bundleInstallWarnings(lastList, nextList *list.Document) (w
 		if mayMissNewestKey || r.nodes.nodeMissingKeys(newestOperatorKey) != "" {
 			warnings = append(
 				warnings,
-				phrase.New(
-					"the operator key is new; install the bundles immediately afterwards, because the cluster cannot sign for authorities once the old key is closed",
-				),
+				phrase.New("the operator key is new; install the bundles immediately afterwards, because the cluster cannot sign for authorities once the old key is closed"),
 			)
 		}
 	}

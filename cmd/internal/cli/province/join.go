@@ -23,19 +23,12 @@ type joinOutput struct {
 }
 
 func newJoinCommand() *cobra.Command {
-	c := cli.Command(
-		"join [FILE]",
-		cobra.MaximumNArgs(1),
-		"Import the national list and write the nodes' bundles",
-	)
+	c := cli.Command("join [FILE]", cobra.MaximumNArgs(1), "Import the national list and write the nodes' bundles")
 	c.Long = `Imports the national list from FILE or, if you omit FILE, the newest list that the province's
 nodes have. The command then writes any bundles that are missing or out of date. If you specify
 both FILE and --node, it also sends the list to that node.`
-	repin := c.Flags().Bool(
-		"repin",
-		false,
-		"pin this list in place of the pinned one; use this if the coordinator discarded the pinned list before any node had it",
-	)
+	repin := c.Flags().Bool("repin", false,
+		"pin this list in place of the pinned one; use this if the coordinator discarded the pinned list before any node had it")
 	nodeAddresses := cli.OptionalNodeFlag(c)
 	return cli.ProvinceKeyDir.WithLockAndProtector(
 		cli.MarkMutating(c),
@@ -74,19 +67,13 @@ both FILE and --node, it also sends the list to that node.`
 					w.Printf("national list %d, digest\n  %s\n", nationalList.Sequence, nationalList.Digest)
 					newBundles.print(w)
 					if !previousPin.IsZero() && previousPin != p.Pin {
-						w.Printf(
-							"The bundles now pin this list. If a node has already started from the discarded list, delete its data directory first.\n",
-						)
+						w.Printf("The bundles now pin this list. If a node has already started from the discarded list, delete its data directory first.\n")
 					}
 
 					if p.TrustList.IsKeyDirRebuilt() {
-						w.Printf(
-							"The province had an earlier key directory. Before you install the bundles, copy an old node's /etc/hutong and /run/hutong/passphrase, and run `hutong province discard --restore --node URL` with a node of another province.\n",
-						)
+						w.Printf("The province had an earlier key directory. Before you install the bundles, copy an old node's /etc/hutong and /run/hutong/passphrase, and run `hutong province discard --restore --node URL` with a node of another province.\n")
 					} else if previousPin.IsZero() {
-						w.Printf(
-							"Once the nodes are running, list the authorities with `hutong province anchor import`, and run `hutong province publish`.\n",
-						)
+						w.Printf("Once the nodes are running, list the authorities with `hutong province anchor import`, and run `hutong province publish`.\n")
 					}
 				},
 			)
@@ -99,9 +86,7 @@ func loadNationalList(c *cobra.Command, p *province.Province, files []string, no
 	case len(files) > 0:
 		return keydir.ReadFile(files[0])
 	case p.NationalList == nil || nodeAddresses == "":
-		return nil, errors.New(
-			"missing national list; specify the file from the coordinator: hutong province join national.json",
-		)
+		return nil, errors.New("missing national list; specify the file from the coordinator: hutong province join national.json")
 	}
 
 	return cli.CallNode(

@@ -23,14 +23,8 @@ import (
 )
 
 func newKeyCommand() *cobra.Command {
-	return cli.Group(
-		"key",
-		"List, replace and drop the province's keys and certificates",
-		newKeyListCommand(),
-		newKeyRotateCommand(),
-		newKeyDropCommand(),
-		newKeyIssueCommand(),
-	)
+	return cli.Group("key", "List, replace and drop the province's keys and certificates",
+		newKeyListCommand(), newKeyRotateCommand(), newKeyDropCommand(), newKeyIssueCommand())
 }
 
 // These are the additional kinds that `key rotate` accepts, beyond those defined in admin/province.
@@ -41,31 +35,17 @@ const (
 
 // stepsAfterRotation holds the steps that the operator must take after rotating each kind of key.
 var stepsAfterRotation = map[province.KeyKind]phrase.Text{
-	province.ListKey: phrase.New(
-		"Once the national list includes the key, run `hutong province join`, sign a trust list with the new key, and drop the old one with `hutong province key drop`.",
-	),
-	province.HeadKey: phrase.New(
-		"Install the bundles before the national list includes the key. Then run `hutong province join`, and drop the old key with `hutong province key drop`.",
-	),
-	province.OperatorKey: phrase.New(
-		"Run `hutong province publish` before you install the bundles. Close the old key with `hutong province key drop` once it is no longer in use, or immediately if it was stolen.",
-	),
+	province.ListKey:       phrase.New("Once the national list includes the key, run `hutong province join`, sign a trust list with the new key, and drop the old one with `hutong province key drop`."),
+	province.HeadKey:       phrase.New("Install the bundles before the national list includes the key. Then run `hutong province join`, and drop the old key with `hutong province key drop`."),
+	province.OperatorKey:   phrase.New("Run `hutong province publish` before you install the bundles. Close the old key with `hutong province key drop` once it is no longer in use, or immediately if it was stolen."),
 	province.SubjectKey:    phrase.New("Install the bundles first; then run `hutong province publish`."),
 	province.EncryptionKey: phrase.New("Install the bundles first; then run `hutong province publish`."),
-	province.StorageKey: phrase.New(
-		"Keep a copy of the key separately from the backups, which cannot be restored without it.",
-	),
-	province.AuditKey: phrase.New("If the readers have changed, run `hutong province publish`."),
-	province.SecretKey: phrase.New(
-		"Installing the bundles invalidates all console sessions, holders' codes and download links.",
-	),
-	province.ConfigKey: phrase.New(
-		"Install the bundles on all nodes and mirrors with `hutong node install --new-key BUNDLE`; then run `hutong province publish`, and destroy the old key's file.",
-	),
-	peerKind: phrase.New(
-		"Run `hutong province publish`; the trust list then includes both peers. Once the other provinces have that list, run `hutong province key drop NODE`.",
-	),
-	certificateKind: phrase.New("The nodes load new certificates without a restart."),
+	province.StorageKey:    phrase.New("Keep a copy of the key separately from the backups, which cannot be restored without it."),
+	province.AuditKey:      phrase.New("If the readers have changed, run `hutong province publish`."),
+	province.SecretKey:     phrase.New("Installing the bundles invalidates all console sessions, holders' codes and download links."),
+	province.ConfigKey:     phrase.New("Install the bundles on all nodes and mirrors with `hutong node install --new-key BUNDLE`; then run `hutong province publish`, and destroy the old key's file."),
+	peerKind:               phrase.New("Run `hutong province publish`; the trust list then includes both peers. Once the other provinces have that list, run `hutong province key drop NODE`."),
+	certificateKind:        phrase.New("The nodes load new certificates without a restart."),
 }
 
 const validKindsText = "list, head, operator, subject, encryption, storage, audit, secret, config, peer NODE, certificates"
@@ -89,11 +69,8 @@ type keyRotation struct {
 
 func newKeyRotateCommand() *cobra.Command {
 	var rotation keyRotation
-	c := cli.Command(
-		"rotate KIND [NAME]",
-		cobra.RangeArgs(1, 2),
-		"Generate a new key of the given kind or renew the certificates, then write the bundles",
-	)
+	c := cli.Command("rotate KIND [NAME]", cobra.RangeArgs(1, 2),
+		"Generate a new key of the given kind or renew the certificates, then write the bundles")
 	c.Long = `KIND is one of:
   list, head     sign trust lists and heads; the coordinator must admit the new request
   operator       signs status changes for authorities that cannot sign their own
@@ -105,26 +82,12 @@ func newKeyRotateCommand() *cobra.Command {
   config         signs the province settings and the bundles
   peer NODE      identifies a node to other provinces
   certificates   renews all certificates of nodes and mirrors for two years`
-	c.Flags().IntVar(
-		&rotation.listThreshold,
-		"list-threshold",
-		0,
-		"number of list keys that must sign after this change (default: unchanged)",
-	)
-	cli.ParsedFlag(
-		c,
-		&rotation.auditReaders,
-		auditlog.ReadPublicKeys,
-		"readers",
-		"",
-		"for audit: PEM file with the auditors' SM2 public keys (default: unchanged)",
-	)
-	c.Flags().StringSliceVar(
-		&rotation.additionalHosts,
-		"host",
-		nil,
-		"additional host name or IP address of the HTTP interface, such as that of a load balancer",
-	)
+	c.Flags().IntVar(&rotation.listThreshold, "list-threshold", 0,
+		"number of list keys that must sign after this change (default: unchanged)")
+	cli.ParsedFlag(c, &rotation.auditReaders, auditlog.ReadPublicKeys, "readers", "",
+		"for audit: PEM file with the auditors' SM2 public keys (default: unchanged)")
+	c.Flags().StringSliceVar(&rotation.additionalHosts, "host", nil,
+		"additional host name or IP address of the HTTP interface, such as that of a load balancer")
 	return cli.ProvinceKeyDir.WithLockAndProtector(
 		cli.MarkMutating(c),
 		func(p *province.Province, protector keyfile.Protector, args []string) error {
@@ -186,14 +149,10 @@ func printRequestForCoordinator(w i18n.Printer, p *province.Province) {
 
 // printEndpointChange explains who must be told that the nodes have new addresses or a new CA.
 func printEndpointChange(w i18n.Printer, p *province.Province, requestDigest trust.Digest) {
-	w.Printf(
-		"Clients will need the addresses and the CA that are now in %s; `hutong province access add` writes profiles that contain them.\n",
-		profile.FileName,
-	)
+	w.Printf("Clients will need the addresses and the CA that are now in %s; `hutong province access add` writes profiles that contain them.\n",
+		profile.FileName)
 	if requestDigest.IsZero() {
-		w.Printf(
-			"The request still contains the old addresses and CA; run this command again when the keys that sign it are available.\n",
-		)
+		w.Printf("The request still contains the old addresses and CA; run this command again when the keys that sign it are available.\n")
 	} else {
 		printRequestForCoordinator(w, p)
 	}
@@ -211,9 +170,7 @@ func (r *keyRotation) validate() error {
 	case r.listThreshold != 0 && !isKind(province.ListKey, province.HeadKey),
 		r.auditReaders != nil && !isKind(province.AuditKey),
 		r.additionalHosts != nil && !isKind(certificateKind):
-		return errors.New(
-			"--list-threshold applies only to list and head, --readers to audit, and --host to certificates",
-		)
+		return errors.New("--list-threshold applies only to list and head, --readers to audit, and --host to certificates")
 	}
 
 	return nil

@@ -20,11 +20,8 @@ import (
 
 func newKeyDropCommand() *cobra.Command {
 	var change province.KeyChange
-	c := cli.Command(
-		"drop KEYID | NODE | --name NAME | --pair FILE",
-		cobra.MaximumNArgs(1),
-		"Stop trusting a replaced or stolen key; its file is kept",
-	)
+	c := cli.Command("drop KEYID | NODE | --name NAME | --pair FILE", cobra.MaximumNArgs(1),
+		"Stop trusting a replaced or stolen key; its file is kept")
 	c.Long = `KEYID is at least 8 digits of an id shown by "hutong province key list". A list key or head key
 is removed from the province's request. A status key of the operator or an authority is closed
 in the draft, starting at the log position in --until.
@@ -32,18 +29,11 @@ in the draft, starting at the log position in --until.
 Specify NODE to finish rotating that node's peer key. Use --name or --pair to revoke the TLCP
 keys of a compromised client or server, or of a removed node.`
 	f := c.Flags()
-	f.IntVar(
-		&change.ListThreshold,
-		"list-threshold",
-		0,
-		"number of list keys that must sign after this change (default: unchanged)",
-	)
+	f.IntVar(&change.ListThreshold, "list-threshold", 0,
+		"number of list keys that must sign after this change (default: unchanged)")
 	f.BoolVar(&change.IsStolen, "stolen", false, "drop the key even if this invalidates the published trust list")
-	untilPosition := f.String(
-		"until",
-		"",
-		"first log position at which a status key is invalid, such as that of the attacker's first batch, or \"now\" to ask a node",
-	)
+	untilPosition := f.String("until", "",
+		"first log position at which a status key is invalid, such as that of the attacker's first batch, or \"now\" to ask a node")
 	pairName := f.String("name", "", "revoke all certificate pairs issued under this name or node id")
 	pairFile := f.String("pair", "", "revoke the certificate pair in this file")
 	nodeAddresses := cli.OptionalNodeFlag(c)
@@ -52,9 +42,7 @@ keys of a compromised client or server, or of a removed node.`
 		hasKeyOrNode := len(args) > 0
 		hasPairFlag := *pairName != "" || *pairFile != ""
 		if hasKeyOrNode == hasPairFlag {
-			return errors.New(
-				"specify exactly one of a key id, a node, --name or --pair; `hutong province key list` shows the keys",
-			)
+			return errors.New("specify exactly one of a key id, a node, --name or --pair; `hutong province key list` shows the keys")
 		}
 
 		if hasPairFlag {
@@ -104,11 +92,8 @@ func dropKeyFromRequest(c *cobra.Command, p *province.Province, change province.
 				phrase.TermOf("key", change.Role), result.KeyID.Short())
 			printRequestForCoordinator(w, p)
 			if change.Role == national.RoleHead {
-				cli.PrintHangingIndent(
-					w,
-					0,
-					"The request cannot report a theft. If this key or an earlier head key may have been stolen, give the coordinator its id for `hutong national admit --stolen`; otherwise receipts signed with it will still be confirmed.",
-				)
+				cli.PrintHangingIndent(w, 0,
+					"The request cannot report a theft. If this key or an earlier head key may have been stolen, give the coordinator its id for `hutong national admit --stolen`; otherwise receipts signed with it will still be confirmed.")
 			}
 
 			w.Printf("When that list is published, import it with `hutong province join`.\n")
@@ -138,9 +123,7 @@ func finishPeerRotation(c *cobra.Command, p *province.Province, nodeID string) e
 		func(w i18n.Printer) {
 			w.Printf("node %s is peer\n  %s\n", result.Node.ID, result.Node.Peer)
 			newBundles.print(w)
-			w.Printf(
-				"Once the node is running with its new bundle, run `hutong province publish`; the old peer is then rejected.\n",
-			)
+			w.Printf("Once the node is running with its new bundle, run `hutong province publish`; the old peer is then rejected.\n")
 			printPeerChangeAdvice(w, result.RequestDigest)
 		},
 	)
@@ -197,9 +180,7 @@ func closeStatusKey(c *cobra.Command, p *province.Province, keyID, positionText,
 			return err
 		}
 	case err != nil:
-		return errors.New(
-			"closing a status key requires a log position; pass --until now for a replaced key, or the position of the attacker's first batch",
-		)
+		return errors.New("closing a status key requires a log position; pass --until now for a replaced key, or the position of the attacker's first batch")
 	}
 
 	closedKey, err := p.TrustList.CloseStatusKey(keyID, untilPosition, cli.Now())
@@ -211,12 +192,8 @@ func closeStatusKey(c *cobra.Command, p *province.Province, keyID, positionText,
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		w.Printf("in the draft, status key %s of %s is valid only before position %d of the status log\n",
 			closedKey.Key.ID().Short(), statusKeyOwner(*closedKey), untilPosition)
-		w.Printf(
-			"Run `hutong province publish` to put this into force. That reverts all changes that the key signed from that position on.\n",
-		)
-		w.Printf(
-			"Credentials that those changes revoked or suspended will then be in doubt. Their authority must resolve them using `hutong issuer show` and a different key.\n",
-		)
+		w.Printf("Run `hutong province publish` to put this into force. That reverts all changes that the key signed from that position on.\n")
+		w.Printf("Credentials that those changes revoked or suspended will then be in doubt. Their authority must resolve them using `hutong issuer show` and a different key.\n")
 	})
 }
 
@@ -241,10 +218,6 @@ func fetchNextLogPosition(ctx context.Context, node string, provinceCode trust.P
 		}
 	}
 
-	return 0, fmt.Errorf(
-		"asking %s for the log's next position: the node belongs to %s and does not keep the log of %s",
-		node,
-		state.Province,
-		provinceCode,
-	)
+	return 0, fmt.Errorf("asking %s for the log's next position: the node belongs to %s and does not keep the log of %s",
+		node, state.Province, provinceCode)
 }

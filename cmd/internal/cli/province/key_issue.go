@@ -14,19 +14,13 @@ import (
 )
 
 func newKeyIssueCommand() *cobra.Command {
-	c := cli.Command(
-		"issue --name NAME --out PAIR.pem",
-		cobra.NoArgs,
-		"Issue or renew the TLCP certificate pair of a client, or of a server such as the licence store",
-	)
+	c := cli.Command("issue --name NAME --out PAIR.pem", cobra.NoArgs,
+		"Issue or renew the TLCP certificate pair of a client, or of a server such as the licence store")
 	name := c.Flags().String("name", "", "common name of the certificate pair")
 	hosts := c.Flags().StringSlice("host", nil, "host name or IP address of the server; omit it to issue a client pair")
 	outFile := c.Flags().String("out", "", "file to write the certificate pair to; its two keys are stored next to it")
-	ownerPassphraseFile := c.Flags().String(
-		"owner-passphrase-file",
-		"",
-		"file with the passphrase for the pair's keys (default: protect them like the province's keys)",
-	)
+	ownerPassphraseFile := c.Flags().String("owner-passphrase-file", "",
+		"file with the passphrase for the pair's keys (default: protect them like the province's keys)")
 	requestFile := c.Flags().String("request", "", "certify the keys in this request instead of creating new keys")
 	cli.RequireFlags(c, "name", "out")
 	c.MarkFlagsMutuallyExclusive("request", "owner-passphrase-file")

@@ -18,9 +18,7 @@ import (
 
 // errNoLeader is returned when no responding node knows a leader, in which case only the key
 // directory can be changed.
-var errNoLeader = errors.New(
-	"no reachable node in the cluster has a leader; check the nodes with `hutong doctor`, then run the command again",
-)
+var errNoLeader = errors.New("no reachable node in the cluster has a leader; check the nodes with `hutong doctor`, then run the command again")
 
 // A membershipClient changes the members of a running cluster through one of its nodes. Each change
 // can safely be repeated.
@@ -82,12 +80,8 @@ func addClusterFlags(c *cobra.Command) membershipRunner {
 
 			// A node's id starts with the code of its province.
 			if !strings.HasPrefix(clusterNodes[leaderIndex].ID, string(localProvince)) {
-				return trust.Refuse(
-					trust.UnknownProvince,
-					"%s is not a node of %s; specify one of that province's nodes with --node",
-					address,
-					localProvince,
-				)
+				return trust.Refuse(trust.UnknownProvince,
+					"%s is not a node of %s; specify one of that province's nodes with --node", address, localProvince)
 			}
 
 			cli.PrintTargetNode(c, address)

@@ -30,18 +30,10 @@ func addMirrorFlags(c *cobra.Command) *mirrorFlags {
 	opts := new(mirrorFlags)
 	c.Flags().
 		BoolVar(&opts.isMirror, "mirror", false, "admit or change a mirror, which holds none of the province's keys")
-	c.Flags().StringVar(
-		&opts.region,
-		"region",
-		"",
-		"GB/T 2260 code of the mirror's city, such as 320500 (default: the province's)",
-	)
-	c.Flags().BoolVar(
-		&opts.allowSubjectKeys,
-		"subject-keys",
-		false,
-		"give the mirror all provinces' subject keys, needed for OFD and PDF files; anyone who steals them could test identifiers against the status logs",
-	)
+	c.Flags().StringVar(&opts.region, "region", "",
+		"GB/T 2260 code of the mirror's city, such as 320500 (default: the province's)")
+	c.Flags().BoolVar(&opts.allowSubjectKeys, "subject-keys", false,
+		"give the mirror all provinces' subject keys, needed for OFD and PDF files; anyone who steals them could test identifiers against the status logs")
 	return opts
 }
 
@@ -62,9 +54,7 @@ func (f *mirrorFlags) addOrUpdate(
 	if c.Flags().Changed("subject-keys") {
 		mirror.SubjectKeys = f.allowSubjectKeys
 	} else if stdin, ok := c.InOrStdin().(*os.File); ok && isNew && term.IsTerminal(int(stdin.Fd())) {
-		cli.Stderr(c).Printf(
-			"To judge OFD and PDF files, a mirror needs the subject keys of all provinces. An attacker who compromises the mirror could then test identifiers against the status logs.\n",
-		)
+		cli.Stderr(c).Printf("To judge OFD and PDF files, a mirror needs the subject keys of all provinces. An attacker who compromises the mirror could then test identifiers against the status logs.\n")
 		mirror.SubjectKeys = cli.Confirm(c, false, "Give the mirror the subject keys?") == nil
 	}
 
@@ -94,14 +84,10 @@ func (f *mirrorFlags) addOrUpdate(
 		c,
 		mirrorOutput{mirror.Name, mirror.Region, mirror.Address, mirror.SubjectKeys, newBundles},
 		func(w i18n.Printer) {
-			w.Printf(
-				"mirror %s is in the draft; the nodes will admit it after you run `hutong province publish`\n",
-				mirror.Name,
-			)
+			w.Printf("mirror %s is in the draft; the nodes will admit it after you run `hutong province publish`\n",
+				mirror.Name)
 			if !mirror.SubjectKeys {
-				w.Printf(
-					"The mirror will not receive the subject keys, which are needed for OFD and PDF files; to change this, run the command again with --subject-keys.\n",
-				)
+				w.Printf("The mirror will not receive the subject keys, which are needed for OFD and PDF files; to change this, run the command again with --subject-keys.\n")
 			}
 
 			newBundles.print(w)

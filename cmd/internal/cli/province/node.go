@@ -20,13 +20,8 @@ import (
 )
 
 func newNodeCommand() *cobra.Command {
-	return cli.Group(
-		"node",
-		"Add, move and remove the province's nodes and mirrors",
-		newNodeAddCommand(),
-		newNodeMoveCommand(),
-		newNodeRemoveCommand(),
-	)
+	return cli.Group("node", "Add, move and remove the province's nodes and mirrors",
+		newNodeAddCommand(), newNodeMoveCommand(), newNodeRemoveCommand())
 }
 
 type nodeChangeOutput struct {
@@ -56,12 +51,9 @@ func withOptionalKeyDir(
 		}
 
 		out.Cluster = true
-		return cli.Emitf(
-			c,
-			out,
+		return cli.Emitf(c, out,
 			"The cluster has applied the change to %s. This is not the key directory; run the command there too, unless you already have.\n",
-			out.Node,
-		)
+			out.Node)
 	})
 }
 
@@ -91,31 +83,22 @@ func (out *nodeChangeOutput) emit(c *cobra.Command, print func(i18n.Printer)) er
 
 func (out *nodeChangeOutput) printRemainingStep(w i18n.Printer, command string) {
 	if !out.Cluster {
-		w.Printf(
-			"Only the key directory has changed, because no cluster leader responded. Once there is a leader, run this command here or with the operator's profile:\n  %s\n",
-			command,
-		)
+		w.Printf("Only the key directory has changed, because no cluster leader responded. Once there is a leader, run this command here or with the operator's profile:\n  %s\n",
+			command)
 	}
 }
 
 func addAddressFlags(c *cobra.Command, addresses *province.Addresses) (basePort *int) {
 	c.Flags().StringVar(&addresses.Listen, "listen", "", "IP address to listen on if it differs from HOST")
-	c.Flags().StringVar(
-		&addresses.ClusterHost,
-		"cluster-host",
-		"",
-		"the node's host in the cluster's private network, if it differs from HOST",
-	)
+	c.Flags().StringVar(&addresses.ClusterHost, "cluster-host", "",
+		"the node's host in the cluster's private network, if it differs from HOST")
 	return c.Flags().Int("base-port", 0, "base port, as in \"hutong province init\" (default: the current ports)")
 }
 
 func newNodeAddCommand() *cobra.Command {
 	var requestedAddrs province.Addresses
-	c := cli.Command(
-		"add HOST | NAME [URL] --mirror",
-		cobra.RangeArgs(1, 2),
-		"Add a node to the running cluster or admit a mirror, then write its bundle",
-	)
+	c := cli.Command("add HOST | NAME [URL] --mirror", cobra.RangeArgs(1, 2),
+		"Add a node to the running cluster or admit a mirror, then write its bundle")
 	c.Long = `Creates a node's keys and bundle, and adds the node to the running cluster as a non-voter.
 Install the bundle afterwards. The cluster promotes the node once it has caught up. Outside the
 key directory, "hutong province node add ID HOST:PORT" updates only the running cluster.
@@ -125,11 +108,8 @@ that key there, add a mirror. URL is the address at which clients reach the mirr
 URL, the mirror serves only its own machine. To change a mirror, run the command again.`
 	basePort := addAddressFlags(c, &requestedAddrs)
 	mirrorOpts := addMirrorFlags(c)
-	readOnly := c.Flags().Bool(
-		"read-only",
-		false,
-		"never promote the node automatically; it only replicates and verifies",
-	)
+	readOnly := c.Flags().Bool("read-only", false,
+		"never promote the node automatically; it only replicates and verifies")
 	for _, name := range []string{"read-only", "listen", "cluster-host", "base-port"} {
 		c.MarkFlagsMutuallyExclusive("mirror", name)
 	}
@@ -172,25 +152,18 @@ URL, the mirror serves only its own machine. To change a mirror, run the command
 			w.Printf("node %s at %s, peer\n  %s\n", node.ID, p.NodeURL(node), node.Peer)
 			out.Bundles.print(w)
 			out.printRemainingStep(w, clusterCommand)
-			w.Printf(
-				"Run `hutong province publish`; other provinces admit the node once a published trust list includes it.\n",
-			)
+			w.Printf("Run `hutong province publish`; other provinces admit the node once a published trust list includes it.\n")
 		})
 	}, func(args []string) (nodeChangeOutput, error) {
 		if mirrorOpts.isMirror || len(args) != 2 || config.CheckAddress(args[1]) != nil {
-			return nodeChangeOutput{}, errors.New(
-				"this is not a key directory; change to the key directory or pass --dir, or update only the cluster with `hutong province node add ID HOST:PORT`",
-			)
+			return nodeChangeOutput{}, errors.New("this is not a key directory; change to the key directory or pass --dir, or update only the cluster with `hutong province node add ID HOST:PORT`")
 		}
 
 		req := api.Join{ID: args[0], Address: args[1], ReadOnly: *readOnly}
 		return nodeChangeOutput{
-				Node:    req.ID,
-				Address: req.Address,
-			}, changeMembership(
-				"",
-				func(m *membershipClient) error { return m.addMember(req) },
-			)
+			Node:    req.ID,
+			Address: req.Address,
+		}, changeMembership("", func(m *membershipClient) error { return m.addMember(req) })
 	})
 }
 
@@ -238,11 +211,8 @@ func findOrAddNode(
 
 func newNodeMoveCommand() *cobra.Command {
 	var newAddrs province.Addresses
-	c := cli.Command(
-		"move NODE HOST",
-		cobra.ExactArgs(2),
-		"Change a node's address in the cluster, the bundles and future lists",
-	)
+	c := cli.Command("move NODE HOST", cobra.ExactArgs(2),
+		"Change a node's address in the cluster, the bundles and future lists")
 	c.Long = `Stop the node, run this command, and install the node's bundle at the new address. If so many
 nodes have moved that there is no leader, run the command for each of them and install all the
 bundles. The cluster then records the new addresses automatically.
@@ -341,21 +311,14 @@ func moveNode(
 
 func newNodeRemoveCommand() *cobra.Command {
 	var req api.MemberChange
-	c := cli.Command(
-		"remove NAME",
-		cobra.ExactArgs(1),
-		"Permanently remove a node from the cluster and future lists, or remove a mirror",
-	)
+	c := cli.Command("remove NAME", cobra.ExactArgs(1),
+		"Permanently remove a node from the cluster and future lists, or remove a mirror")
 	c.Long = `Removes a node from the running cluster, the bundles and future lists. The node's id cannot be
 reused. Outside the key directory, the command updates only the running cluster. A removed
 mirror loses its token immediately and deletes its subject keys.`
 	c.Flags().BoolVar(&req.Force, "force", false, "remove the node even if no majority is reachable afterwards")
-	c.Flags().BoolVar(
-		&req.LoseRecords,
-		"lose-records",
-		false,
-		"remove the node even if it does not respond or has usage records that exist nowhere else",
-	)
+	c.Flags().BoolVar(&req.LoseRecords, "lose-records", false,
+		"remove the node even if it does not respond or has usage records that exist nowhere else")
 	changeMembership := addClusterFlags(c)
 	return withOptionalKeyDir(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
 		if mirror, _ := p.Mirror(args[0]); mirror.Name != "" || p.HadMirror(args[0]) {
@@ -387,10 +350,8 @@ mirror loses its token immediately and deletes its subject keys.`
 		}
 
 		return out.emit(c, func(w i18n.Printer) {
-			w.Printf(
-				"node %s has been removed; run `hutong province publish` to remove its peer from the trust list\n",
-				node.ID,
-			)
+			w.Printf("node %s has been removed; run `hutong province publish` to remove its peer from the trust list\n",
+				node.ID)
 			out.Bundles.print(w)
 			out.printRemainingStep(w, "hutong province node remove "+node.ID)
 			warnOfOldAddress(w, p, p.NodeURL(node))
@@ -399,11 +360,8 @@ mirror loses its token immediately and deletes its subject keys.`
 	}, func(args []string) (nodeChangeOutput, error) {
 		req.ID = args[0]
 		return nodeChangeOutput{
-				Node: req.ID,
-			}, changeMembership(
-				"",
-				func(m *membershipClient) error { return m.removeMember(req) },
-			)
+			Node: req.ID,
+		}, changeMembership("", func(m *membershipClient) error { return m.removeMember(req) })
 	})
 }
 
@@ -413,24 +371,18 @@ func warnOfOldAddress(w i18n.Printer, p *province.Province, oldURL string) {
 		return
 	}
 
-	w.Printf(
-		"Profiles that you handed out may still contain %s. Ask their owners to set \"nodes\" to the following addresses and run `hutong use FILE` again:\n",
-		oldURL,
-	)
+	w.Printf("Profiles that you handed out may still contain %s. Ask their owners to set \"nodes\" to the following addresses and run `hutong use FILE` again:\n",
+		oldURL)
 	w.Printf("  %s\n", strings.Join(p.NodeURLs(), " "))
 }
 
 // printPeerChangeAdvice prints the next step after a change of peers.
 func printPeerChangeAdvice(w i18n.Printer, requestDigest trust.Digest) {
 	if requestDigest.IsZero() {
-		w.Printf(
-			"The national list keeps the old peer until a new request is admitted, but the keys needed to sign a request are not available here.\n",
-		)
+		w.Printf("The national list keeps the old peer until a new request is admitted, but the keys needed to sign a request are not available here.\n")
 		return
 	}
 
-	w.Printf(
-		"A new request with the digest\n  %s\nlists the current peers; ask the coordinator to admit it with the next national list.\n",
-		requestDigest,
-	)
+	w.Printf("A new request with the digest\n  %s\nlists the current peers; ask the coordinator to admit it with the next national list.\n",
+		requestDigest)
 }

@@ -25,24 +25,12 @@ type oldNodeFlags struct {
 func addOldNodeFlags(c *cobra.Command) *oldNodeFlags {
 	flags := new(oldNodeFlags)
 	f := c.Flags()
-	f.StringVar(
-		&flags.dir,
-		"old-node",
-		"",
-		"if the key directory was lost: import the subject keys from this copy of a node's /etc/hutong",
-	)
-	f.StringVar(
-		&flags.passphraseFile,
-		"old-passphrase-file",
-		"",
-		"with --old-node: a copy of that node's /run/hutong/passphrase",
-	)
-	f.StringVar(
-		&flags.keyServer,
-		"old-key-server",
-		"",
-		"with --old-node: socket of a key server that can decrypt that node's files",
-	)
+	f.StringVar(&flags.dir, "old-node", "",
+		"if the key directory was lost: import the subject keys from this copy of a node's /etc/hutong")
+	f.StringVar(&flags.passphraseFile, "old-passphrase-file", "",
+		"with --old-node: a copy of that node's /run/hutong/passphrase")
+	f.StringVar(&flags.keyServer, "old-key-server", "",
+		"with --old-node: socket of a key server that can decrypt that node's files")
 	return flags
 }
 
@@ -59,9 +47,7 @@ func (o *oldNodeFlags) loadSubjectKeys() (keys []*statuslog.SubjectKey, _ error)
 	}
 
 	if len(paths) == 0 {
-		return nil, errors.New(
-			"--old-node must be a copy of a node's /etc/hutong that contains the subject-N.pem files",
-		)
+		return nil, errors.New("--old-node must be a copy of a node's /etc/hutong that contains the subject-N.pem files")
 	}
 
 	protector, err := o.openProtector()
@@ -82,9 +68,7 @@ func (o *oldNodeFlags) loadSubjectKeys() (keys []*statuslog.SubjectKey, _ error)
 	return keys, nil
 }
 
-var errOldProtectorRequired = errors.New(
-	"specify a copy of the old node's /run/hutong/passphrase with --old-passphrase-file, or its key server with --old-key-server",
-)
+var errOldProtectorRequired = errors.New("specify a copy of the old node's /run/hutong/passphrase with --old-passphrase-file, or its key server with --old-key-server")
 
 func (o *oldNodeFlags) openProtector() (protector keyfile.Protector, err error) {
 	switch {
@@ -175,9 +159,7 @@ func (s *targetSet) lastEntryInEpoch(epoch uint64, nationalList *national.Docume
 	}
 }
 
-var errNoEarlierLists = errors.New(
-	"this node does not have the earlier national lists; specify a different node with --node",
-)
+var errNoEarlierLists = errors.New("this node does not have the earlier national lists; specify a different node with --node")
 
 // checkFileNotOutdated refuses a file whose trust list does not continue listInForce, which may be
 // nil. Such a file may come from an old copy of the key directory. Its settings do not refer to a
@@ -199,8 +181,6 @@ func checkFileNotOutdated(fileList, listInForce *list.Document) error {
 }
 
 func outdatedFileError(cause error) error {
-	return fmt.Errorf(
-		"%w; the file or its key directory is older than what the nodes have; use the newest one, or take the directory to a machine that can reach the nodes and run `hutong province discard --restore`",
-		cause,
-	)
+	return fmt.Errorf("%w; the file or its key directory is older than what the nodes have; use the newest one, or take the directory to a machine that can reach the nodes and run `hutong province discard --restore`",
+		cause)
 }

@@ -177,21 +177,16 @@ func (r *rolloutReport) compareNode(nodes *targetSet, t *targetNode, docs expect
 
 		r.addProblem(cli.ExitCode(err), "%s: %s; then run `hutong province publish` again", t.address, errorText(err))
 	case !entry.Taken:
-		r.addProblem(
-			cli.ExitRefused,
+		r.addProblem(cli.ExitRefused,
 			"%s does not have the newest documents; run `hutong province publish`, then `hutong doctor` if that does not help",
-			t.address,
-		)
+			t.address)
 	case docs.settings != nil && !t.settingsState().Replicated:
 		r.addProblem(exitPending, "%s has the settings, but the cluster has not replicated them; run `hutong doctor`",
 			t.address)
 	case !t.settingsState().Restored.IsZero():
-		r.addProblem(
-			exitPending,
+		r.addProblem(exitPending,
 			"%s: %s; run `hutong province publish` in the key directory, with --settings-only if that machine is offline",
-			t.address,
-			phrase.Message(api.RestoredAccessWarning(t.settingsState().Restored)),
-		)
+			t.address, phrase.Message(api.RestoredAccessWarning(t.settingsState().Restored)))
 	}
 
 	r.addNode(entry, stamp)
@@ -210,24 +205,17 @@ func (r *rolloutReport) comparePeer(peer api.SettingsPeer, docs expectedDocs) {
 	case entry.Taken:
 	case !peer.Mirror:
 		entry.summary = phrase.New("did not confirm")
-		r.addProblem(
-			cli.ExitCouldNotRun,
-			"%s has not confirmed the settings; start it, and run `hutong province publish` again",
-			peer.Name,
-		)
+		r.addProblem(cli.ExitCouldNotRun,
+			"%s has not confirmed the settings; start it, and run `hutong province publish` again", peer.Name)
 	case peer.LastContact.IsZero():
 		entry.summary = phrase.New("is a mirror that has not reported yet")
 	case peer.Following:
-		entry.summary = phrase.New(
-			"is a mirror with province settings %d; it will fetch newer ones with its next report",
-			entry.Settings,
-		)
+		entry.summary = phrase.New("is a mirror with province settings %d; it will fetch newer ones with its next report",
+			entry.Settings)
 	default:
-		r.addProblem(
-			exitPending,
+		r.addProblem(exitPending,
 			"mirror %s still has outdated access entries; start it, install its newest bundle, or remove it with `hutong province node remove`",
-			peer.Name,
-		)
+			peer.Name)
 	}
 
 	r.addNode(entry, peer.Has)
@@ -236,11 +224,9 @@ func (r *rolloutReport) comparePeer(peer api.SettingsPeer, docs expectedDocs) {
 func (r *rolloutReport) addNode(n nodeReport, stamp api.SettingsStamp) {
 	r.Nodes = append(r.Nodes, n)
 	if n.Error == "" && len(stamp.Restart) > 0 {
-		r.addProblem(
-			exitPending,
+		r.addProblem(exitPending,
 			"%s needs a restart to apply %s; run `systemctl restart hutong` on one machine at a time",
-			n.Node, strings.Join(stamp.Restart, ", "),
-		)
+			n.Node, strings.Join(stamp.Restart, ", "))
 	}
 }
 
@@ -251,10 +237,8 @@ func (r *rolloutReport) recordRemovedAccessEntries(nodes *targetSet, docs expect
 		return docs.matchesSettings(t.settingsState().InForce) && !t.settingsState().InForce.Removals.IsZero()
 	})
 	if hasRemovedEntries {
-		r.addProblem(
-			exitPending,
-			"the settings contain entries that were removed on the nodes and will stay removed; in the key directory, run `hutong province publish` with an operator's profile, or `hutong province access remove NAME` if that machine is offline",
-		)
+		r.addProblem(exitPending,
+			"the settings contain entries that were removed on the nodes and will stay removed; in the key directory, run `hutong province publish` with an operator's profile, or `hutong province access remove NAME` if that machine is offline")
 	}
 }
 

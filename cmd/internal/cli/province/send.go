@@ -159,12 +159,9 @@ func (r *publishRun) writePublication(publication *province.Publication) error {
 }
 
 func (r *publishRun) reportMissingSignatures(f *province.Publication, path string) {
-	r.addProblem(
-		exitPending,
+	r.addProblem(exitPending,
 		"trust list %d needs more signatures; the next officer must run `hutong province publish %s --key KEY --out %[2]s`, or sign in the key directory",
-		f.PendingList.Number,
-		path,
-	)
+		f.PendingList.Number, path)
 }
 
 // publishFromFile adds the signature of --key to the documents in a file, and then sends them or
@@ -247,10 +244,8 @@ func (r *publishRun) publishFromFile(path, dir string, flags *nodeFlags) error {
 		),
 	)
 	if publication.IsPartial {
-		r.addProblem(
-			exitPending,
-			"the file contains only part of the draft; run `hutong province publish --out FILE` in the key directory again",
-		)
+		r.addProblem(exitPending,
+			"the file contains only part of the draft; run `hutong province publish --out FILE` in the key directory again")
 	}
 
 	return r.awaitConfirmation()

@@ -63,11 +63,8 @@ var setTopics = []setTopic{
 }
 
 func newSetCommand() *cobra.Command {
-	c := cli.Command(
-		"set WHAT [ID] [--off]",
-		cobra.RangeArgs(1, 2),
-		"Set a rule or a code in the draft, or a security option of the nodes",
-	)
+	c := cli.Command("set WHAT [ID] [--off]", cobra.RangeArgs(1, 2),
+		"Set a rule or a code in the draft, or a security option of the nodes")
 	c.Long = `These rules are part of the trust list, and take effect when you run "hutong province publish":
 
 second-officer [--above N]: require a second officer for status changes that the cluster signs.
@@ -93,33 +90,17 @@ signed-configuration: allow a node to start only if its node.yaml is signed.
 plain-http: serve HTTP without TLS, for use behind a reverse proxy or in a trial.`
 	cli.ShowKeyFlags(c)
 	s := &setRunner{cmd: c}
-	c.Flags().Uint32Var(
-		&s.approvalAbove,
-		"above",
-		100,
-		"number of reversible changes per day that an authority may make without a second officer",
-	)
+	c.Flags().Uint32Var(&s.approvalAbove, "above", 100,
+		"number of reversible changes per day that an authority may make without a second officer")
 	c.Flags().
 		StringSliceVar(&s.types, "type", nil, "code or name of a credential type; may be repeated with \"complete\"")
-	c.Flags().StringArrayVar(
-		&s.counterFields,
-		"field",
-		nil,
-		"field name, as spelt in the credential; may be repeated; replaces the previous selection",
-	)
+	c.Flags().StringArrayVar(&s.counterFields, "field", nil,
+		"field name, as spelt in the credential; may be repeated; replaces the previous selection")
 	s.readPattern = cli.CodePatternFlags(c)
-	c.Flags().StringSliceVar(
-		&s.tlcpConnections,
-		"connections",
-		nil,
-		"connections that use TLCP: api, cluster or federation (default: all)",
-	)
-	c.Flags().StringSliceVar(
-		&s.tlcpHosts,
-		"host",
-		nil,
-		"additional host names or addresses at which clients reach the nodes over TLCP",
-	)
+	c.Flags().StringSliceVar(&s.tlcpConnections, "connections", nil,
+		"connections that use TLCP: api, cluster or federation (default: all)")
+	c.Flags().StringSliceVar(&s.tlcpHosts, "host", nil,
+		"additional host names or addresses at which clients reach the nodes over TLCP")
 	topicFlags := definedFlagNames(c)
 	for _, name := range topicFlags { // each topic has its own required flags
 		delete(c.Flag(name).Annotations, cobra.BashCompOneRequiredFlag)
@@ -228,10 +209,8 @@ func (s *setRunner) setCompleteTypes() error {
 
 func describeCompleteTypeRule(p *province.Province, typeCode string, enabled bool) phrase.Text {
 	if !enabled {
-		return phrase.New(
-			"%s: an unlisted issuer is indeterminate again",
-			p.NationalList.TypeCatalogue().Label(typeCode),
-		)
+		return phrase.New("%s: an unlisted issuer is indeterminate again",
+			p.NationalList.TypeCatalogue().Label(typeCode))
 	}
 
 	return phrase.New("%s: an unlisted issuer among this province's authorities is invalid",
@@ -254,10 +233,8 @@ func (s *setRunner) setCounterFields() error {
 
 func describeCounterRule(p *province.Province, selection list.CounterFields) phrase.Text {
 	if len(selection.Fields) == 0 {
-		return phrase.New(
-			"%s: a verdict includes no fields unless they are requested",
-			p.NationalList.TypeCatalogue().Label(selection.Type),
-		)
+		return phrase.New("%s: a verdict includes no fields unless they are requested",
+			p.NationalList.TypeCatalogue().Label(selection.Type))
 	}
 
 	return phrase.New("%s: a verdict includes %s, unless it is invalid",
@@ -277,16 +254,12 @@ func (s *setRunner) setOpenedType() error {
 
 func describeOpenedTypeRule(p *province.Province, typeCode string, enabled bool) phrase.Text {
 	if !enabled {
-		return phrase.New(
-			"%s: closed while the catalogue marks it as sensitive",
-			p.NationalList.TypeCatalogue().Label(typeCode),
-		)
+		return phrase.New("%s: closed while the catalogue marks it as sensitive",
+			p.NationalList.TypeCatalogue().Label(typeCode))
 	}
 
-	return phrase.New(
-		"%s: this province's own settings apply, even if the type is sensitive",
-		p.NationalList.TypeCatalogue().Label(typeCode),
-	)
+	return phrase.New("%s: this province's own settings apply, even if the type is sensitive",
+		p.NationalList.TypeCatalogue().Label(typeCode))
 }
 
 func (s *setRunner) setCodePattern() error {

@@ -44,11 +44,8 @@ type codePatternOutput struct {
 }
 
 func newShowCommand() *cobra.Command {
-	c := cli.Command(
-		"show",
-		cobra.NoArgs,
-		"Show the key directory, its draft, what is in force on the nodes, and any unpublished changes",
-	)
+	c := cli.Command("show", cobra.NoArgs,
+		"Show the key directory, its draft, what is in force on the nodes, and any unpublished changes")
 	showAll := c.Flags().Bool("all", false, "show every change, including each new certificate, instead of a summary")
 	offline := c.Flags().Bool("offline", false, "do not contact the nodes")
 	flags := addNodeFlags(c)

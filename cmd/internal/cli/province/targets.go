@@ -45,11 +45,8 @@ type nodeFlags struct {
 
 func addNodeFlags(c *cobra.Command) *nodeFlags {
 	f := &nodeFlags{tokenFile: cli.TokenFlag(c, cli.OperatorTokenUsage)}
-	nodeclient.AddNodeFlag(
-		c.Flags(),
-		&f.addresses,
-		"address of a node; may be repeated (default: $HUTONG_NODE, or all nodes of the key directory or the profile)",
-	)
+	nodeclient.AddNodeFlag(c.Flags(), &f.addresses,
+		"address of a node; may be repeated (default: $HUTONG_NODE, or all nodes of the key directory or the profile)")
 	return f
 }
 
@@ -317,12 +314,8 @@ func (s *targetSet) importNationalLists(p *province.Province) error {
 	for node.state.National != nil && currentList.Sequence < node.state.National.Sequence {
 		nextList, err := node.importNextNationalList(s.cmd.Context(), p, currentList)
 		if err != nil {
-			return fmt.Errorf(
-				"importing national list %d from %s: %w; get the newest list from the coordinator, and run `hutong province join FILE`",
-				currentList.Sequence+1,
-				node.address,
-				err,
-			)
+			return fmt.Errorf("importing national list %d from %s: %w; get the newest list from the coordinator, and run `hutong province join FILE`",
+				currentList.Sequence+1, node.address, err)
 		}
 
 		currentList = nextList

@@ -24,18 +24,12 @@ import (
 const maxShownGroups = 3
 
 func newTryCommand() *cobra.Command {
-	c := cli.Command(
-		"try PATH...",
-		cobra.MinimumNArgs(1),
-		"Show how the draft would affect sample credentials (exit code: 0 all pass, 1 the draft causes a regression, 2 some still do not pass, 4 none judged)",
-	)
+	c := cli.Command("try PATH...", cobra.MinimumNArgs(1),
+		"Show how the draft would affect sample credentials (exit code: 0 all pass, 1 the draft causes a regression, 2 some still do not pass, 4 none judged)")
 	dir := cli.DirFlag(c, cli.ProvinceKeyDir.FlagUsage)
 	nodeAddress := new(string)
-	nodeclient.AddNodeFlag(
-		c.Flags(),
-		nodeAddress,
-		"address of a node that must confirm that the key directory's lists are the ones in force",
-	)
+	nodeclient.AddNodeFlag(c.Flags(), nodeAddress,
+		"address of a node that must confirm that the key directory's lists are the ones in force")
 	showAll := c.Flags().Bool("all", false, "show every authority and anchor")
 	return cli.SetAction(c, func(paths []string) error {
 		progress := cli.NewProgress(c)
@@ -75,17 +69,13 @@ func newTryCommand() *cobra.Command {
 		}
 
 		if cfg.Now > cfg.NationalList.NextUpdate {
-			cli.Stderr(c).Printf(
-				"hutong: national list %d in the key directory has expired; import the newest list with `hutong province join`\n",
-				cfg.NationalList.Sequence,
-			)
+			cli.Stderr(c).Printf("hutong: national list %d in the key directory has expired; import the newest list with `hutong province join`\n",
+				cfg.NationalList.Sequence)
 		}
 
 		if cfg.ListInForce != nil && report.InForce == nil {
-			cli.Stderr(c).Printf(
-				"hutong: published trust list %d is not signed by the current list keys, so it does not count\n",
-				cfg.ListInForce.Number,
-			)
+			cli.Stderr(c).Printf("hutong: published trust list %d is not signed by the current list keys, so it does not count\n",
+				cfg.ListInForce.Number)
 		}
 
 		if err := cli.Emit(c, report, func(w i18n.Printer) { printDryRun(w, report, *showAll) }); err != nil {
@@ -125,21 +115,13 @@ func checkListsInForce(ctx context.Context, node string, cfg dryrun.Config) erro
 	}
 
 	if remoteState.TrustListDigest != localList.Digest {
-		return fmt.Errorf(
-			"the node has trust list %d (%s), but the key directory last published %d (%s); send that list with `hutong province publish`, or use the directory that published the node's list",
-			remoteState.TrustList,
-			remoteState.TrustListDigest.Short(),
-			localList.Number,
-			localList.Digest.Short(),
-		)
+		return fmt.Errorf("the node has trust list %d (%s), but the key directory last published %d (%s); send that list with `hutong province publish`, or use the directory that published the node's list",
+			remoteState.TrustList, remoteState.TrustListDigest.Short(), localList.Number, localList.Digest.Short())
 	}
 
 	if state.National != nil && state.National.Digest != cfg.NationalList.Digest {
-		return fmt.Errorf(
-			"the node has national list %d, but the key directory has %d; import the node's list with `hutong province join`",
-			state.National.Sequence,
-			cfg.NationalList.Sequence,
-		)
+		return fmt.Errorf("the node has national list %d, but the key directory has %d; import the node's list with `hutong province join`",
+			state.National.Sequence, cfg.NationalList.Sequence)
 	}
 
 	return nil
@@ -186,12 +168,8 @@ func printDryRun(w i18n.Printer, report *dryrun.Report, showAll bool) {
 		printedCount := len(report.Groups) - len(groups)
 		needsHeading := printedCount == 0 || report.Groups[printedCount-1].Change != firstGroup.Change
 		if needsHeading {
-			w.Printf(
-				"%s: %d of %d\n",
-				changeHeadings[firstGroup.Change],
-				report.Count(firstGroup.Change),
-				report.Samples,
-			)
+			w.Printf("%s: %d of %d\n",
+				changeHeadings[firstGroup.Change], report.Count(firstGroup.Change), report.Samples)
 		}
 
 		if showAll || firstGroup.Change != dryrun.StillPasses {
@@ -206,20 +184,12 @@ func printDryRun(w i18n.Printer, report *dryrun.Report, showAll bool) {
 			ids = append(ids[:10:10], "…")
 		}
 
-		cli.PrintHangingIndent(
-			w,
-			0,
-			"New or changed anchors that no sample uses: %d (%s)",
-			len(report.UntriedAnchors),
-			strings.Join(ids, " "),
-		)
+		cli.PrintHangingIndent(w, 0, "New or changed anchors that no sample uses: %d (%s)",
+			len(report.UntriedAnchors), strings.Join(ids, " "))
 	}
 
-	cli.PrintIndented(
-		w,
-		0,
-		"These results are not verdicts: no status, CRL or issuer heartbeat was read. A sample that passes may have been revoked, which only a node can tell.",
-	)
+	cli.PrintIndented(w, 0,
+		"These results are not verdicts: no status, CRL or issuer heartbeat was read. A sample that passes may have been revoked, which only a node can tell.")
 }
 
 func haveSameResult(a, b dryrun.Group) bool {

@@ -20,11 +20,8 @@ import (
 // AssessCommand returns `hutong assess`.
 func AssessCommand() *cobra.Command {
 	var opts assess.Options
-	c := cli.Command(
-		"assess --out DIR",
-		cobra.NoArgs,
-		"Collect evidence for the cryptography assessment (GB/T 39786, level 3)",
-	)
+	c := cli.Command("assess --out DIR", cobra.NoArgs,
+		"Collect evidence for the cryptography assessment (GB/T 39786, level 3)")
 	c.Long = `Checks a running node and writes report.html and report.json, in Chinese. Run it on the node's
 machine, as the node's user.
 
@@ -38,11 +35,8 @@ not mean that you have passed the assessment.`
 	checkpointFile := c.Flags().String("audit-checkpoint", "", "audit log checkpoint that the auditor has kept")
 	c.Flags().
 		StringVar(&opts.ReleaseDir, "release", "", "directory with the signed checksums of this program's release")
-	releaseKeyFile := c.Flags().String(
-		"release-key",
-		"",
-		"the publisher's public key, obtained separately from the release",
-	)
+	releaseKeyFile := c.Flags().String("release-key", "",
+		"the publisher's public key, obtained separately from the release")
 	c.MarkFlagsRequiredTogether("release", "release-key")
 	return cli.SetAction(c, func([]string) error {
 		cfg, err := cli.LoadConfig(resolveConfigFile())

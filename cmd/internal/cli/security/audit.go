@@ -30,37 +30,23 @@ import (
 
 // AuditCommand returns `hutong audit`.
 func AuditCommand() *cobra.Command {
-	return cli.Group(
-		"audit",
-		"Verify and read a node's audit log",
-		newAuditVerifyCommand(),
-		newAuditExportCommand(),
-		newAuditCheckpointCommand(),
-		newAuditPseudonymCommand(),
-	)
+	return cli.Group("audit", "Verify and read a node's audit log",
+		newAuditVerifyCommand(), newAuditExportCommand(), newAuditCheckpointCommand(), newAuditPseudonymCommand())
 }
 
 // withAuditLog adds the flags that specify an audit log, its keys and its witnesses.
 func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *cobra.Command {
-	auditKeysFile := c.Flags().String(
-		"trust",
-		"",
-		"the province's audit-keys.pem; do not use the node's copy (default: the file in the key directory)",
-	)
+	auditKeysFile := c.Flags().String("trust", "",
+		"the province's audit-keys.pem; do not use the node's copy (default: the file in the key directory)")
 	cli.DirFlag(c, cli.ProvinceKeyDir.FlagUsage)
 	configFile := cli.ConfigFlag(c) // its checkpoint file and key server are the witnesses
 	logDir := c.Flags().String("log", "", "directory with a copy of the audit log, instead of --config")
-	checkpointFiles := c.Flags().StringArray(
-		"checkpoint",
-		nil,
-		"file with a checkpoint that the log must reach; may be repeated",
-	)
+	checkpointFiles := c.Flags().StringArray("checkpoint", nil,
+		"file with a checkpoint that the log must reach; may be repeated")
 	c.MarkFlagsMutuallyExclusive("config", "log")
 	return cli.SetAction(c, func([]string) error {
 		if *auditKeysFile = cmp.Or(*auditKeysFile, findAuditorFile(c, province.AuditKeysFile)); *auditKeysFile == "" {
-			return errors.New(
-				"missing audit keys; run this in the province's key directory, or specify a copy of its audit-keys.pem with --trust",
-			)
+			return errors.New("missing audit keys; run this in the province's key directory, or specify a copy of its audit-keys.pem with --trust")
 		}
 
 		keys, err := auditlog.ReadPublicKeys(*auditKeysFile)
@@ -72,9 +58,7 @@ func withAuditLog(c *cobra.Command, action func(auditlog.VerifyConfig) error) *c
 		if *logDir == "" {
 			cfg, err := cli.LoadConfig(*configFile)
 			if errors.Is(err, cli.ErrNoConfig) {
-				return errors.New(
-					"no node is installed here; specify a copy of the node's audit log with --log, or its configuration with --config",
-				)
+				return errors.New("no node is installed here; specify a copy of the node's audit log with --log, or its configuration with --config")
 			}
 
 			if err != nil {
@@ -229,38 +213,22 @@ func (f *auditFilter) matches(e *auditlog.Entry) bool {
 
 func newAuditExportCommand() *cobra.Command {
 	var filter auditFilter
-	c := cli.Command(
-		"export [--log DIR]",
-		cobra.NoArgs,
-		"Verify an audit log and print its entries as JSON, one per line",
-	)
+	c := cli.Command("export [--log DIR]", cobra.NoArgs,
+		"Verify an audit log and print its entries as JSON, one per line")
 	cli.ShowKeyFlags(c)
-	keyFiles := c.Flags().StringArray(
-		"key",
-		nil,
-		"the auditor's key file; may be repeated (default: keys/auditor.pem in the key directory)",
-	)
+	keyFiles := c.Flags().StringArray("key", nil,
+		"the auditor's key file; may be repeated (default: keys/auditor.pem in the key directory)")
 	c.Flags().StringVar(&filter.principal, "who", "", "print only the entries of this principal")
 	c.Flags().
 		StringVar(&filter.identifier, "identifier", "", "print only the entries about the credential with this identifier")
-	c.Flags().StringArrayVar(
-		&filter.subjectKeyFiles,
-		"subject-key",
-		nil,
-		"subject key file, so that --identifier also finds status changes; may be repeated",
-	)
+	c.Flags().StringArrayVar(&filter.subjectKeyFiles, "subject-key", nil,
+		"subject key file, so that --identifier also finds status changes; may be repeated")
 	c.Flags().StringVar(&filter.handle, "handle", "", "print only the entries about the credential with this handle")
-	c.Flags().StringArrayVar(
-		&filter.aboutItems,
-		"about",
-		nil,
-		"print only the entries about this item, such as holder:NUMBER; may be repeated",
-	)
+	c.Flags().StringArrayVar(&filter.aboutItems, "about", nil,
+		"print only the entries about this item, such as holder:NUMBER; may be repeated")
 	return withAuditLog(c, func(verifyCfg auditlog.VerifyConfig) error {
 		if defaultKeyFile := findAuditorFile(c, province.AuditorKeyFile); len(*keyFiles) == 0 && defaultKeyFile == "" {
-			return errors.New(
-				"missing auditor's key; run this in the province's key directory, or specify the key with --key",
-			)
+			return errors.New("missing auditor's key; run this in the province's key directory, or specify the key with --key")
 		} else if len(*keyFiles) == 0 {
 			*keyFiles = []string{defaultKeyFile}
 		}
@@ -336,11 +304,8 @@ func exportAuditLog(
 }
 
 func newAuditCheckpointCommand() *cobra.Command {
-	c := cli.Command(
-		"checkpoint",
-		cobra.NoArgs,
-		"Print a running node's latest segment signature, to be stored on another machine",
-	)
+	c := cli.Command("checkpoint", cobra.NoArgs,
+		"Print a running node's latest segment signature, to be stored on another machine")
 	return cli.WithNode(c, cli.OperatorTokenUsage, func(n *client.Client, token string, _ []string) error {
 		checkpoint, err := client.AuditCheckpoint(c.Context(), n, token)
 		if err != nil {
@@ -358,11 +323,8 @@ func newAuditCheckpointCommand() *cobra.Command {
 }
 
 func newAuditPseudonymCommand() *cobra.Command {
-	c := cli.Command(
-		"pseudonym NAME",
-		cobra.ExactArgs(1),
-		"Print the pseudonym that a node's log uses for a token or an officer",
-	)
+	c := cli.Command("pseudonym NAME", cobra.ExactArgs(1),
+		"Print the pseudonym that a node's log uses for a token or an officer")
 	loadStorageKeys := cli.StorageKeysFlags(c)
 	return cli.SetAction(c, func(args []string) error {
 		keys, err := loadStorageKeys()

@@ -32,19 +32,10 @@ const keyServerDirUsage = "the key server's directory"
 
 // KeysCommand returns `hutong keys`.
 func KeysCommand() *cobra.Command {
-	return cli.Group(
-		"keys",
-		"Store keys outside the node, in a key server or a GM/T 0018 device",
-		newKeysInitCommand(),
-		newKeysServeCommand(),
-		newKeysImportCommand(),
-		newKeysReportCommand(),
-		newKeysRepairCommand(),
-		newKeysDestroyCommand(),
-		newKeysPassphraseCommand(),
-		newKeysRequestCommand(),
-		newKeysExportCommand(),
-	)
+	return cli.Group("keys", "Store keys outside the node, in a key server or a GM/T 0018 device",
+		newKeysInitCommand(), newKeysServeCommand(), newKeysImportCommand(), newKeysReportCommand(),
+		newKeysRepairCommand(), newKeysDestroyCommand(), newKeysPassphraseCommand(), newKeysRequestCommand(),
+		newKeysExportCommand())
 }
 
 type keysDirOutput struct {
@@ -74,27 +65,16 @@ SDF_InternalDecrypt_ECC extension. A key in a device can decrypt at most 128 byt
 imported key for CertShare. No real device has been tested.`
 	dir := cli.RequiredFlag(c, "dir", keyServerDirUsage)
 	f := c.Flags()
-	sourceDir := f.String(
-		"from",
-		"",
-		"create a key server for a node from the one in this directory, sharing its node keys and its passphrase or device",
-	)
-	f.StringVar(
-		&device.Library,
-		"library",
-		"",
-		"absolute path of a device's GM/T 0018 library (default: keys in software)",
-	)
+	sourceDir := f.String("from", "",
+		"create a key server for a node from the one in this directory, sharing its node keys and its passphrase or device")
+	f.StringVar(&device.Library, "library", "",
+		"absolute path of a device's GM/T 0018 library (default: keys in software)")
 	f.StringVar(&device.Program, "program", "/usr/local/bin/hutong-sdf", "the program that loads the library")
 	f.Uint32Var(&device.MasterIndex, "master-index", 1, "index of the device's encryption key that wraps secrets")
 	f.IntVar(&device.Sessions, "sessions", 4, "number of concurrent calls to the device")
 	f.IntVar(&device.TimeoutSeconds, "device-timeout", 5, "timeout for each call to the device, in seconds")
-	f.BoolVar(
-		&device.ShortDecrypt,
-		"short-decrypt",
-		false,
-		"set this if the library's SDF_InternalDecrypt_ECC has no uiAlgID argument",
-	)
+	f.BoolVar(&device.ShortDecrypt, "short-decrypt", false,
+		"set this if the library's SDF_InternalDecrypt_ECC has no uiAlgID argument")
 	c.MarkFlagsMutuallyExclusive("from", "library")
 	createKeyServer := func() error {
 		var deviceSettings *sdf.Settings
@@ -127,12 +107,8 @@ imported key for CertShare. No real device has been tested.`
 			return err
 		}
 
-		return cli.Emitf(
-			c,
-			keysDirOutput{*dir},
-			"Created a key server in %s. Back up keyserver.json: without it, the key server's keys are lost.\n",
-			*dir,
-		)
+		return cli.Emitf(c, keysDirOutput{*dir},
+			"Created a key server in %s. Back up keyserver.json: without it, the key server's keys are lost.\n", *dir)
 	})
 }
 
@@ -172,12 +148,8 @@ the reports elsewhere.`
 		String("roles", "node", "roles that clients may use: node, all, or a comma-separated list of roles")
 	indexes := c.Flags().
 		String("indexes", "", "indexes of the device's unused key pairs, to be used for new keys, such as 2-40")
-	c.Flags().IntVar(
-		&cfg.UsageLogMiB,
-		"usage-log-mib",
-		keyserver.DefaultUsageLogMiB,
-		"maximum size of the key usage log in MiB; the oldest lines are deleted",
-	)
+	c.Flags().IntVar(&cfg.UsageLogMiB, "usage-log-mib", keyserver.DefaultUsageLogMiB,
+		"maximum size of the key usage log in MiB; the oldest lines are deleted")
 	return cli.SetAction(c, func([]string) (err error) {
 		cfg.Dir = *dir
 		cfg.Logger = cli.NewServiceLogger(c, slog.LevelInfo)
@@ -285,9 +257,7 @@ func readKeyServerPassphrase(c *cobra.Command, isNewPassphrase bool) ([]byte, er
 	return promptKeyServerPassphrase(c, isNewPassphrase)
 }
 
-var errKeyServerPassphrase = errors.New(
-	"the key server's passphrase must be 1 to 1024 bytes long and come from a prompt, standard input or the systemd credential keyserver-passphrase",
-)
+var errKeyServerPassphrase = errors.New("the key server's passphrase must be 1 to 1024 bytes long and come from a prompt, standard input or the systemd credential keyserver-passphrase")
 
 func promptKeyServerPassphrase(c *cobra.Command, isNewPassphrase bool) ([]byte, error) {
 	terminal, ok := c.InOrStdin().(*os.File)

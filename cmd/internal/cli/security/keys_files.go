@@ -39,17 +39,11 @@ func newKeysRequestCommand() *cobra.Command {
 		"Create your own keys for signing in or for TLCP, and write the file to send to the province's operator")
 	cli.ShowKeyFlags(c)
 	name := cli.RequiredFlag(c, "name", "the name in the certificate")
-	certFile := c.Flags().String(
-		"out",
-		"",
-		"for signing in: certificate file to write, such as me.pem; the key is written next to it",
-	)
+	certFile := c.Flags().String("out", "",
+		"for signing in: certificate file to write, such as me.pem; the key is written next to it")
 	validityDays := c.Flags().Int("days", 365, "number of days until the login certificate expires")
-	pairFile := c.Flags().String(
-		"pair",
-		"",
-		"for TLCP: path where the certificate pair will be stored; its keys and the request are written next to it",
-	)
+	pairFile := c.Flags().String("pair", "",
+		"for TLCP: path where the certificate pair will be stored; its keys and the request are written next to it")
 	cli.RequireExactlyOne(c, "out", "pair")
 	c.MarkFlagsMutuallyExclusive("days", "pair")
 	return cli.SetAction(c, func([]string) error {

@@ -23,11 +23,8 @@ func newKeysImportCommand() *cobra.Command {
 same. This cannot be undone, so back up the key server first. Older copies of the files can
 still be decrypted with the passphrase, so destroy them or rotate the keys.`
 	cli.ShowKeyFlags(c)
-	role := c.Flags().String(
-		"role",
-		"",
-		"role of FILE, if it cannot be inferred from the file name; use \"secret\" for a token or other plaintext file",
-	)
+	role := c.Flags().String("role", "",
+		"role of FILE, if it cannot be inferred from the file name; use \"secret\" for a token or other plaintext file")
 	skipConfirm := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return cli.SetAction(c, func(args []string) error {
 		protector := cli.KeyServerProtector()

@@ -20,11 +20,8 @@ import (
 )
 
 func newKeysReportCommand() *cobra.Command {
-	c := cli.Command(
-		"report --socket PATH | --dir DIR",
-		cobra.NoArgs,
-		"List a key server's keys and high-water marks, and verify its key usage log",
-	)
+	c := cli.Command("report --socket PATH | --dir DIR", cobra.NoArgs,
+		"List a key server's keys and high-water marks, and verify its key usage log")
 	cli.ShowGlobalFlags(c, "key-server")
 	socket := c.Flags().String("socket", "", "the key server's Unix socket")
 	dir := c.Flags().String("dir", "", "the directory of a stopped key server")
@@ -184,11 +181,8 @@ func startNewUsageLog(c *cobra.Command, cfg keyserver.Config, reason string) err
 		return err
 	}
 
-	return cli.Emitf(
-		c,
-		keysDirOutput{cfg.Dir},
-		"Started a new key usage log. Run `hutong keys destroy` again for each destroyed key. If you use a device, remove all used key pairs from --indexes.\n",
-	)
+	return cli.Emitf(c, keysDirOutput{cfg.Dir},
+		"Started a new key usage log. Run `hutong keys destroy` again for each destroyed key. If you use a device, remove all used key pairs from --indexes.\n")
 }
 
 type keysDestroyOutput struct {
@@ -197,11 +191,8 @@ type keysDestroyOutput struct {
 }
 
 func newKeysDestroyCommand() *cobra.Command {
-	c := cli.Command(
-		"destroy ID|FILE --dir DIR --reason TEXT",
-		cobra.ExactArgs(1),
-		"Make a stopped key server permanently refuse to use a key",
-	)
+	c := cli.Command("destroy ID|FILE --dir DIR --reason TEXT", cobra.ExactArgs(1),
+		"Make a stopped key server permanently refuse to use a key")
 	destroy := func(s *keyserver.Server, id, reason string) (err error) {
 		if keydir.Exists(id) {
 			if id, err = keydir.ParseFile(id, s.EnrolKey); err != nil {
@@ -215,10 +206,8 @@ func newKeysDestroyCommand() *cobra.Command {
 		}
 
 		return cli.Emit(c, keysDestroyOutput{k.ID, k.Origin.Index}, func(w i18n.Printer) {
-			w.Printf(
-				"This key server now refuses key %s. Repeat this on the other key servers, and delete all copies of the key file.\n",
-				k.ID.Short(),
-			)
+			w.Printf("This key server now refuses key %s. Repeat this on the other key servers, and delete all copies of the key file.\n",
+				k.ID.Short())
 			if k.Origin.Index != 0 {
 				w.Printf("Erase index %d of the device with the vendor's tool.\n", k.Origin.Index)
 			}
@@ -232,11 +221,8 @@ func newKeysDestroyCommand() *cobra.Command {
 }
 
 func newKeysPassphraseCommand() *cobra.Command {
-	c := cli.Command(
-		"passphrase --dir DIR",
-		cobra.NoArgs,
-		"Change a stopped key server's passphrase: enter the old one, then the new one",
-	)
+	c := cli.Command("passphrase --dir DIR", cobra.NoArgs,
+		"Change a stopped key server's passphrase: enter the old one, then the new one")
 	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key server")
 	return cli.SetAction(c, func([]string) error {
 		return withKeyServer(c, stoppedKeyServerConfig(*dir), func(s *keyserver.Server) error {
@@ -253,12 +239,8 @@ func newKeysPassphraseCommand() *cobra.Command {
 				return err
 			}
 
-			return cli.Emitf(
-				c,
-				keysDirOutput{*dir},
-				"Changed the passphrase of %s. Older copies of keyserver.json still use the old passphrase.\n",
-				*dir,
-			)
+			return cli.Emitf(c, keysDirOutput{*dir},
+				"Changed the passphrase of %s. Older copies of keyserver.json still use the old passphrase.\n", *dir)
 		})
 	})
 }

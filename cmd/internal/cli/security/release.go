@@ -21,11 +21,8 @@ type releaseOutput struct {
 
 // VerifyReleaseCommand returns `hutong verify-release`.
 func VerifyReleaseCommand() *cobra.Command {
-	c := cli.Command(
-		"verify-release DIR --key PUBLIC.pem",
-		cobra.ExactArgs(1),
-		"Check the signature and the files of a release before installing it",
-	)
+	c := cli.Command("verify-release DIR --key PUBLIC.pem", cobra.ExactArgs(1),
+		"Check the signature and the files of a release before installing it")
 	keyFile := cli.RequiredFlag(c, "key", "the publisher's public key, obtained separately from the release")
 	programFile := c.Flags().String("program", "", "check this installed program instead of the files in DIR")
 	return cli.SetAction(c, func(args []string) error {

@@ -27,20 +27,13 @@ import (
 
 // AdapterCommand returns `hutong adapter`.
 func AdapterCommand() *cobra.Command {
-	return cli.Group(
-		"adapter",
-		"Connect a licence store that has its own interface",
-		newAdapterCheckCommand(),
-		newAdapterLicenseAppCommand(),
-	)
+	return cli.Group("adapter", "Connect a licence store that has its own interface",
+		newAdapterCheckCommand(), newAdapterLicenseAppCommand())
 }
 
 func newAdapterCheckCommand() *cobra.Command {
-	c := cli.Command(
-		"check --url URL --token-file FILE IDENTIFIER",
-		cobra.ExactArgs(1),
-		"Check that an adapter follows the contract, using a licence from its store",
-	)
+	c := cli.Command("check --url URL --token-file FILE IDENTIFIER", cobra.ExactArgs(1),
+		"Check that an adapter follows the contract, using a licence from its store")
 	c.Long = `Looks up the licence by each of its numbers and holders, and also requests licences that do not
 exist. IDENTIFIER is a 证照标识 or LOCAL:TYPE:ISSUER:NUMBER. The command does not print personal
 data. The exit code is 1 if the adapter breaks a rule.`
@@ -48,19 +41,12 @@ data. The exit code is 1 if the adapter breaks a rule.`
 	url := cli.RequiredFlag(c, "url", "the adapter's address, as in the node's \"stores\" setting")
 	tokenFile := cli.RequiredFlag(c, "token-file", "file with the token that the nodes use to call the adapter")
 	caFile := c.Flags().String("ca", "", "PEM file with the adapter's CAs (default: the system's CAs)")
-	codeFile := c.Flags().String(
-		"code-file",
-		"",
-		"file with an unused live code for the licence; the check uses up the code",
-	)
+	codeFile := c.Flags().String("code-file", "",
+		"file with an unused live code for the licence; the check uses up the code")
 	probe := adapter.Probe{Usage: adapter.Usage{Purpose: "接口检查"}}
 	c.Flags().StringVar(&probe.PatternID, "pattern", "", "id of a pattern whose codes the adapter resolves")
-	c.Flags().StringVar(
-		&probe.Usage.Matter.Code,
-		"matter-code",
-		"",
-		"code of the service matter (事项编码); some stores require it",
-	)
+	c.Flags().StringVar(&probe.Usage.Matter.Code, "matter-code", "",
+		"code of the service matter (事项编码); some stores require it")
 	c.Flags().StringVar(&probe.Usage.Matter.Name, "matter-name", "", "name of the service matter")
 	return cli.SetAction(c, func(args []string) (err error) {
 		if err := identifier.Check(args[0]); err != nil {
@@ -170,20 +156,14 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 }
 
 func newAdapterLicenseAppCommand() *cobra.Command {
-	c := cli.Command(
-		"license-app --settings FILE --token-file FILE",
-		cobra.NoArgs,
-		"Run the adapter for Guangdong's license-app interface",
-	)
+	c := cli.Command("license-app --settings FILE --token-file FILE", cobra.NoArgs,
+		"Run the adapter for Guangdong's license-app interface")
 	c.Long = `Serves the province's nodes until it receives SIGINT or SIGTERM. The adapter logs in to the
 licence store and renews its token. It has been tested only against a simulator, never against
 a real licence store.`
 	cli.ShowKeyFlags(c)
-	settingsFile := cli.RequiredFlag(
-		c,
-		"settings",
-		"JSON file with the licence store's address, account and types; must have mode 0600",
-	)
+	settingsFile := cli.RequiredFlag(c, "settings",
+		"JSON file with the licence store's address, account and types; must have mode 0600")
 	tokenFile := cli.RequiredFlag(c, "token-file", "file with the token that the nodes use to call the adapter")
 	listenAddr := c.Flags().
 		String("listen", "127.0.0.1:8210", "host:port to listen on; any address other than loopback requires TLS")
@@ -198,11 +178,8 @@ a real licence store.`
 		}
 
 		if token = bytes.TrimSpace(token); len(token) < minTokenLength {
-			return trust.Refuse(
-				trust.Malformed,
-				"--token-file must contain at least %d random characters",
-				minTokenLength,
-			)
+			return trust.Refuse(trust.Malformed, "--token-file must contain at least %d random characters",
+				minTokenLength)
 		}
 
 		var cfg licenseapp.Config

@@ -20,11 +20,8 @@ func addTLCPServerFlags(
 	c *cobra.Command,
 	fallback func(address string) (net.Listener, error),
 ) func(string, keyfile.Protector) (net.Listener, error) {
-	pairFile := c.Flags().String(
-		"tlcp-server-cert",
-		"",
-		"serve only TLCP, with the certificate pair in this PEM file; its keys must be stored next to it",
-	)
+	pairFile := c.Flags().String("tlcp-server-cert", "",
+		"serve only TLCP, with the certificate pair in this PEM file; its keys must be stored next to it")
 	caFile := c.Flags().String("tlcp-client-ca", "", "require TLCP client certificates from the CAs in this PEM file")
 	return func(address string, protector keyfile.Protector) (net.Listener, error) {
 		if *pairFile == "" && *caFile != "" {

@@ -40,11 +40,8 @@ var signedFlagNames = []string{
 // before the command runs. The signature covers signedFlagNames, the CA file and the store's
 // tokens.
 func withSignedSettings(c *cobra.Command) *cobra.Command {
-	keyFile := c.Flags().String(
-		"sign-with",
-		"",
-		"sign these settings with the province's keys/config.pem, print the pin and exit",
-	)
+	keyFile := c.Flags().String("sign-with", "",
+		"sign these settings with the province's keys/config.pem, print the pin and exit")
 	serve := c.RunE
 	return cli.SetAction(c, func(args []string) error {
 		pathPrefix := filepath.Join(c.Flag("dir").Value.String(), signedServiceName)
@@ -125,11 +122,8 @@ func (s serviceSettings) enforceSignature(c *cobra.Command) (err error) {
 	}
 
 	if string(signedfile.Body(s.Text)) != s.flagsText {
-		return trust.Refuse(
-			trust.BadSignature,
-			"the flags differ from those in %s; use --sign-with to sign the new flags",
-			s.Path,
-		)
+		return trust.Refuse(trust.BadSignature,
+			"the flags differ from those in %s; use --sign-with to sign the new flags", s.Path)
 	}
 
 	c.SetContext(context.WithValue(c.Context(), verifierContextKey{}, verifier))

@@ -25,16 +25,9 @@ import (
 
 // StoreCommand returns `hutong store`.
 func StoreCommand() *cobra.Command {
-	return cli.Group(
-		"store",
-		"Run a small licence store, for trials and for provinces that do not have one",
-		newStoreInitCommand(),
-		newStoreRunCommand(),
-		newStoreAddCommand(),
-		newStoreListCommand(),
-		newStoreRemoveCommand(),
-		newStoreCodeCommand(),
-	)
+	return cli.Group("store", "Run a small licence store, for trials and for provinces that do not have one",
+		newStoreInitCommand(), newStoreRunCommand(), newStoreAddCommand(), newStoreListCommand(),
+		newStoreRemoveCommand(), newStoreCodeCommand())
 }
 
 const storeDirUsage = "the store's directory"
@@ -46,11 +39,8 @@ interfaces, until it receives SIGINT or SIGTERM. Stop the store before you use t
 remove commands. A running store accepts new files at POST /licences.`
 	listenAddr := c.Flags().
 		String("listen", "127.0.0.1:8200", "host:port to listen on; any address other than loopback requires TLS")
-	issuerDirs := c.Flags().StringArray(
-		"issuer",
-		nil,
-		"key directory of an authority, used to seal copies of its licences; may be repeated",
-	)
+	issuerDirs := c.Flags().StringArray("issuer", nil,
+		"key directory of an authority, used to seal copies of its licences; may be repeated")
 	fontPaths := cli.FontFlag(c)
 	certFile := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
 	keyFile := c.Flags().String("tls-key", "", "PEM file with the server's key")
@@ -100,9 +90,7 @@ func listenTLSOrLoopback(address, certFile, keyFile string) (net.Listener, error
 	}
 
 	if !tcpAddr.IP.IsLoopback() {
-		return nil, errors.New(
-			"--listen: responses contain personal data and must not cross the network unencrypted; use a loopback address, or add --tls-certificate and --tls-key",
-		)
+		return nil, errors.New("--listen: responses contain personal data and must not cross the network unencrypted; use a loopback address, or add --tls-certificate and --tls-key")
 	}
 
 	return net.Listen("tcp", tcpAddr.String())
@@ -178,22 +166,15 @@ func newStoreInitCommand() *cobra.Command {
 		}
 
 		tokenFile := filepath.Join(*dir, licencestore.NodeTokenFile)
-		return cli.Emitf(
-			c,
-			map[string]string{"dir": *dir, "tokenFile": tokenFile},
+		return cli.Emitf(c, map[string]string{"dir": *dir, "tokenFile": tokenFile},
 			"created a store in %s; copy %s into the province's key directory as store-NAME.token, where NAME is the store's name in settings.yaml\n",
-			*dir,
-			tokenFile,
-		)
+			*dir, tokenFile)
 	})
 }
 
 func newStoreAddCommand() *cobra.Command {
-	c := cli.Command(
-		"add FILE...",
-		cobra.MinimumNArgs(1),
-		"Add sealed OFD originals, replacing those with the same identifiers",
-	)
+	c := cli.Command("add FILE...", cobra.MinimumNArgs(1),
+		"Add sealed OFD originals, replacing those with the same identifiers")
 	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, files []string) error {
 		cli.PrintTargetDir(c, c.Flag("dir").Value.String())
 		var addedLicences []query.SearchResult
@@ -244,11 +225,8 @@ func newStoreRemoveCommand() *cobra.Command {
 }
 
 func newStoreCodeCommand() *cobra.Command {
-	c := cli.Command(
-		"code --start TEXT IDENTIFIER...",
-		cobra.MinimumNArgs(1),
-		"Create a live code for one holder's licences, as the province's app would",
-	)
+	c := cli.Command("code --start TEXT IDENTIFIER...", cobra.MinimumNArgs(1),
+		"Create a live code for one holder's licences, as the province's app would")
 	c.Long = `Requests a code from the running store: the prefix given in --start, followed by 32 hexadecimal
 digits. Anyone who has it can use it once, within 5 minutes.`
 	cli.ShowGlobalFlags(c, "key-server")

@@ -16,11 +16,8 @@ import (
 func DemoCommand() *cobra.Command {
 	var serve, asTable, asJSON, useGM bool
 	var documentsDir string
-	c := cli.Command(
-		"demo [FILE | FOLDER]…",
-		cobra.ArbitraryArgs,
-		"Run three provinces with three nodes each, and issue, verify and revoke credentials",
-	)
+	c := cli.Command("demo [FILE | FOLDER]…", cobra.ArbitraryArgs,
+		"Run three provinces with three nodes each, and issue, verify and revoke credentials")
 	c.Long = `Starts a national coordinator (2 of 3 keys) and three provinces: Shanghai 310000, Zhejiang
 330000 and Guangdong 440000. Each province is a cluster of three processes with separate data
 directories, connected by TCP on loopback. Guangdong also runs a licence store, for a citizen
@@ -34,31 +31,15 @@ If you pass your own sealed files, the demo instead enrols their signers in Guan
 the intact files, and verifies each in Zhejiang. It trusts whoever signed them, so a "valid"
 verdict proves nothing about them. Your files are not changed or kept, and never leave this
 machine.`
-	c.Flags().BoolVar(
-		&serve,
-		"serve",
-		false,
-		"keep the provinces running until Ctrl-C, so that you can try the console (default on a terminal)",
-	)
-	c.Flags().StringVar(
-		&documentsDir,
-		"documents",
-		"",
-		"directory in which to save valid, revoked and forged sample credentials",
-	)
-	c.Flags().BoolVar(
-		&asTable,
-		"table",
-		false,
-		"print every step with its verdict, reason and delay, and all nodes and tokens",
-	)
+	c.Flags().BoolVar(&serve, "serve", false,
+		"keep the provinces running until Ctrl-C, so that you can try the console (default on a terminal)")
+	c.Flags().StringVar(&documentsDir, "documents", "",
+		"directory in which to save valid, revoked and forged sample credentials")
+	c.Flags().BoolVar(&asTable, "table", false,
+		"print every step with its verdict, reason and delay, and all nodes and tokens")
 	c.Flags().BoolVar(&asJSON, "json", false, "print every step as one JSON object")
-	c.Flags().BoolVar(
-		&useGM,
-		"gm",
-		false,
-		"use TLCP, key servers, certificates, and signed and encrypted files; then tamper with the files",
-	)
+	c.Flags().BoolVar(&useGM, "gm", false,
+		"use TLCP, key servers, certificates, and signed and encrypted files; then tamper with the files")
 	return cli.SetAction(c, func(paths []string) error {
 		executablePath, err := os.Executable()
 		if err != nil {

@@ -223,8 +223,7 @@ func (p *pilotCommand) readSamples(folders []string) (*enrol.Survey, error) {
 	}
 
 	if survey.LicenceCount == 0 {
-		return nil, errors.New(
-			"a pilot needs at least one intact sealed OFD or PDF file; `hutong verify FOLDER` explains what is wrong with each file")
+		return nil, errors.New("a pilot needs at least one intact sealed OFD or PDF file; `hutong verify FOLDER` explains what is wrong with each file")
 	}
 
 	return survey, nil

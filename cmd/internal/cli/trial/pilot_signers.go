@@ -78,8 +78,7 @@ func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey
 		return rows, nil
 	}
 
-	question = phrase.New(
-		"Which of them will manage statuses in the browser instead of connecting a database? Their licences stay valid until an officer revokes them. Enter their numbers, or nothing.")
+	question = phrase.New("Which of them will manage statuses in the browser instead of connecting a database? Their licences stay valid until an officer revokes them. Enter their numbers, or nothing.")
 	return rows, p.ask("manual", question, func(answer string) error { return menu.markManual(chosen, answer) })
 }
 

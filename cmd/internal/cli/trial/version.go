@@ -35,11 +35,8 @@ func VersionCommand() *cobra.Command {
 
 // SelfTestCommand returns `hutong self-test`.
 func SelfTestCommand() *cobra.Command {
-	c := cli.Command(
-		"self-test",
-		cobra.NoArgs,
-		"Test cryptography, storage and verdicts on this machine, with temporary nodes on loopback",
-	)
+	c := cli.Command("self-test", cobra.NoArgs,
+		"Test cryptography, storage and verdicts on this machine, with temporary nodes on loopback")
 	return cli.SetAction(c, func([]string) error {
 		if err := demo.SelfTest(c.Context(), cli.PreviewPrinter(c)); err != nil {
 			return fmt.Errorf("the self-test failed: %w", err)

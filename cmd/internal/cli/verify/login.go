@@ -9,11 +9,8 @@ import (
 
 // LoginCommand returns `hutong login`.
 func LoginCommand() *cobra.Command {
-	c := cli.Command(
-		"login [--login FILE]",
-		cobra.NoArgs,
-		"Print a single-use code for signing in to the console, valid for two minutes",
-	)
+	c := cli.Command("login [--login FILE]", cobra.NoArgs,
+		"Print a single-use code for signing in to the console, valid for two minutes")
 	node := cli.NodeFlag(c)
 	cli.LoginOnlyFlags(c)
 	return cli.SetAction(c, func([]string) error {

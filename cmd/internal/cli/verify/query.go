@@ -80,11 +80,8 @@ func checkOperationArgs(c *cobra.Command, args []string) error {
 // QueryCommand returns `hutong query`.
 func QueryCommand() *cobra.Command {
 	var req api.Query
-	c := cli.Command(
-		"query OPERATION [IDENTIFIER]",
-		checkOperationArgs,
-		"Ask a credential's home province for its status, fields or a copy, or check an identity",
-	)
+	c := cli.Command("query OPERATION [IDENTIFIER]", checkOperationArgs,
+		"Ask a credential's home province for its status, fields or a copy, or check an identity")
 	c.Long = `Sends a query to a credential's home province. The operations are:
   status IDENTIFIER: get the status of a credential
   compare IDENTIFIER --field NAME=VALUE: check whether the given fields match a credential
@@ -97,49 +94,25 @@ func QueryCommand() *cobra.Command {
 	}
 
 	f := c.Flags()
-	cli.ParsedFlag(
-		c,
-		&req.Province,
-		trust.ParseProvince,
-		"province",
-		"",
-		"home province (default: the one that lists the issuer)",
-	)
+	cli.ParsedFlag(c, &req.Province, trust.ParseProvince, "province", "",
+		"home province (default: the one that lists the issuer)")
 	f.StringVar(&req.Purpose, "purpose", "", "purpose of the query")
 	f.StringVar(&req.Matter.Code, "matter-code", "", "code of the service matter (事项编码); some stores require it")
 	f.StringVar(&req.Matter.Name, "matter-name", "", "name of the service matter")
 	f.StringVar(&req.Case, "case", "", "your case number (办件编号)")
-	f.StringVar(
-		&req.HolderCode,
-		"holder-code",
-		"",
-		"the holder's code; not needed if you have a statutory right of access",
-	)
-	f.StringVar(
-		&req.Type,
-		"type",
-		"",
-		"name or code of the credential type; IDENTIFIER is then the home province's own licence number",
-	)
+	f.StringVar(&req.HolderCode, "holder-code", "",
+		"the holder's code; not needed if you have a statutory right of access")
+	f.StringVar(&req.Type, "type", "",
+		"name or code of the credential type; IDENTIFIER is then the home province's own licence number")
 	f.StringVar(&req.Issuer, "issuer", "", "with --type: the issuer's credit code; required with a holder's code")
-	f.StringToStringVar(
-		&req.Fields,
-		"field",
-		nil,
-		"field to compare, as NAME=VALUE, where NAME is a long name from GB/T 36903; may be repeated",
-	)
+	f.StringToStringVar(&req.Fields, "field", nil,
+		"field to compare, as NAME=VALUE, where NAME is a long name from GB/T 36903; may be repeated")
 	f.StringSliceVar(&req.Wanted, "wanted", nil, "fields to return, by their long names from GB/T 36903 (default: all)")
 	f.Func("name", "the person's name", holderFlagParser(&req.Holder.Name))
 	f.Func("number", "the citizen's identity number", holderFlagParser(&req.Holder.Number))
 	outFile := f.String("out", "", "file to create; it must not already exist")
-	cli.ParsedFlag(
-		c,
-		&req.Format,
-		cli.OneOf("ofd", "pdf"),
-		"format",
-		"ofd",
-		"format of the copy: ofd for archiving, or pdf for reading",
-	)
+	cli.ParsedFlag(c, &req.Format, cli.OneOf("ofd", "pdf"), "format", "ofd",
+		"format of the copy: ofd for archiving, or pdf for reading")
 	cli.TimeFlag(c, &req.Until, "until", "expiry time of the copy (default: in 30 days)")
 	return cli.WithNode(c, requesterTokenUsage, func(n *client.Client, token string, args []string) (err error) {
 		req.Operation = query.Operation(args[0])

@@ -25,11 +25,8 @@ import (
 
 // UseCommand returns `hutong use`.
 func UseCommand() *cobra.Command {
-	c := cli.Command(
-		"use [FILE | URL…]",
-		cobra.ArbitraryArgs,
-		"Save the nodes, CA and token for later commands, or show the saved profile",
-	)
+	c := cli.Command("use [FILE | URL…]", cobra.ArbitraryArgs,
+		"Save the nodes, CA and token for later commands, or show the saved profile")
 	c.Long = `FILE is a profile from the province's operator. The command saves a copy of it that only you
 can read. If you specify a URL instead, it creates a new profile. In both cases it also saves
 --cacert, --token-file, --tlcp-cert, --login, --login-province, --region and --discover. No
@@ -40,11 +37,7 @@ this profile. Operator commands also look for hutong.profile in a province's key
 profile's token and CA are used only for the profile's own nodes.`
 	cli.ShowGlobalFlags(c, "cacert", "tlcp-cert", "region", "discover")
 	forget := c.Flags().Bool("forget", false, "delete the saved profile")
-	c.Flags().String(
-		"name",
-		"",
-		"display name of the profile (default: the name in FILE, or the host of URL)",
-	)
+	c.Flags().String("name", "", "display name of the profile (default: the name in FILE, or the host of URL)")
 	c.Flags().String("token-file", "", "file with the access token to save")
 	c.Flags().String("login", "", "certificate to sign requests with; its key must be stored next to it")
 	c.Flags().String("login-province", "", "code of the nodes' province, which is included in signed requests")
@@ -54,9 +47,7 @@ profile's token and CA are used only for the profile's own nodes.`
 			return errors.New("--forget does not take an argument; usage: `hutong use --forget`")
 		case len(args) == 0 &&
 			slices.ContainsFunc(profileFlags, func(f profileFlag) bool { return c.Flags().Changed(f.name) }):
-			return errors.New(
-				"these flags require a profile or a node address; usage: `hutong use FILE` or `hutong use URL`",
-			)
+			return errors.New("these flags require a profile or a node address; usage: `hutong use FILE` or `hutong use URL`")
 		case *forget:
 			return forgetProfile(c)
 		case len(args) > 0:
@@ -170,9 +161,7 @@ func profileFromArgs(c *cobra.Command, args []string) (*profile.Profile, error) 
 
 	info, err := os.Stat(args[0])
 	if len(args) > 1 || errors.Is(err, os.ErrNotExist) { // do not echo the argument, which may be a token
-		return nil, errors.New(
-			"expected the name of one existing profile file, or addresses such as https://10.31.0.1:8100",
-		)
+		return nil, errors.New("expected the name of one existing profile file, or addresses such as https://10.31.0.1:8100")
 	}
 
 	p, err := profile.Read(args[0])
@@ -226,10 +215,8 @@ func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
 		}
 
 		if len(out.OverriddenBy) > 0 {
-			w.Printf(
-				"these environment variables are set and take precedence: %s\n",
-				strings.Join(out.OverriddenBy, " "),
-			)
+			w.Printf("these environment variables are set and take precedence: %s\n",
+				strings.Join(out.OverriddenBy, " "))
 		}
 	})
 }

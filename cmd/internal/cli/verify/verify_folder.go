@@ -28,18 +28,10 @@ import (
 // must call chooseNodeOrMirror first.
 func (flags *verifyFlags) addNodeOrMirrorFlags(c *cobra.Command) {
 	nodeclient.AddNodeFlag(c.Flags(), &flags.nodeAddresses, cli.NodeFlagUsage)
-	c.Flags().StringVar(
-		&flags.registryDir,
-		"registry",
-		"",
-		"verify offline using this mirror data directory instead of a node",
-	)
-	c.Flags().StringVar(
-		&flags.nationalPin,
-		"national",
-		"",
-		"with --registry: the digest of the national list from which the mirror must have started",
-	)
+	c.Flags().StringVar(&flags.registryDir, "registry", "",
+		"verify offline using this mirror data directory instead of a node")
+	c.Flags().StringVar(&flags.nationalPin, "national", "",
+		"with --registry: the digest of the national list from which the mirror must have started")
 	c.MarkFlagsMutuallyExclusive("node", "registry")
 }
 
@@ -77,9 +69,7 @@ func (flags *verifyFlags) openMirrorFolder(c *cobra.Command) (_ *folder.Registry
 	var pin trust.Digest
 	if c.Flags().Changed("national") { // an empty variable in a script must not switch the check off
 		if pin, err = trust.ParseDigest(flags.nationalPin); err != nil || pin.IsZero() {
-			return nil, nil, fmt.Errorf(
-				"--national must be the digest of a national list (64 hexadecimal digits), as printed by `hutong national sign`",
-			)
+			return nil, nil, fmt.Errorf("--national must be the digest of a national list (64 hexadecimal digits), as printed by `hutong national sign`")
 		}
 	}
 
@@ -154,9 +144,7 @@ func (k *subjectKeyring) explainMissingKey(c *cobra.Command) {
 		return
 	}
 
-	cli.Stderr(c).Printf(
-		"hutong: the mirror has no subject key for this province; pass it with --subject-key, or ask a node\n",
-	)
+	cli.Stderr(c).Printf("hutong: the mirror has no subject key for this province; pass it with --subject-key, or ask a node\n")
 }
 
 func (flags *verifyFlags) loadSubjectKeys(c *cobra.Command) (*subjectKeyring, error) {

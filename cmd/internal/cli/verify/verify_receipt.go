@@ -32,11 +32,8 @@ var receiptOutcomes = map[receipt.Outcome]struct {
 
 func newVerifyReceiptCommand() *cobra.Command {
 	var flags verifyFlags
-	c := cli.Command(
-		"receipt FILE|-",
-		cobra.ExactArgs(1),
-		"Check a receipt from a file or a photo of its code (exit code: 0 confirmed, 1 refused, 2 indeterminate, 4 not read)",
-	)
+	c := cli.Command("receipt FILE|-", cobra.ExactArgs(1),
+		"Check a receipt from a file or a photo of its code (exit code: 0 confirmed, 1 refused, 2 indeterminate, 4 not read)")
 	flags.addNodeOrMirrorFlags(c)
 	return cli.SetAction(c, func(args []string) error {
 		if err := flags.chooseNodeOrMirror(c); err != nil {
@@ -168,10 +165,8 @@ func printReceipt(w i18n.Printer, catalogue national.Catalogue, finding receipt.
 		}
 	}
 
-	table.AddField(
-		"signed",
-		phrase.New("%s by node %s of %s", statedReceipt.EvaluatedAt, statedReceipt.Node, statedReceipt.Province),
-	)
+	table.AddField("signed",
+		phrase.New("%s by node %s of %s", statedReceipt.EvaluatedAt, statedReceipt.Node, statedReceipt.Province))
 	table.AddField("evidence", evidenceText(&verdict.Verdict{Evidence: statedReceipt.Evidence.Evidence()}))
 	table.Print(w)
 }

@@ -32,11 +32,8 @@ func TestVerifyReceipt(t *testing.T) {
 
 	url := f.Nodes()[0].Client.BaseURL()
 	ask := func(want int) (signed api.SignedVerdict) {
-		response := trusttest.Must(http.Post(
-			url+"/v1/verify/receipt",
-			"text/plain",
-			strings.NewReader("no credential"),
-		))
+		response := trusttest.Must(http.Post(url+"/v1/verify/receipt", "text/plain",
+			strings.NewReader("no credential")))
 		defer response.Body.Close()
 
 		if err := json.NewDecoder(response.Body).Decode(&signed); err != nil || response.StatusCode != want {

@@ -40,10 +40,8 @@ func (l *disclosureLog) RecordVerdict(v *verdict.Verdict, _ string) {
 	if err := l.appendRecord(record); err != nil {
 		v.WithholdDisclosure()
 		if l.firstWriteErr == nil {
-			l.firstWriteErr = fmt.Errorf(
-				"cannot record the disclosure, so nothing is disclosed; choose a different file with --record: %w",
-				err,
-			)
+			l.firstWriteErr = fmt.Errorf("cannot record the disclosure, so nothing is disclosed; choose a different file with --record: %w",
+				err)
 		}
 	}
 }

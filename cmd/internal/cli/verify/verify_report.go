@@ -39,11 +39,8 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	}
 
 	if v.NotFresh && v.Result != verdict.Invalid {
-		cli.PrintIndented(
-			w,
-			2,
-			"The server that responded does not have fresh data and may have missed a recent revocation. Check with another server too.",
-		)
+		cli.PrintIndented(w, 2,
+			"The server that responded does not have fresh data and may have missed a recent revocation. Check with another server too.")
 	}
 
 	var table cli.Table
@@ -77,13 +74,8 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 		table.AddField("issuer", issuerName(w.Language, issuer))
 		table.AddField(
 			"  authority",
-			phrase.New(
-				"%s, anchor %s of %s, %s",
-				issuer.Authority,
-				issuer.Anchor,
-				issuer.Province,
-				phrase.Word(issuer.Status),
-			),
+			phrase.New("%s, anchor %s of %s, %s",
+				issuer.Authority, issuer.Anchor, issuer.Province, phrase.Word(issuer.Status)),
 		)
 	}
 
@@ -137,10 +129,8 @@ func addFieldRows(table *cli.Table, cred *verdict.Credential) {
 // because the signer chose them.
 func addClaimedIssuerRows(table *cli.Table, v *verdict.Verdict) {
 	claim := v.Claimed
-	table.AddField(
-		"claims to be from",
-		phrase.New("%q; nobody vouches for this", cmp.Or(claim.Name, claim.Authority, "?")),
-	)
+	table.AddField("claims to be from",
+		phrase.New("%q; nobody vouches for this", cmp.Or(claim.Name, claim.Authority, "?")))
 	if claim.Name != "" && claim.Authority != "" {
 		table.AddField("  authority", claim.Authority)
 	}
@@ -166,10 +156,8 @@ func addClaimedIssuerRows(table *cli.Table, v *verdict.Verdict) {
 	case claim.Signed && v.Result != verdict.Invalid && v.HasFinding(verdict.AlgorithmWeak):
 		table.AddField("  signature", phrase.New("made under that certificate, but too weak to rule out a forgery"))
 	case claim.Signed:
-		table.AddField(
-			"  signature",
-			phrase.New("made under that certificate, but it does not confirm the current content"),
-		)
+		table.AddField("  signature",
+			phrase.New("made under that certificate, but it does not confirm the current content"))
 	default:
 		table.AddField("  signature", phrase.New("could not be checked"))
 	}

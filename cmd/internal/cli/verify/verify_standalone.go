@@ -79,10 +79,8 @@ func (flags *verifyFlags) loadRoots(c *cobra.Command) (*inspection.Roots, error)
 
 	roots, ok := inspection.NewRoots(certificates)
 	if !ok {
-		return nil, fmt.Errorf(
-			"--roots: %q contains no root certificate; add the self-signed certificate of a CA that you trust",
-			flags.rootsPath,
-		)
+		return nil, fmt.Errorf("--roots: %q contains no root certificate; add the self-signed certificate of a CA that you trust",
+			flags.rootsPath)
 	}
 
 	return roots, nil

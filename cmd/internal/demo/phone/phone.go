@@ -140,10 +140,8 @@ func (s *Server) routes() http.Handler {
 	platform := s.config.Platform
 	mux.Handle("GET /", http.FileServerFS(files))
 	mux.Handle("GET /config", jsonHandler(func(*http.Request) (any, error) { return s.config, nil }))
-	mux.Handle(
-		"GET /requests",
-		jsonHandler(func(r *http.Request) (any, error) { return platform.PendingRequests(r.Context()) }),
-	)
+	mux.Handle("GET /requests",
+		jsonHandler(func(r *http.Request) (any, error) { return platform.PendingRequests(r.Context()) }))
 	mux.Handle("POST /codes/{identifier}", jsonHandler(s.handleNewCode))
 	mux.Handle("POST /licences", jsonHandler(func(*http.Request) (any, error) { return s.config.NewLicence() }))
 	for decision, granted := range map[string]bool{"agree": true, "refuse": false} {

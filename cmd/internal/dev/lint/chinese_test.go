@@ -120,10 +120,8 @@ func readSections(t *testing.T, path string) (sections []string) {
 
 func translationFaults(en, zh string) (faults []string) {
 	if !strings.Contains(zh, stampOf(en)) {
-		faults = append(
-			faults,
-			"the English section changed; translate it, then run go test ./cmd/internal/dev/lint -run TestChinesePages -stamp",
-		)
+		faults = append(faults,
+			"the English section changed; translate it, then run go test ./cmd/internal/dev/lint -run TestChinesePages -stamp")
 	}
 
 	if !hanCharacter.MatchString(zh) {

@@ -49,14 +49,8 @@ func TestFewHeavyPrograms(t *testing.T) {
 	}
 
 	if len(heavy) > maxHeavyPrograms || len(light) > maxLightPrograms {
-		t.Errorf(
-			"go test ./... links %d heavy and %d light programs, want at most %d and %d; see CONTRIBUTING.md. The heavy ones: %q",
-			len(heavy),
-			len(light),
-			maxHeavyPrograms,
-			maxLightPrograms,
-			heavy,
-		)
+		t.Errorf("go test ./... links %d heavy and %d light programs, want at most %d and %d; see CONTRIBUTING.md. The heavy ones: %q",
+			len(heavy), len(light), maxHeavyPrograms, maxLightPrograms, heavy)
 	}
 }
 

@@ -12,8 +12,7 @@ var (
 	pairCall = regexp.MustCompile(`\bt\(`)
 	// bareText matches an element or button whose text is a plain string.
 	bareText = regexp.MustCompile(
-		`\b(h\(\s*"(p|h\d|b|a|th|td|span|label|summary)\b[^"]*",\s*|button\(\s*)["\x60]([^"\x60$]*\p{Han}|[A-Z][a-z]+ )`,
-	)
+		`\b(h\(\s*"(p|h\d|b|a|th|td|span|label|summary)\b[^"]*",\s*|button\(\s*)["\x60]([^"\x60$]*\p{Han}|[A-Z][a-z]+ )`)
 	element  = regexp.MustCompile(`<\w[^<>]*>[^<>]*\p{Han}[^<>]*`)
 	han      = regexp.MustCompile(`\p{Han}`)
 	sentence = regexp.MustCompile(`[a-z]{2} [a-z]{2}`)

@@ -20,12 +20,10 @@ type message struct{ key, location string }
 var (
 	// developerPathPattern matches directories and files that no operator reads.
 	developerPathPattern = regexp.MustCompile(
-		`(^|/)(testdata|\w+test|testbed|missing|costly|freeports|i18n|boltdb|pdfdraw|zstd)$|_test\.go$|/(openapi|metrics|draw/svg|fonts/subset)\.go$`,
-	)
+		`(^|/)(testdata|\w+test|testbed|missing|costly|freeports|i18n|boltdb|pdfdraw|zstd)$|_test\.go$|/(openapi|metrics|draw/svg|fonts/subset)\.go$`)
 	// machineFuncPattern matches functions whose arguments are not shown to people.
 	machineFuncPattern = regexp.MustCompile(
-		`^(panic|regexp\.\w+|prometheus\.\w+|(strings|bytes)\.(Has|Cut|Trim|Contains|Index)\w*|\[\]byte|.*\.Header(\(\))?\.\w+)$`,
-	)
+		`^(panic|regexp\.\w+|prometheus\.\w+|(strings|bytes)\.(Has|Cut|Trim|Contains|Index)\w*|\[\]byte|.*\.Header(\(\))?\.\w+)$`)
 	// bilingualFuncPattern matches functions that take both languages, in the packages that
 	// bilingualPathPattern matches. Other packages have unrelated functions with the same names.
 	bilingualFuncPattern = regexp.MustCompile(`^(defineCode|defineRefusal|\w+\.addFinding)$`)
@@ -33,15 +31,13 @@ var (
 
 	logFuncPattern   = regexp.MustCompile(`(?i)log(ger)?(\(\))?\.(Debug|Info|Warn|Error|Log)(Context)?$`)
 	printFuncPattern = regexp.MustCompile(
-		`^(fmt\.(Errorf|Fprint\w*)|(errors|phrase)\.New|i18n\.Sentence|(cli\.)?Emitf|.*\.(Printf|AddHeader|AddField))$`,
-	)
+		`^(fmt\.(Errorf|Fprint\w*)|(errors|phrase)\.New|i18n\.Sentence|(cli\.)?Emitf|.*\.(Printf|AddHeader|AddField))$`)
 	flagFuncPattern = regexp.MustCompile(`(Flags\(\)|^flags)\.\w+$|[a-z]Flag$`)
 
 	formatVerbPattern = regexp.MustCompile(`%[-+#0-9.\[\]]*[a-zA-Z]`)
 	wordPattern       = regexp.MustCompile(`(^|[ (])([A-Za-z][a-z']+|[A-Z]{5,}:)($|[ ,:;)]|\.$)`)
 	nonProsePattern   = regexp.MustCompile(
-		`^[<{#]|^hutong [a-z -]+( CODE)? --|^hutong(:|( [a-z]+){0,2})$|^[a-z]+ --dir DIR|="|^(GET|POST|PUT|DELETE) /\S*$`,
-	)
+		`^[<{#]|^hutong [a-z -]+( CODE)? --|^hutong(:|( [a-z]+){0,2})$|^[a-z]+ --dir DIR|="|^(GET|POST|PUT|DELETE) /\S*$`)
 	chinesePattern = regexp.MustCompile(`^[^A-Za-z]*\p{Han}`)
 )
 

@@ -136,60 +136,37 @@ func batchForms() []definition {
 			batchCounts(
 				batchHas(cborFields{batchTime: 1}), extraEvent(cborFields{eventEffective: int64(firstSecond)})),
 		),
-		passes(
-			"B1-longest-authority",
+		passes("B1-longest-authority",
 			"The authority has 512 bytes. No anchor has it, so the batch is stored and does not count.",
-			wantBatchCode(accepted, batchHas(cborFields{batchAuthority: strings.Repeat("A", 512)})),
-		),
+			wantBatchCode(accepted, batchHas(cborFields{batchAuthority: strings.Repeat("A", 512)}))),
 		refused("B1-long-authority", "The authority has 513 bytes.", batchMalformed(batchHas(cborFields{
 			batchAuthority: strings.Repeat("A", 513),
 		}))),
 		refused("B1-number-zero", "The batch has the number 0.", batchMalformed(batchHas(cborFields{batchNumber: 0}))),
-		refused(
-			"B1-high-number",
-			"The batch has the number 2^53.",
-			batchMalformed(batchHas(cborFields{batchNumber: 1 << 53})),
-		),
+		refused("B1-high-number", "The batch has the number 2^53.",
+			batchMalformed(batchHas(cborFields{batchNumber: 1 << 53}))),
 		refused("B1-no-operator", "The batch lacks key 6.", batchMalformed(batchHas(cborFields{batchOperator: nil}))),
 		refused("B1-no-events", "The batch has no event.", batchMalformed(batchHas(cborFields{batchEvents: []any{}}))),
 		refused("B1-unknown-kind", "An event has the kind 9.", batchMalformed(eventHas(cborFields{eventKind: 9}))),
-		refused(
-			"B1-unknown-status",
-			"An event has the status 12.",
-			batchMalformed(eventHas(cborFields{eventStatus: 12})),
-		),
-		refused(
-			"B1-zero-subject",
-			"A subject is all zero.",
-			batchMalformed(eventHas(cborFields{eventSubject: make([]byte, 32)})),
-		),
-		refused(
-			"B1-effective-zero",
-			"An event has the effective time 0.",
-			batchMalformed(eventHas(cborFields{eventEffective: 0})),
-		),
+		refused("B1-unknown-status", "An event has the status 12.",
+			batchMalformed(eventHas(cborFields{eventStatus: 12}))),
+		refused("B1-zero-subject", "A subject is all zero.",
+			batchMalformed(eventHas(cborFields{eventSubject: make([]byte, 32)}))),
+		refused("B1-effective-zero", "An event has the effective time 0.",
+			batchMalformed(eventHas(cborFields{eventEffective: 0}))),
 		refused("B1-after-9999", "An event is effective after the year 9999.", batchMalformed(eventHas(cborFields{
 			eventEffective: int64(lastSecond + 1),
 		}))),
 		refused("B1-long-reason", "A reason has 257 bytes in 87 characters.", batchMalformed(eventHas(cborFields{
 			eventReason: strings.Repeat("吊", 85) + "..",
 		}))),
-		refused(
-			"B1-direction-mark",
-			"A reason has U+202E.",
-			batchMalformed(eventHas(cborFields{eventReason: "a\u202eb"})),
-		),
+		refused("B1-direction-mark", "A reason has U+202E.",
+			batchMalformed(eventHas(cborFields{eventReason: "a\u202eb"}))),
 		refused("B1-other-algorithm", "The algorithm is ES256.", batchMalformed(headerHas(cborFields{1: -7}))),
-		refused(
-			"B1-short-kid",
-			"The kid has 8 bytes.",
-			batchMalformed(headerHas(cborFields{4: bytes.Repeat([]byte{1}, 8)})),
-		),
-		refused(
-			"B1-other-type",
-			"The protected header has the media type of an HT1 code.",
-			batchMalformed(headerHas(cborFields{16: codeMediaType})),
-		),
+		refused("B1-short-kid", "The kid has 8 bytes.",
+			batchMalformed(headerHas(cborFields{4: bytes.Repeat([]byte{1}, 8)}))),
+		refused("B1-other-type", "The protected header has the media type of an HT1 code.",
+			batchMalformed(headerHas(cborFields{16: codeMediaType}))),
 		refused("B1-unprotected", "The unprotected header is not empty.", batchMalformed(func(b *batchDraft) {
 			b.unprotected[4] = []byte{1}
 		})),
@@ -218,53 +195,26 @@ func eventRules() []definition {
 				extraEvent(cborFields{eventKind: 7, eventStatus: 7}),
 			),
 		),
-		refused(
-			"B2-key-8",
-			"A valid event has a link under the key 8, which no field has.",
-			batchMalformed(extraEvent(cborFields{eventUnassigned: inZhejiang})),
-		),
-		refused(
-			"B2-licence-in-credential",
-			"A valid event of kind 1 names a licence.",
-			batchMalformed(extraEvent(cborFields{eventLicence: subject})),
-		),
-		refused(
-			"B2-successor",
-			"A revocation has a successor.",
-			batchMalformed(eventHas(cborFields{eventSuccessor: inZhejiang})),
-		),
+		refused("B2-key-8", "A valid event has a link under the key 8, which no field has.",
+			batchMalformed(extraEvent(cborFields{eventUnassigned: inZhejiang}))),
+		refused("B2-licence-in-credential", "A valid event of kind 1 names a licence.",
+			batchMalformed(extraEvent(cborFields{eventLicence: subject}))),
+		refused("B2-successor", "A revocation has a successor.",
+			batchMalformed(eventHas(cborFields{eventSuccessor: inZhejiang}))),
 		refused("B2-own-successor", "A successor is the event's own province and subject.",
 			batchMalformed(eventHas(cborFields{eventStatus: 8, eventSuccessor: []any{shanghai, subject}}))),
-		refused(
-			"B2-licence-in-revocation",
-			"A revocation names a licence.",
-			batchMalformed(eventHas(cborFields{eventLicence: otherSubject})),
-		),
-		refused(
-			"B2-licence-in-certificate",
-			"A valid event of kind 2 names a licence.",
-			batchMalformed(extraEvent(cborFields{eventKind: 2, eventLicence: subject})),
-		),
-		refused(
-			"B2-revoked-issuance",
-			"An issuance has the status revoked.",
-			batchMalformed(extraEvent(cborFields{eventKind: 6, eventStatus: 7})),
-		),
-		refused(
-			"B2-correcting-affirmation",
-			"An affirmation corrects an event.",
-			batchMalformed(extraEvent(cborFields{eventKind: 8, eventCorrects: []any{0, 0}})),
-		),
-		refused(
-			"B2-file-expires",
-			"An event of kind 7 has an expires.",
-			batchMalformed(extraEvent(cborFields{eventKind: 7, eventExpires: expiry})),
-		),
-		refused(
-			"B2-crl-without-expires",
-			"An event of kind 4 has no expires.",
-			reservedBatch(trust.Malformed, " crls", true, cborFields{eventKind: 4, eventStatus: 1}),
-		),
+		refused("B2-licence-in-revocation", "A revocation names a licence.",
+			batchMalformed(eventHas(cborFields{eventLicence: otherSubject}))),
+		refused("B2-licence-in-certificate", "A valid event of kind 2 names a licence.",
+			batchMalformed(extraEvent(cborFields{eventKind: 2, eventLicence: subject}))),
+		refused("B2-revoked-issuance", "An issuance has the status revoked.",
+			batchMalformed(extraEvent(cborFields{eventKind: 6, eventStatus: 7}))),
+		refused("B2-correcting-affirmation", "An affirmation corrects an event.",
+			batchMalformed(extraEvent(cborFields{eventKind: 8, eventCorrects: []any{0, 0}}))),
+		refused("B2-file-expires", "An event of kind 7 has an expires.",
+			batchMalformed(extraEvent(cborFields{eventKind: 7, eventExpires: expiry}))),
+		refused("B2-crl-without-expires", "An event of kind 4 has no expires.",
+			reservedBatch(trust.Malformed, " crls", true, cborFields{eventKind: 4, eventStatus: 1})),
 		refused("B2-crl-number", "The source code of an event of kind 4 is no decimal number.",
 			reservedBatch(trust.Malformed, " crls", true, cborFields{
 				eventKind:             4,
@@ -297,36 +247,18 @@ func reservedAuthorities() []definition {
 	crl := cborFields{eventKind: 4, eventStatus: 1, eventExpires: int64(start + day), eventSourceStatusCode: "17"}
 	dispute := cborFields{eventKind: 5, eventStatus: 10}
 	return []definition{
-		passes(
-			"B3-crls",
-			"The operator logs a CRL under the reserved authority.",
-			reservedBatch(accepted, " crls", true, crl),
-		),
-		passes(
-			"B3-dispute",
-			"The operator logs a dispute, which changes no status.",
-			reservedBatch(accepted, " disputes", true, dispute),
-		),
-		refused(
-			"B3-crls-without-operator",
-			"A batch of CRLs has operator false.",
-			reservedBatch(trust.Malformed, " crls", false, crl),
-		),
-		refused(
-			"B3-disputes-without-operator",
-			"A batch of disputes has operator false.",
-			reservedBatch(trust.Malformed, " disputes", false, dispute),
-		),
-		refused(
-			"B3-licence-among-crls",
-			"A batch of CRLs has an event of kind 1.",
-			reservedBatch(trust.Malformed, " crls", true, nil),
-		),
-		refused(
-			"B3-revoked-dispute",
-			"A dispute has the status revoked.",
-			reservedBatch(trust.Malformed, " disputes", true, cborFields{eventKind: 5}),
-		),
+		passes("B3-crls", "The operator logs a CRL under the reserved authority.",
+			reservedBatch(accepted, " crls", true, crl)),
+		passes("B3-dispute", "The operator logs a dispute, which changes no status.",
+			reservedBatch(accepted, " disputes", true, dispute)),
+		refused("B3-crls-without-operator", "A batch of CRLs has operator false.",
+			reservedBatch(trust.Malformed, " crls", false, crl)),
+		refused("B3-disputes-without-operator", "A batch of disputes has operator false.",
+			reservedBatch(trust.Malformed, " disputes", false, dispute)),
+		refused("B3-licence-among-crls", "A batch of CRLs has an event of kind 1.",
+			reservedBatch(trust.Malformed, " crls", true, nil)),
+		refused("B3-revoked-dispute", "A dispute has the status revoked.",
+			reservedBatch(trust.Malformed, " disputes", true, cborFields{eventKind: 5})),
 		refused("B3-dispute-with-reason", "A dispute has an optional key.",
 			reservedBatch(trust.Malformed, " disputes", true, cborFields{
 				eventKind:   5,
@@ -334,16 +266,10 @@ func reservedAuthorities() []definition {
 				eventReason: "settled",
 			})),
 		refused("B3-crl-of-authority", "An ordinary authority logs an event of kind 4.", batchMalformed(eventHas(crl))),
-		refused(
-			"B3-dispute-of-authority",
-			"An ordinary authority logs an event of kind 5.",
-			batchMalformed(eventHas(dispute)),
-		),
-		refused(
-			"B3-disputed-licence",
-			"An event of kind 1 has the status disputed.",
-			batchMalformed(eventHas(cborFields{eventStatus: 10})),
-		),
+		refused("B3-dispute-of-authority", "An ordinary authority logs an event of kind 5.",
+			batchMalformed(eventHas(dispute))),
+		refused("B3-disputed-licence", "An event of kind 1 has the status disputed.",
+			batchMalformed(eventHas(cborFields{eventStatus: 10}))),
 	}
 }
 
@@ -367,10 +293,8 @@ func batchSignatures() []definition {
 		passes("B5-signed", "The signature covers the media type as external_aad.", batchCounts()),
 		refused("B5-empty-aad", "The signature was made with an empty external_aad, so the leaf does not count.",
 			wantBatchCode(accepted, func(b *batchDraft) { b.externalAAD = "" })),
-		refused(
-			"B5-aad-of-a-code",
+		refused("B5-aad-of-a-code",
 			"The signature was made with the external_aad of an HT1 code, so the leaf does not count.",
-			wantBatchCode(accepted, func(b *batchDraft) { b.externalAAD = codeMediaType }),
-		),
+			wantBatchCode(accepted, func(b *batchDraft) { b.externalAAD = codeMediaType })),
 	}
 }

@@ -252,48 +252,20 @@ func issuerNames() []definition {
 	cnAttr := attribute(3, utf8String("a"))
 	orgAttr := attribute(10, utf8String("b"))
 	return []definition{
-		nameCase(
-			accepted,
-			"C2-case-and-space",
+		nameCase(accepted, "C2-case-and-space",
 			"The issuer name differs from the root's in string type, letter case and white space.",
-			cn("example ca"),
-			commonName(der.Element(asn1.TagPrintableString, []byte(" Example  CA "))),
-		),
-		nameCase(
-			accepted,
-			"C2-bmp-string",
-			"The issuer name is a BMPString, and the root's a UTF8String.",
-			cn("根A"),
-			commonName(der.Element(asn1.TagBMPString, []byte{0x68, 0x39, 0, 'a'})),
-		),
-		nameCase(
-			accepted,
-			"C2-order-within-rdn",
+			cn("example ca"), commonName(der.Element(asn1.TagPrintableString, []byte(" Example  CA ")))),
+		nameCase(accepted, "C2-bmp-string", "The issuer name is a BMPString, and the root's a UTF8String.",
+			cn("根A"), commonName(der.Element(asn1.TagBMPString, []byte{0x68, 0x39, 0, 'a'}))),
+		nameCase(accepted, "C2-order-within-rdn",
 			"The issuer name has the attributes of an RDN in another order, and an empty RDN.",
-			der.Sequence(der.Set(cnAttr, orgAttr)),
-			der.Sequence(der.Set(), der.Set(orgAttr, cnAttr)),
-		),
-		nameCase(
-			notChained,
-			"C2-order-of-rdns",
-			"The issuer name has the root's RDNs in another order.",
-			der.Sequence(der.Set(cnAttr), der.Set(orgAttr)),
-			der.Sequence(der.Set(orgAttr), der.Set(cnAttr)),
-		),
-		nameCase(
-			notChained,
-			"C2-case-beyond-ascii",
-			"The issuer name differs from the root's in the case of a letter that is not ASCII.",
-			cn("é"),
-			cn("É"),
-		),
-		nameCase(
-			notChained,
-			"C2-empty",
-			"The issuer name and the root's name are empty.",
-			der.Sequence(),
-			der.Sequence(),
-		),
+			der.Sequence(der.Set(cnAttr, orgAttr)), der.Sequence(der.Set(), der.Set(orgAttr, cnAttr))),
+		nameCase(notChained, "C2-order-of-rdns", "The issuer name has the root's RDNs in another order.",
+			der.Sequence(der.Set(cnAttr), der.Set(orgAttr)), der.Sequence(der.Set(orgAttr), der.Set(cnAttr))),
+		nameCase(notChained, "C2-case-beyond-ascii",
+			"The issuer name differs from the root's in the case of a letter that is not ASCII.", cn("é"), cn("É")),
+		nameCase(notChained, "C2-empty", "The issuer name and the root's name are empty.",
+			der.Sequence(), der.Sequence()),
 	}
 }
 
@@ -367,24 +339,12 @@ func certificateConstraints() []definition {
 	host := []byte("\x82\x0aexample.cn") // a GeneralName
 
 	return []definition{
-		chainCase(
-			accepted,
-			"C4-path-length",
-			"One CA with keyCertSign is below a root whose path length is 1.",
-			chainVia(basicCA(1), ca, basicCA(0), keyCertSign),
-		),
-		chainCase(
-			accepted,
-			"C4-self-issued",
-			"A self-issued CA is below a root whose path length is 0.",
-			chainVia(basicCA(0), ca.withName(root.name), basicCA()),
-		),
-		chainCase(
-			notChained,
-			"C4-path-length-exceeded",
-			"One CA is below a root whose path length is 0.",
-			chainVia(basicCA(0), ca, basicCA()),
-		),
+		chainCase(accepted, "C4-path-length", "One CA with keyCertSign is below a root whose path length is 1.",
+			chainVia(basicCA(1), ca, basicCA(0), keyCertSign)),
+		chainCase(accepted, "C4-self-issued", "A self-issued CA is below a root whose path length is 0.",
+			chainVia(basicCA(0), ca.withName(root.name), basicCA())),
+		chainCase(notChained, "C4-path-length-exceeded", "One CA is below a root whose path length is 0.",
+			chainVia(basicCA(0), ca, basicCA())),
 		chainCase(
 			notChained,
 			"C4-path-length-of-intermediate",
@@ -399,18 +359,10 @@ func certificateConstraints() []definition {
 				}
 			},
 		),
-		chainCase(
-			notChained,
-			"C4-no-ca",
-			"The issuer of the anchor's certificate has keyCertSign and is no CA.",
-			chainVia(basicCA(), ca, keyCertSign),
-		),
-		chainCase(
-			notChained,
-			"C4-key-usage",
-			"The key usage of a CA lacks keyCertSign.",
-			chainVia(basicCA(), ca, basicCA(), digitalSignature),
-		),
+		chainCase(notChained, "C4-no-ca", "The issuer of the anchor's certificate has keyCertSign and is no CA.",
+			chainVia(basicCA(), ca, keyCertSign)),
+		chainCase(notChained, "C4-key-usage", "The key usage of a CA lacks keyCertSign.",
+			chainVia(basicCA(), ca, basicCA(), digitalSignature)),
 
 		chainCase(
 			accepted,
@@ -424,12 +376,8 @@ func certificateConstraints() []definition {
 				unknownExtension(false),
 			),
 		),
-		chainCase(
-			notChained,
-			"C5-unknown-critical",
-			"The anchor's certificate has an unknown critical extension.",
-			signerWith(unknownExtension(true)),
-		),
+		chainCase(notChained, "C5-unknown-critical", "The anchor's certificate has an unknown critical extension.",
+			signerWith(unknownExtension(true))),
 		chainCase(
 			notChained,
 			"C5-unknown-critical-in-root",

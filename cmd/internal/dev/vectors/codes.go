@@ -137,11 +137,8 @@ func codeClaims() []definition {
 	}
 
 	return []definition{
-		passes(
-			"V1-ht1-largest-face",
-			"The face has 16 claims, one with a name of 64 and a value of 256 bytes.",
-			wantValid(withFields(16)),
-		),
+		passes("V1-ht1-largest-face", "The face has 16 claims, one with a name of 64 and a value of 256 bytes.",
+			wantValid(withFields(16))),
 		refused("V1-ht1-17-claims", "The face has 17 claims.", unreadable(withFields(17))),
 		refused("V1-ht1-unprotected", "The unprotected header is not empty.", unreadable(func(s *scenario) {
 			s.code.unprotected = cborFields{4: []byte{1}}

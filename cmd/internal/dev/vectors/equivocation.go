@@ -32,13 +32,8 @@ func contradictingHeads() []definition {
 	}
 
 	conflictCase := func(name, description string, edits ...edit) definition {
-		return thirdHead(
-			trust.Equivocation,
-			name,
-			description,
-			"equivocating",
-			func(*world) edit { return combine(edits...) },
-		)
+		return thirdHead(trust.Equivocation, name, description, "equivocating",
+			func(*world) edit { return combine(edits...) })
 	}
 
 	return []definition{
@@ -51,12 +46,8 @@ func contradictingHeads() []definition {
 				return combine()
 			},
 		),
-		conflictCase(
-			"E1-same-sequence",
-			"Another head has the accepted sequence.",
-			set("sequence", 2),
-			set("issued", start+1),
-		),
+		conflictCase("E1-same-sequence", "Another head has the accepted sequence.",
+			set("sequence", 2), set("issued", start+1)),
 		thirdHead(
 			trust.Equivocation,
 			"E1-lower-version",
@@ -67,23 +58,11 @@ func contradictingHeads() []definition {
 			},
 		),
 		conflictCase("E1-smaller-log", "The next head pins a smaller log.", set("log", emptyLog)),
-		conflictCase(
-			"E1-other-list",
-			"The next head pins another trust list of the same version.",
-			set("trustList.digest", someDigest),
-		),
-		conflictCase(
-			"E1-other-root",
-			"The next head pins another root at the same size.",
-			set("log.root", someDigest),
-		),
-		conflictCase(
-			"E1-earlier-with-larger-log",
-			"A head with a lower sequence pins a larger log.",
-			set("sequence", 1),
-			set("log.size", 2),
-			set("log.root", someDigest),
-		),
+		conflictCase("E1-other-list", "The next head pins another trust list of the same version.",
+			set("trustList.digest", someDigest)),
+		conflictCase("E1-other-root", "The next head pins another root at the same size.", set("log.root", someDigest)),
+		conflictCase("E1-earlier-with-larger-log", "A head with a lower sequence pins a larger log.",
+			set("sequence", 1), set("log.size", 2), set("log.root", someDigest)),
 		refused(
 			"E1-further-head",
 			"After an equivocation, a head that continues the accepted one is refused.",
@@ -168,20 +147,10 @@ func evidenceFiles() []definition {
 		sizeCase(accepted, "E2-largest", "A file without proofs has 32 MiB.", 32<<20),
 		sizeCase(trust.TooLarge, "E2-too-large", "A file has one byte more than 32 MiB.", 32<<20+1),
 		proofCase(malformed, "E2-kind", "A proof has an unknown kind.", twoHeads(), set("proofs.0.kind", "lists")),
-		proofCase(
-			malformed,
-			"E2-province-missing",
-			"A proof of heads has no province.",
-			twoHeads(),
-			drop("proofs.0.province"),
-		),
-		proofCase(
-			malformed,
-			"E2-fork-missing",
-			"A proof of leaves has no fork.",
-			twoHeads(),
-			set("proofs.0.kind", "leaves"),
-		),
+		proofCase(malformed, "E2-province-missing", "A proof of heads has no province.",
+			twoHeads(), drop("proofs.0.province")),
+		proofCase(malformed, "E2-fork-missing", "A proof of leaves has no fork.",
+			twoHeads(), set("proofs.0.kind", "leaves")),
 		proofCase(malformed, "E2-fork-with-heads", "A proof of heads has a fork.", func(w *world) evidence.Proof {
 			p := w.headsProof()
 			p.Fork = w.forkProof().Fork
@@ -207,26 +176,13 @@ func equivocationProofs() []definition {
 	otherOperator := set("operator", "another")
 	return []definition{
 		proofCase(accepted, "E3-heads", "Two heads have the same sequence.", twoHeads()),
-		proofCase(
-			malformed,
-			"E3-consistent-heads",
-			"Two heads do not contradict each other.",
-			twoHeads(set("sequence", 3)),
-		),
-		proofCase(
-			trust.UnknownKey,
-			"E3-unknown-key",
-			"No head key has signed the second head.",
-			twoHeads(signedBy(key("other"))),
-		),
+		proofCase(malformed, "E3-consistent-heads", "Two heads do not contradict each other.",
+			twoHeads(set("sequence", 3))),
+		proofCase(trust.UnknownKey, "E3-unknown-key", "No head key has signed the second head.",
+			twoHeads(signedBy(key("other")))),
 		proofCase(accepted, "E3-leaves", "Two logs of different sizes have different leaves at one index.", twoLogs),
-		proofCase(
-			trust.RootMismatch,
-			"E3-wrong-path",
-			"The path of the second leaf does not give its head's root.",
-			twoLogs,
-			set("proofs.0.fork.b.path.1", someDigest),
-		),
+		proofCase(trust.RootMismatch, "E3-wrong-path", "The path of the second leaf does not give its head's root.",
+			twoLogs, set("proofs.0.fork.b.path.1", someDigest)),
 		proofCase(
 			trust.RootMismatch,
 			"E3-wrong-first-leaf",
@@ -247,13 +203,8 @@ func equivocationProofs() []definition {
 				return p
 			},
 		),
-		proofCase(
-			malformed,
-			"E3-short-path",
-			"The path of the second leaf lacks a digest.",
-			twoLogs,
-			drop("proofs.0.fork.b.path.1"),
-		),
+		proofCase(malformed, "E3-short-path", "The path of the second leaf lacks a digest.",
+			twoLogs, drop("proofs.0.fork.b.path.1")),
 		proofCase(malformed, "E3-same-leaf", "Both sides of a fork have the same leaf.", func(w *world) evidence.Proof {
 			p := w.forkProof()
 			p.B = p.A
@@ -274,19 +225,10 @@ func equivocationProofs() []definition {
 			w.wantStanding("fresh")
 		}),
 		listsCase(accepted, "E3-national-lists", "Two national lists 2 meet the thresholds.", otherOperator),
-		listsCase(
-			malformed,
-			"E3-same-national-list",
-			"Two envelopes have the same national list.",
-			signedByNational(1, 2),
-		),
-		listsCase(
-			trust.ThresholdMissed,
-			"E3-unsigned-national-list",
+		listsCase(malformed, "E3-same-national-list", "Two envelopes have the same national list.",
+			signedByNational(1, 2)),
+		listsCase(trust.ThresholdMissed, "E3-unsigned-national-list",
 			"The second national list misses the threshold of the list before the fork.",
-			otherOperator,
-			newKeys(),
-			signedBy(key("new")),
-		),
+			otherOperator, newKeys(), signedBy(key("new"))),
 	}
 }

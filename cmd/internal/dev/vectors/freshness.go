@@ -74,10 +74,8 @@ func unavailableData() []definition {
 				w.offerDefaults()
 				w.offerNational(
 					accepted,
-					set(
-						"provinces.0.listKeys.0",
-						must(national.NewKey(key("new list key"), national.RoleList, shanghai)),
-					),
+					set("provinces.0.listKeys.0",
+						must(national.NewKey(key("new list key"), national.RoleList, shanghai))),
 				)
 				w.wantUnavailable()
 			},
@@ -107,36 +105,18 @@ func dataAges() []definition {
 	return []definition{
 		passes("F2-head-fresh", "The head is exactly maxHeadAge old.", wantAfter(defaultMaxHeadAge, "fresh", nil, nil)),
 		passes("F2-lists-fresh", "Now is the nextUpdate of both lists.", wantAfter(100, "fresh", dueSoon, dueSoon)),
-		passes(
-			"F2-own-clocks",
-			"The head is exactly as old as the entry's own maxHeadAge.",
-			wantAfter(600, "fresh", entryClocks, nil),
-		),
-		refused(
-			"F2-head-stale",
-			"The head is a second older than maxHeadAge.",
-			wantAfter(defaultMaxHeadAge+1, "stale", nil, nil),
-		),
-		refused(
-			"F2-end-of-grace",
-			"It is the last second of the head's grace.",
-			wantAfter(defaultMaxHeadAge+defaultGrace, "stale", nil, nil),
-		),
-		refused(
-			"F2-head-expired",
-			"It is a second after the head's grace.",
-			wantAfter(defaultMaxHeadAge+defaultGrace+1, "expired", nil, nil),
-		),
-		refused(
-			"F2-trust-list-stale",
-			"It is a second after the trust list's nextUpdate.",
-			wantAfter(101, "stale", nil, dueSoon),
-		),
-		refused(
-			"F2-national-list-stale",
-			"It is a second after the national list's nextUpdate.",
-			wantAfter(101, "stale", dueSoon, nil),
-		),
+		passes("F2-own-clocks", "The head is exactly as old as the entry's own maxHeadAge.",
+			wantAfter(600, "fresh", entryClocks, nil)),
+		refused("F2-head-stale", "The head is a second older than maxHeadAge.",
+			wantAfter(defaultMaxHeadAge+1, "stale", nil, nil)),
+		refused("F2-end-of-grace", "It is the last second of the head's grace.",
+			wantAfter(defaultMaxHeadAge+defaultGrace, "stale", nil, nil)),
+		refused("F2-head-expired", "It is a second after the head's grace.",
+			wantAfter(defaultMaxHeadAge+defaultGrace+1, "expired", nil, nil)),
+		refused("F2-trust-list-stale", "It is a second after the trust list's nextUpdate.",
+			wantAfter(101, "stale", nil, dueSoon)),
+		refused("F2-national-list-stale", "It is a second after the national list's nextUpdate.",
+			wantAfter(101, "stale", dueSoon, nil)),
 		refused(
 			"F2-national-list-expired",
 			"It is a second after the national list's grace, and the trust list and the head are new.",
@@ -147,16 +127,11 @@ func dataAges() []definition {
 				w.wantStanding("expired")
 			},
 		),
-		refused(
-			"F2-own-grace",
-			"The trust list is a second late, and the entry's own grace is 0.",
-			wantAfter(101, "expired", entryClocks, dueSoon),
-		),
-		refused(
-			"F2-grace-of-policy",
+		refused("F2-own-grace", "The trust list is a second late, and the entry's own grace is 0.",
+			wantAfter(101, "expired", entryClocks, dueSoon)),
+		refused("F2-grace-of-policy",
 			"The national list is a second late, and the entry's own grace of 0 does not apply to it.",
-			wantAfter(101, "stale", slices.Concat(entryClocks, dueSoon), nil),
-		),
+			wantAfter(101, "stale", slices.Concat(entryClocks, dueSoon), nil)),
 		refused(
 			"F2-withdrawn",
 			"The last head of a withdrawn province does not expire, so a suspension in its log still makes a licence invalid.",
@@ -205,36 +180,20 @@ func staleCauses() []definition {
 	}
 
 	return []definition{
-		passes(
-			"F3-one-of-two",
-			"Only the other of two provinces names a higher national list.",
-			withProvinces(2, "fresh", nil, "a"),
-		),
-		passes(
-			"F3-two-of-six",
-			"Exactly a third of the provinces name a higher national list.",
-			withProvinces(6, "fresh", nil, "a", "a"),
-		),
-		passes(
-			"F3-different-digests",
-			"Two of three provinces name different higher national lists.",
-			withProvinces(3, "fresh", nil, "a", "b"),
-		),
-		passes(
-			"F3-witness-equivocated",
+		passes("F3-one-of-two", "Only the other of two provinces names a higher national list.",
+			withProvinces(2, "fresh", nil, "a")),
+		passes("F3-two-of-six", "Exactly a third of the provinces name a higher national list.",
+			withProvinces(6, "fresh", nil, "a", "a")),
+		passes("F3-different-digests", "Two of three provinces name different higher national lists.",
+			withProvinces(3, "fresh", nil, "a", "b")),
+		passes("F3-witness-equivocated",
 			"Two of three provinces name a higher national list, but one of them has equivocated.",
-			withProvinces(3, "fresh", (*province).contradictHead, "a", "a"),
-		),
-		refused(
-			"F3-two-of-five",
+			withProvinces(3, "fresh", (*province).contradictHead, "a", "a")),
+		refused("F3-two-of-five",
 			"Two of five provinces name one higher national list, which makes a third province stale.",
-			withProvinces(5, "stale", nil, "a", "a"),
-		),
-		refused(
-			"F3-own-head",
-			"The province's own head names a higher national list.",
-			wantStanding("stale", func(w *world) { w.offerHead(accepted, withHigherList("a")) }),
-		),
+			withProvinces(5, "stale", nil, "a", "a")),
+		refused("F3-own-head", "The province's own head names a higher national list.",
+			wantStanding("stale", func(w *world) { w.offerHead(accepted, withHigherList("a")) })),
 		refused("F3-contested", "The national list is contested.", wantStanding("stale", (*world).contestNational)),
 		refused(
 			"F3-equivocating",
@@ -342,11 +301,9 @@ func issuerHeartbeats() []definition {
 			})),
 		refused("F5-too-many-authorities", "Two authorities have an interval, and the runs have three.",
 			wantUnknown(overdue, withRuns(onTimeRun(3, 0)))),
-		passes(
-			"F5-first-from-list",
+		passes("F5-first-from-list",
 			"The run has no time. The requested time is the earliest start of coverage among the anchors with an interval.",
-			wantValid(askAbout(onDay(10), 0)),
-		),
+			wantValid(askAbout(onDay(10), 0))),
 		refused("F5-before-first-from-list",
 			"The run has no time. The requested time is a second before the coverage of every anchor with an interval.",
 			wantUnknown("status-unknown", askAbout(onDay(10)-1, 0))),

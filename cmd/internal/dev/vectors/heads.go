@@ -50,46 +50,23 @@ func headForms() []definition {
 	}
 
 	return []definition{
-		firstHead(
-			accepted,
-			"H1-heartbeats",
+		firstHead(accepted, "H1-heartbeats",
 			"A head has runs of both kinds: without a time, with its own time, and with the first second after 1970 began.",
-			heartbeats(2, 0, 3, 0, 2, 1, 3, 1, 2, start, 3, start),
-		),
-		firstHead(
-			accepted,
-			"H1-most-heartbeats",
-			"The runs have 100,000 authorities.",
-			heartbeats(2*99_999+1, 0, 2, 0),
-		),
-		firstHead(
-			malformed,
-			"H1-too-many-heartbeats",
-			"The runs have 100,001 authorities.",
-			heartbeats(2*100_000+1, 0, 2, 0),
-		),
+			heartbeats(2, 0, 3, 0, 2, 1, 3, 1, 2, start, 3, start)),
+		firstHead(accepted, "H1-most-heartbeats", "The runs have 100,000 authorities.",
+			heartbeats(2*99_999+1, 0, 2, 0)),
+		firstHead(malformed, "H1-too-many-heartbeats", "The runs have 100,001 authorities.",
+			heartbeats(2*100_000+1, 0, 2, 0)),
 		firstHead(accepted, "H1-equal-runs", "Two neighbouring runs could have been one.", heartbeats(3, 0, 3, 0)),
 		firstHead(malformed, "H1-empty-run", "A run has no authorities.", heartbeats(3, 0, 1, 0)),
-		firstHead(
-			malformed,
-			"H1-heartbeat-in-1970",
-			"The time of a run is 1970-01-01T00:00:00Z.",
-			heartbeats(3, start+1),
-		),
+		firstHead(malformed, "H1-heartbeat-in-1970", "The time of a run is 1970-01-01T00:00:00Z.",
+			heartbeats(3, start+1)),
 		firstHead(malformed, "H1-half-a-run", "The last run has no second number.", heartbeats(3)),
-		firstHead(
-			malformed,
-			"H1-long-number",
-			"A number of the heartbeats is not in its shortest form.",
-			set("heartbeats", []byte{0x83, 0, 0}),
-		),
+		firstHead(malformed, "H1-long-number", "A number of the heartbeats is not in its shortest form.",
+			set("heartbeats", []byte{0x83, 0, 0})),
 		firstHead(malformed, "H1-sequence-zero", "A head has the sequence 0.", set("sequence", 0)),
-		firstHead(
-			contradiction,
-			"H1-empty-log",
-			"A log of size 0 has another root than that of no leaves.",
-			set("log.root", someDigest),
-		),
+		firstHead(contradiction, "H1-empty-log", "A log of size 0 has another root than that of no leaves.",
+			set("log.root", someDigest)),
 	}
 }
 
@@ -112,12 +89,8 @@ func headSignatures() []definition {
 			z.offerHead(trust.UnknownProvince)
 			z.wantUnavailable()
 		}),
-		firstHead(
-			trust.ForeignProvince,
-			"H2-other-province",
-			"A head under the province's key names another province.",
-			set("province", zhejiang),
-		),
+		firstHead(trust.ForeignProvince, "H2-other-province", "A head under the province's key names another province.",
+			set("province", zhejiang)),
 		firstHead(
 			trust.BadSignature,
 			"H2-altered",
@@ -141,12 +114,8 @@ func headSignatures() []definition {
 		}),
 
 		firstHead(accepted, "H3-at-skew", "A head was issued exactly the skew after now.", set("issued", start+60)),
-		firstHead(
-			trust.FromFuture,
-			"H3-beyond-skew",
-			"A head was issued one second more than the skew after now.",
-			set("issued", start+61),
-		),
+		firstHead(trust.FromFuture, "H3-beyond-skew", "A head was issued one second more than the skew after now.",
+			set("issued", start+61)),
 		nextHead(trust.WrongEpoch, "H3-higher-epoch", "A head has a higher epoch than the entry.", set("epoch", 2)),
 		refused("H3-lower-epoch", "A head of epoch 1 arrives after epoch 2 has begun.", func(w *world) {
 			w.offerDefaults()
@@ -198,31 +167,15 @@ func lastHeads() []definition {
 	withdrawn := func(c national.Compromise) edit { return withdrawal(start, c.Head) }
 	return []definition{
 		limitCase(accepted, "H4-pinned", "In a compromised epoch, the pinned head arrives.", "suspended", compromise),
-		limitCase(
-			wrongSuccession,
-			"H4-before-pinned",
-			"In a compromised epoch, a head with a lower sequence than the pinned one arrives.",
-			"",
-			compromise,
-			set("sequence", 1),
-		),
-		limitCase(
-			wrongSuccession,
-			"H4-after-pinned",
-			"In a compromised epoch, a head with a higher sequence than the pinned one arrives.",
-			"",
-			compromise,
-			set("sequence", 3),
-		),
-		limitCase(
-			wrongSuccession,
-			"H4-other-pinned",
-			"In a compromised epoch, another head with the sequence of the pinned one arrives.",
-			"",
-			compromise,
-			set("sequence", 2),
-			set("issued", start-1),
-		),
+		limitCase(wrongSuccession, "H4-before-pinned",
+			"In a compromised epoch, a head with a lower sequence than the pinned one arrives.", "",
+			compromise, set("sequence", 1)),
+		limitCase(wrongSuccession, "H4-after-pinned",
+			"In a compromised epoch, a head with a higher sequence than the pinned one arrives.", "",
+			compromise, set("sequence", 3)),
+		limitCase(wrongSuccession, "H4-other-pinned",
+			"In a compromised epoch, another head with the sequence of the pinned one arrives.", "",
+			compromise, set("sequence", 2), set("issued", start-1)),
 		limitCase(
 			wrongSuccession,
 			"H4-pinned-with-other-list",
@@ -234,31 +187,12 @@ func lastHeads() []definition {
 			},
 		),
 		limitCase(accepted, "H4-last", "The last head of a withdrawn province arrives.", "withdrawn", withdrawn),
-		limitCase(
-			accepted,
-			"H4-before-last",
-			"A head before the last one of a withdrawn province arrives.",
-			"withdrawn",
-			withdrawn,
-			set("sequence", 1),
-		),
-		limitCase(
-			wrongSuccession,
-			"H4-after-last",
-			"A head after the last one of a withdrawn province arrives.",
-			"",
-			withdrawn,
-			set("sequence", 3),
-		),
-		limitCase(
-			trust.DigestMismatch,
-			"H4-other-last",
-			"Another head with the sequence of the last one arrives.",
-			"",
-			withdrawn,
-			set("sequence", 2),
-			set("issued", start-1),
-		),
+		limitCase(accepted, "H4-before-last", "A head before the last one of a withdrawn province arrives.",
+			"withdrawn", withdrawn, set("sequence", 1)),
+		limitCase(wrongSuccession, "H4-after-last", "A head after the last one of a withdrawn province arrives.", "",
+			withdrawn, set("sequence", 3)),
+		limitCase(trust.DigestMismatch, "H4-other-last", "Another head with the sequence of the last one arrives.", "",
+			withdrawn, set("sequence", 2), set("issued", start-1)),
 	}
 }
 
@@ -306,24 +240,12 @@ func headSuccession() []definition {
 		}),
 
 		nextHead(accepted, "H6-greatest-rise", "The sequence rises by 110 in 10 seconds.", set("sequence", 111)),
-		nextHead(
-			trust.FastForward,
-			"H6-fast-forward",
-			"The sequence rises by 111 in 10 seconds.",
-			set("sequence", 112),
-		),
-		sequenceCase(
-			accepted,
-			"H6-greatest-first",
-			"The first head has the greatest sequence that the time since the first period allows.",
-			maxFirstSequence,
-		),
-		sequenceCase(
-			trust.FastForward,
-			"H6-first-fast-forward",
-			"The first head's sequence is one above what the time since the first period allows.",
-			maxFirstSequence+1,
-		),
+		nextHead(trust.FastForward, "H6-fast-forward", "The sequence rises by 111 in 10 seconds.",
+			set("sequence", 112)),
+		sequenceCase(accepted, "H6-greatest-first",
+			"The first head has the greatest sequence that the time since the first period allows.", maxFirstSequence),
+		sequenceCase(trust.FastForward, "H6-first-fast-forward",
+			"The first head's sequence is one above what the time since the first period allows.", maxFirstSequence+1),
 		refused(
 			"H6-below-log-state",
 			"The first head of an epoch has a smaller log than its logState.",
@@ -350,19 +272,10 @@ func pinnedData() []definition {
 	const mismatch = trust.RootMismatch
 	return []definition{
 		nextHead(accepted, "H7-stored-list", "An update has no trust list, and its head pins the stored one."),
-		nextHead(
-			trust.Incomplete,
-			"H7-list-missing",
-			"An update has no trust list, and its head pins a new one.",
-			set("trustList.version", 2),
-			set("trustList.digest", someDigest),
-		),
-		nextHead(
-			trust.DigestMismatch,
-			"H7-stored-version",
-			"A head pins the stored trust list under a higher version.",
-			set("trustList.version", 2),
-		),
+		nextHead(trust.Incomplete, "H7-list-missing", "An update has no trust list, and its head pins a new one.",
+			set("trustList.version", 2), set("trustList.digest", someDigest)),
+		nextHead(trust.DigestMismatch, "H7-stored-version", "A head pins the stored trust list under a higher version.",
+			set("trustList.version", 2)),
 		refused(
 			"H7-former-epoch",
 			"The first head of an epoch pins the stored trust list of the former epoch.",
@@ -375,18 +288,10 @@ func pinnedData() []definition {
 				w.wantUnavailable()
 			},
 		),
-		firstHead(
-			trust.DigestMismatch,
-			"H7-other-digest",
-			"The update's trust list has another digest than the head names.",
-			set("trustList.digest", someDigest),
-		),
-		firstHead(
-			trust.DigestMismatch,
-			"H7-other-version",
-			"The update's trust list has another version than the head names.",
-			set("trustList.version", 2),
-		),
+		firstHead(trust.DigestMismatch, "H7-other-digest",
+			"The update's trust list has another digest than the head names.", set("trustList.digest", someDigest)),
+		firstHead(trust.DigestMismatch, "H7-other-version",
+			"The update's trust list has another version than the head names.", set("trustList.version", 2)),
 
 		passes("H8-appended", "Two new leaves follow a stored one.", func(w *world) {
 			w.offerNational(accepted)
@@ -398,12 +303,8 @@ func pinnedData() []definition {
 			w.wantStatus("revoked", start, "fresh")
 		}),
 		nextHead(mismatch, "H8-other-root", "The leaves do not give the head's root.", set("log.root", someDigest)),
-		nextHead(
-			mismatch,
-			"H8-other-size",
-			"The leaves give the head's root, and are fewer than its size.",
-			set("log.size", 2),
-		),
+		nextHead(mismatch, "H8-other-size", "The leaves give the head's root, and are fewer than its size.",
+			set("log.size", 2)),
 		refused("H8-leaf-too-many", "An update has a leaf that its head does not pin.", func(w *world) {
 			w.offerDefaults()
 			h := w.signHead()

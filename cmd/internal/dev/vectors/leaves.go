@@ -251,11 +251,8 @@ func leafSigners() []definition {
 		refused("L3-certificate-key", "The key of the anchor's certificate has signed.", ignoredLeaf(func(w *world) {
 			w.logWithKey(w.authority.Key, nil, validEvent)
 		})),
-		refused(
-			"L3-wrong-signature",
-			"The kid names the status key, but another key has signed.",
-			ignoredLeaf(func(w *world) { w.logForged(validEvent) }),
-		),
+		refused("L3-wrong-signature", "The kid names the status key, but another key has signed.",
+			ignoredLeaf(func(w *world) { w.logForged(validEvent) })),
 		refused("L3-operator-not-allowed", "The operator signs for an authority that signs itself.",
 			ignoredLeaf(func(w *world) { w.logWithKey(w.OperatorKey(), byOperator, validEvent) })),
 		refused(

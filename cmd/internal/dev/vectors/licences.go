@@ -54,38 +54,22 @@ func licenceDates() []definition {
 				s.code.notBefore = start + defaultSkew
 			}),
 		),
-		passes(
-			"V10-presentation",
-			"Now is the last second of a presentation code of 24 hours.",
-			wantValid(presentationUntil(start)),
-		),
-		passes(
-			"V10-face-last-second",
+		passes("V10-presentation", "Now is the last second of a presentation code of 24 hours.",
+			wantValid(presentationUntil(start))),
+		passes("V10-face-last-second",
 			"The requested time is the last second, in China, of the day on which the face ends.",
-			wantValid(untilDay10(onDay(10)+restOfDay10)),
-		),
-		refused(
-			"V10-expired",
-			"Now is a second after the credential's end.",
-			wantInvalid("expired", expiresAt(start-1)),
-		),
+			wantValid(untilDay10(onDay(10)+restOfDay10))),
+		refused("V10-expired", "Now is a second after the credential's end.",
+			wantInvalid("expired", expiresAt(start-1))),
 		refused("V10-expired-in-log", "The log gives the licence an end a second before now.",
 			wantInvalid("expired", func(s *scenario) { s.log(withExpiry(start-1, event(statusValid, timeOfIssue))) })),
-		refused(
-			"V10-face-expired",
+		refused("V10-face-expired",
 			"The requested time is a second after the day on which the face ends, and before exp.",
-			wantInvalid("expired", untilDay10(onDay(10)+restOfDay10+1)),
-		),
-		refused(
-			"V10-presentation-expired",
-			"Now is a second after the end of a presentation code.",
-			wantInvalid("presentation-expired", presentationUntil(start-1)),
-		),
-		refused(
-			"V10-not-yet-valid",
-			"The start of validity is a second more than skew after now.",
-			wantInvalid("not-yet-valid", validFrom(start+defaultSkew+1)),
-		),
+			wantInvalid("expired", untilDay10(onDay(10)+restOfDay10+1))),
+		refused("V10-presentation-expired", "Now is a second after the end of a presentation code.",
+			wantInvalid("presentation-expired", presentationUntil(start-1))),
+		refused("V10-not-yet-valid", "The start of validity is a second more than skew after now.",
+			wantInvalid("not-yet-valid", validFrom(start+defaultSkew+1))),
 		refused("V10-face-not-yet-valid", "The face begins tomorrow.", wantInvalid("not-yet-valid", func(s *scenario) {
 			s.addField("有效期自", "2027-01-16")
 		})),
@@ -148,51 +132,26 @@ func licenceStatuses() []definition {
 			s.logBy(s.addSecondAuthority(), dayEvent(statusRevoked, 8))
 		})),
 		refused("V11-revoked", "The licence is revoked.", wantInvalid("credential-revoked", withStatus(statusRevoked))),
-		refused(
-			"V11-rescinded",
-			"The licence is rescinded.",
-			wantInvalid("credential-terminated", withStatus(statuslog.StatusRescinded)),
-		),
-		refused(
-			"V11-cancelled",
-			"The licence is cancelled.",
-			wantInvalid("credential-terminated", withStatus(statusCancelled)),
-		),
-		refused(
-			"V11-lapsed",
-			"The licence has lapsed.",
-			wantInvalid("credential-terminated", withStatus(statuslog.StatusLapsed)),
-		),
-		refused(
-			"V11-superseded",
-			"The licence is superseded.",
-			wantInvalid("credential-superseded", withStatus(statuslog.StatusSuperseded)),
-		),
-		refused(
-			"V11-not-active",
-			"The licence is not active.",
-			wantInvalid("credential-not-active", withStatus(statuslog.StatusNotActive)),
-		),
-		refused(
-			"V11-suspended",
-			"The licence is suspended, in the last second of the data's grace.",
-			wantInvalid("credential-suspended", suspendedFor(defaultMaxHeadAge+defaultGrace)),
-		),
-		refused(
-			"V11-suspended-past-grace",
-			"The licence is suspended, and the data has expired.",
-			wantUnknown("data-past-grace", suspendedFor(defaultMaxHeadAge+defaultGrace+1)),
-		),
-		refused(
-			"V11-suspended-overdue",
+		refused("V11-rescinded", "The licence is rescinded.",
+			wantInvalid("credential-terminated", withStatus(statuslog.StatusRescinded))),
+		refused("V11-cancelled", "The licence is cancelled.",
+			wantInvalid("credential-terminated", withStatus(statusCancelled))),
+		refused("V11-lapsed", "The licence has lapsed.",
+			wantInvalid("credential-terminated", withStatus(statuslog.StatusLapsed))),
+		refused("V11-superseded", "The licence is superseded.",
+			wantInvalid("credential-superseded", withStatus(statuslog.StatusSuperseded))),
+		refused("V11-not-active", "The licence is not active.",
+			wantInvalid("credential-not-active", withStatus(statuslog.StatusNotActive))),
+		refused("V11-suspended", "The licence is suspended, in the last second of the data's grace.",
+			wantInvalid("credential-suspended", suspendedFor(defaultMaxHeadAge+defaultGrace))),
+		refused("V11-suspended-past-grace", "The licence is suspended, and the data has expired.",
+			wantUnknown("data-past-grace", suspendedFor(defaultMaxHeadAge+defaultGrace+1))),
+		refused("V11-suspended-overdue",
 			"The licence is suspended, and now is latest + interval + grace of its overdue authority. The anchor also lacks the format.",
-			wantInvalid("credential-suspended", silentFor(60+defaultGrace)),
-		),
-		refused(
-			"V11-suspended-long-overdue",
+			wantInvalid("credential-suspended", silentFor(60+defaultGrace))),
+		refused("V11-suspended-long-overdue",
 			"The licence is suspended, and now is a second after latest + interval + grace. Step 8 does not fail, so the first reason is that the anchor lacks the format.",
-			wantUnknown("enrolment-incomplete", silentFor(60+defaultGrace+1)),
-		),
+			wantUnknown("enrolment-incomplete", silentFor(60+defaultGrace+1))),
 		refused(
 			"F5-shortest-interval",
 			"As in V11-suspended-long-overdue, but only by the shorter interval of a withdrawn anchor of the authority.",
@@ -204,21 +163,13 @@ func licenceStatuses() []definition {
 				former.StatusCoverage.Interval = 60
 			}),
 		),
-		refused(
-			"V11-transfer-with-successor",
+		refused("V11-transfer-with-successor",
 			"The licence is transferred, and its successor is valid in the other province.",
-			wantUnknown("transfer-pending", transfer),
-		),
-		refused(
-			"V11-transfer-without-successor",
-			"The licence is transferred without a successor.",
-			wantUnknown("transfer-pending", withStatus(statuslog.StatusTransferred)),
-		),
-		refused(
-			"V11-other",
-			"The licence has the status other.",
-			wantUnknown("status-unknown", withStatus(statuslog.StatusOther)),
-		),
+			wantUnknown("transfer-pending", transfer)),
+		refused("V11-transfer-without-successor", "The licence is transferred without a successor.",
+			wantUnknown("transfer-pending", withStatus(statuslog.StatusTransferred))),
+		refused("V11-other", "The licence has the status other.",
+			wantUnknown("status-unknown", withStatus(statuslog.StatusOther))),
 		refused("V11-in-doubt", "A revocation of the licence is void.",
 			wantUnknown("status-unknown", func(s *scenario) {
 				s.logWithKey(key("stranger"), nil, dayEvent(statusRevoked, 8))
@@ -240,41 +191,20 @@ func showVersion(version int, statuses ...statuslog.Status) func(*scenario) {
 
 func licenceIdentifiers() []definition {
 	return []definition{
-		refused(
-			"V11-lower-suspended",
-			"Version 2 has no event, and version 1 is suspended.",
-			wantUnknown("status-unknown", showVersion(2, statuslog.StatusSuspended)),
-		),
-		refused(
-			"V11-lower-rescinded",
-			"Version 2 has no event, and version 1 is rescinded.",
-			wantUnknown("status-unknown", showVersion(2, statuslog.StatusRescinded)),
-		),
-		passes(
-			"V11-lower-lapsed",
-			"Version 2 has no event, and version 1 has lapsed.",
-			wantValid(showVersion(2, statuslog.StatusLapsed)),
-		),
-		passes(
-			"V11-version-stated",
-			"Version 2 is valid, and version 1 is revoked.",
-			wantValid(showVersion(2, statusRevoked, statusValid)),
-		),
-		passes(
-			"V11-nearest-lower",
-			"Version 3 has no event, version 2 is valid, and version 1 is revoked.",
-			wantValid(showVersion(3, statusRevoked, statusValid)),
-		),
-		refused(
-			"V11-eight-lower",
-			"Version 9 is shown. Only version 1 has an event, a revocation.",
-			wantUnknown("status-unknown", showVersion(9, statusRevoked)),
-		),
-		passes(
-			"V11-nine-lower",
-			"Version 10 is shown. Only version 1 has an event, a revocation.",
-			wantValid(showVersion(10, statusRevoked)),
-		),
+		refused("V11-lower-suspended", "Version 2 has no event, and version 1 is suspended.",
+			wantUnknown("status-unknown", showVersion(2, statuslog.StatusSuspended))),
+		refused("V11-lower-rescinded", "Version 2 has no event, and version 1 is rescinded.",
+			wantUnknown("status-unknown", showVersion(2, statuslog.StatusRescinded))),
+		passes("V11-lower-lapsed", "Version 2 has no event, and version 1 has lapsed.",
+			wantValid(showVersion(2, statuslog.StatusLapsed))),
+		passes("V11-version-stated", "Version 2 is valid, and version 1 is revoked.",
+			wantValid(showVersion(2, statusRevoked, statusValid))),
+		passes("V11-nearest-lower", "Version 3 has no event, version 2 is valid, and version 1 is revoked.",
+			wantValid(showVersion(3, statusRevoked, statusValid))),
+		refused("V11-eight-lower", "Version 9 is shown. Only version 1 has an event, a revocation.",
+			wantUnknown("status-unknown", showVersion(9, statusRevoked))),
+		passes("V11-nine-lower", "Version 10 is shown. Only version 1 has an event, a revocation.",
+			wantValid(showVersion(10, statusRevoked))),
 		refused("V11-lower-in-doubt", "Version 2 has no event, and a revocation of version 1 is void.",
 			wantUnknown("status-unknown", func(s *scenario) {
 				showVersion(2)(s)
@@ -355,16 +285,11 @@ func absentEvents() []definition {
 				s.addIdentifier(defaultIdentifier)
 			}),
 		),
-		passes(
-			"V12-only-a-handle",
+		passes("V12-only-a-handle",
 			"The reader lacks the subject key, and the code has neither an identifier nor a number.",
-			wantValid(func(s *scenario) { s.listEdits = []edit{withSubjectKeys(newSubjectKey)} }),
-		),
-		passes(
-			"V12-at-first-heartbeat",
-			"The requested time is that of the first heartbeat.",
-			wantValid(firstHeartbeat(onDay(10))),
-		),
+			wantValid(func(s *scenario) { s.listEdits = []edit{withSubjectKeys(newSubjectKey)} })),
+		passes("V12-at-first-heartbeat", "The requested time is that of the first heartbeat.",
+			wantValid(firstHeartbeat(onDay(10)))),
 		passes("V12-within-skew", "The requested time is skew after now.", wantValid(validAt(start+defaultSkew))),
 		passes("V12-coverage-begins", "The coverage begins now.", wantValid(coveredFrom(start))),
 		passes(
@@ -375,11 +300,8 @@ func absentEvents() []definition {
 				s.log(dayEvent(statusValid, 8))
 			}),
 		),
-		passes(
-			"V12-no-coverage",
-			"The coverage is none, and the licence has no state.",
-			wantNote("status-not-published", noCoverage),
-		),
+		passes("V12-no-coverage", "The coverage is none, and the licence has no state.",
+			wantNote("status-not-published", noCoverage)),
 		refused(
 			"V12-revoked-without-coverage",
 			"The coverage is none, but the log has a revocation.",
@@ -414,16 +336,10 @@ func absentEvents() []definition {
 				s.setHeartbeats(60, onDay(1), start-hour)
 			}),
 		),
-		refused(
-			"V12-before-first-heartbeat",
-			"The requested time is a second before the first heartbeat.",
-			wantUnknown(unknown, firstHeartbeat(onDay(10)+1)),
-		),
-		refused(
-			"V12-future",
-			"The requested time is a second more than skew after now.",
-			wantUnknown("valid-at-in-future", validAt(start+defaultSkew+1)),
-		),
+		refused("V12-before-first-heartbeat", "The requested time is a second before the first heartbeat.",
+			wantUnknown(unknown, firstHeartbeat(onDay(10)+1))),
+		refused("V12-future", "The requested time is a second more than skew after now.",
+			wantUnknown("valid-at-in-future", validAt(start+defaultSkew+1))),
 		refused(
 			"V12-stray-handle",
 			"The handle does not belong to the identifier.",
@@ -432,11 +348,8 @@ func absentEvents() []definition {
 				s.addField("证照标识", defaultIdentifier)
 			}),
 		),
-		refused(
-			"V12-before-coverage",
-			"The coverage begins a second after now, and the licence has no state.",
-			wantUnknown(unknown, coveredFrom(start+1)),
-		),
+		refused("V12-before-coverage", "The coverage begins a second after now, and the licence has no state.",
+			wantUnknown(unknown, coveredFrom(start+1))),
 		refused(
 			"V12-listed-before-coverage",
 			"The coverage begins a second after now, and the licence is valid since 1970-01-02.",
@@ -445,26 +358,15 @@ func absentEvents() []definition {
 				s.log(listing)
 			}),
 		),
-		passes(
-			"V12-positive-later",
-			"The licence has no state, and positiveSince is a second after now.",
-			wantValid(positiveFrom(start+1)),
-		),
-		passes(
-			"V12-positive-listed",
-			"positiveSince is now, and the licence is valid since 1970-01-02.",
-			wantValid(positiveFrom(start, listing)),
-		),
-		refused(
-			"V12-positive-unlisted",
-			"The licence has no state, and positiveSince is now.",
-			wantUnknown(unknown, positiveFrom(start)),
-		),
-		refused(
-			"V12-positive-only-linked",
+		passes("V12-positive-later", "The licence has no state, and positiveSince is a second after now.",
+			wantValid(positiveFrom(start+1))),
+		passes("V12-positive-listed", "positiveSince is now, and the licence is valid since 1970-01-02.",
+			wantValid(positiveFrom(start, listing))),
+		refused("V12-positive-unlisted", "The licence has no state, and positiveSince is now.",
+			wantUnknown(unknown, positiveFrom(start))),
+		refused("V12-positive-only-linked",
 			"positiveSince is now, and the licence's only event fixes the subject for a file.",
-			wantUnknown(unknown, positiveFrom(start, pin)),
-		),
+			wantUnknown(unknown, positiveFrom(start, pin))),
 		refused(
 			"V12-positive-past",
 			"The licence has no state, positiveSince is now, and the requested time is earlier.",
@@ -512,16 +414,10 @@ func agedVerdicts() []definition {
 		passes("V15-fresh", "The head is exactly maxHeadAge old.", wantValid(advance(defaultMaxHeadAge, nil))),
 		passes("V15-stale-accepted", "The request accepts stale data, in the last second of its grace.",
 			wantNote("stale-accepted", acceptStale(advance(defaultMaxHeadAge+defaultGrace, nil)))),
-		passes(
-			"V15-clock-within-skew",
-			"The clock is skew behind the time at which the reader accepted the head.",
-			wantValid(advance(-defaultSkew, nil)),
-		),
-		refused(
-			"V15-expired",
-			"The request accepts stale data, but the data has expired.",
-			wantUnknown("data-past-grace", acceptStale(advance(staleAge+defaultGrace, nil))),
-		),
+		passes("V15-clock-within-skew", "The clock is skew behind the time at which the reader accepted the head.",
+			wantValid(advance(-defaultSkew, nil))),
+		refused("V15-expired", "The request accepts stale data, but the data has expired.",
+			wantUnknown("data-past-grace", acceptStale(advance(staleAge+defaultGrace, nil)))),
 		refused(
 			"V15-national-list",
 			"The national list is past its nextUpdate, and the head is stale too.",
@@ -530,11 +426,8 @@ func agedVerdicts() []definition {
 				advance(staleAge, nil)(s)
 			}),
 		),
-		refused(
-			"V15-contested",
-			"The national list is contested, and the head is stale too.",
-			wantUnknown("equivocation", advance(staleAge, contest)),
-		),
+		refused("V15-contested", "The national list is contested, and the head is stale too.",
+			wantUnknown("equivocation", advance(staleAge, contest))),
 		refused(
 			"V15-trust-list",
 			"The trust list is past its nextUpdate.",
@@ -543,23 +436,15 @@ func agedVerdicts() []definition {
 				advance(101, nil)(s)
 			}),
 		),
-		refused(
-			"V15-head",
-			"The head is stale, and the province has equivocated too.",
-			wantUnknown("stale-data", advance(staleAge, equivocate)),
-		),
-		refused(
-			"V15-equivocated",
-			"The province has equivocated.",
-			wantUnknown("equivocation", advance(0, equivocate)),
-		),
+		refused("V15-head", "The head is stale, and the province has equivocated too.",
+			wantUnknown("stale-data", advance(staleAge, equivocate))),
+		refused("V15-equivocated", "The province has equivocated.",
+			wantUnknown("equivocation", advance(0, equivocate))),
 		refused(
 			"V15-higher-list",
 			"The head names a higher national list.",
-			wantUnknown(
-				"verifier-not-ready",
-				advance(0, func(s *scenario) { s.offerHead(accepted, withHigherList("a")) }),
-			),
+			wantUnknown("verifier-not-ready",
+				advance(0, func(s *scenario) { s.offerHead(accepted, withHigherList("a")) })),
 		),
 		refused(
 			"V15-clock-behind",

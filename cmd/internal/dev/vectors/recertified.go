@@ -39,16 +39,10 @@ func replacedCAs() []definition {
 	}
 
 	return []definition{
-		passes(
-			"V13-ca-replaced-first",
-			"The first of two certificates of the CA's key is revoked without a reason.",
-			wantValid(revokeOneOfTwo(0, certs.Unspecified, timeOfIssue)),
-		),
-		passes(
-			"V13-ca-replaced-second",
-			"The second of two certificates of the CA's key is revoked without a reason.",
-			wantValid(revokeOneOfTwo(1, certs.Unspecified, timeOfIssue)),
-		),
+		passes("V13-ca-replaced-first", "The first of two certificates of the CA's key is revoked without a reason.",
+			wantValid(revokeOneOfTwo(0, certs.Unspecified, timeOfIssue))),
+		passes("V13-ca-replaced-second", "The second of two certificates of the CA's key is revoked without a reason.",
+			wantValid(revokeOneOfTwo(1, certs.Unspecified, timeOfIssue))),
 		passes("V13-ca-replaced-in-log", "A CRL in the log supersedes one of two certificates of the CA's key.",
 			wantValid(func(s *scenario) {
 				ca := s.addIntermediate(certs.Template{})
@@ -61,35 +55,21 @@ func replacedCAs() []definition {
 				s.recertifyCA(ca, onDay(1))
 				s.revokeByRoot(ca.Certificate, certs.Superseded, timeOfIssue)
 			})),
-		refused(
-			"V13-ca-superseded",
-			"The CA's only certificate is superseded from the time of issue.",
-			wantUnknown(unconfirmed, revokeOnly(certs.Superseded)),
-		),
-		refused(
-			"V13-ca-no-reason",
-			"The CA's only certificate is revoked without a reason from the time of issue.",
-			wantUnknown(unconfirmed, revokeOnly(certs.Unspecified)),
-		),
-		refused(
-			"V13-ca-ceased",
+		refused("V13-ca-superseded", "The CA's only certificate is superseded from the time of issue.",
+			wantUnknown(unconfirmed, revokeOnly(certs.Superseded))),
+		refused("V13-ca-no-reason", "The CA's only certificate is revoked without a reason from the time of issue.",
+			wantUnknown(unconfirmed, revokeOnly(certs.Unspecified))),
+		refused("V13-ca-ceased",
 			"The CA's only certificate is revoked with cessationOfOperation from the time of issue.",
-			wantInvalid(revoked, revokeOnly(certs.CessationOfOperation)),
-		),
-		refused(
-			"V13-ca-compromised-first",
+			wantInvalid(revoked, revokeOnly(certs.CessationOfOperation))),
+		refused("V13-ca-compromised-first",
 			"The first of two certificates of the CA's key is revoked with cACompromise.",
-			wantInvalid(revoked, revokeOneOfTwo(0, certs.CACompromise, timeOfIssue)),
-		),
-		refused(
-			"V13-ca-compromised-second",
+			wantInvalid(revoked, revokeOneOfTwo(0, certs.CACompromise, timeOfIssue))),
+		refused("V13-ca-compromised-second",
 			"The second of two certificates of the CA's key is revoked with cACompromise.",
-			wantInvalid(revoked, revokeOneOfTwo(1, certs.CACompromise, timeOfIssue)),
-		),
-		refused(
-			"V13-ca-compromised-later",
+			wantInvalid(revoked, revokeOneOfTwo(1, certs.CACompromise, timeOfIssue))),
+		refused("V13-ca-compromised-later",
 			"One of two certificates of the CA's key is revoked with keyCompromise after the time of issue.",
-			wantUnknown(unconfirmed, revokeOneOfTwo(1, certs.KeyCompromise, timeOfIssue+1)),
-		),
+			wantUnknown(unconfirmed, revokeOneOfTwo(1, certs.KeyCompromise, timeOfIssue+1))),
 	}
 }

@@ -61,56 +61,27 @@ func certificateStates() []definition {
 	}
 
 	return []definition{
-		passes(
-			"V13-revoked-later-proven",
-			"The issuance was recorded a second before the certificate's revocation.",
-			wantNote(endedLater, issuanceRecorded(onDay(8)-1, statusRevoked)),
-		),
-		passes(
-			"V13-ended-later",
-			"The certificate was superseded a second after the time of issue.",
-			wantNote(endedLater, withStatus(statuslog.StatusSuperseded, afterIssue)),
-		),
-		passes(
-			"V13-before-suspension",
-			"The requested time is before the certificate's suspension.",
-			wantValid(queryBefore(statusSuspended)),
-		),
-		refused(
-			"V13-revoked",
-			"The certificate is revoked from the time of issue.",
-			wantInvalid(revoked, withStatus(statusRevoked, timeOfIssue)),
-		),
-		refused(
-			"V13-revoked-later",
-			"The certificate was revoked a second after the time of issue.",
-			wantUnknown(unconfirmed, withStatus(statusRevoked, afterIssue)),
-		),
-		refused(
-			"V13-issuance-too-late",
-			"The issuance was recorded at the time of the certificate's revocation.",
-			wantUnknown(unconfirmed, issuanceRecorded(onDay(8), statusRevoked)),
-		),
-		refused(
-			"V13-before-revocation",
+		passes("V13-revoked-later-proven", "The issuance was recorded a second before the certificate's revocation.",
+			wantNote(endedLater, issuanceRecorded(onDay(8)-1, statusRevoked))),
+		passes("V13-ended-later", "The certificate was superseded a second after the time of issue.",
+			wantNote(endedLater, withStatus(statuslog.StatusSuperseded, afterIssue))),
+		passes("V13-before-suspension", "The requested time is before the certificate's suspension.",
+			wantValid(queryBefore(statusSuspended))),
+		refused("V13-revoked", "The certificate is revoked from the time of issue.",
+			wantInvalid(revoked, withStatus(statusRevoked, timeOfIssue))),
+		refused("V13-revoked-later", "The certificate was revoked a second after the time of issue.",
+			wantUnknown(unconfirmed, withStatus(statusRevoked, afterIssue))),
+		refused("V13-issuance-too-late", "The issuance was recorded at the time of the certificate's revocation.",
+			wantUnknown(unconfirmed, issuanceRecorded(onDay(8), statusRevoked))),
+		refused("V13-before-revocation",
 			"The requested time is before the certificate's revocation, which applies nevertheless.",
-			wantUnknown(unconfirmed, queryBefore(statusRevoked)),
-		),
-		refused(
-			"V13-ended",
-			"The certificate is cancelled from the time of issue.",
-			wantInvalid(revoked, withStatus(statusCancelled, timeOfIssue)),
-		),
-		refused(
-			"V13-suspended",
-			"The certificate is suspended from the time of issue.",
-			wantInvalid(revoked, withStatus(statusSuspended, timeOfIssue)),
-		),
-		refused(
-			"V13-suspended-later",
-			"The certificate was suspended later, and an earlier issuance does not help.",
-			wantUnknown(unconfirmed, issuanceRecorded(onDay(7), statusSuspended)),
-		),
+			wantUnknown(unconfirmed, queryBefore(statusRevoked))),
+		refused("V13-ended", "The certificate is cancelled from the time of issue.",
+			wantInvalid(revoked, withStatus(statusCancelled, timeOfIssue))),
+		refused("V13-suspended", "The certificate is suspended from the time of issue.",
+			wantInvalid(revoked, withStatus(statusSuspended, timeOfIssue))),
+		refused("V13-suspended-later", "The certificate was suspended later, and an earlier issuance does not help.",
+			wantUnknown(unconfirmed, issuanceRecorded(onDay(7), statusSuspended))),
 		refused(
 			"V13-suspended-past-grace",
 			"The certificate is suspended from the time of issue, and the data has expired.",
@@ -120,16 +91,10 @@ func certificateStates() []definition {
 				s.clock += 2 * day
 			}),
 		),
-		refused(
-			"V13-other",
-			"The certificate has the status other.",
-			wantUnknown(unconfirmed, withStatus(statuslog.StatusOther, timeOfIssue)),
-		),
-		refused(
-			"V13-in-doubt",
-			"A revocation of the certificate is void.",
-			wantUnknown("status-unknown", voidRevocation),
-		),
+		refused("V13-other", "The certificate has the status other.",
+			wantUnknown(unconfirmed, withStatus(statuslog.StatusOther, timeOfIssue))),
+		refused("V13-in-doubt", "A revocation of the certificate is void.",
+			wantUnknown("status-unknown", voidRevocation)),
 		refused(
 			"V13-before-doubt",
 			"The requested time is before a void revocation of the certificate, which applies nevertheless.",
@@ -179,21 +144,13 @@ func revocationSources() []definition {
 		passes("V13-root", "An event revokes the root above the anchor.", wantValid(func(s *scenario) {
 			s.log(certificateEvent(s.Root.Certificate, statusRevoked, onDay(1)))
 		})),
-		passes(
-			"V13-national-orderly-end",
+		passes("V13-national-orderly-end",
 			"The national list has the certificate with cessationOfOperation after the time of issue.",
-			wantNote("signer-ended-later", byRoot(certs.CessationOfOperation, timeOfIssue+1)),
-		),
-		passes(
-			"V13-other-certificate-ended",
-			"Another listed certificate of the key is superseded.",
-			wantValid(otherCertificate(statuslog.StatusSuperseded)),
-		),
-		passes(
-			"V13-unrelated-authority",
-			"An authority that does not list the key has revoked the certificate.",
-			wantValid(byOtherAuthority(false)),
-		),
+			wantNote("signer-ended-later", byRoot(certs.CessationOfOperation, timeOfIssue+1))),
+		passes("V13-other-certificate-ended", "Another listed certificate of the key is superseded.",
+			wantValid(otherCertificate(statuslog.StatusSuperseded))),
+		passes("V13-unrelated-authority", "An authority that does not list the key has revoked the certificate.",
+			wantValid(byOtherAuthority(false))),
 		refused("V13-ca", "A CA between the anchor and the root is revoked.",
 			wantInvalid(revoked, func(s *scenario) {
 				s.log(certificateEvent(s.addIntermediate(certs.Template{}).Certificate, statusRevoked, onDay(1)))
@@ -210,11 +167,8 @@ func revocationSources() []definition {
 				s.log(certificateEvent(s.authority.Certificate, statusValid, onDay(2)))
 			}),
 		),
-		refused(
-			"V13-national-hold",
-			"The national list has the certificate on hold from the time of issue.",
-			wantInvalid(revoked, byRoot(certs.CertificateHold, timeOfIssue)),
-		),
+		refused("V13-national-hold", "The national list has the certificate on hold from the time of issue.",
+			wantInvalid(revoked, byRoot(certs.CertificateHold, timeOfIssue))),
 		refused(
 			"V13-national-unspecified",
 			"The national list has the certificate with the reason unspecified, from after the requested time.",
@@ -223,16 +177,10 @@ func revocationSources() []definition {
 				s.query.ValidAt = onDay(7)
 			}),
 		),
-		refused(
-			"V13-other-certificate-revoked",
-			"Another listed certificate of the key is revoked.",
-			wantUnknown(unconfirmed, otherCertificate(statusRevoked)),
-		),
-		refused(
-			"V13-authority-with-same-key",
-			"Another authority that lists the certificate has revoked it.",
-			wantUnknown(unconfirmed, byOtherAuthority(true)),
-		),
+		refused("V13-other-certificate-revoked", "Another listed certificate of the key is revoked.",
+			wantUnknown(unconfirmed, otherCertificate(statusRevoked))),
+		refused("V13-authority-with-same-key", "Another authority that lists the certificate has revoked it.",
+			wantUnknown(unconfirmed, byOtherAuthority(true))),
 	}
 }
 
@@ -262,36 +210,24 @@ func revocationsWithoutReason() []definition {
 	}
 
 	return []definition{
-		passes(
-			"V13-no-reason",
+		passes("V13-no-reason",
 			"A CRL revokes the certificate without a reason, and the issuance was recorded after that.",
-			wantNote("signer-ended-later", lateIssuance(onDay(8), "unspecified")),
-		),
-		passes(
-			"V13-no-reason-national",
+			wantNote("signer-ended-later", lateIssuance(onDay(8), "unspecified"))),
+		passes("V13-no-reason-national",
 			"The national list has the certificate with unspecified, and the issuance was recorded after that.",
-			wantNote("signer-ended-later", byRoot(certs.Unspecified)),
-		),
-		refused(
-			"V13-national-theft",
+			wantNote("signer-ended-later", byRoot(certs.Unspecified))),
+		refused("V13-national-theft",
 			"The national list has the certificate with keyCompromise, and the issuance was recorded after that.",
-			wantUnknown(unconfirmed, byRoot(certs.KeyCompromise)),
-		),
-		refused(
-			"V13-no-reason-no-issuance",
+			wantUnknown(unconfirmed, byRoot(certs.KeyCompromise))),
+		refused("V13-no-reason-no-issuance",
 			"A CRL revokes the certificate without a reason, and the log has no issuance.",
-			wantUnknown(unconfirmed, func(s *scenario) { s.logFromCRLs(revocation(s, "unspecified", onDay(8))) }),
-		),
-		refused(
-			"V13-no-reason-before-issue",
+			wantUnknown(unconfirmed, func(s *scenario) { s.logFromCRLs(revocation(s, "unspecified", onDay(8))) })),
+		refused("V13-no-reason-before-issue",
 			"A CRL revokes the certificate without a reason from the time of issue, and an issuance does not help.",
-			wantInvalid("signer-revoked", lateIssuance(timeOfIssue, "unspecified")),
-		),
-		refused(
-			"V13-no-reason-then-theft",
+			wantInvalid("signer-revoked", lateIssuance(timeOfIssue, "unspecified"))),
+		refused("V13-no-reason-then-theft",
 			"One CRL gives no reason and the next keyCompromise, so a late issuance does not help.",
-			wantUnknown(unconfirmed, lateIssuance(onDay(8), "unspecified", "keyCompromise")),
-		),
+			wantUnknown(unconfirmed, lateIssuance(onDay(8), "unspecified", "keyCompromise"))),
 		refused(
 			"V13-no-reason-by-authority",
 			"The authority itself revokes the certificate as unspecified, so a late issuance does not help.",
@@ -332,11 +268,8 @@ func crlAges() []definition {
 	}
 
 	return []definition{
-		passes(
-			"V14-current",
-			"Now is the next-update of the newest CRL, and an earlier CRL is long past its own.",
-			wantValid(nextUpdates(onDay(2), start)),
-		),
+		passes("V14-current", "Now is the next-update of the newest CRL, and an earlier CRL is long past its own.",
+			wantValid(nextUpdates(onDay(2), start))),
 		passes("V14-single-signer", "A single signer names a CRL, and its anchor has the address.",
 			wantNote("note", func(s *scenario) {
 				addresses := []string{"http://crl.example.cn/ca.crl"}
@@ -346,11 +279,8 @@ func crlAges() []definition {
 				s.nationalEdits = []edit{set("roots.1", c.Raw)}
 			})),
 		passes("V14-late", "Now is a second after the CRL's next-update.", wantNote("note", nextUpdates(start-1))),
-		passes(
-			"V14-end-of-grace",
-			"Now is the last second of the CRL's grace.",
-			wantNote("note", nextUpdates(start-defaultGrace)),
-		),
+		passes("V14-end-of-grace", "Now is the last second of the CRL's grace.",
+			wantNote("note", nextUpdates(start-defaultGrace))),
 		passes(
 			"V14-requested-time",
 			"The CRL is past its grace now, but was current at the requested time.",
@@ -367,16 +297,10 @@ func crlAges() []definition {
 				nextUpdates(onDay(8))(s)
 			}),
 		),
-		refused(
-			"V14-past-grace",
-			"Now is a second after the CRL's grace.",
-			wantUnknown("crl-unavailable", nextUpdates(start-defaultGrace-1)),
-		),
-		refused(
-			"V14-last-event",
-			"The newest CRL is past its grace, although an earlier one is not.",
-			wantUnknown("crl-unavailable", nextUpdates(start+day, onDay(8))),
-		),
+		refused("V14-past-grace", "Now is a second after the CRL's grace.",
+			wantUnknown("crl-unavailable", nextUpdates(start-defaultGrace-1))),
+		refused("V14-last-event", "The newest CRL is past its grace, although an earlier one is not.",
+			wantUnknown("crl-unavailable", nextUpdates(start+day, onDay(8)))),
 		refused("V14-not-arrived", "The anchor has an address of CRLs, and none has arrived.",
 			wantUnknown("crl-unavailable", func(s *scenario) {
 				s.anchor().CRLs = []string{"http://crl.example.cn/root.crl"}

@@ -109,11 +109,8 @@ func sealedOFDs() []definition {
 	}
 
 	return []definition{
-		passes(
-			"V1-ofd-valid",
-			"A listed issuer has sealed an OFD licence with an identifier.",
-			wantValid(showLicence(nil, "有效期截止日期", "长期")),
-		),
+		passes("V1-ofd-valid", "A listed issuer has sealed an OFD licence with an identifier.",
+			wantValid(showLicence(nil, "有效期截止日期", "长期"))),
 		passes("V10-ofd-undated", "Neither the file nor the log states an expiry date.",
 			wantNote("expiry-not-stated", showLicence(nil))),
 		passes("V10-ofd-placeholder", "The expiry date in the metadata is a placeholder.",
@@ -134,11 +131,8 @@ func sealedOFDs() []definition {
 			"V2-ofd-wrong-signature",
 			"Another key than that of the signer's certificate has signed.",
 			wantInvalid("signature-invalid", func(s *scenario) {
-				s.showOFD(
-					ofdtest.Identity{Certificate: s.authority.Certificate, Key: key("stranger")},
-					"证照标识",
-					defaultIdentifier,
-				)
+				s.showOFD(ofdtest.Identity{Certificate: s.authority.Certificate, Key: key("stranger")}, "证照标识",
+					defaultIdentifier)
 			}),
 		),
 		refused(
@@ -172,18 +166,13 @@ func sealedOFDs() []definition {
 			wantUnknown("enrolment-incomplete", showLicence(func(s *scenario, _ ofdtest.Files) {
 				s.NewAnchors = s.NewAnchors[:1]
 			}))),
-		refused(
-			"V10-ofd-expired",
-			"The metadata ends the licence yesterday.",
-			wantInvalid("expired", showLicence(nil, "有效期截止日期", "20270114")),
-		),
+		refused("V10-ofd-expired", "The metadata ends the licence yesterday.",
+			wantInvalid("expired", showLicence(nil, "有效期截止日期", "20270114"))),
 		refused(
 			"V11-ofd-revoked",
 			"The identifier is revoked.",
-			wantInvalid(
-				"credential-revoked",
-				withEvent(identifierEvent(newSubjectKey, defaultIdentifier, statusRevoked, onDay(8))),
-			),
+			wantInvalid("credential-revoked",
+				withEvent(identifierEvent(newSubjectKey, defaultIdentifier, statusRevoked, onDay(8)))),
 		),
 		passes(
 			"V12-ofd-affirmed",
@@ -199,16 +188,10 @@ func sealedOFDs() []definition {
 		),
 		refused("V12-ofd-unaffirmed", "The file has no identifier, and the log does not affirm it.",
 			wantUnknown("file-status-not-stated", func(s *scenario) { s.showOFD(s.listedSigner()) })),
-		passes(
-			"V13-ofd-seal-ended-later",
-			"The seal was cancelled after the sealing.",
-			wantNote("signer-ended-later", withSealStatus(statusCancelled, onDay(8))),
-		),
-		refused(
-			"V13-ofd-seal-lost",
-			"The seal was lost before the sealing.",
-			wantInvalid("signer-revoked", withSealStatus(statusRevoked, onDay(2))),
-		),
+		passes("V13-ofd-seal-ended-later", "The seal was cancelled after the sealing.",
+			wantNote("signer-ended-later", withSealStatus(statusCancelled, onDay(8)))),
+		refused("V13-ofd-seal-lost", "The seal was lost before the sealing.",
+			wantInvalid("signer-revoked", withSealStatus(statusRevoked, onDay(2)))),
 	}
 }
 
@@ -229,11 +212,8 @@ func sealedPDFs() []definition {
 	}
 
 	return []definition{
-		passes(
-			"V1-pdf-valid",
-			"A listed issuer has sealed a PDF, and the log affirms it.",
-			wantNote("expiry-not-stated", showAffirmed(nil)),
-		),
+		passes("V1-pdf-valid", "A listed issuer has sealed a PDF, and the log affirms it.",
+			wantNote("expiry-not-stated", showAffirmed(nil))),
 		passes(
 			"V1-pdf-signed-message",
 			"The affirmed PDF has a signed message in place of a seal.",
@@ -261,11 +241,8 @@ func sealedPDFs() []definition {
 			wantInvalid("signer-revoked", showAffirmed(func(s *scenario, _ trust.Subject) {
 				s.beginPeriod(list.Withdrawn, onDay(2))
 			}))),
-		refused(
-			"V10-pdf-altered",
-			"The page was changed after sealing.",
-			wantInvalid("signature-invalid", showChanged(pdftest.Alter)),
-		),
+		refused("V10-pdf-altered", "The page was changed after sealing.",
+			wantInvalid("signature-invalid", showChanged(pdftest.Alter))),
 		passes("V10-pdf-permanent", "The latest affirmation declares the file permanent.",
 			wantValid(showAffirmed(func(s *scenario, file trust.Subject) {
 				s.log(withExpiry(lastSecond, affirmationOf(file)))

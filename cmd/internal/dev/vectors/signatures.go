@@ -59,26 +59,16 @@ func keysAndSignatures() []definition {
 	const badSignature = trust.BadSignature
 	return []definition{
 		firstNational(accepted, "S1-key", "A key is the 91 bytes of a point on the curve.", setEntry("caKey", spki)),
-		firstNational(
-			malformed,
-			"S1-off-curve",
-			"The point of a key is not on the curve.",
-			setEntry("caKey", offCurve),
-		),
-		firstNational(
-			malformed,
-			"S1-compressed",
-			"The point of a key is compressed.",
-			setEntry("caKey", compressedKey),
-		),
+		firstNational(malformed, "S1-off-curve", "The point of a key is not on the curve.",
+			setEntry("caKey", offCurve)),
+		firstNational(malformed, "S1-compressed", "The point of a key is compressed.",
+			setEntry("caKey", compressedKey)),
 		firstNational(
 			malformed,
 			"S1-other-curve",
 			"A key names the curve P-256.",
-			setEntry(
-				"caKey",
-				mustReplace(spki, "\x2a\x81\x1c\xcf\x55\x01\x82\x2d", "\x2a\x86\x48\xce\x3d\x03\x01\x07"),
-			),
+			setEntry("caKey",
+				mustReplace(spki, "\x2a\x81\x1c\xcf\x55\x01\x82\x2d", "\x2a\x86\x48\xce\x3d\x03\x01\x07")),
 		),
 
 		firstHead(accepted, "S2-der", "A head's signature is in DER.", reencode(derSignature)),
@@ -106,12 +96,8 @@ func keysAndSignatures() []definition {
 				return append(derSignature(r, s), 0)
 			}),
 		),
-		firstHead(
-			badSignature,
-			"S2-out-of-range",
-			"A head's signature has s + n in place of s.",
-			reencode(func(r, s *big.Int) []byte { return derSignature(r, s.Add(s, order)) }),
-		),
+		firstHead(badSignature, "S2-out-of-range", "A head's signature has s + n in place of s.",
+			reencode(func(r, s *big.Int) []byte { return derSignature(r, s.Add(s, order)) })),
 	}
 }
 
@@ -137,12 +123,8 @@ func envelopeRules() []definition {
 
 	return []definition{
 		sizeCase(accepted, "S3-largest-head", "The envelope of a head has 48 KiB.", 48<<10),
-		sizeCase(
-			trust.TooLarge,
-			"S3-head-too-large",
-			"The envelope of a head has one byte more than 48 KiB.",
-			48<<10+1,
-		),
+		sizeCase(trust.TooLarge, "S3-head-too-large", "The envelope of a head has one byte more than 48 KiB.",
+			48<<10+1),
 		passes("S3-largest-national-list", "The envelope of a national list has 2 MiB.", func(w *world) {
 			w.offerNational(accepted)
 			w.padTo(2 << 20)
@@ -160,12 +142,8 @@ func envelopeRules() []definition {
 		),
 		firstNational(accepted, "S3-most-signatures", "An envelope has 64 signatures.", signatureCount(64)),
 		firstNational(malformed, "S3-too-many-signatures", "An envelope has 65 signatures.", signatureCount(65)),
-		firstHead(
-			malformed,
-			"S3-payload-type",
-			"A head is signed with the payload type of a trust list.",
-			signedAs(list.PayloadType),
-		),
+		firstHead(malformed, "S3-payload-type", "A head is signed with the payload type of a trust list.",
+			signedAs(list.PayloadType)),
 
 		firstNational(
 			accepted,
@@ -178,24 +156,16 @@ func envelopeRules() []definition {
 		),
 		firstNational(belowThreshold, "S4-payload-alone", "A signature covers the payload alone.",
 			afterSigning(func(e *dsse.Envelope) { e.Signatures[0] = signMessage(nationalKey(0), e.Payload) })),
-		firstHead(
-			trust.BadSignature,
-			"S4-other-payload-type",
+		firstHead(trust.BadSignature, "S4-other-payload-type",
 			"A head's signature covers another payload type than the envelope states.",
-			signedAs(list.PayloadType),
-			inEnvelope(set("payloadType", head.PayloadType)),
-		),
+			signedAs(list.PayloadType), inEnvelope(set("payloadType", head.PayloadType))),
 		firstNational(belowThreshold, "S4-other-keyid", "A right signature has the key id of another listed key.",
 			inEnvelope(set("signatures.0.keyid", nationalKey(2).Public().ID()))),
 		firstNational(belowThreshold, "S4-upper-case-keyid", "A right signature has its key id in upper case.",
 			afterSigning(func(e *dsse.Envelope) { e.Signatures[0].KeyID = strings.ToUpper(e.Signatures[0].KeyID) })),
 
-		firstNational(
-			accepted,
-			"S5-met",
-			"The last and the first of three keys meet a threshold of 2.",
-			signedByNational(2, 0),
-		),
+		firstNational(accepted, "S5-met", "The last and the first of three keys meet a threshold of 2.",
+			signedByNational(2, 0)),
 		firstNational(belowThreshold, "S5-missed", "One key has signed, and the threshold is 2.", signedByNational(0)),
 		firstNational(
 			belowThreshold,

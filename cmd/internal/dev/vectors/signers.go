@@ -72,16 +72,10 @@ func issuerSignatures() []definition {
 	}
 
 	return []definition{
-		passes(
-			"V2-carried",
-			"The code carries its signer's certificate, which the anchor has issued.",
-			wantValid(func(s *scenario) { s.useCAAnchor(s.Root) }),
-		),
-		passes(
-			"V2-three-carried",
-			"The code carries three certificates that lead to the anchor.",
-			wantValid(func(s *scenario) { carryCAs(s, s.Root, 2) }),
-		),
+		passes("V2-carried", "The code carries its signer's certificate, which the anchor has issued.",
+			wantValid(func(s *scenario) { s.useCAAnchor(s.Root) })),
+		passes("V2-three-carried", "The code carries three certificates that lead to the anchor.",
+			wantValid(func(s *scenario) { carryCAs(s, s.Root, 2) })),
 		refused(
 			"V2-no-trust-list",
 			"The reader has no trust list of the province.",
@@ -90,11 +84,8 @@ func issuerSignatures() []definition {
 				s.offerNational(accepted)
 			}),
 		),
-		refused(
-			"V2-wrong-signature",
-			"The kid is that of the anchor, but another key has signed.",
-			wantInvalid("signature-invalid", forgeSignature),
-		),
+		refused("V2-wrong-signature", "The kid is that of the anchor, but another key has signed.",
+			wantInvalid("signature-invalid", forgeSignature)),
 		refused(
 			"V2-wrong-under-carried",
 			"The kid is that of the carried certificate, but another key has signed.",
@@ -124,16 +115,11 @@ func issuerSignatures() []definition {
 				s.setSigner(key("signer"), s.certify(otherCA, "signer"), otherCA.Certificate)
 			}),
 		),
-		refused(
-			"V2-carried-issuer-no-ca",
-			"A carried certificate between the signer and the anchor is no CA.",
-			wantUnknown("issuer-in-doubt", carryIssuerWith()),
-		),
-		refused(
-			"V2-carried-issuer-unknown-critical",
+		refused("V2-carried-issuer-no-ca", "A carried certificate between the signer and the anchor is no CA.",
+			wantUnknown("issuer-in-doubt", carryIssuerWith())),
+		refused("V2-carried-issuer-unknown-critical",
 			"A carried CA between the signer and the anchor has an unknown critical extension.",
-			wantUnknown("issuer-in-doubt", carryIssuerWith(basicCA(), unknownExtension(true))),
-		),
+			wantUnknown("issuer-in-doubt", carryIssuerWith(basicCA(), unknownExtension(true)))),
 		refused(
 			"V2-path-length",
 			"A carried CA exceeds the path length of a CA above the anchor.",
@@ -167,32 +153,23 @@ func coveredSigners() []definition {
 			wantValid(signedByClerk(func(c *certs.Certificate) []string {
 				return []string{sm3.Sum(c.RawSubject).String()}
 			}))),
-		passes(
-			"V3-ca-itself",
-			"A CA whose subjects have its own organization code signs the code.",
-			wantValid(signedByCA(defaultAuthority)),
-		),
+		passes("V3-ca-itself", "A CA whose subjects have its own organization code signs the code.",
+			wantValid(signedByCA(defaultAuthority))),
 		refused("V3-not-among-subjects", "The subjects name only somebody else.",
 			wantUnknown("issuer-in-doubt", signedByClerk(func(*certs.Certificate) []string {
 				return []string{defaultAuthority}
 			}))),
 		refused("V3-empty-subjects", "The anchor has issued the carried certificate, and its subjects are empty.",
 			wantUnknown("issuer-in-doubt", signedByClerk(func(*certs.Certificate) []string { return nil }))),
-		refused(
-			"V3-ca-not-among-subjects",
-			"A CA with empty subjects signs the code itself.",
-			wantUnknown("issuer-in-doubt", signedByCA()),
-		),
+		refused("V3-ca-not-among-subjects", "A CA with empty subjects signs the code itself.",
+			wantUnknown("issuer-in-doubt", signedByCA())),
 	}
 }
 
 func uncoveredSigners() []definition {
 	return []definition{
-		passes(
-			"V4-covered",
-			"The type is in completeTypes, and an anchor covers the credential.",
-			wantValid((*scenario).markTypeComplete),
-		),
+		passes("V4-covered", "The type is in completeTypes, and an anchor covers the credential.",
+			wantValid((*scenario).markTypeComplete)),
 		refused(
 			"V4-rejected-anchor",
 			"The named anchor has no path to a root.",
@@ -248,11 +225,8 @@ func uncoveredSigners() []definition {
 				s.code.authority = unlistedAuthority
 			}),
 		),
-		refused(
-			"V4-not-enrolled",
-			"No list has the anchor, the authority or the key.",
-			wantUnknown("issuer-not-enrolled", (*scenario).useUnlistedIssuer),
-		),
+		refused("V4-not-enrolled", "No list has the anchor, the authority or the key.",
+			wantUnknown("issuer-not-enrolled", (*scenario).useUnlistedIssuer)),
 		refused(
 			"V4-unknown-province",
 			"The national list lacks the credential's province.",
@@ -273,26 +247,14 @@ func signerChains() []definition {
 	withCert := func(t certs.Template) func(*scenario) { return func(s *scenario) { s.recertify(s.Root, t) } }
 	purposes := func(oids ...string) func(*scenario) { return withCert(certs.Template{ExtendedKeyUsage: oids}) }
 	return []definition{
-		passes(
-			"V5-first-second",
-			"The time of issue is the certificate's first second.",
-			wantValid(withCert(certs.Template{NotBefore: timeOfIssue})),
-		),
-		passes(
-			"V5-last-second",
-			"The time of issue is the last second of a certificate that has expired since.",
-			wantValid(withCert(certs.Template{NotAfter: timeOfIssue})),
-		),
-		passes(
-			"V5-non-repudiation",
-			"The key usage has only nonRepudiation.",
-			wantValid(withCert(certs.Template{KeyUsage: certs.NonRepudiation})),
-		),
-		passes(
-			"V5-document-signing",
-			"The purposes are serverAuth and documentSigning.",
-			wantValid(purposes(serverAuth, "1.3.6.1.5.5.7.3.36")),
-		),
+		passes("V5-first-second", "The time of issue is the certificate's first second.",
+			wantValid(withCert(certs.Template{NotBefore: timeOfIssue}))),
+		passes("V5-last-second", "The time of issue is the last second of a certificate that has expired since.",
+			wantValid(withCert(certs.Template{NotAfter: timeOfIssue}))),
+		passes("V5-non-repudiation", "The key usage has only nonRepudiation.",
+			wantValid(withCert(certs.Template{KeyUsage: certs.NonRepudiation}))),
+		passes("V5-document-signing", "The purposes are serverAuth and documentSigning.",
+			wantValid(purposes(serverAuth, "1.3.6.1.5.5.7.3.36"))),
 		passes("V5-client-auth", "The only purpose is clientAuth.", wantValid(purposes(clientAuth))),
 		passes("V5-private-purpose", "The only purpose is outside 1.3.6.1.5.5.7.3.", wantValid(purposes("1.2.3.4"))),
 		passes(
@@ -307,16 +269,10 @@ func signerChains() []definition {
 				s.nationalEdits = []edit{set("roots.1", c.Raw)}
 			}),
 		),
-		refused(
-			"V5-before-certificate",
-			"The time of issue is a second before the certificate.",
-			wantInvalid("improperly-issued", withCert(certs.Template{NotBefore: timeOfIssue + 1})),
-		),
-		refused(
-			"V5-after-certificate",
-			"The time of issue is a second after the certificate.",
-			wantInvalid("improperly-issued", withCert(certs.Template{NotAfter: timeOfIssue - 1})),
-		),
+		refused("V5-before-certificate", "The time of issue is a second before the certificate.",
+			wantInvalid("improperly-issued", withCert(certs.Template{NotBefore: timeOfIssue + 1}))),
+		refused("V5-after-certificate", "The time of issue is a second after the certificate.",
+			wantInvalid("improperly-issued", withCert(certs.Template{NotAfter: timeOfIssue - 1}))),
 		passes("V5-before-ca", "The time of issue is a second before the certificate of a CA in the path.",
 			wantNote("note", func(s *scenario) { s.addIntermediate(certs.Template{NotBefore: timeOfIssue + 1}) })),
 		passes("V5-between-ca-certificates", "One certificate of the CA has expired, and the other starts later.",
@@ -327,21 +283,12 @@ func signerChains() []definition {
 			wantInvalid("improperly-issued", func(s *scenario) {
 				s.addIntermediate(certs.Template{NotAfter: timeOfIssue - 1})
 			})),
-		refused(
-			"V5-key-usage",
-			"The key usage has only keyEncipherment.",
-			wantUnknown("enrolment-incomplete", withCert(certs.Template{KeyUsage: certs.KeyEncipherment})),
-		),
-		refused(
-			"V5-server",
-			"The purposes are serverAuth and clientAuth.",
-			wantUnknown("enrolment-incomplete", purposes(serverAuth, clientAuth)),
-		),
-		refused(
-			"V5-excepted-purpose",
-			"The only purpose is 1.3.6.1.4.1.311.10.3.3.",
-			wantUnknown("enrolment-incomplete", purposes("1.3.6.1.4.1.311.10.3.3")),
-		),
+		refused("V5-key-usage", "The key usage has only keyEncipherment.",
+			wantUnknown("enrolment-incomplete", withCert(certs.Template{KeyUsage: certs.KeyEncipherment}))),
+		refused("V5-server", "The purposes are serverAuth and clientAuth.",
+			wantUnknown("enrolment-incomplete", purposes(serverAuth, clientAuth))),
+		refused("V5-excepted-purpose", "The only purpose is 1.3.6.1.4.1.311.10.3.3.",
+			wantUnknown("enrolment-incomplete", purposes("1.3.6.1.4.1.311.10.3.3"))),
 		refused("V5-purpose-of-ca", "A CA in the path has only the purpose serverAuth.",
 			wantUnknown("enrolment-incomplete", func(s *scenario) {
 				s.addIntermediate(certs.Template{ExtendedKeyUsage: []string{serverAuth}})
@@ -366,21 +313,12 @@ func anchorStandings() []definition {
 		passes("V6-first-second", "The anchor is granted from the time of issue.", wantValid(func(s *scenario) {
 			s.anchor().Since = timeOfIssue
 		})),
-		passes(
-			"V6-withdrawn-later",
-			"The anchor was withdrawn a second after the time of issue.",
-			wantNote("signer-ended-later", withStatus(list.Withdrawn, timeOfIssue+1)),
-		),
-		passes(
-			"V6-suspended-later",
-			"The anchor was suspended a second after the time of issue.",
-			wantNote("signer-ended-later", withStatus(list.Suspended, timeOfIssue+1)),
-		),
-		refused(
-			"V6-withdrawn",
-			"The anchor is withdrawn from the time of issue.",
-			wantInvalid("signer-revoked", withStatus(list.Withdrawn, timeOfIssue)),
-		),
+		passes("V6-withdrawn-later", "The anchor was withdrawn a second after the time of issue.",
+			wantNote("signer-ended-later", withStatus(list.Withdrawn, timeOfIssue+1))),
+		passes("V6-suspended-later", "The anchor was suspended a second after the time of issue.",
+			wantNote("signer-ended-later", withStatus(list.Suspended, timeOfIssue+1))),
+		refused("V6-withdrawn", "The anchor is withdrawn from the time of issue.",
+			wantInvalid("signer-revoked", withStatus(list.Withdrawn, timeOfIssue))),
 		refused(
 			"V6-suspended",
 			"The anchor was suspended at the time of issue, and is granted again.",
@@ -410,41 +348,20 @@ func provinceStandings() []definition {
 	}
 
 	return []definition{
-		passes(
-			"V7-admitted-again",
-			"The province was suspended from a second after the time of issue until now.",
-			wantValid(suspendBetween(timeOfIssue+1, start)),
-		),
-		passes(
-			"V7-before-admission",
-			"The credential was issued before the province's first period.",
-			wantValid(func(s *scenario) { s.Entry.Since = timeOfIssue + 1 }),
-		),
-		refused(
-			"V7-withdrawn",
-			"The province is withdrawn from the time of issue.",
-			wantInvalid("signer-revoked", withStatus(national.Withdrawn, timeOfIssue)),
-		),
-		refused(
-			"V7-suspended",
-			"The province was suspended at the time of issue.",
-			wantUnknown("signer-unconfirmed", suspendBetween(timeOfIssue, timeOfIssue+1)),
-		),
-		refused(
-			"V7-withdrawn-later",
-			"The province was withdrawn a second after the time of issue.",
-			wantUnknown("status-unknown", withStatus(national.Withdrawn, timeOfIssue+1)),
-		),
-		refused(
-			"V7-suspended-by-status",
-			"The entry's status is suspended, from a time after now.",
-			wantUnknown("status-unknown", withStatus(national.Suspended, start+hour)),
-		),
-		refused(
-			"V7-suspended-now",
-			"The entry's status is admitted, but only from a second after now.",
-			wantUnknown("status-unknown", suspendBetween(timeOfIssue+1, start+1)),
-		),
+		passes("V7-admitted-again", "The province was suspended from a second after the time of issue until now.",
+			wantValid(suspendBetween(timeOfIssue+1, start))),
+		passes("V7-before-admission", "The credential was issued before the province's first period.",
+			wantValid(func(s *scenario) { s.Entry.Since = timeOfIssue + 1 })),
+		refused("V7-withdrawn", "The province is withdrawn from the time of issue.",
+			wantInvalid("signer-revoked", withStatus(national.Withdrawn, timeOfIssue))),
+		refused("V7-suspended", "The province was suspended at the time of issue.",
+			wantUnknown("signer-unconfirmed", suspendBetween(timeOfIssue, timeOfIssue+1))),
+		refused("V7-withdrawn-later", "The province was withdrawn a second after the time of issue.",
+			wantUnknown("status-unknown", withStatus(national.Withdrawn, timeOfIssue+1))),
+		refused("V7-suspended-by-status", "The entry's status is suspended, from a time after now.",
+			wantUnknown("status-unknown", withStatus(national.Suspended, start+hour))),
+		refused("V7-suspended-now", "The entry's status is admitted, but only from a second after now.",
+			wantUnknown("status-unknown", suspendBetween(timeOfIssue+1, start+1))),
 	}
 }
 
@@ -494,31 +411,18 @@ func compromisedKeys() []definition {
 	}
 
 	return []definition{
-		passes(
-			"V8-issuance-trusted",
+		passes("V8-issuance-trusted",
 			"The theft is a second after the time of issue, and the issuance is at the last trusted position.",
-			wantNote(endedLater, issuanceAt(3, afterIssue)),
-		),
-		passes(
-			"V8-higher-ca-of-others",
-			"A CA above the anchor was stolen, but its subjects do not name the signer.",
-			wantValid(higherCA(unlistedAuthority)),
-		),
-		passes(
-			"V8-elsewhere-proven",
+			wantNote(endedLater, issuanceAt(3, afterIssue))),
+		passes("V8-higher-ca-of-others", "A CA above the anchor was stolen, but its subjects do not name the signer.",
+			wantValid(higherCA(unlistedAuthority))),
+		passes("V8-elsewhere-proven",
 			"Another province states a later theft, and the issuance was recorded a second before it.",
-			wantNote(endedLater, listedInZhejiang(onDay(8)-1)),
-		),
-		refused(
-			"V8-stolen",
-			"The theft is at the time of issue, so the issuance does not help.",
-			wantInvalid(revoked, issuanceAt(3, timeOfIssue)),
-		),
-		refused(
-			"V8-issuance-too-late",
-			"The issuance is one position after the last trusted one.",
-			wantUnknown(unconfirmed, issuanceAt(4, afterIssue)),
-		),
+			wantNote(endedLater, listedInZhejiang(onDay(8)-1))),
+		refused("V8-stolen", "The theft is at the time of issue, so the issuance does not help.",
+			wantInvalid(revoked, issuanceAt(3, timeOfIssue))),
+		refused("V8-issuance-too-late", "The issuance is one position after the last trusted one.",
+			wantUnknown(unconfirmed, issuanceAt(4, afterIssue))),
 		refused(
 			"V8-recorded-at-theft",
 			"The issuance is at the last trusted position, but was recorded at the time of the theft.",
@@ -556,11 +460,8 @@ func compromisedKeys() []definition {
 			"A rejected anchor with the signer's key states the theft.",
 			wantInvalid(revoked, func(s *scenario) {
 				markCompromised(
-					s.addAnchor(
-						"police-2",
-						defaultAuthority,
-						selfSignedCert(certs.Template{CommonName: anchorID}, s.authority.Key),
-					),
+					s.addAnchor("police-2",
+						defaultAuthority, selfSignedCert(certs.Template{CommonName: anchorID}, s.authority.Key)),
 					timeOfIssue,
 					0,
 				)
@@ -574,16 +475,10 @@ func compromisedKeys() []definition {
 				markCompromised(s.anchor(), timeOfIssue, 0)
 			}),
 		),
-		refused(
-			"V8-higher-ca",
-			"A CA above the anchor was stolen, and its subjects name the signer.",
-			wantInvalid(revoked, higherCA(defaultAuthority)),
-		),
-		refused(
-			"V8-elsewhere",
-			"Another province states a later theft, and the issuance was recorded at that time.",
-			wantUnknown(unconfirmed, listedInZhejiang(onDay(8))),
-		),
+		refused("V8-higher-ca", "A CA above the anchor was stolen, and its subjects name the signer.",
+			wantInvalid(revoked, higherCA(defaultAuthority))),
+		refused("V8-elsewhere", "Another province states a later theft, and the issuance was recorded at that time.",
+			wantUnknown(unconfirmed, listedInZhejiang(onDay(8)))),
 	}
 }
 

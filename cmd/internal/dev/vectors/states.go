@@ -81,16 +81,10 @@ func stateVectors() []definition {
 
 func effectiveTimes() []definition {
 	return []definition{
-		passes(
-			"L5-not-yet-effective",
-			"A revocation is effective a second after the requested time.",
-			wantStateAt(onDay(5)-1, vector.None, 0, dayEvent(statusRevoked, 5)),
-		),
-		passes(
-			"L5-after-now",
-			"A revocation is effective a second after now.",
-			wantStateAt(0, vector.None, 0, event(statusRevoked, start+1)),
-		),
+		passes("L5-not-yet-effective", "A revocation is effective a second after the requested time.",
+			wantStateAt(onDay(5)-1, vector.None, 0, dayEvent(statusRevoked, 5))),
+		passes("L5-after-now", "A revocation is effective a second after now.",
+			wantStateAt(0, vector.None, 0, event(statusRevoked, start+1))),
 		passes(
 			"L5-other-histories",
 			"Revocations of another subject, of another kind and by another authority are not in the history.",
@@ -123,35 +117,20 @@ func correctedEvents() []definition {
 			wantStateAt(0, "valid", onDay(8))(w)
 		}),
 		passes("L6-correction-reversed", "The revocation stays reversed although its correction is reversed too.",
-			wantStateAt(
-				0,
-				"valid",
-				onDay(9),
-				revocation,
-				asCorrection(0, dayEvent(statusSuspended, 8)),
-				asCorrection(1, dayEvent(statusValid, 9)),
-			)),
+			wantStateAt(0, "valid",
+				onDay(9), revocation, asCorrection(0, dayEvent(statusSuspended, 8)),
+				asCorrection(1, dayEvent(statusValid, 9)))),
 		refused("L6-not-yet-effective", "The correction is effective after the requested time.",
 			wantStateAt(onDay(7), "revoked", onDay(5), revocation, asCorrection(0, dayEvent(statusValid, 8)))),
 		refused("L6-names-later-event", "The correction names an event that follows it in the log.",
 			wantStateAt(0, "revoked", onDay(5), asCorrection(1, dayEvent(statusValid, 8)), revocation)),
 		refused("L6-other-history", "The correction has another subject than the event that it names.",
-			wantStateAt(
-				0,
-				"revoked",
-				onDay(5),
-				revocation,
-				asCorrection(0, eventAbout(statuslog.KindCredential, anotherSubject, statusValid, onDay(8))),
-			)),
+			wantStateAt(0, "revoked",
+				onDay(5), revocation,
+				asCorrection(0, eventAbout(statuslog.KindCredential, anotherSubject, statusValid, onDay(8))))),
 		refused("L6-one-of-two", "A correction reverses the first of two final events.",
-			wantStateAt(
-				onDay(9),
-				"cancelled",
-				onDay(6),
-				revocation,
-				dayEvent(statusCancelled, 6),
-				asCorrection(0, dayEvent(statusValid, 8)),
-			)),
+			wantStateAt(onDay(9), "cancelled",
+				onDay(6), revocation, dayEvent(statusCancelled, 6), asCorrection(0, dayEvent(statusValid, 8)))),
 	}
 }
 
@@ -179,16 +158,9 @@ func finalEvents() []definition {
 		passes(
 			"L7-not-final",
 			"The statuses suspended, transferred, not-active and other are not final.",
-			wantStateAt(
-				0,
-				"valid",
-				onDay(8),
-				dayEvent(statusSuspended, 1),
-				dayEvent(statuslog.StatusTransferred, 2),
-				dayEvent(statuslog.StatusNotActive, 3),
-				dayEvent(statuslog.StatusOther, 4),
-				dayEvent(statusValid, 8),
-			),
+			wantStateAt(0, "valid",
+				onDay(8), dayEvent(statusSuspended, 1), dayEvent(statuslog.StatusTransferred, 2),
+				dayEvent(statuslog.StatusNotActive, 3), dayEvent(statuslog.StatusOther, 4), dayEvent(statusValid, 8)),
 		),
 		staysFinal("rescinded", statuslog.StatusRescinded),
 		staysFinal("cancelled", statusCancelled),
@@ -197,16 +169,10 @@ func finalEvents() []definition {
 		staysFinal("superseded", statuslog.StatusSuperseded),
 		refused("L7-earliest", "Of two final events, the second in the log has the earlier effective time.",
 			wantStateAt(0, "cancelled", onDay(5), dayEvent(statusRevoked, 8), dayEvent(statusCancelled, 5))),
-		refused(
-			"L7-tie",
-			"Two final events have the same effective time.",
-			wantStateAt(0, "cancelled", onDay(5), dayEvent(statusCancelled, 5), dayEvent(statusRevoked, 5)),
-		),
-		refused(
-			"L7-certificate",
-			"A certificate is cancelled and later revoked.",
-			endedThenRevoked(statuslog.KindCertificate),
-		),
+		refused("L7-tie", "Two final events have the same effective time.",
+			wantStateAt(0, "cancelled", onDay(5), dayEvent(statusCancelled, 5), dayEvent(statusRevoked, 5))),
+		refused("L7-certificate", "A certificate is cancelled and later revoked.",
+			endedThenRevoked(statuslog.KindCertificate)),
 		refused("L7-seal", "A seal is cancelled and later revoked.", endedThenRevoked(statuslog.KindSeal)),
 	}
 }
@@ -216,22 +182,13 @@ func replacedEvents() []definition {
 		passes(
 			"L8-lifted",
 			"A suspension is lifted.",
-			wantStateAt(
-				onDay(8),
-				"valid",
-				onDay(8),
-				dayEvent(statusValid, 1),
-				dayEvent(statusSuspended, 5),
-				dayEvent(statusValid, 8),
-			),
+			wantStateAt(onDay(8), "valid",
+				onDay(8), dayEvent(statusValid, 1), dayEvent(statusSuspended, 5), dayEvent(statusValid, 8)),
 		),
 		passes("L8-same-time", "A valid event has the effective time of the suspension before it.",
 			wantStateAt(0, "valid", onDay(5), dayEvent(statusSuspended, 5), dayEvent(statusValid, 5))),
-		passes(
-			"L8-earlier-valid",
-			"An earlier valid event does not replace a valid one.",
-			wantStateAt(0, "valid", onDay(8), dayEvent(statusValid, 8), dayEvent(statusValid, 1)),
-		),
+		passes("L8-earlier-valid", "An earlier valid event does not replace a valid one.",
+			wantStateAt(0, "valid", onDay(8), dayEvent(statusValid, 8), dayEvent(statusValid, 1))),
 		refused("L8-late-valid", "An earlier valid event does not lift a suspension.",
 			wantStateAt(onDay(6), "suspended", onDay(5), dayEvent(statusSuspended, 5), dayEvent(statusValid, 1))),
 		refused("L8-late-suspension", "An earlier suspension replaces a valid event.",
@@ -239,13 +196,8 @@ func replacedEvents() []definition {
 		refused(
 			"L8-earlier-adverse",
 			"An earlier suspension does not replace the status not-active.",
-			wantStateAt(
-				0,
-				"not-active",
-				onDay(8),
-				dayEvent(statuslog.StatusNotActive, 8),
-				dayEvent(statusSuspended, 5),
-			),
+			wantStateAt(0, "not-active",
+				onDay(8), dayEvent(statuslog.StatusNotActive, 8), dayEvent(statusSuspended, 5)),
 		),
 	}
 }
@@ -255,52 +207,29 @@ func licenceExpiries() []definition {
 	expiryEvent := withExpiry(expiry, dayEvent(statusValid, 1))
 	return []definition{
 		passes("L9-last-second", "The requested time is the end.", wantStateAt(expiry, "valid", onDay(1), expiryEvent)),
-		passes(
-			"L9-renewed",
-			"A later valid event has a later end.",
-			wantStateAt(0, "valid", onDay(5), expiryEvent, withExpiry(onDay(20), dayEvent(statusValid, 5))),
-		),
-		passes(
-			"L9-no-end",
-			"A later valid event removes the end.",
-			wantStateAt(0, "valid", onDay(5), expiryEvent, withExpiry(lastSecond, dayEvent(statusValid, 5))),
-		),
-		refused(
-			"L9-expired",
-			"The requested time is a second after the end.",
-			wantStateAt(expiry+1, "expired", expiry+1, expiryEvent),
-		),
-		refused(
-			"L9-end-kept",
-			"A later valid event without expires keeps the end.",
-			wantStateAt(0, "expired", expiry+1, expiryEvent, dayEvent(statusValid, 5)),
-		),
+		passes("L9-renewed", "A later valid event has a later end.",
+			wantStateAt(0, "valid", onDay(5), expiryEvent, withExpiry(onDay(20), dayEvent(statusValid, 5)))),
+		passes("L9-no-end", "A later valid event removes the end.",
+			wantStateAt(0, "valid", onDay(5), expiryEvent, withExpiry(lastSecond, dayEvent(statusValid, 5)))),
+		refused("L9-expired", "The requested time is a second after the end.",
+			wantStateAt(expiry+1, "expired", expiry+1, expiryEvent)),
+		refused("L9-end-kept", "A later valid event without expires keeps the end.",
+			wantStateAt(0, "expired", expiry+1, expiryEvent, dayEvent(statusValid, 5))),
 		refused("L9-latest-effective", "The last event in the log has a later end, but an earlier effective time.",
-			wantStateAt(
-				0,
-				"expired",
-				expiry+1,
-				withExpiry(expiry, dayEvent(statusValid, 5)),
-				withExpiry(onDay(20), dayEvent(statusValid, 1)),
-			)),
+			wantStateAt(0, "expired",
+				expiry+1, withExpiry(expiry, dayEvent(statusValid, 5)),
+				withExpiry(onDay(20), dayEvent(statusValid, 1)))),
 		refused("L9-tie", "Of two ends with one effective time, the last in the log counts.",
 			wantStateAt(0, "expired", expiry+1, withExpiry(onDay(20), dayEvent(statusValid, 1)), expiryEvent)),
 		refused(
 			"L9-tie-of-listings",
 			"Of two ends since 1970-01-02, the earlier counts, although it is not the last in the log.",
-			wantStateAt(
-				0,
-				"expired",
-				expiry+1,
-				withExpiry(expiry, event(statusValid, statuslog.MinEffectiveTime)),
-				withExpiry(lastSecond, event(statusValid, statuslog.MinEffectiveTime)),
-			),
+			wantStateAt(0, "expired",
+				expiry+1, withExpiry(expiry, event(statusValid, statuslog.MinEffectiveTime)),
+				withExpiry(lastSecond, event(statusValid, statuslog.MinEffectiveTime))),
 		),
-		refused(
-			"L9-suspended",
-			"A suspended licence stays suspended after its end.",
-			wantStateAt(0, "suspended", onDay(5), expiryEvent, dayEvent(statusSuspended, 5)),
-		),
+		refused("L9-suspended", "A suspended licence stays suspended after its end.",
+			wantStateAt(0, "suspended", onDay(5), expiryEvent, dayEvent(statusSuspended, 5))),
 	}
 }
 
@@ -383,29 +312,17 @@ func voidEvents() []definition {
 	}
 
 	return []definition{
-		passes(
-			"L10-end-not-passed",
-			"The requested time is a void end.",
-			voidExpiry(oneEvent(statusValid, 1), nil, expiry, "valid", onDay(1)),
-		),
-		passes(
-			"L10-end-renewed",
-			"A later valid event with an end settles a void end.",
-			voidExpiry(nil, []statuslog.Event{renewal}, 0, "valid", onDay(8)),
-		),
-		passes(
-			"L10-end-removed-and-renewed",
-			"A new epoch removes an end together with its renewal.",
-			removeEvents(nil, vector.None, 0, expiryEvent, renewal),
-		),
+		passes("L10-end-not-passed", "The requested time is a void end.",
+			voidExpiry(oneEvent(statusValid, 1), nil, expiry, "valid", onDay(1))),
+		passes("L10-end-renewed", "A later valid event with an end settles a void end.",
+			voidExpiry(nil, []statuslog.Event{renewal}, 0, "valid", onDay(8))),
+		passes("L10-end-removed-and-renewed", "A new epoch removes an end together with its renewal.",
+			removeEvents(nil, vector.None, 0, expiryEvent, renewal)),
 		passes(
 			"L10-end-affirmed-again",
 			"A later affirmation without an end settles a void end.",
-			affirmedTwice(
-				"valid",
-				onDay(8),
-				eventAbout(statuslog.KindAffirmation, anotherSubject, statusValid, onDay(8)),
-			),
+			affirmedTwice("valid",
+				onDay(8), eventAbout(statuslog.KindAffirmation, anotherSubject, statusValid, onDay(8))),
 		),
 		refused(
 			"L10-end-span-closed",
@@ -416,54 +333,30 @@ func voidEvents() []definition {
 				w.offerHead(accepted)
 			},
 		),
-		refused(
-			"L10-end-backdated",
+		refused("L10-end-backdated",
 			"An end that is earlier in the log does not settle a void one, although its effective time is later.",
-			voidExpiry([]statuslog.Event{renewal}, nil, 0, "in-doubt", expiry+1),
-		),
-		refused(
-			"L10-end-not-stated",
-			"A later valid event without expires does not settle a void end.",
-			voidExpiry(nil, oneEvent(statusValid, 8), 0, "in-doubt", expiry+1),
-		),
+			voidExpiry([]statuslog.Event{renewal}, nil, 0, "in-doubt", expiry+1)),
+		refused("L10-end-not-stated", "A later valid event without expires does not settle a void end.",
+			voidExpiry(nil, oneEvent(statusValid, 8), 0, "in-doubt", expiry+1)),
 		refused(
 			"L10-end-expired",
 			"An end that counts has passed too.",
-			voidExpiry(
-				[]statuslog.Event{withExpiry(onDay(12), dayEvent(statusValid, 1))},
-				nil,
-				0,
-				"expired",
-				onDay(12)+1,
-			),
+			voidExpiry([]statuslog.Event{withExpiry(onDay(12), dayEvent(statusValid, 1))}, nil, 0, "expired",
+				onDay(12)+1),
 		),
-		refused(
-			"L10-end-removed",
-			"A new epoch removes an end, and a later valid event without expires.",
-			removeEvents(nil, "in-doubt", expiry+1, expiryEvent, dayEvent(statusValid, 8)),
-		),
+		refused("L10-end-removed", "A new epoch removes an end, and a later valid event without expires.",
+			removeEvents(nil, "in-doubt", expiry+1, expiryEvent, dayEvent(statusValid, 8))),
 		refused(
 			"L10-end-logged-again",
 			"The new epoch has the batch with the removed end again.",
-			removeEvents(
-				func(w *world) { w.logWithKey(w.StatusKey(), withNumber(1), expiryEvent) },
-				"expired",
-				expiry+1,
-				expiryEvent,
-			),
+			removeEvents(func(w *world) { w.logWithKey(w.StatusKey(), withNumber(1), expiryEvent) }, "expired",
+				expiry+1, expiryEvent),
 		),
 		refused("L10-end-left-out", "The new epoch has the removed batch again, but without its end.",
-			removeEvents(
-				func(w *world) { w.logWithKey(w.StatusKey(), withNumber(1), dayEvent(statusValid, 5)) },
-				"in-doubt",
-				expiry+1,
-				expiryEvent,
-			)),
-		refused(
-			"L10-end-of-affirmation",
-			"An affirmation with an end is void, and an earlier one has none.",
-			affirmedTwice("in-doubt", expiry+1),
-		),
+			removeEvents(func(w *world) { w.logWithKey(w.StatusKey(), withNumber(1), dayEvent(statusValid, 5)) },
+				"in-doubt", expiry+1, expiryEvent)),
+		refused("L10-end-of-affirmation", "An affirmation with an end is void, and an earlier one has none.",
+			affirmedTwice("in-doubt", expiry+1)),
 		refused(
 			"L10-removed-outside-span",
 			"A new epoch removes a revocation that was outside its key's span when it arrived.",
@@ -477,25 +370,16 @@ func voidEvents() []definition {
 				w.wantStatus("in-doubt", onDay(5), "fresh")
 			},
 		),
-		passes(
-			"L10-wrong-signature",
-			"A revocation with a wrong signature under a listed key is not void.",
-			ignoredLeaf(func(w *world) { w.logForged(revocation) }),
-		),
+		passes("L10-wrong-signature", "A revocation with a wrong signature under a listed key is not void.",
+			ignoredLeaf(func(w *world) { w.logForged(revocation) })),
 		passes("L10-other-province", "A revocation in a batch of another province is not void.",
 			ignoredLeaf(func(w *world) {
 				w.logWithKey(w.StatusKey(), func(b *statuslog.Batch) { b.Province = zhejiang }, revocation)
 			})),
-		passes(
-			"L10-settled",
-			"A later valid event with the same effective time settles a void one.",
-			voidRevocation(nil, oneEvent(statusValid, 5), 0, "valid", onDay(5)),
-		),
-		passes(
-			"L10-not-yet-effective",
-			"The void event is effective a second after the requested time.",
-			voidRevocation(nil, nil, onDay(5)-1, vector.None, 0),
-		),
+		passes("L10-settled", "A later valid event with the same effective time settles a void one.",
+			voidRevocation(nil, oneEvent(statusValid, 5), 0, "valid", onDay(5))),
+		passes("L10-not-yet-effective", "The void event is effective a second after the requested time.",
+			voidRevocation(nil, nil, onDay(5)-1, vector.None, 0)),
 		passes("L10-removed-and-reversed", "A new epoch removes a revocation together with its correction.",
 			removeEvents(nil, vector.None, 0, revocation, asCorrection(0, dayEvent(statusValid, 8)))),
 		passes("L10-removed-and-lifted", "A new epoch removes a suspension together with the event that lifted it.",
@@ -503,13 +387,8 @@ func voidEvents() []definition {
 		passes(
 			"L10-removed-and-settled",
 			"A valid event at a lower position settles a removed revocation, because it was recorded later.",
-			removeEvents(
-				func(w *world) { w.log(dayEvent(statusValid, 8)) },
-				"valid",
-				onDay(8),
-				dayEvent(statusValid, 1),
-				revocation,
-			),
+			removeEvents(func(w *world) { w.log(dayEvent(statusValid, 8)) }, "valid",
+				onDay(8), dayEvent(statusValid, 1), revocation),
 		),
 		refused(
 			"L10-span-closed",
@@ -520,40 +399,23 @@ func voidEvents() []definition {
 				w.offerHead(accepted)
 			},
 		),
-		refused(
-			"L10-unlisted-key",
-			"A revocation is signed with a key that the trust list lacks.",
-			voidRevocation(nil, nil, onDay(5), "in-doubt", onDay(5)),
-		),
+		refused("L10-unlisted-key", "A revocation is signed with a key that the trust list lacks.",
+			voidRevocation(nil, nil, onDay(5), "in-doubt", onDay(5))),
 		refused("L10-valid-before", "The valid event has a later effective time, but precedes the void one in the log.",
 			voidRevocation(oneEvent(statusValid, 8), nil, 0, "in-doubt", onDay(5))),
-		refused(
-			"L10-valid-backdated",
+		refused("L10-valid-backdated",
 			"The valid event follows the void one in the log, but has an earlier effective time.",
-			voidRevocation(nil, oneEvent(statusValid, 4), 0, "in-doubt", onDay(5)),
-		),
-		refused(
-			"L10-suspended",
-			"A void event does not change a state other than valid.",
-			voidRevocation(oneEvent(statusSuspended, 1), nil, 0, "suspended", onDay(1)),
-		),
-		refused(
-			"L10-removed",
-			"A new epoch removes a revocation.",
-			removeEvents(nil, "in-doubt", onDay(5), revocation),
-		),
-		refused(
-			"L10-removed-final",
+			voidRevocation(nil, oneEvent(statusValid, 4), 0, "in-doubt", onDay(5))),
+		refused("L10-suspended", "A void event does not change a state other than valid.",
+			voidRevocation(oneEvent(statusSuspended, 1), nil, 0, "suspended", onDay(1))),
+		refused("L10-removed", "A new epoch removes a revocation.",
+			removeEvents(nil, "in-doubt", onDay(5), revocation)),
+		refused("L10-removed-final",
 			"A new epoch removes a revocation, and a later valid event that was no correction.",
-			removeEvents(nil, "in-doubt", onDay(5), revocation, dayEvent(statusValid, 8)),
-		),
+			removeEvents(nil, "in-doubt", onDay(5), revocation, dayEvent(statusValid, 8))),
 		refused("L10-logged-again", "The new epoch has the removed batch again.",
-			removeEvents(
-				func(w *world) { w.logWithKey(w.StatusKey(), withNumber(1), revocation) },
-				"revoked",
-				onDay(5),
-				revocation,
-			)),
+			removeEvents(func(w *world) { w.logWithKey(w.StatusKey(), withNumber(1), revocation) }, "revoked",
+				onDay(5), revocation)),
 	}
 }
 
@@ -592,11 +454,8 @@ func licenceSubjects() []definition {
 	}
 
 	return []definition{
-		passes(
-			"L11-identifier",
-			"The subject is derived from a 证照标识.",
-			revokeAndQuery(defaultIdentifier, defaultIdentifier),
-		),
+		passes("L11-identifier", "The subject is derived from a 证照标识.",
+			revokeAndQuery(defaultIdentifier, defaultIdentifier)),
 		passes(
 			"L11-spelling",
 			"The identifier is asked for in lower case and without its root.",
@@ -656,16 +515,10 @@ func longHistories() []definition {
 
 	return []definition{
 		passes("L12-64-events", "The history has 64 events.", wantAfterMany(64, statusValid, 0, "valid", onDay(5))),
-		refused(
-			"L12-65-events",
-			"The history has 65 valid events.",
-			wantAfterMany(65, statusValid, 0, "other", overflowSince),
-		),
-		refused(
-			"L12-last-final",
-			"The last of 65 events is final.",
-			wantAfterMany(65, statusRevoked, 0, "revoked", onDay(5)),
-		),
+		refused("L12-65-events", "The history has 65 valid events.",
+			wantAfterMany(65, statusValid, 0, "other", overflowSince)),
+		refused("L12-last-final", "The last of 65 events is final.",
+			wantAfterMany(65, statusRevoked, 0, "revoked", onDay(5))),
 		refused("L12-last-not-effective", "The last of 65 events is final, and effective after the requested time.",
 			wantAfterMany(65, statusRevoked, onDay(4), "other", overflowSince)),
 		refused(

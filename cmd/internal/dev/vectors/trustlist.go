@@ -43,39 +43,22 @@ func onlyRole(role list.Role) edit {
 
 func listForms() []definition {
 	return []definition{
-		firstList(
-			accepted,
-			"T1-optional-members",
+		firstList(accepted, "T1-optional-members",
 			"A list and its anchor have optional members, with values at their limits.",
-			set("subjectKeyDigest", someDigest),
-			set("earlierSubjectKeys", []trust.Digest{emptyLog.Root}),
-			set("encryptionKey", key("other").Public()),
-			set("approvalAbove", uint32(1<<32-1)),
-			set("completeTypes", []string{credentialType}),
-			set("openedTypes", []string{credentialType}),
+			set("subjectKeyDigest", someDigest), set("earlierSubjectKeys", []trust.Digest{emptyLog.Root}),
+			set("encryptionKey", key("other").Public()), set("approvalAbove", uint32(1<<32-1)),
+			set("completeTypes", []string{credentialType}), set("openedTypes", []string{credentialType}),
 			setAnchor("id", strings.Repeat("a.-9", 16)),
-			setAnchor("roles", []string{"timeStamp", "issuer", "sealMaker"}),
-			setAnchor("statusCoverage.interval", 3),
-		),
-		firstList(
-			accepted,
-			"T1-no-anchors",
-			"A list has no anchor and no operator status key.",
-			drop("anchors.0"),
-			drop("operatorStatusKeys.0"),
-		),
+			setAnchor("roles", []string{"timeStamp", "issuer", "sealMaker"}), setAnchor("statusCoverage.interval", 3)),
+		firstList(accepted, "T1-no-anchors", "A list has no anchor and no operator status key.",
+			drop("anchors.0"), drop("operatorStatusKeys.0")),
 		firstList(malformed, "T1-id", "An anchor's id has an upper-case letter.", setAnchor("id", "Police")),
 		firstList(malformed, "T1-order", "The anchors descend.", secondAnchor("market")),
 		firstList(malformed, "T1-id-twice", "Two anchors have the same id.", secondAnchor(anchorID)),
 		firstList(malformed, "T1-format-twice", "A format occurs twice in an anchor.", setAnchor("formats.1", "HT1")),
 		firstList(malformed, "T1-no-role", "An anchor has no role.", drop("anchors.0.roles.0")),
-		firstList(
-			malformed,
-			"T1-ca-with-other-role",
-			"An anchor has the roles ca and issuer.",
-			onlyRole(list.RoleCA),
-			setAnchor("roles.1", "issuer"),
-		),
+		firstList(malformed, "T1-ca-with-other-role", "An anchor has the roles ca and issuer.",
+			onlyRole(list.RoleCA), setAnchor("roles.1", "issuer")),
 		firstList(malformed, "T1-signer", "An anchor's statusSigner is other.", setAnchor("statusSigner", "other")),
 		firstList(malformed, "T1-interval", "An anchor's interval is 2.", setAnchor("statusCoverage.interval", 2)),
 		firstList(malformed, "T1-approval", "approvalAbove is 2^32.", set("approvalAbove", uint64(1<<32))),
@@ -91,14 +74,9 @@ func listContradictions() []definition {
 	}
 
 	return []definition{
-		firstList(
-			accepted,
-			"T2-limits",
+		firstList(accepted, "T2-limits",
 			"nextUpdate, a period and the end of a span each follow their predecessor by one.",
-			set("nextUpdate", start+1),
-			earlierPeriod(start-1),
-			setAnchor("statusKeys.0.until", 1),
-		),
+			set("nextUpdate", start+1), earlierPeriod(start-1), setAnchor("statusKeys.0.until", 1)),
 		firstList(contradiction, "T2-next-update", "nextUpdate equals issued.", set("nextUpdate", start)),
 		firstList(contradiction, "T2-previous-in-first", "Version 1 has a previous.", set("previous", someDigest)),
 		refused("T2-previous-missing", "Version 2 has no previous.", func(w *world) {
@@ -107,12 +85,8 @@ func listContradictions() []definition {
 			w.offerHead(contradiction)
 			w.wantStanding("fresh")
 		}),
-		firstList(
-			contradiction,
-			"T2-status-key-twice",
-			"An anchor's status key is also the operator's.",
-			editValue(func(l *list.List) { l.OperatorStatusKeys = l.Anchors[0].StatusKeys }),
-		),
+		firstList(contradiction, "T2-status-key-twice", "An anchor's status key is also the operator's.",
+			editValue(func(l *list.List) { l.OperatorStatusKeys = l.Anchors[0].StatusKeys })),
 		firstList(
 			contradiction,
 			"T2-encryption-key",
@@ -121,56 +95,22 @@ func listContradictions() []definition {
 				l.EncryptionKey = l.OperatorStatusKeys[0].Key
 			}),
 		),
-		firstList(
-			contradiction,
-			"T2-earlier-subject-keys",
-			"A list has earlier subject keys and no current one.",
-			set("earlierSubjectKeys", []trust.Digest{someDigest}),
-		),
-		firstList(
-			contradiction,
-			"T2-periods",
-			"Two periods of an anchor begin at the same time.",
-			earlierPeriod(start),
-		),
-		firstList(
-			contradiction,
-			"T2-empty-span",
-			"A status key's until equals its from.",
-			setAnchor("statusKeys.0.until", 0),
-		),
-		firstList(
-			contradiction,
-			"T2-last-trusted-index",
-			"An anchor has compromisedSince without lastTrustedIndex.",
-			setAnchor("compromisedSince", start),
-		),
-		firstList(
-			contradiction,
-			"T2-coverage",
-			"The coverage none has a since.",
-			setAnchor("statusCoverage.kind", "none"),
-		),
-		firstList(
-			contradiction,
-			"T2-positive-coverage",
-			"The coverage none has a positiveSince.",
-			setAnchor("statusCoverage", map[string]any{"kind": "none", "positiveSince": start}),
-		),
-		firstList(
-			contradiction,
-			"T2-copy-maker",
-			"A copyMaker has the statusSigner operator.",
-			onlyRole(list.RoleCopyMaker),
-			setAnchor("statusSigner", "operator"),
-		),
-		firstList(
-			contradiction,
-			"T2-ca",
-			"An anchor with the role ca has a format.",
-			onlyRole(list.RoleCA),
-			setAnchor("formats.0", "HT1"),
-		),
+		firstList(contradiction, "T2-earlier-subject-keys", "A list has earlier subject keys and no current one.",
+			set("earlierSubjectKeys", []trust.Digest{someDigest})),
+		firstList(contradiction, "T2-periods", "Two periods of an anchor begin at the same time.",
+			earlierPeriod(start)),
+		firstList(contradiction, "T2-empty-span", "A status key's until equals its from.",
+			setAnchor("statusKeys.0.until", 0)),
+		firstList(contradiction, "T2-last-trusted-index", "An anchor has compromisedSince without lastTrustedIndex.",
+			setAnchor("compromisedSince", start)),
+		firstList(contradiction, "T2-coverage", "The coverage none has a since.",
+			setAnchor("statusCoverage.kind", "none")),
+		firstList(contradiction, "T2-positive-coverage", "The coverage none has a positiveSince.",
+			setAnchor("statusCoverage", map[string]any{"kind": "none", "positiveSince": start})),
+		firstList(contradiction, "T2-copy-maker", "A copyMaker has the statusSigner operator.",
+			onlyRole(list.RoleCopyMaker), setAnchor("statusSigner", "operator")),
+		firstList(contradiction, "T2-ca", "An anchor with the role ca has a format.",
+			onlyRole(list.RoleCA), setAnchor("formats.0", "HT1")),
 	}
 }
 
@@ -205,38 +145,18 @@ func listSignatures() []definition {
 			w.offerHead(belowThreshold)
 			w.wantAnchor(anchorID, vector.Unavailable, "")
 		}),
-		firstList(
-			trust.ForeignProvince,
-			"T3-other-province",
-			"A list names another province.",
-			set("province", zhejiang),
-		),
+		firstList(trust.ForeignProvince, "T3-other-province", "A list names another province.",
+			set("province", zhejiang)),
 		firstList(trust.WrongEpoch, "T3-other-epoch", "A list has a higher epoch than the entry.", set("epoch", 2)),
-		firstList(
-			trust.FromFuture,
-			"T3-beyond-skew",
-			"A list was issued one second more than the skew after now.",
-			set("issued", start+61),
-		),
+		firstList(trust.FromFuture, "T3-beyond-skew", "A list was issued one second more than the skew after now.",
+			set("issued", start+61)),
 
-		entryChange(
-			"T5-key-added",
-			"A list still counts after the entry has gained a list key.",
-			setEntry("listKeys.1", secondKey),
-			vector.Counts,
-		),
-		entryChange(
-			"T5-key-dropped",
-			"A list no longer counts after its signer has left the entry.",
-			setEntry("listKeys.0", secondKey),
-			vector.Unavailable,
-		),
-		entryChange(
-			"T5-threshold-raised",
-			"A list no longer counts after the threshold has risen.",
-			twoKeys,
-			vector.Unavailable,
-		),
+		entryChange("T5-key-added", "A list still counts after the entry has gained a list key.",
+			setEntry("listKeys.1", secondKey), vector.Counts),
+		entryChange("T5-key-dropped", "A list no longer counts after its signer has left the entry.",
+			setEntry("listKeys.0", secondKey), vector.Unavailable),
+		entryChange("T5-threshold-raised", "A list no longer counts after the threshold has risen.",
+			twoKeys, vector.Unavailable),
 		passes(
 			"T5-signed-again",
 			"After its signer has left the entry, the same list counts again under the new key.",
@@ -275,32 +195,14 @@ func listSuccession() []definition {
 
 	return []definition{
 		nextList(accepted, "T4-next", "Version 2 names version 1, and has the same issued."),
-		nextList(
-			accepted,
-			"T4-skipped",
-			"Version 3 follows version 1, and names a list that the reader lacks.",
-			set("version", 3),
-			set("previous", someDigest),
-		),
-		nextList(
-			trust.Rollback,
-			"T4-issued",
-			"Version 2 was issued one second before version 1.",
-			set("issued", start-1),
-		),
-		nextList(
-			trust.WrongSuccession,
-			"T4-other-previous",
-			"Version 2 does not name the stored list.",
-			set("previous", someDigest),
-		),
-		nextList(
-			trust.Equivocation,
-			"T4-same-version",
-			"The next head pins another version 1.",
-			set("version", 1),
-			drop("previous"),
-		),
+		nextList(accepted, "T4-skipped", "Version 3 follows version 1, and names a list that the reader lacks.",
+			set("version", 3), set("previous", someDigest)),
+		nextList(trust.Rollback, "T4-issued", "Version 2 was issued one second before version 1.",
+			set("issued", start-1)),
+		nextList(trust.WrongSuccession, "T4-other-previous", "Version 2 does not name the stored list.",
+			set("previous", someDigest)),
+		nextList(trust.Equivocation, "T4-same-version", "The next head pins another version 1.",
+			set("version", 1), drop("previous")),
 		passes(
 			"T4-higher-epoch",
 			"The first list of epoch 2 has a lower version and an earlier issued than the stored one.",
@@ -336,92 +238,37 @@ func anchorClaims() []definition {
 	authority := func(code string) edit { return setAnchor("authority", code) }
 	zhejiangCode := trusttest.AuthorityCode(zhejiang, 1)
 	return []definition{
-		anchorCase(
-			accepted,
-			"T6-ca-with-subjects",
-			"An anchor with subjects is a CA.",
-			set("roots.0", root.rootCert()),
-			withChain(root.certify(sm2Party("ca 1"), basicCA())),
-			setAnchor("subjects.0", trusttest.AuthorityCode(shanghai, 1)),
-		),
+		anchorCase(accepted, "T6-ca-with-subjects", "An anchor with subjects is a CA.",
+			set("roots.0", root.rootCert()), withChain(root.certify(sm2Party("ca 1"), basicCA())),
+			setAnchor("subjects.0", trusttest.AuthorityCode(shanghai, 1))),
 		passes("T6-others-count", "An anchor counts beside one whose certificate cannot be read.", func(w *world) {
 			w.offerNational(accepted)
 			w.signList(secondAnchor("police-2"), set("anchors.1.certificate", []byte("no certificate")))
 			w.offerHead(accepted)
 			w.wantAnchorCode(accepted)
 		}),
-		anchorCase(
-			malformed,
-			"T6-unreadable",
-			"An anchor's certificate cannot be read.",
-			noEdit,
-			setAnchor("certificate", []byte("no certificate")),
-		),
-		anchorCase(
-			contradiction,
-			"T6-subjects",
-			"An anchor with subjects is no CA.",
-			noEdit,
-			setAnchor("subjects.0", trusttest.AuthorityCode(shanghai, 1)),
-		),
+		anchorCase(malformed, "T6-unreadable", "An anchor's certificate cannot be read.",
+			noEdit, setAnchor("certificate", []byte("no certificate"))),
+		anchorCase(contradiction, "T6-subjects", "An anchor with subjects is no CA.",
+			noEdit, setAnchor("subjects.0", trusttest.AuthorityCode(shanghai, 1))),
 		anchorCase(contradiction, "T6-role-ca", "An anchor with the role ca is no CA.", noEdit, onlyRole(list.RoleCA)),
 
-		anchorCase(
-			accepted,
-			"T7-types",
-			"One type matches a pattern exactly, and one by its beginning.",
-			types(credentialType, "A*"),
-			setAnchor("credentialTypes.1", "A"),
-		),
-		anchorCase(
-			overClaim,
-			"T7-type",
-			"A type begins with a pattern that has no star.",
-			types(credentialType, "A"),
-			setAnchor("credentialTypes.1", "AB"),
-		),
-		anchorCase(
-			overClaim,
-			"T7-algorithm",
-			"An anchor's key is SM2, and the entry has only RS256.",
-			setEntry("algorithms.0", "RS256"),
-		),
-		anchorCase(
-			overClaim,
-			"T7-other-home",
-			"An issuer's credit code has another home.",
-			noEdit,
-			authority(zhejiangCode),
-		),
-		anchorCase(
-			overClaim,
-			"T7-other-home-region",
-			"An issuer's code is a region code of another province.",
-			noEdit,
-			authority("330102"),
-		),
-		anchorCase(
-			accepted,
-			"T7-granted-authority",
-			"An issuer with another home matches the entry's authorities.",
-			setEntry("authorities", []string{zhejiangCode[:8] + "*"}),
-			authority(zhejiangCode),
-		),
-		anchorCase(
-			accepted,
-			"T7-no-home",
-			"An issuer's region code begins with 16, so it has no home.",
-			noEdit,
-			authority("160102"),
-		),
-		anchorCase(
-			accepted,
-			"T7-no-issuer",
-			"An anchor with another home is no issuer.",
-			noEdit,
-			authority(zhejiangCode),
-			setAnchor("roles.0", "sealMaker"),
-		),
+		anchorCase(accepted, "T7-types", "One type matches a pattern exactly, and one by its beginning.",
+			types(credentialType, "A*"), setAnchor("credentialTypes.1", "A")),
+		anchorCase(overClaim, "T7-type", "A type begins with a pattern that has no star.",
+			types(credentialType, "A"), setAnchor("credentialTypes.1", "AB")),
+		anchorCase(overClaim, "T7-algorithm", "An anchor's key is SM2, and the entry has only RS256.",
+			setEntry("algorithms.0", "RS256")),
+		anchorCase(overClaim, "T7-other-home", "An issuer's credit code has another home.",
+			noEdit, authority(zhejiangCode)),
+		anchorCase(overClaim, "T7-other-home-region", "An issuer's code is a region code of another province.",
+			noEdit, authority("330102")),
+		anchorCase(accepted, "T7-granted-authority", "An issuer with another home matches the entry's authorities.",
+			setEntry("authorities", []string{zhejiangCode[:8] + "*"}), authority(zhejiangCode)),
+		anchorCase(accepted, "T7-no-home", "An issuer's region code begins with 16, so it has no home.",
+			noEdit, authority("160102")),
+		anchorCase(accepted, "T7-no-issuer", "An anchor with another home is no issuer.",
+			noEdit, authority(zhejiangCode), setAnchor("roles.0", "sealMaker")),
 		refused("T7-grant-ended", "The next national list no longer grants an anchor's type.", func(w *world) {
 			w.offerDefaults()
 			w.offerNational(accepted, types())
@@ -436,16 +283,10 @@ func anchorPaths() []definition {
 	signer := sm2Party("signer")
 	withRoot := set("roots.0", root.rootCert())
 	return []definition{
-		anchorCase(
-			accepted,
-			"T8-rejected-ca",
-			"The path uses the CA of an anchor that is withdrawn and rejected.",
+		anchorCase(accepted, "T8-rejected-ca", "The path uses the CA of an anchor that is withdrawn and rejected.",
 			combine(withRoot, setEntry("types.0", credentialType)),
-			withChain(root.certify(ca, basicCA()), ca.certify(signer)),
-			setAnchor("status", "withdrawn"),
-			setAnchor("roles.0", "issuer"),
-			setAnchor("credentialTypes.0", "A"),
-		),
+			withChain(root.certify(ca, basicCA()), ca.certify(signer)), setAnchor("status", "withdrawn"),
+			setAnchor("roles.0", "issuer"), setAnchor("credentialTypes.0", "A")),
 		passes("T8-expired", "An anchor counts although its certificate and the root have expired.", func(w *world) {
 			w.clock += 3001 * day
 			w.offerNational(accepted, withRoot)
@@ -453,13 +294,8 @@ func anchorPaths() []definition {
 			w.offerHead(accepted)
 			w.wantAnchorCode(accepted)
 		}),
-		anchorCase(
-			notChained,
-			"T8-ca-missing",
-			"No anchor has the CA between the certificate and the root.",
-			withRoot,
-			withChain(ca.certify(signer)),
-		),
+		anchorCase(notChained, "T8-ca-missing", "No anchor has the CA between the certificate and the root.",
+			withRoot, withChain(ca.certify(signer))),
 		refused(
 			"T8-ca-algorithm",
 			"The only path leads through an RSA CA, and the entry has only SM2.",
@@ -470,13 +306,8 @@ func anchorPaths() []definition {
 				w.wantAnchorCode(notChained)
 			},
 		),
-		anchorCase(
-			notChained,
-			"T8-anchor-counts-as-ca",
-			"The anchor is a CA below a root whose path length is 0.",
-			set("roots.0", root.certify(root, basicCA(0))),
-			withChain(root.certify(ca, basicCA())),
-		),
+		anchorCase(notChained, "T8-anchor-counts-as-ca", "The anchor is a CA below a root whose path length is 0.",
+			set("roots.0", root.certify(root, basicCA(0))), withChain(root.certify(ca, basicCA()))),
 		refused("T8-root-removed", "The next national list has another root.", func(w *world) {
 			w.offerDefaults()
 			w.offerNational(accepted, withRoot)

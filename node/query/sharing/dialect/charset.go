@@ -8,9 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
-var errCharset = errors.New(
-	"文本不是所声明的编码，请在 Content-Type 中写明 charset the text is not in the declared encoding; specify the charset in Content-Type",
-)
+var errCharset = errors.New("文本不是所声明的编码，请在 Content-Type 中写明 charset the text is not in the declared encoding; specify the charset in Content-Type")
 
 // charsetRegexp also matches the malformed content types that clients send.
 var charsetRegexp = regexp.MustCompile(`(?i)\bcharset\s*=\s*"?([\w-]+)`)

@@ -19,10 +19,8 @@ const (
 )
 
 // ErrStaleChallenge is the refusal with the code CodeStaleChallenge.
-var ErrStaleChallenge = trust.Refuse(
-	api.CodeStaleChallenge,
-	"the challenge is no longer valid; fetch a new challenge and sign again",
-)
+var ErrStaleChallenge = trust.Refuse(api.CodeStaleChallenge,
+	"the challenge is no longer valid; fetch a new challenge and sign again")
 
 // A Nonce identifies one signed request.
 type Nonce struct {

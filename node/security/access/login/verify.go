@@ -68,12 +68,8 @@ func (v *Verifier) Verify(r *http.Request, client netip.Prefix) (certDigest trus
 	case err != nil:
 		return certDigest, err
 	case sig.audience != v.cfg.Audience:
-		return certDigest, trust.Refuse(
-			api.CodeWrongAudience,
-			"the request is signed for %s, but this node belongs to %s",
-			sig.audience,
-			v.cfg.Audience,
-		)
+		return certDigest, trust.Refuse(api.CodeWrongAudience,
+			"the request is signed for %s, but this node belongs to %s", sig.audience, v.cfg.Audience)
 	case !sig.isWithinWindow(now):
 		return certDigest, wrongTimeError(now)
 	case r.ContentLength == 0 && r.Header.Get(api.DigestHeader) != api.ContentDigest(sm3.Sum()):
@@ -113,10 +109,8 @@ func (v *Verifier) checkSignature(r *http.Request, client netip.Prefix, key *sm2
 
 	if !key.VerifyRaw(api.SignatureBase(r), rawSig) {
 		v.addFailures(client, 1)
-		return trust.Refuse(
-			api.CodeWrongSignature,
-			"the request's signature is invalid; sign with the SM2 user ID 1234567812345678, which many libraries do not use by default",
-		)
+		return trust.Refuse(api.CodeWrongSignature,
+			"the request's signature is invalid; sign with the SM2 user ID 1234567812345678, which many libraries do not use by default")
 	}
 
 	return nil

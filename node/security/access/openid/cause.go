@@ -65,20 +65,16 @@ func (c *Client) ExplainNoRole(id session.Identity, err error) error {
 		return CauseNoRole.Wrap(err)
 	}
 
-	return CauseNoGroups.Wrap(fmt.Errorf(
-		"the ID token has no groups in the claim %q; configure the provider to include the groups in the ID token, and check api.oidc.scopes and api.oidc.groupsClaim",
-		c.cfg.GroupsClaim,
-	))
+	return CauseNoGroups.Wrap(fmt.Errorf("the ID token has no groups in the claim %q; configure the provider to include the groups in the ID token, and check api.oidc.scopes and api.oidc.groupsClaim",
+		c.cfg.GroupsClaim))
 }
 
 // wrapTransportError adds a cause and an explanation to the error of a request that got no
 // response.
 func wrapTransportError(err error) error {
 	if errors.As(err, new(*tls.CertificateVerificationError)) || errors.Is(err, errPlainHTTP) {
-		return CauseUntrusted.Wrap(fmt.Errorf(
-			"the connection to the identity provider is not secure; check api.oidc.issuer and oidc-ca.pem: %.300v",
-			err,
-		))
+		return CauseUntrusted.Wrap(fmt.Errorf("the connection to the identity provider is not secure; check api.oidc.issuer and oidc-ca.pem: %.300v",
+			err))
 	}
 
 	return CauseUnavailable.Wrap(fmt.Errorf("the identity provider is unavailable: %.300v", err))

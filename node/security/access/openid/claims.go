@@ -89,9 +89,7 @@ func (c *Client) parseAndCheckTimes(ctx context.Context, rawToken string, payloa
 	token, err := oidc.NewVerifier("", verifiedPayload(payload), &cfg).Verify(ctx, rawToken)
 	if err != nil {
 		return nil, CauseClock.Wrap(
-			errors.New(
-				"the ID token has expired or is not yet valid; compare the clocks of this node and the provider",
-			),
+			errors.New("the ID token has expired or is not yet valid; compare the clocks of this node and the provider"),
 		)
 	}
 

@@ -24,10 +24,8 @@ var allowedAlgorithms = []jose.SignatureAlgorithm{
 func (c *Client) verifySignature(ctx context.Context, provider *oidc.Provider, rawToken string) ([]byte, error) {
 	token, err := jose.ParseSignedCompact(rawToken, allowedAlgorithms)
 	if algErr, ok := errors.AsType[*jose.ErrUnexpectedSignatureAlgorithm](err); ok {
-		return nil, CauseAlgorithm.Wrap(fmt.Errorf(
-			"the ID token is signed with the unsupported algorithm %.20q; set this client to RS256, PS256, ES256 or EdDSA at the provider",
-			algErr.Got,
-		))
+		return nil, CauseAlgorithm.Wrap(fmt.Errorf("the ID token is signed with the unsupported algorithm %.20q; set this client to RS256, PS256, ES256 or EdDSA at the provider",
+			algErr.Got))
 	}
 
 	if err != nil {

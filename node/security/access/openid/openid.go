@@ -108,9 +108,7 @@ func (c *Client) FinishSignIn(
 	case !c.cfg.CookieKey.Decrypt(encryptedAttempt, &signIn) ||
 		subtle.ConstantTimeCompare([]byte(signIn.State), []byte(query.Get("state"))) != 1:
 		return id, "", CauseOtherBrowser.Wrap(
-			errors.New(
-				"this sign-in attempt was not started by this browser, or not at the host in api.oidc.redirectURL",
-			),
+			errors.New("this sign-in attempt was not started by this browser, or not at the host in api.oidc.redirectURL"),
 		)
 	case c.cfg.Clock().After(signIn.Expires):
 		return id, "", CauseLate.Wrap(errors.New("the sign-in attempt has expired"))
@@ -173,9 +171,7 @@ func (c *Client) redeemCode(
 
 	if rawToken == "" {
 		return "", CauseNoIDToken.Wrap(
-			errors.New(
-				"the provider's response has no ID token or cannot be read; register the client for OpenID Connect",
-			),
+			errors.New("the provider's response has no ID token or cannot be read; register the client for OpenID Connect"),
 		)
 	}
 

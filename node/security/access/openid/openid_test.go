@@ -114,12 +114,8 @@ func TestFinishRejects(t *testing.T) {
 
 	signedWith := func(algorithm string) func(*flow) {
 		text := base64.RawURLEncoding.EncodeToString
-		return respond(
-			"/token",
-			200,
-			"id_token",
-			text([]byte(`{"alg":"`+algorithm+`"}`))+"."+text([]byte(`{"sub":"`+person+`"}`))+".AA",
-		)
+		return respond("/token", 200, "id_token",
+			text([]byte(`{"alg":"`+algorithm+`"}`))+"."+text([]byte(`{"sub":"`+person+`"}`))+".AA")
 	}
 
 	for _, c := range []struct {

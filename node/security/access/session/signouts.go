@@ -39,11 +39,8 @@ func (m *Manager) SignOuts() SignOuts {
 func (m *Manager) LoadSignOuts() error {
 	signOuts, err := readSignOuts(m.cfg.SignOutFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf(
-			"reading %s: %w; delete the file, and the other nodes will supply the sign-outs",
-			m.cfg.SignOutFile,
-			err,
-		)
+		return fmt.Errorf("reading %s: %w; delete the file, and the other nodes will supply the sign-outs",
+			m.cfg.SignOutFile, err)
 	}
 
 	m.mergeSignOuts(signOuts)

@@ -109,10 +109,8 @@ func PlanImport(path string, role keyclient.Role) (items []ImportItem, err error
 			return fmt.Errorf("%s is not an encrypted key; if it is a token or a similar secret, pass --role secret",
 				file)
 		case item.Role == "":
-			return fmt.Errorf(
-				"cannot infer the role of %s from its name; first import that file individually, with --role",
-				file,
-			)
+			return fmt.Errorf("cannot infer the role of %s from its name; first import that file individually, with --role",
+				file)
 		}
 
 		item.File, err = filepath.EvalSymlinks(file) // replacing a link would leave the key behind

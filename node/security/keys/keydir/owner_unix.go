@@ -37,13 +37,8 @@ func CheckOwnerIfRoot(dir string) error {
 		}
 	}
 
-	return fmt.Errorf(
-		"%s belongs to %s, who would be unable to read files that root creates there; run `runuser -u %s -- %s`",
-		dir,
-		username,
-		username,
-		strings.Join(quotedArgs, " "),
-	)
+	return fmt.Errorf("%s belongs to %s, who would be unable to read files that root creates there; run `runuser -u %s -- %s`",
+		dir, username, username, strings.Join(quotedArgs, " "))
 }
 
 // shellSafePattern matches the arguments that need no quoting in a shell.

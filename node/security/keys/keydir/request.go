@@ -79,11 +79,8 @@ func ReadRequest(
 	seenKeys := map[trust.KeyID]bool{}
 	for _, key := range requiredKeys {
 		if seenKeys[key.ID()] {
-			return trust.Digest{}, trust.Refuse(
-				trust.Contradiction,
-				"request: key %s appears twice; each role needs its own key",
-				key.ID().Short(),
-			)
+			return trust.Digest{}, trust.Refuse(trust.Contradiction,
+				"request: key %s appears twice; each role needs its own key", key.ID().Short())
 		}
 
 		seenKeys[key.ID()] = true
@@ -92,12 +89,9 @@ func ReadRequest(
 	_, err = envelope.Verify(payloadType, requiredKeys, len(requiredKeys))
 	var thresholdErr *dsse.ThresholdError
 	if errors.As(err, &thresholdErr) {
-		return trust.Digest{}, trust.Refuse(
-			trust.BadSignature,
+		return trust.Digest{}, trust.Refuse(trust.BadSignature,
 			"request: only %d of its %d keys signed this content; the request was changed after signing, so ask for it again",
-			thresholdErr.Got,
-			thresholdErr.Want,
-		)
+			thresholdErr.Got, thresholdErr.Want)
 	}
 
 	if err != nil {

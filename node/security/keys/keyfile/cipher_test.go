@@ -27,10 +27,8 @@ func TestSecretNeedsAnAuthenticatedCipher(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		_, err = NewSecretFile(
-			"file",
-			protector,
-		).Decrypt(pem.EncodeToMemory(&pem.Block{Type: secretPEMType, Bytes: der}))
+		_, err = NewSecretFile("file",
+			protector).Decrypt(pem.EncodeToMemory(&pem.Block{Type: secretPEMType, Bytes: der}))
 		if (err == nil) != want {
 			t.Errorf("Open() with cipher %v = %v, want success: %v", cipher.OID(), err, want)
 		}

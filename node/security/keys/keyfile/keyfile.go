@@ -102,10 +102,8 @@ func readAndDecrypt[K any](path string, protector Protector, decrypt func(data [
 	}
 
 	if !bytes.Contains(data, []byte("-----END ")) {
-		return key, fmt.Errorf(
-			"opening key file %s: the file is truncated or is not a key; restore it from a backup",
-			path,
-		)
+		return key, fmt.Errorf("opening key file %s: the file is truncated or is not a key; restore it from a backup",
+			path)
 	}
 
 	if err := protector.checkCanOpen(data); err != nil {

@@ -59,9 +59,7 @@ func mysqlTLSConfig(u *url.URL) (*tls.Config, error) {
 	options.Del("sslrootcert")
 	switch {
 	case len(options) > 0 || (mode != "disable" && mode != "verify-full"):
-		return nil, errors.New(
-			"invalid database address: MySQL supports only sslmode=verify-full or disable, and sslrootcert",
-		)
+		return nil, errors.New("invalid database address: MySQL supports only sslmode=verify-full or disable, and sslrootcert")
 	case mode == "disable":
 		return nil, nil
 	case caFile == "":

@@ -100,11 +100,8 @@ func Open(cfg Config) (*Log, error) {
 
 	// A crash may leave a later file, but only with its first line.
 	if nextFileLines, _ := cfg.readLines(fileName(l.savedExtent.Last+1), nil); len(nextFileLines) > 1 {
-		return nil, fmt.Errorf(
-			"%w: %s has been replaced by an older copy",
-			ErrCorrupt,
-			filepath.Join(cfg.Dir, extentFile),
-		)
+		return nil, fmt.Errorf("%w: %s has been replaced by an older copy",
+			ErrCorrupt, filepath.Join(cfg.Dir, extentFile))
 	}
 
 	if lines, err = cfg.readLines(fileName(l.savedExtent.Last), &l.savedExtent); err != nil {

@@ -93,21 +93,14 @@ func CheckSequence(last, next keyclient.HighWaterMark) (err error) {
 		err = fmt.Errorf("%s: (%d, %d) is below the high-water mark (%d, %d), which the key server has already signed",
 			next.Series, next.Epoch, next.Number, last.Epoch, last.Number)
 	case order == 0 && next.Payload != last.Payload:
-		err = fmt.Errorf(
-			"%s: the key server has already signed a different payload as (%d, %d)",
-			next.Series,
-			next.Epoch,
-			next.Number,
-		)
+		err = fmt.Errorf("%s: the key server has already signed a different payload as (%d, %d)",
+			next.Series, next.Epoch, next.Number)
 	default:
 		return nil
 	}
 
 	return DoubleSignError{
-		fmt.Errorf(
-			"%w; if nobody holds the statement that was already signed, stop the key server and run `hutong keys repair --reset-high-water-mark %s --dir DIR --reason TEXT`",
-			err,
-			next.Series,
-		),
+		fmt.Errorf("%w; if nobody holds the statement that was already signed, stop the key server and run `hutong keys repair --reset-high-water-mark %s --dir DIR --reason TEXT`",
+			err, next.Series),
 	}
 }

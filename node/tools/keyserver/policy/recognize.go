@@ -47,15 +47,8 @@ func classifyMessage(message []byte) (kind string, payload []byte) {
 		return kind, payload
 	}
 
-	return cmp.Or(
-		classifyKeyProof(message),
-		classifyEncryptedMessage(message),
-		classifyCOSE(message),
-		classifyDER(message),
-		classifyHTTPRequest(message),
-		classifyHandshake(message),
-		"unknown",
-	), nil
+	return cmp.Or(classifyKeyProof(message), classifyEncryptedMessage(message), classifyCOSE(message),
+		classifyDER(message), classifyHTTPRequest(message), classifyHandshake(message), "unknown"), nil
 }
 
 // classifyEnvelope reverses dsse.PAE.

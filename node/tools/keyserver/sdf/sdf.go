@@ -51,9 +51,7 @@ type Settings struct {
 func (s Settings) validate() error {
 	if !filepath.IsAbs(s.Program) || !filepath.IsAbs(s.Library) || s.MasterIndex == 0 ||
 		s.Sessions < 1 || s.Sessions > 64 || s.TimeoutSeconds < 1 || s.TimeoutSeconds > 60 {
-		return errors.New(
-			"invalid device settings: paths must be absolute, the master index at least 1, the number of sessions 1 to 64, and the timeout 1 to 60 seconds",
-		)
+		return errors.New("invalid device settings: paths must be absolute, the master index at least 1, the number of sessions 1 to 64, and the timeout 1 to 60 seconds")
 	}
 
 	return nil
@@ -132,10 +130,8 @@ func (d *Device) Decrypt(index uint32, public *sm2sig.PublicKey, ciphertext []by
 	}
 
 	if plaintextLen > MaxPlaintextBytes {
-		return nil, fmt.Errorf(
-			"the message is too long: a key in a device can decrypt at most %d bytes",
-			MaxPlaintextBytes,
-		)
+		return nil, fmt.Errorf("the message is too long: a key in a device can decrypt at most %d bytes",
+			MaxPlaintextBytes)
 	}
 
 	err = d.withSession(index, func(s *session) (err error) {

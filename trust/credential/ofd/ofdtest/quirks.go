@@ -106,8 +106,7 @@ const annotation = `<ofd:PageAnnot xmlns:ofd="http://www.ofdspec.org/2016"><ofd:
 func (f Files) withAnnotations() Files {
 	return f.WithFile(annotationFile, []byte(annotation)).WithFile(annotationList,
 		[]byte(
-			`<ofd:Annotations xmlns:ofd="http://www.ofdspec.org/2016"><ofd:Page PageID="1"><ofd:FileLoc>Page_0/Annotation.xml</ofd:FileLoc></ofd:Page></ofd:Annotations>`,
-		))
+			`<ofd:Annotations xmlns:ofd="http://www.ofdspec.org/2016"><ofd:Page PageID="1"><ofd:FileLoc>Page_0/Annotation.xml</ofd:FileLoc></ofd:Page></ofd:Annotations>`))
 }
 
 // signTwice imitates one province's app. The first signature covers the pages, but not OFD.xml or

@@ -123,10 +123,8 @@ func (s *Subset) Objects(firstObjectNumber int) pdfbuild.Objects {
 	}
 
 	return pdfbuild.Objects{
-		firstObjectNumber: fmt.Sprintf(
-			"<</Type/Font/Subtype/Type0/BaseFont/%s/Encoding/Identity-H/DescendantFonts[%d 0 R]/ToUnicode %d 0 R>>",
-			name, firstObjectNumber+1, firstObjectNumber+4,
-		),
+		firstObjectNumber: fmt.Sprintf("<</Type/Font/Subtype/Type0/BaseFont/%s/Encoding/Identity-H/DescendantFonts[%d 0 R]/ToUnicode %d 0 R>>",
+			name, firstObjectNumber+1, firstObjectNumber+4),
 		firstObjectNumber + 1: fmt.Sprintf(
 			"<</Type/Font/Subtype/CIDFontType0/BaseFont/%s/CIDSystemInfo<</Registry(Adobe)/Ordering(Identity)/Supplement 0>>"+
 				"/FontDescriptor %d 0 R/W[0[%s]]>>",

@@ -35,10 +35,8 @@ func pageOf(u *fonts.Subset, text []rune) []byte {
 	objects := u.Objects(5)
 	objects[1] = "<</Type/Catalog/Pages 2 0 R>>"
 	objects[2] = "<</Type/Pages/Count 1/Kids[3 0 R]>>"
-	objects[3] = fmt.Sprintf(
-		"<</Type/Page/Parent 2 0 R/MediaBox[0 0 %d %d]/Contents 4 0 R/Resources<</Font<</F 5 0 R>>>>>>",
-		len(text)*size, 2*size,
-	)
+	objects[3] = fmt.Sprintf("<</Type/Page/Parent 2 0 R/MediaBox[0 0 %d %d]/Contents 4 0 R/Resources<</Font<</F 5 0 R>>>>>>",
+		len(text)*size, 2*size)
 	objects[4] = pdfbuild.Stream("", content.String())
 	return pdfbuild.File{}.AppendRevision(objects).Data
 }

@@ -305,10 +305,8 @@ func TestWorkIsCharged(t *testing.T) {
 		"values":          with("[" + strings.Repeat("/", size/50) + "]"),
 		"appended bytes":  with("1") + strings.Repeat(" ", size),
 		"entries":         streamed("0", "/W[0 0 0]/Size 100000", ""),
-		"inflating": packed(pdfbuild.Stream(
-			"/N 1/First 4/Filter/FlateDecode",
-			deflate("1 0 /A"+strings.Repeat(" ", size)),
-		)),
+		"inflating": packed(pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode",
+			deflate("1 0 /A"+strings.Repeat(" ", size)))),
 	} {
 		if _, err := read(file, 1, budget.New(size*budget.CostPerByte, nil)); !errors.Is(err, budget.ErrExhausted) {
 			t.Errorf("%s: %v, want ErrExhausted", name, err)

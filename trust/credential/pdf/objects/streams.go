@@ -111,10 +111,8 @@ func (f *File) decodeStream(stream Stream, resolve func(Object) (Object, error))
 	}
 
 	if values[1] != Object(Name("FlateDecode")) {
-		return nil, malformedError(
-			"the stream at offset %d of the PDF has a filter other than FlateDecode",
-			stream.dataOffset,
-		)
+		return nil, malformedError("the stream at offset %d of the PDF has a filter other than FlateDecode",
+			stream.dataOffset)
 	}
 
 	data, err := f.inflate(data, stream.dataOffset)

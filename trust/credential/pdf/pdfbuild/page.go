@@ -22,10 +22,8 @@ const (
 // UTF-16. Its glyphs are described by object n, which must be HanCIDFont, and object n+1, which
 // must be HanDescriptor.
 func HanFont(n int) string {
-	return fmt.Sprintf(
-		"<</Type/Font/Subtype/Type0/BaseFont/STSong-Light/Encoding/UniGB-UTF16-H/DescendantFonts[%d 0 R]>>",
-		n,
-	)
+	return fmt.Sprintf("<</Type/Font/Subtype/Type0/BaseFont/STSong-Light/Encoding/UniGB-UTF16-H/DescendantFonts[%d 0 R]>>",
+		n)
 }
 
 // HanCIDFont is object n of HanFont.
@@ -91,12 +89,6 @@ func catalogDict(entries string) string {
 }
 
 func pageDict(entries string) string {
-	return fmt.Sprintf(
-		"<</Type/Page/Parent %d 0 R/MediaBox[0 0 595 842]/Contents %d 0 R/Resources<</Font<</F %d 0 R>>/XObject<</P %d 0 R>>>>%s>>",
-		PagesObject,
-		ContentObject,
-		FontObject,
-		PictureObject,
-		entries,
-	)
+	return fmt.Sprintf("<</Type/Page/Parent %d 0 R/MediaBox[0 0 595 842]/Contents %d 0 R/Resources<</Font<</F %d 0 R>>/XObject<</P %d 0 R>>>>%s>>",
+		PagesObject, ContentObject, FontObject, PictureObject, entries)
 }

@@ -48,10 +48,8 @@ func (f File) Seal(sig Signature) (File, error) {
 		objects[CatalogObject] = catalogDict("/AcroForm<</SigFlags 3/Fields[" + f.fieldRefs + "]>>")
 	}
 
-	objects[annotationObject] = fmt.Sprintf(
-		"<</Type/Annot/Subtype/%s/FT/Sig/T(Seal%d)/V %[2]d 0 R/P %d 0 R/F 132/Rect[400 500 480 580]/AP<</N %d 0 R>>>>",
-		subtype, sigObject, PageObject, AppearanceObject,
-	)
+	objects[annotationObject] = fmt.Sprintf("<</Type/Annot/Subtype/%s/FT/Sig/T(Seal%d)/V %[2]d 0 R/P %d 0 R/F 132/Rect[400 500 480 580]/AP<</N %d 0 R>>>>",
+		subtype, sigObject, PageObject, AppearanceObject)
 	return f.Sign(objects, sigObject, sig)
 }
 
@@ -69,14 +67,9 @@ func (f File) Sign(objects Objects, sigObject int, sig Signature) (File, error) 
 
 	reservedBytes := cmp.Or(sig.ReservedBytes, 8192)
 	placeholder := "/ByteRange" + strings.Repeat(" ", 48) + "/Contents"
-	objects[sigObject] = fmt.Sprintf(
-		"<</Type/Sig/Filter/%s/SubFilter/%s%s%s<%s>>>",
-		cmp.Or(sig.Filter, "Adobe.PPKLite"),
-		cmp.Or(sig.SubFilter, "adbe.pkcs7.detached"),
-		sig.ExtraEntries,
-		placeholder,
-		strings.Repeat("00", reservedBytes),
-	)
+	objects[sigObject] = fmt.Sprintf("<</Type/Sig/Filter/%s/SubFilter/%s%s%s<%s>>>",
+		cmp.Or(sig.Filter, "Adobe.PPKLite"), cmp.Or(sig.SubFilter, "adbe.pkcs7.detached"), sig.ExtraEntries,
+		placeholder, strings.Repeat("00", reservedBytes))
 	maps.Copy(objects, sig.ExtraObjects)
 
 	f = f.AppendRevision(objects)

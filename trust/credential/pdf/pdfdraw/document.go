@@ -104,14 +104,9 @@ func (d *Document) Finish(catalogEntries, lastPageEntries string) pdfbuild.Objec
 		fmt.Fprintf(
 			&kids,
 			"%d 0 R ",
-			d.addObject(fmt.Sprintf(
-				"<</Type/Page/Parent %d 0 R/Resources %d 0 R/MediaBox[0 0 %s]/Contents %d 0 R%s>>",
-				pagesObject,
-				resourcesObject,
-				appendNumbers(nil, page.width*pointsPerMM, page.height*pointsPerMM),
-				contentObject,
-				entries,
-			)),
+			d.addObject(fmt.Sprintf("<</Type/Page/Parent %d 0 R/Resources %d 0 R/MediaBox[0 0 %s]/Contents %d 0 R%s>>",
+				pagesObject, resourcesObject, appendNumbers(nil, page.width*pointsPerMM, page.height*pointsPerMM),
+				contentObject, entries)),
 		)
 	}
 

@@ -171,11 +171,8 @@ func (k *Keys) findSecret(header []byte) (*secret, error) {
 		if s := &k.secrets[i]; bytes.HasPrefix(header, s.headerPrefix) {
 			return s, nil
 		} else if bytes.HasPrefix(header, s.headerPrefix[:checkValueOffset]) {
-			return nil, fmt.Errorf(
-				"%w: storage key %s now yields a different secret; check its key server",
-				ErrMissingKey,
-				id,
-			)
+			return nil, fmt.Errorf("%w: storage key %s now yields a different secret; check its key server",
+				ErrMissingKey, id)
 		}
 	}
 

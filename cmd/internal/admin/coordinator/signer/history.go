@@ -69,10 +69,8 @@ func openHistory(keyFile string) (*signingHistory, error) {
 	}
 
 	if err := os.MkdirAll(history.dir, 0o700); err != nil {
-		return nil, fmt.Errorf(
-			"creating the directory next to the key file that records what the key has signed: %w",
-			err,
-		)
+		return nil, fmt.Errorf("creating the directory next to the key file that records what the key has signed: %w",
+			err)
 	}
 
 	if history.unlock, err = keydir.Lock(history.dir); err != nil {
@@ -146,12 +144,9 @@ type DiscardedFunc func(trust.Digest) bool
 func (f DiscardedFunc) isDiscarded(digest trust.Digest) bool { return f != nil && f(digest) }
 
 func newConflictingFileError(e signedEntry) error {
-	return trust.Refuse(
-		trust.Equivocation,
+	return trust.Refuse(trust.Equivocation,
 		"this key has already signed a different national list %d as a file, with digest %s; if the coordinator has discarded that list, add --discarded",
-		e.Sequence,
-		e.Digest.Short(),
-	)
+		e.Sequence, e.Digest.Short())
 }
 
 // KnownLists returns the lists in the signing history of the key in keyFile: the list last seen in
@@ -192,11 +187,9 @@ func RecordFileSignature(keyFile string, signedList []byte, isDiscarded Discarde
 
 	if listInForce := history.listInForce; listInForce != nil &&
 		(doc.Sequence <= listInForce.Sequence || doc.Contradicts(listInForce)) {
-		return trust.Refuse(
-			trust.Equivocation,
+		return trust.Refuse(trust.Equivocation,
 			"this list does not follow national list %d, which this key has seen in force; the coordinator must run `hutong national show` with a node",
-			listInForce.Sequence,
-		)
+			listInForce.Sequence)
 	}
 
 	if doc.Sequence < history.highestSignedNumber {
@@ -212,11 +205,9 @@ func RecordFileSignature(keyFile string, signedList []byte, isDiscarded Discarde
 		case !entry.sentToNode:
 			return newConflictingFileError(entry)
 		default:
-			return trust.Refuse(
-				trust.Equivocation,
+			return trust.Refuse(trust.Equivocation,
 				"this key has already signed a different national list %d through a node; continue with --node",
-				doc.Sequence,
-			)
+				doc.Sequence)
 		}
 	}
 

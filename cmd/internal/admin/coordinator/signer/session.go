@@ -18,9 +18,7 @@ var (
 	// ErrNoListWaiting is returned when there is no list to sign.
 	ErrNoListWaiting = errors.New("no national list is waiting for a signature at this node")
 	// ErrSeveralListsWaiting is returned when the signer must choose among lists.
-	ErrSeveralListsWaiting = errors.New(
-		"several national lists are waiting for signatures; ask the other signers which one is correct, and select it with --digest",
-	)
+	ErrSeveralListsWaiting = errors.New("several national lists are waiting for signatures; ask the other signers which one is correct, and select it with --digest")
 )
 
 // A Node is a source of lists. It is not trusted.
@@ -42,11 +40,9 @@ func FollowChain(node Node, prev *national.Document, visit func(*national.Docume
 	}
 
 	if newestList.Sequence < prev.Sequence {
-		return nil, trust.Refuse(
-			trust.Rollback,
+		return nil, trust.Refuse(trust.Rollback,
 			"the node has national list %d, but list %d is in force; ask another node",
-			newestList.Sequence, prev.Sequence,
-		)
+			newestList.Sequence, prev.Sequence)
 	}
 
 	for prev.Digest != newestList.Digest {
@@ -58,11 +54,9 @@ func FollowChain(node Node, prev *national.Document, visit func(*national.Docume
 		}
 
 		if doc.Contradicts(prev) {
-			return nil, trust.Refuse(
-				trust.Equivocation,
+			return nil, trust.Refuse(trust.Equivocation,
 				"the node's national list %d is not on the chain of list %d with digest %s; ask another node",
-				doc.Sequence, prev.Sequence, prev.Digest,
-			)
+				doc.Sequence, prev.Sequence, prev.Digest)
 		}
 
 		if err := doc.CheckFollows(prev); err != nil {
@@ -338,12 +332,9 @@ func (s *Session) checkMaySign(prev, doc *national.Document) error {
 
 	switch {
 	case !draft.QuorumsOverlap(&prev.List):
-		return trust.Refuse(
-			trust.Contradiction,
+		return trust.Refuse(trust.Contradiction,
 			"a threshold of %d of %d keys is not a majority, so two groups could sign conflicting lists; sign using files instead",
-			prev.Threshold,
-			len(prev.Keys),
-		)
+			prev.Threshold, len(prev.Keys))
 	case !isKeyIn(prev) && !isKeyIn(doc):
 		return trust.Refuse(trust.UnknownKey, "key %s is not a key of national list %d",
 			s.key.Public().ID().Short(), doc.Sequence)
@@ -364,20 +355,14 @@ func (s *Session) checkMaySign(prev, doc *national.Document) error {
 		case draft.Compare(doc, entry.Document) > 0 &&
 			draft.CannotComplete(entry.Document, prev, s.WaitingLists, s.lostKeyIDs(prev)):
 			if !s.AllowAbandon { // a stolen key could appear to give up that list, and then complete it anyway
-				return trust.Refuse(
-					trust.Equivocation,
+				return trust.Refuse(trust.Equivocation,
 					"this key has already signed a different national list %d, with digest %s, which the other keys have abandoned; if their owners confirm this by telephone, add --abandon",
-					entry.Sequence,
-					entry.Digest.Short(),
-				)
+					entry.Sequence, entry.Digest.Short())
 			}
 		case entry.sentToNode:
-			return trust.Refuse(
-				trust.Equivocation,
+			return trust.Refuse(trust.Equivocation,
 				"this key has already signed a different national list %d, with digest %s; signing this one too could fork the federation, so other signers must sign it",
-				entry.Sequence,
-				entry.Digest.Short(),
-			)
+				entry.Sequence, entry.Digest.Short())
 		default:
 			return newConflictingFileError(entry)
 		}

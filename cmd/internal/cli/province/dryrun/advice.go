@@ -29,40 +29,30 @@ func (g *Group) addCorrections() {
 func (g *Group) correctionFor(f verdict.Finding) phrase.Text {
 	switch f {
 	case verdict.IssuerNotEnrolled, verdict.IssuerImpersonated, verdict.IssuerRuledOut:
-		return phrase.New(
-			"if the authority confirms the sample, list its signer and the CAs above it; `hutong province anchor discover` finds them",
-		)
+		return phrase.New("if the authority confirms the sample, list its signer and the CAs above it; `hutong province anchor discover` finds them")
 	case verdict.AnchorRefused:
 		return phrase.New("correct the anchor that nodes would reject")
 	case verdict.AnchorNotYetGranted:
-		return phrase.New(
-			"the grant must start no later than %s; correct it with `hutong province anchor change --since`",
-			g.earliestIssuedAt.Std().In(trust.ChinaZone).Format(time.DateOnly),
-		)
+		return phrase.New("the grant must start no later than %s; correct it with `hutong province anchor change --since`",
+			g.earliestIssuedAt.Std().In(trust.ChinaZone).Format(time.DateOnly))
 	case verdict.AnchorSuspended, verdict.AnchorWithdrawn, verdict.KeyCompromised:
 		return phrase.New("check the date from which the anchor is suspended, withdrawn or compromised")
 	case verdict.KeyCompromisedUnproven:
 		return phrase.New("only a node can tell whether the status log proves that the credential was issued earlier")
 	case verdict.TypeNotGranted:
 		if len(g.credentialTypes) == 0 {
-			return phrase.New(
-				"the samples state an identifier but no type, so no trust list can grant them; the authority must add the type code to its files",
-			)
+			return phrase.New("the samples state an identifier but no type, so no trust list can grant them; the authority must add the type code to its files")
 		}
 
-		return phrase.New(
-			"if the authority may issue them, add the types %.40q with `hutong province anchor change --add-type`",
-			g.credentialTypes,
-		)
+		return phrase.New("if the authority may issue them, add the types %.40q with `hutong province anchor change --add-type`",
+			g.credentialTypes)
 	case verdict.FormatNotGranted:
 		return phrase.New("if the authority may use them, add the formats %q with `hutong province anchor change`",
 			g.formats)
 	case verdict.RoleNotGranted, verdict.AuthorityMismatch, verdict.IssuersDisagree:
 		return phrase.New("check the role and the authority under which the signer is listed")
 	case verdict.CertificateRevoked, verdict.SealMakerRevoked, verdict.OtherSignatureRevoked:
-		return phrase.New(
-			"the national list revokes a CA that the samples rely on; the owners need new certificates, and the licences must be reissued",
-		)
+		return phrase.New("the national list revokes a CA that the samples rely on; the owners need new certificates, and the licences must be reissued")
 	case verdict.CAReplaced:
 		return phrase.New("ask the CA for its new certificate, and list it with `hutong province anchor discover`")
 	case verdict.SealUndecided, verdict.SealMakerLapse:

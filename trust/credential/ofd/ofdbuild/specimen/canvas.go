@@ -181,12 +181,8 @@ func (c *canvas) buildFiles(metadata []string) ofdbuild.Files {
 		c.pageBox,
 		pageID,
 	)
-	addXMLFile(
-		"Doc_0/PublicRes.xml",
-		"Res",
-		` BaseLoc="Res"><ofd:Fonts><ofd:Font ID="%d" FontName="宋体" FamilyName="宋体"/></ofd:Fonts>%s`,
-		fontID, media,
-	)
+	addXMLFile("Doc_0/PublicRes.xml", "Res",
+		` BaseLoc="Res"><ofd:Fonts><ofd:Font ID="%d" FontName="宋体" FamilyName="宋体"/></ofd:Fonts>%s`, fontID, media)
 	addXMLFile(ofdbuild.PageFile, "Page", `><ofd:Content><ofd:Layer ID="%d">%s</ofd:Layer></ofd:Content>`,
 		layerID, c.objects.String())
 	return files

@@ -199,11 +199,6 @@ func (c *canvas) drawRows(fields [][]string) {
 
 // drawWatermark writes 样本 SPECIMEN across the page.
 func (c *canvas) drawWatermark() {
-	c.drawText(
-		46,
-		119,
-		font{size: 15, colour: red, alpha: 60, bold: true, spacing: 1.2, angle: -0.4},
-		Width,
-		"样本 SPECIMEN",
-	)
+	c.drawText(46, 119, font{size: 15, colour: red, alpha: 60, bold: true, spacing: 1.2, angle: -0.4}, Width,
+		"样本 SPECIMEN")
 }
