@@ -52,7 +52,7 @@ func TestDocs(t *testing.T) {
 func codeTables(pick func(zh, en string) string) string {
 	titles := map[verdict.Outcome]string{
 		verdict.Failed:  pick("无效", "Invalid"),
-		verdict.Unread:  pick("没有读到证照", "Not read"),
+		verdict.Unread:  pick("未识别到证照", "Not read"),
 		verdict.Unknown: pick("无法判定", "Indeterminate"),
 		verdict.Passed:  pick("附注", "Notes"),
 	}

@@ -154,7 +154,7 @@ func (c *collector) checkTrustListAndHead(nationalList *national.Document, get f
 		check.verifyEnvelope(raw, list.PayloadType, localEntry.ListKeys, localEntry.ListThreshold)
 	}
 
-	check = c.newCheck("lists/head", "本省声明的 SM2 签名有效", remedyIncident)
+	check = c.newCheck("lists/head", "本省状态公告的 SM2 签名有效", remedyIncident)
 	var heads []api.HeadState
 	raw, err := get("/v1/heads")
 	if err == nil {
@@ -163,7 +163,7 @@ func (c *collector) checkTrustListAndHead(nationalList *national.Document, get f
 
 	isLocalHead := func(h api.HeadState) bool { return h.Province == localEntry.Code }
 	if i := slices.IndexFunc(heads, isLocalHead); err != nil || i < 0 {
-		check.recordSkipped("节点未返回本省的声明")
+		check.recordSkipped("节点未返回本省的状态公告")
 	} else {
 		check.verifyEnvelope(heads[i].Envelope, head.PayloadType, localEntry.HeadKeys, 1)
 	}

@@ -269,7 +269,7 @@ func TestRevokingOwnFiles(t *testing.T) {
 			p.WaitText("body", text("文件载明或演示假定", "or assumed by the demo"))
 			p.Press(text("打印回执", "Print a receipt"))
 			p.Wait(`document.querySelector(".receipt")`)
-			checkPrintedReceipt(t, p, text("本演示信任", "This demo trusts"))
+			checkPrintedReceipt(t, p, text("本演示不核实", "This demo trusts"))
 
 			p.Press(text("回到签发机关", "Back to the authority"))
 			revokeOpenFile(p, language, "pdf")

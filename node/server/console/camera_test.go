@@ -111,7 +111,7 @@ func (c *counter) testCameraReads(t *testing.T, p *browsertest.Page) {
 func testCameraStops(_ *testing.T, p *browsertest.Page) {
 	p.AllowCamera()
 	for _, row := range []struct{ script, want string }{
-		{`{ const real = Date.now; Date.now = () => real() + 61_000; }`, "60 秒内没有读到"},
+		{`{ const real = Date.now; Date.now = () => real() + 61_000; }`, "60 秒内未识别到"},
 		{`tracks.slice(-1)[0].dispatchEvent(new Event("ended"))`, "摄像头不能用"},
 		{
 			`Object.defineProperty(document, "hidden", { value: true }); document.dispatchEvent(new Event("visibilitychange"))`,

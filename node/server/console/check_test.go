@@ -61,7 +61,7 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	p.Audit("check-waiting")
 	for _, row := range []struct{ state, code, selector, text string }{
 		{"forged", c.forged, ".verdict.no .say", "系统没能确认"},
-		{"unread", c.valid[:200], ".verdict.unread", "没有读到证照"},
+		{"unread", c.valid[:200], ".verdict.unread", "未识别到证照"},
 		{"note", c.warned, ".verdict.ok .why", counterMarkup},
 		{"indeterminate", c.indeterminate, ".verdict.open .do", "不要当作有效"},
 		{"invalid", c.revoked, ".verdict.no .facts", "状态生效时间"},
@@ -143,7 +143,7 @@ func (c *counter) testLeftovers(_ *testing.T, p *browsertest.Page) {
 func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 	inputMethod := func(string) string { return "Process" }
 	p.SendKeys("6901234567892" + kb.Enter)
-	p.WaitText(".verdict.unread", "没有读到证照")
+	p.WaitText(".verdict.unread", "未识别到证照")
 	p.WaitText(".verdict.unread", "仅凭号码无法核验")
 	if !browsertest.RunningIn(browsertest.Chromium) { // the others cannot be made to press keys as an input method does
 		p.SendKeys(c.valid)
@@ -158,7 +158,7 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 		nil)
 	p.SendKeys("aB_-.c" + kb.Enter)
 	p.Wait(`sentBodies.includes("aB_-.c")`)
-	p.WaitText(".verdict.unread", "没有读到证照")
+	p.WaitText(".verdict.unread", "未识别到证照")
 
 	p.Press("设置与帮助") // moves the focus away from the field
 	counterScan(p, c.valid, inputMethod)

@@ -45,7 +45,7 @@ const countryScript = `
 		.observe(document, { childList: true, subtree: true });`
 
 func (c *country) testWell(t *testing.T, p *browsertest.Page) {
-	countryShows(p, ".state", "34 个成员中，34 个持有")
+	countryShows(p, ".state", "34 个成员中，34 个已同步")
 	p.Wait(
 		`document.querySelectorAll(".members tbody tr").length === 34 && !document.querySelector(".members .no, .members .open")`)
 	p.Wait(`document.querySelector(".state .sign.ok")`)
@@ -130,7 +130,7 @@ func (c *country) testWaiting(t *testing.T, p *browsertest.Page) {
 // Guizhou signs no more heads, and misses the newest national list.
 func (c *country) testFrozen(t *testing.T, p *browsertest.Page) {
 	c.publishNational(t, guizhou)
-	countryShows(p, ".state", "34 个成员中，33 个持有")
+	countryShows(p, ".state", "34 个成员中，33 个已同步")
 	countryShows(p, ".todo", "贵州省")
 	p.WaitText(".members tbody tr:first-child", "贵州省")
 	p.WaitText(".members tbody tr:first-child", "第 2 号（非最新）")
@@ -138,7 +138,7 @@ func (c *country) testFrozen(t *testing.T, p *browsertest.Page) {
 
 	c.NextNational(func(l *national.List) { entry(l, guizhou).Clocks = nil })
 	c.publishNational(t)
-	countryShows(p, ".state", "34 个成员中，34 个持有")
+	countryShows(p, ".state", "34 个成员中，34 个已同步")
 }
 
 // An attacker lists a ministry in Guangdong. The page warns, and names the head to which the
@@ -174,7 +174,7 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 
 	c.publishNational(t, guangdong)
 	countryGo(p, "")
-	countryShows(p, ".state", "33 个成员中，33 个持有")
+	countryShows(p, ".state", "33 个成员中，33 个已同步")
 	p.WaitText(".members tbody tr:first-child", "广东省")
 	p.Audit("country-compromised")
 	countryGo(p, "member="+string(guangdong))

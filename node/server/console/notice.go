@@ -13,7 +13,7 @@ const DemoNoticeEnvVar = "HUTONG_DEMO_NOTICE"
 // The warning that a demo shows on its pages and in the terminal when it runs on the user's own
 // files.
 const (
-	DemoNoticeZH = "本演示信任这些文件的任何签章单位，因此这里的“有效”不能证明文件的真伪或效力。文件未以机器可读方式载明有效期的，演示假定其长期有效。"
+	DemoNoticeZH = "本演示不核实各文件签章单位的身份，因此这里的“有效”不能证明文件的真伪或效力。文件未以机器可读方式载明有效期的，演示假定其长期有效。"
 	DemoNoticeEN = "This demo trusts whoever signed these files, so “valid” here proves nothing about them. " +
 		"It assumed no expiry date where a file states none in machine-readable form."
 )

@@ -192,7 +192,7 @@ func TestOperateChecks(t *testing.T) {
 	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", NodeCount: 1})
 	operateShows(p, "operate-first-hour", "尚无核验")
 	p.Wait(`(await fetch("/v1/verify", { method: "POST", body: "not a credential" })).ok`)
-	operateShows(p, "operate-first-check", "没有读到证照 1")
+	operateShows(p, "operate-first-check", "未识别到证照 1")
 	p.WaitText(".ranking", "不是证照码")
 
 	p.Eval(`edits["../v1/cluster/reports"] = ({ checks, nodes }) => {

@@ -231,7 +231,7 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 		p.Wait(`document.activeElement.tagName !== "IFRAME"`) // or the next scan would be lost
 		p.Audit("check-pdf-shown")
 		p.SendKeys("6901234567892" + kb.Enter)
-		p.WaitText(".verdict.unread", "没有读到")
+		p.WaitText(".verdict.unread", "未识别到")
 	} else {
 		t.Log("this browser has no PDF viewer")
 	}

@@ -58,7 +58,7 @@ var (
 		ZH:      "回执被改动过，或不是该省签发的",
 		EN:      "The receipt was altered, or the province did not sign it.",
 	}
-	findingUnreadable   = Finding{Outcome: NotRead, ZH: "没有读到完整的回执", EN: "A complete receipt could not be read."}
+	findingUnreadable   = Finding{Outcome: NotRead, ZH: "未识别到完整的回执", EN: "A complete receipt could not be read."}
 	findingNewerVersion = Finding{
 		Outcome: NotRead,
 		ZH:      "回执的格式版本高于本程序支持的版本；请升级，或到已升级的节点查验",

@@ -208,7 +208,7 @@ var outcomeLabelsZH = map[verdict.Outcome]string{
 	verdict.Passed:  "通过",
 	verdict.Failed:  "不通过",
 	verdict.Unknown: "无法判定",
-	verdict.Unread:  "没有读到",
+	verdict.Unread:  "未识别到",
 	verdict.Skipped: "未检查",
 }
 

@@ -85,7 +85,7 @@ func TestResultsInChinese(t *testing.T) {
 		verdict.Valid:         {"有效", "回执属实"},
 		verdict.Invalid:       {"无效", "回执不属实"},
 		verdict.Indeterminate: {"无法判定", "回执无法判定"},
-		verdict.NotRead:       {"没有读到证照", "没有读到回执"},
+		verdict.NotRead:       {"未识别到证照", "未识别到回执"},
 	} {
 		reason := verdict.Reason{Code: "file-status-not-stated", ZH: "原因", EN: "reason"}
 		reason.Advice.ZH = "建议"

@@ -22,7 +22,7 @@ const initialValidRows = 6;
 const uncheckedStyle = { kind: "unread", label: t("还没有核验", "Not checked yet") };
 
 const columns = t(
-  ["结果", "文件", "证照类型", "省份", "签发机关", "原因", "现在请"],
+  ["结果", "文件", "证照类型", "省份", "签发机关", "原因", "处理建议"],
   ["Result", "File", "Type", "Province", "Issued by", "Reason", "What to do"]
 );
 

@@ -118,7 +118,7 @@ export function followUpActions(verdict, credential) {
       }).catch(() => null);
     const { identifier, fields = [] } = disclosedVerdict?.credential ?? {};
     if (!identifier) {
-      return t("没有读到证照标识，请重新核验后再试。", "The identifier could not be read. Check the credential again.");
+      return t("未识别到证照标识，请重新核验后再试。", "The identifier could not be read. Check the credential again.");
     }
 
     return {

@@ -26,7 +26,7 @@ const outcomeMessages = {
   ],
   "not-read": [
     "open",
-    t("没有读到回执", "The receipt could not be read"),
+    t("未识别到回执", "The receipt could not be read"),
     t("请再扫一次，或拍下回执上的二维码。", "Scan it again, or take a photo of its code."),
   ],
 };

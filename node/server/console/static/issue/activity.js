@@ -9,7 +9,7 @@ import { linkButton, navigate } from "./screen.js";
 
 const headings = [
   t("时间", "Time"),
-  t("办理", "Change"),
+  t("办理事项", "Change"),
   t("记录数", "Records"),
   t("经办人", "Made by"),
   t("复核人", "Approved by"),

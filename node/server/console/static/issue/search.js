@@ -115,7 +115,7 @@ export function searchForm(signal, onQueries = openQueries) {
     "label",
     { for: "q" },
     t("查找证照 ", "Find a credential "),
-    h("span.muted", t("拖入文件、扫码，或输入证照标识、台账摘要", "Drop files, scan, or enter an identifier or digests"))
+    h("span.muted", t("拖入文件、扫码，或输入证照标识、台账中的摘要", "Drop files, scan, or enter an identifier or digests"))
   );
   const form = h(
     "form.scan",

@@ -49,7 +49,7 @@ const stopMessages = {
   idle: [
     t("摄像头已关闭", "The camera is off"),
     t(
-      `${idleTimeoutSeconds} 秒内没有读到二维码。请再试一次，或改为拍照。`,
+      `${idleTimeoutSeconds} 秒内未识别到二维码。请再试一次，或改为拍照。`,
       `No QR code was found in ${idleTimeoutSeconds} seconds. Try again, or take a photo instead.`
     ),
   ],

@@ -9,7 +9,7 @@ import { formatAge, formatDate, formatDayAndTime, formatDuration, formatTime, t 
 export const resultStyles = {
   invalid: { kind: "no", label: t("无效", "Invalid") },
   indeterminate: { kind: "open", label: t("无法判定", "Indeterminate") },
-  "not-read": { kind: "unread", label: t("没有读到证照", "Not read") },
+  "not-read": { kind: "unread", label: t("未识别到证照", "Not read") },
   valid: { kind: "ok", label: t("有效", "Valid") },
 };
 

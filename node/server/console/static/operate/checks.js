@@ -16,7 +16,7 @@ const resultLabels = {
   valid: t("有效", "Valid"),
   invalid: t("无效", "Invalid"),
   indeterminate: t("无法判定", "Indeterminate"),
-  notRead: t("没有读到证照", "Not read"),
+  notRead: t("未识别到证照", "Not read"),
 };
 const results = Object.keys(resultLabels);
 
@@ -107,7 +107,7 @@ function dailyChart(data) {
     return {
       segments: results.map((result) => ({ kind: result, value: day.counts[result] })),
       tooltip: [formatDate(day.date), `${t("合计", "Total")} ${formatCount(totalOf(day))}`, ...details].join("\n"),
-      label: daysAgo % labelStep === 0 && (daysAgo === 0 ? t("今天", "today") : formatMonthAndDay(day.date)),
+      label: daysAgo % labelStep === 0 && (daysAgo === 0 ? t("今日", "today") : formatMonthAndDay(day.date)),
       isLabelMinor: daysAgo % (2 * labelStep) !== 0,
     };
   });

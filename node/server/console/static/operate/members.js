@@ -6,7 +6,7 @@ import { formatDayAndTime, formatDuration, t } from "../lib/text.js";
 import { breadcrumb, formatBytes, formatEntryCount } from "./components.js";
 import { callAPI } from "./data.js";
 
-const headings = [t("节点", "Node"), t("角色", "Role"), t("状态", "Health"), t("同步落后", "Lag")];
+const headings = [t("节点", "Node"), t("角色", "Role"), t("状态", "Health"), t("同步滞后", "Lag")];
 
 const refusalMessages = {
   "no-quorum": t(
@@ -44,7 +44,9 @@ function describeRole(member) {
 
 function describeHealth(data, member) {
   const timeInState = (state) =>
-    member.health === state && member.healthSince && ` ${formatDuration(data.secondsSince(member.healthSince))}`;
+    member.health === state &&
+    member.healthSince &&
+    t("，持续 ", " ") + formatDuration(data.secondsSince(member.healthSince));
   if (!member.reachable) {
     return [statusIcon("no"), t(" 无响应", " unreachable"), timeInState("unhealthy")];
   }

@@ -5,7 +5,7 @@ import { h } from "../lib/dom.js";
 import { formatDate, formatDuration, formatTime, t } from "../lib/text.js";
 
 const title = t("镜像节点", "Mirrors");
-const headings = [t("名称", "Name"), t("地区", "Region"), t("版本", "Version"), t("同步落后", "Lag"), t("状态", "Health")];
+const headings = [t("名称", "Name"), t("地区", "Region"), t("版本", "Version"), t("同步滞后", "Lag"), t("状态", "Health")];
 const formatDateTime = (time) => `${formatDate(time)} ${formatTime(time)}`;
 
 // Says what is wrong, in the order of api.AdmittedMirror.Problem.

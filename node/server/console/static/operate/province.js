@@ -102,7 +102,7 @@ function provinceFacts(province, search, entry) {
         ),
     ],
     [
-      t("同步落后", "Lag"),
+      t("同步滞后", "Lag"),
       t(`状态公告 ${province.headLag} 份，状态日志 `, `${province.headLag} heads, `) + formatEntryCount(province.logLag),
     ],
     [

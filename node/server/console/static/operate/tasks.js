@@ -100,7 +100,7 @@ function* memberTasks(data) {
 
     yield {
       title: member.reachable
-        ? t(`节点 ${member.id} 数据同步落后`, `Node ${member.id} is lagging behind`)
+        ? t(`节点 ${member.id} 数据同步滞后`, `Node ${member.id} is lagging behind`)
         : t(`节点 ${member.id} 无响应`, `Node ${member.id} is not responding`),
       text:
         data.failureTolerance === 0
