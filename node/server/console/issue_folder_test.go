@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -224,6 +225,7 @@ func TestFolder(t *testing.T) {
 			f.correctToFinalStatus()
 			f.showActivity()
 			f.rejectConnectorProposal()
+			f.wantNoChecksCounted()
 		})
 	}
 }
@@ -467,6 +469,17 @@ func (f *folderTest) showActivity() {
 	wantRow(f.page, f.text("注销（证照）", "Cancel (licences)"), f.text("police（连接器）", "police (connector)"))
 	f.page.WaitText(".activity tr:last-child", f.text("确认签发（文件）\t4\tli", "Affirm (files)\t4\tli"))
 	f.see("home", "本机关状态正常", "in good standing")
+
+	clickOn(f.page, ".activity tbody tr:last-child button")
+	f.see("activity-detail", "确认签发（文件）；记录数：4；经办人：li", "Affirm (files); Records: 4; Made by: li")
+}
+
+// wantNoChecksCounted checks that the officer's work is not in the operator's usage figures.
+func (f *folderTest) wantNoChecksCounted() {
+	metrics := string(trusttest.Must(f.here.Client.FetchRaw(f.Context(), "/metrics")))
+	if got := regexp.MustCompile(`(?m)^hutong_verdicts_total.* [1-9]\d*$`).FindAllString(metrics, -1); got != nil {
+		f.Errorf("counts of checks = %q, want none", got)
+	}
 }
 
 func (f *folderTest) rejectConnectorProposal() {

@@ -238,6 +238,7 @@ func TestOperateAuthorities(t *testing.T) {
 	p.Fill(".find input", province.Authorities[1].Code)
 	p.Wait(`document.querySelectorAll(".authorities tbody tr").length === 1`)
 	p.WaitText(".authorities", province.Authorities[1].Code)
+	p.WaitText(".authorities", "承诺") // the column does not say that anything has arrived
 }
 
 func TestOperateCRLs(t *testing.T) {

@@ -75,7 +75,7 @@ func TestSignInWithToken(t *testing.T) {
 		Promise.all([1, 2].map(() => fetchWithSession("/v1/cluster/members")))
 			.then((all) => window.statuses = all.map((r) => r.status).join());
 	})`, nil)
-	p.WaitText("h1", "登录已过期")
+	p.WaitText("h1", "登录已失效")
 	p.Fill("#signin-token", other)
 	p.SendKeys(kb.Enter)
 	p.WaitText(".notice", "只有 <b>值班</b> 可以继续")
@@ -93,7 +93,7 @@ func TestSignInWithToken(t *testing.T) {
 	p.Eval(`{ const later = setTimeout; window.setTimeout = (f, ms) => later(f, ms > 800000 ? 200 : ms); null }`, nil)
 	p.SignIn(token)
 	p.EndSession()
-	p.WaitText("h1", "登录已过期")
+	p.WaitText("h1", "登录已失效")
 }
 
 // TestSignInAgainstAnotherOrigin attacks from another port of the same host, where SameSite does

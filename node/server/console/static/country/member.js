@@ -17,7 +17,7 @@ const comparisonLabels = {
   rival: t("（内容不一致）", " (content differs)"),
 };
 
-const coverageLabels = { log: t("已报送", "in the status log"), none: t("未报送", "not reported") };
+const coverageLabels = { log: t("已承诺", "committed"), none: t("未承诺", "not committed") };
 
 /** Says which national list a member holds. */
 export function describeNationalList(member) {
@@ -32,12 +32,12 @@ export function describeNationalList(member) {
 
 export const describeDataAge = (member) => (member.issued ? formatAge(member.ageSeconds) : t("从未收到", "never"));
 
-/** Says how many of a member's authorities report their revocations. */
+/** Says how many of a member's authorities have committed to reporting revocations. */
 export const describeCoverage = ({ total, none }) =>
   none > 0
-    ? h("b", t(`${formatCount(none)} 个未报送`, `${formatCount(none)} not reporting`))
+    ? h("b", t(`${formatCount(none)} 个未承诺`, `${formatCount(none)} not committed`))
     : total > 0
-      ? t("全部报送", "all reporting")
+      ? t("均已承诺", "all committed")
       : "–";
 
 export function describeTrustListExpiry(member, now) {
@@ -115,7 +115,7 @@ function stateSheet(member, now) {
             : unknownLabel,
         ],
         [t("信任清单有效期至", "Trust list expires"), describeTrustListExpiry(member, now)],
-        [t("吊销信息报送情况", "Revocation reporting"), coverageCounts.join(t("，", ", "))],
+        [t("吊销报送承诺", "Revocation commitment"), coverageCounts.join(t("，", ", "))],
         [t("证书最早到期日", "Earliest certificate expiry"), authorities.firstEnd && formatDate(authorities.firstEnd)]
       )
     )

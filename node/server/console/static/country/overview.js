@@ -71,7 +71,13 @@ function draftSheet(draft, currentListNumber) {
   );
 }
 
-function nationalListSheet(list) {
+function describeRoot({ name, until }, now) {
+  const hasExpired = Date.parse(until) < Date.parse(now);
+  const note = t("（已过期，仍适用于到期前签发的证照）", " (expired; it still applies to licences issued before then)");
+  return [name, t("，", ", "), formatDate(until), hasExpired && note];
+}
+
+function nationalListSheet({ nationalList: list, now }) {
   if (!list) {
     return null;
   }
@@ -95,10 +101,7 @@ function nationalListSheet(list) {
         [t("发布时间", "Issued"), formatDayAndTime(list.issued)],
         [t("有效期至", "Expires"), formatDayAndTime(list.nextUpdate)],
         [t("格式版本", "Format version"), list.formatVersion],
-        [
-          t("最早到期的根证书", "First root to expire"),
-          list.roots.length > 0 && [list.roots[0].name, t("，", ", "), formatDate(list.roots[0].until)],
-        ],
+        [t("最早到期的根证书", "First root to expire"), list.roots.length > 0 && describeRoot(list.roots[0], now)],
         [t("摘要", "Digest"), h("span.mono", list.digest)]
       )
     )
@@ -132,7 +135,7 @@ function memberTable({ members, now }) {
     t("数据更新时间", "Data updated"),
     t("格式版本", "Format version"),
     t("签发机关", "Authorities"),
-    t("吊销信息", "Revocations"),
+    t("吊销报送承诺", "Revocation commitment"),
     t("心跳超时", "Overdue"),
     t("证书即将到期", "Expiring certificates"),
     t("信任清单有效期至", "Trust list expires"),
@@ -178,7 +181,7 @@ function figureSheet({ members }) {
     { label: t("签发机关", "Authorities"), value: sumOf("total") },
     problemFigure(t("心跳超时的机关", "Heartbeat overdue"), sumOf("overdue")),
     problemFigure(t("证书即将到期的机关", "Certificate expiring"), sumOf("ending")),
-    { label: t("未报送吊销信息的机关", "Not reporting revocations"), value: sumOf("none") }
+    { label: t("未承诺报送吊销的机关", "No revocation commitment"), value: sumOf("none") }
   );
   element.classList.add("sheet");
   return element;
@@ -202,7 +205,7 @@ export function overviewScreen() {
       const hasGrid = country.members.length > maxMembersWithoutGrid;
       redraw(taskArea, hasMembers && figureSheet(country), taskSheet(country.due, country.now));
       redraw(memberArea, hasGrid ? gridSheet(country) : hasMembers && memberTable(country));
-      redraw(nationalListArea, nationalListSheet(country.nationalList));
+      redraw(nationalListArea, nationalListSheet(country));
       redraw(tableArea, hasGrid && memberTable(country));
       return headline(iconByLevel[country.level], localizedText(country.headline), [
         localizedText(country.summary),

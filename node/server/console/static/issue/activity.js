@@ -37,11 +37,16 @@ function activityRow(change) {
   // The log does not tell a reinstatement from a licence's first report or its renewal.
   const reportsValid = kind === "credential" && status === "valid" && !correction;
   const verb = reportsValid ? t("声明有效", "Report as valid") : verbOf({ kind, status, corrects: correction });
+  const voidNote = isVoid ? t("，不再被采信", ", no longer trusted") : "";
+  const action = t(`${verb}（${targetLabel}）`, `${verb} (${targetLabel})`) + voidNote;
+  const cells = [action, formatCount(events), describeSubmitter(change)];
+  const summary = [...cells, approver]
+    .map((cell, i) => cell && headings[i + 1] + t("：", ": ") + cell)
+    .filter(Boolean)
+    .join(t("；", "; "));
   return [
-    linkButton(formatDayAndTime(recorded), () => navigate("progress", position)),
-    [t(`${verb}（${targetLabel}）`, `${verb} (${targetLabel})`), isVoid && t("，不再被采信", ", no longer trusted")],
-    formatCount(events),
-    describeSubmitter(change),
+    linkButton(formatDayAndTime(recorded), () => navigate("progress", position, { summary })),
+    ...cells,
     approver ? [h("span.phone-only.muted", headings[4], " "), approver] : h("span.workstation-only.muted", "–"),
   ];
 }

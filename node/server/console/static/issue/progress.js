@@ -16,7 +16,7 @@ import { scopeNotice, wasNeverAffirmed } from "./statement.js";
 /**
  * Polls a log position until every province has it. All fields of context are optional: credential;
  * event and its index in the batch; overruled, the number of events without effect; warnings, the
- * node's texts; remarks, elements to show.
+ * node's texts; remarks, elements to show; summary, a text that says what was changed and by whom.
  */
 export async function progressScreen({ show, signal }, position, context = {}) {
   history.replaceState(history.state, "", `#progress=${position}`);
@@ -89,7 +89,7 @@ function headline(provinces, unconfirmedProvinces, statusLabel) {
 }
 
 function renderProgress({ position, recorded, provinces }, updatedCredential, context) {
-  const { credential, event, index, overruled, warnings = [], remarks } = context;
+  const { credential, event, index, overruled, warnings = [], remarks, summary } = context;
   const isInForce = updatedCredential && hasStatus(updatedCredential, event.status);
   const resultDiffers =
     updatedCredential && (updatedCredential.verdict ? !isInForce : updatedCredential.status !== event.status);
@@ -128,6 +128,7 @@ function renderProgress({ position, recorded, provinces }, updatedCredential, co
       ),
       button(t("打印声明回执", "Print the receipt"), () => print())
     ),
+    summary && h("p.lead", summary),
     event &&
       h(
         "p.lead",

@@ -50,13 +50,13 @@ export function authorityTable({ member, authorities, now }) {
     t("统一社会信用代码", "Code"),
     member.local ? t("最近心跳", "Last heartbeat") : t("最近心跳不早于", "Last heartbeat no earlier than"),
     t("证书有效期至", "Certificate expires"),
-    t("吊销信息", "Revocations"),
+    t("吊销报送承诺", "Revocation commitment"),
   ];
   const renderRow = (authority) => {
     const cells = [
       describeHeartbeat(authority, now),
       describeExpiry(authority, now),
-      authority.coverage === "log" ? t("已报送", "reported") : h("b", t("未报送", "not reported")),
+      authority.coverage === "log" ? t("已承诺", "committed") : h("b", t("未承诺", "not committed")),
     ];
     return h(
       authority.overdue || authority.ending ? "tr.open" : "tr",

@@ -170,12 +170,12 @@ function lockPage() {
     user.id !== id && t(`只有 ${displayName} 可以继续本页的操作。`, `Only ${displayName} can continue on this page.`);
   showUser(null);
   pendingUnlock = showOverlay((onDone) => [
-    h("h1", t("登录已过期", "Your session has expired")),
+    h("h1", t("登录已失效", "Your session has ended")),
     h(
       "p.lead",
       t(
-        `已填写的内容均已保留。请 ${displayName} 重新登录后继续。`,
-        `Your input has been kept. Sign in again as ${displayName} to continue.`
+        `登录已超时，或已在其他标签页退出、切换用户。已填写的内容均已保留。请 ${displayName} 重新登录后继续。`,
+        `It has timed out, or somebody has signed out or switched user in another tab. Your input has been kept. Sign in again as ${displayName} to continue.`
       )
     ),
     signInForm(session, { role, validateUser, onDone }),

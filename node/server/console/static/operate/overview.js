@@ -132,7 +132,7 @@ function describeAuthorities({ total, overdue, ending, none }) {
   const problems = [
     [overdue, t("个心跳超时", "overdue")],
     [ending, t("个证书即将到期", "expiring")],
-    [none, t("个未报送吊销信息", "not reporting revocations")],
+    [none, t("个未承诺报送吊销信息", "not committed to reporting revocations")],
   ]
     .filter(([count]) => count > 0)
     .map(([count, text]) => `${formatCount(count)} ${text}`);
