@@ -62,6 +62,7 @@ func terminal(t *testing.T) (keyboard, program *os.File) {
 
 // A missing passphrase is read from the terminal, twice for new keys.
 func TestPassphraseIsAsked(t *testing.T) {
+	const long = "twelve chars"
 	t.Setenv("HUTONG_PASSPHRASE", "")
 	for _, c := range []struct {
 		name  string
@@ -70,8 +71,9 @@ func TestPassphraseIsAsked(t *testing.T) {
 		want  string // "": an error
 	}{
 		{"of keys that exist", []string{"one"}, false, "one"},
-		{"of new keys", []string{"one", "one"}, true, "one"},
-		{"of new keys, mistyped", []string{"one", "two"}, true, ""},
+		{"of new keys", []string{long, long}, true, long},
+		{"of new keys, too short at first", []string{"one", long, long}, true, long},
+		{"of new keys, mistyped", []string{long, "two"}, true, ""},
 		{"nothing", []string{""}, false, ""},
 	} {
 		keyboard, program := terminal(t)

@@ -74,7 +74,7 @@ func (w *workspace) firstNode() string {
 
 func (w *workspace) listSource() listSource { return listSource{w.cmd.Context(), w.firstNode()} }
 
-var errNoNode = errors.New("no node is configured; copy the newest national.json into this directory, or specify a node with --node")
+var errNoNode = errors.New("no node is configured; specify the coordinator's key directory with --dir (in a pilot, `--dir national`), specify a node with --node, or copy the newest national.json into this directory")
 
 // checkHasNode fails if no node is known.
 func (w *workspace) checkHasNode() error {

@@ -25,6 +25,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
@@ -92,7 +93,7 @@ or encryption, use a configuration file instead of the other flags.`
 		case checkOnly && cfg.Mirror != nil:
 			return runMirrorConfigCheck(c, cfg)
 		case checkOnly:
-			return withMissingFileAdvice(cfg, runNodeConfigCheck(c, cfg))
+			return withBundleAdvice(cfg, runNodeConfigCheck(c, cfg))
 		}
 
 		return serve(c, cfg, sighupCh, &logLevel)
@@ -141,12 +142,16 @@ func serve(c *cobra.Command, cfg *config.Config, sighupCh <-chan os.Signal, logL
 		return mirror.Run(ctx, mirror.Config{Settings: cfg, Logger: log}, reloadedConfigCh)
 	}
 
-	return withMissingFileAdvice(cfg, node.Run(ctx, cfg, log, reloadedConfigCh))
+	return withBundleAdvice(cfg, node.Run(ctx, cfg, log, reloadedConfigCh))
 }
 
-// withMissingFileAdvice adds advice to err if a file from the node's bundle is missing. These files
-// have fixed names, so there is no path for the user to correct.
-func withMissingFileAdvice(cfg *config.Config, err error) error {
+// withBundleAdvice adds advice to err if the passphrase is wrong, or a file from the node's bundle is
+// missing. These files have fixed names, so there is no path for the user to correct.
+func withBundleAdvice(cfg *config.Config, err error) error {
+	if errors.Is(err, sm2sig.ErrWrongPassphrase) {
+		return fmt.Errorf("%w; `hutong province pack --show-passphrase` prints the bundle's passphrase", err)
+	}
+
 	pathErr, ok := errors.AsType[*fs.PathError](err)
 	if ok &&
 		errors.Is(pathErr, fs.ErrNotExist) &&

@@ -280,6 +280,10 @@ func (out *pilotOutput) print(w i18n.Printer, bundlePassphrase string) {
 	}
 
 	authorities.Print(w)
+	if slices.ContainsFunc(out.Authorities, func(a pilotAuthority) bool { return !a.Manual }) {
+		cli.PrintIndented(w, 0, "No licence of an authority that needs a connector is valid until its database is connected; see docs/pilot.md.")
+	}
+
 	if bundlePassphrase != "" {
 		w.Printf("\npassphrase for the bundle (`node install` asks for this one, not for yours):\n  %s\n",
 			bundlePassphrase)

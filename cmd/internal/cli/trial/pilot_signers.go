@@ -41,6 +41,10 @@ func newSignerMenu(rows []*enrol.Row) (menu signerMenu) {
 	return menu
 }
 
+func (m signerMenu) hasProposedSigner() bool {
+	return slices.ContainsFunc(m, func(row *enrol.Row) bool { return row.HasConsent })
+}
+
 // chooseAnchors asks which signers to enrol and on what terms. It returns their rows, followed by
 // the rows that they need.
 func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey) ([]*enrol.Row, error) {
@@ -54,8 +58,11 @@ func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey
 	menu.print(w)
 
 	var chosen []*enrol.Row
-	question := phrase.New(
-		`Which signers do you trust? Ask each authority to confirm its fingerprint, then enter their numbers, or "proposed".`)
+	question := phrase.New("Which signers do you trust? Ask each authority to confirm its fingerprint, then enter their numbers.")
+	if menu.hasProposedSigner() {
+		question = phrase.New(`Which signers do you trust? Ask each authority to confirm its fingerprint, then enter their numbers, or "proposed".`)
+	}
+
 	err = p.ask("enrol", question, func(answer string) (err error) {
 		chosen, err = menu.choose(answer)
 		return err
@@ -78,7 +85,7 @@ func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey
 		return rows, nil
 	}
 
-	question = phrase.New("Which of them will manage statuses in the browser instead of connecting a database? Their licences stay valid until an officer revokes them. Enter their numbers, or nothing.")
+	question = phrase.New("Which of them will manage statuses in the browser instead of connecting a database? Their licences are valid until an officer revokes them, but an officer must first affirm each file that has no licence identifier. No licence of the other authorities is valid until their databases are connected. Enter the numbers, or nothing if all will connect a database.")
 	return rows, p.ask("manual", question, func(answer string) error { return menu.markManual(chosen, answer) })
 }
 
@@ -142,6 +149,10 @@ func describeChain(row *enrol.Row) phrase.Text {
 
 // find returns the rows that a number, a prefix of a fingerprint or the word "proposed" names.
 func (m signerMenu) find(name string) ([]*enrol.Row, error) {
+	if name == "proposed" && !m.hasProposedSigner() {
+		return nil, errors.New("none of these signers is proposed; choose them by number or fingerprint")
+	}
+
 	rows := slices.DeleteFunc(slices.Clone(m), func(row *enrol.Row) bool {
 		switch {
 		case name == "proposed":
