@@ -32,6 +32,7 @@ IDENTIFIER = "证照标识", "电子证照标识", "certificateidentifier", "cer
 START = "证照有效期起始日期 有效期起始日期 有效期自 有效期起 有效起始日期 certificateeffectivedate zzyxqqsrq ksyxq".split()
 END = "证照有效期截止日期 有效期截止日期 有效期至 有效期止 有效截止日期 有效期限至 certificateexpiringdate zzyxqjzrq jzyxq".split()
 PLACEHOLDER = re.compile(r"[\s/／_＿\-\u2010-\u2015－]*|无|空|暂无|null|\(null\)|nil|none|n/a|undefined", re.IGNORECASE)
+NO_DATE = re.compile(r"长期|9999-\d\d-\d\d|0000-00-00|(0001|1753|1900|1970)-01-01|(1899|1969)-12-3[01]")
 CONTROLS = r"\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069"
 TIME, CODE = number(1, MAX_TIME), matching("[!-~]{1,64}")
 FIELDS = constrained(
@@ -114,11 +115,14 @@ def _parse_claims(message):
             and not PLACEHOLDER.fullmatch(value.strip())
         }
 
+    def days_of(names):
+        return [_start_of_day(value) for value in values_of(names) if not NO_DATE.fullmatch(value)]
+
     require(len(values_of(IDENTIFIER)) < 2, "more than one identifier")
     c.format, c.signed, c.kid, c.embedded_certs = "HT1", signed, signed.header.kid, signed.header.x5chain or []
     c.identifier = min(values_of(IDENTIFIER), default=None)
     c.presentation_end, exp = (c.exp, None) if presentation else (None, c.exp)
-    starts, ends = [_start_of_day(v) for v in values_of(START)], [_start_of_day(v) for v in values_of(END) if v != "长期"]
+    starts, ends = days_of(START), days_of(END)
     c.has_unreadable_date = None in starts and not c.nbf or None in ends and not exp
     c.start = max([c.issued, c.nbf or 0, *(day for day in starts if day is not None)])
     c.end = min([exp or MAX_TIME, *(day + 86399 for day in ends if day is not None)])

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import re
 
 from documents import REVOCATION_REASONS
-from statuslog import CRLS, FINAL, LONGEST_HISTORY, UNDATED, State, settles, state_of, subject_of
+from statuslog import CRLS, FINAL, LONGEST_HISTORY, UNDATED, State, expiry_event_of, settles, state_of, subject_of
 from view import certificate_of
 
 FAILED, UNKNOWN, NOTE = range(3)  # in the order of V1
@@ -75,9 +75,8 @@ def _lower_version_is_adverse(v):
 
 def _only_links(state):
     """Reports whether the state only links the licence to a file, without stating a status (V12)."""
-    return (state.status, state.since, state.event.source) == ("valid", UNDATED, "of-file") and not any(
-        e.expires for e in state.remaining
-    )
+    is_link = (state.status, state.since, state.event.source) == ("valid", UNDATED, "of-file")
+    return is_link and not expiry_event_of(state.remaining)
 
 
 def licence(v):

@@ -207,10 +207,17 @@ def settles(event, void):
 State = namedtuple("State", "status since event remaining", defaults=(None, ()))
 
 
-def _expiry_rank(event):
-    """L9: of the events that set an end, the one with the highest rank counts."""
-    is_listing = event.kind == "credential" and event.effective == UNDATED
-    return event.effective, -event.expires if is_listing else 0
+def expiry_event_of(events):
+    """Returns the expiry event among the remaining events, or None (L9)."""
+    found = None
+    for event in filter(_sets_expiry, events):
+        never_extends = event.kind == "credential" and event.effective == UNDATED
+        if found and (event.effective < found.effective or never_extends and event.expires > found.expires):
+            continue
+
+        found = event
+
+    return found
 
 
 def state_of(history, void, valid_at):
@@ -239,7 +246,7 @@ def state_of(history, void, valid_at):
             if event.status != "valid" and event.effective <= valid_at and not (deciding and settles(deciding, event)):
                 return State("in-doubt", event.effective, event, events)
 
-        expiry_event = max(filter(_sets_expiry, reversed(events)), key=_expiry_rank, default=None)  # L9
+        expiry_event = expiry_event_of(events)
         if expiry_event and expiry_event.expires and valid_at > expiry_event.expires != MAX_TIME:
             return State("expired", expiry_event.expires + 1, deciding, events)
 
