@@ -62,6 +62,8 @@ func headForms() []definition {
 		firstHead(malformed, "H1-heartbeat-in-1970", "The time of a run is 1970-01-01T00:00:00Z.",
 			heartbeats(3, start+1)),
 		firstHead(malformed, "H1-half-a-run", "The last run has no second number.", heartbeats(3)),
+		firstHead(malformed, "H1-half-a-number", "A complete run is followed by the first byte of a longer number.",
+			set("heartbeats", []byte{3, 0, 0x83})),
 		firstHead(malformed, "H1-long-number", "A number of the heartbeats is not in its shortest form.",
 			set("heartbeats", []byte{0x83, 0, 0})),
 		firstHead(malformed, "H1-sequence-zero", "A head has the sequence 0.", set("sequence", 0)),

@@ -59,6 +59,8 @@ func licenceDates() []definition {
 		passes("V10-face-last-second",
 			"The requested time is the last second, in China, of the day on which the face ends.",
 			wantValid(untilDay10(onDay(10)+restOfDay10))),
+		passes("V10-face-placeholder", "The end on the face is the placeholder 1900-01-01.",
+			wantValid(func(s *scenario) { s.addField("有效期至", "1900-01-01") })),
 		refused("V10-expired", "Now is a second after the credential's end.",
 			wantInvalid("expired", expiresAt(start-1))),
 		refused("V10-expired-in-log", "The log gives the licence an end a second before now.",
@@ -75,6 +77,8 @@ func licenceDates() []definition {
 		})),
 		refused("V10-face-pinyin-expired", "The field jzyxq ends the licence yesterday.",
 			wantInvalid("expired", func(s *scenario) { s.addField("jzyxq", "2027-01-14") })),
+		refused("V10-face-pinyin-not-yet-valid", "The field ksyxq starts the licence tomorrow.",
+			wantInvalid("not-yet-valid", func(s *scenario) { s.addField("ksyxq", "2027-01-16") })),
 		refused("V10-not-yet-issued", "The time of issue is a second more than skew after the requested time.",
 			wantInvalid("not-yet-valid", func(s *scenario) { s.query.ValidAt = timeOfIssue - defaultSkew - 1 })),
 		refused("V10-face-unreadable", "The end on the face is no date, and the code has no exp.",
@@ -146,6 +150,12 @@ func licenceStatuses() []definition {
 			wantInvalid("credential-suspended", suspendedFor(defaultMaxHeadAge+defaultGrace))),
 		refused("V11-suspended-past-grace", "The licence is suspended, and the data has expired.",
 			wantUnknown("data-past-grace", suspendedFor(defaultMaxHeadAge+defaultGrace+1))),
+		refused("V11-suspended-on-time",
+			"The licence is suspended, and now is after latest + interval + grace, but the authority is not overdue.",
+			wantInvalid("credential-suspended", func(s *scenario) {
+				s.setHeartbeats(60, onDay(1), start)
+				suspendedFor(defaultMaxHeadAge + defaultGrace)(s)
+			})),
 		refused("V11-suspended-overdue",
 			"The licence is suspended, and now is latest + interval + grace of its overdue authority. The anchor also lacks the format.",
 			wantInvalid("credential-suspended", silentFor(60+defaultGrace))),
@@ -362,6 +372,21 @@ func absentEvents() []definition {
 			wantValid(positiveFrom(start+1))),
 		passes("V12-positive-listed", "positiveSince is now, and the licence is valid since 1970-01-02.",
 			wantValid(positiveFrom(start, listing))),
+		passes("V12-positive-linked-permanent",
+			"positiveSince is now, and the event that fixes the subject for a file also declares the licence permanent.",
+			wantValid(positiveFrom(start, withExpiry(lastSecond, pin)))),
+		passes("V12-positive-other-anchor",
+			"The licence has no state, and only another anchor of its authority has a positiveSince.",
+			wantValid(func(s *scenario) {
+				other := s.addAnchor("police-other", defaultAuthority, s.certify(s.Root, "other signer"))
+				other.StatusCoverage.PositiveSince = start
+			})),
+		refused("V12-positive-only-a-handle",
+			"As in V12-positive-unlisted, but the reader lacks a subject key, which the code does not need.",
+			wantUnknown(unknown, func(s *scenario) {
+				positiveFrom(start)(s)
+				s.listEdits = []edit{withSubjectKeys(newSubjectKey)}
+			})),
 		refused("V12-positive-unlisted", "The licence has no state, and positiveSince is now.",
 			wantUnknown(unknown, positiveFrom(start))),
 		refused("V12-positive-only-linked",

@@ -211,6 +211,20 @@ func licenceExpiries() []definition {
 			wantStateAt(0, "valid", onDay(5), expiryEvent, withExpiry(onDay(20), dayEvent(statusValid, 5)))),
 		passes("L9-no-end", "A later valid event removes the end.",
 			wantStateAt(0, "valid", onDay(5), expiryEvent, withExpiry(lastSecond, dayEvent(statusValid, 5)))),
+		passes("L9-tie-extended", "Of two ends with one effective time, the last in the log is the later, and counts.",
+			wantStateAt(0, "valid", onDay(1), expiryEvent, withExpiry(onDay(20), dayEvent(statusValid, 1)))),
+		passes(
+			"L9-tie-of-affirmations",
+			"Of two affirmations since 1970-01-02, the last in the log has the later end, and counts.",
+			func(w *world) {
+				const kind = statuslog.KindAffirmation
+				affirmation := eventAbout(kind, anotherSubject, statusValid, statuslog.MinEffectiveTime)
+				w.log(withExpiry(expiry, affirmation))
+				w.log(withExpiry(onDay(20), affirmation))
+				w.offerDefaults()
+				w.wantSubject(kind, anotherSubject, "valid", statuslog.MinEffectiveTime)
+			},
+		),
 		refused("L9-expired", "The requested time is a second after the end.",
 			wantStateAt(expiry+1, "expired", expiry+1, expiryEvent)),
 		refused("L9-end-kept", "A later valid event without expires keeps the end.",
