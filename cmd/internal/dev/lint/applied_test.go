@@ -145,6 +145,7 @@ var harmless = map[string]string{
 	"(*trust/budget.Budget).Err":                        "apply's budgets cannot be canceled",
 	"trust/crypto/certs.pssHashes":                      "fills another map",
 	"trust/registry/list.Decompress":                    "decompression is deterministic (RFC 8878)",
+	"trust/registry/list.newPayloadDecoder":             "decompression is deterministic (RFC 8878)",
 	"trust/registry/list.Compress":                      "apply reads lists that are already compressed, and passes this function on without calling it",
 	"consensus/state.newCompressedBlocks":               "the blocks stay in memory; apply passes this function on without calling it",
 	"trust/encoding/strictjson.appendValue":             "only command output has floats; signed formats have none",
