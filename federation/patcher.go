@@ -91,6 +91,7 @@ func (p *listPatcher) makePatch(req *wire.ListRequest) (madePatch, error) {
 	if err := p.memory.Acquire(context.Background(), listBytes); err != nil {
 		return madePatch{}, err
 	}
+
 	defer p.memory.Release(listBytes)
 
 	target, err := decompressList(compressedTarget)

@@ -14,7 +14,8 @@ var (
 
 	dataPastGrace = defineCode("data-past-grace", Unknown, "数据已超过宽限期，现状不明",
 		"The data is past its grace period, so the current status is unknown.", adviceRetryLater)
-	PastGrace                    = dataPastGrace.addFinding("past-grace", StepFreshness, "数据已超过宽限期", "The data is past its grace period.")
+	PastGrace = dataPastGrace.addFinding("past-grace", StepFreshness, "数据已超过宽限期",
+		"The data is past its grace period.")
 	CredentialSuspendedPastGrace = dataPastGrace.addFinding("credential-suspended-past-grace", StepStatus,
 		"证照曾被暂扣，数据过旧，现状不明",
 		"The credential was suspended, and the data is too old to show whether the suspension still applies.")

@@ -13,7 +13,8 @@ var (
 			"Scan the code again, or resend it in full; do not copy it by hand. If it still cannot be read, ask the holder to refresh the code or to show the electronically sealed file.",
 		},
 	)
-	BadBase45      = scanIncomplete.addFinding("bad-base45", StepStructure, "Base45 编码错误", "The text is not valid Base45.")
+	BadBase45 = scanIncomplete.addFinding("bad-base45", StepStructure, "Base45 编码错误",
+		"The text is not valid Base45.")
 	BadCompression = scanIncomplete.addFinding("bad-compression", StepStructure, "压缩数据错误",
 		"The compressed data is corrupt.")
 

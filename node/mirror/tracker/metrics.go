@@ -13,7 +13,8 @@ func newMirrorDesc(name, help string) *prometheus.Desc {
 var (
 	lastContactDesc = newMirrorDesc("hutong_mirrors_last_contact_timestamp_seconds",
 		"Time of the last report that the cluster received from a mirror; 0 if there has been none.")
-	lagDesc              = newMirrorDesc("hutong_mirrors_lag_seconds", "How far a mirror was behind at its last report.")
+	lagDesc = newMirrorDesc("hutong_mirrors_lag_seconds",
+		"How far a mirror was behind at its last report.")
 	missingProvincesDesc = newMirrorDesc("hutong_mirrors_lacking_provinces",
 		"Number of provinces for which a mirror had no head at its last report.")
 	recordsWaitingDesc = newMirrorDesc("hutong_mirrors_records_waiting_seconds",

@@ -30,8 +30,9 @@ var (
 	ErrWrongAuthority               = Forbidden("The access token belongs to another authority")
 	errNotAuthorityOrOperator       = Forbidden("This requires the access token of an authority or an operator")
 	errNotAuthorityOrHolderPlatform = Forbidden("This requires the access token of an authority or of the holder platform")
-	ErrMethodNotAllowed             = NewProblem(http.StatusMethodNotAllowed, "method-not-allowed", "Method not allowed", "")
-	ErrUploadStalled                = NewProblem(http.StatusRequestTimeout, api.CodeUploadStalled,
+	ErrMethodNotAllowed             = NewProblem(http.StatusMethodNotAllowed, "method-not-allowed",
+		"Method not allowed", "")
+	ErrUploadStalled = NewProblem(http.StatusRequestTimeout, api.CodeUploadStalled,
 		"The upload has stalled; check the network and try again", "")
 	ErrNoSubjectKey = NewProblem(http.StatusConflict, "no-subject-key",
 		"The province does not keep statuses by identifier, because its trust list names no subject key", "")

@@ -94,8 +94,8 @@ func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 		"location / {",
 		"location "+s.Path+"/ {",
 	).Replace(string(shippedConfig))
-	siteConfig = regexp.MustCompile(
-		`(?m)(?:^ +server 10\.\S+( .*\n))+`).ReplaceAllString(siteConfig, "server "+strings.Join(s.Nodes, "${1}server ")+"${1}")
+	serverLines := regexp.MustCompile(`(?m)(?:^ +server 10\.\S+( .*\n))+`)
+	siteConfig = serverLines.ReplaceAllString(siteConfig, "server "+strings.Join(s.Nodes, "${1}server ")+"${1}")
 	err = errors.Join(
 		httpstest.Write(n.CertificateFile, filepath.Join(dir, "hutong.key"), "127.0.0.1"),
 		os.WriteFile(filepath.Join(dir, "hutong.conf"), []byte(siteConfig), 0o600),

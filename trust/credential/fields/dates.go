@@ -83,8 +83,8 @@ func parseDate(text string, zone *time.Location, field Field) (trust.Time, bool)
 		monthAndDay = []string{monthAndDay[0][:2], monthAndDay[0][2:]}
 	}
 
-	dateTime := parts[1] + "-" + monthAndDay[0] + "-" + monthAndDay[1] + " " + cmp.Or(parts[3], "0") + ":" + cmp.Or(parts[4], "00") +
-		":" + cmp.Or(parts[5], "00")
+	dateTime := parts[1] + "-" + monthAndDay[0] + "-" + monthAndDay[1] + " " +
+		cmp.Or(parts[3], "0") + ":" + cmp.Or(parts[4], "00") + ":" + cmp.Or(parts[5], "00")
 	t, err := time.ParseInLocation("2006-1-2 15:04:05", dateTime, zone)
 	switch offset := strings.ReplaceAll(parts[6], ":", ""); {
 	case err != nil:

@@ -41,8 +41,9 @@ func filler(n int, seed byte) []byte {
 func licence(t *testing.T, a *ofdtest.Authority, holder int) ofdtest.Files {
 	t.Helper()
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}
-	return ofdtest.Document("CZZTDM",
-		fmt.Sprint("holder ", holder)).WithFile(fontFile, filler(5000, 0)).WithFile(photoFile, filler(3000, byte(holder))).
+	return ofdtest.Document("CZZTDM", fmt.Sprint("holder ", holder)).
+		WithFile(fontFile, filler(5000, 0)).
+		WithFile(photoFile, filler(3000, byte(holder))).
 		Sign(t, ofdtest.SignOptions{Value: ofdtest.Value{Form: ofdtest.FormV4, Signer: a.Signer, Seal: seal.Make(t)}})
 }
 

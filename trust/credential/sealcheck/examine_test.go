@@ -124,7 +124,11 @@ func TestUnknownVariantIsNotAltered(t *testing.T) {
 		"a key of 16,384 bits":       {Form: message, Signer: withKey(16384, 65537), WithAttributes: true},
 		"the exponent 1":             {Form: message, Signer: withKey(1024, 1)},
 		"a bare value of other keys": {Form: ofdtest.FormBareRSA, Signer: withKey(1024, 65537)},
-		"SM2 with SHA-1":             {Form: message, Signer: ofdtest.NewRootCA(t, "SM2"), DigestAlgorithm: ofdtest.SHA1},
+		"SM2 with SHA-1": {
+			Form:            message,
+			Signer:          ofdtest.NewRootCA(t, "SM2"),
+			DigestAlgorithm: ofdtest.SHA1,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			value := v.Make(t, document)

@@ -85,7 +85,9 @@ func (e *Envelope) Marshal() ([]byte, error) {
 func (e *Envelope) MarshalWithPayload(out *bytes.Buffer, payload io.Reader) error {
 	const memberStart, placeholder = `"payload":"`, "AAAA" // the base64 of three zeros
 
-	template, err := (&Envelope{PayloadType: e.PayloadType, Payload: make([]byte, 3), Signatures: e.Signatures}).Marshal()
+	withPlaceholder := *e
+	withPlaceholder.Payload = make([]byte, 3)
+	template, err := withPlaceholder.Marshal()
 	if err != nil {
 		return err
 	}

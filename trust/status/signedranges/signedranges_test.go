@@ -173,14 +173,17 @@ func TestWeakSignatureCannotBeAffirmed(t *testing.T) {
 		file []byte
 		want error
 	}{
-		"strong":             {seal(blank, strong).Data, nil},
-		"a short key":        {seal(blank, shortKey).Data, notAccepted},
-		"SHA-1":              {seal(blank, withSHA1).Data, notAccepted},
-		"bare":               {seal(blank, bare).Data, notAccepted},
-		"weak, then strong":  {seal(seal(blank, withSHA1), strong).Data, notAccepted},
-		"strong, then weak":  {seal(seal(blank, strong), withSHA1).Data, signedranges.ErrChangedAfterSealing},
-		"an OFD, short key":  {licence.Sign(t, ofdtest.SignOptions{Value: shortKey}).Zip(t), notAccepted},
-		"an OFD, SHA-1 refs": {licence.Sign(t, ofdtest.SignOptions{Value: strong, CheckMethod: "SHA1"}).Zip(t), notAccepted},
+		"strong":            {seal(blank, strong).Data, nil},
+		"a short key":       {seal(blank, shortKey).Data, notAccepted},
+		"SHA-1":             {seal(blank, withSHA1).Data, notAccepted},
+		"bare":              {seal(blank, bare).Data, notAccepted},
+		"weak, then strong": {seal(seal(blank, withSHA1), strong).Data, notAccepted},
+		"strong, then weak": {seal(seal(blank, strong), withSHA1).Data, signedranges.ErrChangedAfterSealing},
+		"an OFD, short key": {licence.Sign(t, ofdtest.SignOptions{Value: shortKey}).Zip(t), notAccepted},
+		"an OFD, SHA-1 refs": {
+			licence.Sign(t, ofdtest.SignOptions{Value: strong, CheckMethod: "SHA1"}).Zip(t),
+			notAccepted,
+		},
 		"an OFD, weak, then strong": {
 			licence.Sign(t, ofdtest.SignOptions{Value: withSHA1}).Sign(t, byStrong).Zip(t),
 			notAccepted,

@@ -91,6 +91,7 @@ func (p *pilotCommand) run(folders []string) (err error) {
 	if err != nil {
 		return err
 	}
+
 	defer func() { err = errors.Join(err, pilot.Close()) }()
 
 	rows, err := p.chooseAnchors(pilot, survey)
