@@ -112,7 +112,11 @@ func (q *sourceQueue) fetchWithinTurn(ctx context.Context, source peer.ID, fetch
 func (q *sourceQueue) recordFailure(source peer.ID, err error) {
 	// Only the sender has claimed to hold the data: other peers may not have received the head yet.
 	isNotHeld := errors.Is(err, ErrNotHeld)
-	if source == q.sender || !isNotHeld {
+	isFaulty := source == q.sender || !isNotHeld
+	// An unreachable peer is not at fault. If it were blamed, it could not interrupt a slow relay when
+	// it comes back.
+	isUnreachable := refusalCode(err) == "" && !q.fetcher.net.IsConnected(source)
+	if isFaulty && !isUnreachable {
 		q.fetcher.reporter.blameSource(source, q.province, err)
 	}
 
