@@ -600,7 +600,7 @@ func (f *folderTest) affirmBesideConnector() {
 	f.choose(f.page, "twin.pdf", "dated.pdf")
 	fillEmptyDates(f.page, "2099-01-01")
 	wantRow(f.page, "twin.pdf", f.text("请加入数据表", "add it to the table"))
-	f.see("connector", "1 份文件不会发出", "1 file will not be sent, because your authority has a connector")
+	f.see("connector", "1 份文件不予提交", "1 file will not be sent, because your authority has a connector")
 	clickOn(f.page, "#unlisted")
 	f.see("unlisted", "标记为表外文件。", "Marked as unlisted.")
 	confirmChange(f.page)
