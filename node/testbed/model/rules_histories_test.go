@@ -236,6 +236,19 @@ var shrunkHistories = map[string]string{
 		row licence valid until-40d
 		wait 30h
 		wait 45d`,
+
+	"a reinstated file whose expiry date awaits approval": `
+		row permit valid
+		row permit-resealed suspended
+		row permit valid until-1h
+		require-second-officer
+		wait 2h
+		row permit-resealed valid
+		decide approve
+		wait 2h
+		row permit valid
+		decide approve
+		wait 2h`,
 }
 
 func TestShrunkHistories(t *testing.T) {

@@ -57,6 +57,23 @@ func canOmitExpiry(e *statuslog.Event, history []statuslog.Entry, interval, now 
 	return hasRoomForDate && interval > 0 && e.Expires > now+interval+24*3600
 }
 
+// wouldReviveExpiredFile reports whether statusEvent reinstates a file whose row has expired, while
+// the affirmation with that date needs approval. The file would be valid until then. Either event may
+// be nil.
+func (o *outbox) wouldReviveExpiredFile(r *row, statusEvent, affirmation *statuslog.Event, now trust.Time) bool {
+	if o.proposalStatusByID == nil || statusEvent == nil || affirmation == nil {
+		return false
+	}
+
+	reinstatesFile := statusEvent.Kind == statuslog.KindFile && statusEvent.Status == statuslog.StatusValid
+	if !reinstatesFile || !hasExpired(r.expiresAt, now) {
+		return false
+	}
+
+	history := o.view.historyOf(affirmation.Kind, affirmation.Subject).entries
+	return state.NeedsApproval(*affirmation, history, len(o.authority.subjectKeys))
+}
+
 // sendInterimStatuses gives the status "other" to each valid licence whose final status needs
 // approval, which makes that one licence indeterminate. It must be called before the items are
 // proposed, because a later event would make the proposal outdated.
