@@ -237,6 +237,16 @@ var shrunkHistories = map[string]string{
 		wait 30h
 		wait 45d`,
 
+	"an officer reinstates a licence whose revocation awaits approval": `
+		row licence suspended
+		require-heartbeats
+		require-second-officer
+		row licence revoked
+		officer licence valid
+		wait 1m
+		decide approve
+		wait 1m`,
+
 	"a reinstated file whose expiry date awaits approval": `
 		row permit valid
 		row permit-resealed suspended

@@ -130,16 +130,15 @@ func (o *outbox) sendInterimStatuses(ctx context.Context, items []outboxItem) er
 }
 
 // hasLostInterimStatus reports whether the item is a final status, and its licence is valid again
-// after an interim status. Unless that status is repeated, the heartbeat has to be withheld.
+// after an interim status, or after an adverse status that made an interim status unnecessary. Unless
+// the licence now gets an interim status, the heartbeat has to be withheld.
 func (o *outbox) hasLostInterimStatus(item *outboxItem) bool {
 	if !item.event.Status.IsFinal() || !o.leavesWronglyValid(item, trust.TimeOf(time.Now())) {
 		return false
 	}
 
 	h := o.view.historyOf(item.event.Kind, item.event.Subject)
-	return slices.ContainsFunc(h.entries, func(e statuslog.Entry) bool {
-		return e.SourceStatusCode == connectorStatusCode(ProblemUnapproved.String())
-	})
+	return slices.ContainsFunc(h.entries, func(e statuslog.Entry) bool { return e.Status != statuslog.StatusValid })
 }
 
 func (o *outbox) enqueueInterimStatus(ctx context.Context, item outboxItem) error {
