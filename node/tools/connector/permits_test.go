@@ -638,7 +638,9 @@ func dueExpiryWaits(o *permitOffice) {
 	o.set("暂扣", "n = 1")
 	o.loadLongAgo(1)
 
-	o.sql("UPDATE $T SET expires = '%s'", pastDate)
+	// The date precedes the next heartbeat. With a past date, the reinstatement would wait too.
+	dueAt := time.Now().Add(time.Duration(o.profile().Interval) * time.Second / 2)
+	o.sql("UPDATE $T SET expires = '%s'", dueAt.In(trust.ChinaZone).Format(time.DateTime))
 	o.set("正常", "n = 1")
 	o.cfg.PollInterval = time.Hour // no comparison follows the first
 	c, closeConnector := o.open()
