@@ -328,7 +328,7 @@ def trust_list(data):
     """Parses and validates a trust list (T1, T2). The result also has `status_keys`,
     `subject_keys`, and by authority the heartbeat `intervals` and `covered_since` (F5).
     """
-    doc = _parse_signed(data, "trust-list", 128 << 20, TRUST_LIST)
+    doc = _parse_signed(data, "trust-list", 192 << 20, TRUST_LIST)
     doc.status_keys = doc.operatorStatusKeys + [k for anchor in doc.anchors for k in anchor.statusKeys]
     doc.subject_keys = [d for d in (*(doc.earlierSubjectKeys or ()), doc.subjectKeyDigest) if d]
     doc.intervals, doc.covered_since = {}, {}

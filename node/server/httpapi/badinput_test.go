@@ -455,8 +455,8 @@ func TestBadInput(t *testing.T) {
 			"too-large",
 		},
 		{
-			"a trust list of more than 128 MiB",
-			post("/v1/trust-lists", route.JSONMediaType, strings.Repeat(" ", 128<<20+1)),
+			"a trust list of more than 192 MiB",
+			post("/v1/trust-lists", route.JSONMediaType, strings.Repeat(" ", 192<<20+1)),
 			413,
 			"too-large",
 		},

@@ -386,7 +386,7 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
 			400,
 			"malformed",
 		},
-		{"over 128 MiB", func() error {
+		{"over 192 MiB", func() error {
 			return post(ctx, p.here, "/v1/trust-lists", "", "application/json", make([]byte, list.MaxBytes+1))
 		}, 413, "too-large"},
 	})

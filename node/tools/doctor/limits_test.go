@@ -17,11 +17,11 @@ func TestWarnsNearLimits(t *testing.T) {
 		want     string // part of the only warning
 	}{
 		"just below all": {
-			list:     api.TrustListSize{Anchors: 79_999, Bytes: 102 << 20, CompressedBytes: 24<<20 - 1},
+			list:     api.TrustListSize{Anchors: 79_999, Bytes: 153 << 20, CompressedBytes: 24<<20 - 1},
 			settings: api.SettingsState{Entries: 39_999, Bytes: 12 << 20},
 		},
 		"anchors":        {list: api.TrustListSize{Anchors: 80_000}, want: "the limit is 100000"},
-		"list bytes":     {list: api.TrustListSize{Bytes: 103 << 20}, want: "the limit is 128 MiB"},
+		"list bytes":     {list: api.TrustListSize{Bytes: 154 << 20}, want: "the limit is 192 MiB"},
 		"compressed":     {list: api.TrustListSize{CompressedBytes: 24 << 20}, want: "the limit is 30 MiB"},
 		"signatures":     {list: api.TrustListSize{SignatureChecks: 160_000}, want: "the limit is 200000"},
 		"entries":        {settings: api.SettingsState{Entries: 40_000}, want: "the limit is 50000"},

@@ -32,7 +32,7 @@ func TestDraftRefusesWithLimitAndRemedy(t *testing.T) {
 
 	for limit, l := range map[int]*list.List{
 		list.MaxAnchors:         withCertificates(list.MaxAnchors+1, func() []byte { return nil }),
-		list.MaxBytes:           withCertificates(72<<6, func() []byte { return zeros }),
+		list.MaxBytes:           withCertificates(108<<6, func() []byte { return zeros }),
 		list.MaxCompressedBytes: withCertificates(30<<6, randomBytes),
 	} {
 		_, err := l.Draft()

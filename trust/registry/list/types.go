@@ -13,8 +13,9 @@ const PayloadType = "application/vnd.hutong.trust-list+json"
 // FormatVersion is the only payload version that this package reads and writes.
 const FormatVersion = 1
 
-// MaxBytes is the size limit of an enveloped trust list.
-const MaxBytes = 128 << 20
+// MaxBytes is the size limit of an enveloped trust list. An anchor with a real certificate takes
+// about 2 KiB of the envelope, so the limit has room for nearly MaxAnchors of them.
+const MaxBytes = 192 << 20
 
 // A List states which authority of a province may issue which credential type under which certificate.
 type List struct {

@@ -30,8 +30,8 @@ import (
 )
 
 // MaxFileBytes bounds every file in a key directory. The largest are a trust list in its envelope,
-// which has up to 128 MiB, and its indented draft.
-const MaxFileBytes = 256 << 20
+// which has up to 192 MiB, and its indented draft.
+const MaxFileBytes = 384 << 20
 
 // ErrNotEmpty is returned when the directory to create already has files.
 var ErrNotEmpty = errors.New("the directory is not empty; choose a new directory")
