@@ -407,10 +407,25 @@ func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, lic *licence
 	}
 
 	// Without a subject key, the verifier cannot tell whether the licence is listed.
-	isPositive := lic.coverage.IsPositiveAt(max(j.validAt, j.input.Now))
-	if isPositive && lic.file == nil && lookups.missingKeyCount == 0 {
+	if lic.file == nil && lookups.missingKeyCount == 0 && j.hasPositiveCoverage(p, lic) {
 		v.report(LicenceNotListed, "")
 	}
+}
+
+// hasPositiveCoverage reports whether the log must list lic (rule V12). The commitment is the
+// authority's, so it also applies to an anchor that does not repeat it, unless the log does not cover
+// that anchor at all.
+func (j *judgement) hasPositiveCoverage(p *registry.Province, lic *licence) bool {
+	if lic.coverage.Kind != list.CoverageLog {
+		return false
+	}
+
+	at := max(j.validAt, j.input.Now)
+	if lic.coverage.IsPositiveAt(at) {
+		return true
+	}
+
+	return list.Coverage{PositiveSince: p.List.PositiveSince(lic.authority)}.IsPositiveAt(at)
 }
 
 func (j *judgement) reportNotCovered(v *Verdict, lic *licence) {

@@ -87,7 +87,7 @@ func licenceOfRecord(p *registry.Province, record StoreRecord) *licence {
 		isAuthorityUnlisted: !p.HasAuthority(record.Name.Issuer),
 		identifier:          record.Name.Text(),
 		// The store is responsible for what the log does not cover.
-		coverage: list.Coverage{Kind: list.CoverageLog, PositiveSince: p.List.PositiveSince(record.Name.Issuer)},
+		coverage: list.Coverage{Kind: list.CoverageLog},
 	}
 	if lic.isAuthorityUnlisted {
 		lic.coverage.PositiveSince = positiveSinceOfType(p, lic.credentialType)

@@ -326,18 +326,22 @@ def _check_anchor(anchor):
 
 def trust_list(data):
     """Parses and validates a trust list (T1, T2). The result also has `status_keys`,
-    `subject_keys`, and by authority the heartbeat `intervals` and `covered_since` (F5).
+    `subject_keys`, and by authority the heartbeat `intervals` and `covered_since` (F5), and
+    `positive_since` (V12).
     """
     doc = _parse_signed(data, "trust-list", 192 << 20, TRUST_LIST)
     doc.status_keys = doc.operatorStatusKeys + [k for anchor in doc.anchors for k in anchor.statusKeys]
     doc.subject_keys = [d for d in (*(doc.earlierSubjectKeys or ()), doc.subjectKeyDigest) if d]
-    doc.intervals, doc.covered_since = {}, {}
+    doc.intervals, doc.covered_since, doc.positive_since = {}, {}, {}
     for anchor in doc.anchors:
         _check_anchor(anchor)
         if interval := anchor.statusCoverage.interval:
             doc.intervals[anchor.authority] = min(interval, doc.intervals.get(anchor.authority, interval))
             since = anchor.statusCoverage.since
             doc.covered_since[anchor.authority] = min(since, doc.covered_since.get(anchor.authority, since))
+
+        if since := anchor.statusCoverage.positiveSince:
+            doc.positive_since[anchor.authority] = min(since, doc.positive_since.get(anchor.authority, since))
 
     _require_consistent(
         doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.version == 1),

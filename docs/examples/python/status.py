@@ -106,7 +106,8 @@ def licence(v):
     unstated = not state or _only_links(state)
     only_listed = state and (state.status, state.since) == ("valid", UNDATED)
     is_key_missing = claims.identifier and province.is_key_missing
-    is_positive = coverage.positiveSince and max(v.now, v.valid_at) >= coverage.positiveSince
+    positive_since = province.trust.positive_since.get(authority)
+    is_positive = coverage.kind == "log" and positive_since and max(v.now, v.valid_at) >= positive_since
     cases = (
         (is_key_missing, "verifier-not-ready"),
         (

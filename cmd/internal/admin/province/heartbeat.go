@@ -65,7 +65,7 @@ func setPositiveCoverage(anchors []list.Anchor, authority string, isPositive boo
 }
 
 // inheritPositiveCoverage gives anchor the positive coverage of its authority, given the result of
-// Draft.PositiveStarts. Otherwise a new certificate would make unlisted licences valid.
+// Draft.PositiveStarts, so that each anchor shows the coverage that applies to it.
 func inheritPositiveCoverage(anchor *list.Anchor, starts map[string]trust.Time) {
 	if anchor.StatusCoverage.Kind == list.CoverageLog {
 		anchor.StatusCoverage.PositiveSince = starts[anchor.Authority]

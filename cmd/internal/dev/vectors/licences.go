@@ -375,11 +375,20 @@ func absentEvents() []definition {
 		passes("V12-positive-linked-permanent",
 			"positiveSince is now, and the event that fixes the subject for a file also declares the licence permanent.",
 			wantValid(positiveFrom(start, withExpiry(lastSecond, pin)))),
-		passes("V12-positive-other-anchor",
-			"The licence has no state, and only another anchor of its authority has a positiveSince.",
-			wantValid(func(s *scenario) {
-				other := s.addAnchor("police-other", defaultAuthority, s.certify(s.Root, "other signer"))
-				other.StatusCoverage.PositiveSince = start
+		refused("V12-positive-other-anchor",
+			"The licence has no state, and only a withdrawn anchor of its authority has a positiveSince.",
+			wantUnknown(unknown, addPositiveAnchor)),
+		refused("V12-positive-earliest",
+			"As in V12-positive-other-anchor, but the licence's own anchor has a positiveSince a second after now.",
+			wantUnknown(unknown, func(s *scenario) {
+				positiveFrom(start + 1)(s)
+				addPositiveAnchor(s)
+			})),
+		passes("V12-positive-coverage-none",
+			"As in V12-positive-other-anchor, but the licence's own anchor has the coverage none.",
+			wantNote("status-not-published", func(s *scenario) {
+				noCoverage(s)
+				addPositiveAnchor(s)
 			})),
 		refused("V12-positive-only-a-handle",
 			"As in V12-positive-unlisted, but the reader lacks a subject key, which the code does not need.",
@@ -480,4 +489,11 @@ func agedVerdicts() []definition {
 			}),
 		),
 	}
+}
+
+// addPositiveAnchor gives the default authority a withdrawn anchor whose positive coverage starts now.
+func addPositiveAnchor(s *scenario) {
+	other := s.addAnchor("police-other", defaultAuthority, s.certify(s.Root, "other signer"))
+	other.Status = list.Withdrawn
+	other.StatusCoverage.PositiveSince = start
 }
