@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/security/keys/keyclient/frame"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -166,4 +167,12 @@ func FuzzParseFile(f *testing.F) {
 			t.Errorf("round trip = %v, %v, want %v", again, err, file)
 		}
 	})
+}
+
+// Package frame does not import the limit of a list, so that hutong-sdf stays small.
+func TestLargestTrustListFitsFrame(t *testing.T) {
+	const signedBytes = list.MaxBytes/4*3 + 1<<10 // the payload, and the prefix that DSSE signs with it
+	if frame.MaxDataBytes < signedBytes {
+		t.Errorf("MaxDataBytes = %d, want at least %d", frame.MaxDataBytes, signedBytes)
+	}
 }

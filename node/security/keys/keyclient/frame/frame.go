@@ -16,10 +16,10 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// Limits in bytes. The longest message is the payload of a trust list, which has up to 96 MiB.
+// Limits in bytes. The longest message is the payload of a trust list, which has up to 144 MiB.
 const (
 	MaxKeyBytes  = 64 << 10
-	MaxDataBytes = 97 << 20
+	MaxDataBytes = 145 << 20
 )
 
 // A Code is an operation or its outcome.
