@@ -48,6 +48,7 @@ func TestRecordUnderPositiveCoverage(t *testing.T) {
 		})
 	}
 	onlyPoliceIsPositive := func(w *world) { w.anchor(shanghai, "second").StatusCoverage.PositiveSince = 0 }
+	secondBelongsToPolice := func(w *world) { w.anchor(shanghai, "second").Authority = police }
 
 	for name, c := range map[string]struct {
 		issuer      string
@@ -67,6 +68,9 @@ func TestRecordUnderPositiveCoverage(t *testing.T) {
 		"unknown issuer, renewed, revoked":   {region, renewal(now + day), revoked, revoked},
 		"unknown issuer, renewed, expired":   {region, renewal(now - 1), active, unknown},
 		"unknown issuer may not be positive": {region, onlyPoliceIsPositive, active, active},
+		"unknown issuer, positive by another anchor": {
+			region, steps(onlyPoliceIsPositive, secondBelongsToPolice), active, unknown,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

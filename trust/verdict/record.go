@@ -115,16 +115,27 @@ func licenceOfRecord(p *registry.Province, record StoreRecord) *licence {
 // positiveSinceOfType returns the time from which all issuers of a type have positive coverage, or
 // zero.
 func positiveSinceOfType(p *registry.Province, credentialType string) (since trust.Time) {
+	seenAuthorities := map[string]bool{}
 	for a := range p.List.Select(list.ByType(credentialType)).Anchors() {
 		if !a.IssuesType(credentialType) {
 			continue
 		}
 
-		if a.StatusCoverage.PositiveSince.IsZero() {
+		if a.StatusCoverage.Kind != list.CoverageLog {
 			return 0
 		}
 
-		since = max(since, a.StatusCoverage.PositiveSince)
+		if seenAuthorities[a.Authority] {
+			continue
+		}
+
+		seenAuthorities[a.Authority] = true
+		startsAt := p.List.PositiveSince(a.Authority)
+		if startsAt.IsZero() {
+			return 0
+		}
+
+		since = max(since, startsAt)
 	}
 
 	return since
