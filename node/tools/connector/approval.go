@@ -57,21 +57,35 @@ func canOmitExpiry(e *statuslog.Event, history []statuslog.Entry, interval, now 
 	return hasRoomForDate && interval > 0 && e.Expires > now+interval+24*3600
 }
 
-// wouldReviveExpiredFile reports whether statusEvent reinstates a file whose row has expired, while
-// the affirmation with that date needs approval. The file would be valid until then. Either event may
-// be nil.
-func (o *outbox) wouldReviveExpiredFile(r *row, statusEvent, affirmation *statuslog.Event, now trust.Time) bool {
+// wouldReinstateTooEarly reports whether statusEvent reinstates a file, while an affirmation that
+// needs approval makes the file expire or links it to a licence that is not valid. The file would be
+// valid until the approval. Either event may be nil.
+func (o *outbox) wouldReinstateTooEarly(r *row, statusEvent, affirmation *statuslog.Event, now trust.Time) bool {
 	if o.proposalStatusByID == nil || statusEvent == nil || affirmation == nil {
 		return false
 	}
 
 	reinstatesFile := statusEvent.Kind == statuslog.KindFile && statusEvent.Status == statuslog.StatusValid
-	if !reinstatesFile || !hasExpired(r.expiresAt, now) {
+	if !reinstatesFile {
+		return false
+	}
+
+	if !hasExpired(r.expiresAt, now) && !o.linksToAdverseLicence(affirmation, now) {
 		return false
 	}
 
 	history := o.view.historyOf(affirmation.Kind, affirmation.Subject).entries
 	return state.NeedsApproval(*affirmation, history, len(o.authority.subjectKeys))
+}
+
+// linksToAdverseLicence reports whether an affirmation links its file to a licence that is not valid.
+func (o *outbox) linksToAdverseLicence(affirmation *statuslog.Event, now trust.Time) bool {
+	if affirmation.Licence == nil {
+		return false
+	}
+
+	logState := new(o.view.historyOf(statuslog.KindCredential, *affirmation.Licence)).foldState()
+	return logState.ApplyExpiry(now).Status != statuslog.StatusValid
 }
 
 // sendInterimStatuses gives the status "other" to each valid licence whose final status needs

@@ -97,6 +97,7 @@ func testPermits(t *testing.T, db *servers.Database, program string) {
 		"a renewal waits":                    renewalWaits,
 		"one of two renewals is taken back":  renewalTakenBack,
 		"a due expiry waits":                 dueExpiryWaits,
+		"a reinstatement waits for a link":   adverseLinkWaits,
 		"another program is not exempt":      otherProgramProposes,
 	})
 }
@@ -649,6 +650,28 @@ func dueExpiryWaits(o *permitOffice) {
 	must(c.RunPass(o.Context()))
 	must(c.RunPass(o.Context()))
 	o.wantOverdue(o.a)
+}
+
+// adverseLinkWaits has a row that becomes valid again, and also gains the identifier of a licence that
+// an officer has suspended. Only the link needs approval.
+func adverseLinkWaits(o *permitOffice) {
+	o.selectColumns("id AS identifier, pdf AS file, expires, changed")
+	o.addRow(1, o.a, futureDate)
+	o.once(1, false)
+	o.set("暂扣", "n = 1")
+	o.once(1, false)
+	o.set("正常", "n = 1")
+	o.sql("UPDATE $T SET id = '%s'", o.id(1))
+	o.runIssuer(0, "suspend", o.id(1))
+
+	must(o.try())
+	o.wantVerdict("credential-suspended", o.a)
+	o.decide("approve")
+	must(o.try())
+	o.wantVerdict("credential-suspended", o.a)
+
+	o.runIssuer(0, "reinstate", o.id(1))
+	o.wantVerdict("valid", o.a)
 }
 
 // otherProgramProposes has a program whose source status code happens to be that of a connector.
