@@ -45,11 +45,9 @@ func (d *Draft) PositiveStarts() map[string]trust.Time {
 // setPositiveCoverage turns positive coverage on or off for all anchors of an authority that the
 // log covers. An authority that already has positive coverage keeps its start.
 func setPositiveCoverage(anchors []list.Anchor, authority string, isPositive bool, now trust.Time) {
-	var coverages []*list.Coverage
 	var longestInterval uint32
 	for i := range anchors {
 		if a := &anchors[i]; a.Authority == authority && a.StatusCoverage.Kind == list.CoverageLog {
-			coverages = append(coverages, &a.StatusCoverage)
 			longestInterval = max(longestInterval, a.StatusCoverage.Interval)
 		}
 	}
@@ -59,8 +57,16 @@ func setPositiveCoverage(anchors []list.Anchor, authority string, isPositive boo
 		since = cmp.Or(list.PositiveSince(anchors, authority), positiveCoverageStart(longestInterval, now))
 	}
 
-	for _, coverage := range coverages {
-		coverage.PositiveSince = since
+	setPositiveStart(anchors, authority, since)
+}
+
+// setPositiveStart sets the start of positive coverage in all anchors of an authority that the log
+// covers. Zero means never.
+func setPositiveStart(anchors []list.Anchor, authority string, since trust.Time) {
+	for i := range anchors {
+		if a := &anchors[i]; a.Authority == authority && a.StatusCoverage.Kind == list.CoverageLog {
+			a.StatusCoverage.PositiveSince = since
+		}
 	}
 }
 

@@ -97,6 +97,12 @@ func (l *TrustList) ChangeAnchorTerms(
 	}
 
 	if terms.HeartbeatInterval != nil {
+		staysPositive := terms.PositiveCoverage == nil && !anchor.StatusCoverage.PositiveSince.IsZero()
+		if *terms.HeartbeatInterval == 0 && staysPositive {
+			return nil, nil, fmt.Errorf("changing anchor %s: the authority has positive coverage, so without a connector its unlisted licences are indeterminate; also pass --positive=false, or --positive to keep it",
+				id)
+		}
+
 		setHeartbeatInterval(draft.Anchors, anchor, *terms.HeartbeatInterval)
 	}
 
@@ -188,7 +194,7 @@ func (l *TrustList) DiscardRuleChanges(now trust.Time) error {
 }
 
 // DiscardAnchorChanges resets the anchor id, or all anchors if id is empty, to the last published
-// list.
+// list. Positive coverage belongs to the authority, so it is reset in the authority's other anchors too.
 func (l *TrustList) DiscardAnchorChanges(id string, now trust.Time) error {
 	draft := l.Draft.clone()
 	draft.Anchors = slices.DeleteFunc(draft.Anchors, func(a list.Anchor) bool { return id == "" || a.ID == id })
@@ -200,6 +206,10 @@ func (l *TrustList) DiscardAnchorChanges(id string, now trust.Time) error {
 		for _, a := range l.LastPublished().Anchors {
 			if id == "" || a.ID == id {
 				draft.insertAnchor(a)
+			}
+
+			if a.ID == id && a.StatusCoverage.Kind == list.CoverageLog {
+				setPositiveStart(draft.Anchors, a.Authority, list.PositiveSince(l.LastPublished().Anchors, a.Authority))
 			}
 		}
 	}

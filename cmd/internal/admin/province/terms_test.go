@@ -105,3 +105,29 @@ func TestBorrowedNames(t *testing.T) {
 		}
 	}
 }
+
+// A change of positive coverage applies to all anchors of the authority, so discarding it must too.
+func TestDiscardRestoresPositiveCoverageOfAuthority(t *testing.T) {
+	w := newWorld(t, province.Options{}, licence)
+	w.join()
+	trustList := w.province.TrustList
+	for _, id := range []string{"police", "police-renewed"} {
+		request, _ := w.issuer(id)
+		trusttest.Must(trustList.AddAnchor(request, province.AnchorGrant{Types: []string{licence}}, protector, now))
+	}
+
+	w.sign(1, now)
+	_, changes, err := trustList.ChangeAnchorTerms("police",
+		province.AnchorTermsChange{PositiveCoverage: new(true)}, now+1)
+	if err != nil || len(changes) != 2 {
+		t.Fatalf("ChangeAnchorTerms() = %q, %v, want a change for each anchor", changes, err)
+	}
+
+	if err := trustList.DiscardAnchorChanges("police", now+1); err != nil {
+		t.Fatal(err)
+	}
+
+	if preview := trusttest.Must(trustList.Preview(now+1, signing.DefaultLifetimeDays)); len(preview.Changes) != 0 {
+		t.Errorf("Preview() has the changes %v, want none", preview.Changes)
+	}
+}

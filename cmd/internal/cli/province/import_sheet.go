@@ -190,13 +190,13 @@ func (i *anchorImport) printPlan(
 	i.printWarnings(w, plan)
 	if heartbeatCount > 0 {
 		cli.PrintHangingIndent(w, 0,
-			"new issuers with a heartbeat interval: %d; their licences are indeterminate until their connectors run; if an authority will work only in the browser, set its interval to 0 and clear positive",
+			"new issuers with a heartbeat interval: %d; their licences are indeterminate unless their connectors are running; if an authority will work only in the browser, set its interval to 0 and clear positive",
 			heartbeatCount)
 	}
 
 	if positiveCount > 0 {
 		cli.PrintHangingIndent(w, 0,
-			"new issuers with positive coverage: %d; a licence that the connector has not listed becomes indeterminate one heartbeat interval plus a day from now",
+			"new issuers with positive coverage: %d; a licence that the connector has not listed is indeterminate; for a new authority, that starts one heartbeat interval plus a day from now",
 			positiveCount)
 	}
 

@@ -239,9 +239,10 @@ type pilotOutput struct {
 }
 
 type pilotAuthority struct {
-	Code   string `json:"code"`
-	Name   string `json:"name"`
-	Manual bool   `json:"manual"` // it has no heartbeat interval
+	Code     string `json:"code"`
+	Name     string `json:"name"`
+	Manual   bool   `json:"manual"`   // it has no heartbeat interval
+	Positive bool   `json:"positive"` // it has positive coverage
 }
 
 func describePilot(keyDir *province.Province, rows []*enrol.Row) (*pilotOutput, error) {
@@ -260,8 +261,12 @@ func describePilot(keyDir *province.Province, rows []*enrol.Row) (*pilotOutput, 
 	for _, row := range rows {
 		isListed := slices.ContainsFunc(out.Authorities, func(a pilotAuthority) bool { return a.Code == row.Authority })
 		if isIssuer(row) && !isListed {
-			isManual := row.HeartbeatInterval == 0
-			out.Authorities = append(out.Authorities, pilotAuthority{row.Authority, row.Name, isManual})
+			out.Authorities = append(out.Authorities, pilotAuthority{
+				Code:     row.Authority,
+				Name:     row.Name,
+				Manual:   row.HeartbeatInterval == 0,
+				Positive: row.PositiveCoverage,
+			})
 		}
 	}
 
@@ -283,6 +288,13 @@ func (out *pilotOutput) print(w i18n.Printer, bundlePassphrase string) {
 	authorities.Print(w)
 	if slices.ContainsFunc(out.Authorities, func(a pilotAuthority) bool { return !a.Manual }) {
 		cli.PrintIndented(w, 0, "No licence of an authority that needs a connector is valid until its database is connected; see docs/pilot.md.")
+	}
+
+	for _, a := range out.Authorities {
+		if a.Positive {
+			cli.PrintIndented(w, 0, "%s has positive coverage: after about a day, a licence that is not in its database is indeterminate. For the costs and how to turn it off, see docs/issue/database.md.",
+				a.Name)
+		}
 	}
 
 	if bundlePassphrase != "" {
