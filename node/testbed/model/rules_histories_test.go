@@ -259,6 +259,11 @@ var shrunkHistories = map[string]string{
 		row permit valid
 		decide approve
 		wait 2h`,
+
+	"an expiry date that would fall on midnight": `
+		row licence valid until-2d same-second
+		wait 30h
+		wait 30h`,
 }
 
 func TestShrunkHistories(t *testing.T) {

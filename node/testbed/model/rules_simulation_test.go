@@ -198,14 +198,22 @@ func parseDuration(word string) time.Duration {
 
 // expiryDate converts a word of rowExpiry or officerExpiry to a time. 0 means that there is none.
 func expiryDate(word string) int64 {
-	switch lifetime, isDate := strings.CutPrefix(word, "until-"); {
-	case !isDate:
+	lifetime, isDate := strings.CutPrefix(word, "until-")
+	if !isDate {
 		return 0
-	case lifetime == "yesterday":
-		return int64(now() - trusttest.Day)
-	default:
-		return int64(now().Add(parseDuration(lifetime)))
 	}
+
+	if lifetime == "yesterday" {
+		lifetime = "-1d"
+	}
+
+	// In a table, midnight in UTC or in Beijing stands for the whole day; see fields.ParseExpiry.
+	expiresAt := int64(now().Add(parseDuration(lifetime)))
+	if expiresAt%(8*3600) == 0 {
+		expiresAt++
+	}
+
+	return expiresAt
 }
 
 // wait lets time pass. If the connector is down, it misses its heartbeats.
