@@ -264,6 +264,16 @@ var shrunkHistories = map[string]string{
 		row licence valid until-2d same-second
 		wait 30h
 		wait 30h`,
+
+	"the allowance is raised while a change beyond it awaits approval": `
+		require-second-officer small-allowance
+		row licence-pdf valid
+		row licence gibberish
+		require-second-officer
+		require-heartbeats
+		wait 1m
+		decide approve
+		wait 1m`,
 }
 
 func TestShrunkHistories(t *testing.T) {

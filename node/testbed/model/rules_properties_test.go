@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust"
@@ -208,8 +207,10 @@ func (s *simulation) mayWithholdHeartbeat() bool {
 			return true
 		}
 
-		if slices.ContainsFunc(facts, func(f connectorFact) bool { return f.Expires != 0 || f.LinksLicence }) {
-			return true
+		for _, f := range facts {
+			if f.Expires != 0 || f.LinksLicence || f.allowance == smallAllowance {
+				return true
+			}
 		}
 	}
 

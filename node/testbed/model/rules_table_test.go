@@ -289,6 +289,9 @@ type connectorFact struct {
 	model.Fact
 	index int       // in its batch
 	cause model.Row // the row that justifies it
+
+	// The daily allowance when the event was sent. Raising it later does not approve a proposal.
+	allowance uint32
 }
 
 // checkConnectorEvents converts events of the connector, and fails unless the table justifies them.
@@ -333,7 +336,7 @@ func (s *simulation) checkConnectorEvents(events []statuslog.Event) (facts []con
 			s.failf("The connector states %q, but the model says that %v.", describe(&f), err)
 		}
 
-		facts = append(facts, connectorFact{f, i, cause})
+		facts = append(facts, connectorFact{f, i, cause, s.registry.trustList.ApprovalAbove})
 	}
 
 	return facts
