@@ -4,9 +4,7 @@ package main
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -165,21 +163,16 @@ func buildLater(t *testing.T) (program string) {
 	return program
 }
 
-// buildOld builds the commit that lastRelease names. While no release can run beside this source,
-// that file does not exist, and HEAD takes its place.
+// buildOld builds the commit that lastRelease names.
 func buildOld(t *testing.T) string {
-	version := ""
-	commit := "HEAD"
-	if text, err := os.ReadFile(filepath.Join(sourceRoot, lastRelease)); !errors.Is(err, fs.ErrNotExist) {
-		line := regexp.MustCompile(`^(\S+) ([0-9a-f]{40})\n$`).FindStringSubmatch(string(trusttest.Must(text, err)))
-		if line == nil {
-			t.Fatalf("%s has %q, want one line with a version and a full commit hash", lastRelease, text)
-		}
-
-		version = line[1]
-		commit = line[2]
+	text := trusttest.Must(os.ReadFile(filepath.Join(sourceRoot, lastRelease)))
+	line := regexp.MustCompile(`^(\S+) ([0-9a-f]{40})\n$`).FindStringSubmatch(string(text))
+	if line == nil {
+		t.Fatalf("%s has %q, want one line with a version and a full commit hash", lastRelease, text)
 	}
 
+	version := line[1]
+	commit := line[2]
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
 		t.Fatalf("this clone is missing commit %s of the last release (%v); fetch the whole history, for example with `git fetch --unshallow`",
 			commit, err)
@@ -190,10 +183,7 @@ func buildOld(t *testing.T) string {
 	runIn(t, sourceRoot, "git", "archive", "--prefix=source/", "-o", filepath.Join(dir, "source.tar"), commit)
 	runIn(t, dir, "tar", "-xf", "source.tar")
 	runIn(t, filepath.Join(dir, "source"), "go", "build", "-ldflags=-s -w", "-o", program, "./cmd/hutong")
-	if version != "" {
-		checkVersion(t, program, version)
-	}
-
+	checkVersion(t, program, version)
 	return program
 }
 
