@@ -22,7 +22,7 @@ test_packages() {
 test_lifecycle() {
   local running='/proc/$(systemctl show -P MainPID hutong)/exe version'
   on others "$2 release/*$1; systemctl enable hutong; systemctl restart hutong"
-  on others 'cmp /usr/share/doc/hutong/copyright release/*-amd64.notices.txt'
+  on others 'cmp /usr/share/doc/hutong/copyright release/*-linux-amd64.notices.txt'
   verdicts others "$zhejiang"
 
   expect 0 "is still running the previous version" on others "$2 next/*$1"
