@@ -22,7 +22,7 @@ import (
 // fits the largest body of the kind, and two of the largest files.
 const (
 	tokenBodyQuotaBytes  = 64 << 20
-	listBodyQuotaBytes   = 6 * list.MaxBytes // a mirror returns a list in base64, with other data
+	listBodyQuotaBytes   = 6 * list.MaxBytes // a quarter must fit a mirror's copy of a list, in base64
 	verifyBodyQuotaBytes = 160 << 20
 )
 
