@@ -260,6 +260,23 @@ var shrunkHistories = map[string]string{
 		decide approve
 		wait 2h`,
 
+	"the past expiry date of a file awaits approval": `
+		row permit valid
+		require-second-officer
+		require-heartbeats
+		renew-row permit until-yesterday
+		wait 2h
+		decide approve
+		wait 1m`,
+
+	"the earlier expiry date of a licence passes while it awaits approval": `
+		row licence valid until-2d
+		require-second-officer
+		renew-row licence until-1h
+		wait 2h
+		officer licence valid
+		sync`,
+
 	"an expiry date that would fall on midnight": `
 		row licence valid until-2d same-second
 		wait 30h

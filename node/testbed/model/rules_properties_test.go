@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust"
@@ -28,7 +29,7 @@ type authorityRecords struct {
 	reportedAt   int64
 	lastReadRows map[string]tableRow // includes deleted rows
 
-	changedFamilies map[string]bool // by family: its rows or statuses were changed since the last complete pass
+	changedFamilies map[string]bool // by family: a row or status changed or expired since the last complete pass
 	wasValid        map[string]bool // at the last verdict that was decisive or followed a change
 
 	// unapproved holds the connector's proposals that were not approved, by their ID.
@@ -89,6 +90,12 @@ func (r *authorityRecords) notePass(s *simulation, isComplete bool) {
 	}
 
 	maps.Copy(r.lastReadRows, s.table.rows)
+	for name, row := range r.lastReadRows {
+		if r.reportedAt <= row.Expires && row.Expires <= int64(now())+1 {
+			r.changedFamilies[s.familyOf(name)] = true
+		}
+	}
+
 	if isComplete {
 		r.reportedRows = maps.Clone(s.table.rows)
 		r.reportedAt = int64(now())
@@ -200,17 +207,24 @@ func (s *simulation) checkNotExpired(name string) error {
 }
 
 // mayWithholdHeartbeat reports whether the connector awaits an approval for which it may make all
-// licences indeterminate: an expiry date, a new link, or a change beyond the daily allowance.
+// licences indeterminate: a future expiry date, a new link, or a change beyond the daily allowance.
 func (s *simulation) mayWithholdHeartbeat() bool {
-	for _, facts := range s.records.unapproved {
-		if s.registry.trustList.ApprovalAbove == smallAllowance {
-			return true
-		}
+	return s.mayExceedAllowance() || s.awaitsApproval(func(f connectorFact) bool {
+		return f.Expires > int64(now())+1 || f.LinksLicence
+	})
+}
 
-		for _, f := range facts {
-			if f.Expires != 0 || f.LinksLicence || f.allowance == smallAllowance {
-				return true
-			}
+// mayExceedAllowance reports whether a waiting change may be beyond the daily allowance.
+func (s *simulation) mayExceedAllowance() bool {
+	return s.awaitsApproval(func(f connectorFact) bool {
+		return f.allowance == smallAllowance || s.registry.trustList.ApprovalAbove == smallAllowance
+	})
+}
+
+func (s *simulation) awaitsApproval(matches func(connectorFact) bool) bool {
+	for _, facts := range s.records.unapproved {
+		if slices.ContainsFunc(facts, matches) {
+			return true
 		}
 	}
 

@@ -34,7 +34,7 @@ type ruleTable struct {
 	rows     map[string]tableRow
 	backup   map[string]tableRow   // each row before its last change
 	readRows map[string][]tableRow // what the passes have read, in order
-	seenRows map[string]bool       // by a complete pass with the present state directory
+	seenRows map[string]bool       // by checkRowsReflected, with the present state directory
 	causes   map[*model.Fact]int64 // see model.World.CheckFromTable
 
 	// lateApprovals holds the documents with a change that a lost state directory had proposed, and that
@@ -250,13 +250,18 @@ func (s *simulation) sync([]string) {
 	// A heartbeat promises what a complete pass does, whatever the connector says about itself.
 	isComplete := sentHeartbeat || (outcome.Hold == nil && outcome.Urgent == 0)
 	s.records.notePass(s, isComplete)
+
+	// Within the allowance, waiting for a second officer is no reason to leave a licence valid.
+	if isComplete || (outcome.Hold == nil && !s.mayExceedAllowance()) {
+		s.checkRowsReflected()
+	}
+
 	if !isComplete {
 		s.outcomes.add("passes", "incomplete", "run")
 		return
 	}
 
 	s.outcomes.add("passes", "complete", "run")
-	s.checkRowsReflected()
 	s.checkNothingValidWithoutRow()
 }
 
@@ -455,7 +460,7 @@ func (s *simulation) checkRowsReflected() {
 func (s *simulation) checkReflected(d *document, nameOfRow string, row model.Row) {
 	isUnaffirmed := d.truth.IsFile && s.truth.LastAffirmation(d.name) == nil
 	if !isUnaffirmed && !s.truth.Reflects(s.node, d.truth, row, int64(now())) {
-		s.failf("After a complete pass the log leaves %s valid, but by the row of %s it is %s.",
+		s.failf("After a pass the log leaves %s valid, but by the row of %s it is %s.",
 			d.name, nameOfRow, describeRow(row))
 	}
 }

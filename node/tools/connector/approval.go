@@ -28,6 +28,12 @@ func (o *outbox) leavesWronglyValid(item *outboxItem, now trust.Time) bool {
 		return false
 	}
 
+	// The file keeps such a status until the approval; see wouldReinstateTooEarly.
+	if e.Kind == statuslog.KindAffirmation && o.hasAdverseTerms(item.row, e, now) &&
+		new(o.view.rowHistory(item.row)).foldState().Status != statuslog.StatusValid {
+		return false
+	}
+
 	heartbeatOverdueAt := now + trust.Time(o.authority.Interval)
 	expiresSooner := hasExpired(e.Expires, heartbeatOverdueAt) &&
 		e.Expires < cmp.Or(logState.Expires, statuslog.NoExpiry)
@@ -58,62 +64,83 @@ func canOmitExpiry(e *statuslog.Event, history []statuslog.Entry, interval, now 
 }
 
 // wouldReinstateTooEarly reports whether statusEvent reinstates a file, while an affirmation that
-// needs approval makes the file expire or links it to a licence that is not valid. The file would be
-// valid until the approval. Either event may be nil.
+// needs approval has adverse terms. The file would be valid until the approval. Either event may be nil.
 func (o *outbox) wouldReinstateTooEarly(r *row, statusEvent, affirmation *statuslog.Event, now trust.Time) bool {
 	if o.proposalStatusByID == nil || statusEvent == nil || affirmation == nil {
 		return false
 	}
 
 	reinstatesFile := statusEvent.Kind == statuslog.KindFile && statusEvent.Status == statuslog.StatusValid
-	if !reinstatesFile {
-		return false
-	}
-
-	if !hasExpired(r.expiresAt, now) && !o.linksToAdverseLicence(affirmation, now) {
-		return false
-	}
-
-	history := o.view.historyOf(affirmation.Kind, affirmation.Subject).entries
-	return state.NeedsApproval(*affirmation, history, len(o.authority.subjectKeys))
+	return reinstatesFile && o.hasAdverseTerms(r, affirmation, now) && o.needsApproval(affirmation)
 }
 
-// linksToAdverseLicence reports whether an affirmation links its file to a licence that is not valid.
-func (o *outbox) linksToAdverseLicence(affirmation *statuslog.Event, now trust.Time) bool {
-	if affirmation.Licence == nil {
+// needsApproval reports whether e needs a second officer even within the daily allowance.
+func (o *outbox) needsApproval(e *statuslog.Event) bool {
+	return state.NeedsApproval(*e, o.view.historyOf(e.Kind, e.Subject).entries, len(o.authority.subjectKeys))
+}
+
+// hasAdverseTerms reports whether e, an event of r, has the status valid but would not leave its
+// subject valid: the expiry date has passed, or e links a file to a licence that is not valid.
+func (o *outbox) hasAdverseTerms(r *row, e *statuslog.Event, now trust.Time) bool {
+	switch {
+	case e.Status != statuslog.StatusValid:
+		return false
+	case hasExpired(r.expiresAt, now):
+		return true
+	case e.Licence == nil:
 		return false
 	}
 
-	logState := new(o.view.historyOf(statuslog.KindCredential, *affirmation.Licence)).foldState()
-	return logState.ApplyExpiry(now).Status != statuslog.StatusValid
+	licenceState := new(o.view.historyOf(statuslog.KindCredential, *e.Licence)).foldState()
+	return licenceState.ApplyExpiry(now).Status != statuslog.StatusValid
 }
 
-// sendInterimStatuses gives the status "other" to each valid licence whose final status needs
-// approval, which makes that one licence indeterminate. It must be called before the items are
-// proposed, because a later event would make the proposal outdated.
+// needsInterimStatus reports whether a licence is valid only because the item awaits approval.
+func (o *outbox) needsInterimStatus(item *outboxItem, now trust.Time) bool {
+	endsValidity := item.event.Status.IsFinal() || o.hasAdverseTerms(item.row, &item.event, now)
+	return endsValidity && o.leavesWronglyValid(item, now)
+}
+
+// unapprovedTermsCode is the source status of an interim status that stands for adverse terms.
+const unapprovedTermsCode = "unapproved-terms"
+
+// newInterimEvent returns the interim status for the item, or nil if the history has no room for it.
+func (o *outbox) newInterimEvent(item *outboxItem, now trust.Time) *statuslog.Event {
+	interimRow := row{key: item.row.key, status: statuslog.StatusOther}
+	code := ProblemUnapproved.String()
+	if !item.event.Status.IsFinal() {
+		code = unapprovedTermsCode
+		interimRow.effectiveAt = item.event.Effective // a later status would outlast the approved event
+	}
+
+	interimRow.sourceStatus = statusCodeForLog(connectorStatusCode(code), o.cfg.SourceName)
+	h := o.view.rowHistory(item.row)
+	e, problem := newStatusEvent(&interimRow, h, h.foldState(), now)
+	if problem == ProblemHistoryFull {
+		return nil
+	}
+
+	return e
+}
+
+// sendInterimStatuses gives the status "other" to each valid licence whose final status or adverse
+// terms need approval, which makes that one licence indeterminate. It must be called before the items
+// are proposed, because a later event would make the proposal outdated.
 //
 // These events count towards the daily allowance. If the node refuses them for that reason, the
 // licences stay valid, and the heartbeat is withheld instead.
 func (o *outbox) sendInterimStatuses(ctx context.Context, items []outboxItem) error {
 	now := trust.TimeOf(time.Now())
-	code := statusCodeForLog(connectorStatusCode(ProblemUnapproved.String()), o.cfg.SourceName)
 
 	var interimItems []outboxItem
 	var coveredItems []*outboxItem
 	for i := range items {
 		item := &items[i]
-		if !item.event.Status.IsFinal() || !o.leavesWronglyValid(item, now) {
+		if !o.needsInterimStatus(item, now) {
 			continue
 		}
 
-		h := o.view.historyOf(item.event.Kind, item.event.Subject)
-		e, problem := newStatusEvent(
-			&row{key: item.row.key, status: statuslog.StatusOther, sourceStatus: code},
-			h,
-			h.foldState(),
-			now,
-		)
-		if problem != ProblemHistoryFull {
+		if e := o.newInterimEvent(item, now); e != nil {
 			interimItems = append(interimItems, outboxItem{event: *e, row: item.row})
 			coveredItems = append(coveredItems, item)
 		}
@@ -129,6 +156,7 @@ func (o *outbox) sendInterimStatuses(ctx context.Context, items []outboxItem) er
 
 	err := o.appendBatch(ctx, interimItems)
 	if hasProblemCode(err, state.ApprovalRequired) {
+		o.isInterimRefused = true
 		return nil
 	} else if err != nil {
 		return err
@@ -143,12 +171,19 @@ func (o *outbox) sendInterimStatuses(ctx context.Context, items []outboxItem) er
 	return nil
 }
 
-// hasLostInterimStatus reports whether the item is a final status, and its licence is valid again
-// after an interim status, or after an adverse status that made an interim status unnecessary. Unless
-// the licence now gets an interim status, the heartbeat has to be withheld.
-func (o *outbox) hasLostInterimStatus(item *outboxItem) bool {
-	if !item.event.Status.IsFinal() || !o.leavesWronglyValid(item, trust.TimeOf(time.Now())) {
+// needsLateInterimStatus reports whether an item that is already proposed should get an interim status
+// now. Its terms may have become adverse meanwhile, or its licence may be valid again after an interim
+// status, or after an adverse status that made an interim status unnecessary.
+//
+// A late interim status can make the proposal outdated, so the final statuses and first expiry dates of
+// a load that exceeded the allowance get none.
+func (o *outbox) needsLateInterimStatus(item *outboxItem) bool {
+	if o.isInterimRefused || !o.needsInterimStatus(item, trust.TimeOf(time.Now())) {
 		return false
+	}
+
+	if !item.event.Status.IsFinal() {
+		return o.needsApproval(&item.event)
 	}
 
 	h := o.view.historyOf(item.event.Kind, item.event.Subject)
@@ -164,10 +199,10 @@ func (o *outbox) enqueueInterimStatus(ctx context.Context, item outboxItem) erro
 	return o.flushInterimQueue(ctx)
 }
 
-// maxInterimBatch keeps a batch of repeated interim statuses far below the limits of a batch.
+// maxInterimBatch keeps a batch of late interim statuses far below the limits of a batch.
 const maxInterimBatch = 100
 
-// flushInterimQueue repeats interim statuses. It proposes nothing, because an earlier proposal holds
+// flushInterimQueue sends late interim statuses. It proposes nothing, because an earlier proposal holds
 // each item back.
 func (o *outbox) flushInterimQueue(ctx context.Context) error {
 	items := o.interimQueue.items

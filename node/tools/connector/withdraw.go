@@ -99,6 +99,10 @@ func (o *outbox) findOutdatedChanges(now trust.Time) map[proposedChange]bool {
 		h := o.view.rowHistory(r)
 		statusEvent, problem := o.view.decideEvent(r, h, now)
 		supplement, _ := o.view.supplementaryEvent(r, h, statusEvent, problem, now)
+		if o.wouldReinstateTooEarly(r, statusEvent, supplement, now) {
+			statusEvent = nil
+		}
+
 		for _, e := range []*statuslog.Event{statusEvent, supplement} {
 			if e != nil {
 				change := newProposedChange(newRowKey(e.Kind, e.Subject), e.Status, e.Expires, e.Licence)
