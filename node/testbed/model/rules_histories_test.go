@@ -277,6 +277,13 @@ var shrunkHistories = map[string]string{
 		officer licence valid
 		sync`,
 
+	"an officer reinstates a licence whose first expiry date awaits approval": `
+		row licence suspended
+		require-second-officer
+		row licence valid until-yesterday
+		officer licence valid
+		sync`,
+
 	"an expiry date that would fall on midnight": `
 		row licence valid until-2d same-second
 		wait 30h

@@ -56,7 +56,9 @@ func canOmitExpiry(e *statuslog.Event, history []statuslog.Entry, interval, now 
 	}
 
 	if logState.ExpiryEntry != nil {
-		return logState.StatedExpiry() == e.Expires
+		// A renewal whose date was mistyped at first waits like any other, with the old date in force.
+		isCorrectedRenewal := standsForAdverseTerms(logState.Entry) && e.Expires > logState.StatedExpiry()
+		return logState.StatedExpiry() == e.Expires || isCorrectedRenewal
 	}
 
 	hasRoomForDate := statuslog.HistoryLength(history) < statuslog.MaxHistory-2
@@ -103,6 +105,11 @@ func (o *outbox) needsInterimStatus(item *outboxItem, now trust.Time) bool {
 
 // unapprovedTermsCode is the source status of an interim status that stands for adverse terms.
 const unapprovedTermsCode = "unapproved-terms"
+
+// standsForAdverseTerms reports whether e, which may be nil, is such an interim status.
+func standsForAdverseTerms(e *statuslog.Entry) bool {
+	return e != nil && e.SourceStatusCode == connectorStatusCode(unapprovedTermsCode)
+}
 
 // newInterimEvent returns the interim status for the item, or nil if the history has no room for it.
 func (o *outbox) newInterimEvent(item *outboxItem, now trust.Time) *statuslog.Event {
@@ -182,8 +189,8 @@ func (o *outbox) needsLateInterimStatus(item *outboxItem) bool {
 		return false
 	}
 
-	if !item.event.Status.IsFinal() {
-		return o.needsApproval(&item.event)
+	if !item.event.Status.IsFinal() && o.needsApproval(&item.event) {
+		return true
 	}
 
 	h := o.view.historyOf(item.event.Kind, item.event.Subject)

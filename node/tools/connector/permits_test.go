@@ -102,6 +102,8 @@ func testPermits(t *testing.T, db *servers.Database, program string) {
 		"a licence's past date is approved":  pastDateOfLicenceApproved,
 		"a past date is rejected and fixed":  pastDateRejected,
 		"a suspension precedes its link":     suspensionBeforeLink,
+		"a mistyped renewal is corrected":    mistypedRenewal,
+		"a restored row's date is corrected": pastDateAfterRestore,
 		"another program is not exempt":      otherProgramProposes,
 	})
 }
@@ -676,79 +678,6 @@ func adverseLinkWaits(o *permitOffice) {
 
 	o.runIssuer(0, "reinstate", o.id(1))
 	o.wantVerdict("valid", o.a)
-}
-
-// expireInTable loads a and b, and then gives a an expiry date in the past, which needs approval.
-func (o *permitOffice) expireInTable() {
-	o.Helper()
-	o.addRow(1, o.a, futureDate)
-	o.addRow(2, o.b, futureDate)
-	o.once(2, false)
-
-	o.sql("UPDATE $T SET expires = '%s' WHERE n = 1", pastDate)
-	o.once(1, false)
-	o.wantHeartbeat()
-	o.wantVerdict("credential-status-other", o.a)
-	o.wantVerdict("valid", o.b)
-}
-
-func pastDateOfFileApproved(o *permitOffice) {
-	o.cfg.SourceName = "food"
-	o.expireInTable()
-	o.decide("approve")
-	o.once(1, false)
-	o.wantHeartbeat()
-	o.wantVerdict("expired", o.a)
-	o.wantReport()
-}
-
-func pastDateOfLicenceApproved(o *permitOffice) {
-	o.database.Query = "SELECT id AS identifier, zt AS status, expires FROM " + o.table
-	o.addRow(0, o.a, time.Now().AddDate(0, 0, 20).Format(time.DateOnly))
-	o.sql("UPDATE $T SET id = '%s'", o.id(0))
-	o.once(1, false)
-
-	o.sql("UPDATE $T SET expires = '%s'", pastDate)
-	o.once(1, false)
-	o.wantHeartbeat()
-	o.want("other")
-
-	o.decide("approve")
-	o.once(0, false)
-	o.want("expired")
-	o.wantReport()
-}
-
-func pastDateRejected(o *permitOffice) {
-	o.expireInTable()
-	o.decide("reject")
-	o.wantHeartbeat()
-	o.wantVerdict("credential-status-other", o.a)
-	o.wantReport("rejected")
-
-	o.loseState()
-	o.sql("UPDATE $T SET expires = '%s'", futureDate)
-	o.once(1, false)
-	o.wantVerdict("valid", o.a)
-}
-
-// suspensionBeforeLink has an officer suspend a licence while the link of its file awaits approval.
-func suspensionBeforeLink(o *permitOffice) {
-	o.selectColumns("id AS identifier, pdf AS file, expires, changed")
-	o.addRow(1, o.a, futureDate)
-	o.once(1, false)
-	o.sql("UPDATE $T SET id = '%s'", o.id(1))
-	must(o.try())
-	o.wantVerdict("valid", o.a)
-
-	o.runIssuer(0, "suspend", o.id(1))
-	o.once(1, false)
-	o.wantHeartbeat()
-	o.wantVerdict("credential-status-other", o.a)
-
-	o.decide("approve")
-	o.once(1, false)
-	o.wantVerdict("credential-suspended", o.a)
 }
 
 // otherProgramProposes has a program whose source status code happens to be that of a connector.
