@@ -284,6 +284,43 @@ var shrunkHistories = map[string]string{
 		officer licence valid
 		sync`,
 
+	"a row is deleted while the reinstatement of its licence key awaits approval": `
+		row permit valid
+		row permit suspended
+		row permit-copy valid
+		row licence-pdf valid unsynced
+		officer permit valid
+		officer permit suspended
+		require-second-officer small-allowance
+		row permit valid
+		delete-row permit`,
+
+	"a row does not lift an officer's second suspension, which is backdated": `
+		row licence suspended
+		officer licence suspended
+		require-second-officer
+		row licence valid until-1h
+		officer licence suspended backdated
+		row licence valid`,
+
+	"a licence is replaced while its file's link under a new subject key awaits approval": `
+		row permit-copy valid unsynced
+		require-second-officer small-allowance same-second
+		row licence-v2 revoked unsynced
+		row permit suspended until-2d
+		row licence-pdf valid unsynced same-second
+		row licence valid
+		rotate-subject-key
+		wait 45d`,
+
+	"an interim status is not lifted by a listing": `
+		row licence suspended
+		require-second-officer
+		row licence valid until-yesterday
+		officer licence valid
+		row permit valid
+		row licence valid until-1h`,
+
 	"an expiry date that would fall on midnight": `
 		row licence valid until-2d same-second
 		wait 30h

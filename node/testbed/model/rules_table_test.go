@@ -363,6 +363,10 @@ func (s *simulation) findCause(f model.Fact) (row model.Row, err error) {
 	t := s.table
 	checkRow := func(name string) error {
 		row = t.modelRow(name)
+		if f.Subject == permitKey { // the key's reinstatement may outlast the row that caused it
+			row.ChangedAt = max(row.ChangedAt, t.lastChangeOfDeletedPermit())
+		}
+
 		row.IsLaterVersion = name == "licence-v2"
 		row.MustBeListed = !s.coverage().PositiveSince.IsZero()
 		return s.truth.CheckFromTable(f, row, t.causes)
@@ -406,6 +410,20 @@ func (s *simulation) findCause(f model.Fact) (row model.Row, err error) {
 	}
 
 	return row, err
+}
+
+// lastChangeOfDeletedPermit returns the latest time of change among the permit's rows that were valid
+// when they were deleted, or 0.
+func (t *ruleTable) lastChangeOfDeletedPermit() (changedAt int64) {
+	for name, readRows := range t.readRows {
+		_, exists := t.rows[name]
+		lastRow := readRows[len(readRows)-1]
+		if !exists && t.cast.familyOf(name) == "permit" && lastRow.Status == "valid" {
+			changedAt = max(changedAt, lastRow.ChangedAt)
+		}
+	}
+
+	return changedAt
 }
 
 // modelRow returns a row together with what the connector may remember of it.
