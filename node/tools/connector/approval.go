@@ -28,9 +28,9 @@ func (o *outbox) leavesWronglyValid(item *outboxItem, now trust.Time) bool {
 		return false
 	}
 
-	// The file keeps such a status until the approval; see wouldReinstateTooEarly.
-	if e.Kind == statuslog.KindAffirmation && o.hasAdverseTerms(item.row, e, now) &&
-		new(o.view.rowHistory(item.row)).foldState().Status != statuslog.StatusValid {
+	// A file with an adverse status keeps it until these terms are approved; see wouldReinstateTooEarly.
+	affirmsAdverseTerms := e.Kind == statuslog.KindAffirmation && o.hasAdverseTerms(item.row, e, now)
+	if affirmsAdverseTerms && new(o.view.rowHistory(item.row)).foldState().Status != statuslog.StatusValid {
 		return false
 	}
 
@@ -106,7 +106,7 @@ func (o *outbox) needsInterimStatus(item *outboxItem, now trust.Time) bool {
 // unapprovedTermsCode is the source status of an interim status that stands for adverse terms.
 const unapprovedTermsCode = "unapproved-terms"
 
-// standsForAdverseTerms reports whether e, which may be nil, is such an interim status.
+// standsForAdverseTerms reports whether e, which may be nil, is an interim status for adverse terms.
 func standsForAdverseTerms(e *statuslog.Entry) bool {
 	return e != nil && e.SourceStatusCode == connectorStatusCode(unapprovedTermsCode)
 }
