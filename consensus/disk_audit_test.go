@@ -155,9 +155,6 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 			300,
 			"national list",
 		},
-		"an old trust list": {func(c *cluster, m *node) []byte {
-			return store.TrustListKey(own, m.View().Provinces[own].List.Previous)
-		}, 40, "trust list"},
 		"the trust list in force": {func(c *cluster, m *node) []byte {
 			return store.TrustListKey(own, m.View().Provinces[own].List.Digest)
 		}, 40, "trust list"},
@@ -288,4 +285,45 @@ func TestAuditOfOneLog(t *testing.T) {
 			t.Error("Check(the corrupt province) = nil, want a fault")
 		}
 	})
+}
+
+// The work of a pass must not grow with the number of old lists. An audit that read the corrupt
+// list would fail.
+func TestAuditDoesNotReadOldLists(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := audited(t, 1).nodes[0]
+		flip(t, m, store.TrustListKey(own, m.View().Provinces[own].List.Previous), 40)
+		if err := runAudit(t, m, own); err != nil {
+			t.Errorf("AuditOnce() = %v, want nil", err)
+		}
+	})
+}
+
+func TestAuditFindsADroppedKeyInAnOldList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := audited(t, 1)
+		m := c.nodes[0]
+		p := c.world.Provinces[foreign]
+		shrunkList := p.NextList(func(l *list.List) { l.Anchors = []list.Anchor{} })
+		p.NextHead(now(), nil)
+		if err := m.AcceptUpdate(t.Context(), update(p, shrunkList, 1)); err != nil {
+			t.Fatal(err)
+		}
+
+		if err := runAudit(t, m, foreign); err != nil {
+			t.Fatalf("AuditOnce() = %v, want nil", err)
+		}
+
+		flip(t, m, store.TrustListKey(foreign, shrunkList.Previous), 40)
+		err := runAudit(t, m, foreign)
+		if _, ok := errors.AsType[*audit.VerificationError](err); !ok {
+			t.Errorf("AuditOnce() with the key in a corrupt list = %v, want a VerificationError", err)
+		}
+	})
+}
+
+// runAudit audits the documents and one log, as a node does after a restart.
+func runAudit(t *testing.T, m *node, province trust.Province) error {
+	auditor := audit.New(audit.Config{OpenView: m.replica.Store().View, Pin: m.cfg.Pin, SignatureRate: 1000})
+	return auditor.AuditOnce(t.Context(), province, nil)
 }

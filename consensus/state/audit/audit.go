@@ -4,8 +4,9 @@
 // Only the leader that proposes a command verifies its signatures; the followers store what was
 // committed. A dishonest leader or a corrupt disk could thus leave data in the state that nobody
 // signed. An Auditor therefore checks, pass after pass, the chain of national lists from the
-// configured first one on, all trust lists, the heads, the status batches and the data derived from
-// them. It returns a VerificationError for data that does not verify.
+// configured first one on, the trust lists in force, the heads, the status batches and the data
+// derived from them. It returns a VerificationError for data that does not verify. No verdict
+// depends on the replaced trust lists, so those are checked only when they are read.
 //
 // It reads the local database in rate-limited chunks and never modifies it. It saves its progress
 // in a file and resumes there after a restart, so restarting does not hide a problem: that problem
@@ -70,9 +71,9 @@ type Auditor struct {
 	progressSavedAt  time.Time
 	progressLoggedAt time.Time
 	pendingPause     time.Duration // pause earned by past work and not yet taken
+	resumedAt        time.Time     // when the last pause ended
 
-	verifiedLists      listSet
-	listsWithKnownKeys listSet
+	listsWithKnownKeys map[string]bool                   // by store.TrustListKey
 	statusKeys         map[statusKeyID]*sm2sig.PublicKey // those of listsWithKnownKeys
 
 	signatureCount, passCount atomic.Uint64
@@ -83,8 +84,7 @@ func New(cfg Config) *Auditor {
 	return &Auditor{
 		cfg:                cfg,
 		limiter:            rate.NewLimiter(rate.Limit(cfg.SignatureRate), max(cfg.SignatureRate/10, 64)),
-		verifiedLists:      listSet{},
-		listsWithKnownKeys: listSet{},
+		listsWithKnownKeys: map[string]bool{},
 		statusKeys:         map[statusKeyID]*sm2sig.PublicKey{},
 	}
 }
@@ -191,6 +191,7 @@ func (a *Auditor) limitDutyCycle(ctx context.Context, workTime time.Duration) er
 		return nil
 	}
 
+	workTime = min(workTime, time.Since(a.resumedAt)) // long work takes pauses of its own
 	a.pendingPause += time.Duration(float64(workTime) * (1 - a.cfg.MaxDutyCycle) / a.cfg.MaxDutyCycle)
 	if a.pendingPause < minPause {
 		return nil
@@ -202,6 +203,7 @@ func (a *Auditor) limitDutyCycle(ctx context.Context, workTime time.Duration) er
 	a.pendingPause = 0
 	select {
 	case <-pauseTimer.C:
+		a.resumedAt = time.Now()
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -235,11 +237,7 @@ func (a *Auditor) auditDocuments(ctx context.Context) ([]trust.Province, error) 
 	}
 
 	for _, province := range provinces {
-		if err := a.auditTrustLists(ctx, view, province, entriesByProvince[province]); err != nil {
-			return nil, err
-		}
-
-		if err := a.auditFindings(ctx, view, province, nationalList); err != nil {
+		if err := a.auditFindings(ctx, view, province, entriesByProvince[province], nationalList); err != nil {
 			return nil, err
 		}
 
