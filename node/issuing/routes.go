@@ -41,6 +41,7 @@ type Handler struct {
 	cfg              Config
 	publishTimeout   time.Duration
 	crlBodyQuota     *route.BodyQuota
+	tableBodyQuota   *route.BodyQuota
 	crlImportMu      sync.Mutex          // held during a CRL import; concurrent imports would append events twice
 	certificateHolds crlimport.HoldCache // guarded by crlImportMu
 }
@@ -52,6 +53,7 @@ func New(s *route.Shared, cfg Config) *Handler {
 		cfg:            cfg,
 		publishTimeout: publishTimeout,
 		crlBodyQuota:   route.NewBodyQuota(2*certs.MaxCRLSize, 2*certs.MaxCRLSize),
+		tableBodyQuota: route.NewBodyQuota(2*maxTableBytes, 2*maxTableBytes),
 	}
 }
 
@@ -199,6 +201,18 @@ func (h *Handler) Routes() []route.Route {
 			RequiredToken:      "authority",
 			AllowedQueryParams: "date",
 			Response:           api.ExpiryDate{},
+		},
+		{
+			Pattern:           "POST /v1/status-tables",
+			Policy:            route.AuthorityOnly,
+			Audit:             route.AuditLookup,
+			Class:             route.OtherEndpoint,
+			Handle:            h.handleReadTable,
+			SummaryZH:         "解析状态表",
+			SummaryEN:         "Convert a table of statuses to events without appending them",
+			RequiredToken:     "authority",
+			RequestMediaTypes: "text/csv application/octet-stream",
+			Response:          []TableRow{},
 		},
 		{
 			Pattern:       "POST /v1/status-previews",

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/fields"
 )
 
 // RequireFlags marks flags as required.
@@ -65,11 +65,11 @@ func ParsedFlag[T any](c *cobra.Command, p *T, parse func(string) (T, error), na
 	c.Flag(name).DefValue = defaultText
 }
 
-// TimeFlag adds a flag for a time in a form that enrol.ParseTime reads.
+// TimeFlag adds a flag for a time in whole seconds, in a form that fields.ParseTime reads.
 func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 	ParsedFlag(c, p, func(text string) (trust.Time, error) {
-		t, ok := enrol.ParseTime(text)
-		if !ok {
+		t, ok := fields.ParseTime(text, trust.ChinaZone)
+		if !ok || t.Nanosecond() != 0 {
 			return 0, errors.New("expected a time such as 2026-11-22T08:00:00Z or 2026-11-22T16:00:00+08:00, or, in China Standard Time, 2026-11-22 or 2026-11-22 16:00")
 		}
 

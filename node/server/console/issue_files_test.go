@@ -462,7 +462,7 @@ func (a *archive) tableOfSubjects() {
 	a.li.Eval(`import("/console/issue/screen.js").then(({ navigate }) => {
 		navigate("upload", new File(["subject,status\n" + "ab".repeat(32) + ",revoked\n"], "digests.csv"));
 	})`, nil)
-	a.li.WaitText("table", "列名有误")
+	a.li.WaitText("table", "列名无法识别")
 }
 
 // revokedCertificate ends one of the authority's two certificates, first in order and then by a theft.

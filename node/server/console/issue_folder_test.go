@@ -326,8 +326,8 @@ func (f *folderTest) refuseTables() {
 	f.save("valid.csv", fmt.Appendf(nil, "identifier,handle,status\n%s,,valid\n,%032x,revoked\n", f.identifier, 1))
 	for _, table := range []struct{ name, zh, en string }{
 		{"ledger", "台账只供查阅", "cannot be uploaded"},
-		{"edited", "列名有误", "Invalid column names"},
-		{"valid", "不能批量恢复有效", "cannot be reinstated from a table"},
+		{"edited", "列名无法识别", "has an unknown name"},
+		{"valid", "不能恢复证照", "cannot reinstate licences"},
 	} {
 		f.choose(f.page, table.name+".csv")
 		f.see("upload-"+table.name, table.zh, table.en)

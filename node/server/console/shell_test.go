@@ -36,9 +36,8 @@ func TestBeijingTimeInAnotherZone(t *testing.T) {
 
 	var got string
 	p.Eval(`(async () => {
-		const { formatDayAndTime } = await import("/console/lib/text.js");
-		const { parseTime } = await import("/console/issue/csv.js");
-		const time = parseTime("2025-01-01T00:30:00");
+		const { formatDayAndTime, parseBeijingTime } = await import("/console/lib/text.js");
+		const time = parseBeijingTime("2025-01-01 00:30");
 		return time + " " + formatDayAndTime(time);
 	})()`, &got)
 

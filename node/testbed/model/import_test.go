@@ -38,7 +38,8 @@ func (w *world) importRow(d draft) {
 		return
 	}
 
-	row := &statusimport.Row{Event: d.event("")}
+	row := new(statusimport.Row)
+	row.Event = d.event("")
 	row.Identifier, _ = d.name["identifier"].(string)
 	changes, err := w.planImport(n, d.by, row)
 	w.notef("%s imports %s: %d selected, %v, %v", d.by.ID, describe(&d.fact), len(changes), row.Err, err)

@@ -5,6 +5,7 @@ package connector_test
 import (
 	"bytes"
 	"context"
+	"encoding/csv"
 	"fmt"
 	"log/slog"
 	"os"
@@ -267,7 +268,7 @@ func (o *office) wantReport(problems ...string) {
 	path := filepath.Join(o.cfg.StateDir, connector.ReportFile)
 	var got []string
 	for _, line := range strings.Split(strings.TrimSpace(string(must(os.ReadFile(path)))), "\n")[1:] {
-		got = append(got, line[strings.LastIndex(line, ",")+1:])
+		got = append(got, must(csv.NewReader(strings.NewReader(line)).Read())[2])
 	}
 
 	slices.Sort(got)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/issuing/statustable"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -21,13 +22,10 @@ import (
 // maxPreviewEvents is the number of events after which no more rows are added to a preview request.
 const maxPreviewEvents = 1000
 
-// A Row is one row of a spreadsheet of statuses.
+// A Row is one row of a spreadsheet of statuses. If it has an identifier, Plan sets its event's subject.
 type Row struct {
-	Number     int    // as a spreadsheet program shows it
-	Identifier string // if it is not empty, Plan sets the event's subject
-	Event      statuslog.Event
-	Preview    api.EventPreview // set by Plan
-	Err        error            // why the row is rejected, or nil
+	statustable.Row
+	Preview api.EventPreview // set by Plan
 }
 
 // A Planner compares rows with an authority's status log.
@@ -142,9 +140,6 @@ func (p *Planner) isLogged(ctx context.Context, row *Row) (bool, error) {
 	return slices.ContainsFunc(history.Events, hasSuccessor), err
 }
 
-// ErrChangesExpiry is the error of a row that has an expiry date, unless that date is in doubt.
-var ErrChangesExpiry = errors.New("a bulk action cannot change an expiry date; leave the column \"expires\" empty")
-
 var errNotInDoubt = errors.New("the subject is not in doubt, so its status is left unchanged; if the spreadsheet came from another province's node, specify --doubts-node")
 
 // validate returns an error if a previewed row must not be sent.
@@ -161,7 +156,7 @@ func (r *Row) validate(doubt api.Change, inDoubt bool) error {
 	case r.HasStatusValid() && isDateInDoubt && r.Event.Expires.IsZero():
 		return statement.ErrNoExpiry
 	case r.HasStatusValid() && !isDateInDoubt && !r.Event.Expires.IsZero():
-		return ErrChangesExpiry
+		return statustable.ErrChangesExpiry
 	case r.Preview.Status != r.Event.Status:
 		return fmt.Errorf("the row would have no effect, because the status stays %s", r.Preview.Status)
 	case r.Preview.Logged && !r.Event.Effective.IsZero() && previousStatus == statuslog.StatusValid && !inDoubt:
@@ -170,9 +165,6 @@ func (r *Row) validate(doubt api.Change, inDoubt bool) error {
 
 	return nil
 }
-
-// HasStatusValid reports whether the row's status is valid.
-func (r *Row) HasStatusValid() bool { return r.Event.Status == statuslog.StatusValid }
 
 // toAPIEvent returns the row as an event for the node's preview.
 func (r *Row) toAPIEvent() api.Event {

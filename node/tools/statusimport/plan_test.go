@@ -23,10 +23,8 @@ func TestValidRowInDoubt(t *testing.T) {
 		"the date would stay open": {statuslog.StatusValid, api.Change{InDoubtAfter: 1}, statement.ErrNoExpiry},
 	} {
 		t.Run(name, func(t *testing.T) {
-			row := Row{
-				Event:   statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusValid},
-				Preview: api.EventPreview{Previous: c.previous, Status: statuslog.StatusValid},
-			}
+			row := Row{Preview: api.EventPreview{Previous: c.previous, Status: statuslog.StatusValid}}
+			row.Event = statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusValid}
 			if err := row.validate(c.doubt, true); !errors.Is(err, c.want) {
 				t.Errorf("validate() = %v, want %v", err, c.want)
 			}

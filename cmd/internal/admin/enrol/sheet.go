@@ -16,7 +16,7 @@ import (
 	"fmt"
 	"regexp"
 
-	"github.com/hutong-project/hutong/cmd/internal/admin/sheet"
+	"github.com/hutong-project/hutong/node/base/sheet"
 )
 
 const (

@@ -1,6 +1,7 @@
 package issuer
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -8,11 +9,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
-	"github.com/hutong-project/hutong/cmd/internal/admin/sheet"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/i18n"
+	"github.com/hutong-project/hutong/node/base/sheet"
+	"github.com/hutong-project/hutong/node/issuing/statustable"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -164,7 +166,7 @@ func importCRL(c *cobra.Command, nodeClient *client.Client, token string, crl *c
 type importContent struct {
 	crl        *certs.CRL
 	seals      []authority.EndedSeal
-	statusRows []*statusRow
+	statusRows []*statustable.Row
 }
 
 // readImportFile reads a file, and detects its type from the content.
@@ -184,16 +186,20 @@ func readImportFile(file string) (content importContent, _ error) {
 		return content, err
 	}
 
+	if _, err := sheet.ReadHeader(data); errors.Is(err, sheet.ErrWorkbook) {
+		return content, trust.Refuse(trust.Malformed, "%v", err)
+	}
+
 	content.seals, err = authority.ReadSealList(data)
 	if err == nil {
 		return content, nil
 	}
 
-	if !sheet.HasColumn(data, statusColumn) {
+	if !sheet.HasColumn(data, statustable.Status) {
 		return content, fmt.Errorf("the file is not a CSV file with a status column, a CRL or a list of seals: %w", err)
 	}
 
-	content.statusRows, err = readStatusSheet(data)
+	content.statusRows, err = statustable.Read(data)
 	return content, err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/issuing/statustable"
 	"github.com/hutong-project/hutong/node/tools/statusimport"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/status/statement"
@@ -29,13 +30,18 @@ type statusImporter struct {
 
 // run checks all rows, asks for confirmation, and sends the rows that change something. A rejected
 // row does not hold back the others.
-func (im *statusImporter) run(rows []*statusRow) error {
+func (im *statusImporter) run(table []*statustable.Row) error {
+	rows := make([]*statusimport.Row, len(table))
+	for i, row := range table {
+		rows[i] = &statusimport.Row{Row: *row}
+	}
+
 	ctx := im.cmd.Context()
 	if err := im.chooseSigner(im.cmd); err != nil {
 		return err
 	}
 
-	if slices.ContainsFunc(rows, func(r *statusRow) bool { return r.hasExplicitSubject }) {
+	if slices.ContainsFunc(rows, func(r *statusimport.Row) bool { return r.HasExplicitSubject }) {
 		if err := im.fetchStatusesInDoubt(ctx); err != nil {
 			return fmt.Errorf("reading the statuses in doubt: %w", err)
 		}
@@ -53,7 +59,7 @@ func (im *statusImporter) run(rows []*statusRow) error {
 	for _, row := range rows {
 		if row.Err != nil {
 			im.output.BadRows = append(im.output.BadRows, row.Number)
-			im.notices.Printf("row %d: %v\n", row.Number, phrase.Message(cli.ErrorMessage(row.Err)))
+			im.printRejection(row)
 		}
 	}
 
@@ -72,6 +78,15 @@ func (im *statusImporter) run(rows []*statusRow) error {
 	}
 
 	return sendErr
+}
+
+func (im *statusImporter) printRejection(row *statusimport.Row) {
+	message := phrase.Message(cli.ErrorMessage(row.Err))
+	if row.InvalidColumn == "" {
+		im.notices.Printf("row %d: %v\n", row.Number, message)
+	} else {
+		im.notices.Printf("row %d, column %s: %v\n", row.Number, row.InvalidColumn, message)
+	}
 }
 
 func (im *statusImporter) fetchStatusesInDoubt(ctx context.Context) (err error) {
@@ -93,18 +108,18 @@ func (im *statusImporter) fetchStatusesInDoubt(ctx context.Context) (err error) 
 }
 
 // resolveSuccessors asks the node for the subject of each successor's identifier.
-func (im *statusImporter) resolveSuccessors(ctx context.Context, rows []*statusRow) error {
+func (im *statusImporter) resolveSuccessors(ctx context.Context, rows []*statusimport.Row) error {
 	progress := cli.NewProgress(im.cmd)
 	defer progress.Stop()
 
 	reportProgress := progress.TrackItems(phrase.New("looking up successors"))
 	for i, row := range rows {
-		if row.Err != nil || row.successorIdentifier == "" {
+		if row.Err != nil || row.SuccessorIdentifier == "" {
 			continue
 		}
 
 		reportProgress(uint64(i), uint64(len(rows)))
-		subject, err := im.LookupSubject(ctx, row.successorIdentifier)
+		subject, err := im.LookupSubject(ctx, row.SuccessorIdentifier)
 		switch {
 		case err == nil:
 			row.Event.Successor = &statuslog.Link{Province: im.authority.Province, Subject: subject}
@@ -121,15 +136,10 @@ func (im *statusImporter) resolveSuccessors(ctx context.Context, rows []*statusR
 // selectChanges returns the rows to send, and sets the error of each row that is rejected.
 func (im *statusImporter) selectChanges(
 	ctx context.Context,
-	rows []*statusRow,
+	rows []*statusimport.Row,
 ) (changes []*statusimport.Row, err error) {
 	progress := cli.NewProgress(im.cmd)
 	defer progress.Stop()
-
-	candidates := make([]*statusimport.Row, len(rows))
-	for i, row := range rows {
-		candidates[i] = &row.Row
-	}
 
 	planner := statusimport.Planner{
 		Client:      im.nodeClient,
@@ -138,7 +148,7 @@ func (im *statusImporter) selectChanges(
 		DoubtsByKey: im.statusesInDoubt,
 		OnProgress:  progress.TrackItems(phrase.New("checking rows")),
 	}
-	changes, im.output.Known, err = planner.Plan(ctx, candidates)
+	changes, im.output.Known, err = planner.Plan(ctx, rows)
 	return changes, err
 }
 

@@ -13,48 +13,6 @@ import (
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 )
 
-func TestParseTime(t *testing.T) {
-	shanghai, err := source.ParseZone("Asia/Shanghai")
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	const none = "0001-01-01T00:00:00Z"
-	for text, want := range map[string]string{
-		"2026-12-26 16:52:17+08":       "2026-12-26T08:52:17Z",
-		"2026-12-26 16:52:17.25+05:30": "2026-12-26T11:22:17.25Z",
-		"2026-12-26T16:52:17Z":         "2026-12-26T16:52:17Z",
-		"2026-12-26T16:52:17-0100":     "2026-12-26T17:52:17Z",
-		"2026-12-26 16:52:17":          "2026-12-26T08:52:17Z",
-		"2026/1/2 9:05":                "2026-01-02T01:05:00Z",
-		"2026/1/2":                     "2026-01-01T16:00:00Z",
-		"2026-12-26":                   "2026-12-25T16:00:00Z",
-		"20261226":                     "2026-12-25T16:00:00Z",
-		"":                             none,
-		"长期":                           none,
-		"infinity":                     none,
-		"0000-00-00 00:00:00":          none,
-		"1970-01-01 08:00:00":          none,
-		"9999-12-31":                   none,
-		"10000-01-01 07:59:59+08":      none,
-		"1900-01-01 00:00:00+08:05:43": none,
-	} {
-		t.Run(fmt.Sprintf("accepts %q", text), func(t *testing.T) {
-			if got, err := source.ParseTime(text, shanghai); err != nil || got.UTC().Format(time.RFC3339Nano) != want {
-				t.Errorf("ParseTime(%q) = %v, %v, want %s", text, got, err, want)
-			}
-		})
-	}
-
-	for _, text := range []string{"yesterday", "2026-02-30 00:00:00+08", "2026-12-26 16:52:17 CST"} {
-		t.Run(fmt.Sprintf("rejects %q", text), func(t *testing.T) {
-			if _, err := source.ParseTime(text, shanghai); !errors.Is(err, source.ErrInvalidTime) {
-				t.Errorf("ParseTime(%q) = %v, want %v", text, err, source.ErrInvalidTime)
-			}
-		})
-	}
-}
-
 func readFile(text string) (rows []string, _ error) {
 	_, err := source.File{Content: strings.NewReader(text)}.Read(
 		context.Background(),
@@ -104,7 +62,7 @@ var files = []struct{ name, text, want string }{
 		"line 1: a required column is missing: expected status, and one of handle, identifier, subject, file or digest",
 	},
 	{"a column twice", "handle,status,状态\n", "line 1: column status appears twice"},
-	{"a long line", "handle,status\n" + strings.Repeat("x", 9000), "line 2 exceeds 8192 bytes"},
+	{"a long line", "handle,status\n" + strings.Repeat("x", 300_000), "line 2 exceeds 262144 bytes"},
 }
 
 func TestFile(t *testing.T) {
@@ -170,8 +128,6 @@ func FuzzFile(f *testing.F) {
 		if rows, _ := readFile(text); len(rows) > strings.Count(text, "\n")+1 {
 			t.Errorf("%d rows from fewer lines", len(rows))
 		}
-
-		_, _ = source.ParseTime(text, time.UTC)
 	})
 }
 

@@ -3,8 +3,7 @@
 import { field, primaryButton } from "../lib/components.js";
 import { toCSV } from "../lib/csv.js";
 import { $, button, download, fill, h, notice, statusIcon } from "../lib/dom.js";
-import { t } from "../lib/text.js";
-import { parseTime } from "./csv.js";
+import { parseBeijingTime, t } from "../lib/text.js";
 import { statementLines, statuses, statusInfo, validateReason, verbOf, withdrawCopyLabels } from "./labels.js";
 import { formatRanges } from "./ledger.js";
 import { callAPI, draftEvents, previewEvents, profile, retryUntilSettled, submitEvents } from "./requests.js";
@@ -158,7 +157,7 @@ function readForm({ elements }, baseEvent) {
     return { event, successor };
   }
 
-  event.effective = parseTime(`${time.replace(" ", "T")}:00`);
+  event.effective = parseBeijingTime(time);
   const isInPast = event.effective && new Date(event.effective) <= Date.now();
   return {
     event,

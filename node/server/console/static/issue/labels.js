@@ -2,44 +2,39 @@
 
 import { formatDate, formatTime, t, toBeijingTime } from "../lib/text.js";
 
-const defineStatus = (zh, verb, state, overrides) => ({ zh, verb: t(zh, verb), state, icon: "no", ...overrides });
+const defineStatus = (zh, verb, state, overrides) => ({ verb: t(zh, verb), state, icon: "no", ...overrides });
 
 /** The statuses of docs/spec.md. verdictReason is the reason that a verdict gives. */
 export const statuses = {
-  valid: defineStatus("恢复有效", "Reinstate", t("有效", "Valid"), { icon: "ok", aliases: ["有效", "01"] }),
+  valid: defineStatus("恢复有效", "Reinstate", t("有效", "Valid"), { icon: "ok" }),
   suspended: defineStatus("暂扣", "Suspend", t("已暂扣", "Suspended"), {
-    aliases: ["02"],
     hint: t("可以解除", "Can be lifted later"),
     verdictReason: t("证照已被暂扣", "The credential is suspended."),
   }),
   revoked: defineStatus("吊销", "Revoke", t("已吊销", "Revoked"), {
     final: true,
-    aliases: ["07"],
     hint: t("因违法被处罚，不能恢复", "Imposed as a penalty; cannot be undone"),
     verdictReason: t("证照已被吊销", "The credential has been revoked."),
   }),
   cancelled: defineStatus("注销", "Cancel", t("已注销", "Cancelled"), {
     final: true,
-    aliases: ["04"],
     hint: t("本人申请、死亡或期满，不能恢复", "At the holder's request, or on death or expiry; cannot be undone"),
     verdictReason: t("证照已注销", "The credential has been cancelled."),
   }),
   rescinded: defineStatus("撤销", "Rescind", t("已撤销", "Rescinded"), {
     final: true,
-    aliases: ["03"],
     hint: t("不应签发而签发，不能恢复", "Should never have been issued; cannot be undone"),
     verdictReason: t("证照已被撤销", "The credential has been rescinded."),
   }),
-  lapsed: defineStatus("失效", "Lapse", t("已失效", "Lapsed"), { final: true, aliases: ["05"] }),
+  lapsed: defineStatus("失效", "Lapse", t("已失效", "Lapsed"), { final: true }),
   superseded: defineStatus("变更", "Supersede", t("已变更", "Superseded"), {
     final: true,
-    aliases: ["已变更", "已延续"],
     hint: t("由新证照取代，不能恢复", "Replaced by a new credential; cannot be undone"),
     verdictReason: t("证照已变更或延续，由新证照取代", "The credential has been replaced by a newer one."),
   }),
-  transferred: defineStatus("转出", "Transfer", t("已转出", "Transferred"), { icon: "open", aliases: ["办理转出", "06"] }),
-  "not-active": defineStatus("未激活", "Deactivate", t("未激活", "Not active"), { aliases: [] }),
-  other: defineStatus("其他", "Other", t("其他状态", "Other status"), { icon: "open", aliases: ["99"] }),
+  transferred: defineStatus("转出", "Transfer", t("已转出", "Transferred"), { icon: "open" }),
+  "not-active": defineStatus("未激活", "Deactivate", t("未激活", "Not active")),
+  other: defineStatus("其他", "Other", t("其他状态", "Other status"), { icon: "open" }),
 };
 
 // These statuses never appear in events, so they are not enumerable.

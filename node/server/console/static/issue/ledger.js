@@ -12,19 +12,14 @@ import { knownExpiry } from "./worklist.js";
 // reading it as a number. See statement.RangePrefix.
 const rangePrefix = "range:";
 
-const digestsColumn = ["摘要", "Digests"];
-
 const columns = [
   t("文件", "File"),
-  t(...digestsColumn),
+  t("摘要", "Digests"), // The node recognizes a ledger by this name.
   t("证照标识", "Identifier"),
   t("状态", "Status"),
   t("有效期至", "Expiry date"),
   t("状态读取时间", "Status read at"),
 ];
-
-/** Reports whether the column names of a table are those of a ledger in either language. */
-export const isLedger = (header) => header.some((name) => digestsColumn.includes(name));
 
 /** Formats the digests of a file's signed ranges for people to copy. */
 export const formatRanges = (ranges) => ranges.map((digest) => rangePrefix + digest).join(" ");

@@ -111,3 +111,13 @@ export function formatDate(time) {
 /** Formats a time today as "今天 09:12", and any other time with its full date. */
 export const formatDayAndTime = (time) =>
   `${formatDate(time) === formatDate(Date.now()) ? t("今天", "today") : formatDate(time)} ${formatTime(time)}`;
+
+/** Converts a form's time, such as 2026-01-31 08:00, to RFC 3339 in UTC, or returns undefined. */
+export function parseBeijingTime(text) {
+  const [, day, clock] = /^(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d)$/.exec(text) ?? [];
+  if (!day || !new Date(day).toJSON()?.startsWith(day)) {
+    return undefined; // Date turns 30 February into March.
+  }
+
+  return new Date(`${day}T${clock}:00+08:00`).toJSON()?.replace(/\.\d+/, "");
+}

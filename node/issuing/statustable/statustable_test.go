@@ -1,13 +1,11 @@
-//go:build integration
-
-package issuer
+package statustable
 
 import (
 	"strings"
 	"testing"
 )
 
-func TestReadStatusSheet(t *testing.T) {
+func TestRead(t *testing.T) {
 	subject := strings.Repeat("ab", 32)
 	for name, c := range map[string]struct{ sheet, wantErr string }{
 		"Chinese":           {"证照标识,状态,生效时间\nA,吊销,2024/6/30", ""},
@@ -24,22 +22,31 @@ func TestReadStatusSheet(t *testing.T) {
 		"empty expiry date": {"kind,subject,status\naffirmation," + subject + ",valid", "empty"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			rows, err := readStatusSheet([]byte(c.sheet))
+			rows, err := Read([]byte(c.sheet))
 			if err == nil {
 				err = rows[0].Err
 			}
 
 			if (err != nil) != (c.wantErr != "") || (err != nil && !strings.Contains(err.Error(), c.wantErr)) {
-				t.Errorf("readStatusSheet(%q) = %v, want %q", c.sheet, err, c.wantErr)
+				t.Errorf("Read(%q) = %v, want %q", c.sheet, err, c.wantErr)
 			}
 		})
 	}
 }
 
-func FuzzReadStatusSheet(f *testing.F) {
+func TestUploadRejectsTheColumnsOfAnImport(t *testing.T) {
+	for _, column := range []string{"kind", "subject", "expires", "successor"} {
+		table := "identifier,status," + column + "\nA,revoked,"
+		if _, err := ReadUpload([]byte(table)); err == nil {
+			t.Errorf("ReadUpload(%q) succeeds, want an error", table)
+		}
+	}
+}
+
+func FuzzRead(f *testing.F) {
 	f.Add([]byte("identifier,status,successor\nA,superseded,B\nC,valid,\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		rows, _ := readStatusSheet(data)
+		rows, _ := Read(data)
 		for _, row := range rows {
 			if row.Err == nil && row.HasStatusValid() && row.Identifier != "" {
 				t.Errorf("row %d of %q reinstates an identifier", row.Number, data)
