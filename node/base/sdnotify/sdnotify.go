@@ -133,6 +133,13 @@ func (n *Notifier) isAlive(ctx context.Context, timeout time.Duration, checkAliv
 	return err == nil && ctx.Err() == nil
 }
 
+// NotifyStatus sets the text that `systemctl status` shows. It joins several lines into one.
+func (n *Notifier) NotifyStatus(text string) {
+	if n != nil {
+		n.notifyOrLog("STATUS=" + strings.Join(strings.Fields(strings.ToValidUTF8(text, "?")), " "))
+	}
+}
+
 // NotifyStopping reports that the node is shutting down and will finish within the given time.
 func (n *Notifier) NotifyStopping(timeout time.Duration) {
 	if n != nil {

@@ -119,7 +119,7 @@ func dryRun(o *office) {
 		o.cfg.DryRun = true
 		out := must(o.try())
 		o.cfg.DryRun = false
-		listed := strings.Count(string(must(os.ReadFile(filepath.Join(o.cfg.StateDir, "dry-run.csv")))), ",-\n")
+		listed := strings.Count(string(must(os.ReadFile(filepath.Join(o.cfg.StateDir, "dry-run.csv")))), ",-,")
 		if fmt.Sprint(out.Statuses) != want ||
 			listed != out.Sent ||
 			(out.Hold != nil) != held ||
@@ -215,12 +215,13 @@ func restoredCluster(o *office) {
 		return err == nil, nil
 	}))
 
-	o.cfg.PollInterval = time.Hour // no comparison follows the first
+	o.asSource("archive", o.TempDir(), 0, o.id(200)+",正常") // the backup does not know it
+	o.cfg.PollInterval = time.Hour                         // no comparison follows the first
 	o.export(o.rows("吊销")...)
+	o.confirmAdditionalSource()
 	c := o.follow(nil)
 	defer c.Close()
 
-	o.asSource("archive", o.TempDir(), 0, o.id(200)+",正常") // the backup does not know it
 	must(c.RunPass(ctx))
 
 	must(0, n.Stop())
@@ -249,7 +250,17 @@ func (o *office) asSource(name, dir string, sent int, rows ...string) {
 	o.cfg.SourceName = name
 	o.cfg.StateDir = dir
 	o.export(append([]string{"identifier,status"}, rows...)...)
+	o.confirmAdditionalSource()
 	o.once(sent, false)
+}
+
+// confirmAdditionalSource confirms the configured source if it is new and the authority has others.
+func (o *office) confirmAdditionalSource() {
+	o.Helper()
+	if profile := o.profile(); len(profile.Sources) > 0 && !profile.HasSource(o.cfg.SourceName) {
+		outcome := must(o.try())
+		must(0, connector.ConfirmHold(o.cfg.StateDir, outcome.Hold.Code))
+	}
 }
 
 // twoSources must not undo each other's events.

@@ -116,14 +116,24 @@ func (m meeting) Read(ctx context.Context, since time.Time, each func(*source.Ro
 }
 
 func twoAtOnce(o *office) {
-	o.set("暂扣", "n < 30")
 	db := must(source.NewDatabase(o.database))
 	defer db.Close()
 
+	o.cfg.DailyChangeLimit = 100
+	stateDirs := map[string]string{"one": o.TempDir(), "two": o.TempDir()}
+	for name, dir := range stateDirs {
+		o.cfg.StateDir = dir
+		o.cfg.SourceName = name
+		o.confirmAdditionalSource()
+		o.once(0, false)
+	}
+
+	o.set("暂扣", "n < 30")
+
 	var read, ended sync.WaitGroup
 	read.Add(2)
-	for _, name := range []string{"one", "two"} {
-		o.cfg.StateDir = o.TempDir()
+	for name, dir := range stateDirs {
+		o.cfg.StateDir = dir
 		o.cfg.SourceName = name
 		o.cfg.Source = meeting{db, sync.OnceFunc(func() {
 			read.Done()

@@ -50,6 +50,14 @@ func (s *syncRun) measureFileLoad(ctx context.Context) error {
 		return err
 	}
 
+	// An additional source would wait for a confirmation.
+	retire := exec.CommandContext(ctx, s.Binary, "issuer", "retire", "main", "--yes",
+		"--node", s.Nodes()[0].Client.BaseURL())
+	retire.Env = append(os.Environ(), "HUTONG_TOKEN="+s.authority.Token)
+	if output, err := retire.CombinedOutput(); err != nil {
+		return fmt.Errorf("retiring the table: %w\n%s", err, output)
+	}
+
 	cmd := s.syncCommand(ctx, "files", "-", "--whole", "--source", "files", "-o", "json")
 	start := time.Now()
 	cmd.Stdin = strings.NewReader(table.String())
