@@ -28,6 +28,9 @@ import (
 //     bureau/recent.pdf yesterday;
 //   - the authority $OFFICE signed office/patent.pdf under an unknown CA that names a CRL;
 //   - new/ca.cer certifies the CA's key again since 10 days ago;
+//   - renewed/bureau.cer certifies the key of $BUREAU again, and renewed-again.pdf is sealed under a
+//     third certificate for that key;
+//   - maker.cer is the certificate of the seal maker;
 //   - chain.pem has the certificate of $BUREAU and both certificates of the CA;
 //   - replaced.crl revokes cas/old.cer without a reason, and compromised.crl reports a compromise;
 //   - ca.crl is the CA's own CRL.
@@ -56,14 +59,31 @@ func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
 		OrganizationCode: ts.Getenv("OFFICE"),
 		CRLAddresses:     []string{"http://127.0.0.1:1/unknown.crl"},
 	})
-	seal := ofdtest.Seal{
-		Version:   4,
-		Maker:     issue(ca, certs.Template{CommonName: "示例电子印章系统"}),
-		Signers:   [][]byte{bureau.Certificate.Raw},
-		CreatedAt: daysAgo(100),
-		NotBefore: daysAgo(100),
-		NotAfter:  expiresAt,
-	}.Make(t)
+	maker := issue(ca, certs.Template{CommonName: "示例电子印章系统"})
+	makeSeal := func(signer ofdtest.Identity) []byte {
+		return ofdtest.Seal{
+			Version:   4,
+			Maker:     maker,
+			Signers:   [][]byte{signer.Certificate.Raw},
+			CreatedAt: daysAgo(100),
+			NotBefore: daysAgo(100),
+			NotAfter:  expiresAt,
+		}.Make(t)
+	}
+
+	renewBureau := func(startsAt trust.Time) ofdtest.Identity {
+		template := certs.Template{
+			CommonName:       "示例第1局",
+			OrganizationCode: ts.Getenv("BUREAU"),
+			NotBefore:        startsAt,
+			NotAfter:         startsAt + 400*trusttest.Day,
+		}
+		der := trusttest.Must(certs.Issue(rand.Reader, template, bureau.Key.Public(), ca.Certificate, ca.Key))
+		return ofdtest.Identity{Certificate: trusttest.Must(certs.Parse(der)), Key: bureau.Key}
+	}
+
+	seal := makeSeal(bureau)
+	latest := renewBureau(daysAgo(2))
 
 	sign := func(value ofdtest.Value) []byte {
 		page := pdfbuild.New(pdfbuild.Page{Lines: []string{value.Time.String()}})
@@ -89,16 +109,19 @@ func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
 	}
 
 	for name, content := range map[string][]byte{
-		"root.cer":          root.Certificate.Raw,
-		"cas/old.cer":       ca.Certificate.Raw,
-		"new/ca.cer":        newCertificate,
-		"chain.pem":         chain,
-		"bureau/early.pdf":  sign(ofdtest.Value{Form: ofdtest.FormV4, Signer: bureau, Seal: seal, Time: daysAgo(70)}),
-		"bureau/recent.pdf": sign(ofdtest.Value{Form: ofdtest.FormV4, Signer: bureau, Seal: seal, Time: daysAgo(1)}),
-		"office/patent.pdf": sign(ofdtest.Value{Signer: office, Time: daysAgo(2)}),
-		"replaced.crl":      crl(root, daysAgo(2), revokeCA(certs.Unspecified)),
-		"compromised.crl":   crl(root, daysAgo(1), revokeCA(certs.CACompromise)),
-		"ca.crl":            crl(ca, daysAgo(1)),
+		"root.cer":           root.Certificate.Raw,
+		"cas/old.cer":        ca.Certificate.Raw,
+		"new/ca.cer":         newCertificate,
+		"maker.cer":          maker.Certificate.Raw,
+		"renewed/bureau.cer": renewBureau(daysAgo(5)).Certificate.Raw,
+		"renewed-again.pdf":  sign(ofdtest.Value{Form: ofdtest.FormV4, Signer: latest, Seal: makeSeal(latest), Time: now}),
+		"chain.pem":          chain,
+		"bureau/early.pdf":   sign(ofdtest.Value{Form: ofdtest.FormV4, Signer: bureau, Seal: seal, Time: daysAgo(70)}),
+		"bureau/recent.pdf":  sign(ofdtest.Value{Form: ofdtest.FormV4, Signer: bureau, Seal: seal, Time: daysAgo(1)}),
+		"office/patent.pdf":  sign(ofdtest.Value{Signer: office, Time: daysAgo(2)}),
+		"replaced.crl":       crl(root, daysAgo(2), revokeCA(certs.Unspecified)),
+		"compromised.crl":    crl(root, daysAgo(1), revokeCA(certs.CACompromise)),
+		"ca.crl":             crl(ca, daysAgo(1)),
 	} {
 		path := ts.MkAbs(name)
 		ts.Check(os.MkdirAll(filepath.Dir(path), 0o700))

@@ -147,6 +147,18 @@ func (h *Handler) Routes() []route.Route {
 			Response:      []api.RangeStatus{},
 		},
 		{
+			Pattern:       "POST /v1/signer-reports",
+			Policy:        route.OperatorOnly,
+			Audit:         route.AuditLookup,
+			Class:         route.OtherEndpoint,
+			Handle:        h.handleSignerReports,
+			SummaryZH:     "查询已挂失的印章和已吊销的证书",
+			SummaryEN:     "Look up reports of lost seals and revoked certificates",
+			RequiredToken: "operator",
+			Request:       api.SignerReportsRequest{},
+			Response:      api.SignerReports{},
+		},
+		{
 			// This is not AuditChange, because a heartbeat changes no status, and two durable audit
 			// entries per heartbeat would drown out all others.
 			Pattern:           "POST /v1/issuer-heartbeats",

@@ -17,6 +17,7 @@ type addedAnchor struct {
 	*list.Anchor
 	certificate *certs.Certificate // nil if it is unreadable
 	isDangerous bool               // a risky change refers to this anchor
+	predecessor *certs.Certificate // set only for a routine renewal; see RecognizeSuccessors
 }
 
 // An anchorIndex finds the anchors of the earlier list that a new anchor resembles.
@@ -90,7 +91,11 @@ func (d *Difference) recordNewAnchor(anchor *list.Anchor, oldIndex anchorIndex) 
 		d.compareWithSameAuthority(anchor, siblings)
 	}
 
-	d.addedAnchors = append(d.addedAnchors, addedAnchor{anchor, cert, len(d.changes) > prevChangeCount})
+	d.addedAnchors = append(d.addedAnchors, addedAnchor{
+		Anchor:      anchor,
+		certificate: cert,
+		isDangerous: len(d.changes) > prevChangeCount,
+	})
 }
 
 // compareWithSameAuthority records what a new anchor changes for an authority that already has

@@ -43,11 +43,14 @@ func (d *Difference) Summarize() (sections []Section) {
 	}
 
 	var dangerousAnchorLines []phrase.Text
-	var routineAdditions []addedAnchor
+	var routineAdditions, successors []addedAnchor
 	for _, a := range d.addedAnchors {
-		if a.isDangerous {
+		switch {
+		case a.predecessor != nil:
+			successors = append(successors, a)
+		case a.isDangerous:
 			dangerousAnchorLines = append(dangerousAnchorLines, a.describe()...)
-		} else {
+		default:
 			routineAdditions = append(routineAdditions, a)
 		}
 	}
@@ -57,6 +60,10 @@ func (d *Difference) Summarize() (sections []Section) {
 			sections,
 			Section{Heading: phrase.New("New anchors affected by these changes"), Lines: dangerousAnchorLines},
 		)
+	}
+
+	if len(successors) > 0 {
+		sections = append(sections, summarizeSuccessors(successors))
 	}
 
 	if len(routineAdditions) > 0 {

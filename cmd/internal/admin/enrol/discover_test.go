@@ -224,7 +224,7 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 func TestConformanceDiscover(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "ofd")
 	survey := must(enrol.SurveyFiles(t.Context(), []string{dir}, ignoreProgress))
-	rows := must(survey.ProposeRows(admitted(t, ofdtest.NewRootCA(t, "root").Certificate), now()))
+	rows := must(survey.ProposeRows(admitted(t, ofdtest.NewRootCA(t, "root").Certificate), enrol.WithoutLog, now()))
 	tax := must(
 		certs.ParseFile(must(os.ReadFile(filepath.Join(dir, "certs", "taxtest-ca2-signer-030000003265.pem")))),
 	)[0]

@@ -25,13 +25,20 @@ type rowBuilder struct {
 	certPool       *certs.Pool
 	rows           []*Row
 	caRowsByDigest map[trust.Digest]*Row
+	now            trust.Time
+
+	signers        *province.SignerIndex
+	renewals       []*renewal
+	renewalsByID   map[renewalID]*renewal
+	hasRenewalRows map[[2]trust.Digest]bool // by the old and the new certificate
 }
 
 // ProposeRows returns the spreadsheet for a survey, with the rows that need a decision first. A row
 // has consent if it changes nothing, or if an import would accept it without a warning. In
 // addition, a seal maker needs a signer with consent who has used its seal, and a CA needs a row
-// that depends on it.
-func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row, error) {
+// that depends on it. A certificate that resembles a listed one has consent only if it is the sole
+// successor, and readReports finds nothing against it. If readReports fails, those rows say so.
+func (s *Survey) ProposeRows(keyDir *province.Province, readReports ReportReader, now trust.Time) ([]*Row, error) {
 	if keyDir.NationalList == nil {
 		return nil, province.ErrNoNationalList
 	}
@@ -40,17 +47,22 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 		keyDir:         keyDir,
 		certPool:       keyDir.TrustList.CertPool(s.certificates),
 		caRowsByDigest: map[trust.Digest]*Row{},
+		now:            now,
+		renewalsByID:   map[renewalID]*renewal{},
+		hasRenewalRows: map[[2]trust.Digest]bool{},
 	}
-	rowsBySigner := map[signerID]*Row{}
-	for signer, stats := range s.statsBySigner {
-		rowsBySigner[signer] = builder.addSignerRow(signer, stats)
-	}
+	builder.signers = keyDir.TrustList.IndexSigners(builder.certPool)
+	rowsBySigner := builder.addSigners(s)
+	builder.reviewRenewals()
+	builder.reviewReports(readReports)
 
 	for maker, stats := range s.statsBySigner {
 		for sealUser := range stats.sealUsers {
 			row := rowsBySigner[sealUser]
-			row.Needs = append(row.Needs, rowsBySigner[maker])
-			slices.SortFunc(row.Needs, compareRows)
+			if !slices.Contains(row.Needs, rowsBySigner[maker]) {
+				row.Needs = append(row.Needs, rowsBySigner[maker])
+				slices.SortFunc(row.Needs, compareRows)
+			}
 		}
 	}
 
@@ -80,6 +92,13 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 		r.addRemark("this is an additional certificate for the key of a CA in use; verdicts choose the one that fits")
 	}
 
+	for _, r := range builder.renewals {
+		if len(r.predecessors) > 1 {
+			r.row.addRemark("this row renews %d anchors that share a certificate, such as %s; each keeps its own name and terms",
+				len(r.predecessors), r.predecessors[0].ID)
+		}
+	}
+
 	for signer, row := range rowsBySigner {
 		hasUserWithConsent := slices.ContainsFunc(
 			slices.Collect(maps.Keys(s.statsBySigner[signer].sealUsers)),
@@ -87,7 +106,7 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 				return rowsBySigner[sealUser].HasConsent
 			},
 		)
-		isNewSealMaker := signer.role == list.RoleSealMaker && !row.IsListed
+		isNewSealMaker := signer.role == list.RoleSealMaker && !row.IsListed && !row.renewsSameKey
 		if isNewSealMaker && row.HasConsent && !hasUserWithConsent {
 			row.HasConsent = false
 			row.addRemark("no signer with consent has used its seals")
@@ -99,10 +118,50 @@ func (s *Survey) ProposeRows(keyDir *province.Province, now trust.Time) ([]*Row,
 	}
 
 	slices.SortStableFunc(builder.rows, func(a, b *Row) int {
-		return cmp.Compare(min(len(b.Remarks), 1), min(len(a.Remarks), 1))
+		return cmp.Compare(b.urgency(), a.urgency())
 	})
 
 	return builder.rows, nil
+}
+
+// urgency is highest for a row that needs a decision, and lowest for one without remarks.
+func (r *Row) urgency() int {
+	if !r.HasConsent {
+		return 2
+	}
+
+	return min(len(r.Remarks), 1)
+}
+
+// addSigners adds the rows of the samples' signers and of the bare certificates, and returns the former.
+func (b *rowBuilder) addSigners(s *Survey) map[signerID]*Row {
+	rowsBySigner := map[signerID]*Row{}
+	hasSamples := map[trust.Digest]bool{}
+	for _, signer := range slices.SortedFunc(maps.Keys(s.statsBySigner), compareSigners) {
+		row := b.addRenewalRows(signer, s.statsBySigner[signer])
+		if row == nil {
+			row = b.addSignerRow(signer, s.statsBySigner[signer])
+		}
+
+		rowsBySigner[signer] = row
+		hasSamples[signer.certDigest] = true
+	}
+
+	for _, cert := range s.bareCertificates {
+		if !hasSamples[cert.Digest()] {
+			b.addBareCertificate(cert)
+		}
+	}
+
+	return rowsBySigner
+}
+
+func compareSigners(a, b signerID) int {
+	return cmp.Or(
+		bytes.Compare(a.certDigest[:], b.certDigest[:]),
+		cmp.Compare(a.role, b.role),
+		cmp.Compare(a.authority, b.authority),
+	)
 }
 
 // identityCardType is the type code of the resident identity card (居民身份证).
@@ -182,11 +241,20 @@ func compareRows(a, b *Row) int {
 		cmp.Compare(a.Authority, b.Authority),
 		cmp.Compare(a.Certificate.NotBefore, b.Certificate.NotBefore),
 		bytes.Compare(a.Certificate.Raw, b.Certificate.Raw),
+		cmp.Compare(a.ID, b.ID),
 	)
 }
 
 func (r *Row) addRemark(format string, args ...any) {
 	r.Remarks = append(r.Remarks, phrase.New(format, args...))
+}
+
+// addRemarkOnce adds a remark unless the row has one with the same wording, because a platform's row
+// could get it for thousands of authorities.
+func (r *Row) addRemarkOnce(remark phrase.Text) {
+	if !slices.ContainsFunc(r.Remarks, func(t phrase.Text) bool { return t.Format == remark.Format }) {
+		r.Remarks = append(r.Remarks, remark)
+	}
 }
 
 // addSignerRow adds the row of a signer, seal maker or timestamp service, and the rows of its CAs.
@@ -223,15 +291,12 @@ func (b *rowBuilder) addSignerRow(signer signerID, stats *signerStats) *Row {
 		row.Authority = b.keyDir.Request.Authority
 	}
 
-	certPath := b.addRow(row, signer.authority == "")
-	for n := 1; n < len(certPath)-1; n++ {
-		caRow := b.ensureCARow(certPath[n])
-		caRow.SampleCount += row.SampleCount
-		row.Needs = append(row.Needs, caRow)
-	}
+	b.addCARows(row, b.addRow(row, signer.authority == ""))
 
 	isNewIssuer := signer.role == list.RoleIssuer && !row.IsListed
-	if isNewIssuer && !stats.isFirstSigner {
+	if isNewIssuer && stats.sampleCount == 0 {
+		row.addRemark("this certificate signed no sample and resembles no anchor; add a sample, or confirm the fingerprint with the authority and fill in the row")
+	} else if isNewIssuer && !stats.isFirstSigner {
 		row.addRemark("this signer only co-signed files, and may be a holder; if this is an authority's second key, enter that authority's name and code")
 	} else if isNewIssuer && row.IssuesOnlyBareFiles() {
 		row.addRemark("companies and individuals sign files too; check that this signer is an issuing authority")
@@ -244,6 +309,15 @@ func (b *rowBuilder) addSignerRow(signer signerID, stats *signerStats) *Row {
 	return row
 }
 
+// addCARows makes row depend on the intermediate CAs of its path.
+func (b *rowBuilder) addCARows(row *Row, certPath []*certs.Certificate) {
+	for n := 1; n < len(certPath)-1; n++ {
+		caRow := b.ensureCARow(certPath[n])
+		caRow.SampleCount += row.SampleCount
+		row.Needs = append(row.Needs, caRow)
+	}
+}
+
 // ensureCARow returns the row of a CA, and adds it if it is missing.
 func (b *rowBuilder) ensureCARow(cert *certs.Certificate) *Row {
 	if b.caRowsByDigest[cert.Digest()] == nil {
@@ -254,10 +328,9 @@ func (b *rowBuilder) ensureCARow(cert *certs.Certificate) *Row {
 	return b.caRowsByDigest[cert.Digest()]
 }
 
-// addRow appends row and returns its path to a national root, or nil. If the draft already lists
-// the certificate in the same role, the row gets the terms of that anchor.
+// addRow is like appendRow, but if the draft already lists the certificate in the same role, the row
+// gets the terms of that anchor.
 func (b *rowBuilder) addRow(row *Row, matchAnyAuthority bool) []*certs.Certificate {
-	b.rows = append(b.rows, row)
 	var listedAnchor *list.Anchor
 	for i := range b.keyDir.TrustList.Draft.Anchors {
 		anchor := &b.keyDir.TrustList.Draft.Anchors[i]
@@ -278,6 +351,12 @@ func (b *rowBuilder) addRow(row *Row, matchAnyAuthority bool) []*certs.Certifica
 		row.copyTermsFrom(listedAnchor)
 	}
 
+	return b.appendRow(row)
+}
+
+// appendRow appends row and returns its path to a national root, or nil.
+func (b *rowBuilder) appendRow(row *Row) []*certs.Certificate {
+	b.rows = append(b.rows, row)
 	path, err := b.findPathToRoot(row.Certificate)
 	if row.ChainsToRoot = err == nil; !row.ChainsToRoot {
 		row.addRemark("cannot be imported: no chain leads to a national root; if the authority confirms the certificate, add the certificate of its CA %s, or ask the coordinator to run `hutong national root add` (with --single to admit only this certificate)",
@@ -335,6 +414,13 @@ func (b *rowBuilder) reviewRows(now trust.Time) error {
 		row.Remarks = append(row.Remarks, result.Notes...)
 		if len(result.AddedGrants) > 0 {
 			row.addRemark("not listed yet: %s", strings.Join(result.AddedGrants, " "))
+		}
+	}
+
+	for _, result := range plan.Results[len(rows):] {
+		for _, warning := range result.Warnings {
+			rows[result.SpecIndex].addRemarkOnce(warning)
+			rows[result.SpecIndex].HasConsent = false
 		}
 	}
 

@@ -3,8 +3,11 @@
 // spreadsheet of proposed anchors, and reads the spreadsheet back after a person has corrected it.
 //
 // A sample proves only that some key signed it. The package therefore fills in the column "consent"
-// only where a CA has certified the signer as a state organ, and it adds nothing to a trust list
-// itself: package province checks every row again. The spreadsheet contains none of a holder's
+// only where a CA has certified the signer as a state organ, or where the certificate is the
+// successor of a listed one. It adds nothing to a trust list itself: package province checks every
+// row again.
+//
+// The spreadsheet contains none of a holder's
 // fields, and no file names, because files are often named after a person. It does contain the
 // certificate of a holder who has signed a sample.
 package enrol
@@ -60,8 +63,9 @@ func readCSV(file []byte) ([]sheet.Row, error) {
 	var importColumns []sheet.Column
 	for _, c := range columns {
 		if !c.isInformational {
-			// Positive coverage is off by default, so a spreadsheet that never asks for it needs no such column.
-			column := sheet.Column{NameEN: c.nameEN, NameZH: c.nameZH, Optional: c.nameEN == "positive"}
+			// A spreadsheet without positive coverage or renewals does not need their columns.
+			isOptional := c.nameEN == "positive" || c.nameEN == "renews"
+			column := sheet.Column{NameEN: c.nameEN, NameZH: c.nameZH, Optional: isOptional}
 			importColumns = append(importColumns, column)
 		}
 	}

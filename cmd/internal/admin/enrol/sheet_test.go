@@ -26,10 +26,11 @@ func sampleRow(t ofdtest.T) *Row {
 	return &Row{
 		HasConsent: true,
 		AnchorSpec: province.AnchorSpec{
-			Certificate: ofdtest.NewRootCA(t, "示例").Certificate,
-			ID:          "office",
-			Name:        `示例局, "一"处`,
-			Authority:   allDigits,
+			HasProposedTerms: true,
+			Certificate:      ofdtest.NewRootCA(t, "示例").Certificate,
+			ID:               "office",
+			Name:             `示例局, "一"处`,
+			Authority:        allDigits,
 			CRLAddresses: []string{
 				"ldap://ca.example/cn=crl1, o=SM2 CA?certificateRevocationList;binary",
 				"http://ca.example/1.crl",

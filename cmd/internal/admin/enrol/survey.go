@@ -1,6 +1,7 @@
 package enrol
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io/fs"
@@ -31,8 +32,9 @@ type Survey struct {
 	FileCount, LicenceCount int
 	SkipGroups              []*SkipGroup // the skipped files, grouped by reason
 
-	certificates  []*certs.Certificate // from certificate files, and from the chains that credentials carry
-	statsBySigner map[signerID]*signerStats
+	certificates     []*certs.Certificate // from certificate files, and from the chains that credentials carry
+	bareCertificates []*certs.Certificate // from certificate files, without the CAs
+	statsBySigner    map[signerID]*signerStats
 }
 
 // A SkipGroup counts the files that were skipped for the same reason.
@@ -40,6 +42,7 @@ type SkipGroup struct {
 	Reason  phrase.Text `json:"reason"`
 	Files   int         `json:"files"`
 	Example string      `json:"example"` // the first path in alphabetical order
+	Paths   []string    `json:"paths"`   // all the paths, sorted
 }
 
 // A signerID identifies a signer's row. It includes the authority that the licences name, so a
@@ -59,8 +62,9 @@ type signerStats struct {
 	sampleCount                 int
 	firstSignedAt, lastSignedAt trust.Time
 	types, formats              map[string]bool
-	madeSealAfterExpiry         bool              // for a seal maker: it made a seal after its certificate had expired
-	sealUsers                   map[signerID]bool // for a seal maker: the signers whose signatures cover its seals
+	seals                       map[trust.Subject]bool // for an issuer: the seals that it used
+	madeSealAfterExpiry         bool                   // for a seal maker: it made a seal after its certificate had expired
+	sealUsers                   map[signerID]bool      // for a seal maker: the signers whose signatures cover its seals
 }
 
 // A sample is a licence whose signature verifies.
@@ -86,9 +90,9 @@ func SurveyFiles(ctx context.Context, paths []string, progress func(done, total 
 	survey := &Survey{statsBySigner: map[signerID]*signerStats{}}
 	err := walkFiles(ctx, paths, true, func(path string) {
 		survey.FileCount++
-		certificates, err := keydir.ParseFile(path, certs.ParseFile)
-		if err != nil {
-			survey.recordSkippedFile(path, phrase.New("no readable certificate"))
+		certificates, skipReason := readCertificates(path)
+		if len(certificates) == 0 {
+			survey.recordSkippedFile(path, skipReason)
 		}
 
 		survey.addCertificates(certificates)
@@ -99,6 +103,8 @@ func SurveyFiles(ctx context.Context, paths []string, progress func(done, total 
 	}
 
 	knownCerts := slices.Clone(survey.certificates)
+	survey.bareCertificates = slices.DeleteFunc(slices.Clone(knownCerts), func(c *certs.Certificate) bool { return c.IsCA })
+
 	pathCh := make(chan string)
 	var workers sync.WaitGroup
 	var mu sync.Mutex // guards survey
@@ -125,6 +131,10 @@ func SurveyFiles(ctx context.Context, paths []string, progress func(done, total 
 	workers.Wait()
 	if err == nil && len(survey.statsBySigner) >= maxRows {
 		err = errTooManyRows
+	}
+
+	for _, group := range survey.SkipGroups {
+		slices.Sort(group.Paths)
 	}
 
 	slices.SortFunc(
@@ -162,6 +172,35 @@ func walkFiles(ctx context.Context, paths []string, wantCertificates bool, visit
 	return ctx.Err()
 }
 
+var (
+	privateKeyExtensions = []string{".key", ".pfx", ".p12", ".jks"}
+	privateKeyReason     = phrase.New("contains a private key; delete the file, and tell its owner")
+)
+
+func isPrivateKey(path string, file []byte) bool {
+	return slices.Contains(privateKeyExtensions, strings.ToLower(filepath.Ext(path))) ||
+		bytes.Contains(file, []byte("PRIVATE KEY-----"))
+}
+
+// readCertificates returns the certificates in a file, or the reason why the file is skipped.
+func readCertificates(path string) ([]*certs.Certificate, phrase.Text) {
+	file, err := keydir.ReadFile(path)
+	if err != nil {
+		return nil, phrase.New("the file cannot be read")
+	}
+
+	if isPrivateKey(path, file) {
+		return nil, privateKeyReason
+	}
+
+	certificates, err := certs.ParseFile(file)
+	if err != nil || len(certificates) == 0 {
+		return nil, phrase.New("no readable certificate")
+	}
+
+	return certificates, phrase.Text{}
+}
+
 // readSample returns the licence in a file, or the reason why the file does not count as a sample.
 func readSample(path string, knownCerts []*certs.Certificate, workBudget *budget.Budget) (*sample, phrase.Text) {
 	file, err := keydir.ReadFile(path)
@@ -178,6 +217,8 @@ func readSample(path string, knownCerts []*certs.Certificate, workBudget *budget
 		return nil, phrase.New("the PDF was re-saved; use the file as it was issued")
 	} else if errors.As(err, new(credential.UnacceptedFormError)) {
 		return nil, phrase.New("signed or packed in a form that is not accepted")
+	} else if err != nil && isPrivateKey(path, file) {
+		return nil, privateKeyReason
 	} else if err != nil {
 		return nil, phrase.New("not a signed credential in a known format")
 	}
@@ -226,6 +267,7 @@ func (s *Survey) recordSkippedFile(path string, reason phrase.Text) {
 	}
 
 	s.SkipGroups[index].Files++
+	s.SkipGroups[index].Paths = append(s.SkipGroups[index].Paths, path)
 	s.SkipGroups[index].Example = min(s.SkipGroups[index].Example, path)
 }
 
@@ -252,6 +294,12 @@ func (s *Survey) addSample(sample *sample) {
 	issuerStats.hasIdentifiers = issuerStats.hasIdentifiers || (sample.SealedDocument != nil && sample.Identifier != "")
 	if national.IsValidType(sample.Type) && len(issuerStats.types) < list.MaxCredentialTypes {
 		issuerStats.types[sample.Type] = true
+	}
+
+	for _, seal := range sample.Seals {
+		if seal.Additional == nil {
+			issuerStats.seals[seal.Subject] = true
+		}
 	}
 
 	for _, party := range sample.parties {
@@ -293,6 +341,7 @@ func (s *Survey) recordSigner(
 			certificate: cert,
 			types:       map[string]bool{},
 			formats:     map[string]bool{},
+			seals:       map[trust.Subject]bool{},
 			sealUsers:   map[signerID]bool{},
 		}
 		if len(s.statsBySigner) < maxRows { // otherwise SurveyFiles fails

@@ -5,6 +5,7 @@ package enrol_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/testbed/pkitest"
@@ -63,6 +65,9 @@ type world struct {
 	t       *testing.T
 	p       *province.Province
 	samples string
+
+	reports    api.SignerReports // what the status log says
+	reportsErr error
 }
 
 func newWorld(t *testing.T) *world {
@@ -92,7 +97,7 @@ func (w *world) seal(name string, l pkitest.Licence) { w.put(name+".ofd", w.Seal
 
 func (w *world) discover() (*enrol.Survey, []*enrol.Row) {
 	s := must(enrol.SurveyFiles(w.t.Context(), []string{w.samples}, ignoreProgress))
-	return s, must(s.ProposeRows(w.p, now()))
+	return s, must(s.ProposeRows(w.p, w.readReports, now()))
 }
 
 // load passes rows through a spreadsheet and imports it. It returns the rows that were read, and
@@ -126,3 +131,20 @@ func remarks(r *enrol.Row) string {
 }
 
 func ignoreProgress(_, _ uint64) {}
+
+// readReports answers with those of w.reports that req asks about.
+func (w *world) readReports(req api.SignerReportsRequest) (response api.SignerReports, _ error) {
+	for _, report := range w.reports.Certificates {
+		if slices.Contains(req.Certificates, report.Subject) {
+			response.Certificates = append(response.Certificates, report)
+		}
+	}
+
+	for _, report := range w.reports.Authorities {
+		if slices.Contains(req.Authorities, report.Authority) {
+			response.Authorities = append(response.Authorities, report)
+		}
+	}
+
+	return response, w.reportsErr
+}

@@ -140,7 +140,10 @@ func (p *Pilot) admitProvince(terms coordinator.AdmissionTerms) (err error) {
 
 // Propose returns the rows that `hutong province anchor discover` would write.
 func (p *Pilot) Propose(survey *enrol.Survey) ([]*enrol.Row, error) {
-	return survey.ProposeRows(p.province.Province, p.province.now())
+	rows, err := survey.ProposeRows(p.province.Province, enrol.WithoutLog, p.province.now())
+
+	// A new province has nothing to renew, so a signer needs a sample.
+	return slices.DeleteFunc(rows, func(r *enrol.Row) bool { return r.SampleCount == 0 && !r.Certificate.IsCA }), err
 }
 
 // Admit changes the draft of the national list so that the province may list rows. It admits the

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -19,33 +20,34 @@ func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.Accepte
 		result.rejectUnlessForced(trust.Refuse(trust.Contradiction, "%v", err))
 	}
 
+	if anchor.CoversEndEntities() {
+		result.warn("with --subject, nodes do not read the CRL that a signer's certificate names, so a stolen seal stays valid after its CA revokes it; list the signer's certificate instead, or have the authority report every lost seal")
+	}
+
 	if anchor.Certificate.IsCA {
 		return
 	}
 
-	canIssue := anchor.HasRole(list.RoleIssuer) || anchor.HasRole(list.RoleCopyMaker)
-	warn := func(format string, args ...any) {
-		result.Warnings = append(result.Warnings, phrase.New(format, args...))
-	}
+	canIssue := CanIssue(&anchor.Anchor)
 	switch owner := review.OwnerOf(anchor.Certificate); {
 	case !review.IsCreditCode(anchor.Authority) && (canIssue || anchor.Authority != l.membership.Request.Authority):
 		result.rejectUnlessForced(trust.Refuse(trust.Malformed, "authority %.40q is not a 统一社会信用代码", anchor.Authority))
 	case owner.Code != "" && !owner.MatchesAuthority(anchor.Authority):
 		result.rejectUnlessForced(trust.Refuse(trust.Contradiction, "the certificate names the authority %s, not %s",
 			owner.Code, anchor.Authority))
-	case !canIssue:
+	case !canIssue || result.spec.isSuccessor: // a person has checked the predecessor
 	case owner.Code == "":
-		warn("the certificate has no authority code; check that %s belongs to the authority",
+		result.warn("the certificate has no authority code; check that %s belongs to the authority",
 			anchor.Certificate.SubjectText)
 	case !owner.IsCertified:
-		warn("the authority code appears only in the certificate's name; check that %s belongs to the authority",
+		result.warn("the authority code appears only in the certificate's name; check that %s belongs to the authority",
 			anchor.Certificate.SubjectText)
 	case !strings.HasPrefix(anchor.Authority, "11"): // GB 32100: registered by the 机构编制 department, as a 机关
-		warn("%s is not the code of a state organ; check that this body may issue licences", anchor.Authority)
+		result.warn("%s is not the code of a state organ; check that this body may issue licences", anchor.Authority)
 	}
 
-	if canIssue && !anchor.MayIssueAny() {
-		warn("the anchor has no credential type, so it counts only as an additional signer of other issuers' credentials")
+	if canIssue && !anchor.MayIssueAny() && !result.spec.isSuccessor {
+		result.warn("the anchor has no credential type, so it counts only as an additional signer of other issuers' credentials")
 	}
 }
 
@@ -56,13 +58,20 @@ type draftIndex struct {
 	compromisedAnchors   []*list.Anchor
 	hasStatusKey         map[string]bool       // by authority
 	positiveStarts       map[string]trust.Time // see Draft.PositiveStarts
+	anchorsByAuthority   map[string][]*list.Anchor
+	inactiveByAuthority  map[string]*list.Anchor
+	crlServers           func() map[string]bool
 }
 
 func indexDraft(d *Draft) *draftIndex {
 	index := &draftIndex{anchorsByCertificate: map[string][]*list.Anchor{}, hasStatusKey: map[string]bool{}}
 	index.positiveStarts = d.PositiveStarts()
+	index.anchorsByAuthority = map[string][]*list.Anchor{}
+	index.inactiveByAuthority = d.inactiveAnchorsByAuthority()
+	index.crlServers = sync.OnceValue(d.crlServerSet)
 	for i := range d.Anchors {
 		anchor := &d.Anchors[i]
+		index.anchorsByAuthority[anchor.Authority] = append(index.anchorsByAuthority[anchor.Authority], anchor)
 		der := string(anchor.Certificate)
 		index.anchorsByCertificate[der] = append(index.anchorsByCertificate[der], anchor)
 		if !anchor.CompromisedSince.IsZero() {
@@ -77,8 +86,42 @@ func indexDraft(d *Draft) *draftIndex {
 	return index
 }
 
-// reviewNewAnchor compares a new anchor with those that have the same key.
+// keepAuthorityTerms stops a proposed issuer from changing how a listed authority reports statuses.
+// A heartbeat interval would make all the licences of an authority without a connector indeterminate.
+func (x *draftIndex) keepAuthorityTerms(result *ImportResult) {
+	spec := &result.spec
+	isCoveredIssuer := slices.Contains(rolesOrIssuer(spec.Roles), list.RoleIssuer) && spec.StatusCoverage == list.CoverageLog
+	if !spec.HasProposedTerms || !isCoveredIssuer {
+		return
+	}
+
+	siblings := x.anchorsByAuthority[spec.Authority]
+	if i := slices.IndexFunc(siblings, func(a *list.Anchor) bool { return a.ID == spec.ID }); i >= 0 {
+		siblings = siblings[i : i+1]
+	}
+
+	terms := statusTermsOf(siblings)
+	proposedTerms := spec.AnchorGrant
+	spec.replaceProposedStatusTerms(terms)
+	if spec.StatusCoverage == list.CoverageNone {
+		spec.StatusSigner = list.SignerSelf
+	}
+
+	if !spec.hasStatusTermsOf(proposedTerms) {
+		result.Notes = append(result.Notes, phrase.New("the authority is already listed, so it keeps its status signer, coverage and heartbeat interval; change them with `hutong province anchor change`"))
+	}
+}
+
+// reviewNewAnchor compares a new anchor with those that have the same key or authority.
 func (x *draftIndex) reviewNewAnchor(result *ImportResult, cert *certs.Certificate) {
+	if a := x.inactiveByAuthority[result.Anchor.Authority]; a != nil && !result.Anchor.HasRole(list.RoleCA) {
+		result.warn("the authority's anchor %s was suspended or withdrawn as of %s; check that the authority may still sign", a.ID, a.Since)
+	}
+
+	if result.IsRenewal() {
+		x.reviewRenewedCRLs(result, result.spec.predecessor)
+	}
+
 	for _, a := range x.compromisedAnchors {
 		if bytes.Contains(a.Certificate, cert.RawSPKI) {
 			result.rejectUnlessForced(newCompromisedKeyError(a))
@@ -96,8 +139,8 @@ func (x *draftIndex) reviewNewAnchor(result *ImportResult, cert *certs.Certifica
 // was needed, `hutong status crls` says so.
 func (l *TrustList) reviewCRLAddresses(result *ImportResult, cert *certs.Certificate) {
 	_, omissionNotes := l.splitCRLAddresses(cert)
-	result.Notes = omissionNotes
-	if len(omissionNotes) > 0 && len(result.Anchor.CRLs) == 0 {
+	result.Notes = append(result.Notes, omissionNotes...)
+	if len(omissionNotes) > 0 && len(result.Anchor.CRLs) == 0 && !result.spec.isSuccessor {
 		result.Warnings = append(
 			result.Warnings,
 			phrase.New("the certificate has no usable CRL address, so nodes will not find out if its CA revokes it; ask the CA for an address"),

@@ -39,7 +39,9 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 		Title:      phrase.New("trust list %d of %s", doc.Number, doc.Province),
 		NextUpdate: doc.NextUpdate,
 	}
+	evaluation := list.Evaluate(doc, entry, nationalList.Roots)
 	changes := review.Compare(oldList, &doc.List)
+	changes.RecognizeSuccessors(evaluation)
 	catalogue := nationalList.TypeCatalogue()
 	preview.Changes = review.LabelTypes(catalogue, changes.Lines())
 	preview.Summary = changes.Summarize()
@@ -51,7 +53,6 @@ func PreviewList(prev, doc *list.Document, nationalList *national.Document, now 
 		preview.Warnings = append(preview.Warnings, phrase.New(format, args...))
 	}
 
-	evaluation := list.Evaluate(doc, entry, nationalList.Roots)
 	for i, r := range evaluation.RefusedAnchors {
 		if i == maxRefusalWarnings {
 			warn("every node will reject %d more anchors; `hutong province anchor list` shows them",

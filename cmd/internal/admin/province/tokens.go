@@ -32,6 +32,10 @@ func (p *Province) AuthoritiesWithoutToken(plan *ImportPlan) (authorities []stri
 	}
 
 	for _, r := range plan.Results {
+		if r.IsRenewal() { // a token may have been removed on purpose
+			continue
+		}
+
 		anchor := &r.Anchor
 		reportsStatuses := anchor.StatusSigner == list.SignerOperator || anchor.StatusCoverage.Kind == list.CoverageLog
 		if reportsStatuses && anchor.Status == list.Granted && review.IsCreditCode(anchor.Authority) &&
@@ -44,12 +48,22 @@ func (p *Province) AuthoritiesWithoutToken(plan *ImportPlan) (authorities []stri
 	return slices.Compact(authorities), nil
 }
 
-// CreateAuthorityProfiles creates a machine's token for each authority, in dir/CODE.profile. The
+// CreateAuthorityProfiles calls CreateProfiles with a machine for each authority, named after its code.
+func (p *Province) CreateAuthorityProfiles(dir string, authorities []string, onProgress func(done int)) error {
+	principals := make([]access.Principal, len(authorities))
+	for i, code := range authorities {
+		principals[i] = importedPrincipal(code)
+	}
+
+	return p.CreateProfiles(dir, principals, onProgress)
+}
+
+// CreateProfiles creates a token for each principal, in dir/NAME.profile. The
 // files are durable before access.yaml names their digests, so the caller can retry after a crash.
 // An existing file is never reused, because its token may have been removed after a leak.
 // onProgress is called with the number of files written so far.
-func (p *Province) CreateAuthorityProfiles(dir string, authorities []string, onProgress func(done int)) error {
-	if len(authorities) == 0 {
+func (p *Province) CreateProfiles(dir string, principals []access.Principal, onProgress func(done int)) error {
+	if len(principals) == 0 {
 		return nil
 	}
 
@@ -57,16 +71,11 @@ func (p *Province) CreateAuthorityProfiles(dir string, authorities []string, onP
 		return fmt.Errorf("creating a directory: %w", err)
 	}
 
-	principals := make([]access.Principal, len(authorities))
-	for i, code := range authorities {
-		principals[i] = importedPrincipal(code)
-	}
-
 	writtenCount := 0
 	return access.AddPrincipals(p.AccessFilePath(), principals, func(principal access.Principal, token string) error {
 		onProgress(writtenCount)
 		writtenCount++
-		return p.WriteProfile(filepath.Join(dir, principal.Authority+".profile"), principal.Name, token)
+		return p.WriteProfile(filepath.Join(dir, principal.Name+".profile"), principal.Name, token)
 	})
 }
 
@@ -88,17 +97,22 @@ func (p *Province) WriteProfile(path, name, token string) error {
 // IsProfileInUse reports whether there is a file at path that a new profile must not replace. A
 // profile of this province may be replaced if its token is not in the draft: that token was
 // removed, or an interrupted command never added it.
-func (p *Province) IsProfileInUse(path string) bool {
-	oldProfile, err := profile.Read(path)
-	if err != nil {
-		return !errors.Is(err, fs.ErrNotExist)
-	}
+func (p *Province) IsProfileInUse(path string) bool { return p.NewProfileCheck()(path) }
 
-	principals, err := access.ListPrincipals(p.AccessFilePath())
-	digest := sm3.Sum([]byte(oldProfile.Token)).String()
-	return err != nil ||
-		oldProfile.Province != p.Code ||
-		slices.ContainsFunc(principals, func(e access.Principal) bool { return e.Digest == digest })
+// NewProfileCheck returns a function like IsProfileInUse that reads the draft only once.
+func (p *Province) NewProfileCheck() func(path string) bool {
+	principals, listErr := access.ListPrincipals(p.AccessFilePath())
+	return func(path string) bool {
+		oldProfile, err := profile.Read(path)
+		if err != nil {
+			return !errors.Is(err, fs.ErrNotExist)
+		}
+
+		digest := sm3.Sum([]byte(oldProfile.Token)).String()
+		return listErr != nil ||
+			oldProfile.Province != p.Code ||
+			slices.ContainsFunc(principals, func(e access.Principal) bool { return e.Digest == digest })
+	}
 }
 
 // LeftoverProfiles returns the relative paths of the profiles with a token in the key directory or

@@ -39,13 +39,15 @@ func addPrincipalFlags(c *cobra.Command) func() (access.Principal, error) {
 	c.Flags().BoolVar(&principal.Machine, "machine", false,
 		"grant access to a program, which cannot use the console or approve proposals; api.machineTokensOnly accepts only such tokens")
 	c.MarkFlagsMutuallyExclusive("requester", "operator", "holders")
-	cli.RequireExactlyOne(c, "authority", "operator", "holders")
+	c.MarkFlagsMutuallyExclusive("authority", "operator", "holders")
 	return func() (access.Principal, error) {
 		switch _, err := identifier.ParseUSCC(principal.Authority); {
 		case isHolderPlatform:
 			principal.Role = access.RoleHolders
 		case isOperator:
 			principal.Role = access.RoleOperator
+		case principal.Authority == "":
+			return principal, errors.New("missing role; specify --authority, --operator or --holders")
 		case err != nil:
 			return principal, fmt.Errorf("--authority %.40q is not a valid 统一社会信用代码: %w", principal.Authority, err)
 		case isRequester:
@@ -67,13 +69,23 @@ type accessAddOutput struct {
 }
 
 func newAccessAddCommand() *cobra.Command {
-	c := cli.Command("add NAME (--authority USCC [--requester] | --operator | --holders) [--certificate FILE]",
-		cobra.ExactArgs(1), "Grant access to a person or program in the draft, and write their profile")
+	c := cli.Command("add OFFICERS.csv | NAME (--authority USCC [--requester] | --operator | --holders) [--certificate FILE]",
+		cobra.ExactArgs(1), "Grant access in the draft to a person, a program or a spreadsheet of officers (columns: name, authority), and write their profiles")
 	readPrincipal := addPrincipalFlags(c)
 	certFile := c.Flags().String("certificate", "",
 		"SM2 certificate to sign in with instead of a token, using TLCP or signed requests")
-	outFile := c.Flags().String("out", "", "profile to write, or - to print only the token (default: NAME.profile)")
+	singleEntryFlagNames := definedFlagNames(c)
+	outFile := c.Flags().String("out", "",
+		"profile to write, or - to print only the token; for a spreadsheet, a directory (default: NAME.profile, or the directory profiles)")
 	return cli.ProvinceKeyDir.WithLock(cli.MarkMutating(c), func(p *province.Province, args []string) error {
+		if slices.Contains(spreadsheetExtensions, strings.ToLower(filepath.Ext(args[0]))) {
+			if flagName := firstSetFlag(c, singleEntryFlagNames); flagName != "" {
+				return fmt.Errorf("--%s applies only to a single name; omit it for a spreadsheet", flagName)
+			}
+
+			return addOfficers(c, p, args[0], cmp.Or(*outFile, "profiles"))
+		}
+
 		principal, err := readPrincipal()
 		if err != nil {
 			return err

@@ -3,6 +3,7 @@ package province
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,9 +29,19 @@ type anchorOutput struct {
 	StatusKeys []trust.KeyID `json:"statusKeys,omitzero"`
 	// SameKey lists the other anchors that share the key of a compromised anchor.
 	SameKey []string `json:"sameKey,omitzero"`
+	// StillIssuing lists the authority's granted issuing anchors, if this anchor is not granted.
+	StillIssuing []string `json:"stillIssuing,omitzero"`
 }
 
 func emitAnchor(c *cobra.Command, p *province.Province, anchor *list.Anchor) error {
+	out := newAnchorOutput(p, anchor)
+	return cli.Emit(c, out, func(w i18n.Printer) {
+		printAnchor(w, p, anchor, out)
+		printPublishReminder(w, p)
+	})
+}
+
+func newAnchorOutput(p *province.Province, anchor *list.Anchor) anchorOutput {
 	out := anchorOutput{
 		ID:        anchor.ID,
 		Name:      anchor.Name,
@@ -51,41 +62,52 @@ func emitAnchor(c *cobra.Command, p *province.Province, anchor *list.Anchor) err
 		}
 	}
 
-	return cli.Emit(c, out, func(w i18n.Printer) {
-		// Chinese uses different words for a withdrawn anchor and a withdrawn province.
-		if out.Status == list.Withdrawn {
-			w.Printf("%s %s (%s) is withdrawn as of %s in the draft\n", out.ID, out.Name, out.Authority, out.Since)
-		} else {
-			w.Printf("%s %s (%s) is %s as of %s in the draft\n",
-				out.ID, out.Name, out.Authority, phrase.Word(out.Status), out.Since)
+	for _, sibling := range p.TrustList.Draft.AnchorsOf(anchor.Authority) {
+		if anchor.Status != list.Granted && sibling.Status == list.Granted && province.CanIssue(sibling) {
+			out.StillIssuing = append(out.StillIssuing, sibling.ID)
 		}
+	}
 
-		for _, t := range out.Types {
-			w.Printf("  may issue %s\n", p.NationalList.TypeCatalogue().Label(t))
-		}
+	return out
+}
 
-		if interval := anchor.StatusCoverage.Interval; interval > 0 && anchor.Status == list.Granted {
-			w.Printf("  its credentials are valid only while it sends a heartbeat every %s\n",
-				time.Duration(interval)*time.Second)
-		}
+func printAnchor(w i18n.Printer, p *province.Province, anchor *list.Anchor, out anchorOutput) {
+	// Chinese uses different words for a withdrawn anchor and a withdrawn province.
+	if out.Status == list.Withdrawn {
+		w.Printf("%s %s (%s) is withdrawn as of %s in the draft\n", out.ID, out.Name, out.Authority, out.Since)
+	} else {
+		w.Printf("%s %s (%s) is %s as of %s in the draft\n",
+			out.ID, out.Name, out.Authority, phrase.Word(out.Status), out.Since)
+	}
 
-		for _, id := range out.SameKey {
-			w.Printf("  the compromise also applies to anchor %s, which has the same key\n", id)
-		}
+	for _, t := range out.Types {
+		w.Printf("  may issue %s\n", p.NationalList.TypeCatalogue().Label(t))
+	}
 
-		for _, id := range out.StatusKeys {
-			w.Printf("  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province key drop`\n",
-				id.Short())
-		}
+	if interval := anchor.StatusCoverage.Interval; interval > 0 && anchor.Status == list.Granted {
+		w.Printf("  its credentials are valid only while it sends a heartbeat every %s\n",
+			time.Duration(interval)*time.Second)
+	}
 
-		printPublishReminder(w, p)
-	})
+	for _, id := range out.SameKey {
+		w.Printf("  the compromise also applies to anchor %s, which has the same key\n", id)
+	}
+
+	for _, id := range out.StatusKeys {
+		w.Printf("  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province key drop`\n",
+			id.Short())
+	}
+
+	if len(out.StillIssuing) > 0 {
+		cli.PrintHangingIndent(w, 2, "the authority can still issue with %s; to change all its issuing anchors, specify %s instead of an id",
+			strings.Join(out.StillIssuing, " "), out.Authority)
+	}
 }
 
 func newAnchorChangeCommand() *cobra.Command {
 	var terms province.AnchorTermsChange
-	c := cli.Command("change ID", cobra.ExactArgs(1),
-		"Withdraw, suspend or grant an anchor in the draft, or change its types, formats, name, status terms or CRLs")
+	c := cli.Command("change ID|USCC", cobra.ExactArgs(1),
+		"Withdraw, suspend or grant an anchor in the draft, or change its types, formats, name, status terms or CRLs; with a credit code, change the name or status of all the issuing anchors of that authority")
 	c.Flags().StringArrayVar(&terms.AddTypes, "add-type", nil,
 		"code or name of a credential type to grant; may be repeated")
 	c.Flags().StringArrayVar(&terms.DropTypes, "drop-type", nil,
@@ -121,14 +143,11 @@ func newAnchorChangeCommand() *cobra.Command {
 				termFlag)
 		case change.Status != "":
 			change.EffectiveAt = terms.StatusSince
-			anchor, err := p.TrustList.ChangeAnchorStatus(args[0], change, cli.Now())
-			if err != nil {
-				return err
-			}
-
-			return emitAnchor(c, p, anchor)
+			return changeStatus(c, p, args[0], change)
 		case termFlag == "" && terms.StatusSince.IsZero():
 			return errors.New("no change specified; pass a flag such as --withdraw or --add-type, or see --help for the full list")
+		case p.TrustList.Draft.NamesAuthority(args[0]):
+			return renameAuthority(c, p, args[0], termFlagNames)
 		}
 
 		if err := resolveTypeNames(p, terms.AddTypes); err != nil {

@@ -30,16 +30,18 @@ type discoverOutput struct {
 	Skipped   []*enrol.SkipGroup     `json:"skipped"`
 	Rows      int                    `json:"rows"`
 	Proposed  int                    `json:"proposed"`  // rows with consent
+	Renewals  int                    `json:"renewals"`  // rows with consent that renew anchors
 	Undecided int                    `json:"undecided"` // rows that chain to a national root but have no consent
 	Unchained int                    `json:"unchained"`
 }
 
 func newAnchorDiscoverCommand() *cobra.Command {
 	c := cli.Command("discover PATH...", cobra.MinimumNArgs(1),
-		"Read existing licences and CA certificates, and write a spreadsheet of the anchors that they need")
+		"Read licences and certificates, and write a spreadsheet of the new and renewed anchors that they need")
 	dir := cli.DirFlag(c, cli.ProvinceKeyDir.FlagUsage)
 	outFile := c.Flags().
 		String("out", "anchors.csv", "spreadsheet to write; an existing file is kept under a different name")
+	flags := addNodeFlags(c)
 	return cli.SetAction(c, func(paths []string) error {
 		p, err := province.Load(*dir) // Do not lock the directory: the scan may take hours and does not change it.
 		if err != nil {
@@ -61,9 +63,23 @@ func newAnchorDiscoverCommand() *cobra.Command {
 			return err
 		}
 
-		rows, err := survey.ProposeRows(p, cli.Now())
+		reports := &reportFetcher{cmd: c, keyDir: p, flags: flags}
+		defer reports.close()
+
+		stopWait := cli.ShowWait(c, phrase.New("comparing with the draft and the status log"))
+		rows, err := survey.ProposeRows(p, reports.fetch, cli.Now())
+		stopWait()
 		if err != nil {
 			return err
+		}
+
+		if err := c.Context().Err(); err != nil {
+			return err
+		}
+
+		if reports.lastErr != nil {
+			cli.PrintHangingIndent(cli.Stderr(c), 0, "warning: no renewal is proposed, because the status log could not be read: %s",
+				errorText(reports.lastErr))
 		}
 
 		out := discoverOutput{
@@ -78,6 +94,9 @@ func newAnchorDiscoverCommand() *cobra.Command {
 			switch {
 			case r.HasConsent:
 				out.Proposed++
+				if r.Renews != "" {
+					out.Renewals++
+				}
 			case r.ChainsToRoot:
 				out.Undecided++
 			default:
@@ -119,10 +138,17 @@ func (out discoverOutput) print(w i18n.Printer) {
 	w.Printf("files read: %d; licences with a valid signature: %d\n", out.Files, out.Licences)
 	for _, s := range out.Skipped {
 		cli.PrintHangingIndent(w, 2, "%d skipped, such as %q: %s", s.Files, s.Example, s.Reason)
+		for _, path := range s.Paths[1:] {
+			w.Printf("    %q\n", path)
+		}
 	}
 
 	w.Printf("rows in %s: %d\n", out.File, out.Rows)
 	w.Printf("  %d with proposed consent\n", out.Proposed)
+	if out.Renewals > 0 {
+		w.Printf("    of which renewals: %d\n", out.Renewals)
+	}
+
 	w.Printf("  %d for you to decide; see their remarks\n", out.Undecided)
 	w.Printf("  %d without a chain to a national root\n", out.Unchained)
 	printNationalList(w, out.National)

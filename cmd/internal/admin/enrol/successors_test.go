@@ -1,0 +1,413 @@
+//go:build integration
+
+package enrol_test
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/pkitest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func daysFromNow(days int) trust.Time { return now() + trust.Time(days)*trusttest.Day }
+
+// A renewalWorld lists a CA, a seal maker, and a bureau that has no heartbeat interval. The
+// certificates of the seal maker and the bureau expire in 30 days.
+type renewalWorld struct {
+	*world
+	root, ca, maker, bureau ofdtest.Identity
+	certifiedCode           string // the credit code in the bureau's certificates, or ""
+}
+
+var bureauCode = trusttest.AuthorityCode("310000", 1)
+
+func newRenewalWorld(t *testing.T, certifiedCode string) *renewalWorld {
+	w := &renewalWorld{root: ofdtest.NewRootCA(t, "Root"), certifiedCode: certifiedCode}
+	w.world = &world{t: t, samples: t.TempDir(), p: admitted(t, w.root.Certificate)}
+	w.ca = w.listNewCA()
+	template := certs.Template{CommonName: "制章系统", NotBefore: daysFromNow(-300), NotAfter: daysFromNow(30)}
+	w.maker = w.ca.Issue(t, template)
+	w.listAnchor(province.AnchorSpec{
+		Certificate: w.maker.Certificate,
+		ID:          "maker",
+		Name:        "制章系统",
+		Authority:   w.p.Request.Authority,
+		AnchorGrant: province.AnchorGrant{Roles: []list.Role{list.RoleSealMaker}},
+	})
+
+	template.CommonName = "示例局"
+	template.OrganizationCode = certifiedCode
+	template.CRLAddresses = []string{"http://crl.example/1.crl"}
+	w.bureau = w.ca.Issue(t, template)
+	w.listIssuer("bureau", bureauCode, w.bureau)
+	return w
+}
+
+// listNewCA lists a CA with a new key, always under the same name.
+func (w *renewalWorld) listNewCA() ofdtest.Identity {
+	template := certs.Template{CommonName: "CA", IsCA: true, NotBefore: daysFromNow(-900), NotAfter: daysFromNow(900)}
+	ca := w.root.Issue(w.t, template)
+	w.listAnchor(w.p.TrustList.CAAnchorSpec(ca.Certificate))
+	return ca
+}
+
+func (w *renewalWorld) listAnchor(spec province.AnchorSpec) {
+	must(w.p.TrustList.ImportAnchor(spec.Certificate.Raw, spec, daysFromNow(-1)))
+}
+
+func (w *renewalWorld) listIssuer(id, authority string, signer ofdtest.Identity) {
+	w.listAnchor(province.AnchorSpec{
+		Certificate: signer.Certificate,
+		ID:          id,
+		Name:        "Name of " + id,
+		Authority:   authority,
+		AnchorGrant: province.AnchorGrant{
+			Types:          []string{pkitest.DefaultType},
+			Formats:        []string{"OFD", "PDF"},
+			StatusSigner:   list.SignerOperator,
+			StatusCoverage: list.CoverageLog,
+		},
+	})
+}
+
+// nextTemplate describes a genuine renewal of the bureau's certificate.
+func (w *renewalWorld) nextTemplate() certs.Template {
+	return certs.Template{
+		CommonName:       "示例局",
+		OrganizationCode: w.certifiedCode,
+		NotBefore:        daysFromNow(-5),
+		NotAfter:         daysFromNow(400),
+		CRLAddresses:     []string{"http://crl.example/2.crl"},
+	}
+}
+
+func (w *renewalWorld) recertify(old ofdtest.Identity, template certs.Template) ofdtest.Identity {
+	der := must(certs.Issue(rand.Reader, template, old.Key.Public(), w.ca.Certificate, w.ca.Key))
+	return ofdtest.Identity{Certificate: must(certs.Parse(der)), Key: old.Key}
+}
+
+func (w *renewalWorld) putCertificate(signer ofdtest.Identity) {
+	w.put(signer.Certificate.SerialText+".cer", signer.Certificate.Raw)
+}
+
+func (w *renewalWorld) putSignedFile(signers ...ofdtest.Identity) {
+	file := pdftest.Document()
+	for _, signer := range signers {
+		file = pdftest.Seal(w.t, file, pdftest.SignatureSpec{Value: ofdtest.Value{Signer: signer, Time: now()}})
+	}
+
+	w.put(signers[0].Certificate.SerialText+".pdf", file.Data)
+}
+
+func (w *renewalWorld) changeTerms(id string, change province.AnchorTermsChange) {
+	if _, _, err := w.p.TrustList.ChangeAnchorTerms(id, change, now()); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *renewalWorld) changeStatus(id string, status list.Status) {
+	must(w.p.TrustList.ChangeAnchorStatus(id, province.AnchorStatusChange{Status: status}, now()))
+}
+
+func (w *renewalWorld) reportCertificate(signer ofdtest.Identity, status statuslog.Status) {
+	subject := statuslog.CertificateSubject(signer.Certificate.Issuer(), signer.Certificate.SerialDER)
+	w.reports.Certificates = append(w.reports.Certificates, api.SignerReport{Subject: subject, Status: status})
+}
+
+// importRows imports the rows that have consent, and returns the new anchors.
+func (w *renewalWorld) importRows(rows []*enrol.Row) (anchors []list.Anchor) {
+	w.t.Helper()
+	_, plan, err := w.load(rows)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+
+	for _, result := range plan.Results {
+		if result.IsNew {
+			anchors = append(anchors, result.Anchor)
+		}
+	}
+
+	return anchors
+}
+
+// summarizeChangesSince returns the headings that `publish` would show.
+func (w *renewalWorld) summarizeChangesSince(oldList *list.Document) (headings []string) {
+	preview := province.PreviewList(oldList, must(w.p.TrustList.DraftList(now())), w.p.NationalList, now())
+	for _, section := range preview.Summary {
+		headings = append(headings, section.Heading.String())
+	}
+
+	return headings
+}
+
+func assertEqual[T any](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Fatalf("%s = %+v, want %+v", what, got, want)
+	}
+}
+
+func assertContains(t *testing.T, text, want string) {
+	t.Helper()
+	if !strings.Contains(text, want) {
+		t.Errorf("got %q, want it to contain %q", text, want)
+	}
+}
+
+func TestSuccessorsInheritAllTerms(t *testing.T) {
+	w := newRenewalWorld(t, "")
+	oldList := must(w.p.TrustList.DraftList(now()))
+	want := *w.p.TrustList.Draft.AnchorsOf(bureauCode)[0]
+	next := w.ca.Issue(t, w.nextTemplate())
+	w.putSignedFile(next)
+	makerTemplate := w.nextTemplate()
+	makerTemplate.CommonName = "制章系统"
+	w.putCertificate(w.recertify(w.maker, makerTemplate))
+
+	// Neither an orderly replacement nor a loss before the old certificate is an obstacle.
+	w.reportCertificate(w.bureau, statuslog.StatusSuperseded)
+	w.reports.Authorities = []api.SignerReport{{Authority: bureauCode, Recorded: daysFromNow(-301)}}
+
+	_, rows := w.discover()
+	added := w.importRows(rows)
+	assertEqual(t, "new anchors", len(added), 2)
+
+	want.ID = province.ProposeAnchorID("bureau", next.Certificate)
+	want.Certificate = next.Certificate.Raw
+	want.Since = next.Certificate.NotBefore
+	want.CRLs = []string{"http://crl.example/2.crl"}
+	assertEqual(t, "the bureau's successor", added[0], want)
+	assertEqual(t, "the roles of the seal maker's successor", added[1].Roles, []list.Role{list.RoleSealMaker})
+	assertEqual(t, "summary", w.summarizeChangesSince(oldList), []string{"Renewals on unchanged terms: 2 (1 with a new key)"})
+	assertEqual(t, "new anchors of a second import", len(w.importRows(rows)), 0)
+
+	_, rows = w.discover()
+	assertEqual(t, "remarks of a second discovery", remarks(rows[0]), "")
+	assertEqual(t, "new anchors after a second discovery", len(w.importRows(rows)), 0)
+
+	w.changeTerms(want.ID, province.AnchorTermsChange{AddTypes: []string{otherType}})
+	assertContains(t, w.summarizeChangesSince(oldList)[0], "An additional certificate")
+}
+
+// doubtfulRenewals each put something other than a routine renewal into the folder. next describes a
+// routine renewal.
+var doubtfulRenewals = []struct {
+	name, wantRemark string
+	prepare          func(w *renewalWorld, next certs.Template)
+}{
+	{"finance seal", "within 90 days", func(w *renewalWorld, next certs.Template) {
+		next.NotBefore = daysFromNow(-61)
+		w.putSignedFile(w.ca.Issue(w.t, next))
+	}},
+	{"finance seal beside the renewal", "several certificates", func(w *renewalWorld, next certs.Template) {
+		w.putSignedFile(w.ca.Issue(w.t, next))
+		w.putSignedFile(w.recertify(w.bureau, next))
+	}},
+	{"seal for other documents", "the samples include PDF", func(w *renewalWorld, next certs.Template) {
+		w.changeTerms("bureau", province.AnchorTermsChange{DropFormats: []string{"PDF"}})
+		w.putSignedFile(w.ca.Issue(w.t, next))
+	}},
+	{"two listed seals", "may renew either", func(w *renewalWorld, next certs.Template) {
+		w.putSignedFile(w.ca.Issue(w.t, next))
+		next.NotBefore = daysFromNow(-301)
+		next.NotAfter = daysFromNow(29)
+		w.listIssuer("second", bureauCode, w.ca.Issue(w.t, next))
+	}},
+	{"retired key", "may renew either", func(w *renewalWorld, next certs.Template) {
+		w.putCertificate(w.recertify(w.bureau, next))
+		next.NotBefore = daysFromNow(-100)
+		w.listIssuer("second", bureauCode, w.ca.Issue(w.t, next))
+	}},
+	{"timestamping key", "key usages are different", func(w *renewalWorld, next certs.Template) {
+		next.ExtendedKeyUsage = []string{certs.Timestamping, certs.DocumentSigning}
+		w.putSignedFile(w.ca.Issue(w.t, next))
+	}},
+	{"bare certificate with a new key", "has a new key", func(w *renewalWorld, next certs.Template) {
+		w.putCertificate(w.ca.Issue(w.t, next))
+	}},
+	{"signature added by a stranger", "has a new key", func(w *renewalWorld, next certs.Template) {
+		w.putSignedFile(w.bureau, w.ca.Issue(w.t, next))
+	}},
+	{"older certificate", "start and expire later", func(w *renewalWorld, next certs.Template) {
+		next.NotBefore = daysFromNow(-400)
+		w.putSignedFile(w.recertify(w.bureau, next))
+	}},
+	{"different CA with the same name", "same CA key", func(w *renewalWorld, next certs.Template) {
+		w.ca = w.listNewCA()
+		w.putSignedFile(w.recertify(w.bureau, next))
+	}},
+	{"different subject", "subject name is different", func(w *renewalWorld, next certs.Template) {
+		next.CommonName = "示例委员会"
+		w.putSignedFile(w.recertify(w.bureau, next))
+	}},
+	{"withdrawn authority", "suspended or withdrawn", func(w *renewalWorld, next certs.Template) {
+		w.changeStatus("bureau", list.Withdrawn)
+		w.putSignedFile(w.recertify(w.bureau, next))
+	}},
+	{"suspended second seal", "suspended or withdrawn", func(w *renewalWorld, next certs.Template) {
+		w.putSignedFile(w.recertify(w.bureau, next))
+		next.CommonName = "示例局审批专用章"
+		w.listIssuer("second", bureauCode, w.ca.Issue(w.t, next))
+		w.changeStatus("second", list.Suspended)
+	}},
+	{"lost seal", "reported a seal as lost", func(w *renewalWorld, next certs.Template) {
+		w.reports.Authorities = []api.SignerReport{{Authority: bureauCode, Recorded: now()}}
+		w.putSignedFile(w.recertify(w.bureau, next))
+	}},
+	{"revoked old certificate", "as revoked", func(w *renewalWorld, next certs.Template) {
+		w.reportCertificate(w.bureau, statuslog.StatusRevoked)
+		w.putSignedFile(w.ca.Issue(w.t, next))
+	}},
+	{"superseded new certificate", "as revoked", func(w *renewalWorld, next certs.Template) {
+		signer := w.ca.Issue(w.t, next)
+		w.reportCertificate(signer, statuslog.StatusSuperseded)
+		w.putSignedFile(signer)
+	}},
+	{"unreadable log", "could not be read", func(w *renewalWorld, next certs.Template) {
+		w.reportsErr = errors.New("no route")
+		w.putSignedFile(w.recertify(w.bureau, next))
+	}},
+	{"intranet copy of the CRL", "http://10.0.0.1/1.crl", func(w *renewalWorld, next certs.Template) {
+		w.changeTerms("bureau", province.AnchorTermsChange{AddCRLs: []string{"http://10.0.0.1/1.crl"}})
+		w.putSignedFile(w.recertify(w.bureau, next))
+	}},
+	{"new CRL server", "new.example:80 is new", func(w *renewalWorld, next certs.Template) {
+		next.CRLAddresses = []string{"http://new.example/2.crl"}
+		w.putSignedFile(w.recertify(w.bureau, next))
+	}},
+	{"no CRL address", "its renewal has none", func(w *renewalWorld, next certs.Template) {
+		next.CRLAddresses = nil
+		w.putSignedFile(w.recertify(w.bureau, next))
+	}},
+}
+
+func TestDoubtfulRenewalsNeedConsent(t *testing.T) {
+	for _, test := range doubtfulRenewals {
+		for _, certifiedCode := range []string{"", bureauCode} {
+			t.Run(test.name+"/code="+certifiedCode, func(t *testing.T) {
+				w := newRenewalWorld(t, certifiedCode)
+				test.prepare(w, w.nextTemplate())
+				_, rows := w.discover()
+				assertContains(t, remarks(rows[0]), test.wantRemark)
+				assertEqual(t, "new anchors by default", len(w.importRows(rows)), 0)
+
+				rows[0].HasConsent = true
+				added := w.importRows(rows)
+				assertEqual(t, "new anchors with consent", len(added), 1)
+				assertEqual(t, "name", added[0].Name, "Name of bureau")
+				assertEqual(t, "heartbeat interval", added[0].StatusCoverage.Interval, 0)
+			})
+		}
+	}
+}
+
+func TestStrangersCertificatesAreNotEnrolled(t *testing.T) {
+	w := newRenewalWorld(t, bureauCode)
+	template := w.nextTemplate()
+	template.CommonName = "示例局财务专用章"
+	w.putCertificate(w.ca.Issue(t, template))
+
+	w.ca = ofdtest.NewRootCA(t, "CA")
+	w.putCertificate(w.ca)
+	w.putCertificate(w.recertify(w.bureau, w.nextTemplate()))
+	w.putSignedFile(w.ca.Issue(t, w.nextTemplate()))
+
+	_, rows := w.discover()
+	assertEqual(t, "new anchors", len(w.importRows(rows)), 0)
+}
+
+func TestSecondSealDoesNotReviveWithdrawnAuthority(t *testing.T) {
+	w := newWorld(t)
+	_, rows := w.discover()
+	if _, _, err := w.load(rows); err != nil {
+		t.Fatal(err)
+	}
+
+	code := w.Authorities[0].Code
+	must(w.p.TrustList.ChangeAuthorityStatus(code, province.AnchorStatusChange{Status: list.Withdrawn}, now()))
+	second := w.Issue(pkitest.Profile{Name: "审批专用章", Code: code})
+	w.seal("second", pkitest.Licence{Signer: second})
+	_, rows = w.discover()
+	assertEqual(t, "consent", w.rowOf(rows, second, "").HasConsent, false)
+}
+
+func TestNewAnchorKeepsStatusTermsOfItsAuthority(t *testing.T) {
+	for _, coverage := range []list.CoverageKind{list.CoverageLog, list.CoverageNone} {
+		w := newRenewalWorld(t, "")
+		w.changeTerms("bureau", province.AnchorTermsChange{Name: "示例局", StatusCoverage: coverage})
+		template := w.nextTemplate()
+		template.CommonName = "示例局审批专用章"
+		w.putSignedFile(w.ca.Issue(t, template))
+
+		_, rows := w.discover()
+		rows[0].HasConsent = true
+		rows[0].Authority = bureauCode
+		added := w.importRows(rows)[0]
+		assertEqual(t, "coverage from a spreadsheet", added.StatusCoverage.Kind, coverage)
+		assertEqual(t, "interval from a spreadsheet", added.StatusCoverage.Interval, 0)
+
+		w.changeStatus("bureau", list.Withdrawn)
+		w.changeStatus(added.ID, list.Withdrawn)
+		var grant province.AnchorGrant
+		w.p.TrustList.SetGrantDefaults(&grant, bureauCode, false, nil)
+		assertEqual(t, "default coverage", grant.StatusCoverage, coverage)
+		assertEqual(t, "default interval", grant.HeartbeatInterval, 0)
+	}
+}
+
+func TestPlatformIsRenewedWithOneDecision(t *testing.T) {
+	w := newRenewalWorld(t, "")
+	w.listIssuer("closed-network", trusttest.AuthorityCode("310000", 2), w.bureau)
+	w.changeTerms("closed-network", province.AnchorTermsChange{
+		DropCRLs:          w.bureau.Certificate.CRLAddresses(),
+		HeartbeatInterval: new(uint32(3600)),
+	})
+	w.listIssuer("dissolved", trusttest.AuthorityCode("310000", 3), w.bureau)
+	w.changeStatus("dissolved", list.Withdrawn)
+	w.putCertificate(w.ca.Issue(t, w.nextTemplate()))
+
+	_, rows := w.discover()
+	assertContains(t, remarks(rows[0]), "renews 2 anchors")
+	assertContains(t, remarks(rows[1]), "dissolved was suspended or withdrawn")
+
+	rows[0].HasConsent = true
+	var got []string
+	for _, a := range w.importRows(rows) {
+		got = append(got, fmt.Sprint(a.Name, " ", a.StatusCoverage.Interval, a.CRLs))
+	}
+
+	assertEqual(t, "new anchors", got, []string{"Name of bureau 0 [http://crl.example/2.crl]", "Name of closed-network 3600 []"})
+	assertEqual(t, "new anchors of a second import", len(w.importRows(rows)), 0)
+}
+
+func TestImportChecksRenewalsAgain(t *testing.T) {
+	w := newRenewalWorld(t, "")
+	w.putCertificate(w.recertify(w.bureau, w.nextTemplate()))
+	_, rows := w.discover()
+	row := rows[slices.IndexFunc(rows, func(r *enrol.Row) bool { return r.Renews == "bureau" })]
+
+	row.Formats = []string{"PDF"}
+	_, _, err := w.load(rows)
+	assertContains(t, fmt.Sprint(err), "the terms in the row differ")
+
+	row.Formats = nil
+	w.changeStatus("bureau", list.Withdrawn)
+	_, _, err = w.load(rows)
+	assertContains(t, fmt.Sprint(err), "the anchor is withdrawn")
+}

@@ -1,0 +1,78 @@
+package province
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+)
+
+// signerReportsTimeout limits one request, for which a node reads all its events about seals.
+const signerReportsTimeout = time.Minute
+
+// A reportFetcher reads the status log from the first node that can serve it. It connects only when
+// it is used, because a first enrolment needs no nodes.
+type reportFetcher struct {
+	cmd    *cobra.Command
+	keyDir *province.Province
+	flags  *nodeFlags
+
+	nodes   *targetSet
+	lastErr error
+}
+
+// fetch is an enrol.ReportReader.
+func (f *reportFetcher) fetch(req api.SignerReportsRequest) (reports api.SignerReports, _ error) {
+	if f.lastErr = f.connect(); f.lastErr != nil {
+		return reports, f.lastErr
+	}
+
+	for _, node := range f.nodes.reachable() {
+		if reports, f.lastErr = f.fetchFrom(node, req); f.lastErr == nil {
+			break
+		}
+	}
+
+	return reports, f.lastErr
+}
+
+// connect fails unless at least one node is reachable.
+func (f *reportFetcher) connect() (err error) {
+	if f.nodes != nil && len(f.nodes.reachable()) > 0 {
+		return nil
+	}
+
+	f.close()
+	if f.nodes, err = f.flags.openTargets(f.cmd, f.keyDir); err != nil {
+		return err
+	}
+
+	return f.nodes.refreshStates()
+}
+
+func (f *reportFetcher) fetchFrom(node *targetNode, req api.SignerReportsRequest) (api.SignerReports, error) {
+	ctx, cancel := context.WithTimeout(f.cmd.Context(), signerReportsTimeout)
+	defer cancel()
+
+	reports, err := withToken(f.nodes, func(token string) (api.SignerReports, error) {
+		return node.SignerReports(ctx, token, req)
+	})
+	if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Status == http.StatusNotFound {
+		return reports, fmt.Errorf("%s cannot report lost seals; upgrade the nodes to 1.1 or later", node.address)
+	}
+
+	return reports, err
+}
+
+func (f *reportFetcher) close() {
+	if f.nodes != nil {
+		f.nodes.close()
+	}
+}

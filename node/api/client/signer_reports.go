@@ -1,0 +1,21 @@
+package client
+
+import (
+	"context"
+
+	"github.com/hutong-project/hutong/node/api"
+)
+
+// SignerReports returns what the status log says against certificates and seals. It requires an
+// operator's token. A node of release 1.0 responds with 404.
+func (c *Client) SignerReports(
+	ctx context.Context,
+	token string,
+	req api.SignerReportsRequest,
+) (api.SignerReports, error) {
+	return call[api.SignerReports](
+		ctx,
+		c,
+		request{path: "/v1/signer-reports", token: token, jsonBody: req, retry: retryReadOnly},
+	)
+}
