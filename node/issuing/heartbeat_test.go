@@ -1,6 +1,7 @@
 package issuing_test
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
@@ -124,5 +125,34 @@ func TestHeartbeats(t *testing.T) {
 
 	if v := judge(); v.Result != verdict.Valid || v.Evidence.Authority.AsOf != own.Time {
 		t.Errorf("after the first heartbeat: %s %v, %+v", v.Result, v.Reasons, v.Evidence.Authority)
+	}
+}
+
+func TestLookupForOneAuthorityOmitsOtherOverdueAuthorities(t *testing.T) {
+	w := newKeyed(t)
+	err := w.Publish(t.Context(), func(l *list.List) {
+		for i := range l.Anchors {
+			l.Anchors[i].StatusCoverage.Interval = 3600
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	server := w.NewServerWith(t, func(*apitest.Config) {})
+	lookUpOverdue := func(query string) []string {
+		var status api.CredentialStatus
+		path := fmt.Sprintf("/v1/credentials/status?province=%s&handle=%032d%s", sample.Code, 1, query)
+		apitest.ReadJSON(t, server.Send(apitest.Request{Path: path}), &status)
+		return status.Overdue
+	}
+
+	if got := lookUpOverdue(""); len(got) != 2 {
+		t.Errorf("overdue without an authority = %v, want both authorities", got)
+	}
+
+	issuer := w.SigningIssuer.Code
+	if got := lookUpOverdue("&authority=" + issuer); !reflect.DeepEqual(got, []string{issuer}) {
+		t.Errorf("overdue = %v, want only %s", got, issuer)
 	}
 }
