@@ -11,7 +11,7 @@ import (
 // stored. A cluster's first list must be the pinned one. Refusals are those of package national;
 // lists that precede a refused one may remain accepted. A fully signed list that contradicts the
 // stored chain is rejected as Equivocation, and stored as the proof of a fork. The call is
-// idempotent.
+// idempotent. Once the leader has started to evaluate a list, it finishes even if ctx is done.
 func (r *Registry) AcceptNationalLists(ctx context.Context, chain [][]byte) error {
 	_, err := r.PublishNationalLists(ctx, chain)
 	return err

@@ -88,6 +88,7 @@ func newRegistry(cfg Config) (*Registry, error) {
 
 	stopServingState := repair.ServeState(rep, cfg.Logger)
 	r.closeOnce = sync.OnceValue(func() error {
+		r.verifier.Close()
 		rep.Supervisor().Drain(cfg.Timeout())
 		rep.StepDown()
 		return rep.Close(func() {

@@ -30,19 +30,19 @@ func TestOneLargeListAtATime(t *testing.T) {
 	large := list.Compress(envelope)
 
 	synctest.Test(t, func(t *testing.T) {
-		verifier := accept.New(accept.Config{Source: new(state.ViewSource), Proposer: slowProposer{}})
+		source := new(state.ViewSource)
+		verifier := accept.New(accept.Config{Source: source, Proposer: slowProposer{}})
+		defer verifier.Close()
+
 		publish := func(compressed []byte) error {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
 
 			_, err := verifier.PublishTrustList(ctx, accept.TrustListRequest{Raw: compressed})
 			return err
 		}
 
-		firstErrCh := make(chan error)
-		go func() { firstErrCh <- publish(large) }()
-		synctest.Wait()
-
+		release := holdListTurn(t, source)
 		if err := publish(large); !errors.Is(err, state.ErrBusy) {
 			t.Errorf("publishing a second large list = %v, want %v", err, state.ErrBusy)
 		}
@@ -51,7 +51,8 @@ func TestOneLargeListAtATime(t *testing.T) {
 			t.Errorf("publishing a small list meanwhile = %v, want nil", err)
 		}
 
-		if err := errors.Join(<-firstErrCh, publish(large)); err != nil {
+		release()
+		if err := errors.Join(publish(large), publish(large)); err != nil {
 			t.Errorf("publishing large lists in turn = %v, want nil", err)
 		}
 	})

@@ -268,6 +268,7 @@ func (r *Registry) Close() error { return r.closeOnce() }
 func (r *Registry) shutDown() error {
 	r.cancel(state.ErrClosed)
 	r.publisher.Stop(state.ErrClosed)
+	r.verifier.Close()
 	r.mu.Lock() // no write starts after this
 	s := r.store.Load()
 	r.mu.Unlock()

@@ -13,7 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// AcceptNationalLists verifies a chain of national lists and proposes the new ones.
+// AcceptNationalLists verifies a chain of national lists and proposes the new ones. All provinces
+// offer a new list at about the same time. The first request does the work, even if its caller gives
+// up, and the others then find the list stored.
 func (v *Verifier) AcceptNationalLists(ctx context.Context, req NationalListsRequest) (state.Reply, error) {
 	if len(req.Chain) == 0 {
 		return state.Reply{}, trust.Refuse(trust.Malformed, "the request must contain at least one national list")
@@ -27,10 +29,16 @@ func (v *Verifier) AcceptNationalLists(ctx context.Context, req NationalListsReq
 		}
 	}
 
-	return v.cfg.Proposer.VerifyAndCommit(
-		ctx,
-		func(tx *state.ReadTx) (any, error) { return v.VerifyNationalLists(ctx, tx, docs) },
-	)
+	unlock, err := acquire(ctx, v.nationalSem, "another national list is being evaluated")
+	if err != nil {
+		return state.Reply{}, err
+	}
+
+	return v.listTasks.run(ctx, unlock, func(ctx context.Context) (state.Reply, error) {
+		return v.cfg.Proposer.VerifyAndCommit(ctx, func(tx *state.ReadTx) (any, error) {
+			return v.VerifyNationalLists(ctx, tx, docs)
+		})
+	})
 }
 
 // VerifyNationalLists returns the command that accepts the new lists of a chain or records a fork,
@@ -76,6 +84,7 @@ func (v *Verifier) VerifyNationalLists(ctx context.Context, tx *state.ReadTx, do
 
 	var err error
 	command.Findings, err = v.reevaluateLists(ctx, tx, latestList)
+	command.Now = v.cfg.Now() // last, or a long evaluation would look like a jump of the clock
 	return command, err
 }
 
@@ -153,8 +162,24 @@ func (v *Verifier) PublishTrustList(ctx context.Context, req TrustListRequest) (
 	if err != nil {
 		return state.Reply{}, err
 	}
-	defer release()
 
+	unlock, err := acquire(ctx, v.publishSem, "another trust list is being published")
+	if err != nil {
+		release()
+		return state.Reply{}, err
+	}
+
+	releaseBoth := func() {
+		unlock()
+		release()
+	}
+
+	return v.listTasks.run(ctx, releaseBoth, func(ctx context.Context) (state.Reply, error) {
+		return v.publishTrustList(ctx, doc)
+	})
+}
+
+func (v *Verifier) publishTrustList(ctx context.Context, doc *list.Document) (state.Reply, error) {
 	return v.cfg.Proposer.VerifyAndCommit(ctx, func(tx *state.ReadTx) (any, error) {
 		entry, province, err := tx.View.Member(doc.Province)
 		if err != nil {
@@ -180,12 +205,13 @@ func (v *Verifier) PublishTrustList(ctx context.Context, req TrustListRequest) (
 			return nil, err
 		}
 
-		command := &state.PublishTrustList{Now: v.cfg.Now(), Basis: basis, Raw: doc.Compressed()}
+		command := &state.PublishTrustList{Basis: basis, Raw: doc.Compressed()}
 		if command.Metadata, err = v.EvaluateNewList(ctx, tx, province, doc, verifiedIndexes); err != nil {
 			return nil, err
 		}
 
 		command.VerifiedIndexes, err = v.markExcessLeavesVerified(ctx, province, verifiedIndexes)
+		command.Now = v.cfg.Now() // last, or a long evaluation would look like a jump of the clock
 		return command, err
 	})
 }

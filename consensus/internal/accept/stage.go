@@ -117,6 +117,10 @@ func (v *Verifier) stageChunks(ctx context.Context, update *parsedUpdate, firstI
 				isFirstAttempt = false
 				select {
 				case result := <-resultCh:
+					if command, ok := result.command.(*state.StageLeaves); ok {
+						command.Now = v.cfg.Now() // the command has waited for the earlier chunks
+					}
+
 					return result.command, result.err
 				case <-ctx.Done():
 					return nil, ctx.Err()

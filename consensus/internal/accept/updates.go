@@ -24,24 +24,34 @@ func (v *Verifier) AcceptUpdate(ctx context.Context, req UpdateRequest) (state.R
 }
 
 // withParsedUpdate parses the head of an update and calls process. Updates of one province run one
-// at a time, because otherwise their staged leaves would mix.
+// at a time, because otherwise their staged leaves would mix. An update with a trust list is
+// processed even if its caller gives up.
 func (v *Verifier) withParsedUpdate(
 	ctx context.Context,
 	req UpdateRequest,
 	process func(context.Context, *parsedUpdate) error,
 ) error {
-	unlock, err := v.LockProvince(ctx, req.Province)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-
 	update := &parsedUpdate{Update: req.toUpdate()}
+	var err error
 	if update.head, err = update.ReadHead(); err != nil {
 		return err
 	}
 
-	return process(ctx, update)
+	unlock, err := v.LockProvince(ctx, req.Province)
+	if err != nil {
+		return err
+	}
+
+	if update.List == nil {
+		defer unlock()
+		return process(ctx, update)
+	}
+
+	_, err = v.listTasks.run(ctx, unlock, func(ctx context.Context) (state.Reply, error) {
+		return state.Reply{}, process(ctx, update)
+	})
+
+	return err
 }
 
 // A parsedUpdate is an update on its way through the leader's checks. VerifiedHead accumulates the
@@ -171,7 +181,6 @@ func (v *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *p
 
 	verifiedIndexes = append(verifiedIndexes, verifiedStagedIndexes...)
 	command := &state.AcceptUpdate{
-		Now:        v.cfg.Now(),
 		Basis:      basis,
 		Province:   update.Province,
 		Head:       update.Head,
@@ -193,6 +202,7 @@ func (v *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, update *p
 	}
 
 	command.VerifiedIndexes, err = v.markExcessLeavesVerified(ctx, province, verifiedIndexes)
+	command.Now = v.cfg.Now() // last, or a long evaluation would look like a jump of the clock
 	return command, err
 }
 
@@ -437,11 +447,5 @@ func (v *Verifier) stageExcessLeaves(ctx context.Context, update *parsedUpdate) 
 // state.ErrBusy if ctx is done first.
 func (v *Verifier) LockProvince(ctx context.Context, province trust.Province) (unlock func(), err error) {
 	value, _ := v.updateLocks.LoadOrStore(province, make(chan struct{}, 1))
-	sem := value.(chan struct{})
-	select {
-	case sem <- struct{}{}:
-		return func() { <-sem }, nil
-	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: another update of %s is being accepted: %v", state.ErrBusy, province, ctx.Err())
-	}
+	return acquire(ctx, value.(chan struct{}), "another update of "+string(province)+" is being accepted")
 }

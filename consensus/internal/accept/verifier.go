@@ -57,14 +57,29 @@ type Verifier struct {
 	countProgressByProvince sync.Map // province → *state.CountProgress
 	checkedListsByProvince  sync.Map // province → *checkedList, while its leaves are being staged
 	findingsByProvince      sync.Map // province → *cachedFindings
+	reevaluationsByProvince sync.Map // province → *cachedReevaluation
 
 	smallListSem chan struct{} // full while a small trust list is being evaluated
+	nationalSem  chan struct{} // full while national lists are being accepted
+	publishSem   chan struct{} // full while a trust list of the local province is being published
+	listTasks    *taskGroup
 
 	unauthenticatedQuota unauthenticatedQuota
 	badLeaves            state.BadLeafCache
 }
 
-// New returns a verifier.
+// New returns a verifier, which the caller must close.
 func New(cfg Config) *Verifier {
-	return &Verifier{cfg: cfg, smallListSem: make(chan struct{}, 1)}
+	return &Verifier{
+		cfg:          cfg,
+		smallListSem: make(chan struct{}, 1),
+		nationalSem:  make(chan struct{}, 1),
+		publishSem:   make(chan struct{}, 1),
+		listTasks:    newTaskGroup(),
+	}
 }
+
+// Close interrupts the evaluations in progress and waits until they have stopped. A list takes
+// effect in a single command, so it is either accepted completely or not at all. Later requests
+// that carry a list fail with state.ErrClosed.
+func (v *Verifier) Close() { v.listTasks.close() }

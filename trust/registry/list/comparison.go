@@ -3,6 +3,7 @@ package list
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -47,19 +48,7 @@ func (d *Document) compareWith(prev *Indexed, table *findingsTable) (*Comparison
 		return nil, err
 	}
 
-	oldJSON := func(pos uint32) []byte {
-		row := table.rowAt(pos)
-		return payload[min(row.Start, len(payload)):min(row.End, len(payload))]
-	}
-
-	cas, err := table.resolveCAs(prev.roots, func(pos uint32) (*certs.Certificate, error) {
-		var a Anchor
-		if err := strictjson.Unmarshal(oldJSON(pos), &a); err != nil {
-			return nil, fmt.Errorf("reading anchor %d: %w", pos, err)
-		}
-
-		return certs.Parse(a.Certificate)
-	})
+	cas, err := table.readCAs(payload, prev.roots)
 	if err != nil {
 		return nil, err
 	}
@@ -70,14 +59,13 @@ func (d *Document) compareWith(prev *Indexed, table *findingsTable) (*Comparison
 		changedPart:     &Document{List: *prev.WithoutAnchors(), Digest: prev.Digest},
 		knownSigners:    make([]trust.KeyID, len(d.Anchors)),
 		prevInputDigest: prev.InputDigest,
-		represented:     &representedAnchors{prevTable: table, byPos: make([]representedAnchor, len(d.Anchors))},
+		represented:     newRepresentedAnchors(table, len(d.Anchors)),
 	}
 	c.changedPart.Anchors = nil
 
 	matcher := anchorMatcher{doc: d}
-	representativesByChain := map[int32]uint32{}
-	for oldPos, outcome := range table.ByAnchor {
-		old, newPos, err := matcher.match(oldJSON(uint32(oldPos)))
+	for oldPos := range table.ByAnchor {
+		old, newPos, err := matcher.match(table.anchorJSON(payload, uint32(oldPos)))
 		if err != nil {
 			return nil, fmt.Errorf("reading anchor %d: %w", oldPos, err)
 		}
@@ -87,25 +75,52 @@ func (d *Document) compareWith(prev *Indexed, table *findingsTable) (*Comparison
 			c.changedPart.Anchors = append(c.changedPart.Anchors, *old)
 		}
 
-		hasSameCertificate := newPos >= 0 && bytes.Equal(old.Certificate, d.Anchors[newPos].Certificate)
-		if !hasSameCertificate || outcome < 0 || !table.flags[oldPos].isEndEntity() || len(cas.chains[outcome]) == 0 {
-			continue
-		}
-
-		issuer := cas.chains[outcome][0]
-		c.knownSigners[newPos] = issuer.CanonicalKeyID()
-		if !isUnchanged || issuer.SM2Key() == nil {
-			continue
-		}
-
-		if representative, ok := representativesByChain[outcome]; ok {
-			c.represented.byPos[newPos] = representedAnchor{true, representative, uint32(oldPos)}
-		} else {
-			representativesByChain[outcome] = uint32(newPos)
+		if newPos >= 0 && bytes.Equal(old.Certificate, d.Anchors[newPos].Certificate) {
+			c.reuseOutcome(cas, oldPos, newPos, isUnchanged)
 		}
 	}
 
 	return c, nil
+}
+
+// reuseOutcome records what the accepted list, whose CAs are cas, shows about a certificate that
+// both lists have. If mayShareChain is false, the anchor neither has nor is a representative.
+func (c *Comparison) reuseOutcome(cas *caSet, oldPos, newPos int, mayShareChain bool) {
+	table := c.represented.prevTable
+	outcome := table.ByAnchor[oldPos]
+	if outcome < 0 || !table.flags[oldPos].isEndEntity() || len(cas.chains[outcome]) == 0 {
+		return
+	}
+
+	issuer := cas.chains[outcome][0]
+	c.knownSigners[newPos] = issuer.CanonicalKeyID()
+	if !mayShareChain || issuer.SM2Key() == nil {
+		return
+	}
+
+	if representative, ok := c.represented.representativesByChain[outcome]; ok {
+		c.represented.byPos[newPos] = representedAnchor{true, representative, uint32(oldPos)}
+	} else {
+		c.represented.representativesByChain[outcome] = uint32(newPos)
+	}
+}
+
+// anchorJSON returns the part of the list's payload that holds the anchor at pos.
+func (t *findingsTable) anchorJSON(payload []byte, pos uint32) []byte {
+	row := t.rowAt(pos)
+	return payload[min(row.Start, len(payload)):min(row.End, len(payload))]
+}
+
+// readCAs is resolveCAs for a caller that has the list's payload.
+func (t *findingsTable) readCAs(payload []byte, roots []*certs.Certificate) (*caSet, error) {
+	return t.resolveCAs(roots, func(pos uint32) (*certs.Certificate, error) {
+		var a Anchor
+		if err := strictjson.Unmarshal(t.anchorJSON(payload, pos), &a); err != nil {
+			return nil, fmt.Errorf("reading anchor %d: %w", pos, err)
+		}
+
+		return certs.Parse(a.Certificate)
+	})
 }
 
 // An anchorMatcher finds the anchors of another list in doc. Both lists ascend by ID, so an
@@ -185,13 +200,25 @@ func (c *Comparison) CheckKeepsHistory() error { return c.doc.CheckKeepsHistory(
 // ComputeFindings returns the same bytes as the function ComputeFindings, but does not verify the
 // signatures of end entities that were verified for the accepted list. Whether a key signed a
 // certificate does not depend on the national list, so that may have changed too.
-func (c *Comparison) ComputeFindings(nationalEntry *national.Province, roots []*certs.Certificate) Findings {
+// It fails only when ctx is done, and then returns the cause.
+func (c *Comparison) ComputeFindings(
+	ctx context.Context,
+	nationalEntry *national.Province,
+	roots []*certs.Certificate,
+) (Findings, error) {
+	var evaluated *Evaluated
 	if InputDigest(nationalEntry, roots) == c.prevInputDigest {
-		if findings, ok := c.findingsFromRepresentatives(nationalEntry, roots); ok {
-			return findings
-		}
+		evaluated = c.evaluateRepresentatives(ctx, nationalEntry, roots)
 	}
 
-	options := evaluationOptions{workBudget: budget.New(c.maxWork, nil), knownSigners: c.knownSigners}
-	return evaluate(c.doc, nationalEntry, roots, options).buildFindings(nationalEntry)
+	if evaluated == nil {
+		options := evaluationOptions{workBudget: budget.New(c.maxWork, ctx.Done()), knownSigners: c.knownSigners}
+		evaluated = evaluate(c.doc, nationalEntry, roots, options)
+	}
+
+	if err := context.Cause(ctx); err != nil {
+		return Findings{}, err
+	}
+
+	return evaluated.buildFindings(nationalEntry), nil
 }

@@ -55,7 +55,7 @@ func TestComparisonGivesTheSameResults(t *testing.T) {
 				shortcutCount++
 			}
 
-			got := comparison.ComputeFindings(s.entry, roots)
+			got := must(comparison.ComputeFindings(t.Context(), s.entry, roots))
 			if want := list.FindingsWithin(doc, s.entry, roots, work); !reflect.DeepEqual(got, want) {
 				t.Errorf("seed %d: the findings differ: %v", seed, got.CheckEqual(&want))
 			}
@@ -96,7 +96,7 @@ func TestComparisonVerifiesOnlyNewCertificates(t *testing.T) {
 	planted := forge(1)
 	prev := list.NewIndexed(reading(planted.Raw), planted.Summary(), &findings, roots)
 	for change, want := range map[byte]uint64{1: findings.AcceptedCount, 2: findings.AcceptedCount - 1} {
-		got := must(forge(change).CompareWith(prev)).ComputeFindings(entry(), roots)
+		got := must(must(forge(change).CompareWith(prev)).ComputeFindings(t.Context(), entry(), roots))
 		if got.AcceptedCount != want {
 			t.Errorf("forgery %d: %d anchors count, want %d", change, got.AcceptedCount, want)
 		}

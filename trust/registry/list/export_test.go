@@ -1,6 +1,7 @@
 package list
 
 import (
+	"context"
 	"slices"
 	"sort"
 
@@ -40,8 +41,8 @@ func (c *Comparison) SetMaxWork(work budget.Work) { c.maxWork = work }
 
 // UsesRepresentatives reports whether ComputeFindings leaves some certificates unparsed.
 func (c *Comparison) UsesRepresentatives(entry *national.Province, roots []*certs.Certificate) bool {
-	_, ok := c.findingsFromRepresentatives(entry, roots)
-	return ok && InputDigest(entry, roots) == c.prevInputDigest &&
+	evaluated := c.evaluateRepresentatives(context.Background(), entry, roots)
+	return evaluated != nil && InputDigest(entry, roots) == c.prevInputDigest &&
 		slices.ContainsFunc(c.represented.byPos, func(a representedAnchor) bool { return a.isRepresented })
 }
 
@@ -49,3 +50,6 @@ func (c *Comparison) UsesRepresentatives(entry *national.Province, roots []*cert
 func FindingsWithin(d *Document, entry *national.Province, roots []*certs.Certificate, work budget.Work) Findings {
 	return EvaluateWithin(d, entry, roots, budget.New(work, nil)).buildFindings(entry)
 }
+
+// FindingsUnderRootsWithin is Indexed.FindingsUnderRoots with a different work budget.
+var FindingsUnderRootsWithin = (*Indexed).findingsUnderRoots

@@ -1,6 +1,7 @@
 package list
 
 import (
+	"context"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -18,8 +19,17 @@ import (
 
 // representedAnchors holds the anchors of a list that have a representative.
 type representedAnchors struct {
-	prevTable *findingsTable
-	byPos     []representedAnchor
+	prevTable              *findingsTable
+	byPos                  []representedAnchor
+	representativesByChain map[int32]uint32 // by the outcome in prevTable
+}
+
+func newRepresentedAnchors(prevTable *findingsTable, anchorCount int) *representedAnchors {
+	return &representedAnchors{
+		prevTable:              prevTable,
+		byPos:                  make([]representedAnchor, anchorCount),
+		representativesByChain: map[int32]uint32{},
+	}
 }
 
 type representedAnchor struct {
@@ -34,23 +44,25 @@ func (r *representedAnchors) has(pos int) bool { return r != nil && r.byPos[pos]
 // isEndEntity reports whether an accepted anchor with these flags is an end entity.
 func (f Flags) isEndEntity() bool { return f&(FlagDirectSigner|FlagCoveringCA) == FlagDirectSigner }
 
-// findingsFromRepresentatives returns the findings of the new list. It reports false if only a full
-// evaluation can find them: a representative is refused, or the budget might run out.
-func (c *Comparison) findingsFromRepresentatives(
+// evaluateRepresentatives evaluates the anchors that have no representative. It returns nil if ctx
+// is done, or if a full evaluation is needed: a representative is refused, or the budget might run
+// out.
+func (c *Comparison) evaluateRepresentatives(
+	ctx context.Context,
 	nationalEntry *national.Province,
 	roots []*certs.Certificate,
-) (Findings, bool) {
+) *Evaluated {
 	evaluated := evaluate(c.doc, nationalEntry, roots, evaluationOptions{
-		workBudget:   budget.New(c.maxWork, nil),
+		workBudget:   budget.New(c.maxWork, ctx.Done()),
 		knownSigners: c.knownSigners,
 		represented:  c.represented,
 	})
 	isTooCostly := func(a RefusedAnchor) bool { return a.Code == trust.TooCostly }
 	if evaluated == nil || slices.ContainsFunc(evaluated.RefusedAnchors, isTooCostly) {
-		return Findings{}, false
+		return nil
 	}
 
-	return evaluated.buildFindings(nationalEntry), true
+	return evaluated
 }
 
 // chargeWorstCase charges the most that the represented anchors could cost in a full evaluation:
