@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/hutong-project/hutong/federation/listpatch"
 	"github.com/hutong-project/hutong/federation/transport"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
@@ -24,8 +25,8 @@ type fetcher struct {
 	log      *slog.Logger
 
 	nationalLockCh      chan struct{} // lock for walking the national chain
-	largePatchLockCh    chan struct{} // see isLargePatch
-	nationalListClaims  claimSet      // national lists from other chains that have already been investigated
+	patchApplier        *listpatch.Applier
+	nationalListClaims  claimSet // national lists from other chains that have already been investigated
 	listQuotas          provinceTable[listQuota]
 	relayRequests       provinceTable[context.CancelCauseFunc] // cancels the latest request to a relay
 	isFetchingPinnedLog atomic.Bool

@@ -2,7 +2,6 @@ package federation
 
 import (
 	"context"
-	"encoding/base64"
 	"fmt"
 
 	"golang.org/x/sync/semaphore"
@@ -71,40 +70,28 @@ func (p *listPatcher) turnOf(requester trust.Province) (turn *semaphore.Weighted
 }
 
 func (p *listPatcher) makePatch(req *wire.ListRequest) (madePatch, error) {
-	compressedTarget, err := p.store.CompressedList(req.Province, req.Digest)
+	pair, err := listpatch.LoadPair(p.store, patchID(req))
 	if err != nil {
 		return madePatch{}, err
 	}
 
-	if len(compressedTarget) == 0 {
+	if pair.Target == nil {
 		return madePatch{}, nil
-	}
-
-	compressedBase, err := p.store.CompressedList(req.Province, req.Base)
-	if err != nil {
-		return madePatch{}, err
 	}
 
 	// Other requests may share the result, so the wait must not end with one requester's context. It
 	// is short, because those who hold the memory do no I/O.
-	listBytes := min(int64(list.SizeOf(compressedTarget)+list.SizeOf(compressedBase)), maxPatchingBytes)
+	listBytes := min(int64(list.SizeOf(pair.Target)+list.SizeOf(pair.Base)), maxPatchingBytes)
 	if err := p.memory.Acquire(context.Background(), listBytes); err != nil {
 		return madePatch{}, err
 	}
 
 	defer p.memory.Release(listBytes)
 
-	target, err := decompressList(compressedTarget)
-	if err != nil {
-		return madePatch{}, err
-	}
+	raw, err := pair.MakePatch()
+	return madePatch{raw: raw, listBytes: max(list.SizeOf(pair.Target), list.SizeOf(pair.Base))}, err
+}
 
-	base, err := decompressList(compressedBase)
-	if err != nil {
-		return madePatch{}, err
-	}
-
-	payloadBytes := max(len(target.Payload), len(base.Payload))
-	raw, err := listpatch.Make(base.Payload, target)
-	return madePatch{raw: raw, listBytes: base64.StdEncoding.EncodedLen(payloadBytes)}, err
+func patchID(req *wire.ListRequest) listpatch.ID {
+	return listpatch.ID{Province: req.Province, Base: req.Base, Target: req.Digest}
 }

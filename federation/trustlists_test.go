@@ -11,18 +11,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-func TestTinyPatchWithLargeContentIsLarge(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		f := &fetcher{registry: newWorld(t, sh).at[sh].reg}
-		for size, want := range map[int]bool{1 << 10: false, 5 << 20: true} {
-			patch := must(listpatch.Make(nil, dsse.New(list.PayloadType, make([]byte, size))))
-			if got := f.isLargePatch(patch, sh); got != want {
-				t.Errorf("isLargePatch() of %d bytes that expand to %d = %t, want %t", len(patch), size, got, want)
-			}
-		}
-	})
-}
-
 func TestUnsignedListIsChargedToItsProvince(t *testing.T) {
 	defer func(rate admission.Rate) { listByteRate = rate }(listByteRate)
 	listByteRate = admission.RateWithMinuteBurst(1 << 10)

@@ -189,7 +189,7 @@ func parseContentName(fileName string) (n mirrorfile.FileName, ok bool) {
 	}
 
 	n, err := mirrorfile.ParseName(fileName)
-	return n, err == nil && n.Kind != mirrorfile.KindPointer
+	return n, err == nil && n.Kind != mirrorfile.KindPointer && n.Kind != mirrorfile.KindPatch
 }
 
 // scan lists the directory and brings files and copiesByContentName up to date. The caller holds

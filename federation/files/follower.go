@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/delay"
+	"github.com/hutong-project/hutong/federation/listpatch"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
@@ -22,6 +23,7 @@ import (
 // federation.Registry. It must be safe for concurrent use. If it is also a TruncationImporter, it
 // gets the truncated events.
 type Registry interface {
+	listpatch.Store
 	View() *registry.View
 	NationalChain(firstSequence uint64, maxBytes int) ([][]byte, error)
 	Subtree(province trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
@@ -46,7 +48,8 @@ type FollowerConfig struct {
 // causes no delay. It keeps no state of its own: after a restart it compares a base with the
 // registry. Run and SyncOnce must not overlap. Status is safe for concurrent use.
 type Follower struct {
-	cfg FollowerConfig
+	cfg          FollowerConfig
+	patchApplier *listpatch.Applier
 
 	// mu also guards the fields of upstream, provinceSync and provinceOffer that are marked as
 	// guarded by it.
@@ -74,7 +77,11 @@ func NewFollower(cfg FollowerConfig) (*Follower, error) {
 	}
 
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	f := &Follower{cfg: cfg, syncsByProvince: map[trust.Province]*provinceSync{}}
+	f := &Follower{
+		cfg:             cfg,
+		patchApplier:    listpatch.NewApplier(cfg.Registry),
+		syncsByProvince: map[trust.Province]*provinceSync{},
+	}
 	for _, source := range cfg.Sources {
 		fetchSlotsCh := make(chan struct{}, (maxFetchingProvinces+len(cfg.Sources)-1)/len(cfg.Sources))
 		f.upstreams = append(f.upstreams, &upstream{

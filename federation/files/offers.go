@@ -2,7 +2,6 @@ package files
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -20,18 +19,7 @@ const (
 	// maxOfferInlineBytes.
 	maxOfferEntries     = 16
 	maxOfferInlineBytes = 1 << 20
-
-	// minSourceTimeout is how long one of several sources may take to deliver parts before another
-	// gets its turn.
-	minSourceTimeout = 2 * time.Second
-	// maxSourceTimeout bounds how long a source that stalls holds up a province.
-	maxSourceTimeout = 4 * time.Minute
-	// overtimeStepTimeout is how long each progress.Step bytes may take after maxSourceTimeout.
-	overtimeStepTimeout = 10 * time.Second
 )
-
-// errSourceSlow ends the turn of a source.
-var errSourceSlow = errors.New("the upstream is too slow; trying another upstream")
 
 // A manifestEntry is the entry of a province in one manifest, or in several that follow each other.
 // It is immutable.
@@ -120,6 +108,7 @@ type provinceSync struct {
 	// Owned by the worker.
 	sourceTimeout     time.Duration                  // doubles until a head is accepted, because the link may be slow
 	timeoutBackoff    backoff.ExponentialBackOff     // the next values of sourceTimeout
+	failedPatchCount  int                            // since the last accepted head
 	truncationReports map[*upstream]truncationReport // nil before the first report
 }
 
@@ -205,8 +194,13 @@ func (p *provinceSync) tryOffer(ctx context.Context, o *provinceOffer, hasOtherU
 	baseGeneration := o.baseGeneration
 	o.pendingEntries = nil
 	o.isInProgress = true
+	j := &syncJob{
+		provinceSync:     p,
+		upstream:         o.upstream,
+		hasOtherUpstream: hasOtherUpstream,
+		mustYield:        o.upstream.hadLongTurn(),
+	}
 	p.mu.Unlock()
-	j := &syncJob{provinceSync: p, upstream: o.upstream, hasOtherUpstream: hasOtherUpstream}
 	err := j.run(ctx, entries)
 	p.mu.Lock()
 	o.isInProgress = false

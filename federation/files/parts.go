@@ -12,13 +12,27 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// buildPart returns the file of a part. It checks the file against its name, because the registry
-// may change meanwhile.
-func buildPart(store Store, revisions []*revision, name mirrorfile.FileName) ([]byte, error) {
+// fetchPart returns the file of a part or a patch, from a cache if possible.
+func (p *Publisher) fetchPart(ctx context.Context, revisions []*revision, name mirrorfile.FileName) ([]byte, error) {
+	store := p.cfg.Registry
 	if name.Kind == mirrorfile.KindSubtree {
-		return buildSubtree(store, name)
+		return p.subtreeCache.getOrBuild(ctx, name.String(), func() ([]byte, error) {
+			return buildSubtree(store, name)
+		})
 	}
 
+	return p.documentCache.getOrBuild(ctx, name.String(), func() ([]byte, error) {
+		if name.Kind == mirrorfile.KindPatch {
+			return buildPatch(store, revisions, name)
+		}
+
+		return buildDocument(store, revisions, name)
+	})
+}
+
+// buildDocument returns the file of a document. It checks the file against its name, because the
+// registry may change meanwhile.
+func buildDocument(store Store, revisions []*revision, name mirrorfile.FileName) ([]byte, error) {
 	for _, rev := range slices.Backward(revisions) {
 		document, err := rev.readDocument(store, name.Digest)
 		if err != nil {
@@ -122,18 +136,24 @@ func subtreeEnd(n statuslog.Node) uint64 { return (n.Index + 1) << n.Level }
 
 // The bounds of a partCache.
 const (
-	maxCachedParts = 64
-	maxCachedBytes = 8 << 20
+	maxCachedParts         = 64
+	maxCachedSubtreeBytes  = 8 << 20
+	maxCachedDocumentBytes = 64 << 20 // the document of the largest trust list has about 50 MiB
 )
 
 // A partCache keeps the latest parts, because all followers ask for a new one at once. It builds
 // one part at a time, so that followers cannot starve verdicts.
 type partCache struct {
+	maxBytes    int
 	buildLockCh chan struct{} // held while a part is being built
 
 	mu         sync.Mutex
 	parts      []cachedPart // oldest first
 	totalBytes int
+}
+
+func newPartCache(maxBytes int) *partCache {
+	return &partCache{maxBytes: maxBytes, buildLockCh: make(chan struct{}, 1)}
 }
 
 type cachedPart struct {
@@ -167,7 +187,7 @@ func (c *partCache) getOrBuild(ctx context.Context, name string, build func() ([
 
 	c.parts = append(c.parts, cachedPart{name, raw})
 	c.totalBytes += len(raw)
-	for len(c.parts) > maxCachedParts || c.totalBytes > maxCachedBytes {
+	for len(c.parts) > maxCachedParts || c.totalBytes > c.maxBytes {
 		c.totalBytes -= len(c.parts[0].raw)
 		c.parts = slices.Delete(c.parts, 0, 1)
 	}

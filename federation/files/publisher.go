@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/delay"
+	"github.com/hutong-project/hutong/federation/listpatch"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/mirrorfile"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -48,6 +49,7 @@ var (
 // error. Successive calls may see different states. It must be safe for concurrent use. The methods
 // without a comment are documented in federation.Store.
 type Store interface {
+	listpatch.Store
 	// View returns the view that other provinces may see. A Province is a new value after each change.
 	View() *registry.View
 	// Changed returns a channel that is closed at the next change of View.
@@ -82,7 +84,10 @@ type Publisher struct {
 	firstFetchCh     chan struct{} // closed by the first Fetch
 	signalFirstFetch func()
 	stoppedCh        chan struct{} // closed when Run returns
-	partCache        partCache
+
+	// Compressing a large list takes seconds, and must neither delay nor evict leaves.
+	subtreeCache  *partCache
+	documentCache *partCache // also holds the patches
 
 	mu        sync.Mutex
 	revisions []*revision   // consecutive; never changed in place
@@ -122,7 +127,8 @@ func NewPublisher(cfg PublisherConfig) *Publisher {
 		changedCh:    make(chan struct{}),
 	}
 	p.signalFirstFetch = sync.OnceFunc(func() { close(p.firstFetchCh) })
-	p.partCache.buildLockCh = make(chan struct{}, 1)
+	p.subtreeCache = newPartCache(maxCachedSubtreeBytes)
+	p.documentCache = newPartCache(maxCachedDocumentBytes)
 	p.nextScanDoneCh = make(chan struct{})
 	_, _ = rand.Read(p.series[:]) // never fails
 	return p
@@ -346,11 +352,7 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 	case parsedName.Kind == mirrorfile.KindPointer:
 		return p.buildPointer(ctx)
 	case !isManifest:
-		return p.partCache.getOrBuild(
-			ctx,
-			name,
-			func() ([]byte, error) { return buildPart(p.cfg.Registry, revisions, parsedName) },
-		)
+		return p.fetchPart(ctx, revisions, parsedName)
 	case parsedName.Number < revisions[0].number || (parsedName.Kind == mirrorfile.KindDelta && parsedName.Number == 0):
 		return nil, ErrMissing
 	}

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -36,6 +37,7 @@ type nationalChain struct {
 type provinceEntry struct {
 	mirrorfile.Province
 	head                  *head.Document
+	storedListChecksum    [sha256.Size]byte // of the compressed list from which TrustList was computed
 	proofFile             []byte
 	rawTruncatedDocuments [][]byte
 	truncatedVersion      any // Store.TruncatedVersion
@@ -207,6 +209,17 @@ func buildProvinceEntry(
 }
 
 func (e *provinceEntry) fillTrustList(s Store, p *registry.Province) error {
+	compressed, err := s.CompressedList(p.Code, p.Head.TrustList.Digest)
+	if err != nil {
+		return err
+	}
+
+	// A change of roots gives every list new findings, but leaves its envelope as it is.
+	checksum := sha256.Sum256(compressed)
+	if checksum == e.storedListChecksum {
+		return nil
+	}
+
 	raw, err := s.ListEnvelope(p.Code, p.Head.TrustList.Digest)
 	if err != nil {
 		return err
@@ -217,6 +230,7 @@ func (e *provinceEntry) fillTrustList(s Store, p *registry.Province) error {
 	}
 
 	e.TrustList = sm3.Sum(raw)
+	e.storedListChecksum = checksum
 	return nil
 }
 

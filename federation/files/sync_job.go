@@ -3,15 +3,12 @@ package files
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/progress"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/registry/head"
-	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
 // A syncJob is one attempt to accept what one source offers for a province. It is also the Source
@@ -20,6 +17,7 @@ type syncJob struct {
 	*provinceSync
 	upstream         *upstream
 	hasOtherUpstream bool // another source could do the job
+	mustYield        bool // the source had a long turn shortly before this job; see turn.go
 
 	startedAt      time.Time // excludes the wait for a slot
 	holdsSlot      bool      // see upstream.fetchSlotsCh
@@ -95,36 +93,7 @@ func (j *syncJob) Fetch(ctx context.Context, name string) ([]byte, error) {
 		return j.upstream.source.Fetch(ctx, name)
 	}
 
-	startedAt := time.Now()
-	ctx, cancel := j.limitTurn(ctx)
-	defer cancel()
-
-	raw, err := j.upstream.source.Fetch(ctx, name)
-	j.fetchDuration += time.Since(startedAt)
-	if err != nil && errors.Is(context.Cause(ctx), errSourceSlow) {
-		j.isUpstreamSlow = true
-	}
-
-	return raw, err
-}
-
-// limitTurn returns a context that is cancelled with errSourceSlow when the upstream's turn is over.
-// Once the turns have reached their longest, no upstream is fast, and a turn continues for as long as
-// it makes progress. Otherwise a large file would never arrive over a slow link.
-func (j *syncJob) limitTurn(ctx context.Context) (context.Context, context.CancelFunc) {
-	endsAt := time.Now().Add(j.sourceTimeout - j.fetchDuration)
-	if j.sourceTimeout < maxSourceTimeout {
-		return context.WithDeadlineCause(ctx, endsAt, errSourceSlow)
-	}
-
-	timeLeft := func() time.Duration { return max(time.Until(endsAt), overtimeStepTimeout) }
-	ctx, cancel := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(timeLeft(), func() { cancel(errSourceSlow) })
-	ctx, _ = progress.WithMeter(ctx, func() { timer.Reset(timeLeft()) })
-	return ctx, func() {
-		timer.Stop()
-		cancel(nil)
-	}
+	return j.fetchWithinTurn(ctx, name)
 }
 
 // storedState returns the registry's state of the province, or nil if the province is not in the
@@ -190,6 +159,7 @@ func (j *syncJob) acceptEntry(ctx context.Context) error {
 		}
 
 		j.resetSourceTimeout()
+		j.failedPatchCount = 0
 		err = j.importTruncatedEvents(ctx, j.storedState()) // The source's earlier report can now be dropped.
 	}
 
@@ -216,12 +186,8 @@ func precedesConsistently(h, storedHead *head.Document) bool {
 
 func (j *syncJob) acceptHead(ctx context.Context, storedState *registry.Province) error {
 	if storedState.List == nil || storedState.List.Digest != j.head.TrustList.Digest || storedState.ListKeysRevoked {
-		raw, err := fetchDocument(ctx, j, j.TrustList)
-		if err != nil {
-			return err
-		}
-
-		if j.update.List, err = list.CompressEnvelope(raw); err != nil {
+		var err error
+		if j.update.List, err = j.fetchList(ctx, storedState); err != nil {
 			return err
 		}
 	}

@@ -1,36 +1,88 @@
 package files
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/trust/progress"
 )
 
-func TestOnlyTheLongestTurnIsExtendedByProgress(t *testing.T) {
-	for _, c := range []struct {
-		turn, timePerStep time.Duration
-		wantExtended      bool
+// A pacedSource delivers a file of stepCount times progress.Step bytes.
+type pacedSource struct {
+	firstByteDelay, timePerStep time.Duration
+	stepCount                   int
+}
+
+func (pacedSource) String() string { return "paced source" }
+
+func (s pacedSource) Fetch(ctx context.Context, _ string) ([]byte, error) {
+	if err := delay.Sleep(ctx, s.firstByteDelay); err != nil {
+		return nil, err
+	}
+
+	progress.FromContext(ctx).Add(1)
+	for range s.stepCount {
+		if err := delay.Sleep(ctx, s.timePerStep); err != nil {
+			return nil, err
+		}
+
+		progress.FromContext(ctx).Add(progress.Step)
+	}
+
+	return nil, nil
+}
+
+// completesTurn reports whether u delivers a file while the offers of other sources are waiting.
+func completesTurn(t *testing.T, u *upstream, waitingOffers ...*provinceOffer) bool {
+	job := &syncJob{
+		provinceSync: &provinceSync{Follower: new(Follower), sourceTimeout: minSourceTimeout, offers: waitingOffers},
+		upstream:     u,
+		mustYield:    u.hadLongTurn(),
+	}
+	_, err := job.fetchWithinTurn(t.Context(), "file")
+	if job.isUpstreamSlow != (err != nil) {
+		t.Errorf("isUpstreamSlow = %t after the error %v", job.isUpstreamSlow, err)
+	}
+
+	return err == nil
+}
+
+func TestTurnLastsWhileADownloadMakesProgress(t *testing.T) {
+	for name, test := range map[string]struct {
+		source pacedSource
+		want   bool
 	}{
-		{maxSourceTimeout, overtimeStepTimeout / 2, true},
-		{maxSourceTimeout, 2 * overtimeStepTimeout, false},
-		{maxSourceTimeout / 2, overtimeStepTimeout / 2, false},
+		"a slow link":        {pacedSource{timePerStep: 3 * time.Second, stepCount: 60}, true},
+		"no response":        {pacedSource{firstByteDelay: 3 * time.Second}, false},
+		"a stalled download": {pacedSource{timePerStep: 11 * time.Second, stepCount: 1}, false},
+		"an endless trickle": {pacedSource{timePerStep: 3 * time.Second, stepCount: 200}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			job := &syncJob{provinceSync: &provinceSync{sourceTimeout: c.turn}}
-			ctx, cancel := job.limitTurn(t.Context())
-			defer cancel()
-
-			for range 2 * maxSourceTimeout / c.timePerStep {
-				time.Sleep(c.timePerStep)
-				progress.FromContext(ctx).Add(progress.Step)
-			}
-
-			if isExtended := ctx.Err() == nil; isExtended != c.wantExtended {
-				t.Errorf("a turn of %s with a step every %s is extended: %t, want %t",
-					c.turn, c.timePerStep, isExtended, c.wantExtended)
+			if got := completesTurn(t, &upstream{source: test.source}); got != test.want {
+				t.Errorf("%s: the download completes: %t, want %t", name, got, test.want)
 			}
 		})
 	}
+}
+
+func TestSourceYieldsAfterALongTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slowUpstream := &upstream{source: pacedSource{timePerStep: time.Second, stepCount: 60}}
+		otherOffer := &provinceOffer{upstream: new(upstream), pendingEntries: make([]*manifestEntry, 1)}
+		if !completesTurn(t, slowUpstream, otherOffer) {
+			t.Error("the first long turn was interrupted")
+		}
+
+		if completesTurn(t, slowUpstream, otherOffer) {
+			t.Error("a second long turn kept another source waiting")
+		}
+
+		otherOffer.upstream.lastLongTurnAt = time.Now()
+		if !completesTurn(t, slowUpstream, otherOffer) {
+			t.Error("a turn was interrupted for a source that is slow too")
+		}
+	})
 }

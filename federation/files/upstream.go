@@ -44,6 +44,7 @@ type upstream struct {
 	offers                 map[trust.Province]*provinceOffer
 	readRetry              retryState // for reading the pointer, bases and deltas
 	nationalRetry          retryState // for accepting the national lists
+	lastLongTurnAt         time.Time  // see turn.go
 	lastContactAt          time.Time
 	notFresh               bool      // as reported by the source at lastContactAt
 	remoteTime, observedAt time.Time // see UpstreamStatus

@@ -38,10 +38,14 @@ const (
 	KindDelta
 	KindDocument
 	KindSubtree
+	KindPatch // a shorter way to a trust list, which no manifest names and no directory holds
 )
 
 // PointerName is the name of the pointer.
 const PointerName = "latest"
+
+// maxPatchBytes is the same limit as for a patch between provinces.
+const maxPatchBytes = 32 << 20
 
 // A FileName is a parsed file name. Only the fields that apply to its kind are set.
 type FileName struct {
@@ -50,9 +54,10 @@ type FileName struct {
 	Series Series // of a base or a delta
 	Number uint64
 
-	Digest trust.Digest // SM3 of a document
+	Digest trust.Digest // SM3 of a document, or of the payload that a patch yields
+	Base   trust.Digest // SM3 of the payload to which a patch applies; zero for none
 
-	Province trust.Province // of a subtree
+	Province trust.Province // of a subtree or a patch
 	Node     statuslog.Node
 }
 
@@ -70,6 +75,12 @@ func SubtreeName(province trust.Province, node statuslog.Node) string {
 	return fmt.Sprintf("%s-%d-%d-%s.log", province, node.Level, node.Index, node.Hash)
 }
 
+// PatchName returns the name of the patch between two trust lists of a province, given the digests
+// of their payloads. If base is zero, the patch contains the whole list.
+func PatchName(province trust.Province, base, target trust.Digest) string {
+	return fmt.Sprintf("%s-%x-%x.patch", province, base[:], target[:])
+}
+
 // String returns the file name.
 func (n FileName) String() string {
 	switch n.Kind {
@@ -81,6 +92,8 @@ func (n FileName) String() string {
 		return DocumentName(n.Digest)
 	case KindSubtree:
 		return SubtreeName(n.Province, n.Node)
+	case KindPatch:
+		return PatchName(n.Province, n.Base, n.Digest)
 	default:
 		return PointerName
 	}
@@ -95,6 +108,8 @@ func (n FileName) MaxBytes() int {
 		return MaxDocumentBytes + 1<<16 // gzip adds a little to data that it cannot compress
 	case KindSubtree:
 		return MaxSubtreeLeafBytes + 1<<16
+	case KindPatch:
+		return maxPatchBytes
 	default:
 		return maxPointerBytes
 	}
@@ -124,6 +139,11 @@ func ParseName(name string) (FileName, error) {
 	case len(fields) == 1 && extension == "doc":
 		parsedName.Kind = KindDocument
 		parsedName.Digest, _ = trust.ParseDigest(stem)
+	case len(fields) == 3 && extension == "patch" && trust.Province(fields[0]).Valid():
+		parsedName.Kind = KindPatch
+		parsedName.Province = trust.Province(fields[0])
+		parsedName.Base, _ = trust.ParseDigest(fields[1])
+		parsedName.Digest, _ = trust.ParseDigest(fields[2])
 	case len(fields) == 4 && extension == "log":
 		level := min(parseNumber(1), statuslog.MaxLevel)
 		parsedName.Node = statuslog.Node{Level: uint(level), Index: min(parseNumber(2), statuslog.MaxNumber>>level)}
@@ -156,6 +176,8 @@ func CheckFile(name string, raw []byte) error {
 		_, err = ReadDocument(n.Digest, raw)
 	case KindSubtree:
 		_, err = ReadSubtree(n.Node, raw)
+	case KindPatch:
+		err = trust.Refuse(trust.Malformed, "a patch cannot be checked without its base")
 	default:
 		_, err = ReadPointer(raw)
 	}

@@ -1,0 +1,122 @@
+package publish_test
+
+import (
+	"bytes"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/federation/listpatch"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/mirrorfile"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A patchProxy is an HTTP transport to a publisher. It counts the requests for documents.
+type patchProxy struct {
+	publisher     *files.Publisher
+	servePatch    func(*httptest.ResponseRecorder) // if set, it responds to the requests for patches
+	documentCount atomic.Int32
+}
+
+func (p *patchProxy) RoundTrip(r *http.Request) (*http.Response, error) {
+	if path.Ext(r.URL.Path) == ".doc" {
+		p.documentCount.Add(1)
+	}
+
+	recorder := httptest.NewRecorder()
+	if path.Ext(r.URL.Path) == ".patch" && p.servePatch != nil {
+		p.servePatch(recorder)
+	} else {
+		p.publisher.ServeHTTP(recorder, r)
+	}
+
+	return recorder.Result(), nil
+}
+
+// A patchResponder returns the status and the body of the response to a request for a patch.
+type patchResponder func(base, target *dsse.Envelope) (int, []byte)
+
+// assertListArrives publishes a list and a revocation, and checks that a mirror gets both with
+// wantDocuments downloads of the whole list. respond may be nil.
+func assertListArrives(t *testing.T, respond patchResponder, wantDocuments int32) {
+	inWorld(t, func(t *testing.T, w *world) {
+		mirror := w.site()
+		w.check(mirror.once(w.origin.publisher))
+
+		base := must(list.ParseEnvelope(w.a.Lists[0].Raw))
+		target := must(list.ParseEnvelope(w.a.NextList(nil).Raw))
+		w.revoke(w.a, "second")
+
+		proxy := &patchProxy{publisher: w.origin.publisher}
+		if respond != nil {
+			status, body := respond(base, target)
+			proxy.servePatch = func(recorder *httptest.ResponseRecorder) {
+				recorder.WriteHeader(status)
+				recorder.Body = bytes.NewBuffer(body)
+			}
+		}
+
+		mirror.follow(files.NewHTTPSource("http://node.example", &http.Client{Transport: proxy}, ""))
+		w.await("the new list", time.Minute, mirror.has(w.a))
+		mirror.wantStatus(w.a, "first", statuslog.StatusRevoked)
+		mirror.wantStatus(w.a, "second", statuslog.StatusRevoked)
+		if got := proxy.documentCount.Load(); got != wantDocuments {
+			t.Errorf("the mirror fetched %d documents, want %d", got, wantDocuments)
+		}
+	})
+}
+
+func TestMirrorFetchesAListAsAPatch(t *testing.T) { assertListArrives(t, nil, 0) }
+
+func TestMirrorFallsBackToTheWholeList(t *testing.T) {
+	for name, respond := range map[string]patchResponder{
+		"publisher without patches":  func(_, _ *dsse.Envelope) (int, []byte) { return http.StatusNotFound, nil },
+		"proxy that rejects patches": func(_, _ *dsse.Envelope) (int, []byte) { return http.StatusForbidden, nil },
+		"wrong base": func(_, target *dsse.Envelope) (int, []byte) {
+			return http.StatusOK, must(listpatch.Make(target.Payload, target))
+		},
+		"wrong digest": func(base, _ *dsse.Envelope) (int, []byte) {
+			return http.StatusOK, must(listpatch.Make(nil, base))
+		},
+		"wrong signatures": func(base, target *dsse.Envelope) (int, []byte) {
+			target.Signatures = base.Signatures
+			return http.StatusOK, must(listpatch.Make(base.Payload, target))
+		},
+		"truncated": func(base, target *dsse.Envelope) (int, []byte) {
+			return http.StatusOK, must(listpatch.Make(base.Payload, target))[:40]
+		},
+		"too large": func(_, _ *dsse.Envelope) (int, []byte) {
+			return http.StatusOK, make([]byte, mirrorfile.FileName{Kind: mirrorfile.KindPatch}.MaxBytes()+1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) { assertListArrives(t, respond, 1) })
+	}
+}
+
+func TestPublisherServesOnlyPatchesToPublishedLists(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		oldDigest := w.a.Lists[0].Digest
+		newDigest := w.a.NextList(nil).Digest
+		w.revoke(w.a)
+
+		for name, wantErr := range map[string]error{
+			mirrorfile.PatchName(w.a.Code, oldDigest, newDigest):       nil,
+			mirrorfile.PatchName(w.a.Code, trust.Digest{}, newDigest):  nil,
+			mirrorfile.PatchName(w.a.Code, trust.Digest{1}, newDigest): files.ErrMissing,
+			mirrorfile.PatchName(w.a.Code, newDigest, oldDigest):       files.ErrMissing,
+			mirrorfile.PatchName(w.b.Code, oldDigest, newDigest):       files.ErrMissing,
+		} {
+			if _, err := w.origin.publisher.Fetch(t.Context(), name); !errors.Is(err, wantErr) {
+				t.Errorf("Fetch(%s) = %v, want %v", name, err, wantErr)
+			}
+		}
+	})
+}
