@@ -1,8 +1,10 @@
 package national
 
 import (
+	"bytes"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -101,6 +103,16 @@ func readRoots(files []string, parse func([]byte) ([]*certs.Certificate, error))
 	return roots, nil
 }
 
+// warnOfRootChange says what it will cost to publish the draft, if the draft changes the roots.
+func warnOfRootChange(c *cobra.Command, coord *coordinator.Coordinator) {
+	published := coord.LastPublished()
+	if published == nil || slices.EqualFunc(published.List.Roots, coord.Draft.Roots, bytes.Equal) {
+		return
+	}
+
+	cli.Stderr(c).Printf("After a change of roots, every node and mirror evaluates all trust lists again, and other provinces' credentials may be indeterminate until it has finished. With 300,000 anchors this takes a few seconds, or about a minute if anchors lose their root. Nodes that still run 1.0 may take much longer, so have them upgraded first. Publish outside office hours.\n")
+}
+
 func newRootAddAction(ws *workspace) action {
 	c := ws.cmd
 	trustSingleSigners := c.Flags().Bool("single", false,
@@ -134,6 +146,7 @@ func newRootAddAction(ws *workspace) action {
 				return err
 			}
 
+			warnOfRootChange(c, coord)
 			out := describeRoots(roots, &coord.Draft)
 			return cli.Emit(c, out, func(w i18n.Printer) {
 				printRoots(w, out)
@@ -151,6 +164,7 @@ func newRootReplaceAction(ws *workspace) action {
 			return err
 		}
 
+		warnOfRootChange(c, coord)
 		out := describeRoots([]*certs.Certificate{root}, &coord.Draft)
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out)
@@ -235,6 +249,7 @@ func newRootRemoveAction(ws *workspace) action {
 				return err
 			}
 
+			warnOfRootChange(c, coord)
 			return cli.Emitf(c, out, "removed the root %s from the draft; sign and publish the draft\n",
 				root.SubjectText)
 		}),
