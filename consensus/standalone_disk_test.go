@@ -92,7 +92,10 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 	r := must(standalone.Open(w.cfg)) // never closed, like the database of a process that exits
 	w.check(r.AcceptNationalLists(t.Context(), w.RawNationalLists()))
 	broken.Store(true)
-	go func() { t.Errorf("AcceptUpdate() returned %v", r.AcceptUpdate(t.Context(), w.revoke("a"))) }()
+	if err := r.AcceptUpdate(t.Context(), w.revoke("a")); err == nil {
+		t.Error("AcceptUpdate() succeeded without a sync")
+	}
+
 	var stop *replica.StopError
 	code := <-exits
 	err := r.Run(t.Context())

@@ -36,7 +36,7 @@ func (g *taskGroup) run(
 	task func(context.Context) (state.Reply, error),
 ) (state.Reply, error) {
 	var reply state.Reply
-	var taskErr error
+	taskErr := state.ErrUnknownOutcome // a disk failure ends the goroutine before task returns
 	done := make(chan struct{})
 	err := g.start(func() {
 		defer close(done)
