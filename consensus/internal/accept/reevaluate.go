@@ -136,7 +136,7 @@ func (v *Verifier) evaluateStoredList(
 
 	doc, err := state.ParseStoredList(stored.compressed, stored.digest)
 	if err != nil {
-		return list.Findings{}, fmt.Errorf("reading the trust list of %s: %w", entry.Code, err)
+		return list.Findings{}, fmt.Errorf("reading the trust list of %s: %v", entry.Code, err)
 	}
 
 	comparison, err := compareWithStored(doc, province)
