@@ -110,7 +110,7 @@ func checkFileAccess(cfg *config.Config) error {
 		[]string{cfg.Keys.OperatorFile, cfg.Keys.PassphraseFile, cfg.Federation.IdentityFile},
 		cfg.Keys.HeadFiles...)
 	secretFiles = append(secretFiles, cfg.Keys.SubjectFiles...)
-	secretFiles = append(secretFiles, cfg.Keys.AuditFile, cfg.Keys.SecretFile)
+	secretFiles = append(secretFiles, cfg.Keys.AuditFile, cfg.Keys.SecretFile, cfg.CRLs.ProxyPasswordFile)
 	secretFiles = append(secretFiles, cfg.Keys.EarlierSecretFiles...)
 	secretFiles = append(secretFiles, cfg.Keys.StorageFiles...)
 	secretFiles = append(secretFiles, cfg.Keys.EncryptionFiles...)

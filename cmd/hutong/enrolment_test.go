@@ -13,6 +13,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
@@ -27,6 +28,8 @@ import (
 //   - the authority $BUREAU, under that CA, sealed bureau/early.pdf before that day and
 //     bureau/recent.pdf yesterday;
 //   - the authority $OFFICE signed office/patent.pdf under an unknown CA that names a CRL;
+//   - a host of an authority without a code, under the first CA, signed finance/receipt.pdf and
+//     finance/licence.ofd, which names $FINANCE; its certificate, finance.cer, names CRL addresses;
 //   - new/ca.cer certifies the CA's key again since 10 days ago;
 //   - renewed/bureau.cer certifies the key of $BUREAU again, and renewed-again.pdf is sealed under a
 //     third certificate for that key;
@@ -85,6 +88,16 @@ func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
 	seal := makeSeal(bureau)
 	latest := renewBureau(daysAgo(2))
 
+	ts.Setenv("FINANCE", trusttest.AuthorityCode("310000", 3))
+	finance := issue(ca, certs.Template{
+		CommonName:   "seal01.example",
+		Organization: "示例省财政厅",
+		CRLAddresses: []string{"http://crl.ca.invalid/1.crl", "ldap://ldap.ca.invalid:390/cn=crl1,c=cn"},
+	})
+	licenceID := trusttest.Must(identifier.NewLicence("11100000000013338W011", ts.Getenv("FINANCE"), "00000000001", 1))
+	financeSeal := ofdtest.Value{Form: ofdtest.FormV4, Signer: finance, Seal: makeSeal(finance), Time: daysAgo(2)}
+	licence := ofdtest.Document("证照标识", licenceID.Text()).Sign(t, ofdtest.SignOptions{Value: financeSeal})
+
 	sign := func(value ofdtest.Value) []byte {
 		page := pdfbuild.New(pdfbuild.Page{Lines: []string{value.Time.String()}})
 		return pdftest.Seal(t, page, pdftest.SignatureSpec{Value: value}).Data
@@ -122,6 +135,10 @@ func writeEnrolmentFiles(ts *testscript.TestScript, _ bool, _ []string) {
 		"replaced.crl":       crl(root, daysAgo(2), revokeCA(certs.Unspecified)),
 		"compromised.crl":    crl(root, daysAgo(1), revokeCA(certs.CACompromise)),
 		"ca.crl":             crl(ca, daysAgo(1)),
+
+		"finance/receipt.pdf": sign(ofdtest.Value{Signer: finance, Time: daysAgo(2)}),
+		"finance/licence.ofd": licence.Zip(t),
+		"finance.cer":         finance.Certificate.Raw,
 	} {
 		path := ts.MkAbs(name)
 		ts.Check(os.MkdirAll(filepath.Dir(path), 0o700))

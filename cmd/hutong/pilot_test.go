@@ -25,11 +25,15 @@ import (
 
 // A pilotTest plays docs/pilot.md. The health commission works in the browser and has issued the
 // permit. The police connect their database and have issued the licence.
+//
+// The certificates are like real ones: they have no credit code, their common names are a host and an
+// employee, the commission has a second key, and they name a CRL to which the node has no route.
 type pilotTest struct {
 	*stage
 	database                *servers.Database
 	permitFile, licenceFile string
 	healthCode              string
+	ca                      *closedNetworkCA
 }
 
 func TestPilotPage(t *testing.T) {
@@ -40,7 +44,17 @@ func TestPilotPage(t *testing.T) {
 
 	page := string(trusttest.Must(os.ReadFile(pilotPage)))
 	p := newPilotTest(t, regexp.MustCompile("`(SELECT .*?)`").FindStringSubmatch(page)[1])
-	p.answers = []string{"1 3", "1，2", "1"} // the first answer names no signer, so the question is repeated
+	p.answers = []string{
+		"1 9", // there is no signer 9
+		"1，2 3",
+		p.healthCode[:17], // the code is asked for again, but the signers are not
+		p.healthCode,
+		"",  // accepts the organization's name
+		"1", // signer 2 is the commission's second key
+		"1", // the commission works in the browser
+		"",  // the question about CRLs has no default
+		"no",
+	}
 	p.steps = map[string]func(string){
 		"browsers": func(string) { p.affirmAndRevoke() },
 		"table":    func(string) { p.awaitVerdict(p.licenceFile, 0, "VALID\n") },
@@ -48,6 +62,9 @@ func TestPilotPage(t *testing.T) {
 			p.must(p.database.Exec(t.Context(), statement))
 			p.awaitVerdict(p.licenceFile, 1, "  credential-revoked: …\n")
 		},
+		"unreachable": func(string) { p.checkWithoutRoute() },
+		"yaml":        p.configureProxy,
+		"crls":        func(string) { p.checkCRLsThroughProxy() },
 		"restart": func(string) {
 			p.stop(p.person("machine 1"))
 			p.startService(p.person("machine 1"))
@@ -60,24 +77,29 @@ func TestPilotPage(t *testing.T) {
 	}
 
 	// On the stage, a machine's directory stands for /etc/hutong, so the node cannot share the operator's.
-	p.play("workstation", strings.Replace(page, "node-1.tar\n", "node-1.tar # machine 1\n", 1))
+	p.play("workstation", strings.ReplaceAll(page, "node-1.tar\n", "node-1.tar # machine 1\n"))
 }
 
 func newPilotTest(t *testing.T, query string) *pilotTest {
 	p := &pilotTest{stage: newStage(t), database: servers.StartForTest(t, servers.StartPostgreSQL)}
-	pki := pkitest.New(t, t.TempDir(), pkitest.Options{})
-	police := pki.Issue(pkitest.Profile{Name: "示例市公安局", Code: pki.CreditCode("11", 0)})
-	health := pki.Issue(pkitest.Profile{Name: "示例市卫生健康委员会", Code: pki.CreditCode("11", 1)})
-	licence := pkitest.Licence{Signer: police, Serial: 1}
+	pki := pkitest.New(t, t.TempDir(), pkitest.Options{HTTPAddress: unreachableCRLServer})
+	police := pki.Issue(pkitest.Profile{Name: "示例市公安局"})
+	health := pki.Issue(pkitest.Profile{Name: "seal01.example", Organization: "示例市卫生健康委员会"})
+	secondKey := pki.Issue(pkitest.Profile{Name: "张三", NotBefore: time.Now().AddDate(-1, 0, 0)})
+	licence := pkitest.Licence{Signer: police, Serial: 1, Authority: pki.CreditCode("11", 0)}
+	p.ca = p.startClosedNetworkCA(pki, pkitest.Licence{Signer: police, Serial: 2, Authority: licence.Authority})
+
 	signedAt := trust.TimeOf(time.Now()) - trusttest.Day
 	signature := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: health.Identity, Time: signedAt}}
+	secondSignature := pdftest.SignatureSpec{Value: ofdtest.Value{Signer: secondKey.Identity, Time: signedAt}}
+	permit := pdftest.Seal(t, pdftest.Seal(t, pdftest.Document(), signature), secondSignature)
 	p.put("workstation", "root.pem", trusttest.Must(os.ReadFile(pki.Root.CertificateFile)))
 	p.put("workstation", "samples/ca.cer", pki.CA.Certificate.Raw)
 	p.put("workstation", "samples/licence.ofd", pki.Seal(licence).Zip(t))
-	p.put("workstation", "samples/permit.pdf", pdftest.Seal(t, pdftest.Document(), signature).Data)
+	p.put("workstation", "samples/permit.pdf", permit.Data)
 	p.licenceFile = p.newest["samples/licence.ofd"]
 	p.permitFile = p.newest["samples/permit.pdf"]
-	p.healthCode = health.Code
+	p.healthCode = pki.CreditCode("11", 1)
 
 	p.put("authority", "database.url", []byte(p.database.Address))
 	p.put("authority", "licences.sql", []byte(query))

@@ -14,6 +14,17 @@ type CRLs struct {
 	// are the results of all addresses.
 	Leader     string         `json:"leader,omitzero"`
 	Partitions []CRLPartition `json:"partitions"` // the CRL partitions, least healthy first
+	// UncheckedAnchors is the number of anchors whose certificate names a CRL that is neither
+	// fetched nor imported.
+	UncheckedAnchors int `json:"uncheckedAnchors,omitzero"`
+}
+
+// DescribeUnchecked describes the consequence of UncheckedAnchors, and the remedy.
+func (c CRLs) DescribeUnchecked() (symptom, remedy phrase.Text) {
+	symptom = phrase.New("anchors whose CRL is not fetched: %d; a seal that its CA revokes stays valid until the authority reports it",
+		c.UncheckedAnchors)
+	remedy = phrase.New("Give the nodes a route or a proxy to the CAs, then run `hutong province set crls` and publish. If a certificate has no usable address, ask its CA for one (docs/operate/enrol.md).")
+	return symptom, remedy
 }
 
 // A CRLPartition is one CRL that the trust list names, with its addresses and those of its delta

@@ -22,6 +22,7 @@ func (c *Config) checkNode(errs *validationErrors) {
 	c.checkCommon(errs)
 	c.checkCluster(errs)
 	c.checkGateways(errs)
+	c.CRLs.checkProxy(errs)
 	if problem := listenAddressProblem(c.Federation.Listen); problem != "" {
 		errs.add("federation.listen", "invalid address %.60q, must be host:port, such as 10.0.0.1:7201: %s",
 			c.Federation.Listen, problem)

@@ -64,6 +64,10 @@ func (c *Config) fileBindings() []fileBinding {
 		)
 	}
 
+	if c.CRLs.NeedsProxyPassword() {
+		bindings = append(bindings, requiredFile(&c.CRLs.ProxyPasswordFile, CRLProxySecretFile))
+	}
+
 	addTLCPPair := func(t *TLCP, isRequired bool, caBinding fileBinding, connections ...ConnectionKind) {
 		certificate := fileBinding{&t.Certificate, nil, isRequired}
 		signKey := fileBinding{&t.SignKey, nil, isRequired}

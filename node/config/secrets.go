@@ -8,7 +8,7 @@ import (
 // ExternalSecretFiles returns the files that hold secrets in the formats of other software. Unlike
 // keys, they may be unencrypted.
 func (c *Config) ExternalSecretFiles() []string {
-	var files []string
+	files := []string{c.CRLs.ProxyPasswordFile}
 	if t := c.API.TLS; t != nil {
 		files = append(files, t.KeyFile)
 	}

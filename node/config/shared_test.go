@@ -28,6 +28,7 @@ func TestSharedSettingsAreChecked(t *testing.T) {
 		`api: {allow: [127.0.0.0/8, 10.31.0.0/99]}`:           "api.allow[1]",
 		`api: {rate: {perSecond: 1}}`:                         "api.rate",
 		`crls: {allow: [10.0.0.1]}`:                           "crls.allow[0]",
+		`crls: {proxy: "http://proxy.example:3128"}`:          "crls.proxy: this setting is specific to each node",
 		`federation: {allow: [10.0.0.0/99]}`:                  "federation.allow[0]",
 		`api: {listen: ":8100"}`:                              "api.listen: this setting is specific to each node",
 		`tlcp: {connections: [api]}`:                          "tlcp.connections: this setting is specific to each",

@@ -157,6 +157,39 @@ func (p *Province) CRLPartitions() []*CRLPartition {
 	return p.cache.allPartitions().partitions
 }
 
+// UnfetchedCRLs counts, for each CA, the anchors whose certificate names a CRL for which p's trust
+// list has no address. It leaves out single signers and the CAs directly below a root, whose CRLs no
+// province fetches (rule V14). The first call for a list reads all its anchors. The caller must not
+// change the result.
+func (p *Province) UnfetchedCRLs() map[certs.Name]int {
+	if p.cache == nil {
+		return nil
+	}
+
+	return p.cache.unfetchedCRLs()
+}
+
+func (l *listCache) countUnfetchedCRLs() map[certs.Name]int {
+	anchors := l.trustList.LoadAll().Anchors
+	hasAddress := map[trust.Digest]bool{} // by certificate, which several anchors may share
+	for _, anchor := range anchors {
+		if len(anchor.CRLs) > 0 {
+			hasAddress[anchor.Certificate.Digest()] = true
+		}
+	}
+
+	countsByCA := map[certs.Name]int{}
+	for _, anchor := range anchors {
+		cert := anchor.Certificate
+		isExempt := len(anchor.Path) == 1 || (len(anchor.Path) == 2 && cert.IsCA)
+		if cert.HasCRLPoints() && !isExempt && !hasAddress[cert.Digest()] {
+			countsByCA[cert.Issuer()]++
+		}
+	}
+
+	return countsByCA
+}
+
 // CRLPartitionOf returns the CRL partition that covers cert, with only CA, Point and CRLSubjects,
 // or nil. For an anchor's certificate, the anchor decides. Any other certificate is covered if it
 // names the same points as a CRL partition, or one of them that has an address.

@@ -101,6 +101,13 @@ func (t *Table) Print(w i18n.Printer) {
 	}
 }
 
+// PrintParagraphs prints each text as a wrapped paragraph.
+func PrintParagraphs(w i18n.Printer, texts []phrase.Text) {
+	for _, text := range texts {
+		PrintIndented(w, 0, "%s", text)
+	}
+}
+
 // PrintIndented is like Printf. It wraps the text to the screen and indents every line.
 func PrintIndented(w i18n.Printer, indent int, format string, args ...any) {
 	for _, line := range wrapText(w.Sprintf(format, args...), ScreenWidth-indent) {

@@ -111,15 +111,16 @@ func (d restrictedDialer) Dial(ctx context.Context, network, address string) (ne
 // only within the server. It trusts the system's CAs.
 func (d restrictedDialer) NewHTTPClient() *http.Client {
 	client := outbound.NewClient(outbound.Config{Dial: d.Dial})
-	client.CheckRedirect = func(r *http.Request, via []*http.Request) error {
-		if len(via) > maxRedirects || r.URL.User != nil || !isSameServer(via[len(via)-1].URL, r.URL) {
-			return errBadRedirect
-		}
+	client.CheckRedirect = checkRedirect
+	return client
+}
 
-		return nil
+func checkRedirect(r *http.Request, via []*http.Request) error {
+	if len(via) > maxRedirects || r.URL.User != nil || !isSameServer(via[len(via)-1].URL, r.URL) {
+		return errBadRedirect
 	}
 
-	return client
+	return nil
 }
 
 // isSameServer reports whether a redirect keeps the host, the scheme and the port, or goes from
@@ -137,11 +138,14 @@ func isSameServer(from, to *url.URL) bool {
 // sanitiseError replaces err with an error that does not repeat anything that the server sent.
 func sanitiseError(ctx context.Context, err error) error {
 	var dialErr dialError
+	var proxyErr proxyError
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.As(err, &dialErr):
 		return dialErr
+	case errors.As(err, &proxyErr):
+		return proxyErr
 	case errors.Is(err, errBadRedirect):
 		return errBadRedirect
 	case errors.As(err, new(*tls.CertificateVerificationError)):

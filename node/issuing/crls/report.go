@@ -106,6 +106,37 @@ func (s *scheduler) describePartitions(results map[targetID]fetchResult) ([]api.
 	return partitions, nil
 }
 
+// countUncheckedAnchors returns the number of local anchors whose CRL is neither fetched nor
+// imported by an authority.
+func (s *scheduler) countUncheckedAnchors() (total int, _ error) {
+	tx := s.host.Registry.ReadTx()
+	defer tx.Close()
+
+	view := tx.View
+	localProvince := view.Provinces[view.LocalProvince]
+	if localProvince == nil || len(localProvince.UnfetchedCRLs()) == 0 {
+		return 0, nil
+	}
+
+	log, err := view.OpenLog(tx, view.LocalProvince, s.now(), nil)
+	if err != nil {
+		return 0, err
+	}
+
+	for ca, anchorCount := range localProvince.UnfetchedCRLs() {
+		importedCRL, err := log.CRLOf(nil, ca)
+		if err != nil {
+			return 0, err
+		}
+
+		if importedCRL == nil {
+			total += anchorCount
+		}
+	}
+
+	return total, nil
+}
+
 func describePartition(partition *registry.CRLPartition, results map[targetID]fetchResult) api.CRLPartition {
 	report := api.CRLPartition{Issuer: partition.Anchors[0].Certificate.IssuerText}
 	for _, a := range partition.Anchors {

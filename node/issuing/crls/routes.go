@@ -5,7 +5,8 @@
 // a verdict never causes a fetch, and no address is taken from a presented credential, so a caller
 // can neither direct the node to a server nor make a verdict wait for one. The servers are not
 // trusted: a CRL counts because its CA signed it. Downloads are bounded in size and time, and go
-// only to public addresses and to those that the operator has allowed.
+// only to public addresses and to those that the operator has allowed. If the machine has a forward
+// proxy, HTTP requests go to that proxy instead.
 package crls
 
 import (
@@ -32,7 +33,17 @@ func Feature() feature.Feature {
 	s := new(scheduler)
 	return feature.Feature{
 		Open: func(h *feature.Host) error {
-			s.open(h, newFetcher(newRestrictedDialer(h.Config), fetchTimeout), time.Duration(h.Config.CRLs.Interval))
+			fetcher := newFetcher(newRestrictedDialer(h.Config), fetchTimeout)
+			if h.Config.CRLs.Proxy != "" {
+				proxy, err := loadProxyURL(h.Config.CRLs, h.Protector)
+				if err != nil {
+					return fmt.Errorf("crls.proxy: %w", err)
+				}
+
+				fetcher.client = newProxyClient(proxy)
+			}
+
+			s.open(h, fetcher, time.Duration(h.Config.CRLs.Interval))
 			return h.Metrics.Register(metricsCollector{s})
 		},
 		Routes: func(*route.Shared) []route.Route { return s.routes() },
@@ -124,7 +135,12 @@ func (s *scheduler) handleReport(c *route.Call, fetchNow bool) error {
 		}
 	}
 
-	return c.WriteJSON(api.CRLs{Leader: leader, Partitions: partitions})
+	uncheckedCount, err := s.countUncheckedAnchors()
+	if err != nil {
+		return err
+	}
+
+	return c.WriteJSON(api.CRLs{Leader: leader, Partitions: partitions, UncheckedAnchors: uncheckedCount})
 }
 
 func (s *scheduler) askLeaderForResults(

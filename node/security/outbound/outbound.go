@@ -2,9 +2,9 @@
 // Hutong's: those of CAs, identity providers and licence stores.
 //
 // Such a server may be faulty or hostile, so all these calls share one conservative configuration:
-// HTTP/1.1, no proxy, no compression, and at most 16 KiB of response headers. The caller must still
-// limit the duration of a request and the size of the response body. For clients of a node's own
-// API, see package connect.
+// HTTP/1.1, no proxy from the environment, no compression, and at most 16 KiB of response headers.
+// The caller must still limit the duration of a request and the size of the response body. For
+// clients of a node's own API, see package connect.
 package outbound
 
 import (

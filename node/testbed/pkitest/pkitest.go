@@ -26,7 +26,8 @@ type Options struct {
 	Province          string // default: 310000
 	AuthorityCount    int
 	CRLPartitionCount int    // default: 1
-	LDAPAddress       string // such as ldap://127.0.0.1:3890; if empty, certificates name no distribution point
+	LDAPAddress       string // such as ldap://127.0.0.1:3890
+	HTTPAddress       string // replaces LDAPAddress; without either, certificates name no distribution point
 	BaseDN            string // the DN above the partitions; default: ou=crl,o=ca,c=cn
 }
 
@@ -52,6 +53,7 @@ type Party struct {
 // A Profile describes a certificate to issue.
 type Profile struct {
 	Name                string
+	Organization        string    // may be ""
 	Code                string    // 统一社会信用代码, for extension 1.2.156.10260.4.1.4; may be ""
 	NotBefore, NotAfter time.Time // default: two years ago, and three years from now
 	Partition           int       // the CRL partition that covers the certificate, counted from 0
@@ -126,8 +128,14 @@ func (p *PKI) DN(partition int) string { return fmt.Sprintf("cn=crl%d,%s", parti
 
 // DistributionPoint returns the distribution point of a partition.
 func (p *PKI) DistributionPoint(partition int) string {
+	if p.HTTPAddress != "" {
+		return fmt.Sprintf("%s/crl%d.crl", p.HTTPAddress, partition)
+	}
+
 	return p.LDAPAddress + "/" + p.DN(partition) + "?certificateRevocationList?base?objectClass=cRLDistributionPoint"
 }
+
+func (p *PKI) hasDistributionPoints() bool { return p.LDAPAddress != "" || p.HTTPAddress != "" }
 
 // Issue makes a certificate.
 func (p *PKI) Issue(profile Profile) *Party {
@@ -144,7 +152,7 @@ func (p *PKI) Issue(profile Profile) *Party {
 		extensions = append(extensions, "1.2.156.10260.4.1.4=ASN1:PRINTABLESTRING:"+profile.Code)
 	}
 
-	if p.LDAPAddress != "" && p.CA != nil && profile.Issuer == p.CA {
+	if p.hasDistributionPoints() && p.CA != nil && profile.Issuer == p.CA {
 		extensions = append(extensions, "crlDistributionPoints=point")
 	}
 
@@ -157,8 +165,13 @@ func (p *PKI) Issue(profile Profile) *Party {
 		keyArgs = []string{"-key", profile.KeyOf.KeyFile}
 	}
 
+	subject := "/C=CN/CN=" + profile.Name
+	if profile.Organization != "" {
+		subject = "/C=CN/O=" + profile.Organization + "/CN=" + profile.Name
+	}
+
 	p.runOpenSSL(append([]string{
-		"req", "-new", "-config", os.DevNull, "-utf8", "-subj", "/C=CN/CN=" + profile.Name, "-sm3", "-sigopt", distID,
+		"req", "-new", "-config", os.DevNull, "-utf8", "-subj", subject, "-sm3", "-sigopt", distID,
 		"-out", "request",
 	}, keyArgs...)...)
 	issuerArgs := []string{"-selfsign", "-keyfile", party.KeyFile}
@@ -210,7 +223,7 @@ func (p *PKI) CRL(partition int, revoked ...*Party) []byte {
 	}
 
 	extensions := []string{"authorityKeyIdentifier=keyid"}
-	if p.LDAPAddress != "" {
+	if p.hasDistributionPoints() {
 		extensions = append(extensions, "issuingDistributionPoint=critical,@point")
 	}
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -105,14 +104,7 @@ func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 	}
 
 	cmd := exec.Command(program, "-p", dir, "-c", filepath.Join(dir, "nginx.conf"), "-e", "stderr")
-	n.process, err = startProcess(ctx, dir, cmd, syscall.SIGTERM, func(ctx context.Context) error {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-		if err != nil {
-			return err
-		}
-
-		return conn.Close()
-	})
+	n.process, err = startProcess(ctx, dir, cmd, syscall.SIGTERM, newListeningCheck(address))
 	if err != nil {
 		return nil, err
 	}

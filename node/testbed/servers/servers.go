@@ -1,12 +1,13 @@
 // Package servers starts the programs that a province already runs, so that tests run against the
-// real software: Debian's OpenLDAP, PostgreSQL, MariaDB and nginx. Each listens on a free port of
-// 127.0.0.1 and keeps its files in a temporary directory, which Close removes.
+// real software: Debian's OpenLDAP, PostgreSQL, MariaDB, nginx and Tinyproxy. Each listens on a free
+// port of 127.0.0.1 and keeps its files in a temporary directory, which Close removes.
 package servers
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -109,6 +110,18 @@ func startProcess(
 
 		output, _ := os.ReadFile(logFile.Name())
 		return nil, errors.Join(fmt.Errorf("starting %s: %w\n%s", filepath.Base(cmd.Path), err, output), p.Close())
+	}
+}
+
+// newListeningCheck returns a check for startProcess that succeeds once address accepts connections.
+func newListeningCheck(address string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return err
+		}
+
+		return conn.Close()
 	}
 }
 

@@ -13,12 +13,17 @@ const maxCRLFindings = 5
 
 var adviceFixCRL = advice{
 	whoOperator,
-	"Check the network from the leader to the CA's server, then run `hutong cluster fetch-crls`. If the address is wrong, correct it with `hutong province anchor change` (docs/operate/enrol.md).",
+	"Check the network from the leader to the CA's server, then run `hutong cluster fetch-crls`. If the address is wrong, correct it with `hutong province anchor change`. If there is no route, set crls.proxy, or do without CRLs by running `hutong province set crls --off` (docs/operate/enrol.md).",
 }
 
-// checkCRLs reports the CRLs with a gap, and the addresses that fail or whose CRL is overdue, the
-// worst first.
+// checkCRLs reports the CRLs that are not fetched or have a gap, and the addresses that fail or
+// whose CRL is overdue, the worst first.
 func (r *Report) checkCRLs(crls api.CRLs) {
+	if crls.UncheckedAnchors > 0 {
+		symptom, remedy := crls.DescribeUnchecked()
+		r.addFinding(LevelWarning, "crl-not-checked", symptom.String(), advice{whoOperator, remedy.String()})
+	}
+
 	findingCount := 0
 	for _, partition := range crls.Partitions {
 		if symptom, remedy, ok := partition.CoverageGap(); ok {

@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"strings"
 	"testing"
+
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
 func TestOwnerName(t *testing.T) {
-	root := newRoot(t, caTemplate("Root", -1))
 	for subject, want := range map[string]string{ // in encoded order
 		"O=示例市政府/CN=示例第1局(印章)":                              "示例第1局(印章)",
 		"CN=示例局/CN=示例分局":                                    "示例分局",
@@ -23,23 +24,42 @@ func TestOwnerName(t *testing.T) {
 		"O=042/CN=ZJ0001":                                   "",
 		"CN=7fab03c9def1":                                   "",
 	} {
-		var parts [][]byte
-		for part := range strings.SplitSeq(subject, "/") {
-			kind, value, _ := strings.Cut(part, "=")
-			parts = append(
-				parts,
-				element(
-					0x31,
-					sequence(oid(2, 5, 4, map[string]int{"CN": 3, "O": 10}[kind]), element(12, []byte(value))),
-				),
-			)
-		}
-
-		made := craftedFrom(root, root.key)
-		made.subject = sequence(parts...)
-		c := parse(t, made.sign(t, root.key))
+		c := certificateWithSubject(t, subject)
 		if c.OwnerName() != want || c.DisplayName() != cmp.Or(want, c.SubjectText) {
 			t.Errorf("OwnerName of %s = %q, displayed as %q, want %q", subject, c.OwnerName(), c.DisplayName(), want)
 		}
 	}
+}
+
+func TestInstitutionName(t *testing.T) {
+	for subject, want := range map[string]string{
+		"O=示例省财政厅/CN=seal01.example":             "示例省财政厅",
+		"O=示例省财政厅/CN=office.example":             "示例省财政厅",
+		"O=示例大学/CN=张三":                           "示例大学",
+		"O=Example University/CN=San Zhang":      "Example University",
+		"O=示例市政府/CN=示例市公安局":                      "示例市公安局",
+		"O=示例发票平台/CN=示例市税务局监制章":                  "示例市税务局监制章",
+		"O=Example OCA1/CN=张三":                   "张三",
+		"O=91310000MA1FL0000X/CN=seal01.example": "seal01.example",
+		"O=042/CN=ZJ0001":                        "",
+	} {
+		if got := certificateWithSubject(t, subject).InstitutionName(); got != want {
+			t.Errorf("InstitutionName of %s = %q, want %q", subject, got, want)
+		}
+	}
+}
+
+// certificateWithSubject returns a certificate for a subject such as "O=Example/CN=Name".
+func certificateWithSubject(t *testing.T, subject string) *certs.Certificate {
+	var rdns [][]byte
+	for rdn := range strings.SplitSeq(subject, "/") {
+		attribute, value, _ := strings.Cut(rdn, "=")
+		attributeOID := oid(2, 5, 4, map[string]int{"CN": 3, "O": 10}[attribute])
+		rdns = append(rdns, element(0x31, sequence(attributeOID, element(12, []byte(value)))))
+	}
+
+	root := newRoot(t, caTemplate("Root", -1))
+	template := craftedFrom(root, root.key)
+	template.subject = sequence(rdns...)
+	return parse(t, template.sign(t, root.key))
 }

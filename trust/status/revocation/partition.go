@@ -44,7 +44,7 @@ func CheckDelivered(
 		switch {
 		case !crl.Scope.HasPointName && hasAuthority:
 			return nil, trust.Refuse(trust.Contradiction,
-				"CRL: a CRL without a distribution point cannot be delivered, because the trust list has addresses for this authority's CRL; let the province fetch it")
+				"CRL: a CRL without a distribution point cannot be delivered, because the trust list has addresses for this authority's CRL; let the province fetch it, or ask the operator to remove the addresses with `hutong province anchor change --drop-crl`")
 		case crl.Scope.HasPointName && isPreferred && partition.Covers(crl):
 			checkedCRL.partition = partition
 		}

@@ -112,6 +112,10 @@ func (c *Coordinator) draftEntry(province trust.Province) *national.Province {
 
 // saveDraft stores d if it yields a well-formed list.
 func (c *Coordinator) saveDraft(d Draft, now trust.Time) error {
+	if err := d.checkRootCount(); err != nil {
+		return err
+	}
+
 	if _, err := c.buildNextList(d, now, signing.DefaultLifetimeDays); err != nil {
 		return err
 	}

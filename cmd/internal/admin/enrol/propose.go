@@ -257,6 +257,12 @@ func (r *Row) addRemarkOnce(remark phrase.Text) {
 	}
 }
 
+func (r *Row) addCaution(format string, args ...any) {
+	caution := phrase.New(format, args...)
+	r.Remarks = append(r.Remarks, caution)
+	r.Cautions = append(r.Cautions, caution)
+}
+
 // addSignerRow adds the row of a signer, seal maker or timestamp service, and the rows of its CAs.
 func (b *rowBuilder) addSignerRow(signer signerID, stats *signerStats) *Row {
 	cert := stats.certificate
@@ -297,13 +303,13 @@ func (b *rowBuilder) addSignerRow(signer signerID, stats *signerStats) *Row {
 	if isNewIssuer && stats.sampleCount == 0 {
 		row.addRemark("this certificate signed no sample and resembles no anchor; add a sample, or confirm the fingerprint with the authority and fill in the row")
 	} else if isNewIssuer && !stats.isFirstSigner {
-		row.addRemark("this signer only co-signed files, and may be a holder; if this is an authority's second key, enter that authority's name and code")
+		row.addCaution("this signer only co-signed files, and may be a holder; if this is an authority's second key, enter that authority's name and code")
 	} else if isNewIssuer && row.IssuesOnlyBareFiles() {
-		row.addRemark("companies and individuals sign files too; check that this signer is an issuing authority")
+		row.addCaution("companies and individuals sign files too; check that this signer is an issuing authority")
 	}
 
 	if signer.role == list.RoleTimestamp && !row.IsListed {
-		row.addRemark("anybody can add a timestamp to a file; check that the province trusts this service")
+		row.addCaution("anybody can add a timestamp to a file; check that the province trusts this service")
 	}
 
 	return row
@@ -410,6 +416,7 @@ func (b *rowBuilder) reviewRows(now trust.Time) error {
 		}
 
 		row.Remarks = append(row.Remarks, result.Warnings...)
+		row.Cautions = append(row.Cautions, result.Warnings...)
 		row.HasConsent = len(row.Remarks) == 0
 		row.Remarks = append(row.Remarks, result.Notes...)
 		if len(result.AddedGrants) > 0 {

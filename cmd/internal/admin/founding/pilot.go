@@ -19,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
@@ -87,9 +88,10 @@ func (o PilotOptions) CheckProvince() error {
 // A Pilot is a federation of one province that is being founded. Its coordinator has a single key.
 // Call Propose, Admit and Finish in this order, and always call Close.
 type Pilot struct {
-	options     PilotOptions
-	coordinator *Coordinator
-	province    *Province
+	options      PilotOptions
+	coordinator  *Coordinator
+	province     *Province
+	initialDraft coordinator.Draft // the draft of the national list before Admit
 }
 
 // BeginPilot creates the key directories of the province and the coordinator in a temporary
@@ -104,6 +106,7 @@ func BeginPilot(opts PilotOptions, protector keyfile.Protector, now func() trust
 		return nil, errors.Join(err, p.Close())
 	}
 
+	p.initialDraft = p.coordinator.Draft
 	return p, nil
 }
 
@@ -146,11 +149,18 @@ func (p *Pilot) Propose(survey *enrol.Survey) ([]*enrol.Row, error) {
 	return slices.DeleteFunc(rows, func(r *enrol.Row) bool { return r.SampleCount == 0 && !r.Certificate.IsCA }), err
 }
 
+// DescribeRootCapacity says how many more signers without a chain the national list can hold.
+func (p *Pilot) DescribeRootCapacity() []phrase.Text {
+	return p.coordinator.Draft.DescribeRootCapacity()
+}
+
 // Admit changes the draft of the national list so that the province may list rows. It admits the
 // certificates without a chain individually, and allows RSA and the codes of other provinces'
 // authorities if a row needs them. It sets the Err of each row that still cannot be listed, and
-// returns the plan for their import.
+// returns the plan for their import. Each call replaces the changes of the previous one.
 func (p *Pilot) Admit(rows []*enrol.Row) (*province.ImportPlan, error) {
+	p.coordinator.Draft = p.initialDraft
+
 	var singleSigners []*certs.Certificate
 	var terms coordinator.AdmissionTerms
 	for _, row := range rows {

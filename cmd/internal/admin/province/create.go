@@ -121,13 +121,22 @@ func (o Options) Validate() error {
 	return err
 }
 
-func (o Options) initialState() (*State, error) {
-	nameZH, nameEN, ok := identifier.ProvinceName(o.Code)
-	if !ok {
-		return nil, trust.Refuse(trust.UnknownProvince,
+// ValidateCode checks only the province's code.
+func (o Options) ValidateCode() error {
+	if _, _, ok := identifier.ProvinceName(o.Code); !ok {
+		return trust.Refuse(trust.UnknownProvince,
 			"%.20q is not a province code in GB/T 2260; codes look like 310000", o.Code)
 	}
 
+	return nil
+}
+
+func (o Options) initialState() (*State, error) {
+	if err := o.ValidateCode(); err != nil {
+		return nil, err
+	}
+
+	nameZH, nameEN, _ := identifier.ProvinceName(o.Code)
 	state := &State{
 		Version:             1,
 		Code:                o.Code,

@@ -36,10 +36,10 @@ func (l *TrustList) reviewCertificate(result *ImportResult, anchor *list.Accepte
 		result.rejectUnlessForced(trust.Refuse(trust.Contradiction, "the certificate names the authority %s, not %s",
 			owner.Code, anchor.Authority))
 	case !canIssue || result.spec.isSuccessor: // a person has checked the predecessor
-	case owner.Code == "":
+	case owner.Code == "" && !result.spec.IsAuthorityConfirmed:
 		result.warn("the certificate has no authority code; check that %s belongs to the authority",
 			anchor.Certificate.SubjectText)
-	case !owner.IsCertified:
+	case owner.Code != "" && !owner.IsCertified:
 		result.warn("the authority code appears only in the certificate's name; check that %s belongs to the authority",
 			anchor.Certificate.SubjectText)
 	case !strings.HasPrefix(anchor.Authority, "11"): // GB 32100: registered by the 机构编制 department, as a 机关
@@ -146,6 +146,18 @@ func (l *TrustList) reviewCRLAddresses(result *ImportResult, cert *certs.Certifi
 			phrase.New("the certificate has no usable CRL address, so nodes will not find out if its CA revokes it; ask the CA for an address"),
 		)
 	}
+}
+
+// noteFirstCRLAddress adds one note if the plan brings CRL addresses into a draft that omits them
+// all, because the nodes of such a province probably cannot reach the CAs.
+func (p *ImportPlan) noteFirstCRLAddress() {
+	i := slices.IndexFunc(p.Results, func(r ImportResult) bool { return r.IsNew && len(r.Anchor.CRLs) > 0 })
+	if i < 0 || !p.trustList.omitsAllCRLs() {
+		return
+	}
+
+	note := phrase.New("the province fetches no CRLs so far, but the licences of new anchors are indeterminate until their CRLs arrive; if the nodes cannot reach the CAs, run `hutong province set crls --off` after the import")
+	p.Results[i].Notes = append(p.Results[i].Notes, note)
 }
 
 func newCompromisedKeyError(anchor *list.Anchor) error {

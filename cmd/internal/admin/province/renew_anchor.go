@@ -104,7 +104,7 @@ func (l *TrustList) InheritTerms(old *ListedSigner, cert *certs.Certificate) Anc
 
 // skipsCRLs reports whether the operator chose not to fetch the CRL that the certificate names.
 func (l *TrustList) skipsCRLs(s *ListedSigner) bool {
-	return len(s.CRLs) == 0 && len(l.UsableCRLAddresses(s.Certificate)) > 0
+	return len(l.omittedCRLAddresses(s.Anchor)) > 0
 }
 
 // resolveRenewal returns the anchors that a spec with Renews stands for, at least one.

@@ -150,6 +150,7 @@ func newRootAddAction(ws *workspace) action {
 			out := describeRoots(roots, &coord.Draft)
 			return cli.Emit(c, out, func(w i18n.Printer) {
 				printRoots(w, out)
+				cli.PrintParagraphs(w, coord.Draft.DescribeRootCapacity())
 				w.Printf("Compare each fingerprint with the one that the root's owner publishes. Then sign and publish the draft.\n")
 			})
 		}),
@@ -189,7 +190,10 @@ func newRootListAction(ws *workspace) action {
 		}
 
 		out := describeRoots(draftList.Roots, &coord.Draft)
-		return cli.Emit(c, out, func(w i18n.Printer) { printRoots(w, out) })
+		return cli.Emit(c, out, func(w i18n.Printer) {
+			printRoots(w, out)
+			cli.PrintParagraphs(w, coord.Draft.DescribeRootCapacity())
+		})
 	}
 
 	return action{run: func([]string) error { return ws.withCoordinator(listRoots) }}

@@ -92,6 +92,11 @@ func checkCRLsFetched(state api.CRLs) error {
 }
 
 func printCRLs(w i18n.Printer, state api.CRLs) {
+	if state.UncheckedAnchors > 0 {
+		symptom, remedy := state.DescribeUnchecked()
+		w.Printf("%s\n  %s\n", symptom, remedy)
+	}
+
 	if len(state.Partitions) == 0 {
 		w.Printf("The trust list contains no CRL addresses.\n")
 		return

@@ -3,6 +3,7 @@ package province
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -51,6 +52,7 @@ var setTopics = []setTopic{
 		[]string{"name", "length", "alphabet", "kind"},
 		(*setRunner).setCodePattern,
 	},
+	{"crls", nil, nil, (*setRunner).setCRLs},
 	{"tlcp", []string{"connections", "host"}, nil, (*setRunner).setTLCP},
 	{"signed-configuration", nil, nil, func(s *setRunner) error {
 		return s.changeNodeConfig(
@@ -80,6 +82,9 @@ as sensitive.
 
 code ID --name NAME (--start TEXT | --no-start) --length N --alphabet A --kind live|printed:
 define the format of one of the province's own codes.
+
+crls: give every anchor without a CRL address the addresses in its certificate. With --off, drop
+the CRL addresses of all anchors, for nodes that cannot reach the CAs.
 
 These security options take effect when the nodes install new bundles:
 
@@ -190,6 +195,46 @@ func (s *setRunner) setSecondOfficer() error {
 		map[string]uint32{"approvalAbove": s.approvalAbove},
 		review.DescribeApprovalRule(s.approvalAbove),
 	)
+}
+
+func (s *setRunner) setCRLs() error {
+	if s.turnOff {
+		return s.dropCRLAddresses()
+	}
+
+	change, err := s.province.TrustList.RestoreCRLAddresses(cli.Now())
+	if err != nil {
+		return err
+	}
+
+	return cli.Emit(s.cmd, change, func(w i18n.Printer) {
+		w.Printf("Anchors whose CRL addresses were restored: %d\n", change.AnchorCount)
+		cli.PrintCRLServers(w, change.Servers)
+		printPublishReminder(w, s.province)
+	})
+}
+
+func (s *setRunner) dropCRLAddresses() error {
+	change, err := s.province.TrustList.DropCRLAddresses(cli.Now())
+	if err != nil {
+		return err
+	}
+
+	cli.PrintUnfetchedCRLWarning(cli.PreviewPrinter(s.cmd))
+	return cli.Emit(s.cmd, change, func(w i18n.Printer) {
+		w.Printf("Anchors whose CRL addresses were dropped: %d\n", change.AnchorCount)
+		if len(change.Unrestorable) > 0 {
+			cli.PrintIndented(w, 0, "These addresses were added by hand. Keep a note of them, because only `hutong province anchor change --add-crl` can restore them:")
+		}
+
+		for _, id := range slices.Sorted(maps.Keys(change.Unrestorable)) {
+			for _, address := range change.Unrestorable[id] {
+				w.Printf("  %s\n", id+" "+address)
+			}
+		}
+
+		printPublishReminder(w, s.province)
+	})
 }
 
 func (s *setRunner) setCompleteTypes() error {

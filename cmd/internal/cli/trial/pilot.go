@@ -48,8 +48,9 @@ asks which to enrol. It affirms no file.
 It creates the province's key directory, which also holds the coordinator's key directory, the
 profiles and the bundle of one node. It then prints how to start the node. See docs/pilot.md.
 
-The command asks for --host, --allow, --enrol and --manual if you omit them. In a script, name
-signers by at least 16 digits of their fingerprints, because their numbers depend on the samples.`
+The command asks for --host, --allow, --enrol, --manual and --fetch-crls if you omit them. In a
+script, name signers by at least 16 digits of their fingerprints, because their numbers depend on
+the samples.`
 	cli.ShowKeyFlags(c)
 	p := &pilotCommand{cmd: c}
 	f := c.Flags()
@@ -61,6 +62,8 @@ signers by at least 16 digits of their fingerprints, because their numbers depen
 		`signers to enrol: numbers, fingerprints or "proposed"; append =CODE or =CODE=NAME to set the authority`)
 	f.String("manual", "",
 		"signers whose authorities manage statuses in the browser, without a connector (default: none)")
+	f.String("fetch-crls", "",
+		"yes if the node can reach the CRL servers that the certificates name, or no to do without CRLs")
 	f.IntVar(&p.basePort, "base-port", province.DefaultBasePort, `base port, as in "hutong province init"`)
 	return cli.SetAction(c, func(args []string) error {
 		if stdin, ok := c.InOrStdin().(*os.File); ok && term.IsTerminal(int(stdin.Fd())) {
@@ -99,6 +102,11 @@ func (p *pilotCommand) run(folders []string) (err error) {
 		return err
 	}
 
+	crls, err := p.chooseCRLs(rows)
+	if err != nil {
+		return err
+	}
+
 	if err := p.cmd.Context().Err(); err != nil {
 		return err
 	}
@@ -113,6 +121,7 @@ func (p *pilotCommand) run(folders []string) (err error) {
 		return err
 	}
 
+	out.CRLs = crls
 	return cli.Emit(p.cmd, out, func(w i18n.Printer) { out.print(w, bundlePassphrase) })
 }
 
@@ -120,6 +129,12 @@ func (p *pilotCommand) run(folders []string) (err error) {
 func (p *pilotCommand) readOptions() error {
 	if err := p.options.CheckDir(); err != nil {
 		return err
+	}
+
+	if flag := p.cmd.Flag("fetch-crls"); flag.Changed {
+		if _, err := parseYesOrNo(flag.Value.String()); err != nil {
+			return fmt.Errorf("--fetch-crls: %w", err)
+		}
 	}
 
 	for _, file := range p.rootFiles {
@@ -132,28 +147,31 @@ func (p *pilotCommand) readOptions() error {
 	}
 
 	opts := &p.options.Province
+	if err := opts.ValidateCode(); err != nil {
+		return cli.AsUsageError(err, trust.UnknownProvince)
+	}
+
 	hostQuestion := phrase.New("At which address do the clerks reach this machine? It has %s.", localAddresses())
 	err := p.ask("host", hostQuestion, func(answer string) (err error) {
 		opts.NodeAddresses, err = province.LayOutNodes([]string{answer}, p.basePort, 0)
-		return err
+		if err != nil {
+			return err
+		}
+
+		return p.options.CheckProvince()
 	})
 	if err != nil {
 		return err
 	}
 
 	allowQuestion := phrase.New("From which networks do the clerks and the authorities connect? Example: 10.31.0.0/16")
-	err = p.ask("allow", allowQuestion, func(answer string) error {
+	return p.ask("allow", allowQuestion, func(answer string) error {
 		if opts.AllowedRanges = splitAnswer(answer); len(opts.AllowedRanges) == 0 {
 			return errors.New("specify at least one address range, or no other machine can connect")
 		}
 
-		return nil
+		return p.options.CheckProvince()
 	})
-	if err != nil {
-		return err
-	}
-
-	return cli.AsUsageError(p.options.CheckProvince(), trust.UnknownProvince)
 }
 
 // localAddresses returns the machine's IP addresses that other machines might reach.
@@ -184,6 +202,14 @@ func (p *pilotCommand) ask(flagName string, question phrase.Text, accept func(an
 		return fmt.Errorf("standard input is not a terminal, so --%s is required; nothing was created", flagName)
 	}
 
+	return p.prompt(question, accept)
+}
+
+// errUnanswered is returned when the input ends or the user interrupts a question.
+var errUnanswered = errors.New("the question was not answered; nothing was created")
+
+// prompt asks the question on the terminal until accept returns nil. accept may itself call prompt.
+func (p *pilotCommand) prompt(question phrase.Text, accept func(answer string) error) error {
 	w := cli.Stderr(p.cmd)
 	for {
 		cli.PrintIndented(w, 0, "%s", question)
@@ -193,11 +219,16 @@ func (p *pilotCommand) ask(flagName string, question phrase.Text, accept func(an
 		})
 		if err != nil {
 			fmt.Fprintln(w.Out)
-			return errors.New("the question was not answered; nothing was created")
+			return errUnanswered
 		}
 
-		if err = accept(strings.TrimSpace(answer)); err == nil {
+		err = accept(strings.TrimSpace(answer))
+		if err == nil {
 			return nil
+		}
+
+		if errors.Is(err, errUnanswered) {
+			return err
 		}
 
 		cli.PrintIndented(w, 0, "%s", err)
@@ -236,6 +267,7 @@ type pilotOutput struct {
 	Console     string           `json:"console"`     // URL
 	Certificate string           `json:"certificate"` // SHA-256 of the node's HTTPS certificate, as browsers show it
 	Authorities []pilotAuthority `json:"authorities"`
+	CRLs        *crlChoice       `json:"crls,omitzero"` // nil if there is no CRL to fetch
 }
 
 type pilotAuthority struct {
@@ -295,6 +327,10 @@ func (out *pilotOutput) print(w i18n.Printer, bundlePassphrase string) {
 			cli.PrintIndented(w, 0, "%s has positive coverage: after about a day, a licence that is not in its database is indeterminate. For the costs and how to turn it off, see docs/issue/database.md.",
 				a.Name)
 		}
+	}
+
+	if out.CRLs != nil && out.CRLs.Fetch {
+		cli.PrintIndented(w, 0, "After publishing, run `hutong status crls` to check that the CRLs arrive.")
 	}
 
 	if bundlePassphrase != "" {

@@ -15,7 +15,6 @@ import (
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
-	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
 // minFingerprintDigits keeps an attacker from making a certificate with the same prefix.
@@ -27,6 +26,13 @@ const minFingerprintDigits = 16
 type signerMenu []*enrol.Row
 
 func isIssuer(row *enrol.Row) bool { return slices.Contains(row.Roles, list.RoleIssuer) }
+
+func hasNoChain(row *enrol.Row) bool { return !row.ChainsToRoot }
+
+// signerTitle returns the name under which the menu shows a signer.
+func signerTitle(row *enrol.Row) string {
+	return i18n.Printable(cmp.Or(row.Name, row.Certificate.SubjectText))
+}
 
 func newSignerMenu(rows []*enrol.Row) (menu signerMenu) {
 	for _, role := range []list.Role{list.RoleIssuer, list.RoleTimestamp} {
@@ -57,28 +63,38 @@ func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey
 	menu := newSignerMenu(proposedRows)
 	menu.print(w)
 
-	var chosen []*enrol.Row
+	if slices.ContainsFunc(withNeededRows(menu), hasNoChain) {
+		cli.PrintIndented(w, 0, "Each signer or seal maker without a chain takes a place in the national list. It is better to admit its CA: add the CA's certificate to the samples, specify the CA's root with --root, and start again.")
+		cli.PrintParagraphs(w, pilot.DescribeRootCapacity())
+	}
+
+	var chosen, rows []*enrol.Row
+	form := &authorityForm{command: p, menu: menu, answers: map[int]authorityAnswer{}}
 	question := phrase.New("Which signers do you trust? Ask each authority to confirm its fingerprint, then enter their numbers.")
 	if menu.hasProposedSigner() {
 		question = phrase.New(`Which signers do you trust? Ask each authority to confirm its fingerprint, then enter their numbers, or "proposed".`)
 	}
 
 	err = p.ask("enrol", question, func(answer string) (err error) {
-		chosen, err = menu.choose(answer)
-		return err
+		if chosen, err = form.chooseSigners(answer); err != nil {
+			return err
+		}
+
+		rows = withNeededRows(mergeDuplicateRows(chosen))
+		plan, err := pilot.Admit(rows)
+		if err != nil {
+			return err
+		}
+
+		form.forgetRejectedAnswers(chosen)
+		return reportFindings(w, rows, plan)
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	rows := withNeededRows(chosen)
-	plan, err := pilot.Admit(rows)
-	if err != nil {
-		return nil, err
-	}
-
-	if err := reportFindings(w, rows, plan); err != nil {
-		return nil, err
+	if slices.ContainsFunc(rows, hasNoChain) {
+		cli.PrintParagraphs(w, pilot.DescribeRootCapacity())
 	}
 
 	if p.terminal == nil && !p.cmd.Flags().Changed("manual") {
@@ -91,12 +107,13 @@ func (p *pilotCommand) chooseAnchors(pilot *founding.Pilot, survey *enrol.Survey
 
 func (m signerMenu) print(w i18n.Printer) {
 	for _, row := range m {
-		w.Printf("\n%d. %s\n", row.Number, i18n.Printable(row.Certificate.DisplayName()))
+		w.Printf("\n%d. %s\n", row.Number, signerTitle(row))
 		var t cli.Table
+		t.AddField("  subject", i18n.Printable(row.Certificate.SubjectText))
 		if !isIssuer(row) {
 			t.AddField("  role", phrase.New("timestamping service"))
 		} else if row.Authority == "" {
-			t.AddField("  credit code", phrase.New("not stated; enter %d=CODE", row.Number))
+			t.AddField("  credit code", phrase.New("not stated; you will need it to enrol this signer"))
 		} else {
 			t.AddField("  credit code", row.Authority)
 		}
@@ -119,13 +136,8 @@ func (m signerMenu) print(w i18n.Printer) {
 			}
 		}
 
-		remarks := row.Remarks
-		if !row.ChainsToRoot {
-			remarks = remarks[1:] // the first one sends the reader to the coordinator
-		}
-
-		for _, remark := range remarks {
-			t.AddField("  caution", remark)
+		for _, caution := range row.Cautions {
+			t.AddField("  caution", caution)
 		}
 
 		if row.HasConsent {
@@ -171,42 +183,27 @@ func (m signerMenu) find(name string) ([]*enrol.Row, error) {
 	return rows, nil
 }
 
-// choose returns copies of the rows that answer names. Each item of answer has the form
-// SIGNER[=CODE[=NAME]], and a later item replaces an earlier one for the same signer.
-func (m signerMenu) choose(answer string) (chosen []*enrol.Row, _ error) {
-	for _, item := range splitAnswer(answer) {
-		signer, authority, _ := strings.Cut(item, "=")
-		code, name, _ := strings.Cut(authority, "=")
-		rows, err := m.find(signer)
-		if err != nil {
-			return nil, err
-		}
-
-		for _, menuRow := range rows {
-			row := *menuRow
-			row.Name = cmp.Or(name, row.Name)
-			if code != "" {
-				row.Authority = strings.ToUpper(code)
-				row.ID = province.ProposeAnchorID(code, row.Certificate)
-			}
-
-			chosen = slices.DeleteFunc(chosen, func(r *enrol.Row) bool { return r.Number == row.Number })
-			chosen = append(chosen, &row)
-		}
-	}
-
-	if !slices.ContainsFunc(chosen, isIssuer) {
-		return nil, errors.New("choose at least one issuing authority")
-	}
-
+// mergeDuplicateRows returns one row for each anchor id. A certificate appears twice in the menu if
+// only some of its samples name the authority. The first row then gains the grants of the second.
+func mergeDuplicateRows(chosen []*enrol.Row) (rows []*enrol.Row) {
+	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
 	for _, row := range chosen {
-		if isIssuer(row) && (!review.IsCreditCode(row.Authority) || row.Name == "") {
-			return nil, fmt.Errorf("signer %d needs its authority's valid credit code and name; enter %[1]d=CODE=NAME",
-				row.Number)
+		i := slices.IndexFunc(rows, func(r *enrol.Row) bool {
+			return r.ID == row.ID && r.Certificate.Digest() == row.Certificate.Digest()
+		})
+		if i < 0 {
+			rows = append(rows, row)
+			continue
 		}
+
+		first := rows[i]
+		first.Types = union(first.Types, row.Types)
+		first.Formats = union(first.Formats, row.Formats)
+		first.Needs = slices.Concat(first.Needs, row.Needs)
+		first.PositiveCoverage = first.PositiveCoverage || row.PositiveCoverage
 	}
 
-	return chosen, nil
+	return rows
 }
 
 // withNeededRows returns chosen, followed by their seal makers and CAs.
@@ -227,12 +224,19 @@ func withNeededRows(chosen []*enrol.Row) []*enrol.Row {
 // be listed. A seal maker or CA that cannot be listed is only reported, because the user has no way
 // to leave it out.
 func reportFindings(w i18n.Printer, rows []*enrol.Row, plan *province.ImportPlan) error {
+	var signerErrs []error
 	for _, row := range rows {
 		if row.Err != nil && row.Number > 0 {
-			return fmt.Errorf("signer %d cannot be enrolled, so nothing was created; leave it out, and see docs/operate/enrol.md: %w",
-				row.Number, row.Err)
+			signerErrs = append(signerErrs, fmt.Errorf("signer %d cannot be enrolled; correct its credit code or leave it out: %w",
+				row.Number, row.Err))
 		}
+	}
 
+	if len(signerErrs) > 0 {
+		return errors.Join(signerErrs...)
+	}
+
+	for _, row := range rows {
 		if row.Err != nil {
 			cli.PrintHangingIndent(w, 0, "warning: %q is not enrolled, so the files that need it will not be valid: %s",
 				row.Name, row.Err)
@@ -240,7 +244,7 @@ func reportFindings(w i18n.Printer, rows []*enrol.Row, plan *province.ImportPlan
 	}
 
 	for _, result := range plan.Results {
-		for _, warning := range result.Warnings {
+		for _, warning := range slices.Concat(result.Notes, result.Warnings) {
 			cli.PrintHangingIndent(w, 0, "warning: %q: %s", result.Anchor.Name, warning)
 		}
 	}
